@@ -32,6 +32,7 @@ var arrows = map[string][]string{
 	"internal/standing":      {},
 	"internal/ticket":        {},
 
+	"internal/car":             {"block"},
 	"dht/keyspace":             {},
 	"dht/prompt":               {},
 	"unixfs":                   {"block", "unixfs/codec", "unixfs/shard"},
@@ -39,7 +40,7 @@ var arrows = map[string][]string{
 	"unixfs/shard":             {"block"},
 	"blockstore":               {"block"},
 	"blockstore/disk/badgerdb": {"blockstore/disk/volume"},
-	"blockstore/disk/segment":  {"block", "directio", "blockstore/disk/volume"},
+	"blockstore/disk/segment":  {"internal/car", "block", "directio", "blockstore/disk/volume"},
 	"exchange/wire":            {"block"},
 	"exchange/swap":            {"block", "exchange/alarm", "exchange/flow"},
 	"exchange/skeleton":        {},
@@ -53,19 +54,19 @@ var arrows = map[string][]string{
 	"unixfs/build":          {"block", "unixfs", "unixfs/codec", "unixfs/shard"},
 	"crdt":                  {"block", "crdt/causal", "crdt/commit", "crdt/pack", "crdt/rope", "crdt/sequence"},
 	"crdt/crdttest":         {"block", "crdt", "crdt/commit"},
-	"crdt/archive":          {"block", "crdt", "crdt/commit"},
+	"crdt/archive":          {"internal/car", "block", "crdt", "crdt/commit"},
 	"crdt/reconcile":        {"crdt/commit"},
 	"crdt/wire":             {"block", "crdt", "crdt/commit", "crdt/reconcile"},
 	"blockstore/storetest":  {"block", "blockstore"},
 	"blockstore/disk/index": {"blockstore/disk/badgerdb"},
-	"blockstore/disk":       {"block", "blockstore", "blockstore/disk/index", "blockstore/disk/segment", "blockstore/disk/volume"},
+	"blockstore/disk":       {"internal/car", "block", "blockstore", "blockstore/disk/index", "blockstore/disk/segment", "blockstore/disk/volume"},
 	"dht":                   {"dht/keyspace", "dht/prompt"},
 	"exchange":              {"block", "blockstore", "exchange/wire", "exchange/frame", "exchange/flow", "exchange/skeleton", "exchange/swap", "exchange/swarm", "internal/cause"},
 	"gossip":                {"internal/meeting"},
 	"crdt/replica":          {"block", "crdt", "crdt/archive", "crdt/commit", "crdt/reconcile", "crdt/wire"},
 	"crdt/datastore":        {"crdt", "crdt/commit", "crdt/replica"}, // above it, and no part of a node
 
-	"node": {"internal/outfile", "internal/cause", "internal/handshake", "internal/reach", "internal/standing", "block", "blockstore", "blockstore/disk", "blockstore/disk/badgerdb", "blockstore/disk/volume", "unixfs", "unixfs/build", "unixfs/codec", "exchange", "dht", "gossip", "crdt/replica", "internal/ticket"},
+	"node": {"internal/car", "internal/outfile", "internal/cause", "internal/handshake", "internal/reach", "internal/standing", "block", "blockstore", "blockstore/disk", "blockstore/disk/badgerdb", "blockstore/disk/volume", "unixfs", "unixfs/build", "unixfs/codec", "exchange", "dht", "gossip", "crdt/replica", "internal/ticket"},
 
 	"gateway":          {"block", "unixfs"},
 	"internal/metrics": {"node", "blockstore/disk", "crdt/replica", "dht", "exchange", "gossip"},
@@ -93,7 +94,7 @@ var doors = map[string][]string{
 	"github.com/libp2p/go-libp2p$":        {"node"}, // libp2p.New
 	"github.com/libp2p/go-libp2p-kad-dht": {"dht"},
 	"github.com/libp2p/go-libp2p-pubsub":  {"gossip"},
-	"github.com/ipld/go-car":              {"node"},
+	"github.com/ipld/go-car":              {}, // the oracle of internal/car
 	"github.com/spf13/cobra":              {"cmd/p2pnode"},
 }
 

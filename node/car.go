@@ -10,16 +10,12 @@ import (
 	"time"
 
 	"github.com/ipfs/go-cid"
-	"github.com/ipld/go-car/v2"
-	carstorage "github.com/ipld/go-car/v2/storage"
 
 	"github.com/p2pnode/p2pnode/block"
+	"github.com/p2pnode/p2pnode/internal/car"
 	"github.com/p2pnode/p2pnode/unixfs"
 	"github.com/p2pnode/p2pnode/unixfs/codec"
 )
-
-// carRootsMax bounds the roots that an import may pin.
-const carRootsMax = 1024
 
 // ErrCAR means an archive that is cut off, malformed or holds a block that does
 // not hash to its CID.
@@ -38,13 +34,11 @@ func (n *Node) ExportCAR(ctx context.Context, path unixfs.Path, w io.Writer) err
 	n.store.hold(root)
 	defer n.store.drop(root)
 	buf := bufio.NewWriterSize(w, 1<<20)
-	archive, err := carstorage.NewWritable(buf, []cid.Cid{root}, car.WriteAsCarV1(true),
-		car.AllowDuplicatePuts(true)) // the same bytes by another name are another block to some readers
-	if err != nil {
+	if err := car.WriteHeader(buf, root); err != nil {
 		return fmt.Errorf("export %s: %w", path, err)
 	}
 	err = n.eachBlock(ctx, s, root, func(b block.Block) error {
-		return archive.Put(ctx, b.Cid().KeyString(), b.RawData())
+		return car.WriteBlock(buf, b)
 	})
 	if err == nil {
 		err = buf.Flush()
@@ -99,32 +93,24 @@ func (n *Node) eachBlock(ctx context.Context, s *Session, root cid.Cid, visit fu
 // function is not allowed is left out: that is an error only if a root needs it, or if there is
 // none to tell.
 func (n *Node) ImportCAR(ctx context.Context, r io.Reader) ([]cid.Cid, error) {
-	in := bufio.NewReaderSize(r, 1<<20)
-	archive, err := car.NewBlockReader(in,
-		car.WithTrustedCAR(true),         // block.Verify below is the one check
-		car.ZeroLengthSectionAsEOF(true), // and onlyZeros another
-		car.MaxAllowedSectionSize(block.SizeMax+block.CIDSizeMax),
-		car.MaxAllowedHeaderSize(carRootsMax*block.CIDSizeMax))
+	archive, err := car.NewReader(bufio.NewReaderSize(r, 1<<20))
 	if err != nil {
 		return nil, fmt.Errorf("import: %w: %w", ErrCAR, err)
-	}
-	if len(archive.Roots) > carRootsMax {
-		return nil, fmt.Errorf("import: %d roots (limit %d): %w", len(archive.Roots), carRootsMax, ErrCAR)
 	}
 	a := n.NewAdd(AddOptions{})
 	defer a.Abort()
 	for {
-		raw, err := archive.Next()
+		c, data, err := archive.Next()
 		if errors.Is(err, io.EOF) {
 			break
 		}
 		if err != nil {
 			return nil, fmt.Errorf("import: %w: %w", ErrCAR, err)
 		}
-		if _, inline := block.Inline(raw.Cid()); inline {
+		if _, inline := block.Inline(c); inline {
 			continue
 		}
-		b, err := block.Verify(raw.Cid(), raw.RawData())
+		b, err := block.Verify(c, data)
 		if errors.Is(err, block.ErrHashFunction) && slices.ContainsFunc(archive.Roots, CanBePinned) {
 			n.log.Warn("a block of an archive is left out", "cause", err)
 			continue
@@ -136,27 +122,10 @@ func (n *Node) ImportCAR(ctx context.Context, r io.Reader) ([]cid.Cid, error) {
 			return nil, fmt.Errorf("import: %w", err)
 		}
 	}
-	if archive.Version == 1 && !onlyZeros(in) {
-		return nil, fmt.Errorf("import: %w: there is a section of no bytes, and something behind it", ErrCAR)
-	}
 	if err := a.batch.flush(ctx); err != nil {
 		return nil, fmt.Errorf("import: %w", err)
 	}
 	return archive.Roots, n.pinImported(ctx, archive.Roots)
-}
-
-// onlyZeros tells whether nothing else is left to read: archives are padded for
-// systems that store them in fixed sizes.
-func onlyZeros(r *bufio.Reader) bool {
-	for {
-		b, err := r.ReadByte()
-		if err != nil {
-			return errors.Is(err, io.EOF)
-		}
-		if b != 0 {
-			return false
-		}
-	}
 }
 
 // CanBePinned tells whether a pin of root keeps anything: an archive that has no root

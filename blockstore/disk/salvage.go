@@ -3,13 +3,12 @@ package disk
 import (
 	"bytes"
 	"context"
-	"encoding/binary"
 	"fmt"
-	"io"
 	"os"
 
 	"github.com/p2pnode/p2pnode/block"
 	"github.com/p2pnode/p2pnode/blockstore/disk/segment"
+	"github.com/p2pnode/p2pnode/internal/car"
 )
 
 // SalvageResult counts the bytes of a file that Salvage could not use.
@@ -30,7 +29,7 @@ func Salvage(ctx context.Context, path string, visit func(block.Block) error) (S
 	if err != nil {
 		return SalvageResult{}, fmt.Errorf("salvage blocks: %w", err)
 	}
-	from, to := sections(f, info.Size())
+	from, to := car.Sections(f, info.Size())
 	res, err := segment.Scan(ctx, f, from, to, func(sec segment.Section) error {
 		b, err := block.Verify(sec.Cid, bytes.Clone(sec.Data))
 		if err != nil {
@@ -46,28 +45,4 @@ func Salvage(ctx context.Context, path string, visit func(block.Block) error) (S
 		return out, fmt.Errorf("salvage blocks of %s: %w", path, err)
 	}
 	return out, nil
-}
-
-// carV2 begins a CARv2. Sixteen bytes follow it, then where the CARv1 inside begins
-// and how long it is (u64 each, little endian).
-const carV2 = "\x0a\xa1\x67version\x02"
-
-// sections returns from where to where there are sections in a CAR, as far as it says.
-func sections(r io.ReaderAt, size int64) (from, to int64) {
-	head := make([]byte, len(carV2)+32)
-	n, _ := r.ReadAt(head, 0) // what cannot be read, the scan finds out
-	to = size
-	if n == len(head) && string(head[:len(carV2)]) == carV2 {
-		begin := binary.LittleEndian.Uint64(head[len(carV2)+16:])
-		length := binary.LittleEndian.Uint64(head[len(carV2)+24:])
-		if begin < uint64(size) && length <= uint64(size)-begin {
-			from, to = int64(begin), int64(begin+length)
-			n, _ = r.ReadAt(head, from)
-		}
-	}
-	header, width := binary.Uvarint(head[:n])
-	if width > 0 && header < uint64(to-from) {
-		from += int64(width) + int64(header)
-	}
-	return min(from, to), to
 }

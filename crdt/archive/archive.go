@@ -14,8 +14,6 @@ package archive
 
 import (
 	"bufio"
-	"bytes"
-	"encoding/binary"
 	"errors"
 	"fmt"
 	"io"
@@ -26,6 +24,7 @@ import (
 	"github.com/p2pnode/p2pnode/block"
 	"github.com/p2pnode/p2pnode/crdt"
 	"github.com/p2pnode/p2pnode/crdt/commit"
+	"github.com/p2pnode/p2pnode/internal/car"
 )
 
 // Errors of Read and Import.
@@ -45,13 +44,6 @@ const SizeMax = 256 << 20
 // blockMax is the largest block: one of heads.
 const blockMax = 1 << 20
 
-// The header of a CAR is DAG-CBOR: {"roots": [CID], "version": 1}.
-const (
-	headerFront = "\xa2\x65roots\x81\xd8\x2a\x58\x25\x00"
-	headerBack  = "\x67version\x01"
-	cidSize     = 36
-)
-
 // Write writes a document, of which no edits may be open. The blocks are those of its commits.
 func Write(w io.Writer, d *crdt.Doc, blocks crdt.Blocks) error {
 	heads, err := d.Heads()
@@ -67,10 +59,9 @@ func Write(w io.Writer, d *crdt.Doc, blocks crdt.Blocks) error {
 		return fmt.Errorf("export %s: %w", d.ID(), err)
 	}
 	out := bufio.NewWriter(w)
-	header := headerFront + b.Cid().KeyString() + headerBack
 	// A bufio.Writer keeps its first error, which Flush tells.
-	_, _ = out.Write(append(binary.AppendUvarint(nil, uint64(len(header))), header...))
-	section(out, b)
+	_ = car.WriteHeader(out, b.Cid())
+	_ = car.WriteBlock(out, b)
 	if d.Compacted() {
 		base, err := d.Origin()
 		if err != nil {
@@ -81,7 +72,7 @@ func Write(w io.Writer, d *crdt.Doc, blocks crdt.Blocks) error {
 			if err != nil {
 				return fmt.Errorf("export %s: %w", d.ID(), err)
 			}
-			section(out, b)
+			_ = car.WriteBlock(out, b)
 		}
 	}
 	for e, err := range d.Commits() {
@@ -91,19 +82,12 @@ func Write(w io.Writer, d *crdt.Doc, blocks crdt.Blocks) error {
 		if err != nil {
 			return fmt.Errorf("export %s: %w", d.ID(), err)
 		}
-		section(out, b)
+		_ = car.WriteBlock(out, b)
 	}
 	if err := out.Flush(); err != nil {
 		return fmt.Errorf("export %s: %w", d.ID(), err)
 	}
 	return nil
-}
-
-func section(out *bufio.Writer, b block.Block) {
-	name := b.Cid().Bytes()
-	_, _ = out.Write(binary.AppendUvarint(nil, uint64(len(name)+b.Size())))
-	_, _ = out.Write(name)
-	_, _ = out.Write(b.RawData())
 }
 
 // Archive is what was read.
@@ -116,16 +100,15 @@ type Archive struct {
 
 // Read reads an archive to its end.
 func Read(r io.Reader) (*Archive, error) {
-	in := bufio.NewReader(r)
-	header, err := frame(in, len(headerFront)+cidSize+len(headerBack))
+	in, err := car.NewReader(r)
 	if err != nil {
-		return nil, fmt.Errorf("import: header: %w", ended(err))
+		return nil, fmt.Errorf("import: %w: %w", ErrMalformed, err)
 	}
 	b, err := next(in)
 	if err != nil {
 		return nil, fmt.Errorf("import: heads: %w", ended(err))
 	}
-	if string(header) != headerFront+b.Cid().KeyString()+headerBack {
+	if !slices.Equal(in.Roots, []cid.Cid{b.Cid()}) {
 		return nil, fmt.Errorf("import: not a CAR of which the one root comes first: %w", ErrMalformed)
 	}
 	root, err := commit.DecodeHeads(b)
@@ -178,39 +161,22 @@ func ended(err error) error {
 }
 
 // next reads a block. At the end of the stream it returns io.EOF.
-func next(in *bufio.Reader) (block.Block, error) {
-	data, err := frame(in, cidSize+blockMax)
-	if err != nil {
+func next(in *car.Reader) (block.Block, error) {
+	c, data, err := in.Next()
+	if errors.Is(err, io.EOF) {
 		return block.Block{}, err
 	}
-	n, c, err := cid.CidFromBytes(data)
 	if err != nil {
 		return block.Block{}, fmt.Errorf("%w: %w", ErrMalformed, err)
 	}
-	b, err := block.Verify(c, data[n:])
+	if len(data) > blockMax {
+		return block.Block{}, fmt.Errorf("a block of %d bytes: %w", len(data), ErrMalformed)
+	}
+	b, err := block.Verify(c, data)
 	if err != nil {
 		return block.Block{}, fmt.Errorf("%w: %w", ErrMalformed, err)
 	}
 	return b, nil
-}
-
-// frame reads bytes with their length before them.
-func frame(in *bufio.Reader, most int) ([]byte, error) {
-	n, err := binary.ReadUvarint(in)
-	if errors.Is(err, io.EOF) {
-		return nil, err // or io.ErrUnexpectedEOF, which is no io.EOF
-	}
-	if err != nil || n > uint64(most) {
-		return nil, fmt.Errorf("a section of %d bytes: %w", n, errors.Join(ErrMalformed, err))
-	}
-	// The buffer grows with what has come.
-	var data bytes.Buffer
-	if _, err := io.CopyN(&data, in, int64(n)); errors.Is(err, io.EOF) {
-		return nil, fmt.Errorf("a section of %d bytes ends after %d: %w", n, data.Len(), ErrMalformed)
-	} else if err != nil {
-		return nil, err
-	}
-	return data.Bytes(), nil
 }
 
 // Open is a replica to import the archive into where nothing else of the document is.

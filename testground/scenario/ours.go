@@ -3,7 +3,6 @@ package scenario
 import (
 	"bytes"
 	"context"
-	"encoding/binary"
 	"fmt"
 	"io"
 	"iter"
@@ -13,6 +12,7 @@ import (
 	"github.com/libp2p/go-libp2p/core/peer"
 
 	"github.com/p2pnode/p2pnode/block"
+	"github.com/p2pnode/p2pnode/internal/car"
 	"github.com/p2pnode/p2pnode/node"
 	"github.com/p2pnode/p2pnode/unixfs"
 	"github.com/p2pnode/p2pnode/unixfs/build"
@@ -38,25 +38,16 @@ func (o ours) Open(ctx context.Context, root cid.Cid) (io.ReadCloser, error) {
 // Keep takes the blocks as a CAR, as any program would.
 func (o ours) Keep(ctx context.Context, root cid.Cid, blocks []block.Block) error {
 	var archive bytes.Buffer
-	head := carHeader(root)
-	archive.Write(binary.AppendUvarint(nil, uint64(len(head))))
-	archive.Write(head)
+	if err := car.WriteHeader(&archive, root); err != nil {
+		return err
+	}
 	for _, b := range blocks {
-		archive.Write(binary.AppendUvarint(nil, uint64(b.Cid().ByteLen()+b.Size())))
-		archive.Write(b.Cid().Bytes())
-		archive.Write(b.RawData())
+		if err := car.WriteBlock(&archive, b); err != nil {
+			return err
+		}
 	}
 	_, err := o.node.ImportCAR(ctx, &archive)
 	return err
-}
-
-// carHeader is {"roots": [root], "version": 1} in dag-cbor, for a root of the usual 36 bytes.
-func carHeader(root cid.Cid) []byte {
-	b := append([]byte{0xa2, 0x65}, "roots"...)
-	b = append(b, 0x81, 0xd8, 0x2a, 0x58, byte(1+root.ByteLen()), 0)
-	b = append(b, root.Bytes()...)
-	b = append(b, 0x67)
-	return append(append(b, "version"...), 1)
 }
 
 func (o ours) Pin(ctx context.Context, root cid.Cid) error {

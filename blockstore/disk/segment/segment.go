@@ -26,15 +26,11 @@ import (
 	"sync"
 
 	"github.com/p2pnode/p2pnode/blockstore/disk/volume"
+	"github.com/p2pnode/p2pnode/internal/car"
 )
 
-// fileHeader begins every segment: varint(25) and the dag-cbor of
-// {"roots": [bafkqaaa], "version": 1}. CARv1 wants at least one root; bafkqaaa
-// (the empty identity CID) is the usual way to say that there is none.
-const fileHeader = "\x19\xa2\x65roots\x81\xd8\x2a\x45\x00\x01\x55\x00\x00\x67version\x01"
-
 // HeaderSize is where the first section of a segment begins, in bytes.
-const HeaderSize = int64(len(fileHeader))
+const HeaderSize = int64(len(car.NoRoots))
 
 // OpenMax is how many idle segment files are kept open for reading.
 const OpenMax = 128

@@ -8,6 +8,7 @@ import (
 	"github.com/p2pnode/p2pnode/block"
 	"github.com/p2pnode/p2pnode/blockstore/disk/volume"
 	"github.com/p2pnode/p2pnode/directio"
+	"github.com/p2pnode/p2pnode/internal/car"
 )
 
 // Writer appends to one segment. It is not for concurrent use, but others may
@@ -41,7 +42,7 @@ func (s *Set) createFile(n uint32) (*os.File, error) {
 	if err != nil {
 		return nil, err
 	}
-	if _, err = f.WriteAt([]byte(fileHeader), 0); err == nil {
+	if _, err = f.WriteAt([]byte(car.NoRoots), 0); err == nil {
 		if err = f.Sync(); err == nil {
 			err = s.Sync()
 		}
@@ -105,7 +106,7 @@ func (w *Writer) layout(blocks []block.Block) (sections []Section, bufs [][]byte
 	end := w.end
 	for _, b := range blocks {
 		from := len(w.headers)
-		w.headers = appendSectionHeader(w.headers, b)
+		w.headers = car.AppendSectionHeader(w.headers, b)
 		header := w.headers[from:len(w.headers):len(w.headers)]
 		bufs = append(bufs, header)
 		if b.Size() > 0 {

@@ -1,0 +1,68 @@
+// Package car reads and writes content-addressed archives: exports of DAGs, archives of
+// documents and the segments of the block store. It writes version 1 and reads 1 and 2.
+//
+//	CARv1    varint(n) | header | section | section | ...
+//	header   DAG-CBOR {"roots": [CID, ...], "version": 1}
+//	section  varint(n) | CID | data             n = length of CID and data together
+//	CARv2    pragma | 16 bytes | offset | size | index offset | ... | CARv1 | index
+//
+// It checks no hashes; callers pass what they read to block.Verify. It replaces go-car,
+// which its tests compare it with, because that allocates whatever length a section declares.
+//
+// Invariant: a Reader's memory grows with the bytes that have arrived, and it returns io.EOF
+// only between sections.
+//
+// Source: https://ipld.io/specs/transport/car/
+package car
+
+import (
+	"encoding/binary"
+	"io"
+
+	"github.com/ipfs/go-cid"
+	"github.com/multiformats/go-multihash"
+
+	"github.com/p2pnode/p2pnode/block"
+)
+
+// SectionHeaderMax is the most bytes that precede the data of a section.
+const SectionHeaderMax = binary.MaxVarintLen64 + block.CIDSizeMax
+
+// sectionMax is the largest length that a section may declare, in bytes.
+const sectionMax = block.CIDSizeMax + block.SizeMax
+
+// WriteBlock writes b as a section.
+func WriteBlock(w io.Writer, b block.Block) error {
+	if _, err := w.Write(AppendSectionHeader(nil, b)); err != nil {
+		return err
+	}
+	_, err := w.Write(b.RawData())
+	return err
+}
+
+// AppendSectionHeader appends the length and CID that precede the data of b.
+func AppendSectionHeader(dst []byte, b block.Block) []byte {
+	name := b.Cid().KeyString()
+	dst = binary.AppendUvarint(dst, uint64(len(name)+b.Size()))
+	return append(dst, name...)
+}
+
+// ParseSectionHeader parses the length and CID at the start of p. It returns their size in
+// bytes and that of the data after them, or false if no section starts here. It rejects most
+// garbage without allocating, so a scan of a damaged file can try it at every offset.
+func ParseSectionHeader(p []byte) (c cid.Cid, header, size int, ok bool) {
+	n, width := binary.Uvarint(p)
+	if width <= 0 || n == 0 || n > sectionMax {
+		return cid.Undef, 0, 0, false
+	}
+	p = p[width:min(len(p), width+block.CIDSizeMax)]
+	if len(p) < 2 || p[0] != 1 && (p[0] != multihash.SHA2_256 || p[1] != 32) {
+		return cid.Undef, 0, 0, false // neither CIDv1 nor CIDv0
+	}
+	used, c, err := cid.CidFromBytes(p)
+	if err != nil || uint64(used) > n {
+		return cid.Undef, 0, 0, false
+	}
+	size = int(n) - used
+	return c, width + used, size, size <= block.SizeMax
+}
