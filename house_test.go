@@ -51,6 +51,7 @@ var arrows = map[string][]string{
 	"crdt/pack":                {},
 	"crdt/sequence":            {"crdt/causal", "crdt/pack"},
 
+	"internal/extract":      {"directio", "internal/outfile", "unixfs"},
 	"unixfs/build":          {"block", "unixfs", "unixfs/codec", "unixfs/shard"},
 	"crdt":                  {"block", "crdt/causal", "crdt/commit", "crdt/pack", "crdt/rope", "crdt/sequence"},
 	"crdt/crdttest":         {"block", "crdt", "crdt/commit"},
@@ -72,7 +73,7 @@ var arrows = map[string][]string{
 	"internal/metrics": {"node", "blockstore/disk", "crdt/replica", "dht", "exchange", "gossip"},
 	"control":          {"internal/outfile", "internal/ticket", "node", "block", "unixfs", "unixfs/build", "unixfs/codec", "exchange", "blockstore/disk", "blockstore/disk/badgerdb", "crdt", "crdt/archive", "crdt/commit", "crdt/replica"}, // names the errors of all
 	"internal/ui":      {},
-	"cmd/p2pnode":      {"node", "gateway", "control", "internal/metrics", "internal/ui", "block", "unixfs", "directio", "internal/outfile", "internal/ticket"},
+	"cmd/p2pnode":      {"node", "gateway", "control", "internal/metrics", "internal/ui", "block", "unixfs", "internal/extract", "internal/outfile", "internal/ticket"},
 
 	"examples/bank":      {"node", "crdt", "crdt/commit", "crdt/replica"},
 	"examples/cqrs":      {"node", "crdt", "crdt/commit", "crdt/replica"},

@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/p2pnode/p2pnode/control"
+	"github.com/p2pnode/p2pnode/internal/extract"
 )
 
 // Exit codes: 0 ok, 1 general, 2 usage, 3 partial, 4 refused, 5 not found,
@@ -26,21 +27,13 @@ func invalid(hint, format string, args ...any) *control.Error {
 	return &control.Error{Code: control.CodeConfig, Message: fmt.Sprintf(format, args...), Hint: hint}
 }
 
-// nameError means a name in a fetched directory that must not reach the file system.
-type nameError struct {
-	Path string
-	What string
-}
-
-func (e *nameError) Error() string {
-	return fmt.Sprintf("extract %s: %s", display(e.Path), e.What)
-}
-
 // classify gives an error its code, hint and message.
 func (a *app) classify(err error) *control.Error {
 	var (
-		name *nameError
-		path *fs.PathError
+		name   *extract.NameError
+		link   *extract.LinkError
+		target *extract.TargetError
+		path   *fs.PathError
 	)
 	e := *control.Explain(err)
 	switch {
@@ -49,6 +42,10 @@ func (a *app) classify(err error) *control.Error {
 	case errors.As(err, &name):
 		e.Code = control.CodeCorrupt
 		e.Hint = "whoever made this directory made it to harm or by mistake; p2pnode cat reads single files of it"
+	case errors.As(err, &link):
+		e.Hint = "--symlinks makes it"
+	case errors.As(err, &target):
+		e.Code, e.Hint = control.CodeUsage, "name another place with -o"
 	case errors.Is(err, errSignal):
 		e.Code, e.Message, e.Hint = control.CodeInterrupted, "interrupted", ""
 	case e.Code == control.CodeGeneral && errors.As(err, &path) && errors.Is(err, fs.ErrPermission):

@@ -2,19 +2,14 @@ package main
 
 import (
 	"context"
-	"errors"
 	"fmt"
-	"io/fs"
-	"os"
 	"path"
-	"path/filepath"
-	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
 
 	"github.com/p2pnode/p2pnode/control"
-	"github.com/p2pnode/p2pnode/internal/outfile"
+	"github.com/p2pnode/p2pnode/internal/extract"
 	"github.com/p2pnode/p2pnode/internal/ticket"
 	"github.com/p2pnode/p2pnode/unixfs"
 )
@@ -68,8 +63,7 @@ func (a *app) get(ctx context.Context, b *backend, ref, name string, o getOption
 	}
 	defer tree.Close()
 	m.total.Store(max(0, tree.Data.Size))
-	x := &extraction{tree: tree, meter: m, symlinks: o.symlinks, spellingOf: spellingOf}
-	done, err := x.run(out, path.Base(name))
+	done, err := extract.To(out, tree, extract.Options{Name: path.Base(name), Symlinks: o.symlinks, Progress: m})
 	unwatch()
 	m.end()
 	if err != nil {
@@ -120,59 +114,8 @@ func outName(ref, name, out string) (string, error) {
 	if out != "" {
 		return out, nil
 	}
-	if err := checkName(name); err != nil {
+	if err := extract.CheckName(name); err != nil {
 		return "", usage("%q cannot be a file name (%v): say where to write with -o", name, err)
 	}
 	return name, nil
 }
-
-// placeFolder makes the folder out unless it is there, and tells whether it did.
-func placeFolder(out string) (made bool, err error) {
-	info, err := os.Stat(out)
-	switch {
-	case errors.Is(err, fs.ErrNotExist):
-		return true, os.Mkdir(out, 0o777)
-	case err != nil:
-		return false, err
-	case !info.IsDir():
-		return false, usage("%s is there and is not a directory", out)
-	}
-	return false, nil
-}
-
-// placeFile is where a file goes: into a folder that is there under its own name, as cp
-// does it.
-func placeFile(out, base string) (string, error) {
-	out = filepath.Clean(out)
-	info, err := os.Stat(out)
-	if errors.Is(err, fs.ErrNotExist) || err == nil && !info.IsDir() {
-		return out, nil
-	}
-	if err != nil {
-		return "", err
-	}
-	if err := checkName(base); err != nil {
-		return "", usage("%s is a directory: name the file with -o %s", out, filepath.Join(out, "NAME"))
-	}
-	return filepath.Join(out, base), nil
-}
-
-// checkName refuses names that a file system takes for something else.
-func checkName(name string) error {
-	switch {
-	case name == "":
-		return errors.New("empty name")
-	case name == "." || name == "..":
-		return errors.New("name of a folder that is there already")
-	case strings.ContainsAny(name, "/\x00"):
-		return errors.New("slash or zero byte in a name")
-	case len(name) > nameSizeMax:
-		return errors.New("name is too long")
-	case strings.HasPrefix(name, outfile.TempPrefix):
-		return errors.New("name is reserved for files that are being written")
-	}
-	return checkSystemName(name)
-}
-
-// errShrunk means that a file became shorter while it was read.
-var errShrunk = errors.New("file became shorter while it was read")

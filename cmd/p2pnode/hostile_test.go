@@ -2,6 +2,7 @@ package main
 
 import (
 	"bytes"
+	"io/fs"
 	"os"
 	"path/filepath"
 	"slices"
@@ -138,4 +139,24 @@ func TestTerminalEscapesInNames(t *testing.T) {
 	if got := files(t, out); !slices.Equal(got, []string{name}) {
 		t.Errorf("wrote %q", got)
 	}
+}
+
+// files lists what lies below dir, folders with a slash.
+func files(t *testing.T, dir string) []string {
+	t.Helper()
+	var names []string
+	err := filepath.WalkDir(dir, func(name string, d fs.DirEntry, err error) error {
+		rel, _ := filepath.Rel(dir, name)
+		if rel = filepath.ToSlash(rel); d != nil && d.IsDir() {
+			rel += "/"
+		}
+		if rel != "./" {
+			names = append(names, rel)
+		}
+		return err
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+	return names
 }

@@ -31,6 +31,9 @@ type packer struct {
 	replaced map[string]bool // names from the root that were packed more than once: the last counts
 }
 
+// errShrunk means that a file became shorter while it was read.
+var errShrunk = errors.New("file became shorter while it was read")
+
 // shrinksMax is how often a file is packed again because it became shorter while it was read.
 const shrinksMax = 3
 

@@ -1,6 +1,6 @@
 //go:build !windows
 
-package main
+package extract
 
 // checkSystemName has nothing to add: a slash and a zero byte are all that Unix
 // refuses.

@@ -1,4 +1,4 @@
-package main
+package extract
 
 import (
 	"archive/tar"
@@ -73,9 +73,8 @@ func files(t *testing.T, dir string) []string {
 	return names
 }
 
-func extract(a archive, out string, symlinks bool) (extracted, error) {
-	x := &extraction{tree: a, meter: &meter{}, symlinks: symlinks, spellingOf: spellingOf}
-	return x.run(out, "base")
+func extract(a Archive, out string, symlinks bool) (Result, error) {
+	return To(out, a, Options{Name: "base", Symlinks: symlinks})
 }
 
 // Whatever a directory is called inside, nothing lands outside of the target,
@@ -99,7 +98,7 @@ func TestHostileNames(t *testing.T) {
 		t.Run(what, func(t *testing.T) {
 			parent := t.TempDir()
 			out := filepath.Join(parent, "out")
-			a := archive(archiveOf(t, entries...))
+			a := Archive(archiveOf(t, entries...))
 			if what == "device" {
 				a = devices{a}
 			}
@@ -116,10 +115,10 @@ func TestHostileNames(t *testing.T) {
 }
 
 // devices turns empty files into devices.
-type devices struct{ archive }
+type devices struct{ Archive }
 
 func (d devices) Next() (*tar.Header, error) {
-	h, err := d.archive.Next()
+	h, err := d.Archive.Next()
 	if err == nil && h.Typeflag == tar.TypeReg && h.Size == 0 {
 		h.Typeflag = tar.TypeChar
 	}
@@ -165,7 +164,7 @@ func TestExtractTree(t *testing.T) {
 // a get has ended.
 func TestExtractReadOnlyFolders(t *testing.T) {
 	out := filepath.Join(t.TempDir(), "out")
-	tree := func() archive {
+	tree := func() Archive {
 		return archiveOf(t, entry{name: ".", dir: true, mode: 0o555}, entry{name: "a", text: "1", mode: 0o444},
 			entry{name: "d", dir: true, mode: 0o555}, entry{name: "d/b", text: strings.Repeat("2", 3<<20), mode: 0o444})
 	}
@@ -187,37 +186,10 @@ func TestExtractReadOnlyFolders(t *testing.T) {
 		check(when)
 	}
 	broken := errors.New("peer went away")
-	if _, err := extract(&breaking{archive: tree(), left: 2 << 20, err: broken}, out, false); !errors.Is(err, broken) {
+	if _, err := extract(&breaking{Archive: tree(), left: 2 << 20, err: broken}, out, false); !errors.Is(err, broken) {
 		t.Fatalf("got %v", err)
 	}
 	check("after a failure")
-}
-
-// A link that leads outside is skipped, and what else there is comes.
-func TestLinksStayInside(t *testing.T) {
-	for what, entries := range map[string][]entry{
-		"parent":       {dirEntry("."), {name: "a", link: "../escaped"}},
-		"absolute":     {dirEntry("."), {name: "a", link: "/etc/passwd"}},
-		"late climber": {dirEntry("."), {name: "a", link: "b/../../escaped"}},
-		"through one":  {dirEntry("."), {name: "a", link: "good/.."}},
-	} {
-		out := filepath.Join(t.TempDir(), "out")
-		done, err := extract(archiveOf(t, append(entries, entry{name: "file", text: "x"}, entry{name: "good", link: "file"})...), out, true)
-		if err != nil || done.Skipped != 1 {
-			t.Errorf("%s: %+v, %v", what, done, err)
-		}
-		if got := files(t, out); !slices.Equal(got, []string{"file", "good"}) {
-			t.Errorf("%s: wrote %v", what, got)
-		}
-	}
-}
-
-func TestLinksAreSkipped(t *testing.T) {
-	out := filepath.Join(t.TempDir(), "out")
-	done, err := extract(archiveOf(t, dirEntry("."), entry{name: "l", link: "/etc/passwd"}), out, false)
-	if err != nil || done.Skipped != 1 || len(files(t, out)) != 0 {
-		t.Errorf("%+v, %v, wrote %v", done, err, files(t, out))
-	}
 }
 
 // A transfer that breaks off leaves what was whole, and no part of what was not.
@@ -225,7 +197,7 @@ func TestBrokenTransferLeavesNoPart(t *testing.T) {
 	broken := errors.New("peer went away")
 	out := filepath.Join(t.TempDir(), "out")
 	a := archiveOf(t, dirEntry("."), entry{name: "whole", text: "x"}, entry{name: "half", text: strings.Repeat("y", 3<<20)})
-	if _, err := extract(&breaking{archive: a, left: 2 << 20, err: broken}, out, false); !errors.Is(err, broken) {
+	if _, err := extract(&breaking{Archive: a, left: 2 << 20, err: broken}, out, false); !errors.Is(err, broken) {
 		t.Fatalf("got %v", err)
 	}
 	if got := files(t, out); !slices.Equal(got, []string{"whole"}) {
@@ -245,7 +217,7 @@ func TestExtractLargeFile(t *testing.T) {
 		t.Errorf("wrote %d of %d bytes, %v", len(got), len(text), err)
 	}
 	for _, cause := range []error{errors.New("peer went away"), io.ErrUnexpectedEOF} {
-		a := &breaking{archive: archiveOf(t, entry{name: ".", text: text}), left: directSizeMin / 2, err: cause}
+		a := &breaking{Archive: archiveOf(t, entry{name: ".", text: text}), left: directSizeMin / 2, err: cause}
 		if _, err := extract(a, filepath.Join(dir, "half"), false); !errors.Is(err, cause) {
 			t.Errorf("got %v, want %v", err, cause)
 		}
@@ -257,7 +229,7 @@ func TestExtractLargeFile(t *testing.T) {
 
 // breaking fails after so many bytes.
 type breaking struct {
-	archive
+	Archive
 	left int
 	err  error
 }
@@ -266,7 +238,7 @@ func (b *breaking) Read(p []byte) (int, error) {
 	if b.left <= 0 {
 		return 0, b.err
 	}
-	n, err := b.archive.Read(p[:min(len(p), b.left)])
+	n, err := b.Archive.Read(p[:min(len(p), b.left)])
 	b.left -= n
 	return n, err
 }
@@ -329,22 +301,6 @@ func TestExtractFarTimes(t *testing.T) {
 	for _, name := range []string{out, filepath.Join(out, "a")} {
 		if info, err := os.Stat(name); err != nil || info.ModTime().Year() < 2038 {
 			t.Errorf("%s: %v, %v", name, info.ModTime(), err)
-		}
-	}
-}
-
-func TestStaysInside(t *testing.T) {
-	for _, test := range []struct {
-		name, target string
-		want         bool
-	}{
-		{"l", "a", true}, {"l", "./a/b", true}, {"d/l", "../a", true}, {"d/l", "..", true}, {"d/e/l", "../../a", true},
-		{"l", "..", false}, {"d/l", "../..", false}, {"l", "", false}, {"l", "/a", false},
-		{"d/l", "a/..", false}, {"l", "a\x00b", false},
-		{"l", `a\b`, runtime.GOOS != "windows"}, {"l", "2024-01-01T10:00:00", runtime.GOOS != "windows"},
-	} {
-		if got := staysInside(test.name, test.target); got != test.want {
-			t.Errorf("%s to %q: %v", test.name, test.target, got)
 		}
 	}
 }

@@ -1,6 +1,7 @@
-package main
+package extract
 
 import (
+	"io"
 	"os"
 	"path/filepath"
 	"slices"
@@ -21,7 +22,7 @@ func TestNamesAlike(t *testing.T) {
 		{what: "both", spelling: spelling{true, true}, leftOut: []string{"MAKE", two, "d", "make"}},
 	} {
 		out := filepath.Join(t.TempDir(), "out")
-		x := &extraction{meter: &meter{}, symlinks: true, tree: archiveOf(t, dirEntry("."),
+		x := &extraction{progress: io.Discard, symlinks: true, tree: archiveOf(t, dirEntry("."),
 			dirEntry("D"), entry{name: "D/x", text: "1"}, entry{name: "Make", text: "first"}, entry{name: "MAKE", text: "2"},
 			entry{name: one, text: "first"}, entry{name: two, text: "2"}, dirEntry("d"), dirEntry("d/e"), entry{name: "d/e/y", text: "3"},
 			entry{name: "make", link: "D"}, entry{name: "z", text: "last"})}

@@ -1,6 +1,6 @@
 //go:build linux || darwin || freebsd || netbsd || openbsd || dragonfly
 
-package main
+package extract
 
 import (
 	"os"
@@ -85,7 +85,7 @@ func TestFolderIsLocked(t *testing.T) {
 		defer f.Close()
 		return lock(f, true)
 	}
-	a := &watched{archive: archiveOf(t, entry{name: ".", text: "hello"}), look: func() {
+	a := &watched{Archive: archiveOf(t, entry{name: ".", text: "hello"}), look: func() {
 		if alone() {
 			t.Error("a folder that is written to is not locked")
 		}
@@ -100,7 +100,7 @@ func TestFolderIsLocked(t *testing.T) {
 
 // watched is an archive whose reader is looked at.
 type watched struct {
-	archive
+	Archive
 	look  func()
 	reads int
 }
@@ -108,5 +108,5 @@ type watched struct {
 func (w *watched) Read(p []byte) (int, error) {
 	w.reads++
 	w.look()
-	return w.archive.Read(p)
+	return w.Archive.Read(p)
 }

@@ -1,4 +1,4 @@
-package main
+package extract
 
 import (
 	"crypto/rand"
@@ -45,7 +45,7 @@ func spellingOf(root *os.Root) (s spelling, err error) {
 	return spelling{noCase: errCase == nil, noAccents: errAccents == nil}, nil
 }
 
-// taken tells whether what is called name would take the place of another entry of the current
+// taken reports whether what is called name would take the place of another entry of the current
 // folder. It fails on two entries of one name, which no directory has.
 //
 // The names of a folder are kept by keys. These are the same for all that any volume might take
@@ -71,7 +71,7 @@ func (x *extraction) taken(path, name string) (bool, error) {
 		other, found = top.names[s.key(name)]
 	}
 	if found && other == name {
-		return false, &nameError{Path: path, What: "two entries of one name"}
+		return false, &NameError{Path: path, What: "two entries of one name"}
 	}
 	if !found {
 		top.names[s.key(name)] = name

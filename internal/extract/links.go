@@ -1,4 +1,4 @@
-package main
+package extract
 
 import (
 	"errors"
@@ -31,7 +31,7 @@ func (x *extraction) makeLinks() error {
 	return nil
 }
 
-// staysInside tells whether a link at name to target leads to a place below the
+// staysInside reports whether a link at name to target leads to a place below the
 // root whatever other such links there are. A ".." is allowed at the beginning
 // only, where it goes up from real folders: behind the name of another link it
 // would go up from wherever that leads.

@@ -1,0 +1,27 @@
+package extract
+
+// NameError reports a name in the tree that must not reach the file system.
+type NameError struct{ Path, What string }
+
+func (e *NameError) Error() string { return "extract " + e.Path + ": " + e.What }
+
+// LinkError reports that the whole tree is one symbolic link, and links are not wanted.
+type LinkError struct{ Path, Target string }
+
+func (e *LinkError) Error() string {
+	return "get " + e.Path + ": it is no file, but a symbolic link to " + e.Target
+}
+
+// TargetError reports a target of the wrong kind: a file where a folder should go, or a
+// folder for a file that has no usable name.
+type TargetError struct {
+	Path  string
+	IsDir bool
+}
+
+func (e *TargetError) Error() string {
+	if e.IsDir {
+		return e.Path + " is a directory"
+	}
+	return e.Path + " is there and is not a directory"
+}

@@ -1,0 +1,196 @@
+// Package extract writes a fetched file or tree to disk. It knows tar entries, not blocks or
+// peers. It syncs nothing: the content is durable in the repo and can be written again.
+//
+// Invariant: nothing is written outside the target, whatever the names and links in the tree
+// or on the disk, because every folder is reached through an os.Root of its own. No file has
+// its name before it is complete.
+package extract
+
+import (
+	"archive/tar"
+	"cmp"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"os"
+	"path"
+	"path/filepath"
+	"strings"
+
+	"github.com/p2pnode/p2pnode/internal/outfile"
+)
+
+// entriesMax bounds what one extraction writes: a small DAG can name billions of files.
+const entriesMax = 10_000_000
+
+// Options say how a tree is written.
+type Options struct {
+	// Name is what a single file is called when the target is an existing folder.
+	Name string
+	// Symlinks makes the links that stay inside the target. By default all are skipped.
+	Symlinks bool
+	// Progress, unless nil, gets a copy of the bytes of every file.
+	Progress io.Writer
+}
+
+// To writes tree to out. A file replaces a file; a folder is merged into a folder.
+func To(out string, tree Archive, o Options) (Result, error) {
+	x := &extraction{tree: tree, progress: cmp.Or(o.Progress, io.Discard), symlinks: o.Symlinks, spellingOf: spellingOf}
+	return x.run(out, o.Name)
+}
+
+// extraction is the state of one call of To.
+type extraction struct {
+	tree     Archive
+	progress io.Writer
+	symlinks bool
+
+	folders []folder // from the root to the current one
+	links   []link
+	umask   fs.FileMode
+	entries int
+	// spellingOf asks a folder which names it takes for one.
+	spellingOf func(*os.Root) (spelling, error)
+	done       Result
+	buf        []byte
+}
+
+// Archive is a tree in depth-first order, root first. Its names come from strangers.
+type Archive interface {
+	Next() (*tar.Header, error)
+	io.Reader
+}
+
+// Result is what a get has written.
+type Result struct {
+	Out     string `json:"out"`
+	Files   int    `json:"files"`
+	Bytes   int64  `json:"bytes"`
+	Skipped int    `json:"skipped_links,omitempty"`
+	Parts   int    `json:"skipped_parts,omitempty"` // files that another get had not finished
+	// LeftOut are entries whose names are one with those of others, where they should go.
+	LeftOut []string `json:"left_out,omitempty"`
+}
+
+// link is made when all files are written: none is ever written through it.
+type link struct{ path, target string }
+
+// run extracts to out, or into out under base if that is a folder and the tree
+// is a file.
+func (x *extraction) run(out, base string) (Result, error) {
+	x.buf, x.umask = make([]byte, copySize), outfile.Umask()
+	h, err := x.tree.Next()
+	if errors.Is(err, io.EOF) {
+		return x.done, errors.New("extract: nothing arrived")
+	}
+	if err != nil {
+		return x.done, err
+	}
+	if h.Typeflag == tar.TypeDir {
+		return x.done, x.folder(h, out)
+	}
+	if x.done.Out, err = placeFile(out, base); err != nil {
+		return x.done, err
+	}
+	if err := x.alone(h); err != nil {
+		return x.done, err
+	}
+	if _, err := x.tree.Next(); !errors.Is(err, io.EOF) {
+		return x.done, errors.Join(err, errors.New("extract: more than one file arrived"))
+	}
+	return x.done, nil
+}
+
+// alone extracts what is no folder, with h as its header, to the name that the user has
+// given it.
+func (x *extraction) alone(h *tar.Header) error {
+	if h.Typeflag == tar.TypeReg {
+		f, err := outfile.Create(x.done.Out, x.options(h))
+		if err != nil {
+			return err
+		}
+		if folder := f.Folder(); folder != nil {
+			defer claim(folder).Close()
+		}
+		return x.fill(f, h)
+	}
+	if h.Typeflag == tar.TypeSymlink && !x.symlinks {
+		return &LinkError{Path: x.done.Out, Target: h.Linkname}
+	}
+	root, err := os.OpenRoot(filepath.Dir(x.done.Out))
+	if err != nil {
+		return err
+	}
+	x.push("", root, nil)
+	defer x.pop(0)
+	return errors.Join(x.one(h, filepath.Base(x.done.Out)), x.makeLinks())
+}
+
+// all extracts the entries below the root.
+func (x *extraction) all() error {
+	for {
+		h, err := x.tree.Next()
+		if errors.Is(err, io.EOF) {
+			return x.makeLinks()
+		}
+		if err != nil {
+			return err
+		}
+		if x.entries++; x.entries > entriesMax {
+			return fmt.Errorf("extract: more than %d entries", entriesMax)
+		}
+		if err := x.entry(h); err != nil {
+			return err
+		}
+	}
+}
+
+func (x *extraction) entry(h *tar.Header) error {
+	if path.IsAbs(h.Name) {
+		return &NameError{Path: h.Name, What: "absolute path"}
+	}
+	if n := len(x.done.LeftOut); n > 0 && strings.HasPrefix(h.Name, x.done.LeftOut[n-1]+"/") {
+		return nil // depth first: all that is in a folder comes right behind it
+	}
+	parent, name := path.Split(strings.TrimSuffix(h.Name, "/"))
+	if err := x.enter(strings.TrimSuffix(parent, "/")); err != nil {
+		return err
+	}
+	if h.Typeflag == tar.TypeReg && outfile.IsTemp(name) {
+		x.done.Parts++
+		return nil
+	}
+	if err := CheckName(name); err != nil {
+		return &NameError{Path: h.Name, What: err.Error()}
+	}
+	taken, err := x.taken(h.Name, name)
+	if err != nil {
+		return err
+	}
+	if taken {
+		x.done.LeftOut = append(x.done.LeftOut, strings.TrimSuffix(h.Name, "/"))
+		return nil
+	}
+	if h.Typeflag == tar.TypeDir {
+		return x.mkdir(h, name)
+	}
+	return x.one(h, name)
+}
+
+// one extracts what is not a folder.
+func (x *extraction) one(h *tar.Header, name string) error {
+	switch h.Typeflag {
+	case tar.TypeReg:
+		return x.file(h, name)
+	case tar.TypeSymlink:
+		if !x.symlinks {
+			x.done.Skipped++
+			return nil
+		}
+		x.links = append(x.links, link{path: path.Join(x.folders[len(x.folders)-1].path, name), target: h.Linkname})
+		return nil
+	default:
+		return fmt.Errorf("extract %s: entry of type %q", h.Name, h.Typeflag)
+	}
+}

@@ -1,0 +1,116 @@
+package extract
+
+import (
+	"archive/tar"
+	"errors"
+	"io"
+	"io/fs"
+	"math"
+	"os"
+	"path/filepath"
+	"time"
+
+	"github.com/p2pnode/p2pnode/directio"
+	"github.com/p2pnode/p2pnode/internal/outfile"
+)
+
+const (
+	// copySize is how many bytes are copied at once.
+	copySize = 1 << 20
+	// Files of directSizeMin bytes or more bypass the page cache, directBuffer bytes at a time:
+	// a large file would evict what others need, while a small one is likely to be read soon.
+	directSizeMin = 64 << 20
+	directBuffer  = 4 << 20
+)
+
+// placeFile is where a file goes: into a folder that is there under its own name, as cp
+// does it.
+func placeFile(out, base string) (string, error) {
+	out = filepath.Clean(out)
+	info, err := os.Stat(out)
+	if errors.Is(err, fs.ErrNotExist) || err == nil && !info.IsDir() {
+		return out, nil
+	}
+	if err != nil {
+		return "", err
+	}
+	if err := CheckName(base); err != nil {
+		return "", &TargetError{Path: out, IsDir: true}
+	}
+	return filepath.Join(out, base), nil
+}
+
+// file writes the current entry under name in the current folder.
+func (x *extraction) file(h *tar.Header, name string) error {
+	f, err := outfile.CreateIn(x.folders[len(x.folders)-1].root, name, x.options(h))
+	if err != nil {
+		return err
+	}
+	return x.fill(f, h)
+}
+
+// options are what was recorded of a file, without setuid, setgid and sticky.
+func (x *extraction) options(h *tar.Header) outfile.Options {
+	o := outfile.Options{Mode: fs.FileMode(h.Mode).Perm(), NoSync: true}
+	if !noTime(h) {
+		o.ModTime = fileTime(h.ModTime)
+	}
+	return o
+}
+
+// fill writes the current entry to f and puts that at its name, or closes it.
+func (x *extraction) fill(f *outfile.File, h *tar.Header) error {
+	defer f.Close()
+	n, err := x.write(f, h.Size)
+	if err != nil {
+		return err
+	}
+	if err := f.Commit(); err != nil {
+		return err
+	}
+	x.done.Files++
+	x.done.Bytes += n
+	return nil
+}
+
+// write writes the current entry, of size bytes, to f.
+func (x *extraction) write(f *outfile.File, size int64) (int64, error) {
+	if size < directSizeMin || f.InPlace() {
+		return io.CopyBuffer(struct{ io.Writer }{io.MultiWriter(f, x.progress)}, x.tree, x.buf)
+	}
+	w := directio.NewWriter(f.File)
+	defer w.Close()
+	buf := make([]byte, directBuffer)
+	for off := int64(0); ; {
+		n, err := io.ReadFull(x.tree, buf)
+		if n > 0 {
+			if err := w.WriteAt([][]byte{buf[:n]}, off); err != nil {
+				return off, err
+			}
+			off += int64(n)
+			x.progress.Write(buf[:n])
+		}
+		if errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) && off == size {
+			return off, nil
+		}
+		if err != nil {
+			return off, err
+		}
+	}
+}
+
+// fileTime is the nearest time that a file can be given: package os counts the nanoseconds since
+// 1970 in 64 bits, and would set some other time without an error.
+func fileTime(t time.Time) time.Time {
+	first, last := time.Unix(0, math.MinInt64), time.Unix(0, math.MaxInt64)
+	switch {
+	case t.Before(first):
+		return first
+	case t.After(last):
+		return last
+	}
+	return t
+}
+
+// noTime reports whether a time was not recorded: tar has no other way to say it.
+func noTime(h *tar.Header) bool { return h.ModTime.Unix() == 0 && h.ModTime.Nanosecond() == 0 }

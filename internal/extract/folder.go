@@ -1,0 +1,150 @@
+package extract
+
+import (
+	"archive/tar"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"strings"
+
+	"github.com/p2pnode/p2pnode/unixfs"
+)
+
+// folder is a directory that is being filled.
+type folder struct {
+	path   string // from the root; "" is the root
+	root   *os.Root
+	lock   io.Closer         // see claim
+	names  map[string]string // see taken
+	header *tar.Header       // what it gets when it is complete; nil if it is the user's
+	// reopened: an earlier get has finished it, and it gets its header whatever happens.
+	reopened bool
+	spelling *spelling // nil until it matters
+}
+
+// placeFolder makes the folder out unless it is there, and reports whether it did.
+func placeFolder(out string) (made bool, err error) {
+	info, err := os.Stat(out)
+	switch {
+	case errors.Is(err, fs.ErrNotExist):
+		return true, os.Mkdir(out, 0o777)
+	case err != nil:
+		return false, err
+	case !info.IsDir():
+		return false, &TargetError{Path: out}
+	}
+	return false, nil
+}
+
+// folder extracts a directory, with h as its header, to out.
+func (x *extraction) folder(h *tar.Header, out string) (err error) {
+	made, err := placeFolder(out)
+	if err != nil {
+		return err
+	}
+	x.done.Out = filepath.Clean(out)
+	root, err := os.OpenRoot(out)
+	if err != nil {
+		return err
+	}
+	reopened := !made && x.reopen(root, h)
+	if !made && !reopened {
+		h = nil
+	}
+	x.push("", root, h)
+	x.folders[0].reopened = reopened
+	defer func() {
+		for i := range x.folders {
+			if f := &x.folders[i]; err != nil && !f.reopened { // it is not complete
+				f.header = nil
+			}
+		}
+		err = errors.Join(err, x.pop(0))
+	}()
+	return x.all()
+}
+
+// enter leaves folders until parent is the current one.
+func (x *extraction) enter(parent string) error {
+	for i := len(x.folders) - 1; i >= 0; i-- {
+		if x.folders[i].path == parent {
+			return x.pop(i + 1)
+		}
+	}
+	return &NameError{Path: parent, What: "entry of a folder that was not announced"}
+}
+
+func (x *extraction) push(path string, root *os.Root, h *tar.Header) {
+	x.folders = append(x.folders, folder{path: path, root: root, lock: claim(root), names: make(map[string]string), header: h})
+}
+
+// pop leaves the folders from number i on. Their times are set last, because
+// filling a folder changes them.
+func (x *extraction) pop(i int) error {
+	var err error
+	for n := len(x.folders) - 1; n >= i; n-- {
+		f := x.folders[n]
+		if f.header != nil {
+			err = errors.Join(err, x.restore(f.root, f.header))
+		}
+		err = errors.Join(err, f.lock.Close(), f.root.Close())
+	}
+	x.folders = x.folders[:i]
+	return err
+}
+
+func (x *extraction) mkdir(h *tar.Header, name string) error {
+	if len(x.folders) >= unixfs.DirDepthMax {
+		return &NameError{Path: h.Name, What: fmt.Sprintf("more than %d folders inside each other", unixfs.DirDepthMax)}
+	}
+	parent := x.folders[len(x.folders)-1].root
+	err := parent.Mkdir(name, 0o777)
+	if err != nil && !errors.Is(err, fs.ErrExist) {
+		return err
+	}
+	if err != nil { // what is there may be a link to another place
+		info, err := parent.Lstat(name)
+		if err != nil {
+			return err
+		}
+		if !info.IsDir() {
+			return fmt.Errorf("extract %s: there is something else of this name", h.Name)
+		}
+	}
+	root, err := parent.OpenRoot(name)
+	if err != nil {
+		return err
+	}
+	x.push(strings.TrimSuffix(h.Name, "/"), root, h)
+	x.folders[len(x.folders)-1].reopened = x.reopen(root, h)
+	return nil
+}
+
+// reopen lets a get write in a folder that an earlier one has finished and made read-only, as
+// h says. It reports whether that was so.
+func (x *extraction) reopen(root *os.Root, h *tar.Header) bool {
+	mode := fs.FileMode(h.Mode).Perm() &^ x.umask
+	info, err := root.Stat(".")
+	if err != nil || mode == 0 || mode&0o200 != 0 || info.Mode().Perm() != mode {
+		return false
+	}
+	return root.Chmod(".", mode|0o200) == nil
+}
+
+// restore gives a folder the mode and time that were recorded, less the umask: a stranger
+// does not open it to others.
+func (x *extraction) restore(root *os.Root, h *tar.Header) error {
+	if mode := fs.FileMode(h.Mode).Perm(); mode != 0 {
+		if err := root.Chmod(".", mode&^x.umask); err != nil {
+			return err
+		}
+	}
+	if noTime(h) {
+		return nil
+	}
+	at := fileTime(h.ModTime)
+	return root.Chtimes(".", at, at)
+}
