@@ -19,11 +19,19 @@ import (
 // FS returns the directory root as a file system, for everything in Go that
 // reads one: templates, http.FileServerFS, fs.WalkDir. What is missing is
 // fetched when it is read; an open file fetches until it is closed.
-func (n *Node) FS(root cid.Cid) fs.FS { return &tree{node: n, root: root} }
+func (n *Node) FS(root cid.Cid) fs.FS { return n.FSContext(context.Background(), root) }
+
+// FSContext is like FS, but stops fetching when ctx ends. Calls that are waiting for the
+// network, reads of open files included, then fail with the error of ctx.
+func (n *Node) FSContext(ctx context.Context, root cid.Cid) fs.FS {
+	return &tree{node: n, root: root, begin: func() (context.Context, context.CancelFunc) { return context.WithCancel(ctx) }}
+}
 
 type tree struct {
 	node *Node
 	root cid.Cid
+	// begin makes the context of one operation, since io/fs passes none.
+	begin func() (context.Context, context.CancelFunc)
 }
 
 var (
@@ -66,7 +74,7 @@ func fsError(err error) error {
 
 // Open implements fs.FS.
 func (t *tree) Open(name string) (fs.File, error) {
-	ctx, cancel := context.WithCancel(context.Background())
+	ctx, cancel := t.begin()
 	s := t.node.Session(ctx)
 	link, err := t.resolve(ctx, s, "open", name)
 	if err != nil {
@@ -86,7 +94,7 @@ func (t *tree) Open(name string) (fs.File, error) {
 
 // Stat implements fs.StatFS.
 func (t *tree) Stat(name string) (fs.FileInfo, error) {
-	ctx, cancel := context.WithCancel(context.Background())
+	ctx, cancel := t.begin()
 	defer cancel()
 	link, err := t.resolve(ctx, t.node.Session(ctx), "stat", name)
 	if err != nil {
@@ -160,7 +168,7 @@ func (d *openDir) ReadDir(count int) ([]fs.DirEntry, error) {
 // list reads all entries: io/fs promises them in order of their names, and a
 // sharded directory keeps them in order of their hashes.
 func (d *openDir) list() error {
-	ctx, cancel := context.WithCancel(context.Background())
+	ctx, cancel := d.tree.begin()
 	defer cancel()
 	s := d.tree.node.Session(ctx)
 	for l, err := range unixfs.List(ctx, s, d.link.Cid) {

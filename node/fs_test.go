@@ -2,6 +2,9 @@ package node_test
 
 import (
 	"bytes"
+	"context"
+	"errors"
+	"io/fs"
 	"testing"
 	"testing/fstest"
 	"time"
@@ -27,5 +30,26 @@ func TestFS(t *testing.T) {
 	}
 	if err := fstest.TestFS(n.FS(root.Cid), files...); err != nil {
 		t.Error(err)
+	}
+}
+
+// A search for content that nobody has ends with the context.
+func TestFSContext(t *testing.T) {
+	n := online(t, node.Options{})
+	missing, err := n.Add(t.Context(), bytes.NewReader([]byte("elsewhere")), node.AddOptions{OnlyHash: true})
+	if err != nil {
+		t.Fatal(err)
+	}
+	for name, call := range map[string]func(fs.FS) (any, error){
+		"ReadFile": func(f fs.FS) (any, error) { return fs.ReadFile(f, "a") },
+		"Stat":     func(f fs.FS) (any, error) { return fs.Stat(f, "a") },
+		"ReadDir":  func(f fs.FS) (any, error) { return fs.ReadDir(f, ".") },
+	} {
+		ctx, cancel := context.WithTimeout(t.Context(), 20*time.Millisecond)
+		_, err := call(n.FSContext(ctx, missing.Cid))
+		cancel()
+		if !errors.Is(err, context.DeadlineExceeded) {
+			t.Errorf("%s: %v", name, err)
+		}
 	}
 }
