@@ -41,9 +41,13 @@ func (r *Relays) SpareRouter(ctx context.Context, h host.Host) {
 
 // tooMany are the connections by the internet beyond passingMax, of those that nobody protects.
 func tooMany(h host.Host) []network.Conn {
+	all := h.Network().Conns()
+	if len(all) <= passingMax { // the usual case; ranking them is most of what an idle node would do
+		return nil
+	}
 	var list []network.Conn
 	n := 0
-	for _, c := range h.Network().Conns() {
+	for _, c := range all {
 		if !manet.IsPublicAddr(c.RemoteMultiaddr()) || isRelayed(c) {
 			continue
 		}
