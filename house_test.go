@@ -25,6 +25,8 @@ var arrows = map[string][]string{
 	"exchange/alarm":         {},
 	"exchange/flow":          {},
 	"exchange/frame":         {"block"},
+	"internal/bitrate":       {},
+	"internal/suggest":       {},
 	"internal/cause":         {},
 	"internal/handshake":     {},
 	"internal/meeting":       {},
@@ -73,7 +75,8 @@ var arrows = map[string][]string{
 	"internal/metrics": {"node", "blockstore/disk", "crdt/replica", "dht", "exchange", "gossip"},
 	"control":          {"internal/outfile", "internal/ticket", "node", "block", "unixfs", "unixfs/build", "unixfs/codec", "exchange", "blockstore/disk", "blockstore/disk/badgerdb", "crdt", "crdt/archive", "crdt/commit", "crdt/replica"}, // names the errors of all
 	"internal/ui":      {},
-	"cmd/p2pnode":      {"node", "gateway", "control", "internal/metrics", "internal/ui", "block", "unixfs", "internal/extract", "internal/outfile", "internal/ticket"},
+	"internal/config":  {"node", "gateway", "internal/bitrate", "internal/outfile", "internal/suggest"},
+	"cmd/p2pnode":      {"internal/config", "internal/bitrate", "node", "gateway", "control", "internal/metrics", "internal/ui", "block", "unixfs", "internal/extract", "internal/outfile", "internal/ticket"},
 
 	"examples/bank":      {"node", "crdt", "crdt/commit", "crdt/replica"},
 	"examples/cqrs":      {"node", "crdt", "crdt/commit", "crdt/replica"},

@@ -1,14 +1,9 @@
 package main
 
 import (
-	"fmt"
-	"os"
-	"path/filepath"
-	"strings"
-
 	"github.com/spf13/cobra"
 
-	"github.com/p2pnode/p2pnode/internal/outfile"
+	"github.com/p2pnode/p2pnode/internal/config"
 )
 
 func configCommand(a *app) *cobra.Command {
@@ -26,27 +21,43 @@ type setJSON struct {
 	Doc     string `json:"doc"`
 }
 
-func (v value) json() setJSON {
-	return setJSON{Key: v.key, Value: v.v, Origin: v.origin, Default: v.missing, Env: v.env(), Doc: v.doc}
+func settingJSON(c *config.Config, s config.Setting) setJSON {
+	return setJSON{Key: s.Key, Value: s.Value(), Origin: c.Origin(s.Key), Default: s.Default, Env: s.Env(), Doc: s.Doc}
 }
 
-// String is the value as get prints and set takes it.
-func (v value) String() string { return show(v.v) }
-
-func show(v any) string {
-	if texts, ok := v.([]string); ok {
-		return strings.Join(texts, ",")
+// alwaysListed reports whether config list --json prints key even if it is not set. Programs
+// compare that list with a saved copy, so this set does not grow.
+func alwaysListed(key string) bool {
+	switch key {
+	case "network", "listen", "bootstrap", "mdns", "psk_file", "gateway", "api", "limit_up", "limit_down", "log_level":
+		return true
 	}
-	return fmt.Sprint(v)
+	return false
+}
+
+// setting returns one setting of an existing repo.
+func (a *app) setting(key string) (setJSON, error) {
+	if _, err := config.Default().Find(key); err != nil { // reported even without a repo
+		return setJSON{}, err
+	}
+	c, err := a.effective()
+	if err != nil {
+		return setJSON{}, err
+	}
+	s, err := c.Find(key)
+	if err != nil {
+		return setJSON{}, err
+	}
+	return settingJSON(c, s), nil
 }
 
 // effective loads the configuration of an existing repo.
-func (a *app) effective() (config, error) {
+func (a *app) effective() (*config.Config, error) {
 	dir, err := a.existing()
 	if err != nil {
 		return nil, err
 	}
-	return loadConfig(dir)
+	return config.Load(dir)
 }
 
 func configGetCommand(a *app) *cobra.Command {
@@ -55,15 +66,11 @@ func configGetCommand(a *app) *cobra.Command {
 		Short: "Print the value that holds",
 		Args:  cobra.ExactArgs(1),
 		RunE: func(_ *cobra.Command, args []string) error {
-			if _, err := findSetting(args[0]); err != nil {
-				return err
-			}
-			c, err := a.effective()
+			v, err := a.setting(args[0])
 			if err != nil {
 				return err
 			}
-			v := c[args[0]]
-			return a.result(v.json(), func() error { return a.println(v.String()) })
+			return a.result(v, func() error { return a.println(config.Format(v.Value)) })
 		},
 	}
 }
@@ -78,16 +85,16 @@ func configListCommand(a *app) *cobra.Command {
 			if err != nil {
 				return err
 			}
-			for _, s := range settings() {
-				v := c[s.key]
-				if a.json && s.isNew() && v.origin == "default" {
-					continue // programs compare the list with one that they have kept
+			for _, s := range c.Settings() {
+				if a.json && !alwaysListed(s.Key) && !c.IsSet(s.Key) {
+					continue
 				}
-				line := fmt.Sprintf("%s = %s", v.key, v)
+				v := settingJSON(c, s)
+				line := v.Key + " = " + config.Format(v.Value)
 				if !a.quiet {
-					line += "  # " + v.origin
+					line += "  # " + v.Origin
 				}
-				if err := a.item(v.json(), line); err != nil {
+				if err := a.item(v, line); err != nil {
 					return err
 				}
 			}
@@ -106,7 +113,7 @@ func configCheckCommand(a *app) *cobra.Command {
 			if err != nil {
 				return err
 			}
-			if _, err := readPSK(c.text("psk_file")); err != nil {
+			if _, err := c.NodeOptions("", nil); err != nil {
 				return err
 			}
 			return a.end()
@@ -120,22 +127,17 @@ func configExplainCommand(a *app) *cobra.Command {
 		Short: "Tell what a key means, its value and where that comes from",
 		Args:  cobra.ExactArgs(1),
 		RunE: func(_ *cobra.Command, args []string) error {
-			s, err := findSetting(args[0])
+			v, err := a.setting(args[0])
 			if err != nil {
 				return err
 			}
-			c, err := a.effective()
-			if err != nil {
-				return err
-			}
-			v := c[s.key]
-			return a.result(v.json(), func() error {
+			return a.result(v, func() error {
 				return a.lines([]string{
-					v.key + ": " + v.doc,
-					"value    " + v.String(),
-					"origin   " + v.origin,
-					"default  " + show(v.missing),
-					"env      $" + v.env(),
+					v.Key + ": " + v.Doc,
+					"value    " + config.Format(v.Value),
+					"origin   " + v.Origin,
+					"default  " + config.Format(v.Default),
+					"env      $" + v.Env,
 				})
 			})
 		},
@@ -149,56 +151,17 @@ func configSetCommand(a *app) *cobra.Command {
 		Long:  "Change a value in config.toml of the repo. Comments and order stay. A running daemon reads it when\nit starts the next time.",
 		Args:  cobra.ExactArgs(2),
 		RunE: func(_ *cobra.Command, args []string) error {
-			s, err := findSetting(args[0])
-			if err != nil {
+			if _, err := config.Parse(args[0], args[1]); err != nil { // reported even without a repo
 				return err
-			}
-			v, err := s.parse(args[1])
-			if err != nil {
-				return invalid("p2pnode config explain "+s.key, "set %s: %v", s.key, err)
-			}
-			if s.key == "psk_file" {
-				v = fromHere(args[1])
 			}
 			dir, err := a.existing()
 			if err != nil {
 				return err
 			}
-			if err := setConfig(filepath.Join(dir, configName), s.key, v); err != nil {
+			if err := config.Save(dir, args[0], args[1]); err != nil {
 				return err
 			}
 			return a.end()
 		},
 	}
-}
-
-// fromHere is the absolute path of a file in the current folder: a daemon is started from
-// another. What is not here is meant to be in the repo.
-func fromHere(name string) string {
-	if _, err := os.Stat(name); err != nil {
-		return name
-	}
-	if path, err := filepath.Abs(name); err == nil {
-		return path
-	}
-	return name
-}
-
-// setConfig changes one key of the file and keeps everything else as it is.
-func setConfig(path, key string, v any) error {
-	if _, err := readConfig(path); err != nil {
-		return err
-	}
-	data, err := readTOML(path)
-	if err != nil && !os.IsNotExist(err) {
-		return err
-	}
-	edited, err := editConfig(string(data), key, v)
-	if err != nil {
-		return err
-	}
-	if _, err := parseConfig(path, []byte(edited)); err != nil {
-		return fmt.Errorf("set %s: the result would not be valid, nothing was changed: %w", key, err)
-	}
-	return outfile.Write(path, []byte(edited), outfile.Options{NewMode: 0o600, FolderOwner: true})
 }

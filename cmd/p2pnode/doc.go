@@ -11,6 +11,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/p2pnode/p2pnode/control"
+	"github.com/p2pnode/p2pnode/internal/config"
 )
 
 func docCommand(a *app) *cobra.Command {
@@ -157,7 +158,7 @@ func docRmCommand(a *app) *cobra.Command {
 func docEditCommand(a *app) *cobra.Command {
 	return a.docAt("edit NAME /PATH", "Make a text be what standard input says, by changing what differs", cobra.ExactArgs(2),
 		func(cmd *cobra.Command, b *backend, args []string) error {
-			text, converted := fromUTF16(a.stdin)
+			text, converted := config.FromUTF16(a.stdin)
 			if converted {
 				a.note("the text is UTF-16, and is kept as UTF-8")
 			}

@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/p2pnode/p2pnode/control"
+	"github.com/p2pnode/p2pnode/internal/config"
 	"github.com/p2pnode/p2pnode/internal/extract"
 )
 
@@ -34,6 +35,7 @@ func (a *app) classify(err error) *control.Error {
 		link   *extract.LinkError
 		target *extract.TargetError
 		path   *fs.PathError
+		conf   *config.Error
 	)
 	e := *control.Explain(err)
 	switch {
@@ -46,6 +48,8 @@ func (a *app) classify(err error) *control.Error {
 		e.Hint = "--symlinks makes it"
 	case errors.As(err, &target):
 		e.Code, e.Hint = control.CodeUsage, "name another place with -o"
+	case errors.As(err, &conf):
+		e.Code, e.Hint = control.CodeConfig, conf.Hint
 	case errors.Is(err, errSignal):
 		e.Code, e.Message, e.Hint = control.CodeInterrupted, "interrupted", ""
 	case e.Code == control.CodeGeneral && errors.As(err, &path) && errors.Is(err, fs.ErrPermission):

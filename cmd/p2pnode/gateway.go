@@ -3,7 +3,6 @@ package main
 import (
 	"context"
 	"errors"
-	"fmt"
 	"log/slog"
 	"net"
 	"strconv"
@@ -40,11 +39,11 @@ func (d *daemon) openGateway() error {
 	if err != nil {
 		return err
 	}
-	domains := d.config.list("gateway_subdomains")
+	domains := d.config.GatewaySubdomains
 	f, err := newGateway(d.node, l, gateway.Options{
 		Hosts:     domains,
-		PathHosts: d.config.list("gateway_hosts"),
-		Sites:     d.config.list("gateway_sites"),
+		PathHosts: d.config.GatewayHosts,
+		Sites:     d.config.GatewaySites,
 		Logger:    d.log,
 		// Who has domains for it wants the redirects that the specification of subdomain
 		// gateways asks for, on localhost as well.
@@ -71,9 +70,8 @@ func (d *daemon) openGateway() error {
 
 // listenGateway listens where it is told to, or says that it does not.
 func (d *daemon) listenGateway() (net.Listener, error) {
-	v := d.config["gateway"]
-	addr := v.v.(string)
-	if d.config.truth("gateway_fixed_port") {
+	addr := d.config.Gateway
+	if d.config.GatewayFixedPort {
 		l, err := gateway.ListenFixed(addr)
 		if err != nil {
 			return nil, invalid("end what has the port, or choose another: p2pnode config explain gateway", "open the gateway: %v", err)
@@ -85,7 +83,7 @@ func (d *daemon) listenGateway() (net.Listener, error) {
 		return nil, err
 	}
 	_, port, _ := net.SplitHostPort(addr) // it was checked
-	if got := strconv.Itoa(l.Addr().(*net.TCPAddr).Port); v.origin != "default" && port != "0" && got != port {
+	if got := strconv.Itoa(l.Addr().(*net.TCPAddr).Port); d.config.IsSet("gateway") && port != "0" && got != port {
 		d.log.Warn("the gateway's port is taken, so it has another; gateway_fixed_port = true makes this an error", "wanted", addr, "has", l.Addr())
 	}
 	return l, nil
@@ -113,22 +111,3 @@ type session struct{ *node.Session }
 
 // Phase implements what gateway.New asks for.
 func (s session) Phase() string { return s.Progress().Phase }
-
-// checkGatewayHost takes names and addresses, and * for all.
-func checkGatewayHost(host string) error {
-	if host == "*" {
-		return nil
-	}
-	if _, err := gateway.ParseHost(host); err != nil {
-		return fmt.Errorf("%q is not the name of a host, such as files.example.org", host)
-	}
-	return nil
-}
-
-// checkGatewayDomain takes names alone: an address has no names below it.
-func checkGatewayDomain(domain string) error {
-	if host, err := gateway.ParseHost(domain); err != nil || net.ParseIP(host) != nil {
-		return fmt.Errorf("%q is not a domain, such as example.org", domain)
-	}
-	return nil
-}

@@ -3,7 +3,6 @@ package main
 import (
 	"context"
 	"errors"
-	"log/slog"
 	"os"
 	"path/filepath"
 	"strings"
@@ -13,6 +12,7 @@ import (
 
 	"github.com/p2pnode/p2pnode/block"
 	"github.com/p2pnode/p2pnode/control"
+	"github.com/p2pnode/p2pnode/internal/config"
 	"github.com/p2pnode/p2pnode/internal/ticket"
 	"github.com/p2pnode/p2pnode/node"
 )
@@ -144,15 +144,11 @@ func (a *app) openFor(ctx context.Context, t ticket.Ticket) (b *backend, drop fu
 
 // optionsFor are those of the configuration, with the ticket's ways into its network.
 func (a *app) optionsFor(dir string, t ticket.Ticket) (o node.Options, err error) {
-	c, err := loadConfig(dir)
+	c, err := config.Load(dir)
 	if err != nil {
 		return o, err
 	}
-	var level slog.Level
-	if err := level.UnmarshalText([]byte(c.text("log_level"))); err != nil {
-		return o, err
-	}
-	o, err = c.nodeOptions(dir, slog.New(slog.NewTextHandler(a.stderr, &slog.HandlerOptions{Level: level})))
+	o, err = c.NodeOptions(dir, a.logger(c))
 	if err == nil && t.Private && len(o.PSK) == 0 {
 		err = invalid("ask who gave you the ticket for the key of that network: psk_file names the file that holds it (p2pnode config explain psk_file)",
 			"the ticket is of a private network, %s, and psk_file is not set", display(t.Network))

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"net"
 
+	"github.com/p2pnode/p2pnode/internal/config"
 	"github.com/p2pnode/p2pnode/internal/metrics"
 )
 
@@ -12,7 +13,7 @@ func (d *daemon) openMetrics() error {
 	if d.metrics == nil {
 		return nil
 	}
-	l, err := net.Listen("tcp", d.config.text("metrics"))
+	l, err := net.Listen("tcp", d.config.Metrics)
 	if err != nil {
 		return fmt.Errorf("serve metrics: %w", err)
 	}
@@ -22,8 +23,8 @@ func (d *daemon) openMetrics() error {
 }
 
 // newMetrics returns nil when the configuration wants none.
-func newMetrics(c config) *metrics.Metrics {
-	if c.text("metrics") == off {
+func newMetrics(c *config.Config) *metrics.Metrics {
+	if c.Metrics == config.Off {
 		return nil
 	}
 	return metrics.New(thisBuild().Version)

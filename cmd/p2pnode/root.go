@@ -8,6 +8,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/p2pnode/p2pnode/control"
+	"github.com/p2pnode/p2pnode/internal/config"
 )
 
 // newRoot makes the command with all its commands.
@@ -162,8 +163,8 @@ func completeArgs(cmd *cobra.Command, args []string, _ string) ([]string, cobra.
 		return nil, cobra.ShellCompDirectiveDefault
 	case strings.Contains(cmd.Use, "KEY") && len(args) == 0:
 		var keys []string
-		for _, s := range settings() {
-			keys = append(keys, s.key+"\t"+s.doc)
+		for _, s := range config.Default().Settings() {
+			keys = append(keys, s.Key+"\t"+s.Doc)
 		}
 		return keys, cobra.ShellCompDirectiveNoFileComp
 	}

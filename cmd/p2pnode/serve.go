@@ -13,6 +13,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/p2pnode/p2pnode/control"
+	"github.com/p2pnode/p2pnode/internal/config"
 	"github.com/p2pnode/p2pnode/internal/metrics"
 	"github.com/p2pnode/p2pnode/node"
 )
@@ -21,7 +22,7 @@ import (
 type daemon struct {
 	node   *node.Node
 	dir    string
-	config config
+	config *config.Config
 	log    *slog.Logger
 	stop   func() // asks it to end
 
@@ -43,7 +44,7 @@ type face struct {
 // open makes the faces that the configuration asks for. They listen already,
 // so that nobody is turned away between ready and the first accept.
 func (d *daemon) open() error {
-	if d.config.text("gateway") != off {
+	if d.config.Gateway != config.Off {
 		if err := d.openGateway(); err != nil {
 			return err
 		}
@@ -57,7 +58,7 @@ func (d *daemon) open() error {
 		Status: control.Status{
 			Version: thisBuild().Version,
 			Repo:    d.dir,
-			Network: d.config.text("network"),
+			Network: d.config.Network,
 			Gateway: d.gatewayURL,
 		},
 	}
@@ -68,7 +69,7 @@ func (d *daemon) open() error {
 		return err
 	}
 	d.faces = append(d.faces, face{control.Server(control.New(d.node, o)), l})
-	if addr := d.config.text("api"); addr != off {
+	if addr := d.config.API; addr != config.Off {
 		return d.openAPI(addr, o)
 	}
 	return nil

@@ -11,6 +11,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/p2pnode/p2pnode/control"
+	"github.com/p2pnode/p2pnode/internal/config"
 	"github.com/p2pnode/p2pnode/node"
 )
 
@@ -93,11 +94,11 @@ func (a *app) serving(ctx context.Context, f func(context.Context, *backend) err
 	} else if !errors.Is(err, node.ErrNoRepo) {
 		return err
 	}
-	c, err := loadConfig(dir)
+	c, err := config.Load(dir)
 	if err != nil {
 		return err
 	}
-	c.turnOff("gateway", "api", "metrics")
+	c.Gateway, c.API, c.Metrics = config.Off, config.Off, config.Off
 	ctx, stop := context.WithCancel(ctx)
 	defer stop()
 	d, err := a.daemonOpen(ctx, stop, dir, c)
@@ -117,15 +118,6 @@ func (a *app) serving(ctx context.Context, f func(context.Context, *backend) err
 		err = a.end()
 	}
 	return errors.Join(err, b.Close(), <-served, d.close())
-}
-
-// turnOff turns settings off, whatever the configuration says.
-func (c config) turnOff(keys ...string) {
-	for _, key := range keys {
-		v := c[key]
-		v.v = off
-		c[key] = v
-	}
 }
 
 // shareName is what a path is called by default.

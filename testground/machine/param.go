@@ -6,6 +6,8 @@ import (
 	"strconv"
 	"strings"
 	"time"
+
+	"github.com/p2pnode/p2pnode/internal/bitrate"
 )
 
 // Param is a parameter of a scenario. Every one has a default.
@@ -98,18 +100,4 @@ func (r *Run) duration(name string) time.Duration {
 }
 
 // rate reads bits per second: a number with kbit, mbit, gbit or nothing.
-func (r *Run) rate(name string) int {
-	return read(r, name, func(s string) (int, error) {
-		number, unit := strings.ToLower(s), 1.0
-		for suffix, u := range map[string]float64{"kbit": 1e3, "mbit": 1e6, "gbit": 1e9} {
-			if rest, ok := strings.CutSuffix(number, suffix); ok {
-				number, unit = rest, u
-			}
-		}
-		v, err := strconv.ParseFloat(number, 64)
-		if err != nil || !(v >= 0 && v*unit <= 1e12) {
-			return 0, fmt.Errorf("%q is not a rate such as 20mbit", s)
-		}
-		return int(v * unit), nil
-	})
-}
+func (r *Run) rate(name string) int { return read(r, name, bitrate.ParseBits) }

@@ -1,4 +1,4 @@
-package main
+package config
 
 import (
 	"bufio"
@@ -17,7 +17,7 @@ func readText(path string) ([]byte, error) {
 		return nil, err
 	}
 	data = bytes.TrimPrefix(data, []byte("\xef\xbb\xbf"))
-	r, _ := fromUTF16(bytes.NewReader(data))
+	r, _ := FromUTF16(bytes.NewReader(data))
 	if data, err = io.ReadAll(r); err != nil {
 		return nil, err
 	}
@@ -27,9 +27,9 @@ func readText(path string) ([]byte, error) {
 	return data, nil
 }
 
-// fromUTF16 reads r as UTF-8 if it begins with the mark of UTF-16, and tells whether it does.
+// FromUTF16 reads r as UTF-8 if it begins with the mark of UTF-16, and reports whether it does.
 // Everything else is left as it is.
-func fromUTF16(r io.Reader) (io.Reader, bool) {
+func FromUTF16(r io.Reader) (io.Reader, bool) {
 	buf := bufio.NewReader(r)
 	start, _ := buf.Peek(2) // what goes wrong is for whoever reads on
 	if mark := string(start); mark != "\xff\xfe" && mark != "\xfe\xff" {

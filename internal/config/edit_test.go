@@ -1,4 +1,4 @@
-package main
+package config
 
 import (
 	"testing"
@@ -26,7 +26,7 @@ func TestSuggest(t *testing.T) {
 		"netwrk": `did you mean "network"?`, "psk-file": `did you mean "psk_file"?`, "Gateway": `did you mean "gateway"?`,
 		"zzzzzzzzzzz": "p2pnode config list shows all keys",
 	} {
-		if got := suggest(key); got != want {
+		if got := suggestKey(key); got != want {
 			t.Errorf("%s: %s", key, got)
 		}
 	}
@@ -36,7 +36,7 @@ func FuzzEditConfig(f *testing.F) {
 	f.Add("network = 'a' # b\nlisten = [\n'/ip4/1.2.3.4/tcp/1',\n]\n", "v")
 	f.Add("mdns = true", "\x00\n'\"")
 	f.Fuzz(func(t *testing.T, text, v string) {
-		before, err := parseConfig("c", []byte(text))
+		before, err := parseFile("c", []byte(text))
 		if err != nil || !utf8.ValidString(v) {
 			return
 		}
@@ -44,9 +44,9 @@ func FuzzEditConfig(f *testing.F) {
 		if err != nil {
 			return
 		}
-		after, err := parseConfig("c", []byte(edited))
+		after, err := parseFile("c", []byte(edited))
 		if err != nil {
-			return // setConfig refuses it then
+			return // Save refuses it then
 		}
 		if after["network"] != v || len(after) < len(before) {
 			t.Errorf("%q with %q: %q", text, v, edited)

@@ -1,4 +1,4 @@
-package main
+package config
 
 import (
 	"strings"
@@ -33,7 +33,7 @@ func editConfig(text, key string, v any) (string, error) {
 	return text + string(line), nil
 }
 
-// assigns tells whether a line gives key a value.
+// assigns reports whether a line gives key a value.
 func assigns(line, key string) bool {
 	name, _, ok := strings.Cut(line, "=")
 	return ok && strings.Trim(strings.TrimSpace(name), `"'`) == key

@@ -1,4 +1,4 @@
-package main
+package config
 
 import (
 	"os"
@@ -87,7 +87,7 @@ func TestReadTOML(t *testing.T) {
 		if err := os.WriteFile(path, []byte(data), 0o600); err != nil {
 			t.Fatal(err)
 		}
-		if got, err := readConfig(path); err != nil || got["network"] != want {
+		if got, err := readFile(path); err != nil || got["network"] != want {
 			t.Errorf("%q: got %q, %v", data, got, err)
 		}
 	}

@@ -1,0 +1,168 @@
+// Package config reads and edits the daemon's configuration. A flag overrides the
+// environment, which overrides config.toml in the repo, which overrides the default.
+//
+// To add a setting, give Config a field and Config.Settings a row; the flag, the
+// environment variable and the config commands follow from that row.
+//
+// Invariant: every value that Load or ApplyFlags stores has passed its setting's check.
+package config
+
+import (
+	"cmp"
+	"fmt"
+	"log/slog"
+	"os"
+	"path/filepath"
+
+	"github.com/p2pnode/p2pnode/node"
+)
+
+// Off is the address of a service that is turned off.
+const Off = "off"
+
+// Config holds the value of every setting. Settings documents the fields.
+type Config struct {
+	Network      string
+	Listen       []string
+	Bootstrap    []string
+	MDNS         bool
+	NATTraversal bool
+	Relay        bool
+	Announce     []string
+	PortMapping  bool
+	PSKFile      string
+
+	Gateway           string
+	GatewayFixedPort  bool
+	GatewayHosts      []string
+	GatewaySubdomains []string
+	GatewaySites      []string
+	API               string
+
+	LimitUp    string
+	LimitDown  string
+	StorageMax string
+
+	Metrics  string
+	LogLevel string
+
+	origins map[string]string // by key; defaults have no entry
+}
+
+// Default returns the configuration in which nothing is set.
+func Default() *Config {
+	c := &Config{origins: make(map[string]string)}
+	for _, s := range c.Settings() {
+		s.store(s.Default)
+	}
+	return c
+}
+
+// Settings returns all settings, bound to the fields of c, in the order they are listed.
+func (c *Config) Settings() []Setting {
+	return []Setting{
+		{"network", &c.Network, "p2pnode", "name of the network to join; ipfs is the public one", checkNetwork},
+		{"listen", &c.Listen, []string(nil), "multiaddrs to listen on; empty means TCP and QUIC on port 4101, or any if it is taken", checkAddr},
+		{"bootstrap", &c.Bootstrap, []string(nil), "multiaddrs with /p2p/ID of peers to join the network by", checkPeerAddr},
+		{"mdns", &c.MDNS, true, "look for peers on the local network", nil},
+		{"nat_traversal", &c.NATTraversal, true, "use relays and hole punching to be reachable behind a router", nil},
+		{"relay", &c.Relay, false, "carry connections for peers of the network that are behind routers; needs a public address", nil},
+		{"announce", &c.Announce, []string(nil), "multiaddrs to tell others beside those that are found: a forwarded port, a machine behind 1:1 NAT", checkAddr},
+		{"port_mapping", &c.PortMapping, false, "ask the router to forward a port, by UPnP or NAT-PMP", nil},
+		{"psk_file", &c.PSKFile, "", "file with the 32-byte key, in hex, of a private network", nil},
+		{"gateway", &c.Gateway, "127.0.0.1:8080", "host:port of the HTTP gateway, the next free port if it is taken; off for none", checkListen},
+		{"gateway_fixed_port", &c.GatewayFixedPort, false, "fail if the gateway's port is taken, instead of using the next", nil},
+		{"gateway_hosts", &c.GatewayHosts, []string(nil), "names under which the gateway serves files, such as files.example.org behind a reverse proxy; * for all", checkGatewayHost},
+		{"gateway_subdomains", &c.GatewaySubdomains, []string(nil), "domains with a DNS record for all names below, where each site has an origin of its own: CID.ipfs.example.org", checkGatewayDomain},
+		{"gateway_sites", &c.GatewaySites, []string(nil), "domains whose DNSLink the gateway serves as a website; * for all", checkGatewayHost},
+		{"api", &c.API, Off, "loopback host:port of the control API beside its socket; off for none", checkAPI},
+		{"metrics", &c.Metrics, Off, "host:port that serves /metrics for Prometheus, /healthz and /readyz; off for none", checkListen},
+		{"limit_up", &c.LimitUp, "0", "how fast blocks are sent to peers beyond the local network, such as 2mbit or 1MB; 0 is unlimited", checkLimit},
+		{"limit_down", &c.LimitDown, "0", "how fast blocks are received from peers beyond the local network; 0 is unlimited", checkLimit},
+		{"storage_max", &c.StorageMax, "", "how much disk blocks may take, such as 50GB; what nobody has pinned makes room. If empty, that may take a tenth of the disk, and pins all of it", checkStorage},
+		{"log_level", &c.LogLevel, "warn", "debug, info, warn or error", checkLevel},
+	}
+}
+
+// Load reads the environment and the configuration file of the repo in dir, which need not exist.
+func Load(dir string) (*Config, error) {
+	path := filepath.Join(dir, fileName)
+	file, err := readFile(path)
+	if err != nil {
+		return nil, err
+	}
+	c := Default()
+	for _, s := range c.Settings() {
+		if raw, ok := file[s.Key]; ok {
+			if err := s.set(raw); err != nil {
+				return nil, invalid(s.hint(), "read %s: %s: %v", path, s.Key, err)
+			}
+			c.origins[s.Key] = path
+		}
+	}
+	c.PSKFile = locate(dir, c.PSKFile)
+	for _, s := range c.Settings() {
+		if text := os.Getenv(s.Env()); text != "" {
+			if err := s.parse(text); err != nil {
+				return nil, invalid(s.hint(), "read $%s: %v", s.Env(), err)
+			}
+			c.origins[s.Key] = "$" + s.Env()
+		}
+	}
+	return c, nil
+}
+
+// IsSet reports whether a flag, the environment or the file sets key.
+func (c *Config) IsSet(key string) bool { return c.origins[key] != "" }
+
+// Origin returns the flag, variable or file that sets key, or "default".
+func (c *Config) Origin(key string) string { return cmp.Or(c.origins[key], "default") }
+
+// Level returns LogLevel parsed.
+func (c *Config) Level() (l slog.Level) {
+	_ = l.UnmarshalText([]byte(c.LogLevel)) // checked when set
+	return l
+}
+
+// StorageBytes returns StorageMax in bytes, or 0 if there is no limit.
+func (c *Config) StorageBytes() int64 {
+	n, _ := parseStorage(c.StorageMax) // checked when set
+	return n
+}
+
+// NodeOptions returns the options of a node with the repo in dir. It reads PSKFile.
+func (c *Config) NodeOptions(dir string, log *slog.Logger) (node.Options, error) {
+	psk, err := readPSK(c.PSKFile)
+	up, _ := ParseLimit(c.LimitUp) // checked when set
+	down, _ := ParseLimit(c.LimitDown)
+	o := node.Options{
+		Repo:           dir,
+		Network:        c.Network,
+		Bootstrap:      c.Bootstrap,
+		NoMDNS:         !c.MDNS,
+		NoNATTraversal: !c.NATTraversal,
+		Relay:          c.Relay,
+		Announce:       c.Announce,
+		PortMapping:    c.PortMapping,
+		PSK:            psk,
+		Limits:         node.Limits{UpBytesPerSec: up, DownBytesPerSec: down},
+		StorageMax:     c.StorageBytes(),
+		Logger:         log,
+	}
+	if len(c.Listen) > 0 { // to a node, an empty list means listening on nothing
+		o.Listen = c.Listen
+	}
+	return o, err
+}
+
+// An Error describes an invalid configuration.
+type Error struct {
+	Message string
+	Hint    string // what to do; may be empty
+}
+
+func (e *Error) Error() string { return e.Message }
+
+func invalid(hint, format string, args ...any) error {
+	return &Error{Message: fmt.Sprintf(format, args...), Hint: hint}
+}
