@@ -88,6 +88,8 @@ type Options struct {
 	// Ban is told of a peer that has sent what no honest peer does, and decides whether to
 	// disconnect it and keep it away. It returns at once. Default: the exchange does so for an hour.
 	Ban func(peer.ID)
+	// OnSend observes the blocks that are served. Default: none.
+	OnSend SendObserver
 	// Logger gets what an operator may want to know. Default: discarded.
 	Logger *slog.Logger
 	// UnsavedSizeMax is how many bytes of blocks may wait for the store before

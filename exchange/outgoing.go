@@ -4,6 +4,7 @@ import (
 	"context"
 
 	"github.com/ipfs/go-cid"
+	"github.com/libp2p/go-libp2p/core/peer"
 )
 
 // Copier copies the bytes of blocks that go to a peer. It need not hash them, which costs more
@@ -19,6 +20,7 @@ type Copier interface {
 type outgoing struct {
 	x      *Exchange
 	copied []byte
+	ended  []func() // from Options.OnSend
 }
 
 func (x *Exchange) outgoing() *outgoing {
@@ -26,6 +28,17 @@ func (x *Exchange) outgoing() *outgoing {
 		return o
 	}
 	return &outgoing{x: x}
+}
+
+// readFor is read for a block that is about to be written to p.
+func (o *outgoing) readFor(ctx context.Context, p peer.ID, c cid.Cid) ([]byte, error) {
+	data, err := o.read(ctx, c)
+	if err == nil && o.x.o.OnSend != nil {
+		if ended := o.x.o.OnSend(p, c, len(data)); ended != nil {
+			o.ended = append(o.ended, ended)
+		}
+	}
+	return data, err
 }
 
 // read returns the bytes of a block, which are valid until done.
@@ -43,6 +56,9 @@ func (o *outgoing) read(ctx context.Context, c cid.Cid) ([]byte, error) {
 
 // done ends the reply, once it is written.
 func (o *outgoing) done() {
-	o.copied = o.copied[:0]
+	for _, ended := range o.ended {
+		ended()
+	}
+	o.copied, o.ended = o.copied[:0], nil
 	o.x.idle.Put(o)
 }

@@ -88,7 +88,7 @@ func (x *Exchange) serve(ctx context.Context, r *remote, a swap.Serve) {
 	out := x.outgoing()
 	defer out.done()
 	for _, c := range a.Cids {
-		data, err := out.read(ctx, c)
+		data, err := out.readFor(ctx, a.Peer, c)
 		if err != nil {
 			x.log.Debug("read block to serve", "cid", c, "err", err)
 			e.Missing = append(e.Missing, c)

@@ -35,6 +35,7 @@ type Session struct {
 	from       map[peer.ID]int64 // bytes of it that came, by peer
 	by         cid.Cid           // see SearchBy
 	root       cid.Cid           // of the DAG that it fetches; undefined if it fetches none
+	observer   func(peer.ID, cid.Cid, int)
 }
 
 var (
@@ -300,6 +301,9 @@ func (x *Exchange) deliver(b block.Block, from peer.ID, sessions []uint64) int64
 
 // count notes that a block was received. Exchange.mu is held.
 func (s *Session) count(b block.Block, from peer.ID) {
+	if s.observer != nil {
+		s.observer(from, b.Cid(), b.Size())
+	}
 	s.blocks.Add(1)
 	s.bytes.Add(int64(b.Size()))
 	if _, known := s.from[from]; known || len(s.from) < sourcesMax {

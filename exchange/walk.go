@@ -141,7 +141,7 @@ func (x *Exchange) serveLeaves(ctx context.Context, m *member, a swarm.Serve) {
 	out := x.outgoing()
 	defer out.done()
 	for i, c := range a.Cids {
-		data, err := out.read(ctx, c)
+		data, err := out.readFor(ctx, a.Peer, c)
 		if err != nil {
 			x.log.Debug("read leaf to serve", "cid", c, "err", err)
 			e.Missing = append(e.Missing, a.Numbers[i])
