@@ -130,7 +130,19 @@ func (c *committer) gather(first *request) []*request {
 	return group
 }
 
+// serve commits a group. If there is no room for all of it, each request is judged alone: a Put
+// must neither fail for the size of its neighbours nor follow a compaction into the reserve.
 func (c *committer) serve(group []*request) {
+	var need int64
+	for _, r := range group {
+		need += SpaceFor(r.blocks)
+	}
+	if len(group) > 1 && c.s.checkSpace(need, false) != nil {
+		for i := range group {
+			c.serve(group[i : i+1])
+		}
+		return
+	}
 	err := c.commit(group)
 	c.groups.Add(1)
 	for _, r := range group {
@@ -206,7 +218,6 @@ func (c *committer) tidy(r *request) error {
 // in the order of the requests.
 type batch struct {
 	blocks  []block.Block
-	bytes   int64 // of their data
 	changes []index.Change
 	places  []*index.Location // where each block will be; a change's to
 	urgent  bool              // compaction is among them, which may use the reserve
@@ -251,7 +262,6 @@ func (c *committer) plan(group []*request) (*batch, error) {
 				b.urgent = true
 			}
 			b.blocks, b.places, b.changes = append(b.blocks, blk), append(b.places, to), append(b.changes, ch)
-			b.bytes += int64(blk.Size())
 			now[mhs[i]] = true
 		}
 		for _, ch := range r.changes {
@@ -265,7 +275,7 @@ func (c *committer) plan(group []*request) (*batch, error) {
 // write appends the batch's blocks to the active segment, durably. On a full
 // disk nothing changes; any other error breaks the store.
 func (c *committer) write(b *batch) error {
-	if err := c.s.checkSpace(b.bytes+int64(len(b.blocks))*segment.SectionHeaderMax, b.urgent); err != nil {
+	if err := c.s.checkSpace(SpaceFor(b.blocks), b.urgent); err != nil {
 		return fmt.Errorf("put %d blocks: %w", len(b.blocks), err)
 	}
 	for from := 0; from < len(b.blocks); {
@@ -334,6 +344,7 @@ func (c *committer) begin() error {
 		return c.fail(err)
 	}
 	c.active, c.end = w, index.Position{Segment: c.end.Segment + 1, Offset: w.End()}
+	c.s.reads.now.Store(c.end.Segment)
 	return nil
 }
 

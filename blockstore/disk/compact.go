@@ -42,19 +42,24 @@ const (
 // what the index needs. It gives up a part of a segment only when the index says
 // that nothing in it is alive, and lists the whole index to be sure that it knows.
 func (s *Store) Compact(ctx context.Context) (CompactResult, error) {
+	return s.CompactFor(ctx, compactBytesMax)
+}
+
+// CompactFor is like Compact, but counts the disk as full until it has room for need bytes.
+func (s *Store) CompactFor(ctx context.Context, need int64) (CompactResult, error) {
 	var res CompactResult
 	if err := s.enterWrite(ctx); err != nil {
 		return res, err
 	}
 	defer s.leave()
-	if s.frozen.Load() {
-		return res, fmt.Errorf("compact: %w", ErrFrozen)
-	}
 	s.compacting.Lock()
 	defer s.compacting.Unlock()
+	if s.Frozen() != nil {
+		return res, fmt.Errorf("compact: %w", ErrFrozen)
+	}
 	tried := make(map[uint32]bool)
 	for {
-		victims := s.victims(tried)
+		victims := s.victims(tried, need)
 		if len(victims) == 0 {
 			return res, nil
 		}
@@ -75,8 +80,8 @@ type victim struct {
 
 // victims returns those to rewrite next: all that are dead altogether, or else some
 // of the others, with the least to copy first. None is returned twice.
-func (s *Store) victims(tried map[uint32]bool) []*victim {
-	full := s.checkSpace(compactBytesMax, false) != nil
+func (s *Store) victims(tried map[uint32]bool, need int64) []*victim {
+	full := s.checkSpace(need, false) != nil
 	var gone, worth []*victim
 	for _, n := range s.segs.Numbers() {
 		v := &victim{number: n, dead: s.dead(n)}

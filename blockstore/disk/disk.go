@@ -160,14 +160,14 @@ type Store struct {
 	refusal  error  // why it is read-only, if not for the file system
 	scratch  string // temporary copy of the index of a read-only store
 
-	segs   *segment.Set
-	index  *index.Index
-	cache  *cache
-	recent recent // what was read since Oldest was called
+	segs  *segment.Set
+	index *index.Index
+	cache *cache
+	reads reads
 
-	committer  *committer  // nil if read-only
-	compacting sync.Mutex  // held by the one compaction at a time
-	frozen     atomic.Bool // nothing is compacted, see Freeze
+	committer  *committer                    // nil if read-only
+	compacting sync.Mutex                    // held by the one compaction at a time
+	frozen     atomic.Pointer[chan struct{}] // set during Freeze, and closed at its end
 
 	gate   sync.Mutex     // guards closed, and with it the growth of ops
 	closed bool           // operations may not begin any more
@@ -241,6 +241,7 @@ func (s *Store) open(ctx context.Context) error {
 	if s.readOnly {
 		return nil
 	}
+	s.reads.now.Store(active.Segment)
 	s.committer = newCommitter(s, active)
 	go s.committer.run()
 	return nil

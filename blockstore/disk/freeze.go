@@ -25,13 +25,27 @@ func (s *Store) Freeze(ctx context.Context, f func() error) error {
 		return err
 	}
 	defer s.leave()
-	if !s.frozen.CompareAndSwap(false, true) {
+	thawed := make(chan struct{})
+	defer close(thawed)
+	if !s.frozen.CompareAndSwap(nil, &thawed) {
 		return ErrFrozen
 	}
-	defer s.frozen.Store(false)
-	s.compacting.Lock() // one that runs comes to its end
-	defer s.compacting.Unlock()
+	defer s.frozen.Store(nil)
+	s.awaitCompaction()
 	return f()
+}
+
+func (s *Store) awaitCompaction() {
+	s.compacting.Lock()
+	defer s.compacting.Unlock()
+}
+
+// Frozen returns a channel that is closed when the running Freeze ends, or nil if none is running.
+func (s *Store) Frozen() <-chan struct{} {
+	if thawed := s.frozen.Load(); thawed != nil {
+		return *thawed
+	}
+	return nil
 }
 
 // Segments returns those that there are, the last one first. Compaction copies to the last one: so whoever

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"iter"
+	"maps"
 	"slices"
 	"sync/atomic"
 
@@ -37,11 +38,9 @@ func (s *Store) Shortage(need int64) int64 {
 	return max(need+reserve, need+reserve+s.floor(r.total)-r.free)
 }
 
-// Oldest yields blocks that may go, as mayGo says, until they come to want bytes or
-// there are no more: first those of the segments that were begun first, which are the
-// least recently stored, or copied by compaction. What was read since the last call is
-// left out, as long as there is enough without it; compaction then copies it to the
-// last segment, where it is young again, also after a restart.
+// Oldest yields the least recently used of the blocks that mayGo accepts, until they come to
+// want bytes or there are no more. A block is used when it is stored, read, or copied by
+// compaction. Reads are remembered only until the store is closed.
 //
 // Like All it ends with an error if the listing is not complete.
 func (s *Store) Oldest(ctx context.Context, want int64, mayGo func(cid.Cid) bool) iter.Seq2[cid.Cid, error] {
@@ -51,14 +50,10 @@ func (s *Store) Oldest(ctx context.Context, want int64, mayGo func(cid.Cid) bool
 			return
 		}
 		defer s.leave()
-		defer s.recent.forget()
-		unread, all := make(map[uint32]int64), make(map[uint32]int64) // bytes that may go, by segment
+		sizes := make(map[rank]int64)
 		err := s.index.Each(func(e index.Entry) bool {
 			if mayGo(e.Cid()) {
-				all[e.Segment] += e.SectionSize()
-				if !s.recent.has(e.Multihash) {
-					unread[e.Segment] += e.SectionSize()
-				}
+				sizes[s.reads.rank(e)] += e.SectionSize()
 			}
 			return ctx.Err() == nil
 		})
@@ -69,15 +64,10 @@ func (s *Store) Oldest(ctx context.Context, want int64, mayGo func(cid.Cid) bool
 			yield(cid.Undef, fmt.Errorf("list the oldest blocks: %w", err))
 			return
 		}
-		last, enough := lastNeeded(unread, want)
-		spare := s.recent.has
-		if !enough {
-			last, _ = lastNeeded(all, want)
-			spare = func(string) bool { return false }
-		}
+		last := lastNeeded(sizes, want)
 		more := true
 		err = s.index.Each(func(e index.Entry) bool {
-			if e.Segment <= last && !spare(e.Multihash) && mayGo(e.Cid()) {
+			if s.reads.rank(e) <= last && mayGo(e.Cid()) {
 				more = yield(e.Cid(), nil)
 			}
 			return more && ctx.Err() == nil
@@ -103,49 +93,45 @@ func (s *Store) SizeOf(ctx context.Context, which func(cid.Cid) bool) (sum int64
 	return sum, errors.Join(err, ctx.Err())
 }
 
-// lastNeeded returns the first segment up to which there are want bytes; or the last
-// of all, and false.
-func lastNeeded(bytes map[uint32]int64, want int64) (last uint32, enough bool) {
-	numbers := make([]uint32, 0, len(bytes))
-	for n := range bytes {
-		numbers = append(numbers, n)
-	}
-	slices.Sort(numbers)
-	for _, n := range numbers {
-		last = n
-		if want -= bytes[n]; want <= 0 {
-			return last, true
+// lastNeeded returns the lowest rank up to which there are want bytes, or else the highest.
+func lastNeeded(sizes map[rank]int64, want int64) (last rank) {
+	for _, last = range slices.Sorted(maps.Keys(sizes)) {
+		if want -= sizes[last]; want <= 0 {
+			break
 		}
 	}
-	return last, false
+	return last
 }
 
-// recent remembers roughly which blocks were read: a block that was not is taken for
-// one that was now and then, which only spares it once.
-type recent [1 << 15]atomic.Uint64
+// rank orders blocks for eviction: by the time of their last use (upper half), then by their
+// segment (lower half), so that neighbours go together and leave little to compact.
+type rank uint64
 
-func (r *recent) bit(mh string) (word *atomic.Uint64, bit uint64) {
-	var h uint32
-	for i := range min(4, len(mh)) { // the end of a digest is as good as a hash of it
-		h = h<<8 | uint32(mh[len(mh)-1-i])
+// reads remembers when blocks were last read, with the number of the active segment as the clock.
+// Its size is fixed: a block that loses its slot to another counts as not read.
+type reads struct {
+	now   atomic.Uint32
+	slots [1 << 18]atomic.Uint64 // a tag of the block (upper half) and the time (lower half)
+}
+
+func (r *reads) slot(mh string) (slot *atomic.Uint64, tag uint64) {
+	var h uint64
+	for i := range min(8, len(mh)) { // the end of a digest is as good as a hash of it
+		h = h<<8 | uint64(mh[len(mh)-1-i])
 	}
-	return &r[h>>6%uint32(len(r))], 1 << (h & 63)
+	return &r.slots[h%uint64(len(r.slots))], h >> 32
 }
 
-func (r *recent) note(mh string) {
-	word, bit := r.bit(mh)
-	if word.Load()&bit == 0 {
-		word.Or(bit)
+func (r *reads) note(mh string) {
+	slot, tag := r.slot(mh)
+	slot.Store(tag<<32 | uint64(r.now.Load()+1)) // later than all that is stored so far
+}
+
+func (r *reads) rank(e index.Entry) rank {
+	used := e.Segment
+	slot, tag := r.slot(e.Multihash)
+	if read := slot.Load(); read>>32 == tag {
+		used = max(used, uint32(read))
 	}
-}
-
-func (r *recent) has(mh string) bool {
-	word, bit := r.bit(mh)
-	return word.Load()&bit != 0
-}
-
-func (r *recent) forget() {
-	for i := range r {
-		r[i].Store(0)
-	}
+	return rank(used)<<32 | rank(e.Segment)
 }

@@ -41,7 +41,7 @@ func (s *Store) Get(ctx context.Context, c cid.Cid) (block.Block, error) {
 		if !held {
 			return block.Block{}, &block.NotFoundError{Cid: c}
 		}
-		s.recent.note(mh)
+		s.reads.note(mh)
 		if b, ok := s.cache.get(mh); ok {
 			if b.Cid().Equals(c) {
 				return b, nil
@@ -73,7 +73,7 @@ func (s *Store) Copy(dst []byte, c cid.Cid) (_ []byte, ok bool) {
 	if err != nil || !held || l.Sum == 0 {
 		return dst, false
 	}
-	s.recent.note(mh)
+	s.reads.note(mh)
 	if b, ok := s.cache.get(mh); ok {
 		return append(dst, b.RawData()...), true
 	}

@@ -5,7 +5,9 @@ import (
 	"fmt"
 	"os"
 
+	"github.com/p2pnode/p2pnode/block"
 	"github.com/p2pnode/p2pnode/blockstore/disk/index"
+	"github.com/p2pnode/p2pnode/blockstore/disk/segment"
 	"github.com/p2pnode/p2pnode/blockstore/disk/volume"
 )
 
@@ -14,6 +16,14 @@ import (
 // stops well before that (see index.SpaceMin), and keeps a ballast to throw off
 // should others fill the disk.
 const ballastSize = 2 * index.UpdateSpaceMin
+
+// SpaceFor returns how many bytes a Put of the blocks needs at most.
+func SpaceFor(blocks []block.Block) (need int64) {
+	for _, b := range blocks {
+		need += int64(b.Size()) + segment.SectionHeaderMax
+	}
+	return need
+}
 
 // checkSpace fails with ErrFull if need bytes more would leave too little.
 // Urgent writes free space in the end, and may use the reserve but for what the
