@@ -2,12 +2,12 @@ package node
 
 import (
 	"context"
-	"fmt"
 	"time"
 
 	"github.com/ipfs/go-cid"
 
 	"github.com/p2pnode/p2pnode/block"
+	"github.com/p2pnode/p2pnode/blockstore/disk"
 )
 
 const (
@@ -24,7 +24,7 @@ const (
 func (k *keeper) trim(ctx context.Context) error {
 	st := k.node.disk.Stats()
 	if st.SizeMax > 0 {
-		return k.serve(ctx, 0)
+		return k.serve(ctx, 0, toCache)
 	}
 	share := st.TotalBytes / cacheShare
 	if st.Bytes <= max(share, k.looked+share/cacheLookStep) {
@@ -44,10 +44,12 @@ func (k *keeper) trim(ctx context.Context) error {
 	return err
 }
 
-// evict removes blocks that no pin reaches and no running call uses, the least
-// recently used first, until as many bytes are free as want says when it is told what must
-// stay, and returns how many are. It is a collection that knows when to stop.
+// evict removes blocks that no pin reaches and no running call uses, the least recently used
+// first. Given what must stay, want says how many bytes to free; evict returns how many it did.
 func (n *Node) evict(ctx context.Context, want func(marks) (int64, error)) (int64, error) {
+	if n.disk.Frozen() != nil {
+		return 0, disk.ErrFrozen // deleting would empty the cache and free nothing
+	}
 	held, running := n.store.begin(forRoom)
 	if running != nil { // it makes room as well
 		select {
@@ -66,16 +68,14 @@ func (n *Node) evict(ctx context.Context, want func(marks) (int64, error)) (int6
 	if err != nil || bytes <= 0 {
 		return 0, err
 	}
-	old := n.disk.Oldest(ctx, bytes, func(c cid.Cid) bool { return !marked.has(c) })
+	old := n.disk.Oldest(ctx, bytes, func(c cid.Cid) bool { return !marked.has(c) && !n.store.uses(c) })
 	res, err := n.sweep(ctx, old, marked, false)
 	if err != nil {
 		return res.Freed, err
 	}
-	if _, err := n.disk.Compact(ctx); err != nil {
-		return res.Freed, fmt.Errorf("compact: %w", err)
-	}
+	compacted, err := n.disk.CompactFor(ctx, bytes)
 	n.keepPromises(ctx)
-	return res.Freed, nil
+	return max(res.Freed, compacted.Freed), err // compaction also frees what was deleted earlier
 }
 
 // arrived is the store with what has come from peers and is not stored yet: what a

@@ -27,8 +27,8 @@ import (
 // the call that wrote it; what is being read, by its root.
 type guard struct {
 	blockstore.Store
-	room func(ctx context.Context, need int64) error // makes some on a full disk; nil: nobody does
-	full atomic.Bool                                 // the last write that needed room found none
+	room func(ctx context.Context, need int64, why purpose) error // makes some on a full disk; nil: nobody does
+	full atomic.Bool                                              // the last write that needed room found none
 
 	mu     sync.Mutex
 	leases map[*lease]struct{} // of running adds and imports
@@ -83,13 +83,13 @@ func (g *guard) putLeased(ctx context.Context, l *lease, blocks []block.Block) e
 	if !errors.Is(err, disk.ErrFull) || g.room == nil {
 		return err
 	}
-	need := int64(0)
-	for _, b := range blocks {
-		need += int64(b.Size())
+	why := toKeep
+	if l == nil {
+		why = toCache
 	}
 	for range roomTriesMax {
-		none := g.room(ctx, need)
-		g.full.Store(none != nil && ctx.Err() == nil)
+		none := g.room(ctx, disk.SpaceFor(blocks), why)
+		g.full.Store(none != nil && ctx.Err() == nil && !errors.Is(none, disk.ErrFrozen))
 		if none != nil {
 			return fmt.Errorf("%w (%w)", err, none)
 		}
@@ -196,6 +196,13 @@ func (g *guard) collect(ctx context.Context, cids []cid.Cid, dry bool) (garbage,
 		return garbage, nil, nil
 	}
 	return garbage, nil, g.Store.Delete(ctx, garbage...)
+}
+
+// uses reports whether the running collection must keep c for a reader or a writer.
+func (g *guard) uses(c cid.Cid) bool {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	return g.inUse(string(c.Hash()))
 }
 
 // inUse is called with mu held.

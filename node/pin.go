@@ -283,25 +283,32 @@ func (n *Node) pin(ctx context.Context, path unixfs.Path, name string, here []ci
 	if len(name) > pinNameSizeMax {
 		return cid.Undef, fmt.Errorf("name of %d bytes (limit %d)", len(name), pinNameSizeMax)
 	}
-	ctx, cancel := context.WithCancel(ctx)
-	defer cancel()
-	g := n.Session(ctx)
-	var visited func(unixfs.Totals)
-	if progress != nil {
-		var stop func()
-		visited, stop = g.tell(progress)
-		defer stop()
-	}
-	root, err := g.find(ctx, path, here...)
+	var root cid.Cid
+	defer func() { n.store.drop(root) }()
+	err := n.withRoom(ctx, func() error {
+		ctx, cancel := context.WithCancel(ctx)
+		defer cancel()
+		g := n.Session(ctx)
+		var visited func(unixfs.Totals)
+		if progress != nil {
+			var stop func()
+			visited, stop = g.tell(progress)
+			defer stop()
+		}
+		found, err := g.find(ctx, path, here...)
+		if err != nil {
+			return err
+		}
+		if !root.Defined() { // held across tries, so that no room is made at its expense
+			root = found
+			n.store.hold(root)
+		}
+		if _, err := unixfs.Fetch(ctx, g, root, unixfs.FetchOptions{Progress: visited}); err != nil {
+			return err
+		}
+		return g.flush(ctx)
+	})
 	if err != nil {
-		return cid.Undef, err
-	}
-	n.store.hold(root)
-	defer n.store.drop(root)
-	if _, err := unixfs.Fetch(ctx, g, root, unixfs.FetchOptions{Progress: visited}); err != nil {
-		return cid.Undef, err
-	}
-	if err := g.flush(ctx); err != nil {
 		return cid.Undef, err
 	}
 	if err := n.pins.put(ctx, Pin{Cid: root, Name: name, Created: time.Now().UTC()}); err != nil {

@@ -10,10 +10,15 @@ import (
 )
 
 const (
-	// roomTriesMax is how often a write asks for room: others may take what was made.
-	roomTriesMax = 5
-	// roomPauseFactor is how much longer than a search for room that has found too
-	// little nobody searches again.
+	// roomTriesMax is how often a write asks for room that others then take. It is high enough
+	// for dozens of concurrent writers: a write ends at once when no room can be made.
+	roomTriesMax = 100
+	// pinTriesMax is how often a pin fetches blocks that found no room, and pinRoom how many bytes it
+	// asks for in between: one batch of the exchange.
+	pinTriesMax = 5
+	pinRoom     = 8 << 20
+	// roomPauseFactor limits the time that cache writes spend on futile searches for room: after
+	// one, they start no other for this many times its duration.
 	roomPauseFactor = 10
 )
 
@@ -34,9 +39,18 @@ type keeper struct {
 	looked    int64     // bytes that were stored when the cache was measured last
 }
 
+// purpose is why blocks are written. It decides how hard the keeper tries.
+type purpose int
+
+const (
+	toCache purpose = iota // a read goes on without the write, so it should not wait
+	toKeep                 // an add or a pin fails without it
+)
+
 // ask is a writer who waits for room.
 type ask struct {
 	need int64 // bytes
+	why  purpose
 	done chan error
 }
 
@@ -53,9 +67,37 @@ func (n *Node) keepRoom() {
 	})
 }
 
-// room returns nil when there may be room for so many bytes.
-func (k *keeper) room(ctx context.Context, need int64) error {
-	a := ask{need: need, done: make(chan error, 1)}
+// room returns nil when there may be room for so many bytes. None can be made during a backup, so a
+// write toKeep waits for its end.
+func (k *keeper) room(ctx context.Context, need int64, why purpose) error {
+	err := k.ask(ctx, need, why)
+	if why == toCache || !errors.Is(err, disk.ErrFrozen) {
+		return err
+	}
+	if thawed := k.node.disk.Frozen(); thawed != nil {
+		select {
+		case <-thawed:
+		case <-k.ended:
+			return disk.ErrClosed
+		case <-ctx.Done():
+		}
+	}
+	return ctx.Err()
+}
+
+// withRoom calls fetch, and again if room can be made for blocks that it could not store. The
+// exchange writes toCache, because it does not know which blocks are about to be pinned.
+func (n *Node) withRoom(ctx context.Context, fetch func() error) error {
+	for try := 1; ; try++ {
+		err := fetch()
+		if !errors.Is(err, disk.ErrFull) || n.store.room == nil || try == pinTriesMax || n.store.room(ctx, pinRoom, toKeep) != nil {
+			return err
+		}
+	}
+}
+
+func (k *keeper) ask(ctx context.Context, need int64, why purpose) error {
+	a := ask{need: need, why: why, done: make(chan error, 1)}
 	select {
 	case k.asks <- a:
 	case <-k.ended:
@@ -78,9 +120,9 @@ func (k *keeper) run(ctx context.Context) {
 	for {
 		select {
 		case a := <-k.asks:
-			a.done <- k.serve(ctx, a.need)
+			a.done <- k.serve(ctx, a.need, a.why)
 		case <-look.C:
-			if err := k.trim(ctx); err != nil && !errors.Is(err, errNoRoom) {
+			if err := k.trim(ctx); err != nil && !errors.Is(err, errNoRoom) && !errors.Is(err, disk.ErrFrozen) {
 				k.node.log.Warn("the cache could not be made smaller", "err", err)
 			}
 		case <-ctx.Done():
@@ -89,16 +131,20 @@ func (k *keeper) run(ctx context.Context) {
 	}
 }
 
-func (k *keeper) serve(ctx context.Context, need int64) error {
+func (k *keeper) serve(ctx context.Context, need int64, why purpose) error {
 	want := k.node.disk.Shortage(need)
 	if want == 0 {
 		return nil // somebody else's ask has made it
 	}
 	began := time.Now()
-	if began.Before(k.notBefore) {
+	if why == toCache && began.Before(k.notBefore) {
 		return errNoRoom
 	}
 	freed, err := k.node.evict(ctx, func(marks) (int64, error) { return want, nil })
+	if errors.Is(err, disk.ErrFrozen) {
+		return err
+	}
+	k.notBefore = time.Time{}
 	if err == nil && freed == 0 {
 		err = errNoRoom
 	}
