@@ -4,7 +4,6 @@ import (
 	"container/heap"
 	"encoding/binary"
 	"fmt"
-	"math"
 	"math/rand/v2"
 	"slices"
 	"testing"
@@ -368,64 +367,4 @@ func (n *node) pump() {
 		n.seemSent(c)
 		n.pump()
 	})
-}
-
-// crowd is what a flash crowd has taken.
-type crowd struct {
-	worst, median float64 // times the bound
-	dup           float64 // share
-	copies        float64 // sent by the seed
-	frames        float64 // for each leaf and peer
-}
-
-// flashCrowd has n peers fetch what one has; degree 0 connects all with all.
-func flashCrowd(t testing.TB, seed uint64, n, leaves, size, degree int, up float64) crowd {
-	s := newSim(t, seed, leaves, size)
-	origin := s.node(50*ms, up).fillUp()
-	var all []*node
-	for range n {
-		all = append(all, s.node(50*ms, up))
-	}
-	if everyone := s.nodes; degree == 0 || degree >= n {
-		for i, a := range everyone {
-			for _, b := range everyone[:i] {
-				s.connect(a, b)
-			}
-		}
-	} else {
-		for range degree / 2 {
-			order := s.rng.Perm(len(everyone))
-			for i, k := range order {
-				s.connect(everyone[k], everyone[order[(i+1)%len(order)]])
-			}
-		}
-	}
-	began := s.now
-	for _, o := range all {
-		s.after(time.Duration(s.rng.IntN(10))*ms, func() { o.step(swarm.Fetch{ID: 1, Root: s.root}) })
-	}
-	left := func() bool {
-		return !slices.ContainsFunc(all, func(o *node) bool { return o.done.IsZero() })
-	}
-	if !s.run(time.Hour, left) {
-		for _, o := range all {
-			t.Logf("%s has %d of %d; %+v", o.id, o.got, leaves, o.m.Stats())
-		}
-		t.Fatalf("not all are done after %v", s.now.Sub(began))
-	}
-	var c crowd
-	var times []float64
-	dups, frames := int64(0), 0
-	for _, o := range all {
-		times = append(times, o.done.Sub(began).Seconds())
-		dups += o.m.Stats().DupLeaves
-		frames += o.frames
-	}
-	slices.Sort(times)
-	file := float64(leaves * size)
-	bound := math.Max(file/up, float64(n)*file/(up*float64(n+1)))
-	c.worst, c.median = times[n-1]/bound, times[n/2]/bound
-	c.dup, c.copies = float64(dups)/float64(n*leaves), float64(origin.sent)/file
-	c.frames = float64(frames) / float64(n*leaves)
-	return c
 }

@@ -1,0 +1,264 @@
+package swarm_test
+
+import (
+	"fmt"
+	"math"
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/ipfs/go-cid"
+	"github.com/libp2p/go-libp2p/core/peer"
+
+	"github.com/p2pnode/p2pnode/exchange/swarm"
+)
+
+// crowd is what a flash crowd has taken.
+type crowd struct {
+	worst, median float64 // times the bound
+	dup           float64 // share
+	copies        float64 // sent by the seed
+	frames        float64 // for each leaf and peer
+}
+
+// flashCrowd has n peers fetch what one has; degree 0 connects all with all.
+func flashCrowd(t testing.TB, seed uint64, n, leaves, size, degree int, up float64) crowd {
+	return newSim(t, seed, leaves, size).flashCrowd(n, degree, up)
+}
+
+func (s *sim) flashCrowd(n, degree int, up float64) crowd {
+	t, leaves, size := s.t, len(s.leaves), s.leaves[0].Size()
+	origin := s.node(50*ms, up).fillUp()
+	var all []*node
+	for range n {
+		all = append(all, s.node(50*ms, up))
+	}
+	if everyone := s.nodes; degree == 0 || degree >= n {
+		for i, a := range everyone {
+			for _, b := range everyone[:i] {
+				s.connect(a, b)
+			}
+		}
+	} else {
+		for range degree / 2 {
+			order := s.rng.Perm(len(everyone))
+			for i, k := range order {
+				s.connect(everyone[k], everyone[order[(i+1)%len(order)]])
+			}
+		}
+	}
+	began := s.now
+	for _, o := range all {
+		s.after(time.Duration(s.rng.IntN(10))*ms, func() { o.step(swarm.Fetch{ID: 1, Root: s.root}) })
+	}
+	left := func() bool {
+		return !slices.ContainsFunc(all, func(o *node) bool { return o.done.IsZero() })
+	}
+	if !s.run(time.Hour, left) {
+		for _, o := range all {
+			t.Logf("%s has %d of %d; %+v", o.id, o.got, leaves, o.m.Stats())
+		}
+		t.Fatalf("not all are done after %v", s.now.Sub(began))
+	}
+	var c crowd
+	var times []float64
+	dups, frames := int64(0), 0
+	for _, o := range all {
+		times = append(times, o.done.Sub(began).Seconds())
+		dups += o.m.Stats().DupLeaves
+		frames += o.frames
+	}
+	slices.Sort(times)
+	file := float64(leaves * size)
+	bound := math.Max(file/up, float64(n)*file/(up*float64(n+1)))
+	c.worst, c.median = times[n-1]/bound, times[n/2]/bound
+	c.dup, c.copies = float64(dups)/float64(n*leaves), float64(origin.sent)/file
+	c.frames = float64(frames) / float64(n*leaves)
+	return c
+}
+
+// TestFlashCrowd: many want at the same time what one has, and take little more time than
+// one would alone.
+func TestFlashCrowd(t *testing.T) {
+	for _, c := range []struct {
+		n, leaves, size, degree int
+		most                    float64 // times the bound
+	}{
+		{4, 32, 256 << 10, 0, 1.3}, {16, 32, 256 << 10, 8, 1.5}, {16, 32, 256 << 10, 0, 1.5}, {64, 32, 256 << 10, 8, 1.7},
+		{64, 32, 256 << 10, 0, 1.7}, {16, 256, 256 << 10, 8, 1.2}, {16, 128, 64 << 10, 0, 1.3}, {16, 1024, 8 << 10, 0, 1.3},
+	} {
+		got := flashCrowd(t, 1, c.n, c.leaves, c.size, c.degree, 10*mbit)
+		t.Logf("%+v: %+v", c, got)
+		if got.worst > c.most || got.dup > 0.02 || got.copies > 1.5 {
+			t.Errorf("%d peers: %+v", c.n, got)
+		}
+	}
+}
+
+// TestLargeBlocks: a line that needs longer for a block than newcomers are usually given is not shared by
+// ever more of them, and what comes slowly is not asked of others.
+func TestLargeBlocks(t *testing.T) {
+	for _, c := range []struct{ up, most float64 }{{10, 2.2}, {4, 2.2}, {1, 2.5}} {
+		got := flashCrowd(t, 1, 16, 8, 1<<20, 0, c.up*mbit)
+		t.Logf("%v Mbit/s: %+v", c.up, got)
+		if got.worst > c.most || got.dup > 0.1 {
+			t.Errorf("%v Mbit/s: 16 peers took %.2f times the bound for 8 blocks, %.0f %% came twice", c.up, got.worst, 100*got.dup)
+		}
+	}
+}
+
+// TestPartners: of more peers than one exchanges leaves with, not all choose the same.
+func TestPartners(t *testing.T) {
+	const peers, machines = 100, 8
+	chosen := make(map[peer.ID]int)
+	for seed := range uint64(machines) {
+		m, now, few := swarm.New(swarm.Options{Seed: seed}), time.Unix(0, 0), 0
+		for i := range peers {
+			m.Step(now, swarm.PeerUp{Peer: peer.ID(fmt.Sprint(i)), RTT: 50 * ms})
+		}
+		m.Step(now, swarm.Fetch{ID: 1, Root: cidOf(0)})
+		for _, a := range sends(m, now, swarm.Loaded{Root: cidOf(0), Index: swarm.Index{Leaves: []cid.Cid{cidOf(1)}, Sizes: []int{-1}, Nodes: 1}}) {
+			chosen[a.Peer]++
+			few++
+		}
+		if few == 0 || few == peers {
+			t.Fatalf("%d of %d peers were asked what they have", few, peers)
+		}
+	}
+	if len(chosen) < peers {
+		t.Errorf("%d of %d peers were asked by any of %d", len(chosen), peers, machines)
+	}
+}
+
+// TestRiders: peers that hardly pass on what they get do not hold up those that do.
+func TestRiders(t *testing.T) {
+	last := func(seed uint64, riders int) (worst time.Duration) {
+		s := newSim(t, seed, 32, 256<<10)
+		s.node(50*ms, 10*mbit).fillUp()
+		var givers []*node
+		for k := range 12 + riders {
+			up := 10.0 * mbit
+			if k >= 12 {
+				up = 0.01 * mbit
+			}
+			o := s.node(50*ms, up)
+			if k < 12 {
+				givers = append(givers, o)
+			}
+		}
+		for i, a := range s.nodes {
+			for _, b := range s.nodes[:i] {
+				s.connect(a, b)
+			}
+		}
+		began := s.now
+		for _, o := range s.nodes[1:] {
+			o.step(swarm.Fetch{ID: 1, Root: s.root})
+		}
+		if !s.run(time.Hour, func() bool { return !slices.ContainsFunc(givers, func(o *node) bool { return o.done.IsZero() }) }) {
+			t.Fatal("not all are done who give")
+		}
+		for _, o := range givers {
+			worst = max(worst, o.done.Sub(began))
+		}
+		return worst
+	}
+	const seeds = 16
+	var alone, beside time.Duration
+	for seed := range uint64(seeds) {
+		alone, beside = alone+last(seed, 0), beside+last(seed, 4)
+	}
+	t.Logf("%v, and %v beside four that hardly give", alone/seeds, beside/seeds)
+	if beside > alone*13/10 {
+		t.Errorf("12 took %v, and %v beside four that hardly give", alone/seeds, beside/seeds)
+	}
+}
+
+// TestSpreaders: who passes on all that it gets is not served later than who can pass on little, as
+// what it gets comes to the other too.
+func TestSpreaders(t *testing.T) {
+	const seeds = 20
+	var strong, weak time.Duration
+	for seed := range uint64(seeds) {
+		s := newSim(t, seed, 32, 256<<10)
+		a, b, c := s.node(50*ms, 10*mbit).fillUp(), s.node(50*ms, 10*mbit), s.node(50*ms, 2.5*mbit)
+		s.connect(a, b)
+		s.connect(a, c)
+		s.connect(b, c)
+		began := s.now
+		for _, n := range []*node{b, c} {
+			n.step(swarm.Fetch{ID: 1, Root: s.root})
+		}
+		if !s.run(time.Minute, func() bool { return !b.done.IsZero() && !c.done.IsZero() }) {
+			t.Fatal("not all are done")
+		}
+		strong, weak = strong+b.done.Sub(began), weak+c.done.Sub(began)
+	}
+	t.Logf("%v with 10 Mbit/s up, %v with 2.5", strong/seeds, weak/seeds)
+	if strong > weak*6/5 {
+		t.Errorf("%v with 10 Mbit/s up, %v with 2.5", strong/seeds, weak/seeds)
+	}
+}
+
+// TestSparse: who is not connected to the seed gets all from who is.
+func TestSparse(t *testing.T) {
+	s := newSim(t, 1, 8, 256<<10)
+	a, b, c := s.node(50*ms, 10*mbit).fillUp(), s.node(50*ms, 10*mbit), s.node(50*ms, 10*mbit)
+	s.connect(a, b)
+	s.connect(b, c)
+	b.step(swarm.Fetch{ID: 1, Root: s.root})
+	c.step(swarm.Fetch{ID: 1, Root: s.root})
+	if !s.run(time.Minute, func() bool { return !b.done.IsZero() && !c.done.IsZero() }) {
+		t.Fatalf("got %d, %d", b.got, c.got)
+	}
+	if late := c.done.Sub(b.done); late > 500*ms {
+		t.Errorf("the second had all %v after the first", late)
+	}
+}
+
+// TestChurn: peers come and go, some for good, and all who stay have all in the end.
+func TestChurn(t *testing.T) {
+	for seed := range uint64(30) {
+		s := newSim(t, seed, 40, 64<<10)
+		origin := s.node(50*ms, 10*mbit).fillUp()
+		nodes := []*node{origin}
+		for range 10 {
+			n := s.node(time.Duration(10+s.rng.IntN(200))*ms, float64(1+s.rng.IntN(50))*mbit)
+			n.silent = s.rng.IntN(10) == 0
+			nodes = append(nodes, n)
+		}
+		cut := func() {
+			a, b := nodes[s.rng.IntN(len(nodes))], nodes[s.rng.IntN(len(nodes))]
+			if a.conns[b] != nil {
+				s.disconnect(a, b)
+			} else {
+				s.connect(a, b)
+			}
+		}
+		for i, n := range nodes {
+			s.connect(origin, n)
+			s.connect(n, nodes[s.rng.IntN(len(nodes))])
+			s.after(time.Duration(s.rng.IntN(3000))*ms, func() { n.step(swarm.Fetch{ID: uint64(i), Root: s.root}) })
+		}
+		for range 60 {
+			s.after(time.Duration(s.rng.IntN(20_000))*ms, cut)
+		}
+		for _, n := range nodes[1:] { // in the end all reach the origin
+			s.after(21*time.Second, func() { s.connect(origin, n) })
+		}
+		done := func() bool {
+			for _, n := range nodes[1:] {
+				if n.done.IsZero() {
+					return false
+				}
+			}
+			return true
+		}
+		if !s.run(10*time.Minute, done) {
+			for _, n := range nodes {
+				t.Logf("%s: %d, silent %v, %d connections, %+v", n.id, n.got, n.silent, len(n.conns), n.m.Stats())
+			}
+			t.Fatalf("seed %d: not all are done", seed)
+		}
+	}
+}

@@ -1,0 +1,216 @@
+package swarm_test
+
+import (
+	"fmt"
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/ipfs/go-cid"
+	"github.com/libp2p/go-libp2p/core/peer"
+
+	"github.com/p2pnode/p2pnode/block"
+	"github.com/p2pnode/p2pnode/exchange/flow"
+	"github.com/p2pnode/p2pnode/exchange/frame"
+	"github.com/p2pnode/p2pnode/exchange/swarm"
+)
+
+// TestRandom surrounds a machine with peers that answer late, wrongly or never, while fetches of
+// several DAGs begin and end. The invariants must hold after every event, and the machine must
+// fall quiet once all peers and fetches are gone.
+func TestRandom(t *testing.T) {
+	base := newSim(t, 1, 1, 200<<10)
+	for seed := range uint64(150) {
+		c := newChaos(t, seed, base.leaves[0])
+		for range 150 {
+			c.after(time.Duration(c.rng.Int64N(int64(10*time.Second)<<(seed%4))), c.disturb)
+		}
+		c.after(2*time.Minute, func() {
+			for i := range c.peers {
+				c.step(swarm.PeerDown{Peer: peer.ID(fmt.Sprint(i))})
+			}
+			for id := range uint64(chaosFetches) {
+				c.step(swarm.Leave{ID: id})
+			}
+		})
+		c.run(time.Hour, func() bool { return false })
+		if s := c.m.Stats(); s.Peers != 0 || s.Fetches != 0 || !c.m.Next().IsZero() {
+			t.Errorf("seed %d: %+v are left, and an alarm at %v", seed, s, c.m.Next())
+		}
+	}
+}
+
+const (
+	chaosDAGs    = 4 // the store holds the first two, of which the first is small
+	chaosLeaves  = 24
+	chaosFetches = 3
+)
+
+// chaos plays the driver and all peers of one machine.
+type chaos struct {
+	*sim
+	seed  uint64
+	m     *swarm.Machine
+	peers int
+	leaf  block.Block // stands for every leaf: the machine reads only its size
+	roots []cid.Cid
+	names [][]cid.Cid    // the leaves of each DAG
+	dagOf map[uint32]int // by a channel that the machine opened
+	wake  time.Time
+}
+
+func newChaos(t *testing.T, seed uint64, leaf block.Block) *chaos {
+	c := &chaos{sim: newSim(t, seed, 0, 0), seed: seed, leaf: leaf, dagOf: make(map[uint32]int)}
+	o := swarm.Options{Seed: seed, Pace: new(flow.Pace), Appetite: new(flow.Appetite)}
+	if c.oneIn(3) {
+		o.Pace.Set(50 << 10 << c.rng.IntN(5))
+		o.Appetite.Set(200 << 10)
+	}
+	c.m, c.peers = swarm.New(o), 1+c.rng.IntN(14)
+	for d := range chaosDAGs {
+		c.roots, c.names = append(c.roots, cidOf(d)), append(c.names, nil)
+		for i := range chaosLeaves {
+			c.names[d] = append(c.names[d], cidOf(chaosDAGs+d*chaosLeaves+i))
+		}
+	}
+	for i := range c.peers {
+		c.connect(i)
+	}
+	return c
+}
+
+func (c *chaos) oneIn(n int) bool { return c.rng.IntN(n) == 0 }
+
+// delay is usually some milliseconds, and now and then seconds.
+func (c *chaos) delay() time.Duration {
+	return time.Duration(c.rng.Int64N(int64(8*ms) << c.rng.IntN(11)))
+}
+
+func (c *chaos) later(e swarm.Event) { c.after(c.delay(), func() { c.step(e) }) }
+
+func (c *chaos) say(p peer.ID, f ...frame.Frame) { c.later(swarm.Frames{Peer: p, Frames: f}) }
+
+func (c *chaos) someLeaves() []frame.Range {
+	first := c.rng.IntN(chaosLeaves)
+	return []frame.Range{{First: first, Count: 1 + c.rng.IntN(chaosLeaves-first)}}
+}
+
+func (c *chaos) connect(i int) {
+	c.step(swarm.PeerUp{Peer: peer.ID(fmt.Sprint(i)), RTT: c.delay() / 20, Near: c.oneIn(5), Guest: i%5 == 3})
+}
+
+// disturb does something that the machine did not ask for.
+func (c *chaos) disturb() {
+	i, d, id := c.rng.IntN(c.peers), c.rng.IntN(chaosDAGs), c.rng.Uint64N(chaosFetches)
+	p, channel := peer.ID(fmt.Sprint(i)), uint32(1+d)
+	switch c.rng.IntN(20) {
+	case 0:
+		c.step(swarm.PeerDown{Peer: p})
+		c.connect(i)
+	case 1, 2:
+		c.step(swarm.Fetch{ID: id, Root: c.roots[d], Order: swarm.Order(c.rng.IntN(3))})
+	case 3:
+		c.step(swarm.Leave{ID: id})
+	case 4, 5:
+		c.step(swarm.Hurry{ID: id, Cids: c.names[d][c.rng.IntN(chaosLeaves):], Soon: c.oneIn(3)})
+	case 6:
+		c.step(swarm.Provider{Peer: p, Root: c.roots[d]})
+	case 7:
+		c.step(swarm.Held{Blocks: []swarm.Sized{{Cid: c.roots[d], Size: 100}}})
+	case 8:
+		c.say(p, frame.Allow{Size: c.rng.IntN(3) << 19})
+	case 9:
+		c.say(p, frame.Idle{})
+	case 10:
+		c.say(p, frame.Close{Channel: channel})
+	case 11:
+		c.say(p, frame.Cancel{Channel: channel, Ranges: c.someLeaves()})
+	case 12, 13, 14:
+		c.say(p, frame.Open{Channel: channel, Root: c.roots[d], Nodes: c.oneIn(2), Credit: 1 << 19})
+	default:
+		c.say(p, frame.Request{Channel: channel, Ranges: c.someLeaves()})
+	}
+}
+
+func (c *chaos) step(e swarm.Event) {
+	for _, a := range c.m.Step(c.now, e) {
+		c.do(a)
+	}
+	if err := c.m.Invariants(); err != nil {
+		c.t.Fatalf("seed %d, after %T: %v", c.seed, e, err)
+	}
+	if next := c.m.Next(); !next.IsZero() && (next.Before(c.wake) || !c.wake.After(c.now)) {
+		c.wake = next
+		c.after(next.Sub(c.now), func() { c.step(swarm.Wake{}) })
+	}
+}
+
+func (c *chaos) do(a swarm.Action) {
+	switch a := a.(type) {
+	case swarm.Send:
+		c.after(c.delay()/50, func() { c.step(swarm.Sent{Peer: a.Peer}) })
+		for _, f := range a.Frames {
+			if !c.oneIn(8) {
+				c.answer(a.Peer, f)
+			}
+		}
+	case swarm.Load:
+		d := slices.Index(c.roots, a.Root)
+		sizes := slices.Repeat([]int{[]int{1000, 100 << 10, -1, -1}[d]}, chaosLeaves)
+		e := swarm.Loaded{Root: a.Root, Index: swarm.Index{Leaves: c.names[d], Sizes: sizes, Nodes: 1}}
+		if sizes[0] < 0 && a.Leaves == nil {
+			e.Err, e.Missing = block.ErrNotFound, c.roots[d]
+		}
+		c.later(e)
+	case swarm.ServeNodes:
+		c.later(swarm.Served{Peer: a.Peer, Seq: a.Seq, Failed: c.oneIn(10)})
+	case swarm.Serve:
+		c.later(swarm.Served{Peer: a.Peer, Seq: a.Seq, Size: 1, Failed: c.oneIn(20), Missing: a.Numbers[:c.rng.IntN(20)/19]})
+		for _, i := range a.Numbers[c.rng.IntN(10)/9:] {
+			c.say(a.Peer, frame.Got{Channel: a.Channel, Ranges: []frame.Range{{First: i, Count: 1}}})
+		}
+	case swarm.Lack:
+		c.later(swarm.Missing{ID: a.IDs[0], Cid: a.Cids[0]})
+	}
+}
+
+func (c *chaos) answer(p peer.ID, f frame.Frame) {
+	switch f := f.(type) {
+	case frame.Open:
+		d := slices.Index(c.roots, f.Root)
+		c.dagOf[f.Channel] = d
+		c.say(p, frame.Have{Channel: f.Channel, Ranges: c.someLeaves()[:c.rng.IntN(2)]})
+		c.say(p, frame.Have{Channel: f.Channel, Ranges: c.someLeaves()})
+		if c.oneIn(6) {
+			c.say(p, frame.End{Channel: f.Channel, Reason: frame.EndWrong})
+		}
+		if f.Nodes {
+			e := swarm.Indexed{Peer: p, Channel: f.Channel, Leaves: c.names[d], Nodes: 1, Pushed: c.rng.IntN(3)}
+			if c.oneIn(4) {
+				e.Err = frame.ErrMalformed
+			}
+			c.later(swarm.Walked{Peer: p, Channel: f.Channel})
+			c.later(e)
+		}
+	case frame.Cancel:
+		c.miss(p, f.Channel, f.Ranges, frame.MissCancelled, frame.MissLate)
+	case frame.Request:
+		if c.oneIn(5) {
+			c.miss(p, f.Channel, f.Ranges, frame.MissGone, frame.MissChoked, frame.MissElsewhere)
+			return
+		}
+		for _, i := range numbersOf(f.Ranges) {
+			c.after(c.delay(), func() {
+				c.step(swarm.Receiving{Peer: p, Size: c.rng.IntN(50 << 10)})
+				c.after(c.delay(), func() {
+					c.step(swarm.Leaf{Peer: p, Channel: f.Channel, Number: i, Block: c.leaf})
+					c.later(swarm.Held{Blocks: []swarm.Sized{{Cid: c.names[c.dagOf[f.Channel]][i], Size: c.leaf.Size()}}})
+				})
+			})
+		}
+	}
+}
+
+func (c *chaos) miss(p peer.ID, channel uint32, list []frame.Range, reasons ...frame.MissReason) {
+	c.say(p, frame.Miss{Channel: channel, Reason: reasons[c.rng.IntN(len(reasons))], Ranges: list})
+}
