@@ -134,14 +134,20 @@ func crowds() (list []trial) {
 		t.values = with(t.values, map[string]string{"chunk": fmt.Sprint(kib << 10)})
 		return t
 	}
-	line20 := of(8, 50, 1.3)
-	line20.name += ", 20 Mbit/s up"
-	line20.values = with(line20.values, map[string]string{"uplink": "20mbit"})
+	but := func(t trial, name, param, value string) trial {
+		t.name += ", " + name
+		t.values = with(t.values, map[string]string{param: value})
+		return t
+	}
+	line20 := but(of(8, 50, 1.3), "20 Mbit/s up", "uplink", "20mbit")
 	return []trial{
 		of(4, 8, 1.5, boxo), of(16, 8, 1.5, boxo), of(64, 8, 1.5, boxo), of(128, 8, 1.5),
 		in(of(16, 8, 1.5, boxo), 64), in(of(64, 8, 1.5), 64), in(of(16, 8, 1.5, boxo), 1024),
 		of(4, 64, 1.25), of(16, 64, 1.25), of(64, 64, 1.25), of(128, 64, 1.25),
 		overQUIC(of(16, 8, 1.5, boxo)), overQUIC(line20),
+		but(of(16, 8, 1.5), "with bitswap alone", "wire", "bitswap"),
+		but(of(16, 8, 1.5), "with 2 Mbit/s down", "downlink", "2mbit"),
+		but(of(16, 8, 1.5), "with uploads limited to 4 Mbit/s", "limit", "4mbit"),
 	}
 }
 

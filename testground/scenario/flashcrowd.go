@@ -2,8 +2,10 @@ package scenario
 
 import (
 	"context"
+	"errors"
 	"time"
 
+	"github.com/p2pnode/p2pnode/node"
 	"github.com/p2pnode/p2pnode/testground/measure"
 	"github.com/p2pnode/p2pnode/testground/sim"
 )
@@ -19,7 +21,8 @@ var flashCrowd = Scenario{
 		{"way", "read", "how it is fetched: read, from the beginning to the end, or pin, all of it"},
 		{"from", "", "what the one is that has it, as client; empty: as client says"},
 		{"other", "", "what every second peer of the crowd is, as client; empty: as client says"},
-		rttParam,
+		{"limit", "0", "upload limit that each peer is given, as uplink; 0 is none"},
+		rttParam, wireParam,
 	},
 	Run: runFlashCrowd,
 }
@@ -29,6 +32,7 @@ func runFlashCrowd(ctx context.Context, r *Run) error {
 	if err := r.populateAt(r.Duration("rtt")); err != nil {
 		return err
 	}
+	r.speak()
 	peers := r.Net.Peers()
 	from, other := r.clientOf("from"), r.clientOf("other")
 	start := func(ctx context.Context, p *sim.Peer) error {
@@ -44,6 +48,10 @@ func runFlashCrowd(ctx context.Context, r *Run) error {
 		return r.Check()
 	}
 	if err := r.connectedBy(ctx, peers, degree, start); err != nil {
+		return err
+	}
+	up, err := r.limitUploads(peers)
+	if err != nil {
 		return err
 	}
 	seed, crowd := peers[0], peers[1:]
@@ -71,12 +79,33 @@ func runFlashCrowd(ctx context.Context, r *Run) error {
 	took := time.Since(began)
 	costs.drain()
 	costs.measure()
-	if bound := crowdBound(size, len(crowd), r.Rate("uplink"), r.Rate("downlink")); bound > 0 {
+	if bound := crowdBound(size, len(crowd), up, r.Rate("downlink")); bound > 0 {
 		r.Measure.AddBound(measure.Bound{Series: "completion_time_s", Label: "the lines allow", Value: bound})
 		r.Measure.Add("times_the_bound", r.Net.Age(), -1, took.Seconds()/bound)
 		r.Logf("the last after %v, %.2f times the bound of %.1f s", took.Round(time.Millisecond), took.Seconds()/bound, bound)
 	}
 	return r.Check()
+}
+
+// limitUploads gives the peers the run's upload limit, and returns the bits per second that each
+// can then send; 0 is unlimited.
+func (r *Run) limitUploads(peers []*sim.Peer) (int, error) {
+	up, limit := r.Rate("uplink"), r.Rate("limit")
+	if limit == 0 {
+		return up, nil
+	}
+	for _, p := range peers {
+		if p.Node() == nil {
+			return 0, errors.New("limit uploads: only simulated p2pnode peers take a limit")
+		}
+		if err := p.Node().SetLimits(node.Limits{UpBytesPerSec: int64(limit / 8)}); err != nil {
+			return 0, err
+		}
+	}
+	if up == 0 {
+		return limit, nil
+	}
+	return min(up, limit), nil
 }
 
 // crowdBound is what the lines allow, in seconds: the seed must send all of it
