@@ -17,9 +17,6 @@ func (m *Machine) Invariants() error {
 			for _, a := range l.asks {
 				out += a.size
 			}
-			if len(l.queue) != len(l.queued) {
-				return fmt.Errorf("5: %d leaves are queued for %s, %d are accounted for", len(l.queue), r.id, len(l.queued))
-			}
 		}
 		switch {
 		case asked != r.asked || out != r.out:
@@ -30,7 +27,7 @@ func (m *Machine) Invariants() error {
 			return fmt.Errorf("5: %s has mail that nobody sends", r.id)
 		}
 	}
-	return nil
+	return m.uploads.Check()
 }
 
 func (m *Machine) checkDAG(d *dag) error {
@@ -48,8 +45,8 @@ func (m *Machine) checkDAG(d *dag) error {
 			}
 		}
 		switch f := d.fetch; {
-		case peers != int(d.avail[i]):
-			return fmt.Errorf("%d peers have leaf %d, %d are accounted for", peers, i, d.avail[i])
+		case peers != d.stock.Holders(i):
+			return fmt.Errorf("%d peers have leaf %d, %d are accounted for", peers, i, d.stock.Holders(i))
 		case f != nil && f.need.has(i) && f.busy.has(i) && asked == 0:
 			return fmt.Errorf("1: leaf %d is asked of nobody", i)
 		case f != nil && f.need.has(i) && !f.busy.has(i) && asked > 0:

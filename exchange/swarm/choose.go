@@ -79,7 +79,7 @@ func (m *Machine) freshen(d *dag) {
 		if !l.serves() || l.r.guest || !f.isRead() && l.r.isRead() || !l.r.near && m.sated(d) {
 			continue
 		}
-		rarer := !slices.ContainsFunc(l.asks, func(a *ask) bool { return d.avail[a.n] <= d.avail[i] })
+		rarer := !slices.ContainsFunc(l.asks, func(a *ask) bool { return d.stock.Holders(a.n) <= d.stock.Holders(i) })
 		if rarer && l.r.asked > 0 && l.r.asked < asksMin+asksFresh {
 			m.ask(l, i)
 		}
@@ -217,7 +217,7 @@ func (m *Machine) choose(l *link) int {
 				return i
 			}
 			tries++
-			if best < 0 || d.avail[i] < d.avail[best] || d.avail[i] == d.avail[best] && m.rng.IntN(tries) == 0 {
+			if best < 0 || d.stock.Holders(i) < d.stock.Holders(best) || d.stock.Holders(i) == d.stock.Holders(best) && m.rng.IntN(tries) == 0 {
 				best = i
 			}
 		}
@@ -297,7 +297,7 @@ func (m *Machine) latest(to *link) (from *link, late *ask, begun bool) {
 		if l == to || !end && !idle && slices.ContainsFunc(l.asks, func(a *ask) bool { return a.cancelled }) {
 			continue // one at a time
 		}
-		ahead := -l.r.server.partial
+		ahead := -l.r.partial
 		for k, a := range l.asks {
 			ahead += a.size
 			gone := m.now.Sub(a.since)
@@ -307,19 +307,19 @@ func (m *Machine) latest(to *link) (from *link, late *ask, begun bool) {
 			if idle && a.heir != nil || !idle && gone < l.r.window.RTT+takeMin {
 				continue // others get it already, or it may have been sent at once
 			}
-			comes := a.cancelled || k == 0 && l.r.server.partial > 0
+			comes := a.cancelled || k == 0 && l.r.partial > 0
 			if comes && (!end || to.d.askedOf(a.n) > 1) {
 				continue
 			}
 			left := l.r.window.Finish(max(0, ahead))
-			if l.r.server.partial == 0 { // it serves others first
+			if l.r.partial == 0 { // it serves others first
 				left += gone
 			}
 			least := mine
 			if comes {
 				least *= 2
 			}
-			if comes && (l.r.got > 0 || k == 0 && l.r.server.partial > 0) && to.d.fetch.left > copiesLeft {
+			if comes && (l.r.got > 0 || k == 0 && l.r.partial > 0) && to.d.fetch.left > copiesLeft {
 				least *= 4 // it keeps its word
 			}
 			if left > least && left > at {

@@ -173,7 +173,7 @@ func (f *fetch) first() int {
 
 // offered tells whether a peer has the leaf that is not silent, nor mute, and lets others ask.
 func (m *Machine) offered(d *dag, i int) bool {
-	return d.avail[i] > 0 && slices.ContainsFunc(d.links, func(l *link) bool {
+	return d.stock.Holders(i) > 0 && slices.ContainsFunc(d.links, func(l *link) bool {
 		gives := l.r.choked.IsZero() || m.now.Before(l.r.choked.Add(chokedMax))
 		return gives && l.r.stalled.IsZero() && !l.r.isMute() && l.has != nil && l.has.has(i)
 	})

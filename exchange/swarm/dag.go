@@ -8,6 +8,7 @@ import (
 
 	"github.com/p2pnode/p2pnode/exchange/alarm"
 	"github.com/p2pnode/p2pnode/exchange/frame"
+	"github.com/p2pnode/p2pnode/exchange/internal/upload"
 )
 
 // Limits on DAGs.
@@ -26,15 +27,12 @@ type dag struct {
 	state  dagState
 	leaves []cid.Cid
 	number map[cid.Cid]int
-	sizes  []int // bytes; 0 of those that were never here
 	nodes  int
 	// missing is the first node that the store has not got, while not all are there.
 	missing cid.Cid
-	came    bool     // it has come since
-	have    leaves   // the store holds these
-	avail   []uint16 // how many peers have each
-	copies  []uint16 // how often each was sent
-	unsent  int      // leaves that are here, that nobody else has and nobody was sent
+	came    bool   // it has come since
+	have    leaves // the store holds these
+	stock   upload.Stock
 	links   []*link  // oldest first
 	takers  []*taker // the same
 	fetch   *fetch   // nil if nobody wants it
@@ -62,8 +60,7 @@ func (m *Machine) dag(root cid.Cid) *dag {
 		d.retry.Fire = func() { m.seek(d) }
 		m.dags[root] = d
 	}
-	m.server.seq++
-	d.seq = m.server.seq
+	d.seq = m.nextSeq()
 	return d
 }
 
@@ -123,7 +120,7 @@ func (m *Machine) reload(d *dag) {
 // keep notes a leaf that is here. An empty one counts as a byte: somebody waits for it too.
 func (d *dag) keep(i, size int) {
 	d.have.add(i)
-	d.sizes[i] = max(size, 1)
+	d.stock.Put(i, size)
 }
 
 // know takes the leaves of a DAG.
@@ -132,17 +129,16 @@ func (m *Machine) know(d *dag, x Index) {
 	d.state = dagKnown
 	d.leaves, d.nodes = x.Leaves, x.Nodes
 	d.number = make(map[cid.Cid]int, n)
-	d.sizes, d.have = make([]int, n), newLeaves(n)
-	d.avail, d.copies = make([]uint16, n), make([]uint16, n)
+	d.stock, d.have = upload.NewStock(n), newLeaves(n)
 	for i, c := range x.Leaves {
 		d.number[c] = i
 		if x.Sizes[i] >= 0 {
-			m.rate(d, i, func() { d.keep(i, x.Sizes[i]) })
+			d.keep(i, x.Sizes[i])
 		}
 	}
 	for _, b := range d.late {
 		if i, ok := d.number[b.Cid]; ok {
-			m.rate(d, i, func() { d.keep(i, b.Size) })
+			d.keep(i, b.Size)
 		}
 	}
 	d.late = nil
@@ -260,17 +256,18 @@ func (m *Machine) has(l *link, list []frame.Range) bool {
 				continue
 			}
 			fresh = true
-			if d.fetch != nil && d.avail[i] == 0 && !d.have.has(i) && l.theirs.state != channelNone && l.vain[i] == 0 {
+			if d.fetch != nil && d.stock.Holders(i) == 0 && !d.have.has(i) && l.theirs.state != channelNone && l.vain[i] == 0 {
 				d.fetch.appeared = m.now
 			}
-			m.rate(d, i, func() { l.has.add(i); d.avail[i]++ })
+			l.has.add(i)
+			d.stock.AddHolder(i)
 			l.took(i)
-			if d.avail[i] <= freshMax {
+			if d.stock.Holders(i) <= freshMax {
 				l.fresh = i
 			}
-			if d.avail[i] == 2 {
+			if d.stock.Holders(i) == 2 {
 				for _, o := range d.links {
-					delete(o.entrusted, i)
+					o.queue.PassedOn(i)
 				}
 			}
 		}
@@ -292,33 +289,8 @@ func (l *link) believed(i int) bool {
 // lost forgets that the peer has a leaf.
 func (m *Machine) lost(l *link, i int) {
 	if l.has != nil && l.has.has(i) {
-		m.rate(l.d, i, func() { l.has.remove(i); l.d.avail[i]-- })
-	}
-}
-
-// copied notes that a leaf is sent to the peer.
-func (m *Machine) copied(l *link, i int) {
-	d := l.d
-	if d.copies[i] == 0 && d.avail[i] == 0 {
-		l.entrusted[i] = m.now
-		l.trusts = append(l.trusts, i)
-	}
-	m.rate(d, i, func() { d.copies[i] = min(d.copies[i], copiesMax) + 1 })
-}
-
-// copiesMax is up to how many copies are counted.
-const copiesMax = 1 << 15
-
-// rate changes what is known of a leaf, and counts those that are unsent.
-func (m *Machine) rate(d *dag, i int, change func()) {
-	unsent := func() bool { return d.have.has(i) && d.avail[i] == 0 && d.copies[i] == 0 }
-	was := unsent()
-	change()
-	switch is := unsent(); {
-	case was && !is:
-		d.unsent--
-	case is && !was:
-		d.unsent++
+		l.has.remove(i)
+		l.d.stock.RemoveHolder(i)
 	}
 }
 
@@ -338,7 +310,7 @@ func (m *Machine) held(blocks []Sized) {
 		var fresh []int
 		for _, b := range blocks {
 			if i, ok := d.number[b.Cid]; ok && !d.have.has(i) {
-				m.rate(d, i, func() { d.keep(i, b.Size) })
+				d.keep(i, b.Size)
 				fresh = append(fresh, i)
 				m.gain(d, i)
 			}
@@ -347,9 +319,7 @@ func (m *Machine) held(blocks []Sized) {
 			slices.Sort(fresh)
 			m.tell(d, rangesOf(fresh))
 			m.touch(d)
-			if !m.server.rotation.IsSet() { // nobody wanted anything
-				m.rotate()
-			}
+			m.uploads.Restocked()
 		}
 	}
 }
@@ -360,7 +330,7 @@ func (m *Machine) tell(d *dag, list []frame.Range) {
 		switch {
 		case l.theirs.state == channelOpen:
 			m.send(l.r, frame.Have{Channel: l.theirs.number, Ranges: list})
-			l.r.server.ignored = 0 // this it may want
+			l.r.up.RenewInvites()
 			if l.r.guest && l.mine.state == channelOpen {
 				m.send(l.r, frame.Got{Channel: l.mine.number, Ranges: list}) // it is asked whether it has them
 			}

@@ -162,7 +162,7 @@ func (m *Machine) prefer(d *dag) {
 				continue
 			}
 			for k, a := range slices.Clone(o.asks) {
-				if k > 0 || l.r.server.partial == 0 {
+				if k > 0 || l.r.partial == 0 {
 					m.cancel(o, a)
 				}
 			}

@@ -36,7 +36,7 @@ func (m *Machine) frame(r *remote, f frame.Frame) bool {
 	case frame.Cancel:
 		return m.onTheirs(r, f.Channel, func(l *link) bool { m.cancelled(l, f.Ranges); return true })
 	case frame.Got:
-		return m.onTheirs(r, f.Channel, func(l *link) bool { return m.has(l, f.Ranges) && m.acked(l, f.Ranges) })
+		return m.onTheirs(r, f.Channel, func(l *link) bool { return m.announced(l, f.Ranges) })
 	case frame.Close:
 		return m.onTheirs(r, f.Channel, func(l *link) bool { m.closed(l); return true })
 	case frame.Have:
@@ -102,7 +102,7 @@ func (m *Machine) having(l *link, list []frame.Range) bool {
 		}
 		return true
 	}
-	return m.has(l, list) && m.acked(l, list)
+	return m.announced(l, list)
 }
 
 // answer notes that the peer has answered an Open.

@@ -10,18 +10,15 @@ import (
 	"github.com/p2pnode/p2pnode/exchange/alarm"
 	"github.com/p2pnode/p2pnode/exchange/flow"
 	"github.com/p2pnode/p2pnode/exchange/frame"
+	"github.com/p2pnode/p2pnode/exchange/internal/upload"
 )
 
 // Limits on a peer.
 const (
-	// AllowStart is how many bytes may be asked of a peer before it has said how many.
-	AllowStart = 1 << 20
 	// patience is how long a peer may be silent that owes something, in round trips
 	// and in time: one that serves others first says so each second (aliveEvery).
 	patience      = 4 * time.Second
 	patienceTrips = 8
-	// askTimeMax is how long a peer that says so may send nothing that was asked for.
-	askTimeMax = 15 * time.Second
 	// walkTimeMax is how long a peer that is alive may not answer an Open, or send none of
 	// the nodes that it owes: the stream that they came on may have broken.
 	walkTimeMax = time.Minute
@@ -95,7 +92,10 @@ type remote struct {
 	silent time.Duration
 	check  alarm.Alarm
 
-	server served
+	partial  int
+	bytesOut int64
+	up       *upload.Peer
+	writes   []write
 
 	outbox  []frame.Frame
 	mailed  bool // in Machine.mails
@@ -126,14 +126,9 @@ type link struct {
 	barred       map[int]time.Time
 	vain         map[int]int // how often it was asked for a leaf that it had said to have, and sent a Miss
 
-	open   frame.Open // by which theirs was opened
-	waits  bool       // it was told that the leaves are not known yet
-	queue  []int      // asked for by the peer, and not answered yet, oldest first
-	queued map[int]struct{}
-	// entrusted are leaves that were sent to the peer when nobody else had them but this side, and
-	// nobody else has yet.
-	entrusted map[int]time.Time
-	trusts    []int // the same, oldest first, and some that are no more
+	open  frame.Open // by which theirs was opened
+	waits bool       // it was told that the leaves are not known yet
+	queue *upload.Queue
 
 	taker *taker // if the peer has opened theirs; nil before the leaves are known
 }
@@ -166,15 +161,16 @@ type ask struct {
 
 func (m *Machine) peerUp(e PeerUp) {
 	if r := m.peers[e.Peer]; r != nil {
-		r.near = e.Near
+		r.near, r.up.Near = e.Near, e.Near
 		r.window.RoundTrip(e.RTT)
 		return
 	}
-	r := &remote{id: e.Peer, near: e.Near, guest: e.Guest, allow: AllowStart, window: flow.Window{Size: flow.WindowStart, RTT: e.RTT}, heard: m.now}
+	r := &remote{id: e.Peer, near: e.Near, guest: e.Guest, allow: upload.AllowStart, window: flow.Window{Size: flow.WindowStart, RTT: e.RTT}, heard: m.now}
 	// What the peer still sends on channels of a time before must not be taken for that of
 	// new ones.
 	r.last = uint32(m.rng.Int64N(frame.ChannelMax))
-	r.server = served{gives: true, allowed: AllowStart}
+	r.up = m.uploads.Add(requester{m, r}, e.Guest)
+	r.up.Near = e.Near
 	r.check.Fire = func() { m.checkDeadlines(r) }
 	m.peers[e.Peer] = r
 	m.order = append(m.order, r)
@@ -191,7 +187,7 @@ func (m *Machine) peerDown(id peer.ID) {
 	delete(m.peers, id)
 	m.order = slices.DeleteFunc(m.order, func(o *remote) bool { return o == r })
 	m.alarms.Stop(&r.check)
-	m.forgetServed(r)
+	m.uploads.Remove(r.up)
 	for _, l := range slices.Clone(r.links) {
 		m.unlink(l)
 	}
@@ -202,7 +198,7 @@ func (m *Machine) link(r *remote, d *dag) *link {
 	if l := r.about(d); l != nil {
 		return l
 	}
-	l := &link{r: r, d: d, fresh: -1, barred: make(map[int]time.Time), vain: make(map[int]int), queued: make(map[int]struct{}), entrusted: make(map[int]time.Time)}
+	l := &link{r: r, d: d, fresh: -1, barred: make(map[int]time.Time), vain: make(map[int]int), queue: r.up.Open(&d.stock)}
 	if d.state == dagKnown {
 		l.has = newLeaves(len(d.leaves))
 	}
@@ -229,7 +225,7 @@ func (m *Machine) unlink(l *link) {
 			m.lost(l, i)
 		}
 	}
-	m.dropQueue(l)
+	m.uploads.Close(l.queue)
 	l.mine, l.theirs = channel{}, channel{}
 	l.r.links = slices.DeleteFunc(l.r.links, func(o *link) bool { return o == l })
 	l.d.links = slices.DeleteFunc(l.d.links, func(o *link) bool { return o == l })
@@ -459,7 +455,7 @@ func (m *Machine) close(l *link) {
 // patience is how long the peer may be silent.
 func (r *remote) patience() time.Duration {
 	if r.guest {
-		return askTimeMax // it does not say that it serves others first
+		return upload.WaitMax // it does not say that it serves others first
 	}
 	return max(patience, patienceTrips*r.window.RTT)
 }
@@ -467,7 +463,7 @@ func (r *remote) patience() time.Duration {
 // deadline is when the peer has stalled if nothing is heard of it.
 func (r *remote) deadline() time.Time {
 	due := r.heard.Add(r.patience())
-	if late := r.sent.Add(askTimeMax); r.asked > 0 && late.Before(due) {
+	if late := r.sent.Add(upload.WaitMax); r.asked > 0 && late.Before(due) {
 		due = late
 	}
 	for _, l := range r.links {
@@ -491,7 +487,7 @@ func (r *remote) doubtAt() (at time.Time) {
 		return at
 	}
 	for _, l := range r.links {
-		if len(l.asks) == 0 || r.server.partial > l.asks[0].size/doubtShare {
+		if len(l.asks) == 0 || r.partial > l.asks[0].size/doubtShare {
 			continue
 		}
 		if usual, trip := l.d.usual(); usual > 0 && usual <= doubtUsualMax {
@@ -569,14 +565,14 @@ func (m *Machine) lookBeside(r *remote) {
 func (m *Machine) takeBackCancelled(r *remote) {
 	for _, l := range slices.Clone(r.links) {
 		for _, a := range slices.Clone(l.asks) {
-			if late := a.cancelled && a.told.IsZero(); late && r.server.partial > 0 && r.sent.Add(lateTime).After(a.until) {
+			if late := a.cancelled && a.told.IsZero(); late && r.partial > 0 && r.sent.Add(lateTime).After(a.until) {
 				a.until = r.sent.Add(lateTime) // it comes
 			}
 			if a.cancelled && !m.now.Before(a.until) && r.heard.After(a.told) && m.now.Before(a.told.Add(turnMax)) {
 				a.until = m.now.Add(cancelTime) // it lives, and may have much to say before
 			}
 			if a.cancelled && !m.now.Before(a.until) {
-				if r.server.partial == 0 {
+				if r.partial == 0 {
 					r.faults++
 				}
 				if !a.told.IsZero() && r.got > 0 { // or all answers take longer than was thought

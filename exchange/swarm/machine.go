@@ -35,6 +35,7 @@ import (
 
 	"github.com/p2pnode/p2pnode/exchange/alarm"
 	"github.com/p2pnode/p2pnode/exchange/flow"
+	"github.com/p2pnode/p2pnode/exchange/internal/upload"
 )
 
 // Options tunes a Machine. The zero value works.
@@ -80,7 +81,8 @@ type Machine struct {
 	alarms  alarm.Alarms
 	turns   uint64        // leaves that were asked for, ever
 	turn    time.Duration // that an answer to a Cancel has taken lately
-	server  server
+	seq     uint64
+	uploads *upload.Scheduler
 	stats   Stats
 }
 
@@ -102,10 +104,7 @@ func New(o Options) *Machine {
 		dags:    make(map[cid.Cid]*dag),
 		fetches: make(map[uint64]*dag),
 	}
-	m.server.ready.Fire = func() {} // serve is called after every event
-	m.server.paced.Fire = func() {}
-	m.server.invites.Fire = func() {} // nor invite
-	m.server.rotation.Fire = m.rotate
+	m.uploads = upload.New(upload.Options{Alarms: &m.alarms, Rand: m.rng, Pace: o.Pace, WritingSizeMax: o.ServingSizeMax})
 	return m
 }
 
@@ -124,6 +123,7 @@ func (m *Machine) Stats() Stats {
 // The actions are valid until the next Step.
 func (m *Machine) Step(now time.Time, e Event) []Action {
 	m.now = now
+	m.uploads.Advance(now)
 	clear(m.out)
 	m.out = m.out[:0]
 	m.alarms.Ring(now)
@@ -134,8 +134,7 @@ func (m *Machine) Step(now time.Time, e Event) []Action {
 		d.eager = false
 		m.fill(d)
 	}
-	m.serve()
-	m.invite()
+	m.uploads.Run()
 	m.flush()
 	return m.out
 }
@@ -180,6 +179,12 @@ func (m *Machine) handle(e Event) {
 }
 
 func (m *Machine) do(a Action) { m.out = append(m.out, a) }
+
+// nextSeq returns a number larger than all before it.
+func (m *Machine) nextSeq() uint64 {
+	m.seq++
+	return m.seq
+}
 
 // sooner says of which of two DAGs leaves are asked for first, if a peer has room for one: of
 // that which somebody reads, or else that which had its turn the longest ago.

@@ -15,10 +15,10 @@ func (m *Machine) receiving(e Receiving) {
 	}
 	m.useful(r)
 	if r.asked > 0 {
-		if r.server.partial == 0 {
+		if r.partial == 0 {
 			r.began, r.head = m.now, e.Size
 		}
-		r.server.partial += e.Size
+		r.partial += e.Size
 		m.came(r, e.Size)
 	}
 }
@@ -53,11 +53,11 @@ func (m *Machine) leaf(e Leaf) {
 		m.deliver(d, e.Block, r)
 		return
 	}
-	if span := m.now.Sub(r.began); r.server.partial > 0 && span > 0 && size > r.head {
+	if span := m.now.Sub(r.began); r.partial > 0 && span > 0 && size > r.head {
 		r.pace = float64(size-r.head) / span.Seconds()
 	}
-	known := min(r.server.partial, size)
-	r.server.partial -= known
+	known := min(r.partial, size)
+	r.partial -= known
 	m.came(r, size-known)
 	r.window.Counted()
 	if a := l.byNumber(e.Number); a != nil {
@@ -77,7 +77,7 @@ func (m *Machine) leaf(e Leaf) {
 			m.watch(o.r) // who has sent nothing yet can be compared now
 		}
 	}
-	r.server.earn(m.now, size)
+	r.up.Earn(m.now, size)
 	m.useful(r)
 	m.has(l, []frame.Range{{First: e.Number, Count: 1}})
 	m.touch(d)

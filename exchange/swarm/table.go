@@ -4,6 +4,8 @@ import (
 	"time"
 
 	"github.com/libp2p/go-libp2p/core/peer"
+
+	"github.com/p2pnode/p2pnode/exchange/internal/upload"
 )
 
 // PeerStats is what the machine knows of a peer. Sizes are in bytes.
@@ -26,9 +28,9 @@ func (m *Machine) Table() []PeerStats {
 	t := make([]PeerStats, len(m.order))
 	for i, r := range m.order {
 		t[i] = PeerStats{
-			Peer: r.id, BytesIn: r.in, BytesDup: r.dup, BytesOut: r.server.out,
-			Rate: r.window.Rate, RTT: r.window.RTT, Asked: r.out, Queued: r.server.size,
-			Chokes: r.allow <= 0, Choked: !r.server.gives, Stalled: !r.stalled.IsZero(),
+			Peer: r.id, BytesIn: r.in, BytesDup: r.dup, BytesOut: r.bytesOut,
+			Rate: r.window.Rate, RTT: r.window.RTT, Asked: r.out, Queued: r.up.Queued(),
+			Chokes: r.allow <= 0, Choked: r.up.State() == upload.Choked, Stalled: !r.stalled.IsZero(),
 		}
 	}
 	return t

@@ -1,0 +1,60 @@
+package upload
+
+import "fmt"
+
+// Check returns an error if an invariant of the package is broken. It is slow, and meant for tests.
+func (s *Scheduler) Check() error {
+	writing := 0
+	for _, p := range s.peers {
+		if err := p.check(); err != nil {
+			return err
+		}
+		for _, r := range p.replies {
+			if !r.isConsistent() {
+				return fmt.Errorf("upload 3: reply in state %d: write ended %t, timeout set %t, %d leaves unacknowledged",
+					r.state, r.writeEnded, r.timeout.IsSet(), len(r.unacked))
+			}
+			if !r.writeEnded {
+				writing += r.size
+			}
+		}
+	}
+	if writing != s.writing {
+		return fmt.Errorf("upload 4: %d bytes are unwritten, %d are accounted for", writing, s.writing)
+	}
+	return nil
+}
+
+func (p *Peer) check() error {
+	queued := 0
+	for _, q := range p.queues {
+		if len(q.leaves) != len(q.set) {
+			return fmt.Errorf("upload 4: %d leaves are queued, %d are accounted for", len(q.leaves), len(q.set))
+		}
+		for _, leaf := range q.leaves {
+			queued += q.stock.Size(leaf)
+		}
+	}
+	switch {
+	case (p.state == Choked) != (p.choke.allowance == 0):
+		return fmt.Errorf("upload 1: peer in state %d is allowed %d bytes", p.state, p.choke.allowance)
+	case p.state != Choked && (p.state == Waiting) != p.lastTurn.Before(p.choke.unchokedAt):
+		return fmt.Errorf("upload 2: peer in state %d was unchoked at %v and served at %v", p.state, p.choke.unchokedAt, p.lastTurn)
+	case queued != p.queued:
+		return fmt.Errorf("upload 4: %d bytes are queued, %d are accounted for", queued, p.queued)
+	}
+	return nil
+}
+
+// isConsistent reports whether a reply that is still tracked matches its state.
+func (r *Reply) isConsistent() bool {
+	switch r.state {
+	case Writing:
+		return r.timeout.IsSet() && !r.writeEnded
+	case Written:
+		return r.timeout.IsSet() && r.writeEnded && len(r.unacked) > 0
+	case Arrived:
+		return !r.writeEnded && len(r.unacked) == 0
+	}
+	return !r.timeout.IsSet()
+}

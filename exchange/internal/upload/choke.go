@@ -1,0 +1,143 @@
+package upload
+
+import (
+	"cmp"
+	"slices"
+	"time"
+)
+
+// Allowances: how many bytes a peer may have requested at a time.
+const (
+	AllowStart = 1 << 20   // until it is told otherwise
+	allowCrowd = 512 << 10 // when several peers are interested
+	allowAlone = 16 << 20
+)
+
+const (
+	// WaitMax is how long a requester waits for a byte from a peer that keeps saying it is alive.
+	WaitMax = 15 * time.Second
+	// keepalivePeriod is how often a peer with queued requests hears that it is not forgotten.
+	keepalivePeriod = time.Second
+
+	// unchokedMin is how many peers are unchoked while they keep the uplink busy. Few are better
+	// than many: the sooner a peer has a whole leaf, the sooner it can pass it on.
+	unchokedMin = 6
+	// optimisticCount is how many of these are chosen regardless of what they give.
+	optimisticCount = 2
+	// holdTime is how long an unchoked peer keeps its place.
+	holdTime       = time.Second
+	rotationPeriod = 500 * time.Millisecond
+	idlePeriod     = 100 * time.Millisecond // between rotations while nothing is requested
+)
+
+// Requested tells the scheduler that a peer has sent requests, accepted or not.
+func (s *Scheduler) Requested() {
+	if !s.rotation.IsSet() {
+		s.o.Alarms.Set(&s.rotation, s.now.Add(rotationPeriod))
+	}
+}
+
+// Restocked tells the scheduler that new leaves are here, which may interest choked peers.
+func (s *Scheduler) Restocked() {
+	if !s.rotation.IsSet() {
+		s.Rotate()
+	}
+}
+
+// Rotate decides which interested peers are unchoked. It repeats itself while there are any.
+func (s *Scheduler) Rotate() {
+	s.rotatedAt = s.now
+	interested := filter(s.peers, func(p *Peer) bool { return !p.bitswap && p.client.Interested() })
+	if len(interested) == 0 {
+		s.o.Alarms.Stop(&s.rotation)
+		return
+	}
+	idle := s.isIdle()
+	if idle {
+		s.unchokeCount = max(unchokedMin, min(2*s.unchokeCount, len(interested)))
+	} else {
+		s.unchokeCount = max(unchokedMin, s.unchokeCount*3/4)
+	}
+	chosen := make(map[*Peer]bool, s.unchokeCount)
+	if turns := s.o.Pace.Turns(WaitMax * 2 / 3); turns < s.unchokeCount {
+		// Unchoke no more peers than the limit can serve before they give up on us.
+		s.elect(filter(interested, func(p *Peer) bool { return !p.Near }), chosen, turns)
+		s.elect(filter(interested, func(p *Peer) bool { return p.Near }), chosen, len(chosen)+s.unchokeCount)
+	} else {
+		s.elect(interested, chosen, s.unchokeCount)
+	}
+	for _, p := range interested {
+		switch {
+		case !chosen[p]:
+			s.allow(p, 0)
+		case len(interested) > 1:
+			s.allow(p, allowCrowd)
+		default:
+			s.allow(p, allowAlone)
+		}
+	}
+	period := rotationPeriod
+	if idle && len(chosen) < len(interested) {
+		period = idlePeriod
+	}
+	s.o.Alarms.Set(&s.rotation, s.now.Add(period))
+}
+
+// elect adds candidates to chosen until it holds count peers: first those that keep their place,
+// then those that give most, then those that pass leaves on and have waited longest.
+func (s *Scheduler) elect(candidates []*Peer, chosen map[*Peer]bool, count int) {
+	choose := func(list []*Peer, upTo int) {
+		for _, p := range list {
+			if len(chosen) < upTo {
+				chosen[p] = true
+			}
+		}
+	}
+	if len(chosen)+len(candidates) <= count {
+		choose(candidates, count)
+		return
+	}
+	choose(filter(candidates, s.keepsPlace), count)
+
+	// Break ties at random, or every node would serve the same peers.
+	s.o.Rand.Shuffle(len(candidates), func(i, j int) { candidates[i], candidates[j] = candidates[j], candidates[i] })
+	slices.SortStableFunc(candidates, func(a, b *Peer) int { return cmp.Compare(b.income.at(s.now), a.income.at(s.now)) })
+	choose(filter(candidates, func(p *Peer) bool { return p.income.at(s.now) > 0 }), count-optimisticCount)
+
+	slices.SortStableFunc(candidates, func(a, b *Peer) int {
+		return cmp.Or(cmp.Compare(a.lostInRow, b.lostInRow), cmp.Compare(a.unshared(s.now), b.unshared(s.now)), a.lastTurn.Compare(b.lastTurn))
+	})
+	choose(candidates, count)
+}
+
+// keepsPlace reports whether the peer is within its holdTime, or the limit has delayed its turn.
+func (s *Scheduler) keepsPlace(p *Peer) bool {
+	if p.state == Waiting && p.hasRequests() && s.o.Pace.Limited() {
+		return true
+	}
+	return p.state != Choked && s.now.Sub(p.choke.renewedAt) < holdTime
+}
+
+// allow sets a peer's allowance, and tells the peer if that is news or a keepalive is due.
+func (s *Scheduler) allow(p *Peer, size int) {
+	if size != p.choke.allowance || p.hasRequests() && s.now.Sub(p.lastTurn) >= keepalivePeriod {
+		p.client.Allow(size)
+	}
+	if size > 0 {
+		p.becomeUnchoked(s.now, size)
+		return
+	}
+	p.becomeChoked()
+	if !p.wantsLittle() {
+		p.client.Refuse()
+	}
+}
+
+func filter(peers []*Peer, keep func(*Peer) bool) (kept []*Peer) {
+	for _, p := range peers {
+		if keep(p) {
+			kept = append(kept, p)
+		}
+	}
+	return kept
+}

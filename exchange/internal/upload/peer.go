@@ -1,0 +1,152 @@
+package upload
+
+import (
+	"slices"
+	"time"
+)
+
+// incomeTime is how long bytes received from a peer count in its favour.
+const incomeTime = 20 * time.Second
+
+// Client is the protocol's side of one peer. The scheduler decides; the client tells the peer.
+type Client interface {
+	// Interested reports whether the peer lacks something that is here.
+	Interested() bool
+	// Serve takes a turn. It must call Scheduler.Begin with a queue that is not empty.
+	Serve()
+	// Allow tells the peer how many bytes it may request. Zero chokes it.
+	Allow(size int)
+	// Refuse turns down all queued requests of a choked peer.
+	Refuse()
+	// Invite tells the peer that a request would be served at once.
+	Invite()
+}
+
+// PeerState is a peer's standing with the choker.
+type PeerState uint8
+
+// The states of a peer.
+const (
+	Choked  PeerState = iota // may not request
+	Waiting                  // unchoked, and still owed a turn
+	Served                   // unchoked, and owed nothing
+)
+
+// Peer is a receiver of uploads.
+type Peer struct {
+	Near bool // exempt from the upload limit
+
+	client Client
+	// bitswap marks a peer whose protocol cannot choke, invite or redirect, and need not acknowledge.
+	bitswap bool
+	state   PeerState
+	choke   choke
+	invites invites
+	income  income
+
+	queues    []*Queue
+	queued    int      // bytes in all queues
+	replies   []*Reply // oldest first
+	pipeline  Pipeline
+	lastTurn  time.Time
+	acked     bool // it has acknowledged a reply
+	lostInRow int  // replies
+}
+
+// choke is what the rotations have granted a peer.
+type choke struct {
+	allowance  int       // bytes it may request
+	unchokedAt time.Time // when it last left Choked
+	renewedAt  time.Time // when its current holdTime began
+}
+
+// Add registers a peer. bitswap says that it speaks only bitswap.
+func (s *Scheduler) Add(c Client, bitswap bool) *Peer {
+	p := &Peer{client: c, bitswap: bitswap, state: Served, choke: choke{allowance: AllowStart}}
+	s.peers = append(s.peers, p)
+	return p
+}
+
+// Remove forgets a peer and its replies. Written must not be called for these any more.
+func (s *Scheduler) Remove(p *Peer) {
+	s.peers = slices.DeleteFunc(s.peers, func(o *Peer) bool { return o == p })
+	for _, r := range slices.Clone(p.replies) {
+		if !r.writeEnded {
+			s.writing -= r.size
+		}
+		s.finish(r)
+	}
+}
+
+// State returns the peer's state.
+func (p *Peer) State() PeerState { return p.state }
+
+// Queued returns how many requested bytes wait for a turn.
+func (p *Peer) Queued() int { return p.queued }
+
+func (p *Peer) becomeChoked() { p.state, p.choke.allowance = Choked, 0 }
+
+// becomeUnchoked grants or renews an allowance.
+func (p *Peer) becomeUnchoked(now time.Time, allowance int) {
+	p.choke.allowance = allowance
+	switch {
+	case p.state == Choked:
+		p.state, p.choke.unchokedAt, p.choke.renewedAt = Waiting, now, now
+		if p.lastTurn.Equal(now) {
+			p.state = Served
+		}
+	case now.Sub(p.choke.renewedAt) >= holdTime:
+		p.choke.renewedAt = now
+	}
+}
+
+// becomeServed records a turn. A choked peer, which still gets nodes and small DAGs, stays choked.
+func (p *Peer) becomeServed(now time.Time) {
+	p.lastTurn = now
+	if p.state == Waiting {
+		p.state = Served
+	}
+}
+
+func (p *Peer) hasRequests() bool { return p.queued > 0 }
+
+func (p *Peer) isActive() bool { return p.queued > 0 || len(p.replies) > 0 }
+
+// writes returns how many replies to the peer are being written.
+func (p *Peer) writes() (n int) {
+	for _, r := range p.replies {
+		if !r.writeEnded {
+			n++
+		}
+	}
+	return n
+}
+
+// wantsLittle reports whether the peer waits only for small DAGs. A few small leaves of a large
+// DAG do not qualify.
+func (p *Peer) wantsLittle() bool {
+	return p.queued <= smallSize && !slices.ContainsFunc(p.queues, func(q *Queue) bool { return q.Len() > 0 && !q.stock.IsSmall() })
+}
+
+// unshared returns how many leaves the peer was lately the first to get and has not passed on.
+func (p *Peer) unshared(now time.Time) (n int) {
+	for _, q := range p.queues {
+		n += q.unshared(now)
+	}
+	return n
+}
+
+// Earn credits the peer with size bytes that it has sent us.
+func (p *Peer) Earn(now time.Time, size int) {
+	p.income = income{p.income.at(now) + float64(size), now}
+}
+
+// income is a count of bytes that fades to zero over incomeTime.
+type income struct {
+	size float64
+	asOf time.Time
+}
+
+func (i income) at(now time.Time) float64 {
+	return i.size * max(0, 1-now.Sub(i.asOf).Seconds()/incomeTime.Seconds())
+}

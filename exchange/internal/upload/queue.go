@@ -1,0 +1,154 @@
+package upload
+
+import (
+	"slices"
+	"time"
+)
+
+// unsharedTime is how long a leaf that a peer has not passed on counts against it.
+const unsharedTime = 10 * time.Second
+
+// Queue holds one peer's unanswered requests for leaves of one DAG.
+type Queue struct {
+	peer   *Peer
+	stock  *Stock
+	leaves []int // oldest first
+	set    map[int]struct{}
+
+	firstCopies map[int]time.Time // leaves that no other peer has, and when this one was sent them
+	firstOrder  []int             // the same, oldest first; may hold some that have spread since
+}
+
+// Open returns an empty queue for the peer's requests from a stock.
+func (p *Peer) Open(stock *Stock) *Queue {
+	q := &Queue{peer: p, stock: stock, set: make(map[int]struct{}), firstCopies: make(map[int]time.Time)}
+	p.queues = append(p.queues, q)
+	return q
+}
+
+// Clear drops a queue's requests, and stops waiting for its written replies to arrive.
+func (s *Scheduler) Clear(q *Queue) {
+	q.RemoveAll()
+	for _, r := range slices.Clone(q.peer.replies) {
+		if r.queue == q && r.writeEnded {
+			s.finish(r)
+		}
+	}
+}
+
+// Close clears a queue and forgets it.
+func (s *Scheduler) Close(q *Queue) {
+	s.Clear(q)
+	q.peer.queues = slices.DeleteFunc(q.peer.queues, func(o *Queue) bool { return o == q })
+}
+
+// Len returns the number of queued requests.
+func (q *Queue) Len() int { return len(q.leaves) }
+
+// Has reports whether a leaf is queued.
+func (q *Queue) Has(leaf int) bool {
+	_, ok := q.set[leaf]
+	return ok
+}
+
+// Add queues a leaf, which must be in stock and not queued yet.
+func (q *Queue) Add(leaf int) {
+	q.leaves = append(q.leaves, leaf)
+	q.set[leaf] = struct{}{}
+	q.peer.queued += q.stock.Size(leaf)
+}
+
+// Remove takes the matching leaves out of the queue and returns them.
+func (q *Queue) Remove(match func(leaf int) bool) (removed []int) {
+	q.leaves = slices.DeleteFunc(q.leaves, func(leaf int) bool {
+		if !match(leaf) {
+			return false
+		}
+		removed = append(removed, leaf)
+		q.release(leaf)
+		return true
+	})
+	return removed
+}
+
+// RemoveAll empties the queue and returns what it held.
+func (q *Queue) RemoveAll() []int { return q.Remove(func(int) bool { return true }) }
+
+func (q *Queue) release(leaf int) {
+	delete(q.set, leaf)
+	q.peer.queued -= q.stock.Size(leaf)
+}
+
+// InFlight returns the matching leaves that have left the queue and are not acknowledged yet.
+func (q *Queue) InFlight(match func(leaf int) bool) (leaves []int) {
+	for _, r := range q.peer.replies {
+		for _, leaf := range r.unacked {
+			if r.queue == q && match(leaf) {
+				leaves = append(leaves, leaf)
+			}
+		}
+	}
+	return leaves
+}
+
+// Begin spends a peer's turn on one of its queues, and returns the reply to write.
+//
+// In a crowd the least spread leaves go first, and no leaf is sent twice while others exist only
+// here. Requests for such second copies are returned as elsewhere; if no other is left, r is nil.
+func (s *Scheduler) Begin(q *Queue) (r *Reply, elsewhere []int) {
+	p := q.peer
+	if s.isCrowded(p) {
+		if q.stock.unsent > 0 && !p.bitswap {
+			elsewhere = q.Remove(func(leaf int) bool { return q.stock.leaves[leaf].copies > 0 })
+		}
+		slices.SortStableFunc(q.leaves, q.stock.compareSpread)
+	}
+	if q.Len() == 0 {
+		p.becomeServed(s.now)
+		return nil, elsewhere
+	}
+	n, size := q.fit(ReplySize(s.o.Pace, p.Near))
+	s.charge(p, size)
+	return s.begin(q, q.take(s.now, n), size), elsewhere
+}
+
+// fit returns the count and size of the leading leaves that fit sizeMax. The first always does.
+func (q *Queue) fit(sizeMax int) (n, size int) {
+	for _, leaf := range q.leaves[:min(q.Len(), ReplyBlocksMax)] {
+		if n > 0 && size+q.stock.Size(leaf) > sizeMax {
+			break
+		}
+		n, size = n+1, size+q.stock.Size(leaf)
+	}
+	return n, size
+}
+
+// take removes the first n leaves and counts them as sent.
+func (q *Queue) take(now time.Time, n int) []int {
+	taken := slices.Clone(q.leaves[:n])
+	q.leaves = slices.Delete(q.leaves, 0, n)
+	for _, leaf := range taken {
+		q.release(leaf)
+		if q.stock.leaves[leaf].isUnsent() {
+			q.firstCopies[leaf] = now
+			q.firstOrder = append(q.firstOrder, leaf)
+		}
+		q.stock.addCopy(leaf)
+	}
+	return taken
+}
+
+// PassedOn records that a leaf has reached a second peer.
+func (q *Queue) PassedOn(leaf int) { delete(q.firstCopies, leaf) }
+
+func (q *Queue) unshared(now time.Time) int {
+	for len(q.firstOrder) > 0 {
+		leaf := q.firstOrder[0]
+		if at, ok := q.firstCopies[leaf]; ok && now.Sub(at) < unsharedTime {
+			break
+		}
+		delete(q.firstCopies, leaf)
+		q.firstOrder = q.firstOrder[1:]
+	}
+	return len(q.firstCopies)
+}

@@ -1,0 +1,157 @@
+package upload
+
+import (
+	"cmp"
+	"slices"
+	"time"
+
+	"github.com/p2pnode/p2pnode/exchange/alarm"
+	"github.com/p2pnode/p2pnode/exchange/flow"
+)
+
+// A reply to a peer that has never acknowledged one is lost after newcomerTime plus twice what it
+// should take. Until the uplink is measured that assumes newcomerRate, in bytes/s, halved for each
+// reply lost in a row, up to halvingsMax times.
+const (
+	newcomerTime = 500 * time.Millisecond
+	newcomerRate = 1 << 20
+	halvingsMax  = 2
+)
+
+// ReplyState is how far a reply has come.
+type ReplyState uint8
+
+// The states of a reply.
+const (
+	Writing ReplyState = iota // handed to the driver
+	Written                   // taken by the stream
+	Arrived                   // acknowledged in full
+	Lost                      // given up; no longer counts against the uplink
+)
+
+// Reply is a batch of leaves, or the nodes of a DAG, on its way to a peer.
+type Reply struct {
+	queue      *Queue
+	state      ReplyState
+	writeEnded bool // its memory is free again, which Arrived and Lost do not imply
+	begun      time.Time
+	size       int // bytes of leaves
+	unacked    []int
+	share      *flow.Reply // of the uplink; nil if it bypasses that
+	timeout    alarm.Alarm
+}
+
+// State returns the reply's state.
+func (r *Reply) State() ReplyState { return r.state }
+
+// Leaves returns the leaves that are not acknowledged yet.
+func (r *Reply) Leaves() []int { return slices.Clone(r.unacked) }
+
+// BeginNodes returns a reply for the nodes of a DAG, which wait for no turn.
+func (s *Scheduler) BeginNodes(q *Queue) *Reply { return s.begin(q, nil, 0) }
+
+func (s *Scheduler) begin(q *Queue, leaves []int, size int) *Reply {
+	p := q.peer
+	r := &Reply{queue: q, state: Writing, begun: s.now, size: size, unacked: leaves}
+	if size > 0 && !s.bypassesUplink(p) && !q.stock.IsSmall() {
+		r.share = s.uplink.Begin(s.now, size)
+	}
+	if !p.Near {
+		s.o.Pace.Begin(s.now, size)
+	}
+	r.timeout.Fire = func() { s.expire(r) }
+	s.o.Alarms.Set(&r.timeout, s.now.Add(s.timeout(p, size)))
+	p.replies = append(p.replies, r)
+	p.becomeServed(s.now)
+	s.writing += size
+	return r
+}
+
+// timeout returns how long a reply may hold the uplink. Newcomers get less, because many of them
+// may never read what they request.
+func (s *Scheduler) timeout(p *Peer, size int) time.Duration {
+	long := flow.SlotTime(size)
+	if p.acked || s.o.Pace.Limited() {
+		return long
+	}
+	rate := cmp.Or(s.uplink.Rate(), newcomerRate/float64(int(1)<<min(s.lostInRow, halvingsMax)))
+	return min(newcomerTime+time.Duration(2*float64(size)/rate*float64(time.Second)), long)
+}
+
+func (s *Scheduler) expire(r *Reply) {
+	p := r.queue.peer
+	if p.bitswap && r.writeEnded { // it owes no acknowledgement
+		s.finish(r)
+		return
+	}
+	p.lostInRow++
+	s.lostInRow++
+	s.becomeLost(r)
+}
+
+// Written ends the write of a reply. missing lists the leaves that the store did not have after all.
+func (s *Scheduler) Written(r *Reply, missing []int, failed bool) {
+	p := r.queue.peer
+	s.becomeWritten(r)
+	p.pipeline.Wrote(s.now.Sub(r.begun) > time.Duration(max(1, r.size/Quantum))*SlowTime)
+	r.unacked = slices.DeleteFunc(r.unacked, func(leaf int) bool { return slices.Contains(missing, leaf) })
+	if failed || len(r.unacked) == 0 || p.bitswap && r.state == Lost {
+		s.finish(r)
+	}
+}
+
+// Acknowledge settles a queue's replies after its peer has announced leaves. has reports whether
+// the peer has a leaf, and rtt is the round trip to it.
+func (s *Scheduler) Acknowledge(q *Queue, has func(leaf int) bool, rtt time.Duration) {
+	for _, r := range slices.Clone(q.peer.replies) {
+		if r.queue != q || len(r.unacked) == 0 {
+			continue
+		}
+		if r.unacked = slices.DeleteFunc(r.unacked, has); len(r.unacked) == 0 {
+			s.becomeArrived(r, rtt)
+		}
+	}
+	if s.isIdle() && s.now.Sub(s.rotatedAt) >= idleTime {
+		s.Rotate() // the unchoked peers want nothing
+	}
+}
+
+func (s *Scheduler) becomeWritten(r *Reply) {
+	r.writeEnded = true
+	s.writing -= r.size
+	if r.state == Writing {
+		r.state = Written
+	}
+}
+
+func (s *Scheduler) becomeArrived(r *Reply, rtt time.Duration) {
+	p := r.queue.peer
+	r.state = Arrived
+	if r.share != nil { // even if it was Lost: that is how a slow uplink gets measured
+		s.uplink.Arrived(s.now, r.share, rtt, s.hasRequests())
+	}
+	p.acked, p.lostInRow, s.lostInRow = true, 0, 0
+	p.pipeline.Delivered(r.size, s.now.Sub(r.begun)-rtt)
+	if r.writeEnded {
+		s.finish(r)
+	}
+}
+
+// becomeLost frees the uplink of a reply, unless that has arrived.
+func (s *Scheduler) becomeLost(r *Reply) {
+	if r.state == Arrived {
+		return
+	}
+	r.state = Lost
+	if r.share != nil {
+		s.uplink.Lost(s.now, r.share)
+	}
+}
+
+// finish forgets a reply.
+func (s *Scheduler) finish(r *Reply) {
+	s.o.Alarms.Stop(&r.timeout)
+	s.becomeLost(r)
+	p := r.queue.peer
+	p.replies = slices.DeleteFunc(p.replies, func(o *Reply) bool { return o == r })
+}

@@ -1,0 +1,70 @@
+package upload
+
+import (
+	"cmp"
+	"math"
+)
+
+// Stock records, by leaf number, what is here of one DAG and how far it has spread.
+type Stock struct {
+	leaves []supply
+	unsent int // leaves that exist only here
+}
+
+type supply struct {
+	size    int32  // bytes; 0 if the leaf is not here
+	holders uint16 // peers that have it
+	copies  uint16 // times it was sent
+}
+
+func (l supply) isUnsent() bool { return l.size > 0 && l.holders == 0 && l.copies == 0 }
+
+// NewStock returns an empty stock for a DAG of n leaves.
+func NewStock(n int) Stock { return Stock{leaves: make([]supply, n)} }
+
+// Size returns the size of a leaf in bytes, or 0 if it is not here.
+func (s *Stock) Size(leaf int) int { return int(s.leaves[leaf].size) }
+
+// Holders returns how many peers have a leaf.
+func (s *Stock) Holders(leaf int) int { return int(s.leaves[leaf].holders) }
+
+// Put records a leaf that is here. An empty one counts as a byte, since it too needs a turn.
+func (s *Stock) Put(leaf, size int) { s.update(leaf, func(l *supply) { l.size = int32(max(size, 1)) }) }
+
+// AddHolder records that one more peer has a leaf.
+func (s *Stock) AddHolder(leaf int) { s.update(leaf, func(l *supply) { l.holders++ }) }
+
+// RemoveHolder undoes AddHolder.
+func (s *Stock) RemoveHolder(leaf int) { s.update(leaf, func(l *supply) { l.holders-- }) }
+
+func (s *Stock) addCopy(leaf int) {
+	s.update(leaf, func(l *supply) { l.copies = min(l.copies, math.MaxUint16-1) + 1 })
+}
+
+func (s *Stock) update(leaf int, change func(*supply)) {
+	l := &s.leaves[leaf]
+	if l.isUnsent() {
+		s.unsent--
+	}
+	change(l)
+	if l.isUnsent() {
+		s.unsent++
+	}
+}
+
+// IsSmall reports whether the whole DAG is here and small enough to skip the queue.
+func (s *Stock) IsSmall() bool {
+	size := 0
+	for _, l := range s.leaves {
+		if size += int(l.size); l.size == 0 || size > smallSize {
+			return false
+		}
+	}
+	return true
+}
+
+// compareSpread orders leaves by how often they were sent, then by how many peers have them.
+func (s *Stock) compareSpread(i, j int) int {
+	a, b := s.leaves[i], s.leaves[j]
+	return cmp.Or(cmp.Compare(a.copies, b.copies), cmp.Compare(a.holders, b.holders))
+}

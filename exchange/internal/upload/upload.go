@@ -1,0 +1,198 @@
+// Package upload schedules the uplink: which peers may request, whose turn it is, and which leaves
+// a turn carries. It knows no wire format and reads no clock.
+//
+// A Peer is in one of three states:
+//
+//	          unchoked             its turn comes
+//	Choked ─────────────→ Waiting ────────────────→ Served
+//	   ↑                     │                        │
+//	   └─────────────────────┴────────────────────────┘
+//	            a rotation prefers other peers
+//
+// A new peer starts as Served, so that its first request costs no extra round trip.
+//
+// A Reply counts against the uplink until the receiver acknowledges it, because a finished write
+// only shows that a buffer had room:
+//
+//	Writing ──→ Written ──→ Arrived
+//	               │           ↑ acknowledged late
+//	       timeout └──→ Lost ──┘
+//
+// The acknowledgement or the timeout may also overtake the end of the write.
+//
+// Invariants, which Scheduler.Check verifies:
+//  1. A peer is Choked exactly when its allowance is zero.
+//  2. A Waiting peer has had no turn since it was unchoked.
+//  3. A reply that is Writing or Written has a running timeout.
+//  4. The totals of queued and unwritten bytes equal the sums of their parts.
+//
+// Choking follows BEP 3 of BitTorrent, and the choice of leaves BEP 16 (super-seeding).
+package upload
+
+import (
+	"cmp"
+	"math/rand/v2"
+	"slices"
+	"time"
+
+	"github.com/p2pnode/p2pnode/exchange/alarm"
+	"github.com/p2pnode/p2pnode/exchange/flow"
+)
+
+const (
+	// smallSize is the size in bytes up to which a DAG skips the queue: a small file should not
+	// wait behind large ones.
+	smallSize = 64 << 10
+	// strangersShare is how much goes to peers that give nothing, as a share of what goes to those
+	// that do, while the latter wait.
+	strangersShare = 0.125
+)
+
+// Options connects a Scheduler to the machine that owns it. All fields are required.
+type Options struct {
+	Alarms         *alarm.Alarms
+	Rand           *rand.Rand
+	Pace           *flow.Pace // the user's upload limit
+	WritingSizeMax int        // bytes of replies that may be unwritten at a time
+}
+
+// Scheduler shares one uplink among peers. For every event its owner calls Advance, rings the
+// alarms, reports what happened, and calls Run. It is not safe for concurrent use.
+type Scheduler struct {
+	o     Options
+	now   time.Time
+	peers []*Peer // oldest first
+
+	uplink         flow.Uplink
+	writing        int     // bytes of unwritten replies
+	lostInRow      int     // replies lost since one arrived
+	strangerBudget float64 // bytes; see strangersShare
+
+	unchokeCount int // peers that the last rotation had room for
+	rotatedAt    time.Time
+	invitedAt    time.Time
+
+	rotation                          alarm.Alarm
+	uplinkReady, paceReady, inviteDue alarm.Alarm
+}
+
+// New returns a scheduler without peers.
+func New(o Options) *Scheduler {
+	s := &Scheduler{o: o}
+	s.rotation.Fire = s.Rotate
+	wake := func() {} // Run follows every alarm
+	s.uplinkReady.Fire, s.paceReady.Fire, s.inviteDue.Fire = wake, wake, wake
+	return s
+}
+
+// Advance sets the time. It never goes backwards.
+func (s *Scheduler) Advance(now time.Time) { s.now = now }
+
+// Run hands out turns while the uplink has room, and invites requests if it is about to idle.
+func (s *Scheduler) Run() {
+	for s.writing < s.o.WritingSizeMax {
+		p := s.next()
+		if p == nil {
+			break
+		}
+		p.client.Serve()
+	}
+	s.invite()
+}
+
+// next returns the peer whose turn it is, or nil if no reply may begin.
+func (s *Scheduler) next() (next *Peer) {
+	for _, p := range s.peers {
+		if p.hasRequests() && s.mayReply(p) && (next == nil || s.before(p, next)) {
+			next = p
+		}
+	}
+	return next
+}
+
+// before reports whether a's turn comes before b's. Peers that lose replies come last, after
+// strangers that have used up their share. The rest take turns.
+func (s *Scheduler) before(a, b *Peer) bool {
+	if a.lostInRow != b.lostInRow {
+		return a.lostInRow < b.lostInRow
+	}
+	if sa, sb := s.isStranger(a), s.isStranger(b); sa != sb && s.strangerBudget <= 0 {
+		return sb
+	}
+	return cmp.Or(s.place(a).Compare(s.place(b)), a.choke.unchokedAt.Compare(b.choke.unchokedAt)) < 0
+}
+
+// place returns the time of the peer's last turn, plus one turn for each leaf that it has not
+// passed on: what goes to a peer that spreads it reaches the others too.
+func (s *Scheduler) place(p *Peer) time.Time {
+	rate := s.uplink.Rate()
+	if p.lastTurn.IsZero() || rate == 0 {
+		return p.lastTurn
+	}
+	return p.lastTurn.Add(time.Duration(float64(p.unshared(s.now)) * Quantum / rate * float64(time.Second)))
+}
+
+// isStranger reports whether the peer has given nothing lately and wants more than a little.
+func (s *Scheduler) isStranger(p *Peer) bool {
+	return p.income.at(s.now) == 0 && !p.wantsLittle() && !p.bitswap
+}
+
+// charge books a reply of size bytes to the strangers' budget.
+func (s *Scheduler) charge(p *Peer, size int) {
+	switch {
+	case !s.isStranger(p):
+		s.strangerBudget = min(s.strangerBudget+strangersShare*float64(size), Quantum)
+	case s.anyBut(p, func(o *Peer) bool { return o.hasRequests() && !s.isStranger(o) }):
+		s.strangerBudget = max(s.strangerBudget-float64(size), -Quantum)
+	}
+}
+
+// mayReply reports whether a reply to the peer may begin now.
+func (s *Scheduler) mayReply(p *Peer) bool {
+	if p.writes() >= p.pipeline.Depth() || !p.Near && !s.await(&s.paceReady, s.o.Pace.Ready(s.now)) {
+		return false
+	}
+	if p.wantsLittle() || s.bypassesUplink(p) || s.isAlone(p) {
+		return true
+	}
+	at := s.uplink.Ready(s.now)
+	return !at.IsZero() && s.await(&s.uplinkReady, at)
+}
+
+// await reports whether the time has come, and otherwise sets the alarm for it.
+func (s *Scheduler) await(a *alarm.Alarm, at time.Time) bool {
+	if at.After(s.now) {
+		s.o.Alarms.Set(a, at)
+		return false
+	}
+	return true
+}
+
+// bypassesUplink reports whether replies to the peer delay nobody: it takes them at once, or it
+// is exempt from a limit that holds the others back.
+func (s *Scheduler) bypassesUplink(p *Peer) bool {
+	return p.pipeline.IsQuick() || p.Near && s.o.Pace.Limited()
+}
+
+// isAlone reports whether no other peer uses the uplink or is likely to soon.
+func (s *Scheduler) isAlone(p *Peer) bool {
+	return !s.anyBut(p, (*Peer).isActive) && !s.anyBut(p, func(o *Peer) bool { return o.client.Interested() })
+}
+
+// isCrowded reports whether other peers compete with p. Under a limit most of them are choked, so
+// their interest counts instead of their requests.
+func (s *Scheduler) isCrowded(p *Peer) bool {
+	if !s.o.Pace.Limited() {
+		return s.anyBut(p, (*Peer).hasRequests)
+	}
+	return !p.Near && s.anyBut(p, func(o *Peer) bool { return !o.Near && o.client.Interested() })
+}
+
+func (s *Scheduler) hasRequests() bool { return slices.ContainsFunc(s.peers, (*Peer).hasRequests) }
+
+func (s *Scheduler) isIdle() bool { return !slices.ContainsFunc(s.peers, (*Peer).isActive) }
+
+// anyBut reports whether f holds for a peer other than p.
+func (s *Scheduler) anyBut(p *Peer, f func(*Peer) bool) bool {
+	return slices.ContainsFunc(s.peers, func(o *Peer) bool { return o != p && f(o) })
+}
