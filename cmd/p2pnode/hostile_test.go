@@ -15,7 +15,6 @@ import (
 	"google.golang.org/protobuf/encoding/protowire"
 
 	"github.com/p2pnode/p2pnode/block"
-	"github.com/p2pnode/p2pnode/internal/outfile"
 )
 
 // directory is a UnixFS directory of files with those names, all of one content.
@@ -82,7 +81,6 @@ func TestHostileDirectory(t *testing.T) {
 		"absolute":  {"/escaped"},
 		"zero byte": {"a\x00b"},
 		"two":       {"a", "a"},
-		"temporary": {outfile.TempPrefix + "x"},
 		"too long":  {strings.Repeat("n", 300)},
 	} {
 		t.Run(what, func(t *testing.T) {

@@ -47,7 +47,6 @@ type extraction struct {
 	symlinks bool
 
 	folders []folder // from the root to the current one
-	links   []link
 	umask   fs.FileMode
 	entries int
 	// spellingOf asks a folder which names it takes for one.
@@ -72,9 +71,6 @@ type Result struct {
 	// LeftOut are entries whose names are one with those of others, where they should go.
 	LeftOut []string `json:"left_out,omitempty"`
 }
-
-// link is made when all files are written: none is ever written through it.
-type link struct{ path, target string }
 
 // run extracts to out, or into out under base if that is a folder and the tree
 // is a file.
@@ -124,7 +120,7 @@ func (x *extraction) alone(h *tar.Header) error {
 	}
 	x.push("", root, nil)
 	defer x.pop(0)
-	return errors.Join(x.one(h, filepath.Base(x.done.Out)), x.makeLinks())
+	return errors.Join(x.one(h, filepath.Base(x.done.Out)), x.makeLinks(0))
 }
 
 // all extracts the entries below the root.
@@ -132,7 +128,7 @@ func (x *extraction) all() error {
 	for {
 		h, err := x.tree.Next()
 		if errors.Is(err, io.EOF) {
-			return x.makeLinks()
+			return x.makeLinks(0)
 		}
 		if err != nil {
 			return err
@@ -161,7 +157,7 @@ func (x *extraction) entry(h *tar.Header) error {
 		x.done.Parts++
 		return nil
 	}
-	if err := CheckName(name); err != nil {
+	if err := checkEntry(name); err != nil {
 		return &NameError{Path: h.Name, What: err.Error()}
 	}
 	taken, err := x.taken(h.Name, name)
@@ -184,11 +180,12 @@ func (x *extraction) one(h *tar.Header, name string) error {
 	case tar.TypeReg:
 		return x.file(h, name)
 	case tar.TypeSymlink:
-		if !x.symlinks {
+		top := &x.folders[len(x.folders)-1]
+		if !x.symlinks || !staysInside(path.Join(top.path, name), h.Linkname) {
 			x.done.Skipped++
 			return nil
 		}
-		x.links = append(x.links, link{path: path.Join(x.folders[len(x.folders)-1].path, name), target: h.Linkname})
+		top.links = append(top.links, link{name, h.Linkname})
 		return nil
 	default:
 		return fmt.Errorf("extract %s: entry of type %q", h.Name, h.Typeflag)

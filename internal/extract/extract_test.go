@@ -90,7 +90,6 @@ func TestHostileNames(t *testing.T) {
 		"file and folder":      {dirEntry("."), {name: "a", text: "1"}, dirEntry("a")},
 		"folder not announced": {dirEntry("."), {name: "a/b", text: "x"}},
 		"folder left and back": {dirEntry("."), dirEntry("a"), dirEntry("b"), {name: "a/late", text: "x"}},
-		"the temporary name":   {dirEntry("."), {name: outfile.TempPrefix + "x", text: "x"}},
 		"name of 256 bytes":    {dirEntry("."), {name: strings.Repeat("n", 256), text: "x"}},
 		"through a link":       {dirEntry("."), {name: "a", link: ".."}, {name: "a/escaped", text: "x"}},
 		"device":               {dirEntry("."), {name: "a"}, {name: "ok", text: "x"}},
@@ -347,3 +346,13 @@ func (l *list0) Next() (*tar.Header, error) {
 }
 
 func (l *list0) Read([]byte) (int, error) { return 0, io.EOF }
+
+// Add takes names that only resemble those of unfinished files, so get must write them.
+func TestNamesLikeParts(t *testing.T) {
+	const part, folder = outfile.TempPrefix + "ABCDEFGHIJ", outfile.TempPrefix + "KLMNOPQRST/"
+	out := t.TempDir()
+	done, err := extract(archiveOf(t, dirEntry("."), entry{name: part}, entry{name: part + ".bak"}, dirEntry(folder)), out, false)
+	if got := files(t, out); err != nil || done.Parts != 1 || !slices.Equal(got, []string{part + ".bak", folder}) {
+		t.Errorf("wrote %q: %+v, %v", got, done, err)
+	}
+}

@@ -19,7 +19,8 @@ type folder struct {
 	root   *os.Root
 	lock   io.Closer         // see claim
 	names  map[string]string // see taken
-	header *tar.Header       // what it gets when it is complete; nil if it is the user's
+	links  []link
+	header *tar.Header // what it gets when it is complete; nil if it is the user's
 	// reopened: an earlier get has finished it, and it gets its header whatever happens.
 	reopened bool
 	spelling *spelling // nil until it matters
@@ -71,7 +72,7 @@ func (x *extraction) folder(h *tar.Header, out string) (err error) {
 func (x *extraction) enter(parent string) error {
 	for i := len(x.folders) - 1; i >= 0; i-- {
 		if x.folders[i].path == parent {
-			return x.pop(i + 1)
+			return errors.Join(x.makeLinks(i+1), x.pop(i+1))
 		}
 	}
 	return &NameError{Path: parent, What: "entry of a folder that was not announced"}

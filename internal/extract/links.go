@@ -1,34 +1,36 @@
 package extract
 
 import (
-	"errors"
 	"io/fs"
+	"os"
 	"path"
 	"strings"
 )
 
-// makeLinks makes the symbolic links whose targets lie inside, and skips the others.
-func (x *extraction) makeLinks() error {
-	root := x.folders[0].root
-	for _, l := range x.links {
-		if !staysInside(l.path, l.target) {
-			x.done.Skipped++
-			continue
-		}
-		if err := root.Symlink(l.target, l.path); err != nil {
-			if !errors.Is(err, fs.ErrExist) {
-				return err
-			}
-			// A link is replaced, as a file is; anything else stays.
-			if info, statErr := root.Lstat(l.path); statErr != nil || info.Mode()&fs.ModeSymlink == 0 {
-				return err
-			}
-			if err := errors.Join(root.Remove(l.path), root.Symlink(l.target, l.path)); err != nil {
+// link is a symbolic link. It is made after everything else in its folder, so that nothing
+// is written through it, and before the folder gets its mode and time.
+type link struct{ name, target string }
+
+// makeLinks makes the links of the open folders from number i on.
+func (x *extraction) makeLinks(i int) error {
+	for _, f := range x.folders[i:] {
+		for _, l := range f.links {
+			if err := l.create(f.root); err != nil {
 				return err
 			}
 		}
 	}
 	return nil
+}
+
+// create replaces another link of the same name, but nothing else.
+func (l link) create(dir *os.Root) error {
+	if info, err := dir.Lstat(l.name); err == nil && info.Mode()&fs.ModeSymlink != 0 {
+		if err := dir.Remove(l.name); err != nil {
+			return err
+		}
+	}
+	return dir.Symlink(l.target, l.name)
 }
 
 // staysInside reports whether a link at name to target leads to a place below the

@@ -1,10 +1,12 @@
 package extract
 
 import (
+	"os"
 	"path/filepath"
 	"runtime"
 	"slices"
 	"testing"
+	"time"
 )
 
 // A link that leads outside is skipped, and what else there is comes.
@@ -47,5 +49,24 @@ func TestStaysInside(t *testing.T) {
 		if got := staysInside(test.name, test.target); got != test.want {
 			t.Errorf("%s to %q: %v", test.name, test.target, got)
 		}
+	}
+}
+
+// A link made after its folder was finished would change the folder's time, or be refused
+// if the folder is read-only.
+func TestLinksInFinishedFolders(t *testing.T) {
+	out := t.TempDir()
+	dir, when := filepath.Join(out, "d"), time.Unix(1e9, 0)
+	t.Cleanup(func() { _ = os.Chmod(dir, 0o755) })
+	tree := archiveOf(t, dirEntry("."), entry{name: "d", dir: true, mode: 0o555, mtime: when},
+		entry{name: "d/l", link: "../z"}, entry{name: "z", text: "last"})
+	if _, err := extract(tree, out, true); err != nil {
+		t.Fatal(err)
+	}
+	if text, err := os.ReadFile(filepath.Join(dir, "l")); string(text) != "last" {
+		t.Fatalf("link: %q, %v", text, err)
+	}
+	if info, err := os.Stat(dir); err != nil || !info.ModTime().Equal(when) {
+		t.Errorf("the folder has lost its time (%v)", err)
 	}
 }

@@ -10,8 +10,16 @@ import (
 // nameSizeMax is the longest name in bytes that common file systems take.
 const nameSizeMax = 255
 
-// CheckName refuses names that a file system takes for something else.
+// CheckName reports why a name that a stranger chose cannot be the target of an extraction.
 func CheckName(name string) error {
+	if outfile.IsTemp(name) {
+		return errors.New("name is reserved for files that are being written")
+	}
+	return checkEntry(name)
+}
+
+// checkEntry refuses names that a file system takes for something else.
+func checkEntry(name string) error {
 	switch {
 	case name == "":
 		return errors.New("empty name")
@@ -21,8 +29,6 @@ func CheckName(name string) error {
 		return errors.New("slash or zero byte in a name")
 	case len(name) > nameSizeMax:
 		return errors.New("name is too long")
-	case strings.HasPrefix(name, outfile.TempPrefix):
-		return errors.New("name is reserved for files that are being written")
 	}
 	return checkSystemName(name)
 }
