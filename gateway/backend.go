@@ -14,10 +14,12 @@ import (
 	ft "github.com/ipfs/boxo/ipld/unixfs"
 	"github.com/ipfs/boxo/path"
 	"github.com/ipfs/boxo/path/resolver"
+	"github.com/ipfs/boxo/verifcid"
 	"github.com/ipfs/go-cid"
 	ipld "github.com/ipfs/go-ipld-format"
 	"github.com/ipld/go-ipld-prime/datamodel"
 	"github.com/ipld/go-ipld-prime/schema"
+	mh "github.com/multiformats/go-multihash/core"
 
 	"github.com/p2pnode/p2pnode/block"
 )
@@ -44,12 +46,16 @@ func newBackend(source func(ctx context.Context) block.Getter, local block.Gette
 		gateway.WithMaxTraversalDepth(traversalDepthMax),
 	}
 	s := store{local: local}
-	service := blockservice.New(s, network{source: source})
+	// Package block takes these beside the hash functions that boxo does.
+	hashes := blockservice.WithAllowlist(verifcid.NewOverridingAllowlist(verifcid.DefaultAllowlist, map[uint64]bool{
+		mh.SHA2_224: true, mh.SHA2_384: true, mh.SHA2_512_224: true, mh.SHA2_512_256: true, mh.SHAKE_128: true,
+	}))
+	service := blockservice.New(s, network{source: source}, hashes)
 	online, err := gateway.NewBlocksBackend(service, options...)
 	if err != nil {
 		return nil, err
 	}
-	cache, err := gateway.NewBlocksBackend(blockservice.New(s, nil), options...)
+	cache, err := gateway.NewBlocksBackend(blockservice.New(s, nil, hashes), options...)
 	if err != nil {
 		return nil, err
 	}
@@ -73,7 +79,7 @@ func (b *backend) Get(ctx context.Context, p path.ImmutablePath, ranges ...gatew
 	if err != nil {
 		return md, nil, blame(err)
 	}
-	md.ModTime = n.ModTime()
+	md.ModTime = httpTime(n.ModTime())
 	size, err := n.Size()
 	switch n := n.(type) {
 	case files.Directory:
@@ -95,6 +101,12 @@ func (b *backend) Get(ctx context.Context, p path.ImmutablePath, ranges ...gatew
 		return md, gateway.NewGetResponseFromReader(n, size), nil
 	}
 	return md, nil, blame(fmt.Errorf("read %s: %T is not served", p, n))
+}
+
+// httpTime fits t into an HTTP date, whose year has four digits. The zero time means none.
+func httpTime(t time.Time) time.Time {
+	last := time.Date(9999, 12, 31, 23, 59, 59, 0, time.UTC)
+	return time.Unix(min(max(t.Unix(), time.Time{}.Unix()), last.Unix()), 0)
 }
 
 // firstByte is where a range begins. Of the last n bytes of a shorter file it is the whole file
@@ -149,7 +161,7 @@ func (b *backend) Head(ctx context.Context, p path.ImmutablePath) (gateway.Conte
 	md, n, err := b.find(ctx, p, false)
 	if d, ok := n.(*download); ok && err == nil {
 		d.look()
-		md.ModTime = d.ModTime()
+		md.ModTime = httpTime(d.ModTime())
 		return md, gateway.NewHeadResponseForFile(d, d.size), nil
 	}
 	if err != nil {

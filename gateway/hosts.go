@@ -104,20 +104,33 @@ type origin struct {
 
 // admit tells whether the request is for this gateway, and for which part.
 func (h *hosts) admit(r *http.Request) (origin, bool) {
-	if lower := strings.ToLower(r.Host); lower != r.Host {
-		if from, ok := h.match(lower); ok && from.shared {
-			r.Host = lower // boxo compares it as it is; a CID in it would need its case
-		}
-	}
+	r.Host = h.canonical(r.Host)
 	from, ok := h.match(r.Host)
 	// boxo believes this header, so it has to pass as well. Each proxy on the way
 	// may have added a name; the first is the client's.
 	if forwarded := r.Header.Get("X-Forwarded-Host"); ok && forwarded != "" {
 		first, _, _ := strings.Cut(forwarded, ",")
-		r.Header.Set("X-Forwarded-Host", strings.TrimSpace(first))
-		return h.match(strings.TrimSpace(first))
+		first = h.canonical(strings.TrimSpace(first))
+		r.Header.Set("X-Forwarded-Host", first)
+		return h.match(first)
 	}
 	return from, ok
+}
+
+// canonical spells one of the gateway's names as boxo compares it: in lower case and without
+// a final dot. Other names stay as they are, since a CID in one may need its case.
+func (h *hosts) canonical(host string) string {
+	lower := strings.ToLower(host)
+	bare := strings.TrimSuffix(strings.Replace(lower, ".:", ":", 1), ".")
+	if name := hostname(bare); strings.Contains(name, ".") && (h.paths[name] || h.domains[name] || h.sites[name]) {
+		return bare // a single label with a dot would be a top-level domain, not a local name
+	}
+	if lower != host {
+		if from, ok := h.match(lower); ok && from.shared {
+			return lower
+		}
+	}
+	return host
 }
 
 // askedHost is the name that the client has used, without port.

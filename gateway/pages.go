@@ -114,15 +114,15 @@ func (t trouble) page(r *http.Request) errorPage {
 		if dir := path.Dir(strings.TrimSuffix(r.URL.Path, "/")); strings.Count(dir, "/") > 1 || !strings.HasPrefix(r.URL.Path, "/ip") {
 			up = (&url.URL{Path: strings.TrimSuffix(dir, "/") + "/"}).String()
 		}
-		return errorPage{Title: "There is no such file", Text: "The folder is here, but nothing in it has this name. Names differ by upper and lower case.", Up: up}
+		return errorPage{Title: "There is no such file", Text: "The folder is here, but nothing in it has this name. Names are case-sensitive.", Up: up}
 	case http.StatusTooManyRequests, http.StatusServiceUnavailable:
 		return errorPage{Title: "This node is busy", Text: "It serves as many requests as it can. Try again in a moment.", Retry: true}
 	case http.StatusGatewayTimeout:
 		p := errorPage{Title: "Nobody has this right now", Retry: true,
-			Text: "This node does not have it, and found nobody who sends it. Whoever has it may be offline: try again later."}
+			Text: "This node does not have it, and no peer has sent it. Whoever has it may be offline: try again later."}
 		var lost *fetchError
 		if errors.As(t.cause, &lost) {
-			p.Text += " To see who says to have it, run this where the gateway runs:"
+			p.Text += " To see which peers have announced it, run this where the gateway runs:"
 			p.Command = "p2pnode find " + lost.cid.String()
 		}
 		return p
