@@ -2,6 +2,8 @@ package control
 
 import (
 	"archive/tar"
+	"bufio"
+	"compress/gzip"
 	"context"
 	"errors"
 	"fmt"
@@ -64,7 +66,7 @@ func (s *server) add(ctx context.Context, p *params, r *http.Request, out *strea
 		}
 	} else {
 		var err error
-		if leftOut, err = s.addTree(ctx, a, tar.NewReader(r.Body), out); err != nil {
+		if leftOut, err = s.addArchive(ctx, a, bufio.NewReader(r.Body), out); err != nil {
 			return nil, err
 		}
 	}
@@ -81,6 +83,30 @@ func (s *server) add(ctx context.Context, p *params, r *http.Request, out *strea
 		Item
 		LeftOut []string `json:"left_out,omitempty"`
 	}{itemOf("", root), leftOut}, nil
+}
+
+// addArchive adds a tar, which may be compressed with gzip.
+func (s *server) addArchive(ctx context.Context, a *node.Adder, body *bufio.Reader, out *stream) (leftOut []string, err error) {
+	const gzipMagic = "\x1f\x8b\x08"
+	start, err := body.Peek(len(gzipMagic))
+	if err != nil && !errors.Is(err, io.EOF) {
+		return nil, fmt.Errorf("read archive: %w", err)
+	}
+	if string(start) != gzipMagic {
+		return s.addTree(ctx, a, tar.NewReader(body), out)
+	}
+	plain, err := gzip.NewReader(body)
+	if err != nil {
+		return nil, fmt.Errorf("read archive: %w", err)
+	}
+	if leftOut, err = s.addTree(ctx, a, tar.NewReader(plain), out); err != nil {
+		return nil, err
+	}
+	// The checksum follows the end of the tar. After it, BSD tar pads a pipe with zeros.
+	if _, err := io.Copy(io.Discard, plain); err != nil && !errors.Is(err, gzip.ErrHeader) {
+		return nil, fmt.Errorf("read archive: %w", err)
+	}
+	return leftOut, nil
 }
 
 // addTree adds the entries of an archive, by whatever program it was written, and returns the

@@ -2,6 +2,7 @@ package control_test
 
 import (
 	"archive/tar"
+	"bytes"
 	"compress/gzip"
 	"encoding/json"
 	"errors"
@@ -31,11 +32,7 @@ func post(t *testing.T, url, name string) (result struct {
 		t.Fatal(err)
 	}
 	defer f.Close()
-	body, err := gzip.NewReader(f)
-	if err != nil {
-		t.Fatal(err)
-	}
-	resp, err := http.Post(url+"/api/v1/add", "application/x-tar; charset=binary", body)
+	resp, err := http.Post(url+"/api/v1/add", "application/x-tar; charset=binary", f)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -172,5 +169,24 @@ func TestFarTimes(t *testing.T) {
 		if it.ModTime.UTC().Year() != 9999 {
 			t.Errorf("%s: %v", it.Name, it.ModTime)
 		}
+	}
+}
+
+// The checksum of gzip comes after the end of the tar, and must be checked all the same.
+func TestAddDamagedGzip(t *testing.T) {
+	server := httptest.NewServer(control.New(newNode(t), control.Options{}))
+	defer server.Close()
+	data, err := os.ReadFile("testdata/git.tar.gz")
+	if err != nil {
+		t.Fatal(err)
+	}
+	data[len(data)-5]++
+	resp, err := server.Client().Post(server.URL+"/api/v1/add", "application/x-tar", bytes.NewReader(data))
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer resp.Body.Close()
+	if text, err := io.ReadAll(resp.Body); err != nil || !strings.Contains(string(text), gzip.ErrChecksum.Error()) {
+		t.Errorf("got %s, %v", text, err)
 	}
 }
