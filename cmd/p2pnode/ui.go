@@ -23,9 +23,9 @@ func uiCommand(a *app) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "ui",
 		Short: "Open a web page that shows what the daemon does",
-		Long: "Print the address of a page of the running daemon, and open it in a browser: what is kept, on its way and\n" +
-			"connected, and files to be dropped there. It is served on this machine alone. The address has a secret:\n" +
-			"whoever has it can do all that this command can, until the daemon ends.",
+		Long: "Open the daemon's web page: content, transfers, peers, documents, storage and what doctor says.\n" +
+			"Drop files on it to add them. The page is served to this machine only. Each printed address works\n" +
+			"once, and whoever opens it controls the daemon until that stops.",
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			c, err := a.daemon(cmd.Context())
@@ -68,21 +68,22 @@ type page struct {
 	node    *node.Node
 	options control.Options
 
-	mu     sync.Mutex // guards the following
-	server *http.Server
-	url    string
+	mu      sync.Mutex // guards the following
+	server  *http.Server
+	handler *ui.Page
+	url     string
 }
 
-// open returns the address, with the key by which the page talks to the daemon.
+// open returns an address that opens the page once.
 func (p *page) open() (string, error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if p.server != nil {
-		return p.url, nil
+		return p.url + p.handler.Link(), nil
 	}
 	o := p.options
 	o.Token = rand.Text()
-	h, err := ui.Handler(control.New(p.node, o))
+	h, err := ui.New(control.New(p.node, o), o.Token)
 	if err != nil {
 		return "", err
 	}
@@ -90,9 +91,9 @@ func (p *page) open() (string, error) {
 	if err != nil {
 		return "", err
 	}
-	p.server, p.url = control.Server(h), "http://"+l.Addr().String()+"/#"+o.Token
+	p.server, p.handler, p.url = control.Server(h), h, "http://"+l.Addr().String()
 	go p.server.Serve(l) // until close
-	return p.url, nil
+	return p.url + p.handler.Link(), nil
 }
 
 func (p *page) close() error {

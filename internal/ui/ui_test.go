@@ -4,6 +4,7 @@ import (
 	"io"
 	"net/http"
 	"net/http/httptest"
+	"slices"
 	"strings"
 	"testing"
 
@@ -14,7 +15,7 @@ import (
 // below /api/ is the API's.
 func TestHandler(t *testing.T) {
 	api := http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) { io.WriteString(w, "api "+r.URL.Path) })
-	h, err := ui.Handler(api)
+	h, err := ui.New(api, "token")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -33,5 +34,25 @@ func TestHandler(t *testing.T) {
 		if strings.Contains(w.Body.String(), "//cdn") || strings.Contains(w.Body.String(), "https://") {
 			t.Errorf("%s names another server", path)
 		}
+	}
+}
+
+func TestKeyWorksOnce(t *testing.T) {
+	page, err := ui.New(http.NotFoundHandler(), "secret")
+	must(t, err)
+	opens := func(link string) bool {
+		w, r := httptest.NewRecorder(), httptest.NewRequest("POST", "/token", nil)
+		r.Header.Set("Authorization", "Bearer "+strings.TrimPrefix(link, "/#"))
+		page.ServeHTTP(w, r)
+		return strings.Contains(w.Body.String(), "secret")
+	}
+	stale := page.Link()
+	for range 100 {
+		page.Link()
+	}
+	a, b := page.Link(), page.Link()
+	got := []bool{opens(""), opens(stale), opens(a), opens(a), opens(b)}
+	if want := []bool{false, false, true, false, true}; !slices.Equal(got, want) {
+		t.Errorf("no key, stale, first, first again, second: %v, want %v", got, want)
 	}
 }

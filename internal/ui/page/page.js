@@ -15,21 +15,39 @@ function element(tag, className, ...content) {
 function button(text, act) {
   const b = element("button", "", text);
   b.type = "button";
-  b.onclick = act;
+  b.onclick = () => act().catch((e) => alert(e.message));
   return b;
 }
 
-function copier(text, what) {
+// copier makes a button that copies the ticket of what is shared, and the CID of anything else.
+function copier(cid, shared) {
+  const what = shared ? "Copy ticket" : "Copy CID";
   const b = button(what, async () => {
-    await navigator.clipboard.writeText(text);
+    const text = shared ? (await call("shares/ticket", { query: { ref: cid } })).result.ticket : cid;
+    try {
+      await navigator.clipboard.writeText(text);
+    } catch {
+      prompt("The browser keeps this page from the clipboard. Copy from here:", text);
+      return;
+    }
     b.textContent = "Copied";
     setTimeout(() => { b.textContent = what; }, 1500);
   });
   return b;
 }
 
-function show(id, rows, empty) {
-  at(id).replaceChildren(...(rows.length ? rows : [element("li", "empty", empty)]));
+// show fills a list. Rows that have not changed stay, and keep the focus and the selection.
+function show(id, rows, empty, total = rows.length) {
+  const wanted = rows.slice(0, shownMax);
+  if (total > shownMax) wanted.push(element("li", "empty", `and ${(total - shownMax).toLocaleString()} more`));
+  if (!total) wanted.push(element("li", "empty", empty));
+  const list = at(id);
+  wanted.forEach((row, i) => {
+    const old = list.children[i];
+    if (!old) list.append(row);
+    else if (!old.isEqualNode(row)) old.replaceWith(row);
+  });
+  while (list.children.length > wanted.length) list.lastChild.remove();
 }
 
 function size(bytes) {
@@ -46,8 +64,9 @@ let gateway = "";
 
 function nameOf(cid, name) {
   const text = name || short(cid);
-  if (!gateway) return element("span", "name", text);
-  const a = element("a", "name", text);
+  const a = element(gateway ? "a" : "span", "name", text);
+  a.title = `${name || ""} ${cid}`.trim(); // also tells rows of one name apart, for show
+  if (!gateway) return a;
   a.href = `${gateway}/ipfs/${cid}${name ? `?filename=${encodeURIComponent(name)}` : ""}`;
   a.target = "_blank";
   a.rel = "noopener noreferrer";
@@ -56,7 +75,7 @@ function nameOf(cid, name) {
 
 async function drawStatus() {
   const { result: s } = await call("status");
-  gateway = (s.gateway || "").replace("//127.0.0.1:", "//localhost:"); // where sites have storage of their own
+  gateway = (s.gateway || "").replace(/\/\/(127\.0\.0\.1|0\.0\.0\.0|\[::\]):/, "//localhost:"); // where sites have storage of their own
   at("who").textContent = `Peer ${s.id} in the network ${s.network}, version ${s.version}`;
 }
 
@@ -72,11 +91,11 @@ async function drawTransfers() {
   for (const s of shares) {
     for (const r of s.receivers || []) {
       const done = r.pieces ? r.pieces_here / r.pieces : 0;
-      rows.push(element("li", "", nameOf(s.cid, s.name), element("span", "", done === 1 ? "has it all" : `${Math.floor(100 * done)} %`),
+      rows.push(element("li", "", nameOf(s.cid, s.name), element("span", "", done === 1 ? "complete" : `${Math.floor(100 * done)} %`),
         bar(done), element("span", "more", `to ${short(r.peer)}`)));
     }
   }
-  show("transfers", rows, "Nothing is on its way.");
+  show("transfers", rows, "No transfers.");
 }
 
 let kept = [];
@@ -89,17 +108,9 @@ async function loadKept() {
 
 function drawKept() {
   const wanted = at("filter").value.trim().toLowerCase();
-  const found = kept.filter((p) => (p.name || "").toLowerCase().includes(wanted) || p.cid.includes(wanted));
+  const found = kept.filter((p) => (p.name || "").toLowerCase().includes(wanted) || p.cid.toLowerCase().includes(wanted));
   const rows = found.slice(0, shownMax).map((p) => {
-    const actions = element("span", "actions");
-    if (p.shared) {
-      actions.append(button("Ticket", async () => {
-        const { result } = await call("shares/ticket", { query: { ref: p.cid } });
-        actions.replaceChildren(copier(result.ticket, "Copy ticket"));
-      }));
-    } else {
-      actions.append(copier(p.cid, "Copy CID"));
-    }
+    const actions = element("span", "actions", copier(p.cid, p.shared));
     actions.append(button("Remove", async () => {
       if (!confirm(`Remove ${p.name || p.cid} from this node?`)) return;
       await call(p.shared ? "shares/rm" : "pin/rm", { method: "POST", query: { ref: p.cid } });
@@ -109,8 +120,7 @@ function drawKept() {
       element("span", "more", `${p.shared ? "shared by ticket, " : ""}${p.created ? new Date(p.created).toLocaleString() : ""}`));
   });
   at("kept-count").textContent = kept.length ? kept.length.toLocaleString() : "";
-  if (found.length > shownMax) rows.push(element("li", "empty", `and ${(found.length - shownMax).toLocaleString()} more`));
-  show("kept", rows, kept.length ? "Nothing has that in its name." : "Nothing yet. What you add is kept until you remove it.");
+  show("kept", rows, kept.length ? "No match." : "Nothing yet. What you add is kept until you remove it.", found.length);
 }
 
 async function drawStorage() {
@@ -119,13 +129,13 @@ async function drawStorage() {
   const { taken_bytes: taken, size_max: limit, free_bytes: free } = s.store;
   const room = limit || taken + Math.max(0, free);
   at("storage").value = room ? taken / room : 0;
-  at("storage-text").textContent = `${size(taken)} taken ${limit ? `of the limit of ${size(limit)}` : `, ${size(Math.max(0, free))} free on the disk`}`.replace(" ,", ",");
+  at("storage-text").textContent = limit ? `${size(taken)} of ${size(limit)} used` : `${size(taken)} used, ${size(Math.max(0, free))} free on the disk`;
 }
 
 async function drawPeers() {
   const { result: { peers } } = await call("peers");
   at("peers-count").textContent = peers.length || "";
-  show("peers", peers.slice(0, shownMax).map((p) => element("li", "", element("span", "name", short(p.id)),
+  show("peers", peers.map((p) => element("li", "", element("span", "name", short(p.id)),
     element("span", "", p.rtt_ns ? `${Math.max(1, Math.round(p.rtt_ns / 1e6))} ms` : ""),
     element("span", "more", [p.path, p.agent].filter(Boolean).join(", ")))), "No peer is connected.");
 }
@@ -139,23 +149,25 @@ async function drawDocs() {
 
 async function drawDoctor() {
   const { items } = await call("doctor");
-  const worst = ["problem", "warning"].map((state) => items.find((f) => f.state === state)).find(Boolean);
-  at("health").textContent = worst ? `${worst.found}` : "All is well";
+  const order = ["problem", "warning", "ok"];
+  items.sort((a, b) => order.indexOf(a.state) - order.indexOf(b.state));
+  const worst = items.find((f) => f.state !== "ok");
+  at("health").textContent = worst ? worst.found : "All is well";
   at("health").className = worst ? worst.state : "";
   show("doctor", items.map((f) => element("li", "", element("span", `name ${f.state}`, f.name), element("span", f.state, f.state),
     element("span", "more", f.do ? `${f.found}. What to do: ${f.do}` : f.found))), "Nothing to tell.");
 }
 
-async function add(file) {
+async function add({ file, folder }, share) {
   const state = element("span", "", "0 %");
   const progress = bar(0);
   const row = element("li", "", element("span", "name", file.name), state, progress);
   at("added").prepend(row);
+  at("added").children[shownMax]?.remove();
   try {
-    const share = at("share").checked;
+    if (folder) throw new Error(`This is a folder. Use the command: p2pnode ${share ? "share" : "add"} FOLDER`);
     const item = await upload(file, share, (part) => { progress.value = part; state.textContent = part < 1 ? `${Math.floor(100 * part)} %` : "storing"; });
-    const text = share ? (await call("shares/ticket", { query: { ref: item.cid } })).result.ticket : item.cid;
-    row.replaceChildren(nameOf(item.cid, file.name), copier(text, share ? "Copy ticket" : "Copy CID"), element("span", "more", share ? "who gets it runs: p2pnode get TICKET" : item.cid));
+    row.replaceChildren(nameOf(item.cid, file.name), copier(item.cid, share), element("span", "more", share ? "The recipient runs: p2pnode get TICKET" : item.cid));
     await loadKept();
   } catch (e) {
     progress.remove();
@@ -165,37 +177,43 @@ async function add(file) {
 }
 
 async function addAll(files) {
-  for (const f of files) await add(f);
+  const share = at("share").checked; // read once: a later click must not publish files that are still waiting
+  for (const f of files) await add(f, share);
 }
 
 function listen() {
   const drop = at("drop");
-  at("files").onchange = (e) => { addAll([...e.target.files]); e.target.value = ""; };
+  at("files").onchange = (e) => { addAll([...e.target.files].map((file) => ({ file }))); e.target.value = ""; };
   for (const kind of ["dragover", "drop"]) {
     document.addEventListener(kind, (e) => { e.preventDefault(); drop.classList.toggle("over", kind === "dragover"); });
   }
   document.addEventListener("dragleave", () => drop.classList.remove("over"));
-  document.addEventListener("drop", (e) => addAll([...e.dataTransfer.files]));
+  document.addEventListener("drop", (e) => addAll([...e.dataTransfer.items].filter((i) => i.kind === "file")
+    .map((i) => ({ file: i.getAsFile(), folder: i.webkitGetAsEntry()?.isDirectory }))));
   at("filter").oninput = drawKept;
-  at("look").onclick = () => drawDoctor().catch(fail);
+  at("look").onclick = () => attempt(drawDoctor);
 }
 
-function fail(e) {
-  at("health").textContent = e.message;
-  at("health").className = "problem";
+const failures = new Map(); // the last error of each part of the page, until it is drawn again
+
+async function attempt(draw) {
+  await draw().then(() => failures.delete(draw), (e) => failures.set(draw, e.message));
+  const text = [...new Set(failures.values())].join(" ");
+  if (at("error").textContent !== text) at("error").textContent = text;
 }
 
 // repeat draws again and again, each time some seconds after the last is done, while somebody looks.
 async function repeat(seconds, draw) {
   for (;;) {
-    if (!document.hidden) await draw().catch(fail);
+    if (document.hidden) await new Promise((done) => { document.addEventListener("visibilitychange", done, { once: true }); });
+    await attempt(draw);
     await new Promise((done) => { setTimeout(done, 1000 * seconds); });
   }
 }
 
 if (token) {
   listen();
-  await drawStatus().catch(fail);
+  await attempt(drawStatus);
   repeat(1, drawTransfers);
   repeat(3, drawPeers);
   repeat(5, drawStorage);
@@ -203,5 +221,6 @@ if (token) {
   repeat(15, loadKept);
   repeat(60, drawDoctor);
 } else {
-  fail(new Error("This address has no key. Open the page with: p2pnode ui"));
+  at("error").textContent = "An address of this page works only once. For a new one, run: p2pnode ui";
+  document.querySelector("main").remove();
 }
