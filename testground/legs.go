@@ -2,6 +2,7 @@ package main
 
 import (
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/p2pnode/p2pnode/testground/reach"
@@ -19,7 +20,8 @@ type leg struct {
 	fails bool    // it cannot be
 	most  int     // connections that a router may see at a time
 	new   float64 // and of new ones in a minute
-	alone bool    // without Kubo
+	alone bool    // Kubo has no column
+	mixed bool    // Kubo takes part in our runs
 	once  bool    // one run is enough
 }
 
@@ -54,7 +56,21 @@ func legs() (list []leg) {
 		list = append(list, leg{name: fmt.Sprintf("%s → %s", pair[0], pair[1]), trial: exchange(pair[0], pair[1], true), first: 5})
 	}
 	list = append(list, leg{name: "cone → cone, no relay", trial: exchange(reach.Cone, reach.Cone, false), took: 10, fails: true})
-	return append(list, crowdLegs()...)
+	return slices.Concat(list, mixedLegs(), crowdLegs())
+}
+
+// mixedLegs are rows in which the only relay is a Kubo, with the limits of the public IPFS network.
+func mixedLegs() (list []leg) {
+	exchange := func(adds, fetches string, fetcher reach.Home) func(string) reach.Trial {
+		return func(string) reach.Trial {
+			return reach.Exchange{Program: reach.Kubo, Adds: adds, Fetches: fetches, Adder: reach.Cone, Fetcher: fetcher, Relay: true, Size: reachSize}
+		}
+	}
+	for _, p := range [][2]string{{reach.Ours, reach.Ours}, {reach.Ours, reach.Kubo}, {reach.Kubo, reach.Ours}} {
+		name := fmt.Sprintf("limited relay, %s → %s", p[0], p[1])
+		list = append(list, leg{name: name, trial: exchange(p[0], p[1], reach.Cone), first: 3, how: reach.Punched, alone: true, mixed: true})
+	}
+	return append(list, leg{name: "limited relay, no hole", trial: exchange(reach.Ours, reach.Ours, reach.Symmetric), took: 10, fails: true, alone: true, mixed: true})
 }
 
 // crowdLegs are rows of more than two peers.
@@ -64,15 +80,15 @@ func crowdLegs() []leg {
 		up   = 20_000_000 // bits per second
 	)
 	homes := []reach.Home{reach.Cone, reach.CGNAT, reach.Symmetric, reach.Open, reach.Cone}
-	crowd := func(leaves bool) func(string) reach.Trial {
-		return func(string) reach.Trial {
-			return reach.Crowd{Adder: reach.Cone, Fetchers: homes, Size: size, Up: up, Leaves: leaves}
-		}
+	crowd := func(c reach.Crowd) func(string) reach.Trial {
+		c.Adder, c.Fetchers, c.Size, c.Up = reach.Cone, homes, size, up
+		return func(string) reach.Trial { return c }
 	}
 	allowed := float64(size) * 8 / up
 	return []leg{
-		{name: "five homes from one", trial: crowd(false), took: 1.5 * allowed, alone: true},
-		{name: "five homes from one that leaves", trial: crowd(true), alone: true},
+		{name: "five homes with daemons", trial: crowd(reach.Crowd{}), took: 1.5 * allowed, alone: true},
+		{name: "five homes with only the ticket", trial: crowd(reach.Crowd{Fresh: true}), took: 1.5 * allowed, alone: true},
+		{name: "five homes and a sharer that leaves", trial: crowd(reach.Crowd{Leaves: true}), alone: true},
 		{
 			name: "a home in a network of 120", most: 100, new: 20, alone: true, once: true,
 			trial: func(program string) reach.Trial {

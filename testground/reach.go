@@ -80,7 +80,7 @@ func (c cli) parseTour(args []string) (*tour, error) {
 	}
 	t.bench.Binaries[reach.Ours], t.bench.Binaries[reach.Kubo] = ours, kubo
 	for _, l := range legs() {
-		if strings.Contains(l.name, t.only) {
+		if strings.Contains(l.name, t.only) && !(l.mixed && kubo == "none") {
 			l.alone = l.alone || kubo == "none"
 			t.legs = append(t.legs, l)
 		}
@@ -137,12 +137,19 @@ func readJSON(file string, to any) error {
 }
 
 func (t *tour) run(ctx context.Context, l leg, program string) (reach.Result, error) {
-	if t.bench.Binaries[program] == "" {
-		binary, err := buildProgram(ctx, t.bench.Dir, program)
+	needed := []string{program}
+	if l.mixed {
+		needed = append(needed, reach.Kubo)
+	}
+	for _, p := range needed {
+		if t.bench.Binaries[p] != "" {
+			continue
+		}
+		binary, err := buildProgram(ctx, t.bench.Dir, p)
 		if err != nil {
 			return reach.Result{}, err
 		}
-		t.bench.Binaries[program] = binary
+		t.bench.Binaries[p] = binary
 	}
 	return l.trial(program).Run(ctx, t.bench)
 }

@@ -5,8 +5,12 @@ import (
 	"errors"
 	"fmt"
 	"path/filepath"
-	"sync"
+	"slices"
+	"strings"
 	"time"
+
+	"github.com/p2pnode/p2pnode/testground/netns"
+	"github.com/p2pnode/p2pnode/testground/process"
 )
 
 // Crowd is one file that is shared by a ticket in one home, and that several others get at once. Only
@@ -16,18 +20,25 @@ type Crowd struct {
 	Fetchers []Home
 	Size     int // bytes
 	Up       int // bits per second of each home's line
-	// Leaves has only half of them begin at once. The adder leaves when the first of these has the
-	// file, and the others begin then.
+	// Fresh leaves the fetchers without a daemon, a repo or a configuration: they have only the ticket.
+	Fresh bool
+	// Leaves starts only half of the fetchers. The adder loses power as soon as it reports that all
+	// parts are out, and the other half starts then.
 	Leaves bool
 }
 
 // crowdMax is how long a crowd may take.
-const crowdMax = 5 * time.Minute
+const crowdMax = 3 * time.Minute
 
 // Run returns when the last has the file.
 func (c Crowd) Run(ctx context.Context, b Bench) (r Result, err error) {
 	b.Up = c.Up
-	s, err := b.settle(ctx, Ours, append([]Home{c.Adder}, c.Fetchers...), true)
+	homes := append([]Home{c.Adder}, c.Fetchers...)
+	daemons := len(homes)
+	if c.Fresh {
+		daemons = 1
+	}
+	s, err := b.settle(ctx, cast{Ours, true, homes, slices.Repeat([]string{Ours}, daemons)})
 	if err != nil {
 		return r, err
 	}
@@ -37,7 +48,7 @@ func (c Crowd) Run(ctx context.Context, b Bench) (r Result, err error) {
 	if err != nil {
 		return r, err
 	}
-	adder, others := s.homes[0], s.homes[1:]
+	adder, hosts := s.homes[0], s.lab.Hosts()
 	if err := place(ctx, adder); err != nil {
 		return r, err
 	}
@@ -50,41 +61,50 @@ func (c Crowd) Run(ctx context.Context, b Bench) (r Result, err error) {
 	}
 	ctx, cancel := context.WithTimeoutCause(ctx, crowdMax, fmt.Errorf("not all have it after %s", crowdMax))
 	defer cancel()
-	early := len(others)
-	if c.Leaves {
-		early = (len(others) + 1) / 2
-	}
 	began := time.Now()
-	var all sync.WaitGroup
-	errs := make(chan error, len(others))
-	fetch := func(some []daemon) {
-		for _, d := range some {
-			all.Go(func() {
-				out := filepath.Join(s.dir, "got-"+idOf(d))
-				_, err := d.Command(ctx, "get", lastLine(ticket), "-o", out)
-				if err == nil {
-					err = check(out, sum)
-				}
-				errs <- err
-			})
+	ends := make(chan error, len(c.Fetchers))
+	var failure error
+	for i, h := range hosts[2:] {
+		if c.Leaves && i == (len(c.Fetchers)+1)/2 {
+			failure = allOut(ctx, adder)
+			hosts[1].SetSilent(true)
+			r.Left = time.Since(began).Seconds()
 		}
+		go func() { ends <- s.get(ctx, b.Binaries[Ours], h, lastLine(ticket), sum) }()
 	}
-	fetch(others[:early])
-	first := <-errs
-	r.First = time.Since(began).Seconds()
-	if c.Leaves {
-		first = errors.Join(first, adder.Stop())
-		fetch(others[early:])
+	for range c.Fetchers {
+		failure = errors.Join(failure, <-ends)
 	}
-	all.Wait()
-	close(errs)
 	r.Took = time.Since(began).Seconds()
-	for err := range errs {
-		first = errors.Join(first, err)
-	}
-	if first != nil {
-		r.Failure = reason(first)
+	if failure != nil {
+		r.Failure = reason(failure)
 	}
 	s.look(&r)
 	return r, nil
+}
+
+// get fetches a ticket's file on a host, through its daemon if it has one, and checks what arrives.
+func (s *scene) get(ctx context.Context, binary string, h *netns.Host, ticket string, sum []byte) error {
+	out := filepath.Join(s.dir, "got-"+h.Addr().String())
+	_, err := process.Run(ctx, process.Command{
+		Path: binary, Args: []string{"--repo", repo(s.dir, h), "get", ticket, "-o", out},
+		Env: []string{"XDG_CACHE_HOME=" + out + "-cache", "P2PNODE_MDNS=false"}, On: h.Do, Tied: true,
+	})
+	if err != nil {
+		return err
+	}
+	return check(out, sum)
+}
+
+// allOut returns when a daemon reports that the receivers of its share can do without it.
+func allOut(ctx context.Context, d daemon) error {
+	for {
+		out, err := d.Command(ctx, "shares", "ls", "--json")
+		if err != nil || strings.Contains(out, `"out":true`) {
+			return err
+		}
+		if err := wait(ctx, lookTime); err != nil {
+			return err
+		}
+	}
 }

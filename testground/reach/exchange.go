@@ -2,6 +2,7 @@ package reach
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"crypto/sha256"
 	"errors"
@@ -13,6 +14,8 @@ import (
 	"path/filepath"
 	"strings"
 	"time"
+
+	"github.com/p2pnode/p2pnode/testground/netns"
 )
 
 const (
@@ -24,7 +27,8 @@ const (
 
 // Exchange is one file from one home to another.
 type Exchange struct {
-	Program        string
+	Program        string // on the street, and by default at home
+	Adds, Fetches  string // the programs at home
 	Adder, Fetcher Home
 	Relay          bool // whether the peer on the street is one
 	Size           int  // bytes
@@ -32,7 +36,8 @@ type Exchange struct {
 
 // Run has one at home add a file, and another fetch it. That the fetch fails is no error but a result.
 func (e Exchange) Run(ctx context.Context, b Bench) (r Result, err error) {
-	s, err := b.settle(ctx, e.Program, []Home{e.Adder, e.Fetcher}, e.Relay)
+	adds, fetches := cmp.Or(e.Adds, e.Program), cmp.Or(e.Fetches, e.Program)
+	s, err := b.settle(ctx, cast{e.Program, e.Relay, []Home{e.Adder, e.Fetcher}, []string{adds, fetches}})
 	if err != nil {
 		return r, err
 	}
@@ -49,18 +54,18 @@ func (e Exchange) Run(ctx context.Context, b Bench) (r Result, err error) {
 		}
 		r.Place = time.Since(s.began).Seconds()
 	}
-	cid, err := s.add(ctx, adder, path)
+	cid, err := adder.add(ctx, adder, path)
 	if err != nil {
 		return r, err
 	}
 	if err := wait(ctx, settleFor); err != nil {
 		return r, err
 	}
-	r.fetch(ctx, fetcher, cid, e.Size, sum)
-	if r.How, err = s.how(ctx, fetcher, idOf(adder)); err != nil {
+	r.fetch(ctx, fetcher, s.lab.Hosts()[2], cid, e.Size, sum)
+	if r.How, err = fetcher.how(ctx, fetcher, idOf(adder)); err != nil {
 		return r, err
 	}
-	if e.Program == Kubo && r.How == Direct && e.Adder != Open && e.Fetcher != Open {
+	if fetches == Kubo && r.How == Direct && e.Adder != Open && e.Fetcher != Open {
 		r.How = Punched // there is no other direct way
 	}
 	s.look(&r)
@@ -99,11 +104,11 @@ func wait(ctx context.Context, d time.Duration) error {
 }
 
 // fetch has a daemon print a file, and notes when what comes.
-func (r *Result) fetch(ctx context.Context, d daemon, cid string, size int, sum []byte) {
+func (r *Result) fetch(ctx context.Context, d daemon, on *netns.Host, cid string, size int, sum []byte) {
 	ctx, cancel := context.WithTimeoutCause(ctx, fetchMax, fmt.Errorf("nothing more after %s", fetchMax))
 	defer cancel()
 	began := time.Now()
-	m := meter{hash: sha256.New()}
+	m := meter{host: on, hash: sha256.New()}
 	err := d.CommandTo(ctx, &m, "cat", cid)
 	r.Took = time.Since(began).Seconds()
 	if m.size > 0 {
@@ -117,7 +122,7 @@ func (r *Result) fetch(ctx context.Context, d daemon, cid string, size int, sum 
 	case m.size != size || !bytes.Equal(m.hash.Sum(nil), sum):
 		r.Failure = fmt.Sprintf("%d bytes came, want %d others", m.size, size)
 	default:
-		r.Rate = float64(size-m.begin) * 8 / (r.Took - r.First)
+		r.Rate = float64(max(0, size-m.begin)) * 8 / (r.Took - r.First)
 	}
 }
 
@@ -132,14 +137,18 @@ func reason(err error) string {
 
 // meter notes when the first byte comes, and what comes.
 type meter struct {
-	first       time.Time
-	begin, size int // bytes: that came first, and in all
-	hash        hash.Hash
+	first time.Time
+	host  *netns.Host
+	// begin is how many bytes had come down the line by then. Several blocks travel at once, so
+	// counting them for the time after the first would show more than the line carries.
+	begin int
+	size  int // bytes
+	hash  hash.Hash
 }
 
 func (m *meter) Write(b []byte) (int, error) {
 	if m.size == 0 {
-		m.first, m.begin = time.Now(), len(b)
+		m.first, m.begin = time.Now(), int(m.host.Traffic().BytesIn)
 	}
 	m.size += len(b)
 	return m.hash.Write(b)

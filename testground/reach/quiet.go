@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"path/filepath"
+	"slices"
 	"time"
 )
 
@@ -24,7 +25,7 @@ func (q Quiet) Run(ctx context.Context, b Bench) (r Result, err error) {
 	for i := range homes {
 		homes[i] = Open
 	}
-	s, err := b.settle(ctx, q.Program, append(homes, q.Home), true)
+	s, err := b.settle(ctx, cast{q.Program, true, append(homes, q.Home), slices.Repeat([]string{q.Program}, q.Others+1)})
 	if err != nil {
 		return r, err
 	}
@@ -33,7 +34,7 @@ func (q Quiet) Run(ctx context.Context, b Bench) (r Result, err error) {
 	if _, err := write(path, quietSize); err != nil {
 		return r, err
 	}
-	if _, err := s.add(ctx, s.homes[q.Others], path); err != nil {
+	if _, err := s.homes[q.Others].add(ctx, s.homes[q.Others], path); err != nil {
 		return r, err
 	}
 	if err := wait(ctx, q.Settle); err != nil {

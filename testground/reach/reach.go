@@ -64,14 +64,16 @@ type Trial interface {
 
 // Result is what came of a trial, as far as it tells of it. Times are in seconds.
 type Result struct {
-	Place   float64 `json:"place_s"` // from the adder's start until a relay has a place for it; 0 if it needs none
-	First   float64 `json:"first_s"` // until the first byte is there or, of several peers, the first has all
-	Took    float64 `json:"took_s"`  // until everybody has all, or it has failed
+	Place   float64 `json:"place_s"`          // from the adder's start until a relay has a place for it; 0 if it needs none
+	First   float64 `json:"first_s"`          // until the first byte is there
+	Left    float64 `json:"left_s,omitempty"` // until the adder has left
+	Took    float64 `json:"took_s"`           // until everybody has all, or it has failed
 	Rate    float64 `json:"rate_bps"`
 	How     string  `json:"how"`
 	Failure string  `json:"failure,omitempty"`
 	Most    int     `json:"connections"`              // that a router has known at a time
 	New     float64 `json:"new_per_minute,omitempty"` // connections, while nobody does anything
 	Late    float64 `json:"late_s"`                   // of the emulation, the mean of all packets
+	Sent    []int64 `json:"sent_bytes,omitempty"`     // by the peer on the street, then by each home
 	Log     string  `json:"log,omitempty"`
 }

@@ -13,18 +13,31 @@ import (
 	"github.com/p2pnode/p2pnode/testground/netns/nat"
 )
 
+// cast says which programs run where.
+type cast struct {
+	street   string // the program at the public address
+	relay    bool   // whether it is a relay
+	homes    []Home
+	programs []string // of the first homes; the others run no daemon
+}
+
+// member is a running daemon of either program.
+type member struct {
+	daemon
+	software
+}
+
 // scene is a lab with a daemon at a public address, and some at home that have joined by it.
 type scene struct {
-	software
 	lab   *netns.Lab
 	dir   string
 	all   []daemon
-	homes []daemon
+	homes []member
 	began time.Time // when the first at home was started
 }
 
-// settle makes a scene; the daemon at the public address may be a relay.
-func (b Bench) settle(ctx context.Context, program string, homes []Home, relay bool) (s *scene, err error) {
+// settle makes a scene.
+func (b Bench) settle(ctx context.Context, c cast) (s *scene, err error) {
 	s = new(scene)
 	defer func() {
 		if err != nil {
@@ -34,27 +47,31 @@ func (b Bench) settle(ctx context.Context, program string, homes []Home, relay b
 	if s.dir, err = os.MkdirTemp(b.Dir, "scene-"); err != nil {
 		return s, err
 	}
-	if s.software, err = newSoftware(program, b.Binaries[program], s.dir); err != nil {
-		return s, err
-	}
-	if s.lab, err = b.open(homes); err != nil {
+	if s.lab, err = b.open(c.homes); err != nil {
 		return s, err
 	}
 	hosts := s.lab.Hosts()
-	street := s.atStreet(hosts[0], relay)
+	soft, err := b.software(c.street, c.street, s.dir)
+	if err != nil {
+		return s, err
+	}
+	street := soft.atStreet(hosts[0], c.relay)
 	if err := street.Start(ctx); err != nil {
 		return s, err
 	}
 	s.all = append(s.all, street)
 	known := addrs(hosts[0], street)
 	s.began = time.Now()
-	for _, h := range hosts[1:] {
-		d := s.atHome(h, known)
+	for i, program := range c.programs {
+		if soft, err = b.software(program, c.street, s.dir); err != nil {
+			return s, err
+		}
+		d := soft.atHome(hosts[1+i], known)
 		if err := d.Start(ctx); err != nil {
 			return s, err
 		}
-		s.all, s.homes = append(s.all, d), append(s.homes, d)
-		if err := s.join(ctx, d, known); err != nil {
+		s.all, s.homes = append(s.all, d), append(s.homes, member{d, soft})
+		if err := soft.join(ctx, d, known); err != nil {
 			return s, err
 		}
 	}
@@ -100,6 +117,7 @@ func (s *scene) Close() error {
 func (s *scene) look(r *Result) {
 	for _, h := range s.lab.Hosts() {
 		r.Most = max(r.Most, h.Count().Most)
+		r.Sent = append(r.Sent, h.Traffic().BytesOut)
 	}
 	r.Late = s.lab.Lateness().Mean().Seconds()
 	var log strings.Builder

@@ -44,11 +44,14 @@ type software interface {
 	how(ctx context.Context, d daemon, id string) (string, error)
 }
 
-func newSoftware(program, binary, dir string) (software, error) {
-	switch program {
-	case Ours:
-		return ours{binary, dir}, nil
-	case Kubo:
+// software returns a program, set up for the network of the one that runs on the street.
+func (b Bench) software(program, street, dir string) (software, error) {
+	switch binary := b.Binaries[program]; {
+	case program == Ours && street == Kubo:
+		return ours{binary, dir, "ipfs"}, nil
+	case program == Ours:
+		return ours{binary, dir, "testground"}, nil
+	case program == Kubo:
 		return kubo{binary, dir}, nil
 	}
 	return nil, fmt.Errorf("program %q, want %s or %s", program, Ours, Kubo)
@@ -84,11 +87,11 @@ func lastLine(s string) string {
 }
 
 // ours is p2pnode.
-type ours struct{ binary, dir string }
+type ours struct{ binary, dir, network string }
 
 func (o ours) daemon(h *netns.Host, ip string, args ...string) daemon {
 	at := listen(ip)
-	return &process.P2PNode{Binary: o.binary, Repo: repo(o.dir, h), On: h.Do, Tied: true, Listen: at[0], Args: append([]string{"--listen", at[1]}, args...)}
+	return &process.P2PNode{Binary: o.binary, Repo: repo(o.dir, h), On: h.Do, Tied: true, Listen: at[0], Args: append([]string{"--listen", at[1], "--network", o.network}, args...)}
 }
 
 func (o ours) atStreet(h *netns.Host, relay bool) daemon {
