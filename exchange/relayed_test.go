@@ -61,6 +61,57 @@ func TestMoveFromRelay(t *testing.T) {
 	})
 }
 
+// A reader that is waiting for all leaves when its source reconnects must not get them by both protocols.
+func TestReconnectFetchesOnce(t *testing.T) {
+	const size = 12 << 20
+	for _, c := range []struct {
+		name     string
+		change   func(w *world, h, seed host.Host)
+		leaf     int
+		twiceMax int64 // bytes
+	}{
+		{"hole punched", func(w *world, h, seed host.Host) { leaveRelay(t, w, h, seed) }, 1 << 20, 1 << 20},
+		{"streams reset", resetSwarmStreams, 256 << 10, size / 3}, // bitswap stands in meanwhile, and has a window under way
+	} {
+		inWorld(t, 40*time.Millisecond, func(w *world) {
+			seed, h := w.host(20*mbit, 20*mbit, libp2p.EnableRelay()), w.host(100*mbit, 100*mbit, libp2p.EnableRelay())
+			store := blockstore.NewMem()
+			root := file(t, store, 1, size, c.leaf)
+			w.run(seed, exchange.Options{Store: store, Links: linksOf})
+			x := w.run(h, exchange.Options{Links: linksOf})
+			way := place(w, seed, relay.WithInfiniteLimits())
+			if err := h.Connect(w.ctx, peer.AddrInfo{ID: seed.ID(), Addrs: []ma.Multiaddr{way}}); err != nil {
+				t.Fatal(err)
+			}
+			s := x.Session(w.ctx)
+			s.Fetch(root, exchange.Forward)
+			b, err := s.Get(w.ctx, root)
+			if err != nil {
+				t.Fatal(err)
+			}
+			links, err := linksOf(b)
+			if err != nil {
+				t.Fatal(err)
+			}
+			time.AfterFunc(300*time.Millisecond, func() { c.change(w, h, seed) })
+			getAll(w.ctx, t, s, links)
+			if st := x.Stats(); st.DupBytes+st.Swarm.DupBytes > c.twiceMax {
+				t.Errorf("%s: %d bytes came twice, want at most %d", c.name, st.DupBytes+st.Swarm.DupBytes, c.twiceMax)
+			}
+		})
+	}
+}
+
+func resetSwarmStreams(_ *world, h, seed host.Host) {
+	for _, c := range h.Network().ConnsToPeer(seed.ID()) {
+		for _, s := range c.GetStreams() {
+			if s.Protocol() == frame.Protocol {
+				s.Reset()
+			}
+		}
+	}
+}
+
 // place has a host keep a place with a new relay, and returns its address there.
 func place(w *world, h host.Host, limits ...relay.Option) ma.Multiaddr {
 	w.t.Helper()

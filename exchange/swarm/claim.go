@@ -141,6 +141,19 @@ func (m *Machine) lack(d *dag) {
 	}
 }
 
+// reclaim takes back the lacked leaves that a peer has, once it has proved itself by sending one of
+// them, leaf i. They are being fetched by name as well, and would all arrive twice.
+func (m *Machine) reclaim(l *link, i int) {
+	f := l.d.fetch
+	if f == nil || !f.lacked.has(i) {
+		return
+	}
+	for k, w := range l.has {
+		f.lacked[k] &^= w
+	}
+	m.do(Settled{IDs: slices.Clone(f.ids)})
+}
+
 // missing takes a leaf back that nobody has, as long as leaves appear that nobody had: one
 // of those who fetch the DAG as well has a source that this side knows nothing of, or
 // cannot reach.

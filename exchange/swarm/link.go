@@ -189,6 +189,10 @@ func (m *Machine) peerDown(id peer.ID) {
 	m.alarms.Stop(&r.check)
 	m.uploads.Remove(r.up)
 	for _, l := range slices.Clone(r.links) {
+		if f := l.d.fetch; f != nil {
+			// A peer that moves from a relay to a direct connection is back before the next look.
+			f.looked = m.now
+		}
 		m.unlink(l)
 	}
 }

@@ -80,6 +80,7 @@ func (m *Machine) leaf(e Leaf) {
 	r.up.Earn(m.now, size)
 	m.useful(r)
 	m.has(l, []frame.Range{{First: e.Number, Count: 1}})
+	m.reclaim(l, e.Number)
 	m.touch(d)
 	if d.fetch == nil || !d.fetch.need.has(e.Number) {
 		r.dup += int64(size)

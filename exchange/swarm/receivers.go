@@ -66,11 +66,19 @@ func (m *Machine) Elsewhere(root cid.Cid) (have, of int) {
 		return 0, 0
 	}
 	all := newLeaves(len(d.leaves))
-	for _, l := range d.links {
-		if l.taker == nil {
+	for _, t := range d.takers {
+		r := m.peers[t.id]
+		if r == nil {
 			continue
 		}
-		for k, w := range l.taker.has {
+		var has leaves
+		switch l := r.about(d); {
+		case l != nil && !r.guest:
+			has = l.has // what was only sent is lost if this side leaves now
+		case l != nil, t.has.count() == len(d.leaves): // guests confirm nothing, nor does a peer that is done
+			has = t.has
+		}
+		for k, w := range has {
 			all[k] |= w
 		}
 	}

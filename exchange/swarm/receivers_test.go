@@ -21,10 +21,15 @@ func TestReceivers(t *testing.T) {
 	if len(list) != 1 || list[0].Peer != get.id || list[0].Of != 40 || list[0].Leaves < 15 || list[0].Leaves >= 40 {
 		t.Errorf("half way: %+v", list)
 	}
-	if have, of := seed.m.Elsewhere(s.root); have != list[0].Leaves || of != 40 {
-		t.Errorf("half way %d of %d leaves are elsewhere", have, of)
+	if have, of := seed.m.Elsewhere(s.root); have < 15 || have > get.got || of != 40 {
+		t.Errorf("half way %d of %d leaves are elsewhere, and %d have arrived", have, of, get.got)
 	}
 	s.run(time.Minute, func() bool { return !get.done.IsZero() })
+	get.step(swarm.Leave{ID: 1})
+	s.run(time.Second, func() bool { return false })
+	if have, _ := seed.m.Elsewhere(s.root); have != 40 {
+		t.Errorf("%d leaves are elsewhere, and a connected peer has all", have)
+	}
 	seed.step(swarm.PeerDown{Peer: get.id})
 	if list = seed.m.Receivers(s.root); len(list) != 1 || list[0].Leaves != 40 {
 		t.Errorf("at the end: %+v", list)
