@@ -11,6 +11,7 @@ import (
 	"github.com/libp2p/go-libp2p/core/peer"
 
 	"github.com/p2pnode/p2pnode/exchange/swap"
+	"github.com/p2pnode/p2pnode/internal/cause"
 )
 
 // find begins a search for providers.
@@ -109,19 +110,23 @@ func (x *Exchange) connect(ctx context.Context, p peer.ID) error {
 	return x.host.Connect(ctx, peer.AddrInfo{ID: p})
 }
 
-// errNoHole is of a peer with whom only a relay connects that carries no more than it takes to punch a hole.
-// A NewStream waits for that, as long as it does not allow limited connections.
-var errNoHole = errors.New("its router and this one let no direct connection through, and only a relay that carries little data leads to it")
+// holeTime is how long to wait for a direct connection to replace one through a limited relay, which
+// NewStream does. It covers a failed hole punch and the next attempt.
+const holeTime = 8 * time.Second
 
 // agree finds a protocol to speak with a connected peer that libp2p has not identified:
 // it gives that up after a few seconds, once and for all, and the answer of a peer that
 // serves a crowd takes longer.
 func (x *Exchange) agree(ctx context.Context, p peer.ID) error {
-	ctx, cancel := context.WithTimeout(ctx, dialTime)
+	patience := dialTime
+	if x.host.Network().Connectedness(p) == network.Limited {
+		patience = holeTime
+	}
+	ctx, cancel := context.WithTimeout(ctx, patience)
 	defer cancel()
 	s, err := x.host.NewStream(ctx, p, protocols...)
 	if err != nil && x.host.Network().Connectedness(p) == network.Limited {
-		return errNoHole
+		return cause.ErrNoHole
 	}
 	if err != nil {
 		return fmt.Errorf("agree on a protocol: %w", err)

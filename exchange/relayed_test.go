@@ -2,6 +2,7 @@ package exchange_test
 
 import (
 	"context"
+	"errors"
 	"iter"
 	"strings"
 	"testing"
@@ -137,8 +138,14 @@ func TestLimitedRelay(t *testing.T) {
 		w.run(seed, exchange.Options{Store: store, Links: linksOf})
 		way := place(w, seed)
 		x := w.run(h, exchange.Options{Finder: at{peer.AddrInfo{ID: seed.ID(), Addrs: []ma.Multiaddr{way}}}, Links: linksOf})
-		if _, err := x.Session(w.ctx).Get(w.ctx, root); err == nil || !strings.Contains(err.Error(), "router") {
-			t.Errorf("error %v does not tell of routers", err)
+		began := time.Now()
+		_, err := x.Session(w.ctx).Get(w.ctx, root)
+		var missing *exchange.NotFoundError
+		if !errors.As(err, &missing) || !strings.Contains(err.Error(), "router") || !strings.Contains(missing.Remedy(), "--relay") {
+			t.Errorf("error %v does not name the routers and a relay as the remedy", err)
+		}
+		if took := time.Since(began); took > 10*time.Second {
+			t.Errorf("the error took %v", took)
 		}
 	})
 }

@@ -39,6 +39,9 @@ const (
 	Clock     Cause = "clock is behind" // of this machine
 )
 
+// ErrNoHole means that only a limited relay leads to a peer, and hole punching has failed.
+var ErrNoHole = errors.New("the routers let no direct connection through, and the relay carries no data")
+
 // Miss is an address at which a peer was not reached.
 type Miss struct {
 	Addr  ma.Multiaddr
@@ -82,6 +85,8 @@ func Of(err error) Cause {
 		return Banned
 	case errors.Is(err, swarm.ErrNoAddresses):
 		return Nowhere
+	case errors.Is(err, ErrNoHole):
+		return Limited
 	}
 	if c := sum(Misses(err)); c != Unknown {
 		return c

@@ -14,7 +14,7 @@ func (c Cause) Words() string {
 	case Unrelayed:
 		return "cannot be reached through its relay: it is off, or has lost its connection"
 	case Limited:
-		return "is reached through a relay alone that carries little data, and the routers let no direct connection through"
+		return "is reached only through a relay that carries little data, and the routers let no direct connection through"
 	case Key:
 		return "accepts connections, and does not understand this node: it has another private-network key"
 	case Stranger:
