@@ -76,7 +76,7 @@ func (d *Doc) announcement(ctx context.Context) ([]byte, error) {
 func (d *Doc) says(s *state) []byte {
 	a := wire.Announcement{Commits: uint64(s.core.Recent()), Blocks: d.fresh}
 	d.fresh = nil
-	heads := s.tip.heads
+	heads := s.tip.Heads
 	for _, b := range a.Blocks { // those first that come along
 		id, _ := commit.IDOf(b.Cid())
 		if i := slices.IndexFunc(heads, func(h crdt.Head) bool { return h.ID == id }); i > 0 {
@@ -217,4 +217,25 @@ func (d *Doc) takeAlong(ctx context.Context, m Message, a wire.Announcement) err
 	// Whoever passed it on may not have known what is wrong with a commit that is signed.
 	_, _, err = d.receive(ctx, m.From, blocks, heads)
 	return err
+}
+
+// queueCommits announces the heads with these commits inline, if they fit. mu is held.
+func (d *Doc) queueCommits(own []block.Block) {
+	size := 0
+	d.fresh = append(d.fresh, own...)
+	for _, b := range d.fresh {
+		size += b.Size()
+	}
+	if size > wire.InlineMax || len(d.fresh) > wire.HeadsMax {
+		d.fresh = nil // whoever hears of the heads pulls them
+	}
+	d.announceSoon()
+}
+
+// announceSoon schedules an announcement of the heads.
+func (d *Doc) announceSoon() {
+	select {
+	case d.news <- struct{}{}:
+	default:
+	}
 }

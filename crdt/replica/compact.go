@@ -2,12 +2,9 @@ package replica
 
 import (
 	"context"
-	"crypto/ed25519"
 	"errors"
 	"fmt"
-	"slices"
 
-	"github.com/p2pnode/p2pnode/block"
 	"github.com/p2pnode/p2pnode/crdt"
 	"github.com/p2pnode/p2pnode/crdt/commit"
 )
@@ -60,10 +57,10 @@ func (d *Doc) Compact(ctx context.Context) (Compaction, error) {
 var errSweeping = errors.New("it is done, and what is left on disk is being removed")
 
 func (d *Doc) compact(ctx context.Context) (c Compaction, err error) {
-	change := change{compact: true}
+	var forgotten int
 	err = d.enter(ctx)
 	if err == nil {
-		err = d.step(ctx, &change)
+		_, err = d.step(ctx, func(c *change) (err error) { forgotten, err = c.compact(); return err })
 		d.turn.release()
 	}
 	if err == nil {
@@ -78,101 +75,72 @@ func (d *Doc) compact(ctx context.Context) (c Compaction, err error) {
 	if err != nil {
 		return c, fmt.Errorf("compact %s: %w", d.id, err)
 	}
-	c.Forgotten = change.forgotten
+	c.Forgotten = forgotten
 	return c, nil
 }
 
-// retire makes the commits by which a horizon comes into effect, or is named.
-func (c *change) retire(s *state, key ed25519.PrivateKey, now uint64) error {
-	core := s.core
-	b, _, err := core.Agree(key, now)
+// compact advances the horizon, drops the history before it from memory, and returns the number of
+// commits dropped.
+func (c *change) compact() (forgotten int, err error) {
+	if err := c.advanceHorizon(); err != nil {
+		return 0, err
+	}
+	core := c.state.core
+	before, _ := core.Origin() // zero if it was never compacted
+	gone, err := core.Compact()
+	if err != nil || !core.Compacted() {
+		return 0, err
+	}
+	base, err := core.Origin()
+	if err != nil || base.At == before.At {
+		return 0, err
+	}
+	c.base = &base
+	return len(gone), nil
+}
+
+// advanceHorizon agrees to the pending horizon and names the next, as far as this author may.
+func (c *change) advanceHorizon() error {
+	core := c.state.core
+	if core.Role(commit.AuthorOf(c.key)) >= commit.Write {
+		if err := c.mergeHeads(); err != nil {
+			return err
+		}
+	}
+	b, _, err := core.Agree(c.key, c.now)
 	if err != nil {
 		return err
 	}
 	if b.Size() > 0 {
-		c.keep(s, b)
+		c.add(b)
 	}
 	if _, _, pending := core.Pending(); pending || core.Recent() < horizonMin {
 		return nil
 	}
-	blocks, _, err := core.Retire(key, now)
-	for _, b := range blocks {
-		c.keep(s, b)
-	}
+	blocks, _, err := core.Retire(c.key, c.now)
+	c.add(blocks...)
 	if errors.Is(err, crdt.ErrRole) {
-		return nil // it is for others to do
+		return nil // only founders name horizons
 	}
 	return err
 }
 
-// forget makes the document in memory begin with the horizon, if it does not yet.
-func (c *change) forget(s *state) error {
-	before, _ := s.core.Origin() // or there is none
-	gone, err := s.core.Compact()
-	if err != nil || !s.core.Compacted() {
-		return err
-	}
-	base, err := s.core.Origin()
-	if err == nil && base.At != before.At {
-		c.base, c.forgotten = &base, len(gone)
-	}
-	return err
-}
-
-// cut makes the log on disk begin after a base, which the document in memory begins with already. The
-// turn is the caller's.
-func (d *Doc) cut(ctx context.Context, s *state, base *crdt.Base) (tip, error) {
-	store, t := &d.replica.store, s.tip
-	_, n, err := store.find(ctx, base.At)
-	if err != nil {
-		return t, err
-	}
-	unmarked := t.size - t.marked
-	t.first, t.lost, t.size = n+1, 0, 0
-	var outside []outsider
-	err = store.walk(ctx, d.id, t.first, t.count, func(n uint64, b block.Block) error {
-		id, ok := commit.IDOf(b.Cid())
-		switch {
-		case ok && d.holds(s, id):
-			t.size += uint64(b.Size())
-		case ok:
-			outside = append(outside, outsider{n, id})
-			fallthrough
-		default:
-			t.lost++
-		}
-		return nil
+// cut makes the log on disk begin after a base, as the document in memory already does. The caller
+// holds the turn.
+func (d *Doc) cut(ctx context.Context, s *state, base *crdt.Base) error {
+	t, err := d.replica.store.Cut(ctx, d.id, s.tip, base, func(id commit.ID) bool {
+		d.mu.Lock()
+		defer d.mu.Unlock()
+		return s.core.Has(id)
 	})
 	if err != nil {
-		return t, err
-	}
-	t.marked = t.size - min(t.size, unmarked)
-	slices.Reverse(outside)
-	if err := store.empty(ctx, d.id, outside); err != nil {
-		return t, err
-	}
-	if t.parts, err = store.keepBase(ctx, d.id, t.first, base); err != nil {
-		return t, err
-	}
-	b, err := store.ds.Batch(ctx)
-	if err == nil {
-		err = store.cut(ctx, b, d.id, s.tip.first, t)
-	}
-	if err != nil {
-		return t, err
+		return err
 	}
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	s.tip, s.saved = t, saved{}
 	d.note(s)
-	return t, nil
-}
-
-// holds tells whether a commit is part of the document.
-func (d *Doc) holds(s *state, id commit.ID) bool {
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	return s.core.Has(id)
+	return nil
 }
 
 // spawn starts what Close and Forget wait for, unless either was called.
@@ -191,7 +159,7 @@ func (d *Doc) spawn(f func()) bool {
 	return true
 }
 
-// sweepSoon has what is left of an older log removed.
+// sweepSoon starts sweep in the background.
 func (d *Doc) sweepSoon() {
 	d.spawn(func() {
 		if err := d.sweep(); err != nil && !errors.Is(err, ErrClosed) && !errors.Is(err, ErrUnknown) {
@@ -200,59 +168,41 @@ func (d *Doc) sweepSoon() {
 	})
 }
 
-// sweep removes what is on disk of a log from before it was cut, unless the replica is closed, or the
-// document forgotten, before.
+// sweep removes the entries before a cut from disk. It stops early if the replica is closed or the
+// document forgotten.
 func (d *Doc) sweep() error {
-	ctx, store := context.Background(), &d.replica.store // each part is short
+	ctx := context.Background() // each part is short
 	for {
-		n, cut, err := store.pendingCut(ctx, d.id)
+		n, cut, err := d.replica.store.PendingCut(ctx, d.id)
 		if err != nil || !cut {
 			return err
 		}
-		t, err := store.tip(ctx, d.id)
+		t, err := d.replica.store.Tip(ctx, d.id)
 		if err != nil {
 			return err
 		}
-		for n < t.first {
-			select {
-			case <-d.replica.closed:
-				return ErrClosed
-			case <-d.gone:
-				return ErrUnknown
-			default:
-			}
-			until := min(t.first, (n>>pageBits+1)<<pageBits)
-			if err := store.removeBefore(ctx, d.id, n, until); err != nil {
-				return err
-			}
-			n = until
-		}
-		if err := store.removeOld(ctx, d.id, t); err != nil {
+		if err := d.replica.store.Sweep(ctx, d.id, n, t, d.alive); err != nil {
 			return err
 		}
-		if done, err := d.swept(ctx, t.first); done || err != nil {
+		if done, err := d.finishCut(ctx, t.First); done || err != nil {
 			return err
 		}
 	}
 }
 
-// swept notes that nothing is left of a log before its commit first, unless it was cut again.
-func (d *Doc) swept(ctx context.Context, first uint64) (done bool, err error) {
+// finishCut records that the log is swept up to entry first, unless it was cut again.
+func (d *Doc) finishCut(ctx context.Context, first uint64) (done bool, err error) {
 	d.turn.Lock()
 	defer d.turn.release()
 	if d.forgotten() {
 		return false, ErrUnknown
 	}
-	t, err := d.replica.store.tip(ctx, d.id)
-	if err != nil || t.first != first {
-		return false, err
-	}
-	return true, d.replica.store.ds.Delete(ctx, key(cutsPrefix, d.id.String()))
+	return d.replica.store.FinishCut(ctx, d.id, first)
 }
 
-// resumeCuts goes on with what was being removed when the replica was closed.
+// resumeCuts restarts the sweeps that the last run left unfinished.
 func (r *Replica) resumeCuts(ctx context.Context) error {
-	ids, err := r.store.pendingCuts(ctx, r.odd)
+	ids, err := r.store.Unswept(ctx)
 	for _, id := range ids {
 		d := r.docs[id]
 		if d == nil {

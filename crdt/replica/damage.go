@@ -90,7 +90,7 @@ type health struct {
 // errShunned means a message that is not looked at.
 var errShunned = errors.New("what this peer, or others, have sent about the document made it panic: no more is looked at")
 
-// hears tells whether messages of a peer are looked at.
+// hears reports whether messages of a peer are looked at.
 func (h *health) hears(p peer.ID) bool {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -147,7 +147,7 @@ func (d *Doc) Rebuild(ctx context.Context) error {
 	defer d.turn.release()
 	ctx = context.WithoutCancel(ctx)
 	if d.edited() {
-		_ = d.step(ctx, new(change)) // whoever made the edits is told
+		_, _ = d.step(ctx, flush) // whoever made the edits is told
 	}
 	d.health.heal()
 	d.mu.Lock()
@@ -156,11 +156,11 @@ func (d *Doc) Rebuild(ctx context.Context) error {
 	if _, err := d.load(ctx); err != nil {
 		return fmt.Errorf("rebuild document %s: %w", d.id, err)
 	}
-	d.tell()
+	d.announceSoon()
 	return nil
 }
 
-// edited tells whether there are edits that are not on disk.
+// edited reports whether there are edits that are not on disk.
 func (d *Doc) edited() bool {
 	d.mu.Lock()
 	defer d.mu.Unlock()

@@ -8,11 +8,10 @@ import (
 	"sync"
 	"sync/atomic"
 
-	ds "github.com/ipfs/go-datastore"
-
 	"github.com/p2pnode/p2pnode/block"
 	"github.com/p2pnode/p2pnode/crdt"
 	"github.com/p2pnode/p2pnode/crdt/commit"
+	"github.com/p2pnode/p2pnode/crdt/internal/store"
 	"github.com/p2pnode/p2pnode/crdt/wire"
 )
 
@@ -44,9 +43,9 @@ type Doc struct {
 type state struct {
 	core  *crdt.Doc
 	shelf *shelf
-	tip   tip    // of the log on disk
-	saved saved  // the snapshot on disk; of who has the turn
-	group *group // edits that are not sealed, or nil
+	tip   store.Tip // of the log on disk
+	saved saved     // the snapshot on disk; of who has the turn
+	group *group    // edits that are not sealed, or nil
 }
 
 // group is edits that are written to disk together.
@@ -172,8 +171,8 @@ func (d *Doc) drop(err error) {
 
 // note tells how large the state is, and that it has begun. mu is held.
 func (d *Doc) note(s *state) {
-	d.weigh(stateSize + 2*int64(s.tip.size+s.tip.parts*batchSizeMax) + wire.BlockSize*int64(s.tip.len()) + int64(s.core.Waiting()))
-	if s.tip.count > 0 && !d.hasBegun {
+	d.weigh(stateSize + 2*int64(s.tip.Size+s.tip.BaseSize()) + wire.BlockSize*int64(s.tip.Len()) + int64(s.core.Waiting()))
+	if s.tip.End > 0 && !d.hasBegun {
 		d.hasBegun = true
 		close(d.begun)
 	}
@@ -198,17 +197,17 @@ func (d *Doc) open(ctx context.Context) (s *state, err error) {
 	if d.forgotten() {
 		return nil, ErrUnknown
 	}
-	t, err := d.replica.store.tip(ctx, d.id)
+	t, err := d.replica.store.Tip(ctx, d.id)
 	if err != nil {
 		return nil, err
 	}
 	suspect := d.health.suspects()
 	if suspect {
-		if err := d.replica.store.ds.Delete(ctx, ds.RawKey(snapshotKey(d.id))); err != nil {
+		if err := d.replica.store.DropSnapshot(ctx, d.id); err != nil {
 			d.replica.log.Info("remove snapshot of document", "doc", d.id, "err", err)
 		}
 	}
-	if t.count > 0 && !suspect {
+	if t.End > 0 && !suspect {
 		crash, err := shelter(func() (err error) { s, err = d.restore(ctx, t); return err })
 		if crash == nil && err == nil {
 			return s, nil
@@ -216,7 +215,7 @@ func (d *Doc) open(ctx context.Context) (s *state, err error) {
 		if err := ctx.Err(); err != nil {
 			return nil, err
 		}
-		if !errors.Is(err, errNoSnapshot) {
+		if !errors.Is(err, store.ErrNoSnapshot) {
 			d.replica.counts.ignored.Add(1)
 			d.replica.log.Warn("snapshot of document is ignored", "doc", d.id, "err", err, "crash", crash.trace())
 		}
@@ -229,11 +228,11 @@ func (d *Doc) open(ctx context.Context) (s *state, err error) {
 }
 
 // replay computes the state from the log, which begins with a base if it was cut.
-func (d *Doc) replay(ctx context.Context, t tip) (*state, error) {
+func (d *Doc) replay(ctx context.Context, t store.Tip) (*state, error) {
 	s := &state{shelf: newShelf(d.replica.store), tip: t}
 	s.core = crdt.New(d.id, d.replica.author, s.shelf)
-	if t.parts > 0 {
-		base, err := d.replica.store.base(ctx, d.id, t)
+	if t.BaseParts > 0 {
+		base, err := d.replica.store.Base(ctx, d.id, t)
 		if err != nil {
 			return nil, err
 		}
@@ -241,23 +240,23 @@ func (d *Doc) replay(ctx context.Context, t tip) (*state, error) {
 			return nil, errors.Join(ErrDamaged, err)
 		}
 	}
-	s.tip.lost = 0
-	if err := d.follow(ctx, s, t.first); err != nil {
+	s.tip.Excluded = 0
+	if err := d.follow(ctx, s, t.First); err != nil {
 		return nil, err
 	}
-	if t.parts > 0 && !s.core.Proven() {
-		return nil, fmt.Errorf("base at commit %d is not proven: %w", t.first, ErrDamaged)
+	if t.BaseParts > 0 && !s.core.Proven() {
+		return nil, fmt.Errorf("base at commit %d is not proven: %w", t.First, ErrDamaged)
 	}
 	return s, nil
 }
 
 // shelf finds the blocks of a document for a crdt.Doc.
 type shelf struct {
-	store
+	store *store.Store
 	fresh map[commit.ID]block.Block // those that are not on disk yet
 }
 
-func newShelf(s store) *shelf { return &shelf{s, make(map[commit.ID]block.Block)} }
+func newShelf(s *store.Store) *shelf { return &shelf{s, make(map[commit.ID]block.Block)} }
 
 // keep notes commits that are not on disk.
 func (s *shelf) keep(blocks ...block.Block) {
@@ -277,7 +276,7 @@ func (s *shelf) written(blocks []block.Block) {
 	}
 }
 
-// has tells whether a commit of the document is on disk, so that others may be told of it.
+// has reports whether a commit of the document is on disk, so that others may be told of it.
 func (s *shelf) has(id commit.ID) bool {
 	_, fresh := s.fresh[id]
 	return !fresh
@@ -290,7 +289,7 @@ func (s *state) landmarks() []commit.ID {
 	if len(list) == len(all) {
 		return list
 	}
-	heads := slices.DeleteFunc(idsOf(s.tip.heads), func(id commit.ID) bool { return slices.Contains(list, id) })
+	heads := slices.DeleteFunc(idsOf(s.tip.Heads), func(id commit.ID) bool { return slices.Contains(list, id) })
 	return append(heads[:min(len(heads), landmarksMax-len(list))], list...)
 }
 
@@ -298,7 +297,7 @@ func (s *shelf) Block(id commit.ID) (block.Block, error) {
 	if b, ok := s.fresh[id]; ok {
 		return b, nil
 	}
-	return s.block(context.Background(), id)
+	return s.store.Block(context.Background(), id)
 }
 
 // putAway forgets the state, if nobody uses it.

@@ -5,15 +5,9 @@ import (
 	"errors"
 	"fmt"
 
-	ds "github.com/ipfs/go-datastore"
-	"github.com/ipfs/go-datastore/query"
-
 	"github.com/p2pnode/p2pnode/crdt/commit"
 	"github.com/p2pnode/p2pnode/crdt/wire"
 )
-
-// forgetMax is how many keys of a document that is forgotten are removed at once.
-const forgetMax = 64
 
 // Forget leaves the topic of a document and removes all of it from the store, own commits that
 // nobody else has included. At once the document is not here any more, whatever happens; the rest is
@@ -77,13 +71,13 @@ func (d *Doc) leave(ctx context.Context) error {
 	return nil
 }
 
-// vanish takes the document off the lists on disk and in memory. The turn is the caller's.
+// vanish takes the document off the lists on disk and in memory. The caller holds the turn.
 func (d *Doc) vanish(ctx context.Context) error {
 	r := d.replica
 	r.change.Lock()
 	defer r.change.Unlock()
 	ctx = context.WithoutCancel(ctx) // or nobody could say whether it has happened
-	if err := r.store.disown(ctx, d.id); err != nil {
+	if err := r.store.Forget(ctx, d.id); err != nil {
 		return err
 	}
 	close(d.gone)
@@ -98,7 +92,7 @@ func (d *Doc) vanish(ctx context.Context) error {
 	return nil
 }
 
-// forgotten tells whether the document is not here any more.
+// forgotten reports whether the document is not here any more.
 func (d *Doc) forgotten() bool {
 	select {
 	case <-d.gone:
@@ -117,7 +111,7 @@ func (r *Replica) sweep(id commit.ID) error {
 		default:
 		}
 		var err error
-		if done, err = r.store.remove(context.Background(), id); err != nil { // each part is short
+		if done, err = r.store.Purge(context.Background(), id); err != nil { // each part is short
 			return err
 		}
 	}
@@ -129,7 +123,7 @@ func (r *Replica) sweep(id commit.ID) error {
 
 // resume goes on with what was being forgotten when the replica was closed.
 func (r *Replica) resume(ctx context.Context) error {
-	ids, err := r.store.disowned(ctx, r.odd)
+	ids, err := r.store.Forgotten(ctx)
 	for _, id := range ids {
 		r.leaving[id] = struct{}{}
 	}
@@ -141,70 +135,4 @@ func (r *Replica) resume(ctx context.Context) error {
 		})
 	}
 	return err
-}
-
-// disown makes a document unknown, and notes that it is to be removed.
-func (s *store) disown(ctx context.Context, doc commit.ID) error {
-	b, err := s.ds.Batch(ctx)
-	if err != nil {
-		return err
-	}
-	err = errors.Join(
-		b.Put(ctx, key(forgottenPrefix, doc.String()), nil),
-		b.Delete(ctx, key(docsPrefix, doc.String())),
-		b.Delete(ctx, key(tipsPrefix, doc.String())))
-	if err != nil {
-		return err
-	}
-	return b.Commit(ctx)
-}
-
-// disowned are the documents that are to be removed.
-func (s *store) disowned(ctx context.Context, odd func(key string)) (ids []commit.ID, err error) {
-	for e, err := range ds.QueryIter(ctx, s.ds, query.Query{Prefix: forgottenPrefix, KeysOnly: true}) {
-		if err != nil {
-			return nil, fmt.Errorf("list forgotten documents: %w", err)
-		}
-		id, err := ParseID(ds.RawKey(e.Key).BaseNamespace())
-		if err != nil {
-			odd(e.Key)
-			continue
-		}
-		ids = append(ids, id)
-	}
-	return ids, nil
-}
-
-// remove removes a part of a document that was disowned, and tells whether it was the last.
-func (s *store) remove(ctx context.Context, doc commit.ID) (done bool, err error) {
-	b, err := s.ds.Batch(ctx)
-	if err != nil {
-		return false, err
-	}
-	n := 0
-	for _, prefix := range []string{logPrefix, marksPrefix, basesPrefix, snapshotsPrefix, ticketsPrefix} {
-		q := query.Query{Prefix: prefix + "/" + doc.String(), KeysOnly: prefix != logPrefix, Limit: forgetMax - n}
-		for e, err := range ds.QueryIter(ctx, s.ds, q) {
-			if err != nil {
-				return false, fmt.Errorf("remove document %s: %w", doc, err)
-			}
-			if c, err := commit.Block(e.Value); err == nil && prefix == logPrefix {
-				id, _ := commit.IDOf(c.Cid())
-				if err := b.Delete(ctx, key(commitsPrefix, id.String())); err != nil {
-					return false, err
-				}
-			}
-			if err := b.Delete(ctx, ds.RawKey(e.Key)); err != nil {
-				return false, err
-			}
-			n++
-		}
-		if n == forgetMax {
-			return false, b.Commit(ctx)
-		}
-	}
-	if err := errors.Join(b.Delete(ctx, ds.RawKey(snapshotKey(doc))), b.Delete(ctx, key(cutsPrefix, doc.String())), b.Delete(ctx, key(forgottenPrefix, doc.String()))); err != nil {
-		return false, err
-	}
-	return true, b.Commit(ctx)
 }

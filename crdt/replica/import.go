@@ -34,7 +34,7 @@ func (r *Replica) Import(ctx context.Context, in io.Reader, name string) (*Doc, 
 	if d != nil && name != "" && name != d.name {
 		return nil, fmt.Errorf("import %s as %q: it is here as %q: %w", a.Doc, HideTickets(name), d.name, ErrName)
 	}
-	b := &beginning{shelf: newShelf(r.store)}
+	b := &candidate{shelf: newShelf(r.store)}
 	b.shelf.keep(a.Blocks...)
 	var heads []crdt.Head
 	err := sheltered(a, func() (err error) {
@@ -45,7 +45,7 @@ func (r *Replica) Import(ctx context.Context, in io.Reader, name string) (*Doc, 
 		if err != nil {
 			return err
 		}
-		b.list = report.Applied
+		b.applied = report.Applied
 		heads, err = b.core.Heads()
 		return err
 	})
@@ -59,7 +59,7 @@ func (r *Replica) Import(ctx context.Context, in io.Reader, name string) (*Doc, 
 	if d != nil {
 		return d, d.add(ctx, a)
 	}
-	return r.keep(ctx, a.Doc, HideTickets(name), b.list, heads)
+	return r.keep(ctx, a.Doc, HideTickets(name), b.applied, heads)
 }
 
 // archiveRemedy is what to do about an archive that makes a document crash.
@@ -79,7 +79,7 @@ func sheltered(a *archive.Archive, f func() error) error {
 }
 
 // importBase keeps an archive that begins with a base, which is proven. d is the document if it is here.
-func (r *Replica) importBase(ctx context.Context, d *Doc, name string, b *beginning, a *archive.Archive) (_ *Doc, err error) {
+func (r *Replica) importBase(ctx context.Context, d *Doc, name string, b *candidate, a *archive.Archive) (_ *Doc, err error) {
 	if d == nil {
 		if d, err = r.keep(ctx, a.Doc, HideTickets(name), nil, nil); err != nil {
 			return nil, err
@@ -100,7 +100,7 @@ func (r *Replica) importBase(ctx context.Context, d *Doc, name string, b *beginn
 	if err := d.adopt(ctx, b); err != nil {
 		return nil, fmt.Errorf("import: %w", err)
 	}
-	d.tell()
+	d.announceSoon()
 	return d, nil
 }
 
@@ -110,13 +110,14 @@ func (d *Doc) add(ctx context.Context, a *archive.Archive) error {
 		return fmt.Errorf("import %s: %w", d.id, err)
 	}
 	defer d.turn.release()
-	c := change{blocks: a.Blocks, signed: a.Heads}
-	if err := d.step(context.WithValue(ctx, blamed{}, peer.ID("")), &c); err != nil {
+	ctx = context.WithValue(ctx, blamed{}, peer.ID(""))
+	c, err := d.step(ctx, func(c *change) error { return c.apply(a.Blocks, a.Heads) })
+	if err != nil {
 		return fmt.Errorf("import %s: %w", d.id, err)
 	}
 	if len(c.report.Rejected) > 0 {
 		return fmt.Errorf("import %s: %w", d.id, errors.Join(archive.ErrIncomplete, c.report.Rejected[0].Err))
 	}
-	d.tell()
+	d.announceSoon()
 	return nil
 }

@@ -61,10 +61,7 @@ func (d *Doc) enter(ctx context.Context) error {
 	if err := d.turn.take(ctx); err != nil {
 		return err
 	}
-	err := d.replica.alive()
-	if err == nil && d.forgotten() {
-		err = ErrUnknown
-	}
+	err := d.alive()
 	if err != nil {
 		d.turn.release()
 	}
@@ -136,4 +133,13 @@ func (r *Replica) alive() error {
 	default:
 		return nil
 	}
+}
+
+// alive returns ErrClosed once the replica is closed, and ErrUnknown once the document is forgotten.
+func (d *Doc) alive() error {
+	err := d.replica.alive()
+	if err == nil && d.forgotten() {
+		return ErrUnknown
+	}
+	return err
 }

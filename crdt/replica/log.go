@@ -7,15 +7,16 @@ import (
 
 	"github.com/p2pnode/p2pnode/block"
 	"github.com/p2pnode/p2pnode/crdt/commit"
+	"github.com/p2pnode/p2pnode/crdt/internal/store"
 )
 
 // Log yields the commits on disk, parents before children, in the order in which they came
 // here.
 func (d *Doc) Log(ctx context.Context) iter.Seq2[*commit.Commit, error] {
 	return func(yield func(*commit.Commit, error) bool) {
-		t, err := ask(ctx, d, func(s *state) tip { return s.tip })
+		t, err := ask(ctx, d, func(s *state) store.Tip { return s.tip })
 		if err == nil {
-			err = d.replica.store.log(ctx, d.id, t.first, t.count, func(b block.Block) error {
+			err = d.replica.store.Read(ctx, d.id, t.First, t.End, func(b block.Block) error {
 				c, id, err := commit.Decode(b)
 				if err != nil {
 					return err

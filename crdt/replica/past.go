@@ -149,11 +149,7 @@ func (d *Doc) inverse(ctx context.Context, f func(*crdt.Doc) error) (commit.ID, 
 		return commit.ID{}, fmt.Errorf("edit %s: nothing was changed: %w", d.id, err)
 	}
 	defer d.turn.release()
-	c := change{inverse: f, merge: true}
-	if err := d.step(ctx, &c); err != nil {
-		return commit.ID{}, err
-	}
-	return c.id, c.refused
+	return d.commitEdit(ctx, nil, f)
 }
 
 // Export writes the document, with all its history, as one CAR: see package archive.

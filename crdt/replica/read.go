@@ -8,6 +8,7 @@ import (
 
 	"github.com/p2pnode/p2pnode/crdt"
 	"github.com/p2pnode/p2pnode/crdt/commit"
+	"github.com/p2pnode/p2pnode/crdt/internal/store"
 )
 
 // What is read here shows the edits of an Update as soon as they are made, which may be before it returns.
@@ -18,7 +19,7 @@ func (d *Doc) View(ctx context.Context) (map[string]any, error) {
 	return ask(ctx, d, func(s *state) map[string]any { return s.core.View() })
 }
 
-// Get is what View has under a path of keys. ok tells whether there is anything.
+// Get is what View has under a path of keys. ok reports whether there is anything.
 func (d *Doc) Get(ctx context.Context, path ...string) (v any, ok bool, err error) {
 	err = d.use(ctx, func(s *state) error { v, ok = s.core.Get(path...); return nil })
 	return v, ok, err
@@ -57,20 +58,20 @@ func (d *Doc) Heads(ctx context.Context) ([]commit.ID, error) {
 	if err != nil {
 		return nil, err
 	}
-	return idsOf(t.heads), nil
+	return idsOf(t.Heads), nil
 }
 
 // Len is how many commits of the document are on disk. It is known of a damaged document too.
 func (d *Doc) Len(ctx context.Context) (int, error) {
 	t, err := d.tip(ctx)
-	return int(t.len()), err
+	return int(t.Len()), err
 }
 
 // tip is that of the log on disk.
-func (d *Doc) tip(ctx context.Context) (tip, error) {
-	t, err := ask(ctx, d, func(s *state) tip { return s.tip })
+func (d *Doc) tip(ctx context.Context) (store.Tip, error) {
+	t, err := ask(ctx, d, func(s *state) store.Tip { return s.tip })
 	if errors.Is(err, ErrDamaged) {
-		return d.replica.store.tip(ctx, d.id)
+		return d.replica.store.Tip(ctx, d.id)
 	}
 	return t, err
 }

@@ -6,8 +6,8 @@
 // announcement names what is not here, when a peer comes, and now and then from anybody, so
 // that whatever was lost is there in the end.
 //
-// It is no data type (package crdt) and no format (package wire). Who may write is said in the
-// document itself; who knows a document's ID may read it.
+// The data type is in package crdt, the messages are in package wire, and the layout on disk is in
+// package store. The document itself says who may write; anyone who knows its ID may read it.
 //
 // Invariant: what others are told of is on disk; so nobody has seen a commit of this node that
 // a crash can undo, and the node never makes another one in its place.
@@ -35,6 +35,7 @@ import (
 	"github.com/p2pnode/p2pnode/block"
 	"github.com/p2pnode/p2pnode/crdt"
 	"github.com/p2pnode/p2pnode/crdt/commit"
+	"github.com/p2pnode/p2pnode/crdt/internal/store"
 	"github.com/p2pnode/p2pnode/crdt/wire"
 )
 
@@ -65,38 +66,8 @@ var (
 	ErrEmpty = errors.New("nothing of the document is here yet")
 )
 
-// Fault is a way for a peer to misbehave.
-type Fault string
-
-// The faults that a Judge hears of.
-const (
-	FaultMalformed  = Fault("malformed message about a document")
-	FaultForged     = Fault("forged head of a document")
-	FaultInvalid    = Fault("invalid commit of a document")
-	FaultIncomplete = Fault("heads of a document without what they follow")
-	FaultForked     = Fault("two histories of a document by one author")
-)
-
-// Weight is how much a fault takes from what a peer has earned, of 100 that it can have. What no
-// honest program sends weighs much. Two histories weigh little: whoever restores an old backup has
-// made them in good faith, and they do no harm.
-func (f Fault) Weight() float64 {
-	switch f {
-	case FaultMalformed, FaultForged, FaultInvalid:
-		return 20
-	case FaultIncomplete:
-		return 10
-	case FaultForked:
-		return 2
-	}
-	return 0
-}
-
-// Judge hears how peers behave: those that sent something, or passed it on; of FaultForked those
-// whose key it is. Report returns at once.
-type Judge interface {
-	Report(peer.ID, Fault)
-}
+// ErrDamaged means that the store does not hold what was written to it.
+var ErrDamaged = store.ErrDamaged
 
 // Options says how to open a Replica.
 type Options struct {
@@ -127,7 +98,7 @@ type Options struct {
 type Replica struct {
 	o        Options
 	author   commit.Author
-	store    store
+	store    *store.Store
 	log      *slog.Logger
 	clock    atomic.Uint64 // counts uses, to know the oldest
 	size     atomic.Int64  // bytes of all documents in memory, about
@@ -167,7 +138,7 @@ func Open(ctx context.Context, o Options) (*Replica, error) {
 	r := &Replica{
 		o:       o,
 		author:  commit.AuthorOf(o.Key),
-		store:   store{o.Store},
+		store:   store.New(o.Store, o.Logger),
 		log:     o.Logger,
 		pulls:   make(chan struct{}, pullsMax),
 		serves:  make(chan struct{}, servesMax),
@@ -179,7 +150,7 @@ func Open(ctx context.Context, o Options) (*Replica, error) {
 		served:  make(map[peer.ID]int),
 		closed:  make(chan struct{}),
 	}
-	names, err := r.store.names(ctx, r.odd)
+	names, err := r.store.Names(ctx)
 	if err != nil {
 		return nil, fmt.Errorf("open documents: %w", err)
 	}
@@ -191,16 +162,6 @@ func Open(ctx context.Context, o Options) (*Replica, error) {
 	}
 	return r, nil
 }
-
-// odd tells of something in the store that does not belong there, and keeps no document from being opened.
-func (r *Replica) odd(key string) {
-	r.log.Error("what is no document is passed over in the store", "key", key)
-}
-
-// lenient is the Judge of those who have none.
-type lenient struct{}
-
-func (lenient) Report(peer.ID, Fault) {}
 
 // add makes a document known. mu is held, or nobody else is there.
 func (r *Replica) add(id commit.ID, name string) *Doc {
@@ -294,7 +255,7 @@ func (r *Replica) keep(ctx context.Context, id commit.ID, name string, blocks []
 		return nil, fmt.Errorf("keep document %q: %w", HideTickets(name), err)
 	}
 	ctx = context.WithoutCancel(ctx) // or nobody could say whether it is there
-	if err := r.store.begin(ctx, id, name, blocks, heads); err != nil {
+	if err := r.store.Create(ctx, id, name, blocks, heads); err != nil {
 		return nil, fmt.Errorf("keep document %q: %w", HideTickets(name), err)
 	}
 	r.mu.Lock()
@@ -393,7 +354,7 @@ func (r *Replica) Block(ctx context.Context, c cid.Cid) (block.Block, error) {
 	if !ok {
 		return block.Block{}, &block.NotFoundError{Cid: c}
 	}
-	return r.store.block(ctx, id)
+	return r.store.Block(ctx, id)
 }
 
 // relax puts documents away that were not used for the longest time, while all together take

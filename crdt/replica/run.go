@@ -227,7 +227,7 @@ func (d *Doc) answer(ctx context.Context, c call) {
 		d.replica.log.Info("pull document", "doc", d.id, "peer", c.from, "err", err)
 	}
 	if applied > 0 && !c.quiet {
-		d.tell()
+		d.announceSoon()
 	}
 	if len(c.heads) == 0 || c.tries == triesMax {
 		return
@@ -238,7 +238,7 @@ func (d *Doc) answer(ctx context.Context, c call) {
 	}
 }
 
-// lacks tells whether one of these commits is not here.
+// lacks reports whether one of these commits is not here.
 func (d *Doc) lacks(ctx context.Context, ids []commit.ID) (bool, error) {
 	has, err := d.Has(ctx, ids...)
 	return err == nil && !has, err

@@ -22,7 +22,7 @@ const (
 	surveysMax = 2
 )
 
-// dark tells whether landmarks say too little: whoever has count commits may have many of the
+// dark reports whether landmarks say too little: whoever has count commits may have many of the
 // missing ones, as the landmarks account for known commits only.
 func dark(count, known uint64, missing int) bool {
 	return count > known && min(count-known, uint64(missing)) > darkMax
@@ -76,33 +76,33 @@ func (d *Doc) survey(ctx context.Context, from peer.ID) ([]commit.ID, error) {
 
 // question asks about some ranges.
 func (d *Doc) question(ctx context.Context, from peer.ID, ranges []reconcile.Range) ([]reconcile.Answer, error) {
-	l, status, err := d.ask(ctx, from, wire.Request{Kind: wire.Survey, Ranges: ranges})
+	st, status, err := d.request(ctx, from, wire.Request{Kind: wire.Survey, Ranges: ranges})
 	if err != nil {
 		return nil, err
 	}
-	defer l.drop()
+	defer st.release()
 	if status != wire.OK {
 		return nil, &StatusError{from, status}
 	}
-	data, err := io.ReadAll(io.LimitReader(l, int64(wire.AnswersSizeMax)+1))
+	data, err := io.ReadAll(io.LimitReader(st, int64(wire.AnswersSizeMax)+1))
 	if err != nil {
 		return nil, fmt.Errorf("read answers to a survey: %w", err)
 	}
-	d.replica.counts.bytes.Add(l.in)
+	d.replica.counts.bytes.Add(st.bytesRead)
 	return wire.DecodeAnswers(data, len(ranges))
 }
 
-// tellRanges answers a survey.
-func (d *Doc) tellRanges(ctx context.Context, l *line, ranges []reconcile.Range) error {
+// answerSurvey compares the ranges that a peer asks about with the commits here.
+func (d *Doc) answerSurvey(ctx context.Context, st *stream, ranges []reconcile.Range) error {
 	r := d.replica
 	select {
 	case r.surveys <- struct{}{}:
 		defer func() { <-r.surveys }()
 	default:
-		r.reply(l, wire.Busy)
+		r.reply(st, wire.Busy)
 		return nil
 	}
-	ctx, cancel := context.WithDeadline(ctx, l.end)
+	ctx, cancel := context.WithDeadline(ctx, st.end)
 	defer cancel()
 	set, err := d.set(ctx)
 	if err != nil {
@@ -112,6 +112,6 @@ func (d *Doc) tellRanges(ctx context.Context, l *line, ranges []reconcile.Range)
 	for _, q := range ranges {
 		answer = wire.AppendAnswer(answer, set.Answer(q))
 	}
-	_, err = l.Write(answer)
+	_, err = st.Write(answer)
 	return err
 }

@@ -1,6 +1,7 @@
 package replica
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -8,6 +9,7 @@ import (
 
 	"github.com/p2pnode/p2pnode/crdt"
 	"github.com/p2pnode/p2pnode/crdt/commit"
+	"github.com/p2pnode/p2pnode/crdt/internal/store"
 )
 
 // patience is for how long who gives up waits for edits that are being written, so as to say what has become
@@ -86,7 +88,7 @@ func (d *Doc) update(ctx context.Context, who company, f func(*crdt.Tx) error) (
 	}
 }
 
-// wait waits until the edits are written, and tells whether they are. If ctx ends before, it is patient.
+// wait waits until the edits are written, and reports whether they are. If ctx ends before, it is patient.
 func (g *group) wait(ctx context.Context) bool {
 	select {
 	case <-g.done:
@@ -193,7 +195,40 @@ func (d *Doc) seal(g *group) {
 		return
 	default:
 	}
-	if err := d.step(context.Background(), new(change)); err != nil {
+	if _, err := d.step(context.Background(), flush); err != nil {
 		d.replica.log.Error("write edits", "doc", d.id, "err", err)
 	}
+}
+
+// merge makes commits without edits until an edit can follow all heads.
+func (d *Doc) merge(ctx context.Context) error {
+	if err := d.enter(ctx); err != nil {
+		return fmt.Errorf("merge heads of %s: %w", d.id, err)
+	}
+	defer d.turn.release()
+	_, err := d.step(ctx, (*change).mergeHeads)
+	return err
+}
+
+// commitEdit runs edit in a step and returns its last commit. If there is one, offer, which may be
+// nil, is written with it. The caller holds the turn.
+func (d *Doc) commitEdit(ctx context.Context, offer *store.Offer, edit func(*crdt.Doc) error) (commit.ID, error) {
+	var id commit.ID
+	var refused error
+	_, err := d.step(ctx, func(c *change) (err error) {
+		if err := c.mergeHeads(); err != nil {
+			return err
+		}
+		if refused = edit(c.state.core); refused != nil {
+			return nil // the pending edits of others must still be written
+		}
+		if id, err = c.sealAll(); id != (commit.ID{}) {
+			c.offer = offer
+		}
+		return err
+	})
+	if err := cmp.Or(err, refused); err != nil {
+		return commit.ID{}, err
+	}
+	return id, nil
 }

@@ -152,7 +152,7 @@ func (d *Doc) tellApart(ctx context.Context, c *change) (list []Delta) {
 		list = appendDeltas(list, b, Delta{})
 	}
 	for _, id := range slices.Concat(c.report.Void, c.report.Outside) {
-		b, err := d.replica.store.block(ctx, id)
+		b, err := d.replica.store.Block(ctx, id)
 		if err != nil {
 			return []Delta{{}} // look at everything
 		}
@@ -196,4 +196,13 @@ func appendDeltas(list []Delta, b block.Block, like Delta) []Delta {
 		list = append(list, x)
 	}
 	return list
+}
+
+// notify wakes watchers and callers of Wait. mu is held.
+func (d *Doc) notify(deltas []Delta) {
+	for w := range d.watchers {
+		w.put(deltas)
+	}
+	close(d.changed)
+	d.changed = make(chan struct{})
 }

@@ -1,0 +1,68 @@
+package store
+
+import (
+	"context"
+	"crypto/sha256"
+	"encoding/binary"
+	"encoding/hex"
+	"errors"
+	"fmt"
+	"time"
+
+	ds "github.com/ipfs/go-datastore"
+
+	"github.com/p2pnode/p2pnode/crdt/commit"
+)
+
+// ErrNoOffer means that no ticket with a secret was issued here.
+var ErrNoOffer = errors.New("no such ticket")
+
+// Offer is the role that a ticket issued here grants to the first author who redeems it.
+type Offer struct {
+	Secret     [32]byte // only its hash is stored
+	Role       commit.Role
+	Expires    time.Time
+	RedeemedBy *commit.Author // nil while it is unused
+}
+
+func offerKey(doc commit.ID, secret [32]byte) ds.Key {
+	hash := sha256.Sum256(secret[:])
+	return key(ticketsPrefix, doc.String(), hex.EncodeToString(hash[:]))
+}
+
+// encode returns the role (1 byte), the expiry (Unix seconds, 8 bytes, big-endian) and, once the
+// offer is redeemed, the author (32 bytes).
+func (o *Offer) encode() []byte {
+	b := binary.BigEndian.AppendUint64([]byte{byte(o.Role)}, uint64(o.Expires.Unix()))
+	if o.RedeemedBy != nil {
+		b = append(b, o.RedeemedBy[:]...)
+	}
+	return b
+}
+
+// PutOffer writes an offer. Append writes one atomically with commits.
+func (s *Store) PutOffer(ctx context.Context, doc commit.ID, o Offer) error {
+	if err := s.ds.Put(ctx, offerKey(doc, o.Secret), o.encode()); err != nil {
+		return fmt.Errorf("keep ticket of %s: %w", doc, err)
+	}
+	return nil
+}
+
+// Offer returns the offer with this secret, or ErrNoOffer.
+func (s *Store) Offer(ctx context.Context, doc commit.ID, secret [32]byte) (Offer, error) {
+	b, err := s.ds.Get(ctx, offerKey(doc, secret))
+	if errors.Is(err, ds.ErrNotFound) {
+		return Offer{}, ErrNoOffer
+	}
+	if err != nil {
+		return Offer{}, fmt.Errorf("read ticket of %s: %w", doc, err)
+	}
+	if len(b) != 9 && len(b) != 9+len(commit.Author{}) {
+		return Offer{}, fmt.Errorf("decode ticket: %w", ErrDamaged)
+	}
+	o := Offer{Secret: secret, Role: commit.Role(b[0]), Expires: time.Unix(int64(binary.BigEndian.Uint64(b[1:])), 0)}
+	if len(b) > 9 {
+		o.RedeemedBy = (*commit.Author)(b[9:])
+	}
+	return o, nil
+}

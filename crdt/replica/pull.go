@@ -1,0 +1,76 @@
+package replica
+
+import (
+	"context"
+	"fmt"
+
+	"github.com/libp2p/go-libp2p/core/peer"
+
+	"github.com/p2pnode/p2pnode/crdt/commit"
+	"github.com/p2pnode/p2pnode/crdt/wire"
+)
+
+const (
+	// pullsMax is how many pulls are under way, each with up to a section in memory.
+	pullsMax = 4
+	// landmarksMax is how many commits a pull names at first.
+	landmarksMax = 256
+)
+
+// pull fetches missing commits from a peer and returns how many it applied. A fault of the peer
+// ends the pull; commits applied until then stay.
+func (d *Doc) pull(ctx context.Context, from peer.ID) (applied int, err error) {
+	err = d.heed(ctx, from, func(ctx context.Context) error { applied, err = d.pullAll(ctx, from); return err })
+	if err != nil {
+		err = fmt.Errorf("pull %s from %s: %w", d.id, from, err)
+	}
+	return applied, err
+}
+
+func (d *Doc) pullAll(ctx context.Context, from peer.ID) (applied int, err error) {
+	r := d.replica
+	select {
+	case r.pulls <- struct{}{}:
+		defer func() { <-r.pulls }()
+	case <-ctx.Done():
+		return 0, ctx.Err()
+	}
+	ctx, cancel := context.WithTimeout(ctx, pullTimeout+idleTimeout) // the stream times out first
+	defer cancel()
+	request, err := ask(ctx, d, func(s *state) wire.Request {
+		return wire.Request{Kind: wire.Pull, Commits: uint64(s.core.Recent()), Have: s.landmarks()}
+	})
+	if err != nil {
+		return 0, err
+	}
+	st, status, err := d.request(ctx, from, request)
+	if err == nil && status == wire.Unclear {
+		st.release()
+		st, status, err = d.requestAfterSurvey(ctx, from, request.Have)
+	}
+	if err != nil {
+		return 0, err
+	}
+	defer st.release()
+	if status != wire.OK {
+		return 0, &StatusError{from, status}
+	}
+	r.counts.pulled.Add(1)
+	d.acquaint(ctx, from)
+	applied, err = d.unpack(ctx, from, st)
+	r.counts.bytes.Add(st.bytesRead)
+	return applied, err
+}
+
+// requestAfterSurvey finds out which commits both sides have, and then requests the rest. If the
+// survey is inconclusive it falls back on the landmarks.
+func (d *Doc) requestAfterSurvey(ctx context.Context, from peer.ID, landmarks []commit.ID) (*stream, wire.Status, error) {
+	have, err := d.survey(ctx, from)
+	if err != nil {
+		return nil, 0, fmt.Errorf("survey: %w", err)
+	}
+	if have == nil {
+		have = landmarks
+	}
+	return d.request(ctx, from, wire.Request{Kind: wire.Pull, Have: have})
+}

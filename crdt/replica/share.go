@@ -1,0 +1,134 @@
+package replica
+
+import (
+	"context"
+	"crypto/rand"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/libp2p/go-libp2p/core/peer"
+
+	"github.com/p2pnode/p2pnode/crdt"
+	"github.com/p2pnode/p2pnode/crdt/commit"
+	"github.com/p2pnode/p2pnode/crdt/internal/store"
+	"github.com/p2pnode/p2pnode/crdt/wire"
+)
+
+// Invite grants an author a role, and makes a ticket by which they find the document.
+func (d *Doc) Invite(ctx context.Context, author commit.Author, role commit.Role) (Ticket, error) {
+	t, err := d.ticket(nil) // before the role is granted: an error means that it is not
+	if err == nil {
+		_, err = d.Update(ctx, func(tx *crdt.Tx) error { tx.Grant(author, role); return nil })
+	}
+	if err != nil {
+		return Ticket{}, err
+	}
+	return t, nil
+}
+
+// Share makes a ticket for whoever redeems it first: with a role from Write on, which this
+// node must be able to grant, it gets that; else it may read. It is redeemed at this node,
+// within TicketLife.
+func (d *Doc) Share(ctx context.Context, role commit.Role) (Ticket, error) {
+	if role < commit.Write {
+		return d.ticket(nil)
+	}
+	mine, err := d.Role(ctx, d.replica.author)
+	if err != nil {
+		return Ticket{}, err
+	}
+	if mine < commit.Manage {
+		return Ticket{}, fmt.Errorf("share %s: by %s: %w", d.id, d.replica.author, crdt.ErrRole)
+	}
+	var secret [32]byte
+	rand.Read(secret[:]) // it never fails
+	t, err := d.ticket(&secret)
+	if err != nil {
+		return Ticket{}, err
+	}
+	offer := store.Offer{Secret: secret, Role: role, Expires: time.Now().Add(TicketLife)}
+	d.replica.change.Lock() // across I/O: nothing is written of what is forgotten
+	defer d.replica.change.Unlock()
+	if d.forgotten() {
+		return Ticket{}, fmt.Errorf("share %s: %w", d.id, ErrUnknown)
+	}
+	ctx = context.WithoutCancel(ctx)
+	if err := d.replica.store.PutOffer(ctx, d.id, offer); err != nil {
+		return Ticket{}, err
+	}
+	return t, nil
+}
+
+func (d *Doc) ticket(secret *[32]byte) (Ticket, error) {
+	if err := d.replica.alive(); err != nil {
+		return Ticket{}, err
+	}
+	h := d.replica.o.Host
+	if h == nil {
+		return Ticket{}, fmt.Errorf("share %s: %w", d.id, ErrOffline)
+	}
+	return Ticket{Doc: d.id, Peer: peer.AddrInfo{ID: h.ID(), Addrs: h.Addrs()}, Secret: secret}, nil
+}
+
+// redeem grants a peer what a ticket says.
+func (d *Doc) redeem(ctx context.Context, st *stream, from peer.ID, secret [32]byte) error {
+	ctx, cancel := context.WithDeadline(ctx, st.end)
+	defer cancel()
+	author, err := authorOf(from)
+	if err != nil {
+		d.replica.reply(st, wire.Refused)
+		return nil
+	}
+	err = d.claim(ctx, author, secret)
+	if errors.Is(err, ErrRedeemed) || errors.Is(err, ErrUnknown) || errors.Is(err, crdt.ErrRole) {
+		d.replica.reply(st, wire.Refused)
+		return nil
+	}
+	if err != nil {
+		return err
+	}
+	d.replica.reply(st, wire.OK)
+	return nil
+}
+
+// errHasRole means that a ticket would grant nothing new.
+var errHasRole = errors.New("the role is there already")
+
+// claim grants an author the role of a ticket. The ticket is marked as used in the same write as
+// the commit that grants the role. Its user may claim it again and succeeds while they have the
+// role, but it does not restore a role that was revoked.
+func (d *Doc) claim(ctx context.Context, author commit.Author, secret [32]byte) error {
+	if err := d.enter(ctx); err != nil {
+		return err
+	}
+	defer d.turn.release()
+	o, err := d.replica.store.Offer(ctx, d.id, secret)
+	if errors.Is(err, store.ErrNoOffer) {
+		return ErrRedeemed
+	}
+	if err != nil {
+		return err
+	}
+	used := o.RedeemedBy != nil
+	if used && *o.RedeemedBy != author || time.Now().After(o.Expires) {
+		return ErrRedeemed
+	}
+	o.RedeemedBy = &author
+	_, err = d.commitEdit(ctx, &o, func(core *crdt.Doc) error {
+		switch {
+		case core.Role(author) >= o.Role:
+			return errHasRole
+		case used:
+			return ErrRedeemed
+		}
+		return core.Update(func(tx *crdt.Tx) error { tx.Grant(author, o.Role); return nil })
+	})
+	if !errors.Is(err, errHasRole) {
+		return err
+	}
+	if used {
+		return nil
+	}
+	return d.replica.store.PutOffer(ctx, d.id, o)
+}

@@ -1,0 +1,127 @@
+package replica
+
+import (
+	"context"
+	"fmt"
+	"time"
+
+	"github.com/p2pnode/p2pnode/crdt/internal/store"
+)
+
+// An operation changes a document in memory and records in c what must be written. If it panics,
+// it runs once more on a state that is reloaded from disk.
+type operation func(c *change) error
+
+// flush is the operation that adds nothing to the pending edits.
+func flush(*change) error { return nil }
+
+// step seals the pending edits, runs op, writes the commits of both atomically, and acknowledges
+// the edits. The caller holds the turn. ctx can cancel a step only until memory has changed.
+//
+// After an error the state is reloaded from disk when it is next needed, and the change says how
+// far the step got.
+func (d *Doc) step(ctx context.Context, op operation) (*change, error) {
+	c := new(change)
+	crash, err := shelter(func() error {
+		crashed, err := d.prepare(ctx, firstTry, c, op)
+		if crashed {
+			c = new(change)
+			_, err = d.prepare(ctx, secondTry, c, op)
+		}
+		if err != nil {
+			return err
+		}
+		return d.persist(context.WithoutCancel(ctx), c)
+	})
+	if crash != nil {
+		err = d.suffer(ctx, onlyTry, crash)
+		d.fail(c.group, err)
+	}
+	return c, err
+}
+
+// prepare makes a change in memory.
+func (d *Doc) prepare(ctx context.Context, n attempt, c *change, op operation) (crashed bool, err error) {
+	s, err := d.loadAndLock(ctx)
+	if err != nil {
+		return false, err
+	}
+	defer d.mu.Unlock()
+	*c = change{state: s, group: s.group, key: d.replica.o.Key, now: uint64(time.Now().UnixMilli())}
+	s.group = nil
+	crashed, err = d.guard(ctx, s, n, func() error { return c.run(op) })
+	if err != nil {
+		c.group.end(d.unwritten(err))
+		d.drop(err)
+	}
+	return crashed, err
+}
+
+// loadAndLock returns the state with mu held. The caller holds the turn.
+func (d *Doc) loadAndLock(ctx context.Context) (*state, error) {
+	for {
+		if _, err := d.load(ctx); err != nil {
+			return nil, err
+		}
+		if err := d.mu.take(ctx); err != nil {
+			return nil, fmt.Errorf("wait for document %s: %w", d.id, err)
+		}
+		if d.state != nil {
+			return d.state, nil
+		}
+		d.mu.Unlock() // a reader found it broken, and dropped it
+	}
+}
+
+// persist writes a change to disk. It does not hold mu, so others read and edit meanwhile.
+func (d *Doc) persist(ctx context.Context, c *change) (err error) {
+	s := c.state
+	t := s.tip
+	t.Excluded += uint64(len(c.report.Outside))
+	if commits := c.commits(); len(commits) > 0 {
+		if t, err = d.replica.store.Append(ctx, d.id, t, commits, c.heads, c.offer); err != nil {
+			d.fail(c.group, err)
+			return err
+		}
+	}
+	d.acknowledge(ctx, c, t)
+	if c.base != nil {
+		if err := d.cut(ctx, s, c.base); err != nil {
+			d.fail(nil, err)
+			return err
+		}
+	}
+	if c.snapshot != nil {
+		d.saveSnapshot(ctx, s, c.snapshot)
+	}
+	return nil
+}
+
+// acknowledge tells editors, watchers and peers of a change that is on disk, where the log now ends
+// at t.
+func (d *Doc) acknowledge(ctx context.Context, c *change, t store.Tip) {
+	s, deltas := c.state, d.deltas(ctx, c)
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	c.group.end(nil)
+	s.shelf.written(c.commits())
+	s.tip = t
+	d.note(s)
+	if len(c.own) > 0 {
+		d.queueCommits(c.own)
+	}
+	d.notify(deltas)
+}
+
+// fail drops a state that differs from the disk, and fails the edits of g, which may be nil.
+func (d *Doc) fail(g *group, err error) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	g.end(d.unwritten(err))
+	d.drop(err)
+}
+
+// unwritten returns the error for edits that were lost.
+func (d *Doc) unwritten(err error) error {
+	return fmt.Errorf("write edits of %s: nothing was changed: %w", d.id, err)
+}

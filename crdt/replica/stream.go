@@ -1,0 +1,105 @@
+package replica
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"time"
+
+	"github.com/libp2p/go-libp2p/core/network"
+	"github.com/libp2p/go-libp2p/core/peer"
+
+	"github.com/p2pnode/p2pnode/crdt/wire"
+)
+
+const (
+	// idleTimeout is how long a stream may carry nothing.
+	idleTimeout = 20 * time.Second
+	// pullTimeout is how long a pull may take. What has come is kept, and the next one goes on.
+	pullTimeout = 5 * time.Minute
+)
+
+// StatusError is what a peer has answered instead of what it was asked for.
+type StatusError struct {
+	Peer   peer.ID
+	Status wire.Status
+}
+
+func (e *StatusError) Error() string { return fmt.Sprintf("peer %s answers: %s", e.Peer, e.Status) }
+
+// stream is a libp2p stream with an idle timeout and an overall deadline.
+type stream struct {
+	network.Stream
+	end       time.Time
+	bytesRead uint64
+	stop      func() bool
+}
+
+// newStream wraps s, and aborts it when ctx ends. The caller must release it.
+func newStream(ctx context.Context, s network.Stream) *stream {
+	st := &stream{Stream: s, end: time.Now().Add(pullTimeout)}
+	st.stop = context.AfterFunc(ctx, st.abort)
+	return st
+}
+
+// abort resets the stream. Reset fails only if it has ended already.
+func (st *stream) abort() { _ = st.Reset() }
+
+// release ends the stream and discards whatever is unread.
+func (st *stream) release() {
+	st.stop()
+	st.abort()
+}
+
+func (st *stream) deadline() time.Time {
+	idle := time.Now().Add(idleTimeout)
+	if idle.After(st.end) {
+		return st.end
+	}
+	return idle
+}
+
+func (st *stream) Read(b []byte) (int, error) {
+	if err := st.SetReadDeadline(st.deadline()); err != nil {
+		return 0, err
+	}
+	n, err := st.Stream.Read(b)
+	st.bytesRead += uint64(n)
+	return n, err
+}
+
+func (st *stream) Write(b []byte) (int, error) {
+	if err := st.SetWriteDeadline(st.deadline()); err != nil {
+		return 0, err
+	}
+	return st.Stream.Write(b)
+}
+
+// request sends a request about the document. It returns the status of the reply and the stream
+// with the rest of it, which the caller must release.
+func (d *Doc) request(ctx context.Context, to peer.ID, req wire.Request) (*stream, wire.Status, error) {
+	s, err := d.replica.o.Host.NewStream(ctx, to, wire.Protocol)
+	if err != nil {
+		return nil, 0, err
+	}
+	st := newStream(ctx, s)
+	req.Topic = wire.Topic(d.id)
+	req.Proof = wire.Proof(d.id, s.Conn().LocalPeer(), to)
+	var answer [1]byte
+	if _, err = st.Write(req.Append(nil)); err == nil {
+		if err = s.CloseWrite(); err == nil {
+			_, err = io.ReadFull(st, answer[:])
+		}
+	}
+	if err != nil {
+		st.release()
+		return nil, 0, err
+	}
+	status, err := wire.StatusOf(answer[0])
+	if err != nil {
+		st.release()
+		d.replica.o.Judge.Report(to, FaultMalformed)
+		return nil, 0, err
+	}
+	return st, status, nil
+}

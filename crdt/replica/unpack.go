@@ -1,0 +1,100 @@
+package replica
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+
+	"github.com/libp2p/go-libp2p/core/peer"
+
+	"github.com/p2pnode/p2pnode/crdt/wire"
+)
+
+// unpack applies a peer's bundle section by section, and returns the number of commits applied.
+func (d *Doc) unpack(ctx context.Context, from peer.ID, r io.Reader) (applied int, err error) {
+	bundle := wire.NewBundleReader(r)
+	defer bundle.Close()
+	u := unpacker{doc: d, from: from}
+	for {
+		section, err := bundle.Next()
+		if err != nil {
+			return u.applied, u.end(err)
+		}
+		if err := u.take(ctx, section); err != nil {
+			return u.applied, err
+		}
+	}
+}
+
+// An unpacker applies the sections of one bundle.
+type unpacker struct {
+	doc      *Doc
+	from     peer.ID
+	unproven *candidate // a base that takes the next sections until they prove it, or nil
+	applied  int        // commits
+}
+
+func (u *unpacker) take(ctx context.Context, s wire.Section) (err error) {
+	switch {
+	case s.Base != nil:
+		u.unproven, err = u.doc.newCandidate(ctx, u.from, *s.Base)
+		return err
+	case u.unproven != nil:
+		return u.prove(ctx, s)
+	default:
+		return u.apply(ctx, s)
+	}
+}
+
+// prove applies a section to the unproven base.
+func (u *unpacker) prove(ctx context.Context, s wire.Section) error {
+	n, err := u.unproven.take(ctx, s)
+	if n > 0 {
+		u.applied += n
+		u.unproven = nil
+	}
+	return err
+}
+
+// apply applies a section to the document. It must hold all missing ancestors of its heads, or a
+// peer could send sections for ever without progress.
+func (u *unpacker) apply(ctx context.Context, s wire.Section) error {
+	if len(s.Heads) == 0 {
+		return u.blame(FaultMalformed, fmt.Errorf("section without heads: %w", wire.ErrMalformed))
+	}
+	report, stale, err := u.doc.receive(ctx, u.from, s.Blocks, s.Heads)
+	u.applied += len(report.Applied)
+	switch {
+	case err != nil:
+		return err
+	case len(report.Rejected) > 0:
+		return report.Rejected[0].Err
+	case stale:
+		return nil // the horizon may exclude its heads
+	}
+	lacks, err := u.doc.lacks(ctx, idsOf(s.Heads))
+	if lacks {
+		return u.blame(FaultIncomplete, fmt.Errorf("heads without what they follow: %w", wire.ErrMalformed))
+	}
+	return err
+}
+
+// end returns the outcome of a bundle whose reader stopped with err.
+func (u *unpacker) end(err error) error {
+	switch {
+	case errors.Is(err, io.EOF) && u.unproven != nil:
+		return u.blame(FaultIncomplete, fmt.Errorf("base that nothing proves: %w", wire.ErrMalformed))
+	case errors.Is(err, io.EOF):
+		return nil
+	case errors.Is(err, wire.ErrMalformed), errors.Is(err, wire.ErrLimit):
+		return u.blame(FaultMalformed, err)
+	}
+	return err
+}
+
+// blame reports a fault of the peer and returns err.
+func (u *unpacker) blame(f Fault, err error) error {
+	u.doc.replica.o.Judge.Report(u.from, f)
+	return err
+}
