@@ -236,7 +236,7 @@ type applying struct {
 func (a *applying) admit(w *waiter) error {
 	d, h, c := a.doc, a.doc.history, w.commit
 	parents := h.parents(c)
-	if h.floor >= 0 && parents[0] < h.floor {
+	if h.horizons.Current() >= 0 && parents[0] < h.horizons.Current() {
 		return ErrBeforeHorizon
 	}
 	gen := uint32(0)
@@ -281,7 +281,7 @@ func (a *applying) apply(w *waiter, parents []int, role commit.Role, ops *commit
 		a.grant(g)
 	}
 	h.undoes(n, ops)
-	h.notice(d.id, n, parents, role, ops)
+	h.trackHorizons(d.id, n, parents, role, ops)
 	if len(a.void) == 0 { // or all is computed again in the end
 		void := h.isVoid(h.graph.Heads(), n)
 		d.apply(&step{history: h, commit: n, unseen: unseen, void: void}, ops)

@@ -18,7 +18,7 @@ type step struct {
 	attic   *attic        // where what it takes away goes, or nil
 }
 
-// saw tells whether the author had seen what a commit did.
+// saw reports whether the author had seen what a commit did.
 func (s *step) saw(c int) bool {
 	return !slices.ContainsFunc(s.unseen, func(u causal.Span) bool { return u.First <= c && c < u.End })
 }
@@ -61,9 +61,9 @@ type content interface {
 	do(*step, commit.Op)
 	// clear takes away what the author had seen.
 	clear(*step)
-	// live tells whether there is anything.
+	// live reports whether there is anything.
 	live() bool
-	// spent tells whether nothing is lost if the object is forgotten.
+	// spent reports whether nothing is lost if the object is forgotten.
 	spent() bool
 	// view is it as plain values.
 	view(*history) any
@@ -127,7 +127,9 @@ func (r *register) view(h *history) any {
 	return values
 }
 
-func (r *register) dump(h *history, b []byte) []byte { return dumpDots(h, b, r.fold(h, h.floor).dots) }
+func (r *register) dump(h *history, b []byte) []byte {
+	return dumpDots(h, b, r.fold(h, h.horizons.Current()).dots)
+}
 
 // set is a Set: each element is there as long as it has dots, so who adds it wins over who
 // removes it at the same time.
@@ -181,7 +183,7 @@ func (e *set) view(*history) any {
 func (e *set) dump(h *history, b []byte) []byte {
 	for _, v := range e.sorted() {
 		b = dumpString(b, v)
-		b = dumpDots(h, b, h.first(e.elements[v], h.floor))
+		b = dumpDots(h, b, h.first(e.elements[v], h.horizons.Current()))
 	}
 	return b
 }

@@ -7,6 +7,7 @@ import (
 
 	"github.com/p2pnode/p2pnode/crdt/causal"
 	"github.com/p2pnode/p2pnode/crdt/commit"
+	"github.com/p2pnode/p2pnode/crdt/internal/horizon"
 )
 
 // history is the commits of a document, without what they did: who made each after which,
@@ -27,9 +28,8 @@ type history struct {
 	undos   map[int][]int                 // what commits undo, all by the author of the commit
 	skipped []int                         // commits without effect in the end
 
-	base     *base      // as which it begins, or nil
-	floor    int        // the horizon in effect, or -1
-	horizons []*horizon // that may come into effect
+	base     *base // what commit 0 stands for after compaction, or nil
+	horizons *horizon.Tracker
 }
 
 // grant says that an author has a role from a commit on.
@@ -40,14 +40,15 @@ type grant struct {
 }
 
 func newHistory() *history {
-	return &history{
+	h := &history{
 		index:  make(map[commit.ID]int),
 		known:  make(map[commit.Author]int32),
 		grants: make(map[commit.Author][]grant),
 		roles:  make(map[commit.Author]commit.Role),
 		undos:  make(map[int][]int),
-		floor:  -1,
 	}
+	h.horizons = horizon.NewTracker(h, horizon.None)
+	return h
 }
 
 // add adds a commit, of which the ID may be unknown yet, and returns its number.
@@ -108,14 +109,14 @@ func (h *history) Before(a, b int) bool {
 	return cmp.Or(slices.Compare(x[:], y[:]), h.ids[a].Compare(h.ids[b])) < 0
 }
 
-// beats tells whether commit a wins over a concurrent b: by gen, author and ID. A liar can
+// beats reports whether commit a wins over a concurrent b: by gen, author and ID. A liar can
 // win such a race, but not for long, as whoever has seen the liar's commit wins over it.
 func (h *history) beats(a, b int) bool {
 	x, y := h.authorOf(a), h.authorOf(b)
 	return cmp.Or(cmp.Compare(h.gens[a], h.gens[b]), slices.Compare(x[:], y[:]), h.ids[a].Compare(h.ids[b])) > 0
 }
 
-// Voids tells whether any commit may be void.
+// Voids reports whether any commit may be void.
 func (h *history) Voids() bool { return len(h.removed)+len(h.skipped) > 0 }
 
 // Void lists the commits of a version that an author has made who was removed at the same
@@ -142,7 +143,7 @@ func (h *history) Void(version []int) []int {
 	return slices.Compact(void)
 }
 
-// isVoid tells whether commit c is void in the version.
+// isVoid reports whether commit c is void in the version.
 func (h *history) isVoid(version []int, c int) bool {
 	author := h.authorOf(c)
 	return slices.ContainsFunc(h.removed, func(r grant) bool {
@@ -297,4 +298,22 @@ func (h *history) numbered(ids []commit.ID) (version []int, ok bool) {
 	}
 	slices.Sort(version)
 	return version, true
+}
+
+// back returns the commit with this gen on the longest chain that ends at n. If it precedes the
+// base, only its ID is known and at is -1.
+func (h *history) back(n int, gen uint32) (at int, id commit.ID) {
+	if h.base != nil && gen < h.gens[0] {
+		for i, back := 0, uint32(commit.RefsEvery); i < len(h.base.spine); i, back = i+1, 2*back {
+			if h.base.gen/back*back == gen {
+				return -1, h.base.spine[i]
+			}
+		}
+		panic("crdt: a ref that no commit can have")
+	}
+	for first := h.graph.First(n); h.gens[first] > gen; first = h.graph.First(n) {
+		n = h.main(h.graph.Parents(nil, first))
+	}
+	n -= int(h.gens[n] - gen)
+	return n, h.ids[n]
 }

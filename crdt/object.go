@@ -105,7 +105,7 @@ func (o *object) prune() {
 	}
 }
 
-// keepsPlace tells whether the kind logs operations that are void too.
+// keepsPlace reports whether the kind logs operations that are void too.
 func keepsPlace(k commit.Kind) bool { return k == commit.Text || k == commit.List || k == commit.Map }
 
 // mapping is a Map. It has no state of its own: a child is there if anything in it is, so
@@ -179,7 +179,7 @@ func (m *mapping) view(h *history) any {
 func (m *mapping) dump(h *history, b []byte) []byte {
 	for _, o := range m.sorted() {
 		b = append(dumpString(b, o.name.key), byte(o.name.kind))
-		b = dumpDots(h, b, h.first(o.made, h.floor))
+		b = dumpDots(h, b, h.first(o.made, h.horizons.Current()))
 		b = dumpString(b, string(o.content.dump(h, nil)))
 	}
 	return b

@@ -7,6 +7,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/p2pnode/p2pnode/crdt/commit"
+	"github.com/p2pnode/p2pnode/crdt/internal/horizon"
 	"github.com/p2pnode/p2pnode/crdt/pack"
 )
 
@@ -166,22 +167,21 @@ func (r *restorer) after(c int) int {
 
 func (r *restorer) horizons() {
 	h := r.history
-	h.floor = r.UpTo(h.graph.Len()) - 1
+	h.horizons = horizon.NewTracker(h, r.UpTo(h.graph.Len())-1)
 	for range r.Count(2 + len(commit.Digest{}) + len(commit.Signature{})) {
-		z := &horizon{by: r.commit(), at: r.commit()}
-		copy(z.digest[:], r.Bytes(len(z.digest)))
-		copy(z.signature[:], r.Bytes(len(z.signature)))
+		z := horizon.Proposal{By: r.commit(), At: r.commit()}
+		copy(z.Digest[:], r.Bytes(len(z.Digest)))
+		copy(z.Signature[:], r.Bytes(len(z.Signature)))
 		if r.Err() != nil {
 			return
 		}
-		if !h.graph.Contains([]int{z.by}, z.at) {
-			r.Fail("horizon %d named by %d", z.at, z.by)
+		if !h.graph.Contains([]int{z.By}, z.At) {
+			r.Fail("horizon %d named by %d", z.At, z.By)
 			return
 		}
-		h.survey(z)
-		h.horizons = append(h.horizons, z)
+		h.horizons.Restore(z)
 	}
-	if h.base != nil && h.floor < 0 {
+	if h.base != nil && h.horizons.Current() < 0 {
 		r.Fail("a base that is no horizon")
 	}
 }

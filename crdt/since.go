@@ -42,7 +42,7 @@ func (d *Doc) Landmarks(most int) []commit.ID {
 	n := d.count()
 	var list []commit.ID
 	seen := make(map[int]bool)
-	if floor := d.history.floor; floor >= 0 && most > 0 {
+	if floor := d.history.horizons.Current(); floor >= 0 && most > 0 {
 		seen[floor] = true
 		list = append(list, d.history.ids[floor])
 	}
@@ -71,13 +71,13 @@ func (d *Doc) count() int {
 
 // Recent is how many commits are here that follow the horizon, or all if there is none: where the
 // horizon is the same it can be compared, whoever has forgotten the others.
-func (d *Doc) Recent() int { return d.count() - d.history.floor - 1 }
+func (d *Doc) Recent() int { return d.count() - d.history.horizons.Current() - 1 }
 
 // Gens are the commits that follow the horizon, or all if there is none, and their gens, parents
 // before children.
 func (d *Doc) Gens() iter.Seq2[commit.ID, uint64] {
 	return func(yield func(commit.ID, uint64) bool) {
-		for n := d.history.floor + 1; n < d.count(); n++ {
+		for n := d.history.horizons.Current() + 1; n < d.count(); n++ {
 			if !yield(d.history.ids[n], uint64(d.history.gens[n])) {
 				return
 			}

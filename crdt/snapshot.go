@@ -8,6 +8,7 @@ import (
 	"slices"
 
 	"github.com/p2pnode/p2pnode/crdt/causal"
+	"github.com/p2pnode/p2pnode/crdt/internal/horizon"
 	"github.com/p2pnode/p2pnode/crdt/pack"
 )
 
@@ -152,23 +153,18 @@ func (w *writer) grants() {
 
 func (w *writer) horizons() {
 	h := w.history
-	if h.floor < 0 {
+	if h.horizons.Current() < 0 {
 		w.uint(0)
 	} else {
-		w.uint(int(w.number[h.floor]) + 1)
+		w.uint(int(w.number[h.horizons.Current()]) + 1)
 	}
-	var list []*horizon
-	for _, z := range h.horizons {
-		if h.keeps(z) && !(z.witness && h.outranks(z.at, h.floor)) {
-			list = append(list, z)
-		}
-	}
-	slices.SortStableFunc(list, func(a, b *horizon) int { return int(w.number[a.by] - w.number[b.by]) })
+	list := h.horizons.Save()
+	slices.SortStableFunc(list, func(a, b horizon.Proposal) int { return int(w.number[a.By] - w.number[b.By]) })
 	w.uint(len(list))
 	for _, z := range list {
-		w.uint(int(w.number[z.by]))
-		w.uint(int(w.number[z.at]))
-		w.b = append(append(w.b, z.digest[:]...), z.signature[:]...)
+		w.uint(int(w.number[z.By]))
+		w.uint(int(w.number[z.At]))
+		w.b = append(append(w.b, z.Digest[:]...), z.Signature[:]...)
 	}
 }
 
@@ -189,7 +185,7 @@ func (w *writer) undos() {
 	}
 }
 
-// kept tells whether the object must be remembered.
+// kept reports whether the object must be remembered.
 func (o *object) kept() bool {
 	if m, ok := o.content.(*mapping); ok {
 		for _, child := range m.children {

@@ -127,7 +127,7 @@ func (d *Doc) rebuild(ids []commit.ID, from *source, skip map[commit.ID]bool) er
 			h.grant(g)
 		}
 		h.undoes(n, ops)
-		h.notice(d.id, n, parents, role, ops)
+		h.trackHorizons(d.id, n, parents, role, ops)
 		if skip[id] {
 			h.skipped = append(h.skipped, n)
 		}
@@ -205,4 +205,23 @@ func grants(c *commit.Commit, n int, role commit.Role, ops *commit.Ops) []grant 
 		}
 	}
 	return list
+}
+
+// origin returns the history and state that a replay starts from: the base's, or empty ones.
+func (d *Doc) origin() (*history, *object, error) {
+	if d.base == nil {
+		return newHistory(), newObject(nil, name{kind: commit.Map}), nil
+	}
+	begun, err := restore(d.base.bytes, d.author, d.blocks)
+	if err != nil {
+		return nil, nil, err
+	}
+	return begun.history, begun.root, nil
+}
+
+// blank returns a replica with the same base and no commits.
+func (d *Doc) blank() *Doc {
+	b := New(d.id, d.author, d.blocks)
+	b.base, b.judged = d.base, d.judged
+	return b
 }

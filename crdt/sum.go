@@ -38,7 +38,9 @@ func (c *sum) total() amount {
 	return a
 }
 
-func (c *sum) dump(h *history, b []byte) []byte { return dumpDots(h, b, c.fold(h, h.floor).dots) }
+func (c *sum) dump(h *history, b []byte) []byte {
+	return dumpDots(h, b, c.fold(h, h.horizons.Current()).dots)
+}
 
 // fold makes of all dots up to a horizon as few as can hold their sum, which is one if that is an
 // int64.
@@ -76,7 +78,7 @@ func (a amount) compare(b amount) int {
 	return cmp.Or(cmp.Compare(a.high, b.high), cmp.Compare(a.low, b.low))
 }
 
-// fits tells whether it is an int64.
+// fits reports whether it is an int64.
 func (a amount) fits() bool { return a.high >= math.MinInt32 && a.high <= math.MaxInt32 }
 
 // int64 is the nearest one.

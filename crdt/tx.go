@@ -141,8 +141,9 @@ func (d *Doc) Seal(key ed25519.PrivateKey, wall uint64) (block.Block, Head, erro
 	}
 	id, _ := commit.IDOf(b.Cid())
 	h.name(o.number, id)
-	h.notice(d.id, o.number, o.parents, h.role(d.author, o.parents), &commit.Ops{Document: o.others})
-	if err := d.witnessed(); err != nil {
+	h.trackHorizons(d.id, o.number, o.parents, h.role(d.author, o.parents), &commit.Ops{Document: o.others})
+	// The commit may be the witness of a horizon.
+	if _, err := d.conclude(&source{blocks: d.blocks}); err != nil {
 		return block.Block{}, Head{}, fmt.Errorf("seal commit of %s: %w", d.id, err)
 	}
 	for _, w := range d.waiting.arrived(id) {

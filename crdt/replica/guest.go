@@ -66,7 +66,7 @@ func (d *Doc) visited() *guest {
 	return g
 }
 
-// hosted tells whether the caller is part of any guest.
+// hosted reports whether the caller is part of any guest.
 func hosted() bool {
 	for _, pc := range callers() {
 		if f := runtime.FuncForPC(pc - 1); f != nil && strings.HasSuffix(f.Name(), hostName) {
@@ -123,7 +123,7 @@ func ofGuest() bool {
 
 // below are the packages that make a document.
 func below() []string {
-	return []string{"crdt", "crdt/causal", "crdt/commit", "crdt/pack", "crdt/rope", "crdt/sequence"}
+	return []string{"crdt", "crdt/causal", "crdt/commit", "crdt/internal/horizon", "crdt/pack", "crdt/rope", "crdt/sequence"}
 }
 
 // packageOf is the package of a function, within this module.

@@ -1,0 +1,154 @@
+// Package horizon decides when a document's old history may be dropped.
+//
+// Merging a commit needs the history back to where it branched off. So the history before a commit
+// can go only when nothing concurrent with that commit will ever be accepted. Writers agree on
+// such a commit, the horizon, through the DAG itself:
+//
+//	… ── H ── N ──┬── a ──┬── W     H  the horizon
+//	│             └── b ──┘         N  names H, with a signed digest of the document as of H
+//	└── x                           a, b  every other writer commits after N
+//	                                W  the witness: it follows all those, and not x
+//
+// A horizon passes through three states.
+//
+//   - Named: a founder, who has managed the document since its first commit, commits N. No ancestor
+//     of N may be concurrent with H.
+//   - Witnessed: some commit W has nothing concurrent with H among its ancestors, and everyone who
+//     may write as of W has committed after N or became a writer only after N.
+//   - In effect: its digest is right, and of all such horizons it has the greatest generation, then
+//     ID. Commits concurrent with it, such as x, and their descendants are now outside the
+//     document. Only a removed writer, or one with two histories, can have made them.
+//
+// The package sees commits by number and knows nothing of their content. Package crdt checks who
+// named a horizon, computes digests, and drops the history (crdt/compact.go).
+//
+// Invariant: whether a commit is a witness depends on its ancestors alone, so all replicas agree on
+// it and no later commit undoes it.
+package horizon
+
+import (
+	"cmp"
+	"iter"
+	"slices"
+
+	"github.com/p2pnode/p2pnode/crdt/causal"
+	"github.com/p2pnode/p2pnode/crdt/commit"
+)
+
+// None stands for no commit.
+const None = -1
+
+// History is the commits of a document, numbered parents first.
+type History interface {
+	Graph() *causal.Graph
+	Commit(n int) Commit
+	// Writers yields everyone who was ever allowed to write.
+	Writers() iter.Seq[Writer]
+	// MayWrite reports whether an author may write as of the version with these heads.
+	MayWrite(a commit.Author, version []int) bool
+	// Compacted reports whether commit 0 is a horizon whose ancestors were dropped.
+	Compacted() bool
+}
+
+// Commit is what the rules need to know of a commit.
+type Commit struct {
+	ID     commit.ID
+	Gen    uint32
+	Author commit.Author
+}
+
+// Outranks reports whether a horizon at c takes precedence over one at o.
+func (c Commit) Outranks(o Commit) bool {
+	return cmp.Or(cmp.Compare(c.Gen, o.Gen), c.ID.Compare(o.ID)) > 0
+}
+
+// Writer is an author who is or was allowed to write.
+type Writer struct {
+	Author commit.Author
+	Grants []int // the commits that allowed it, oldest first; never empty
+	Last   int   // the author's newest commit, or None
+}
+
+// Proposal is what the commit that names a horizon says.
+type Proposal struct {
+	By        int // that commit
+	At        int // the horizon, an ancestor of By
+	Digest    commit.Digest
+	Signature commit.Signature // of the digest, by the author of By
+}
+
+// Horizon is a proposal and how far the history has confirmed it.
+type Horizon struct {
+	Proposal
+	Witnessed bool
+
+	outside map[int]bool            // commits concurrent with At, and their descendants
+	acks    map[commit.Author][]int // each author's first commits that follow By
+}
+
+// newHorizon follows a proposal through all commits so far.
+func newHorizon(h History, p Proposal) *Horizon {
+	z := &Horizon{Proposal: p, outside: make(map[int]bool), acks: make(map[commit.Author][]int)}
+	g := h.Graph()
+	var parents []int
+	for n := range g.Len() {
+		parents = g.Parents(parents[:0], n)
+		z.add(h, n, parents)
+	}
+	return z
+}
+
+// add records whether commit n is outside the horizon or acknowledges it. Commits come in order.
+func (z *Horizon) add(h History, n int, parents []int) {
+	g := h.Graph()
+	if n == z.At || n < z.At && g.Contains([]int{z.At}, n) {
+		return
+	}
+	outside := func(p int) bool { return z.outside[p] }
+	follows := func(p int) bool { return p >= z.At }
+	if slices.ContainsFunc(parents, outside) || !slices.ContainsFunc(parents, follows) {
+		z.outside[n] = true
+		return
+	}
+	a, version := h.Commit(n).Author, []int{n}
+	if !z.acked(g, a, version) && g.Contains(version, z.By) {
+		z.acks[a] = append(z.acks[a], n)
+	}
+}
+
+// acked reports whether a version has a commit of the author that follows the proposal.
+func (z *Horizon) acked(g *causal.Graph, a commit.Author, version []int) bool {
+	return slices.ContainsFunc(z.acks[a], func(n int) bool { return g.Contains(version, n) })
+}
+
+// awaits reports whether, as of a version, a writer might not have seen the proposal.
+func (z *Horizon) awaits(h History, w Writer, version []int) bool {
+	g := h.Graph()
+	early := func(grant int) bool { return g.Contains(version, grant) && !g.Contains([]int{grant}, z.By) }
+	return !z.acked(g, w.Author, version) && slices.ContainsFunc(w.Grants, early) && h.MayWrite(w.Author, version)
+}
+
+// witnessedBy reports whether commit n is a witness.
+func (z *Horizon) witnessedBy(h History, n int) bool {
+	version := []int{n}
+	if z.outside[n] || !h.Graph().Contains(version, z.By) {
+		return false
+	}
+	for w := range h.Writers() {
+		if z.awaits(h, w, version) {
+			return false
+		}
+	}
+	return true
+}
+
+// hopeless reports whether a current writer has committed outside the horizon. All their later
+// commits are outside too, so they can never acknowledge it.
+func (z *Horizon) hopeless(h History) bool {
+	for n := range z.outside {
+		if h.MayWrite(h.Commit(n).Author, h.Graph().Heads()) {
+			return true
+		}
+	}
+	return false
+}
