@@ -11,8 +11,6 @@ import (
 	"strings"
 	"time"
 
-	"gonum.org/v1/plot/plotter"
-
 	"github.com/p2pnode/p2pnode/testground/measure"
 	"github.com/p2pnode/p2pnode/testground/report"
 	"github.com/p2pnode/p2pnode/testground/scenario"
@@ -153,10 +151,10 @@ func costCurves(table [][]cost) report.Curves {
 		for k, figure := range []func(cost) float64{
 			func(o cost) float64 { return o.wallS }, func(o cost) float64 { return o.peakMB }, func(o cost) float64 { return o.messages },
 		} {
-			var line plotter.XYs
+			var line []report.Point
 			for _, o := range table[i] {
 				if v := figure(o); v > 0 {
-					line = append(line, plotter.XY{X: float64(o.peers), Y: v})
+					line = append(line, report.Point{X: float64(o.peers), Y: v})
 				}
 			}
 			all.Panels[k].Lines = append(all.Panels[k].Lines, line)

@@ -1,12 +1,7 @@
 package report
 
 import (
-	"fmt"
 	"slices"
-
-	"gonum.org/v1/plot"
-	"gonum.org/v1/plot/plotter"
-	"gonum.org/v1/plot/vg/draw"
 
 	"github.com/p2pnode/p2pnode/testground/measure"
 )
@@ -61,16 +56,16 @@ func columns(points []measure.Point) [][]measure.Point {
 
 // drawBand draws a counter over time: the median of the peers, and between which
 // values four fifths of them are.
-func drawBand(name string, runs []Run) (figure, error) {
+func drawBand(name string, runs []Run) figure {
 	title, unit := titleOf(name)
 	unitOfTime := clockOf(runs)
-	p := newPlot(unitOfTime.name, unit)
+	p := newChart(unitOfTime.name, unit)
 	for i, r := range runs {
-		var low, middle, high plotter.XYs
+		var low, middle, high []Point
 		for _, c := range columns(r.Values.Points(name)) {
 			values, at := valuesOf(c), c[len(c)-1].At.Seconds()/unitOfTime.seconds
-			quantile := func(share float64) plotter.XY {
-				return plotter.XY{X: at, Y: values[min(len(values)-1, int(share*float64(len(values))))]}
+			quantile := func(share float64) Point {
+				return Point{X: at, Y: values[min(len(values)-1, int(share*float64(len(values))))]}
 			}
 			low, middle, high = append(low, quantile(0.1)), append(middle, quantile(0.5)), append(high, quantile(0.9))
 		}
@@ -78,55 +73,40 @@ func drawBand(name string, runs []Run) (figure, error) {
 			continue
 		}
 		slices.Reverse(high)
-		band, err := plotter.NewPolygon(append(low, high...))
-		if err != nil {
-			return figure{}, fmt.Errorf("draw %s: %w", name, err)
-		}
-		band.Color, band.LineStyle = mark{series(i).number, bandAlpha}, draw.LineStyle{}
-		line, err := plotter.NewLine(middle)
-		if err != nil {
-			return figure{}, fmt.Errorf("draw %s: %w", name, err)
-		}
-		line.LineStyle = draw.LineStyle{Color: series(i), Width: lineWidth}
-		p.Add(band, line)
+		p.path(series(i).fill().opacity(bandAlpha), append(low, high...))
+		p.path(series(i).stroke(lineWidth), middle)
 	}
 	fromZero(p)
-	svg, err := render(p, width, height, title+" over time")
-	return figure{Title: title, Caption: "median of the peers, and p10 to p90", SVG: svg}, err
+	svg := p.svg(title + " over time")
+	return figure{Title: title, Caption: "median of the peers, and p10 to p90", SVG: svg}
 }
 
 // drawLines draws a value of the whole network over time.
-func drawLines(name string, runs []Run) (figure, error) {
+func drawLines(name string, runs []Run) figure {
 	title, unit := titleOf(name)
 	unitOfTime := clockOf(runs)
-	p := newPlot(unitOfTime.name, unit)
+	p := newChart(unitOfTime.name, unit)
 	for i, r := range runs {
-		var xys plotter.XYs
+		var xys []Point
 		for _, c := range columns(r.Values.Points(name)) {
 			last := c[len(c)-1]
-			xys = append(xys, plotter.XY{X: last.At.Seconds() / unitOfTime.seconds, Y: last.Value})
+			xys = append(xys, Point{X: last.At.Seconds() / unitOfTime.seconds, Y: last.Value})
 		}
 		if len(xys) == 0 {
 			continue
 		}
-		line, err := plotter.NewLine(xys)
-		if err != nil {
-			return figure{}, fmt.Errorf("draw %s: %w", name, err)
-		}
-		line.StepStyle = plotter.PostStep
-		line.LineStyle = draw.LineStyle{Color: series(i), Width: lineWidth}
-		p.Add(line)
+		p.steps(series(i).stroke(lineWidth), xys)
 	}
 	fromZero(p)
-	svg, err := render(p, width, height, title+" over time")
-	return figure{Title: title, Caption: "of the whole network", SVG: svg}, err
+	svg := p.svg(title + " over time")
+	return figure{Title: title, Caption: "of the whole network", SVG: svg}
 }
 
 // fromZero has the axis begin at zero, so that heights can be compared.
-func fromZero(p *plot.Plot) {
-	p.Y.Min = min(0, p.Y.Min)
-	if p.Y.Max <= p.Y.Min {
-		p.Y.Max = p.Y.Min + 1
+func fromZero(p *chart) {
+	p.y.low = min(0, p.y.low)
+	if p.y.high <= p.y.low {
+		p.y.high = p.y.low + 1
 	}
-	p.Y.Max *= headroom
+	p.y.high *= headroom
 }

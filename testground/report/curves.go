@@ -3,14 +3,6 @@ package report
 import (
 	"fmt"
 	"io"
-	"strings"
-
-	"gonum.org/v1/plot"
-	"gonum.org/v1/plot/font"
-	"gonum.org/v1/plot/plotter"
-	"gonum.org/v1/plot/vg"
-	"gonum.org/v1/plot/vg/draw"
-	"gonum.org/v1/plot/vg/vgsvg"
 )
 
 // Curves are some figures as functions of one number, which are drawn beside one another.
@@ -24,64 +16,45 @@ type Curves struct {
 // Panel is one figure: a line for each label.
 type Panel struct {
 	Title string // with the unit
-	Lines []plotter.XYs
+	Lines [][]Point
 }
 
-const panelGap = 24
-
-// WriteCurves draws curves as an SVG file, which follows its reader's choice of light or
-// dark.
+// WriteCurves draws curves as an SVG file that follows the reader's light or dark theme.
 func WriteCurves(w io.Writer, all Curves) error {
-	c := vgsvg.New(vg.Length(len(all.Panels))*(width+panelGap), height+panelGap)
-	canvas := draw.New(c)
+	var c canvas
+	fmt.Fprintf(&c, "<style>\n%ssvg { background: var(--card); font-family: ui-sans-serif, system-ui, sans-serif; }\n</style>\n", colorsText)
 	for i, panel := range all.Panels {
-		p, err := all.panel(panel, i == 0)
-		if err != nil {
-			return err
-		}
-		left := vg.Length(i) * (width + panelGap)
-		p.Draw(draw.Crop(canvas, left, left+width-canvas.Max.X, 0, 0))
+		fmt.Fprintf(&c, `<g transform="translate(%d)">`, i*width)
+		panel.draw(&c, all.X)
+		c.WriteString("</g>\n")
 	}
-	svg, err := inline(c, all.X)
-	if err != nil {
-		return err
+	for i, label := range all.Labels { // the legend, in the first panel
+		y := top + fontSize*(1+1.4*float64(i))
+		c.circle(series(i).fill(), Point{left + fontSize, y}, dotRadius)
+		c.text(muted, Point{left + 2*fontSize, y}, "start", label)
 	}
-	// What the page has is not in a file of its own.
-	_, style, _ := strings.Cut(styleText, ":root")
-	style, _, _ = strings.Cut(style, "* {")
-	head, body, _ := strings.Cut(string(svg), ">")
-	_, err = fmt.Fprintf(w, "%s>\n<style>\n:root%ssvg { background: var(--card); font-family: ui-sans-serif, system-ui, sans-serif; }\n</style>\n%s\n", head, style, body)
-	if err != nil {
+	if _, err := fmt.Fprintln(w, c.svg(len(all.Panels)*width, height, all.X)); err != nil {
 		return fmt.Errorf("write curves: %w", err)
 	}
 	return nil
 }
 
-func (all Curves) panel(panel Panel, legend bool) (*plot.Plot, error) {
-	p := newPlot(all.X, "")
-	p.Title.Text = panel.Title
-	p.Title.TextStyle.Font = font.Font{Typeface: "Liberation", Variant: "Sans", Size: fontSize + 2}
-	p.Title.TextStyle.Color = solid(inkMark)
-	p.Title.Padding = 8
-	for _, a := range []*plot.Axis{&p.X, &p.Y} {
-		a.Scale, a.Tick.Marker = plot.LogScale{}, decades{}
-	}
-	p.Legend.TextStyle.Font, p.Legend.TextStyle.Color = p.X.Label.TextStyle.Font, solid(mutedMark)
-	p.Legend.Top, p.Legend.Left, p.Legend.XOffs, p.Legend.Padding = true, true, 8, 3
-	for i, xys := range panel.Lines {
-		if len(xys) == 0 {
+const dotRadius = 2.5
+
+func (panel Panel) draw(c *canvas, x string) {
+	p := newChart(x, "")
+	p.x.logarithmic, p.y.logarithmic = true, true
+	for i, line := range panel.Lines {
+		if len(line) == 0 {
 			continue
 		}
-		line, points, err := plotter.NewLinePoints(xys)
-		if err != nil {
-			return nil, fmt.Errorf("draw %s: %w", panel.Title, err)
-		}
-		line.LineStyle = draw.LineStyle{Color: series(i), Width: lineWidth}
-		points.GlyphStyle = draw.GlyphStyle{Color: series(i), Radius: 2.5, Shape: draw.CircleGlyph{}}
-		p.Add(line, points)
-		if legend {
-			p.Legend.Add(all.Labels[i], line, points)
-		}
+		p.add(line, func(c *canvas, at []Point) {
+			c.path(series(i).stroke(lineWidth), at...)
+			for _, dot := range at {
+				c.circle(series(i).fill(), dot, dotRadius)
+			}
+		})
 	}
-	return p, nil
+	p.draw(c)
+	c.text(ink, Point{(left + right) / 2, top / 2}, "middle", panel.Title)
 }

@@ -1,12 +1,13 @@
 package report
 
 import (
+	"bytes"
+	"fmt"
 	"image"
 	"image/color"
+	"image/png"
 	"math"
 	"strings"
-
-	"gonum.org/v1/plot/plotter"
 )
 
 const (
@@ -51,18 +52,23 @@ func drawHeat(name string, runs []Run, i int) (figure, error) {
 		}
 	}
 	unitOfTime := clockOf(runs)
-	p := newPlot(unitOfTime.name, "peer")
+	p := newChart(unitOfTime.name, "peer")
 	from, to := cells[0][0].At.Seconds(), cells[len(cells)-1][0].At.Seconds()
-	p.Add(plotter.NewImage(img, from/unitOfTime.seconds, -0.5, to/unitOfTime.seconds, float64(peers)-0.5))
+	var encoded bytes.Buffer
+	if err := png.Encode(&encoded, img); err != nil {
+		return figure{}, fmt.Errorf("draw %s: %w", name, err)
+	}
+	corners := []Point{{from / unitOfTime.seconds, float64(peers) - 0.5}, {to / unitOfTime.seconds, -0.5}}
+	p.add(corners, func(c *canvas, at []Point) { c.image(encoded.Bytes(), at[0], at[1]) })
 	title, unit := titleOf(name)
-	svg, err := render(p, width, height, title+" of each peer over time")
+	svg := p.svg(title + " of each peer over time")
 	if len(runs) > 1 {
 		title += ", " + r.Label
 	}
 	return figure{
 		Title: title, Caption: "each peer over time; clear where it did not run", SVG: svg,
 		Scale: &scale{strings.TrimSpace(number(low) + " " + unit), strings.TrimSpace(number(high) + " " + unit)},
-	}, err
+	}, nil
 }
 
 // extremes are the lowest and the highest value in all runs, so that their colours

@@ -40,7 +40,7 @@ type table struct {
 }
 
 func newPage(runs []Run) (page, error) {
-	p := page{Title: runs[0].Scenario, Doc: runs[0].Doc, Style: template.CSS(styleText), Side: len(runs) > 1}
+	p := page{Title: runs[0].Scenario, Doc: runs[0].Doc, Style: template.CSS(colorsText + styleText), Side: len(runs) > 1}
 	for i, r := range runs {
 		if r.Scenario != runs[0].Scenario {
 			p.Title, p.Doc = "Runs side by side", ""

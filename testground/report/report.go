@@ -7,13 +7,10 @@
 //
 // Invariant: the page is a function of the runs; the same values draw the same page,
 // and it is well-formed XML whatever names and errors it shows.
-//
-// Plots are gonum's (gonum.org/v1/plot).
 package report
 
 import (
 	_ "embed"
-	"errors"
 	"fmt"
 	"html/template"
 	"io"
@@ -39,6 +36,8 @@ type Run struct {
 var (
 	//go:embed page.html
 	pageText string
+	//go:embed colors.css
+	colorsText string
 	//go:embed style.css
 	styleText string
 )
@@ -77,11 +76,8 @@ type scale struct{ Low, High string }
 // figures draws all that can be drawn of the runs.
 func figures(runs []Run) ([]figure, error) {
 	var all []figure
-	var errs []error
-	add := func(f figure, err error) {
-		if err != nil {
-			errs = append(errs, err)
-		} else if f.SVG != "" {
+	add := func(f figure) {
+		if f.SVG != "" {
 			all = append(all, f)
 		}
 	}
@@ -101,11 +97,15 @@ func figures(runs []Run) ([]figure, error) {
 		}
 	}
 	if len(runs) > picturesMax {
-		return all, errors.Join(errs...)
+		return all, nil
 	}
 	for _, name := range namesOf(kinds, sampled) {
 		for i := range runs {
-			add(drawHeat(name, runs, i))
+			f, err := drawHeat(name, runs, i)
+			if err != nil {
+				return nil, err
+			}
+			add(f)
 		}
 	}
 	for i := range runs {
@@ -113,5 +113,5 @@ func figures(runs []Run) ([]figure, error) {
 			add(drawGraph(g, runs, i))
 		}
 	}
-	return all, errors.Join(errs...)
+	return all, nil
 }

@@ -14,8 +14,6 @@ import (
 	"testing"
 	"time"
 
-	"gonum.org/v1/plot/plotter"
-
 	"github.com/p2pnode/p2pnode/testground/measure"
 	"github.com/p2pnode/p2pnode/testground/report"
 )
@@ -82,14 +80,22 @@ func wellFormed(t *testing.T, page []byte) (elements map[string]int) {
 		}
 		elements[e.Name.Local]++
 		for _, a := range e.Attr {
+			if a.Name.Local != "href" && (strings.Contains(a.Value, "NaN") || strings.Contains(a.Value, "Inf")) {
+				t.Errorf("<%s> has %s=%q", e.Name.Local, a.Name.Local, a.Value)
+			}
 			outside := a.Name.Local == "src" || a.Name.Local == "href" && !strings.HasPrefix(a.Value, "data:")
 			if outside || strings.HasPrefix(a.Name.Local, "on") {
 				t.Errorf("<%s> has %s=%q", e.Name.Local, a.Name.Local, a.Value)
 			}
 		}
 	}
-	if elements["script"]+elements["link"] > 0 || regexp.MustCompile(`url\(|@import|#0A0B`).Match(page) {
-		t.Error("page has a script, a link, or a colour that no style sheet has")
+	if elements["script"]+elements["link"] > 0 || regexp.MustCompile(`url\(|@import`).Match(page) {
+		t.Error("page has a script, a link or an import")
+	}
+	for _, m := range regexp.MustCompile(`var\((--[^)]*)\)`).FindAllSubmatch(page, -1) {
+		if !bytes.Contains(page, []byte(string(m[1])+":")) {
+			t.Fatalf("colour %s is not defined", m[1])
+		}
 	}
 	return elements
 }
@@ -218,9 +224,9 @@ func (full) Write([]byte) (int, error) { return 0, errFull }
 
 // TestCurves: a picture that stands alone, of what there is.
 func TestCurves(t *testing.T) {
-	line := plotter.XYs{{X: 50, Y: 0.002}, {X: 2000, Y: 3}}
+	line := []report.Point{{X: 50, Y: 0.002}, {X: 2000, Y: 3}}
 	c := report.Curves{X: "peers", Labels: []string{"a", "<b>"}, Panels: []report.Panel{
-		{Title: "one & all", Lines: []plotter.XYs{line, line[:1]}}, {Title: "none", Lines: []plotter.XYs{line, nil}},
+		{Title: "one & all", Lines: [][]report.Point{line, line[:1]}}, {Title: "none", Lines: [][]report.Point{line, nil}},
 	}}
 	var picture bytes.Buffer
 	if err := report.WriteCurves(&picture, c); err != nil {
@@ -232,6 +238,11 @@ func TestCurves(t *testing.T) {
 	for _, part := range []string{"one &amp; all", "&lt;b&gt;", "--c1:"} {
 		if !strings.Contains(picture.String(), part) {
 			t.Errorf("no %q in it", part)
+		}
+	}
+	if *keep != "" {
+		if err := os.WriteFile(*keep+".curves.svg", picture.Bytes(), 0o644); err != nil {
+			t.Fatal(err)
 		}
 	}
 	if err := report.WriteCurves(full{}, c); !errors.Is(err, errFull) {

@@ -6,10 +6,6 @@ import (
 	"math"
 	"slices"
 
-	"gonum.org/v1/plot/vg"
-	"gonum.org/v1/plot/vg/draw"
-	"gonum.org/v1/plot/vg/vgsvg"
-
 	"github.com/p2pnode/p2pnode/testground/measure"
 )
 
@@ -22,45 +18,35 @@ const (
 
 // drawGraph draws who is connected to whom: peers on a circle, those of a group
 // beside one another, so that a cut is where no line goes.
-func drawGraph(g measure.Graph, runs []Run, run int) (figure, error) {
+func drawGraph(g measure.Graph, runs []Run, run int) figure {
 	if len(g.Group) == 0 {
-		return figure{}, nil
+		return figure{}
 	}
 	at := placeGraph(g.Group)
-	c := vgsvg.New(graphSize, graphSize)
-	canvas := draw.New(c)
+	var c canvas
 	every := (len(g.Edges) + chordsMax - 1) / chordsMax
 	alpha := max(0.06, chordAlpha/math.Sqrt(1+float64(len(g.Edges)/max(1, every))/60))
-	middle := vg.Point{X: graphSize / 2, Y: graphSize / 2}
+	middle := Point{X: graphSize / 2, Y: graphSize / 2}
 	for i, e := range g.Edges {
 		if i%every != 0 {
 			continue
 		}
 		a, b := at[e[0]], at[e[1]]
-		shade := mark{mutedMark, alpha}
+		shade := muted
 		if g.Group[e[0]] == g.Group[e[1]] {
-			shade = mark{groupMark(g.Group[e[0]]), alpha}
+			shade = series(g.Group[e[0]])
 		}
-		var path vg.Path
-		path.Move(a)
-		path.QuadTo(vg.Point{X: (a.X + b.X + middle.X) / 3, Y: (a.Y + b.Y + middle.Y) / 3}, b)
-		canvas.SetLineStyle(draw.LineStyle{Color: shade, Width: thin})
-		canvas.Stroke(path)
+		c.curve(shade.stroke(thin).opacity(alpha), a, Point{(a.X + b.X + middle.X) / 3, (a.Y + b.Y + middle.Y) / 3}, b)
 	}
-	size := vg.Length(max(1.2, min(4, 260/float64(len(g.Group)))))
+	size := max(1.2, min(4, 260/float64(len(g.Group))))
 	for i, group := range g.Group {
-		var path vg.Path
-		path.Move(vg.Point{X: at[i].X + size, Y: at[i].Y})
-		path.Arc(at[i], size, 0, 2*math.Pi)
-		if group < 0 { // does not run
-			canvas.SetLineStyle(draw.LineStyle{Color: solid(mutedMark), Width: thin})
-			canvas.Stroke(path)
-			continue
+		s := series(group).fill()
+		if group < 0 { // not running
+			s = muted.stroke(thin)
 		}
-		canvas.SetColor(solid(groupMark(group)))
-		canvas.Fill(path)
+		c.circle(s, at[i], size)
 	}
-	svg, err := inline(c, "topology "+g.Name)
+	svg := c.svg(graphSize, graphSize, "topology "+g.Name)
 	title := "Topology: " + g.Name
 	if len(runs) > 1 {
 		title += ", " + runs[run].Label
@@ -69,7 +55,7 @@ func drawGraph(g measure.Graph, runs []Run, run int) (figure, error) {
 	if every > 1 {
 		caption += fmt.Sprintf(", one in %d drawn", every)
 	}
-	return figure{Title: title, Caption: caption, SVG: svg}, err
+	return figure{Title: title, Caption: caption, SVG: svg}
 }
 
 func running(groups []int) (n int) {
@@ -81,10 +67,8 @@ func running(groups []int) (n int) {
 	return n
 }
 
-func groupMark(group int) uint8 { return uint8(((group % RunsMax) + RunsMax) % RunsMax) }
-
 // placeGraph puts peers on a circle, from the top on clockwise, by group.
-func placeGraph(groups []int) []vg.Point {
+func placeGraph(groups []int) []Point {
 	order := make([]int, len(groups))
 	for i := range order {
 		order[i] = i
@@ -98,11 +82,11 @@ func placeGraph(groups []int) []vg.Point {
 		}
 		angle[i] = float64(k) + breaks
 	}
-	at := make([]vg.Point, len(groups))
+	at := make([]Point, len(groups))
 	radius := float64(graphSize)/2 - 8
 	for i, a := range angle {
 		sin, cos := math.Sincos(math.Pi/2 - 2*math.Pi*a/(float64(len(groups))+breaks+groupGap))
-		at[i] = vg.Point{X: vg.Length(graphSize/2 + radius*cos), Y: vg.Length(graphSize/2 + radius*sin)}
+		at[i] = Point{graphSize/2 + radius*cos, graphSize/2 - radius*sin}
 	}
 	return at
 }
