@@ -1,5 +1,5 @@
-// Package directio writes large amounts to files around the page cache, where the
-// system can (Linux, and file systems with O_DIRECT); elsewhere it just writes.
+// Package directio (inner: its API is not promised) writes large amounts to files around the page
+// cache, where the system can (Linux, and file systems with O_DIRECT); elsewhere it just writes.
 //
 // What will not be read again soon gains nothing from a copy in memory; making one
 // costs up to a processor second per GiB, and drives out what other programs need.

@@ -1,4 +1,5 @@
-// Package causal says which commit of a document came before which.
+// Package causal (inner: its API is not promised) says which commit of a document came before
+// which.
 //
 // It numbers commits in the order in which they were added, so parents have smaller
 // numbers than their children. Numbers are local: two replicas number the same commits

@@ -1,4 +1,4 @@
-// Package crdttest tries to make replicas of a document differ.
+// Package crdttest (inner: its API is not promised) tries to make replicas of a document differ.
 //
 // Run plays one schedule, which a seed decides: replicas edit, and send each other what they
 // did over a network that delays, repeats, reorders and loses it, and falls into parts;

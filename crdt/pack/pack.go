@@ -1,5 +1,5 @@
-// Package pack reads the numbers and bytes of which operations, and the state of a document, are
-// written.
+// Package pack (inner: its API is not promised) reads the numbers and bytes of which operations,
+// and the state of a document, are written.
 //
 // Numbers are varints as encoding/binary has them, in the shortest form.
 //

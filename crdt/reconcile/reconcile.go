@@ -1,6 +1,6 @@
-// Package reconcile finds out which of one's commits somebody else has, by questions about
-// ranges of them: so that replicas whose heads tell each other nothing need not send each other
-// all that those heads follow.
+// Package reconcile (inner: its API is not promised) finds out which of one's commits somebody else
+// has, by questions about ranges of them: so that replicas whose heads tell each other nothing need
+// not send each other all that those heads follow.
 //
 // Commits are in the order of their gens and then of their IDs. A question is a range. Whoever
 // has few commits in it answers with a list of them; whoever has many cuts it into parts with

@@ -1,4 +1,4 @@
-// Package rope holds a long text that is edited in the middle.
+// Package rope (inner: its API is not promised) holds a long text that is edited in the middle.
 //
 // Positions are counted in Unicode code points, as in all of crdt, and converted to and from
 // bytes of UTF-8 and the 16-bit units in which JavaScript, Java and LSP count. Nothing is

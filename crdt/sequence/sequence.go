@@ -1,5 +1,5 @@
-// Package sequence merges concurrent insertions into, and deletions from, one order of
-// elements: the characters of a text, the values of a list.
+// Package sequence (inner: its API is not promised) merges concurrent insertions into, and
+// deletions from, one order of elements: the characters of a text, the values of a list.
 //
 // It is the algorithm eg-walker (Gentle and Kleppmann, EuroSys 2025). What is kept is a
 // log of operations with the positions at which their authors made them. While everybody

@@ -1,5 +1,6 @@
-// Package wire holds the bytes by which replicas of a document tell each other what they have:
-// announcements, which are gossiped, and what goes over streams of Protocol.
+// Package wire (inner: its API is not promised) holds the bytes by which replicas of a document
+// tell each other what they have: announcements, which are gossiped, and what goes over streams of
+// Protocol.
 //
 // An announcement says which heads its sender has, and may bring commits along. Numbers are
 // unsigned varints, but in bundles of the shortest form:

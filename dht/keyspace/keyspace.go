@@ -1,5 +1,5 @@
-// Package keyspace is the geometry of Kademlia: keys of 256 bits and the XOR
-// distance between them.
+// Package keyspace (inner: its API is not promised) is the geometry of Kademlia: keys of 256 bits
+// and the XOR distance between them.
 //
 // It is not a routing table and sends nothing; it answers which of the peers
 // that are known lie nearest to a key, and how much of the key space a finished

@@ -1,4 +1,5 @@
-// Package prompt lets kad-dht's reprovider be closed without a hang, and without a wait in most cases.
+// Package prompt (inner: its API is not promised) lets kad-dht's reprovider be closed without a
+// hang, and without a wait in most cases.
 //
 // The reprovider sleeps after an error of its router, even that of being closed, and its Close waits
 // meanwhile for a mutex. In virtual time that is for ever: no time goes by while somebody waits for a mutex.

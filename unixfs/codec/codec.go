@@ -1,4 +1,5 @@
-// Package codec turns blocks into nodes and links, and nodes into bytes.
+// Package codec (inner: its API is not promised) turns blocks into nodes and links, and nodes into
+// bytes.
 //
 // Node is a UnixFS node: a dag-pb block with a UnixFS message as its data.
 // Decode reads one and Encode writes one, byte for byte as Kubo does. Links is

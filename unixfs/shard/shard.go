@@ -1,5 +1,5 @@
-// Package shard is the arithmetic of HAMT directories: which child of which
-// node an entry belongs to, given the hash of its name.
+// Package shard (inner: its API is not promised) is the arithmetic of HAMT directories: which child
+// of which node an entry belongs to, given the hash of its name.
 //
 // A HAMT (hash array mapped trie) node has a fixed number of slots, its fanout.
 // Each level takes the next log2(fanout) bits of the hash of a name as the slot;

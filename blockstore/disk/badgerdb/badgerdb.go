@@ -1,5 +1,5 @@
-// Package badgerdb opens badger databases, whatever a crash left in their folders,
-// and says what is wrong with those that it cannot open.
+// Package badgerdb (inner: its API is not promised) opens badger databases, whatever a crash left
+// in their folders, and says what is wrong with those that it cannot open.
 //
 // It is not a layer above badger: what it returns is a *badger.DB. It repairs
 // nothing and rebuilds nothing; that is for those who know what is inside.

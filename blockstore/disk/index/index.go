@@ -1,5 +1,5 @@
-// Package index keeps where each block is: its segment, offset, length and
-// checksum, by multihash, in a badger database.
+// Package index (inner: its API is not promised) keeps where each block is: its segment, offset,
+// length and checksum, by multihash, in a badger database.
 //
 // It never looks at a segment, and holds nothing that is not in the segments too:
 // whoever is told ErrDamaged can make it anew from them.

@@ -1,5 +1,5 @@
-// Package segment keeps blocks in append-only files, the segments, each of which
-// is a valid CARv1 file that any IPFS tool can read.
+// Package segment (inner: its API is not promised) keeps blocks in append-only files, the segments,
+// each of which is a valid CARv1 file that any IPFS tool can read.
 //
 //	N.car   header | section | section | ...
 //	section varint(n) | CID | bytes          n = length of CID and bytes together

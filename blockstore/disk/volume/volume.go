@@ -1,6 +1,6 @@
-// Package volume asks a file system for what package os does not: how much
-// space it has left, that data and names are durable, that bytes are really
-// taken, and what is meant by the error of one that is full or read-only.
+// Package volume (inner: its API is not promised) asks a file system for what package os does not:
+// how much space it has left, that data and names are durable, that bytes are really taken, and
+// what is meant by the error of one that is full or read-only.
 //
 // It opens no store and knows no format; large writes are package directio's.
 //
