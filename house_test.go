@@ -52,13 +52,15 @@ var arrows = map[string][]string{
 	"crdt/commit":              {"block", "crdt/pack"},
 	"crdt/rope":                {},
 	"crdt/pack":                {},
+	"crdt/internal/horizon":    {"crdt/causal", "crdt/commit"},
 	"crdt/sequence":            {"crdt/causal", "crdt/pack"},
 
 	"internal/extract":      {"directio", "internal/outfile", "unixfs"},
 	"unixfs/build":          {"block", "unixfs", "unixfs/codec", "unixfs/shard"},
-	"crdt":                  {"block", "crdt/causal", "crdt/commit", "crdt/pack", "crdt/rope", "crdt/sequence"},
+	"crdt":                  {"block", "crdt/causal", "crdt/commit", "crdt/internal/horizon", "crdt/pack", "crdt/rope", "crdt/sequence"},
 	"crdt/crdttest":         {"block", "crdt", "crdt/commit"},
 	"crdt/archive":          {"internal/car", "block", "crdt", "crdt/commit"},
+	"crdt/internal/store":   {"block", "crdt", "crdt/commit"},
 	"crdt/reconcile":        {"crdt/commit"},
 	"crdt/wire":             {"block", "crdt", "crdt/commit", "crdt/reconcile"},
 	"blockstore/storetest":  {"block", "blockstore"},
@@ -67,7 +69,7 @@ var arrows = map[string][]string{
 	"dht":                   {"dht/keyspace", "dht/prompt"},
 	"exchange":              {"block", "blockstore", "exchange/wire", "exchange/frame", "exchange/flow", "exchange/skeleton", "exchange/swap", "exchange/swarm", "internal/cause"},
 	"gossip":                {"internal/meeting"},
-	"crdt/replica":          {"block", "crdt", "crdt/archive", "crdt/commit", "crdt/reconcile", "crdt/wire"},
+	"crdt/replica":          {"block", "crdt", "crdt/archive", "crdt/commit", "crdt/internal/store", "crdt/reconcile", "crdt/wire"},
 	"crdt/datastore":        {"crdt", "crdt/commit", "crdt/replica"}, // above it, and no part of a node
 
 	"node": {"internal/car", "internal/outfile", "internal/cause", "internal/handshake", "internal/reach", "internal/standing", "block", "blockstore", "blockstore/disk", "blockstore/disk/badgerdb", "blockstore/disk/volume", "unixfs", "unixfs/build", "unixfs/codec", "exchange", "dht", "gossip", "crdt/replica", "internal/ticket"},
@@ -107,7 +109,7 @@ var doors = map[string][]string{
 // so that a script or a seed decides everything they do. unixfs and its builder
 // read no clock either, but keep Gets in flight and hash on all cores.
 var (
-	noGoroutines = []string{"block", "blockstore", "internal/ticket", "unixfs/codec", "unixfs/shard", "exchange/wire", "exchange/swap", "exchange/swarm", "exchange/internal/upload", "exchange/skeleton", "exchange/alarm", "exchange/flow", "exchange/frame", "internal/meeting", "dht/keyspace", "crdt/causal", "crdt/sequence", "crdt/rope", "crdt/pack", "crdt/commit", "crdt", "crdt/crdttest", "crdt/archive", "crdt/reconcile", "crdt/wire"}
+	noGoroutines = []string{"block", "blockstore", "internal/ticket", "unixfs/codec", "unixfs/shard", "exchange/wire", "exchange/swap", "exchange/swarm", "exchange/internal/upload", "exchange/skeleton", "exchange/alarm", "exchange/flow", "exchange/frame", "internal/meeting", "dht/keyspace", "crdt/causal", "crdt/internal/horizon", "crdt/sequence", "crdt/rope", "crdt/pack", "crdt/commit", "crdt", "crdt/crdttest", "crdt/archive", "crdt/reconcile", "crdt/wire"}
 	noClock      = append([]string{"unixfs", "unixfs/build"}, noGoroutines...)
 )
 
