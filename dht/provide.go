@@ -6,12 +6,10 @@ import (
 	"fmt"
 	"slices"
 	"sync"
-	"sync/atomic"
 	"time"
 
 	"github.com/ipfs/go-cid"
 	"github.com/libp2p/go-libp2p-kad-dht/amino"
-	pb "github.com/libp2p/go-libp2p-kad-dht/pb"
 	"github.com/libp2p/go-libp2p/core/peer"
 	"github.com/multiformats/go-multihash"
 
@@ -110,59 +108,14 @@ type item struct {
 	key  keyspace.Key
 }
 
-// provideRow provides items in the order of their keys and notes successes in
-// the journal a few at a time.
-func (d *DHT) provideRow(ctx context.Context, c *core, row []item) (done int) {
-	var near nearby
-	defer func() { near.leave() }()
-	var sent []entry
-	var last item
-	note := func() {
-		if len(sent) == 0 {
-			return
-		}
-		took := near.confirm(ctx, last)
-		least := took
-		for i := range sent {
-			sent[i].reach = min(sent[i].reach, took)
-			least = min(least, sent[i].reach)
-		}
-		if few(took, len(near.peers)) {
-			d.log.Debug("provide", "count", len(sent), "error", fmt.Errorf("%w: %d of %d answer", errFewTookIt, took, len(near.peers)))
-			d.counts.failed.Add(uint64(len(sent)))
-		} else {
-			if 2*least <= min(c.RoutingTable().Size(), replicas) {
-				d.thin.Store(true)
-			}
-			d.finish(ctx, sent)
-			done += len(sent)
-		}
-		sent = sent[:0]
-	}
-	provide := func(it item) (reach int, err error) {
-		// Peers that ask this node itself must hear of it, whoever else does.
-		self := peer.AddrInfo{ID: d.host.ID(), Addrs: c.FilteredAddrs()}
-		if err := c.ProviderStore().AddProvider(ctx, it.hash, self); err != nil {
-			return 0, err
-		}
-		if !near.serves(it.key) {
-			note()
-			near.leave()
-			if near, err = d.lookupNearby(ctx, c, it); err != nil {
-				return 0, err
-			}
-		}
-		return near.send(ctx, it, self)
-	}
+// provideRow provides items in the order of their keys, and returns how many succeeded.
+func (d *DHT) provideRow(ctx context.Context, c *core, items []item) int {
+	r := row{dht: d, core: c}
 	failures := 0
-	for _, it := range row {
-		reach, err := provide(it)
+	for _, it := range items {
+		err := r.provide(ctx, it)
 		if err == nil {
 			failures = 0
-			sent, last = append(sent, entry{hash: it.hash, at: time.Now(), reach: reach}), it
-			if len(sent) == finishedMax {
-				note()
-			}
 			continue
 		}
 		if ctx.Err() != nil {
@@ -174,14 +127,69 @@ func (d *DHT) provideRow(ctx context.Context, c *core, row []item) (done int) {
 			break
 		}
 	}
-	note()
-	return done
+	r.flush(ctx)
+	r.near.leave()
+	return r.done
 }
 
-func (d *DHT) finish(ctx context.Context, sent []entry) {
+// row sends the records of neighbouring keys, and reuses a lookup for as long as it serves them.
+type row struct {
+	dht  *DHT
+	core *core
+	near nearby
+	sent []entry // to the peers of near, and not yet confirmed
+	done int     // records confirmed
+}
+
+// provide sends one record. It counts as provided only after a flush.
+func (r *row) provide(ctx context.Context, it item) (err error) {
+	// Peers that ask this node itself must hear of it, whoever else does.
+	self := peer.AddrInfo{ID: r.dht.host.ID(), Addrs: r.core.FilteredAddrs()}
+	if err := r.core.ProviderStore().AddProvider(ctx, it.hash, self); err != nil {
+		return err
+	}
+	if !r.near.serves(it.key) {
+		r.flush(ctx)
+		r.near.leave()
+		if r.near, err = r.dht.lookupNearby(ctx, r.core, it); err != nil {
+			return err
+		}
+	}
+	reach, err := r.near.send(ctx, it, self)
+	if err != nil {
+		return err
+	}
+	if r.sent = append(r.sent, entry{hash: it.hash, at: time.Now(), reach: reach}); len(r.sent) == finishedMax {
+		r.flush(ctx)
+	}
+	return nil
+}
+
+// flush has the peers confirm the records sent so far, and notes them in the journal. If too few
+// confirm, the records stay in the backlog.
+func (r *row) flush(ctx context.Context) {
+	d, sent := r.dht, r.sent
 	if len(sent) == 0 {
 		return
 	}
+	r.sent = sent[:0]
+	took := r.near.confirm(ctx, sent[len(sent)-1].hash)
+	if few(took, len(r.near.peers)) {
+		d.log.Debug("provide", "count", len(sent), "error", fmt.Errorf("%w: %d of %d answer", errFewTookIt, took, len(r.near.peers)))
+		d.counts.failed.Add(uint64(len(sent)))
+		return
+	}
+	possible := min(r.core.RoutingTable().Size(), replicas)
+	for i := range sent {
+		if sent[i].reach = min(sent[i].reach, took); 2*sent[i].reach <= possible {
+			d.thin.Store(true)
+		}
+	}
+	d.finish(ctx, sent)
+	r.done += len(sent)
+}
+
+func (d *DHT) finish(ctx context.Context, sent []entry) {
 	defer d.counts.provided.Add(uint64(len(sent)))
 	// What was sent is noted even when the DHT is stopping.
 	if err := d.journal.finish(context.WithoutCancel(ctx), sent); err != nil {
@@ -190,100 +198,3 @@ func (d *DHT) finish(ctx context.Context, sent []entry) {
 	}
 	d.schedule(sent)
 }
-
-// nearby is what a lookup has found, and the lines to those peers.
-type nearby struct {
-	region    keyspace.Region
-	peers     []peer.ID
-	wide      bool // they are all for one record, as somebody crowds its region
-	lines     *lines
-	messenger *pb.ProtocolMessenger
-}
-
-func (d *DHT) lookupNearby(ctx context.Context, c *core, it item) (nearby, error) {
-	ctx, cancel := context.WithTimeout(ctx, provideTimeout)
-	defer cancel()
-	peers, wide, err := d.neighbours(ctx, c, it.hash)
-	if err != nil {
-		return nearby{}, err
-	}
-	if len(peers) == 0 {
-		return nearby{}, ErrNoPeers
-	}
-	keys := make([]keyspace.Key, len(peers))
-	for i, p := range peers {
-		keys[i] = keyspace.Of([]byte(p))
-	}
-	lines := newLines(d.host, d.network.protocol())
-	m, err := pb.NewProtocolMessenger(lines)
-	if err != nil {
-		return nearby{}, err
-	}
-	d.crowded.note(it.hash, wide)
-	return nearby{keyspace.NewRegion(it.key, keys, replicas), peers, wide, lines, m}, nil
-}
-
-// serves tells whether the nearest peers of a key are among these.
-func (n *nearby) serves(k keyspace.Key) bool {
-	return len(n.peers) > 0 && !n.wide && n.region.Exact(k) >= min(reuseMin, len(n.peers))
-}
-
-// leave ends the lines.
-func (n *nearby) leave() {
-	if n.lines != nil {
-		n.lines.close()
-	}
-}
-
-// nearest are those that should have a record.
-func (n *nearby) nearest(k keyspace.Key) []int {
-	order := n.region.Nearest(k)
-	if n.wide {
-		return order
-	}
-	return order[:min(len(order), replicas)]
-}
-
-// send sends one record to the peers nearest to it and returns how many took it.
-func (n *nearby) send(ctx context.Context, it item, self peer.AddrInfo) (reach int, err error) {
-	nearest := n.nearest(it.key)
-	reach = n.each(ctx, nearest, func(ctx context.Context, p peer.ID) error {
-		return n.messenger.PutProviderAddrs(ctx, p, it.hash, self)
-	})
-	if few(reach, len(nearest)) {
-		return reach, fmt.Errorf("%w: %d of %d", errFewTookIt, reach, len(nearest))
-	}
-	return reach, nil
-}
-
-// confirm waits until the peers have worked off what a row has sent them, and returns how many
-// of them have. A record is sent without an answer, and a connection takes bytes for a peer that
-// is gone, or cut off, until that is noticed; but a peer reads a line's messages in order.
-// Without the wait, moreover, thousands of records would queue in the line, and fresh CIDs
-// behind them.
-func (n *nearby) confirm(ctx context.Context, last item) (took int) {
-	return n.each(ctx, n.nearest(last.key), func(ctx context.Context, p peer.ID) error {
-		_, _, err := n.messenger.GetProviders(ctx, p, last.hash) // whatever it answers, it has read what came before
-		return err
-	})
-}
-
-// each does something with some of the peers at once, and returns with how many it went well.
-func (n *nearby) each(ctx context.Context, which []int, f func(context.Context, peer.ID) error) int {
-	ctx, cancel := context.WithTimeout(ctx, sendTimeout)
-	defer cancel()
-	var well atomic.Int64
-	var tasks sync.WaitGroup
-	for _, i := range which {
-		tasks.Go(func() {
-			if f(ctx, n.peers[i]) == nil {
-				well.Add(1)
-			}
-		})
-	}
-	tasks.Wait()
-	return int(well.Load())
-}
-
-// few tells whether fewer peers than half of those that should have it took a record.
-func few(took, of int) bool { return took == 0 || 2*took < min(of, replicas) }

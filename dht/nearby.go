@@ -1,0 +1,111 @@
+package dht
+
+import (
+	"context"
+	"fmt"
+	"sync"
+	"sync/atomic"
+
+	pb "github.com/libp2p/go-libp2p-kad-dht/pb"
+	"github.com/libp2p/go-libp2p/core/peer"
+	"github.com/multiformats/go-multihash"
+
+	"github.com/p2pnode/p2pnode/dht/keyspace"
+)
+
+// nearby is what a lookup has found, and the lines to those peers.
+type nearby struct {
+	region    keyspace.Region
+	peers     []peer.ID
+	wide      bool // they are all for one record, as somebody crowds its region
+	lines     *lines
+	messenger *pb.ProtocolMessenger
+}
+
+func (d *DHT) lookupNearby(ctx context.Context, c *core, it item) (nearby, error) {
+	ctx, cancel := context.WithTimeout(ctx, provideTimeout)
+	defer cancel()
+	peers, wide, err := d.neighbours(ctx, c, it.hash)
+	if err != nil {
+		return nearby{}, err
+	}
+	if len(peers) == 0 {
+		return nearby{}, ErrNoPeers
+	}
+	keys := make([]keyspace.Key, len(peers))
+	for i, p := range peers {
+		keys[i] = keyspace.Of([]byte(p))
+	}
+	lines := newLines(d.host, d.network.protocol())
+	m, err := pb.NewProtocolMessenger(lines)
+	if err != nil {
+		return nearby{}, err
+	}
+	d.crowded.note(it.hash, wide)
+	return nearby{keyspace.NewRegion(it.key, keys, replicas), peers, wide, lines, m}, nil
+}
+
+// serves reports whether the nearest peers of a key are among these.
+func (n *nearby) serves(k keyspace.Key) bool {
+	return len(n.peers) > 0 && !n.wide && n.region.Exact(k) >= min(reuseMin, len(n.peers))
+}
+
+// leave ends the lines.
+func (n *nearby) leave() {
+	if n.lines != nil {
+		n.lines.close()
+	}
+}
+
+// nearest are those that should have a record.
+func (n *nearby) nearest(k keyspace.Key) []int {
+	order := n.region.Nearest(k)
+	if n.wide {
+		return order
+	}
+	return order[:min(len(order), replicas)]
+}
+
+// send sends one record to the peers nearest to it and returns how many took it.
+func (n *nearby) send(ctx context.Context, it item, self peer.AddrInfo) (reach int, err error) {
+	nearest := n.nearest(it.key)
+	reach = n.each(ctx, nearest, func(ctx context.Context, p peer.ID) error {
+		return n.messenger.PutProviderAddrs(ctx, p, it.hash, self)
+	})
+	if few(reach, len(nearest)) {
+		return reach, fmt.Errorf("%w: %d of %d", errFewTookIt, reach, len(nearest))
+	}
+	return reach, nil
+}
+
+// confirm waits until the peers have worked off what a row has sent them, and returns how many
+// of them have. A record is sent without an answer, and a connection takes bytes for a peer that
+// is gone, or cut off, until that is noticed; but a peer reads a line's messages in order.
+// Without the wait, moreover, thousands of records would queue in the line, and fresh CIDs
+// behind them.
+func (n *nearby) confirm(ctx context.Context, last multihash.Multihash) (took int) {
+	return n.each(ctx, n.nearest(keyspace.Of(last)), func(ctx context.Context, p peer.ID) error {
+		_, _, err := n.messenger.GetProviders(ctx, p, last) // whatever it answers, it has read what came before
+		return err
+	})
+}
+
+// each does something with some of the peers at once, and returns with how many it went well.
+func (n *nearby) each(ctx context.Context, which []int, f func(context.Context, peer.ID) error) int {
+	ctx, cancel := context.WithTimeout(ctx, sendTimeout)
+	defer cancel()
+	var well atomic.Int64
+	var tasks sync.WaitGroup
+	for _, i := range which {
+		tasks.Go(func() {
+			if f(ctx, n.peers[i]) == nil {
+				well.Add(1)
+			}
+		})
+	}
+	tasks.Wait()
+	return int(well.Load())
+}
+
+// few reports whether fewer peers than half of those that should have it took a record.
+func few(took, of int) bool { return took == 0 || 2*took < min(of, replicas) }
