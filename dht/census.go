@@ -4,7 +4,6 @@ import (
 	"context"
 	"encoding/binary"
 	"math"
-	"math/rand/v2"
 	"slices"
 	"sync"
 	"time"
@@ -59,7 +58,7 @@ func (s *census) size() int {
 	return all[(len(all)-1)/2] // of two the smaller: a region that is too large does no harm
 }
 
-// old tells whether it is time for another lookup.
+// old reports whether it is time for another lookup.
 func (s *census) old() bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -104,9 +103,21 @@ func distance(a, b keyspace.Key) float64 {
 // a new node knows.
 func (d *DHT) networkSize(c *core) int { return max(d.census.size(), c.RoutingTable().Size()) }
 
-// count looks a random key up, and returns how many peers there are by that alone; 0 if it fails.
-func (d *DHT) count(ctx context.Context, c *core) int {
-	key, err := kbucket.GenRandPeerIDWithCPL(kbucket.ConvertPeerID(d.host.ID()), rand.N[uint](randomBits+1))
+// sizeAwayFrom estimates the size of the network afresh, in the half of the key space that does not
+// hold key. A lookup that ends in a crowd shows far too many peers, and a region sized by it holds
+// no honest one. Crowds can only raise an estimate, so the lower of two counts.
+func (d *DHT) sizeAwayFrom(ctx context.Context, c *core, key keyspace.Key) int {
+	var bucket uint // bucket 0 is the half that the node is not in; bucket 1 lies in its own
+	if keyspace.CommonPrefixLen(key, keyspace.Of([]byte(d.host.ID()))) == 0 {
+		bucket = 1
+	}
+	return max(c.RoutingTable().Size(), min(d.count(ctx, c, bucket), d.count(ctx, c, bucket)))
+}
+
+// count estimates the size of the network from one lookup of a random key in a bucket. It returns 0
+// if the lookup fails.
+func (d *DHT) count(ctx context.Context, c *core, bucket uint) int {
+	key, err := kbucket.GenRandPeerIDWithCPL(kbucket.ConvertPeerID(d.host.ID()), bucket)
 	if err != nil {
 		d.log.Error("draw a random key", "error", err) // there is one for each prefix
 		return 0

@@ -115,3 +115,6 @@ func NewShelf(store datastore.Batching, self peer.ID) (datastore.Batching, recor
 
 // ShelfMax is how many records of others are taken in a day.
 const ShelfMax = shelfMax
+
+// SetCensus replaces what the last lookups have shown of the size of the network.
+func (d *DHT) SetCensus(sizes ...int) { d.census.set(sizes) }

@@ -126,7 +126,7 @@ func (d *DHT) refreshTable(ctx context.Context, c *core) error {
 		}
 	}
 	if d.census.old() {
-		d.count(ctx, c)
+		d.count(ctx, c, rand.N[uint](randomBits+1))
 	}
 	// What is left of kad-dht's own refresh are the questions to those not heard of.
 	select {
@@ -221,7 +221,7 @@ func (d *DHT) refreshSoon() {
 	}
 }
 
-// refreshDue tells whether the last refresh, of this run or the one before, is too
+// refreshDue reports whether the last refresh, of this run or the one before, is too
 // long ago.
 func (d *DHT) refreshDue() bool {
 	ago := time.Since(time.Unix(d.refreshed.Load(), 0))

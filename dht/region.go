@@ -2,6 +2,7 @@ package dht
 
 import (
 	"context"
+	"math/bits"
 	"slices"
 	"sync"
 	"time"
@@ -30,33 +31,35 @@ const (
 	patience = 5 * time.Second
 )
 
-// crowds tells whether the nearest peers of a key are nearer to it than they can be by chance. All
-// the defence of crowded regions goes by it.
-func (d *DHT) crowds(ctx context.Context, c *core, key keyspace.Key, near []peer.ID) bool {
-	if len(near) < replicas || ctx.Err() != nil { // fewer are all that there are
-		return false
-	}
-	far := farthest(key, near)
-	by := func(size int) bool { return size > 0 && far < crowdedShare*replicas/float64(size) }
-	size := d.networkSize(c)
+// region is the part of the key space around a key in which its nearest peers should lie.
+type region struct {
+	key  keyspace.Key
+	size int // of the network, in peers
+}
+
+// radius is the expected distance of the last of the nearest peers, as a share of the key space.
+func (r region) radius() float64 { return replicas / float64(r.size) }
+
+// bits is the length of the prefix of the smallest subtree that holds the region.
+func (r region) bits() int { return max(0, bits.Len(uint(r.size/replicas))-1) }
+
+// crowdedBy reports whether the nearest peers are nearer to the key than chance explains.
+func (r region) crowdedBy(near []peer.ID) bool {
+	return r.size > 0 && farthest(r.key, near) < crowdedShare*r.radius()
+}
+
+// crowdedRegion returns the region of a key, and whether its nearest peers crowd it.
+func (d *DHT) crowdedRegion(ctx context.Context, c *core, key keyspace.Key, near []peer.ID) (region, bool) {
+	r := region{key, d.networkSize(c)}
 	if len(d.census.list()) < censusMin {
-		size = c.RoutingTable().Size()
+		r.size = c.RoutingTable().Size()
 	}
-	if !by(size) {
-		return false
+	if len(near) < replicas || ctx.Err() != nil || !r.crowdedBy(near) { // fewer are all that there are
+		return r, false
 	}
-	// The network may have grown. A lookup that comes near the attackers shows far too many peers: so two
-	// that agree decide.
-	for yes, no := 0, 0; ; {
-		if by(d.count(ctx, c)) {
-			yes++
-		} else {
-			no++
-		}
-		if yes == 2 || no == 2 {
-			return yes == 2
-		}
-	}
+	// The network may have grown since the census, or the census may have counted this very crowd.
+	r.size = d.sizeAwayFrom(ctx, c, key)
+	return r, r.crowdedBy(near)
 }
 
 // neighbours are those who should have the records of a hash: the nearest, or all of the region if
@@ -67,18 +70,19 @@ func (d *DHT) neighbours(ctx context.Context, c *core, hash multihash.Multihash)
 	defer cancel()
 	lookup, heard := listen(lookup, key)
 	slow := time.AfterFunc(patience, func() {
-		if d.crowds(lookup, c, key, heard.list()) {
+		if _, crowded := d.crowdedRegion(lookup, c, key, heard.list()); crowded {
 			cancel()
 		}
 	})
 	defer slow.Stop()
 	near, err := c.GetClosestPeers(lookup, string(hash))
-	if !d.crowds(ctx, c, key, near) {
+	r, crowded := d.crowdedRegion(ctx, c, key, near)
+	if !crowded {
 		return near, false, err
 	}
 	peers = slices.DeleteFunc(slices.Clone(near), func(p peer.ID) bool { return !connected(c, p) })
 	var mu sync.Mutex // guards peers
-	d.survey(ctx, c, key, near, func(p peer.ID) {
+	r.survey(ctx, c, near, func(p peer.ID) {
 		mu.Lock()
 		defer mu.Unlock()
 		peers = append(peers, p)
@@ -121,8 +125,8 @@ func (d *DHT) regionProviders(ctx context.Context, c *core, hash multihash.Multi
 // askRegion asks the peers of the region of a hash for providers, if it is crowded, and tells
 // whether it is. Those who are nearest have been asked.
 func (d *DHT) askRegion(ctx context.Context, c *core, hash multihash.Multihash, near []peer.ID, found func(peer.AddrInfo)) bool {
-	key := keyspace.Of(hash)
-	if !d.crowds(ctx, c, key, near) {
+	r, crowded := d.crowdedRegion(ctx, c, keyspace.Of(hash), near)
+	if !crowded {
 		return false
 	}
 	m, err := pb.NewProtocolMessenger(c.MessageSender())
@@ -130,7 +134,7 @@ func (d *DHT) askRegion(ctx context.Context, c *core, hash multihash.Multihash, 
 		return false // it has no options that could fail
 	}
 	var tasks sync.WaitGroup
-	d.survey(ctx, c, key, near, func(p peer.ID) {
+	r.survey(ctx, c, near, func(p peer.ID) {
 		tasks.Go(func() {
 			providers, _, _ := m.GetProviders(ctx, p, hash) // whoever does not answer knows none
 			for _, o := range providers {

@@ -5,6 +5,7 @@ import (
 	"context"
 	"crypto/rand"
 	"slices"
+	"strconv"
 	"testing"
 	"time"
 
@@ -124,7 +125,62 @@ func TestCrowdedRegion(t *testing.T) {
 	})
 }
 
-// finds tells whether a provider is found within half a minute.
+// holders counts the nodes that keep a record of a hash.
+func holders(t *testing.T, nodes []*labNode, hash multihash.Multihash) (count int) {
+	for _, n := range nodes {
+		if n.HasRecord(t.Context(), hash) {
+			count++
+		}
+	}
+	return count
+}
+
+// A census whose lookups ended in the crowd must not shrink the region until only attackers are in it.
+func TestCrowdInflatesCensus(t *testing.T) {
+	inLab(t, func(t *testing.T, l *lab) {
+		nodes := l.grow(40)
+		c := cidOf(t, "what some want nobody to find")
+		for _, h := range l.crowd(c.Hash(), 25, nodes) {
+			defer h.Close()
+		}
+		time.Sleep(time.Minute)
+		nodes[0].SetCensus(4000, 4000, 4000, 4000, 4000)
+		if err := nodes[0].Provide(t.Context(), c); err != nil {
+			t.Fatal(err)
+		}
+		time.Sleep(time.Minute)
+		if n := holders(t, nodes[1:], c.Hash()); n < 3 {
+			t.Errorf("%d honest peers have the record, want at least 3", n)
+		}
+	})
+}
+
+// With many CIDs the reprovider looks up prefixes, not the CIDs themselves. It must still notice a crowd.
+func TestCrowdAmongManyRecords(t *testing.T) {
+	inLab(t, func(t *testing.T, l *lab) {
+		const interval = 10 * time.Minute
+		nodes := l.grow(50)
+		owner := l.start(nil, dht.Options{ReprovideInterval: interval, Bootstrap: []peer.AddrInfo{nodes[0].info()}})
+		time.Sleep(time.Minute)
+		var all []cidCid
+		for i := range 100 {
+			all = append(all, cidOf(t, strconv.Itoa(i)))
+		}
+		if err := owner.Provide(t.Context(), all...); err != nil {
+			t.Fatal(err)
+		}
+		time.Sleep(time.Minute)
+		for _, h := range l.crowd(all[0].Hash(), 25, nodes) {
+			defer h.Close()
+		}
+		time.Sleep(2 * interval)
+		if h := owner.Health(); !slices.Contains(h.Crowded, all[0]) {
+			t.Errorf("the record was not sent to its whole region; %d others were", len(h.Crowded))
+		}
+	})
+}
+
+// finds reports whether a provider is found within half a minute.
 func (n *labNode) finds(t *testing.T, c cidCid, owner peer.ID) bool {
 	ctx, cancel := context.WithTimeout(t.Context(), deadline)
 	defer cancel()

@@ -13,29 +13,24 @@ import (
 )
 
 // survey looks for the peers of the region of a key, besides its nearest, and tells of each.
-func (d *DHT) survey(ctx context.Context, c *core, key keyspace.Key, near []peer.ID, tell func(peer.ID)) {
-	size := d.networkSize(c)
+func (r region) survey(ctx context.Context, c *core, near []peer.ID, tell func(peer.ID)) {
 	s := survey{
-		core: c, key: key, radius: replicas / float64(size), tell: tell, told: make(map[peer.ID]bool),
-		deepest: min(bits.Len(uint(size))-2, int(kbucket.PeerIDPreimageMaxCpl)),
+		core: c, region: r, tell: tell, told: make(map[peer.ID]bool),
+		deepest: min(bits.Len(uint(r.size))-2, int(kbucket.PeerIDPreimageMaxCpl)),
 	}
 	for _, p := range near {
 		s.told[p] = true
 	}
 	// Those in the midst of the crowd name each other alone. Whoever asks them first asks nobody else.
 	s.beside(passOver(ctx, func(p peer.ID) bool {
-		return keyspace.CommonPrefixLen(key, keyspace.Of([]byte(p))) > s.deepest
-	}), key, regionBits(size), near)
+		return keyspace.CommonPrefixLen(r.key, keyspace.Of([]byte(p))) > s.deepest
+	}), r.key, r.bits(), near)
 }
-
-// regionBits are those that all keys of the subtree share that just holds the region of one.
-func regionBits(size int) int { return max(0, bits.Len(uint(size/replicas))-1) }
 
 // survey goes through a region, subtree by subtree.
 type survey struct {
+	region
 	core    *core
-	key     keyspace.Key
-	radius  float64
 	deepest int // more shared bits leave subtrees that have less than a peer each
 	tell    func(peer.ID)
 
@@ -65,7 +60,7 @@ func (s *survey) beside(ctx context.Context, at keyspace.Key, shared int, near [
 			near, _ := s.core.GetClosestPeers(lookup, string(id)) // what it has found so far is good
 			next := keyspace.Of([]byte(id))
 			for _, p := range near {
-				if k := keyspace.Of([]byte(p)); keyspace.CommonPrefixLen(next, k) > shared && distance(s.key, k) <= s.radius {
+				if k := keyspace.Of([]byte(p)); keyspace.CommonPrefixLen(next, k) > shared && distance(s.key, k) <= s.radius() {
 					s.found(p)
 				}
 			}
@@ -95,7 +90,7 @@ func (s *survey) found(p peer.ID) {
 	}
 }
 
-// connected tells whether a peer of whom a lookup has heard is there: a lookup connects to those
+// connected reports whether a peer of whom a lookup has heard is there: a lookup connects to those
 // that are nearest.
 func connected(c *core, p peer.ID) bool {
 	return c.Host().Network().Connectedness(p) == network.Connected

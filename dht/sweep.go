@@ -106,18 +106,37 @@ type sweepLookups struct {
 
 func (s sweepLookups) GetClosestPeers(ctx context.Context, id string) ([]peer.ID, error) {
 	near, err := s.c.GetClosestPeers(ctx, id)
-	if key := keyspace.Of([]byte(id)); err == nil && s.d.crowds(ctx, s.c, key, near) {
-		s.d.provideAround(ctx, s.c, key)
+	if err != nil {
+		return near, err
 	}
-	return near, err
+	r, crowded := s.d.crowdedRegion(ctx, s.c, keyspace.Of([]byte(id)), near)
+	if !crowded && endsInCluster(near, r.size) {
+		// The reprovider looks up prefixes, and may stop before any lookup has come near the crowd.
+		last := near[len(near)-1]
+		around, _ := s.c.GetClosestPeers(ctx, string(last)) // a failed lookup shows no crowd
+		r, crowded = s.d.crowdedRegion(ctx, s.c, keyspace.Of([]byte(last)), around)
+	}
+	if crowded {
+		s.d.provideAround(ctx, r)
+	}
+	return near, nil
 }
 
-// provideAround puts back to work what lies in the region of a key, but for what was sent of late.
-func (d *DHT) provideAround(ctx context.Context, c *core, key keyspace.Key) {
-	path := fmt.Sprintf("%032b", binary.BigEndian.Uint32(key[:]))
-	region := bitstr.Key(path[:regionBits(d.networkSize(c))])
+// endsInCluster reports whether the last three peers of a lookup lie within half the usual gap
+// between two peers. A crowd looks so from afar; by chance, about one lookup in ten does.
+func endsInCluster(near []peer.ID, size int) bool {
+	if len(near) < replicas {
+		return false
+	}
+	tail := near[len(near)-3:]
+	return farthest(keyspace.Of([]byte(tail[0])), tail)*float64(size) < crowdedShare
+}
+
+// provideAround queues the CIDs of a region to be provided again, except those sent recently.
+func (d *DHT) provideAround(ctx context.Context, r region) {
+	path := fmt.Sprintf("%032b", binary.BigEndian.Uint32(r.key[:]))
 	var around []multihash.Multihash
-	err := journalKeys{d.journal}.below(ctx, region, func(e entry) bool {
+	err := journalKeys{d.journal}.below(ctx, bitstr.Key(path[:r.bits()]), func(e entry) bool {
 		if time.Since(e.at) > d.o.ReprovideInterval/2 {
 			around = append(around, e.hash)
 		}

@@ -88,6 +88,7 @@ func censors() (list []attack) {
 	add("600 peers, provided before", 600, found, with(before, near), few)
 	add("600 peers, provided meanwhile", 600, found, near, few)
 	add("found 50 hours later, 24 peers", 24, found, map[string]string{"attackers": "20", "hours": "50"}, nil).long = true
+	add("found 50 hours later, 40 peers that were off", 40, found, map[string]string{"attackers": "25", "hours": "50", "off": "true"}, nil).long = true
 	return list
 }
 

@@ -26,8 +26,8 @@ func attackBugs() []Bug {
 			Name: "crowd-unseen", Doc: "records go to the nearest peers alone, however crowded it is there",
 			Edits: []Edit{{
 				"dht/region.go",
-				"\t\t\treturn yes == 2\n",
-				"\t\t\treturn false\n",
+				"\treturn r, r.crowdedBy(near)\n",
+				"\treturn r, false\n",
 			}},
 			Scenario: "censor", Peers: 80, Seed: 1, Set: strict("attackers", "30"),
 			Shows: "found_share",
@@ -36,8 +36,8 @@ func attackBugs() []Bug {
 			Name: "region-unasked", Doc: "who searches asks the nearest peers alone, however crowded it is there",
 			Edits: []Edit{{
 				"dht/region.go",
-				"\tif !d.crowds(ctx, c, key, near) {\n\t\treturn false\n\t}\n\tm, err",
-				"\tif len(near) >= 0 {\n\t\treturn false\n\t}\n\tm, err",
+				"\tif !crowded {\n\t\treturn false\n\t}\n\tm, err",
+				"\tif !crowded || len(near) >= 0 {\n\t\treturn false\n\t}\n\tm, err",
 			}},
 			Scenario: "censor", Peers: 80, Seed: 1, Set: strict("attackers", "60"),
 			Shows: "found_share",
@@ -46,8 +46,8 @@ func attackBugs() []Bug {
 			Name: "crowd-forgotten", Doc: "records are sent again to the nearest peers alone, however crowded it is there",
 			Edits: []Edit{{
 				"dht/sweep.go",
-				"err == nil && s.d.crowds(",
-				"err != nil && s.d.crowds(",
+				"s.d.provideAround(ctx, r)",
+				"_ = r",
 			}},
 			Scenario: "censor", Peers: 40, Seed: 1, Set: strict("attackers", "25", "hours", "50", "off", "true"),
 			Shows: "found_share",

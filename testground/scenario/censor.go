@@ -24,7 +24,7 @@ var censor = Scenario{
 		{"bits", "11", "that their IDs share with the CID's key; few spread them over its region"},
 		{"when", duringAttack, "the content is provided: " + beforeAttack + " the attack, or " + duringAttack + " it"},
 		{"hours", "0", "between that and the searches"},
-		{"off", "false", "true: nobody runs in that time, but for the last half of an hour"},
+		{"off", "false", "true: nobody runs in that time, but for the last five minutes"},
 		{"providers", "0", "false ones that each names in an answer"},
 		{"nearer", "0", "false peers, said to be nearer to the CID, that each names in an answer"},
 		{"finds", "0", "peers that search; 0 is all"},
@@ -124,7 +124,7 @@ func (h *hidden) crowd(ctx context.Context) error {
 }
 
 // wokenTime is how long peers run that were off, before anybody searches.
-const wokenTime = 30 * time.Minute
+const wokenTime = 5 * time.Minute
 
 // wait lets time pass. Records are forgotten after two days: then only those count that were sent
 // again. If everybody is off meanwhile, that is when they have started again.
