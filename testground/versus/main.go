@@ -40,6 +40,7 @@ type versus struct {
 	dir        string // for everything temporary
 	n          int
 	size       int64         // of the large file, bytes
+	cids       int           // to provide
 	patience   time.Duration // with Kubo's usual way
 	idle       time.Duration // before a daemon counts as idle
 	wan        wide
@@ -60,6 +61,7 @@ var scenarios = []scenario{
 	{"crowd", (*versus).crowd},
 	{"gateway", (*versus).gateway},
 	{"memory", (*versus).memory},
+	{"provide", (*versus).provide},
 }
 
 func main() {
@@ -83,10 +85,11 @@ func run(ctx context.Context, args []string) error {
 	flags := flag.NewFlagSet("versus", flag.ContinueOnError)
 	ourBinary := flags.String("p2pnode", "", "p2pnode binary (default: build it)")
 	kuboBinary := flags.String("kubo", "", "Kubo binary (default: build it)")
-	only := flags.String("run", "", "scenarios to run, of add,loopback,small,wan,crowd,gateway,memory (default: all)")
+	only := flags.String("run", "", "scenarios to run, of add,loopback,small,wan,crowd,gateway,memory,provide (default: all)")
 	out := flags.String("out", "", "also write the table to this file")
 	sizeMiB := flags.Int64("size", 1024, "size of the large file in MiB")
 	flags.IntVar(&v.n, "n", 3, "repetitions")
+	flags.IntVar(&v.cids, "cids", 100_000, "how many CIDs are provided")
 	flags.DurationVar(&v.patience, "patience", 240*time.Second, "longest wait for Kubo's usual way of fetching small files, which is tried once")
 	flags.DurationVar(&v.idle, "idle", 10*time.Second, "time after which a daemon counts as idle")
 	flags.DurationVar(&v.wan.rtt, "wan-rtt", 50*time.Millisecond, "round-trip time of the wide area")
@@ -94,8 +97,8 @@ func run(ctx context.Context, args []string) error {
 	if err := flags.Parse(args); err != nil {
 		return err
 	}
-	if v.n < 1 {
-		return errors.New("-n: at least one repetition")
+	if v.n < 1 || v.cids < 1 {
+		return errors.New("-n and -cids: at least 1")
 	}
 	v.size = *sizeMiB << 20
 	chosen, err := choose(*only)
