@@ -113,6 +113,7 @@ func New(n *node.Node, o Options) http.Handler {
 	events("GET /api/v1/doctor", s.doctor)
 	events("GET /api/v1/find", s.find)
 	events("POST /api/v1/provide", s.provide)
+	events("POST /api/v1/provide/all", s.provideAll)
 	events("POST /api/v1/offer", s.offer)
 	events("GET /api/v1/offers", s.offers)
 	events("GET /api/v1/progress", s.progress)

@@ -197,13 +197,7 @@ func (n *Node) FindProviders(ctx context.Context, c cid.Cid) iter.Seq2[peer.Addr
 // Provide tells the network that this node has c. It returns when the order is
 // on disk; it is repeated for as long as the node runs.
 func (n *Node) Provide(ctx context.Context, c cid.Cid) error {
-	if n.dht == nil {
-		return fmt.Errorf("provide %s: %w", c, ErrOffline)
-	}
-	if _, err := n.store.Size(ctx, c); err != nil {
-		return fmt.Errorf("provide %s: %w", c, err)
-	}
-	return n.provide(ctx, c)
+	return n.ProvideAll(ctx, []cid.Cid{c})
 }
 
 // Offer tells a connected peer that it can have what this node has below c. It is up to the peer

@@ -20,6 +20,23 @@ type promises interface {
 	Reconcile(ctx context.Context, wanted []cid.Cid, here dht.Here) error
 }
 
+// ProvideAll is Provide for many CIDs, which share writes to the disk and lookups. If one of them
+// is not here, none is provided.
+func (n *Node) ProvideAll(ctx context.Context, cids []cid.Cid) error {
+	if len(cids) == 0 {
+		return nil
+	}
+	if n.dht == nil {
+		return fmt.Errorf("provide %s: %w", cids[0], ErrOffline)
+	}
+	for _, c := range cids {
+		if _, err := n.store.Size(ctx, c); err != nil {
+			return fmt.Errorf("provide %s: %w", c, err)
+		}
+	}
+	return n.provide(ctx, cids...)
+}
+
 // provide orders that the network learns who has the roots; the order is on
 // disk when it returns, and is kept for as long as the blocks are.
 func (n *Node) provide(ctx context.Context, roots ...cid.Cid) error {

@@ -2,6 +2,7 @@ package main
 
 import (
 	"context"
+	"slices"
 	"strings"
 	"time"
 
@@ -120,7 +121,25 @@ func provideCommand(a *app) *cobra.Command {
 		Short: "Tell the network that this node has something",
 		Args:  cobra.MinimumNArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			return a.order(cmd.Context(), args, "the network is being told of %s", (*control.Client).Provide)
+			c, err := a.daemon(cmd.Context())
+			if err != nil {
+				return err
+			}
+			defer c.Close()
+			// A batch that fails is tried CID by CID, so that each error names its argument.
+			done := make(map[string]bool)
+			for batch := range slices.Chunk(args, control.ProvideAllMax) {
+				err := c.ProvideAll(cmd.Context(), batch)
+				for _, arg := range batch {
+					done[arg] = err == nil
+				}
+			}
+			return a.orderOf(cmd.Context(), c, args, "the network is being told of %s", func(c *control.Client, ctx context.Context, arg string) error {
+				if done[arg] {
+					return nil
+				}
+				return c.Provide(ctx, arg)
+			})
 		},
 	}
 }
