@@ -1,6 +1,7 @@
 package dht
 
 import (
+	"bufio"
 	"context"
 	"sync"
 
@@ -32,28 +33,44 @@ func newLines(h host.Host, p protocol.ID) *lines {
 type line struct {
 	mu     sync.Mutex // held while a message goes, and its answer comes
 	stream network.Stream
+	out    *bufio.Writer
+	sent   int   // messages without an answer
 	err    error // by which it broke
 }
 
-// SendMessage implements pb.MessageSender.
+// SendMessage implements pb.MessageSender. The first message to a peer goes at once. Later ones
+// share writes, and go with the next request at the latest.
 func (s *lines) SendMessage(ctx context.Context, p peer.ID, m *pb.Message) error {
-	return s.use(ctx, p, func(s network.Stream) error { return pbio.NewDelimitedWriter(s).WriteMsg(m) })
+	return s.use(ctx, p, func(l *line) error {
+		if l.sent++; l.sent == 1 {
+			return l.writeNow(m)
+		}
+		return pbio.NewDelimitedWriter(l.out).WriteMsg(m)
+	})
+}
+
+// writeNow sends a message, after all that wait in the buffer.
+func (l *line) writeNow(m *pb.Message) error {
+	if err := pbio.NewDelimitedWriter(l.out).WriteMsg(m); err != nil {
+		return err
+	}
+	return l.out.Flush()
 }
 
 // SendRequest implements pb.MessageSender.
 func (s *lines) SendRequest(ctx context.Context, p peer.ID, m *pb.Message) (*pb.Message, error) {
 	answer := new(pb.Message)
-	err := s.use(ctx, p, func(s network.Stream) error {
-		if err := pbio.NewDelimitedWriter(s).WriteMsg(m); err != nil {
+	err := s.use(ctx, p, func(l *line) error {
+		if err := l.writeNow(m); err != nil {
 			return err
 		}
-		return pbio.NewDelimitedReader(s, network.MessageSizeMax).ReadMsg(answer)
+		return pbio.NewDelimitedReader(l.stream, network.MessageSizeMax).ReadMsg(answer)
 	})
 	return answer, err
 }
 
 // use lets f use the line to a peer. If it fails, or ctx ends, the line is broken.
-func (s *lines) use(ctx context.Context, p peer.ID, f func(network.Stream) error) error {
+func (s *lines) use(ctx context.Context, p peer.ID, f func(*line) error) error {
 	s.mu.Lock()
 	l := s.by[p]
 	if l == nil {
@@ -65,12 +82,13 @@ func (s *lines) use(ctx context.Context, p peer.ID, f func(network.Stream) error
 	defer l.mu.Unlock()
 	if l.stream == nil && l.err == nil {
 		l.stream, l.err = s.host.NewStream(ctx, p, s.protocol)
+		l.out = bufio.NewWriter(l.stream)
 	}
 	if l.err != nil {
 		return l.err
 	}
 	stop := context.AfterFunc(ctx, func() { _ = l.stream.Reset() }) // it may have ended
-	l.err = f(l.stream)
+	l.err = f(l)
 	if !stop() && l.err == nil {
 		l.err = ctx.Err()
 	}
