@@ -118,3 +118,6 @@ const ShelfMax = shelfMax
 
 // SetCensus replaces what the last lookups have shown of the size of the network.
 func (d *DHT) SetCensus(sizes ...int) { d.census.set(sizes) }
+
+// Remember adds a peer to those that were once in the table.
+func (d *DHT) Remember(p peer.AddrInfo) { d.contacts.see([]knownPeer{{p, time.Now()}}) }

@@ -82,7 +82,7 @@ func (d *DHT) neighbours(ctx context.Context, c *core, hash multihash.Multihash)
 	}
 	peers = slices.DeleteFunc(slices.Clone(near), func(p peer.ID) bool { return !connected(c, p) })
 	var mu sync.Mutex // guards peers
-	r.survey(ctx, c, near, func(p peer.ID) {
+	d.survey(ctx, c, r, near, func(p peer.ID) {
 		mu.Lock()
 		defer mu.Unlock()
 		peers = append(peers, p)
@@ -134,7 +134,7 @@ func (d *DHT) askRegion(ctx context.Context, c *core, hash multihash.Multihash, 
 		return false // it has no options that could fail
 	}
 	var tasks sync.WaitGroup
-	r.survey(ctx, c, near, func(p peer.ID) {
+	d.survey(ctx, c, r, near, func(p peer.ID) {
 		tasks.Go(func() {
 			providers, _, _ := m.GetProviders(ctx, p, hash) // whoever does not answer knows none
 			for _, o := range providers {

@@ -155,6 +155,32 @@ func TestCrowdInflatesCensus(t *testing.T) {
 	})
 }
 
+// A node whose table leads only into the crowd sends the record to the peers that it remembers there.
+func TestCrowdFillsTable(t *testing.T) {
+	inLab(t, func(t *testing.T, l *lab) {
+		owner := l.start(nil, dht.Options{})
+		c := cidOf(t, "what some want nobody to find")
+		for _, h := range l.crowd(c.Hash(), 20, []*labNode{owner}) {
+			defer h.Close()
+		}
+		var honest []*labNode
+		for range 20 {
+			honest = append(honest, l.start(nil, dht.Options{}))
+		}
+		time.Sleep(time.Minute)
+		for _, n := range honest {
+			owner.Remember(n.info())
+		}
+		if err := owner.Provide(t.Context(), c); err != nil {
+			t.Fatal(err)
+		}
+		time.Sleep(time.Minute)
+		if holders(t, honest, c.Hash()) == 0 {
+			t.Error("no honest peer has the record")
+		}
+	})
+}
+
 // With many CIDs the reprovider looks up prefixes, not the CIDs themselves. It must still notice a crowd.
 func TestCrowdAmongManyRecords(t *testing.T) {
 	inLab(t, func(t *testing.T, l *lab) {

@@ -3,6 +3,7 @@ package dht
 import (
 	"context"
 	"math/bits"
+	"slices"
 	"sync"
 
 	kbucket "github.com/libp2p/go-libp2p-kbucket"
@@ -13,7 +14,7 @@ import (
 )
 
 // survey looks for the peers of the region of a key, besides its nearest, and tells of each.
-func (r region) survey(ctx context.Context, c *core, near []peer.ID, tell func(peer.ID)) {
+func (d *DHT) survey(ctx context.Context, c *core, r region, near []peer.ID, tell func(peer.ID)) {
 	s := survey{
 		core: c, region: r, tell: tell, told: make(map[peer.ID]bool),
 		deepest: min(bits.Len(uint(r.size))-2, int(kbucket.PeerIDPreimageMaxCpl)),
@@ -25,6 +26,9 @@ func (r region) survey(ctx context.Context, c *core, near []peer.ID, tell func(p
 	s.beside(passOver(ctx, func(p peer.ID) bool {
 		return keyspace.CommonPrefixLen(r.key, keyspace.Of([]byte(p))) > s.deepest
 	}), r.key, r.bits(), near)
+	if len(s.told) == len(near) {
+		s.dialKnown(ctx, d.contacts.list())
+	}
 }
 
 // survey goes through a region, subtree by subtree.
@@ -65,6 +69,25 @@ func (s *survey) beside(ctx context.Context, at keyspace.Key, shared int, near [
 				}
 			}
 			s.beside(ctx, next, shared+1, near)
+		})
+	}
+	tasks.Wait()
+}
+
+// dialKnown tries the peers of the region that this node remembers. Lookups find none of them if
+// the crowd fills the bucket that leads there, as it can after a long absence.
+func (s *survey) dialKnown(ctx context.Context, known []knownPeer) {
+	ctx, cancel := context.WithTimeout(ctx, patience)
+	defer cancel()
+	known = slices.DeleteFunc(known, func(p knownPeer) bool {
+		return s.told[p.ID] || distance(s.key, keyspace.Of([]byte(p.ID))) > s.radius()
+	})
+	var tasks sync.WaitGroup
+	for _, p := range known[:min(len(known), regionMax)] {
+		tasks.Go(func() {
+			if s.core.Host().Connect(ctx, p.AddrInfo) == nil {
+				s.found(p.ID)
+			}
 		})
 	}
 	tasks.Wait()

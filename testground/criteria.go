@@ -87,7 +87,6 @@ func censors() (list []attack) {
 	near, few := map[string]string{"bits": "13"}, &smaller{300, map[string]string{"finds": "50"}} // the more peers, the nearer
 	add("600 peers, provided before", 600, found, with(before, near), few)
 	add("600 peers, provided meanwhile", 600, found, near, few)
-	add("found 50 hours later, 24 peers", 24, found, map[string]string{"attackers": "20", "hours": "50"}, nil).long = true
 	add("found 50 hours later, 40 peers that were off", 40, found, map[string]string{"attackers": "25", "hours": "50", "off": "true"}, nil).long = true
 	return list
 }

@@ -43,6 +43,12 @@ func attackBugs() []Bug {
 			Shows: "found_share",
 		},
 		{
+			Name: "contacts-unused", Doc: "a node whose table leads only into a crowd does not try the peers that it remembers",
+			Edits:   []Edit{{"dht/survey.go", "s.dialKnown(ctx, d.contacts.list())", "s.dialKnown(ctx, nil)"}},
+			Package: "dht", Test: "TestCrowdFillsTable",
+			Shows: "no honest peer",
+		},
+		{
 			Name: "crowd-forgotten", Doc: "records are sent again to the nearest peers alone, however crowded it is there",
 			Edits: []Edit{{
 				"dht/sweep.go",
