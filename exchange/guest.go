@@ -344,7 +344,7 @@ func (d *driver) invite(ctx context.Context, p peer.ID) {
 	switch known := d.guests[p] != nil; {
 	case guests && !known:
 		d.guests[p] = newGuest(p, rand.Uint64())
-		d.stepSwarm(ctx, swarm.PeerUp{Peer: p, RTT: x.host.Peerstore().LatencyEWMA(p), Near: x.near(p), Guest: true})
+		d.stepSwarm(ctx, swarm.PeerUp{Peer: p, RTT: x.host.Peerstore().LatencyEWMA(p), Near: x.near(p), Bitswap: true})
 	case guests:
 		d.stepSwarm(ctx, swarm.PeerUp{Peer: p, Near: x.near(p)})
 	case known:

@@ -5,53 +5,47 @@ import "github.com/p2pnode/p2pnode/exchange/frame"
 // loadsMax is how many DAGs are walked at a time on behalf of other peers.
 const loadsMax = 4
 
-// opened takes an Open.
+// opened handles an Open. It returns false if the channel is in use.
 func (m *Machine) opened(r *remote, f frame.Open) bool {
 	if r.byTheirs(f.Channel) != nil {
 		return false
 	}
-	refuse := func(reason frame.EndReason) bool {
-		m.send(r, frame.End{Channel: f.Channel, Reason: reason})
+	if r.channels() >= channelsMax || m.dags[f.Root] == nil && m.loads() >= loadsMax {
+		m.send(r, frame.End{Channel: f.Channel, Reason: frame.EndBusy})
 		return true
-	}
-	if r.channels() >= channelsMax {
-		return refuse(frame.EndBusy)
-	}
-	if m.dags[f.Root] == nil && m.loads() >= loadsMax {
-		return refuse(frame.EndBusy)
 	}
 	known := m.dags[f.Root] != nil
 	d := m.dag(f.Root)
 	l := m.link(r, d)
-	if l.theirs.state != channelNone {
+	if l.theirs.state != channelClosed {
 		m.closed(l)
 		l = m.link(r, d)
 	}
-	l.open, l.theirs, l.waits = f, channel{f.Channel, channelWaits}, false
+	l.theirs = inChannel{number: f.Channel, state: channelOpening, open: f}
 	switch {
 	case d.state == dagKnown:
 		m.admit(l)
 	case d.state == dagLoading:
 	case !known || d.fetch == nil:
-		m.load(d, nil)
-	default: // what there is comes when the leaves are known
-		l.waits = true
-		m.send(r, frame.Have{Channel: f.Channel})
+		m.becomeLoading(d, nil)
+	default:
+		m.becomeDeferred(l)
 	}
 	return true
 }
 
-// channels is how many the peer has opened.
-func (r *remote) channels() (n int) {
-	for _, l := range r.links {
-		if l.theirs.state != channelNone {
-			n++
-		}
-	}
-	return n
+// channels returns how many channels the peer has opened.
+func (r *remote) channels() int {
+	return count(r.links, func(l *link) bool { return l.theirs.state != channelClosed })
 }
 
-// loads is how many DAGs are being walked.
+// becomeDeferred answers an Open with an empty Have: the real answer follows once the DAG is known.
+func (m *Machine) becomeDeferred(l *link) {
+	l.theirs.state = channelDeferred
+	m.send(l.r, frame.Have{Channel: l.theirs.number})
+}
+
+// loads returns how many DAGs are being loaded.
 func (m *Machine) loads() (n int) {
 	for _, d := range m.dags {
 		if d.state == dagLoading {
@@ -63,7 +57,7 @@ func (m *Machine) loads() (n int) {
 
 // admit answers an Open now that the leaves are known.
 func (m *Machine) admit(l *link) {
-	d, f := l.d, l.open
+	d, f := l.d, l.theirs.open
 	if !f.Nodes && f.Leaves != 0 && f.Leaves != len(d.leaves) {
 		m.end(l, frame.EndWrong)
 		return
@@ -80,25 +74,25 @@ func (m *Machine) admit(l *link) {
 		m.send(l.r, frame.Have{Channel: f.Channel, Ranges: list[:min(len(list), frame.RangesMax)]})
 	}
 	m.uploads.Rotate()
-	if l.mine.state == channelNone && d.fetch != nil && d.fetch.left > 0 && m.mayOpen(l.r, d) {
+	if l.mine.state == channelClosed && d.fetch != nil && d.fetch.left > 0 && m.mayOpen(l.r, d) {
 		m.open(l, false)
 	}
-	m.seekLeaves(d) // guests too, now that it is shared
+	m.seekLeaves(d) // now that it is shared, bitswap peers qualify
 }
 
-// end ends a channel that the peer has opened.
+// end closes the peer's channel and tells it why.
 func (m *Machine) end(l *link, reason frame.EndReason) {
-	if l.theirs.state != channelNone {
+	if l.theirs.state != channelClosed {
 		m.send(l.r, frame.End{Channel: l.theirs.number, Reason: reason})
 		m.closed(l)
 	}
 }
 
-// closed ends a channel that the peer has opened, and has closed.
+// closed forgets the peer's channel.
 func (m *Machine) closed(l *link) {
 	m.uploads.Clear(l.queue)
-	l.theirs = channel{}
-	if l.mine.state == channelNone {
+	l.theirs = inChannel{}
+	if l.mine.state == channelClosed {
 		m.unlink(l)
 	}
 }

@@ -4,41 +4,54 @@ import (
 	"slices"
 
 	"github.com/p2pnode/p2pnode/exchange/frame"
+	"github.com/p2pnode/p2pnode/exchange/internal/source"
 )
+
+// ask is a leaf that a peer is to send.
+type ask struct {
+	source.Ask
+	leaf int
+	heir *link // to be asked once this peer has confirmed the cancel
+}
 
 // ask asks the peer for a leaf.
 func (m *Machine) ask(l *link, i int) {
 	r, f := l.r, l.d.fetch
 	if r.asked == 0 {
-		r.window.Begin(m.now)
-		r.heard, r.sent = m.now, m.now
+		r.src.Window.Begin(m.now)
+		r.src.Expect(m.now)
 	}
-	a := &ask{n: i, size: f.size, since: m.now}
+	a := &ask{Ask: source.Ask{Size: f.leafSize, Since: m.now}, leaf: i}
 	f.busy.add(i)
 	m.turns++
 	l.d.turn = m.turns
 	l.asks = append(l.asks, a)
 	r.asked++
-	r.out += a.size
+	r.src.Pending += a.Size
 	l.asking = append(l.asking, i)
-	m.mail(r)
+	m.flushSoon(r)
 	m.watch(r)
 }
 
-// cancel tells the peer not to send a leaf. It says so by a miss, or sends it.
+// cancel withdraws a request. The peer answers with a Miss or with the leaf.
 func (m *Machine) cancel(l *link, a *ask) {
-	if a.cancelled {
+	if a.IsCancelled() {
 		return
 	}
-	a.cancelled, a.told = true, m.now
-	a.until = m.now.Add(max(cancelTime, cancelTrips*l.r.window.RTT, 2*m.turn))
-	if k := slices.Index(l.asking, a.n); k >= 0 { // not sent yet
+	a.BecomeCancelling(m.now, &l.r.src, m.cancelDelay)
+	if k := slices.Index(l.asking, a.leaf); k >= 0 { // not sent yet
 		l.asking = slices.Delete(l.asking, k, k+1)
 		m.takeBack(l, a)
 		return
 	}
-	m.send(l.r, frame.Cancel{Channel: l.mine.number, Ranges: []frame.Range{{First: a.n, Count: 1}}})
+	m.send(l.r, frame.Cancel{Channel: l.mine.number, Ranges: []frame.Range{{First: a.leaf, Count: 1}}})
 	m.watch(l.r)
+}
+
+func (m *Machine) cancelAll(l *link) {
+	for _, a := range slices.Clone(l.asks) {
+		m.cancel(l, a)
+	}
 }
 
 // answered ends an ask.
@@ -46,8 +59,8 @@ func (m *Machine) answered(l *link, a *ask) {
 	if k := slices.Index(l.asks, a); k >= 0 {
 		l.asks = slices.Delete(l.asks, k, k+1)
 		l.r.asked--
-		l.r.out -= a.size
-		m.roomy(l.r)
+		l.r.src.Pending -= a.Size
+		m.touchLinks(l.r)
 	}
 	if a.heir != nil {
 		a.heir.inherits--
@@ -62,25 +75,25 @@ func (a *ask) disinherit() {
 	}
 }
 
-// takeBack ends an ask in vain: another may be asked.
+// takeBack ends an ask without its leaf, which goes to the heir or becomes free.
 func (m *Machine) takeBack(l *link, a *ask) {
 	m.answered(l, a)
 	d := l.d
-	if d.fetch == nil || !d.fetch.need.has(a.n) || d.askedOf(a.n) > 0 {
+	if d.fetch == nil || !d.fetch.need.has(a.leaf) || d.askedOf(a.leaf) > 0 {
 		return
 	}
-	d.fetch.busy.remove(a.n)
-	if h := a.heir; h != nil && h.room() && h.has.has(a.n) {
-		m.ask(h, a.n)
+	d.fetch.busy.remove(a.leaf)
+	if h := a.heir; h != nil && h.hasRoom() && h.has.has(a.leaf) {
+		m.ask(h, a.leaf)
 	}
 	m.touch(d)
 }
 
-// askedOf is how many peers are asked for the leaf.
+// askedOf returns how many peers are asked for a leaf.
 func (d *dag) askedOf(i int) (n int) {
 	for _, l := range d.links {
 		for _, a := range l.asks {
-			if a.n == i {
+			if a.leaf == i {
 				n++
 			}
 		}
@@ -95,10 +108,10 @@ func (m *Machine) takeBackAll(l *link) {
 	}
 }
 
-// byNumber is the ask for a leaf, nil if there is none.
+// byNumber returns the ask for a leaf, or nil.
 func (l *link) byNumber(i int) *ask {
 	for _, a := range l.asks {
-		if a.n == i {
+		if a.leaf == i {
 			return a
 		}
 	}

@@ -1,9 +1,12 @@
 package swarm
 
-import "fmt"
+import (
+	"errors"
+	"fmt"
+)
 
-// Invariants returns an error that names an invariant of the package comment that does not
-// hold, nil if all do. It is slow, and for tests.
+// Invariants returns an error if an invariant of the package is broken. It is slow, and meant
+// for tests.
 func (m *Machine) Invariants() error {
 	for _, d := range m.dags {
 		if err := m.checkDAG(d); err != nil {
@@ -11,26 +14,58 @@ func (m *Machine) Invariants() error {
 		}
 	}
 	for _, r := range m.order {
-		asked, out := 0, 0
-		for _, l := range r.links {
-			asked += len(l.asks)
-			for _, a := range l.asks {
-				out += a.size
-			}
-		}
-		switch {
-		case asked != r.asked || out != r.out:
-			return fmt.Errorf("3: %d leaves of %d bytes are asked of %s, %d of %d are accounted for", asked, out, r.id, r.asked, r.out)
-		case r.owes() && !r.check.IsSet():
-			return fmt.Errorf("2: %s owes something and has no deadline", r.id)
-		case len(r.outbox) > 0 && !r.sending:
-			return fmt.Errorf("5: %s has mail that nobody sends", r.id)
+		if err := r.check(); err != nil {
+			return fmt.Errorf("peer %s: %w", r.id, err)
 		}
 	}
 	return m.uploads.Check()
 }
 
+func (r *remote) check() error {
+	asked, pending := 0, 0
+	for _, l := range r.links {
+		if err := l.check(); err != nil {
+			return err
+		}
+		for _, a := range l.asks {
+			if err := a.Check(); err != nil {
+				return err
+			}
+			asked, pending = asked+1, pending+a.Size
+		}
+	}
+	switch {
+	case asked != r.asked || pending != r.src.Pending:
+		return fmt.Errorf("3: it owes %d leaves of %d bytes, %d of %d are accounted for", asked, pending, r.asked, r.src.Pending)
+	case r.owes() && !r.src.Timer.IsSet():
+		return errors.New("2: it owes something and has no deadline")
+	case len(r.outbox.frames) > 0 && !r.outbox.sending:
+		return errors.New("5: its outbox is not being sent")
+	}
+	return r.src.Check()
+}
+
+func (l *link) check() error {
+	known := l.d.state == dagKnown
+	switch {
+	case known != (l.has != nil), known && l.theirs.isPending(), !known && l.theirs.state == channelOpen:
+		return fmt.Errorf("7: its channel is in state %d, the DAG in state %d", l.theirs.state, l.d.state)
+	case l.queue.Len() > 0 && l.theirs.state != channelOpen:
+		return fmt.Errorf("7: requests are queued on a channel in state %d", l.theirs.state)
+	case l.mine.state == channelClosed && l.mine.nodes != nodesUnasked:
+		return errors.New("7: nodes are expected on a closed channel")
+	case l.mine.state == channelOpening && l.mine.peer != peerUnheard:
+		return errors.New("7: an answered channel is not open")
+	}
+	return nil
+}
+
 func (m *Machine) checkDAG(d *dag) error {
+	if f := d.fetch; f != nil {
+		if (f.verdict == verdictKnown) != (d.state == dagKnown) || f.verdict == verdictReloading && d.state != dagLoading {
+			return fmt.Errorf("7: verdict %d in state %d", f.verdict, d.state)
+		}
+	}
 	if d.state != dagKnown {
 		return nil
 	}

@@ -5,339 +5,330 @@ import (
 	"math"
 	"slices"
 	"time"
+
+	"github.com/p2pnode/p2pnode/exchange/internal/source"
 )
 
+// This file decides which peer is asked for a leaf; rarest.go decides which leaf.
+//
+// A preference among peers belongs in two functions: partners orders the peers to which channels
+// are opened, and cost ranks those that have one, both for free leaves and for taking over a leaf.
+
+// Pipeline depths: how many leaves a peer may be asked for whatever its window says.
 const (
-	// triesMax is how many leaves are compared to choose the rarest.
-	triesMax = 256
-	// asksMin is how many leaves a peer may always be asked for, asksAlone the same if there
-	// is nobody else, and asksStart if moreover no rate was measured.
-	asksMin   = 2
-	asksAlone = 3
-	asksStart = 8
-	// asksFresh is how many leaves a peer may be asked for beyond that which it has just got and
-	// no more than freshMax have.
-	asksFresh = 2
-	freshMax  = 2
-	// asksGuest is how many leaves a guest may always be asked for. Each is one that others of the
-	// swarm may ask it for as well: guests do not say what they are about to send.
-	asksGuest = 4
-	// heirsMax is how many leaves may be taken back at a time for one peer.
-	heirsMax = 4
-	// urgentFirst is how many of the leaves that somebody waits for come before those that
-	// are rare: who reads ahead waits for many.
-	urgentFirst = 4
-	// copiesLeft is with how many leaves to come a second peer is asked for one, even if the
-	// first is not much slower.
-	copiesLeft = 2
-	// againTime is after which time it is looked again who had better be asked for what guests are
-	// asked for, though nothing has happened: that may be what is wrong.
-	againTime = 500 * time.Millisecond
-	// takeMin is what must be saved at least by asking another peer for a leaf.
-	takeMin = 20 * time.Millisecond
+	depthMin   = 2
+	depthAlone = 3 // if it is the only peer
+	depthStart = 8 // if it is the only peer and its rate is unknown
+	// depthBitswap is kept low because others may ask a bitswap peer for the same leaves.
+	depthBitswap = 4
+	// depthFresh applies to a leaf that the peer has just gained and at most freshMax peers have.
+	depthFresh = 4
+	freshMax   = 2
 )
 
-// fill asks for leaves, as far as windows and peers allow.
+// Limits on stealing, which moves a request to a peer that would answer it sooner.
+const (
+	stealsMax = 4                     // at a time for one peer
+	savingMin = 20 * time.Millisecond // that a steal must bring
+	// endgameLeaves is how few leaves must be left before a duplicate is risked for a modest gain.
+	endgameLeaves = 2
+	// reviewTime is how often requests to bitswap peers are reconsidered, since their silence
+	// causes no event.
+	reviewTime = 500 * time.Millisecond
+	// idleTime is how long a peer's Idle is believed.
+	idleTime = 300 * time.Millisecond
+)
+
+// nearest lists the peers that are not stalled, by faults and then by round trip.
+func (m *Machine) nearest() []*remote {
+	list := slices.DeleteFunc(slices.Clone(m.order), func(r *remote) bool { return r.src.IsStalled() })
+	slices.SortStableFunc(list, func(a, b *remote) int {
+		return cmp.Or(cmp.Compare(a.record.faults, b.record.faults), cmp.Compare(a.rtt(), b.rtt()))
+	})
+	return list
+}
+
+// partners lists the peers to fetch leaves from, by faults and then the local network first. Ties
+// are broken at random, or a whole crowd would pick the same few.
+func (m *Machine) partners() []*remote {
+	distance := func(r *remote) int {
+		if r.src.Near {
+			return 0
+		}
+		return 1
+	}
+	list := m.nearest()
+	m.rng.Shuffle(len(list), func(i, j int) { list[i], list[j] = list[j], list[i] })
+	slices.SortStableFunc(list, func(a, b *remote) int {
+		return cmp.Or(cmp.Compare(a.record.faults, b.record.faults), cmp.Compare(distance(a), distance(b)))
+	})
+	return list
+}
+
+// cost estimates how long the peer would take to deliver n more leaves; the lowest cost wins. A
+// mute peer is expected to stay silent as long again.
+func (l *link) cost(n int) time.Duration {
+	return l.r.src.Finish(n*l.d.fetch.leafSize) + l.r.record.silence
+}
+
+// fill requests as many leaves as windows and allowances permit.
 func (m *Machine) fill(d *dag) {
 	if d.fetch == nil || d.state != dagKnown {
 		return
 	}
-	for {
-		var best *link
-		leaf := -1
-		end, sated := d.end(), m.sated(d)
-		for _, l := range d.links {
-			if !l.room() || sated && !l.r.near || best != nil && l.finish() >= best.finish() {
-				continue
-			}
-			if i := m.choose(l); i >= 0 && (l.finish() <= end || !m.soonerElsewhere(l, i)) {
-				best, leaf = l, i
-			}
-		}
-		if best == nil {
-			break
-		}
-		m.ask(best, leaf)
+	for l, leaf := m.choose(d); l != nil; l, leaf = m.choose(d) {
+		m.ask(l, leaf)
 	}
-	m.freshen(d)
-	m.relieve(d)
-	if f := d.fetch; !f.again.IsSet() && slices.ContainsFunc(d.links, func(l *link) bool { return l.r.guest && len(l.asks) > 0 }) {
-		m.alarms.Set(&f.again, m.now.Add(againTime))
+	m.askFresh(d)
+	m.steal(d)
+	if f := d.fetch; !f.review.IsSet() && slices.ContainsFunc(d.links, func(l *link) bool { return l.r.bitswap && len(l.asks) > 0 }) {
+		m.alarms.Set(&f.review, m.now.Add(reviewTime))
 	}
-	m.watchLack(d)
+	m.watchShortage(d)
 }
 
-// freshen asks peers for leaves that they have just got and few have, before all that they are
-// asked for already: otherwise what is rarest would wait for the longest queues.
-func (m *Machine) freshen(d *dag) {
+// choose returns the cheapest peer that has room and a free leaf, or nil. A peer that would delay
+// the end of the fetch is passed over if a cheaper one has the leaf, even a busy one.
+func (m *Machine) choose(d *dag) (best *link, leaf int) {
+	timeLeft, limited := d.timeLeft(), m.isLimited(d)
+	for _, l := range d.links {
+		if !l.hasRoom() || limited && !l.r.src.Near || best != nil && l.cost(1) >= best.cost(1) {
+			continue
+		}
+		if i := m.nextLeaf(l); i >= 0 && (l.cost(1) <= timeLeft || !m.cheaperElsewhere(l, i)) {
+			best, leaf = l, i
+		}
+	}
+	return best, leaf
+}
+
+func (m *Machine) cheaperElsewhere(l *link, i int) bool {
+	return slices.ContainsFunc(l.d.links, func(o *link) bool {
+		return o != l && o.serves() && o.offers(m.now, i) && o.cost(1) < l.cost(1)
+	})
+}
+
+// timeLeft estimates how long the fetch takes if every peer sends at its rate.
+func (d *dag) timeLeft() time.Duration {
+	rate, rtt := 0.0, time.Duration(0)
+	for _, l := range d.links {
+		if l.serves() {
+			rate, rtt = rate+l.r.src.Window.Rate, max(rtt, l.r.rtt())
+		}
+	}
+	if rate == 0 {
+		return math.MaxInt64
+	}
+	return 2*rtt + savingMin + time.Duration(float64(d.fetch.toCome()*d.fetch.leafSize)/rate*float64(time.Second))
+}
+
+// serves reports whether the peer accepts requests, busy or not.
+func (l *link) serves() bool {
+	return l.mine.state == channelOpen && l.has != nil && !l.r.src.IsStalled() && !l.r.grant.isChoked()
+}
+
+// yields reports whether the peer is reserved for another DAG, which is being read.
+func (l *link) yields() bool { return !l.d.fetch.isRead() && l.r.feedsReader() }
+
+// hasRoom reports whether the peer can be asked for another leaf now.
+func (l *link) hasRoom() bool {
+	if !l.serves() || l.yields() {
+		return false
+	}
+	r, window, alone := l.r, &l.r.src.Window, l.d.hasOnePeer()
+	depth, size := depthMin, min(r.grant.size, window.Size)
+	switch {
+	case r.bitswap:
+		depth = depthBitswap
+	case alone && window.Rate == 0:
+		depth = depthStart
+	case alone:
+		depth = depthAlone
+	}
+	if !alone { // with others to choose from, a peer has to earn its window
+		size = min(size, window.Measured())
+	}
+	return r.asked < depth || r.src.Pending < size
+}
+
+// hasOnePeer reports whether exactly one peer takes part in the DAG.
+func (d *dag) hasOnePeer() bool {
+	return count(d.links, func(l *link) bool { return l.mine.state == channelOpen || l.theirs.state != channelClosed }) == 1
+}
+
+// isLimited reports whether the download limit forbids asking distant peers for more of the DAG.
+// Every DAG may have a few leaves in flight.
+func (m *Machine) isLimited(d *dag) bool {
+	asked := 0
+	for _, l := range d.links {
+		if !l.r.src.Near {
+			asked += len(l.asks)
+		}
+	}
+	return asked >= depthMin && m.atLimit()
+}
+
+// atLimit reports whether more bytes from distant peers would only wait for the download limit.
+func (m *Machine) atLimit() bool {
+	if !m.o.Appetite.Limited() {
+		return false
+	}
+	pending := 0
+	for _, r := range m.order {
+		if !r.src.Near {
+			pending += r.src.Pending
+		}
+	}
+	return m.o.Appetite.Sated(m.now, pending)
+}
+
+// askFresh asks busy peers for rare leaves that they have just gained. Otherwise the rarest leaves
+// would wait behind the longest queues.
+func (m *Machine) askFresh(d *dag) {
 	f := d.fetch
 	for _, l := range d.links {
 		i := l.fresh
-		if l.fresh = -1; i < 0 || !f.need.has(i) || f.busy.has(i) || !f.near(i) || l.isBarred(m.now, i) {
+		if l.fresh = -1; i < 0 || !f.need.has(i) || f.busy.has(i) || !f.inReach(i) || l.isBarred(m.now, i) {
 			continue
 		}
-		if !l.serves() || l.r.guest || !f.isRead() && l.r.isRead() || !l.r.near && m.sated(d) {
+		if !l.serves() || l.r.bitswap || l.yields() || !l.r.src.Near && m.isLimited(d) {
 			continue
 		}
-		rarer := !slices.ContainsFunc(l.asks, func(a *ask) bool { return d.stock.Holders(a.n) <= d.stock.Holders(i) })
-		if rarer && l.r.asked > 0 && l.r.asked < asksMin+asksFresh {
+		rarest := !slices.ContainsFunc(l.asks, func(a *ask) bool { return d.stock.Holders(a.leaf) <= d.stock.Holders(i) })
+		if rarest && l.r.asked > 0 && l.r.asked < depthFresh {
 			m.ask(l, i)
 		}
 	}
 }
 
-// sated tells whether the limit has no room for more of the DAG from peers that are not
-// near. Every DAG may have a few leaves under way.
-func (m *Machine) sated(d *dag) bool {
-	asked := 0
-	for _, l := range d.links {
-		if !l.r.near {
-			asked += len(l.asks)
+// steal moves requests from busy peers to those with room. The new peer is asked once the old one
+// has confirmed the cancel, so nothing arrives twice, except a slow leaf in the endgame.
+func (m *Machine) steal(d *dag) {
+	usual, _ := d.usualLeafTime()
+	anyProven := usual > 0
+	for _, to := range slices.SortedStableFunc(slices.Values(d.links), func(a, b *link) int { return cmp.Compare(a.cost(1), b.cost(1)) }) {
+		if !m.maySteal(to, anyProven) {
+			continue
 		}
+		c, ok := m.slowestAsk(to)
+		if !ok || c.begun() && !anyProven { // nobody knows how long a leaf should take
+			continue
+		}
+		c.from.r.noteSilence(m.now)
+		if c.begun() {
+			m.cancel(c.from, c.ask)
+			m.ask(to, c.ask.leaf)
+			continue
+		}
+		c.ask.heir = to
+		to.inherits++
+		to.r.grant.idleUntil = m.now
+		m.cancel(c.from, c.ask)
 	}
-	return asked >= asksMin && m.atLimit()
 }
 
-// atLimit tells whether more from peers that are not near would only wait for the limit.
-func (m *Machine) atLimit() bool {
-	if !m.o.Appetite.Limited() {
+// maySteal reports whether the peer may take over a request. Among proven peers a new one may only
+// if it is idle and most leaves are still to come, which leaves time to recover.
+func (m *Machine) maySteal(l *link, anyProven bool) bool {
+	if l.inherits == stealsMax || !l.hasRoom() || !l.r.src.Near && m.atLimit() {
 		return false
 	}
-	out := 0
-	for _, r := range m.order {
-		if !r.near {
-			out += r.out
-		}
-	}
-	return m.o.Appetite.Sated(m.now, out)
+	return l.r.src.State() == source.Proven || !anyProven || m.isIdle(l.r) && 2*l.d.have.count() < len(l.d.leaves)
 }
 
-// room tells whether the peer can be asked for another leaf.
-func (l *link) room() bool {
-	r := l.r
-	if !l.serves() || !l.d.fetch.isRead() && r.isRead() {
-		return false
+// candidate is a request that might be stolen.
+type candidate struct {
+	from     *link
+	ask      *ask
+	ahead    int  // bytes that its peer still has to send, this leaf included
+	arriving bool // its first bytes are here
+}
+
+// begun reports whether a cancel can no longer be expected to stop the leaf.
+func (c candidate) begun() bool { return c.arriving || c.ask.IsCancelled() }
+
+// timeLeft estimates when the leaf arrives. A peer that sends nothing is serving others, and is
+// expected to go on as long again.
+func (c candidate) timeLeft(now time.Time) time.Duration {
+	src := &c.from.r.src
+	left := src.Window.Finish(max(0, c.ahead))
+	if src.Partial == 0 {
+		left += now.Sub(c.ask.Since)
 	}
-	// A peer that may be slow gets little at first, if there are others.
-	few, most, alone := asksMin, min(r.allow, r.window.Size), l.d.alone()
+	return left
+}
+
+// threshold returns the time left above which the leaf is worth getting from a peer of the given
+// cost. A duplicate has to gain more, and more still against a peer that is known to deliver.
+func (c candidate) threshold(cost time.Duration) time.Duration {
 	switch {
-	case r.guest:
-		few = asksGuest
-	case alone && r.window.Rate == 0:
-		few = asksStart
-	case alone:
-		few = asksAlone
+	case !c.begun():
+		return cost
+	case (c.arriving || c.from.r.src.Blocks() > 0) && c.from.d.fetch.left > endgameLeaves:
+		return 8 * cost
 	}
-	if !alone {
-		most = min(most, r.window.Measured())
-	}
-	return r.asked < few || r.out < most
+	return 2 * cost
 }
 
-// finish estimates when another leaf from the peer would be there.
-func (l *link) finish() time.Duration { return l.r.finish(l.d.fetch.size) }
-
-// finish estimates when size more bytes from the peer would be there. A guest that was silent when
-// something was taken back from it is taken to be so for as long again.
-func (r *remote) finish(size int) time.Duration { return r.window.Finish(r.out+size) + r.silent }
-
-// forsake notes for how long a guest has sent nothing, as something is taken back from it. Others
-// say so when they serve somebody else first.
-func (m *Machine) forsake(r *remote) {
-	if r.guest {
-		r.silent = max(r.silent, m.now.Sub(r.sent))
-	}
-}
-
-// isMute tells whether a guest sent nothing when it was to: that it has a leaf is only its word.
-func (r *remote) isMute() bool { return r.silent > 0 }
-
-// soonerElsewhere tells whether another peer will have time for a leaf before this one
-// would have sent it.
-func (m *Machine) soonerElsewhere(l *link, i int) bool {
-	return slices.ContainsFunc(l.d.links, func(o *link) bool {
-		return o != l && o.serves() && o.has.has(i) && !o.isBarred(m.now, i) && o.finish() < l.finish()
-	})
-}
-
-// serves tells whether the peer can be asked for leaves, be it not at the moment.
-func (l *link) serves() bool {
-	return l.mine.state == channelOpen && l.has != nil && l.r.stalled.IsZero() && l.r.allow > 0
-}
-
-// end estimates when all would be there if all peers sent at their rates: who would send a
-// leaf later than that is not to be asked for it, if another can.
-func (d *dag) end() time.Duration {
-	rate, rtt := 0.0, time.Duration(0)
-	for _, l := range d.links {
-		if !l.serves() {
-			continue
+// slowestAsk returns the request that will be answered last, among those worth moving to a peer.
+func (m *Machine) slowestAsk(to *link) (slowest candidate, ok bool) {
+	endgame, idle, cost := to.d.fetch.allAsked(), m.isIdle(to.r), m.stealCost(to)
+	var longest time.Duration
+	for _, from := range to.d.links {
+		if from == to || !endgame && !idle && slices.ContainsFunc(from.asks, (*ask).IsCancelled) {
+			continue // normally one steal from a peer at a time
 		}
-		rate += l.r.window.Rate
-		rtt = max(rtt, l.r.window.RTT)
-	}
-	if rate == 0 {
-		return math.MaxInt64
-	}
-	return 2*rtt + takeMin + time.Duration(float64(d.fetch.toCome()*d.fetch.size)/rate*float64(time.Second))
-}
-
-// choose returns a leaf that the peer has and nobody is asked for: one that somebody
-// waits for, else the rarest, -1 if there is none. If nobody else has to do with the DAG,
-// the first is as good as the others.
-func (m *Machine) choose(l *link) int {
-	d, f := l.d, l.d.fetch
-	alone := d.alone()
-	for _, w := range f.urgent[:min(len(f.urgent), urgentFirst)] {
-		if !alone && m.now.Sub(w.since) < waitMin {
-			continue
-		}
-		if i := w.n; !f.busy.has(i) && l.has.has(i) && !l.isBarred(m.now, i) {
-			return i
-		}
-	}
-	n := len(l.has)
-	if n == 0 {
-		return -1
-	}
-	start := 0
-	if !alone {
-		start = m.rng.IntN(n)
-	}
-	best, tries := -1, 0
-	for k := range n {
-		w := (start + k) % n
-		free := l.has[w] & f.need[w] &^ f.busy[w]
-		for ; free != 0; free &= free - 1 {
-			i := w*64 + trailing(free)
-			if l.isBarred(m.now, i) || !f.near(i) {
-				continue
-			}
-			if alone {
-				return i
-			}
-			tries++
-			if best < 0 || d.stock.Holders(i) < d.stock.Holders(best) || d.stock.Holders(i) == d.stock.Holders(best) && m.rng.IntN(tries) == 0 {
-				best = i
+		c := candidate{from: from, ahead: -from.r.src.Partial}
+		for k, a := range from.asks {
+			c.ask, c.ahead, c.arriving = a, c.ahead+a.Size, k == 0 && from.r.src.Partial > 0
+			if m.mayMove(c, to, endgame) && c.timeLeft(m.now) > max(longest, c.threshold(cost)) {
+				slowest, longest, ok = c, c.timeLeft(m.now), true
 			}
 		}
-		if tries >= triesMax {
-			break
-		}
 	}
-	return best
+	return slowest, ok
 }
 
-// alone tells whether nobody but one peer has to do with the DAG.
-func (d *dag) alone() bool {
-	open := 0
-	for _, l := range d.links {
-		if l.mine.state == channelOpen || l.theirs.state != channelNone {
-			open++
-		}
-	}
-	return open == 1
-}
-
-// isBarred tells whether the peer serves others with that leaf first.
-func (l *link) isBarred(now time.Time, i int) bool {
-	until, known := l.barred[i]
-	if known && !now.Before(until) {
-		delete(l.barred, i)
+// mayMove reports whether a request can be moved to a peer at all.
+func (m *Machine) mayMove(c candidate, to *link, endgame bool) bool {
+	a := c.ask
+	switch {
+	case !to.offers(m.now, a.leaf) || !to.d.fetch.need.has(a.leaf):
 		return false
+	case c.begun() && (!endgame || to.d.askedOf(a.leaf) > 1):
+		return false
+	case m.isIdle(to.r):
+		return a.heir == nil
 	}
-	return known
+	return m.now.Sub(a.Since) >= c.from.r.rtt()+savingMin // or it may have been sent at once
 }
 
-// relieve takes back from peers that serve others first what one would send that has
-// nothing to do. It is asked for when the other has said that it will not send it: so
-// nothing comes twice, but for what a slow peer has begun to send at the very end.
-func (m *Machine) relieve(d *dag) {
-	usual, _ := d.usual()
-	soonest := slices.SortedStableFunc(slices.Values(d.links), func(a, b *link) int { return cmp.Compare(a.finish(), b.finish()) })
-	for _, l := range soonest {
-		if l.inherits == heirsMax || !l.room() || !l.r.near && m.atLimit() {
-			continue // nor would another be faster if the limit is what makes them slow
-		}
-		if l.r.got == 0 && usual > 0 && !(m.isIdle(l.r) && d.mayTry()) {
-			continue // nobody knows whether it would
-		}
-		switch from, a, begun := m.latest(l); {
-		case a == nil || begun && usual == 0: // nobody knows how long it takes
-		case begun:
-			m.forsake(from.r)
-			m.cancel(from, a)
-			m.ask(l, a.n)
-		default:
-			a.heir = l
-			l.inherits++
-			l.r.idle = time.Time{}
-			m.forsake(from.r)
-			m.cancel(from, a)
+// stealCost estimates how long the peer would take for one more stolen leaf, the cancel included.
+func (m *Machine) stealCost(l *link) time.Duration {
+	r, n := l.r, l.inherits+1
+	cost := l.cost(n)
+	if m.isIdle(r) { // it would send at full speed
+		if rate := cmp.Or(r.timing.rate, l.d.medianRate(), r.src.Window.Rate); rate > 0 {
+			cost = min(cost, r.rtt()+time.Duration(float64(n*l.d.fetch.leafSize)/rate*float64(time.Second)))
 		}
 	}
+	return cost + r.rtt() + savingMin
 }
 
-// mayTry tells whether a leaf may be entrusted to a peer that has sent nothing yet: as long as most
-// is to come, there is time to get it elsewhere, and a crowd has to find out who sends.
-func (d *dag) mayTry() bool { return 2*d.have.count() < len(d.leaves) }
+// isIdle reports whether the peer has just sent Idle and owes at most the leaf it is sending.
+func (m *Machine) isIdle(r *remote) bool { return r.asked <= 1 && m.now.Before(r.grant.idleUntil) }
 
-// latest is the leaf, of those that the peer has, that will come last from others, if it
-// is worth asking the peer. begun tells that it comes already.
-func (m *Machine) latest(to *link) (from *link, late *ask, begun bool) {
-	var at time.Duration
-	end, idle := to.d.fetch.allAsked(), m.isIdle(to.r)
-	size := (to.inherits + 1) * to.d.fetch.size
-	mine := to.r.finish(size)
-	if idle {
-		mine = min(mine, to.d.finishIdle(to.r, size))
-	}
-	mine += to.r.window.RTT + takeMin
-	for _, l := range to.d.links {
-		if l == to || !end && !idle && slices.ContainsFunc(l.asks, func(a *ask) bool { return a.cancelled }) {
-			continue // one at a time
-		}
-		ahead := -l.r.partial
-		for k, a := range l.asks {
-			ahead += a.size
-			gone := m.now.Sub(a.since)
-			if !to.has.has(a.n) || to.isBarred(m.now, a.n) || !to.d.fetch.need.has(a.n) {
-				continue
-			}
-			if idle && a.heir != nil || !idle && gone < l.r.window.RTT+takeMin {
-				continue // others get it already, or it may have been sent at once
-			}
-			comes := a.cancelled || k == 0 && l.r.partial > 0
-			if comes && (!end || to.d.askedOf(a.n) > 1) {
-				continue
-			}
-			left := l.r.window.Finish(max(0, ahead))
-			if l.r.partial == 0 { // it serves others first
-				left += gone
-			}
-			least := mine
-			if comes {
-				least *= 2
-			}
-			if comes && (l.r.got > 0 || k == 0 && l.r.partial > 0) && to.d.fetch.left > copiesLeft {
-				least *= 4 // it keeps its word
-			}
-			if left > least && left > at {
-				from, late, at, begun = l, a, left, comes
-			}
+// medianRate returns the median of the peers' rates within a leaf, or 0 if none is known.
+func (d *dag) medianRate() float64 {
+	var rates []float64
+	for _, l := range d.links {
+		if l.r.timing.rate > 0 {
+			rates = append(rates, l.r.timing.rate)
 		}
 	}
-	return from, late, begun
-}
-
-// allAsked tells whether every leaf that is needed is asked for.
-func (f *fetch) allAsked() bool {
-	for k, w := range f.need {
-		for free := w &^ f.busy[k]; free != 0; free &= free - 1 {
-			if f.near(k*64 + trailing(free)) {
-				return false
-			}
-		}
+	if len(rates) == 0 {
+		return 0
 	}
-	return true
+	slices.Sort(rates)
+	return rates[len(rates)/2]
 }

@@ -2,7 +2,6 @@ package swarm
 
 import (
 	"slices"
-	"time"
 
 	"github.com/ipfs/go-cid"
 
@@ -21,27 +20,33 @@ const (
 	channelsMax = 256
 )
 
-// dag is a DAG that is fetched, or served, or both.
+// dag is a DAG that is fetched, served, or both.
 type dag struct {
-	root   cid.Cid
-	state  dagState
+	root  cid.Cid
+	state dagState
+	load  load
+
 	leaves []cid.Cid
 	number map[cid.Cid]int
 	nodes  int
-	// missing is the first node that the store has not got, while not all are there.
-	missing cid.Cid
-	came    bool   // it has come since
-	have    leaves // the store holds these
-	stock   upload.Stock
-	links   []*link  // oldest first
-	takers  []*taker // the same
-	fetch   *fetch   // nil if nobody wants it
-	eager   bool     // in Machine.eager
-	pushed  []int    // leaves that came before the store was asked what it has
-	late    []Sized  // blocks that the store got while it was being asked
-	retry   alarm.Alarm
-	seq     uint64 // of its last use
-	turn    uint64 // when a leaf of it was asked for last
+	have   leaves // in the store
+	stock  upload.Stock
+
+	links  []*link  // oldest first
+	takers []*taker // oldest first
+	fetch  *fetch   // nil if nobody here wants it
+	dirty  bool     // in Machine.dirtyDAGs
+	retry  alarm.Alarm
+	seq    uint64 // of its last use
+	turn   uint64 // Machine.turns at its last request
+}
+
+// load is what has to be remembered around a Load.
+type load struct {
+	missing   cid.Cid // the node at which the last one stopped
+	unblocked bool    // that node has been stored since
+	pushed    []int   // leaves that arrived during it
+	late      []Sized // blocks that were stored during it
 }
 
 type dagState uint8
@@ -64,8 +69,8 @@ func (m *Machine) dag(root cid.Cid) *dag {
 	return d
 }
 
-// load has the store asked for the DAG.
-func (m *Machine) load(d *dag, leaves []cid.Cid) {
+// becomeLoading asks the store what it has of the DAG.
+func (m *Machine) becomeLoading(d *dag, leaves []cid.Cid) {
 	d.state = dagLoading
 	m.do(Load{Root: d.root, Leaves: leaves, Nodes: d.nodes})
 }
@@ -76,55 +81,55 @@ func (m *Machine) loaded(e Loaded) {
 		return
 	}
 	if e.Err != nil {
-		m.notLoaded(d, e.Missing)
+		m.becomeAsked(d, e.Missing)
 		return
 	}
-	m.know(d, e.Index)
+	m.becomeKnown(d, e.Index)
 	m.prune()
 }
 
-// notLoaded takes note that the store has not all nodes of the DAG.
-func (m *Machine) notLoaded(d *dag, missing cid.Cid) {
-	d.came = slices.ContainsFunc(d.late, func(b Sized) bool { return b.Cid.Equals(missing) })
-	d.state, d.late, d.missing = dagAsked, nil, missing
+// becomeAsked turns to the peers, because the store lacks a node of the DAG.
+func (m *Machine) becomeAsked(d *dag, missing cid.Cid) {
+	d.load.unblocked = slices.ContainsFunc(d.load.late, func(b Sized) bool { return b.Cid.Equals(missing) })
+	d.state, d.load.late, d.load.missing = dagAsked, nil, missing
 	for _, l := range slices.Clone(d.links) {
 		switch {
-		case l.theirs.state != channelWaits:
 		case d.fetch == nil:
 			m.end(l, frame.EndUnknown)
-		case !l.waits:
-			l.waits = true
-			m.send(l.r, frame.Have{Channel: l.theirs.number})
+		case l.theirs.state == channelOpening:
+			m.becomeDeferred(l)
 		}
 	}
-	if d.fetch != nil && d.fetch.reloads {
-		d.fetch.reloads = false
-		m.do(Settled{IDs: slices.Clone(d.fetch.ids)})
+	if d.fetch != nil && d.fetch.verdict == verdictReloading {
+		m.becomeSettled(d.fetch, verdictUnknown)
 	}
 	m.seek(d)
 	m.prune()
 }
 
-// reload has the store asked again for a DAG of which nodes come from elsewhere, once that has
-// come which was missing, if others wait for them or for each other's leaves.
+// reload asks the store again once the missing node has arrived by name, if swarm peers are
+// waiting and none of them is sending the nodes.
 func (m *Machine) reload(d *dag) {
 	waits := func(l *link) bool {
-		return !l.r.guest && (l.theirs.state == channelWaits || l.mine.state == channelOpen)
+		return !l.r.bitswap && (l.theirs.isPending() || l.mine.state == channelOpen)
 	}
-	if d.came && d.state == dagAsked && d.fetch != nil && slices.ContainsFunc(d.links, waits) && !slices.ContainsFunc(d.links, (*link).owesNodes) {
-		d.came, d.fetch.reloads = false, d.fetch.settled
-		m.load(d, nil)
+	if d.load.unblocked && d.state == dagAsked && d.fetch != nil && slices.ContainsFunc(d.links, waits) && !slices.ContainsFunc(d.links, (*link).owesNodes) {
+		d.load.unblocked = false
+		if d.fetch.verdict == verdictUnknown {
+			d.fetch.verdict = verdictReloading
+		}
+		m.becomeLoading(d, nil)
 	}
 }
 
-// keep notes a leaf that is here. An empty one counts as a byte: somebody waits for it too.
+// keep records a leaf that the store has.
 func (d *dag) keep(i, size int) {
 	d.have.add(i)
 	d.stock.Put(i, size)
 }
 
-// know takes the leaves of a DAG.
-func (m *Machine) know(d *dag, x Index) {
+// becomeKnown takes the DAG's leaves and answers the peers that waited for them.
+func (m *Machine) becomeKnown(d *dag, x Index) {
 	n := len(x.Leaves)
 	d.state = dagKnown
 	d.leaves, d.nodes = x.Leaves, x.Nodes
@@ -136,14 +141,13 @@ func (m *Machine) know(d *dag, x Index) {
 			d.keep(i, x.Sizes[i])
 		}
 	}
-	for _, b := range d.late {
+	for _, b := range d.load.late {
 		if i, ok := d.number[b.Cid]; ok {
 			d.keep(i, b.Size)
 		}
 	}
-	d.late = nil
+	d.load.late = nil
 	if d.fetch != nil {
-		d.fetch.reloads = false
 		d.fetch.begin(d)
 	}
 	for _, l := range slices.Clone(d.links) {
@@ -151,17 +155,17 @@ func (m *Machine) know(d *dag, x Index) {
 	}
 	if d.fetch != nil {
 		for _, l := range d.links {
-			if l.nodes && l.later { // it need not send them any more
+			if l.mine.nodes == nodesDeferred { // it need not send them any more
 				m.close(l)
 			}
-			m.begun(l)
+			m.expectPushed(l)
 		}
 	}
 	m.seek(d)
 }
 
-// Leaves are those of a DAG by their numbers, nil if they are not known. The caller must
-// not change them.
+// Leaves returns the leaves of a DAG by number, or nil if they are not known. The caller must not
+// modify them.
 func (m *Machine) Leaves(root cid.Cid) []cid.Cid {
 	if d := m.dags[root]; d != nil {
 		return d.leaves
@@ -169,7 +173,7 @@ func (m *Machine) Leaves(root cid.Cid) []cid.Cid {
 	return nil
 }
 
-// Number is that of a leaf of a DAG.
+// Number returns the number of a leaf within a DAG.
 func (m *Machine) Number(root, leaf cid.Cid) (int, bool) {
 	if d := m.dags[root]; d != nil {
 		i, ok := d.number[leaf]
@@ -178,7 +182,7 @@ func (m *Machine) Number(root, leaf cid.Cid) (int, bool) {
 	return 0, false
 }
 
-// Shared tells of which DAG that peers share here a leaf is that the store has.
+// Shared finds a stored leaf in a DAG that is being exchanged with swarm peers.
 func (m *Machine) Shared(leaf cid.Cid) (root cid.Cid, number int, ok bool) {
 	var best *dag
 	for _, d := range m.dags {
@@ -199,109 +203,25 @@ func (m *Machine) Needs(root cid.Cid, leaf int) bool {
 	return d != nil && d.state == dagKnown && d.fetch != nil && d.fetch.need.has(leaf)
 }
 
-// seek asks peers that can be asked, and sees to it that those who cannot are later.
-func (m *Machine) seek(d *dag) {
-	if d.fetch == nil {
-		return
-	}
-	m.reload(d)
-	m.seekNodes(d)
-	m.seekLeaves(d)
-	m.touch(d)
-	m.settle(d)
-	m.seekAgain(d)
-}
-
-// seekAgain sees to it that peers are asked when they can be that cannot be now.
-func (m *Machine) seekAgain(d *dag) {
-	var next time.Time
-	sooner := func(at time.Time) {
-		if at.After(m.now) && (next.IsZero() || at.Before(next)) {
-			next = at
-		}
-	}
-	for _, l := range d.links {
-		if l.mine.state == channelNone {
-			sooner(l.refused)
-		}
-		for _, until := range l.barred {
-			sooner(until)
-		}
-	}
-	if !next.IsZero() {
-		m.alarms.Set(&d.retry, next)
-	}
-}
-
-// learn takes what is known of a link now that the leaves are.
+// learn applies what a peer said before the DAG was known.
 func (m *Machine) learn(l *link) {
 	l.has = newLeaves(len(l.d.leaves))
 	early := l.early
 	l.early = nil
-	m.has(l, early)
-	if l.theirs.state == channelWaits {
+	m.addLeaves(l, early)
+	if l.theirs.isPending() {
 		m.admit(l)
 	}
 }
 
-// has notes that the peer has leaves. It returns false if there are no such leaves.
-func (m *Machine) has(l *link, list []frame.Range) bool {
-	d, fresh := l.d, false
-	for _, r := range list {
-		if r.First+r.Count > len(d.leaves) {
-			return false
-		}
-		for i := r.First; i < r.First+r.Count; i++ {
-			if l.has.has(i) || !l.believed(i) {
-				continue
-			}
-			fresh = true
-			if d.fetch != nil && d.stock.Holders(i) == 0 && !d.have.has(i) && l.theirs.state != channelNone && l.vain[i] == 0 {
-				d.fetch.appeared = m.now
-			}
-			l.has.add(i)
-			d.stock.AddHolder(i)
-			l.took(i)
-			if d.stock.Holders(i) <= freshMax {
-				l.fresh = i
-			}
-			if d.stock.Holders(i) == 2 {
-				for _, o := range d.links {
-					o.queue.PassedOn(i)
-				}
-			}
-		}
-	}
-	if fresh {
-		if d.fetch != nil {
-			d.fetch.gained = m.now
-		}
-		m.touch(d)
-	}
-	return true
-}
-
-// believed tells whether the peer has a leaf if it says so.
-func (l *link) believed(i int) bool {
-	return l.vain[i] == 0 || l.vain[i] < vainMax && l.r.vain <= vainMax+l.r.got
-}
-
-// lost forgets that the peer has a leaf.
-func (m *Machine) lost(l *link, i int) {
-	if l.has != nil && l.has.has(i) {
-		l.has.remove(i)
-		l.d.stock.RemoveHolder(i)
-	}
-}
-
-// held takes blocks that the store has from now on.
+// held records newly stored blocks and announces them.
 func (m *Machine) held(blocks []Sized) {
 	for _, d := range m.inOrder() {
 		if d.state == dagLoading {
-			d.late = append(d.late, blocks...)
+			d.load.late = append(d.load.late, blocks...)
 		}
-		if d.state == dagAsked && slices.ContainsFunc(blocks, func(b Sized) bool { return b.Cid.Equals(d.missing) }) {
-			d.came = true
+		if d.state == dagAsked && slices.ContainsFunc(blocks, func(b Sized) bool { return b.Cid.Equals(d.load.missing) }) {
+			d.load.unblocked = true
 			m.reload(d)
 		}
 		if d.state != dagKnown {
@@ -317,21 +237,21 @@ func (m *Machine) held(blocks []Sized) {
 		}
 		if len(fresh) > 0 {
 			slices.Sort(fresh)
-			m.tell(d, rangesOf(fresh))
+			m.announce(d, rangesOf(fresh))
 			m.touch(d)
 			m.uploads.Restocked()
 		}
 	}
 }
 
-// tell announces leaves to all who have a channel, once to each.
-func (m *Machine) tell(d *dag, list []frame.Range) {
+// announce tells every peer with an open channel about new leaves.
+func (m *Machine) announce(d *dag, list []frame.Range) {
 	for _, l := range d.links {
 		switch {
 		case l.theirs.state == channelOpen:
 			m.send(l.r, frame.Have{Channel: l.theirs.number, Ranges: list})
 			l.r.up.RenewInvites()
-			if l.r.guest && l.mine.state == channelOpen {
+			if l.r.bitswap && l.mine.state == channelOpen {
 				m.send(l.r, frame.Got{Channel: l.mine.number, Ranges: list}) // it is asked whether it has them
 			}
 		case l.mine.state == channelOpen:
@@ -350,8 +270,8 @@ func (m *Machine) inOrder() []*dag {
 	return list
 }
 
-// prune forgets DAGs that nobody fetches and, if there are too many, those that only
-// strangers ask for.
+// prune forgets DAGs that are not being fetched: those that are unknown, and the least recently
+// used beyond the limits.
 func (m *Machine) prune() {
 	idle, sum := 0, 0
 	for _, d := range slices.Backward(m.inOrder()) {

@@ -49,9 +49,9 @@ type (
 		Peer peer.ID
 		RTT  time.Duration // 0 if unknown
 		Near bool          // what is exchanged with it is not limited
-		// Guest means that it speaks another protocol: it has leaves, and no nodes, and what
-		// it wants does not concern this machine.
-		Guest bool
+		// Bitswap means that it speaks only bitswap, and the driver translates. It exchanges
+		// leaves, but no nodes.
+		Bitswap bool
 	}
 	// PeerDown means that it no longer can. All it owes and is owed is void.
 	PeerDown struct{ Peer peer.ID }

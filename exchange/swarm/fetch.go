@@ -11,53 +11,41 @@ import (
 	"github.com/p2pnode/p2pnode/exchange/alarm"
 )
 
-// fetch is the part of a DAG that wants leaves.
+// fetch is the state of a DAG that is wanted here, shared by all Fetch events for it.
 type fetch struct {
-	ids    []uint64
-	start  cid.Cid        // the block that is the root
-	reads  map[uint64]int // how far those have come that read; -1: they read parts
-	asked  leaves         // that somebody waits for, or has, or soon will
-	need   leaves         // that have not come yet
-	busy   leaves         // of these, those that a peer is asked for
-	left   int            // how many have not come
-	urgent []wait         // that somebody waits for, by number: without the first who reads cannot go on
-	size   int            // bytes that a leaf is taken for
+	ids       []uint64
+	start     cid.Cid
+	reads     map[uint64]int // the leaf that each reader is at; -1 if it reads parts
+	providers []peer.ID      // said to have the DAG, connected or not
 
-	named []peer.ID // peers that are said to have the DAG, connected or not
+	need     leaves // not here yet
+	left     int    // how many those are
+	busy     leaves // needed and requested
+	hurried  leaves // ever named in a Hurry
+	urgent   []wait // awaited by a reader now, sorted by leaf
+	leafSize int    // estimated bytes
 
-	began   time.Time
-	settle  alarm.Alarm
-	settled bool   // whether anybody knows the DAG is known
-	knew    bool   // and somebody does
-	reloads bool   // but the store may know more than was said
-	lacked  leaves // that were said to be lacking
-	lack    alarm.Alarm
-	again   alarm.Alarm // see againTime
-	looked  time.Time   // when it was looked for those that no peer has
-	lacking time.Time   // since when there are some
-	gained  time.Time   // when a peer got one
-
-	appeared time.Time // when one did that was nowhere before
+	began    time.Time
+	verdict  verdict
+	settle   alarm.Alarm
+	review   alarm.Alarm // see reviewTime
+	shortage shortage
 }
 
-// wait is a leaf that somebody waits for.
+// wait is a leaf that a reader awaits.
 type wait struct {
-	n     int
+	leaf  int
 	since time.Time
 }
-
-// waitMin is how long somebody must have waited for a leaf, if many fetch the DAG, before it
-// is asked for sooner than what is rare: else all who read would ask the same peer for the
-// same, each time again.
-const waitMin = 500 * time.Millisecond
 
 // AheadSize is how far ahead of a reader leaves are fetched, in bytes.
 const AheadSize = 32 << 20
 
 const (
-	sizeUnknown = 256 << 10 // bytes that a leaf is taken for before any has come
-	sizeMin     = 64
-	urgentMax   = 1024
+	sizeUnknown  = 256 << 10 // bytes assumed for a leaf before any has arrived
+	sizeMin      = 64        // bytes assumed at least
+	urgentMax    = 1024      // leaves in fetch.urgent
+	providersMax = 256       // peers in fetch.providers
 )
 
 func (m *Machine) fetch(e Fetch) {
@@ -72,21 +60,21 @@ func (m *Machine) fetch(e Fetch) {
 		m.touch(d)
 		return
 	}
-	d.fetch = &fetch{ids: []uint64{e.ID}, start: e.Root, reads: make(map[uint64]int), size: sizeUnknown}
+	d.fetch = &fetch{ids: []uint64{e.ID}, start: e.Root, reads: make(map[uint64]int), leafSize: sizeUnknown}
 	if e.First.Defined() {
 		d.fetch.start = e.First
 	}
 	d.fetch.read(e)
 	d.fetch.began = m.now
 	d.fetch.settle.Fire = func() { m.settle(d) }
-	d.fetch.lack.Fire = func() { m.touch(d) }
-	d.fetch.again.Fire = func() { m.touch(d) }
+	d.fetch.shortage.rescan.Fire = func() { m.touch(d) }
+	d.fetch.review.Fire = func() { m.touch(d) }
 	switch d.state {
 	case dagKnown:
 		d.fetch.begin(d)
 		m.seek(d)
 	case dagAsked: // all of it may be here
-		m.load(d, nil)
+		m.becomeLoading(d, nil)
 	}
 }
 
@@ -99,21 +87,20 @@ func (f *fetch) read(e Fetch) {
 	}
 }
 
-// provider notes that a peer is said to have a DAG. If it says itself that it has not, that
-// holds for a while.
+// provider records that a peer is said to have a DAG. Its own recent refusal still counts.
 func (m *Machine) provider(e Provider) {
 	d := m.dags[e.Root]
-	if d == nil || d.fetch == nil || d.fetch.isNamed(e.Peer) || len(d.fetch.named) == namedMax {
+	if d == nil || d.fetch == nil || d.fetch.isProvider(e.Peer) || len(d.fetch.providers) == providersMax {
 		return
 	}
-	d.fetch.named = append(d.fetch.named, e.Peer)
+	d.fetch.providers = append(d.fetch.providers, e.Peer)
 	m.seek(d)
 }
 
-func (f *fetch) isNamed(id peer.ID) bool { return slices.Contains(f.named, id) }
+func (f *fetch) isProvider(id peer.ID) bool { return slices.Contains(f.providers, id) }
 
-// parts tells whether nobody wants more than parts.
-func (f *fetch) parts() bool {
+// wantsPartsOnly reports whether every Fetch has the order Parts.
+func (f *fetch) wantsPartsOnly() bool {
 	for _, at := range f.reads {
 		if at >= 0 {
 			return false
@@ -122,37 +109,37 @@ func (f *fetch) parts() bool {
 	return len(f.reads) == len(f.ids)
 }
 
-// toCome is how many leaves are to be fetched as far as is known.
+// toCome returns how many leaves are still known to be wanted.
 func (f *fetch) toCome() int {
-	if !f.parts() {
+	if !f.wantsPartsOnly() {
 		return f.left
 	}
 	n := 0
 	for k, w := range f.need {
-		n += bits.OnesCount64(w & f.asked[k])
+		n += bits.OnesCount64(w & f.hurried[k])
 	}
 	return n
 }
 
-// near tells whether a leaf is not too far ahead of all who read.
-func (f *fetch) near(i int) bool {
-	if len(f.reads) < len(f.ids) || f.asked.has(i) {
+// inReach reports whether a leaf may be requested yet: readers bound how far ahead to fetch.
+func (f *fetch) inReach(i int) bool {
+	if len(f.reads) < len(f.ids) || f.hurried.has(i) {
 		return true // somebody wants all, or this
 	}
 	for _, at := range f.reads {
-		if at >= 0 && at <= i && i < at+AheadSize/f.size {
+		if at >= 0 && at <= i && i < at+AheadSize/f.leafSize {
 			return true
 		}
 	}
 	return false
 }
 
-// isRead tells whether somebody reads, who is served before those who want all.
+// isRead reports whether the fetch has a reader, which gives it priority over bulk fetches.
 func (f *fetch) isRead() bool { return f != nil && len(f.reads) > 0 }
 
-// prefer takes back what peers that can be asked for leaves of d are asked for of DAGs that
-// nobody reads, but for what is on its way.
-func (m *Machine) prefer(d *dag) {
+// preempt makes room for a DAG that is being read, by cancelling its peers' bulk requests that
+// have not begun to arrive.
+func (m *Machine) preempt(d *dag) {
 	for _, l := range d.links {
 		if !l.serves() {
 			continue
@@ -162,7 +149,7 @@ func (m *Machine) prefer(d *dag) {
 				continue
 			}
 			for k, a := range slices.Clone(o.asks) {
-				if k > 0 || l.r.partial == 0 {
+				if k > 0 || l.r.src.Partial == 0 {
 					m.cancel(o, a)
 				}
 			}
@@ -173,20 +160,20 @@ func (m *Machine) prefer(d *dag) {
 // begin counts what has to be fetched.
 func (f *fetch) begin(d *dag) {
 	n := len(d.leaves)
-	f.need, f.busy, f.lacked, f.asked, f.left = newLeaves(n), newLeaves(n), newLeaves(n), newLeaves(n), 0
+	f.need, f.busy, f.shortage.handedOver, f.hurried, f.left = newLeaves(n), newLeaves(n), newLeaves(n), newLeaves(n), 0
 	for i := range n {
 		if !d.have.has(i) {
 			f.need.add(i)
 			f.left++
 		}
 	}
-	for _, i := range d.pushed {
+	for _, i := range d.load.pushed {
 		if f.need.has(i) {
 			f.need.remove(i)
 			f.left--
 		}
 	}
-	d.pushed = nil
+	d.load.pushed = nil
 }
 
 func (m *Machine) leave(id uint64) {
@@ -201,24 +188,22 @@ func (m *Machine) leave(id uint64) {
 		return
 	}
 	for _, l := range slices.Clone(d.links) {
-		for _, a := range slices.Clone(l.asks) {
-			m.cancel(l, a)
-		}
+		m.cancelAll(l)
 		m.close(l)
 	}
-	m.alarms.Stop(&d.fetch.lack)
-	m.alarms.Stop(&d.fetch.again)
+	m.alarms.Stop(&d.fetch.shortage.rescan)
+	m.alarms.Stop(&d.fetch.review)
 	m.alarms.Stop(&d.fetch.settle)
 	d.fetch = nil
 	for _, l := range slices.Clone(d.links) {
-		if l.theirs.state == channelNone {
+		if l.theirs.state == channelClosed {
 			m.unlink(l)
 		}
 	}
 	m.prune()
 }
 
-// Info is how a fetch does.
+// Info is the progress of a fetch.
 type Info struct {
 	// Leaves are those of the DAG, once it is known, or those of the parts that are read,
 	// and Needed those of them that are not here.
@@ -234,21 +219,21 @@ type Asked struct {
 	Rate   float64 // bytes/s at which it delivers, on all channels
 }
 
-// Info tells how a fetch does; ok is false if there is none of that ID.
+// Info returns the progress of a fetch. ok is false if there is none with that ID.
 func (m *Machine) Info(id uint64) (x Info, ok bool) {
 	d := m.fetches[id]
 	if d == nil {
 		return x, false
 	}
 	x.Leaves, x.Needed = len(d.leaves), d.fetch.toCome()
-	if d.fetch.parts() {
-		x.Leaves = d.fetch.asked.count()
+	if d.fetch.wantsPartsOnly() {
+		x.Leaves = d.fetch.hurried.count()
 	}
 	for _, l := range d.links {
 		if len(l.asks) > 0 {
-			x.Asks = append(x.Asks, Asked{l.r.id, len(l.asks), l.r.window.Rate})
+			x.Asks = append(x.Asks, Asked{l.r.id, len(l.asks), l.r.src.Window.Rate})
 		}
-		if l.has != nil && !l.has.empty() || l.knows {
+		if l.has != nil && !l.has.empty() || l.mine.peer == peerKnows {
 			x.Peers++
 		}
 	}
@@ -263,7 +248,7 @@ func (m *Machine) hurry(e Hurry) {
 	for _, c := range e.Cids {
 		i, ok := d.number[c]
 		if ok {
-			d.fetch.asked.add(i)
+			d.fetch.hurried.add(i)
 		}
 		if e.Soon {
 			continue
@@ -276,9 +261,9 @@ func (m *Machine) hurry(e Hurry) {
 		}
 	}
 	if d.fetch.isRead() && !e.Soon {
-		m.prefer(d)
+		m.preempt(d)
 	}
-	if !e.Soon || d.fetch.parts() {
+	if !e.Soon || d.fetch.wantsPartsOnly() {
 		m.touch(d)
 	}
 }
@@ -299,7 +284,7 @@ func (f *fetch) isUrgent(i int) bool {
 }
 
 func (f *fetch) findUrgent(i int) (int, bool) {
-	return slices.BinarySearchFunc(f.urgent, i, func(w wait, i int) int { return w.n - i })
+	return slices.BinarySearchFunc(f.urgent, i, func(w wait, i int) int { return w.leaf - i })
 }
 
 // gain notes that a leaf need not be fetched any more.
@@ -318,7 +303,7 @@ func (m *Machine) gain(d *dag, i int) {
 	}
 	f.busy.remove(i)
 	for _, l := range d.links {
-		if a := l.byNumber(i); a != nil && !a.cancelled {
+		if a := l.byNumber(i); a != nil && !a.IsCancelled() {
 			m.cancel(l, a)
 		}
 	}

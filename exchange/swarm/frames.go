@@ -1,19 +1,18 @@
 package swarm
 
 import (
-	"slices"
-	"time"
-
 	"github.com/p2pnode/p2pnode/exchange/frame"
+	"github.com/p2pnode/p2pnode/exchange/internal/source"
 )
 
-// frames takes what a peer says.
+// frames handles what a peer's control stream said.
 func (m *Machine) frames(e Frames) {
 	r := m.peers[e.Peer]
 	if r == nil {
 		return
 	}
-	m.alive(r)
+	r.src.Heard(m.now)
+	m.watch(r)
 	for _, f := range e.Frames {
 		if !m.frame(r, f) {
 			m.do(Report{Peer: r.id, Fault: FaultFrame})
@@ -25,8 +24,8 @@ func (m *Machine) frames(e Frames) {
 	m.watch(r)
 }
 
-// frame takes one. It returns false if that makes no sense. Those about a channel that is
-// over may have crossed its end.
+// frame handles one frame, and returns false if it is invalid. Frames for a closed channel are
+// ignored, since they may have crossed the close.
 func (m *Machine) frame(r *remote, f frame.Frame) bool {
 	switch f := f.(type) {
 	case frame.Open:
@@ -46,19 +45,15 @@ func (m *Machine) frame(r *remote, f frame.Frame) bool {
 	case frame.End:
 		return m.onMine(r, f.Channel, func(l *link) bool { m.ended(l, f.Reason); return true })
 	case frame.Idle:
-		r.idle = m.now
-		m.roomy(r)
+		r.grant.idleUntil = m.now.Add(idleTime)
+		m.touchLinks(r)
 		return true
 	case frame.Allow:
-		switch r.allow = f.Size; {
-		case f.Size > 0:
-			r.choked = time.Time{}
-		case r.choked.IsZero():
-			r.choked = m.now
+		if f.Size <= 0 && !r.grant.isChoked() {
+			r.grant.chokedAt = m.now
 		}
-		for _, l := range r.links {
-			m.touch(l.d)
-		}
+		r.grant.size = f.Size
+		m.touchLinks(r)
 		return true
 	}
 	return false
@@ -78,54 +73,56 @@ func (m *Machine) onMine(r *remote, number uint32, do func(*link) bool) bool {
 	return true
 }
 
-// having takes what a peer says that it has.
+// having handles a Have. It returns false if the frame is invalid.
 func (m *Machine) having(l *link, list []frame.Range) bool {
-	// The first is empty if the peer does not know the leaves yet, the second if it has none.
-	l.knows = len(list) > 0 || l.told
-	l.told = true
-	if m.answer(l); l.d.state == dagKnown {
-		m.seekLeaves(l.d) // guests too, now that it is shared
+	// A first empty Have means "I do not know the leaves yet", a second "I have none".
+	if len(list) == 0 && l.mine.peer == peerUnheard {
+		l.mine.peer = peerSeeks
+	} else {
+		l.mine.peer = peerKnows
 	}
-	if l.nodes && len(list) == 0 && l.d.state == dagAsked {
-		l.later = true
+	m.becomeOpen(l)
+	if l.d.state == dagKnown {
+		m.seekLeaves(l.d) // now that it is shared, bitswap peers qualify
+		return m.announced(l, list)
+	}
+	if l.mine.nodes != nodesUnasked && len(list) == 0 && l.d.state == dagAsked {
+		l.mine.nodes = nodesDeferred
 		m.seek(l.d)
 	}
-	if l.has == nil {
-		if len(l.early)+len(list) > earlyMax {
-			return false
-		}
-		l.early = append(l.early, list...)
-		if l.knows {
-			m.seek(l.d)
-		} else {
-			m.settle(l.d)
-		}
-		return true
+	if len(l.early)+len(list) > frame.RangesMax {
+		return false
 	}
-	return m.announced(l, list)
+	l.early = append(l.early, list...)
+	if l.mine.peer == peerKnows {
+		m.seek(l.d)
+	} else {
+		m.settle(l.d)
+	}
+	return true
 }
 
-// answer notes that the peer has answered an Open.
-func (m *Machine) answer(l *link) {
-	if l.mine.state == channelAsked {
+// becomeOpen records that the peer has answered our Open.
+func (m *Machine) becomeOpen(l *link) {
+	if l.mine.state == channelOpening {
 		l.mine.state = channelOpen
-		if !l.walks { // the answer to an Open waits for nothing but the store
-			l.r.window.RoundTrip(m.now.Sub(l.walked))
+		if !l.mine.walking { // the answer to an Open waits for nothing but the store
+			l.r.src.Window.RoundTrip(m.now.Sub(l.mine.activeAt))
 		}
 	}
 }
 
-// ended takes the end of a channel that this side has opened.
+// ended handles an End of our channel.
 func (m *Machine) ended(l *link, reason frame.EndReason) {
-	l.mine, l.nodes = channel{}, false
-	l.refused = m.now.Add(m.jitter(refuseTime))
+	l.mine.becomeClosed()
+	l.mine.reopenAt = m.now.Add(source.Jitter(m.rng, refuseTime))
 	m.takeBackAll(l)
 	d := l.d
 	if reason == frame.EndWrong {
-		l.r.faults++
+		l.r.record.faults++
 	}
-	if l.theirs.state == channelNone {
-		// What is left of the link is only that it is not to be opened again soon.
+	if l.theirs.state == channelClosed {
+		// The link remains only to remember the refusal.
 		l.early = nil
 	}
 	m.seek(d)
@@ -135,7 +132,7 @@ func (m *Machine) ended(l *link, reason frame.EndReason) {
 func (m *Machine) walked(e Walked) {
 	if r := m.peers[e.Peer]; r != nil {
 		if l := r.byMine(e.Channel); l != nil {
-			l.walked, l.walks, l.overdue = m.now, true, false
+			l.mine.activeAt, l.mine.walking, l.mine.overdue = m.now, true, false
 			m.watch(r)
 		}
 	}
@@ -148,78 +145,35 @@ func (m *Machine) indexed(e Indexed) {
 		return
 	}
 	l := r.byMine(e.Channel)
-	if l == nil || !l.nodes || l.d.state != dagAsked {
+	if l == nil || l.mine.nodes == nodesUnasked || l.d.state != dagAsked {
 		return
 	}
-	m.useful(r)
+	m.progress(r)
 	if e.Err != nil {
 		m.do(Report{Peer: r.id, Fault: FaultNodes})
-		r.faults++
+		r.record.faults++
 		m.close(l)
-		l.refused = m.now.Add(refuseTime)
+		l.mine.reopenAt = m.now.Add(refuseTime)
 		m.seek(l.d)
 		return
 	}
-	m.answer(l)
+	m.becomeOpen(l)
 	d := l.d
 	d.leaves, d.nodes = e.Leaves, e.Nodes
-	l.pushed = min(e.Pushed, len(e.Leaves))
-	m.load(d, e.Leaves)
+	l.mine.pushed = min(e.Pushed, len(e.Leaves))
+	m.becomeLoading(d, e.Leaves)
 }
 
-// begun notes the leaves that a peer sends unasked.
-func (m *Machine) begun(l *link) {
-	if f := l.d.fetch; l.pushed > 0 { // all of them fit the credit
-		f.size = min(f.size, max(creditSize/l.pushed, sizeMin))
+// expectPushed records asks for the leaves that follow the nodes unrequested.
+func (m *Machine) expectPushed(l *link) {
+	if f := l.d.fetch; l.mine.pushed > 0 { // all of them fit the credit
+		f.leafSize = min(f.leafSize, max(creditSize/l.mine.pushed, sizeMin))
 	}
-	for i := range l.pushed {
+	for i := range l.mine.pushed {
 		if l.d.fetch.need.has(i) && !l.d.fetch.busy.has(i) {
 			m.ask(l, i)
 		}
 	}
-	l.asking = l.asking[:0] // it knows
-	l.pushed = 0
-}
-
-// send puts a frame into the next Send to r.
-func (m *Machine) send(r *remote, f frame.Frame) {
-	r.outbox = append(r.outbox, f)
-	m.mail(r)
-}
-
-// flush sends what has gathered.
-func (m *Machine) flush() {
-	for _, r := range m.mails {
-		r.mailed = false
-		if m.peers[r.id] != r || r.sending {
-			continue
-		}
-		for _, l := range r.links {
-			if len(l.asking) == 0 {
-				continue
-			}
-			slices.Sort(l.asking)
-			list := rangesOf(l.asking)
-			for part := range slices.Chunk(list, frame.RangesMax) {
-				r.outbox = append(r.outbox, frame.Request{Channel: l.mine.number, Ranges: part})
-			}
-			l.asking = l.asking[:0]
-		}
-		if len(r.outbox) > 0 {
-			r.sending = true
-			m.do(Send{Peer: r.id, Frames: r.outbox})
-			r.outbox = nil
-		}
-	}
-	clear(m.mails)
-	m.mails = m.mails[:0]
-}
-
-func (m *Machine) sent(e Sent) {
-	r := m.peers[e.Peer]
-	if r == nil {
-		return
-	}
-	r.sending = false
-	m.mail(r)
+	l.asking = l.asking[:0] // no Request is needed
+	l.mine.pushed = 0
 }

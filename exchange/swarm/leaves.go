@@ -1,7 +1,9 @@
 package swarm
 
 import (
+	"iter"
 	"math/bits"
+	"slices"
 
 	"github.com/p2pnode/p2pnode/exchange/frame"
 )
@@ -22,7 +24,7 @@ func (l leaves) count() (n int) {
 	return n
 }
 
-// lacks tells whether there is one in o that is not in l.
+// lacks reports whether o has a leaf that l does not.
 func (l leaves) lacks(o leaves) bool {
 	for i, w := range o {
 		if w&^l[i] != 0 {
@@ -32,7 +34,7 @@ func (l leaves) lacks(o leaves) bool {
 	return false
 }
 
-// ranges are the set as frames have it, at most most of them.
+// ranges returns the set's first n leaves as at most most ranges.
 func (l leaves) ranges(n, most int) (list []frame.Range) {
 	for i := 0; i < n && len(list) < most; i++ {
 		if i%64 == 0 && l[i/64] == 0 {
@@ -51,7 +53,7 @@ func (l leaves) ranges(n, most int) (list []frame.Range) {
 	return list
 }
 
-// rangesOf are numbers, which are in order, as frames have them.
+// rangesOf converts sorted numbers to ranges.
 func rangesOf(numbers []int) (list []frame.Range) {
 	for _, i := range numbers {
 		if k := len(list) - 1; k >= 0 && list[k].First+list[k].Count == i {
@@ -64,13 +66,16 @@ func rangesOf(numbers []int) (list []frame.Range) {
 }
 
 func (l leaves) empty() bool {
-	for _, w := range l {
-		if w != 0 {
-			return false
-		}
-	}
-	return true
+	return !slices.ContainsFunc(l, func(w uint64) bool { return w != 0 })
 }
 
-// trailing is the number of the lowest bit of a word that is not 0.
-func trailing(w uint64) int { return bits.TrailingZeros64(w) }
+// inWord yields the leaves whose bits are set in word number w of a set.
+func inWord(w int, word uint64) iter.Seq[int] {
+	return func(yield func(int) bool) {
+		for rest := word; rest != 0; rest &= rest - 1 {
+			if !yield(w*64 + bits.TrailingZeros64(rest)) {
+				return
+			}
+		}
+	}
+}

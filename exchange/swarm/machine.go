@@ -1,5 +1,7 @@
-// Package swarm decides how a DAG spreads among peers that know its leaves by number: whom
-// to ask for which, whom to serve first, and what to tell whom. It is a machine without
+// Package swarm is an inner part of the exchange, with no promise of a stable API.
+//
+// It decides how a DAG spreads among peers that know its leaves by number: which leaf to ask
+// of whom, and what to announce. It is a machine without
 // network, clock or goroutine, as exchange/swap is for blocks that are asked for by name.
 //
 // It moves no bytes and walks no DAG: a driver tells it what happened, with all blocks
@@ -12,13 +14,37 @@
 //	   ↑         │ miss, silence, the channel ends; or taken back for a faster peer
 //	   └─────────┘
 //
-// Invariants (Machine.Invariants tells whether they hold):
+// A DAG is in one of three states:
+//
+//	                         the store has all nodes
+//	Fetch, Open → Loading ───────────────────────────→ Known
+//	                │ ↑
+//	 one is missing │ │ a peer has sent the nodes, or the missing one was stored
+//	                ↓ │
+//	               Asked
+//
+// The verdict of its fetch tells the driver whether to ask for blocks by name instead:
+//
+//	Pending → Unknown ⇄ Reloading        and from each to Known, with the DAG
+//
+// A peer and a DAG share a link, with a channel in each direction. Either can close at any time:
+//
+//	theirs  Closed → Opening → (Deferred, while the DAG is Asked) → Open
+//	mine    Closed → Opening → Open
+//	        its nodes: Unasked, or Asked → (Deferred)
+//	        its peer:  Unheard → (Seeks) → Knows
+//
+// The states of a peer that we ask are in exchange/internal/source, and those of a peer that we
+// serve in exchange/internal/upload.
+//
+// Invariants (see Machine.Invariants):
 //  1. A leaf is asked of at most one peer, unless one has let its deadline pass.
 //  2. Every peer that owes something has a running deadline.
 //  3. What is asked of a peer fits its window, and what it allows, but for a few leaves.
 //  4. Nothing is announced that the store does not hold.
 //  5. Every leaf that a peer asks for gets one answer, a block or a miss.
 //  6. What is kept for a peer is bounded, and freed when it disconnects.
+//  7. The states of channels and of the verdict agree with that of their DAG.
 //
 // Sources: Legout, Urvoy-Keller and Michiardi, "Rarest first and choke algorithms are
 // enough" (IMC 2006); BEP 3 and BEP 16 of BitTorrent.
@@ -35,6 +61,7 @@ import (
 
 	"github.com/p2pnode/p2pnode/exchange/alarm"
 	"github.com/p2pnode/p2pnode/exchange/flow"
+	"github.com/p2pnode/p2pnode/exchange/internal/source"
 	"github.com/p2pnode/p2pnode/exchange/internal/upload"
 )
 
@@ -72,18 +99,18 @@ type Machine struct {
 	now time.Time
 	out []Action
 
-	peers   map[peer.ID]*remote
-	order   []*remote // oldest first: maps have no order that a seed could fix
-	dags    map[cid.Cid]*dag
-	fetches map[uint64]*dag
-	eager   []*dag    // in which something may be asked for before the Step ends
-	mails   []*remote // to whom something may be sent before the Step ends
-	alarms  alarm.Alarms
-	turns   uint64        // leaves that were asked for, ever
-	turn    time.Duration // that an answer to a Cancel has taken lately
-	seq     uint64
-	uploads *upload.Scheduler
-	stats   Stats
+	peers       map[peer.ID]*remote
+	order       []*remote // oldest first: maps have no order that a seed could fix
+	dags        map[cid.Cid]*dag
+	fetches     map[uint64]*dag
+	dirtyDAGs   []*dag    // to fill before the Step ends
+	dirtyPeers  []*remote // to flush before the Step ends
+	alarms      alarm.Alarms
+	turns       uint64 // leaves that were asked for, ever
+	cancelDelay source.CancelDelay
+	seq         uint64
+	uploads     *upload.Scheduler
+	stats       Stats
 }
 
 // New returns a machine that knows nobody.
@@ -128,10 +155,10 @@ func (m *Machine) Step(now time.Time, e Event) []Action {
 	m.out = m.out[:0]
 	m.alarms.Ring(now)
 	m.handle(e)
-	for len(m.eager) > 0 {
-		d := slices.MinFunc(m.eager, sooner)
-		m.eager = slices.DeleteFunc(m.eager, func(o *dag) bool { return o == d })
-		d.eager = false
+	for len(m.dirtyDAGs) > 0 {
+		d := slices.MinFunc(m.dirtyDAGs, sooner)
+		m.dirtyDAGs = slices.DeleteFunc(m.dirtyDAGs, func(o *dag) bool { return o == d })
+		d.dirty = false
 		m.fill(d)
 	}
 	m.uploads.Run()
@@ -186,8 +213,7 @@ func (m *Machine) nextSeq() uint64 {
 	return m.seq
 }
 
-// sooner says of which of two DAGs leaves are asked for first, if a peer has room for one: of
-// that which somebody reads, or else that which had its turn the longest ago.
+// sooner orders DAGs that compete for a peer: those being read first, then in turn.
 func sooner(a, b *dag) int {
 	if ra, rb := a.fetch.isRead(), b.fetch.isRead(); ra != rb {
 		if ra {
@@ -198,25 +224,17 @@ func sooner(a, b *dag) int {
 	return cmp.Compare(a.turn, b.turn)
 }
 
-// roomy has the peer asked for leaves of any DAG before the Step ends: it has room for more.
-func (m *Machine) roomy(r *remote) {
+// touchLinks touches every DAG of a peer that has room again.
+func (m *Machine) touchLinks(r *remote) {
 	for _, l := range r.links {
 		m.touch(l.d)
 	}
 }
 
-// touch has leaves of the DAG asked for before the Step ends.
+// touch schedules a fill of the DAG before the Step ends.
 func (m *Machine) touch(d *dag) {
-	if d.fetch != nil && !d.eager {
-		d.eager = true
-		m.eager = append(m.eager, d)
-	}
-}
-
-// mail has flush look at r before the Step ends.
-func (m *Machine) mail(r *remote) {
-	if !r.mailed {
-		r.mailed = true
-		m.mails = append(m.mails, r)
+	if d.fetch != nil && !d.dirty {
+		d.dirty = true
+		m.dirtyDAGs = append(m.dirtyDAGs, d)
 	}
 }

@@ -96,7 +96,7 @@ func (c *chaos) someLeaves() []frame.Range {
 }
 
 func (c *chaos) connect(i int) {
-	c.step(swarm.PeerUp{Peer: peer.ID(fmt.Sprint(i)), RTT: c.delay() / 20, Near: c.oneIn(5), Guest: i%5 == 3})
+	c.step(swarm.PeerUp{Peer: peer.ID(fmt.Sprint(i)), RTT: c.delay() / 20, Near: c.oneIn(5), Bitswap: i%5 == 3})
 }
 
 // disturb does something that the machine did not ask for.

@@ -7,98 +7,86 @@ import (
 	"github.com/p2pnode/p2pnode/exchange/frame"
 )
 
-// receiving takes notice of something that is on its way.
 func (m *Machine) receiving(e Receiving) {
 	r := m.peers[e.Peer]
 	if r == nil {
 		return
 	}
-	m.useful(r)
+	m.progress(r)
 	if r.asked > 0 {
-		if r.partial == 0 {
-			r.began, r.head = m.now, e.Size
+		if r.src.Partial == 0 {
+			r.timing.began, r.timing.head = m.now, e.Size
 		}
-		r.partial += e.Size
-		m.came(r, e.Size)
+		r.src.Receiving(m.now, e.Size)
 	}
 }
 
-// came notes that bytes have come that were asked for.
-func (m *Machine) came(r *remote, size int) {
-	r.window.Delivered(m.now, size)
-	if !r.near {
-		m.o.Appetite.Came(m.now, size)
-	}
-}
-
-// leaf takes a leaf.
 func (m *Machine) leaf(e Leaf) {
 	r := m.peers[e.Peer]
 	if r == nil {
 		return
 	}
 	l, size := r.byMine(e.Channel), e.Block.Size()
-	r.in += int64(size)
+	r.traffic.in += int64(size)
 	if l == nil || e.Number >= len(l.d.leaves) {
-		r.dup += int64(size)
-		m.stats.DupLeaves++
-		m.stats.DupBytes += int64(size)
+		m.countDuplicate(r, size)
 		return
 	}
 	d := l.d
-	if d.state == dagLoading { // pushed
-		m.stats.LeavesIn++
-		m.stats.BytesIn += int64(size)
-		d.pushed = append(d.pushed, e.Number)
+	if d.state == dagLoading {
+		d.load.pushed = append(d.load.pushed, e.Number)
 		m.deliver(d, e.Block, r)
 		return
 	}
-	if span := m.now.Sub(r.began); r.partial > 0 && span > 0 && size > r.head {
-		r.pace = float64(size-r.head) / span.Seconds()
-	}
-	known := min(r.partial, size)
-	r.partial -= known
-	m.came(r, size-known)
-	r.window.Counted()
-	if a := l.byNumber(e.Number); a != nil {
-		if len(l.asks) == 1 || l.asks[0] == a {
-			r.window.RoundTrip(m.now.Sub(a.since))
-		}
-		m.answered(l, a)
-		began := a.since
-		if r.arrived.After(began) { // it had others to send before
-			began = r.arrived
-		}
-		r.took = m.now.Sub(began)
-	}
-	r.arrived = m.now
-	if r.got++; r.got == 1 {
-		for _, o := range d.links {
-			m.watch(o.r) // who has sent nothing yet can be compared now
-		}
-	}
+	m.measure(l, e.Number, size)
 	r.up.Earn(m.now, size)
-	m.useful(r)
-	m.has(l, []frame.Range{{First: e.Number, Count: 1}})
+	m.progress(r)
+	m.addLeaves(l, []frame.Range{{First: e.Number, Count: 1}})
 	m.reclaim(l, e.Number)
 	m.touch(d)
 	if d.fetch == nil || !d.fetch.need.has(e.Number) {
-		r.dup += int64(size)
-		m.stats.DupLeaves++
-		m.stats.DupBytes += int64(size)
+		m.countDuplicate(r, size)
 		return
 	}
-	m.stats.LeavesIn++
-	m.stats.BytesIn += int64(size)
-	d.fetch.size = max((3*d.fetch.size+size)/4, sizeMin)
+	d.fetch.leafSize = max((3*d.fetch.leafSize+size)/4, sizeMin)
 	m.deliver(d, e.Block, r)
 	m.gain(d, e.Number)
 }
 
+// measure ends the ask for a leaf that has arrived, and updates the peer's rates and times.
+func (m *Machine) measure(l *link, leaf, size int) {
+	src, t := &l.r.src, &l.r.timing
+	if span := m.now.Sub(t.began); src.Partial > 0 && span > 0 && size > t.head {
+		t.rate = float64(size-t.head) / span.Seconds()
+	}
+	src.Delivered(m.now, size)
+	if a := l.byNumber(leaf); a != nil {
+		if l.asks[0] == a {
+			src.Window.RoundTrip(m.now.Sub(a.Since))
+		}
+		m.answered(l, a)
+		t.took = min(m.now.Sub(a.Since), m.now.Sub(t.arrived))
+	}
+	t.arrived = m.now
+	if src.Blocks() == 1 {
+		for _, o := range l.d.links {
+			m.watch(o.r) // new peers now have somebody to be compared with
+		}
+	}
+}
+
+func (m *Machine) countDuplicate(r *remote, size int) {
+	r.traffic.duplicate += int64(size)
+	m.stats.DupLeaves++
+	m.stats.DupBytes += int64(size)
+}
+
 func (m *Machine) deliver(d *dag, b block.Block, from *remote) {
+	m.stats.LeavesIn++
+	m.stats.BytesIn += int64(b.Size())
 	a := Deliver{Block: b, From: from.id}
 	if d.fetch != nil {
-		a.IDs = d.fetch.ids // of which a changed one is a new one, see leave
+		a.IDs = d.fetch.ids // safe to share: leave copies before it deletes
 	}
 	m.do(a)
 }
@@ -115,49 +103,43 @@ func (m *Machine) ban(r *remote) {
 	m.peerDown(r.id)
 }
 
-// barTime is how long a leaf is not asked of a peer that has sent for others.
-const barTime = 2 * time.Second
+const (
+	// barTime is how long a leaf is not requested from a peer that said to get it elsewhere.
+	barTime = 2 * time.Second
+	banTime = time.Hour
+)
 
-// turned takes a sample of how long an answer to a Cancel takes.
-func (m *Machine) turned(d time.Duration) {
-	if d < m.turn {
-		d = (7*m.turn + d) / 8
-	}
-	m.turn = min(d, turnMax)
-}
-
-// missed takes misses.
+// missed handles a Miss.
 func (m *Machine) missed(l *link, f frame.Miss) {
 	for _, g := range f.Ranges {
 		for i := g.First; i < g.First+g.Count; i++ {
-			a := l.byNumber(i)
-			if a == nil {
-				continue
+			if a := l.byNumber(i); a != nil {
+				m.missedAsk(l, a, f.Reason)
 			}
-			if a.cancelled && !a.told.IsZero() {
-				m.turned(m.now.Sub(a.told))
-				a.told = time.Time{}
-			}
-			switch f.Reason {
-			case frame.MissLate:
-				a.until = m.now.Add(max(lateTime, lateTimes*l.r.window.Finish(l.r.out)))
-				a.disinherit()
-				continue
-			case frame.MissGone:
-				l.vain[i]++
-				l.r.vain++
-				m.lost(l, i)
-			case frame.MissElsewhere:
-				l.barred[i] = m.now.Add(barTime)
-				if l.vain[i]++; l.vain[i] >= vainMax {
-					m.lost(l, i)
-				}
-			}
-			m.takeBack(l, a)
 		}
 	}
 	m.touch(l.d)
 	if f.Reason == frame.MissElsewhere && l.d.fetch != nil {
 		m.seekAgain(l.d)
 	}
+}
+
+func (m *Machine) missedAsk(l *link, a *ask, reason frame.MissReason) {
+	m.cancelDelay.Answered(m.now, &a.Ask)
+	switch reason {
+	case frame.MissLate:
+		a.BecomeComing(m.now, &l.r.src)
+		a.disinherit()
+		return
+	case frame.MissGone:
+		l.denials[a.leaf]++
+		l.r.record.denials++
+		l.removeLeaf(a.leaf)
+	case frame.MissElsewhere:
+		l.barred[a.leaf] = m.now.Add(barTime)
+		if l.denials[a.leaf]++; l.denials[a.leaf] >= denialsMax {
+			l.removeLeaf(a.leaf)
+		}
+	}
+	m.takeBack(l, a)
 }

@@ -7,23 +7,23 @@ import (
 	"github.com/libp2p/go-libp2p/core/peer"
 )
 
-// takersMax is of how many peers it is remembered how far they are with a DAG. The first make room.
+// takersMax is how many peers' progress is remembered for a DAG. The oldest make room.
 const takersMax = 128
 
-// taker is a peer that fetches a DAG from this side, among others, or has. It outlives the link.
+// taker is the progress of a peer that fetches a DAG from us. It outlives the link.
 type taker struct {
 	id  peer.ID
 	has leaves // as it says, or as they were sent
 }
 
-// Receiver is how far a peer is that fetches a DAG.
+// Receiver is the progress of a peer that fetches a DAG.
 type Receiver struct {
 	Peer   peer.ID
 	Leaves int // that it has
 	Of     int // leaves of the DAG
 }
 
-// Receivers are the peers that fetch a DAG from this side, and those that have lately.
+// Receivers lists the peers that fetch a DAG from us, or lately did.
 func (m *Machine) Receivers(root cid.Cid) (list []Receiver) {
 	d := m.dags[root]
 	if d == nil {
@@ -59,7 +59,8 @@ func (l *link) took(i int) {
 	}
 }
 
-// Elsewhere is how many leaves of a DAG those have who fetch it and are connected, together, and how many it has.
+// Elsewhere returns how many leaves of a DAG its connected receivers have between them, and how
+// many there are.
 func (m *Machine) Elsewhere(root cid.Cid) (have, of int) {
 	d := m.dags[root]
 	if d == nil {
@@ -73,9 +74,9 @@ func (m *Machine) Elsewhere(root cid.Cid) (have, of int) {
 		}
 		var has leaves
 		switch l := r.about(d); {
-		case l != nil && !r.guest:
+		case l != nil && !r.bitswap:
 			has = l.has // what was only sent is lost if this side leaves now
-		case l != nil, t.has.count() == len(d.leaves): // guests confirm nothing, nor does a peer that is done
+		case l != nil, t.has.count() == len(d.leaves): // bitswap peers confirm nothing, nor does a peer that is done
 			has = t.has
 		}
 		for k, w := range has {

@@ -64,7 +64,7 @@ func (m *Machine) serveNodes(l *link) {
 	d, r, pushed := l.d, l.r, 0
 	alone := !slices.ContainsFunc(m.order, func(o *remote) bool { return o != r && o.channels() > 0 })
 	if alone || d.stock.IsSmall() {
-		credit := l.open.Credit
+		credit := l.theirs.open.Credit
 		for pushed < min(len(d.leaves), frame.RequestedMax) && d.have.has(pushed) && d.stock.Size(pushed) <= credit {
 			credit -= d.stock.Size(pushed)
 			l.queue.Add(pushed)
@@ -73,7 +73,7 @@ func (m *Machine) serveNodes(l *link) {
 	}
 	seq := m.nextSeq()
 	r.writes = append(r.writes, write{seq: seq, link: l, reply: m.uploads.BeginNodes(l.queue), nodes: true})
-	m.do(ServeNodes{Peer: r.id, Seq: seq, Channel: l.theirs.number, Root: d.root, From: l.open.From, Pushed: pushed})
+	m.do(ServeNodes{Peer: r.id, Seq: seq, Channel: l.theirs.number, Root: d.root, From: l.theirs.open.From, Pushed: pushed})
 }
 
 // requested handles a Request. It returns false if the DAG has no such leaves.
@@ -122,10 +122,10 @@ func (m *Machine) miss(l *link, reason frame.MissReason, numbers []int) {
 // announced handles the leaves of a Have or a Got, which also acknowledge our replies. It returns
 // false if the DAG has no such leaves.
 func (m *Machine) announced(l *link, list []frame.Range) bool {
-	if !m.has(l, list) {
+	if !m.addLeaves(l, list) {
 		return false
 	}
-	m.uploads.Acknowledge(l.queue, l.has.has, l.r.window.RTT)
+	m.uploads.Acknowledge(l.queue, l.has.has, l.r.rtt())
 	return true
 }
 
@@ -147,7 +147,7 @@ func (m *Machine) served(e Served) {
 		for _, i := range rest {
 			l.took(i)
 		}
-		r.bytesOut += int64(e.Size)
+		r.traffic.out += int64(e.Size)
 		m.stats.BytesOut += int64(e.Size)
 		m.stats.LeavesOut += int64(unacked - len(e.Missing))
 	}

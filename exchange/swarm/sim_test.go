@@ -152,8 +152,8 @@ func (s *sim) connect(a, b *node) {
 	}
 	a.conns[b] = &conn{to: b, open: make(map[uint32]bool)}
 	b.conns[a] = &conn{to: a, open: make(map[uint32]bool)}
-	a.step(swarm.PeerUp{Peer: b.id, RTT: (a.rtt + b.rtt) / 2, Guest: b.guest})
-	b.step(swarm.PeerUp{Peer: a.id, RTT: (a.rtt + b.rtt) / 2, Guest: a.guest})
+	a.step(swarm.PeerUp{Peer: b.id, RTT: (a.rtt + b.rtt) / 2, Bitswap: b.guest})
+	b.step(swarm.PeerUp{Peer: a.id, RTT: (a.rtt + b.rtt) / 2, Bitswap: a.guest})
 }
 
 func (s *sim) disconnect(a, b *node) {

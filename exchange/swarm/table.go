@@ -28,9 +28,9 @@ func (m *Machine) Table() []PeerStats {
 	t := make([]PeerStats, len(m.order))
 	for i, r := range m.order {
 		t[i] = PeerStats{
-			Peer: r.id, BytesIn: r.in, BytesDup: r.dup, BytesOut: r.bytesOut,
-			Rate: r.window.Rate, RTT: r.window.RTT, Asked: r.out, Queued: r.up.Queued(),
-			Chokes: r.allow <= 0, Choked: r.up.State() == upload.Choked, Stalled: !r.stalled.IsZero(),
+			Peer: r.id, BytesIn: r.traffic.in, BytesDup: r.traffic.duplicate, BytesOut: r.traffic.out,
+			Rate: r.src.Window.Rate, RTT: r.rtt(), Asked: r.src.Pending, Queued: r.up.Queued(),
+			Chokes: r.grant.isChoked(), Choked: r.up.State() == upload.Choked, Stalled: r.src.IsStalled(),
 		}
 	}
 	return t

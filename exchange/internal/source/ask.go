@@ -1,0 +1,112 @@
+package source
+
+import (
+	"fmt"
+	"time"
+)
+
+const (
+	// A cancel has at least cancelTime and cancelTrips round trips to be answered, and up to
+	// cancelTimeMax while the peer is heard from.
+	cancelTime    = 250 * time.Millisecond
+	cancelTrips   = 3
+	cancelTimeMax = 2 * time.Second
+	// A block that is said to be on its way has at least comingTime to arrive, and comingFactor
+	// times what it should take.
+	comingTime   = time.Second
+	comingFactor = 3
+)
+
+// AskState is how far a request has come.
+type AskState uint8
+
+// The states of an ask.
+const (
+	Sent       AskState = iota // requested
+	Cancelling                 // cancelled; the peer has not answered that
+	Coming                     // cancelled too late; the block is on its way
+)
+
+// Ask is a request for one block. It starts as Sent.
+type Ask struct {
+	Size  int // estimated bytes
+	Since time.Time
+
+	state       AskState
+	cancelledAt time.Time
+	deadline    time.Time
+}
+
+// State returns the ask's state.
+func (a *Ask) State() AskState { return a.state }
+
+// IsCancelled reports whether the ask is Cancelling or Coming.
+func (a *Ask) IsCancelled() bool { return a.state != Sent }
+
+// Deadline returns when Expired should be called for a cancelled ask.
+func (a *Ask) Deadline() time.Time { return a.deadline }
+
+// BecomeCancelling records that a cancel goes to s.
+func (a *Ask) BecomeCancelling(now time.Time, s *Source, usual CancelDelay) {
+	a.state, a.cancelledAt = Cancelling, now
+	a.deadline = now.Add(max(cancelTime, cancelTrips*s.Window.RTT, 2*usual.estimate))
+}
+
+// BecomeComing records that s has answered "too late". That means nothing without a cancel.
+func (a *Ask) BecomeComing(now time.Time, s *Source) {
+	if a.IsCancelled() {
+		a.state, a.deadline = Coming, now.Add(max(comingTime, comingFactor*s.Finish(0)))
+	}
+}
+
+// Expired reports whether a cancelled ask should be given up. It first extends the deadline if s
+// is still sending the block, or is alive and may have other things to say first.
+func (a *Ask) Expired(now time.Time, s *Source) bool {
+	switch a.state {
+	case Sent:
+		return false
+	case Coming:
+		if at := s.progressAt.Add(comingTime); s.Partial > 0 && at.After(a.deadline) {
+			a.deadline = at
+		}
+	case Cancelling:
+		if !now.Before(a.deadline) && s.heardAt.After(a.cancelledAt) && now.Sub(a.cancelledAt) < cancelTimeMax {
+			a.deadline = now.Add(cancelTime)
+		}
+	}
+	return !now.Before(a.deadline)
+}
+
+// Check returns an error if an invariant of the package is broken.
+func (a *Ask) Check() error {
+	if a.IsCancelled() == a.deadline.IsZero() {
+		return fmt.Errorf("source 3: ask in state %d has deadline %v", a.state, a.deadline)
+	}
+	return nil
+}
+
+// CancelDelay estimates how long peers take to answer a cancel. It rises at once and falls
+// slowly. The zero value is ready.
+type CancelDelay struct{ estimate time.Duration }
+
+// Answered takes a sample from a miss for the ask.
+func (c *CancelDelay) Answered(now time.Time, a *Ask) {
+	if a.state == Cancelling {
+		c.sample(now.Sub(a.cancelledAt))
+	}
+}
+
+// Unanswered raises the estimate when a source that has delivered lets a cancel expire: answers
+// may all take longer than was thought.
+func (c *CancelDelay) Unanswered(a *Ask, s *Source) {
+	if a.state == Cancelling && s.blocks > 0 {
+		c.sample(c.estimate*3/2 + cancelTime/2)
+	}
+}
+
+func (c *CancelDelay) sample(d time.Duration) {
+	if d < c.estimate {
+		d = (7*c.estimate + d) / 8
+	}
+	c.estimate = min(d, cancelTimeMax)
+}

@@ -1,0 +1,76 @@
+package swarm
+
+import (
+	"math"
+	"time"
+)
+
+const (
+	// sampleMax is about how many leaves are compared to find the rarest.
+	sampleMax = 256
+	// urgentFirst is how many awaited leaves go before rare ones: a reader that reads ahead awaits many.
+	urgentFirst = 4
+	// urgentDelay is how long a leaf must be awaited, in a crowd, before it goes first. Otherwise all
+	// readers would keep asking the same peer for the same leaf.
+	urgentDelay = 500 * time.Millisecond
+)
+
+// nextLeaf returns the free leaf to request from a peer, or -1: one that a reader awaits, or else
+// the rarest. With only one peer all are equally rare, and they go in order.
+func (m *Machine) nextLeaf(l *link) int {
+	f, alone := l.d.fetch, l.d.hasOnePeer()
+	for _, w := range f.urgent[:min(len(f.urgent), urgentFirst)] {
+		if (alone || m.now.Sub(w.since) >= urgentDelay) && !f.busy.has(w.leaf) && l.offers(m.now, w.leaf) {
+			return w.leaf
+		}
+	}
+	if alone || len(l.has) == 0 {
+		return m.firstLeaf(l)
+	}
+	return m.rarestLeaf(l)
+}
+
+// free returns word w of the set of needed leaves that the peer has and nobody is asked for.
+func (l *link) free(w int) uint64 { return l.has[w] & l.d.fetch.need[w] &^ l.d.fetch.busy[w] }
+
+func (m *Machine) firstLeaf(l *link) int {
+	for w := range l.has {
+		for i := range inWord(w, l.free(w)) {
+			if !l.isBarred(m.now, i) && l.d.fetch.inReach(i) {
+				return i
+			}
+		}
+	}
+	return -1
+}
+
+// rarestLeaf samples from a random place and breaks ties at random, so that peers differ.
+func (m *Machine) rarestLeaf(l *link) int {
+	best, fewest, seen := -1, math.MaxInt, 0
+	start := m.rng.IntN(len(l.has))
+	for k := 0; k < len(l.has) && seen < sampleMax; k++ {
+		w := (start + k) % len(l.has)
+		for i := range inWord(w, l.free(w)) {
+			if l.isBarred(m.now, i) || !l.d.fetch.inReach(i) {
+				continue
+			}
+			seen++
+			if n := l.d.stock.Holders(i); n < fewest || n == fewest && m.rng.IntN(seen) == 0 {
+				best, fewest = i, n
+			}
+		}
+	}
+	return best
+}
+
+// allAsked reports whether every needed leaf within reach is requested: the endgame.
+func (f *fetch) allAsked() bool {
+	for w := range f.need {
+		for i := range inWord(w, f.need[w]&^f.busy[w]) {
+			if f.inReach(i) {
+				return false
+			}
+		}
+	}
+	return true
+}

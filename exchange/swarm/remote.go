@@ -1,0 +1,134 @@
+package swarm
+
+import (
+	"slices"
+	"time"
+
+	"github.com/libp2p/go-libp2p/core/peer"
+
+	"github.com/p2pnode/p2pnode/exchange/frame"
+	"github.com/p2pnode/p2pnode/exchange/internal/source"
+	"github.com/p2pnode/p2pnode/exchange/internal/upload"
+)
+
+// remote is a connected peer.
+type remote struct {
+	id          peer.ID
+	bitswap     bool    // the driver translates for it; it has no nodes to give
+	links       []*link // one for each DAG
+	lastChannel uint32
+	outbox      outbox
+	traffic     traffic
+
+	// Fetching from it.
+	src    source.Source
+	asked  int // leaves
+	grant  grant
+	timing timing
+	record record
+
+	// Serving it.
+	up     *upload.Peer
+	writes []write
+}
+
+// traffic counts bytes of leaves.
+type traffic struct{ in, duplicate, out int64 }
+
+// grant is what a peer lets us request.
+type grant struct {
+	size      int       // bytes
+	chokedAt  time.Time // when size last fell to zero
+	idleUntil time.Time // how long its last Idle is believed
+}
+
+func (g grant) isChoked() bool { return g.size <= 0 }
+
+// timing measures single leaves. The window's rate also includes our waits for a turn.
+type timing struct {
+	began   time.Time     // when the current leaf began to arrive
+	head    int           // bytes that arrived at that moment
+	rate    float64       // bytes/s within the last leaf; 0 if unknown
+	took    time.Duration // of the last leaf, from when it was next in line
+	arrived time.Time     // when the last leaf was complete
+}
+
+// record is what counts against a peer.
+type record struct {
+	faults  int
+	denials int // leaves that it announced and then did not have
+	// silence is how long a bitswap peer had sent nothing when a leaf was taken back from it.
+	// Any progress clears it.
+	silence time.Duration
+}
+
+// policy returns the timeouts for a peer. A busy swarm peer sends a keepalive every second;
+// bitswap has none, so there silence says less.
+func policy(bitswap bool) source.Policy {
+	p := source.Policy{PatienceMin: 4 * time.Second, PatienceTrips: 8, BackoffMin: 2 * time.Second, BackoffMax: 30 * time.Second}
+	if bitswap {
+		p.PatienceMin, p.PatienceTrips = upload.WaitMax, 0
+	}
+	return p
+}
+
+func (m *Machine) peerUp(e PeerUp) {
+	if r := m.peers[e.Peer]; r != nil {
+		r.locate(e)
+		return
+	}
+	r := &remote{id: e.Peer, bitswap: e.Bitswap, grant: grant{size: upload.AllowStart}}
+	// Start at random, so that frames left over from an earlier connection match no new channel.
+	r.lastChannel = uint32(m.rng.Int64N(frame.ChannelMax))
+	r.src = source.Make(policy(e.Bitswap), m.o.Appetite)
+	r.src.Timer.Fire = func() { m.checkDeadlines(r) }
+	r.up = m.uploads.Add(requester{m, r}, e.Bitswap)
+	r.locate(e)
+	m.peers[e.Peer] = r
+	m.order = append(m.order, r)
+	m.seekAll()
+}
+
+// locate records how far away the peer is.
+func (r *remote) locate(e PeerUp) {
+	r.src.Near, r.up.Near = e.Near, e.Near
+	r.src.Window.RoundTrip(e.RTT)
+}
+
+func (m *Machine) peerDown(id peer.ID) {
+	r := m.peers[id]
+	if r == nil {
+		return
+	}
+	delete(m.peers, id)
+	m.order = slices.DeleteFunc(m.order, func(o *remote) bool { return o == r })
+	m.alarms.Stop(&r.src.Timer)
+	m.uploads.Remove(r.up)
+	for _, l := range slices.Clone(r.links) {
+		if f := l.d.fetch; f != nil {
+			// A peer that moves from a relay to a direct connection is back before the next scan.
+			f.shortage.scannedAt = m.now
+		}
+		m.unlink(l)
+	}
+}
+
+func (r *remote) rtt() time.Duration { return r.src.Window.RTT }
+
+// owes reports whether anything is expected of the peer.
+func (r *remote) owes() bool { return r.asked > 0 || slices.ContainsFunc(r.links, (*link).owesAnswer) }
+
+// feedsReader reports whether the peer is asked for leaves of a DAG that is being read.
+func (r *remote) feedsReader() bool {
+	return slices.ContainsFunc(r.links, func(l *link) bool { return len(l.asks) > 0 && l.d.fetch.isRead() })
+}
+
+// noteSilence records how long a bitswap peer has sent nothing, as a leaf is taken back from it.
+func (r *remote) noteSilence(now time.Time) {
+	if r.bitswap {
+		r.record.silence = max(r.record.silence, now.Sub(r.src.ProgressAt()))
+	}
+}
+
+// isMute reports whether a bitswap peer has failed to send, so that its HAVEs cannot be relied on.
+func (r *remote) isMute() bool { return r.record.silence > 0 }

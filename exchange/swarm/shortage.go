@@ -1,0 +1,180 @@
+package swarm
+
+import (
+	"iter"
+	"slices"
+	"time"
+
+	"github.com/p2pnode/p2pnode/exchange/alarm"
+)
+
+// This file decides when leaves that no peer offers are handed over to be fetched by name.
+
+const (
+	// scanTime is the least time between two scans for such leaves.
+	scanTime = 100 * time.Millisecond
+	// They are awaited for graceTime while a peer has not said what it has, and for graceTimeCrowd
+	// while others fetch the DAG too. Any peer's gain restarts the wait, up to graceTimeMax.
+	graceTime      = time.Second
+	graceTimeCrowd = 5 * time.Second
+	graceTimeMax   = 2 * time.Minute
+	// chokedMax is how long a peer may choke us before its leaves stop counting. An honest peer
+	// unchokes everybody now and then.
+	chokedMax = 35 * time.Second
+	// hopeTime is how long after one leaf has newly appeared in the crowd another is expected to.
+	hopeTime = 35 * time.Second
+)
+
+// shortage tracks the needed leaves that no peer offers.
+type shortage struct {
+	handedOver leaves    // reported in a Lack
+	active     bool      // the last scan found others
+	since      time.Time // when it became active
+	scannedAt  time.Time
+	gainedAt   time.Time // when a peer last gained a leaf
+	appearedAt time.Time // when one last gained a leaf that nobody had
+	rescan     alarm.Alarm
+}
+
+// watchShortage scans for leaves that no peer offers, at most once in scanTime.
+func (m *Machine) watchShortage(d *dag) {
+	s := &d.fetch.shortage
+	if next := s.scannedAt.Add(scanTime); m.now.Before(next) {
+		if !s.rescan.IsSet() {
+			m.alarms.Set(&s.rescan, next)
+		}
+		return
+	}
+	s.scannedAt = m.now
+	for range m.unoffered(d) {
+		if !s.active {
+			s.active, s.since = true, m.now
+		}
+		m.handOver(d)
+		return
+	}
+	s.active = false
+	if slices.ContainsFunc(d.links, func(l *link) bool { return l.r.grant.isChoked() }) {
+		m.alarms.Set(&s.rescan, m.now.Add(graceTime)) // chokedMax may run out
+	} else {
+		m.alarms.Stop(&s.rescan)
+	}
+}
+
+// handOver reports the unoffered leaves in a Lack: all of them when the grace is over, and those
+// that a reader awaits after graceTimeCrowd at the latest.
+func (m *Machine) handOver(d *dag) {
+	f, s := d.fetch, &d.fetch.shortage
+	all := m.graceIsOver(d)
+	if !all && m.now.Sub(s.since) < graceTimeCrowd {
+		m.alarms.Set(&s.rescan, m.now.Add(graceTime))
+		return
+	}
+	lack, first := Lack{IDs: f.ids}, f.firstHurried()
+	for i := range m.unoffered(d) {
+		if !all && !f.isUrgent(i) {
+			m.alarms.Set(&s.rescan, m.now.Add(graceTime))
+			continue
+		}
+		s.handedOver.add(i)
+		lack.Cids = append(lack.Cids, d.leaves[i])
+		if i == first {
+			lack.First = d.leaves[i]
+		}
+	}
+	if len(lack.Cids) > 0 {
+		m.do(lack)
+	}
+}
+
+// graceIsOver reports whether no peer can be expected to offer the leaves soon.
+func (m *Machine) graceIsOver(d *dag) bool {
+	var grace time.Duration
+	for _, l := range d.links {
+		switch {
+		case l.theirs.state == channelOpen:
+			grace = graceTimeCrowd
+		case l.mine.state != channelClosed && l.mine.peer == peerUnheard:
+			grace = max(grace, graceTime)
+		}
+	}
+	s := &d.fetch.shortage
+	lasted := m.now.Sub(s.since)
+	return min(lasted, m.now.Sub(s.gainedAt)) >= grace || lasted >= graceTimeMax
+}
+
+// unoffered yields the needed leaves that are neither expected, offered nor handed over.
+func (m *Machine) unoffered(d *dag) iter.Seq[int] {
+	return func(yield func(int) bool) {
+		f, expected := d.fetch, d.expected()
+		for w := range f.need {
+			for i := range inWord(w, f.need[w]&^expected[w]&^f.shortage.handedOver[w]) {
+				if !m.isOffered(d, i) && !yield(i) {
+					return
+				}
+			}
+		}
+	}
+}
+
+// isOffered reports whether a peer that can be counted on has the leaf.
+func (m *Machine) isOffered(d *dag, i int) bool {
+	return d.stock.Holders(i) > 0 && slices.ContainsFunc(d.links, func(l *link) bool {
+		r := l.r
+		unchokes := !r.grant.isChoked() || m.now.Sub(r.grant.chokedAt) < chokedMax
+		return unchokes && !r.src.IsStalled() && !r.isMute() && l.has.has(i)
+	})
+}
+
+// expected returns the requested leaves, less those asked of mute peers.
+func (d *dag) expected() leaves {
+	expected := slices.Clone(d.fetch.busy)
+	for _, l := range d.links {
+		if l.r.isMute() {
+			for _, a := range l.asks {
+				expected.remove(a.leaf)
+			}
+		}
+	}
+	return expected
+}
+
+// reclaim takes back the handed-over leaves that a peer has, once it has proved itself by sending
+// one of them, leaf i. They are being fetched by name as well, and would all arrive twice.
+func (m *Machine) reclaim(l *link, i int) {
+	f := l.d.fetch
+	if f == nil || !f.shortage.handedOver.has(i) {
+		return
+	}
+	for k, w := range l.has {
+		f.shortage.handedOver[k] &^= w
+	}
+	m.do(Settled{IDs: slices.Clone(f.ids)})
+}
+
+// missing reclaims a leaf that could not be fetched by name either, as long as new leaves keep
+// appearing in the crowd: one of its peers has a source that we cannot reach.
+func (m *Machine) missing(e Missing) {
+	d := m.fetches[e.ID]
+	if d == nil || d.state != dagKnown {
+		return
+	}
+	s := &d.fetch.shortage
+	i, ok := d.number[e.Cid]
+	crowd := slices.ContainsFunc(d.links, func(l *link) bool { return l.theirs.state == channelOpen && !l.r.src.IsStalled() })
+	if ok && s.handedOver.has(i) && crowd && m.now.Sub(s.appearedAt) < hopeTime {
+		s.handedOver.remove(i)
+		s.active, s.since = true, m.now
+		m.touch(d)
+	}
+}
+
+// firstHurried returns the first needed leaf that a reader has asked for, or -1.
+func (f *fetch) firstHurried() int {
+	for w := range f.need {
+		for i := range inWord(w, f.need[w]&f.hurried[w]) {
+			return i
+		}
+	}
+	return -1
+}
