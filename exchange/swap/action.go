@@ -29,7 +29,7 @@ type (
 		Cids []cid.Cid
 	}
 	// Serve reads blocks from the store and writes them to a peer. Served
-	// follows; at most repliesMax are under way for each peer.
+	// follows; the peer's pipeline depth bounds how many are under way.
 	Serve struct {
 		Peer    peer.ID
 		Seq     uint64

@@ -29,15 +29,14 @@ func (m *Machine) mayAsk(w *want, r *remote) bool {
 		return true
 	}
 	a := w.ask(r)
-	if a.state != silent || r.stalls > 0 || a.vain > retriesMax {
+	if a.state != silent || r.src.OnProbation() || a.failures > retriesMax {
 		return false // a stalled peer gets probes instead; see tryAgain
 	}
-	return a.vain < 2 || !m.now.Before(a.at.Add(min(pauseMin<<(a.vain-2), pauseMax)))
+	return a.failures < 2 || !m.now.Before(a.at.Add(min(pauseMin<<(a.failures-2), pauseMax)))
 }
 
-// lost tells whether the question may have got lost, or the answer, or whether somebody
-// else was asked for the block before there was one. A peer that cannot say that it has
-// it not says so by its silence.
+// lost reports whether the request or its answer may have been lost. A peer without DONT_HAVE
+// says no by silence, so that does not count.
 func (a *ask) lost() bool { return a.state == silent && !a.r.caps.BlocksOnly }
 
 // doubt orders peers that could be asked: the doubtful, and those that were
@@ -47,7 +46,7 @@ func (w *want) doubt(r *remote) int {
 	if r.doubtful() {
 		d++
 	}
-	if a := w.ask(r); a != nil && a.vain > 0 {
+	if a := w.ask(r); a != nil && a.failures > 0 {
 		d++
 	}
 	return d
@@ -63,7 +62,7 @@ func (r *remote) overtake(w *want) {
 		if w.since.Sub(o.since) < overtakeMin {
 			return
 		}
-		r.out -= o.size
+		r.src.Pending -= o.size
 		o.size = 0
 	}
 }

@@ -33,7 +33,7 @@ func (m *Machine) Invariants() error {
 	switch {
 	case owing != 0:
 		return fmt.Errorf("5: the index of what is owed is off by %d", owing)
-	case sending != m.server.lines[swift].sending+m.server.lines[slow].sending:
+	case sending != m.server.tiers[fast].sending+m.server.tiers[slow].sending:
 		return fmt.Errorf("7: %d bytes are being sent, not what is accounted for", sending)
 	case slots != m.server.slots.Busy():
 		return fmt.Errorf("7: %d slots are taken, %d are accounted for", slots, m.server.slots.Busy())
@@ -51,16 +51,16 @@ func (m *Machine) checkWant(w *want) error {
 		}
 	}
 	switch {
-	case w.holder == nil && holders != 0 || w.holder != nil && holders != 1:
+	case holders > 1 || (w.state() == wantAssigned) != (holders == 1):
 		return fmt.Errorf("1: assigned to %d peers", holders)
 	case w.holder != nil && m.peers[w.holder.id] != w.holder:
 		return fmt.Errorf("1: assigned to a peer that is gone")
 	case len(w.sessions) == 0:
 		return fmt.Errorf("nobody wants it")
-	case w.hunt != nil && !w.hunt.look.IsSet():
-		return fmt.Errorf("2: the hunt has come to a halt")
+	case w.search != nil && !w.search.look.IsSet():
+		return fmt.Errorf("2: the search has come to a halt")
 	}
-	if w.holder == nil && w.hunt == nil && !slices.ContainsFunc(w.sessions, func(s *session) bool {
+	if w.state() == wantReady && !slices.ContainsFunc(w.sessions, func(s *session) bool {
 		return slices.Contains(s.ready, w) || slices.Contains(s.retry, w)
 	}) {
 		return fmt.Errorf("2: it is forgotten")
@@ -94,20 +94,18 @@ func (m *Machine) checkRemote(r *remote) error {
 		}
 	}
 	switch {
-	case out != r.out:
-		return fmt.Errorf("3: %d bytes are asked of it, %d are accounted for", out, r.out)
+	case out != r.src.Pending:
+		return fmt.Errorf("3: %d bytes are asked of it, %d are accounted for", out, r.src.Pending)
 	case open != r.open || open > entriesMax+1:
 		return fmt.Errorf("3: %d questions are open, %d are accounted for", open, r.open)
-	case len(r.assigned) > 0 && !r.check.IsSet():
+	case len(r.assigned) > 0 && !r.src.Timer.IsSet():
 		return fmt.Errorf("2: it owes blocks and has no deadline")
-	case !r.stalled.IsZero() && !r.check.IsSet():
-		return fmt.Errorf("2: its backoff never ends")
-	case r.hasMail() && !r.sending && !r.flushAt.IsSet():
+	case r.outbox.isDue() && !r.outbox.sending && !r.outbox.flushAt.IsSet():
 		return fmt.Errorf("5: it has mail that nobody sends")
-	case len(r.haves) > answersMax:
-		return fmt.Errorf("7: %d answers are kept for it", len(r.haves))
+	case len(r.outbox.haves) > answersMax:
+		return fmt.Errorf("7: %d answers are kept for it", len(r.outbox.haves))
 	}
-	return nil
+	return r.src.Check()
 }
 
 func (m *Machine) checkLedger(l *ledger) error {

@@ -8,6 +8,7 @@ import (
 
 	"github.com/p2pnode/p2pnode/exchange/alarm"
 	"github.com/p2pnode/p2pnode/exchange/flow"
+	"github.com/p2pnode/p2pnode/exchange/internal/upload"
 )
 
 // Limits on what is kept for a peer.
@@ -25,41 +26,40 @@ const (
 // server is the other half of the machine: what peers want of us.
 type server struct {
 	owing  map[cid.Cid][]*owed // by CID, oldest first
-	lines  [2]line             // of peers with blocks to send: swift ones, slow ones
+	tiers  [2]tier             // of peers with blocks to send: fast ones, slow ones
 	seq    uint64
 	slots  flow.Slots
 	paced  alarm.Alarm // when the pace lets another reply begin
 	copies copies
 }
 
-// line is a queue of peers, and what is being sent to those that were in it.
-type line struct {
+// tier is a queue of peers, and what is being sent to those that were in it.
+type tier struct {
 	active  []*remote // whose turn is next first
 	sending int       // bytes of replies under way
 }
 
-// Lines of the server. Slow peers have one of their own, so that those who ask
+// Tiers of the server. Slow peers have one of their own, so that those who ask
 // for much and read little do not keep the others waiting.
 const (
-	swift = 0
-	slow  = 1
+	fast = 0
+	slow = 1
 )
 
 // ledger is what one peer wants of us, and has got.
 type ledger struct {
-	wants   map[cid.Cid]*owed
-	told    []*owed // answered DONT_HAVE, oldest first; some may be gone
-	look    []*owed // to be looked up
-	looking bool
-	queue   []*owed // found, to be sent, oldest first; some may be gone
-	size    int     // bytes in queue
-	active  bool
-	deficit int // bytes it may send in this round
-	replies []*reply
-	beside  int   // how many replies may be under way beside the first
-	line    int   // which it stands in: slow if its last reply took long to write
-	sent    int64 // bytes
-	quick   int   // bytes of the last replies, each of which was written in no time
+	wants    map[cid.Cid]*owed
+	told     []*owed // answered DONT_HAVE, oldest first; some may be gone
+	look     []*owed // to be looked up
+	looking  bool
+	queue    []*owed // found, to be sent, oldest first; some may be gone
+	size     int     // bytes in queue
+	active   bool
+	deficit  int // bytes it may send in this round
+	replies  []*reply
+	pipeline upload.Pipeline
+	tier     int   // which it stands in: slow if its last reply took long to write
+	sent     int64 // bytes
 }
 
 // owed is one want of a peer.
@@ -92,7 +92,7 @@ type reply struct {
 	seq   uint64
 	begun time.Time
 	moved time.Time // when some of it was last known to have been written
-	line  int       // that it is accounted to
+	tier  int       // that it is accounted to
 	slot  bool      // it has one
 	old   alarm.Alarm
 	size  int
@@ -185,12 +185,12 @@ func (m *Machine) settle(o *owed) {
 
 // answer queues a presence for the peer.
 func (m *Machine) answer(r *remote, c cid.Cid, have bool) {
-	if len(r.haves) >= answersMax {
+	if len(r.outbox.haves) >= answersMax {
 		m.do(Report{Peer: r.id, Fault: FaultFlood})
 		return
 	}
-	r.haves = append(r.haves, presence{cid: c, have: have})
-	m.mail(r)
+	r.outbox.haves = append(r.outbox.haves, presence{cid: c, have: have})
+	m.flushSoon(r)
 }
 
 func (m *Machine) lookUp(r *remote) {
@@ -283,8 +283,8 @@ func (m *Machine) forgetLedger(r *remote) {
 	for _, p := range r.ledger.replies {
 		m.finish(p)
 	}
-	for i := range m.server.lines {
-		l := &m.server.lines[i]
+	for i := range m.server.tiers {
+		l := &m.server.tiers[i]
 		l.active = slices.DeleteFunc(l.active, func(o *remote) bool { return o == r })
 	}
 	r.ledger = ledger{}

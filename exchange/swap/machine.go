@@ -1,20 +1,33 @@
-// Package swap decides whom to ask for blocks and whom to serve: the protocol
-// of the exchange as a machine without network, clock or goroutine.
+// Package swap is an inner part of the exchange, with no promise of a stable API.
 //
-// It is not a wire (see exchange/wire) and moves no bytes: a driver tells it
-// what happened and does what it says. Wires differ for it only by their Caps;
-// what a window may hold (exchange/flow), who is the best to ask (pick) and whose turn
-// it is to be served (serve) are each decided in one place, where a second wire,
-// rarest-first and choking have theirs.
+// It fetches and serves blocks by name, as bitswap does, and searches for their providers. It is
+// a machine without network, clock or goroutine: a driver tells it what happened and does what it
+// says. The wire format is in exchange/wire.
 //
-// A want goes its way like this:
+// A want is in one of three states:
 //
-//	needed → assigned to one peer, with a deadline → delivered
-//	   ↑         │ don't have, silence, disconnect
-//	   └─────────┘        nobody left to ask → hunting: connected peers in
-//	                      growing groups, then providers → delivered or failed
+//	           a peer has room
+//	Ready ←───────────────────→ Assigned ──→ delivered
+//	  │    DONT_HAVE, silence,     ↑
+//	  │    disconnect              │ a peer is found, or fails us
+//	  │                            ↓
+//	  └──────────────────────→ Searching ──→ failed
+//	     no known peer has it
 //
-// Invariants (Machine.Invariants tells whether they hold):
+// What one peer has said about it:
+//
+//	openHave ──→ saidHave ──→ openBlock ←── provider
+//	    └──→ saidDont, silent ←──┘
+//
+// A want that a peer has sent us is Gone once it is answered or cancelled:
+//
+//	Looking ──→ Queued ──→ Gone
+//	   ├──→ Kept ─↑         ↑       Kept and Told wait for the store to get the block
+//	   └──→ Told ───────────┘
+//
+// The states of a peer that we ask are in exchange/internal/source.
+//
+// Invariants (see Machine.Invariants):
 //  1. A want is assigned to at most one peer.
 //  2. Every peer that owes something has a running deadline.
 //  3. What is asked of a peer fits its window: bytes, and entriesMax entries.
@@ -82,19 +95,19 @@ type Machine struct {
 	now time.Time
 	out []Action
 
-	peers    map[peer.ID]*remote
-	order    []*remote // peers, oldest first: maps have no order that a seed could fix
-	wants    map[cid.Cid]*want
-	sessions map[uint64]*session
-	dirty    []*session // to be looked at before the Step ends
-	mails    []*remote  // that may have something to be sent before the Step ends
-	dials    map[peer.ID]*dial
-	searches map[cid.Cid]*search
-	late     recent
-	alarms   alarm.Alarms
-	seq      uint64
-	server   server
-	stats    Stats
+	peers      map[peer.ID]*remote
+	order      []*remote // peers, oldest first: maps have no order that a seed could fix
+	wants      map[cid.Cid]*want
+	sessions   map[uint64]*session
+	dirty      []*session // to be looked at before the Step ends
+	dirtyPeers []*remote  // that may have something to be sent before the Step ends
+	dials      map[peer.ID]*dial
+	lookups    map[cid.Cid]*lookup
+	late       recent
+	alarms     alarm.Alarms
+	seq        uint64
+	server     server
+	stats      Stats
 }
 
 // New returns a machine that knows nobody.
@@ -115,7 +128,7 @@ func New(o Options) *Machine {
 		wants:    make(map[cid.Cid]*want),
 		sessions: make(map[uint64]*session),
 		dials:    make(map[peer.ID]*dial),
-		searches: make(map[cid.Cid]*search),
+		lookups:  make(map[cid.Cid]*lookup),
 		server:   server{owing: make(map[cid.Cid][]*owed), slots: flow.NewSlots(), copies: make(copies)},
 	}
 	m.server.paced.Fire = func() {} // serve is called after every event
@@ -202,9 +215,4 @@ func (m *Machine) touch(s *session) {
 		s.dirty = true
 		m.dirty = append(m.dirty, s)
 	}
-}
-
-// jitter is d give or take a quarter.
-func (m *Machine) jitter(d time.Duration) time.Duration {
-	return d*3/4 + time.Duration(m.rng.Int64N(int64(d/2)+1))
 }

@@ -7,6 +7,7 @@ import (
 	"github.com/ipfs/go-cid"
 
 	"github.com/p2pnode/p2pnode/block"
+	"github.com/p2pnode/p2pnode/exchange/internal/upload"
 )
 
 // TestQuick: a peer is quick by what was written to it, not by what failed at once.
@@ -18,16 +19,16 @@ func TestQuick(t *testing.T) {
 	for _, failed := range []bool{false, true} {
 		m, now := New(Options{}), time.Unix(1e9, 0)
 		m.Step(now, PeerUp{Peer: "ann"})
-		for range 2 * quickSize / quantum {
+		for range 8 {
 			m.Step(now, Received{Peer: "ann", Entries: []Entry{{Cid: b.Cid()}}})
-			for _, a := range m.Step(now, Looked{Peer: "ann", Blocks: []Sized{{Cid: b.Cid(), Size: quantum}}}) {
+			for _, a := range m.Step(now, Looked{Peer: "ann", Blocks: []Sized{{Cid: b.Cid(), Size: upload.Quantum}}}) {
 				if a, ok := a.(Serve); ok {
-					m.Step(now, Served{Peer: "ann", Seq: a.Seq, Size: quantum, Failed: failed})
+					m.Step(now, Served{Peer: "ann", Seq: a.Seq, Size: upload.Quantum, Failed: failed})
 				}
 			}
 		}
-		if quick := m.peers["ann"].ledger.quick; quick != map[bool]int{false: quickSize, true: 0}[failed] {
-			t.Errorf("failed %v: %d bytes count", failed, quick)
+		if quick := m.peers["ann"].ledger.pipeline.IsQuick(); quick == failed {
+			t.Errorf("failed %v: quick is %v", failed, quick)
 		}
 	}
 }

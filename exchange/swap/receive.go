@@ -40,17 +40,9 @@ func (m *Machine) receiving(e Receiving) {
 	if r == nil || len(r.assigned) == 0 {
 		return
 	}
-	r.partial = min(r.partial+e.Size, flow.WindowMax)
-	r.useful(m.now)
-	m.came(r, e.Size)
-}
-
-// came notes that bytes have come that were asked for.
-func (m *Machine) came(r *remote, size int) {
-	r.window.Delivered(m.now, size)
-	if !r.near {
-		m.o.Appetite.Came(m.now, size)
-	}
+	r.progress(m.now)
+	r.src.Receiving(m.now, e.Size)
+	r.src.Partial = min(r.src.Partial, flow.WindowMax) // not every message turns out to hold blocks
 }
 
 func (m *Machine) block(r *remote, b block.Block) {
@@ -68,26 +60,22 @@ func (m *Machine) block(r *remote, b block.Block) {
 	}
 	m.stats.BlocksIn++
 	m.stats.BytesIn += int64(b.Size())
-	r.blocks++
-	if a := w.ask(r); a != nil && a.promised && r.credit < 0 {
-		r.credit++
+	if a := w.ask(r); a != nil && a.promised && r.record.credit < 0 {
+		r.record.credit++
 	}
 	m.heard(r, w)
 	r.overtake(w)
 	m.revive(r)
-	known := min(r.partial, b.Size())
-	r.partial -= known
-	m.came(r, b.Size()-known)
-	r.window.Counted()
+	r.src.Delivered(m.now, b.Size())
 	m.deliver(w, b, r)
 }
 
 // revive notes that the peer is of use. If it was given up, it may be asked
 // again what it kept silent about.
 func (m *Machine) revive(r *remote) {
-	if r.stalls > 0 {
+	if r.src.OnProbation() {
 		for _, w := range r.askedInOrder() {
-			if a := w.ask(r); a.state == silent && a.vain == 0 {
+			if a := w.ask(r); a.state == silent && a.failures == 0 {
 				w.forget(r)
 			}
 		}
@@ -95,14 +83,14 @@ func (m *Machine) revive(r *remote) {
 			m.touch(s)
 		}
 	}
-	r.useful(m.now)
+	r.progress(m.now)
 	m.watch(r)
 }
 
 // heard takes a round trip sample from an answer about w.
 func (m *Machine) heard(r *remote, w *want) {
 	if a := w.ask(r); a != nil && a.state.open() && !a.again {
-		r.window.RoundTrip(m.now.Sub(a.at))
+		r.src.Window.RoundTrip(m.now.Sub(a.at))
 	}
 }
 
@@ -116,7 +104,7 @@ func (m *Machine) have(r *remote, c cid.Cid) {
 	if a == nil {
 		return // nobody asked: evidence of nothing
 	}
-	if a.vain > retriesMax {
+	if a.failures > retriesMax {
 		return // it has said so too often
 	}
 	m.heard(r, w)
@@ -155,12 +143,12 @@ func (m *Machine) dontHave(r *remote, c cid.Cid) {
 	}
 	m.heard(r, w)
 	if a.promised {
-		a.vain++
+		a.failures++
 		m.breach(r)
 	}
 	asked := a.state == openBlock || a.state == silent
 	w.note(r, m.now, saidDont)
-	r.useful(m.now)
+	r.progress(m.now)
 	for _, s := range w.sessions {
 		if b := s.member(r); b != nil && asked {
 			b.hits, b.misses = 0.95*b.hits, 0.95*b.misses+1
@@ -168,7 +156,7 @@ func (m *Machine) dontHave(r *remote, c cid.Cid) {
 	}
 	m.release(w, r)
 	m.requeue(w)
-	if w.hunt != nil {
+	if w.search != nil {
 		m.pursue(w)
 	}
 }
@@ -176,15 +164,15 @@ func (m *Machine) dontHave(r *remote, c cid.Cid) {
 // junk charges a peer for bytes that nobody asked for.
 func (m *Machine) junk(r *remote, size int) {
 	m.stats.JunkBytes += int64(size)
-	if gone := m.now.Sub(r.struck); gone > strikeTime {
-		r.strikes = max(0, r.strikes-int(gone/strikeTime))
-		r.struck = m.now
+	if gone := m.now.Sub(r.record.struck); gone > strikeTime {
+		r.record.strikes = max(0, r.record.strikes-int(gone/strikeTime))
+		r.record.struck = m.now
 	}
-	r.strikes++
-	r.junk += size
-	r.credit--
+	r.record.strikes++
+	r.record.junk += size
+	r.record.credit--
 	m.do(Report{Peer: r.id, Fault: FaultJunk})
-	if r.strikes >= strikesMax || r.junk > junkMax {
+	if r.record.strikes >= strikesMax || r.record.junk > junkMax {
 		m.ban(r)
 		return
 	}

@@ -2,238 +2,264 @@ package swap
 
 import (
 	"slices"
-	"strings"
 	"time"
 
-	"github.com/ipfs/go-cid"
 	"github.com/libp2p/go-libp2p/core/peer"
+
+	"github.com/p2pnode/p2pnode/exchange/alarm"
 )
 
-// Limits of searches.
+// Limits of a provider search.
 const (
-	// searchDelay is what connected peers get to answer before the search starts.
-	searchDelay = 200 * time.Millisecond
-	searchesMax = 3
-	searchPause = 500 * time.Millisecond // after the first search; then twice that
-	// searchingTime is how long after a hunt began it may be searched again for what was
-	// searched for before: searches may take long in a bad network, and who asks is to have
-	// an answer.
-	searchingTime = 30 * time.Second
-	providersMax  = 16 // members with which a session stops searching
-	dialsMax      = 64 // dials under way or waiting
+	searchesMax  = 32 // wants of a session that search at a time; the others wait
+	groupMin     = 8  // connected peers asked first; each further group is twice as large
+	probesMax    = 64 // connected peers asked in all, not counting providers
+	searchPeriod = 100 * time.Millisecond
+	// A new peer has hesitateTime and hesitateTrips round trips to begin, if others have the block.
+	hesitateTime  = 150 * time.Millisecond
+	hesitateTrips = 3
+	// graceTime is how long a want outlives its last hope: a peer may still connect.
+	graceTime = 2 * time.Second
+	// silenceMax is how long a want waits for silent peers that should have it, counted from its
+	// session's last block: until then they may just be busy. It covers at least five probes.
+	silenceMax = 35 * time.Second
+	// silenceTotalMax bounds that wait, however many new peers promise the block.
+	silenceTotalMax = 2 * silenceMax
+	// undialableTime is how long a want waits for another provider when none so far could be
+	// reached. A lookup that meets many dead peers ends much later.
+	undialableTime = 7 * time.Second
 )
 
-// search is a Find under way, what it is for, and the sessions that profit from it.
+// search is the provider search of a want. It asks connected peers in growing groups, and starts
+// lookups through the driver's Finder.
 type search struct {
-	wants    []cid.Cid
-	sessions []*session
+	began time.Time
+	look  alarm.Alarm
+
+	round    int       // groups asked so far
+	roundEnd time.Time // when the next group is due
+	probed   int       // peers in these groups
+
+	lookups    int // ended
+	lookingUp  bool
+	nextLookup time.Time
+	providers  map[peer.ID]bool // true if it could not be reached
+	named      time.Time        // when the last one was found
+	dialErr    error            // of the last failed dial
+	dialing    int
+
+	lastHope    time.Time // when a peer was last expected to answer
+	silentSince time.Time // when only silent peers were first left; zero if never
 }
 
-// dial is a Dial under way, and what for.
-type dial struct {
-	wants    []cid.Cid
-	sessions []*session
-}
-
-// maySearch tells whether there may be another search for providers.
-func (m *Machine) maySearch(w *want) bool {
-	h := w.hunt
-	late := h.searches > 1 && m.now.Sub(h.began) > searchingTime
-	return m.o.Search && h.searches < w.searchesMax() && !late
-}
-
-// maybeSearch begins a search for providers if it is time for one.
-func (m *Machine) maybeSearch(w *want, open, fresh int) {
-	h := w.hunt
-	if h.searching || !m.maySearch(w) || m.now.Before(h.nextSearch) {
-		return
-	}
-	if open+fresh > 0 && m.now.Sub(w.born) < searchDelay {
-		return
-	}
-	h.searching = true
-	c := w.target()
-	sr := m.searches[c]
-	if sr == nil {
-		sr = &search{}
-		m.searches[c] = sr
-		find := Find{Cid: c}
-		for _, s := range w.sessions {
-			find.Sessions = append(find.Sessions, s.id)
+// undialable returns how many providers could not be reached.
+func (ps *search) undialable() (n int) {
+	for _, failed := range ps.providers {
+		if failed {
+			n++
 		}
-		m.do(find)
 	}
-	if !slices.Contains(sr.wants, w.cid) {
-		sr.wants = append(sr.wants, w.cid)
+	return n
+}
+
+// allUndialable reports whether providers were found and none could be reached.
+func (ps *search) allUndialable() bool {
+	return len(ps.providers) > 0 && ps.undialable() == len(ps.providers)
+}
+
+// becomeSearching starts the provider search of a Ready want.
+func (m *Machine) becomeSearching(w *want) {
+	ps := &search{began: m.now, providers: make(map[peer.ID]bool), lastHope: m.now, nextLookup: w.born}
+	if w.barren() {
+		ps.lastHope = w.born
 	}
+	ps.look.Fire = func() { m.pursue(w) }
+	w.search = ps
 	for _, s := range w.sessions {
-		if !slices.Contains(sr.sessions, s) {
-			sr.sessions = append(sr.sessions, s)
+		s.searching++
+		if s.leader == nil {
+			s.leader = w
 		}
 	}
+	m.pursue(w)
 }
 
-// target is what to search for: the block itself, and if nobody provides that, what
-// its session began with. Often only the root of a file is provided.
-func (w *want) target() cid.Cid {
-	if w.hunt.searches > 0 && len(w.hunt.providers) == 0 {
-		return w.sessions[0].root
-	}
-	return w.cid
-}
-
-func (m *Machine) found(e Found) {
-	sr := m.searches[e.Cid]
-	if sr == nil {
+func (m *Machine) endSearch(w *want) {
+	if w.search == nil {
 		return
 	}
-	delete(m.searches, e.Cid)
-	for _, c := range sr.wants {
-		w := m.wants[c]
-		if w == nil || w.hunt == nil {
-			continue
+	m.alarms.Stop(&w.search.look)
+	w.search = nil
+	for _, s := range w.sessions {
+		s.searching--
+		if s.leader == w {
+			s.leader = nil
+			s.probed = w.cid
 		}
-		w.hunt.searching = false
-		w.hunt.searches++
-		if e.Err != nil && m.now.Sub(w.hunt.began) >= vainMax {
-			w.hunt.searches = searchesMax // it has waited for somebody to ask, and there is nobody
-		}
-		w.hunt.nextSearch = m.now.Add(m.jitter(searchPause << (w.hunt.searches - 1)))
-		m.pursue(w)
 	}
 }
 
-// leaveSearches stops what was searched for the session alone.
-func (m *Machine) leaveSearches(s *session) {
-	var stop []cid.Cid
-	for c, sr := range m.searches {
-		sr.sessions = slices.DeleteFunc(sr.sessions, func(o *session) bool { return o == s })
-		if len(sr.sessions) == 0 {
-			stop = append(stop, c)
+// leads tells whether the want may ask many: it is the first of a session, or
+// its session has peers and they do not have it.
+func (w *want) leads() bool {
+	for _, s := range w.sessions {
+		if s.leader == w || s.leader == nil || len(s.members) > 0 {
+			return true
 		}
 	}
-	slices.SortFunc(stop, func(a, b cid.Cid) int { return strings.Compare(a.KeyString(), b.KeyString()) })
-	for _, c := range stop {
-		m.do(StopFind{Cid: c})
-	}
+	return false
 }
 
-func (m *Machine) provider(e Provider) {
-	sr := m.searches[e.Cid]
-	if sr == nil {
+// pursue takes the next step of a search.
+func (m *Machine) pursue(w *want) {
+	ps := w.search
+	if ps == nil || m.wants[w.cid] != w {
 		return
 	}
-	var fresh []cid.Cid // wants for which the peer was not named yet
-	stale := false
-	for _, c := range sr.wants {
-		w := m.wants[c]
-		if w == nil {
-			continue
-		}
-		if w.hunt != nil {
-			// One whose connection has ended is dialled again.
-			undialable, known := w.hunt.providers[e.Peer]
-			if known && (undialable || m.peers[e.Peer] != nil || m.dials[e.Peer] != nil) {
-				stale = true
-				continue
-			}
-			w.hunt.providers[e.Peer], w.hunt.named = false, m.now
-		}
-		fresh = append(fresh, c)
-	}
-	if stale && len(fresh) == 0 {
+	if m.hesitates(w) {
+		m.takeBack(w, w.holder) // and somebody else is asked
 		return
 	}
-	if r := m.peers[e.Peer]; r != nil {
-		m.named(r, fresh, sr.sessions)
+	hope := false
+	if w.holder == nil {
+		var r *remote
+		if r, hope = m.pick(w); r != nil {
+			m.becomeAssigned(w, r)
+		}
+	}
+	open := m.openAsks(w)
+	var fresh []*remote
+	if hope && w.holder == nil {
+		open++ // somebody will be asked who is only busy now
 	} else {
-		m.dial(e.Peer, fresh, sr)
+		fresh = m.unasked(w)
 	}
-	if len(sr.sessions) > 0 && !slices.ContainsFunc(sr.sessions, func(s *session) bool { return len(s.members) < providersMax }) {
-		m.do(StopFind{Cid: e.Cid})
+	if hope || w.hopeful() {
+		ps.lastHope = m.now
 	}
-}
-
-func (m *Machine) dial(id peer.ID, cids []cid.Cid, sr *search) {
-	d := m.dials[id]
-	if d == nil {
-		if len(m.dials) >= dialsMax {
-			return
-		}
-		d = &dial{}
-		m.dials[id] = d
-		m.do(Dial{Peer: id})
+	left := len(fresh)
+	if left > 0 && (open == 0 || !m.now.Before(ps.roundEnd)) {
+		left = m.probe(w, fresh)
+		open = m.openAsks(w)
 	}
-	for _, c := range cids {
-		if w := m.wants[c]; w.hunt != nil && !slices.Contains(d.wants, c) {
-			w.hunt.dialing++
-			d.wants = append(d.wants, c)
-		}
-	}
-	for _, s := range sr.sessions {
-		if !slices.Contains(d.sessions, s) {
-			d.sessions = append(d.sessions, s)
-		}
-	}
-}
-
-func (m *Machine) dialFailed(e DialFailed) {
-	d := m.dials[e.Peer]
-	if d == nil {
+	m.maybeLookUp(w, open, left)
+	if m.maybeFail(w, open, left) {
 		return
 	}
-	delete(m.dials, e.Peer)
-	for _, c := range d.wants {
-		if w := m.wants[c]; w != nil && w.hunt != nil {
-			w.hunt.dialing--
-			w.hunt.providers[e.Peer] = true
-			w.hunt.dialErr = e.Err
-			m.pursue(w)
-		}
-	}
+	m.alarms.Set(&ps.look, m.now.Add(searchPeriod))
 }
 
-// named puts a provider to use.
-func (m *Machine) named(r *remote, cids []cid.Cid, sessions []*session) {
-	for _, s := range sessions {
-		if !s.closed {
-			m.join(s, r)
-		}
+// hesitates tells whether somebody else had better be asked for the want, which is the first of its
+// sessions: its holder has never sent anything, nor begun to in hesitateTime, and another says
+// that it has the block. Later on wants wait in turn, and whoever is asked anew loses its place.
+func (m *Machine) hesitates(w *want) bool {
+	h := w.holder
+	if h == nil || h.src.Blocks() > 0 || h.src.Partial > 0 || m.now.Sub(w.since) < max(hesitateTime, hesitateTrips*h.src.Window.RTT) || !w.fed().IsZero() {
+		return false
 	}
-	for _, c := range cids {
-		w := m.wants[c]
-		if w == nil {
-			continue
-		}
-		if a := w.ask(r); a == nil || a.state == silent && r.stalled.IsZero() {
-			w.note(r, m.now, provider)
-		}
-		m.pursue(w)
-	}
+	return slices.ContainsFunc(w.asks, func(a ask) bool {
+		return a.r != h && a.state == saidHave && a.failures == 0 && !a.r.src.IsStalled() && a.r.hasRoom(false)
+	})
 }
 
-// introduce offers a new peer to those that could use one.
-func (m *Machine) introduce(r *remote) {
-	if d := m.dials[r.id]; d != nil {
-		delete(m.dials, r.id)
-		for _, c := range d.wants {
-			if w := m.wants[c]; w != nil && w.hunt != nil {
-				w.hunt.dialing--
-			}
+// openAsks counts the peers that may still answer, and marks the others silent.
+func (m *Machine) openAsks(w *want) int {
+	open := 0
+	for i := range w.asks {
+		a := &w.asks[i]
+		switch {
+		case !a.state.open():
+		case a.state == openHave && m.now.Sub(a.at) > a.r.src.Patience():
+			w.note(a.r, m.now, silent)
+		default:
+			open++
 		}
-		m.named(r, d.wants, d.sessions)
 	}
-	for _, s := range m.inOrder() {
-		w := s.sample()
-		if w == nil || s.member(r) != nil || len(s.members) >= providersMax {
-			continue
+	return open
+}
+
+// unasked lists the connected peers that were not asked yet, best first.
+func (m *Machine) unasked(w *want) []*remote {
+	var list []*remote
+	for _, r := range m.order {
+		if !r.src.IsStalled() && r.open < entriesMax && w.ask(r) == nil {
+			list = append(list, r)
 		}
-		if w.hunt != nil {
-			w.hunt.roundEnd = m.now // ask the newcomer at once
-			m.pursue(w)
-		} else if w.ask(r) == nil && !r.caps.BlocksOnly {
+	}
+	slices.SortStableFunc(list, func(a, b *remote) int {
+		if d := a.rank() - b.rank(); d != 0 {
+			return d
+		}
+		return int(a.src.Window.RTT - b.src.Window.RTT)
+	})
+	return list
+}
+
+// hopeful tells whether a peer may still answer, or is busy with other wants. One
+// that has fallen silent gives hope again when it has answered something; that
+// it is probed does not, or the pauses between probes would add to silenceMax.
+func (w *want) hopeful() bool {
+	for _, a := range w.asks {
+		if !a.r.src.OnProbation() && (a.state.open() || a.state != saidDont && len(a.r.assigned) > 0) {
+			return true
+		}
+	}
+	return false
+}
+
+// barren tells whether another want of the same sessions was given up a moment ago. This
+// one has waited as long, for the same peers: it is given up as soon as it is clear that
+// nobody else has it.
+func (w *want) barren() bool {
+	return !slices.ContainsFunc(w.sessions, func(s *session) bool { return !s.barren })
+}
+
+// lookupsMax returns how many lookups the want may start.
+func (w *want) lookupsMax() int {
+	if w.barren() {
+		return 1
+	}
+	return lookupsMax
+}
+
+// fed is when a block came last of a session that wants w.
+func (w *want) fed() (last time.Time) {
+	for _, s := range w.sessions {
+		last = later(last, s.fed)
+	}
+	return last
+}
+
+// probe asks the best of the peers for the block and a group of others whether
+// they have it, so that a good guess costs no extra round trip. It returns how
+// many of the group are still to be asked, because they are busy now.
+func (m *Machine) probe(w *want, fresh []*remote) (busy int) {
+	ps := w.search
+	group := min(groupMin<<min(ps.round, 3), probesMax-ps.probed, len(fresh))
+	if !w.leads() {
+		group = min(group, 1)
+	}
+	for _, r := range fresh[:max(group, 0)] {
+		switch {
+		case w.holder == nil && r.hasRoom(false):
+			m.becomeAssigned(w, r)
+		case w.leads() && !r.caps.BlocksOnly:
 			w.note(r, m.now, openHave)
 			m.ask(r, Entry{Cid: w.cid, Have: true})
+		default:
+			busy++
+			continue
 		}
+		ps.probed++
+		ps.roundEnd = later(ps.roundEnd, m.now.Add(max(searchPeriod, 2*r.src.Window.RTT)))
 	}
+	ps.round++
+	return busy
+}
+
+func later(a, b time.Time) time.Time {
+	if a.After(b) {
+		return a
+	}
+	return b
 }

@@ -7,67 +7,46 @@ import (
 	"github.com/ipfs/go-cid"
 
 	"github.com/p2pnode/p2pnode/exchange/flow"
+	"github.com/p2pnode/p2pnode/exchange/internal/upload"
 )
 
 // Limits on serving.
 const (
-	// quantum is what a peer may be sent in one round, in bytes, and the size
-	// of a reply of several blocks. A larger one would save little, and the
-	// first of its blocks would wait for the last.
-	quantum = 256 << 10
-	// replyBlocksMax is how many blocks one reply may hold.
-	replyBlocksMax = 1024
-	// repliesMax is how many replies to a peer may be under way: some are
-	// written, each on a stream of its own, while others are read from the store.
-	// It begins with one, and gets one more for each that was written at once,
-	// half as many after one that was not: many replies to many peers that share
-	// a slow link would all be late, and what is under way cannot be cancelled.
-	repliesMax = 4
-	// slowTime is how long it takes to write a quantum to a slow peer.
-	slowTime = 100 * time.Millisecond
-	// quickTime is how long it takes at most to write one to a peer that nobody has to
-	// wait for, as one on the same network: it needs no slot.
-	quickTime = 10 * time.Millisecond
-	// quickSize is how many bytes in a row must have been written so: a socket takes
-	// some of them at once, however slow the line.
-	quickSize = 1 << 20
 	// slotFree is how large a reply may be that takes no slot.
 	slotFree = 16 << 10
-	// stuckTime is how long a reply counts against what the swift may have, and has a
+	// stuckTime is how long a reply counts against what the fast may have, and has a
 	// slot while nothing of it is written.
 	stuckTime = 2 * time.Second
 )
 
 // ready tells whether another reply may begin.
 func (l *ledger) ready() bool {
-	return len(l.replies) <= l.beside
+	return len(l.replies) < l.pipeline.Depth()
 }
 
 // activate puts a peer in line to be served.
 func (m *Machine) activate(r *remote) {
 	if l := &r.ledger; !l.active && len(l.queue) > 0 && l.ready() {
 		l.active = true
-		line := &m.server.lines[l.line]
-		line.active = append(line.active, r)
+		tier := &m.server.tiers[l.tier]
+		tier.active = append(tier.active, r)
 	}
 }
 
-// serve begins replies in deficit round robin: each peer in line may send a
-// quantum of bytes, then it is the turn of the next. Weighing the quantum by
-// what a peer has done for us is choking's place.
+// serve begins replies in deficit round robin: each waiting peer is sent a quantum in turn.
 func (m *Machine) serve() {
-	for i := range m.server.lines {
-		line := &m.server.lines[i]
-		for len(line.active) > 0 && line.sending < m.o.ServingSizeMax/len(m.server.lines) {
-			i := slices.IndexFunc(line.active, m.mayReply)
+	for i := range m.server.tiers {
+		tier := &m.server.tiers[i]
+		for len(tier.active) > 0 && tier.sending < m.o.ServingSizeMax/len(m.server.tiers) {
+			i := slices.IndexFunc(tier.active, m.mayReply)
 			if i < 0 {
 				break
 			}
-			r := line.active[i]
-			line.active = slices.Delete(line.active, i, i+1)
+			r := tier.active[i]
+			tier.active = slices.Delete(tier.active, i, i+1)
 			l := &r.ledger
 			l.active = false
-			l.deficit += quantum
+			l.deficit += upload.Quantum
 			m.reply(r)
 			if len(l.queue) == 0 {
 				l.deficit = 0
@@ -80,20 +59,21 @@ func (m *Machine) serve() {
 // needsSlot tells whether the next reply to a peer may be in others' way. One that is near is
 // not if a limit holds for the others.
 func (m *Machine) needsSlot(r *remote) bool {
-	return r.ledger.quick < quickSize && r.ledger.size > slotFree && !(r.near && m.o.Pace.Limited())
+	return !r.ledger.pipeline.IsQuick() && r.ledger.size > slotFree && !(r.src.Near && m.o.Pace.Limited())
 }
 
 // mayReply tells whether a reply to the peer may begin now. Slots are for those that are
 // in each other's way: a peer that is alone needs none.
 func (m *Machine) mayReply(r *remote) bool {
-	if !r.near && !m.inPace() {
+	if !r.src.Near && !m.inPace() {
 		return false
 	}
 	slots := &m.server.slots
-	return slots.Free() || !m.needsSlot(r) || slots.Busy() == r.ledger.slots() && m.inLine() == 1
+	return slots.Free() || !m.needsSlot(r) || slots.Busy() == r.ledger.slots() && m.waiting() == 1
 }
 
-// inPace tells whether the limit has room for another reply; when it has is seen to.
+// inPace reports whether the upload limit allows another reply, and otherwise sets a timer for
+// when it does.
 func (m *Machine) inPace() bool {
 	at := m.o.Pace.Ready(m.now)
 	if at.After(m.now) {
@@ -101,14 +81,6 @@ func (m *Machine) inPace() bool {
 		return false
 	}
 	return true
-}
-
-// quantum is the size of a reply of several blocks to the peer, in bytes.
-func (m *Machine) quantum(r *remote) int {
-	if r.near {
-		return quantum
-	}
-	return m.o.Pace.Reply(quantum)
 }
 
 // slots is how many the peer has.
@@ -124,14 +96,14 @@ func (l *ledger) slots() (n int) {
 // reply begins one reply with as much of the queue as the deficit allows.
 func (m *Machine) reply(r *remote) {
 	l := &r.ledger
-	p := &reply{begun: m.now, moved: m.now, line: l.line}
+	p := &reply{begun: m.now, moved: m.now, tier: l.tier}
 	slot := m.needsSlot(r)
-	if slot && m.inLine() > 0 {
+	if slot && m.waiting() > 0 {
 		slices.SortStableFunc(l.queue, func(a, b *owed) int { return m.server.copies[a.cid] - m.server.copies[b.cid] })
 	}
 	var cids []cid.Cid
-	n, most := 0, m.quantum(r)
-	for ; n < len(l.queue) && len(cids) < replyBlocksMax; n++ {
+	n, most := 0, upload.ReplySize(m.o.Pace, r.src.Near)
+	for ; n < len(l.queue) && len(cids) < upload.ReplyBlocksMax; n++ {
 		o := l.queue[n]
 		if o.state != owedQueued {
 			continue
@@ -153,7 +125,7 @@ func (m *Machine) reply(r *remote) {
 	if p.slot = slot && p.size > slotFree; p.slot {
 		m.server.slots.Take()
 	}
-	if !r.near {
+	if !r.src.Near {
 		m.o.Pace.Begin(m.now, p.size)
 	}
 	m.server.seq++
@@ -161,16 +133,17 @@ func (m *Machine) reply(r *remote) {
 	p.old.Fire = func() { m.age(r, p) }
 	m.alarms.Set(&p.old, m.now.Add(stuckTime))
 	l.replies = append(l.replies, p)
-	m.server.lines[p.line].sending += p.size
+	m.server.tiers[p.tier].sending += p.size
 	m.do(Serve{Peer: r.id, Seq: p.seq, Cids: cids, Pending: l.size})
 }
 
-// age takes a reply that has been under way for long off the account of the swift, and
+// age takes a reply that has been under way for long off the account of the fast, and
 // its slot if it does not get anywhere.
 func (m *Machine) age(r *remote, p *reply) {
-	m.server.lines[p.line].sending -= p.size
-	p.line, r.ledger.line, r.ledger.beside = slow, slow, 0
-	m.server.lines[p.line].sending += p.size
+	m.server.tiers[p.tier].sending -= p.size
+	p.tier, r.ledger.tier = slow, slow
+	r.ledger.pipeline.Stuck()
+	m.server.tiers[p.tier].sending += p.size
 	due := p.moved.Add(stuckTime)
 	if end := p.begun.Add(flow.SlotTime(p.size)); end.Before(due) {
 		due = end
@@ -209,22 +182,22 @@ func (l *ledger) reply(seq uint64) *reply {
 	return nil
 }
 
-// inLine is how many peers wait for a reply to begin.
-func (m *Machine) inLine() int {
-	return len(m.server.lines[swift].active) + len(m.server.lines[slow].active)
+// waiting is how many peers wait for a reply to begin.
+func (m *Machine) waiting() int {
+	return len(m.server.tiers[fast].active) + len(m.server.tiers[slow].active)
 }
 
 // vacate gives the slot of a reply back.
 func (m *Machine) vacate(p *reply) {
 	if p.slot {
 		p.slot = false
-		m.server.slots.Release(m.now, m.inLine() > 0)
+		m.server.slots.Release(m.now, m.waiting() > 0)
 	}
 }
 
 // finish ends the account of a reply.
 func (m *Machine) finish(p *reply) {
-	m.server.lines[p.line].sending -= p.size
+	m.server.tiers[p.tier].sending -= p.size
 	m.alarms.Stop(&p.old)
 	m.vacate(p)
 }
@@ -244,16 +217,16 @@ func (m *Machine) served(e Served) {
 		m.left(p, max(0, e.Size-p.left))
 	}
 	m.finish(p)
-	took, quanta := m.now.Sub(p.begun), time.Duration(max(1, (p.size+quantum-1)/quantum))
-	if l.quick = min(l.quick+p.size, quickSize); e.Failed || took > quanta*quickTime {
-		l.quick = 0
+	took := m.now.Sub(p.begun)
+	l.tier = fast
+	if took > time.Duration(upload.Quanta(p.size))*upload.SlowTime {
+		l.tier = slow
 	}
-	if took > quanta*slowTime {
-		l.line, l.beside = slow, (l.beside+1)/2
+	l.pipeline.Wrote(l.tier == slow)
+	if e.Failed {
+		l.pipeline.Failed()
 	} else {
-		l.line, l.beside = swift, min(l.beside+1, repliesMax-1)
-	}
-	if !e.Failed {
+		l.pipeline.Delivered(p.size, took)
 		l.sent += int64(e.Size)
 		m.stats.BytesOut += int64(e.Size)
 		m.stats.BlocksOut += int64(len(p.sent) - len(e.Missing))

@@ -4,53 +4,52 @@ import (
 	"slices"
 	"time"
 
-	"github.com/p2pnode/p2pnode/exchange/flow"
+	"github.com/p2pnode/p2pnode/exchange/internal/source"
 )
 
-const (
-	// stallTime is the backoff after a stall, doubled with each further one until
-	// there were stallsMax. The longest is well below silenceMax: a peer that comes
-	// back before that is noticed before it is given up.
-	stallTime = time.Second
-	stallsMax = 4
-	// probeWants is how many wants a probe has: more than one, as what is asked
-	// for may be lost while the peer is fine.
-	probeWants = 3
-)
+// probeWants is how many wants probe a peer after its backoff. One alone might be lost although
+// the peer is fine.
+const probeWants = 3
+
+// policy returns the timeouts for a peer. The longest backoff is well below silenceMax, so a peer
+// that comes back is noticed before its wants fail.
+func policy() source.Policy {
+	return source.Policy{PatienceMin: time.Second, PatienceTrips: 4, BackoffMin: time.Second, BackoffMax: 8 * time.Second}
+}
 
 // watch has the peer's deadlines looked after.
 func (m *Machine) watch(r *remote) {
 	switch {
 	case m.peers[r.id] != r:
 		return // banned a moment ago
-	case !r.stalled.IsZero():
-		m.alarms.Set(&r.check, r.stalled)
+	case r.src.IsStalled():
+		m.alarms.Set(&r.src.Timer, r.src.RetryAt())
 		return
 	case len(r.assigned) == 0:
-		m.alarms.Stop(&r.check)
+		m.alarms.Stop(&r.src.Timer)
 		return
 	}
-	due := r.lastHeard.Add(r.patience())
+	due := r.src.ProgressAt().Add(r.src.Patience())
 	if d := r.deadline(r.assigned[0]); d.Before(due) && !m.mayCome(r) {
 		due = d
 	}
 	if !due.After(m.now) {
 		due = m.now.Add(time.Millisecond)
 	}
-	m.alarms.Set(&r.check, due)
+	m.alarms.Set(&r.src.Timer, due)
 }
 
 // checkDeadlines runs when a deadline of the peer may be over, or its backoff.
 func (m *Machine) checkDeadlines(r *remote) {
-	if !r.stalled.IsZero() {
+	if r.src.IsStalled() {
 		m.tryAgain(r)
 		return
 	}
 	if len(r.assigned) == 0 {
 		return
 	}
-	if !m.now.Before(r.lastHeard.Add(r.patience())) {
-		m.stall(r)
+	if !m.now.Before(r.src.ProgressAt().Add(r.src.Patience())) {
+		m.becomeStalled(r)
 		return
 	}
 	for _, w := range slices.Clone(r.assigned) {
@@ -61,11 +60,10 @@ func (m *Machine) checkDeadlines(r *remote) {
 	m.watch(r)
 }
 
-// mayCome tells whether what is overdue may be what comes from the peer now: if a limit of
-// this side holds it up, it is no wonder that it is late. What was lost is given up when
-// nothing comes any more.
+// mayCome reports whether an overdue block may be the one that is arriving now, held up by our
+// own download limit.
 func (m *Machine) mayCome(r *remote) bool {
-	return r.partial > 0 && !r.near && m.o.Appetite.Limited()
+	return r.src.Partial > 0 && !r.src.Near && m.o.Appetite.Limited()
 }
 
 // giveUp takes an overdue want back. The peer may still deliver it, so it is
@@ -76,12 +74,12 @@ func (m *Machine) giveUp(w *want, r *remote) {
 	}
 }
 
-// takeBack is giveUp for nothing. It tells whether a promise was broken.
+// takeBack takes a want back without a penalty, and reports whether a promise was broken.
 func (m *Machine) takeBack(w *want, r *remote) (broken bool) {
 	a := w.ask(r)
 	broken = a != nil && a.promised
 	w.note(r, m.now, silent)
-	w.ask(r).vain++
+	w.ask(r).failures++
 	m.release(w, r)
 	m.requeue(w)
 	return broken
@@ -89,20 +87,17 @@ func (m *Machine) takeBack(w *want, r *remote) (broken bool) {
 
 // breach charges a peer for a promise that it broke.
 func (m *Machine) breach(r *remote) {
-	r.credit--
+	r.record.credit--
 	m.do(Report{Peer: r.id, Fault: FaultPromise})
 }
 
-// stall takes all wants back from a silent peer and leaves it alone for a
-// while, longer each time.
-func (m *Machine) stall(r *remote) {
-	r.stalls = min(r.stalls+1, stallsMax)
-	r.stalled = m.now.Add(m.jitter(stallTime << (r.stalls - 1)))
-	m.alarms.Set(&r.check, r.stalled)
+// becomeStalled takes back all wants from a silent peer and starts its backoff.
+func (m *Machine) becomeStalled(r *remote) {
+	r.src.BecomeStalled(m.now, m.rng)
+	m.alarms.Set(&r.src.Timer, r.src.RetryAt())
 	if len(r.assigned) > 0 {
 		m.do(Report{Peer: r.id, Fault: FaultStall})
 	}
-	r.window.Size = flow.WindowStart
 	broken := false
 	for _, w := range slices.Clone(r.assigned) {
 		broken = m.takeBack(w, r) || broken
@@ -115,18 +110,18 @@ func (m *Machine) stall(r *remote) {
 // tryAgain ends the backoff of a stalled peer with a probe: a few wants that
 // nobody else has taken, each time others.
 func (m *Machine) tryAgain(r *remote) {
-	r.stalled = time.Time{}
-	if !r.greeted { // a message could not be sent
-		r.unsure = true
-		m.mail(r)
+	r.src.BecomeActive(m.now)
+	if !r.outbox.greeted { // a message could not be sent
+		r.outbox.unsure = true
+		m.flushSoon(r)
 	}
 	probe := slices.DeleteFunc(r.askedInOrder(), func(w *want) bool {
 		a := w.ask(r)
 		return w.holder != nil || a.state != silent && a.state != saidHave && a.state != provider
 	})
-	slices.SortStableFunc(probe, func(a, b *want) int { return a.ask(r).vain - b.ask(r).vain })
+	slices.SortStableFunc(probe, func(a, b *want) int { return a.ask(r).failures - b.ask(r).failures })
 	for _, w := range probe[:min(len(probe), probeWants)] {
-		m.assign(w, r)
+		m.becomeAssigned(w, r)
 	}
 	if len(probe) > 0 {
 		return

@@ -28,10 +28,10 @@ func (m *Machine) Table() []PeerStats {
 	t := make([]PeerStats, len(m.order))
 	for i, r := range m.order {
 		t[i] = PeerStats{
-			Peer: r.id, BlocksIn: r.blocks, BytesOut: r.ledger.sent,
-			Rate: r.window.Rate, RTT: r.window.RTT, Window: r.window.Size, Asked: r.out,
+			Peer: r.id, BlocksIn: r.src.Blocks(), BytesOut: r.ledger.sent,
+			Rate: r.src.Window.Rate, RTT: r.src.Window.RTT, Window: r.src.Window.Size, Asked: r.src.Pending,
 			Wants: len(r.ledger.wants), Queued: r.ledger.size,
-			Credit: r.credit, Stalled: !r.stalled.IsZero(), BlockOnly: r.caps.BlocksOnly,
+			Credit: r.record.credit, Stalled: r.src.IsStalled(), BlockOnly: r.caps.BlocksOnly,
 		}
 	}
 	return t
@@ -61,10 +61,10 @@ func (m *Machine) SessionInfo(id uint64) SessionInfo {
 	switch l := s.leader; {
 	case len(s.wants) == 0:
 		i.Phase = "idle"
-	case l == nil || l.holder != nil:
-	case l.hunt.dialing > 0:
+	case l == nil || l.state() == wantAssigned:
+	case l.search.dialing > 0:
 		i.Phase = "connecting"
-	case l.hunt.searching:
+	case l.search.lookingUp:
 		i.Phase = "searching"
 	default:
 		i.Phase = "asking"
@@ -77,7 +77,7 @@ func (m *Machine) SessionInfo(id uint64) SessionInfo {
 			}
 		}
 		if n > 0 {
-			i.Asks = append(i.Asks, Asked{r.id, n, r.window.Rate})
+			i.Asks = append(i.Asks, Asked{r.id, n, r.src.Window.Rate})
 		}
 	}
 	return i

@@ -16,21 +16,21 @@ func (m *Machine) tell(e Tell) {
 		return
 	}
 	for _, entry := range e.Entries {
-		r.told = slices.DeleteFunc(r.told, func(o Entry) bool { return o.Cid == entry.Cid })
+		r.outbox.told = slices.DeleteFunc(r.outbox.told, func(o Entry) bool { return o.Cid == entry.Cid })
 		if !entry.Cancel {
 			m.late.add(m.now, entry.Cid)
 		} else if a := m.kept(r, entry.Cid); a != nil {
 			a.again = true // so that it is taken back with what the machine asks, sent or not
 			continue
 		}
-		r.told = append(r.told, entry)
+		r.outbox.told = append(r.outbox.told, entry)
 	}
 	for _, c := range e.Haves {
-		if len(r.haves) < answersMax {
-			r.haves = append(r.haves, presence{cid: c, have: true})
+		if len(r.outbox.haves) < answersMax {
+			r.outbox.haves = append(r.outbox.haves, presence{cid: c, have: true})
 		}
 	}
-	m.mail(r)
+	m.flushSoon(r)
 }
 
 // kept is what the machine has asked the peer about the block, and it is to keep in mind; nil

@@ -23,7 +23,26 @@ type want struct {
 	moves  int // rescues
 	asks   []ask
 
-	hunt *hunt // nil unless nobody known could be asked
+	search *search // nil unless nobody known could be asked
+}
+
+// wantState follows from a want's holder and search, so it is not stored.
+type wantState uint8
+
+const (
+	wantReady     wantState = iota // queued in a session until a peer has room
+	wantAssigned                   // one peer is to send it; a search may go on meanwhile
+	wantSearching                  // no known peer has it
+)
+
+func (w *want) state() wantState {
+	switch {
+	case w.holder != nil:
+		return wantAssigned
+	case w.search != nil:
+		return wantSearching
+	}
+	return wantReady
 }
 
 // ask is what a peer was asked about a want, and what it said.
@@ -33,7 +52,7 @@ type ask struct {
 	state    answer
 	promised bool // it said that it has the block, and did not send it yet
 	again    bool // asked more than once: the answer may be to the first time
-	vain     int  // times that the block was asked for and did not come in time
+	failures int  // times that the block was asked for and did not come in time
 	// cancelled says that the peer was told to forget it.
 	cancelled bool
 }
@@ -61,7 +80,7 @@ func (w *want) ask(r *remote) *ask {
 	return nil
 }
 
-// note sets what r was asked or said, and returns what it was before.
+// note records what r was asked, or has answered.
 func (w *want) note(r *remote, now time.Time, state answer) {
 	a := w.ask(r)
 	if a == nil {
@@ -109,8 +128,8 @@ func (m *Machine) want(e Want) {
 		w.sessions = append(w.sessions, s)
 		s.wants[w] = struct{}{}
 		switch {
-		case w.hunt != nil:
-			s.hunting++
+		case w.search != nil:
+			s.searching++
 		case w.holder == nil:
 			s.ready = append(s.ready, w)
 		}
@@ -122,7 +141,7 @@ func (m *Machine) want(e Want) {
 // hurry takes a want that was asked for again before those that nobody waits for in
 // particular.
 func (m *Machine) hurry(w *want, s *session) {
-	if w.holder == nil && w.hunt == nil {
+	if w.state() == wantReady {
 		s.urgent = w
 		s.retry = append(s.retry, w)
 	}
@@ -148,8 +167,8 @@ func (m *Machine) leave(w *want, s *session) {
 	if s.urgent == w {
 		s.urgent = nil
 	}
-	if w.hunt != nil {
-		s.hunting--
+	if w.search != nil {
+		s.searching--
 		if s.leader == w {
 			s.leader = nil
 		}
@@ -159,14 +178,14 @@ func (m *Machine) leave(w *want, s *session) {
 	}
 }
 
-// assign asks r for the block.
-func (m *Machine) assign(w *want, r *remote) {
+// becomeAssigned asks r for the block.
+func (m *Machine) becomeAssigned(w *want, r *remote) {
 	w.holder, w.since = r, m.now
 	w.size = w.estimate()
-	w.ahead = r.out + w.size
+	w.ahead = r.src.Pending + w.size
 	if len(r.assigned) == 0 {
-		r.window.Begin(m.now)
-		r.lastHeard = m.now
+		r.src.Window.Begin(m.now)
+		r.src.Expect(m.now)
 	}
 	for i := range w.asks {
 		// Whoever was too slow is not to send it as well.
@@ -176,7 +195,7 @@ func (m *Machine) assign(w *want, r *remote) {
 		}
 	}
 	r.assigned = append(r.assigned, w)
-	r.out += w.size
+	r.src.Pending += w.size
 	w.note(r, m.now, openBlock)
 	m.ask(r, Entry{Cid: w.cid})
 	m.watch(r)
@@ -185,7 +204,7 @@ func (m *Machine) assign(w *want, r *remote) {
 // deadline is when r should have delivered the want, if it sends at all. It
 // moves with what is known of the peer's speed.
 func (r *remote) deadline(w *want) time.Time {
-	return w.since.Add(r.patience() + 4*r.window.Finish(w.ahead))
+	return w.since.Add(r.src.Patience() + 4*r.src.Window.Finish(w.ahead))
 }
 
 // release takes the want back from r, if r has it.
@@ -196,7 +215,7 @@ func (m *Machine) release(w *want, r *remote) {
 	w.holder = nil
 	if i := slices.Index(r.assigned, w); i >= 0 {
 		r.assigned = slices.Delete(r.assigned, i, i+1)
-		r.out -= w.size
+		r.src.Pending -= w.size
 	}
 	for _, s := range r.memberOf {
 		m.touch(s) // r has room
@@ -208,7 +227,7 @@ func (m *Machine) requeue(w *want) {
 	if m.wants[w.cid] != w || w.holder != nil {
 		return
 	}
-	if w.hunt != nil {
+	if w.search != nil {
 		m.pursue(w)
 		return
 	}
@@ -255,6 +274,6 @@ func (m *Machine) end(w *want, from *remote) {
 		}
 		m.touch(s)
 	}
-	m.endHunt(w)
+	m.endSearch(w)
 	w.sessions = nil
 }

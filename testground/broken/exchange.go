@@ -19,8 +19,8 @@ func wantBugs() []Bug {
 			Name: "deadline-dropped", Doc: "a peer that was asked for a block, and keeps silent, is waited for as long as it is connected",
 			Edits: []Edit{{
 				"exchange/swap/stall.go",
-				"\tm.alarms.Set(&r.check, due)\n}\n",
-				"\tm.alarms.Stop(&r.check)\n}\n",
+				"\tm.alarms.Set(&r.src.Timer, due)\n}\n",
+				"\tm.alarms.Stop(&r.src.Timer)\n}\n",
 			}},
 			Shows: "no answer",
 		}),
@@ -37,8 +37,8 @@ func wantBugs() []Bug {
 			Name: "have-for-ever", Doc: "who once said HAVE is taken to have the block, whatever it says later",
 			Edits: []Edit{{
 				"exchange/swap/receive.go",
-				"\tif a.promised {\n\t\ta.vain++\n\t\tm.breach(r)\n\t}\n\tasked :=",
-				"\tif a.promised {\n\t\tw.note(r, m.now, saidHave)\n\t\tr.useful(m.now)\n\t\tm.release(w, r)\n\t\tm.requeue(w)\n\t\treturn\n\t}\n\tasked :=",
+				"\tif a.promised {\n\t\ta.failures++\n\t\tm.breach(r)\n\t}\n\tasked :=",
+				"\tif a.promised {\n\t\tw.note(r, m.now, saidHave)\n\t\tr.progress(m.now)\n\t\tm.release(w, r)\n\t\tm.requeue(w)\n\t\treturn\n\t}\n\tasked :=",
 			}},
 			Shows: "no answer",
 		}),
@@ -55,9 +55,9 @@ func wantBugs() []Bug {
 			Name: "old-wantlist", Doc: "a peer that comes back does not say that its wantlist is a new one",
 			Seed: 8, Tries: 16,
 			Edits: []Edit{{
-				"exchange/swap/remote.go",
-				"\tif s.Full {\n\t\tr.greeted, r.unsure = true, false\n\t\tm.outboxAll(r)\n\t}\n",
-				"\tr.greeted, r.unsure, s.Full = true, false, false\n",
+				"exchange/swap/outbox.go",
+				"\tif s.Full {\n\t\tr.outbox.greeted, r.outbox.unsure = true, false\n\t\tm.outboxAll(r)\n\t}\n",
+				"\tr.outbox.greeted, r.outbox.unsure, s.Full = true, false, false\n",
 			}},
 			Shows: "nobody fetches",
 		}),
@@ -65,7 +65,7 @@ func wantBugs() []Bug {
 			Name: "dial-never-forgotten", Doc: "a provider that could not be dialled once is taken to be still being dialled",
 			Seed: 4, Tries: 30,
 			Edits: []Edit{{
-				"exchange/swap/search.go",
+				"exchange/swap/providers.go",
 				"\tdelete(m.dials, e.Peer)\n\tfor",
 				"\tfor",
 			}},

@@ -1,0 +1,186 @@
+package swap
+
+import (
+	"math"
+	"slices"
+	"time"
+
+	"github.com/p2pnode/p2pnode/exchange/internal/source"
+	"github.com/p2pnode/p2pnode/exchange/internal/upload"
+)
+
+// This file decides which peer is asked for a block.
+
+const (
+	// movesMax is how often a want is moved to a faster peer.
+	movesMax = 2
+	// rescueMin is what moving a want must save at least.
+	rescueMin = 20 * time.Millisecond
+	// copyMin is what must be saved to ask for a block that may be on its way:
+	// there may be two of it then.
+	copyMin = 500 * time.Millisecond
+	// lateMin is how long a peer may be silent before its wants are moved.
+	lateMin = 250 * time.Millisecond
+	// askedMin is how many blocks of a session may be asked for whatever the limit.
+	askedMin = 2
+)
+
+// pick returns the peer that would deliver a block first among the least doubtful candidates. If
+// those are all busy it returns nil: waiting beats trusting a doubtful peer. hope reports whether
+// there is any candidate.
+func (m *Machine) pick(w *want) (best *remote, hope bool) {
+	limited := !slices.ContainsFunc(w.sessions, func(s *session) bool { return !m.sated(s) })
+	proven := slices.ContainsFunc(w.sessions, (*session).hasProvenPeer)
+	size, leastDoubt := w.estimate(), math.MaxInt
+	var buf [membersMax]*remote // pick runs for every ready want, and should not allocate
+	candidates := m.appendCandidates(buf[:0], w)
+	for _, r := range candidates {
+		leastDoubt = min(leastDoubt, w.doubt(r))
+	}
+	for _, r := range candidates {
+		if !r.hasRoom(proven) || limited && !r.src.Near || w.doubt(r) > leastDoubt {
+			continue
+		}
+		if best == nil || r.src.Finish(size) < best.src.Finish(size) {
+			best = r
+		}
+	}
+	return best, len(candidates) > 0
+}
+
+// appendCandidates appends the peers that probably have the block and may be asked for it.
+func (m *Machine) appendCandidates(list []*remote, w *want) []*remote {
+	for _, a := range w.asks {
+		if a.state == saidHave || a.state == provider || a.lost() {
+			list = append(list, a.r)
+		}
+	}
+	for _, s := range w.sessions {
+		for _, b := range s.members {
+			if b.reliable() {
+				list = append(list, b.r)
+			}
+		}
+	}
+	return slices.DeleteFunc(list, func(r *remote) bool { return r.src.IsStalled() || !m.mayAsk(w, r) })
+}
+
+func (s *session) hasProvenPeer() bool {
+	return slices.ContainsFunc(s.members, func(b *member) bool { return b.r.src.State() == source.Proven })
+}
+
+// sated tells whether the limit has no room for more of the session from peers that are not
+// near. Every session may have a few blocks under way.
+func (m *Machine) sated(s *session) bool {
+	if !m.o.Appetite.Limited() {
+		return false
+	}
+	asked, out := 0, 0
+	for _, r := range m.order {
+		if r.src.Near {
+			continue
+		}
+		out += r.src.Pending
+		for _, w := range r.assigned {
+			if asked < askedMin && slices.Contains(w.sessions, s) {
+				asked++
+			}
+		}
+	}
+	return asked >= askedMin && m.o.Appetite.Sated(m.now, out)
+}
+
+// hasRoom reports whether any peer of the session could take another want.
+func (m *Machine) hasRoom(s *session) bool {
+	sated := m.sated(s)
+	for _, b := range s.members {
+		if !b.r.src.IsStalled() && b.r.hasRoom(true) && (b.r.src.Near || !sated) {
+			return true
+		}
+	}
+	return false
+}
+
+// rescue gives the fastest peer what would arrive last, as long as that saves
+// much.
+func (m *Machine) rescue(s *session) {
+	size := s.largest() // or an idle peer that is slow, and near, would pass for the fastest
+	for range lookAheadMax {
+		var r *remote
+		for _, b := range s.members {
+			if b.r.src.State() == source.Proven && b.reliable() &&
+				(r == nil || b.r.src.Finish(size) < r.src.Finish(size)) {
+				r = b.r
+			}
+		}
+		if r == nil || !r.hasRoom(true) || !r.src.Near && m.sated(s) {
+			return
+		}
+		w := m.latest(s, r)
+		if w == nil {
+			return
+		}
+		late := w.holder
+		m.release(w, late)
+		w.note(late, m.now, silent) // becomeAssigned cancels it
+		w.moves++
+		m.becomeAssigned(w, r)
+	}
+}
+
+// latest is the want of the session that will arrive last, if r would deliver
+// it much earlier.
+func (m *Machine) latest(s *session, r *remote) *want {
+	var worst *want
+	var at time.Duration
+	for _, h := range m.order {
+		w := h.lastOf(s, r)
+		if w == nil {
+			continue
+		}
+		t, saved := m.arrival(h), 2*r.src.Finish(w.size)+rescueMin
+		if m.underWay(w) {
+			saved = 2*saved + copyMin
+		}
+		if t > saved && (worst == nil || t > at) {
+			worst, at = w, t
+		}
+	}
+	return worst
+}
+
+// lastOf is the want of the session that r will deliver last, if it can be
+// moved to another peer.
+func (r *remote) lastOf(s *session, to *remote) *want {
+	if r == to {
+		return nil
+	}
+	for _, w := range slices.Backward(r.assigned) {
+		if w.moves < movesMax && !w.refused(to) && slices.Contains(w.sessions, s) {
+			return w
+		}
+	}
+	return nil
+}
+
+// underWay tells whether the block was probably sent already, so that it is too
+// late to cancel it: what is ahead of it is no more than the path holds. That a
+// peer is late for twice what it should have taken says that it was not.
+func (m *Machine) underWay(w *want) bool {
+	h := w.holder
+	if m.now.Sub(h.src.ProgressAt()) > max(lateMin, 2*h.src.Window.Finish(w.size)) {
+		return false
+	}
+	path := int(h.src.Window.Rate*h.src.Window.RTT.Seconds()) + 2*upload.Quantum
+	return h.src.Pending-w.size < path
+}
+
+// arrival estimates when all that r owes will be there. A peer that is late
+// already is taken to need as long again.
+func (m *Machine) arrival(r *remote) time.Duration {
+	gone := m.now.Sub(r.src.ProgressAt())
+	if left := r.src.Finish(0) - gone; left > 0 {
+		return left
+	}
+	return gone
+}

@@ -1,0 +1,144 @@
+package swap
+
+import (
+	"math"
+	"slices"
+	"time"
+
+	"github.com/ipfs/go-cid"
+
+	"github.com/p2pnode/p2pnode/exchange/alarm"
+)
+
+// coalesceTime is how long an entry may wait for others to share its message.
+const coalesceTime = time.Millisecond
+
+// outbox gathers a peer's next Send.
+type outbox struct {
+	entries   []Entry
+	told      []Entry // from Tell, at most one for a block
+	haves     []presence
+	dirty     bool // in Machine.dirtyPeers
+	sending   bool // a Send has not ended yet
+	greeted   bool // the peer has been sent a full wantlist
+	unsure    bool // it may have missed a message, and needs a full wantlist now
+	lastFlush time.Time
+	flushAt   alarm.Alarm
+}
+
+// isDue reports whether there is anything to send.
+func (o *outbox) isDue() bool { return len(o.entries)+len(o.told)+len(o.haves) > 0 || o.unsure }
+
+// ask puts an entry into the next message to r.
+func (m *Machine) ask(r *remote, e Entry) {
+	r.outbox.entries = append(r.outbox.entries, e)
+	m.flushSoon(r)
+}
+
+// cancel tells r to forget what it was asked. An entry that was not sent yet needs no
+// cancel, unless there was one before it.
+func (m *Machine) cancel(r *remote, c cid.Cid, again bool) {
+	for i := range r.outbox.entries {
+		if r.outbox.entries[i].Cid == c && !r.outbox.entries[i].Cancel {
+			r.outbox.entries = slices.Delete(r.outbox.entries, i, i+1)
+			if !again {
+				return
+			}
+			break
+		}
+	}
+	m.ask(r, Entry{Cid: c, Cancel: true})
+}
+
+// flushSoon schedules a flush of the peer's outbox before the Step ends.
+func (m *Machine) flushSoon(r *remote) {
+	if !r.outbox.dirty {
+		r.outbox.dirty = true
+		m.dirtyPeers = append(m.dirtyPeers, r)
+	}
+}
+
+// flush sends what has gathered: at once if the peer owes nothing else or the
+// last message is a while ago, else when coalesceTime is over.
+func (m *Machine) flush() {
+	for _, r := range m.dirtyPeers {
+		r.outbox.dirty = false
+		if r.outbox.sending || !r.outbox.isDue() || m.peers[r.id] != r {
+			continue
+		}
+		due := r.outbox.lastFlush.Add(coalesceTime)
+		if r.open > len(r.outbox.entries) && m.now.Before(due) {
+			m.alarms.Set(&r.outbox.flushAt, due)
+			continue
+		}
+		m.send(r)
+	}
+	clear(m.dirtyPeers)
+	m.dirtyPeers = m.dirtyPeers[:0]
+}
+
+func (m *Machine) send(r *remote) {
+	// The peer may remember what was wanted over a connection that ended for us and
+	// not yet for it, if not by a process before this one.
+	s := Send{Peer: r.id, Full: !r.outbox.greeted && len(r.outbox.entries)+len(r.outbox.told) > 0 || r.outbox.unsure}
+	if s.Full {
+		r.outbox.greeted, r.outbox.unsure = true, false
+		m.outboxAll(r)
+	}
+	n := min(len(r.outbox.entries), 2*entriesMax)
+	s.Entries = append(s.Entries, r.outbox.entries[:n]...)
+	for i := range s.Entries {
+		if e := &s.Entries[i]; !e.Cancel {
+			m.stats.WantsOut++
+			m.seq++
+			e.Priority = int32(math.MaxInt32 - m.seq%(1<<30))
+			e.SendDontHave = !r.caps.BlocksOnly
+		}
+	}
+	r.outbox.entries = slices.Delete(r.outbox.entries, 0, n)
+	n = min(len(r.outbox.told), 2*entriesMax)
+	s.Entries = append(s.Entries, r.outbox.told[:n]...)
+	r.outbox.told = slices.Delete(r.outbox.told, 0, n)
+	for _, p := range r.outbox.haves {
+		if p.have {
+			s.Haves = append(s.Haves, p.cid)
+		} else {
+			s.DontHaves = append(s.DontHaves, p.cid)
+		}
+	}
+	r.outbox.haves = r.outbox.haves[:0]
+	r.outbox.sending, r.outbox.lastFlush = true, m.now
+	m.do(s)
+}
+
+// outboxAll makes the outbox a whole wantlist: all that the peer was asked and has not
+// answered, and no cancels. What others have to say is added by them.
+func (m *Machine) outboxAll(r *remote) {
+	r.outbox.told = nil
+	waiting := make(map[cid.Cid]bool, len(r.outbox.entries))
+	r.outbox.entries = slices.DeleteFunc(r.outbox.entries, func(e Entry) bool {
+		waiting[e.Cid] = true
+		return e.Cancel
+	})
+	for _, w := range r.askedInOrder() {
+		if a := w.ask(r); a.state.open() && !waiting[w.cid] {
+			r.outbox.entries = append(r.outbox.entries, Entry{Cid: w.cid, Have: a.state == openHave})
+		}
+	}
+}
+
+func (m *Machine) sent(e Sent) {
+	r := m.peers[e.Peer]
+	if r == nil {
+		return
+	}
+	r.outbox.sending = false
+	m.flushSoon(r)
+	r.outbox.unsure = r.outbox.unsure || e.Broken
+	if !e.Failed {
+		return
+	}
+	// What was in the message may or may not have arrived: ask again, later.
+	r.outbox.greeted = false
+	m.becomeStalled(r)
+}

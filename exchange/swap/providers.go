@@ -1,0 +1,240 @@
+package swap
+
+import (
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/ipfs/go-cid"
+	"github.com/libp2p/go-libp2p/core/peer"
+
+	"github.com/p2pnode/p2pnode/exchange/internal/source"
+)
+
+// Limits of provider lookups.
+const (
+	// lookupDelay is how long connected peers get to answer before a lookup starts.
+	lookupDelay = 200 * time.Millisecond
+	lookupsMax  = 3
+	lookupPause = 500 * time.Millisecond // after the first lookup, and doubled for the next
+	// lookupsTime is how long into a search a lookup may still be repeated. In a bad network lookups
+	// are slow, and the caller is owed an answer.
+	lookupsTime  = 30 * time.Second
+	providersMax = 16 // members with which a session stops searching
+	dialsMax     = 64 // dials under way or waiting
+)
+
+// lookup is a running Find, with the wants and sessions that wait for it.
+type lookup struct {
+	wants    []cid.Cid
+	sessions []*session
+}
+
+// dial is a Dial under way, and what for.
+type dial struct {
+	wants    []cid.Cid
+	sessions []*session
+}
+
+// mayLookUp reports whether the want may start another lookup.
+func (m *Machine) mayLookUp(w *want) bool {
+	ps := w.search
+	late := ps.lookups > 1 && m.now.Sub(ps.began) > lookupsTime
+	return m.o.Search && ps.lookups < w.lookupsMax() && !late
+}
+
+// maybeLookUp starts a lookup if one is due.
+func (m *Machine) maybeLookUp(w *want, open, fresh int) {
+	ps := w.search
+	if ps.lookingUp || !m.mayLookUp(w) || m.now.Before(ps.nextLookup) {
+		return
+	}
+	if open+fresh > 0 && m.now.Sub(w.born) < lookupDelay {
+		return
+	}
+	ps.lookingUp = true
+	c := w.target()
+	lk := m.lookups[c]
+	if lk == nil {
+		lk = &lookup{}
+		m.lookups[c] = lk
+		find := Find{Cid: c}
+		for _, s := range w.sessions {
+			find.Sessions = append(find.Sessions, s.id)
+		}
+		m.do(find)
+	}
+	if !slices.Contains(lk.wants, w.cid) {
+		lk.wants = append(lk.wants, w.cid)
+	}
+	for _, s := range w.sessions {
+		if !slices.Contains(lk.sessions, s) {
+			lk.sessions = append(lk.sessions, s)
+		}
+	}
+}
+
+// target is what to search for: the block itself, and if nobody provides that, what
+// its session began with. Often only the root of a file is provided.
+func (w *want) target() cid.Cid {
+	if w.search.lookups > 0 && len(w.search.providers) == 0 {
+		return w.sessions[0].root
+	}
+	return w.cid
+}
+
+func (m *Machine) found(e Found) {
+	lk := m.lookups[e.Cid]
+	if lk == nil {
+		return
+	}
+	delete(m.lookups, e.Cid)
+	for _, c := range lk.wants {
+		w := m.wants[c]
+		if w == nil || w.search == nil {
+			continue
+		}
+		w.search.lookingUp = false
+		w.search.lookups++
+		if e.Err != nil && m.now.Sub(w.search.began) >= undialableTime {
+			w.search.lookups = lookupsMax // it has waited for somebody to ask, and there is nobody
+		}
+		w.search.nextLookup = m.now.Add(source.Jitter(m.rng, lookupPause<<(w.search.lookups-1)))
+		m.pursue(w)
+	}
+}
+
+// leaveLookups stops the lookups that only this session waited for.
+func (m *Machine) leaveLookups(s *session) {
+	var stop []cid.Cid
+	for c, lk := range m.lookups {
+		lk.sessions = slices.DeleteFunc(lk.sessions, func(o *session) bool { return o == s })
+		if len(lk.sessions) == 0 {
+			stop = append(stop, c)
+		}
+	}
+	slices.SortFunc(stop, func(a, b cid.Cid) int { return strings.Compare(a.KeyString(), b.KeyString()) })
+	for _, c := range stop {
+		m.do(StopFind{Cid: c})
+	}
+}
+
+func (m *Machine) provider(e Provider) {
+	lk := m.lookups[e.Cid]
+	if lk == nil {
+		return
+	}
+	var fresh []cid.Cid // wants for which the peer was not named yet
+	stale := false
+	for _, c := range lk.wants {
+		w := m.wants[c]
+		if w == nil {
+			continue
+		}
+		if w.search != nil {
+			// One whose connection has ended is dialled again.
+			undialable, known := w.search.providers[e.Peer]
+			if known && (undialable || m.peers[e.Peer] != nil || m.dials[e.Peer] != nil) {
+				stale = true
+				continue
+			}
+			w.search.providers[e.Peer], w.search.named = false, m.now
+		}
+		fresh = append(fresh, c)
+	}
+	if stale && len(fresh) == 0 {
+		return
+	}
+	if r := m.peers[e.Peer]; r != nil {
+		m.named(r, fresh, lk.sessions)
+	} else {
+		m.dial(e.Peer, fresh, lk)
+	}
+	if len(lk.sessions) > 0 && !slices.ContainsFunc(lk.sessions, func(s *session) bool { return len(s.members) < providersMax }) {
+		m.do(StopFind{Cid: e.Cid})
+	}
+}
+
+func (m *Machine) dial(id peer.ID, cids []cid.Cid, lk *lookup) {
+	d := m.dials[id]
+	if d == nil {
+		if len(m.dials) >= dialsMax {
+			return
+		}
+		d = &dial{}
+		m.dials[id] = d
+		m.do(Dial{Peer: id})
+	}
+	for _, c := range cids {
+		if w := m.wants[c]; w.search != nil && !slices.Contains(d.wants, c) {
+			w.search.dialing++
+			d.wants = append(d.wants, c)
+		}
+	}
+	for _, s := range lk.sessions {
+		if !slices.Contains(d.sessions, s) {
+			d.sessions = append(d.sessions, s)
+		}
+	}
+}
+
+func (m *Machine) dialFailed(e DialFailed) {
+	d := m.dials[e.Peer]
+	if d == nil {
+		return
+	}
+	delete(m.dials, e.Peer)
+	for _, c := range d.wants {
+		if w := m.wants[c]; w != nil && w.search != nil {
+			w.search.dialing--
+			w.search.providers[e.Peer] = true
+			w.search.dialErr = e.Err
+			m.pursue(w)
+		}
+	}
+}
+
+// named puts a provider to use.
+func (m *Machine) named(r *remote, cids []cid.Cid, sessions []*session) {
+	for _, s := range sessions {
+		if !s.closed {
+			m.join(s, r)
+		}
+	}
+	for _, c := range cids {
+		w := m.wants[c]
+		if w == nil {
+			continue
+		}
+		if a := w.ask(r); a == nil || a.state == silent && !r.src.IsStalled() {
+			w.note(r, m.now, provider)
+		}
+		m.pursue(w)
+	}
+}
+
+// introduce offers a new peer to those that could use one.
+func (m *Machine) introduce(r *remote) {
+	if d := m.dials[r.id]; d != nil {
+		delete(m.dials, r.id)
+		for _, c := range d.wants {
+			if w := m.wants[c]; w != nil && w.search != nil {
+				w.search.dialing--
+			}
+		}
+		m.named(r, d.wants, d.sessions)
+	}
+	for _, s := range m.inOrder() {
+		w := s.sample()
+		if w == nil || s.member(r) != nil || len(s.members) >= providersMax {
+			continue
+		}
+		if w.search != nil {
+			w.search.roundEnd = m.now // ask the newcomer at once
+			m.pursue(w)
+		} else if w.ask(r) == nil && !r.caps.BlocksOnly {
+			w.note(r, m.now, openHave)
+			m.ask(r, Entry{Cid: w.cid, Have: true})
+		}
+	}
+}
