@@ -211,7 +211,7 @@ func TestBoxoInSwarm(t *testing.T) {
 		one := linkTime(size, 10*mbit)
 		t.Logf("%v, one copy takes %v; %d bytes by the swarm", took, one, sum)
 		if took > 5*one/2 || sum < 2*size {
-			t.Errorf("three peers had all after %v, one copy takes %v; %d bytes came by the swarm, guests included", took, one, sum)
+			t.Errorf("three peers had all after %v, one copy takes %v; %d bytes came by the swarm, bitswap peers included", took, one, sum)
 		}
 	})
 }

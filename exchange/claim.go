@@ -29,8 +29,8 @@ func (d *driver) stepSwarm(ctx context.Context, e swarm.Event) int64 {
 				x.spawn(func() { x.serveNodes(ctx, m, a) })
 			}
 		case swarm.Serve:
-			if r, g := x.remotes[a.Peer], d.guests[a.Peer]; r != nil && g != nil {
-				x.spawn(func() { x.serveGuest(ctx, r, g, a) })
+			if r, g := x.remotes[a.Peer], d.bitswapPeers[a.Peer]; r != nil && g != nil {
+				x.spawn(func() { x.serveBitswapPeer(ctx, r, g, a) })
 			} else if m := x.members[a.Peer]; m != nil {
 				x.spawn(func() { x.serveLeaves(ctx, m, a) })
 			}
@@ -83,7 +83,7 @@ func (d *driver) named(ctx context.Context, e swap.Received) {
 func (d *driver) loaded(ctx context.Context, e swarm.Loaded) {
 	if e.Err == nil {
 		for _, m := range d.x.members {
-			m.learn(e.Root, e.Index.Leaves)
+			m.learn(e.Key, e.Index.Leaves)
 		}
 	}
 	d.stepSwarm(ctx, e)
@@ -164,7 +164,7 @@ func (d *driver) closeSession(ctx context.Context, e swap.CloseSession) {
 	d.step(ctx, e)
 }
 
-// lives tells whether a session has not ended. Of one that does, CloseSession is still to
+// lives reports whether a session has not ended. Of one that does, CloseSession is still to
 // come.
 func (x *Exchange) lives(id uint64) bool {
 	x.mu.Lock()

@@ -54,12 +54,12 @@ type (
 	}
 	// broken is the end of the stream of ours.
 	broken struct{ member *member }
-	// given ends a Serve to a guest, of those leaves that were there.
+	// given ends a Serve to a bitswap peer, of those leaves that were there.
 	given struct {
-		guest   *guest
-		channel uint32
-		leaves  []int
-		event   swarm.Served
+		bitswapPeer *bitswapPeer
+		channel     uint32
+		leaves      []int
+		event       swarm.Served
 	}
 	// walked are nodes of a DAG; size bytes of unsaved are held for them.
 	walked struct {
@@ -76,32 +76,32 @@ type (
 
 // driver is the state of the loop; only the loop touches it.
 type driver struct {
-	x       *Exchange
-	machine *swap.Machine
-	swarm   *swarm.Machine
-	pace    *flow.Pace     // of both
-	hunger  *flow.Appetite // the same
-	finds   map[cid.Cid]context.CancelFunc
-	parked  map[uint64][]cid.Cid // by session, what waits until swarm has settled who fetches it
-	orders  map[uint64]swarm.Order
-	guests  map[peer.ID]*guest
-	after   []func() // see later
+	x            *Exchange
+	machine      *swap.Machine
+	swarm        *swarm.Machine
+	pace         *flow.Pace     // of both
+	appetite     *flow.Appetite // the same
+	finds        map[cid.Cid]context.CancelFunc
+	parked       map[uint64][]cid.Cid // by session, what waits until swarm has settled who fetches it
+	orders       map[uint64]swarm.Order
+	bitswapPeers map[peer.ID]*bitswapPeer
+	after        []func() // see later
 }
 
 func newDriver(x *Exchange) *driver {
-	pace, hunger := new(flow.Pace), new(flow.Appetite)
+	pace, appetite := new(flow.Pace), new(flow.Appetite)
 	return &driver{
 		x: x,
 		machine: swap.New(swap.Options{Seed: rand.Uint64(), Search: x.o.Finder != nil,
-			ServingSizeMax: x.o.ServingSizeMax, Pace: pace, Appetite: hunger}),
+			ServingSizeMax: x.o.ServingSizeMax, Pace: pace, Appetite: appetite}),
 		swarm: swarm.New(swarm.Options{Seed: rand.Uint64(),
-			ServingSizeMax: x.o.ServingSizeMax, Pace: pace, Appetite: hunger}),
-		pace:   pace,
-		hunger: hunger,
-		finds:  make(map[cid.Cid]context.CancelFunc),
-		parked: make(map[uint64][]cid.Cid),
-		orders: make(map[uint64]swarm.Order),
-		guests: make(map[peer.ID]*guest),
+			ServingSizeMax: x.o.ServingSizeMax, Pace: pace, Appetite: appetite}),
+		pace:         pace,
+		appetite:     appetite,
+		finds:        make(map[cid.Cid]context.CancelFunc),
+		parked:       make(map[uint64][]cid.Cid),
+		orders:       make(map[uint64]swarm.Order),
+		bitswapPeers: make(map[peer.ID]*bitswapPeer),
 	}
 }
 
@@ -124,12 +124,12 @@ func (d *driver) handle(ctx context.Context, in any) {
 	case arrival:
 		d.x.asks.hear(in.event)
 		d.named(ctx, in.event)
-		rest, kept := d.heardGuest(ctx, in.event)
-		rest = d.askedByGuest(ctx, rest)
+		rest, kept := d.heardBitswapPeer(ctx, in.event)
+		rest = d.askedByBitswapPeer(ctx, rest)
 		d.x.unsaved.Release(in.size - kept - d.step(ctx, rest))
 	case swap.Receiving:
 		d.step(ctx, in)
-		if d.guests[in.Peer] != nil {
+		if d.bitswapPeers[in.Peer] != nil {
 			d.stepSwarm(ctx, swarm.Receiving(in))
 		}
 	case refresh:
@@ -168,7 +168,7 @@ func (d *driver) handleSwarm(ctx context.Context, in any) {
 	case swarm.Fetch:
 		if d.x.lives(in.ID) { // else nobody would ever end it
 			d.orders[in.ID] = in.Order
-			d.step(ctx, swap.Begin{Session: in.ID, Root: in.First})
+			d.step(ctx, swap.Begin{Session: in.ID, Root: in.Root})
 			d.stepSwarm(ctx, in)
 		}
 	case heard:
@@ -184,7 +184,7 @@ func (d *driver) handleSwarm(ctx context.Context, in any) {
 	case offering:
 		d.offer(ctx, in)
 	case given:
-		in.guest.given(in.channel, in.leaves)
+		in.bitswapPeer.given(in.channel, in.leaves)
 		d.stepSwarm(ctx, in.event)
 	case walked:
 		var kept int64
@@ -280,7 +280,7 @@ func (d *driver) step(ctx context.Context, e swap.Event) int64 {
 		case swap.Ban:
 			d.ban(ctx, a.Peer, a.For)
 			d.drop(a.Peer)
-			d.later(func() { d.leave(ctx, a.Peer); d.dismiss(ctx, a.Peer) })
+			d.later(func() { d.leave(ctx, a.Peer); d.dropBitswapPeer(ctx, a.Peer) })
 		}
 	}
 	return kept
@@ -319,25 +319,18 @@ func (d *driver) refresh(ctx context.Context, p peer.ID) {
 		d.step(ctx, swap.PeerDown{Peer: p})
 	}
 	d.join(ctx, p)
-	d.invite(ctx, p)
+	d.refreshBitswapPeer(ctx, p)
 }
 
 // limit tells the machines what may be exchanged.
 func (d *driver) limit(ctx context.Context) {
 	l := d.x.Limits()
 	d.pace.Set(l.UpBytesPerSec)
-	d.hunger.Set(l.DownBytesPerSec)
+	d.appetite.Set(l.DownBytesPerSec)
 	d.wake(ctx)
 }
 
-// gone forgets a peer that is kept away.
-func (d *driver) gone(ctx context.Context, p peer.ID) {
-	d.drop(p)
-	delete(d.guests, p)
-	d.step(ctx, swap.PeerDown{Peer: p})
-}
-
-// reach tells whether a peer is connected and speaks bitswap.
+// reach reports whether a peer is connected and speaks bitswap.
 func (x *Exchange) reach(p peer.ID) (swap.Caps, bool) {
 	if x.isBanned(p) || x.host.Network().Connectedness(p) != network.Connected {
 		return swap.Caps{}, false
@@ -381,50 +374,4 @@ func (d *driver) close() {
 	for _, m := range d.x.members {
 		d.x.spawn(m.close)
 	}
-}
-
-// report passes a fault on.
-func (x *Exchange) report(p peer.ID, f Fault) {
-	x.log.Debug("peer misbehaves", "peer", p, "fault", string(f))
-	if x.o.Judge != nil {
-		x.o.Judge.Report(p, f)
-	}
-}
-
-// ban has a peer kept away. If another decides, and lets it stay, all begins anew with it.
-func (d *driver) ban(ctx context.Context, p peer.ID, span time.Duration) {
-	if d.x.o.Ban == nil {
-		d.x.ban(p, span)
-		return
-	}
-	d.x.o.Ban(p)
-	d.x.refreshSoon(ctx, p)
-}
-
-// ban keeps a peer away.
-func (x *Exchange) ban(p peer.ID, d time.Duration) {
-	x.log.Info("peer banned", "peer", p, "for", d)
-	x.mu.Lock()
-	if len(x.banned) >= bannedMax {
-		for old, until := range x.banned {
-			if len(x.banned) < bannedMax/2 && time.Now().Before(until) {
-				break
-			}
-			delete(x.banned, old)
-		}
-	}
-	x.banned[p] = time.Now().Add(d)
-	x.mu.Unlock()
-	x.spawn(func() { x.host.Network().ClosePeer(p) })
-}
-
-func (x *Exchange) isBanned(p peer.ID) bool {
-	x.mu.Lock()
-	defer x.mu.Unlock()
-	until, banned := x.banned[p]
-	if banned && time.Now().After(until) {
-		delete(x.banned, p)
-		return false
-	}
-	return banned
 }

@@ -34,7 +34,7 @@ func TestActionsAreNotLost(t *testing.T) {
 		}
 		var channel uint32
 		for _, e := range []swarm.Event{
-			swarm.PeerUp{Peer: "p"}, swarm.Fetch{ID: 1, Root: dag.root}, swarm.Loaded{Root: dag.root}, swarm.Sent{Peer: "p"},
+			swarm.PeerUp{Peer: "p"}, swarm.Fetch{ID: 1, Root: dag.root}, swarm.Loaded{Key: swarm.Key{Root: dag.root}}, swarm.Sent{Peer: "p"},
 		} {
 			if l, ok := e.(swarm.Loaded); ok {
 				l.Index = index
@@ -54,9 +54,9 @@ func TestActionsAreNotLost(t *testing.T) {
 		d.swarm.Step(time.Now(), swarm.Sent{Peer: "p"})
 		d.step(ctx, swap.Want{Session: 1, Cids: []cid.Cid{dag.root}}) // which nobody has
 		time.Sleep(time.Minute)
-		g := newGuest("p", 1)
-		g.topics[channel] = &topic{root: dag.root, leaves: dag.leaves, asked: make(map[int]question), most: questionsStart}
-		d.guests["p"] = g
+		g := newBitswapPeer("p", 1)
+		g.wantlists[channel] = &wantlist{key: swarm.Key{Root: dag.root}, leaves: dag.leaves, asked: make(map[int]question), most: questionsStart}
+		d.bitswapPeers["p"] = g
 		d.stepSwarm(ctx, swarm.Leaf{Peer: "p", Channel: channel, Number: 0, Block: dag.blocks[0]})
 		if len(g.outstanding()) == 0 {
 			t.Error("the peer was asked for nothing more")

@@ -47,7 +47,7 @@ func (e *NotFoundError) Undialable() int { return e.Reason.Undialable }
 // PeersAsked is how many peers were asked for the block.
 func (e *NotFoundError) PeersAsked() int { return e.Reason.Asked }
 
-// Private tells whether a provider could not be reached because it is on a private network: it has no
+// Private reports whether a provider could not be reached because it is on a private network: it has no
 // other address, and no relay carries to it.
 func (e *NotFoundError) Private() bool { return e.cause() == cause.Router }
 

@@ -26,7 +26,7 @@ func TestLeafBesideIndex(t *testing.T) {
 		x.inputs = make(chan any) // the loop has much to do
 		m := newMember("p", x.up)
 		x.members["p"] = m
-		m.expect([]frame.Frame{frame.Open{Channel: 1, Root: root.Cid(), Nodes: true, Credit: 100}}, func(cid.Cid) []cid.Cid { return nil })
+		m.expect([]frame.Frame{frame.Open{Channel: 1, Root: root.Cid(), Nodes: true, Credit: 100}}, func(swarm.Key) []cid.Cid { return nil })
 
 		read := func(take func(context.Context) error) {
 			go func() {

@@ -18,7 +18,7 @@ type kinds struct {
 
 func newKinds() kinds { return kinds{until: make(map[cid.Prefix]time.Time)} }
 
-// has tells whether blocks of this kind were asked for.
+// has reports whether blocks of this kind were asked for.
 func (k *kinds) has(p cid.Prefix) bool {
 	k.mu.Lock()
 	defer k.mu.Unlock()

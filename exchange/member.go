@@ -22,8 +22,8 @@ var swarmProtocols = []protocol.ID{frame.Protocol}
 // member is a peer that speaks the swarm protocol.
 type member struct {
 	id      peer.ID
-	control *lane // frames on it are heard in order, or it breaks
-	data    *lanes
+	control *outStream // frames on it are heard in order, or it breaks
+	data    *streamPool
 	// heard is the stream of the peer's control frames, nil before the first. When it ends
 	// neither side knows what the other has heard. It is touched by the loop only.
 	heard network.Stream
@@ -37,7 +37,7 @@ type member struct {
 
 // reception is what comes in on a channel that this side has opened.
 type reception struct {
-	root cid.Cid
+	key swarm.Key
 
 	mu     sync.Mutex // guards the following fields
 	walk   *skeleton.Walk
@@ -49,7 +49,7 @@ type reception struct {
 
 // newMember returns one to whom blocks go at the pacer's pace.
 func newMember(p peer.ID, up *pacer) *member {
-	m := &member{id: p, control: newLane(swarmProtocols), data: newLanes(swarmProtocols, up), channels: make(map[uint32]*reception)}
+	m := &member{id: p, control: newOutStream(swarmProtocols), data: newStreamPool(swarmProtocols, up), channels: make(map[uint32]*reception)}
 	m.control.ordered = true
 	return m
 }
@@ -68,16 +68,16 @@ func (m *member) reception(channel uint32) *reception {
 
 // expect notes which channels are open once the peer has heard these frames. leaves are
 // those of a DAG that are known.
-func (m *member) expect(frames []frame.Frame, leaves func(root cid.Cid) []cid.Cid) {
+func (m *member) expect(frames []frame.Frame, leaves func(key swarm.Key) []cid.Cid) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	for _, f := range frames {
 		switch f := f.(type) {
 		case frame.Open:
-			r := &reception{root: f.Root, leaves: leaves(f.Root)}
+			key := swarm.NewKey(f.Root, f.Stops)
+			r := &reception{key: key, leaves: leaves(key)}
 			if f.Nodes {
-				root, stops := unpruned(f.Root)
-				r.walk, r.pushes, r.credit = skeleton.New(root, stops...), true, f.Credit
+				r.walk, r.pushes, r.credit = skeleton.New(f.Root, f.Stops...), true, f.Credit
 			}
 			m.channels[f.Channel] = r
 		case frame.Close:
@@ -96,11 +96,11 @@ func (m *member) over(f frame.Frame) {
 }
 
 // learn tells the receptions of a DAG its leaves.
-func (m *member) learn(root cid.Cid, leaves []cid.Cid) {
+func (m *member) learn(key swarm.Key, leaves []cid.Cid) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	for _, r := range m.channels {
-		if r.root.Equals(root) {
+		if r.key == key {
 			r.mu.Lock()
 			r.leaves = leaves
 			r.mu.Unlock()
@@ -127,7 +127,7 @@ func (d *driver) join(ctx context.Context, p peer.ID) {
 			m.relayed = x.relayed(p)
 			x.members[p] = m
 			x.mu.Unlock()
-			d.dismiss(ctx, p)
+			d.dropBitswapPeer(ctx, p)
 		}
 		d.stepSwarm(ctx, swarm.PeerUp{Peer: p, RTT: x.host.Peerstore().LatencyEWMA(p), Near: x.near(p)})
 	case known:
@@ -215,8 +215,8 @@ func (d *driver) measure(ctx context.Context, m *member, f frame.Frame) {
 // sendFrames writes control frames.
 func (d *driver) sendFrames(ctx context.Context, a swarm.Send) {
 	x := d.x
-	if g := d.guests[a.Peer]; g != nil {
-		d.tellGuest(ctx, g, a.Frames)
+	if g := d.bitswapPeers[a.Peer]; g != nil {
+		d.tellBitswapPeer(ctx, g, a.Frames)
 		return
 	}
 	m := x.members[a.Peer]
@@ -230,7 +230,7 @@ func (d *driver) sendFrames(ctx context.Context, a swarm.Send) {
 		}
 	}
 	x.spawn(func() {
-		if x.writeFrames(ctx, m, toWire(a.Frames)...) == nil {
+		if x.writeFrames(ctx, m, a.Frames...) == nil {
 			x.post(ctx, swarm.Sent{Peer: m.id})
 		}
 	})

@@ -122,7 +122,7 @@ type outcome struct {
 // fetching begins a fetch of a DAG, and gets one of its blocks.
 func fetching(ctx context.Context, x *exchange.Exchange, root, c cid.Cid) <-chan outcome {
 	s := x.Session(ctx)
-	s.Fetch(root, exchange.Rarest)
+	s.FetchDAG(root, exchange.FetchOptions{})
 	got := make(chan outcome, 1)
 	go func() {
 		b, err := s.Get(ctx, c)
@@ -227,7 +227,7 @@ func TestMemberBreaksOff(t *testing.T) {
 	swarmTest(t, func(w *world, p *scripted, x *exchange.Exchange, _ host.Host, _ *judge) {
 		root, leaves := dagOf(t, 3)
 		s := x.Session(w.ctx)
-		s.Fetch(root.Cid(), exchange.Rarest)
+		s.FetchDAG(root.Cid(), exchange.FetchOptions{})
 		open := hear[frame.Open](p)
 		p.say(p.out, frame.Have{Channel: open.Channel})
 		synctest.Wait()
@@ -250,7 +250,7 @@ func TestMemberBreaksOff(t *testing.T) {
 func TestLateOfOldChannel(t *testing.T) {
 	swarmTest(t, func(w *world, p *scripted, x *exchange.Exchange, _ host.Host, j *judge) {
 		root, leaves := dagOf(t, 3)
-		x.Session(w.ctx).Fetch(root.Cid(), exchange.Rarest)
+		x.Session(w.ctx).FetchDAG(root.Cid(), exchange.FetchOptions{})
 		old := hear[frame.Open](p)
 		p.say(p.out, frame.Have{Channel: old.Channel})
 		p.say(p.data, frame.Nodes{Channel: old.Channel, Items: []frame.Item{{Data: root.RawData()}}},
@@ -281,7 +281,7 @@ func TestFetchOfClosedSession(t *testing.T) {
 		s := x.Session(ctx)
 		cancel()
 		synctest.Wait()
-		s.Fetch(root.Cid(), exchange.Rarest)
+		s.FetchDAG(root.Cid(), exchange.FetchOptions{})
 		synctest.Wait()
 		if n := x.Stats().Swarm.Fetches; n != 0 {
 			t.Errorf("%d DAGs are fetched for a session that has ended", n)

@@ -27,7 +27,7 @@ type Limits struct {
 // that peers give them up.
 const LimitMin = 500_000 / 8
 
-// Check tells whether limits can be kept.
+// Check reports whether limits can be kept.
 func (l Limits) Check() error {
 	for _, n := range []int64{l.UpBytesPerSec, l.DownBytesPerSec} {
 		if n != 0 && n < LimitMin {
@@ -137,13 +137,13 @@ func await[T any](c <-chan T, done <-chan struct{}, tick *time.Ticker, waiting f
 	}
 }
 
-// near tells whether all connections to a peer are to the same machine or network.
+// near reports whether all connections to a peer are to the same machine or network.
 func (x *Exchange) near(p peer.ID) bool {
 	conns := x.host.Network().ConnsToPeer(p)
 	return len(conns) > 0 && !slices.ContainsFunc(conns, func(c network.Conn) bool { return !near(c.RemoteMultiaddr()) })
 }
 
-// relayed tells whether only relays lead to a peer.
+// relayed reports whether only relays lead to a peer.
 func (x *Exchange) relayed(p peer.ID) bool {
 	conns := x.host.Network().ConnsToPeer(p)
 	return len(conns) > 0 && !slices.ContainsFunc(conns, func(c network.Conn) bool { return !byRelay(c.RemoteMultiaddr()) })
@@ -154,7 +154,7 @@ func byRelay(addr ma.Multiaddr) bool {
 	return err == nil
 }
 
-// near tells whether the peer is on the same machine or network, as far as an address can
+// near reports whether the peer is on the same machine or network, as far as an address can
 // tell. One that is reached through a relay is not, wherever the relay is.
 func near(addr ma.Multiaddr) bool {
 	if byRelay(addr) {

@@ -220,7 +220,7 @@ func TestSimLimitsEnd(t *testing.T) {
 		leech := func() {
 			h := w.host(100*mbit, 100*mbit)
 			connect(t, h, seed)
-			w.run(h, exchange.Options{Links: linksOf}).Session(w.ctx).Fetch(root, exchange.Rarest)
+			w.run(h, exchange.Options{Links: linksOf}).Session(w.ctx).FetchDAG(root, exchange.FetchOptions{})
 		}
 		leech()
 		time.Sleep(5 * time.Second)

@@ -39,7 +39,7 @@ func TestMoveFromRelay(t *testing.T) {
 		}
 		s := x.Session(w.ctx)
 		began := time.Now()
-		s.Fetch(root, exchange.Rarest)
+		s.FetchDAG(root, exchange.FetchOptions{})
 		b, err := s.Get(w.ctx, root)
 		if err != nil {
 			t.Fatal(err)

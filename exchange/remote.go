@@ -15,14 +15,14 @@ import (
 // their own, so that they never wait behind blocks.
 type remote struct {
 	id      peer.ID
-	control *lane
-	data    *lanes
+	control *outStream
+	data    *streamPool
 	valued  bool // by the connection manager; touched by the loop only
 }
 
 // newRemote returns one to whom blocks go at the pacer's pace.
 func newRemote(p peer.ID, up *pacer) *remote {
-	return &remote{id: p, control: newLane(protocols), data: newLanes(protocols, up)}
+	return &remote{id: p, control: newOutStream(protocols), data: newStreamPool(protocols, up)}
 }
 
 // close ends the streams. Writes under way fail.
@@ -38,7 +38,7 @@ func (d *driver) send(ctx context.Context, a swap.Send) {
 	if r == nil {
 		return
 	}
-	if g := d.guests[a.Peer]; g != nil {
+	if g := d.bitswapPeers[a.Peer]; g != nil {
 		a.Entries = g.keep(a.Entries, a.Full, d.swarm)
 	}
 	if a.Full {

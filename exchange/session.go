@@ -11,9 +11,7 @@ import (
 	"github.com/libp2p/go-libp2p/core/peer"
 
 	"github.com/p2pnode/p2pnode/block"
-	"github.com/p2pnode/p2pnode/exchange/frame"
 	"github.com/p2pnode/p2pnode/exchange/swap"
-	"github.com/p2pnode/p2pnode/exchange/swarm"
 )
 
 // Session fetches blocks that belong together, such as those of one DAG: peers
@@ -201,7 +199,7 @@ func (x *Exchange) stillWaited(cids []cid.Cid) []cid.Cid {
 	return slices.DeleteFunc(cids, func(c cid.Cid) bool { return len(x.waiting[c]) == 0 })
 }
 
-// isAwaited tells whether a Get waits for c.
+// isAwaited reports whether a Get waits for c.
 func (x *Exchange) isAwaited(c cid.Cid) bool {
 	x.mu.Lock()
 	defer x.mu.Unlock()
@@ -217,38 +215,6 @@ func (x *Exchange) takeWaiting(c cid.Cid) []*waiter {
 	return list
 }
 
-// Order is in which order the blocks of a DAG are wanted.
-type Order = swarm.Order
-
-// The orders.
-const (
-	// Rarest is all of them, those first that are rare, so that the peers that fetch the
-	// same can soon have them from each other.
-	Rarest = swarm.Rarest
-	// Forward is all of them from the beginning to the end, as they are read: what Get
-	// waits for comes before all others, and these only so far ahead as a reader may soon
-	// need them.
-	Forward = swarm.Forward
-	// Parts is only what Get and Prefetch ask for.
-	Parts = swarm.Parts
-)
-
-// Fetch has the blocks of the DAG below root fetched and stored while the session lives. It
-// does not wait for them. A session fetches one DAG so, the first.
-//
-// Stops are left out, and what they lead to: blocks below which all is here. The DAG without them
-// is another one than the whole: only those exchange its blocks as a swarm who leave out the same.
-// At most StopsMax count, the first.
-func (s *Session) Fetch(root cid.Cid, o Order, stops ...cid.Cid) {
-	if block.Check(root) == nil && s.x.o.Links != nil {
-		s.x.mu.Lock()
-		s.root = root
-		s.x.mu.Unlock()
-		name := pruned(root, stops[:min(len(stops), StopsMax)])
-		s.x.post(context.Background(), swarm.Fetch{ID: s.id, Root: name, First: root, Order: o})
-	}
-}
-
 // SearchBy has the session search for providers of root alone from now on, whichever block it is that
 // no peer has: the Finder hears of no other.
 func (s *Session) SearchBy(root cid.Cid) {
@@ -256,9 +222,6 @@ func (s *Session) SearchBy(root cid.Cid) {
 	defer s.x.mu.Unlock()
 	s.by = root
 }
-
-// StopsMax is how many blocks a Fetch leaves out.
-const StopsMax = frame.StopsMax
 
 // deliver hands a block to those that wait for it, and to the store. sessions fetch it,
 // whether they wait or not. It returns how many bytes the store owes to unsaved.

@@ -71,7 +71,7 @@ func TestStops(t *testing.T) {
 			got := make(chan outcome, 1)
 			go func() {
 				s := x.Session(w.ctx)
-				s.Fetch(heads[0], exchange.Rarest, heads[1])
+				s.FetchDAG(heads[0], exchange.FetchOptions{Stops: []cid.Cid{heads[1]}})
 				var o outcome
 				for c := heads[0]; o.err == nil && !c.Equals(heads[1]); {
 					if o.b, o.err = s.Get(w.ctx, c); o.err != nil {
@@ -116,7 +116,7 @@ func TestStopsAsked(t *testing.T) {
 	swarmTest(t, func(w *world, p *scripted, x *exchange.Exchange, _ host.Host, _ *judge) {
 		_, heads := versions(t, 20, 17, 12)
 		s := x.Session(w.ctx)
-		s.Fetch(heads[0], exchange.Rarest, heads[1], heads[2], heads[1])
+		s.FetchDAG(heads[0], exchange.FetchOptions{Stops: []cid.Cid{heads[1], heads[2], heads[1]}})
 		s.Prefetch(w.ctx, heads[0])
 		open := hear[frame.Open](p)
 		slices.SortFunc(open.Stops, func(a, b cid.Cid) int { return strings.Compare(a.KeyString(), b.KeyString()) })
@@ -146,13 +146,15 @@ func TestStopsOnWire(t *testing.T) {
 	})
 }
 
-// TestNamesOnWire: a name by which nodes know such a DAG among themselves is none to others.
-func TestNamesOnWire(t *testing.T) {
+// TestPrivateCodec: a root with a private-use codec is an unknown DAG like any other.
+func TestPrivateCodec(t *testing.T) {
 	swarmTest(t, func(w *world, p *scripted, _ *exchange.Exchange, _ host.Host, j *judge) {
 		root, _ := dagOf(t, 3)
 		p.say(p.out, frame.Open{Channel: 1, Root: cid.NewCidV1(0x305709, root.Cid().Hash())})
-		time.Sleep(time.Second) // of virtual time
-		if n := j.count(exchange.FaultMalformed); n != 1 {
+		if end := hear[frame.End](p); end.Reason != frame.EndUnknown {
+			t.Errorf("got %+v", end)
+		}
+		if n := j.count(exchange.FaultMalformed); n != 0 {
 			t.Errorf("%d reports", n)
 		}
 	})

@@ -5,8 +5,6 @@ import (
 	"errors"
 	"fmt"
 
-	"github.com/ipfs/go-cid"
-
 	"github.com/p2pnode/p2pnode/block"
 	"github.com/p2pnode/p2pnode/exchange/frame"
 	"github.com/p2pnode/p2pnode/exchange/skeleton"
@@ -15,10 +13,10 @@ import (
 
 // walk visits the blocks of a DAG that the store has and that are not raw, in the order of
 // the protocol: a node, or the zero Block for a leaf. If one is not there the walk that is
-// returned with the error stands before it. name is as of pruned.
-func (x *Exchange) walk(ctx context.Context, name cid.Cid, visit func(block.Block) error) (*skeleton.Walk, error) {
-	root, stops := unpruned(name)
-	w := skeleton.New(root, stops...)
+// returned with the error stands before it.
+func (x *Exchange) walk(ctx context.Context, key swarm.Key, visit func(block.Block) error) (*skeleton.Walk, error) {
+	root := key.Root
+	w := skeleton.New(root, key.Stops()...)
 	for {
 		c, more := w.Next()
 		if !more {
@@ -48,10 +46,10 @@ func (x *Exchange) walk(ctx context.Context, name cid.Cid, visit func(block.Bloc
 
 // load finds out what the store has of a DAG.
 func (x *Exchange) load(ctx context.Context, a swarm.Load) {
-	e := swarm.Loaded{Root: a.Root}
+	e := swarm.Loaded{Key: a.Key}
 	e.Index.Leaves, e.Index.Nodes = a.Leaves, a.Nodes
 	if a.Leaves == nil {
-		w, err := x.walk(ctx, a.Root, func(block.Block) error { return nil })
+		w, err := x.walk(ctx, a.Key, func(block.Block) error { return nil })
 		if err != nil {
 			e.Err = err
 			if c, more := w.Next(); more && errors.Is(err, block.ErrNotFound) {
@@ -82,19 +80,19 @@ func (x *Exchange) serveNodes(ctx context.Context, m *member, a swarm.ServeNodes
 		m.data.giveBack(l)
 	}
 	if err != nil {
-		x.log.Debug("send nodes", "peer", a.Peer, "root", a.Root, "err", err)
+		x.log.Debug("send nodes", "peer", a.Peer, "root", a.Key.Root, "err", err)
 		e.Failed = true
 	}
 	x.post(ctx, e)
 }
 
-func (x *Exchange) writeNodes(ctx context.Context, m *member, l *lane, a swarm.ServeNodes) error {
+func (x *Exchange) writeNodes(ctx context.Context, m *member, l *outStream, a swarm.ServeNodes) error {
 	write := func(size int, f ...frame.Frame) error {
 		_, err := x.write(ctx, m.id, l, size, func(s *stream) error { return s.frames.Write(f...) })
 		return err
 	}
 	f, size, nodes := frame.Nodes{Channel: a.Channel}, 0, 0
-	w, err := x.walk(ctx, a.Root, func(b block.Block) error {
+	w, err := x.walk(ctx, a.Key, func(b block.Block) error {
 		node := b.Cid().Defined()
 		if node {
 			nodes++

@@ -24,7 +24,7 @@ type timed struct {
 	a   *Alarm
 }
 
-// IsSet tells whether it is to ring.
+// IsSet reports whether it is to ring.
 func (a *Alarm) IsSet() bool { return !a.due.IsZero() }
 
 // Alarms are those that may be set. The zero value is ready; it is not safe for

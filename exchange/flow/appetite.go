@@ -29,7 +29,7 @@ func (a *Appetite) Set(limit int64) {
 	*a = Appetite{limit: float64(limit), most: float64(limit) * aheadTime.Seconds()}
 }
 
-// Limited tells whether there is a limit.
+// Limited reports whether there is a limit.
 func (a *Appetite) Limited() bool { return a.limit > 0 }
 
 // Credit is how many bytes may come unasked, which is most if there is no limit.
@@ -68,7 +68,7 @@ func (a *Appetite) judge(now time.Time) {
 	a.since, a.bytes, a.sated = now, 0, false
 }
 
-// Sated tells whether no more is to be asked for than these bytes.
+// Sated reports whether no more is to be asked for than these bytes.
 func (a *Appetite) Sated(now time.Time, bytes int) bool {
 	if a.limit == 0 {
 		return false

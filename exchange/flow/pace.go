@@ -15,7 +15,7 @@ const (
 )
 
 // Pace spaces replies so that together they keep to a limit: the next begins when the limit
-// has room for it, however fast the line is. What is begun before would only be late
+// has room for it, however fast the link is. What is begun before would only be late
 // together with all others. The zero Pace has no limit.
 type Pace struct {
 	limit float64       // bytes/s; 0 is none
@@ -26,7 +26,7 @@ type Pace struct {
 // Set changes the limit, in bytes/s; 0 is none.
 func (p *Pace) Set(limit int64) { *p = Pace{limit: float64(limit)} }
 
-// Limited tells whether there is a limit.
+// Limited reports whether there is a limit.
 func (p *Pace) Limited() bool { return p.limit > 0 }
 
 // Begin notes that a reply of size bytes begins.

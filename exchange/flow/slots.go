@@ -44,7 +44,7 @@ type Slots struct {
 // NewSlots returns slots of which none is taken.
 func NewSlots() Slots { return Slots{most: slotsStart} }
 
-// Free tells whether another reply may begin.
+// Free reports whether another reply may begin.
 func (s *Slots) Free() bool { return s.busy < s.most }
 
 // Take begins a reply.
@@ -56,7 +56,7 @@ func (s *Slots) Busy() int { return s.busy }
 // Sent notes that bytes of a reply have gone.
 func (s *Slots) Sent(size int) { s.bytes += size }
 
-// Release ends a reply. waiting tells whether another is to take its place: only then do
+// Release ends a reply. waiting says whether another is to take its place: only then do
 // the slots limit the rate.
 func (s *Slots) Release(now time.Time, waiting bool) {
 	s.busy--

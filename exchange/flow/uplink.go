@@ -13,7 +13,7 @@ const (
 	depthMax   = 256
 	// rateTime is for how long, and up to twice that, the highest rate counts.
 	rateTime = 5 * time.Second
-	// With less than lowShare of its rate a line is not full, and with fullShare it is. Between
+	// With less than lowShare of its rate a link is not full, and with fullShare it is. Between
 	// trials the depth grows by a reply in the time that those under way take while it is not, and
 	// shrinks by depthRounds times less while it is.
 	lowShare    = 0.75
@@ -22,9 +22,9 @@ const (
 	// depthDrift is how far it grows so, unless a trial has shown that more are of use: the rate may
 	// have been overestimated.
 	depthDrift = 4
-	// lineMax is how many replies more than the depth may be in the line before one is heard: all
+	// excessMax is how many replies more than the depth may be in the link before one is heard: all
 	// that share it are late together, and if the rate was overestimated ever more would.
-	lineMax = 2
+	excessMax = 2
 	// samplesMax is of how many samples in a row the rate is the median. Each of them may be wrong by
 	// as much as receivers are heard late.
 	samplesMax = 5
@@ -34,7 +34,7 @@ const (
 	steadyMin   = 5
 )
 
-// Uplink decides when the next reply may begin, so that the line is never idle and, if it
+// Uplink decides when the next reply may begin, so that the link is never idle and, if it
 // is what makes peers slow, few replies share it: what is under way at the same time
 // is late together, and nobody can pass on the half of a block. It goes by what the
 // receivers say that they have, not by what a socket has taken.
@@ -42,26 +42,26 @@ const (
 // The rate is measured as BBR does it, see Cardwell et al., "Delivery Rate Estimation"
 // (draft-cheng-iccrg-delivery-rate-estimation): by what has arrived in the lifetime of each
 // reply. Receivers are not heard evenly, so the median of a few samples counts; the highest of these
-// lately is that of the line, for one connection alone may not fill it.
+// lately is that of the link, for one connection alone may not fill it.
 //
-// If it is their lines that are slow, or connections that have not found their speed, there must
+// If it is their links that are slow, or connections that have not found their speed, there must
 // be many replies at a time. So it tries: a greater depth stays if it raises the rate, and as long
 // as the rate is not reached without.
 type Uplink struct {
 	under []*Reply  // that no receiver has said to have, oldest first
 	out   int       // bytes of these
 	size  int       // bytes of the reply that began last: the next is taken to be as large
-	free  time.Time // when the line is taken to have sent them all
-	onWay int       // bytes of these that were taken to have left the line, when one was heard last
+	free  time.Time // when the link is taken to have sent them all
+	onWay int       // bytes of these that were taken to have left the link, when one was heard last
 
 	arrived int        // bytes, ever
-	last    time.Time  // when some did, or the line began to be busy
+	last    time.Time  // when some did, or the link began to be busy
 	begun   time.Time  // when the reply began of which the receiver was heard last, or the same
 	samples []float64  // bytes/s, the last samplesMax
 	rates   [2]float64 // bytes/s, the highest median since turned, and in the time before
 	turned  time.Time  // when the first of these began
 	steady  int        // samples since the rate has risen
-	depth   float64    // replies that may share the line
+	depth   float64    // replies that may share the link
 	proven  float64    // depth that has raised the rate in the last trial
 	trial   trial
 }
@@ -100,7 +100,7 @@ func (u *Uplink) Begin(now time.Time, size int) *Reply {
 	return r
 }
 
-// queue has the line send a reply when it has sent those before.
+// queue has the link send a reply when it has sent those before.
 func (u *Uplink) queue(r *Reply) {
 	if r.begun.After(u.free) {
 		u.free = r.begun
@@ -108,7 +108,7 @@ func (u *Uplink) queue(r *Reply) {
 	u.free = u.free.Add(u.takes(r.size))
 }
 
-// takes is how long the line needs to send size bytes, 0 if its rate is unknown.
+// takes is how long the link needs to send size bytes, 0 if its rate is unknown.
 func (u *Uplink) takes(size int) time.Duration {
 	if u.Rate() == 0 {
 		return 0
@@ -117,11 +117,11 @@ func (u *Uplink) takes(size int) time.Duration {
 }
 
 // Arrived notes that a reply has arrived, as was heard over a path with the round trip time.
-// waiting tells whether another is to follow at once: only then does the line limit the rate.
+// waiting says whether another is to follow at once: only then does the link limit the rate.
 func (u *Uplink) Arrived(now time.Time, r *Reply, rtt time.Duration, waiting bool) {
 	u.Lost(now, r)
 	rate := u.measure(now, r, rtt)
-	// It left the line a round trip ago, but not sooner than it can have been sent: round trips may be
+	// It left the link a round trip ago, but not sooner than it can have been sent: round trips may be
 	// overestimated.
 	gone := min(rtt, max(0, now.Sub(r.begun)-u.takes(r.size)))
 	u.free = now.Add(-gone)
@@ -144,7 +144,7 @@ func (u *Uplink) measure(now time.Time, r *Reply, rtt time.Duration) (rate float
 	if span < max(rtt, sampleMin) && u.Rate() > 0 {
 		return 0
 	}
-	if r.alone { // for a round trip of that time the line had nothing to do
+	if r.alone { // for a round trip of that time the link had nothing to do
 		span = max(span-rtt, span/2)
 	}
 	if now.Sub(u.turned) >= rateTime {
@@ -183,7 +183,7 @@ func (u *Uplink) Lost(now time.Time, r *Reply) {
 // Rate is what was measured, in bytes/s; 0 if nothing was.
 func (u *Uplink) Rate() float64 { return max(u.rates[0], u.rates[1]) }
 
-// IsFull tells whether there is room for another reply when one has arrived, and not before.
+// IsFull reports whether there is room for another reply when one has arrived, and not before.
 func (u *Uplink) IsFull() bool {
 	switch {
 	case len(u.under) == 0:
@@ -191,7 +191,7 @@ func (u *Uplink) IsFull() bool {
 	case u.Rate() == 0:
 		return len(u.under) >= depthStart
 	}
-	return float64(u.out) >= float64(u.onWay)+(max(u.depth, 1)+lineMax)*float64(u.size)
+	return float64(u.out) >= float64(u.onWay)+(max(u.depth, 1)+excessMax)*float64(u.size)
 }
 
 // Ready is when the next reply may begin, if nothing arrives before.
@@ -203,7 +203,7 @@ func (u *Uplink) Ready(now time.Time) time.Time {
 		return now
 	}
 	// It begins beside others, be it one: a connection that had nothing to send has to find its speed
-	// again, and would leave the line half empty until then.
+	// again, and would leave the link half empty until then.
 	at := u.free.Add(-time.Duration(max(u.depth, 1) * float64(u.takes(u.size))))
 	if at.Before(now) {
 		return now
@@ -211,7 +211,7 @@ func (u *Uplink) Ready(now time.Time) time.Time {
 	return at
 }
 
-// Free is when the line has sent all that has begun.
+// Free is when the link has sent all that has begun.
 func (u *Uplink) Free() time.Time { return u.free }
 
 // judge tries what another depth is good for. rate is that of now, 0 if it was not measured.
@@ -220,7 +220,7 @@ func (u *Uplink) judge(now time.Time, size int, rate float64, waiting bool) {
 	t := &u.trial
 	switch {
 	case !waiting && t.before > 0:
-		u.giveUp(now) // it says nothing of the line
+		u.giveUp(now) // it says nothing of the link
 	case !waiting:
 	case t.before > 0:
 		t.ended++

@@ -1,4 +1,6 @@
-// Package flow decides how much may be under way: Window, of what is asked of a peer, and
+// Package flow is an inner part of the exchange, with no promise of a stable API.
+//
+// It decides how much may be under way: Window, of what is asked of a peer, and
 // of what is sent to all, Slots, by what the streams take, and Uplink, by what arrives. If
 // the user has set limits, Pace and Appetite do so for what is sent, and what is asked for.
 //
@@ -103,7 +105,7 @@ func (w *Window) Finish(out int) time.Duration {
 	return w.RTT + time.Duration(float64(out)/rate*float64(time.Second))
 }
 
-// Fits tells whether one more block may be asked of the peer, of whom n are already,
+// Fits reports whether one more block may be asked of the peer, of whom n are already,
 // which have size bytes.
 func (w *Window) Fits(n, size int) bool {
 	least := blocksMin

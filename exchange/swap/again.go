@@ -16,13 +16,13 @@ const (
 	overtakeMin = 250 * time.Millisecond
 )
 
-// refused tells whether r has been asked for the block in vain.
+// refused reports whether r has been asked for the block in vain.
 func (w *want) refused(r *remote) bool {
 	a := w.ask(r)
 	return a != nil && (a.state == saidDont || a.state == silent || a.state == openBlock)
 }
 
-// mayAsk tells whether r can be asked for the block now: for the first time, or
+// mayAsk reports whether r can be asked for the block now: for the first time, or
 // again.
 func (m *Machine) mayAsk(w *want, r *remote) bool {
 	if !w.refused(r) {

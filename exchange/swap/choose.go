@@ -69,7 +69,7 @@ func (s *session) hasProvenPeer() bool {
 	return slices.ContainsFunc(s.members, func(b *member) bool { return b.r.src.State() == source.Proven })
 }
 
-// sated tells whether the limit has no room for more of the session from peers that are not
+// sated reports whether the limit has no room for more of the session from peers that are not
 // near. Every session may have a few blocks under way.
 func (m *Machine) sated(s *session) bool {
 	if !m.o.Appetite.Limited() {
@@ -163,7 +163,7 @@ func (r *remote) lastOf(s *session, to *remote) *want {
 	return nil
 }
 
-// underWay tells whether the block was probably sent already, so that it is too
+// underWay reports whether the block was probably sent already, so that it is too
 // late to cancel it: what is ahead of it is no more than the path holds. That a
 // peer is late for twice what it should have taken says that it was not.
 func (m *Machine) underWay(w *want) bool {

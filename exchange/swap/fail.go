@@ -29,7 +29,7 @@ func (m *Machine) hasSilentPeers(w *want) bool {
 	})
 }
 
-// unheard tells whether a connected peer could not be asked yet because it is
+// unheard reports whether a connected peer could not be asked yet because it is
 // stalled or busy.
 func (m *Machine) unheard(w *want) bool {
 	for _, r := range m.order {

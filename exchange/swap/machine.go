@@ -139,7 +139,7 @@ func New(o Options) *Machine {
 // happens before; zero if it need not be.
 func (m *Machine) Next() time.Time { return m.alarms.Next() }
 
-// Wants tells whether a session waits for the block.
+// Wants reports whether a session waits for the block.
 func (m *Machine) Wants(c cid.Cid) bool { return m.wants[c] != nil }
 
 // Stats returns the counts.

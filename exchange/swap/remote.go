@@ -120,10 +120,10 @@ func (r *remote) hasRoom(proven bool) bool {
 	return r.src.Window.Fits(len(r.assigned), r.src.Pending)
 }
 
-// doubtful tells whether the peer is to be asked only if nobody else can be.
+// doubtful reports whether the peer is to be asked only if nobody else can be.
 func (r *remote) doubtful() bool { return r.record.credit <= creditMin || r.record.score < 0 }
 
-// hopeless tells whether the peer has broken its word again and again, and has never
+// hopeless reports whether the peer has broken its word again and again, and has never
 // kept it.
 func (r *remote) hopeless() bool { return r.record.credit <= creditHopeless && r.src.Blocks() == 0 }
 

@@ -99,7 +99,7 @@ func (m *Machine) endSearch(w *want) {
 	}
 }
 
-// leads tells whether the want may ask many: it is the first of a session, or
+// leads reports whether the want may ask many: it is the first of a session, or
 // its session has peers and they do not have it.
 func (w *want) leads() bool {
 	for _, s := range w.sessions {
@@ -149,7 +149,7 @@ func (m *Machine) pursue(w *want) {
 	m.alarms.Set(&ps.look, m.now.Add(searchPeriod))
 }
 
-// hesitates tells whether somebody else had better be asked for the want, which is the first of its
+// hesitates reports whether somebody else had better be asked for the want, which is the first of its
 // sessions: its holder has never sent anything, nor begun to in hesitateTime, and another says
 // that it has the block. Later on wants wait in turn, and whoever is asked anew loses its place.
 func (m *Machine) hesitates(w *want) bool {
@@ -195,7 +195,7 @@ func (m *Machine) unasked(w *want) []*remote {
 	return list
 }
 
-// hopeful tells whether a peer may still answer, or is busy with other wants. One
+// hopeful reports whether a peer may still answer, or is busy with other wants. One
 // that has fallen silent gives hope again when it has answered something; that
 // it is probed does not, or the pauses between probes would add to silenceMax.
 func (w *want) hopeful() bool {
@@ -207,7 +207,7 @@ func (w *want) hopeful() bool {
 	return false
 }
 
-// barren tells whether another want of the same sessions was given up a moment ago. This
+// barren reports whether another want of the same sessions was given up a moment ago. This
 // one has waited as long, for the same peers: it is given up as soon as it is clear that
 // nobody else has it.
 func (w *want) barren() bool {

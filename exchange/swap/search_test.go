@@ -122,7 +122,7 @@ func TestProvidersAreDialed(t *testing.T) {
 	s.took(get, s.now)
 }
 
-// TestLateSeed: a peer that connects while a want is hunting is asked.
+// TestLateSeed: a peer that connects while a want is searching is asked.
 func TestLateSeed(t *testing.T) {
 	s := newSim(t, 5)
 	get, seed := s.node(50*ms, 100*mbps, false), s.node(50*ms, 100*mbps, false)

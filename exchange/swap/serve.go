@@ -19,7 +19,7 @@ const (
 	stuckTime = 2 * time.Second
 )
 
-// ready tells whether another reply may begin.
+// ready reports whether another reply may begin.
 func (l *ledger) ready() bool {
 	return len(l.replies) < l.pipeline.Depth()
 }
@@ -56,13 +56,13 @@ func (m *Machine) serve() {
 	}
 }
 
-// needsSlot tells whether the next reply to a peer may be in others' way. One that is near is
+// needsSlot reports whether the next reply to a peer may be in others' way. One that is near is
 // not if a limit holds for the others.
 func (m *Machine) needsSlot(r *remote) bool {
 	return !r.ledger.pipeline.IsQuick() && r.ledger.size > slotFree && !(r.src.Near && m.o.Pace.Limited())
 }
 
-// mayReply tells whether a reply to the peer may begin now. Slots are for those that are
+// mayReply reports whether a reply to the peer may begin now. Slots are for those that are
 // in each other's way: a peer that is alone needs none.
 func (m *Machine) mayReply(r *remote) bool {
 	if !r.src.Near && !m.inPace() {

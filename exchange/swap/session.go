@@ -49,7 +49,7 @@ type member struct {
 	hits, misses float64 // decaying counts of blocks and DONT_HAVEs
 }
 
-// reliable tells whether the peer probably has what it was not asked for yet.
+// reliable reports whether the peer probably has what it was not asked for yet.
 func (b *member) reliable() bool { return b.misses <= 1+b.hits }
 
 func (m *Machine) session(id uint64) *session {

@@ -44,7 +44,7 @@ func (m *Machine) kept(r *remote, c cid.Cid) *ask {
 	return nil
 }
 
-// keeps tells whether the peer has the entry on its list.
+// keeps reports whether the peer has the entry on its list.
 func (a *ask) keeps() bool {
 	return a.state != provider && a.state != saidHave && !a.cancelled
 }

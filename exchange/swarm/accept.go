@@ -10,12 +10,13 @@ func (m *Machine) opened(r *remote, f frame.Open) bool {
 	if r.byTheirs(f.Channel) != nil {
 		return false
 	}
-	if r.channels() >= channelsMax || m.dags[f.Root] == nil && m.loads() >= loadsMax {
+	key := NewKey(f.Root, f.Stops)
+	if r.channels() >= channelsMax || m.dags[key] == nil && m.loads() >= loadsMax {
 		m.send(r, frame.End{Channel: f.Channel, Reason: frame.EndBusy})
 		return true
 	}
-	known := m.dags[f.Root] != nil
-	d := m.dag(f.Root)
+	known := m.dags[key] != nil
+	d := m.dag(key)
 	l := m.link(r, d)
 	if l.theirs.state != channelClosed {
 		m.closed(l)

@@ -10,7 +10,7 @@ import (
 func (m *Machine) Invariants() error {
 	for _, d := range m.dags {
 		if err := m.checkDAG(d); err != nil {
-			return fmt.Errorf("DAG %s: %w", d.root, err)
+			return fmt.Errorf("DAG %s: %w", d.key.Root, err)
 		}
 	}
 	for _, r := range m.order {

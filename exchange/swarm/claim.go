@@ -23,7 +23,7 @@ func (m *Machine) Claim(id uint64, c cid.Cid) Claim {
 	switch {
 	case d == nil:
 		return Unclaimed
-	case c.Equals(d.fetch.start) && d.state != dagKnown && m.hasBitswapPeers():
+	case c.Equals(d.key.Root) && d.state != dagKnown && m.hasBitswapPeers():
 		return Unclaimed // asking for the root is the only way to learn which of them has the DAG
 	case d.state != dagKnown && d.fetch.verdict != verdictUnknown:
 		return Undecided
@@ -43,7 +43,7 @@ func (m *Machine) hasBitswapPeers() bool {
 
 // Seeks reports whether a DAG is being fetched and no peer has sent its nodes yet.
 func (m *Machine) Seeks(root cid.Cid) bool {
-	d := m.dags[root]
+	d := m.dags[Key{Root: root}]
 	return d != nil && d.fetch != nil && d.state == dagAsked
 }
 

@@ -117,7 +117,7 @@ func TestPartners(t *testing.T) {
 			m.Step(now, swarm.PeerUp{Peer: peer.ID(fmt.Sprint(i)), RTT: 50 * ms})
 		}
 		m.Step(now, swarm.Fetch{ID: 1, Root: cidOf(0)})
-		for _, a := range sends(m, now, swarm.Loaded{Root: cidOf(0), Index: swarm.Index{Leaves: []cid.Cid{cidOf(1)}, Sizes: []int{-1}, Nodes: 1}}) {
+		for _, a := range sends(m, now, swarm.Loaded{Key: swarm.Key{Root: cidOf(0)}, Index: swarm.Index{Leaves: []cid.Cid{cidOf(1)}, Sizes: []int{-1}, Nodes: 1}}) {
 			chosen[a.Peer]++
 			few++
 		}

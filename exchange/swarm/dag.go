@@ -22,7 +22,7 @@ const (
 
 // dag is a DAG that is fetched, served, or both.
 type dag struct {
-	root  cid.Cid
+	key   Key
 	state dagState
 	load  load
 
@@ -57,13 +57,13 @@ const (
 	dagKnown
 )
 
-// dag returns the DAG with the root, a new one if need be.
-func (m *Machine) dag(root cid.Cid) *dag {
-	d := m.dags[root]
+// dag returns the DAG with the key, a new one if need be.
+func (m *Machine) dag(key Key) *dag {
+	d := m.dags[key]
 	if d == nil {
-		d = &dag{root: root}
+		d = &dag{key: key}
 		d.retry.Fire = func() { m.seek(d) }
-		m.dags[root] = d
+		m.dags[key] = d
 	}
 	d.seq = m.nextSeq()
 	return d
@@ -72,11 +72,11 @@ func (m *Machine) dag(root cid.Cid) *dag {
 // becomeLoading asks the store what it has of the DAG.
 func (m *Machine) becomeLoading(d *dag, leaves []cid.Cid) {
 	d.state = dagLoading
-	m.do(Load{Root: d.root, Leaves: leaves, Nodes: d.nodes})
+	m.do(Load{Key: d.key, Leaves: leaves, Nodes: d.nodes})
 }
 
 func (m *Machine) loaded(e Loaded) {
-	d := m.dags[e.Root]
+	d := m.dags[e.Key]
 	if d == nil || d.state != dagLoading {
 		return
 	}
@@ -166,16 +166,16 @@ func (m *Machine) becomeKnown(d *dag, x Index) {
 
 // Leaves returns the leaves of a DAG by number, or nil if they are not known. The caller must not
 // modify them.
-func (m *Machine) Leaves(root cid.Cid) []cid.Cid {
-	if d := m.dags[root]; d != nil {
+func (m *Machine) Leaves(key Key) []cid.Cid {
+	if d := m.dags[key]; d != nil {
 		return d.leaves
 	}
 	return nil
 }
 
 // Number returns the number of a leaf within a DAG.
-func (m *Machine) Number(root, leaf cid.Cid) (int, bool) {
-	if d := m.dags[root]; d != nil {
+func (m *Machine) Number(key Key, leaf cid.Cid) (int, bool) {
+	if d := m.dags[key]; d != nil {
 		i, ok := d.number[leaf]
 		return i, ok
 	}
@@ -183,7 +183,7 @@ func (m *Machine) Number(root, leaf cid.Cid) (int, bool) {
 }
 
 // Shared finds a stored leaf in a DAG that is being exchanged with swarm peers.
-func (m *Machine) Shared(leaf cid.Cid) (root cid.Cid, number int, ok bool) {
+func (m *Machine) Shared(leaf cid.Cid) (key Key, number int, ok bool) {
 	var best *dag
 	for _, d := range m.dags {
 		i, is := d.number[leaf]
@@ -192,14 +192,14 @@ func (m *Machine) Shared(leaf cid.Cid) (root cid.Cid, number int, ok bool) {
 		}
 	}
 	if best == nil {
-		return cid.Undef, 0, false
+		return Key{}, 0, false
 	}
-	return best.root, number, true
+	return best.key, number, true
 }
 
-// Needs tells whether a leaf is still to be fetched.
-func (m *Machine) Needs(root cid.Cid, leaf int) bool {
-	d := m.dags[root]
+// Needs reports whether a leaf is still to be fetched.
+func (m *Machine) Needs(key Key, leaf int) bool {
+	d := m.dags[key]
 	return d != nil && d.state == dagKnown && d.fetch != nil && d.fetch.need.has(leaf)
 }
 
@@ -286,7 +286,7 @@ func (m *Machine) prune() {
 				m.unlink(l)
 			}
 			m.alarms.Stop(&d.retry)
-			delete(m.dags, d.root)
+			delete(m.dags, d.key)
 		}
 	}
 }

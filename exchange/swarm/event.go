@@ -116,12 +116,11 @@ type (
 
 // Events of whoever uses the machine.
 type (
-	// Fetch asks for leaves of a DAG, of which the store may have some. Root may be any name
-	// by which all know the DAG; then First is the block that is its root.
+	// Fetch asks for leaves of a DAG, of which the store may have some.
 	Fetch struct {
 		ID    uint64
 		Root  cid.Cid
-		First cid.Cid
+		Stops []cid.Cid // see Key
 		Order Order
 	}
 	// Leave takes that back.
@@ -143,7 +142,7 @@ type (
 	// Loaded ends a Load. If there is an error, Missing is the first block that is not there
 	// and must be, if it is that.
 	Loaded struct {
-		Root    cid.Cid
+		Key     Key
 		Index   Index
 		Err     error
 		Missing cid.Cid
@@ -185,7 +184,7 @@ type (
 	// Load walks a DAG in the store, or if its leaves are known asks for their sizes.
 	// Loaded follows.
 	Load struct {
-		Root   cid.Cid
+		Key    Key
 		Leaves []cid.Cid
 		Nodes  int
 	}
@@ -195,7 +194,7 @@ type (
 		Peer    peer.ID
 		Seq     uint64
 		Channel uint32
-		Root    cid.Cid
+		Key     Key
 		From    int
 		Pushed  int
 	}

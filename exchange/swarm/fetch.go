@@ -5,7 +5,6 @@ import (
 	"slices"
 	"time"
 
-	"github.com/ipfs/go-cid"
 	"github.com/libp2p/go-libp2p/core/peer"
 
 	"github.com/p2pnode/p2pnode/exchange/alarm"
@@ -14,7 +13,6 @@ import (
 // fetch is the state of a DAG that is wanted here, shared by all Fetch events for it.
 type fetch struct {
 	ids       []uint64
-	start     cid.Cid
 	reads     map[uint64]int // the leaf that each reader is at; -1 if it reads parts
 	providers []peer.ID      // said to have the DAG, connected or not
 
@@ -52,7 +50,7 @@ func (m *Machine) fetch(e Fetch) {
 	if m.fetches[e.ID] != nil {
 		return
 	}
-	d := m.dag(e.Root)
+	d := m.dag(NewKey(e.Root, e.Stops))
 	m.fetches[e.ID] = d
 	if d.fetch != nil {
 		d.fetch.ids = append(d.fetch.ids, e.ID)
@@ -60,10 +58,7 @@ func (m *Machine) fetch(e Fetch) {
 		m.touch(d)
 		return
 	}
-	d.fetch = &fetch{ids: []uint64{e.ID}, start: e.Root, reads: make(map[uint64]int), leafSize: sizeUnknown}
-	if e.First.Defined() {
-		d.fetch.start = e.First
-	}
+	d.fetch = &fetch{ids: []uint64{e.ID}, reads: make(map[uint64]int), leafSize: sizeUnknown}
 	d.fetch.read(e)
 	d.fetch.began = m.now
 	d.fetch.settle.Fire = func() { m.settle(d) }
@@ -89,7 +84,7 @@ func (f *fetch) read(e Fetch) {
 
 // provider records that a peer is said to have a DAG. Its own recent refusal still counts.
 func (m *Machine) provider(e Provider) {
-	d := m.dags[e.Root]
+	d := m.dags[Key{Root: e.Root}]
 	if d == nil || d.fetch == nil || d.fetch.isProvider(e.Peer) || len(d.fetch.providers) == providersMax {
 		return
 	}

@@ -32,7 +32,7 @@ func newSharer(n int) *sharer {
 		leaves[i], sizes[i] = cidOf(i), sharedSize
 	}
 	s.comes("a")
-	s.step(swarm.Loaded{Root: cidOf(n), Index: swarm.Index{Leaves: leaves, Sizes: sizes, Nodes: 1}})
+	s.step(swarm.Loaded{Key: swarm.Key{Root: cidOf(n)}, Index: swarm.Index{Leaves: leaves, Sizes: sizes, Nodes: 1}})
 	return s
 }
 
@@ -153,7 +153,7 @@ func TestIdlePeer(t *testing.T) {
 			}
 		}
 		step(swarm.Fetch{ID: 1, Root: root})
-		step(swarm.Loaded{Root: root, Index: swarm.Index{Leaves: leaves, Sizes: sizes, Nodes: 1}})
+		step(swarm.Loaded{Key: swarm.Key{Root: root}, Index: swarm.Index{Leaves: leaves, Sizes: sizes, Nodes: 1}})
 		for _, p := range []peer.ID{"a", "b"} {
 			step(swarm.PeerUp{Peer: p, RTT: 50 * ms})
 			step(swarm.Frames{Peer: p, Frames: []frame.Frame{frame.Have{Channel: channels[p]}}})

@@ -111,7 +111,7 @@ func TestLimitIsSlow(t *testing.T) {
 		step(swarm.PeerUp{Peer: p, RTT: 50 * ms})
 	}
 	step(swarm.Fetch{ID: 1, Root: root})
-	step(swarm.Loaded{Root: root, Index: swarm.Index{Leaves: []cid.Cid{cidOf(0)}, Sizes: []int{-1}, Nodes: 1}})
+	step(swarm.Loaded{Key: swarm.Key{Root: root}, Index: swarm.Index{Leaves: []cid.Cid{cidOf(0)}, Sizes: []int{-1}, Nodes: 1}})
 	for _, p := range []peer.ID{"a", "b"} {
 		step(swarm.Sent{Peer: p})
 		step(swarm.Frames{Peer: p, Frames: []frame.Frame{frame.Have{Channel: channels[p], Ranges: []frame.Range{{First: 0, Count: 1}}}}})
@@ -165,7 +165,7 @@ func TestSmallAtOnce(t *testing.T) {
 		p := peer.ID(fmt.Sprint("large", k))
 		open(p, large)
 		if k == 0 {
-			step(swarm.Loaded{Root: large, Index: index(0, 100, 256<<10)})
+			step(swarm.Loaded{Key: swarm.Key{Root: large}, Index: index(0, 100, 256<<10)})
 		}
 		step(swarm.Frames{Peer: p, Frames: []frame.Frame{frame.Request{Channel: 1, Ranges: []frame.Range{{First: 0, Count: 64}}}}})
 	}
@@ -181,7 +181,7 @@ func TestSmallAtOnce(t *testing.T) {
 	}
 	nodes, leaves = nil, nil
 	open("small", small)
-	step(swarm.Loaded{Root: small, Index: index(2000, 3, 10<<10)})
+	step(swarm.Loaded{Key: swarm.Key{Root: small}, Index: index(2000, 3, 10<<10)})
 	if len(nodes) != 1 || nodes[0].Pushed != 3 {
 		t.Fatalf("of the small one: %+v", nodes)
 	}
@@ -200,7 +200,7 @@ func TestPushedMax(t *testing.T) {
 	m.Step(now, swarm.PeerUp{Peer: "a"})
 	m.Step(now, swarm.Frames{Peer: "a", Frames: []frame.Frame{frame.Open{Channel: 1, Root: cidOf(0), Nodes: true, Credit: 1 << 20}}})
 	pushed := -1
-	for _, a := range m.Step(now, swarm.Loaded{Root: cidOf(0), Index: index}) {
+	for _, a := range m.Step(now, swarm.Loaded{Key: swarm.Key{Root: cidOf(0)}, Index: index}) {
 		if a, is := a.(swarm.ServeNodes); is {
 			pushed = a.Pushed
 		}

@@ -1,14 +1,14 @@
 // Package swarm is an inner part of the exchange, with no promise of a stable API.
 //
 // It decides how a DAG spreads among peers that know its leaves by number: which leaf to ask
-// of whom, and what to announce. It is a machine without
-// network, clock or goroutine, as exchange/swap is for blocks that are asked for by name.
+// of whom, and what to announce. It is a machine without network, clock or goroutine, as
+// exchange/swap is for blocks that are asked for by name.
 //
 // It moves no bytes and walks no DAG: a driver tells it what happened, with all blocks
 // verified, and does what it says. Frames are exchange/frame's; docs/swarm-protocol.md says
 // what they mean.
 //
-// A leaf goes its way like this:
+// The life of a leaf:
 //
 //	needed → asked of one peer, with a deadline → delivered → held → told to all
 //	   ↑         │ miss, silence, the channel ends; or taken back for a faster peer
@@ -56,7 +56,6 @@ import (
 	"slices"
 	"time"
 
-	"github.com/ipfs/go-cid"
 	"github.com/libp2p/go-libp2p/core/peer"
 
 	"github.com/p2pnode/p2pnode/exchange/alarm"
@@ -101,7 +100,7 @@ type Machine struct {
 
 	peers       map[peer.ID]*remote
 	order       []*remote // oldest first: maps have no order that a seed could fix
-	dags        map[cid.Cid]*dag
+	dags        map[Key]*dag
 	fetches     map[uint64]*dag
 	dirtyDAGs   []*dag    // to fill before the Step ends
 	dirtyPeers  []*remote // to flush before the Step ends
@@ -128,7 +127,7 @@ func New(o Options) *Machine {
 		o:       o,
 		rng:     rand.New(rand.NewPCG(o.Seed, 0x5a0a2)),
 		peers:   make(map[peer.ID]*remote),
-		dags:    make(map[cid.Cid]*dag),
+		dags:    make(map[Key]*dag),
 		fetches: make(map[uint64]*dag),
 	}
 	m.uploads = upload.New(upload.Options{Alarms: &m.alarms, Rand: m.rng, Pace: o.Pace, WritingSizeMax: o.ServingSizeMax})

@@ -155,9 +155,9 @@ func (c *chaos) do(a swarm.Action) {
 			}
 		}
 	case swarm.Load:
-		d := slices.Index(c.roots, a.Root)
+		d := slices.Index(c.roots, a.Key.Root)
 		sizes := slices.Repeat([]int{[]int{1000, 100 << 10, -1, -1}[d]}, chaosLeaves)
-		e := swarm.Loaded{Root: a.Root, Index: swarm.Index{Leaves: c.names[d], Sizes: sizes, Nodes: 1}}
+		e := swarm.Loaded{Key: a.Key, Index: swarm.Index{Leaves: c.names[d], Sizes: sizes, Nodes: 1}}
 		if sizes[0] < 0 && a.Leaves == nil {
 			e.Err, e.Missing = block.ErrNotFound, c.roots[d]
 		}

@@ -25,7 +25,7 @@ type Receiver struct {
 
 // Receivers lists the peers that fetch a DAG from us, or lately did.
 func (m *Machine) Receivers(root cid.Cid) (list []Receiver) {
-	d := m.dags[root]
+	d := m.dags[Key{Root: root}]
 	if d == nil {
 		return nil
 	}
@@ -62,7 +62,7 @@ func (l *link) took(i int) {
 // Elsewhere returns how many leaves of a DAG its connected receivers have between them, and how
 // many there are.
 func (m *Machine) Elsewhere(root cid.Cid) (have, of int) {
-	d := m.dags[root]
+	d := m.dags[Key{Root: root}]
 	if d == nil {
 		return 0, 0
 	}

@@ -175,7 +175,7 @@ func (m *Machine) open(l *link, nodes bool) {
 	}
 	r.lastChannel = r.lastChannel%frame.ChannelMax + 1
 	l.mine = outChannel{number: r.lastChannel, state: channelOpening, activeAt: m.now}
-	f := frame.Open{Channel: l.mine.number, Root: l.d.root, Nodes: nodes}
+	f := frame.Open{Channel: l.mine.number, Root: l.d.key.Root, Stops: l.d.key.Stops(), Nodes: nodes}
 	if nodes {
 		f.Credit = m.credit(l)
 		l.mine.nodes = nodesAsked

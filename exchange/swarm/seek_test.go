@@ -91,7 +91,7 @@ func TestSeekersAreFew(t *testing.T) {
 		step(swarm.PeerUp{Peer: peer.ID(fmt.Sprintf("p%02d", i)), RTT: 50 * ms})
 	}
 	step(swarm.Fetch{ID: 1, Root: root})
-	step(swarm.Loaded{Root: root, Err: errors.New("not here")})
+	step(swarm.Loaded{Key: swarm.Key{Root: root}, Err: errors.New("not here")})
 	first := opened
 	for end := now.Add(time.Minute); now.Before(end); {
 		now = now.Add(100 * ms)
@@ -147,7 +147,7 @@ func TestNodesNeverCome(t *testing.T) {
 			}
 		}
 	}
-	look(m.Step(now, swarm.Loaded{Root: root, Err: errors.New("not here")}))
+	look(m.Step(now, swarm.Loaded{Key: swarm.Key{Root: root}, Err: errors.New("not here")}))
 	look(m.Step(now, swarm.Sent{Peer: "a"}))
 	look(m.Step(now, swarm.PeerUp{Peer: "b", RTT: 100 * ms}))
 	look(m.Step(now, swarm.Frames{Peer: "b", Frames: []frame.Frame{frame.Have{Channel: asked["b"], Ranges: []frame.Range{{First: 0, Count: 1}}}}}))
@@ -211,7 +211,7 @@ func sourcesOf(walks bool) []int {
 		}
 	}
 	look(swarm.Fetch{ID: 1, Root: root})
-	look(swarm.Loaded{Root: root, Err: errors.New("not here")})
+	look(swarm.Loaded{Key: swarm.Key{Root: root}, Err: errors.New("not here")})
 	for _, p := range all { // all say that they have something
 		look(swarm.Sent{Peer: p})
 		look(swarm.Frames{Peer: p, Frames: []frame.Frame{frame.Have{Channel: channels[p], Ranges: []frame.Range{{First: 0, Count: 1}}}}})
@@ -260,7 +260,7 @@ func TestMuteNewcomers(t *testing.T) {
 	root := cidOf(0)
 	m.Step(now, swarm.PeerUp{Peer: "0", RTT: 50 * ms})
 	m.Step(now, swarm.Fetch{ID: 1, Root: root})
-	m.Step(now, swarm.Loaded{Root: root, Err: errors.New("not here")})
+	m.Step(now, swarm.Loaded{Key: swarm.Key{Root: root}, Err: errors.New("not here")})
 	for k := 0; now.Sub(began) < time.Minute; k++ {
 		e := swarm.Event(swarm.Wake{})
 		if k%30 == 7 { // each 3 s
@@ -292,7 +292,7 @@ func TestAliveAndMute(t *testing.T) {
 	root := cidOf(0)
 	m.Step(began, swarm.PeerUp{Peer: "a", RTT: 50 * ms})
 	m.Step(began, swarm.Fetch{ID: 1, Root: root})
-	m.Step(began, swarm.Loaded{Root: root, Err: errors.New("not here")})
+	m.Step(began, swarm.Loaded{Key: swarm.Key{Root: root}, Err: errors.New("not here")})
 	for now := began; now.Sub(began) < 2*time.Minute; now = now.Add(time.Second) {
 		m.Step(now, swarm.Sent{Peer: "a"})
 		m.Step(now, swarm.Wake{})

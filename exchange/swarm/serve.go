@@ -73,7 +73,7 @@ func (m *Machine) serveNodes(l *link) {
 	}
 	seq := m.nextSeq()
 	r.writes = append(r.writes, write{seq: seq, link: l, reply: m.uploads.BeginNodes(l.queue), nodes: true})
-	m.do(ServeNodes{Peer: r.id, Seq: seq, Channel: l.theirs.number, Root: d.root, From: l.theirs.open.From, Pushed: pushed})
+	m.do(ServeNodes{Peer: r.id, Seq: seq, Channel: l.theirs.number, Key: d.key, From: l.theirs.open.From, Pushed: pushed})
 }
 
 // requested handles a Request. It returns false if the DAG has no such leaves.

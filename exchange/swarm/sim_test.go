@@ -59,15 +59,15 @@ type node struct {
 	turn  []*conn // with something to send
 	busy  bool
 
-	sent    int // bytes of leaves
-	faults  []swarm.Fault
-	frames  int
-	opens   int  // of these
-	silent  bool // takes all and sends nothing
-	deaf    bool // hears nothing
-	guest   bool // others take it for one that speaks another protocol
-	settled time.Time
-	lacked  time.Time // a leaf, first
+	sent        int // bytes of leaves
+	faults      []swarm.Fault
+	frames      int
+	opens       int  // of these
+	silent      bool // takes all and sends nothing
+	deaf        bool // hears nothing
+	bitswapPeer bool // others take it for one that speaks another protocol
+	settled     time.Time
+	lacked      time.Time // a leaf, first
 }
 
 // conn is what a node sends to another.
@@ -152,8 +152,8 @@ func (s *sim) connect(a, b *node) {
 	}
 	a.conns[b] = &conn{to: b, open: make(map[uint32]bool)}
 	b.conns[a] = &conn{to: a, open: make(map[uint32]bool)}
-	a.step(swarm.PeerUp{Peer: b.id, RTT: (a.rtt + b.rtt) / 2, Bitswap: b.guest})
-	b.step(swarm.PeerUp{Peer: a.id, RTT: (a.rtt + b.rtt) / 2, Bitswap: a.guest})
+	a.step(swarm.PeerUp{Peer: b.id, RTT: (a.rtt + b.rtt) / 2, Bitswap: b.bitswapPeer})
+	b.step(swarm.PeerUp{Peer: a.id, RTT: (a.rtt + b.rtt) / 2, Bitswap: a.bitswapPeer})
 }
 
 func (s *sim) disconnect(a, b *node) {
@@ -267,7 +267,7 @@ func (n *node) do(a swarm.Action) {
 }
 
 func (n *node) load(a swarm.Load) swarm.Loaded {
-	e := swarm.Loaded{Root: a.Root}
+	e := swarm.Loaded{Key: a.Key}
 	if !n.nodes && a.Leaves == nil {
 		e.Err = fmt.Errorf("not here")
 		return e

@@ -65,7 +65,7 @@ func TestChokedForEver(t *testing.T) {
 	}
 	step(swarm.PeerUp{Peer: "a", RTT: 50 * ms})
 	step(swarm.Fetch{ID: 1, Root: root})
-	step(swarm.Loaded{Root: root, Index: swarm.Index{Leaves: []cid.Cid{cidOf(0)}, Sizes: []int{-1}, Nodes: 1}})
+	step(swarm.Loaded{Key: swarm.Key{Root: root}, Index: swarm.Index{Leaves: []cid.Cid{cidOf(0)}, Sizes: []int{-1}, Nodes: 1}})
 	step(swarm.Sent{Peer: "a"})
 	step(swarm.Frames{Peer: "a", Frames: []frame.Frame{frame.Allow{}}})
 	step(swarm.Frames{Peer: "a", Frames: []frame.Frame{frame.Have{Channel: channel, Ranges: []frame.Range{{First: 0, Count: 1}}}}})
@@ -128,7 +128,7 @@ func saysAndLacks(reason frame.MissReason, crowd bool) (asked int, took time.Dur
 		step(swarm.PeerUp{Peer: "friend", RTT: 50 * ms})
 	}
 	step(swarm.Fetch{ID: 1, Root: root})
-	step(swarm.Loaded{Root: root, Index: swarm.Index{Leaves: []cid.Cid{cidOf(0)}, Sizes: []int{-1}, Nodes: 1}})
+	step(swarm.Loaded{Key: swarm.Key{Root: root}, Index: swarm.Index{Leaves: []cid.Cid{cidOf(0)}, Sizes: []int{-1}, Nodes: 1}})
 	if crowd {
 		step(swarm.Frames{Peer: "friend", Frames: []frame.Frame{
 			frame.Have{Channel: channels["friend"]}, frame.Open{Channel: 7, Root: root, Leaves: 1},
@@ -170,7 +170,7 @@ func TestBarEnds(t *testing.T) {
 	}
 	step(swarm.PeerUp{Peer: "a", RTT: 50 * ms})
 	step(swarm.Fetch{ID: 1, Root: root})
-	step(swarm.Loaded{Root: root, Index: swarm.Index{Leaves: []cid.Cid{cidOf(0)}, Sizes: []int{-1}, Nodes: 1}})
+	step(swarm.Loaded{Key: swarm.Key{Root: root}, Index: swarm.Index{Leaves: []cid.Cid{cidOf(0)}, Sizes: []int{-1}, Nodes: 1}})
 	step(swarm.Sent{Peer: "a"})
 	one := []frame.Range{{First: 0, Count: 1}}
 	step(swarm.Frames{Peer: "a", Frames: []frame.Frame{frame.Have{Channel: channel, Ranges: one}}})
@@ -198,7 +198,7 @@ func TestFirstIsUrgent(t *testing.T) {
 	}
 	m.Step(now, swarm.PeerUp{Peer: "a", RTT: 50 * ms})
 	m.Step(now, swarm.Fetch{ID: 1, Root: root, Order: swarm.Forward})
-	m.Step(now, swarm.Loaded{Root: root, Index: swarm.Index{Leaves: leaves, Sizes: sizes, Nodes: 1}})
+	m.Step(now, swarm.Loaded{Key: swarm.Key{Root: root}, Index: swarm.Index{Leaves: leaves, Sizes: sizes, Nodes: 1}})
 	m.Step(now, swarm.Frames{Peer: "a", Frames: []frame.Frame{frame.Open{Channel: 1, Root: root, Leaves: n}}})
 	for _, i := range rand.New(rand.NewPCG(1, 2)).Perm(n) {
 		m.Step(now, swarm.Hurry{ID: 1, Cids: leaves[i : i+1]})
@@ -250,7 +250,7 @@ func TestFresh(t *testing.T) {
 		}
 		peers := []peer.ID{"a", "b", "c"}
 		step(swarm.Fetch{ID: 1, Root: root, Order: c.order})
-		step(swarm.Loaded{Root: root, Index: swarm.Index{Leaves: leaves, Sizes: sizes, Nodes: 1}})
+		step(swarm.Loaded{Key: swarm.Key{Root: root}, Index: swarm.Index{Leaves: leaves, Sizes: sizes, Nodes: 1}})
 		step(swarm.Hurry{ID: 1, Cids: leaves[:6]})
 		for _, p := range peers {
 			step(swarm.PeerUp{Peer: p, RTT: 50 * ms})
@@ -328,7 +328,7 @@ func TestRoundTrip(t *testing.T) {
 	m, now := swarm.New(swarm.Options{}), time.Unix(0, 0)
 	m.Step(now, swarm.PeerUp{Peer: "a"})
 	m.Step(now, swarm.Fetch{ID: 1, Root: cidOf(0)})
-	for _, a := range slices.Clone(m.Step(now, swarm.Loaded{Root: cidOf(0), Err: errors.New("not here")})) {
+	for _, a := range slices.Clone(m.Step(now, swarm.Loaded{Key: swarm.Key{Root: cidOf(0)}, Err: errors.New("not here")})) {
 		if a, is := a.(swarm.Send); is {
 			answer := frame.Have{Channel: a.Frames[0].(frame.Open).Channel}
 			m.Step(now.Add(50*ms), swarm.Frames{Peer: "a", Frames: []frame.Frame{answer}})

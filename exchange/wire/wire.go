@@ -100,7 +100,7 @@ func (p Payload) Block() (block.Block, error) {
 	return b, nil
 }
 
-// Empty tells whether there is nothing to send.
+// Empty reports whether there is nothing to send.
 func (m *Message) Empty() bool {
 	return !m.Full && len(m.Entries) == 0 && len(m.Presences) == 0 && len(m.Payloads) == 0
 }

@@ -14,34 +14,34 @@ import (
 	"github.com/p2pnode/p2pnode/exchange/wire"
 )
 
-// lanesMax is how many streams carry blocks to one peer. On a long path one is
+// dataStreamsMax is how many streams carry blocks to one peer. On a long path one is
 // not enough: yamux loses half of a stream's window as it grows (the credit that
 // was due is left out of the update that announces the growth), so that the
 // sender stands still for a round trip after each window.
-const lanesMax = 4
+const dataStreamsMax = 4
 
-// lanes are the streams that carry blocks to one peer.
-type lanes struct {
+// streamPool holds the streams that carry blocks to one peer.
+type streamPool struct {
 	protocols []protocol.ID
 	pacer     *pacer
-	slots     chan struct{} // a token for each lane that nobody writes on
+	slots     chan struct{} // a token for each stream that nobody writes on
 
-	mu     sync.Mutex // guards the following fields
-	all    []*lane    // made when they are needed: most peers get no blocks
-	idle   []*lane    // the last was used last
+	mu     sync.Mutex   // guards the following fields
+	all    []*outStream // made when they are needed: most peers get no blocks
+	idle   []*outStream // the last was used last
 	closed bool
 }
 
-func newLanes(protocols []protocol.ID, p *pacer) *lanes {
-	ls := &lanes{protocols: protocols, pacer: p, slots: make(chan struct{}, lanesMax)}
-	for range lanesMax {
+func newStreamPool(protocols []protocol.ID, p *pacer) *streamPool {
+	ls := &streamPool{protocols: protocols, pacer: p, slots: make(chan struct{}, dataStreamsMax)}
+	for range dataStreamsMax {
 		ls.slots <- struct{}{}
 	}
 	return ls
 }
 
 // close ends the streams. Writes under way fail.
-func (ls *lanes) close() {
+func (ls *streamPool) close() {
 	ls.mu.Lock()
 	defer ls.mu.Unlock()
 	ls.closed = true
@@ -50,9 +50,9 @@ func (ls *lanes) close() {
 	}
 }
 
-// take waits for a lane that nobody writes on, and prefers the one that was used
+// take waits for a stream that nobody writes on, and prefers the one that was used
 // last: its window has grown.
-func (ls *lanes) take(ctx context.Context) (*lane, error) {
+func (ls *streamPool) take(ctx context.Context) (*outStream, error) {
 	select {
 	case <-ls.slots:
 	case <-ctx.Done():
@@ -65,22 +65,22 @@ func (ls *lanes) take(ctx context.Context) (*lane, error) {
 		ls.idle = ls.idle[:n-1]
 		return l, nil
 	}
-	l := newLane(ls.protocols)
+	l := newOutStream(ls.protocols)
 	l.closed, l.pacer = ls.closed, ls.pacer
 	ls.all = append(ls.all, l)
 	return l, nil
 }
 
-func (ls *lanes) giveBack(l *lane) {
+func (ls *streamPool) giveBack(l *outStream) {
 	ls.mu.Lock()
 	ls.idle = append(ls.idle, l)
 	ls.mu.Unlock()
 	ls.slots <- struct{}{}
 }
 
-// lane is a stream to a peer that is opened when needed, and reopened when it
-// broke. One message is written at a time.
-type lane struct {
+// outStream is a stream to a peer that is opened on demand, and again after it breaks. One
+// message is written at a time.
+type outStream struct {
 	protocols []protocol.ID
 	// ordered has a write fail if the stream of those before has broken: what they
 	// said may not have arrived, and means nothing without.
@@ -98,7 +98,7 @@ type lane struct {
 // stream writes messages of bitswap, or frames, as its protocol is.
 type stream struct {
 	network.Stream
-	l        *lane
+	l        *outStream
 	messages *wire.Writer
 	frames   *frame.Writer
 
@@ -142,13 +142,13 @@ func (s *stream) expect(due time.Time) {
 	s.SetWriteDeadline(due)
 }
 
-func newLane(protocols []protocol.ID) *lane {
-	l := &lane{protocols: protocols, turn: make(chan struct{}, 1)}
+func newOutStream(protocols []protocol.ID) *outStream {
+	l := &outStream{protocols: protocols, turn: make(chan struct{}, 1)}
 	l.turn <- struct{}{}
 	return l
 }
 
-func (l *lane) close() {
+func (l *outStream) close() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.closed = true
@@ -157,14 +157,14 @@ func (l *lane) close() {
 	}
 }
 
-func (l *lane) current() *stream {
+func (l *outStream) current() *stream {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return l.open
 }
 
-// replace makes s the stream of the lane.
-func (l *lane) replace(s *stream) error {
+// replace makes s the stream of the stream.
+func (l *outStream) replace(s *stream) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.closed && s != nil {
@@ -178,9 +178,9 @@ func (l *lane) replace(s *stream) error {
 	return nil
 }
 
-// write has put write about size bytes on the lane to p. broken says that the stream of
+// write has put write about size bytes on the stream to p. broken says that the stream of
 // what was written before had broken: the last of it may not have arrived.
-func (x *Exchange) write(ctx context.Context, p peer.ID, l *lane, size int, put func(*stream) error) (broken bool, err error) {
+func (x *Exchange) write(ctx context.Context, p peer.ID, l *outStream, size int, put func(*stream) error) (broken bool, err error) {
 	select {
 	case <-l.turn:
 		defer func() { l.turn <- struct{}{} }()
@@ -213,7 +213,7 @@ func (x *Exchange) write(ctx context.Context, p peer.ID, l *lane, size int, put 
 	return broken, nil
 }
 
-func (x *Exchange) openStream(ctx context.Context, p peer.ID, l *lane) (*stream, error) {
+func (x *Exchange) openStream(ctx context.Context, p peer.ID, l *outStream) (*stream, error) {
 	ctx, cancel := context.WithTimeout(network.WithNoDial(ctx, "exchange"), openTime)
 	defer cancel()
 	s, err := x.host.NewStream(ctx, p, l.protocols...)

@@ -10,15 +10,15 @@ import (
 	"github.com/p2pnode/p2pnode/exchange/swarm"
 )
 
-// TestSimGuests: peers that have all leaves and speak another protocol are sources as good as
+// TestSimBitswapPeers: peers that have all leaves and speak another protocol are sources as good as
 // others, once there is a swarm, and are asked for no leaf that comes from elsewhere.
-func TestSimGuests(t *testing.T) {
-	crowd := func(seed uint64, guests int) (took time.Duration, fromGuests, dups int) {
+func TestSimBitswapPeers(t *testing.T) {
+	crowd := func(seed uint64, bitswapPeers int) (took time.Duration, fromBitswapPeers, dups int) {
 		s := newSim(t, seed, 64, 256<<10)
 		nodes := []*node{s.node(50*ms, 10*mbit).fillUp()}
-		for range guests {
+		for range bitswapPeers {
 			g := s.node(50*ms, 10*mbit).fillUp()
-			g.guest = true
+			g.bitswapPeer = true
 			nodes = append(nodes, g)
 		}
 		fetchers := []*node{s.node(50*ms, 10*mbit), s.node(50*ms, 10*mbit), s.node(50*ms, 10*mbit), s.node(50*ms, 10*mbit)}
@@ -33,44 +33,44 @@ func TestSimGuests(t *testing.T) {
 		}
 		done := func() bool { return !slices.ContainsFunc(fetchers, func(n *node) bool { return n.done.IsZero() }) }
 		if !s.run(time.Minute, done) {
-			t.Fatalf("seed %d, %d guests: not all is there after a minute", seed, guests)
+			t.Fatalf("seed %d, %d bitswap peers: not all is there after a minute", seed, bitswapPeers)
 		}
 		for _, f := range fetchers {
 			took = max(took, f.done.Sub(began))
 			dups += int(f.m.Stats().DupLeaves)
 		}
 		for _, g := range nodes[1:] {
-			fromGuests += g.sent / (256 << 10)
+			fromBitswapPeers += g.sent / (256 << 10)
 		}
-		return took, fromGuests, dups
+		return took, fromBitswapPeers, dups
 	}
 	for seed := range uint64(5) {
 		alone, _, _ := crowd(seed, 0)
 		took, sent, dups := crowd(seed, 4)
-		t.Logf("seed %d: %v, %v with four guests, who sent %d; %d came twice", seed, alone, took, sent, dups)
+		t.Logf("seed %d: %v, %v with four bitswap peers, who sent %d; %d came twice", seed, alone, took, sent, dups)
 		if took > alone*3/4 || sent < 64 || dups > 4*64/20 {
-			t.Errorf("seed %d: %v, %v with four guests, who sent %d; %d came twice", seed, alone, took, sent, dups)
+			t.Errorf("seed %d: %v, %v with four bitswap peers, who sent %d; %d came twice", seed, alone, took, sent, dups)
 		}
 	}
 }
 
-// besideSilent is a node among guests that say that they have all leaves, and send none.
-func besideSilent(t *testing.T, leaves, guests int) (*sim, *node) {
+// besideSilent is a node among bitswap peers that say that they have all leaves, and send none.
+func besideSilent(t *testing.T, leaves, bitswapPeers int) (*sim, *node) {
 	s := newSim(t, 1, leaves, 1000)
-	get, near := s.node(50*ms, 10*mbit), s.node(0, 10*mbit) // near has no leaf, but guests are asked where there is a swarm
+	get, near := s.node(50*ms, 10*mbit), s.node(0, 10*mbit) // near has no leaf, but bitswap peers are asked where there is a swarm
 	get.nodes, near.nodes = true, true                      // so that no leaf is sent unasked
 	s.connect(get, near)
-	for range guests {
+	for range bitswapPeers {
 		o := s.node(0, 10*mbit).fillUp()
-		o.silent, o.guest = true, true
+		o.silent, o.bitswapPeer = true, true
 		s.connect(get, o)
 	}
 	return s, get
 }
 
-// TestSilentGuests: guests that say that they have what they never send do not keep a leaf from
+// TestSilentBitswapPeers: bitswap peers that say that they have what they never send do not keep a leaf from
 // one who sends it, however far away, and whatever else happens.
-func TestSilentGuests(t *testing.T) {
+func TestSilentBitswapPeers(t *testing.T) {
 	for _, silent := range []int{1, 2, 8} {
 		for _, leaves := range []int{1, 40} {
 			s, get := besideSilent(t, leaves, silent)
@@ -78,39 +78,39 @@ func TestSilentGuests(t *testing.T) {
 			began := s.now
 			get.step(swarm.Fetch{ID: 1, Root: s.root})
 			if !s.run(5*time.Minute, func() bool { return !get.done.IsZero() }) {
-				t.Fatalf("%d silent guests: %d of %d leaves", silent, get.got, leaves)
+				t.Fatalf("%d silent bitswap peers: %d of %d leaves", silent, get.got, leaves)
 			}
 			took := get.done.Sub(began)
-			t.Logf("%d leaves, %d silent guests: %v", leaves, silent, took)
+			t.Logf("%d leaves, %d silent bitswap peers: %v", leaves, silent, took)
 			if took > 20*time.Second {
-				t.Errorf("%d leaves, %d silent guests: %v", leaves, silent, took)
+				t.Errorf("%d leaves, %d silent bitswap peers: %v", leaves, silent, took)
 			}
 		}
 	}
 }
 
-// TestOnlySilentGuests: what only those say to have who send nothing is soon asked for by name.
-func TestOnlySilentGuests(t *testing.T) {
+// TestOnlySilentBitswapPeers: what only those say to have who send nothing is soon asked for by name.
+func TestOnlySilentBitswapPeers(t *testing.T) {
 	for _, silent := range []int{1, 2, 8} {
 		s, get := besideSilent(t, 1, silent)
 		began := s.now
 		get.step(swarm.Fetch{ID: 1, Root: s.root})
 		if !s.run(5*time.Minute, func() bool { return !get.lacked.IsZero() }) {
-			t.Fatalf("%d silent guests: the leaf is never said to be lacking", silent)
+			t.Fatalf("%d silent bitswap peers: the leaf is never said to be lacking", silent)
 		}
 		took := get.lacked.Sub(began)
-		t.Logf("%d silent guests: %v", silent, took)
+		t.Logf("%d silent bitswap peers: %v", silent, took)
 		if took > 20*time.Second {
-			t.Errorf("%d silent guests: %v until the leaf was said to be lacking", silent, took)
+			t.Errorf("%d silent bitswap peers: %v until the leaf was said to be lacking", silent, took)
 		}
 	}
 }
 
-// TestGuestAlone: who only has guests asks them nothing: what it needs is unclaimed.
-func TestGuestAlone(t *testing.T) {
+// TestBitswapPeerAlone: who only has bitswap peers asks them nothing: what it needs is unclaimed.
+func TestBitswapPeerAlone(t *testing.T) {
 	s := newSim(t, 1, 8, 1000)
 	get, g := s.node(50*ms, 10*mbit), s.node(50*ms, 10*mbit).fillUp()
-	g.guest = true
+	g.bitswapPeer = true
 	s.connect(get, g)
 	get.step(swarm.Fetch{ID: 1, Root: s.root})
 	s.run(5*time.Second, func() bool { return false })
@@ -119,25 +119,25 @@ func TestGuestAlone(t *testing.T) {
 	}
 }
 
-// TestGuestIsServed: a guest's requests for leaves of a DAG that is shared are answered, though
+// TestBitswapPeerIsServed: a bitswap peer's requests for leaves of a DAG that is shared are answered, though
 // no peer is let in.
-func TestGuestIsServed(t *testing.T) {
+func TestBitswapPeerIsServed(t *testing.T) {
 	s := newSim(t, 1, 8, 1000)
 	n, other, g := s.node(50*ms, 10*mbit).fillUp(), s.node(50*ms, 10*mbit), s.node(50*ms, 10*mbit)
-	g.guest = true
+	g.bitswapPeer = true
 	s.connect(n, other)
 	if _, _, ok := n.m.Shared(s.leaves[3].Cid()); ok {
 		t.Error("shared before anybody has asked")
 	}
 	other.step(swarm.Fetch{ID: 1, Root: s.root})
 	s.run(time.Minute, func() bool { return !other.done.IsZero() })
-	if root, i, ok := n.m.Shared(s.leaves[3].Cid()); ok && (!root.Equals(s.root) || i != 3) {
-		t.Errorf("leaf 3 is %d of %v", i, root)
+	if key, i, ok := n.m.Shared(s.leaves[3].Cid()); ok && (!key.Root.Equals(s.root) || i != 3) {
+		t.Errorf("leaf 3 is %d of %v", i, key.Root)
 	}
 	s.connect(n, g)
 	g.step(swarm.Fetch{ID: 1, Root: s.root})
 	if !s.run(time.Minute, func() bool { return !g.done.IsZero() }) {
-		t.Errorf("the guest has %d leaves", g.got)
+		t.Errorf("the bitswap peer has %d leaves", g.got)
 	}
 }
 
@@ -174,7 +174,7 @@ func TestNodesFromElsewhere(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	missing := swarm.Loaded{Root: s.root, Err: errors.New("not there"), Missing: s.root}
+	missing := swarm.Loaded{Key: swarm.Key{Root: s.root}, Err: errors.New("not there"), Missing: s.root}
 	step(swarm.PeerUp{Peer: "other"})
 	step(swarm.Fetch{ID: 1, Root: s.root})
 	step(swarm.Frames{Peer: "other", Frames: []frame.Frame{frame.Open{Channel: 9, Root: s.root, Nodes: true}}})
@@ -199,7 +199,7 @@ func TestNodesFromElsewhere(t *testing.T) {
 		x.Leaves = append(x.Leaves, b.Cid())
 	}
 	sent = nil
-	step(swarm.Loaded{Root: s.root, Index: x})
+	step(swarm.Loaded{Key: swarm.Key{Root: s.root}, Index: x})
 	if c := m.Claim(1, s.leaves[1].Cid()); loads != 3 || c != swarm.Claimed || settled == 0 {
 		t.Errorf("%d loads, settled %d times, claim %d of a leaf that has not come", loads, settled, c)
 	}

@@ -1,0 +1,271 @@
+package exchange
+
+import (
+	"context"
+	"maps"
+	"math/rand/v2"
+	"slices"
+
+	"github.com/ipfs/go-cid"
+	"github.com/libp2p/go-libp2p/core/peer"
+
+	"github.com/p2pnode/p2pnode/block"
+	"github.com/p2pnode/p2pnode/exchange/frame"
+	"github.com/p2pnode/p2pnode/exchange/swap"
+	"github.com/p2pnode/p2pnode/exchange/swarm"
+)
+
+// bitswapPeer lets a peer that speaks only bitswap take part in swarms, by translating the swarm
+// machine's frames. An Open becomes WANT_HAVEs, a Request WANT_BLOCKs, and a Cancel is taken to
+// succeed. bitswap_serve.go translates the peer's own wants.
+type bitswapPeer struct {
+	id        peer.ID
+	rng       *rand.Rand
+	wantlists map[uint32]*wantlist // by channel
+
+	orders map[swarm.Key]*order // by key
+	wants  int                  // in all of them
+	last   uint32               // channel
+}
+
+// leafIndex is what a bitswap peer needs to know of DAGs.
+type leafIndex interface {
+	Leaves(key swarm.Key) []cid.Cid
+	Number(key swarm.Key, leaf cid.Cid) (int, bool)
+	Needs(key swarm.Key, leaf int) bool
+}
+
+func newBitswapPeer(p peer.ID, seed uint64) *bitswapPeer {
+	return &bitswapPeer{id: p, rng: rand.New(rand.NewPCG(seed, 0x9e57)), wantlists: make(map[uint32]*wantlist), orders: make(map[swarm.Key]*order)}
+}
+
+// say translates the swarm machine's frames into wantlist entries and HAVEs. answers are the
+// frames that a swarm peer would have sent back at once.
+func (bp *bitswapPeer) say(frames []frame.Frame, x leafIndex) (entries []swap.Entry, haves []cid.Cid, answers []frame.Frame) {
+	for _, f := range frames {
+		switch f := f.(type) {
+		case frame.Open:
+			entries = append(entries, bp.open(f, x)...)
+			answers = append(answers, frame.Have{Channel: f.Channel})
+		case frame.Close:
+			entries = append(entries, bp.close(f.Channel)...)
+		case frame.Request:
+			entries = append(entries, bp.wantlists[f.Channel].request(f.Ranges, bp.rng)...)
+		case frame.Cancel:
+			entries = append(entries, bp.wantlists[f.Channel].cancel(f.Ranges)...)
+			answers = append(answers, frame.Miss{Channel: f.Channel, Reason: frame.MissCancelled, Ranges: f.Ranges})
+		case frame.Have:
+			haves = append(haves, bp.lacking(f)...)
+		case frame.Got:
+			if t := bp.wantlists[f.Channel]; t != nil {
+				haves = append(haves, t.lacking(f.Ranges)...)
+				entries = append(entries, t.cancel(f.Ranges)...)
+				entries = append(entries, t.probe(x)...)
+			}
+		}
+	}
+	return entries, haves, answers
+}
+
+func (bp *bitswapPeer) open(f frame.Open, x leafIndex) []swap.Entry {
+	key := swarm.NewKey(f.Root, f.Stops)
+	t := &wantlist{key: key, leaves: x.Leaves(key), asked: make(map[int]question), most: questionsStart}
+	bp.wantlists[f.Channel] = t
+	return t.probe(x)
+}
+
+func (bp *bitswapPeer) close(channel uint32) (cancels []swap.Entry) {
+	if t := bp.wantlists[channel]; t != nil {
+		for _, i := range slices.Sorted(maps.Keys(t.asked)) {
+			cancels = t.drop(cancels, i)
+		}
+		delete(bp.wantlists, channel)
+	}
+	return cancels
+}
+
+// lacking returns the announced leaves that the peer is known to lack. Our HAVE may be news to
+// it, and gives boxo a reason to ask us for others too.
+func (bp *bitswapPeer) lacking(f frame.Have) (cids []cid.Cid) {
+	for _, o := range bp.orders {
+		for _, t := range bp.wantlists {
+			if o.channel == f.Channel && t.key == o.key {
+				cids = append(cids, t.lacking(f.Ranges)...)
+			}
+		}
+	}
+	return cids
+}
+
+// outstanding is all that the bitswap peer was asked and has not answered.
+func (bp *bitswapPeer) outstanding() (entries []swap.Entry) {
+	for _, channel := range slices.Sorted(maps.Keys(bp.wantlists)) {
+		t := bp.wantlists[channel]
+		for _, i := range slices.Sorted(maps.Keys(t.asked)) {
+			if t.asked[i] != wantCancelled {
+				entries = append(entries, t.entry(i))
+			}
+		}
+	}
+	return entries
+}
+
+// keep protects the swarm's entries from a message of swap: it adds them to a full wantlist, and
+// repeats them in place of a cancel.
+func (bp *bitswapPeer) keep(entries []swap.Entry, full bool, x leafIndex) []swap.Entry {
+	if full {
+		return append(entries, bp.outstanding()...)
+	}
+	for k, e := range entries {
+		if e.Cancel {
+			if asked, ok := bp.entry(e.Cid, x); ok {
+				entries[k] = asked
+			}
+		}
+	}
+	return entries
+}
+
+// entry is what the bitswap peer was asked about a block.
+func (bp *bitswapPeer) entry(c cid.Cid, x leafIndex) (e swap.Entry, ok bool) {
+	for _, channel := range slices.Sorted(maps.Keys(bp.wantlists)) {
+		t := bp.wantlists[channel]
+		if i, is := x.Number(t.key, c); is {
+			if q, asked := t.asked[i]; asked && q != wantCancelled {
+				return t.entry(i), true
+			}
+		}
+	}
+	return e, false
+}
+
+// withdrawn takes back all that the bitswap peer was asked.
+func (bp *bitswapPeer) withdrawn() (entries []swap.Entry) {
+	for _, e := range bp.outstanding() {
+		entries = append(entries, swap.Entry{Cid: e.Cid, Cancel: true})
+	}
+	return entries
+}
+
+// hear puts presences into frames.
+func (bp *bitswapPeer) hear(haves, dontHaves []cid.Cid, x leafIndex) (frames []frame.Frame, entries []swap.Entry) {
+	for _, channel := range slices.Sorted(maps.Keys(bp.wantlists)) {
+		t := bp.wantlists[channel]
+		for _, c := range haves {
+			i, ok := x.Number(t.key, c)
+			if !ok || t.isAsked(i, wantBlock) || t.isAsked(i, wantCancelled) || !t.isKnown(i) {
+				continue
+			}
+			if !t.isAsked(i, wantPadding) {
+				t.most = min(t.most+questionsGain, questionsMax)
+			}
+			t.forget(i)
+			frames = append(frames, frame.Have{Channel: channel, Ranges: one(i)})
+		}
+		for _, c := range dontHaves {
+			i, ok := x.Number(t.key, c)
+			if ok && t.isAsked(i, wantBlock) {
+				frames = append(frames, frame.Miss{Channel: channel, Reason: frame.MissGone, Ranges: one(i)})
+			}
+			if ok && t.isKnown(i) && !t.isAsked(i, wantCancelled) {
+				t.set(i, dontHave) // and the bitswap peer keeps in mind that it is to say so when it has it
+			}
+		}
+		entries = append(entries, t.probe(x)...)
+	}
+	return frames, entries
+}
+
+// leaf tells which leaf a block is that the bitswap peer was asked for.
+func (bp *bitswapPeer) leaf(b block.Block, x leafIndex) (channel uint32, number int, ok bool) {
+	for _, channel := range slices.Sorted(maps.Keys(bp.wantlists)) {
+		t := bp.wantlists[channel]
+		if i, is := x.Number(t.key, b.Cid()); is {
+			if _, asked := t.asked[i]; asked {
+				t.forget(i)
+				return channel, i, true
+			}
+		}
+	}
+	return 0, 0, false
+}
+
+// refreshBitswapPeer adds a peer to the swarm machine if it speaks only bitswap, and removes it
+// once that changes.
+func (d *driver) refreshBitswapPeer(ctx context.Context, p peer.ID) {
+	x := d.x
+	r := x.remotes[p]
+	bitswapPeers := r != nil && x.o.Links != nil && x.members[p] == nil
+	if caps, up := x.reach(p); !up || caps.BlocksOnly {
+		bitswapPeers = false
+	}
+	switch known := d.bitswapPeers[p] != nil; {
+	case bitswapPeers && !known:
+		d.bitswapPeers[p] = newBitswapPeer(p, rand.Uint64())
+		d.stepSwarm(ctx, swarm.PeerUp{Peer: p, RTT: x.host.Peerstore().LatencyEWMA(p), Near: x.near(p), Bitswap: true})
+	case bitswapPeers:
+		d.stepSwarm(ctx, swarm.PeerUp{Peer: p, Near: x.near(p)})
+	case known:
+		d.dropBitswapPeer(ctx, p)
+	}
+}
+
+// dropBitswapPeer forgets a bitswap peer. What it wants is swap's from then on.
+func (d *driver) dropBitswapPeer(ctx context.Context, p peer.ID) {
+	bp := d.bitswapPeers[p]
+	if bp == nil {
+		return
+	}
+	delete(d.bitswapPeers, p)
+	d.stepSwarm(ctx, swarm.PeerDown{Peer: p})
+	d.step(ctx, swap.Tell{Peer: p, Entries: bp.withdrawn()})
+	d.step(ctx, swap.Received{Peer: p, Entries: bp.ordered()})
+}
+
+// tellBitswapPeer translates frames and hands them to swap's outbox, which delivers them. For the
+// swarm machine they are then sent.
+func (d *driver) tellBitswapPeer(ctx context.Context, bp *bitswapPeer, frames []frame.Frame) {
+	var refused []swap.Entry
+	for _, f := range frames {
+		refused = append(refused, bp.refused(f)...)
+	}
+	if len(refused) > 0 {
+		d.step(ctx, swap.Received{Peer: bp.id, Entries: refused})
+	}
+	entries, haves, answers := bp.say(frames, d.swarm)
+	d.step(ctx, swap.Tell{Peer: bp.id, Entries: entries, Haves: haves})
+	d.later(func() {
+		if d.bitswapPeers[bp.id] == bp {
+			d.stepSwarm(ctx, swarm.Frames{Peer: bp.id, Frames: answers})
+			d.stepSwarm(ctx, swarm.Sent{Peer: bp.id})
+		}
+	})
+}
+
+// heardBitswapPeer takes what a bitswap peer has said about leaves, and returns the rest, and how many
+// bytes went to the store.
+func (d *driver) heardBitswapPeer(ctx context.Context, e swap.Received) (rest swap.Received, kept int64) {
+	bp := d.bitswapPeers[e.Peer]
+	if bp == nil || len(bp.wantlists) == 0 {
+		return e, 0
+	}
+	var blocks []block.Block
+	for _, b := range e.Blocks {
+		channel, i, ok := bp.leaf(b, d.swarm)
+		if ok {
+			kept += d.stepSwarm(ctx, swarm.Leaf{Peer: e.Peer, Channel: channel, Number: i, Block: b})
+		}
+		if !ok || d.machine.Wants(b.Cid()) { // the swarm may not need it any more
+			blocks = append(blocks, b)
+		}
+	}
+	e.Blocks = blocks
+	frames, entries := bp.hear(e.Haves, e.DontHaves, d.swarm)
+	if len(entries) > 0 {
+		d.step(ctx, swap.Tell{Peer: bp.id, Entries: entries})
+	}
+	if len(frames) > 0 {
+		d.stepSwarm(ctx, swarm.Frames{Peer: e.Peer, Frames: frames})
+	}
+	return e, kept
+}

@@ -1,0 +1,177 @@
+package exchange
+
+import (
+	"iter"
+	"math"
+	"math/rand/v2"
+
+	"github.com/ipfs/go-cid"
+
+	"github.com/p2pnode/p2pnode/exchange/frame"
+	"github.com/p2pnode/p2pnode/exchange/swap"
+	"github.com/p2pnode/p2pnode/exchange/swarm"
+)
+
+// Limits on what a bitswap peer is asked.
+const (
+	// questionsStart is about how many leaves of a DAG a bitswap peer is asked whether it has them
+	// at a time, questionsGain how many more for each that it says to have, and questionsMax
+	// the most: boxo keeps 1024 wants for each of its peers.
+	questionsStart = 32
+	questionsGain  = 8
+	questionsMax   = 256
+	// paddedMin is how many entries are to wait with a bitswap peer that is to send something.
+	paddedMin = 20
+)
+
+// wantlist is what we have asked a bitswap peer about the leaves of one DAG.
+type wantlist struct {
+	key    swarm.Key
+	leaves []cid.Cid
+	asked  map[int]question // by leaf
+	open   int              // of these, those whether it has a leaf
+	most   int              // that may be open
+	next   int              // leaf to ask about
+}
+
+// question is what a bitswap peer was asked about a leaf.
+type question uint8
+
+const (
+	dontHave      question = iota // it answered DONT_HAVE, and will send HAVE when it gets the leaf
+	wantHave                      // WANT_HAVE
+	wantBlock                     // WANT_BLOCK
+	wantPadding                   // a WANT_HAVE that only lengthens the list; see pad
+	wantCancelled                 // a cancelled WANT_BLOCK, which may still be answered
+)
+
+// request returns the wants for leaves, at random priorities. t is nil if its channel is closed.
+func (t *wantlist) request(list []frame.Range, rng *rand.Rand) (entries []swap.Entry) {
+	if t == nil {
+		return nil
+	}
+	for i := range numbers(list) {
+		t.set(i, wantBlock)
+		entries = append(entries, swap.Entry{Cid: t.leaves[i], Priority: 1 + rng.Int32N(math.MaxInt32-1), SendDontHave: true})
+	}
+	return append(entries, t.pad()...)
+}
+
+// cancel returns the cancels for leaves. t is nil if its channel is closed.
+func (t *wantlist) cancel(list []frame.Range) (entries []swap.Entry) {
+	if t == nil {
+		return nil
+	}
+	for i := range numbers(list) {
+		entries = t.drop(entries, i)
+	}
+	return entries
+}
+
+// lacking returns those of the leaves that the peer has answered with DONT_HAVE.
+func (t *wantlist) lacking(list []frame.Range) (cids []cid.Cid) {
+	for i := range numbers(list) {
+		if t.isAsked(i, dontHave) {
+			cids = append(cids, t.leaves[i])
+		}
+	}
+	return cids
+}
+
+// set notes what the bitswap peer was asked about a leaf.
+func (t *wantlist) set(i int, q question) {
+	about := func(q question) bool { return q == wantHave || q == dontHave }
+	if was, known := t.asked[i]; known && about(was) {
+		t.open--
+	}
+	if t.asked[i] = q; about(q) {
+		t.open++
+	}
+}
+
+func (t *wantlist) forget(i int) {
+	t.set(i, wantCancelled)
+	delete(t.asked, i)
+}
+
+// drop takes back what the bitswap peer was asked about a leaf.
+func (t *wantlist) drop(entries []swap.Entry, i int) []swap.Entry {
+	switch q, known := t.asked[i]; {
+	case !known || q == wantCancelled:
+		return entries
+	case q == wantBlock:
+		t.set(i, wantCancelled)
+	default:
+		t.forget(i)
+	}
+	return append(entries, swap.Entry{Cid: t.leaves[i], Cancel: true})
+}
+
+// probe returns WANT_HAVEs for further leaves, as far as the limit allows.
+func (t *wantlist) probe(x leafIndex) (entries []swap.Entry) {
+	for ; t.open < t.most && t.next < len(t.leaves); t.next++ {
+		if _, known := t.asked[t.next]; !known && x.Needs(t.key, t.next) {
+			t.set(t.next, wantHave)
+			entries = append(entries, swap.Entry{Cid: t.leaves[t.next], Priority: math.MaxInt32, Have: true, SendDontHave: true})
+		}
+	}
+	return entries
+}
+
+// pad keeps at least paddedMin entries waiting at a peer that owes leaves. Boxo serves the peers
+// with the most entries first, counting up to 16, and others every ten seconds. The padding has
+// the lowest priority and costs it a few bytes.
+func (t *wantlist) pad() (entries []swap.Entry) {
+	blocks, weight := 0, 0
+	for _, q := range t.asked {
+		switch q {
+		case wantBlock:
+			blocks++
+		case wantPadding:
+			weight++
+		}
+	}
+	for i := 0; blocks > 0 && blocks+weight < paddedMin && i < len(t.leaves); i++ {
+		if _, known := t.asked[i]; !known {
+			t.set(i, wantPadding)
+			weight++
+			entries = append(entries, swap.Entry{Cid: t.leaves[i], Have: true, SendDontHave: true})
+		}
+	}
+	return entries
+}
+
+// entry is the question about a leaf once more.
+func (t *wantlist) entry(i int) swap.Entry {
+	e := swap.Entry{Cid: t.leaves[i], Priority: math.MaxInt32 / 2, Have: true, SendDontHave: true}
+	switch t.asked[i] {
+	case wantBlock:
+		e.Have = false
+	case wantPadding:
+		e.Priority = 0
+	}
+	return e
+}
+
+func (t *wantlist) isKnown(i int) bool {
+	_, known := t.asked[i]
+	return known
+}
+
+func (t *wantlist) isAsked(i int, q question) bool {
+	was, known := t.asked[i]
+	return known && was == q
+}
+
+// numbers yields every leaf of the ranges.
+func numbers(list []frame.Range) iter.Seq[int] {
+	return func(yield func(int) bool) {
+		for _, r := range list {
+			for i := r.First; i < r.First+r.Count; i++ {
+				if !yield(i) {
+					return
+				}
+			}
+		}
+	}
+}
