@@ -11,10 +11,10 @@ import (
 
 // write is a Serve or ServeNodes that the driver has not finished.
 type write struct {
-	seq   uint64
-	link  *link
-	reply *upload.Reply
-	nodes bool
+	seq    uint64
+	link   *link
+	reply  *upload.Reply
+	leaves int // 0 if it carries nodes
 }
 
 // requester is the upload.Client of a peer.
@@ -49,9 +49,8 @@ func (q requester) Serve() {
 	if reply == nil {
 		return
 	}
-	seq := m.nextSeq()
-	r.writes = append(r.writes, write{seq: seq, link: l, reply: reply})
-	a := Serve{Peer: r.id, Seq: seq, Channel: l.theirs.number, Numbers: reply.Leaves()}
+	a := Serve{Peer: r.id, Seq: m.nextSeq(), Channel: l.theirs.number, Numbers: reply.Leaves()}
+	r.writes = append(r.writes, write{seq: a.Seq, link: l, reply: reply, leaves: len(a.Numbers)})
 	for _, i := range a.Numbers {
 		a.Cids = append(a.Cids, l.d.leaves[i])
 	}
@@ -72,7 +71,7 @@ func (m *Machine) serveNodes(l *link) {
 		}
 	}
 	seq := m.nextSeq()
-	r.writes = append(r.writes, write{seq: seq, link: l, reply: m.uploads.BeginNodes(l.queue), nodes: true})
+	r.writes = append(r.writes, write{seq: seq, link: l, reply: m.uploads.BeginNodes(l.queue)})
 	m.do(ServeNodes{Peer: r.id, Seq: seq, Channel: l.theirs.number, Key: d.key, From: l.theirs.open.From, Pushed: pushed})
 }
 
@@ -140,7 +139,6 @@ func (m *Machine) served(e Served) {
 	}
 	w := r.writes[k]
 	r.writes = slices.Delete(r.writes, k, k+1)
-	unacked := len(w.reply.Leaves())
 	m.uploads.Written(w.reply, e.Missing, e.Failed)
 	l, rest := w.link, w.reply.Leaves()
 	if !e.Failed {
@@ -149,7 +147,7 @@ func (m *Machine) served(e Served) {
 		}
 		r.traffic.out += int64(e.Size)
 		m.stats.BytesOut += int64(e.Size)
-		m.stats.LeavesOut += int64(unacked - len(e.Missing))
+		m.stats.LeavesOut += int64(w.leaves - len(e.Missing))
 	}
 	if l.theirs.state != channelOpen {
 		return
@@ -158,7 +156,7 @@ func (m *Machine) served(e Served) {
 		m.miss(l, frame.MissGone, []int{i})
 	}
 	switch {
-	case e.Failed && w.nodes:
+	case e.Failed && w.leaves == 0:
 		m.end(l, frame.EndBusy)
 	case e.Failed:
 		m.miss(l, frame.MissCancelled, rest)

@@ -368,3 +368,15 @@ func TestEmptyLeaf(t *testing.T) {
 		t.Errorf("it came after %v, with faults %v", get.done.Sub(began), get.faults)
 	}
 }
+
+// TestLeavesOut: a leaf counts as sent even if its acknowledgement overtakes the end of the write.
+func TestLeavesOut(t *testing.T) {
+	s := newSharer(1)
+	leaf := frame.Range{First: 0, Count: 1}
+	s.ask(leaf)
+	s.step(swarm.Frames{Peer: "a", Frames: []frame.Frame{frame.Got{Channel: 1, Ranges: []frame.Range{leaf}}}})
+	s.arrive()
+	if n := s.m.Stats().LeavesOut; n != 1 {
+		t.Errorf("%d leaves out, want 1", n)
+	}
+}
