@@ -44,10 +44,11 @@ var arrows = map[string][]string{
 	"blockstore/disk/badgerdb": {"blockstore/disk/volume"},
 	"blockstore/disk/segment":  {"internal/car", "block", "directio", "blockstore/disk/volume"},
 	"exchange/wire":            {"block"},
-	"exchange/swap":            {"block", "exchange/alarm", "exchange/flow"},
+	"exchange/swap":            {"block", "exchange/alarm", "exchange/flow", "exchange/internal/upload", "exchange/internal/source"},
 	"exchange/skeleton":        {},
 	"exchange/internal/upload": {"exchange/alarm", "exchange/flow"},
-	"exchange/swarm":           {"block", "exchange/alarm", "exchange/flow", "exchange/frame", "exchange/internal/upload"},
+	"exchange/internal/source": {"exchange/alarm", "exchange/flow"},
+	"exchange/swarm":           {"block", "exchange/alarm", "exchange/flow", "exchange/frame", "exchange/internal/upload", "exchange/internal/source"},
 	"crdt/causal":              {},
 	"crdt/commit":              {"block", "crdt/pack"},
 	"crdt/rope":                {},
@@ -109,7 +110,7 @@ var doors = map[string][]string{
 // so that a script or a seed decides everything they do. unixfs and its builder
 // read no clock either, but keep Gets in flight and hash on all cores.
 var (
-	noGoroutines = []string{"block", "blockstore", "internal/ticket", "unixfs/codec", "unixfs/shard", "exchange/wire", "exchange/swap", "exchange/swarm", "exchange/internal/upload", "exchange/skeleton", "exchange/alarm", "exchange/flow", "exchange/frame", "internal/meeting", "dht/keyspace", "crdt/causal", "crdt/internal/horizon", "crdt/sequence", "crdt/rope", "crdt/pack", "crdt/commit", "crdt", "crdt/crdttest", "crdt/archive", "crdt/reconcile", "crdt/wire"}
+	noGoroutines = []string{"block", "blockstore", "internal/ticket", "unixfs/codec", "unixfs/shard", "exchange/wire", "exchange/swap", "exchange/swarm", "exchange/internal/source", "exchange/internal/upload", "exchange/skeleton", "exchange/alarm", "exchange/flow", "exchange/frame", "internal/meeting", "dht/keyspace", "crdt/causal", "crdt/internal/horizon", "crdt/sequence", "crdt/rope", "crdt/pack", "crdt/commit", "crdt", "crdt/crdttest", "crdt/archive", "crdt/reconcile", "crdt/wire"}
 	noClock      = append([]string{"unixfs", "unixfs/build"}, noGoroutines...)
 )
 

@@ -93,7 +93,7 @@ func (s *Session) Stream(root cid.Cid, whole bool) {
 func (s *Session) fetchDAG() {
 	if d := s.dag.Swap(nil); d != nil {
 		s.holders.fetches(d.root, s.done)
-		s.network.Fetch(d.root, d.order, d.stops...)
+		s.network.FetchDAG(d.root, exchange.FetchOptions{Sequential: d.order == exchange.Forward, OnDemand: d.order == exchange.Parts, Stops: d.stops})
 	}
 }
 
