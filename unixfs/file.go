@@ -156,6 +156,7 @@ func (f *File) more() error {
 		f.w, f.stop = f.start(uint64(f.offset), f.link.Size, f.window)
 	}
 	for len(f.buf) == 0 {
+		f.buf = nil // even empty, it would keep the last block alive while the next is awaited
 		it, err := f.w.next()
 		if err == nil {
 			err = it.err
