@@ -69,18 +69,21 @@ var arrows = map[string][]string{
 	"blockstore/disk":       {"internal/car", "block", "blockstore", "blockstore/disk/index", "blockstore/disk/segment", "blockstore/disk/volume"},
 	"dht":                   {"dht/keyspace", "dht/prompt"},
 	"exchange":              {"block", "blockstore", "exchange/wire", "exchange/frame", "exchange/flow", "exchange/skeleton", "exchange/swap", "exchange/swarm", "internal/cause"},
+	"internal/logs":         {},
+	"internal/otlp":         {},
+	"internal/tracing":      {},
 	"gossip":                {"internal/meeting"},
 	"crdt/replica":          {"block", "crdt", "crdt/archive", "crdt/commit", "crdt/internal/store", "crdt/reconcile", "crdt/wire"},
 	"crdt/datastore":        {"crdt", "crdt/commit", "crdt/replica"}, // above it, and no part of a node
 
-	"node": {"internal/car", "internal/outfile", "internal/cause", "internal/handshake", "internal/reach", "internal/standing", "block", "blockstore", "blockstore/disk", "blockstore/disk/badgerdb", "blockstore/disk/volume", "unixfs", "unixfs/build", "unixfs/codec", "exchange", "dht", "gossip", "crdt/replica", "internal/ticket"},
+	"node": {"internal/car", "internal/outfile", "internal/cause", "internal/handshake", "internal/reach", "internal/standing", "block", "blockstore", "blockstore/disk", "blockstore/disk/badgerdb", "blockstore/disk/volume", "unixfs", "unixfs/build", "unixfs/codec", "exchange", "dht", "gossip", "crdt/replica", "internal/ticket", "internal/tracing", "internal/logs"},
 
 	"gateway":          {"block", "unixfs"},
 	"internal/metrics": {"node", "blockstore/disk", "crdt/replica", "dht", "exchange", "gossip"},
-	"control":          {"internal/outfile", "internal/ticket", "node", "block", "unixfs", "unixfs/build", "unixfs/codec", "exchange", "blockstore/disk", "blockstore/disk/badgerdb", "crdt", "crdt/archive", "crdt/commit", "crdt/replica"}, // names the errors of all
+	"control":          {"internal/outfile", "internal/ticket", "node", "block", "unixfs", "unixfs/build", "unixfs/codec", "exchange", "blockstore/disk", "blockstore/disk/badgerdb", "crdt", "crdt/archive", "crdt/commit", "crdt/replica", "internal/tracing", "dht", "gossip"}, // names the errors of all
 	"internal/ui":      {},
 	"internal/config":  {"node", "gateway", "internal/bitrate", "internal/outfile", "internal/suggest"},
-	"cmd/p2pnode":      {"internal/config", "internal/bitrate", "node", "gateway", "control", "internal/metrics", "internal/ui", "block", "unixfs", "internal/extract", "internal/outfile", "internal/ticket"},
+	"cmd/p2pnode":      {"internal/config", "internal/bitrate", "node", "gateway", "control", "internal/metrics", "internal/ui", "block", "unixfs", "internal/extract", "internal/outfile", "internal/ticket", "internal/logs", "internal/otlp", "internal/tracing"},
 
 	"examples/bank":      {"node", "crdt", "crdt/commit", "crdt/replica"},
 	"examples/cqrs":      {"node", "crdt", "crdt/commit", "crdt/replica"},
@@ -103,6 +106,7 @@ var doors = map[string][]string{
 	"github.com/libp2p/go-libp2p-kad-dht": {"dht"},
 	"github.com/libp2p/go-libp2p-pubsub":  {"gossip"},
 	"github.com/ipld/go-car":              {}, // the oracle of internal/car
+	"go.opentelemetry.io/otel/sdk":        {"internal/otlp"},
 	"github.com/spf13/cobra":              {"cmd/p2pnode"},
 }
 

@@ -92,7 +92,7 @@ func (c *Client) Verify(ctx context.Context, problem func(node.VerifyProblem)) (
 	return r, err
 }
 
-// Stat returns the counters of every part of the node.
+// Stat is Counters, decoded into the type that node.Node.Stats returns.
 func (c *Client) Stat(ctx context.Context) (node.Stats, error) {
 	return get[node.Stats](ctx, c, "stat", nil)
 }

@@ -30,6 +30,9 @@ import (
 	"net/http"
 	"time"
 
+	"go.opentelemetry.io/otel/trace"
+
+	"github.com/p2pnode/p2pnode/internal/tracing"
 	"github.com/p2pnode/p2pnode/node"
 )
 
@@ -66,6 +69,9 @@ type Options struct {
 
 	// Logger hears of requests that failed. Nil: nobody does.
 	Logger *slog.Logger
+
+	// TracerProvider records a span for each request that moves content. Nil: none.
+	TracerProvider trace.TracerProvider
 }
 
 // server is the handler's state.
@@ -142,7 +148,7 @@ func New(n *node.Node, o Options) http.Handler {
 	mux.HandleFunc("GET /api/v1/doc/export", s.data(s.docExport))
 	mux.HandleFunc("GET /api/v1/car/export", s.data(s.carExport))
 	mux.HandleFunc("POST /api/v1/backup", s.data(s.backup))
-	return &guard{token: o.Token, inner: mux}
+	return &guard{token: o.Token, inner: tracing.Control(o.TracerProvider, mux)}
 }
 
 // Server serves h with the limits that a handler cannot set for itself.

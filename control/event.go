@@ -9,6 +9,8 @@ import (
 	"io"
 	"net/http"
 	"time"
+
+	"github.com/p2pnode/p2pnode/internal/tracing"
 )
 
 // The kinds of events.
@@ -194,10 +196,16 @@ func (s *server) judge(ctx context.Context, r *http.Request, p *params, err erro
 	if errors.Is(ctx.Err(), context.DeadlineExceeded) {
 		e := *Explain(context.DeadlineExceeded)
 		e.Message, e.cause = fmt.Sprintf("gave up after %s: %v", p.text("timeout"), err), err
+		tracing.Fail(ctx, int(e.Code))
 		return &e
 	}
+	e := Explain(err)
+	tracing.Fail(ctx, int(e.Code))
+	if e.Code == CodeFull {
+		s.options.Logger.Info("control API refused a request: storage is full", "route", r.URL.Path, "hint", e.Hint)
+	}
 	if r.Context().Err() == nil {
-		s.options.Logger.Debug("control request failed", "route", r.URL.Path, "err", Explain(err))
+		s.options.Logger.Debug("control request failed", "route", r.URL.Path, "err", e)
 	}
 	return err
 }

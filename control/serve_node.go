@@ -57,7 +57,9 @@ func (s *server) page(context.Context, *params, *stream) (any, error) {
 	return result(Page{url}, err)
 }
 
-func (s *server) stat(context.Context, *params, *stream) (any, error) { return s.node.Stats(), nil }
+func (s *server) stat(context.Context, *params, *stream) (any, error) {
+	return statOf(s.node.Stats()), nil
+}
 
 func (s *server) peers(context.Context, *params, *stream) (any, error) {
 	return Peers{Peers: append([]node.PeerInfo{}, s.node.Peers()...)}, nil

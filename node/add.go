@@ -151,12 +151,14 @@ func (a *Adder) Commit(ctx context.Context, visit func(path string, l unixfs.Lin
 	if a.o.Share != nil {
 		return root, a.node.share(ctx, root, *a.o.Share)
 	}
+	a.node.tracer.Tag(ctx, root.Cid)
 	if !a.o.NoPin {
-		if err := a.node.pins.put(ctx, Pin{Cid: root.Cid, Name: a.o.Name, Created: time.Now().UTC()}); err != nil {
+		pin := Pin{Cid: root.Cid, Name: a.o.Name, Created: time.Now().UTC()}
+		if err := a.node.tracer.Do(ctx, "pin", func() error { return a.node.pins.put(ctx, pin) }); err != nil {
 			return unixfs.Link{}, fmt.Errorf("pin %s: %w", root.Cid, err)
 		}
 	}
-	if err := a.node.provide(ctx, root.Cid); err != nil {
+	if err := a.node.tracer.Do(ctx, "provide", func() error { return a.node.provide(ctx, root.Cid) }); err != nil {
 		return unixfs.Link{}, err
 	}
 	return root, nil
@@ -223,7 +225,7 @@ func (b *batch) send(ctx context.Context) {
 		return
 	}
 	b.storing.Go(func() error {
-		err := b.node.store.putLeased(ctx, b.lease, blocks)
+		err := b.node.tracer.Do(ctx, "store", func() error { return b.node.store.putLeased(ctx, b.lease, blocks) })
 		if err != nil {
 			b.mu.Lock()
 			b.err = errors.Join(b.err, err)

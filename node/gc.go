@@ -109,6 +109,9 @@ func (n *Node) sweep(ctx context.Context, listed iter.Seq2[cid.Cid, error], mark
 		res   GCResult
 		batch []cid.Cid
 	)
+	if !dry {
+		defer func() { n.noteCollected(res) }()
+	}
 	flush := func() error {
 		for len(batch) > 0 {
 			sizes := make(map[cid.Cid]int, len(batch))

@@ -11,7 +11,9 @@ import (
 
 	"github.com/p2pnode/p2pnode/block"
 	"github.com/p2pnode/p2pnode/exchange"
+	"github.com/p2pnode/p2pnode/internal/tracing"
 	"github.com/p2pnode/p2pnode/unixfs"
+	"github.com/p2pnode/p2pnode/unixfs/codec"
 )
 
 // Session is one fetch, which may be of many blocks that belong together: the
@@ -23,6 +25,7 @@ type Session struct {
 	holders *holders            // the same
 	done    <-chan struct{}     // closed when it ends
 	dag     atomic.Pointer[dag] // to be fetched as such once a block is missing
+	trace   *tracing.Fetch      // nil unless the request is traced
 }
 
 // dag is a DAG that is fetched as such, and not block by block.
@@ -39,9 +42,12 @@ var (
 
 // Session starts a fetch that lives until ctx ends.
 func (n *Node) Session(ctx context.Context) *Session {
-	s := &Session{store: n.store}
+	s := &Session{store: n.store, trace: n.tracer.NewFetch(ctx)}
 	if n.exchange != nil {
 		s.network, s.holders, s.done = n.exchange.Session(ctx), n.holders, ctx.Done()
+		if s.trace != nil {
+			s.network.Observe(s.trace.Received)
+		}
 	}
 	return s
 }
@@ -57,6 +63,7 @@ func (s *Session) Get(ctx context.Context, c cid.Cid) (block.Block, error) {
 	if err == nil || s.network == nil || !errors.Is(err, block.ErrNotFound) {
 		return b, err
 	}
+	s.trace.Missing(c)
 	s.fetchDAG()
 	return s.network.Get(ctx, c)
 }
@@ -72,6 +79,7 @@ func (s *Session) Fetch(root cid.Cid, o exchange.Order, stops ...cid.Cid) {
 
 // begins notes that what is asked for may be below c. If that was shared by ticket, strangers hear of no block of it.
 func (s *Session) begins(c cid.Cid) {
+	s.trace.Read(c)
 	if s.network == nil {
 		return
 	}
@@ -109,6 +117,7 @@ func (s *Session) Prefetch(ctx context.Context, cids ...cid.Cid) {
 		}
 	}
 	if len(missing) > 0 {
+		s.trace.Missing(missing[0])
 		s.fetchDAG()
 		s.network.Prefetch(ctx, missing...)
 	}
@@ -260,4 +269,17 @@ func (n *Node) Transfers() []exchange.Transfer {
 		return nil
 	}
 	return n.exchange.Transfers()
+}
+
+// links are those of a block in any codec that is known.
+func links(b block.Block) ([]cid.Cid, error) {
+	list, err := codec.Links(b)
+	if err != nil {
+		return nil, err
+	}
+	cids := make([]cid.Cid, len(list))
+	for i, l := range list {
+		cids[i] = l.Cid
+	}
+	return cids, nil
 }

@@ -19,6 +19,7 @@ import (
 	"log/slog"
 	"path/filepath"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/ipfs/go-cid"
@@ -30,7 +31,6 @@ import (
 	"github.com/libp2p/go-libp2p/core/peer"
 	"golang.org/x/sync/errgroup"
 
-	"github.com/p2pnode/p2pnode/block"
 	"github.com/p2pnode/p2pnode/blockstore"
 	"github.com/p2pnode/p2pnode/blockstore/disk"
 	"github.com/p2pnode/p2pnode/crdt/replica"
@@ -39,7 +39,7 @@ import (
 	"github.com/p2pnode/p2pnode/gossip"
 	"github.com/p2pnode/p2pnode/internal/reach"
 	"github.com/p2pnode/p2pnode/internal/standing"
-	"github.com/p2pnode/p2pnode/unixfs/codec"
+	"github.com/p2pnode/p2pnode/internal/tracing"
 )
 
 // ErrOffline is returned by what needs the network on a node without one.
@@ -64,6 +64,9 @@ type Node struct {
 	promises promises
 	standing *standing.Book
 	clocks   clocks
+
+	tracer    *tracing.Tracer // nil when tracing is off
+	collected atomic.Int64    // bytes
 
 	dir      string // of the repo; "" for none
 	readOnly bool   // it takes no writes: what must be kept is refused
@@ -114,6 +117,9 @@ func Open(ctx context.Context, o Options) (_ *Node, err error) {
 		return nil, err
 	}
 	if err := n.openShares(ctx); err != nil {
+		return nil, err
+	}
+	if err := n.openTracer(o); err != nil {
 		return nil, err
 	}
 	if err := n.openStanding(ctx); err != nil {
@@ -311,21 +317,8 @@ func (n *Node) openNetwork(ctx context.Context, key crypto.PrivKey, o Options) e
 	if n.disk != nil {
 		x.Copier = n.disk
 	}
-	n.exchange = exchange.New(n.host, x)
+	n.exchange = exchange.New(n.host, n.traceExchange(x))
 	return nil
-}
-
-// links are those of a block in any codec that is known.
-func links(b block.Block) ([]cid.Cid, error) {
-	list, err := codec.Links(b)
-	if err != nil {
-		return nil, err
-	}
-	cids := make([]cid.Cid, len(list))
-	for i, l := range list {
-		cids[i] = l.Cid
-	}
-	return cids, nil
 }
 
 // start runs the protocols until Close.
@@ -354,6 +347,7 @@ func (n *Node) start(o Options) {
 	}
 	run("paths", func(ctx context.Context) error { n.paths.Run(ctx); return nil })
 	run("promises", func(ctx context.Context) error { n.keepPromises(ctx); return nil })
+	run("events", n.logEvents)
 	run("gossip", n.gossip.Run)
 	run("tickets", n.meeting)
 	run("shares", n.endShares)

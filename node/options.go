@@ -7,6 +7,7 @@ import (
 	"github.com/ipfs/go-datastore"
 	"github.com/libp2p/go-libp2p"
 	"github.com/libp2p/go-libp2p/core/host"
+	"go.opentelemetry.io/otel/trace"
 
 	"github.com/p2pnode/p2pnode/blockstore"
 )
@@ -105,6 +106,13 @@ type Options struct {
 
 	// Logger gets what an operator may want to know; nil discards it.
 	Logger *slog.Logger
+
+	// TracerProvider records spans for adds and fetches whose context has a sampled
+	// span; nil turns tracing off. See docs/traces.md.
+	TracerProvider trace.TracerProvider
+
+	// TracePeers holds the IDs of the peers that traces extend to and from, or "*" for all.
+	TracePeers []string
 }
 
 func (o Options) withDefaults() Options {

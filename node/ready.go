@@ -13,6 +13,17 @@ var ErrAlone = errors.New("no peer of the network is known")
 // Ready returns nil if the node can do its work. The error says why not: ErrReadOnly or
 // disk.ErrFull when the repo takes nothing new, ErrAlone when nobody is in the DHT's table.
 func (n *Node) Ready() error {
+	if err := n.writable(); err != nil {
+		return err
+	}
+	if n.dht != nil && n.dht.Stats().TableSize == 0 {
+		return fmt.Errorf("find content of others: %w", ErrAlone)
+	}
+	return nil
+}
+
+// writable returns nil if the repo takes new blocks.
+func (n *Node) writable() error {
 	if n.readOnly {
 		return fmt.Errorf("write to the repo: %w", ErrReadOnly)
 	}
@@ -23,9 +34,6 @@ func (n *Node) Ready() error {
 		if n.store.full.Load() && n.disk.Shortage(0) > 0 {
 			return fmt.Errorf("write to the repo: %w, and all of it is pinned or in use", disk.ErrFull)
 		}
-	}
-	if n.dht != nil && n.dht.Stats().TableSize == 0 {
-		return fmt.Errorf("find content of others: %w", ErrAlone)
 	}
 	return nil
 }

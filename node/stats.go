@@ -23,6 +23,9 @@ type Stats struct {
 	Gossip   *gossip.Stats   `json:"gossip,omitempty"`
 	Docs     *replica.Stats  `json:"docs,omitempty"`
 	Standing *StandingStats  `json:"standing,omitempty"`
+
+	// CollectedBytes counts the unpinned blocks removed since Open, by GC or to make room.
+	CollectedBytes int64 `json:"collected_bytes"`
 }
 
 // StandingStats are what peers were found to do wrong since the start, in all protocols.
@@ -30,7 +33,7 @@ type StandingStats = standing.Counts
 
 // Stats returns counters of every part of the node.
 func (n *Node) Stats() Stats {
-	s := Stats{ID: n.id.String(), Pins: n.pins.count()}
+	s := Stats{ID: n.id.String(), Pins: n.pins.count(), CollectedBytes: n.collected.Load()}
 	if n.disk != nil {
 		st := n.disk.Stats()
 		s.Store = &st

@@ -5,11 +5,13 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"log/slog"
 	"os"
 	"path/filepath"
 	"time"
 
 	"github.com/p2pnode/p2pnode/control"
+	"github.com/p2pnode/p2pnode/internal/logs"
 	"github.com/p2pnode/p2pnode/node"
 )
 
@@ -27,6 +29,9 @@ type app struct {
 	quiet    bool
 	progress string // auto, plain or none
 
+	log     *logs.Handler // nil until a node needs one
+	notices *slog.Logger  // takes the place of plain lines on stderr; nil unless a daemon logs JSON
+
 	started time.Time
 	running bool // the command line was understood
 }
@@ -38,7 +43,11 @@ func run(args []string, stdin io.Reader, stdout, stderr io.Writer) int {
 	a := &app{stdin: stdin, stdout: stdout, stderr: stderr, started: time.Now()}
 	root := newRoot(a)
 	root.SetArgs(negativeLast(args))
-	return a.report(root.ExecuteContext(ctx))
+	err := root.ExecuteContext(ctx)
+	if a.log != nil {
+		a.log.Flush()
+	}
+	return a.report(err)
 }
 
 // repo is the folder of the repo: flag, environment, or the user's data folder.

@@ -3,13 +3,12 @@ package main
 import (
 	"context"
 	"errors"
-	"fmt"
-	"log/slog"
 	"time"
 
 	"github.com/spf13/cobra"
 
 	"github.com/p2pnode/p2pnode/internal/config"
+	"github.com/p2pnode/p2pnode/internal/otlp"
 )
 
 // drainMax is how long requests that run may go on when the daemon ends.
@@ -35,6 +34,9 @@ func daemonCommand(a *app) *cobra.Command {
 			if err := c.ApplyFlags(cmd.Flags()); err != nil {
 				return usage("%v", err)
 			}
+			if c.LogFormat == config.JSON {
+				a.useJSONStderr()
+			}
 			return a.daemonRun(cmd.Context(), dir, c)
 		},
 	}
@@ -52,10 +54,7 @@ func (a *app) daemonRun(ctx context.Context, dir string, c *config.Config) error
 	if err != nil {
 		return err
 	}
-	err = d.run(ctx, func() {
-		d.announce(a.stderr)
-		fmt.Fprintln(a.stderr, "ready")
-	})
+	err = d.run(ctx, func() { a.ready(d) })
 	return errors.Join(err, d.close())
 }
 
@@ -70,18 +69,25 @@ func (a *app) daemonOpen(ctx context.Context, stop func(), dir string, c *config
 	if m != nil {
 		o.Libp2p = append(o.Libp2p, m.Host)
 	}
+	var traces *otlp.Exporter
+	if c.Traces != config.Off {
+		if traces, err = otlp.New(ctx, c.Traces, thisBuild().Version, log); err != nil {
+			return nil, err
+		}
+	}
+	o.TracerProvider = traces.Provider()
 	n, err := openTold(ctx, o)
 	if err != nil {
+		traces.Close()
 		return nil, err
 	}
-	d := &daemon{node: n, dir: dir, config: c, log: log, stop: stop, metrics: m}
+	if traces != nil {
+		traces.SetInstance(n.ID().String())
+	}
+	d := &daemon{node: n, dir: dir, config: c, log: log, stop: stop, metrics: m, traces: traces}
 	if err := d.open(); err != nil {
+		traces.Close()
 		return nil, errors.Join(err, d.drop(), n.Close())
 	}
 	return d, nil
-}
-
-// logger returns the logger that c describes.
-func (a *app) logger(c *config.Config) *slog.Logger {
-	return slog.New(slog.NewTextHandler(a.stderr, &slog.HandlerOptions{Level: c.Level()}))
 }

@@ -96,6 +96,10 @@ func (a *app) report(err error) int {
 	if a.json {
 		a.stdout.Write(control.EncodeEvent("error", e)) // stderr tells it too
 	}
+	if a.notices != nil {
+		a.notices.Error(e.Message, "hint", e.Hint, "exit_code", int(e.Code))
+		return int(e.Code)
+	}
 	fmt.Fprintf(a.stderr, "p2pnode: error: %s\n", display(strings.ReplaceAll(e.Message, "\n", "; ")))
 	if e.Hint != "" {
 		fmt.Fprintf(a.stderr, "hint: %s\n", display(e.Hint))

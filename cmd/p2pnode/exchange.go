@@ -10,6 +10,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/p2pnode/p2pnode/control"
 	"github.com/p2pnode/p2pnode/node"
 )
 
@@ -41,7 +42,7 @@ func statExchangeCommand(a *app) *cobra.Command {
 		Args:  cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			return a.with(cmd.Context(), func(b *backend) error {
-				st, err := b.Stat(cmd.Context())
+				st, err := b.Counters(cmd.Context())
 				if err != nil {
 					return err
 				}
@@ -57,7 +58,7 @@ func statExchangeCommand(a *app) *cobra.Command {
 
 // trafficOf joins what is known of peers by name and by number, those first with whom most
 // was exchanged.
-func trafficOf(st node.Stats) []traffic {
+func trafficOf(st control.Stat) []traffic {
 	if st.Exchange == nil { // offline
 		return []traffic{}
 	}

@@ -10,6 +10,8 @@ import (
 
 	"github.com/p2pnode/p2pnode/block"
 	"github.com/p2pnode/p2pnode/gateway"
+	"github.com/p2pnode/p2pnode/internal/logs"
+	"github.com/p2pnode/p2pnode/internal/tracing"
 	"github.com/p2pnode/p2pnode/node"
 )
 
@@ -52,6 +54,7 @@ func (d *daemon) openGateway() error {
 	if err != nil {
 		return err
 	}
+	f.server.Handler = tracing.Gateway(d.traces.Provider(), logs.Refusals(d.log, "gateway", f.server.Handler))
 	if d.metrics != nil {
 		f.server.Handler = d.metrics.Gateway(f.server.Handler)
 	}

@@ -14,7 +14,9 @@ import (
 
 	"github.com/p2pnode/p2pnode/control"
 	"github.com/p2pnode/p2pnode/internal/config"
+	"github.com/p2pnode/p2pnode/internal/logs"
 	"github.com/p2pnode/p2pnode/internal/metrics"
+	"github.com/p2pnode/p2pnode/internal/otlp"
 	"github.com/p2pnode/p2pnode/node"
 )
 
@@ -31,6 +33,7 @@ type daemon struct {
 	apiURL     string
 	metricsURL string
 	metrics    *metrics.Metrics // nil: nobody wants them
+	traces     *otlp.Exporter   // nil when off
 	faces      []face
 	page       *page
 }
@@ -53,8 +56,9 @@ func (d *daemon) open() error {
 		return err
 	}
 	o := control.Options{
-		Stop:   d.stop,
-		Logger: d.log,
+		Stop:           d.stop,
+		Logger:         d.log,
+		TracerProvider: d.traces.Provider(),
 		Status: control.Status{
 			Version: thisBuild().Version,
 			Repo:    d.dir,
@@ -85,7 +89,7 @@ func (d *daemon) openAPI(addr string, o control.Options) error {
 	if err != nil {
 		return err
 	}
-	d.faces = append(d.faces, face{control.Server(control.New(d.node, o)), l})
+	d.faces = append(d.faces, face{control.Server(logs.Refusals(d.log, "control API", control.New(d.node, o))), l})
 	d.apiURL = "http://" + l.Addr().String()
 	return nil
 }
@@ -152,6 +156,7 @@ func (d *daemon) drop() (err error) {
 
 // close closes the node, and says so when it does not come to an end.
 func (d *daemon) close() error {
+	defer d.traces.Close()
 	if err := d.page.close(); err != nil {
 		d.log.Warn("close the web page", "err", err)
 	}

@@ -187,7 +187,7 @@ func statCommand(a *app) *cobra.Command {
 		Args:  cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			return a.with(cmd.Context(), func(b *backend) error {
-				st, err := b.Stat(cmd.Context())
+				st, err := b.Counters(cmd.Context())
 				if err != nil {
 					return err
 				}
@@ -199,7 +199,7 @@ func statCommand(a *app) *cobra.Command {
 	return c
 }
 
-func (a *app) printStat(st node.Stats) error {
+func (a *app) printStat(st control.Stat) error {
 	lines, err := flatten(st)
 	if err != nil {
 		return err

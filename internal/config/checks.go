@@ -2,10 +2,12 @@ package config
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
 	"log/slog"
 	"math"
 	"net"
+	"net/url"
 	"strconv"
 	"strings"
 
@@ -130,4 +132,29 @@ func ParseLimit(text string) (int64, error) {
 func checkLimit(text string) error {
 	_, err := ParseLimit(text)
 	return err
+}
+
+func checkFormat(format string) error {
+	if format != "text" && format != JSON {
+		return fmt.Errorf("%q is not text or json", format)
+	}
+	return nil
+}
+
+// checkCollector does not quote the URL, which may hold a password.
+func checkCollector(text string) error {
+	if text == Off {
+		return nil
+	}
+	if u, err := url.Parse(text); err != nil || u.Hostname() == "" || u.Scheme != "http" && u.Scheme != "https" {
+		return errors.New("not a URL such as http://127.0.0.1:4318, nor off")
+	}
+	return nil
+}
+
+func checkTracePeer(id string) error {
+	if _, err := peer.Decode(id); err != nil && id != "*" {
+		return fmt.Errorf("%q is not a peer ID as p2pnode id prints it, nor *", id)
+	}
+	return nil
 }

@@ -20,6 +20,9 @@ import (
 // Off is the address of a service that is turned off.
 const Off = "off"
 
+// JSON is the LogFormat of one JSON object a line.
+const JSON = "json"
+
 // Config holds the value of every setting. Settings documents the fields.
 type Config struct {
 	Network      string
@@ -43,8 +46,11 @@ type Config struct {
 	LimitDown  string
 	StorageMax string
 
-	Metrics  string
-	LogLevel string
+	Metrics    string
+	Traces     string
+	TracePeers []string
+	LogLevel   string
+	LogFormat  string
 
 	origins map[string]string // by key; defaults have no entry
 }
@@ -81,6 +87,9 @@ func (c *Config) Settings() []Setting {
 		{"limit_down", &c.LimitDown, "0", "how fast blocks are received from peers beyond the local network; 0 is unlimited", checkLimit},
 		{"storage_max", &c.StorageMax, "", "how much disk blocks may take, such as 50GB; what nobody has pinned makes room. If empty, that may take a tenth of the disk, and pins all of it", checkStorage},
 		{"log_level", &c.LogLevel, "warn", "debug, info, warn or error", checkLevel},
+		{"log_format", &c.LogFormat, "text", "text, or json for one object a line", checkFormat},
+		{"traces", &c.Traces, Off, "URL of an OpenTelemetry collector (OTLP over HTTP), such as http://127.0.0.1:4318; off for none", checkCollector},
+		{"trace_peers", &c.TracePeers, []string(nil), "IDs of the peers that traces extend to and from; * for all", checkTracePeer},
 	}
 }
 
@@ -147,6 +156,7 @@ func (c *Config) NodeOptions(dir string, log *slog.Logger) (node.Options, error)
 		PSK:            psk,
 		Limits:         node.Limits{UpBytesPerSec: up, DownBytesPerSec: down},
 		StorageMax:     c.StorageBytes(),
+		TracePeers:     c.TracePeers,
 		Logger:         log,
 	}
 	if len(c.Listen) > 0 { // to a node, an empty list means listening on nothing

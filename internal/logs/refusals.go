@@ -1,0 +1,27 @@
+package logs
+
+import (
+	"context"
+	"log/slog"
+	"net/http"
+
+	"github.com/felixge/httpsnoop"
+)
+
+// Refusals logs the requests that the named server turns away. It logs nothing that a client wrote.
+func Refusals(log *slog.Logger, server string, h http.Handler) http.Handler {
+	if !log.Enabled(context.Background(), slog.LevelInfo) {
+		return h
+	}
+	reasons := map[int]string{
+		http.StatusUnauthorized:    "wrong or missing token",
+		http.StatusForbidden:       "host or origin not allowed",
+		http.StatusTooManyRequests: "too many at once",
+	}
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		status := httpsnoop.CaptureMetrics(h, w, r).Code
+		if reason, ok := reasons[status]; ok {
+			log.Info(server+" refused a request: "+reason, "status", status)
+		}
+	})
+}

@@ -1,0 +1,31 @@
+package node
+
+import (
+	"github.com/ipfs/go-cid"
+
+	"github.com/p2pnode/p2pnode/exchange"
+	"github.com/p2pnode/p2pnode/internal/tracing"
+)
+
+// openTracer leaves n.tracer nil if tracing is off.
+func (n *Node) openTracer(o Options) (err error) {
+	n.tracer, err = tracing.New(tracing.Options{
+		Provider: o.TracerProvider,
+		Peers:    o.TracePeers,
+		Secret: func(c cid.Cid) bool { // the root of a share is enough to fetch it
+			_, byTicket := n.holders.of(c)
+			return byTicket
+		},
+	})
+	return err
+}
+
+// traceExchange returns o with searches and served blocks traced.
+func (n *Node) traceExchange(o exchange.Options) exchange.Options {
+	if n.tracer != nil {
+		o.Finder, o.OnSend = n.tracer.Finder(o.Finder), n.tracer.Sending
+		stop := n.tracer.Connect(n.host)
+		n.closers = append(n.closers, func() error { stop(); return nil })
+	}
+	return o
+}
