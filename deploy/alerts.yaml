@@ -2,6 +2,13 @@
 groups:
   - name: p2pnode
     rules:
+      - alert: NodeDown
+        expr: up{job="p2pnode"} == 0
+        for: 5m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.instance }} does not answer"
+          description: "Check that the daemon runs with metrics set, and read its log."
       - alert: NodeAlone
         expr: p2pnode_dht_table_peers == 0
         for: 10m
@@ -9,6 +16,13 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} knows no peer of its network"
           description: "It finds nothing and is found by nobody. p2pnode doctor says what is wrong; look at bootstrap in its configuration."
+      - alert: StorageRefusesWrites
+        expr: p2pnode_store_writable == 0
+        for: 5m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.instance }} is full or read-only"
+          description: "/readyz says which. Unpin something, raise storage_max, or check the disk."
       - alert: StorageNearlyFull
         expr: p2pnode_store_free_bytes >= 0 and p2pnode_store_free_bytes < 2e9
         for: 10m
@@ -33,6 +47,7 @@ groups:
         expr: |
           sum by (instance) (rate(p2pnode_gateway_request_seconds_count{code=~"5.."}[10m]))
             > 0.1 * sum by (instance) (rate(p2pnode_gateway_request_seconds_count[10m]))
+          and sum by (instance) (increase(p2pnode_gateway_request_seconds_count{code=~"5.."}[10m])) >= 10
         for: 10m
         labels: {severity: warning}
         annotations:

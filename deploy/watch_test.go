@@ -1,36 +1,52 @@
 package deploy_test
 
 import (
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
 	"regexp"
 	"strings"
 	"testing"
 )
 
-// TestWatched: dashboard and alerts ask for metrics that there are. Those of the node are the ones in
-// docs/metrics.md, which a test holds to what is served.
-func TestWatched(t *testing.T) {
-	known := map[string]bool{"process_resident_memory_bytes": true, "go_memstats_heap_inuse_bytes": true}
-	for _, m := range regexp.MustCompile("(?m)^\\| `(p2pnode_[a-z_]+)` \\| ([a-z]+)").FindAllStringSubmatch(read(t, "../docs/metrics.md"), -1) {
-		if known[m[1]] = true; m[2] == "histogram" {
-			known[m[1]+"_bucket"], known[m[1]+"_count"], known[m[1]+"_sum"] = true, true, true
+// That the series in these files exist is tested in internal/metrics, against a running node.
+
+func promtool(t *testing.T, args ...string) {
+	t.Helper()
+	if _, err := exec.LookPath("promtool"); err != nil {
+		t.Skip("needs promtool, which comes with Prometheus")
+	}
+	if out, err := exec.CommandContext(t.Context(), "promtool", args...).CombinedOutput(); err != nil {
+		t.Errorf("promtool %s: %v\n%s", args, err, out)
+	}
+}
+
+func TestAlerts(t *testing.T) {
+	tests := read(t, "alerts_test.yaml")
+	for _, m := range regexp.MustCompile(`alert: (\w+)`).FindAllStringSubmatch(read(t, "alerts.yaml"), -1) {
+		if !strings.Contains(tests, `alertname="`+m[1]+`"`) {
+			t.Errorf("no test makes %s fire", m[1])
 		}
 	}
-	name := regexp.MustCompile(`\b(p2pnode|process|go|libp2p)_[a-z0-9_]+`)
-	queries := append(alertQueries(t), dashboardQueries(t)...)
-	if len(queries) < 15 {
-		t.Fatalf("%d queries", len(queries))
+	promtool(t, "check", "rules", "alerts.yaml")
+	promtool(t, "test", "rules", "alerts_test.yaml")
+}
+
+func TestDashboardQueriesParse(t *testing.T) {
+	queries := dashboardQueries(t)
+	if len(queries) == 0 {
+		t.Fatal("the dashboard has no queries")
 	}
-	for _, q := range queries {
-		names := name.FindAllString(q, -1)
-		if len(names) == 0 || strings.Count(q, "(") != strings.Count(q, ")") {
-			t.Errorf("not a query: %s", q)
-		}
-		for _, n := range names {
-			if !known[n] {
-				t.Errorf("%s is no metric: %s", n, q)
-			}
-		}
+	rules := "groups:\n- name: dashboard\n  rules:\n"
+	for i, q := range queries {
+		rules += fmt.Sprintf("  - {record: query%d, expr: %q}\n", i, strings.ReplaceAll(q, "$__rate_interval", "1m"))
 	}
+	path := filepath.Join(t.TempDir(), "rules.yaml")
+	if err := os.WriteFile(path, []byte(rules), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	promtool(t, "check", "rules", path)
 }
 
 func dashboardQueries(t *testing.T) (list []string) {
@@ -41,19 +57,6 @@ func dashboardQueries(t *testing.T) (list []string) {
 	for _, p := range decode[dashboard](t, "grafana.json", read(t, "grafana.json"))[0].Panels { // JSON is YAML
 		for _, target := range p.Targets {
 			list = append(list, target.Expr)
-		}
-	}
-	return list
-}
-
-func alertQueries(t *testing.T) (list []string) {
-	t.Helper()
-	type rules struct {
-		Groups []struct{ Rules []struct{ Expr string } }
-	}
-	for _, g := range decode[rules](t, "alerts.yaml", read(t, "alerts.yaml"))[0].Groups {
-		for _, r := range g.Rules {
-			list = append(list, r.Expr)
 		}
 	}
 	return list

@@ -30,10 +30,11 @@ func ofNode() []family {
 func ofStore() []family {
 	return []family{
 		{"store_blocks", "Blocks in the repo.", gauge, "", one(func(s node.Stats) int64 { return s.Store.Blocks })},
-		{"store_bytes", "Bytes of these blocks.", gauge, "", one(func(s node.Stats) int64 { return s.Store.Bytes })},
+		{"store_bytes", "Bytes of the blocks in the repo.", gauge, "", one(func(s node.Stats) int64 { return s.Store.Bytes })},
 		{"store_disk_bytes", "Bytes that blocks and index take on disk.", gauge, "", one(func(s node.Stats) int64 { return s.Store.TakenBytes })},
-		{"store_limit_bytes", "Bytes that they may take; 0 without a limit.", gauge, "", one(func(s node.Stats) int64 { return s.Store.SizeMax })},
+		{"store_limit_bytes", "Bytes that blocks and index may take; 0 without a limit.", gauge, "", one(func(s node.Stats) int64 { return s.Store.SizeMax })},
 		{"store_free_bytes", "Bytes that are free on the disk; -1 if unknown.", gauge, "", one(func(s node.Stats) int64 { return s.Store.FreeBytes })},
+		{"store_collected_bytes_total", "Bytes of unpinned blocks removed, by gc or to make room.", counter, "", one(func(s node.Stats) int64 { return s.CollectedBytes })},
 		{"store_commits_total", "Groups of writes that were synced.", counter, "", one(func(s node.Stats) int64 { return s.Store.Groups })},
 		{"store_corrupt_blocks_total", "Blocks that were found damaged.", counter, "", one(func(s node.Stats) int64 { return s.Store.CorruptBlocks })},
 	}
@@ -46,10 +47,10 @@ func ofExchange() []family {
 			each(protocols, func(s node.Stats) []int64 { return []int64{s.Exchange.BytesIn, s.Exchange.Swarm.BytesIn} })},
 		{"exchange_sent_bytes_total", "Bytes of blocks that went to peers.", counter, "protocol",
 			each(protocols, func(s node.Stats) []int64 { return []int64{s.Exchange.BytesOut, s.Exchange.Swarm.BytesOut} })},
-		{"exchange_duplicate_bytes_total", "Bytes of blocks that came again.", counter, "protocol",
+		{"exchange_duplicate_bytes_total", "Bytes of blocks received twice.", counter, "protocol",
 			each(protocols, func(s node.Stats) []int64 { return []int64{s.Exchange.DupBytes, s.Exchange.Swarm.DupBytes} })},
 		{"exchange_junk_bytes_total", "Bytes that came and were never asked for.", counter, "", one(func(s node.Stats) int64 { return s.Exchange.JunkBytes })},
-		{"exchange_sessions", "Fetches that run.", gauge, "", one(func(s node.Stats) int { return s.Exchange.Sessions })},
+		{"exchange_sessions", "Running fetches.", gauge, "", one(func(s node.Stats) int { return s.Exchange.Sessions })},
 		{"exchange_waiting_blocks", "Blocks that somebody waits for.", gauge, "", one(func(s node.Stats) int { return s.Exchange.Waiting })},
 		{"exchange_failed_blocks_total", "Blocks that were given up.", counter, "", one(func(s node.Stats) int64 { return s.Exchange.Failed })},
 	}
@@ -63,7 +64,7 @@ func ofDHT() []family {
 		{"dht_provides_total", "Attempts to send a record; those that failed are made again.", counter, "result",
 			each([]string{"done", "failed"}, func(s node.Stats) []uint64 { return []uint64{s.DHT.ProvidesDone, s.DHT.ProvidesFailed} })},
 		{"dht_lookups_total", "Lookups that were begun.", counter, "", one(func(s node.Stats) uint64 { return s.DHT.Lookups })},
-		{"dht_lookups_running", "Lookups that run.", gauge, "", one(func(s node.Stats) int { return s.DHT.LookupsRunning })},
+		{"dht_lookups_running", "Running lookups.", gauge, "", one(func(s node.Stats) int { return s.DHT.LookupsRunning })},
 	}
 }
 

@@ -6,6 +6,7 @@
 package metrics
 
 import (
+	"errors"
 	"io"
 	"net/http"
 	"time"
@@ -23,9 +24,10 @@ type Metrics struct {
 	registry *prometheus.Registry
 	begun    *prometheus.HistogramVec
 	done     *prometheus.HistogramVec
+	aborted  prometheus.Counter
 }
 
-// New returns metrics of the process, which is of a version.
+// New returns the metrics of a process that runs the given version.
 func New(version string) *Metrics {
 	m := &Metrics{
 		registry: prometheus.NewRegistry(),
@@ -39,34 +41,61 @@ func New(version string) *Metrics {
 			Help:    "Time until the gateway had answered a request.",
 			Buckets: prometheus.ExponentialBuckets(0.001, 4, 12), // up to an hour
 		}, []string{"code", "method"}),
+		aborted: prometheus.NewCounter(prometheus.CounterOpts{
+			Name: "p2pnode_gateway_aborted_total",
+			Help: "Responses that the gateway began and could not finish.",
+		}),
 	}
 	build := prometheus.NewGaugeFunc(prometheus.GaugeOpts{
 		Name: "p2pnode_build_info", Help: "1, with the version of the program.",
 		ConstLabels: prometheus.Labels{"version": version},
 	}, func() float64 { return 1 })
-	m.registry.MustRegister(m.begun, m.done, build,
+	m.registry.MustRegister(m.begun, m.done, m.aborted, build,
 		collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}))
 	return m
 }
 
-// Registerer is for packages that have metrics of their own.
-func (m *Metrics) Registerer() prometheus.Registerer { return m.registry }
-
-// Host has a libp2p host count in m.
+// Host is a libp2p option that registers the host's metrics with m.
 func (m *Metrics) Host(c *config.Config) error {
 	c.DisableMetrics = false
 	c.PrometheusRegisterer = m.registry
 	return nil
 }
 
-// Gateway measures the requests that h answers.
+// Gateway measures the requests that h answers. A response that h aborts, by panicking,
+// has no final status and is counted apart.
 func (m *Metrics) Gateway(h http.Handler) http.Handler {
-	return promhttp.InstrumentHandlerTimeToWriteHeader(m.begun, promhttp.InstrumentHandlerDuration(m.done, h))
+	h = promhttp.InstrumentHandlerTimeToWriteHeader(m.begun, promhttp.InstrumentHandlerDuration(m.done, h))
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		complete := false
+		defer func() {
+			if !complete && r.Context().Err() == nil { // a client that leaves is not a failure
+				m.aborted.Inc()
+			}
+		}()
+		h.ServeHTTP(w, r)
+		complete = true
+	})
+}
+
+// condition returns a gauge that is 1 while holds returns true.
+func condition(name, help string, holds func() bool) prometheus.Collector {
+	return prometheus.NewGaugeFunc(prometheus.GaugeOpts{Name: name, Help: help}, func() float64 {
+		if holds() {
+			return 1
+		}
+		return 0
+	})
 }
 
 // Server serves /metrics, /healthz and /readyz of a node.
 func (m *Metrics) Server(n *node.Node) *http.Server {
-	m.registry.MustRegister(counters{n})
+	m.registry.MustRegister(counters{n},
+		condition("p2pnode_ready", "1 while /readyz answers 200.", func() bool { return n.Ready() == nil }),
+		condition("p2pnode_store_writable", "0 while the repo is full or read-only.", func() bool {
+			err := n.Ready() // it reports the repo first
+			return err == nil || errors.Is(err, node.ErrAlone)
+		}))
 	mux := http.NewServeMux()
 	mux.Handle("GET /metrics", promhttp.HandlerFor(m.registry, promhttp.HandlerOpts{MaxRequestsInFlight: scrapesMax}))
 	mux.HandleFunc("GET /healthz", func(w http.ResponseWriter, _ *http.Request) { io.WriteString(w, "ok\n") })
@@ -81,7 +110,7 @@ func (m *Metrics) Server(n *node.Node) *http.Server {
 }
 
 const (
-	scrapesMax    = 4 // at a time: who watches comes every few seconds
+	scrapesMax    = 4 // at a time; a scraper comes only every few seconds
 	clientTimeout = 10 * time.Second
 	headerSizeMax = 16 << 10 // bytes
 )

@@ -32,6 +32,11 @@ func open(t *testing.T) *httptest.Server {
 	}
 	gateway := m.Gateway(http.NotFoundHandler())
 	gateway.ServeHTTP(httptest.NewRecorder(), httptest.NewRequest("GET", "/", nil))
+	broken := httptest.NewServer(m.Gateway(http.HandlerFunc(func(http.ResponseWriter, *http.Request) { panic(http.ErrAbortHandler) })))
+	defer broken.Close()
+	if _, err := http.Get(broken.URL); err == nil {
+		t.Fatal("an aborted response arrived")
+	}
 	s := httptest.NewServer(m.Server(n).Handler)
 	t.Cleanup(s.Close)
 	return s
@@ -65,11 +70,10 @@ func TestMetrics(t *testing.T) {
 		t.Fatal(err)
 	}
 	for _, p := range problems {
-		if strings.HasPrefix(p.Metric, "p2pnode_") {
-			t.Errorf("%s: %s", p.Metric, p.Text)
-		}
+		t.Errorf("%s: %s", p.Metric, p.Text)
 	}
 	for _, line := range []string{
+		"p2pnode_ready 0\n", "p2pnode_store_writable 1\n", "p2pnode_gateway_aborted_total 1\n",
 		"p2pnode_pins 1\n", `p2pnode_build_info{version="v1"} 1`, `p2pnode_gateway_request_seconds_count{code="404",method="get"} 1`,
 		`p2pnode_exchange_sent_bytes_total{protocol="swarm"} 0`, "\nlibp2p_", "\ngo_goroutines ", "\nprocess_open_fds ",
 	} {
@@ -100,5 +104,33 @@ func TestHealth(t *testing.T) {
 	}
 	if status, body := get(t, s.URL+"/readyz"); status != http.StatusServiceUnavailable || !bytes.Contains(body, []byte("no peer")) {
 		t.Errorf("readyz: %d %s", status, body)
+	}
+}
+
+// The dashboard and the alerts select series, and labels, that a node really serves.
+func TestQueriedSeriesExist(t *testing.T) {
+	_, served := get(t, open(t).URL+"/metrics")
+	selector := regexp.MustCompile(`\b((?:p2pnode|process|go|libp2p)_\w+)(\{.*?\})?`)
+	label := regexp.MustCompile(`(\w+)(?:="\w+"|=)`) // with its value, if the match is exact
+	for _, name := range []string{"grafana.json", "alerts.yaml"} {
+		text, err := os.ReadFile("../../deploy/" + name)
+		if err != nil {
+			t.Fatal(err)
+		}
+		selectors := selector.FindAllStringSubmatch(strings.ReplaceAll(string(text), `\"`, `"`), -1)
+		if len(selectors) == 0 {
+			t.Errorf("%s selects nothing", name)
+		}
+		for _, s := range selectors {
+			series := bytes.Join(regexp.MustCompile(`(?m)^`+s[1]+`[ {].*`).FindAll(served, -1), nil)
+			if len(series) == 0 {
+				t.Errorf("%s: %s is not served", name, s[1])
+			}
+			for _, l := range label.FindAllStringSubmatch(s[2], -1) {
+				if l[1] != "instance" && !bytes.Contains(series, []byte(l[0])) { // Prometheus adds that one
+					t.Errorf("%s: %s has no series with %s", name, s[1], l[0])
+				}
+			}
+		}
 	}
 }
