@@ -30,6 +30,8 @@ type guard struct {
 	room func(ctx context.Context, need int64, why purpose) error // makes some on a full disk; nil: nobody does
 	full atomic.Bool                                              // the last write that needed room found none
 
+	broken atomic.Bool // the disk has failed; it takes no writes until the next Open
+
 	mu     sync.Mutex
 	leases map[*lease]struct{} // of running adds and imports
 	roots  map[cid.Cid]int     // of running reads and pins, counted
@@ -112,7 +114,11 @@ func (g *guard) put(ctx context.Context, l *lease, blocks []block.Block) error {
 		}
 	}
 	g.mu.Unlock()
-	return g.Store.Put(ctx, blocks...)
+	err := g.Store.Put(ctx, blocks...)
+	if errors.Is(err, disk.ErrBroken) {
+		g.broken.Store(true)
+	}
+	return err
 }
 
 func (g *guard) lease() *lease {

@@ -10,7 +10,7 @@ import (
 // ErrAlone means that a node knows no peer of its network.
 var ErrAlone = errors.New("no peer of the network is known")
 
-// Ready returns nil if the node can do its work. The error says why not: ErrReadOnly or
+// Ready returns nil if the node can do its work. The error says why not: ErrReadOnly, disk.ErrBroken or
 // disk.ErrFull when the repo takes nothing new, ErrAlone when nobody is in the DHT's table.
 func (n *Node) Ready() error {
 	if err := n.writable(); err != nil {
@@ -26,6 +26,9 @@ func (n *Node) Ready() error {
 func (n *Node) writable() error {
 	if n.readOnly {
 		return fmt.Errorf("write to the repo: %w", ErrReadOnly)
+	}
+	if n.store.broken.Load() {
+		return fmt.Errorf("write to the repo: %w", disk.ErrBroken)
 	}
 	if n.disk != nil {
 		if err := n.disk.Writable(); err != nil {
