@@ -70,7 +70,10 @@ func TestMetrics(t *testing.T) {
 		t.Fatal(err)
 	}
 	for _, p := range problems {
-		t.Errorf("%s: %s", p.Metric, p.Text)
+		// libp2p's own dashboards rely on its names, a few of which have an unconventional suffix.
+		if !strings.HasPrefix(p.Metric, "libp2p_") || !strings.HasSuffix(p.Text, "suffix") {
+			t.Errorf("%s: %s", p.Metric, p.Text)
+		}
 	}
 	for _, line := range []string{
 		"p2pnode_ready 0\n", "p2pnode_store_writable 1\n", "p2pnode_gateway_aborted_total 1\n",
