@@ -42,7 +42,11 @@ func (n *Node) Backup(ctx context.Context, w io.Writer, have []SavedSegment) err
 		return fmt.Errorf("back up: %w", ErrNoFolder)
 	}
 	err := n.disk.Freeze(ctx, func() error {
-		scratch, err := volume.Scratch("p2pnode-backup-*", stateTableSize)
+		size, err := volume.Taken(filepath.Join(n.dir, "state"))
+		if err != nil {
+			return err
+		}
+		scratch, err := volume.Scratch("p2pnode-backup-*", size+stateTableSize)
 		if err != nil {
 			return err
 		}
@@ -76,6 +80,10 @@ func writeBackup(ctx context.Context, w *tar.Writer, dir, state string, segments
 	if err := writeEntry(w, backupName, int64(len(text)), bytes.NewReader(text)); err != nil {
 		return err
 	}
+	// The key comes first, so that the backup of another repo is recognised before it is overwritten.
+	if err := copyEntry(w, "key", filepath.Join(dir, "key"), -1); err != nil {
+		return err
+	}
 	for i, s := range segments {
 		if slices.ContainsFunc(have, func(h SavedSegment) bool {
 			return h.Name == list[i].Name && h.Size == s.Size && h.Modified.Equal(s.Modified)
@@ -96,7 +104,7 @@ func writeBackup(ctx context.Context, w *tar.Writer, dir, state string, segments
 		}
 	}
 	// The version is last: what has it has everything.
-	for _, name := range []string{"blocks/VERSION", "config.toml", "key", "version"} {
+	for _, name := range []string{"blocks/VERSION", "config.toml", "version"} {
 		err := copyEntry(w, name, filepath.Join(dir, filepath.FromSlash(name)), -1)
 		if err != nil && !(name == "config.toml" && errors.Is(err, fs.ErrNotExist)) {
 			return err
@@ -125,7 +133,7 @@ func copyEntry(w *tar.Writer, name, from string, size int64) error {
 }
 
 func writeEntry(w *tar.Writer, name string, size int64, r io.Reader) error {
-	if err := w.WriteHeader(&tar.Header{Typeflag: tar.TypeReg, Name: name, Size: size, Mode: 0o600}); err != nil {
+	if err := w.WriteHeader(&tar.Header{Typeflag: tar.TypeReg, Name: name, Size: size, Mode: 0o600, ModTime: time.Now().Truncate(time.Second)}); err != nil {
 		return err
 	}
 	_, err := io.CopyN(w, r, size)

@@ -2,6 +2,7 @@ package node
 
 import (
 	"archive/tar"
+	"bytes"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -11,6 +12,7 @@ import (
 	"path"
 	"path/filepath"
 	"slices"
+	"strings"
 
 	"github.com/p2pnode/p2pnode/blockstore/disk/volume"
 	"github.com/p2pnode/p2pnode/internal/outfile"
@@ -21,6 +23,9 @@ const (
 	backupListMax = 16 << 20
 	// The state of a backup is replaced as a whole: the new one is written beside it, then the two are renamed.
 	newState, oldState = "state.new", "state.old"
+	// shorterSuffix marks a segment that has shrunk. It waits beside the old one until the state is
+	// replaced, because the old pins may need what was cut off.
+	shorterSuffix = ".new"
 )
 
 // ErrNoBackup means a folder that holds something else than a backup.
@@ -49,6 +54,7 @@ func OpenBackup(dir string) (*BackupFolder, error) {
 	if err != nil {
 		return nil, err
 	}
+	files = slices.DeleteFunc(files, func(f fs.DirEntry) bool { return outfile.IsTemp(f.Name()) })
 	b := &BackupFolder{dir: dir}
 	text, err := os.ReadFile(filepath.Join(dir, backupName))
 	switch {
@@ -102,13 +108,12 @@ func (b *BackupFolder) take(r io.Reader) (res BackupResult, err error) {
 	for _, s := range list {
 		res.Segments, res.Bytes = res.Segments+1, res.Bytes+s.Size
 	}
-	if err := os.RemoveAll(b.path(newState)); err != nil {
+	if err := b.removeLeftovers(); err != nil {
 		return res, err
 	}
-	for {
-		h, err := in.Next()
-		if err == io.EOF {
-			break
+	for h.Name != "version" { // the last file
+		if h, err = in.Next(); err == io.EOF {
+			err = io.ErrUnexpectedEOF
 		}
 		if err != nil {
 			return res, err
@@ -127,11 +132,52 @@ func (b *BackupFolder) take(r io.Reader) (res BackupResult, err error) {
 	return res, b.finish(list)
 }
 
+// removeLeftovers removes what an interrupted backup had not yet put in place.
+func (b *BackupFolder) removeLeftovers() error {
+	for _, folder := range []string{"", "blocks", segmentsFolder} {
+		files, err := os.ReadDir(b.path(folder))
+		if err != nil && !errors.Is(err, fs.ErrNotExist) {
+			return err
+		}
+		for _, f := range files {
+			if outfile.IsTemp(f.Name()) || folder == segmentsFolder && path.Ext(f.Name()) == shorterSuffix {
+				if err := os.Remove(b.path(folder, f.Name())); err != nil {
+					return err
+				}
+			}
+		}
+	}
+	return os.RemoveAll(b.path(newState))
+}
+
+// saveKey writes the private key, and refuses to replace a different one.
+func (b *BackupFolder) saveKey(r io.Reader) error {
+	key, err := io.ReadAll(io.LimitReader(r, keySizeMax))
+	if err != nil {
+		return err
+	}
+	old, err := os.ReadFile(b.path("key"))
+	if errors.Is(err, fs.ErrNotExist) {
+		return outfile.Write(b.path("key"), key, outfile.Options{NewMode: 0o600})
+	}
+	if err == nil && !bytes.Equal(old, key) {
+		return errors.New("it holds the backup of another repo: choose an empty folder")
+	}
+	return err
+}
+
 // save writes a file at its place; that of the state is beside the old one.
 func (b *BackupFolder) save(h *tar.Header, r io.Reader) error {
+	if h.Name == "key" {
+		return b.saveKey(r)
+	}
 	folder, name := path.Split(h.Name)
 	switch folder {
-	case "", "blocks/", segmentsFolder + "/":
+	case "", "blocks/":
+	case segmentsFolder + "/":
+		if old, err := os.Stat(b.path(h.Name)); err == nil && old.Size() > h.Size {
+			name += shorterSuffix
+		}
 	case "state/":
 		folder = newState
 	default:
@@ -177,10 +223,14 @@ func (b *BackupFolder) finish(list []SavedSegment) error {
 		return err
 	}
 	for _, f := range files {
-		if !slices.ContainsFunc(list, func(s SavedSegment) bool { return s.Name == f.Name() }) {
-			if err := os.Remove(b.path(segmentsFolder, f.Name())); err != nil {
-				return err
-			}
+		at := b.path(segmentsFolder, f.Name())
+		if to, shorter := strings.CutSuffix(at, shorterSuffix); shorter {
+			err = os.Rename(at, to)
+		} else if !slices.ContainsFunc(list, func(s SavedSegment) bool { return s.Name == f.Name() }) {
+			err = os.Remove(at)
+		}
+		if err != nil {
+			return err
 		}
 	}
 	return b.list(list)
@@ -216,7 +266,12 @@ func leaveBackup(dir string) error {
 	if err := settleState(dir); err != nil {
 		return fmt.Errorf("open backup %s: %w", dir, err)
 	}
-	if err := errors.Join(os.RemoveAll(filepath.Join(dir, newState)), os.Remove(name)); err != nil {
+	for _, needed := range []string{"state", "version"} {
+		if _, err := os.Stat(filepath.Join(dir, needed)); err != nil {
+			return fmt.Errorf("open backup %s: it was never finished (back up again, or save its blocks with p2pnode restore): %w", dir, err)
+		}
+	}
+	if err := errors.Join((&BackupFolder{dir: dir}).removeLeftovers(), os.Remove(name)); err != nil {
 		return fmt.Errorf("open backup %s: %w", dir, err)
 	}
 	return nil

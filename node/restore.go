@@ -90,9 +90,9 @@ func (r *restoring) read(ctx context.Context, path string) error {
 			return &LockedError{Repo: path, PID: readOwner(filepath.Join(path, "lock"))}
 		}
 	}
-	files, err := filepath.Glob(filepath.Join(path, "blocks", "segments", "*.car"))
+	files, err := fs.Glob(os.DirFS(path), segmentsFolder+"/*.car")
 	if err == nil && len(files) == 0 {
-		files, err = filepath.Glob(filepath.Join(path, "*.car"))
+		files, err = fs.Glob(os.DirFS(path), "*.car")
 	}
 	if err != nil {
 		return err
@@ -100,12 +100,16 @@ func (r *restoring) read(ctx context.Context, path string) error {
 	if len(files) == 0 {
 		return fmt.Errorf("there is neither blocks/segments/*.car nor *.car: %w", fs.ErrNotExist)
 	}
-	if err := r.readPins(ctx, filepath.Join(path, "state")); err != nil {
+	state := filepath.Join(path, "state")
+	if _, err := os.Stat(state); errors.Is(err, fs.ErrNotExist) {
+		state = filepath.Join(path, oldState) // of a backup that was killed while it replaced the state
+	}
+	if err := r.readPins(ctx, state); err != nil {
 		r.res.PinsKnown = false
 		r.node.log.Warn("pins cannot be read, so all that nothing links to is pinned", "repo", path, "err", err)
 	}
 	for _, f := range files {
-		if err := r.readFile(ctx, f); err != nil {
+		if err := r.readFile(ctx, filepath.Join(path, f)); err != nil {
 			return err
 		}
 	}

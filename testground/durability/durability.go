@@ -69,6 +69,11 @@ func (c *Campaign) Promises(n int) []Promise {
 	return c.promises[n:len(c.promises):len(c.promises)]
 }
 
+// At returns a campaign that expects the promises of another repo, such as a backup.
+func (c *Campaign) At(repo string, promises []Promise) *Campaign {
+	return &Campaign{Node: &process.P2PNode{Binary: c.Node.Binary, Repo: repo}, Seed: c.Seed, Dir: c.Dir, promises: promises}
+}
+
 // Crashes are the clients that broke down instead of reporting an error.
 func (c *Campaign) Crashes() error {
 	c.mu.Lock()
