@@ -7,6 +7,10 @@ import (
 	"github.com/spf13/cobra"
 )
 
+// release is the newest version in CHANGELOG.md. It names builds to which Go gives no version:
+// those of go run, of -buildvcs=false, and of a source archive.
+const release = "0.1.0"
+
 // build is what the program knows of its own making.
 type build struct {
 	Version  string `json:"version"`
@@ -17,12 +21,12 @@ type build struct {
 }
 
 func thisBuild() build {
-	b := build{Version: "(devel)", Go: runtime.Version(), Platform: runtime.GOOS + "/" + runtime.GOARCH}
+	b := build{Version: "v" + release + "+source", Go: runtime.Version(), Platform: runtime.GOOS + "/" + runtime.GOARCH}
 	info, ok := debug.ReadBuildInfo()
 	if !ok {
 		return b
 	}
-	if info.Main.Version != "" {
+	if info.Main.Version != "" && info.Main.Version != "(devel)" {
 		b.Version = info.Main.Version
 	}
 	for _, s := range info.Settings {
