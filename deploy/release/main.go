@@ -1,5 +1,5 @@
 // Command release makes what people install: archives for each system, packages for Linux, their
-// checksums and a list of what is in them. The same commit and version give the same bytes.
+// checksums and a list of what is in them. The same commit, version and Go give the same bytes.
 //
 //	go run . -version 0.1.0 -out ../../dist
 //
@@ -46,11 +46,15 @@ func release(ctx context.Context, version, out, only string) error {
 	if err := os.MkdirAll(out, 0o755); err != nil {
 		return err
 	}
-	s, err := checkOut(ctx, version)
+	work, err := os.MkdirTemp("", "p2pnode-release-*")
 	if err != nil {
 		return err
 	}
-	defer os.RemoveAll(s.dir)
+	defer os.RemoveAll(work)
+	s, err := checkOut(ctx, version, work)
+	if err != nil {
+		return err
+	}
 	extras, err := s.extras(ctx)
 	if err != nil {
 		return err
@@ -69,6 +73,9 @@ func release(ctx context.Context, version, out, only string) error {
 			return fmt.Errorf("pack for %s/%s: %w", p.os, p.arch, err)
 		}
 		made = append(made, names...)
+	}
+	if len(made) == 0 {
+		return fmt.Errorf("no release is made for %q: name one such as linux/amd64", only)
 	}
 	return writeSums(out, made)
 }

@@ -16,11 +16,17 @@ contents:
   - {src: "${SOURCE}/deploy/systemd/p2pnode.service", dst: /usr/lib/systemd/system/p2pnode.service, file_info: {mode: 0644}}
   - {src: "${MADE}/man/*.1", dst: /usr/share/man/man1/, file_info: {mode: 0644}}
   - {src: "${MADE}/completions/bash", dst: /usr/share/bash-completion/completions/p2pnode, file_info: {mode: 0644}}
-  - {src: "${MADE}/completions/zsh", dst: /usr/share/zsh/vendor-completions/_p2pnode, file_info: {mode: 0644}}
+  - {src: "${MADE}/completions/zsh", dst: /usr/share/zsh/vendor-completions/_p2pnode, file_info: {mode: 0644}, packager: deb}
+  - {src: "${MADE}/completions/zsh", dst: /usr/share/zsh/site-functions/_p2pnode, file_info: {mode: 0644}, packager: rpm}
   - {src: "${MADE}/completions/fish", dst: /usr/share/fish/vendor_completions.d/p2pnode.fish, file_info: {mode: 0644}}
   - {src: "${SOURCE}/LICENSE", dst: /usr/share/doc/p2pnode/copyright, file_info: {mode: 0644}}
   - {src: "${SOURCE}/LICENSE-MIT", dst: /usr/share/doc/p2pnode/LICENSE-MIT, file_info: {mode: 0644}}
   - {src: "${SOURCE}/LICENSE-APACHE", dst: /usr/share/doc/p2pnode/LICENSE-APACHE, file_info: {mode: 0644}}
+overrides: # for useradd
+  deb: {depends: [passwd]}
+  rpm: {depends: [/usr/sbin/useradd]}
+rpm:
+  buildhost: localhost # the builder's name would change the bytes
 scripts:
   postinstall: ${SOURCE}/deploy/systemd/after-install
   preremove: ${SOURCE}/deploy/systemd/before-remove

@@ -2,6 +2,7 @@ package main
 
 import (
 	"context"
+	"debug/buildinfo"
 	"fmt"
 	"os"
 	"os/exec"
@@ -14,31 +15,31 @@ import (
 
 // source is the commit of a release, checked out for it alone.
 type source struct {
-	dir     string
+	work    string // temporary folder
+	dir     string // of the clone, in work
 	version string
 	time    time.Time // of the commit; all files have it
 }
 
-// checkOut clones the repository that the current folder is in, without what is not committed, and gives
-// the commit its tag there: from that Go takes the version that the program tells.
-func checkOut(ctx context.Context, version string) (*source, error) {
+// checkOut clones the current commit into work and tags it there. Go stamps the program with that tag.
+func checkOut(ctx context.Context, version, work string) (*source, error) {
 	root, err := run(ctx, ".", nil, "git", "rev-parse", "--show-toplevel")
 	if err != nil {
 		return nil, err
 	}
-	if changed, err := run(ctx, root, nil, "git", "status", "--porcelain", "--untracked-files=no"); err != nil || changed != "" {
-		return nil, fmt.Errorf("commit these first: %s (%w)", changed, err)
-	}
-	dir, err := os.MkdirTemp("", "p2pnode-release-*")
+	changed, err := run(ctx, root, nil, "git", "status", "--porcelain", "--untracked-files=no")
 	if err != nil {
 		return nil, err
 	}
-	s := &source{dir: dir, version: version}
-	tag := "v" + version
-	if _, err := run(ctx, dir, nil, "git", "clone", "-q", "--no-hardlinks", root, "."); err != nil {
+	if changed != "" {
+		return nil, fmt.Errorf("a release is made of a commit; commit these first:\n%s", changed)
+	}
+	dir := filepath.Join(work, "source")
+	s := &source{work: work, dir: dir, version: version}
+	if _, err := run(ctx, work, nil, "git", "clone", "-q", "--no-tags", "-c", "core.autocrlf=false", root, dir); err != nil {
 		return nil, err
 	}
-	if _, err := run(ctx, dir, nil, "git", "tag", "-f", tag); err != nil {
+	if _, err := run(ctx, dir, nil, "git", "update-ref", "refs/tags/v"+version, "HEAD"); err != nil {
 		return nil, err
 	}
 	text, err := run(ctx, dir, nil, "git", "log", "-1", "--format=%ct")
@@ -52,12 +53,19 @@ func checkOut(ctx context.Context, version string) (*source, error) {
 
 // build returns the program for a platform, and makes it the first time.
 func (s *source) build(ctx context.Context, p platform) (string, error) {
-	binary := filepath.Join(s.dir, ".release", p.os+"-"+p.arch, "p2pnode")
+	binary := s.made(p.os+"-"+p.arch, "p2pnode")
 	if _, err := os.Stat(binary); err == nil {
 		return binary, nil
 	}
-	_, err := run(ctx, s.dir, []string{"CGO_ENABLED=0", "GOOS=" + p.os, "GOARCH=" + p.arch},
-		"go", "build", "-trimpath", "-buildvcs=true", "-ldflags=-s -w", "-o", binary, "./cmd/p2pnode")
+	// The builder's own settings must not change the bytes.
+	env := []string{"CGO_ENABLED=0", "GOOS=" + p.os, "GOARCH=" + p.arch, "GOAMD64=v1", "GOARM64=v8.0", "GOWORK=off", "GOFLAGS=-mod=readonly"}
+	if _, err := run(ctx, s.dir, env, "go", "build", "-trimpath", "-buildvcs=true", "-ldflags=-s -w", "-o", binary, "./cmd/p2pnode"); err != nil {
+		return "", err
+	}
+	info, err := buildinfo.ReadFile(binary)
+	if err == nil && info.Main.Version != "v"+s.version {
+		err = fmt.Errorf("build for %s/%s: Go stamped it %s, not v%s: use a version such as 0.1.0", p.os, p.arch, info.Main.Version, s.version)
+	}
 	return binary, err
 }
 
@@ -67,7 +75,7 @@ func (s *source) extras(ctx context.Context) ([]member, error) {
 	if err != nil {
 		return nil, err
 	}
-	env := []string{"SOURCE_DATE_EPOCH=" + strconv.FormatInt(s.time.Unix(), 10)}
+	env := []string{"TZ=UTC", "SOURCE_DATE_EPOCH=" + strconv.FormatInt(s.time.Unix(), 10)}
 	if _, err := run(ctx, s.dir, env, program, "man", s.made("man")); err != nil {
 		return nil, err
 	}
@@ -99,9 +107,9 @@ func (s *source) extras(ctx context.Context) ([]member, error) {
 	return list, nil
 }
 
-// made is the path of what the program has written.
+// made returns the path of a generated file. Inside the clone, it would make Go stamp builds as dirty.
 func (s *source) made(names ...string) string {
-	return filepath.Join(append([]string{s.dir, ".release"}, names...)...)
+	return filepath.Join(append([]string{s.work, "made"}, names...)...)
 }
 
 // run returns what a command prints, without the last line's end.
