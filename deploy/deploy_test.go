@@ -1,6 +1,5 @@
-// The files of this folder cannot be run where there is no container engine. What can be
-// known of them without one is checked here: against the daemon's own flags and settings,
-// against each other, and, of the scripts, by running them on daemons of this machine.
+// These tests need no container engine. They check the files of this folder against the daemon's
+// flags and each other, run the scripts on local daemons, and run the manifests in chroots.
 package deploy_test
 
 import (

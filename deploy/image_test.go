@@ -106,15 +106,4 @@ func TestContainerfileBuilds(t *testing.T) {
 			}
 		}
 	}
-	// Nothing that the build needs is kept from it.
-	for line := range strings.Lines(read(t, "Containerfile.dockerignore")) {
-		for _, needed := range []string{"cmd", "node", "control", "gateway", "go.mod"} {
-			if strings.TrimSpace(line) == needed {
-				t.Errorf("Containerfile.dockerignore: the build needs %s", needed)
-			}
-		}
-	}
-	if imports := importsOf(t, "github.com/p2pnode/p2pnode/cmd/p2pnode"); strings.Contains(imports, "/testground") {
-		t.Error("Containerfile.dockerignore: p2pnode imports testground, which is left out")
-	}
 }

@@ -55,9 +55,11 @@ type pod struct {
 	SecurityContext struct {
 		RunAsNonRoot bool `yaml:"runAsNonRoot"`
 		RunAsUser    int  `yaml:"runAsUser"`
+		RunAsGroup   int  `yaml:"runAsGroup"`
 		FSGroup      int  `yaml:"fsGroup"`
 	} `yaml:"securityContext"`
-	Containers []container
+	GraceSeconds int `yaml:"terminationGracePeriodSeconds"`
+	Containers   []container
 }
 
 type container struct {
@@ -81,7 +83,12 @@ type container struct {
 	} `yaml:"volumeMounts"`
 }
 
-type probe struct{ Exec struct{ Command []string } }
+type probe struct {
+	Exec             struct{ Command []string }
+	PeriodSeconds    int `yaml:"periodSeconds"`
+	TimeoutSeconds   int `yaml:"timeoutSeconds"`
+	FailureThreshold int `yaml:"failureThreshold"`
+}
 
 // cluster is all objects, by kind and name.
 type cluster map[string]map[string]object

@@ -149,13 +149,3 @@ func TestFlashCrowd(t *testing.T) {
 		}
 	}
 }
-
-// importsOf lists what a package is made of.
-func importsOf(t *testing.T, pkg string) string {
-	t.Helper()
-	out, err := process.Run(t.Context(), process.Command{Path: "go", Args: []string{"list", "-deps", pkg}})
-	if err != nil {
-		t.Fatal(err)
-	}
-	return out
-}
