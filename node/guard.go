@@ -75,7 +75,11 @@ func (g *guard) Get(ctx context.Context, c cid.Cid) (block.Block, error) {
 
 // Put stores blocks, protected from a collection that is running now.
 func (g *guard) Put(ctx context.Context, blocks ...block.Block) error {
-	return g.putLeased(ctx, nil, blocks)
+	err := g.putLeased(ctx, nil, blocks)
+	if errors.Is(err, context.DeadlineExceeded) {
+		return fmt.Errorf("%w: %w", errSlowWrite, err)
+	}
+	return err
 }
 
 // putLeased stores blocks, protected until l is released. On a full disk it waits for
