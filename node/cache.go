@@ -22,6 +22,15 @@ const (
 
 // trim makes the cache smaller if it takes more than its share, or more than a limit that was lowered.
 func (k *keeper) trim(ctx context.Context) error {
+	// A full node is not ready and may get no more writes, so look for room on its behalf.
+	if need := k.node.store.refused.Load(); need > 0 {
+		if err := k.serve(ctx, need, toCache); err != nil {
+			return err
+		}
+		if k.node.disk.Shortage(need) == 0 {
+			k.node.store.refused.CompareAndSwap(need, 0)
+		}
+	}
 	st := k.node.disk.Stats()
 	if st.SizeMax > 0 {
 		return k.serve(ctx, 0, toCache)

@@ -27,8 +27,8 @@ import (
 // the call that wrote it; what is being read, by its root.
 type guard struct {
 	blockstore.Store
-	room func(ctx context.Context, need int64, why purpose) error // makes some on a full disk; nil: nobody does
-	full atomic.Bool                                              // the last write that needed room found none
+	room    func(ctx context.Context, need int64, why purpose) error // makes some on a full disk; nil: nobody does
+	refused atomic.Int64                                             // bytes of the last write that needed room, if it found none
 
 	broken atomic.Bool // the disk has failed; it takes no writes until the next Open
 
@@ -95,7 +95,11 @@ func (g *guard) putLeased(ctx context.Context, l *lease, blocks []block.Block) e
 	}
 	for range roomTriesMax {
 		none := g.room(ctx, disk.SpaceFor(blocks), why)
-		g.full.Store(none != nil && ctx.Err() == nil && !errors.Is(none, disk.ErrFrozen))
+		if none == nil {
+			g.refused.Store(0)
+		} else if ctx.Err() == nil && !errors.Is(none, disk.ErrFrozen) {
+			g.refused.Store(disk.SpaceFor(blocks))
+		}
 		if none != nil {
 			return fmt.Errorf("%w (%w)", err, none)
 		}

@@ -34,7 +34,7 @@ func (n *Node) writable() error {
 		if err := n.disk.Writable(); err != nil {
 			return fmt.Errorf("write to the repo: %w", err)
 		}
-		if n.store.full.Load() && n.disk.Shortage(0) > 0 {
+		if need := n.store.refused.Load(); need > 0 && n.disk.Shortage(need) > 0 {
 			return fmt.Errorf("write to the repo: %w, and all of it is pinned or in use", disk.ErrFull)
 		}
 	}

@@ -3,6 +3,8 @@ package node_test
 import (
 	"context"
 	"errors"
+	"io"
+	"math/rand/v2"
 	"strings"
 	"testing"
 
@@ -26,5 +28,22 @@ func TestNotReadyAfterDiskFails(t *testing.T) {
 	}
 	if err := n.Ready(); !errors.Is(err, disk.ErrBroken) {
 		t.Errorf("Ready returns %v", err)
+	}
+}
+
+// A node that is not ready gets no traffic, so it has to recover without a write.
+func TestNotReadyWhileFull(t *testing.T) {
+	n := online(t, node.Options{Repo: t.TempDir(), Offline: true, StorageMax: node.StorageMaxMin})
+	random := rand.NewChaCha8([32]byte{})
+	first, err := n.Add(t.Context(), io.LimitReader(random, 100<<20), node.AddOptions{})
+	for err == nil {
+		_, err = n.Add(t.Context(), io.LimitReader(random, 4<<20), node.AddOptions{})
+	}
+	_ = n.TrimCache(t.Context()) // it finds nothing to remove
+	if ready := n.Ready(); !errors.Is(ready, disk.ErrFull) {
+		t.Fatalf("Ready returns %v after: %v", ready, err)
+	}
+	if err := errors.Join(n.Unpin(t.Context(), first.Cid), n.TrimCache(t.Context()), n.Ready()); err != nil {
+		t.Errorf("after an unpin: %v", err)
 	}
 }
