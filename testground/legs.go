@@ -92,7 +92,7 @@ func crowdLegs() []leg {
 		{
 			name: "a home in a network of 120", most: 100, new: 20, alone: true, once: true,
 			trial: func(program string) reach.Trial {
-				return reach.Quiet{Program: program, Home: reach.Cone, Others: 119, Settle: 3 * time.Minute, Watch: 5 * time.Minute}
+				return reach.Quiet{Program: program, Home: reach.Cone, Others: 119, Settle: 3 * time.Minute, Watch: 10 * time.Minute}
 			},
 		},
 	}

@@ -14,7 +14,7 @@ type Quiet struct {
 	Home    Home
 	Others  int           // beside the home and the relay, at public addresses
 	Settle  time.Duration // until it counts as idle
-	Watch   time.Duration
+	Watch   time.Duration // whole minutes
 }
 
 const quietSize = 1_000_000 // bytes
@@ -42,8 +42,12 @@ func (q Quiet) Run(ctx context.Context, b Bench) (r Result, err error) {
 	}
 	home := s.lab.Hosts()[len(s.lab.Hosts())-1]
 	before := home.Count()
-	if err := wait(ctx, q.Watch); err != nil {
-		return r, err
+	for range q.Watch / time.Minute {
+		last := home.Count()
+		if err := wait(ctx, time.Minute); err != nil {
+			return r, err
+		}
+		r.Minutes = append(r.Minutes, home.Count().All-last.All)
 	}
 	s.look(&r)
 	r.New = float64(home.Count().All-before.All) / q.Watch.Minutes()

@@ -73,6 +73,7 @@ type Result struct {
 	Failure string  `json:"failure,omitempty"`
 	Most    int     `json:"connections"`              // that a router has known at a time
 	New     float64 `json:"new_per_minute,omitempty"` // connections, while nobody does anything
+	Minutes []int64 `json:"new_by_minute,omitempty"`  // the same, minute by minute
 	Late    float64 `json:"late_s"`                   // of the emulation, the mean of all packets
 	Sent    []int64 `json:"sent_bytes,omitempty"`     // by the peer on the street, then by each home
 	Log     string  `json:"log,omitempty"`
