@@ -68,8 +68,9 @@ func startOurs(t *testing.T, name, profile string, more ...string) *peer {
 	return p
 }
 
-// startKubo starts a Kubo daemon: profile test, no routing, no bootstrap peers.
-func startKubo(t *testing.T, name, profile string) *peer {
+// startKubo starts a Kubo daemon: profile test, no routing, no bootstrap peers. Each setting is a key
+// and its value in JSON.
+func startKubo(t *testing.T, name, profile string, settings ...[2]string) *peer {
 	t.Helper()
 	repo := filepath.Join(t.TempDir(), "repo")
 	p := &peer{name: name, profile: profile, binary: *kuboBinary, env: []string{"IPFS_PATH=" + repo, "IPFS_TELEMETRY=off"}}
@@ -83,6 +84,9 @@ func startKubo(t *testing.T, name, profile string) *peer {
 	}
 	p.run(t, "init", "--profile", "test,"+profile)
 	p.run(t, "config", "Routing.Type", "none")
+	for _, s := range settings {
+		p.run(t, "config", "--json", s[0], s[1])
+	}
 	p.daemon(t, "Daemon is ready", "daemon")
 	gateway, err := os.ReadFile(filepath.Join(repo, "gateway"))
 	if err != nil {

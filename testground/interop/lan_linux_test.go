@@ -1,0 +1,54 @@
+package interop_test
+
+import (
+	"os/exec"
+	"path/filepath"
+	"runtime"
+	"strings"
+	"syscall"
+	"testing"
+	"time"
+)
+
+// TestMDNS puts both programs on a LAN without internet and tells neither of the other.
+func TestMDNS(t *testing.T) {
+	enterLAN(t)
+	kubo := startKubo(t, "kubo", profileNew, [2]string{"Discovery.MDNS.Enabled", "true"}, [2]string{"Addresses.Swarm", `["/ip4/192.168.7.1/tcp/4001"]`})
+	// A bootstrap peer that is not there replaces those of the public network.
+	ours := startOurs(t, "ours", profileNew, "--no-mdns=false", "--network", "ipfs", "--listen", "/ip4/192.168.7.1/tcp/4101",
+		"--bootstrap", "/ip4/192.168.7.1/tcp/1/p2p/12D3KooWP5uFkx4iG5x5sLEGqmbKqraT9it3uGQeEqWGvVQYiZrX")
+	late := time.After(readyMax)
+	for look := time.Tick(bootDelay); !strings.Contains(ours.run(t, "peers", "ls"), filepath.Base(kubo.addr)); {
+		select {
+		case <-look:
+		case <-late:
+			t.Fatalf("not connected after %s", readyMax)
+		}
+	}
+	for _, pair := range [][2]*peer{{kubo, ours}, {ours, kubo}} {
+		from, to := pair[0], pair[1]
+		path := filepath.Join(t.TempDir(), "content")
+		writeFile(t, path, seeded(from.name), 1<<20)
+		sameTree(t, to.fetch(t, from.do(t, from.words.add, path)), path)
+	}
+}
+
+// enterLAN moves the test, and the programs it starts, into a network namespace with no way out.
+func enterLAN(t *testing.T) {
+	t.Helper()
+	if _, err := exec.LookPath("ip"); err != nil {
+		t.Skipf("needs iproute2: %v", err)
+	}
+	runtime.LockOSThread() // never unlocked, so that the thread ends with the test
+	if err := syscall.Unshare(syscall.CLONE_NEWNET); err != nil {
+		t.Skipf("needs root for a network namespace: %v", err)
+	}
+	for _, args := range []string{
+		"link set lo up", "link add eth0 type veth peer name switch", "addr add 192.168.7.1/24 dev eth0",
+		"link set eth0 up", "link set switch up", "route add 224.0.0.0/4 dev eth0",
+	} {
+		if out, err := exec.Command("ip", strings.Fields(args)...).CombinedOutput(); err != nil {
+			t.Fatalf("ip %s: %v: %s", args, err, out)
+		}
+	}
+}
