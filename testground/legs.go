@@ -19,7 +19,7 @@ type leg struct {
 	took  float64 // most seconds until all is there or, if it cannot be, until that is said
 	fails bool    // it cannot be
 	most  int     // connections that a router may see at a time
-	new   float64 // and of new ones in a minute
+	new   float64 // and new ones in any idle minute
 	alone bool    // Kubo has no column
 	mixed bool    // Kubo takes part in our runs
 	once  bool    // one run is enough

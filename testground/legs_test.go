@@ -66,8 +66,8 @@ func TestMissed(t *testing.T) {
 		{leg{fails: true, took: 10}, []reach.Result{{Failure: "no way", Took: 11}}, "missed: time"},
 		{leg{fails: true, took: 10}, []reach.Result{good}, "missed: got there, time"},
 		{leg{took: 30}, []reach.Result{{Took: 31}}, "missed: time"},
-		{leg{most: 100, new: 20}, []reach.Result{{Most: 101, New: 21}}, "missed: connections, new connections"},
-		{leg{most: 100, new: 20}, []reach.Result{{Most: 100, New: 20}}, "holds"},
+		{leg{most: 100, new: 20}, []reach.Result{{Most: 101, Minutes: []int64{0, 21, 0}}}, "missed: connections, new connections"},
+		{leg{most: 100, new: 20}, []reach.Result{{Most: 100, Minutes: []int64{20, 20}}}, "holds"},
 	} {
 		if got := tt.l.verdict(tt.runs); got != tt.want {
 			t.Errorf("%+v: %s, want %s", tt.runs, got, tt.want)

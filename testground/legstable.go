@@ -23,7 +23,7 @@ type outcome struct {
 func (l leg) outcome(runs []reach.Result) (o outcome) {
 	ways := make(map[string]int)
 	for _, r := range runs {
-		o.most, o.new = append(o.most, float64(r.Most)), append(o.new, r.New)
+		o.most, o.new = append(o.most, float64(r.Most)), append(o.new, float64(slices.Max(append([]int64{0}, r.Minutes...))))
 		if r.Failure != "" {
 			o.failed++
 			o.failure, o.after = r.Failure, append(o.after, r.Took)
@@ -98,7 +98,7 @@ func (l leg) figures(runs []reach.Result) string {
 	case o.failed == len(runs):
 		return fmt.Sprintf("fails after %s s: %s", spread(o.after), cell(o.failure))
 	case l.most > 0:
-		return fmt.Sprintf("%.0f, %s new a minute", o.most[len(o.most)-1], spread(o.new))
+		return fmt.Sprintf("%.0f at a time, %.0f new in the busiest minute", slices.Max(o.most), slices.Max(o.new))
 	}
 	return fmt.Sprintf("%s s", spread(o.took)) + l.failures(o, len(runs))
 }
@@ -199,7 +199,8 @@ func (t *tour) section() string {
 }
 
 const reachMethod = `Seconds until the first byte are medians, and the worst in brackets. How the two are connected is as it is in
-the end, and the rate is that after the first byte. A goal is held against the median, and no run may fail.
+the end, and the rate is that of what arrives after the first byte; a relay carries 25 Mbit/s for a peer, half the line.
+A goal is held against the median, and no run may fail.
 
 - Each run has new daemons in network namespaces, on emulated lines and behind emulated routers, and a peer at a
   public address by which all have joined. It is a relay, but in the row without one.
@@ -209,8 +210,11 @@ the end, and the rate is that after the first byte. A goal is held against the m
 - The file is fetched with ` + "`cat`" + `, 3 s after it was added and provided, once a relay has a place for the adder.
 - Kubo is told of the relay (` + "`Swarm.RelayClient.StaticRelays`" + `) and punches holes. A fetch is given up after a minute.
 - Five homes (cone, cgnat, symmetric, open, cone) get 50 MB at once by a ticket, from a cone; each has 20 Mbit/s up.
-  The adder that leaves does so when the first of three has the file; the other two begin then.
-- In the network of 120 all others have public addresses. Somebody at home adds a file; the router's connections are
-  counted from the start, and the new ones for five minutes, three minutes later.
+  One copy takes 20 s. "Only the ticket" means no daemon, repo or configuration. The sharer that leaves serves three
+  homes and loses power as soon as it reports that all parts are out; the other two start then.
+- In the rows with a limited relay, that is a Kubo and p2pnode runs with ` + "`--network ipfs`" + `. Both homes are cones;
+  in the row without a hole the fetcher's is symmetric.
+- The network of 120 is run once; all others there have public addresses. The home adds a file. Its router's connections
+  are counted from the start, and the new ones from the third minute to the thirteenth, which includes a DHT refresh.
 - Connections are those that the home's router remembers, as Linux does: TCP until it is closed, UDP for two minutes
   after the last packet.`

@@ -41,7 +41,6 @@ func (q Quiet) Run(ctx context.Context, b Bench) (r Result, err error) {
 		return r, err
 	}
 	home := s.lab.Hosts()[len(s.lab.Hosts())-1]
-	before := home.Count()
 	for range q.Watch / time.Minute {
 		last := home.Count()
 		if err := wait(ctx, time.Minute); err != nil {
@@ -50,6 +49,5 @@ func (q Quiet) Run(ctx context.Context, b Bench) (r Result, err error) {
 		r.Minutes = append(r.Minutes, home.Count().All-last.All)
 	}
 	s.look(&r)
-	r.New = float64(home.Count().All-before.All) / q.Watch.Minutes()
 	return r, nil
 }

@@ -71,10 +71,9 @@ type Result struct {
 	Rate    float64 `json:"rate_bps"`
 	How     string  `json:"how"`
 	Failure string  `json:"failure,omitempty"`
-	Most    int     `json:"connections"`              // that a router has known at a time
-	New     float64 `json:"new_per_minute,omitempty"` // connections, while nobody does anything
-	Minutes []int64 `json:"new_by_minute,omitempty"`  // the same, minute by minute
-	Late    float64 `json:"late_s"`                   // of the emulation, the mean of all packets
-	Sent    []int64 `json:"sent_bytes,omitempty"`     // by the peer on the street, then by each home
+	Most    int     `json:"connections"`             // that a router has known at a time
+	Minutes []int64 `json:"new_by_minute,omitempty"` // new connections in each minute of doing nothing
+	Late    float64 `json:"late_s"`                  // of the emulation, the mean of all packets
+	Sent    []int64 `json:"sent_bytes,omitempty"`    // by the peer on the street, then by each home
 	Log     string  `json:"log,omitempty"`
 }
