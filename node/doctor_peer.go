@@ -45,6 +45,7 @@ func (n *Node) DoctorPeer(ctx context.Context, ai peer.AddrInfo) iter.Seq[Findin
 			next("path", Finding{State: FindingOK, Found: "it is this node itself", Do: "p2pnode doctor, without an argument, looks at it"})
 			return
 		}
+		n.relays.Name(ai.ID)
 		known := n.host.Network().Connectedness(ai.ID) == network.Connected
 		if !known && len(ai.Addrs)+len(n.host.Peerstore().Addrs(ai.ID)) == 0 {
 			f, found := n.findAddrs(ctx, ai.ID)

@@ -18,7 +18,8 @@ const ticketsMax = 256
 // holders finds peers for the exchange: by the name of what is wanted, but for what was shared by ticket.
 // Strangers hear no name of that. Its holders are found by a key that only those know who have the ticket.
 type holders struct {
-	exchange.Finder // of all else; nil when offline
+	exchange.Finder                                      // of all else; nil when offline
+	connect         func(context.Context, peer.AddrInfo) // the same
 
 	fetching chan fetching // see Node.meeting
 
@@ -100,7 +101,13 @@ func (h *holders) FindProviders(ctx context.Context, c cid.Cid) iter.Seq2[peer.A
 		if x.maker.ID != "" && !yield(x.maker, nil) {
 			return
 		}
+		var dials sync.WaitGroup
+		defer dials.Wait()
 		for p, err := range h.Finder.FindProviders(ctx, x.key) {
+			if err == nil && p.ID == x.maker.ID {
+				// It may have moved. The exchange dials a peer once, and has begun with the ticket's addresses.
+				dials.Go(func() { h.connect(ctx, p) })
+			}
 			if !yield(p, err) {
 				return
 			}

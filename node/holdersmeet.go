@@ -61,10 +61,7 @@ func (n *Node) joinOthers(ctx context.Context, f fetching) {
 		return
 	}
 	// The first pause is over even if the fetch is: whoever has all of it is of use to others.
-	if !sleep(ctx, nil, meetDelay) {
-		return
-	}
-	if here, err := n.hasByTicket(ctx, x.key); !here || err != nil {
+	if !sleep(ctx, nil, meetDelay) || !n.awaitRoot(ctx, x.key, f.done) {
 		return
 	}
 	if err := n.dht.ProvideNew(ctx, x.key); err != nil {
@@ -79,6 +76,18 @@ func (n *Node) joinOthers(ctx context.Context, f fetching) {
 		}
 		if !sleep(ctx, f.done, pause) {
 			return
+		}
+	}
+}
+
+// awaitRoot reports whether the root of a ticket's content arrives before its fetch is done.
+func (n *Node) awaitRoot(ctx context.Context, key cid.Cid, done <-chan struct{}) bool {
+	for fetching := true; ; fetching = sleep(ctx, done, partPoll) {
+		if !fetching && n.flush(ctx) != nil {
+			return false
+		}
+		if here, err := n.hasByTicket(ctx, key); here || err != nil || !fetching {
+			return here
 		}
 	}
 }

@@ -65,6 +65,7 @@ func (n *Node) Connect(ctx context.Context, addr string) error {
 		return err
 	}
 	n.standing.Name(ai.ID)
+	n.relays.Name(ai.ID)
 	if n.standing.Banned(ai.ID) {
 		return fmt.Errorf("connect to %s: %w", addr, ErrBanned)
 	}

@@ -90,6 +90,10 @@ func (n *Node) openReach(o Options) {
 	n.relays.Start(n.host, func(ctx context.Context) iter.Seq2[peer.AddrInfo, error] {
 		return n.dht.FindProviders(ctx, reach.Key(o.Network))
 	})
+	n.holders.connect = n.greet
+	for _, p := range n.bootstrap {
+		n.relays.Name(p.ID)
+	}
 	n.closers = append(n.closers, reach.Join(n.host, o.Network))
 	if o.Relay {
 		n.relayKey = reach.Key(o.Network)

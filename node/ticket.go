@@ -68,6 +68,7 @@ func (n *Node) OpenTicket(ctx context.Context, text string) (Share, error) {
 		return Share{}, fmt.Errorf("open ticket: %w", err)
 	}
 	if t.Peer.ID != n.id {
+		n.relays.Name(t.Peer.ID)
 		n.holders.add(t.Root, ticketed{key: t.Secret.Key(), maker: t.Peer})
 	}
 	return Share{Cid: t.Root, Name: t.Name, Size: t.Size, Folder: t.Folder, Expires: t.Expires}, nil

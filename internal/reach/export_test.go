@@ -14,4 +14,4 @@ func RelaysOn(list func() ([]net.Addr, error)) *Relays {
 }
 
 // Neighbours is the filter among the options of Punching.
-func (r *Relays) Neighbours() holepunch.AddrFilter { return r.neighbours() }
+func (r *Relays) Neighbours() holepunch.AddrFilter { return r.near }

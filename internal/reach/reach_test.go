@@ -206,6 +206,41 @@ func TestGater(t *testing.T) {
 	})
 }
 
+// from is a connection of which only the remote address is known.
+type from struct {
+	network.ConnMultiaddrs
+	remote ma.Multiaddr
+}
+
+func (f from) RemoteMultiaddr() ma.Multiaddr { return f.remote }
+
+// A container bridge on a public machine opens its own subnet to dials, and no other.
+func TestGaterWithBridge(t *testing.T) {
+	next, err := conngater.NewBasicConnectionGater(nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	r := reach.RelaysOn(func() ([]net.Addr, error) {
+		mask := net.CIDRMask(16, 32)
+		return []net.Addr{&net.IPNet{IP: net.IPv4(20, 0, 0, 7), Mask: mask}, &net.IPNet{IP: net.IPv4(172, 17, 0, 1), Mask: mask}}, nil
+	})
+	g := r.Gater(next)
+	container, elsewhere := ma.StringCast("/ip4/172.17.0.2/tcp/1"), ma.StringCast("/ip4/10.8.0.2/tcp/1")
+	check := func(p peer.ID, a ma.Multiaddr, want bool) {
+		t.Helper()
+		if got := g.InterceptAddrDial(p, a); got != want {
+			t.Errorf("dial %s at %s: allowed %t, want %t", string(p), a, got, want)
+		}
+	}
+	r.Name("friend")
+	g.InterceptSecured(network.DirInbound, "stranger", from{remote: container})
+	check("stranger", container, true)
+	check("stranger", elsewhere, false)
+	check("friend", elsewhere, true)
+	g.InterceptSecured(network.DirOutbound, "friend", from{remote: elsewhere})
+	check("stranger", elsewhere, true)
+}
+
 // Private addresses are for those who cannot be told others.
 func TestTold(t *testing.T) {
 	const (

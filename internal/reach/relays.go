@@ -55,10 +55,12 @@ type Relays struct {
 	asked  chan struct{} // closed with the first Find
 	asking sync.Once
 	own    *ifaces
+	near   *neighbours
 
 	mu    sync.Mutex
 	local []ma.Multiaddr // see Local
 	state State
+	named []peer.ID // see Name; the oldest first
 }
 
 // State is what is known of how others reach a host.
@@ -85,7 +87,9 @@ type meeting struct {
 
 // NewRelays returns Relays that find nobody until Start.
 func NewRelays() *Relays {
-	return &Relays{ready: make(chan meeting, 1), asked: make(chan struct{}), own: &ifaces{list: net.InterfaceAddrs}}
+	r := &Relays{ready: make(chan meeting, 1), asked: make(chan struct{}), own: &ifaces{list: net.InterfaceAddrs}}
+	r.near = &neighbours{local: r.Local, known: make(map[peer.ID]struct{})}
+	return r
 }
 
 // Start begins the search. The host has to listen by then: a relay that was dialled from a port
@@ -97,7 +101,7 @@ func (r *Relays) Start(h host.Host, search Search) {
 // Punching are the options by which libp2p punches holes.
 func (r *Relays) Punching() []holepunch.Option {
 	return []holepunch.Option{
-		holepunch.WithAddrFilter(r.neighbours()),
+		holepunch.WithAddrFilter(r.near),
 		holepunch.DirectDialTimeout(punchTime),
 	}
 }

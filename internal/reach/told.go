@@ -41,8 +41,11 @@ type neighbours struct {
 	known map[peer.ID]struct{}
 }
 
-func (r *Relays) neighbours() *neighbours {
-	return &neighbours{local: r.Local, known: make(map[peer.ID]struct{})}
+func (n *neighbours) has(p peer.ID) bool {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	_, ok := n.known[p]
+	return ok
 }
 
 // FilterLocal implements holepunch.AddrFilter.
