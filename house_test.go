@@ -118,7 +118,10 @@ var (
 	noClock      = append([]string{"unixfs", "unixfs/build"}, noGoroutines...)
 )
 
-const functionLinesMax = 70
+const (
+	functionLinesMax = 70
+	fileLinesMax     = 400 // of tests too
+)
 
 func TestHouse(t *testing.T) {
 	docs := make(map[string][]string) // folder -> files with a package comment
@@ -130,12 +133,22 @@ func TestHouse(t *testing.T) {
 		if d.IsDir() {
 			return skip(path)
 		}
-		if !strings.HasSuffix(path, ".go") || strings.HasSuffix(path, "_test.go") {
+		if !strings.HasSuffix(path, ".go") {
+			return nil
+		}
+		text, err := os.ReadFile(path)
+		if err != nil {
+			return err
+		}
+		if lines := strings.Count(string(text), "\n"); lines > fileLinesMax {
+			t.Errorf("%s has %d lines; the limit is %d", path, lines, fileLinesMax)
+		}
+		if strings.HasSuffix(path, "_test.go") {
 			return nil
 		}
 		pkg := filepath.ToSlash(filepath.Dir(path))
 		fset := token.NewFileSet()
-		f, err := parser.ParseFile(fset, path, nil, parser.SkipObjectResolution|parser.ParseComments)
+		f, err := parser.ParseFile(fset, path, text, parser.SkipObjectResolution|parser.ParseComments)
 		if err != nil {
 			return err
 		}
