@@ -52,7 +52,9 @@ func (r region) crowdedBy(near []peer.ID) bool {
 func (d *DHT) crowdedRegion(ctx context.Context, c *core, key keyspace.Key, near []peer.ID) (region, bool) {
 	r := region{key, d.networkSize(c)}
 	if len(d.census.list()) < censusMin {
-		r.size = c.RoutingTable().Size()
+		// A new node's table holds a part of the network. If it holds all, a crowd that passes this
+		// test still leaves about five honest peers among the nearest.
+		r.size = 2 * c.RoutingTable().Size()
 	}
 	if len(near) < replicas || ctx.Err() != nil || !r.crowdedBy(near) { // fewer are all that there are
 		return r, false
