@@ -39,6 +39,15 @@ func (r *Relays) SpareRouter(ctx context.Context, h host.Host) {
 	}
 }
 
+// passesRouter reports whether a home's router may keep state for a connection. A host with a public
+// IPv4 address has no such router; one with a public IPv6 address may have.
+func passesRouter(c network.Conn) bool {
+	if ip, err := manet.ToIP(c.LocalMultiaddr()); err == nil && ip.To4() != nil && manet.IsPublicAddr(c.LocalMultiaddr()) {
+		return false
+	}
+	return manet.IsPublicAddr(c.RemoteMultiaddr()) && !isRelayed(c)
+}
+
 // tooMany are the connections by the internet beyond passingMax, of those that nobody protects.
 func tooMany(h host.Host) []network.Conn {
 	all := h.Network().Conns()
@@ -48,7 +57,7 @@ func tooMany(h host.Host) []network.Conn {
 	var list []network.Conn
 	n := 0
 	for _, c := range all {
-		if !manet.IsPublicAddr(c.RemoteMultiaddr()) || isRelayed(c) {
+		if !passesRouter(c) {
 			continue
 		}
 		n++

@@ -22,7 +22,15 @@ import (
 
 // Few connections go on passing a router, and those in use are among them; neighbours do not pass it.
 func TestSpareRouter(t *testing.T) {
-	const many, kept = 70, 64
+	testSpareRouter(t, "/ip4/192.168.1.2/tcp/1", 70, 64)
+}
+
+func TestPublicHostHasNoRouterToSpare(t *testing.T) {
+	testSpareRouter(t, "/ip4/8.8.5.1/tcp/1", 70, 70)
+}
+
+// testSpareRouter connects a host to many strangers and as many neighbours, in memory.
+func testSpareRouter(t *testing.T, at string, many, kept int) {
 	synctest.Test(t, func(t *testing.T) {
 		network := mocknet.New()
 		defer network.Close()
@@ -37,7 +45,7 @@ func TestSpareRouter(t *testing.T) {
 			}
 			return h
 		}
-		h := add("/ip4/192.168.1.2/tcp/1")
+		h := add(at)
 		for i := range many {
 			add(fmt.Sprintf("/ip4/8.8.4.%d/tcp/1", i+1))
 			add(fmt.Sprintf("/ip4/192.168.1.%d/tcp/1", i+3))
