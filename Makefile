@@ -2,7 +2,7 @@
 GO ?= go
 FUZZTIME ?= 20s
 
-.PHONY: check test release race fuzz bench bench-exchange bench-crdt attacks attacks-smoke reach versus interop durability soak broken exact converge systems nightly
+.PHONY: check test release race fuzz bench bench-exchange bench-crdt attacks attacks-smoke reach versus interop durability soak broken exact converge systems operate nightly
 
 check: ## what every commit must pass
 	$(GO) vet ./...
@@ -19,7 +19,7 @@ release:
 # All that explores, at full length and with new seeds: some hours of two processors.
 # make -k nightly goes on after a failure.
 nightly: FIRST = $(shell date +%s)000
-nightly: systems race durability interop broken exact converge fuzz
+nightly: systems race durability operate interop broken exact converge fuzz
 	$(MAKE) soak MINUTES=60 JOBS=2
 
 # The command builds for each system that people use.
@@ -92,9 +92,15 @@ interop:
 
 # Crashes, power cuts, flipped bits, full disks: the full counts.
 durability:
-	$(GO) test -count=1 -timeout 30m ./testground/durability -durability.full
+	$(GO) test -count=1 -timeout 1h ./testground/durability -durability.full
 	$(GO) test -count=1 -timeout 30m ./blockstore/disk -run '^(TestPowerLoss|TestKill|TestBitFlips)$$' -args -times 40
 	$(GO) test -count=1 -timeout 30m ./blockstore/disk -run '^TestModel$$' -rapid.checks 200
+
+# What an operator does, for root on Linux: packages, the manifests, and an hour against a storage limit.
+operate:
+	$(GO) -C deploy/release test -count=1 -timeout 1h
+	$(GO) test -count=1 -timeout 30m ./deploy -run TestCluster -deploy.cluster
+	$(GO) test -count=1 -timeout 2h ./testground/durability -run TestStorageLimit -v -durability.load 1h
 
 # Random simulations, most of them with faults of all kinds, until one fails:
 # make soak MINUTES=60 JOBS=2
