@@ -57,20 +57,16 @@ type Region struct {
 	target Key
 	peers  []Key
 	whole  bool // the peers are all the peers there are
-	edge   int  // bits that the target shares with the farthest peer
-	inside int  // peers that share more
+	last   Key  // the farthest peer
 }
 
 // NewRegion describes a lookup for target that asked for count peers and found
 // the given ones. Fewer peers than asked for means that there are no others.
 func NewRegion(target Key, peers []Key, count int) Region {
-	r := Region{target: target, peers: peers, whole: len(peers) < count, edge: Size * 8}
+	r := Region{target: target, peers: peers, whole: len(peers) < count, last: target}
 	for _, p := range peers {
-		r.edge = min(r.edge, CommonPrefixLen(target, p))
-	}
-	for _, p := range peers {
-		if CommonPrefixLen(target, p) > r.edge {
-			r.inside++
+		if CompareDistance(target, p, r.last) > 0 {
+			r.last = p
 		}
 	}
 	return r
@@ -78,19 +74,20 @@ func NewRegion(target Key, peers []Key, count int) Region {
 
 // Exact is how many of the first results of Nearest(key) are certain.
 //
-// The subtree of all keys that share more than edge bits with the target does
-// not contain the farthest peer, so every peer in it is nearer to the target
-// than that one, and known. If key lies in the subtree too, these peers are
-// nearer to key than all outside of it.
+// Distances from key and from the target agree in the leading bits that the two
+// share. A peer that is nearer than the farthest by these bits alone is
+// therefore nearer to key than any peer that the lookup has not found.
 func (r Region) Exact(key Key) int {
-	switch {
-	case r.whole || key == r.target:
+	if r.whole || key == r.target {
 		return len(r.peers)
-	case CommonPrefixLen(r.target, key) > r.edge:
-		return r.inside
-	default:
-		return 0
 	}
+	shared, certain := CommonPrefixLen(r.target, key), 0
+	for _, p := range r.peers {
+		if CommonPrefixLen(p, r.last) < shared {
+			certain++
+		}
+	}
+	return certain
 }
 
 // Nearest lists the indices of the region's peers, the nearest to key first.
