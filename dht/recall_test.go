@@ -1,6 +1,7 @@
 package dht_test
 
 import (
+	"slices"
 	"testing"
 	"time"
 
@@ -62,6 +63,11 @@ func TestTableOutlivesRestart(t *testing.T) {
 			t.Errorf("after the restart the network seems to have %d peers, and had %d before", again, size)
 		}
 		time.Sleep(time.Hour)
+		if slices.ContainsFunc(gone, func(o *labNode) bool { return n.Knows(o.host.ID()) }) {
+			// No lookup came their way. A refresh asks those who were silent for 43 minutes, and
+			// refreshes of a quiet table are up to 72 minutes apart.
+			time.Sleep(time.Hour)
+		}
 		for _, o := range alive {
 			if !n.Knows(o.host.ID()) {
 				t.Errorf("%s has lost its place", o.host.ID())
