@@ -19,8 +19,8 @@ import (
 
 const (
 	provideServers = 200
-	// cidsPerCommand keeps a command line within the limit of the system.
-	cidsPerCommand = 10_000
+	// cidsPerCommand stays below the 10,000 parameters that Kubo takes in a request.
+	cidsPerCommand = 5000
 )
 
 // provider is a daemon with the commands that load an archive and provide CIDs.
