@@ -8,6 +8,7 @@ import (
 	"sync"
 
 	"github.com/ipfs/go-cid"
+	"github.com/libp2p/go-libp2p/core/network"
 	"github.com/libp2p/go-libp2p/core/peer"
 
 	"github.com/p2pnode/p2pnode/exchange/swap"
@@ -20,6 +21,13 @@ var ErrNotHeard = errors.New("the peer is not connected, or exchanges no blocks"
 // is not fetched.
 func (x *Exchange) Ask(ctx context.Context, p peer.ID, c cid.Cid) (has bool, err error) {
 	caps, up := x.reach(p)
+	if !up && !x.isBanned(p) && x.host.Network().Connectedness(p) == network.Connected {
+		// A connection is there a round trip before the host knows what the peer speaks.
+		if err := x.agree(ctx, p); err != nil {
+			return false, fmt.Errorf("ask %s for %s: %w: %w", p, c, ErrNotHeard, err)
+		}
+		caps, up = x.reach(p)
+	}
 	if !up {
 		return false, fmt.Errorf("ask %s for %s: %w", p, c, ErrNotHeard)
 	}

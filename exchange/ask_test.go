@@ -6,6 +6,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/libp2p/go-libp2p/p2p/protocol/identify"
+
 	"github.com/p2pnode/p2pnode/blockstore"
 	"github.com/p2pnode/p2pnode/exchange"
 )
@@ -43,5 +45,28 @@ func TestAsk(t *testing.T) {
 	}
 	if _, err := here.Size(ctx, large); err == nil {
 		t.Error("it was fetched")
+	}
+}
+
+// A peer is asked as soon as it is connected, before the host has learned what it speaks.
+func TestAskUnidentified(t *testing.T) {
+	ctx, cancel := context.WithTimeout(t.Context(), 20*time.Second)
+	defer cancel()
+	store := blockstore.NewMem()
+	c := fill(t, store, 1, 100)[0]
+	seed, silent, h := loopback(t), loopback(t), loopback(t)
+	seed.RemoveStreamHandler(identify.ID)
+	h.RemoveStreamHandler(identify.IDPush)
+	h.RemoveStreamHandler(identify.ID) // or the seed might speak first
+	seed.RemoveStreamHandler(identify.IDPush)
+	run(t, seed, exchange.Options{Store: store})
+	x := run(t, h, exchange.Options{Store: blockstore.NewMem()})
+	connect(t, h, seed)
+	if has, err := x.Ask(ctx, seed.ID(), c); !has || err != nil {
+		t.Errorf("got %t, %v", has, err)
+	}
+	connect(t, h, silent)
+	if _, err := x.Ask(ctx, silent.ID(), c); !errors.Is(err, exchange.ErrNotHeard) {
+		t.Errorf("asked one who exchanges no blocks: %v", err)
 	}
 }
