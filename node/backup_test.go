@@ -69,7 +69,6 @@ func TestBackup(t *testing.T) {
 	}
 	var stay []cid.Cid
 	dir := filepath.Join(t.TempDir(), "backup")
-	copied := 0
 	for round := range 4 {
 		for i := range 8 {
 			c, err := add(1000*round + i)
@@ -94,8 +93,7 @@ func TestBackup(t *testing.T) {
 			}
 			return nil
 		})
-		res := backUp(t, n, dir)
-		copied += res.New
+		backUp(t, n, dir)
 		if err := load.Wait(); err != nil {
 			t.Fatal(err)
 		}
@@ -106,7 +104,8 @@ func TestBackup(t *testing.T) {
 			}
 		}
 	}
-	if res := backUp(t, n, dir); res.New > 1 || res.Segments < 3 {
+	backUp(t, n, dir) // of what the last load did after the backup beside it
+	if res := backUp(t, n, dir); res.New > 0 || res.Segments < 3 {
 		t.Errorf("nothing has changed, and %d of %d files were copied", res.New, res.Segments)
 	}
 	opened := mustOpen(t, dir)
