@@ -78,7 +78,7 @@ var arrows = map[string][]string{
 
 	"node": {"internal/car", "internal/outfile", "internal/cause", "internal/handshake", "internal/reach", "internal/standing", "block", "blockstore", "blockstore/disk", "blockstore/disk/badgerdb", "blockstore/disk/volume", "unixfs", "unixfs/build", "unixfs/codec", "exchange", "dht", "gossip", "crdt/replica", "internal/ticket", "internal/tracing", "internal/logs"},
 
-	"gateway":          {"block", "unixfs"},
+	"gateway":          {"internal/car", "block", "unixfs", "unixfs/codec"},
 	"internal/metrics": {"node", "blockstore/disk", "crdt/replica", "dht", "exchange", "gossip"},
 	"control":          {"internal/outfile", "internal/ticket", "node", "block", "unixfs", "unixfs/build", "unixfs/codec", "exchange", "blockstore/disk", "blockstore/disk/badgerdb", "crdt", "crdt/archive", "crdt/commit", "crdt/replica", "internal/tracing", "dht", "gossip"}, // names the errors of all
 	"internal/ui":      {},

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/ipfs/boxo/blockservice"
+	"github.com/ipfs/boxo/blockstore"
 	"github.com/ipfs/boxo/files"
 	"github.com/ipfs/boxo/gateway"
 	ft "github.com/ipfs/boxo/ipld/unixfs"
@@ -28,8 +29,11 @@ import (
 // errors that say whose fault they are.
 type backend struct {
 	*gateway.BlocksBackend
-	reader *reader
-	cache  *gateway.BlocksBackend // has no network
+	reader  *reader
+	cache   *gateway.BlocksBackend // has no network
+	service blockservice.BlockService
+	// over makes a backend that reads from a store alone.
+	over func(blockstore.Blockstore) (*gateway.BlocksBackend, error)
 }
 
 var _ gateway.IPFSBackend = (*backend)(nil)
@@ -55,11 +59,14 @@ func newBackend(source func(ctx context.Context) block.Getter, local block.Gette
 	if err != nil {
 		return nil, err
 	}
-	cache, err := gateway.NewBlocksBackend(blockservice.New(s, nil, hashes), options...)
+	over := func(s blockstore.Blockstore) (*gateway.BlocksBackend, error) {
+		return gateway.NewBlocksBackend(blockservice.New(s, nil, hashes), options...)
+	}
+	cache, err := over(s)
 	if err != nil {
 		return nil, err
 	}
-	return &backend{BlocksBackend: online, reader: newReader(service), cache: cache}, nil
+	return &backend{BlocksBackend: online, reader: newReader(service), cache: cache, service: service, over: over}, nil
 }
 
 // IsCached answers only-if-cached. What a mutable path leads to is not known
@@ -179,11 +186,16 @@ func (b *backend) ResolvePath(ctx context.Context, p path.ImmutablePath) (gatewa
 // GetCAR makes sure of the block that the path leads to, while its absence can
 // still be told by the status.
 func (b *backend) GetCAR(ctx context.Context, p path.ImmutablePath, params gateway.CarParams) (gateway.ContentPathMetadata, io.ReadCloser, error) {
-	if _, _, err := b.BlocksBackend.GetBlock(ctx, p); err != nil && !missing(err) {
+	md, _, err := b.BlocksBackend.GetBlock(ctx, p)
+	if err != nil && !missing(err) {
 		return gateway.ContentPathMetadata{}, nil, blame(err)
 	}
 	if f := fetchOf(ctx); f != nil {
 		f.limitStream(true)
+	}
+	if root := md.LastSegment.RootCid(); err == nil && (root.Type() == cid.DagCBOR || root.Type() == cid.DagJSON) {
+		r, err := b.linkedCAR(ctx, p, root, params)
+		return md, r, blame(err)
 	}
 	md, r, err := b.BlocksBackend.GetCAR(ctx, p, params)
 	return md, r, blame(err)

@@ -45,7 +45,7 @@ import (
 const (
 	// traversalDepthMax is the longest way from the root of a CAR to a block, in
 	// IPLD path segments. A level of dag-pb takes three, so it allows some 85
-	// levels; files of terabytes need four.
+	// levels; files of terabytes need four. Below dag-cbor and dag-json, each link counts as one.
 	traversalDepthMax = 256
 	// segmentsMax is the most segments of a path: each is resolved from the root.
 	segmentsMax = 128
