@@ -26,6 +26,8 @@ type Doc struct {
 	begun   chan struct{} // closed once its first commit is here
 	news    chan struct{} // a token when there is something to announce
 	calls   chan call     // whom to pull from
+	redeems chan struct{} // a token when the held ticket is to be presented
+	issuer  atomic.Value  // the peer.ID that made the held ticket
 	gone    chan struct{} // closed when it is forgotten
 	running sync.WaitGroup
 	health  health
@@ -88,6 +90,7 @@ func newDoc(r *Replica, id commit.ID, name string) *Doc {
 		begun:    make(chan struct{}),
 		news:     make(chan struct{}, 1),
 		calls:    make(chan call, callsMax),
+		redeems:  make(chan struct{}, 1),
 		gone:     make(chan struct{}),
 		changed:  make(chan struct{}),
 		watchers: make(map[*watcher]struct{}),

@@ -2,6 +2,7 @@ package replica
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"time"
 
@@ -12,9 +13,9 @@ import (
 
 // Join takes part in the document of a ticket, under a name, or "": it connects to the peer
 // that made it, redeems it, and waits for the document's beginning. Whoever has the document
-// already only redeems the ticket. While that peer is away, a ticket without a secret leads to any other who
-// has the document. If it fails, a document that was not here is not here after it either,
-// unless some of it has come.
+// already only redeems the ticket. While that peer is away, the document comes from any other who has
+// it, and the ticket is kept and redeemed when the peer is back: see Doc.TicketState. If Join fails, a
+// document that was not here is not here after it either, unless some of it has come.
 func (r *Replica) Join(ctx context.Context, t Ticket, name string) (*Doc, error) {
 	if err := r.alive(); err != nil {
 		return nil, err
@@ -26,33 +27,27 @@ func (r *Replica) Join(ctx context.Context, t Ticket, name string) (*Doc, error)
 	d := r.docs[t.Doc]
 	r.mu.Unlock()
 	if d != nil {
-		return d, d.join(ctx, t)
+		return d, d.join(ctx, t, d.present(ctx, t))
 	}
 	if err := r.mayKeep(t.Doc, name); err != nil {
 		return nil, fmt.Errorf("join document %s as %q: %w", t.Doc, HideTickets(name), err)
 	}
-	// Nothing is written before the ticket turns out to be good.
+	// Nothing is written of a ticket that is refused.
 	away := newDoc(r, t.Doc, name).present(ctx, t)
-	if away != nil && t.Secret != nil {
+	if r.hopeless(ctx, t, away) {
 		return nil, away
-	}
-	fetch := func(d *Doc) error {
-		if away != nil {
-			return d.waitForOthers(ctx, away)
-		}
-		return d.fetch(ctx, t.Peer)
 	}
 	r.mu.Lock()
 	d = r.docs[t.Doc] // somebody else may have the same ticket
 	r.mu.Unlock()
 	if d != nil {
-		return d, fetch(d)
+		return d, d.join(ctx, t, away)
 	}
 	d, err := r.keep(ctx, t.Doc, name, nil, nil)
 	if err != nil {
 		return nil, err
 	}
-	if err := fetch(d); err != nil {
+	if err := d.join(ctx, t, away); err != nil {
 		r.dismissUnbegun(ctx, d)
 		return nil, err
 	}
@@ -73,12 +68,32 @@ func (d *Doc) waitForOthers(ctx context.Context, away error) error {
 	return nil
 }
 
-// join redeems the ticket of a document that is here.
-func (d *Doc) join(ctx context.Context, t Ticket) error {
-	if err := d.present(ctx, t); err != nil {
+// join gets the document once a ticket was presented. away is the error of that.
+func (d *Doc) join(ctx context.Context, t Ticket, away error) error {
+	if d.replica.hopeless(ctx, t, away) {
+		return away
+	}
+	if away != nil {
+		if err := d.waitForOthers(ctx, away); err != nil || t.Secret == nil {
+			return err
+		}
+		return d.hold(ctx, t)
+	}
+	if err := d.fetch(ctx, t.Peer); err != nil || t.Secret == nil {
 		return err
 	}
-	return d.fetch(ctx, t.Peer)
+	return d.swapHeld(ctx, nil, nil)
+}
+
+// hopeless reports whether presenting a ticket has failed for another reason than its issuer's absence.
+func (r *Replica) hopeless(ctx context.Context, t Ticket, err error) bool {
+	return err != nil && (isRefusal(err) || ctx.Err() != nil || t.Secret != nil && t.Peer.ID == r.o.Host.ID())
+}
+
+// isRefusal reports whether err is an issuer's last word on a ticket.
+func isRefusal(err error) bool {
+	var answer *StatusError
+	return errors.Is(err, ErrRedeemed) || errors.As(err, &answer) && answer.Status == wire.Unknown
 }
 
 // present connects to the peer that made a ticket, and redeems it.

@@ -34,7 +34,10 @@ func TestJoinFails(t *testing.T) {
 		if err := a.Forget(l.ctx, "gone"); err != nil {
 			t.Fatal(err)
 		}
-		away := share(t, l, d, commit.Write)
+		away := share(t, l, a.create("lost"), commit.Write) // and nobody else has it
+		if err := a.Forget(l.ctx, "lost"); err != nil {
+			t.Fatal(err)
+		}
 		away.Peer.ID = l.host(4).ID()
 		for name, ticket := range map[string]replica.Ticket{"used": used, "of what is forgotten": gone, "of who is away": away} {
 			ctx, cancel := context.WithTimeout(l.ctx, 10*time.Second)

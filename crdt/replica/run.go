@@ -148,6 +148,7 @@ func (d *Doc) run(ctx context.Context) {
 	tasks.Go(func() { d.announcing(ctx, topic) })
 	tasks.Go(func() { d.hearing(ctx, topic) })
 	tasks.Go(func() { d.greeting(ctx, topic) })
+	tasks.Go(func() { d.redeeming(ctx) })
 	d.pulling(ctx, topic)
 	tasks.Wait()
 	if err := topic.Close(); err != nil {
@@ -170,7 +171,7 @@ func (nowhere) Arrival(ctx context.Context) (peer.ID, error) {
 func (nowhere) Peers() []peer.ID { return nil }
 func (nowhere) Close() error     { return nil }
 
-// greeting pulls from each peer that comes.
+// greeting pulls from each peer that comes, and has the held ticket presented when its issuer does.
 func (d *Doc) greeting(ctx context.Context, topic Topic) {
 	for {
 		p, err := topic.Arrival(ctx)
@@ -178,6 +179,9 @@ func (d *Doc) greeting(ctx context.Context, topic Topic) {
 			return
 		}
 		d.call(call{from: p})
+		if d.issuer.Load() == p {
+			d.redeemSoon()
+		}
 	}
 }
 

@@ -65,7 +65,7 @@ func (d *Doc) update(ctx context.Context, who company, f func(*crdt.Tx) error) (
 			continue
 		}
 		if err != nil && (g == nil || !errors.Is(err, crdt.ErrFull)) || g == nil {
-			return commit.ID{}, err
+			return commit.ID{}, d.explainRole(ctx, err)
 		}
 		if !g.wait(ctx) {
 			var known commit.ID

@@ -7,6 +7,7 @@
 //	/crdt/marks/<doc>/<number>            an earlier Tip, see Marks
 //	/crdt/commits/<commit>                doc (32 bytes), number in its log (8, big-endian)
 //	/crdt/tickets/<doc>/<hash>            Offer
+//	/crdt/tickets/<doc>/held              Held
 //	/crdt/bases/<doc>/<first>/<part>      part of the base that precedes entry first
 //	/crdt/cuts/<doc>                      number (varint) of the first entry still to be swept
 //	/crdt/forgotten/<doc>                 empty: the document is being purged

@@ -1,0 +1,157 @@
+package replica
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/p2pnode/p2pnode/crdt"
+	"github.com/p2pnode/p2pnode/crdt/commit"
+	"github.com/p2pnode/p2pnode/crdt/internal/store"
+)
+
+// The pause between attempts to redeem a held ticket doubles from the first to the second. An
+// issuer who comes into the topic is asked at once.
+const (
+	redeemPauseMin = 2 * time.Second
+	redeemPauseMax = 10 * time.Minute
+)
+
+// ErrRolePending comes with crdt.ErrRole from an edit while the document's ticket is TicketPending.
+var ErrRolePending = errors.New("the role is pending until the node that made the ticket is online")
+
+// TicketState is what has become of a ticket with a role that was opened while its issuer was away.
+type TicketState string
+
+// The states of a ticket.
+const (
+	TicketSettled TicketState = ""        // there was no such ticket, or a role has come since
+	TicketPending TicketState = "pending" // it is redeemed as soon as the issuer is reached
+	TicketRefused TicketState = "refused" // the issuer has refused it; the document can still be read
+)
+
+// TicketState tells whether this node still waits for the role of the ticket that it joined by.
+func (d *Doc) TicketState(ctx context.Context) (TicketState, error) {
+	if err := d.alive(); err != nil {
+		return TicketSettled, err
+	}
+	h, err := d.replica.store.Held(ctx, d.id)
+	if err != nil || h == nil {
+		return TicketSettled, err
+	}
+	role, err := d.Role(ctx, d.replica.author)
+	switch {
+	case err != nil, role == commit.Manage, role > max(h.Role, commit.Read):
+		return TicketSettled, err
+	case h.Ticket == "":
+		return TicketRefused, nil
+	}
+	return TicketPending, nil
+}
+
+// explainRole adds the state of the ticket to an error that is for lack of a role.
+func (d *Doc) explainRole(ctx context.Context, err error) error {
+	if !errors.Is(err, crdt.ErrRole) {
+		return err
+	}
+	switch state, _ := d.TicketState(ctx); state { // err is right without it, too
+	case TicketPending:
+		return fmt.Errorf("%w: %w", err, ErrRolePending)
+	case TicketRefused:
+		return fmt.Errorf("%w: %w", err, ErrRedeemed)
+	}
+	return err
+}
+
+// hold keeps a ticket on disk, in the place of any other, and has it redeemed later.
+func (d *Doc) hold(ctx context.Context, t Ticket) error {
+	role, err := d.Role(ctx, d.replica.author)
+	if err != nil {
+		return err
+	}
+	if err := d.introduce(ctx, t.Peer); err != nil {
+		return err
+	}
+	for len(t.String()) > ticketSizeMax && len(t.Peer.Addrs) > 0 { // or it could not be read again
+		t.Peer.Addrs = t.Peer.Addrs[:len(t.Peer.Addrs)-1]
+	}
+	if err := d.swapHeld(ctx, nil, &store.Held{Role: role, Ticket: t.String()}); err != nil {
+		return err
+	}
+	d.redeemSoon()
+	return nil
+}
+
+// swapHeld replaces the held ticket by next, which may be nil. If old is not nil, only that one is
+// replaced.
+func (d *Doc) swapHeld(ctx context.Context, old, next *store.Held) error {
+	r := d.replica
+	r.change.Lock() // across I/O: nothing is written of what is forgotten
+	defer r.change.Unlock()
+	if err := d.alive(); err != nil {
+		return err
+	}
+	ctx = context.WithoutCancel(ctx)
+	now, err := r.store.Held(ctx, d.id)
+	if old != nil && (now == nil || *now != *old) {
+		return err
+	}
+	if err == nil && now == nil && next == nil {
+		return nil
+	}
+	return r.store.SetHeld(ctx, d.id, next)
+}
+
+func (d *Doc) redeemSoon() {
+	select {
+	case d.redeems <- struct{}{}:
+	default:
+	}
+}
+
+// redeeming presents the held ticket, whenever there is one, until its issuer has answered.
+func (d *Doc) redeeming(ctx context.Context) {
+	for pause := redeemPauseMin; ; {
+		var again <-chan time.Time
+		if err := d.redeemHeld(ctx); err != nil {
+			d.replica.log.Debug("redeem ticket of document", "doc", d.id, "err", err)
+			again = time.After(jitter(pause))
+		}
+		select {
+		case <-ctx.Done():
+			return
+		case <-d.redeems:
+			pause = redeemPauseMin
+		case <-again:
+			pause = min(2*pause, redeemPauseMax)
+		}
+	}
+}
+
+// redeemHeld makes one attempt. The ticket is dropped only after the grant is on disk here:
+// redeeming it twice does no harm.
+func (d *Doc) redeemHeld(ctx context.Context) error {
+	h, err := d.replica.store.Held(ctx, d.id)
+	if err != nil || h == nil || h.Ticket == "" {
+		return err
+	}
+	t, err := ParseTicket(h.Ticket)
+	if err != nil {
+		return err
+	}
+	d.issuer.Store(t.Peer.ID)
+	err = d.present(ctx, t)
+	if isRefusal(err) {
+		d.replica.log.Warn("ticket of document is refused", "doc", d.id, "peer", t.Peer.ID, "err", err)
+		return d.swapHeld(ctx, h, &store.Held{Role: h.Role})
+	}
+	if err != nil {
+		return err
+	}
+	if err := d.fetch(ctx, t.Peer); err != nil {
+		return err
+	}
+	d.replica.log.Info("ticket of document is redeemed", "doc", d.id, "peer", t.Peer.ID)
+	return d.swapHeld(ctx, h, nil)
+}
