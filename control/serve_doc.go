@@ -21,6 +21,8 @@ type Doc struct {
 	Heads   []string `json:"heads"`
 	// Damaged is what does not work with it, and what to do, or "".
 	Damaged string `json:"damaged,omitempty"`
+	// TicketState is "pending" or "refused" while the role of a ticket has not come, else "".
+	TicketState string `json:"ticket_state,omitempty"`
 }
 
 // Value is what is somewhere in a document.
@@ -143,6 +145,10 @@ func docOf(ctx context.Context, d *replica.Doc) (any, error) {
 	}
 	n, err := d.Len(ctx)
 	x := Doc{ID: d.ID().String(), Name: d.Name(), Commits: n, Heads: []string{}}
+	state, unread := d.TicketState(ctx)
+	if x.TicketState = string(state); !errors.Is(unread, replica.ErrDamaged) {
+		err = errors.Join(err, unread)
+	}
 	if err := d.Damage(); err != nil {
 		x.Damaged = err.Error()
 	}

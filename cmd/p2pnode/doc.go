@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"encoding/json"
 	"fmt"
 	"io"
@@ -52,6 +53,7 @@ func docOpenCommand(a *app) *cobra.Command {
 			if err != nil {
 				return err
 			}
+			a.noteTicket(d)
 			return a.result(d, func() error { return a.println(d.ID) })
 		})
 	cmd.Long = "Take part in a document, given by a ticket or its ID, and print its ID. A ticket holds a secret, which others\n" +
@@ -59,6 +61,17 @@ func docOpenCommand(a *app) *cobra.Command {
 	cmd.Flags().StringVar(&name, "name", "", "name of the document here, with a ticket")
 	timeoutFlag(cmd.Flags(), &timeout)
 	return cmd
+}
+
+// noteTicket tells of a role that a ticket has not brought.
+func (a *app) noteTicket(d control.Doc) {
+	name := display(cmp.Or(d.Name, d.ID))
+	switch d.TicketState {
+	case "pending":
+		a.note("%s can be read, but the ticket's role is pending: the node that made the ticket is away, and the daemon gets the role when it is back", name)
+	case "refused":
+		a.note("%s can be read, but the ticket was refused: it is used, too old or no longer valid; ask for another one", name)
+	}
 }
 
 // ticketBytesMax is how much is read to find a ticket.
@@ -92,6 +105,7 @@ func docLsCommand(a *app) *cobra.Command {
 				if d.Damaged != "" {
 					a.note("%s", display(d.Damaged))
 				}
+				a.noteTicket(d)
 			}
 			return a.end()
 		})
@@ -224,8 +238,8 @@ func docShareCommand(a *app) *cobra.Command {
 			return a.result(t, func() error { return a.println(t.Ticket) })
 		})
 	cmd.Long = "Print a ticket by which somebody takes part in a document: p2pnode doc open TICKET. With --role\n" +
-		"write or manage, the first who opens it within seven days, while this daemon runs, gets that\n" +
-		"role; with --author too, that author gets it at once."
+		"write or manage, the first who opens it and reaches this daemon within seven days gets that role,\n" +
+		"and until then reads from any member. With --author too, that author gets the role at once."
 	cmd.Flags().StringVar(&role, "role", "read", "read, write or manage")
 	cmd.Flags().StringVar(&author, "author", "", "public key, in hex, of who gets the role")
 	return cmd
