@@ -27,6 +27,7 @@ type lab struct {
 	fabric *fabric.Fabric
 	hosts  int
 	nodes  []*labNode
+	light  []*standIn
 }
 
 // labNode is a DHT in a lab.
@@ -54,13 +55,25 @@ func (l *lab) close() {
 		tasks.Go(n.stop)
 	}
 	tasks.Wait()
+	for _, s := range l.light {
+		s.stop()
+	}
 }
 
 // host opens a host, which whoever asks for it closes. A nil key is any.
 func (l *lab) host(key crypto.PrivKey) host.Host {
 	l.t.Helper()
+	return l.hostAt(l.nextAddr(), key)
+}
+
+// nextAddr is a public address that nobody has.
+func (l *lab) nextAddr() netip.Addr {
 	l.hosts++
-	addr := netip.AddrFrom4([4]byte{20, byte(l.hosts >> 8), byte(l.hosts), 1})
+	return netip.AddrFrom4([4]byte{20, byte(l.hosts >> 8), byte(l.hosts), 1})
+}
+
+func (l *lab) hostAt(addr netip.Addr, key crypto.PrivKey) host.Host {
+	l.t.Helper()
 	options := []libp2p.Option{
 		l.fabric.NIC(addr, fabric.Line{}).Transport(), libp2p.ListenAddrStrings(fmt.Sprintf("/ip4/%s/tcp/4001", addr)),
 		libp2p.DisableMetrics(), libp2p.DisableRelay(), libp2p.Ping(false), libp2p.ResourceManager(&network.NullResourceManager{}),
@@ -123,6 +136,11 @@ func (l *lab) grow(count int) []*labNode {
 
 // answerAll has a host answer every question of the DHT as somebody who is none.
 func answerAll(h host.Host, answer func(*pb.Message) *pb.Message) {
+	serve(h, func() {}, answer)
+}
+
+// serve does the same, and tells of each provider record.
+func serve(h host.Host, record func(), answer func(*pb.Message) *pb.Message) {
 	h.SetStreamHandler("/p2pnode/kad/1.0.0", func(s network.Stream) {
 		defer s.Close()
 		r, w := pbio.NewDelimitedReader(s, network.MessageSizeMax), pbio.NewDelimitedWriter(s)
@@ -132,6 +150,7 @@ func answerAll(h host.Host, answer func(*pb.Message) *pb.Message) {
 				return
 			}
 			if m.GetType() == pb.Message_ADD_PROVIDER {
+				record()
 				continue
 			}
 			a := answer(&m)

@@ -15,13 +15,13 @@ import (
 // does: whoever was in its table and lives keeps its place, and whoever is gone leaves it.
 func TestTableOutlivesRestart(t *testing.T) {
 	inLab(t, func(t *testing.T, l *lab) {
-		others := l.grow(60)
+		others := l.standIns(60, func(peer.ID) {})
 		store := newStore()
 		first := l.start(nil, dht.Options{Store: store, Bootstrap: []peer.AddrInfo{others[0].info()}})
 		time.Sleep(5 * time.Minute)
-		var alive, gone []*labNode
+		var alive, gone []*standIn
 		for _, n := range others {
-			if !first.Knows(n.host.ID()) {
+			if !first.Knows(n.ID()) {
 				continue
 			}
 			if len(gone) < 5 {
@@ -46,8 +46,7 @@ func TestTableOutlivesRestart(t *testing.T) {
 		again := l.host(key)
 		at.Addrs = again.Addrs()
 		for range 200 {
-			h := l.host(nil)
-			defer h.Close()
+			h := l.standIn()
 			self := pb.RawPeerInfosToPBPeers([]peer.AddrInfo{{ID: h.ID(), Addrs: h.Addrs()}})
 			answerAll(h, func(*pb.Message) *pb.Message { return &pb.Message{CloserPeers: self} })
 			if err := h.Connect(t.Context(), at); err != nil { // before there is a DHT
@@ -63,19 +62,24 @@ func TestTableOutlivesRestart(t *testing.T) {
 			t.Errorf("after the restart the network seems to have %d peers, and had %d before", again, size)
 		}
 		time.Sleep(time.Hour)
-		if slices.ContainsFunc(gone, func(o *labNode) bool { return n.Knows(o.host.ID()) }) {
+		for _, o := range alive {
+			if len(again.Peerstore().Addrs(o.ID())) == 0 {
+				t.Errorf("%s has lost its addresses, and the next refresh would evict it", o.ID())
+			}
+		}
+		if slices.ContainsFunc(gone, func(o *standIn) bool { return n.Knows(o.ID()) }) {
 			// No lookup came their way. A refresh asks those who were silent for 43 minutes, and
 			// refreshes of a quiet table are up to 72 minutes apart.
 			time.Sleep(time.Hour)
 		}
 		for _, o := range alive {
-			if !n.Knows(o.host.ID()) {
-				t.Errorf("%s has lost its place", o.host.ID())
+			if !n.Knows(o.ID()) {
+				t.Errorf("%s has lost its place", o.ID())
 			}
 		}
 		for _, o := range gone {
-			if n.Knows(o.host.ID()) {
-				t.Errorf("%s is gone, and has its place", o.host.ID())
+			if n.Knows(o.ID()) {
+				t.Errorf("%s is gone, and has its place", o.ID())
 			}
 		}
 		if h := n.Health(); h.TableSize != n.Stats().TableSize || h.TableKept < len(alive) {

@@ -53,8 +53,13 @@ type Transport struct {
 // TCP multiaddrs, so that whatever looks at addresses sees usual ones.
 func (n *NIC) Transport() libp2p.Option {
 	return libp2p.Transport(func(id peer.ID, key crypto.PrivKey, r network.ResourceManager) (transport.Transport, error) {
-		return &Transport{nic: n, id: id, key: key.GetPublic(), port: ephemeral, resources: r}, nil
+		return n.NewTransport(id, key, r), nil
 	})
+}
+
+// NewTransport is the same for a swarm that is assembled without libp2p.New.
+func (n *NIC) NewTransport(id peer.ID, key crypto.PrivKey, r network.ResourceManager) *Transport {
+	return &Transport{nic: n, id: id, key: key.GetPublic(), port: ephemeral, resources: r}
 }
 
 var _ transport.Transport = (*Transport)(nil)

@@ -1,0 +1,98 @@
+package dht_test
+
+import (
+	"errors"
+	"fmt"
+	"sync"
+	"testing/synctest"
+
+	pb "github.com/libp2p/go-libp2p-kad-dht/pb"
+	kbucket "github.com/libp2p/go-libp2p-kbucket"
+	"github.com/libp2p/go-libp2p/core/crypto"
+	"github.com/libp2p/go-libp2p/core/host"
+	"github.com/libp2p/go-libp2p/core/network"
+	"github.com/libp2p/go-libp2p/core/peer"
+	blankhost "github.com/libp2p/go-libp2p/p2p/host/blank"
+	"github.com/libp2p/go-libp2p/p2p/host/eventbus"
+	"github.com/libp2p/go-libp2p/p2p/host/peerstore/pstoremem"
+	libp2pswarm "github.com/libp2p/go-libp2p/p2p/net/swarm"
+	"github.com/libp2p/go-libp2p/p2p/protocol/identify"
+	ma "github.com/multiformats/go-multiaddr"
+
+	"github.com/p2pnode/p2pnode/testground/fabric"
+)
+
+// standIn is a host that costs next to nothing while hours pass. A whole one looks at its addresses
+// every five seconds.
+type standIn struct {
+	host.Host
+	stop func()
+}
+
+func (s *standIn) Addrs() []ma.Multiaddr { return s.Network().ListenAddresses() }
+func (s *standIn) info() peer.AddrInfo   { return peer.AddrInfo{ID: s.ID(), Addrs: s.Addrs()} }
+
+// standIn opens one, which lives until the lab closes or it is stopped.
+func (l *lab) standIn() *standIn {
+	check := func(errs ...error) {
+		l.t.Helper()
+		if err := errors.Join(errs...); err != nil {
+			l.t.Fatal(err)
+		}
+	}
+	key, public, err := crypto.GenerateEd25519Key(nil)
+	check(err)
+	id, err := peer.IDFromPublicKey(public)
+	check(err)
+	peers, err := pstoremem.NewPeerstore()
+	check(err)
+	check(peers.AddPrivKey(id, key), peers.AddPubKey(id, public))
+	bus, addr := eventbus.NewBus(), l.nextAddr()
+	net, err := libp2pswarm.NewSwarm(id, peers, bus)
+	check(err)
+	check(net.AddTransport(l.fabric.NIC(addr, fabric.Line{}).NewTransport(id, key, &network.NullResourceManager{})))
+	check(net.Listen(ma.StringCast(fmt.Sprintf("/ip4/%s/tcp/4001", addr))))
+	s := &standIn{Host: blankhost.NewBlankHost(net, blankhost.WithEventBus(bus))}
+	ids, err := identify.NewIDService(s, identify.DisableSignedPeerRecord())
+	check(err)
+	ids.Start()
+	synctest.Wait() // until it listens for new protocols
+	s.stop = sync.OnceFunc(func() { check(ids.Close(), net.Close(), peers.Close()) })
+	l.light = append(l.light, s)
+	return s
+}
+
+// standIns opens a network whose peers answer from full routing tables and never ask. hear gets the
+// keeper of each record that is sent.
+func (l *lab) standIns(count int, hear func(peer.ID)) []*standIn {
+	all, infos := make([]*standIn, count), make(map[peer.ID]peer.AddrInfo)
+	for i := range all {
+		all[i] = l.standIn()
+		infos[all[i].ID()] = all[i].info()
+	}
+	for _, s := range all {
+		var table []peer.ID
+		self, buckets := kbucket.ConvertPeerID(s.ID()), make(map[int]int)
+		for p := range infos {
+			if b := kbucket.CommonPrefixLen(self, kbucket.ConvertPeerID(p)); p != s.ID() && buckets[b] < 20 {
+				buckets[b]++
+				table = append(table, p)
+			}
+		}
+		serve(s, func() { hear(s.ID()) }, func(m *pb.Message) *pb.Message {
+			var near []peer.AddrInfo
+			for _, p := range kbucket.SortClosestPeers(table, kbucket.ConvertKey(string(m.Key)))[:min(20, len(table))] {
+				near = append(near, infos[p])
+			}
+			return &pb.Message{CloserPeers: pb.RawPeerInfosToPBPeers(near)}
+		})
+	}
+	return all
+}
+
+func idsOf(all []*standIn) (ids []peer.ID) {
+	for _, s := range all {
+		ids = append(ids, s.ID())
+	}
+	return ids
+}
