@@ -63,7 +63,8 @@ func (d *DHT) recall(c *core, known []knownPeer) {
 		if p.ID == d.host.ID() || d.o.Refuse(p.ID) || time.Since(p.Seen) > recallAgeMax {
 			continue
 		}
-		d.host.Peerstore().AddAddrs(p.ID, p.Addrs, peerstore.AddressTTL)
+		// kad-dht renews addresses of this lifetime, and of no other, while the peer is in the table.
+		d.host.Peerstore().AddAddrs(p.ID, p.Addrs, peerstore.RecentlyConnectedAddrTTL)
 		const asked, replaceable = false, false
 		if _, err := table.TryAddPeer(p.ID, asked, replaceable); err != nil {
 			d.log.Debug("recall peer", "peer", p.ID, "error", err)
