@@ -12,12 +12,21 @@ import (
 )
 
 const (
-	// passingMax is how many connections go on passing a home's router. A lookup brings some thirty more for a
-	// moment, and all are to be less than a hundred.
+	// spareMax is how many connections go on passing a home's router when nobody uses them. The
+	// router remembers up to twenty more that paced dials have displaced, and a user's lookup brings
+	// some thirty: all are to be less than a hundred.
+	spareMax = 40
+	// passingMax is how many do when they are in use, or have swapped blocks.
 	passingMax = 64
+	// tableTag is kad-dht's mark on the peers in its table. It protects up to 40 of them, and gives
+	// the others tableValue. None needs a connection to keep its place.
+	tableTag   = "kbucket"
+	tableValue = 5
 	// passingTime is how long one may pass at least: time enough to find out what it is good for.
 	passingTime = 10 * time.Second
-	spareEvery  = 5 * time.Second
+	// recentTime is for how long an open stream shows that its connection is in use.
+	recentTime = 30 * time.Second
+	spareEvery = 5 * time.Second
 )
 
 // SpareRouter closes the connections of least use when many pass the router before a host, until ctx ends. A host
@@ -31,12 +40,26 @@ func (r *Relays) SpareRouter(ctx context.Context, h host.Host) {
 			return
 		case <-tick.C:
 		}
-		if r.State().Verdict != network.ReachabilityPublic {
+		// Few connections are the usual case; ranking them is most of what an idle node would do.
+		if len(h.Network().Conns()) > spareMax && r.BehindRouter(h) {
 			for _, c := range tooMany(h) {
 				go c.Close() // which waits for the other side
 			}
 		}
 	}
+}
+
+// BehindRouter reports whether a host reaches the internet through a router that is to be spared.
+func (r *Relays) BehindRouter(h host.Host) bool {
+	switch r.State().Verdict {
+	case network.ReachabilityPublic:
+		return false
+	case network.ReachabilityUnknown: // for good, on a host that uses no relays
+		if own, err := h.Network().InterfaceListenAddresses(); err == nil && slices.ContainsFunc(own, isPublicIP4) {
+			return false
+		}
+	}
+	return slices.ContainsFunc(h.Network().Conns(), passesRouter)
 }
 
 // passesRouter reports whether a home's router may keep state for a connection. A host with a public
@@ -48,30 +71,36 @@ func passesRouter(c network.Conn) bool {
 	return manet.IsPublicAddr(c.RemoteMultiaddr()) && !isRelayed(c)
 }
 
-// tooMany are the connections by the internet beyond passingMax, of those that nobody protects.
+func isRecent(s network.Stream) bool { return time.Since(s.Stat().Opened) < recentTime }
+
+// tooMany are the connections by the internet beyond spareMax and passingMax, of those that nobody protects.
 func tooMany(h host.Host) []network.Conn {
 	all := h.Network().Conns()
-	if len(all) <= passingMax { // the usual case; ranking them is most of what an idle node would do
-		return nil
-	}
-	var list []network.Conn
+	var spare, useful []network.Conn
+	value := make(map[network.Conn]int, len(all))
 	n := 0
 	for _, c := range all {
 		if !passesRouter(c) {
 			continue
 		}
 		n++
-		if !h.ConnManager().IsProtected(c.RemotePeer(), "") && time.Since(c.Stat().Opened) > passingTime {
-			list = append(list, c)
+		if protected := h.ConnManager().Unprotect(c.RemotePeer(), tableTag); protected || time.Since(c.Stat().Opened) <= passingTime {
+			continue
 		}
-	}
-	value := make(map[network.Conn]int, len(list)) // in use comes before known to be good
-	for _, c := range list {
-		value[c] = len(c.GetStreams()) << 16
 		if info := h.ConnManager().GetTagInfo(c.RemotePeer()); info != nil {
-			value[c] += info.Value
+			value[c] = info.Value
 		}
+		if value[c] > tableValue || slices.ContainsFunc(c.GetStreams(), isRecent) {
+			useful = append(useful, c)
+		} else {
+			spare = append(spare, c)
+		}
+		value[c] += len(c.GetStreams()) << 16 // in use comes before known to be good
 	}
-	slices.SortStableFunc(list, func(a, b network.Conn) int { return cmp.Compare(value[a], value[b]) })
-	return list[:min(len(list), max(0, n-passingMax))]
+	least := func(list []network.Conn, count int) []network.Conn {
+		slices.SortStableFunc(list, func(a, b network.Conn) int { return cmp.Compare(value[a], value[b]) })
+		return list[:min(len(list), max(0, count))]
+	}
+	spare = least(spare, n-spareMax)
+	return append(spare, least(useful, n-len(spare)-passingMax)...)
 }

@@ -22,7 +22,7 @@ import (
 
 // Few connections go on passing a router, and those in use are among them; neighbours do not pass it.
 func TestSpareRouter(t *testing.T) {
-	testSpareRouter(t, "/ip4/192.168.1.2/tcp/1", 70, 64)
+	testSpareRouter(t, "/ip4/192.168.1.2/tcp/1", 70, 40)
 }
 
 func TestPublicHostHasNoRouterToSpare(t *testing.T) {
