@@ -9,7 +9,6 @@ import (
 	"time"
 
 	pb "github.com/libp2p/go-libp2p-kad-dht/pb"
-	"github.com/libp2p/go-libp2p/core/host"
 	"github.com/libp2p/go-libp2p/core/network"
 	"github.com/libp2p/go-libp2p/core/peer"
 	"github.com/libp2p/go-libp2p/core/protocol"
@@ -52,7 +51,7 @@ func passOver(ctx context.Context, whom func(peer.ID) bool) context.Context {
 // asker asks other peers what the DHT wants to know, and keeps a stream to each for the next
 // question. One that has broken is opened again: see lines for those that are not.
 type asker struct {
-	host      host.Host
+	host      *pacer
 	protocols []protocol.ID
 	ready     <-chan struct{} // closed when questions may be asked
 	fault     func(peer.ID)   // hears of malformed answers
@@ -69,7 +68,7 @@ type asked struct {
 	since  time.Time // it is idle
 }
 
-func newAsker(h host.Host, protocols []protocol.ID, ready <-chan struct{}, fault func(peer.ID)) *asker {
+func newAsker(h *pacer, protocols []protocol.ID, ready <-chan struct{}, fault func(peer.ID)) *asker {
 	return &asker{host: h, protocols: protocols, ready: ready, fault: fault, peers: make(map[peer.ID]*asked)}
 }
 
@@ -81,8 +80,9 @@ func (a *asker) SendMessage(ctx context.Context, p peer.ID, m *pb.Message) error
 // SendRequest implements pb.MessageSender.
 func (a *asker) SendRequest(ctx context.Context, p peer.ID, m *pb.Message) (*pb.Message, error) {
 	var answer *pb.Message
-	began := time.Now()
+	var began time.Time
 	err := a.use(ctx, p, func(s network.Stream) error {
+		began = time.Now() // waiting for a turn is not the peer's latency
 		if err := write(s, m); err != nil {
 			return err
 		}
@@ -119,6 +119,9 @@ func (a *asker) use(ctx context.Context, p peer.ID, f func(network.Stream) error
 	case <-a.ready:
 	case <-ctx.Done():
 		return ctx.Err()
+	}
+	if err := a.host.dialInTurn(ctx, peer.AddrInfo{ID: p}); err != nil {
+		return err
 	}
 	to := a.enter(p)
 	defer a.leave(p, to)

@@ -122,7 +122,7 @@ func (d *DHT) count(ctx context.Context, c *core, bucket uint) int {
 		d.log.Error("draw a random key", "error", err) // there is one for each prefix
 		return 0
 	}
-	near, err := refreshLookup(ctx, c, key)
+	near, err := d.refreshLookup(ctx, c, key)
 	if err != nil {
 		d.log.Debug("estimate the size of the network", "error", err)
 		return 0

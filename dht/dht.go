@@ -73,6 +73,9 @@ type Options struct {
 	Refuse func(peer.ID) bool
 	// Fault hears of each malformed message, and who has sent it. It must return at once.
 	Fault func(peer.ID)
+	// BehindRouter tells whether connections pass a router that has room for few, as at home. While
+	// they do, refreshing and reproviding dial slowly: see Unhurried. It must return at once. nil means never.
+	BehindRouter func() bool
 	// Logger hears of what goes on in the background. nil means silence.
 	Logger *slog.Logger
 }
@@ -81,6 +84,7 @@ type Options struct {
 // works before and after.
 type DHT struct {
 	host      host.Host
+	pacer     *pacer
 	network   networkName
 	bootstrap []peer.AddrInfo
 	o         Options
@@ -133,6 +137,9 @@ func New(h host.Host, o Options) (*DHT, error) {
 	if o.Fault == nil {
 		o.Fault = func(peer.ID) {}
 	}
+	if o.BehindRouter == nil {
+		o.BehindRouter = func() bool { return false }
+	}
 	if o.Logger == nil {
 		o.Logger = slog.New(slog.DiscardHandler)
 	}
@@ -141,6 +148,7 @@ func New(h host.Host, o Options) (*DHT, error) {
 	}
 	return &DHT{
 		host:       h,
+		pacer:      newPacer(h, o.BehindRouter),
 		network:    n,
 		bootstrap:  o.Bootstrap,
 		o:          o,
@@ -206,8 +214,8 @@ func (d *DHT) Run(ctx context.Context) error {
 func (d *DHT) start(known []knownPeer) (*core, error) {
 	recalled := make(chan struct{})
 	defer close(recalled)
-	sender := func(h host.Host, protocols []protocol.ID) pb.MessageSenderWithDisconnect {
-		return newAsker(h, protocols, recalled, d.o.Fault)
+	sender := func(_ host.Host, protocols []protocol.ID) pb.MessageSenderWithDisconnect {
+		return newAsker(d.pacer, protocols, recalled, d.o.Fault)
 	}
 	others := newShelf(d.records, d.host.ID())
 	opts := append(d.network.rules(d.host), kad.QueryFilter(d.mayAsk), kad.RoutingTableFilter(d.mayEnter),
@@ -215,7 +223,7 @@ func (d *DHT) start(known []knownPeer) (*core, error) {
 		kad.ProviderDatastore(others), kad.ProviderManagerOpts(others.sweepEvery()),
 		kad.RoutingTablePersistence(0), // saveTable and recall do that
 		kad.OnRequestHook(understood))
-	c, err := kad.New(judging{d.host, d.o.Fault}, opts...)
+	c, err := kad.New(judging{d.pacer, d.o.Fault}, opts...)
 	if err == nil {
 		d.recall(c, known)
 	}

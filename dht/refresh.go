@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/libp2p/go-libp2p-kad-dht/amino"
+	pb "github.com/libp2p/go-libp2p-kad-dht/pb"
 	kbucket "github.com/libp2p/go-libp2p-kbucket"
 	"github.com/libp2p/go-libp2p/core/event"
 	"github.com/libp2p/go-libp2p/core/network"
@@ -40,6 +41,8 @@ const (
 	askerPause = 2 * time.Minute
 	// refreshLookupTimeMax is for one lookup.
 	refreshLookupTimeMax = 30 * time.Second
+	// silenceMax is how long a peer in the table may go unheard before it is asked, as in kad-dht.
+	silenceMax = 43 * time.Minute
 )
 
 // refresh keeps the routing table true. kad-dht's own schedule begins with all lookups
@@ -117,7 +120,7 @@ func (d *DHT) refreshTable(ctx context.Context, c *core) error {
 				return err
 			}
 		}
-		near, err := refreshLookup(ctx, c, key)
+		near, err := d.refreshLookup(Unhurried(ctx), c, key)
 		if err != nil {
 			return fmt.Errorf("refresh bucket %d: %w", cpl, err)
 		}
@@ -126,7 +129,10 @@ func (d *DHT) refreshTable(ctx context.Context, c *core) error {
 		}
 	}
 	if d.census.old() {
-		d.count(ctx, c, rand.N[uint](randomBits+1))
+		d.count(Unhurried(ctx), c, rand.N[uint](randomBits+1))
+	}
+	if d.o.BehindRouter() {
+		return d.askSilent(Unhurried(ctx), c)
 	}
 	// What is left of kad-dht's own refresh are the questions to those not heard of.
 	select {
@@ -135,6 +141,28 @@ func (d *DHT) refreshTable(ctx context.Context, c *core) error {
 	case err := <-c.RefreshRoutingTable():
 		return err
 	}
+}
+
+// askSilent ends a refresh as kad-dht does, but dials the silent peers one by one instead of all at
+// once. Those who do not answer leave the table; the others no longer give way to newcomers.
+func (d *DHT) askSilent(ctx context.Context, c *core) error {
+	table := c.RoutingTable()
+	table.MarkAllPeersIrreplaceable()
+	for _, p := range table.GetPeerInfos() {
+		if time.Since(p.LastSuccessfulOutboundQueryAt) <= silenceMax {
+			continue
+		}
+		answer, err := c.MessageSender().SendRequest(ctx, p.Id, pb.NewMessage(pb.Message_FIND_NODE, []byte(p.Id), 0))
+		switch {
+		case ctx.Err() != nil:
+			return ctx.Err()
+		case err != nil, len(answer.CloserPeers) == 0 && table.Size() >= amino.DefaultBucketSize:
+			table.RemovePeer(p.Id)
+		default:
+			table.UpdateLastSuccessfulOutboundQueryAt(p.Id, time.Now())
+		}
+	}
+	return nil
 }
 
 // pause is how long to wait before the lookup of another bucket.
@@ -148,7 +176,10 @@ func (d *DHT) pause() time.Duration {
 // refreshNeighbours looks up the peers that are nearest to the node. Buckets that can
 // hold nobody else need no lookup of their own.
 func (d *DHT) refreshNeighbours(ctx context.Context, c *core) error {
-	near, err := refreshLookup(ctx, c, d.host.ID())
+	if c.RoutingTable().Size() >= tableLow { // else the node is still joining
+		ctx = Unhurried(ctx)
+	}
+	near, err := d.refreshLookup(ctx, c, d.host.ID())
 	if err != nil {
 		return fmt.Errorf("refresh neighbours: %w", err)
 	}
@@ -173,8 +204,12 @@ func (d *DHT) refreshNeighbours(ctx context.Context, c *core) error {
 
 // refreshLookup fills the table with peers around key, and returns the nearest. That
 // the time for it is over is no error: who has answered is in the table.
-func refreshLookup(ctx context.Context, c *core, key peer.ID) ([]peer.ID, error) {
-	ctx, cancel := context.WithTimeout(ctx, refreshLookupTimeMax)
+func (d *DHT) refreshLookup(ctx context.Context, c *core, key peer.ID) ([]peer.ID, error) {
+	limit := refreshLookupTimeMax
+	if d.pacer.paces(ctx) {
+		limit = pacedTimeMax
+	}
+	ctx, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
 	near, err := c.GetClosestPeers(ctx, string(key))
 	if c.RoutingTable().Size() > 0 && errors.Is(err, context.DeadlineExceeded) {

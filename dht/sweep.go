@@ -81,8 +81,9 @@ func (d *DHT) sweep(ctx context.Context, c *core, fresh bool) {
 
 // startSweeper returns how to stop what it has started.
 func (d *DHT) startSweeper(c *core, fresh, resume bool) (stop func(), err error) {
-	router := prompt.New(sweepLookups{d, c})
-	s, err := d.newSweeper(c, router, fresh, resume)
+	paced := d.newPacedSweep(c, fresh)
+	router := prompt.New(paced)
+	s, err := d.newSweeper(c, router, paced, fresh, resume)
 	if err != nil {
 		return nil, err
 	}
@@ -151,11 +152,12 @@ func (d *DHT) provideAround(ctx context.Context, r region) {
 	signal(d.fresh.backlog)
 }
 
-func (d *DHT) newSweeper(c *core, r *prompt.Router, fresh, resume bool) (*provider.SweepingProvider, error) {
+func (d *DHT) newSweeper(c *core, r *prompt.Router, sender pacedSweep, fresh, resume bool) (*provider.SweepingProvider, error) {
 	return provider.New(
 		provider.WithHost(d.host),
 		provider.WithRouter(r),
-		provider.WithMessageSender(c.MessageSender()),
+		provider.WithMessageSender(sender),
+		provider.WithSendProviderRecordTimeout(pacedTimeMax), // the asker limits the sending itself
 		provider.WithSelfAddrs(c.FilteredAddrs),
 		provider.WithAddLocalRecord(func(ctx context.Context, h multihash.Multihash) error {
 			return c.ProviderStore().AddProvider(ctx, h, peer.AddrInfo{ID: d.host.ID()})

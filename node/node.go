@@ -279,6 +279,8 @@ func (n *Node) openNetwork(ctx context.Context, key crypto.PrivKey, o Options) e
 		Refuse:    n.standing.Banned,
 		Fault:     n.hearDHT,
 		Logger:    o.Logger,
+
+		BehindRouter: func() bool { return n.relays.BehindRouter(n.host) },
 	})
 	if err != nil {
 		return fmt.Errorf("open dht: %w", err)

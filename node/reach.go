@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"iter"
 	"slices"
+	"sync/atomic"
 
 	"github.com/libp2p/go-libp2p"
 	"github.com/libp2p/go-libp2p/core/host"
@@ -14,6 +15,7 @@ import (
 	ma "github.com/multiformats/go-multiaddr"
 	manet "github.com/multiformats/go-multiaddr/net"
 
+	"github.com/p2pnode/p2pnode/dht"
 	"github.com/p2pnode/p2pnode/internal/reach"
 )
 
@@ -87,7 +89,12 @@ func dialsBack(h host.Host, yes bool) {
 
 // openReach lets the search for relays begin, and says what this node is to others behind routers.
 func (n *Node) openReach(o Options) {
+	var lacked atomic.Bool // a relay, at the last search
 	n.relays.Start(n.host, func(ctx context.Context) iter.Seq2[peer.AddrInfo, error] {
+		// Only the first search of a node without a relay is urgent.
+		if lacks := len(n.relays.State().Relays) == 0; lacked.Swap(lacks) || !lacks {
+			ctx = dht.Unhurried(ctx)
+		}
 		return n.dht.FindProviders(ctx, reach.Key(o.Network))
 	})
 	n.holders.connect = n.greet

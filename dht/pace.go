@@ -1,0 +1,126 @@
+package dht
+
+import (
+	"context"
+	"maps"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/libp2p/go-libp2p/core/host"
+	"github.com/libp2p/go-libp2p/core/network"
+	"github.com/libp2p/go-libp2p/core/peer"
+	"github.com/libp2p/go-libp2p/core/peerstore"
+	ma "github.com/multiformats/go-multiaddr"
+	manet "github.com/multiformats/go-multiaddr/net"
+)
+
+const (
+	// dialGap lies between two paced dials. That is nine in a minute at most, and 18 connections for
+	// the router if each tries two addresses.
+	dialGap = 7 * time.Second
+	// dialSlow is after how long a dial is taken to have tried all addresses of a peer.
+	dialSlow = 2 * time.Second
+	// pacedTimeMax replaces the time limit of a lookup or a message whose dials wait for their turn.
+	pacedTimeMax = time.Hour
+	// resultTime is for how long the addresses of a lookup's result are kept for sending records.
+	resultTime = 6 * time.Hour
+)
+
+type unhurriedKey struct{}
+
+// Unhurried returns a context for lookups that nobody waits for. While Options.BehindRouter says so,
+// they share a budget of nine dials a minute with the DHT's own upkeep, and may take minutes.
+func Unhurried(ctx context.Context) context.Context {
+	return context.WithValue(ctx, unhurriedKey{}, true)
+}
+
+// pacer is a host on which unhurried work dials one peer at a time, with gaps. Waiting is no failure:
+// the time limit of a dial begins with its turn, and the peer's addresses are kept until then.
+type pacer struct {
+	host.Host
+	behindRouter func() bool
+
+	turn chan struct{} // holds a token while somebody dials or is next; guards next
+	next time.Time
+
+	mu      sync.Mutex // guards results
+	results map[peer.ID]knownPeer
+}
+
+func newPacer(h host.Host, behindRouter func() bool) *pacer {
+	return &pacer{Host: h, behindRouter: behindRouter, turn: make(chan struct{}, 1), results: make(map[peer.ID]knownPeer)}
+}
+
+// paces reports whether the dials of some work wait for their turn.
+func (h *pacer) paces(ctx context.Context) bool {
+	return ctx.Value(unhurriedKey{}) != nil && h.behindRouter()
+}
+
+// Connect implements host.Host.
+func (h *pacer) Connect(ctx context.Context, p peer.AddrInfo) error {
+	if err := h.dialInTurn(ctx, p); err != nil {
+		return err
+	}
+	return h.Host.Connect(ctx, p)
+}
+
+// dialInTurn connects to a peer if that has to be paced, and else leaves the dial to the caller.
+func (h *pacer) dialInTurn(ctx context.Context, p peer.AddrInfo) error {
+	if h.connected(p.ID) || !h.paces(ctx) {
+		return nil
+	}
+	p.Addrs = ma.Unique(slices.Concat(p.Addrs, h.addrs(p.ID)))
+	public := len(ma.FilterAddrs(p.Addrs, manet.IsPublicAddr))
+	if public == 0 { // the router sees nothing
+		return nil
+	}
+	select {
+	case h.turn <- struct{}{}:
+		defer func() { <-h.turn }()
+	case <-ctx.Done():
+		return ctx.Err()
+	}
+	if h.connected(p.ID) { // meanwhile
+		return nil
+	}
+	if await(ctx, time.Until(h.next), nil); ctx.Err() != nil {
+		return ctx.Err()
+	}
+	dial, cancel := context.WithTimeout(ctx, dialTimeout)
+	defer cancel()
+	began, gap := time.Now(), dialGap
+	err := h.Host.Connect(dial, p)
+	if err != nil || time.Since(began) >= dialSlow {
+		gap = max(gap, dialGap/2*time.Duration(min(public, snapshotAddrsMax)))
+	}
+	h.next = began.Add(gap)
+	return err
+}
+
+func (h *pacer) connected(p peer.ID) bool { return h.Network().Connectedness(p) == network.Connected }
+
+// keep notes the addresses of peers that will be sent records. The reprovider makes several lookups
+// before it sends, and paced ones take longer than libp2p remembers addresses.
+func (h *pacer) keep(peers []peer.ID) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	maps.DeleteFunc(h.results, func(_ peer.ID, p knownPeer) bool { return time.Since(p.Seen) > resultTime })
+	for _, p := range peers {
+		if info := h.Peerstore().PeerInfo(p); len(info.Addrs) > 0 {
+			h.results[p] = knownPeer{info, time.Now()}
+		}
+	}
+}
+
+// addrs returns the addresses of a peer, and gives libp2p the kept ones if it has none.
+func (h *pacer) addrs(p peer.ID) []ma.Multiaddr {
+	if addrs := h.Peerstore().Addrs(p); len(addrs) > 0 {
+		return addrs
+	}
+	h.mu.Lock()
+	addrs := h.results[p].Addrs
+	h.mu.Unlock()
+	h.Peerstore().AddAddrs(p, addrs, peerstore.TempAddrTTL)
+	return addrs
+}
