@@ -3,6 +3,7 @@ package reach
 import (
 	"context"
 	"errors"
+	"fmt"
 	"path/filepath"
 	"slices"
 	"time"
@@ -17,7 +18,10 @@ type Quiet struct {
 	Watch   time.Duration // whole minutes
 }
 
-const quietSize = 1_000_000 // bytes
+const (
+	quietSize   = 1_000_000 // bytes
+	quietJoined = 20        // connections that providing a file takes
+)
 
 // Run returns how many connections the home's router has seen.
 func (q Quiet) Run(ctx context.Context, b Bench) (r Result, err error) {
@@ -41,6 +45,9 @@ func (q Quiet) Run(ctx context.Context, b Bench) (r Result, err error) {
 		return r, err
 	}
 	home := s.lab.Hosts()[len(s.lab.Hosts())-1]
+	if seen := home.Count().Most; seen < min(q.Others, quietJoined) {
+		return r, fmt.Errorf("the home has not joined: its router has seen %d connections; is the machine overloaded?", seen)
+	}
 	for range q.Watch / time.Minute {
 		last := home.Count()
 		if err := wait(ctx, time.Minute); err != nil {
