@@ -46,7 +46,7 @@ func (r *router) close(network.Network, network.Conn) {
 }
 
 // TestHomeSparesItsRouter has a node behind a router join 400 peers, provide a CID and then idle
-// through refreshes and a reprovide.
+// through refreshes and reprovides. No region is crowded: records for such a one are sent unpaced.
 func TestHomeSparesItsRouter(t *testing.T) {
 	inLab(t, func(t *testing.T, l *lab) {
 		var records sync.Map // the peers that got one
@@ -91,7 +91,7 @@ func TestHomeSparesItsRouter(t *testing.T) {
 		defer r.mu.Unlock()
 		t.Logf("%d at a time, %d new in the busiest minute, %d in all, %d in the table", r.most, r.busiest, len(r.opened), len(known))
 		if r.most > 100 || r.busiest > 10 { // peers have one address here, and two in earnest
-			t.Error("the router has seen too many connections")
+			t.Errorf("the router has seen too many connections: %+v, %+v", n.Stats(), n.Health())
 		}
 	})
 }

@@ -45,8 +45,8 @@ func TestTableOutlivesRestart(t *testing.T) {
 
 		again := l.host(key)
 		at.Addrs = again.Addrs()
-		for range 200 {
-			h := l.standIn()
+		for _, key := range l.spreadKeys(200) {
+			h := l.standIn(key)
 			self := pb.RawPeerInfosToPBPeers([]peer.AddrInfo{{ID: h.ID(), Addrs: h.Addrs()}})
 			answerAll(h, func(*pb.Message) *pb.Message { return &pb.Message{CloserPeers: self} })
 			if err := h.Connect(t.Context(), at); err != nil { // before there is a DHT

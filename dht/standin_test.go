@@ -1,6 +1,7 @@
 package dht_test
 
 import (
+	"encoding/binary"
 	"errors"
 	"fmt"
 	"sync"
@@ -33,15 +34,14 @@ func (s *standIn) Addrs() []ma.Multiaddr { return s.Network().ListenAddresses() 
 func (s *standIn) info() peer.AddrInfo   { return peer.AddrInfo{ID: s.ID(), Addrs: s.Addrs()} }
 
 // standIn opens one, which lives until the lab closes or it is stopped.
-func (l *lab) standIn() *standIn {
+func (l *lab) standIn(key crypto.PrivKey) *standIn {
 	check := func(errs ...error) {
 		l.t.Helper()
 		if err := errors.Join(errs...); err != nil {
 			l.t.Fatal(err)
 		}
 	}
-	key, public, err := crypto.GenerateEd25519Key(nil)
-	check(err)
+	public := key.GetPublic()
 	id, err := peer.IDFromPublicKey(public)
 	check(err)
 	peers, err := pstoremem.NewPeerstore()
@@ -66,8 +66,8 @@ func (l *lab) standIn() *standIn {
 // keeper of each record that is sent.
 func (l *lab) standIns(count int, hear func(peer.ID)) []*standIn {
 	all, infos := make([]*standIn, count), make(map[peer.ID]peer.AddrInfo)
-	for i := range all {
-		all[i] = l.standIn()
+	for i, key := range l.spreadKeys(count) {
+		all[i] = l.standIn(key)
 		infos[all[i].ID()] = all[i].info()
 	}
 	for _, s := range all {
@@ -88,6 +88,25 @@ func (l *lab) standIns(count int, hear func(peer.ID)) []*standIn {
 		})
 	}
 	return all
+}
+
+// spreadKeys returns keys in random order, one for each of count equal parts of the key space, so
+// that no region is crowded by chance.
+func (l *lab) spreadKeys(count int) (keys []crypto.PrivKey) {
+	for taken := make([]bool, count); len(keys) < count; {
+		key, _, err := crypto.GenerateEd25519Key(nil)
+		if err != nil {
+			l.t.Fatal(err)
+		}
+		id, err := peer.IDFromPrivateKey(key)
+		if err != nil {
+			l.t.Fatal(err)
+		}
+		if part := int(binary.BigEndian.Uint16(kbucket.ConvertPeerID(id))) * count >> 16; !taken[part] {
+			taken[part], keys = true, append(keys, key)
+		}
+	}
+	return keys
 }
 
 func idsOf(all []*standIn) (ids []peer.ID) {
