@@ -17,12 +17,13 @@ import (
 // bench runs the trials: ours and its rivals, with every seed, and shows all in one table.
 func (c cli) bench(ctx context.Context, args []string) error {
 	var seeds, only, out string
-	var force bool
+	var force, rivals bool
 	flags := flag.NewFlagSet("bench", flag.ContinueOnError)
 	flags.StringVar(&seeds, "seeds", "1..5", "`range` of seeds: a run of each client for each")
 	flags.StringVar(&only, "only", "", "trials with this `text` in their names")
 	flags.StringVar(&out, "out", "", "Markdown `file`, in which the section is replaced, or added")
 	flags.BoolVar(&force, "force", false, "run even if memory may not be enough")
+	flags.BoolVar(&rivals, "rivals", true, "run boxo too, which takes most of the time")
 	rest, err := c.parse(flags, args)
 	if err == nil && len(rest) > 0 {
 		err = usageError{fmt.Errorf("bench: unexpected %q", rest[0])}
@@ -40,6 +41,9 @@ func (c cli) bench(ctx context.Context, args []string) error {
 		for _, t := range ch.trials {
 			if !strings.Contains(t.name, only) {
 				continue
+			}
+			if !rivals {
+				t.rivals = nil
 			}
 			if err := c.try(ctx, &b, t); err != nil {
 				return err
