@@ -68,7 +68,7 @@ var arrows = map[string][]string{
 	"blockstore/disk/index": {"blockstore/disk/badgerdb"},
 	"blockstore/disk":       {"internal/car", "block", "blockstore", "blockstore/disk/index", "blockstore/disk/segment", "blockstore/disk/volume"},
 	"dht":                   {"dht/keyspace", "dht/prompt"},
-	"exchange":              {"block", "blockstore", "exchange/wire", "exchange/frame", "exchange/flow", "exchange/skeleton", "exchange/swap", "exchange/swarm", "internal/cause"},
+	"exchange":              {"block", "blockstore", "exchange/wire", "exchange/frame", "exchange/flow", "exchange/internal/upload", "exchange/skeleton", "exchange/swap", "exchange/swarm", "internal/cause"},
 	"internal/logs":         {},
 	"internal/otlp":         {},
 	"internal/tracing":      {},

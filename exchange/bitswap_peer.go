@@ -17,15 +17,11 @@ import (
 
 // bitswapPeer lets a peer that speaks only bitswap take part in swarms, by translating the swarm
 // machine's frames. An Open becomes WANT_HAVEs, a Request WANT_BLOCKs, and a Cancel is taken to
-// succeed. bitswap_serve.go translates the peer's own wants.
+// succeed. The peer's own wants are swap's.
 type bitswapPeer struct {
 	id        peer.ID
 	rng       *rand.Rand
 	wantlists map[uint32]*wantlist // by channel
-
-	orders map[swarm.Key]*order // by key
-	wants  int                  // in all of them
-	last   uint32               // channel
 }
 
 // leafIndex is what a bitswap peer needs to know of DAGs.
@@ -36,7 +32,7 @@ type leafIndex interface {
 }
 
 func newBitswapPeer(p peer.ID, seed uint64) *bitswapPeer {
-	return &bitswapPeer{id: p, rng: rand.New(rand.NewPCG(seed, 0x9e57)), wantlists: make(map[uint32]*wantlist), orders: make(map[swarm.Key]*order)}
+	return &bitswapPeer{id: p, rng: rand.New(rand.NewPCG(seed, 0x9e57)), wantlists: make(map[uint32]*wantlist)}
 }
 
 // say translates the swarm machine's frames into wantlist entries and HAVEs. answers are the
@@ -54,8 +50,6 @@ func (bp *bitswapPeer) say(frames []frame.Frame, x leafIndex) (entries []swap.En
 		case frame.Cancel:
 			entries = append(entries, bp.wantlists[f.Channel].cancel(f.Ranges)...)
 			answers = append(answers, frame.Miss{Channel: f.Channel, Reason: frame.MissCancelled, Ranges: f.Ranges})
-		case frame.Have:
-			haves = append(haves, bp.lacking(f)...)
 		case frame.Got:
 			if t := bp.wantlists[f.Channel]; t != nil {
 				haves = append(haves, t.lacking(f.Ranges)...)
@@ -82,19 +76,6 @@ func (bp *bitswapPeer) close(channel uint32) (cancels []swap.Entry) {
 		delete(bp.wantlists, channel)
 	}
 	return cancels
-}
-
-// lacking returns the announced leaves that the peer is known to lack. Our HAVE may be news to
-// it, and gives boxo a reason to ask us for others too.
-func (bp *bitswapPeer) lacking(f frame.Have) (cids []cid.Cid) {
-	for _, o := range bp.orders {
-		for _, t := range bp.wantlists {
-			if o.channel == f.Channel && t.key == o.key {
-				cids = append(cids, t.lacking(f.Ranges)...)
-			}
-		}
-	}
-	return cids
 }
 
 // outstanding is all that the bitswap peer was asked and has not answered.
@@ -210,7 +191,7 @@ func (d *driver) refreshBitswapPeer(ctx context.Context, p peer.ID) {
 	}
 }
 
-// dropBitswapPeer forgets a bitswap peer. What it wants is swap's from then on.
+// dropBitswapPeer forgets a bitswap peer.
 func (d *driver) dropBitswapPeer(ctx context.Context, p peer.ID) {
 	bp := d.bitswapPeers[p]
 	if bp == nil {
@@ -219,19 +200,11 @@ func (d *driver) dropBitswapPeer(ctx context.Context, p peer.ID) {
 	delete(d.bitswapPeers, p)
 	d.stepSwarm(ctx, swarm.PeerDown{Peer: p})
 	d.step(ctx, swap.Tell{Peer: p, Entries: bp.withdrawn()})
-	d.step(ctx, swap.Received{Peer: p, Entries: bp.ordered()})
 }
 
 // tellBitswapPeer translates frames and hands them to swap's outbox, which delivers them. For the
 // swarm machine they are then sent.
 func (d *driver) tellBitswapPeer(ctx context.Context, bp *bitswapPeer, frames []frame.Frame) {
-	var refused []swap.Entry
-	for _, f := range frames {
-		refused = append(refused, bp.refused(f)...)
-	}
-	if len(refused) > 0 {
-		d.step(ctx, swap.Received{Peer: bp.id, Entries: refused})
-	}
 	entries, haves, answers := bp.say(frames, d.swarm)
 	d.step(ctx, swap.Tell{Peer: bp.id, Entries: entries, Haves: haves})
 	d.later(func() {

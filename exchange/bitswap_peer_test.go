@@ -41,11 +41,6 @@ func (x *oneDAG) Number(_ swarm.Key, leaf cid.Cid) (int, bool) {
 	i := slices.Index(x.leaves, leaf)
 	return i, i >= 0
 }
-func (x *oneDAG) Shared(leaf cid.Cid) (swarm.Key, int, bool) {
-	key := swarm.Key{Root: x.root}
-	i, ok := x.Number(key, leaf)
-	return key, i, ok
-}
 
 // TestBitswapPeerIsAsked: what is said to a bitswap peer in frames is said in bitswap, and its answers are
 // frames.
@@ -148,66 +143,6 @@ func TestBitswapPeerQuestions(t *testing.T) {
 				}
 			}
 		}
-	}
-}
-
-// TestBitswapPeerAsks: what a bitswap peer wants of a DAG that is shared is requested of the swarm, once,
-// and that it takes a want back says that it has the leaf.
-func TestBitswapPeerAsks(t *testing.T) {
-	x := newDAG(t, 10, false)
-	other := newDAG(t, 11, false).root
-	bp := newBitswapPeer("g", 1)
-	wants := []swap.Entry{{Cid: x.leaves[3]}, {Cid: x.leaves[4], Have: true}, {Cid: other}, {Cid: x.leaves[5]}}
-	rest, frames := bp.ask(wants, false, x)
-	if len(rest) != 2 || len(frames) != 3 {
-		t.Fatalf("wants are frames %v, and %v is left", frames, rest)
-	}
-	open, _ := frames[0].(frame.Open)
-	if r, ok := frames[2].(frame.Request); !ok || open.Root != x.root || r.Channel != open.Channel || r.Ranges[0].First != 5 {
-		t.Errorf("wants are frames %v", frames)
-	}
-	_, frames = bp.ask([]swap.Entry{{Cid: x.leaves[3], Cancel: true}}, false, x)
-	if len(frames) != 2 || frames[0].(frame.Got).Ranges[0].First != 3 || frames[1].(frame.Cancel).Ranges[0].First != 3 {
-		t.Errorf("a cancel is %v", frames)
-	}
-	if entries := bp.refused(frame.Miss{Channel: open.Channel, Reason: frame.MissGone, Ranges: []frame.Range{{First: 3, Count: 3}}}); len(entries) != 1 || entries[0].Cid != x.leaves[5] {
-		t.Errorf("a Miss leaves %v to swap", entries)
-	}
-	bp.ask(wants[:1], false, x)
-	if _, frames = bp.ask(wants[3:], true, x); len(frames) != 2 || frames[0].(frame.Cancel).Ranges[0].First != 3 {
-		t.Errorf("a full wantlist without leaf 3 is %v", frames)
-	}
-	if entries := bp.refused(frame.End{Channel: open.Channel}); len(entries) != 1 || bp.wants != 0 || len(bp.orders) != 0 {
-		t.Errorf("an End leaves %v to swap, and %d wants", entries, bp.wants)
-	}
-	for i := range ordersMax + 10 {
-		bp.wants = max(bp.wants, i)
-	}
-	if rest, _ = bp.ask(wants[:1], false, x); len(rest) != 1 {
-		t.Error("more wants are kept than may be")
-	}
-}
-
-// TestBitswapPeerOwesNothing: what was sent to a bitswap peer is not given to swap when its channel ends:
-// not all say that they have got it.
-func TestBitswapPeerOwesNothing(t *testing.T) {
-	x := newDAG(t, 10, false)
-	bp := newBitswapPeer("g", 1)
-	_, frames := bp.ask([]swap.Entry{{Cid: x.leaves[3]}, {Cid: x.leaves[4]}, {Cid: x.leaves[5]}}, false, x)
-	open, _ := frames[0].(frame.Open)
-	bp.given(open.Channel, []int{3})
-	bp.given(open.Channel+1, []int{4})
-	if list := bp.ordered(); len(list) != 2 || list[0].Cid != x.leaves[4] || list[1].Cid != x.leaves[5] {
-		t.Errorf("after leaf 3 was sent %v is still to be", list)
-	}
-	_, frames = bp.ask([]swap.Entry{{Cid: x.leaves[3], Cancel: true}}, false, x)
-	if len(frames) != 1 || frames[0].(frame.Got).Ranges[0].First != 3 {
-		t.Errorf("a cancel of what was sent is %v, want that it has arrived", frames)
-	}
-	gone := &oneDAG{} // the DAG is forgotten, and the bitswap peer not told yet
-	bp.ask([]swap.Entry{{Cid: x.leaves[4], Cancel: true}}, false, gone)
-	if entries := bp.refused(frame.End{Channel: open.Channel}); len(entries) != 1 || entries[0].Cid != x.leaves[5] {
-		t.Errorf("an End leaves %v to swap, want what was not cancelled", entries)
 	}
 }
 

@@ -29,9 +29,7 @@ func (d *driver) stepSwarm(ctx context.Context, e swarm.Event) int64 {
 				x.spawn(func() { x.serveNodes(ctx, m, a) })
 			}
 		case swarm.Serve:
-			if r, g := x.remotes[a.Peer], d.bitswapPeers[a.Peer]; r != nil && g != nil {
-				x.spawn(func() { x.serveBitswapPeer(ctx, r, g, a) })
-			} else if m := x.members[a.Peer]; m != nil {
+			if m := x.members[a.Peer]; m != nil {
 				x.spawn(func() { x.serveLeaves(ctx, m, a) })
 			}
 		case swarm.Deliver:

@@ -14,6 +14,7 @@ import (
 	"github.com/p2pnode/p2pnode/block"
 	"github.com/p2pnode/p2pnode/exchange/flow"
 	"github.com/p2pnode/p2pnode/exchange/frame"
+	"github.com/p2pnode/p2pnode/exchange/internal/upload"
 	"github.com/p2pnode/p2pnode/exchange/swap"
 	"github.com/p2pnode/p2pnode/exchange/swarm"
 	"github.com/p2pnode/p2pnode/exchange/wire"
@@ -54,13 +55,6 @@ type (
 	}
 	// broken is the end of the stream of ours.
 	broken struct{ member *member }
-	// given ends a Serve to a bitswap peer, of those leaves that were there.
-	given struct {
-		bitswapPeer *bitswapPeer
-		channel     uint32
-		leaves      []int
-		event       swarm.Served
-	}
 	// walked are nodes of a DAG; size bytes of unsaved are held for them.
 	walked struct {
 		event swarm.Walked
@@ -90,12 +84,11 @@ type driver struct {
 
 func newDriver(x *Exchange) *driver {
 	pace, appetite := new(flow.Pace), new(flow.Appetite)
+	uploads := upload.New(upload.Options{Pace: pace, WritingSizeMax: x.o.ServingSizeMax})
 	return &driver{
-		x: x,
-		machine: swap.New(swap.Options{Seed: rand.Uint64(), Search: x.o.Finder != nil,
-			ServingSizeMax: x.o.ServingSizeMax, Pace: pace, Appetite: appetite}),
-		swarm: swarm.New(swarm.Options{Seed: rand.Uint64(),
-			ServingSizeMax: x.o.ServingSizeMax, Pace: pace, Appetite: appetite}),
+		x:            x,
+		machine:      swap.New(swap.Options{Seed: rand.Uint64(), Search: x.o.Finder != nil, Uploads: uploads, Appetite: appetite}),
+		swarm:        swarm.New(swarm.Options{Seed: rand.Uint64(), Uploads: uploads, Appetite: appetite}),
 		pace:         pace,
 		appetite:     appetite,
 		finds:        make(map[cid.Cid]context.CancelFunc),
@@ -125,8 +118,8 @@ func (d *driver) handle(ctx context.Context, in any) {
 		d.x.asks.hear(in.event)
 		d.named(ctx, in.event)
 		rest, kept := d.heardBitswapPeer(ctx, in.event)
-		rest = d.askedByBitswapPeer(ctx, rest)
 		d.x.unsaved.Release(in.size - kept - d.step(ctx, rest))
+		d.confirm(ctx, in.event)
 	case swap.Receiving:
 		d.step(ctx, in)
 		if d.bitswapPeers[in.Peer] != nil {
@@ -183,9 +176,6 @@ func (d *driver) handleSwarm(ctx context.Context, in any) {
 		}
 	case offering:
 		d.offer(ctx, in)
-	case given:
-		in.bitswapPeer.given(in.channel, in.leaves)
-		d.stepSwarm(ctx, in.event)
 	case walked:
 		var kept int64
 		for _, b := range in.nodes {

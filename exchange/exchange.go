@@ -9,8 +9,8 @@
 //
 // A block of a DAG that is fetched whole is the swarm's, unless no peer of the swarm has
 // it: then it is asked for by name. What came one way is asked for no more the other way.
-// Peers that speak bitswap alone take part in swarms too: bitswap_peer.go and bitswap_serve.go
-// translate between the swarm machine's frames and bitswap.
+// Peers that speak bitswap alone take part in swarms too: bitswap_peer.go translates the
+// swarm machine's requests. One scheduler, exchange/internal/upload, serves both protocols.
 //
 // One goroutine (Run's) owns the machines and never waits for anything but the
 // next event: reading, hashing, storing, writing, dialing and searching each

@@ -66,9 +66,8 @@ const (
 	progressEvery = 20 * time.Millisecond // least time between two reports of a long message that comes in
 	// pieceSize is how much of a message that goes out is written at a time: with its
 	// header of 12 bytes the most that yamux sends as one, which is just four records of
-	// TLS. servingEvery is the least time between two reports of it.
-	pieceSize    = 64<<10 - 12
-	servingEvery = 250 * time.Millisecond
+	// TLS.
+	pieceSize = 64<<10 - 12
 
 	// paceSize is how much of a message moves at a time while there is a limit, and
 	// paceBurst for how long what was not used of the limit may be made up for.

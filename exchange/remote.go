@@ -2,7 +2,6 @@ package exchange
 
 import (
 	"context"
-	"time"
 
 	"github.com/libp2p/go-libp2p/core/peer"
 
@@ -99,7 +98,7 @@ func (x *Exchange) serve(ctx context.Context, r *remote, a swap.Serve) {
 	}
 	x.gave(a.Peer, len(m.Payloads))
 	if len(m.Payloads) > 0 {
-		if err := x.writeBlocks(ctx, r, m, e.Size, a.Seq); err != nil {
+		if err := x.writeBlocks(ctx, r.id, r.data, e.Size, func(s *stream) error { return s.messages.Write(m) }); err != nil {
 			x.log.Debug("send blocks", "peer", a.Peer, "err", err)
 			e.Failed = true
 		}
@@ -107,20 +106,10 @@ func (x *Exchange) serve(ctx context.Context, r *remote, a swap.Serve) {
 	x.post(ctx, e)
 }
 
-func (x *Exchange) writeBlocks(ctx context.Context, r *remote, m *wire.Message, size int, seq uint64) error {
-	l, err := r.data.take(ctx)
-	if err != nil {
-		return err
+// confirm cancels the last block of a message, as boxo cancels all. Bitswap has no other way to
+// tell the sender that its uplink is free for the next peer.
+func (d *driver) confirm(ctx context.Context, e swap.Received) {
+	if n := len(e.Blocks); n > 0 {
+		d.step(ctx, swap.Tell{Peer: e.Peer, Entries: []swap.Entry{{Cid: e.Blocks[n-1].Cid(), Cancel: true}}})
 	}
-	defer r.data.giveBack(l)
-	told, gone := time.Now(), 0
-	l.moved = func(size int) {
-		gone += size
-		if now := time.Now(); now.Sub(told) >= servingEvery {
-			x.post(ctx, swap.Serving{Peer: r.id, Seq: seq, Size: gone})
-			told, gone = now, 0
-		}
-	}
-	_, err = x.write(ctx, r.id, l, size, func(s *stream) error { return s.messages.Write(m) })
-	return err
 }

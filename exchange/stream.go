@@ -87,8 +87,7 @@ type outStream struct {
 	ordered bool
 	turn    chan struct{} // holds a token while nobody writes
 
-	moved func(size int) // called after each piece that was written, and with 0 while it waits for the pacer; may be nil
-	pacer *pacer         // nil if what is written is never limited
+	pacer *pacer // nil if what is written is never limited
 
 	mu     sync.Mutex // guards the following fields
 	open   *stream
@@ -98,7 +97,6 @@ type outStream struct {
 // stream writes messages of bitswap, or frames, as its protocol is.
 type stream struct {
 	network.Stream
-	l        *outStream
 	messages *wire.Writer
 	frames   *frame.Writer
 
@@ -115,23 +113,18 @@ func (s *stream) Reset() error {
 	return s.Stream.Reset()
 }
 
-// Write writes in pieces, so that it is seen whether a long message goes on.
+// Write writes in pieces, each of which may have to wait for the pacer.
 func (s *stream) Write(p []byte) (n int, err error) {
-	moved := s.l.moved
-	if moved == nil {
-		moved = func(int) {}
-	}
 	for n < len(p) && err == nil {
 		piece := p[n:min(len(p), n+pieceSize)]
 		if s.pacer != nil && s.pacer.get() > 0 {
 			piece = piece[:min(len(piece), paceSize)]
 			// The time that passes is not the peer's.
-			s.expect(s.due.Add(s.pacer.pass(len(piece), s.gone, func() { moved(0) })))
+			s.expect(s.due.Add(s.pacer.pass(len(piece), s.gone, func() {})))
 		}
 		var m int
 		m, err = s.Stream.Write(piece)
 		n += m
-		moved(m)
 	}
 	return n, err
 }
@@ -163,7 +156,7 @@ func (l *outStream) current() *stream {
 	return l.open
 }
 
-// replace makes s the stream of the stream.
+// replace resets the open stream, and uses s from now on.
 func (l *outStream) replace(s *stream) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -213,6 +206,17 @@ func (x *Exchange) write(ctx context.Context, p peer.ID, l *outStream, size int,
 	return broken, nil
 }
 
+// writeBlocks is write on a free stream of the pool.
+func (x *Exchange) writeBlocks(ctx context.Context, p peer.ID, pool *streamPool, size int, put func(*stream) error) error {
+	l, err := pool.take(ctx)
+	if err != nil {
+		return err
+	}
+	defer pool.giveBack(l)
+	_, err = x.write(ctx, p, l, size, put)
+	return err
+}
+
 func (x *Exchange) openStream(ctx context.Context, p peer.ID, l *outStream) (*stream, error) {
 	ctx, cancel := context.WithTimeout(network.WithNoDial(ctx, "exchange"), openTime)
 	defer cancel()
@@ -220,7 +224,7 @@ func (x *Exchange) openStream(ctx context.Context, p peer.ID, l *outStream) (*st
 	if err != nil {
 		return nil, err
 	}
-	out := &stream{Stream: s, l: l, gone: make(chan struct{})}
+	out := &stream{Stream: s, gone: make(chan struct{})}
 	if l.pacer != nil && !near(s.Conn().RemoteMultiaddr()) {
 		out.pacer = l.pacer
 	}

@@ -149,12 +149,7 @@ func (x *Exchange) serveLeaves(ctx context.Context, m *member, a swarm.Serve) {
 		frames = append(frames, frame.Block{Channel: a.Channel, Number: a.Numbers[i], Data: data})
 	}
 	if len(frames) > 0 {
-		l, err := m.data.take(ctx)
-		if err == nil {
-			_, err = x.write(ctx, m.id, l, e.Size, func(s *stream) error { return s.frames.Write(frames...) })
-			m.data.giveBack(l)
-		}
-		if err != nil {
+		if err := x.writeBlocks(ctx, m.id, m.data, e.Size, func(s *stream) error { return s.frames.Write(frames...) }); err != nil {
 			x.log.Debug("send leaves", "peer", a.Peer, "err", err)
 			e.Failed = true
 		}

@@ -175,3 +175,5 @@ func numbers(list []frame.Range) iter.Seq[int] {
 		}
 	}
 }
+
+func one(i int) []frame.Range { return []frame.Range{{First: i, Count: 1}} }

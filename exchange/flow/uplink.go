@@ -32,6 +32,12 @@ const (
 	// while it rises by itself, a trial would be taken for the cause.
 	steadyShare = 1.05
 	steadyMin   = 5
+	// A trial of a greater depth lasts from trialMin to trialMax, and must raise the rate by
+	// trialGain. After one that does not, there is none for trialPause.
+	trialMin   = 250 * time.Millisecond
+	trialMax   = 5 * time.Second
+	trialGain  = 1.2
+	trialPause = 10 * time.Second
 )
 
 // Uplink decides when the next reply may begin, so that the link is never idle and, if it

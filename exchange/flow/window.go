@@ -1,8 +1,7 @@
 // Package flow is an inner part of the exchange, with no promise of a stable API.
 //
-// It decides how much may be under way: Window, of what is asked of a peer, and
-// of what is sent to all, Slots, by what the streams take, and Uplink, by what arrives. If
-// the user has set limits, Pace and Appetite do so for what is sent, and what is asked for.
+// It decides how much may be in flight: Window for what is asked of one peer, and Uplink for what
+// is sent to all. Pace and Appetite keep the user's upload and download limits.
 //
 // It moves nothing and knows no peer: it is told the time and what was measured, and says
 // how much.

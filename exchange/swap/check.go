@@ -13,7 +13,7 @@ func (m *Machine) Invariants() error {
 			return fmt.Errorf("want %s: %w", w.cid, err)
 		}
 	}
-	sending, owing, slots := 0, 0, 0
+	owing := 0
 	for _, r := range m.order {
 		if err := m.checkRemote(r); err != nil {
 			return fmt.Errorf("peer %s: %w", r.id, err)
@@ -22,25 +22,17 @@ func (m *Machine) Invariants() error {
 			return fmt.Errorf("ledger of %s: %w", r.id, err)
 		}
 		owing += len(r.ledger.wants)
-		for _, p := range r.ledger.replies {
-			sending += p.size
-		}
-		slots += r.ledger.slots()
 	}
-	for _, list := range m.server.owing {
+	for _, list := range m.owing {
 		owing -= len(list)
 	}
 	switch {
 	case owing != 0:
 		return fmt.Errorf("5: the index of what is owed is off by %d", owing)
-	case sending != m.server.tiers[fast].sending+m.server.tiers[slow].sending:
-		return fmt.Errorf("7: %d bytes are being sent, not what is accounted for", sending)
-	case slots != m.server.slots.Busy():
-		return fmt.Errorf("7: %d slots are taken, %d are accounted for", slots, m.server.slots.Busy())
 	case len(m.order) != len(m.peers):
 		return fmt.Errorf("7: %d peers are in order, %d are known", len(m.order), len(m.peers))
 	}
-	return nil
+	return m.uploads.Check()
 }
 
 func (m *Machine) checkWant(w *want) error {
@@ -109,7 +101,7 @@ func (m *Machine) checkRemote(r *remote) error {
 }
 
 func (m *Machine) checkLedger(l *ledger) error {
-	size, queued := 0, 0
+	queued := 0
 	for _, o := range l.wants {
 		switch o.state {
 		case owedGone:
@@ -119,16 +111,16 @@ func (m *Machine) checkLedger(l *ledger) error {
 				return fmt.Errorf("5: a want waits for a look that nobody takes")
 			}
 		case owedQueued:
-			size += o.size
+			if m.catalog.names[o.number] != o.cid {
+				return fmt.Errorf("5: a queued want has lost its number")
+			}
 			queued++
 		}
 	}
 	switch {
-	case size != l.size:
-		return fmt.Errorf("5: %d bytes are queued, %d are accounted for", size, l.size)
-	case queued > 0 && !l.active && l.ready():
-		return fmt.Errorf("5: its blocks are queued and it is not in line")
-	case len(l.wants) > owedMax || len(l.queue) > 2*owedMax || len(l.look) > 2*owedMax || len(l.told) > 2*owedMax:
+	case queued != l.queue.Len():
+		return fmt.Errorf("5: %d wants are queued, the scheduler knows of %d", queued, l.queue.Len())
+	case len(l.wants) > owedMax || len(l.look) > 2*owedMax || len(l.told) > 2*owedMax:
 		return fmt.Errorf("7: more is kept for it than may be")
 	}
 	return nil

@@ -69,13 +69,6 @@ type (
 		Peer           peer.ID
 		Failed, Broken bool
 	}
-	// Serving means that some more of a Serve has been written, and not all. It comes
-	// each half second at least, as long as that is so.
-	Serving struct {
-		Peer peer.ID
-		Seq  uint64
-		Size int // bytes
-	}
 	// Served ends a Serve. Missing are blocks that turned out not to be there.
 	Served struct {
 		Peer    peer.ID
@@ -148,7 +141,6 @@ func (PeerDown) event()     {}
 func (Received) event()     {}
 func (Receiving) event()    {}
 func (Sent) event()         {}
-func (Serving) event()      {}
 func (Served) event()       {}
 func (Begin) event()        {}
 func (Want) event()         {}

@@ -2,12 +2,9 @@ package swap
 
 import (
 	"slices"
-	"time"
 
 	"github.com/ipfs/go-cid"
 
-	"github.com/p2pnode/p2pnode/exchange/alarm"
-	"github.com/p2pnode/p2pnode/exchange/flow"
 	"github.com/p2pnode/p2pnode/exchange/internal/upload"
 )
 
@@ -23,43 +20,17 @@ const (
 	inlineMax = 1 << 10
 )
 
-// server is the other half of the machine: what peers want of us.
-type server struct {
-	owing  map[cid.Cid][]*owed // by CID, oldest first
-	tiers  [2]tier             // of peers with blocks to send: fast ones, slow ones
-	seq    uint64
-	slots  flow.Slots
-	paced  alarm.Alarm // when the pace lets another reply begin
-	copies copies
-}
-
-// tier is a queue of peers, and what is being sent to those that were in it.
-type tier struct {
-	active  []*remote // whose turn is next first
-	sending int       // bytes of replies under way
-}
-
-// Tiers of the server. Slow peers have one of their own, so that those who ask
-// for much and read little do not keep the others waiting.
-const (
-	fast = 0
-	slow = 1
-)
-
 // ledger is what one peer wants of us, and has got.
 type ledger struct {
 	wants    map[cid.Cid]*owed
 	told     []*owed // answered DONT_HAVE, oldest first; some may be gone
 	look     []*owed // to be looked up
 	looking  bool
-	queue    []*owed // found, to be sent, oldest first; some may be gone
-	size     int     // bytes in queue
-	active   bool
-	deficit  int // bytes it may send in this round
-	replies  []*reply
-	pipeline upload.Pipeline
-	tier     int   // which it stands in: slow if its last reply took long to write
-	sent     int64 // bytes
+	up       *upload.Peer
+	queue    *upload.Queue // found, and to be sent
+	writes   []write
+	receipts []receipt // oldest first
+	sent     int64     // bytes
 }
 
 // owed is one want of a peer.
@@ -69,7 +40,7 @@ type owed struct {
 	have     bool // wants to know, not to have
 	sendDont bool
 	state    owedState
-	size     int // bytes, once known
+	number   int // in the catalog, while it is queued
 }
 
 type owedState uint8
@@ -87,21 +58,6 @@ type presence struct {
 	have bool
 }
 
-// reply is a Serve under way.
-type reply struct {
-	seq   uint64
-	begun time.Time
-	moved time.Time // when some of it was last known to have been written
-	tier  int       // that it is accounted to
-	slot  bool      // it has one
-	old   alarm.Alarm
-	size  int
-	left  int // bytes of it that are known to have been written
-	sent  []*owed
-}
-
-func newLedger() ledger { return ledger{wants: make(map[cid.Cid]*owed)} }
-
 // wanted takes a wantlist.
 func (m *Machine) wanted(r *remote, e Received) {
 	if e.Full {
@@ -111,6 +67,7 @@ func (m *Machine) wanted(r *remote, e Received) {
 		o := r.ledger.wants[entry.Cid]
 		switch {
 		case entry.Cancel:
+			m.confirm(r, entry.Cid)
 			if o != nil {
 				m.settle(o)
 			}
@@ -163,23 +120,23 @@ func (m *Machine) owe(r *remote, e Entry) *owed {
 	}
 	o := &owed{cid: e.Cid, to: r, have: e.Have, sendDont: e.SendDontHave}
 	l.wants[e.Cid] = o
-	m.server.owing[e.Cid] = append(m.server.owing[e.Cid], o)
+	m.owing[e.Cid] = append(m.owing[e.Cid], o)
 	return o
 }
 
 // settle forgets a want that was answered or cancelled.
 func (m *Machine) settle(o *owed) {
 	l := &o.to.ledger
-	if o.state == owedQueued {
-		l.size -= o.size
+	if o.state == owedQueued && l.queue.Has(o.number) {
+		l.queue.Remove(func(i int) bool { return i == o.number })
 	}
 	o.state = owedGone
 	delete(l.wants, o.cid)
-	rest := slices.DeleteFunc(m.server.owing[o.cid], func(x *owed) bool { return x == o })
+	rest := slices.DeleteFunc(m.owing[o.cid], func(x *owed) bool { return x == o })
 	if len(rest) == 0 {
-		delete(m.server.owing, o.cid)
+		delete(m.owing, o.cid)
 	} else {
-		m.server.owing[o.cid] = rest
+		m.owing[o.cid] = rest
 	}
 }
 
@@ -236,10 +193,8 @@ func (m *Machine) grant(o *owed, size int) {
 		m.answer(r, o.cid, true)
 		m.settle(o)
 	case size >= 0:
-		o.state, o.size = owedQueued, size
-		r.ledger.queue = push(r.ledger.queue, o)
-		r.ledger.size += size
-		m.activate(r)
+		o.state, o.number = owedQueued, m.number(o.cid, size)
+		r.ledger.queue.Add(o.number)
 	case o.sendDont:
 		o.state = owedTold
 		r.ledger.told = push(r.ledger.told, o)
@@ -263,7 +218,7 @@ func push(list []*owed, o *owed) []*owed {
 // told, not sent.
 func (m *Machine) held(blocks []Sized) {
 	for _, b := range blocks {
-		for _, o := range slices.Clone(m.server.owing[b.Cid]) {
+		for _, o := range slices.Clone(m.owing[b.Cid]) {
 			switch o.state {
 			case owedKept, owedLooking:
 				m.grant(o, b.Size)
@@ -277,15 +232,10 @@ func (m *Machine) held(blocks []Sized) {
 
 // forgetLedger frees what was kept for a peer.
 func (m *Machine) forgetLedger(r *remote) {
+	r.ledger.queue.RemoveAll()
 	for _, o := range r.ledger.wants {
 		m.settle(o)
 	}
-	for _, p := range r.ledger.replies {
-		m.finish(p)
-	}
-	for i := range m.server.tiers {
-		l := &m.server.tiers[i]
-		l.active = slices.DeleteFunc(l.active, func(o *remote) bool { return o == r })
-	}
+	m.uploads.Remove(r.ledger.up)
 	r.ledger = ledger{}
 }

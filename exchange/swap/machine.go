@@ -25,7 +25,8 @@
 //	   ├──→ Kept ─↑         ↑       Kept and Told wait for the store to get the block
 //	   └──→ Told ───────────┘
 //
-// The states of a peer that we ask are in exchange/internal/source.
+// The states of a peer that we ask are in exchange/internal/source, and those of a peer that we
+// serve in exchange/internal/upload.
 //
 // Invariants (see Machine.Invariants):
 //  1. A want is assigned to at most one peer.
@@ -38,8 +39,7 @@
 //  7. What is kept for a peer is bounded, and freed when it disconnects.
 //
 // Sources: the bitswap specification; anacrolix/torrent (rate-based windows,
-// stealing instead of endgame); Shreedhar and Varghese, "Efficient Fair Queuing
-// using Deficit Round Robin" (SIGCOMM 1995).
+// stealing instead of endgame).
 package swap
 
 import (
@@ -51,6 +51,7 @@ import (
 
 	"github.com/p2pnode/p2pnode/exchange/alarm"
 	"github.com/p2pnode/p2pnode/exchange/flow"
+	"github.com/p2pnode/p2pnode/exchange/internal/upload"
 )
 
 // Options tunes a Machine. The zero value works.
@@ -61,13 +62,9 @@ type Options struct {
 	// Search says that Find may lead somewhere. Without it, only connected
 	// peers are asked.
 	Search bool
-	// ServingSizeMax is how many bytes of replies may be under way at a time,
-	// half of them to slow peers. Default 64 MiB.
-	ServingSizeMax int
-	// Pace spaces what is sent to peers that are not near. Machines that share it keep to
-	// one limit together. Default: no limit.
-	Pace *flow.Pace
-	// Appetite bounds what is asked of such peers. Default: no limit.
+	// Uploads schedules the uplink, which both machines share. Default: a scheduler of its own.
+	Uploads *upload.Scheduler
+	// Appetite bounds what is asked of peers that are not near. Default: no limit.
 	Appetite *flow.Appetite
 }
 
@@ -106,17 +103,19 @@ type Machine struct {
 	late       recent
 	alarms     alarm.Alarms
 	seq        uint64
-	server     server
 	stats      Stats
+
+	// Serving.
+	owing   map[cid.Cid][]*owed // oldest first
+	catalog catalog
+	uploads *upload.Scheduler
+	serves  uint64 // ever
 }
 
 // New returns a machine that knows nobody.
 func New(o Options) *Machine {
-	if o.ServingSizeMax <= 0 {
-		o.ServingSizeMax = 64 << 20
-	}
-	if o.Pace == nil {
-		o.Pace = new(flow.Pace)
+	if o.Uploads == nil {
+		o.Uploads = upload.New(upload.Options{})
 	}
 	if o.Appetite == nil {
 		o.Appetite = new(flow.Appetite)
@@ -129,9 +128,11 @@ func New(o Options) *Machine {
 		sessions: make(map[uint64]*session),
 		dials:    make(map[peer.ID]*dial),
 		lookups:  make(map[cid.Cid]*lookup),
-		server:   server{owing: make(map[cid.Cid][]*owed), slots: flow.NewSlots(), copies: make(copies)},
+		owing:    make(map[cid.Cid][]*owed),
+		catalog:  catalog{numbers: make(map[cid.Cid]int)},
+		uploads:  o.Uploads,
 	}
-	m.server.paced.Fire = func() {} // serve is called after every event
+	m.uploads.Attach(upload.Bitswap, &m.alarms, m.rng)
 	return m
 }
 
@@ -153,6 +154,7 @@ func (m *Machine) Stats() Stats {
 // backwards. The actions are valid until the next Step.
 func (m *Machine) Step(now time.Time, e Event) []Action {
 	m.now = now
+	m.uploads.Advance(now)
 	clear(m.out)
 	m.out = m.out[:0]
 	m.alarms.Ring(now)
@@ -163,7 +165,7 @@ func (m *Machine) Step(now time.Time, e Event) []Action {
 		s.dirty = false
 		m.fill(s)
 	}
-	m.serve()
+	m.uploads.Run(upload.Bitswap)
 	m.flush()
 	return m.out
 }
@@ -180,8 +182,6 @@ func (m *Machine) handle(e Event) {
 		m.receiving(e)
 	case Sent:
 		m.sent(e)
-	case Serving:
-		m.serving(e)
 	case Served:
 		m.served(e)
 	case Begin:

@@ -60,13 +60,14 @@ type record struct {
 
 func (m *Machine) peerUp(e PeerUp) {
 	if r := m.peers[e.Peer]; r != nil {
-		r.src.Near = e.Near
+		r.src.Near, r.ledger.up.Near = e.Near, e.Near
 		r.src.Window.RoundTrip(e.RTT)
 		return
 	}
-	r := &remote{id: e.Peer, caps: e.Caps, record: record{score: e.Score}, asked: make(map[*want]struct{}), ledger: newLedger()}
+	r := &remote{id: e.Peer, caps: e.Caps, record: record{score: e.Score}, asked: make(map[*want]struct{})}
+	r.ledger = m.newLedger(r)
 	r.src = source.Make(policy(), m.o.Appetite)
-	r.src.Near, r.src.Window.RTT = e.Near, e.RTT
+	r.src.Near, r.ledger.up.Near, r.src.Window.RTT = e.Near, e.Near, e.RTT
 	r.src.Timer.Fire = func() { m.checkDeadlines(r) }
 	r.outbox.flushAt.Fire = func() { m.flushSoon(r) }
 	m.peers[e.Peer] = r

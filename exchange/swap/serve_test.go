@@ -7,6 +7,7 @@ import (
 
 	"github.com/libp2p/go-libp2p/core/peer"
 
+	"github.com/p2pnode/p2pnode/exchange/internal/upload"
 	"github.com/p2pnode/p2pnode/exchange/swap"
 )
 
@@ -57,7 +58,7 @@ func TestBounded(t *testing.T) {
 // TestStuckReaders: peers that ask and do not read do not use up what may be
 // sent to others.
 func TestStuckReaders(t *testing.T) {
-	m := swap.New(swap.Options{ServingSizeMax: 8 << 20})
+	m := swap.New(swap.Options{Uploads: upload.New(upload.Options{WritingSizeMax: 8 << 20})})
 	s := newSim(t, 8)
 	big := s.blocks(1, 8)[0]
 	now := s.now
@@ -79,8 +80,8 @@ func TestStuckReaders(t *testing.T) {
 	if ask("honest1") {
 		t.Fatal("the limit does not hold")
 	}
-	for range 30 { // each two seconds the first of the line turn out to be stuck
-		now = now.Add(2 * time.Second)
+	for range 60 { // each second the first in the queue turns out to be stuck
+		now = now.Add(time.Second)
 		for _, a := range m.Step(now, swap.Wake{}) {
 			if a, ok := a.(swap.Serve); ok && a.Peer == "honest1" {
 				return
@@ -126,7 +127,7 @@ func TestCrowd(t *testing.T) {
 	}
 }
 
-// TestPace: what a limit allows is sent to peers in turn; one that is near is not in that turn.
+// TestUploads: upload.New(upload.Options{Pace: what}) a limit allows is sent to peers in turn; one that is near is not in that turn.
 func TestPace(t *testing.T) {
 	s := newSim(t, 9)
 	seed, nigh := s.node(20*ms, 100*mbps, false), s.node(20*ms, 100*mbps, false)

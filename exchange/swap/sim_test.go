@@ -16,6 +16,7 @@ import (
 
 	"github.com/p2pnode/p2pnode/block"
 	"github.com/p2pnode/p2pnode/exchange/flow"
+	"github.com/p2pnode/p2pnode/exchange/internal/upload"
 	"github.com/p2pnode/p2pnode/exchange/swap"
 )
 
@@ -105,7 +106,7 @@ func (s *sim) node(rtt time.Duration, up float64, search bool) *node {
 	n := &node{s: s, id: peer.ID(fmt.Sprintf("peer%03d", len(s.nodes))), rtt: rtt, up: up,
 		has: make(map[cid.Cid]block.Block), got: make(map[cid.Cid]bool), failed: make(map[cid.Cid]swap.Reason),
 		links: make(map[peer.ID]bool), lost: make(map[cid.Cid]int), banned: make(map[peer.ID]bool), faults: make(map[swap.Fault]int)}
-	n.m = swap.New(swap.Options{Seed: s.rng.Uint64(), Search: search, Pace: &n.pace, Appetite: &n.eager})
+	n.m = swap.New(swap.Options{Seed: s.rng.Uint64(), Search: search, Uploads: upload.New(upload.Options{Pace: &n.pace}), Appetite: &n.eager})
 	s.nodes = append(s.nodes, n)
 	s.byID[n.id] = n
 	return n
@@ -222,11 +223,7 @@ func (n *node) do(a swap.Action) {
 			}
 			size += n.has[c].Size()
 		}
-		begin := max(0, n.free.Sub(n.s.now))
 		n.transmit(a.Peer, size, e, func() { n.step(swap.Served{Peer: a.Peer, Seq: a.Seq, Size: size}) })
-		for at := begin + 500*ms; at < n.free.Sub(n.s.now); at += 500 * ms {
-			n.s.after(at, func() { n.step(swap.Serving{Peer: a.Peer, Seq: a.Seq, Size: int(n.up / 2)}) })
-		}
 	case swap.Deliver:
 		c := a.Block.Cid()
 		if n.got[c] {

@@ -30,7 +30,7 @@ func (m *Machine) Table() []PeerStats {
 		t[i] = PeerStats{
 			Peer: r.id, BlocksIn: r.src.Blocks(), BytesOut: r.ledger.sent,
 			Rate: r.src.Window.Rate, RTT: r.src.Window.RTT, Window: r.src.Window.Size, Asked: r.src.Pending,
-			Wants: len(r.ledger.wants), Queued: r.ledger.size,
+			Wants: len(r.ledger.wants), Queued: r.ledger.up.Queued(),
 			Credit: r.record.credit, Stalled: r.src.IsStalled(), BlockOnly: r.caps.BlocksOnly,
 		}
 	}

@@ -119,28 +119,6 @@ func TestBitswapPeerAlone(t *testing.T) {
 	}
 }
 
-// TestBitswapPeerIsServed: a bitswap peer's requests for leaves of a DAG that is shared are answered, though
-// no peer is let in.
-func TestBitswapPeerIsServed(t *testing.T) {
-	s := newSim(t, 1, 8, 1000)
-	n, other, g := s.node(50*ms, 10*mbit).fillUp(), s.node(50*ms, 10*mbit), s.node(50*ms, 10*mbit)
-	g.bitswapPeer = true
-	s.connect(n, other)
-	if _, _, ok := n.m.Shared(s.leaves[3].Cid()); ok {
-		t.Error("shared before anybody has asked")
-	}
-	other.step(swarm.Fetch{ID: 1, Root: s.root})
-	s.run(time.Minute, func() bool { return !other.done.IsZero() })
-	if key, i, ok := n.m.Shared(s.leaves[3].Cid()); ok && (!key.Root.Equals(s.root) || i != 3) {
-		t.Errorf("leaf 3 is %d of %v", i, key.Root)
-	}
-	s.connect(n, g)
-	g.step(swarm.Fetch{ID: 1, Root: s.root})
-	if !s.run(time.Minute, func() bool { return !g.done.IsZero() }) {
-		t.Errorf("the bitswap peer has %d leaves", g.got)
-	}
-}
-
 // opened is the channel of the last Open.
 func opened(sent []frame.Frame) (channel uint32) {
 	for _, f := range sent {

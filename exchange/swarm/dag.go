@@ -182,21 +182,6 @@ func (m *Machine) Number(key Key, leaf cid.Cid) (int, bool) {
 	return 0, false
 }
 
-// Shared finds a stored leaf in a DAG that is being exchanged with swarm peers.
-func (m *Machine) Shared(leaf cid.Cid) (key Key, number int, ok bool) {
-	var best *dag
-	for _, d := range m.dags {
-		i, is := d.number[leaf]
-		if is && d.state == dagKnown && d.have.has(i) && (best == nil || d.seq < best.seq) && d.isShared() {
-			best, number = d, i
-		}
-	}
-	if best == nil {
-		return Key{}, 0, false
-	}
-	return best.key, number, true
-}
-
 // Needs reports whether a leaf is still to be fetched.
 func (m *Machine) Needs(key Key, leaf int) bool {
 	d := m.dags[key]
@@ -251,9 +236,6 @@ func (m *Machine) announce(d *dag, list []frame.Range) {
 		case l.theirs.state == channelOpen:
 			m.send(l.r, frame.Have{Channel: l.theirs.number, Ranges: list})
 			l.r.up.RenewInvites()
-			if l.r.bitswap && l.mine.state == channelOpen {
-				m.send(l.r, frame.Got{Channel: l.mine.number, Ranges: list}) // it is asked whether it has them
-			}
 		case l.mine.state == channelOpen:
 			m.send(l.r, frame.Got{Channel: l.mine.number, Ranges: list})
 		}

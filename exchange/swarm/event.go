@@ -49,8 +49,8 @@ type (
 		Peer peer.ID
 		RTT  time.Duration // 0 if unknown
 		Near bool          // what is exchanged with it is not limited
-		// Bitswap means that it speaks only bitswap, and the driver translates. It exchanges
-		// leaves, but no nodes.
+		// Bitswap means that it speaks only bitswap, and the driver translates. It is asked
+		// for leaves, but not for nodes, and swap serves it.
 		Bitswap bool
 	}
 	// PeerDown means that it no longer can. All it owes and is owed is void.

@@ -11,10 +11,11 @@ import (
 
 	"github.com/p2pnode/p2pnode/exchange/flow"
 	"github.com/p2pnode/p2pnode/exchange/frame"
+	"github.com/p2pnode/p2pnode/exchange/internal/upload"
 	"github.com/p2pnode/p2pnode/exchange/swarm"
 )
 
-// TestPace: what a limit allows is sent to peers in turn, so that each can pass on what it
+// TestUploads: upload.New(upload.Options{Pace: what}) a limit allows is sent to peers in turn, so that each can pass on what it
 // has; a peer that is near is not in that turn.
 func TestPace(t *testing.T) {
 	const limit, size = mbit, 64 << 10
@@ -134,7 +135,7 @@ func TestLimitIsSlow(t *testing.T) {
 // TestSmallAtOnce: however many wait for a large file, and take nothing of it, a small one is
 // sent in answer to the Open.
 func TestSmallAtOnce(t *testing.T) {
-	m, now := swarm.New(swarm.Options{ServingSizeMax: 64 << 20}), time.Unix(0, 0)
+	m, now := swarm.New(swarm.Options{Uploads: upload.New(upload.Options{WritingSizeMax: 64 << 20})}), time.Unix(0, 0)
 	index := func(first, n, size int) (i swarm.Index) {
 		for k := range n {
 			i.Leaves, i.Sizes = append(i.Leaves, cidOf(first+k)), append(i.Sizes, size)

@@ -68,13 +68,9 @@ import (
 type Options struct {
 	// Seed makes all choices among equals.
 	Seed uint64
-	// ServingSizeMax is how many bytes of replies may be under way at a time.
-	// Default 64 MiB.
-	ServingSizeMax int
-	// Pace spaces what is sent to peers that are not near. Machines that share it keep to
-	// one limit together. Default: no limit.
-	Pace *flow.Pace
-	// Appetite bounds what is asked of such peers. Default: no limit.
+	// Uploads schedules the uplink, which both machines share. Default: a scheduler of its own.
+	Uploads *upload.Scheduler
+	// Appetite bounds what is asked of peers that are not near. Default: no limit.
 	Appetite *flow.Appetite
 }
 
@@ -114,11 +110,8 @@ type Machine struct {
 
 // New returns a machine that knows nobody.
 func New(o Options) *Machine {
-	if o.ServingSizeMax <= 0 {
-		o.ServingSizeMax = 64 << 20
-	}
-	if o.Pace == nil {
-		o.Pace = new(flow.Pace)
+	if o.Uploads == nil {
+		o.Uploads = upload.New(upload.Options{})
 	}
 	if o.Appetite == nil {
 		o.Appetite = new(flow.Appetite)
@@ -129,8 +122,9 @@ func New(o Options) *Machine {
 		peers:   make(map[peer.ID]*remote),
 		dags:    make(map[Key]*dag),
 		fetches: make(map[uint64]*dag),
+		uploads: o.Uploads,
 	}
-	m.uploads = upload.New(upload.Options{Alarms: &m.alarms, Rand: m.rng, Pace: o.Pace, WritingSizeMax: o.ServingSizeMax})
+	m.uploads.Attach(upload.Swarm, &m.alarms, m.rng)
 	return m
 }
 
@@ -160,7 +154,7 @@ func (m *Machine) Step(now time.Time, e Event) []Action {
 		d.dirty = false
 		m.fill(d)
 	}
-	m.uploads.Run()
+	m.uploads.Run(upload.Swarm)
 	m.flush()
 	return m.out
 }

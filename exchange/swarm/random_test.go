@@ -12,6 +12,7 @@ import (
 	"github.com/p2pnode/p2pnode/block"
 	"github.com/p2pnode/p2pnode/exchange/flow"
 	"github.com/p2pnode/p2pnode/exchange/frame"
+	"github.com/p2pnode/p2pnode/exchange/internal/upload"
 	"github.com/p2pnode/p2pnode/exchange/swarm"
 )
 
@@ -61,9 +62,10 @@ type chaos struct {
 
 func newChaos(t *testing.T, seed uint64, leaf block.Block) *chaos {
 	c := &chaos{sim: newSim(t, seed, 0, 0), seed: seed, leaf: leaf, dagOf: make(map[uint32]int)}
-	o := swarm.Options{Seed: seed, Pace: new(flow.Pace), Appetite: new(flow.Appetite)}
+	pace := new(flow.Pace)
+	o := swarm.Options{Seed: seed, Uploads: upload.New(upload.Options{Pace: pace}), Appetite: new(flow.Appetite)}
 	if c.oneIn(3) {
-		o.Pace.Set(50 << 10 << c.rng.IntN(5))
+		pace.Set(50 << 10 << c.rng.IntN(5))
 		o.Appetite.Set(200 << 10)
 	}
 	c.m, c.peers = swarm.New(o), 1+c.rng.IntN(14)

@@ -74,9 +74,9 @@ func (m *Machine) Elsewhere(root cid.Cid) (have, of int) {
 		}
 		var has leaves
 		switch l := r.about(d); {
-		case l != nil && !r.bitswap:
+		case l != nil:
 			has = l.has // what was only sent is lost if this side leaves now
-		case l != nil, t.has.count() == len(d.leaves): // bitswap peers confirm nothing, nor does a peer that is done
+		case t.has.count() == len(d.leaves): // a peer that is done confirms nothing more
 			has = t.has
 		}
 		for k, w := range has {

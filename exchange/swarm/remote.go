@@ -82,7 +82,7 @@ func (m *Machine) peerUp(e PeerUp) {
 	r.lastChannel = uint32(m.rng.Int64N(frame.ChannelMax))
 	r.src = source.Make(policy(e.Bitswap), m.o.Appetite)
 	r.src.Timer.Fire = func() { m.checkDeadlines(r) }
-	r.up = m.uploads.Add(requester{m, r}, e.Bitswap)
+	r.up = m.uploads.Add(requester{m, r})
 	r.locate(e)
 	m.peers[e.Peer] = r
 	m.order = append(m.order, r)

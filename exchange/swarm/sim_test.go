@@ -15,6 +15,7 @@ import (
 	"github.com/p2pnode/p2pnode/block"
 	"github.com/p2pnode/p2pnode/exchange/flow"
 	"github.com/p2pnode/p2pnode/exchange/frame"
+	"github.com/p2pnode/p2pnode/exchange/internal/upload"
 	"github.com/p2pnode/p2pnode/exchange/swarm"
 )
 
@@ -132,7 +133,7 @@ func (s *sim) after(d time.Duration, f func()) {
 
 func (s *sim) node(rtt time.Duration, up float64) *node {
 	n := &node{s: s, id: peer.ID(fmt.Sprint("node ", len(s.nodes))), rtt: rtt, up: up, has: make(map[cid.Cid]bool), conns: make(map[*node]*conn)}
-	n.m = swarm.New(swarm.Options{Seed: s.rng.Uint64(), Pace: &n.pace, Appetite: &n.eager})
+	n.m = swarm.New(swarm.Options{Seed: s.rng.Uint64(), Uploads: upload.New(upload.Options{Pace: &n.pace}), Appetite: &n.eager})
 	s.nodes = append(s.nodes, n)
 	return n
 }

@@ -4,7 +4,7 @@ import "fmt"
 
 // Check returns an error if an invariant of the package is broken. It is slow, and meant for tests.
 func (s *Scheduler) Check() error {
-	writing := 0
+	writing, stuck := 0, 0
 	for _, p := range s.peers {
 		if err := p.check(); err != nil {
 			return err
@@ -15,12 +15,12 @@ func (s *Scheduler) Check() error {
 					r.state, r.writeEnded, r.timeout.IsSet(), len(r.unacked))
 			}
 			if !r.writeEnded {
-				writing += r.size
+				writing, stuck = writing+r.size, stuck+r.stuck
 			}
 		}
 	}
-	if writing != s.writing {
-		return fmt.Errorf("upload 4: %d bytes are unwritten, %d are accounted for", writing, s.writing)
+	if writing != s.writing || stuck != s.stuck {
+		return fmt.Errorf("upload 4: %d bytes are unwritten and %d stuck, %d and %d are accounted for", writing, stuck, s.writing, s.stuck)
 	}
 	return nil
 }

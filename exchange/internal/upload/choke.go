@@ -33,7 +33,7 @@ const (
 // Requested tells the scheduler that a peer has sent requests, accepted or not.
 func (s *Scheduler) Requested() {
 	if !s.rotation.IsSet() {
-		s.o.Alarms.Set(&s.rotation, s.now.Add(rotationPeriod))
+		s.machines[Swarm].Set(&s.rotation, s.now.Add(rotationPeriod))
 	}
 }
 
@@ -47,9 +47,9 @@ func (s *Scheduler) Restocked() {
 // Rotate decides which interested peers are unchoked. It repeats itself while there are any.
 func (s *Scheduler) Rotate() {
 	s.rotatedAt = s.now
-	interested := filter(s.peers, func(p *Peer) bool { return !p.bitswap && p.client.Interested() })
+	interested := filter(s.peers, (*Peer).isInterested)
 	if len(interested) == 0 {
-		s.o.Alarms.Stop(&s.rotation)
+		s.machines[Swarm].Stop(&s.rotation)
 		return
 	}
 	idle := s.isIdle()
@@ -80,7 +80,7 @@ func (s *Scheduler) Rotate() {
 	if idle && len(chosen) < len(interested) {
 		period = idlePeriod
 	}
-	s.o.Alarms.Set(&s.rotation, s.now.Add(period))
+	s.machines[Swarm].Set(&s.rotation, s.now.Add(period))
 }
 
 // elect adds candidates to chosen until it holds count peers: first those that keep their place,
@@ -100,7 +100,7 @@ func (s *Scheduler) elect(candidates []*Peer, chosen map[*Peer]bool, count int) 
 	choose(filter(candidates, s.keepsPlace), count)
 
 	// Break ties at random, or every node would serve the same peers.
-	s.o.Rand.Shuffle(len(candidates), func(i, j int) { candidates[i], candidates[j] = candidates[j], candidates[i] })
+	s.machines[Swarm].rng.Shuffle(len(candidates), func(i, j int) { candidates[i], candidates[j] = candidates[j], candidates[i] })
 	slices.SortStableFunc(candidates, func(a, b *Peer) int { return cmp.Compare(b.income.at(s.now), a.income.at(s.now)) })
 	choose(filter(candidates, func(p *Peer) bool { return p.income.at(s.now) > 0 }), count-optimisticCount)
 

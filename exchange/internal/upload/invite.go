@@ -34,7 +34,7 @@ func (s *Scheduler) invite() {
 	if s.now.Before(s.invitedAt.Add(idleTime)) || s.hasRequests() || s.o.Pace.Limited() {
 		return
 	}
-	if s.uplink.Rate() > 0 && s.uplink.IsFull() || !s.await(&s.inviteDue, s.uplink.Free().Add(-inviteAhead)) {
+	if s.uplink.Rate() > 0 && s.uplink.IsFull() || !s.machines[Swarm].await(&s.inviteDue, s.now, s.uplink.Free().Add(-inviteAhead)) {
 		return
 	}
 	peers := filter(s.peers, s.mayInvite)
@@ -50,12 +50,12 @@ func (s *Scheduler) invite() {
 		p.client.Invite()
 	}
 	s.invitedAt = s.now
-	s.o.Alarms.Set(&s.inviteDue, s.now.Add(idleTime))
+	s.machines[Swarm].Set(&s.inviteDue, s.now.Add(idleTime))
 }
 
 func (s *Scheduler) mayInvite(p *Peer) bool {
-	return !p.bitswap && len(p.replies) == 0 && p.invites.ignored < ignoredMax &&
-		!s.now.Before(p.invites.last.Add(idleTime<<p.invites.ignored)) && p.client.Interested()
+	return len(p.replies) == 0 && p.invites.ignored < ignoredMax &&
+		!s.now.Before(p.invites.last.Add(idleTime<<p.invites.ignored)) && p.isInterested()
 }
 
 // compareInvitees puts peers that give first, then those that were invited or served longest ago.

@@ -8,7 +8,7 @@ import (
 // incomeTime is how long bytes received from a peer count in its favour.
 const incomeTime = 20 * time.Second
 
-// Client is the protocol's side of one peer. The scheduler decides; the client tells the peer.
+// Client is the swarm protocol's side of one peer. The scheduler decides; the client tells the peer.
 type Client interface {
 	// Interested reports whether the peer lacks something that is here.
 	Interested() bool
@@ -36,18 +36,18 @@ const (
 type Peer struct {
 	Near bool // exempt from the upload limit
 
-	client Client
-	// bitswap marks a peer whose protocol cannot choke, invite or redirect, and need not acknowledge.
-	bitswap bool
-	state   PeerState
-	choke   choke
-	invites invites
-	income  income
+	protocol Protocol
+	serve    func() // takes a turn
+	client   Client // nil over bitswap
+	state    PeerState
+	choke    choke
+	invites  invites
+	income   income
 
 	queues    []*Queue
 	queued    int      // bytes in all queues
 	replies   []*Reply // oldest first
-	pipeline  Pipeline
+	pipeline  pipeline
 	lastTurn  time.Time
 	acked     bool // it has acknowledged a reply
 	lostInRow int  // replies
@@ -60,9 +60,18 @@ type choke struct {
 	renewedAt  time.Time // when its current holdTime began
 }
 
-// Add registers a peer. bitswap says that it speaks only bitswap.
-func (s *Scheduler) Add(c Client, bitswap bool) *Peer {
-	p := &Peer{client: c, bitswap: bitswap, state: Served, choke: choke{allowance: AllowStart}}
+// Add registers a peer of the swarm protocol.
+func (s *Scheduler) Add(c Client) *Peer {
+	return s.add(&Peer{protocol: Swarm, serve: c.Serve, client: c})
+}
+
+// AddBitswap registers a bitswap peer. serve takes its turns, as Client.Serve does.
+func (s *Scheduler) AddBitswap(serve func()) *Peer {
+	return s.add(&Peer{protocol: Bitswap, serve: serve})
+}
+
+func (s *Scheduler) add(p *Peer) *Peer {
+	p.state, p.choke.allowance = Served, AllowStart
 	s.peers = append(s.peers, p)
 	return p
 }
@@ -72,7 +81,7 @@ func (s *Scheduler) Remove(p *Peer) {
 	s.peers = slices.DeleteFunc(s.peers, func(o *Peer) bool { return o == p })
 	for _, r := range slices.Clone(p.replies) {
 		if !r.writeEnded {
-			s.writing -= r.size
+			s.becomeWritten(r)
 		}
 		s.finish(r)
 	}
@@ -110,6 +119,8 @@ func (p *Peer) becomeServed(now time.Time) {
 
 func (p *Peer) hasRequests() bool { return p.queued > 0 }
 
+func (p *Peer) isInterested() bool { return p.protocol == Swarm && p.client.Interested() }
+
 func (p *Peer) isActive() bool { return p.queued > 0 || len(p.replies) > 0 }
 
 // writes returns how many replies to the peer are being written.
@@ -125,7 +136,7 @@ func (p *Peer) writes() (n int) {
 // wantsLittle reports whether the peer waits only for small DAGs. A few small leaves of a large
 // DAG do not qualify.
 func (p *Peer) wantsLittle() bool {
-	return p.queued <= smallSize && !slices.ContainsFunc(p.queues, func(q *Queue) bool { return q.Len() > 0 && !q.stock.IsSmall() })
+	return p.queued <= smallSize && !slices.ContainsFunc(p.queues, func(q *Queue) bool { return q.Len() > 0 && !q.isSmall() })
 }
 
 // unshared returns how many leaves the peer was lately the first to get and has not passed on.

@@ -8,7 +8,7 @@ import (
 // unsharedTime is how long a leaf that a peer has not passed on counts against it.
 const unsharedTime = 10 * time.Second
 
-// Queue holds one peer's unanswered requests for leaves of one DAG.
+// Queue holds one peer's unanswered requests for the blocks of one stock.
 type Queue struct {
 	peer   *Peer
 	stock  *Stock
@@ -98,7 +98,7 @@ func (q *Queue) InFlight(match func(leaf int) bool) (leaves []int) {
 func (s *Scheduler) Begin(q *Queue) (r *Reply, elsewhere []int) {
 	p := q.peer
 	if s.isCrowded(p) {
-		if q.stock.unsent > 0 && !p.bitswap {
+		if q.stock.unsent > 0 && p.protocol == Swarm {
 			elsewhere = q.Remove(func(leaf int) bool { return q.stock.leaves[leaf].copies > 0 })
 		}
 		slices.SortStableFunc(q.leaves, q.stock.compareSpread)
@@ -107,14 +107,32 @@ func (s *Scheduler) Begin(q *Queue) (r *Reply, elsewhere []int) {
 		p.becomeServed(s.now)
 		return nil, elsewhere
 	}
-	n, size := q.fit(ReplySize(s.o.Pace, p.Near))
+	sizeMax := Quantum
+	if !p.Near {
+		sizeMax = s.o.Pace.Reply(Quantum)
+	}
+	n, size := q.fit(sizeMax)
 	s.charge(p, size)
-	return s.begin(q, q.take(s.now, n), size), elsewhere
+	small := q.isSmall()
+	r = s.begin(q, q.take(s.now, n), size)
+	if !small && !s.bypassesUplink(p) {
+		r.share = s.uplink.Begin(s.now, size)
+	}
+	return r, elsewhere
+}
+
+// isSmall reports whether the requests are for so little that they need not wait for the uplink.
+// Bitswap does not say what its wants are part of.
+func (q *Queue) isSmall() bool {
+	if q.peer.protocol == Bitswap {
+		return q.peer.queued <= smallSize
+	}
+	return q.stock.IsSmall()
 }
 
 // fit returns the count and size of the leading leaves that fit sizeMax. The first always does.
 func (q *Queue) fit(sizeMax int) (n, size int) {
-	for _, leaf := range q.leaves[:min(q.Len(), ReplyBlocksMax)] {
+	for _, leaf := range q.leaves[:min(q.Len(), replyBlocksMax)] {
 		if n > 0 && size+q.stock.Size(leaf) > sizeMax {
 			break
 		}
@@ -129,7 +147,7 @@ func (q *Queue) take(now time.Time, n int) []int {
 	q.leaves = slices.Delete(q.leaves, 0, n)
 	for _, leaf := range taken {
 		q.release(leaf)
-		if q.stock.leaves[leaf].isUnsent() {
+		if q.stock.leaves[leaf].isUnsent() && q.peer.protocol == Swarm {
 			q.firstCopies[leaf] = now
 			q.firstOrder = append(q.firstOrder, leaf)
 		}

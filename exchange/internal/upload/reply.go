@@ -18,6 +18,13 @@ const (
 	halvingsMax  = 2
 )
 
+// Any reply is lost after replyTimeMin plus what it takes at replyRateMin, in bytes/s. A peer that
+// reads more slowly keeps nobody waiting.
+const (
+	replyTimeMin = 2 * time.Second
+	replyRateMin = 64 << 10
+)
+
 // ReplyState is how far a reply has come.
 type ReplyState uint8
 
@@ -36,6 +43,7 @@ type Reply struct {
 	writeEnded bool // its memory is free again, which Arrived and Lost do not imply
 	begun      time.Time
 	size       int // bytes of leaves
+	stuck      int // the same, if it timed out unwritten
 	unacked    []int
 	share      *flow.Reply // of the uplink; nil if it bypasses that
 	timeout    alarm.Alarm
@@ -53,14 +61,11 @@ func (s *Scheduler) BeginNodes(q *Queue) *Reply { return s.begin(q, nil, 0) }
 func (s *Scheduler) begin(q *Queue, leaves []int, size int) *Reply {
 	p := q.peer
 	r := &Reply{queue: q, state: Writing, begun: s.now, size: size, unacked: leaves}
-	if size > 0 && !s.bypassesUplink(p) && !q.stock.IsSmall() {
-		r.share = s.uplink.Begin(s.now, size)
-	}
 	if !p.Near {
 		s.o.Pace.Begin(s.now, size)
 	}
 	r.timeout.Fire = func() { s.expire(r) }
-	s.o.Alarms.Set(&r.timeout, s.now.Add(s.timeout(p, size)))
+	s.machines[p.protocol].Set(&r.timeout, s.now.Add(s.timeout(p, size)))
 	p.replies = append(p.replies, r)
 	p.becomeServed(s.now)
 	s.writing += size
@@ -70,9 +75,12 @@ func (s *Scheduler) begin(q *Queue, leaves []int, size int) *Reply {
 // timeout returns how long a reply may hold the uplink. Newcomers get less, because many of them
 // may never read what they request.
 func (s *Scheduler) timeout(p *Peer, size int) time.Duration {
-	long := flow.SlotTime(size)
+	long := replyTimeMin + time.Duration(size)*time.Second/replyRateMin
 	if p.acked || s.o.Pace.Limited() {
 		return long
+	}
+	if p.protocol == Bitswap {
+		return 2 * newcomerTime // only the write is awaited
 	}
 	rate := cmp.Or(s.uplink.Rate(), newcomerRate/float64(int(1)<<min(s.lostInRow, halvingsMax)))
 	return min(newcomerTime+time.Duration(2*float64(size)/rate*float64(time.Second)), long)
@@ -80,9 +88,14 @@ func (s *Scheduler) timeout(p *Peer, size int) time.Duration {
 
 func (s *Scheduler) expire(r *Reply) {
 	p := r.queue.peer
-	if p.bitswap && r.writeEnded { // it owes no acknowledgement
+	if p.protocol == Bitswap && r.writeEnded { // it owes no acknowledgement
+		p.acked = false
 		s.finish(r)
 		return
+	}
+	if !r.writeEnded {
+		r.stuck = r.size
+		s.stuck += r.size
 	}
 	p.lostInRow++
 	s.lostInRow++
@@ -93,11 +106,24 @@ func (s *Scheduler) expire(r *Reply) {
 func (s *Scheduler) Written(r *Reply, missing []int, failed bool) {
 	p := r.queue.peer
 	s.becomeWritten(r)
-	p.pipeline.Wrote(s.now.Sub(r.begun) > time.Duration(max(1, r.size/Quantum))*SlowTime)
+	p.pipeline.wrote(s.now.Sub(r.begun) > time.Duration(max(1, r.size/Quantum))*slowTime)
 	r.unacked = slices.DeleteFunc(r.unacked, func(leaf int) bool { return slices.Contains(missing, leaf) })
-	if failed || len(r.unacked) == 0 || p.bitswap && r.state == Lost {
+	switch {
+	case failed || len(r.unacked) == 0:
 		s.finish(r)
+	case p.protocol == Bitswap && (!p.acked || r.share == nil || r.state == Lost):
+		s.assumeArrived(r)
 	}
+}
+
+// assumeArrived takes the end of a write for the reply's arrival. Only a write that had to wait
+// says anything about the uplink's rate: the others went into a buffer.
+func (s *Scheduler) assumeArrived(r *Reply) {
+	if r.share != nil && s.now.Sub(r.begun) <= quickTime {
+		s.uplink.Lost(s.now, r.share)
+		r.share = nil
+	}
+	s.becomeArrived(r, 0)
 }
 
 // Acknowledge settles a queue's replies after its peer has announced leaves. has reports whether
@@ -108,6 +134,7 @@ func (s *Scheduler) Acknowledge(q *Queue, has func(leaf int) bool, rtt time.Dura
 			continue
 		}
 		if r.unacked = slices.DeleteFunc(r.unacked, has); len(r.unacked) == 0 {
+			q.peer.acked = true
 			s.becomeArrived(r, rtt)
 		}
 	}
@@ -116,9 +143,21 @@ func (s *Scheduler) Acknowledge(q *Queue, has func(leaf int) bool, rtt time.Dura
 	}
 }
 
+// Confirm records that a bitswap peer has cancelled the last block of a reply, and so has all of
+// it. Its later replies count against the uplink until it does so again.
+func (s *Scheduler) Confirm(r *Reply, rtt time.Duration) {
+	p := r.queue.peer
+	p.acked = true
+	r.unacked = nil
+	if r.state == Written { // an earlier cancel cannot be a receipt, and none will follow it
+		s.becomeArrived(r, rtt)
+	}
+}
+
 func (s *Scheduler) becomeWritten(r *Reply) {
 	r.writeEnded = true
 	s.writing -= r.size
+	s.stuck -= r.stuck
 	if r.state == Writing {
 		r.state = Written
 	}
@@ -130,8 +169,8 @@ func (s *Scheduler) becomeArrived(r *Reply, rtt time.Duration) {
 	if r.share != nil { // even if it was Lost: that is how a slow uplink gets measured
 		s.uplink.Arrived(s.now, r.share, rtt, s.hasRequests())
 	}
-	p.acked, p.lostInRow, s.lostInRow = true, 0, 0
-	p.pipeline.Delivered(r.size, s.now.Sub(r.begun)-rtt)
+	p.lostInRow, s.lostInRow = 0, 0
+	p.pipeline.delivered(r.size, s.now.Sub(r.begun)-rtt)
 	if r.writeEnded {
 		s.finish(r)
 	}
@@ -150,8 +189,8 @@ func (s *Scheduler) becomeLost(r *Reply) {
 
 // finish forgets a reply.
 func (s *Scheduler) finish(r *Reply) {
-	s.o.Alarms.Stop(&r.timeout)
-	s.becomeLost(r)
 	p := r.queue.peer
+	s.machines[p.protocol].Stop(&r.timeout)
+	s.becomeLost(r)
 	p.replies = slices.DeleteFunc(p.replies, func(o *Reply) bool { return o == r })
 }

@@ -5,7 +5,8 @@ import (
 	"math"
 )
 
-// Stock records, by leaf number, what is here of one DAG and how far it has spread.
+// Stock records, by leaf number, what is here of one DAG and how far it has spread. Blocks that
+// are wanted by name make up one more stock.
 type Stock struct {
 	leaves []supply
 	unsent int // leaves that exist only here
@@ -30,6 +31,15 @@ func (s *Stock) Holders(leaf int) int { return int(s.leaves[leaf].holders) }
 
 // Put records a leaf that is here. An empty one counts as a byte, since it too needs a turn.
 func (s *Stock) Put(leaf, size int) { s.update(leaf, func(l *supply) { l.size = int32(max(size, 1)) }) }
+
+// Reuse gives a number to another block, which has not spread at all. The number after the last
+// grows the stock.
+func (s *Stock) Reuse(leaf, size int) {
+	if leaf == len(s.leaves) {
+		s.leaves = append(s.leaves, supply{})
+	}
+	s.update(leaf, func(l *supply) { *l = supply{size: int32(max(size, 1))} })
+}
 
 // AddHolder records that one more peer has a leaf.
 func (s *Stock) AddHolder(leaf int) { s.update(leaf, func(l *supply) { l.holders++ }) }

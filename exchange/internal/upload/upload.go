@@ -1,5 +1,5 @@
-// Package upload schedules the uplink: which peers may request, whose turn it is, and which leaves
-// a turn carries. It knows no wire format and reads no clock.
+// Package upload schedules the uplink for both protocols: which peers may request, whose turn it
+// is, and which blocks a turn carries. It knows no wire format and reads no clock.
 //
 // A Peer is in one of three states:
 //
@@ -19,6 +19,9 @@
 //	       timeout └──→ Lost ──┘
 //
 // The acknowledgement or the timeout may also overtake the end of the write.
+//
+// Bitswap has no acknowledgement, but boxo and p2pnode cancel a want once its block is there, and
+// that serves as one. For a peer that has not been seen to do so, the end of the write has to do.
 //
 // Invariants, which Scheduler.Check verifies:
 //  1. A peer is Choked exactly when its allowance is zero.
@@ -48,56 +51,85 @@ const (
 	strangersShare = 0.125
 )
 
-// Options connects a Scheduler to the machine that owns it. All fields are required.
+// Protocol is what a peer is served over. Each has a machine of its own.
+type Protocol uint8
+
+// The protocols.
+const (
+	Swarm   Protocol = iota
+	Bitswap          // cannot choke, invite or redirect, and need not acknowledge
+)
+
+// Options tunes a Scheduler. The zero value works.
 type Options struct {
-	Alarms         *alarm.Alarms
-	Rand           *rand.Rand
-	Pace           *flow.Pace // the user's upload limit
-	WritingSizeMax int        // bytes of replies that may be unwritten at a time
+	Pace           *flow.Pace // the user's upload limit; default none
+	WritingSizeMax int        // bytes of replies that may be unwritten at a time; default 64 MiB
 }
 
-// Scheduler shares one uplink among peers. For every event its owner calls Advance, rings the
-// alarms, reports what happened, and calls Run. It is not safe for concurrent use.
+// Scheduler shares one uplink among the peers of both protocols. For every event a machine calls
+// Advance, rings its alarms, reports what happened, and calls Run. A client is only ever called
+// during a step of its own machine. It is not safe for concurrent use.
 type Scheduler struct {
-	o     Options
-	now   time.Time
-	peers []*Peer // oldest first
+	o        Options
+	machines [2]machine // by protocol
+	now      time.Time
+	peers    []*Peer // oldest first
 
 	uplink         flow.Uplink
 	writing        int     // bytes of unwritten replies
+	stuck          int     // the part of those that has timed out
 	lostInRow      int     // replies lost since one arrived
 	strangerBudget float64 // bytes; see strangersShare
 
 	unchokeCount int // peers that the last rotation had room for
 	rotatedAt    time.Time
 	invitedAt    time.Time
-
-	rotation                          alarm.Alarm
-	uplinkReady, paceReady, inviteDue alarm.Alarm
+	rotation     alarm.Alarm
+	inviteDue    alarm.Alarm
 }
 
-// New returns a scheduler without peers.
+// machine is how the scheduler gets a protocol's machine to take a step.
+type machine struct {
+	*alarm.Alarms
+	rng                          *rand.Rand
+	uplinkReady, paceReady, turn alarm.Alarm
+}
+
+// New returns a scheduler without machines or peers.
 func New(o Options) *Scheduler {
-	s := &Scheduler{o: o}
+	if o.WritingSizeMax <= 0 {
+		o.WritingSizeMax = 64 << 20
+	}
+	o.Pace = cmp.Or(o.Pace, new(flow.Pace))
+	s := &Scheduler{o: o, inviteDue: wake()}
 	s.rotation.Fire = s.Rotate
-	wake := func() {} // Run follows every alarm
-	s.uplinkReady.Fire, s.paceReady.Fire, s.inviteDue.Fire = wake, wake, wake
 	return s
+}
+
+// wake returns an alarm that only causes a step, and with it a Run.
+func wake() alarm.Alarm { return alarm.Alarm{Fire: func() {}} }
+
+// Attach registers the machine of a protocol, before any of its peers.
+func (s *Scheduler) Attach(proto Protocol, alarms *alarm.Alarms, rng *rand.Rand) {
+	s.machines[proto] = machine{alarms, rng, wake(), wake(), wake()}
 }
 
 // Advance sets the time. It never goes backwards.
 func (s *Scheduler) Advance(now time.Time) { s.now = now }
 
-// Run hands out turns while the uplink has room, and invites requests if it is about to idle.
-func (s *Scheduler) Run() {
-	for s.writing < s.o.WritingSizeMax {
-		p := s.next()
-		if p == nil {
-			break
+// Run hands out turns to the peers of a protocol while the uplink has room. When the turn is that
+// of the other protocol, it wakes that machine instead.
+func (s *Scheduler) Run(proto Protocol) {
+	for p := s.next(); p != nil; p = s.next() {
+		if m := &s.machines[p.protocol]; p.protocol != proto {
+			m.Set(&m.turn, s.now)
+			return
 		}
-		p.client.Serve()
+		p.serve()
 	}
-	s.invite()
+	if proto == Swarm {
+		s.invite()
+	}
 }
 
 // next returns the peer whose turn it is, or nil if no reply may begin.
@@ -134,7 +166,7 @@ func (s *Scheduler) place(p *Peer) time.Time {
 
 // isStranger reports whether the peer has given nothing lately and wants more than a little.
 func (s *Scheduler) isStranger(p *Peer) bool {
-	return p.income.at(s.now) == 0 && !p.wantsLittle() && !p.bitswap
+	return p.income.at(s.now) == 0 && !p.wantsLittle()
 }
 
 // charge books a reply of size bytes to the strangers' budget.
@@ -149,34 +181,44 @@ func (s *Scheduler) charge(p *Peer, size int) {
 
 // mayReply reports whether a reply to the peer may begin now.
 func (s *Scheduler) mayReply(p *Peer) bool {
-	if p.writes() >= p.pipeline.Depth() || !p.Near && !s.await(&s.paceReady, s.o.Pace.Ready(s.now)) {
+	m := &s.machines[p.protocol]
+	if p.writes() >= p.pipeline.depth() || !s.hasMemory(p) || !p.Near && !m.await(&m.paceReady, s.now, s.o.Pace.Ready(s.now)) {
 		return false
 	}
 	if p.wantsLittle() || s.bypassesUplink(p) || s.isAlone(p) {
 		return true
 	}
 	at := s.uplink.Ready(s.now)
-	return !at.IsZero() && s.await(&s.uplinkReady, at)
+	return !at.IsZero() && m.await(&m.uplinkReady, s.now, at)
+}
+
+// hasMemory reports whether another reply may be read from the store. Stuck writes count only
+// against peers that have one, or those who never read would lock everybody out. The driver's
+// write deadline ends them.
+func (s *Scheduler) hasMemory(p *Peer) bool {
+	if p.lostInRow > 0 {
+		return s.writing < s.o.WritingSizeMax
+	}
+	return s.writing-s.stuck < s.o.WritingSizeMax
 }
 
 // await reports whether the time has come, and otherwise sets the alarm for it.
-func (s *Scheduler) await(a *alarm.Alarm, at time.Time) bool {
-	if at.After(s.now) {
-		s.o.Alarms.Set(a, at)
-		return false
+func (m *machine) await(a *alarm.Alarm, now, at time.Time) bool {
+	if at.After(now) {
+		m.Set(a, at)
 	}
-	return true
+	return !at.After(now)
 }
 
 // bypassesUplink reports whether replies to the peer delay nobody: it takes them at once, or it
 // is exempt from a limit that holds the others back.
 func (s *Scheduler) bypassesUplink(p *Peer) bool {
-	return p.pipeline.IsQuick() || p.Near && s.o.Pace.Limited()
+	return p.pipeline.isQuick() || p.Near && s.o.Pace.Limited()
 }
 
 // isAlone reports whether no other peer uses the uplink or is likely to soon.
 func (s *Scheduler) isAlone(p *Peer) bool {
-	return !s.anyBut(p, (*Peer).isActive) && !s.anyBut(p, func(o *Peer) bool { return o.client.Interested() })
+	return !s.anyBut(p, (*Peer).isActive) && !s.anyBut(p, (*Peer).isInterested)
 }
 
 // isCrowded reports whether other peers compete with p. Under a limit most of them are choked, so
@@ -185,7 +227,7 @@ func (s *Scheduler) isCrowded(p *Peer) bool {
 	if !s.o.Pace.Limited() {
 		return s.anyBut(p, (*Peer).hasRequests)
 	}
-	return !p.Near && s.anyBut(p, func(o *Peer) bool { return !o.Near && o.client.Interested() })
+	return !p.Near && s.anyBut(p, func(o *Peer) bool { return !o.Near && (o.isInterested() || o.protocol == Bitswap && o.hasRequests()) })
 }
 
 func (s *Scheduler) hasRequests() bool { return slices.ContainsFunc(s.peers, (*Peer).hasRequests) }

@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"github.com/p2pnode/p2pnode/exchange/alarm"
-	"github.com/p2pnode/p2pnode/exchange/flow"
 	"github.com/p2pnode/p2pnode/exchange/internal/upload"
 )
 
@@ -22,7 +21,8 @@ type bed struct {
 
 func newBed(t *testing.T, leaves int) *bed {
 	b := &bed{t: t, stock: upload.NewStock(leaves), now: time.Unix(1e9, 0)}
-	b.Scheduler = upload.New(upload.Options{Alarms: &b.alarms, Rand: rand.New(rand.NewPCG(1, 2)), Pace: new(flow.Pace), WritingSizeMax: 64 << 20})
+	b.Scheduler = upload.New(upload.Options{})
+	b.Attach(upload.Swarm, &b.alarms, rand.New(rand.NewPCG(1, 2)))
 	for i := range leaves {
 		b.stock.Put(i, upload.Quantum)
 	}
@@ -35,7 +35,7 @@ func (b *bed) wait(d time.Duration) {
 	b.now = b.now.Add(d)
 	b.Advance(b.now)
 	b.alarms.Ring(b.now)
-	b.Run()
+	b.Run(upload.Swarm)
 	if err := b.Check(); err != nil {
 		b.t.Fatal(err)
 	}
@@ -51,7 +51,7 @@ type client struct {
 
 func (b *bed) client() *client {
 	c := &client{b: b}
-	c.Peer = b.Add(c, false)
+	c.Peer = b.Add(c)
 	c.queue = c.Open(&b.stock)
 	return c
 }
