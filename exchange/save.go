@@ -2,6 +2,7 @@ package exchange
 
 import (
 	"context"
+	"time"
 
 	"github.com/ipfs/go-cid"
 
@@ -47,10 +48,11 @@ func (x *Exchange) takeBatch() []block.Block {
 	return batch
 }
 
-// save stores a batch, even if Run is about to end: the blocks are paid for.
+// save stores a batch. When Run ends the store still gets flushTime: the blocks are paid for.
 func (x *Exchange) save(ctx context.Context, batch []block.Block) {
-	put, cancel := context.WithTimeout(context.WithoutCancel(ctx), flushTime)
+	put, cancel := context.WithCancel(context.WithoutCancel(ctx))
 	defer cancel()
+	defer context.AfterFunc(ctx, func() { time.AfterFunc(flushTime, cancel) })()
 	err := x.o.Store.Put(put, batch...)
 	if err != nil {
 		x.log.Error("store fetched blocks", "blocks", len(batch), "err", err)

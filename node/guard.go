@@ -75,11 +75,7 @@ func (g *guard) Get(ctx context.Context, c cid.Cid) (block.Block, error) {
 
 // Put stores blocks, protected from a collection that is running now.
 func (g *guard) Put(ctx context.Context, blocks ...block.Block) error {
-	err := g.putLeased(ctx, nil, blocks)
-	if errors.Is(err, context.DeadlineExceeded) {
-		return fmt.Errorf("%w: %w", errSlowWrite, err)
-	}
-	return err
+	return g.putLeased(ctx, nil, blocks)
 }
 
 // putLeased stores blocks, protected until l is released. On a full disk it waits for

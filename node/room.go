@@ -25,9 +25,6 @@ const (
 // errNoRoom means that all that is on the disk is pinned, or in use.
 var errNoRoom = errors.New("nothing can go that is not pinned or in use")
 
-// errSlowWrite marks a write that missed its deadline, as opposed to a fetch that did.
-var errSlowWrite = errors.New("the store is busy")
-
 // keeper makes room where the storage is full: what nobody has pinned is a cache, and must not
 // keep out what somebody pins or adds. One goroutine does that for all writers, and keeps the
 // cache from growing without end.
@@ -89,13 +86,11 @@ func (k *keeper) room(ctx context.Context, need int64, why purpose) error {
 }
 
 // withRoom calls fetch, and again if room can be made for blocks that it could not store. The
-// exchange writes toCache, because it does not know which blocks are about to be pinned, and it
-// gives up on a write that has waited too long, as one may behind a slow eviction.
+// exchange writes toCache, because it does not know which blocks are about to be pinned.
 func (n *Node) withRoom(ctx context.Context, fetch func() error) error {
 	for try := 1; ; try++ {
 		err := fetch()
-		unstored := errors.Is(err, disk.ErrFull) || errors.Is(err, errSlowWrite)
-		if !unstored || n.store.room == nil || try == pinTriesMax || n.store.room(ctx, pinRoom, toKeep) != nil {
+		if !errors.Is(err, disk.ErrFull) || n.store.room == nil || try == pinTriesMax || n.store.room(ctx, pinRoom, toKeep) != nil {
 			return err
 		}
 	}
