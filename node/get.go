@@ -30,9 +30,8 @@ type Session struct {
 
 // dag is a DAG that is fetched as such, and not block by block.
 type dag struct {
-	root  cid.Cid
-	order exchange.Order
-	stops []cid.Cid // blocks below which all is here
+	root    cid.Cid
+	options exchange.FetchOptions
 }
 
 var (
@@ -68,13 +67,18 @@ func (s *Session) Get(ctx context.Context, c cid.Cid) (block.Block, error) {
 	return s.network.Get(ctx, c)
 }
 
-// Fetch says that what Get will be asked for is the DAG below root, and in which order:
-// when a block is missing, it is fetched as such, and not block by block. Only the first
-// such fetch of a session is.
-// Stops are blocks below which all is here, and which are left out.
-func (s *Session) Fetch(root cid.Cid, o exchange.Order, stops ...cid.Cid) {
+// FetchDAG says that Get will be asked for the DAG below root. Once a block is missing, the DAG is
+// fetched as a whole instead of block by block. A session fetches one DAG this way, the first.
+func (s *Session) FetchDAG(root cid.Cid, o exchange.FetchOptions) {
 	s.begins(root)
-	s.dag.Store(&dag{root, o, stops})
+	s.dag.Store(&dag{root, o})
+}
+
+// Fetch is FetchDAG with its options given as an Order and stops.
+//
+// Deprecated: Use [Session.FetchDAG].
+func (s *Session) Fetch(root cid.Cid, o exchange.Order, stops ...cid.Cid) {
+	s.FetchDAG(root, exchange.FetchOptions{Sequential: o == exchange.Forward, OnDemand: o == exchange.Parts, Stops: stops})
 }
 
 // begins notes that what is asked for may be below c. If that was shared by ticket, strangers hear of no block of it.
@@ -88,20 +92,16 @@ func (s *Session) begins(c cid.Cid) {
 	}
 }
 
-// Stream is Fetch for a file that is read: all of it from the beginning, or parts.
+// Stream is FetchDAG for a file that is read: all of it from the beginning, or parts.
 func (s *Session) Stream(root cid.Cid, whole bool) {
-	order := exchange.Parts
-	if whole {
-		order = exchange.Forward
-	}
-	s.Fetch(root, order)
+	s.FetchDAG(root, exchange.FetchOptions{Sequential: whole, OnDemand: !whole})
 }
 
-// fetchDAG begins that.
+// fetchDAG starts the fetch that FetchDAG has announced.
 func (s *Session) fetchDAG() {
 	if d := s.dag.Swap(nil); d != nil {
 		s.holders.fetches(d.root, s.done)
-		s.network.FetchDAG(d.root, exchange.FetchOptions{Sequential: d.order == exchange.Forward, OnDemand: d.order == exchange.Parts, Stops: d.stops})
+		s.network.FetchDAG(d.root, d.options)
 	}
 }
 
@@ -162,13 +162,13 @@ func (t *Tree) Close() error {
 func (t *Tree) Progress() exchange.Progress { return t.session.Progress() }
 
 // resolve resolves a path and has what it leads to fetched in that order.
-func (s *Session) resolve(ctx context.Context, path unixfs.Path, o exchange.Order, stops ...cid.Cid) (unixfs.Link, error) {
+func (s *Session) resolve(ctx context.Context, path unixfs.Path, o exchange.FetchOptions) (unixfs.Link, error) {
 	if len(path.Segments) == 0 {
-		s.Fetch(path.Root, o, stops...)
+		s.FetchDAG(path.Root, o)
 	}
 	link, err := unixfs.Resolve(ctx, s, path)
 	if err == nil && len(path.Segments) > 0 {
-		s.Fetch(link.Cid, o, stops...)
+		s.FetchDAG(link.Cid, o)
 	}
 	return link, err
 }
@@ -177,7 +177,7 @@ func (s *Session) resolve(ctx context.Context, path unixfs.Path, o exchange.Orde
 func (n *Node) Get(ctx context.Context, path unixfs.Path) (*Tree, error) {
 	ctx, cancel := context.WithCancel(ctx)
 	s := n.Session(ctx)
-	link, err := s.resolve(ctx, path, exchange.Rarest)
+	link, err := s.resolve(ctx, path, exchange.FetchOptions{})
 	if err != nil {
 		cancel()
 		return nil, err
@@ -210,16 +210,16 @@ func (f *File) Progress() exchange.Progress { return f.session.Progress() }
 // OpenFile opens the file at path, to be read from the beginning to the end: what comes
 // next is fetched before it is asked for.
 func (n *Node) OpenFile(ctx context.Context, path unixfs.Path) (*File, error) {
-	return n.open(ctx, path, exchange.Forward)
+	return n.open(ctx, path, exchange.FetchOptions{Sequential: true})
 }
 
 // OpenParts opens the file at path for somebody who reads parts of it: nothing is fetched
 // but what is read, and what follows it while that is read in a row.
 func (n *Node) OpenParts(ctx context.Context, path unixfs.Path) (*File, error) {
-	return n.open(ctx, path, exchange.Parts)
+	return n.open(ctx, path, exchange.FetchOptions{OnDemand: true})
 }
 
-func (n *Node) open(ctx context.Context, path unixfs.Path, o exchange.Order) (*File, error) {
+func (n *Node) open(ctx context.Context, path unixfs.Path, o exchange.FetchOptions) (*File, error) {
 	ctx, cancel := context.WithCancel(ctx)
 	s := n.Session(ctx)
 	link, err := s.resolve(ctx, path, o)

@@ -321,10 +321,10 @@ func (n *Node) pin(ctx context.Context, path unixfs.Path, name string, here []ci
 // of a CID alone may name a block of any codec.
 func (s *Session) find(ctx context.Context, path unixfs.Path, here ...cid.Cid) (cid.Cid, error) {
 	if len(path.Segments) == 0 {
-		s.Fetch(path.Root, exchange.Rarest, here...)
+		s.FetchDAG(path.Root, exchange.FetchOptions{Stops: here})
 		return path.Root, nil
 	}
-	link, err := s.resolve(ctx, path, exchange.Rarest, here...)
+	link, err := s.resolve(ctx, path, exchange.FetchOptions{Stops: here})
 	return link.Cid, err
 }
 
