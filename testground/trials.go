@@ -54,6 +54,7 @@ func chapters() []chapter {
 			{"sent by the seed, copies", "seed_copies", most, 1, false},
 			{"control, kB a peer", "control_bytes_per_peer", most, 1e-3, false},
 		}},
+		{title: "Queues of routers", lines: true, trials: queues(), more: []row{{"a ping waits, ms", "queue_p95_s", most, 1e3, false}}},
 		{title: "Questions", trials: questions()},
 		{title: "Others in the crowd", trials: slices.Concat(freeRiders(), mixedCrowds(), comers())},
 		{title: "Floods", trials: floods(), more: []row{{"heap, MB a flooder", "heap_mb_per_flooder", most, 1, false}}},
@@ -149,6 +150,22 @@ func crowds() (list []trial) {
 		but(of(16, 8, 1.5), "with 2 Mbit/s down", "downlink", "2mbit"),
 		but(of(16, 8, 1.5), "with uploads limited to 4 Mbit/s", "limit", "4mbit"),
 	}
+}
+
+// queues are crowds of 8 behind routers that have one queue for all packets.
+func queues() (list []trial) {
+	for _, c := range []struct {
+		queue, up string
+		mib, kib  int
+		goal      float64
+	}{{"50ms", "20mbit", 50, 256, 1.3}, {"300ms", "20mbit", 50, 256, 1.3}, {"500ms", "20mbit", 50, 256, 1.3}, {"500ms", "20mbit", 50, 1024, 1.5}, {"500ms", "4mbit", 10, 256, 1.5}} {
+		list = append(list, trial{
+			name:     fmt.Sprintf("queue of %s, %s/s up, %d MiB in blocks of %d KiB", c.queue, c.up, c.mib, c.kib),
+			scenario: "flash-crowd", peers: 9, series: "completion_time_s", goal: c.goal, net: quic,
+			values: with(crowdValues(c.mib), map[string]string{"queue": c.queue, "uplink": c.up, "chunk": fmt.Sprint(c.kib << 10), "jitter": "0s"}),
+		})
+	}
+	return list
 }
 
 // crowdValues are those of a crowd that fetches so many MiB.

@@ -37,13 +37,6 @@ func TestStorageLimit(t *testing.T) {
 	daemon(t, c)
 	l := &load{node: dial(t, c.Node), source: dial(t, source.Node), gateway: c.Node.Gateway(), limit: limit, rnd: rnd, requests: map[string]int{}}
 	saved, began := t.TempDir(), time.Now()
-	defer func() {
-		if peak() > limit || peak() < limit*3/4 {
-			t.Errorf("the repo took up to %d bytes, want close to %d and no more", peak(), limit)
-		}
-		t.Logf("seed %d: %d MiB written in %v; at most %d of %d MiB on disk; requests %v, the slowest %v; %d pins left",
-			*seedFlag, l.written>>20, time.Since(began).Round(time.Second), peak()>>20, limit>>20, l.requests, l.slowest.Round(time.Millisecond), len(l.pins))
-	}()
 	for cycle := range int64(count) {
 		var backup errgroup.Group
 		if cycle%2 == 1 {
@@ -60,6 +53,7 @@ func TestStorageLimit(t *testing.T) {
 			t.Fatalf("cycle %d: %v", cycle, err)
 		}
 	}
+	took := time.Since(began)
 	stop(t, source)
 	for _, f := range l.pins {
 		if err := f.get(t.Context(), l.node); err != nil {
@@ -70,12 +64,16 @@ func TestStorageLimit(t *testing.T) {
 	if err != nil {
 		t.Error(err)
 	}
-	t.Logf("the daemon took up to %d MiB of memory", memory.Peak>>20)
 	stop(t, c)
 	checkAll(t, c)
 	if out, err := c.Node.Command(t.Context(), "--repo", saved, "verify"); count > 1 && err != nil {
 		t.Errorf("verify the last backup: %v\n%s", err, out)
 	}
+	if peak() > limit || peak() < limit*3/4 {
+		t.Errorf("the repo took up to %d bytes, want close to %d and no more", peak(), limit)
+	}
+	t.Logf("seed %d: %d MiB written in %v; at most %d of %d MiB on disk; requests %v, the slowest %v; %d pins left; memory %+v",
+		*seedFlag, l.written>>20, took.Round(time.Second), peak()>>20, limit>>20, l.requests, l.slowest.Round(time.Millisecond), len(l.pins), memory)
 }
 
 // watchUsage asks the kernel every 10 ms how much of a file system has been taken since the call.

@@ -13,6 +13,9 @@ type Line struct {
 	Loss     float64       // share of packets, 0 to 1
 	// NoInbound drops what tries to connect, as a NAT does.
 	NoInbound bool
+	// Queue puts one first-in, first-out queue of that length before the uplink, as most home
+	// routers have. 0 is a fair queue for each connection. Only package quicnet has packets to queue.
+	Queue time.Duration
 }
 
 const (

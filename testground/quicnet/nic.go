@@ -28,6 +28,7 @@ type NIC struct {
 	dead    bool
 	rng     *rand.Rand
 	traffic fabric.Traffic
+	drained time.Time // when the queue of Line.Queue is empty
 
 	socket *socket // nil if none is open
 	// sent is when a packet went last to whom: as many as there are peers, at most.
@@ -64,7 +65,7 @@ func (c *NIC) SetLine(l fabric.Line) {
 func (c *NIC) setLine(l fabric.Line) {
 	was := c.line
 	c.line = l
-	if c.socket != nil && (was.Up != l.Up || was.Down != l.Down) {
+	if c.socket != nil && (was.Up != l.Up || was.Down != l.Down || was.Queue != l.Queue) {
 		c.socket.connect()
 	}
 }
@@ -77,7 +78,33 @@ func (c *NIC) link() simnet.NodeBiDiLinkSettings {
 		}
 		return simnet.LinkSettings{BitsPerSecond: bits}
 	}
-	return simnet.NodeBiDiLinkSettings{Uplink: rate(c.line.Up), Downlink: rate(c.line.Down)}
+	up := c.line.Up
+	if c.line.Queue > 0 {
+		up = 0 // enqueue keeps the rate
+	}
+	return simnet.NodeBiDiLinkSettings{Uplink: rate(up), Downlink: rate(c.line.Down)}
+}
+
+// enqueue puts a packet into the queue of Line.Queue, and reports whether there was room.
+func (c *NIC) enqueue(size int) bool {
+	if c.line.Queue == 0 || c.line.Up == 0 {
+		return true
+	}
+	if c.backlog() > c.line.Queue {
+		c.traffic.Lost++
+		return false
+	}
+	c.drained = time.Now().Add(c.backlog() + time.Duration(8*(size+headerSize))*time.Second/time.Duration(c.line.Up))
+	return true
+}
+
+func (c *NIC) backlog() time.Duration { return max(0, time.Until(c.drained)) }
+
+// Backlog returns how long a packet would now wait in the queue of Line.Queue.
+func (c *NIC) Backlog() time.Duration {
+	c.n.mu.Lock()
+	defer c.n.mu.Unlock()
+	return c.backlog()
 }
 
 // Traffic returns what went over the line so far. Lost counts packets that were, of
@@ -108,7 +135,7 @@ func (c *NIC) sends(to netip.AddrPort, size int) bool {
 	c.sent[to] = time.Now()
 	c.traffic.PacketsOut++
 	c.traffic.BytesOut += int64(size + headerSize)
-	return !c.loses()
+	return c.enqueue(size) && !c.loses()
 }
 
 // receives notes a packet, and tells whether it gets through.

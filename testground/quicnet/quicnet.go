@@ -82,7 +82,7 @@ func (n *Network) delay(p *simnet.Packet) time.Duration {
 		return 0
 	}
 	now := time.Now()
-	d := n.o.Latency(from, to)
+	d := a.backlog() + n.o.Latency(from, to)
 	if j := a.line.Jitter + b.line.Jitter; j > 0 {
 		d += time.Duration(a.rng.Int64N(int64(j)))
 	}

@@ -22,6 +22,7 @@ var flashCrowd = Scenario{
 		{"from", "", "what the one is that has it, as client; empty: as client says"},
 		{"other", "", "what every second peer of the crowd is, as client; empty: as client says"},
 		{"limit", "0", "upload limit that each peer is given, as uplink; 0 is none"},
+		{"queue", "0s", "length of one first-in, first-out queue before each uplink; needs -net quic"},
 		rttParam, wireParam,
 	},
 	Run: runFlashCrowd,
@@ -62,6 +63,10 @@ func runFlashCrowd(ctx context.Context, r *Run) error {
 	time.Sleep(settleTime) // until its record is out
 	r.Logf("%d peers want %d bytes", len(crowd), size)
 	costs := r.sharing(seed, size)
+	stop, err := r.watchQueues(peers)
+	if err != nil {
+		return err
+	}
 	began := time.Now()
 	fetch := r.fetch
 	if r.Text("way") == "pin" {
@@ -73,6 +78,7 @@ func runFlashCrowd(ctx context.Context, r *Run) error {
 		}
 		return fetch(ctx, p, c, "completion_time_s")
 	})
+	stop()
 	if err != nil {
 		return err
 	}

@@ -21,16 +21,39 @@ const (
 	crowdUp      = 20e6  // bits/s of each, the one that has it included
 	crowdDown    = 100e6 // bits/s
 	crowdTimeMax = 1.3   // times what the seed needs to send it once
+	crowdPingMax = 100   // ms more than on an idle line
 )
 
+// crowdQueues are the lengths of the routers' queues. Kubo, which needs minutes, gets the first only.
+func crowdQueues() []time.Duration {
+	return []time.Duration{100 * time.Millisecond, 50 * time.Millisecond, 300 * time.Millisecond, 500 * time.Millisecond}
+}
+
 // crowd has peers fetch a file at the same time that one of them has, each in a network of its own.
-func (v *versus) crowd(ctx context.Context) (err error) {
-	lab, err := netns.Open(netns.Options{Hosts: crowdPeers + 1, Latency: func(_, _ int) time.Duration { return crowdRTT / 2 }})
-	var none *netns.UnavailableError
-	if errors.As(err, &none) {
-		v.table.note("The row of the crowd is missing: %v.", err)
-		return nil
+func (v *versus) crowd(ctx context.Context) error {
+	path := filepath.Join(v.dir, "crowd")
+	if err := writeFile(path, crowdSize, 4); err != nil {
+		return err
 	}
+	defer os.Remove(path)
+	for i, queue := range crowdQueues() {
+		err := v.crowdBehind(ctx, queue, path, i == 0)
+		if _, none := errors.AsType[*netns.UnavailableError](err); none {
+			v.table.note("The rows of the crowd are missing: %v.", err)
+			return nil
+		}
+		if err != nil {
+			return err
+		}
+	}
+	v.table.note("Crowd: every peer is connected to every other by TCP, in network namespaces, with %s round trip, %g Mbit/s up and %g down. The ping goes from the seed to an idle host; the figure is its 95th percentile less the round trip. Kubo's usual way is `cat`, its best `pin add`, each tried once. Plain code: what the first needs to send the file once (computed).",
+		crowdRTT, crowdUp/1e6, crowdDown/1e6)
+	return nil
+}
+
+// crowdBehind adds the rows for one length of queue.
+func (v *versus) crowdBehind(ctx context.Context, queue time.Duration, path string, withKubo bool) (err error) {
+	lab, err := netns.Open(netns.Options{Hosts: crowdPeers + 2, Queue: queue, Latency: func(_, _ int) time.Duration { return crowdRTT / 2 }})
 	if err != nil {
 		return err
 	}
@@ -38,32 +61,27 @@ func (v *versus) crowd(ctx context.Context) (err error) {
 	for _, h := range lab.Hosts() {
 		h.SetLine(fabric.Line{Up: crowdUp, Down: crowdDown})
 	}
-	path := filepath.Join(v.dir, "crowd")
-	if err := writeFile(path, crowdSize, 4); err != nil {
-		return err
-	}
-	defer os.Remove(path)
 	bound := crowdSize * bitsPerByte / crowdUp
-	r := row{what: fmt.Sprintf("the last of %d that get %s from one", crowdPeers, sizeName(crowdSize)), unit: "s", goal: goal{bound: crowdTimeMax * bound}, plain: bound}
+	r := row{what: fmt.Sprintf("the last of %d that get %s from one, queues of %s", crowdPeers, sizeName(crowdSize), queue), unit: "s", goal: goal{bound: crowdTimeMax * bound}, plain: bound}
+	ping := row{what: "a ping beside it takes longer by", unit: "ms", goal: goal{bound: crowdPingMax}}
 	for range v.n {
-		if err := v.crowdOnce(ctx, lab, v.ours, get, path, &r.ours); err != nil {
+		if err := v.crowdOnce(ctx, lab, v.ours, get, path, &r.ours, &ping.ours); err != nil {
 			return err
 		}
 	}
-	// Kubo needs minutes: once each way.
-	if err := errors.Join(v.crowdOnce(ctx, lab, v.kubo, cat, path, &r.usual), v.crowdOnce(ctx, lab, v.kubo, pin, path, &r.best)); err != nil {
-		return err
+	if withKubo {
+		err = errors.Join(v.crowdOnce(ctx, lab, v.kubo, cat, path, &r.usual, &ping.usual), v.crowdOnce(ctx, lab, v.kubo, pin, path, &r.best, &ping.best))
 	}
 	v.table.add(r)
-	v.table.note("Crowd: every peer is connected to every other, in network namespaces, with %s round trip, %g Mbit/s up and %g down. Kubo's usual way is `cat`, its best `pin add`, each tried once. Plain code: what the first needs to send the file once (computed).",
-		crowdRTT, crowdUp/1e6, crowdDown/1e6)
-	return nil
+	v.table.add(ping)
+	return err
 }
 
-// crowdOnce starts a crowd, and adds to took what the last of it needed.
-func (v *versus) crowdOnce(ctx context.Context, lab *netns.Lab, s side, w way, path string, took *sample) (err error) {
+// crowdOnce starts a crowd, and adds to took what the last of it needed, and to delay what it cost
+// a ping.
+func (v *versus) crowdOnce(ctx context.Context, lab *netns.Lab, s side, w way, path string, took, delay *sample) (err error) {
 	peers := make([]peer, 0, crowdPeers+1)
-	for _, h := range lab.Hosts() {
+	for _, h := range lab.Hosts()[:crowdPeers+1] {
 		p, done, err2 := v.start(ctx, s, place{on: h.Do, listen: fmt.Sprintf("/ip4/%s/tcp/4001", h.Addr())})
 		if err2 != nil {
 			return err2
@@ -89,6 +107,10 @@ func (v *versus) crowdOnce(ctx context.Context, lab *netns.Lab, s side, w way, p
 	}
 	defer func() { err = errors.Join(err, empty(dir)) }()
 	times, errs := make([]float64, crowdPeers), make([]error, crowdPeers)
+	stopPing, err := startPing(lab.Hosts()[0], lab.Hosts()[crowdPeers+1])
+	if err != nil {
+		return err
+	}
 	began := time.Now()
 	var all sync.WaitGroup
 	for i, p := range peers[1:] {
@@ -106,10 +128,12 @@ func (v *versus) crowdOnce(ctx context.Context, lab *netns.Lab, s side, w way, p
 		})
 	}
 	all.Wait()
-	if err := errors.Join(errs...); err != nil {
+	rtt, err := stopPing()
+	if err := errors.Join(append(errs, err)...); err != nil {
 		return err
 	}
+	delay.add(float64((rtt - crowdRTT).Milliseconds()))
 	took.add(slices.Max(times))
-	v.logf("  crowd %s %s: %.1f s, the first after %.1f s", s.name, w("", "")[0][0], slices.Max(times), slices.Min(times))
+	v.logf("  crowd %s %s: %.1f s, the first after %.1f s, ping %s", s.name, w("", "")[0][0], slices.Max(times), slices.Min(times), rtt.Round(time.Millisecond))
 	return nil
 }
