@@ -47,6 +47,7 @@ var arrows = map[string][]string{
 	"exchange/swap":            {"block", "exchange/alarm", "exchange/flow", "exchange/internal/upload", "exchange/internal/source"},
 	"exchange/skeleton":        {},
 	"exchange/internal/upload": {"exchange/alarm", "exchange/flow"},
+	"exchange/internal/script": {},
 	"exchange/internal/source": {"exchange/alarm", "exchange/flow"},
 	"exchange/swarm":           {"block", "exchange/alarm", "exchange/flow", "exchange/frame", "exchange/internal/upload", "exchange/internal/source"},
 	"crdt/causal":              {},

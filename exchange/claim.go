@@ -13,7 +13,7 @@ import (
 	"github.com/p2pnode/p2pnode/exchange/swarm"
 )
 
-// stepSwarm feeds the machine of the swarms and does what it says. It returns how many
+// stepSwarm feeds the swarm machine and does what it says. It returns how many
 // bytes of blocks went to the store.
 func (d *driver) stepSwarm(ctx context.Context, e swarm.Event) int64 {
 	x := d.x
@@ -58,7 +58,7 @@ func (d *driver) arrived(ctx context.Context, b block.Block, from peer.ID, sessi
 	return d.x.deliver(b, from, sessions)
 }
 
-// named tells the machine of the swarms of a member that has shown in bitswap that it has the
+// named tells the swarm machine of a member that has shown in bitswap that it has the
 // root of a DAG.
 func (d *driver) named(ctx context.Context, e swap.Received) {
 	if d.x.members[e.Peer] == nil {
@@ -87,8 +87,8 @@ func (d *driver) loaded(ctx context.Context, e swarm.Loaded) {
 	d.stepSwarm(ctx, e)
 }
 
-// want has blocks asked for: by number those that the machine of the swarms fetches, by
-// name all others, when it is known which are which.
+// want routes blocks to the swarm machine if it claims them, and to swap if not. They are parked
+// while it has not decided.
 func (d *driver) want(ctx context.Context, e swap.Want) {
 	var claimed, soon, named []cid.Cid
 	// What was delivered since it was asked for is not to be fetched again.
@@ -117,7 +117,7 @@ func (d *driver) want(ctx context.Context, e swap.Want) {
 	}
 }
 
-// settled looks again who is to fetch what sessions wait for.
+// settled routes the sessions' wants again, after the swarm machine has changed its claims.
 func (d *driver) settled(ctx context.Context, sessions []uint64) {
 	for _, id := range sessions {
 		parked := d.parked[id]
@@ -133,7 +133,7 @@ func (d *driver) settled(ctx context.Context, sessions []uint64) {
 	}
 }
 
-// lacked has blocks asked for by name that no member has.
+// lacked hands the leaves that no swarm peer has over to swap.
 func (d *driver) lacked(ctx context.Context, a swarm.Lack) {
 	for _, id := range a.IDs {
 		if cids := d.x.stillWaited(slices.Clone(a.Cids)); len(cids) > 0 {
@@ -145,8 +145,7 @@ func (d *driver) lacked(ctx context.Context, a swarm.Lack) {
 	}
 }
 
-// failed gives a block up that nobody has, but for those sessions of which a peer may soon
-// have it.
+// failed gives up a block that nobody has, except for sessions whose swarm may soon have it.
 func (d *driver) failed(ctx context.Context, a swap.Fail) {
 	for _, id := range d.x.sessionsFor(a.Cid) {
 		d.stepSwarm(ctx, swarm.Missing{ID: id, Cid: a.Cid})
@@ -162,8 +161,7 @@ func (d *driver) closeSession(ctx context.Context, e swap.CloseSession) {
 	d.step(ctx, e)
 }
 
-// lives reports whether a session has not ended. Of one that does, CloseSession is still to
-// come.
+// lives reports whether a session is open, so that its CloseSession is still to come.
 func (x *Exchange) lives(id uint64) bool {
 	x.mu.Lock()
 	defer x.mu.Unlock()

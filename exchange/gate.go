@@ -56,8 +56,8 @@ func (a *account) spent() int {
 	return a.paid
 }
 
-// gate lets those in who have asked for much that is not here, one after the other: first who
-// has asked for least. A flood, of however many peers, waits for itself.
+// gate throttles peers that ask for many blocks that are not here. The one that has asked least
+// goes first, so a flood delays only itself.
 type gate struct{ visits chan *visit }
 
 // visit is a wait at the gate.

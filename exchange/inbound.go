@@ -214,9 +214,9 @@ func (x *Exchange) receiveOne(ctx context.Context, s network.Stream, reader *wir
 	})
 }
 
-// readOne reads what one length is in front of, tells of long ones how they come in, and
-// has take take it, which says whether it held blocks. Small ones never wait for those that
-// are large, and only what holds blocks, or is large, for the limit.
+// readOne reads one length-prefixed message, reports its progress to received, and passes it to
+// take. A small message never waits for a large one, and counts against the download limit only
+// if it holds blocks.
 func (x *Exchange) readOne(ctx context.Context, s network.Stream, reader *wire.Reader, in *inbound, received func(size int), take func([]byte) (blocks bool, err error)) error {
 	s.SetReadDeadline(time.Time{}) // between messages a peer may be silent
 	length, err := reader.Length()

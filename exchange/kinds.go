@@ -9,8 +9,8 @@ import (
 	"github.com/p2pnode/p2pnode/exchange/swap"
 )
 
-// kinds are those of CIDs that peers were asked for a short while ago. A block of any other is not even
-// hashed. They are of all peers together: one may connect again, and send what it was asked for before.
+// kinds holds the CID prefixes of recent wants. A block with any other prefix is not even hashed.
+// All peers share the set, because one may reconnect and answer an earlier want.
 type kinds struct {
 	mu    sync.Mutex
 	until map[cid.Prefix]time.Time // for how long they are worth hashing

@@ -1,5 +1,5 @@
-// Package alarm calls functions when their time has come, for machines to which time is
-// told: it has no clock and starts nothing.
+// Package alarm (inner: its API is not promised) calls functions when their time has come, for
+// machines to which time is told: it has no clock and starts nothing.
 //
 // Invariant: an Alarm that is set rings once, at the first Ring at its time or after,
 // those of equal times in the order in which they were set.

@@ -1,5 +1,5 @@
-// Package skeleton walks a DAG in the one order that both sides of a transfer
-// follow: breadth first, links as they stand, nothing twice.
+// Package skeleton (inner: its API is not promised) walks a DAG in the one order that both sides of
+// a transfer follow: breadth first, links as they stand, nothing twice.
 //
 // It is no fetcher and knows no bytes: whoever reads the blocks, from a store or
 // from a peer, tells a Walk what the next one is, a node with links or a leaf. So a

@@ -3,8 +3,7 @@ package swap_test
 import (
 	"flag"
 	"fmt"
-	"os"
-	"path/filepath"
+	"io"
 	"strconv"
 	"strings"
 	"testing"
@@ -14,6 +13,7 @@ import (
 	"github.com/libp2p/go-libp2p/core/peer"
 
 	"github.com/p2pnode/p2pnode/block"
+	"github.com/p2pnode/p2pnode/exchange/internal/script"
 	"github.com/p2pnode/p2pnode/exchange/swap"
 )
 
@@ -38,26 +38,11 @@ var rewrite = flag.Bool("rewrite", false, "rewrite the scripts in testdata")
 // A block x is the bytes of its name, repeated to 2000 bytes. Messages sent are
 // taken to be written at once.
 func TestScripts(t *testing.T) {
-	files, err := filepath.Glob("testdata/*.txt")
-	if err != nil || len(files) == 0 {
-		t.Fatalf("no scripts: %v", err)
-	}
-	for _, f := range files {
-		t.Run(strings.TrimSuffix(filepath.Base(f), ".txt"), func(t *testing.T) {
-			in, err := os.ReadFile(f)
-			if err != nil {
-				t.Fatal(err)
-			}
-			got := play(t, string(in))
-			if *rewrite {
-				if err := os.WriteFile(f, []byte(got), 0o644); err != nil {
-					t.Fatal(err)
-				}
-			} else if got != string(in) {
-				t.Errorf("%s: the machine does:\n%s", f, got)
-			}
-		})
-	}
+	script.Run(t, *rewrite, func(t *testing.T, out io.Writer) func([]string) {
+		p := &player{t: t, out: out, m: swap.New(swap.Options{Seed: 1}), start: time.Unix(1e9, 0), names: make(map[cid.Cid]string)}
+		p.now = p.start
+		return p.command
+	})
 }
 
 // player is a machine under a script.
@@ -67,33 +52,7 @@ type player struct {
 	start time.Time
 	now   time.Time
 	names map[cid.Cid]string
-	out   strings.Builder
-}
-
-func play(t *testing.T, script string) string {
-	p := &player{t: t, start: time.Unix(1e9, 0), names: make(map[cid.Cid]string)}
-	p.now = p.start
-	o := swap.Options{Seed: 1}
-	for line := range strings.Lines(script) {
-		line = strings.TrimRight(line, "\n")
-		switch {
-		case strings.HasPrefix(line, "\t"):
-			continue // an expectation
-		case line == "" || strings.HasPrefix(line, "#"):
-			p.out.WriteString(line + "\n")
-			continue
-		}
-		p.out.WriteString(line + "\n")
-		if line == "search" {
-			o.Search = true
-			continue
-		}
-		if p.m == nil {
-			p.m = swap.New(o)
-		}
-		p.command(strings.Fields(line))
-	}
-	return p.out.String()
+	out   io.Writer
 }
 
 func (p *player) block(name string) block.Block {
@@ -129,6 +88,8 @@ func (p *player) sized(items []string) []swap.Sized {
 func (p *player) command(w []string) {
 	arg := w[len(w)-1]
 	switch w[0] {
+	case "search":
+		p.m = swap.New(swap.Options{Seed: 1, Search: true})
 	case "up":
 		e := swap.PeerUp{Peer: peer.ID(w[1])}
 		for _, o := range w[2:] {
@@ -213,7 +174,7 @@ func (p *player) message(from string, items []string) swap.Received {
 func (p *player) step(e swap.Event) {
 	var sent []peer.ID
 	for _, a := range p.m.Step(p.now, e) {
-		fmt.Fprintf(&p.out, "\t%-7v %s\n", p.now.Sub(p.start), p.describe(a))
+		fmt.Fprintf(p.out, "\t%-7v %s\n", p.now.Sub(p.start), p.describe(a))
 		if s, ok := a.(swap.Send); ok {
 			sent = append(sent, s.Peer)
 		}

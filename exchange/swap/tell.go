@@ -6,9 +6,8 @@ import (
 	"github.com/ipfs/go-cid"
 )
 
-// A peer keeps one list of what it is asked for, whoever asks. So what others have to say to it
-// goes the same way as what the machine says: messages beside each other could overtake each
-// other, and of an entry and its cancel the wrong one be the last.
+// A peer keeps one wantlist for us, so the driver's entries go through the machine's outbox too.
+// In separate messages a want could overtake its cancel.
 
 func (m *Machine) tell(e Tell) {
 	r := m.peers[e.Peer]
@@ -33,8 +32,7 @@ func (m *Machine) tell(e Tell) {
 	m.flushSoon(r)
 }
 
-// kept is what the machine has asked the peer about the block, and it is to keep in mind; nil
-// if there is nothing.
+// kept returns the machine's own entry for the block on the peer's wantlist, or nil.
 func (m *Machine) kept(r *remote, c cid.Cid) *ask {
 	if w := m.wants[c]; w != nil {
 		if a := w.ask(r); a != nil && a.keeps() {

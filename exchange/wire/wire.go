@@ -1,4 +1,5 @@
-// Package wire holds the bytes of bitswap: messages in, messages out.
+// Package wire (inner: its API is not promised) holds the bytes of bitswap: messages in, messages
+// out.
 //
 // It is not a protocol: it decides nothing about whom to ask or answer, and it
 // hashes nothing. A Reader turns a stream into Messages under limits, a Writer
