@@ -20,7 +20,7 @@ import (
 	"github.com/p2pnode/p2pnode/exchange/wire"
 )
 
-// protocols are what is spoken, the best first.
+// protocols are the versions of bitswap, the best first.
 var protocols = []protocol.ID{wire.Protocol120, wire.Protocol110, wire.Protocol100}
 
 // Protocols lists the protocols that may be spoken, the best first.
@@ -33,11 +33,11 @@ type (
 		event swap.Received
 		size  int64
 	}
-	// refresh asks to look whether a peer can be talked to.
+	// refresh rechecks whether a peer is connected, and what it speaks.
 	refresh struct{ peer peer.ID }
 	// limit says that the limits have changed.
 	limit struct{}
-	// gained is a block that came by another way than ours, while it was waited for.
+	// gained is an awaited block that reached the store without the exchange.
 	gained struct{ block block.Block }
 	// query looks into the machines.
 	query func(*swap.Machine, *swarm.Machine)
@@ -48,12 +48,12 @@ type (
 		stream network.Stream
 		frame  frame.Frame
 	}
-	// silenced is the end of a stream of these.
+	// silenced is the end of a peer's control stream.
 	silenced struct {
 		peer   peer.ID
 		stream network.Stream
 	}
-	// broken is the end of the stream of ours.
+	// broken is the end of our control stream.
 	broken struct{ member *member }
 	// walked are nodes of a DAG; size bytes of unsaved are held for them.
 	walked struct {
@@ -61,7 +61,7 @@ type (
 		nodes []block.Block
 		size  int64
 	}
-	// arrivedLeaf is a leaf, or what was none; size bytes of unsaved are held for it.
+	// arrivedLeaf is a leaf, verified or corrupt; size bytes of unsaved are held for it.
 	arrivedLeaf struct {
 		event swarm.Event
 		size  int64
@@ -75,6 +75,7 @@ type driver struct {
 	swarm        *swarm.Machine
 	pace         *flow.Pace     // of both
 	appetite     *flow.Appetite // the same
+	uploads      *upload.Scheduler
 	finds        map[cid.Cid]context.CancelFunc
 	parked       map[uint64][]cid.Cid // by session, what waits until swarm has settled who fetches it
 	orders       map[uint64]swarm.Order
@@ -85,12 +86,14 @@ type driver struct {
 func newDriver(x *Exchange) *driver {
 	pace, appetite := new(flow.Pace), new(flow.Appetite)
 	uploads := upload.New(upload.Options{Pace: pace, WritingSizeMax: x.o.ServingSizeMax})
+	swarms := swarm.New(swarm.Options{Seed: rand.Uint64(), Uploads: uploads, Appetite: appetite})
 	return &driver{
 		x:            x,
-		machine:      swap.New(swap.Options{Seed: rand.Uint64(), Search: x.o.Finder != nil, Uploads: uploads, Appetite: appetite}),
-		swarm:        swarm.New(swarm.Options{Seed: rand.Uint64(), Uploads: uploads, Appetite: appetite}),
+		machine:      swap.New(swap.Options{Seed: rand.Uint64(), Search: x.o.Finder != nil, Uploads: uploads, Shared: swarms.Shared, Appetite: appetite}),
+		swarm:        swarms,
 		pace:         pace,
 		appetite:     appetite,
+		uploads:      uploads,
 		finds:        make(map[cid.Cid]context.CancelFunc),
 		parked:       make(map[uint64][]cid.Cid),
 		orders:       make(map[uint64]swarm.Order),
@@ -98,8 +101,8 @@ func newDriver(x *Exchange) *driver {
 	}
 }
 
-// later has f called when all actions of the machines are begun. What one of them leads to may
-// not be another Step at once: that would make the actions void that are still to come.
+// later runs f after the current actions. An action must not step its own machine at once, which
+// would overwrite the actions still to come.
 func (d *driver) later(f func()) { d.after = append(d.after, f) }
 
 // finish does what was left for later.
@@ -198,7 +201,7 @@ func (d *driver) hear(ctx context.Context, in heard) {
 		return // what it said is void
 	}
 	if m := d.x.members[in.peer]; m != nil && m.heard != nil && m.heard != in.stream {
-		d.leave(ctx, in.peer) // it has begun anew, before the end of the other stream was heard of
+		d.leave(ctx, in.peer) // it has restarted, and the end of its old stream is still to come
 	}
 	d.join(ctx, in.peer)
 	m := d.x.members[in.peer]
@@ -212,7 +215,7 @@ func (d *driver) hear(ctx context.Context, in heard) {
 	d.stepSwarm(ctx, swarm.Frames{Peer: in.peer, Frames: []frame.Frame{in.frame}})
 }
 
-// held tells of blocks that the store has.
+// held tells both machines of newly stored blocks.
 func (d *driver) held(ctx context.Context, e swap.Held) {
 	d.step(ctx, e)
 	same := swarm.Held{Blocks: make([]swarm.Sized, len(e.Blocks))}
@@ -237,7 +240,7 @@ func (d *driver) wake(ctx context.Context) {
 	d.stepSwarm(ctx, swarm.Wake{})
 }
 
-// step feeds the machine and does what it says. It returns how many bytes of
+// step feeds the swap machine and does what it says. It returns how many bytes of
 // blocks went to the store.
 func (d *driver) step(ctx context.Context, e swap.Event) int64 {
 	x := d.x
@@ -276,7 +279,7 @@ func (d *driver) step(ctx context.Context, e swap.Event) int64 {
 	return kept
 }
 
-// gained gives a block to those that wait for it, and has it asked for no more.
+// gained hands a block to its waiters and cancels their wants.
 func (d *driver) gained(ctx context.Context, b block.Block) {
 	for _, w := range d.x.takeWaiting(b.Cid()) {
 		d.step(ctx, swap.Drop{Session: w.s.id, Cids: []cid.Cid{b.Cid()}})
@@ -296,7 +299,7 @@ func (d *driver) refresh(ctx context.Context, p peer.ID) {
 	case up:
 		if !known {
 			x.mu.Lock()
-			x.remotes[p] = newRemote(p, x.up)
+			x.remotes[p] = newRemote(p)
 			x.mu.Unlock()
 		}
 		e := swap.PeerUp{Peer: p, Caps: caps, RTT: x.host.Peerstore().LatencyEWMA(p), Near: x.near(p)}
@@ -332,8 +335,7 @@ func (x *Exchange) reach(p peer.ID) (swap.Caps, bool) {
 	return swap.Caps{BlocksOnly: first != wire.Protocol120}, true
 }
 
-// value has the connection to a peer that delivers kept, if the host must
-// choose which to close.
+// value tags a peer that delivers, so that the connection manager trims others first.
 func (d *driver) value(p peer.ID) {
 	if r := d.x.remotes[p]; r != nil && !r.valued {
 		r.valued = true

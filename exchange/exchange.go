@@ -117,6 +117,7 @@ type Exchange struct {
 	dials   chan struct{} // slots
 	hashes  chan func()
 	up      *pacer // of blocks that are sent
+	brake   *pacer // the same, while they queue up in the router
 	down    *pacer // of blocks that are received
 	gate    *gate
 	kinds   kinds
@@ -178,8 +179,9 @@ func New(h host.Host, o Options) *Exchange {
 		remotes:  make(map[peer.ID]*remote),
 		members:  make(map[peer.ID]*member),
 		banned:   make(map[peer.ID]time.Time),
-		up:       newPacer(o.Limits.UpBytesPerSec),
-		down:     newPacer(o.Limits.DownBytesPerSec),
+		up:       newPacer(o.Limits.UpBytesPerSec, paceBurst),
+		brake:    newPacer(0, brakeBurst),
+		down:     newPacer(o.Limits.DownBytesPerSec, paceBurst),
 	}
 }
 
@@ -243,6 +245,7 @@ func (x *Exchange) loop(ctx context.Context) {
 		case <-timer.C:
 			d.wake(ctx)
 		}
+		x.brake.set(int64(d.uploads.BrakeRate()))
 		if next := d.next(); next.IsZero() {
 			timer.Stop()
 		} else {

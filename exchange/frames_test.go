@@ -24,7 +24,7 @@ func TestLeafBesideIndex(t *testing.T) {
 		dag := newDAG(t, 2, true)
 		x := New(nil, Options{Links: func(block.Block) ([]cid.Cid, error) { return dag.leaves, nil }})
 		x.inputs = make(chan any) // the loop has much to do
-		m := newMember("p", x.up)
+		m := newMember("p")
 		x.members["p"] = m
 		m.expect([]frame.Frame{frame.Open{Channel: 1, Root: root.Cid(), Nodes: true, Credit: 100}}, func(swarm.Key) []cid.Cid { return nil })
 

@@ -73,6 +73,8 @@ const (
 	// paceBurst for how long what was not used of the limit may be made up for.
 	paceSize  = 8 << 10
 	paceBurst = 50 * time.Millisecond
+	// brakeBurst is paceBurst for the brake, where a burst goes straight into the queue.
+	brakeBurst = 10 * time.Millisecond
 	// waitingEvery is how often it is said that a peer waits for this side's limit.
 	waitingEvery = 500 * time.Millisecond
 )

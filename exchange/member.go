@@ -47,9 +47,8 @@ type reception struct {
 	credit int           // bytes of them that may still come
 }
 
-// newMember returns one to whom blocks go at the pacer's pace.
-func newMember(p peer.ID, up *pacer) *member {
-	m := &member{id: p, control: newOutStream(swarmProtocols), data: newStreamPool(swarmProtocols, up), channels: make(map[uint32]*reception)}
+func newMember(p peer.ID) *member {
+	m := &member{id: p, control: newOutStream(swarmProtocols), data: newStreamPool(swarmProtocols), channels: make(map[uint32]*reception)}
 	m.control.ordered = true
 	return m
 }
@@ -59,7 +58,7 @@ func (m *member) close() {
 	m.data.close()
 }
 
-// reception returns that of a channel, nil if it is not open.
+// reception returns the state of an open channel, or nil.
 func (m *member) reception(channel uint32) *reception {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -108,7 +107,7 @@ func (m *member) learn(key swarm.Key, leaves []cid.Cid) {
 	}
 }
 
-// member returns that with the ID, nil if there is none.
+// member returns the swarm peer with the ID, or nil.
 func (x *Exchange) member(p peer.ID) *member {
 	x.mu.Lock()
 	defer x.mu.Unlock()
@@ -123,7 +122,7 @@ func (d *driver) join(ctx context.Context, p peer.ID) {
 	case up:
 		if !known {
 			x.mu.Lock()
-			m := newMember(p, x.up)
+			m := newMember(p)
 			m.relayed = x.relayed(p)
 			x.members[p] = m
 			x.mu.Unlock()
@@ -163,9 +162,8 @@ func (d *driver) leave(ctx context.Context, p peer.ID) {
 	d.stepSwarm(ctx, swarm.PeerDown{Peer: p})
 }
 
-// lost ends what is under way with a member of whose frames some may not have arrived, in
-// one direction or the other: both begin anew. They do so after a while, but at once if the
-// connection by way of a relay has ended because there is one without.
+// lost restarts a member after a control stream broke, since frames may be missing. It waits
+// rejoinDelay first, unless a direct connection has just replaced a relayed one.
 func (d *driver) lost(ctx context.Context, m *member) {
 	d.leave(ctx, m.id)
 	if m.relayed && !d.x.relayed(m.id) {
@@ -188,8 +186,8 @@ func (x *Exchange) refreshSoon(ctx context.Context, p peer.ID) {
 	})
 }
 
-// measure finds out how far a member is who shares a DAG, from the first frame on that says so: who
-// only serves learns it in no other way, and who asks hears of queues as well.
+// measure pings a member once it shares a DAG. A seed has no other way to learn the round trip,
+// and the times of requests include queues.
 func (d *driver) measure(ctx context.Context, m *member, f frame.Frame) {
 	switch f.(type) {
 	case frame.Open, frame.Have:

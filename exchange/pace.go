@@ -61,12 +61,13 @@ func (x *Exchange) Limits() Limits {
 // pacer lets bytes pass no faster than a limit. Streams take turns, one piece each, so that
 // who moves much does not keep the others waiting.
 type pacer struct {
+	burst   time.Duration
 	turn    chan struct{}                // holds a token while no stream has its turn
 	limiter atomic.Pointer[rate.Limiter] // nil while there is no limit
 }
 
-func newPacer(limit int64) *pacer {
-	p := &pacer{turn: make(chan struct{}, 1)}
+func newPacer(limit int64, burst time.Duration) *pacer {
+	p := &pacer{burst: burst, turn: make(chan struct{}, 1)}
 	p.turn <- struct{}{}
 	p.set(limit)
 	return p
@@ -74,14 +75,17 @@ func newPacer(limit int64) *pacer {
 
 // set takes bytes/s. Of those that wait, only who has the turn goes by what held before.
 func (p *pacer) set(limit int64) {
-	if limit == p.get() {
-		return
+	burst := max(paceSize, int(float64(limit)*p.burst.Seconds()))
+	switch l := p.limiter.Load(); {
+	case limit == p.get():
+	case limit <= 0:
+		p.limiter.Store(nil)
+	case l == nil:
+		p.limiter.Store(rate.NewLimiter(rate.Limit(limit), burst))
+	default: // a new limiter would start with a burst
+		l.SetLimit(rate.Limit(limit))
+		l.SetBurst(burst)
 	}
-	var l *rate.Limiter
-	if limit > 0 {
-		l = rate.NewLimiter(rate.Limit(limit), max(paceSize, int(float64(limit)*paceBurst.Seconds())))
-	}
-	p.limiter.Store(l)
 }
 
 func (p *pacer) get() int64 {

@@ -19,9 +19,8 @@ type remote struct {
 	valued  bool // by the connection manager; touched by the loop only
 }
 
-// newRemote returns one to whom blocks go at the pacer's pace.
-func newRemote(p peer.ID, up *pacer) *remote {
-	return &remote{id: p, control: newOutStream(protocols), data: newStreamPool(protocols, up)}
+func newRemote(p peer.ID) *remote {
+	return &remote{id: p, control: newOutStream(protocols), data: newStreamPool(protocols)}
 }
 
 // close ends the streams. Writes under way fail.

@@ -10,6 +10,7 @@ import (
 	"github.com/libp2p/go-libp2p/core/peer"
 	"github.com/libp2p/go-libp2p/core/protocol"
 
+	"github.com/p2pnode/p2pnode/exchange/flow"
 	"github.com/p2pnode/p2pnode/exchange/frame"
 	"github.com/p2pnode/p2pnode/exchange/wire"
 )
@@ -23,7 +24,6 @@ const dataStreamsMax = 4
 // streamPool holds the streams that carry blocks to one peer.
 type streamPool struct {
 	protocols []protocol.ID
-	pacer     *pacer
 	slots     chan struct{} // a token for each stream that nobody writes on
 
 	mu     sync.Mutex   // guards the following fields
@@ -32,8 +32,8 @@ type streamPool struct {
 	closed bool
 }
 
-func newStreamPool(protocols []protocol.ID, p *pacer) *streamPool {
-	ls := &streamPool{protocols: protocols, pacer: p, slots: make(chan struct{}, dataStreamsMax)}
+func newStreamPool(protocols []protocol.ID) *streamPool {
+	ls := &streamPool{protocols: protocols, slots: make(chan struct{}, dataStreamsMax)}
 	for range dataStreamsMax {
 		ls.slots <- struct{}{}
 	}
@@ -66,7 +66,7 @@ func (ls *streamPool) take(ctx context.Context) (*outStream, error) {
 		return l, nil
 	}
 	l := newOutStream(ls.protocols)
-	l.closed, l.pacer = ls.closed, ls.pacer
+	l.closed, l.blocks = ls.closed, true
 	ls.all = append(ls.all, l)
 	return l, nil
 }
@@ -86,8 +86,7 @@ type outStream struct {
 	// said may not have arrived, and means nothing without.
 	ordered bool
 	turn    chan struct{} // holds a token while nobody writes
-
-	pacer *pacer // nil if what is written is never limited
+	blocks  bool          // it carries blocks, which are paced
 
 	mu     sync.Mutex // guards the following fields
 	open   *stream
@@ -100,8 +99,8 @@ type stream struct {
 	messages *wire.Writer
 	frames   *frame.Writer
 
-	pacer *pacer    // nil if what is written to this peer is not limited
-	due   time.Time // the deadline of the message that is written
+	pacers []*pacer  // that hold for this message
+	due    time.Time // the deadline of the message that is written
 
 	reset sync.Once
 	gone  chan struct{} // closed when the stream was reset
@@ -117,10 +116,12 @@ func (s *stream) Reset() error {
 func (s *stream) Write(p []byte) (n int, err error) {
 	for n < len(p) && err == nil {
 		piece := p[n:min(len(p), n+pieceSize)]
-		if s.pacer != nil && s.pacer.get() > 0 {
-			piece = piece[:min(len(piece), paceSize)]
-			// The time that passes is not the peer's.
-			s.expect(s.due.Add(s.pacer.pass(len(piece), s.gone, func() {})))
+		for _, pacer := range s.pacers {
+			if pacer.get() > 0 {
+				piece = piece[:min(len(piece), paceSize)]
+				// The time that passes is not the peer's.
+				s.expect(s.due.Add(pacer.pass(len(piece), s.gone, func() {})))
+			}
 		}
 		var m int
 		m, err = s.Stream.Write(piece)
@@ -183,7 +184,7 @@ func (x *Exchange) write(ctx context.Context, p peer.ID, l *outStream, size int,
 	s := l.current()
 	if s != nil {
 		// The stream may have broken while nobody used it; then once more.
-		err := writeOn(ctx, s, size, put)
+		err := x.writeOn(ctx, l, s, size, put)
 		if err == nil || ctx.Err() != nil {
 			return false, err
 		}
@@ -199,7 +200,7 @@ func (x *Exchange) write(ctx context.Context, p peer.ID, l *outStream, size int,
 	if err != nil {
 		return broken, fmt.Errorf("open stream to %s: %w", p, err)
 	}
-	if err := writeOn(ctx, s, size, put); err != nil {
+	if err := x.writeOn(ctx, l, s, size, put); err != nil {
 		l.replace(nil)
 		return broken, fmt.Errorf("write to %s: %w", p, err)
 	}
@@ -225,9 +226,6 @@ func (x *Exchange) openStream(ctx context.Context, p peer.ID, l *outStream) (*st
 		return nil, err
 	}
 	out := &stream{Stream: s, gone: make(chan struct{})}
-	if l.pacer != nil && !near(s.Conn().RemoteMultiaddr()) {
-		out.pacer = l.pacer
-	}
 	if s.Protocol() == frame.Protocol {
 		out.frames = frame.NewWriter(out)
 	} else {
@@ -236,9 +234,23 @@ func (x *Exchange) openStream(ctx context.Context, p peer.ID, l *outStream) (*st
 	return out, nil
 }
 
-func writeOn(ctx context.Context, s *stream, size int, put func(*stream) error) error {
+func (x *Exchange) writeOn(ctx context.Context, l *outStream, s *stream, size int, put func(*stream) error) error {
 	stop := context.AfterFunc(ctx, func() { s.Reset() })
 	defer stop()
+	if l.blocks {
+		s.pacers = x.pacers(s.Conn())
+	}
 	s.expect(time.Now().Add(timeFor(size)))
 	return put(s)
+}
+
+// pacers returns those that hold for blocks on a connection.
+func (x *Exchange) pacers(c network.Conn) []*pacer {
+	switch private := near(c.RemoteMultiaddr()); {
+	case flow.OnLAN(private, x.host.Peerstore().LatencyEWMA(c.RemotePeer())):
+		return nil
+	case private:
+		return []*pacer{x.brake}
+	}
+	return []*pacer{x.up, x.brake}
 }

@@ -40,19 +40,17 @@ const (
 	trialPause = 10 * time.Second
 )
 
-// Uplink decides when the next reply may begin, so that the link is never idle and, if it
-// is what makes peers slow, few replies share it: what is under way at the same time
-// is late together, and nobody can pass on the half of a block. It goes by what the
-// receivers say that they have, not by what a socket has taken.
+// Uplink decides when the next reply may begin, so that the link is busy with as few replies as
+// possible: concurrent replies all finish late, and nobody can pass on half a block. It goes by
+// acknowledgements, not by what a socket has taken.
 //
 // The rate is measured as BBR does it, see Cardwell et al., "Delivery Rate Estimation"
 // (draft-cheng-iccrg-delivery-rate-estimation): by what has arrived in the lifetime of each
-// reply. Receivers are not heard evenly, so the median of a few samples counts; the highest of these
-// lately is that of the link, for one connection alone may not fill it.
+// reply. Acknowledgements come in bursts, so the median of a few samples counts. The highest recent
+// median is the link's rate, since one connection alone may not fill it.
 //
-// If it is their links that are slow, or connections that have not found their speed, there must
-// be many replies at a time. So it tries: a greater depth stays if it raises the rate, and as long
-// as the rate is not reached without.
+// Slow receivers and connections in slow start need many replies at a time. So it tries a greater
+// depth now and then, and keeps it while that raises the rate.
 type Uplink struct {
 	under []*Reply  // that no receiver has said to have, oldest first
 	out   int       // bytes of these
@@ -189,7 +187,7 @@ func (u *Uplink) Lost(now time.Time, r *Reply) {
 // Rate is what was measured, in bytes/s; 0 if nothing was.
 func (u *Uplink) Rate() float64 { return max(u.rates[0], u.rates[1]) }
 
-// IsFull reports whether there is room for another reply when one has arrived, and not before.
+// IsFull reports whether the next reply has to wait for an acknowledgement.
 func (u *Uplink) IsFull() bool {
 	switch {
 	case len(u.under) == 0:

@@ -1,7 +1,6 @@
-// Package flow is an inner part of the exchange, with no promise of a stable API.
-//
-// It decides how much may be in flight: Window for what is asked of one peer, and Uplink for what
-// is sent to all. Pace and Appetite keep the user's upload and download limits.
+// Package flow (inner: its API is not promised) decides how much may be in flight: Window for what
+// is asked of one peer, and Uplink for what is sent to all. Brake keeps the router's queue short,
+// and Pace and Appetite keep the user's upload and download limits.
 //
 // It moves nothing and knows no peer: it is told the time and what was measured, and says
 // how much.

@@ -49,6 +49,10 @@ func Decode(buf []byte) (Frame, error) {
 		f = End{p.channel(), EndReason(p.upTo(0xff))}
 	case typeOffer:
 		f = Offer{p.cid(), int64(p.upTo(1 << 62))}
+	case typePing:
+		f = Ping{}
+	case typePong:
+		f = Pong{int64(p.upTo(1 << 40))}
 	default:
 		return nil, nil
 	}

@@ -78,6 +78,10 @@ func appendFrame(b []byte, f Frame) (head, tail []byte) {
 	case Offer:
 		b = sizedCID(append(b, typeOffer), f.Root)
 		return binary.AppendUvarint(b, uint64(f.Size)), nil
+	case Ping:
+		return append(b, typePing), nil
+	case Pong:
+		return binary.AppendUvarint(append(b, typePong), uint64(f.Clock)), nil
 	}
 	panic(fmt.Sprintf("write frame: %T", f)) // Frame is closed
 }

@@ -1,5 +1,5 @@
-// Package frame holds the bytes of the swarm protocol, in which a peer asks another for
-// a DAG and not for blocks.
+// Package frame (inner: its API is not promised) holds the bytes of the swarm protocol, in which a
+// peer asks another for a DAG and not for blocks.
 //
 // It is no protocol: it does not decide who may send which frame; docs/swarm-protocol.md
 // does. Block bytes are neither copied nor hashed.
@@ -25,6 +25,8 @@
 //	0x26 End      channel, reason
 //	0x27 Idle
 //	0x30 Offer    root, size
+//	0x31 Ping
+//	0x32 Pong     clock
 //	cid           length, binary CID
 //	ranges        n, n times: first less the end of the range before, count-1
 //
@@ -74,6 +76,8 @@ const (
 	typeEnd     = 0x26
 	typeIdle    = 0x27
 	typeOffer   = 0x30
+	typePing    = 0x31
+	typePong    = 0x32
 )
 
 // Frame is one of the types below.
@@ -165,6 +169,14 @@ type Offer struct {
 	Size int64 // bytes of all blocks, 0 if unknown
 }
 
+// Ping asks for a Pong.
+type Ping struct{}
+
+// Pong says when a Ping arrived.
+type Pong struct {
+	Clock int64 // milliseconds since a time of the sender's choice, the same for a whole stream
+}
+
 // MissReason is why a leaf that was asked for does not come.
 type MissReason byte
 
@@ -202,6 +214,8 @@ func (Allow) frame()   {}
 func (Idle) frame()    {}
 func (End) frame()     {}
 func (Offer) frame()   {}
+func (Ping) frame()    {}
+func (Pong) frame()    {}
 
 // numberMax is the largest number or count of leaves, nodes and bytes, but for those of
 // an Offer.

@@ -80,7 +80,7 @@ func randomFrame(t testing.TB, rng *rand.Rand, kind int) frame.Frame {
 	case 11:
 		return frame.End{Channel: channel, Reason: frame.EndReason(rng.IntN(4))}
 	case 12:
-		return frame.Idle{}
+		return []frame.Frame{frame.Idle{}, frame.Ping{}, frame.Pong{Clock: rng.Int64N(1 << 40)}}[rng.IntN(3)]
 	}
 	return frame.Offer{Root: c(), Size: rng.Int64N(1 << 50)}
 }
@@ -139,6 +139,8 @@ func TestFrameBytes(t *testing.T) {
 		{frame.Miss{Channel: 1, Reason: frame.MissChoked}, "\x04\x24\x01\x02\x00"},
 		{frame.Allow{}, "\x02\x25\x00"},
 		{frame.Idle{}, "\x01\x27"},
+		{frame.Ping{}, "\x01\x31"},
+		{frame.Pong{Clock: 300}, "\x03\x32\xac\x02"},
 	} {
 		if got := encodeFrames(t, c.frame); string(got) != c.want {
 			t.Errorf("%#v is %x, want %x", c.frame, got, c.want)

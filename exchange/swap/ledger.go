@@ -193,8 +193,7 @@ func (m *Machine) grant(o *owed, size int) {
 		m.answer(r, o.cid, true)
 		m.settle(o)
 	case size >= 0:
-		o.state, o.number = owedQueued, m.number(o.cid, size)
-		r.ledger.queue.Add(o.number)
+		m.becomeQueued(o, size)
 	case o.sendDont:
 		o.state = owedTold
 		r.ledger.told = push(r.ledger.told, o)

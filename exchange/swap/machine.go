@@ -1,8 +1,6 @@
-// Package swap is an inner part of the exchange, with no promise of a stable API.
-//
-// It fetches and serves blocks by name, as bitswap does, and searches for their providers. It is
-// a machine without network, clock or goroutine: a driver tells it what happened and does what it
-// says. The wire format is in exchange/wire.
+// Package swap (inner: its API is not promised) fetches and serves blocks by name, as bitswap does,
+// and searches for their providers. It is a machine without network, clock or goroutine: a driver
+// tells it what happened and does what it says. The wire format is in exchange/wire.
 //
 // A want is in one of three states:
 //
@@ -64,6 +62,8 @@ type Options struct {
 	Search bool
 	// Uploads schedules the uplink, which both machines share. Default: a scheduler of its own.
 	Uploads *upload.Scheduler
+	// Shared finds a block among the leaves that the swarm machine serves. Default: there are none.
+	Shared func(cid.Cid) (upload.Leaf, bool)
 	// Appetite bounds what is asked of peers that are not near. Default: no limit.
 	Appetite *flow.Appetite
 }
@@ -116,6 +116,9 @@ type Machine struct {
 func New(o Options) *Machine {
 	if o.Uploads == nil {
 		o.Uploads = upload.New(upload.Options{})
+	}
+	if o.Shared == nil {
+		o.Shared = func(cid.Cid) (upload.Leaf, bool) { return upload.Leaf{}, false }
 	}
 	if o.Appetite == nil {
 		o.Appetite = new(flow.Appetite)

@@ -61,6 +61,16 @@ func (m *Machine) newLedger(r *remote) ledger {
 	return ledger{wants: make(map[cid.Cid]*owed), up: up, queue: up.Open(&m.catalog.stock)}
 }
 
+// becomeQueued hands a want for a stored block to the scheduler.
+func (m *Machine) becomeQueued(o *owed, size int) {
+	o.state, o.number = owedQueued, m.number(o.cid, size)
+	if leaf, ok := m.o.Shared(o.cid); ok {
+		o.to.ledger.queue.AddAs(o.number, leaf)
+	} else {
+		o.to.ledger.queue.Add(o.number)
+	}
+}
+
 // serve takes the peer's turn.
 func (m *Machine) serve(r *remote) {
 	l := &r.ledger

@@ -189,3 +189,32 @@ func TestAppetite(t *testing.T) {
 		}
 	}
 }
+
+// TestManyBlocksServed: a want stays what it was while more blocks pass than are remembered.
+func TestManyBlocksServed(t *testing.T) {
+	m, s := swap.New(swap.Options{}), newSim(t, 11)
+	cids := s.blocks(70_000, 8)
+	served := func(e swap.Event) (a swap.Serve) {
+		for _, action := range m.Step(s.now, e) {
+			a, _ = action.(swap.Serve)
+		}
+		return a
+	}
+	ask := func(p peer.ID, i int) swap.Serve {
+		m.Step(s.now, swap.PeerUp{Peer: p})
+		m.Step(s.now, swap.Received{Peer: p, Entries: []swap.Entry{{Cid: cids[i]}}})
+		return served(swap.Looked{Peer: p, Blocks: []swap.Sized{{Cid: cids[i], Size: 8}}})
+	}
+	first := ask("slow", 0)
+	ask("slow", 1)
+	for i := 2; i < len(cids); i++ {
+		a := ask("fast", i)
+		if len(a.Cids) != 1 || a.Cids[0] != cids[i] {
+			t.Fatalf("block %d was asked for, and %v sent", i, a.Cids)
+		}
+		m.Step(s.now, swap.Served{Peer: "fast", Seq: a.Seq})
+	}
+	if a := served(swap.Served{Peer: "slow", Seq: first.Seq}); len(a.Cids) != 1 || a.Cids[0] != cids[1] {
+		t.Errorf("the waiting peer was sent %v, want %s", a.Cids, cids[1])
+	}
+}

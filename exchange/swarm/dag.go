@@ -182,6 +182,17 @@ func (m *Machine) Number(key Key, leaf cid.Cid) (int, bool) {
 	return 0, false
 }
 
+// Shared finds a stored leaf in a DAG that is being exchanged with swarm peers.
+func (m *Machine) Shared(c cid.Cid) (leaf upload.Leaf, ok bool) {
+	var best *dag
+	for _, d := range m.dags {
+		if i, is := d.number[c]; is && d.have.has(i) && (best == nil || d.seq < best.seq) && d.isShared() {
+			best, leaf = d, upload.Leaf{Stock: &d.stock, Number: i}
+		}
+	}
+	return leaf, best != nil
+}
+
 // Needs reports whether a leaf is still to be fetched.
 func (m *Machine) Needs(key Key, leaf int) bool {
 	d := m.dags[key]

@@ -44,6 +44,12 @@ func (m *Machine) frame(r *remote, f frame.Frame) bool {
 		return m.onMine(r, f.Channel, func(l *link) bool { m.missed(l, f); return true })
 	case frame.End:
 		return m.onMine(r, f.Channel, func(l *link) bool { m.ended(l, f.Reason); return true })
+	case frame.Ping:
+		m.send(r, frame.Pong{Clock: m.now.Sub(r.probe.epoch).Milliseconds()})
+		return true
+	case frame.Pong:
+		m.ponged(r, f)
+		return true
 	case frame.Idle:
 		r.grant.idleUntil = m.now.Add(idleTime)
 		m.touchLinks(r)

@@ -1,8 +1,6 @@
-// Package swarm is an inner part of the exchange, with no promise of a stable API.
-//
-// It decides how a DAG spreads among peers that know its leaves by number: which leaf to ask
-// of whom, and what to announce. It is a machine without network, clock or goroutine, as
-// exchange/swap is for blocks that are asked for by name.
+// Package swarm (inner: its API is not promised) decides how a DAG spreads among peers that know
+// its leaves by number: which leaf to ask of whom, and what to announce. It is a machine without
+// network, clock or goroutine, as exchange/swap is for blocks that are asked for by name.
 //
 // It moves no bytes and walks no DAG: a driver tells it what happened, with all blocks
 // verified, and does what it says. Frames are exchange/frame's; docs/swarm-protocol.md says
@@ -105,6 +103,7 @@ type Machine struct {
 	cancelDelay source.CancelDelay
 	seq         uint64
 	uploads     *upload.Scheduler
+	prober      prober
 	stats       Stats
 }
 
@@ -125,6 +124,7 @@ func New(o Options) *Machine {
 		uploads: o.Uploads,
 	}
 	m.uploads.Attach(upload.Swarm, &m.alarms, m.rng)
+	m.prober.next.Fire = m.ping
 	return m
 }
 

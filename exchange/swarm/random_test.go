@@ -123,6 +123,7 @@ func (c *chaos) disturb() {
 		c.say(p, frame.Allow{Size: c.rng.IntN(3) << 19})
 	case 9:
 		c.say(p, frame.Idle{})
+		c.say(p, frame.Pong{Clock: c.rng.Int64N(1 << 40)})
 	case 10:
 		c.say(p, frame.Close{Channel: channel})
 	case 11:

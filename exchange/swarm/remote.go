@@ -30,6 +30,7 @@ type remote struct {
 	// Serving it.
 	up     *upload.Peer
 	writes []write
+	probe  probe
 }
 
 // traffic counts bytes of leaves.
@@ -77,7 +78,7 @@ func (m *Machine) peerUp(e PeerUp) {
 		r.locate(e)
 		return
 	}
-	r := &remote{id: e.Peer, bitswap: e.Bitswap, grant: grant{size: upload.AllowStart}}
+	r := &remote{id: e.Peer, bitswap: e.Bitswap, grant: grant{size: upload.AllowStart}, probe: probe{epoch: m.now, least: noDelay}}
 	// Start at random, so that frames left over from an earlier connection match no new channel.
 	r.lastChannel = uint32(m.rng.Int64N(frame.ChannelMax))
 	r.src = source.Make(policy(e.Bitswap), m.o.Appetite)

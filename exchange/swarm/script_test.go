@@ -3,8 +3,7 @@ package swarm_test
 import (
 	"flag"
 	"fmt"
-	"os"
-	"path/filepath"
+	"io"
 	"strconv"
 	"strings"
 	"testing"
@@ -13,6 +12,7 @@ import (
 	"github.com/libp2p/go-libp2p/core/peer"
 
 	"github.com/p2pnode/p2pnode/exchange/frame"
+	"github.com/p2pnode/p2pnode/exchange/internal/script"
 	"github.com/p2pnode/p2pnode/exchange/swarm"
 )
 
@@ -29,30 +29,14 @@ var rewrite = flag.Bool("rewrite", false, "rewrite the scripts in testdata; be a
 //	                        open, request, cancel, got    on its own channel
 //	                        have, nodes, leaf, corrupt    on ours
 //	                        gone, cancelled, late         a Miss on ours
-//	                        allow BYTES, idle
+//	                        allow BYTES, idle, ping, pong CLOCK
 //
 // Round trips take 50 ms. Control frames are written, and the store answers, at once.
 func TestScripts(t *testing.T) {
-	files, err := filepath.Glob("testdata/*.txt")
-	if err != nil || len(files) == 0 {
-		t.Fatalf("no scripts: %v", err)
-	}
-	for _, f := range files {
-		t.Run(filepath.Base(f), func(t *testing.T) {
-			in, err := os.ReadFile(f)
-			if err != nil {
-				t.Fatal(err)
-			}
-			got := play(t, string(in))
-			if *rewrite {
-				if err := os.WriteFile(f, []byte(got), 0o644); err != nil {
-					t.Fatal(err)
-				}
-			} else if got != string(in) {
-				t.Errorf("the machine does:\n%s", got)
-			}
-		})
-	}
+	script.Run(t, *rewrite, func(t *testing.T, out io.Writer) func([]string) {
+		p := &player{t: t, out: out, channels: make(map[peer.ID]uint32), writes: make(map[peer.ID][]uint64)}
+		return func(words []string) { p.command(words[0], words[1:]) }
+	})
 }
 
 // player is a machine under a script.
@@ -62,21 +46,7 @@ type player struct {
 	elapsed  time.Duration
 	channels map[peer.ID]uint32 // that the machine opened
 	writes   map[peer.ID][]uint64
-	out      strings.Builder
-}
-
-func play(t *testing.T, script string) string {
-	p := &player{t: t, channels: make(map[peer.ID]uint32), writes: make(map[peer.ID][]uint64)}
-	for line := range strings.Lines(script) {
-		if strings.HasPrefix(line, "\t") {
-			continue
-		}
-		p.out.WriteString(line)
-		if words := strings.Fields(line); len(words) > 0 && words[0] != "#" {
-			p.command(words[0], words[1:])
-		}
-	}
-	return p.out.String()
+	out      io.Writer
 }
 
 func (p *player) number(word string) int {
@@ -155,6 +125,8 @@ func (p *player) message(from peer.ID, verb string, args []string) swarm.Event {
 		"have":    frame.Have{Channel: ours, Ranges: list},
 		"allow":   frame.Allow{Size: n},
 		"idle":    frame.Idle{},
+		"ping":    frame.Ping{},
+		"pong":    frame.Pong{Clock: int64(n)},
 	}
 	for reason, name := range missNames() {
 		frames[name] = frame.Miss{Channel: ours, Reason: reason, Ranges: list}
@@ -166,7 +138,7 @@ func (p *player) message(from peer.ID, verb string, args []string) swarm.Event {
 }
 
 func (p *player) printf(format string, args ...any) {
-	fmt.Fprintf(&p.out, "\t%-7v %s\n", p.elapsed.Round(ms), fmt.Sprintf(format, args...))
+	fmt.Fprintf(p.out, "\t%-7v %s\n", p.elapsed.Round(ms), fmt.Sprintf(format, args...))
 }
 
 func (p *player) step(e swarm.Event) {
@@ -221,6 +193,8 @@ func (p *player) describe(to peer.ID, f frame.Frame) string {
 		return fmt.Sprint("got ", numbersOf(f.Ranges))
 	case frame.Miss:
 		return fmt.Sprint(missNames()[f.Reason], " ", numbersOf(f.Ranges))
+	case frame.Pong:
+		return fmt.Sprint("pong ", f.Clock)
 	case frame.Allow:
 		return fmt.Sprint("allow ", f.Size)
 	}

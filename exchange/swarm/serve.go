@@ -55,6 +55,7 @@ func (q requester) Serve() {
 		a.Cids = append(a.Cids, l.d.leaves[i])
 	}
 	m.do(a)
+	m.keepProbing()
 }
 
 // serveNodes sends the nodes. If the peer is our only one, or the DAG is small, the first leaves

@@ -90,6 +90,11 @@ func (s *Scheduler) Remove(p *Peer) {
 // State returns the peer's state.
 func (p *Peer) State() PeerState { return p.state }
 
+// IsReceiving reports whether a reply is on its way to the peer.
+func (p *Peer) IsReceiving() bool {
+	return slices.ContainsFunc(p.replies, func(r *Reply) bool { return r.state != Lost })
+}
+
 // Queued returns how many requested bytes wait for a turn.
 func (p *Peer) Queued() int { return p.queued }
 

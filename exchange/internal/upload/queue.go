@@ -1,6 +1,7 @@
 package upload
 
 import (
+	"cmp"
 	"slices"
 	"time"
 )
@@ -12,8 +13,8 @@ const unsharedTime = 10 * time.Second
 type Queue struct {
 	peer   *Peer
 	stock  *Stock
-	leaves []int // oldest first
-	set    map[int]struct{}
+	leaves []int        // oldest first
+	set    map[int]Leaf // the same, with where their copies are counted
 
 	firstCopies map[int]time.Time // leaves that no other peer has, and when this one was sent them
 	firstOrder  []int             // the same, oldest first; may hold some that have spread since
@@ -21,7 +22,7 @@ type Queue struct {
 
 // Open returns an empty queue for the peer's requests from a stock.
 func (p *Peer) Open(stock *Stock) *Queue {
-	q := &Queue{peer: p, stock: stock, set: make(map[int]struct{}), firstCopies: make(map[int]time.Time)}
+	q := &Queue{peer: p, stock: stock, set: make(map[int]Leaf), firstCopies: make(map[int]time.Time)}
 	p.queues = append(p.queues, q)
 	return q
 }
@@ -52,9 +53,13 @@ func (q *Queue) Has(leaf int) bool {
 }
 
 // Add queues a leaf, which must be in stock and not queued yet.
-func (q *Queue) Add(leaf int) {
+func (q *Queue) Add(leaf int) { q.AddAs(leaf, Leaf{q.stock, leaf}) }
+
+// AddAs is Add for a block that is also a leaf of another stock. Its copies are counted there, so
+// that both protocols agree on what is rare.
+func (q *Queue) AddAs(leaf int, as Leaf) {
 	q.leaves = append(q.leaves, leaf)
-	q.set[leaf] = struct{}{}
+	q.set[leaf] = as
 	q.peer.queued += q.stock.Size(leaf)
 }
 
@@ -101,7 +106,7 @@ func (s *Scheduler) Begin(q *Queue) (r *Reply, elsewhere []int) {
 		if q.stock.unsent > 0 && p.protocol == Swarm {
 			elsewhere = q.Remove(func(leaf int) bool { return q.stock.leaves[leaf].copies > 0 })
 		}
-		slices.SortStableFunc(q.leaves, q.stock.compareSpread)
+		slices.SortStableFunc(q.leaves, q.compareSpread)
 	}
 	if q.Len() == 0 {
 		p.becomeServed(s.now)
@@ -130,6 +135,12 @@ func (q *Queue) isSmall() bool {
 	return q.stock.IsSmall()
 }
 
+// compareSpread orders leaves by how often they were sent, then by how many peers have them.
+func (q *Queue) compareSpread(i, j int) int {
+	a, b := q.set[i].supply(), q.set[j].supply()
+	return cmp.Or(cmp.Compare(a.copies, b.copies), cmp.Compare(a.holders, b.holders))
+}
+
 // fit returns the count and size of the leading leaves that fit sizeMax. The first always does.
 func (q *Queue) fit(sizeMax int) (n, size int) {
 	for _, leaf := range q.leaves[:min(q.Len(), replyBlocksMax)] {
@@ -146,12 +157,13 @@ func (q *Queue) take(now time.Time, n int) []int {
 	taken := slices.Clone(q.leaves[:n])
 	q.leaves = slices.Delete(q.leaves, 0, n)
 	for _, leaf := range taken {
+		as := q.set[leaf]
 		q.release(leaf)
 		if q.stock.leaves[leaf].isUnsent() && q.peer.protocol == Swarm {
 			q.firstCopies[leaf] = now
 			q.firstOrder = append(q.firstOrder, leaf)
 		}
-		q.stock.addCopy(leaf)
+		as.Stock.addCopy(as.Number)
 	}
 	return taken
 }

@@ -1,9 +1,6 @@
 package upload
 
-import (
-	"cmp"
-	"math"
-)
+import "math"
 
 // Stock records, by leaf number, what is here of one DAG and how far it has spread. Blocks that
 // are wanted by name make up one more stock.
@@ -19,6 +16,14 @@ type supply struct {
 }
 
 func (l supply) isUnsent() bool { return l.size > 0 && l.holders == 0 && l.copies == 0 }
+
+// Leaf is a block's place in a stock.
+type Leaf struct {
+	Stock  *Stock
+	Number int
+}
+
+func (l Leaf) supply() supply { return l.Stock.leaves[l.Number] }
 
 // NewStock returns an empty stock for a DAG of n leaves.
 func NewStock(n int) Stock { return Stock{leaves: make([]supply, n)} }
@@ -71,10 +76,4 @@ func (s *Stock) IsSmall() bool {
 		}
 	}
 	return true
-}
-
-// compareSpread orders leaves by how often they were sent, then by how many peers have them.
-func (s *Stock) compareSpread(i, j int) int {
-	a, b := s.leaves[i], s.leaves[j]
-	return cmp.Or(cmp.Compare(a.copies, b.copies), cmp.Compare(a.holders, b.holders))
 }

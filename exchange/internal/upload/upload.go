@@ -76,6 +76,7 @@ type Scheduler struct {
 	peers    []*Peer // oldest first
 
 	uplink         flow.Uplink
+	brake          flow.Brake
 	writing        int     // bytes of unwritten replies
 	stuck          int     // the part of those that has timed out
 	lostInRow      int     // replies lost since one arrived
@@ -112,6 +113,17 @@ func wake() alarm.Alarm { return alarm.Alarm{Fire: func() {}} }
 // Attach registers the machine of a protocol, before any of its peers.
 func (s *Scheduler) Attach(proto Protocol, alarms *alarm.Alarms, rng *rand.Rand) {
 	s.machines[proto] = machine{alarms, rng, wake(), wake(), wake()}
+}
+
+// BrakeRate returns how many bytes/s the driver may write to the uplink, or 0 for no limit.
+func (s *Scheduler) BrakeRate() float64 { return s.brake.Rate(s.now) }
+
+// Measured takes the delay of the queue before the uplink. It returns false when that has just
+// turned out not to be of our making.
+func (s *Scheduler) Measured(queue time.Duration) (ours bool) {
+	was := s.brake.State()
+	s.brake.Observe(s.now, queue, s.uplink.Rate(), s.writing > s.stuck)
+	return was != flow.Engaged || s.brake.State() != flow.Competing
 }
 
 // Advance sets the time. It never goes backwards.

@@ -1,0 +1,91 @@
+package flow
+
+import "time"
+
+const (
+	// queueTarget is the queue that is aimed at: enough to keep the line busy, too little to notice.
+	queueTarget = 20 * time.Millisecond
+	// drainTime is the time in which a longer queue is to drain. It must exceed the age of a
+	// measurement, or the rate swings.
+	drainTime = 400 * time.Millisecond
+	// The estimate of the line stays between brakeLow and brakeHigh times the delivered rate. It
+	// rises by at most brakeSlope of itself in a second, and falls half as fast.
+	brakeLow, brakeHigh = 0.7, 1.5
+	brakeSlope          = 0.3
+	// brakeRest is how long a Brake stays Engaged without seeing a queue, and how long Competing.
+	brakeRest = 30 * time.Second
+	// staleTime is how long a rate holds without a new measurement.
+	staleTime = 2 * time.Second
+)
+
+// BrakeState is what a Brake makes of the router's queue.
+type BrakeState uint8
+
+// The states of a brake.
+const (
+	Released  BrakeState = iota // there is no queue to speak of
+	Engaged                     // writes are paced
+	Competing                   // the queue is somebody else's, and yielding would only starve us
+)
+
+// Brake keeps the queue before the uplink short. Most home routers have one queue for all packets,
+// and TCP and QUIC fill it, which delays our own requests and everybody else in the house. So
+// writes are paced by the queueing delay, as in LEDBAT (RFC 6817). The zero value is Released.
+//
+//	          a queue builds up           slowing down does not drain it
+//	Released ──────────────────→ Engaged ───────────────────────────────→ Competing
+//	    ↑                           │                                        │
+//	    └────────── brakeRest ──────┴────────────────────────────────────────┘
+type Brake struct {
+	state BrakeState
+	until time.Time // when it is Released again
+	at    time.Time // of the last measurement
+
+	// In bytes/s.
+	peak float64 // the most that was delivered while Engaged
+	line float64 // what would keep the queue as it is
+	rate float64
+}
+
+// State returns the brake's state as of the last measurement.
+func (b *Brake) State() BrakeState { return b.state }
+
+// Rate returns how many bytes/s may be written, or 0 for no limit.
+func (b *Brake) Rate(now time.Time) float64 {
+	if b.state != Engaged || now.Sub(b.at) > staleTime {
+		return 0
+	}
+	return b.rate
+}
+
+// Observe takes a measurement of the queue. delivered is the uplink's rate in bytes/s, and busy
+// says whether writes are waiting: an empty queue means nothing otherwise.
+func (b *Brake) Observe(now time.Time, queue time.Duration, delivered float64, busy bool) {
+	if now.After(b.until) {
+		b.state = Released
+	}
+	if b.state == Released && queue > 2*queueTarget && delivered > 0 {
+		// Deliveries lag behind the line, most of all at the start.
+		*b = Brake{state: Engaged, at: now, line: (1 + brakeSlope) * delivered}
+	}
+	if b.state != Engaged {
+		return
+	}
+	room := queueTarget - queue
+	if room < queueTarget/2 {
+		b.until = now.Add(brakeRest)
+	}
+	if room < 0 || busy {
+		b.line *= 1 + brakeSlope*min(now.Sub(b.at), drainTime).Seconds()*max(-0.5, room.Seconds()/queueTarget.Seconds())
+	}
+	b.at, b.peak = now, max(b.peak, delivered)
+	b.line = min(b.line, brakeHigh*b.peak)
+	b.rate = b.line * max(0.5, 1+room.Seconds()/drainTime.Seconds())
+	if b.line < brakeLow*b.peak && room < 0 {
+		b.state = Competing
+	}
+}
+
+// OnLAN reports whether a peer is reached without the uplink. A private address alone does not say
+// so: it may be a tunnel's.
+func OnLAN(private bool, rtt time.Duration) bool { return private && rtt < queueTarget/2 }
