@@ -67,7 +67,6 @@ func (m *Machine) block(r *remote, b block.Block) {
 	r.overtake(w)
 	m.revive(r)
 	r.src.Delivered(m.now, b.Size())
-	r.ledger.up.Earn(m.now, b.Size())
 	m.deliver(w, b, r)
 }
 

@@ -21,9 +21,6 @@ const (
 	depthStart = 8 // if it is the only peer and its rate is unknown
 	// depthBitswap is kept low because others may ask a bitswap peer for the same leaves.
 	depthBitswap = 4
-	// depthFresh applies to a leaf that the peer has just gained and at most freshMax peers have.
-	depthFresh = 4
-	freshMax   = 2
 )
 
 // Limits on stealing, which moves a request to a peer that would answer it sooner.
@@ -79,7 +76,6 @@ func (m *Machine) fill(d *dag) {
 	for l, leaf := m.choose(d); l != nil; l, leaf = m.choose(d) {
 		m.ask(l, leaf)
 	}
-	m.askFresh(d)
 	m.steal(d)
 	if f := d.fetch; !f.review.IsSet() && slices.ContainsFunc(d.links, func(l *link) bool { return l.r.bitswap && len(l.asks) > 0 }) {
 		m.alarms.Set(&f.review, m.now.Add(reviewTime))
@@ -180,25 +176,6 @@ func (m *Machine) atLimit() bool {
 		}
 	}
 	return m.o.Appetite.Sated(m.now, pending)
-}
-
-// askFresh asks busy peers for rare leaves that they have just gained. Otherwise the rarest leaves
-// would wait behind the longest queues.
-func (m *Machine) askFresh(d *dag) {
-	f := d.fetch
-	for _, l := range d.links {
-		i := l.fresh
-		if l.fresh = -1; i < 0 || !f.need.has(i) || f.busy.has(i) || !f.inReach(i) || l.isBarred(m.now, i) {
-			continue
-		}
-		if !l.serves() || l.r.bitswap || l.yields() || !l.r.src.Near && m.isLimited(d) {
-			continue
-		}
-		rarest := !slices.ContainsFunc(l.asks, func(a *ask) bool { return d.stock.Holders(a.leaf) <= d.stock.Holders(i) })
-		if rarest && l.r.asked > 0 && l.r.asked < depthFresh {
-			m.ask(l, i)
-		}
-	}
 }
 
 // steal moves requests from busy peers to those with room. The new peer is asked once the old one

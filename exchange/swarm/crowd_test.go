@@ -98,11 +98,15 @@ func TestFlashCrowd(t *testing.T) {
 // TestLargeBlocks: a line that needs longer for a block than newcomers are usually given is not shared by
 // ever more of them, and what comes slowly is not asked of others.
 func TestLargeBlocks(t *testing.T) {
-	for _, c := range []struct{ up, most float64 }{{10, 2.2}, {4, 2.2}, {1, 2.5}} {
-		got := flashCrowd(t, 1, 16, 8, 1<<20, 0, c.up*mbit)
-		t.Logf("%v Mbit/s: %+v", c.up, got)
-		if got.worst > c.most || got.dup > 0.1 {
-			t.Errorf("%v Mbit/s: 16 peers took %.2f times the bound for 8 blocks, %.0f %% came twice", c.up, got.worst, 100*got.dup)
+	const seeds = 8 // at 1 Mbit/s one seed alone has from 6 to 20 % of duplicates
+	for _, c := range []struct{ up, most, dup float64 }{{10, 2.2, 0.05}, {4, 2.2, 0.05}, {1, 2.3, 0.13}} {
+		var worst, dup float64
+		for seed := range uint64(seeds) {
+			got := flashCrowd(t, seed+1, 16, 8, 1<<20, 0, c.up*mbit)
+			worst, dup = worst+got.worst/seeds, dup+got.dup/seeds
+		}
+		if worst > c.most || dup > c.dup {
+			t.Errorf("%v Mbit/s: 16 peers took %.2f times the bound for 8 blocks, %.0f %% came twice", c.up, worst, 100*dup)
 		}
 	}
 }

@@ -16,7 +16,6 @@ type link struct {
 
 	has   leaves        // nil until the DAG is known
 	early []frame.Range // announced before that
-	fresh int           // a rare leaf that the peer has just gained, or -1
 
 	mine     outChannel
 	asks     []*ask            // oldest first
@@ -87,7 +86,7 @@ func (m *Machine) link(r *remote, d *dag) *link {
 	if l := r.about(d); l != nil {
 		return l
 	}
-	l := &link{r: r, d: d, fresh: -1, barred: make(map[int]time.Time), denials: make(map[int]int), queue: r.up.Open(&d.stock)}
+	l := &link{r: r, d: d, barred: make(map[int]time.Time), denials: make(map[int]int), queue: r.up.Open(&d.stock)}
 	if d.state == dagKnown {
 		l.has = newLeaves(len(d.leaves))
 	}
@@ -196,9 +195,6 @@ func (l *link) addLeaf(now time.Time, i int) {
 	l.took(i)
 	d.stock.AddHolder(i)
 	holders := d.stock.Holders(i)
-	if holders <= freshMax {
-		l.fresh = i
-	}
 	if holders == 1 && d.fetch != nil && !d.have.has(i) && l.theirs.state != channelClosed && l.denials[i] == 0 {
 		d.fetch.shortage.appearedAt = now
 	}

@@ -117,7 +117,6 @@ func (s *Scheduler) Begin(q *Queue) (r *Reply, elsewhere []int) {
 		sizeMax = s.o.Pace.Reply(Quantum)
 	}
 	n, size := q.fit(sizeMax)
-	s.charge(p, size)
 	small := q.isSmall()
 	r = s.begin(q, q.take(s.now, n), size)
 	if !small && !s.bypassesUplink(p) {

@@ -42,14 +42,9 @@ import (
 	"github.com/p2pnode/p2pnode/exchange/flow"
 )
 
-const (
-	// smallSize is the size in bytes up to which a DAG skips the queue: a small file should not
-	// wait behind large ones.
-	smallSize = 64 << 10
-	// strangersShare is how much goes to peers that give nothing, as a share of what goes to those
-	// that do, while the latter wait.
-	strangersShare = 0.125
-)
+// smallSize is the size in bytes up to which a DAG skips the queue: a small file should not wait
+// behind large ones.
+const smallSize = 64 << 10
 
 // Protocol is what a peer is served over. Each has a machine of its own.
 type Protocol uint8
@@ -75,12 +70,11 @@ type Scheduler struct {
 	now      time.Time
 	peers    []*Peer // oldest first
 
-	uplink         flow.Uplink
-	brake          flow.Brake
-	writing        int     // bytes of unwritten replies
-	stuck          int     // the part of those that has timed out
-	lostInRow      int     // replies lost since one arrived
-	strangerBudget float64 // bytes; see strangersShare
+	uplink    flow.Uplink
+	brake     flow.Brake
+	writing   int // bytes of unwritten replies
+	stuck     int // the part of those that has timed out
+	lostInRow int // replies lost since one arrived
 
 	unchokeCount int // peers that the last rotation had room for
 	rotatedAt    time.Time
@@ -154,16 +148,9 @@ func (s *Scheduler) next() (next *Peer) {
 	return next
 }
 
-// before reports whether a's turn comes before b's. Peers that lose replies come last, after
-// strangers that have used up their share. The rest take turns.
+// before reports whether a's turn comes before b's. Peers that lose replies come last.
 func (s *Scheduler) before(a, b *Peer) bool {
-	if a.lostInRow != b.lostInRow {
-		return a.lostInRow < b.lostInRow
-	}
-	if sa, sb := s.isStranger(a), s.isStranger(b); sa != sb && s.strangerBudget <= 0 {
-		return sb
-	}
-	return cmp.Or(s.place(a).Compare(s.place(b)), a.choke.unchokedAt.Compare(b.choke.unchokedAt)) < 0
+	return cmp.Or(a.lostInRow-b.lostInRow, s.place(a).Compare(s.place(b)), a.choke.unchokedAt.Compare(b.choke.unchokedAt)) < 0
 }
 
 // place returns the time of the peer's last turn, plus one turn for each leaf that it has not
@@ -174,21 +161,6 @@ func (s *Scheduler) place(p *Peer) time.Time {
 		return p.lastTurn
 	}
 	return p.lastTurn.Add(time.Duration(float64(p.unshared(s.now)) * Quantum / rate * float64(time.Second)))
-}
-
-// isStranger reports whether the peer has given nothing lately and wants more than a little.
-func (s *Scheduler) isStranger(p *Peer) bool {
-	return p.income.at(s.now) == 0 && !p.wantsLittle()
-}
-
-// charge books a reply of size bytes to the strangers' budget.
-func (s *Scheduler) charge(p *Peer, size int) {
-	switch {
-	case !s.isStranger(p):
-		s.strangerBudget = min(s.strangerBudget+strangersShare*float64(size), Quantum)
-	case s.anyBut(p, func(o *Peer) bool { return o.hasRequests() && !s.isStranger(o) }):
-		s.strangerBudget = max(s.strangerBudget-float64(size), -Quantum)
-	}
 }
 
 // mayReply reports whether a reply to the peer may begin now.
