@@ -87,3 +87,21 @@ func TestTableOutlivesRestart(t *testing.T) {
 		}
 	})
 }
+
+// TestQuietTableIsRecalled: peers count as seen until the node stops, however long its table has
+// not changed. The pause is just short of the hour for which they are recalled.
+func TestQuietTableIsRecalled(t *testing.T) {
+	inLab(t, func(t *testing.T, l *lab) {
+		others, store := l.standIns(10, func(peer.ID) {}), newStore()
+		first := l.start(nil, dht.Options{Store: store, Bootstrap: []peer.AddrInfo{others[0].info()}})
+		time.Sleep(3 * time.Hour)
+		key := first.host.Peerstore().PrivKey(first.host.ID())
+		first.stop()
+		time.Sleep(59 * time.Minute)
+		n := l.run(l.host(key), dht.Options{Store: store})
+		time.Sleep(time.Microsecond) // less than any dial
+		if size := n.Stats().TableSize; size != len(others) {
+			t.Errorf("%d of %d peers were recalled", size, len(others))
+		}
+	})
+}

@@ -17,10 +17,12 @@ const (
 	recallAgeMax = time.Hour
 )
 
-// saveTable saves the routing table when it has changed, and when ctx ends.
+// saveTable saves the routing table when it has changed, and when ctx ends. An unchanged one is
+// saved now and then, or after a crash its peers would seem too old to recall.
 func (d *DHT) saveTable(ctx context.Context, c *core) {
 	var saved []peer.ID
 	var refreshed int64
+	var savedAt time.Time
 	save := func() {
 		table := tablePeers(c)
 		ids := make([]peer.ID, len(table))
@@ -30,7 +32,8 @@ func (d *DHT) saveTable(ctx context.Context, c *core) {
 		slices.Sort(ids)
 		// An empty table says nothing about the network, only about this moment.
 		last, forgot := d.refreshed.Load(), d.contacts.hasForgotten()
-		if !forgot && (len(ids) == 0 || slices.Equal(ids, saved) && last == refreshed) {
+		current := slices.Equal(ids, saved) && last == refreshed && time.Since(savedAt) < recallAgeMax/4 && ctx.Err() == nil
+		if !forgot && (len(ids) == 0 || current) {
 			return
 		}
 		d.contacts.see(table)
@@ -38,7 +41,7 @@ func (d *DHT) saveTable(ctx context.Context, c *core) {
 			d.log.Warn("save routing table", "error", err)
 			return
 		}
-		saved, refreshed = ids, last
+		saved, refreshed, savedAt = ids, last, time.Now()
 	}
 	timer := time.NewTimer(min(snapshotFirst, d.o.SnapshotInterval))
 	defer timer.Stop()
