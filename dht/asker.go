@@ -49,7 +49,7 @@ func passOver(ctx context.Context, whom func(peer.ID) bool) context.Context {
 }
 
 // asker asks other peers what the DHT wants to know, and keeps a stream to each for the next
-// question. One that has broken is opened again: see lines for those that are not.
+// question. One that has broken is opened again: see orderedSender for those that are not.
 type asker struct {
 	host      *pacer
 	protocols []protocol.ID

@@ -13,12 +13,12 @@ import (
 	"github.com/p2pnode/p2pnode/dht/keyspace"
 )
 
-// nearby is what a lookup has found, and the lines to those peers.
+// nearby is what a lookup has found, and the streams to those peers.
 type nearby struct {
 	region    keyspace.Region
 	peers     []peer.ID
 	wide      bool // they are all for one record, as somebody crowds its region
-	lines     *lines
+	sender    *orderedSender
 	messenger *pb.ProtocolMessenger
 }
 
@@ -36,13 +36,13 @@ func (d *DHT) lookupNearby(ctx context.Context, c *core, it item) (nearby, error
 	for i, p := range peers {
 		keys[i] = keyspace.Of([]byte(p))
 	}
-	lines := newLines(d.host, d.network.protocol())
-	m, err := pb.NewProtocolMessenger(lines)
+	sender := newOrderedSender(d.host, d.network.protocol())
+	m, err := pb.NewProtocolMessenger(sender)
 	if err != nil {
 		return nearby{}, err
 	}
 	d.crowded.note(it.hash, wide)
-	return nearby{keyspace.NewRegion(it.key, keys, replicas), peers, wide, lines, m}, nil
+	return nearby{keyspace.NewRegion(it.key, keys, replicas), peers, wide, sender, m}, nil
 }
 
 // serves reports whether the nearest peers of a key are among these.
@@ -50,10 +50,10 @@ func (n *nearby) serves(k keyspace.Key) bool {
 	return len(n.peers) > 0 && !n.wide && n.region.Exact(k) >= min(reuseMin, len(n.peers))
 }
 
-// leave ends the lines.
+// leave ends the streams.
 func (n *nearby) leave() {
-	if n.lines != nil {
-		n.lines.close()
+	if n.sender != nil {
+		n.sender.close()
 	}
 }
 
@@ -80,8 +80,8 @@ func (n *nearby) send(ctx context.Context, it item, self peer.AddrInfo) (reach i
 
 // confirm waits until the peers have worked off what a row has sent them, and returns how many
 // of them have. A record is sent without an answer, and a connection takes bytes for a peer that
-// is gone, or cut off, until that is noticed; but a peer reads a line's messages in order.
-// Without the wait, moreover, thousands of records would queue in the line, and fresh CIDs
+// is gone, or cut off, until that is noticed; but a peer reads a stream's messages in order.
+// Without the wait, moreover, thousands of records would queue in the stream, and fresh CIDs
 // behind them.
 func (n *nearby) confirm(ctx context.Context, last multihash.Multihash) (took int) {
 	return n.each(ctx, n.nearest(keyspace.Of(last)), func(ctx context.Context, p peer.ID) error {

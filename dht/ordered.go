@@ -13,24 +13,24 @@ import (
 	"github.com/libp2p/go-msgio/pbio"
 )
 
-// lines send messages over a stream of their own to each peer. The DHT's sender opens another
+// orderedSender sends messages over a stream of its own to each peer. The DHT's sender opens another
 // stream when one breaks, or was closed by a peer as nothing came for a minute: what the first
 // one had taken and not delivered is lost, and a question that is asked then is answered all the
-// same. A line that breaks stays broken, so an answer says that all that went before has arrived.
-type lines struct {
+// same. Here a stream that breaks stays broken, so an answer says that all that went before has arrived.
+type orderedSender struct {
 	host     host.Host
 	protocol protocol.ID
 
 	mu sync.Mutex // guards by
-	by map[peer.ID]*line
+	by map[peer.ID]*orderedStream
 }
 
-func newLines(h host.Host, p protocol.ID) *lines {
-	return &lines{host: h, protocol: p, by: make(map[peer.ID]*line)}
+func newOrderedSender(h host.Host, p protocol.ID) *orderedSender {
+	return &orderedSender{host: h, protocol: p, by: make(map[peer.ID]*orderedStream)}
 }
 
-// line is a stream to a peer, opened when it is first used.
-type line struct {
+// orderedStream is a stream to a peer, opened when it is first used.
+type orderedStream struct {
 	mu     sync.Mutex // held while a message goes, and its answer comes
 	stream network.Stream
 	out    *bufio.Writer
@@ -40,8 +40,8 @@ type line struct {
 
 // SendMessage implements pb.MessageSender. The first message to a peer goes at once. Later ones
 // share writes, and go with the next request at the latest.
-func (s *lines) SendMessage(ctx context.Context, p peer.ID, m *pb.Message) error {
-	return s.use(ctx, p, func(l *line) error {
+func (s *orderedSender) SendMessage(ctx context.Context, p peer.ID, m *pb.Message) error {
+	return s.use(ctx, p, func(l *orderedStream) error {
 		if l.sent++; l.sent == 1 {
 			return l.writeNow(m)
 		}
@@ -50,7 +50,7 @@ func (s *lines) SendMessage(ctx context.Context, p peer.ID, m *pb.Message) error
 }
 
 // writeNow sends a message, after all that wait in the buffer.
-func (l *line) writeNow(m *pb.Message) error {
+func (l *orderedStream) writeNow(m *pb.Message) error {
 	if err := pbio.NewDelimitedWriter(l.out).WriteMsg(m); err != nil {
 		return err
 	}
@@ -58,9 +58,9 @@ func (l *line) writeNow(m *pb.Message) error {
 }
 
 // SendRequest implements pb.MessageSender.
-func (s *lines) SendRequest(ctx context.Context, p peer.ID, m *pb.Message) (*pb.Message, error) {
+func (s *orderedSender) SendRequest(ctx context.Context, p peer.ID, m *pb.Message) (*pb.Message, error) {
 	answer := new(pb.Message)
-	err := s.use(ctx, p, func(l *line) error {
+	err := s.use(ctx, p, func(l *orderedStream) error {
 		if err := l.writeNow(m); err != nil {
 			return err
 		}
@@ -69,12 +69,12 @@ func (s *lines) SendRequest(ctx context.Context, p peer.ID, m *pb.Message) (*pb.
 	return answer, err
 }
 
-// use lets f use the line to a peer. If it fails, or ctx ends, the line is broken.
-func (s *lines) use(ctx context.Context, p peer.ID, f func(*line) error) error {
+// use lets f use the stream to a peer. If it fails, or ctx ends, the stream is broken.
+func (s *orderedSender) use(ctx context.Context, p peer.ID, f func(*orderedStream) error) error {
 	s.mu.Lock()
 	l := s.by[p]
 	if l == nil {
-		l = new(line)
+		l = new(orderedStream)
 		s.by[p] = l
 	}
 	s.mu.Unlock()
@@ -98,8 +98,8 @@ func (s *lines) use(ctx context.Context, p peer.ID, f func(*line) error) error {
 	return l.err
 }
 
-// close ends all lines. What was sent and not confirmed may be lost.
-func (s *lines) close() {
+// close ends all orderedSender. What was sent and not confirmed may be lost.
+func (s *orderedSender) close() {
 	for _, l := range s.by {
 		if l.stream != nil {
 			_ = l.stream.Close() // of a broken one, again
