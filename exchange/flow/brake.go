@@ -7,10 +7,10 @@ const (
 	queueTarget = 20 * time.Millisecond
 	// drainTime is the time in which a longer queue is to drain. It must exceed the age of a
 	// measurement, or the rate swings.
-	drainTime = 400 * time.Millisecond
+	drainTime = 300 * time.Millisecond
 	// The estimate of the line stays between brakeLow and brakeHigh times the delivered rate. It
 	// rises by at most brakeSlope of itself in a second, and falls half as fast.
-	brakeLow, brakeHigh = 0.7, 1.5
+	brakeLow, brakeHigh = 0.7, 1.3
 	brakeSlope          = 0.3
 	// brakeRest is how long a Brake stays Engaged without seeing a queue, and how long Competing.
 	brakeRest = 30 * time.Second
@@ -66,7 +66,7 @@ func (b *Brake) Observe(now time.Time, queue time.Duration, delivered float64, b
 	}
 	if b.state == Released && queue > 2*queueTarget && delivered > 0 {
 		// Deliveries lag behind the line, most of all at the start.
-		*b = Brake{state: Engaged, at: now, line: (1 + brakeSlope) * delivered}
+		*b = Brake{state: Engaged, at: now, line: brakeHigh * delivered}
 	}
 	if b.state != Engaged {
 		return
