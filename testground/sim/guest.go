@@ -72,7 +72,7 @@ func (p *Peer) StartGuest(ctx context.Context, open func(context.Context, Seat) 
 	p.nic = p.net.fabric.NIC(p.addr, p.o.Line)
 	p.traffic = new(Traffic)
 	s := Seat{
-		Options: append(p.hostOptions(), libp2p.ResourceManager(&network.NullResourceManager{}), libp2p.ListenAddrStrings(p.listen())), Key: p.key, At: p.addr, Listen: p.listen(),
+		Options: append(p.hostOptions(), noLimits, libp2p.ListenAddrStrings(p.listen())), Key: p.key, At: p.addr, Listen: p.listen(),
 		DHT: "/p2pnode/" + networkName, Bootstrap: infos(p.o.Bootstrap), Table: infos(p.o.Table),
 	}
 	var g Guest
@@ -96,6 +96,10 @@ func (p *Peer) hostOptions() []libp2p.Option {
 	}
 }
 
+// connsLimited is how many connections a node's own limits admit on any machine. A peer that is to
+// keep more runs without those limits.
+const connsLimited = 256
+
 // connGrace is for how long a new connection is safe where Conns is set: a lookup leaves
 // behind many that nobody needs.
 const connGrace = 5 * time.Second
@@ -109,10 +113,19 @@ func (p *Peer) connections(c *libp2p.Config) (err error) {
 	if c.ConnManager != nil {
 		err = c.ConnManager.Close()
 	}
+	if err == nil && p.o.Conns > connsLimited {
+		err = noLimits(c)
+	}
 	if err == nil {
 		c.ConnManager, err = connmgr.NewConnManager(p.o.Conns, 3*p.o.Conns, connmgr.WithGracePeriod(connGrace))
 	}
 	return err
+}
+
+// noLimits is an option of the host that, unlike libp2p's, may be given twice.
+func noLimits(c *libp2p.Config) error {
+	c.ResourceManager = &network.NullResourceManager{}
+	return nil
 }
 
 // infos are the peers as libp2p has them.
