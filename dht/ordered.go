@@ -98,7 +98,7 @@ func (s *orderedSender) use(ctx context.Context, p peer.ID, f func(*orderedStrea
 	return l.err
 }
 
-// close ends all orderedSender. What was sent and not confirmed may be lost.
+// close ends all streams. What was sent and not confirmed may be lost.
 func (s *orderedSender) close() {
 	for _, l := range s.by {
 		if l.stream != nil {
