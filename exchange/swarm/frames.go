@@ -45,7 +45,7 @@ func (m *Machine) frame(r *remote, f frame.Frame) bool {
 	case frame.End:
 		return m.onMine(r, f.Channel, func(l *link) bool { m.ended(l, f.Reason); return true })
 	case frame.Ping:
-		m.send(r, frame.Pong{Clock: m.now.Sub(r.probe.epoch).Milliseconds()})
+		m.pinged(r)
 		return true
 	case frame.Pong:
 		m.ponged(r, f)

@@ -210,3 +210,15 @@ func TestPushedMax(t *testing.T) {
 		t.Errorf("%d leaves follow the nodes, want %d", pushed, frame.RequestedMax)
 	}
 }
+
+// TestPingFlood: answers do not pile up for a peer that pings and does not read.
+func TestPingFlood(t *testing.T) {
+	m, now := swarm.New(swarm.Options{}), time.Unix(0, 0)
+	m.Step(now, swarm.PeerUp{Peer: "ann"})
+	for range 1000 {
+		m.Step(now, swarm.Frames{Peer: "ann", Frames: []frame.Frame{frame.Ping{}}})
+	}
+	if n := len(m.Step(now, swarm.Sent{Peer: "ann"})[0].(swarm.Send).Frames); n != 1 {
+		t.Errorf("%d answers waited", n)
+	}
+}

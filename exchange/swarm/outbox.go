@@ -9,6 +9,7 @@ import (
 // outbox gathers the frames for a peer's next Send.
 type outbox struct {
 	frames  []frame.Frame
+	hasPong bool // among frames
 	dirty   bool // in Machine.dirtyPeers
 	sending bool // a Send has not ended yet
 }
@@ -48,7 +49,7 @@ func (m *Machine) flush() {
 		if len(r.outbox.frames) > 0 {
 			r.outbox.sending = true
 			m.do(Send{Peer: r.id, Frames: r.outbox.frames})
-			r.outbox.frames = nil
+			r.outbox.frames, r.outbox.hasPong = nil, false
 		}
 	}
 	clear(m.dirtyPeers)

@@ -84,6 +84,14 @@ func (m *Machine) ping() {
 	}
 }
 
+// pinged answers a Ping, unless the last answer has not left yet.
+func (m *Machine) pinged(r *remote) {
+	if !r.outbox.hasPong {
+		r.outbox.hasPong = true
+		m.send(r, frame.Pong{Clock: m.now.Sub(r.probe.epoch).Milliseconds()})
+	}
+}
+
 // ponged handles a Pong. One that answers no Ping may be left from an earlier connection.
 func (m *Machine) ponged(r *remote, f frame.Pong) {
 	p, last := &r.probe, &m.prober
