@@ -95,7 +95,8 @@ type Options struct {
 	// UnsavedSizeMax is how many bytes of blocks may wait for the store before
 	// reading from peers pauses. Default 16 MiB.
 	UnsavedSizeMax int64
-	// ServingSizeMax is how many bytes of replies may be under way. Default 64 MiB.
+	// ServingSizeMax is how many bytes of replies may be under way. A write that has timed out
+	// counts only against peers that have lost a reply. Default 64 MiB.
 	ServingSizeMax int
 	// DialsMax is how many providers are dialed at a time. Default 8.
 	DialsMax int

@@ -64,3 +64,39 @@ func TestReceipts(t *testing.T) {
 	b.wait(time.Minute)
 	write(upload.Arrived)
 }
+
+// TestCopiesCountOnce: a leaf that went to a bitswap peer is not sent again while others exist
+// only here.
+func TestCopiesCountOnce(t *testing.T) {
+	b := newBed(t, 2)
+	var named upload.Stock
+	named.Reuse(0, upload.Quantum)
+	q := b.bitswapClient(&b.alarms).Open(&named)
+	q.AddAs(0, upload.Leaf{Stock: &b.stock, Number: 1})
+	b.Begin(q)
+	b.client().queue.Add(0)
+	c := b.client()
+	c.queue.Add(1)
+	if reply, elsewhere := b.Begin(c.queue); reply != nil || len(elsewhere) != 1 {
+		t.Errorf("sent again: %t; to get elsewhere: %v", reply != nil, elsewhere)
+	}
+}
+
+// TestQuick: a peer gets past a busy uplink by what was written to it, not by what failed at once.
+func TestQuick(t *testing.T) {
+	for _, failed := range []bool{false, true} {
+		b := newBed(t, 2)
+		c := b.bitswapClient(&b.alarms)
+		for range 8 {
+			c.queue.Add(0)
+			b.Run(upload.Bitswap)
+			b.Written(c.reply, nil, failed)
+		}
+		b.client().queue.Add(1)
+		b.wait(0)
+		c.queue.Add(0)
+		if b.Run(upload.Bitswap); (c.queue.Len() > 0) != failed {
+			t.Errorf("failed %t: %d requests wait", failed, c.queue.Len())
+		}
+	}
+}
