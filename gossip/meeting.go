@@ -14,6 +14,7 @@ import (
 	"github.com/libp2p/go-libp2p/core/host"
 	"github.com/libp2p/go-libp2p/core/network"
 	"github.com/libp2p/go-libp2p/core/peer"
+	"github.com/libp2p/go-libp2p/p2p/net/swarm"
 	ma "github.com/multiformats/go-multiaddr"
 	manet "github.com/multiformats/go-multiaddr/net"
 
@@ -156,8 +157,11 @@ func (m *meetings) beginDials(ctx context.Context, start func(func())) {
 
 // dial tells whether a peer is connected now.
 func (m *meetings) dial(ctx context.Context, p peer.ID) bool {
-	// libp2p's own pauses between dials would come on top of these.
-	ctx, cancel := context.WithTimeout(network.WithForceDirectDial(ctx, "gossip"), dialTime)
+	// libp2p's own backoff would come on top of ours. A forced dial skips it too, but uses no relay.
+	if s, ok := m.host.Network().(*swarm.Swarm); ok {
+		s.Backoff().Clear(p)
+	}
+	ctx, cancel := context.WithTimeout(ctx, dialTime)
 	defer cancel()
 	err := m.host.Connect(ctx, peer.AddrInfo{ID: p})
 	if err != nil {
@@ -268,10 +272,7 @@ func (m *meetings) recall(ctx context.Context, topic string) error {
 // addrs are where a peer listens, as far as is known, and first those at the address from which it is
 // connected.
 func (m *meetings) addrs(p peer.ID) []ma.Multiaddr {
-	addrs := slices.DeleteFunc(m.host.Peerstore().Addrs(p), func(a ma.Multiaddr) bool {
-		_, err := a.ValueForProtocol(ma.P_CIRCUIT)
-		return err == nil
-	})
+	addrs := m.host.Peerstore().Addrs(p)
 	slices.SortFunc(addrs, func(a, b ma.Multiaddr) int { return a.Compare(b) })
 	near := func(a ma.Multiaddr) int {
 		ip, err := manet.ToIP(a)
