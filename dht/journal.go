@@ -202,6 +202,20 @@ func (j *journal) finish(ctx context.Context, entries []entry) error {
 	})
 }
 
+// renew notes that provided records were sent again to a whole region, except of those that were
+// removed meanwhile.
+func (j *journal) renew(ctx context.Context, hashes []multihash.Multihash, at time.Time) error {
+	j.change.Lock()
+	defer j.change.Unlock()
+	return j.apply(ctx, len(hashes), func(b *change, i int) error {
+		key := doneKey(keyspace.Of(hashes[i]))
+		if there, err := j.store.Has(ctx, key); err != nil || !there {
+			return err
+		}
+		return b.put(ctx, key, encodeDone(entry{hash: hashes[i], at: at, reach: replicas}))
+	})
+}
+
 // remove durably forgets the hashes.
 func (j *journal) remove(ctx context.Context, hashes []multihash.Multihash) error {
 	return j.applyDurably(ctx, len(hashes), func(b *change, i int) error { return b.forget(ctx, hashes[i]) })

@@ -16,7 +16,7 @@ import (
 // survey looks for the peers of the region of a key, besides its nearest, and tells of each.
 func (d *DHT) survey(ctx context.Context, c *core, r region, near []peer.ID, tell func(peer.ID)) {
 	s := survey{
-		core: c, region: r, tell: tell, told: make(map[peer.ID]bool),
+		core: c, pacer: d.pacer, region: r, tell: tell, told: make(map[peer.ID]bool),
 		deepest: min(bits.Len(uint(r.size))-2, int(kbucket.PeerIDPreimageMaxCpl)),
 	}
 	for _, p := range near {
@@ -35,6 +35,7 @@ func (d *DHT) survey(ctx context.Context, c *core, r region, near []peer.ID, tel
 type survey struct {
 	region
 	core    *core
+	pacer   *pacer
 	deepest int // more shared bits leave subtrees that have less than a peer each
 	tell    func(peer.ID)
 
@@ -59,19 +60,33 @@ func (s *survey) beside(ctx context.Context, at keyspace.Key, shared int, near [
 			if err != nil {
 				return // there is one for each prefix
 			}
-			lookup, cancel := context.WithTimeout(ctx, patience)
-			defer cancel()
-			near, _ := s.core.GetClosestPeers(lookup, string(id)) // what it has found so far is good
+			near := s.lookup(ctx, id)
 			next := keyspace.Of([]byte(id))
 			for _, p := range near {
 				if k := keyspace.Of([]byte(p)); keyspace.CommonPrefixLen(next, k) > shared && distance(s.key, k) <= s.radius() {
-					s.found(p)
+					s.found(ctx, p)
 				}
 			}
 			s.beside(ctx, next, shared+1, near)
 		})
+		if s.pacer.paces(ctx) { // side by side, lookups would outlast the addresses they hear of
+			tasks.Wait()
+		}
 	}
 	tasks.Wait()
+}
+
+// lookup returns the nearest peers of a key that are found in time.
+func (s *survey) lookup(ctx context.Context, key peer.ID) []peer.ID {
+	if s.pacer.paces(ctx) {
+		near, _ := s.core.GetClosestPeers(ctx, string(key))
+		s.pacer.keep(near)
+		return near
+	}
+	ctx, cancel := context.WithTimeout(ctx, patience)
+	defer cancel()
+	near, _ := s.core.GetClosestPeers(ctx, string(key))
+	return near
 }
 
 // dialKnown tries the peers of the region that this node remembers. Lookups find none of them if
@@ -86,7 +101,7 @@ func (s *survey) dialKnown(ctx context.Context, known []knownPeer) {
 	for _, p := range known[:min(len(known), regionMax)] {
 		tasks.Go(func() {
 			if s.core.Host().Connect(ctx, p.AddrInfo) == nil {
-				s.found(p.ID)
+				s.found(ctx, p.ID)
 			}
 		})
 	}
@@ -100,8 +115,9 @@ func (s *survey) full() bool {
 }
 
 // found tells of a peer that is there, once.
-func (s *survey) found(p peer.ID) {
-	if !connected(s.core, p) {
+func (s *survey) found(ctx context.Context, p peer.ID) {
+	// A paced lookup outlasts its connections.
+	if s.pacer.dialInTurn(ctx, peer.AddrInfo{ID: p}) != nil || !connected(s.core, p) {
 		return
 	}
 	s.mu.Lock()

@@ -2,18 +2,14 @@ package dht
 
 import (
 	"context"
-	"encoding/binary"
-	"fmt"
 	"time"
 
 	ds "github.com/ipfs/go-datastore"
 	"github.com/ipfs/go-datastore/query"
-	"github.com/ipfs/go-libdht/kad/key/bitstr"
 	"github.com/libp2p/go-libp2p-kad-dht/provider"
 	"github.com/libp2p/go-libp2p/core/peer"
 	"github.com/multiformats/go-multihash"
 
-	"github.com/p2pnode/p2pnode/dht/keyspace"
 	"github.com/p2pnode/p2pnode/dht/prompt"
 )
 
@@ -95,61 +91,6 @@ func (d *DHT) startSweeper(c *core, fresh, resume bool) (stop func(), err error)
 			d.log.Warn("stop reprovider", "error", err)
 		}
 	}, nil
-}
-
-// sweepLookups are those of the reprovider. It sends a record to the nearest peers of its key, and
-// would let those in crowded regions be forgotten: where a lookup comes upon a crowd, what this
-// node provides there is provided anew, as at first.
-type sweepLookups struct {
-	d *DHT
-	c *core
-}
-
-func (s sweepLookups) GetClosestPeers(ctx context.Context, id string) ([]peer.ID, error) {
-	near, err := s.c.GetClosestPeers(ctx, id)
-	if err != nil {
-		return near, err
-	}
-	r, crowded := s.d.crowdedRegion(ctx, s.c, keyspace.Of([]byte(id)), near)
-	if !crowded && endsInCluster(near, r.size) {
-		// The reprovider looks up prefixes, and may stop before any lookup has come near the crowd.
-		last := near[len(near)-1]
-		around, _ := s.c.GetClosestPeers(ctx, string(last)) // a failed lookup shows no crowd
-		r, crowded = s.d.crowdedRegion(ctx, s.c, keyspace.Of([]byte(last)), around)
-	}
-	if crowded {
-		s.d.provideAround(ctx, r)
-	}
-	return near, nil
-}
-
-// endsInCluster reports whether the last three peers of a lookup lie within half the usual gap
-// between two peers. A crowd looks so from afar; by chance, about one lookup in ten does.
-func endsInCluster(near []peer.ID, size int) bool {
-	if len(near) < replicas {
-		return false
-	}
-	tail := near[len(near)-3:]
-	return farthest(keyspace.Of([]byte(tail[0])), tail)*float64(size) < crowdedShare
-}
-
-// provideAround queues the CIDs of a region to be provided again, except those sent recently.
-func (d *DHT) provideAround(ctx context.Context, r region) {
-	path := fmt.Sprintf("%032b", binary.BigEndian.Uint32(r.key[:]))
-	var around []multihash.Multihash
-	err := journalKeys{d.journal}.below(ctx, bitstr.Key(path[:r.bits()]), func(e entry) bool {
-		if time.Since(e.at) > d.o.ReprovideInterval/2 {
-			around = append(around, e.hash)
-		}
-		return len(around) < backlogPageMax
-	})
-	if err == nil {
-		err = d.journal.add(ctx, around)
-	}
-	if err != nil && ctx.Err() == nil {
-		d.log.Warn("provide again in a crowded region", "error", err)
-	}
-	signal(d.fresh.backlog)
 }
 
 func (d *DHT) newSweeper(c *core, r *prompt.Router, sender pacedSweep, fresh, resume bool) (*provider.SweepingProvider, error) {

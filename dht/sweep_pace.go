@@ -47,8 +47,8 @@ func (s pacedSweep) pace(ctx context.Context) context.Context {
 // GetClosestPeers runs paced lookups one by one. Side by side each would be so slow that the
 // addresses it has heard of expire before it dials them.
 func (s pacedSweep) GetClosestPeers(ctx context.Context, key string) ([]peer.ID, error) {
-	ctx, pacer := s.pace(ctx), s.lookups.d.pacer
-	if !pacer.paces(ctx) {
+	ctx = s.pace(ctx)
+	if !s.lookups.d.pacer.paces(ctx) {
 		return s.lookups.GetClosestPeers(ctx, key)
 	}
 	select {
@@ -57,9 +57,7 @@ func (s pacedSweep) GetClosestPeers(ctx context.Context, key string) ([]peer.ID,
 	case <-ctx.Done():
 		return nil, ctx.Err()
 	}
-	near, err := s.lookups.GetClosestPeers(ctx, key)
-	pacer.keep(near)
-	return near, err
+	return s.lookups.GetClosestPeers(ctx, key)
 }
 
 // SendMessage implements pb.MessageSender.

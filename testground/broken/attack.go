@@ -51,8 +51,8 @@ func attackBugs() []Bug {
 		{
 			Name: "crowd-forgotten", Doc: "records are sent again to the nearest peers alone, however crowded it is there",
 			Edits: []Edit{{
-				"dht/sweep.go",
-				"s.d.provideAround(ctx, r)",
+				"dht/sweep_crowd.go",
+				"s.d.provideAround(ctx, s.c, r, crowd)",
 				"_ = r",
 			}},
 			Scenario: "censor", Peers: 40, Seed: 1, Set: strict("attackers", "25", "hours", "50", "off", "true"),
