@@ -13,6 +13,8 @@ import (
 	"github.com/libp2p/go-libp2p/core/peer"
 
 	"github.com/p2pnode/p2pnode/dht"
+	"github.com/p2pnode/p2pnode/dht/keyspace"
+	"github.com/p2pnode/p2pnode/gossip"
 	"github.com/p2pnode/p2pnode/internal/reach"
 )
 
@@ -45,25 +47,61 @@ func (r *router) close(network.Network, network.Conn) {
 	r.closed = append(r.closed, time.Now())
 }
 
+// idle begins the count anew, and returns the most connections at a time so far.
+func (r *router) idle() (most int) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	most, r.most, r.busiest, r.idleFrom = r.most, 0, 0, time.Now()
+	return most
+}
+
+// check holds the counts against the goal. Peers have one address here, and two in earnest.
+func (r *router) check(t *testing.T) {
+	t.Helper()
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	t.Logf("idle: %d at a time, %d new in the busiest minute", r.most, r.busiest)
+	if r.most > 100 || r.busiest > 10 {
+		t.Error("the router has seen too many connections")
+	}
+}
+
+// settleTime is how long a router takes to forget that a node has joined.
+const settleTime = 4 * time.Minute
+
+// home starts a node behind a router.
+func (l *lab) home(ctx context.Context, by *standIn) (*labNode, *router) {
+	h, relays, r := l.hostAt(netip.MustParseAddr("192.168.1.2"), nil), reach.NewRelays(), new(router)
+	h.Network().Notify(&network.NotifyBundle{ConnectedF: r.open, DisconnectedF: r.close})
+	go relays.SpareRouter(ctx, h)
+	return l.run(h, dht.Options{
+		Bootstrap:         []peer.AddrInfo{by.info()},
+		ReprovideInterval: 3 * time.Hour,
+		BehindRouter:      func() bool { return relays.BehindRouter(h) },
+	}), r
+}
+
 // TestHomeSparesItsRouter has a node behind a router join 400 peers, provide a CID and then idle
-// through refreshes and reprovides. No region is crowded: records for such a one are sent unpaced.
+// through refreshes and reprovides.
 func TestHomeSparesItsRouter(t *testing.T) {
+	t.Run("even keys", func(t *testing.T) { idleAtHome(t, 0, 20) })
+	t.Run("crowded region", func(t *testing.T) { idleAtHome(t, 25, 10) })
+}
+
+// idleAtHome puts a crowd next to the CID. So many of the nearest peers outside it must be sent the
+// record again.
+func idleAtHome(t *testing.T, crowd, keepers int) {
 	inLab(t, func(t *testing.T, l *lab) {
 		var records sync.Map // the peers that got one
-		others := l.standIns(400, func(p peer.ID) { records.Store(p, true) })
-		h, relays := l.hostAt(netip.MustParseAddr("192.168.1.2"), nil), reach.NewRelays()
-		r := &router{idleFrom: time.Now().Add(time.Minute)}
-		h.Network().Notify(&network.NotifyBundle{ConnectedF: r.open, DisconnectedF: r.close})
-		ctx, stop := context.WithCancel(t.Context())
-		defer stop()
-		go relays.SpareRouter(ctx, h)
-		n := l.run(h, dht.Options{
-			Bootstrap:         []peer.AddrInfo{others[0].info()},
-			ReprovideInterval: time.Hour,
-			BehindRouter:      func() bool { return relays.BehindRouter(h) },
-		})
 		c := cidOf(t, "at home")
-		if err := n.Provide(ctx, c); err != nil {
+		key := keyspace.Of(c.Hash())
+		keys := l.evenKeys(400)
+		if crowd > 0 {
+			keys = append(l.keys(400, key, 0), l.keys(crowd, key, 10)...)
+		}
+		others := l.standIns(keys, func(p peer.ID) { records.Store(p, true) })[:400]
+		n, r := l.home(t.Context(), others[0])
+		if err := n.Provide(t.Context(), c); err != nil {
 			t.Fatal(err)
 		}
 		time.Sleep(time.Minute)
@@ -71,27 +109,65 @@ func TestHomeSparesItsRouter(t *testing.T) {
 			t.Error("the first provide was slowed")
 		}
 		records.Clear()
+		time.Sleep(settleTime)
+		most := r.idle()
+		t.Logf("joining and providing: %d at a time", most)
+		if most > 100 && crowd == 0 { // the first survey of a crowd is not paced
+			t.Error("the router has seen too many connections")
+		}
 
 		time.Sleep(time.Hour)
 		known := slices.DeleteFunc(slices.Clone(others), func(o *standIn) bool { return !n.Knows(o.ID()) })
 		gone := known[len(known)-1]
 		gone.stop()
-		time.Sleep(3 * time.Hour)
+		time.Sleep(6 * time.Hour)
 		for _, o := range known {
 			if n.Knows(o.ID()) == (o == gone) {
 				t.Errorf("%s: in the table and gone are both %t", o.ID(), o == gone)
 			}
 		}
-		for _, p := range kbucket.SortClosestPeers(idsOf(others), kbucket.ConvertKey(string(c.Hash())))[:20] {
-			if _, got := records.Load(p); !got && p != gone.ID() {
-				t.Errorf("%s was not sent the record again", p)
+		reached := 0
+		for _, p := range kbucket.SortClosestPeers(idsOf(others), key[:])[:20] {
+			if _, got := records.Load(p); got || p == gone.ID() {
+				reached++
 			}
 		}
-		r.mu.Lock()
-		defer r.mu.Unlock()
-		t.Logf("%d at a time, %d new in the busiest minute, %d in all, %d in the table", r.most, r.busiest, len(r.opened), len(known))
-		if r.most > 100 || r.busiest > 10 { // peers have one address here, and two in earnest
-			t.Errorf("the router has seen too many connections: %+v, %+v", n.Stats(), n.Health())
+		t.Logf("%d of the 20 nearest peers were sent the record again", reached)
+		if reached < keepers {
+			t.Errorf("want %d", keepers)
+		}
+		r.check(t)
+	})
+}
+
+// TestLonelyTopicsSpareTheRouter has a home search for hours for the members of five topics.
+func TestLonelyTopicsSpareTheRouter(t *testing.T) {
+	inLab(t, func(t *testing.T, l *lab) {
+		others := l.standIns(l.keys(400, keyspace.Key{}, 0), func(peer.ID) {})
+		ctx, stop := context.WithCancel(t.Context())
+		n, r := l.home(ctx, others[0])
+		g, err := gossip.New(n.host, gossip.Options{Finder: n.DHT, Pacer: n.DHT})
+		if err != nil {
+			t.Fatal(err)
+		}
+		ended := make(chan error)
+		go func() { ended <- g.Run(ctx) }()
+		for _, name := range []string{"a", "b", "c", "d", "e"} {
+			if _, err := g.Join(name, nil); err != nil {
+				t.Error(err)
+			}
+		}
+		time.Sleep(settleTime)
+		t.Logf("joining five topics: %d at a time", r.idle())
+		before := n.Stats().Lookups
+		time.Sleep(2 * time.Hour)
+		if searches := n.Stats().Lookups - before; searches < 20 {
+			t.Errorf("%d searches in two hours", searches)
+		}
+		r.check(t)
+		stop()
+		if err := <-ended; err != nil {
+			t.Error(err)
 		}
 	})
 }
@@ -99,7 +175,7 @@ func TestHomeSparesItsRouter(t *testing.T) {
 // TestUserOvertakesPacedLookup: a lookup that somebody waits for does not queue behind paced dials.
 func TestUserOvertakesPacedLookup(t *testing.T) {
 	inLab(t, func(t *testing.T, l *lab) {
-		others := l.standIns(400, func(peer.ID) {})
+		others := l.standIns(l.keys(400, keyspace.Key{}, 0), func(peer.ID) {})
 		n := l.start(nil, dht.Options{Bootstrap: []peer.AddrInfo{others[0].info()}, BehindRouter: func() bool { return true }})
 		search := func(ctx context.Context, names ...string) time.Duration {
 			began := time.Now()

@@ -35,6 +35,14 @@ func Unhurried(ctx context.Context) context.Context {
 	return context.WithValue(ctx, unhurriedKey{}, true)
 }
 
+// Pace returns Unhurried(ctx), and reports whether that slows anything at present.
+func (d *DHT) Pace(ctx context.Context) (context.Context, bool) {
+	return Unhurried(ctx), d.o.BehindRouter()
+}
+
+// Connect connects to a peer. Under an Unhurried context the dial waits for its turn.
+func (d *DHT) Connect(ctx context.Context, p peer.AddrInfo) error { return d.pacer.Connect(ctx, p) }
+
 // pacer is a host on which unhurried work dials one peer at a time, with gaps. Waiting is no failure:
 // the time limit of a dial begins with its turn, and the peer's addresses are kept until then.
 type pacer struct {

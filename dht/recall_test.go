@@ -9,13 +9,14 @@ import (
 	"github.com/libp2p/go-libp2p/core/peer"
 
 	"github.com/p2pnode/p2pnode/dht"
+	"github.com/p2pnode/p2pnode/dht/keyspace"
 )
 
 // TestTableOutlivesRestart restarts a node that 200 newcomers connect to before anybody else
 // does: whoever was in its table and lives keeps its place, and whoever is gone leaves it.
 func TestTableOutlivesRestart(t *testing.T) {
 	inLab(t, func(t *testing.T, l *lab) {
-		others := l.standIns(60, func(peer.ID) {})
+		others := l.standIns(l.keys(60, keyspace.Key{}, 0), func(peer.ID) {})
 		store := newStore()
 		first := l.start(nil, dht.Options{Store: store, Bootstrap: []peer.AddrInfo{others[0].info()}})
 		time.Sleep(5 * time.Minute)
@@ -45,7 +46,7 @@ func TestTableOutlivesRestart(t *testing.T) {
 
 		again := l.host(key)
 		at.Addrs = again.Addrs()
-		for _, key := range l.spreadKeys(200) {
+		for _, key := range l.keys(200, keyspace.Key{}, 0) {
 			h := l.standIn(key)
 			self := pb.RawPeerInfosToPBPeers([]peer.AddrInfo{{ID: h.ID(), Addrs: h.Addrs()}})
 			answerAll(h, func(*pb.Message) *pb.Message { return &pb.Message{CloserPeers: self} })
@@ -92,7 +93,7 @@ func TestTableOutlivesRestart(t *testing.T) {
 // not changed. The pause is just short of the hour for which they are recalled.
 func TestQuietTableIsRecalled(t *testing.T) {
 	inLab(t, func(t *testing.T, l *lab) {
-		others, store := l.standIns(10, func(peer.ID) {}), newStore()
+		others, store := l.standIns(l.keys(10, keyspace.Key{}, 0), func(peer.ID) {}), newStore()
 		first := l.start(nil, dht.Options{Store: store, Bootstrap: []peer.AddrInfo{others[0].info()}})
 		time.Sleep(3 * time.Hour)
 		key := first.host.Peerstore().PrivKey(first.host.ID())

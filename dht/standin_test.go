@@ -20,6 +20,7 @@ import (
 	"github.com/libp2p/go-libp2p/p2p/protocol/identify"
 	ma "github.com/multiformats/go-multiaddr"
 
+	"github.com/p2pnode/p2pnode/dht/keyspace"
 	"github.com/p2pnode/p2pnode/testground/fabric"
 )
 
@@ -64,9 +65,9 @@ func (l *lab) standIn(key crypto.PrivKey) *standIn {
 
 // standIns opens a network whose peers answer from full routing tables and never ask. hear gets the
 // keeper of each record that is sent.
-func (l *lab) standIns(count int, hear func(peer.ID)) []*standIn {
-	all, infos := make([]*standIn, count), make(map[peer.ID]peer.AddrInfo)
-	for i, key := range l.spreadKeys(count) {
+func (l *lab) standIns(keys []crypto.PrivKey, hear func(peer.ID)) []*standIn {
+	all, infos := make([]*standIn, len(keys)), make(map[peer.ID]peer.AddrInfo)
+	for i, key := range keys {
 		all[i] = l.standIn(key)
 		infos[all[i].ID()] = all[i].info()
 	}
@@ -90,10 +91,9 @@ func (l *lab) standIns(count int, hear func(peer.ID)) []*standIn {
 	return all
 }
 
-// spreadKeys returns keys in random order, one for each of count equal parts of the key space, so
-// that no region is crowded by chance.
-func (l *lab) spreadKeys(count int) (keys []crypto.PrivKey) {
-	for taken := make([]bool, count); len(keys) < count; {
+// keys returns random keys whose places share at least so many bits with a target.
+func (l *lab) keys(count int, target keyspace.Key, shared int) (keys []crypto.PrivKey) {
+	for len(keys) < count {
 		key, _, err := crypto.GenerateEd25519Key(nil)
 		if err != nil {
 			l.t.Fatal(err)
@@ -102,6 +102,19 @@ func (l *lab) spreadKeys(count int) (keys []crypto.PrivKey) {
 		if err != nil {
 			l.t.Fatal(err)
 		}
+		if keyspace.CommonPrefixLen(target, keyspace.Of([]byte(id))) >= shared {
+			keys = append(keys, key)
+		}
+	}
+	return keys
+}
+
+// evenKeys returns a key for each of count equal parts of the key space, so that no region is
+// crowded by chance.
+func (l *lab) evenKeys(count int) (keys []crypto.PrivKey) {
+	for taken := make([]bool, count); len(keys) < count; {
+		key := l.keys(1, keyspace.Key{}, 0)[0]
+		id, _ := peer.IDFromPrivateKey(key) // keys has checked it
 		if part := int(binary.BigEndian.Uint16(kbucket.ConvertPeerID(id))) * count >> 16; !taken[part] {
 			taken[part], keys = true, append(keys, key)
 		}

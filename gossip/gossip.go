@@ -90,6 +90,8 @@ type Options struct {
 	// Finder finds members of a topic who are not connected, and lets them find this peer. nil means
 	// that only those meet who know of each other.
 	Finder Finder
+	// Pacer slows the searches that are repeated long after a topic was joined. nil means none is slowed.
+	Pacer Pacer
 	// Logger hears of what goes on in the background. nil means silence.
 	Logger *slog.Logger
 }

@@ -40,15 +40,18 @@ type meetings struct {
 	log    *slog.Logger
 	book   book
 	finder Finder // or nil
+	pacer  Pacer  // or nil
 	tally  *tally
 	wake   chan struct{} // holds a token when there may be something to begin
 	away   atomic.Bool   // this peer was away for so long that nobody may find it any more
 
-	follows chan struct{} // slots
+	follows   chan struct{} // slots
+	wakePaced chan struct{} // holds a token when a search may be postponed
 
 	mu         sync.Mutex // guards the following
 	dials      *meeting.Dials
 	searches   *meeting.Searches
+	postponed  []string              // topics that wait for a paced search, each once
 	advertised map[topicKey]struct{} // where this peer can be found, as far as it has found out since it runs
 }
 
@@ -58,6 +61,7 @@ func newMeetings(h host.Host, o Options, y *tally) *meetings {
 		host: h, log: o.Logger, book: book{store: o.Store}, finder: o.Finder, tally: y,
 		wake: make(chan struct{}, 1), follows: make(chan struct{}, followsMax), advertised: make(map[topicKey]struct{}),
 		dials: meeting.NewDials(rng), searches: meeting.NewSearches(rng),
+		pacer: o.Pacer, wakePaced: make(chan struct{}, 1),
 	}
 }
 
@@ -73,6 +77,7 @@ func (m *meetings) run(ctx context.Context) {
 	tasks.Go(func() { m.watching(ctx) })
 	tasks.Go(func() { m.noting(ctx) })
 	tasks.Go(func() { m.withdrawing(ctx) })
+	tasks.Go(func() { m.searchPostponed(ctx) })
 	timer := time.NewTimer(0)
 	defer timer.Stop()
 	for {
@@ -115,6 +120,7 @@ func (m *meetings) enter(topic string) {
 func (m *meetings) leave(topic string) {
 	m.mu.Lock()
 	m.searches.Leave(topic)
+	m.postponed = slices.DeleteFunc(m.postponed, func(t string) bool { return t == topic })
 	m.mu.Unlock()
 	m.tally.leave(topic)
 }
@@ -146,7 +152,7 @@ func (m *meetings) beginDials(ctx context.Context, start func(func())) {
 			known.AddAddrs(p, known.Addrs(p), meeting.PatienceTime)
 		}
 		start(func() {
-			reached := m.here(p) || m.dial(ctx, p) || why == meeting.Heard && m.finder != nil && m.follow(ctx, p)
+			reached := m.here(p) || m.dial(ctx, p) || why == meeting.Heard && m.finder != nil && m.follow(ctx, p, searchTime)
 			m.mu.Lock()
 			m.dials.End(time.Now(), p, reached)
 			m.mu.Unlock()
@@ -172,14 +178,14 @@ func (m *meetings) dial(ctx context.Context, p peer.ID) bool {
 
 // follow dials a peer where it is now: others may know it from where it was before. Of many who do not answer
 // few are followed, for that is a search each, and anybody can have many dialled.
-func (m *meetings) follow(ctx context.Context, p peer.ID) bool {
+func (m *meetings) follow(ctx context.Context, p peer.ID, limit time.Duration) bool {
 	select {
 	case m.follows <- struct{}{}:
 		defer func() { <-m.follows }()
 	default:
 		return false
 	}
-	ctx, cancel := context.WithTimeout(ctx, searchTime)
+	ctx, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
 	before := m.host.Peerstore().Addrs(p)
 	who, err := m.finder.FindPeer(ctx, p)

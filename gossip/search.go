@@ -76,7 +76,7 @@ func (m *meetings) search(ctx context.Context, topic string, c meeting.Company) 
 	if err != nil && ctx.Err() == nil {
 		m.log.Warn("let members of a topic find this peer", "err", err)
 	}
-	if c != meeting.Full && len(m.host.Network().Peers()) > 0 {
+	if c != meeting.Full && len(m.host.Network().Peers()) > 0 && !m.postpone(ctx, topic) {
 		m.look(ctx, topic)
 	}
 	return fresh
@@ -122,38 +122,53 @@ func (g *Gossip) Advertises(ctx context.Context, key cid.Cid) (bool, error) {
 func (m *meetings) look(ctx context.Context, topic string) {
 	var tried []peer.ID
 	dialled := 0
-	for who, err := range m.finder.FindProviders(ctx, keyOf(topic).cid()) {
-		if err != nil {
-			m.log.Debug("look for members of a topic", "err", err)
-			break
-		}
-		if m.here(who.ID) {
-			continue
-		}
-		m.host.Peerstore().AddAddrs(who.ID, who.Addrs, heardTime)
-		if dialled < meeting.HeardMax && !m.tried(who.ID) {
-			m.want(who.ID, meeting.Heard, 0)
+	for p := range m.absent(ctx, topic) {
+		if dialled < meeting.HeardMax && !m.tried(p) {
+			m.want(p, meeting.Heard, 0)
 			dialled++
-		} else if tried = append(tried, who.ID); len(tried) == triedMax {
+		} else if tried = append(tried, p); len(tried) == triedMax {
 			break
 		}
 	}
+	for _, p := range m.choose(ctx, topic, tried, meeting.HeardMax-dialled) {
+		m.want(p, meeting.Heard, 0)
+	}
+}
+
+// absent yields the peers that are said to be in a topic and are not connected, and keeps their addresses.
+func (m *meetings) absent(ctx context.Context, topic string) iter.Seq[peer.ID] {
+	return func(yield func(peer.ID) bool) {
+		for who, err := range m.finder.FindProviders(ctx, keyOf(topic).cid()) {
+			if err != nil {
+				m.log.Debug("look for members of a topic", "err", err)
+				return
+			}
+			if m.here(who.ID) {
+				continue
+			}
+			m.host.Peerstore().AddAddrs(who.ID, who.Addrs, heardTime)
+			if !yield(who.ID) {
+				return
+			}
+		}
+	}
+}
+
+// choose picks up to n peers to dial, of those heard of and the topic's remembered members.
+func (m *meetings) choose(ctx context.Context, topic string, heard []peer.ID, n int) []peer.ID {
 	members, err := m.book.members(ctx, topic)
 	if err != nil && ctx.Err() == nil {
 		m.log.Warn("recall who was in a topic", "err", err)
 	}
 	for _, o := range members {
-		if !m.here(o.ID) && !slices.Contains(tried, o.ID) {
+		if !m.here(o.ID) && !slices.Contains(heard, o.ID) {
 			m.host.Peerstore().AddAddrs(o.ID, o.Addrs, heardTime)
-			tried = append(tried, o.ID)
+			heard = append(heard, o.ID)
 		}
 	}
 	m.mu.Lock()
-	again := m.dials.Choose(time.Now(), tried, meeting.HeardMax-dialled)
-	m.mu.Unlock()
-	for _, p := range again {
-		m.want(p, meeting.Heard, 0)
-	}
+	defer m.mu.Unlock()
+	return m.dials.Choose(time.Now(), heard, n)
 }
 
 func (m *meetings) tried(p peer.ID) bool {

@@ -293,6 +293,7 @@ func (n *Node) openNetwork(ctx context.Context, key crypto.PrivKey, o Options) e
 		Invalid: n.hearGossip,
 		Store:   n.state,
 		Finder:  n.dht,
+		Pacer:   n.dht,
 		Logger:  o.Logger,
 	})
 	if err != nil {

@@ -21,6 +21,8 @@ const (
 	// If nobody could find this peer in it before, that may still take a while, and so it may be for others who
 	// have come at the same time: so that is repeated freshTries times after againPause.
 	freshTries = 3
+	// urgentTime covers those tries: for so long somebody is taken to wait for the result.
+	urgentTime = time.Minute
 	// Then it is searched for again after about 10 seconds, 20, 40 and so on, up to a time that depends
 	// on what there is to win.
 	againPause     = 10 * time.Second
@@ -74,6 +76,7 @@ type Searches struct {
 
 // search is what is known of the searches for one topic.
 type search struct {
+	since   time.Time // when the topic was entered, or last hurried
 	next    time.Time
 	last    time.Time // when the last one ended; zero if there was none
 	tries   int
@@ -89,7 +92,7 @@ func NewSearches(rng *rand.Rand) *Searches {
 // Enter begins with a topic.
 func (s *Searches) Enter(now time.Time, topic string) {
 	if s.topics[topic] == nil {
-		s.topics[topic] = &search{next: now.Add(spread(s.rng, firstPause))}
+		s.topics[topic] = &search{since: now, next: now.Add(spread(s.rng, firstPause))}
 	}
 }
 
@@ -102,7 +105,7 @@ func (s *Searches) Hurry(now time.Time, topic string) {
 	if t == nil {
 		return
 	}
-	t.tries, t.last, t.fresh = 0, time.Time{}, false
+	t.since, t.tries, t.last, t.fresh = now, 0, time.Time{}, false
 	if next := now.Add(spread(s.rng, againPause)); next.Before(t.next) {
 		t.next = next
 	}
@@ -113,6 +116,12 @@ func (s *Searches) HurryAll(now time.Time) {
 	for _, topic := range slices.Sorted(maps.Keys(s.topics)) {
 		s.Hurry(now, topic)
 	}
+}
+
+// Routine reports whether a topic's search is a mere repetition, for which nobody waits.
+func (s *Searches) Routine(now time.Time, topic string) bool {
+	t := s.topics[topic]
+	return t != nil && t.tries > 0 && now.Sub(t.since) > urgentTime
 }
 
 // Begin returns a topic that is to be searched for now, if there is one: first those of which nobody is

@@ -1,0 +1,90 @@
+package gossip
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"github.com/libp2p/go-libp2p/core/peer"
+
+	"github.com/p2pnode/p2pnode/internal/meeting"
+)
+
+// pacedSearchTime replaces searchTime while each dial waits for its turn.
+const pacedSearchTime = 3 * time.Minute
+
+// Pacer spaces out dials that nobody waits for, to spare a home's router. A *dht.DHT is one.
+type Pacer interface {
+	// Pace returns a context under which the Finder and Connect dial slowly, or false if there is no need.
+	Pace(ctx context.Context) (context.Context, bool)
+	Connect(ctx context.Context, p peer.AddrInfo) error
+}
+
+// postpone queues a routine search if dials are paced, and reports whether they are. The queue keeps
+// such searches from holding up those that somebody waits for.
+func (m *meetings) postpone(ctx context.Context, topic string) bool {
+	if m.pacer == nil {
+		return false
+	}
+	if _, paced := m.pacer.Pace(ctx); !paced {
+		return false
+	}
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if !m.searches.Routine(time.Now(), topic) {
+		return false
+	}
+	if !slices.Contains(m.postponed, topic) {
+		m.postponed = append(m.postponed, topic)
+		signal(m.wakePaced)
+	}
+	return true
+}
+
+// searchPostponed runs the queued searches one by one, until ctx ends.
+func (m *meetings) searchPostponed(ctx context.Context) {
+	for {
+		select {
+		case <-ctx.Done():
+			return
+		case <-m.wakePaced:
+		}
+		if topic, ok := m.nextPostponed(); ok {
+			paced, _ := m.pacer.Pace(ctx)
+			m.lookPaced(paced, topic)
+			signal(m.wakePaced)
+		}
+	}
+}
+
+func (m *meetings) nextPostponed() (topic string, ok bool) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if len(m.postponed) == 0 {
+		return "", false
+	}
+	topic, m.postponed = m.postponed[0], m.postponed[1:]
+	return topic, true
+}
+
+// lookPaced looks for members of a topic and dials some in turn. Of those that do not answer it
+// looks up one, who may have moved.
+func (m *meetings) lookPaced(ctx context.Context, topic string) {
+	search, cancel := context.WithTimeout(ctx, pacedSearchTime)
+	defer cancel()
+	var heard []peer.ID
+	for p := range m.absent(search, topic) {
+		if heard = append(heard, p); len(heard) == triedMax {
+			break
+		}
+	}
+	var silent peer.ID
+	for _, p := range m.choose(ctx, topic, heard, meeting.HeardMax) {
+		if m.pacer.Connect(ctx, peer.AddrInfo{ID: p}) != nil {
+			silent = p
+		}
+	}
+	if silent != "" {
+		m.follow(ctx, silent, pacedSearchTime)
+	}
+}
