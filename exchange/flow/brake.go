@@ -7,11 +7,16 @@ const (
 	queueTarget = 20 * time.Millisecond
 	// drainTime is the time in which a longer queue is to drain. It must exceed the age of a
 	// measurement, or the rate swings.
-	drainTime = 300 * time.Millisecond
+	drainTime = 500 * time.Millisecond
 	// The estimate of the line stays between brakeLow and brakeHigh times the delivered rate. It
 	// rises by at most brakeSlope of itself in a second, and falls half as fast.
 	brakeLow, brakeHigh = 0.7, 1.3
 	brakeSlope          = 0.3
+	// brakeDrained replaces brakeLow when the queue is seen short. Delays that come and go are
+	// mostly jitter, and must not wear the estimate down.
+	brakeDrained = 0.85
+	// standingTime is how long a queue must outlast braking to count as somebody else's.
+	standingTime = 4 * time.Second
 	// brakeRest is how long a Brake stays Engaged without seeing a queue, and how long Competing.
 	brakeRest = 30 * time.Second
 	// staleTime is how long a rate holds without a new measurement.
@@ -40,6 +45,7 @@ type Brake struct {
 	state BrakeState
 	until time.Time // when it is Released again
 	at    time.Time // of the last measurement
+	short time.Time // when the queue was last below its target
 
 	// In bytes/s.
 	peak float64 // the most that was delivered while Engaged
@@ -66,10 +72,13 @@ func (b *Brake) Observe(now time.Time, queue time.Duration, delivered float64, b
 	}
 	if b.state == Released && queue > 2*queueTarget && delivered > 0 {
 		// Deliveries lag behind the line, most of all at the start.
-		*b = Brake{state: Engaged, at: now, line: brakeHigh * delivered}
+		*b = Brake{state: Engaged, at: now, short: now, line: brakeHigh * delivered}
 	}
 	if b.state != Engaged {
 		return
+	}
+	if now.Sub(b.at) > staleTime { // nothing was braked meanwhile
+		b.short = now
 	}
 	room := queueTarget - queue
 	if room < queueTarget/2 {
@@ -79,9 +88,12 @@ func (b *Brake) Observe(now time.Time, queue time.Duration, delivered float64, b
 		b.line *= 1 + brakeSlope*min(now.Sub(b.at), drainTime).Seconds()*max(-0.5, room.Seconds()/queueTarget.Seconds())
 	}
 	b.at, b.peak = now, max(b.peak, delivered)
-	b.line = min(b.line, brakeHigh*b.peak)
+	b.line = min(max(b.line, brakeLow*b.peak), brakeHigh*b.peak)
+	if room >= 0 {
+		b.short, b.line = now, max(b.line, brakeDrained*b.peak)
+	}
 	b.rate = b.line * max(0.5, 1+room.Seconds()/drainTime.Seconds())
-	if b.line < brakeLow*b.peak && room < 0 {
+	if now.Sub(b.short) > standingTime {
 		b.state = Competing
 	}
 }

@@ -63,3 +63,22 @@ func TestBrakeLetsGo(t *testing.T) {
 		t.Errorf("limit %.0f, and %.0f later", b.Rate(now), b.Rate(now.Add(5*time.Second)))
 	}
 }
+
+// TestBrakeBearsJitter: delays that come and go, as on Wi-Fi, neither wear the rate down nor pass
+// for somebody else's queue.
+func TestBrakeBearsJitter(t *testing.T) {
+	const steps = 1200
+	var b flow.Brake
+	now, mean := time.Unix(1e9, 0), 0.0
+	for i := range steps {
+		now = now.Add(50 * time.Millisecond)
+		b.Observe(now, []time.Duration{60, 35, 45, 10}[i%4]*time.Millisecond, 1e6, true)
+		if b.State() != flow.Engaged {
+			t.Fatalf("the brake let go at measurement %d", i)
+		}
+		mean += b.Rate(now) / steps
+	}
+	if mean < 0.8e6 {
+		t.Errorf("%.0f bytes/s of a line of 1 MB/s", mean)
+	}
+}
