@@ -45,7 +45,7 @@ func (m *Machine) checkWant(w *want) error {
 	switch {
 	case holders > 1 || (w.state() == wantAssigned) != (holders == 1):
 		return fmt.Errorf("1: assigned to %d peers", holders)
-	case w.holder != nil && m.peers[w.holder.id] != w.holder:
+	case w.holder != nil && !m.isConnected(w.holder):
 		return fmt.Errorf("1: assigned to a peer that is gone")
 	case len(w.sessions) == 0:
 		return fmt.Errorf("nobody wants it")
@@ -58,7 +58,7 @@ func (m *Machine) checkWant(w *want) error {
 		return fmt.Errorf("2: it is forgotten")
 	}
 	for _, a := range w.asks {
-		if _, known := a.r.asked[w]; !known || m.peers[a.r.id] != a.r {
+		if _, known := a.r.asked[w]; !known || !m.isConnected(a.r) {
 			return fmt.Errorf("7: an ask of a peer that does not know it")
 		}
 		if a.promised && (a.state == silent || a.state == saidDont) {
@@ -101,11 +101,11 @@ func (m *Machine) checkRemote(r *remote) error {
 }
 
 func (m *Machine) checkLedger(l *ledger) error {
-	queued := 0
+	queued, told := 0, 0
 	for _, o := range l.wants {
 		switch o.state {
-		case owedGone:
-			return fmt.Errorf("5: a want that is settled is kept")
+		case owedTold:
+			told++
 		case owedLooking:
 			if !l.looking {
 				return fmt.Errorf("5: a want waits for a look that nobody takes")
@@ -120,7 +120,7 @@ func (m *Machine) checkLedger(l *ledger) error {
 	switch {
 	case queued != l.queue.Len():
 		return fmt.Errorf("5: %d wants are queued, the scheduler knows of %d", queued, l.queue.Len())
-	case len(l.wants) > owedMax || len(l.look) > 2*owedMax || len(l.told) > 2*owedMax:
+	case len(l.wants) > owedMax || l.look.Len() > len(l.wants)-queued-told || l.told.Len() != told:
 		return fmt.Errorf("7: more is kept for it than may be")
 	}
 	return nil

@@ -50,7 +50,7 @@ func (m *Machine) toleratesSilence(w *want) bool {
 func (m *Machine) awaitsProviders(w *want) bool {
 	ps := w.search
 	futile := ps.allUndialable() && m.now.Sub(ps.named) >= undialableTime
-	return ps.dialing > 0 || !futile && (ps.lookingUp || m.mayLookUp(w))
+	return len(ps.dialing) > 0 || !futile && (ps.lookingUp || m.mayLookUp(w))
 }
 
 // reason explains why a search has failed.

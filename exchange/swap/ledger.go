@@ -1,6 +1,7 @@
 package swap
 
 import (
+	"container/list"
 	"slices"
 
 	"github.com/ipfs/go-cid"
@@ -23,8 +24,8 @@ const (
 // ledger is what one peer wants of us, and has got.
 type ledger struct {
 	wants    map[cid.Cid]*owed
-	told     []*owed // answered DONT_HAVE, oldest first; some may be gone
-	look     []*owed // to be looked up
+	told     list.List // wants that are Told, oldest first
+	look     list.List // wants that are Looking, and wait for a Look
 	looking  bool
 	up       *upload.Peer
 	queue    *upload.Queue // found, and to be sent
@@ -40,7 +41,8 @@ type owed struct {
 	have     bool // wants to know, not to have
 	sendDont bool
 	state    owedState
-	number   int // in the catalog, while it is queued
+	number   int           // in the catalog, while it is queued
+	place    *list.Element // in told or look, if it is in one
 }
 
 type owedState uint8
@@ -50,8 +52,26 @@ const (
 	owedKept                     // we have not; answered when we get it
 	owedTold                     // we have not, and said so; told when we get it
 	owedQueued                   // the block is to be sent
-	owedGone                     // answered or cancelled
 )
+
+// become changes the want's state, and moves it to the ledger's list for that state.
+func (o *owed) become(state owedState) {
+	o.unlist()
+	o.state = state
+	switch state {
+	case owedLooking:
+		o.place = o.to.ledger.look.PushBack(o)
+	case owedTold:
+		o.place = o.to.ledger.told.PushBack(o)
+	}
+}
+
+func (o *owed) unlist() {
+	if o.place != nil { // a list ignores the elements of another
+		o.to.ledger.look.Remove(o.place)
+		o.to.ledger.told.Remove(o.place)
+	}
+}
 
 type presence struct {
 	cid  cid.Cid
@@ -71,20 +91,14 @@ func (m *Machine) wanted(r *remote, e Received) {
 			if o != nil {
 				m.settle(o)
 			}
-			continue
 		case o == nil:
 			m.stats.WantsIn++
-			o = m.owe(r, entry)
+			m.owe(r, entry)
 		case o.state == owedQueued || o.state == owedLooking:
 			o.have = o.have && entry.Have
-			continue
-		default: // kept or told: asked again, so answered again
-			o.have = entry.Have
-			o.sendDont = entry.SendDontHave
-		}
-		if o != nil {
-			o.state = owedLooking
-			r.ledger.look = push(r.ledger.look, o)
+		default: // Kept or Told: asked again, so answered again
+			o.have, o.sendDont = entry.Have, entry.SendDontHave
+			o.become(owedLooking)
 		}
 	}
 	m.lookUp(r)
@@ -103,25 +117,21 @@ func (m *Machine) keepOnly(r *remote, entries []Entry) {
 	}
 }
 
-// owe makes room for a want. It returns nil if there is none, and then the
-// peer is told that we have not got the block: never silence.
-func (m *Machine) owe(r *remote, e Entry) *owed {
+// owe records a new want. A full ledger forgets its oldest Told want, or else answers DONT_HAVE:
+// never silence.
+func (m *Machine) owe(r *remote, e Entry) {
 	l := &r.ledger
-	for len(l.wants) >= owedMax && len(l.told) > 0 {
-		o := l.told[0]
-		l.told = l.told[1:]
-		if o.state == owedTold {
-			m.settle(o)
-		}
-	}
 	if len(l.wants) >= owedMax {
-		m.answer(r, e.Cid, false)
-		return nil
+		if l.told.Len() == 0 {
+			m.answer(r, e.Cid, false)
+			return
+		}
+		m.settle(l.told.Front().Value.(*owed))
 	}
 	o := &owed{cid: e.Cid, to: r, have: e.Have, sendDont: e.SendDontHave}
 	l.wants[e.Cid] = o
 	m.owing[e.Cid] = append(m.owing[e.Cid], o)
-	return o
+	o.become(owedLooking)
 }
 
 // settle forgets a want that was answered or cancelled.
@@ -130,7 +140,7 @@ func (m *Machine) settle(o *owed) {
 	if o.state == owedQueued && l.queue.Has(o.number) {
 		l.queue.Remove(func(i int) bool { return i == o.number })
 	}
-	o.state = owedGone
+	o.unlist()
 	delete(l.wants, o.cid)
 	rest := slices.DeleteFunc(m.owing[o.cid], func(x *owed) bool { return x == o })
 	if len(rest) == 0 {
@@ -152,20 +162,12 @@ func (m *Machine) answer(r *remote, c cid.Cid, have bool) {
 
 func (m *Machine) lookUp(r *remote) {
 	l := &r.ledger
-	if l.looking || len(l.look) == 0 {
+	if l.looking || l.look.Len() == 0 {
 		return
 	}
-	n := min(len(l.look), lookMax)
 	var cids []cid.Cid
-	for _, o := range l.look[:n] {
-		if o.state == owedLooking {
-			cids = append(cids, o.cid)
-		}
-	}
-	l.look = slices.Delete(l.look, 0, n)
-	if len(cids) == 0 {
-		m.lookUp(r)
-		return
+	for range min(l.look.Len(), lookMax) {
+		cids = append(cids, l.look.Remove(l.look.Front()).(*owed).cid)
 	}
 	l.looking = true
 	m.do(Look{Peer: r.id, Cids: cids})
@@ -195,21 +197,11 @@ func (m *Machine) grant(o *owed, size int) {
 	case size >= 0:
 		m.becomeQueued(o, size)
 	case o.sendDont:
-		o.state = owedTold
-		r.ledger.told = push(r.ledger.told, o)
+		o.become(owedTold)
 		m.answer(r, o.cid, false)
 	default:
-		o.state = owedKept
+		o.become(owedKept)
 	}
-}
-
-// push appends to a list of owed wants, of which at most owedMax are alive in
-// the state of the new one; the others are dropped before they are too many.
-func push(list []*owed, o *owed) []*owed {
-	if len(list) >= 2*owedMax {
-		list = slices.DeleteFunc(list, func(x *owed) bool { return x.state != o.state })
-	}
-	return append(list, o)
 }
 
 // held answers those that wait for blocks that we have now. A peer that was

@@ -17,9 +17,9 @@
 //	openHave ──→ saidHave ──→ openBlock ←── provider
 //	    └──→ saidDont, silent ←──┘
 //
-// A want that a peer has sent us is Gone once it is answered or cancelled:
+// A want that a peer has sent us is forgotten once it is answered or cancelled:
 //
-//	Looking ──→ Queued ──→ Gone
+//	Looking ──→ Queued ──→ answered
 //	   ├──→ Kept ─↑         ↑       Kept and Told wait for the store to get the block
 //	   └──→ Told ───────────┘
 //

@@ -63,7 +63,7 @@ func (m *Machine) flushSoon(r *remote) {
 func (m *Machine) flush() {
 	for _, r := range m.dirtyPeers {
 		r.outbox.dirty = false
-		if r.outbox.sending || !r.outbox.isDue() || m.peers[r.id] != r {
+		if r.outbox.sending || !r.outbox.isDue() || !m.isConnected(r) {
 			continue
 		}
 		due := r.outbox.lastFlush.Add(coalesceTime)

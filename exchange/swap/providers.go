@@ -166,9 +166,9 @@ func (m *Machine) dial(id peer.ID, cids []cid.Cid, lk *lookup) {
 		m.do(Dial{Peer: id})
 	}
 	for _, c := range cids {
-		if w := m.wants[c]; w.search != nil && !slices.Contains(d.wants, c) {
-			w.search.dialing++
-			d.wants = append(d.wants, c)
+		if w := m.wants[c]; w.search != nil {
+			w.search.dialing[id] = true
+			d.wants = appendNew(d.wants, c)
 		}
 	}
 	for _, s := range lk.sessions {
@@ -186,7 +186,7 @@ func (m *Machine) dialFailed(e DialFailed) {
 	delete(m.dials, e.Peer)
 	for _, c := range d.wants {
 		if w := m.wants[c]; w != nil && w.search != nil {
-			w.search.dialing--
+			delete(w.search.dialing, e.Peer)
 			w.search.providers[e.Peer] = true
 			w.search.dialErr = e.Err
 			m.pursue(w)
@@ -219,7 +219,7 @@ func (m *Machine) introduce(r *remote) {
 		delete(m.dials, r.id)
 		for _, c := range d.wants {
 			if w := m.wants[c]; w != nil && w.search != nil {
-				w.search.dialing--
+				delete(w.search.dialing, r.id)
 			}
 		}
 		m.named(r, d.wants, d.sessions)
@@ -237,4 +237,14 @@ func (m *Machine) introduce(r *remote) {
 			m.ask(r, Entry{Cid: w.cid, Have: true})
 		}
 	}
+}
+
+// appendNew appends the items that the list does not have yet.
+func appendNew[T comparable](list []T, items ...T) []T {
+	for _, x := range items {
+		if !slices.Contains(list, x) {
+			list = append(list, x)
+		}
+	}
+	return list
 }

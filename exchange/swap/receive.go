@@ -16,10 +16,12 @@ func (m *Machine) received(e Received) {
 		m.junk(r, e.JunkSize)
 	}
 	for _, b := range e.Blocks {
-		m.block(r, b)
-		if m.peers[e.Peer] != r {
-			return // banned
+		if m.isConnected(r) {
+			m.block(r, b)
 		}
+	}
+	if !m.isConnected(r) {
+		return // banned for junk
 	}
 	for _, c := range e.Haves {
 		m.have(r, c)

@@ -96,6 +96,8 @@ func (m *Machine) peerDown(id peer.ID) {
 	}
 }
 
+func (m *Machine) isConnected(r *remote) bool { return m.peers[r.id] == r }
+
 // askedInOrder lists the wants that the peer was asked about, oldest first.
 func (r *remote) askedInOrder() []*want { return inOrder(r.asked) }
 

@@ -46,7 +46,7 @@ type search struct {
 	providers  map[peer.ID]bool // true if it could not be reached
 	named      time.Time        // when the last one was found
 	dialErr    error            // of the last failed dial
-	dialing    int
+	dialing    map[peer.ID]bool
 
 	lastHope    time.Time // when a peer was last expected to answer
 	silentSince time.Time // when only silent peers were first left; zero if never
@@ -69,7 +69,7 @@ func (ps *search) allUndialable() bool {
 
 // becomeSearching starts the provider search of a Ready want.
 func (m *Machine) becomeSearching(w *want) {
-	ps := &search{began: m.now, providers: make(map[peer.ID]bool), lastHope: m.now, nextLookup: w.born}
+	ps := &search{began: m.now, providers: make(map[peer.ID]bool), dialing: make(map[peer.ID]bool), lastHope: m.now, nextLookup: w.born}
 	if w.barren() {
 		ps.lastHope = w.born
 	}

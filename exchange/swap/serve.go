@@ -63,7 +63,8 @@ func (m *Machine) newLedger(r *remote) ledger {
 
 // becomeQueued hands a want for a stored block to the scheduler.
 func (m *Machine) becomeQueued(o *owed, size int) {
-	o.state, o.number = owedQueued, m.number(o.cid, size)
+	o.become(owedQueued)
+	o.number = m.number(o.cid, size)
 	if leaf, ok := m.o.Shared(o.cid); ok {
 		o.to.ledger.queue.AddAs(o.number, leaf)
 	} else {

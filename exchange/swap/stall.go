@@ -20,7 +20,7 @@ func policy() source.Policy {
 // watch has the peer's deadlines looked after.
 func (m *Machine) watch(r *remote) {
 	switch {
-	case m.peers[r.id] != r:
+	case !m.isConnected(r):
 		return // banned a moment ago
 	case r.src.IsStalled():
 		m.alarms.Set(&r.src.Timer, r.src.RetryAt())

@@ -62,7 +62,7 @@ func (m *Machine) SessionInfo(id uint64) SessionInfo {
 	case len(s.wants) == 0:
 		i.Phase = "idle"
 	case l == nil || l.state() == wantAssigned:
-	case l.search.dialing > 0:
+	case len(l.search.dialing) > 0:
 		i.Phase = "connecting"
 	case l.search.lookingUp:
 		i.Phase = "searching"

@@ -153,7 +153,7 @@ func (m *Machine) drop(e Drop) {
 		return
 	}
 	for _, c := range e.Cids {
-		if w := m.wants[c]; w != nil {
+		if w := m.wants[c]; w != nil && slices.Contains(w.sessions, s) {
 			m.leave(w, s)
 		}
 	}
