@@ -92,7 +92,7 @@ func (m *Machine) checkRemote(r *remote) error {
 		return fmt.Errorf("3: %d questions are open, %d are accounted for", open, r.open)
 	case len(r.assigned) > 0 && !r.src.Timer.IsSet():
 		return fmt.Errorf("2: it owes blocks and has no deadline")
-	case r.outbox.isDue() && !r.outbox.sending && !r.outbox.flushAt.IsSet():
+	case r.outbox.isDue() && !r.outbox.IsSending() && !r.outbox.flushAt.IsSet():
 		return fmt.Errorf("5: it has mail that nobody sends")
 	case len(r.outbox.haves) > answersMax:
 		return fmt.Errorf("7: %d answers are kept for it", len(r.outbox.haves))

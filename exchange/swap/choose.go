@@ -14,15 +14,11 @@ import (
 const (
 	// movesMax is how often a want is moved to a faster peer.
 	movesMax = 2
-	// rescueMin is what moving a want must save at least.
-	rescueMin = 20 * time.Millisecond
 	// copyMin is what must be saved to ask for a block that may be on its way:
 	// there may be two of it then.
 	copyMin = 500 * time.Millisecond
 	// lateMin is how long a peer may be silent before its wants are moved.
 	lateMin = 250 * time.Millisecond
-	// askedMin is how many blocks of a session may be asked for whatever the limit.
-	askedMin = 2
 )
 
 // pick returns the peer that would deliver a block first among the least doubtful candidates. If
@@ -82,12 +78,12 @@ func (m *Machine) sated(s *session) bool {
 		}
 		out += r.src.Pending
 		for _, w := range r.assigned {
-			if asked < askedMin && slices.Contains(w.sessions, s) {
+			if asked < source.DepthMin && slices.Contains(w.sessions, s) {
 				asked++
 			}
 		}
 	}
-	return asked >= askedMin && m.o.Appetite.Sated(m.now, out)
+	return asked >= source.DepthMin && m.o.Appetite.Sated(m.now, out)
 }
 
 // hasRoom reports whether any peer of the session could take another want.
@@ -138,7 +134,7 @@ func (m *Machine) latest(s *session, r *remote) *want {
 		if w == nil {
 			continue
 		}
-		t, saved := m.arrival(h), 2*r.src.Finish(w.size)+rescueMin
+		t, saved := m.arrival(h), 2*r.src.Finish(w.size)+source.SavingMin
 		if m.underWay(w) {
 			saved = 2*saved + copyMin
 		}

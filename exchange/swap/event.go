@@ -7,10 +7,11 @@ import (
 	"github.com/libp2p/go-libp2p/core/peer"
 
 	"github.com/p2pnode/p2pnode/block"
+	"github.com/p2pnode/p2pnode/exchange/internal/machine"
 )
 
 // Event is something that happened to the machine. See Machine.Step.
-type Event interface{ event() }
+type Event interface{ apply(*Machine) }
 
 // Entry is a line of a wantlist, ours or a peer's.
 type Entry struct {
@@ -136,20 +137,20 @@ type (
 	Wake struct{}
 )
 
-func (PeerUp) event()       {}
-func (PeerDown) event()     {}
-func (Received) event()     {}
-func (Receiving) event()    {}
-func (Sent) event()         {}
-func (Served) event()       {}
-func (Begin) event()        {}
-func (Want) event()         {}
-func (Tell) event()         {}
-func (Drop) event()         {}
-func (CloseSession) event() {}
-func (Held) event()         {}
-func (Looked) event()       {}
-func (Provider) event()     {}
-func (Found) event()        {}
-func (DialFailed) event()   {}
-func (Wake) event()         {}
+func (e PeerUp) apply(m *Machine)       { m.peerUp(e) }
+func (e PeerDown) apply(m *Machine)     { m.peerDown(e.Peer) }
+func (e Received) apply(m *Machine)     { machine.From(m.peers[e.Peer], e, m.received) }
+func (e Receiving) apply(m *Machine)    { machine.From(m.peers[e.Peer], e, m.receiving) }
+func (e Sent) apply(m *Machine)         { machine.From(m.peers[e.Peer], e, m.sent) }
+func (e Served) apply(m *Machine)       { machine.From(m.peers[e.Peer], e, m.served) }
+func (e Begin) apply(m *Machine)        { m.session(e.Session).root = e.Root }
+func (e Want) apply(m *Machine)         { m.want(e) }
+func (e Tell) apply(m *Machine)         { machine.From(m.peers[e.Peer], e, m.tell) }
+func (e Drop) apply(m *Machine)         { m.drop(e) }
+func (e CloseSession) apply(m *Machine) { m.closeSession(e.Session) }
+func (e Held) apply(m *Machine)         { m.held(e.Blocks) }
+func (e Looked) apply(m *Machine)       { machine.From(m.peers[e.Peer], e, m.looked) }
+func (e Provider) apply(m *Machine)     { m.provider(e) }
+func (e Found) apply(m *Machine)        { m.found(e) }
+func (e DialFailed) apply(m *Machine)   { m.dialFailed(e) }
+func (Wake) apply(*Machine)             {}

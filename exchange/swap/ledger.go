@@ -28,10 +28,10 @@ type ledger struct {
 	look     list.List // wants that are Looking, and wait for a Look
 	looking  bool
 	up       *upload.Peer
-	queue    *upload.Queue // found, and to be sent
-	writes   []write
-	receipts []receipt // oldest first
-	sent     int64     // bytes
+	queue    *upload.Queue    // found, and to be sent
+	writes   map[uint64]write // by Seq
+	receipts []receipt        // oldest first
+	sent     int64            // bytes
 }
 
 // owed is one want of a peer.
@@ -157,7 +157,7 @@ func (m *Machine) answer(r *remote, c cid.Cid, have bool) {
 		return
 	}
 	r.outbox.haves = append(r.outbox.haves, presence{cid: c, have: have})
-	m.flushSoon(r)
+	m.outboxes.Touch(&r.outbox.Outbox)
 }
 
 func (m *Machine) lookUp(r *remote) {
@@ -173,11 +173,7 @@ func (m *Machine) lookUp(r *remote) {
 	m.do(Look{Peer: r.id, Cids: cids})
 }
 
-func (m *Machine) looked(e Looked) {
-	r := m.peers[e.Peer]
-	if r == nil {
-		return
-	}
+func (m *Machine) looked(r *remote, e Looked) {
 	r.ledger.looking = false
 	for _, b := range e.Blocks {
 		if o := r.ledger.wants[b.Cid]; o != nil && o.state == owedLooking {

@@ -41,6 +41,7 @@
 package swap
 
 import (
+	"cmp"
 	"math/rand/v2"
 	"time"
 
@@ -49,6 +50,7 @@ import (
 
 	"github.com/p2pnode/p2pnode/exchange/alarm"
 	"github.com/p2pnode/p2pnode/exchange/flow"
+	"github.com/p2pnode/p2pnode/exchange/internal/machine"
 	"github.com/p2pnode/p2pnode/exchange/internal/upload"
 )
 
@@ -92,18 +94,18 @@ type Machine struct {
 	now time.Time
 	out []Action
 
-	peers      map[peer.ID]*remote
-	order      []*remote // peers, oldest first: maps have no order that a seed could fix
-	wants      map[cid.Cid]*want
-	sessions   map[uint64]*session
-	dirty      []*session // to be looked at before the Step ends
-	dirtyPeers []*remote  // that may have something to be sent before the Step ends
-	dials      map[peer.ID]*dial
-	lookups    map[cid.Cid]*lookup
-	late       recent
-	alarms     alarm.Alarms
-	seq        uint64
-	stats      Stats
+	peers    map[peer.ID]*remote
+	order    []*remote // peers, oldest first: maps have no order that a seed could fix
+	wants    map[cid.Cid]*want
+	sessions map[uint64]*session
+	dirty    []*session // to be looked at before the Step ends
+	outboxes machine.Outboxes
+	dials    map[peer.ID]*dial
+	lookups  map[cid.Cid]*lookup
+	late     recent
+	alarms   alarm.Alarms
+	seq      uint64
+	stats    Stats
 
 	// Serving.
 	owing   map[cid.Cid][]*owed // oldest first
@@ -120,9 +122,7 @@ func New(o Options) *Machine {
 	if o.Shared == nil {
 		o.Shared = func(cid.Cid) (upload.Leaf, bool) { return upload.Leaf{}, false }
 	}
-	if o.Appetite == nil {
-		o.Appetite = new(flow.Appetite)
-	}
+	o.Appetite = cmp.Or(o.Appetite, new(flow.Appetite))
 	m := &Machine{
 		o:        o,
 		rng:      rand.New(rand.NewPCG(o.Seed, 0x5ca1ab1e)),
@@ -161,7 +161,7 @@ func (m *Machine) Step(now time.Time, e Event) []Action {
 	clear(m.out)
 	m.out = m.out[:0]
 	m.alarms.Ring(now)
-	m.handle(e)
+	e.apply(m)
 	for len(m.dirty) > 0 {
 		s := m.dirty[0]
 		m.dirty = m.dirty[1:]
@@ -169,45 +169,8 @@ func (m *Machine) Step(now time.Time, e Event) []Action {
 		m.fill(s)
 	}
 	m.uploads.Run(upload.Bitswap)
-	m.flush()
+	m.outboxes.Flush()
 	return m.out
-}
-
-func (m *Machine) handle(e Event) {
-	switch e := e.(type) {
-	case PeerUp:
-		m.peerUp(e)
-	case PeerDown:
-		m.peerDown(e.Peer)
-	case Received:
-		m.received(e)
-	case Receiving:
-		m.receiving(e)
-	case Sent:
-		m.sent(e)
-	case Served:
-		m.served(e)
-	case Begin:
-		m.session(e.Session).root = e.Root
-	case Want:
-		m.want(e)
-	case Tell:
-		m.tell(e)
-	case Drop:
-		m.drop(e)
-	case CloseSession:
-		m.closeSession(e.Session)
-	case Held:
-		m.held(e.Blocks)
-	case Looked:
-		m.looked(e)
-	case Provider:
-		m.provider(e)
-	case Found:
-		m.found(e)
-	case DialFailed:
-		m.dialFailed(e)
-	}
 }
 
 func (m *Machine) do(a Action) { m.out = append(m.out, a) }

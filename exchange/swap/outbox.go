@@ -8,6 +8,7 @@ import (
 	"github.com/ipfs/go-cid"
 
 	"github.com/p2pnode/p2pnode/exchange/alarm"
+	"github.com/p2pnode/p2pnode/exchange/internal/machine"
 )
 
 // coalesceTime is how long an entry may wait for others to share its message.
@@ -15,11 +16,10 @@ const coalesceTime = time.Millisecond
 
 // outbox gathers a peer's next Send.
 type outbox struct {
+	machine.Outbox
 	entries   []Entry
 	told      []Entry // from Tell, at most one for a block
 	haves     []presence
-	dirty     bool // in Machine.dirtyPeers
-	sending   bool // a Send has not ended yet
 	greeted   bool // the peer has been sent a full wantlist
 	unsure    bool // it may have missed a message, and needs a full wantlist now
 	lastFlush time.Time
@@ -32,7 +32,7 @@ func (o *outbox) isDue() bool { return len(o.entries)+len(o.told)+len(o.haves) >
 // ask puts an entry into the next message to r.
 func (m *Machine) ask(r *remote, e Entry) {
 	r.outbox.entries = append(r.outbox.entries, e)
-	m.flushSoon(r)
+	m.outboxes.Touch(&r.outbox.Outbox)
 }
 
 // cancel tells r to forget what it was asked. An entry that was not sent yet needs no
@@ -50,31 +50,19 @@ func (m *Machine) cancel(r *remote, c cid.Cid, again bool) {
 	m.ask(r, Entry{Cid: c, Cancel: true})
 }
 
-// flushSoon schedules a flush of the peer's outbox before the Step ends.
-func (m *Machine) flushSoon(r *remote) {
-	if !r.outbox.dirty {
-		r.outbox.dirty = true
-		m.dirtyPeers = append(m.dirtyPeers, r)
+// flush sends what has gathered, and reports whether it did. While the peer has other questions to
+// answer, messages are at least coalesceTime apart.
+func (m *Machine) flush(r *remote) bool {
+	o := &r.outbox
+	if !o.isDue() {
+		return false
 	}
-}
-
-// flush sends what has gathered: at once if the peer owes nothing else or the
-// last message is a while ago, else when coalesceTime is over.
-func (m *Machine) flush() {
-	for _, r := range m.dirtyPeers {
-		r.outbox.dirty = false
-		if r.outbox.sending || !r.outbox.isDue() || !m.isConnected(r) {
-			continue
-		}
-		due := r.outbox.lastFlush.Add(coalesceTime)
-		if r.open > len(r.outbox.entries) && m.now.Before(due) {
-			m.alarms.Set(&r.outbox.flushAt, due)
-			continue
-		}
-		m.send(r)
+	if due := o.lastFlush.Add(coalesceTime); r.open > len(o.entries) && m.now.Before(due) {
+		m.alarms.Set(&o.flushAt, due)
+		return false
 	}
-	clear(m.dirtyPeers)
-	m.dirtyPeers = m.dirtyPeers[:0]
+	m.send(r)
+	return true
 }
 
 func (m *Machine) send(r *remote) {
@@ -107,7 +95,7 @@ func (m *Machine) send(r *remote) {
 		}
 	}
 	r.outbox.haves = r.outbox.haves[:0]
-	r.outbox.sending, r.outbox.lastFlush = true, m.now
+	r.outbox.lastFlush = m.now
 	m.do(s)
 }
 
@@ -127,13 +115,8 @@ func (m *Machine) outboxAll(r *remote) {
 	}
 }
 
-func (m *Machine) sent(e Sent) {
-	r := m.peers[e.Peer]
-	if r == nil {
-		return
-	}
-	r.outbox.sending = false
-	m.flushSoon(r)
+func (m *Machine) sent(r *remote, e Sent) {
+	m.outboxes.Sent(&r.outbox.Outbox)
 	r.outbox.unsure = r.outbox.unsure || e.Broken
 	if !e.Failed {
 		return

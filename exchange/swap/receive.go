@@ -5,13 +5,10 @@ import (
 
 	"github.com/p2pnode/p2pnode/block"
 	"github.com/p2pnode/p2pnode/exchange/flow"
+	"github.com/p2pnode/p2pnode/exchange/internal/source"
 )
 
-func (m *Machine) received(e Received) {
-	r := m.peers[e.Peer]
-	if r == nil {
-		return
-	}
+func (m *Machine) received(r *remote, e Received) {
 	if e.JunkSize > 0 {
 		m.junk(r, e.JunkSize)
 	}
@@ -37,9 +34,8 @@ func (m *Machine) received(e Received) {
 
 // receiving takes notice of a message that is on its way: a peer that sends a
 // large block over a slow link is neither silent nor of unknown speed.
-func (m *Machine) receiving(e Receiving) {
-	r := m.peers[e.Peer]
-	if r == nil || len(r.assigned) == 0 {
+func (m *Machine) receiving(r *remote, e Receiving) {
+	if len(r.assigned) == 0 {
 		return
 	}
 	r.progress(m.now)
@@ -185,6 +181,6 @@ func (m *Machine) junk(r *remote, size int) {
 }
 
 func (m *Machine) ban(r *remote) {
-	m.do(Ban{Peer: r.id, For: banTime})
+	m.do(Ban{Peer: r.id, For: source.BanTime})
 	m.peerDown(r.id)
 }

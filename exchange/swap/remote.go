@@ -28,7 +28,6 @@ const (
 	// forgotten each strikeTime.
 	strikesMax = 3
 	strikeTime = time.Minute
-	banTime    = time.Hour
 )
 
 // remote is a connected peer.
@@ -69,7 +68,8 @@ func (m *Machine) peerUp(e PeerUp) {
 	r.src = source.Make(policy(), m.o.Appetite)
 	r.src.Near, r.ledger.up.Near, r.src.Window.RTT = e.Near, e.Near, e.RTT
 	r.src.Timer.Fire = func() { m.checkDeadlines(r) }
-	r.outbox.flushAt.Fire = func() { m.flushSoon(r) }
+	r.outbox.flushAt.Fire = func() { m.outboxes.Touch(&r.outbox.Outbox) }
+	r.outbox.Send = func() bool { return m.flush(r) }
 	m.peers[e.Peer] = r
 	m.order = append(m.order, r)
 	m.introduce(r)
@@ -81,6 +81,7 @@ func (m *Machine) peerDown(id peer.ID) {
 		return
 	}
 	delete(m.peers, id)
+	r.outbox.Close()
 	m.order = slices.DeleteFunc(m.order, func(o *remote) bool { return o == r })
 	m.alarms.Stop(&r.src.Timer)
 	m.alarms.Stop(&r.outbox.flushAt)

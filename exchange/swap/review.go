@@ -1,20 +1,15 @@
 package swap
 
-import "time"
+import "github.com/p2pnode/p2pnode/exchange/internal/source"
 
 // The peers of a session may all be slow while a faster one idles, or was never asked
 // because the nearest had what was wanted first. So a session that waits is looked at
 // now and then, even if nothing is delivered.
-const (
-	// reviewPeriod is until the first review; then it is twice that, and so on.
-	reviewPeriod = 500 * time.Millisecond
-	reviewGroup  = 8 // peers that are asked at a time
-	reviewsMax   = 8 // the last is after two minutes
-)
+const reviewsMax = 8 // at doubling intervals, so the last is after two minutes
 
 func (m *Machine) beginReview(s *session) {
 	if len(s.wants) > 0 && !s.review.IsSet() && s.reviews < reviewsMax {
-		m.alarms.Set(&s.review, m.now.Add(reviewPeriod<<s.reviews))
+		m.alarms.Set(&s.review, m.now.Add(source.ReviewTime<<s.reviews))
 	}
 }
 
@@ -34,7 +29,7 @@ func (m *Machine) review(s *session) {
 
 // widen asks connected peers that are not members yet.
 func (m *Machine) widen(s *session) {
-	w, left := s.sample(), reviewGroup
+	w, left := s.sample(), source.GuessesMin
 	for _, r := range m.unasked(w) {
 		if left > 0 && !r.caps.BlocksOnly && s.member(r) == nil {
 			w.note(r, m.now, openHave)

@@ -7,13 +7,12 @@ import (
 	"github.com/libp2p/go-libp2p/core/peer"
 
 	"github.com/p2pnode/p2pnode/exchange/alarm"
+	"github.com/p2pnode/p2pnode/exchange/internal/source"
 )
 
 // Limits of a provider search.
 const (
 	searchesMax  = 32 // wants of a session that search at a time; the others wait
-	groupMin     = 8  // connected peers asked first; each further group is twice as large
-	probesMax    = 64 // connected peers asked in all, not counting providers
 	searchPeriod = 100 * time.Millisecond
 	// A new peer has hesitateTime and hesitateTrips round trips to begin, if others have the block.
 	hesitateTime  = 150 * time.Millisecond
@@ -235,7 +234,7 @@ func (w *want) fed() (last time.Time) {
 // many of the group are still to be asked, because they are busy now.
 func (m *Machine) probe(w *want, fresh []*remote) (busy int) {
 	ps := w.search
-	group := min(groupMin<<min(ps.round, 3), probesMax-ps.probed, len(fresh))
+	group := min(source.GuessesMin<<min(ps.round, 3), source.GuessesMax-ps.probed, len(fresh))
 	if !w.leads() {
 		group = min(group, 1)
 	}

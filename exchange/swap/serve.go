@@ -42,7 +42,6 @@ func (m *Machine) number(name cid.Cid, size int) int {
 
 // write is a Serve that the driver has not finished.
 type write struct {
-	seq    uint64
 	reply  *upload.Reply
 	blocks int
 }
@@ -58,7 +57,7 @@ const receiptsMax = 64
 
 func (m *Machine) newLedger(r *remote) ledger {
 	up := m.uploads.AddBitswap(func() { m.serve(r) })
-	return ledger{wants: make(map[cid.Cid]*owed), up: up, queue: up.Open(&m.catalog.stock)}
+	return ledger{wants: make(map[cid.Cid]*owed), writes: make(map[uint64]write), up: up, queue: up.Open(&m.catalog.stock)}
 }
 
 // becomeQueued hands a want for a stored block to the scheduler.
@@ -82,7 +81,7 @@ func (m *Machine) serve(r *remote) {
 		a.Cids = append(a.Cids, m.catalog.names[i])
 		m.settle(l.wants[m.catalog.names[i]])
 	}
-	l.writes = append(l.writes, write{a.Seq, reply, len(a.Cids)})
+	l.writes[a.Seq] = write{reply, len(a.Cids)}
 	l.receipts = append(l.receipts[max(0, len(l.receipts)+1-receiptsMax):], receipt{a.Cids[len(a.Cids)-1], reply})
 	m.do(a)
 }
@@ -96,18 +95,13 @@ func (m *Machine) confirm(r *remote, c cid.Cid) {
 	}
 }
 
-func (m *Machine) served(e Served) {
-	r := m.peers[e.Peer]
-	if r == nil {
-		return
-	}
+func (m *Machine) served(r *remote, e Served) {
 	l := &r.ledger
-	k := slices.IndexFunc(l.writes, func(w write) bool { return w.seq == e.Seq })
-	if k < 0 {
+	w, ok := l.writes[e.Seq]
+	if !ok {
 		return // it went to an earlier connection
 	}
-	w := l.writes[k]
-	l.writes = slices.Delete(l.writes, k, k+1)
+	delete(l.writes, e.Seq)
 	m.uploads.Written(w.reply, nil, e.Failed || len(e.Missing) > 0) // then no receipt is sure to come
 	if e.Failed {
 		return

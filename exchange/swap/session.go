@@ -10,16 +10,14 @@ import (
 
 	"github.com/p2pnode/p2pnode/block"
 	"github.com/p2pnode/p2pnode/exchange/alarm"
+	"github.com/p2pnode/p2pnode/exchange/internal/source"
 )
 
 // Limits of a session.
 const (
-	membersMax   = 32  // peers that a session remembers
-	lookAheadMax = 256 // wants that are passed over because their peers are busy
-	// What a block is taken for, in bytes, before any was seen.
-	leafUnknown = 256 << 10
-	nodeUnknown = 32 << 10
-	sizeMin     = 64
+	membersMax   = 32       // peers that a session remembers
+	lookAheadMax = 256      // wants that are passed over because their peers are busy
+	nodeUnknown  = 32 << 10 // bytes assumed for a node before any has arrived
 )
 
 // session is a group of wants that the same peers can probably serve.
@@ -120,7 +118,7 @@ func (s *session) served(m *Machine, r *remote, b block.Block) {
 	e.hits, e.misses = 0.95*e.hits+1, 0.95*e.misses
 	codec := b.Cid().Prefix().Codec
 	old := s.size(codec)
-	now := max((3*old+b.Size())/4, sizeMin)
+	now := source.NextSize(old, b.Size())
 	s.sizes[codec] = now
 	if change := now - old; max(change, -change) > old/8 {
 		s.resize(codec, now)
@@ -146,7 +144,7 @@ func (s *session) size(codec uint64) int {
 		return size
 	}
 	if codec == cid.Raw {
-		return leafUnknown
+		return source.SizeUnknown
 	}
 	return nodeUnknown
 }

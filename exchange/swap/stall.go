@@ -17,26 +17,15 @@ func policy() source.Policy {
 	return source.Policy{PatienceMin: time.Second, PatienceTrips: 4, BackoffMin: time.Second, BackoffMax: 8 * time.Second}
 }
 
-// watch has the peer's deadlines looked after.
+// watch sets the peer's timer.
 func (m *Machine) watch(r *remote) {
-	switch {
-	case !m.isConnected(r):
-		return // banned a moment ago
-	case r.src.IsStalled():
-		m.alarms.Set(&r.src.Timer, r.src.RetryAt())
-		return
-	case len(r.assigned) == 0:
-		m.alarms.Stop(&r.src.Timer)
-		return
-	}
-	due := r.src.ProgressAt().Add(r.src.Patience())
-	if d := r.deadline(r.assigned[0]); d.Before(due) && !m.mayCome(r) {
-		due = d
-	}
-	if !due.After(m.now) {
-		due = m.now.Add(time.Millisecond)
-	}
-	m.alarms.Set(&r.src.Timer, due)
+	r.src.Watch(&m.alarms, m.now, len(r.assigned) > 0, func() time.Duration {
+		left := r.src.Patience() - m.now.Sub(r.src.ProgressAt())
+		if m.mayCome(r) {
+			return left
+		}
+		return min(left, r.deadline(r.assigned[0]).Sub(m.now))
+	})
 }
 
 // checkDeadlines runs when a deadline of the peer may be over, or its backoff.
@@ -94,7 +83,7 @@ func (m *Machine) breach(r *remote) {
 // becomeStalled takes back all wants from a silent peer and starts its backoff.
 func (m *Machine) becomeStalled(r *remote) {
 	r.src.BecomeStalled(m.now, m.rng)
-	m.alarms.Set(&r.src.Timer, r.src.RetryAt())
+	m.watch(r)
 	if len(r.assigned) > 0 {
 		m.do(Report{Peer: r.id, Fault: FaultStall})
 	}
@@ -113,7 +102,7 @@ func (m *Machine) tryAgain(r *remote) {
 	r.src.BecomeActive(m.now)
 	if !r.outbox.greeted { // a message could not be sent
 		r.outbox.unsure = true
-		m.flushSoon(r)
+		m.outboxes.Touch(&r.outbox.Outbox)
 	}
 	probe := slices.DeleteFunc(r.askedInOrder(), func(w *want) bool {
 		a := w.ask(r)

@@ -9,11 +9,7 @@ import (
 // A peer keeps one wantlist for us, so the driver's entries go through the machine's outbox too.
 // In separate messages a want could overtake its cancel.
 
-func (m *Machine) tell(e Tell) {
-	r := m.peers[e.Peer]
-	if r == nil {
-		return
-	}
+func (m *Machine) tell(r *remote, e Tell) {
 	for _, entry := range e.Entries {
 		r.outbox.told = slices.DeleteFunc(r.outbox.told, func(o Entry) bool { return o.Cid == entry.Cid })
 		if !entry.Cancel {
@@ -29,7 +25,7 @@ func (m *Machine) tell(e Tell) {
 			r.outbox.haves = append(r.outbox.haves, presence{cid: c, have: true})
 		}
 	}
-	m.flushSoon(r)
+	m.outboxes.Touch(&r.outbox.Outbox)
 }
 
 // kept returns the machine's own entry for the block on the peer's wantlist, or nil.

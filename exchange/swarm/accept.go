@@ -68,7 +68,7 @@ func (m *Machine) admit(l *link) {
 	if f.Nodes {
 		m.serveNodes(l)
 	}
-	list := d.have.ranges(len(d.leaves), len(d.leaves))
+	list := d.have.ranges()
 	m.send(l.r, frame.Have{Channel: f.Channel, Ranges: list[:min(len(list), frame.RangesMax)]})
 	for len(list) > frame.RangesMax {
 		list = list[frame.RangesMax:]

@@ -29,7 +29,7 @@ func (m *Machine) ask(l *link, i int) {
 	r.asked++
 	r.src.Pending += a.Size
 	l.asking = append(l.asking, i)
-	m.flushSoon(r)
+	m.outboxes.Touch(&r.outbox.Outbox)
 	m.watch(r)
 }
 

@@ -2,7 +2,6 @@ package swarm
 
 import (
 	"cmp"
-	"math"
 	"slices"
 	"time"
 
@@ -16,7 +15,6 @@ import (
 
 // Pipeline depths: how many leaves a peer may be asked for whatever its window says.
 const (
-	depthMin   = 2
 	depthAlone = 3 // if it is the only peer
 	depthStart = 8 // if it is the only peer and its rate is unknown
 	// depthBitswap is kept low because others may ask a bitswap peer for the same leaves.
@@ -25,13 +23,9 @@ const (
 
 // Limits on stealing, which moves a request to a peer that would answer it sooner.
 const (
-	stealsMax = 4                     // at a time for one peer
-	savingMin = 20 * time.Millisecond // that a steal must bring
+	stealsMax = 4 // at a time for one peer
 	// endgameLeaves is how few leaves must be left before a duplicate is risked for a modest gain.
 	endgameLeaves = 2
-	// reviewTime is how often requests to bitswap peers are reconsidered, since their silence
-	// causes no event.
-	reviewTime = 500 * time.Millisecond
 	// idleTime is how long a peer's Idle is believed.
 	idleTime = 300 * time.Millisecond
 )
@@ -78,7 +72,7 @@ func (m *Machine) fill(d *dag) {
 	}
 	m.steal(d)
 	if f := d.fetch; !f.review.IsSet() && slices.ContainsFunc(d.links, func(l *link) bool { return l.r.bitswap && len(l.asks) > 0 }) {
-		m.alarms.Set(&f.review, m.now.Add(reviewTime))
+		m.alarms.Set(&f.review, m.now.Add(source.ReviewTime))
 	}
 	m.watchShortage(d)
 }
@@ -113,9 +107,9 @@ func (d *dag) timeLeft() time.Duration {
 		}
 	}
 	if rate == 0 {
-		return math.MaxInt64
+		return forever
 	}
-	return 2*rtt + savingMin + time.Duration(float64(d.fetch.toCome()*d.fetch.leafSize)/rate*float64(time.Second))
+	return 2*rtt + source.SavingMin + time.Duration(float64(d.fetch.toCome()*d.fetch.leafSize)/rate*float64(time.Second))
 }
 
 // serves reports whether the peer accepts requests, busy or not.
@@ -132,7 +126,7 @@ func (l *link) hasRoom() bool {
 		return false
 	}
 	r, window, alone := l.r, &l.r.src.Window, l.d.hasOnePeer()
-	depth, size := depthMin, min(r.grant.size, window.Size)
+	depth, size := source.DepthMin, min(r.grant.size, window.Size)
 	switch {
 	case r.bitswap:
 		depth = depthBitswap
@@ -161,7 +155,7 @@ func (m *Machine) isLimited(d *dag) bool {
 			asked += len(l.asks)
 		}
 	}
-	return asked >= depthMin && m.atLimit()
+	return asked >= source.DepthMin && m.atLimit()
 }
 
 // atLimit reports whether more bytes from distant peers would only wait for the download limit.
@@ -277,7 +271,7 @@ func (m *Machine) mayMove(c candidate, to *link, endgame bool) bool {
 	case m.isIdle(to.r):
 		return a.heir == nil
 	}
-	return m.now.Sub(a.Since) >= c.from.r.rtt()+savingMin // or it may have been sent at once
+	return m.now.Sub(a.Since) >= c.from.r.rtt()+source.SavingMin // or it may have been sent at once
 }
 
 // stealCost estimates how long the peer would take for one more stolen leaf, the cancel included.
@@ -289,7 +283,7 @@ func (m *Machine) stealCost(l *link) time.Duration {
 			cost = min(cost, r.rtt()+time.Duration(float64(n*l.d.fetch.leafSize)/rate*float64(time.Second)))
 		}
 	}
-	return cost + r.rtt() + savingMin
+	return cost + r.rtt() + source.SavingMin
 }
 
 // isIdle reports whether the peer has just sent Idle and owes at most the leaf it is sending.

@@ -232,7 +232,6 @@ func (m *Machine) held(blocks []Sized) {
 			}
 		}
 		if len(fresh) > 0 {
-			slices.Sort(fresh)
 			m.announce(d, rangesOf(fresh))
 			m.touch(d)
 			m.uploads.Restocked()

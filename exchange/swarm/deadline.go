@@ -1,6 +1,7 @@
 package swarm
 
 import (
+	"math"
 	"slices"
 	"time"
 
@@ -29,36 +30,25 @@ const (
 	// nodesGapMin once some nodes have arrived.
 	answerTrips = 4
 	nodesGapMin = time.Second
+
+	forever = time.Duration(math.MaxInt64)
 )
 
 // watch sets the peer's timer.
 func (m *Machine) watch(r *remote) {
-	switch {
-	case m.peers[r.id] != r: // just banned
-	case r.src.IsStalled():
-		m.alarms.Set(&r.src.Timer, r.src.RetryAt())
-	case !r.owes():
-		m.alarms.Stop(&r.src.Timer)
-	default:
-		due := r.nextDeadline()
-		if !due.After(m.now) {
-			due = m.now.Add(time.Millisecond)
-		}
-		m.alarms.Set(&r.src.Timer, due)
-	}
+	r.src.Watch(&m.alarms, m.now, r.owes(), func() time.Duration { return r.untilDeadline(m.now) })
 }
 
 // checkDeadlines runs when the peer's timer fires.
 func (m *Machine) checkDeadlines(r *remote) {
-	doubtAt, doubted := r.doubtAt()
 	switch {
 	case r.src.IsStalled():
 		r.src.BecomeActive(m.now)
 		m.seekAll()
-	case r.owes() && !m.now.Before(r.stallAt()):
+	case r.owes() && r.untilStall(m.now) <= 0:
 		m.do(Report{Peer: r.id, Fault: FaultStall})
 		m.becomeStalled(r)
-	case doubted && !m.now.Before(doubtAt):
+	case r.untilDoubt(m.now) <= 0:
 		for _, l := range r.links {
 			m.cancelAll(l)
 		}
@@ -70,55 +60,48 @@ func (m *Machine) checkDeadlines(r *remote) {
 	m.watch(r)
 }
 
-func (r *remote) nextDeadline() time.Time {
-	due := r.stallAt()
-	if at, ok := r.doubtAt(); ok {
-		due = earlier(due, at)
-	}
+func (r *remote) untilDeadline(now time.Time) time.Duration {
+	left := min(r.untilStall(now), r.untilDoubt(now))
 	for _, l := range r.links {
-		if l.owesAnswer() && !l.mine.overdue {
-			due = earlier(due, l.overdueAt())
-		}
+		left = min(left, l.untilOverdue(now))
 		for _, a := range l.asks {
 			if a.IsCancelled() {
-				due = earlier(due, a.Deadline())
+				left = min(left, a.Deadline().Sub(now))
 			}
 		}
 	}
-	return due
+	return left
 }
 
-func (r *remote) stallAt() time.Time {
-	due := r.src.HeardAt().Add(r.src.Patience())
+func (r *remote) untilStall(now time.Time) time.Duration {
+	left := r.src.Patience() - now.Sub(r.src.HeardAt())
 	if r.asked > 0 {
-		due = earlier(due, r.src.ProgressAt().Add(upload.WaitMax))
+		left = min(left, upload.WaitMax-now.Sub(r.src.ProgressAt()))
 	}
 	for _, l := range r.links {
 		if l.owesAnswer() {
-			due = earlier(due, l.mine.activeAt.Add(walkTimeMax))
+			left = min(left, walkTimeMax-now.Sub(l.mine.activeAt))
 		}
 	}
-	return due
+	return left
 }
 
-// doubtAt returns when a new peer has had long enough. ok is false if there is no reason for
+// untilDoubt returns how much longer a new peer has, which is forever if there is no reason for
 // doubt, or no proven peer to compare it with.
-func (r *remote) doubtAt() (at time.Time, ok bool) {
+func (r *remote) untilDoubt(now time.Time) time.Duration {
 	if r.src.State() != source.New || r.bitswap {
-		return at, false
+		return forever
 	}
+	left := forever
 	for _, l := range r.links {
 		if len(l.asks) == 0 || r.src.Partial > l.asks[0].Size/doubtShare {
 			continue
 		}
 		if usual, rtt := l.d.usualLeafTime(); usual > 0 && usual <= doubtUsualMax {
-			due := l.asks[0].Since.Add(max(rtt, r.rtt()) + max(doubtMin, doubtFactor*usual))
-			if !ok || due.Before(at) {
-				at, ok = due, true
-			}
+			left = min(left, max(rtt, r.rtt())+max(doubtMin, doubtFactor*usual)-now.Sub(l.asks[0].Since))
 		}
 	}
-	return at, ok
+	return left
 }
 
 // usualLeafTime returns the longest time per leaf and the longest round trip among proven peers,
@@ -132,17 +115,20 @@ func (d *dag) usualLeafTime() (took, rtt time.Duration) {
 	return took, rtt
 }
 
-func (l *link) overdueAt() time.Time {
+func (l *link) untilOverdue(now time.Time) time.Duration {
+	if !l.owesAnswer() || l.mine.overdue {
+		return forever
+	}
 	wait := max(doubtMin, answerTrips*l.r.rtt())
 	if l.mine.walking {
 		wait = max(wait, nodesGapMin)
 	}
-	return l.mine.activeAt.Add(wait)
+	return wait - now.Sub(l.mine.activeAt)
 }
 
 func (m *Machine) markOverdue(r *remote) {
 	for _, l := range slices.Clone(r.links) {
-		if l.owesAnswer() && !l.mine.overdue && !m.now.Before(l.overdueAt()) {
+		if l.untilOverdue(m.now) <= 0 {
 			l.mine.overdue = true
 			m.seek(l.d)
 		}
@@ -188,11 +174,4 @@ func (m *Machine) becomeStalled(r *remote) {
 			m.settle(l.d)
 		}
 	}
-}
-
-func earlier(a, b time.Time) time.Time {
-	if b.Before(a) {
-		return b
-	}
-	return a
 }

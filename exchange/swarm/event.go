@@ -8,10 +8,11 @@ import (
 
 	"github.com/p2pnode/p2pnode/block"
 	"github.com/p2pnode/p2pnode/exchange/frame"
+	"github.com/p2pnode/p2pnode/exchange/internal/machine"
 )
 
 // Event is something that happened to the machine. See Machine.Step.
-type Event interface{ event() }
+type Event interface{ apply(*Machine) }
 
 // Sized is a block that the store has.
 type Sized struct {
@@ -151,24 +152,24 @@ type (
 	Wake struct{}
 )
 
-func (PeerUp) event()    {}
-func (PeerDown) event()  {}
-func (Provider) event()  {}
-func (Frames) event()    {}
-func (Receiving) event() {}
-func (Walked) event()    {}
-func (Indexed) event()   {}
-func (Leaf) event()      {}
-func (Corrupt) event()   {}
-func (Sent) event()      {}
-func (Served) event()    {}
-func (Fetch) event()     {}
-func (Leave) event()     {}
-func (Hurry) event()     {}
-func (Missing) event()   {}
-func (Held) event()      {}
-func (Loaded) event()    {}
-func (Wake) event()      {}
+func (e PeerUp) apply(m *Machine)    { m.peerUp(e) }
+func (e PeerDown) apply(m *Machine)  { m.peerDown(e.Peer) }
+func (e Provider) apply(m *Machine)  { m.provider(e) }
+func (e Frames) apply(m *Machine)    { machine.From(m.peers[e.Peer], e, m.frames) }
+func (e Receiving) apply(m *Machine) { machine.From(m.peers[e.Peer], e, m.receiving) }
+func (e Walked) apply(m *Machine)    { machine.From(m.peers[e.Peer], e, m.walked) }
+func (e Indexed) apply(m *Machine)   { machine.From(m.peers[e.Peer], e, m.indexed) }
+func (e Leaf) apply(m *Machine)      { machine.From(m.peers[e.Peer], e, m.leaf) }
+func (e Corrupt) apply(m *Machine)   { machine.From(m.peers[e.Peer], e, m.corrupt) }
+func (e Sent) apply(m *Machine)      { machine.From(m.peers[e.Peer], e, m.sent) }
+func (e Served) apply(m *Machine)    { machine.From(m.peers[e.Peer], e, m.served) }
+func (e Fetch) apply(m *Machine)     { m.fetch(e) }
+func (e Leave) apply(m *Machine)     { m.leave(e.ID) }
+func (e Hurry) apply(m *Machine)     { m.hurry(e) }
+func (e Missing) apply(m *Machine)   { m.missing(e) }
+func (e Held) apply(m *Machine)      { m.held(e.Blocks) }
+func (e Loaded) apply(m *Machine)    { m.loaded(e) }
+func (Wake) apply(*Machine)          {}
 
 // Action is something that the machine wants done. Actions of one Step are to be begun in
 // order; none of them waits for another.

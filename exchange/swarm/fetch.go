@@ -8,6 +8,7 @@ import (
 	"github.com/libp2p/go-libp2p/core/peer"
 
 	"github.com/p2pnode/p2pnode/exchange/alarm"
+	"github.com/p2pnode/p2pnode/exchange/internal/source"
 )
 
 // fetch is the state of a DAG that is wanted here, shared by all Fetch events for it.
@@ -26,7 +27,7 @@ type fetch struct {
 	began    time.Time
 	verdict  verdict
 	settle   alarm.Alarm
-	review   alarm.Alarm // see reviewTime
+	review   alarm.Alarm // see source.ReviewTime
 	shortage shortage
 }
 
@@ -40,10 +41,8 @@ type wait struct {
 const AheadSize = 32 << 20
 
 const (
-	sizeUnknown  = 256 << 10 // bytes assumed for a leaf before any has arrived
-	sizeMin      = 64        // bytes assumed at least
-	urgentMax    = 1024      // leaves in fetch.urgent
-	providersMax = 256       // peers in fetch.providers
+	urgentMax    = 1024 // leaves in fetch.urgent
+	providersMax = 256  // peers in fetch.providers
 )
 
 func (m *Machine) fetch(e Fetch) {
@@ -58,7 +57,7 @@ func (m *Machine) fetch(e Fetch) {
 		m.touch(d)
 		return
 	}
-	d.fetch = &fetch{ids: []uint64{e.ID}, reads: make(map[uint64]int), leafSize: sizeUnknown}
+	d.fetch = &fetch{ids: []uint64{e.ID}, reads: make(map[uint64]int), leafSize: source.SizeUnknown}
 	d.fetch.read(e)
 	d.fetch.began = m.now
 	d.fetch.settle.Fire = func() { m.settle(d) }

@@ -6,19 +6,12 @@ import (
 )
 
 // frames handles what a peer's control stream said.
-func (m *Machine) frames(e Frames) {
-	r := m.peers[e.Peer]
-	if r == nil {
-		return
-	}
+func (m *Machine) frames(r *remote, e Frames) {
 	r.src.Heard(m.now)
 	m.watch(r)
 	for _, f := range e.Frames {
 		if !m.frame(r, f) {
 			m.do(Report{Peer: r.id, Fault: FaultFrame})
-		}
-		if m.peers[e.Peer] != r {
-			return // banned
 		}
 	}
 	m.watch(r)
@@ -135,21 +128,15 @@ func (m *Machine) ended(l *link, reason frame.EndReason) {
 }
 
 // walked notes that the peer goes on sending nodes.
-func (m *Machine) walked(e Walked) {
-	if r := m.peers[e.Peer]; r != nil {
-		if l := r.byMine(e.Channel); l != nil {
-			l.mine.activeAt, l.mine.walking, l.mine.overdue = m.now, true, false
-			m.watch(r)
-		}
+func (m *Machine) walked(r *remote, e Walked) {
+	if l := r.byMine(e.Channel); l != nil {
+		l.mine.activeAt, l.mine.walking, l.mine.overdue = m.now, true, false
+		m.watch(r)
 	}
 }
 
 // indexed takes the leaves of a DAG from a peer that has sent its nodes.
-func (m *Machine) indexed(e Indexed) {
-	r := m.peers[e.Peer]
-	if r == nil {
-		return
-	}
+func (m *Machine) indexed(r *remote, e Indexed) {
 	l := r.byMine(e.Channel)
 	if l == nil || l.mine.nodes == nodesUnasked || l.d.state != dagAsked {
 		return
@@ -173,7 +160,7 @@ func (m *Machine) indexed(e Indexed) {
 // expectPushed records asks for the leaves that follow the nodes unrequested.
 func (m *Machine) expectPushed(l *link) {
 	if f := l.d.fetch; l.mine.pushed > 0 { // all of them fit the credit
-		f.leafSize = min(f.leafSize, max(creditSize/l.mine.pushed, sizeMin))
+		f.leafSize = min(f.leafSize, max(creditSize/l.mine.pushed, source.SizeMin))
 	}
 	for i := range l.mine.pushed {
 		if l.d.fetch.need.has(i) && !l.d.fetch.busy.has(i) {

@@ -34,35 +34,32 @@ func (l leaves) lacks(o leaves) bool {
 	return false
 }
 
-// ranges returns the set's first n leaves as at most most ranges.
-func (l leaves) ranges(n, most int) (list []frame.Range) {
-	for i := 0; i < n && len(list) < most; i++ {
-		if i%64 == 0 && l[i/64] == 0 {
-			i += 63
-			continue
-		}
-		if !l.has(i) {
-			continue
-		}
-		if k := len(list) - 1; k >= 0 && list[k].First+list[k].Count == i {
-			list[k].Count++
-		} else {
-			list = append(list, frame.Range{First: i, Count: 1})
+// ranges returns the set as ranges.
+func (l leaves) ranges() (list []frame.Range) {
+	for w, word := range l {
+		for i := range inWord(w, word) {
+			list = extend(list, i)
 		}
 	}
 	return list
 }
 
-// rangesOf converts sorted numbers to ranges.
+// rangesOf sorts the numbers and returns them as ranges.
 func rangesOf(numbers []int) (list []frame.Range) {
+	slices.Sort(numbers)
 	for _, i := range numbers {
-		if k := len(list) - 1; k >= 0 && list[k].First+list[k].Count == i {
-			list[k].Count++
-		} else {
-			list = append(list, frame.Range{First: i, Count: 1})
-		}
+		list = extend(list, i)
 	}
 	return list
+}
+
+// extend adds a leaf that lies beyond all ranges.
+func extend(list []frame.Range, i int) []frame.Range {
+	if k := len(list) - 1; k >= 0 && list[k].First+list[k].Count == i {
+		list[k].Count++
+		return list
+	}
+	return append(list, frame.Range{First: i, Count: 1})
 }
 
 func (l leaves) empty() bool {

@@ -58,6 +58,7 @@ import (
 
 	"github.com/p2pnode/p2pnode/exchange/alarm"
 	"github.com/p2pnode/p2pnode/exchange/flow"
+	"github.com/p2pnode/p2pnode/exchange/internal/machine"
 	"github.com/p2pnode/p2pnode/exchange/internal/source"
 	"github.com/p2pnode/p2pnode/exchange/internal/upload"
 )
@@ -96,8 +97,8 @@ type Machine struct {
 	order       []*remote // oldest first: maps have no order that a seed could fix
 	dags        map[Key]*dag
 	fetches     map[uint64]*dag
-	dirtyDAGs   []*dag    // to fill before the Step ends
-	dirtyPeers  []*remote // to flush before the Step ends
+	dirtyDAGs   []*dag // to fill before the Step ends
+	outboxes    machine.Outboxes
 	alarms      alarm.Alarms
 	turns       uint64 // leaves that were asked for, ever
 	cancelDelay source.CancelDelay
@@ -112,9 +113,7 @@ func New(o Options) *Machine {
 	if o.Uploads == nil {
 		o.Uploads = upload.New(upload.Options{})
 	}
-	if o.Appetite == nil {
-		o.Appetite = new(flow.Appetite)
-	}
+	o.Appetite = cmp.Or(o.Appetite, new(flow.Appetite))
 	m := &Machine{
 		o:       o,
 		rng:     rand.New(rand.NewPCG(o.Seed, 0x5a0a2)),
@@ -147,7 +146,7 @@ func (m *Machine) Step(now time.Time, e Event) []Action {
 	clear(m.out)
 	m.out = m.out[:0]
 	m.alarms.Ring(now)
-	m.handle(e)
+	e.apply(m)
 	for len(m.dirtyDAGs) > 0 {
 		d := slices.MinFunc(m.dirtyDAGs, sooner)
 		m.dirtyDAGs = slices.DeleteFunc(m.dirtyDAGs, func(o *dag) bool { return o == d })
@@ -155,47 +154,8 @@ func (m *Machine) Step(now time.Time, e Event) []Action {
 		m.fill(d)
 	}
 	m.uploads.Run(upload.Swarm)
-	m.flush()
+	m.outboxes.Flush()
 	return m.out
-}
-
-func (m *Machine) handle(e Event) {
-	switch e := e.(type) {
-	case PeerUp:
-		m.peerUp(e)
-	case PeerDown:
-		m.peerDown(e.Peer)
-	case Provider:
-		m.provider(e)
-	case Fetch:
-		m.fetch(e)
-	case Leave:
-		m.leave(e.ID)
-	case Hurry:
-		m.hurry(e)
-	case Missing:
-		m.missing(e)
-	case Held:
-		m.held(e.Blocks)
-	case Frames:
-		m.frames(e)
-	case Receiving:
-		m.receiving(e)
-	case Walked:
-		m.walked(e)
-	case Indexed:
-		m.indexed(e)
-	case Leaf:
-		m.leaf(e)
-	case Corrupt:
-		m.corrupt(e)
-	case Loaded:
-		m.loaded(e)
-	case Sent:
-		m.sent(e)
-	case Served:
-		m.served(e)
-	}
 }
 
 func (m *Machine) do(a Action) { m.out = append(m.out, a) }

@@ -5,13 +5,10 @@ import (
 
 	"github.com/p2pnode/p2pnode/block"
 	"github.com/p2pnode/p2pnode/exchange/frame"
+	"github.com/p2pnode/p2pnode/exchange/internal/source"
 )
 
-func (m *Machine) receiving(e Receiving) {
-	r := m.peers[e.Peer]
-	if r == nil {
-		return
-	}
+func (m *Machine) receiving(r *remote, e Receiving) {
 	m.progress(r)
 	if r.asked > 0 {
 		if r.src.Partial == 0 {
@@ -21,11 +18,7 @@ func (m *Machine) receiving(e Receiving) {
 	}
 }
 
-func (m *Machine) leaf(e Leaf) {
-	r := m.peers[e.Peer]
-	if r == nil {
-		return
-	}
+func (m *Machine) leaf(r *remote, e Leaf) {
 	l, size := r.byMine(e.Channel), e.Block.Size()
 	r.traffic.in += int64(size)
 	if l == nil || e.Number >= len(l.d.leaves) {
@@ -48,7 +41,7 @@ func (m *Machine) leaf(e Leaf) {
 		m.countDuplicate(r, size)
 		return
 	}
-	d.fetch.leafSize = max((3*d.fetch.leafSize+size)/4, sizeMin)
+	d.fetch.leafSize = source.NextSize(d.fetch.leafSize, size)
 	m.deliver(d, e.Block, r)
 	m.gain(d, e.Number)
 }
@@ -91,22 +84,15 @@ func (m *Machine) deliver(d *dag, b block.Block, from *remote) {
 	m.do(a)
 }
 
-func (m *Machine) corrupt(e Corrupt) {
-	if r := m.peers[e.Peer]; r != nil {
-		m.do(Report{Peer: r.id, Fault: FaultCorrupt})
-		m.ban(r)
-	}
-}
-
-func (m *Machine) ban(r *remote) {
-	m.do(Ban{Peer: r.id, For: banTime})
+func (m *Machine) corrupt(r *remote, _ Corrupt) {
+	m.do(Report{Peer: r.id, Fault: FaultCorrupt})
+	m.do(Ban{Peer: r.id, For: source.BanTime})
 	m.peerDown(r.id)
 }
 
 const (
 	// barTime is how long a leaf is not requested from a peer that said to get it elsewhere.
 	barTime = 2 * time.Second
-	banTime = time.Hour
 )
 
 // missed handles a Miss.

@@ -29,7 +29,7 @@ type remote struct {
 
 	// Serving it.
 	up     *upload.Peer
-	writes []write
+	writes map[uint64]write // by Seq
 	probe  probe
 }
 
@@ -83,8 +83,9 @@ func (m *Machine) peerUp(e PeerUp) {
 	r.lastChannel = uint32(m.rng.Int64N(frame.ChannelMax))
 	r.src = source.Make(policy(e.Bitswap), m.o.Appetite)
 	r.src.Timer.Fire = func() { m.checkDeadlines(r) }
-	r.up = m.uploads.Add(requester{m, r})
+	r.up, r.writes = m.uploads.Add(requester{m, r}), make(map[uint64]write)
 	r.locate(e)
+	r.outbox.Send = func() bool { return m.flush(r) }
 	m.peers[e.Peer] = r
 	m.order = append(m.order, r)
 	m.seekAll()
@@ -102,6 +103,7 @@ func (m *Machine) peerDown(id peer.ID) {
 		return
 	}
 	delete(m.peers, id)
+	r.outbox.Close()
 	m.order = slices.DeleteFunc(m.order, func(o *remote) bool { return o == r })
 	m.alarms.Stop(&r.src.Timer)
 	m.uploads.Remove(r.up)

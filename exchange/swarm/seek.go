@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/p2pnode/p2pnode/exchange/frame"
+	"github.com/p2pnode/p2pnode/exchange/internal/source"
 )
 
 // This file opens channels: first to find the nodes of a DAG, then to find its leaves.
@@ -13,11 +14,6 @@ const (
 	// creditSize is how many bytes of leaves may follow the nodes unrequested: what a fast path
 	// carries until the first Request arrives.
 	creditSize = 4 << 20
-	// seekersMax is how many peers are asked about a DAG before any has answered.
-	seekersMax = 8
-	// guessesMax is how many peers are asked that were not named as providers. A provider search
-	// runs meanwhile.
-	guessesMax = 64
 	// Each peer whose nodes are overdue doubles how many are asked for them, up to overdueMax times.
 	overdueMax = 2
 	// linksMax is how many peers are asked for leaves of one DAG, counting recent refusals, and
@@ -84,7 +80,7 @@ func (m *Machine) seekNodes(d *dag) {
 			senders--
 		}
 	}
-	for k, r := range m.nodeCandidates(d, seekersMax+refusals-open) {
+	for k, r := range m.nodeCandidates(d, source.GuessesMin+refusals-open) {
 		m.open(m.link(r, d), k < senders)
 	}
 }
@@ -119,7 +115,7 @@ func (m *Machine) nodeCandidates(d *dag, n int) []*remote {
 			providers = append(providers, r)
 		case r.about(d) != nil:
 			others = append(others, r)
-		case guesses < guessesMax:
+		case guesses < source.GuessesMax:
 			others = append(others, r)
 			guesses++
 		}

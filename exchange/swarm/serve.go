@@ -11,7 +11,6 @@ import (
 
 // write is a Serve or ServeNodes that the driver has not finished.
 type write struct {
-	seq    uint64
 	link   *link
 	reply  *upload.Reply
 	leaves int // 0 if it carries nodes
@@ -50,7 +49,7 @@ func (q requester) Serve() {
 		return
 	}
 	a := Serve{Peer: r.id, Seq: m.nextSeq(), Channel: l.theirs.number, Numbers: reply.Leaves()}
-	r.writes = append(r.writes, write{seq: a.Seq, link: l, reply: reply, leaves: len(a.Numbers)})
+	r.writes[a.Seq] = write{link: l, reply: reply, leaves: len(a.Numbers)}
 	for _, i := range a.Numbers {
 		a.Cids = append(a.Cids, l.d.leaves[i])
 	}
@@ -72,7 +71,7 @@ func (m *Machine) serveNodes(l *link) {
 		}
 	}
 	seq := m.nextSeq()
-	r.writes = append(r.writes, write{seq: seq, link: l, reply: m.uploads.BeginNodes(l.queue)})
+	r.writes[seq] = write{link: l, reply: m.uploads.BeginNodes(l.queue)}
 	m.do(ServeNodes{Peer: r.id, Seq: seq, Channel: l.theirs.number, Key: d.key, From: l.theirs.open.From, Pushed: pushed})
 }
 
@@ -113,7 +112,6 @@ func (m *Machine) cancelled(l *link, list []frame.Range) {
 
 // miss answers requests without a block.
 func (m *Machine) miss(l *link, reason frame.MissReason, numbers []int) {
-	slices.Sort(numbers)
 	for part := range slices.Chunk(rangesOf(numbers), frame.RangesMax) {
 		m.send(l.r, frame.Miss{Channel: l.theirs.number, Reason: reason, Ranges: part})
 	}
@@ -129,17 +127,12 @@ func (m *Machine) announced(l *link, list []frame.Range) bool {
 	return true
 }
 
-func (m *Machine) served(e Served) {
-	r := m.peers[e.Peer]
-	if r == nil {
-		return
+func (m *Machine) served(r *remote, e Served) {
+	w, ok := r.writes[e.Seq]
+	if !ok {
+		return // it went to an earlier connection
 	}
-	k := slices.IndexFunc(r.writes, func(w write) bool { return w.seq == e.Seq })
-	if k < 0 {
-		return
-	}
-	w := r.writes[k]
-	r.writes = slices.Delete(r.writes, k, k+1)
+	delete(r.writes, e.Seq)
 	m.uploads.Written(w.reply, e.Missing, e.Failed)
 	l, rest := w.link, w.reply.Leaves()
 	if !e.Failed {

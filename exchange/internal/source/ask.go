@@ -37,9 +37,6 @@ type Ask struct {
 	deadline    time.Time
 }
 
-// State returns the ask's state.
-func (a *Ask) State() AskState { return a.state }
-
 // IsCancelled reports whether the ask is Cancelling or Coming.
 func (a *Ask) IsCancelled() bool { return a.state != Sent }
 

@@ -34,6 +34,30 @@ import (
 // gapPatienceMax bounds the patience that a peer can earn by sending slowly.
 const gapPatienceMax = 10 * time.Second
 
+// Limits that hold for both protocols.
+const (
+	// SizeUnknown is the size assumed for a leaf before any has arrived, and SizeMin the least that
+	// is ever assumed, in bytes.
+	SizeUnknown = 256 << 10
+	SizeMin     = 64
+	// DepthMin is the pipeline depth that no limit cuts: one block arriving, and one behind it.
+	DepthMin = 2
+	// SavingMin is what moving a request to a faster peer must save.
+	SavingMin = 20 * time.Millisecond
+	// ReviewTime is how soon requests to bitswap peers are reconsidered, since their silence causes
+	// no event.
+	ReviewTime = 500 * time.Millisecond
+	// Connected peers are asked on the off chance: GuessesMin at first, and GuessesMax in all.
+	// Providers do not count.
+	GuessesMin = 8
+	GuessesMax = 64
+	// BanTime is how long a peer that sends wrong bytes is kept away.
+	BanTime = time.Hour
+)
+
+// NextSize updates an estimate of the block size with a block that has arrived.
+func NextSize(estimate, size int) int { return max((3*estimate+size)/4, SizeMin) }
+
 // Policy holds the times that differ between protocols.
 type Policy struct {
 	// A source may be silent for PatienceMin or PatienceTrips round trips, whichever is longer.
@@ -59,7 +83,7 @@ type Source struct {
 	Near    bool        // exempt from the download limit
 	Pending int         // estimated bytes that it owes
 	Partial int         // bytes received of blocks that are not complete
-	Timer   alarm.Alarm // set by the owner to the next deadline, or to RetryAt
+	Timer   alarm.Alarm // see Watch
 
 	policy     Policy
 	limit      *flow.Appetite
@@ -101,6 +125,23 @@ func (s *Source) ProgressAt() time.Time { return s.progressAt }
 // Patience returns how long the source may be silent while it owes something.
 func (s *Source) Patience() time.Duration {
 	return max(s.policy.PatienceMin, time.Duration(s.policy.PatienceTrips)*s.Window.RTT, min(4*s.gap, gapPatienceMax))
+}
+
+// Watch sets the timer: to the end of the backoff, or else, if the source owes anything, to its next
+// deadline, which is timeLeft from now.
+func (s *Source) Watch(alarms *alarm.Alarms, now time.Time, owes bool, timeLeft func() time.Duration) {
+	switch {
+	case s.IsStalled():
+		alarms.Set(&s.Timer, s.RetryAt())
+	case owes:
+		left := timeLeft()
+		if left <= 0 {
+			left = time.Millisecond // or it could ring for ever within one step
+		}
+		alarms.Set(&s.Timer, now.Add(left))
+	default:
+		alarms.Stop(&s.Timer)
+	}
 }
 
 // Finish estimates how long the source needs for what it owes and size bytes more.

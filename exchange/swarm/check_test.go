@@ -39,7 +39,7 @@ func (r *remote) check() error {
 		return fmt.Errorf("3: it owes %d leaves of %d bytes, %d of %d are accounted for", asked, pending, r.asked, r.src.Pending)
 	case r.owes() && !r.src.Timer.IsSet():
 		return errors.New("2: it owes something and has no deadline")
-	case len(r.outbox.frames) > 0 && !r.outbox.sending:
+	case len(r.outbox.frames) > 0 && !r.outbox.IsSending():
 		return errors.New("5: its outbox is not being sent")
 	}
 	return r.src.Check()
