@@ -72,7 +72,7 @@ func (m *Machine) checkRemote(r *remote) error {
 	out, open := 0, 0
 	for _, w := range r.assigned {
 		out += w.size
-		if w.holder != r || m.wants[w.cid] != w {
+		if a := w.ask(r); w.holder != r || m.wants[w.cid] != w || a == nil || a.state != openBlock {
 			return fmt.Errorf("1: it is to deliver what it is not asked for")
 		}
 	}
@@ -94,8 +94,8 @@ func (m *Machine) checkRemote(r *remote) error {
 		return fmt.Errorf("2: it owes blocks and has no deadline")
 	case r.outbox.isDue() && !r.outbox.IsSending() && !r.outbox.flushAt.IsSet():
 		return fmt.Errorf("5: it has mail that nobody sends")
-	case len(r.outbox.haves) > answersMax:
-		return fmt.Errorf("7: %d answers are kept for it", len(r.outbox.haves))
+	case r.outbox.answers() > answersMax:
+		return fmt.Errorf("7: %d answers are kept for it", r.outbox.answers())
 	}
 	return r.src.Check()
 }

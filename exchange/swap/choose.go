@@ -17,7 +17,8 @@ const (
 	// copyMin is what must be saved to ask for a block that may be on its way:
 	// there may be two of it then.
 	copyMin = 500 * time.Millisecond
-	// lateMin is how long a peer may be silent before its wants are moved.
+	// lateMin is the least delay that is more than jitter: a block that is so late, or that a want so
+	// much younger has overtaken, is probably not on its way. Peers send roughly in order.
 	lateMin = 250 * time.Millisecond
 )
 
@@ -78,7 +79,7 @@ func (m *Machine) sated(s *session) bool {
 		}
 		out += r.src.Pending
 		for _, w := range r.assigned {
-			if asked < source.DepthMin && slices.Contains(w.sessions, s) {
+			if asked < source.DepthMin && s.holds(w) {
 				asked++
 			}
 		}
@@ -89,12 +90,9 @@ func (m *Machine) sated(s *session) bool {
 // hasRoom reports whether any peer of the session could take another want.
 func (m *Machine) hasRoom(s *session) bool {
 	sated := m.sated(s)
-	for _, b := range s.members {
-		if !b.r.src.IsStalled() && b.r.hasRoom(true) && (b.r.src.Near || !sated) {
-			return true
-		}
-	}
-	return false
+	return slices.ContainsFunc(s.members, func(b *member) bool {
+		return !b.r.src.IsStalled() && b.r.hasRoom(true) && (b.r.src.Near || !sated)
+	})
 }
 
 // rescue gives the fastest peer what would arrive last, as long as that saves
@@ -152,7 +150,7 @@ func (r *remote) lastOf(s *session, to *remote) *want {
 		return nil
 	}
 	for _, w := range slices.Backward(r.assigned) {
-		if w.moves < movesMax && !w.refused(to) && slices.Contains(w.sessions, s) {
+		if w.moves < movesMax && !w.refused(to) && s.holds(w) {
 			return w
 		}
 	}
@@ -179,4 +177,40 @@ func (m *Machine) arrival(r *remote) time.Duration {
 		return left
 	}
 	return gone
+}
+
+// The peers of a session may all be slow while a faster one idles, or was never asked
+// because the nearest had what was wanted first. So a session that waits is looked at
+// now and then, even if nothing is delivered.
+const reviewsMax = 8 // at doubling intervals, so the last is after two minutes
+
+func (m *Machine) beginReview(s *session) {
+	if len(s.wants) > 0 && !s.review.IsSet() && s.reviews < reviewsMax {
+		m.alarms.Set(&s.review, m.now.Add(source.ReviewTime<<s.reviews))
+	}
+}
+
+// review has wants moved to faster peers, if there are, and asks more peers.
+func (m *Machine) review(s *session) {
+	if len(s.wants) == 0 {
+		s.reviews = 0
+		return
+	}
+	if s.leader == nil && len(s.members) < membersMax {
+		m.widen(s)
+	}
+	s.reviews++
+	m.beginReview(s)
+	m.touch(s)
+}
+
+// widen asks connected peers that are not members yet.
+func (m *Machine) widen(s *session) {
+	w, left := s.sample(), source.GuessesMin
+	for _, r := range m.unasked(w) {
+		if left > 0 && !r.caps.BlocksOnly && s.member(r) == nil {
+			m.askHave(w, r)
+			left--
+		}
+	}
 }

@@ -73,11 +73,6 @@ func (o *owed) unlist() {
 	}
 }
 
-type presence struct {
-	cid  cid.Cid
-	have bool
-}
-
 // wanted takes a wantlist.
 func (m *Machine) wanted(r *remote, e Received) {
 	if e.Full {
@@ -152,11 +147,14 @@ func (m *Machine) settle(o *owed) {
 
 // answer queues a presence for the peer.
 func (m *Machine) answer(r *remote, c cid.Cid, have bool) {
-	if len(r.outbox.haves) >= answersMax {
+	switch o := &r.outbox; {
+	case o.answers() >= answersMax:
 		m.do(Report{Peer: r.id, Fault: FaultFlood})
-		return
+	case have:
+		o.haves = append(o.haves, c)
+	default:
+		o.dontHaves = append(o.dontHaves, c)
 	}
-	r.outbox.haves = append(r.outbox.haves, presence{cid: c, have: have})
 	m.outboxes.Touch(&r.outbox.Outbox)
 }
 

@@ -100,8 +100,8 @@ type Machine struct {
 	sessions map[uint64]*session
 	dirty    []*session // to be looked at before the Step ends
 	outboxes machine.Outboxes
-	dials    map[peer.ID]*dial
-	lookups  map[cid.Cid]*lookup
+	dials    map[peer.ID]*waiters
+	lookups  map[cid.Cid]*waiters
 	late     recent
 	alarms   alarm.Alarms
 	seq      uint64
@@ -129,10 +129,11 @@ func New(o Options) *Machine {
 		peers:    make(map[peer.ID]*remote),
 		wants:    make(map[cid.Cid]*want),
 		sessions: make(map[uint64]*session),
-		dials:    make(map[peer.ID]*dial),
-		lookups:  make(map[cid.Cid]*lookup),
+		dials:    make(map[peer.ID]*waiters),
+		lookups:  make(map[cid.Cid]*waiters),
 		owing:    make(map[cid.Cid][]*owed),
 		catalog:  catalog{numbers: make(map[cid.Cid]int)},
+		late:     recent{until: make(map[cid.Cid]time.Time)},
 		uploads:  o.Uploads,
 	}
 	m.uploads.Attach(upload.Bitswap, &m.alarms, m.rng)
@@ -177,8 +178,15 @@ func (m *Machine) do(a Action) { m.out = append(m.out, a) }
 
 // touch has the session looked at before the Step ends.
 func (m *Machine) touch(s *session) {
-	if !s.dirty && !s.closed {
+	if !s.dirty {
 		s.dirty = true
 		m.dirty = append(m.dirty, s)
+	}
+}
+
+// touchSessions touches every session of a peer that has room again.
+func (m *Machine) touchSessions(r *remote) {
+	for _, s := range r.memberOf {
+		m.touch(s)
 	}
 }

@@ -17,17 +17,19 @@ const coalesceTime = time.Millisecond
 // outbox gathers a peer's next Send.
 type outbox struct {
 	machine.Outbox
-	entries   []Entry
-	told      []Entry // from Tell, at most one for a block
-	haves     []presence
-	greeted   bool // the peer has been sent a full wantlist
-	unsure    bool // it may have missed a message, and needs a full wantlist now
-	lastFlush time.Time
-	flushAt   alarm.Alarm
+	entries          []Entry
+	told             []Entry // from Tell, at most one for a block
+	haves, dontHaves []cid.Cid
+	greeted          bool // the peer has been sent a full wantlist
+	unsure           bool // it may have missed a message, and needs a full wantlist now
+	lastFlush        time.Time
+	flushAt          alarm.Alarm
 }
 
 // isDue reports whether there is anything to send.
-func (o *outbox) isDue() bool { return len(o.entries)+len(o.told)+len(o.haves) > 0 || o.unsure }
+func (o *outbox) isDue() bool { return len(o.entries)+len(o.told)+o.answers() > 0 || o.unsure }
+
+func (o *outbox) answers() int { return len(o.haves) + len(o.dontHaves) }
 
 // ask puts an entry into the next message to r.
 func (m *Machine) ask(r *remote, e Entry) {
@@ -38,16 +40,13 @@ func (m *Machine) ask(r *remote, e Entry) {
 // cancel tells r to forget what it was asked. An entry that was not sent yet needs no
 // cancel, unless there was one before it.
 func (m *Machine) cancel(r *remote, c cid.Cid, again bool) {
-	for i := range r.outbox.entries {
-		if r.outbox.entries[i].Cid == c && !r.outbox.entries[i].Cancel {
-			r.outbox.entries = slices.Delete(r.outbox.entries, i, i+1)
-			if !again {
-				return
-			}
-			break
-		}
+	i := slices.IndexFunc(r.outbox.entries, func(e Entry) bool { return e.Cid == c && !e.Cancel })
+	if i >= 0 {
+		r.outbox.entries = slices.Delete(r.outbox.entries, i, i+1)
 	}
-	m.ask(r, Entry{Cid: c, Cancel: true})
+	if i < 0 || again {
+		m.ask(r, Entry{Cid: c, Cancel: true})
+	}
 }
 
 // flush sends what has gathered, and reports whether it did. While the peer has other questions to
@@ -87,14 +86,8 @@ func (m *Machine) send(r *remote) {
 	n = min(len(r.outbox.told), 2*entriesMax)
 	s.Entries = append(s.Entries, r.outbox.told[:n]...)
 	r.outbox.told = slices.Delete(r.outbox.told, 0, n)
-	for _, p := range r.outbox.haves {
-		if p.have {
-			s.Haves = append(s.Haves, p.cid)
-		} else {
-			s.DontHaves = append(s.DontHaves, p.cid)
-		}
-	}
-	r.outbox.haves = r.outbox.haves[:0]
+	s.Haves, s.DontHaves = r.outbox.haves, r.outbox.dontHaves
+	r.outbox.haves, r.outbox.dontHaves = nil, nil
 	r.outbox.lastFlush = m.now
 	m.do(s)
 }
@@ -108,7 +101,7 @@ func (m *Machine) outboxAll(r *remote) {
 		waiting[e.Cid] = true
 		return e.Cancel
 	})
-	for _, w := range r.askedInOrder() {
+	for _, w := range inOrder(r.asked) {
 		if a := w.ask(r); a.state.open() && !waiting[w.cid] {
 			r.outbox.entries = append(r.outbox.entries, Entry{Cid: w.cid, Have: a.state == openHave})
 		}
@@ -124,4 +117,28 @@ func (m *Machine) sent(r *remote, e Sent) {
 	// What was in the message may or may not have arrived: ask again, later.
 	r.outbox.greeted = false
 	m.becomeStalled(r)
+}
+
+// A peer keeps one wantlist for us, so the driver's entries go through the machine's outbox too.
+// In separate messages a want could overtake its cancel.
+
+func (m *Machine) tell(r *remote, e Tell) {
+	for _, entry := range e.Entries {
+		r.outbox.told = slices.DeleteFunc(r.outbox.told, func(o Entry) bool { return o.Cid == entry.Cid })
+		if !entry.Cancel {
+			m.late.add(m.now, entry.Cid)
+		} else if w := m.wants[entry.Cid]; w != nil && w.ask(r).keeps() {
+			w.ask(r).again = true // so that it is taken back with what the machine asks, sent or not
+			continue
+		}
+		r.outbox.told = append(r.outbox.told, entry)
+	}
+	room := answersMax - r.outbox.answers()
+	r.outbox.haves = append(r.outbox.haves, e.Haves[:min(len(e.Haves), room)]...)
+	m.outboxes.Touch(&r.outbox.Outbox)
+}
+
+// keeps reports whether the peer has the entry on our wantlist. a is nil if it was not asked.
+func (a *ask) keeps() bool {
+	return a != nil && a.state != provider && a.state != saidHave && !a.cancelled
 }

@@ -1,6 +1,7 @@
 package swap
 
 import (
+	"iter"
 	"slices"
 	"strings"
 	"time"
@@ -20,27 +21,32 @@ const (
 	// lookupsTime is how long into a search a lookup may still be repeated. In a bad network lookups
 	// are slow, and the caller is owed an answer.
 	lookupsTime  = 30 * time.Second
-	providersMax = 16 // members with which a session stops searching
-	dialsMax     = 64 // dials under way or waiting
+	providersMax = membersMax / 2 // members with which a session stops searching
+	dialsMax     = 64             // dials under way or waiting
 )
 
-// lookup is a running Find, with the wants and sessions that wait for it.
-type lookup struct {
+// waiters are the wants and sessions that wait for a Find or a Dial.
+type waiters struct {
 	wants    []cid.Cid
 	sessions []*session
 }
 
-// dial is a Dial under way, and what for.
-type dial struct {
-	wants    []cid.Cid
-	sessions []*session
+// searching yields the wants for these blocks that have a provider search.
+func (m *Machine) searching(cids []cid.Cid) iter.Seq[*want] {
+	return func(yield func(*want) bool) {
+		for _, c := range cids {
+			if w := m.wants[c]; w != nil && w.search != nil && !yield(w) {
+				return
+			}
+		}
+	}
 }
 
-// mayLookUp reports whether the want may start another lookup.
+// mayLookUp reports whether the want may start another lookup. A barren one gets only one.
 func (m *Machine) mayLookUp(w *want) bool {
 	ps := w.search
 	late := ps.lookups > 1 && m.now.Sub(ps.began) > lookupsTime
-	return m.o.Search && ps.lookups < w.lookupsMax() && !late
+	return m.o.Search && !late && ps.lookups < lookupsMax && (ps.lookups == 0 || !w.barren())
 }
 
 // maybeLookUp starts a lookup if one is due.
@@ -56,7 +62,7 @@ func (m *Machine) maybeLookUp(w *want, open, fresh int) {
 	c := w.target()
 	lk := m.lookups[c]
 	if lk == nil {
-		lk = &lookup{}
+		lk = &waiters{}
 		m.lookups[c] = lk
 		find := Find{Cid: c}
 		for _, s := range w.sessions {
@@ -64,14 +70,8 @@ func (m *Machine) maybeLookUp(w *want, open, fresh int) {
 		}
 		m.do(find)
 	}
-	if !slices.Contains(lk.wants, w.cid) {
-		lk.wants = append(lk.wants, w.cid)
-	}
-	for _, s := range w.sessions {
-		if !slices.Contains(lk.sessions, s) {
-			lk.sessions = append(lk.sessions, s)
-		}
-	}
+	lk.wants = appendNew(lk.wants, w.cid)
+	lk.sessions = appendNew(lk.sessions, w.sessions...)
 }
 
 // target is what to search for: the block itself, and if nobody provides that, what
@@ -89,11 +89,7 @@ func (m *Machine) found(e Found) {
 		return
 	}
 	delete(m.lookups, e.Cid)
-	for _, c := range lk.wants {
-		w := m.wants[c]
-		if w == nil || w.search == nil {
-			continue
-		}
+	for w := range m.searching(lk.wants) {
 		w.search.lookingUp = false
 		w.search.lookups++
 		if e.Err != nil && m.now.Sub(w.search.began) >= undialableTime {
@@ -155,27 +151,21 @@ func (m *Machine) provider(e Provider) {
 	}
 }
 
-func (m *Machine) dial(id peer.ID, cids []cid.Cid, lk *lookup) {
+func (m *Machine) dial(id peer.ID, cids []cid.Cid, lk *waiters) {
 	d := m.dials[id]
 	if d == nil {
 		if len(m.dials) >= dialsMax {
 			return
 		}
-		d = &dial{}
+		d = &waiters{}
 		m.dials[id] = d
 		m.do(Dial{Peer: id})
 	}
-	for _, c := range cids {
-		if w := m.wants[c]; w.search != nil {
-			w.search.dialing[id] = true
-			d.wants = appendNew(d.wants, c)
-		}
+	for w := range m.searching(cids) {
+		w.search.dialing[id] = true
+		d.wants = appendNew(d.wants, w.cid)
 	}
-	for _, s := range lk.sessions {
-		if !slices.Contains(d.sessions, s) {
-			d.sessions = append(d.sessions, s)
-		}
-	}
+	d.sessions = appendNew(d.sessions, lk.sessions...)
 }
 
 func (m *Machine) dialFailed(e DialFailed) {
@@ -184,20 +174,18 @@ func (m *Machine) dialFailed(e DialFailed) {
 		return
 	}
 	delete(m.dials, e.Peer)
-	for _, c := range d.wants {
-		if w := m.wants[c]; w != nil && w.search != nil {
-			delete(w.search.dialing, e.Peer)
-			w.search.providers[e.Peer] = true
-			w.search.dialErr = e.Err
-			m.pursue(w)
-		}
+	for w := range m.searching(d.wants) {
+		delete(w.search.dialing, e.Peer)
+		w.search.providers[e.Peer] = true
+		w.search.dialErr = e.Err
+		m.pursue(w)
 	}
 }
 
 // named puts a provider to use.
 func (m *Machine) named(r *remote, cids []cid.Cid, sessions []*session) {
 	for _, s := range sessions {
-		if !s.closed {
+		if m.sessions[s.id] == s {
 			m.join(s, r)
 		}
 	}
@@ -217,10 +205,8 @@ func (m *Machine) named(r *remote, cids []cid.Cid, sessions []*session) {
 func (m *Machine) introduce(r *remote) {
 	if d := m.dials[r.id]; d != nil {
 		delete(m.dials, r.id)
-		for _, c := range d.wants {
-			if w := m.wants[c]; w != nil && w.search != nil {
-				delete(w.search.dialing, r.id)
-			}
+		for w := range m.searching(d.wants) {
+			delete(w.search.dialing, r.id)
 		}
 		m.named(r, d.wants, d.sessions)
 	}
@@ -233,8 +219,7 @@ func (m *Machine) introduce(r *remote) {
 			w.search.roundEnd = m.now // ask the newcomer at once
 			m.pursue(w)
 		} else if w.ask(r) == nil && !r.caps.BlocksOnly {
-			w.note(r, m.now, openHave)
-			m.ask(r, Entry{Cid: w.cid, Have: true})
+			m.askHave(w, r)
 		}
 	}
 }

@@ -65,21 +65,23 @@ func (m *Machine) block(r *remote, b block.Block) {
 	r.overtake(w)
 	m.revive(r)
 	r.src.Delivered(m.now, b.Size())
-	m.deliver(w, b, r)
+	for _, s := range w.sessions {
+		s.served(m, r, b)
+	}
+	m.do(Deliver{Block: b, From: r.id})
+	m.end(w, r)
 }
 
 // revive notes that the peer is of use. If it was given up, it may be asked
 // again what it kept silent about.
 func (m *Machine) revive(r *remote) {
 	if r.src.OnProbation() {
-		for _, w := range r.askedInOrder() {
+		for _, w := range inOrder(r.asked) {
 			if a := w.ask(r); a.state == silent && a.failures == 0 {
 				w.forget(r)
 			}
 		}
-		for _, s := range r.memberOf {
-			m.touch(s)
-		}
+		m.touchSessions(r)
 	}
 	r.progress(m.now)
 	m.watch(r)
@@ -99,24 +101,19 @@ func (m *Machine) have(r *remote, c cid.Cid) {
 		return
 	}
 	a := w.ask(r)
-	if a == nil {
-		return // nobody asked: evidence of nothing
-	}
-	if a.failures > retriesMax {
-		return // it has said so too often
+	if a == nil || a.failures > retriesMax {
+		return // nobody asked, or it has said so too often
 	}
 	m.heard(r, w)
 	if a.state == openBlock && w.holder == r {
 		return // it says that it will
 	}
 	w.note(r, m.now, saidHave)
-	w.ask(r).promised = true
+	a.promised = true
 	for _, s := range w.sessions {
 		m.join(s, r)
 	}
-	if w.holder == nil {
-		m.requeue(w)
-	}
+	m.requeue(w)
 }
 
 // joinProbed makes a peer a member of sessions by an answer that came when the
@@ -154,9 +151,7 @@ func (m *Machine) dontHave(r *remote, c cid.Cid) {
 	}
 	m.release(w, r)
 	m.requeue(w)
-	if w.search != nil {
-		m.pursue(w)
-	}
+	m.pursue(w)
 }
 
 // junk charges a peer for bytes that nobody asked for.
@@ -171,16 +166,12 @@ func (m *Machine) junk(r *remote, size int) {
 	r.record.credit--
 	m.do(Report{Peer: r.id, Fault: FaultJunk})
 	if r.record.strikes >= strikesMax || r.record.junk > junkMax {
-		m.ban(r)
+		m.do(Ban{Peer: r.id, For: source.BanTime})
+		m.peerDown(r.id)
 		return
 	}
 	if len(r.assigned) > 0 {
 		// Most likely a corrupt copy of the oldest: do not wait for more.
 		m.giveUp(r.assigned[0], r)
 	}
-}
-
-func (m *Machine) ban(r *remote) {
-	m.do(Ban{Peer: r.id, For: source.BanTime})
-	m.peerDown(r.id)
 }

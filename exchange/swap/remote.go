@@ -14,9 +14,6 @@ const (
 	// entriesMax is how many questions may be open at a peer: boxo keeps 1024
 	// wants for each of its peers and drops what is beyond.
 	entriesMax = 1000
-	// unprovenMax is how many wants a peer gets that has delivered nothing yet,
-	// if others have.
-	unprovenMax = 1
 	// creditMin is the credit after two broken promises.
 	creditMin = -2
 	// creditHopeless is the credit below which nothing is expected any more of a peer
@@ -90,7 +87,7 @@ func (m *Machine) peerDown(id peer.ID) {
 		s.members = slices.DeleteFunc(s.members, func(b *member) bool { return b.r == r })
 	}
 	r.memberOf = nil
-	for _, w := range r.askedInOrder() {
+	for _, w := range inOrder(r.asked) {
 		m.release(w, r)
 		w.forget(r)
 		m.requeue(w)
@@ -98,9 +95,6 @@ func (m *Machine) peerDown(id peer.ID) {
 }
 
 func (m *Machine) isConnected(r *remote) bool { return m.peers[r.id] == r }
-
-// askedInOrder lists the wants that the peer was asked about, oldest first.
-func (r *remote) askedInOrder() []*want { return inOrder(r.asked) }
 
 // progress records that the peer has sent something that was asked for.
 func (r *remote) progress(now time.Time) {
@@ -116,10 +110,8 @@ func (r *remote) hasRoom(proven bool) bool {
 	switch {
 	case r.open >= entriesMax:
 		return false
-	case r.src.OnProbation():
-		return len(r.assigned) == 0 // a probe
-	case r.src.Blocks() == 0 && proven:
-		return len(r.assigned) < unprovenMax
+	case r.src.OnProbation(), r.src.Blocks() == 0 && proven:
+		return len(r.assigned) == 0 // one want, as a probe
 	}
 	return r.src.Window.Fits(len(r.assigned), r.src.Pending)
 }

@@ -1,6 +1,7 @@
 package swap
 
 import (
+	"cmp"
 	"slices"
 	"time"
 
@@ -76,43 +77,23 @@ func (m *Machine) becomeSearching(w *want) {
 	w.search = ps
 	for _, s := range w.sessions {
 		s.searching++
-		if s.leader == nil {
-			s.leader = w
-		}
+		s.leader = cmp.Or(s.leader, w)
 	}
 	m.pursue(w)
-}
-
-func (m *Machine) endSearch(w *want) {
-	if w.search == nil {
-		return
-	}
-	m.alarms.Stop(&w.search.look)
-	w.search = nil
-	for _, s := range w.sessions {
-		s.searching--
-		if s.leader == w {
-			s.leader = nil
-			s.probed = w.cid
-		}
-	}
 }
 
 // leads reports whether the want may ask many: it is the first of a session, or
 // its session has peers and they do not have it.
 func (w *want) leads() bool {
-	for _, s := range w.sessions {
-		if s.leader == w || s.leader == nil || len(s.members) > 0 {
-			return true
-		}
-	}
-	return false
+	return slices.ContainsFunc(w.sessions, func(s *session) bool {
+		return s.leader == w || s.leader == nil || len(s.members) > 0
+	})
 }
 
 // pursue takes the next step of a search.
 func (m *Machine) pursue(w *want) {
 	ps := w.search
-	if ps == nil || m.wants[w.cid] != w {
+	if ps == nil {
 		return
 	}
 	if m.hesitates(w) {
@@ -186,10 +167,7 @@ func (m *Machine) unasked(w *want) []*remote {
 		}
 	}
 	slices.SortStableFunc(list, func(a, b *remote) int {
-		if d := a.rank() - b.rank(); d != 0 {
-			return d
-		}
-		return int(a.src.Window.RTT - b.src.Window.RTT)
+		return cmp.Or(a.rank()-b.rank(), cmp.Compare(a.src.Window.RTT, b.src.Window.RTT))
 	})
 	return list
 }
@@ -198,12 +176,9 @@ func (m *Machine) unasked(w *want) []*remote {
 // that has fallen silent gives hope again when it has answered something; that
 // it is probed does not, or the pauses between probes would add to silenceMax.
 func (w *want) hopeful() bool {
-	for _, a := range w.asks {
-		if !a.r.src.OnProbation() && (a.state.open() || a.state != saidDont && len(a.r.assigned) > 0) {
-			return true
-		}
-	}
-	return false
+	return slices.ContainsFunc(w.asks, func(a ask) bool {
+		return !a.r.src.OnProbation() && (a.state.open() || a.state != saidDont && len(a.r.assigned) > 0)
+	})
 }
 
 // barren reports whether another want of the same sessions was given up a moment ago. This
@@ -211,14 +186,6 @@ func (w *want) hopeful() bool {
 // nobody else has it.
 func (w *want) barren() bool {
 	return !slices.ContainsFunc(w.sessions, func(s *session) bool { return !s.barren })
-}
-
-// lookupsMax returns how many lookups the want may start.
-func (w *want) lookupsMax() int {
-	if w.barren() {
-		return 1
-	}
-	return lookupsMax
 }
 
 // fed is when a block came last of a session that wants w.
@@ -243,8 +210,7 @@ func (m *Machine) probe(w *want, fresh []*remote) (busy int) {
 		case w.holder == nil && r.hasRoom(false):
 			m.becomeAssigned(w, r)
 		case w.leads() && !r.caps.BlocksOnly:
-			w.note(r, m.now, openHave)
-			m.ask(r, Entry{Cid: w.cid, Have: true})
+			m.askHave(w, r)
 		default:
 			busy++
 			continue
@@ -261,4 +227,79 @@ func later(a, b time.Time) time.Time {
 		return a
 	}
 	return b
+}
+
+// maybeFail gives the want up if nothing is left to try, and reports whether it did. open peers
+// may still answer, and unasked ones were too busy to be asked.
+func (m *Machine) maybeFail(w *want, open, unasked int) bool {
+	if w.state() == wantAssigned || open > 0 {
+		return false
+	}
+	ps, silence := w.search, m.hasSilentPeers(w)
+	if silence && ps.silentSince.IsZero() {
+		ps.silentSince = m.now // their time runs during lookups too
+	}
+	switch {
+	case unasked > 0, m.awaitsProviders(w), m.now.Sub(ps.lastHope) < graceTime:
+		return false
+	case silence && m.toleratesSilence(w):
+		return false
+	}
+	m.stats.Failed++
+	m.do(Fail{Cid: w.cid, Reason: m.reason(w, silence)})
+	for _, s := range w.sessions {
+		s.barren = true
+	}
+	m.end(w, nil)
+	return true
+}
+
+// hasSilentPeers reports whether a peer that may have the block has neither sent nor denied it.
+func (m *Machine) hasSilentPeers(w *want) bool {
+	return m.unheard(w) || slices.ContainsFunc(w.asks, func(a ask) bool {
+		return !a.r.hopeless() && (a.state == silent || a.state == provider || a.state == saidHave)
+	})
+}
+
+// unheard reports whether a connected peer could not be asked yet because it is
+// stalled or busy.
+func (m *Machine) unheard(w *want) bool {
+	return slices.ContainsFunc(m.order, func(r *remote) bool {
+		return (r.src.OnProbation() || r.open >= entriesMax) && !r.hopeless() && w.ask(r) == nil
+	})
+}
+
+// toleratesSilence reports whether silent peers still have time.
+func (m *Machine) toleratesSilence(w *want) bool {
+	ps, fed := w.search, w.fed()
+	return m.now.Sub(later(ps.lastHope, fed)) < silenceMax && m.now.Sub(later(ps.silentSince, fed)) < silenceTotalMax
+}
+
+// awaitsProviders reports whether a dial or a lookup is still worth waiting for.
+func (m *Machine) awaitsProviders(w *want) bool {
+	ps := w.search
+	futile := ps.allUndialable() && m.now.Sub(ps.named) >= undialableTime
+	return len(ps.dialing) > 0 || !futile && (ps.lookingUp || m.mayLookUp(w))
+}
+
+// reason explains why a search has failed.
+func (m *Machine) reason(w *want, silence bool) Reason {
+	ps := w.search
+	r := Reason{Phase: PhaseNoProviders, Providers: len(ps.providers), Undialable: ps.undialable(), DialErr: ps.dialErr}
+	for _, a := range w.asks {
+		if a.state != provider {
+			r.Asked++
+		}
+	}
+	switch {
+	case silence:
+		r.Phase = PhaseStalled
+	case ps.allUndialable():
+		r.Phase = PhaseUndialable
+	case r.Providers > 0:
+		r.Phase = PhaseRefused
+	case r.Asked == 0 && !m.o.Search:
+		r.Phase = PhaseNoPeers
+	}
+	return r
 }

@@ -5,6 +5,7 @@ import (
 
 	"github.com/ipfs/go-cid"
 
+	"github.com/p2pnode/p2pnode/exchange/flow"
 	"github.com/p2pnode/p2pnode/exchange/internal/upload"
 )
 
@@ -53,7 +54,7 @@ type receipt struct {
 }
 
 // receiptsMax is how many replies to a peer can be confirmed: those that fill the largest window.
-const receiptsMax = 64
+const receiptsMax = flow.WindowMax / upload.Quantum
 
 func (m *Machine) newLedger(r *remote) ledger {
 	up := m.uploads.AddBitswap(func() { m.serve(r) })

@@ -38,7 +38,6 @@ type session struct {
 	review    alarm.Alarm
 	reviews   int // since there was nothing to want
 	dirty     bool
-	closed    bool
 }
 
 // member is a peer that has shown to have content of the session.
@@ -71,15 +70,32 @@ func (m *Machine) closeSession(id uint64) {
 	for _, b := range s.members {
 		b.r.memberOf = slices.DeleteFunc(b.r.memberOf, func(o *session) bool { return o == s })
 	}
-	s.closed = true
 	m.alarms.Stop(&s.review)
 	delete(m.sessions, id)
 	m.leaveLookups(s)
 }
 
-func inOrder(set map[*want]struct{}) []*want {
-	return slices.SortedFunc(maps.Keys(set), func(a, b *want) int { return cmp.Compare(a.seq, b.seq) })
+// remove takes one of its wants out of the session.
+func (s *session) remove(w *want) {
+	delete(s.wants, w)
+	if w.search != nil {
+		s.searching--
+	}
+	if s.urgent == w {
+		s.urgent = nil
+	}
+	if s.leader == w {
+		s.leader = nil
+	}
 }
+
+// holds reports whether the session still waits for the want.
+func (s *session) holds(w *want) bool { return slices.Contains(w.sessions, s) }
+
+// inOrder lists wants oldest first.
+func inOrder(set map[*want]struct{}) []*want { return slices.SortedFunc(maps.Keys(set), byAge) }
+
+func byAge(a, b *want) int { return cmp.Compare(a.seq, b.seq) }
 
 func (s *session) member(r *remote) *member {
 	for _, b := range s.members {
@@ -130,7 +146,7 @@ func (s *session) served(m *Machine, r *remote, b block.Block) {
 func (s *session) resize(codec uint64, size int) {
 	for _, b := range s.members {
 		for _, w := range b.r.assigned {
-			if w.size > 0 && w.cid.Prefix().Codec == codec && slices.Contains(w.sessions, s) {
+			if w.size > 0 && w.cid.Prefix().Codec == codec && s.holds(w) {
 				b.r.src.Pending += size - w.size
 				w.size = size
 			}
@@ -176,7 +192,7 @@ func (m *Machine) fill(s *session) {
 	i := 0
 	for ; i < len(s.ready) && passed < lookAheadMax; i++ {
 		w := s.ready[i]
-		if m.wants[w.cid] != w || w.state() != wantReady || !slices.Contains(w.sessions, s) {
+		if !s.holds(w) || w.state() != wantReady {
 			continue
 		}
 		r, hope := m.pick(w)
@@ -227,7 +243,7 @@ func (s *session) order(a, b *want) int {
 	case b == s.urgent:
 		return 1
 	}
-	return cmp.Compare(a.seq, b.seq)
+	return byAge(a, b)
 }
 
 func (m *Machine) inOrder() []*session {
@@ -236,21 +252,13 @@ func (m *Machine) inOrder() []*session {
 
 // sample is a want by which to find out whether a new peer is of use.
 func (s *session) sample() *want {
-	if s.leader != nil {
+	if s.leader != nil || len(s.wants) == 0 {
 		return s.leader
 	}
-	for _, list := range [][]*want{s.ready, s.retry} {
-		for _, w := range list {
-			if _, live := s.wants[w]; live {
-				return w
-			}
+	for _, queue := range [][]*want{s.ready, s.retry} {
+		if i := slices.IndexFunc(queue, s.holds); i >= 0 {
+			return queue[i]
 		}
 	}
-	var newest *want
-	for w := range s.wants {
-		if newest == nil || w.seq > newest.seq {
-			newest = w
-		}
-	}
-	return newest
+	return slices.MaxFunc(slices.Collect(maps.Keys(s.wants)), byAge)
 }

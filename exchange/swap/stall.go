@@ -14,7 +14,7 @@ const probeWants = 3
 // policy returns the timeouts for a peer. The longest backoff is well below silenceMax, so a peer
 // that comes back is noticed before its wants fail.
 func policy() source.Policy {
-	return source.Policy{PatienceMin: time.Second, PatienceTrips: 4, BackoffMin: time.Second, BackoffMax: 8 * time.Second}
+	return source.Policy{PatienceMin: time.Second, PatienceTrips: 4, BackoffMin: time.Second, BackoffMax: pauseMax}
 }
 
 // watch sets the peer's timer.
@@ -30,23 +30,19 @@ func (m *Machine) watch(r *remote) {
 
 // checkDeadlines runs when a deadline of the peer may be over, or its backoff.
 func (m *Machine) checkDeadlines(r *remote) {
-	if r.src.IsStalled() {
+	switch {
+	case r.src.IsStalled():
 		m.tryAgain(r)
-		return
-	}
-	if len(r.assigned) == 0 {
-		return
-	}
-	if !m.now.Before(r.src.ProgressAt().Add(r.src.Patience())) {
+	case len(r.assigned) > 0 && m.now.Sub(r.src.ProgressAt()) >= r.src.Patience():
 		m.becomeStalled(r)
-		return
-	}
-	for _, w := range slices.Clone(r.assigned) {
-		if w.holder == r && !m.mayCome(r) && !m.now.Before(r.deadline(w)) {
-			m.giveUp(w, r) // it sends other things, but not this
+	default:
+		for _, w := range slices.Clone(r.assigned) {
+			if w.holder == r && !m.mayCome(r) && !m.now.Before(r.deadline(w)) {
+				m.giveUp(w, r) // it sends other things, but not this
+			}
 		}
+		m.watch(r)
 	}
-	m.watch(r)
 }
 
 // mayCome reports whether an overdue block may be the one that is arriving now, held up by our
@@ -66,9 +62,9 @@ func (m *Machine) giveUp(w *want, r *remote) {
 // takeBack takes a want back without a penalty, and reports whether a promise was broken.
 func (m *Machine) takeBack(w *want, r *remote) (broken bool) {
 	a := w.ask(r)
-	broken = a != nil && a.promised
+	broken = a.promised
 	w.note(r, m.now, silent)
-	w.ask(r).failures++
+	a.failures++
 	m.release(w, r)
 	m.requeue(w)
 	return broken
@@ -104,7 +100,7 @@ func (m *Machine) tryAgain(r *remote) {
 		r.outbox.unsure = true
 		m.outboxes.Touch(&r.outbox.Outbox)
 	}
-	probe := slices.DeleteFunc(r.askedInOrder(), func(w *want) bool {
+	probe := slices.DeleteFunc(inOrder(r.asked), func(w *want) bool {
 		a := w.ask(r)
 		return w.holder != nil || a.state != silent && a.state != saidHave && a.state != provider
 	})
@@ -112,10 +108,69 @@ func (m *Machine) tryAgain(r *remote) {
 	for _, w := range probe[:min(len(probe), probeWants)] {
 		m.becomeAssigned(w, r)
 	}
-	if len(probe) > 0 {
+	if len(probe) == 0 {
+		m.touchSessions(r)
+	}
+}
+
+// What a peer was asked for may be lost on its way while all else arrives, and
+// the peer may be the only one that has it. So it is asked again.
+const (
+	// retriesMax is how often a peer is asked again for one block.
+	retriesMax = 8
+	// The first time it is asked at once: the deadline was patient. Then
+	// it gets pauseMin, and twice that each time, up to pauseMax.
+	pauseMin = 250 * time.Millisecond
+	pauseMax = 8 * time.Second
+)
+
+// refused reports whether r has been asked for the block in vain.
+func (w *want) refused(r *remote) bool {
+	a := w.ask(r)
+	return a != nil && (a.state == saidDont || a.state == silent || a.state == openBlock)
+}
+
+// mayAsk reports whether r can be asked for the block now: for the first time, or
+// again.
+func (m *Machine) mayAsk(w *want, r *remote) bool {
+	if !w.refused(r) {
+		return true
+	}
+	a := w.ask(r)
+	if a.state != silent || r.src.OnProbation() || a.failures > retriesMax {
+		return false // a stalled peer gets probes instead; see tryAgain
+	}
+	return a.failures < 2 || !m.now.Before(a.at.Add(min(pauseMin<<(a.failures-2), pauseMax)))
+}
+
+// lost reports whether the request or its answer may have been lost. A peer without DONT_HAVE
+// says no by silence, so that does not count.
+func (a *ask) lost() bool { return a.state == silent && !a.r.caps.BlocksOnly }
+
+// doubt orders peers that could be asked: the doubtful, and those that were
+// asked in vain, after the others.
+func (w *want) doubt(r *remote) int {
+	d := 0
+	if r.doubtful() {
+		d++
+	}
+	if a := w.ask(r); a != nil && a.failures > 0 {
+		d++
+	}
+	return d
+}
+
+// overtake frees the room in the window of what was asked of r long before w,
+// which has come. The deadlines stay: it may only be late.
+func (r *remote) overtake(w *want) {
+	if w.holder != r {
 		return
 	}
-	for _, s := range r.memberOf {
-		m.touch(s)
+	for _, o := range r.assigned {
+		if w.since.Sub(o.since) < lateMin {
+			return
+		}
+		r.src.Pending -= o.size
+		o.size = 0
 	}
 }

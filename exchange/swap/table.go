@@ -1,7 +1,6 @@
 package swap
 
 import (
-	"slices"
 	"time"
 
 	"github.com/libp2p/go-libp2p/core/peer"
@@ -72,7 +71,7 @@ func (m *Machine) SessionInfo(id uint64) SessionInfo {
 	for _, r := range m.order {
 		n := 0
 		for _, w := range r.assigned {
-			if slices.Contains(w.sessions, s) {
+			if s.holds(w) {
 				n++
 			}
 		}

@@ -1,12 +1,11 @@
 package swap
 
 import (
+	"cmp"
 	"slices"
 	"time"
 
 	"github.com/ipfs/go-cid"
-
-	"github.com/p2pnode/p2pnode/block"
 )
 
 // want is a block that sessions wait for.
@@ -112,17 +111,17 @@ func (w *want) forget(r *remote) {
 func (m *Machine) want(e Want) {
 	s := m.session(e.Session)
 	for _, c := range e.Cids {
-		if !s.root.Defined() {
-			s.root = c
-		}
+		s.root = cmp.Or(s.root, c)
 		w := m.wants[c]
 		if w == nil {
 			m.seq++
 			w = &want{cid: c, seq: m.seq, born: m.now}
 			m.wants[c] = w
 		}
-		if slices.Contains(w.sessions, s) {
-			m.hurry(w, s)
+		if s.holds(w) {
+			if w.state() == wantReady { // wanted again, so it goes first
+				s.urgent, s.retry = w, append(s.retry, w)
+			}
 			continue
 		}
 		w.sessions = append(w.sessions, s)
@@ -138,22 +137,13 @@ func (m *Machine) want(e Want) {
 	m.touch(s)
 }
 
-// hurry takes a want that was asked for again before those that nobody waits for in
-// particular.
-func (m *Machine) hurry(w *want, s *session) {
-	if w.state() == wantReady {
-		s.urgent = w
-		s.retry = append(s.retry, w)
-	}
-}
-
 func (m *Machine) drop(e Drop) {
 	s := m.sessions[e.Session]
 	if s == nil {
 		return
 	}
 	for _, c := range e.Cids {
-		if w := m.wants[c]; w != nil && slices.Contains(w.sessions, s) {
+		if w := m.wants[c]; w != nil && s.holds(w) {
 			m.leave(w, s)
 		}
 	}
@@ -163,19 +153,16 @@ func (m *Machine) drop(e Drop) {
 // leave ends the interest of a session, and the want if it was the last.
 func (m *Machine) leave(w *want, s *session) {
 	w.sessions = slices.DeleteFunc(w.sessions, func(o *session) bool { return o == s })
-	delete(s.wants, w)
-	if s.urgent == w {
-		s.urgent = nil
-	}
-	if w.search != nil {
-		s.searching--
-		if s.leader == w {
-			s.leader = nil
-		}
-	}
+	s.remove(w)
 	if len(w.sessions) == 0 {
 		m.end(w, nil)
 	}
+}
+
+// askHave asks r whether it has the block.
+func (m *Machine) askHave(w *want, r *remote) {
+	w.note(r, m.now, openHave)
+	m.ask(r, Entry{Cid: w.cid, Have: true})
 }
 
 // becomeAssigned asks r for the block.
@@ -213,13 +200,10 @@ func (m *Machine) release(w *want, r *remote) {
 		return
 	}
 	w.holder = nil
-	if i := slices.Index(r.assigned, w); i >= 0 {
-		r.assigned = slices.Delete(r.assigned, i, i+1)
-		r.src.Pending -= w.size
-	}
-	for _, s := range r.memberOf {
-		m.touch(s) // r has room
-	}
+	i := slices.Index(r.assigned, w)
+	r.assigned = slices.Delete(r.assigned, i, i+1)
+	r.src.Pending -= w.size
+	m.touchSessions(r)
 }
 
 // requeue looks for somebody else.
@@ -237,25 +221,6 @@ func (m *Machine) requeue(w *want) {
 	}
 }
 
-// deliver ends a want well.
-func (m *Machine) deliver(w *want, b block.Block, r *remote) {
-	for _, s := range w.sessions {
-		s.served(m, r, b)
-	}
-	m.do(Deliver{Block: b, From: r.id})
-	m.end(w, r)
-}
-
-// fail ends a want badly.
-func (m *Machine) fail(w *want, reason Reason) {
-	m.stats.Failed++
-	m.do(Fail{Cid: w.cid, Reason: reason})
-	for _, s := range w.sessions {
-		s.barren = true
-	}
-	m.end(w, nil)
-}
-
 // end forgets a want, and cancels it with everybody but from.
 func (m *Machine) end(w *want, from *remote) {
 	delete(m.wants, w.cid)
@@ -268,12 +233,14 @@ func (m *Machine) end(w *want, from *remote) {
 		w.forget(a.r)
 	}
 	for _, s := range w.sessions {
-		delete(s.wants, w)
-		if s.urgent == w {
-			s.urgent = nil
+		if s.leader == w {
+			s.probed = w.cid
 		}
+		s.remove(w)
 		m.touch(s)
 	}
-	m.endSearch(w)
-	w.sessions = nil
+	if w.search != nil {
+		m.alarms.Stop(&w.search.look)
+	}
+	w.sessions, w.search = nil, nil
 }
