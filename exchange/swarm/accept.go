@@ -1,6 +1,10 @@
 package swarm
 
-import "github.com/p2pnode/p2pnode/exchange/frame"
+import (
+	"slices"
+
+	"github.com/p2pnode/p2pnode/exchange/frame"
+)
 
 // loadsMax is how many DAGs are walked at a time on behalf of other peers.
 const loadsMax = 4
@@ -15,7 +19,6 @@ func (m *Machine) opened(r *remote, f frame.Open) bool {
 		m.send(r, frame.End{Channel: f.Channel, Reason: frame.EndBusy})
 		return true
 	}
-	known := m.dags[key] != nil
 	d := m.dag(key)
 	l := m.link(r, d)
 	if l.theirs.state != channelClosed {
@@ -27,7 +30,7 @@ func (m *Machine) opened(r *remote, f frame.Open) bool {
 	case d.state == dagKnown:
 		m.admit(l)
 	case d.state == dagLoading:
-	case !known || d.fetch == nil:
+	case d.fetch == nil:
 		m.becomeLoading(d, nil)
 	default:
 		m.becomeDeferred(l)
@@ -69,10 +72,11 @@ func (m *Machine) admit(l *link) {
 		m.serveNodes(l)
 	}
 	list := d.have.ranges()
-	m.send(l.r, frame.Have{Channel: f.Channel, Ranges: list[:min(len(list), frame.RangesMax)]})
-	for len(list) > frame.RangesMax {
-		list = list[frame.RangesMax:]
-		m.send(l.r, frame.Have{Channel: f.Channel, Ranges: list[:min(len(list), frame.RangesMax)]})
+	if len(list) == 0 {
+		m.send(l.r, frame.Have{Channel: f.Channel})
+	}
+	for part := range slices.Chunk(list, frame.RangesMax) {
+		m.send(l.r, frame.Have{Channel: f.Channel, Ranges: part})
 	}
 	m.uploads.Rotate()
 	if l.mine.state == channelClosed && d.fetch != nil && d.fetch.left > 0 && m.mayOpen(l.r, d) {

@@ -62,9 +62,7 @@ func (m *Machine) answered(l *link, a *ask) {
 		l.r.src.Pending -= a.Size
 		m.touchLinks(l.r)
 	}
-	if a.heir != nil {
-		a.heir.inherits--
-	}
+	a.disinherit()
 }
 
 // disinherit lets the heir ask for something else.
@@ -77,28 +75,21 @@ func (a *ask) disinherit() {
 
 // takeBack ends an ask without its leaf, which goes to the heir or becomes free.
 func (m *Machine) takeBack(l *link, a *ask) {
+	d, heir := l.d, a.heir
 	m.answered(l, a)
-	d := l.d
 	if d.fetch == nil || !d.fetch.need.has(a.leaf) || d.askedOf(a.leaf) > 0 {
 		return
 	}
 	d.fetch.busy.remove(a.leaf)
-	if h := a.heir; h != nil && h.hasRoom() && h.has.has(a.leaf) {
-		m.ask(h, a.leaf)
+	if heir != nil && heir.hasRoom() && heir.has.has(a.leaf) {
+		m.ask(heir, a.leaf)
 	}
 	m.touch(d)
 }
 
 // askedOf returns how many peers are asked for a leaf.
-func (d *dag) askedOf(i int) (n int) {
-	for _, l := range d.links {
-		for _, a := range l.asks {
-			if a.leaf == i {
-				n++
-			}
-		}
-	}
-	return n
+func (d *dag) askedOf(i int) int {
+	return count(d.links, func(l *link) bool { return l.byNumber(i) != nil })
 }
 
 func (m *Machine) takeBackAll(l *link) {
@@ -109,11 +100,4 @@ func (m *Machine) takeBackAll(l *link) {
 }
 
 // byNumber returns the ask for a leaf, or nil.
-func (l *link) byNumber(i int) *ask {
-	for _, a := range l.asks {
-		if a.leaf == i {
-			return a
-		}
-	}
-	return nil
-}
+func (l *link) byNumber(i int) *ask { return find(l.asks, func(a *ask) bool { return a.leaf == i }) }

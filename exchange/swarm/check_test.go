@@ -54,6 +54,8 @@ func (l *link) check() error {
 		return fmt.Errorf("7: requests are queued on a channel in state %d", l.theirs.state)
 	case l.mine.state == channelClosed && l.mine.nodes != nodesUnasked:
 		return errors.New("7: nodes are expected on a closed channel")
+	case l.mine.state != channelClosed && l.d.fetch == nil:
+		return errors.New("7: our channel outlives the fetch")
 	case l.mine.state == channelOpening && l.mine.peer != peerUnheard:
 		return errors.New("7: an answered channel is not open")
 	}

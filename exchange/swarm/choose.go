@@ -13,13 +13,9 @@ import (
 // A preference among peers belongs in two functions: partners orders the peers to which channels
 // are opened, and cost ranks those that have one, both for free leaves and for taking over a leaf.
 
-// Pipeline depths: how many leaves a peer may be asked for whatever its window says.
-const (
-	depthAlone = 3 // if it is the only peer
-	depthStart = 8 // if it is the only peer and its rate is unknown
-	// depthBitswap is kept low because others may ask a bitswap peer for the same leaves.
-	depthBitswap = 4
-)
+// depthBitswap is the pipeline depth of a bitswap peer whatever its window says. It is kept low
+// because others may ask that peer for the same leaves.
+const depthBitswap = 2 * source.DepthMin
 
 // Limits on stealing, which moves a request to a peer that would answer it sooner.
 const (
@@ -42,16 +38,10 @@ func (m *Machine) nearest() []*remote {
 // partners lists the peers to fetch leaves from, by faults and then the local network first. Ties
 // are broken at random, or a whole crowd would pick the same few.
 func (m *Machine) partners() []*remote {
-	distance := func(r *remote) int {
-		if r.src.Near {
-			return 0
-		}
-		return 1
-	}
 	list := m.nearest()
 	m.rng.Shuffle(len(list), func(i, j int) { list[i], list[j] = list[j], list[i] })
 	slices.SortStableFunc(list, func(a, b *remote) int {
-		return cmp.Or(cmp.Compare(a.record.faults, b.record.faults), cmp.Compare(distance(a), distance(b)))
+		return cmp.Or(cmp.Compare(a.record.faults, b.record.faults), trueFirst(a.src.Near, b.src.Near))
 	})
 	return list
 }
@@ -125,20 +115,18 @@ func (l *link) hasRoom() bool {
 	if !l.serves() || l.yields() {
 		return false
 	}
-	r, window, alone := l.r, &l.r.src.Window, l.d.hasOnePeer()
-	depth, size := source.DepthMin, min(r.grant.size, window.Size)
+	r, window, alone := l.r, l.r.src.Window, l.d.hasOnePeer()
+	window.Size = min(window.Size, r.grant.size) // of this copy
+	if !alone {                                  // with others to choose from, a peer has to earn its window
+		window.Size = min(window.Size, window.Measured())
+	}
 	switch {
 	case r.bitswap:
-		depth = depthBitswap
-	case alone && window.Rate == 0:
-		depth = depthStart
+		return r.asked < depthBitswap || r.src.Pending < window.Size
 	case alone:
-		depth = depthAlone
+		return window.Fits(r.asked, r.src.Pending)
 	}
-	if !alone { // with others to choose from, a peer has to earn its window
-		size = min(size, window.Measured())
-	}
-	return r.asked < depth || r.src.Pending < size
+	return r.asked < source.DepthMin || r.src.Pending < window.Size
 }
 
 // hasOnePeer reports whether exactly one peer takes part in the DAG.

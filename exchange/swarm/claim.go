@@ -2,7 +2,6 @@ package swarm
 
 import (
 	"slices"
-	"time"
 
 	"github.com/ipfs/go-cid"
 )
@@ -60,9 +59,9 @@ func (m *Machine) settle(d *dag) {
 		m.becomeSettled(f, verdictKnown)
 	case f.verdict == verdictUnknown:
 	case age < settleMax && slices.ContainsFunc(d.links, mayAnswer):
-		m.alarms.Set(&f.settle, m.now.Add(settleTime))
-	case age < settleTime && slices.ContainsFunc(d.links, mayLearn):
-		m.alarms.Set(&f.settle, f.began.Add(settleTime))
+		m.alarms.Set(&f.settle, m.now.Add(graceTime))
+	case age < graceTime && slices.ContainsFunc(d.links, mayLearn):
+		m.alarms.Set(&f.settle, f.began.Add(graceTime))
 	default:
 		m.becomeSettled(f, verdictUnknown)
 	}
@@ -70,7 +69,7 @@ func (m *Machine) settle(d *dag) {
 
 func (m *Machine) becomeSettled(f *fetch, v verdict) {
 	f.verdict = v
-	m.do(Settled{IDs: slices.Clone(f.ids)})
+	m.do(Settled{IDs: f.ids})
 }
 
 // verdict is what the driver has been told about whether the swarm can fetch a DAG.
@@ -83,9 +82,5 @@ const (
 	verdictKnown
 )
 
-const (
-	// settleTime is how long a peer that also fetches the DAG gets to learn it.
-	settleTime = time.Second
-	// settleMax bounds the wait for a verdict: there may always be one more peer to hear from.
-	settleMax = 10 * time.Second
-)
+// settleMax bounds the wait for a verdict: there may always be one more peer to hear from.
+const settleMax = 10 * graceTime

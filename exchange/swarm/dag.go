@@ -1,6 +1,8 @@
 package swarm
 
 import (
+	"cmp"
+	"maps"
 	"slices"
 
 	"github.com/ipfs/go-cid"
@@ -151,7 +153,12 @@ func (m *Machine) becomeKnown(d *dag, x Index) {
 		d.fetch.begin(d)
 	}
 	for _, l := range slices.Clone(d.links) {
-		m.learn(l)
+		l.has = newLeaves(n)
+		m.addLeaves(l, l.early)
+		l.early = nil
+		if l.theirs.isPending() {
+			m.admit(l)
+		}
 	}
 	if d.fetch != nil {
 		for _, l := range d.links {
@@ -199,17 +206,6 @@ func (m *Machine) Needs(key Key, leaf int) bool {
 	return d != nil && d.state == dagKnown && d.fetch != nil && d.fetch.need.has(leaf)
 }
 
-// learn applies what a peer said before the DAG was known.
-func (m *Machine) learn(l *link) {
-	l.has = newLeaves(len(l.d.leaves))
-	early := l.early
-	l.early = nil
-	m.addLeaves(l, early)
-	if l.theirs.isPending() {
-		m.admit(l)
-	}
-}
-
 // held records newly stored blocks and announces them.
 func (m *Machine) held(blocks []Sized) {
 	for _, d := range m.inOrder() {
@@ -254,12 +250,9 @@ func (m *Machine) announce(d *dag, list []frame.Range) {
 
 // inOrder lists the DAGs, least recently used first.
 func (m *Machine) inOrder() []*dag {
-	list := make([]*dag, 0, len(m.dags))
-	for _, d := range m.dags {
-		list = append(list, d)
-	}
-	slices.SortFunc(list, func(a, b *dag) int { return int(int64(a.seq) - int64(b.seq)) })
-	return list
+	all := slices.AppendSeq(make([]*dag, 0, len(m.dags)), maps.Values(m.dags))
+	slices.SortFunc(all, func(a, b *dag) int { return cmp.Compare(a.seq, b.seq) })
+	return all
 }
 
 // prune forgets DAGs that are not being fetched: those that are unknown, and the least recently

@@ -36,7 +36,7 @@ const (
 	Rarest Order = iota
 	// Forward is all of them as somebody reads them from the beginning to the end: those
 	// that are hurried first, and others no further ahead of the last of these than
-	// AheadSize.
+	// aheadSize.
 	Forward
 	// Parts is only those that are hurried.
 	Parts
@@ -255,8 +255,6 @@ const (
 	FaultCorrupt Fault = "corrupt leaf"
 	// FaultStall is silence while the peer owed something.
 	FaultStall Fault = "stall"
-	// FaultFlood is more than a peer may ask for.
-	FaultFlood Fault = "flood"
 	// FaultFrame is a frame that has no place.
 	FaultFrame Fault = "frame out of place"
 )

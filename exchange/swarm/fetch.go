@@ -13,7 +13,7 @@ import (
 
 // fetch is the state of a DAG that is wanted here, shared by all Fetch events for it.
 type fetch struct {
-	ids       []uint64
+	ids       []uint64       // shared with actions, so never changed in place
 	reads     map[uint64]int // the leaf that each reader is at; -1 if it reads parts
 	providers []peer.ID      // said to have the DAG, connected or not
 
@@ -37,8 +37,8 @@ type wait struct {
 	since time.Time
 }
 
-// AheadSize is how far ahead of a reader leaves are fetched, in bytes.
-const AheadSize = 32 << 20
+// aheadSize is how far ahead of a reader leaves are fetched, in bytes.
+const aheadSize = 32 << 20
 
 const (
 	urgentMax    = 1024 // leaves in fetch.urgent
@@ -51,33 +51,28 @@ func (m *Machine) fetch(e Fetch) {
 	}
 	d := m.dag(NewKey(e.Root, e.Stops))
 	m.fetches[e.ID] = d
-	if d.fetch != nil {
-		d.fetch.ids = append(d.fetch.ids, e.ID)
-		d.fetch.read(e)
-		m.touch(d)
-		return
+	if d.fetch == nil {
+		d.fetch = &fetch{reads: make(map[uint64]int), leafSize: source.SizeUnknown, began: m.now}
+		d.fetch.settle.Fire = func() { m.settle(d) }
+		d.fetch.shortage.rescan.Fire = func() { m.touch(d) }
+		d.fetch.review.Fire = func() { m.touch(d) }
 	}
-	d.fetch = &fetch{ids: []uint64{e.ID}, reads: make(map[uint64]int), leafSize: source.SizeUnknown}
-	d.fetch.read(e)
-	d.fetch.began = m.now
-	d.fetch.settle.Fire = func() { m.settle(d) }
-	d.fetch.shortage.rescan.Fire = func() { m.touch(d) }
-	d.fetch.review.Fire = func() { m.touch(d) }
-	switch d.state {
-	case dagKnown:
-		d.fetch.begin(d)
-		m.seek(d)
-	case dagAsked: // all of it may be here
-		m.becomeLoading(d, nil)
-	}
-}
-
-func (f *fetch) read(e Fetch) {
+	f := d.fetch
+	f.ids = append(f.ids, e.ID)
 	switch e.Order {
 	case Forward:
 		f.reads[e.ID] = 0
 	case Parts:
 		f.reads[e.ID] = -1
+	}
+	switch {
+	case len(f.ids) > 1:
+		m.touch(d)
+	case d.state == dagKnown:
+		f.begin(d)
+		m.seek(d)
+	case d.state == dagAsked: // all of it may be here
+		m.becomeLoading(d, nil)
 	}
 }
 
@@ -121,7 +116,7 @@ func (f *fetch) inReach(i int) bool {
 		return true // somebody wants all, or this
 	}
 	for _, at := range f.reads {
-		if at >= 0 && at <= i && i < at+AheadSize/f.leafSize {
+		if at >= 0 && at <= i && i < at+aheadSize/f.leafSize {
 			return true
 		}
 	}
@@ -154,20 +149,16 @@ func (m *Machine) preempt(d *dag) {
 // begin counts what has to be fetched.
 func (f *fetch) begin(d *dag) {
 	n := len(d.leaves)
-	f.need, f.busy, f.shortage.handedOver, f.hurried, f.left = newLeaves(n), newLeaves(n), newLeaves(n), newLeaves(n), 0
+	f.need, f.busy, f.shortage.handedOver, f.hurried = newLeaves(n), newLeaves(n), newLeaves(n), newLeaves(n)
 	for i := range n {
 		if !d.have.has(i) {
 			f.need.add(i)
-			f.left++
 		}
 	}
 	for _, i := range d.load.pushed {
-		if f.need.has(i) {
-			f.need.remove(i)
-			f.left--
-		}
+		f.need.remove(i)
 	}
-	d.load.pushed = nil
+	f.left, d.load.pushed = f.need.count(), nil
 }
 
 func (m *Machine) leave(id uint64) {
@@ -227,7 +218,7 @@ func (m *Machine) Info(id uint64) (x Info, ok bool) {
 		if len(l.asks) > 0 {
 			x.Asks = append(x.Asks, Asked{l.r.id, len(l.asks), l.r.src.Window.Rate})
 		}
-		if l.has != nil && !l.has.empty() || l.mine.peer == peerKnows {
+		if l.mine.peer == peerKnows || l.has.count() > 0 {
 			x.Peers++
 		}
 	}
@@ -241,16 +232,17 @@ func (m *Machine) hurry(e Hurry) {
 	}
 	for _, c := range e.Cids {
 		i, ok := d.number[c]
-		if ok {
-			d.fetch.hurried.add(i)
+		if !ok {
+			continue
 		}
+		d.fetch.hurried.add(i)
 		if e.Soon {
 			continue
 		}
-		if at, reads := d.fetch.reads[e.ID]; ok && reads && at >= 0 {
+		if at, reads := d.fetch.reads[e.ID]; reads && at >= 0 {
 			d.fetch.reads[e.ID] = i
 		}
-		if ok && d.fetch.need.has(i) {
+		if d.fetch.need.has(i) {
 			d.fetch.hurry(i, m.now)
 		}
 	}
@@ -270,11 +262,6 @@ func (f *fetch) hurry(i int, now time.Time) {
 	}
 	f.urgent = slices.Insert(f.urgent, k, wait{i, now})
 	f.urgent = f.urgent[:min(len(f.urgent), urgentMax)]
-}
-
-func (f *fetch) isUrgent(i int) bool {
-	_, known := f.findUrgent(i)
-	return known
 }
 
 func (f *fetch) findUrgent(i int) (int, bool) {
@@ -297,7 +284,7 @@ func (m *Machine) gain(d *dag, i int) {
 	}
 	f.busy.remove(i)
 	for _, l := range d.links {
-		if a := l.byNumber(i); a != nil && !a.IsCancelled() {
+		if a := l.byNumber(i); a != nil {
 			m.cancel(l, a)
 		}
 	}

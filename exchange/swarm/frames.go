@@ -1,7 +1,10 @@
 package swarm
 
 import (
+	"slices"
+
 	"github.com/p2pnode/p2pnode/exchange/frame"
+	"github.com/p2pnode/p2pnode/exchange/internal/machine"
 	"github.com/p2pnode/p2pnode/exchange/internal/source"
 )
 
@@ -24,52 +27,46 @@ func (m *Machine) frame(r *remote, f frame.Frame) bool {
 	case frame.Open:
 		return m.opened(r, f)
 	case frame.Request:
-		return m.onTheirs(r, f.Channel, func(l *link) bool { return m.requested(l, f.Ranges) })
+		return r.onTheirs(f.Channel, func(l *link) bool { return m.requested(l, f.Ranges) })
 	case frame.Cancel:
-		return m.onTheirs(r, f.Channel, func(l *link) bool { m.cancelled(l, f.Ranges); return true })
+		return r.onTheirs(f.Channel, func(l *link) bool { m.cancelled(l, f.Ranges); return true })
 	case frame.Got:
-		return m.onTheirs(r, f.Channel, func(l *link) bool { return m.announced(l, f.Ranges) })
+		return r.onTheirs(f.Channel, func(l *link) bool { return m.announced(l, f.Ranges) })
 	case frame.Close:
-		return m.onTheirs(r, f.Channel, func(l *link) bool { m.closed(l); return true })
+		return r.onTheirs(f.Channel, func(l *link) bool { m.closed(l); return true })
 	case frame.Have:
-		return m.onMine(r, f.Channel, func(l *link) bool { return m.having(l, f.Ranges) })
+		return r.onMine(f.Channel, func(l *link) bool { return m.having(l, f.Ranges) })
 	case frame.Miss:
-		return m.onMine(r, f.Channel, func(l *link) bool { m.missed(l, f); return true })
+		return r.onMine(f.Channel, func(l *link) bool { m.missed(l, f); return true })
 	case frame.End:
-		return m.onMine(r, f.Channel, func(l *link) bool { m.ended(l, f.Reason); return true })
+		return r.onMine(f.Channel, func(l *link) bool { m.ended(l, f.Reason); return true })
 	case frame.Ping:
 		m.pinged(r)
-		return true
 	case frame.Pong:
 		m.ponged(r, f)
-		return true
 	case frame.Idle:
 		r.grant.idleUntil = m.now.Add(idleTime)
 		m.touchLinks(r)
-		return true
 	case frame.Allow:
 		if f.Size <= 0 && !r.grant.isChoked() {
 			r.grant.chokedAt = m.now
 		}
 		r.grant.size = f.Size
 		m.touchLinks(r)
-		return true
-	}
-	return false
-}
-
-func (m *Machine) onTheirs(r *remote, number uint32, do func(*link) bool) bool {
-	if l := r.byTheirs(number); l != nil && l.theirs.state == channelOpen {
-		return do(l)
+	default:
+		return false
 	}
 	return true
 }
 
-func (m *Machine) onMine(r *remote, number uint32, do func(*link) bool) bool {
-	if l := r.byMine(number); l != nil {
-		return do(l)
-	}
-	return true
+func (r *remote) onTheirs(number uint32, do func(*link) bool) bool {
+	l := r.byTheirs(number)
+	return l == nil || l.theirs.state != channelOpen || do(l)
+}
+
+func (r *remote) onMine(number uint32, do func(*link) bool) bool {
+	l := r.byMine(number)
+	return l == nil || do(l)
 }
 
 // having handles a Have. It returns false if the frame is invalid.
@@ -170,3 +167,35 @@ func (m *Machine) expectPushed(l *link) {
 	l.asking = l.asking[:0] // no Request is needed
 	l.mine.pushed = 0
 }
+
+// outbox gathers the frames for a peer's next Send.
+type outbox struct {
+	machine.Outbox
+	frames  []frame.Frame
+	hasPong bool // among frames
+}
+
+// send puts a frame into the next Send to r.
+func (m *Machine) send(r *remote, f frame.Frame) {
+	r.outbox.frames = append(r.outbox.frames, f)
+	m.outboxes.Touch(&r.outbox.Outbox)
+}
+
+// flush sends what has gathered, and reports whether there was anything.
+func (m *Machine) flush(r *remote) bool {
+	o := &r.outbox
+	for _, l := range r.links {
+		for part := range slices.Chunk(rangesOf(l.asking), frame.RangesMax) {
+			o.frames = append(o.frames, frame.Request{Channel: l.mine.number, Ranges: part})
+		}
+		l.asking = l.asking[:0]
+	}
+	if len(o.frames) == 0 {
+		return false
+	}
+	m.do(Send{Peer: r.id, Frames: o.frames})
+	o.frames, o.hasPong = nil, false
+	return true
+}
+
+func (m *Machine) sent(r *remote, _ Sent) { m.outboxes.Sent(&r.outbox.Outbox) }

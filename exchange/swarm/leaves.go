@@ -62,8 +62,10 @@ func extend(list []frame.Range, i int) []frame.Range {
 	return append(list, frame.Range{First: i, Count: 1})
 }
 
-func (l leaves) empty() bool {
-	return !slices.ContainsFunc(l, func(w uint64) bool { return w != 0 })
+func (l leaves) addAll(o leaves) {
+	for k, w := range o {
+		l[k] |= w
+	}
 }
 
 // inWord yields the leaves whose bits are set in word number w of a set.

@@ -124,9 +124,11 @@ func (r *remote) byTheirs(number uint32) *link {
 	return find(r.links, func(l *link) bool { return l.theirs.state != channelClosed && l.theirs.number == number })
 }
 
-func find(links []*link, match func(*link) bool) *link {
-	if k := slices.IndexFunc(links, match); k >= 0 {
-		return links[k]
+func find[T any](items []*T, match func(*T) bool) *T {
+	for _, x := range items {
+		if match(x) {
+			return x
+		}
 	}
 	return nil
 }

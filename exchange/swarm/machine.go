@@ -35,7 +35,7 @@
 // The states of a peer that we ask are in exchange/internal/source, and those of a peer that we
 // serve in exchange/internal/upload.
 //
-// Invariants (see Machine.Invariants):
+// Invariants (check_test.go asserts them):
 //  1. A leaf is asked of at most one peer, unless one has let its deadline pass.
 //  2. Every peer that owes something has a running deadline.
 //  3. What is asked of a peer fits its window, and what it allows, but for a few leaves.
@@ -168,13 +168,17 @@ func (m *Machine) nextSeq() uint64 {
 
 // sooner orders DAGs that compete for a peer: those being read first, then in turn.
 func sooner(a, b *dag) int {
-	if ra, rb := a.fetch.isRead(), b.fetch.isRead(); ra != rb {
-		if ra {
-			return -1
-		}
-		return 1
+	return cmp.Or(trueFirst(a.fetch.isRead(), b.fetch.isRead()), cmp.Compare(a.turn, b.turn))
+}
+
+func trueFirst(a, b bool) int {
+	switch {
+	case a == b:
+		return 0
+	case a:
+		return -1
 	}
-	return cmp.Compare(a.turn, b.turn)
+	return 1
 }
 
 // touchLinks touches every DAG of a peer that has room again.

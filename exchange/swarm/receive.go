@@ -77,11 +77,7 @@ func (m *Machine) countDuplicate(r *remote, size int) {
 func (m *Machine) deliver(d *dag, b block.Block, from *remote) {
 	m.stats.LeavesIn++
 	m.stats.BytesIn += int64(b.Size())
-	a := Deliver{Block: b, From: from.id}
-	if d.fetch != nil {
-		a.IDs = d.fetch.ids // safe to share: leave copies before it deletes
-	}
-	m.do(a)
+	m.do(Deliver{IDs: d.fetch.ids, Block: b, From: from.id})
 }
 
 func (m *Machine) corrupt(r *remote, _ Corrupt) {
@@ -90,10 +86,8 @@ func (m *Machine) corrupt(r *remote, _ Corrupt) {
 	m.peerDown(r.id)
 }
 
-const (
-	// barTime is how long a leaf is not requested from a peer that said to get it elsewhere.
-	barTime = 2 * time.Second
-)
+// barTime is how long a leaf is not requested from a peer that said to get it elsewhere.
+const barTime = 2 * time.Second
 
 // missed handles a Miss.
 func (m *Machine) missed(l *link, f frame.Miss) {

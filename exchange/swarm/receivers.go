@@ -38,18 +38,14 @@ func (m *Machine) Receivers(root cid.Cid) (list []Receiver) {
 // takes notes that the peer of a link fetches the DAG, of which the leaves are known.
 func (m *Machine) takes(l *link) {
 	d := l.d
-	if i := slices.IndexFunc(d.takers, func(t *taker) bool { return t.id == l.r.id }); i >= 0 {
-		l.taker = d.takers[i]
-	} else {
+	if l.taker = find(d.takers, func(t *taker) bool { return t.id == l.r.id }); l.taker == nil {
 		if len(d.takers) == takersMax {
 			d.takers = slices.Delete(d.takers, 0, 1)
 		}
 		l.taker = &taker{id: l.r.id, has: newLeaves(len(d.leaves))}
 		d.takers = append(d.takers, l.taker)
 	}
-	for k, w := range l.has {
-		l.taker.has[k] |= w
-	}
+	l.taker.has.addAll(l.has)
 }
 
 // took notes that the peer of a link has a leaf.
@@ -72,15 +68,11 @@ func (m *Machine) Elsewhere(root cid.Cid) (have, of int) {
 		if r == nil {
 			continue
 		}
-		var has leaves
 		switch l := r.about(d); {
 		case l != nil:
-			has = l.has // what was only sent is lost if this side leaves now
+			all.addAll(l.has) // what was only sent is lost if this side leaves now
 		case t.has.count() == len(d.leaves): // a peer that is done confirms nothing more
-			has = t.has
-		}
-		for k, w := range has {
-			all[k] |= w
+			all.addAll(t.has)
 		}
 	}
 	return all.count(), len(d.leaves)

@@ -13,16 +13,15 @@ import (
 const (
 	// scanTime is the least time between two scans for such leaves.
 	scanTime = 100 * time.Millisecond
-	// They are awaited for graceTime while a peer has not said what it has, and for graceTimeCrowd
-	// while others fetch the DAG too. Any peer's gain restarts the wait, up to graceTimeMax.
+	// graceTime is how long a peer gets to learn a DAG, or to say what it has of it. While others
+	// fetch the DAG too, leaves are awaited for graceTimeCrowd. Any peer's gain restarts the wait,
+	// up to graceTimeMax.
 	graceTime      = time.Second
 	graceTimeCrowd = 5 * time.Second
 	graceTimeMax   = 2 * time.Minute
 	// chokedMax is how long a peer may choke us before its leaves stop counting. An honest peer
 	// unchokes everybody now and then.
 	chokedMax = 35 * time.Second
-	// hopeTime is how long after one leaf has newly appeared in the crowd another is expected to.
-	hopeTime = 35 * time.Second
 )
 
 // shortage tracks the needed leaves that no peer offers.
@@ -72,7 +71,7 @@ func (m *Machine) handOver(d *dag) {
 	}
 	lack, first := Lack{IDs: f.ids}, f.firstHurried()
 	for i := range m.unoffered(d) {
-		if !all && !f.isUrgent(i) {
+		if _, urgent := f.findUrgent(i); !all && !urgent {
 			m.alarms.Set(&s.rescan, m.now.Add(graceTime))
 			continue
 		}
@@ -149,11 +148,11 @@ func (m *Machine) reclaim(l *link, i int) {
 	for k, w := range l.has {
 		f.shortage.handedOver[k] &^= w
 	}
-	m.do(Settled{IDs: slices.Clone(f.ids)})
+	m.do(Settled{IDs: f.ids})
 }
 
 // missing reclaims a leaf that could not be fetched by name either, as long as new leaves keep
-// appearing in the crowd: one of its peers has a source that we cannot reach.
+// appearing in the crowd: one of its peers has a source that we cannot reach, and may be choked there.
 func (m *Machine) missing(e Missing) {
 	d := m.fetches[e.ID]
 	if d == nil || d.state != dagKnown {
@@ -162,7 +161,7 @@ func (m *Machine) missing(e Missing) {
 	s := &d.fetch.shortage
 	i, ok := d.number[e.Cid]
 	crowd := slices.ContainsFunc(d.links, func(l *link) bool { return l.theirs.state == channelOpen && !l.r.src.IsStalled() })
-	if ok && s.handedOver.has(i) && crowd && m.now.Sub(s.appearedAt) < hopeTime {
+	if ok && s.handedOver.has(i) && crowd && m.now.Sub(s.appearedAt) < chokedMax {
 		s.handedOver.remove(i)
 		s.active, s.since = true, m.now
 		m.touch(d)
