@@ -34,28 +34,29 @@ var arrows = map[string][]string{
 	"internal/standing":      {},
 	"internal/ticket":        {},
 
-	"internal/car":             {"block"},
-	"dht/keyspace":             {},
-	"dht/prompt":               {},
-	"unixfs":                   {"block", "unixfs/codec", "unixfs/shard"},
-	"unixfs/codec":             {"block"},
-	"unixfs/shard":             {"block"},
-	"blockstore":               {"block"},
-	"blockstore/disk/badgerdb": {"blockstore/disk/volume"},
-	"blockstore/disk/segment":  {"internal/car", "block", "directio", "blockstore/disk/volume"},
-	"exchange/wire":            {"block"},
-	"exchange/swap":            {"block", "exchange/alarm", "exchange/flow", "exchange/internal/upload", "exchange/internal/source"},
-	"exchange/skeleton":        {},
-	"exchange/internal/upload": {"exchange/alarm", "exchange/flow"},
-	"exchange/internal/script": {},
-	"exchange/internal/source": {"exchange/alarm", "exchange/flow"},
-	"exchange/swarm":           {"block", "exchange/alarm", "exchange/flow", "exchange/frame", "exchange/internal/upload", "exchange/internal/source"},
-	"crdt/causal":              {},
-	"crdt/commit":              {"block", "crdt/pack"},
-	"crdt/rope":                {},
-	"crdt/pack":                {},
-	"crdt/internal/horizon":    {"crdt/causal", "crdt/commit"},
-	"crdt/sequence":            {"crdt/causal", "crdt/pack"},
+	"internal/car":              {"block"},
+	"dht/keyspace":              {},
+	"dht/prompt":                {},
+	"unixfs":                    {"block", "unixfs/codec", "unixfs/shard"},
+	"unixfs/codec":              {"block"},
+	"unixfs/shard":              {"block"},
+	"blockstore":                {"block"},
+	"blockstore/disk/badgerdb":  {"blockstore/disk/volume"},
+	"blockstore/disk/segment":   {"internal/car", "block", "directio", "blockstore/disk/volume"},
+	"exchange/wire":             {"block"},
+	"exchange/swap":             {"block", "exchange/alarm", "exchange/flow", "exchange/internal/upload", "exchange/internal/source", "exchange/internal/machine"},
+	"exchange/skeleton":         {},
+	"exchange/internal/upload":  {"exchange/alarm", "exchange/flow"},
+	"exchange/internal/script":  {},
+	"exchange/internal/machine": {},
+	"exchange/internal/source":  {"exchange/alarm", "exchange/flow"},
+	"exchange/swarm":            {"block", "exchange/alarm", "exchange/flow", "exchange/frame", "exchange/internal/upload", "exchange/internal/source", "exchange/internal/machine"},
+	"crdt/causal":               {},
+	"crdt/commit":               {"block", "crdt/pack"},
+	"crdt/rope":                 {},
+	"crdt/pack":                 {},
+	"crdt/internal/horizon":     {"crdt/causal", "crdt/commit"},
+	"crdt/sequence":             {"crdt/causal", "crdt/pack"},
 
 	"internal/extract":      {"directio", "internal/outfile", "unixfs"},
 	"unixfs/build":          {"block", "unixfs", "unixfs/codec", "unixfs/shard"},
@@ -115,7 +116,7 @@ var doors = map[string][]string{
 // so that a script or a seed decides everything they do. unixfs and its builder
 // read no clock either, but keep Gets in flight and hash on all cores.
 var (
-	noGoroutines = []string{"block", "blockstore", "internal/ticket", "unixfs/codec", "unixfs/shard", "exchange/wire", "exchange/swap", "exchange/swarm", "exchange/internal/source", "exchange/internal/upload", "exchange/skeleton", "exchange/alarm", "exchange/flow", "exchange/frame", "internal/meeting", "dht/keyspace", "crdt/causal", "crdt/internal/horizon", "crdt/sequence", "crdt/rope", "crdt/pack", "crdt/commit", "crdt", "crdt/crdttest", "crdt/archive", "crdt/reconcile", "crdt/wire"}
+	noGoroutines = []string{"block", "blockstore", "internal/ticket", "unixfs/codec", "unixfs/shard", "exchange/wire", "exchange/swap", "exchange/swarm", "exchange/internal/machine", "exchange/internal/source", "exchange/internal/upload", "exchange/skeleton", "exchange/alarm", "exchange/flow", "exchange/frame", "internal/meeting", "dht/keyspace", "crdt/causal", "crdt/internal/horizon", "crdt/sequence", "crdt/rope", "crdt/pack", "crdt/commit", "crdt", "crdt/crdttest", "crdt/archive", "crdt/reconcile", "crdt/wire"}
 	noClock      = append([]string{"unixfs", "unixfs/build"}, noGoroutines...)
 )
 

@@ -19,8 +19,8 @@ func wantBugs() []Bug {
 			Name: "deadline-dropped", Doc: "a peer that was asked for a block, and keeps silent, is waited for as long as it is connected",
 			Edits: []Edit{{
 				"exchange/swap/stall.go",
-				"\tm.alarms.Set(&r.src.Timer, due)\n}\n",
-				"\tm.alarms.Stop(&r.src.Timer)\n}\n",
+				"m.now, len(r.assigned) > 0, func()",
+				"m.now, false, func()",
 			}},
 			Shows: "no answer",
 		}),
