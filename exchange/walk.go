@@ -28,7 +28,7 @@ func (x *Exchange) walk(ctx context.Context, key swarm.Key, visit func(block.Blo
 		}
 		links, err := x.o.Links(b)
 		if err != nil {
-			return nil, fmt.Errorf("walk %s: %w", root, err)
+			return w, fmt.Errorf("walk %s: %w", root, err)
 		}
 		if len(links) > 0 {
 			err = w.Node(b.Size(), links)
@@ -39,7 +39,7 @@ func (x *Exchange) walk(ctx context.Context, key swarm.Key, visit func(block.Blo
 			err = visit(b)
 		}
 		if err != nil {
-			return nil, fmt.Errorf("walk %s: %w", root, err)
+			return w, fmt.Errorf("walk %s: %w", root, err)
 		}
 	}
 }
@@ -52,8 +52,8 @@ func (x *Exchange) load(ctx context.Context, a swarm.Load) {
 		w, err := x.walk(ctx, a.Key, func(block.Block) error { return nil })
 		if err != nil {
 			e.Err = err
-			if c, more := w.Next(); more && errors.Is(err, block.ErrNotFound) {
-				e.Missing = c
+			if errors.Is(err, block.ErrNotFound) {
+				e.Missing, _ = w.Next()
 			}
 			x.post(ctx, e)
 			return

@@ -1,0 +1,33 @@
+package exchange_test
+
+import (
+	"testing"
+	"time"
+
+	"github.com/ipfs/go-cid"
+
+	"github.com/p2pnode/p2pnode/block"
+	"github.com/p2pnode/p2pnode/blockstore"
+	"github.com/p2pnode/p2pnode/exchange"
+	"github.com/p2pnode/p2pnode/exchange/frame"
+)
+
+// TestUndecodableRoot: a peer that asks for a stored block whose links cannot be read is turned down.
+func TestUndecodableRoot(t *testing.T) {
+	inWorld(t, 20*time.Millisecond, func(w *world) {
+		root, err := block.New([]byte("not protobuf"), block.Prefix{Codec: cid.DagProtobuf})
+		if err != nil {
+			t.Fatal(err)
+		}
+		store, h := blockstore.NewMem(), w.host(100*mbit, 100*mbit)
+		if err := store.Put(w.ctx, root); err != nil {
+			t.Fatal(err)
+		}
+		w.run(h, exchange.Options{Store: store, Links: linksOf})
+		p := play(w, h)
+		p.say(p.out, frame.Open{Channel: 1, Root: root.Cid(), Nodes: true})
+		if end := hear[frame.End](p); end.Channel != 1 {
+			t.Errorf("got %+v", end)
+		}
+	})
+}
