@@ -58,6 +58,7 @@ func (x *Exchange) isBanned(p peer.ID) bool {
 // gone forgets a peer that is kept away.
 func (d *driver) gone(ctx context.Context, p peer.ID) {
 	d.drop(p)
+	d.leave(ctx, p)
 	delete(d.bitswapPeers, p)
 	d.step(ctx, swap.PeerDown{Peer: p})
 }
