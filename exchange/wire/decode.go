@@ -1,22 +1,17 @@
 package wire
 
 import (
-	"encoding/binary"
+	"cmp"
 	"fmt"
+	"iter"
 	"math"
+	"slices"
 
 	"github.com/ipfs/go-cid"
 	"github.com/multiformats/go-multihash"
+	"google.golang.org/protobuf/encoding/protowire"
 
 	"github.com/p2pnode/p2pnode/block"
-)
-
-// Protobuf wire types.
-const (
-	typeVarint  = 0
-	typeFixed64 = 1
-	typeBytes   = 2
-	typeFixed32 = 5
 )
 
 // Decode reads one message, without its length prefix. Payloads are slices of
@@ -24,206 +19,176 @@ const (
 // nothing we could ever have (identity CIDs, CIDs over block.CIDSizeMax) are
 // left out.
 func Decode(buf []byte) (Message, error) {
-	var m Message
-	err := fields(buf, func(num int, n uint64, b []byte) error {
-		switch {
-		case num == 1 && b != nil:
-			return m.wantlist(b)
-		case num == 2 && b != nil:
-			return m.payload(Payload{Prefix: v0, Data: b})
-		case num == 3 && b != nil:
-			return m.decodePayload(b)
-		case num == 4 && b != nil:
-			return m.presence(b)
-		case num == 5 && b == nil:
-			m.Pending = int(max(0, min(int64(int32(n)), math.MaxInt32)))
+	var d decoder
+	for key, v := range d.fields(buf) {
+		switch key {
+		case keyWantlist:
+			d.wantlist(v.bytes)
+		case keyBlocks:
+			d.block(Payload{Prefix: v0, Data: v.bytes})
+		case keyPayload:
+			d.payload(v.bytes)
+		case keyPresence:
+			d.presence(v.bytes)
+		case keyPending:
+			d.Pending = int(max(0, int32(v.number)))
 		}
-		return nil
-	})
-	if err != nil {
-		return Message{}, err
 	}
-	return m, nil
+	if d.err != nil {
+		return Message{}, d.err
+	}
+	return d.Message, nil
 }
 
-func (m *Message) wantlist(buf []byte) error {
-	return fields(buf, func(num int, n uint64, b []byte) error {
-		switch {
-		case num == 1 && b != nil:
-			return m.entry(b)
-		case num == 2 && b == nil:
-			m.Full = n != 0
-		}
-		return nil
-	})
+// decoder builds a Message. After the first error it yields no more fields.
+type decoder struct {
+	Message
+	err error
 }
 
-func (m *Message) entry(buf []byte) error {
-	if len(m.Entries) == EntriesMax {
-		return fmt.Errorf("wantlist of over %d entries: %w", EntriesMax, ErrLimit)
+func (d *decoder) fail(err error) { d.err = cmp.Or(d.err, err) }
+
+// limit fails if a list of n elements has no room for another.
+func (d *decoder) limit(n, most int, what string) {
+	if n == most {
+		d.fail(fmt.Errorf("over %d %s: %w", most, what, ErrLimit))
 	}
+}
+
+func (d *decoder) wantlist(buf []byte) {
+	for key, v := range d.fields(buf) {
+		switch key {
+		case keyEntry:
+			d.entry(v.bytes)
+		case keyFull:
+			d.Full = v.number != 0
+		}
+	}
+}
+
+func (d *decoder) entry(buf []byte) {
+	d.limit(len(d.Entries), EntriesMax, "wantlist entries")
 	var e Entry
 	var name []byte
-	err := fields(buf, func(num int, n uint64, b []byte) error {
-		switch {
-		case num == 1 && b != nil:
-			name = b
-		case b != nil:
-		case num == 2:
-			e.Priority = int32(n)
-		case num == 3:
-			e.Cancel = n != 0
-		case num == 4:
-			e.Have = n == 1
-		case num == 5:
-			e.SendDontHave = n != 0
+	for key, v := range d.fields(buf) {
+		switch key {
+		case keyCid:
+			name = v.bytes
+		case keyPriority:
+			e.Priority = int32(v.number)
+		case keyCancel:
+			e.Cancel = v.number != 0
+		case keyWantType:
+			e.Have = v.number == 1
+		case keySendDont:
+			e.SendDontHave = v.number != 0
 		}
-		return nil
-	})
-	if err != nil {
-		return err
 	}
-	c, ok, err := readCID(name)
-	if err != nil || !ok {
-		return err
+	if e.Cid = d.cid(name); e.Cid.Defined() {
+		d.Entries = append(d.Entries, e)
 	}
-	e.Cid = c
-	m.Entries = append(m.Entries, e)
-	return nil
 }
 
-func (m *Message) presence(buf []byte) error {
-	if len(m.Presences) == PresencesMax {
-		return fmt.Errorf("over %d presences: %w", PresencesMax, ErrLimit)
-	}
+func (d *decoder) presence(buf []byte) {
+	d.limit(len(d.Presences), PresencesMax, "presences")
 	p := Presence{Have: true}
 	var name []byte
-	err := fields(buf, func(num int, n uint64, b []byte) error {
-		switch {
-		case num == 1 && b != nil:
-			name = b
-		case num == 2 && b == nil:
-			p.Have = n == 0
+	for key, v := range d.fields(buf) {
+		switch key {
+		case keyCid:
+			name = v.bytes
+		case keyHaveOrNot:
+			p.Have = v.number == 0
 		}
-		return nil
-	})
-	if err != nil {
-		return err
 	}
-	c, ok, err := readCID(name)
-	if err != nil || !ok {
-		return err
+	if p.Cid = d.cid(name); p.Cid.Defined() {
+		d.Presences = append(d.Presences, p)
 	}
-	p.Cid = c
-	m.Presences = append(m.Presences, p)
-	return nil
 }
 
-func (m *Message) decodePayload(buf []byte) error {
+func (d *decoder) payload(buf []byte) {
 	var prefix, data []byte
-	err := fields(buf, func(num int, _ uint64, b []byte) error {
-		switch {
-		case num == 1 && b != nil:
-			prefix = b
-		case num == 2 && b != nil:
-			data = b
+	for key, v := range d.fields(buf) {
+		switch key {
+		case keyPrefix:
+			prefix = v.bytes
+		case keyData:
+			data = v.bytes
 		}
-		return nil
-	})
-	if err != nil {
-		return err
 	}
-	p, err := readPrefix(prefix)
-	if err != nil {
-		return err
+	switch p, ok := readPrefix(prefix); {
+	case !ok:
+		d.fail(fmt.Errorf("block prefix: %w", ErrMalformed))
+	case p.MhType != multihash.IDENTITY: // nobody asks a peer for an inline block
+		d.block(Payload{Prefix: p, Data: data})
 	}
-	if p.MhType == multihash.IDENTITY {
-		return nil // names itself: nobody asks a peer for it
-	}
-	return m.payload(Payload{Prefix: p, Data: data})
 }
 
-func (m *Message) payload(p Payload) error {
+func (d *decoder) block(p Payload) {
 	if len(p.Data) > block.SizeMax {
-		return fmt.Errorf("block of %d bytes: %w", len(p.Data), ErrBlockSize)
+		d.fail(fmt.Errorf("block of %d bytes: %w", len(p.Data), ErrBlockSize))
 	}
-	if len(m.Payloads) == PayloadsMax {
-		return fmt.Errorf("over %d blocks: %w", PayloadsMax, ErrLimit)
-	}
-	m.Payloads = append(m.Payloads, p)
-	return nil
+	d.limit(len(d.Payloads), PayloadsMax, "blocks")
+	d.Payloads = append(d.Payloads, p)
 }
 
-// readCID returns false for CIDs that are well formed but never worth asking
-// a peer for.
-func readCID(b []byte) (cid.Cid, bool, error) {
+// cid returns cid.Undef for a CID that is never worth asking a peer for.
+func (d *decoder) cid(b []byte) cid.Cid {
 	if len(b) > block.CIDSizeMax {
-		return cid.Undef, false, nil
+		return cid.Undef
 	}
-	c, err := cid.Cast(b)
-	if err != nil {
-		return cid.Undef, false, fmt.Errorf("CID %x: %w", b, ErrMalformed)
+	switch c, err := cid.Cast(b); {
+	case err != nil:
+		d.fail(fmt.Errorf("CID %x: %w", b, ErrMalformed))
+	case c.Prefix().MhType != multihash.IDENTITY:
+		return c
 	}
-	return c, c.Prefix().MhType != multihash.IDENTITY, nil
+	return cid.Undef
 }
 
-func readPrefix(b []byte) (cid.Prefix, error) {
+func readPrefix(b []byte) (_ cid.Prefix, ok bool) {
 	var v [4]uint64
 	for i := range v {
-		n, size := binary.Uvarint(b)
-		if size <= 0 || n > math.MaxInt32 {
-			return cid.Prefix{}, fmt.Errorf("block prefix: %w", ErrMalformed)
+		n, size := protowire.ConsumeVarint(b)
+		if size < 0 || n > math.MaxInt32 {
+			return cid.Prefix{}, false
 		}
 		v[i], b = n, b[size:]
 	}
-	if len(b) != 0 || v[0] > 1 {
-		return cid.Prefix{}, fmt.Errorf("block prefix: %w", ErrMalformed)
-	}
-	return cid.Prefix{Version: v[0], Codec: v[1], MhType: v[2], MhLength: int(v[3])}, nil
+	return cid.Prefix{Version: v[0], Codec: v[1], MhType: v[2], MhLength: int(v[3])}, len(b) == 0 && v[0] <= 1
 }
 
-// fields calls visit for each field of a protobuf message: with its number and
-// bytes (never nil) if it is length-delimited, with its number and value if it
-// is a varint. Fixed-width fields are stepped over.
-func fields(buf []byte, visit func(num int, n uint64, b []byte) error) error {
-	for len(buf) > 0 {
-		key, size := binary.Uvarint(buf)
-		num := key >> 3
-		if size <= 0 || num == 0 || num > math.MaxInt32 {
-			return fmt.Errorf("field key: %w", ErrMalformed)
+// value is the content of a varint or a length-delimited field.
+type value struct {
+	number uint64
+	bytes  []byte
+}
+
+// fields yields the keys and values of a protobuf message. Groups are malformed.
+func (d *decoder) fields(buf []byte) iter.Seq2[uint64, value] {
+	return func(yield func(uint64, value) bool) {
+		for len(buf) > 0 && d.err == nil {
+			var v value
+			size := -1
+			num, kind, head := protowire.ConsumeTag(buf)
+			switch {
+			case head < 0:
+			case kind == protowire.VarintType:
+				v.number, size = protowire.ConsumeVarint(buf[head:])
+			case kind == protowire.BytesType:
+				v.bytes, size = protowire.ConsumeBytes(buf[head:])
+				v.bytes = slices.Clip(v.bytes)
+			case kind != protowire.StartGroupType:
+				size = protowire.ConsumeFieldValue(num, kind, buf[head:])
+			}
+			if size < 0 {
+				d.fail(fmt.Errorf("field %d of wire type %d: %w", num, kind, ErrMalformed))
+				return
+			}
+			buf = buf[head+size:]
+			if !yield(protowire.EncodeTag(num, kind), v) {
+				return
+			}
 		}
-		buf = buf[size:]
-		var n uint64
-		var b []byte
-		switch key & 7 {
-		case typeVarint:
-			if n, size = binary.Uvarint(buf); size <= 0 {
-				return fmt.Errorf("field %d: %w", num, ErrMalformed)
-			}
-		case typeBytes:
-			length, head := binary.Uvarint(buf)
-			if head <= 0 || length > uint64(len(buf)-head) {
-				return fmt.Errorf("field %d: %w", num, ErrMalformed)
-			}
-			size = head + int(length)
-			b = buf[head:size:size]
-		case typeFixed64, typeFixed32:
-			size = 8
-			if key&7 == typeFixed32 {
-				size = 4
-			}
-			if len(buf) < size {
-				return fmt.Errorf("field %d: %w", num, ErrMalformed)
-			}
-			buf = buf[size:]
-			continue
-		default:
-			return fmt.Errorf("field %d of wire type %d: %w", num, key&7, ErrMalformed)
-		}
-		if err := visit(int(num), n, b); err != nil {
-			return err
-		}
-		buf = buf[size:]
 	}
-	return nil
 }

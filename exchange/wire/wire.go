@@ -29,6 +29,7 @@ import (
 
 	"github.com/ipfs/go-cid"
 	"github.com/multiformats/go-multihash"
+	"google.golang.org/protobuf/encoding/protowire"
 
 	"github.com/p2pnode/p2pnode/block"
 )
@@ -50,6 +51,25 @@ const (
 	PresencesMax = 32768
 	// PayloadsMax is how many blocks one message may hold.
 	PayloadsMax = 16384
+)
+
+// Field keys: number<<3 | wire type.
+const (
+	keyWantlist  = 1<<3 | uint64(protowire.BytesType)
+	keyBlocks    = 2<<3 | uint64(protowire.BytesType)
+	keyPayload   = 3<<3 | uint64(protowire.BytesType)
+	keyPresence  = 4<<3 | uint64(protowire.BytesType)
+	keyPending   = 5<<3 | uint64(protowire.VarintType)
+	keyEntry     = 1<<3 | uint64(protowire.BytesType)
+	keyFull      = 2<<3 | uint64(protowire.VarintType)
+	keyCid       = 1<<3 | uint64(protowire.BytesType)
+	keyPriority  = 2<<3 | uint64(protowire.VarintType)
+	keyCancel    = 3<<3 | uint64(protowire.VarintType)
+	keyWantType  = 4<<3 | uint64(protowire.VarintType)
+	keySendDont  = 5<<3 | uint64(protowire.VarintType)
+	keyPrefix    = 1<<3 | uint64(protowire.BytesType)
+	keyData      = 2<<3 | uint64(protowire.BytesType)
+	keyHaveOrNot = 2<<3 | uint64(protowire.VarintType)
 )
 
 // Message is one bitswap message. The zero Message is empty.
