@@ -1,6 +1,7 @@
 package frame
 
 import (
+	"cmp"
 	"encoding/binary"
 	"fmt"
 
@@ -38,7 +39,7 @@ func Decode(buf []byte) (Frame, error) {
 	case typeHave:
 		f = Have{p.channel(), p.ranges()}
 	case typeBlock:
-		f = Block{p.channel(), p.number(), p.all()}
+		f = Block{p.channel(), p.number(), p.bytes(len(p.rest))}
 	case typeMiss:
 		f = Miss{p.channel(), MissReason(p.upTo(0xff)), p.ranges()}
 	case typeAllow:
@@ -56,7 +57,7 @@ func Decode(buf []byte) (Frame, error) {
 	default:
 		return nil, nil
 	}
-	if p.err == nil && len(p.rest) > 0 {
+	if len(p.rest) > 0 {
 		p.err = fmt.Errorf("%d bytes too many: %w", len(p.rest), ErrMalformed)
 	}
 	if p.err != nil {
@@ -72,14 +73,11 @@ type parser struct {
 }
 
 func (p *parser) fail(err error) {
-	p.err, p.rest = err, nil
+	p.err, p.rest = cmp.Or(p.err, err), nil
 }
 
 // upTo reads a number.
 func (p *parser) upTo(most uint64) uint64 {
-	if p.err != nil {
-		return 0
-	}
 	n, size := binary.Uvarint(p.rest)
 	if size <= 0 {
 		p.fail(ErrMalformed)
@@ -110,14 +108,9 @@ func (p *parser) count(most, size int) int {
 	return n
 }
 
-// all reads what is left.
-func (p *parser) all() []byte { return p.bytes(len(p.rest)) }
-
-// bytes reads a block.
+// bytes reads n bytes, at most as many as a block has.
 func (p *parser) bytes(n int) []byte {
 	switch {
-	case p.err != nil:
-		return nil
 	case n > block.SizeMax:
 		p.fail(fmt.Errorf("block of %d bytes: %w", n, ErrLimit))
 		return nil
@@ -131,19 +124,11 @@ func (p *parser) bytes(n int) []byte {
 }
 
 func (p *parser) cid() cid.Cid {
-	n := p.number()
-	if p.err == nil && (n > block.CIDSizeMax || n > len(p.rest)) {
-		p.fail(fmt.Errorf("CID of %d bytes: %w", n, ErrMalformed))
-	}
-	if p.err != nil {
-		return cid.Undef
-	}
-	c, err := cid.Cast(p.rest[:n])
+	b := p.bytes(int(p.upTo(block.CIDSizeMax)))
+	c, err := cid.Cast(b)
 	if err != nil || block.Check(c) != nil {
-		p.fail(fmt.Errorf("CID %x: %w", p.rest[:n], ErrMalformed))
-		return cid.Undef
+		p.fail(fmt.Errorf("CID %x: %w", b, ErrMalformed))
 	}
-	p.rest = p.rest[n:]
 	return c
 }
 
@@ -179,7 +164,7 @@ func (p *parser) ranges() []Range {
 
 func (p *parser) nodes() Nodes {
 	f := Nodes{Channel: p.channel()}
-	for p.err == nil && len(p.rest) > 0 {
+	for len(p.rest) > 0 {
 		if len(f.Items) == ItemsMax {
 			p.fail(fmt.Errorf("over %d nodes: %w", ItemsMax, ErrLimit))
 			break

@@ -27,16 +27,15 @@ func NewWriter(w io.Writer) *Writer {
 // Write sends frames, without copying blocks, and flushes.
 func (w *Writer) Write(frames ...Frame) error {
 	for _, f := range frames {
-		head, tail := appendFrame(w.head[:0], f)
-		w.head = head
-		size := len(head) + len(tail)
+		w.head = f.encode(w.head[:0])
+		leaf, _ := f.(Block)
+		size := len(w.head) + len(leaf.Data)
 		if size > SizeMax {
 			return fmt.Errorf("write frame of %d bytes: %w", size, ErrLimit)
 		}
-		var length [binary.MaxVarintLen64]byte
-		w.w.Write(binary.AppendUvarint(length[:0], uint64(size)))
-		w.w.Write(head)
-		w.w.Write(tail)
+		w.w.Write(binary.AppendUvarint(w.w.AvailableBuffer(), uint64(size)))
+		w.w.Write(w.head)
+		w.w.Write(leaf.Data)
 	}
 	// A bufio.Writer remembers its first error and returns it here.
 	if err := w.w.Flush(); err != nil {
@@ -45,96 +44,71 @@ func (w *Writer) Write(frames ...Frame) error {
 	return nil
 }
 
-// appendFrame appends a frame without its length to b; tail is the bytes of a block,
-// which end it.
-func appendFrame(b []byte, f Frame) (head, tail []byte) {
-	switch f := f.(type) {
-	case Open:
-		return appendOpen(b, f), nil
-	case Request:
-		return appendRanges(numbers(b, typeRequest, int(f.Channel)), f.Ranges), nil
-	case Cancel:
-		return appendRanges(numbers(b, typeCancel, int(f.Channel)), f.Ranges), nil
-	case Got:
-		return appendRanges(numbers(b, typeGot, int(f.Channel)), f.Ranges), nil
-	case Close:
-		return numbers(b, typeClose, int(f.Channel)), nil
-	case Nodes:
-		return appendNodes(b, f), nil
-	case Index:
-		return numbers(b, typeIndex, int(f.Channel), f.Nodes, f.Leaves, f.Pushed), nil
-	case Have:
-		return appendRanges(numbers(b, typeHave, int(f.Channel)), f.Ranges), nil
-	case Block:
-		return numbers(b, typeBlock, int(f.Channel), f.Number), f.Data
-	case Miss:
-		return appendRanges(numbers(b, typeMiss, int(f.Channel), int(f.Reason)), f.Ranges), nil
-	case Allow:
-		return numbers(b, typeAllow, f.Size), nil
-	case Idle:
-		return append(b, typeIdle), nil
-	case End:
-		return numbers(b, typeEnd, int(f.Channel), int(f.Reason)), nil
-	case Offer:
-		b = sizedCID(append(b, typeOffer), f.Root)
-		return binary.AppendUvarint(b, uint64(f.Size)), nil
-	case Ping:
-		return append(b, typePing), nil
-	case Pong:
-		return binary.AppendUvarint(append(b, typePong), uint64(f.Clock)), nil
-	}
-	panic(fmt.Sprintf("write frame: %T", f)) // Frame is closed
+func (f Request) encode(b encoder) encoder { return b.on(typeRequest, f.Channel).ranges(f.Ranges) }
+func (f Cancel) encode(b encoder) encoder  { return b.on(typeCancel, f.Channel).ranges(f.Ranges) }
+func (f Got) encode(b encoder) encoder     { return b.on(typeGot, f.Channel).ranges(f.Ranges) }
+func (f Close) encode(b encoder) encoder   { return b.on(typeClose, f.Channel) }
+func (f Have) encode(b encoder) encoder    { return b.on(typeHave, f.Channel).ranges(f.Ranges) }
+func (f Block) encode(b encoder) encoder   { return b.on(typeBlock, f.Channel).numbers(f.Number) }
+func (f End) encode(b encoder) encoder     { return b.on(typeEnd, f.Channel).numbers(int(f.Reason)) }
+func (f Allow) encode(b encoder) encoder   { return append(b, typeAllow).numbers(f.Size) }
+func (Idle) encode(b encoder) encoder      { return append(b, typeIdle) }
+func (f Offer) encode(b encoder) encoder   { return append(b, typeOffer).cid(f.Root).varint(f.Size) }
+func (Ping) encode(b encoder) encoder      { return append(b, typePing) }
+func (f Pong) encode(b encoder) encoder    { return append(b, typePong).varint(f.Clock) }
+
+func (f Index) encode(b encoder) encoder {
+	return b.on(typeIndex, f.Channel).numbers(f.Nodes, f.Leaves, f.Pushed)
 }
 
-// numbers appends a type and numbers.
-func numbers(b []byte, kind byte, n ...int) []byte {
-	b = append(b, kind)
-	for _, v := range n {
-		b = binary.AppendUvarint(b, uint64(v))
-	}
-	return b
+func (f Miss) encode(b encoder) encoder {
+	return b.on(typeMiss, f.Channel).numbers(int(f.Reason)).ranges(f.Ranges)
 }
 
-func sizedCID(b []byte, c cid.Cid) []byte {
-	b = binary.AppendUvarint(b, uint64(c.ByteLen()))
-	return append(b, c.KeyString()...)
-}
-
-func appendOpen(b []byte, f Open) []byte {
+func (f Open) encode(b encoder) encoder {
 	flags := 0
 	if f.Nodes {
 		flags = 1
 	}
-	b = sizedCID(numbers(b, typeOpen, int(f.Channel), flags), f.Root)
-	for _, n := range []int{f.From, f.Leaves, f.Credit, len(f.Stops)} {
-		b = binary.AppendUvarint(b, uint64(n))
-	}
+	b = b.on(typeOpen, f.Channel).numbers(flags).cid(f.Root).numbers(f.From, f.Leaves, f.Credit, len(f.Stops))
 	for _, c := range f.Stops {
-		b = sizedCID(b, c)
+		b = b.cid(c)
 	}
 	return b
 }
 
-func appendRanges(b []byte, list []Range) []byte {
-	b = binary.AppendUvarint(b, uint64(len(list)))
-	end := 0
-	for _, r := range list {
-		b = binary.AppendUvarint(b, uint64(r.First-end))
-		b = binary.AppendUvarint(b, uint64(r.Count-1))
-		end = r.First + r.Count
-	}
-	return b
-}
-
-func appendNodes(b []byte, f Nodes) []byte {
-	b = numbers(b, typeNodes, int(f.Channel))
+func (f Nodes) encode(b encoder) encoder {
+	b = b.on(typeNodes, f.Channel)
 	for _, item := range f.Items {
 		if item.Leaves > 0 {
-			b = binary.AppendUvarint(b, uint64(item.Leaves)<<1|1)
-			continue
+			b = b.varint(int64(item.Leaves)<<1 | 1)
+		} else {
+			b = append(b.numbers(len(item.Data)<<1), item.Data...)
 		}
-		b = binary.AppendUvarint(b, uint64(len(item.Data))<<1)
-		b = append(b, item.Data...)
+	}
+	return b
+}
+
+// encoder is the counterpart of parser. Each method appends one part of a frame.
+type encoder []byte
+
+func (b encoder) on(kind byte, channel uint32) encoder { return append(b, kind).varint(int64(channel)) }
+func (b encoder) varint(n int64) encoder               { return binary.AppendUvarint(b, uint64(n)) }
+func (b encoder) cid(c cid.Cid) encoder                { return append(b.numbers(c.ByteLen()), c.KeyString()...) }
+
+func (b encoder) numbers(list ...int) encoder {
+	for _, n := range list {
+		b = b.varint(int64(n))
+	}
+	return b
+}
+
+func (b encoder) ranges(list []Range) encoder {
+	b = b.numbers(len(list))
+	end := 0
+	for _, r := range list {
+		b = b.numbers(r.First-end, r.Count-1)
+		end = r.First + r.Count
 	}
 	return b
 }

@@ -81,7 +81,10 @@ const (
 )
 
 // Frame is one of the types below.
-type Frame interface{ frame() }
+type Frame interface {
+	// encode appends the frame to b, without its length and without the data of a Block.
+	encode(b encoder) encoder
+}
 
 // Range is count numbers of leaves, from First on.
 type Range struct{ First, Count int }
@@ -199,23 +202,6 @@ const (
 	EndBusy                     // later, perhaps
 	EndWrong                    // the numbers of leaves differ, or a frame is wrong
 )
-
-func (Open) frame()    {}
-func (Request) frame() {}
-func (Cancel) frame()  {}
-func (Got) frame()     {}
-func (Close) frame()   {}
-func (Nodes) frame()   {}
-func (Index) frame()   {}
-func (Have) frame()    {}
-func (Block) frame()   {}
-func (Miss) frame()    {}
-func (Allow) frame()   {}
-func (Idle) frame()    {}
-func (End) frame()     {}
-func (Offer) frame()   {}
-func (Ping) frame()    {}
-func (Pong) frame()    {}
 
 // numberMax is the largest number or count of leaves, nodes and bytes, but for those of
 // an Offer.

@@ -34,8 +34,7 @@ var ErrTooLarge = errors.New("DAG too large to walk at once")
 // Walk is a walk under way. It is not safe for concurrent use.
 type Walk struct {
 	seen   map[string]struct{}
-	queue  []cid.Cid // met and not visited yet, from head
-	head   int
+	queue  []cid.Cid // met and not visited yet
 	leaves []cid.Cid
 	nodes  int
 	size   int
@@ -66,8 +65,8 @@ func (w *Walk) meet(c cid.Cid) {
 // Next returns the block that Node or Leaf is to be told of; ok is false when the walk
 // is over. Raw blocks are leaves without being told.
 func (w *Walk) Next() (c cid.Cid, ok bool) {
-	for w.head < len(w.queue) {
-		if c = w.queue[w.head]; c.Type() != cid.Raw || len(w.leaves) == LeavesMax {
+	for len(w.queue) > 0 {
+		if c = w.queue[0]; c.Type() != cid.Raw || len(w.leaves) == LeavesMax {
 			return c, true
 		}
 		w.leave(c)
@@ -78,15 +77,7 @@ func (w *Walk) Next() (c cid.Cid, ok bool) {
 // leave takes the next block for a leaf.
 func (w *Walk) leave(c cid.Cid) {
 	w.leaves = append(w.leaves, c)
-	w.pass()
-}
-
-func (w *Walk) pass() {
-	w.queue[w.head] = cid.Undef
-	if w.head++; w.head > len(w.queue)/2 && w.head > 1024 {
-		w.queue = append([]cid.Cid(nil), w.queue[w.head:]...)
-		w.head = 0
-	}
+	w.queue = w.queue[1:]
 }
 
 // Node says that the next block has size bytes and these links.
@@ -96,10 +87,10 @@ func (w *Walk) Node(size int, links []cid.Cid) error {
 	}
 	w.nodes++
 	w.size += size
-	if w.nodes > NodesMax || w.size > SizeMax || len(w.leaves)+len(w.queue)-w.head+len(links) > NodesMax+LeavesMax {
+	if w.nodes > NodesMax || w.size > SizeMax || len(w.leaves)+len(w.queue)+len(links) > NodesMax+LeavesMax {
 		return fmt.Errorf("walk %d nodes of %d bytes: %w", w.nodes, w.size, ErrTooLarge)
 	}
-	w.pass()
+	w.queue = w.queue[1:]
 	for _, c := range links {
 		w.meet(c)
 	}
