@@ -5,8 +5,6 @@ import (
 	"time"
 
 	"github.com/libp2p/go-libp2p/core/peer"
-
-	"github.com/p2pnode/p2pnode/exchange/swap"
 )
 
 // report passes a fault on.
@@ -17,14 +15,19 @@ func (x *Exchange) report(p peer.ID, f Fault) {
 	}
 }
 
-// ban has a peer kept away. If another decides, and lets it stay, all begins anew with it.
+// ban ends everything with a peer, in both machines. If Options.Ban lets it stay, it starts afresh.
 func (d *driver) ban(ctx context.Context, p peer.ID, span time.Duration) {
 	if d.x.o.Ban == nil {
 		d.x.ban(p, span)
-		return
+	} else {
+		d.x.o.Ban(p)
+		d.refreshSoon(ctx, p)
 	}
-	d.x.o.Ban(p)
-	d.x.refreshSoon(ctx, p)
+	d.later(func() {
+		d.drop(ctx, p)
+		d.leave(ctx, p)
+		d.dropBitswapPeer(ctx, p)
+	})
 }
 
 // ban keeps a peer away.
@@ -53,12 +56,4 @@ func (x *Exchange) isBanned(p peer.ID) bool {
 		return false
 	}
 	return banned
-}
-
-// gone forgets a peer that is kept away.
-func (d *driver) gone(ctx context.Context, p peer.ID) {
-	d.drop(p)
-	d.leave(ctx, p)
-	delete(d.bitswapPeers, p)
-	d.step(ctx, swap.PeerDown{Peer: p})
 }

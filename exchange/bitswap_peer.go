@@ -83,7 +83,7 @@ func (bp *bitswapPeer) outstanding() (entries []swap.Entry) {
 	for _, channel := range slices.Sorted(maps.Keys(bp.wantlists)) {
 		t := bp.wantlists[channel]
 		for _, i := range slices.Sorted(maps.Keys(t.asked)) {
-			if t.asked[i] != wantCancelled {
+			if t.asked[i].outstanding() {
 				entries = append(entries, t.entry(i))
 			}
 		}
@@ -111,10 +111,8 @@ func (bp *bitswapPeer) keep(entries []swap.Entry, full bool, x leafIndex) []swap
 func (bp *bitswapPeer) entry(c cid.Cid, x leafIndex) (e swap.Entry, ok bool) {
 	for _, channel := range slices.Sorted(maps.Keys(bp.wantlists)) {
 		t := bp.wantlists[channel]
-		if i, is := x.Number(t.key, c); is {
-			if q, asked := t.asked[i]; asked && q != wantCancelled {
-				return t.entry(i), true
-			}
+		if i, ok := x.Number(t.key, c); ok && t.asked[i].outstanding() {
+			return t.entry(i), true
 		}
 	}
 	return e, false
@@ -134,21 +132,21 @@ func (bp *bitswapPeer) hear(haves, dontHaves []cid.Cid, x leafIndex) (frames []f
 		t := bp.wantlists[channel]
 		for _, c := range haves {
 			i, ok := x.Number(t.key, c)
-			if !ok || t.isAsked(i, wantBlock) || t.isAsked(i, wantCancelled) || !t.isKnown(i) {
+			if !ok || t.asked[i] == wantBlock || !t.asked[i].outstanding() {
 				continue
 			}
-			if !t.isAsked(i, wantPadding) {
+			if t.asked[i] != wantPadding {
 				t.most = min(t.most+questionsGain, questionsMax)
 			}
-			t.forget(i)
+			t.set(i, unasked)
 			frames = append(frames, frame.Have{Channel: channel, Ranges: one(i)})
 		}
 		for _, c := range dontHaves {
 			i, ok := x.Number(t.key, c)
-			if ok && t.isAsked(i, wantBlock) {
+			if ok && t.asked[i] == wantBlock {
 				frames = append(frames, frame.Miss{Channel: channel, Reason: frame.MissGone, Ranges: one(i)})
 			}
-			if ok && t.isKnown(i) && !t.isAsked(i, wantCancelled) {
+			if ok && t.asked[i].outstanding() {
 				t.set(i, dontHave) // and the bitswap peer keeps in mind that it is to say so when it has it
 			}
 		}
@@ -161,34 +159,22 @@ func (bp *bitswapPeer) hear(haves, dontHaves []cid.Cid, x leafIndex) (frames []f
 func (bp *bitswapPeer) leaf(b block.Block, x leafIndex) (channel uint32, number int, ok bool) {
 	for _, channel := range slices.Sorted(maps.Keys(bp.wantlists)) {
 		t := bp.wantlists[channel]
-		if i, is := x.Number(t.key, b.Cid()); is {
-			if _, asked := t.asked[i]; asked {
-				t.forget(i)
-				return channel, i, true
-			}
+		if i, ok := x.Number(t.key, b.Cid()); ok && t.asked[i] != unasked {
+			t.set(i, unasked)
+			return channel, i, true
 		}
 	}
 	return 0, 0, false
 }
 
-// refreshBitswapPeer adds a peer to the swarm machine if it speaks only bitswap, and removes it
-// once that changes.
-func (d *driver) refreshBitswapPeer(ctx context.Context, p peer.ID) {
-	x := d.x
-	r := x.remotes[p]
-	bitswapPeers := r != nil && x.o.Links != nil && x.members[p] == nil
-	if caps, up := x.reach(p); !up || caps.BlocksOnly {
-		bitswapPeers = false
-	}
-	switch known := d.bitswapPeers[p] != nil; {
-	case bitswapPeers && !known:
+// addBitswapPeer tells the swarm machine of a peer that speaks only bitswap.
+func (d *driver) addBitswapPeer(ctx context.Context, p peer.ID) {
+	e := swarm.PeerUp{Peer: p, Near: d.x.allConns(p, near), Bitswap: true}
+	if d.bitswapPeers[p] == nil {
 		d.bitswapPeers[p] = newBitswapPeer(p, rand.Uint64())
-		d.stepSwarm(ctx, swarm.PeerUp{Peer: p, RTT: x.host.Peerstore().LatencyEWMA(p), Near: x.near(p), Bitswap: true})
-	case bitswapPeers:
-		d.stepSwarm(ctx, swarm.PeerUp{Peer: p, Near: x.near(p)})
-	case known:
-		d.dropBitswapPeer(ctx, p)
+		e.RTT = d.x.host.Peerstore().LatencyEWMA(p)
 	}
+	d.stepSwarm(ctx, e)
 }
 
 // dropBitswapPeer forgets a bitswap peer.
@@ -215,18 +201,17 @@ func (d *driver) tellBitswapPeer(ctx context.Context, bp *bitswapPeer, frames []
 	})
 }
 
-// heardBitswapPeer takes what a bitswap peer has said about leaves, and returns the rest, and how many
-// bytes went to the store.
-func (d *driver) heardBitswapPeer(ctx context.Context, e swap.Received) (rest swap.Received, kept int64) {
+// heardBitswapPeer takes what a bitswap peer has said about leaves, and returns the rest.
+func (d *driver) heardBitswapPeer(ctx context.Context, e swap.Received) swap.Received {
 	bp := d.bitswapPeers[e.Peer]
 	if bp == nil || len(bp.wantlists) == 0 {
-		return e, 0
+		return e
 	}
 	var blocks []block.Block
 	for _, b := range e.Blocks {
 		channel, i, ok := bp.leaf(b, d.swarm)
 		if ok {
-			kept += d.stepSwarm(ctx, swarm.Leaf{Peer: e.Peer, Channel: channel, Number: i, Block: b})
+			d.stepSwarm(ctx, swarm.Leaf{Peer: e.Peer, Channel: channel, Number: i, Block: b})
 		}
 		if !ok || d.machine.Wants(b.Cid()) { // the swarm may not need it any more
 			blocks = append(blocks, b)
@@ -240,5 +225,5 @@ func (d *driver) heardBitswapPeer(ctx context.Context, e swap.Received) (rest sw
 	if len(frames) > 0 {
 		d.stepSwarm(ctx, swarm.Frames{Peer: e.Peer, Frames: frames})
 	}
-	return e, kept
+	return e
 }

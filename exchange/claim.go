@@ -3,7 +3,6 @@ package exchange
 import (
 	"context"
 	"slices"
-	"time"
 
 	"github.com/ipfs/go-cid"
 	"github.com/libp2p/go-libp2p/core/peer"
@@ -13,55 +12,35 @@ import (
 	"github.com/p2pnode/p2pnode/exchange/swarm"
 )
 
-// stepSwarm feeds the swarm machine and does what it says. It returns how many
-// bytes of blocks went to the store.
-func (d *driver) stepSwarm(ctx context.Context, e swarm.Event) int64 {
-	x := d.x
-	var kept int64
-	for _, a := range d.swarm.Step(time.Now(), e) {
-		switch a := a.(type) {
-		case swarm.Send:
-			d.sendFrames(ctx, a)
-		case swarm.Load:
-			x.spawn(func() { x.load(ctx, a) })
-		case swarm.ServeNodes:
-			if m := x.members[a.Peer]; m != nil {
-				x.spawn(func() { x.serveNodes(ctx, m, a) })
-			}
-		case swarm.Serve:
-			if m := x.members[a.Peer]; m != nil {
-				x.spawn(func() { x.serveLeaves(ctx, m, a) })
-			}
-		case swarm.Deliver:
-			kept += d.arrived(ctx, a.Block, a.From, a.IDs)
-		case swarm.Settled:
-			d.later(func() { d.settled(ctx, a.IDs) })
-		case swarm.Lack:
-			d.lacked(ctx, a)
-		case swarm.Report:
-			x.report(a.Peer, Fault(a.Fault))
-		case swarm.Ban:
-			d.ban(ctx, a.Peer, a.For)
-			d.later(func() { d.gone(ctx, a.Peer) })
-		}
+// deliver hands a block on, and tags its sender so that the connection manager trims others first.
+func (d *driver) deliver(b block.Block, from peer.ID, sessions []uint64) {
+	d.kept += d.x.deliver(b, from, sessions)
+	if r := d.remotes[from]; r != nil && !r.tagged {
+		r.tagged = true
+		d.x.host.ConnManager().TagPeer(from, connTag, connValue)
 	}
-	return kept
 }
 
-// arrived takes a block that swap need not ask for any more. It returns how many bytes went
-// to the store.
-func (d *driver) arrived(ctx context.Context, b block.Block, from peer.ID, sessions []uint64) int64 {
+// arrived delivers a block of the swarm, and cancels swap's wants for it.
+func (d *driver) arrived(ctx context.Context, b block.Block, from peer.ID, sessions []uint64) {
 	for _, id := range d.x.sessionsFor(b.Cid()) {
 		d.step(ctx, swap.Drop{Session: id, Cids: []cid.Cid{b.Cid()}})
 	}
-	d.value(from)
-	return d.x.deliver(b, from, sessions)
+	d.deliver(b, from, sessions)
+}
+
+// gained hands out a block that reached the store without the exchange, and cancels the wants for it.
+func (d *driver) gained(ctx context.Context, b block.Block) {
+	for _, w := range d.x.takeWaiting(b.Cid()) {
+		d.step(ctx, swap.Drop{Session: w.s.id, Cids: []cid.Cid{b.Cid()}})
+		w.wake(result{b: b})
+	}
 }
 
 // named tells the swarm machine of a member that has shown in bitswap that it has the
 // root of a DAG.
 func (d *driver) named(ctx context.Context, e swap.Received) {
-	if d.x.members[e.Peer] == nil {
+	if d.members[e.Peer] == nil {
 		return
 	}
 	name := func(c cid.Cid) {
@@ -75,16 +54,6 @@ func (d *driver) named(ctx context.Context, e swap.Received) {
 	for _, c := range e.Haves {
 		name(c)
 	}
-}
-
-// loaded tells the members, before the machine, which leaves a DAG has.
-func (d *driver) loaded(ctx context.Context, e swarm.Loaded) {
-	if e.Err == nil {
-		for _, m := range d.x.members {
-			m.learn(e.Key, e.Index.Leaves)
-		}
-	}
-	d.stepSwarm(ctx, e)
 }
 
 // want routes blocks to the swarm machine if it claims them, and to swap if not. They are parked
@@ -151,14 +120,6 @@ func (d *driver) failed(ctx context.Context, a swap.Fail) {
 		d.stepSwarm(ctx, swarm.Missing{ID: id, Cid: a.Cid})
 	}
 	d.x.fail(a, func(id uint64) bool { return d.swarm.Claim(id, a.Cid) != swarm.Unclaimed })
-}
-
-// closeSession ends what is fetched for a session.
-func (d *driver) closeSession(ctx context.Context, e swap.CloseSession) {
-	delete(d.parked, e.Session)
-	delete(d.orders, e.Session)
-	d.stepSwarm(ctx, swarm.Leave{ID: e.Session})
-	d.step(ctx, e)
 }
 
 // lives reports whether a session is open, so that its CloseSession is still to come.

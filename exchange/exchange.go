@@ -41,6 +41,7 @@ import (
 	"github.com/p2pnode/p2pnode/blockstore"
 	"github.com/p2pnode/p2pnode/exchange/swap"
 	"github.com/p2pnode/p2pnode/exchange/swarm"
+	"github.com/p2pnode/p2pnode/exchange/wire"
 )
 
 // Finder names peers that may have a block. The sequence ends when the search
@@ -111,12 +112,12 @@ type Exchange struct {
 	o    Options
 	log  *slog.Logger
 
-	inputs  chan any // swap.Event, arrival, refresh or query
+	inputs  chan any // see driver.handle
 	started atomic.Bool
 	stopped chan struct{} // closed when the loop has ended
 	unsaved *semaphore.Weighted
-	dials   chan struct{} // slots
-	hashes  chan func()
+	dials   *semaphore.Weighted
+	hashes  chan hashJob
 	up      *pacer // of blocks that are sent
 	brake   *pacer // the same, while they queue up in the router
 	down    *pacer // of blocks that are received
@@ -124,23 +125,21 @@ type Exchange struct {
 	kinds   kinds
 	saves   chan struct{} // a token when there may be something to save
 	offers  offers
-	asks    inquiries
 	idle    sync.Pool // of *outgoing
 	nextID  atomic.Uint64
 	findErr atomic.Pointer[error] // of the last search that failed
 	tasks   sync.WaitGroup
 
-	mu       sync.Mutex // guards the following fields
-	closing  bool
-	waiting  map[cid.Cid][]*waiter
-	pending  map[cid.Cid]block.Block // delivered, not stored yet
-	queue    []block.Block           // of these, those that no Put has begun for
-	saved    savedRing
-	sessions map[uint64]*Session
-	inbound  map[peer.ID]*inbound
-	remotes  map[peer.ID]*remote // written by Run's goroutine only
-	members  map[peer.ID]*member // the same
-	banned   map[peer.ID]time.Time
+	mu         sync.Mutex // guards the following fields
+	closing    bool
+	waiting    map[cid.Cid][]*waiter
+	pending    map[cid.Cid]block.Block // delivered, not stored yet
+	queue      []block.Block           // of these, those that no Put has begun for
+	saved      recentlySaved
+	sessions   map[uint64]*Session
+	inbound    map[peer.ID]*inbound
+	receptions map[channelID]*reception // written only by the loop, which reads it without mu
+	banned     map[peer.ID]time.Time
 }
 
 // ErrStopped is returned by Get when the exchange does not run any more.
@@ -157,32 +156,32 @@ func New(h host.Host, o Options) *Exchange {
 	if o.UnsavedSizeMax <= 0 {
 		o.UnsavedSizeMax = 16 << 20
 	}
-	o.UnsavedSizeMax = max(o.UnsavedSizeMax, 2*messageSizeMax)
+	o.UnsavedSizeMax = max(o.UnsavedSizeMax, 2*wire.MessageSizeMax)
 	if o.DialsMax <= 0 {
 		o.DialsMax = 8
 	}
 	return &Exchange{
-		host:     h,
-		o:        o,
-		log:      o.Logger.With("part", "exchange"),
-		inputs:   make(chan any, inputsMax),
-		stopped:  make(chan struct{}),
-		unsaved:  semaphore.NewWeighted(o.UnsavedSizeMax),
-		dials:    make(chan struct{}, o.DialsMax),
-		hashes:   make(chan func()),
-		gate:     newGate(),
-		kinds:    newKinds(),
-		saves:    make(chan struct{}, 1),
-		waiting:  make(map[cid.Cid][]*waiter),
-		pending:  make(map[cid.Cid]block.Block),
-		sessions: make(map[uint64]*Session),
-		inbound:  make(map[peer.ID]*inbound),
-		remotes:  make(map[peer.ID]*remote),
-		members:  make(map[peer.ID]*member),
-		banned:   make(map[peer.ID]time.Time),
-		up:       newPacer(o.Limits.UpBytesPerSec, paceBurst),
-		brake:    newPacer(0, brakeBurst),
-		down:     newPacer(o.Limits.DownBytesPerSec, paceBurst),
+		host:       h,
+		o:          o,
+		log:        o.Logger.With("part", "exchange"),
+		inputs:     make(chan any, inputsMax),
+		stopped:    make(chan struct{}),
+		unsaved:    semaphore.NewWeighted(o.UnsavedSizeMax),
+		dials:      semaphore.NewWeighted(int64(o.DialsMax)),
+		hashes:     make(chan hashJob),
+		gate:       newGate(),
+		kinds:      newKinds(),
+		saves:      make(chan struct{}, 1),
+		waiting:    make(map[cid.Cid][]*waiter),
+		pending:    make(map[cid.Cid]block.Block),
+		saved:      recentlySaved{has: make(map[cid.Cid]bool)},
+		sessions:   make(map[uint64]*Session),
+		inbound:    make(map[peer.ID]*inbound),
+		receptions: make(map[channelID]*reception),
+		banned:     make(map[peer.ID]time.Time),
+		up:         newPacer(o.Limits.UpBytesPerSec, paceBurst),
+		brake:      newPacer(0, brakeBurst),
+		down:       newPacer(o.Limits.DownBytesPerSec, paceBurst),
 	}
 }
 
@@ -202,13 +201,15 @@ func (x *Exchange) Run(ctx context.Context) error {
 	for range min(max(runtime.GOMAXPROCS(0), hashersMin), hashersMax) {
 		x.spawn(func() { x.hashing(ctx) })
 	}
-	x.spawn(func() { x.saving(ctx) })
+	for range putsMax {
+		x.spawn(func() { x.saving(ctx) })
+	}
 	x.spawn(func() { x.gate.run(ctx) })
 	if err := x.listen(ctx); err != nil {
 		return fmt.Errorf("run exchange: %w", err)
 	}
 	defer x.unlisten()
-	x.loop(ctx)
+	newDriver(x).loop(ctx)
 	return nil
 }
 
@@ -230,31 +231,6 @@ func (x *Exchange) wait() {
 	x.tasks.Wait()
 }
 
-// loop owns the machine.
-func (x *Exchange) loop(ctx context.Context) {
-	d := newDriver(x)
-	defer d.close()
-	d.limit(ctx)
-	timer := time.NewTimer(0)
-	defer timer.Stop()
-	for {
-		select {
-		case <-ctx.Done():
-			return
-		case in := <-x.inputs:
-			d.handle(ctx, in)
-		case <-timer.C:
-			d.wake(ctx)
-		}
-		x.brake.set(int64(d.uploads.BrakeRate()))
-		if next := d.next(); next.IsZero() {
-			timer.Stop()
-		} else {
-			timer.Reset(max(time.Until(next), 0))
-		}
-	}
-}
-
 // post gives the loop something to do. It fails when the exchange has stopped
 // or ctx has ended.
 func (x *Exchange) post(ctx context.Context, in any) error {
@@ -265,6 +241,33 @@ func (x *Exchange) post(ctx context.Context, in any) error {
 		return ErrStopped
 	case <-ctx.Done():
 		return ctx.Err()
+	}
+}
+
+// call runs f in the loop, with Run's context, and waits for the result that f sends, then or
+// later. reply has room for one.
+func call[T any](ctx context.Context, x *Exchange, f func(ctx context.Context, d *driver, reply chan<- T)) (result T, err error) {
+	reply := make(chan T, 1)
+	if err := x.post(ctx, func(ctx context.Context, d *driver) { f(ctx, d, reply) }); err != nil {
+		return result, err
+	}
+	select {
+	case result = <-reply:
+	case <-x.stopped:
+		err = ErrStopped
+	case <-ctx.Done():
+		err = ctx.Err()
+	}
+	return result, err
+}
+
+// sleep reports whether d has passed before done was closed.
+func sleep(d time.Duration, done <-chan struct{}) bool {
+	select {
+	case <-time.After(d):
+		return true
+	case <-done:
+		return false
 	}
 }
 
@@ -284,7 +287,7 @@ func (x *Exchange) announce(ctx context.Context, cids []cid.Cid) {
 		}
 		if len(x.stillWaited([]cid.Cid{c})) > 0 {
 			if b, err := x.o.Store.Get(ctx, c); err == nil {
-				x.post(ctx, gained{b})
+				x.post(ctx, func(ctx context.Context, d *driver) { d.gained(ctx, b) })
 			}
 		}
 	}

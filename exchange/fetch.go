@@ -37,9 +37,7 @@ func (s *Session) FetchDAG(root cid.Cid, o FetchOptions) {
 	case o.Sequential:
 		e.Order = swarm.Forward
 	}
-	s.x.mu.Lock()
-	s.root = root
-	s.x.mu.Unlock()
+	s.root.Store(&root)
 	s.x.post(context.Background(), e)
 }
 

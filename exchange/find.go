@@ -19,10 +19,10 @@ func (d *driver) find(ctx context.Context, a swap.Find) {
 	search, cancel := context.WithTimeout(ctx, findTime)
 	d.finds[a.Cid] = cancel
 	by := d.x.searchName(a)
-	d.x.spawn(func() {
+	d.async(ctx, func() any {
 		defer cancel()
 		// The search may be stopped, but the machine still waits for its end.
-		d.x.post(ctx, d.x.find(search, a.Cid, by))
+		return d.x.find(search, a.Cid, by)
 	})
 }
 
@@ -63,51 +63,37 @@ func (x *Exchange) find(ctx context.Context, c, by cid.Cid) swap.Found {
 }
 
 // dial connects to a provider.
-func (x *Exchange) dial(ctx context.Context, p peer.ID) {
-	select {
-	case x.dials <- struct{}{}:
-		defer func() { <-x.dials }()
-	case <-ctx.Done():
-		return
+func (x *Exchange) dial(ctx context.Context, p peer.ID) swap.DialFailed {
+	if err := x.dials.Acquire(ctx, 1); err != nil {
+		return swap.DialFailed{Peer: p, Err: err}
 	}
+	defer x.dials.Release(1)
 	began := time.Now()
-	err := x.meet(ctx, p)
-	first := err
-	if err != nil && time.Since(began) <= dialAgainDelay && len(x.host.Peerstore().Addrs(p)) > 0 {
-		// The peer may have dialled too, and closed one connection, or given its dial up;
-		// or somebody has tried a moment ago and libp2p will not for a while.
-		pause := time.NewTimer(dialAgainDelay)
-		defer pause.Stop()
-		select {
-		case <-pause.C:
-			if err = x.meet(network.WithForceDirectDial(ctx, "exchange"), p); err != nil {
-				err = errors.Join(first, err) // of which each may say why
-			}
-		case <-ctx.Done():
+	err := x.connect(ctx, p)
+	// Retry a dial that failed at once. The peer may have dialled too, and closed one connection or
+	// given its dial up; or libp2p is backing off after somebody else's attempt.
+	retry := err != nil && time.Since(began) <= dialAgainDelay && len(x.host.Peerstore().Addrs(p)) > 0
+	if retry && sleep(dialAgainDelay, ctx.Done()) {
+		first := err
+		if err = x.connect(network.WithForceDirectDial(ctx, "exchange"), p); err != nil {
+			err = errors.Join(first, err) // either may say why
 		}
 	}
 	if err != nil {
 		x.log.Debug("dial provider", "peer", p, "err", err)
 	}
 	x.post(ctx, refresh{p})
-	x.post(ctx, swap.DialFailed{Peer: p, Err: err}) // of no effect if refresh found it up
+	return swap.DialFailed{Peer: p, Err: err} // of no effect if refresh found it up
 }
 
-// meet connects to a peer and sees to it that both know what to speak.
-func (x *Exchange) meet(ctx context.Context, p peer.ID) error {
-	if err := x.connect(ctx, p); err != nil {
+// connect connects to a peer and finds out which version of bitswap it speaks.
+func (x *Exchange) connect(ctx context.Context, p peer.ID) error {
+	dial, cancel := context.WithTimeout(ctx, dialTime)
+	defer cancel()
+	if err := x.host.Connect(dial, peer.AddrInfo{ID: p}); err != nil || x.speaks(p, protocols) != "" {
 		return err
 	}
-	if _, up := x.reach(p); up {
-		return nil
-	}
 	return x.agree(ctx, p)
-}
-
-func (x *Exchange) connect(ctx context.Context, p peer.ID) error {
-	ctx, cancel := context.WithTimeout(ctx, dialTime)
-	defer cancel()
-	return x.host.Connect(ctx, peer.AddrInfo{ID: p})
 }
 
 // holeTime is how long to wait for a direct connection to replace one through a limited relay, which

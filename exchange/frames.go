@@ -4,62 +4,45 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"sync"
 
 	"github.com/ipfs/go-cid"
-	"github.com/libp2p/go-libp2p/core/network"
 	"github.com/libp2p/go-libp2p/core/peer"
 
 	"github.com/p2pnode/p2pnode/block"
 	"github.com/p2pnode/p2pnode/exchange/frame"
+	"github.com/p2pnode/p2pnode/exchange/skeleton"
 	"github.com/p2pnode/p2pnode/exchange/swarm"
-	"github.com/p2pnode/p2pnode/exchange/wire"
 )
 
-// readFrames reads the frames of a member until the stream ends.
-func (x *Exchange) readFrames(ctx context.Context, s network.Stream, in *inbound) {
-	p := s.Conn().RemotePeer()
-	reader := wire.NewReader(s)
-	control := false // the stream has carried control frames
-	for {
-		received := func(size int) { x.post(ctx, swarm.Receiving{Peer: p, Size: size}) }
-		err := x.readOne(ctx, s, reader, in, received, func(buf []byte) (blocks bool, err error) {
-			f, err := frame.Decode(buf)
-			switch f := f.(type) {
-			case nil: // malformed, or of an unknown type
-				return false, err
-			case frame.Nodes:
-				return true, x.takeNodes(ctx, p, f)
-			case frame.Index:
-				return false, x.takeIndex(ctx, p, f)
-			case frame.Block:
-				return true, x.takeLeaf(ctx, p, f)
-			}
-			control = true
-			if err := in.leaves.WaitN(ctx, leavesOf(f)); err != nil {
-				return false, err
-			}
-			if o, ok := f.(frame.Offer); ok {
-				if block.Check(o.Root) == nil {
-					x.offers.add(Offered{p, o.Root, o.Size})
-				}
-				return false, nil
-			}
-			if _, ok := f.(frame.Open); ok {
-				if err := x.gate.pass(ctx, &in.account, openMiss); err != nil {
-					return false, err
-				}
-			}
-			return false, x.post(ctx, heard{p, s, f})
-		})
-		if err == nil {
-			continue
-		}
-		if control {
-			x.post(ctx, silenced{p, s})
-		}
-		x.endRead(s, err)
-		return
+// takeFrame passes a frame on: nodes and leaves once they are verified, control frames at the
+// peer's rate.
+func (r *inStream) takeFrame(ctx context.Context, buf []byte) (blocks bool, err error) {
+	x, p := r.x, r.peer
+	f, err := frame.Decode(buf)
+	switch f := f.(type) {
+	case nil: // malformed, or of an unknown type
+		return false, err
+	case frame.Nodes:
+		return true, x.takeNodes(ctx, p, f)
+	case frame.Index:
+		return false, x.takeIndex(ctx, p, f)
+	case frame.Block:
+		return true, x.takeLeaf(ctx, p, f)
 	}
+	if err := r.leaves.WaitN(ctx, leavesOf(f)); err != nil {
+		return false, err
+	}
+	switch f := f.(type) {
+	case frame.Offer: // Decode has checked its root
+		x.offers.add(Offered{p, f.Root, f.Size})
+		return false, nil
+	case frame.Open:
+		if err := x.gate.pass(ctx, &r.account, openMiss); err != nil {
+			return false, err
+		}
+	}
+	return false, x.post(ctx, func(ctx context.Context, d *driver) { d.hear(ctx, p, r.stream, f) })
 }
 
 // leavesOf is how many leaves a frame makes the machine look at, as the limit of in.leaves
@@ -67,6 +50,8 @@ func (x *Exchange) readFrames(ctx context.Context, s network.Stream, in *inbound
 func leavesOf(f frame.Frame) int {
 	var list []frame.Range
 	switch f := f.(type) {
+	case frame.Open:
+		return openLeaves
 	case frame.Request:
 		list = f.Ranges
 	case frame.Cancel:
@@ -79,13 +64,65 @@ func leavesOf(f frame.Frame) int {
 		list = f.Ranges
 	}
 	n := 1
-	if _, ok := f.(frame.Open); ok {
-		n = openLeaves
-	}
 	for _, r := range list {
 		n += r.Count
 	}
 	return min(n, leafBurst)
+}
+
+// channelID names a channel that this side has opened.
+type channelID struct {
+	peer    peer.ID
+	channel uint32
+}
+
+// reception is what comes in on a channel that this side has opened.
+type reception struct {
+	key swarm.Key
+
+	mu     sync.Mutex // guards the following fields
+	walk   *skeleton.Walk
+	leaves []cid.Cid     // nil while they are not known
+	pushes bool          // leaves may come before
+	early  []frame.Block // these
+	credit int           // bytes of them that may still come
+}
+
+// openChannel prepares for the answers to an Open that is about to be sent.
+func (d *driver) openChannel(p peer.ID, f frame.Open) {
+	key := swarm.NewKey(f.Root, f.Stops)
+	r := &reception{key: key, leaves: d.swarm.Leaves(key)}
+	if f.Nodes {
+		r.walk, r.pushes, r.credit = skeleton.New(f.Root, f.Stops...), true, f.Credit
+	}
+	d.x.mu.Lock()
+	defer d.x.mu.Unlock()
+	d.x.receptions[channelID{p, f.Channel}] = r
+}
+
+func (x *Exchange) closeChannel(id channelID) {
+	x.mu.Lock()
+	defer x.mu.Unlock()
+	delete(x.receptions, id)
+}
+
+// receptionOf returns the state of an open channel, or nil.
+func (x *Exchange) receptionOf(p peer.ID, channel uint32) *reception {
+	x.mu.Lock()
+	defer x.mu.Unlock()
+	return x.receptions[channelID{p, channel}]
+}
+
+// loaded tells the receptions, before the machine, which leaves a DAG has.
+func (d *driver) loaded(ctx context.Context, e swarm.Loaded) {
+	for _, r := range d.x.receptions {
+		if r.key == e.Key && e.Err == nil {
+			r.mu.Lock()
+			r.leaves = e.Index.Leaves
+			r.mu.Unlock()
+		}
+	}
+	d.stepSwarm(ctx, e)
 }
 
 // takeNodes verifies nodes against the walk of the channel.
@@ -108,7 +145,7 @@ func (x *Exchange) takeNodes(ctx context.Context, p peer.ID, f frame.Nodes) erro
 	if err := x.unsaved.Acquire(ctx, size); err != nil {
 		return err
 	}
-	return x.post(ctx, walked{event: swarm.Walked{Peer: p, Channel: f.Channel}, nodes: nodes, size: size})
+	return x.post(ctx, arrival{walked{swarm.Walked{Peer: p, Channel: f.Channel}, nodes}, size})
 }
 
 // verify takes items for what comes next in the walk, and returns the nodes among them;
@@ -221,23 +258,13 @@ func (x *Exchange) takeLeaf(ctx context.Context, p peer.ID, f frame.Block) error
 	if !c.Defined() {
 		return nil
 	}
-	size := int64(len(f.Data))
-	if err := x.unsaved.Acquire(ctx, size); err != nil {
-		return err
-	}
-	job := func() {
-		in := arrivedLeaf{size: size, event: swarm.Corrupt{Peer: p, Channel: f.Channel, Number: f.Number, Size: len(f.Data)}}
-		if b, err := block.Verify(c, f.Data); err == nil {
-			in.event = swarm.Leaf{Peer: p, Channel: f.Channel, Number: f.Number, Block: b}
+	return x.hash(ctx, len(f.Data), func() any {
+		b, err := block.Verify(c, f.Data)
+		if err != nil {
+			return swarm.Corrupt{Peer: p, Channel: f.Channel, Number: f.Number, Size: len(f.Data)}
 		}
-		x.post(ctx, in)
-	}
-	select {
-	case x.hashes <- job:
-		return nil
-	case <-ctx.Done():
-		return ctx.Err()
-	}
+		return swarm.Leaf{Peer: p, Channel: f.Channel, Number: f.Number, Block: b}
+	})
 }
 
 // name is that of a leaf, undefined if it has none. A leaf that was faster than the nodes is
@@ -253,11 +280,4 @@ func (r *reception) name(f frame.Block) cid.Cid {
 		r.early = append(r.early, f)
 	}
 	return cid.Undef
-}
-
-func (x *Exchange) receptionOf(p peer.ID, channel uint32) *reception {
-	if m := x.member(p); m != nil {
-		return m.reception(channel)
-	}
-	return nil
 }

@@ -24,9 +24,7 @@ func TestLeafBesideIndex(t *testing.T) {
 		dag := newDAG(t, 2, true)
 		x := New(nil, Options{Links: func(block.Block) ([]cid.Cid, error) { return dag.leaves, nil }})
 		x.inputs = make(chan any) // the loop has much to do
-		m := newMember("p")
-		x.members["p"] = m
-		m.expect([]frame.Frame{frame.Open{Channel: 1, Root: root.Cid(), Nodes: true, Credit: 100}}, func(swarm.Key) []cid.Cid { return nil })
+		newDriver(x).openChannel("p", frame.Open{Channel: 1, Root: root.Cid(), Nodes: true, Credit: 100})
 
 		read := func(take func(context.Context) error) {
 			go func() {
@@ -39,7 +37,7 @@ func TestLeafBesideIndex(t *testing.T) {
 		read(func(ctx context.Context) error {
 			return x.takeNodes(ctx, "p", frame.Nodes{Channel: 1, Items: []frame.Item{{Data: root.RawData()}}})
 		})
-		if _, ok := (<-x.inputs).(walked); !ok {
+		if _, ok := (<-x.inputs).(arrival).event.(walked); !ok {
 			t.Fatal("the root was not taken for a node")
 		}
 		read(func(ctx context.Context) error {
@@ -56,8 +54,8 @@ func TestLeafBesideIndex(t *testing.T) {
 		if e, ok := (<-x.inputs).(swarm.Indexed); !ok || len(e.Leaves) != 2 {
 			t.Fatalf("told %+v, not of two leaves", e)
 		}
-		go (<-x.hashes)()
-		if e, ok := (<-x.inputs).(arrivedLeaf); !ok || e.event.(swarm.Leaf).Number != 0 {
+		go x.hashing(ctx)
+		if e, ok := (<-x.inputs).(arrival); !ok || e.event.(swarm.Leaf).Number != 0 {
 			t.Errorf("told %+v, not of the first leaf", e)
 		}
 	})

@@ -6,6 +6,8 @@ import (
 	"slices"
 	"sync"
 	"time"
+
+	"github.com/libp2p/go-libp2p/core/peer"
 )
 
 // Limits on questions to which the answer is no: a DONT_HAVE, or the end of a channel.
@@ -111,5 +113,15 @@ func (g *gate) run(ctx context.Context) {
 		case <-ctx.Done():
 			return
 		}
+	}
+}
+
+// gave says that what a peer has asked for was here, n times.
+func (x *Exchange) gave(p peer.ID, n int) {
+	x.mu.Lock()
+	in := x.inbound[p]
+	x.mu.Unlock()
+	if in != nil && n > 0 {
+		in.account.refund(n)
 	}
 }

@@ -6,35 +6,29 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"slices"
 	"time"
 
 	"github.com/libp2p/go-libp2p/core/event"
 	"github.com/libp2p/go-libp2p/core/network"
 	"github.com/libp2p/go-libp2p/core/peer"
 	"github.com/libp2p/go-libp2p/core/protocol"
+	"golang.org/x/sync/semaphore"
 	"golang.org/x/time/rate"
 
 	"github.com/p2pnode/p2pnode/exchange/frame"
 	"github.com/p2pnode/p2pnode/exchange/swap"
+	"github.com/p2pnode/p2pnode/exchange/swarm"
 	"github.com/p2pnode/p2pnode/exchange/wire"
 )
 
 // inbound is what the streams of one peer to us share.
 type inbound struct {
-	streams int           // open; guarded by Exchange.mu
-	readers chan struct{} // slots for streams
-	bodies  chan struct{} // slots for messages
-	entries *rate.Limiter // of bitswap
-	leaves  *rate.Limiter // that frames make the machine look at
-	account account       // of both
-}
-
-// hashJob is a message whose blocks are to be named.
-type hashJob struct {
-	peer     peer.ID
-	payloads []wire.Payload
-	size     int64
+	streams int                 // open; guarded by Exchange.mu
+	readers *semaphore.Weighted // slots for streams
+	bodies  *semaphore.Weighted // slots for messages
+	entries *rate.Limiter       // of bitswap
+	leaves  *rate.Limiter       // that frames make the machine look at
+	account account             // of both
 }
 
 // listen has the host tell of peers and streams.
@@ -93,7 +87,7 @@ func (x *Exchange) spoken() []protocol.ID {
 	if x.o.Links == nil {
 		return protocols
 	}
-	return slices.Concat(swarmProtocols, protocols)
+	return Protocols()
 }
 
 // enter counts a stream in. It returns nil if the peer has too many.
@@ -103,7 +97,7 @@ func (x *Exchange) enter(p peer.ID) *inbound {
 	in := x.inbound[p]
 	if in == nil {
 		in = &inbound{
-			readers: make(chan struct{}, readersMax), bodies: make(chan struct{}, bodiesMax),
+			readers: semaphore.NewWeighted(readersMax), bodies: semaphore.NewWeighted(bodiesMax),
 			entries: rate.NewLimiter(entryRateMax, entryBurst), leaves: rate.NewLimiter(leafRateMax, leafBurst),
 		}
 		x.inbound[p] = in
@@ -123,26 +117,8 @@ func (x *Exchange) leave(p peer.ID, in *inbound) {
 	}
 }
 
-// turn waits until the stream may be read. Meanwhile it costs the peer its
-// flow-control window, and us no more than that. ok is false if it took too long.
-func (in *inbound) turn(ctx context.Context) (ok bool) {
-	select {
-	case in.readers <- struct{}{}:
-		return true
-	default:
-	}
-	patience := time.NewTimer(turnTime)
-	defer patience.Stop()
-	select {
-	case in.readers <- struct{}{}:
-		return true
-	case <-patience.C:
-	case <-ctx.Done():
-	}
-	return false
-}
-
-// receive reads the messages of a stream when its turn has come.
+// receive reads a stream when its turn has come. Until then it costs the peer its flow-control
+// window, and us no more than that.
 func (x *Exchange) receive(ctx context.Context, s network.Stream) {
 	p := s.Conn().RemotePeer()
 	in := x.enter(p)
@@ -152,33 +128,41 @@ func (x *Exchange) receive(ctx context.Context, s network.Stream) {
 		return
 	}
 	defer x.leave(p, in)
-	if x.isBanned(p) || !in.turn(ctx) {
+	turn, cancel := context.WithTimeout(ctx, turnTime)
+	defer cancel()
+	if x.isBanned(p) || in.readers.Acquire(turn, 1) != nil {
 		s.Reset()
 		return
 	}
-	defer func() { <-in.readers }()
+	defer in.readers.Release(1)
 	stop := context.AfterFunc(ctx, func() { s.Reset() })
 	defer stop()
 	s.CloseWrite()
 	// The peer may be faster than the host's identification of it.
 	x.host.Peerstore().AddProtocols(p, s.Protocol())
 	x.post(ctx, refresh{p})
+	r := &inStream{inbound: in, x: x, peer: p, stream: s, reader: wire.NewReader(s)}
+	take := r.takeMessage
 	if s.Protocol() == frame.Protocol {
-		x.readFrames(ctx, s, in)
-	} else {
-		x.read(ctx, s, in)
+		take = r.takeFrame
 	}
+	var err error
+	for err == nil {
+		err = r.read(ctx, take)
+	}
+	if s.Protocol() == frame.Protocol {
+		x.post(ctx, func(ctx context.Context, d *driver) { d.silenced(ctx, p, s) })
+	}
+	x.endRead(s, err)
 }
 
-// read reads messages until the stream ends.
-func (x *Exchange) read(ctx context.Context, s network.Stream, in *inbound) {
-	reader := wire.NewReader(s)
-	for {
-		if err := x.receiveOne(ctx, s, reader, in); err != nil {
-			x.endRead(s, err)
-			return
-		}
-	}
+// inStream reads length-prefixed messages of either protocol.
+type inStream struct {
+	*inbound
+	x      *Exchange
+	peer   peer.ID
+	stream network.Stream
+	reader *wire.Reader
 }
 
 // endRead ends a stream of which no more can be read, and reports what was wrong with it.
@@ -200,36 +184,29 @@ func (x *Exchange) endRead(s network.Stream, err error) {
 
 var errSlow = errors.New("message too slow")
 
-// receiveOne reads a message and passes it on: wants and presences at once and
-// in order, blocks through the hashers.
-func (x *Exchange) receiveOne(ctx context.Context, s network.Stream, reader *wire.Reader, in *inbound) error {
-	p := s.Conn().RemotePeer()
-	received := func(size int) { x.post(ctx, swap.Receiving{Peer: p, Size: size}) }
-	return x.readOne(ctx, s, reader, in, received, func(buf []byte) (blocks bool, err error) {
-		m, err := wire.Decode(buf)
-		if err != nil {
-			return false, err
-		}
-		return len(m.Payloads) > 0, x.pass(ctx, p, &m, in)
-	})
+// receiving tells the machine of the stream's protocol that size more bytes have come.
+func (r *inStream) receiving(ctx context.Context, size int) {
+	if r.stream.Protocol() == frame.Protocol {
+		r.x.post(ctx, swarm.Receiving{Peer: r.peer, Size: size})
+	} else {
+		r.x.post(ctx, swap.Receiving{Peer: r.peer, Size: size})
+	}
 }
 
-// readOne reads one length-prefixed message, reports its progress to received, and passes it to
-// take. A small message never waits for a large one, and counts against the download limit only
-// if it holds blocks.
-func (x *Exchange) readOne(ctx context.Context, s network.Stream, reader *wire.Reader, in *inbound, received func(size int), take func([]byte) (blocks bool, err error)) error {
+// read reads one message, reports its progress, and passes it to take. A small message never waits
+// for a large one, and counts against the download limit only if it holds blocks.
+func (r *inStream) read(ctx context.Context, take func(context.Context, []byte) (blocks bool, err error)) error {
+	x, s := r.x, r.stream
 	s.SetReadDeadline(time.Time{}) // between messages a peer may be silent
-	length, err := reader.Length()
+	length, err := r.reader.Length()
 	if err != nil {
 		return err
 	}
 	if length > smallMax {
-		select {
-		case in.bodies <- struct{}{}:
-			defer func() { <-in.bodies }()
-		case <-ctx.Done():
-			return ctx.Err()
+		if err := r.bodies.Acquire(ctx, 1); err != nil {
+			return err
 		}
+		defer r.bodies.Release(1)
 	}
 	reserved := 0
 	defer func() { s.Scope().ReleaseMemory(reserved) }()
@@ -239,11 +216,11 @@ func (x *Exchange) readOne(ctx context.Context, s network.Stream, reader *wire.R
 	pay := func(have int) {
 		if x.down.get() > 0 && !near(s.Conn().RemoteMultiaddr()) {
 			// The time that passes is not the peer's, nor is it silent.
-			begun = begun.Add(x.down.pass(have-paid, ctx.Done(), func() { received(0) }))
+			begun = begun.Add(x.down.pass(have-paid, ctx.Done(), func() { r.receiving(ctx, 0) }))
 		}
 		paid = have
 	}
-	buf, err := reader.Bytes(length, func(have, size int) error {
+	buf, err := r.reader.Bytes(length, func(have, size int) error {
 		if size > reserved {
 			if err := s.Scope().ReserveMemory(size-reserved, network.ReservationPriorityMedium); err != nil {
 				return err
@@ -255,7 +232,7 @@ func (x *Exchange) readOne(ctx context.Context, s network.Stream, reader *wire.R
 		}
 		now := time.Now()
 		if now.Sub(told) > progressEvery {
-			received(have - counted)
+			r.receiving(ctx, have-counted)
 			told, counted = now, have
 		}
 		return s.SetReadDeadline(begun.Add(timeFor(have)))
@@ -267,17 +244,38 @@ func (x *Exchange) readOne(ctx context.Context, s network.Stream, reader *wire.R
 	if err != nil {
 		return err
 	}
-	blocks, err := take(buf)
+	blocks, err := take(ctx, buf)
 	if blocks || length > smallMax {
 		pay(length)
 	}
 	return err
 }
 
-func (x *Exchange) pass(ctx context.Context, p peer.ID, m *wire.Message, in *inbound) error {
-	e := swap.Received{Peer: p, Full: m.Full, Entries: make([]swap.Entry, len(m.Entries))}
-	for i := range m.Entries {
-		e.Entries[i] = swap.Entry(m.Entries[i])
+// takeMessage passes a bitswap message on: wants and presences at once and in order, blocks
+// through the hashers.
+func (r *inStream) takeMessage(ctx context.Context, buf []byte) (blocks bool, err error) {
+	m, err := wire.Decode(buf)
+	if err == nil {
+		err = r.takeLists(ctx, &m)
+	}
+	payloads, size := m.Payloads, 0
+	if err != nil || len(payloads) == 0 {
+		return false, err
+	}
+	for i := range payloads {
+		size += len(payloads[i].Data)
+	}
+	return true, r.x.hash(ctx, size, func() any { return r.identify(payloads, size) })
+}
+
+func (r *inStream) takeLists(ctx context.Context, m *wire.Message) error {
+	e := swap.Received{Peer: r.peer, Full: m.Full, Entries: make([]swap.Entry, len(m.Entries))}
+	wants := 0
+	for i, entry := range m.Entries {
+		e.Entries[i] = swap.Entry(entry)
+		if !entry.Cancel {
+			wants++
+		}
 	}
 	for _, c := range m.Presences {
 		if c.Have {
@@ -286,85 +284,34 @@ func (x *Exchange) pass(ctx context.Context, p peer.ID, m *wire.Message, in *inb
 			e.DontHaves = append(e.DontHaves, c.Cid)
 		}
 	}
-	if err := in.entries.WaitN(ctx, len(e.Entries)); err != nil {
+	if err := r.entries.WaitN(ctx, len(e.Entries)); err != nil {
 		return err
 	}
-	if err := x.gate.pass(ctx, &in.account, wanted(e.Entries)); err != nil {
+	if err := r.x.gate.pass(ctx, &r.account, wants); err != nil {
 		return err
 	}
 	if m.Full || len(m.Entries)+len(m.Presences) > 0 {
-		if err := x.post(ctx, arrival{event: e}); err != nil {
-			return err
-		}
+		return r.x.post(ctx, e)
 	}
-	if len(m.Payloads) == 0 {
-		return nil
-	}
-	job := hashJob{peer: p, payloads: m.Payloads}
-	for i := range m.Payloads {
-		job.size += int64(len(m.Payloads[i].Data))
-	}
-	if err := x.unsaved.Acquire(ctx, job.size); err != nil {
-		return err
-	}
-	select {
-	case x.hashes <- func() { x.post(ctx, arrival{event: x.hash(job), size: job.size}) }:
-		return nil
-	case <-ctx.Done():
-		return ctx.Err()
-	}
+	return nil
 }
 
-// wanted is how many entries want something.
-func wanted(list []swap.Entry) (n int) {
-	for i := range list {
-		if !list[i].Cancel {
-			n++
-		}
-	}
-	return n
-}
-
-// gave says that what a peer has asked for was here, n times.
-func (x *Exchange) gave(p peer.ID, n int) {
-	x.mu.Lock()
-	in := x.inbound[p]
-	x.mu.Unlock()
-	if in != nil && n > 0 {
-		in.account.refund(n)
-	}
-}
-
-// hashing names and verifies blocks.
-func (x *Exchange) hashing(ctx context.Context) {
-	for {
-		select {
-		case <-ctx.Done():
-			return
-		case job := <-x.hashes:
-			job()
-		}
-	}
-}
-
-// hash names the blocks of a message. What nobody can have asked for is not
-// even hashed.
-func (x *Exchange) hash(job hashJob) swap.Received {
-	e := swap.Received{Peer: job.peer}
-	for _, p := range job.payloads {
-		if !x.kinds.has(p.Prefix) {
+// identify hashes payloads of size bytes in all, except those that nobody can have asked for.
+func (r *inStream) identify(payloads []wire.Payload, size int) swap.Received {
+	e := swap.Received{Peer: r.peer}
+	for _, p := range payloads {
+		if !r.x.kinds.has(p.Prefix) {
 			e.JunkSize += len(p.Data)
 			continue
 		}
-		if int64(len(p.Data)) < job.size/2 {
+		if len(p.Data) < size/2 {
 			p.Data = bytes.Clone(p.Data) // or a small block would keep the whole message in memory
 		}
-		b, err := p.Block()
-		if err != nil {
+		if b, err := p.Block(); err == nil {
+			e.Blocks = append(e.Blocks, b)
+		} else {
 			e.JunkSize += len(p.Data)
-			continue
 		}
-		e.Blocks = append(e.Blocks, b)
 	}
 	return e
 }

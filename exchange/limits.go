@@ -9,8 +9,7 @@ import (
 
 // Limits on what strangers, and a fast network, may cost.
 const (
-	messageSizeMax = wire.MessageSizeMax
-	inputsMax      = 1024 // events that wait for the machine
+	inputsMax = 1024 // events that wait for the machine
 	// readersMax is how many streams of a peer may be read at a time. Others
 	// wait for their turn, turnTime at most: boxo opens a stream for each few
 	// blocks and never sends again what was in one that was reset. As many
@@ -24,8 +23,9 @@ const (
 	hashersMax = 8        // the same, however many
 	waitersMax = 1 << 17
 
-	// A message, once begun, must arrive at no less than this.
-	messageTime    = 10 * time.Second
+	// answerTime is how long a connected peer may take to react: to a new stream, to a ping, and
+	// within a message. Beyond that, a message must move at messageRateMin.
+	answerTime     = 10 * time.Second
 	messageRateMin = 16 << 10 // bytes/s
 
 	// entryRateMax and entryBurst bound how many wants of a peer are looked at.
@@ -49,8 +49,6 @@ const (
 	expectTime  = 10 * time.Minute
 	prefixesMax = 256 // kinds of CID that peers are asked for
 
-	openTime = 10 * time.Second // to open a stream
-	pingTime = 10 * time.Second // to measure a round trip
 	dialTime = 15 * time.Second
 	// dialAgainDelay is how soon a dial that was refused at once is tried again.
 	dialAgainDelay = 500 * time.Millisecond
@@ -87,5 +85,5 @@ const (
 
 // timeFor is what size bytes of a message may take.
 func timeFor(size int) time.Duration {
-	return messageTime + time.Duration(size)*time.Second/messageRateMin
+	return answerTime + time.Duration(size)*time.Second/messageRateMin
 }

@@ -2,245 +2,162 @@ package exchange
 
 import (
 	"context"
-	"sync"
-	"time"
 
-	"github.com/ipfs/go-cid"
 	"github.com/libp2p/go-libp2p/core/network"
 	"github.com/libp2p/go-libp2p/core/peer"
 	"github.com/libp2p/go-libp2p/core/protocol"
 	"github.com/libp2p/go-libp2p/p2p/protocol/ping"
 
 	"github.com/p2pnode/p2pnode/exchange/frame"
-	"github.com/p2pnode/p2pnode/exchange/skeleton"
 	"github.com/p2pnode/p2pnode/exchange/swarm"
 )
 
 // swarmProtocols are what members of swarms speak.
 var swarmProtocols = []protocol.ID{frame.Protocol}
 
-// member is a peer that speaks the swarm protocol.
+// member is a peer that speaks the swarm protocol. Outside the loop only its streams are used.
 type member struct {
-	id      peer.ID
-	control *outStream // frames on it are heard in order, or it breaks
-	data    *streamPool
-	// heard is the stream of the peer's control frames, nil before the first. When it ends
-	// neither side knows what the other has heard. It is touched by the loop only.
-	heard network.Stream
-	// measured says that the round trip time is known, or being measured; the same holds for it.
-	measured bool
-	relayed  bool // when it became a member only a relay led to it
-
-	mu       sync.Mutex // guards channels
-	channels map[uint32]*reception
+	*remote
+	// heard is the peer's control stream, nil before its first frame. When it ends, neither side
+	// knows what the other has received.
+	heard   network.Stream
+	pinged  bool
+	relayed bool // only a relay led to it when it joined
 }
 
-// reception is what comes in on a channel that this side has opened.
-type reception struct {
-	key swarm.Key
-
-	mu     sync.Mutex // guards the following fields
-	walk   *skeleton.Walk
-	leaves []cid.Cid     // nil while they are not known
-	pushes bool          // leaves may come before
-	early  []frame.Block // these
-	credit int           // bytes of them that may still come
-}
-
-func newMember(p peer.ID) *member {
-	m := &member{id: p, control: newOutStream(swarmProtocols), data: newStreamPool(swarmProtocols), channels: make(map[uint32]*reception)}
-	m.control.ordered = true
-	return m
-}
-
-func (m *member) close() {
-	m.control.close()
-	m.data.close()
-}
-
-// reception returns the state of an open channel, or nil.
-func (m *member) reception(channel uint32) *reception {
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	return m.channels[channel]
-}
-
-// expect notes which channels are open once the peer has heard these frames. leaves are
-// those of a DAG that are known.
-func (m *member) expect(frames []frame.Frame, leaves func(key swarm.Key) []cid.Cid) {
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	for _, f := range frames {
-		switch f := f.(type) {
-		case frame.Open:
-			key := swarm.NewKey(f.Root, f.Stops)
-			r := &reception{key: key, leaves: leaves(key)}
-			if f.Nodes {
-				r.walk, r.pushes, r.credit = skeleton.New(f.Root, f.Stops...), true, f.Credit
-			}
-			m.channels[f.Channel] = r
-		case frame.Close:
-			delete(m.channels, f.Channel)
-		}
-	}
-}
-
-// over forgets a channel if the frame says that the peer has ended it.
-func (m *member) over(f frame.Frame) {
-	if end, ok := f.(frame.End); ok {
-		m.mu.Lock()
-		delete(m.channels, end.Channel)
-		m.mu.Unlock()
-	}
-}
-
-// learn tells the receptions of a DAG its leaves.
-func (m *member) learn(key swarm.Key, leaves []cid.Cid) {
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	for _, r := range m.channels {
-		if r.key == key {
-			r.mu.Lock()
-			r.leaves = leaves
-			r.mu.Unlock()
-		}
-	}
-}
-
-// member returns the swarm peer with the ID, or nil.
-func (x *Exchange) member(p peer.ID) *member {
-	x.mu.Lock()
-	defer x.mu.Unlock()
-	return x.members[p]
-}
-
-// join makes a peer a member if it speaks the protocol, and drops one that does no more.
-func (d *driver) join(ctx context.Context, p peer.ID) {
+// join makes a peer a member if it speaks the protocol. If not, it leaves and join returns nil.
+func (d *driver) join(ctx context.Context, p peer.ID) *member {
 	x := d.x
-	up := x.speaksSwarm(p)
-	switch _, known := x.members[p]; {
-	case up:
-		if !known {
-			x.mu.Lock()
-			m := newMember(p)
-			m.relayed = x.relayed(p)
-			x.members[p] = m
-			x.mu.Unlock()
-			d.dropBitswapPeer(ctx, p)
-		}
-		d.stepSwarm(ctx, swarm.PeerUp{Peer: p, RTT: x.host.Peerstore().LatencyEWMA(p), Near: x.near(p)})
-	case known:
+	if x.o.Links == nil || x.speaks(p, swarmProtocols) == "" {
 		d.leave(ctx, p)
+		return nil
 	}
-}
-
-func (x *Exchange) speaksSwarm(p peer.ID) bool {
-	if x.o.Links == nil || x.isBanned(p) || x.host.Network().Connectedness(p) != network.Connected {
-		return false
+	m := d.members[p]
+	if m == nil {
+		m = &member{remote: x.newRemote(p, swarmProtocols), relayed: x.allConns(p, byRelay)}
+		m.control.ordered = true
+		d.members[p] = m
+		d.dropBitswapPeer(ctx, p)
 	}
-	first, err := x.host.Peerstore().FirstSupportedProtocol(p, swarmProtocols...)
-	return err == nil && first != ""
+	d.stepSwarm(ctx, swarm.PeerUp{Peer: p, RTT: x.host.Peerstore().LatencyEWMA(p), Near: x.allConns(p, near)})
+	return m
 }
 
 // leave forgets a member, and all that is under way with it.
 func (d *driver) leave(ctx context.Context, p peer.ID) {
-	x := d.x
-	m := x.members[p]
+	m := d.members[p]
 	if m == nil {
 		return
 	}
-	x.mu.Lock()
-	delete(x.members, p)
-	x.mu.Unlock()
-	heard := m.heard
-	x.spawn(func() {
+	delete(d.members, p)
+	d.x.spawn(func() {
 		m.close()
-		if heard != nil {
-			heard.Reset()
+		if m.heard != nil {
+			m.heard.Reset()
 		}
 	})
+	for id := range d.x.receptions {
+		if id.peer == p {
+			d.x.closeChannel(id)
+		}
+	}
 	d.stepSwarm(ctx, swarm.PeerDown{Peer: p})
 }
 
 // lost restarts a member after a control stream broke, since frames may be missing. It waits
 // rejoinDelay first, unless a direct connection has just replaced a relayed one.
 func (d *driver) lost(ctx context.Context, m *member) {
+	if d.members[m.id] != m {
+		return
+	}
 	d.leave(ctx, m.id)
-	if m.relayed && !d.x.relayed(m.id) {
+	if m.relayed && !d.x.allConns(m.id, byRelay) {
 		d.later(func() { d.refresh(ctx, m.id) })
+	} else {
+		d.refreshSoon(ctx, m.id)
+	}
+}
+
+// hear takes a control frame that came on s.
+func (d *driver) hear(ctx context.Context, p peer.ID, s network.Stream, f frame.Frame) {
+	if s.Conn().IsClosed() {
+		return // what it said is void
+	}
+	if m := d.members[p]; m != nil && m.heard != nil && m.heard != s {
+		d.leave(ctx, p) // it has restarted, and the end of its old stream is still to come
+	}
+	m := d.join(ctx, p)
+	if m == nil {
+		d.x.spawn(func() { s.Reset() })
 		return
 	}
-	d.x.refreshSoon(ctx, m.id)
-}
-
-// refreshSoon looks after a while whether a peer can be talked to.
-func (x *Exchange) refreshSoon(ctx context.Context, p peer.ID) {
-	x.spawn(func() {
-		pause := time.NewTimer(rejoinDelay)
-		defer pause.Stop()
-		select {
-		case <-pause.C:
-			x.post(ctx, refresh{p})
-		case <-ctx.Done():
-		}
-	})
-}
-
-// measure pings a member once it shares a DAG. A seed has no other way to learn the round trip,
-// and the times of requests include queues.
-func (d *driver) measure(ctx context.Context, m *member, f frame.Frame) {
-	switch f.(type) {
+	m.heard = s
+	switch f := f.(type) {
+	case frame.End:
+		d.x.closeChannel(channelID{p, f.Channel})
 	case frame.Open, frame.Have:
-	default:
+		d.ping(ctx, m)
+	}
+	d.stepSwarm(ctx, swarm.Frames{Peer: p, Frames: []frame.Frame{f}})
+}
+
+// silenced takes the end of an inbound stream, which matters if it is a member's control stream.
+func (d *driver) silenced(ctx context.Context, p peer.ID, s network.Stream) {
+	if m := d.members[p]; m != nil && m.heard == s {
+		d.lost(ctx, m)
+	}
+}
+
+// ping measures the round trip to a member, once. A seed has no other way to learn it, and the
+// times of requests include queues.
+func (d *driver) ping(ctx context.Context, m *member) {
+	if m.pinged {
 		return
 	}
-	if m.measured {
-		return
-	}
-	m.measured = true
-	x := d.x
-	x.spawn(func() {
-		ctx, cancel := context.WithTimeout(ctx, pingTime)
+	m.pinged = true
+	d.async(ctx, func() any {
+		ctx, cancel := context.WithTimeout(ctx, answerTime)
 		defer cancel()
-		if r := <-ping.Ping(ctx, x.host, m.id); r.Error != nil {
-			x.log.Debug("ping", "peer", m.id, "err", r.Error)
-			return
+		if r := <-ping.Ping(ctx, d.x.host, m.id); r.Error != nil {
+			d.x.log.Debug("ping", "peer", m.id, "err", r.Error)
+			return nil
 		}
-		x.post(ctx, refresh{m.id}) // the host has noted it
+		return refresh{m.id} // the host has noted it
 	})
 }
 
-// sendFrames writes control frames.
+// sendFrames writes the swarm machine's control frames.
 func (d *driver) sendFrames(ctx context.Context, a swarm.Send) {
-	x := d.x
-	if g := d.bitswapPeers[a.Peer]; g != nil {
-		d.tellBitswapPeer(ctx, g, a.Frames)
+	if bp := d.bitswapPeers[a.Peer]; bp != nil {
+		d.tellBitswapPeer(ctx, bp, a.Frames)
 		return
 	}
-	m := x.members[a.Peer]
+	m := d.members[a.Peer]
 	if m == nil {
 		return
 	}
-	m.expect(a.Frames, d.swarm.Leaves)
 	for _, f := range a.Frames {
-		if _, ok := f.(frame.Have); ok {
-			x.gave(a.Peer, openMiss)
+		switch f := f.(type) {
+		case frame.Open:
+			d.openChannel(m.id, f)
+		case frame.Close:
+			d.x.closeChannel(channelID{m.id, f.Channel})
+		case frame.Have:
+			d.x.gave(m.id, openMiss)
 		}
 	}
-	x.spawn(func() {
-		if x.writeFrames(ctx, m, a.Frames...) == nil {
-			x.post(ctx, swarm.Sent{Peer: m.id})
+	d.x.spawn(func() {
+		if d.x.writeControl(ctx, m, a.Frames...) == nil {
+			d.x.post(ctx, swarm.Sent{Peer: m.id})
 		}
 	})
 }
 
-// writeFrames writes control frames to a member. After an error all that is under way with it
-// begins anew.
-func (x *Exchange) writeFrames(ctx context.Context, m *member, frames ...frame.Frame) error {
-	_, err := x.write(ctx, m.id, m.control, controlSize, func(s *stream) error { return s.frames.Write(frames...) })
+// writeControl writes control frames. An error restarts the member.
+func (x *Exchange) writeControl(ctx context.Context, m *member, frames ...frame.Frame) error {
+	err := m.control.sendFrames(ctx, controlSize, frames...)
 	if err != nil {
-		x.log.Debug("send frames", "peer", m.id, "err", err)
-		x.post(ctx, broken{m})
+		x.post(ctx, func(ctx context.Context, d *driver) { d.lost(ctx, m) })
 	}
 	return err
 }

@@ -53,27 +53,23 @@ func (o *offers) add(f Offered) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	o.list = slices.DeleteFunc(o.list, func(x numbered) bool { return x.From == f.From && x.Root.Equals(f.Root) })
-	o.trim(offersPerPeerMax, func(x numbered) bool { return x.From == f.From })
-	o.trim(offersMax, func(numbered) bool { return true })
+	own, oldest := 0, 0
+	for i, x := range slices.Backward(o.list) {
+		if x.From == f.From {
+			own, oldest = own+1, i
+		}
+	}
+	switch {
+	case own >= offersPerPeerMax:
+		o.list = slices.Delete(o.list, oldest, oldest+1)
+	case len(o.list) >= offersMax:
+		o.list = o.list[1:]
+	}
 	o.last++
 	o.list = append(o.list, numbered{f, o.last})
 	if o.fresh != nil {
 		close(o.fresh)
 		o.fresh = nil
-	}
-}
-
-// trim makes room for one more of those that count.
-func (o *offers) trim(most int, counts func(numbered) bool) {
-	n := 0
-	for _, x := range o.list {
-		if counts(x) {
-			n++
-		}
-	}
-	if n >= most {
-		i := slices.IndexFunc(o.list, counts)
-		o.list = slices.Delete(o.list, i, i+1)
 	}
 }
 
@@ -88,44 +84,23 @@ func (o *offers) after(n uint64) ([]numbered, <-chan struct{}) {
 	return slices.Clone(o.list[i:]), o.fresh
 }
 
-// offering is an offer that is to be sent. done hears of it once.
-type offering struct {
-	to   peer.ID
-	root cid.Cid
-	size int64
-	done chan<- error
-}
-
 // Offer tells a peer of a DAG that it may want. Nothing else is sent: the peer asks for it, or
 // does not. size is that of all blocks in bytes, 0 if unknown.
 func (x *Exchange) Offer(ctx context.Context, to peer.ID, root cid.Cid, size int64) error {
-	err := block.Check(root)
-	if err == nil {
-		done := make(chan error, 1)
-		if err = x.post(ctx, offering{to, root, max(size, 0), done}); err == nil {
-			select {
-			case err = <-done:
-			case <-x.stopped:
-				err = ErrStopped
-			case <-ctx.Done():
-				err = ctx.Err()
-			}
-		}
+	if err := block.Check(root); err != nil {
+		return fmt.Errorf("offer %s to %s: %w", root, to, err)
 	}
-	if err != nil {
+	sendErr, err := call(ctx, x, func(ctx context.Context, d *driver, sent chan<- error) {
+		if m := d.members[to]; m != nil {
+			x.spawn(func() { sent <- x.writeControl(ctx, m, frame.Offer{Root: root, Size: max(size, 0)}) })
+		} else {
+			sent <- ErrNoSwarm
+		}
+	})
+	if err := cmp.Or(err, sendErr); err != nil {
 		return fmt.Errorf("offer %s to %s: %w", root, to, err)
 	}
 	return nil
-}
-
-// offer sends one.
-func (d *driver) offer(ctx context.Context, o offering) {
-	m := d.x.members[o.to]
-	if m == nil {
-		o.done <- ErrNoSwarm
-		return
-	}
-	d.x.spawn(func() { o.done <- d.x.writeFrames(ctx, m, frame.Offer{Root: o.root, Size: o.size}) })
 }
 
 // Offers yields what peers have offered, oldest first, and then what they offer, until ctx ends.

@@ -2,9 +2,15 @@ package exchange
 
 import (
 	"context"
+	"slices"
 
 	"github.com/ipfs/go-cid"
 	"github.com/libp2p/go-libp2p/core/peer"
+
+	"github.com/p2pnode/p2pnode/exchange/frame"
+	"github.com/p2pnode/p2pnode/exchange/swap"
+	"github.com/p2pnode/p2pnode/exchange/swarm"
+	"github.com/p2pnode/p2pnode/exchange/wire"
 )
 
 // Copier copies the bytes of blocks that go to a peer. It need not hash them, which costs more
@@ -15,11 +21,17 @@ type Copier interface {
 	Copy(dst []byte, c cid.Cid) (_ []byte, ok bool)
 }
 
-// outgoing holds the bytes of the blocks of one reply. Nobody else sees them, so the next reply
-// gets the memory.
+// A SendObserver is called before a block of size bytes is written to a peer. The function
+// it returns, unless nil, is called when the write has ended. Neither may block.
+// The inner nodes that the swarm protocol sends ahead of a DAG's leaves are not observed.
+type SendObserver func(to peer.ID, c cid.Cid, size int) (ended func())
+
+// outgoing holds the blocks of one reply. Nobody else sees their bytes, so the next reply reuses
+// the memory.
 type outgoing struct {
 	x      *Exchange
 	copied []byte
+	size   int      // bytes of the blocks
 	ended  []func() // from Options.OnSend
 }
 
@@ -30,28 +42,30 @@ func (x *Exchange) outgoing() *outgoing {
 	return &outgoing{x: x}
 }
 
-// readFor is read for a block that is about to be written to p.
-func (o *outgoing) readFor(ctx context.Context, p peer.ID, c cid.Cid) ([]byte, error) {
-	data, err := o.read(ctx, c)
-	if err == nil && o.x.o.OnSend != nil {
-		if ended := o.x.o.OnSend(p, c, len(data)); ended != nil {
+// read returns the bytes of a block that is about to be written to p. They are valid until done.
+func (o *outgoing) read(ctx context.Context, p peer.ID, c cid.Cid) (data []byte, ok bool) {
+	x := o.x
+	if x.o.Copier != nil {
+		if all, copied := x.o.Copier.Copy(o.copied, c); copied {
+			data, ok = slices.Clip(all[len(o.copied):]), true
+			o.copied = all
+		}
+	}
+	if !ok {
+		b, err := x.o.Store.Get(ctx, c)
+		if err != nil {
+			x.log.Debug("read block to serve", "cid", c, "err", err)
+			return nil, false
+		}
+		data = b.RawData()
+	}
+	if x.o.OnSend != nil {
+		if ended := x.o.OnSend(p, c, len(data)); ended != nil {
 			o.ended = append(o.ended, ended)
 		}
 	}
-	return data, err
-}
-
-// read returns the bytes of a block, which are valid until done.
-func (o *outgoing) read(ctx context.Context, c cid.Cid) ([]byte, error) {
-	if o.x.o.Copier != nil {
-		from := len(o.copied)
-		if all, ok := o.x.o.Copier.Copy(o.copied, c); ok {
-			o.copied = all
-			return all[from:len(all):len(all)], nil
-		}
-	}
-	b, err := o.x.o.Store.Get(ctx, c)
-	return b.RawData(), err
+	o.size += len(data)
+	return data, true
 }
 
 // done ends the reply, once it is written.
@@ -59,6 +73,63 @@ func (o *outgoing) done() {
 	for _, ended := range o.ended {
 		ended()
 	}
-	o.copied, o.ended = o.copied[:0], nil
+	*o = outgoing{x: o.x, copied: o.copied[:0]}
 	o.x.idle.Put(o)
+}
+
+// serve writes blocks to a peer over bitswap.
+func (x *Exchange) serve(ctx context.Context, r *remote, a swap.Serve) swap.Served {
+	e := swap.Served{Peer: a.Peer, Seq: a.Seq}
+	m := &wire.Message{Pending: a.Pending}
+	out := x.outgoing()
+	defer out.done()
+	for _, c := range a.Cids {
+		if data, ok := out.read(ctx, a.Peer, c); ok {
+			m.Payloads = append(m.Payloads, wire.Payload{Prefix: c.Prefix(), Data: data})
+		} else {
+			e.Missing = append(e.Missing, c)
+		}
+	}
+	if len(m.Payloads) > 0 {
+		x.gave(a.Peer, len(m.Payloads))
+		_, err := r.data.sendMessage(ctx, out.size, m)
+		e.Size, e.Failed = out.size, err != nil
+	}
+	return e
+}
+
+// serveLeaves writes leaves to a member.
+func (x *Exchange) serveLeaves(ctx context.Context, m *member, a swarm.Serve) swarm.Served {
+	e := swarm.Served{Peer: a.Peer, Seq: a.Seq}
+	var frames []frame.Frame
+	out := x.outgoing()
+	defer out.done()
+	for i, c := range a.Cids {
+		if data, ok := out.read(ctx, a.Peer, c); ok {
+			frames = append(frames, frame.Block{Channel: a.Channel, Number: a.Numbers[i], Data: data})
+		} else {
+			e.Missing = append(e.Missing, a.Numbers[i])
+		}
+	}
+	if len(frames) > 0 {
+		e.Size, e.Failed = out.size, m.data.sendFrames(ctx, out.size, frames...) != nil
+	}
+	return e
+}
+
+// look asks the store which blocks it has.
+func (x *Exchange) look(ctx context.Context, a swap.Look) swap.Looked {
+	e := swap.Looked{Peer: a.Peer, Blocks: make([]swap.Sized, len(a.Cids))}
+	for i, c := range a.Cids {
+		e.Blocks[i] = swap.Sized{Cid: c, Size: x.storedSize(ctx, c)}
+	}
+	return e
+}
+
+// storedSize is the size of a block in the store, or -1.
+func (x *Exchange) storedSize(ctx context.Context, c cid.Cid) int {
+	if size, err := x.o.Store.Size(ctx, c); err == nil {
+		return size
+	}
+	return -1
 }

@@ -48,7 +48,7 @@ func (x *Exchange) SetLimits(l Limits) error {
 	x.up.set(l.UpBytesPerSec)
 	x.down.set(l.DownBytesPerSec)
 	if x.started.Load() {
-		x.spawn(func() { x.post(context.Background(), limit{}) })
+		x.spawn(func() { x.post(context.Background(), func(ctx context.Context, d *driver) { d.limit(ctx) }) })
 	}
 	return nil
 }
@@ -62,13 +62,12 @@ func (x *Exchange) Limits() Limits {
 // who moves much does not keep the others waiting.
 type pacer struct {
 	burst   time.Duration
-	turn    chan struct{}                // holds a token while no stream has its turn
+	turn    chan struct{}                // holds a token while a stream has its turn
 	limiter atomic.Pointer[rate.Limiter] // nil while there is no limit
 }
 
 func newPacer(limit int64, burst time.Duration) *pacer {
 	p := &pacer{burst: burst, turn: make(chan struct{}, 1)}
-	p.turn <- struct{}{}
 	p.set(limit)
 	return p
 }
@@ -95,62 +94,35 @@ func (p *pacer) get() int64 {
 	return 0
 }
 
-// pass waits until size more bytes may pass, or done is closed, and returns for how long. It
-// calls waiting now and then meanwhile.
+// pass waits until size more bytes may pass or done is closed, and returns for how long. Meanwhile it
+// calls waiting now and then.
 func (p *pacer) pass(size int, done <-chan struct{}, waiting func()) time.Duration {
 	began := time.Now()
 	tick := time.NewTicker(waitingEvery)
 	defer tick.Stop()
-	for size > 0 && p.limiter.Load() != nil && p.piece(min(size, paceSize), done, tick, waiting) {
-		size -= paceSize
+	for size > 0 && p.get() > 0 {
+		select {
+		case p.turn <- struct{}{}:
+			if l := p.limiter.Load(); l != nil {
+				if r := l.ReserveN(time.Now(), min(size, paceSize)); !sleep(r.Delay(), done) {
+					r.Cancel()
+				}
+			}
+			<-p.turn
+			size -= paceSize
+		case <-tick.C:
+			waiting()
+		case <-done:
+			return time.Since(began)
+		}
 	}
 	return time.Since(began)
 }
 
-// piece waits for a turn, and then for the limiter. It returns false if done was closed.
-func (p *pacer) piece(size int, done <-chan struct{}, tick *time.Ticker, waiting func()) bool {
-	if !await(p.turn, done, tick, waiting) {
-		return false
-	}
-	defer func() { p.turn <- struct{}{} }()
-	l := p.limiter.Load()
-	if l == nil {
-		return true
-	}
-	r := l.ReserveN(time.Now(), size)
-	delay := time.NewTimer(r.Delay())
-	defer delay.Stop()
-	if !await(delay.C, done, tick, waiting) {
-		r.Cancel()
-		return false
-	}
-	return true
-}
-
-// await returns true when c has something, false when done was closed.
-func await[T any](c <-chan T, done <-chan struct{}, tick *time.Ticker, waiting func()) bool {
-	for {
-		select {
-		case <-c:
-			return true
-		case <-done:
-			return false
-		case <-tick.C:
-			waiting()
-		}
-	}
-}
-
-// near reports whether all connections to a peer are to the same machine or network.
-func (x *Exchange) near(p peer.ID) bool {
+// allConns reports whether a peer is connected, and only at addresses that match.
+func (x *Exchange) allConns(p peer.ID, match func(ma.Multiaddr) bool) bool {
 	conns := x.host.Network().ConnsToPeer(p)
-	return len(conns) > 0 && !slices.ContainsFunc(conns, func(c network.Conn) bool { return !near(c.RemoteMultiaddr()) })
-}
-
-// relayed reports whether only relays lead to a peer.
-func (x *Exchange) relayed(p peer.ID) bool {
-	conns := x.host.Network().ConnsToPeer(p)
-	return len(conns) > 0 && !slices.ContainsFunc(conns, func(c network.Conn) bool { return !byRelay(c.RemoteMultiaddr()) })
+	return len(conns) > 0 && !slices.ContainsFunc(conns, func(c network.Conn) bool { return !match(c.RemoteMultiaddr()) })
 }
 
 func byRelay(addr ma.Multiaddr) bool {

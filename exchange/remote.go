@@ -3,36 +3,95 @@ package exchange
 import (
 	"context"
 
+	"github.com/libp2p/go-libp2p/core/network"
 	"github.com/libp2p/go-libp2p/core/peer"
+	"github.com/libp2p/go-libp2p/core/protocol"
 
 	"github.com/p2pnode/p2pnode/block"
 	"github.com/p2pnode/p2pnode/exchange/swap"
 	"github.com/p2pnode/p2pnode/exchange/wire"
 )
 
-// remote is a peer that can be talked to. Wants and answers have a stream of
+// remote is the outbound streams to a peer, in one protocol. Requests and answers have a stream of
 // their own, so that they never wait behind blocks.
 type remote struct {
-	id      peer.ID
-	control *outStream
-	data    *streamPool
-	valued  bool // by the connection manager; touched by the loop only
+	id            peer.ID
+	control, data *streamPool
+	tagged        bool // in the connection manager
 }
 
-func newRemote(p peer.ID) *remote {
-	return &remote{id: p, control: newOutStream(protocols), data: newStreamPool(protocols)}
+func (x *Exchange) newRemote(p peer.ID, protocols []protocol.ID) *remote {
+	r := &remote{id: p, control: x.newStreamPool(p, protocols, 1), data: x.newStreamPool(p, protocols, dataStreamsMax)}
+	r.data.paced = true
+	return r
 }
 
-// close ends the streams. Writes under way fail.
 func (r *remote) close() {
 	r.control.close()
 	r.data.close()
 }
 
+// connected reports whether a peer is connected and not banned.
+func (x *Exchange) connected(p peer.ID) bool {
+	return !x.isBanned(p) && x.host.Network().Connectedness(p) == network.Connected
+}
+
+// speaks returns the first of the protocols that a connected peer speaks, or "".
+func (x *Exchange) speaks(p peer.ID, protocols []protocol.ID) protocol.ID {
+	if !x.connected(p) {
+		return ""
+	}
+	first, _ := x.host.Peerstore().FirstSupportedProtocol(p, protocols...) // "" on an error
+	return first
+}
+
+// refresh tells the machines whether the peer can be talked to now. It looks that up itself, so a
+// late notice is harmless.
+func (d *driver) refresh(ctx context.Context, p peer.ID) {
+	x := d.x
+	version := x.speaks(p, protocols)
+	if version == "" {
+		d.drop(ctx, p)
+	} else {
+		if d.remotes[p] == nil {
+			d.remotes[p] = x.newRemote(p, protocols)
+		}
+		e := swap.PeerUp{Peer: p, RTT: x.host.Peerstore().LatencyEWMA(p), Near: x.allConns(p, near)}
+		e.Caps.BlocksOnly = version != wire.Protocol120
+		if x.o.Judge != nil {
+			e.Score = x.o.Judge.Score(p)
+		}
+		d.step(ctx, e)
+	}
+	if m := d.join(ctx, p); m == nil && version == wire.Protocol120 && x.o.Links != nil {
+		d.addBitswapPeer(ctx, p)
+	} else {
+		d.dropBitswapPeer(ctx, p)
+	}
+}
+
+// refreshSoon refreshes a peer after rejoinDelay.
+func (d *driver) refreshSoon(ctx context.Context, p peer.ID) {
+	d.x.spawn(func() {
+		if sleep(rejoinDelay, ctx.Done()) {
+			d.x.post(ctx, refresh{p})
+		}
+	})
+}
+
+// drop ends bitswap with a peer.
+func (d *driver) drop(ctx context.Context, p peer.ID) {
+	if r := d.remotes[p]; r != nil {
+		delete(d.remotes, p)
+		d.x.spawn(r.close)
+		d.step(ctx, swap.PeerDown{Peer: p})
+	}
+}
+
 // send writes wants and presences.
 func (d *driver) send(ctx context.Context, a swap.Send) {
 	x := d.x
-	r := x.remotes[a.Peer]
+	r := d.remotes[a.Peer]
 	if r == nil {
 		return
 	}
@@ -40,7 +99,11 @@ func (d *driver) send(ctx context.Context, a swap.Send) {
 		a.Entries = g.keep(a.Entries, a.Full, d.swarm)
 	}
 	if a.Full {
-		a.Entries = append(a.Entries, x.asks.of(a.Peer)...)
+		for q := range d.inquiries {
+			if q.peer == a.Peer {
+				a.Entries = append(a.Entries, q.entry)
+			}
+		}
 	}
 	x.kinds.ask(a.Entries)
 	m := &wire.Message{Full: a.Full, Entries: make([]wire.Entry, len(a.Entries))}
@@ -57,52 +120,10 @@ func (d *driver) send(ctx context.Context, a swap.Send) {
 	}
 	size += len(m.Presences) * block.CIDSizeMax
 	x.gave(a.Peer, len(a.Haves))
-	x.spawn(func() {
-		broken, err := x.write(ctx, a.Peer, r.control, size, func(s *stream) error { return s.messages.Write(m) })
-		if err != nil {
-			x.log.Debug("send wants", "peer", a.Peer, "err", err)
-		}
-		x.post(ctx, swap.Sent{Peer: a.Peer, Failed: err != nil, Broken: broken})
+	d.async(ctx, func() any {
+		broken, err := r.control.sendMessage(ctx, size, m)
+		return swap.Sent{Peer: a.Peer, Failed: err != nil, Broken: broken}
 	})
-}
-
-// look asks the store which blocks it has.
-func (x *Exchange) look(ctx context.Context, a swap.Look) {
-	e := swap.Looked{Peer: a.Peer, Blocks: make([]swap.Sized, len(a.Cids))}
-	for i, c := range a.Cids {
-		size, err := x.o.Store.Size(ctx, c)
-		if err != nil {
-			size = -1
-		}
-		e.Blocks[i] = swap.Sized{Cid: c, Size: size}
-	}
-	x.post(ctx, e)
-}
-
-// serve reads blocks and writes them to a peer.
-func (x *Exchange) serve(ctx context.Context, r *remote, a swap.Serve) {
-	e := swap.Served{Peer: a.Peer, Seq: a.Seq}
-	m := &wire.Message{Pending: a.Pending}
-	out := x.outgoing()
-	defer out.done()
-	for _, c := range a.Cids {
-		data, err := out.readFor(ctx, a.Peer, c)
-		if err != nil {
-			x.log.Debug("read block to serve", "cid", c, "err", err)
-			e.Missing = append(e.Missing, c)
-			continue
-		}
-		m.Payloads = append(m.Payloads, wire.Payload{Prefix: c.Prefix(), Data: data})
-		e.Size += len(data)
-	}
-	x.gave(a.Peer, len(m.Payloads))
-	if len(m.Payloads) > 0 {
-		if err := x.writeBlocks(ctx, r.id, r.data, e.Size, func(s *stream) error { return s.messages.Write(m) }); err != nil {
-			x.log.Debug("send blocks", "peer", a.Peer, "err", err)
-			e.Failed = true
-		}
-	}
-	x.post(ctx, e)
 }
 
 // confirm cancels the last block of a message, as boxo cancels all. Bitswap has no other way to

@@ -2,6 +2,7 @@ package exchange
 
 import (
 	"context"
+	"fmt"
 	"time"
 
 	"github.com/ipfs/go-cid"
@@ -10,26 +11,16 @@ import (
 	"github.com/p2pnode/p2pnode/exchange/swap"
 )
 
-// saving puts delivered blocks into the store, several Puts at a time, each as
-// large as the queue is by then.
+// saving puts delivered blocks into the store, as many at a time as are queued by then. When ctx
+// ends it empties the queue and returns.
 func (x *Exchange) saving(ctx context.Context) {
-	slots := make(chan struct{}, putsMax)
 	for ctx.Err() == nil {
 		select {
 		case <-x.saves:
 		case <-ctx.Done():
 		}
-		for {
-			slots <- struct{}{}
-			batch := x.takeBatch()
-			if len(batch) == 0 {
-				<-slots
-				break
-			}
-			x.tasks.Go(func() { // saving itself is a task, so Wait has not returned
-				x.save(ctx, batch)
-				<-slots
-			})
+		for batch := x.takeBatch(); len(batch) > 0; batch = x.takeBatch() {
+			x.save(ctx, batch)
 		}
 	}
 }
@@ -76,32 +67,61 @@ func (x *Exchange) save(ctx context.Context, batch []block.Block) {
 	}
 }
 
-// savedRing remembers which blocks were stored last, so that a Get that raced
-// with the store looks there once more instead of asking a peer.
-type savedRing struct {
-	known map[cid.Cid]struct{}
-	order []cid.Cid
-	next  int
+// recentlySaved remembers the blocks that were stored last, so that a Get that raced with the
+// store looks there once more instead of asking a peer.
+type recentlySaved struct {
+	has   map[cid.Cid]bool
+	order []cid.Cid // oldest first
 }
 
-func (r *savedRing) add(c cid.Cid) {
-	if r.known == nil {
-		r.known = make(map[cid.Cid]struct{})
-	}
-	if _, known := r.known[c]; known {
-		return
-	}
-	r.known[c] = struct{}{}
-	if len(r.order) < savedMax {
+func (r *recentlySaved) add(c cid.Cid) {
+	if !r.has[c] {
+		r.has[c] = true
 		r.order = append(r.order, c)
-		return
 	}
-	delete(r.known, r.order[r.next])
-	r.order[r.next] = c
-	r.next = (r.next + 1) % savedMax
+	if len(r.order) > savedMax {
+		delete(r.has, r.order[0])
+		r.order = r.order[1:]
+	}
 }
 
-func (r *savedRing) has(c cid.Cid) bool {
-	_, known := r.known[c]
-	return known
+// Unsaved returns a block that has come and is not in the store yet. What is neither
+// here nor, asked afterwards, in the store, has not come, or could not be stored.
+func (x *Exchange) Unsaved(c cid.Cid) (block.Block, bool) {
+	x.mu.Lock()
+	defer x.mu.Unlock()
+	b, ok := x.pending[c]
+	return b, ok
+}
+
+// Flush returns when every block that was handed out is in the store, or could
+// not be put there. Reading from peers pauses meanwhile.
+func (x *Exchange) Flush(ctx context.Context) error {
+	if err := x.unsaved.Acquire(ctx, x.o.UnsavedSizeMax); err != nil {
+		return fmt.Errorf("flush exchange: %w", err)
+	}
+	x.unsaved.Release(x.o.UnsavedSizeMax)
+	return nil
+}
+
+// Flush returns nil when every block that the session handed out is in the
+// store. A failure of the store while the session lived counts against it,
+// whichever session the block was for.
+func (s *Session) Flush(ctx context.Context) error {
+	if err := s.x.Flush(ctx); err != nil {
+		return err
+	}
+	if err := s.unstored.Load(); err != nil {
+		return fmt.Errorf("store fetched blocks: %w", *err)
+	}
+	return nil
+}
+
+// blame tells every session that blocks could not be stored.
+func (x *Exchange) blame(err error) {
+	x.mu.Lock()
+	defer x.mu.Unlock()
+	for _, s := range x.sessions {
+		s.unstored.CompareAndSwap(nil, &err)
+	}
 }

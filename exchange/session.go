@@ -26,13 +26,13 @@ type Session struct {
 	bytes  atomic.Int64
 	blocks atomic.Int64
 
-	unstored atomic.Pointer[error] // why a block could not be stored
+	root     atomic.Pointer[cid.Cid] // of the DAG that it fetches, if any
+	unstored atomic.Pointer[error]   // why a block could not be stored
 
 	// Guarded by Exchange.mu:
 	prefetches bool              // some wait may have no channel
 	from       map[peer.ID]int64 // bytes of it that came, by peer
 	by         cid.Cid           // see SearchBy
-	root       cid.Cid           // of the DAG that it fetches; undefined if it fetches none
 	observer   func(peer.ID, cid.Cid, int)
 }
 
@@ -45,6 +45,13 @@ var (
 type waiter struct {
 	s  *Session
 	ch chan result // has room for one
+}
+
+// wake ends the wait.
+func (w *waiter) wake(r result) {
+	if w.ch != nil {
+		w.ch <- r
+	}
 }
 
 type result struct {
@@ -172,7 +179,7 @@ func (x *Exchange) await(c cid.Cid, w *waiter) (b block.Block, saved bool, err e
 	}
 	x.waiting[c] = append(x.waiting[c], w)
 	w.s.prefetches = w.s.prefetches || w.ch == nil
-	return block.Block{}, x.saved.has(c), nil
+	return block.Block{}, x.saved.has[c], nil
 }
 
 // abandon ends the wait of w. It returns true if nobody of its session waits
@@ -248,9 +255,7 @@ func (x *Exchange) deliver(b block.Block, from peer.ID, sessions []uint64) int64
 	}
 	x.mu.Unlock()
 	for _, w := range list {
-		if w.ch != nil {
-			w.ch <- result{b: b}
-		}
+		w.wake(result{b: b})
 	}
 	if twice {
 		return 0
@@ -295,7 +300,7 @@ func (x *Exchange) fail(a swap.Fail, hopes func(session uint64) bool) {
 	}
 	err := x.notFound(a)
 	for _, w := range end {
-		w.ch <- result{err: err}
+		w.wake(result{err: err})
 	}
 }
 
@@ -307,4 +312,12 @@ func (x *Exchange) notFound(a swap.Fail) error {
 		err.Search = *search
 	}
 	return err
+}
+
+// Observe makes the session call f for every block it receives from now on.
+// f must not block or call the exchange.
+func (s *Session) Observe(f func(from peer.ID, c cid.Cid, size int)) {
+	s.x.mu.Lock()
+	defer s.x.mu.Unlock()
+	s.observer = f
 }

@@ -6,6 +6,7 @@ import (
 	"maps"
 	"slices"
 
+	"github.com/ipfs/go-cid"
 	"github.com/libp2p/go-libp2p/core/peer"
 
 	"github.com/p2pnode/p2pnode/exchange/swap"
@@ -122,15 +123,47 @@ func (s *Session) Peers() []peer.ID {
 
 // inspect runs f in the loop, and waits for it. It does nothing if there is no loop.
 func (x *Exchange) inspect(f func(*swap.Machine, *swarm.Machine)) {
-	if !x.started.Load() {
-		return
+	if x.started.Load() {
+		call(context.Background(), x, func(_ context.Context, d *driver, done chan<- struct{}) {
+			f(d.machine, d.swarm)
+			close(done)
+		})
 	}
-	done := make(chan struct{})
-	if x.post(context.Background(), query(func(m *swap.Machine, w *swarm.Machine) { f(m, w); close(done) })) != nil {
-		return
+}
+
+// Transfer is a DAG that is being fetched.
+type Transfer struct {
+	Root cid.Cid
+	Progress
+}
+
+// Transfers lists what sessions fetch as DAGs, the oldest first.
+func (x *Exchange) Transfers() []Transfer {
+	x.mu.Lock()
+	sessions := slices.SortedFunc(maps.Values(x.sessions), func(a, b *Session) int { return cmp.Compare(a.id, b.id) })
+	x.mu.Unlock()
+	transfers := []Transfer{}
+	for _, s := range sessions {
+		if root := s.root.Load(); root != nil {
+			transfers = append(transfers, Transfer{*root, s.Progress()})
+		}
 	}
-	select {
-	case <-done:
-	case <-x.stopped:
-	}
+	return transfers
+}
+
+// Receiver is how far a peer is that fetches a DAG.
+type Receiver = swarm.Receiver
+
+// Receivers returns the progress of the peers that fetch the DAG below root from this one, or
+// lately did. It knows only peers that speak the swarm protocol.
+func (x *Exchange) Receivers(root cid.Cid) (list []Receiver) {
+	x.inspect(func(_ *swap.Machine, w *swarm.Machine) { list = w.Receivers(root) })
+	return list
+}
+
+// Elsewhere returns how many leaves of the DAG below root its connected receivers have between
+// them, and how many there are. Once they have all, they no longer need this peer.
+func (x *Exchange) Elsewhere(root cid.Cid) (have, of int) {
+	x.inspect(func(_ *swap.Machine, w *swarm.Machine) { have, of = w.Elsewhere(root) })
+	return have, of
 }

@@ -9,6 +9,7 @@ import (
 	"github.com/libp2p/go-libp2p/core/network"
 	"github.com/libp2p/go-libp2p/core/peer"
 	"github.com/libp2p/go-libp2p/core/protocol"
+	"golang.org/x/sync/semaphore"
 
 	"github.com/p2pnode/p2pnode/exchange/flow"
 	"github.com/p2pnode/p2pnode/exchange/frame"
@@ -21,227 +22,172 @@ import (
 // sender stands still for a round trip after each window.
 const dataStreamsMax = 4
 
-// streamPool holds the streams that carry blocks to one peer.
+// streamPool holds outbound streams to one peer. They are opened on demand, and again after they
+// break.
 type streamPool struct {
+	x         *Exchange
+	peer      peer.ID
 	protocols []protocol.ID
-	slots     chan struct{} // a token for each stream that nobody writes on
-
-	mu     sync.Mutex   // guards the following fields
-	all    []*outStream // made when they are needed: most peers get no blocks
-	idle   []*outStream // the last was used last
-	closed bool
-}
-
-func newStreamPool(protocols []protocol.ID) *streamPool {
-	ls := &streamPool{protocols: protocols, slots: make(chan struct{}, dataStreamsMax)}
-	for range dataStreamsMax {
-		ls.slots <- struct{}{}
-	}
-	return ls
-}
-
-// close ends the streams. Writes under way fail.
-func (ls *streamPool) close() {
-	ls.mu.Lock()
-	defer ls.mu.Unlock()
-	ls.closed = true
-	for _, l := range ls.all {
-		l.close()
-	}
-}
-
-// take waits for a stream that nobody writes on, and prefers the one that was used
-// last: its window has grown.
-func (ls *streamPool) take(ctx context.Context) (*outStream, error) {
-	select {
-	case <-ls.slots:
-	case <-ctx.Done():
-		return nil, ctx.Err()
-	}
-	ls.mu.Lock()
-	defer ls.mu.Unlock()
-	if n := len(ls.idle); n > 0 {
-		l := ls.idle[n-1]
-		ls.idle = ls.idle[:n-1]
-		return l, nil
-	}
-	l := newOutStream(ls.protocols)
-	l.closed, l.blocks = ls.closed, true
-	ls.all = append(ls.all, l)
-	return l, nil
-}
-
-func (ls *streamPool) giveBack(l *outStream) {
-	ls.mu.Lock()
-	ls.idle = append(ls.idle, l)
-	ls.mu.Unlock()
-	ls.slots <- struct{}{}
-}
-
-// outStream is a stream to a peer that is opened on demand, and again after it breaks. One
-// message is written at a time.
-type outStream struct {
-	protocols []protocol.ID
-	// ordered has a write fail if the stream of those before has broken: what they
-	// said may not have arrived, and means nothing without.
+	paced     bool // the streams carry blocks
+	// ordered makes a write fail if the stream of earlier writes has broken: it means nothing
+	// without them.
 	ordered bool
-	turn    chan struct{} // holds a token while nobody writes
-	blocks  bool          // it carries blocks, which are paced
+	slots   *semaphore.Weighted // one for each stream
+	gone    chan struct{}       // closed by close
 
-	mu     sync.Mutex // guards the following fields
-	open   *stream
-	closed bool
+	mu   sync.Mutex                    // guards the following fields
+	idle []*outStream                  // the most recently used is last
+	open map[*outStream]network.Stream // the latest of each; nil after close
 }
 
-// stream writes messages of bitswap, or frames, as its protocol is.
-type stream struct {
-	network.Stream
-	messages *wire.Writer
+func (x *Exchange) newStreamPool(p peer.ID, protocols []protocol.ID, streams int64) *streamPool {
+	return &streamPool{
+		x: x, peer: p, protocols: protocols, slots: semaphore.NewWeighted(streams),
+		gone: make(chan struct{}), open: make(map[*outStream]network.Stream),
+	}
+}
+
+// close resets the streams, which fails the writes under way. It is called once.
+func (p *streamPool) close() {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	for _, s := range p.open {
+		s.Reset()
+	}
+	p.open = nil
+	close(p.gone)
+}
+
+// use waits for a free stream and lends it to f. It prefers the most recently used one, whose
+// window has grown.
+func (p *streamPool) use(ctx context.Context, f func(*outStream) error) error {
+	if err := p.slots.Acquire(ctx, 1); err != nil {
+		return err
+	}
+	defer p.slots.Release(1)
+	s := p.take()
+	err := f(s)
+	if err != nil {
+		p.x.log.Debug("send", "peer", p.peer, "protocol", p.protocols[0], "err", err)
+	}
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.idle = append(p.idle, s)
+	return err
+}
+
+func (p *streamPool) take() *outStream {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	last := len(p.idle) - 1
+	if last < 0 {
+		return &outStream{pool: p}
+	}
+	s := p.idle[last]
+	p.idle = p.idle[:last]
+	return s
+}
+
+// sendMessage writes a bitswap message of about size bytes. See outStream.send.
+func (p *streamPool) sendMessage(ctx context.Context, size int, m *wire.Message) (broken bool, err error) {
+	err = p.use(ctx, func(s *outStream) (err error) {
+		broken, err = s.send(ctx, size, func() error { return s.messages.Write(m) })
+		return err
+	})
+	return broken, err
+}
+
+// sendFrames writes frames of about size bytes.
+func (p *streamPool) sendFrames(ctx context.Context, size int, frames ...frame.Frame) error {
+	return p.use(ctx, func(s *outStream) error { return s.sendFrames(ctx, size, frames...) })
+}
+
+// outStream is one stream of a pool. Only its borrower touches it.
+type outStream struct {
+	pool     *streamPool
+	stream   network.Stream // nil until it is opened, and after it broke
+	messages *wire.Writer   // this or frames, by the protocol
 	frames   *frame.Writer
 
-	pacers []*pacer  // that hold for this message
-	due    time.Time // the deadline of the message that is written
-
-	reset sync.Once
-	gone  chan struct{} // closed when the stream was reset
+	pacers []*pacer  // of the current message
+	due    time.Time // its deadline
 }
 
-// Reset ends the stream. A Write that waits for the pacer ends too.
-func (s *stream) Reset() error {
-	s.reset.Do(func() { close(s.gone) })
-	return s.Stream.Reset()
+func (s *outStream) sendFrames(ctx context.Context, size int, frames ...frame.Frame) error {
+	_, err := s.send(ctx, size, func() error { return s.frames.Write(frames...) })
+	return err
 }
 
-// Write writes in pieces, each of which may have to wait for the pacer.
-func (s *stream) Write(p []byte) (n int, err error) {
+// send has put write about size bytes. A stream may break while it is idle, so a failure on an old
+// one is retried on a new one. broken then says that earlier writes may not have arrived.
+func (s *outStream) send(ctx context.Context, size int, put func() error) (broken bool, err error) {
+	if s.stream != nil {
+		err := s.attempt(size, put)
+		if broken = err != nil; !broken || s.pool.ordered || ctx.Err() != nil {
+			return broken, err
+		}
+	}
+	if err := s.open(ctx); err != nil {
+		return broken, fmt.Errorf("open stream to %s: %w", s.pool.peer, err)
+	}
+	return broken, s.attempt(size, put)
+}
+
+func (s *outStream) open(ctx context.Context) error {
+	p := s.pool
+	ctx, cancel := context.WithTimeout(network.WithNoDial(ctx, "exchange"), answerTime)
+	defer cancel()
+	stream, err := p.x.host.NewStream(ctx, p.peer, p.protocols...)
+	if err != nil {
+		return err
+	}
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.open == nil {
+		stream.Reset()
+		return network.ErrReset
+	}
+	s.stream, p.open[s] = stream, stream
+	if stream.Protocol() == frame.Protocol {
+		s.frames = frame.NewWriter(s)
+	} else {
+		s.messages = wire.NewWriter(s, string(stream.Protocol()))
+	}
+	return nil
+}
+
+// attempt runs put under a deadline, and gives the stream up if it fails.
+func (s *outStream) attempt(size int, put func() error) error {
+	if s.pool.paced {
+		s.pacers = s.pool.x.pacers(s.stream.Conn())
+	}
+	s.due = time.Now().Add(timeFor(size))
+	s.stream.SetWriteDeadline(s.due)
+	if err := put(); err != nil {
+		s.stream.Reset()
+		s.stream = nil
+		return fmt.Errorf("write to %s: %w", s.pool.peer, err)
+	}
+	return nil
+}
+
+// Write writes in pieces, each of which may have to wait for the pacers.
+func (s *outStream) Write(p []byte) (n int, err error) {
 	for n < len(p) && err == nil {
 		piece := p[n:min(len(p), n+pieceSize)]
 		for _, pacer := range s.pacers {
 			if pacer.get() > 0 {
 				piece = piece[:min(len(piece), paceSize)]
-				// The time that passes is not the peer's.
-				s.expect(s.due.Add(pacer.pass(len(piece), s.gone, func() {})))
+				// Our own delay does not count against the peer.
+				s.due = s.due.Add(pacer.pass(len(piece), s.pool.gone, func() {}))
+				s.stream.SetWriteDeadline(s.due)
 			}
 		}
 		var m int
-		m, err = s.Stream.Write(piece)
+		m, err = s.stream.Write(piece)
 		n += m
 	}
 	return n, err
-}
-
-// expect has writes fail at the given time.
-func (s *stream) expect(due time.Time) {
-	s.due = due
-	s.SetWriteDeadline(due)
-}
-
-func newOutStream(protocols []protocol.ID) *outStream {
-	l := &outStream{protocols: protocols, turn: make(chan struct{}, 1)}
-	l.turn <- struct{}{}
-	return l
-}
-
-func (l *outStream) close() {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	l.closed = true
-	if l.open != nil {
-		l.open.Reset()
-	}
-}
-
-func (l *outStream) current() *stream {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	return l.open
-}
-
-// replace resets the open stream, and uses s from now on.
-func (l *outStream) replace(s *stream) error {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	if l.closed && s != nil {
-		s.Reset()
-		return network.ErrReset
-	}
-	if l.open != nil {
-		l.open.Reset()
-	}
-	l.open = s
-	return nil
-}
-
-// write has put write about size bytes on the stream to p. broken says that the stream of
-// what was written before had broken: the last of it may not have arrived.
-func (x *Exchange) write(ctx context.Context, p peer.ID, l *outStream, size int, put func(*stream) error) (broken bool, err error) {
-	select {
-	case <-l.turn:
-		defer func() { l.turn <- struct{}{} }()
-	case <-ctx.Done():
-		return false, ctx.Err()
-	}
-	s := l.current()
-	if s != nil {
-		// The stream may have broken while nobody used it; then once more.
-		err := x.writeOn(ctx, l, s, size, put)
-		if err == nil || ctx.Err() != nil {
-			return false, err
-		}
-		if broken = true; l.ordered {
-			l.replace(nil)
-			return broken, fmt.Errorf("write to %s: %w", p, err)
-		}
-	}
-	s, err = x.openStream(ctx, p, l)
-	if err == nil {
-		err = l.replace(s)
-	}
-	if err != nil {
-		return broken, fmt.Errorf("open stream to %s: %w", p, err)
-	}
-	if err := x.writeOn(ctx, l, s, size, put); err != nil {
-		l.replace(nil)
-		return broken, fmt.Errorf("write to %s: %w", p, err)
-	}
-	return broken, nil
-}
-
-// writeBlocks is write on a free stream of the pool.
-func (x *Exchange) writeBlocks(ctx context.Context, p peer.ID, pool *streamPool, size int, put func(*stream) error) error {
-	l, err := pool.take(ctx)
-	if err != nil {
-		return err
-	}
-	defer pool.giveBack(l)
-	_, err = x.write(ctx, p, l, size, put)
-	return err
-}
-
-func (x *Exchange) openStream(ctx context.Context, p peer.ID, l *outStream) (*stream, error) {
-	ctx, cancel := context.WithTimeout(network.WithNoDial(ctx, "exchange"), openTime)
-	defer cancel()
-	s, err := x.host.NewStream(ctx, p, l.protocols...)
-	if err != nil {
-		return nil, err
-	}
-	out := &stream{Stream: s, gone: make(chan struct{})}
-	if s.Protocol() == frame.Protocol {
-		out.frames = frame.NewWriter(out)
-	} else {
-		out.messages = wire.NewWriter(out, string(s.Protocol()))
-	}
-	return out, nil
-}
-
-func (x *Exchange) writeOn(ctx context.Context, l *outStream, s *stream, size int, put func(*stream) error) error {
-	stop := context.AfterFunc(ctx, func() { s.Reset() })
-	defer stop()
-	if l.blocks {
-		s.pacers = x.pacers(s.Conn())
-	}
-	s.expect(time.Now().Add(timeFor(size)))
-	return put(s)
 }
 
 // pacers returns those that hold for blocks on a connection.

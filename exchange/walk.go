@@ -11,148 +11,87 @@ import (
 	"github.com/p2pnode/p2pnode/exchange/swarm"
 )
 
-// walk visits the blocks of a DAG that the store has and that are not raw, in the order of
-// the protocol: a node, or the zero Block for a leaf. If one is not there the walk that is
-// returned with the error stands before it.
-func (x *Exchange) walk(ctx context.Context, key swarm.Key, visit func(block.Block) error) (*skeleton.Walk, error) {
-	root := key.Root
-	w := skeleton.New(root, key.Stops()...)
-	for {
-		c, more := w.Next()
-		if !more {
-			return w, nil
-		}
+// walk takes w through the store, and visits the blocks that are not raw: a node, or the zero
+// Block for a leaf. If a block is missing, w stands before it.
+func (x *Exchange) walk(ctx context.Context, w *skeleton.Walk, visit func(block.Block) error) error {
+	for c, more := w.Next(); more; c, more = w.Next() {
 		b, err := x.o.Store.Get(ctx, c)
 		if err != nil {
-			return w, fmt.Errorf("walk %s: %w", root, err)
+			return fmt.Errorf("walk %s: %w", c, err)
 		}
 		links, err := x.o.Links(b)
-		if err != nil {
-			return w, fmt.Errorf("walk %s: %w", root, err)
-		}
-		if len(links) > 0 {
+		switch {
+		case err != nil:
+		case len(links) > 0:
 			err = w.Node(b.Size(), links)
-		} else {
+		default:
 			b, err = block.Block{}, w.Leaf()
 		}
 		if err == nil {
 			err = visit(b)
 		}
 		if err != nil {
-			return w, fmt.Errorf("walk %s: %w", root, err)
+			return fmt.Errorf("walk %s: %w", c, err)
 		}
 	}
+	return nil
 }
 
 // load finds out what the store has of a DAG.
-func (x *Exchange) load(ctx context.Context, a swarm.Load) {
-	e := swarm.Loaded{Key: a.Key}
-	e.Index.Leaves, e.Index.Nodes = a.Leaves, a.Nodes
+func (x *Exchange) load(ctx context.Context, a swarm.Load) swarm.Loaded {
+	e := swarm.Loaded{Key: a.Key, Index: swarm.Index{Leaves: a.Leaves, Nodes: a.Nodes}}
 	if a.Leaves == nil {
-		w, err := x.walk(ctx, a.Key, func(block.Block) error { return nil })
-		if err != nil {
-			e.Err = err
-			if errors.Is(err, block.ErrNotFound) {
+		w := skeleton.New(a.Key.Root, a.Key.Stops()...)
+		if e.Err = x.walk(ctx, w, func(block.Block) error { return nil }); e.Err != nil {
+			if errors.Is(e.Err, block.ErrNotFound) {
 				e.Missing, _ = w.Next()
 			}
-			x.post(ctx, e)
-			return
+			return e
 		}
 		e.Index.Leaves, e.Index.Nodes = w.Leaves(), w.Nodes()
 	}
 	e.Index.Sizes = make([]int, len(e.Index.Leaves))
 	for i, c := range e.Index.Leaves {
-		size, err := x.o.Store.Size(ctx, c)
-		if err != nil {
-			size = -1
-		}
-		e.Index.Sizes[i] = size
+		e.Index.Sizes[i] = x.storedSize(ctx, c)
 	}
-	x.post(ctx, e)
+	return e
 }
 
-// serveNodes writes the nodes of a DAG.
-func (x *Exchange) serveNodes(ctx context.Context, m *member, a swarm.ServeNodes) {
-	e := swarm.Served{Peer: a.Peer, Seq: a.Seq}
-	l, err := m.data.take(ctx)
-	if err == nil {
-		err = x.writeNodes(ctx, m, l, a)
-		m.data.giveBack(l)
-	}
-	if err != nil {
-		x.log.Debug("send nodes", "peer", a.Peer, "root", a.Key.Root, "err", err)
-		e.Failed = true
-	}
-	x.post(ctx, e)
+// serveNodes writes the nodes of a DAG, all on one stream to keep their order.
+func (x *Exchange) serveNodes(ctx context.Context, m *member, a swarm.ServeNodes) swarm.Served {
+	err := m.data.use(ctx, func(s *outStream) error { return x.writeNodes(ctx, s, a) })
+	return swarm.Served{Peer: a.Peer, Seq: a.Seq, Failed: err != nil}
 }
 
-func (x *Exchange) writeNodes(ctx context.Context, m *member, l *outStream, a swarm.ServeNodes) error {
-	write := func(size int, f ...frame.Frame) error {
-		_, err := x.write(ctx, m.id, l, size, func(s *stream) error { return s.frames.Write(f...) })
-		return err
-	}
-	f, size, nodes := frame.Nodes{Channel: a.Channel}, 0, 0
-	w, err := x.walk(ctx, a.Key, func(b block.Block) error {
+func (x *Exchange) writeNodes(ctx context.Context, s *outStream, a swarm.ServeNodes) error {
+	w := skeleton.New(a.Key.Root, a.Key.Stops()...)
+	f, size := frame.Nodes{Channel: a.Channel}, 0
+	err := x.walk(ctx, w, func(b block.Block) error {
 		node := b.Cid().Defined()
-		if node {
-			nodes++
-		}
-		last := len(f.Items) - 1
-		switch {
-		case nodes <= a.From:
-			return nil
-		case !node && last >= 0 && f.Items[last].Leaves > 0:
-			f.Items[last].Leaves++
-		case !node:
-			f.Items = append(f.Items, frame.Item{Leaves: 1})
-		default:
-			if size+b.Size() > nodesSize && size > 0 {
-				if err := write(size, f); err != nil {
-					return err
-				}
-				f.Items, size = nil, 0
+		if len(f.Items) == frame.ItemsMax || node && size > 0 && size+b.Size() > nodesSize {
+			if err := s.sendFrames(ctx, size, f); err != nil {
+				return err
 			}
+			f.Items, size = nil, 0
+		}
+		switch last := len(f.Items) - 1; {
+		case w.Nodes() <= a.From:
+		case node:
 			f.Items = append(f.Items, frame.Item{Data: b.RawData()})
 			size += b.Size()
+		case last >= 0 && f.Items[last].Leaves > 0:
+			f.Items[last].Leaves++
+		default:
+			f.Items = append(f.Items, frame.Item{Leaves: 1})
 		}
-		if len(f.Items) < frame.ItemsMax {
-			return nil
-		}
-		err := write(size, f)
-		f.Items, size = nil, 0
-		return err
+		return nil
 	})
 	if err != nil {
 		return err
 	}
-	frames := []frame.Frame{frame.Index{Channel: a.Channel, Nodes: w.Nodes(), Leaves: len(w.Leaves()), Pushed: a.Pushed}}
-	if len(f.Items) > 0 {
-		frames = []frame.Frame{f, frames[0]}
+	index := frame.Index{Channel: a.Channel, Nodes: w.Nodes(), Leaves: len(w.Leaves()), Pushed: a.Pushed}
+	if len(f.Items) == 0 {
+		return s.sendFrames(ctx, size, index)
 	}
-	return write(size, frames...)
-}
-
-// serveLeaves reads leaves and writes them to a peer.
-func (x *Exchange) serveLeaves(ctx context.Context, m *member, a swarm.Serve) {
-	e := swarm.Served{Peer: a.Peer, Seq: a.Seq}
-	var frames []frame.Frame
-	out := x.outgoing()
-	defer out.done()
-	for i, c := range a.Cids {
-		data, err := out.readFor(ctx, a.Peer, c)
-		if err != nil {
-			x.log.Debug("read leaf to serve", "cid", c, "err", err)
-			e.Missing = append(e.Missing, a.Numbers[i])
-			continue
-		}
-		e.Size += len(data)
-		frames = append(frames, frame.Block{Channel: a.Channel, Number: a.Numbers[i], Data: data})
-	}
-	if len(frames) > 0 {
-		if err := x.writeBlocks(ctx, m.id, m.data, e.Size, func(s *stream) error { return s.frames.Write(frames...) }); err != nil {
-			x.log.Debug("send leaves", "peer", a.Peer, "err", err)
-			e.Failed = true
-		}
-	}
-	x.post(ctx, e)
+	return s.sendFrames(ctx, size, f, index)
 }

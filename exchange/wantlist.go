@@ -38,12 +38,16 @@ type wantlist struct {
 type question uint8
 
 const (
-	dontHave      question = iota // it answered DONT_HAVE, and will send HAVE when it gets the leaf
+	unasked       question = iota // not in wantlist.asked
+	dontHave                      // it answered DONT_HAVE, and will send HAVE when it gets the leaf
 	wantHave                      // WANT_HAVE
 	wantBlock                     // WANT_BLOCK
 	wantPadding                   // a WANT_HAVE that only lengthens the list; see pad
 	wantCancelled                 // a cancelled WANT_BLOCK, which may still be answered
 )
+
+// outstanding reports whether the question is on the peer's copy of our wantlist.
+func (q question) outstanding() bool { return q != unasked && q != wantCancelled }
 
 // request returns the wants for leaves, at random priorities. t is nil if its channel is closed.
 func (t *wantlist) request(list []frame.Range, rng *rand.Rand) (entries []swap.Entry) {
@@ -71,7 +75,7 @@ func (t *wantlist) cancel(list []frame.Range) (entries []swap.Entry) {
 // lacking returns those of the leaves that the peer has answered with DONT_HAVE.
 func (t *wantlist) lacking(list []frame.Range) (cids []cid.Cid) {
 	for i := range numbers(list) {
-		if t.isAsked(i, dontHave) {
+		if t.asked[i] == dontHave {
 			cids = append(cids, t.leaves[i])
 		}
 	}
@@ -81,28 +85,26 @@ func (t *wantlist) lacking(list []frame.Range) (cids []cid.Cid) {
 // set notes what the bitswap peer was asked about a leaf.
 func (t *wantlist) set(i int, q question) {
 	about := func(q question) bool { return q == wantHave || q == dontHave }
-	if was, known := t.asked[i]; known && about(was) {
+	if about(t.asked[i]) {
 		t.open--
 	}
-	if t.asked[i] = q; about(q) {
+	if about(q) {
 		t.open++
 	}
-}
-
-func (t *wantlist) forget(i int) {
-	t.set(i, wantCancelled)
-	delete(t.asked, i)
+	if t.asked[i] = q; q == unasked {
+		delete(t.asked, i)
+	}
 }
 
 // drop takes back what the bitswap peer was asked about a leaf.
 func (t *wantlist) drop(entries []swap.Entry, i int) []swap.Entry {
-	switch q, known := t.asked[i]; {
-	case !known || q == wantCancelled:
+	switch t.asked[i] {
+	case unasked, wantCancelled:
 		return entries
-	case q == wantBlock:
+	case wantBlock:
 		t.set(i, wantCancelled)
 	default:
-		t.forget(i)
+		t.set(i, unasked)
 	}
 	return append(entries, swap.Entry{Cid: t.leaves[i], Cancel: true})
 }
@@ -110,7 +112,7 @@ func (t *wantlist) drop(entries []swap.Entry, i int) []swap.Entry {
 // probe returns WANT_HAVEs for further leaves, as far as the limit allows.
 func (t *wantlist) probe(x leafIndex) (entries []swap.Entry) {
 	for ; t.open < t.most && t.next < len(t.leaves); t.next++ {
-		if _, known := t.asked[t.next]; !known && x.Needs(t.key, t.next) {
+		if t.asked[t.next] == unasked && x.Needs(t.key, t.next) {
 			t.set(t.next, wantHave)
 			entries = append(entries, swap.Entry{Cid: t.leaves[t.next], Priority: math.MaxInt32, Have: true, SendDontHave: true})
 		}
@@ -132,10 +134,10 @@ func (t *wantlist) pad() (entries []swap.Entry) {
 		}
 	}
 	for i := 0; blocks > 0 && blocks+weight < paddedMin && i < len(t.leaves); i++ {
-		if _, known := t.asked[i]; !known {
+		if t.asked[i] == unasked {
 			t.set(i, wantPadding)
 			weight++
-			entries = append(entries, swap.Entry{Cid: t.leaves[i], Have: true, SendDontHave: true})
+			entries = append(entries, t.entry(i))
 		}
 	}
 	return entries
@@ -151,16 +153,6 @@ func (t *wantlist) entry(i int) swap.Entry {
 		e.Priority = 0
 	}
 	return e
-}
-
-func (t *wantlist) isKnown(i int) bool {
-	_, known := t.asked[i]
-	return known
-}
-
-func (t *wantlist) isAsked(i int, q question) bool {
-	was, known := t.asked[i]
-	return known && was == q
 }
 
 // numbers yields every leaf of the ranges.

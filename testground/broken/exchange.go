@@ -122,10 +122,7 @@ func blockBugs() []Bug {
 		}),
 		mixed(Bug{
 			Name: "stream-leaked", Doc: "each message opens a stream, and none is closed",
-			Edits: []Edit{
-				{"exchange/stream.go", "\ts := l.current()\n\tif s != nil {", "\tvar s *stream\n\tif s != nil {"},
-				{"exchange/stream.go", "\t\treturn network.ErrReset\n\t}\n\tif l.open != nil {\n\t\tl.open.Reset()\n\t}\n", "\t\treturn network.ErrReset\n\t}\n"},
-			},
+			Edits: []Edit{{"exchange/stream.go", "\tif s.stream != nil {", "\tif false {"}},
 			Shows: "streams|was not to be had", // or more than a peer accepts
 		}),
 	}

@@ -1,6 +1,7 @@
 package exchange
 
 import (
+	"context"
 	"sync"
 	"time"
 
@@ -8,6 +9,37 @@ import (
 
 	"github.com/p2pnode/p2pnode/exchange/swap"
 )
+
+// hashJob hashes size bytes of blocks, and makes an event of them.
+type hashJob struct {
+	size  int64
+	event func() any
+}
+
+// hash waits for room among the unsaved blocks, and for a hasher to run event.
+func (x *Exchange) hash(ctx context.Context, size int, event func() any) error {
+	if err := x.unsaved.Acquire(ctx, int64(size)); err != nil {
+		return err
+	}
+	select {
+	case x.hashes <- hashJob{int64(size), event}:
+		return nil
+	case <-ctx.Done():
+		return ctx.Err()
+	}
+}
+
+// hashing names and verifies blocks.
+func (x *Exchange) hashing(ctx context.Context) {
+	for {
+		select {
+		case <-ctx.Done():
+			return
+		case job := <-x.hashes:
+			x.post(ctx, arrival{job.event(), job.size})
+		}
+	}
+}
 
 // kinds holds the CID prefixes of recent wants. A block with any other prefix is not even hashed.
 // All peers share the set, because one may reconnect and answer an earlier want.
