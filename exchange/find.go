@@ -9,6 +9,7 @@ import (
 	"github.com/ipfs/go-cid"
 	"github.com/libp2p/go-libp2p/core/network"
 	"github.com/libp2p/go-libp2p/core/peer"
+	libp2pswarm "github.com/libp2p/go-libp2p/p2p/net/swarm"
 
 	"github.com/p2pnode/p2pnode/exchange/swap"
 	"github.com/p2pnode/p2pnode/internal/cause"
@@ -75,7 +76,10 @@ func (x *Exchange) dial(ctx context.Context, p peer.ID) swap.DialFailed {
 	retry := err != nil && time.Since(began) <= dialAgainDelay && len(x.host.Peerstore().Addrs(p)) > 0
 	if retry && sleep(dialAgainDelay, ctx.Done()) {
 		first := err
-		if err = x.connect(network.WithForceDirectDial(ctx, "exchange"), p); err != nil {
+		if s, ok := x.host.Network().(*libp2pswarm.Swarm); ok {
+			s.Backoff().Clear(p) // a forced dial would skip it too, but use no relay
+		}
+		if err = x.connect(ctx, p); err != nil {
 			err = errors.Join(first, err) // either may say why
 		}
 	}

@@ -14,6 +14,7 @@ import (
 	"github.com/libp2p/go-libp2p/core/host"
 	"github.com/libp2p/go-libp2p/core/network"
 	"github.com/libp2p/go-libp2p/core/peer"
+	libp2pswarm "github.com/libp2p/go-libp2p/p2p/net/swarm"
 	"github.com/libp2p/go-libp2p/p2p/protocol/circuitv2/client"
 	"github.com/libp2p/go-libp2p/p2p/protocol/circuitv2/relay"
 	ma "github.com/multiformats/go-multiaddr"
@@ -146,6 +147,24 @@ func TestLimitedRelay(t *testing.T) {
 		}
 		if took := time.Since(began); took > 10*time.Second {
 			t.Errorf("the error took %v", took)
+		}
+	})
+}
+
+// TestRedialByRelay: a provider behind a relay is reached although a dial to it has just failed.
+func TestRedialByRelay(t *testing.T) {
+	inWorld(t, 40*time.Millisecond, func(w *world) {
+		seed, h := w.host(20*mbit, 20*mbit, libp2p.EnableRelay()), w.host(100*mbit, 100*mbit, libp2p.EnableRelay())
+		store := blockstore.NewMem()
+		root := file(t, store, 1, 1000, 1000)
+		w.run(seed, exchange.Options{Store: store, Links: linksOf})
+		way := place(w, seed, relay.WithInfiniteLimits())
+		for range 5 {
+			h.Network().(*libp2pswarm.Swarm).Backoff().AddBackoff(seed.ID(), way)
+		}
+		x := w.run(h, exchange.Options{Finder: at{peer.AddrInfo{ID: seed.ID(), Addrs: []ma.Multiaddr{way}}}, Links: linksOf})
+		if _, err := x.Session(w.ctx).Get(w.ctx, root); err != nil {
+			t.Error(err)
 		}
 	})
 }
