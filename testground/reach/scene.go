@@ -36,6 +36,13 @@ type scene struct {
 	began time.Time // when the first at home was started
 }
 
+// After the first joinBurst daemons, one starts every joinGap: the handshakes of a hundred at once
+// would time out on two cores.
+const (
+	joinBurst = 10
+	joinGap   = 1500 * time.Millisecond
+)
+
 // settle makes a scene.
 func (b Bench) settle(ctx context.Context, c cast) (s *scene, err error) {
 	s = new(scene)
@@ -65,6 +72,11 @@ func (b Bench) settle(ctx context.Context, c cast) (s *scene, err error) {
 	for i, program := range c.programs {
 		if soft, err = b.software(program, c.street, s.dir); err != nil {
 			return s, err
+		}
+		if i >= joinBurst {
+			if err := wait(ctx, joinGap); err != nil {
+				return s, err
+			}
 		}
 		d := soft.atHome(hosts[1+i], known)
 		if err := d.Start(ctx); err != nil {
