@@ -20,7 +20,7 @@ type Pacer interface {
 	Connect(ctx context.Context, p peer.AddrInfo) error
 }
 
-// postpone queues a routine search if dials are paced, and reports whether they are. The queue keeps
+// postpone queues a routine search if dials are paced, and reports whether it did. The queue keeps
 // such searches from holding up those that somebody waits for.
 func (m *meetings) postpone(ctx context.Context, topic string) bool {
 	if m.pacer == nil {
