@@ -17,6 +17,7 @@ import (
 	"github.com/libp2p/go-libp2p/p2p/protocol/circuitv2/relay"
 	"github.com/libp2p/go-libp2p/p2p/transport/tcp"
 	ma "github.com/multiformats/go-multiaddr"
+	manet "github.com/multiformats/go-multiaddr/net"
 
 	"github.com/p2pnode/p2pnode/internal/cause"
 )
@@ -38,6 +39,24 @@ func peerOf(t *testing.T, key byte, opts ...libp2p.Option) host.Host {
 
 func at(id peer.ID, addrs ...ma.Multiaddr) peer.AddrInfo { return peer.AddrInfo{ID: id, Addrs: addrs} }
 
+// refusing returns an address where nobody listens. A closed listener's port may be given out again,
+// so it is the dialling end of a connection that stays open.
+func refusing(t *testing.T) ma.Multiaddr {
+	t.Helper()
+	loopback := ma.StringCast("/ip4/127.0.0.1/tcp/0")
+	l, err := manet.Listen(loopback)
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { l.Close() })
+	c, err := (&manet.Dialer{LocalAddr: loopback}).Dial(l.Multiaddr())
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { c.Close() })
+	return c.LocalMultiaddr()
+}
+
 // TestOf: what libp2p says of real dials is understood.
 func TestOf(t *testing.T) {
 	gater, err := conngater.NewBasicConnectionGater(nil)
@@ -48,8 +67,6 @@ func TestOf(t *testing.T) {
 	if err := gater.BlockPeer(banned.ID()); err != nil {
 		t.Fatal(err)
 	}
-	was := off.Addrs()
-	off.Close()
 	carrier := peerOf(t, 0)
 	r, err := relay.New(carrier)
 	if err != nil {
@@ -63,7 +80,7 @@ func TestOf(t *testing.T) {
 		to   peer.AddrInfo
 		want cause.Cause
 	}{
-		{h, at(off.ID(), was...), cause.Refused},
+		{h, at(off.ID(), refusing(t)), cause.Refused},
 		{h, at(peerOf(t, 0).ID(), other.Addrs()...), cause.Stranger},
 		{h, at(peerOf(t, 0).ID(), by), cause.Unrelayed},
 		{h, at(peerOf(t, 0).ID()), cause.Nowhere},
