@@ -75,16 +75,23 @@ func (s *census) note(key keyspace.Key, near []peer.ID) (size int) {
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if size = len(near); size < replicas { // these are all
+	if size = sizeBy(key, near); size < replicas { // these are all
 		s.sizes = nil
 	} else {
 		s.sizes = slices.DeleteFunc(s.sizes, func(n int) bool { return n < replicas }) // they were all once
-		size = int(min(math.MaxInt32, max(replicas, (replicas-1)/max(farthest(key, near), math.SmallestNonzeroFloat32))))
 	}
 	s.sizes = append(s.sizes, size)
 	s.sizes = s.sizes[max(0, len(s.sizes)-censusMax):]
 	s.at = time.Now()
 	return size
+}
+
+// sizeBy estimates the size of the network from the peers nearest to a key.
+func sizeBy(key keyspace.Key, near []peer.ID) int {
+	if len(near) < replicas {
+		return len(near)
+	}
+	return int(min(math.MaxInt32, max(replicas, (replicas-1)/max(farthest(key, near), math.SmallestNonzeroFloat32))))
 }
 
 // farthest is how far the last of some peers is from a key, as a share of the key space.

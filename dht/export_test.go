@@ -10,6 +10,8 @@ import (
 	"github.com/libp2p/go-libp2p/core/peer"
 	"github.com/libp2p/go-libp2p/core/protocol"
 	"github.com/multiformats/go-multihash"
+
+	"github.com/p2pnode/p2pnode/dht/keyspace"
 )
 
 // SnapshotPeersMax is how many peers a snapshot holds.
@@ -121,3 +123,9 @@ func (d *DHT) SetCensus(sizes ...int) { d.census.set(sizes) }
 
 // Remember adds a peer to those that were once in the table.
 func (d *DHT) Remember(p peer.AddrInfo) { d.contacts.see([]knownPeer{{p, time.Now()}}) }
+
+// SizeByHearsay is the size of the network as peers far from a key tell it.
+func (d *DHT) SizeByHearsay(ctx context.Context, key keyspace.Key) int {
+	c, _ := d.gate.peek()
+	return d.sizeByHearsay(ctx, c, key)
+}

@@ -2,6 +2,8 @@ package dht_test
 
 import (
 	"context"
+	"fmt"
+	"maps"
 	"net/netip"
 	"slices"
 	"sync"
@@ -18,13 +20,15 @@ import (
 	"github.com/p2pnode/p2pnode/internal/reach"
 )
 
-// router counts the connections of a host, and remembers closed ones as Linux does those of UDP.
+// router counts the connections of a host. As Linux does for UDP, it remembers a closed one for two
+// minutes, and a redial takes over its entry.
 type router struct {
-	mu             sync.Mutex
-	opened, closed []time.Time
-	most           int // at a time
-	busiest        int // new ones in any 60 seconds
-	idleFrom       time.Time
+	mu       sync.Mutex
+	opened   []time.Time
+	closed   map[peer.ID]time.Time
+	most     int // at a time
+	busiest  int // new ones in any 60 seconds
+	idleFrom time.Time
 }
 
 func countAfter(times []time.Time, at time.Time) int {
@@ -32,19 +36,22 @@ func countAfter(times []time.Time, at time.Time) int {
 	return len(times) - i
 }
 
-func (r *router) open(network.Network, network.Conn) {
+func (r *router) open(n network.Network, _ network.Conn) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	now := time.Now()
 	r.opened = append(r.opened, now)
-	r.most = max(r.most, len(r.opened)-len(r.closed)+countAfter(r.closed, now.Add(-2*time.Minute)))
+	maps.DeleteFunc(r.closed, func(p peer.ID, at time.Time) bool {
+		return n.Connectedness(p) == network.Connected || now.Sub(at) > 2*time.Minute
+	})
+	r.most = max(r.most, len(n.Conns())+len(r.closed))
 	r.busiest = max(r.busiest, min(countAfter(r.opened, now.Add(-time.Minute)), countAfter(r.opened, r.idleFrom)))
 }
 
-func (r *router) close(network.Network, network.Conn) {
+func (r *router) close(_ network.Network, c network.Conn) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	r.closed = append(r.closed, time.Now())
+	r.closed[c.RemotePeer()] = time.Now()
 }
 
 // idle begins the count anew, and returns the most connections at a time so far.
@@ -71,7 +78,8 @@ const settleTime = 4 * time.Minute
 
 // home starts a node behind a router.
 func (l *lab) home(ctx context.Context, by *standIn) (*labNode, *router) {
-	h, relays, r := l.hostAt(netip.MustParseAddr("192.168.1.2"), nil), reach.NewRelays(), new(router)
+	h := l.hostAt(netip.AddrFrom4([4]byte{192, 168, byte(len(l.nodes)), 2}), nil)
+	relays, r := reach.NewRelays(), &router{closed: make(map[peer.ID]time.Time)}
 	h.Network().Notify(&network.NotifyBundle{ConnectedF: r.open, DisconnectedF: r.close})
 	go relays.SpareRouter(ctx, h)
 	return l.run(h, dht.Options{
@@ -79,6 +87,32 @@ func (l *lab) home(ctx context.Context, by *standIn) (*labNode, *router) {
 		ReprovideInterval: 3 * time.Hour,
 		BehindRouter:      func() bool { return relays.BehindRouter(h) },
 	}), r
+}
+
+// TestStartSparesTheRouter has new homes join 1,000 peers and provide a CID, at once or a little
+// later. It judges the median and the worst quarter: a few keys are crowded by chance.
+func TestStartSparesTheRouter(t *testing.T) {
+	inLab(t, func(t *testing.T, l *lab) {
+		others := l.standIns(l.keys(1000, keyspace.Key{}, 0), func(peer.ID) {})
+		peaks := make([]int, 40)
+		for i := range peaks {
+			ctx, stop := context.WithCancel(t.Context())
+			n, r := l.home(ctx, others[i])
+			time.Sleep(time.Duration(i%2) * 5 * time.Second)
+			if err := n.Provide(ctx, cidOf(t, fmt.Sprint(i))); err != nil {
+				t.Error(err)
+			}
+			time.Sleep(settleTime)
+			peaks[i] = r.idle()
+			stop()
+			n.stop()
+		}
+		slices.Sort(peaks)
+		t.Logf("at a time: %v", peaks)
+		if peaks[len(peaks)/2] > 82 || peaks[len(peaks)*3/4] > 100 {
+			t.Error("the routers have seen too many connections")
+		}
+	})
 }
 
 // TestHomeSparesItsRouter has a node behind a router join 400 peers, provide a CID and then idle
@@ -110,11 +144,7 @@ func idleAtHome(t *testing.T, crowd, keepers int) {
 		}
 		records.Clear()
 		time.Sleep(settleTime)
-		most := r.idle()
-		t.Logf("joining and providing: %d at a time", most)
-		if most > 100 && crowd == 0 { // the first survey of a crowd is not paced
-			t.Error("the router has seen too many connections")
-		}
+		t.Logf("joining and providing: %d at a time", r.idle())
 
 		time.Sleep(time.Hour)
 		known := slices.DeleteFunc(slices.Clone(others), func(o *standIn) bool { return !n.Knows(o.ID()) })

@@ -21,6 +21,11 @@ const (
 	dialGap = 7 * time.Second
 	// dialSlow is after how long a dial is taken to have tried all addresses of a peer.
 	dialSlow = 2 * time.Second
+	// With burstPeers connected, paced dials rest for restTime: until the surplus is closed and the
+	// router has forgotten it. They do so once in restEvery, so that a busy node still gets its upkeep done.
+	burstPeers = 70
+	restTime   = 150 * time.Second
+	restEvery  = 4 * restTime
 	// pacedTimeMax replaces the time limit of a lookup or a message whose dials wait for their turn.
 	pacedTimeMax = time.Hour
 	// resultTime is for how long the addresses of a lookup's result are kept for sending records.
@@ -52,7 +57,8 @@ type pacer struct {
 	turn chan struct{} // holds a token while somebody dials or is next; guards next
 	next time.Time
 
-	mu      sync.Mutex // guards results
+	mu      sync.Mutex // guards the following
+	burst   time.Time  // the last that paced dials rested after
 	results map[peer.ID]knownPeer
 }
 
@@ -75,6 +81,7 @@ func (h *pacer) Connect(ctx context.Context, p peer.AddrInfo) error {
 
 // dialInTurn connects to a peer if that has to be paced, and else leaves the dial to the caller.
 func (h *pacer) dialInTurn(ctx context.Context, p peer.AddrInfo) error {
+	h.noteBurst()
 	if h.connected(p.ID) || !h.paces(ctx) {
 		return nil
 	}
@@ -92,7 +99,8 @@ func (h *pacer) dialInTurn(ctx context.Context, p peer.AddrInfo) error {
 	if h.connected(p.ID) { // meanwhile
 		return nil
 	}
-	if await(ctx, time.Until(h.next), nil); ctx.Err() != nil {
+	await(ctx, time.Until(h.next), nil)
+	if await(ctx, time.Until(h.restEnd()), nil); ctx.Err() != nil {
 		return ctx.Err()
 	}
 	dial, cancel := context.WithTimeout(ctx, dialTimeout)
@@ -104,6 +112,21 @@ func (h *pacer) dialInTurn(ctx context.Context, p peer.AddrInfo) error {
 	}
 	h.next = began.Add(gap)
 	return err
+}
+
+// noteBurst begins a rest if many peers are connected.
+func (h *pacer) noteBurst() {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	if time.Since(h.burst) >= restEvery && len(h.Network().Peers()) >= burstPeers {
+		h.burst = time.Now()
+	}
+}
+
+func (h *pacer) restEnd() time.Time {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	return h.burst.Add(restTime)
 }
 
 func (h *pacer) connected(p peer.ID) bool { return h.Network().Connectedness(p) == network.Connected }

@@ -51,13 +51,19 @@ func (r region) crowdedBy(near []peer.ID) bool {
 // crowdedRegion returns the region of a key, and whether its nearest peers crowd it.
 func (d *DHT) crowdedRegion(ctx context.Context, c *core, key keyspace.Key, near []peer.ID) (region, bool) {
 	r := region{key, d.networkSize(c)}
-	if len(d.census.list()) < censusMin {
+	isNew := len(d.census.list()) < censusMin
+	if isNew {
 		// A new node's table holds a part of the network. If it holds all, a crowd that passes this
 		// test still leaves about five honest peers among the nearest.
 		r.size = 2 * c.RoutingTable().Size()
 	}
 	if len(near) < replicas || ctx.Err() != nil || !r.crowdedBy(near) { // fewer are all that there are
 		return r, false
+	}
+	if isNew {
+		if r.size = d.sizeByHearsay(ctx, c, key); r.size > 0 && !r.crowdedBy(near) {
+			return r, false
+		}
 	}
 	// The network may have grown since the census, or the census may have counted this very crowd.
 	r.size = d.sizeAwayFrom(ctx, c, key)
