@@ -101,7 +101,7 @@ func (c *chaos) do(a swap.Action) {
 		for _, name := range a.Cids {
 			e.Blocks = append(e.Blocks, swap.Sized{Cid: name, Size: []int{-1, 2000}[c.rng.IntN(2)]})
 		}
-		c.after(ms, func() { c.step(e) }) // a Looked does not say which connection it belongs to
+		c.later(e)
 	case swap.Serve:
 		c.later(swap.Served{Peer: a.Peer, Seq: a.Seq, Size: 1, Failed: c.oneIn(10), Missing: a.Cids[:c.rng.IntN(2)]})
 	case swap.Find:

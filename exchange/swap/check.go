@@ -107,7 +107,7 @@ func (m *Machine) checkLedger(l *ledger) error {
 		case owedTold:
 			told++
 		case owedLooking:
-			if !l.looking {
+			if !m.looking[o.to.id] {
 				return fmt.Errorf("5: a want waits for a look that nobody takes")
 			}
 		case owedQueued:

@@ -148,7 +148,7 @@ func (e Tell) apply(m *Machine)         { machine.From(m.peers[e.Peer], e, m.tel
 func (e Drop) apply(m *Machine)         { m.drop(e) }
 func (e CloseSession) apply(m *Machine) { m.closeSession(e.Session) }
 func (e Held) apply(m *Machine)         { m.held(e.Blocks) }
-func (e Looked) apply(m *Machine)       { machine.From(m.peers[e.Peer], e, m.looked) }
+func (e Looked) apply(m *Machine)       { m.looked(e) }
 func (e Provider) apply(m *Machine)     { m.provider(e) }
 func (e Found) apply(m *Machine)        { m.found(e) }
 func (e DialFailed) apply(m *Machine)   { m.dialFailed(e) }

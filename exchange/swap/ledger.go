@@ -26,7 +26,6 @@ type ledger struct {
 	wants    map[cid.Cid]*owed
 	told     list.List // wants that are Told, oldest first
 	look     list.List // wants that are Looking, and wait for a Look
-	looking  bool
 	up       *upload.Peer
 	queue    *upload.Queue    // found, and to be sent
 	writes   map[uint64]write // by Seq
@@ -70,6 +69,7 @@ func (o *owed) unlist() {
 	if o.place != nil { // a list ignores the elements of another
 		o.to.ledger.look.Remove(o.place)
 		o.to.ledger.told.Remove(o.place)
+		o.place = nil
 	}
 }
 
@@ -160,21 +160,28 @@ func (m *Machine) answer(r *remote, c cid.Cid, have bool) {
 
 func (m *Machine) lookUp(r *remote) {
 	l := &r.ledger
-	if l.looking || l.look.Len() == 0 {
+	if m.looking[r.id] || l.look.Len() == 0 {
 		return
 	}
 	var cids []cid.Cid
 	for range min(l.look.Len(), lookMax) {
-		cids = append(cids, l.look.Remove(l.look.Front()).(*owed).cid)
+		o := l.look.Front().Value.(*owed)
+		o.unlist()
+		cids = append(cids, o.cid)
 	}
-	l.looking = true
+	m.looking[r.id] = true
 	m.do(Look{Peer: r.id, Cids: cids})
 }
 
-func (m *Machine) looked(r *remote, e Looked) {
-	r.ledger.looking = false
+// looked answers the wants of a Look. One that was made again meanwhile waits for the next.
+func (m *Machine) looked(e Looked) {
+	delete(m.looking, e.Peer)
+	r := m.peers[e.Peer]
+	if r == nil {
+		return
+	}
 	for _, b := range e.Blocks {
-		if o := r.ledger.wants[b.Cid]; o != nil && o.state == owedLooking {
+		if o := r.ledger.wants[b.Cid]; o != nil && o.state == owedLooking && o.place == nil {
 			m.grant(o, b.Size)
 		}
 	}

@@ -109,6 +109,7 @@ type Machine struct {
 
 	// Serving.
 	owing   map[cid.Cid][]*owed // oldest first
+	looking map[peer.ID]bool    // a Look is under way; it may outlive the connection
 	catalog catalog
 	uploads *upload.Scheduler
 	serves  uint64 // ever
@@ -132,6 +133,7 @@ func New(o Options) *Machine {
 		dials:    make(map[peer.ID]*waiters),
 		lookups:  make(map[cid.Cid]*waiters),
 		owing:    make(map[cid.Cid][]*owed),
+		looking:  make(map[peer.ID]bool),
 		catalog:  catalog{numbers: make(map[cid.Cid]int)},
 		late:     recent{until: make(map[cid.Cid]time.Time)},
 		uploads:  o.Uploads,
