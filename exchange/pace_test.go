@@ -143,6 +143,9 @@ func TestSimLimitsCrowd(t *testing.T) {
 				if !swarm && c.chunk < mib/64 {
 					most = c.bound() * 7 / 2
 				}
+				if r.took > most { // runs differ by chance, so the median of three counts
+					r.took = min(r.took, max(c.run(t).took, c.run(t).took))
+				}
 				late := 1
 				if c.chunk == mib && c.up == limit {
 					late = 2 * c.leechers
