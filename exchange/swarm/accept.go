@@ -15,7 +15,8 @@ func (m *Machine) opened(r *remote, f frame.Open) bool {
 		return false
 	}
 	key := NewKey(f.Root, f.Stops)
-	if r.channels() >= channelsMax || m.dags[key] == nil && m.loads() >= loadsMax {
+	// Writes outlive their channels, so they need a limit of their own.
+	if r.channels() >= channelsMax || len(r.writes) >= 2*channelsMax || m.dags[key] == nil && m.loads() >= loadsMax {
 		m.send(r, frame.End{Channel: f.Channel, Reason: frame.EndBusy})
 		return true
 	}

@@ -228,7 +228,9 @@ func (m *Machine) held(blocks []Sized) {
 			}
 		}
 		if len(fresh) > 0 {
-			m.announce(d, rangesOf(fresh))
+			for part := range slices.Chunk(rangesOf(fresh), frame.RangesMax) {
+				m.announce(d, part)
+			}
 			m.touch(d)
 			m.uploads.Restocked()
 		}
@@ -266,12 +268,16 @@ func (m *Machine) prune() {
 		idle++
 		sum += len(d.leaves)
 		if d.state != dagKnown || idle > dagsMax || sum > idleLeavesMax {
-			for _, l := range slices.Clone(d.links) {
-				m.end(l, frame.EndBusy)
-				m.unlink(l)
-			}
-			m.alarms.Stop(&d.retry)
-			delete(m.dags, d.key)
+			m.forget(d)
 		}
 	}
+}
+
+func (m *Machine) forget(d *dag) {
+	for _, l := range slices.Clone(d.links) {
+		m.end(l, frame.EndBusy)
+		m.unlink(l)
+	}
+	m.alarms.Stop(&d.retry)
+	delete(m.dags, d.key)
 }

@@ -1,6 +1,7 @@
 package swarm
 
 import (
+	"maps"
 	"math/bits"
 	"slices"
 	"time"
@@ -49,7 +50,11 @@ func (m *Machine) fetch(e Fetch) {
 	if m.fetches[e.ID] != nil {
 		return
 	}
-	d := m.dag(NewKey(e.Root, e.Stops))
+	key := NewKey(e.Root, e.Stops)
+	if d := m.dags[key]; d != nil && d.mayBeStale(e.Order) {
+		m.forget(d)
+	}
+	d := m.dag(key)
 	m.fetches[e.ID] = d
 	if d.fetch == nil {
 		d.fetch = &fetch{reads: make(map[uint64]int), leafSize: source.SizeUnknown, began: m.now}
@@ -74,6 +79,13 @@ func (m *Machine) fetch(e Fetch) {
 	case d.state == dagAsked: // all of it may be here
 		m.becomeLoading(d, nil)
 	}
+}
+
+// mayBeStale reports whether a new fetch should ask the store again about an idle DAG, since nobody
+// says when blocks are collected. Reads of parts are too frequent for that, unless all seems here.
+func (d *dag) mayBeStale(o Order) bool {
+	idle := d.state == dagKnown && d.fetch == nil && len(d.links) == 0
+	return idle && (o != Parts || d.have.count() == len(d.leaves))
 }
 
 // provider records that a peer is said to have a DAG. Its own recent refusal still counts.
@@ -110,17 +122,22 @@ func (f *fetch) toCome() int {
 	return n
 }
 
-// inReach reports whether a leaf may be requested yet: readers bound how far ahead to fetch.
-func (f *fetch) inReach(i int) bool {
-	if len(f.reads) < len(f.ids) || f.hurried.has(i) {
-		return true // somebody wants all, or this
+// free returns, word by word, the needed leaves that nobody is asked for and that may be requested
+// yet: readers bound how far ahead to fetch.
+func (f *fetch) free() func(w int) uint64 {
+	if len(f.reads) < len(f.ids) { // somebody wants all
+		return func(w int) uint64 { return f.need[w] &^ f.busy[w] }
 	}
-	for _, at := range f.reads {
-		if at >= 0 && at <= i && i < at+aheadSize/f.leafSize {
-			return true
+	readers, ahead := slices.Collect(maps.Values(f.reads)), aheadSize/f.leafSize
+	return func(w int) uint64 {
+		reach := f.hurried[w]
+		for _, at := range readers {
+			if at >= 0 {
+				reach |= below(at+ahead-w*64) &^ below(at-w*64)
+			}
 		}
+		return f.need[w] &^ f.busy[w] & reach
 	}
-	return false
 }
 
 // isRead reports whether the fetch has a reader, which gives it priority over bulk fetches.

@@ -4,6 +4,7 @@ import (
 	"iter"
 	"math/bits"
 	"slices"
+	"sort"
 
 	"github.com/p2pnode/p2pnode/exchange/frame"
 )
@@ -37,29 +38,38 @@ func (l leaves) lacks(o leaves) bool {
 // ranges returns the set as ranges.
 func (l leaves) ranges() (list []frame.Range) {
 	for w, word := range l {
-		for i := range inWord(w, word) {
-			list = extend(list, i)
+		for word != 0 {
+			first := bits.TrailingZeros64(word)
+			n := bits.TrailingZeros64(^(word >> first))
+			list = extend(list, w*64+first, n)
+			word &^= below(first + n)
 		}
 	}
 	return list
 }
 
-// rangesOf sorts the numbers and returns them as ranges.
+// rangesOf returns the numbers as ranges, each once. It overwrites its argument.
 func rangesOf(numbers []int) (list []frame.Range) {
 	slices.Sort(numbers)
-	for _, i := range numbers {
-		list = extend(list, i)
+	for _, i := range slices.Compact(numbers) {
+		list = extend(list, i, 1)
 	}
 	return list
 }
 
-// extend adds a leaf that lies beyond all ranges.
-func extend(list []frame.Range, i int) []frame.Range {
+// inRanges reports whether a leaf is in one of the ranges, which ascend as in every frame.
+func inRanges(list []frame.Range, i int) bool {
+	k := sort.Search(len(list), func(k int) bool { return list[k].First+list[k].Count > i })
+	return k < len(list) && list[k].First <= i
+}
+
+// extend adds n leaves from i on, which lie beyond all ranges.
+func extend(list []frame.Range, i, n int) []frame.Range {
 	if k := len(list) - 1; k >= 0 && list[k].First+list[k].Count == i {
-		list[k].Count++
+		list[k].Count += n
 		return list
 	}
-	return append(list, frame.Range{First: i, Count: 1})
+	return append(list, frame.Range{First: i, Count: n})
 }
 
 func (l leaves) addAll(o leaves) {
@@ -67,6 +77,9 @@ func (l leaves) addAll(o leaves) {
 		l[k] |= w
 	}
 }
+
+// below returns a word whose bits below n are set. n may be any number.
+func below(n int) uint64 { return 1<<max(n, 0) - 1 }
 
 // inWord yields the leaves whose bits are set in word number w of a set.
 func inWord(w int, word uint64) iter.Seq[int] {

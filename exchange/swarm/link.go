@@ -98,8 +98,10 @@ func (m *Machine) link(r *remote, d *dag) *link {
 // unlink forgets a link. What the peer owed is asked of others.
 func (m *Machine) unlink(l *link) {
 	m.takeBackAll(l)
-	for i := range l.d.leaves {
-		l.removeLeaf(i)
+	for w, word := range l.has {
+		for i := range inWord(w, word) {
+			l.removeLeaf(i)
+		}
 	}
 	m.uploads.Close(l.queue)
 	l.mine.becomeClosed()

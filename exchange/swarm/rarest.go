@@ -30,13 +30,11 @@ func (m *Machine) nextLeaf(l *link) int {
 	return m.rarestLeaf(l)
 }
 
-// free returns word w of the set of needed leaves that the peer has and nobody is asked for.
-func (l *link) free(w int) uint64 { return l.has[w] & l.d.fetch.need[w] &^ l.d.fetch.busy[w] }
-
 func (m *Machine) firstLeaf(l *link) int {
+	free := l.d.fetch.free()
 	for w := range l.has {
-		for i := range inWord(w, l.free(w)) {
-			if !l.isBarred(m.now, i) && l.d.fetch.inReach(i) {
+		for i := range inWord(w, l.has[w]&free(w)) {
+			if !l.isBarred(m.now, i) {
 				return i
 			}
 		}
@@ -47,11 +45,11 @@ func (m *Machine) firstLeaf(l *link) int {
 // rarestLeaf samples from a random place and breaks ties at random, so that peers differ.
 func (m *Machine) rarestLeaf(l *link) int {
 	best, fewest, seen := -1, math.MaxInt, 0
-	start := m.rng.IntN(len(l.has))
+	start, free := m.rng.IntN(len(l.has)), l.d.fetch.free()
 	for k := 0; k < len(l.has) && seen < sampleMax; k++ {
 		w := (start + k) % len(l.has)
-		for i := range inWord(w, l.free(w)) {
-			if l.isBarred(m.now, i) || !l.d.fetch.inReach(i) {
+		for i := range inWord(w, l.has[w]&free(w)) {
+			if l.isBarred(m.now, i) {
 				continue
 			}
 			seen++
@@ -65,11 +63,10 @@ func (m *Machine) rarestLeaf(l *link) int {
 
 // allAsked reports whether every needed leaf within reach is requested: the endgame.
 func (f *fetch) allAsked() bool {
+	free := f.free()
 	for w := range f.need {
-		for i := range inWord(w, f.need[w]&^f.busy[w]) {
-			if f.inReach(i) {
-				return false
-			}
+		if free(w) != 0 {
+			return false
 		}
 	}
 	return true

@@ -1,6 +1,7 @@
 package swarm
 
 import (
+	"slices"
 	"time"
 
 	"github.com/p2pnode/p2pnode/block"
@@ -91,11 +92,10 @@ const barTime = 2 * time.Second
 
 // missed handles a Miss.
 func (m *Machine) missed(l *link, f frame.Miss) {
-	for _, g := range f.Ranges {
-		for i := g.First; i < g.First+g.Count; i++ {
-			if a := l.byNumber(i); a != nil {
-				m.missedAsk(l, a, f.Reason)
-			}
+	// The asks are walked, not the ranges, which may name a billion leaves.
+	for _, a := range slices.Clone(l.asks) {
+		if inRanges(f.Ranges, a.leaf) {
+			m.missedAsk(l, a, f.Reason)
 		}
 	}
 	m.touch(l.d)

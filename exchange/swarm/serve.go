@@ -103,9 +103,7 @@ func (m *Machine) requested(l *link, list []frame.Range) bool {
 
 // cancelled handles a Cancel.
 func (m *Machine) cancelled(l *link, list []frame.Range) {
-	listed := func(i int) bool {
-		return slices.ContainsFunc(list, func(g frame.Range) bool { return g.First <= i && i < g.First+g.Count })
-	}
+	listed := func(i int) bool { return inRanges(list, i) }
 	m.miss(l, frame.MissCancelled, l.queue.Remove(listed))
 	m.miss(l, frame.MissLate, l.queue.InFlight(listed))
 }

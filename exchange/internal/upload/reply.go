@@ -25,6 +25,10 @@ const (
 	replyRateMin = 64 << 10
 )
 
+// repliesMax is how many replies to a peer await an acknowledgement, which it may never send. It
+// is four times what fills the largest allowance.
+const repliesMax = 4 * allowAlone / Quantum
+
 // ReplyState is how far a reply has come.
 type ReplyState uint8
 
@@ -60,6 +64,9 @@ func (s *Scheduler) BeginNodes(q *Queue) *Reply { return s.begin(q, nil, 0) }
 
 func (s *Scheduler) begin(q *Queue, leaves []int, size int) *Reply {
 	p := q.peer
+	if k := slices.IndexFunc(p.replies, func(r *Reply) bool { return r.writeEnded }); k >= 0 && len(p.replies) >= repliesMax {
+		s.finish(p.replies[k])
+	}
 	r := &Reply{queue: q, state: Writing, begun: s.now, size: size, unacked: leaves}
 	if !p.Near {
 		s.o.Pace.Begin(s.now, size)
