@@ -162,7 +162,9 @@ func (d *driver) handle(ctx context.Context, in any) {
 			d.stepSwarm(ctx, swarm.Receiving(in))
 		}
 	case swap.Want:
-		d.want(ctx, in)
+		if d.x.lives(in.Session) {
+			d.want(ctx, in)
+		}
 	case swap.CloseSession:
 		delete(d.parked, in.Session)
 		delete(d.orders, in.Session)

@@ -22,7 +22,7 @@ func TestActionsAreNotLost(t *testing.T) {
 		dag := newDAG(t, 40, true)
 		x := New(nil, Options{Links: func(block.Block) ([]cid.Cid, error) { return nil, nil }})
 		d := newDriver(x)
-		s := &Session{x: x, id: 1}
+		s := x.Session(ctx)
 		for _, c := range []cid.Cid{dag.root, dag.leaves[0]} {
 			if _, _, err := x.await(c, &waiter{s: s}); err != nil {
 				t.Fatal(err)

@@ -111,8 +111,19 @@ func (x *Exchange) enter(p peer.ID) *inbound {
 
 func (x *Exchange) leave(p peer.ID, in *inbound) {
 	x.mu.Lock()
+	in.streams--
+	x.mu.Unlock()
+	x.forgetInbound(p)
+}
+
+// forgetInbound frees a peer's limits once it is gone. Any sooner, a new stream would reset them.
+func (x *Exchange) forgetInbound(p peer.ID) {
+	if x.connected(p) {
+		return
+	}
+	x.mu.Lock()
 	defer x.mu.Unlock()
-	if in.streams--; in.streams == 0 {
+	if in := x.inbound[p]; in != nil && in.streams == 0 {
 		delete(x.inbound, p)
 	}
 }
@@ -284,7 +295,7 @@ func (r *inStream) takeLists(ctx context.Context, m *wire.Message) error {
 			e.DontHaves = append(e.DontHaves, c.Cid)
 		}
 	}
-	if err := r.entries.WaitN(ctx, len(e.Entries)); err != nil {
+	if err := r.entries.WaitN(ctx, min(len(m.Entries)+len(m.Presences), entryBurst)); err != nil {
 		return err
 	}
 	if err := r.x.gate.pass(ctx, &r.account, wants); err != nil {

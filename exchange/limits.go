@@ -28,7 +28,7 @@ const (
 	answerTime     = 10 * time.Second
 	messageRateMin = 16 << 10 // bytes/s
 
-	// entryRateMax and entryBurst bound how many wants of a peer are looked at.
+	// entryRateMax and entryBurst bound how many wants and presences of a peer are looked at.
 	entryRateMax = 50_000 // per second
 	entryBurst   = 2 * wire.EntriesMax
 

@@ -52,6 +52,7 @@ func (d *driver) refresh(ctx context.Context, p peer.ID) {
 	version := x.speaks(p, protocols)
 	if version == "" {
 		d.drop(ctx, p)
+		x.forgetInbound(p)
 	} else {
 		if d.remotes[p] == nil {
 			d.remotes[p] = x.newRemote(p, protocols)

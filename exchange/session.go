@@ -174,6 +174,9 @@ func (x *Exchange) await(c cid.Cid, w *waiter) (b block.Block, saved bool, err e
 	if b, ok := x.pending[c]; ok {
 		return b, false, nil
 	}
+	if w.ch == nil && x.sessions[w.s.id] == nil { // nothing would end the wait
+		return block.Block{}, false, w.s.ended()
+	}
 	if len(x.waiting) >= waitersMax {
 		return block.Block{}, false, fmt.Errorf("fetch %s: over %d blocks are being fetched", c, waitersMax)
 	}

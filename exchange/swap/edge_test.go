@@ -1,10 +1,13 @@
 package swap_test
 
 import (
+	"fmt"
+	"slices"
 	"testing"
 	"time"
 
 	"github.com/ipfs/go-cid"
+	"github.com/libp2p/go-libp2p/core/peer"
 
 	"github.com/p2pnode/p2pnode/block"
 	"github.com/p2pnode/p2pnode/exchange/swap"
@@ -87,5 +90,19 @@ func TestWantedAgainDuringDial(t *testing.T) {
 	}
 	if len(fails) > 0 {
 		t.Errorf("gave up while a provider was being dialled: %v", fails)
+	}
+}
+
+// Each DONT_HAVE that nobody asked for is answered with a cancel. Those must not pile up.
+func TestUnaskedDontHaves(t *testing.T) {
+	s := newSim(t, 1)
+	n, cids := s.node(0, 0, false), s.blocks(1, 8)
+	for i := range 40 { // more than are asked at first
+		feed[swap.Send](n, swap.PeerUp{Peer: peer.ID(fmt.Sprint(i))})
+	}
+	feed[swap.Send](n, swap.Want{Session: 1, Cids: cids}, swap.Tell{Peer: "39", Entries: []swap.Entry{{Cid: cids[0], Cancel: true}}})
+	feed[swap.Send](n, swap.Received{Peer: "39", DontHaves: slices.Repeat(cids, 5000)})
+	if sends := feed[swap.Send](n, swap.Sent{Peer: "39"}); len(sends) != 1 || len(sends[0].Entries) > 1000 {
+		t.Errorf("%d messages, want one with at most 1000 cancels", len(sends))
 	}
 }

@@ -132,8 +132,10 @@ func (m *Machine) dontHave(r *remote, c cid.Cid) {
 		return
 	}
 	a := w.ask(r)
-	if a == nil { // forgotten by revive
-		m.cancel(r, c, false)
+	if a == nil { // forgotten by revive, or never asked
+		if len(r.outbox.entries) < entriesMax {
+			m.cancel(r, c, false)
+		}
 		return
 	}
 	m.heard(r, w)
