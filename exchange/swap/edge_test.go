@@ -106,3 +106,17 @@ func TestUnaskedDontHaves(t *testing.T) {
 		t.Errorf("%d messages, want one with at most 1000 cancels", len(sends))
 	}
 }
+
+// A DONT_HAVE overrides the HAVE before it.
+func TestHaveTakenBack(t *testing.T) {
+	s := newSim(t, 1)
+	n, cids := s.node(0, 0, false), s.blocks(1, 8)
+	feed[swap.Send](n, swap.PeerUp{Peer: "p"}, swap.Want{Session: 1, Cids: cids}, swap.Sent{Peer: "p"})
+	dont := swap.Received{Peer: "p", DontHaves: cids}
+	if sends := feed[swap.Send](n, dont, swap.Received{Peer: "p", Haves: cids}, swap.Sent{Peer: "p"}); len(sends) != 1 {
+		t.Fatalf("sent %v after a HAVE, want one request", sends)
+	}
+	if sends := feed[swap.Send](n, dont); len(sends) > 0 {
+		t.Errorf("the peer is asked again: %v", sends)
+	}
+}

@@ -15,33 +15,36 @@ func mixed(b Bug) Bug {
 // wantBugs are mistakes in how blocks are asked for.
 func wantBugs() []Bug {
 	return []Bug{
-		mixed(Bug{
+		{
 			Name: "deadline-dropped", Doc: "a peer that was asked for a block, and keeps silent, is waited for as long as it is connected",
 			Edits: []Edit{{
 				"exchange/swap/stall.go",
 				"m.now, len(r.assigned) > 0, func()",
 				"m.now, false, func()",
 			}},
-			Shows: "no answer",
-		}),
+			Package: "exchange/swap", Test: "TestChaos",
+			Shows: "has no deadline",
+		},
 		mixed(Bug{
 			Name: "want-not-retried", Doc: "what a peer was asked for when it went away stays with it, and is asked of nobody else",
+			Tries: 6,
 			Edits: []Edit{{
 				"exchange/swap/remote.go",
-				"\t\tm.release(w, r)\n\t\tw.forget(r)\n\t\tm.requeue(w)\n",
-				"\t\tw.forget(r)\n",
+				"\tfor _, w := range inOrder(r.asked) {\n",
+				"\tfor _, w := range inOrder(nil) {\n",
 			}},
 			Shows: "no answer",
 		}),
-		mixed(Bug{
+		{
 			Name: "have-for-ever", Doc: "who once said HAVE is taken to have the block, whatever it says later",
 			Edits: []Edit{{
 				"exchange/swap/receive.go",
 				"\tif a.promised {\n\t\ta.failures++\n\t\tm.breach(r)\n\t}\n\tasked :=",
 				"\tif a.promised {\n\t\tw.note(r, m.now, saidHave)\n\t\tr.progress(m.now)\n\t\tm.release(w, r)\n\t\tm.requeue(w)\n\t\treturn\n\t}\n\tasked :=",
 			}},
-			Shows: "no answer",
-		}),
+			Package: "exchange/swap", Test: "TestHaveTakenBack",
+			Shows: "asked again",
+		},
 		mixed(Bug{
 			Name: "cancel-lost", Doc: "peers are not told that a block is not wanted any more",
 			Edits: []Edit{{
@@ -122,8 +125,8 @@ func blockBugs() []Bug {
 		}),
 		mixed(Bug{
 			Name: "stream-leaked", Doc: "each message opens a stream, and none is closed",
-			Edits: []Edit{{"exchange/stream.go", "\tif s.stream != nil {", "\tif false {"}},
-			Shows: "streams|was not to be had", // or more than a peer accepts
+			Edits: []Edit{{"exchange/stream.go", "\tif s.stream != nil {", "\tif s.stream != nil && s.pool.ordered {"}}, // a new control stream would restart the peer
+			Shows: "streams|was not to be had",                                                                          // or more than a peer accepts
 		}),
 	}
 }
