@@ -228,3 +228,25 @@ func TestUserOvertakesPacedLookup(t *testing.T) {
 		}
 	})
 }
+
+// TestPacedDialsRestAfterBurst: the first paced dial waits until the router has forgotten the
+// burst. The next does not, though as many are still connected.
+func TestPacedDialsRestAfterBurst(t *testing.T) {
+	inLab(t, func(t *testing.T, l *lab) {
+		n := l.start(nil, dht.Options{BehindRouter: func() bool { return true }})
+		dial := func(ctx context.Context) time.Duration {
+			began := time.Now()
+			if err := n.Connect(ctx, l.standIn(l.keys(1, keyspace.Key{}, 0)[0]).info()); err != nil {
+				t.Fatal(err)
+			}
+			return time.Since(began)
+		}
+		for range 70 {
+			dial(t.Context())
+		}
+		paced := dht.Unhurried(t.Context())
+		if first, next := dial(paced), dial(paced); first < 2*time.Minute || first > 3*time.Minute || next > 10*time.Second {
+			t.Errorf("paced dials took %v and %v", first, next)
+		}
+	})
+}

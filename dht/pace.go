@@ -58,7 +58,7 @@ type pacer struct {
 	next time.Time
 
 	mu      sync.Mutex // guards the following
-	burst   time.Time  // the last that paced dials rested after
+	burst   time.Time  // when the last rest began
 	results map[peer.ID]knownPeer
 }
 
