@@ -1,13 +1,13 @@
 package gateway
 
 import (
-	"errors"
 	"fmt"
 	"net"
 	"net/http"
 	"strconv"
-	"syscall"
 	"time"
+
+	"github.com/p2pnode/p2pnode/internal/errno"
 )
 
 const (
@@ -58,7 +58,7 @@ func listen(addr string, ports uint64) (net.Listener, error) {
 		if err == nil {
 			return l, nil
 		}
-		if !errors.Is(err, syscall.EADDRINUSE) || try+1 == ports || port+try == 1<<16-1 {
+		if !errno.Is(err, errno.AddrInUse) || try+1 == ports || port+try == 1<<16-1 {
 			if try == 0 {
 				return nil, fmt.Errorf("listen on %q: %w", addr, err)
 			}

@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"net"
 	"slices"
-	"syscall"
 
 	"github.com/libp2p/go-libp2p"
 	"github.com/libp2p/go-libp2p/core/host"
@@ -13,6 +12,8 @@ import (
 	"github.com/libp2p/go-libp2p/p2p/transport/tcp"
 	ma "github.com/multiformats/go-multiaddr"
 	manet "github.com/multiformats/go-multiaddr/net"
+
+	"github.com/p2pnode/p2pnode/internal/errno"
 )
 
 // ErrPortTaken means that another program listens on a port that the node was told to.
@@ -74,7 +75,7 @@ func listenAll(h host.Host, addrs []ma.Multiaddr) error {
 	for _, a := range addrs {
 		switch err := listenOn(h, a); {
 		case err == nil:
-		case optional(a) && !errors.Is(err, syscall.EADDRINUSE):
+		case optional(a) && !errno.Is(err, errno.AddrInUse):
 			missing = append(missing, err)
 		default:
 			return refused(a, err)
@@ -96,7 +97,7 @@ func listenOn(h host.Host, a ma.Multiaddr) error {
 
 // refused is the error of an address that cannot be listened on.
 func refused(a ma.Multiaddr, err error) error {
-	if errors.Is(err, syscall.EADDRINUSE) {
+	if errno.Is(err, errno.AddrInUse) {
 		return fmt.Errorf("listen on %s: %w", a, ErrPortTaken)
 	}
 	return fmt.Errorf("listen on %s: %w", a, err)
@@ -126,7 +127,7 @@ func claimAll(h host.Host, addrs []ma.Multiaddr) (claims, error) {
 			continue
 		}
 		l, err := claim(network, addr.String())
-		if errors.Is(err, syscall.EADDRINUSE) {
+		if errno.Is(err, errno.AddrInUse) {
 			return held, refused(a, err)
 		}
 		if err != nil {

@@ -10,12 +10,13 @@ import (
 	"net"
 	"slices"
 	"strings"
-	"syscall"
 
 	"github.com/libp2p/go-libp2p/core/sec"
 	"github.com/libp2p/go-libp2p/p2p/net/swarm"
 	ma "github.com/multiformats/go-multiaddr"
 	manet "github.com/multiformats/go-multiaddr/net"
+
+	"github.com/p2pnode/p2pnode/internal/errno"
 )
 
 // Cause is why a peer, or one of its addresses, could not be reached.
@@ -79,7 +80,6 @@ func dials(err error) []*swarm.DialError {
 
 // Of tells why a dial has failed.
 func Of(err error) Cause {
-	var ne net.Error
 	switch {
 	case errors.Is(err, swarm.ErrGaterDisallowedConnection):
 		return Banned
@@ -91,7 +91,7 @@ func Of(err error) Cause {
 	if c := sum(Misses(err)); c != Unknown {
 		return c
 	}
-	if errors.Is(err, context.DeadlineExceeded) || errors.As(err, &ne) && ne.Timeout() {
+	if timedOut(err) {
 		return Silent
 	}
 	return Unknown
@@ -140,7 +140,6 @@ func sum(list []Miss) Cause {
 func ofAddr(a ma.Multiaddr, err error) Cause {
 	text := err.Error() // libp2p has no types for some
 	var stranger sec.ErrPeerIDMismatch
-	var ne net.Error
 	switch {
 	case errors.Is(err, swarm.ErrDialBackoff), errors.Is(err, swarm.ErrNoTransport), errors.Is(err, swarm.ErrDialToSelf), errors.Is(err, swarm.ErrDialRefusedBlackHole),
 		errors.Is(err, swarm.ErrGaterDisallowedConnection), errors.Is(err, context.Canceled):
@@ -151,16 +150,22 @@ func ofAddr(a ma.Multiaddr, err error) Cause {
 		return Clock
 	case errors.As(err, &stranger), strings.Contains(text, "peer id mismatch"):
 		return Stranger
-	case errors.Is(err, syscall.ENETUNREACH):
+	case errno.Is(err, errno.NetUnreachable):
 		return NoWay
 	case strings.Contains(text, "failed to negotiate security protocol"):
 		return Key
-	case errors.Is(err, syscall.ECONNREFUSED):
+	case errno.Is(err, errno.ConnRefused):
 		return Refused
-	case errors.Is(err, context.DeadlineExceeded), errors.As(err, &ne) && ne.Timeout(), errors.Is(err, syscall.EHOSTUNREACH):
+	case timedOut(err), errno.Is(err, errno.HostUnreachable):
 		return Silent
 	}
 	return Unknown
+}
+
+// timedOut reports whether a deadline or the system ended a dial. Timeout does not know Windows' numbers.
+func timedOut(err error) bool {
+	var ne net.Error
+	return errors.Is(err, context.DeadlineExceeded) || errors.As(err, &ne) && ne.Timeout() || errno.Is(err, errno.TimedOut)
 }
 
 // From is the cause as it is for a node with these addresses of its own machine.

@@ -21,6 +21,8 @@ import (
 	"strings"
 	"syscall"
 	"time"
+
+	"github.com/p2pnode/p2pnode/internal/errno"
 )
 
 const (
@@ -276,5 +278,5 @@ func IsTemp(name string) bool {
 // refused tells whether a folder does not let a file be made or replaced, though the file
 // itself may take what is written.
 func refused(err error) bool {
-	return errors.Is(err, fs.ErrPermission) || errors.Is(err, syscall.EROFS) || errors.Is(err, syscall.EBUSY)
+	return errors.Is(err, fs.ErrPermission) || errno.Is(err, errno.ReadOnly) || errno.Is(err, errno.Busy)
 }
