@@ -1,0 +1,136 @@
+// Package ctxio makes a caller's io.Reader or io.Writer obey a context, even while it blocks.
+//
+// Go cannot stop a blocked Read or Write, so each runs on a goroutine of its own. When the
+// context ends, the operation gets a moment to return, is then interrupted by a deadline if the
+// stream has deadlines, and is otherwise abandoned. It does not copy or buffer.
+//
+// Invariant: at most one operation is abandoned, and none starts after the context has ended.
+// The abandoned one keeps its buffer, which must not be reused after an error.
+package ctxio
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"io"
+	"runtime"
+	"strings"
+	"time"
+)
+
+// grace is how long an operation may go on after the context has ended. It is long enough that
+// a stream which does not block is never in use after the call that was given it has returned.
+const grace = 250 * time.Millisecond
+
+// Errors of streams that are nil.
+var (
+	ErrNilReader = errors.New("the reader is nil")
+	ErrNilWriter = errors.New("the writer is nil")
+)
+
+// Reader returns a reader of r that fails with the cause of ctx once that has ended.
+func Reader(ctx context.Context, r io.Reader) io.Reader {
+	switch r := r.(type) {
+	case nil:
+		return stream(func([]byte) (int, error) { return 0, ErrNilReader })
+	case *bytes.Reader, *bytes.Buffer, *strings.Reader:
+		return inMemory(ctx, r.Read)
+	case interface {
+		io.Reader
+		SetReadDeadline(time.Time) error
+	}:
+		return blocking(ctx, r.Read, r.SetReadDeadline)
+	default:
+		return blocking(ctx, r.Read, nil)
+	}
+}
+
+// Writer returns a writer to w that fails with the cause of ctx once that has ended.
+func Writer(ctx context.Context, w io.Writer) io.Writer {
+	switch w := w.(type) {
+	case nil:
+		return stream(func([]byte) (int, error) { return 0, ErrNilWriter })
+	case *bytes.Buffer, *strings.Builder:
+		return inMemory(ctx, w.Write)
+	case interface {
+		io.Writer
+		SetWriteDeadline(time.Time) error
+	}:
+		return blocking(ctx, w.Write, w.SetWriteDeadline)
+	default:
+		return blocking(ctx, w.Write, nil)
+	}
+}
+
+// stream is a Read or a Write method.
+type stream func([]byte) (int, error)
+
+func (s stream) Read(p []byte) (int, error)  { return s(p) }
+func (s stream) Write(p []byte) (int, error) { return s(p) }
+
+// inMemory spares a stream that never blocks the goroutine.
+func inMemory(ctx context.Context, op stream) stream {
+	return func(p []byte) (int, error) {
+		if ctx.Err() != nil {
+			return 0, context.Cause(ctx)
+		}
+		return op(p)
+	}
+}
+
+func blocking(ctx context.Context, op stream, setDeadline func(time.Time) error) stream {
+	return inMemory(ctx, func(p []byte) (int, error) {
+		o := &operation{done: make(chan struct{})}
+		go o.run(op, p)
+		select {
+		case <-o.done:
+			return o.result()
+		case <-ctx.Done():
+		}
+		if !o.endsSoon() && setDeadline != nil && setDeadline(time.Now()) == nil {
+			o.endsSoon()
+			_ = setDeadline(time.Time{}) // it fails only on a stream that was closed meanwhile
+		}
+		return 0, context.Cause(ctx)
+	})
+}
+
+// operation is one Read or Write. Its fields are set when done is closed.
+type operation struct {
+	done     chan struct{}
+	n        int
+	err      error
+	returned bool
+	panicked any
+}
+
+func (o *operation) run(op stream, p []byte) {
+	defer func() {
+		o.panicked = recover()
+		close(o.done)
+	}()
+	o.n, o.err = op(p)
+	o.returned = true
+}
+
+// result ends as the operation did, so that the caller can recover from a panic of its stream.
+func (o *operation) result() (int, error) {
+	if o.panicked != nil {
+		panic(o.panicked)
+	}
+	if !o.returned {
+		runtime.Goexit()
+	}
+	return o.n, o.err
+}
+
+func (o *operation) endsSoon() bool {
+	t := time.NewTimer(grace)
+	defer t.Stop()
+	select {
+	case <-o.done:
+		return true
+	case <-t.C:
+		return false
+	}
+}
