@@ -26,9 +26,9 @@ type PathError struct{ Path, What string }
 
 func (e *PathError) Error() string { return fmt.Sprintf("parse path %q: %s", e.Path, e.What) }
 
-// NoLinkError means a directory without the entry that a path asks for.
+// NoLinkError means a directory or a record without the link that a path asks for.
 type NoLinkError struct {
-	Cid  cid.Cid // the directory
+	Cid  cid.Cid // the directory or record
 	Name string  // the entry that is missing
 	Path string  // the path up to and including it
 }

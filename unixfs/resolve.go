@@ -10,40 +10,79 @@ import (
 	"github.com/ipfs/go-cid"
 
 	"github.com/p2pnode/p2pnode/block"
+	"github.com/p2pnode/p2pnode/unixfs/codec"
 	"github.com/p2pnode/p2pnode/unixfs/shard"
 )
 
-// Resolve follows p and returns what it leads to, whose first block it gets. It
-// fails with a *NoLinkError where an entry is missing and with a *NotDirError
-// where the path goes on below a file. Symlinks are not followed.
+// Resolve follows p as Follow does, and returns the file, directory or symlink at
+// its end, whose first block it gets.
 func Resolve(ctx context.Context, g block.Getter, p Path) (Link, error) {
+	l, err := follow(ctx, g, p)
+	if err != nil {
+		return Link{}, err
+	}
+	at := place{cid: l.Cid, kind: kindStat, path: p.String(), to: math.MaxUint64, link: l}
+	b, err := getBlock(ctx, g, at)
+	if err != nil {
+		return Link{}, err
+	}
+	found, err := growUnixFS(at, b)
+	if err != nil {
+		return Link{}, fmt.Errorf("resolve %s: %w", p, err)
+	}
+	return found.link, nil
+}
+
+// Follow returns the CID at the end of p, which may be of any codec, without
+// getting that block. A path leads through directories by the names of entries,
+// and through dag-cbor and dag-json blocks by map keys and list indexes.
+//
+// It fails with a *NoLinkError if an entry or a field is missing or the path ends
+// at a field that is not a link, and with a *NotDirError if the path continues
+// below a file. Symlinks are not followed.
+func Follow(ctx context.Context, g block.Getter, p Path) (cid.Cid, error) {
+	l, err := follow(ctx, g, p)
+	return l.Cid, err
+}
+
+func follow(ctx context.Context, g block.Getter, p Path) (Link, error) {
 	l := Link{Cid: p.Root}
-	for i := 0; ; i++ {
+	for i := 0; i < len(p.Segments); {
 		at := place{cid: l.Cid, kind: kindEntry, path: p.upTo(i), to: math.MaxUint64, link: l}
 		b, err := getBlock(ctx, g, at)
 		if err != nil {
 			return Link{}, err
 		}
-		if i == len(p.Segments) {
-			at.kind = kindStat
-			found, err := growUnixFS(at, b)
-			if err != nil {
-				return Link{}, fmt.Errorf("resolve %s: %w", p, err)
-			}
-			return found.link, nil
+		used := 1
+		if codec.IsRecord(at.cid) {
+			l, used, err = lookUpField(at, b, p.Segments[i:])
+		} else {
+			l, err = lookUp(ctx, g, at, b, p.Segments[i])
 		}
-		child, err := lookUp(ctx, g, at, b, p.Segments[i])
+		i += used
 		if errors.Is(err, errNoEntry) {
-			return Link{}, &NoLinkError{Cid: l.Cid, Name: p.Segments[i], Path: p.upTo(i + 1)}
+			return Link{}, &NoLinkError{Cid: at.cid, Name: p.Segments[i-1], Path: p.upTo(i)}
 		}
 		if err != nil {
 			return Link{}, err
 		}
-		l = child
 	}
+	return l, nil
 }
 
-// errNoEntry is how lookUp says that there is none.
+// lookUpField finds the first link along names in the record b, and returns how many names it used.
+func lookUpField(at place, b block.Block, names []string) (l Link, used int, err error) {
+	c, used, err := codec.Follow(b, names)
+	switch {
+	case err != nil:
+		return Link{}, used, fmt.Errorf("resolve %s: %w", at.path, err)
+	case !c.Defined():
+		return Link{}, used, errNoEntry
+	}
+	return Link{Name: names[used-1], Cid: c}, used, nil
+}
+
+// errNoEntry is the result of a lookup that finds no link.
 var errNoEntry = errors.New("no entry of this name")
 
 // getBlock gets the block at p, under the very CID that p has.

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"errors"
 	"io/fs"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -105,6 +106,12 @@ func FuzzLinks(f *testing.F) {
 		for _, l := range links {
 			if block.Check(l.Cid) != nil || err != nil {
 				t.Errorf("link %v with %v", l.Cid, err)
+			}
+		}
+		for _, names := range [][]string{{"a", "0"}, {"2", "a"}} {
+			c, used, _ := codec.Follow(b, names)
+			if used > len(names) || c.Defined() && !slices.Contains(links, codec.Link{Cid: c}) {
+				t.Errorf("%d of %v lead to %v, which is not among %v", used, names, c, links)
 			}
 		}
 	})
