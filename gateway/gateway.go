@@ -305,6 +305,9 @@ func (h *handler) serve(c *client, r *http.Request, from origin) {
 	switch out.outcome {
 	case sent:
 		c.promise(true)
+	case moved:
+		c.Header().Set("Location", keepQuery(c.Header().Get("Location"), r.URL.RawQuery))
+		c.WriteHeader(out.status)
 	case listed:
 		h.list(out, r.WithContext(ctx), r.URL.Path)
 	case failed:
@@ -316,7 +319,8 @@ func (h *handler) serve(c *client, r *http.Request, from origin) {
 	case isolate:
 		clear(c.Header())
 		maps.Copy(c.Header(), before)
-		h.names.ServeHTTP(c, h.forBoxo(r))
+		from.inPlace = false
+		h.serve(c, r, from)
 	}
 }
 
@@ -340,6 +344,7 @@ func (h *handler) hasRules(ctx context.Context, at string) bool {
 // forBoxo is r with a URL that boxo may change, and ETags that it knows.
 func (h *handler) forBoxo(r *http.Request) *http.Request {
 	at := *r.URL
+	at.RawQuery = boxoQuery(at.RawQuery)
 	r = r.WithContext(r.Context())
 	r.URL = &at
 	if tags := r.Header.Get("If-None-Match"); strings.Contains(tags, h.pages.hash) {

@@ -3,35 +3,48 @@ package gateway
 import (
 	"net/http"
 	"net/url"
+	"path"
 	"strings"
 
 	"github.com/ipfs/go-cid"
 )
 
-// open answers the form of the first page, which asks for /ipfs/?uri=… with whatever a person has
-// pasted. It returns false for all other requests; URIs of ipfs and ipns are boxo's, which sends
-// browsers on that have this gateway as their handler for them.
+// open is the URI router, /ipfs/?uri=…. It serves browsers that have this gateway as their handler
+// for ipfs:// and ipns://, and the form of the first page, with any pasted text. It returns false
+// for all other requests.
 func (h *handler) open(w http.ResponseWriter, r *http.Request, from origin) bool {
-	if !from.shared || r.URL.Path != "/ipfs/" || !r.URL.Query().Has("uri") {
+	at := strings.Trim(r.URL.Path, "/")
+	if !from.shared || at != "" && at != "ipfs" && at != "ipns" || !r.URL.Query().Has("uri") {
 		return false
 	}
 	text := strings.TrimSpace(r.URL.Query().Get("uri"))
-	if strings.HasPrefix(text, "ipfs://") || strings.HasPrefix(text, "ipns://") {
-		return false
-	}
-	if to, ok := destination(text); ok {
-		http.Redirect(w, r, escape(to), http.StatusSeeOther)
+	to, status := destination(text)
+	if status == http.StatusBadRequest {
+		h.fail(w, r, trouble{status: status, message: "no CID in " + text})
 		return true
 	}
-	h.fail(w, r, trouble{status: http.StatusBadRequest, message: "no CID in " + text})
+	if clean := path.Clean(to.Path); strings.HasSuffix(to.Path, "/") && clean != "/" {
+		to.Path = clean + "/"
+	} else {
+		to.Path = clean
+	}
+	w.Header().Set("Location", to.String())
+	w.WriteHeader(status)
 	return true
 }
 
-// destination is the path of the content that text names: a CID, with a path or without, a path of a
-// gateway, or the address of content on another one.
-func destination(text string) (path string, ok bool) {
-	if u, err := url.Parse(text); err == nil && (u.Scheme == "http" || u.Scheme == "https") {
-		text = u.Path
+// destination returns the location on this gateway of the content that text names, and the status
+// of the answer. The text is a CID with an optional path, a gateway path, an ipfs:// or ipns:// URI,
+// or the URL of content on another gateway. URIs and URLs keep their query and fragment.
+func destination(text string) (to url.URL, status int) {
+	u, err := url.Parse(text)
+	switch {
+	case err != nil:
+	case (u.Scheme == "ipfs" || u.Scheme == "ipns") && u.Host != "":
+		to = url.URL{Path: "/" + u.Scheme + "/" + u.Host + u.Path, RawQuery: u.RawQuery, Fragment: u.Fragment}
+		return to, http.StatusMovedPermanently
+	case u.Scheme == "http" || u.Scheme == "https":
+		text, to = u.Path, url.URL{RawQuery: u.RawQuery, Fragment: u.Fragment}
 		for _, space := range []string{"ipfs", "ipns"} {
 			if root, _, ok := strings.Cut(u.Host, "."+space+"."); ok {
 				text = "/" + space + "/" + root + u.Path
@@ -39,11 +52,15 @@ func destination(text string) (path string, ok bool) {
 		}
 	}
 	text = strings.TrimPrefix(text, "/")
-	if rest, ok := strings.CutPrefix(text, "ipns/"); ok {
-		return "/" + text, strings.Trim(rest, "/") != ""
+	if name, ok := strings.CutPrefix(text, "ipns/"); ok && strings.Trim(name, "/") != "" {
+		to.Path = "/" + text
+		return to, http.StatusSeeOther
 	}
 	text = strings.TrimPrefix(text, "ipfs/")
 	root, _, _ := strings.Cut(text, "/")
-	_, err := cid.Decode(root)
-	return "/ipfs/" + text, err == nil
+	if _, err := cid.Decode(root); err != nil {
+		return to, http.StatusBadRequest
+	}
+	to.Path = "/ipfs/" + text
+	return to, http.StatusSeeOther
 }

@@ -59,7 +59,7 @@ func TestForm(t *testing.T) {
 	s := newSite(t, always(missing("no peers")), d.memory(), gateway.Options{})
 	for text, want := range map[string]string{
 		c: "/ipfs/" + c, " " + c + "/a b\n": "/ipfs/" + c + "/a%20b", "/ipfs/" + c + "/a": "/ipfs/" + c + "/a", "ipfs/" + c: "/ipfs/" + c,
-		"https://gw.example/ipfs/" + c + "/a?x=1": "/ipfs/" + c + "/a", "https://" + c + ".ipfs.gw.example/a": "/ipfs/" + c + "/a",
+		"https://gw.example/ipfs/" + c + "/a?x=1": "/ipfs/" + c + "/a?x=1", "https://" + c + ".ipfs.gw.example/a": "/ipfs/" + c + "/a",
 		"/ipns/example.org/a": "/ipns/example.org/a", "ipfs://" + c + "/a": "/ipfs/" + c + "/a",
 	} {
 		a := s.get("/ipfs/?uri=" + url.QueryEscape(text))

@@ -32,6 +32,7 @@ const (
 	failed                 // nothing is sent: status and said tell why
 	listed                 // nothing is sent: the answer is a listing
 	isolate                // nothing is sent: a web page needs an origin of its own
+	moved                  // nothing is sent: the answer is a redirect, whose query needs repair
 )
 
 // response watches what boxo writes: every byte is progress, and what is no content it does not
@@ -71,6 +72,8 @@ func (w *response) WriteHeader(status int) {
 		w.said.WriteString(h.Get(streamError))
 	case status >= http.StatusBadRequest && !isHTML(h.Get("Content-Type")): // a site's own page for what is missing is HTML
 		w.outcome = failed
+	case status >= http.StatusMultipleChoices && h.Get("Location") != "":
+		w.outcome = moved
 	case status == http.StatusOK && own == listingTag:
 		w.outcome = listed
 	case status < http.StatusMultipleChoices && w.inPlace && own == "" && isHTML(h.Get("Content-Type")):
