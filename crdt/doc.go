@@ -128,9 +128,15 @@ type Genesis struct {
 
 // Create makes the first commit of a document, by the author with this key.
 func Create(key ed25519.PrivateKey, g Genesis) (block.Block, Head, error) {
+	if len(key) != ed25519.PrivateKeySize {
+		return block.Block{}, Head{}, fmt.Errorf("create document: key of %d bytes: %w", len(key), commit.ErrMalformed)
+	}
 	author := commit.AuthorOf(key)
 	var w commit.Writer
 	for _, m := range sortedAuthors(g.Members) {
+		if err := checkGrant(m, g.Members[m]); err != nil {
+			return block.Block{}, Head{}, fmt.Errorf("create document: %w", err)
+		}
 		if m != author {
 			w.Add(commit.Op{Code: commit.OpRole, Object: -1, Count: int(g.Members[m]), Data: m[:]})
 		}

@@ -13,11 +13,38 @@ type Field struct {
 	data string // a value's bytes
 }
 
-// Value is what it holds.
-func (f Field) Value() any { return commit.Value([]byte(f.data)) }
+// Value is what it holds; nil for the zero Field.
+func (f Field) Value() any {
+	if f.data == "" {
+		return nil
+	}
+	return commit.Value([]byte(f.data))
+}
 
 // Bytes is what it holds, not copied, if that is bytes.
-func (f Field) Bytes() (s string, ok bool) { return commit.Bytes(f.data) }
+func (f Field) Bytes() (s string, ok bool) {
+	if f.data == "" {
+		return "", false
+	}
+	return commit.Bytes(f.data)
+}
+
+// Field returns the register that Doc.Field finds at a path. Unlike Keys.Register, setting it
+// replaces nothing else under its keys, so /a and /a/b can both have a value, as in a datastore.
+// View and Get may then not show it.
+func (tx *Tx) Field(path ...string) Register {
+	if len(path) == 0 {
+		tx.fail("edit a field without a path: %w", commit.ErrMalformed)
+		return Register{}
+	}
+	m := tx.Keys
+	for _, key := range path[:len(path)-1] {
+		m = m.Map(key)
+	}
+	r := m.Register(path[len(path)-1])
+	r.beside = true
+	return r
+}
 
 // Field finds the register at a path, whatever else is under its keys.
 func (d *Doc) Field(path ...string) (f Field, ok bool) {
@@ -25,7 +52,7 @@ func (d *Doc) Field(path ...string) (f Field, ok bool) {
 	if !ok || !r.live() {
 		return Field{}, false
 	}
-	return Field{path, r.winner(d.history)}, true
+	return Field{slices.Clone(path), r.winner(d.history)}, true
 }
 
 // Fields are those in the map at a path, and in the maps in it, in no order.

@@ -80,6 +80,7 @@ type Entry struct {
 // Commits are those that are not in a version, or all that are here, in an order that is the same on every
 // replica which has the same ones: parents before children, and branches one after the other.
 func (d *Doc) Commits(since ...commit.ID) iter.Seq2[Entry, error] {
+	since = slices.Clone(since)
 	return func(yield func(Entry, error) bool) {
 		seen, err := d.version(since)
 		if err != nil {
@@ -99,6 +100,7 @@ func (d *Doc) Commits(since ...commit.ID) iter.Seq2[Entry, error] {
 // Log is Commits with what each has changed: the deltas, one after the other, make of the
 // version the document. A commit that removes a writer has changed what is void by it.
 func (d *Doc) Log(since ...commit.ID) iter.Seq2[Entry, error] {
+	since = slices.Clone(since)
 	return func(yield func(Entry, error) bool) {
 		seen, err := d.version(since)
 		var past *Doc

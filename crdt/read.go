@@ -13,6 +13,9 @@ import (
 
 // ops are the operations on an object since the Tx has cleared it.
 func (tx *Tx) ops(p *path) []commit.Op {
+	if tx.detached() {
+		return nil
+	}
 	ops := make([]commit.Op, len(p.edits))
 	for i, e := range p.edits {
 		ops[i] = tx.edits[e].op
@@ -23,7 +26,7 @@ func (tx *Tx) ops(p *path) []commit.Op {
 // Value is what the register holds, of one that keeps several a []any, the winner first. ok is
 // false if it holds nothing.
 func (r Register) Value() (v any, ok bool) {
-	if n := len(r.at.edits); n > 0 {
+	if n := len(r.at.known().edits); n > 0 {
 		v := commit.Value(r.tx.edits[r.at.edits[n-1]].op.Data)
 		if r.at.name.kind == commit.MultiRegister {
 			return []any{v}, true
@@ -55,7 +58,7 @@ func (s Set) Has(v any) bool {
 		s.tx.fail("%w", err)
 		return false
 	}
-	for _, i := range slices.Backward(s.at.edits) {
+	for _, i := range slices.Backward(s.at.known().edits) {
 		if op := &s.tx.edits[i].op; string(op.Data) == string(data) {
 			return op.Code == commit.OpAdd
 		}
@@ -92,9 +95,10 @@ func (t Text) String() string {
 		r.Insert(0, before.rope.Append(nil, 0, before.seq.Len()))
 	}
 	for _, op := range t.tx.ops(t.at) {
-		if op.Code == commit.OpInsert {
+		switch op.Code {
+		case commit.OpInsert:
 			r.Insert(op.Pos, op.Data)
-		} else {
+		case commit.OpDelete:
 			r.Delete(op.Pos, op.Count)
 		}
 	}

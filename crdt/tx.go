@@ -1,6 +1,7 @@
 package crdt
 
 import (
+	"cmp"
 	"crypto/ed25519"
 	"fmt"
 	"slices"
@@ -27,6 +28,9 @@ type opened struct {
 // Update makes the edits that f makes, all of them or, if f or an edit fails, none. They are
 // part of a commit once Seal has been called. f must keep no part of the Tx.
 func (d *Doc) Update(f func(*Tx) error) error {
+	if f == nil {
+		return fmt.Errorf("edit %s: the function is nil: %w", d.id, commit.ErrMalformed)
+	}
 	if err := d.writable(); err != nil {
 		return err
 	}
@@ -34,10 +38,11 @@ func (d *Doc) Update(f func(*Tx) error) error {
 		return fmt.Errorf("edit %s: an undo needs more commits, seal them first: %w", d.id, ErrFull)
 	}
 	tx := newTx(d)
+	defer func() { tx.doc = nil }() // a Tx that f has kept must not read the document without its lock
 	if err := f(tx); err != nil {
 		return err
 	}
-	if tx.err != nil {
+	if tx.requireManager(); tx.err != nil {
 		return fmt.Errorf("edit %s: %w", d.id, tx.err)
 	}
 	return d.take(tx)
@@ -123,8 +128,8 @@ func (d *Doc) Seal(key ed25519.PrivateKey, wall uint64) (block.Block, Head, erro
 	if o == nil {
 		return block.Block{}, Head{}, nil
 	}
-	if commit.AuthorOf(key) != d.author {
-		return block.Block{}, Head{}, fmt.Errorf("seal commit of %s: not the key of %s: %w", d.id, d.author, ErrRole)
+	if err := d.checkKey(key); err != nil {
+		return block.Block{}, Head{}, err
 	}
 	h := d.history
 	c := &commit.Commit{Gen: uint64(h.gens[o.number]), Wall: wall, Author: d.author, Refs: h.refs(o.parents), Ops: o.writer.Bytes()}
@@ -160,6 +165,14 @@ func (d *Doc) Seal(key ed25519.PrivateKey, wall uint64) (block.Block, Head, erro
 	return b, head, nil
 }
 
+// checkKey refuses any key but the author's.
+func (d *Doc) checkKey(key ed25519.PrivateKey) error {
+	if len(key) != ed25519.PrivateKeySize || commit.AuthorOf(key) != d.author {
+		return fmt.Errorf("seal commit of %s: not the key of %s: %w", d.id, d.author, ErrRole)
+	}
+	return nil
+}
+
 // Merge makes a commit without edits, if there are more heads than a commit can follow: it
 // follows as many of them as it can. It is called until the block that it returns is the zero
 // Block. Edits must be sealed.
@@ -176,6 +189,9 @@ func (d *Doc) Merge(key ed25519.PrivateKey, wall uint64) (block.Block, Head, err
 
 // follows makes a commit without edits that follows some heads.
 func (d *Doc) follows(heads []int, key ed25519.PrivateKey, wall uint64) (block.Block, Head, error) {
+	if err := cmp.Or(d.broken, d.checkKey(key)); err != nil {
+		return block.Block{}, Head{}, err
+	}
 	parents := slices.Clone(heads)
 	n := d.history.add(d.author, parents)
 	d.open = &opened{number: n, parents: parents, step: step{history: d.history, commit: n}}

@@ -2,6 +2,7 @@ package crdt
 
 import (
 	"fmt"
+	"slices"
 
 	"github.com/p2pnode/p2pnode/crdt/commit"
 	"github.com/p2pnode/p2pnode/crdt/rope"
@@ -87,7 +88,7 @@ func (d *Doc) Cursor(kind commit.Kind, pos int, left bool, path ...string) (Curs
 	if err != nil {
 		return Cursor{}, err
 	}
-	c := Cursor{Kind: kind, Path: path, Pos: pos, Left: left}
+	c := Cursor{Kind: kind, Path: slices.Clone(path), Pos: pos, Left: left}
 	for _, h := range heads {
 		c.Heads = append(c.Heads, h.ID)
 	}

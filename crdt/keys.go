@@ -1,0 +1,170 @@
+package crdt
+
+import (
+	"unicode/utf8"
+
+	"github.com/p2pnode/p2pnode/crdt/commit"
+)
+
+// Keys edits a map: it leads to what is under its keys.
+type Keys struct {
+	tx *Tx
+	at *path
+}
+
+func (m Keys) child(key string, k commit.Kind) *path { return m.tx.path(m.at, name{key, k}) }
+
+// Map is the map under a key.
+func (m Keys) Map(key string) Keys { return Keys{m.tx, m.child(key, commit.Map)} }
+
+// Text is the text under a key.
+func (m Keys) Text(key string) Text { return Text{m.tx, m.child(key, commit.Text)} }
+
+// List is the list under a key.
+func (m Keys) List(key string) List { return List{m.tx, m.child(key, commit.List)} }
+
+// Counter is the counter under a key.
+func (m Keys) Counter(key string) Counter { return Counter{m.tx, m.child(key, commit.Counter)} }
+
+// GrowCounter is the counter under a key that only grows.
+func (m Keys) GrowCounter(key string) Counter { return Counter{m.tx, m.child(key, commit.GrowCounter)} }
+
+// MultiRegister is the register under a key that keeps all values that were set at the same
+// time.
+func (m Keys) MultiRegister(key string) Register {
+	return Register{tx: m.tx, at: m.child(key, commit.MultiRegister)}
+}
+
+// Register is the register under a key that keeps one value.
+func (m Keys) Register(key string) Register {
+	return Register{tx: m.tx, at: m.child(key, commit.Register)}
+}
+
+// Members is the set under a key.
+func (m Keys) Members(key string) Set { return Set{m.tx, m.child(key, commit.Set)} }
+
+// Set sets the register under a key: to nil, a bool, int, int64, float64, string or []byte.
+func (m Keys) Set(key string, v any) { m.Register(key).Set(v) }
+
+// Make makes the map be there, though it be empty.
+func (m Keys) Make() {
+	if m.at != nil { // the document is there
+		m.tx.add(m.at, commit.Op{Code: commit.OpMake})
+	}
+}
+
+// Remove removes all that is under a key. What others change there at the same time stays.
+func (m Keys) Remove(key string) {
+	if m.tx.detached() {
+		return
+	}
+	o := m.tx.find(m.at)
+	for k := commit.Map; k <= commit.Set; k++ {
+		n := name{key, k}
+		p := (*m.tx.below(m.at))[n]
+		if p != nil && p.edited || o != nil && o.content.(*mapping).children[n] != nil {
+			m.tx.clear(m.child(key, k))
+		}
+	}
+}
+
+// Text edits a text. Positions count Unicode code points.
+type Text struct {
+	tx *Tx
+	at *path
+}
+
+// Len is how many code points there are.
+func (t Text) Len() int { return t.at.known().length }
+
+// Before is what the text was before the Tx.
+func (t Text) Before() string {
+	if o := t.tx.find(t.at); o != nil {
+		return o.content.(*text).rope.String()
+	}
+	return ""
+}
+
+// Make keeps the text in the document while it is empty, until it is removed.
+func (t Text) Make() { t.tx.keep(t.at) }
+
+// Insert puts s, which must be valid UTF-8, before the code point at pos.
+func (t Text) Insert(pos int, s string) {
+	if !utf8.ValidString(s) {
+		t.tx.fail("insert what is not UTF-8 in %q: %w", t.at.known().name.key, commit.ErrMalformed)
+		return
+	}
+	t.tx.insert(t.at, pos, utf8.RuneCountInString(s), []byte(s))
+}
+
+// Delete removes n code points from pos on.
+func (t Text) Delete(pos, n int) { t.tx.delete(t.at, pos, n) }
+
+// List edits a list of values.
+type List struct {
+	tx *Tx
+	at *path
+}
+
+// Len is how many values there are.
+func (l List) Len() int { return l.at.known().length }
+
+// Make keeps the list in the document while it is empty, until it is removed.
+func (l List) Make() { l.tx.keep(l.at) }
+
+// Insert puts values before that at pos.
+func (l List) Insert(pos int, values ...any) {
+	var data []byte
+	for _, v := range values {
+		var err error
+		if data, err = commit.AppendValue(data, v); err != nil {
+			l.tx.fail("%w", err)
+			return
+		}
+	}
+	l.tx.insert(l.at, pos, len(values), data)
+}
+
+// Delete removes n values from pos on.
+func (l List) Delete(pos, n int) { l.tx.delete(l.at, pos, n) }
+
+// Counter edits a counter.
+type Counter struct {
+	tx *Tx
+	at *path
+}
+
+// Add adds n, which must not be negative if the counter only grows. The sum of all that was added is
+// exact: where it is no int64, readers see the nearest one.
+func (c Counter) Add(n int64) {
+	if n < 0 && c.at.known().name.kind == commit.GrowCounter {
+		c.tx.fail("add %d to %q, which only grows: %w", n, c.at.name.key, commit.ErrMalformed)
+	}
+	c.tx.add(c.at, commit.Op{Code: commit.OpAdd, Delta: n})
+}
+
+// Register edits a register.
+type Register struct {
+	tx     *Tx
+	at     *path
+	beside bool // it shares its keys with other kinds: see Tx.Field
+}
+
+// Set sets the value: nil, a bool, int, int64, float64, string or []byte.
+func (r Register) Set(v any) { r.tx.put(r.at, commit.OpSet, v) }
+
+// Clear removes the value, and nothing else that is under the same key. What others set at the same
+// time stays.
+func (r Register) Clear() { r.tx.clear(r.at) }
+
+// Set edits a set of values.
+type Set struct {
+	tx *Tx
+	at *path
+}
+
+// Add adds a value. It wins over who removes it at the same time.
+func (s Set) Add(v any) { s.tx.put(s.at, commit.OpAdd, v) }
+
+// Remove removes a value.
+func (s Set) Remove(v any) { s.tx.put(s.at, commit.OpRemove, v) }
