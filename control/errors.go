@@ -5,7 +5,7 @@ import (
 	"context"
 	"errors"
 	"net/http"
-	"syscall"
+	"strings"
 
 	"github.com/p2pnode/p2pnode/block"
 	"github.com/p2pnode/p2pnode/blockstore/disk"
@@ -14,6 +14,7 @@ import (
 	"github.com/p2pnode/p2pnode/crdt/archive"
 	"github.com/p2pnode/p2pnode/crdt/replica"
 	"github.com/p2pnode/p2pnode/exchange"
+	"github.com/p2pnode/p2pnode/internal/errno"
 	"github.com/p2pnode/p2pnode/internal/ticket"
 	"github.com/p2pnode/p2pnode/node"
 	"github.com/p2pnode/p2pnode/unixfs"
@@ -88,7 +89,7 @@ func classes() []class {
 		{CodeNoRepo, "run p2pnode init, or name another repo with --repo", false, is(node.ErrNoRepo)},
 		{CodeGeneral, "name another folder with --repo; ipfs dag export CID | p2pnode car import - brings content over", false, is(node.ErrKubo)},
 		{CodeFull, "raise storage_max, or unpin what is not needed: p2pnode pin ls", true, is(disk.ErrLimit)},
-		{CodeFull, "free some space; p2pnode gc removes what is not pinned", true, is(disk.ErrFull, syscall.ENOSPC)},
+		{CodeFull, "free some space; p2pnode gc removes what is not pinned", true, full},
 		{CodeGeneral, "the repo is on a read-only file system: it can be read, and nothing else", false, is(node.ErrReadOnly)},
 		{CodeGeneral, "end that program, or choose another port with --listen or p2pnode config set listen; port 0 is any that is free", true, is(node.ErrPortTaken)},
 		{CodeCorrupt, "it is no archive as p2pnode doc export writes it, or not all of it", false, is(archive.ErrMalformed, archive.ErrIncomplete)},
@@ -146,6 +147,8 @@ func as[E error](err error) bool {
 	return errors.As(err, &e)
 }
 
+func full(err error) bool { return errors.Is(err, disk.ErrFull) || errno.Is(err, errno.DiskFull) }
+
 func corrupt(err error) bool {
 	return as[*block.MismatchError](err) || as[*disk.CorruptError](err) ||
 		is(disk.ErrIndex, node.ErrPinsDamaged)(err)
@@ -163,6 +166,19 @@ func remedy(err error) string {
 	return ""
 }
 
+// messageSizeMax bounds a message in bytes. Names in it come from strangers, and it must fit an HTTP
+// trailer and a screen.
+const messageSizeMax = 2000
+
+// messageOf drops the middle of a long message: the object is at its start, the cause at its end.
+func messageOf(err error) string {
+	text := hideTickets(err.Error())
+	if len(text) <= messageSizeMax {
+		return text
+	}
+	return strings.ToValidUTF8(text[:messageSizeMax/2]+"…"+text[len(text)-messageSizeMax/2:], "")
+}
+
 // Explain gives err its code and hint. It returns nil for nil. An *Error inside
 // err keeps its class and gets the message of the whole.
 func Explain(err error) *Error {
@@ -172,10 +188,10 @@ func Explain(err error) *Error {
 	var known *Error
 	if errors.As(err, &known) {
 		whole := *known
-		whole.Message, whole.cause = hideTickets(err.Error()), err
+		whole.Message, whole.cause = messageOf(err), err
 		return &whole
 	}
-	e := &Error{Code: CodeGeneral, Message: hideTickets(err.Error()), cause: err}
+	e := &Error{Code: CodeGeneral, Message: messageOf(err), cause: err}
 	for _, c := range classes() {
 		if c.is(err) {
 			e.Code, e.Hint, e.Retryable = c.code, c.hint, c.retryable

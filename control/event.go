@@ -8,8 +8,10 @@ import (
 	"fmt"
 	"io"
 	"net/http"
+	"sync"
 	"time"
 
+	"github.com/p2pnode/p2pnode/internal/terminal"
 	"github.com/p2pnode/p2pnode/internal/tracing"
 )
 
@@ -31,7 +33,8 @@ const (
 
 // EncodeEvent returns v, which must encode as a JSON object, as one line: the
 // version and the kind come first, then the fields of v. The command line
-// prints the same lines.
+// prints the same lines. Control characters are escaped, so a line is fit for a
+// terminal and for an HTTP trailer.
 func EncodeEvent(kind string, v any) []byte { return event(kind, v) }
 
 func event(kind string, v any) []byte {
@@ -46,7 +49,7 @@ func event(kind string, v any) []byte {
 	if len(fields) > 2 {
 		line = append(line, ',')
 	}
-	return append(append(line, fields[1:]...), '\n')
+	return append(append(line, terminal.Text(string(fields[1:]))...), '\n')
 }
 
 // stream writes events.
@@ -148,6 +151,7 @@ func (s *server) data(f func(ctx context.Context, p *params, w *dataWriter) erro
 		defer cancel()
 		out := &dataWriter{w: w}
 		err := s.judge(ctx, r, p, f(ctx, p, out))
+		out.end()
 		if !out.started {
 			if err != nil {
 				(&stream{w: w}).end(nil, err)
@@ -165,8 +169,18 @@ func (s *server) data(f func(ctx context.Context, p *params, w *dataWriter) erro
 
 // dataWriter is the body of a route that answers with bytes.
 type dataWriter struct {
-	w       http.ResponseWriter
+	w http.ResponseWriter
+
+	mu      sync.Mutex // held during Write, which the node may have abandoned at a deadline
 	started bool
+	ended   bool
+}
+
+// end waits for a Write in progress and refuses later ones: the response is the handler's again.
+func (d *dataWriter) end() {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	d.ended = true
 }
 
 // begin sends the header, so that the client knows that the wait is over.
@@ -181,6 +195,11 @@ func (d *dataWriter) begin(contentType string) {
 }
 
 func (d *dataWriter) Write(b []byte) (int, error) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	if d.ended {
+		return 0, io.ErrClosedPipe
+	}
 	if !d.started {
 		d.begin("application/octet-stream")
 	}

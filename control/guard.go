@@ -39,17 +39,13 @@ func refuse(w http.ResponseWriter, status int, message string) {
 	w.Write(event(kindError, &Error{Code: CodeAuth, Message: message})) // a client that is gone needs none
 }
 
-// localHost tells whether a request was sent to this machine by one of its own names.
+// localHost reports whether a request names localhost or a loopback address, which no foreign DNS can supply.
 func localHost(hostport string) bool {
 	host := hostport
 	if h, _, err := net.SplitHostPort(hostport); err == nil {
 		host = h
 	}
-	switch strings.Trim(host, "[]") {
-	case "localhost", "127.0.0.1", "::1":
-		return true
-	}
-	return false
+	return strings.EqualFold(host, "localhost") || net.ParseIP(strings.Trim(host, "[]")).IsLoopback()
 }
 
 // sameOrigin tells whether a request comes from outside of browsers, or from a
@@ -72,6 +68,6 @@ func (g *guard) authorized(r *http.Request) bool {
 	if g.token == "" {
 		return true
 	}
-	given, ok := strings.CutPrefix(r.Header.Get("Authorization"), "Bearer ")
-	return ok && subtle.ConstantTimeCompare([]byte(given), []byte(g.token)) == 1
+	scheme, given, _ := strings.Cut(r.Header.Get("Authorization"), " ") // RFC 9110, 11.1: any case, one or more spaces
+	return strings.EqualFold(scheme, "Bearer") && subtle.ConstantTimeCompare([]byte(strings.TrimSpace(given)), []byte(g.token)) == 1
 }

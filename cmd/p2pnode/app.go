@@ -12,6 +12,7 @@ import (
 
 	"github.com/p2pnode/p2pnode/control"
 	"github.com/p2pnode/p2pnode/internal/logs"
+	"github.com/p2pnode/p2pnode/internal/terminal"
 	"github.com/p2pnode/p2pnode/node"
 )
 
@@ -21,8 +22,8 @@ const repoVar = "P2PNODE_REPO"
 // app is one run of the program: its streams, and what the global flags say.
 type app struct {
 	stdin  io.Reader
-	stdout io.Writer
-	stderr io.Writer
+	stdout io.Writer // escapes control characters on a terminal; a pipe or file gets exact bytes
+	stderr io.Writer // always escapes them, since logs are read on a terminal later
 
 	repoFlag string
 	json     bool
@@ -40,7 +41,12 @@ type app struct {
 func run(args []string, stdin io.Reader, stdout, stderr io.Writer) int {
 	ctx, stop := withSignals(context.Background())
 	defer stop()
-	a := &app{stdin: stdin, stdout: stdout, stderr: stderr, started: time.Now()}
+	if terminalOf(stdout) != nil {
+		screen := terminal.NewWriter(stdout)
+		defer screen.Close()
+		stdout = screen
+	}
+	a := &app{stdin: stdin, stdout: stdout, stderr: terminal.NewWriter(stderr), started: time.Now()}
 	root := newRoot(a)
 	root.SetArgs(negativeLast(args))
 	err := root.ExecuteContext(ctx)

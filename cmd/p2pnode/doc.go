@@ -13,6 +13,7 @@ import (
 
 	"github.com/p2pnode/p2pnode/control"
 	"github.com/p2pnode/p2pnode/internal/config"
+	"github.com/p2pnode/p2pnode/internal/terminal"
 )
 
 func docCommand(a *app) *cobra.Command {
@@ -131,14 +132,14 @@ func docGetCommand(a *app) *cobra.Command {
 		})
 }
 
-// value prints what is in a document: text as it is, to the last byte, unless that would spoil the next line of a
-// terminal.
+// value prints what is in a document: text to the last byte, but on a terminal with a final newline, and anything
+// else as JSON.
 func (a *app) value(v json.RawMessage) error {
 	return a.result(control.Value{Value: v}, func() error {
 		var text string
 		isText := json.Unmarshal(v, &text) == nil && string(v) != "null"
 		if !isText {
-			text = string(v)
+			text = terminal.Text(string(v)) // a daemon of an earlier release has not
 		}
 		if (!isText || isTerminal(a.stdout)) && !strings.HasSuffix(text, "\n") {
 			text += "\n"

@@ -2,13 +2,18 @@ package main
 
 import (
 	"fmt"
+	"log"
 	"log/slog"
+	"net/url"
+	"os"
 
 	golog "github.com/ipfs/go-log/v2"
 	"github.com/libp2p/go-libp2p/gologshim"
+	"go.uber.org/zap"
 
 	"github.com/p2pnode/p2pnode/internal/config"
 	"github.com/p2pnode/p2pnode/internal/logs"
+	"github.com/p2pnode/p2pnode/internal/terminal"
 )
 
 // logger returns the logger that c describes.
@@ -21,6 +26,27 @@ func (a *app) logger(c *config.Config) *slog.Logger {
 	}
 	return slog.New(a.log)
 }
+
+// escapeLibraryLogs escapes control characters in the global loggers of libraries, which quote peers.
+func escapeLibraryLogs() {
+	stderr := terminal.NewWriter(os.Stderr)
+	log.SetOutput(stderr)
+	c := golog.GetConfig()
+	open := func(*url.URL) (zap.Sink, error) { return logSink{stderr}, nil }
+	if !c.Stderr || c.URL != "" || zap.RegisterSink("escaped", open) != nil {
+		return
+	}
+	c.Stderr, c.URL = false, "escaped:stderr"
+	if c.Format == golog.ColorizedOutput {
+		c.Format = golog.PlaintextOutput
+	}
+	golog.SetupLogging(c)
+}
+
+// logSink is a writer as go-log takes it.
+type logSink struct{ *terminal.Writer }
+
+func (logSink) Sync() error { return nil }
 
 // useJSONStderr turns the rest of what a daemon writes to standard error into JSON too:
 // its greeting, its last error, and the messages of libraries, whose loggers are global.

@@ -3,38 +3,14 @@ package main
 import (
 	"fmt"
 	"strings"
-	"unicode"
-	"unicode/utf8"
 
 	"github.com/p2pnode/p2pnode/control"
+	"github.com/p2pnode/p2pnode/internal/terminal"
 )
 
-// display makes text of strangers fit for a terminal: control characters, which
-// could move the cursor or retitle the window, and what would hide or reverse
-// other text are escaped.
-func display(text string) string {
-	if strings.IndexFunc(text, hostile) < 0 && utf8.ValidString(text) {
-		return text
-	}
-	var b strings.Builder
-	for i, r := range text {
-		switch {
-		case r == utf8.RuneError && !strings.HasPrefix(text[i:], "\uFFFD"):
-			fmt.Fprintf(&b, `\x%02x`, text[i])
-		case !hostile(r):
-			b.WriteRune(r)
-		case r < 0x80:
-			fmt.Fprintf(&b, `\x%02x`, r)
-		default:
-			fmt.Fprintf(&b, `\u%04x`, r)
-		}
-	}
-	return b.String()
-}
-
-func hostile(r rune) bool {
-	return unicode.IsControl(r) || unicode.Is(unicode.Bidi_Control, r) || r == '\u2028' || r == '\u2029' || r == utf8.RuneError
-}
+// display makes a stranger's text fit for one line. Standard error and a terminal escape control
+// characters by themselves, but must let line ends through.
+func display(text string) string { return terminal.Line(text) }
 
 // count is n things in words; thing is the singular.
 func count[N int | int64](n N, thing string) string {
@@ -56,7 +32,7 @@ func (a *app) println(fields ...string) error {
 // note tells something that is no data, unless nothing shall be told.
 func (a *app) note(format string, args ...any) {
 	if !a.quiet {
-		fmt.Fprintf(a.stderr, "p2pnode: "+format+"\n", args...)
+		fmt.Fprintf(a.stderr, "p2pnode: %s\n", display(fmt.Sprintf(format, args...)))
 	}
 }
 

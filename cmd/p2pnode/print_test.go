@@ -9,24 +9,6 @@ import (
 	"github.com/p2pnode/p2pnode/internal/extract"
 )
 
-func TestDisplay(t *testing.T) {
-	for text, want := range map[string]string{
-		"plain.txt":          "plain.txt",
-		"größe 👩‍🔬 日本":       "größe 👩‍🔬 日本",
-		"\x1b[31mred":        `\x1b[31mred`,
-		"two\nlines\r\t\x7f": `two\x0alines\x0d\x09\x7f`,
-		"\u009bcsi":          `\u009bcsi`,
-		"evil\u202Etxt.exe":  `evil\u202etxt.exe`,
-		"bad\xff\xfe":        `bad\xff\xfe`,
-		"real\uFFFD":         `real\ufffd`,
-		"line\u2028sep":      `line\u2028sep`,
-	} {
-		if got := display(text); got != want {
-			t.Errorf("%q: %q, want %q", text, got, want)
-		}
-	}
-}
-
 func TestReport(t *testing.T) {
 	for _, test := range []struct {
 		err     error

@@ -15,6 +15,7 @@ import (
 	"golang.org/x/term"
 
 	"github.com/p2pnode/p2pnode/control"
+	"github.com/p2pnode/p2pnode/internal/terminal"
 )
 
 const (
@@ -49,15 +50,21 @@ func (a *app) meter(label string) *meter {
 		m.plain(a.stderr)
 	case isTerminal(a.stderr):
 		m.shown = true
-		m.bar(a.stderr)
+		m.bar(terminal.Raw(a.stderr))
 	}
 	return m
 }
 
-func isTerminal(w io.Writer) bool {
-	f, ok := w.(*os.File)
-	return ok && term.IsTerminal(int(f.Fd())) && os.Getenv("TERM") != "dumb"
+// terminalOf returns the terminal that w writes to, or nil.
+func terminalOf(w io.Writer) *os.File {
+	if f, ok := terminal.Raw(w).(*os.File); ok && term.IsTerminal(int(f.Fd())) {
+		return f
+	}
+	return nil
 }
+
+// isTerminal reports whether w is a terminal that can move its cursor.
+func isTerminal(w io.Writer) bool { return terminalOf(w) != nil && os.Getenv("TERM") != "dumb" }
 
 // Write counts bytes.
 func (m *meter) Write(p []byte) (int, error) {

@@ -1,7 +1,6 @@
 package main
 
 import (
-	"os"
 	"strings"
 
 	"golang.org/x/term"
@@ -39,10 +38,10 @@ func qrCode(text string, columns int) string {
 
 // printQR shows a ticket to a phone, if standard error is a terminal that is wide enough.
 func (a *app) printQR(text string) {
-	f, ok := a.stderr.(*os.File)
-	if !ok || a.quiet || a.json || !isTerminal(a.stderr) {
+	if a.quiet || a.json || !isTerminal(a.stderr) {
 		return
 	}
+	f := terminalOf(a.stderr)
 	if columns, _, err := term.GetSize(int(f.Fd())); err == nil {
 		f.WriteString(qrCode(text, columns)) // what cannot be shown is printed anyway
 	}

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/p2pnode/p2pnode/control"
+	"github.com/p2pnode/p2pnode/internal/terminal"
 )
 
 // receiversInterval is how often it is looked who fetches.
@@ -55,7 +56,8 @@ func (a *app) serveShares(ctx context.Context, b *backend) error {
 		}
 		if next := strings.Join(now[:min(len(now), sourcesShown)], ", "); live && next != line {
 			line = next
-			fmt.Fprintf(a.stderr, "\r\x1b[K%s", line)
+			a.clear(live)
+			fmt.Fprint(a.stderr, line)
 		}
 		if shares == 0 {
 			a.note("nothing is shared any more")
@@ -91,7 +93,7 @@ func (a *app) tellReceiver(s control.Share, r, before control.Receiver, live boo
 // clear makes room for a note where a line is live.
 func (a *app) clear(live bool) {
 	if live {
-		fmt.Fprint(a.stderr, "\r\x1b[K")
+		fmt.Fprint(terminal.Raw(a.stderr), "\r\x1b[K")
 	}
 }
 

@@ -39,25 +39,27 @@ func statusCommand(a *app) *cobra.Command {
 
 func (a *app) printStatus(st control.Status) error {
 	var lines []string
-	add := func(name, value string) {
-		if value != "" {
-			lines = append(lines, fmt.Sprintf("%-8s %s", name, value))
+	add := func(name string, values ...string) {
+		for _, value := range values {
+			if value != "" {
+				lines = append(lines, fmt.Sprintf("%-8s %s", name, value))
+				name = ""
+			}
 		}
 	}
 	add("peer", st.ID)
-	add("network", display(st.Network))
+	add("network", st.Network)
 	add("peers", strconv.Itoa(st.Peers))
 	add("paths", pathsText(st.Paths))
-	add("relays", strings.Join(st.Relays, "\n         "))
+	add("relays", st.Relays...)
 	add("gateway", cmp.Or(st.Gateway, "off"))
-	add("repo", display(st.Repo))
+	add("repo", st.Repo)
 	add("pid", strconv.Itoa(st.PID))
 	add("up", time.Duration(st.UpNS).Round(time.Second).String())
 	add("version", st.Version)
 	add("limits", limitsText(st.Limits))
-	add("addrs", strings.Join(st.Addrs, "\n         "))
-	_, err := fmt.Fprintln(a.stdout, strings.Join(lines, "\n"))
-	return err
+	add("addrs", st.Addrs...)
+	return a.lines(lines)
 }
 
 // pathsText says how peers are reached; nothing if there are none.

@@ -72,7 +72,8 @@ func (p *Page) Link() string {
 }
 
 func (p *Page) redeem(w http.ResponseWriter, r *http.Request) {
-	if !p.use(strings.TrimPrefix(r.Header.Get("Authorization"), "Bearer ")) {
+	scheme, key, _ := strings.Cut(r.Header.Get("Authorization"), " ")
+	if !strings.EqualFold(scheme, "Bearer") || !p.use(strings.TrimSpace(key)) {
 		http.Error(w, "unknown or used key: run p2pnode ui", http.StatusForbidden)
 		return
 	}

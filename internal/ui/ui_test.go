@@ -42,7 +42,7 @@ func TestKeyWorksOnce(t *testing.T) {
 	must(t, err)
 	opens := func(link string) bool {
 		w, r := httptest.NewRecorder(), httptest.NewRequest("POST", "/token", nil)
-		r.Header.Set("Authorization", "Bearer "+strings.TrimPrefix(link, "/#"))
+		r.Header.Set("Authorization", "bearer "+strings.TrimPrefix(link, "/#"))
 		page.ServeHTTP(w, r)
 		return strings.Contains(w.Body.String(), "secret")
 	}
