@@ -1,0 +1,177 @@
+package diff
+
+import (
+	"strings"
+	"unicode"
+	"unicode/utf8"
+)
+
+// Two unrelated sentences share a "the" by chance, and two unrelated words a letter or two.
+const (
+	chanceWordsMax   = 16 // bytes
+	chanceRatio      = 4  // how many times longer the replacements on both sides of such words are
+	chanceLettersMax = 2
+)
+
+// Text returns the hunks that turn a into b, in order. Offsets are in bytes and never inside a code point.
+//
+// It compares lines, then the words of changed lines, then the characters of changed words. A word
+// that has little in common with its replacement is replaced whole.
+func Text(a, b string) []Hunk {
+	t := texts{a: a, b: b, budget: stepsMax}
+	var hunks []Hunk
+	for _, lines := range t.refine(Hunk{0, len(a), 0, len(b)}, lineSize, areFiller) {
+		for _, words := range t.refine(lines, wordSize, areChanceWords) {
+			hunks = append(hunks, t.characters(words)...)
+		}
+	}
+	t.slide(hunks)
+	return hunks
+}
+
+// texts are the two sides of a comparison.
+type texts struct {
+	a, b   string
+	budget int
+}
+
+// refine returns the hunks within h. tokenSize cuts the first token from a text. Two hunks become one
+// where the text that is kept between them is weak evidence of a match.
+func (t *texts) refine(h Hunk, tokenSize func(string) int, weak func(kept string, left, right Hunk) bool) []Hunk {
+	if !h.replaces() {
+		if h.size() == 0 {
+			return nil
+		}
+		return []Hunk{h}
+	}
+	ids := make(symbols)
+	a, offsetA := tokenize(t.a[h.Start:h.End], tokenSize, ids)
+	b, offsetB := tokenize(t.b[h.ReplStart:h.ReplEnd], tokenSize, ids)
+	var hunks []Hunk
+	for _, d := range align(a, b, &t.budget) {
+		next := Hunk{int(offsetA[d.Start]), int(offsetA[d.End]), int(offsetB[d.ReplStart]), int(offsetB[d.ReplEnd])}.within(h)
+		for len(hunks) > 0 {
+			last := hunks[len(hunks)-1]
+			if !weak(t.a[last.End:next.Start], last, next) {
+				break
+			}
+			next.Start, next.ReplStart = last.Start, last.ReplStart
+			hunks = hunks[:len(hunks)-1]
+		}
+		hunks = append(hunks, next)
+	}
+	return hunks
+}
+
+// tokenize returns the symbols of a text, and where each begins and the last ends.
+func tokenize(text string, tokenSize func(string) int, ids symbols) (tokens []rune, offsets []uint32) {
+	for at := 0; at < len(text); {
+		n := tokenSize(text[at:])
+		tokens, offsets = append(tokens, ids.of(text[at:at+n])), append(offsets, uint32(at))
+		at += n
+	}
+	return tokens, append(offsets, uint32(len(text)))
+}
+
+// areFiller reports whether lines, such as blank ones, say nothing about which paragraphs correspond.
+func areFiller(lines string, _, _ Hunk) bool { return !strings.ContainsFunc(lines, isAlphanumeric) }
+
+// areChanceWords never rejects a line end, since concurrent edits between the lines need it.
+func areChanceWords(words string, left, right Hunk) bool {
+	beside := min(left.removed(), left.inserted(), right.removed(), right.inserted())
+	return len(words) <= min(chanceWordsMax, beside/chanceRatio) && !strings.Contains(words, "\n")
+}
+
+func areChanceLetters(letters string, left, right Hunk) bool {
+	return len(letters) <= min(left.size(), right.size()) && utf8.RuneCountInString(letters) <= chanceLettersMax && !strings.Contains(letters, "\n")
+}
+
+// characters refines changed words if more than two thirds of the shorter side stay, as with a typo
+// or an ending. Otherwise two new words for an old one would merge into a third that nobody wrote.
+func (t *texts) characters(h Hunk) []Hunk {
+	for h.replaces() && t.a[h.End-1] == t.b[h.ReplEnd-1] && isSpace(rune(t.a[h.End-1])) {
+		h.End--
+		h.ReplEnd--
+	}
+	fine := t.refine(h, runeSize, areChanceLetters)
+	if kept := (h.size() - distance(fine)) / 2; !h.replaces() || 3*kept > 2*min(h.removed(), h.inserted()) {
+		return fine
+	}
+	return []Hunk{h}
+}
+
+// slide moves each insertion or deletion of lines to the start of a line, where that gives the same text.
+func (t *texts) slide(hunks []Hunk) {
+	for i, h := range hunks {
+		if h.replaces() {
+			continue
+		}
+		before, after := h.Start, len(t.a)-h.End // kept bytes
+		if i > 0 {
+			before = h.Start - hunks[i-1].End
+		}
+		if i+1 < len(hunks) {
+			after = hunks[i+1].Start - h.End
+		}
+		text, start, end := t.a, h.Start, h.End
+		if h.inserted() > 0 {
+			text, start, end = t.b, h.ReplStart, h.ReplEnd
+		}
+		n := shiftToLine(text, start, end, before, after)
+		hunks[i] = h.within(Hunk{Start: n, ReplStart: n})
+	}
+}
+
+// shiftToLine returns by how many bytes text[start:end] can move, at most before to the left or after
+// to the right, to become whole lines. It is 0 if it cannot.
+func shiftToLine(text string, start, end, before, after int) int {
+	whole := func(n int) bool { return (start+n == 0 || text[start+n-1] == '\n') && text[end+n-1] == '\n' }
+	for n := 0; ; n-- {
+		if whole(n) {
+			return n
+		}
+		if n == -before || text[start+n-1] != text[end+n-1] {
+			break
+		}
+	}
+	for n := 0; n < after && text[start+n] == text[end+n]; n++ {
+		if whole(n + 1) {
+			return n + 1
+		}
+	}
+	return 0
+}
+
+func lineSize(text string) int {
+	if i := strings.IndexByte(text, '\n'); i >= 0 {
+		return i + 1
+	}
+	return len(text)
+}
+
+// wordSize measures a word, or any other character, with its combining marks and the spaces after it.
+func wordSize(text string) int {
+	first, n := utf8.DecodeRuneInString(text)
+	if first == '\n' {
+		return n
+	}
+	rest := strings.TrimLeftFunc(text[n:], func(r rune) bool {
+		return inWord(first) && inWord(r) || r >= utf8.RuneSelf && unicode.IsMark(r)
+	})
+	return len(text) - len(strings.TrimLeftFunc(rest, isSpace))
+}
+
+func runeSize(text string) int {
+	_, n := utf8.DecodeRuneInString(text)
+	return n
+}
+
+// inWord reports whether r is a letter or digit of a script that puts spaces between words.
+func inWord(r rune) bool {
+	return isAlphanumeric(r) && (r < utf8.RuneSelf ||
+		!unicode.In(r, unicode.Han, unicode.Hiragana, unicode.Katakana, unicode.Thai, unicode.Lao, unicode.Khmer, unicode.Myanmar))
+}
+
+func isAlphanumeric(r rune) bool { return unicode.IsLetter(r) || unicode.IsDigit(r) }
+
+func isSpace(r rune) bool { return r == ' ' || r == '\t' }
