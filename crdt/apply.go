@@ -20,6 +20,9 @@ type Report struct {
 	Void     []commit.ID // commits that were applied before and have no effect any more
 	Outside  []commit.ID // commits that were applied before and are no part of the document any more: see Horizon
 	Forks    []Fork
+	// Disputed reports that a manager who is known to be removed has changed roles or named a horizon.
+	// Such a commit is void, yet its removals, its appointees' commits and its horizon all count.
+	Disputed bool
 }
 
 // Fork is two commits of one author of which neither follows the other. They do no harm here;
@@ -277,6 +280,9 @@ func (a *applying) apply(w *waiter, parents []int, role commit.Role, ops *commit
 	if w.signature != nil {
 		d.signed[w.id] = w.signature
 	}
+	if role == commit.Manage && slices.ContainsFunc(ops.Document, governs) && h.isVoid(h.graph.Heads(), n) {
+		a.report.Disputed = true
+	}
 	for _, g := range grants(c, n, role, ops) {
 		a.grant(g)
 	}
@@ -347,54 +353,4 @@ func (a *applying) sort(outside, unproven map[commit.ID]bool) {
 		}
 	}
 	a.report.Outside = slices.SortedFunc(maps.Keys(outside), commit.ID.Compare)
-}
-
-// unproven are the newest commits that only such vouch for as turned out to be invalid. They
-// have to wait for others.
-func (d *Doc) unproven() map[commit.ID]bool {
-	g := &d.history.graph
-	list := make(map[commit.ID]bool)
-	proven := func(n int) bool { return d.signed[d.history.ids[n]] != nil || n == 0 && d.base != nil }
-	if !slices.ContainsFunc(g.Heads(), func(n int) bool { return !proven(n) }) {
-		return list
-	}
-	children := make(map[int]int) // that begin a chain and are not on the list
-	for _, parents := range g.Runs() {
-		for _, p := range parents {
-			children[int(p)]++
-		}
-	}
-	var parents []int
-	for heads := slices.Clone(g.Heads()); len(heads) > 0; {
-		n := heads[len(heads)-1]
-		heads = heads[:len(heads)-1]
-		if proven(n) {
-			continue
-		}
-		list[d.history.ids[n]] = true
-		parents = g.Parents(parents[:0], n)
-		for _, p := range parents {
-			if !g.Chain(p, n) {
-				children[p]--
-			}
-			// The next in its chain is on the list, or there is none.
-			last := p+1 == g.Len() || !g.Chain(p, p+1) || list[d.history.ids[p+1]]
-			if last && children[p] == 0 {
-				heads = append(heads, p)
-			}
-		}
-	}
-	return list
-}
-
-// forget drops the signatures of commits that are not heads any more.
-func (d *Doc) forget() {
-	if heads := d.history.graph.Heads(); len(d.signed) > len(heads) {
-		signed := make(map[commit.ID]*commit.Signature, len(heads))
-		for _, n := range heads {
-			id := d.history.ids[n]
-			signed[id] = d.signed[id]
-		}
-		d.signed = signed
-	}
 }

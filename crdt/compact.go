@@ -1,6 +1,7 @@
 package crdt
 
 import (
+	"cmp"
 	"crypto/ed25519"
 	"crypto/sha256"
 	"fmt"
@@ -33,6 +34,9 @@ func (d *Doc) Retire(key ed25519.PrivateKey, wall uint64) ([]block.Block, Head, 
 	}
 	if d.Role(d.author) < commit.Manage || !d.history.founder(d.author) {
 		return nil, Head{}, fmt.Errorf("set horizon of %s: by %s: %w", d.id, d.author, ErrRole)
+	}
+	if err := cmp.Or(d.broken, d.checkKey(key)); err != nil {
+		return nil, Head{}, err
 	}
 	var blocks []block.Block
 	fresh := make(map[commit.ID]block.Block)
@@ -69,6 +73,14 @@ func (d *Doc) Retire(key ed25519.PrivateKey, wall uint64) ([]block.Block, Head, 
 	}
 	b, head, err := d.Seal(key, wall)
 	return append(blocks, b), head, err
+}
+
+// Founders returns the authors who may call Retire, sorted: the managers whom the first commit
+// appointed, and who still are.
+func (d *Doc) Founders() []commit.Author {
+	return slices.DeleteFunc(sortedAuthors(d.Members()), func(a commit.Author) bool {
+		return d.Role(a) < commit.Manage || !d.history.founder(a)
+	})
 }
 
 // Pending returns the horizon that was named but is not in effect yet, and the authors who must

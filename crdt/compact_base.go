@@ -128,7 +128,7 @@ func (d *Doc) signedBase(at int, data []byte) (Base, error) {
 	if by == nil {
 		return Base{}, fmt.Errorf("base of %s: who named the horizon: %w", d.id, ErrMissing)
 	}
-	return Base{h.ids[at], h.authorOf(by.By), by.Signature, data}, nil
+	return Base{h.ids[at], h.authorOf(by.By), by.Signature, bytes.Clone(data)}, nil
 }
 
 // baseAt computes the bytes of the base at commit n, with which no commit may be concurrent.

@@ -51,6 +51,9 @@ func (tx *Tx) requireManager() {
 	}
 }
 
+// governs reports whether an operation is one that only managers may make.
+func governs(op commit.Op) bool { return op.Code == commit.OpRole || op.Code == commit.OpHorizon }
+
 // sortedAuthors are the keys of a map in order.
 func sortedAuthors(m map[commit.Author]commit.Role) []commit.Author {
 	authors := make([]commit.Author, 0, len(m))

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 
 	"github.com/p2pnode/p2pnode/crdt"
 	"github.com/p2pnode/p2pnode/crdt/commit"
@@ -23,12 +24,17 @@ type Compaction struct {
 	Pending commit.ID
 	// Awaited have to commit before that can be, by author.
 	Awaited []commit.Author
+	// Reason says why nothing was forgotten, and what to do; "" if something was.
+	Reason string
 }
 
 // Compact forgets the history before the horizon, from memory and disk. Who manages the document
 // since its first commit names a horizon by it, if none is pending and 16 commits have come since the
 // last; and who may write agrees to the one that is pending by a commit without edits. So where
 // everybody has called it, the history is forgotten. Others keep theirs until they call it.
+//
+// A call that forgets nothing says why: in Compaction.Reason if a later call can succeed, and by a
+// crdt.ErrRole if a horizon is due that this manager cannot name, or if no member can name one any more.
 //
 // The document is locked for as long as applying all its commits takes. Once Compact has cut the log,
 // in one transaction, the rest of it is removed in parts. If ctx ends before, that goes on; if the
@@ -64,19 +70,48 @@ func (d *Doc) compact(ctx context.Context) (c Compaction, err error) {
 		d.turn.release()
 	}
 	if err == nil {
-		err = d.use(context.WithoutCancel(ctx), func(s *state) error {
+		err = d.use(context.WithoutCancel(ctx), func(s *state) (err error) {
+			c = Compaction{Forgotten: forgotten}
 			if origin, err := s.core.Origin(); err == nil {
 				c.Horizon = origin.At
 			}
 			c.Pending, c.Awaited, _ = s.core.Pending()
-			return nil
+			if forgotten == 0 {
+				c.Reason, err = d.explainCompaction(s.core)
+			}
+			return err
 		})
 	}
 	if err != nil {
 		return c, fmt.Errorf("compact %s: %w", d.id, err)
 	}
-	c.Forgotten = forgotten
 	return c, nil
+}
+
+// explainCompaction returns why Compact has forgotten nothing.
+func (d *Doc) explainCompaction(core *crdt.Doc) (reason string, err error) {
+	_, awaited, pending := core.Pending()
+	founders, me := core.Founders(), d.replica.author
+	switch {
+	case core.Len() == 0:
+		return "", ErrEmpty
+	case len(awaited) > 0:
+		return fmt.Sprintf("the horizon awaits %d of the writers: each must edit or compact the document, or lose the role", len(awaited)), nil
+	case pending:
+		return "every writer has seen the horizon, and one of them must now edit or compact the document once more", nil
+	case len(founders) == 0:
+		return "", fmt.Errorf("%w: only a manager since the first commit can name a horizon, and none is left; "+
+			"Doc.Fork makes a copy without the history: %s", crdt.ErrRole, d.forkCommand(nil))
+	case core.Recent() < horizonMin:
+		return fmt.Sprintf("the history is too short: a horizon needs %d new commits, and there are %d", horizonMin, core.Recent()), nil
+	case slices.Contains(founders, me):
+		return "the horizon was given up because a writer had committed without seeing it: compact again", nil
+	}
+	reason = fmt.Sprintf("only a manager since the first commit can name a horizon: %s must compact the document first", founders[0])
+	if core.Role(me) == commit.Manage {
+		return "", fmt.Errorf("%w: %s; or Doc.Fork makes a copy without the history: %s", crdt.ErrRole, reason, d.forkCommand(nil))
+	}
+	return reason, nil
 }
 
 // compact advances the horizon, drops the history before it from memory, and returns the number of
@@ -120,7 +155,7 @@ func (c *change) advanceHorizon() error {
 	blocks, _, err := core.Retire(c.key, c.now)
 	c.add(blocks...)
 	if errors.Is(err, crdt.ErrRole) {
-		return nil // only founders name horizons
+		return nil // only founders name horizons: see explainCompaction
 	}
 	return err
 }

@@ -78,7 +78,7 @@ func TestCompact(t *testing.T) {
 			}
 		}
 		turns(3)
-		if c := compact(t, da); !reflect.DeepEqual(c, replica.Compaction{}) {
+		if c := compact(t, da); !reflect.DeepEqual(c, replica.Compaction{Reason: c.Reason}) || !strings.Contains(c.Reason, "too short") {
 			t.Errorf("a short history: %+v", c)
 		}
 		turns(20)

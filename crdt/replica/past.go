@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"iter"
+	"slices"
 
 	"github.com/p2pnode/p2pnode/block"
 	"github.com/p2pnode/p2pnode/crdt"
@@ -51,16 +52,29 @@ func (d *Doc) study(f func() error) error {
 }
 
 // At is the document as of a version, to read: see crdt.Doc.At. It is the caller's own, and
-// takes as long as applying the version's commits did.
+// takes as long as applying the version's commits did. It also finds the versions of Recoverable.
 func (d *Doc) At(ctx context.Context, heads ...commit.ID) (*crdt.Doc, error) {
 	var past *crdt.Doc
-	err := d.past(ctx, func(core *crdt.Doc) (err error) { past, err = core.At(heads...); return err })
+	err := d.past(ctx, func(core *crdt.Doc) (err error) { past, err = d.version(ctx, core, heads); return err })
 	return past, err
+}
+
+// version returns a version from a copy of the document or, if that lacks it, from a rescue.
+func (d *Doc) version(ctx context.Context, core *crdt.Doc, heads []commit.ID) (*crdt.Doc, error) {
+	past, err := core.At(heads...)
+	if !errors.Is(err, crdt.ErrMissing) {
+		return past, err
+	}
+	if saved, err := d.rescued(ctx, heads); saved != nil || err != nil {
+		return saved, err
+	}
+	return nil, err
 }
 
 // History yields the commits that are not in a version, or all, with what each has changed: see
 // crdt.Doc.Log. Those that come while it is read are not in it.
 func (d *Doc) History(ctx context.Context, since ...commit.ID) iter.Seq2[crdt.Entry, error] {
+	since = slices.Clone(since)
 	return func(yield func(crdt.Entry, error) bool) {
 		core, err := d.copy(ctx)
 		if err != nil {
@@ -103,14 +117,15 @@ func (d *Doc) Diff(ctx context.Context, since ...commit.ID) ([]crdt.Delta, error
 
 // Fork makes another document, known here by a name, "" for none, which begins with what this one holds,
 // or held as of a version if its newest commits are given: see crdt.Doc.Fork. The history stays behind.
-// The author who edits here manages it; nobody else has a role in it.
+// The author who edits here manages it; nobody else has a role in it. A fork of a version that Recoverable
+// lists brings back the work that a removed manager has voided.
 func (d *Doc) Fork(ctx context.Context, name string, heads ...commit.ID) (*Doc, error) {
 	r := d.replica
 	var blocks []block.Block
 	var head crdt.Head
 	err := d.past(ctx, func(core *crdt.Doc) (err error) {
 		if len(heads) > 0 {
-			core, err = core.At(heads...)
+			core, err = d.version(ctx, core, heads)
 		}
 		if err == nil {
 			blocks, head, err = core.Fork(r.o.Key, genesis(nil))
@@ -121,7 +136,14 @@ func (d *Doc) Fork(ctx context.Context, name string, heads ...commit.ID) (*Doc, 
 		return nil, err
 	}
 	id, _ := commit.IDOf(blocks[0].Cid())
-	return r.keep(ctx, id, name, blocks, []crdt.Head{head})
+	fork, err := r.keep(ctx, id, name, blocks, []crdt.Head{head})
+	if err != nil || len(heads) == 0 {
+		return fork, err
+	}
+	if err := d.markForked(ctx, heads); err != nil { // the fork is there all the same
+		r.log.Info("note that a saved version is forked", "doc", d.id, "err", err)
+	}
+	return fork, nil
 }
 
 // From tells of which document this is a copy, and of which of its heads: see Fork. ok is false if it is

@@ -15,7 +15,8 @@ import (
 	"github.com/p2pnode/p2pnode/crdt/wire"
 )
 
-// Invite grants an author a role, and makes a ticket by which they find the document.
+// Invite grants an author a role, and makes a ticket by which they find the document. The last
+// manager cannot give herself a lesser role: the error is crdt.ErrRole.
 func (d *Doc) Invite(ctx context.Context, author commit.Author, role commit.Role) (Ticket, error) {
 	t, err := d.ticket(nil) // before the role is granted: an error means that it is not
 	if err == nil {
@@ -31,6 +32,9 @@ func (d *Doc) Invite(ctx context.Context, author commit.Author, role commit.Role
 // node must be able to grant, it gets that; else it may read. It is redeemed at this node,
 // within TicketLife.
 func (d *Doc) Share(ctx context.Context, role commit.Role) (Ticket, error) {
+	if role > commit.Manage {
+		return Ticket{}, fmt.Errorf("share %s with role %d: use Read, Write or Manage: %w", d.id, role, commit.ErrMalformed)
+	}
 	if role < commit.Write {
 		return d.ticket(nil)
 	}
@@ -39,7 +43,7 @@ func (d *Doc) Share(ctx context.Context, role commit.Role) (Ticket, error) {
 		return Ticket{}, err
 	}
 	if mine < commit.Manage {
-		return Ticket{}, fmt.Errorf("share %s: by %s: %w", d.id, d.replica.author, crdt.ErrRole)
+		return Ticket{}, d.explainRemoval(ctx, fmt.Errorf("share %s: by %s: %w", d.id, d.replica.author, crdt.ErrRole))
 	}
 	var secret [32]byte
 	rand.Read(secret[:]) // it never fails
@@ -61,7 +65,7 @@ func (d *Doc) Share(ctx context.Context, role commit.Role) (Ticket, error) {
 }
 
 func (d *Doc) ticket(secret *[32]byte) (Ticket, error) {
-	if err := d.replica.alive(); err != nil {
+	if err := d.alive(); err != nil {
 		return Ticket{}, err
 	}
 	h := d.replica.o.Host

@@ -1,0 +1,235 @@
+package replica
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/p2pnode/p2pnode/crdt"
+	"github.com/p2pnode/p2pnode/crdt/commit"
+	"github.com/p2pnode/p2pnode/crdt/internal/store"
+)
+
+// The merge rules of document version 1 let a removed manager void other people's work, and every
+// replica must follow them to converge. So a replica saves the document as it was, a rescue, before
+// it stores such a change. At and Fork find a rescue by its heads, whatever became of the log.
+
+// threat is the reason for a rescue.
+type threat int
+
+const (
+	noThreat  threat = iota
+	toOthers         // a removed manager has acted as a manager
+	toOwnWork        // commits of this node lose their effect
+)
+
+// room returns how many unforked rescues may exist for another to be saved. Half of the slots are
+// reserved for this node's own work, of which there may be no other copy.
+func (t threat) room() int {
+	if t == toOwnWork {
+		return store.RescuesMax
+	}
+	return store.RescuesMax / 2
+}
+
+// Recoverable returns the versions that this node saved because later commits voided its own edits,
+// or came from a removed manager. Each is a list of heads: At reads the version, and Fork makes a
+// new document of it and takes it off this list. Restarts and Compact do not remove them.
+func (d *Doc) Recoverable(ctx context.Context) ([][]commit.ID, error) {
+	if err := d.alive(); err != nil {
+		return nil, err
+	}
+	rescues, err := d.replica.store.Rescues(ctx, d.id)
+	var versions [][]commit.ID
+	for _, r := range rescues {
+		if !r.Forked {
+			versions = append(versions, idsOf(r.Heads))
+		}
+	}
+	return versions, err
+}
+
+// rescueFromCommits saves a rescue if a change that is not on disk yet calls for one. The caller
+// holds the turn.
+func (d *Doc) rescueFromCommits(ctx context.Context, c *change) error {
+	lost := slices.Concat(c.report.Void, c.report.Outside)
+	if len(lost) == 0 && !c.report.Disputed {
+		return nil
+	}
+	before, err := d.open(ctx)
+	if err != nil {
+		return err
+	}
+	core, me := before.core, d.replica.author
+	if n := len(c.own); n > 0 { // edits that are written together with the change
+		last, _ := commit.IDOf(c.own[n-1].Cid())
+		before.shelf.keep(c.own...)
+		if _, err := core.Apply(c.own, []crdt.Head{{ID: last, Signature: commit.Sign(c.key, d.id, last)}}); err != nil {
+			return err
+		}
+	}
+	t := noThreat
+	switch {
+	case core.Role(me) >= commit.Write && slices.ContainsFunc(lost, func(id commit.ID) bool { return wrote(core, me, id) }):
+		t = toOwnWork
+	case c.report.Disputed && core.Len() > 0:
+		t = toOthers
+	}
+	return d.rescue(ctx, core, t)
+}
+
+// rescueFromBase saves a rescue if replacing the history by a base may drop work. A base does not
+// list its ancestors, but a writer who lacks its horizon has never agreed to it. The caller holds
+// the turn.
+func (d *Doc) rescueFromBase(ctx context.Context, base *crdt.Base) error {
+	before, err := d.open(ctx)
+	if err != nil {
+		return err
+	}
+	core, me := before.core, d.replica.author
+	t := noThreat
+	if core.Len() > 0 && core.Role(base.Author) < commit.Manage {
+		t = toOthers
+	}
+	for id := range core.Gens() {
+		if core.Role(me) >= commit.Write && wrote(core, me, id) {
+			t = toOwnWork
+			break
+		}
+	}
+	return d.rescue(ctx, core, t)
+}
+
+func wrote(core *crdt.Doc, a commit.Author, id commit.ID) bool {
+	by, ok := core.AuthorOf(id)
+	return ok && by == a
+}
+
+// rescue saves a copy of the document and logs how to recover it.
+func (d *Doc) rescue(ctx context.Context, core *crdt.Doc, t threat) error {
+	if t == noThreat {
+		return nil
+	}
+	heads, err := core.Heads()
+	if err != nil {
+		return err
+	}
+	rescues, err := d.replica.store.Rescues(ctx, d.id)
+	if err != nil || slices.ContainsFunc(rescues, func(r store.Rescue) bool { return isOf(r, idsOf(heads)) }) {
+		return err
+	}
+	message := "a removed manager has changed roles or history, which may undo other people's work"
+	if t == toOwnWork {
+		message = "a removal or a horizon has taken edits of this node out of the document"
+	}
+	command := d.forkCommand(idsOf(heads))
+	slot, ok := freeSlot(rescues, t.room())
+	if !ok {
+		d.replica.log.Error(message+"; too many versions are saved already, so recover this one before any compaction", "doc", d.id, "recover", command)
+		return nil
+	}
+	snapshot, err := core.Snapshot()
+	if err != nil {
+		return err
+	}
+	if err := d.replica.store.PutRescue(ctx, d.id, store.Rescue{Slot: slot, Heads: heads}, snapshot); err != nil {
+		return err
+	}
+	d.replica.log.Warn(message+"; the version before is saved", "doc", d.id, "recover", command)
+	return nil
+}
+
+// freeSlot returns an empty slot or else that of a forked rescue. ok is false if room or more
+// rescues are unforked.
+func freeSlot(rescues []store.Rescue, room int) (slot int, ok bool) {
+	unforked := 0
+	for _, r := range rescues {
+		if r.Forked {
+			slot = r.Slot
+		} else {
+			unforked++
+		}
+	}
+	for empty := range store.RescuesMax {
+		if !slices.ContainsFunc(rescues, func(r store.Rescue) bool { return r.Slot == empty }) {
+			return empty, unforked < room
+		}
+	}
+	return slot, unforked < room
+}
+
+// isOf reports whether a rescue has exactly these heads, in any order.
+func isOf(r store.Rescue, heads []commit.ID) bool {
+	return slices.Equal(idsOf(r.Heads), slices.Compact(slices.SortedFunc(slices.Values(heads), commit.ID.Compare)))
+}
+
+// rescued returns a version from the document's rescues, or nil if none has it. An older version
+// than a rescue's own needs its commits to be on disk still.
+func (d *Doc) rescued(ctx context.Context, heads []commit.ID) (*crdt.Doc, error) {
+	if err := d.enter(ctx); err != nil { // else a slot could be replaced while it is read
+		return nil, err
+	}
+	defer d.turn.release()
+	rescues, err := d.replica.store.Rescues(ctx, d.id)
+	if err != nil {
+		return nil, err
+	}
+	if i := slices.IndexFunc(rescues, func(r store.Rescue) bool { return isOf(r, heads) }); i >= 0 {
+		rescues = rescues[i : i+1]
+	}
+	for _, r := range rescues {
+		snapshot, err := d.replica.store.RescueSnapshot(ctx, d.id, r)
+		if err != nil {
+			return nil, err
+		}
+		core, err := crdt.Restore(snapshot, r.Heads, commit.Author{}, newShelf(d.replica.store)) // nobody may edit it
+		if err != nil {
+			return nil, fmt.Errorf("read saved version of %s: %w: %w", d.id, ErrDamaged, err)
+		}
+		if isOf(r, heads) {
+			return core, nil
+		}
+		if past, err := core.At(heads...); err == nil {
+			return past, nil
+		}
+	}
+	return nil, nil
+}
+
+// markForked takes the rescue with these heads, if there is one, off the list of Recoverable.
+func (d *Doc) markForked(ctx context.Context, heads []commit.ID) error {
+	if err := d.enter(ctx); err != nil {
+		return err
+	}
+	defer d.turn.release()
+	rescues, err := d.replica.store.Rescues(ctx, d.id)
+	for _, r := range rescues {
+		if isOf(r, heads) && !r.Forked {
+			r.Forked = true
+			return d.replica.store.UpdateRescue(ctx, d.id, r)
+		}
+	}
+	return err
+}
+
+// explainRemoval adds to a crdt.ErrRole what the user can still do.
+func (d *Doc) explainRemoval(ctx context.Context, err error) error {
+	if versions, _ := d.Recoverable(ctx); len(versions) > 0 { // err is right without it, too
+		return fmt.Errorf("%w; Doc.Fork recovers the work from before the removal: %s", err, d.forkCommand(versions[len(versions)-1]))
+	}
+	members, _ := d.Members(ctx)
+	if len(members) > 0 && !slices.ContainsFunc(members, func(m Member) bool { return m.Role == commit.Manage }) {
+		return fmt.Errorf("%w; the document has no manager left, Doc.Fork makes a copy that this node manages: %s", err, d.forkCommand(nil))
+	}
+	return err
+}
+
+// forkCommand returns the command line that forks a version.
+func (d *Doc) forkCommand(heads []commit.ID) string {
+	words := []string{"p2pnode doc fork", d.id.String(), "NEW"}
+	for _, id := range heads {
+		words = append(words, id.String())
+	}
+	return strings.Join(words, " ")
+}
