@@ -5,7 +5,7 @@
 // nothing and rebuilds nothing; that is for those who know what is inside.
 //
 // Invariant: what was acknowledged by a commit with SyncWrites is in the database
-// that is returned; or there is an error, and nothing of it was removed.
+// that OpenMarked returns; or there is an error, and nothing of it was removed.
 //
 // Sources: badger v4.9, for what it does and in what order: db.go (Open),
 // memtable.go, value.go, manifest.go, levels.go and table/table.go.
@@ -14,14 +14,10 @@ package badgerdb
 import (
 	"errors"
 	"fmt"
-	"io/fs"
 	"os"
-	"path/filepath"
 	"strings"
 
 	"github.com/dgraph-io/badger/v4"
-	"github.com/dgraph-io/badger/v4/options"
-	"github.com/dgraph-io/badger/v4/table"
 
 	"github.com/p2pnode/p2pnode/blockstore/disk/volume"
 )
@@ -41,33 +37,55 @@ var ErrDamaged = errors.New("database is damaged")
 //     Badger takes it for new and then complains that it is; here it is removed.
 //   - A damaged table is a panic in a goroutine of badger's, which ends the
 //     process; here it is ErrDamaged.
-//   - Without its manifest, badger takes all its tables for leftovers, removes
-//     them and reports success; here it is ErrDamaged, and nothing is touched.
+//   - Without its manifest, or with a damaged record length in it, badger takes tables for
+//     leftovers, removes them and reports success; here it is ErrDamaged, and nothing is touched.
 //   - It writes through maps of sparse files, to which a full disk is SIGBUS; here
 //     half a memtable must be free, or it is volume.ErrFull.
 //   - Of the cause of an error badger keeps only the text; here errors.Is works.
-func Open(o badger.Options) (db *badger.DB, err error) {
+//
+// A damaged log still passes for a torn one. A database that cannot be rebuilt needs OpenMarked.
+func Open(o badger.Options) (*badger.DB, error) { return open(o, nil) }
+
+// OpenMarked is Open with a high-water mark in the file at path, outside the database: Commit
+// numbers each transaction and records the last durable one there. If a transaction up to the mark
+// is missing, the error is ErrDamaged, and badger has not truncated or deleted anything.
+// Without a readable mark the database is accepted as it is.
+func OpenMarked(o badger.Options, path string) (*badger.DB, error) { return open(o, &mark{path: path}) }
+
+func open(o badger.Options, m *mark) (db *badger.DB, err error) {
 	defer func() {
 		if p := recover(); p != nil { // some kinds of damage
 			db, err = nil, fmt.Errorf("open database %s: %v: %w", o.Dir, p, ErrDamaged)
 		}
 	}()
-	if err = os.MkdirAll(o.Dir, 0o700); err == nil {
-		err = volume.CheckSpace(o.Dir, o.MemTableSize/2)
+	found, err := inspect(o)
+	if err == nil && m != nil {
+		err = m.check(found)
 	}
 	if err == nil {
-		err = removeEmptyLogs(o.Dir)
+		err = prepare(o)
 	}
 	if err == nil {
-		err = checkTables(o)
-	}
-	if err == nil {
-		db, err = badger.Open(o.WithLogger(newWatch(o.Logger)))
+		db, err = badger.Open(o.WithLogger(newWatch(o.Logger, m)))
 	}
 	if err != nil {
 		return nil, fmt.Errorf("open database %s: %w", o.Dir, explain(err))
 	}
+	if m != nil {
+		m.start(found.last)
+	}
 	return db, nil
+}
+
+// prepare makes the folder fit for badger.Open.
+func prepare(o badger.Options) error {
+	if err := os.MkdirAll(o.Dir, 0o700); err != nil {
+		return err
+	}
+	if err := volume.CheckSpace(o.Dir, o.MemTableSize/2); err != nil {
+		return err
+	}
+	return removeEmptyLogs(o.Dir)
 }
 
 // removeEmptyLogs removes the logs that have no bytes. Badger makes a log, then
@@ -75,83 +93,23 @@ func Open(o badger.Options) (db *badger.DB, err error) {
 // and in the manifest, it cuts the log to nothing and then removes it. So an
 // empty one never holds what was acknowledged.
 func removeEmptyLogs(dir string) error {
-	for _, pattern := range []string{"*.mem", "*.vlog"} {
-		files, err := filepath.Glob(filepath.Join(dir, pattern))
+	logs, err := filesOf(dir, logExt, valueLogExt)
+	if err != nil {
+		return err
+	}
+	for _, name := range logs {
+		info, err := os.Lstat(name)
 		if err != nil {
 			return err
 		}
-		for _, name := range files {
-			info, err := os.Lstat(name)
-			if err != nil {
-				return err
-			}
-			if info.Size() > 0 || !info.Mode().IsRegular() {
-				continue
-			}
-			if err := os.Remove(name); err != nil {
-				return err
-			}
+		if info.Size() > 0 {
+			continue
 		}
-	}
-	return nil
-}
-
-// checkTables opens and checksums the tables of the manifest. Others are
-// leftovers of a crash, half written perhaps, which badger will remove.
-func checkTables(o badger.Options) error {
-	f, err := os.Open(filepath.Join(o.Dir, badger.ManifestFilename))
-	if errors.Is(err, fs.ErrNotExist) {
-		return checkNew(o.Dir)
-	}
-	if err != nil {
-		return err
-	}
-	defer f.Close()
-	manifest, _, err := badger.ReplayManifestFile(f, o.ExternalMagicVersion, o)
-	if err != nil {
-		return fmt.Errorf("read manifest: %w", err)
-	}
-	for id := range manifest.Tables {
-		if err := checkTable(table.NewFilename(id, o.Dir)); err != nil {
-			return fmt.Errorf("check table %d: %w", id, err)
-		}
-	}
-	return nil
-}
-
-// checkNew makes sure that a database without a manifest is one that was never
-// used: the manifest is on disk before anything else is made.
-func checkNew(dir string) error {
-	for _, pattern := range []string{"*.sst", "*.mem", "*.vlog"} {
-		files, err := filepath.Glob(filepath.Join(dir, pattern))
-		if err != nil {
+		if err := os.Remove(name); err != nil {
 			return err
 		}
-		if len(files) > 0 {
-			return fmt.Errorf("there is %s and no %s: %w", filepath.Base(files[0]), badger.ManifestFilename, ErrDamaged)
-		}
 	}
 	return nil
-}
-
-func checkTable(name string) (err error) {
-	defer func() {
-		if p := recover(); p != nil {
-			err = fmt.Errorf("its structure is damaged: %w", ErrDamaged)
-		}
-	}()
-	data, err := os.ReadFile(name)
-	if errors.Is(err, fs.ErrNotExist) {
-		return fmt.Errorf("it is missing: %w", ErrDamaged)
-	}
-	if err != nil {
-		return err
-	}
-	t, err := table.OpenInMemoryTable(data, 0, &table.Options{BlockSize: 4 << 10, Compression: options.None})
-	if err != nil {
-		return err
-	}
-	return t.VerifyChecksum()
 }
 
 // explain says what kept a database from being opened: it is damaged, unless the

@@ -25,6 +25,8 @@ var ErrUnsettled = errors.New("an earlier write has failed; open the database ag
 // What it has acknowledged is durable on every system, if the database syncs its
 // writes. And where badger cannot make its files, and would wait for ever, it
 // returns an error that tells why.
+//
+// In a database with a mark, transactions must not read: a conflict would leave a gap in their numbers.
 func Commit(db *badger.DB, txn *badger.Txn) error {
 	w, watched := db.Opts().Logger.(*watch)
 	if !watched {
@@ -34,10 +36,16 @@ func Commit(db *badger.DB, txn *badger.Txn) error {
 		return ErrUnsettled
 	}
 	done := make(chan error, 1)
-	txn.CommitWith(func(err error) { done <- err })
+	number, err := w.mark.send(txn, func(err error) { done <- err })
+	if err != nil {
+		return err
+	}
 	err, ended := w.await(done)
 	if err == nil && db.Opts().SyncWrites && w.settler != nil {
 		err = w.settler.settle(db.Opts().Dir)
+	}
+	if err == nil {
+		w.mark.raise(number)
 	}
 	if err == nil || ended && errors.Is(err, badger.ErrConflict) {
 		return err
@@ -55,6 +63,7 @@ func Close(db *badger.DB) error {
 	if !watched {
 		return db.Close()
 	}
+	defer w.mark.close()
 	done := make(chan error, 1)
 	go func() { done <- db.Close() }()
 	err, ended := w.await(done)
@@ -72,6 +81,7 @@ func Close(db *badger.DB) error {
 type watch struct {
 	badger.Logger          // never nil
 	settler       *settler // nil where badger needs none
+	mark          *mark    // nil without OpenMarked
 
 	mu      sync.Mutex // guards the following
 	failure error      // the last one
@@ -79,11 +89,11 @@ type watch struct {
 	gaveUp  bool // a write has failed, or nobody waits for its end
 }
 
-func newWatch(next badger.Logger) *watch {
+func newWatch(next badger.Logger, m *mark) *watch {
 	if next == nil {
 		next = silence{}
 	}
-	return &watch{Logger: next, settler: newSettler(), failed: make(chan struct{})}
+	return &watch{Logger: next, settler: newSettler(), mark: m, failed: make(chan struct{})}
 }
 
 // Errorf implements badger.Logger.

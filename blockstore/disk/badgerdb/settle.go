@@ -2,7 +2,6 @@ package badgerdb
 
 import (
 	"fmt"
-	"path/filepath"
 	"sync"
 )
 
@@ -23,7 +22,7 @@ func (s *settler) settle(dir string) error {
 	if err := s.flush(); err != nil {
 		return fmt.Errorf("sync database %s: %w", dir, err)
 	}
-	tables, err := filepath.Glob(filepath.Join(dir, "*.sst"))
+	tables, err := filesOf(dir, tableExt)
 	if err != nil {
 		return err
 	}
@@ -37,7 +36,7 @@ func (s *settler) settle(dir string) error {
 		settled[name] = true
 	}
 	s.settled = settled
-	logs, err := filepath.Glob(filepath.Join(dir, "*.mem"))
+	logs, err := filesOf(dir, logExt)
 	if err != nil {
 		return err
 	}

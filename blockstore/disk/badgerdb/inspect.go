@@ -1,0 +1,163 @@
+package badgerdb
+
+import (
+	"bytes"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"hash/crc32"
+	"io"
+	"io/fs"
+	"math"
+	"os"
+	"path/filepath"
+	"slices"
+
+	"github.com/dgraph-io/badger/v4"
+	"github.com/dgraph-io/badger/v4/options"
+	"github.com/dgraph-io/badger/v4/table"
+	"github.com/dgraph-io/badger/v4/y"
+)
+
+// Extensions of badger's files.
+const (
+	tableExt    = ".sst"
+	logExt      = ".mem" // the write-ahead log of a memtable
+	valueLogExt = ".vlog"
+)
+
+// filesOf returns the paths of the regular files in dir with one of the extensions, sorted by name.
+// A missing folder has none.
+func filesOf(dir string, exts ...string) (paths []string, err error) {
+	entries, err := os.ReadDir(dir)
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil, nil
+	}
+	for _, e := range entries {
+		if e.Type().IsRegular() && slices.Contains(exts, filepath.Ext(e.Name())) {
+			paths = append(paths, filepath.Join(dir, e.Name()))
+		}
+	}
+	return paths, err
+}
+
+// contents describes the numbered transactions that badger would recover.
+type contents struct {
+	unbroken uint64 // all up to this one
+	last     uint64 // above unbroken if there is a gap
+}
+
+// inspect reads a closed database as badger.Open would, and writes nothing.
+func inspect(o badger.Options) (contents, error) {
+	tables, err := readManifest(o)
+	if err != nil {
+		return contents{}, err
+	}
+	// Memtables are flushed in order, so the listed tables hold everything up to their highest number.
+	// Other tables are leftovers of a crash, half written perhaps, which badger will remove.
+	var flushed uint64
+	for id := range tables {
+		number, err := readTable(table.NewFilename(id, o.Dir))
+		if err != nil {
+			return contents{}, fmt.Errorf("check table %d: %w", id, err)
+		}
+		flushed = max(flushed, number)
+	}
+	logged, err := readLogs(o.Dir)
+	if err != nil {
+		return contents{}, err
+	}
+	slices.Sort(logged)
+	c := contents{unbroken: flushed, last: flushed}
+	for _, number := range logged {
+		if number == c.unbroken+1 {
+			c.unbroken = number
+		}
+		c.last = max(c.last, number)
+	}
+	return c, nil
+}
+
+// readManifest returns the tables that the manifest lists.
+func readManifest(o badger.Options) (map[uint64]badger.TableManifest, error) {
+	f, err := os.Open(filepath.Join(o.Dir, badger.ManifestFilename))
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil, checkNew(o.Dir)
+	}
+	if err != nil {
+		return nil, err
+	}
+	defer f.Close()
+	manifest, end, err := badger.ReplayManifestFile(f, o.ExternalMagicVersion, o)
+	if err != nil {
+		return nil, fmt.Errorf("read manifest: %w", err)
+	}
+	tail, err := io.ReadAll(io.NewSectionReader(f, end, math.MaxInt64-end))
+	if err != nil {
+		return nil, fmt.Errorf("read manifest: %w", err)
+	}
+	if startsWithRecord(tail) {
+		return nil, fmt.Errorf("read manifest: the record at byte %d has a wrong length: %w", end, ErrDamaged)
+	}
+	return manifest.Tables, nil
+}
+
+// startsWithRecord reports whether the tail that badger would cut off a manifest holds a whole
+// record, judged by the checksum alone. A torn write never does. A record is
+//
+//	length (u32) | CRC-32C of the changes (u32) | changes
+func startsWithRecord(tail []byte) bool {
+	const headerSize = 8
+	var sum uint32
+	for i := headerSize; i < len(tail); i++ {
+		if sum = crc32.Update(sum, y.CastagnoliCrcTable, tail[i:i+1]); sum == binary.BigEndian.Uint32(tail[4:]) {
+			return true
+		}
+	}
+	return false
+}
+
+// checkNew makes sure that a database without a manifest is one that was never
+// used: the manifest is on disk before anything else is made.
+func checkNew(dir string) error {
+	files, err := filesOf(dir, tableExt, logExt, valueLogExt)
+	if err != nil {
+		return err
+	}
+	for _, name := range files {
+		if info, err := os.Lstat(name); err != nil || info.Size() > 0 {
+			return fmt.Errorf("there is %s and no %s: %w", filepath.Base(name), badger.ManifestFilename, ErrDamaged)
+		}
+	}
+	return nil
+}
+
+// readTable verifies the checksums of a table and returns the highest transaction number in it, or 0.
+func readTable(name string) (number uint64, err error) {
+	defer func() {
+		if p := recover(); p != nil {
+			err = fmt.Errorf("its structure is damaged: %w", ErrDamaged)
+		}
+	}()
+	data, err := os.ReadFile(name)
+	if errors.Is(err, fs.ErrNotExist) {
+		return 0, fmt.Errorf("it is missing: %w", ErrDamaged)
+	}
+	if err != nil {
+		return 0, err
+	}
+	// Opening parses the last block, so blocks are verified as they are read.
+	t, err := table.OpenInMemoryTable(data, 0, &table.Options{BlockSize: 4 << 10, Compression: options.None, ChkMode: options.OnBlockRead})
+	if err != nil {
+		return 0, err
+	}
+	if err := t.VerifyChecksum(); err != nil {
+		return 0, err
+	}
+	it := t.NewIterator(table.NOCACHE)
+	defer it.Close()
+	if it.Seek(y.KeyWithTs([]byte(numberKey), math.MaxUint64)); !it.Valid() || !bytes.Equal(y.ParseKey(it.Key()), []byte(numberKey)) {
+		return 0, nil
+	}
+	return binary.BigEndian.Uint64(it.Value().Value), nil
+}
