@@ -26,7 +26,8 @@ func taken(info fs.FileInfo) int64 { return info.Size() }
 
 // IsFull tells whether a write failed for lack of space.
 func IsFull(err error) bool {
-	return errors.Is(err, windows.ERROR_DISK_FULL) || errors.Is(err, windows.ERROR_HANDLE_DISK_FULL)
+	return errors.Is(err, windows.ERROR_DISK_FULL) || errors.Is(err, windows.ERROR_HANDLE_DISK_FULL) ||
+		errors.Is(err, windows.ERROR_DISK_QUOTA_EXCEEDED)
 }
 
 // IsReadOnly tells whether the volume cannot be written to.
@@ -36,7 +37,7 @@ func IsReadOnly(err error) bool { return errors.Is(err, windows.ERROR_WRITE_PROT
 // the same call may work elsewhere, or later.
 func OuterCauses() []error {
 	return []error{
-		windows.ERROR_DISK_FULL, windows.ERROR_HANDLE_DISK_FULL, windows.ERROR_WRITE_PROTECT,
+		windows.ERROR_DISK_FULL, windows.ERROR_HANDLE_DISK_FULL, windows.ERROR_DISK_QUOTA_EXCEEDED, windows.ERROR_WRITE_PROTECT,
 		windows.ERROR_ACCESS_DENIED, windows.ERROR_SHARING_VIOLATION,
 		windows.ERROR_TOO_MANY_OPEN_FILES, windows.ERROR_NOT_ENOUGH_MEMORY,
 	}
