@@ -15,6 +15,7 @@ import (
 	"github.com/gofrs/flock"
 	"github.com/libp2p/go-libp2p/core/crypto"
 
+	"github.com/p2pnode/p2pnode/internal/errno"
 	"github.com/p2pnode/p2pnode/internal/outfile"
 )
 
@@ -25,7 +26,8 @@ import (
 //	key         the private key, libp2p's protobuf encoding, mode 0600
 //	config.toml settings of the command line program
 //	blocks/     blockstore/disk
-//	state/      badger: pins, provider journal, peers
+//	state/      badger: pins, shares, documents, provider journal, peers
+//	state.mark  the number of its last durable transaction; older builds ignore it
 //	api.sock    control socket of a running daemon
 const repoVersion = 1
 
@@ -131,7 +133,7 @@ func openRepo(dir string) (_ *repo, err error) {
 	if err == nil {
 		err = r.takeLock(os.O_CREATE | os.O_RDWR)
 	}
-	if errors.Is(err, syscall.EROFS) && CheckRepo(dir) == nil {
+	if errno.Is(err, errno.ReadOnly) && CheckRepo(dir) == nil {
 		r.readOnly = true
 		err = r.takeLock(os.O_RDONLY)
 	}

@@ -4,7 +4,10 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io/fs"
 	"os"
+	"path/filepath"
+	"sync"
 
 	"github.com/dgraph-io/badger/v4"
 	badgeropts "github.com/dgraph-io/badger/v4/options"
@@ -25,19 +28,30 @@ const (
 	stateCloseSpaceMin = stateTableSize / 2
 )
 
+// markSuffix turns the name of the state's folder into that of its high-water mark. The mark lies beside
+// the folder, so that a lost or replaced folder is noticed too.
+const markSuffix = ".mark"
+
+var errStateClosed = errors.New("state database is closed")
+
 // state is a datastore over badger for what is small and must not be lost:
 // pins, the provider journal, settings. Every write is on disk when it
 // returns, and a batch is one transaction.
 type state struct {
-	db      *badger.DB
 	scratch string                 // folder to be removed at the end; "" for none
 	room    func(need int64) error // refuses what the disk could not take; nil: nobody does
+
+	// mu is held across I/O: shared by transactions, and exclusively by Erase and Close, which
+	// badger does not allow beside them.
+	mu       sync.RWMutex
+	db       *badger.DB
+	unusable error // after Close, or a failed Erase
 }
 
 var _ ds.Batching = (*state)(nil)
 
-func openState(dir string) (*state, error) {
-	o := badger.DefaultOptions(dir).
+func stateOptions(dir string) badger.Options {
+	return badger.DefaultOptions(dir).
 		WithSyncWrites(true).
 		WithMemTableSize(stateTableSize).
 		WithNumMemtables(2).
@@ -50,8 +64,14 @@ func openState(dir string) (*state, error) {
 		WithNumVersionsToKeep(1).
 		WithMetricsEnabled(false).
 		WithChecksumVerificationMode(badgeropts.OnTableRead).
+		WithVerifyValueChecksum(true).
 		WithLogger(nil)
-	db, err := badgerdb.Open(o)
+}
+
+func openState(dir string) (*state, error) { return openMarkedState(dir, dir+markSuffix) }
+
+func openMarkedState(dir, mark string) (*state, error) {
+	db, err := badgerdb.OpenMarked(stateOptions(dir), mark)
 	if err != nil {
 		return nil, fmt.Errorf("open state: %w", err)
 	}
@@ -66,16 +86,41 @@ func openStateCopy(dir string) (*state, error) {
 	if err != nil {
 		return nil, err
 	}
-	s, err := openState(scratch)
+	mark := filepath.Join(scratch, filepath.Base(dir)+markSuffix)
+	if err := copyMark(mark, dir+markSuffix); err != nil {
+		return nil, errors.Join(fmt.Errorf("open state: %w", err), os.RemoveAll(scratch))
+	}
+	s, err := openMarkedState(scratch, mark)
 	if err != nil {
-		return nil, errors.Join(err, os.RemoveAll(scratch))
+		return nil, errors.Join(fmt.Errorf("copy of %s: %w", dir, err), os.RemoveAll(scratch))
 	}
 	s.scratch = scratch
 	return s, nil
 }
 
+func copyMark(to, from string) error {
+	mark, err := os.ReadFile(from)
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil
+	}
+	if err != nil {
+		return err
+	}
+	return os.WriteFile(to, mark, 0o600)
+}
+
+// view runs f in a read-only transaction.
+func (s *state) view(f func(*badger.Txn) error) error {
+	s.mu.RLock()
+	defer s.mu.RUnlock()
+	if s.unusable != nil {
+		return s.unusable
+	}
+	return s.db.View(f)
+}
+
 func (s *state) Get(_ context.Context, key ds.Key) (value []byte, err error) {
-	err = s.db.View(func(tx *badger.Txn) error {
+	err = s.view(func(tx *badger.Txn) error {
 		item, err := tx.Get(key.Bytes())
 		if err != nil {
 			return err
@@ -98,7 +143,7 @@ func (s *state) Has(ctx context.Context, key ds.Key) (bool, error) {
 }
 
 func (s *state) GetSize(_ context.Context, key ds.Key) (size int, err error) {
-	err = s.db.View(func(tx *badger.Txn) error {
+	err = s.view(func(tx *badger.Txn) error {
 		item, err := tx.Get(key.Bytes())
 		if err == nil {
 			size = int(item.ValueSize())
@@ -115,10 +160,13 @@ func (s *state) GetSize(_ context.Context, key ds.Key) (size int, err error) {
 // a write that the disk cannot take is not an error but the end of the process:
 // hence the question before.
 func (s *state) update(f func(*badger.Txn) error) error {
-	if s.room != nil {
-		if err := s.room(stateWriteSpaceMin); err != nil {
-			return fmt.Errorf("write state: %w", err)
-		}
+	s.mu.RLock()
+	defer s.mu.RUnlock()
+	if s.unusable != nil {
+		return s.unusable
+	}
+	if err := s.checkRoom(stateWriteSpaceMin); err != nil {
+		return fmt.Errorf("write state: %w", err)
 	}
 	txn := s.db.NewTransaction(true)
 	defer txn.Discard()
@@ -126,6 +174,35 @@ func (s *state) update(f func(*badger.Txn) error) error {
 		return err
 	}
 	return badgerdb.Commit(s.db, txn)
+}
+
+func (s *state) checkRoom(need int64) error {
+	if s.room == nil {
+		return nil
+	}
+	return s.room(need)
+}
+
+// Erase removes all keys that begin with one of the prefixes, and their bytes from the disk. Other calls
+// wait meanwhile.
+func (s *state) Erase(_ context.Context, prefixes []string) error {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.unusable != nil {
+		return s.unusable
+	}
+	raw := make([][]byte, len(prefixes))
+	for i, p := range prefixes {
+		raw[i] = []byte(p)
+	}
+	err := badgerdb.Erase(s.db, raw, s.checkRoom)
+	if err != nil {
+		err = fmt.Errorf("erase state: %w", err)
+	}
+	if errors.Is(err, badgerdb.ErrUnsettled) {
+		s.unusable = err
+	}
+	return err
 }
 
 func (s *state) Put(_ context.Context, key ds.Key, value []byte) error {
@@ -142,8 +219,14 @@ func (s *state) Sync(context.Context, ds.Key) error { return nil }
 // Close closes the database. Badger then writes a table: where there is no room
 // for that, it is left as a kill would leave it.
 func (s *state) Close() error {
-	if s.room != nil && s.scratch == "" {
-		if err := s.room(stateCloseSpaceMin); err != nil {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.unusable == errStateClosed {
+		return nil
+	}
+	s.unusable = errStateClosed
+	if s.scratch == "" {
+		if err := s.checkRoom(stateCloseSpaceMin); err != nil {
 			return fmt.Errorf("close state: %w", err)
 		}
 	}
@@ -156,13 +239,13 @@ func (s *state) Close() error {
 
 // copyTo makes a copy of the database as it is at one moment in the folder dir.
 func (s *state) copyTo(ctx context.Context, dir string) error {
-	c, err := openState(dir)
+	c, err := badgerdb.Open(stateOptions(dir))
 	if err != nil {
-		return err
+		return fmt.Errorf("copy state: %w", err)
 	}
-	all := c.db.NewWriteBatch()
+	all := c.NewWriteBatch()
 	defer all.Cancel()
-	err = s.db.View(func(tx *badger.Txn) error {
+	err = s.view(func(tx *badger.Txn) error {
 		it := tx.NewIterator(badger.DefaultIteratorOptions)
 		defer it.Close()
 		for it.Rewind(); it.Valid(); it.Next() {
@@ -176,25 +259,29 @@ func (s *state) copyTo(ctx context.Context, dir string) error {
 		}
 		return all.Flush()
 	})
-	if err := errors.Join(err, c.Close()); err != nil {
+	if err := errors.Join(err, badgerdb.Close(c)); err != nil {
 		return fmt.Errorf("copy state: %w", err)
 	}
 	return nil
 }
 
-// Query answers from one snapshot. Results are read into memory: the state is small.
+// Query answers from one snapshot. All results are read into memory, whatever the limit, so that no
+// transaction stays open.
 func (s *state) Query(ctx context.Context, q query.Query) (query.Results, error) {
 	var entries []query.Entry
 	prefix := ds.NewKey(q.Prefix).Bytes()
 	if len(prefix) > 1 { // "/pins" must not match "/pinsummary"
 		prefix = append(prefix, '/')
 	}
-	err := s.db.View(func(tx *badger.Txn) error {
+	err := s.view(func(tx *badger.Txn) error {
 		it := tx.NewIterator(badger.IteratorOptions{Prefix: prefix, PrefetchValues: !q.KeysOnly, PrefetchSize: 100})
 		defer it.Close()
 		for it.Rewind(); it.Valid(); it.Next() {
 			if err := ctx.Err(); err != nil {
 				return err
+			}
+			if badgerdb.IsPlaceholder(it.Item().Key()) {
+				continue
 			}
 			e := query.Entry{Key: string(it.Item().KeyCopy(nil)), Size: int(it.Item().ValueSize())}
 			if !q.KeysOnly {

@@ -6,6 +6,7 @@ import (
 	"fmt"
 
 	"github.com/p2pnode/p2pnode/crdt/commit"
+	"github.com/p2pnode/p2pnode/crdt/internal/store"
 	"github.com/p2pnode/p2pnode/crdt/wire"
 )
 
@@ -14,6 +15,8 @@ import (
 // removed in parts, and Forget returns when that is done. If ctx ends before, it goes on; if the
 // replica is closed, or the process dies, it goes on when the replica is opened again. Who opens the
 // document then anew gets what others have.
+//
+// In a node's repo the document's bytes leave the files too, not only its keys the database.
 func (r *Replica) Forget(ctx context.Context, nameOrID string) error {
 	d, _, err := r.find(nameOrID)
 	if err == nil && d == nil {
@@ -36,11 +39,14 @@ func (r *Replica) forget(ctx context.Context, d *Doc) error {
 	d.unlearn(ctx)
 	swept := make(chan error, 1)
 	if !r.spawn(func() { swept <- r.sweep(d.id) }) {
-		return ErrClosed
+		return fmt.Errorf("%w: %w", errSweeping, ErrClosed)
 	}
 	select {
 	case err := <-swept:
-		return err
+		if err != nil {
+			return fmt.Errorf("%w: %w", errSweeping, err)
+		}
+		return nil
 	case <-ctx.Done():
 		return fmt.Errorf("%w: %w", errSweeping, ctx.Err())
 	}
@@ -104,16 +110,9 @@ func (d *Doc) forgotten() bool {
 
 // sweep removes what is left of a document that was forgotten, unless the replica is closed before.
 func (r *Replica) sweep(id commit.ID) error {
-	for done := false; !done; {
-		select {
-		case <-r.closed:
-			return ErrClosed
-		default:
-		}
-		var err error
-		if done, err = r.store.Purge(context.Background(), id); err != nil { // each part is short
-			return err
-		}
+	eraser, _ := r.o.Store.(store.Eraser)
+	if err := r.store.Purge(context.Background(), id, eraser, r.alive); err != nil {
+		return err
 	}
 	r.mu.Lock()
 	defer r.mu.Unlock()

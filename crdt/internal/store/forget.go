@@ -4,6 +4,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
+	"strings"
 
 	ds "github.com/ipfs/go-datastore"
 	"github.com/ipfs/go-datastore/query"
@@ -27,38 +29,77 @@ func (s *Store) Forget(ctx context.Context, doc commit.ID) error {
 	return b.Commit(ctx)
 }
 
-// Purge removes one batch of a forgotten document's keys, and reports whether it was the last.
-func (s *Store) Purge(ctx context.Context, doc commit.ID) (done bool, err error) {
+// An Eraser is a datastore in whose files deleted values linger.
+type Eraser interface {
+	// Erase removes all keys that begin with one of the prefixes, and their bytes from the disk.
+	// If it is interrupted, the most recently written keys are still there.
+	Erase(ctx context.Context, prefixes []string) error
+}
+
+// Purge removes the keys of a forgotten document, and with an Eraser their bytes. Before each batch
+// it calls proceed, and stops at its error; the document then stays in Forgotten.
+func (s *Store) Purge(ctx context.Context, doc commit.ID, eraser Eraser, proceed func() error) error {
+	var prefixes []string
+	for _, p := range []string{logPrefix, marksPrefix, basesPrefix, snapshotsPrefix, ticketsPrefix, cutsPrefix, tipsPrefix, docsPrefix} {
+		prefixes = append(prefixes, key(p, doc.String()).String())
+	}
+	// Keys are listed once: a query for each batch would pass over the tombstones of all earlier ones.
+	keys := []ds.Key{key(snapshotsPrefix, doc.String()), key(cutsPrefix, doc.String())}
+	for _, p := range prefixes {
+		for e, err := range ds.QueryIter(ctx, s.ds, query.Query{Prefix: p, KeysOnly: true}) {
+			if err != nil {
+				return fmt.Errorf("remove document %s: %w", doc, err)
+			}
+			keys = append(keys, ds.RawKey(e.Key))
+		}
+	}
+	for part := range slices.Chunk(keys, deletesMax) {
+		if err := proceed(); err != nil {
+			return err
+		}
+		if err := s.purgeKeys(ctx, part); err != nil {
+			return fmt.Errorf("remove document %s: %w", doc, err)
+		}
+	}
+	pending := key(forgottenPrefix, doc.String())
+	if eraser == nil {
+		return s.ds.Delete(ctx, pending)
+	}
+	// Written again, the key is the last to go.
+	if err := s.ds.Put(ctx, pending, nil); err != nil {
+		return err
+	}
+	if err := eraser.Erase(ctx, append(prefixes, pending.String())); err != nil {
+		return fmt.Errorf("remove document %s: %w", doc, err)
+	}
+	return nil
+}
+
+// purgeKeys deletes keys in one batch, and with each entry of a log its key in the index of commits.
+func (s *Store) purgeKeys(ctx context.Context, keys []ds.Key) error {
 	b, err := s.ds.Batch(ctx)
 	if err != nil {
-		return false, err
+		return err
 	}
-	n := 0
-	for _, prefix := range []string{logPrefix, marksPrefix, basesPrefix, snapshotsPrefix, ticketsPrefix} {
-		q := query.Query{Prefix: prefix + "/" + doc.String(), KeysOnly: prefix != logPrefix, Limit: deletesMax - n}
-		for e, err := range ds.QueryIter(ctx, s.ds, q) {
-			if err != nil {
-				return false, fmt.Errorf("remove document %s: %w", doc, err)
-			}
-			if c, err := commit.Block(e.Value); err == nil && prefix == logPrefix {
-				id, _ := commit.IDOf(c.Cid())
-				if err := b.Delete(ctx, key(commitsPrefix, id.String())); err != nil {
-					return false, err
-				}
-			}
-			if err := b.Delete(ctx, ds.RawKey(e.Key)); err != nil {
-				return false, err
-			}
-			n++
+	for _, k := range keys {
+		if err := b.Delete(ctx, k); err != nil {
+			return err
 		}
-		if n == deletesMax {
-			return false, b.Commit(ctx)
+		if !strings.HasPrefix(k.String(), logPrefix) {
+			continue
+		}
+		entry, err := s.ds.Get(ctx, k)
+		if err != nil {
+			return err
+		}
+		if c, err := commit.Block(entry); err == nil {
+			id, _ := commit.IDOf(c.Cid())
+			if err := b.Delete(ctx, key(commitsPrefix, id.String())); err != nil {
+				return err
+			}
 		}
 	}
-	if err := errors.Join(b.Delete(ctx, ds.RawKey(snapshotKey(doc))), b.Delete(ctx, key(cutsPrefix, doc.String())), b.Delete(ctx, key(forgottenPrefix, doc.String()))); err != nil {
-		return false, err
-	}
-	return true, b.Commit(ctx)
+	return b.Commit(ctx)
 }
 
 // Forgotten returns the documents that still need a Purge.
