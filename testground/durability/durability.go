@@ -310,9 +310,23 @@ func copyFile(to, from string) error {
 	if err != nil {
 		return err
 	}
-	if _, err := io.Copy(out, in); err != nil {
-		out.Close()
-		return err
+	return errors.Join(copySparse(out, in), out.Close())
+}
+
+// copySparse leaves holes for zeros, of which a killed database has tens of megabytes.
+func copySparse(out *os.File, in io.Reader) error {
+	buf, zeros := make([]byte, 64<<10), make([]byte, 64<<10)
+	for at := int64(0); ; {
+		n, err := in.Read(buf)
+		if err == io.EOF {
+			return out.Truncate(at)
+		}
+		if err == nil && !bytes.Equal(buf[:n], zeros[:n]) {
+			_, err = out.WriteAt(buf[:n], at)
+		}
+		if err != nil {
+			return err
+		}
+		at += int64(n)
 	}
-	return out.Close()
 }

@@ -1,11 +1,13 @@
 package durability
 
 import (
+	"bytes"
 	"fmt"
 	"io/fs"
 	"math/rand/v2"
 	"os"
 	"path/filepath"
+	"strings"
 )
 
 // Flip is one bit turned over in one file of a repo.
@@ -17,64 +19,46 @@ type Flip struct {
 
 func (f Flip) String() string { return fmt.Sprintf("%s, byte %d, bit %d", f.Path, f.Offset, f.Bit) }
 
-const zeroTries = 1000
+// flipMargin is how many of the zeros at a file's end may be chosen: the header of a next entry.
+const flipMargin = 32
 
-// ChooseFlip chooses a bit: every other time among all bytes, else among all files, so that small
-// files, which rule large ones, have their share. It prefers bytes that are not zero, since most
-// zeros are room that was set aside.
-func ChooseFlip(repo string, rnd *rand.Rand) (f Flip, err error) {
-	for range zeroTries {
-		if f, err = chooseAny(repo, rnd); err != nil {
-			return f, err
-		}
-		if b, err := f.read(repo); b != 0 || err != nil {
-			return f, err
-		}
-	}
-	return f, nil
+// Flipper chooses bits in the files below a folder that does not change.
+type Flipper struct {
+	names []string
+	sizes []int64 // bytes, without the zeros at the end, which are preallocated space
+	total int64
 }
 
-func (f Flip) read(repo string) (byte, error) {
-	file, err := os.Open(filepath.Join(repo, f.Path))
-	if err != nil {
-		return 0, err
-	}
-	defer file.Close()
-	b := make([]byte, 1)
-	_, err = file.ReadAt(b, f.Offset)
-	return b[0], err
-}
-
-func chooseAny(repo string, rnd *rand.Rand) (Flip, error) {
-	var names []string
-	var sizes []int64
-	var total int64
-	err := filepath.WalkDir(repo, func(path string, d fs.DirEntry, err error) error {
-		if err != nil || !d.Type().IsRegular() {
+// NewFlipper lists the files of a repo whose relative paths begin with prefix.
+func NewFlipper(repo, prefix string) (*Flipper, error) {
+	f := new(Flipper)
+	err := fs.WalkDir(os.DirFS(repo), ".", func(name string, d fs.DirEntry, err error) error {
+		if err != nil || !d.Type().IsRegular() || !strings.HasPrefix(name, prefix) {
 			return err
 		}
-		info, err := d.Info()
-		if err != nil || info.Size() == 0 {
-			return err
+		data, err := os.ReadFile(filepath.Join(repo, name))
+		if size := int64(min(len(data), len(bytes.TrimRight(data, "\x00"))+flipMargin)); size > 0 {
+			f.names, f.sizes, f.total = append(f.names, name), append(f.sizes, size), f.total+size
 		}
-		name, err := filepath.Rel(repo, path)
-		names, sizes, total = append(names, name), append(sizes, info.Size()), total+info.Size()
 		return err
 	})
-	if err != nil {
-		return Flip{}, err
+	if err == nil && f.total == 0 {
+		err = fmt.Errorf("choose a bit in %s: no bytes", repo)
 	}
-	if total == 0 {
-		return Flip{}, fmt.Errorf("choose a bit in %s: no bytes", repo)
-	}
-	i := rnd.IntN(len(names))
+	return f, err
+}
+
+// Choose chooses a bit: every other time among all bytes, else among all files, so that small
+// files, which rule large ones, have their share.
+func (f *Flipper) Choose(rnd *rand.Rand) Flip {
+	i := rnd.IntN(len(f.names))
 	if rnd.IntN(2) == 0 {
-		at := rnd.Int64N(total)
-		for i = 0; at >= sizes[i]; i++ {
-			at -= sizes[i]
+		at := rnd.Int64N(f.total)
+		for i = 0; at >= f.sizes[i]; i++ {
+			at -= f.sizes[i]
 		}
 	}
-	return Flip{Path: names[i], Offset: rnd.Int64N(sizes[i]), Bit: uint(rnd.IntN(8))}, nil
+	return Flip{Path: f.names[i], Offset: rnd.Int64N(f.sizes[i]), Bit: uint(rnd.IntN(8))}
 }
 
 // Apply turns the bit over in the repo.
@@ -84,10 +68,10 @@ func (f Flip) Apply(repo string) error {
 		return err
 	}
 	defer file.Close()
-	b, err := f.read(repo)
-	if err != nil {
+	b := make([]byte, 1)
+	if _, err := file.ReadAt(b, f.Offset); err != nil {
 		return err
 	}
-	_, err = file.WriteAt([]byte{b ^ 1<<f.Bit}, f.Offset)
+	_, err = file.WriteAt([]byte{b[0] ^ 1<<f.Bit}, f.Offset)
 	return err
 }

@@ -29,18 +29,19 @@ func TestFlips(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
+	flipper, err := durability.NewFlipper(repo, "")
+	if err != nil {
+		t.Fatal(err)
+	}
 	refused := 0
 	for cycle := range count {
 		// Each flip has a copy of the repo to itself.
-		flip, err := durability.ChooseFlip(repo, rnd)
-		if err != nil {
-			t.Fatal(err)
-		}
+		flip := flipper.Choose(rnd)
 		c.Node.Repo = filepath.Join(t.TempDir(), "repo")
 		if err := errors.Join(durability.CopyRepo(c.Node.Repo, repo), flip.Apply(c.Node.Repo)); err != nil {
 			t.Fatal(err)
 		}
-		err = c.Check(t.Context(), 0)
+		err := c.Check(t.Context(), 0)
 		if err != nil {
 			refused++
 		}
