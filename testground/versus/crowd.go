@@ -46,7 +46,7 @@ func (v *versus) crowd(ctx context.Context) error {
 			return err
 		}
 	}
-	v.table.note("Crowd: every peer is connected to every other by TCP, in network namespaces, with %s round trip, %g Mbit/s up and %g down. The ping goes from the seed to an idle host; the figure is its 95th percentile less the round trip. Kubo's usual way is `cat`, its best `pin add`, each tried once. Plain code: what the first needs to send the file once (computed).",
+	v.table.note("Crowd: chunks of 256 KiB; every peer is connected to every other by TCP, in network namespaces, with %s round trip, %g Mbit/s up and %g down. The ping goes from the seed to an idle host; the figure is its 95th percentile less the round trip. Kubo's usual way is `cat`, its best `pin add`, each tried once. Plain code: what the first needs to send the file once (computed).",
 		crowdRTT, crowdUp/1e6, crowdDown/1e6)
 	return nil
 }
