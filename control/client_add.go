@@ -5,6 +5,7 @@ import (
 	"bufio"
 	"context"
 	"errors"
+	"fmt"
 	"io"
 	"net/http"
 	"net/url"
@@ -92,6 +93,9 @@ func readerBody(r io.Reader) *body {
 func (b *body) run(w io.Writer) (int64, error) {
 	to := &sink{w: w}
 	err := b.write(to)
+	if err == io.EOF { // net/http would take it for the end of the body
+		err = fmt.Errorf("read upload: %w", err)
+	}
 	if err != nil && to.err == nil {
 		b.mu.Lock()
 		b.err = err

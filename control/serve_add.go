@@ -89,17 +89,17 @@ func (s *server) add(ctx context.Context, p *params, r *http.Request, out *strea
 func (s *server) addArchive(ctx context.Context, a *node.Adder, body *bufio.Reader, out *stream) (leftOut []string, err error) {
 	const gzipMagic = "\x1f\x8b\x08"
 	start, err := body.Peek(len(gzipMagic))
-	if err != nil && !errors.Is(err, io.EOF) {
+	if err != nil && err != io.EOF {
 		return nil, fmt.Errorf("read archive: %w", err)
 	}
 	if string(start) != gzipMagic {
-		return s.addTree(ctx, a, tar.NewReader(body), out)
+		return s.addTree(ctx, a, tar.NewReader(unended{body}), out)
 	}
 	plain, err := gzip.NewReader(body)
 	if err != nil {
 		return nil, fmt.Errorf("read archive: %w", err)
 	}
-	if leftOut, err = s.addTree(ctx, a, tar.NewReader(plain), out); err != nil {
+	if leftOut, err = s.addTree(ctx, a, tar.NewReader(unended{plain}), out); err != nil {
 		return nil, err
 	}
 	// The checksum follows the end of the tar. After it, BSD tar pads a pipe with zeros.
@@ -109,13 +109,28 @@ func (s *server) addArchive(ctx context.Context, a *node.Adder, body *bufio.Read
 	return leftOut, nil
 }
 
+// unended is the input of a tar.Reader, which stops reading at the end-of-archive marker. An end
+// before that is an error; package tar would accept it between two entries.
+type unended struct{ r io.Reader }
+
+func (u unended) Read(p []byte) (int, error) {
+	n, err := u.r.Read(p)
+	switch {
+	case err != io.EOF:
+		return n, err
+	case n > 0:
+		return n, nil
+	}
+	return 0, fmt.Errorf("the tar is cut off: %w", io.ErrUnexpectedEOF)
+}
+
 // addTree adds the entries of an archive, by whatever program it was written, and returns the
 // names of those that are neither file, directory nor link. Of several entries of one name the last
 // counts, as when it is extracted.
 func (s *server) addTree(ctx context.Context, a *node.Adder, t *tar.Reader, out *stream) (leftOut []string, err error) {
 	for {
 		h, err := t.Next()
-		if errors.Is(err, io.EOF) {
+		if err == io.EOF {
 			return leftOut, nil
 		}
 		if err != nil {

@@ -23,9 +23,20 @@ type Reader struct {
 	credit  int               // bytes that may be allocated ahead of their arrival
 }
 
+// source keeps a failure that wraps io.EOF, such as a lost connection, from passing for the end.
+type source struct{ r io.Reader }
+
+func (s source) Read(p []byte) (int, error) {
+	n, err := s.r.Read(p)
+	if err != io.EOF && errors.Is(err, io.EOF) {
+		err = fmt.Errorf("%w: %v", io.ErrUnexpectedEOF, err)
+	}
+	return n, err
+}
+
 // NewReader reads the header of an archive.
 func NewReader(in io.Reader) (*Reader, error) {
-	r := &Reader{in: bufio.NewReader(in), credit: creditMin}
+	r := &Reader{in: bufio.NewReader(source{in}), credit: creditMin}
 	head, err := r.in.Peek(headerSizeV2)
 	if err != nil && !errors.Is(err, io.EOF) {
 		return nil, err

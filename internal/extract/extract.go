@@ -56,6 +56,7 @@ type extraction struct {
 }
 
 // Archive is a tree in depth-first order, root first. Its names come from strangers.
+// Only io.EOF itself ends the tree or an entry.
 type Archive interface {
 	Next() (*tar.Header, error)
 	io.Reader
@@ -77,7 +78,7 @@ type Result struct {
 func (x *extraction) run(out, base string) (Result, error) {
 	x.buf, x.umask = make([]byte, copySize), outfile.Umask()
 	h, err := x.tree.Next()
-	if errors.Is(err, io.EOF) {
+	if err == io.EOF {
 		return x.done, errors.New("extract: nothing arrived")
 	}
 	if err != nil {
@@ -92,8 +93,8 @@ func (x *extraction) run(out, base string) (Result, error) {
 	if err := x.alone(h); err != nil {
 		return x.done, err
 	}
-	if _, err := x.tree.Next(); !errors.Is(err, io.EOF) {
-		return x.done, errors.Join(err, errors.New("extract: more than one file arrived"))
+	if _, err := x.tree.Next(); err != io.EOF {
+		return x.done, cmp.Or(err, errors.New("extract: more than one file arrived"))
 	}
 	return x.done, nil
 }
@@ -127,7 +128,7 @@ func (x *extraction) alone(h *tar.Header) error {
 func (x *extraction) all() error {
 	for {
 		h, err := x.tree.Next()
-		if errors.Is(err, io.EOF) {
+		if err == io.EOF {
 			return x.makeLinks(0)
 		}
 		if err != nil {

@@ -3,6 +3,7 @@ package extract
 import (
 	"archive/tar"
 	"errors"
+	"fmt"
 	"io"
 	"io/fs"
 	"math"
@@ -81,22 +82,18 @@ func (x *extraction) write(f *outfile.File, size int64) (int64, error) {
 	w := directio.NewWriter(f.File)
 	defer w.Close()
 	buf := make([]byte, directBuffer)
-	for off := int64(0); ; {
-		n, err := io.ReadFull(x.tree, buf)
-		if n > 0 {
-			if err := w.WriteAt([][]byte{buf[:n]}, off); err != nil {
-				return off, err
-			}
-			off += int64(n)
-			x.progress.Write(buf[:n])
-		}
-		if errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) && off == size {
-			return off, nil
-		}
+	for off := int64(0); off < size; {
+		n, err := io.ReadFull(x.tree, buf[:min(directBuffer, size-off)])
 		if err != nil {
+			return off, fmt.Errorf("read byte %d of %d: %w", off+int64(n), size, err)
+		}
+		if err := w.WriteAt([][]byte{buf[:n]}, off); err != nil {
 			return off, err
 		}
+		off += int64(n)
+		x.progress.Write(buf[:n])
 	}
+	return size, nil
 }
 
 // fileTime is the nearest time that a file can be given: package os counts the nanoseconds since

@@ -2,7 +2,6 @@ package build
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"io"
 	"runtime"
@@ -21,6 +20,7 @@ const chunksPerCore = 2
 
 // File reads r to its end and puts the blocks of the file, leaves first.
 // When it returns without an error, p has kept all of them.
+// Only io.EOF itself is the end: any other error of r is returned.
 //
 // A mode or a modification time cannot be recorded in a raw leaf, so a file of
 // one chunk that has them becomes a dag-pb leaf under every profile.
@@ -58,9 +58,9 @@ func readFirst(r io.Reader, size int) ([]byte, error) {
 	buf := make([]byte, min(firstReadSize, size))
 	n := 0
 	for {
-		m, err := io.ReadFull(r, buf[n:])
+		m, err := fill(r, buf[n:])
 		n += m
-		if err == io.EOF || err == io.ErrUnexpectedEOF {
+		if err == nil && n < len(buf) {
 			return append(make([]byte, 0, n), buf[:n]...), nil // the block keeps it: waste nothing
 		}
 		if err != nil || n == size {
@@ -70,6 +70,20 @@ func readFirst(r io.Reader, size int) ([]byte, error) {
 		copy(grown, buf)
 		buf = grown
 	}
+}
+
+// fill reads until buf is full or r returns io.EOF. Unlike io.ReadFull it returns every other
+// error of r, so a broken download's io.ErrUnexpectedEOF cannot pass for a short last chunk.
+func fill(r io.Reader, buf []byte) (n int, err error) {
+	for n < len(buf) && err == nil {
+		var m int
+		m, err = r.Read(buf[n:])
+		n += m
+	}
+	if err == io.EOF {
+		err = nil
+	}
+	return n, err
 }
 
 // fileBuilder makes the blocks of one file.
@@ -173,10 +187,7 @@ func (f *fileBuilder) large(ctx context.Context, out *batch, r io.Reader, chunk 
 
 func readChunk(r io.Reader, size int) ([]byte, error) {
 	buf := make([]byte, size)
-	n, err := io.ReadFull(r, buf)
-	if errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) {
-		err = nil
-	}
+	n, err := fill(r, buf)
 	if n < size {
 		buf = append(make([]byte, 0, n), buf[:n]...)
 	}
