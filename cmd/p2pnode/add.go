@@ -13,6 +13,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/p2pnode/p2pnode/control"
+	"github.com/p2pnode/p2pnode/internal/infile"
 )
 
 // addOptions are the flags of add.
@@ -37,7 +38,8 @@ func addCommand(a *app) *cobra.Command {
 		Long: "Add files and directories with all that is in them, hidden files too. Each PATH is added and\n" +
 			"pinned by itself; - is standard input. A PATH that is a symbolic link stands for what it leads to;\n" +
 			"links in a directory are kept as links. What is printed is durable. A repo of p2pnode in a\n" +
-			"directory is left out, since it holds the private key of its node.",
+			"directory is left out, since it holds the private key of its node. A file that shrinks or is\n" +
+			"rewritten while it is read fails its PATH; one that only grows is stored up to where it was.",
 		Args: cobra.MinimumNArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			return a.withMade(cmd.Context(), func(b *backend) error {
@@ -130,6 +132,10 @@ func (a *app) addFile(ctx context.Context, b *backend, r io.Reader, base string,
 	m := a.meter("add " + base)
 	defer m.end()
 	m.total.Store(size)
+	r, err := checked(r)
+	if err != nil {
+		return control.Item{}, err
+	}
 	root, err := b.AddFile(ctx, counted{r, m}, o.AddOptions)
 	m.end()
 	if err != nil {
@@ -137,6 +143,18 @@ func (a *app) addFile(ctx context.Context, b *backend, r io.Reader, base string,
 	}
 	root.Name = base
 	return root, a.printAdded(root)
+}
+
+// checked makes the reading of a regular file fail if the file shrinks or is rewritten meanwhile.
+func checked(r io.Reader) (io.Reader, error) {
+	f, ok := r.(*os.File)
+	if !ok {
+		return r, nil
+	}
+	if info, err := f.Stat(); err != nil || !info.Mode().IsRegular() {
+		return r, nil
+	}
+	return infile.NewReader(f)
 }
 
 // counted counts what is read. It hides what else the reader can do.
@@ -171,7 +189,7 @@ func (a *app) addTree(ctx context.Context, b *backend, p *packer, name, base str
 	if err != nil {
 		return root, err
 	}
-	for _, it := range append(p.last(items), root) {
+	for _, it := range append(items, root) {
 		it.Name = path.Join(base, it.Name)
 		if err := a.printAdded(it); err != nil {
 			return root, err

@@ -9,11 +9,10 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
-	"slices"
 	"sync"
 	"time"
 
-	"github.com/p2pnode/p2pnode/control"
+	"github.com/p2pnode/p2pnode/internal/infile"
 	"github.com/p2pnode/p2pnode/internal/outfile"
 )
 
@@ -28,14 +27,7 @@ type packer struct {
 	mu       sync.Mutex // guards the following fields: a tree is packed while its answer is read
 	leftOut  []string
 	vanished bool
-	replaced map[string]bool // names from the root that were packed more than once: the last counts
 }
-
-// errShrunk means that a file became shorter while it was read.
-var errShrunk = errors.New("file became shorter while it was read")
-
-// shrinksMax is how often a file is packed again because it became shorter while it was read.
-const shrinksMax = 3
 
 // leaveOut tells of what is not packed, however little is to be told: whoever keeps the
 // folder by its CID must know that this is not in it.
@@ -56,31 +48,6 @@ func (p *packer) vanish(name string, d fs.DirEntry) {
 	if ok && !l.changed.IsZero() && l.changed.Before(p.app.started) {
 		p.vanished = true
 	}
-}
-
-func (p *packer) replace(rel string) {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	if p.replaced == nil {
-		p.replaced = make(map[string]bool)
-	}
-	p.replaced[rel] = true
-}
-
-// last leaves out the items of what was replaced.
-func (p *packer) last(items []control.Item) []control.Item {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	if len(p.replaced) == 0 {
-		return items
-	}
-	newest := make(map[string]string)
-	for _, it := range items {
-		if p.replaced[it.Name] {
-			newest[it.Name] = it.Cid
-		}
-	}
-	return slices.DeleteFunc(items, func(it control.Item) bool { return p.replaced[it.Name] && newest[it.Name] != it.Cid })
 }
 
 // out lists what was left out, and tells whether some of it vanished.
@@ -139,15 +106,7 @@ func (p *packer) entry(t *tar.Writer, name, rel string, d os.DirEntry) error {
 		p.leaveOut(name, "a get is writing it, or was interrupted")
 		return nil
 	case d.Type().IsRegular():
-		err := p.file(t, name, h)
-		for range shrinksMax {
-			if !errors.Is(err, errShrunk) {
-				break
-			}
-			p.replace(rel)
-			err = p.file(t, name, h)
-		}
-		return err
+		return p.file(t, name, h)
 	case d.IsDir():
 		h.Typeflag = tar.TypeDir
 	case d.Type()&os.ModeSymlink != 0:
@@ -162,24 +121,24 @@ func (p *packer) entry(t *tar.Writer, name, rel string, d os.DirEntry) error {
 	return t.WriteHeader(h)
 }
 
-// file takes the size from what it reads: files grow, shrink and go while a folder is in
-// use, and some systems tell no size. Of one that does not fit into the buffer, it is what it has
-// when it is opened.
+// file packs a regular file, or fails if it shrinks or is rewritten meanwhile.
 func (p *packer) file(t *tar.Writer, name string, h *tar.Header) error {
 	f, err := os.Open(name)
 	if err != nil {
 		return err
 	}
 	defer f.Close()
-	info, err := f.Stat()
+	r, err := infile.NewReader(f)
 	if err != nil {
 		return err
 	}
-	n, err := io.ReadFull(f, p.buf)
-	h.Typeflag, h.Size = tar.TypeReg, info.Size()
-	if errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) {
+	// The header needs the size first, and only reading shows that of a generated file.
+	n, err := io.ReadFull(r, p.buf)
+	whole := err == io.EOF || err == io.ErrUnexpectedEOF // a file's own errors are PathErrors
+	h.Typeflag, h.Size = tar.TypeReg, r.Size()
+	if whole {
 		h.Size, err = int64(n), nil
-	} else if err == nil && h.Size <= int64(n) {
+	} else if err == nil && h.Size < int64(n) {
 		h.Size, err = sizeOf(name)
 	}
 	if err != nil {
@@ -188,22 +147,19 @@ func (p *packer) file(t *tar.Writer, name string, h *tar.Header) error {
 	if err := t.WriteHeader(h); err != nil {
 		return err
 	}
-	if _, err := t.Write(p.buf[:n]); err != nil {
-		return err
-	}
 	p.meter.bytes.Add(int64(n))
-	rest := h.Size - int64(n)
-	copied, err := io.CopyBuffer(struct{ io.Writer }{t}, counted{io.LimitReader(f, rest), p.meter}, p.buf)
-	if err != nil || copied == rest {
+	if _, err := t.Write(p.buf[:n]); err != nil || whole {
 		return err
 	}
-	clear(p.buf) // the entry must be as long as it was said to be, and another replaces it
-	for left := rest - copied; left > 0; left -= copySize {
-		if _, err := t.Write(p.buf[:min(left, copySize)]); err != nil {
-			return err
-		}
+	rest := h.Size - int64(n)
+	copied, err := io.CopyBuffer(struct{ io.Writer }{t}, counted{io.LimitReader(r, rest), p.meter}, p.buf)
+	if err != nil {
+		return err
 	}
-	return &os.PathError{Op: "add", Path: name, Err: errShrunk}
+	if copied < rest {
+		return &fs.PathError{Op: "read", Path: name, Err: infile.ErrChanged}
+	}
+	return r.Check()
 }
 
 // sizeOf counts the bytes of a file whose system says less than there is, as that of /proc does.

@@ -2,16 +2,21 @@ package main
 
 import (
 	"archive/tar"
+	"bufio"
 	"bytes"
 	"errors"
 	"io"
+	"net/http"
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
 	"github.com/p2pnode/p2pnode/control"
+	"github.com/p2pnode/p2pnode/internal/infile"
+	"github.com/p2pnode/p2pnode/node"
 )
 
 // removing calls change when the first text comes: the folder has been listed by then.
@@ -81,43 +86,88 @@ func testPackFolderInUse(t *testing.T, old bool) {
 	}
 }
 
-// A large file that is cut while it is read is packed again, as it is then, and told once.
-func TestPackShrinkingFile(t *testing.T) {
-	dir := t.TempDir()
-	name := filepath.Join(dir, "log")
-	long := bytes.Repeat([]byte("long text"), 400_000)
-	if err := os.WriteFile(name, long, 0o600); err != nil {
-		t.Fatal(err)
-	}
-	var archive bytes.Buffer
-	w := tar.NewWriter(&removing{&archive, func() {
-		if err := os.Truncate(name, 2_000_000); err != nil {
-			t.Error(err)
-		}
-	}})
-	p := &packer{app: &app{stderr: io.Discard}, meter: &meter{}}
-	if err := errors.Join(p.pack(t.Context(), w, dir), w.Close()); err != nil {
-		t.Fatal(err)
-	}
-	var last []byte
-	entries := 0
-	for r := tar.NewReader(&archive); ; entries++ {
-		h, err := r.Next()
-		if errors.Is(err, io.EOF) {
-			break
-		}
-		if err != nil {
+// A large file that changes while it is read fails the archive, unless it only grows.
+func TestPackChangingFile(t *testing.T) {
+	old := bytes.Repeat([]byte("long text"), 400_000)
+	for what, now := range map[string][]byte{
+		"shorter": old[:2_000_000], "same size": bytes.ToUpper(old),
+		"longer": bytes.Repeat([]byte("other"), 1_000_000), "appended": append(slices.Clone(old), "more"...),
+	} {
+		name := filepath.Join(t.TempDir(), "log")
+		if err := os.WriteFile(name, old, 0o600); err != nil {
 			t.Fatal(err)
 		}
-		if last, err = io.ReadAll(r); err != nil || entries > 0 && h.Name != "log" {
-			t.Fatalf("%s: %v", h.Name, err)
+		var archive bytes.Buffer
+		w := tar.NewWriter(&removing{&archive, func() {
+			if err := os.WriteFile(name, now, 0o600); err != nil {
+				t.Error(err)
+			}
+		}})
+		p := &packer{app: &app{stderr: io.Discard}, meter: &meter{}}
+		err := p.pack(t.Context(), w, filepath.Dir(name))
+		if what == "appended" {
+			if err != nil || !bytes.HasSuffix(archive.Bytes(), old) {
+				t.Errorf("%s: %d bytes, %v", what, archive.Len(), err)
+			}
+		} else if !errors.Is(err, infile.ErrChanged) || !strings.Contains(err.Error(), name) {
+			t.Errorf("%s: %v", what, err)
 		}
 	}
-	if entries != 3 || !bytes.Equal(last, long[:2_000_000]) {
-		t.Errorf("%d entries, the last with %d bytes", entries, len(last))
+}
+
+// rewriting is a server that has a file rewritten when the first bytes of an upload have arrived.
+type rewriting struct {
+	http.Handler
+	rewrite func()
+}
+
+func (h rewriting) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+	body := bufio.NewReader(r.Body)
+	if _, err := body.Peek(1); err == nil {
+		h.rewrite()
 	}
-	items := p.last([]control.Item{{Name: "log", Cid: "first"}, {Name: "other"}, {Name: "log", Cid: "second"}})
-	if len(items) != 2 || items[1].Cid != "second" {
-		t.Errorf("told %v", items)
+	r = r.Clone(r.Context())
+	r.Body = io.NopCloser(body)
+	h.Handler.ServeHTTP(w, r)
+}
+
+// A rewritten file is neither pinned nor shared, however it is named.
+func TestAddOfRewrittenFileKeepsNothing(t *testing.T) {
+	n, err := node.Open(t.Context(), node.Options{Offline: true})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer n.Close()
+	name := filepath.Join(t.TempDir(), "film")
+	version := byte(0)
+	save := func() {
+		version++
+		if err := os.WriteFile(name, bytes.Repeat([]byte{version}, 8*copySize), 0o600); err != nil {
+			t.Error(err)
+		}
+	}
+	save()
+	t.Setenv(repoVar, t.TempDir())
+	for _, arg := range []string{name, filepath.Dir(name), "-"} {
+		for _, share := range []*control.ShareOptions{nil, {}} {
+			stdin, err := os.Open(name)
+			if err != nil {
+				t.Fatal(err)
+			}
+			b := &backend{Client: control.Local(rewriting{control.New(n, control.Options{}), save})}
+			a := &app{stdin: stdin, stdout: io.Discard, stderr: io.Discard}
+			_, _, err = a.add(t.Context(), b, arg, addOptions{AddOptions: control.AddOptions{Share: share}})
+			if closed := errors.Join(b.Client.Close(), stdin.Close()); closed != nil || !errors.Is(err, infile.ErrChanged) {
+				t.Errorf("%s: %v, %v", arg, err, closed)
+			}
+		}
+	}
+	c := control.Local(control.New(n, control.Options{}))
+	defer c.Close()
+	for p := range c.Pins(t.Context()) {
+		t.Errorf("pinned %v", p)
+	}
+	for s := range c.Shares(t.Context()) {
+		t.Errorf("shared %v", s)
 	}
 }

@@ -30,9 +30,18 @@ func shareCommand(a *app) *cobra.Command {
 			if o.Expires < 0 {
 				return usage("--expires %s: it is over", o.Expires)
 			}
-			return a.serving(cmd.Context(), func(ctx context.Context, b *backend) error {
-				return a.each(ctx, args, func(path string) error { return a.share(ctx, b, path, name, o) })
+			incomplete := false
+			err := a.serving(cmd.Context(), func(ctx context.Context, b *backend) error {
+				return a.each(ctx, args, func(path string) error {
+					vanished, err := a.share(ctx, b, path, name, o)
+					incomplete = incomplete || vanished
+					return err
+				})
 			})
+			if err == nil && incomplete {
+				err = errLeftOut
+			}
+			return err
 		},
 	}
 	f := cmd.Flags()
@@ -48,24 +57,24 @@ type shared struct {
 	control.Ticket
 }
 
-// share shares one path, and prints its ticket.
-func (a *app) share(ctx context.Context, b *backend, path, name string, o control.ShareOptions) error {
+// share shares one path, and prints its ticket. It reports whether files of it were removed meanwhile.
+func (a *app) share(ctx context.Context, b *backend, path, name string, o control.ShareOptions) (vanished bool, err error) {
 	if name == "" {
 		name = shareName(path)
 	}
 	silent := *a
 	silent.stdout, silent.json = io.Discard, false
-	root, _, err := silent.add(ctx, b, path, addOptions{AddOptions: control.AddOptions{Name: name, Share: &o}})
+	root, p, err := silent.add(ctx, b, path, addOptions{AddOptions: control.AddOptions{Name: name, Share: &o}})
 	if err != nil {
-		return err
+		return false, err
 	}
 	t, err := b.Ticket(ctx, root.Cid)
 	if err != nil {
-		return err
+		return false, err
 	}
 	root.Name = name
 	if err := a.item(shared{root, t}, t.Ticket); err != nil {
-		return err
+		return false, err
 	}
 	a.printQR(t.Ticket)
 	command := t.Ticket
@@ -73,7 +82,8 @@ func (a *app) share(ctx context.Context, b *backend, path, name string, o contro
 		command = "TICKET" // which is there already
 	}
 	a.note("to get it on another machine: p2pnode get %s", command)
-	return nil
+	_, vanished = p.out()
+	return vanished, nil
 }
 
 // serving runs f with the daemon. If there is none, this process is one until the command is interrupted.

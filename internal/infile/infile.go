@@ -1,0 +1,157 @@
+// Package infile reads files that other programs may be writing. It takes no locks and makes no
+// copies: it detects a change, and does not prevent one.
+//
+// A file's size and times are compared before and after the read. If they differ, the bytes are
+// read again and compared by checksum, so that appending, touching or renaming does no harm.
+//
+// Invariant: a Reader returns io.EOF only if the file still begins with the bytes that were read.
+// A write that changes neither size nor times, as through an old memory mapping, is not seen.
+package infile
+
+import (
+	"errors"
+	"hash/maphash"
+	"io"
+	"io/fs"
+	"os"
+	"time"
+)
+
+const (
+	// smallSize is the size in bytes up to which one read gets a whole file. It is the largest
+	// page size, which sysfs reports as the size of every file.
+	smallSize = 64 << 10
+	// tailSize is how many bytes before the end of a larger file are sampled at the start.
+	tailSize = 4 << 10
+	// rereadSize is the buffer of the second read, in bytes.
+	rereadSize = 1 << 20
+
+	// A write within one tick of the previous one leaves a file's times as they were.
+	tickFine   = 20 * time.Millisecond // the timer of Linux and Windows
+	tickCoarse = 2 * time.Second       // FAT, and others that keep whole seconds
+)
+
+// ErrChanged is a file that shrank or was rewritten while it was read.
+var ErrChanged = errors.New("the file changed while it was read; try again when no program is writing it")
+
+// Reader reads a regular file. Of a file that grows it reads the bytes that were there at the start.
+type Reader struct {
+	f      *os.File
+	opened fs.FileInfo
+	recent bool   // it was written so shortly before that its times prove nothing
+	tail   uint64 // the checksum of its last bytes at the start
+
+	start, offset int64
+	sum           maphash.Hash // of the bytes from start to offset
+	end           error
+}
+
+// NewReader reads f from its current offset. The caller closes f.
+func NewReader(f *os.File) (*Reader, error) {
+	info, err := f.Stat()
+	if err != nil {
+		return nil, err
+	}
+	r := &Reader{f: f, opened: info, recent: isRecent(ChangeTime(info))}
+	r.start, _ = f.Seek(0, io.SeekCurrent) // a file that cannot seek is at its start
+	r.offset = r.start
+	r.tail = r.sumOfTail()
+	return r, nil
+}
+
+func isRecent(t time.Time) bool {
+	tick := tickFine
+	if t.Nanosecond() == 0 {
+		tick = tickCoarse
+	}
+	return time.Since(t).Abs() < tick
+}
+
+// Size is the size that the file had at the start. Files of /proc and /sys report a wrong one.
+func (r *Reader) Size() int64 { return r.opened.Size() }
+
+// Read implements io.Reader. In place of io.EOF it returns the error of Check, if there is one.
+func (r *Reader) Read(p []byte) (int, error) {
+	if r.end != nil {
+		return 0, r.end
+	}
+	left := r.Size() - r.offset
+	limit := left
+	if left <= 0 || r.Size() <= smallSize {
+		limit = smallSize
+	}
+	n, err := r.f.Read(p[:min(int64(len(p)), limit)])
+	if n > 0 && left <= 0 && r.hasGrown() {
+		n, err = 0, io.EOF
+	}
+	r.offset += int64(n)
+	r.sum.Write(p[:n])
+	if err == io.EOF {
+		if changed := r.Check(); changed != nil {
+			err = changed
+		}
+	}
+	r.end = err
+	return n, err
+}
+
+// hasGrown distinguishes appended bytes from those of a file that reports too small a size.
+func (r *Reader) hasGrown() bool {
+	now, err := r.f.Stat()
+	return err == nil && now.Size() > r.Size()
+}
+
+// Check returns ErrChanged, with the file's name, unless the bytes read so far reach the size that
+// the file had at the start, and are still its content.
+func (r *Reader) Check() error {
+	now, err := r.f.Stat()
+	if err != nil {
+		return err
+	}
+	untouched := sameVersion(now, r.opened)
+	switch {
+	case untouched && (r.offset > r.Size() || r.Size() <= smallSize && isGenerated(now)):
+		return nil // its size means nothing, and a second read may differ
+	case r.offset < r.Size(), r.offset > r.start && now.Size() < r.offset:
+		return r.changed()
+	case untouched && !r.recent:
+		return nil
+	}
+	return r.reread()
+}
+
+// reread compares the file with the bytes that were read.
+func (r *Reader) reread() error {
+	// After an insertion ahead of the reader both reads agree, on new content cut to the old size.
+	if r.sumOfTail() != r.tail {
+		return r.changed()
+	}
+	sum, err := r.sumOf(r.start, r.offset)
+	if err == nil && sum != r.sum.Sum64() {
+		return r.changed()
+	}
+	return err
+}
+
+func (r *Reader) sumOfTail() uint64 {
+	if r.Size() <= smallSize {
+		return 0
+	}
+	sum, _ := r.sumOf(r.Size()-tailSize, r.Size()) // Read meets the same error
+	return sum
+}
+
+func (r *Reader) sumOf(from, to int64) (uint64, error) {
+	var h maphash.Hash
+	h.SetSeed(r.sum.Seed())
+	_, err := io.CopyBuffer(&h, io.NewSectionReader(r.f, from, to-from), make([]byte, min(to-from+1, rereadSize)))
+	return h.Sum64(), err
+}
+
+func (r *Reader) changed() error {
+	return &fs.PathError{Op: "read", Path: r.f.Name(), Err: ErrChanged}
+}
+
+func sameVersion(a, b fs.FileInfo) bool {
+	return a.Size() == b.Size() && a.ModTime().Equal(b.ModTime()) && ChangeTime(a).Equal(ChangeTime(b))
+}
