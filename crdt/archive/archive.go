@@ -192,17 +192,21 @@ func (a *Archive) Open(author commit.Author, blocks crdt.Blocks) (*crdt.Doc, err
 }
 
 // Import applies an archive to a replica of its document, which checks all of it. Who holds the
-// replica must keep what the report says was applied.
+// replica must keep what the report says was applied. Commits before the replica's horizon are no error.
 func (a *Archive) Import(d *crdt.Doc) (crdt.Report, error) {
 	if d.ID() != a.Doc {
 		return crdt.Report{}, fmt.Errorf("import %s into %s: %w", a.Doc, d.ID(), ErrMalformed)
+	}
+	if len(a.Heads) == 0 {
+		return crdt.Report{}, fmt.Errorf("import %s: no heads: %w", a.Doc, ErrIncomplete)
 	}
 	report, err := d.Apply(a.Blocks, a.Heads)
 	if err != nil {
 		return report, fmt.Errorf("import: %w", err)
 	}
 	for _, h := range a.Heads {
-		if !d.Has(h.ID) {
+		excluded := func(x crdt.Rejection) bool { return x.ID == h.ID && errors.Is(x.Err, crdt.ErrBeforeHorizon) }
+		if !d.Has(h.ID) && !slices.ContainsFunc(report.Rejected, excluded) {
 			return report, fmt.Errorf("import %s: head %s: %w, %d rejected, %d missing", a.Doc, h.ID, ErrIncomplete, len(report.Rejected), len(report.Missing))
 		}
 	}

@@ -8,19 +8,17 @@ import (
 
 	"github.com/p2pnode/p2pnode/block"
 	"github.com/p2pnode/p2pnode/crdt"
-	"github.com/p2pnode/p2pnode/crdt/wire"
+	"github.com/p2pnode/p2pnode/crdt/internal/store"
 )
 
-// candidate is a document built on a base from a peer or an archive. It stays in memory until later
-// commits prove the base, and then replaces the local history.
+// candidate is a history from an archive, or from a peer who sent a base. It is verified in memory,
+// apart from the document, which absorbs it afterwards.
 type candidate struct {
-	doc     *Doc
-	from    peer.ID
-	base    crdt.Base
+	base    *crdt.Base // nil if the history is complete
 	core    *crdt.Doc
 	shelf   *shelf
 	applied []block.Block
-	size    int // bytes held in memory
+	size    int // bytes received from a peer
 }
 
 // newCandidate starts from a peer's base. It returns nil if the base's horizon is here already, as
@@ -30,85 +28,86 @@ func (d *Doc) newCandidate(ctx context.Context, from peer.ID, base crdt.Base) (*
 	if err != nil || has {
 		return nil, err
 	}
-	b := &candidate{doc: d, from: from, base: base, shelf: newShelf(d.replica.store)}
+	b := &candidate{base: &base, shelf: newShelf(d.replica.store)}
 	if b.core, err = crdt.Begin(d.id, base, d.replica.author, b.shelf); err != nil {
 		d.replica.o.Judge.Report(from, FaultInvalid)
 	}
 	return b, err
 }
 
-// take applies commits that follow the base. It returns 0 until they prove it; then it adopts the
-// candidate and returns the number of all commits applied.
-func (b *candidate) take(ctx context.Context, s wire.Section) (n int, err error) {
-	b.shelf.keep(s.Blocks...)
-	for _, c := range s.Blocks {
-		b.size += c.Size() + wire.BlockSize
+// history returns the candidate as the store takes it.
+func (b *candidate) history() (store.History, error) {
+	heads, err := b.core.Heads()
+	return store.History{Base: b.base, Blocks: b.applied, Heads: heads, Excluded: len(b.applied) - b.core.Len()}, err
+}
+
+// relation is how a candidate's history lies to the local one.
+type relation int
+
+const (
+	// overlapping histories share the start of one of them, so commits apply as usual.
+	overlapping relation = iota
+	// A newer candidate has a horizon that all local commits precede, or are excluded by.
+	newer
+	// An older candidate precedes the local horizon, or is excluded by it.
+	older
+)
+
+func (b *candidate) relationTo(local *crdt.Doc) relation {
+	if b.base == nil || local.Has(b.base.At) {
+		return overlapping
 	}
-	judge := b.doc.replica.o.Judge
-	if b.size > wire.SectionSizeMax {
-		judge.Report(b.from, FaultIncomplete)
-		return 0, fmt.Errorf("base that %d bytes do not prove: %w", b.size, wire.ErrLimit)
+	if origin, err := local.Origin(); err == nil && b.core.Has(origin.At) {
+		return overlapping
 	}
-	report, err := b.core.Apply(s.Blocks, s.Heads)
+	if b.core.Outranks(local) {
+		return newer
+	}
+	return older
+}
+
+// absorb adds what the document lacks of a verified candidate, and returns the number of new commits.
+// It decides in its turn, because several peers may send a base at once. After an error the document
+// is unchanged.
+func (d *Doc) absorb(ctx context.Context, from peer.ID, b *candidate) (applied int, err error) {
+	h, err := b.history()
 	if err != nil {
 		return 0, err
 	}
-	if len(report.Rejected) > 0 {
-		judge.Report(b.from, FaultInvalid)
-		return 0, report.Rejected[0].Err
-	}
-	b.applied = append(b.applied, report.Applied...)
-	if !b.core.Proven() {
-		return 0, nil
-	}
-	return len(b.applied), b.doc.adopt(ctx, b)
-}
-
-// adopt replaces the document by a proven candidate. All earlier local commits precede its horizon
-// or are excluded by it.
-func (d *Doc) adopt(ctx context.Context, b *candidate) error {
 	if err := d.enter(ctx); err != nil {
-		return err
+		return 0, err
 	}
 	defer d.turn.release()
-	ctx = context.WithoutCancel(ctx) // cancelling must not leave it half done
-	s, err := d.load(ctx)
-	if err != nil {
-		return err
+	var how relation
+	var tip store.Tip
+	look := func(s *state) error { how, tip = b.relationTo(s.core), s.tip; return nil }
+	if err := d.useInTurn(ctx, look); err != nil {
+		return 0, err
 	}
-	wanted, err := d.prefers(ctx, s, b)
-	if err != nil {
-		return err
+	switch how {
+	case overlapping:
+		report, err := d.integrate(ctx, from, h.Blocks, h.Heads)
+		return len(report.Applied), err
+	case newer:
+		return len(h.Blocks), d.replace(context.WithoutCancel(ctx), tip, h) // never half done
 	}
-	if !wanted {
-		return fmt.Errorf("begin %s anew: another horizon is in effect here: %w", d.id, crdt.ErrBeforeHorizon)
-	}
-	heads, err := b.core.Heads()
-	if err == nil {
-		err = d.replica.store.Replace(ctx, d.id, s.tip, &b.base, b.applied, heads, len(b.applied)-b.core.Len())
-	}
-	if err != nil {
+	return 0, nil
+}
+
+// replace replaces the log that ends at old. The caller holds the turn.
+func (d *Doc) replace(ctx context.Context, old store.Tip, h store.History) error {
+	r := d.replica
+	if err := r.store.Replace(ctx, d.id, old, h); err != nil {
 		return fmt.Errorf("begin %s anew: %w", d.id, err)
 	}
-	d.replica.log.Info("document begins with its horizon", "doc", d.id, "horizon", b.base.At, "before", s.tip.Len(), "now", len(b.applied))
+	r.log.Info("document begins with its horizon", "doc", d.id, "horizon", h.Base.At, "before", old.Len(), "now", len(h.Blocks))
 	d.fail(nil, crdt.ErrBeforeHorizon)
-	if _, err := d.load(ctx); err != nil {
-		return err
+	if _, err := d.load(ctx); err != nil { // the log is replaced all the same, and the next call loads it
+		r.log.Warn("load document", "doc", d.id, "err", err)
 	}
 	d.mu.Lock()
 	d.notify([]Delta{{}}) // look at everything
 	d.mu.Unlock()
 	d.sweepSoon()
 	return nil
-}
-
-// prefers reports whether a candidate's horizon is unknown here and outranks the local one.
-func (d *Doc) prefers(ctx context.Context, s *state, b *candidate) (wanted bool, err error) {
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	_, err = d.guard(ctx, s, firstTry, func() error {
-		wanted = !s.core.Has(b.base.At) && b.core.Outranks(s.core)
-		return nil
-	})
-	return wanted, err
 }

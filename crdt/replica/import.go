@@ -2,21 +2,21 @@ package replica
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"io"
 
 	"github.com/libp2p/go-libp2p/core/peer"
 
-	"github.com/p2pnode/p2pnode/crdt"
 	"github.com/p2pnode/p2pnode/crdt/archive"
 )
 
-// Import keeps what Export has written. All of it is checked, and of an archive that is not whole
-// nothing is kept of a document that was not here. The document gets the name if it is new here,
-// "" for none; if it is here already, under this name or with "", what it lacks is added to it.
-// Errors are those of package archive, ErrName for the name of another document, and a *DamagedError for an
-// archive at which the program fails: the document stays as it was.
+// Import adds an archive that Export has written. The document gets the name if it is new here, "" for
+// none. If it is here already, under this name or with "", it gains the commits that it lacks, whichever
+// side has compacted; commits that a horizon excludes are skipped, as they are from peers.
+//
+// The whole archive is verified first, and after an error nothing has changed. Errors are those of
+// package archive, ErrName for the name of another document, and a *DamagedError for an archive at which
+// the program fails.
 func (r *Replica) Import(ctx context.Context, in io.Reader, name string) (*Doc, error) {
 	if err := r.alive(); err != nil {
 		return nil, err
@@ -25,41 +25,44 @@ func (r *Replica) Import(ctx context.Context, in io.Reader, name string) (*Doc, 
 	if err := sheltered(a, func() (err error) { a, err = archive.Read(in); return err }); err != nil {
 		return nil, err
 	}
-	r.mu.Lock()
-	d, named := r.docs[a.Doc], r.names[name]
-	r.mu.Unlock()
-	if named != nil && named != d {
-		return nil, fmt.Errorf("import %s as %q: this is another document, %s: %w", a.Doc, HideTickets(name), named.id, ErrName)
+	var b *candidate
+	if err := sheltered(a, func() (err error) { b, err = r.verify(a); return err }); err != nil {
+		return nil, err
 	}
-	if d != nil && name != "" && name != d.name {
-		return nil, fmt.Errorf("import %s as %q: it is here as %q: %w", a.Doc, HideTickets(name), d.name, ErrName)
-	}
-	b := &candidate{shelf: newShelf(r.store)}
-	b.shelf.keep(a.Blocks...)
-	var heads []crdt.Head
-	err := sheltered(a, func() (err error) {
-		if b.core, err = a.Open(r.author, b.shelf); err != nil {
-			return err
-		}
-		report, err := a.Import(b.core)
-		if err != nil {
-			return err
-		}
-		b.applied = report.Applied
-		heads, err = b.core.Heads()
-		return err
-	})
+	h, err := b.history()
 	if err != nil {
 		return nil, err
 	}
-	if a.Base != nil {
-		b.base = *a.Base
-		return r.importBase(ctx, d, name, b, a)
+	d, created, err := r.ensure(ctx, a.Doc, HideTickets(name), h)
+	if err != nil || created {
+		return d, err
 	}
-	if d != nil {
-		return d, d.add(ctx, a)
+	if name != "" && name != d.name {
+		return nil, fmt.Errorf("import %s as %q: it is here as %q: %w", a.Doc, HideTickets(name), d.name, ErrName)
 	}
-	return r.keep(ctx, a.Doc, HideTickets(name), b.applied, heads)
+	if _, err := d.absorb(context.WithValue(ctx, blamed{}, peer.ID("")), "", b); err != nil {
+		return nil, fmt.Errorf("import %s: nothing was changed: %w", d.id, err)
+	}
+	d.announceSoon()
+	return d, nil
+}
+
+// verify applies an archive to an empty document, which checks that it is whole and authentic.
+func (r *Replica) verify(a *archive.Archive) (b *candidate, err error) {
+	b = &candidate{base: a.Base, shelf: newShelf(r.store)}
+	b.shelf.keep(a.Blocks...)
+	if b.core, err = a.Open(r.author, b.shelf); err != nil {
+		return nil, err
+	}
+	report, err := a.Import(b.core)
+	if err != nil {
+		return nil, err
+	}
+	if rejected := invalid(report); len(rejected) > 0 {
+		return nil, fmt.Errorf("import %s: %w: %w", a.Doc, archive.ErrIncomplete, rejected[0].Err)
+	}
+	b.applied = report.Applied
+	return b, nil
 }
 
 // archiveRemedy is what to do about an archive that makes a document crash.
@@ -76,48 +79,4 @@ func sheltered(a *archive.Archive, f func() error) error {
 		e.Doc = a.Doc
 	}
 	return e
-}
-
-// importBase keeps an archive that begins with a base, which is proven. d is the document if it is here.
-func (r *Replica) importBase(ctx context.Context, d *Doc, name string, b *candidate, a *archive.Archive) (_ *Doc, err error) {
-	if d == nil {
-		if d, err = r.keep(ctx, a.Doc, HideTickets(name), nil, nil); err != nil {
-			return nil, err
-		}
-		defer func(d *Doc) {
-			if err != nil {
-				r.dismissUnbegun(ctx, d)
-			}
-		}(d)
-	}
-	has, err := d.Has(ctx, a.Base.At)
-	if err != nil {
-		return nil, err
-	}
-	if has {
-		return d, d.add(ctx, a)
-	}
-	if err := d.adopt(ctx, b); err != nil {
-		return nil, fmt.Errorf("import: %w", err)
-	}
-	d.announceSoon()
-	return d, nil
-}
-
-// add adds an archive that is known to be whole and authentic to what is here.
-func (d *Doc) add(ctx context.Context, a *archive.Archive) error {
-	if err := d.enter(ctx); err != nil {
-		return fmt.Errorf("import %s: %w", d.id, err)
-	}
-	defer d.turn.release()
-	ctx = context.WithValue(ctx, blamed{}, peer.ID(""))
-	c, err := d.step(ctx, func(c *change) error { return c.apply(a.Blocks, a.Heads) })
-	if err != nil {
-		return fmt.Errorf("import %s: %w", d.id, err)
-	}
-	if len(c.report.Rejected) > 0 {
-		return fmt.Errorf("import %s: %w", d.id, errors.Join(archive.ErrIncomplete, c.report.Rejected[0].Err))
-	}
-	d.announceSoon()
-	return nil
 }

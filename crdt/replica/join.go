@@ -8,14 +8,17 @@ import (
 
 	"github.com/libp2p/go-libp2p/core/peer"
 
+	"github.com/p2pnode/p2pnode/crdt/internal/store"
 	"github.com/p2pnode/p2pnode/crdt/wire"
 )
 
-// Join takes part in the document of a ticket, under a name, or "": it connects to the peer
-// that made it, redeems it, and waits for the document's beginning. Whoever has the document
-// already only redeems the ticket. While that peer is away, the document comes from any other who has
-// it, and the ticket is kept and redeemed when the peer is back: see Doc.TicketState. If Join fails, a
-// document that was not here is not here after it either, unless some of it has come.
+// Join takes part in the document of a ticket, under a name, or "": it connects to the ticket's
+// issuer, redeems the ticket, and pulls the document. A document that is here already keeps its name.
+// Join waits for a busy issuer until ctx ends, for five minutes at most. While the issuer is away, the
+// document comes from any other member, and the ticket is kept and redeemed later: see Doc.TicketState.
+//
+// If Join fails, a document that was not here is not here afterwards either, unless part of it has
+// arrived; the error then says so.
 func (r *Replica) Join(ctx context.Context, t Ticket, name string) (*Doc, error) {
 	if err := r.alive(); err != nil {
 		return nil, err
@@ -23,13 +26,11 @@ func (r *Replica) Join(ctx context.Context, t Ticket, name string) (*Doc, error)
 	if r.o.Host == nil {
 		return nil, fmt.Errorf("join document %s: %w", t.Doc, ErrOffline)
 	}
-	r.mu.Lock()
-	d := r.docs[t.Doc]
-	r.mu.Unlock()
+	d, err := r.vacancy(t.Doc, name)
 	if d != nil {
 		return d, d.join(ctx, t, d.present(ctx, t))
 	}
-	if err := r.mayKeep(t.Doc, name); err != nil {
+	if err != nil && !errors.Is(err, errLeaving) {
 		return nil, fmt.Errorf("join document %s as %q: %w", t.Doc, HideTickets(name), err)
 	}
 	// Nothing is written of a ticket that is refused.
@@ -37,21 +38,17 @@ func (r *Replica) Join(ctx context.Context, t Ticket, name string) (*Doc, error)
 	if r.hopeless(ctx, t, away) {
 		return nil, away
 	}
-	r.mu.Lock()
-	d = r.docs[t.Doc] // somebody else may have the same ticket
-	r.mu.Unlock()
-	if d != nil {
-		return d, d.join(ctx, t, away)
-	}
-	d, err := r.keep(ctx, t.Doc, name, nil, nil)
+	d, created, err := r.ensure(ctx, t.Doc, name, store.History{})
 	if err != nil {
 		return nil, err
 	}
-	if err := d.join(ctx, t, away); err != nil {
-		r.dismissUnbegun(ctx, d)
-		return nil, err
+	if err = d.join(ctx, t, away); err == nil || !created {
+		return d, err
 	}
-	return d, nil
+	if r.dismissUnbegun(ctx, d); !d.forgotten() {
+		err = fmt.Errorf("%w; the document is here, but may be incomplete: join it again", err)
+	}
+	return nil, err
 }
 
 // othersTime is how long to look for other holders of a document when a ticket's issuer is away.
@@ -68,26 +65,29 @@ func (d *Doc) waitForOthers(ctx context.Context, away error) error {
 	return nil
 }
 
-// join gets the document once a ticket was presented. away is the error of that.
+// join gets the document once a ticket was presented. away is the error of that. An issuer who fails
+// to send the document counts as away too.
 func (d *Doc) join(ctx context.Context, t Ticket, away error) error {
-	if d.replica.hopeless(ctx, t, away) {
+	if away == nil {
+		away = d.fetch(ctx, t.Peer)
+	}
+	switch {
+	case away == nil && t.Secret == nil:
+		return nil
+	case away == nil:
+		return d.swapHeld(ctx, nil, nil)
+	case d.replica.hopeless(ctx, t, away):
 		return away
 	}
-	if away != nil {
-		if err := d.waitForOthers(ctx, away); err != nil || t.Secret == nil {
-			return err
-		}
-		return d.hold(ctx, t)
-	}
-	if err := d.fetch(ctx, t.Peer); err != nil || t.Secret == nil {
+	if err := d.waitForOthers(ctx, away); err != nil || t.Secret == nil {
 		return err
 	}
-	return d.swapHeld(ctx, nil, nil)
+	return d.hold(ctx, t)
 }
 
-// hopeless reports whether presenting a ticket has failed for another reason than its issuer's absence.
+// hopeless reports whether using a ticket has failed for another reason than its issuer's absence.
 func (r *Replica) hopeless(ctx context.Context, t Ticket, err error) bool {
-	return err != nil && (isRefusal(err) || ctx.Err() != nil || t.Secret != nil && t.Peer.ID == r.o.Host.ID())
+	return err != nil && (isRefusal(err) || errors.Is(err, ErrInUpdate) || ctx.Err() != nil || t.Secret != nil && t.Peer.ID == r.o.Host.ID())
 }
 
 // isRefusal reports whether err is an issuer's last word on a ticket.
@@ -96,14 +96,23 @@ func isRefusal(err error) bool {
 	return errors.Is(err, ErrRedeemed) || errors.As(err, &answer) && answer.Status == wire.Unknown
 }
 
-// present connects to the peer that made a ticket, and redeems it.
+// present connects to the peer that made a ticket, and redeems it. It waits for a busy peer for as
+// long as the pulls that occupy it can take.
 func (d *Doc) present(ctx context.Context, t Ticket) error {
-	if err := d.replica.o.Host.Connect(ctx, t.Peer); err != nil {
-		return fmt.Errorf("join document %s: %w", t.Doc, err)
-	}
-	if t.Secret == nil {
-		return nil
-	}
+	r := d.replica
+	return retry(ctx, pullTimeout, isBusy, func() error {
+		if err := r.o.Host.Connect(ctx, t.Peer); err != nil {
+			return fmt.Errorf("join document %s: %w", t.Doc, err)
+		}
+		if t.Secret == nil {
+			return nil
+		}
+		return r.withSlot(ctx, func() error { return d.requestRole(ctx, t) })
+	})
+}
+
+// requestRole shows a ticket's secret to its issuer.
+func (d *Doc) requestRole(ctx context.Context, t Ticket) error {
 	st, status, err := d.request(ctx, t.Peer.ID, wire.Request{Kind: wire.Redeem, Secret: *t.Secret})
 	if err != nil {
 		return fmt.Errorf("redeem ticket for %s: %w", t.Doc, err)
@@ -123,7 +132,7 @@ func (d *Doc) fetch(ctx context.Context, from peer.AddrInfo) error {
 	if err := d.introduce(ctx, from); err != nil {
 		return fmt.Errorf("join document %s: %w", d.id, err)
 	}
-	if _, err := d.pull(ctx, from.ID); err != nil {
+	if err := retry(ctx, pullTimeout, isBusy, func() error { _, err := d.pull(ctx, from.ID); return err }); err != nil {
 		return err
 	}
 	return d.wait(ctx)

@@ -119,6 +119,23 @@ func (d *Doc) useOnce(ctx context.Context, n attempt, f func(*state) error) (cra
 	return d.guard(ctx, s, n, func() error { return f(s) })
 }
 
+// useInTurn is use for a caller who holds the turn, and so sees no change that is half written.
+func (d *Doc) useInTurn(ctx context.Context, f func(*state) error) error {
+	once := func(n attempt) (crashed bool, err error) {
+		s, err := d.loadAndLock(ctx)
+		if err != nil {
+			return false, err
+		}
+		defer d.mu.Unlock()
+		return d.guard(ctx, s, n, func() error { return f(s) })
+	}
+	crashed, err := once(firstTry)
+	if crashed {
+		_, err = once(secondTry)
+	}
+	return err
+}
+
 // ask returns what f tells of the state.
 func ask[T any](ctx context.Context, d *Doc, f func(*state) T) (v T, err error) {
 	err = d.use(ctx, func(s *state) error { v = f(s); return nil })

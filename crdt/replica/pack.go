@@ -3,8 +3,10 @@ package replica
 import (
 	"cmp"
 	"context"
+	"fmt"
 	"slices"
 
+	"github.com/p2pnode/p2pnode/block"
 	"github.com/p2pnode/p2pnode/crdt"
 	"github.com/p2pnode/p2pnode/crdt/commit"
 	"github.com/p2pnode/p2pnode/crdt/internal/store"
@@ -44,10 +46,16 @@ func (p *packer) pack(ctx context.Context, t store.Tip, ids []commit.ID) error {
 		if err != nil {
 			return err
 		}
+		if len(heads) == 0 {
+			continue // the heads of a later mark prove these commits
+		}
 		if err := p.section(ctx, heads, numbers[:k]); err != nil {
 			return err
 		}
 		numbers = numbers[k:]
+	}
+	if len(numbers) > 0 {
+		return fmt.Errorf("pack %d commits: a horizon took effect meanwhile: %w", len(numbers), crdt.ErrBeforeHorizon)
 	}
 	return nil
 }
@@ -59,17 +67,25 @@ func (p *packer) liveHeads(ctx context.Context, heads []crdt.Head) ([]crdt.Head,
 	})
 }
 
-// section writes the commits with these numbers.
+// section writes the commits with these numbers. It fails rather than exceed the size limit, which
+// the receiver would hold against this node.
 func (p *packer) section(ctx context.Context, heads []crdt.Head, numbers []uint64) error {
 	if err := p.bundle.Heads(heads); err != nil {
 		return err
+	}
+	size := 0
+	write := func(b block.Block) error {
+		if size += b.Size() + wire.BlockSize; size > wire.SectionSizeMax {
+			return fmt.Errorf("pack a section of more than %d bytes: %w", wire.SectionSizeMax, wire.ErrLimit)
+		}
+		return p.bundle.Block(b)
 	}
 	for len(numbers) > 0 {
 		k := 1 // those in a row are read at once
 		for k < len(numbers) && numbers[k] == numbers[0]+uint64(k) {
 			k++
 		}
-		err := p.doc.replica.store.Read(ctx, p.doc.id, numbers[0], numbers[0]+uint64(k), p.bundle.Block)
+		err := p.doc.replica.store.Read(ctx, p.doc.id, numbers[0], numbers[0]+uint64(k), write)
 		if err != nil {
 			return err
 		}

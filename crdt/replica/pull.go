@@ -20,7 +20,9 @@ const (
 // pull fetches missing commits from a peer and returns how many it applied. A fault of the peer
 // ends the pull; commits applied until then stay.
 func (d *Doc) pull(ctx context.Context, from peer.ID) (applied int, err error) {
-	err = d.heed(ctx, from, func(ctx context.Context) error { applied, err = d.pullAll(ctx, from); return err })
+	err = d.heed(ctx, from, func(ctx context.Context) error {
+		return d.replica.withSlot(ctx, func() (err error) { applied, err = d.pullAll(ctx, from); return err })
+	})
 	if err != nil {
 		err = fmt.Errorf("pull %s from %s: %w", d.id, from, err)
 	}
@@ -29,12 +31,6 @@ func (d *Doc) pull(ctx context.Context, from peer.ID) (applied int, err error) {
 
 func (d *Doc) pullAll(ctx context.Context, from peer.ID) (applied int, err error) {
 	r := d.replica
-	select {
-	case r.pulls <- struct{}{}:
-		defer func() { <-r.pulls }()
-	case <-ctx.Done():
-		return 0, ctx.Err()
-	}
 	ctx, cancel := context.WithTimeout(ctx, pullTimeout+idleTimeout) // the stream times out first
 	defer cancel()
 	request, err := ask(ctx, d, func(s *state) wire.Request {

@@ -9,19 +9,28 @@ import (
 
 	"github.com/p2pnode/p2pnode/block"
 	"github.com/p2pnode/p2pnode/crdt"
+	"github.com/p2pnode/p2pnode/crdt/commit"
 )
 
-// receive applies and stores commits from a peer. stale reports whether some were before the
-// horizon, which is no fault: the peer may not know the horizon yet.
-func (d *Doc) receive(ctx context.Context, from peer.ID, blocks []block.Block, heads []crdt.Head) (report crdt.Report, stale bool, err error) {
+// receive applies and stores commits from a peer. The report's rejections are the peer's faults.
+func (d *Doc) receive(ctx context.Context, from peer.ID, blocks []block.Block, heads []crdt.Head) (crdt.Report, error) {
 	if err := d.enter(ctx); err != nil {
-		return report, false, err
+		return crdt.Report{}, err
 	}
 	defer d.turn.release()
+	report, err := d.integrate(ctx, from, blocks, heads)
+	if report.Rejected = among(report.Rejected, blocks, heads); len(report.Rejected) > 0 {
+		d.replica.o.Judge.Report(from, FaultInvalid)
+	}
+	return report, err
+}
+
+// integrate applies and stores commits made elsewhere; from is "" for an archive. The report omits
+// commits before the horizon, which the sender may not know yet. The caller holds the turn.
+func (d *Doc) integrate(ctx context.Context, from peer.ID, blocks []block.Block, heads []crdt.Head) (crdt.Report, error) {
 	c, err := d.step(ctx, func(c *change) error { return c.apply(blocks, heads) })
-	report = c.report
-	report.Rejected = slices.DeleteFunc(slices.Clone(report.Rejected), func(x crdt.Rejection) bool { return errors.Is(x.Err, crdt.ErrBeforeHorizon) })
-	stale = len(report.Rejected) < len(c.report.Rejected)
+	report := c.report
+	report.Rejected = invalid(report)
 	r := d.replica
 	for _, id := range report.Outside {
 		r.log.Warn("commit is outside of the horizon of the document", "doc", d.id, "commit", id)
@@ -30,11 +39,30 @@ func (d *Doc) receive(ctx context.Context, from peer.ID, blocks []block.Block, h
 		r.counts.rejected.Add(1)
 		r.log.Info("commit rejected", "doc", d.id, "peer", from, "err", x.Err)
 	}
-	if len(report.Rejected) > 0 {
-		r.o.Judge.Report(from, FaultInvalid)
-	}
 	d.reportForks(report.Forks)
-	return report, stale, err
+	return report, err
+}
+
+// invalid returns the rejections that have another cause than a horizon.
+func invalid(report crdt.Report) []crdt.Rejection {
+	return slices.DeleteFunc(slices.Clone(report.Rejected), func(x crdt.Rejection) bool { return errors.Is(x.Err, crdt.ErrBeforeHorizon) })
+}
+
+// among keeps the rejections of these commits and heads. The others concern commits that another
+// peer sent earlier, and that have waited for their parents.
+func among(rejected []crdt.Rejection, blocks []block.Block, heads []crdt.Head) []crdt.Rejection {
+	if len(rejected) == 0 {
+		return nil
+	}
+	sent := make(map[commit.ID]bool)
+	for _, b := range blocks {
+		id, _ := commit.IDOf(b.Cid())
+		sent[id] = true
+	}
+	for _, h := range heads {
+		sent[h.ID] = true
+	}
+	return slices.DeleteFunc(rejected, func(x crdt.Rejection) bool { return !sent[x.ID] })
 }
 
 // reportForks reports authors who have two histories. The author is to blame, not the peer that

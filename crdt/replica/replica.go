@@ -22,7 +22,6 @@ import (
 	"fmt"
 	"log/slog"
 	"slices"
-	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -107,7 +106,7 @@ type Replica struct {
 	serves   chan struct{}
 	surveys  chan struct{}
 	relaxing atomic.Bool
-	change   sync.Mutex // held while the list of documents is written to disk
+	change   turn // held while the list of documents is written to disk
 
 	mu      sync.Mutex // guards the following
 	docs    map[commit.ID]*Doc
@@ -143,6 +142,7 @@ func Open(ctx context.Context, o Options) (*Replica, error) {
 		pulls:   make(chan struct{}, pullsMax),
 		serves:  make(chan struct{}, servesMax),
 		surveys: make(chan struct{}, surveysMax),
+		change:  newTurn(),
 		docs:    make(map[commit.ID]*Doc),
 		topics:  make(map[[32]byte]*Doc),
 		names:   make(map[string]*Doc),
@@ -242,49 +242,6 @@ func genesis(members []Member) crdt.Genesis {
 		g.Members[m.Author] = m.Role
 	}
 	return g
-}
-
-// keep notes a document on disk, then in memory.
-func (r *Replica) keep(ctx context.Context, id commit.ID, name string, blocks []block.Block, heads []crdt.Head) (*Doc, error) {
-	r.change.Lock() // across I/O: names are taken one after the other
-	defer r.change.Unlock()
-	if err := r.mayKeep(id, name); err != nil {
-		return nil, fmt.Errorf("keep document %q: %w", HideTickets(name), err)
-	}
-	if err := ctx.Err(); err != nil {
-		return nil, fmt.Errorf("keep document %q: %w", HideTickets(name), err)
-	}
-	ctx = context.WithoutCancel(ctx) // or nobody could say whether it is there
-	if err := r.store.Create(ctx, id, name, blocks, heads); err != nil {
-		return nil, fmt.Errorf("keep document %q: %w", HideTickets(name), err)
-	}
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	return r.add(id, name), nil
-}
-
-func (r *Replica) mayKeep(id commit.ID, name string) error {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	if err := r.alive(); err != nil {
-		return err
-	}
-	if _, err := ParseID(name); err == nil || len(name) > NameSizeMax || strings.ContainsAny(name, "/\n\x00") || r.names[name] != nil {
-		return ErrName
-	}
-	if HoldsTicket(name) {
-		return fmt.Errorf("it holds a ticket: %w", ErrName)
-	}
-	if r.docs[id] != nil {
-		return fmt.Errorf("it is here as %q: %w", r.docs[id].name, ErrName)
-	}
-	if _, ok := r.leaving[id]; ok {
-		return fmt.Errorf("it is being forgotten: %w", ErrName)
-	}
-	if len(r.docs) == DocsMax {
-		return fmt.Errorf("%d: %w", DocsMax, ErrFull)
-	}
-	return nil
 }
 
 // ParseID reads the ID of a document, or of a commit: a CID.

@@ -34,6 +34,9 @@ const (
 	againDelay = time.Second
 	// triesMax is how often.
 	triesMax = 3
+	// refusalsMax is how often a busy peer is asked again in the background. The pauses add up to
+	// about intervalDefault, after which the next comparison takes over.
+	refusalsMax = 20
 )
 
 // Verdict is what becomes of a message.
@@ -72,10 +75,11 @@ type Topic interface {
 
 // call is a peer that may have what is missing.
 type call struct {
-	from  peer.ID
-	heads []commit.ID // which it should have; none if it may have any
-	tries int
-	quiet bool // others in the topic hear of it themselves
+	from     peer.ID
+	heads    []commit.ID // which it should have; none if it may have any
+	tries    int
+	refusals int  // by a peer that was busy
+	quiet    bool // others in the topic hear of it themselves
 }
 
 // Run keeps the documents the same as everybody else's until ctx ends, and waits for all that
@@ -226,6 +230,12 @@ func (d *Doc) answer(ctx context.Context, c call) {
 		return
 	}
 	applied, err := d.pull(ctx, c.from)
+	if isBusy(err) && c.refusals < refusalsMax {
+		pause := busyPause(c.refusals)
+		c.refusals++
+		time.AfterFunc(pause, func() { d.call(c) }) // other peers are pulled from meanwhile
+		return
+	}
 	if err != nil && ctx.Err() == nil {
 		d.replica.counts.failed.Add(1)
 		d.replica.log.Info("pull document", "doc", d.id, "peer", c.from, "err", err)

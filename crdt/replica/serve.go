@@ -49,11 +49,19 @@ func (r *Replica) serve(ctx context.Context, s network.Stream) {
 		r.reply(st, wire.Busy)
 		return
 	}
+	if d := r.respond(ctx, st, from); d != nil {
+		d.acquaint(ctx, from) // it may wait for the disk, while the peer sends its next request
+	}
+}
+
+// respond reads and answers a request that was admitted, and frees the peer's slot. It returns the
+// document that the peer has proven to know, or nil.
+func (r *Replica) respond(ctx context.Context, st *stream, from peer.ID) *Doc {
 	defer r.dismiss(from)
 	data, err := io.ReadAll(io.LimitReader(st, wire.RequestSizeMax+1))
 	if err != nil {
 		st.abort()
-		return
+		return nil
 	}
 	var req wire.Request
 	if crash, err := shelter(func() (err error) { req, err = wire.DecodeRequest(data); return err }); err != nil || crash != nil {
@@ -61,14 +69,14 @@ func (r *Replica) serve(ctx context.Context, s network.Stream) {
 			r.o.Judge.Report(from, FaultMalformed)
 		}
 		st.abort()
-		return
+		return nil
 	}
 	r.mu.Lock()
 	d := r.topics[req.Topic]
 	r.mu.Unlock()
-	if d == nil || req.Proof != wire.Proof(d.id, from, s.Conn().LocalPeer()) {
+	if d == nil || req.Proof != wire.Proof(d.id, from, st.Conn().LocalPeer()) {
 		r.reply(st, wire.Unknown)
-		return
+		return nil
 	}
 	r.counts.served.Add(1)
 	err = d.heed(ctx, from, func(ctx context.Context) error {
@@ -84,7 +92,7 @@ func (r *Replica) serve(ctx context.Context, s network.Stream) {
 		r.log.Info("answer about document", "doc", d.id, "peer", from, "err", err)
 		st.abort()
 	}
-	d.acquaint(ctx, from)
+	return d
 }
 
 // admit reports whether a peer may have one more request in progress. If so, the caller must call
@@ -114,33 +122,51 @@ func (r *Replica) reply(st *stream, s wire.Status) {
 	}
 }
 
+// delivery is the answer to a pull, as of one moment.
+type delivery struct {
+	tip     store.Tip
+	count   uint64      // commits after the horizon
+	missing []commit.ID // at the peer
+	news    bool        // the peer has named unknown commits
+	base    *crdt.Base  // to send first, or nil
+}
+
+// plan decides what to send to a peer that has these commits.
+func (d *Doc) plan(ctx context.Context, have []commit.ID) (p delivery, err error) {
+	look := func(s *state) (err error) {
+		p = delivery{tip: s.tip, count: uint64(s.core.Recent()), missing: s.core.Since(idsOf(s.tip.Heads), have)}
+		p.news = slices.ContainsFunc(have, func(id commit.ID) bool { return !s.core.Has(id) })
+		if s.core.Compacted() && !slices.ContainsFunc(have, s.core.Has) {
+			p.base = new(crdt.Base)
+			*p.base, err = s.core.Origin()
+		}
+		return err
+	}
+	if err := d.use(ctx, look); err != nil || p.base == nil {
+		return p, err
+	}
+	// While Compact writes, the base is in memory before the commits that prove it are on disk.
+	if err := d.enter(ctx); err != nil {
+		return p, err
+	}
+	defer d.turn.release()
+	err = d.useInTurn(ctx, look)
+	return p, err
+}
+
 // send answers a pull with the stored commits that the peer lacks. If the request names unknown
 // commits, it also schedules a pull from that peer.
 func (d *Doc) send(ctx context.Context, st *stream, to peer.ID, req wire.Request) error {
 	ctx, cancel := context.WithDeadline(ctx, st.end)
 	defer cancel()
-	var t store.Tip
-	var count uint64
-	var missing []commit.ID
-	var news bool
-	var base *crdt.Base
-	err := d.use(ctx, func(s *state) (err error) {
-		t, count = s.tip, uint64(s.core.Recent())
-		missing = s.core.Since(idsOf(t.Heads), req.Have)
-		news = slices.ContainsFunc(req.Have, func(id commit.ID) bool { return !s.core.Has(id) })
-		if s.core.Compacted() && !slices.ContainsFunc(req.Have, s.core.Has) {
-			base = new(crdt.Base)
-			*base, err = s.core.Origin()
-		}
-		return err
-	})
+	x, err := d.plan(ctx, req.Have)
 	if err != nil {
 		return err
 	}
-	if news && base == nil { // else what is not here is before the horizon
+	if x.news && x.base == nil { // else what is not here is before the horizon
 		d.call(call{from: to})
 	}
-	if base == nil && dark(req.Commits, count-min(count, uint64(len(missing))), len(missing)) {
+	if x.base == nil && dark(req.Commits, x.count-min(x.count, uint64(len(x.missing))), len(x.missing)) {
 		d.replica.reply(st, wire.Unclear)
 		return nil
 	}
@@ -148,12 +174,12 @@ func (d *Doc) send(ctx context.Context, st *stream, to peer.ID, req wire.Request
 		return err
 	}
 	p := packer{doc: d, bundle: wire.NewBundleWriter(st)}
-	if base != nil {
-		if err := p.bundle.Base(*base); err != nil {
+	if x.base != nil {
+		if err := p.bundle.Base(*x.base); err != nil {
 			return err
 		}
 	}
-	if err := p.pack(ctx, t, missing); err != nil {
+	if err := p.pack(ctx, x.tip, x.missing); err != nil {
 		return err
 	}
 	return p.bundle.Close()

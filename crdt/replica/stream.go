@@ -1,6 +1,7 @@
 package replica
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"io"
@@ -85,15 +86,14 @@ func (d *Doc) request(ctx context.Context, to peer.ID, req wire.Request) (*strea
 	st := newStream(ctx, s)
 	req.Topic = wire.Topic(d.id)
 	req.Proof = wire.Proof(d.id, s.Conn().LocalPeer(), to)
-	var answer [1]byte
 	if _, err = st.Write(req.Append(nil)); err == nil {
-		if err = s.CloseWrite(); err == nil {
-			_, err = io.ReadFull(st, answer[:])
-		}
+		err = s.CloseWrite()
 	}
-	if err != nil {
+	// A busy peer answers without reading the request, which on QUIC fails the write.
+	var answer [1]byte
+	if _, unread := io.ReadFull(st, answer[:]); unread != nil {
 		st.release()
-		return nil, 0, err
+		return nil, 0, cmp.Or(err, unread)
 	}
 	status, err := wire.StatusOf(answer[0])
 	if err != nil {

@@ -55,7 +55,11 @@ func (d *Doc) survey(ctx context.Context, from peer.ID) ([]commit.ID, error) {
 	d.replica.counts.surveyed.Add(1)
 	survey := reconcile.NewSurvey(own)
 	for questions := survey.Questions(); len(questions) > 0; questions = survey.Questions() {
-		answers, err := d.question(ctx, from, questions)
+		var answers []reconcile.Answer
+		err := retry(ctx, busyPauseMax, isBusy, func() (err error) { // briefly: the pull holds a slot
+			answers, err = d.question(ctx, from, questions)
+			return err
+		})
 		if err == nil {
 			err = survey.Take(answers)
 		}

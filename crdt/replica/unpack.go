@@ -5,9 +5,11 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"slices"
 
 	"github.com/libp2p/go-libp2p/core/peer"
 
+	"github.com/p2pnode/p2pnode/crdt"
 	"github.com/p2pnode/p2pnode/crdt/wire"
 )
 
@@ -49,12 +51,33 @@ func (u *unpacker) take(ctx context.Context, s wire.Section) (err error) {
 
 // prove applies a section to the unproven base.
 func (u *unpacker) prove(ctx context.Context, s wire.Section) error {
-	n, err := u.unproven.take(ctx, s)
-	if n > 0 {
-		u.applied += n
-		u.unproven = nil
+	b := u.unproven
+	if b.size += sizeOf(s); b.size > wire.SectionSizeMax { // no fault: writers may have agreed late
+		return fmt.Errorf("base that %d bytes do not prove: %w", b.size, wire.ErrLimit)
 	}
+	b.shelf.keep(s.Blocks...)
+	report, err := b.core.Apply(s.Blocks, s.Heads)
+	if err != nil {
+		return err
+	}
+	if rejected := invalid(report); len(rejected) > 0 {
+		return u.blame(FaultInvalid, rejected[0].Err)
+	}
+	if b.applied = append(b.applied, report.Applied...); !b.core.Proven() {
+		return nil
+	}
+	u.unproven = nil
+	n, err := u.doc.absorb(ctx, u.from, b)
+	u.applied += n
 	return err
+}
+
+// sizeOf returns about how many bytes the commits of a section take in memory.
+func sizeOf(s wire.Section) (size int) {
+	for _, b := range s.Blocks {
+		size += b.Size() + wire.BlockSize
+	}
+	return size
 }
 
 // apply applies a section to the document. It must hold all missing ancestors of its heads, or a
@@ -63,18 +86,21 @@ func (u *unpacker) apply(ctx context.Context, s wire.Section) error {
 	if len(s.Heads) == 0 {
 		return u.blame(FaultMalformed, fmt.Errorf("section without heads: %w", wire.ErrMalformed))
 	}
-	report, stale, err := u.doc.receive(ctx, u.from, s.Blocks, s.Heads)
+	report, err := u.doc.receive(ctx, u.from, s.Blocks, s.Heads)
 	u.applied += len(report.Applied)
 	switch {
 	case err != nil:
 		return err
 	case len(report.Rejected) > 0:
 		return report.Rejected[0].Err
-	case stale:
-		return nil // the horizon may exclude its heads
 	}
-	lacks, err := u.doc.lacks(ctx, idsOf(s.Heads))
-	if lacks {
+	incomplete, err := ask(ctx, u.doc, func(st *state) bool {
+		if _, ok := st.core.Horizon(); ok {
+			return false // an honest peer's heads may precede it, or be excluded by it
+		}
+		return slices.ContainsFunc(s.Heads, func(h crdt.Head) bool { return !st.core.Has(h.ID) })
+	})
+	if incomplete {
 		return u.blame(FaultIncomplete, fmt.Errorf("heads without what they follow: %w", wire.ErrMalformed))
 	}
 	return err

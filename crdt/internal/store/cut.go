@@ -53,18 +53,10 @@ func (s *Store) Cut(ctx context.Context, doc commit.ID, old Tip, base *crdt.Base
 	return t, s.commitCut(ctx, b, doc, old.First, t)
 }
 
-// Replace replaces the log that ends at old by base and the commits that follow it, of which a
-// later horizon may have excluded some. The old entries are left to Sweep.
-func (s *Store) Replace(ctx context.Context, doc commit.ID, old Tip, base *crdt.Base, blocks []block.Block, heads []crdt.Head, excluded int) (err error) {
-	t := Tip{First: old.End, End: old.End, Excluded: uint64(excluded), Heads: heads}
-	if t.BaseParts, err = s.putBase(ctx, doc, t.First, base); err != nil {
-		return err
-	}
-	b, err := s.ds.Batch(ctx)
+// Replace replaces the log that ends at old by a history with a base. The old entries are left to Sweep.
+func (s *Store) Replace(ctx context.Context, doc commit.ID, old Tip, h History) error {
+	b, t, err := s.putHistory(ctx, doc, old.End, h)
 	if err != nil {
-		return err
-	}
-	if b, t, err = s.putEntries(ctx, b, doc, t, blocks); err != nil {
 		return err
 	}
 	return s.commitCut(ctx, b, doc, old.First, t)

@@ -97,20 +97,50 @@ func (s *Store) list(ctx context.Context, q query.Query, yield func(doc commit.I
 	return nil
 }
 
-// Create adds a document under a name, with its first commits if there are any.
-func (s *Store) Create(ctx context.Context, doc commit.ID, name string, blocks []block.Block, heads []crdt.Head) error {
-	b, err := s.ds.Batch(ctx)
+// History is the whole content of a log.
+type History struct {
+	Base     *crdt.Base    // nil unless the history was compacted
+	Blocks   []block.Block // parents first
+	Heads    []crdt.Head
+	Excluded int // how many of the blocks a later horizon excludes
+}
+
+// Create adds a document under a name, with its history so far, which may be empty. A large history
+// takes several batches; until the last, the document counts as Forgotten, so that a failure leaves
+// only what Purge removes.
+func (s *Store) Create(ctx context.Context, doc commit.ID, name string, h History) error {
+	unfinished := key(forgottenPrefix, doc.String())
+	if h.Base != nil || SizeOf(h.Blocks) > batchSizeMax {
+		if err := s.ds.Put(ctx, unfinished, nil); err != nil {
+			return err
+		}
+	}
+	b, t, err := s.putHistory(ctx, doc, 0, h)
 	if err != nil {
 		return err
 	}
-	if err := b.Put(ctx, key(docsPrefix, doc.String()), []byte(name)); err != nil {
+	if t.End > 0 {
+		err = b.Put(ctx, key(tipsPrefix, doc.String()), t.encode())
+	}
+	if err := errors.Join(err, b.Put(ctx, key(docsPrefix, doc.String()), []byte(name)), b.Delete(ctx, unfinished)); err != nil {
 		return err
 	}
-	if len(blocks) == 0 {
-		return b.Commit(ctx)
+	return b.Commit(ctx)
+}
+
+// putHistory writes a history from entry first on. It returns the last batch still open, with the
+// tip that would make the history visible.
+func (s *Store) putHistory(ctx context.Context, doc commit.ID, first uint64, h History) (b ds.Batch, t Tip, err error) {
+	t = Tip{First: first, End: first, Excluded: uint64(h.Excluded), Heads: h.Heads}
+	if h.Base != nil {
+		if t.BaseParts, err = s.putBase(ctx, doc, first, h.Base); err != nil {
+			return nil, t, err
+		}
 	}
-	_, err = s.appendTo(ctx, b, doc, Tip{}, blocks, heads, nil)
-	return err
+	if b, err = s.ds.Batch(ctx); err != nil {
+		return nil, t, err
+	}
+	return s.putEntries(ctx, b, doc, t, h.Blocks)
 }
 
 func key(prefix string, parts ...string) ds.Key {

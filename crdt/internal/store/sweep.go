@@ -83,7 +83,7 @@ func (s *Store) removeEntries(ctx context.Context, doc commit.ID, first, end uin
 				continue
 			}
 			if id, ok := commit.IDOf(c.Cid()); ok {
-				err = b.Delete(ctx, key(commitsPrefix, id.String()))
+				err = s.unindex(ctx, b, id, i)
 			}
 			if err := errors.Join(err, b.Delete(ctx, entryKey(doc, i))); err != nil {
 				return err
@@ -94,6 +94,15 @@ func (s *Store) removeEntries(ctx context.Context, doc commit.ID, first, end uin
 		}
 	}
 	return nil
+}
+
+// unindex removes a commit from the index, unless that points to another entry than n: a history
+// that has replaced the log may hold the same commit.
+func (s *Store) unindex(ctx context.Context, b ds.Batch, id commit.ID, n uint64) error {
+	if _, at, err := s.Find(ctx, id); err == nil && at != n {
+		return nil
+	}
+	return b.Delete(ctx, key(commitsPrefix, id.String()))
 }
 
 // removeOld removes the marks and bases from before a log was cut.

@@ -1,0 +1,86 @@
+package replica
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+	"time"
+
+	"github.com/p2pnode/p2pnode/block"
+	"github.com/p2pnode/p2pnode/crdt"
+	"github.com/p2pnode/p2pnode/crdt/commit"
+	"github.com/p2pnode/p2pnode/crdt/internal/store"
+)
+
+// purgeTimeout is how long a document that comes back waits for the purge of its earlier self.
+const purgeTimeout = 30 * time.Second
+
+var errLeaving = errors.New("it is being forgotten")
+
+// keep is ensure for a complete history, which may be empty.
+func (r *Replica) keep(ctx context.Context, id commit.ID, name string, blocks []block.Block, heads []crdt.Head) (*Doc, error) {
+	d, _, err := r.ensure(ctx, id, name, store.History{Blocks: blocks, Heads: heads})
+	return d, err
+}
+
+// ensure returns the document with this ID. If there is none, it creates one with the name and the
+// history, atomically: on disk, then in memory.
+func (r *Replica) ensure(ctx context.Context, id commit.ID, name string, h store.History) (d *Doc, created bool, err error) {
+	err = retry(ctx, purgeTimeout, func(err error) bool { return errors.Is(err, errLeaving) }, func() (err error) {
+		d, created, err = r.ensureOnce(ctx, id, name, h)
+		return err
+	})
+	if err != nil {
+		return nil, false, fmt.Errorf("keep document %q: %w", HideTickets(name), err)
+	}
+	return d, created, nil
+}
+
+func (r *Replica) ensureOnce(ctx context.Context, id commit.ID, name string, h store.History) (d *Doc, created bool, err error) {
+	if err := r.change.take(ctx); err != nil { // across I/O: names are taken one after the other
+		return nil, false, err
+	}
+	defer r.change.release()
+	if d, err := r.vacancy(id, name); d != nil || err != nil {
+		return d, false, err
+	}
+	if err := ctx.Err(); err != nil {
+		return nil, false, err
+	}
+	ctx = context.WithoutCancel(ctx) // or nobody could say whether it is there
+	if err := r.store.Create(ctx, id, name, h); err != nil {
+		return nil, false, err
+	}
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return r.add(id, name), true, nil
+}
+
+// vacancy returns the document with this ID, or else checks that one can be added under the name.
+func (r *Replica) vacancy(id commit.ID, name string) (*Doc, error) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if err := r.alive(); err != nil {
+		return nil, err
+	}
+	if d := r.docs[id]; d != nil {
+		return d, nil
+	}
+	if _, err := ParseID(name); err == nil || len(name) > NameSizeMax || strings.ContainsAny(name, "/\n\x00") {
+		return nil, ErrName
+	}
+	if other := r.names[name]; other != nil {
+		return nil, fmt.Errorf("it names another document, %s: %w", other.id, ErrName)
+	}
+	if HoldsTicket(name) {
+		return nil, fmt.Errorf("it holds a ticket: %w", ErrName)
+	}
+	if _, ok := r.leaving[id]; ok {
+		return nil, fmt.Errorf("%w: %w", errLeaving, ErrName)
+	}
+	if len(r.docs) >= DocsMax {
+		return nil, fmt.Errorf("%d: %w", DocsMax, ErrFull)
+	}
+	return nil, nil
+}
