@@ -19,7 +19,7 @@ type edit struct {
 }
 
 func (e edit) do(tx *crdt.Tx) {
-	r := register(tx, e.key)
+	r := tx.Field(path(e.key)...)
 	if !e.remove {
 		r.Set(e.value)
 	} else if _, ok := r.Value(); ok {

@@ -106,15 +106,6 @@ func entry(f crdt.Field) (k ds.Key, value string, ok bool) {
 	return k, value, ok
 }
 
-// register is that of a key.
-func register(tx *crdt.Tx, k ds.Key) crdt.Register {
-	names, at := path(k), tx.Keys
-	for _, name := range names[:len(names)-1] {
-		at = at.Map(name)
-	}
-	return at.Register(names[len(names)-1])
-}
-
 // fits tells whether a value of a size can be put.
 func fits(k ds.Key, size int) error {
 	if most := crdt.ValueSizeMax(path(k)...); size > most {

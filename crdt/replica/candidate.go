@@ -97,7 +97,11 @@ func (d *Doc) absorb(ctx context.Context, from peer.ID, b *candidate) (applied i
 // replace replaces the log that ends at old. The caller holds the turn.
 func (d *Doc) replace(ctx context.Context, old store.Tip, h store.History) error {
 	r := d.replica
-	if err := r.store.Replace(ctx, d.id, old, h); err != nil {
+	err := d.rescueFromBase(ctx, h.Base)
+	if err == nil {
+		err = r.store.Replace(ctx, d.id, old, h)
+	}
+	if err != nil {
 		return fmt.Errorf("begin %s anew: %w", d.id, err)
 	}
 	r.log.Info("document begins with its horizon", "doc", d.id, "horizon", h.Base.At, "before", old.Len(), "now", len(h.Blocks))

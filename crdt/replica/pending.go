@@ -61,7 +61,7 @@ func (d *Doc) explainRole(ctx context.Context, err error) error {
 	case TicketRefused:
 		return fmt.Errorf("%w: %w", err, ErrRedeemed)
 	}
-	return err
+	return d.explainRemoval(ctx, err)
 }
 
 // hold keeps a ticket on disk, in the place of any other, and has it redeemed later.

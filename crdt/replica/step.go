@@ -75,6 +75,10 @@ func (d *Doc) loadAndLock(ctx context.Context) (*state, error) {
 
 // persist writes a change to disk. It does not hold mu, so others read and edit meanwhile.
 func (d *Doc) persist(ctx context.Context, c *change) (err error) {
+	if err := d.rescueFromCommits(ctx, c); err != nil {
+		d.fail(c.group, err)
+		return err
+	}
 	s := c.state
 	t := s.tip
 	t.Excluded += uint64(len(c.report.Outside))

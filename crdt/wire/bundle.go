@@ -102,7 +102,7 @@ type source struct {
 
 func (s *source) Read(b []byte) (int, error) {
 	n, err := s.r.Read(b)
-	if err != nil && !errors.Is(err, io.EOF) {
+	if err != nil && err != io.EOF { // a lost connection may wrap io.EOF
 		s.err = err
 	}
 	return n, err

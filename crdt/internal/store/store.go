@@ -13,6 +13,7 @@
 //	/crdt/forgotten/<doc>                 empty: the document is being purged
 //	/crdt/snapshots/<doc>                 header of the snapshot, see snapshotVersion
 //	/crdt/snapshots/<doc>/<count>/<part>  part of the snapshot of count commits
+//	/crdt/rescues/<doc>/<slot>[/<part>]   Rescue
 //
 // Documents and commits are named by CID; hashes and numbers are in hex. The low eight bits of a
 // commit's number are its entry, the others its page.
