@@ -19,6 +19,9 @@ type getOptions struct {
 	out      string
 	symlinks bool
 	timeout  time.Duration
+
+	repo    string // the folder of the repo that the blocks go to
+	foreign bool   // the target's name is from a ticket
 }
 
 func getCommand(a *app) *cobra.Command {
@@ -29,11 +32,16 @@ func getCommand(a *app) *cobra.Command {
 		Long: "Fetch a file or directory and write it to OUT, by default the last part of REF in the current\n" +
 			"folder. A file replaces a file, and is written to a device or pipe; a directory is merged into a\n" +
 			"directory. Nothing is ever written outside of OUT, and no file has its name before it is whole.\n" +
-			"After an interruption the same command goes on: what has arrived is in the repo.",
+			"After an interruption the same command goes on: what has arrived is in the repo, and files that\n" +
+			"were put into OUT or changed there meanwhile are kept (exit code 3).",
 		Args: cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if args[0] == "-" || ticket.Is(args[0]) {
 				return a.getTicket(cmd.Context(), args[0], o)
+			}
+			var err error
+			if o.repo, err = a.repo(); err != nil {
+				return err
 			}
 			return a.with(cmd.Context(), func(b *backend) error {
 				return a.get(cmd.Context(), b, args[0], refName(args[0]), o)
@@ -53,6 +61,13 @@ func (a *app) get(ctx context.Context, b *backend, ref, name string, o getOption
 	if err != nil {
 		return err
 	}
+	resume, err := findResumption(o.repo, ref, out, o.out != "")
+	if err == nil && o.foreign {
+		err = checkGiven(out, resume.here)
+	}
+	if err != nil {
+		return err
+	}
 	m := a.meter("get")
 	defer m.end()
 	id, unwatch := watch(ctx, b, m)
@@ -63,12 +78,21 @@ func (a *app) get(ctx context.Context, b *backend, ref, name string, o getOption
 	}
 	defer tree.Close()
 	m.total.Store(max(0, tree.Data.Size))
-	done, err := extract.To(out, tree, extract.Options{Name: path.Base(name), Symlinks: o.symlinks, Progress: m})
+	keep := resume.begin(out, o.foreign)
+	done, err := extract.To(out, tree, extract.Options{Name: path.Base(name), Symlinks: o.symlinks, Progress: m, Keep: keep})
 	unwatch()
 	m.end()
+	if err == nil && len(done.Kept) == 0 || done.InPlace { // the next run must replace what is half written in place
+		resume.finish()
+	}
 	if err != nil {
 		return err
 	}
+	return a.printGot(done, o)
+}
+
+// printGot prints the result of a get, and returns errLeftOut if entries are missing from it.
+func (a *app) printGot(done extract.Result, o getOptions) error {
 	switch {
 	case done.Skipped > 0 && o.symlinks:
 		a.note("skipped %s to places outside", count(done.Skipped, "symbolic link"))
@@ -82,13 +106,16 @@ func (a *app) get(ctx context.Context, b *backend, ref, name string, o getOption
 		fmt.Fprintf(a.stderr, "p2pnode: left out %s: there is another file of that name but for its case or accents, which %s does not tell apart\n",
 			display(name), display(done.Out))
 	}
-	err = a.result(done, func() error {
+	for _, name := range done.Kept {
+		fmt.Fprintf(a.stderr, "p2pnode: left out %s: a different file of that name is there; move it away and repeat the command\n", display(name))
+	}
+	err := a.result(done, func() error {
 		if !a.quiet {
 			a.note("wrote %s: %s, %s", display(done.Out), count(done.Files, "file"), size(done.Bytes))
 		}
 		return nil
 	})
-	if err == nil && len(done.LeftOut) > 0 {
+	if err == nil && len(done.LeftOut)+len(done.Kept) > 0 {
 		err = errLeftOut
 	}
 	return err

@@ -27,14 +27,13 @@ func (a *app) getTicket(ctx context.Context, arg string, o getOptions) error {
 	if err != nil {
 		return err
 	}
-	_, none := os.Stat(filepath.Join(cacheFolder(), folderOf(t)))
 	b, drop, err := a.openFor(ctx, t)
 	if err != nil {
 		return err
 	}
 	empty := false
 	err = b.use(func(b *backend) error {
-		err := a.getOpened(ctx, b, text, o, none == nil)
+		err := a.getOpened(ctx, b, t, text, o)
 		if b.node != nil {
 			st := b.node.Stats().Store
 			empty = st != nil && st.Blocks == 0
@@ -78,7 +77,7 @@ func checkGiven(name string, goesOn bool) error {
 }
 
 // getOpened fetches what a ticket is for with a node that is in its network.
-func (a *app) getOpened(ctx context.Context, b *backend, text string, o getOptions, goesOn bool) error {
+func (a *app) getOpened(ctx context.Context, b *backend, t ticket.Ticket, text string, o getOptions) error {
 	s, err := b.OpenTicket(ctx, text)
 	if err != nil {
 		return err
@@ -87,8 +86,9 @@ func (a *app) getOpened(ctx context.Context, b *backend, text string, o getOptio
 	if name == "" {
 		name = s.Cid
 	}
-	if o.out == "" {
-		if err := checkGiven(name, goesOn); err != nil {
+	o.foreign, o.repo = o.out == "", filepath.Join(cacheFolder(), folderOf(t))
+	if node.CheckRepo(o.repo) != nil { // b is the user's own repo
+		if o.repo, err = a.repo(); err != nil {
 			return err
 		}
 	}

@@ -32,11 +32,14 @@ type Options struct {
 	Symlinks bool
 	// Progress, unless nil, gets a copy of the bytes of every file.
 	Progress io.Writer
+	// Keep, unless nil, reports whether an existing file or link must not be replaced. It does not
+	// apply to a device, pipe or link that is itself the target of a single file.
+	Keep func(fs.FileInfo) bool
 }
 
 // To writes tree to out. A file replaces a file; a folder is merged into a folder.
 func To(out string, tree Archive, o Options) (Result, error) {
-	x := &extraction{tree: tree, progress: cmp.Or(o.Progress, io.Discard), symlinks: o.Symlinks, spellingOf: spellingOf}
+	x := &extraction{tree: tree, progress: cmp.Or(o.Progress, io.Discard), symlinks: o.Symlinks, keep: o.Keep, spellingOf: spellingOf}
 	return x.run(out, o.Name)
 }
 
@@ -45,6 +48,7 @@ type extraction struct {
 	tree     Archive
 	progress io.Writer
 	symlinks bool
+	keep     func(fs.FileInfo) bool
 
 	folders []folder // from the root to the current one
 	umask   fs.FileMode
@@ -71,6 +75,10 @@ type Result struct {
 	Parts   int    `json:"skipped_parts,omitempty"` // files that another get had not finished
 	// LeftOut are entries whose names are one with those of others, where they should go.
 	LeftOut []string `json:"left_out,omitempty"`
+	// Kept are entries that were not written because a different file of their name had to stay.
+	Kept []string `json:"kept,omitempty"`
+	// InPlace is set, after an error too, if a single file was written into an existing file or device.
+	InPlace bool `json:"-"`
 }
 
 // run extracts to out, or into out under base if that is a folder and the tree
@@ -103,14 +111,7 @@ func (x *extraction) run(out, base string) (Result, error) {
 // given it.
 func (x *extraction) alone(h *tar.Header) error {
 	if h.Typeflag == tar.TypeReg {
-		f, err := outfile.Create(x.done.Out, x.options(h))
-		if err != nil {
-			return err
-		}
-		if folder := f.Folder(); folder != nil {
-			defer claim(folder).Close()
-		}
-		return x.fill(f, h)
+		return x.loneFile(h)
 	}
 	if h.Typeflag == tar.TypeSymlink && !x.symlinks {
 		return &LinkError{Path: x.done.Out, Target: h.Linkname}

@@ -41,13 +41,40 @@ func placeFile(out, base string) (string, error) {
 	return filepath.Join(out, base), nil
 }
 
-// file writes the current entry under name in the current folder.
-func (x *extraction) file(h *tar.Header, name string) error {
-	f, err := outfile.CreateIn(x.folders[len(x.folders)-1].root, name, x.options(h))
+// loneFile writes the current entry, which is the whole tree, to the target.
+func (x *extraction) loneFile(h *tar.Header) error {
+	at := place{name: filepath.Base(x.done.Out), path: x.done.Out}
+	if info, err := os.Lstat(at.path); x.keep != nil && (err != nil || info.Mode().IsRegular()) {
+		if at.root, err = os.OpenRoot(filepath.Dir(at.path)); err != nil {
+			return err
+		}
+		defer at.root.Close()
+	}
+	if old := x.kept(at); old != nil {
+		return x.spare(at, old, h, io.TeeReader(x.tree, x.progress))
+	}
+	f, err := outfile.Create(at.path, x.options(h))
 	if err != nil {
 		return err
 	}
-	return x.fill(f, h)
+	x.done.InPlace = f.InPlace()
+	if folder := f.Folder(); folder != nil {
+		defer claim(folder).Close()
+	}
+	return x.fill(at, f, h)
+}
+
+// file writes the current entry under name in the current folder.
+func (x *extraction) file(h *tar.Header, name string) error {
+	at := x.folders[len(x.folders)-1].placeOf(name)
+	if old := x.kept(at); old != nil {
+		return x.spare(at, old, h, io.TeeReader(x.tree, x.progress))
+	}
+	f, err := outfile.CreateIn(at.root, name, x.options(h))
+	if err != nil {
+		return err
+	}
+	return x.fill(at, f, h)
 }
 
 // options are what was recorded of a file, without setuid, setgid and sticky.
@@ -60,11 +87,14 @@ func (x *extraction) options(h *tar.Header) outfile.Options {
 }
 
 // fill writes the current entry to f and puts that at its name, or closes it.
-func (x *extraction) fill(f *outfile.File, h *tar.Header) error {
+func (x *extraction) fill(at place, f *outfile.File, h *tar.Header) error {
 	defer f.Close()
 	n, err := x.write(f, h.Size)
 	if err != nil {
 		return err
+	}
+	if old := x.kept(at); old != nil && !f.InPlace() {
+		return x.spareLate(at, old, h, f)
 	}
 	if err := f.Commit(); err != nil {
 		return err

@@ -15,7 +15,11 @@ type link struct{ name, target string }
 func (x *extraction) makeLinks(i int) error {
 	for _, f := range x.folders[i:] {
 		for _, l := range f.links {
-			if err := l.create(f.root); err != nil {
+			if at := f.placeOf(l.name); x.kept(at) != nil {
+				if target, _ := f.root.Readlink(l.name); target != l.target {
+					x.done.Kept = append(x.done.Kept, at.path)
+				}
+			} else if err := l.create(f.root); err != nil {
 				return err
 			}
 		}
