@@ -10,7 +10,8 @@ package infile
 
 import (
 	"errors"
-	"hash/maphash"
+	"hash"
+	"hash/crc32"
 	"io"
 	"io/fs"
 	"os"
@@ -39,10 +40,10 @@ type Reader struct {
 	f      *os.File
 	opened fs.FileInfo
 	recent bool   // it was written so shortly before that its times prove nothing
-	tail   uint64 // the checksum of its last bytes at the start
+	tail   uint32 // the checksum of its last bytes at the start
 
 	start, offset int64
-	sum           maphash.Hash // of the bytes from start to offset
+	sum           hash.Hash32 // of the bytes from start to offset
 	end           error
 }
 
@@ -52,12 +53,16 @@ func NewReader(f *os.File) (*Reader, error) {
 	if err != nil {
 		return nil, err
 	}
-	r := &Reader{f: f, opened: info, recent: isRecent(ChangeTime(info))}
+	r := &Reader{f: f, opened: info, sum: newSum(), recent: isRecent(ChangeTime(info))}
 	r.start, _ = f.Seek(0, io.SeekCurrent) // a file that cannot seek is at its start
 	r.offset = r.start
 	r.tail = r.sumOfTail()
 	return r, nil
 }
+
+// newSum returns a CRC-32C. Every byte of every add passes through it, and it detects accidents at
+// twice the speed of hash/maphash or xxHash.
+func newSum() hash.Hash32 { return crc32.New(crc32.MakeTable(crc32.Castagnoli)) }
 
 func isRecent(t time.Time) bool {
 	tick := tickFine
@@ -127,13 +132,13 @@ func (r *Reader) reread() error {
 		return r.changed()
 	}
 	sum, err := r.sumOf(r.start, r.offset)
-	if err == nil && sum != r.sum.Sum64() {
+	if err == nil && sum != r.sum.Sum32() {
 		return r.changed()
 	}
 	return err
 }
 
-func (r *Reader) sumOfTail() uint64 {
+func (r *Reader) sumOfTail() uint32 {
 	if r.Size() <= smallSize {
 		return 0
 	}
@@ -141,11 +146,10 @@ func (r *Reader) sumOfTail() uint64 {
 	return sum
 }
 
-func (r *Reader) sumOf(from, to int64) (uint64, error) {
-	var h maphash.Hash
-	h.SetSeed(r.sum.Seed())
-	_, err := io.CopyBuffer(&h, io.NewSectionReader(r.f, from, to-from), make([]byte, min(to-from+1, rereadSize)))
-	return h.Sum64(), err
+func (r *Reader) sumOf(from, to int64) (uint32, error) {
+	h := newSum()
+	_, err := io.CopyBuffer(h, io.NewSectionReader(r.f, from, to-from), make([]byte, min(to-from+1, rereadSize)))
+	return h.Sum32(), err
 }
 
 func (r *Reader) changed() error {
