@@ -36,6 +36,8 @@ import (
 	"github.com/libp2p/go-libp2p/core/host"
 	"github.com/libp2p/go-libp2p/core/network"
 	"github.com/libp2p/go-libp2p/core/peer"
+
+	"github.com/p2pnode/p2pnode/internal/lifetime"
 )
 
 // Limits of every topic.
@@ -65,6 +67,7 @@ var (
 	ErrClosed = errors.New("closed")
 
 	errRunTwice = errors.New("run gossip: it can run once")
+	errNoGossip = errors.New("no gossip: the node is offline, or the value is not from New")
 )
 
 // Options configure gossip. The zero value is the default network.
@@ -99,6 +102,8 @@ type Options struct {
 // Gossip is one host's part in the topics of one network. It can be used before
 // Run: topics are joined when Run begins, publishing waits for it. A host that has never
 // joined a topic does not speak gossipsub.
+//
+// The methods of a nil or zero Gossip, Topic or Subscription return errors.
 type Gossip struct {
 	host     host.Host
 	o        Options
@@ -107,6 +112,7 @@ type Gossip struct {
 	meetings *meetings
 
 	started, ended chan struct{}
+	calls          lifetime.Lifetime // closed with ErrStopped when Run ends
 
 	// life is held while topics come and go, calls into pubsub included: pubsub
 	// never calls back into what takes it.
@@ -122,6 +128,9 @@ type Gossip struct {
 // New prepares gossip on h and starts nothing. The host needs its private key,
 // as every message is signed with it.
 func New(h host.Host, o Options) (*Gossip, error) {
+	if h == nil {
+		return nil, errors.New("make gossip: the host is nil")
+	}
 	if o.Network == "" {
 		o.Network = "p2pnode"
 	}
@@ -151,9 +160,23 @@ func New(h host.Host, o Options) (*Gossip, error) {
 	}, nil
 }
 
+// usable reports whether g comes from New.
+func (g *Gossip) usable() bool { return g != nil && g.host != nil }
+
+// admit begins a call that the end of Run cancels and waits for.
+func (g *Gossip) admit(ctx context.Context) (context.Context, *lifetime.Call, error) {
+	if !g.usable() {
+		return nil, nil, errNoGossip
+	}
+	return g.calls.Admit(ctx)
+}
+
 // Run takes part in the network until ctx ends, waits for everything it started
 // that can be waited for, and returns nil. It can run once.
 func (g *Gossip) Run(ctx context.Context) error {
+	if !g.usable() {
+		return errNoGossip
+	}
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	if !g.claim() {
@@ -166,6 +189,7 @@ func (g *Gossip) Run(ctx context.Context) error {
 	} else if ctx.Err() != nil {
 		err = nil // it was stopped while it started
 	}
+	g.calls.Close(ErrStopped)
 	cancel()
 	g.life.Lock()
 	g.spawn = nil
@@ -285,23 +309,6 @@ func isGossip(s network.Stream) bool {
 	return false
 }
 
-// wait returns once gossip runs.
-func (g *Gossip) wait(ctx context.Context) error {
-	select {
-	case <-g.ended:
-		return ErrStopped
-	default:
-	}
-	select {
-	case <-g.started:
-		return nil
-	case <-g.ended:
-		return ErrStopped
-	case <-ctx.Done():
-		return ctx.Err()
-	}
-}
-
 // Stats is a moment of gossip's life; the counts begin with New.
 type Stats struct {
 	Topics      int    `json:"topics"`
@@ -316,6 +323,9 @@ type Stats struct {
 
 // Stats can be called at any time.
 func (g *Gossip) Stats() Stats {
+	if !g.usable() {
+		return Stats{}
+	}
 	s := g.tally.stats()
 	g.life.Lock()
 	defer g.life.Unlock()

@@ -1,6 +1,7 @@
 package gossip
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"log/slog"
@@ -299,7 +300,15 @@ func (m *meetings) addrs(p peer.ID) []ma.Multiaddr {
 //
 // Members of a topic remember each other by themselves. Whoever was introduced is forgotten after
 // those who have only said that they are in the topic.
-func (g *Gossip) Introduce(ctx context.Context, topic string, who peer.AddrInfo) error {
+func (g *Gossip) Introduce(ctx context.Context, topic string, who peer.AddrInfo) (err error) {
+	if err := cmp.Or(checkName(topic), who.ID.Validate()); err != nil {
+		return fmt.Errorf("introduce peer: %w", err)
+	}
+	ctx, call, err := g.admit(ctx)
+	if err != nil {
+		return fmt.Errorf("introduce %s: %w", who.ID, err)
+	}
+	defer call.End(&err)
 	m, wire := g.meetings, g.prefix+topic
 	if len(who.Addrs) == 0 {
 		who.Addrs = m.addrs(who.ID)

@@ -109,7 +109,12 @@ func (m *meetings) advertise(ctx context.Context, topic string) (fresh bool, err
 }
 
 // Advertises tells whether a key is one by which others find this peer in a topic, and not that of a block.
-func (g *Gossip) Advertises(ctx context.Context, key cid.Cid) (bool, error) {
+func (g *Gossip) Advertises(ctx context.Context, key cid.Cid) (_ bool, err error) {
+	ctx, call, err := g.admit(ctx)
+	if err != nil {
+		return false, err
+	}
+	defer call.End(&err)
 	hash, err := multihash.Decode(key.Hash())
 	if err != nil || hash.Code != multihash.SHA2_256 || len(hash.Digest) != len(topicKey{}) {
 		return false, nil

@@ -1,15 +1,18 @@
 package gossip
 
 import (
+	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
-	"sync"
 	"time"
 	"unicode/utf8"
 
 	pubsub "github.com/libp2p/go-libp2p-pubsub"
 	"github.com/libp2p/go-libp2p/core/peer"
+
+	"github.com/p2pnode/p2pnode/internal/lifetime"
 )
 
 const (
@@ -20,7 +23,7 @@ const (
 	validationsRunning = 64
 )
 
-// Message is one message of a topic. It must not be changed.
+// Message is one message of a topic. Each Validator and Subscription gets its own copy of Data.
 type Message struct {
 	From peer.ID // who wrote and signed it
 	Via  peer.ID // who passed it on: From itself, or anyone
@@ -66,6 +69,7 @@ type Topic struct {
 	gossip   *Gossip
 	name     string
 	validate Validator
+	calls    lifetime.Lifetime // closed with ErrClosed
 
 	// The following are guarded by gossip.life.
 	subs   map[*Subscription]struct{}
@@ -78,11 +82,11 @@ type Topic struct {
 // everything that is signed and not too large. Nothing is received before
 // Subscribe.
 func (g *Gossip) Join(name string, validate Validator) (*Topic, error) {
-	switch {
-	case name == "" || len(name) > TopicSizeMax:
-		return nil, &TopicError{name, fmt.Sprintf("not between 1 and %d bytes long", TopicSizeMax)}
-	case !utf8.ValidString(name):
-		return nil, &TopicError{name, "not UTF-8"}
+	if !g.usable() {
+		return nil, fmt.Errorf("join topic %q: %w", name, errNoGossip)
+	}
+	if err := checkName(name); err != nil {
+		return nil, err
 	}
 	g.life.Lock()
 	defer g.life.Unlock()
@@ -102,6 +106,40 @@ func (g *Gossip) Join(name string, validate Validator) (*Topic, error) {
 	}
 	g.topics[name] = t
 	return t, nil
+}
+
+func checkName(name string) error {
+	switch {
+	case name == "" || len(name) > TopicSizeMax:
+		return &TopicError{name, fmt.Sprintf("not between 1 and %d bytes long", TopicSizeMax)}
+	case !utf8.ValidString(name):
+		return &TopicError{name, "not UTF-8"}
+	}
+	return nil
+}
+
+func (t *Topic) usable() bool { return t != nil && t.gossip != nil }
+
+// begin waits until gossip runs, and returns a context that also ends when the topic is closed or
+// gossip stops.
+func (t *Topic) begin(ctx context.Context) (_ context.Context, end func(), _ error) {
+	ctx, endGossip := t.gossip.calls.Bind(ctx)
+	ctx, endTopic := t.calls.Bind(ctx)
+	end = func() { endTopic(); endGossip() }
+	select {
+	case <-t.gossip.started:
+	case <-ctx.Done():
+	}
+	if ctx.Err() != nil {
+		defer end()
+		return nil, nil, t.ended(ctx)
+	}
+	return ctx, end, nil
+}
+
+// ended returns why a context from begin has ended, and nil if it has not.
+func (t *Topic) ended(ctx context.Context) error {
+	return cmp.Or(t.gossip.calls.Err(), t.calls.Err(), ctx.Err())
 }
 
 func (g *Gossip) stopped() bool {
@@ -155,10 +193,18 @@ func (t *Topic) judge(ctx context.Context, _ peer.ID, m *pubsub.Message) pubsub.
 	if len(m.Data) > DataSizeMax {
 		return pubsub.ValidationReject
 	}
+	if own, ok := m.ValidatorData.(pubsub.ValidationResult); ok {
+		return own // see Publish
+	}
+	return t.verdict(ctx, m.GetFrom(), m.ReceivedFrom, m.Data)
+}
+
+// verdict asks the topic's Validator.
+func (t *Topic) verdict(ctx context.Context, from, via peer.ID, data []byte) pubsub.ValidationResult {
 	if t.validate == nil {
 		return pubsub.ValidationAccept
 	}
-	switch t.validate(ctx, messageOf(m)) {
+	switch t.validate(ctx, Message{From: from, Via: via, Data: bytes.Clone(data)}) {
 	case Accept:
 		return pubsub.ValidationAccept
 	case Reject:
@@ -168,11 +214,7 @@ func (t *Topic) judge(ctx context.Context, _ peer.ID, m *pubsub.Message) pubsub.
 	}
 }
 
-func messageOf(m *pubsub.Message) Message {
-	return Message{From: m.GetFrom(), Via: m.ReceivedFrom, Data: m.Data}
-}
-
-// Publish signs data and sends it to everyone in the topic, own subscriptions
+// Publish signs a copy of data and sends it to everyone in the topic, own subscriptions
 // included. It returns when the message is on its way, which says nothing about
 // its arrival: there may be nobody. Before Run it waits, and for two seconds at most if nobody is
 // known in the topic while peers are connecting.
@@ -180,33 +222,53 @@ func (t *Topic) Publish(ctx context.Context, data []byte) error {
 	if len(data) > DataSizeMax {
 		return &SizeError{len(data)}
 	}
-	if err := t.gossip.wait(ctx); err != nil {
+	if !t.usable() {
+		return fmt.Errorf("publish: %w", lifetime.ErrZero)
+	}
+	// pubsub sends later, and peers ban the author of bytes that changed after they were signed.
+	if err := t.publish(ctx, bytes.Clone(data)); err != nil {
 		return fmt.Errorf("publish to topic %q: %w", t.name, err)
 	}
+	return nil
+}
+
+func (t *Topic) publish(ctx context.Context, data []byte) error {
+	ctx, end, err := t.begin(ctx)
+	if err != nil {
+		return err
+	}
+	defer end()
 	t.gossip.life.Lock()
-	inner, closed, woke := t.inner, t.closed, t.gossip.woke
+	inner, woke := t.inner, t.gossip.woke
 	t.gossip.life.Unlock()
-	if closed {
-		return fmt.Errorf("publish to topic %q: %w", t.name, ErrClosed)
+	if inner == nil {
+		return ErrClosed // before gossip ran
 	}
 	t.awaitListener(ctx, inner, woke)
-	err := inner.Publish(ctx, data)
-	var invalid pubsub.ValidationError
+	// The Validator runs here and not inside pubsub, where it would ignore ctx and hold a lock
+	// that Close needs.
+	limited, cancel := context.WithTimeout(ctx, validationTimeout)
+	defer cancel()
+	self := t.gossip.host.ID()
+	verdict := t.verdict(limited, self, self, data)
+	if err := t.ended(ctx); err != nil {
+		return err
+	}
+	err = inner.Publish(ctx, data, pubsub.WithValidatorData(verdict))
 	switch {
 	case err == nil:
 		return nil
-	case errors.As(err, &invalid):
-		err = ErrRejected
-	case errors.Is(err, pubsub.ErrTopicClosed):
-		err = ErrClosed
-	case ctx.Err() == nil:
-		err = stopped(err)
+	case errors.As(err, new(pubsub.ValidationError)):
+		return ErrRejected
 	}
-	return fmt.Errorf("publish to topic %q: %w", t.name, err)
+	return cmp.Or(t.ended(ctx), stopped(err))
 }
 
 // Peers lists who is known to be in the topic, among the connected peers.
 func (t *Topic) Peers() []peer.ID {
+	if !t.usable() {
+		return nil
+	}
 	t.gossip.life.Lock()
 	defer t.gossip.life.Unlock()
 	if t.inner == nil || t.closed || t.gossip.stopped() {
@@ -216,20 +278,28 @@ func (t *Topic) Peers() []peer.ID {
 }
 
 // Arrival waits for a peer that comes into the topic, among the connected peers; those who
-// are there already come first. It is for one caller at a time, and waits until ctx ends,
-// though the topic be closed.
+// are there already come first. It is for one caller at a time. Its errors are ErrClosed,
+// ErrStopped and the context's.
 func (t *Topic) Arrival(ctx context.Context) (peer.ID, error) {
-	if err := t.gossip.wait(ctx); err != nil {
+	if !t.usable() {
+		return "", fmt.Errorf("watch topic: %w", lifetime.ErrZero)
+	}
+	ctx, end, err := t.begin(ctx)
+	if err != nil {
 		return "", fmt.Errorf("watch topic %q: %w", t.name, err)
 	}
+	defer end()
 	events, err := t.watch()
 	if err != nil {
 		return "", fmt.Errorf("watch topic %q: %w", t.name, stopped(err))
 	}
 	for {
 		e, err := events.NextPeerEvent(ctx)
-		if err != nil || e.Type == pubsub.PeerJoin {
-			return e.Peer, err
+		if err != nil {
+			return "", cmp.Or(t.ended(ctx), err)
+		}
+		if e.Type == pubsub.PeerJoin {
+			return e.Peer, nil
 		}
 	}
 }
@@ -249,8 +319,13 @@ func (t *Topic) watch() (*pubsub.TopicEventHandler, error) {
 	return t.events, nil
 }
 
-// Close leaves the topic and closes its subscriptions.
+// Close leaves the topic and closes its subscriptions. Running calls fail with ErrClosed; a second
+// Close does nothing.
 func (t *Topic) Close() error {
+	if !t.usable() {
+		return nil
+	}
+	t.calls.Close(ErrClosed)
 	g := t.gossip
 	g.life.Lock()
 	defer g.life.Unlock()
@@ -274,95 +349,4 @@ func (t *Topic) Close() error {
 		return fmt.Errorf("leave topic %q: %w", t.name, err)
 	}
 	return nil
-}
-
-// Subscription is a queue of a topic's messages.
-type Subscription struct {
-	topic    *Topic
-	messages chan Message
-	done     chan struct{} // closed by detach
-	once     sync.Once
-	inner    *pubsub.Subscription // guarded by gossip.life; nil until gossip runs
-}
-
-// Subscribe begins to receive the topic's messages. Each subscription receives
-// all of them, from now on.
-func (t *Topic) Subscribe() (*Subscription, error) {
-	g := t.gossip
-	g.life.Lock()
-	defer g.life.Unlock()
-	switch {
-	case t.closed:
-		return nil, fmt.Errorf("subscribe to topic %q: %w", t.name, ErrClosed)
-	case g.stopped():
-		return nil, fmt.Errorf("subscribe to topic %q: %w", t.name, ErrStopped)
-	}
-	s := &Subscription{topic: t, messages: make(chan Message), done: make(chan struct{})}
-	if g.spawn != nil {
-		if err := s.attach(); err != nil {
-			return nil, fmt.Errorf("subscribe to topic %q: %w", t.name, stopped(err))
-		}
-	}
-	t.subs[s] = struct{}{}
-	return s, nil
-}
-
-// attach subscribes in pubsub, whose subscription holds the buffer, and hands
-// its messages to Next for as long as gossip runs. gossip.life is held.
-func (s *Subscription) attach() error {
-	g := s.topic.gossip
-	inner, err := s.topic.inner.Subscribe(pubsub.WithBufferSize(g.o.Buffer))
-	if err != nil {
-		return err
-	}
-	s.inner = inner
-	g.spawn(func(ctx context.Context) {
-		for {
-			m, err := inner.Next(ctx)
-			if err != nil {
-				return // cancelled, or gossip has stopped
-			}
-			select {
-			case s.messages <- messageOf(m):
-			case <-s.done:
-				return
-			case <-ctx.Done():
-				return
-			}
-		}
-	})
-	return nil
-}
-
-// Next waits for the next message. Its errors are ErrClosed, ErrStopped and the
-// context's.
-func (s *Subscription) Next(ctx context.Context) (Message, error) {
-	select {
-	case m := <-s.messages:
-		return m, nil
-	case <-s.done:
-		return Message{}, ErrClosed
-	case <-s.topic.gossip.ended:
-		return Message{}, ErrStopped
-	case <-ctx.Done():
-		return Message{}, ctx.Err()
-	}
-}
-
-// Close ends the subscription. The topic stays joined.
-func (s *Subscription) Close() {
-	s.topic.gossip.life.Lock()
-	defer s.topic.gossip.life.Unlock()
-	s.detach()
-}
-
-// detach ends the subscription once. gossip.life is held.
-func (s *Subscription) detach() {
-	s.once.Do(func() {
-		close(s.done)
-		delete(s.topic.subs, s)
-		if s.inner != nil {
-			s.inner.Cancel()
-		}
-	})
 }

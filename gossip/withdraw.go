@@ -65,7 +65,15 @@ func (m *meetings) withdraw(ctx context.Context, key topicKey) error {
 
 // Forget removes what is known of who was in a topic that this peer has left, and has it found there no
 // more: what others were told expires within 48 hours. Without it that happens after an hour or two.
-func (g *Gossip) Forget(ctx context.Context, topic string) error {
+func (g *Gossip) Forget(ctx context.Context, topic string) (err error) {
+	if err := checkName(topic); err != nil {
+		return err
+	}
+	ctx, call, err := g.admit(ctx)
+	if err != nil {
+		return fmt.Errorf("forget topic %q: %w", topic, err)
+	}
+	defer call.End(&err)
 	if err := g.meetings.withdraw(ctx, keyOf(g.prefix+topic)); err != nil {
 		return fmt.Errorf("forget topic %q: %w", topic, err)
 	}

@@ -16,6 +16,7 @@ import (
 
 	"github.com/p2pnode/p2pnode/blockstore/disk"
 	"github.com/p2pnode/p2pnode/blockstore/disk/volume"
+	"github.com/p2pnode/p2pnode/internal/ctxio"
 )
 
 // backupName is the file of a backup that lists its segments. A repo has none: it goes when a backup is opened.
@@ -36,12 +37,17 @@ type SavedSegment struct {
 // made before, are left out.
 //
 // The order lets a BackupFolder have a whole backup at any time. Nothing is compacted meanwhile.
-func (n *Node) Backup(ctx context.Context, w io.Writer, have []SavedSegment) error {
+func (n *Node) Backup(ctx context.Context, w io.Writer, have []SavedSegment) (err error) {
+	ctx, call, err := n.life.Admit(ctx)
+	if err != nil {
+		return fmt.Errorf("back up: %w", err)
+	}
+	defer call.End(&err)
 	state, ok := n.state.(*state)
 	if n.disk == nil || !ok {
 		return fmt.Errorf("back up: %w", ErrNoFolder)
 	}
-	err := n.disk.Freeze(ctx, func() error {
+	err = n.disk.Freeze(ctx, func() error {
 		size, err := volume.Taken(filepath.Join(n.dir, "state"))
 		if err != nil {
 			return err
@@ -59,7 +65,7 @@ func (n *Node) Backup(ctx context.Context, w io.Writer, have []SavedSegment) err
 		if err != nil {
 			return err
 		}
-		return writeBackup(ctx, tar.NewWriter(w), n.dir, scratch, segments, have)
+		return writeBackup(ctx, tar.NewWriter(ctxio.Writer(ctx, w)), n.dir, scratch, segments, have)
 	})
 	if err != nil {
 		return fmt.Errorf("back up: %w", err)

@@ -15,6 +15,8 @@ import (
 	"strings"
 
 	"github.com/p2pnode/p2pnode/blockstore/disk/volume"
+	"github.com/p2pnode/p2pnode/internal/ctxio"
+	"github.com/p2pnode/p2pnode/internal/lifetime"
 	"github.com/p2pnode/p2pnode/internal/outfile"
 )
 
@@ -81,10 +83,16 @@ func (b *BackupFolder) path(names ...string) string {
 }
 
 // Have lists the segments that need not come again.
-func (b *BackupFolder) Have() []SavedSegment { return b.have }
+func (b *BackupFolder) Have() []SavedSegment { return slices.Clone(b.have) }
 
 // Take reads what Node.Backup writes. Whenever it is interrupted, the backup that was there before still is.
 func (b *BackupFolder) Take(r io.Reader) (BackupResult, error) {
+	switch {
+	case b.dir == "":
+		return BackupResult{}, fmt.Errorf("back up: %w", lifetime.ErrZero)
+	case r == nil:
+		return BackupResult{}, fmt.Errorf("back up to %s: %w", b.dir, ctxio.ErrNilReader)
+	}
 	res, err := b.take(r)
 	if err != nil {
 		return res, fmt.Errorf("back up to %s: %w", b.dir, err)

@@ -21,8 +21,11 @@ import (
 // ErrKeyType means that a node's key is not Ed25519, so that it cannot edit documents.
 var ErrKeyType = errors.New("key is not Ed25519")
 
-// Docs returns the node's documents. The error is ErrKeyType.
+// Docs returns the node's documents. The error is ErrKeyType or ErrClosed.
 func (n *Node) Docs() (*replica.Replica, error) {
+	if err := n.life.Err(); err != nil {
+		return nil, fmt.Errorf("open documents: %w", err)
+	}
 	if n.docs == nil {
 		return nil, fmt.Errorf("open documents: %w", ErrKeyType)
 	}

@@ -66,6 +66,25 @@ func offline() Finding {
 
 // Doctor looks at all that can be wrong with the node, and yields what it finds, one thing after the other.
 func (n *Node) Doctor(ctx context.Context) iter.Seq[Finding] {
+	return n.findings(ctx, n.doctor)
+}
+
+// findings makes each loop over the findings of look a call of the node. If the node is closed,
+// the last finding says so.
+func (n *Node) findings(ctx context.Context, look func(context.Context) iter.Seq[Finding]) iter.Seq[Finding] {
+	return func(yield func(Finding) bool) {
+		for f, err := range admitted(ctx, n, func(ctx context.Context) iter.Seq2[Finding, error] { return infallible(look(ctx)) }) {
+			if err != nil {
+				f = Finding{Name: "node", State: FindingProblem, Found: err.Error(), Do: "open the node again"}
+			}
+			if !yield(f) {
+				return
+			}
+		}
+	}
+}
+
+func (n *Node) doctor(ctx context.Context) iter.Seq[Finding] {
 	return func(yield func(Finding) bool) {
 		for _, c := range n.checks() {
 			if ctx.Err() != nil {
@@ -83,12 +102,15 @@ func (n *Node) Doctor(ctx context.Context) iter.Seq[Finding] {
 // DoctorOf looks for what is wrong with one thing: content, by its CID, a path or a ticket, or a peer, by its ID or
 // an address. The error says that it is none of these.
 func (n *Node) DoctorOf(ctx context.Context, about string) (iter.Seq[Finding], error) {
+	if err := n.life.Err(); err != nil {
+		return nil, err
+	}
 	if ticket.Is(about) {
 		t, err := ticket.Parse(about)
 		if err != nil {
 			return nil, err
 		}
-		return n.doctorTicket(ctx, t), nil
+		return n.findings(ctx, func(ctx context.Context) iter.Seq[Finding] { return n.doctorTicket(ctx, t) }), nil
 	}
 	if strings.HasPrefix(about, "/") && !strings.HasPrefix(about, "/ipfs/") {
 		ai, err := parseAddr(about)

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"iter"
+	"slices"
 	"strings"
 	"sync"
 	"time"
@@ -11,6 +12,7 @@ import (
 	"github.com/ipfs/go-cid"
 	"github.com/libp2p/go-libp2p/core/peer"
 
+	"github.com/p2pnode/p2pnode/block"
 	"github.com/p2pnode/p2pnode/internal/cause"
 	"github.com/p2pnode/p2pnode/internal/reach"
 	"github.com/p2pnode/p2pnode/unixfs"
@@ -37,6 +39,14 @@ type search struct {
 // DoctorContent looks for what keeps others' content from getting here, or that which is here from getting to
 // others, and yields what it finds as soon as it is known. It takes half a minute at most.
 func (n *Node) DoctorContent(ctx context.Context, path unixfs.Path) iter.Seq[Finding] {
+	path.Segments = slices.Clone(path.Segments)
+	return n.findings(ctx, func(ctx context.Context) iter.Seq[Finding] { return n.doctorContent(ctx, path) })
+}
+
+func (n *Node) doctorContent(ctx context.Context, path unixfs.Path) iter.Seq[Finding] {
+	if !path.Root.Defined() {
+		return slices.Values([]Finding{{Name: "here", State: FindingProblem, Found: block.ErrUndefined.Error(), Do: "name the content by its CID"}})
+	}
 	return func(yield func(Finding) bool) {
 		ctx, cancel := context.WithTimeout(ctx, diagnoseTime)
 		defer cancel()

@@ -27,6 +27,14 @@ const pingTime = 5 * time.Second
 // DoctorPeer tells how a peer is reached, or why it is not, and what is known of it, as soon as it is. Without
 // addresses it is looked for in the DHT. It takes half a minute at most.
 func (n *Node) DoctorPeer(ctx context.Context, ai peer.AddrInfo) iter.Seq[Finding] {
+	ai = cloneAddrs(ai)
+	return n.findings(ctx, func(ctx context.Context) iter.Seq[Finding] { return n.doctorPeer(ctx, ai) })
+}
+
+func (n *Node) doctorPeer(ctx context.Context, ai peer.AddrInfo) iter.Seq[Finding] {
+	if err := ai.ID.Validate(); err != nil {
+		return slices.Values([]Finding{{Name: "address", State: FindingProblem, Found: err.Error(), Do: "name the peer by its ID"}})
+	}
 	return func(yield func(Finding) bool) {
 		ctx, cancel := context.WithTimeout(ctx, diagnoseTime)
 		defer cancel()

@@ -18,7 +18,7 @@ func (n *Node) doctorTicket(ctx context.Context, t ticket.Ticket) iter.Seq[Findi
 		if !yield(f) || f.State == FindingProblem {
 			return
 		}
-		n.DoctorContent(ctx, unixfs.Path{Root: t.Root})(yield)
+		n.doctorContent(ctx, unixfs.Path{Root: t.Root})(yield)
 	}
 }
 

@@ -5,102 +5,88 @@ import (
 	"errors"
 	"io"
 	"io/fs"
-	"path"
+	"iter"
 	"slices"
 	"strings"
 	"time"
 
 	"github.com/ipfs/go-cid"
 
-	"github.com/p2pnode/p2pnode/block"
 	"github.com/p2pnode/p2pnode/unixfs"
 )
 
 // FS returns the directory root as a file system, for everything in Go that
-// reads one: templates, http.FileServerFS, fs.WalkDir. What is missing is
-// fetched when it is read; an open file fetches until it is closed.
+// reads one: templates, http.FileServerFS, fs.WalkDir, os.CopyFS. Missing blocks are
+// fetched when they are read. An open file or directory is safe from collection, with
+// everything below it, until it is closed; to keep the whole tree, pin it or use Session.Hold.
+//
+// It implements fs.ReadLinkFS. Open and Stat follow symbolic links; a link that is absolute or
+// leads out of root counts as dangling.
 func (n *Node) FS(root cid.Cid) fs.FS { return n.FSContext(context.Background(), root) }
 
 // FSContext is like FS, but stops fetching when ctx ends. Calls that are waiting for the
 // network, reads of open files included, then fail with the error of ctx.
 func (n *Node) FSContext(ctx context.Context, root cid.Cid) fs.FS {
-	return &tree{node: n, root: root, begin: func() (context.Context, context.CancelFunc) { return context.WithCancel(ctx) }}
+	return &tree{root: root, read: func() (context.Context, reading) { return n.read(ctx) }}
 }
 
 type tree struct {
-	node *Node
 	root cid.Cid
-	// begin makes the context of one operation, since io/fs passes none.
-	begin func() (context.Context, context.CancelFunc)
+	read func() (context.Context, reading) // begins one operation, since io/fs passes no context
 }
 
 var (
-	_ fs.ReadDirFS = (*tree)(nil)
-	_ fs.StatFS    = (*tree)(nil)
+	_ fs.ReadDirFS  = (*tree)(nil)
+	_ fs.StatFS     = (*tree)(nil)
+	_ fs.ReadLinkFS = (*tree)(nil)
 )
-
-func (t *tree) path(op, name string) (unixfs.Path, error) {
-	if !fs.ValidPath(name) {
-		return unixfs.Path{}, &fs.PathError{Op: op, Path: name, Err: fs.ErrInvalid}
-	}
-	p := unixfs.Path{Root: t.root}
-	if name != "." {
-		p.Segments = strings.Split(name, "/")
-	}
-	return p, nil
-}
-
-func (t *tree) resolve(ctx context.Context, g block.Getter, op, name string) (unixfs.Link, error) {
-	p, err := t.path(op, name)
-	if err != nil {
-		return unixfs.Link{}, err
-	}
-	link, err := unixfs.Resolve(ctx, g, p)
-	if err != nil {
-		return unixfs.Link{}, &fs.PathError{Op: op, Path: name, Err: fsError(err)}
-	}
-	link.Name = path.Base(name)
-	return link, nil
-}
-
-// fsError makes the errors that callers of io/fs look for.
-func fsError(err error) error {
-	var noLink *unixfs.NoLinkError
-	if errors.As(err, &noLink) {
-		return errors.Join(fs.ErrNotExist, err)
-	}
-	return err
-}
 
 // Open implements fs.FS.
 func (t *tree) Open(name string) (fs.File, error) {
-	ctx, cancel := t.begin()
-	s := t.node.Session(ctx)
-	link, err := t.resolve(ctx, s, "open", name)
+	ctx, r := t.read()
+	link, err := lookUp(ctx, r.session, t.root, name, followLast)
 	if err != nil {
-		cancel()
-		return nil, err
+		return nil, &fs.PathError{Op: "open", Path: name, Err: r.abandon(err)}
 	}
 	if link.Type == unixfs.TypeDir {
-		return &openDir{tree: t, name: name, link: link, cancel: cancel}, nil
+		r.hold(link.Cid)
+		return &openDir{r: r, name: name, link: link, links: unixfs.List(ctx, r.session, link.Cid)}, nil
 	}
-	f, err := unixfs.Open(ctx, s, link.Cid)
+	f, err := r.file(ctx, link.Cid)
 	if err != nil {
-		cancel()
-		return nil, &fs.PathError{Op: "open", Path: name, Err: err}
+		return nil, &fs.PathError{Op: "open", Path: name, Err: r.abandon(err)}
 	}
-	return &openFile{File: f, link: link, cancel: cancel}, nil
+	return &openFile{File: f, link: link}, nil
 }
 
 // Stat implements fs.StatFS.
-func (t *tree) Stat(name string) (fs.FileInfo, error) {
-	ctx, cancel := t.begin()
-	defer cancel()
-	link, err := t.resolve(ctx, t.node.Session(ctx), "stat", name)
+func (t *tree) Stat(name string) (fs.FileInfo, error) { return t.stat("stat", name, followLast) }
+
+// Lstat implements fs.ReadLinkFS.
+func (t *tree) Lstat(name string) (fs.FileInfo, error) { return t.stat("lstat", name, keepLast) }
+
+func (t *tree) stat(op, name string, last lastLink) (fs.FileInfo, error) {
+	ctx, r := t.read()
+	defer r.close()
+	link, err := lookUp(ctx, r.session, t.root, name, last)
 	if err != nil {
-		return nil, err
+		return nil, &fs.PathError{Op: op, Path: name, Err: r.abandon(err)}
 	}
 	return info{link}, nil
+}
+
+// ReadLink implements fs.ReadLinkFS.
+func (t *tree) ReadLink(name string) (target string, err error) {
+	ctx, r := t.read()
+	defer r.close()
+	link, err := lookUp(ctx, r.session, t.root, name, keepLast)
+	if err == nil {
+		target, err = readTarget(ctx, r.session, link)
+	}
+	if err != nil {
+		return "", &fs.PathError{Op: "readlink", Path: name, Err: r.abandon(err)}
+	}
+	return target, nil
 }
 
 // ReadDir implements fs.ReadDirFS.
@@ -112,36 +98,28 @@ func (t *tree) ReadDir(name string) ([]fs.DirEntry, error) {
 	defer f.Close()
 	d, ok := f.(*openDir)
 	if !ok {
-		return nil, &fs.PathError{Op: "readdir", Path: name, Err: errors.New("not a directory")}
+		return nil, &fs.PathError{Op: "readdir", Path: name, Err: errNotDir}
 	}
 	return d.ReadDir(-1)
 }
 
 type openFile struct {
-	*unixfs.File
-	link   unixfs.Link
-	cancel context.CancelFunc
+	*File
+	link unixfs.Link
 }
 
 func (f *openFile) Stat() (fs.FileInfo, error) { return info{f.link}, nil }
 
-func (f *openFile) Close() error {
-	err := f.File.Close()
-	f.cancel()
-	return err
-}
-
 type openDir struct {
-	tree    *tree
+	r       reading
 	name    string
 	link    unixfs.Link
-	cancel  context.CancelFunc
-	entries []fs.DirEntry // what ReadDir has yet to return
-	listed  bool
+	links   iter.Seq2[unixfs.Link, error] // nil once they have been read into entries
+	entries []fs.DirEntry                 // what ReadDir has yet to return
 }
 
 func (d *openDir) Stat() (fs.FileInfo, error) { return info{d.link}, nil }
-func (d *openDir) Close() error               { d.cancel(); return nil }
+func (d *openDir) Close() error               { d.r.close(); return nil }
 
 func (d *openDir) Read([]byte) (int, error) {
 	return 0, &fs.PathError{Op: "read", Path: d.name, Err: errors.New("is a directory")}
@@ -149,37 +127,35 @@ func (d *openDir) Read([]byte) (int, error) {
 
 // ReadDir implements fs.ReadDirFile.
 func (d *openDir) ReadDir(count int) ([]fs.DirEntry, error) {
-	if !d.listed {
-		if err := d.list(); err != nil {
-			return nil, err
-		}
+	rest, err := use(d.r, d.list)
+	if err != nil {
+		return nil, &fs.PathError{Op: "readdir", Path: d.name, Err: err}
 	}
-	if count <= 0 || count > len(d.entries) {
-		if count > 0 && len(d.entries) == 0 {
-			return nil, io.EOF
-		}
-		count = len(d.entries)
+	if count > 0 && len(rest) == 0 {
+		return nil, io.EOF
 	}
-	out := d.entries[:count]
-	d.entries = d.entries[count:]
-	return out, nil
+	if count <= 0 || count > len(rest) {
+		count = len(rest)
+	}
+	d.links, d.entries = nil, rest[count:]
+	return rest[:count:count], nil
 }
 
-// list reads all entries: io/fs promises them in order of their names, and a
-// sharded directory keeps them in order of their hashes.
-func (d *openDir) list() error {
-	ctx, cancel := d.tree.begin()
-	defer cancel()
-	s := d.tree.node.Session(ctx)
-	for l, err := range unixfs.List(ctx, s, d.link.Cid) {
-		if err != nil {
-			return &fs.PathError{Op: "readdir", Path: d.name, Err: err}
-		}
-		d.entries = append(d.entries, fs.FileInfoToDirEntry(info{l}))
+// list returns the entries that are left. It reads all at once: io/fs promises them in order of
+// their names, and a sharded directory keeps them in order of their hashes.
+func (d *openDir) list() ([]fs.DirEntry, error) {
+	if d.links == nil {
+		return d.entries, nil
 	}
-	slices.SortFunc(d.entries, func(a, b fs.DirEntry) int { return strings.Compare(a.Name(), b.Name()) })
-	d.listed = true
-	return nil
+	var entries []fs.DirEntry
+	for l, err := range d.links {
+		if err != nil {
+			return nil, err
+		}
+		entries = append(entries, fs.FileInfoToDirEntry(info{l}))
+	}
+	slices.SortFunc(entries, func(a, b fs.DirEntry) int { return strings.Compare(a.Name(), b.Name()) })
+	return entries, nil
 }
 
 // info is a Link as fs.FileInfo.

@@ -35,7 +35,12 @@ type GCResult struct {
 // adds go on meanwhile. It removes nothing at all when it cannot prove the set
 // of pins complete (ErrPinsDamaged) or cannot read an inner block of a pinned
 // DAG, because then it does not know what is garbage.
-func (n *Node) GC(ctx context.Context, o GCOptions) (GCResult, error) {
+func (n *Node) GC(ctx context.Context, o GCOptions) (_ GCResult, err error) {
+	ctx, call, err := n.life.Admit(ctx)
+	if err != nil {
+		return GCResult{}, fmt.Errorf("collect garbage: %w", err)
+	}
+	defer call.End(&err)
 	held, err := n.beginGC(ctx)
 	if err != nil {
 		return GCResult{}, err
@@ -113,35 +118,23 @@ func (n *Node) sweep(ctx context.Context, listed iter.Seq2[cid.Cid, error], mark
 		defer func() { n.noteCollected(res) }()
 	}
 	flush := func() error {
-		for len(batch) > 0 {
-			sizes := make(map[cid.Cid]int, len(batch))
-			kept := batch[:0]
-			for _, c := range batch {
-				if marked.has(c) { // marked since it was put in the batch
-					res.Kept++
-					continue
-				}
-				kept = append(kept, c)
-				sizes[c], _ = n.store.Size(ctx, c) // only counts
-			}
-			garbage, fresh, err := n.store.collect(ctx, kept, dry)
-			if err != nil {
-				return err
-			}
-			if len(fresh) > 0 {
-				if err := marked.held(ctx, arrived{n}, fresh); err != nil {
-					return err
-				}
-				batch = kept
-				continue
-			}
-			for _, c := range garbage {
-				res.Freed += int64(sizes[c])
-			}
-			res.Removed += len(garbage)
-			res.Kept += len(kept) - len(garbage)
-			batch = batch[:0]
+		sizes := make(map[cid.Cid]int, len(batch))
+		for _, c := range batch {
+			sizes[c], _ = n.store.Size(ctx, c) // only counts
 		}
+		if err := marked.held(ctx, arrived{n}, n.store.opened()); err != nil {
+			return err
+		}
+		garbage, err := n.store.collect(ctx, batch, marked, arrived{n}, dry)
+		if err != nil {
+			return err
+		}
+		for _, c := range garbage {
+			res.Freed += int64(sizes[c])
+		}
+		res.Removed += len(garbage)
+		res.Kept += len(batch) - len(garbage)
+		batch = batch[:0]
 		return nil
 	}
 	for c, err := range listed {

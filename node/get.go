@@ -5,12 +5,14 @@ import (
 	"errors"
 	"fmt"
 	"iter"
+	"slices"
 	"sync/atomic"
 
 	"github.com/ipfs/go-cid"
 
 	"github.com/p2pnode/p2pnode/block"
 	"github.com/p2pnode/p2pnode/exchange"
+	"github.com/p2pnode/p2pnode/internal/lifetime"
 	"github.com/p2pnode/p2pnode/internal/tracing"
 	"github.com/p2pnode/p2pnode/unixfs"
 	"github.com/p2pnode/p2pnode/unixfs/codec"
@@ -20,6 +22,7 @@ import (
 // store answers first, then the network, where peers that had one block are
 // asked first for the next. It lives until the context it was made with ends.
 type Session struct {
+	life    *lifetime.Lifetime // of the node
 	store   *guard
 	network *exchange.Session   // nil when offline
 	holders *holders            // the same
@@ -41,7 +44,7 @@ var (
 
 // Session starts a fetch that lives until ctx ends.
 func (n *Node) Session(ctx context.Context) *Session {
-	s := &Session{store: n.store, trace: n.tracer.NewFetch(ctx)}
+	s := &Session{life: n.life, store: n.store, trace: n.tracer.NewFetch(ctx)}
 	if n.exchange != nil {
 		s.network, s.holders, s.done = n.exchange.Session(ctx), n.holders, ctx.Done()
 		if s.trace != nil {
@@ -53,7 +56,15 @@ func (n *Node) Session(ctx context.Context) *Session {
 
 // Get returns the block. A block that the store had and found damaged is
 // fetched again, like one that it never had.
-func (s *Session) Get(ctx context.Context, c cid.Cid) (block.Block, error) {
+func (s *Session) Get(ctx context.Context, c cid.Cid) (_ block.Block, err error) {
+	if !c.Defined() {
+		return block.Block{}, fmt.Errorf("get block: %w", block.ErrUndefined)
+	}
+	ctx, call, err := s.life.Admit(ctx)
+	if err != nil {
+		return block.Block{}, err
+	}
+	defer call.End(&err)
 	if b, ok := block.Inline(c); ok {
 		return b, nil
 	}
@@ -70,8 +81,22 @@ func (s *Session) Get(ctx context.Context, c cid.Cid) (block.Block, error) {
 // FetchDAG says that Get will be asked for the DAG below root. Once a block is missing, the DAG is
 // fetched as a whole instead of block by block. A session fetches one DAG this way, the first.
 func (s *Session) FetchDAG(root cid.Cid, o exchange.FetchOptions) {
+	if !root.Defined() {
+		return // Get reports it
+	}
+	o.Stops = slices.Clone(o.Stops)
 	s.begins(root)
 	s.dag.Store(&dag{root, o})
+}
+
+// Hold protects the blocks below root, those that are here and those that arrive, from
+// collection and eviction until release is called. It fetches nothing. Files and trees hold
+// their blocks by themselves.
+func (s *Session) Hold(root cid.Cid) (release func()) {
+	if s.store == nil {
+		return func() {}
+	}
+	return s.store.hold(root)
 }
 
 // Fetch is FetchDAG with its options given as an Order and stops.
@@ -110,6 +135,11 @@ func (s *Session) Prefetch(ctx context.Context, cids ...cid.Cid) {
 	if s.network == nil {
 		return
 	}
+	ctx, call, err := s.life.Admit(ctx)
+	if err != nil {
+		return
+	}
+	defer call.End(nil)
 	var missing []cid.Cid
 	for _, c := range cids {
 		if _, err := s.store.Size(ctx, c); errors.Is(err, block.ErrNotFound) {
@@ -125,7 +155,7 @@ func (s *Session) Prefetch(ctx context.Context, cids ...cid.Cid) {
 
 // Progress tells how far the network part of the fetch is.
 func (s *Session) Progress() exchange.Progress {
-	if s.network == nil {
+	if s == nil || s.network == nil {
 		return exchange.Progress{}
 	}
 	return s.network.Progress()
@@ -139,27 +169,8 @@ func (s *Session) flush(ctx context.Context) error {
 	return s.network.Flush(ctx)
 }
 
-// Local is a Getter that never asks the network.
-func (n *Node) Local() block.Getter { return &Session{store: n.store} }
-
-// Tree is a file or directory that is being fetched: read it like an
-// archive/tar.Reader. Close it when done; what it still has to read is safe
-// from collection until then.
-type Tree struct {
-	*unixfs.Walker
-	session *Session
-	close   func()
-}
-
-// Close ends the fetch.
-func (t *Tree) Close() error {
-	err := t.Walker.Close()
-	t.close()
-	return err
-}
-
-// Progress tells how far the network part of the fetch is.
-func (t *Tree) Progress() exchange.Progress { return t.session.Progress() }
+// Local is a Getter that never asks the network. It is a *Session.
+func (n *Node) Local() block.Getter { return &Session{life: n.life, store: n.store} }
 
 // resolve resolves a path and has what it leads to fetched in that order.
 func (s *Session) resolve(ctx context.Context, path unixfs.Path, o exchange.FetchOptions) (unixfs.Link, error) {
@@ -173,86 +184,22 @@ func (s *Session) resolve(ctx context.Context, path unixfs.Path, o exchange.Fetc
 	return link, err
 }
 
-// Get walks the file or directory at path in depth-first order.
-func (n *Node) Get(ctx context.Context, path unixfs.Path) (*Tree, error) {
-	ctx, cancel := context.WithCancel(ctx)
-	s := n.Session(ctx)
-	link, err := s.resolve(ctx, path, exchange.FetchOptions{})
-	if err != nil {
-		cancel()
-		return nil, err
-	}
-	n.store.hold(link.Cid)
-	return &Tree{
-		Walker:  unixfs.NewWalker(ctx, s, link.Cid, unixfs.WalkOptions{}),
-		session: s,
-		close:   func() { cancel(); n.store.drop(link.Cid) },
-	}, nil
-}
-
-// File is an open file: an io.ReadSeekCloser and io.WriterTo that reads ahead.
-type File struct {
-	*unixfs.File
-	session *Session
-	close   func()
-}
-
-// Close ends the fetch.
-func (f *File) Close() error {
-	err := f.File.Close()
-	f.close()
-	return err
-}
-
-// Progress tells how far the network part of the fetch is.
-func (f *File) Progress() exchange.Progress { return f.session.Progress() }
-
-// OpenFile opens the file at path, to be read from the beginning to the end: what comes
-// next is fetched before it is asked for.
-func (n *Node) OpenFile(ctx context.Context, path unixfs.Path) (*File, error) {
-	return n.open(ctx, path, exchange.FetchOptions{Sequential: true})
-}
-
-// OpenParts opens the file at path for somebody who reads parts of it: nothing is fetched
-// but what is read, and what follows it while that is read in a row.
-func (n *Node) OpenParts(ctx context.Context, path unixfs.Path) (*File, error) {
-	return n.open(ctx, path, exchange.FetchOptions{OnDemand: true})
-}
-
-func (n *Node) open(ctx context.Context, path unixfs.Path, o exchange.FetchOptions) (*File, error) {
-	ctx, cancel := context.WithCancel(ctx)
-	s := n.Session(ctx)
-	link, err := s.resolve(ctx, path, o)
-	if err != nil {
-		cancel()
-		return nil, err
-	}
-	f, err := unixfs.Open(ctx, s, link.Cid)
-	if err != nil {
-		cancel()
-		return nil, fmt.Errorf("open %s: %w", path, err)
-	}
-	n.store.hold(link.Cid)
-	return &File{File: f, session: s, close: func() { cancel(); n.store.drop(link.Cid) }}, nil
-}
-
-// List yields the entries of the directory at path, or the one entry of a file.
+// List yields the entries of the directory at path, or the one entry of a file. The directory is
+// safe from collection while the loop runs.
 func (n *Node) List(ctx context.Context, path unixfs.Path) iter.Seq2[unixfs.Link, error] {
-	return func(yield func(unixfs.Link, error) bool) {
-		ctx, cancel := context.WithCancel(ctx)
-		defer cancel()
-		s := n.Session(ctx)
-		link, err := unixfs.Resolve(ctx, s, path)
-		if err != nil {
-			yield(unixfs.Link{}, err)
-			return
-		}
-		for l, err := range unixfs.List(ctx, s, link.Cid) {
-			if !yield(l, err) {
+	path.Segments = slices.Clone(path.Segments)
+	return admitted(ctx, n, func(ctx context.Context) iter.Seq2[unixfs.Link, error] {
+		return func(yield func(unixfs.Link, error) bool) {
+			s := n.Session(ctx)
+			link, err := unixfs.Resolve(ctx, s, path)
+			if err != nil {
+				yield(unixfs.Link{}, err)
 				return
 			}
+			defer s.Hold(link.Cid)()
+			unixfs.List(ctx, s, link.Cid)(yield)
 		}
-	}
+	})
 }
 
 // flush returns when every block that has arrived is in the store.

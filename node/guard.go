@@ -4,6 +4,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
+	"slices"
 	"sync"
 	"sync/atomic"
 
@@ -49,9 +51,9 @@ const (
 // round is what happened since the running collection began.
 type round struct {
 	why   collection
-	noted map[string]struct{} // multihashes read or put
-	fresh []cid.Cid           // roots opened, not yet marked
-	ended chan struct{}       // closed at the end
+	noted map[string]struct{}  // multihashes read or put
+	fresh map[cid.Cid]struct{} // roots opened, not yet marked
+	ended chan struct{}        // closed at the end
 }
 
 // lease protects what one running call has written until it is released.
@@ -146,22 +148,25 @@ func (g *guard) release(l *lease) {
 	}
 }
 
-// hold protects what can be reached from root in the store until drop.
-func (g *guard) hold(root cid.Cid) {
+// hold protects what can be reached from root in the store until drop is called, which may be
+// done more than once.
+func (g *guard) hold(root cid.Cid) (drop func()) {
+	if block.Check(root) != nil {
+		return func() {} // no block has that name, and marking it would fail a collection
+	}
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	g.roots[root]++
 	if g.round != nil {
-		g.round.fresh = append(g.round.fresh, root)
+		g.round.fresh[root] = struct{}{}
 	}
-}
-
-func (g *guard) drop(root cid.Cid) {
-	g.mu.Lock()
-	defer g.mu.Unlock()
-	if g.roots[root]--; g.roots[root] <= 0 {
-		delete(g.roots, root)
-	}
+	return sync.OnceFunc(func() {
+		g.mu.Lock()
+		defer g.mu.Unlock()
+		if g.roots[root]--; g.roots[root] == 0 {
+			delete(g.roots, root)
+		}
+	})
 }
 
 // begin starts a collection and returns the roots that are held. If one runs already
@@ -172,7 +177,7 @@ func (g *guard) begin(why collection) (held []cid.Cid, running *round) {
 	if g.round != nil {
 		return nil, g.round
 	}
-	g.round = &round{why: why, noted: make(map[string]struct{}), ended: make(chan struct{})}
+	g.round = &round{why: why, noted: make(map[string]struct{}), fresh: make(map[cid.Cid]struct{}), ended: make(chan struct{})}
 	for c := range g.roots {
 		held = append(held, c)
 	}
@@ -186,26 +191,38 @@ func (g *guard) end() {
 	g.round = nil
 }
 
-// collect deletes those of cids that nobody uses, and returns them. If roots
-// were opened meanwhile it deletes nothing and returns those instead: the
-// caller marks them and comes again. Users of the store wait while it runs, so
-// cids should be few.
-func (g *guard) collect(ctx context.Context, cids []cid.Cid, dry bool) (garbage, fresh []cid.Cid, err error) {
+// opened returns the roots that were held since the collection last looked.
+func (g *guard) opened() []cid.Cid {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	if fresh := g.round.fresh; len(fresh) > 0 {
-		g.round.fresh = nil
-		return nil, fresh, nil
+	return g.round.takeFresh()
+}
+
+func (r *round) takeFresh() []cid.Cid {
+	roots := slices.Collect(maps.Keys(r.fresh))
+	clear(r.fresh)
+	return roots
+}
+
+// collect deletes those of cids that are neither marked nor in use, and returns them. It first
+// marks, by way of from, the roots that were held since the caller asked for those opened: doing
+// that under mu is what lets a collection end while new readers keep coming. Users of the store
+// wait while it runs, so cids should be few.
+func (g *guard) collect(ctx context.Context, cids []cid.Cid, marked marks, from block.Getter, dry bool) (garbage []cid.Cid, err error) {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	if err := marked.held(ctx, from, g.round.takeFresh()); err != nil {
+		return nil, err
 	}
 	for _, c := range cids {
-		if !g.inUse(string(c.Hash())) {
+		if !marked.has(c) && !g.inUse(string(c.Hash())) {
 			garbage = append(garbage, c)
 		}
 	}
 	if dry || len(garbage) == 0 {
-		return garbage, nil, nil
+		return garbage, nil
 	}
-	return garbage, nil, g.Store.Delete(ctx, garbage...)
+	return garbage, g.Store.Delete(ctx, garbage...)
 }
 
 // uses reports whether the running collection must keep c for a reader or a writer.

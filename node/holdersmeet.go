@@ -119,8 +119,13 @@ const (
 // itself, up to stayTime; and if whoever made the ticket has left, up to stayTimeMax, as there may be nobody else to have
 // it from. In the end it lets the peers that this node had something from take note that it has arrived.
 func (n *Node) Part(ctx context.Context, root cid.Cid, stays func()) {
+	if n.host == nil {
+		return
+	}
+	ctx, unbind := n.life.Bind(ctx)
+	defer unbind()
 	x, ok := n.holders.of(root)
-	if n.host == nil || !ok {
+	if !ok || ctx.Err() != nil {
 		return
 	}
 	connected := func(p peer.ID) bool { return n.host.Network().Connectedness(p) != network.NotConnected }
@@ -131,7 +136,7 @@ func (n *Node) Part(ctx context.Context, root cid.Cid, stays func()) {
 		if stayed > stayTimeMax || stayed > fair && connected(x.maker.ID) {
 			break
 		}
-		if !told {
+		if !told && stays != nil {
 			stays()
 		}
 		if !sleep(ctx, nil, partPoll) {

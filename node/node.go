@@ -1,14 +1,3 @@
-// Package node assembles a peer: it opens a repo, starts the protocols, and
-// introduces them to each other. It is the Go API of p2pnode: open a node, add
-// and get files, pin them, connect to peers.
-//
-// It is not a protocol and holds no policy of one: what it adds is pins,
-// garbage collection, and the order of an add (blocks are durable before the
-// pin, the pin before the CID is returned).
-//
-// Invariant: what a method has acknowledged survives the death of the process
-// and of the machine; and no block that is pinned, or that a running call has
-// written or reads, is ever collected.
 package node
 
 import (
@@ -37,6 +26,7 @@ import (
 	"github.com/p2pnode/p2pnode/dht"
 	"github.com/p2pnode/p2pnode/exchange"
 	"github.com/p2pnode/p2pnode/gossip"
+	"github.com/p2pnode/p2pnode/internal/lifetime"
 	"github.com/p2pnode/p2pnode/internal/reach"
 	"github.com/p2pnode/p2pnode/internal/standing"
 	"github.com/p2pnode/p2pnode/internal/tracing"
@@ -47,6 +37,8 @@ var ErrOffline = errors.New("node is offline")
 
 // Node is a running peer. Its methods are safe for concurrent use.
 type Node struct {
+	life *lifetime.Lifetime // of its calls; nil in the zero Node
+
 	id    peer.ID
 	log   *slog.Logger
 	store *guard      // every block goes through it
@@ -99,7 +91,7 @@ type Node struct {
 // opening only.
 func Open(ctx context.Context, o Options) (_ *Node, err error) {
 	o = o.withDefaults()
-	n := &Node{log: o.Logger, dir: o.Repo}
+	n := &Node{life: new(lifetime.Lifetime), log: o.Logger, dir: o.Repo}
 	n.network, n.private, n.joins, n.began = o.Network, len(o.PSK) > 0, len(o.Bootstrap) > 0, time.Now()
 	defer func() {
 		if err != nil {
@@ -369,24 +361,6 @@ func (n *Node) greet(ctx context.Context, ai peer.AddrInfo) {
 	if err := n.host.Connect(ctx, ai); err != nil {
 		n.log.Debug("connect to local peer", "peer", ai.ID, "err", err)
 	}
-}
-
-// Close ends everything that Open started and gives the repo up. Later calls
-// return what the first did.
-func (n *Node) Close() error {
-	n.closeOnce.Do(func() {
-		if n.stop != nil {
-			n.stopDocs() // while what they need is there
-			n.stop()
-			if err := n.running.Wait(); err != nil && !errors.Is(err, context.Canceled) {
-				n.closeErr = err
-			}
-		}
-		for i := len(n.closers) - 1; i >= 0; i-- {
-			n.closeErr = errors.Join(n.closeErr, n.closers[i]())
-		}
-	})
-	return n.closeErr
 }
 
 // ID returns the peer ID.

@@ -2,6 +2,7 @@ package node
 
 import (
 	"log/slog"
+	"slices"
 	"time"
 
 	"github.com/ipfs/go-datastore"
@@ -115,7 +116,10 @@ type Options struct {
 	TracePeers []string
 }
 
+// withDefaults also copies the slices, which the caller may reuse or wipe after Open.
 func (o Options) withDefaults() Options {
+	o.Listen, o.Bootstrap, o.Announce = slices.Clone(o.Listen), slices.Clone(o.Bootstrap), slices.Clone(o.Announce)
+	o.PSK, o.Libp2p, o.TracePeers = slices.Clone(o.PSK), slices.Clone(o.Libp2p), slices.Clone(o.TracePeers)
 	if o.Network == "" {
 		o.Network = DefaultNetwork
 	}

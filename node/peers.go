@@ -16,6 +16,7 @@ import (
 	"github.com/libp2p/go-libp2p/p2p/net/swarm"
 	ma "github.com/multiformats/go-multiaddr"
 
+	"github.com/p2pnode/p2pnode/block"
 	"github.com/p2pnode/p2pnode/exchange"
 	"github.com/p2pnode/p2pnode/gossip"
 	"github.com/p2pnode/p2pnode/internal/cause"
@@ -56,7 +57,12 @@ func (n *Node) Addrs() []string {
 
 // Connect connects to the peer at addr, a multiaddr with /p2p/ID. Until the node is closed the peer is
 // not banned for faults: whoever names it knows it. The error is ErrBanned if it was by BanPeer.
-func (n *Node) Connect(ctx context.Context, addr string) error {
+func (n *Node) Connect(ctx context.Context, addr string) (err error) {
+	ctx, call, err := n.life.Admit(ctx)
+	if err != nil {
+		return fmt.Errorf("connect to %s: %w", addr, err)
+	}
+	defer call.End(&err)
 	if n.host == nil {
 		return fmt.Errorf("connect to %s: %w", addr, ErrOffline)
 	}
@@ -187,12 +193,28 @@ func (n *Node) Relays() []string {
 
 // FindProviders yields the peers that say they have c, as they are found.
 func (n *Node) FindProviders(ctx context.Context, c cid.Cid) iter.Seq2[peer.AddrInfo, error] {
-	if n.dht == nil {
+	return admitted(ctx, n, func(ctx context.Context) iter.Seq2[peer.AddrInfo, error] {
 		return func(yield func(peer.AddrInfo, error) bool) {
-			yield(peer.AddrInfo{}, fmt.Errorf("find providers of %s: %w", c, ErrOffline))
+			if n.dht == nil {
+				yield(peer.AddrInfo{}, fmt.Errorf("find providers of %s: %w", c, ErrOffline))
+				return
+			}
+			if !c.Defined() {
+				yield(peer.AddrInfo{}, fmt.Errorf("find providers: %w", block.ErrUndefined))
+				return
+			}
+			n.dht.FindProviders(ctx, c)(func(ai peer.AddrInfo, err error) bool { return yield(cloneAddrs(ai), err) })
 		}
+	})
+}
+
+// cloneAddrs returns ai with addresses of its own; a multiaddr is a slice too.
+func cloneAddrs(ai peer.AddrInfo) peer.AddrInfo {
+	ai.Addrs = slices.Clone(ai.Addrs)
+	for i, a := range ai.Addrs {
+		ai.Addrs[i] = slices.Clone(a)
 	}
-	return n.dht.FindProviders(ctx, c)
+	return ai
 }
 
 // Provide tells the network that this node has c. It returns when the order is
@@ -203,7 +225,12 @@ func (n *Node) Provide(ctx context.Context, c cid.Cid) error {
 
 // Offer tells a connected peer that it can have what this node has below c. It is up to the peer
 // to fetch it.
-func (n *Node) Offer(ctx context.Context, to peer.ID, c cid.Cid) error {
+func (n *Node) Offer(ctx context.Context, to peer.ID, c cid.Cid) (err error) {
+	ctx, call, err := n.life.Admit(ctx)
+	if err != nil {
+		return fmt.Errorf("offer %s: %w", c, err)
+	}
+	defer call.End(&err)
 	if n.exchange == nil {
 		return fmt.Errorf("offer %s: %w", c, ErrOffline)
 	}
@@ -214,28 +241,39 @@ func (n *Node) Offer(ctx context.Context, to peer.ID, c cid.Cid) error {
 	return n.exchange.Offer(ctx, to, c, int64(link.Tsize))
 }
 
-// Offers yields what peers have offered, and with follow what they offer until ctx ends. What a
-// peer offers is fetched only if somebody gets it.
+// Offers yields what peers have offered, and with follow what they offer until ctx ends or the
+// node is closed. Nothing is fetched for being offered.
 func (n *Node) Offers(ctx context.Context, follow bool) iter.Seq[exchange.Offered] {
-	switch {
-	case n.exchange == nil:
-		return func(func(exchange.Offered) bool) {}
-	case follow:
-		return n.exchange.Offers(ctx)
+	return func(yield func(exchange.Offered) bool) {
+		switch {
+		case n.exchange == nil:
+		case follow:
+			ctx, cancel := n.life.Bind(ctx)
+			defer cancel()
+			n.exchange.Offers(ctx)(yield)
+		default:
+			slices.Values(n.exchange.Offered())(yield)
+		}
 	}
-	return slices.Values(n.exchange.Offered())
 }
 
 // GetValue returns the newest valid value of key in the DHT, such as the IPNS
 // record under "/ipns/" and a peer ID's bytes.
-func (n *Node) GetValue(ctx context.Context, key string) ([]byte, error) {
+func (n *Node) GetValue(ctx context.Context, key string) (_ []byte, err error) {
+	ctx, call, err := n.life.Admit(ctx)
+	if err != nil {
+		return nil, fmt.Errorf("get value: %w", err)
+	}
+	defer call.End(&err)
 	if n.dht == nil {
 		return nil, fmt.Errorf("get value: %w", ErrOffline)
 	}
-	return n.dht.GetValue(ctx, key)
+	value, err := n.dht.GetValue(ctx, key)
+	return slices.Clone(value), err
 }
 
-// Gossip returns the node's publish and subscribe, nil when offline.
+// Gossip returns the node's publish and subscribe, nil when offline. The methods of a nil Gossip
+// return errors.
 func (n *Node) Gossip() *gossip.Gossip { return n.gossip }
 
 func parseAddr(text string) (peer.AddrInfo, error) {

@@ -1,23 +1,20 @@
 package node
 
 import (
+	"cmp"
 	"context"
-	"crypto/sha256"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"iter"
 	"slices"
-	"sync"
 	"sync/atomic"
 	"time"
 
 	"github.com/ipfs/go-cid"
-	ds "github.com/ipfs/go-datastore"
-	"github.com/ipfs/go-datastore/query"
 
 	"github.com/p2pnode/p2pnode/blockstore/disk"
 	"github.com/p2pnode/p2pnode/exchange"
+	"github.com/p2pnode/p2pnode/internal/lifetime"
 	"github.com/p2pnode/p2pnode/unixfs"
 )
 
@@ -49,168 +46,6 @@ func (p Pin) root() cid.Cid { return p.Cid }
 // pins is the set of pins.
 type pins = ledger[Pin]
 
-// ledger is a set of roots that are kept, one record each, with a summary that every change
-// rewrites in the same transaction. A database that has silently lost a record
-// no longer agrees with its summary, and a collector that would take the lost
-// root's blocks for garbage finds out.
-type ledger[T interface{ root() cid.Cid }] struct {
-	state    ds.Batching
-	readOnly bool
-	prefix   ds.Key // of the records
-	sumKey   ds.Key // of the summary
-
-	mu  sync.Mutex
-	sum pinSummary
-}
-
-// pinSummary counts the records and XORs their hashes.
-type pinSummary struct {
-	Count  int      `json:"count"`
-	Digest [32]byte `json:"digest"`
-}
-
-var errNoEntry = ds.ErrNotFound
-
-func (p *ledger[T]) key(c cid.Cid) ds.Key { return p.prefix.ChildString(c.String()) }
-
-// fold adds a record to the summary, or takes it out again: XOR is its own inverse.
-func (s *pinSummary) fold(key ds.Key, value []byte, count int) {
-	h := sha256.New()
-	h.Write(key.Bytes())
-	h.Write([]byte{0})
-	h.Write(value)
-	for i, b := range h.Sum(nil) {
-		s.Digest[i] ^= b
-	}
-	s.Count += count
-}
-
-func openPins(ctx context.Context, state ds.Batching, readOnly bool) (*pins, error) {
-	return openLedger[Pin](ctx, state, readOnly, "/pins", "/pinsummary")
-}
-
-func openLedger[T interface{ root() cid.Cid }](ctx context.Context, state ds.Batching, readOnly bool, prefix, summary string) (*ledger[T], error) {
-	p := &ledger[T]{state: state, readOnly: readOnly, prefix: ds.NewKey(prefix), sumKey: ds.NewKey(summary)}
-	text, err := state.Get(ctx, p.sumKey)
-	if errors.Is(err, errNoEntry) {
-		return p, nil
-	}
-	if err != nil {
-		return nil, fmt.Errorf("open pins: %w", err)
-	}
-	if err := json.Unmarshal(text, &p.sum); err != nil {
-		return nil, fmt.Errorf("open pins: %w: %w", ErrPinsDamaged, err)
-	}
-	return p, nil
-}
-
-// put writes or replaces a pin; it is on disk when put returns.
-func (p *ledger[T]) put(ctx context.Context, pin T) error {
-	value, err := json.Marshal(pin)
-	if err != nil {
-		return err
-	}
-	return p.change(ctx, pin.root(), value)
-}
-
-// remove deletes a pin, or returns ErrNotPinned.
-func (p *ledger[T]) remove(ctx context.Context, c cid.Cid) error {
-	return p.change(ctx, c, nil)
-}
-
-func (p *ledger[T]) change(ctx context.Context, c cid.Cid, value []byte) error {
-	if p.readOnly {
-		return ErrReadOnly
-	}
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	key, sum := p.key(c), p.sum
-	old, err := p.state.Get(ctx, key)
-	switch {
-	case err == nil:
-		sum.fold(key, old, -1)
-	case !errors.Is(err, errNoEntry):
-		return err
-	case value == nil:
-		return fmt.Errorf("unpin %s: %w", c, ErrNotPinned)
-	}
-	b, err := p.state.Batch(ctx)
-	if err != nil {
-		return err
-	}
-	if value != nil {
-		sum.fold(key, value, 1)
-		err = b.Put(ctx, key, value)
-	} else {
-		err = b.Delete(ctx, key)
-	}
-	text, jsonErr := json.Marshal(sum)
-	if err := errors.Join(err, jsonErr, b.Put(ctx, p.sumKey, text)); err != nil {
-		return err
-	}
-	if err := b.Commit(ctx); err != nil {
-		return err
-	}
-	p.sum = sum
-	return nil
-}
-
-// get returns the pin of a root, or ErrNotPinned.
-func (p *ledger[T]) get(ctx context.Context, c cid.Cid) (pin T, err error) {
-	value, err := p.state.Get(ctx, p.key(c))
-	if errors.Is(err, errNoEntry) {
-		return pin, ErrNotPinned
-	}
-	if err == nil {
-		if err = json.Unmarshal(value, &pin); err != nil {
-			err = fmt.Errorf("%w: %w", ErrPinsDamaged, err)
-		}
-	}
-	return pin, err
-}
-
-// list returns all pins after proving that they are all there.
-func (p *ledger[T]) list(ctx context.Context) ([]T, error) {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	res, err := p.state.Query(ctx, query.Query{Prefix: p.prefix.String()})
-	if err != nil {
-		return nil, fmt.Errorf("list pins: %w", err)
-	}
-	defer res.Close()
-	var (
-		list []T
-		sum  pinSummary
-	)
-	for r := range res.Next() {
-		if r.Error != nil {
-			return nil, fmt.Errorf("list pins: %w", r.Error)
-		}
-		var pin T
-		if err := json.Unmarshal(r.Value, &pin); err != nil {
-			return nil, fmt.Errorf("read pin %s: %w: %w", r.Key, ErrPinsDamaged, err)
-		}
-		sum.fold(ds.RawKey(r.Key), r.Value, 1)
-		list = append(list, pin)
-	}
-	if sum != p.sum {
-		return nil, fmt.Errorf("list pins: found %d, expected %d: %w", sum.Count, p.sum.Count, ErrPinsDamaged)
-	}
-	return list, nil
-}
-
-// legible returns the pins that can be read, which may not be all.
-func (p *ledger[T]) legible(ctx context.Context) []T {
-	var list []T
-	for r, err := range ds.QueryIter(ctx, p.state, query.Query{Prefix: p.prefix.String()}) {
-		var pin T
-		if err == nil && json.Unmarshal(r.Value, &pin) == nil && pin.root().Defined() {
-			list = append(list, pin)
-		}
-	}
-	return list
-}
-
 // PinProgress is how far a Pin is: what it has visited, and how the network part does.
 type PinProgress struct {
 	unixfs.Totals
@@ -221,11 +56,16 @@ type PinProgress struct {
 const pinProgressInterval = 200 * time.Millisecond
 
 // Pin fetches everything below path and keeps it. When it returns nil, the
-// blocks and the pin are on disk. A pin of that root that exists gets the new
-// name. progress, if not nil, is called now and then by one goroutine, and not
+// blocks and the pin are on disk. An existing pin of that root gets the new name, or
+// keeps its own if name is empty. progress, if not nil, is called now and then by one goroutine, and not
 // after Pin has returned.
-func (n *Node) Pin(ctx context.Context, path unixfs.Path, name string, progress func(PinProgress)) (cid.Cid, error) {
-	root, err := n.pin(ctx, path, name, nil, progress)
+func (n *Node) Pin(ctx context.Context, path unixfs.Path, name string, progress func(PinProgress)) (_ cid.Cid, err error) {
+	ctx, call, err := n.life.Admit(ctx)
+	if err != nil {
+		return cid.Undef, fmt.Errorf("pin %s: %w", path, err)
+	}
+	defer call.End(&err)
+	root, err := n.pin(ctx, call, path, name, nil, progress)
 	if err != nil {
 		return cid.Undef, fmt.Errorf("pin %s: %w", path, err)
 	}
@@ -233,12 +73,17 @@ func (n *Node) Pin(ctx context.Context, path unixfs.Path, name string, progress 
 }
 
 // UpdatePin is Pin in the place of a pin that exists, which ends when the new one is on disk, and
-// whose name the new one gets. What both have in common is not asked for again, nor the nodes
+// whose name, if it has one, the new one gets. What both have in common is not asked for again, nor the nodes
 // above it where they are among the first blocks of the old one.
-func (n *Node) UpdatePin(ctx context.Context, old cid.Cid, path unixfs.Path, progress func(PinProgress)) (cid.Cid, error) {
+func (n *Node) UpdatePin(ctx context.Context, old cid.Cid, path unixfs.Path, progress func(PinProgress)) (_ cid.Cid, err error) {
 	fail := func(err error) (cid.Cid, error) {
 		return cid.Undef, fmt.Errorf("update pin %s to %s: %w", old, path, err)
 	}
+	ctx, call, err := n.life.Admit(ctx)
+	if err != nil {
+		return fail(err)
+	}
+	defer call.End(&err)
 	p, err := n.pins.get(ctx, old)
 	if err != nil {
 		return fail(err)
@@ -247,7 +92,7 @@ func (n *Node) UpdatePin(ctx context.Context, old cid.Cid, path unixfs.Path, pro
 	if err != nil {
 		return fail(err)
 	}
-	root, err := n.pin(ctx, path, p.Name, stops, progress)
+	root, err := n.pin(ctx, call, path, p.Name, stops, progress)
 	if err == nil && !root.Equals(old) {
 		err = n.pins.remove(ctx, old)
 	}
@@ -279,12 +124,13 @@ func (n *Node) firstNodes(ctx context.Context, root cid.Cid, most int) ([]cid.Ci
 }
 
 // pin fetches and keeps what is below path. Some blocks below which all is here may be told.
-func (n *Node) pin(ctx context.Context, path unixfs.Path, name string, here []cid.Cid, progress func(PinProgress)) (cid.Cid, error) {
+func (n *Node) pin(ctx context.Context, call *lifetime.Call, path unixfs.Path, name string, here []cid.Cid, progress func(PinProgress)) (cid.Cid, error) {
 	if len(name) > pinNameSizeMax {
 		return cid.Undef, fmt.Errorf("name of %d bytes (limit %d)", len(name), pinNameSizeMax)
 	}
 	var root cid.Cid
-	defer func() { n.store.drop(root) }()
+	drop := func() {}
+	defer func() { drop() }()
 	err := n.withRoom(ctx, func() error {
 		ctx, cancel := context.WithCancel(ctx)
 		defer cancel()
@@ -293,15 +139,14 @@ func (n *Node) pin(ctx context.Context, path unixfs.Path, name string, here []ci
 		if progress != nil {
 			var stop func()
 			visited, stop = g.tell(progress)
-			defer stop()
+			defer call.Aside(stop) // it waits for the callback
 		}
 		found, err := g.find(ctx, path, here...)
 		if err != nil {
 			return err
 		}
 		if !root.Defined() { // held across tries, so that no room is made at its expense
-			root = found
-			n.store.hold(root)
+			root, drop = found, g.Hold(found)
 		}
 		if _, err := unixfs.Fetch(ctx, g, root, unixfs.FetchOptions{Progress: visited}); err != nil {
 			return err
@@ -311,10 +156,22 @@ func (n *Node) pin(ctx context.Context, path unixfs.Path, name string, here []ci
 	if err != nil {
 		return cid.Undef, err
 	}
-	if err := n.pins.put(ctx, Pin{Cid: root, Name: name, Created: time.Now().UTC()}); err != nil {
+	if err := n.putPin(ctx, root, name); err != nil {
 		return cid.Undef, err
 	}
 	return root, n.provide(ctx, root)
+}
+
+// putPin records the pin of a DAG that is here. If name is empty, an existing pin keeps its name.
+func (n *Node) putPin(ctx context.Context, root cid.Cid, name string) (err error) {
+	ctx, call, err := n.life.Admit(ctx)
+	if err != nil {
+		return err
+	}
+	defer call.End(&err)
+	return n.pins.update(ctx, root, func(old Pin) Pin {
+		return Pin{Cid: root, Name: cmp.Or(name, old.Name), Created: time.Now().UTC()}
+	})
 }
 
 // find resolves a path to the root of a DAG that will be fetched as a whole. A path
@@ -351,29 +208,17 @@ func (s *Session) tell(progress func(PinProgress)) (visited func(unixfs.Totals),
 
 // Unpin lets go of a pinned root; its blocks stay until they are collected. The
 // error is ErrNotPinned when it has no pin.
-func (n *Node) Unpin(ctx context.Context, root cid.Cid) error {
+func (n *Node) Unpin(ctx context.Context, root cid.Cid) (err error) {
+	ctx, call, err := n.life.Admit(ctx)
+	if err != nil {
+		return fmt.Errorf("unpin %s: %w", root, err)
+	}
+	defer call.End(&err)
 	return n.pins.remove(ctx, root)
 }
 
 // Pins returns every pin, or an error that is ErrPinsDamaged when some are
 // lost.
 func (n *Node) Pins(ctx context.Context) iter.Seq2[Pin, error] {
-	return func(yield func(Pin, error) bool) {
-		list, err := n.pins.list(ctx)
-		if err != nil {
-			yield(Pin{}, err)
-			return
-		}
-		for _, p := range list {
-			if !yield(p, nil) {
-				return
-			}
-		}
-	}
-}
-
-func (p *ledger[T]) count() int {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	return p.sum.Count
+	return admitted(ctx, n, func(ctx context.Context) iter.Seq2[Pin, error] { return n.pins.all(ctx) })
 }

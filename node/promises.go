@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 
 	"github.com/ipfs/go-cid"
 
@@ -22,7 +23,12 @@ type promises interface {
 
 // ProvideAll is Provide for many CIDs, which share writes to the disk and lookups. If one of them
 // is not here, none is provided.
-func (n *Node) ProvideAll(ctx context.Context, cids []cid.Cid) error {
+func (n *Node) ProvideAll(ctx context.Context, cids []cid.Cid) (err error) {
+	ctx, call, err := n.life.Admit(ctx)
+	if err != nil {
+		return fmt.Errorf("provide: %w", err)
+	}
+	defer call.End(&err)
 	if len(cids) == 0 {
 		return nil
 	}
@@ -34,12 +40,17 @@ func (n *Node) ProvideAll(ctx context.Context, cids []cid.Cid) error {
 			return fmt.Errorf("provide %s: %w", c, err)
 		}
 	}
-	return n.provide(ctx, cids...)
+	return n.provide(ctx, slices.Clone(cids)...)
 }
 
 // provide orders that the network learns who has the roots; the order is on
 // disk when it returns, and is kept for as long as the blocks are.
-func (n *Node) provide(ctx context.Context, roots ...cid.Cid) error {
+func (n *Node) provide(ctx context.Context, roots ...cid.Cid) (err error) {
+	ctx, call, err := n.life.Admit(ctx)
+	if err != nil {
+		return fmt.Errorf("provide %s: %w", roots[0], err)
+	}
+	defer call.End(&err)
 	if n.readOnly {
 		return fmt.Errorf("provide %s: %w", roots[0], ErrReadOnly)
 	}

@@ -10,9 +10,12 @@ import (
 // ErrAlone means that a node knows no peer of its network.
 var ErrAlone = errors.New("no peer of the network is known")
 
-// Ready returns nil if the node can do its work. The error says why not: ErrReadOnly, disk.ErrBroken or
+// Ready returns nil if the node can do its work. The error says why not: ErrClosed; ErrReadOnly, disk.ErrBroken or
 // disk.ErrFull when the repo takes nothing new, ErrAlone when nobody is in the DHT's table.
 func (n *Node) Ready() error {
+	if err := n.life.Err(); err != nil {
+		return err
+	}
 	if err := n.writable(); err != nil {
 		return err
 	}

@@ -42,11 +42,20 @@ type RestoreResult struct {
 // collection takes it.
 //
 // It changes nothing there. Documents, settings and the private key stay behind.
-func (n *Node) Restore(ctx context.Context, paths []string, o RestoreOptions) (RestoreResult, error) {
+func (n *Node) Restore(ctx context.Context, paths []string, o RestoreOptions) (_ RestoreResult, err error) {
+	ctx, call, err := n.life.Admit(ctx)
+	if err != nil {
+		return RestoreResult{}, fmt.Errorf("restore: %w", err)
+	}
+	defer call.End(&err)
+	if pinned := o.Pinned; pinned != nil {
+		o.Pinned = func(p Pin) { call.Aside(func() { pinned(p) }) }
+	}
 	r := &restoring{node: n, o: o, linked: make(marks), names: make(map[cid.Cid]Pin)}
 	r.res.PinsKnown = true
 	r.add = n.NewAdd(AddOptions{})
 	defer r.add.Abort()
+	defer r.add.batch.obey(ctx)()
 	for _, path := range paths {
 		if err := r.read(ctx, path); err != nil {
 			return r.res, fmt.Errorf("restore %s: %w", path, err)
@@ -216,10 +225,10 @@ func (r *restoring) keep(ctx context.Context, p Pin) error {
 	if _, inline := block.Inline(p.Cid); inline {
 		return nil // it is nowhere to be collected
 	}
-	if old, err := r.node.pins.get(ctx, p.Cid); err == nil && old.Name != "" {
-		return nil // it has a name here
+	if old, err := r.node.pins.get(ctx, p.Cid); err == nil && (old.Name != "" || p.Name == restoredName) {
+		return nil // it keeps its name, and gets none that was made up
 	}
-	if err := r.node.pins.put(ctx, p); err != nil {
+	if err := r.node.pins.update(ctx, p.Cid, func(Pin) Pin { return p }); err != nil {
 		return fmt.Errorf("pin %s: %w", p.Cid, err)
 	}
 	if err := r.node.provide(ctx, p.Cid); err != nil {

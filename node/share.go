@@ -64,7 +64,12 @@ func (s share) expired(now time.Time) bool { return !s.Expires.IsZero() && !now.
 
 // share shares what was added. What is shared already gets other options; its tickets stay good. When it returns
 // nil, the share is on disk, and so is the order to have it found.
-func (n *Node) share(ctx context.Context, root unixfs.Link, o ShareOptions) error {
+func (n *Node) share(ctx context.Context, root unixfs.Link, o ShareOptions) (err error) {
+	ctx, call, err := n.life.Admit(ctx)
+	if err != nil {
+		return fmt.Errorf("share %s: %w", root.Cid, err)
+	}
+	defer call.End(&err)
 	if len(o.Name) > ticket.NameSizeMax {
 		return fmt.Errorf("share %s: name of %d bytes (limit %d)", root.Cid, len(o.Name), ticket.NameSizeMax)
 	}
@@ -83,7 +88,7 @@ func (n *Node) share(ctx context.Context, root unixfs.Link, o ShareOptions) erro
 	default:
 		rand.Read(s.Secret[:]) // it never fails
 	}
-	if err := n.shares.put(ctx, s); err != nil {
+	if err := n.shares.update(ctx, s.Cid, func(share) share { return s }); err != nil {
 		return fmt.Errorf("share %s: %w", root.Cid, err)
 	}
 	n.hold(s)
@@ -115,23 +120,25 @@ func (n *Node) openShares(ctx context.Context) (err error) {
 
 // Shares yields what is shared, in the order of CIDs.
 func (n *Node) Shares(ctx context.Context) iter.Seq2[Share, error] {
-	return func(yield func(Share, error) bool) {
-		list, err := n.shares.list(ctx)
-		if err != nil {
-			yield(Share{}, err)
-			return
-		}
-		for _, s := range list {
-			if !s.expired(time.Now()) && !yield(s.Share, nil) {
-				return
+	return admitted(ctx, n, func(ctx context.Context) iter.Seq2[Share, error] {
+		return func(yield func(Share, error) bool) {
+			for s, err := range n.shares.all(ctx) {
+				if !s.expired(time.Now()) && !yield(s.Share, err) {
+					return
+				}
 			}
 		}
-	}
+	})
 }
 
 // Unshare ends a share: nobody gets it from this node any more, as its blocks are removed, but for those that
 // something else needs. The error is ErrNotShared when there is none.
-func (n *Node) Unshare(ctx context.Context, root cid.Cid) error {
+func (n *Node) Unshare(ctx context.Context, root cid.Cid) (err error) {
+	ctx, call, err := n.life.Admit(ctx)
+	if err != nil {
+		return fmt.Errorf("unshare %s: %w", root, err)
+	}
+	defer call.End(&err)
 	s, err := n.shares.get(ctx, root)
 	if err == nil {
 		err = n.shares.remove(ctx, root)
@@ -200,7 +207,7 @@ func (n *Node) endShares(ctx context.Context) error {
 			if !s.expired(time.Now()) {
 				continue
 			}
-			if err := n.Unshare(ctx, s.Cid); err != nil && ctx.Err() == nil {
+			if err := n.Unshare(ctx, s.Cid); err != nil && !errors.Is(err, ErrClosed) {
 				n.log.Warn("end a share that has expired", "err", err)
 			}
 		}

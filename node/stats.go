@@ -33,6 +33,9 @@ type StandingStats = standing.Counts
 
 // Stats returns counters of every part of the node.
 func (n *Node) Stats() Stats {
+	if n.life == nil {
+		return Stats{}
+	}
 	s := Stats{ID: n.id.String(), Pins: n.pins.count(), CollectedBytes: n.collected.Load()}
 	if n.disk != nil {
 		st := n.disk.Stats()
@@ -61,6 +64,9 @@ const LimitMin = exchange.LimitMin
 // SetLimits bounds what is exchanged with peers from now on. The error is ErrOffline, or
 // exchange.ErrLimits.
 func (n *Node) SetLimits(l Limits) error {
+	if err := n.life.Err(); err != nil {
+		return fmt.Errorf("set limits: %w", err)
+	}
 	if n.exchange == nil {
 		return fmt.Errorf("set limits: %w", ErrOffline)
 	}

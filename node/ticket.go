@@ -15,7 +15,12 @@ import (
 
 // Ticket makes a ticket for what is shared, with the addresses that this node has now. Whoever has it can get the
 // content; so it goes to no log. The error is ErrNotShared or ErrOffline.
-func (n *Node) Ticket(ctx context.Context, root cid.Cid) (string, error) {
+func (n *Node) Ticket(ctx context.Context, root cid.Cid) (_ string, err error) {
+	ctx, call, err := n.life.Admit(ctx)
+	if err != nil {
+		return "", fmt.Errorf("make ticket for %s: %w", root, err)
+	}
+	defer call.End(&err)
 	s, err := n.shares.get(ctx, root)
 	if errors.Is(err, ErrNotPinned) {
 		err = ErrNotShared
@@ -51,6 +56,9 @@ func (n *Node) settle(ctx context.Context) {
 // that is returned. While it is fetched, and as long as it is here then, this node is one of those that have it
 // for others with the ticket.
 func (n *Node) OpenTicket(ctx context.Context, text string) (Share, error) {
+	if err := n.life.Err(); err != nil {
+		return Share{}, fmt.Errorf("open ticket: %w", err)
+	}
 	t, err := ticket.Parse(text)
 	switch {
 	case err != nil:

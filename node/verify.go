@@ -48,7 +48,15 @@ type VerifyResult struct {
 // that pins need. A block that is damaged, which is put in quarantine, or missing is
 // fetched again on a node with a network. Its error means that not everything could
 // be checked.
-func (n *Node) Verify(ctx context.Context, o VerifyOptions) (VerifyResult, error) {
+func (n *Node) Verify(ctx context.Context, o VerifyOptions) (_ VerifyResult, err error) {
+	ctx, call, err := n.life.Admit(ctx)
+	if err != nil {
+		return VerifyResult{}, fmt.Errorf("verify: %w", err)
+	}
+	defer call.End(&err)
+	if problem := o.Problem; problem != nil {
+		o.Problem = func(p VerifyProblem) { call.Aside(func() { problem(p) }) }
+	}
 	if n.disk == nil {
 		return VerifyResult{}, fmt.Errorf("verify: %w", ErrNoDisk)
 	}
@@ -95,7 +103,7 @@ func (n *Node) Verify(ctx context.Context, o VerifyOptions) (VerifyResult, error
 		}
 	}
 	res.Missing = c.missing
-	return res, nil
+	return res, ctx.Err() // a refetch that was cut short has counted as a missing block
 }
 
 // refetchFailuresMax is after how many missing blocks that nobody has, one after the

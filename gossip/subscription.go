@@ -1,0 +1,117 @@
+package gossip
+
+import (
+	"bytes"
+	"context"
+	"fmt"
+	"sync"
+
+	pubsub "github.com/libp2p/go-libp2p-pubsub"
+
+	"github.com/p2pnode/p2pnode/internal/lifetime"
+)
+
+// Subscription is a queue of a topic's messages.
+type Subscription struct {
+	topic    *Topic
+	messages chan Message
+	done     chan struct{} // closed by detach
+	once     sync.Once
+	inner    *pubsub.Subscription // guarded by gossip.life; nil until gossip runs
+}
+
+// Subscribe begins to receive the topic's messages. Each subscription receives
+// all of them, from now on.
+func (t *Topic) Subscribe() (*Subscription, error) {
+	if !t.usable() {
+		return nil, fmt.Errorf("subscribe: %w", lifetime.ErrZero)
+	}
+	g := t.gossip
+	g.life.Lock()
+	defer g.life.Unlock()
+	switch {
+	case t.closed:
+		return nil, fmt.Errorf("subscribe to topic %q: %w", t.name, ErrClosed)
+	case g.stopped():
+		return nil, fmt.Errorf("subscribe to topic %q: %w", t.name, ErrStopped)
+	}
+	s := &Subscription{topic: t, messages: make(chan Message), done: make(chan struct{})}
+	if g.spawn != nil {
+		if err := s.attach(); err != nil {
+			return nil, fmt.Errorf("subscribe to topic %q: %w", t.name, stopped(err))
+		}
+	}
+	t.subs[s] = struct{}{}
+	return s, nil
+}
+
+// attach subscribes in pubsub, whose subscription holds the buffer, and hands
+// its messages to Next for as long as gossip runs. gossip.life is held.
+func (s *Subscription) attach() error {
+	g := s.topic.gossip
+	inner, err := s.topic.inner.Subscribe(pubsub.WithBufferSize(g.o.Buffer))
+	if err != nil {
+		return err
+	}
+	s.inner = inner
+	g.spawn(func(ctx context.Context) {
+		for {
+			m, err := inner.Next(ctx)
+			if err != nil {
+				return // cancelled, or gossip has stopped
+			}
+			select {
+			case s.messages <- Message{From: m.GetFrom(), Via: m.ReceivedFrom, Data: bytes.Clone(m.Data)}:
+			case <-s.done:
+				return
+			case <-ctx.Done():
+				return
+			}
+		}
+	})
+	return nil
+}
+
+// Next waits for the next message. Its errors are ErrClosed, ErrStopped and the
+// context's.
+func (s *Subscription) Next(ctx context.Context) (Message, error) {
+	if s == nil || s.topic == nil {
+		return Message{}, lifetime.ErrZero
+	}
+	select {
+	case <-s.done: // a message that was waiting must not win against it
+		return Message{}, ErrClosed
+	default:
+	}
+	select {
+	case m := <-s.messages:
+		return m, nil
+	case <-s.done:
+		return Message{}, ErrClosed
+	case <-s.topic.gossip.ended:
+		return Message{}, ErrStopped
+	case <-ctx.Done():
+		return Message{}, ctx.Err()
+	}
+}
+
+// Close ends the subscription. The topic stays joined.
+func (s *Subscription) Close() {
+	if s == nil || s.topic == nil {
+		return
+	}
+	s.topic.gossip.life.Lock()
+	defer s.topic.gossip.life.Unlock()
+	s.detach()
+}
+
+// detach ends the subscription once. gossip.life is held.
+func (s *Subscription) detach() {
+	s.once.Do(func() {
+		close(s.done)
+		delete(s.topic.subs, s)
+		if s.inner != nil {
+			s.inner.Cancel()
+		}
+	})
+}

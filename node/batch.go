@@ -1,0 +1,133 @@
+package node
+
+import (
+	"context"
+	"errors"
+	"sync"
+	"sync/atomic"
+
+	"github.com/ipfs/go-cid"
+	"golang.org/x/sync/errgroup"
+
+	"github.com/p2pnode/p2pnode/block"
+	"github.com/p2pnode/p2pnode/internal/lifetime"
+)
+
+const (
+	// batchBytes and batchBlocks are how much an add collects before it hands
+	// blocks to the store, which syncs once for each batch.
+	batchBytes  = 8 << 20
+	batchBlocks = 1024
+	// batchesInFlight is how many batches are being stored while the next is
+	// collected; more would only cost memory.
+	batchesInFlight = 2
+)
+
+// batch is the Putter of an add: it collects blocks and stores many at once,
+// beside the reading and hashing of the next. An error of the store is
+// returned by the first call that can.
+type batch struct {
+	node  *Node
+	lease *lease
+
+	blocks  []block.Block
+	bytes   int
+	storing errgroup.Group
+	writes  atomic.Pointer[lifetime.Lifetime] // closing it cancels the writes in flight
+
+	mu  sync.Mutex // guards the following field
+	err error
+}
+
+func newBatch(n *Node) *batch {
+	b := &batch{node: n, lease: n.store.lease()}
+	b.storing.SetLimit(batchesInFlight)
+	b.writes.Store(new(lifetime.Lifetime))
+	return b
+}
+
+// obey cancels writes if ctx ends before detach is called. A write outlives the call that began
+// it, so it obeys the context of the call that is running, not its own.
+func (b *batch) obey(ctx context.Context) (detach func()) {
+	writes := b.writes.Load()
+	stop := context.AfterFunc(ctx, func() { writes.Close(context.Cause(ctx)) })
+	return func() {
+		if !stop() {
+			b.writes.Store(new(lifetime.Lifetime))
+		}
+	}
+}
+
+// release waits for the writes, which must not outlive the lease, and ends that.
+func (b *batch) release() {
+	_ = b.storing.Wait() // flush reports it, if it matters
+	b.node.store.release(b.lease)
+}
+
+func (b *batch) Put(ctx context.Context, blocks ...block.Block) error {
+	for _, x := range blocks {
+		b.blocks = append(b.blocks, x)
+		b.bytes += x.Size()
+		if b.bytes >= batchBytes || len(b.blocks) >= batchBlocks {
+			b.send(ctx)
+		}
+	}
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	return b.err
+}
+
+// send waits while too many batches are being stored: the back-pressure of an
+// add on its reader.
+func (b *batch) send(ctx context.Context) {
+	blocks := b.blocks
+	b.blocks, b.bytes = nil, 0
+	if len(blocks) == 0 {
+		return
+	}
+	ctx, cancel := b.writes.Load().Bind(context.WithoutCancel(ctx))
+	b.storing.Go(func() error {
+		defer cancel()
+		err := b.store(ctx, blocks)
+		b.mu.Lock()
+		defer b.mu.Unlock()
+		b.err = errors.Join(b.err, err)
+		return err
+	})
+}
+
+func (b *batch) store(ctx context.Context, blocks []block.Block) (err error) {
+	ctx, call, err := b.node.life.Admit(ctx)
+	if err != nil {
+		return err
+	}
+	defer call.End(&err)
+	err = b.node.tracer.Do(ctx, "store", func() error { return b.node.store.putLeased(ctx, b.lease, blocks) })
+	if err == nil {
+		b.node.announce(blocks)
+	} else if ctx.Err() != nil {
+		err = context.Cause(ctx)
+	}
+	return err
+}
+
+// flush returns when everything is stored.
+func (b *batch) flush(ctx context.Context) error {
+	b.send(ctx)
+	if err := b.storing.Wait(); err != nil {
+		return err
+	}
+	return ctx.Err()
+}
+
+// announce tells peers that were waiting for blocks that they are here.
+func (n *Node) announce(blocks []block.Block) {
+	if n.exchange == nil {
+		return
+	}
+	cids := make([]cid.Cid, len(blocks))
+	for i, b := range blocks {
+		cids[i] = b.Cid()
+	}
+	n.exchange.Announce(cids...)
+}

@@ -1,0 +1,189 @@
+package node
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"io/fs"
+
+	"github.com/ipfs/go-cid"
+
+	"github.com/p2pnode/p2pnode/exchange"
+	"github.com/p2pnode/p2pnode/internal/ctxio"
+	"github.com/p2pnode/p2pnode/unixfs"
+)
+
+// reading is what an open file, tree or directory consists of: a session that lives until the
+// handle or the node is closed, and a hold on the DAG that is read.
+type reading struct {
+	handle  *handle
+	session *Session
+	writer  func(io.Writer) io.Writer // makes a writer obey the session's context
+}
+
+// read begins a reading. The returned context is that of its session.
+func (n *Node) read(ctx context.Context) (context.Context, reading) {
+	h := &handle{node: n.life}
+	ctx, h.release = h.bind(ctx)
+	return ctx, reading{h, n.Session(ctx), func(w io.Writer) io.Writer { return ctxio.Writer(ctx, w) }}
+}
+
+// hold protects the DAG below root until the reading is closed.
+func (r reading) hold(root cid.Cid) { r.onClose(r.session.Hold(root)) }
+
+// onClose adds f to what closing does, once no call runs.
+func (r reading) onClose(f func()) {
+	before := r.handle.release
+	r.handle.release = func() { before(); f() }
+}
+
+func (r reading) close() { r.handle.close(fs.ErrClosed) }
+
+// abandon ends a reading that could not be opened, and returns the error to report.
+func (r reading) abandon(err error) error {
+	r.close()
+	return r.handle.node.Explain(err)
+}
+
+// use runs f as a call of an open file or tree.
+func use[T any](r reading, f func() (T, error)) (v T, err error) {
+	if err := r.handle.enter(); err != nil {
+		return v, err
+	}
+	defer r.handle.leave(&err)
+	return f()
+}
+
+// writeTo copies from src to w, and returns when the reading ends even if w blocks.
+func (r reading) writeTo(src io.WriterTo, w io.Writer) (int64, error) {
+	if w == nil {
+		return 0, ctxio.ErrNilWriter
+	}
+	return use(r, func() (int64, error) { return src.WriteTo(r.writer(w)) })
+}
+
+// Tree is a file or directory that is being fetched: read it like an
+// archive/tar.Reader. Close it when done; it is safe from collection until then.
+// Only Close and Progress may be called concurrently with other methods.
+type Tree struct {
+	*unixfs.Walker
+	r reading
+}
+
+// Get walks the file or directory at path in depth-first order.
+func (n *Node) Get(ctx context.Context, path unixfs.Path) (*Tree, error) {
+	ctx, r := n.read(ctx)
+	link, err := r.session.resolve(ctx, path, exchange.FetchOptions{})
+	if err != nil {
+		return nil, r.abandon(err)
+	}
+	r.hold(link.Cid)
+	w := unixfs.NewWalker(ctx, r.session, link.Cid, unixfs.WalkOptions{})
+	r.onClose(func() { _ = w.Close() }) // it never fails
+	return &Tree{w, r}, nil
+}
+
+// Next goes to the next entry, and returns io.EOF after the last.
+func (t *Tree) Next() (*unixfs.Entry, error) { return use(t.r, t.Walker.Next) }
+
+// Read reads from the current entry, and returns io.EOF at its end.
+func (t *Tree) Read(p []byte) (int, error) {
+	return use(t.r, func() (int, error) { return t.Walker.Read(p) })
+}
+
+// WriteTo writes the rest of the current entry to w.
+func (t *Tree) WriteTo(w io.Writer) (int64, error) { return t.r.writeTo(t.Walker, w) }
+
+// Progress reports how far the network part of the fetch is.
+func (t *Tree) Progress() exchange.Progress { return t.r.session.Progress() }
+
+// Close ends the fetch. Running and later calls fail with fs.ErrClosed; a second Close does nothing.
+func (t *Tree) Close() error { t.r.close(); return nil }
+
+// File is an open file: an io.ReadSeekCloser, io.ReaderAt and io.WriterTo that reads ahead. It is
+// safe from collection until it is closed. Only ReadAt, Close and Progress may be called
+// concurrently with other methods.
+type File struct {
+	*unixfs.File
+	r reading
+}
+
+// OpenFile opens the file at path, to be read from the beginning to the end: what comes
+// next is fetched before it is asked for.
+func (n *Node) OpenFile(ctx context.Context, path unixfs.Path) (*File, error) {
+	return n.open(ctx, path, exchange.FetchOptions{Sequential: true})
+}
+
+// OpenParts opens the file at path for random access: only the parts that are read are
+// fetched, with read-ahead while reading is sequential.
+func (n *Node) OpenParts(ctx context.Context, path unixfs.Path) (*File, error) {
+	return n.open(ctx, path, exchange.FetchOptions{OnDemand: true})
+}
+
+func (n *Node) open(ctx context.Context, path unixfs.Path, o exchange.FetchOptions) (*File, error) {
+	ctx, r := n.read(ctx)
+	link, err := r.session.resolve(ctx, path, o)
+	if err != nil {
+		return nil, r.abandon(err)
+	}
+	f, err := r.file(ctx, link.Cid)
+	if err != nil {
+		return nil, r.abandon(fmt.Errorf("open %s: %w", path, err))
+	}
+	return f, nil
+}
+
+// file makes the reading that of the file at c.
+func (r reading) file(ctx context.Context, c cid.Cid) (*File, error) {
+	r.hold(c)
+	f, err := unixfs.Open(ctx, r.session, c)
+	if err != nil {
+		return nil, err
+	}
+	r.onClose(func() { _ = f.Close() }) // it never fails
+	return &File{f, r}, nil
+}
+
+// Read reads from the current offset.
+func (f *File) Read(p []byte) (int, error) {
+	return use(f.r, func() (int, error) { return f.File.Read(p) })
+}
+
+// ReadAt reads len(p) bytes at offset, or returns io.EOF at the end of the file.
+func (f *File) ReadAt(p []byte, offset int64) (int, error) {
+	return use(f.r, func() (int, error) { return f.File.ReadAt(p, offset) })
+}
+
+// Seek sets the offset of the next Read.
+func (f *File) Seek(offset int64, whence int) (int64, error) {
+	return use(f.r, func() (int64, error) { return f.File.Seek(offset, whence) })
+}
+
+// WriteTo writes everything from the current offset on to w.
+func (f *File) WriteTo(w io.Writer) (int64, error) { return f.r.writeTo(f.File, w) }
+
+// LimitReadAhead bounds the bytes that are fetched ahead of Read and WriteTo. Default and
+// maximum are 32 MiB.
+func (f *File) LimitReadAhead(bytes int64) {
+	if f.r.handle.enter() == nil {
+		defer f.r.handle.leave(nil)
+		f.File.LimitReadAhead(bytes)
+	}
+}
+
+// Link returns the CID, size, mode and time of the file.
+func (f *File) Link() unixfs.Link {
+	if f.File == nil {
+		return unixfs.Link{}
+	}
+	return f.File.Link()
+}
+
+// Size returns the size of the file in bytes.
+func (f *File) Size() int64 { return int64(f.Link().Size) }
+
+// Progress reports how far the network part of the fetch is.
+func (f *File) Progress() exchange.Progress { return f.r.session.Progress() }
+
+// Close ends the fetch. Running and later calls fail with fs.ErrClosed; a second Close does nothing.
+func (f *File) Close() error { f.r.close(); return nil }

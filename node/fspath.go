@@ -1,0 +1,106 @@
+package node
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"path"
+	"strings"
+
+	"github.com/ipfs/go-cid"
+
+	"github.com/p2pnode/p2pnode/block"
+	"github.com/p2pnode/p2pnode/unixfs"
+)
+
+// Limits of symbolic links, as on Linux.
+const (
+	symlinksMax   = 40   // followed for one name
+	targetSizeMax = 4096 // bytes
+)
+
+var (
+	errSymlinkLoop = errors.New("too many levels of symbolic links")
+	errOutsideRoot = fmt.Errorf("a symbolic link leads out of the root: %w", fs.ErrNotExist)
+	errNotDir      = errors.New("not a directory")
+)
+
+// lastLink says what lookUp does if the name itself is that of a symbolic link.
+type lastLink bool
+
+const (
+	followLast lastLink = true
+	keepLast   lastLink = false
+)
+
+// lookUp resolves an io/fs name below root as a kernel does: a link's target is relative to the
+// link's directory, and ".." is the parent of the directory that was reached, not of the name.
+func lookUp(ctx context.Context, g block.Getter, root cid.Cid, name string, last lastLink) (unixfs.Link, error) {
+	if !fs.ValidPath(name) {
+		return unixfs.Link{}, fs.ErrInvalid
+	}
+	at, err := unixfs.Stat(ctx, g, root)
+	if err != nil {
+		return unixfs.Link{}, err
+	}
+	var parents []unixfs.Link
+	rest := strings.Split(name, "/")
+	for followed := 0; name != "." && len(rest) > 0; {
+		segment := rest[0]
+		rest = rest[1:]
+		switch {
+		case at.Type != unixfs.TypeDir:
+			return unixfs.Link{}, errors.Join(fs.ErrNotExist, &unixfs.NotDirError{Cid: at.Cid, Path: at.Name})
+		case segment == "" || segment == ".":
+			continue
+		case segment == ".." && len(parents) == 0:
+			return unixfs.Link{}, errOutsideRoot
+		case segment == "..":
+			at, parents = parents[len(parents)-1], parents[:len(parents)-1]
+			continue
+		}
+		next, err := unixfs.Resolve(ctx, g, unixfs.Path{Root: at.Cid, Segments: []string{segment}})
+		if errors.As(err, new(*unixfs.NoLinkError)) {
+			err = errors.Join(fs.ErrNotExist, err)
+		}
+		if err != nil {
+			return unixfs.Link{}, err
+		}
+		if next.Type != unixfs.TypeSymlink || len(rest) == 0 && last == keepLast {
+			at, parents = next, append(parents, at)
+			continue
+		}
+		if followed++; followed > symlinksMax {
+			return unixfs.Link{}, errSymlinkLoop
+		}
+		target, err := readTarget(ctx, g, next)
+		if err != nil {
+			return unixfs.Link{}, err
+		}
+		if target == "" || path.IsAbs(target) {
+			return unixfs.Link{}, errOutsideRoot
+		}
+		rest = append(strings.Split(target, "/"), rest...)
+	}
+	at.Name = path.Base(name)
+	return at, nil
+}
+
+// readTarget returns the target of a symbolic link.
+func readTarget(ctx context.Context, g block.Getter, link unixfs.Link) (string, error) {
+	if link.Type != unixfs.TypeSymlink {
+		return "", fs.ErrInvalid
+	}
+	if link.Size > targetSizeMax {
+		return "", fmt.Errorf("symbolic link with a target of %d bytes (limit %d)", link.Size, targetSizeMax)
+	}
+	w := unixfs.NewWalker(ctx, g, link.Cid, unixfs.WalkOptions{})
+	defer w.Close()
+	if _, err := w.Next(); err != nil {
+		return "", err
+	}
+	target, err := io.ReadAll(w)
+	return string(target), err
+}
