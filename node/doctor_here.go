@@ -86,7 +86,7 @@ func (n *Node) checkHere(ctx context.Context, path unixfs.Path) (Finding, presen
 	lacks := presence{lacking: 1, first: path.Root}
 	var noLink *unixfs.NoLinkError
 	var noDir *unixfs.NotDirError
-	link, err := unixfs.Resolve(ctx, n.Local(), path)
+	root, err := unixfs.Follow(ctx, n.Local(), path)
 	switch {
 	case errors.As(err, &noLink), errors.As(err, &noDir):
 		f.State, f.Found, f.Do = FindingProblem, err.Error(), fmt.Sprintf("p2pnode ls %s lists what there is", path.Root)
@@ -99,7 +99,7 @@ func (n *Node) checkHere(ctx context.Context, path unixfs.Path) (Finding, presen
 		f.Found = "it is not here"
 		return f, lacks
 	}
-	p, err := n.look(ctx, link.Cid)
+	p, err := n.look(ctx, root)
 	some := fmt.Sprintf("%.1f MB, in blocks: %d", float64(p.bytes)/1e6, p.blocks)
 	switch {
 	case err != nil:

@@ -174,15 +174,13 @@ func (n *Node) putPin(ctx context.Context, root cid.Cid, name string) (err error
 	})
 }
 
-// find resolves a path to the root of a DAG that will be fetched as a whole. A path
-// of a CID alone may name a block of any codec.
+// find resolves a path to the root of a DAG, of any codec, that will be fetched as a whole.
 func (s *Session) find(ctx context.Context, path unixfs.Path, here ...cid.Cid) (cid.Cid, error) {
-	if len(path.Segments) == 0 {
-		s.FetchDAG(path.Root, exchange.FetchOptions{Stops: here})
-		return path.Root, nil
+	root, err := unixfs.Follow(ctx, s, path)
+	if err == nil {
+		s.FetchDAG(root, exchange.FetchOptions{Stops: here})
 	}
-	link, err := s.resolve(ctx, path, exchange.FetchOptions{Stops: here})
-	return link.Cid, err
+	return root, err
 }
 
 // tell has progress called now and then until stop is, with what visited was told last.
