@@ -5,7 +5,6 @@ import (
 	"bufio"
 	"context"
 	"encoding/json"
-	"errors"
 	"io"
 	"net/http"
 	"net/url"
@@ -74,7 +73,7 @@ func (d *Data) verdict(err error) error {
 		return cause
 	}
 	last := d.resp.Trailer.Get(resultTrailer)
-	if !errors.Is(err, io.EOF) || last == "" {
+	if err != io.EOF || last == "" {
 		return truncated(err)
 	}
 	if err := readEvents(lineReader(last), nil, nil); err != nil {
@@ -139,7 +138,7 @@ func (t *Tree) Next() (*tar.Header, error) {
 // Read reads from the current entry.
 func (t *Tree) Read(p []byte) (int, error) {
 	n, err := t.Reader.Read(p)
-	if err != nil && !errors.Is(err, io.EOF) {
+	if err != nil && err != io.EOF {
 		err = t.reason(err)
 	}
 	return n, err

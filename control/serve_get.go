@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"io"
 	"io/fs"
+	"slices"
 	"strconv"
 
 	"github.com/p2pnode/p2pnode/unixfs"
@@ -56,7 +57,7 @@ func (s *server) get(ctx context.Context, p *params, w *dataWriter) error {
 			return err
 		}
 	}
-	if !errors.Is(err, io.EOF) {
+	if err != io.EOF {
 		return err
 	}
 	return errors.Join(out.Close(), buf.Flush())
@@ -96,6 +97,9 @@ func writeEntry(out *tar.Writer, e *unixfs.Entry, tree *unixfs.Walker) error {
 		target, err := io.ReadAll(tree)
 		if err != nil {
 			return err
+		}
+		if slices.Contains(target, 0) {
+			return &codec.FormatError{Cid: e.Cid, What: "symlink to a path with a NUL"}
 		}
 		h.Typeflag, h.Linkname = tar.TypeSymlink, string(target)
 		return out.WriteHeader(h)

@@ -6,10 +6,10 @@ import (
 	"log/slog"
 	"net"
 	"strconv"
-	"syscall"
 
 	"github.com/p2pnode/p2pnode/block"
 	"github.com/p2pnode/p2pnode/gateway"
+	"github.com/p2pnode/p2pnode/internal/errno"
 	"github.com/p2pnode/p2pnode/internal/logs"
 	"github.com/p2pnode/p2pnode/internal/tracing"
 	"github.com/p2pnode/p2pnode/node"
@@ -106,7 +106,7 @@ func localhost(addr *net.TCPAddr) (other net.Listener, ok bool) {
 	if err == nil {
 		return other, true
 	}
-	return nil, !errors.Is(err, syscall.EADDRINUSE) // else browsers would come to somebody else
+	return nil, !errno.Is(err, errno.AddrInUse) // else browsers would come to somebody else
 }
 
 // session is a fetch for the gateway, which tells what it is doing.
