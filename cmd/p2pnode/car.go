@@ -5,11 +5,14 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"slices"
 	"time"
 
+	"github.com/ipfs/go-cid"
 	"github.com/spf13/cobra"
 
 	"github.com/p2pnode/p2pnode/control"
+	"github.com/p2pnode/p2pnode/node"
 )
 
 func carCommand(a *app) *cobra.Command {
@@ -46,20 +49,11 @@ func carImportCommand(a *app) *cobra.Command {
 	return &cobra.Command{
 		Use:   "import FILE…",
 		Short: "Store the blocks of archives and pin their roots; - is standard input",
-		Args:  cobra.MinimumNArgs(1),
+		Long: "Store the blocks of archives and pin their roots; - is standard input.\n" +
+			"Roots are checked after the last archive, so name all parts of a split archive in one command.",
+		Args: cobra.MinimumNArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			return a.withMade(cmd.Context(), func(b *backend) error {
-				var all imported
-				err := a.each(cmd.Context(), args, func(name string) error {
-					pinned, err := a.carImport(cmd.Context(), b, name)
-					all.Pinned += pinned
-					return err
-				})
-				if err != nil {
-					return err
-				}
-				return a.result(all, func() error { return nil })
-			})
+			return a.withMade(cmd.Context(), func(b *backend) error { return a.carImport(cmd.Context(), b, args) })
 		},
 	}
 }
@@ -69,35 +63,68 @@ type imported struct {
 	Pinned int `json:"pinned"` // roots
 }
 
-// carImport imports an archive, and returns how many roots are pinned by that.
-func (a *app) carImport(ctx context.Context, b *backend, name string) (pinned int, err error) {
+// carImport imports archives, and prints each root once.
+func (a *app) carImport(ctx context.Context, b *backend, names []string) error {
+	results := a.sendArchives(ctx, b, names)
+	anyPinned := slices.ContainsFunc(results, func(r control.ImportResult) bool { return r.Pinned > 0 })
+	var all imported
+	printed := make(map[string]bool)
+	err := a.each(ctx, names, func(name string) error {
+		r := results[0]
+		results = results[1:]
+		switch {
+		case r.Err != nil:
+			return r.Err
+		case r.Pinned == 0 && anyPinned:
+			fmt.Fprintf(a.stderr, "p2pnode: %s names no root: its blocks are pinned only as far as the other archives' roots reach them\n", display(name))
+		case r.Pinned == 0:
+			fmt.Fprintf(a.stderr, "p2pnode: %s names no root, so nothing of it is pinned, and the next gc removes it: "+
+				"keep all of it with p2pnode restore FILE, or a part with p2pnode pin add CID\n", display(name))
+		}
+		for _, c := range r.Roots.Roots {
+			if printed[c] {
+				continue
+			}
+			printed[c] = true
+			if root, err := cid.Decode(c); err == nil && node.CanBePinned(root) {
+				all.Pinned++
+			}
+			if err := a.item(control.Pin{Cid: c}, c); err != nil {
+				return err
+			}
+		}
+		return nil
+	})
+	if err != nil {
+		return err
+	}
+	return a.result(all, func() error { return nil })
+}
+
+// sendArchives has the named files imported, and shows the progress.
+func (a *app) sendArchives(ctx context.Context, b *backend, names []string) []control.ImportResult {
 	m := a.meter("import")
 	defer m.end()
-	in := a.stdin
-	if name != "-" {
-		f, err := os.Open(name)
-		if err != nil {
-			return 0, err
+	type metered struct {
+		io.Reader
+		io.Closer
+	}
+	var archives []func() (io.ReadCloser, error)
+	sized := !slices.Contains(names, "-")
+	for _, name := range names {
+		if info, err := os.Stat(name); err == nil && sized {
+			m.total.Add(info.Size())
 		}
-		defer f.Close()
-		if info, err := f.Stat(); err == nil {
-			m.total.Store(info.Size())
-		}
-		in = f
+		archives = append(archives, func() (io.ReadCloser, error) {
+			if name == "-" {
+				return io.NopCloser(io.TeeReader(a.stdin, m)), nil
+			}
+			f, err := os.Open(name)
+			if err != nil {
+				return nil, err
+			}
+			return metered{io.TeeReader(f, m), f}, nil
+		})
 	}
-	roots, err := b.ImportCAR(ctx, io.TeeReader(in, m))
-	m.end()
-	if err != nil {
-		return 0, err
-	}
-	if roots.Pinned == 0 {
-		fmt.Fprintf(a.stderr, "p2pnode: %s names no root, so nothing of it is pinned, and the next gc removes it: "+
-			"keep all of it with p2pnode restore FILE, or a part with p2pnode pin add CID\n", display(name))
-	}
-	for _, c := range roots.Roots {
-		if err := a.item(control.Pin{Cid: c}, c); err != nil {
-			return 0, err
-		}
-	}
-	return roots.Pinned, nil
+	return b.ImportCARs(ctx, archives)
 }

@@ -35,7 +35,7 @@ func pinAddCommand(a *app) *cobra.Command {
 			})
 		},
 	}
-	cmd.Flags().StringVar(&name, "name", "", "name of the pin")
+	cmd.Flags().StringVar(&name, "name", "", "name of the pin; without it, an existing pin keeps its name")
 	timeoutFlag(cmd.Flags(), &timeout)
 	return cmd
 }
