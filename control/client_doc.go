@@ -85,7 +85,7 @@ func (c *Client) ImportDoc(ctx context.Context, archive io.Reader, name string) 
 // do not read.
 const queryBytesMax = 8 << 10
 
-// SetDoc sets a register to a JSON value that is no array and no object.
+// SetDoc makes a place hold a JSON value, in one commit that changes only what differs. Arrays hold scalars only.
 func (c *Client) SetDoc(ctx context.Context, at DocPath, value string) (Edited, error) {
 	q := at.query()
 	q.Set("value", value)

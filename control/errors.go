@@ -12,8 +12,10 @@ import (
 	"github.com/p2pnode/p2pnode/blockstore/disk/badgerdb"
 	"github.com/p2pnode/p2pnode/crdt"
 	"github.com/p2pnode/p2pnode/crdt/archive"
+	"github.com/p2pnode/p2pnode/crdt/commit"
 	"github.com/p2pnode/p2pnode/crdt/replica"
 	"github.com/p2pnode/p2pnode/exchange"
+	"github.com/p2pnode/p2pnode/internal/docedit"
 	"github.com/p2pnode/p2pnode/internal/errno"
 	"github.com/p2pnode/p2pnode/internal/ticket"
 	"github.com/p2pnode/p2pnode/node"
@@ -121,6 +123,10 @@ func classes() []class {
 		{CodeAuth, "keep the daemon running, and it comes by itself; or ask another manager for a ticket", true, is(replica.ErrRolePending)},
 		{CodeAuth, "ask for another one: p2pnode doc share makes it", false, is(replica.ErrRedeemed)},
 		{CodeAuth, "p2pnode doc writers NAME lists who may", false, is(crdt.ErrRole)},
+		{CodeUsage, "set the whole list: only the elements that differ are changed", false, is(docedit.ErrInList)},
+		{CodeGeneral, "a part of the new text is in: repeat the command", true, is(docedit.ErrContended)},
+		{CodeGeneral, "nothing was changed. A commit holds about 240 KiB and 4,096 keys: set the value in parts, and a long text with p2pnode doc edit", false, is(crdt.ErrFull)},
+		{CodeGeneral, "a key has up to 1,024 bytes of UTF-8, and a path up to 32 keys", false, is(commit.ErrLimit)},
 		{CodeUsage, "", false, is(replica.ErrName, replica.ErrTicket)},
 		{CodeUsage, "a REF is a CID, /ipfs/CID/path or ipfs://CID/path", false, as[*unixfs.PathError]},
 		{CodeUsage, "0 is unlimited", false, is(exchange.ErrLimits)},

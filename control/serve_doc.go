@@ -11,6 +11,7 @@ import (
 	"github.com/p2pnode/p2pnode/crdt"
 	"github.com/p2pnode/p2pnode/crdt/commit"
 	"github.com/p2pnode/p2pnode/crdt/replica"
+	"github.com/p2pnode/p2pnode/internal/docedit"
 )
 
 // Doc is a document.
@@ -23,6 +24,8 @@ type Doc struct {
 	Damaged string `json:"damaged,omitempty"`
 	// TicketState is "pending" or "refused" while the role of a ticket has not come, else "".
 	TicketState string `json:"ticket_state,omitempty"`
+	// Recoverable lists, by their heads, the versions that the node saved before a removal voided work.
+	Recoverable [][]string `json:"recoverable,omitempty"`
 }
 
 // Value is what is somewhere in a document.
@@ -65,6 +68,8 @@ type Compaction struct {
 	Forgotten int      `json:"forgotten"` // commits, now
 	Pending   string   `json:"pending"`   // the next horizon; "" if there is none
 	Awaited   []string `json:"awaited"`   // authors who must commit, or compact, before that can be forgotten
+	// Reason says why nothing was forgotten.
+	Reason string `json:"reason,omitempty"`
 }
 
 // Ticket is by what somebody takes part in a document.
@@ -100,6 +105,15 @@ func (p *params) keys() []string {
 		keys[i] = strings.NewReplacer("~1", "/", "~0", "~").Replace(keys[i])
 	}
 	return keys
+}
+
+// place reads a path below the document itself.
+func (p *params) place() []string {
+	path := p.keys()
+	if len(path) == 0 {
+		p.fail("path", errors.New("want a key"))
+	}
+	return path
 }
 
 func (p *params) role() commit.Role {
@@ -144,7 +158,7 @@ func docOf(ctx context.Context, d *replica.Doc) (any, error) {
 		return nil, err
 	}
 	n, err := d.Len(ctx)
-	x := Doc{ID: d.ID().String(), Name: d.Name(), Commits: n, Heads: []string{}}
+	x := Doc{ID: d.ID().String(), Name: d.Name(), Commits: n, Heads: commitNames(heads)}
 	state, unread := d.TicketState(ctx)
 	if x.TicketState = string(state); !errors.Is(unread, replica.ErrDamaged) {
 		err = errors.Join(err, unread)
@@ -152,10 +166,22 @@ func docOf(ctx context.Context, d *replica.Doc) (any, error) {
 	if err := d.Damage(); err != nil {
 		x.Damaged = err.Error()
 	}
-	for _, h := range heads {
-		x.Heads = append(x.Heads, h.String())
+	versions, unread := d.Recoverable(ctx)
+	if !errors.Is(unread, replica.ErrDamaged) {
+		err = errors.Join(err, unread)
+	}
+	for _, heads := range versions {
+		x.Recoverable = append(x.Recoverable, commitNames(heads))
 	}
 	return result(x, err)
+}
+
+func commitNames(ids []commit.ID) []string {
+	names := make([]string, len(ids))
+	for i, id := range ids {
+		names[i] = id.String()
+	}
+	return names
 }
 
 func (s *server) docCreate(ctx context.Context, p *params, _ *stream) (any, error) {
@@ -226,55 +252,58 @@ func (s *server) docGet(ctx context.Context, p *params, _ *stream) (any, error) 
 	return result(Value{v}, err)
 }
 
-// at leads to the map that the last key of a path is in.
-func at(tx *crdt.Tx, path []string) (crdt.Keys, string) {
-	m := tx.Keys
-	for _, k := range path[:len(path)-1] {
-		m = m.Map(k)
+// update makes one edit and returns its commit.
+func update(ctx context.Context, d *replica.Doc, f func(*crdt.Tx) error) (Edited, error) {
+	id, err := d.Update(ctx, f)
+	if err != nil || id == (commit.ID{}) {
+		return Edited{}, err
 	}
-	return m, path[len(path)-1]
+	return Edited{Commit: id.String()}, nil
 }
 
-// docEdit makes one edit below the document itself.
-func (s *server) docEdit(ctx context.Context, p *params, f func(d *replica.Doc, path []string) func(*crdt.Tx) error) (any, error) {
-	path := p.keys()
-	if len(path) == 0 {
-		p.fail("path", errors.New("want a key"))
+// docSet makes a place hold a JSON value, in one commit; only a string over a text may take several, as in docText.
+// An object replaces the whole document if the path says "/": a missing path is more likely a mistake.
+func (s *server) docSet(ctx context.Context, p *params, _ *stream) (any, error) {
+	v, err := parseValue(p.text("value"))
+	if err != nil {
+		p.fail("value", err)
+	}
+	var path []string
+	if _, isObject := v.(map[string]any); !isObject || p.text("path") != "/" {
+		path = p.place()
 	}
 	d, err := s.doc(ctx, p)
 	if err != nil {
 		return nil, err
 	}
-	id, err := d.Update(ctx, f(d, path))
-	if err != nil || id == (commit.ID{}) {
-		return result(Edited{}, err)
-	}
-	return Edited{Commit: id.String()}, nil
-}
-
-// docSet sets a register, to JSON that is no array and no object.
-func (s *server) docSet(ctx context.Context, p *params, _ *stream) (any, error) {
-	v, err := scalar(p.text("value"))
-	if err != nil {
-		p.fail("value", err)
-	}
-	return s.docEdit(ctx, p, func(_ *replica.Doc, path []string) func(*crdt.Tx) error {
-		return func(tx *crdt.Tx) error {
-			m, k := at(tx, path)
-			m.Set(k, v)
-			return nil
+	text, overText := v.(string)
+	edited, err := update(ctx, d, func(tx *crdt.Tx) error {
+		old, _, err := d.Get(ctx, path...)
+		if err != nil {
+			return err
 		}
+		overText = overText && docedit.HoldsText(tx, path)
+		return docedit.Set(tx, path, old, v)
 	})
+	if overText && errors.Is(err, crdt.ErrFull) {
+		edited, err = putText(ctx, d, path, text)
+	}
+	return result(edited, err)
 }
 
 func (s *server) docRemove(ctx context.Context, p *params, _ *stream) (any, error) {
-	return s.docEdit(ctx, p, func(_ *replica.Doc, path []string) func(*crdt.Tx) error {
-		return func(tx *crdt.Tx) error {
-			m, k := at(tx, path)
-			m.Remove(k)
-			return nil
+	path := p.place()
+	d, err := s.doc(ctx, p)
+	if err != nil {
+		return nil, err
+	}
+	return result(update(ctx, d, func(tx *crdt.Tx) error {
+		m, key, err := docedit.Parent(tx, path)
+		if err == nil {
+			m.Remove(key)
 		}
-	})
+		return err
+	}))
 }
 
 func (s *server) docWatch(ctx context.Context, p *params, out *stream) (any, error) {

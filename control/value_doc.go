@@ -5,33 +5,108 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"slices"
 	"strconv"
 	"strings"
 	"unicode/utf8"
+
+	"github.com/p2pnode/p2pnode/crdt/commit"
 )
 
-// scalar reads JSON as a value of a register. What would come out as something else is refused.
-func scalar(text string) (any, error) {
-	dec := json.NewDecoder(strings.NewReader(text))
-	dec.UseNumber()
-	var v any
-	if err := dec.Decode(&v); err != nil {
-		return nil, fmt.Errorf("not JSON: %w", err)
+// parseValue reads JSON as a document holds it: scalars, arrays of scalars, and objects of any of these.
+// It refuses what would be read back as something else.
+func parseValue(text string) (any, error) {
+	r := valueReader{text, json.NewDecoder(strings.NewReader(text))}
+	r.dec.UseNumber()
+	first, err := r.token()
+	if err != nil {
+		return nil, err
 	}
-	if _, err := dec.Token(); !errors.Is(err, io.EOF) {
+	v, err := r.value(first, nil)
+	if err != nil {
+		return nil, err
+	}
+	if _, err := r.dec.Token(); !errors.Is(err, io.EOF) {
 		return nil, errors.New("more than one JSON value")
 	}
-	switch v := v.(type) {
-	case map[string]any, []any:
-		return nil, errors.New("an array or object: set what is in it")
+	return v, nil
+}
+
+// valueReader reads JSON by tokens, since json.Unmarshal hides repeated keys.
+type valueReader struct {
+	text string
+	dec  *json.Decoder
+}
+
+// token returns a delimiter, or a scalar as a document holds it.
+func (r valueReader) token() (json.Token, error) {
+	start := r.dec.InputOffset()
+	t, err := r.dec.Token()
+	if errors.Is(err, io.EOF) {
+		err = io.ErrUnexpectedEOF
+	}
+	if err != nil {
+		return nil, fmt.Errorf("not JSON: %w", err)
+	}
+	switch t := t.(type) {
 	case json.Number:
-		return number(v)
+		return number(t)
 	case string:
-		if replaced(text, v) {
+		if replaced(r.text[start:r.dec.InputOffset()], t) {
 			return nil, errors.New("a text that is not Unicode")
 		}
 	}
-	return v, nil
+	return t, nil
+}
+
+// value reads the value at path that begins with first.
+func (r valueReader) value(first json.Token, path []string) (any, error) {
+	switch first {
+	case json.Delim('{'):
+		return r.object(path)
+	case json.Delim('['):
+		return r.array(path)
+	}
+	return first, nil
+}
+
+func (r valueReader) object(path []string) (any, error) {
+	members := make(map[string]any)
+	for {
+		t, err := r.token()
+		key, isKey := t.(string)
+		if err != nil || !isKey { // the decoder admits nothing but a key or the end
+			return members, err
+		}
+		below := append(slices.Clip(path), key)
+		if _, repeated := members[key]; repeated {
+			return nil, fmt.Errorf("the key %s occurs twice", Pointer(below))
+		}
+		if len(below) > commit.DepthMax {
+			return nil, fmt.Errorf("objects are nested more than %d deep", commit.DepthMax)
+		}
+		if t, err = r.token(); err == nil {
+			members[key], err = r.value(t, below)
+		}
+		if err != nil {
+			return nil, err
+		}
+	}
+}
+
+func (r valueReader) array(path []string) (any, error) {
+	elements := []any{}
+	for {
+		t, err := r.token()
+		if err != nil || t == json.Delim(']') {
+			return elements, err
+		}
+		if _, nested := t.(json.Delim); nested {
+			return nil, fmt.Errorf("%s/%d is an object or array inside an array, and a document's lists hold only "+
+				"strings, numbers, booleans and null: use an object with a key for each element", Pointer(path), len(elements))
+		}
+		elements = append(elements, t)
+	}
 }
 
 // number is a JSON number as an int64, or as the float64 that is written by the same decimal number.

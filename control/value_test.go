@@ -7,14 +7,15 @@ import (
 )
 
 // What is set is what is read, or it is refused.
-func TestScalar(t *testing.T) {
+func TestParseValue(t *testing.T) {
 	for text, want := range map[string]string{
 		`null`: `null`, `true`: `true`, `"a"`: `"a"`, `"\ufffd"`: `"�"`, `"�"`: `"�"`, `"\ud834\udd1e"`: `"𝄞"`,
 		`0`: `0`, `-5`: `-5`, `321588685835436831`: `321588685835436831`, `9223372036854775807`: `9223372036854775807`,
 		`0.1`: `0.1`, `1.10`: `1.1`, `1.0`: `1`, `-0.0`: `-0`, `1e2`: `100`, `1234E+12`: `1234000000000000`, `0.00012e-3`: `1.2e-7`,
 		`12345678901234567000`: `12345678901234567000`, `5e-324`: `5e-324`,
+		`[]`: `[]`, `{}`: `{}`, ` [1, "a", null] `: `[1,"a",null]`, `{"b": {"": [true]}, "a": 321588685835436831}`: `{"a":321588685835436831,"b":{"":[true]}}`,
 	} {
-		v, err := scalar(text)
+		v, err := parseValue(text)
 		got, _ := json.Marshal(v)
 		if err != nil || string(got) != want {
 			t.Errorf("%s becomes %s, not %s: %v", text, got, want, err)
@@ -22,14 +23,16 @@ func TestScalar(t *testing.T) {
 	}
 	for _, text := range []string{
 		`9223372036854775809`, `12345678901234567890`, `0.12345678901234567890`, `3.14159265358979323846`, `1e999`, `-1e999`, `1e-999`,
-		`"\ud834"`, `"a\udd1eb"`, "\"\xff\"", `[1]`, `{}`, ``, `1 2`, `abc`, `01`,
+		`"\ud834"`, `"a\udd1eb"`, "\"\xff\"", ``, `1 2`, `abc`, `01`,
+		`[[1]]`, `{"a":[{}]}`, `{"a":1,"a":2}`, `[12345678901234567890]`, `{"\ud834":1}`, `[1,]`, `[1`, `{"a":1,}`, `{"a"}`, `{"a":}`, `{1:2}`, `{"a":1]`, `}`, `{}{}`,
+		strings.Repeat(`{"a":`, 33) + `1` + strings.Repeat(`}`, 33),
 	} {
-		if v, err := scalar(text); err == nil {
+		if v, err := parseValue(text); err == nil {
 			t.Errorf("%s becomes %v", text, v)
 		}
 	}
 	long := "0." + strings.Repeat("0", 300) + "1e301"
-	if v, err := scalar(long); err != nil || v != 1.0 {
+	if v, err := parseValue(long); err != nil || v != 1.0 {
 		t.Errorf("1 in many digits becomes %v, %v", v, err)
 	}
 }

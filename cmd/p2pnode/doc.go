@@ -2,6 +2,7 @@ package main
 
 import (
 	"cmp"
+	"context"
 	"encoding/json"
 	"fmt"
 	"io"
@@ -55,6 +56,7 @@ func docOpenCommand(a *app) *cobra.Command {
 				return err
 			}
 			a.noteTicket(d)
+			a.noteRecoverable(d)
 			return a.result(d, func() error { return a.println(d.ID) })
 		})
 	cmd.Long = "Take part in a document, given by a ticket or its ID, and print its ID. A ticket holds a secret, which others\n" +
@@ -72,6 +74,24 @@ func (a *app) noteTicket(d control.Doc) {
 		a.note("%s can be read, but the ticket's role is pending: the node that made the ticket is away, and the daemon gets the role when it is back", name)
 	case "refused":
 		a.note("%s can be read, but the ticket was refused: it is used, too old or no longer valid; ask for another one", name)
+	}
+}
+
+// noteRecoverable says how to get back work that a removal has taken out of a document.
+func (a *app) noteRecoverable(d control.Doc) {
+	for _, heads := range d.Recoverable {
+		a.note("a removal or a removed manager may have taken work out of %s; the version before is saved: p2pnode doc fork %s NEW %s",
+			cmp.Or(d.Name, d.ID), d.ID, strings.Join(heads, " "))
+	}
+}
+
+// checkRecoverable is noteRecoverable for a command whose answer lacks the document. The command reports any error itself.
+func (a *app) checkRecoverable(ctx context.Context, b *backend, doc string) {
+	if a.quiet {
+		return
+	}
+	if d, err := b.OpenDoc(ctx, doc, "", 0); err == nil {
+		a.noteRecoverable(d)
 	}
 }
 
@@ -107,6 +127,7 @@ func docLsCommand(a *app) *cobra.Command {
 					a.note("%s", display(d.Damaged))
 				}
 				a.noteTicket(d)
+				a.noteRecoverable(d)
 			}
 			return a.end()
 		})
@@ -125,6 +146,9 @@ func docGetCommand(a *app) *cobra.Command {
 	return a.docAt("get NAME [/PATH]", "Print what is in a document: text as it is, anything else as JSON with sorted keys", cobra.RangeArgs(1, 2),
 		func(cmd *cobra.Command, b *backend, args []string) error {
 			v, err := b.GetDoc(cmd.Context(), pathOf(args))
+			if e := control.Explain(err); e == nil || e.Code == control.CodeNotFound && e.Hint == "" { // the path may have vanished
+				a.checkRecoverable(cmd.Context(), b, args[0])
+			}
 			if err != nil {
 				return err
 			}
@@ -184,6 +208,7 @@ func docEditCommand(a *app) *cobra.Command {
 func docWatchCommand(a *app) *cobra.Command {
 	return a.docAt("watch NAME", "Print what changes: path, author, whether by this node; / is anything", cobra.ExactArgs(1),
 		func(cmd *cobra.Command, b *backend, args []string) error {
+			var last control.Delta
 			for d, err := range b.WatchDoc(cmd.Context(), args[0]) {
 				if err == nil {
 					err = a.item(d, deltaFields(d)...)
@@ -191,6 +216,10 @@ func docWatchCommand(a *app) *cobra.Command {
 				if err != nil {
 					return err
 				}
+				if d.Voided && !last.Voided {
+					a.checkRecoverable(cmd.Context(), b, args[0])
+				}
+				last = d
 			}
 			return a.end()
 		})
@@ -224,6 +253,7 @@ func docLogCommand(a *app) *cobra.Command {
 					return err
 				}
 			}
+			a.checkRecoverable(cmd.Context(), b, args[0])
 			return a.end()
 		})
 }
@@ -263,6 +293,7 @@ func docWritersCommand(a *app) *cobra.Command {
 					return err
 				}
 			}
+			a.checkRecoverable(cmd.Context(), b, args[0])
 			return a.end()
 		})
 	cmd.Flags().StringVar(&grant, "grant", "", "public key, in hex, of who gets another role first")

@@ -1,7 +1,9 @@
 package main
 
 import (
+	"cmp"
 	"encoding/json"
+	"errors"
 	"regexp"
 	"slices"
 	"strconv"
@@ -11,10 +13,11 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/p2pnode/p2pnode/control"
+	"github.com/p2pnode/p2pnode/internal/suggest"
 )
 
 func docSetCommand(a *app) *cobra.Command {
-	cmd := a.docAt("set NAME /PATH VALUE", "Set a value: null, true, false, a number, or text", cobra.ExactArgs(3),
+	cmd := a.docAt("set NAME /PATH VALUE", "Set a value: text, a number, or any JSON that doc get prints", cobra.ExactArgs(3),
 		func(cmd *cobra.Command, b *backend, args []string) error {
 			value, err := a.valueOf(args[2])
 			if err != nil {
@@ -22,8 +25,10 @@ func docSetCommand(a *app) *cobra.Command {
 			}
 			return a.edited(b.SetDoc(cmd.Context(), pathOf(args), value))
 		})
-	cmd.Long = "Set a value: null, true, false, a number, or text. What has quotes around it is text: '\"true\"'. A number that would\n" +
-		"come out with other digits, as 1.10 or one of 20 digits would, is kept as text, and that is said."
+	cmd.Long = "Set a value: null, true, false, a number, text, a JSON object, or a JSON array without objects or arrays in it.\n" +
+		"Only what differs is changed, in one commit. An object at the path / replaces the whole document.\n\n" +
+		"What has quotes around it is text: '\"true\"'. A number that would come out with other digits, as 1.10 or one of\n" +
+		"20 digits would, is kept as text, and that is said."
 	cmd.SetFlagErrorFunc(func(cmd *cobra.Command, err error) error {
 		return &control.Error{Code: control.CodeUsage, Message: err.Error(), Hint: "a value that begins with - comes last, after --: p2pnode doc set NAME /PATH -- VALUE"}
 	})
@@ -44,9 +49,20 @@ func (a *app) valueOf(arg string) (string, error) {
 			return arg, nil
 		}
 		a.note("%s is kept as text: as a value of another kind it would be read as something else", display(arg))
+	} else if regexp.MustCompile(`(?s)^\s*(\{.*:.*\}|\[.*[,"'“”].*\])\s*$`).MatchString(arg) {
+		a.note("the value is kept as text, since it is not JSON: %s", whyNotJSON(arg))
 	}
 	text, err := json.Marshal(arg)
 	return string(text), err
+}
+
+// whyNotJSON names the cause in what looks like an object or array.
+func whyNotJSON(arg string) string {
+	var syntax *json.SyntaxError
+	if !errors.As(json.Unmarshal([]byte(arg), new(any)), &syntax) {
+		return "it is malformed"
+	}
+	return cmp.Or(suggest.Stray(arg[max(0, syntax.Offset-1):]), syntax.Error())
 }
 
 // keeps tells whether a number has the same digits when it is read again.

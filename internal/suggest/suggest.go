@@ -1,4 +1,4 @@
-// Package suggest finds the name that a misspelled one was meant to be.
+// Package suggest finds what was meant: the name near a misspelled one, or the plain character for a typographic one.
 package suggest
 
 // Nearest returns the first of the names that is closest to name, and the number of

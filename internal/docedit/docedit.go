@@ -1,0 +1,124 @@
+// Package docedit makes a place in a document hold a given text or JSON value, by editing only what
+// differs. Concurrent edits of the rest then survive a merge, and nothing is doubled.
+//
+// Invariant: after a successful edit, readers see exactly the given value at that place.
+package docedit
+
+import (
+	"encoding/json"
+	"errors"
+	"fmt"
+	"maps"
+	"math"
+	"slices"
+
+	"github.com/p2pnode/p2pnode/crdt"
+	"github.com/p2pnode/p2pnode/crdt/commit"
+	"github.com/p2pnode/p2pnode/internal/diff"
+)
+
+// ErrInList means that a path continues below a list, whose elements have no keys.
+var ErrInList = errors.New("a path cannot lead into a list")
+
+// Parent returns the map that holds the last key of a path, which must not be empty.
+func Parent(tx *crdt.Tx, path []string) (m crdt.Keys, key string, err error) {
+	m = tx.Keys
+	for _, k := range path[:len(path)-1] {
+		if kind, _ := m.Kind(k); kind == commit.List {
+			return m, "", fmt.Errorf("%q is a list: %w", k, ErrInList)
+		}
+		m = m.Map(k)
+	}
+	return m, path[len(path)-1], nil
+}
+
+// HoldsText reports whether readers see a text at a path, which must not be empty.
+func HoldsText(tx *crdt.Tx, path []string) bool {
+	m, key, err := Parent(tx, path)
+	kind, _ := m.Kind(key)
+	return err == nil && kind == commit.Text
+}
+
+// Set makes path hold v instead of old, which is what Doc.Get returns there. v is a scalar, a []any of
+// scalars, or a map[string]any of any of these; for the empty path it must be a map.
+//
+// A string edits a text that is there, and is otherwise kept in a register like other scalars. Members of
+// a map whose JSON does not change are left alone, so counters, sets and bytes keep their kind.
+func Set(tx *crdt.Tx, path []string, old, v any) error {
+	if len(path) == 0 {
+		setMembers(tx.Keys, old, v.(map[string]any))
+		return nil
+	}
+	m, key, err := Parent(tx, path)
+	if err == nil {
+		set(m, key, old, v)
+	}
+	return err
+}
+
+func set(m crdt.Keys, key string, old, v any) {
+	switch v := v.(type) {
+	case map[string]any:
+		removeOtherKind(m, key, commit.Map)
+		setMembers(m.Map(key), old, v)
+		if _, there := m.Kind(key); !there {
+			m.Map(key).Make()
+		}
+	case []any:
+		if encode(old) != encode(v) {
+			removeOtherKind(m, key, commit.List)
+			setList(m.List(key), v)
+		}
+	default:
+		text, isString := v.(string)
+		if kind, _ := m.Kind(key); isString && kind == commit.Text {
+			NewText(text).edit(m, key, math.MaxInt)
+			return
+		}
+		removeOtherKind(m, key, commit.Register)
+		m.Set(key, v)
+	}
+}
+
+// removeOtherKind removes what would hide an object of this kind, or reappear after it.
+func removeOtherKind(m crdt.Keys, key string, kind commit.Kind) {
+	if have, there := m.Kind(key); there && have != kind {
+		m.Remove(key)
+	}
+}
+
+func setMembers(m crdt.Keys, old any, want map[string]any) {
+	have, _ := old.(map[string]any)
+	for _, key := range slices.Sorted(maps.Keys(have)) {
+		if _, stays := want[key]; !stays {
+			m.Remove(key)
+		}
+	}
+	for _, key := range slices.Sorted(maps.Keys(want)) {
+		if was, there := have[key]; !there || encode(was) != encode(want[key]) {
+			set(m, key, was, want[key])
+		}
+	}
+}
+
+func setList(l crdt.List, want []any) {
+	for _, h := range diff.List(encodeEach(l.Values()), encodeEach(want)) {
+		l.Delete(h.ReplStart, h.End-h.Start)
+		l.Insert(h.ReplStart, want[h.ReplStart:h.ReplEnd]...)
+	}
+	l.Make()
+}
+
+// encode returns v as a reader of JSON gets it. An infinity has no JSON, and equals no value that came as JSON.
+func encode(v any) string {
+	text, _ := json.Marshal(v)
+	return string(text)
+}
+
+func encodeEach(values []any) []string {
+	texts := make([]string, len(values))
+	for i, v := range values {
+		texts[i] = encode(v)
+	}
+	return texts
+}
