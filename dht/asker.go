@@ -64,8 +64,24 @@ type asker struct {
 type asked struct {
 	turns  chan struct{} // holds a token for each question that runs
 	asking int           // those that run, or wait for a turn
-	idle   network.Stream
+	idle   *askStream
 	since  time.Time // it is idle
+}
+
+// askStream is a stream on which a peer is asked.
+type askStream struct {
+	network.Stream
+	unread int // records since the last answer, which the peer may have echoed
+}
+
+// request sends a message and reads its answer.
+func (s *askStream) request(m *pb.Message) (*pb.Message, error) {
+	if err := write(s, m); err != nil {
+		return nil, err
+	}
+	records := s.unread
+	s.unread = 0
+	return readAnswer(s, records)
 }
 
 func newAsker(h *pacer, protocols []protocol.ID, ready <-chan struct{}, fault func(peer.ID)) *asker {
@@ -74,20 +90,25 @@ func newAsker(h *pacer, protocols []protocol.ID, ready <-chan struct{}, fault fu
 
 // SendMessage implements pb.MessageSender.
 func (a *asker) SendMessage(ctx context.Context, p peer.ID, m *pb.Message) error {
-	return a.use(ctx, p, func(s network.Stream) error { return write(s, m) })
+	return a.use(ctx, p, func(s *askStream) error {
+		if s.unread == echoesMax { // any answer comes after the last echo
+			if _, err := s.request(pb.NewMessage(pb.Message_FIND_NODE, []byte(p), 0)); err != nil {
+				return err
+			}
+		}
+		s.unread++
+		return write(s, m)
+	})
 }
 
 // SendRequest implements pb.MessageSender.
 func (a *asker) SendRequest(ctx context.Context, p peer.ID, m *pb.Message) (*pb.Message, error) {
 	var answer *pb.Message
 	var began time.Time
-	err := a.use(ctx, p, func(s network.Stream) error {
+	err := a.use(ctx, p, func(s *askStream) (err error) {
 		began = time.Now() // waiting for a turn is not the peer's latency
-		if err := write(s, m); err != nil {
-			return err
-		}
-		answer = new(pb.Message)
-		return pbio.NewDelimitedReader(s, network.MessageSizeMax).ReadMsg(answer)
+		answer, err = s.request(m)
+		return err
 	})
 	if errors.Is(err, proto.Error) {
 		a.fault(p)
@@ -111,7 +132,7 @@ func write(s network.Stream, m *pb.Message) error {
 
 // use lets f use a stream to a peer when it is its turn, and another if that was an old one that
 // has broken.
-func (a *asker) use(ctx context.Context, p peer.ID, f func(network.Stream) error) error {
+func (a *asker) use(ctx context.Context, p peer.ID, f func(*askStream) error) error {
 	if whom, some := ctx.Value(passOverKey{}).(func(peer.ID) bool); some && whom(p) {
 		return errPassedOver
 	}
@@ -142,11 +163,11 @@ func (a *asker) use(ctx context.Context, p peer.ID, f func(network.Stream) error
 	if err != nil {
 		return err
 	}
-	return a.try(ctx, to, s, f)
+	return a.try(ctx, to, &askStream{Stream: s}, f)
 }
 
 // try lets f use a stream until ctx ends, and keeps it if that goes well.
-func (a *asker) try(ctx context.Context, to *asked, s network.Stream, f func(network.Stream) error) error {
+func (a *asker) try(ctx context.Context, to *asked, s *askStream, f func(*askStream) error) error {
 	stop := context.AfterFunc(ctx, func() { _ = s.Reset() })
 	err := f(s)
 	if !stop() && err == nil {
@@ -184,7 +205,7 @@ func (a *asker) leave(p peer.ID, to *asked) {
 }
 
 // take returns the stream that is kept, nil if there is none that is still good.
-func (a *asker) take(to *asked) network.Stream {
+func (a *asker) take(to *asked) *askStream {
 	a.mu.Lock()
 	s, since := to.idle, to.since
 	to.idle = nil
@@ -197,7 +218,7 @@ func (a *asker) take(to *asked) network.Stream {
 }
 
 // keep keeps a stream for the next question, if there is none yet and the peer is connected.
-func (a *asker) keep(to *asked, s network.Stream) {
+func (a *asker) keep(to *asked, s *askStream) {
 	a.mu.Lock()
 	kept := to.idle == nil && !s.Conn().IsClosed()
 	if kept {
@@ -211,7 +232,7 @@ func (a *asker) keep(to *asked, s network.Stream) {
 
 // OnDisconnect implements pb.MessageSenderWithDisconnect.
 func (a *asker) OnDisconnect(_ context.Context, p peer.ID) {
-	var s network.Stream
+	var s *askStream
 	a.mu.Lock()
 	if to := a.peers[p]; to != nil {
 		s, to.idle = to.idle, nil

@@ -99,7 +99,7 @@ func (d *DHT) provideFresh(ctx context.Context, c *core) {
 					return
 				case <-d.fresh.wake:
 				}
-				if waitPeers(ctx, c) != nil {
+				if d.waitPeers(ctx, c) != nil {
 					return
 				}
 				h := d.fresh.take()
@@ -132,7 +132,7 @@ func (d *DHT) provideBacklog(ctx context.Context, c *core) {
 			continue
 		case <-d.fresh.backlog:
 		}
-		if waitPeers(ctx, c) != nil {
+		if d.waitPeers(ctx, c) != nil {
 			return
 		}
 		hashes := d.backlogPage(ctx)
@@ -271,16 +271,20 @@ func backoff(attempt int, least, most time.Duration) time.Duration {
 
 // waitPeers returns once the routing table has a peer. kad-dht says nowhere
 // when that happens, so it is asked.
-func waitPeers(ctx context.Context, c *core) error {
-	return poll(ctx, func() bool { return c.RoutingTable().Size() > 0 })
+func (d *DHT) waitPeers(ctx context.Context, c *core) error {
+	period := peersPollPeriod
+	if d.network == networkLAN {
+		period = lanPollPeriod
+	}
+	return poll(ctx, period, func() bool { return c.RoutingTable().Size() > 0 })
 }
 
 // poll returns once something is so that nobody tells, or with the context's error.
-func poll(ctx context.Context, so func() bool) error {
+func poll(ctx context.Context, period time.Duration, so func() bool) error {
 	if so() {
 		return ctx.Err()
 	}
-	tick := time.NewTicker(peersPollPeriod)
+	tick := time.NewTicker(period)
 	defer tick.Stop()
 	for !so() {
 		select {

@@ -28,6 +28,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -41,6 +42,7 @@ import (
 	"github.com/libp2p/go-libp2p/core/host"
 	"github.com/libp2p/go-libp2p/core/peer"
 	"github.com/libp2p/go-libp2p/core/protocol"
+	"golang.org/x/sync/errgroup"
 )
 
 // ErrNoPeers is the error of every lookup that had nobody to ask: the routing
@@ -54,7 +56,8 @@ var errRunTwice = errors.New("run DHT: it runs already")
 // that forgets everything when the process ends.
 type Options struct {
 	// Network names the network: lower-case letters, digits and hyphens, at most
-	// 32. "" means "p2pnode"; "ipfs" is the public IPFS DHT.
+	// 32. "" means "p2pnode"; "ipfs" is the public IPFS DHT together with
+	// the LAN DHT of peers with private addresses.
 	Network string
 	// Bootstrap are the peers to join through. nil means the network's own: the
 	// public bootstrappers for "ipfs", nobody for any other network.
@@ -86,6 +89,7 @@ type DHT struct {
 	host      host.Host
 	pacer     *pacer
 	network   networkName
+	lan       *DHT // nil unless the network is the public one; see lan.go
 	bootstrap []peer.AddrInfo
 	o         Options
 	log       *slog.Logger
@@ -146,6 +150,15 @@ func New(h host.Host, o Options) (*DHT, error) {
 	if o.Bootstrap == nil {
 		o.Bootstrap = n.bootstrap()
 	}
+	d := newDHT(h, n, o)
+	if n.public() {
+		d.lan = newLAN(h, o)
+	}
+	return d, nil
+}
+
+// newDHT is New for options that are complete.
+func newDHT(h host.Host, n networkName, o Options) *DHT {
 	return &DHT{
 		host:       h,
 		pacer:      newPacer(h, o.BehindRouter),
@@ -161,7 +174,7 @@ func New(h host.Host, o Options) (*DHT, error) {
 		fresh:      newFresh(),
 		refreshing: make(chan struct{}, 1),
 		rejoining:  make(chan struct{}, 1),
-	}, nil
+	}
 }
 
 // Run joins the network, answers its peers, and provides what the journal
@@ -173,8 +186,27 @@ func (d *DHT) Run(ctx context.Context) error {
 		return errRunTwice
 	}
 	defer d.running.Store(false)
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	var tasks errgroup.Group
+	for _, d := range slices.Backward(d.all()) { // lookups begin when the last is open
+		c, err := d.open(ctx)
+		if err != nil {
+			cancel()
+			return errors.Join(err, tasks.Wait())
+		}
+		tasks.Go(func() error { return d.serve(ctx, c) })
+	}
+	if err := d.mirror(ctx); err != nil && ctx.Err() == nil {
+		d.log.Warn("provide on the LAN", "error", err)
+	}
+	return tasks.Wait()
+}
+
+// open starts kad-dht and lets lookups in.
+func (d *DHT) open(ctx context.Context) (*core, error) {
 	if err := d.journal.load(ctx); err != nil {
-		return fmt.Errorf("load provider journal: %w", err)
+		return nil, fmt.Errorf("load provider journal: %w", err)
 	}
 	snap, err := d.snapshots.load(ctx)
 	if err != nil {
@@ -185,14 +217,18 @@ func (d *DHT) Run(ctx context.Context) error {
 	d.census.set(snap.Sizes)
 	c, err := d.start(snap.Peers)
 	if err != nil {
-		return fmt.Errorf("start DHT: %w", err)
+		return nil, fmt.Errorf("start DHT: %w", err)
 	}
 	if len(snap.Peers)+len(d.bootstrap) > 0 {
 		d.expectPeers() // before the first lookup asks whether it should wait
 	}
 	d.gate.open(c)
 	d.fresh.clear() // the backlog, read from the journal, begins with it
+	return c, nil
+}
 
+// serve runs the upkeep until ctx ends, and closes kad-dht.
+func (d *DHT) serve(ctx context.Context, c *core) error {
 	done, _ := d.journal.sizes()
 	sweep := func(ctx context.Context, c *core) { d.sweep(ctx, c, done == 0) }
 	var tasks sync.WaitGroup
@@ -204,7 +240,7 @@ func (d *DHT) Run(ctx context.Context) error {
 	<-ctx.Done()
 	tasks.Wait()
 	d.gate.close()
-	err = c.Close()
+	err := c.Close()
 	d.host.RemoveStreamHandler(d.network.protocol()) // kad-dht leaves it, and it would ask a closed store
 	return err
 }
@@ -250,23 +286,21 @@ type counts struct {
 	provided, failed, lookups atomic.Uint64
 }
 
-// Stats can be called at any time.
+// Stats can be called at any time. Peers and counts are those of the public and the LAN DHT
+// together; the mode and the state of the CIDs are the LAN DHT's if only that has peers.
 func (d *DHT) Stats() Stats {
-	provided, pending := d.journal.sizes()
-	s := Stats{
-		Network:        string(d.network),
-		Mode:           "stopped",
-		Provided:       provided,
-		Pending:        pending,
-		ProvidesDone:   d.counts.provided.Load(),
-		ProvidesFailed: d.counts.failed.Load(),
-		Lookups:        d.counts.lookups.Load(),
-	}
-	c, running := d.gate.peek()
-	s.LookupsRunning = running
-	if c != nil {
-		s.TableSize = c.RoutingTable().Size()
+	s, primary := Stats{Network: string(d.network), Mode: "stopped"}, d.primary()
+	s.Provided, s.Pending = primary.journal.sizes()
+	if c, _ := primary.gate.peek(); c != nil {
 		s.Mode = modeName(c.Mode())
+	}
+	for _, d := range d.all() {
+		_, running := d.gate.peek()
+		s.TableSize += d.tableSize()
+		s.ProvidesDone += d.counts.provided.Load()
+		s.ProvidesFailed += d.counts.failed.Load()
+		s.Lookups += d.counts.lookups.Load()
+		s.LookupsRunning += running
 	}
 	return s
 }

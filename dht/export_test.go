@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/ipfs/go-datastore"
+	pb "github.com/libp2p/go-libp2p-kad-dht/pb"
 	"github.com/libp2p/go-libp2p-kad-dht/provider/keystore"
 	"github.com/libp2p/go-libp2p-kad-dht/records"
 	"github.com/libp2p/go-libp2p/core/peer"
@@ -128,4 +129,14 @@ func (d *DHT) Remember(p peer.AddrInfo) { d.contacts.see([]knownPeer{{p, time.No
 func (d *DHT) SizeByHearsay(ctx context.Context, key keyspace.Key) int {
 	c, _ := d.gate.peek()
 	return d.sizeByHearsay(ctx, c, key)
+}
+
+// SendRecord sends a provider record to a peer as the reprovider does.
+func (d *DHT) SendRecord(ctx context.Context, to peer.ID, h multihash.Multihash) error {
+	c, _ := d.gate.peek()
+	m, err := pb.NewProtocolMessenger(c.MessageSender())
+	if err != nil {
+		return err
+	}
+	return m.PutProviderAddrs(ctx, to, h, peer.AddrInfo{ID: d.host.ID(), Addrs: d.host.Addrs()})
 }

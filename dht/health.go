@@ -27,6 +27,7 @@ type Health struct {
 
 // Health can be called at any time.
 func (d *DHT) Health() Health {
+	d = d.primary()
 	c, _ := d.gate.peek()
 	if c == nil {
 		return Health{}

@@ -90,7 +90,7 @@ func (d *DHT) awaitJoin(ctx context.Context, c *core) {
 	defer cancel()
 	dialled := time.Now()
 	// Without a peer the lookup says so.
-	_ = poll(ctx, func() bool {
+	_ = poll(ctx, peersPollPeriod, func() bool {
 		if now := time.Now(); now.Sub(dialled) >= rejoinPause {
 			dialled = now
 			d.rejoin()

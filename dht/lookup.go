@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"iter"
+	"slices"
 	"sync"
 	"time"
 
@@ -42,17 +43,19 @@ func (d *DHT) FindProviders(ctx context.Context, c cid.Cid) iter.Seq2[peer.AddrI
 		var err error
 		go func() {
 			defer close(found)
-			err = d.findProviders(lookup, c, found)
+			err = d.findProvidersInAll(lookup, c, found)
 		}()
 		defer func() {
 			cancel()
 			for range found { // until the lookup has ended
 			}
 		}()
+		seen := make(map[peer.ID]bool) // a provider may be in both DHTs
 		for p := range found {
-			if !yield(p, nil) {
+			if !seen[p.ID] && !yield(p, nil) {
 				return
 			}
+			seen[p.ID] = true
 		}
 		if err == nil {
 			err = ctx.Err()
@@ -61,6 +64,20 @@ func (d *DHT) FindProviders(ctx context.Context, c cid.Cid) iter.Seq2[peer.AddrI
 			yield(peer.AddrInfo{}, fmt.Errorf("find providers of %s: %w", c, err))
 		}
 	}
+}
+
+// findProvidersInAll searches the public and the LAN DHT at once. It fails if all searches do.
+func (d *DHT) findProvidersInAll(ctx context.Context, c cid.Cid, found chan<- peer.AddrInfo) error {
+	searched := d.searched(ctx)
+	errs := make([]error, len(searched))
+	var searches sync.WaitGroup
+	for i, d := range searched {
+		searches.Go(func() { errs[i] = d.findProviders(ctx, c, found) })
+	}
+	if searches.Wait(); slices.Contains(errs, nil) {
+		return nil
+	}
+	return errs[0]
 }
 
 // findProviders sends providers to found until the lookup and the lookups for
@@ -268,8 +285,18 @@ func (d *DHT) PutValue(ctx context.Context, key string, value []byte) error {
 	return nil
 }
 
-// lookup runs f through the gate and translates its error.
-func (d *DHT) lookup(ctx context.Context, f func(context.Context, *core) error) error {
+// lookup runs f in the public DHT, and in the LAN DHT if the first has no peers or finds nothing.
+func (d *DHT) lookup(ctx context.Context, f func(context.Context, *core) error) (err error) {
+	for _, d := range d.searched(ctx) {
+		if err = d.lookupHere(ctx, f); !errors.Is(err, ErrNoPeers) && !errors.Is(err, ErrNotFound) {
+			break
+		}
+	}
+	return err
+}
+
+// lookupHere runs f through the gate and translates its error.
+func (d *DHT) lookupHere(ctx context.Context, f func(context.Context, *core) error) error {
 	d.counts.lookups.Add(1)
 	ctx, c, leave, err := d.gate.enter(ctx)
 	if err != nil {
@@ -297,10 +324,10 @@ func (d *DHT) lookup(ctx context.Context, f func(context.Context, *core) error) 
 // WaitPeers returns once there is somebody to ask, or with the error of ctx. It
 // returns ErrNoPeers at once when the DHT is not running.
 func (d *DHT) WaitPeers(ctx context.Context) error {
-	ctx, c, leave, err := d.gate.enter(ctx)
+	ctx, _, leave, err := d.gate.enter(ctx)
 	if err != nil {
 		return err
 	}
 	defer leave()
-	return waitPeers(ctx, c)
+	return poll(ctx, peersPollPeriod, func() bool { return d.primary().tableSize() > 0 })
 }

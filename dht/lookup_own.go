@@ -15,7 +15,7 @@ import (
 // Provided tells whether this node provides c, and when the network was told so last; the time is zero
 // until it has been.
 func (d *DHT) Provided(ctx context.Context, c cid.Cid) (at time.Time, ordered bool, err error) {
-	k := keyspace.Of(c.Hash())
+	d, k := d.primary(), keyspace.Of(c.Hash())
 	value, err := d.journal.store.Get(ctx, doneKey(k))
 	if err == nil {
 		e, err := decodeDone(doneKey(k).String(), value)

@@ -39,6 +39,9 @@ func (e *NameError) Error() string {
 // networkName is the name of a network in its only spelling.
 type networkName string
 
+// networkLAN is the LAN DHT of the public network. No user can name it.
+const networkLAN networkName = "ipfs/lan"
+
 // parseNetwork checks a name. Names become protocol IDs and DNS labels, so they
 // are lower-case letters, digits and inner hyphens.
 func parseNetwork(name string) (networkName, error) {
@@ -67,6 +70,8 @@ func (n networkName) prefix() protocol.ID {
 	switch n {
 	case NetworkPublic:
 		return amino.ProtocolPrefix
+	case networkLAN:
+		return amino.ProtocolPrefix + "/lan"
 	case NetworkDefault:
 		return "/p2pnode"
 	default:
@@ -104,7 +109,11 @@ func (n networkName) bootstrap() []peer.AddrInfo {
 // IP diversity filter groups IPv4 peers by /16, which on a loopback or a LAN
 // holds everyone, and would cap the whole table at three: it is for the public
 // network only, as are the filters that refuse private addresses (see mayAsk).
+// In the LAN DHT every node is a server, as in Kubo: reachability from the internet does not matter.
 func (n networkName) rules(h host.Host) []kad.Option {
+	if n == networkLAN {
+		return []kad.Option{kad.ProtocolPrefix(n.prefix()), kad.Mode(kad.ModeServer)}
+	}
 	if !n.public() {
 		return []kad.Option{kad.ProtocolPrefix(n.prefix()), kad.Mode(kad.ModeAutoServer)}
 	}

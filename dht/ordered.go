@@ -34,7 +34,8 @@ type orderedStream struct {
 	mu     sync.Mutex // held while a message goes, and its answer comes
 	stream network.Stream
 	out    *bufio.Writer
-	sent   int   // messages without an answer
+	sent   int   // records
+	unread int   // those since the last answer, which the peer may have echoed
 	err    error // by which it broke
 }
 
@@ -42,6 +43,7 @@ type orderedStream struct {
 // share writes, and go with the next request at the latest.
 func (s *orderedSender) SendMessage(ctx context.Context, p peer.ID, m *pb.Message) error {
 	return s.use(ctx, p, func(l *orderedStream) error {
+		l.unread++
 		if l.sent++; l.sent == 1 {
 			return l.writeNow(m)
 		}
@@ -59,12 +61,14 @@ func (l *orderedStream) writeNow(m *pb.Message) error {
 
 // SendRequest implements pb.MessageSender.
 func (s *orderedSender) SendRequest(ctx context.Context, p peer.ID, m *pb.Message) (*pb.Message, error) {
-	answer := new(pb.Message)
-	err := s.use(ctx, p, func(l *orderedStream) error {
+	var answer *pb.Message
+	err := s.use(ctx, p, func(l *orderedStream) (err error) {
 		if err := l.writeNow(m); err != nil {
 			return err
 		}
-		return pbio.NewDelimitedReader(l.stream, network.MessageSizeMax).ReadMsg(answer)
+		answer, err = readAnswer(l.stream, l.unread)
+		l.unread = 0
+		return err
 	})
 	return answer, err
 }

@@ -43,26 +43,33 @@ var errFewTookIt = errors.New("fewer than half of the nearest peers took the rec
 // is durable in the journal; the records are sent in the background, at once if
 // there are peers, else when there are, and again before they expire.
 func (d *DHT) Provide(ctx context.Context, cids ...cid.Cid) error {
-	if err := d.promises().Provide(ctx, cids...); err != nil {
-		return err
+	for _, d := range d.all() {
+		if err := d.promises().Provide(ctx, cids...); err != nil {
+			return err
+		}
+		d.fresh.add(hashesOf(cids))
 	}
-	d.fresh.add(hashesOf(cids))
 	return nil
 }
 
 // Unprovide ends the promise: the CIDs leave the journal durably. Records that
 // were sent, and what this node answers itself, expire within 48 hours.
 func (d *DHT) Unprovide(ctx context.Context, cids ...cid.Cid) error {
-	for _, h := range hashesOf(cids) {
-		d.crowded.note(h, false)
+	for _, d := range d.all() {
+		for _, h := range hashesOf(cids) {
+			d.crowded.note(h, false)
+		}
+		if err := d.promises().Unprovide(ctx, cids...); err != nil {
+			return err
+		}
 	}
-	return d.promises().Unprovide(ctx, cids...)
+	return nil
 }
 
 // Reconcile makes the promises agree with what is there: see Promises.
 func (d *DHT) Reconcile(ctx context.Context, wanted []cid.Cid, here Here) error {
 	defer signal(d.fresh.backlog)
-	return d.promises().Reconcile(ctx, wanted, here)
+	return errors.Join(d.promises().Reconcile(ctx, wanted, here), d.mirror(ctx))
 }
 
 func (d *DHT) promises() Promises { return Promises{d.journal} }

@@ -10,15 +10,17 @@ import (
 // ProvideNew is Provide for those of the CIDs that the journal does not have. So whoever calls it at each
 // start sends no record again that is there.
 func (d *DHT) ProvideNew(ctx context.Context, cids ...cid.Cid) error {
-	missing, err := d.journal.missing(ctx, hashesOf(cids))
-	if err != nil {
-		return fmt.Errorf("read provider journal: %w", err)
-	}
-	if err := d.journal.add(ctx, missing); err != nil {
-		return fmt.Errorf("journal %d provided CIDs: %w", len(missing), err)
-	}
-	if len(missing) > 0 {
-		d.fresh.add(missing)
+	for _, d := range d.all() {
+		missing, err := d.journal.missing(ctx, hashesOf(cids))
+		if err != nil {
+			return fmt.Errorf("read provider journal: %w", err)
+		}
+		if err := d.journal.add(ctx, missing); err != nil {
+			return fmt.Errorf("journal %d provided CIDs: %w", len(missing), err)
+		}
+		if len(missing) > 0 {
+			d.fresh.add(missing)
+		}
 	}
 	return nil
 }

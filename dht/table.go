@@ -80,9 +80,11 @@ func (d *DHT) recall(c *core, known []knownPeer) {
 // Drop takes a peer out of the routing table at once, and out of what is saved of it. It may
 // come back unless Options.Refuse has something against it.
 func (d *DHT) Drop(p peer.ID) {
-	d.contacts.forget(p)
-	if c, _ := d.gate.peek(); c != nil {
-		c.RoutingTable().RemovePeer(p)
+	for _, d := range d.all() {
+		d.contacts.forget(p)
+		if c, _ := d.gate.peek(); c != nil {
+			c.RoutingTable().RemovePeer(p)
+		}
 	}
 }
 
@@ -93,7 +95,13 @@ func (d *DHT) mayAsk(dht any, p peer.AddrInfo) bool {
 
 // mayEnter tells whether a peer that has connected may enter the table.
 func (d *DHT) mayEnter(dht any, p peer.ID) bool {
-	return !d.o.Refuse(p) && (!d.network.public() || kad.PublicRoutingTableFilter(dht, p))
+	switch {
+	case d.o.Refuse(p):
+		return false
+	case d.network == networkLAN:
+		return kad.PrivateRoutingTableFilter(dht, p)
+	}
+	return !d.network.public() || kad.PublicRoutingTableFilter(dht, p)
 }
 
 func tablePeers(c *core) []knownPeer {

@@ -1,0 +1,31 @@
+package dht
+
+import (
+	"io"
+
+	pb "github.com/libp2p/go-libp2p-kad-dht/pb"
+	"github.com/libp2p/go-libp2p/core/network"
+	"github.com/libp2p/go-msgio/pbio"
+)
+
+// The IPFS DHT specification has a server echo each ADD_PROVIDER
+// (https://specs.ipfs.tech/routing/kad-dht/). The Go and JavaScript servers send nothing. So a
+// client must neither wait for an echo nor take one for the answer to its next request. As a
+// server this node sends none, because kad-dht's client would make that mistake.
+
+// echoesMax is how many records go on a stream before its echoes are read. More could fill the
+// stream's window, and a server that cannot write stops reading.
+const echoesMax = finishedMax
+
+// readAnswer reads the answer to a request that was written after so many records.
+func readAnswer(r io.Reader, records int) (*pb.Message, error) {
+	for in := pbio.NewDelimitedReader(r, network.MessageSizeMax); ; records-- {
+		answer := new(pb.Message)
+		if err := in.ReadMsg(answer); err != nil {
+			return nil, err
+		}
+		if answer.GetType() != pb.Message_ADD_PROVIDER || records == 0 {
+			return answer, nil
+		}
+	}
+}
