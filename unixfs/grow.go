@@ -186,7 +186,7 @@ func growDir(p place, b block.Block, n *codec.Node) (grown, error) {
 		first, last = false, l.Name
 		child, err := entryPlace(p, b.Cid(), l, l.Name)
 		if err == nil && twice {
-			err = malformed(b.Cid(), "two entries of the name %q", l.Name)
+			err = malformed(b.Cid(), "two entries of the name %.64q", l.Name)
 		}
 		return child, err
 	}
@@ -200,7 +200,7 @@ func entryPlace(p place, dir cid.Cid, l codec.Link, name string) (place, error) 
 		link: Link{Name: name, Cid: l.Cid, Tsize: l.Tsize},
 	}
 	if what := badName(name); what != "" {
-		return child, malformed(dir, "entry %q: %s", name, what)
+		return child, malformed(dir, "entry %.64q: %s", name, what)
 	}
 	if child.path = join(p.path, name); len(child.path) > PathSizeMax {
 		return child, malformed(dir, "entry %.64q…: path of more than %d bytes", name, PathSizeMax)
@@ -251,13 +251,13 @@ func (s *shardParts) next() (place, error) {
 	name, err := s.w.Cut(l.Name, slot)
 	if err != nil {
 		return place{cid: l.Cid, kind: kindEntry, link: Link{Name: l.Name, Cid: l.Cid, Tsize: l.Tsize}},
-			malformed(s.cid, "HAMT link %q: %v", l.Name, err)
+			malformed(s.cid, "HAMT link %.64q: %v", l.Name, err)
 	}
 	hash := s.w.Extend(s.p.hash, slot) // 0 at the root, whose level is 0 too
 	if name != "" {
 		child, err := entryPlace(s.p, s.cid, l, name)
 		if err == nil && s.w.Share(shard.Hash(name), s.p.level+1) != hash {
-			err = malformed(s.cid, "HAMT entry %q in the wrong slot", name)
+			err = malformed(s.cid, "HAMT entry %.64q in the wrong slot", name)
 		}
 		return child, err
 	}

@@ -104,7 +104,7 @@ func badName(name string) string {
 	case name == "." || name == "..":
 		return fmt.Sprintf("name %q", name)
 	case strings.ContainsAny(name, "/\x00"):
-		return fmt.Sprintf("name %q has a slash or a NUL", name)
+		return fmt.Sprintf("name %.64q has a slash or a NUL", name)
 	}
 	return ""
 }

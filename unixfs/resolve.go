@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"math"
 	"strings"
 
@@ -103,7 +104,7 @@ func getBlock(ctx context.Context, g block.Getter, p place) (block.Block, error)
 // missing says of what a block could not be had. Which block it was, an error
 // that is block.ErrNotFound says itself.
 func missing(p place, err error) error {
-	name := p.path
+	name, err := p.path, notEOF(err)
 	if name == "" || strings.HasSuffix(name, p.cid.String()) {
 		if errors.Is(err, block.ErrNotFound) {
 			return err
@@ -111,6 +112,15 @@ func missing(p place, err error) error {
 		name = p.cid.String()
 	}
 	return fmt.Errorf("get %s: %w", name, err)
+}
+
+// notEOF turns a failure that wraps io.EOF, as that of a broken connection does, into
+// io.ErrUnexpectedEOF. A reader would take it for the end of the content.
+func notEOF(err error) error {
+	if errors.Is(err, io.EOF) {
+		return fmt.Errorf("%s: %w", err.Error(), io.ErrUnexpectedEOF)
+	}
+	return err
 }
 
 // lookUp finds an entry of the directory whose first block is b. In a HAMT it

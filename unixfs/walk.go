@@ -76,7 +76,7 @@ func newWalk(ctx context.Context, g block.Getter, root place, o walkOptions) *wa
 		hurry:  func(place) {},
 		o:      o,
 		done:   ctx.Done(),
-		cause:  func() error { return context.Cause(ctx) },
+		cause:  func() error { return notEOF(context.Cause(ctx)) },
 		wake:   make(chan struct{}, 1),
 		window: o.windowBytes,
 	}

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"errors"
+	"fmt"
 	"io"
 	"strings"
 	"testing"
@@ -15,6 +16,7 @@ import (
 	"github.com/p2pnode/p2pnode/block"
 	"github.com/p2pnode/p2pnode/unixfs"
 	"github.com/p2pnode/p2pnode/unixfs/build"
+	"github.com/p2pnode/p2pnode/unixfs/codec"
 )
 
 // The first error in order comes out, and only after everything before it.
@@ -138,5 +140,37 @@ func TestTimeoutInTheMiddle(t *testing.T) {
 			_, err = unixfs.Fetch(ctx, g, root.Cid, unixfs.FetchOptions{})
 			check("fetch", err)
 		})
+	}
+}
+
+// cutOff fails for one block as a getter does whose connection has ended.
+type cutOff struct {
+	block.Getter
+	at cid.Cid
+}
+
+func (g cutOff) Get(ctx context.Context, c cid.Cid) (block.Block, error) {
+	if c == g.at {
+		return block.Block{}, fmt.Errorf("dial: %w", io.EOF)
+	}
+	return g.Getter.Get(ctx, c)
+}
+
+func TestGettersEOFIsNotTheEnd(t *testing.T) {
+	ctx, m := t.Context(), newMemory()
+	root := must[unixfs.Link](t)(build.File(ctx, m, content(3<<20), build.Options{})).Cid
+	g := cutOff{m, must[[]codec.Link](t)(codec.Links(m.m[root]))[1].Cid}
+	w := unixfs.NewWalker(ctx, g, root, unixfs.WalkOptions{})
+	defer w.Close()
+	must[*unixfs.Entry](t)(w.Next())
+	f := must[*unixfs.File](t)(unixfs.Open(ctx, g, root))
+	defer f.Close()
+	_, walked := w.WriteTo(io.Discard)
+	_, read := f.WriteTo(io.Discard)
+	_, fetched := unixfs.Fetch(ctx, g, root, unixfs.FetchOptions{})
+	for name, err := range map[string]error{"Walker": walked, "File": read, "Fetch": fetched} {
+		if err == nil || errors.Is(err, io.EOF) {
+			t.Errorf("%s: %v", name, err)
+		}
 	}
 }
