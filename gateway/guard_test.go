@@ -20,10 +20,10 @@ func TestHost(t *testing.T) {
 	c := d.block([]byte("x"), cid.Raw).String()
 	s := newSite(t, always(missing("no peers")), d.memory(), gateway.Options{Hosts: []string{"gw.example", "192.0.2.7"}})
 	for host, want := range map[string]int{
-		"127.0.0.1": 200, "127.0.0.1:1": 200, "[::1]": 200, "[::1]:99": 200, "192.0.2.7:80": 200,
+		"127.0.0.1": 200, "127.0.0.1:1": 200, "127.0.0.2": 200, "[::1]": 200, "[::1]:99": 200, "192.0.2.7:80": 200,
 		"localhost": 301, "LOCALHOST:80": 301, "gw.example:443": 301,
 		"evil.example": 403, "evil.example:8080": 403, "127.0.0.1.evil.example": 403, "localhost.evil.example": 403,
-		"127.0.0.2": 403, "192.0.2.8": 403, "0.0.0.0": 403, "sub.localhost": 403, "ipfs.localhost": 403,
+		"192.0.2.8": 403, "0.0.0.0": 403, "sub.localhost": 403, "ipfs.localhost": 403,
 		".ipfs.localhost": 403, c + ".ipfs.evil.example": 403, "x.ipfs.gw.example.evil": 403, "x.p2p.localhost": 403,
 	} {
 		a := s.get("/ipfs/"+c, "Host: "+host).want(t, want, "X-Content-Type-Options: nosniff")
@@ -124,6 +124,8 @@ func TestPathHosts(t *testing.T) {
 		options gateway.Options
 		want    map[string]int
 	}{
+		{gateway.Options{PathHosts: []string{"Bücher.example", "nas.example."}},
+			map[string]int{"xn--bcher-kva.example": 200, "nas.example": 200, "bucher.example": 403}},
 		{gateway.Options{PathHosts: []string{"Files.example.org:8443", "192.0.2.7"}},
 			map[string]int{"files.example.org": 200, "files.example.org:80": 200, "192.0.2.7": 200, "nas": 403, "x.files.example.org": 403}},
 		{gateway.Options{PathHosts: []string{"*"}}, map[string]int{"files.example.org": 200, "nas:80": 200, "192.0.2.9": 200}},

@@ -6,8 +6,10 @@ import (
 	"net/http"
 	"slices"
 	"strings"
+	"unicode"
 
 	"github.com/ipfs/boxo/gateway"
+	"golang.org/x/net/idna"
 )
 
 // labelSizeMax is the longest label of a domain name in bytes (RFC 1035).
@@ -58,7 +60,11 @@ func newHosts(o Options) (*hosts, error) {
 		h.paths[host] = true
 	}
 	for _, name := range o.Sites {
-		if site := hostname(strings.ToLower(name)); site != "*" {
+		site, err := asRequested(name)
+		if err != nil {
+			return nil, fmt.Errorf("serve site %q: %w", name, err)
+		}
+		if site != "*" {
 			h.sites[site] = true
 		}
 	}
@@ -67,11 +73,21 @@ func newHosts(o Options) (*hosts, error) {
 
 // ParseHost returns a name, or an address, as requests have it, without the port that name may have.
 func ParseHost(name string) (string, error) {
-	host := hostname(strings.ToLower(name))
-	if host == "" || strings.ContainsAny(name, "*/, ") {
+	host, err := asRequested(name)
+	if err != nil || host == "" || strings.ContainsAny(name, "*/, ") {
 		return "", fmt.Errorf("serve host %q: not a domain or an IP address", name)
 	}
 	return host, nil
+}
+
+// asRequested spells a configured name as browsers send it: in lower case, an international
+// name in Punycode, and without port or final dot.
+func asRequested(name string) (host string, err error) {
+	host = hostname(strings.ToLower(name))
+	if strings.ContainsFunc(host, func(r rune) bool { return r > unicode.MaxASCII }) {
+		host, err = idna.Lookup.ToASCII(host)
+	}
+	return strings.TrimSuffix(host, "."), err
 }
 
 // gateways describes the hosts to boxo.
@@ -144,7 +160,7 @@ func askedHost(r *http.Request) string {
 func (h *hosts) match(host string) (origin, bool) {
 	host = hostname(host)
 	switch {
-	case h.paths[host]:
+	case h.paths[host], net.ParseIP(host).IsLoopback():
 		return origin{shared: true, content: true}, true
 	case host == "localhost" && h.localhost:
 		return origin{shared: true, content: true, inPlace: true}, true
