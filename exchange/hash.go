@@ -7,6 +7,7 @@ import (
 
 	"github.com/ipfs/go-cid"
 
+	"github.com/p2pnode/p2pnode/block"
 	"github.com/p2pnode/p2pnode/exchange/swap"
 )
 
@@ -41,20 +42,21 @@ func (x *Exchange) hashing(ctx context.Context) {
 	}
 }
 
-// kinds holds the CID prefixes of recent wants. A block with any other prefix is not even hashed.
-// All peers share the set, because one may reconnect and answer an earlier want.
+// kinds holds the hash functions of recent wants. A block with any other is not even hashed.
+// All peers share the set, because one may reconnect and answer an earlier want. It is bounded by
+// the functions that package block allows, and never evicts: an answer would be taken for junk.
 type kinds struct {
 	mu    sync.Mutex
-	until map[cid.Prefix]time.Time // for how long they are worth hashing
+	until map[uint64]time.Time // by multihash code, for how long it is worth hashing
 }
 
-func newKinds() kinds { return kinds{until: make(map[cid.Prefix]time.Time)} }
+func newKinds() kinds { return kinds{until: make(map[uint64]time.Time)} }
 
 // has reports whether blocks of this kind were asked for.
 func (k *kinds) has(p cid.Prefix) bool {
 	k.mu.Lock()
 	defer k.mu.Unlock()
-	return time.Now().Before(k.until[p])
+	return time.Now().Before(k.until[p.MhType])
 }
 
 // ask notes what a peer is asked for.
@@ -62,12 +64,10 @@ func (k *kinds) ask(entries []swap.Entry) {
 	until := time.Now().Add(expectTime)
 	k.mu.Lock()
 	defer k.mu.Unlock()
-	for i := range entries {
-		if p := entries[i].Cid.Prefix(); !entries[i].Cancel {
-			if _, known := k.until[p]; !known && len(k.until) >= prefixesMax {
-				clear(k.until)
-			}
-			k.until[p] = until
+	for _, e := range entries {
+		code := e.Cid.Prefix().MhType
+		if _, known := k.until[code]; !e.Cancel && (known || block.Check(e.Cid) == nil) {
+			k.until[code] = until
 		}
 	}
 }

@@ -265,18 +265,18 @@ func (r *inStream) read(ctx context.Context, take func(context.Context, []byte) 
 // takeMessage passes a bitswap message on: wants and presences at once and in order, blocks
 // through the hashers.
 func (r *inStream) takeMessage(ctx context.Context, buf []byte) (blocks bool, err error) {
-	m, err := wire.Decode(buf)
-	if err == nil {
-		err = r.takeLists(ctx, &m)
-	}
-	payloads, size := m.Payloads, 0
-	if err != nil || len(payloads) == 0 {
-		return false, err
-	}
-	for i := range payloads {
-		size += len(payloads[i].Data)
-	}
-	return true, r.x.hash(ctx, size, func() any { return r.identify(payloads, size) })
+	err = wire.DecodeParts(buf, func(m wire.Message) error {
+		payloads, size := m.Payloads, 0
+		if err := r.takeLists(ctx, &m); err != nil || len(payloads) == 0 {
+			return err
+		}
+		for i := range payloads {
+			size += len(payloads[i].Data)
+		}
+		blocks = true
+		return r.x.hash(ctx, size, func() any { return r.identify(payloads, size) })
+	})
+	return blocks, err
 }
 
 func (r *inStream) takeLists(ctx context.Context, m *wire.Message) error {

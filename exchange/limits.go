@@ -26,7 +26,7 @@ const (
 	// answerTime is how long a connected peer may take to react: to a new stream, to a ping, and
 	// within a message. Beyond that, a message must move at messageRateMin.
 	answerTime     = 10 * time.Second
-	messageRateMin = 16 << 10 // bytes/s
+	messageRateMin = 100_000 / 8 // bytes/s: boxo goes on sending at 100 kbit/s
 
 	// entryRateMax and entryBurst bound how many wants and presences of a peer are looked at.
 	entryRateMax = 50_000 // per second
@@ -46,8 +46,7 @@ const (
 
 	// expectTime is how long after a want its block is still worth hashing: what package swap takes
 	// for late, and not for junk, has to be known by its name.
-	expectTime  = 10 * time.Minute
-	prefixesMax = 256 // kinds of CID that peers are asked for
+	expectTime = 10 * time.Minute
 
 	dialTime = 15 * time.Second
 	// dialAgainDelay is how soon a dial that was refused at once is tried again.

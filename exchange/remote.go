@@ -58,7 +58,7 @@ func (d *driver) refresh(ctx context.Context, p peer.ID) {
 			d.remotes[p] = x.newRemote(p, protocols)
 		}
 		e := swap.PeerUp{Peer: p, RTT: x.host.Peerstore().LatencyEWMA(p), Near: x.allConns(p, near)}
-		e.Caps.BlocksOnly = version != wire.Protocol120
+		e.Caps = swap.Caps{BlocksOnly: version != wire.Protocol120, AsksOnce: x.asksOnce(p)}
 		if x.o.Judge != nil {
 			e.Score = x.o.Judge.Score(p)
 		}

@@ -13,6 +13,7 @@ import (
 
 	"github.com/p2pnode/p2pnode/exchange/flow"
 	"github.com/p2pnode/p2pnode/exchange/frame"
+	"github.com/p2pnode/p2pnode/exchange/internal/upload"
 	"github.com/p2pnode/p2pnode/exchange/wire"
 )
 
@@ -32,6 +33,7 @@ type streamPool struct {
 	// ordered makes a write fail if the stream of earlier writes has broken: it means nothing
 	// without them.
 	ordered bool
+	size    int64               // streams at most
 	slots   *semaphore.Weighted // one for each stream
 	gone    chan struct{}       // closed by close
 
@@ -42,7 +44,7 @@ type streamPool struct {
 
 func (x *Exchange) newStreamPool(p peer.ID, protocols []protocol.ID, streams int64) *streamPool {
 	return &streamPool{
-		x: x, peer: p, protocols: protocols, slots: semaphore.NewWeighted(streams),
+		x: x, peer: p, protocols: protocols, size: streams, slots: semaphore.NewWeighted(streams),
 		gone: make(chan struct{}), open: make(map[*outStream]network.Stream),
 	}
 }
@@ -58,13 +60,13 @@ func (p *streamPool) close() {
 	close(p.gone)
 }
 
-// use waits for a free stream and lends it to f. It prefers the most recently used one, whose
+// use waits for free slots and lends a stream to f. It prefers the most recently used one, whose
 // window has grown.
-func (p *streamPool) use(ctx context.Context, f func(*outStream) error) error {
-	if err := p.slots.Acquire(ctx, 1); err != nil {
+func (p *streamPool) use(ctx context.Context, slots int64, f func(*outStream) error) error {
+	if err := p.slots.Acquire(ctx, slots); err != nil {
 		return err
 	}
-	defer p.slots.Release(1)
+	defer p.slots.Release(slots)
 	s := p.take()
 	err := f(s)
 	if err != nil {
@@ -89,9 +91,19 @@ func (p *streamPool) take() *outStream {
 }
 
 // sendMessage writes a bitswap message of about size bytes. See outStream.send.
+//
+// A peer that does not keep streams gets a new one for each message. Its timer runs for all
+// of them at once, so a large message takes several slots and shares the link with fewer others.
 func (p *streamPool) sendMessage(ctx context.Context, size int, m *wire.Message) (broken bool, err error) {
-	err = p.use(ctx, func(s *outStream) (err error) {
+	slots := int64(1)
+	if !p.x.keepsStreams(p.peer) {
+		slots = min(max(1, int64(size)/upload.Quantum), p.size)
+	}
+	err = p.use(ctx, slots, func(s *outStream) (err error) {
 		broken, err = s.send(ctx, size, func() error { return s.messages.Write(m) })
+		if err == nil && !p.x.keepsStreams(p.peer) { // opening the stream has awaited the peer's identification
+			s.finish()
+		}
 		return err
 	})
 	return broken, err
@@ -99,7 +111,7 @@ func (p *streamPool) sendMessage(ctx context.Context, size int, m *wire.Message)
 
 // sendFrames writes frames of about size bytes.
 func (p *streamPool) sendFrames(ctx context.Context, size int, frames ...frame.Frame) error {
-	return p.use(ctx, func(s *outStream) error { return s.sendFrames(ctx, size, frames...) })
+	return p.use(ctx, 1, func(s *outStream) error { return s.sendFrames(ctx, size, frames...) })
 }
 
 // outStream is one stream of a pool. Only its borrower touches it.
@@ -169,6 +181,14 @@ func (s *outStream) attempt(size int, put func() error) error {
 		return fmt.Errorf("write to %s: %w", s.pool.peer, err)
 	}
 	return nil
+}
+
+// finish closes the stream after its only message. That waits until the peer has confirmed the
+// protocol, so the next message neither overtakes this one nor piles up behind many in a buffer.
+func (s *outStream) finish() {
+	s.stream.CloseWrite()
+	s.stream.Close() // an error says nothing of the message: the peer may have read it and reset the stream
+	s.stream = nil
 }
 
 // Write writes in pieces, each of which may have to wait for the pacers.

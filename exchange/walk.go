@@ -59,7 +59,7 @@ func (x *Exchange) load(ctx context.Context, a swarm.Load) swarm.Loaded {
 
 // serveNodes writes the nodes of a DAG, all on one stream to keep their order.
 func (x *Exchange) serveNodes(ctx context.Context, m *member, a swarm.ServeNodes) swarm.Served {
-	err := m.data.use(ctx, func(s *outStream) error { return x.writeNodes(ctx, s, a) })
+	err := m.data.use(ctx, 1, func(s *outStream) error { return x.writeNodes(ctx, s, a) })
 	return swarm.Served{Peer: a.Peer, Seq: a.Seq, Failed: err != nil}
 }
 

@@ -23,6 +23,9 @@ func (m *Machine) Invariants() error {
 		}
 		owing += len(r.ledger.wants)
 	}
+	if owing != m.owed {
+		return fmt.Errorf("7: %d wants are kept, %d are accounted for", owing, m.owed)
+	}
 	for _, list := range m.owing {
 		owing -= len(list)
 	}
@@ -101,11 +104,15 @@ func (m *Machine) checkRemote(r *remote) error {
 }
 
 func (m *Machine) checkLedger(l *ledger) error {
-	queued, told := 0, 0
+	queued, missing := 0, 0
 	for _, o := range l.wants {
 		switch o.state {
-		case owedTold:
-			told++
+		case owedWaiting:
+			if free := l.active() < owedMax || l.missing.Len() > 0; free && !o.to.outbox.IsSending() && !o.to.outbox.isDue() {
+				return fmt.Errorf("5: a want waits although there is room")
+			}
+		case owedKept, owedTold:
+			missing++
 		case owedLooking:
 			if !m.looking[o.to.id] {
 				return fmt.Errorf("5: a want waits for a look that nobody takes")
@@ -120,7 +127,7 @@ func (m *Machine) checkLedger(l *ledger) error {
 	switch {
 	case queued != l.queue.Len():
 		return fmt.Errorf("5: %d wants are queued, the scheduler knows of %d", queued, l.queue.Len())
-	case len(l.wants) > owedMax || l.look.Len() > len(l.wants)-queued-told || l.told.Len() != told:
+	case len(l.wants) > wantsMax || l.active() > owedMax || l.look.Len() > l.active()-queued-missing || l.missing.Len() != missing:
 		return fmt.Errorf("7: more is kept for it than may be")
 	}
 	return nil

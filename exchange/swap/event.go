@@ -28,17 +28,20 @@ type Sized struct {
 	Size int // bytes
 }
 
-// Caps says what the wire to a peer can carry.
+// Caps says what the wire to a peer can carry, and how the peer asks.
 type Caps struct {
 	// BlocksOnly means that only blocks can be asked for: no HAVE, no DONT_HAVE
 	// (bitswap before 1.2.0).
 	BlocksOnly bool
+	// AsksOnce means that the peer's WANT_BLOCK stands after a DONT_HAVE, and is not repeated
+	// after a HAVE. That holds for boxo and Helia; p2pnode asks again.
+	AsksOnce bool
 }
 
 // Events of the network.
 type (
-	// PeerUp means that a peer can be talked to. It may be said again when Near has
-	// changed.
+	// PeerUp means that a peer can be talked to. It may be said again when Near or
+	// Caps.AsksOnce has changed.
 	PeerUp struct {
 		Peer  peer.ID
 		Caps  Caps

@@ -11,10 +11,17 @@ import (
 
 // Limits on what is kept for a peer.
 const (
-	owedMax = 1024 // wants
-	lookMax = 256  // CIDs in one Look
+	// owedMax is how many wants of a peer are being answered, or kept for blocks that are not here.
+	owedMax = 1024
+	// wantsMax includes those that wait in the backlog. Boxo and Helia ask for all links of a block
+	// at once, up to 2¹⁶, and do not ask again after a DONT_HAVE.
+	wantsMax = 1 << 16
+	// wantsTotalMax is the number of wants of all peers, about 300 bytes each, beyond which no
+	// peer gets more than owedMax.
+	wantsTotalMax = 1 << 18
+	lookMax       = 256 // CIDs in one Look
 	// answersMax is how many presences may wait for a peer that asks but does
-	// not read.
+	// not read. At half of it the backlog stops.
 	answersMax = 8 * owedMax
 	// inlineMax is the block size in bytes up to which a question for HAVE is
 	// answered with the block: it is as short as the answer.
@@ -24,14 +31,18 @@ const (
 // ledger is what one peer wants of us, and has got.
 type ledger struct {
 	wants    map[cid.Cid]*owed
-	told     list.List // wants that are Told, oldest first
+	backlog  list.List // wants that are Waiting, oldest first
 	look     list.List // wants that are Looking, and wait for a Look
+	missing  list.List // wants that are Kept or Told, oldest first
 	up       *upload.Peer
 	queue    *upload.Queue    // found, and to be sent
 	writes   map[uint64]write // by Seq
 	receipts []receipt        // oldest first
 	sent     int64            // bytes
 }
+
+// active returns the number of wants that count against owedMax.
+func (l *ledger) active() int { return len(l.wants) - l.backlog.Len() }
 
 // owed is one want of a peer.
 type owed struct {
@@ -41,15 +52,16 @@ type owed struct {
 	sendDont bool
 	state    owedState
 	number   int           // in the catalog, while it is queued
-	place    *list.Element // in told or look, if it is in one
+	place    *list.Element // in one of the ledger's lists, or nil
 }
 
 type owedState uint8
 
 const (
-	owedLooking owedState = iota // whether we have it
+	owedWaiting owedState = iota // for one of the owedMax places
+	owedLooking                  // whether we have it
 	owedKept                     // we have not; answered when we get it
-	owedTold                     // we have not, and said so; told when we get it
+	owedTold                     // we have not, and said so; answered again when we get it
 	owedQueued                   // the block is to be sent
 )
 
@@ -57,21 +69,28 @@ const (
 func (o *owed) become(state owedState) {
 	o.unlist()
 	o.state = state
-	switch state {
+	switch l := &o.to.ledger; state {
+	case owedWaiting:
+		o.place = l.backlog.PushBack(o)
 	case owedLooking:
-		o.place = o.to.ledger.look.PushBack(o)
-	case owedTold:
-		o.place = o.to.ledger.told.PushBack(o)
+		o.place = l.look.PushBack(o)
+	case owedKept, owedTold:
+		o.place = l.missing.PushBack(o)
 	}
 }
 
 func (o *owed) unlist() {
-	if o.place != nil { // a list ignores the elements of another
-		o.to.ledger.look.Remove(o.place)
-		o.to.ledger.told.Remove(o.place)
+	if l := &o.to.ledger; o.place != nil { // a list ignores the elements of another
+		l.backlog.Remove(o.place)
+		l.look.Remove(o.place)
+		l.missing.Remove(o.place)
 		o.place = nil
 	}
 }
+
+// owingKey is the key of Machine.owing. The store knows a block by its multihash, so a block that
+// is added under one CID also answers the wants for another version or codec.
+func owingKey(c cid.Cid) string { return string(c.Hash()) }
 
 // wanted takes a wantlist.
 func (m *Machine) wanted(r *remote, e Received) {
@@ -89,11 +108,11 @@ func (m *Machine) wanted(r *remote, e Received) {
 		case o == nil:
 			m.stats.WantsIn++
 			m.owe(r, entry)
-		case o.state == owedQueued || o.state == owedLooking:
-			o.have = o.have && entry.Have
-		default: // Kept or Told: asked again, so answered again
+		case o.state == owedKept || o.state == owedTold: // asked again, so answered again
 			o.have, o.sendDont = entry.Have, entry.SendDontHave
 			o.become(owedLooking)
+		default:
+			o.have, o.sendDont = o.have && entry.Have, o.sendDont || entry.SendDontHave
 		}
 	}
 	m.lookUp(r)
@@ -112,21 +131,41 @@ func (m *Machine) keepOnly(r *remote, entries []Entry) {
 	}
 }
 
-// owe records a new want. A full ledger forgets its oldest Told want, or else answers DONT_HAVE:
-// never silence.
+// owe puts a new want into the backlog. If there is no room, it answers DONT_HAVE: never silence.
 func (m *Machine) owe(r *remote, e Entry) {
 	l := &r.ledger
-	if len(l.wants) >= owedMax {
-		if l.told.Len() == 0 {
-			m.answer(r, e.Cid, false)
-			return
-		}
-		m.settle(l.told.Front().Value.(*owed))
+	full := len(l.wants) >= wantsMax || len(l.wants) >= owedMax && m.owed >= wantsTotalMax
+	if full && !m.evict(l) {
+		m.answer(r, e.Cid, false)
+		return
 	}
-	o := &owed{cid: e.Cid, to: r, have: e.Have, sendDont: e.SendDontHave}
+	o, key := &owed{cid: e.Cid, to: r, have: e.Have, sendDont: e.SendDontHave}, owingKey(e.Cid)
 	l.wants[e.Cid] = o
-	m.owing[e.Cid] = append(m.owing[e.Cid], o)
-	o.become(owedLooking)
+	m.owing[key] = append(m.owing[key], o)
+	m.owed++
+	o.become(owedWaiting)
+}
+
+// admit moves wants from the backlog to the free places, as long as the peer reads its answers.
+func (m *Machine) admit(r *remote) {
+	l := &r.ledger
+	for l.backlog.Len() > 0 && r.outbox.answers() < answersMax/2 && (l.active() < owedMax || m.evict(l)) {
+		l.backlog.Front().Value.(*owed).become(owedLooking)
+	}
+}
+
+// evict forgets the oldest want for a block that is not here, and reports whether there was one.
+// Helia never cancels a want, so such wants would otherwise fill its ledger for good.
+func (m *Machine) evict(l *ledger) bool {
+	if l.missing.Len() == 0 {
+		return false
+	}
+	o := l.missing.Front().Value.(*owed)
+	if o.state == owedKept {
+		m.answer(o.to, o.cid, false)
+	}
+	m.settle(o)
+	return true
 }
 
 // settle forgets a want that was answered or cancelled.
@@ -137,11 +176,12 @@ func (m *Machine) settle(o *owed) {
 	}
 	o.unlist()
 	delete(l.wants, o.cid)
-	rest := slices.DeleteFunc(m.owing[o.cid], func(x *owed) bool { return x == o })
-	if len(rest) == 0 {
-		delete(m.owing, o.cid)
+	m.owed--
+	key := owingKey(o.cid)
+	if rest := slices.DeleteFunc(m.owing[key], func(x *owed) bool { return x == o }); len(rest) == 0 {
+		delete(m.owing, key)
 	} else {
-		m.owing[o.cid] = rest
+		m.owing[key] = rest
 	}
 }
 
@@ -158,7 +198,9 @@ func (m *Machine) answer(r *remote, c cid.Cid, have bool) {
 	m.outboxes.Touch(&r.outbox.Outbox)
 }
 
+// lookUp starts the peer's next Look. It must follow whatever adds a want or frees a place.
 func (m *Machine) lookUp(r *remote) {
+	m.admit(r)
 	l := &r.ledger
 	if m.looking[r.id] || l.look.Len() == 0 {
 		return
@@ -205,20 +247,25 @@ func (m *Machine) grant(o *owed, size int) {
 	}
 }
 
-// held answers those that wait for blocks that we have now. A peer that was
-// told that we have not got a block may have it from elsewhere by now: it is
-// told, not sent.
+// held answers the wants for blocks that we have now. A peer that was told DONT_HAVE may be
+// getting the block elsewhere, so it is sent HAVE, if it will then ask again.
 func (m *Machine) held(blocks []Sized) {
+	if len(m.owing) == 0 {
+		return
+	}
 	for _, b := range blocks {
-		for _, o := range slices.Clone(m.owing[b.Cid]) {
-			switch o.state {
-			case owedKept, owedLooking:
-				m.grant(o, b.Size)
-			case owedTold:
+		for _, o := range slices.Clone(m.owing[owingKey(b.Cid)]) {
+			switch {
+			case o.state == owedTold && !o.to.caps.AsksOnce:
 				m.answer(o.to, o.cid, true)
 				m.settle(o)
+			case o.state != owedWaiting && o.state != owedQueued:
+				m.grant(o, b.Size)
 			}
 		}
+	}
+	for _, r := range m.order {
+		m.lookUp(r)
 	}
 }
 

@@ -19,9 +19,9 @@
 //
 // A want that a peer has sent us is forgotten once it is answered or cancelled:
 //
-//	Looking ──→ Queued ──→ answered
-//	   ├──→ Kept ─↑         ↑       Kept and Told wait for the store to get the block
-//	   └──→ Told ───────────┘
+//	Waiting ──→ Looking ──→ Queued ──→ answered
+//	               ├──→ Kept ─↑         ↑       Kept and Told wait for the store to get the block
+//	               └──→ Told ─┴─────────┘
 //
 // The states of a peer that we ask are in exchange/internal/source, and those of a peer that we
 // serve in exchange/internal/upload.
@@ -102,14 +102,16 @@ type Machine struct {
 	outboxes machine.Outboxes
 	dials    map[peer.ID]*waiters
 	lookups  map[cid.Cid]*waiters
-	late     recent
+	late     recent // wants that have ended
+	crossing recent // those that a peer had not answered yet: a fast fetch soon overflows late
 	alarms   alarm.Alarms
 	seq      uint64
 	stats    Stats
 
 	// Serving.
-	owing   map[cid.Cid][]*owed // oldest first
-	looking map[peer.ID]bool    // a Look is under way; it may outlive the connection
+	owing   map[string][]*owed // by owingKey, oldest first
+	owed    int                // wants of all peers
+	looking map[peer.ID]bool   // a Look is under way; it may outlive the connection
 	catalog catalog
 	uploads *upload.Scheduler
 	serves  uint64 // ever
@@ -132,10 +134,11 @@ func New(o Options) *Machine {
 		sessions: make(map[uint64]*session),
 		dials:    make(map[peer.ID]*waiters),
 		lookups:  make(map[cid.Cid]*waiters),
-		owing:    make(map[cid.Cid][]*owed),
+		owing:    make(map[string][]*owed),
 		looking:  make(map[peer.ID]bool),
 		catalog:  catalog{numbers: make(map[cid.Cid]int)},
 		late:     recent{until: make(map[cid.Cid]time.Time)},
+		crossing: recent{until: make(map[cid.Cid]time.Time)},
 		uploads:  o.Uploads,
 	}
 	m.uploads.Attach(upload.Bitswap, &m.alarms, m.rng)

@@ -110,6 +110,7 @@ func (m *Machine) outboxAll(r *remote) {
 
 func (m *Machine) sent(r *remote, e Sent) {
 	m.outboxes.Sent(&r.outbox.Outbox)
+	m.lookUp(r)
 	r.outbox.unsure = r.outbox.unsure || e.Broken
 	if !e.Failed {
 		return

@@ -46,7 +46,7 @@ func (m *Machine) receiving(r *remote, e Receiving) {
 func (m *Machine) block(r *remote, b block.Block) {
 	w := m.wants[b.Cid()]
 	if w == nil {
-		if m.late.has(m.now, b.Cid()) {
+		if m.late.has(m.now, b.Cid()) || m.crossing.has(m.now, b.Cid()) {
 			m.stats.DupBlocks++
 			m.stats.DupBytes += int64(b.Size())
 			m.joinProbed(r, b.Cid())

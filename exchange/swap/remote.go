@@ -56,7 +56,7 @@ type record struct {
 
 func (m *Machine) peerUp(e PeerUp) {
 	if r := m.peers[e.Peer]; r != nil {
-		r.src.Near, r.ledger.up.Near = e.Near, e.Near
+		r.src.Near, r.ledger.up.Near, r.caps.AsksOnce = e.Near, e.Near, e.Caps.AsksOnce
 		r.src.Window.RoundTrip(e.RTT)
 		return
 	}

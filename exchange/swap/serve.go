@@ -27,10 +27,10 @@ func (m *Machine) number(name cid.Cid, size int) int {
 		return i
 	}
 	i := len(c.names)
-	if i < max(recentMax, 2*len(m.owing)) {
+	if i < max(recentMax, 2*m.owed) {
 		c.names = append(c.names, name)
 	} else {
-		for i = c.oldest; len(m.owing[c.names[i]]) > 0; {
+		for i = c.oldest; len(m.owing[owingKey(c.names[i])]) > 0; {
 			i = (i + 1) % len(c.names)
 		}
 		delete(c.numbers, c.names[i])
@@ -85,6 +85,7 @@ func (m *Machine) serve(r *remote) {
 	l.writes[a.Seq] = write{reply, len(a.Cids)}
 	l.receipts = append(l.receipts[max(0, len(l.receipts)+1-receiptsMax):], receipt{a.Cids[len(a.Cids)-1], reply})
 	m.do(a)
+	m.lookUp(r)
 }
 
 // confirm tells the scheduler if a cancel is the receipt of a reply.

@@ -226,6 +226,9 @@ func (m *Machine) end(w *want, from *remote) {
 	delete(m.wants, w.cid)
 	m.late.add(m.now, w.cid)
 	m.release(w, w.holder)
+	if slices.ContainsFunc(w.asks, func(a ask) bool { return a.again || a.r != from && (a.state.open() || a.state == silent) }) {
+		m.crossing.add(m.now, w.cid)
+	}
 	for _, a := range slices.Clone(w.asks) {
 		if a.r != from && a.keeps() {
 			m.cancel(a.r, w.cid, a.again)

@@ -17,9 +17,44 @@ import (
 // Decode reads one message, without its length prefix. Payloads are slices of
 // buf, which must not be changed afterwards. Entries and presences that name
 // nothing we could ever have (identity CIDs, CIDs over block.CIDSizeMax) are
-// left out.
+// left out. A message that does not fit one Message is ErrLimit; see DecodeParts.
 func Decode(buf []byte) (Message, error) {
-	var d decoder
+	d := decoder{spill: func(Message) error { return fmt.Errorf("too many entries, presences or blocks: %w", ErrLimit) }}
+	if d.message(buf); d.err != nil {
+		return Message{}, d.err
+	}
+	return d.Message, nil
+}
+
+// DecodeParts is Decode for any message that the specification allows. It passes the message to
+// take in order, in as many parts as the limits of a Message require. Only the first part with
+// entries can be Full. An error of take ends the decoding and is returned.
+func DecodeParts(buf []byte, take func(Message) error) error {
+	d := decoder{spill: take}
+	if d.message(buf); d.err != nil {
+		return d.err
+	}
+	return take(d.Message)
+}
+
+// decoder builds a Message. After the first error it yields no more fields.
+type decoder struct {
+	Message
+	spill func(Message) error // takes a Message that has no room left
+	err   error
+}
+
+func (d *decoder) fail(err error) { d.err = cmp.Or(d.err, err) }
+
+// makeRoom begins a new Message if a list of n elements has no room for another.
+func (d *decoder) makeRoom(n, most int) {
+	if n == most && d.err == nil {
+		d.err = d.spill(d.Message)
+		d.Message = Message{}
+	}
+}
+
+func (d *decoder) message(buf []byte) {
 	for key, v := range d.fields(buf) {
 		switch key {
 		case keyWantlist:
@@ -34,40 +69,23 @@ func Decode(buf []byte) (Message, error) {
 			d.Pending = int(max(0, int32(v.number)))
 		}
 	}
-	if d.err != nil {
-		return Message{}, d.err
-	}
-	return d.Message, nil
-}
-
-// decoder builds a Message. After the first error it yields no more fields.
-type decoder struct {
-	Message
-	err error
-}
-
-func (d *decoder) fail(err error) { d.err = cmp.Or(d.err, err) }
-
-// limit fails if a list of n elements has no room for another.
-func (d *decoder) limit(n, most int, what string) {
-	if n == most {
-		d.fail(fmt.Errorf("over %d %s: %w", most, what, ErrLimit))
-	}
 }
 
 func (d *decoder) wantlist(buf []byte) {
-	for key, v := range d.fields(buf) {
-		switch key {
-		case keyEntry:
-			d.entry(v.bytes)
-		case keyFull:
+	for key, v := range d.fields(buf) { // first, since encoders put the flag after the entries
+		if key == keyFull {
 			d.Full = v.number != 0
+		}
+	}
+	for key, v := range d.fields(buf) {
+		if key == keyEntry {
+			d.entry(v.bytes)
 		}
 	}
 }
 
 func (d *decoder) entry(buf []byte) {
-	d.limit(len(d.Entries), EntriesMax, "wantlist entries")
+	d.makeRoom(len(d.Entries), EntriesMax)
 	var e Entry
 	var name []byte
 	for key, v := range d.fields(buf) {
@@ -90,7 +108,7 @@ func (d *decoder) entry(buf []byte) {
 }
 
 func (d *decoder) presence(buf []byte) {
-	d.limit(len(d.Presences), PresencesMax, "presences")
+	d.makeRoom(len(d.Presences), PresencesMax)
 	p := Presence{Have: true}
 	var name []byte
 	for key, v := range d.fields(buf) {
@@ -128,7 +146,7 @@ func (d *decoder) block(p Payload) {
 	if len(p.Data) > block.SizeMax {
 		d.fail(fmt.Errorf("block of %d bytes: %w", len(p.Data), ErrBlockSize))
 	}
-	d.limit(len(d.Payloads), PayloadsMax, "blocks")
+	d.makeRoom(len(d.Payloads), PayloadsMax)
 	d.Payloads = append(d.Payloads, p)
 }
 

@@ -41,15 +41,17 @@ const (
 	Protocol100 = "/ipfs/bitswap/1.0.0" // CIDv0 only, blocks without prefix
 )
 
-// Limits on what is read from a stranger.
+// Limits on what is read from a stranger. The specification bounds only the bytes of a message:
+// boxo puts some 45,000 wants into one, and Helia twice as many. The counts bound the memory of
+// one decoded Message, and DecodeParts splits a message that exceeds them.
 const (
 	// MessageSizeMax is the largest message in bytes (bitswap specification).
 	MessageSizeMax = 4 << 20
-	// EntriesMax is how many wantlist entries one message may hold.
+	// EntriesMax is how many wantlist entries one Message may hold.
 	EntriesMax = 16384
-	// PresencesMax is how many HAVEs and DONT_HAVEs one message may hold.
+	// PresencesMax is how many HAVEs and DONT_HAVEs one Message may hold.
 	PresencesMax = 32768
-	// PayloadsMax is how many blocks one message may hold.
+	// PayloadsMax is how many blocks one Message may hold.
 	PayloadsMax = 16384
 )
 
