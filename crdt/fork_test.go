@@ -28,7 +28,7 @@ func fill(t *testing.T, r *replica) {
 		tx.Text("gone too").Insert(0, "x")
 		tx.Text("gone too").Delete(0, 1)
 		tx.Text("both").Insert(0, "a text")
-		tx.Set("both", "a register")
+		tx.Field("both").Set("a register")
 	})
 	for i := range 3 {
 		r.edit(func(tx *crdt.Tx) { tx.Text("t").Insert(i, strings.Repeat("é🙂", 30_000)) })

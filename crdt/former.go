@@ -17,8 +17,10 @@ type former struct {
 	version []int
 	first   int // all commits before it are in the version, and have the effect that they have now
 	from    *source
+	turn    *turn // of an undo: what texts and lists follow instead of judge; else nil
+	err     error // the first of compare
 
-	// root has what is touched of counters, registers, sets and maps, by commits of this history.
+	// root has all that is touched but the elements of texts and lists, by commits of this history.
 	root    *object
 	history *history
 	parts   map[*object][]sequence.Part // of texts and lists as they are now
@@ -57,7 +59,7 @@ func (f *former) keep(to, now *object, t *touches) {
 	}
 	for _, n := range t.names(now, nil) {
 		o := now.content.(*mapping).children[n]
-		if o == nil || n.ordered() {
+		if o == nil {
 			continue
 		}
 		was, t := to.content.(*mapping).child(to, n), t.at(n)
@@ -136,13 +138,13 @@ func (f *former) do(s *step, ops *commit.Ops) {
 			parent, t = objects[o.Parent], touched[o.Parent]
 		}
 		n := name{o.Key, o.Kind}
-		if t == nil || n.ordered() || t.at(n) == nil {
+		if t == nil || t.at(n) == nil {
 			continue
 		}
 		objects[i], touched[i] = parent.content.(*mapping).child(parent, n), t.at(n)
 	}
 	for op := range ops.All() {
-		if op.Object >= 0 && objects[op.Object] != nil {
+		if op.Object >= 0 && objects[op.Object] != nil && op.Code != commit.OpInsert && op.Code != commit.OpDelete {
 			objects[op.Object].do(s, op)
 		}
 	}
@@ -153,8 +155,15 @@ func (f *former) live(n name, now, then *object, t *touches) bool {
 	if t == nil {
 		return now != nil && now.live()
 	}
+	made := now
+	if t.made {
+		made = then
+	}
+	if made != nil && len(made.made) > 0 {
+		return true
+	}
 	if n.ordered() {
-		return now != nil && (len(now.made) > 0 || f.length(now) > 0)
+		return now != nil && f.length(now) > 0
 	}
 	if n.kind == commit.Set && now != nil {
 		for e := range now.content.(*set).elements {
@@ -165,13 +174,6 @@ func (f *former) live(n name, now, then *object, t *touches) bool {
 	}
 	if n.kind != commit.Map {
 		return then != nil && then.live()
-	}
-	made := now
-	if t.edited {
-		made = then
-	}
-	if made != nil && len(made.made) > 0 {
-		return true
 	}
 	for _, n := range t.names(now, then) {
 		if f.live(n, now.child(n), then.child(n), t.at(n)) {
@@ -199,12 +201,25 @@ func (o *object) child(n name) *object {
 // compare tells how a text or list differs from what it was.
 func (f *former) compare(now *object) []sequence.Part {
 	parts, ok := f.parts[now]
-	if !ok {
-		g := &f.doc.history.graph
-		parts = now.order().seq.Parts(g, f.doc.history, f.judge, f.version, f.first)
-		f.parts[now] = parts
+	if ok {
+		return parts
 	}
+	switch h := f.doc.history; {
+	case f.turn == nil || f.touched.find(now).hidden:
+		parts = now.order().seq.Parts(&h.graph, h, f.judge, f.version, f.first)
+	case now.name.kind == commit.Text:
+		parts = f.letters(now).turned()
+	default:
+		parts = f.values(now).turned()
+	}
+	f.parts[now] = parts
 	return parts
+}
+
+func (f *former) fail(err error) {
+	if f.err == nil {
+		f.err = err
+	}
 }
 
 // length is how long a text or list was.

@@ -2,7 +2,6 @@ package crdt
 
 import (
 	"cmp"
-	"maps"
 	"slices"
 
 	"github.com/p2pnode/p2pnode/crdt/causal"
@@ -206,20 +205,6 @@ func (h *history) undo(n int, id commit.ID) {
 	} else if !ok && h.base != nil && h.undos[n] == nil {
 		h.undos[n] = []int{}
 	}
-}
-
-// undone are the commits that are undone by one that is not.
-func (h *history) undone() map[int]bool {
-	undone := make(map[int]bool)
-	for _, u := range slices.Backward(slices.Sorted(maps.Keys(h.undos))) {
-		if undone[u] {
-			continue
-		}
-		for _, t := range h.undos[u] {
-			undone[t] = true
-		}
-	}
-	return undone
 }
 
 // by are the commits of an author, the newest last.

@@ -7,6 +7,10 @@ import (
 )
 
 // Keys edits a map: it leads to what is under its keys.
+//
+// A key holds one kind at a time. A write (Set, Insert, Add, Make) replaces the other kinds under its
+// key and the keys above, so readers see what was written. Reading, deleting and removing elements
+// replace nothing.
 type Keys struct {
 	tx *Tx
 	at *path
@@ -49,6 +53,7 @@ func (m Keys) Set(key string, v any) { m.Register(key).Set(v) }
 // Make makes the map be there, though it be empty.
 func (m Keys) Make() {
 	if m.at != nil { // the document is there
+		m.tx.replace(m.at)
 		m.tx.add(m.at, commit.Op{Code: commit.OpMake})
 	}
 }
@@ -94,6 +99,9 @@ func (t Text) Insert(pos int, s string) {
 		t.tx.fail("insert what is not UTF-8 in %q: %w", t.at.known().name.key, commit.ErrMalformed)
 		return
 	}
+	if s != "" {
+		t.tx.replace(t.at)
+	}
 	t.tx.insert(t.at, pos, utf8.RuneCountInString(s), []byte(s))
 }
 
@@ -122,6 +130,9 @@ func (l List) Insert(pos int, values ...any) {
 			return
 		}
 	}
+	if len(values) > 0 {
+		l.tx.replace(l.at)
+	}
 	l.tx.insert(l.at, pos, len(values), data)
 }
 
@@ -140,6 +151,7 @@ func (c Counter) Add(n int64) {
 	if n < 0 && c.at.known().name.kind == commit.GrowCounter {
 		c.tx.fail("add %d to %q, which only grows: %w", n, c.at.name.key, commit.ErrMalformed)
 	}
+	c.tx.replace(c.at)
 	c.tx.add(c.at, commit.Op{Code: commit.OpAdd, Delta: n})
 }
 
@@ -151,7 +163,12 @@ type Register struct {
 }
 
 // Set sets the value: nil, a bool, int, int64, float64, string or []byte.
-func (r Register) Set(v any) { r.tx.put(r.at, commit.OpSet, v) }
+func (r Register) Set(v any) {
+	if !r.beside {
+		r.tx.replace(r.at)
+	}
+	r.tx.put(r.at, commit.OpSet, v)
+}
 
 // Clear removes the value, and nothing else that is under the same key. What others set at the same
 // time stays.
@@ -164,7 +181,10 @@ type Set struct {
 }
 
 // Add adds a value. It wins over who removes it at the same time.
-func (s Set) Add(v any) { s.tx.put(s.at, commit.OpAdd, v) }
+func (s Set) Add(v any) {
+	s.tx.replace(s.at)
+	s.tx.put(s.at, commit.OpAdd, v)
+}
 
 // Remove removes a value.
 func (s Set) Remove(v any) { s.tx.put(s.at, commit.OpRemove, v) }

@@ -6,6 +6,9 @@ import (
 	"github.com/p2pnode/p2pnode/crdt/commit"
 )
 
+// Objects of different kinds under one key are separate, and readers see only the first kind. That is
+// a merge rule, for concurrent writers. A local write must be visible, so it first clears the others.
+
 // Kind returns the kind that readers would see under a key after the edits so far. ok is false if
 // they would see nothing.
 func (m Keys) Kind(key string) (kind commit.Kind, ok bool) {
@@ -18,6 +21,40 @@ func (m Keys) Kind(key string) (kind commit.Kind, ok bool) {
 		}
 	}
 	return 0, false
+}
+
+// replace clears the other kinds under an object's key and under the keys that lead to it. Only a
+// register beside a map stays, because Doc.Field reads it there; the map then stays while it is
+// empty, so that the old value does not show again.
+func (tx *Tx) replace(p *path) {
+	if tx.detached() {
+		return
+	}
+	for ; p != nil; p = p.parent {
+		if tx.onlyChild(p) {
+			continue
+		}
+		for k := commit.Map; k <= commit.Set; k++ {
+			other := name{p.name.key, k}
+			switch {
+			case k == p.name.kind || !tx.holds(p.parent, other):
+			case k != commit.Register || p.name.kind != commit.Map:
+				tx.clear(tx.path(p.parent, other))
+			case !tx.holds(p.parent, p.name):
+				tx.add(p, commit.Op{Code: commit.OpMake})
+			}
+		}
+	}
+}
+
+// onlyChild reports whether nothing else is in an object's map. It spares replace its look-ups in the
+// common case of typing into one text.
+func (tx *Tx) onlyChild(p *path) bool {
+	if len(*tx.below(p.parent)) > 1 {
+		return false
+	}
+	m, ok := tx.have(p.parent).(*mapping)
+	return !ok || len(m.children) == 0 || len(m.children) == 1 && m.children[p.name] != nil
 }
 
 // holds reports whether a map has a live child after the edits so far.
@@ -68,6 +105,7 @@ func (tx *Tx) made(p *path) bool {
 
 // keep makes an object stay while it is empty, unless it does already.
 func (tx *Tx) keep(p *path) {
+	tx.replace(p)
 	if !tx.detached() && !tx.made(p) {
 		tx.add(p, commit.Op{Code: commit.OpMake})
 	}

@@ -11,6 +11,8 @@ import (
 type touches struct {
 	edited   bool // an operation was about the object itself
 	cleared  bool // one was about all that is in it
+	made     bool // one made it stay while it is empty, or ended that
+	hidden   bool // an undo has left it out, so none of it was copied: see addHidden
 	elements map[string]bool
 	below    map[name]*touches
 }
@@ -39,6 +41,7 @@ func (t *touches) add(ops *commit.Ops) {
 		o := list[op.Object]
 		o.edited = true
 		o.cleared = o.cleared || op.Code == commit.OpClear
+		o.made = o.made || o.cleared || op.Code == commit.OpMake
 		if ops.Objects[op.Object].Kind == commit.Set && (op.Code == commit.OpAdd || op.Code == commit.OpRemove) {
 			if o.elements == nil {
 				o.elements = make(map[string]bool)
@@ -51,7 +54,7 @@ func (t *touches) add(ops *commit.Ops) {
 // at is what they were about of a child, or nil.
 func (t *touches) at(n name) *touches {
 	if t.cleared {
-		return &touches{edited: true, cleared: true}
+		return &touches{edited: true, cleared: true, made: true, hidden: t.hidden}
 	}
 	return t.below[n]
 }
@@ -102,10 +105,10 @@ func (t *touches) of(a, b *object) []string {
 	return slices.Sorted(maps.Keys(all))
 }
 
-// onlyOrdered tells whether they were about nothing but texts and lists.
+// onlyOrdered reports whether they were about nothing but the elements of texts and lists.
 func (t *touches) onlyOrdered() bool {
 	for n, o := range t.below {
-		if o.edited && !n.ordered() || !o.onlyOrdered() {
+		if o.made || o.edited && !n.ordered() || !o.onlyOrdered() {
 			return false
 		}
 	}

@@ -2,7 +2,6 @@ package crdt
 
 import (
 	"fmt"
-	"maps"
 	"reflect"
 	"slices"
 	"strings"
@@ -14,14 +13,16 @@ import (
 // Undo makes edits that undo the last commit by the author that is not undone yet, and says so
 // in the open commit, which the author must seal. Of what the commit has changed, it makes what
 // would be there if the commit had had no effect: what others have done since stays, and what
-// of the commit is not there any more is not undone twice.
+// of the commit is not there any more is not undone twice. A commit that its author has undone
+// counts as never made, so several people can undo in turn, in any order.
 //
 //   - What it inserted into a text or list, and is still there, is deleted. What it deleted, and
 //     nobody else did, is inserted again, where it was.
 //   - A register that still has its value gets the value from before.
 //   - What it added to a counter is subtracted.
 //   - Elements that it alone added are removed, and those that it alone removed are added.
-//   - What it removed from a map is there again.
+//   - What it removed from a map, or replaced by another kind, is there again, unless that would
+//     hide what was written under the key since.
 //
 // Roles are not undone. There must be no open commit; ErrMissing means that there is nothing
 // to undo. Where more comes back than one commit can hold, Seal opens the next one: it must be called
@@ -31,9 +32,10 @@ import (
 // deleted. All commits are applied again for what a counter, register, set or map was too long ago, and
 // the first time after Restore.
 //
-// Text that was inserted again is text by the author of the undo: if others change it, and
-// then a commit is undone, or redone, that changed the same place, what they deleted of it may
-// come back, and what they inserted be before or after it.
+// An undo is made of ordinary edits. Two concurrent undos therefore merge like edits, and each may
+// bring back what the other takes away. Text that is inserted again is a copy, which later undos
+// recognize by its content. They cannot once the copy is deleted too: text that was deleted, restored
+// and deleted again may come back with another undo.
 func (d *Doc) Undo() error {
 	h := d.history
 	undone := h.undone()
@@ -123,6 +125,7 @@ func (d *Doc) revert(targets []int) error {
 	f := &former{doc: d, touched: new(touches), version: h.graph.Heads(), from: &source{blocks: d.blocks}}
 	wanted := h.without(targets)
 	f.judge, f.first = wanted, wanted.skipped[0]
+	f.turn = h.turn(targets)
 	for _, n := range targets {
 		for _, t := range append([]int{n}, h.undos[n]...) {
 			_, ops, err := f.from.commit(h.ids[t])
@@ -132,6 +135,9 @@ func (d *Doc) revert(targets []int) error {
 			f.touched.add(ops)
 		}
 	}
+	if err := f.touchHidden(); err != nil {
+		return fmt.Errorf("undo in %s: %w", d.id, err)
+	}
 	if d.attic.absent && f.first < d.attic.since && !f.touched.onlyOrdered() {
 		if err := d.remember(); err != nil {
 			return fmt.Errorf("undo in %s: %w", d.id, err)
@@ -140,11 +146,11 @@ func (d *Doc) revert(targets []int) error {
 	if err := f.find(func() (*Doc, error) { return d.skipping(wanted.skipped) }); err != nil {
 		return fmt.Errorf("undo in %s: %w", d.id, err)
 	}
-	r := reverting{former: f}
+	r := reverting{former: f, targets: targets}
 	tx := newTx(d)
 	r.keys(tx.Keys, f.touched, d.root, f.root)
 	if tx.err == nil {
-		tx.err = r.err
+		tx.err = f.err
 	}
 	if tx.err != nil {
 		return fmt.Errorf("undo in %s: %w", d.id, tx.err)
@@ -160,37 +166,6 @@ func (d *Doc) revert(targets []int) error {
 	return nil
 }
 
-// without is the history in which some commits of one author are undone: they have no effect, and neither
-// has what the author undid, and undid it with, since the oldest commit that they are about. So what was
-// deleted and is there again is the same as it was before, also for what is undone now. What was undone
-// before that oldest commit is left as it is, for the author has gone on from there.
-func (h *history) without(targets []int) *history {
-	wanted := *h
-	wanted.undos = maps.Clone(h.undos)
-	wanted.undos[h.graph.Len()] = targets
-	undone := wanted.undone()
-	author, first := h.author[targets[0]], slices.Min(targets)
-	for _, n := range targets {
-		for _, t := range h.undos[n] {
-			first = min(first, t)
-		}
-	}
-	wanted.skipped = nil
-	for n := h.graph.Len() - 1; n >= first; n-- {
-		if h.author[n] != author || h.undos[n] == nil && !undone[n] {
-			continue
-		}
-		wanted.skipped = append(wanted.skipped, n)
-		for _, t := range h.undos[n] {
-			if undone[t] { // of an author with two histories: both or none
-				first = min(first, t)
-			}
-		}
-	}
-	slices.Reverse(wanted.skipped)
-	return &wanted
-}
-
 // skipping is the document as if some commits had no effect.
 func (d *Doc) skipping(commits []int) (*Doc, error) {
 	skip := make(map[commit.ID]bool)
@@ -204,13 +179,16 @@ func (d *Doc) skipping(commits []int) (*Doc, error) {
 // reverting is a document that becomes what it was, where something is touched.
 type reverting struct {
 	*former
-	err error // the first
+	targets []int // the commits that are undone
 }
 
 // keys makes edits of a map. The objects may be nil.
 func (r *reverting) keys(at Keys, t *touches, now, then *object) {
 	for _, n := range t.names(now, then) {
-		r.object(at.child(n.key, n.kind), at, t.at(n), now.child(n), then.child(n))
+		p := at.child(n.key, n.kind)
+		if !r.wouldHide(p, t, now, then) {
+			r.object(p, at, t.at(n), now.child(n), then.child(n))
+		}
 	}
 }
 
@@ -229,11 +207,11 @@ func (r *reverting) object(p *path, at Keys, t *touches, now, then *object) {
 	if then == nil {
 		then = newObject(nil, p.name)
 	}
+	if t.made && len(then.made) > 0 && len(now.made) == 0 {
+		tx.add(p, commit.Op{Code: commit.OpMake})
+	}
 	switch is := now.content.(type) {
 	case *mapping:
-		if t.edited && len(then.made) > 0 && len(now.made) == 0 {
-			tx.add(p, commit.Op{Code: commit.OpMake})
-		}
 		r.keys(at.Map(p.name.key), t, now, then)
 	case *text:
 		replace(r, r.letters(now), is.runes, func(pos int, old, new []rune) {
@@ -300,9 +278,7 @@ func (r *reverting) sum(tx *Tx, p *path, now, then amount, is bool) {
 // replace tells what has to be replaced in a text or list, from the front to the back.
 func replace[E comparable](r *reverting, was *inserted[E], now func(pos, n int) []E, replace func(pos int, old, new []E)) {
 	hunks, err := was.hunks()
-	if r.err == nil {
-		r.err = err
-	}
+	r.fail(err)
 	by := 0 // how much longer it is before the hunk
 	for _, k := range hunks {
 		old, new := now(k.pos, k.n), k.back

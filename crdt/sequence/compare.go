@@ -38,6 +38,61 @@ func (s *Sequence) Parts(g *causal.Graph, judge, other Judge, version []int, fir
 	}
 }
 
+// Contrast is elements that follow one another in the order, as three Judges see them.
+type Contrast struct {
+	N        int
+	Is       bool // they are in the sequence
+	From, To bool // they would be, by each of the other two Judges
+	First    int  // the number of the first, if they are not in the sequence
+}
+
+// Contrasts is Parts for two other Judges at once, at the present version.
+func (s *Sequence) Contrasts(g *causal.Graph, judge, from, to Judge, first int) []Contrast {
+	for {
+		w := s.walkBack(g, judge, to, g.Heads(), first)
+		if list, ok := w.contrasts(from); ok {
+			return list
+		}
+		first = max(0, first-backFactor*(g.Len()-first))
+	}
+}
+
+// contrasts compares what the walker shows with another Judge's view. ok is as that of parts.
+func (w *walker) contrasts(from Judge) (list []Contrast, ok bool) {
+	to, version := w.judge, w.graph.Heads()
+	w.judge = from
+	w.move(version) // after this, neither view splits an item
+	inFrom := make([]bool, len(w.items))
+	for i := range w.items {
+		inFrom[i] = w.items[i].state == present
+	}
+	w.judge = to
+	w.move(version)
+	for i := w.tree.first(); i != none; i = w.tree.next(i) {
+		it := &w.items[i]
+		c := Contrast{N: int(it.n), Is: !it.gone, From: inFrom[i], To: it.state == present}
+		if !c.Is && !c.From && !c.To {
+			continue
+		}
+		if !c.Is {
+			if c.First, ok = w.number(it); !ok {
+				return nil, false
+			}
+		}
+		list = append(list, c)
+	}
+	return list, true
+}
+
+// number returns that of an item's first element. ok is false if the element is older than base, and
+// the log is too.
+func (w *walker) number(it *item) (n int, ok bool) {
+	if it.first >= 0 {
+		return int(it.first) + w.origin, true
+	}
+	return int(it.first) + w.origin + 1, w.log.firstOf(w.base+1) == 0 // there is none with -1
+}
+
 // backFactor is how many times as many commits a walker has to follow in addition where one did not
 // go back far enough.
 const backFactor = 3
@@ -56,7 +111,6 @@ func (s *Sequence) walkBack(g *causal.Graph, judge, other Judge, version []int, 
 // parts are those of Parts. ok is false if elements from before base are gone: their numbers are not
 // known, unless nothing was logged before it.
 func (w *walker) parts() (parts []Part, ok bool) {
-	whole := w.log.firstOf(w.base+1) == 0
 	for i := w.tree.first(); i != none; i = w.tree.next(i) {
 		it := &w.items[i]
 		p := Part{N: int(it.n), Is: !it.gone, Was: it.state == present}
@@ -64,12 +118,8 @@ func (w *walker) parts() (parts []Part, ok bool) {
 			continue
 		}
 		if !p.Is {
-			p.First = int(it.first) + w.origin
-			if it.first < 0 {
-				if !whole {
-					return nil, false
-				}
-				p.First++ // there is none with -1
+			if p.First, ok = w.number(it); !ok {
+				return nil, false
 			}
 		}
 		if k := len(parts) - 1; k >= 0 && parts[k].joins(p) {

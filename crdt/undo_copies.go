@@ -1,0 +1,180 @@
+package crdt
+
+import (
+	"slices"
+
+	"github.com/p2pnode/p2pnode/crdt/sequence"
+)
+
+// A deleted element never returns: an undo inserts a copy, before the original's tombstone. The
+// histories of a turn leave such undos out, so they speak of originals where the document holds
+// copies. Matching the two carries the turn's change over to the copies, and leaves alone whatever
+// else people have done to them.
+
+// aligning turns contrasts into the parts of a text or list. An anchor is an element that is there
+// both now and before the turn, and needs no matching.
+type aligning[E comparable] struct {
+	*inserted[E]
+	pos     int             // present elements so far
+	present []sequence.Part // runs of anchors, and each copy by itself
+	drop    map[int]bool    // positions of the copies that the turn deletes
+	back    map[int][]int   // by position, the numbers of the elements that come back there
+
+	// These wait to be matched.
+	copies    []E
+	positions []int // of the copies
+	originals []E
+	gaps      []gap // never empty
+}
+
+// gap is the elements between two anchors that are not there now, but before or after the turn.
+type gap struct {
+	pos               int // after the first anchor
+	copies, originals int // how many were waiting before it
+	absent            []absent
+}
+
+type absent struct {
+	number   int
+	original int  // index among the originals; -1 if it is not there before the turn
+	stays    bool // it is there after the turn
+}
+
+// turned returns how the text or list differs from what it is after the turn.
+func (i *inserted[E]) turned() []sequence.Part {
+	h, t := i.former.doc.history, i.former.turn
+	a := aligning[E]{inserted: i, drop: make(map[int]bool), back: make(map[int][]int), gaps: []gap{{}}}
+	for _, c := range i.object.order().seq.Contrasts(&h.graph, h, t.from, t.to, t.first) {
+		switch {
+		case !c.Is:
+			a.addAbsent(c)
+		case c.From || c.To:
+			a.addAnchors(c)
+		default:
+			a.addCopies(c.N)
+		}
+	}
+	if i.former.err != nil {
+		return nil
+	}
+	a.settle(0)
+	return a.parts()
+}
+
+func (a *aligning[E]) addAbsent(c sequence.Contrast) {
+	g := &a.gaps[len(a.gaps)-1]
+	for k := range c.N {
+		e := absent{number: c.First + k, original: -1, stays: c.To}
+		if c.From {
+			e.original = len(a.originals) + k
+		}
+		g.absent = append(g.absent, e)
+	}
+	if c.From && a.former.err == nil {
+		a.originals, a.former.err = a.append(a.originals, c.First, c.N)
+	}
+	// Copies that were made inside other copies stand right before their originals.
+	if c.From && slices.Equal(a.copies[g.copies:], a.originals[g.originals:]) {
+		a.settle(len(a.gaps) - 1)
+		a.openGap()
+	}
+}
+
+func (a *aligning[E]) openGap() {
+	a.gaps = append(a.gaps, gap{pos: a.pos, copies: len(a.copies), originals: len(a.originals)})
+}
+
+func (a *aligning[E]) addAnchors(c sequence.Contrast) {
+	if len(a.copies) <= len(a.originals) && a.former.err == nil { // else more originals are to come
+		a.settle(0)
+	}
+	a.present = append(a.present, sequence.Part{N: c.N, Was: c.To})
+	a.pos += c.N
+	a.openGap()
+}
+
+func (a *aligning[E]) addCopies(n int) {
+	a.copies = append(a.copies, a.read(a.object, a.pos, n)...)
+	for range n {
+		a.positions = append(a.positions, a.pos)
+		a.present = append(a.present, sequence.Part{N: 1, Was: true})
+		a.pos++
+	}
+}
+
+// settle matches the originals and copies from one gap on. An element that comes back goes after the
+// copy of the original before it or, if its gap has none, before the copy of the next.
+func (a *aligning[E]) settle(from int) {
+	first := a.gaps[from]
+	matches := match(a.originals[first.originals:], a.copies[first.copies:])
+	copied := func(e absent) bool { return e.original >= 0 && matches[e.original-first.originals] >= 0 }
+	position := func(e absent) int { return a.positions[first.copies+matches[e.original-first.originals]] }
+	for _, g := range a.gaps[from:] {
+		at := g.pos
+		if i := slices.IndexFunc(g.absent, copied); i >= 0 {
+			at = position(g.absent[i])
+		}
+		for _, e := range g.absent {
+			if copied(e) {
+				a.drop[position(e)], at = !e.stays, position(e)+1
+			} else if e.original < 0 {
+				a.back[at] = append(a.back[at], e.number)
+			}
+		}
+	}
+	a.copies, a.positions = a.copies[:first.copies], a.positions[:first.copies]
+	a.originals, a.gaps = a.originals[:first.originals], a.gaps[:from]
+}
+
+// match returns the index of each original's copy, or -1 if that was deleted. Copies are nearly
+// always in the order of their originals, so one pass from both ends finds them. Where undos have
+// overlapped they are not, and the rest is matched by content alone.
+func match[E comparable](originals, copies []E) []int {
+	matches := make([]int, len(originals))
+	front, _ := same(originals, copies)
+	next := len(copies) - 1
+	for k, e := range slices.Backward(originals) {
+		switch {
+		case k < front:
+			matches[k] = k
+		case next >= front && e == copies[next]:
+			matches[k] = next
+			next--
+		default:
+			matches[k] = -1
+		}
+	}
+	rest := make(map[E][]int)
+	for i := front; i <= next; i++ {
+		rest[copies[i]] = append(rest[copies[i]], i)
+	}
+	for k, e := range originals {
+		if matches[k] < 0 && len(rest[e]) > 0 {
+			matches[k], rest[e] = rest[e][0], rest[e][1:]
+		}
+	}
+	return matches
+}
+
+// parts returns the present elements with those that come back among them.
+func (a *aligning[E]) parts() []sequence.Part {
+	var parts []sequence.Part
+	pos := 0
+	for _, p := range a.present {
+		parts = append(a.comeBack(parts, pos), sequence.Part{N: p.N, Is: true, Was: p.Was && !a.drop[pos]})
+		pos += p.N
+	}
+	return a.comeBack(parts, pos)
+}
+
+// comeBack appends the elements that come back at a position.
+func (a *aligning[E]) comeBack(parts []sequence.Part, pos int) []sequence.Part {
+	for _, number := range a.back[pos] {
+		if k := len(parts) - 1; k >= 0 && !parts[k].Is && parts[k].First+parts[k].N == number {
+			parts[k].N++
+		} else {
+			parts = append(parts, sequence.Part{N: 1, Was: true, First: number})
+		}
+	}
+	return parts
+}

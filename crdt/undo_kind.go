@@ -1,0 +1,85 @@
+package crdt
+
+import (
+	"slices"
+
+	"github.com/p2pnode/p2pnode/crdt/commit"
+)
+
+// An undo brings back the kind that its commit had replaced, unless that would hide a later write.
+// Then the undo of that later write brings it back.
+
+// wouldHide reports whether an object that is gone would, if it came back, hide another kind under its
+// key that was written after the undone commits. t, now and then are of its map.
+func (r *reverting) wouldHide(p *path, t *touches, now, then *object) bool {
+	if o := now.child(p.name); o != nil && o.live() {
+		return false
+	}
+	for k := p.name.kind + 1; k <= commit.Set; k++ {
+		n := name{p.name.key, k}
+		if o := now.child(n); o != nil && o.live() && r.live(n, o, then.child(n), t.at(n)) && r.editedSince(o) {
+			return true
+		}
+	}
+	return false
+}
+
+// editedSince reports whether a commit that stays in effect, and that the undone commits had not seen,
+// was about an object.
+func (r *reverting) editedSince(o *object) bool {
+	h := r.doc.history
+	void := r.judge.Void(r.version)
+	unseen, _ := h.graph.Diff(r.version, r.targets[len(r.targets)-1:])
+	var touched touches
+	for _, s := range unseen {
+		for n := s.First; n < s.End; n++ {
+			if _, is := slices.BinarySearch(void, n); is {
+				continue
+			}
+			_, ops, err := r.from.commit(h.ids[n])
+			if err != nil {
+				r.fail(err)
+				return false
+			}
+			touched.add(ops)
+		}
+	}
+	return touched.find(o) != nil
+}
+
+// touchHidden adds to what an undo touches the objects that later undos may have left out by wouldHide.
+func (f *former) touchHidden() error {
+	h := f.doc.history
+	var undone touches
+	for _, n := range f.turn.from.skipped {
+		if len(h.undos[n]) > 0 {
+			continue
+		}
+		_, ops, err := f.from.commit(h.ids[n])
+		if err != nil {
+			return err
+		}
+		undone.add(ops)
+	}
+	f.touched.addHidden(&undone, f.doc.root)
+	return nil
+}
+
+// addHidden adds the objects of a map, which may be nil, that undone commits had cleared, that are
+// still gone, and whose key is touched under a kind that they would hide.
+func (t *touches) addHidden(undone *touches, now *object) {
+	for n, u := range undone.below {
+		o := now.child(n)
+		if t.below[n] != nil {
+			if n.kind == commit.Map {
+				t.below[n].addHidden(u, o)
+			}
+			continue
+		}
+		for k := n.kind + 1; k <= commit.Set; k++ {
+			if u.cleared && t.below[name{n.key, k}] != nil && (o == nil || !o.live()) {
+				t.below[n] = &touches{edited: true, cleared: true, made: true, hidden: true}
+			}
+		}
+	}
+}

@@ -1,0 +1,104 @@
+package crdt
+
+import (
+	"maps"
+	"slices"
+)
+
+// An undo is a commit of ordinary edits, so it hides whose work it has brought back: the restored
+// value is the undoer's own. A later undo sees through that by leaving out both the undo and the
+// commits that it undid, whoever made them.
+
+// undone returns the commits that are undone by one that is neither undone nor void.
+func (h *history) undone() map[int]bool {
+	undone := make(map[int]bool)
+	for _, u := range slices.Backward(slices.Sorted(maps.Keys(h.undos))) {
+		if undone[u] || u < h.graph.Len() && h.isVoid(h.graph.Heads(), u) {
+			continue
+		}
+		for _, t := range h.undos[u] {
+			undone[t] = true
+		}
+	}
+	return undone
+}
+
+// undoneWith returns what undone would after a new commit that undoes the targets.
+func (h *history) undoneWith(targets []int) map[int]bool {
+	next := *h
+	next.undos = maps.Clone(h.undos)
+	next.undos[h.graph.Len()] = targets
+	return next.undone()
+}
+
+// skipping returns the history in which these commits have no effect.
+func (h *history) skipping(commits []int) *history {
+	other := *h
+	other.skipped = slices.Compact(slices.Sorted(slices.Values(commits)))
+	return &other
+}
+
+// without returns the history in which the targets are undone, for counters, registers, sets and maps.
+// Every undo since the oldest target is left out with what it undid, and so on back. An undo of a commit
+// before the base stays, since that commit cannot be left out.
+func (h *history) without(targets []int) *history {
+	undone := h.undoneWith(targets)
+	first := slices.Min(targets)
+	var skipped []int
+	for n := h.graph.Len() - 1; n >= first; n-- {
+		if len(h.undos[n]) == 0 && !undone[n] {
+			continue
+		}
+		skipped = append(skipped, n)
+		for _, t := range h.undos[n] {
+			if undone[t] || slices.Contains(targets, n) {
+				first = min(first, t)
+			}
+		}
+	}
+	return h.skipping(skipped)
+}
+
+// turn is an undo as texts and lists see it: two histories that differ in the undone commits alone.
+// Both leave out the later undos and what those undid. Earlier undos stay, because the undone commits
+// may have edited the copies that they inserted.
+type turn struct {
+	from, to *history
+	first    int // the oldest commit that either leaves out
+}
+
+// turn returns the turn that undoes the targets.
+func (h *history) turn(targets []int) *turn {
+	undone := h.undoneWith(targets)
+	later := h.undoneAfter(targets[0], undone, targets)
+	from, to := later, slices.Concat(later, targets)
+	if redone := h.undos[targets[0]]; len(redone) > 0 && len(later) > 0 && slices.Min(later) < targets[0] {
+		// The undo that is redone has reckoned with a commit that was undone since, so its edits are
+		// outdated. The commit that it undid is turned on again instead.
+		to = h.undoneAfter(slices.Min(redone), undone, nil)
+		from = slices.Concat(to, redone)
+	}
+	t := &turn{from: h.skipping(from), to: h.skipping(to)}
+	t.first = slices.Min(slices.Concat(from, to))
+	return t
+}
+
+// undoneAfter returns the undos that commit c had not seen, but for some, and the commits that they undid.
+func (h *history) undoneAfter(c int, undone map[int]bool, except []int) []int {
+	var list []int
+	unseen, _ := h.graph.Diff(h.graph.Heads(), []int{c})
+	for _, s := range unseen {
+		for n := s.First; n < s.End; n++ {
+			if len(h.undos[n]) == 0 || slices.Contains(except, n) {
+				continue
+			}
+			list = append(list, n)
+			for _, t := range h.undos[n] {
+				if undone[t] && !slices.Contains(except, t) {
+					list = append(list, t)
+				}
+			}
+		}
+	}
+	return list
+}
