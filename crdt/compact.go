@@ -125,9 +125,13 @@ func (d *Doc) Horizon() (id commit.ID, ok bool) {
 	return d.history.ids[d.history.horizons.Current()], true
 }
 
-// Outranks reports whether d's horizon would be in effect on a replica that also knew o's.
+// Outranks reports whether d's horizon would be in effect on a replica that also knew o's. A nil
+// o has none.
 func (d *Doc) Outranks(o *Doc) bool {
-	a, b := d.history.horizons.Current(), o.history.horizons.Current()
+	a, b := d.history.horizons.Current(), horizon.None
+	if o != nil {
+		b = o.history.horizons.Current()
+	}
 	if a == horizon.None || b == horizon.None {
 		return a != horizon.None
 	}
