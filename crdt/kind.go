@@ -24,8 +24,8 @@ func (m Keys) Kind(key string) (kind commit.Kind, ok bool) {
 }
 
 // replace clears the other kinds under an object's key and under the keys that lead to it. Only a
-// register beside a map stays, because Doc.Field reads it there; the map then stays while it is
-// empty, so that the old value does not show again.
+// register that the object hides is left, because Doc.Field still reads it. The object then stays
+// while it is empty, so that the old value does not show again.
 func (tx *Tx) replace(p *path) {
 	if tx.detached() {
 		return
@@ -38,7 +38,7 @@ func (tx *Tx) replace(p *path) {
 			other := name{p.name.key, k}
 			switch {
 			case k == p.name.kind || !tx.holds(p.parent, other):
-			case k != commit.Register || p.name.kind != commit.Map:
+			case k != commit.Register || p.name.kind > commit.Register:
 				tx.clear(tx.path(p.parent, other))
 			case !tx.holds(p.parent, p.name):
 				tx.add(p, commit.Op{Code: commit.OpMake})

@@ -90,7 +90,7 @@ func TestWhatReplacesNothing(t *testing.T) {
 	})
 	want(t, r, `{"a":{"b":2},"k":1,"t":"x"}`)
 	r.edit(func(tx *crdt.Tx) { tx.Map("a").Remove("b"); tx.Text("t").Delete(0, 1) })
-	want(t, r, `{"a":{},"k":1}`) // no old value shows again
+	want(t, r, `{"a":{},"k":1,"t":""}`) // no old value shows again
 	if f, _ := r.Field("a"); f.Value() != int64(3) {
 		t.Errorf("the register beside the map holds %v", f.Value())
 	}
