@@ -59,7 +59,7 @@ func (d *Doc) Retire(key ed25519.PrivateKey, wall uint64) ([]block.Block, Head, 
 		return blocks, Head{}, fmt.Errorf("set horizon of %s: %w", d.id, err)
 	}
 	if len(data) > BaseSizeMax {
-		return blocks, Head{}, fmt.Errorf("set horizon of %s: %d bytes: %w", d.id, len(data), ErrFull)
+		return blocks, Head{}, fmt.Errorf("set horizon of %s: its content has %d bytes and a base may have %d, so remove some: %w", d.id, len(data), BaseSizeMax, ErrFull)
 	}
 	digest := commit.Digest(sha256.Sum256(data))
 	id := d.history.ids[at]

@@ -52,7 +52,7 @@ func (f *former) touchHidden() error {
 	h := f.doc.history
 	var undone touches
 	for _, n := range f.turn.from.skipped {
-		if len(h.undos[n]) > 0 {
+		if len(h.undos[n]) > 0 || h.authorOf(n) == f.doc.author { // own undos come in order, and leave nothing out
 			continue
 		}
 		_, ops, err := f.from.commit(h.ids[n])

@@ -141,7 +141,7 @@ func (w *walker) move(version []int) {
 		return
 	}
 	for _, c := range w.hidden {
-		if !slices.Contains(hidden, c) {
+		if _, stays := slices.BinarySearch(hidden, c); !stays {
 			w.toggle(causal.Span{First: c, End: c + 1}, -1, 1)
 		}
 	}
@@ -153,7 +153,7 @@ func (w *walker) move(version []int) {
 		w.toggle(s, 1, 1)
 	}
 	for _, c := range hidden {
-		if !slices.Contains(w.hidden, c) {
+		if _, was := slices.BinarySearch(w.hidden, c); !was {
 			w.toggle(causal.Span{First: c, End: c + 1}, 1, -1)
 		}
 	}
