@@ -32,6 +32,7 @@ type backend struct {
 	reader  *reader
 	cache   *gateway.BlocksBackend // has no network
 	service blockservice.BlockService
+	local   block.Getter
 	// over makes a backend that reads from a store alone.
 	over func(blockstore.Blockstore) (*gateway.BlocksBackend, error)
 }
@@ -66,7 +67,19 @@ func newBackend(source func(ctx context.Context) block.Getter, local block.Gette
 	if err != nil {
 		return nil, err
 	}
-	return &backend{BlocksBackend: online, reader: newReader(service), cache: cache, service: service, over: over}, nil
+	return &backend{BlocksBackend: online, reader: newReader(service), cache: cache, service: service, local: local, over: over}, nil
+}
+
+// holder is a getter that can keep a DAG from being collected.
+type holder interface {
+	Hold(root cid.Cid) (release func())
+}
+
+// hold keeps the DAG below c in the local store until the request ends.
+func (b *backend) hold(ctx context.Context, c cid.Cid) {
+	if h, ok := b.local.(holder); ok {
+		context.AfterFunc(ctx, h.Hold(c))
+	}
 }
 
 // IsCached answers only-if-cached. What a mutable path leads to is not known
@@ -136,6 +149,9 @@ func (b *backend) find(ctx context.Context, p path.ImmutablePath, read bool) (ga
 		f.limitListing()
 	}
 	c := md.LastSegment.RootCid()
+	if read {
+		b.hold(ctx, c)
+	}
 	if len(md.LastSegmentRemainder) > 0 || c.Type() != cid.DagProtobuf && c.Type() != cid.Raw {
 		return md, nil, nil
 	}
@@ -154,6 +170,7 @@ func (b *backend) GetAll(ctx context.Context, p path.ImmutablePath) (gateway.Con
 	if len(md.LastSegmentRemainder) > 0 {
 		return md, nil, blame(fmt.Errorf("archive %s: neither a file nor a directory", p))
 	}
+	b.hold(ctx, md.LastSegment.RootCid())
 	n, err := b.reader.node(ctx, md.LastSegment.RootCid())
 	return md, n, blame(err)
 }
@@ -192,6 +209,9 @@ func (b *backend) GetCAR(ctx context.Context, p path.ImmutablePath, params gatew
 	}
 	if f := fetchOf(ctx); f != nil {
 		f.limitStream(true)
+	}
+	if err == nil {
+		b.hold(ctx, md.LastSegment.RootCid())
 	}
 	if root := md.LastSegment.RootCid(); err == nil && (root.Type() == cid.DagCBOR || root.Type() == cid.DagJSON) {
 		r, err := b.linkedCAR(ctx, p, root, params)

@@ -175,7 +175,8 @@ func (o Options) withDefaults() Options {
 // Phase() string, that tells what a request was waiting for when its time was
 // over; if it has Stream(root cid.Cid, whole bool), it is told of the file that is
 // read. local never asks the network, and answers alone where the client says
-// only-if-cached.
+// only-if-cached; if it has Hold(root cid.Cid) (release func()), the DAG that a
+// response reads is held until the response ends.
 func New(source func(ctx context.Context) block.Getter, local block.Getter, o Options) (http.Handler, error) {
 	o = o.withDefaults()
 	hosts, err := newHosts(o)

@@ -65,12 +65,20 @@ func scoreOf(e standing.Entry) PeerScore {
 }
 
 // PeerScore tells what is known of a peer. It can be called of anyone.
-func (n *Node) PeerScore(p peer.ID) PeerScore { return scoreOf(n.standing.Of(p)) }
+func (n *Node) PeerScore(p peer.ID) PeerScore {
+	if n.standing == nil {
+		return PeerScore{}
+	}
+	return scoreOf(n.standing.Of(p))
+}
 
 // PeerScores tells of all peers that have faults, or that the operator has banned or allowed, the
 // worst first. What a peer has done is forgotten with the end of the process, and what the operator
 // has said is not.
 func (n *Node) PeerScores() []PeerScore {
+	if n.standing == nil {
+		return nil
+	}
 	var list []PeerScore
 	for _, e := range n.standing.All() {
 		list = append(list, scoreOf(e))
@@ -79,7 +87,15 @@ func (n *Node) PeerScores() []PeerScore {
 }
 
 // BanPeer disconnects a peer, and keeps it away until it is allowed.
-func (n *Node) BanPeer(ctx context.Context, p peer.ID) error {
+func (n *Node) BanPeer(ctx context.Context, p peer.ID) (err error) {
+	ctx, call, err := n.life.Admit(ctx)
+	if err != nil {
+		return fmt.Errorf("ban peer %s: %w", p, err)
+	}
+	defer call.End(&err)
+	if err := p.Validate(); err != nil {
+		return fmt.Errorf("ban peer: %w", err)
+	}
 	if p == n.id {
 		return fmt.Errorf("ban peer %s: %w", p, ErrSelf)
 	}
@@ -87,7 +103,17 @@ func (n *Node) BanPeer(ctx context.Context, p peer.ID) error {
 }
 
 // AllowPeer ends whatever ban a peer has. From then on it gets none for faults.
-func (n *Node) AllowPeer(ctx context.Context, p peer.ID) error { return n.standing.Allow(ctx, p) }
+func (n *Node) AllowPeer(ctx context.Context, p peer.ID) (err error) {
+	ctx, call, err := n.life.Admit(ctx)
+	if err != nil {
+		return fmt.Errorf("allow peer %s: %w", p, err)
+	}
+	defer call.End(&err)
+	if err := p.Validate(); err != nil {
+		return fmt.Errorf("allow peer: %w", err)
+	}
+	return n.standing.Allow(ctx, p)
+}
 
 // openStanding opens what is known of peers.
 func (n *Node) openStanding(ctx context.Context) (err error) {
