@@ -59,7 +59,9 @@ func (r *Replica) dismissUnbegun(ctx context.Context, d *Doc) {
 		return
 	default:
 	}
-	if err := r.forget(context.WithoutCancel(ctx), d); err != nil && r.alive() == nil {
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), patience)
+	defer cancel()
+	if err := r.forget(ctx, d); err != nil && !d.forgotten() && r.alive() == nil {
 		r.log.Warn("remove document of which nothing has come", "doc", d.id, "err", err)
 	}
 }
