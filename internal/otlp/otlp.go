@@ -6,6 +6,7 @@ package otlp
 
 import (
 	"bytes"
+	"compress/gzip"
 	"context"
 	"fmt"
 	"io"
@@ -37,8 +38,14 @@ type Exporter struct {
 	client   *client
 }
 
-// New returns an Exporter for the collector at endpoint, whose path defaults to /v1/traces.
+// New returns an Exporter for the collector at endpoint, whose path defaults to /v1/traces. It returns
+// nil if the environment turns tracing off. A malformed OTEL_ variable is logged and ignored.
 func New(ctx context.Context, endpoint, version string, log *slog.Logger) (*Exporter, error) {
+	env := environment{log}
+	if env.disabled() {
+		return nil, nil
+	}
+	env.repair()
 	u, err := url.Parse(endpoint)
 	if err != nil {
 		return nil, fmt.Errorf("export traces: %w", err)
@@ -52,7 +59,7 @@ func New(ctx context.Context, endpoint, version string, log *slog.Logger) (*Expo
 	if err != nil {
 		return nil, fmt.Errorf("export traces: read $OTEL_RESOURCE_ATTRIBUTES: %w", err)
 	}
-	c := &client{url: u, log: log}
+	c := &client{url: u, log: log, header: env.header(), timeout: env.timeout(), gzip: env.gzip()}
 	exporter, err := otlptrace.New(ctx, c)
 	if err != nil {
 		return nil, fmt.Errorf("export traces: %w", err)
@@ -91,6 +98,9 @@ func (e *Exporter) Close() {
 // client implements otlptrace.Client.
 type client struct {
 	url      *url.URL
+	header   http.Header
+	timeout  time.Duration // of one request; 0 is unlimited
+	gzip     bool
 	log      *slog.Logger
 	instance atomic.Pointer[commonpb.KeyValue]
 	failing  atomic.Bool
@@ -123,12 +133,18 @@ func (c *client) post(ctx context.Context, spans []*tracepb.ResourceSpans) error
 	if err != nil {
 		return err
 	}
+	header := c.header.Clone()
+	header.Set("Content-Type", "application/x-protobuf")
+	if c.gzip {
+		header.Set("Content-Encoding", "gzip")
+		body = compress(body)
+	}
 	req, err := http.NewRequestWithContext(ctx, http.MethodPost, c.url.String(), bytes.NewReader(body))
 	if err != nil {
 		return err
 	}
-	req.Header.Set("Content-Type", "application/x-protobuf")
-	resp, err := http.DefaultClient.Do(req)
+	req.Header = header
+	resp, err := (&http.Client{Timeout: c.timeout}).Do(req)
 	if err != nil {
 		return err
 	}
@@ -138,4 +154,12 @@ func (c *client) post(ctx context.Context, spans []*tracepb.ResourceSpans) error
 		return fmt.Errorf("post to %s: %s", c.url.Path, resp.Status)
 	}
 	return nil
+}
+
+func compress(data []byte) []byte {
+	var b bytes.Buffer
+	w := gzip.NewWriter(&b)
+	_, _ = w.Write(data) // a Buffer does not fail
+	_ = w.Close()
+	return b.Bytes()
 }
