@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/p2pnode/p2pnode/control"
+	"github.com/p2pnode/p2pnode/internal/config"
 	"github.com/p2pnode/p2pnode/internal/logs"
 	"github.com/p2pnode/p2pnode/internal/terminal"
 	"github.com/p2pnode/p2pnode/node"
@@ -25,6 +26,7 @@ type app struct {
 	stdout io.Writer // escapes control characters on a terminal; a pipe or file gets exact bytes
 	stderr io.Writer // always escapes them, since logs are read on a terminal later
 
+	args     []string // as typed
 	repoFlag string
 	json     bool
 	quiet    bool
@@ -46,7 +48,7 @@ func run(args []string, stdin io.Reader, stdout, stderr io.Writer) int {
 		defer screen.Close()
 		stdout = screen
 	}
-	a := &app{stdin: stdin, stdout: stdout, stderr: terminal.NewWriter(stderr), started: time.Now()}
+	a := &app{args: args, stdin: stdin, stdout: stdout, stderr: terminal.NewWriter(stderr), started: time.Now()}
 	root := newRoot(a)
 	root.SetArgs(negativeLast(args))
 	err := root.ExecuteContext(ctx)
@@ -65,7 +67,7 @@ func (a *app) repo() (string, error) {
 	if dir == "" {
 		return defaultRepo()
 	}
-	return filepath.Abs(dir)
+	return filepath.Abs(config.ExpandHome(dir))
 }
 
 // existing is the folder of a repo that is there.
@@ -109,7 +111,7 @@ func (a *app) open(ctx context.Context) (*backend, error) {
 	if !errors.Is(err, control.ErrNoDaemon) {
 		return nil, err
 	}
-	return openLocal(ctx, node.Options{Repo: dir, Offline: true, StorageMax: storageMax(dir)})
+	return openLocal(ctx, node.Options{Repo: dir, Offline: true, StorageMax: a.storageMax(dir)})
 }
 
 // openLocal opens the repo itself.

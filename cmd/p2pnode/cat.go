@@ -3,39 +3,52 @@ package main
 import (
 	"context"
 	"io"
+	"strconv"
+	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
 
 	"github.com/p2pnode/p2pnode/control"
+	"github.com/p2pnode/p2pnode/internal/quantity"
 )
 
 // copySize is what is moved at once, in bytes.
 const copySize = 1 << 20
 
 func catCommand(a *app) *cobra.Command {
-	var (
-		offset, length int64
-		timeout        time.Duration
-	)
+	var timeout time.Duration
+	offset, length := sizeFlag(0), sizeFlag(-1)
 	cmd := &cobra.Command{
 		Use:   "cat REF",
 		Short: "Print a file, or a part of it",
 		Args:  cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			if offset < 0 || cmd.Flags().Changed("length") && length < 0 {
-				return usage("--offset and --length are numbers of bytes, 0 or more")
-			}
 			return a.with(cmd.Context(), func(b *backend) error {
-				return a.cat(cmd.Context(), b, control.Ref{Ref: args[0], Timeout: timeout}, offset, length)
+				return a.cat(cmd.Context(), b, control.Ref{Ref: args[0], Timeout: timeout}, int64(offset), int64(length))
 			})
 		},
 	}
 	f := cmd.Flags()
-	f.Int64Var(&offset, "offset", 0, "bytes to skip")
-	f.Int64Var(&length, "length", -1, "bytes to print (default: to the end)")
+	f.Var(&offset, "offset", "bytes to skip, such as 4096 or 1.5MB")
+	f.Var(&length, "length", "bytes to print (default: to the end)")
 	timeoutFlag(f, &timeout)
 	return cmd
+}
+
+// sizeFlag is a flag for a number of bytes, with or without a unit.
+type sizeFlag int64
+
+func (s *sizeFlag) Type() string   { return "size" }
+func (s *sizeFlag) String() string { return strconv.FormatInt(max(0, int64(*s)), 10) }
+
+func (s *sizeFlag) Set(text string) error {
+	n, err := strconv.ParseInt(text, 0, 64) // Go's literals, such as 0x1000; but 010 is ten
+	if err != nil || n < 0 || strings.Trim(text, "0123456789") == "" {
+		n, err = quantity.Size(text)
+	}
+	*s = sizeFlag(n)
+	return err
 }
 
 func (a *app) cat(ctx context.Context, b *backend, ref control.Ref, offset, length int64) error {

@@ -5,11 +5,14 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"path/filepath"
+	"strconv"
 	"strings"
 
 	"github.com/p2pnode/p2pnode/control"
 	"github.com/p2pnode/p2pnode/internal/config"
 	"github.com/p2pnode/p2pnode/internal/extract"
+	"github.com/p2pnode/p2pnode/internal/suggest"
 )
 
 // Exit codes: 0 ok, 1 general, 2 usage, 3 partial, 4 refused, 5 not found,
@@ -55,7 +58,39 @@ func (a *app) classify(err error) *control.Error {
 	case e.Code == control.CodeGeneral && errors.As(err, &path) && errors.Is(err, fs.ErrPermission):
 		e.Hint = "see who owns " + display(path.Path)
 	}
+	if cause := mistyped(a.args, &e); cause != "" && conf == nil && !strings.Contains(e.Message, cause) {
+		e.Hint = strings.TrimSuffix(cause+"; "+e.Hint, "; ")
+	}
 	return &e
+}
+
+// mistyped explains an argument that e refuses and that was pasted from a word processor, or
+// written for another system. It returns "" if there is none.
+func mistyped(args []string, e *control.Error) string {
+	local := errors.Is(e, fs.ErrNotExist) || errors.As(e, new(*extract.TargetError))
+	if e.Code != control.CodeUsage && e.Code != control.CodeNotFound && !local {
+		return ""
+	}
+	for _, arg := range args {
+		if _, value, ok := strings.Cut(arg, "="); ok && strings.HasPrefix(arg, "-") {
+			arg = value
+		}
+		quoted := strconv.Quote(arg)
+		if arg == "" || !strings.Contains(e.Message, arg) && !strings.Contains(e.Message, quoted[1:len(quoted)-1]) {
+			continue
+		}
+		runes := []rune(arg) // a dash or an apostrophe inside a name is likely meant
+		if stray := suggest.Stray(string(runes[0]) + string(runes[len(runes)-1])); stray != "" {
+			return stray
+		}
+		if strings.Contains(arg, "Program Files/Git/") {
+			return "Git Bash has turned an argument that begins with / into a Windows path: set MSYS_NO_PATHCONV=1"
+		}
+		if strings.Contains(arg, `\`) && (filepath.Separator != '\\' || !local) {
+			return "a backslash does not separate names here: use /"
+		}
+	}
+	return ""
 }
 
 // each runs f on every argument. It goes on after one that fails, unless all

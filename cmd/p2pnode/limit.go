@@ -24,7 +24,7 @@ func limitCommand(a *app) *cobra.Command {
 		Short: "Print or change how fast the daemon exchanges blocks",
 		Long: "Print how fast the daemon sends and receives blocks at most, or change it at once. Peers on\n" +
 			"the same machine or local network do not count. A rate is a number and a unit: kbit, mbit or\n" +
-			"gbit, kB, MB or GB, KiB, MiB or GiB, all per second; 0 is unlimited, and " + bitrate.FromBytes(node.LimitMin).String() + " the least. What is\n" +
+			"gbit (or Mbps), kB, MB or GB, KiB, MiB or GiB, all per second; 0 is unlimited, and " + bitrate.FromBytes(node.LimitMin).String() + " the least. What is\n" +
 			"changed holds until the daemon ends. With --save it is written to config.toml as well, whose\n" +
 			"limit_up and limit_down hold from the next start on.",
 		Args: cobra.NoArgs,

@@ -31,8 +31,11 @@ func newRoot(a *app) *cobra.Command {
 			}
 			return cmd.Help()
 		},
-		PersistentPreRunE: func(*cobra.Command, []string) error {
+		PersistentPreRunE: func(cmd *cobra.Command, _ []string) error {
 			a.running = true
+			if out := cmd.Flags().Lookup("output"); out != nil {
+				_ = out.Value.Set(config.ExpandHome(out.Value.String())) // a string flag takes any text
+			}
 			switch a.progress {
 			case "auto", "plain", "none":
 				return nil

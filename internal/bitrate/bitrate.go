@@ -2,10 +2,14 @@
 package bitrate
 
 import (
+	"errors"
 	"fmt"
 	"math"
+	"regexp"
 	"strconv"
 	"strings"
+
+	"github.com/p2pnode/p2pnode/internal/quantity"
 )
 
 // A Rate is a number of bits per second.
@@ -20,27 +24,38 @@ func FromBytes(n int64) Rate { return Rate(n * 8) }
 // Bytes returns r in bytes per second.
 func (r Rate) Bytes() int64 { return int64(r) / 8 }
 
-// Parse parses 0, or a number followed by a unit and an optional "/s". The units are
-// bit, kbit, mbit and gbit in any case, and kB, MB, GB, KiB, MiB and GiB. It rejects
-// text that could mean either bits or bytes, such as 2mb or 2000.
+// Parse parses 0, or a number and a unit: bit, kbit, mbit, gbit or bps, kbps, Mbps, Gbps for bits, and
+// kB, MB, GB, KiB, MiB, GiB for bytes; "/s" may follow. It rejects text that could mean either bits or
+// bytes, such as 2mb or 2000.
 func Parse(text string) (Rate, error) {
-	if text == "0" {
+	n, unit, err := quantity.Split(text)
+	if errors.Is(err, quantity.ErrAmbiguous) {
+		return 0, fmt.Errorf("%q: %w", text, err)
+	}
+	if err == nil && n == 0 && unit == "" {
 		return 0, nil
 	}
-	at := strings.LastIndexAny(text, "0123456789.") + 1
-	unit := strings.TrimSuffix(text[at:], "/s")
-	if lower := strings.ToLower(unit); strings.HasSuffix(lower, "bit") {
-		unit = lower
+	each, known := bitsOf(unit)
+	if bits := n * each; err == nil && known && bits <= rateMax && (bits >= 1 || n == 0) {
+		return Rate(math.Round(bits)), nil
 	}
-	bits, known := map[string]float64{
-		"bit": 1, "kbit": 1e3, "mbit": 1e6, "gbit": 1e9,
-		"kB": 8e3, "MB": 8e6, "GB": 8e9, "KiB": 8 << 10, "MiB": 8 << 20, "GiB": 8 << 30,
-	}[unit]
-	v, err := strconv.ParseFloat(text[:at], 64)
-	if err != nil || !known || v < 0 || v*bits > rateMax {
-		return 0, fmt.Errorf("%q is not a rate such as 20mbit or 2.5MB, nor 0", text)
+	if regexp.MustCompile(`^(?i)[kmg]b(/s|ps)?$`).MatchString(unit) && !known {
+		return 0, fmt.Errorf("%q is not a rate, as it may mean bits or bytes: write mbit or MB, kbit or kB", text)
 	}
-	return Rate(v * bits), nil
+	return 0, fmt.Errorf("%q is not a rate such as 20mbit or 2.5MB, nor 0", text)
+}
+
+// bitsOf returns the bits per second in a unit. The case of a lone B or b decides between bytes and bits.
+func bitsOf(unit string) (bits float64, known bool) {
+	m := regexp.MustCompile(`^(?i:([kmg]i?)?)((?i:bits?|bytes?)(?:/s|/sec|ps)?|B(?:/s|/sec|ps)?|bps|b/s)$`).FindStringSubmatch(unit)
+	if m == nil || m[2] == "b/s" && m[1] == strings.ToLower(m[1]) { // mb/s is written for both
+		return 0, false
+	}
+	bits = map[string]float64{"": 1, "k": 1e3, "m": 1e6, "g": 1e9, "ki": 1 << 10, "mi": 1 << 20, "gi": 1 << 30}[strings.ToLower(m[1])]
+	if name := strings.ToLower(m[2]); strings.HasPrefix(name, "byte") || m[2][0] == 'B' && !strings.HasPrefix(name, "bit") {
+		bits *= 8
+	}
+	return bits, true
 }
 
 // ParseBits is like Parse, but takes a number without a unit as bits per second.

@@ -1,15 +1,14 @@
 package config
 
 import (
-	"cmp"
 	"errors"
 	"fmt"
 	"log/slog"
-	"math"
 	"net"
 	"net/url"
 	"strconv"
 	"strings"
+	"unicode"
 
 	"github.com/dustin/go-humanize"
 	"github.com/libp2p/go-libp2p/core/peer"
@@ -17,144 +16,176 @@ import (
 
 	"github.com/p2pnode/p2pnode/gateway"
 	"github.com/p2pnode/p2pnode/internal/bitrate"
+	"github.com/p2pnode/p2pnode/internal/quantity"
 	"github.com/p2pnode/p2pnode/node"
 )
+
+// A check refuses a text, or returns it in the spelling that the rest of the program reads.
+type check func(text string) (string, error)
 
 // networkNameMax bounds a network's name in bytes; it is part of protocol names.
 const networkNameMax = 32
 
-func checkNetwork(name string) error {
+func checkNetwork(name string) (string, error) {
 	strange := strings.IndexFunc(name, func(r rune) bool {
 		return (r < 'a' || r > 'z') && (r < '0' || r > '9') && r != '-'
 	})
 	if name == "" || len(name) > networkNameMax || strange >= 0 {
-		return fmt.Errorf("%q is not a network's name: 1 to %d of a-z, 0-9 and hyphens", name, networkNameMax)
+		return "", fmt.Errorf("%q is not a network's name: 1 to %d of a-z, 0-9 and hyphens", name, networkNameMax)
 	}
-	return nil
+	return name, nil
 }
 
-func checkAddr(addr string) error {
-	if _, err := ma.NewMultiaddr(addr); err != nil {
-		return fmt.Errorf("%q is not a multiaddr: %w", addr, err)
+func checkAddr(text string) (string, error) {
+	addr, err := asciiMultiaddr(text)
+	if err == nil {
+		_, err = ma.NewMultiaddr(addr)
 	}
-	return nil
+	if err != nil {
+		return "", fmt.Errorf("%q is not a multiaddr such as /ip4/192.0.2.1/tcp/4101: %w", text, err)
+	}
+	return addr, nil
 }
 
-func checkPeerAddr(addr string) error {
-	if _, err := peer.AddrInfoFromString(addr); err != nil {
-		return fmt.Errorf("%q is not a multiaddr with /p2p/ID: %w", addr, err)
+func checkPeerAddr(text string) (string, error) {
+	addr, err := asciiMultiaddr(text)
+	if err == nil {
+		_, err = peer.AddrInfoFromString(addr)
 	}
-	return nil
+	if err != nil {
+		return "", fmt.Errorf("%q is not a multiaddr with /p2p/ID: %w", text, err)
+	}
+	return addr, nil
 }
 
-func checkListen(addr string) error {
-	if addr == Off {
-		return nil
+// checkPath catches "C:\new\test.key", which is valid TOML with a line end and a tab in it.
+func checkPath(path string) (string, error) {
+	if strings.ContainsFunc(path, unicode.IsControl) {
+		return "", fmt.Errorf("%q holds a control character; %s", path, backslashAdvice)
+	}
+	return path, nil
+}
+
+func checkListen(text string) (string, error) {
+	if isOff(text) {
+		return Off, nil
+	}
+	addr, err := asciiHost(hostPort(text))
+	if err != nil {
+		return "", err
 	}
 	_, port, err := net.SplitHostPort(addr)
 	if err == nil {
 		_, err = strconv.ParseUint(port, 10, 16)
 	}
 	if err != nil {
-		return fmt.Errorf("%q is not host:port or off", addr)
+		return "", fmt.Errorf("%q is not host:port or off", text)
 	}
-	return nil
+	return addr, nil
 }
 
 // checkAPI refuses what other machines could reach.
-func checkAPI(addr string) error {
-	if err := checkListen(addr); err != nil || addr == Off {
-		return err
+func checkAPI(text string) (string, error) {
+	addr, err := checkListen(strings.ToLower(text))
+	if err != nil || addr == Off {
+		return addr, err
 	}
-	host, _, _ := net.SplitHostPort(addr)
-	if ip := net.ParseIP(host); host != "localhost" && (ip == nil || !ip.IsLoopback()) {
-		return fmt.Errorf("%q is not a loopback address", addr)
+	if host, _, _ := net.SplitHostPort(addr); host != "localhost" && !net.ParseIP(host).IsLoopback() {
+		return "", fmt.Errorf("%q is not a loopback address", text)
 	}
-	return nil
+	return addr, nil
 }
 
-func checkLevel(level string) error {
+func checkLevel(level string) (string, error) {
+	if strings.EqualFold(level, "warning") {
+		return "warn", nil
+	}
 	var l slog.Level
 	if err := l.UnmarshalText([]byte(level)); err != nil {
-		return fmt.Errorf("%q is not debug, info, warn or error", level)
+		return "", fmt.Errorf("%q is not debug, info, warn or error", level)
 	}
-	return nil
+	return level, nil
 }
 
 // checkGatewayHost takes names and addresses, and * for all.
-func checkGatewayHost(host string) error {
-	if host == "*" {
-		return nil
+func checkGatewayHost(text string) (string, error) {
+	if text == "*" {
+		return text, nil
 	}
-	if _, err := gateway.ParseHost(host); err != nil {
-		return fmt.Errorf("%q is not the name of a host, such as files.example.org", host)
+	host, err := asciiHost(text)
+	if err == nil {
+		_, err = gateway.ParseHost(host)
 	}
-	return nil
+	if err != nil {
+		return "", fmt.Errorf("%q is not the name of a host, such as files.example.org", text)
+	}
+	return host, nil
 }
 
 // checkGatewayDomain takes names alone: an address has no names below it.
-func checkGatewayDomain(domain string) error {
-	if host, err := gateway.ParseHost(domain); err != nil || net.ParseIP(host) != nil {
-		return fmt.Errorf("%q is not a domain, such as example.org", domain)
+func checkGatewayDomain(text string) (string, error) {
+	domain, err := asciiHost(text)
+	if host, invalid := gateway.ParseHost(domain); err != nil || invalid != nil || net.ParseIP(host) != nil {
+		return "", fmt.Errorf("%q is not a domain, such as example.org", text)
 	}
-	return nil
+	return domain, nil
 }
 
-// parseStorage reads how many bytes the repo may take, such as 50GB; empty and 0 are no limit.
+// parseStorage reads how many bytes the repo may take, such as 50GB; 0 is unlimited.
 func parseStorage(text string) (int64, error) {
-	if text = strings.TrimSpace(text); text == "" || text == "0" {
+	if isUnlimited(text) {
 		return 0, nil
 	}
-	n, err := humanize.ParseBytes(text)
-	if err != nil || n > math.MaxInt64 {
-		return 0, fmt.Errorf("%q is not a size such as 50GB", text)
-	}
-	return int64(n), nil
+	return quantity.Size(text)
 }
 
-func checkStorage(text string) error {
+func checkStorage(text string) (string, error) {
 	n, err := parseStorage(text)
 	if err == nil && n != 0 && n < node.StorageMaxMin {
 		err = fmt.Errorf("%q is less than %s, which is the least", text, humanize.Bytes(node.StorageMaxMin))
 	}
-	return err
+	return text, err
 }
 
 // ParseLimit parses a value of limit_up or limit_down into bytes per second; 0 is unlimited.
 func ParseLimit(text string) (int64, error) {
-	r, err := bitrate.Parse(cmp.Or(text, "0"))
+	if isUnlimited(text) {
+		return 0, nil
+	}
+	r, err := bitrate.Parse(text)
 	if least := bitrate.FromBytes(node.LimitMin); r != 0 && r < least {
 		return 0, fmt.Errorf("%q is less than %s, which is the least", text, least)
 	}
 	return r.Bytes(), err
 }
 
-func checkLimit(text string) error {
+func checkLimit(text string) (string, error) {
 	_, err := ParseLimit(text)
-	return err
+	return text, err
 }
 
-func checkFormat(format string) error {
+func checkFormat(text string) (string, error) {
+	format := strings.ToLower(text)
 	if format != "text" && format != JSON {
-		return fmt.Errorf("%q is not text or json", format)
+		return "", fmt.Errorf("%q is not text or json", text)
 	}
-	return nil
+	return format, nil
 }
 
 // checkCollector does not quote the URL, which may hold a password.
-func checkCollector(text string) error {
-	if text == Off {
-		return nil
+func checkCollector(text string) (string, error) {
+	if isOff(text) {
+		return Off, nil
 	}
 	if u, err := url.Parse(text); err != nil || u.Hostname() == "" || u.Scheme != "http" && u.Scheme != "https" {
-		return errors.New("not a URL such as http://127.0.0.1:4318, nor off")
+		return "", errors.New("not a URL such as http://127.0.0.1:4318, nor off")
 	}
-	return nil
+	return text, nil
 }
 
-func checkTracePeer(id string) error {
+func checkTracePeer(id string) (string, error) {
 	if _, err := peer.Decode(id); err != nil && id != "*" {
-		return fmt.Errorf("%q is not a peer ID as p2pnode id prints it, nor *", id)
+		return "", fmt.Errorf("%q is not a peer ID as p2pnode id prints it, nor *", id)
 	}
-	return nil
+	return id, nil
 }

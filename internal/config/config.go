@@ -52,6 +52,7 @@ type Config struct {
 	LogLevel   string
 	LogFormat  string
 
+	repo    string
 	origins map[string]string // by key; defaults have no entry
 }
 
@@ -75,7 +76,7 @@ func (c *Config) Settings() []Setting {
 		{"relay", &c.Relay, false, "carry connections for peers of the network that are behind routers; needs a public address", nil},
 		{"announce", &c.Announce, []string(nil), "multiaddrs to tell others beside those that are found: a forwarded port, a machine behind 1:1 NAT", checkAddr},
 		{"port_mapping", &c.PortMapping, false, "ask the router to forward a port, by UPnP or NAT-PMP", nil},
-		{"psk_file", &c.PSKFile, "", "file with the 32-byte key, in hex, of a private network", nil},
+		{"psk_file", &c.PSKFile, "", "file with the 32-byte key, in hex, of a private network", checkPath},
 		{"gateway", &c.Gateway, "127.0.0.1:8080", "host:port of the HTTP gateway, the next free port if it is taken; off for none", checkListen},
 		{"gateway_fixed_port", &c.GatewayFixedPort, false, "fail if the gateway's port is taken, instead of using the next", nil},
 		{"gateway_hosts", &c.GatewayHosts, []string(nil), "names under which the gateway serves files, such as files.example.org behind a reverse proxy; * for all", checkGatewayHost},
@@ -101,6 +102,7 @@ func Load(dir string) (*Config, error) {
 		return nil, err
 	}
 	c := Default()
+	c.repo = dir
 	for _, s := range c.Settings() {
 		if raw, ok := file[s.Key]; ok {
 			if err := s.set(raw); err != nil {
@@ -109,15 +111,15 @@ func Load(dir string) (*Config, error) {
 			c.origins[s.Key] = path
 		}
 	}
-	c.PSKFile = locate(dir, c.PSKFile)
 	for _, s := range c.Settings() {
-		if text := os.Getenv(s.Env()); text != "" {
+		if text := unquote(os.Getenv(s.Env())); text != "" {
 			if err := s.parse(text); err != nil {
 				return nil, invalid(s.hint(), "read $%s: %v", s.Env(), err)
 			}
 			c.origins[s.Key] = "$" + s.Env()
 		}
 	}
+	c.locatePSK()
 	return c, nil
 }
 

@@ -2,6 +2,7 @@ package config
 
 import (
 	"bytes"
+	"cmp"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -9,6 +10,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 
 	"github.com/pelletier/go-toml/v2"
 
@@ -22,7 +24,7 @@ const fileName = "config.toml"
 // and order. In text, commas separate the members of a list.
 func Save(dir, key, text string) error {
 	if key == "psk_file" {
-		text = absolute(text)
+		text = portable(dir, text)
 	}
 	v, err := Parse(key, text)
 	if err != nil {
@@ -58,28 +60,33 @@ func Parse(key, text string) (any, error) {
 	return s.Value(), nil
 }
 
-// absolute returns the absolute path of an existing file, since the daemon may start in
-// another folder. Other names are left for locate to find in the repo.
-func absolute(name string) string {
-	if _, err := os.Stat(name); err != nil {
+// portable spells a relative name so that the daemon finds the file from any folder: relative to the repo
+// if the file is in it, so that the repo can move, and else in full. Other names are left for locatePSK.
+func portable(repo, name string) string {
+	path, err := filepath.Abs(name)
+	if err != nil || filepath.IsAbs(name) || !exists(name) {
 		return name
 	}
-	if path, err := filepath.Abs(name); err == nil {
-		return path
+	folder, _ := filepath.EvalSymlinks(filepath.Dir(path)) // "" is in no repo
+	repo, _ = filepath.EvalSymlinks(repo)
+	if below, err := filepath.Rel(repo, filepath.Join(folder, filepath.Base(path))); err == nil && filepath.IsLocal(below) {
+		return filepath.ToSlash(below)
 	}
-	return name
+	return path
 }
 
-// locate resolves a file name from config.toml: against the current folder if the file is
-// there, and otherwise against the repo.
-func locate(dir, name string) string {
-	if name == "" || filepath.IsAbs(name) {
-		return name
+// locatePSK resolves PSKFile against the home folder for ~, else the current folder, else the repo.
+func (c *Config) locatePSK() {
+	name := ExpandHome(c.PSKFile)
+	if inRepo := filepath.Join(c.repo, name); name != "" && !filepath.IsAbs(name) && !exists(name) && exists(inRepo) {
+		name = inRepo
 	}
-	if _, err := os.Stat(name); err == nil {
-		return name
-	}
-	return filepath.Join(dir, name)
+	c.PSKFile = name
+}
+
+func exists(path string) bool {
+	_, err := os.Stat(path)
+	return !errors.Is(err, fs.ErrNotExist)
 }
 
 // readFile decodes the file, which need not exist. Unknown keys are an error.
@@ -112,11 +119,16 @@ func parseFile(path string, data []byte) (map[string]any, error) {
 		var at *toml.DecodeError
 		if errors.As(err, &at) {
 			row, col := at.Position()
-			return nil, invalid("", "read %s:%d:%d: %v", path, row, col, err)
+			lines := strings.Split(string(data), "\n")
+			cause := syntaxCause(lines[min(max(row, 1), len(lines))-1])
+			return nil, invalid("", "read %s:%d:%d: %s", path, row, col, cmp.Or(cause, err.Error()))
 		}
 		return nil, invalid("", "read %s: %v", path, err)
 	}
 	for _, key := range slices.Sorted(maps.Keys(file)) {
+		if _, isTable := file[key].(map[string]any); isTable {
+			return nil, invalid("remove the line ["+key+"]; p2pnode config list shows all keys", "read %s: %q is a table, and the settings are in none", path, key)
+		}
 		if _, err := Default().Find(key); err != nil {
 			return nil, invalid(suggestKey(key), "read %s: unknown key %q", path, key)
 		}

@@ -49,12 +49,13 @@ func (c *Config) ApplyFlags(f *pflag.FlagSet) error {
 		}
 		c.origins[s.Key] = "--" + name
 	}
+	c.locatePSK()
 	return nil
 }
 
 func (s Setting) apply(flag pflag.Value) error {
 	if list, ok := flag.(pflag.SliceValue); ok {
-		return s.storeChecked(list.GetSlice(), list.GetSlice()...)
+		return s.parse(strings.Join(list.GetSlice(), ","))
 	}
 	if s.Default == true {
 		return s.set(flag.String() == "false")

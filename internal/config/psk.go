@@ -2,9 +2,16 @@ package config
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/base64"
 	"encoding/hex"
+	"errors"
+	"fmt"
+	"io/fs"
+	"path/filepath"
 	"strings"
+
+	"github.com/p2pnode/p2pnode/internal/suggest"
 )
 
 const (
@@ -24,13 +31,49 @@ func readPSK(path string) ([]byte, error) {
 	}
 	data, err := readText(path)
 	if err != nil {
-		return nil, invalid("", "read psk_file: %v", err)
+		return nil, invalid(missingHint(path, err), "read psk_file: %v", err)
 	}
 	key := decodePSK(data)
 	if len(key) != pskSize {
-		return nil, invalid("openssl rand -hex 32 makes one", "read psk_file %s: not a key of %d bytes in hex", path, pskSize)
+		return nil, invalid("openssl rand -hex 32 makes one", "read psk_file %s: not a key of %d bytes in hex: %s", path, pskSize, keyDefect(string(data)))
 	}
 	return key, nil
+}
+
+// missingHint says why a path leads to no file.
+func missingHint(path string, err error) string {
+	switch stray := suggest.Stray(path); {
+	case !errors.Is(err, fs.ErrNotExist):
+		return ""
+	case stray != "":
+		return stray
+	case filepath.Separator != '\\' && strings.Contains(path, `\`):
+		return "a backslash separates folders only on Windows: use /"
+	case strings.ContainsAny(path, "$%"):
+		return "variables in a setting are not expanded: use ~/ or the full path"
+	case len(decodePSK([]byte(path))) == pskSize:
+		return "psk_file is the name of a file that holds the key, not the key"
+	case !filepath.IsAbs(path):
+		return "it was looked for in the current folder and in the repo"
+	}
+	return ""
+}
+
+// keyDefect says why text is no key, and quotes nothing that could be part of one.
+func keyDefect(text string) string {
+	words := strings.Fields(text)
+	if len(words) > 0 && strings.HasPrefix(words[0], pskHeader) {
+		if len(words) < 2 || words[1] != "/base16/" {
+			return "after its header it needs a line /base16/, /base64/ or /bin/, and the key in that encoding"
+		}
+		words = words[2:]
+	}
+	digits := strings.Join(words, "")
+	rest := strings.TrimLeft(digits, "0123456789abcdefABCDEF")
+	if rest == "" {
+		return fmt.Sprintf("it has %d digits, not %d", len(digits), 2*pskSize)
+	}
+	return cmp.Or(suggest.Stray(rest), fmt.Sprintf("character %d is no hex digit", len(digits)-len(rest)+1))
 }
 
 // decodePSK returns nil, or something of another length, if data is no key.

@@ -1,6 +1,7 @@
 package config
 
 import (
+	"errors"
 	"fmt"
 	"reflect"
 	"strconv"
@@ -18,7 +19,7 @@ type Setting struct {
 	field   any // *string, *[]string or *bool
 	Default any // of the field's type
 	Doc     string
-	check   func(string) error // of a string, or of each in a list; may be nil
+	check   check // of a string, or of each in a list; nil for a bool
 }
 
 // Find returns the setting with the given key.
@@ -64,62 +65,83 @@ func Format(v any) string {
 
 // parse sets s from text, in which commas separate the members of a list.
 func (s Setting) parse(text string) error {
+	text = unquote(text)
 	switch s.Default.(type) {
 	case bool:
-		v, err := strconv.ParseBool(text)
-		if err != nil {
-			return fmt.Errorf("%q is not true or false", text)
+		v, err := parseBool(text)
+		if err == nil {
+			s.store(v)
 		}
-		return s.set(v)
+		return withStray(err, text)
 	case []string:
-		var list []string
-		for part := range strings.SplitSeq(text, ",") {
-			if part = strings.TrimSpace(part); part != "" {
-				list = append(list, part)
-			}
-		}
-		return s.storeChecked(list, list...)
+		return s.setList(strings.Split(text, ","))
 	}
-	return s.set(text)
+	text, err := s.checked(text)
+	if err == nil {
+		s.store(text)
+	}
+	return err
 }
 
-// set sets s from a decoded TOML value.
+// set sets s from a decoded TOML value. A scalar counts as the text that spells it, so mdns = "false" and
+// limit_up = 0 are what they look like.
 func (s Setting) set(v any) error {
-	switch s.Default.(type) {
-	case bool:
-		if _, ok := v.(bool); !ok {
-			return fmt.Errorf("%v is not true or false", v)
+	members, isList := v.([]any)
+	if _, wantsList := s.Default.([]string); !isList || !wantsList {
+		text, err := spell(v)
+		if err != nil {
+			return err
 		}
-		return s.storeChecked(v)
-	case []string:
-		members, ok := v.([]any)
-		if !ok {
-			return fmt.Errorf("%v is not a list of strings", v)
-		}
-		list := make([]string, len(members))
-		for i, m := range members {
-			if list[i], ok = m.(string); !ok {
-				return fmt.Errorf("%v is not a string", m)
-			}
-		}
-		return s.storeChecked(list, list...)
+		return s.parse(text)
 	}
-	text, ok := v.(string)
-	if !ok {
-		return fmt.Errorf("%v is not a string", v)
+	texts := make([]string, len(members))
+	for i, m := range members {
+		var ok bool
+		if texts[i], ok = m.(string); !ok {
+			return fmt.Errorf("%v is not a string", m)
+		}
 	}
-	return s.storeChecked(text, text)
+	return s.setList(texts)
 }
 
-// storeChecked stores v if all of its texts pass the setting's check.
-func (s Setting) storeChecked(v any, texts ...string) error {
-	if s.check != nil {
-		for _, text := range texts {
-			if err := s.check(text); err != nil {
-				return err
-			}
-		}
+func spell(v any) (string, error) {
+	switch v := v.(type) {
+	case string, bool, int64:
+		return fmt.Sprint(v), nil
+	case float64:
+		return strconv.FormatFloat(v, 'f', -1, 64), nil
+	case []any:
+		return "", errors.New("want one value, not a list")
 	}
-	s.store(v)
+	return "", errors.New("want a string, not a table or a date")
+}
+
+// setList stores the members that are not blank, if all pass the setting's check.
+func (s Setting) setList(members []string) error {
+	var list []string
+	for _, text := range members {
+		if text = unquote(text); text == "" {
+			continue
+		}
+		text, err := s.checked(text)
+		if err != nil {
+			return err
+		}
+		list = append(list, text)
+	}
+	s.store(list)
 	return nil
+}
+
+func (s Setting) checked(text string) (string, error) {
+	spelled, err := s.check(text)
+	return spelled, withStray(err, text)
+}
+
+// withStray adds a character that is hard to see to the refusal of a text.
+func withStray(err error, text string) error {
+	if stray := suggest.Stray(text); err != nil && stray != "" {
+		return fmt.Errorf("%w; %s", err, stray)
+	}
+	return err
 }

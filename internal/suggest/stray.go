@@ -12,7 +12,7 @@ func Stray(text string) string {
 	for _, r := range text {
 		switch {
 		case strings.ContainsRune("“”„‟‘’‚‛«»＂″", r):
-			return fmt.Sprintf(`%c is a curly quote: type a straight quote (") or none`, r)
+			return fmt.Sprintf(`%c is a curly quote: type a straight quote (")`, r)
 		case strings.ContainsRune("‐‑‒–—−", r):
 			return fmt.Sprintf("%c is a typographic dash: type a hyphen (-), or two before a long flag", r)
 		case r == '…':
