@@ -143,6 +143,7 @@ func New(n *node.Node, o Options) http.Handler {
 	mux.HandleFunc("POST /api/v1/doc/import", s.upload(s.docImport))
 	mux.HandleFunc("POST /api/v1/add", s.upload(s.add))
 	mux.HandleFunc("POST /api/v1/car/import", s.upload(s.carImport))
+	mux.HandleFunc("POST /api/v1/car/import-parts", s.upload(s.carImportParts))
 	mux.HandleFunc("GET /api/v1/get", s.data(s.get))
 	mux.HandleFunc("GET /api/v1/cat", s.data(s.cat))
 	mux.HandleFunc("GET /api/v1/doc/export", s.data(s.docExport))

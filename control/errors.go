@@ -87,6 +87,7 @@ type class struct {
 func classes() []class {
 	return []class{
 		{CodeInterrupted, "", true, is(context.Canceled)},
+		{CodeUnreachable, "the daemon is stopping", true, is(node.ErrClosed)},
 		{CodeLocked, "end that process, or wait for it", true, as[*node.LockedError]},
 		{CodeNoRepo, "run p2pnode init, or name another repo with --repo", false, is(node.ErrNoRepo)},
 		{CodeGeneral, "name another folder with --repo; ipfs dag export CID | p2pnode car import - brings content over", false, is(node.ErrKubo)},

@@ -22,7 +22,7 @@ func Control(p trace.TracerProvider, h http.Handler) http.Handler {
 	tracer := p.Tracer(scope)
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		switch route := strings.TrimPrefix(r.URL.Path, "/api/v1/"); route {
-		case "add", "get", "cat", "ls", "pin/add", "pin/update", "car/import", "car/export":
+		case "add", "get", "cat", "ls", "pin/add", "pin/update", "car/import", "car/import-parts", "car/export":
 			ctx := propagation.TraceContext{}.Extract(r.Context(), propagation.HeaderCarrier(r.Header))
 			ctx, span := tracer.Start(ctx, route, trace.WithSpanKind(trace.SpanKindServer))
 			defer span.End()
