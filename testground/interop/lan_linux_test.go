@@ -1,6 +1,8 @@
 package interop_test
 
 import (
+	"fmt"
+	"os"
 	"os/exec"
 	"path/filepath"
 	"runtime"
@@ -30,6 +32,46 @@ func TestMDNS(t *testing.T) {
 		path := filepath.Join(t.TempDir(), "content")
 		writeFile(t, path, seeded(from.name), 1<<20)
 		sameTree(t, to.fetch(t, from.do(t, from.words.add, path)), path)
+	}
+}
+
+// TestPrivateSwarm has each side find content of a peer that it is not told of, through the LAN DHT
+// of a swarm with a pre-shared key.
+func TestPrivateSwarm(t *testing.T) {
+	enterLAN(t)
+	key, keyFile := "/key/swarm/psk/1.0.0/\n/base16/\n"+strings.Repeat("5a", 32)+"\n", filepath.Join(t.TempDir(), "swarm.key")
+	if err := os.WriteFile(keyFile, []byte(key), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	kubo := func(name, bootstrap string) *peer {
+		return startPrivateKubo(t, name, profileNew, key, [2]string{"Routing.Type", `"dht"`}, [2]string{"AutoConf.Enabled", "false"},
+			[2]string{"Provide.DHT.SweepEnabled", "false"}, [2]string{"Addresses.Swarm", `["/ip4/192.168.7.1/tcp/0"]`},
+			[2]string{"Bootstrap", bootstrap})
+	}
+	hub := kubo("hub", "[]")
+	theirs := kubo("kubo", fmt.Sprintf("[%q]", hub.addr))
+	ours := startOurs(t, "ours", profileNew, "--network", "ipfs", "--psk-file", keyFile, "--listen", "/ip4/192.168.7.1/tcp/0", "--bootstrap", hub.addr)
+	search := map[*peer][]string{ours: {"find"}, theirs: {"routing", "findprovs"}}
+	for from, to := range map[*peer]*peer{theirs: ours, ours: theirs} {
+		path := filepath.Join(t.TempDir(), "content")
+		writeFile(t, path, seeded(from.name), 1<<20)
+		root := from.do(t, from.words.add, path)
+		if from == theirs {
+			from.run(t, "routing", "provide", root)
+		}
+		finds := func() bool {
+			out, _ := to.command(t.Context(), append(search[to], root)...).Output() // it fails until the record has arrived
+			return strings.Contains(string(out), filepath.Base(from.addr))
+		}
+		late := time.After(readyMax)
+		for look := time.Tick(bootDelay); !finds(); {
+			select {
+			case <-look:
+			case <-late:
+				t.Fatalf("%s has not found %s after %s", to.name, from.name, readyMax)
+			}
+		}
+		sameTree(t, to.fetch(t, root), path)
 	}
 }
 

@@ -72,6 +72,12 @@ func startOurs(t *testing.T, name, profile string, more ...string) *peer {
 // and its value in JSON.
 func startKubo(t *testing.T, name, profile string, settings ...[2]string) *peer {
 	t.Helper()
+	return startPrivateKubo(t, name, profile, "", settings...)
+}
+
+// startPrivateKubo is startKubo with the contents of a swarm.key, unless that is empty.
+func startPrivateKubo(t *testing.T, name, profile, swarmKey string, settings ...[2]string) *peer {
+	t.Helper()
 	repo := filepath.Join(t.TempDir(), "repo")
 	p := &peer{name: name, profile: profile, binary: *kuboBinary, env: []string{"IPFS_PATH=" + repo, "IPFS_TELEMETRY=off"}}
 	p.words = words{
@@ -86,6 +92,11 @@ func startKubo(t *testing.T, name, profile string, settings ...[2]string) *peer 
 	p.run(t, "config", "Routing.Type", "none")
 	for _, s := range settings {
 		p.run(t, "config", "--json", s[0], s[1])
+	}
+	if swarmKey != "" {
+		if err := os.WriteFile(filepath.Join(repo, "swarm.key"), []byte(swarmKey), 0o600); err != nil {
+			t.Fatal(err)
+		}
 	}
 	p.daemon(t, "Daemon is ready", "daemon")
 	gateway, err := os.ReadFile(filepath.Join(repo, "gateway"))
