@@ -89,7 +89,7 @@ func (s *server) docCompact(ctx context.Context, p *params, _ *stream) (any, err
 	if err != nil {
 		return nil, err
 	}
-	answer := Compaction{Horizon: nameOf(c.Horizon), Forgotten: c.Forgotten, Pending: nameOf(c.Pending), Awaited: []string{}}
+	answer := Compaction{Horizon: nameOf(c.Horizon), Forgotten: c.Forgotten, Pending: nameOf(c.Pending), Awaited: []string{}, Reason: c.Reason}
 	for _, a := range c.Awaited {
 		answer.Awaited = append(answer.Awaited, a.String())
 	}

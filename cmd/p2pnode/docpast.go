@@ -29,14 +29,19 @@ func docAtCommand(a *app) *cobra.Command {
 }
 
 func docForkCommand(a *app) *cobra.Command {
-	return a.docAt("fork NAME NEW [HEAD…]", "Make a document that begins with what another holds, or held as of a version, and print its ID", cobra.MinimumNArgs(2),
+	cmd := a.docAt("fork NAME NEW [HEAD…]", "Make a document that begins with what another holds, or held as of a version, and print its ID", cobra.MinimumNArgs(2),
 		func(cmd *cobra.Command, b *backend, args []string) error {
 			d, err := b.ForkDoc(cmd.Context(), args[0], args[1], args[2:]...)
 			if err != nil {
 				return err
 			}
+			a.checkRecoverable(cmd.Context(), b, args[0]) // the user may have meant a saved version
 			return a.result(d, func() error { return a.println(d.ID) })
 		})
+	cmd.Long = "Make a document that begins with what another holds, or held as of a version, and print its ID. Only this node\n" +
+		"manages the copy, and the history stays behind. This also recovers work that a removed manager has voided:\n" +
+		"p2pnode doc ls prints the command, with the heads of the version that was saved."
+	return cmd
 }
 
 func docExportCommand(a *app) *cobra.Command {
@@ -106,6 +111,10 @@ func docCompactCommand(a *app) *cobra.Command {
 			if err != nil {
 				return err
 			}
+			if c.Reason != "" {
+				a.note("nothing was forgotten: %s", c.Reason)
+			}
+			a.checkRecoverable(cmd.Context(), b, args[0])
 			if n := len(c.Awaited); n > 0 {
 				a.note("%d more must edit the document, or compact it: %s", n, strings.Join(c.Awaited, " "))
 			}
@@ -113,7 +122,8 @@ func docCompactCommand(a *app) *cobra.Command {
 		})
 	cmd.Long = "Forget the history of a document before its horizon, on this node. Who created it names the horizon by this, and\n" +
 		"whoever may write agrees to it, as by any edit: so when all of them have run it, the history can be forgotten everywhere.\n" +
-		"Prints how many commits were forgotten, and the one before which nothing is kept."
+		"Prints how many commits were forgotten, and the one before which nothing is kept; if none were, standard error says why.\n" +
+		"A manager who was appointed later cannot name a horizon: p2pnode doc fork makes a copy without the history."
 	return cmd
 }
 
@@ -136,6 +146,7 @@ func docImportCommand(a *app) *cobra.Command {
 			if err != nil {
 				return err
 			}
+			a.noteRecoverable(d)
 			return a.result(d, func() error { return a.println(d.ID) })
 		})
 	cmd.Long = "Keep a document that p2pnode doc export has written, and print its ID. If the document is here already,\n" +
