@@ -44,6 +44,9 @@ const SizeMax = 256 << 20
 // blockMax is the largest block: one of heads.
 const blockMax = 1 << 20
 
+// bufferSize is how many bytes are written at once: most commits are tiny.
+const bufferSize = 64 << 10
+
 // Write writes a document, of which no edits may be open. The blocks are those of its commits.
 func Write(w io.Writer, d *crdt.Doc, blocks crdt.Blocks) error {
 	heads, err := d.Heads()
@@ -58,7 +61,7 @@ func Write(w io.Writer, d *crdt.Doc, blocks crdt.Blocks) error {
 	if err != nil {
 		return fmt.Errorf("export %s: %w", d.ID(), err)
 	}
-	out := bufio.NewWriter(w)
+	out := bufio.NewWriterSize(w, bufferSize)
 	// A bufio.Writer keeps its first error, which Flush tells.
 	_ = car.WriteHeader(out, b.Cid())
 	_ = car.WriteBlock(out, b)
@@ -82,7 +85,9 @@ func Write(w io.Writer, d *crdt.Doc, blocks crdt.Blocks) error {
 		if err != nil {
 			return fmt.Errorf("export %s: %w", d.ID(), err)
 		}
-		_ = car.WriteBlock(out, b)
+		if car.WriteBlock(out, b) != nil {
+			break
+		}
 	}
 	if err := out.Flush(); err != nil {
 		return fmt.Errorf("export %s: %w", d.ID(), err)

@@ -31,12 +31,16 @@ func (e edit) do(tx *crdt.Tx) {
 type batch struct {
 	datastore *Datastore
 	edits     []edit
-	index     map[ds.Key]int // of the edit of each key
+	made      int            // edits that preceded these, and are committed
+	index     map[ds.Key]int // of the edit of each key, counting those that are made
 }
 
 // Batch gathers edits. Those that fit into one commit, of 240 KiB and 4,096 keys and namespaces, are
 // there all or none, here and everywhere; more become several commits, in the order of the edits.
 func (d *Datastore) Batch(context.Context) (ds.Batch, error) {
+	if d.doc == nil {
+		return nil, errZero
+	}
 	return &batch{datastore: d, index: make(map[ds.Key]int)}, nil
 }
 
@@ -57,10 +61,10 @@ func (b *batch) Delete(_ context.Context, k ds.Key) error {
 
 func (b *batch) add(e edit) {
 	if i, ok := b.index[e.key]; ok {
-		b.edits[i] = e
+		b.edits[i-b.made] = e
 		return
 	}
-	b.index[e.key] = len(b.edits)
+	b.index[e.key] = b.made + len(b.edits)
 	b.edits = append(b.edits, e)
 }
 
@@ -68,7 +72,7 @@ func (b *batch) add(e edit) {
 var errCut = errors.New("batch is cut")
 
 // Commit makes the edits. They are on disk when it returns. If it fails, those that went into
-// commits before are made.
+// commits before are made, and the batch holds the others for another Commit.
 func (b *batch) Commit(ctx context.Context) error {
 	for len(b.edits) > 0 {
 		n, err := b.commit(ctx, len(b.edits))
@@ -76,11 +80,14 @@ func (b *batch) Commit(ctx context.Context) error {
 			n, err = b.commit(ctx, n)
 		}
 		if err != nil {
-			return fmt.Errorf("commit batch: %w", err)
+			return fmt.Errorf("commit batch: %d edits are made, %d are left: %w", b.made, len(b.edits), err)
 		}
-		b.edits = b.edits[n:]
+		for _, e := range b.edits[:n] {
+			delete(b.index, e.key)
+		}
+		b.edits, b.made = b.edits[n:], b.made+n
 	}
-	clear(b.index)
+	b.made = 0
 	return nil
 }
 

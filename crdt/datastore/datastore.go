@@ -16,6 +16,7 @@ package datastore
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -25,6 +26,7 @@ import (
 	"github.com/ipfs/go-datastore/query"
 
 	"github.com/p2pnode/p2pnode/crdt"
+	"github.com/p2pnode/p2pnode/crdt/commit"
 	"github.com/p2pnode/p2pnode/crdt/replica"
 )
 
@@ -48,6 +50,8 @@ type Datastore struct {
 
 var _ ds.Batching = (*Datastore)(nil)
 
+var errZero = errors.New("use of a zero Datastore: get one from New")
+
 // SizeError means a value that does not fit into a commit.
 type SizeError struct {
 	Key  ds.Key
@@ -65,6 +69,9 @@ func (e *SizeError) Unwrap() error { return crdt.ErrFull }
 // New is a datastore of what is in a document. Hooks, if there are any, are told of what changes
 // from now on; then it must be closed.
 func New(ctx context.Context, doc *replica.Doc, o Options) (*Datastore, error) {
+	if doc == nil || doc.ID() == (commit.ID{}) {
+		return nil, errors.New("open datastore: no document: create, open or join one first")
+	}
 	d := &Datastore{doc: doc, stop: func() {}}
 	if o.PutHook == nil && o.DeleteHook == nil {
 		return d, nil
@@ -79,8 +86,12 @@ func New(ctx context.Context, doc *replica.Doc, o Options) (*Datastore, error) {
 	return d, nil
 }
 
-// Close ends hooks, after the one that is under way. The document stays open.
+// Close ends hooks, after the one that is under way. The document stays open, and usable through the
+// Datastore. Later calls do nothing.
 func (d *Datastore) Close() error {
+	if d.doc == nil {
+		return errZero
+	}
 	d.stop()
 	d.watcher.Wait()
 	return nil
@@ -126,6 +137,9 @@ func (d *Datastore) Delete(ctx context.Context, k ds.Key) error {
 }
 
 func (d *Datastore) update(ctx context.Context, verb string, k ds.Key, e edit) error {
+	if d.doc == nil {
+		return errZero
+	}
 	err := fits(k, len(e.value))
 	if err == nil {
 		_, err = d.doc.Gather(ctx, func(tx *crdt.Tx) error { e.do(tx); return nil })
@@ -138,6 +152,9 @@ func (d *Datastore) update(ctx context.Context, verb string, k ds.Key, e edit) e
 
 // value finds the value of a key, or ds.ErrNotFound.
 func (d *Datastore) value(ctx context.Context, k ds.Key) (string, error) {
+	if d.doc == nil {
+		return "", errZero
+	}
 	f, ok, err := d.doc.Field(ctx, path(k)...)
 	if err != nil {
 		return "", fmt.Errorf("get %s: %w", k, err)
@@ -174,10 +191,22 @@ func (d *Datastore) GetSize(ctx context.Context, k ds.Key) (int, error) {
 }
 
 // Sync does nothing: what is acknowledged is on disk.
-func (d *Datastore) Sync(context.Context, ds.Key) error { return nil }
+func (d *Datastore) Sync(context.Context, ds.Key) error {
+	if d.doc == nil {
+		return errZero
+	}
+	return nil
+}
 
 // Query finds what is under a prefix, of which the cost is in proportion to what is there.
 func (d *Datastore) Query(ctx context.Context, q query.Query) (query.Results, error) {
+	if d.doc == nil {
+		return nil, errZero
+	}
+	if slices.Contains(q.Filters, nil) || slices.Contains(q.Orders, nil) {
+		return nil, fmt.Errorf("query %s: a filter or an order is nil", q.Prefix)
+	}
+	q.Filters, q.Orders = slices.Clone(q.Filters), slices.Clone(q.Orders) // results are computed later
 	var under []string
 	if prefix := ds.NewKey(q.Prefix); prefix != ds.NewKey("") {
 		under = path(prefix)

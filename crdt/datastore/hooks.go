@@ -83,6 +83,9 @@ func (h *hooks) compare(ctx context.Context) error {
 	}
 	there := make(map[ds.Key]bool, len(fields))
 	for _, f := range fields {
+		if err := ctx.Err(); err != nil {
+			return err
+		}
 		if k, value, ok := entry(f); ok {
 			there[k] = true
 			h.put(k, value)
@@ -95,6 +98,9 @@ func (h *hooks) compare(ctx context.Context) error {
 		}
 	}
 	for _, k := range gone {
+		if err := ctx.Err(); err != nil {
+			return err
+		}
 		h.remove(k)
 	}
 	return nil

@@ -1,6 +1,7 @@
 package replica
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -37,8 +38,10 @@ type Doc struct {
 	state    *state // nil when it is put away
 	hasBegun bool
 	fresh    []block.Block // own commits, to be announced; nil when they are too many
-	watchers map[*watcher]struct{}
 	changed  chan struct{} // closed when there are more commits
+
+	watching sync.Mutex // guards the following; unlike mu, never held while a caller's function runs
+	watchers map[*watcher]struct{}
 }
 
 // state is a document in memory.
@@ -144,6 +147,9 @@ func (d *Doc) compute(ctx context.Context) (*state, error) {
 		return nil, err
 	}
 	s, err := d.open(ctx)
+	if err != nil && ctx.Err() != nil {
+		err = ctx.Err() // a cancelled query may just end, which looks like damage
+	}
 	if errors.Is(err, ErrDamaged) {
 		return nil, d.condemn(err)
 	}
@@ -215,7 +221,7 @@ func (d *Doc) open(ctx context.Context) (s *state, err error) {
 		if crash == nil && err == nil {
 			return s, nil
 		}
-		if err := ctx.Err(); err != nil {
+		if err := cmp.Or(ctx.Err(), d.replica.alive()); err != nil {
 			return nil, err
 		}
 		if !errors.Is(err, store.ErrNoSnapshot) {
@@ -309,8 +315,12 @@ func (d *Doc) putAway() {
 		return
 	}
 	defer d.turn.release()
-	d.rest(context.Background()) // the store's own limits end it
-	d.mu.Lock()
+	ctx, cancel := context.WithTimeout(context.Background(), patience)
+	defer cancel()
+	d.rest(ctx)
+	if d.mu.take(ctx) != nil {
+		return // it is in use
+	}
 	defer d.mu.Unlock()
 	if d.state == nil || d.state.group == nil {
 		d.state = nil

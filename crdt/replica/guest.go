@@ -104,8 +104,8 @@ func number(text string) string {
 	return text[:end]
 }
 
-// ofGuest tells, in a deferred function, whether the panic on its way is one of a guest, and not of the
-// document below it.
+// ofGuest tells, in a deferred function, whether the panic on its way is the caller's, of a guest or of a
+// Reader or Writer, and not of the document below it.
 func ofGuest() bool {
 	frames := runtime.CallersFrames(callers())
 	for panicking := false; ; {
@@ -113,7 +113,7 @@ func ofGuest() bool {
 		switch {
 		case f.Function == "runtime.gopanic":
 			panicking = true
-		case panicking && strings.HasSuffix(f.Function, hostName):
+		case panicking && (strings.HasSuffix(f.Function, hostName) || packageOf(f.Function) == "internal/ctxio"):
 			return true
 		case panicking && slices.Contains(below(), packageOf(f.Function)), !more:
 			return false

@@ -8,6 +8,7 @@ import (
 	"github.com/libp2p/go-libp2p/core/peer"
 
 	"github.com/p2pnode/p2pnode/crdt/archive"
+	"github.com/p2pnode/p2pnode/internal/ctxio"
 )
 
 // Import adds an archive that Export has written. The document gets the name if it is new here, "" for
@@ -16,13 +17,15 @@ import (
 //
 // The whole archive is verified first, and after an error nothing has changed. Errors are those of
 // package archive, ErrName for the name of another document, and a *DamagedError for an archive at which
-// the program fails.
-func (r *Replica) Import(ctx context.Context, in io.Reader, name string) (*Doc, error) {
-	if err := r.alive(); err != nil {
+// the program fails. A Read that blocks is abandoned when ctx ends or the replica is closed.
+func (r *Replica) Import(ctx context.Context, in io.Reader, name string) (_ *Doc, err error) {
+	ctx, admitted, err := r.calls.Admit(ctx)
+	if err != nil {
 		return nil, err
 	}
-	var a *archive.Archive
-	if err := sheltered(a, func() (err error) { a, err = archive.Read(in); return err }); err != nil {
+	defer admitted.End(&err)
+	a, err := readArchive(ctx, in)
+	if err != nil {
 		return nil, err
 	}
 	var b *candidate
@@ -45,6 +48,17 @@ func (r *Replica) Import(ctx context.Context, in io.Reader, name string) (*Doc, 
 	}
 	d.announceSoon()
 	return d, nil
+}
+
+func readArchive(ctx context.Context, in io.Reader) (a *archive.Archive, err error) {
+	if in == nil {
+		return nil, fmt.Errorf("import: %w", ctxio.ErrNilReader)
+	}
+	err = sheltered(nil, func() (err error) { a, err = archive.Read(ctxio.Reader(ctx, in)); return err })
+	if ctx.Err() != nil {
+		return nil, fmt.Errorf("import: nothing was changed: %w", ctx.Err()) // the archive is not at fault
+	}
+	return a, err
 }
 
 // verify applies an archive to an empty document, which checks that it is whole and authentic.

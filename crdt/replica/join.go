@@ -8,6 +8,7 @@ import (
 
 	"github.com/libp2p/go-libp2p/core/peer"
 
+	"github.com/p2pnode/p2pnode/crdt/commit"
 	"github.com/p2pnode/p2pnode/crdt/internal/store"
 	"github.com/p2pnode/p2pnode/crdt/wire"
 )
@@ -19,10 +20,23 @@ import (
 //
 // If Join fails, a document that was not here is not here afterwards either, unless part of it has
 // arrived; the error then says so.
-func (r *Replica) Join(ctx context.Context, t Ticket, name string) (*Doc, error) {
-	if err := r.alive(); err != nil {
+func (r *Replica) Join(ctx context.Context, t Ticket, name string) (_ *Doc, err error) {
+	ctx, admitted, err := r.calls.Admit(ctx)
+	if err != nil {
 		return nil, err
 	}
+	defer admitted.End(&err)
+	if t.Doc == (commit.ID{}) || t.Secret != nil && t.Peer.ID == "" {
+		return nil, fmt.Errorf("join document: no document or no issuer is named; ParseTicket and Share make tickets: %w", ErrTicket)
+	}
+	d, err := r.join(ctx, t.clone(), name)
+	if ended := ctx.Err(); err != nil && ended != nil && !errors.Is(err, ended) {
+		err = fmt.Errorf("%w: %w", err, ended) // an aborted stream reports only its reset
+	}
+	return d, err
+}
+
+func (r *Replica) join(ctx context.Context, t Ticket, name string) (*Doc, error) {
 	if r.o.Host == nil {
 		return nil, fmt.Errorf("join document %s: %w", t.Doc, ErrOffline)
 	}

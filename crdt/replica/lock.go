@@ -4,6 +4,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
+
+	"github.com/p2pnode/p2pnode/internal/lifetime"
 )
 
 // ErrInUpdate means what cannot be done within the function of an Update, which has the document to
@@ -16,7 +18,10 @@ type turn chan struct{}
 
 func newTurn() turn { return make(turn, 1) }
 
-func (t turn) take(ctx context.Context) error {
+func (t turn) take(ctx context.Context) error { return t.takeUntil(ctx, nil) }
+
+// takeUntil is take that gives up with ErrClosed when closed is.
+func (t turn) takeUntil(ctx context.Context, closed <-chan struct{}) error {
 	if t.try() {
 		return nil
 	}
@@ -25,6 +30,8 @@ func (t turn) take(ctx context.Context) error {
 		return nil
 	case <-ctx.Done():
 		return ctx.Err()
+	case <-closed:
+		return ErrClosed
 	}
 }
 
@@ -58,7 +65,7 @@ func (d *Doc) enter(ctx context.Context) error {
 	if err := ctx.Err(); err != nil {
 		return err
 	}
-	if err := d.turn.take(ctx); err != nil {
+	if err := d.turn.takeUntil(ctx, d.replica.closed); err != nil {
 		return err
 	}
 	err := d.alive()
@@ -71,13 +78,16 @@ func (d *Doc) enter(ctx context.Context) error {
 // lock returns the state, which nobody else has until it is released. To the function of an Update it
 // lends the one that its Update has.
 func (d *Doc) lock(ctx context.Context) (s *state, release func(), err error) {
+	if err := d.replica.alive(); err != nil {
+		return nil, nil, err
+	}
 	d.used.Store(d.replica.clock.Add(1))
 	for {
 		if !d.mu.try() {
 			if g := d.visited(); g != nil {
 				return g.state, func() {}, nil
 			}
-			if err := d.mu.take(ctx); err != nil {
+			if err := d.mu.takeUntil(ctx, d.replica.closed); err != nil {
 				return nil, nil, fmt.Errorf("wait for document %s: %w", d.id, err)
 			}
 		}
@@ -89,7 +99,7 @@ func (d *Doc) lock(ctx context.Context) (s *state, release func(), err error) {
 			return d.state, d.mu.Unlock, nil
 		}
 		d.mu.Unlock()
-		if err := d.turn.take(ctx); err != nil {
+		if err := d.turn.takeUntil(ctx, d.replica.closed); err != nil {
 			return nil, nil, fmt.Errorf("load document %s: %w", d.id, err)
 		}
 		_, err := d.load(ctx)
@@ -142,8 +152,12 @@ func ask[T any](ctx context.Context, d *Doc, f func(*state) T) (v T, err error) 
 	return v, err
 }
 
-// alive is ErrClosed once the replica is closed.
+// alive returns ErrClosed once the replica is closed. It also stops the use of a zero Replica, and
+// of a zero Doc, whose replica is nil.
 func (r *Replica) alive() error {
+	if r == nil || r.calls == nil {
+		return lifetime.ErrZero
+	}
 	select {
 	case <-r.closed:
 		return ErrClosed

@@ -12,6 +12,7 @@ import (
 	"github.com/p2pnode/p2pnode/crdt"
 	"github.com/p2pnode/p2pnode/crdt/archive"
 	"github.com/p2pnode/p2pnode/crdt/commit"
+	"github.com/p2pnode/p2pnode/internal/ctxio"
 )
 
 // Whatever reads old commits again works on a copy of the document, which is opened from disk
@@ -175,11 +176,20 @@ func (d *Doc) inverse(ctx context.Context, f func(*crdt.Doc) error) (commit.ID, 
 }
 
 // Export writes the document, with all its history, as one CAR: see package archive.
-func (d *Doc) Export(ctx context.Context, w io.Writer) error {
+// A Write that blocks is abandoned when ctx ends or the replica is closed.
+func (d *Doc) Export(ctx context.Context, w io.Writer) (err error) {
+	if err := d.alive(); err != nil {
+		return fmt.Errorf("export %s: %w", d.id, err)
+	}
+	ctx, admitted, err := d.replica.calls.Admit(ctx)
+	if err != nil {
+		return fmt.Errorf("export %s: %w", d.id, err)
+	}
+	defer admitted.End(&err)
 	return d.past(ctx, func(core *crdt.Doc) error {
 		if core.Len() == 0 {
 			return fmt.Errorf("export %s: %w", d.id, ErrEmpty)
 		}
-		return archive.Write(w, core, newShelf(d.replica.store))
+		return archive.Write(ctxio.Writer(ctx, w), core, newShelf(d.replica.store))
 	})
 }

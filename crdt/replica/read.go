@@ -27,7 +27,7 @@ func (d *Doc) Get(ctx context.Context, path ...string) (v any, ok bool, err erro
 
 // Field finds a register: see crdt.Doc.Field.
 func (d *Doc) Field(ctx context.Context, path ...string) (f crdt.Field, ok bool, err error) {
-	err = d.use(ctx, func(s *state) error { f, ok = s.core.Field(path...); return nil })
+	err = d.use(ctx, func(s *state) error { f, ok = s.core.Field(slices.Clone(path)...); return nil })
 	return f, ok, err
 }
 

@@ -36,6 +36,7 @@ import (
 	"github.com/p2pnode/p2pnode/crdt/commit"
 	"github.com/p2pnode/p2pnode/crdt/internal/store"
 	"github.com/p2pnode/p2pnode/crdt/wire"
+	"github.com/p2pnode/p2pnode/internal/lifetime"
 )
 
 // Limits.
@@ -96,6 +97,9 @@ type Options struct {
 // Replica is the documents of a node. Its methods are safe for concurrent use.
 type Replica struct {
 	o        Options
+	calls    *lifetime.Lifetime // of Run, Join, Import and Export, which Close interrupts
+	disk     *lifetime.Lifetime // of the gate before o.Store
+	closing  sync.Once
 	author   commit.Author
 	store    *store.Store
 	log      *slog.Logger
@@ -106,6 +110,7 @@ type Replica struct {
 	serves   chan struct{}
 	surveys  chan struct{}
 	relaxing atomic.Bool
+	runs     atomic.Bool
 	change   turn // held while the list of documents is written to disk
 
 	mu      sync.Mutex // guards the following
@@ -120,8 +125,17 @@ type Replica struct {
 	answer  func(func(context.Context)) // starts what may end a little later; nil before, and after
 }
 
-// Open opens the documents that are in the store. It must be closed.
-func Open(ctx context.Context, o Options) (*Replica, error) {
+// check returns the options with their defaults, or what is wrong with them.
+func (o Options) check() (Options, error) {
+	switch {
+	case o.Store == nil:
+		return o, errors.New("Options.Store is nil")
+	case len(o.Key) != ed25519.PrivateKeySize:
+		return o, fmt.Errorf("Options.Key has %d bytes, an Ed25519 private key has %d", len(o.Key), ed25519.PrivateKeySize)
+	case o.Interval < 0:
+		return o, fmt.Errorf("Options.Interval is negative: %v", o.Interval)
+	}
+	o.Key = slices.Clone(o.Key)
 	if o.MemorySizeMax == 0 {
 		o.MemorySizeMax = memoryDefault
 	}
@@ -134,10 +148,22 @@ func Open(ctx context.Context, o Options) (*Replica, error) {
 	if o.Judge == nil {
 		o.Judge = lenient{}
 	}
+	return o, nil
+}
+
+// Open opens the documents that are in the store. The replica must be closed before the store.
+func Open(ctx context.Context, o Options) (*Replica, error) {
+	o, err := o.check()
+	if err != nil {
+		return nil, fmt.Errorf("open documents: %w", err)
+	}
+	disk := new(lifetime.Lifetime)
 	r := &Replica{
+		calls:   new(lifetime.Lifetime),
+		disk:    disk,
 		o:       o,
 		author:  commit.AuthorOf(o.Key),
-		store:   store.New(o.Store, o.Logger),
+		store:   store.New(gate{o.Store, disk}, o.Logger),
 		log:     o.Logger,
 		pulls:   make(chan struct{}, pullsMax),
 		serves:  make(chan struct{}, servesMax),
@@ -158,7 +184,7 @@ func Open(ctx context.Context, o Options) (*Replica, error) {
 		r.add(id, name)
 	}
 	if err := errors.Join(r.resume(ctx), r.resumeCuts(ctx)); err != nil {
-		return nil, fmt.Errorf("open documents: %w", err)
+		return nil, fmt.Errorf("open documents: %w", errors.Join(err, r.Close())) // sweeps may have begun
 	}
 	return r, nil
 }
@@ -175,28 +201,38 @@ func (r *Replica) add(id commit.ID, name string) *Doc {
 	return d
 }
 
-// Close waits for edits that are being written, and ends everything. Run must have ended. From then on
-// everything that can return an error returns ErrClosed.
+// Close ends Run and every other call, and waits for edits that are being written. From then on the
+// store is not used, and everything that can return an error returns ErrClosed. Later calls only wait
+// for the first. Within the function of an Update, Close does nothing and returns ErrInUpdate.
 func (r *Replica) Close() error {
+	if r.calls == nil {
+		return fmt.Errorf("close documents: %w", lifetime.ErrZero)
+	}
 	for _, d := range r.Docs() {
 		if d.visited() != nil {
 			return fmt.Errorf("close documents: %w", ErrInUpdate)
 		}
 	}
+	r.closing.Do(r.close)
+	return nil
+}
+
+func (r *Replica) close() {
+	r.calls.Close(ErrClosed) // first: Run announces its last edits, and Join removes what it began
 	r.mu.Lock()
-	select {
-	case <-r.closed:
-	default:
-		close(r.closed)
-	}
+	close(r.closed)
 	r.mu.Unlock()
 	r.tasks.Wait()
+	// A snapshot only saves time, so the function of an Update that blocks is not waited for.
+	ctx, cancel := context.WithTimeout(context.Background(), patience)
+	defer cancel()
 	for _, d := range r.Docs() {
-		d.turn.Lock()
-		d.rest(context.Background())
-		d.turn.release()
+		if d.turn.take(ctx) == nil {
+			d.rest(ctx)
+			d.turn.release()
+		}
 	}
-	return nil
+	r.disk.Close(ErrClosed)
 }
 
 // spawn starts what Close waits for. It does nothing once Close was called.
@@ -226,6 +262,11 @@ type Member struct {
 func (r *Replica) Create(ctx context.Context, name string, members ...Member) (*Doc, error) {
 	if err := r.alive(); err != nil {
 		return nil, err
+	}
+	for _, m := range members {
+		if m.Author == (commit.Author{}) || m.Role > commit.Manage {
+			return nil, fmt.Errorf("create document: member %s with role %d: give an author's key, and Read, Write or Manage: %w", m.Author, m.Role, commit.ErrMalformed)
+		}
 	}
 	b, head, err := crdt.Create(r.o.Key, genesis(members))
 	if err != nil {
@@ -284,7 +325,7 @@ func (r *Replica) find(nameOrID string) (*Doc, commit.ID, error) {
 		return d, d.id, nil
 	}
 	id, err := ParseID(nameOrID)
-	if err != nil {
+	if err != nil || id == (commit.ID{}) {
 		return nil, id, fmt.Errorf("open document %q: %w", HideTickets(nameOrID), ErrUnknown)
 	}
 	return r.docs[id], id, nil

@@ -2,6 +2,7 @@ package replica
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"math/rand/v2"
 	"sync"
@@ -84,17 +85,27 @@ type call struct {
 
 // Run keeps the documents the same as everybody else's until ctx ends, and waits for all that
 // it started. What was edited right before is announced, for which Topics and Host must still be
-// there: that takes up to a second. It can run once.
+// there: that takes up to a second. Close ends it too, with ErrClosed. Only one Run can run at a time.
 func (r *Replica) Run(ctx context.Context) error {
-	if err := r.alive(); err != nil {
+	bound, admitted, err := r.calls.Admit(ctx)
+	if err != nil {
 		return err
 	}
-	if r.o.Host == nil {
-		<-ctx.Done()
-		return nil
+	defer admitted.End(nil)
+	if !r.runs.CompareAndSwap(false, true) {
+		return errors.New("run documents: Run is running already")
 	}
-	ctx, cancel := context.WithCancel(ctx)
-	defer cancel()
+	defer r.runs.Store(false)
+	if r.o.Host != nil {
+		r.run(bound)
+	}
+	if <-bound.Done(); ctx.Err() == nil {
+		return ErrClosed
+	}
+	return nil
+}
+
+func (r *Replica) run(ctx context.Context) {
 	serving, end := context.WithCancel(context.WithoutCancel(ctx))
 	defer end()
 	var docs, serves sync.WaitGroup
@@ -117,7 +128,6 @@ func (r *Replica) Run(ctx context.Context) error {
 	r.mu.Unlock()
 	end()
 	serves.Wait()
-	return nil
 }
 
 // begin has a document kept the same as everybody else's, if Run runs. mu is held.

@@ -72,7 +72,7 @@ func (d *Doc) ticket(secret *[32]byte) (Ticket, error) {
 	if h == nil {
 		return Ticket{}, fmt.Errorf("share %s: %w", d.id, ErrOffline)
 	}
-	return Ticket{Doc: d.id, Peer: peer.AddrInfo{ID: h.ID(), Addrs: h.Addrs()}, Secret: secret}, nil
+	return Ticket{Doc: d.id, Peer: peer.AddrInfo{ID: h.ID(), Addrs: h.Addrs()}, Secret: secret}.clone(), nil
 }
 
 // redeem grants a peer what a ticket says.

@@ -136,19 +136,21 @@ func (d *Doc) saveSnapshot(ctx context.Context, s *state, data []byte) {
 }
 
 // rest writes a snapshot of a document that is not needed for a while, if it is worth it. The
-// turn is the caller's.
+// turn is the caller's. ctx limits the wait for the document, not the write.
 func (d *Doc) rest(ctx context.Context) {
 	s, data, err := d.restable(ctx)
 	if err != nil {
 		d.replica.log.Info("snapshot of document", "doc", d.id, "err", err)
 	} else if data != nil {
-		d.saveSnapshot(ctx, s, data)
+		d.saveSnapshot(context.WithoutCancel(ctx), s, data)
 	}
 }
 
 // restable is the snapshot of the document if it is worth to be written, or nil.
 func (d *Doc) restable(ctx context.Context) (s *state, data []byte, err error) {
-	d.mu.Lock()
+	if err := d.mu.take(ctx); err != nil {
+		return nil, nil, err
+	}
 	defer d.mu.Unlock()
 	s = d.state
 	if s == nil || s.group != nil || !s.saved.worth(s.tip) {

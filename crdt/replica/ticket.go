@@ -5,6 +5,7 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
@@ -38,6 +39,20 @@ type Ticket struct {
 	Doc    commit.ID
 	Peer   peer.AddrInfo
 	Secret *[32]byte // or nil: the role is there already, or reading is all
+}
+
+// clone returns a ticket that shares no memory with t, without empty addresses.
+func (t Ticket) clone() Ticket {
+	c := Ticket{Doc: t.Doc, Peer: peer.AddrInfo{ID: t.Peer.ID}}
+	for _, a := range t.Peer.Addrs {
+		if len(a) > 0 {
+			c.Peer.Addrs = append(c.Peer.Addrs, slices.Clone(a))
+		}
+	}
+	if t.Secret != nil {
+		c.Secret = new(*t.Secret)
+	}
+	return c
 }
 
 var ticketText = base32.NewEncoding("abcdefghijklmnopqrstuvwxyz234567").WithPadding(base32.NoPadding)

@@ -47,8 +47,8 @@ const (
 )
 
 func (d *Doc) update(ctx context.Context, who company, f func(*crdt.Tx) error) (commit.ID, error) {
-	if d.replica.o.Window > 0 {
-		who = shared
+	if f == nil {
+		return commit.ID{}, fmt.Errorf("edit %s: the function is nil", d.id)
 	}
 	for n := firstTry; ; {
 		if err := d.replica.alive(); err != nil {
@@ -56,6 +56,9 @@ func (d *Doc) update(ctx context.Context, who company, f func(*crdt.Tx) error) (
 		}
 		if err := ctx.Err(); err != nil {
 			return commit.ID{}, fmt.Errorf("edit %s: nothing was changed: %w", d.id, err)
+		}
+		if d.replica.o.Window > 0 {
+			who = shared
 		}
 		id, g, err := d.edit(ctx, who, f)
 		if errors.Is(err, crdt.ErrHeads) {
@@ -67,15 +70,16 @@ func (d *Doc) update(ctx context.Context, who company, f func(*crdt.Tx) error) (
 		if err != nil && (g == nil || !errors.Is(err, crdt.ErrFull)) || g == nil {
 			return commit.ID{}, d.explainRole(ctx, err)
 		}
+		if err != nil {
+			g.wait(ctx) // for room; these edits were not made, so the next round reports an end of ctx
+			continue
+		}
 		if !g.wait(ctx) {
 			var known commit.ID
 			if id != nil && who == alone {
 				known = *id
 			}
 			return known, fmt.Errorf("edit %s: %w: %w", d.id, ErrPending, ctx.Err())
-		}
-		if err != nil {
-			continue // there is room now
 		}
 		if n == firstTry && errors.Is(g.err, ErrDamaged) {
 			n = secondTry // it is computed again, and what was wrong may have been somebody else's commit
@@ -124,7 +128,7 @@ func (d *Doc) edit(ctx context.Context, who company, f func(*crdt.Tx) error) (id
 			if err := d.host(s, tx, f); err != nil {
 				return err
 			}
-			if err := ctx.Err(); err != nil {
+			if err := cmp.Or(d.replica.alive(), ctx.Err()); err != nil {
 				return fmt.Errorf("edit %s: nothing was changed: %w", d.id, err)
 			}
 			return nil

@@ -32,13 +32,13 @@ const deltasMax = 256
 // watcher is somebody who wants to know of changes.
 type watcher struct {
 	wake chan struct{} // a token when there is something
-	// The following are guarded by the document's mu.
+	// The following are guarded by the document's watching.
 	order []Delta
 	seen  map[string]bool
 	any   bool // something has changed anywhere
 }
 
-// put adds deltas. The document's mu is held.
+// put adds deltas. The document's watching is held.
 func (w *watcher) put(deltas []Delta) {
 	if len(deltas) == 0 {
 		return
@@ -52,6 +52,7 @@ func (w *watcher) put(deltas []Delta) {
 			clear(w.seen)
 			continue
 		}
+		x.Path = slices.Clone(x.Path) // each watcher owns what it gets
 		w.order = append(w.order, x)
 		w.seen[x.key()] = true
 	}
@@ -83,19 +84,23 @@ func (x Delta) key() string {
 // a delta without a path; the document does not wait.
 func (d *Doc) Watch(ctx context.Context) iter.Seq2[Delta, error] {
 	return func(yield func(Delta, error) bool) {
+		if err := d.alive(); err != nil {
+			yield(Delta{}, err)
+			return
+		}
 		if d.visited() != nil {
 			yield(Delta{}, ErrInUpdate)
 			return
 		}
 		w := &watcher{wake: make(chan struct{}, 1), seen: make(map[string]bool)}
-		d.mu.Lock()
+		d.watching.Lock()
 		d.watchers[w] = struct{}{}
 		w.put([]Delta{{}})
-		d.mu.Unlock()
+		d.watching.Unlock()
 		defer func() {
-			d.mu.Lock()
+			d.watching.Lock()
 			delete(d.watchers, w)
-			d.mu.Unlock()
+			d.watching.Unlock()
 		}()
 		for {
 			select {
@@ -120,8 +125,8 @@ func (d *Doc) Watch(ctx context.Context) iter.Seq2[Delta, error] {
 
 // drain takes what waits for a watcher.
 func (d *Doc) drain(w *watcher) []Delta {
-	d.mu.Lock()
-	defer d.mu.Unlock()
+	d.watching.Lock()
+	defer d.watching.Unlock()
 	list := w.order
 	w.order, w.any = nil, false
 	clear(w.seen)
@@ -130,9 +135,9 @@ func (d *Doc) drain(w *watcher) []Delta {
 
 // deltas are what a step has changed, if anybody wants to know.
 func (d *Doc) deltas(ctx context.Context, c *change) []Delta {
-	d.mu.Lock()
+	d.watching.Lock()
 	watched := len(d.watchers) > 0
-	d.mu.Unlock()
+	d.watching.Unlock()
 	if !watched {
 		return nil
 	}
@@ -200,6 +205,8 @@ func appendDeltas(list []Delta, b block.Block, like Delta) []Delta {
 
 // notify wakes watchers and callers of Wait. mu is held.
 func (d *Doc) notify(deltas []Delta) {
+	d.watching.Lock()
+	defer d.watching.Unlock()
 	for w := range d.watchers {
 		w.put(deltas)
 	}

@@ -184,6 +184,9 @@ const (
 )
 
 func (s Status) String() string {
+	if s >= statuses {
+		return fmt.Sprintf("status %d", byte(s))
+	}
 	return [...]string{"ok", "document is unknown there", "peer is busy", "ticket is not valid", "landmarks say too little"}[s]
 }
 

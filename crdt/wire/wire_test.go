@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"crypto/ed25519"
 	"errors"
+	"fmt"
 	"io"
 	"math/rand/v2"
 	"reflect"
@@ -290,7 +291,7 @@ func TestBundle(t *testing.T) {
 			t.Errorf("first %d of %d bytes: got %v", n, len(data), err)
 		}
 	}
-	broken := errors.New("line is cut")
+	broken := fmt.Errorf("connection closed: %w", io.EOF)
 	if _, err := readBundle(io.MultiReader(bytes.NewReader(data[:99]), iotest.ErrReader(broken))); !errors.Is(err, broken) {
 		t.Errorf("cut line: got %v", err)
 	}

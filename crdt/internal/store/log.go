@@ -1,6 +1,7 @@
 package store
 
 import (
+	"bytes"
 	"context"
 	"encoding/binary"
 	"errors"
@@ -188,7 +189,7 @@ func decodeEntry(data []byte) (block.Block, error) {
 	if len(data) == 0 {
 		return block.Block{}, nil
 	}
-	return commit.Block(data)
+	return commit.Block(bytes.Clone(data)) // a datastore may hand out its own memory
 }
 
 // readPage is readEntries by a query for the whole page.
@@ -235,7 +236,7 @@ func (s *Store) Block(ctx context.Context, id commit.ID) (block.Block, error) {
 	if err != nil && !errors.Is(err, ds.ErrNotFound) {
 		return block.Block{}, fmt.Errorf("read commit %s: %w", id, err)
 	}
-	b, err := commit.Block(data)
+	b, err := decodeEntry(data)
 	if got, ok := commit.IDOf(b.Cid()); err != nil || !ok || got != id {
 		// A crash had left it beyond the tip, and another one was written there.
 		return block.Block{}, &block.NotFoundError{Cid: id.Cid()}
