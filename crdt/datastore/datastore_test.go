@@ -126,7 +126,7 @@ func TestKeys(t *testing.T) {
 		tx.Map("a").Set("", []byte("a name that is empty"))
 		tx.Map("a").Set("..", []byte("a name that leads up"))
 		tx.Set("number", 7)
-		tx.Text("a").Insert(0, "text")
+		tx.Text("ab").Insert(0, "text")
 		return nil
 	})
 	must(t, err)

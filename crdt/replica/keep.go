@@ -67,14 +67,11 @@ func (r *Replica) vacancy(id commit.ID, name string) (*Doc, error) {
 	if d := r.docs[id]; d != nil {
 		return d, nil
 	}
-	if _, err := ParseID(name); err == nil || len(name) > NameSizeMax || strings.ContainsAny(name, "/\n\x00") {
-		return nil, ErrName
+	if err := checkName(name); err != nil {
+		return nil, err
 	}
 	if other := r.names[name]; other != nil {
-		return nil, fmt.Errorf("it names another document, %s: %w", other.id, ErrName)
-	}
-	if HoldsTicket(name) {
-		return nil, fmt.Errorf("it holds a ticket: %w", ErrName)
+		return nil, fmt.Errorf("another document, %s, has that name: %w", other.id, ErrName)
 	}
 	if _, ok := r.leaving[id]; ok {
 		return nil, fmt.Errorf("%w: %w", errLeaving, ErrName)
@@ -83,4 +80,20 @@ func (r *Replica) vacancy(id commit.ID, name string) (*Doc, error) {
 		return nil, fmt.Errorf("%d: %w", DocsMax, ErrFull)
 	}
 	return nil, nil
+}
+
+// checkName returns an ErrName that says why no document can have this name, or nil.
+func checkName(name string) error {
+	_, notID := ParseID(name)
+	switch {
+	case len(name) > NameSizeMax:
+		return fmt.Errorf("it is longer than %d bytes: %w", NameSizeMax, ErrName)
+	case strings.ContainsAny(name, "/\n\x00"):
+		return fmt.Errorf("it holds a slash, a line end or a zero byte: %w", ErrName)
+	case notID == nil:
+		return fmt.Errorf("it looks like a document's ID: %w", ErrName)
+	case HoldsTicket(name):
+		return fmt.Errorf("it holds a ticket: %w", ErrName)
+	}
+	return nil
 }

@@ -109,9 +109,9 @@ func (u *unpacker) apply(ctx context.Context, s wire.Section) error {
 // end returns the outcome of a bundle whose reader stopped with err.
 func (u *unpacker) end(err error) error {
 	switch {
-	case err == io.EOF && u.unproven != nil:
+	case errors.Is(err, io.EOF) && u.unproven != nil:
 		return u.blame(FaultIncomplete, fmt.Errorf("base that nothing proves: %w", wire.ErrMalformed))
-	case err == io.EOF: // the error of a lost connection may wrap it
+	case errors.Is(err, io.EOF):
 		return nil
 	case errors.Is(err, wire.ErrMalformed), errors.Is(err, wire.ErrLimit):
 		return u.blame(FaultMalformed, err)

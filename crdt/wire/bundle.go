@@ -160,6 +160,8 @@ func (r *BundleReader) Next() (Section, error) {
 // explain tells whose fault an error is: that of the bytes, or of where they come from.
 func (r *BundleReader) explain(err error) error {
 	switch {
+	case errors.Is(r.source.err, io.EOF): // it must not pass for the bundle's end
+		return fmt.Errorf("%v: %w", r.source.err, io.ErrUnexpectedEOF)
 	case r.source.err != nil:
 		return r.source.err
 	case errors.Is(err, ErrLimit), errors.Is(err, ErrVersion):

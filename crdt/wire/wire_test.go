@@ -291,9 +291,13 @@ func TestBundle(t *testing.T) {
 			t.Errorf("first %d of %d bytes: got %v", n, len(data), err)
 		}
 	}
-	broken := fmt.Errorf("connection closed: %w", io.EOF)
+	broken := errors.New("line is cut")
 	if _, err := readBundle(io.MultiReader(bytes.NewReader(data[:99]), iotest.ErrReader(broken))); !errors.Is(err, broken) {
 		t.Errorf("cut line: got %v", err)
+	}
+	lost := iotest.ErrReader(fmt.Errorf("connection closed: %w", io.EOF))
+	if _, err := readBundle(io.MultiReader(bytes.NewReader(data[:99]), lost)); !errors.Is(err, io.ErrUnexpectedEOF) {
+		t.Errorf("lost connection: got %v", err)
 	}
 	if err := wire.NewBundleWriter(io.Discard).Heads(make([]crdt.Head, wire.SectionHeadsMax+1)); !errors.Is(err, wire.ErrLimit) {
 		t.Errorf("many heads: got %v", err)
