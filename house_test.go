@@ -18,16 +18,24 @@ const module = "github.com/p2pnode/p2pnode/"
 // Floors are set apart by blank lines; an arrow never points up or sideways,
 // but a folder may import its own children.
 var arrows = map[string][]string{
+	"internal/ctxio":    {},
+	"internal/diff":     {},
+	"internal/errno":    {},
+	"internal/infile":   {},
+	"internal/lifetime": {},
+	"internal/quantity": {},
+	"internal/terminal": {},
+
 	"block":                  {},
 	"directio":               {},
-	"internal/outfile":       {},
+	"internal/outfile":       {"internal/errno"},
 	"blockstore/disk/volume": {},
 	"exchange/alarm":         {},
 	"exchange/flow":          {},
 	"exchange/frame":         {"block"},
-	"internal/bitrate":       {},
+	"internal/bitrate":       {"internal/quantity"},
 	"internal/suggest":       {},
-	"internal/cause":         {},
+	"internal/cause":         {"internal/errno"},
 	"internal/handshake":     {},
 	"internal/meeting":       {},
 	"internal/reach":         {},
@@ -71,21 +79,22 @@ var arrows = map[string][]string{
 	"blockstore/disk":       {"internal/car", "block", "blockstore", "blockstore/disk/index", "blockstore/disk/segment", "blockstore/disk/volume"},
 	"dht":                   {"dht/keyspace", "dht/prompt"},
 	"exchange":              {"block", "blockstore", "exchange/wire", "exchange/frame", "exchange/flow", "exchange/internal/upload", "exchange/skeleton", "exchange/swap", "exchange/swarm", "internal/cause"},
+	"internal/docedit":      {"crdt", "crdt/commit", "internal/diff"},
 	"internal/logs":         {},
 	"internal/otlp":         {},
 	"internal/tracing":      {},
-	"gossip":                {"internal/meeting"},
-	"crdt/replica":          {"block", "crdt", "crdt/archive", "crdt/commit", "crdt/internal/store", "crdt/reconcile", "crdt/wire"},
+	"gossip":                {"internal/meeting", "internal/lifetime"},
+	"crdt/replica":          {"block", "crdt", "crdt/archive", "crdt/commit", "crdt/internal/store", "crdt/reconcile", "crdt/wire", "internal/ctxio", "internal/lifetime"},
 	"crdt/datastore":        {"crdt", "crdt/commit", "crdt/replica"}, // above it, and no part of a node
 
-	"node": {"internal/car", "internal/outfile", "internal/cause", "internal/handshake", "internal/reach", "internal/standing", "block", "blockstore", "blockstore/disk", "blockstore/disk/badgerdb", "blockstore/disk/volume", "unixfs", "unixfs/build", "unixfs/codec", "exchange", "dht", "gossip", "crdt/replica", "internal/ticket", "internal/tracing", "internal/logs"},
+	"node": {"internal/car", "internal/outfile", "internal/cause", "internal/handshake", "internal/reach", "internal/standing", "block", "blockstore", "blockstore/disk", "blockstore/disk/badgerdb", "blockstore/disk/volume", "unixfs", "unixfs/build", "unixfs/codec", "exchange", "dht", "gossip", "crdt/replica", "internal/ticket", "internal/tracing", "internal/logs", "internal/ctxio", "internal/errno", "internal/lifetime"},
 
-	"gateway":          {"internal/car", "block", "unixfs", "unixfs/codec"},
+	"gateway":          {"internal/car", "block", "unixfs", "unixfs/codec", "internal/errno"},
 	"internal/metrics": {"node", "blockstore/disk", "crdt/replica", "dht", "exchange", "gossip"},
-	"control":          {"internal/outfile", "internal/ticket", "node", "block", "unixfs", "unixfs/build", "unixfs/codec", "exchange", "blockstore/disk", "blockstore/disk/badgerdb", "crdt", "crdt/archive", "crdt/commit", "crdt/replica", "internal/tracing", "dht", "gossip"}, // names the errors of all
+	"control":          {"internal/outfile", "internal/ticket", "node", "block", "unixfs", "unixfs/build", "unixfs/codec", "exchange", "blockstore/disk", "blockstore/disk/badgerdb", "crdt", "crdt/archive", "crdt/commit", "crdt/replica", "internal/tracing", "dht", "gossip", "internal/docedit", "internal/errno", "internal/terminal"}, // names the errors of all
 	"internal/ui":      {},
-	"internal/config":  {"node", "gateway", "internal/bitrate", "internal/outfile", "internal/suggest"},
-	"cmd/p2pnode":      {"internal/config", "internal/bitrate", "node", "gateway", "control", "internal/metrics", "internal/ui", "block", "unixfs", "internal/extract", "internal/outfile", "internal/ticket", "internal/logs", "internal/otlp", "internal/tracing"},
+	"internal/config":  {"node", "gateway", "internal/bitrate", "internal/outfile", "internal/suggest", "internal/quantity"},
+	"cmd/p2pnode":      {"internal/config", "internal/bitrate", "node", "gateway", "control", "internal/metrics", "internal/ui", "block", "unixfs", "internal/extract", "internal/outfile", "internal/ticket", "internal/logs", "internal/otlp", "internal/tracing", "internal/errno", "internal/infile", "internal/quantity", "internal/suggest", "internal/terminal"},
 
 	"examples/bank":      {"node", "crdt", "crdt/commit", "crdt/replica"},
 	"examples/cqrs":      {"node", "crdt", "crdt/commit", "crdt/replica"},
@@ -109,6 +118,7 @@ var doors = map[string][]string{
 	"github.com/libp2p/go-libp2p-pubsub":  {"gossip"},
 	"github.com/ipld/go-car":              {}, // the oracle of internal/car
 	"go.opentelemetry.io/otel/sdk":        {"internal/otlp"},
+	"github.com/aymanbagabas/go-udiff":    {"internal/diff"},
 	"github.com/spf13/cobra":              {"cmd/p2pnode"},
 }
 
@@ -116,7 +126,7 @@ var doors = map[string][]string{
 // so that a script or a seed decides everything they do. unixfs and its builder
 // read no clock either, but keep Gets in flight and hash on all cores.
 var (
-	noGoroutines = []string{"block", "blockstore", "internal/ticket", "unixfs/codec", "unixfs/shard", "exchange/wire", "exchange/swap", "exchange/swarm", "exchange/internal/machine", "exchange/internal/source", "exchange/internal/upload", "exchange/skeleton", "exchange/alarm", "exchange/flow", "exchange/frame", "internal/meeting", "dht/keyspace", "crdt/causal", "crdt/internal/horizon", "crdt/sequence", "crdt/rope", "crdt/pack", "crdt/commit", "crdt", "crdt/crdttest", "crdt/archive", "crdt/reconcile", "crdt/wire"}
+	noGoroutines = []string{"internal/diff", "internal/docedit", "block", "blockstore", "internal/ticket", "unixfs/codec", "unixfs/shard", "exchange/wire", "exchange/swap", "exchange/swarm", "exchange/internal/machine", "exchange/internal/source", "exchange/internal/upload", "exchange/skeleton", "exchange/alarm", "exchange/flow", "exchange/frame", "internal/meeting", "dht/keyspace", "crdt/causal", "crdt/internal/horizon", "crdt/sequence", "crdt/rope", "crdt/pack", "crdt/commit", "crdt", "crdt/crdttest", "crdt/archive", "crdt/reconcile", "crdt/wire"}
 	noClock      = append([]string{"unixfs", "unixfs/build"}, noGoroutines...)
 )
 
