@@ -25,8 +25,9 @@ const (
 
 const (
 	typeEvents = "application/x-ndjson"
-	// eventSizeMax bounds a line that a client reads, in bytes.
-	eventSizeMax = 8 << 20
+	// eventSizeMax bounds a line that a client reads, in bytes: the longest text of doc/text fits, were
+	// each of its bytes escaped as six.
+	eventSizeMax = 8 * textBytesMax
 	// resultTrailer ends the routes that answer with data.
 	resultTrailer = "P2pnode-Result"
 )

@@ -1,0 +1,25 @@
+package control_test
+
+import (
+	"encoding/json"
+	"strings"
+	"testing"
+
+	"github.com/p2pnode/p2pnode/control"
+)
+
+// JSON spells < in six bytes, so this answer has 12 MiB.
+func TestLongTextIsReadBack(t *testing.T) {
+	c, at, want := newClient(t), control.DocPath{Doc: "book", Path: "/text"}, strings.Repeat("<", 2<<20)
+	if _, err := c.CreateDoc(t.Context(), at.Doc); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := c.PutText(t.Context(), at, strings.NewReader(want)); err != nil {
+		t.Fatal(err)
+	}
+	value, err := c.GetDoc(t.Context(), at)
+	var got string
+	if err != nil || json.Unmarshal(value, &got) != nil || got != want {
+		t.Errorf("read %d of %d bytes: %v", len(got), len(want), err)
+	}
+}
