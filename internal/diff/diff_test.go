@@ -47,6 +47,7 @@ func TestText(t *testing.T) {
 		{"one two", "one two three", "one two{+ three+}"},
 		{"1,2,3", "7,2,9", "[-1-]{+7+},2,[-3-]{+9+}"},
 		{"a\nb\n", "a\r\nb\r\n", "a{+\r+}\nb{+\r+}\n"},
+		{"a 1\na 2\na 3\n", "a 2\r\na 3\r\na 4\r\n", "[-a 1\n-]a 2{+\r+}\na 3{+\r+}\n{+a 4\r\n+}"},
 		{"今日は晴れです", "明日は雨です", "[-今-]{+明+}日は[-晴れ-]{+雨+}です"},
 		{"e\u0301 𝄞", "e\u0300 𝄢", "[-e\u0301 𝄞-]{+e\u0300 𝄢+}"},
 		{"- tea\n- milk is out\n", "- rum\n- eggs\n- milk is in\n", "- [-tea-]{+rum\n- eggs+}\n- milk is [-out-]{+in+}\n"},

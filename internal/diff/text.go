@@ -20,8 +20,8 @@ const (
 func Text(a, b string) []Hunk {
 	t := texts{a: a, b: b, budget: stepsMax}
 	var hunks []Hunk
-	for _, lines := range t.refine(Hunk{0, len(a), 0, len(b)}, lineSize, areFiller) {
-		for _, words := range t.refine(lines, wordSize, areChanceWords) {
+	for _, lines := range t.lines() {
+		for _, words := range t.refine(lines, cutWord, areChanceWords) {
 			hunks = append(hunks, t.characters(words)...)
 		}
 	}
@@ -35,9 +35,34 @@ type texts struct {
 	budget int
 }
 
-// refine returns the hunks within h. tokenSize cuts the first token from a text. Two hunks become one
-// where the text that is kept between them is weak evidence of a match.
-func (t *texts) refine(h Hunk, tokenSize func(string) int, weak func(kept string, left, right Hunk) bool) []Hunk {
+// lines returns the changed lines. Lines are paired regardless of indentation and line ends, so that
+// reformatting a text does not hide which of them were added or removed.
+func (t *texts) lines() (hunks []Hunk) {
+	var a, b int
+	pairUpTo := func(end int) {
+		for a < end {
+			_, sizeA := cutLine(t.a[a:])
+			_, sizeB := cutLine(t.b[b:])
+			if t.a[a:a+sizeA] != t.b[b:b+sizeB] {
+				hunks = append(hunks, Hunk{a, a + sizeA, b, b + sizeB})
+			}
+			a, b = a+sizeA, b+sizeB
+		}
+	}
+	for _, h := range t.refine(Hunk{0, len(t.a), 0, len(t.b)}, cutLine, areFiller) {
+		pairUpTo(h.Start)
+		hunks, a, b = append(hunks, h), h.End, h.ReplEnd
+	}
+	pairUpTo(len(t.a))
+	return hunks
+}
+
+// A cutter returns the size of the first token of a text, and the part of it that is compared.
+type cutter func(text string) (token string, size int)
+
+// refine returns the hunks within h. Two hunks become one where the text that is kept between them is
+// weak evidence of a match.
+func (t *texts) refine(h Hunk, cut cutter, weak func(kept string, left, right Hunk) bool) []Hunk {
 	if !h.replaces() {
 		if h.size() == 0 {
 			return nil
@@ -45,8 +70,8 @@ func (t *texts) refine(h Hunk, tokenSize func(string) int, weak func(kept string
 		return []Hunk{h}
 	}
 	ids := make(symbols)
-	a, offsetA := tokenize(t.a[h.Start:h.End], tokenSize, ids)
-	b, offsetB := tokenize(t.b[h.ReplStart:h.ReplEnd], tokenSize, ids)
+	a, offsetA := tokenize(t.a[h.Start:h.End], cut, ids)
+	b, offsetB := tokenize(t.b[h.ReplStart:h.ReplEnd], cut, ids)
 	var hunks []Hunk
 	for _, d := range align(a, b, &t.budget) {
 		next := Hunk{int(offsetA[d.Start]), int(offsetA[d.End]), int(offsetB[d.ReplStart]), int(offsetB[d.ReplEnd])}.within(h)
@@ -64,10 +89,10 @@ func (t *texts) refine(h Hunk, tokenSize func(string) int, weak func(kept string
 }
 
 // tokenize returns the symbols of a text, and where each begins and the last ends.
-func tokenize(text string, tokenSize func(string) int, ids symbols) (tokens []rune, offsets []uint32) {
+func tokenize(text string, cut cutter, ids symbols) (tokens []rune, offsets []uint32) {
 	for at := 0; at < len(text); {
-		n := tokenSize(text[at:])
-		tokens, offsets = append(tokens, ids.of(text[at:at+n])), append(offsets, uint32(at))
+		token, n := cut(text[at:])
+		tokens, offsets = append(tokens, ids.of(token)), append(offsets, uint32(at))
 		at += n
 	}
 	return tokens, append(offsets, uint32(len(text)))
@@ -93,7 +118,7 @@ func (t *texts) characters(h Hunk) []Hunk {
 		h.End--
 		h.ReplEnd--
 	}
-	fine := t.refine(h, runeSize, areChanceLetters)
+	fine := t.refine(h, cutRune, areChanceLetters)
 	if kept := (h.size() - distance(fine)) / 2; !h.replaces() || 3*kept > 2*min(h.removed(), h.inserted()) {
 		return fine
 	}
@@ -142,28 +167,27 @@ func shiftToLine(text string, start, end, before, after int) int {
 	return 0
 }
 
-func lineSize(text string) int {
-	if i := strings.IndexByte(text, '\n'); i >= 0 {
-		return i + 1
-	}
-	return len(text)
+func cutLine(text string) (string, int) {
+	line, rest, _ := strings.Cut(text, "\n")
+	return strings.TrimSpace(line), len(text) - len(rest)
 }
 
-// wordSize measures a word, or any other character, with its combining marks and the spaces after it.
-func wordSize(text string) int {
+// cutWord cuts a word, or any other character, with its combining marks and the spaces after it.
+func cutWord(text string) (string, int) {
 	first, n := utf8.DecodeRuneInString(text)
 	if first == '\n' {
-		return n
+		return text[:n], n
 	}
 	rest := strings.TrimLeftFunc(text[n:], func(r rune) bool {
 		return inWord(first) && inWord(r) || r >= utf8.RuneSelf && unicode.IsMark(r)
 	})
-	return len(text) - len(strings.TrimLeftFunc(rest, isSpace))
+	n = len(text) - len(strings.TrimLeftFunc(rest, isSpace))
+	return text[:n], n
 }
 
-func runeSize(text string) int {
+func cutRune(text string) (string, int) {
 	_, n := utf8.DecodeRuneInString(text)
-	return n
+	return text[:n], n
 }
 
 // inWord reports whether r is a letter or digit of a script that puts spaces between words.

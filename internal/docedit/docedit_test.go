@@ -87,8 +87,14 @@ func (w *writer) edit(want string) {
 
 func (w *writer) has(want string) {
 	w.t.Helper()
-	if got, _ := w.Get("body"); got != want {
-		w.t.Errorf("the text is %.200q, want %.200q", got, want)
+	v, _ := w.Get("body")
+	if got, isText := v.(string); !isText || got != want {
+		at := 0
+		for at < min(len(got), len(want)) && got[at] == want[at] {
+			at++
+		}
+		at = max(0, at-40)
+		w.t.Errorf("from byte %d the %T is %.120q, want %.120q", at, v, got[at:], want[at:])
 	}
 }
 
