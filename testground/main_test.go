@@ -9,7 +9,6 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
-	"syscall"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -58,8 +57,11 @@ func broken(name string) job {
 		"forever": func(context.Context, *scenario.Run) error { time.Sleep(1000 * time.Hour); return nil },
 		"killed": func(_ context.Context, r *scenario.Run) error {
 			r.Measure.Add("value_s", 0, 0, 1)
-			syscall.Kill(os.Getpid(), syscall.SIGKILL)
-			return nil
+			self, err := os.FindProcess(os.Getpid())
+			if err != nil {
+				return err
+			}
+			return self.Kill()
 		},
 		"spins": func(_ context.Context, r *scenario.Run) error {
 			r.Measure.Add("value_s", 0, 0, 1)

@@ -2,7 +2,6 @@ package main
 
 import (
 	"runtime/metrics"
-	"syscall"
 	"time"
 
 	"github.com/p2pnode/p2pnode/testground/det"
@@ -85,13 +84,4 @@ func heapMB() float64 {
 	sample := []metrics.Sample{{Name: "/memory/classes/heap/objects:bytes"}}
 	metrics.Read(sample)
 	return float64(sample[0].Value.Uint64()) / megabyte
-}
-
-// cpuSeconds is what the process has used of the processors.
-func cpuSeconds() float64 {
-	var u syscall.Rusage
-	if syscall.Getrusage(syscall.RUSAGE_SELF, &u) != nil {
-		return 0 // it has no way to fail
-	}
-	return (time.Duration(u.Utime.Nano()) + time.Duration(u.Stime.Nano())).Seconds()
 }

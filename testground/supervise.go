@@ -207,17 +207,7 @@ func (s *supervisor) used(cmd *exec.Cmd) {
 		return
 	}
 	s.run.CPUS = (cmd.ProcessState.UserTime() + cmd.ProcessState.SystemTime()).Seconds()
-	if u, ok := cmd.ProcessState.SysUsage().(*syscall.Rusage); ok {
-		s.run.PeakMB = peakMB(u)
-	}
-}
-
-// peakMB is the most memory that a process had.
-func peakMB(u *syscall.Rusage) float64 {
-	if runtime.GOOS == "darwin" {
-		return float64(u.Maxrss) / 1e6
-	}
-	return float64(u.Maxrss) / 1e3
+	s.run.PeakMB = peakMB(cmd.ProcessState)
 }
 
 // withDebug adds a setting to those that Go programs get here.
