@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 
 	"github.com/p2pnode/p2pnode/block"
 	"github.com/p2pnode/p2pnode/crdt"
@@ -105,12 +106,21 @@ func (d *Doc) follow(ctx context.Context, s *state, first uint64) error {
 			return err
 		}
 		s.tip.Excluded += m.End - first - uint64(len(blocks)) + outside(report)
-		if got := uint64(s.core.Len()) + s.tip.Excluded; got != m.End-s.tip.First {
-			return fmt.Errorf("%d of %d commits can be applied: %w", got, m.End-s.tip.First, ErrDamaged)
+		got, want := uint64(s.core.Len())+s.tip.Excluded, m.End-s.tip.First
+		if got < want && pastHorizon(s.core, m.Heads) {
+			s.tip.Excluded += want - got // no head leads to an excluded branch, so it was never applied
+		} else if got != want {
+			return fmt.Errorf("%d of %d commits can be applied: %w", got, want, ErrDamaged)
 		}
 		first = m.End
 	}
 	return nil
+}
+
+// pastHorizon reports whether a horizon is in effect and all these heads are applied.
+func pastHorizon(core *crdt.Doc, heads []crdt.Head) bool {
+	_, ok := core.Horizon()
+	return ok && !slices.ContainsFunc(heads, func(h crdt.Head) bool { return !core.Has(h.ID) })
 }
 
 // outside is how many commits of the log are no part of the document any more, by a horizon that has
