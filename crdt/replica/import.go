@@ -41,6 +41,9 @@ func (r *Replica) Import(ctx context.Context, in io.Reader, name string) (_ *Doc
 		return d, err
 	}
 	if name != "" && name != d.name {
+		if other, _, _ := r.find(name); other != nil && other != d { // no error matters beside ErrName
+			return nil, fmt.Errorf("import %s as %q: this is another document, %s: %w", a.Doc, HideTickets(name), other.id, ErrName)
+		}
 		return nil, fmt.Errorf("import %s as %q: it is here as %q: %w", a.Doc, HideTickets(name), d.name, ErrName)
 	}
 	if _, err := d.absorb(context.WithValue(ctx, blamed{}, peer.ID("")), "", b); err != nil {
