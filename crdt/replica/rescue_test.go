@@ -162,6 +162,13 @@ func TestRecoverVoidedWork(t *testing.T) {
 				if reflect.DeepEqual(view(t, d), work) {
 					t.Fatal("the strike has changed nothing")
 				}
+				if err := d.Rebuild(l.ctx); err != nil { // from the log alone, as after a crash
+					t.Fatal(err)
+				}
+				if past, err := d.At(l.ctx, version...); err != nil || !reflect.DeepEqual(past.View(), work) {
+					t.Errorf("At does not show the work before a compaction: %v", err)
+				}
+				length(t, d)
 				compact(t, d)
 				compact(t, d)
 				victim = l.reopen(victim, 1)
@@ -206,6 +213,27 @@ func checkRecovery(l *lab, d *replica.Doc, version []commit.ID, work map[string]
 	if list, err := d.Recoverable(l.ctx); len(list) > 0 || err != nil {
 		t.Errorf("after the fork: %v, %v", list, err)
 	}
+}
+
+// Until the node compacts, the older versions that a horizon has excluded can be read too, and a
+// newcomer still gets the document.
+func TestAtExcludedCommit(t *testing.T) {
+	inLab(t, func(l *lab) {
+		victim := l.person(1, replica.Options{})
+		d, strike := oldHorizon(false, false)(l, victim, l.person(2, replica.Options{}))
+		older, then := heads(t, d), view(t, d)
+		edit(t, d, set("later", true))
+		strike()
+		if past, err := d.At(l.ctx, older...); err != nil || !reflect.DeepEqual(past.View(), then) {
+			t.Errorf("At does not show the older version: %v", err)
+		}
+		fresh := l.person(4, replica.Options{})
+		l.connect(victim, fresh)
+		within(t, time.Minute, d, fresh.open(d.ID().String()))
+		if _, err := d.Fork(l.ctx, "", commit.ID{1}); !errors.Is(err, crdt.ErrMissing) {
+			t.Errorf("a fork of an unknown commit: %v", err)
+		}
+	})
 }
 
 // An ordinary removal saves a version for the removed writer alone, and Forget removes it.
