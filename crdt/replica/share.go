@@ -32,6 +32,9 @@ func (d *Doc) Invite(ctx context.Context, author commit.Author, role commit.Role
 // node must be able to grant, it gets that; else it may read. It is redeemed at this node,
 // within TicketLife.
 func (d *Doc) Share(ctx context.Context, role commit.Role) (Ticket, error) {
+	if err := d.alive(); err != nil {
+		return Ticket{}, err
+	}
 	if role > commit.Manage {
 		return Ticket{}, fmt.Errorf("share %s with role %d: use Read, Write or Manage: %w", d.id, role, commit.ErrMalformed)
 	}
