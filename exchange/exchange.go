@@ -33,6 +33,7 @@ import (
 	"time"
 
 	"github.com/ipfs/go-cid"
+	"github.com/libp2p/go-libp2p/core/connmgr"
 	"github.com/libp2p/go-libp2p/core/host"
 	"github.com/libp2p/go-libp2p/core/peer"
 	"golang.org/x/sync/semaphore"
@@ -128,6 +129,7 @@ type Exchange struct {
 	idle    sync.Pool // of *outgoing
 	nextID  atomic.Uint64
 	findErr atomic.Pointer[error] // of the last search that failed
+	served  connmgr.DecayingTag   // nil if the host has no such tags; set before the loop begins
 	tasks   sync.WaitGroup
 
 	mu         sync.Mutex // guards the following fields
@@ -195,6 +197,9 @@ func (x *Exchange) Run(ctx context.Context) error {
 		return fmt.Errorf("run exchange: %w", err)
 	}
 	ctx, cancel := context.WithCancel(ctx)
+	if x.served = x.newServedTag(); x.served != nil {
+		defer x.served.Close()
+	}
 	defer x.wait()
 	defer close(x.stopped) // before wait: tasks may be posting
 	defer cancel()

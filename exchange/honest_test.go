@@ -123,6 +123,23 @@ func TestHeliaAsksEarly(t *testing.T) {
 	})
 }
 
+func TestDownloaderIsTrimmedLast(t *testing.T) {
+	inWorld(t, 40*time.Millisecond, func(w *world) {
+		store := blockstore.NewMem()
+		p := newHelia(t, w.host(100*mbit, 100*mbit), w.seed(100*mbit, 100*mbit, store))
+		cids := fill(t, store, 1, 2000)
+		p.ask(true, cids...)
+		p.await(cids...)
+		value := func() int { return p.far.ConnManager().GetTagInfo(p.host.ID()).Value }
+		if value() <= 0 {
+			t.Error("its connection is worth no more than an idle one")
+		}
+		if time.Sleep(4 * time.Minute); value() != 0 {
+			t.Errorf("its connection is still worth %d", value())
+		}
+	})
+}
+
 // TestStaleWants fills the ledger with wants that are neither answered nor cancelled.
 func TestStaleWants(t *testing.T) {
 	inWorld(t, 40*time.Millisecond, func(w *world) {

@@ -82,6 +82,14 @@ const (
 	connValue = 20
 )
 
+// What a connection to a peer that was just served over bitswap is worth, and what it loses each
+// minute. Helia neither redials nor asks again if it is trimmed in the middle of a download.
+const (
+	servedTag   = "exchange-served"
+	servedValue = 15
+	servedDecay = 5
+)
+
 // timeFor is what size bytes of a message may take.
 func timeFor(size int) time.Duration {
 	return answerTime + time.Duration(size)*time.Second/messageRateMin

@@ -3,8 +3,10 @@ package exchange
 import (
 	"context"
 	"slices"
+	"time"
 
 	"github.com/ipfs/go-cid"
+	"github.com/libp2p/go-libp2p/core/connmgr"
 	"github.com/libp2p/go-libp2p/core/peer"
 
 	"github.com/p2pnode/p2pnode/exchange/frame"
@@ -77,6 +79,21 @@ func (o *outgoing) done() {
 	o.x.idle.Put(o)
 }
 
+// newServedTag returns the tag that makes the connection manager trim idle peers before those
+// that download, or nil.
+func (x *Exchange) newServedTag() connmgr.DecayingTag {
+	decayer, ok := connmgr.SupportsDecay(x.host.ConnManager())
+	if !ok {
+		return nil
+	}
+	tag, err := decayer.RegisterDecayingTag(servedTag, time.Minute, connmgr.DecayFixed(servedDecay), connmgr.BumpOverwrite())
+	if err != nil {
+		x.log.Debug("tag peers that are served", "err", err)
+		return nil
+	}
+	return tag
+}
+
 // serve writes blocks to a peer over bitswap.
 func (x *Exchange) serve(ctx context.Context, r *remote, a swap.Serve) swap.Served {
 	e := swap.Served{Peer: a.Peer, Seq: a.Seq}
@@ -92,6 +109,9 @@ func (x *Exchange) serve(ctx context.Context, r *remote, a swap.Serve) swap.Serv
 	}
 	if len(m.Payloads) > 0 {
 		x.gave(a.Peer, len(m.Payloads))
+		if x.served != nil {
+			x.served.Bump(a.Peer, servedValue) // if its queue is full, the next reply does it
+		}
 		_, err := r.data.sendMessage(ctx, out.size, m)
 		e.Size, e.Failed = out.size, err != nil
 	}
