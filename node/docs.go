@@ -51,8 +51,16 @@ func (n *Node) openDocs(ctx context.Context, k crypto.PrivKey, o Options) error 
 	if n.docs, err = replica.Open(ctx, r); err != nil {
 		return err
 	}
-	n.closers = append(n.closers, n.docs.Close)
+	n.closers = append(n.closers, n.closeDocs)
 	return nil
+}
+
+// closeDocs closes the documents from a goroutine of its own. They refuse to be closed from within
+// the function of an Update, but the state beneath them is closed next in any case.
+func (n *Node) closeDocs() error {
+	closed := make(chan error)
+	go func() { closed <- n.docs.Close() }()
+	return <-closed
 }
 
 // startDocs has documents kept the same as everybody else's, until stop is called, which waits

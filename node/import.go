@@ -111,6 +111,9 @@ func (im *Importer) Pin(ctx context.Context, roots []cid.Cid) (err error) {
 		return fmt.Errorf("import: %w", err)
 	}
 	defer end(&err)
+	if slices.Contains(roots, cid.Undef) {
+		return fmt.Errorf("import: %w", block.ErrUndefined)
+	}
 	n := im.add.node
 	for _, root := range roots {
 		defer n.store.hold(root)() // some of it may have been here before, and garbage

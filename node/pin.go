@@ -12,6 +12,7 @@ import (
 
 	"github.com/ipfs/go-cid"
 
+	"github.com/p2pnode/p2pnode/block"
 	"github.com/p2pnode/p2pnode/blockstore/disk"
 	"github.com/p2pnode/p2pnode/exchange"
 	"github.com/p2pnode/p2pnode/internal/lifetime"
@@ -176,6 +177,9 @@ func (n *Node) putPin(ctx context.Context, root cid.Cid, name string) (err error
 
 // find resolves a path to the root of a DAG, of any codec, that will be fetched as a whole.
 func (s *Session) find(ctx context.Context, path unixfs.Path, here ...cid.Cid) (cid.Cid, error) {
+	if !path.Root.Defined() {
+		return cid.Undef, block.ErrUndefined
+	}
 	root, err := unixfs.Follow(ctx, s, path)
 	if err == nil {
 		s.FetchDAG(root, exchange.FetchOptions{Stops: here})
