@@ -4,12 +4,20 @@ import (
 	"bytes"
 	"context"
 	"errors"
+	"fmt"
 	"io/fs"
+	"os"
+	"path/filepath"
+	"runtime"
+	"strings"
 	"testing"
 	"testing/fstest"
 	"time"
 
+	"github.com/ipfs/go-cid"
+
 	"github.com/p2pnode/p2pnode/node"
+	"github.com/p2pnode/p2pnode/unixfs/build"
 )
 
 // The standard library's own judge of file systems.
@@ -51,5 +59,70 @@ func TestFSContext(t *testing.T) {
 		if !errors.Is(err, context.DeadlineExceeded) {
 			t.Errorf("%s: %v", name, err)
 		}
+	}
+}
+
+// linked adds files, whose content is their name, and symbolic links by name and target.
+func linked(t *testing.T, n *node.Node, p build.Profile, files []string, links map[string]string) cid.Cid {
+	a := n.NewAdd(node.AddOptions{Profile: p})
+	for _, name := range files {
+		ok(a.File(t.Context(), name, strings.NewReader(name), 0, time.Time{}))
+	}
+	for name, target := range links {
+		ok(a.Symlink(t.Context(), name, target, time.Time{}))
+	}
+	return ok(a.Commit(t.Context(), nil)).Cid
+}
+
+func TestFSWithSymlinks(t *testing.T) {
+	sharded := build.V1_2025
+	sharded.ShardSize, sharded.ShardFanout = 100, 16
+	links := map[string]string{"file": "a/b/file", "dir": "a/b/", "chain": "./file", "a/up": "../dir/../b/file", "a/b/root": "../.."}
+	for i, p := range []build.Profile{build.V1_2025, build.V0_2015, sharded} {
+		t.Run(fmt.Sprint(i), func(t *testing.T) {
+			n := offline(t)
+			fsys := n.FS(linked(t, n, p, []string{"a/b/file"}, links))
+			if err := fstest.TestFS(fsys, "a/b/file", "file", "dir"); err != nil {
+				t.Error(err)
+			}
+			for _, name := range []string{"file", "dir/file", "chain", "a/up", "dir/root/chain"} {
+				if got, err := fs.ReadFile(fsys, name); string(got) != "a/b/file" {
+					t.Errorf("%s: %q, %v", name, got, err)
+				}
+			}
+			if runtime.GOOS == "windows" {
+				return // creating links needs a privilege
+			}
+			out := t.TempDir()
+			if err := os.CopyFS(out, fsys); err != nil {
+				t.Fatal(err)
+			}
+			for name, want := range links {
+				if got, err := os.Readlink(filepath.Join(out, name)); got != want {
+					t.Errorf("copy of %s: %q, %v", name, got, err)
+				}
+			}
+		})
+	}
+}
+
+// A link that leads nowhere can be read, but not followed.
+func TestFSWithBrokenSymlinks(t *testing.T) {
+	n := offline(t)
+	links := map[string]string{"dangling": "none", "absolute": "/file", "outside": "../file", "below": "file/..", "loop": "loop"}
+	fsys := n.FS(linked(t, n, build.Profile{}, []string{"file"}, links))
+	for name, want := range links {
+		if _, err := fsys.Open(name); err == nil || errors.Is(err, fs.ErrNotExist) != (name != "loop") {
+			t.Errorf("open %s: %v", name, err)
+		}
+		if got, err := fs.ReadLink(fsys, name); got != want {
+			t.Errorf("read link %s: %q, %v", name, got, err)
+		}
+		if info, err := fs.Lstat(fsys, name); err != nil || info.Mode().Type() != fs.ModeSymlink {
+			t.Errorf("lstat %s: %v, %v", name, info, err)
+		}
+	}
+	if _, err := fs.ReadLink(fsys, "file"); !errors.Is(err, fs.ErrInvalid) {
+		t.Errorf("read link of a file: %v", err)
 	}
 }
