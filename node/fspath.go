@@ -13,6 +13,7 @@ import (
 
 	"github.com/p2pnode/p2pnode/block"
 	"github.com/p2pnode/p2pnode/unixfs"
+	"github.com/p2pnode/p2pnode/unixfs/codec"
 )
 
 // Limits of symbolic links, as on Linux.
@@ -41,15 +42,16 @@ func lookUp(ctx context.Context, g block.Getter, root cid.Cid, name string, last
 	if !fs.ValidPath(name) {
 		return unixfs.Link{}, fs.ErrInvalid
 	}
-	at, err := unixfs.Stat(ctx, g, root)
+	at, err := resolveStep(ctx, g, unixfs.Path{Root: root}, name != ".")
 	if err != nil {
 		return unixfs.Link{}, err
 	}
 	var parents []unixfs.Link
 	rest := strings.Split(name, "/")
 	for followed := 0; name != "." && len(rest) > 0; {
-		segment := rest[0]
-		rest = rest[1:]
+		step := rest[:stepLength(ctx, g, at.Cid, rest)]
+		segment := step[0]
+		rest = rest[len(step):]
 		switch {
 		case at.Type != unixfs.TypeDir:
 			return unixfs.Link{}, errors.Join(fs.ErrNotExist, &unixfs.NotDirError{Cid: at.Cid, Path: at.Name})
@@ -61,7 +63,7 @@ func lookUp(ctx context.Context, g block.Getter, root cid.Cid, name string, last
 			at, parents = parents[len(parents)-1], parents[:len(parents)-1]
 			continue
 		}
-		next, err := unixfs.Resolve(ctx, g, unixfs.Path{Root: at.Cid, Segments: []string{segment}})
+		next, err := resolveStep(ctx, g, unixfs.Path{Root: at.Cid, Segments: step}, len(rest) > 0)
 		if errors.As(err, new(*unixfs.NoLinkError)) {
 			err = errors.Join(fs.ErrNotExist, err)
 		}
@@ -86,6 +88,29 @@ func lookUp(ctx context.Context, g block.Getter, root cid.Cid, name string, last
 	}
 	at.Name = path.Base(name)
 	return at, nil
+}
+
+// stepLength returns how many of names lead from c to the next block: one in a directory, and
+// possibly more in a dag-cbor or dag-json record. Errors are left to resolveStep.
+func stepLength(ctx context.Context, g block.Getter, c cid.Cid, names []string) int {
+	if !codec.IsRecord(c) {
+		return 1
+	}
+	b, err := g.Get(ctx, c)
+	if err != nil {
+		return 1
+	}
+	_, used, _ := codec.Follow(b, names)
+	return max(1, used)
+}
+
+// resolveStep is unixfs.Resolve, but takes a record for a directory if more names follow.
+func resolveStep(ctx context.Context, g block.Getter, p unixfs.Path, more bool) (unixfs.Link, error) {
+	link, err := unixfs.Resolve(ctx, g, p)
+	if e, ok := errors.AsType[*codec.CodecError](err); ok && more && codec.IsRecord(e.Cid) {
+		return unixfs.Link{Cid: e.Cid, Type: unixfs.TypeDir}, nil
+	}
+	return link, err
 }
 
 // readTarget returns the target of a symbolic link.

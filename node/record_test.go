@@ -3,6 +3,7 @@ package node_test
 import (
 	"bytes"
 	"io"
+	"io/fs"
 	"testing"
 
 	"github.com/ipfs/go-cid"
@@ -30,6 +31,9 @@ func TestPathThroughRecords(t *testing.T) {
 	defer f.Close()
 	if got, err := io.ReadAll(f); err != nil || string(got) != "miaow" {
 		t.Errorf("OpenFile: %q, %v", got, err)
+	}
+	if got, err := fs.ReadFile(n.FSContext(ctx, root), "token/images/0/0"); err != nil || string(got) != "miaow" {
+		t.Errorf("FS: %q, %v", got, err)
 	}
 	for l, err := range n.List(ctx, path(3)) {
 		if err != nil || l.Name != "0" {
