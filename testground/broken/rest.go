@@ -28,8 +28,8 @@ func All() []Bug {
 			Name: "goroutine-leaked", Doc: "the routing table's goroutines go on when the node is closed",
 			Edits: []Edit{{
 				"dht/dht.go",
-				"\td.gate.close()\n\terr = c.Close()\n",
-				"\td.gate.close()\n",
+				"\td.gate.close()\n\terr := c.Close()\n",
+				"\td.gate.close()\n\tvar err error\n",
 			}},
 			Shows: "goroutines remain",
 		}),
@@ -46,7 +46,7 @@ func All() []Bug {
 		mixed(Bug{
 			Name: "pin-unwritten", Doc: "a pin is acknowledged and not written down",
 			Edits: []Edit{{
-				"node/pin.go",
+				"node/ledger.go",
 				"\tif err := b.Commit(ctx); err != nil {\n\t\treturn err\n\t}\n\tp.sum = sum\n",
 				"\tp.sum = sum\n",
 			}},
@@ -56,7 +56,7 @@ func All() []Bug {
 			Name: "message-unjudged", Doc: "gossip is passed on, and handed out, without asking the topic's validator",
 			Edits: []Edit{{
 				"gossip/topic.go",
-				"\tswitch t.validate(ctx, messageOf(m)) {\n",
+				"\tswitch t.validate(ctx, Message{From: from, Via: via, Data: bytes.Clone(data)}) {\n",
 				"\tswitch Accept {\n",
 			}},
 			Shows: "nobody honest has written",
