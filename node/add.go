@@ -109,7 +109,7 @@ func (a *Adder) entry(ctx context.Context, path string, add func(context.Context
 // and mtime are kept in the DAG unless they are zero.
 func (a *Adder) File(ctx context.Context, path string, r io.Reader, mode fs.FileMode, mtime time.Time) (unixfs.Link, error) {
 	return a.entry(ctx, path, func(ctx context.Context) (unixfs.Link, error) {
-		r := ctxio.Reader(ctx, r)
+		r := ctxio.FullReader(ctx, r)
 		if path != "" {
 			return a.tree.File(ctx, path, r, mode, mtime)
 		}

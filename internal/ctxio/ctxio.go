@@ -30,18 +30,32 @@ var (
 
 // Reader returns a reader of r that fails with the cause of ctx once that has ended.
 func Reader(ctx context.Context, r io.Reader) io.Reader {
+	return reader(ctx, r, func(p []byte) (int, error) { return r.Read(p) })
+}
+
+// FullReader is Reader for a consumer that has no use for short reads: each Read goes on until
+// the buffer is full or r returns an error, which takes one goroutine instead of one per read of r.
+func FullReader(ctx context.Context, r io.Reader) io.Reader {
+	return reader(ctx, r, func(p []byte) (n int, err error) {
+		for n < len(p) && err == nil && ctx.Err() == nil {
+			var more int
+			more, err = r.Read(p[n:])
+			n += more
+		}
+		return n, err
+	})
+}
+
+func reader(ctx context.Context, r io.Reader, read stream) stream {
 	switch r := r.(type) {
 	case nil:
-		return stream(func([]byte) (int, error) { return 0, ErrNilReader })
+		return func([]byte) (int, error) { return 0, ErrNilReader }
 	case *bytes.Reader, *bytes.Buffer, *strings.Reader:
-		return inMemory(ctx, r.Read)
-	case interface {
-		io.Reader
-		SetReadDeadline(time.Time) error
-	}:
-		return blocking(ctx, r.Read, r.SetReadDeadline)
+		return inMemory(ctx, read)
+	case interface{ SetReadDeadline(time.Time) error }:
+		return blocking(ctx, read, r.SetReadDeadline)
 	default:
-		return blocking(ctx, r.Read, nil)
+		return blocking(ctx, read, nil)
 	}
 }
 

@@ -5,7 +5,9 @@ import (
 	"errors"
 	"io"
 	"net"
+	"strings"
 	"testing"
+	"testing/iotest"
 	"testing/synctest"
 	"time"
 
@@ -77,4 +79,15 @@ func TestErrorsAndPanicsPassThrough(t *testing.T) {
 		}
 	}()
 	ctxio.Reader(t.Context(), readFunc(func([]byte) (int, error) { panic("broken") })).Read(nil)
+}
+
+func TestFullReader(t *testing.T) {
+	r := ctxio.FullReader(t.Context(), iotest.OneByteReader(strings.NewReader("abcde")))
+	p := make([]byte, 3)
+	if n, err := r.Read(p); string(p[:n]) != "abc" || err != nil {
+		t.Errorf("first read: %q, %v", p[:n], err)
+	}
+	if n, err := r.Read(p); string(p[:n]) != "de" || err != io.EOF {
+		t.Errorf("second read: %q, %v", p[:n], err)
+	}
 }

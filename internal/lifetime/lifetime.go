@@ -56,7 +56,7 @@ func (l *Lifetime) Admit(ctx context.Context) (context.Context, *Call, error) {
 }
 
 // Bind returns a context that Close cancels, for work that Close does not wait for. After
-// Close the context is cancelled from the start.
+// Close the context is cancelled from the start. The cancel function must be called.
 func (l *Lifetime) Bind(ctx context.Context) (context.Context, context.CancelFunc) {
 	bound, c, err := l.Admit(ctx)
 	if err != nil {
@@ -65,8 +65,7 @@ func (l *Lifetime) Bind(ctx context.Context) (context.Context, context.CancelFun
 		return ctx, func() {}
 	}
 	c.leave()
-	stop := context.AfterFunc(bound, c.forget)
-	return bound, func() { stop(); c.forget() }
+	return bound, c.forget
 }
 
 // Err returns nil while calls are admitted, and the reason otherwise.

@@ -49,21 +49,17 @@ func TestCloseFromACallback(t *testing.T) {
 }
 
 func TestBind(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		var l Lifetime
-		short, cancel := context.WithCancel(t.Context())
-		l.Bind(short)
-		cancel()
-		before, _ := l.Bind(t.Context())
-		synctest.Wait()
-		if len(l.calls) != 1 {
-			t.Errorf("%d contexts are remembered, want 1", len(l.calls))
-		}
-		l.Close(errClosed)
-		after, _ := l.Bind(t.Context())
-		zero, _ := (*Lifetime)(nil).Bind(t.Context())
-		if context.Cause(before) != errClosed || context.Cause(after) != errClosed || context.Cause(zero) != ErrZero {
-			t.Errorf("causes: %v, %v, %v", context.Cause(before), context.Cause(after), context.Cause(zero))
-		}
-	})
+	var l Lifetime
+	_, cancel := l.Bind(t.Context())
+	cancel()
+	before, _ := l.Bind(t.Context())
+	if len(l.calls) != 1 {
+		t.Errorf("%d contexts are remembered, want 1", len(l.calls))
+	}
+	l.Close(errClosed)
+	after, _ := l.Bind(t.Context())
+	zero, _ := (*Lifetime)(nil).Bind(t.Context())
+	if context.Cause(before) != errClosed || context.Cause(after) != errClosed || context.Cause(zero) != ErrZero {
+		t.Errorf("causes: %v, %v, %v", context.Cause(before), context.Cause(after), context.Cause(zero))
+	}
 }
