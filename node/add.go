@@ -12,6 +12,7 @@ import (
 	"github.com/p2pnode/p2pnode/internal/ctxio"
 	"github.com/p2pnode/p2pnode/unixfs"
 	"github.com/p2pnode/p2pnode/unixfs/build"
+	"github.com/p2pnode/p2pnode/internal/lifetime"
 )
 
 var errAddEnded = errors.New("the add or import has ended: start another")
@@ -78,57 +79,77 @@ func (n *Node) NewAdd(o AddOptions) *Adder {
 	return a
 }
 
-// begin begins a call, which must be ended with end. The context ends with Abort and Node.Close too.
-func (a *Adder) begin(ctx context.Context) (_ context.Context, end func(*error), _ error) {
+// enter begins a call, which must be ended with end.
+func (a *Adder) enter(ctx context.Context) (end func(*error), _ error) {
 	if err := a.handle.enter(); err != nil {
-		return nil, nil, err
+		return nil, err
 	}
 	if ctx.Err() != nil {
 		a.handle.leave(nil)
-		return nil, nil, context.Cause(ctx)
+		return nil, context.Cause(ctx)
 	}
-	ctx, cancel := a.handle.bind(ctx)
 	detach := a.batch.obey(ctx)
-	return ctx, func(err *error) { detach(); cancel(); a.handle.leave(err) }, nil
+	return func(err *error) { detach(); a.handle.leave(err) }, nil
 }
 
-// entry runs a call that adds a file or symlink. The path "" is the root.
-func (a *Adder) entry(ctx context.Context, path string, add func(context.Context) (unixfs.Link, error)) (link unixfs.Link, err error) {
-	if path == "" {
-		defer func() { a.root, a.rootErr = link, err }()
+// begin is enter with a context that ends with Abort and Node.Close too.
+func (a *Adder) begin(ctx context.Context) (_ context.Context, end func(*error), _ error) {
+	if a.handle == nil {
+		return nil, nil, lifetime.ErrZero
 	}
-	ctx, end, err := a.begin(ctx)
+	ctx, cancel := a.handle.bind(ctx)
+	leave, err := a.enter(ctx)
 	if err != nil {
-		return link, fmt.Errorf("add: %w", err)
+		cancel()
+		return nil, nil, err
 	}
-	defer end(&err)
-	return add(ctx)
+	return ctx, func(err *error) { leave(err); cancel() }, nil
+}
+
+// noteRoot remembers how the addition of path went, if that is the root.
+func (a *Adder) noteRoot(path string, link *unixfs.Link, err *error) {
+	if path == "" {
+		a.root, a.rootErr = *link, *err
+	}
 }
 
 // File adds the bytes of r at path. The path "" makes the file the root. Mode
 // and mtime are kept in the DAG unless they are zero.
-func (a *Adder) File(ctx context.Context, path string, r io.Reader, mode fs.FileMode, mtime time.Time) (unixfs.Link, error) {
-	return a.entry(ctx, path, func(ctx context.Context) (unixfs.Link, error) {
-		r := ctxio.FullReader(ctx, r)
-		if path != "" {
-			return a.tree.File(ctx, path, r, mode, mtime)
-		}
-		o := a.build
-		o.Mode, o.ModTime = mode, mtime
-		return build.File(ctx, a.put, r, o)
-	})
+func (a *Adder) File(ctx context.Context, path string, r io.Reader, mode fs.FileMode, mtime time.Time) (link unixfs.Link, err error) {
+	defer a.noteRoot(path, &link, &err)
+	var end func(*error)
+	if _, ok := r.(ctxio.Obedient); ok {
+		end, err = a.enter(ctx) // contexts and a goroutine make a small file a tenth slower
+	} else {
+		ctx, end, err = a.begin(ctx)
+		r = ctxio.FullReader(ctx, r)
+	}
+	if err != nil {
+		return link, fmt.Errorf("add file: %w", err)
+	}
+	defer end(&err)
+	if path != "" {
+		return a.tree.File(ctx, path, r, mode, mtime)
+	}
+	o := a.build
+	o.Mode, o.ModTime = mode, mtime
+	return build.File(ctx, a.put, r, o)
 }
 
 // Symlink adds a symbolic link to target at path.
-func (a *Adder) Symlink(ctx context.Context, path, target string, mtime time.Time) (unixfs.Link, error) {
-	return a.entry(ctx, path, func(ctx context.Context) (unixfs.Link, error) {
-		if path != "" {
-			return a.tree.Symlink(ctx, path, target, mtime)
-		}
-		o := a.build
-		o.ModTime = mtime
-		return build.Symlink(ctx, a.put, target, o)
-	})
+func (a *Adder) Symlink(ctx context.Context, path, target string, mtime time.Time) (link unixfs.Link, err error) {
+	defer a.noteRoot(path, &link, &err)
+	ctx, end, err := a.begin(ctx)
+	if err != nil {
+		return link, fmt.Errorf("add symlink: %w", err)
+	}
+	defer end(&err)
+	if path != "" {
+		return a.tree.Symlink(ctx, path, target, mtime)
+	}
+	o := a.build
+	o.ModTime = mtime
+	return build.Symlink(ctx, a.put, target, o)
 }
 
 // Again adds at path what was added at from: a file or symlink that has two names.

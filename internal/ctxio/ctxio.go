@@ -28,6 +28,10 @@ var (
 	ErrNilWriter = errors.New("the writer is nil")
 )
 
+// Obedient marks a reader that already returns when its consumer's context ends, such as a
+// decoder on top of a Reader. Wrapping it once more would only cost time.
+type Obedient struct{ io.Reader }
+
 // Reader returns a reader of r that fails with the cause of ctx once that has ended.
 func Reader(ctx context.Context, r io.Reader) io.Reader {
 	return reader(ctx, r, func(p []byte) (int, error) { return r.Read(p) })
