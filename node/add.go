@@ -10,9 +10,9 @@ import (
 
 	"github.com/p2pnode/p2pnode/block"
 	"github.com/p2pnode/p2pnode/internal/ctxio"
+	"github.com/p2pnode/p2pnode/internal/lifetime"
 	"github.com/p2pnode/p2pnode/unixfs"
 	"github.com/p2pnode/p2pnode/unixfs/build"
-	"github.com/p2pnode/p2pnode/internal/lifetime"
 )
 
 var errAddEnded = errors.New("the add or import has ended: start another")
