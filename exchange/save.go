@@ -9,6 +9,7 @@ import (
 
 	"github.com/p2pnode/p2pnode/block"
 	"github.com/p2pnode/p2pnode/exchange/swap"
+	"github.com/p2pnode/p2pnode/exchange/swarm"
 )
 
 // saving puts delivered blocks into the store, as many at a time as are queued by then. When ctx
@@ -64,7 +65,13 @@ func (x *Exchange) save(ctx context.Context, batch []block.Block) {
 	x.unsaved.Release(size)
 	if err == nil {
 		x.post(ctx, held)
+		return
 	}
+	var dropped swarm.Dropped
+	for _, b := range batch {
+		dropped.Cids = append(dropped.Cids, b.Cid())
+	}
+	x.post(ctx, dropped)
 }
 
 // recentlySaved remembers the blocks that were stored last, so that a Get that raced with the

@@ -2,8 +2,13 @@ package exchange_test
 
 import (
 	"context"
+	"errors"
+	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
+
+	"github.com/ipfs/go-cid"
 
 	"github.com/p2pnode/p2pnode/block"
 	"github.com/p2pnode/p2pnode/blockstore"
@@ -43,5 +48,44 @@ func TestBusyStore(t *testing.T) {
 		}
 		getAll(w.ctx, t, s, cids[1:])
 		ending = time.Now()
+	})
+}
+
+// fullStore takes a number of blocks, and then none.
+type fullStore struct {
+	blockstore.Store
+	room atomic.Int64
+}
+
+func (s *fullStore) Put(ctx context.Context, blocks ...block.Block) error {
+	if s.room.Add(-int64(len(blocks))) < 0 {
+		return errors.New("disk is full")
+	}
+	return s.Store.Put(ctx, blocks...)
+}
+
+// A reader whose cache is full still acknowledges leaves, or the sender would wait for each reply's timeout.
+func TestFullStoreDoesNotStallTheSender(t *testing.T) {
+	inWorld(t, 20*time.Millisecond, func(w *world) {
+		const size, rate = 20 << 20, 100 * mbit
+		store := blockstore.NewMem()
+		root := file(t, store, 1, size, 1<<20)
+		seed, h := w.host(rate, rate), w.host(rate, rate)
+		w.run(seed, exchange.Options{Store: store, Links: linksOf})
+		mine := &fullStore{Store: blockstore.NewMem()}
+		mine.room.Store(4)
+		s := w.run(h, exchange.Options{Store: mine, Links: linksOf}).Session(w.ctx)
+		connect(t, h, seed)
+		synctest.Wait()
+		began := time.Now()
+		s.FetchDAG(root, exchange.FetchOptions{Sequential: true})
+		getAll(w.ctx, t, s, []cid.Cid{root})
+		for _, c := range leavesOf(t, store, root) {
+			getAll(w.ctx, t, s, []cid.Cid{c})
+		}
+		// A leaf that was fetched ahead and dropped comes a second time.
+		if took, bound := time.Since(began), 2*time.Second*size*8/rate; took > bound*3/2 {
+			t.Errorf("took %v, where the link needs %v for two copies", took, bound)
+		}
 	})
 }
