@@ -206,7 +206,8 @@ func (d *Datastore) Query(ctx context.Context, q query.Query) (query.Results, er
 	if slices.Contains(q.Filters, nil) || slices.Contains(q.Orders, nil) {
 		return nil, fmt.Errorf("query %s: a filter or an order is nil", q.Prefix)
 	}
-	q.Filters, q.Orders = slices.Clone(q.Filters), slices.Clone(q.Orders) // results are computed later
+	own := q // results are computed later, when the caller may have reused its slices
+	own.Filters, own.Orders = slices.Clone(q.Filters), slices.Clone(q.Orders)
 	var under []string
 	if prefix := ds.NewKey(q.Prefix); prefix != ds.NewKey("") {
 		under = path(prefix)
@@ -229,5 +230,6 @@ func (d *Datastore) Query(ctx context.Context, q query.Query) (query.Results, er
 		}
 		return query.Result{}, false
 	}
-	return query.NaiveQueryApply(q, query.ResultsFromIterator(q, query.Iterator{Next: next})), nil
+	res := query.NaiveQueryApply(own, query.ResultsFromIterator(own, query.Iterator{Next: next}))
+	return query.ResultsFromIterator(q, query.Iterator{Next: res.NextSync, Close: res.Close}), nil
 }
