@@ -91,7 +91,7 @@ var arrows = map[string][]string{
 
 	"gateway":          {"internal/car", "block", "unixfs", "unixfs/codec", "internal/errno"},
 	"internal/metrics": {"node", "blockstore/disk", "crdt/replica", "dht", "exchange", "gossip"},
-	"control":          {"internal/outfile", "internal/ticket", "node", "block", "unixfs", "unixfs/build", "unixfs/codec", "exchange", "blockstore/disk", "blockstore/disk/badgerdb", "crdt", "crdt/archive", "crdt/commit", "crdt/replica", "internal/tracing", "dht", "gossip", "internal/docedit", "internal/errno", "internal/terminal"}, // names the errors of all
+	"control":          {"internal/ctxio", "internal/outfile", "internal/ticket", "node", "block", "unixfs", "unixfs/build", "unixfs/codec", "exchange", "blockstore/disk", "blockstore/disk/badgerdb", "crdt", "crdt/archive", "crdt/commit", "crdt/replica", "internal/tracing", "dht", "gossip", "internal/docedit", "internal/errno", "internal/terminal"}, // names the errors of all
 	"internal/ui":      {},
 	"internal/config":  {"node", "gateway", "internal/bitrate", "internal/outfile", "internal/suggest", "internal/quantity"},
 	"cmd/p2pnode":      {"internal/config", "internal/bitrate", "node", "gateway", "control", "internal/metrics", "internal/ui", "block", "unixfs", "internal/extract", "internal/outfile", "internal/ticket", "internal/logs", "internal/otlp", "internal/tracing", "internal/errno", "internal/infile", "internal/quantity", "internal/suggest", "internal/terminal"},

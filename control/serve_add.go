@@ -15,6 +15,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/p2pnode/p2pnode/internal/ctxio"
 	"github.com/p2pnode/p2pnode/node"
 	"github.com/p2pnode/p2pnode/unixfs"
 )
@@ -66,7 +67,7 @@ func (s *server) add(ctx context.Context, p *params, r *http.Request, out *strea
 		}
 	} else {
 		var err error
-		if leftOut, err = s.addArchive(ctx, a, bufio.NewReader(r.Body), out); err != nil {
+		if leftOut, err = s.addArchive(ctx, a, bufio.NewReaderSize(ctxio.Reader(ctx, r.Body), bufferSize), out); err != nil {
 			return nil, err
 		}
 	}
@@ -185,7 +186,7 @@ func addEntry(ctx context.Context, a *node.Adder, name string, h *tar.Header, r 
 	a.Remove(name)
 	switch h.Typeflag {
 	case tar.TypeReg, tar.TypeCont, tar.TypeGNUSparse:
-		return a.File(ctx, name, r, fs.FileMode(h.Mode).Perm(), recordedTime(h))
+		return a.File(ctx, name, ctxio.Obedient{Reader: r}, fs.FileMode(h.Mode).Perm(), recordedTime(h))
 	case tar.TypeLink:
 		l, err := a.Again(name, entryName(h.Linkname))
 		if err != nil {
