@@ -85,9 +85,12 @@ var arrows = map[string][]string{
 	"internal/tracing":      {},
 	"gossip":                {"internal/meeting", "internal/lifetime"},
 	"crdt/replica":          {"block", "crdt", "crdt/archive", "crdt/commit", "crdt/internal/store", "crdt/reconcile", "crdt/wire", "internal/ctxio", "internal/lifetime"},
+	"internal/retain":       {"block", "blockstore", "blockstore/disk", "unixfs/codec"},
+	"internal/repo":         {"blockstore/disk/badgerdb", "blockstore/disk/volume", "internal/errno", "internal/outfile"},
+	"internal/pin":          {"internal/retain"},
 	"crdt/datastore":        {"crdt", "crdt/commit", "crdt/replica"}, // above it, and no part of a node
 
-	"node": {"internal/car", "internal/outfile", "internal/cause", "internal/handshake", "internal/reach", "internal/standing", "block", "blockstore", "blockstore/disk", "blockstore/disk/badgerdb", "blockstore/disk/volume", "unixfs", "unixfs/build", "unixfs/codec", "exchange", "dht", "gossip", "crdt/replica", "internal/ticket", "internal/tracing", "internal/logs", "internal/ctxio", "internal/errno", "internal/lifetime"},
+	"node": {"internal/pin", "internal/repo", "internal/retain", "internal/car", "internal/outfile", "internal/cause", "internal/handshake", "internal/reach", "internal/standing", "block", "blockstore", "blockstore/disk", "blockstore/disk/volume", "unixfs", "unixfs/build", "unixfs/codec", "exchange", "dht", "gossip", "crdt/replica", "internal/ticket", "internal/tracing", "internal/logs", "internal/ctxio", "internal/errno", "internal/lifetime"},
 
 	"gateway":          {"internal/car", "block", "unixfs", "unixfs/codec", "internal/errno"},
 	"internal/metrics": {"node", "blockstore/disk", "crdt/replica", "dht", "exchange", "gossip"},
@@ -112,7 +115,7 @@ var open = []string{"testground"}
 // ends in "$" stands for that package alone, any other for all below it too.
 var doors = map[string][]string{
 	"github.com/ipfs/boxo":                {"gateway"},
-	"github.com/dgraph-io/badger":         {"blockstore/disk/badgerdb", "blockstore/disk/index", "node"},
+	"github.com/dgraph-io/badger":         {"blockstore/disk/badgerdb", "blockstore/disk/index", "internal/repo"},
 	"github.com/libp2p/go-libp2p$":        {"node"}, // libp2p.New
 	"github.com/libp2p/go-libp2p-kad-dht": {"dht"},
 	"github.com/libp2p/go-libp2p-pubsub":  {"gossip"},

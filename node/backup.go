@@ -17,10 +17,8 @@ import (
 	"github.com/p2pnode/p2pnode/blockstore/disk"
 	"github.com/p2pnode/p2pnode/blockstore/disk/volume"
 	"github.com/p2pnode/p2pnode/internal/ctxio"
+	"github.com/p2pnode/p2pnode/internal/repo"
 )
-
-// backupName is the file of a backup that lists its segments. A repo has none: it goes when a backup is opened.
-const backupName = "backup.json"
 
 // ErrNoFolder means that a node has no repo that could be copied.
 var ErrNoFolder = errors.New("the node keeps nothing on a disk of its own")
@@ -43,7 +41,7 @@ func (n *Node) Backup(ctx context.Context, w io.Writer, have []SavedSegment) (er
 		return fmt.Errorf("back up: %w", err)
 	}
 	defer call.End(&err)
-	state, ok := n.state.(*state)
+	state, ok := n.state.(*repo.State)
 	if n.disk == nil || !ok {
 		return fmt.Errorf("back up: %w", ErrNoFolder)
 	}
@@ -52,12 +50,12 @@ func (n *Node) Backup(ctx context.Context, w io.Writer, have []SavedSegment) (er
 		if err != nil {
 			return err
 		}
-		scratch, err := volume.Scratch("p2pnode-backup-*", size+stateTableSize)
+		scratch, err := volume.Scratch("p2pnode-backup-*", size+repo.StateTableSize)
 		if err != nil {
 			return err
 		}
 		defer os.RemoveAll(scratch)
-		if err := state.copyTo(ctx, scratch); err != nil {
+		if err := state.CopyTo(ctx, scratch); err != nil {
 			return err
 		}
 		// Now, so that all that the copied pins need is there.
@@ -83,7 +81,7 @@ func writeBackup(ctx context.Context, w *tar.Writer, dir, state string, segments
 	if err != nil {
 		return err
 	}
-	if err := writeEntry(w, backupName, int64(len(text)), bytes.NewReader(text)); err != nil {
+	if err := writeEntry(w, repo.BackupName, int64(len(text)), bytes.NewReader(text)); err != nil {
 		return err
 	}
 	// The key comes first, so that the backup of another repo is recognised before it is overwritten.
@@ -96,7 +94,7 @@ func writeBackup(ctx context.Context, w *tar.Writer, dir, state string, segments
 		}) {
 			continue
 		}
-		if err := errors.Join(ctx.Err(), copyEntry(w, segmentsFolder+"/"+list[i].Name, s.Path, s.Size)); err != nil {
+		if err := errors.Join(ctx.Err(), copyEntry(w, repo.SegmentsFolder+"/"+list[i].Name, s.Path, s.Size)); err != nil {
 			return err
 		}
 	}
@@ -118,8 +116,6 @@ func writeBackup(ctx context.Context, w *tar.Writer, dir, state string, segments
 	}
 	return w.Close()
 }
-
-const segmentsFolder = "blocks/segments"
 
 // copyEntry writes the first bytes of a file; all if size is below 0.
 func copyEntry(w *tar.Writer, name, from string, size int64) error {

@@ -11,6 +11,7 @@ import (
 
 	"github.com/p2pnode/p2pnode/block"
 	"github.com/p2pnode/p2pnode/internal/lifetime"
+	"github.com/p2pnode/p2pnode/internal/retain"
 )
 
 const (
@@ -28,7 +29,7 @@ const (
 // returned by the first call that can.
 type batch struct {
 	node  *Node
-	lease *lease
+	lease *retain.Lease
 
 	blocks  []block.Block
 	bytes   int
@@ -40,7 +41,7 @@ type batch struct {
 }
 
 func newBatch(n *Node) *batch {
-	b := &batch{node: n, lease: n.store.lease()}
+	b := &batch{node: n, lease: n.store.Lease()}
 	b.storing.SetLimit(batchesInFlight)
 	b.writes.Store(new(lifetime.Lifetime))
 	return b
@@ -61,7 +62,7 @@ func (b *batch) obey(ctx context.Context) (detach func()) {
 // release waits for the writes, which must not outlive the lease, and ends that.
 func (b *batch) release() {
 	_ = b.storing.Wait() // flush reports it, if it matters
-	b.node.store.release(b.lease)
+	b.node.store.Release(b.lease)
 }
 
 func (b *batch) Put(ctx context.Context, blocks ...block.Block) error {
@@ -102,7 +103,7 @@ func (b *batch) store(ctx context.Context, blocks []block.Block) (err error) {
 		return err
 	}
 	defer call.End(&err)
-	err = b.node.tracer.Do(ctx, "store", func() error { return b.node.store.putLeased(ctx, b.lease, blocks) })
+	err = b.node.tracer.Do(ctx, "store", func() error { return b.node.store.PutLeased(ctx, b.lease, blocks) })
 	if err == nil {
 		b.node.announce(blocks)
 	} else if ctx.Err() != nil {

@@ -13,6 +13,7 @@ import (
 	"github.com/p2pnode/p2pnode/block"
 	"github.com/p2pnode/p2pnode/internal/car"
 	"github.com/p2pnode/p2pnode/internal/ctxio"
+	"github.com/p2pnode/p2pnode/internal/retain"
 	"github.com/p2pnode/p2pnode/unixfs"
 	"github.com/p2pnode/p2pnode/unixfs/codec"
 )
@@ -54,12 +55,12 @@ func (n *Node) ExportCAR(ctx context.Context, path unixfs.Path, w io.Writer) (er
 // not in the store is fetched together with all that is below it, in parallel,
 // before the visit goes on.
 func (n *Node) eachBlock(ctx context.Context, s *Session, root cid.Cid, visit func(block.Block) error) error {
-	seen := make(marks)
+	seen := make(retain.Marks)
 	stack := []cid.Cid{root}
 	for len(stack) > 0 {
 		c := stack[len(stack)-1]
 		stack = stack[:len(stack)-1]
-		if !seen.visit(c) {
+		if !seen.Visit(c) {
 			continue
 		}
 		b, err := n.Local().Get(ctx, c)

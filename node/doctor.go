@@ -228,7 +228,7 @@ func unusual(crowded, provided int) bool {
 // names lists some CIDs as their pins have them, for the DHT knows hashes alone.
 func (n *Node) names(ctx context.Context, list []cid.Cid) string {
 	pinned := make(map[string]string)
-	if pins, err := n.pins.list(ctx); err == nil { // else the hashes have to do
+	if pins, err := n.pins.List(ctx); err == nil { // else the hashes have to do
 		for _, p := range pins {
 			pinned[string(p.Cid.Hash())] = strings.TrimSpace(p.Cid.String() + " " + p.Name)
 		}

@@ -10,6 +10,7 @@ import (
 
 	"github.com/p2pnode/p2pnode/block"
 	"github.com/p2pnode/p2pnode/blockstore"
+	"github.com/p2pnode/p2pnode/internal/retain"
 	"github.com/p2pnode/p2pnode/unixfs"
 )
 
@@ -37,11 +38,11 @@ func (n *Node) look(ctx context.Context, root cid.Cid) (presence, error) {
 	ctx, cancel := context.WithTimeout(ctx, hereTime)
 	defer cancel()
 	var p presence
-	seen := make(marks)
+	seen := make(retain.Marks)
 	for stack := []cid.Cid{root}; len(stack) > 0; {
 		c := stack[len(stack)-1]
 		stack = stack[:len(stack)-1]
-		if !seen.visit(c) {
+		if !seen.Visit(c) {
 			continue
 		}
 		if p.cut = ctx.Err() != nil || p.blocks == hereMax; p.cut {
@@ -62,8 +63,8 @@ func (n *Node) look(ctx context.Context, root cid.Cid) (presence, error) {
 		if c.Type() == cid.Raw {
 			continue
 		}
-		links, err := linksOf(ctx, n.Local(), c)
-		if err != nil && !hasNoLinks(err) && ctx.Err() == nil {
+		links, err := retain.LinksOf(ctx, n.Local(), c)
+		if err != nil && !retain.HasNoLinks(err) && ctx.Err() == nil {
 			return p, err
 		}
 		for i := len(links) - 1; i >= 0; i-- { // the first is looked at first

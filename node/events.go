@@ -99,11 +99,3 @@ func (n *Node) writability() condition {
 	}
 	return condition{"writable", slog.LevelInfo, "the repo takes writes again", nil}
 }
-
-// noteCollected counts and logs what one collection has removed.
-func (n *Node) noteCollected(res GCResult) {
-	if res.Removed > 0 {
-		n.collected.Add(res.Freed)
-		n.log.Info("collected unpinned blocks", "blocks", res.Removed, "bytes", res.Freed)
-	}
-}

@@ -20,11 +20,5 @@ func (n *Node) ClocksSeen() int {
 // Unusual is for tests: no network of theirs has crowded regions.
 var Unusual = unusual
 
-// MakingRoom has the node be making room on a full disk until end is called.
-func (n *Node) MakingRoom() (end func()) {
-	n.store.begin(forRoom)
-	return n.store.end
-}
-
 // TrimCache is what the node does each minute.
-func (n *Node) TrimCache(ctx context.Context) error { return (&keeper{node: n}).trim(ctx) }
+func (n *Node) TrimCache(ctx context.Context) error { return n.keeper.Trim(ctx) }

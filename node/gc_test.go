@@ -11,7 +11,6 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/ipfs/go-cid"
@@ -287,37 +286,4 @@ func offline(t *testing.T) *node.Node {
 	}
 	t.Cleanup(func() { n.Close() })
 	return n
-}
-
-// A collection that is asked for while room is made on a full disk comes after that.
-func TestGCWaitsForRoom(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		n, err := node.Open(t.Context(), node.Options{Offline: true})
-		if err != nil {
-			t.Fatal(err)
-		}
-		defer n.Close()
-		end := n.MakingRoom()
-		over, cancel := context.WithCancel(t.Context())
-		cancel()
-		if _, err := n.GC(over, node.GCOptions{}); !errors.Is(err, context.Canceled) {
-			t.Errorf("a collection that nobody waits for: %v", err)
-		}
-		collected := make(chan error, 1)
-		go func() {
-			_, err := n.GC(t.Context(), node.GCOptions{})
-			collected <- err
-		}()
-		synctest.Wait()
-		select {
-		case err := <-collected:
-			t.Errorf("the collection has not waited: %v", err)
-			collected <- err
-		default:
-		}
-		end()
-		if err := <-collected; err != nil {
-			t.Error(err)
-		}
-	})
 }

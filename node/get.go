@@ -13,6 +13,7 @@ import (
 	"github.com/p2pnode/p2pnode/block"
 	"github.com/p2pnode/p2pnode/exchange"
 	"github.com/p2pnode/p2pnode/internal/lifetime"
+	"github.com/p2pnode/p2pnode/internal/retain"
 	"github.com/p2pnode/p2pnode/internal/tracing"
 	"github.com/p2pnode/p2pnode/unixfs"
 	"github.com/p2pnode/p2pnode/unixfs/codec"
@@ -23,7 +24,7 @@ import (
 // asked first for the next. It lives until the context it was made with ends.
 type Session struct {
 	life    *lifetime.Lifetime // of the node
-	store   *guard
+	store   *retain.Store
 	network *exchange.Session   // nil when offline
 	holders *holders            // the same
 	done    <-chan struct{}     // closed when it ends
@@ -96,7 +97,7 @@ func (s *Session) Hold(root cid.Cid) (release func()) {
 	if s.store == nil {
 		return func() {}
 	}
-	return s.store.hold(root)
+	return s.store.Hold(root)
 }
 
 // Fetch is FetchDAG with its options given as an Order and stops.

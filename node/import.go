@@ -116,7 +116,7 @@ func (im *Importer) Pin(ctx context.Context, roots []cid.Cid) (err error) {
 	}
 	n := im.add.node
 	for _, root := range roots {
-		defer n.store.hold(root)() // some of it may have been here before, and garbage
+		defer n.store.Hold(root)() // some of it may have been here before, and garbage
 		_, err := unixfs.Fetch(ctx, n.Local(), root, unixfs.FetchOptions{})
 		if ctx.Err() != nil {
 			return fmt.Errorf("import: %w", context.Cause(ctx))

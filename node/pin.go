@@ -1,9 +1,7 @@
 package node
 
 import (
-	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"iter"
 	"slices"
@@ -16,6 +14,8 @@ import (
 	"github.com/p2pnode/p2pnode/blockstore/disk"
 	"github.com/p2pnode/p2pnode/exchange"
 	"github.com/p2pnode/p2pnode/internal/lifetime"
+	"github.com/p2pnode/p2pnode/internal/pin"
+	"github.com/p2pnode/p2pnode/internal/retain"
 	"github.com/p2pnode/p2pnode/unixfs"
 )
 
@@ -25,14 +25,14 @@ const pinNameSizeMax = 255
 // Errors of pins that callers decide on.
 var (
 	// ErrNotPinned means that there is no such pin.
-	ErrNotPinned = errors.New("not pinned")
+	ErrNotPinned = retain.ErrNotKept
 	// ErrReadOnly means a change of what a repo keeps that is on a read-only file
 	// system.
 	ErrReadOnly = disk.ErrReadOnly
 	// ErrPinsDamaged means that the pins cannot be proven complete: their
 	// number or digest is not what the last change left. Nothing is collected
 	// while that is so.
-	ErrPinsDamaged = errors.New("pins are damaged")
+	ErrPinsDamaged = retain.ErrDamaged
 )
 
 // Pin keeps a whole DAG from being collected.
@@ -41,11 +41,6 @@ type Pin struct {
 	Name    string    `json:"name,omitempty"`
 	Created time.Time `json:"created"`
 }
-
-func (p Pin) root() cid.Cid { return p.Cid }
-
-// pins is the set of pins.
-type pins = ledger[Pin]
 
 // PinProgress is how far a Pin is: what it has visited, and how the network part does.
 type PinProgress struct {
@@ -85,7 +80,7 @@ func (n *Node) UpdatePin(ctx context.Context, old cid.Cid, path unixfs.Path, pro
 		return fail(err)
 	}
 	defer call.End(&err)
-	p, err := n.pins.get(ctx, old)
+	p, err := n.pins.Get(ctx, old)
 	if err != nil {
 		return fail(err)
 	}
@@ -95,7 +90,7 @@ func (n *Node) UpdatePin(ctx context.Context, old cid.Cid, path unixfs.Path, pro
 	}
 	root, err := n.pin(ctx, call, path, p.Name, stops, progress)
 	if err == nil && !root.Equals(old) {
-		err = n.pins.remove(ctx, old)
+		err = n.pins.Remove(ctx, old)
 	}
 	if err != nil {
 		return fail(err)
@@ -132,7 +127,7 @@ func (n *Node) pin(ctx context.Context, call *lifetime.Call, path unixfs.Path, n
 	var root cid.Cid
 	drop := func() {}
 	defer func() { drop() }()
-	err := n.withRoom(ctx, func() error {
+	err := n.keeper.WithRoom(ctx, func() error {
 		ctx, cancel := context.WithCancel(ctx)
 		defer cancel()
 		g := n.Session(ctx)
@@ -170,9 +165,7 @@ func (n *Node) putPin(ctx context.Context, root cid.Cid, name string) (err error
 		return err
 	}
 	defer call.End(&err)
-	return n.pins.update(ctx, root, func(old Pin) Pin {
-		return Pin{Cid: root, Name: cmp.Or(name, old.Name), Created: time.Now().UTC()}
-	})
+	return n.pins.Put(ctx, root, name)
 }
 
 // find resolves a path to the root of a DAG, of any codec, that will be fetched as a whole.
@@ -216,11 +209,15 @@ func (n *Node) Unpin(ctx context.Context, root cid.Cid) (err error) {
 		return fmt.Errorf("unpin %s: %w", root, err)
 	}
 	defer call.End(&err)
-	return n.pins.remove(ctx, root)
+	return n.pins.Remove(ctx, root)
 }
 
 // Pins returns every pin, or an error that is ErrPinsDamaged when some are
 // lost.
 func (n *Node) Pins(ctx context.Context) iter.Seq2[Pin, error] {
-	return admitted(ctx, n, func(ctx context.Context) iter.Seq2[Pin, error] { return n.pins.all(ctx) })
+	return admitted(ctx, n, func(ctx context.Context) iter.Seq2[Pin, error] {
+		return func(yield func(Pin, error) bool) {
+			n.pins.All(ctx)(func(p pin.Pin, err error) bool { return yield(Pin(p), err) })
+		}
+	})
 }

@@ -60,22 +60,17 @@ func (n *Node) provide(ctx context.Context, roots ...cid.Cid) (err error) {
 	return nil
 }
 
-// keepPromises has the roots of all pins provided, also those that an earlier release pinned
+// keepPromises has the keys of all roots provided, also those that an earlier release pinned
 // without a network, and nothing that was collected. It is mended by the next start, and the
 // next collection, if it fails.
 func (n *Node) keepPromises(ctx context.Context) {
-	list, err := n.pins.list(ctx)
-	roots := make([]cid.Cid, len(list))
-	for i, p := range list {
-		roots[i] = p.Cid
-	}
-	shares, sharesErr := n.shares.list(ctx)
-	for _, s := range shares {
-		roots = append(roots, s.names()...)
-	}
-	err = errors.Join(err, sharesErr)
+	roots, err := n.keeper.Roots(ctx)
 	if err == nil {
-		err = n.promises.Reconcile(ctx, roots, n.has)
+		var keys []cid.Cid
+		for _, r := range roots {
+			keys = append(keys, r.Advertise...)
+		}
+		err = n.promises.Reconcile(ctx, keys, n.has)
 	}
 	if err != nil && ctx.Err() == nil {
 		n.log.Warn("compare what is provided with what is here", "err", err)

@@ -97,7 +97,6 @@ func (n *Node) openReach(o Options) {
 		}
 		return n.dht.FindProviders(ctx, reach.Key(o.Network))
 	})
-	n.holders.connect = n.greet
 	for _, p := range n.bootstrap {
 		n.relays.Name(p.ID)
 	}

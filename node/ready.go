@@ -3,8 +3,6 @@ package node
 import (
 	"errors"
 	"fmt"
-
-	"github.com/p2pnode/p2pnode/blockstore/disk"
 )
 
 // ErrAlone means that a node knows no peer of its network.
@@ -30,16 +28,8 @@ func (n *Node) writable() error {
 	if n.readOnly {
 		return fmt.Errorf("write to the repo: %w", ErrReadOnly)
 	}
-	if n.store.broken.Load() {
-		return fmt.Errorf("write to the repo: %w", disk.ErrBroken)
-	}
-	if n.disk != nil {
-		if err := n.disk.Writable(); err != nil {
-			return fmt.Errorf("write to the repo: %w", err)
-		}
-		if need := n.store.refused.Load(); need > 0 && n.disk.Shortage(need) > 0 {
-			return fmt.Errorf("write to the repo: %w, and all of it is pinned or in use", disk.ErrFull)
-		}
+	if err := n.keeper.Writable(); err != nil {
+		return fmt.Errorf("write to the repo: %w", err)
 	}
 	return nil
 }

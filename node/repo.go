@@ -1,46 +1,34 @@
 package node
 
 import (
+	"context"
 	"crypto/rand"
 	"errors"
 	"fmt"
-	"io/fs"
-	"os"
 	"path/filepath"
-	"strconv"
-	"strings"
-	"syscall"
-	"time"
 
-	"github.com/gofrs/flock"
+	"github.com/ipfs/go-cid"
+	ds "github.com/ipfs/go-datastore"
+	dssync "github.com/ipfs/go-datastore/sync"
 	"github.com/libp2p/go-libp2p/core/crypto"
 
-	"github.com/p2pnode/p2pnode/internal/errno"
-	"github.com/p2pnode/p2pnode/internal/outfile"
+	"github.com/p2pnode/p2pnode/block"
+	"github.com/p2pnode/p2pnode/blockstore"
+	"github.com/p2pnode/p2pnode/blockstore/disk"
+	"github.com/p2pnode/p2pnode/internal/repo"
+	"github.com/p2pnode/p2pnode/internal/retain"
 )
-
-// repoVersion is the layout that this program reads and writes:
-//
-//	version     the number of the layout, as text
-//	lock        held while a process owns the repo; its text is that process's id
-//	key         the private key, libp2p's protobuf encoding, mode 0600
-//	config.toml settings of the command line program
-//	blocks/     blockstore/disk
-//	state/      badger: pins, shares, documents, provider journal, peers
-//	state.mark  the number of its last durable transaction; older builds ignore it
-//	api.sock    control socket of a running daemon
-const repoVersion = 1
 
 // Errors of a repo that callers decide on.
 var (
 	// ErrNoRepo means that the folder holds no repo.
-	ErrNoRepo = errors.New("no repo")
+	ErrNoRepo = repo.ErrNoRepo
 	// ErrRepoVersion means a repo of a newer program.
-	ErrRepoVersion = errors.New("repo is of a newer version")
+	ErrRepoVersion = repo.ErrVersion
 	// ErrKubo means a folder that Kubo keeps its data in.
-	ErrKubo = errors.New("the folder is a repo of Kubo, which p2pnode does not use")
+	ErrKubo = repo.ErrKubo
 	// ErrKeyMode means a private key that others can read.
-	ErrKeyMode = errors.New("private key is readable by others")
+	ErrKeyMode = repo.ErrKeyMode
 )
 
 // LockedError means that another process owns the repo.
@@ -49,256 +37,151 @@ type LockedError struct {
 	PID  int // 0 when the owner left none, or is not of this machine
 }
 
-func (e *LockedError) Error() string {
-	if e.PID == 0 {
-		return fmt.Sprintf("repo locked by another process (%s)", e.Repo)
+func (e *LockedError) Error() string { return (*repo.LockedError)(e).Error() }
+
+// exportLocked returns a *LockedError in place of package repo's, and any other error as it is.
+func exportLocked(err error) error {
+	if locked, ok := errors.AsType[*repo.LockedError](err); ok {
+		return (*LockedError)(locked)
 	}
-	return fmt.Sprintf("repo locked by pid %d (%s)", e.PID, e.Repo)
+	return err
 }
 
-// repo is a folder that this process owns until close.
-type repo struct {
-	dir      string
-	lock     *flock.Flock
-	key      crypto.PrivKey
-	readOnly bool // the file system takes no writes
-	keyOpen  bool // the group of the key's file could read it until now
-}
-
-// Init makes a repo in dir if there is none, and tells whether it did.
+// Init makes a repo in dir if there is none, and reports whether it did.
 func Init(dir string) (made bool, err error) {
-	if err := CheckRepo(dir); err == nil {
-		return false, nil
-	} else if !errors.Is(err, ErrNoRepo) {
-		return false, err
-	}
-	r, err := openRepo(dir)
-	if err != nil {
-		return false, err
-	}
-	return true, r.close()
+	made, err = repo.Init(dir)
+	return made, exportLocked(err)
 }
 
-// CheckRepo tells whether dir holds a repo that this program can open: nil,
+// CheckRepo returns nil if dir holds a repo that this program can open, and otherwise
 // ErrNoRepo, ErrRepoVersion or ErrKubo. It takes no lock.
-func CheckRepo(dir string) error {
-	if isKubo(dir) {
-		return fmt.Errorf("open %s: %w", dir, ErrKubo)
-	}
-	text, err := os.ReadFile(filepath.Join(dir, "version"))
-	if errors.Is(err, fs.ErrNotExist) {
-		return fmt.Errorf("open %s: %w", dir, ErrNoRepo)
-	}
-	if err != nil {
-		return fmt.Errorf("read repo version: %w", err)
-	}
-	v, err := strconv.Atoi(strings.TrimSpace(string(text)))
-	if err != nil {
-		return fmt.Errorf("open %s: its file version holds no number, so it is no repo of p2pnode, or damaged: %w", dir, err)
-	}
-	if v > repoVersion {
-		return fmt.Errorf("open %s: version %d, this program knows %d: %w", dir, v, repoVersion, ErrRepoVersion)
-	}
-	return nil
+func CheckRepo(dir string) error { return repo.Check(dir) }
+
+// HoldsRepo reports whether dir is a repo, be it half made, a copy, or of a newer program: it has a node's
+// private key beside a version or a lock. A program that publishes folders should leave these out.
+func HoldsRepo(dir string) bool { return repo.Holds(dir) }
+
+// Locked reports whether a process owns the repo in dir.
+func Locked(dir string) (bool, error) { return repo.Locked(dir) }
+
+// OwnedBy reports whether a process that knows itself as pid owns the repo in dir. A copy of a
+// repo has the pid of the original's owner in it, but no lock.
+func OwnedBy(dir string, pid int) (bool, error) { return repo.OwnedBy(dir, pid) }
+
+// storage is the part of a Node that keeps blocks and state.
+type storage struct {
+	dir      string      // of the repo; "" for none
+	readOnly bool        // it takes no writes: what must be kept is refused
+	disk     *disk.Store // nil when the store was injected or is memory
+	state    ds.Batching
+	keeper   *retain.Keeper
+	store    *retain.Store // the keeper's; every block goes through it
 }
 
-// isKubo looks for what every repo of Kubo has, and none of this program.
-func isKubo(dir string) bool {
-	has := func(name string) bool {
-		_, err := os.Lstat(filepath.Join(dir, name))
-		return err == nil
-	}
-	return has("datastore_spec") || has("config") && has("datastore")
-}
-
-// checkFolder refuses a folder that cannot become a repo, or is one that this program
-// cannot open. Nothing in it is changed.
-func checkFolder(dir string) error {
-	if err := CheckRepo(dir); err != nil && !errors.Is(err, ErrNoRepo) {
-		return err
-	}
-	if _, err := readKey(filepath.Join(dir, "key")); err != nil && !errors.Is(err, fs.ErrNotExist) {
-		return err
-	}
-	return nil
-}
-
-// openRepo takes the lock of dir, making the repo first if there is none.
-func openRepo(dir string) (_ *repo, err error) {
-	if err := checkFolder(dir); err != nil {
-		return nil, err
-	}
-	r := &repo{dir: dir}
-	err = os.MkdirAll(dir, 0o700)
-	if err == nil {
-		err = r.takeLock(os.O_CREATE | os.O_RDWR)
-	}
-	if errno.Is(err, errno.ReadOnly) && CheckRepo(dir) == nil {
-		r.readOnly = true
-		err = r.takeLock(os.O_RDONLY)
-	}
+// openRepo opens what is kept: key, blocks, state. Whatever was injected stays
+// the caller's to close.
+func (n *Node) openRepo(ctx context.Context, o Options) (crypto.PrivKey, error) {
+	key, err := n.openFolder(o)
 	if err != nil {
 		return nil, err
 	}
-	defer func() {
-		if err != nil {
-			r.close()
-		}
-	}()
-	if !r.readOnly {
-		if err := leaveBackup(dir); err != nil {
+	var store blockstore.Store
+	switch {
+	case o.Store != nil:
+		store = o.Store
+	case o.Repo == "":
+		store = blockstore.NewMem()
+	default:
+		if err := n.openDisk(ctx, o); err != nil {
 			return nil, err
 		}
+		store = n.disk
 	}
-	if err := r.loadKey(); err != nil {
+	if err := n.openState(o); err != nil {
 		return nil, err
 	}
-	// The version is written last: a folder that has it has everything.
-	switch err := CheckRepo(dir); {
-	case errors.Is(err, ErrNoRepo):
-		if err := outfile.Write(filepath.Join(dir, "version"), fmt.Appendf(nil, "%d\n", repoVersion), outfile.Options{NewMode: 0o600}); err != nil {
-			return nil, fmt.Errorf("make repo: %w", err)
-		}
-	case err != nil:
-		return nil, err
-	}
-	return r, nil
+	n.keeper = retain.New(retain.Options{Store: store, Disk: n.disk, Unsaved: n.unsaved, Collected: n.keepPromises, Logger: n.log})
+	n.store = n.keeper.Store()
+	return key, nil
 }
 
-// The owner writes its pid a moment after it has the lock. Who comes in between
-// looks again this often, and in the end does without the pid.
-const (
-	ownerTries = 20
-	ownerPause = 10 * time.Millisecond
-)
+// unsaved returns a block that has arrived from a peer and is not stored yet.
+func (n *Node) unsaved(c cid.Cid) (block.Block, bool) {
+	if n.exchange == nil {
+		return block.Block{}, false
+	}
+	return n.exchange.Unsaved(c)
+}
 
-// takeLock takes the lock, or fails with a LockedError that names the owner.
-func (r *repo) takeLock(flag int) error {
-	path := filepath.Join(r.dir, "lock")
-	r.lock = flock.New(path, flock.SetPermissions(0o600), flock.SetFlag(flag))
-	for try := 1; ; try++ {
-		ok, err := r.lock.TryLock()
+func (n *Node) openDisk(ctx context.Context, o Options) error {
+	if o.StorageMax != 0 && o.StorageMax < StorageMaxMin {
+		return fmt.Errorf("limit storage to %d bytes: the least is %d", o.StorageMax, int64(StorageMaxMin))
+	}
+	dir := filepath.Join(o.Repo, "blocks")
+	opts := disk.Options{SizeMax: o.StorageMax, CacheSizeMax: o.CacheSizeMax, Logger: o.Logger}
+	if o.RebuildIndex {
+		if _, err := disk.RebuildIndex(ctx, dir, opts); err != nil {
+			return fmt.Errorf("rebuild index: %w", err)
+		}
+	}
+	var err error
+	if n.disk, err = disk.OpenContext(ctx, dir, opts); err != nil {
+		return fmt.Errorf("open blocks: %w", err)
+	}
+	n.closers = append(n.closers, n.disk.Close)
+	return nil
+}
+
+func (n *Node) openFolder(o Options) (crypto.PrivKey, error) {
+	n.dir, n.state = o.Repo, o.State
+	if o.Repo == "" {
+		if n.state == nil {
+			n.state = dssync.MutexWrap(ds.NewMapDatastore())
+		}
+		if o.Host != nil {
+			return o.Host.Peerstore().PrivKey(o.Host.ID()), nil
+		}
+		key, _, err := crypto.GenerateEd25519Key(rand.Reader)
 		if err != nil {
-			return fmt.Errorf("lock repo %s: %w", r.dir, err)
+			return nil, fmt.Errorf("make key: %w", err)
 		}
-		if ok {
-			break
-		}
-		if pid := readOwner(path); pid != 0 || try == ownerTries {
-			return &LockedError{Repo: r.dir, PID: pid}
-		}
-		time.Sleep(ownerPause)
+		return key, nil
 	}
-	// The pid only serves the message above: a full or read-only disk must not
-	// keep a repo shut.
-	_ = os.WriteFile(path, fmt.Appendf(nil, "%d\n", os.Getpid()), 0o600)
-	return nil
-}
-
-// readOwner returns the pid in a lock file, or 0 if there is none yet: what a
-// former owner left, which was killed, is not the pid of the one that has the
-// lock now.
-func readOwner(path string) int {
-	text, err := os.ReadFile(path)
-	line, whole := strings.CutSuffix(string(text), "\n")
-	if err != nil || !whole {
-		return 0
-	}
-	pid, err := strconv.Atoi(line)
-	if err != nil || pid <= 0 {
-		return 0
-	}
-	p, err := os.FindProcess(pid)
+	r, err := repo.Open(o.Repo)
 	if err != nil {
-		return 0 // on Windows; elsewhere every process is found
+		return nil, exportLocked(err)
 	}
-	defer p.Release()
-	if errors.Is(p.Signal(syscall.Signal(0)), os.ErrProcessDone) {
-		return 0
+	n.closers = append(n.closers, r.Close)
+	n.readOnly = r.ReadOnly
+	if r.KeyWasOpen {
+		n.log.Warn("the private key was readable by the group of its file, and is not any more", "repo", o.Repo)
 	}
-	return pid
+	return r.Key, nil
 }
 
-// OwnedBy tells whether a process that knows itself as pid owns the repo in dir. A copy of a
-// repo has the pid of the original's owner in it, but no lock.
-func OwnedBy(dir string, pid int) (bool, error) {
-	locked, err := Locked(dir)
-	if err != nil || !locked {
-		return false, err
+// openState opens the repo's database. The blocks are open by now: on a full
+// disk they have made room for it, or have found that there is none.
+func (n *Node) openState(o Options) error {
+	if n.state != nil {
+		return nil
 	}
-	text, err := os.ReadFile(filepath.Join(dir, "lock"))
-	owner := strings.TrimSpace(string(text))
-	// Windows lets nobody read it, and on a full disk there is no pid: then the lock decides.
-	return err != nil || owner == "" || owner == strconv.Itoa(pid), nil
-}
-
-// close gives the repo up. The lock file stays, empty: removing it would let two
-// processes lock two files of one name.
-func (r *repo) close() error {
-	if !r.readOnly && r.lock.Locked() {
-		_ = os.Truncate(r.lock.Path(), 0)
-		giveBack(r.dir)
+	open := repo.OpenState
+	var room func(int64) error // nobody to ask when the blocks are elsewhere
+	if n.disk != nil {
+		room = n.disk.MakeRoom
+		if err := n.disk.Writable(); err != nil {
+			open, room = repo.OpenStateCopy, func(int64) error { return err }
+		}
 	}
-	return r.lock.Unlock()
-}
-
-// loadKey reads the private key, making an Ed25519 key if there is none. Kubernetes opens all
-// files of a volume to their group when a pod starts; for a key that is taken back.
-func (r *repo) loadKey() (err error) {
-	path := filepath.Join(r.dir, "key")
-	r.key, err = readKey(path)
-	if errors.Is(err, fs.ErrNotExist) {
-		r.key, err = makeKey(path)
+	if n.readOnly {
+		open = repo.OpenStateCopy
 	}
-	if err != nil || !modesKept {
+	s, err := open(filepath.Join(o.Repo, "state"))
+	if err != nil {
 		return err
 	}
-	info, err := os.Stat(path)
-	if err != nil || info.Mode().Perm()&0o077 == 0 {
-		return err
-	}
-	r.keyOpen = true
-	if err := os.Chmod(path, 0o600); err != nil {
-		return fmt.Errorf("%w: %w", keyModeError(path, info), err)
-	}
+	s.Room = room
+	n.closers = append(n.closers, s.Close)
+	n.state = s
 	return nil
-}
-
-func keyModeError(path string, info fs.FileInfo) error {
-	return fmt.Errorf("read key %s with mode %04o (run chmod 600): %w", path, info.Mode().Perm(), ErrKeyMode)
-}
-
-// readKey reads the private key at path, unless everybody can.
-func readKey(path string) (crypto.PrivKey, error) {
-	info, err := os.Stat(path)
-	if err != nil {
-		return nil, fmt.Errorf("read key: %w", err)
-	}
-	if modesKept && info.Mode().Perm()&0o007 != 0 {
-		return nil, keyModeError(path, info)
-	}
-	text, err := os.ReadFile(path)
-	if err != nil {
-		return nil, fmt.Errorf("read key: %w", err)
-	}
-	key, err := crypto.UnmarshalPrivateKey(text)
-	if err != nil {
-		return nil, fmt.Errorf("read key %s: %w", path, err)
-	}
-	return key, nil
-}
-
-func makeKey(path string) (crypto.PrivKey, error) {
-	key, _, err := crypto.GenerateEd25519Key(rand.Reader)
-	if err != nil {
-		return nil, fmt.Errorf("make key: %w", err)
-	}
-	text, err := crypto.MarshalPrivateKey(key)
-	if err != nil {
-		return nil, fmt.Errorf("make key: %w", err)
-	}
-	if err := outfile.Write(path, text, outfile.Options{NewMode: 0o600}); err != nil {
-		return nil, fmt.Errorf("make key: %w", err)
-	}
-	return key, nil
 }

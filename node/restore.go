@@ -13,6 +13,9 @@ import (
 
 	"github.com/p2pnode/p2pnode/block"
 	"github.com/p2pnode/p2pnode/blockstore/disk"
+	"github.com/p2pnode/p2pnode/internal/pin"
+	"github.com/p2pnode/p2pnode/internal/repo"
+	"github.com/p2pnode/p2pnode/internal/retain"
 	"github.com/p2pnode/p2pnode/unixfs"
 )
 
@@ -51,7 +54,7 @@ func (n *Node) Restore(ctx context.Context, paths []string, o RestoreOptions) (_
 	if pinned := o.Pinned; pinned != nil {
 		o.Pinned = func(p Pin) { call.Aside(func() { pinned(p) }) }
 	}
-	r := &restoring{node: n, o: o, linked: make(marks), names: make(map[cid.Cid]Pin)}
+	r := &restoring{node: n, o: o, linked: make(retain.Marks), names: make(map[cid.Cid]Pin)}
 	r.res.PinsKnown = true
 	r.add = n.NewAdd(AddOptions{})
 	defer r.add.Abort()
@@ -80,7 +83,7 @@ type restoring struct {
 	res  RestoreResult
 
 	found  []cid.Cid       // blocks
-	linked marks           // what they link to
+	linked retain.Marks    // what they link to
 	names  map[cid.Cid]Pin // the old pins, as far as they are known
 }
 
@@ -94,12 +97,10 @@ func (r *restoring) read(ctx context.Context, path string) error {
 		r.res.PinsKnown = false
 		return r.readFile(ctx, path)
 	}
-	if _, err := os.Stat(filepath.Join(path, "lock")); err == nil {
-		if used, err := Locked(path); err == nil && used {
-			return &LockedError{Repo: path, PID: readOwner(filepath.Join(path, "lock"))}
-		}
+	if err := repo.CheckUnused(path); err != nil {
+		return exportLocked(err)
 	}
-	files, err := fs.Glob(os.DirFS(path), segmentsFolder+"/*.car")
+	files, err := fs.Glob(os.DirFS(path), repo.SegmentsFolder+"/*.car")
 	if err == nil && len(files) == 0 {
 		files, err = fs.Glob(os.DirFS(path), "*.car")
 	}
@@ -111,7 +112,7 @@ func (r *restoring) read(ctx context.Context, path string) error {
 	}
 	state := filepath.Join(path, "state")
 	if _, err := os.Stat(state); errors.Is(err, fs.ErrNotExist) {
-		state = filepath.Join(path, oldState) // of a backup that was killed while it replaced the state
+		state = filepath.Join(path, repo.OldState) // of a backup that was killed while it replaced the state
 	}
 	if err := r.readPins(ctx, state); err != nil {
 		r.res.PinsKnown = false
@@ -130,11 +131,11 @@ func (r *restoring) readFile(ctx context.Context, path string) error {
 		r.res.Blocks, r.res.Bytes = r.res.Blocks+1, r.res.Bytes+int64(b.Size())
 		r.found = append(r.found, b.Cid())
 		links, err := links(b)
-		if err != nil && !hasNoLinks(err) {
+		if err != nil && !retain.HasNoLinks(err) {
 			return err
 		}
 		for _, c := range links {
-			r.linked.visit(c)
+			r.linked.Visit(c)
 		}
 		return r.add.put.Put(ctx, b)
 	})
@@ -148,21 +149,14 @@ func (r *restoring) readPins(ctx context.Context, dir string) (err error) {
 	if _, err := os.Stat(dir); err != nil {
 		return err
 	}
-	s, err := openStateCopy(dir)
+	s, err := repo.OpenStateCopy(dir)
 	if err != nil {
 		return err
 	}
 	defer func() { err = errors.Join(err, s.Close()) }()
-	p, err := openPins(ctx, s, true)
-	if err != nil {
-		return err
-	}
-	list, err := p.list(ctx)
-	if err != nil {
-		list = p.legible(ctx)
-	}
-	for _, pin := range list {
-		r.names[pin.Cid] = pin
+	list, err := r.node.pins.ReadSaved(ctx, s)
+	for _, p := range list {
+		r.names[p.Cid] = Pin(p)
 	}
 	return err
 }
@@ -177,7 +171,7 @@ func (r *restoring) roots() []cid.Cid {
 		return roots
 	}
 	for _, c := range r.found {
-		if _, known := r.names[c]; !known && !r.linked.has(c) {
+		if _, known := r.names[c]; !known && !r.linked.Has(c) {
 			roots = append(roots, c)
 		}
 	}
@@ -190,11 +184,11 @@ func (r *restoring) pin(ctx context.Context, root cid.Cid) error {
 	if old, known := r.names[root]; known {
 		name = old.Name
 	}
-	seen := make(marks)
+	seen := make(retain.Marks)
 	for stack := []cid.Cid{root}; len(stack) > 0; {
 		c := stack[len(stack)-1]
 		stack = stack[:len(stack)-1]
-		if !seen.visit(c) {
+		if !seen.Visit(c) {
 			continue
 		}
 		_, err := unixfs.Fetch(ctx, r.node.Local(), c, unixfs.FetchOptions{})
@@ -204,14 +198,14 @@ func (r *restoring) pin(ctx context.Context, root cid.Cid) error {
 			}
 			continue
 		}
-		if !hasNoLinks(err) {
+		if !retain.HasNoLinks(err) {
 			return err
 		}
 		if c.Equals(root) {
 			r.res.Incomplete++
 		}
-		links, err := linksOf(ctx, r.node.store, c)
-		if err != nil && !hasNoLinks(err) {
+		links, err := retain.LinksOf(ctx, r.node.store, c)
+		if err != nil && !retain.HasNoLinks(err) {
 			return err
 		}
 		for _, l := range links {
@@ -225,10 +219,10 @@ func (r *restoring) keep(ctx context.Context, p Pin) error {
 	if _, inline := block.Inline(p.Cid); inline {
 		return nil // it is nowhere to be collected
 	}
-	if old, err := r.node.pins.get(ctx, p.Cid); err == nil && (old.Name != "" || p.Name == restoredName) {
+	if old, err := r.node.pins.Get(ctx, p.Cid); err == nil && (old.Name != "" || p.Name == restoredName) {
 		return nil // it keeps its name, and gets none that was made up
 	}
-	if err := r.node.pins.update(ctx, p.Cid, func(Pin) Pin { return p }); err != nil {
+	if err := r.node.pins.Update(ctx, p.Cid, func(pin.Pin) pin.Pin { return pin.Pin(p) }); err != nil {
 		return fmt.Errorf("pin %s: %w", p.Cid, err)
 	}
 	if err := r.node.provide(ctx, p.Cid); err != nil {

@@ -9,9 +9,11 @@ import (
 	"time"
 
 	"github.com/ipfs/go-cid"
+	ds "github.com/ipfs/go-datastore"
 
 	"github.com/p2pnode/p2pnode/block"
 	"github.com/p2pnode/p2pnode/exchange"
+	"github.com/p2pnode/p2pnode/internal/retain"
 	"github.com/p2pnode/p2pnode/internal/ticket"
 	"github.com/p2pnode/p2pnode/unixfs"
 )
@@ -30,6 +32,12 @@ var (
 	// ErrNetwork means a ticket of another network than the node is in.
 	ErrNetwork = errors.New("the ticket is of another network")
 )
+
+// sharing is the part of a Node that makes and opens tickets.
+type sharing struct {
+	shares  *retain.Ledger[share]
+	holders *holders // the exchange searches through it
+}
 
 // ShareOptions say how something is shared.
 type ShareOptions struct {
@@ -58,7 +66,8 @@ type share struct {
 	Secret ticket.Secret `json:"secret"`
 }
 
-func (s share) root() cid.Cid { return s.Cid }
+// RootCid implements retain.Record.
+func (s share) RootCid() cid.Cid { return s.Cid }
 
 func (s share) expired(now time.Time) bool { return !s.Expires.IsZero() && !now.Before(s.Expires) }
 
@@ -78,17 +87,17 @@ func (n *Node) share(ctx context.Context, root unixfs.Link, o ShareOptions) (err
 	if s.Folder {
 		s.Size = root.Tsize
 	}
-	switch old, err := n.shares.get(ctx, root.Cid); {
+	switch old, err := n.shares.Get(ctx, root.Cid); {
 	case err == nil:
 		s.Secret, s.Created = old.Secret, old.Created
 	case !errors.Is(err, ErrNotPinned):
 		return fmt.Errorf("share %s: %w", root.Cid, err)
-	case n.shares.count() >= sharesMax:
+	case n.shares.Count() >= sharesMax:
 		return fmt.Errorf("share %s: %w", root.Cid, ErrSharesMax)
 	default:
 		rand.Read(s.Secret[:]) // it never fails
 	}
-	if err := n.shares.update(ctx, s.Cid, func(share) share { return s }); err != nil {
+	if err := n.shares.Update(ctx, s.Cid, func(share) share { return s }); err != nil {
 		return fmt.Errorf("share %s: %w", root.Cid, err)
 	}
 	n.hold(s)
@@ -109,20 +118,42 @@ func (n *Node) hold(s share) { n.holders.add(s.Cid, ticketed{key: s.Secret.Key()
 // openShares reads what is shared.
 func (n *Node) openShares(ctx context.Context) (err error) {
 	n.holders = newHolders()
-	if n.shares, err = openLedger[share](ctx, n.state, n.readOnly, "/shares", "/sharesummary"); err != nil {
+	if n.shares, err = retain.OpenLedger[share](ctx, n.state, n.readOnly, "/shares", "/sharesummary"); err != nil {
 		return err
 	}
-	for _, s := range n.shares.legible(ctx) {
+	for _, s := range n.shares.Legible(ctx) {
 		n.hold(s)
 	}
+	n.keeper.Add(shareSet{n.shares})
+	n.background("tickets", n.meeting)
+	n.background("shares", n.endShares)
 	return nil
 }
+
+// shareSet is the shares as a retain.RootSet.
+type shareSet struct{ *retain.Ledger[share] }
+
+func (shareSet) Kind() string { return "share" }
+
+func (x shareSet) Roots(ctx context.Context) (roots []retain.Root, err error) {
+	list, err := x.List(ctx)
+	for _, s := range list {
+		r := retain.Root{Cid: s.Cid, Audience: retain.TicketHolders, Advertise: s.names()}
+		if s.Public {
+			r.Audience = retain.Everyone
+		}
+		roots = append(roots, r)
+	}
+	return roots, err
+}
+
+func (shareSet) Saved(context.Context, ds.Batching) ([]retain.Saved, error) { return nil, nil }
 
 // Shares yields what is shared, in the order of CIDs.
 func (n *Node) Shares(ctx context.Context) iter.Seq2[Share, error] {
 	return admitted(ctx, n, func(ctx context.Context) iter.Seq2[Share, error] {
 		return func(yield func(Share, error) bool) {
-			for s, err := range n.shares.all(ctx) {
+			for s, err := range n.shares.All(ctx) {
 				if !s.expired(time.Now()) && !yield(s.Share, err) {
 					return
 				}
@@ -139,9 +170,9 @@ func (n *Node) Unshare(ctx context.Context, root cid.Cid) (err error) {
 		return fmt.Errorf("unshare %s: %w", root, err)
 	}
 	defer call.End(&err)
-	s, err := n.shares.get(ctx, root)
+	s, err := n.shares.Get(ctx, root)
 	if err == nil {
-		err = n.shares.remove(ctx, root)
+		err = n.shares.Remove(ctx, root)
 	}
 	if errors.Is(err, ErrNotPinned) {
 		err = ErrNotShared
@@ -151,41 +182,12 @@ func (n *Node) Unshare(ctx context.Context, root cid.Cid) (err error) {
 	}
 	n.holders.remove(root)
 	if err = n.promises.Unprovide(ctx, s.Secret.Key()); err == nil {
-		err = n.removeDAG(ctx, root)
+		err = n.keeper.Remove(ctx, root)
 	}
 	if err != nil {
 		return fmt.Errorf("unshare %s: %w", root, err)
 	}
 	return nil
-}
-
-// removeDAG removes the blocks below root that nothing needs.
-func (n *Node) removeDAG(ctx context.Context, root cid.Cid) error {
-	held, running := n.store.begin(ofAll)
-	for ; running != nil; held, running = n.store.begin(ofAll) {
-		select {
-		case <-running.ended:
-		case <-ctx.Done():
-			return ctx.Err()
-		}
-	}
-	defer n.store.end()
-	marked, err := n.mark(ctx, held)
-	if err != nil {
-		return err
-	}
-	below := make(marks)
-	if err := below.held(ctx, n.store.Store, []cid.Cid{root}); err != nil {
-		return err
-	}
-	_, err = n.sweep(ctx, func(yield func(cid.Cid, error) bool) {
-		for c, err := range n.store.All(ctx) {
-			if (err != nil || below.has(c)) && !yield(c, err) {
-				return
-			}
-		}
-	}, marked, false)
-	return err
 }
 
 // expiryInterval is how often a node looks whether a share is over.
@@ -200,8 +202,8 @@ func (n *Node) endShares(ctx context.Context) error {
 	defer tick.Stop()
 	for {
 		var list []share
-		if n.shares.count() > 0 {
-			list = n.shares.legible(ctx)
+		if n.shares.Count() > 0 {
+			list = n.shares.Legible(ctx)
 		}
 		for _, s := range list {
 			if !s.expired(time.Now()) {
@@ -236,18 +238,11 @@ func (n *Node) IsOut(root cid.Cid) bool {
 	return of > 0 && have == of
 }
 
-// keeps tells whether a root is pinned or shared, as far as that can be read.
-func (n *Node) keeps(ctx context.Context, root cid.Cid) bool {
-	_, pinned := n.pins.get(ctx, root)
-	_, shared := n.shares.get(ctx, root)
-	return !errors.Is(pinned, ErrNotPinned) || !errors.Is(shared, ErrNotPinned)
-}
-
 // sharedAbove returns what a block belongs to that is found by ticket alone, as far as it is here.
 func (n *Node) sharedAbove(ctx context.Context, c cid.Cid) (root cid.Cid, ok bool) {
 	for _, root := range n.holders.unlisted() {
-		below := make(marks)
-		if err := below.held(ctx, n.store.Store, []cid.Cid{root}); err == nil && below.has(c) {
+		below := make(retain.Marks)
+		if err := below.Partial(ctx, n.store.Store, []cid.Cid{root}); err == nil && below.Has(c) {
 			return root, true
 		}
 	}

@@ -21,7 +21,7 @@ func (n *Node) Ticket(ctx context.Context, root cid.Cid) (_ string, err error) {
 		return "", fmt.Errorf("make ticket for %s: %w", root, err)
 	}
 	defer call.End(&err)
-	s, err := n.shares.get(ctx, root)
+	s, err := n.shares.Get(ctx, root)
 	if errors.Is(err, ErrNotPinned) {
 		err = ErrNotShared
 	}

@@ -8,7 +8,7 @@ import (
 
 	"github.com/ipfs/go-cid"
 
-	"github.com/p2pnode/p2pnode/unixfs/codec"
+	"github.com/p2pnode/p2pnode/internal/retain"
 )
 
 // refetchTimeout bounds the search for a good copy of one damaged block.
@@ -54,125 +54,22 @@ func (n *Node) Verify(ctx context.Context, o VerifyOptions) (_ VerifyResult, err
 		return VerifyResult{}, fmt.Errorf("verify: %w", err)
 	}
 	defer call.End(&err)
-	if problem := o.Problem; problem != nil {
-		o.Problem = func(p VerifyProblem) { call.Aside(func() { problem(p) }) }
-	}
 	if n.disk == nil {
 		return VerifyResult{}, fmt.Errorf("verify: %w", ErrNoDisk)
 	}
 	if err := n.flush(ctx); err != nil {
 		return VerifyResult{}, fmt.Errorf("verify: %w", err)
 	}
-	type damaged struct {
-		cid cid.Cid
-		err error
-	}
-	var found []damaged
-	store, err := n.disk.Verify(ctx, func(c cid.Cid, err error) { found = append(found, damaged{c, err}) })
-	res := VerifyResult{Blocks: store.Blocks, Bytes: store.Bytes, Corrupt: store.Corrupt}
-	for _, d := range found {
-		p := VerifyProblem{Cid: d.cid.String(), Error: d.err.Error(), Repaired: n.refetch(ctx, d.cid)}
-		if p.Repaired {
-			res.Repaired++
+	res, err := n.keeper.Verify(ctx, n.refetch, func(p retain.Problem) {
+		problem := VerifyProblem{Cid: p.Cid.String(), Error: p.Err.Error(), Repaired: p.Repaired}
+		if p.Root.Defined() {
+			problem.Pin = p.Root.String()
 		}
 		if o.Problem != nil {
-			o.Problem(p)
+			call.Aside(func() { o.Problem(problem) })
 		}
-	}
-	if err != nil {
-		return res, err
-	}
-	list, err := n.pins.list(ctx)
-	if err != nil {
-		return res, fmt.Errorf("verify: %w", err)
-	}
-	res.Pins = len(list)
-	c := pinCheck{node: n, seen: make(marks), problem: o.Problem}
-	for _, p := range list {
-		if err := c.check(ctx, p.Cid); err != nil {
-			return res, fmt.Errorf("verify pin %s: %w", p.Cid, err)
-		}
-	}
-	shares, err := n.shares.list(ctx)
-	if err != nil {
-		return res, fmt.Errorf("verify: %w", err)
-	}
-	for _, x := range shares {
-		if err := c.check(ctx, x.Cid); err != nil {
-			return res, fmt.Errorf("verify share %s: %w", x.Cid, err)
-		}
-	}
-	res.Missing = c.missing
-	return res, ctx.Err() // a refetch that was cut short has counted as a missing block
-}
-
-// refetchFailuresMax is after how many missing blocks that nobody has, one after the
-// other, peers are not asked for more.
-const refetchFailuresMax = 3
-
-// pinCheck looks for blocks that pins need.
-type pinCheck struct {
-	node     *Node
-	seen     marks
-	problem  func(VerifyProblem)
-	missing  int64
-	failures int // to fetch, since the last success
-}
-
-// check walks the DAG below root as far as it is here, or can be fetched.
-func (p *pinCheck) check(ctx context.Context, root cid.Cid) error {
-	stack := []cid.Cid{root}
-	for len(stack) > 0 {
-		c := stack[len(stack)-1]
-		stack = stack[:len(stack)-1]
-		if !p.seen.visit(c) {
-			continue
-		}
-		links, err := p.links(ctx, c)
-		if hasNoLinks(err) {
-			if !p.node.keeps(ctx, root) {
-				return nil // since the pins were listed
-			}
-			if links, err = p.lost(ctx, c, root, err); err != nil {
-				continue
-			}
-		}
-		if err != nil {
-			return err
-		}
-		for _, l := range links {
-			stack = append(stack, l.Cid)
-		}
-	}
-	return nil
-}
-
-// links returns those of a block, if it is here. Leaves are not read: they were, when
-// all blocks were.
-func (p *pinCheck) links(ctx context.Context, c cid.Cid) ([]codec.Link, error) {
-	if c.Type() == cid.Raw {
-		_, err := p.node.store.Size(ctx, c)
-		return nil, err
-	}
-	return linksOf(ctx, p.node.store, c)
-}
-
-// lost tells of a block that a pin needs, and returns its links if a peer has it.
-func (p *pinCheck) lost(ctx context.Context, c, root cid.Cid, cause error) ([]codec.Link, error) {
-	problem := VerifyProblem{Cid: c.String(), Error: cause.Error(), Pin: root.String()}
-	if p.failures < refetchFailuresMax && p.node.refetch(ctx, c) {
-		p.failures, problem.Repaired = 0, true
-	} else {
-		p.failures++
-		p.missing++
-	}
-	if p.problem != nil {
-		p.problem(problem)
-	}
-	if !problem.Repaired {
-		return nil, cause
-	}
-	return p.links(ctx, c)
+	})
+	return VerifyResult{Blocks: res.Blocks, Bytes: res.Bytes, Corrupt: res.Corrupt, Repaired: res.Repaired, Pins: n.pins.Count(), Missing: res.Missing}, err
 }
 
 // refetch asks the network for a block that the store has lost.

@@ -37,8 +37,8 @@ func All() []Bug {
 			Name: "lease-ignored", Doc: "garbage collection takes what an add that runs has written",
 			Seed: 3, Tries: 4,
 			Edits: []Edit{{
-				"node/guard.go",
-				"\tfor l := range g.leases {\n\t\tif _, ok := l.written[key]; ok {\n\t\t\treturn true\n\t\t}\n\t}\n",
+				"internal/retain/store.go",
+				"\tfor l := range s.leases {\n\t\tif _, ok := l.written[key]; ok {\n\t\t\treturn true\n\t\t}\n\t}\n",
 				"",
 			}},
 			Shows: "it has lost",
@@ -46,9 +46,9 @@ func All() []Bug {
 		mixed(Bug{
 			Name: "pin-unwritten", Doc: "a pin is acknowledged and not written down",
 			Edits: []Edit{{
-				"node/ledger.go",
-				"\tif err := b.Commit(ctx); err != nil {\n\t\treturn err\n\t}\n\tp.sum = sum\n",
-				"\tp.sum = sum\n",
+				"node/pin.go",
+				"\tif err := b.Commit(ctx); err != nil {\n\t\treturn err\n\t}\n\tl.sum = sum\n",
+				"\tl.sum = sum\n",
 			}},
 			Shows: "pins",
 		}),

@@ -1,4 +1,4 @@
-package node
+package retain
 
 import (
 	"context"
@@ -20,18 +20,21 @@ const (
 	cacheLookStep  = 8
 )
 
-// trim makes the cache smaller if it takes more than its share, or more than a limit that was lowered.
-func (k *keeper) trim(ctx context.Context) error {
+// Trim makes the cache smaller if it takes more than its share, or more than a limit that was lowered.
+// Start does so every minute.
+func (k *Keeper) Trim(ctx context.Context) error { return (&evictor{Keeper: k}).trim(ctx) }
+
+func (k *evictor) trim(ctx context.Context) error {
 	// A full node is not ready and may get no more writes, so look for room on its behalf.
-	if need := k.node.store.refused.Load(); need > 0 {
+	if need := k.store.refused.Load(); need > 0 {
 		if err := k.serve(ctx, need, toCache); err != nil {
 			return err
 		}
-		if k.node.disk.Shortage(need) == 0 {
-			k.node.store.refused.CompareAndSwap(need, 0)
+		if k.disk.Shortage(need) == 0 {
+			k.store.refused.CompareAndSwap(need, 0)
 		}
 	}
-	st := k.node.disk.Stats()
+	st := k.disk.Stats()
 	if st.SizeMax > 0 {
 		return k.serve(ctx, 0, toCache)
 	}
@@ -39,27 +42,27 @@ func (k *keeper) trim(ctx context.Context) error {
 	if st.Bytes <= max(share, k.looked+share/cacheLookStep) {
 		return nil
 	}
-	_, err := k.node.evict(ctx, func(marked marks) (int64, error) {
-		size, err := k.node.disk.SizeOf(ctx, func(c cid.Cid) bool { return !marked.has(c) })
+	_, err := k.evict(ctx, func(marked Marks) (int64, error) {
+		size, err := k.disk.SizeOf(ctx, func(c cid.Cid) bool { return !marked.Has(c) })
 		if size <= share {
 			return 0, err
 		}
 		return size - share + share/cacheLookStep, err
 	})
-	k.looked = k.node.disk.Stats().Bytes
+	k.looked = k.disk.Stats().Bytes
 	if k.looked < st.Bytes {
-		k.node.log.Info("what nobody has pinned took more than a tenth of the disk: the least recently used went", "bytes_freed", st.Bytes-k.looked)
+		k.log.Info("what nobody has pinned took more than a tenth of the disk: the least recently used went", "bytes_freed", st.Bytes-k.looked)
 	}
 	return err
 }
 
 // evict removes blocks that no pin reaches and no running call uses, the least recently used
 // first. Given what must stay, want says how many bytes to free; evict returns how many it did.
-func (n *Node) evict(ctx context.Context, want func(marks) (int64, error)) (int64, error) {
-	if n.disk.Frozen() != nil {
+func (k *Keeper) evict(ctx context.Context, want func(Marks) (int64, error)) (int64, error) {
+	if k.disk.Frozen() != nil {
 		return 0, disk.ErrFrozen // deleting would empty the cache and free nothing
 	}
-	held, running := n.store.begin(forRoom)
+	held, running := k.store.begin(forRoom)
 	if running != nil { // it makes room as well
 		select {
 		case <-running.ended:
@@ -68,8 +71,8 @@ func (n *Node) evict(ctx context.Context, want func(marks) (int64, error)) (int6
 			return 0, ctx.Err()
 		}
 	}
-	defer n.store.end()
-	marked, err := n.mark(ctx, held)
+	defer k.store.end()
+	marked, err := k.mark(ctx, held)
 	if err != nil {
 		return 0, err
 	}
@@ -77,25 +80,23 @@ func (n *Node) evict(ctx context.Context, want func(marks) (int64, error)) (int6
 	if err != nil || bytes <= 0 {
 		return 0, err
 	}
-	old := n.disk.Oldest(ctx, bytes, func(c cid.Cid) bool { return !marked.has(c) && !n.store.uses(c) })
-	res, err := n.sweep(ctx, old, marked, false)
+	old := k.disk.Oldest(ctx, bytes, func(c cid.Cid) bool { return !marked.Has(c) && !k.store.uses(c) })
+	res, err := k.sweep(ctx, old, marked, false)
 	if err != nil {
 		return res.Freed, err
 	}
-	compacted, err := n.disk.CompactFor(ctx, bytes)
-	n.keepPromises(ctx)
+	compacted, err := k.disk.CompactFor(ctx, bytes)
+	k.collected(ctx)
 	return max(res.Freed, compacted.Freed), err // compaction also frees what was deleted earlier
 }
 
 // arrived is the store with what has come from peers and is not stored yet: what a
 // pin that is being fetched reaches may hang on that.
-type arrived struct{ n *Node }
+type arrived struct{ k *Keeper }
 
 func (a arrived) Get(ctx context.Context, c cid.Cid) (block.Block, error) {
-	if a.n.exchange != nil {
-		if b, ok := a.n.exchange.Unsaved(c); ok {
-			return b, nil
-		}
+	if b, ok := a.k.unsaved(c); ok {
+		return b, nil
 	}
-	return a.n.store.Store.Get(ctx, c)
+	return a.k.store.Store.Get(ctx, c)
 }

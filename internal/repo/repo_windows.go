@@ -1,4 +1,4 @@
-package node
+package repo
 
 // modesKept tells whether the file system keeps Unix permissions.
 const modesKept = false

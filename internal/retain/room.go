@@ -1,4 +1,4 @@
-package node
+package retain
 
 import (
 	"context"
@@ -25,17 +25,11 @@ const (
 // errNoRoom means that all that is on the disk is pinned, or in use.
 var errNoRoom = errors.New("nothing can go that is not pinned or in use")
 
-// keeper makes room where the storage is full: what nobody has pinned is a cache, and must not
-// keep out what somebody pins or adds. One goroutine does that for all writers, and keeps the
-// cache from growing without end.
-type keeper struct {
-	node  *Node
-	asks  chan ask
-	ended chan struct{} // closed when nobody answers any more
-
-	// The following belong to the goroutine.
-	told      bool      // the log knows
-	notBefore time.Time // of the next search
+// evictor is the state of the goroutine that answers asks and trims the cache.
+type evictor struct {
+	*Keeper
+	told      bool      // a full disk has been logged
+	notBefore time.Time // of the next search for room
 	looked    int64     // bytes that were stored when the cache was measured last
 }
 
@@ -54,27 +48,24 @@ type ask struct {
 	done chan error
 }
 
-// keepRoom starts a keeper, which lives until the node is closed.
-func (n *Node) keepRoom() {
-	k := &keeper{node: n, asks: make(chan ask), ended: make(chan struct{})}
+// Start makes room whenever the storage is full, and bounds the cache, until stop is called. Blocks that no
+// root reaches must not keep out those that are being added or pinned. It needs a writable disk, and must be
+// called before the store is used.
+func (k *Keeper) Start() (stop func()) {
 	ctx, cancel := context.WithCancel(context.Background())
-	go k.run(ctx)
-	n.store.room = k.room
-	n.closers = append(n.closers, func() error {
-		cancel()
-		<-k.ended
-		return nil
-	})
+	go (&evictor{Keeper: k}).run(ctx)
+	k.store.room = k.room
+	return func() { cancel(); <-k.ended }
 }
 
 // room returns nil when there may be room for so many bytes. None can be made during a backup, so a
 // write toKeep waits for its end.
-func (k *keeper) room(ctx context.Context, need int64, why purpose) error {
+func (k *Keeper) room(ctx context.Context, need int64, why purpose) error {
 	err := k.ask(ctx, need, why)
 	if why == toCache || !errors.Is(err, disk.ErrFrozen) {
 		return err
 	}
-	if thawed := k.node.disk.Frozen(); thawed != nil {
+	if thawed := k.disk.Frozen(); thawed != nil {
 		select {
 		case <-thawed:
 		case <-k.ended:
@@ -85,18 +76,18 @@ func (k *keeper) room(ctx context.Context, need int64, why purpose) error {
 	return ctx.Err()
 }
 
-// withRoom calls fetch, and again if room can be made for blocks that it could not store. The
+// WithRoom calls fetch, and again if room can be made for blocks that it could not store. The
 // exchange writes toCache, because it does not know which blocks are about to be pinned.
-func (n *Node) withRoom(ctx context.Context, fetch func() error) error {
+func (k *Keeper) WithRoom(ctx context.Context, fetch func() error) error {
 	for try := 1; ; try++ {
 		err := fetch()
-		if !errors.Is(err, disk.ErrFull) || n.store.room == nil || try == pinTriesMax || n.store.room(ctx, pinRoom, toKeep) != nil {
+		if !errors.Is(err, disk.ErrFull) || k.store.room == nil || try == pinTriesMax || k.store.room(ctx, pinRoom, toKeep) != nil {
 			return err
 		}
 	}
 }
 
-func (k *keeper) ask(ctx context.Context, need int64, why purpose) error {
+func (k *Keeper) ask(ctx context.Context, need int64, why purpose) error {
 	a := ask{need: need, why: why, done: make(chan error, 1)}
 	select {
 	case k.asks <- a:
@@ -113,7 +104,7 @@ func (k *keeper) ask(ctx context.Context, need int64, why purpose) error {
 	}
 }
 
-func (k *keeper) run(ctx context.Context) {
+func (k *evictor) run(ctx context.Context) {
 	defer close(k.ended)
 	look := time.NewTicker(cacheLookPause)
 	defer look.Stop()
@@ -123,7 +114,7 @@ func (k *keeper) run(ctx context.Context) {
 			a.done <- k.serve(ctx, a.need, a.why)
 		case <-look.C:
 			if err := k.trim(ctx); err != nil && !errors.Is(err, errNoRoom) && !errors.Is(err, disk.ErrFrozen) {
-				k.node.log.Warn("the cache could not be made smaller", "err", err)
+				k.log.Warn("the cache could not be made smaller", "err", err)
 			}
 		case <-ctx.Done():
 			return
@@ -131,8 +122,8 @@ func (k *keeper) run(ctx context.Context) {
 	}
 }
 
-func (k *keeper) serve(ctx context.Context, need int64, why purpose) error {
-	want := k.node.disk.Shortage(need)
+func (k *evictor) serve(ctx context.Context, need int64, why purpose) error {
+	want := k.disk.Shortage(need)
 	if want == 0 {
 		return nil // somebody else's ask has made it
 	}
@@ -140,7 +131,7 @@ func (k *keeper) serve(ctx context.Context, need int64, why purpose) error {
 	if why == toCache && began.Before(k.notBefore) {
 		return errNoRoom
 	}
-	freed, err := k.node.evict(ctx, func(marks) (int64, error) { return want, nil })
+	freed, err := k.evict(ctx, func(Marks) (int64, error) { return want, nil })
 	if errors.Is(err, disk.ErrFrozen) {
 		return err
 	}
@@ -156,9 +147,9 @@ func (k *keeper) serve(ctx context.Context, need int64, why purpose) error {
 }
 
 // tell says once what happens from now on. To be full is usual for who has set a limit.
-func (k *keeper) tell(want, freed int64, err error) {
+func (k *evictor) tell(want, freed int64, err error) {
 	level, what := slog.LevelWarn, "disk is full"
-	if k.node.disk.Stats().SizeMax > 0 {
+	if k.disk.Stats().SizeMax > 0 {
 		level, what = slog.LevelInfo, "storage limit is reached"
 	}
 	if k.told {
@@ -166,8 +157,8 @@ func (k *keeper) tell(want, freed int64, err error) {
 	}
 	k.told = true
 	if err != nil {
-		k.node.log.Log(context.Background(), level, what+", and no room can be made", "bytes_wanted", want, "err", err)
+		k.log.Log(context.Background(), level, what+", and no room can be made", "bytes_wanted", want, "err", err)
 		return
 	}
-	k.node.log.Log(context.Background(), level, what+": what is not pinned and was not used for longest goes, now and whenever it is full", "bytes_freed", freed)
+	k.log.Log(context.Background(), level, what+": what is not pinned and was not used for longest goes, now and whenever it is full", "bytes_freed", freed)
 }

@@ -1,4 +1,4 @@
-package node
+package repo
 
 import (
 	"context"
@@ -19,13 +19,13 @@ import (
 
 // Sizes in bytes.
 const (
-	// stateTableSize is the size of one badger memtable. Three of them are the
+	// StateTableSize is the size of one badger memtable. Three of them are the
 	// ceiling of what the state costs in memory.
-	stateTableSize = 8 << 20
+	StateTableSize = 8 << 20
 	// What must be free on disk for a write, and for the last table at the end:
 	// less, so that what could be opened can be closed.
-	stateWriteSpaceMin = stateTableSize
-	stateCloseSpaceMin = stateTableSize / 2
+	stateWriteSpaceMin = StateTableSize
+	stateCloseSpaceMin = StateTableSize / 2
 )
 
 // markSuffix turns the name of the state's folder into that of its high-water mark. The mark lies beside
@@ -34,12 +34,14 @@ const markSuffix = ".mark"
 
 var errStateClosed = errors.New("state database is closed")
 
-// state is a datastore over badger for what is small and must not be lost:
+// State is a datastore over badger for what is small and must not be lost:
 // pins, the provider journal, settings. Every write is on disk when it
 // returns, and a batch is one transaction.
-type state struct {
-	scratch string                 // folder to be removed at the end; "" for none
-	room    func(need int64) error // refuses what the disk could not take; nil: nobody does
+type State struct {
+	// Room, if set before the first write, refuses writes that the disk could not take.
+	Room func(need int64) error
+
+	scratch string // folder to be removed at the end; "" for none
 
 	// mu is held across I/O: shared by transactions, and exclusively by Erase and Close, which
 	// badger does not allow beside them.
@@ -48,12 +50,12 @@ type state struct {
 	unusable error // after Close, or a failed Erase
 }
 
-var _ ds.Batching = (*state)(nil)
+var _ ds.Batching = (*State)(nil)
 
 func stateOptions(dir string) badger.Options {
 	return badger.DefaultOptions(dir).
 		WithSyncWrites(true).
-		WithMemTableSize(stateTableSize).
+		WithMemTableSize(StateTableSize).
 		WithNumMemtables(2).
 		WithValueThreshold(1 << 20). // everything inline: the value log swallows sync errors
 		WithValueLogFileSize(16 << 20).
@@ -68,21 +70,22 @@ func stateOptions(dir string) badger.Options {
 		WithLogger(nil)
 }
 
-func openState(dir string) (*state, error) { return openMarkedState(dir, dir+markSuffix) }
+// OpenState opens or creates the database in dir.
+func OpenState(dir string) (*State, error) { return openMarkedState(dir, dir+markSuffix) }
 
-func openMarkedState(dir, mark string) (*state, error) {
+func openMarkedState(dir, mark string) (*State, error) {
 	db, err := badgerdb.OpenMarked(stateOptions(dir), mark)
 	if err != nil {
 		return nil, fmt.Errorf("open state: %w", err)
 	}
-	return &state{db: db}, nil
+	return &State{db: db}, nil
 }
 
-// openStateCopy opens a temporary copy of the database in dir, which is on a
+// OpenStateCopy opens a temporary copy of the database in dir, which is on a
 // file system that takes no writes, or is full: badger must write to replay its
 // log.
-func openStateCopy(dir string) (*state, error) {
-	scratch, err := badgerdb.Copy(dir, stateTableSize)
+func OpenStateCopy(dir string) (*State, error) {
+	scratch, err := badgerdb.Copy(dir, StateTableSize)
 	if err != nil {
 		return nil, err
 	}
@@ -110,7 +113,7 @@ func copyMark(to, from string) error {
 }
 
 // view runs f in a read-only transaction.
-func (s *state) view(f func(*badger.Txn) error) error {
+func (s *State) view(f func(*badger.Txn) error) error {
 	s.mu.RLock()
 	defer s.mu.RUnlock()
 	if s.unusable != nil {
@@ -119,7 +122,7 @@ func (s *state) view(f func(*badger.Txn) error) error {
 	return s.db.View(f)
 }
 
-func (s *state) Get(_ context.Context, key ds.Key) (value []byte, err error) {
+func (s *State) Get(_ context.Context, key ds.Key) (value []byte, err error) {
 	err = s.view(func(tx *badger.Txn) error {
 		item, err := tx.Get(key.Bytes())
 		if err != nil {
@@ -134,7 +137,7 @@ func (s *state) Get(_ context.Context, key ds.Key) (value []byte, err error) {
 	return value, err
 }
 
-func (s *state) Has(ctx context.Context, key ds.Key) (bool, error) {
+func (s *State) Has(ctx context.Context, key ds.Key) (bool, error) {
 	_, err := s.GetSize(ctx, key)
 	if errors.Is(err, ds.ErrNotFound) {
 		return false, nil
@@ -142,7 +145,7 @@ func (s *state) Has(ctx context.Context, key ds.Key) (bool, error) {
 	return err == nil, err
 }
 
-func (s *state) GetSize(_ context.Context, key ds.Key) (size int, err error) {
+func (s *State) GetSize(_ context.Context, key ds.Key) (size int, err error) {
 	err = s.view(func(tx *badger.Txn) error {
 		item, err := tx.Get(key.Bytes())
 		if err == nil {
@@ -159,7 +162,7 @@ func (s *state) GetSize(_ context.Context, key ds.Key) (size int, err error) {
 // update runs f in a transaction. Badger writes through maps of sparse files, so
 // a write that the disk cannot take is not an error but the end of the process:
 // hence the question before.
-func (s *state) update(f func(*badger.Txn) error) error {
+func (s *State) update(f func(*badger.Txn) error) error {
 	s.mu.RLock()
 	defer s.mu.RUnlock()
 	if s.unusable != nil {
@@ -176,16 +179,16 @@ func (s *state) update(f func(*badger.Txn) error) error {
 	return badgerdb.Commit(s.db, txn)
 }
 
-func (s *state) checkRoom(need int64) error {
-	if s.room == nil {
+func (s *State) checkRoom(need int64) error {
+	if s.Room == nil {
 		return nil
 	}
-	return s.room(need)
+	return s.Room(need)
 }
 
 // Erase removes all keys that begin with one of the prefixes, and their bytes from the disk. Other calls
 // wait meanwhile.
-func (s *state) Erase(_ context.Context, prefixes []string) error {
+func (s *State) Erase(_ context.Context, prefixes []string) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.unusable != nil {
@@ -205,20 +208,20 @@ func (s *state) Erase(_ context.Context, prefixes []string) error {
 	return err
 }
 
-func (s *state) Put(_ context.Context, key ds.Key, value []byte) error {
+func (s *State) Put(_ context.Context, key ds.Key, value []byte) error {
 	return s.update(func(tx *badger.Txn) error { return tx.Set(key.Bytes(), value) })
 }
 
-func (s *state) Delete(_ context.Context, key ds.Key) error {
+func (s *State) Delete(_ context.Context, key ds.Key) error {
 	return s.update(func(tx *badger.Txn) error { return tx.Delete(key.Bytes()) })
 }
 
 // Sync has nothing to do: every write is synced when it returns.
-func (s *state) Sync(context.Context, ds.Key) error { return nil }
+func (s *State) Sync(context.Context, ds.Key) error { return nil }
 
 // Close closes the database. Badger then writes a table: where there is no room
 // for that, it is left as a kill would leave it.
-func (s *state) Close() error {
+func (s *State) Close() error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.unusable == errStateClosed {
@@ -237,8 +240,8 @@ func (s *state) Close() error {
 	return err
 }
 
-// copyTo makes a copy of the database as it is at one moment in the folder dir.
-func (s *state) copyTo(ctx context.Context, dir string) error {
+// CopyTo makes a copy of the database as it is at one moment in the folder dir.
+func (s *State) CopyTo(ctx context.Context, dir string) error {
 	c, err := badgerdb.Open(stateOptions(dir))
 	if err != nil {
 		return fmt.Errorf("copy state: %w", err)
@@ -267,7 +270,7 @@ func (s *state) copyTo(ctx context.Context, dir string) error {
 
 // Query answers from one snapshot. All results are read into memory, whatever the limit, so that no
 // transaction stays open.
-func (s *state) Query(ctx context.Context, q query.Query) (query.Results, error) {
+func (s *State) Query(ctx context.Context, q query.Query) (query.Results, error) {
 	var entries []query.Entry
 	prefix := ds.NewKey(q.Prefix).Bytes()
 	if len(prefix) > 1 { // "/pins" must not match "/pinsummary"
@@ -303,12 +306,12 @@ func (s *state) Query(ctx context.Context, q query.Query) (query.Results, error)
 }
 
 // Batch collects writes for one transaction.
-func (s *state) Batch(context.Context) (ds.Batch, error) {
+func (s *State) Batch(context.Context) (ds.Batch, error) {
 	return &stateBatch{state: s}, nil
 }
 
 type stateBatch struct {
-	state *state
+	state *State
 	ops   []func(*badger.Txn) error
 }
 

@@ -1,4 +1,4 @@
-package node
+package retain
 
 import (
 	"context"
@@ -16,7 +16,7 @@ import (
 	"github.com/p2pnode/p2pnode/blockstore/disk"
 )
 
-// guard is the store as everybody sees it. It lets garbage collection run
+// Store is the store as everybody sees it. It lets garbage collection run
 // beside readers and writers without stopping either.
 //
 // The race it closes: a collector decides that block B is garbage; a writer
@@ -27,7 +27,7 @@ import (
 //
 // What was written before the collection began is protected by the lease of
 // the call that wrote it; what is being read, by its root.
-type guard struct {
+type Store struct {
 	blockstore.Store
 	room    func(ctx context.Context, need int64, why purpose) error // makes some on a full disk; nil: nobody does
 	refused atomic.Int64                                             // bytes of the last write that needed room, if it found none
@@ -35,7 +35,7 @@ type guard struct {
 	broken atomic.Bool // the disk has failed; it takes no writes until the next Open
 
 	mu     sync.Mutex
-	leases map[*lease]struct{} // of running adds and imports
+	leases map[*Lease]struct{} // of running adds and imports
 	roots  map[cid.Cid]int     // of running reads and pins, counted
 	round  *round              // nil when no collection runs
 }
@@ -56,35 +56,35 @@ type round struct {
 	ended chan struct{}        // closed at the end
 }
 
-// lease protects what one running call has written until it is released.
-type lease struct {
+// Lease protects what one running call has written until it is released.
+type Lease struct {
 	written map[string]struct{} // multihashes
 }
 
-func newGuard(s blockstore.Store) *guard {
-	return &guard{Store: s, leases: make(map[*lease]struct{}), roots: make(map[cid.Cid]int)}
+func newStore(inner blockstore.Store) *Store {
+	return &Store{Store: inner, leases: make(map[*Lease]struct{}), roots: make(map[cid.Cid]int)}
 }
 
 // Get reads a block, protected from a collection that is running now.
-func (g *guard) Get(ctx context.Context, c cid.Cid) (block.Block, error) {
-	g.mu.Lock()
-	if g.round != nil {
-		g.round.noted[string(c.Hash())] = struct{}{}
+func (s *Store) Get(ctx context.Context, c cid.Cid) (block.Block, error) {
+	s.mu.Lock()
+	if s.round != nil {
+		s.round.noted[string(c.Hash())] = struct{}{}
 	}
-	g.mu.Unlock()
-	return g.Store.Get(ctx, c)
+	s.mu.Unlock()
+	return s.Store.Get(ctx, c)
 }
 
 // Put stores blocks, protected from a collection that is running now.
-func (g *guard) Put(ctx context.Context, blocks ...block.Block) error {
-	return g.putLeased(ctx, nil, blocks)
+func (s *Store) Put(ctx context.Context, blocks ...block.Block) error {
+	return s.PutLeased(ctx, nil, blocks)
 }
 
-// putLeased stores blocks, protected until l is released. On a full disk it waits for
+// PutLeased stores blocks, protected until l is released. On a full disk it waits for
 // room.
-func (g *guard) putLeased(ctx context.Context, l *lease, blocks []block.Block) error {
-	err := g.put(ctx, l, blocks)
-	if !errors.Is(err, disk.ErrFull) || g.room == nil {
+func (s *Store) PutLeased(ctx context.Context, l *Lease, blocks []block.Block) error {
+	err := s.put(ctx, l, blocks)
+	if !errors.Is(err, disk.ErrFull) || s.room == nil {
 		return err
 	}
 	why := toKeep
@@ -92,110 +92,111 @@ func (g *guard) putLeased(ctx context.Context, l *lease, blocks []block.Block) e
 		why = toCache
 	}
 	for range roomTriesMax {
-		none := g.room(ctx, disk.SpaceFor(blocks), why)
+		none := s.room(ctx, disk.SpaceFor(blocks), why)
 		if none == nil {
-			g.refused.Store(0)
+			s.refused.Store(0)
 		} else if ctx.Err() == nil && !errors.Is(none, disk.ErrFrozen) {
-			g.refused.Store(disk.SpaceFor(blocks))
+			s.refused.Store(disk.SpaceFor(blocks))
 		}
 		if none != nil {
 			return fmt.Errorf("%w (%w)", err, none)
 		}
-		if err = g.put(ctx, l, blocks); !errors.Is(err, disk.ErrFull) {
+		if err = s.put(ctx, l, blocks); !errors.Is(err, disk.ErrFull) {
 			break
 		}
 	}
 	return err
 }
 
-func (g *guard) put(ctx context.Context, l *lease, blocks []block.Block) error {
-	g.mu.Lock()
+func (s *Store) put(ctx context.Context, l *Lease, blocks []block.Block) error {
+	s.mu.Lock()
 	for _, b := range blocks {
 		key := string(b.Cid().Hash())
 		if l != nil {
 			l.written[key] = struct{}{}
 		}
-		if g.round != nil {
-			g.round.noted[key] = struct{}{}
+		if s.round != nil {
+			s.round.noted[key] = struct{}{}
 		}
 	}
-	g.mu.Unlock()
-	err := g.Store.Put(ctx, blocks...)
+	s.mu.Unlock()
+	err := s.Store.Put(ctx, blocks...)
 	if errors.Is(err, disk.ErrBroken) {
-		g.broken.Store(true)
+		s.broken.Store(true)
 	}
 	return err
 }
 
-func (g *guard) lease() *lease {
-	l := &lease{written: make(map[string]struct{})}
-	g.mu.Lock()
-	defer g.mu.Unlock()
-	g.leases[l] = struct{}{}
+// Lease starts a lease, which must be released.
+func (s *Store) Lease() *Lease {
+	l := &Lease{written: make(map[string]struct{})}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.leases[l] = struct{}{}
 	return l
 }
 
-// release ends a lease. A collection that runs now has marked before the pin
+// Release ends a lease. A collection that runs now has marked before the pin
 // that replaces the lease was there, so it keeps what was leased all the same.
-func (g *guard) release(l *lease) {
-	g.mu.Lock()
-	defer g.mu.Unlock()
-	delete(g.leases, l)
-	if g.round != nil {
+func (s *Store) Release(l *Lease) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	delete(s.leases, l)
+	if s.round != nil {
 		for key := range l.written {
-			g.round.noted[key] = struct{}{}
+			s.round.noted[key] = struct{}{}
 		}
 	}
 }
 
-// hold protects what can be reached from root in the store until drop is called, which may be
+// Hold protects what can be reached from root in the store until drop is called, which may be
 // done more than once.
-func (g *guard) hold(root cid.Cid) (drop func()) {
+func (s *Store) Hold(root cid.Cid) (drop func()) {
 	if block.Check(root) != nil {
 		return func() {} // no block has that name, and marking it would fail a collection
 	}
-	g.mu.Lock()
-	defer g.mu.Unlock()
-	g.roots[root]++
-	if g.round != nil {
-		g.round.fresh[root] = struct{}{}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.roots[root]++
+	if s.round != nil {
+		s.round.fresh[root] = struct{}{}
 	}
 	return sync.OnceFunc(func() {
-		g.mu.Lock()
-		defer g.mu.Unlock()
-		if g.roots[root]--; g.roots[root] == 0 {
-			delete(g.roots, root)
+		s.mu.Lock()
+		defer s.mu.Unlock()
+		if s.roots[root]--; s.roots[root] == 0 {
+			delete(s.roots, root)
 		}
 	})
 }
 
 // begin starts a collection and returns the roots that are held. If one runs already
 // it returns that.
-func (g *guard) begin(why collection) (held []cid.Cid, running *round) {
-	g.mu.Lock()
-	defer g.mu.Unlock()
-	if g.round != nil {
-		return nil, g.round
+func (s *Store) begin(why collection) (held []cid.Cid, running *round) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.round != nil {
+		return nil, s.round
 	}
-	g.round = &round{why: why, noted: make(map[string]struct{}), fresh: make(map[cid.Cid]struct{}), ended: make(chan struct{})}
-	for c := range g.roots {
+	s.round = &round{why: why, noted: make(map[string]struct{}), fresh: make(map[cid.Cid]struct{}), ended: make(chan struct{})}
+	for c := range s.roots {
 		held = append(held, c)
 	}
 	return held, nil
 }
 
-func (g *guard) end() {
-	g.mu.Lock()
-	defer g.mu.Unlock()
-	close(g.round.ended)
-	g.round = nil
+func (s *Store) end() {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	close(s.round.ended)
+	s.round = nil
 }
 
 // opened returns the roots that were held since the collection last looked.
-func (g *guard) opened() []cid.Cid {
-	g.mu.Lock()
-	defer g.mu.Unlock()
-	return g.round.takeFresh()
+func (s *Store) opened() []cid.Cid {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.round.takeFresh()
 }
 
 func (r *round) takeFresh() []cid.Cid {
@@ -208,36 +209,36 @@ func (r *round) takeFresh() []cid.Cid {
 // marks, by way of from, the roots that were held since the caller asked for those opened: doing
 // that under mu is what lets a collection end while new readers keep coming. Users of the store
 // wait while it runs, so cids should be few.
-func (g *guard) collect(ctx context.Context, cids []cid.Cid, marked marks, from block.Getter, dry bool) (garbage []cid.Cid, err error) {
-	g.mu.Lock()
-	defer g.mu.Unlock()
-	if err := marked.held(ctx, from, g.round.takeFresh()); err != nil {
+func (s *Store) collect(ctx context.Context, cids []cid.Cid, marked Marks, from block.Getter, dry bool) (garbage []cid.Cid, err error) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if err := marked.Partial(ctx, from, s.round.takeFresh()); err != nil {
 		return nil, err
 	}
 	for _, c := range cids {
-		if !marked.has(c) && !g.inUse(string(c.Hash())) {
+		if !marked.Has(c) && !s.inUse(string(c.Hash())) {
 			garbage = append(garbage, c)
 		}
 	}
 	if dry || len(garbage) == 0 {
 		return garbage, nil
 	}
-	return garbage, g.Store.Delete(ctx, garbage...)
+	return garbage, s.Store.Delete(ctx, garbage...)
 }
 
 // uses reports whether the running collection must keep c for a reader or a writer.
-func (g *guard) uses(c cid.Cid) bool {
-	g.mu.Lock()
-	defer g.mu.Unlock()
-	return g.inUse(string(c.Hash()))
+func (s *Store) uses(c cid.Cid) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.inUse(string(c.Hash()))
 }
 
 // inUse is called with mu held.
-func (g *guard) inUse(key string) bool {
-	if _, ok := g.round.noted[key]; ok {
+func (s *Store) inUse(key string) bool {
+	if _, ok := s.round.noted[key]; ok {
 		return true
 	}
-	for l := range g.leases {
+	for l := range s.leases {
 		if _, ok := l.written[key]; ok {
 			return true
 		}

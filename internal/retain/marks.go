@@ -1,4 +1,4 @@
-package node
+package retain
 
 import (
 	"context"
@@ -10,13 +10,13 @@ import (
 	"github.com/p2pnode/p2pnode/unixfs/codec"
 )
 
-// marks remembers blocks by their bytes, and by which names each was visited. The
+// Marks remembers blocks by their bytes, and by which names each was visited. The
 // same bytes have links under one codec and none under another, so a visit by
 // one name is none by the others.
 //
 // Sixteen bytes of a digest name the bytes well enough. What is inside its own
 // name has no digest: it is never marked, and visited as often as it is linked.
-type marks map[[16]byte]visits
+type Marks map[[16]byte]visits
 
 // visits is a set of names of the same bytes.
 type visits uint8
@@ -58,14 +58,14 @@ func markOf(c cid.Cid) (m [16]byte) {
 	return m
 }
 
-// has tells whether the bytes of c are marked, by whatever name.
-func (m marks) has(c cid.Cid) bool {
+// Has reports whether the bytes of c are marked, by whatever name.
+func (m Marks) Has(c cid.Cid) bool {
 	_, ok := m[markOf(c)]
 	return ok
 }
 
-// visit marks c, and tells whether this is the first visit by that name.
-func (m marks) visit(c cid.Cid) bool {
+// Visit marks c, and reports whether this is the first visit by that name.
+func (m Marks) Visit(c cid.Cid) bool {
 	if _, inline := block.Inline(c); inline {
 		return true
 	}
@@ -75,14 +75,14 @@ func (m marks) visit(c cid.Cid) bool {
 	return before&by == 0
 }
 
-// whole marks the DAG below root and fails on an inner block that cannot be
+// Whole marks the DAG below root and fails on an inner block that cannot be
 // read. Raw leaves are marked unread.
-func (m marks) whole(ctx context.Context, g block.Getter, root cid.Cid) error {
+func (m Marks) Whole(ctx context.Context, g block.Getter, root cid.Cid) error {
 	return m.walk(ctx, g, root, false)
 }
 
-// held marks what is there of the DAGs below roots.
-func (m marks) held(ctx context.Context, g block.Getter, roots []cid.Cid) error {
+// Partial marks what is there of the DAGs below roots.
+func (m Marks) Partial(ctx context.Context, g block.Getter, roots []cid.Cid) error {
 	for _, c := range roots {
 		if err := m.walk(ctx, g, c, true); err != nil {
 			return err
@@ -93,21 +93,21 @@ func (m marks) held(ctx context.Context, g block.Getter, roots []cid.Cid) error 
 
 // walk visits inner blocks depth first with a stack of its own: the depth of a
 // DAG is a stranger's choice. A block that an earlier partial walk has marked
-// has had its children marked too, as far as they were there; pins are walked
+// Has had its children marked too, as far as they were there; pins are walked
 // first.
-func (m marks) walk(ctx context.Context, g block.Getter, root cid.Cid, partial bool) error {
+func (m Marks) walk(ctx context.Context, g block.Getter, root cid.Cid, partial bool) error {
 	stack := []cid.Cid{root}
 	for len(stack) > 0 {
 		c := stack[len(stack)-1]
 		stack = stack[:len(stack)-1]
-		if !m.visit(c) && !(partial && c == root) {
+		if !m.Visit(c) && !(partial && c == root) {
 			continue
 		}
 		if c.Type() == cid.Raw {
 			continue
 		}
-		links, err := linksOf(ctx, g, c)
-		if partial && hasNoLinks(err) {
+		links, err := LinksOf(ctx, g, c)
+		if partial && HasNoLinks(err) {
 			continue
 		}
 		if err != nil {
@@ -120,7 +120,8 @@ func (m marks) walk(ctx context.Context, g block.Getter, root cid.Cid, partial b
 	return nil
 }
 
-func linksOf(ctx context.Context, g block.Getter, c cid.Cid) ([]codec.Link, error) {
+// LinksOf gets a block and returns its links.
+func LinksOf(ctx context.Context, g block.Getter, c cid.Cid) ([]codec.Link, error) {
 	b, err := g.Get(ctx, c)
 	if err != nil {
 		return nil, err
@@ -128,7 +129,7 @@ func linksOf(ctx context.Context, g block.Getter, c cid.Cid) ([]codec.Link, erro
 	return codec.Links(b)
 }
 
-// hasNoLinks tells whether a block is not there, or is nothing that links to others.
-func hasNoLinks(err error) bool {
+// HasNoLinks reports whether a block is not there, or is nothing that links to others.
+func HasNoLinks(err error) bool {
 	return errors.Is(err, block.ErrNotFound) || errors.As(err, new(*codec.CodecError)) || errors.As(err, new(*codec.FormatError))
 }

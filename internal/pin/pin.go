@@ -1,0 +1,77 @@
+// Package pin is the root set of pins: complete DAGs that are kept until they are unpinned,
+// advertised by their CID, and served to everyone.
+//
+// It fetches nothing. It is the smallest retain.RootSet, and the one to copy for a new kind of root.
+//
+// Invariant: a pin is on disk when Put returns.
+package pin
+
+import (
+	"cmp"
+	"context"
+	"time"
+
+	"github.com/ipfs/go-cid"
+	ds "github.com/ipfs/go-datastore"
+
+	"github.com/p2pnode/p2pnode/internal/retain"
+)
+
+// Pin is the record of a pinned root.
+type Pin struct {
+	Cid     cid.Cid   `json:"cid"`
+	Name    string    `json:"name,omitempty"`
+	Created time.Time `json:"created"`
+}
+
+// RootCid implements retain.Record.
+func (p Pin) RootCid() cid.Cid { return p.Cid }
+
+func (p Pin) root() retain.Root {
+	return retain.Root{Cid: p.Cid, Name: p.Name, Audience: retain.Everyone, Advertise: []cid.Cid{p.Cid}}
+}
+
+// Set is the pins of a repo.
+type Set struct{ *retain.Ledger[Pin] }
+
+// Open reads the pins' summary from the state.
+func Open(ctx context.Context, state ds.Batching, readOnly bool) (*Set, error) {
+	l, err := retain.OpenLedger[Pin](ctx, state, readOnly, "/pins", "/pinsummary")
+	if err != nil {
+		return nil, err
+	}
+	return &Set{l}, nil
+}
+
+// Put pins a DAG whose blocks are stored. If name is empty, an existing pin keeps its name.
+func (s *Set) Put(ctx context.Context, root cid.Cid, name string) error {
+	return s.Update(ctx, root, func(old Pin) Pin {
+		return Pin{Cid: root, Name: cmp.Or(name, old.Name), Created: time.Now().UTC()}
+	})
+}
+
+// Kind implements retain.RootSet.
+func (s *Set) Kind() string { return "pin" }
+
+// Roots implements retain.RootSet.
+func (s *Set) Roots(ctx context.Context) (roots []retain.Root, err error) {
+	list, err := s.List(ctx)
+	for _, p := range list {
+		roots = append(roots, p.root())
+	}
+	return roots, err
+}
+
+// Saved implements retain.RootSet. A pin that has a name here keeps it.
+func (s *Set) Saved(ctx context.Context, state ds.Batching) (saved []retain.Saved, err error) {
+	list, err := s.ReadSaved(ctx, state)
+	for _, p := range list {
+		saved = append(saved, retain.Saved{Root: p.root(), Adopt: func(ctx context.Context) (bool, error) {
+			if here, err := s.Get(ctx, p.Cid); err == nil && here.Name != "" {
+				return false, nil
+			}
+			return true, s.Update(ctx, p.Cid, func(Pin) Pin { return p })
+		}})
+	}
+	return saved, err
+}

@@ -1,0 +1,100 @@
+package repo
+
+import (
+	"crypto/rand"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+
+	"github.com/libp2p/go-libp2p/core/crypto"
+
+	"github.com/p2pnode/p2pnode/internal/outfile"
+)
+
+// loadKey reads the private key, making an Ed25519 key if there is none. Kubernetes opens all
+// files of a volume to their group when a pod starts; for a key that is taken back.
+func (r *Repo) loadKey() (err error) {
+	path := filepath.Join(r.dir, "key")
+	r.Key, err = readKey(path)
+	if errors.Is(err, fs.ErrNotExist) {
+		r.Key, err = makeKey(path)
+	}
+	if err != nil || !modesKept {
+		return err
+	}
+	info, err := os.Stat(path)
+	if err != nil || info.Mode().Perm()&0o077 == 0 {
+		return err
+	}
+	r.KeyWasOpen = true
+	if err := os.Chmod(path, 0o600); err != nil {
+		return fmt.Errorf("%w: %w", keyModeError(path, info), err)
+	}
+	return nil
+}
+
+func keyModeError(path string, info fs.FileInfo) error {
+	return fmt.Errorf("read key %s with mode %04o (run chmod 600): %w", path, info.Mode().Perm(), ErrKeyMode)
+}
+
+// readKey reads the private key at path, unless everybody can.
+func readKey(path string) (crypto.PrivKey, error) {
+	info, err := os.Stat(path)
+	if err != nil {
+		return nil, fmt.Errorf("read key: %w", err)
+	}
+	if modesKept && info.Mode().Perm()&0o007 != 0 {
+		return nil, keyModeError(path, info)
+	}
+	text, err := os.ReadFile(path)
+	if err != nil {
+		return nil, fmt.Errorf("read key: %w", err)
+	}
+	key, err := crypto.UnmarshalPrivateKey(text)
+	if err != nil {
+		return nil, fmt.Errorf("read key %s: %w", path, err)
+	}
+	return key, nil
+}
+
+func makeKey(path string) (crypto.PrivKey, error) {
+	key, _, err := crypto.GenerateEd25519Key(rand.Reader)
+	if err != nil {
+		return nil, fmt.Errorf("make key: %w", err)
+	}
+	text, err := crypto.MarshalPrivateKey(key)
+	if err != nil {
+		return nil, fmt.Errorf("make key: %w", err)
+	}
+	if err := outfile.Write(path, text, outfile.Options{NewMode: 0o600}); err != nil {
+		return nil, fmt.Errorf("make key: %w", err)
+	}
+	return key, nil
+}
+
+// keySizeMax is more than any private key has, in bytes.
+const keySizeMax = 16 << 10
+
+// Holds reports whether the folder dir is a repo, be it half made, a copy, or of a newer
+// program: there is a private key of a node in it, beside a version or a lock. Whoever
+// publishes folders leaves these out.
+func Holds(dir string) bool {
+	path := filepath.Join(dir, "key")
+	info, err := os.Stat(path)
+	if err != nil || !info.Mode().IsRegular() || info.Size() > keySizeMax {
+		return false
+	}
+	_, noVersion := os.Lstat(filepath.Join(dir, "version"))
+	_, noLock := os.Lstat(filepath.Join(dir, "lock"))
+	if noVersion != nil && noLock != nil {
+		return false
+	}
+	text, err := os.ReadFile(path)
+	if err != nil {
+		return false
+	}
+	_, err = crypto.UnmarshalPrivateKey(text)
+	return err == nil
+}

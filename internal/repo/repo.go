@@ -1,0 +1,167 @@
+// Package repo is a node's folder: its format version, its lock, its private key, and the state
+// database that holds everything that cannot be rebuilt from blocks.
+//
+// It does not open the block store, and does not know what the state's keys mean.
+//
+// Invariant: one process at a time has a repo open, and a folder with a version file is complete.
+package repo
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"strconv"
+	"strings"
+
+	"github.com/gofrs/flock"
+	"github.com/libp2p/go-libp2p/core/crypto"
+
+	"github.com/p2pnode/p2pnode/internal/errno"
+	"github.com/p2pnode/p2pnode/internal/outfile"
+)
+
+// version is the layout that this program reads and writes:
+//
+//	version     the number of the layout, as text
+//	lock        held while a process owns the repo; its text is that process's id
+//	key         the private key, libp2p's protobuf encoding, mode 0600
+//	config.toml settings of the command line program
+//	blocks/     blockstore/disk
+//	state/      badger: pins, shares, documents, provider journal, peers
+//	state.mark  the number of its last durable transaction; older builds ignore it
+//	api.sock    control socket of a running daemon
+const version = 1
+
+// Errors of a repo that callers decide on.
+var (
+	// ErrNoRepo means that the folder holds no repo.
+	ErrNoRepo = errors.New("no repo")
+	// ErrVersion means a repo of a newer program.
+	ErrVersion = errors.New("repo is of a newer version")
+	// ErrKubo means a folder that Kubo keeps its data in.
+	ErrKubo = errors.New("the folder is a repo of Kubo, which p2pnode does not use")
+	// ErrKeyMode means a private key that others can read.
+	ErrKeyMode = errors.New("private key is readable by others")
+)
+
+// Repo is a folder that this process owns until Close.
+type Repo struct {
+	Key        crypto.PrivKey
+	ReadOnly   bool // the file system takes no writes
+	KeyWasOpen bool // the group of the key's file could read it until now
+
+	dir  string
+	lock *flock.Flock
+}
+
+// Init makes a repo in dir if there is none, and reports whether it did.
+func Init(dir string) (made bool, err error) {
+	if err := Check(dir); err == nil {
+		return false, nil
+	} else if !errors.Is(err, ErrNoRepo) {
+		return false, err
+	}
+	r, err := Open(dir)
+	if err != nil {
+		return false, err
+	}
+	return true, r.Close()
+}
+
+// Check reports whether dir holds a repo that this program can open: nil,
+// ErrNoRepo, ErrVersion or ErrKubo. It takes no lock.
+func Check(dir string) error {
+	if isKubo(dir) {
+		return fmt.Errorf("open %s: %w", dir, ErrKubo)
+	}
+	text, err := os.ReadFile(filepath.Join(dir, "version"))
+	if errors.Is(err, fs.ErrNotExist) {
+		return fmt.Errorf("open %s: %w", dir, ErrNoRepo)
+	}
+	if err != nil {
+		return fmt.Errorf("read repo version: %w", err)
+	}
+	v, err := strconv.Atoi(strings.TrimSpace(string(text)))
+	if err != nil {
+		return fmt.Errorf("open %s: its file version holds no number, so it is no repo of p2pnode, or damaged: %w", dir, err)
+	}
+	if v > version {
+		return fmt.Errorf("open %s: version %d, this program knows %d: %w", dir, v, version, ErrVersion)
+	}
+	return nil
+}
+
+// isKubo looks for what every repo of Kubo has, and none of this program.
+func isKubo(dir string) bool {
+	has := func(name string) bool {
+		_, err := os.Lstat(filepath.Join(dir, name))
+		return err == nil
+	}
+	return has("datastore_spec") || has("config") && has("datastore")
+}
+
+// checkFolder refuses a folder that cannot become a repo, or is one that this program
+// cannot open. Nothing in it is changed.
+func checkFolder(dir string) error {
+	if err := Check(dir); err != nil && !errors.Is(err, ErrNoRepo) {
+		return err
+	}
+	if _, err := readKey(filepath.Join(dir, "key")); err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return err
+	}
+	return nil
+}
+
+// Open takes the lock of dir, making the repo first if there is none.
+func Open(dir string) (_ *Repo, err error) {
+	if err := checkFolder(dir); err != nil {
+		return nil, err
+	}
+	r := &Repo{dir: dir}
+	err = os.MkdirAll(dir, 0o700)
+	if err == nil {
+		err = r.takeLock(os.O_CREATE | os.O_RDWR)
+	}
+	if errno.Is(err, errno.ReadOnly) && Check(dir) == nil {
+		r.ReadOnly = true
+		err = r.takeLock(os.O_RDONLY)
+	}
+	if err != nil {
+		return nil, err
+	}
+	defer func() {
+		if err != nil {
+			r.Close()
+		}
+	}()
+	if !r.ReadOnly {
+		if err := leaveBackup(dir); err != nil {
+			return nil, err
+		}
+	}
+	if err := r.loadKey(); err != nil {
+		return nil, err
+	}
+	// The version is written last: a folder that has it has everything.
+	switch err := Check(dir); {
+	case errors.Is(err, ErrNoRepo):
+		if err := outfile.Write(filepath.Join(dir, "version"), fmt.Appendf(nil, "%d\n", version), outfile.Options{NewMode: 0o600}); err != nil {
+			return nil, fmt.Errorf("make repo: %w", err)
+		}
+	case err != nil:
+		return nil, err
+	}
+	return r, nil
+}
+
+// Close gives the repo up. The lock file stays, empty: removing it would let two
+// processes lock two files of one name.
+func (r *Repo) Close() error {
+	if !r.ReadOnly && r.lock.Locked() {
+		_ = os.Truncate(r.lock.Path(), 0)
+		giveBack(r.dir)
+	}
+	return r.lock.Unlock()
+}

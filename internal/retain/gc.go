@@ -1,0 +1,172 @@
+package retain
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"iter"
+
+	"github.com/ipfs/go-cid"
+
+	"github.com/p2pnode/p2pnode/blockstore/disk"
+)
+
+// sweepBatch is how many blocks are judged and deleted while users of the
+// store wait.
+const sweepBatch = 64
+
+// ErrCollecting means that a collection runs already.
+var ErrCollecting = errors.New("garbage collection is already running")
+
+// Collected counts what a collection found.
+type Collected struct {
+	Kept    int   // blocks
+	Removed int   // blocks; in a dry run those that would be
+	Freed   int64 // bytes in removed blocks
+}
+
+// GC removes the blocks that no root reaches and no running call uses; a dry run only counts them. It removes
+// nothing if a root set or an inner block of a complete root cannot be read.
+func (k *Keeper) GC(ctx context.Context, dry bool) (Collected, error) {
+	held, err := k.beginGC(ctx)
+	if err != nil {
+		return Collected{}, err
+	}
+	defer k.store.end()
+	marked, err := k.mark(ctx, held)
+	if err != nil {
+		return Collected{}, fmt.Errorf("collect garbage: %w", err)
+	}
+	res, err := k.sweep(ctx, k.store.All(ctx), marked, dry)
+	if err != nil {
+		return res, fmt.Errorf("collect garbage: %w", err)
+	}
+	if k.disk != nil && !dry {
+		// The next one compacts if a backup runs.
+		if _, err := k.disk.Compact(ctx); err != nil && !errors.Is(err, disk.ErrFrozen) {
+			return res, fmt.Errorf("collect garbage: compact: %w", err)
+		}
+	}
+	if !dry {
+		k.collected(ctx)
+	}
+	return res, nil
+}
+
+// beginGC waits for room to be made on a full disk, but not for another GC.
+func (k *Keeper) beginGC(ctx context.Context) (held []cid.Cid, err error) {
+	for {
+		held, running := k.store.begin(ofAll)
+		switch {
+		case running == nil:
+			return held, nil
+		case running.why == ofAll:
+			return nil, ErrCollecting
+		}
+		select {
+		case <-running.ended:
+		case <-ctx.Done():
+			return nil, fmt.Errorf("collect garbage: %w", ctx.Err())
+		}
+	}
+}
+
+// Remove removes the blocks below root that no other root reaches and no running call uses.
+func (k *Keeper) Remove(ctx context.Context, root cid.Cid) error {
+	held, running := k.store.begin(ofAll)
+	for ; running != nil; held, running = k.store.begin(ofAll) {
+		select {
+		case <-running.ended:
+		case <-ctx.Done():
+			return ctx.Err()
+		}
+	}
+	defer k.store.end()
+	marked, err := k.mark(ctx, held)
+	if err != nil {
+		return err
+	}
+	below := make(Marks)
+	if err := below.Partial(ctx, k.store.Store, []cid.Cid{root}); err != nil {
+		return err
+	}
+	_, err = k.sweep(ctx, func(yield func(cid.Cid, error) bool) {
+		for c, err := range k.store.All(ctx) {
+			if (err != nil || below.Has(c)) && !yield(c, err) {
+				return
+			}
+		}
+	}, marked, false)
+	return err
+}
+
+// mark marks the blocks below all roots, and those that are here below held ones.
+func (k *Keeper) mark(ctx context.Context, held []cid.Cid) (Marks, error) {
+	roots, err := k.Roots(ctx)
+	if err != nil {
+		return nil, err
+	}
+	marked := make(Marks)
+	for _, r := range roots {
+		if r.Partial {
+			held = append(held, r.Cid) // walked last: see Marks.walk
+		} else if err := marked.Whole(ctx, k.store.Store, r.Cid); err != nil {
+			return nil, fmt.Errorf("%s %s is not complete: %w", r.Kind, r.Cid, err)
+		}
+	}
+	return marked, marked.Partial(ctx, arrived{k}, held)
+}
+
+// sweep deletes those of the listed blocks that are not marked, a few at a time.
+func (k *Keeper) sweep(ctx context.Context, listed iter.Seq2[cid.Cid, error], marked Marks, dry bool) (Collected, error) {
+	var (
+		res   Collected
+		batch []cid.Cid
+	)
+	if !dry {
+		defer func() { k.noteCollected(res) }()
+	}
+	flush := func() error {
+		sizes := make(map[cid.Cid]int, len(batch))
+		for _, c := range batch {
+			sizes[c], _ = k.store.Size(ctx, c) // only counts
+		}
+		if err := marked.Partial(ctx, arrived{k}, k.store.opened()); err != nil {
+			return err
+		}
+		garbage, err := k.store.collect(ctx, batch, marked, arrived{k}, dry)
+		if err != nil {
+			return err
+		}
+		for _, c := range garbage {
+			res.Freed += int64(sizes[c])
+		}
+		res.Removed += len(garbage)
+		res.Kept += len(batch) - len(garbage)
+		batch = batch[:0]
+		return nil
+	}
+	for c, err := range listed {
+		if err != nil {
+			return res, err
+		}
+		if marked.Has(c) {
+			res.Kept++
+			continue
+		}
+		if batch = append(batch, c); len(batch) >= sweepBatch {
+			if err := flush(); err != nil {
+				return res, err
+			}
+		}
+	}
+	return res, flush()
+}
+
+// noteCollected counts and logs what one collection has removed.
+func (k *Keeper) noteCollected(res Collected) {
+	if res.Removed > 0 {
+		k.freed.Add(res.Freed)
+		k.log.Info("collected unpinned blocks", "blocks", res.Removed, "bytes", res.Freed)
+	}
+}

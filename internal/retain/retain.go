@@ -1,0 +1,88 @@
+// Package retain decides which blocks a node keeps. It owns the one list of root sets (pins, shares
+// and so on) that garbage collection, eviction, verification, backup, restore, reproviding and
+// serving all read.
+//
+// It does not know what a root is for: each kind is a package that implements RootSet.
+//
+// Invariant: no block below a root, or that a running call has written or reads, is ever removed;
+// and nothing is removed unless every root set has proven itself complete.
+package retain
+
+import (
+	"context"
+	"fmt"
+	"log/slog"
+	"sync/atomic"
+
+	"github.com/ipfs/go-cid"
+
+	"github.com/p2pnode/p2pnode/block"
+	"github.com/p2pnode/p2pnode/blockstore"
+	"github.com/p2pnode/p2pnode/blockstore/disk"
+)
+
+// Options says how to build a Keeper. Store is required.
+type Options struct {
+	// Store holds the blocks.
+	Store blockstore.Store
+	// Disk is Store if that is on disk. Eviction and Verify need it.
+	Disk *disk.Store
+	// Unsaved returns a block that has arrived and is not stored yet. Default: there is none.
+	Unsaved func(cid.Cid) (block.Block, bool)
+	// Collected is called at the end of a garbage collection or an eviction. Default: nothing.
+	Collected func(context.Context)
+	// Logger gets what an operator may want to know. Default: discarded.
+	Logger *slog.Logger
+}
+
+// Keeper removes the blocks that no root reaches. Its methods are safe for concurrent use, but for Add.
+type Keeper struct {
+	store     *Store
+	disk      *disk.Store
+	unsaved   func(cid.Cid) (block.Block, bool)
+	collected func(context.Context)
+	log       *slog.Logger
+	sets      []RootSet
+	freed     atomic.Int64 // bytes
+
+	asks  chan ask      // for room
+	ended chan struct{} // closed when asks get no more answers
+}
+
+// New returns a Keeper without root sets.
+func New(o Options) *Keeper {
+	if o.Unsaved == nil {
+		o.Unsaved = func(cid.Cid) (block.Block, bool) { return block.Block{}, false }
+	}
+	if o.Collected == nil {
+		o.Collected = func(context.Context) {}
+	}
+	if o.Logger == nil {
+		o.Logger = slog.New(slog.DiscardHandler)
+	}
+	return &Keeper{store: newStore(o.Store), disk: o.Disk, unsaved: o.Unsaved, collected: o.Collected, log: o.Logger,
+		asks: make(chan ask), ended: make(chan struct{})}
+}
+
+// Store returns the store through which all reads and writes must go.
+func (k *Keeper) Store() *Store { return k.store }
+
+// Freed returns the bytes of the blocks that were removed since New.
+func (k *Keeper) Freed() int64 { return k.freed.Load() }
+
+// Writable returns nil if the store takes new blocks, and otherwise disk.ErrBroken or disk.ErrFull.
+func (k *Keeper) Writable() error {
+	if k.store.broken.Load() {
+		return disk.ErrBroken
+	}
+	if k.disk == nil {
+		return nil
+	}
+	if err := k.disk.Writable(); err != nil {
+		return err
+	}
+	if need := k.store.refused.Load(); need > 0 && k.disk.Shortage(need) > 0 {
+		return fmt.Errorf("%w, and all of it is pinned or in use", disk.ErrFull)
+	}
+	return nil
+}

@@ -1,0 +1,91 @@
+package retain
+
+import (
+	"context"
+	"errors"
+	"slices"
+
+	"github.com/ipfs/go-cid"
+	ds "github.com/ipfs/go-datastore"
+)
+
+// A RootSet is one kind of root, such as pins or shares. A Ledger does most of the work.
+type RootSet interface {
+	// Kind names the roots in the singular, such as "pin".
+	Kind() string
+	// Roots returns all roots. An error means that some may be missing, and stops collection.
+	Roots(ctx context.Context) ([]Root, error)
+	// Has reports whether c is one of the roots. When in doubt, it is.
+	Has(ctx context.Context, c cid.Cid) bool
+	// Saved returns the roots of this kind in the state of another repo or of a backup, and changes
+	// nothing. After an error, those that could be read are returned all the same.
+	Saved(ctx context.Context, state ds.Batching) ([]Saved, error)
+}
+
+// Root is a DAG that is kept.
+type Root struct {
+	Kind      string // of its set; filled in by the Keeper
+	Cid       cid.Cid
+	Name      string
+	Partial   bool // blocks may be missing, as in an unfinished download
+	Audience  Audience
+	Advertise []cid.Cid // keys of its provider records
+}
+
+// Audience says which peers a root lets read its blocks.
+type Audience int
+
+// The audiences.
+const (
+	// AsCached adds no readers: the blocks are served as they would be without the root.
+	AsCached Audience = iota
+	// TicketHolders are the peers that prove a live ticket.
+	TicketHolders
+	// Everyone may read, even blocks that a private root holds too.
+	Everyone
+)
+
+// Saved is a root of another repo.
+type Saved struct {
+	Root
+	// Adopt makes it a root here, with its name and audience, once its blocks are stored. It reports
+	// whether anything has changed. The caller provides Advertise.
+	Adopt func(context.Context) (bool, error)
+}
+
+// Add registers a root set. All must be added before the Keeper is used.
+func (k *Keeper) Add(set RootSet) { k.sets = append(k.sets, set) }
+
+// Roots returns the roots of all sets, in the order of Add, or an error if some may be missing.
+func (k *Keeper) Roots(ctx context.Context) (all []Root, err error) {
+	for _, set := range k.sets {
+		roots, err := set.Roots(ctx)
+		if err != nil {
+			return nil, err
+		}
+		for _, r := range roots {
+			r.Kind = set.Kind()
+			all = append(all, r)
+		}
+	}
+	return all, nil
+}
+
+// Saved returns the roots of all kinds in the state of another repo or of a backup. After an error, those
+// that could be read are returned all the same.
+func (k *Keeper) Saved(ctx context.Context, state ds.Batching) (all []Saved, err error) {
+	for _, set := range k.sets {
+		saved, setErr := set.Saved(ctx, state)
+		for _, s := range saved {
+			s.Kind = set.Kind()
+			all = append(all, s)
+		}
+		err = errors.Join(err, setErr)
+	}
+	return all, err
+}
+
+// keeps reports whether c is a root of any set.
+func (k *Keeper) keeps(ctx context.Context, c cid.Cid) bool {
+	return slices.ContainsFunc(k.sets, func(set RootSet) bool { return set.Has(ctx, c) })
+}

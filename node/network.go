@@ -1,0 +1,146 @@
+package node
+
+import (
+	"context"
+	"fmt"
+
+	"github.com/ipfs/go-cid"
+	"github.com/libp2p/go-libp2p"
+	"github.com/libp2p/go-libp2p/core/crypto"
+	"github.com/libp2p/go-libp2p/core/host"
+	"github.com/libp2p/go-libp2p/core/peer"
+
+	"github.com/p2pnode/p2pnode/dht"
+	"github.com/p2pnode/p2pnode/exchange"
+	"github.com/p2pnode/p2pnode/gossip"
+	"github.com/p2pnode/p2pnode/internal/reach"
+	"github.com/p2pnode/p2pnode/internal/standing"
+)
+
+// networking is the part of a Node that talks to peers. The host and the protocols are nil when it is offline.
+type networking struct {
+	network   string          // its name
+	private   bool            // it has a key
+	joins     bool            // it was told of peers
+	bootstrap []peer.AddrInfo // these
+	standing  *standing.Book
+	clocks    clocks
+
+	host      host.Host
+	wantsPort bool // defaultPort, if no other program has it
+	relays    *reach.Relays
+	paths     *reach.Paths
+	relayKey  cid.Cid // by which peers find this node as a relay; undefined if it is none
+	exchange  *exchange.Exchange
+	dht       *dht.DHT
+	gossip    *gossip.Gossip
+}
+
+// openHost makes the host, unless there is one.
+func (n *Node) openHost(key crypto.PrivKey, o Options) error {
+	n.relays = reach.NewRelays()
+	if n.host = o.Host; n.host != nil {
+		return nil
+	}
+	own, err := reachable(o, n.relays)
+	if err != nil {
+		return err
+	}
+	h, err := newHost(key, o, append([]libp2p.Option{gate(n.standing)}, own...)...)
+	if err != nil {
+		return err
+	}
+	dialsBack(h, o.Relay)
+	n.closers = append(n.closers, h.Close)
+	n.host, n.wantsPort = h, o.Listen == nil && o.Repo != ""
+	return nil
+}
+
+// openNetwork makes the protocols; nothing runs yet.
+func (n *Node) openNetwork(ctx context.Context, key crypto.PrivKey, o Options) error {
+	if err := n.openHost(key, o); err != nil {
+		return err
+	}
+	n.paths = reach.NewPaths(n.host.Network())
+	n.id = n.host.ID()
+	bootstrap, err := parseAddrs(o.Bootstrap)
+	if err != nil {
+		return fmt.Errorf("read bootstrap: %w", err)
+	}
+	n.standing.Name(n.id)
+	n.bootstrap = bootstrap
+	for i, p := range bootstrap {
+		n.standing.Name(p.ID)
+		bootstrap[i].Addrs = reach.BothWays(p.Addrs)
+	}
+	n.dht, err = dht.New(n.host, dht.Options{
+		Network:   o.Network,
+		Bootstrap: bootstrap,
+		Store:     n.state,
+		Refuse:    n.standing.Banned,
+		Fault:     n.hearDHT,
+		Logger:    o.Logger,
+
+		BehindRouter: func() bool { return n.relays.BehindRouter(n.host) },
+	})
+	if err != nil {
+		return fmt.Errorf("open dht: %w", err)
+	}
+	n.promises = n.dht
+	n.openReach(o)
+	n.gossip, err = gossip.New(n.host, gossip.Options{
+		Network: o.Network,
+		Score:   n.gossipScore,
+		Invalid: n.hearGossip,
+		Store:   n.state,
+		Finder:  n.dht,
+		Pacer:   n.dht,
+		Logger:  o.Logger,
+	})
+	if err != nil {
+		return fmt.Errorf("open gossip: %w", err)
+	}
+	if err := o.Limits.Check(); err != nil {
+		return fmt.Errorf("open exchange: %w", err)
+	}
+	// The host may have an identity of its own: who edits is whom peers know.
+	if own := n.host.Peerstore().PrivKey(n.id); own != nil {
+		key = own
+	}
+	if err := n.openDocs(ctx, key, o); err != nil {
+		return err
+	}
+	return n.openExchange(ctx, o)
+}
+
+// runNetwork has the protocols run once the node starts.
+func (n *Node) runNetwork(o Options) {
+	n.background("standing", func(ctx context.Context) error { n.keepAway(ctx); return nil })
+	n.background("clocks", func(ctx context.Context) error { return n.clocks.watch(ctx, n.host) })
+	n.background("dht", n.dht.Run)
+	n.background("reach", func(ctx context.Context) error { return n.relays.Watch(ctx, n.host, len(o.Announce) > 0) })
+	if o.Host == nil {
+		n.background("router", func(ctx context.Context) error { n.relays.SpareRouter(ctx, n.host); return nil })
+	}
+	if n.relayKey.Defined() {
+		n.background("relay", func(ctx context.Context) error { return n.carry(ctx, o.Network) })
+	}
+	n.background("paths", func(ctx context.Context) error { n.paths.Run(ctx); return nil })
+	n.background("promises", func(ctx context.Context) error { n.keepPromises(ctx); return nil })
+	n.background("events", n.logEvents)
+	n.background("gossip", n.gossip.Run)
+	if !o.NoMDNS {
+		n.background("mdns", func(ctx context.Context) error {
+			return dht.RunMDNS(ctx, n.host, o.Network, func(ai peer.AddrInfo) { n.greet(ctx, ai) })
+		})
+	}
+}
+
+// greet connects to a peer that was found nearby.
+func (n *Node) greet(ctx context.Context, ai peer.AddrInfo) {
+	ctx, cancel := context.WithTimeout(ctx, connectTimeout)
+	defer cancel()
+	if err := n.host.Connect(ctx, ai); err != nil {
+		n.log.Debug("connect to local peer", "peer", ai.ID, "err", err)
+	}
+}
