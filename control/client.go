@@ -56,6 +56,9 @@ func (c *Client) Close() error {
 
 // do sends a request. An error answer is returned as its *Error.
 func (c *Client) do(ctx context.Context, method, route string, query url.Values, body io.Reader, contentType string) (*http.Response, error) {
+	if err := c.checkParams(ctx, route, query); err != nil {
+		return nil, err
+	}
 	u := c.base + "/api/v1/" + route
 	if len(query) > 0 {
 		u += "?" + query.Encode()
@@ -79,8 +82,7 @@ func (c *Client) do(ctx context.Context, method, route string, query url.Values,
 	}
 	defer resp.Body.Close()
 	if resp.Header.Get("Content-Type") != typeEvents {
-		return nil, &Error{Code: CodeUnreachable, Message: fmt.Sprintf("call %s: daemon answers %s", route, resp.Status),
-			Hint: "the daemon may be of another version"}
+		return nil, foreignAnswer(route, resp)
 	}
 	return nil, readEvents(resp.Body, nil, nil)
 }

@@ -91,6 +91,9 @@ func (c *Client) SetDoc(ctx context.Context, at DocPath, value string) (Edited, 
 	q.Set("value", value)
 	if form := q.Encode(); len(form) > queryBytesMax {
 		var e Edited
+		if err := c.require(ctx, featureLongValues); err != nil {
+			return e, err
+		}
 		err := c.upload(ctx, "doc/set", nil, readerBody(strings.NewReader(form)), typeForm, nil, &e)
 		return e, err
 	}

@@ -31,6 +31,9 @@ type Status struct {
 	Relays []string   `json:"relays"` // by way of which others reach this node; empty if they need none, or there is none
 
 	Limits node.Limits `json:"limits"`
+
+	// Features names what the daemon supports beyond the first release. Early daemons send no list.
+	Features []string `json:"features"`
 }
 
 // Item is a file or directory: added, or the entry of a directory.
