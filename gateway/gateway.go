@@ -13,7 +13,7 @@
 //
 // The HTTP semantics are those of boxo's gateway, held to the public
 // conformance suite. This package puts around it: a guard against requests that
-// a web page could forge (hosts.go), a bound on the time and blocks that one
+// a web page could forge (hosts.go, origin.go), a bound on the time and blocks that one
 // request may cost (fetch.go), a reader that keeps few of them in memory
 // (files.go), patience with slow clients (client.go), the ranges of RFC 9110
 // (ranges.go), pages for people (pages.go, listing.go), and a short way to the
@@ -176,7 +176,8 @@ func (o Options) withDefaults() Options {
 // over; if it has Stream(root cid.Cid, whole bool), it is told of the file that is
 // read. local never asks the network, and answers alone where the client says
 // only-if-cached; if it has Hold(root cid.Cid) (release func()), the DAG that a
-// response reads is held until the response ends.
+// response reads is held until the response ends. Both get the context of the request,
+// for [FromOwner].
 func New(source func(ctx context.Context) block.Getter, local block.Getter, o Options) (http.Handler, error) {
 	o = o.withDefaults()
 	hosts, err := newHosts(o)
@@ -214,6 +215,7 @@ func New(source func(ctx context.Context) block.Getter, local block.Getter, o Op
 		local:   local,
 		paths:   paths,
 		names:   gateway.NewHostnameHandler(c, b, paths),
+		rooted:  gateway.NewHostnameHandler(c, b, belowRoot(paths)),
 		slots:   make(chan struct{}, o.ConcurrencyMax),
 		paused:  make(chan struct{}, pausedMax),
 	}), nil
@@ -230,6 +232,7 @@ type handler struct {
 	local   block.Getter
 	paths   http.Handler // boxo's, for paths whatever the Host is
 	names   http.Handler // boxo's, which looks at the Host first
+	rooted  http.Handler // the same for sites and subdomains, which serve one root
 	slots   chan struct{}
 	paused  chan struct{}
 	listed  atomic.Int64 // bytes of directory blocks of which listings are being made
@@ -239,6 +242,7 @@ func (h *handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	extend(w, h.options.PauseMax)
 	header := w.Header()
 	header.Set("X-Content-Type-Options", "nosniff")
+	r = withOwner(r, h.options) // before admit, which removes headers
 	from, ok := h.hosts.admit(r)
 	if !ok {
 		h.fail(w, r, trouble{status: http.StatusForbidden, message: "this gateway does not serve the requested host", host: askedHost(r)})
@@ -260,6 +264,13 @@ func (h *handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		h.fail(w, r, trouble{status: http.StatusRequestURITooLong, message: "the path has too many segments"})
 		return
 	}
+	if reason := h.escapes(r, from); reason != "" {
+		h.fail(w, r, trouble{status: http.StatusBadRequest, message: reason})
+		return
+	}
+	if r.Header.Get("X-Forwarded-Host") != "" {
+		header.Add("Vary", "X-Forwarded-Host") // a cache must not store the answer under Host alone
+	}
 	if from.shared {
 		header.Set("Content-Security-Policy", sandbox)
 	}
@@ -279,10 +290,13 @@ func (h *handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 
 // boxo is the handler for requests from that origin.
 func (h *handler) boxo(from origin) http.Handler {
-	if from.inPlace {
+	switch {
+	case from.inPlace:
 		return h.paths
+	case from.shared:
+		return h.names
 	}
-	return h.names
+	return h.rooted
 }
 
 // serve answers an admitted request within its limits.
@@ -369,9 +383,8 @@ func (h *handler) explain(out *response, r *http.Request, from origin) {
 		h.options.Logger.Info("gateway found no content", "path", r.URL.Path, "cause", err)
 	}
 	t := trouble{status: status, message: message, cause: err}
-	if from == (origin{}) && status == http.StatusBadRequest && !strings.HasPrefix(r.URL.Path, "/ip") {
-		t.host = askedHost(r) // a site is asked for, and there is none
-		t.message = "no DNSLink record found for " + t.host
+	if status == http.StatusBadRequest && strings.HasPrefix(message, noDNSLink) {
+		t.host = askedHost(r)
 	}
 	h.fail(out.client, r, t)
 }

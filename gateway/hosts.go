@@ -1,6 +1,7 @@
 package gateway
 
 import (
+	"cmp"
 	"fmt"
 	"net"
 	"net/http"
@@ -118,19 +119,47 @@ type origin struct {
 	prefix  string // "/ipfs/{cid}" under a subdomain, else empty
 }
 
-// admit tells whether the request is for this gateway, and for which part.
+// admit reports whether the request is for this gateway, and for which origin. It leaves at most
+// one name in X-Forwarded-Host, the one that it has checked, because boxo trusts that header.
 func (h *hosts) admit(r *http.Request) (origin, bool) {
 	r.Host = h.canonical(r.Host)
 	from, ok := h.match(r.Host)
-	// boxo believes this header, so it has to pass as well. Each proxy on the way
-	// may have added a name; the first is the client's.
-	if forwarded := r.Header.Get("X-Forwarded-Host"); ok && forwarded != "" {
-		first, _, _ := strings.Cut(forwarded, ",")
-		first = h.canonical(strings.TrimSpace(first))
-		r.Header.Set("X-Forwarded-Host", first)
-		return h.match(first)
+	if name := h.forwarded(r); ok && name != "" {
+		r.Header.Set("X-Forwarded-Host", name)
+		return h.match(name)
 	}
+	r.Header.Del("X-Forwarded-Host")
 	return from, ok
+}
+
+// forwarded returns the name in X-Forwarded-Host that counts instead of Host, or "". Each proxy
+// appends the name that it was asked for, and the client may have made up the start of the list. So
+// the list is read backwards from Host. It ends at a name with an origin of its own, and never
+// leads from a public name to a loopback name.
+func (h *hosts) forwarded(r *http.Request) (name string) {
+	last := r.Host
+	for _, next := range slices.Backward(strings.Split(strings.Join(r.Header.Values("X-Forwarded-Host"), ","), ",")) {
+		if next = h.canonical(strings.TrimSpace(next)); next == "" {
+			continue
+		}
+		known := bareName(last)
+		if from, ok := h.match(known); ok && !from.shared || h.sites[known] || loopback(next) && !near(known) {
+			break
+		}
+		name, last = next, next
+	}
+	return name
+}
+
+// bareName returns a host in lower case, without port and final dot.
+func bareName(host string) string {
+	return strings.TrimSuffix(hostname(strings.ToLower(host)), ".")
+}
+
+// loopback reports whether a host, with or without port, always means this machine (RFC 6761).
+func loopback(host string) bool {
+	name := bareName(host)
+	return name == "localhost" || strings.HasSuffix(name, ".localhost") || net.ParseIP(name).IsLoopback()
 }
 
 // canonical spells one of the gateway's names as boxo compares it: in lower case and without
@@ -149,12 +178,9 @@ func (h *hosts) canonical(host string) string {
 	return host
 }
 
-// askedHost is the name that the client has used, without port.
+// askedHost returns the name that the client has used, without port, after admit.
 func askedHost(r *http.Request) string {
-	if first, _, _ := strings.Cut(r.Header.Get("X-Forwarded-Host"), ","); first != "" {
-		return hostname(strings.TrimSpace(first))
-	}
-	return hostname(r.Host)
+	return hostname(cmp.Or(r.Header.Get("X-Forwarded-Host"), r.Host))
 }
 
 func (h *hosts) match(host string) (origin, bool) {
