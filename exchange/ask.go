@@ -18,8 +18,11 @@ import (
 var ErrNotHeard = errors.New("the peer is not connected, or exchanges no blocks")
 
 // Ask asks a connected peer whether it has a block. It waits for the answer until ctx ends; the block
-// is not fetched.
+// is not fetched. It fails if only restricted sessions fetch the block, and none permits the peer.
 func (x *Exchange) Ask(ctx context.Context, p peer.ID, c cid.Cid) (has bool, err error) {
+	if !x.mayName(p, c) {
+		return false, fmt.Errorf("ask %s for %s: %w", p, c, errNotPermitted)
+	}
 	if x.connected(p) && x.speaks(p, protocols) == "" {
 		// A connection is there a round trip before the host knows what the peer speaks.
 		if err := x.agree(ctx, p); err != nil {

@@ -191,8 +191,12 @@ func (d *driver) dropBitswapPeer(ctx context.Context, p peer.ID) {
 // tellBitswapPeer translates frames and hands them to swap's outbox, which delivers them. For the
 // swarm machine they are then sent.
 func (d *driver) tellBitswapPeer(ctx context.Context, bp *bitswapPeer, frames []frame.Frame) {
+	retract := false // cancels would name the leaves to a peer that has lost its permission
+	for _, t := range bp.wantlists {
+		retract = retract || !d.swarm.MayAsk(t.key, bp.id)
+	}
 	entries, haves, answers := bp.say(frames, d.swarm)
-	d.step(ctx, swap.Tell{Peer: bp.id, Entries: entries, Haves: haves})
+	d.step(ctx, swap.Tell{Peer: bp.id, Entries: entries, Haves: haves, Full: retract})
 	d.later(func() {
 		if d.bitswapPeers[bp.id] == bp {
 			d.stepSwarm(ctx, swarm.Frames{Peer: bp.id, Frames: answers})

@@ -50,7 +50,8 @@ type driver struct {
 	finds        map[cid.Cid]context.CancelFunc
 	parked       map[uint64][]cid.Cid // by session, what waits until swarm has settled who fetches it
 	orders       map[uint64]swarm.Order
-	remotes      map[peer.ID]*remote // peers that speak bitswap
+	restrictions map[uint64]func(peer.ID) bool // by session
+	remotes      map[peer.ID]*remote           // peers that speak bitswap
 	members      map[peer.ID]*member
 	bitswapPeers map[peer.ID]*bitswapPeer
 	inquiries    map[*inquiry]chan<- bool
@@ -61,10 +62,13 @@ type driver struct {
 func newDriver(x *Exchange) *driver {
 	pace, appetite := new(flow.Pace), new(flow.Appetite)
 	uploads := upload.New(upload.Options{Pace: pace, WritingSizeMax: x.o.ServingSizeMax})
-	swarms := swarm.New(swarm.Options{Seed: rand.Uint64(), Uploads: uploads, Appetite: appetite})
+	swarms := swarm.New(swarm.Options{Seed: rand.Uint64(), Uploads: uploads, Appetite: appetite, MayServe: x.o.MayServe})
+	swaps := swap.New(swap.Options{
+		Seed: rand.Uint64(), Search: x.o.Finder != nil, Uploads: uploads, Shared: swarms.Shared, Appetite: appetite, MayServe: x.o.MayServe,
+	})
 	return &driver{
 		x:            x,
-		machine:      swap.New(swap.Options{Seed: rand.Uint64(), Search: x.o.Finder != nil, Uploads: uploads, Shared: swarms.Shared, Appetite: appetite}),
+		machine:      swaps,
 		swarm:        swarms,
 		pace:         pace,
 		appetite:     appetite,
@@ -72,6 +76,7 @@ func newDriver(x *Exchange) *driver {
 		finds:        make(map[cid.Cid]context.CancelFunc),
 		parked:       make(map[uint64][]cid.Cid),
 		orders:       make(map[uint64]swarm.Order),
+		restrictions: make(map[uint64]func(peer.ID) bool),
 		remotes:      make(map[peer.ID]*remote),
 		members:      make(map[peer.ID]*member),
 		inquiries:    make(map[*inquiry]chan<- bool),
@@ -91,6 +96,8 @@ func (d *driver) loop(ctx context.Context) {
 			return
 		case in := <-d.x.inputs:
 			d.handle(ctx, in)
+		case <-d.x.changed.ready:
+			d.reconsider(ctx)
 		case <-timer.C:
 			d.wake(ctx)
 		}
@@ -168,6 +175,7 @@ func (d *driver) handle(ctx context.Context, in any) {
 	case swap.CloseSession:
 		delete(d.parked, in.Session)
 		delete(d.orders, in.Session)
+		delete(d.restrictions, in.Session)
 		d.stepSwarm(ctx, swarm.Leave{ID: in.Session})
 		d.step(ctx, in)
 	case swap.Held:
@@ -182,7 +190,7 @@ func (d *driver) handle(ctx context.Context, in any) {
 		d.step(ctx, in)
 	case swarm.Fetch:
 		if d.x.lives(in.ID) { // else nobody would ever end it
-			d.orders[in.ID] = in.Order
+			d.orders[in.ID], in.May = in.Order, d.restrictions[in.ID]
 			d.step(ctx, swap.Begin{Session: in.ID, Root: in.Root})
 			d.stepSwarm(ctx, in)
 		}
@@ -234,6 +242,8 @@ func (d *driver) step(ctx context.Context, e swap.Event) {
 			d.send(ctx, a)
 		case swap.Look:
 			d.async(ctx, func() any { return x.look(ctx, a) })
+		case swap.Recheck:
+			x.Announce(a.Cids...)
 		case swap.Serve:
 			if r := d.remotes[a.Peer]; r != nil {
 				d.async(ctx, func() any { return x.serve(ctx, r, a) })
@@ -267,6 +277,8 @@ func (d *driver) stepSwarm(ctx context.Context, e swarm.Event) {
 			d.sendFrames(ctx, a)
 		case swarm.Load:
 			d.async(ctx, func() any { return x.load(ctx, a) })
+		case swarm.Check:
+			d.async(ctx, func() any { return x.check(ctx, a) })
 		case swarm.ServeNodes:
 			if m := d.members[a.Peer]; m != nil {
 				d.async(ctx, func() any { return x.serveNodes(ctx, m, a) })

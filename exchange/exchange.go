@@ -80,6 +80,11 @@ type Options struct {
 	Store blockstore.Store
 	// Copier copies what the Store holds and a peer gets. Default: it is read like all else.
 	Copier Copier
+	// MayServe reports whether a peer may have a block. If not, the peer gets the answers of a node
+	// that lacks it. The Store knows blocks by multihash, so the answer must not depend on the CID's
+	// version or codec. It returns at once, from any goroutine, and Reconsider must follow a change of
+	// its answers. Default: every peer may have every block.
+	MayServe func(peer.ID, cid.Cid) bool
 	// Finder searches for peers that have a block. Default: none.
 	Finder Finder
 	// Links are those of a block, in their order; an error means that it cannot be a node
@@ -126,6 +131,7 @@ type Exchange struct {
 	kinds   kinds
 	saves   chan struct{} // a token when there may be something to save
 	offers  offers
+	changed changed
 	idle    sync.Pool // of *outgoing
 	nextID  atomic.Uint64
 	findErr atomic.Pointer[error] // of the last search that failed
@@ -174,6 +180,7 @@ func New(h host.Host, o Options) *Exchange {
 		gate:       newGate(),
 		kinds:      newKinds(),
 		saves:      make(chan struct{}, 1),
+		changed:    changed{ready: make(chan struct{}, 1), peers: make(map[peer.ID]bool)},
 		waiting:    make(map[cid.Cid][]*waiter),
 		pending:    make(map[cid.Cid]block.Block),
 		saved:      recentlySaved{has: make(map[cid.Cid]bool)},

@@ -28,21 +28,28 @@ func (d *driver) find(ctx context.Context, a swap.Find) {
 }
 
 // searchName is what a search names, to the Finder and so to strangers: the block, unless a session
-// has another name for all that it fetches.
-func (x *Exchange) searchName(a swap.Find) cid.Cid {
+// has another name for all that it fetches. It is undefined if all sessions are restricted or closed.
+func (x *Exchange) searchName(a swap.Find) (name cid.Cid) {
 	x.mu.Lock()
 	defer x.mu.Unlock()
 	for _, id := range a.Sessions {
-		if s := x.sessions[id]; s != nil && s.by.Defined() {
+		switch s := x.sessions[id]; {
+		case s == nil:
+		case s.by.Defined():
 			return s.by
+		case s.may == nil:
+			name = a.Cid
 		}
 	}
-	return a.Cid
+	return name
 }
 
 // find searches for providers of c by a name.
 func (x *Exchange) find(ctx context.Context, c, by cid.Cid) swap.Found {
 	e := swap.Found{Cid: c}
+	if !by.Defined() {
+		return e
+	}
 	for info, err := range x.o.Finder.FindProviders(ctx, by) {
 		if err != nil {
 			e.Err = err

@@ -232,7 +232,7 @@ func (r *reception) index(p peer.ID, f frame.Index) *swarm.Indexed {
 	case f.Nodes != e.Nodes || f.Leaves != len(leaves) || f.Pushed > len(leaves):
 		e.Err = fmt.Errorf("%d nodes and %d leaves, of which %d follow, where there are %d and %d", f.Nodes, f.Leaves, f.Pushed, e.Nodes, len(leaves))
 	default:
-		e.Leaves = leaves
+		e.Leaves, e.Inner = leaves, r.walk.Inner()
 	}
 	r.walk = nil
 	return e

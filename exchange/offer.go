@@ -85,10 +85,14 @@ func (o *offers) after(n uint64) ([]numbered, <-chan struct{}) {
 }
 
 // Offer tells a peer of a DAG that it may want. Nothing else is sent: the peer asks for it, or
-// does not. size is that of all blocks in bytes, 0 if unknown.
+// does not. size is that of all blocks in bytes, 0 if unknown. It fails for a root that the peer
+// may not be served, or that restricted sessions keep from it.
 func (x *Exchange) Offer(ctx context.Context, to peer.ID, root cid.Cid, size int64) error {
 	if err := block.Check(root); err != nil {
 		return fmt.Errorf("offer %s to %s: %w", root, to, err)
+	}
+	if !x.mayServe(to, root) || !x.mayName(to, root) {
+		return fmt.Errorf("offer %s to %s: %w", root, to, errNotPermitted)
 	}
 	sendErr, err := call(ctx, x, func(ctx context.Context, d *driver, sent chan<- error) {
 		if m := d.members[to]; m != nil {

@@ -47,6 +47,9 @@ func (x *Exchange) outgoing() *outgoing {
 // read returns the bytes of a block that is about to be written to p. They are valid until done.
 func (o *outgoing) read(ctx context.Context, p peer.ID, c cid.Cid) (data []byte, ok bool) {
 	x := o.x
+	if !x.mayServe(p, c) { // the permission may have ended since the machine checked it
+		return nil, false
+	}
 	if x.o.Copier != nil {
 		if all, copied := x.o.Copier.Copy(o.copied, c); copied {
 			data, ok = slices.Clip(all[len(o.copied):]), true

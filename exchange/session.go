@@ -30,9 +30,10 @@ type Session struct {
 	unstored atomic.Pointer[error]   // why a block could not be stored
 
 	// Guarded by Exchange.mu:
-	prefetches bool              // some wait may have no channel
-	from       map[peer.ID]int64 // bytes of it that came, by peer
-	by         cid.Cid           // see SearchBy
+	prefetches bool               // some wait may have no channel
+	from       map[peer.ID]int64  // bytes of it that came, by peer
+	by         cid.Cid            // see SearchBy
+	may        func(peer.ID) bool // see Restrict
 	observer   func(peer.ID, cid.Cid, int)
 }
 

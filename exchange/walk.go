@@ -5,6 +5,8 @@ import (
 	"errors"
 	"fmt"
 
+	"github.com/ipfs/go-cid"
+
 	"github.com/p2pnode/p2pnode/block"
 	"github.com/p2pnode/p2pnode/exchange/frame"
 	"github.com/p2pnode/p2pnode/exchange/skeleton"
@@ -13,7 +15,7 @@ import (
 
 // walk takes w through the store, and visits the blocks that are not raw: a node, or the zero
 // Block for a leaf. If a block is missing, w stands before it.
-func (x *Exchange) walk(ctx context.Context, w *skeleton.Walk, visit func(block.Block) error) error {
+func (x *Exchange) walk(ctx context.Context, w *skeleton.Walk, visit func(cid.Cid, block.Block) error) error {
 	for c, more := w.Next(); more; c, more = w.Next() {
 		b, err := x.o.Store.Get(ctx, c)
 		if err != nil {
@@ -28,7 +30,7 @@ func (x *Exchange) walk(ctx context.Context, w *skeleton.Walk, visit func(block.
 			b, err = block.Block{}, w.Leaf()
 		}
 		if err == nil {
-			err = visit(b)
+			err = visit(c, b)
 		}
 		if err != nil {
 			return fmt.Errorf("walk %s: %w", c, err)
@@ -40,21 +42,33 @@ func (x *Exchange) walk(ctx context.Context, w *skeleton.Walk, visit func(block.
 // load finds out what the store has of a DAG.
 func (x *Exchange) load(ctx context.Context, a swarm.Load) swarm.Loaded {
 	e := swarm.Loaded{Key: a.Key, Index: swarm.Index{Leaves: a.Leaves, Nodes: a.Nodes}}
+	if a.Key.IsMasked() {
+		e.Err = &block.NotFoundError{Cid: a.Key.Root}
+		return e
+	}
 	if a.Leaves == nil {
 		w := skeleton.New(a.Key.Root, a.Key.Stops()...)
-		if e.Err = x.walk(ctx, w, func(block.Block) error { return nil }); e.Err != nil {
+		if e.Err = x.walk(ctx, w, func(cid.Cid, block.Block) error { return nil }); e.Err != nil {
 			if errors.Is(e.Err, block.ErrNotFound) {
 				e.Missing, _ = w.Next()
 			}
 			return e
 		}
-		e.Index.Leaves, e.Index.Nodes = w.Leaves(), w.Nodes()
+		e.Index.Leaves, e.Index.Inner, e.Index.Nodes = w.Leaves(), w.Inner(), w.Nodes()
 	}
 	e.Index.Sizes = make([]int, len(e.Index.Leaves))
 	for i, c := range e.Index.Leaves {
 		e.Index.Sizes[i] = x.storedSize(ctx, c)
 	}
 	return e
+}
+
+// check returns a swarm.Checked if the store has the block, and nil if not.
+func (x *Exchange) check(ctx context.Context, a swarm.Check) any {
+	if x.storedSize(ctx, a.Cid) < 0 {
+		return nil
+	}
+	return swarm.Checked{Peer: a.Peer, Channel: a.Channel}
 }
 
 // serveNodes writes the nodes of a DAG, all on one stream to keep their order.
@@ -66,7 +80,10 @@ func (x *Exchange) serveNodes(ctx context.Context, m *member, a swarm.ServeNodes
 func (x *Exchange) writeNodes(ctx context.Context, s *outStream, a swarm.ServeNodes) error {
 	w := skeleton.New(a.Key.Root, a.Key.Stops()...)
 	f, size := frame.Nodes{Channel: a.Channel}, 0
-	err := x.walk(ctx, w, func(b block.Block) error {
+	err := x.walk(ctx, w, func(c cid.Cid, b block.Block) error {
+		if !x.mayServe(a.Peer, c) {
+			return errNotPermitted
+		}
 		node := b.Cid().Defined()
 		if len(f.Items) == frame.ItemsMax || node && size > 0 && size+b.Size() > nodesSize {
 			if err := s.sendFrames(ctx, size, f); err != nil {

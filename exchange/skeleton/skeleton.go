@@ -36,7 +36,7 @@ type Walk struct {
 	seen   map[string]struct{}
 	queue  []cid.Cid // met and not visited yet
 	leaves []cid.Cid
-	nodes  int
+	inner  []cid.Cid
 	size   int
 }
 
@@ -82,13 +82,14 @@ func (w *Walk) leave(c cid.Cid) {
 
 // Node says that the next block has size bytes and these links.
 func (w *Walk) Node(size int, links []cid.Cid) error {
-	if _, ok := w.Next(); !ok {
+	c, ok := w.Next()
+	if !ok {
 		return errOver
 	}
-	w.nodes++
+	w.inner = append(w.inner, c)
 	w.size += size
-	if w.nodes > NodesMax || w.size > SizeMax || len(w.leaves)+len(w.queue)+len(links) > NodesMax+LeavesMax {
-		return fmt.Errorf("walk %d nodes of %d bytes: %w", w.nodes, w.size, ErrTooLarge)
+	if len(w.inner) > NodesMax || w.size > SizeMax || len(w.leaves)+len(w.queue)+len(links) > NodesMax+LeavesMax {
+		return fmt.Errorf("walk %d nodes of %d bytes: %w", len(w.inner), w.size, ErrTooLarge)
 	}
 	w.queue = w.queue[1:]
 	for _, c := range links {
@@ -116,8 +117,11 @@ var errOver = errors.New("walk: nothing comes next")
 // Leaves returns those met so far, each at its number. The caller must not change them.
 func (w *Walk) Leaves() []cid.Cid { return w.leaves }
 
+// Inner returns the nodes visited so far. The caller must not change them.
+func (w *Walk) Inner() []cid.Cid { return w.inner }
+
 // Nodes is how many nodes were visited, and Size how many bytes they have.
-func (w *Walk) Nodes() int { return w.nodes }
+func (w *Walk) Nodes() int { return len(w.inner) }
 
 // Size is how many bytes the visited nodes have.
 func (w *Walk) Size() int { return w.size }

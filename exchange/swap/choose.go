@@ -59,7 +59,7 @@ func (m *Machine) appendCandidates(list []*remote, w *want) []*remote {
 			}
 		}
 	}
-	return slices.DeleteFunc(list, func(r *remote) bool { return r.src.IsStalled() || !m.mayAsk(w, r) })
+	return slices.DeleteFunc(list, func(r *remote) bool { return r.src.IsStalled() || !m.mayAsk(w, r) || !w.permits(r) })
 }
 
 func (s *session) hasProvenPeer() bool {

@@ -105,7 +105,16 @@ type (
 		Peer    peer.ID
 		Entries []Entry
 		Haves   []cid.Cid
+		Full    bool // the next Send is to be Full
 	}
+	// Restrict limits the peers to which a session, which it opens if need be, names its blocks.
+	Restrict struct {
+		Session uint64
+		May     func(peer.ID) bool // nil permits all
+	}
+	// Reconsider means that Options.MayServe or a Restrict has new answers for these peers, or for
+	// any if there are none.
+	Reconsider struct{ Peers []peer.ID }
 	// Drop withdraws a Want.
 	Drop struct {
 		Session uint64
@@ -148,6 +157,8 @@ func (e Served) apply(m *Machine)       { machine.From(m.peers[e.Peer], e, m.ser
 func (e Begin) apply(m *Machine)        { m.session(e.Session).root = e.Root }
 func (e Want) apply(m *Machine)         { m.want(e) }
 func (e Tell) apply(m *Machine)         { machine.From(m.peers[e.Peer], e, m.tell) }
+func (e Restrict) apply(m *Machine)     { m.restrict(e) }
+func (e Reconsider) apply(m *Machine)   { m.reconsider(e) }
 func (e Drop) apply(m *Machine)         { m.drop(e) }
 func (e CloseSession) apply(m *Machine) { m.closeSession(e.Session) }
 func (e Held) apply(m *Machine)         { m.held(e.Blocks) }
@@ -176,6 +187,8 @@ type (
 		Peer peer.ID
 		Cids []cid.Cid
 	}
+	// Recheck asks the store for blocks that were withheld from a peer. Held follows for those it has.
+	Recheck struct{ Cids []cid.Cid }
 	// Serve reads blocks from the store and writes them to a peer. Served
 	// follows; the peer's pipeline depth bounds how many are under way.
 	Serve struct {
@@ -217,6 +230,7 @@ type (
 
 func (Send) action()     {}
 func (Look) action()     {}
+func (Recheck) action()  {}
 func (Serve) action()    {}
 func (Deliver) action()  {}
 func (Fail) action()     {}

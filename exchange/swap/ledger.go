@@ -50,6 +50,7 @@ type owed struct {
 	to       *remote
 	have     bool // wants to know, not to have
 	sendDont bool
+	withheld bool // the block was here, and the peer was not permitted
 	state    owedState
 	number   int           // in the catalog, while it is queued
 	place    *list.Element // in one of the ledger's lists, or nil
@@ -233,6 +234,9 @@ func (m *Machine) looked(e Looked) {
 // grant answers a want, knowing the size of the block, -1 if we have not got it.
 func (m *Machine) grant(o *owed, size int) {
 	r := o.to
+	if size >= 0 && !m.mayServe(r, o.cid) {
+		o.withheld, size = true, -1
+	}
 	switch {
 	case size >= 0 && o.have && size > inlineMax:
 		m.answer(r, o.cid, true)
@@ -256,6 +260,8 @@ func (m *Machine) held(blocks []Sized) {
 	for _, b := range blocks {
 		for _, o := range slices.Clone(m.owing[owingKey(b.Cid)]) {
 			switch {
+			case !m.mayServe(o.to, o.cid):
+				o.withheld = true
 			case o.state == owedTold && !o.to.caps.AsksOnce:
 				m.answer(o.to, o.cid, true)
 				m.settle(o)

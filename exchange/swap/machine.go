@@ -35,6 +35,7 @@
 //  5. Every want received gets one answer, is kept, or was cancelled.
 //  6. A HAVE is dated evidence: a broken promise erases it and costs credit.
 //  7. What is kept for a peer is bounded, and freed when it disconnects.
+//  8. A want is named only to peers that one of its sessions permits.
 //
 // Sources: the bitswap specification; anacrolix/torrent (rate-based windows,
 // stealing instead of endgame).
@@ -68,6 +69,8 @@ type Options struct {
 	Shared func(cid.Cid) (upload.Leaf, bool)
 	// Appetite bounds what is asked of peers that are not near. Default: no limit.
 	Appetite *flow.Appetite
+	// MayServe reports whether a peer may have a block; if not, the block counts as absent. Default: all may.
+	MayServe func(peer.ID, cid.Cid) bool
 }
 
 // Stats counts what the machine has seen; the first three are as of now.

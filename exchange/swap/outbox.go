@@ -21,7 +21,7 @@ type outbox struct {
 	told             []Entry // from Tell, at most one for a block
 	haves, dontHaves []cid.Cid
 	greeted          bool // the peer has been sent a full wantlist
-	unsure           bool // it may have missed a message, and needs a full wantlist now
+	unsure           bool // it needs a full wantlist now
 	lastFlush        time.Time
 	flushAt          alarm.Alarm
 }
@@ -92,6 +92,12 @@ func (m *Machine) send(r *remote) {
 	m.do(s)
 }
 
+// replaceWantlist makes the next Send to the peer a full wantlist.
+func (m *Machine) replaceWantlist(r *remote) {
+	r.outbox.unsure = true
+	m.outboxes.Touch(&r.outbox.Outbox)
+}
+
 // outboxAll makes the outbox a whole wantlist: all that the peer was asked and has not
 // answered, and no cancels. What others have to say is added by them.
 func (m *Machine) outboxAll(r *remote) {
@@ -133,6 +139,9 @@ func (m *Machine) tell(r *remote, e Tell) {
 			continue
 		}
 		r.outbox.told = append(r.outbox.told, entry)
+	}
+	if e.Full {
+		m.replaceWantlist(r)
 	}
 	room := answersMax - r.outbox.answers()
 	r.outbox.haves = append(r.outbox.haves, e.Haves[:min(len(e.Haves), room)]...)

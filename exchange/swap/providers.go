@@ -78,7 +78,8 @@ func (m *Machine) maybeLookUp(w *want, open, fresh int) {
 // its session began with. Often only the root of a file is provided.
 func (w *want) target() cid.Cid {
 	if w.search.lookups > 0 && len(w.search.providers) == 0 {
-		return w.sessions[0].root
+		public := slices.IndexFunc(w.sessions, func(s *session) bool { return s.may == nil })
+		return w.sessions[max(public, 0)].root // an unrestricted session must not publish another's root
 	}
 	return w.cid
 }
@@ -194,7 +195,12 @@ func (m *Machine) named(r *remote, cids []cid.Cid, sessions []*session) {
 		if w == nil {
 			continue
 		}
-		if a := w.ask(r); a == nil || a.state == silent && !r.src.IsStalled() {
+		switch a := w.ask(r); {
+		case !w.permits(r):
+			if w.search != nil {
+				w.search.lastHope = m.now // a provider that has just connected needs time to earn its permission
+			}
+		case a == nil || a.state == silent && !r.src.IsStalled():
 			w.note(r, m.now, provider)
 		}
 		m.pursue(w)
@@ -211,16 +217,23 @@ func (m *Machine) introduce(r *remote) {
 		m.named(r, d.wants, d.sessions)
 	}
 	for _, s := range m.inOrder() {
-		w := s.sample()
-		if w == nil || s.member(r) != nil || len(s.members) >= providersMax {
-			continue
+		if s.permits(r) {
+			m.introduceTo(s, r)
 		}
-		if w.search != nil {
-			w.search.roundEnd = m.now // ask the newcomer at once
-			m.pursue(w)
-		} else if w.ask(r) == nil && !r.caps.BlocksOnly {
-			m.askHave(w, r)
-		}
+	}
+}
+
+// introduceTo finds out whether a peer is of use to a session that permits it.
+func (m *Machine) introduceTo(s *session, r *remote) {
+	w := s.sample()
+	if w == nil || s.member(r) != nil || len(s.members) >= providersMax {
+		return
+	}
+	if w.search != nil {
+		w.search.roundEnd = m.now // ask the newcomer at once
+		m.pursue(w)
+	} else if w.ask(r) == nil && !r.caps.BlocksOnly && r.open < entriesMax {
+		m.askHave(w, r)
 	}
 }
 

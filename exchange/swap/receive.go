@@ -44,7 +44,7 @@ func (m *Machine) receiving(r *remote, e Receiving) {
 }
 
 func (m *Machine) block(r *remote, b block.Block) {
-	w := m.wants[b.Cid()]
+	w := m.wantFrom(r, b.Cid())
 	if w == nil {
 		if m.late.has(m.now, b.Cid()) || m.crossing.has(m.now, b.Cid()) {
 			m.stats.DupBlocks++
@@ -95,7 +95,7 @@ func (m *Machine) heard(r *remote, w *want) {
 }
 
 func (m *Machine) have(r *remote, c cid.Cid) {
-	w := m.wants[c]
+	w := m.wantFrom(r, c)
 	if w == nil {
 		m.joinProbed(r, c)
 		return
@@ -127,7 +127,7 @@ func (m *Machine) joinProbed(r *remote, c cid.Cid) {
 }
 
 func (m *Machine) dontHave(r *remote, c cid.Cid) {
-	w := m.wants[c]
+	w := m.wantFrom(r, c)
 	if w == nil {
 		return
 	}

@@ -162,7 +162,7 @@ func (m *Machine) openAsks(w *want) int {
 func (m *Machine) unasked(w *want) []*remote {
 	var list []*remote
 	for _, r := range m.order {
-		if !r.src.IsStalled() && r.open < entriesMax && w.ask(r) == nil {
+		if !r.src.IsStalled() && r.open < entriesMax && w.ask(r) == nil && w.permits(r) {
 			list = append(list, r)
 		}
 	}
@@ -265,7 +265,7 @@ func (m *Machine) hasSilentPeers(w *want) bool {
 // stalled or busy.
 func (m *Machine) unheard(w *want) bool {
 	return slices.ContainsFunc(m.order, func(r *remote) bool {
-		return (r.src.OnProbation() || r.open >= entriesMax) && !r.hopeless() && w.ask(r) == nil
+		return (r.src.OnProbation() || r.open >= entriesMax) && !r.hopeless() && w.ask(r) == nil && w.permits(r)
 	})
 }
 

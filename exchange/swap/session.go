@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/ipfs/go-cid"
+	"github.com/libp2p/go-libp2p/core/peer"
 
 	"github.com/p2pnode/p2pnode/block"
 	"github.com/p2pnode/p2pnode/exchange/alarm"
@@ -23,7 +24,8 @@ const (
 // session is a group of wants that the same peers can probably serve.
 type session struct {
 	id        uint64
-	root      cid.Cid // who has it probably has the rest
+	root      cid.Cid            // who has it probably has the rest
+	may       func(peer.ID) bool // see Restrict
 	wants     map[*want]struct{}
 	retry     []*want // to be asked for again
 	ready     []*want // to be asked for, oldest first, but for the urgent one
@@ -110,13 +112,15 @@ func (s *session) member(r *remote) *member {
 func (m *Machine) join(s *session, r *remote) *member {
 	b := s.member(r)
 	if b == nil {
+		if !s.permits(r) {
+			return &member{r: r}
+		}
 		if len(s.members) == membersMax {
 			worst := slices.MaxFunc(s.members, func(a, b *member) int { return a.r.rank() - b.r.rank() })
 			if worst.r.rank() <= r.rank() {
 				return &member{r: r}
 			}
-			s.members = slices.DeleteFunc(s.members, func(b *member) bool { return b == worst })
-			worst.r.memberOf = slices.DeleteFunc(worst.r.memberOf, func(o *session) bool { return o == s })
+			s.removeMember(worst.r)
 		}
 		b = &member{r: r}
 		s.members = append(s.members, b)
@@ -125,6 +129,11 @@ func (m *Machine) join(s *session, r *remote) *member {
 		m.touch(s)
 	}
 	return b
+}
+
+func (s *session) removeMember(r *remote) {
+	s.members = slices.DeleteFunc(s.members, func(b *member) bool { return b.r == r })
+	r.memberOf = slices.DeleteFunc(r.memberOf, func(o *session) bool { return o == s })
 }
 
 // served notes that r delivered b.

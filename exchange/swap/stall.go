@@ -97,8 +97,7 @@ func (m *Machine) becomeStalled(r *remote) {
 func (m *Machine) tryAgain(r *remote) {
 	r.src.BecomeActive(m.now)
 	if !r.outbox.greeted { // a message could not be sent
-		r.outbox.unsure = true
-		m.outboxes.Touch(&r.outbox.Outbox)
+		m.replaceWantlist(r)
 	}
 	probe := slices.DeleteFunc(inOrder(r.asked), func(w *want) bool {
 		a := w.ask(r)

@@ -156,6 +156,8 @@ func (m *Machine) leave(w *want, s *session) {
 	s.remove(w)
 	if len(w.sessions) == 0 {
 		m.end(w, nil)
+	} else {
+		m.narrow(w)
 	}
 }
 

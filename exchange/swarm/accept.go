@@ -15,6 +15,8 @@ func (m *Machine) opened(r *remote, f frame.Open) bool {
 		return false
 	}
 	key := NewKey(f.Root, f.Stops)
+	cause := m.obstacle(r, key)
+	key.masked = cause.Defined()
 	// Writes outlive their channels, so they need a limit of their own.
 	if r.channels() >= channelsMax || len(r.writes) >= 2*channelsMax || m.dags[key] == nil && m.loads() >= loadsMax {
 		m.send(r, frame.End{Channel: f.Channel, Reason: frame.EndBusy})
@@ -26,7 +28,7 @@ func (m *Machine) opened(r *remote, f frame.Open) bool {
 		m.closed(l)
 		l = m.link(r, d)
 	}
-	l.theirs = inChannel{number: f.Channel, state: channelOpening, open: f}
+	l.theirs = inChannel{number: f.Channel, state: channelOpening, open: f, cause: cause}
 	switch {
 	case d.state == dagKnown:
 		m.admit(l)
@@ -69,10 +71,11 @@ func (m *Machine) admit(l *link) {
 	}
 	l.theirs.state = channelOpen
 	m.takes(l)
+	m.screen(l)
 	if f.Nodes {
 		m.serveNodes(l)
 	}
-	list := d.have.ranges()
+	list := l.shown().ranges()
 	if len(list) == 0 {
 		m.send(l.r, frame.Have{Channel: f.Channel})
 	}

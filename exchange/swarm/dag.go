@@ -15,7 +15,7 @@ import (
 // Limits on DAGs.
 const (
 	// dagsMax is how many DAGs are remembered that nobody fetches, and idleLeavesMax how
-	// many leaves they have in all.
+	// many leaves and nodes they have in all.
 	dagsMax       = 64
 	idleLeavesMax = 1 << 19
 	// channelsMax is how many channels a peer may have open; those beyond are turned away.
@@ -31,7 +31,8 @@ type dag struct {
 	leaves []cid.Cid
 	number map[cid.Cid]int
 	nodes  int
-	have   leaves // in the store
+	inner  []cid.Cid // the nodes
+	have   leaves    // in the store
 	stock  upload.Stock
 
 	links  []*link  // oldest first
@@ -96,9 +97,12 @@ func (m *Machine) becomeAsked(d *dag, missing cid.Cid) {
 	d.state, d.load.late, d.load.missing = dagAsked, nil, missing
 	for _, l := range slices.Clone(d.links) {
 		switch {
+		case l.theirs.state == channelClosed:
+		case d.key.masked:
+			m.refuse(l, l.theirs.cause)
 		case d.fetch == nil:
 			m.end(l, frame.EndUnknown)
-		case l.theirs.state == channelOpening:
+		case l.theirs.state == channelOpening && !m.refuses(l):
 			m.becomeDeferred(l)
 		}
 	}
@@ -135,6 +139,9 @@ func (m *Machine) becomeKnown(d *dag, x Index) {
 	n := len(x.Leaves)
 	d.state = dagKnown
 	d.leaves, d.nodes = x.Leaves, x.Nodes
+	if x.Inner != nil {
+		d.inner = x.Inner
+	}
 	d.number = make(map[cid.Cid]int, n)
 	d.stock, d.have = upload.NewStock(n), newLeaves(n)
 	for i, c := range x.Leaves {
@@ -156,7 +163,7 @@ func (m *Machine) becomeKnown(d *dag, x Index) {
 		l.has = newLeaves(n)
 		m.addLeaves(l, l.early)
 		l.early = nil
-		if l.theirs.isPending() {
+		if l.theirs.isPending() && !m.refuses(l) {
 			m.admit(l)
 		}
 	}
@@ -228,24 +235,48 @@ func (m *Machine) held(blocks []Sized) {
 			}
 		}
 		if len(fresh) > 0 {
-			for part := range slices.Chunk(rangesOf(fresh), frame.RangesMax) {
-				m.announce(d, part)
-			}
+			m.announce(d, fresh)
 			m.touch(d)
 			m.uploads.Restocked()
 		}
 	}
 }
 
-// announce tells every peer with an open channel about new leaves.
-func (m *Machine) announce(d *dag, list []frame.Range) {
+// announce tells every peer with an open channel about the new leaves that it may see.
+func (m *Machine) announce(d *dag, fresh []int) {
+	all := rangesOf(fresh)
 	for _, l := range d.links {
-		switch {
-		case l.theirs.state == channelOpen:
-			m.send(l.r, frame.Have{Channel: l.theirs.number, Ranges: list})
-			l.r.up.RenewInvites()
-		case l.mine.state == channelOpen:
-			m.send(l.r, frame.Got{Channel: l.mine.number, Ranges: list})
+		if m.o.MayServe == nil {
+			m.tell(l, all)
+			continue
+		}
+		shown, receipts := m.screenFresh(l, fresh)
+		if len(shown) == len(fresh) {
+			m.tell(l, all)
+		} else {
+			m.tell(l, rangesOf(shown))
+			m.acknowledge(l, rangesOf(receipts))
+		}
+	}
+}
+
+// tell announces leaves on the peer's channel, or else on ours.
+func (m *Machine) tell(l *link, list []frame.Range) {
+	if l.theirs.state != channelOpen {
+		m.acknowledge(l, list)
+		return
+	}
+	for part := range slices.Chunk(list, frame.RangesMax) {
+		m.send(l.r, frame.Have{Channel: l.theirs.number, Ranges: part})
+		l.r.up.RenewInvites()
+	}
+}
+
+// acknowledge announces leaves on our channel, if it is open.
+func (m *Machine) acknowledge(l *link, list []frame.Range) {
+	if l.mine.state == channelOpen {
+		for part := range slices.Chunk(list, frame.RangesMax) {
+			m.send(l.r, frame.Got{Channel: l.mine.number, Ranges: part})
 		}
 	}
 }
@@ -266,7 +297,7 @@ func (m *Machine) prune() {
 			continue
 		}
 		idle++
-		sum += len(d.leaves)
+		sum += len(d.leaves) + len(d.inner)
 		if d.state != dagKnown || idle > dagsMax || sum > idleLeavesMax {
 			m.forget(d)
 		}

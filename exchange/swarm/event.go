@@ -25,6 +25,7 @@ type Index struct {
 	Leaves []cid.Cid
 	Sizes  []int // bytes of each, -1 of those that are not there
 	Nodes  int
+	Inner  []cid.Cid // the nodes; nil if the Load named the leaves
 }
 
 // Order is which leaves are wanted, and which first.
@@ -83,6 +84,7 @@ type (
 		Peer    peer.ID
 		Channel uint32
 		Leaves  []cid.Cid
+		Inner   []cid.Cid // the nodes
 		Nodes   int
 		Pushed  int // leaves that are taken for requested
 		Err     error
@@ -123,8 +125,22 @@ type (
 		Root  cid.Cid
 		Stops []cid.Cid // see Key
 		Order Order
+		May   func(peer.ID) bool // the peers to which it may name the DAG; nil permits all
 	}
-	// Leave takes that back.
+	// Restrict replaces the May of a Fetch.
+	Restrict struct {
+		ID  uint64
+		May func(peer.ID) bool
+	}
+	// Reconsider means that Options.MayServe or a May has new answers for these peers, or for any if
+	// there are none.
+	Reconsider struct{ Peers []peer.ID }
+	// Checked answers a Check: the store has the block.
+	Checked struct {
+		Peer    peer.ID
+		Channel uint32
+	}
+	// Leave takes a Fetch back.
 	Leave struct{ ID uint64 }
 	// Hurry says that somebody waits for these blocks, or soon will.
 	Hurry struct {
@@ -152,24 +168,27 @@ type (
 	Wake struct{}
 )
 
-func (e PeerUp) apply(m *Machine)    { m.peerUp(e) }
-func (e PeerDown) apply(m *Machine)  { m.peerDown(e.Peer) }
-func (e Provider) apply(m *Machine)  { m.provider(e) }
-func (e Frames) apply(m *Machine)    { machine.From(m.peers[e.Peer], e, m.frames) }
-func (e Receiving) apply(m *Machine) { machine.From(m.peers[e.Peer], e, m.receiving) }
-func (e Walked) apply(m *Machine)    { machine.From(m.peers[e.Peer], e, m.walked) }
-func (e Indexed) apply(m *Machine)   { machine.From(m.peers[e.Peer], e, m.indexed) }
-func (e Leaf) apply(m *Machine)      { machine.From(m.peers[e.Peer], e, m.leaf) }
-func (e Corrupt) apply(m *Machine)   { machine.From(m.peers[e.Peer], e, m.corrupt) }
-func (e Sent) apply(m *Machine)      { machine.From(m.peers[e.Peer], e, m.sent) }
-func (e Served) apply(m *Machine)    { machine.From(m.peers[e.Peer], e, m.served) }
-func (e Fetch) apply(m *Machine)     { m.fetch(e) }
-func (e Leave) apply(m *Machine)     { m.leave(e.ID) }
-func (e Hurry) apply(m *Machine)     { m.hurry(e) }
-func (e Missing) apply(m *Machine)   { m.missing(e) }
-func (e Held) apply(m *Machine)      { m.held(e.Blocks) }
-func (e Loaded) apply(m *Machine)    { m.loaded(e) }
-func (Wake) apply(*Machine)          {}
+func (e PeerUp) apply(m *Machine)     { m.peerUp(e) }
+func (e PeerDown) apply(m *Machine)   { m.peerDown(e.Peer) }
+func (e Provider) apply(m *Machine)   { m.provider(e) }
+func (e Frames) apply(m *Machine)     { machine.From(m.peers[e.Peer], e, m.frames) }
+func (e Receiving) apply(m *Machine)  { machine.From(m.peers[e.Peer], e, m.receiving) }
+func (e Walked) apply(m *Machine)     { machine.From(m.peers[e.Peer], e, m.walked) }
+func (e Indexed) apply(m *Machine)    { machine.From(m.peers[e.Peer], e, m.indexed) }
+func (e Leaf) apply(m *Machine)       { machine.From(m.peers[e.Peer], e, m.leaf) }
+func (e Corrupt) apply(m *Machine)    { machine.From(m.peers[e.Peer], e, m.corrupt) }
+func (e Sent) apply(m *Machine)       { machine.From(m.peers[e.Peer], e, m.sent) }
+func (e Served) apply(m *Machine)     { machine.From(m.peers[e.Peer], e, m.served) }
+func (e Fetch) apply(m *Machine)      { m.fetch(e) }
+func (e Restrict) apply(m *Machine)   { m.restrict(e) }
+func (e Reconsider) apply(m *Machine) { m.reconsider(e) }
+func (e Checked) apply(m *Machine)    { machine.From(m.peers[e.Peer], e, m.recall) }
+func (e Leave) apply(m *Machine)      { m.leave(e.ID) }
+func (e Hurry) apply(m *Machine)      { m.hurry(e) }
+func (e Missing) apply(m *Machine)    { m.missing(e) }
+func (e Held) apply(m *Machine)       { m.held(e.Blocks) }
+func (e Loaded) apply(m *Machine)     { m.loaded(e) }
+func (Wake) apply(*Machine)           {}
 
 // Action is something that the machine wants done. Actions of one Step are to be begun in
 // order; none of them waits for another.
@@ -188,6 +207,13 @@ type (
 		Key    Key
 		Leaves []cid.Cid
 		Nodes  int
+	}
+	// Check asks the store for the block over which a peer's channel was refused. Checked follows
+	// only if it is there.
+	Check struct {
+		Peer    peer.ID
+		Channel uint32
+		Cid     cid.Cid
 	}
 	// ServeNodes writes the nodes of a DAG from the given one on, and an Index. Served
 	// follows.
@@ -236,6 +262,7 @@ type (
 
 func (Send) action()       {}
 func (Load) action()       {}
+func (Check) action()      {}
 func (ServeNodes) action() {}
 func (Serve) action()      {}
 func (Settled) action()    {}

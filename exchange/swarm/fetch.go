@@ -14,9 +14,10 @@ import (
 
 // fetch is the state of a DAG that is wanted here, shared by all Fetch events for it.
 type fetch struct {
-	ids       []uint64       // shared with actions, so never changed in place
-	reads     map[uint64]int // the leaf that each reader is at; -1 if it reads parts
-	providers []peer.ID      // said to have the DAG, connected or not
+	ids       []uint64                      // shared with actions, so never changed in place
+	reads     map[uint64]int                // the leaf that each reader is at; -1 if it reads parts
+	providers []peer.ID                     // said to have the DAG, connected or not
+	may       map[uint64]func(peer.ID) bool // of those ids that are restricted
 
 	need     leaves // not here yet
 	left     int    // how many those are
@@ -57,13 +58,16 @@ func (m *Machine) fetch(e Fetch) {
 	d := m.dag(key)
 	m.fetches[e.ID] = d
 	if d.fetch == nil {
-		d.fetch = &fetch{reads: make(map[uint64]int), leafSize: source.SizeUnknown, began: m.now}
+		d.fetch = &fetch{reads: make(map[uint64]int), may: make(map[uint64]func(peer.ID) bool), leafSize: source.SizeUnknown, began: m.now}
 		d.fetch.settle.Fire = func() { m.settle(d) }
 		d.fetch.shortage.rescan.Fire = func() { m.touch(d) }
 		d.fetch.review.Fire = func() { m.touch(d) }
 	}
 	f := d.fetch
 	f.ids = append(f.ids, e.ID)
+	if e.May != nil {
+		f.may[e.ID] = e.May
+	}
 	switch e.Order {
 	case Forward:
 		f.reads[e.ID] = 0
@@ -71,6 +75,8 @@ func (m *Machine) fetch(e Fetch) {
 		f.reads[e.ID] = -1
 	}
 	switch {
+	case len(f.ids) > 1 && len(f.may) > 0:
+		m.reconsiderFetch(d)
 	case len(f.ids) > 1:
 		m.touch(d)
 	case d.state == dagKnown:
@@ -185,8 +191,12 @@ func (m *Machine) leave(id uint64) {
 	}
 	delete(m.fetches, id)
 	delete(d.fetch.reads, id)
+	delete(d.fetch.may, id)
 	d.fetch.ids = slices.DeleteFunc(slices.Clone(d.fetch.ids), func(o uint64) bool { return o == id })
 	if len(d.fetch.ids) > 0 {
+		if len(d.fetch.may) > 0 {
+			m.reconsiderFetch(d)
+		}
 		return
 	}
 	for _, l := range slices.Clone(d.links) {

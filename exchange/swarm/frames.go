@@ -35,6 +35,7 @@ func (m *Machine) frame(r *remote, f frame.Frame) bool {
 	case frame.Close:
 		return r.onTheirs(f.Channel, func(l *link) bool { m.closed(l); return true })
 	case frame.Have:
+		m.recalled(r, f.Channel)
 		return r.onMine(f.Channel, func(l *link) bool { return m.having(l, f.Ranges) })
 	case frame.Miss:
 		return r.onMine(f.Channel, func(l *link) bool { m.missed(l, f); return true })
@@ -110,6 +111,10 @@ func (m *Machine) becomeOpen(l *link) {
 
 // ended handles an End of our channel.
 func (m *Machine) ended(l *link, reason frame.EndReason) {
+	if reason == frame.EndUnknown { // its leaves would count as offered for ever
+		l.mine.refused = l.mine.number
+		l.removeLeaves()
+	}
 	l.mine.becomeClosed()
 	l.mine.reopenAt = m.now.Add(source.Jitter(m.rng, refuseTime))
 	m.takeBackAll(l)
@@ -149,7 +154,7 @@ func (m *Machine) indexed(r *remote, e Indexed) {
 	}
 	m.becomeOpen(l)
 	d := l.d
-	d.leaves, d.nodes = e.Leaves, e.Nodes
+	d.leaves, d.inner, d.nodes = e.Leaves, e.Inner, e.Nodes
 	l.mine.pushed = min(e.Pushed, len(e.Leaves))
 	m.becomeLoading(d, e.Leaves)
 }

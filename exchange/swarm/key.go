@@ -11,9 +11,14 @@ import (
 // stops number the leaves differently, and so name a different DAG. Keys are comparable, and
 // Key{Root: c} is the whole DAG below c.
 type Key struct {
-	Root  cid.Cid
-	stops string // their bytes, sorted and without repeats
+	Root   cid.Cid
+	stops  string // their bytes, sorted and without repeats
+	masked bool
 }
+
+// IsMasked reports whether the key stands in for a DAG that a peer may not see. Its Load must fail,
+// so that the peer's Open takes the same path, under the same limits, as one for an absent DAG.
+func (k Key) IsMasked() bool { return k.masked }
 
 // NewKey returns the key of a DAG. The order of the stops does not matter.
 func NewKey(root cid.Cid, stops []cid.Cid) Key {
@@ -22,7 +27,7 @@ func NewKey(root cid.Cid, stops []cid.Cid) Key {
 		names[i] = c.KeyString()
 	}
 	slices.Sort(names)
-	return Key{root, strings.Join(slices.Compact(names), "")}
+	return Key{Root: root, stops: strings.Join(slices.Compact(names), "")}
 }
 
 // Stops returns the blocks that are left out, sorted.

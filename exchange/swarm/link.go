@@ -4,6 +4,8 @@ import (
 	"slices"
 	"time"
 
+	"github.com/ipfs/go-cid"
+
 	"github.com/p2pnode/p2pnode/exchange/frame"
 	"github.com/p2pnode/p2pnode/exchange/internal/upload"
 )
@@ -23,8 +25,11 @@ type link struct {
 	inherits int               // leaves being cancelled elsewhere in this peer's favour
 	barred   map[int]time.Time // leaves to get elsewhere, and until when
 	denials  map[int]int       // by leaf, how often it answered a request with a Miss
+	gave     map[int]bool      // leaves that it has sent and that are not stored yet; see screenFresh
+	recalls  int               // see recallsMax
 
 	theirs inChannel
+	hidden leaves // stored leaves that the peer may not see; nil if there are none
 	queue  *upload.Queue
 	taker  *taker // nil until theirs has been open
 }
@@ -43,6 +48,7 @@ type inChannel struct {
 	number uint32
 	state  channelState
 	open   frame.Open
+	cause  cid.Cid // why the DAG's key is masked
 }
 
 // isPending reports whether the channel waits for the DAG to become known.
@@ -59,9 +65,12 @@ type outChannel struct {
 	overdue  bool      // it is so late that others are asked as well
 	pushed   int       // leaves that follow the nodes unrequested
 	reopenAt time.Time // after a refusal
+	refused  uint32    // the number of the channel, if it was ended as unknown
 }
 
-func (c *outChannel) becomeClosed() { c.state, c.number, c.nodes = channelClosed, 0, nodesUnasked }
+func (c *outChannel) becomeClosed() {
+	c.state, c.number, c.nodes, c.pushed = channelClosed, 0, nodesUnasked, 0
+}
 
 // nodesState says whether a channel is to bring the DAG's nodes.
 type nodesState uint8
@@ -86,7 +95,7 @@ func (m *Machine) link(r *remote, d *dag) *link {
 	if l := r.about(d); l != nil {
 		return l
 	}
-	l := &link{r: r, d: d, barred: make(map[int]time.Time), denials: make(map[int]int), queue: r.up.Open(&d.stock)}
+	l := &link{r: r, d: d, barred: make(map[int]time.Time), denials: make(map[int]int), gave: make(map[int]bool), queue: r.up.Open(&d.stock)}
 	if d.state == dagKnown {
 		l.has = newLeaves(len(d.leaves))
 	}
@@ -98,11 +107,7 @@ func (m *Machine) link(r *remote, d *dag) *link {
 // unlink forgets a link. What the peer owed is asked of others.
 func (m *Machine) unlink(l *link) {
 	m.takeBackAll(l)
-	for w, word := range l.has {
-		for i := range inWord(w, word) {
-			l.removeLeaf(i)
-		}
-	}
+	l.removeLeaves()
 	m.uploads.Close(l.queue)
 	l.mine.becomeClosed()
 	l.theirs = inChannel{}
@@ -205,6 +210,16 @@ func (l *link) addLeaf(now time.Time, i int) {
 	if holders == 2 {
 		for _, o := range d.links {
 			o.queue.PassedOn(i)
+		}
+	}
+}
+
+// removeLeaves forgets all that the peer has announced.
+func (l *link) removeLeaves() {
+	l.early = nil
+	for w, word := range l.has {
+		for i := range inWord(w, word) {
+			l.removeLeaf(i)
 		}
 	}
 }

@@ -54,6 +54,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/ipfs/go-cid"
 	"github.com/libp2p/go-libp2p/core/peer"
 
 	"github.com/p2pnode/p2pnode/exchange/alarm"
@@ -71,6 +72,8 @@ type Options struct {
 	Uploads *upload.Scheduler
 	// Appetite bounds what is asked of peers that are not near. Default: no limit.
 	Appetite *flow.Appetite
+	// MayServe reports whether a peer may have a block; if not, the block counts as absent. Default: all may.
+	MayServe func(peer.ID, cid.Cid) bool
 }
 
 // Stats counts what the machine has seen; the first three are as of now.

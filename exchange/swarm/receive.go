@@ -4,7 +4,6 @@ import (
 	"slices"
 	"time"
 
-	"github.com/p2pnode/p2pnode/block"
 	"github.com/p2pnode/p2pnode/exchange/frame"
 	"github.com/p2pnode/p2pnode/exchange/internal/source"
 )
@@ -29,7 +28,7 @@ func (m *Machine) leaf(r *remote, e Leaf) {
 	d := l.d
 	if d.state == dagLoading {
 		d.load.pushed = append(d.load.pushed, e.Number)
-		m.deliver(d, e.Block, r)
+		m.deliver(l, e)
 		return
 	}
 	m.measure(l, e.Number, size)
@@ -43,7 +42,7 @@ func (m *Machine) leaf(r *remote, e Leaf) {
 		return
 	}
 	d.fetch.leafSize = source.NextSize(d.fetch.leafSize, size)
-	m.deliver(d, e.Block, r)
+	m.deliver(l, e)
 	m.gain(d, e.Number)
 }
 
@@ -75,10 +74,13 @@ func (m *Machine) countDuplicate(r *remote, size int) {
 	m.stats.DupBytes += int64(size)
 }
 
-func (m *Machine) deliver(d *dag, b block.Block, from *remote) {
+func (m *Machine) deliver(l *link, e Leaf) {
+	if m.o.MayServe != nil {
+		l.gave[e.Number] = true
+	}
 	m.stats.LeavesIn++
-	m.stats.BytesIn += int64(b.Size())
-	m.do(Deliver{IDs: d.fetch.ids, Block: b, From: from.id})
+	m.stats.BytesIn += int64(e.Block.Size())
+	m.do(Deliver{IDs: l.d.fetch.ids, Block: e.Block, From: l.r.id})
 }
 
 func (m *Machine) corrupt(r *remote, _ Corrupt) {

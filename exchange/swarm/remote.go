@@ -28,9 +28,10 @@ type remote struct {
 	record record
 
 	// Serving it.
-	up     *upload.Peer
-	writes map[uint64]write // by Seq
-	probe  probe
+	up       *upload.Peer
+	writes   map[uint64]write // by Seq
+	probe    probe
+	refusals []refusal // oldest first
 }
 
 // traffic counts bytes of leaves.

@@ -160,7 +160,7 @@ func (d *dag) isShared() bool {
 // mayOpen reports whether the peer can be asked about the DAG now.
 func (m *Machine) mayOpen(r *remote, d *dag) bool {
 	l := r.about(d)
-	return !r.src.IsStalled() && (l == nil || l.mine.state == channelClosed && !m.now.Before(l.mine.reopenAt))
+	return !r.src.IsStalled() && (l == nil || l.mine.state == channelClosed && !m.now.Before(l.mine.reopenAt)) && d.fetch.permits(r.id)
 }
 
 // open opens our channel, and asks for the nodes if nodes is set.

@@ -24,7 +24,7 @@ type requester struct {
 
 func (q requester) Interested() bool {
 	return slices.ContainsFunc(q.r.links, func(l *link) bool {
-		return l.theirs.state == channelOpen && l.has.lacks(l.d.have)
+		return l.theirs.state == channelOpen && l.has.lacks(l.shown())
 	})
 }
 
@@ -62,9 +62,9 @@ func (q requester) Serve() {
 func (m *Machine) serveNodes(l *link) {
 	d, r, pushed := l.d, l.r, 0
 	alone := !slices.ContainsFunc(m.order, func(o *remote) bool { return o != r && o.channels() > 0 })
-	if alone || d.stock.IsSmall() {
+	if alone || l.queue.HasSmallStock() {
 		credit := l.theirs.open.Credit
-		for pushed < min(len(d.leaves), frame.RequestedMax) && d.have.has(pushed) && d.stock.Size(pushed) <= credit {
+		for pushed < min(len(d.leaves), frame.RequestedMax) && l.shows(pushed) && d.stock.Size(pushed) <= credit {
 			credit -= d.stock.Size(pushed)
 			l.queue.Add(pushed)
 			pushed++
@@ -85,7 +85,7 @@ func (m *Machine) requested(l *link, list []frame.Range) bool {
 		for i := g.First; i < g.First+g.Count; i++ {
 			switch {
 			case l.queue.Has(i):
-			case !l.d.have.has(i):
+			case !l.shows(i):
 				gone = append(gone, i)
 			case l.r.up.State() == upload.Choked || l.queue.Len() >= frame.RequestedMax:
 				choked = append(choked, i)

@@ -91,7 +91,7 @@ func (m *Machine) graceIsOver(d *dag) bool {
 	var grace time.Duration
 	for _, l := range d.links {
 		switch {
-		case l.theirs.state == channelOpen:
+		case l.theirs.state == channelOpen && d.fetch.permits(l.r.id):
 			grace = graceTimeCrowd
 		case l.mine.state != channelClosed && l.mine.peer == peerUnheard:
 			grace = max(grace, graceTime)
@@ -121,7 +121,7 @@ func (m *Machine) isOffered(d *dag, i int) bool {
 	return d.stock.Holders(i) > 0 && slices.ContainsFunc(d.links, func(l *link) bool {
 		r := l.r
 		unchokes := !r.grant.isChoked() || m.now.Sub(r.grant.chokedAt) < chokedMax
-		return unchokes && !r.src.IsStalled() && !r.isMute() && l.has.has(i)
+		return unchokes && !r.src.IsStalled() && !r.isMute() && l.has.has(i) && (l.mine.state != channelClosed || d.fetch.permits(r.id))
 	})
 }
 
@@ -160,7 +160,9 @@ func (m *Machine) missing(e Missing) {
 	}
 	s := &d.fetch.shortage
 	i, ok := d.number[e.Cid]
-	crowd := slices.ContainsFunc(d.links, func(l *link) bool { return l.theirs.state == channelOpen && !l.r.src.IsStalled() })
+	crowd := slices.ContainsFunc(d.links, func(l *link) bool {
+		return l.theirs.state == channelOpen && !l.r.src.IsStalled() && d.fetch.permits(l.r.id)
+	})
 	if ok && s.handedOver.has(i) && crowd && m.now.Sub(s.appearedAt) < chokedMax {
 		s.handedOver.remove(i)
 		s.active, s.since = true, m.now

@@ -11,6 +11,10 @@ const unsharedTime = 10 * time.Second
 
 // Queue holds one peer's unanswered requests for the blocks of one stock.
 type Queue struct {
+	// Shows reports whether a leaf is in stock as far as the peer may know. It is nil if the peer may
+	// know of all.
+	Shows func(leaf int) bool
+
 	peer   *Peer
 	stock  *Stock
 	leaves []int        // oldest first
@@ -103,7 +107,7 @@ func (q *Queue) InFlight(match func(leaf int) bool) (leaves []int) {
 func (s *Scheduler) Begin(q *Queue) (r *Reply, elsewhere []int) {
 	p := q.peer
 	if s.isCrowded(p) {
-		if q.stock.unsent > 0 && p.protocol == Swarm {
+		if q.hasUnsent() && p.protocol == Swarm {
 			elsewhere = q.Remove(func(leaf int) bool { return q.stock.leaves[leaf].copies > 0 })
 		}
 		slices.SortStableFunc(q.leaves, q.compareSpread)
@@ -131,7 +135,23 @@ func (q *Queue) isSmall() bool {
 	if q.peer.protocol == Bitswap {
 		return q.peer.queued <= smallSize
 	}
-	return q.stock.IsSmall()
+	return q.HasSmallStock()
+}
+
+// HasSmallStock reports whether the peer sees a whole DAG that is small enough to skip the queue.
+func (q *Queue) HasSmallStock() bool { return q.Shows == nil && q.stock.IsSmall() }
+
+// hasUnsent reports whether the peer sees a leaf that exists only here.
+func (q *Queue) hasUnsent() bool {
+	if q.Shows == nil || q.stock.unsent == 0 {
+		return q.stock.unsent > 0
+	}
+	for i, l := range q.stock.leaves {
+		if l.isUnsent() && q.Shows(i) {
+			return true
+		}
+	}
+	return false
 }
 
 // compareSpread orders leaves by how often they were sent, then by how many peers have them.

@@ -1,0 +1,110 @@
+package exchange
+
+import (
+	"context"
+	"errors"
+	"maps"
+	"slices"
+	"sync"
+
+	"github.com/ipfs/go-cid"
+	"github.com/libp2p/go-libp2p/core/peer"
+
+	"github.com/p2pnode/p2pnode/exchange/swap"
+	"github.com/p2pnode/p2pnode/exchange/swarm"
+)
+
+// changedMax is how many peers may wait for the loop to reconsider them. Beyond it all peers are.
+const changedMax = 1024
+
+var errNotPermitted = errors.New("the peer is not permitted to learn of this block")
+
+// Restrict makes the session name its CIDs only to peers for which may is true, from now on. It
+// searches for providers only under the name given to SearchBy. may returns at once, from any
+// goroutine, and Reconsider must follow a change of its answers. nil lifts the restriction.
+//
+// A block that several sessions want is asked of the peers that any of them permits: an
+// unrestricted session that wants it would name it to everybody anyway. Serving the fetched
+// blocks is up to Options.MayServe.
+func (s *Session) Restrict(may func(peer.ID) bool) {
+	s.x.mu.Lock()
+	s.may = may
+	s.x.mu.Unlock()
+	s.x.post(context.Background(), func(ctx context.Context, d *driver) {
+		if s.x.lives(s.id) { // else nothing would free the state
+			d.restrictions[s.id] = may
+			d.stepSwarm(ctx, swarm.Restrict{ID: s.id, May: may})
+			d.step(ctx, swap.Restrict{Session: s.id, May: may})
+		}
+	})
+}
+
+// Reconsider reports that the answers of Options.MayServe or of a Restrict have changed for these
+// peers, or for any peer if none is given. Transfers that have lost their permission stop after the
+// messages already being written; requests that were refused or held back are resumed. It never
+// blocks, so the caller may hold a lock that those functions take.
+func (x *Exchange) Reconsider(peers ...peer.ID) { x.changed.add(peers) }
+
+// changed collects the arguments of Reconsider until the loop takes them.
+type changed struct {
+	ready chan struct{} // holds a token when there may be something to take
+
+	mu    sync.Mutex // guards the following fields
+	all   bool
+	peers map[peer.ID]bool
+}
+
+func (c *changed) add(peers []peer.ID) {
+	c.mu.Lock()
+	c.all = c.all || len(peers) == 0 || len(c.peers)+len(peers) > changedMax
+	if !c.all {
+		for _, p := range peers {
+			c.peers[p] = true
+		}
+	}
+	c.mu.Unlock()
+	select {
+	case c.ready <- struct{}{}:
+	default:
+	}
+}
+
+// take returns the collected peers, or none for all peers. ok is false if nothing has changed.
+func (c *changed) take() (peers []peer.ID, ok bool) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if !c.all {
+		peers = slices.Sorted(maps.Keys(c.peers))
+	}
+	ok, c.all = c.all || len(peers) > 0, false
+	clear(c.peers)
+	return peers, ok
+}
+
+func (d *driver) reconsider(ctx context.Context) {
+	if peers, ok := d.x.changed.take(); ok {
+		d.stepSwarm(ctx, swarm.Reconsider{Peers: peers})
+		d.step(ctx, swap.Reconsider{Peers: peers})
+	}
+}
+
+func (x *Exchange) mayServe(p peer.ID, c cid.Cid) bool {
+	return x.o.MayServe == nil || x.o.MayServe(p, c)
+}
+
+// mayName reports whether c may be named to p outside a session. It may not if sessions fetch c, as
+// their root or as a block, and none of them permits p.
+func (x *Exchange) mayName(p peer.ID, c cid.Cid) bool {
+	var rules []func(peer.ID) bool
+	x.mu.Lock()
+	for _, s := range x.sessions {
+		if root := s.root.Load(); root != nil && *root == c {
+			rules = append(rules, s.may)
+		}
+	}
+	for _, w := range x.waiting[c] {
+		rules = append(rules, w.s.may)
+	}
+	x.mu.Unlock()
+	return len(rules) == 0 || slices.ContainsFunc(rules, func(may func(peer.ID) bool) bool { return may == nil || may(p) })
+}

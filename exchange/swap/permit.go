@@ -1,0 +1,133 @@
+package swap
+
+import (
+	"slices"
+
+	"github.com/ipfs/go-cid"
+)
+
+// This file applies permissions: which peers may be asked for a block, and which may be served one.
+
+// permits reports whether the session may name its blocks to the peer.
+func (s *session) permits(r *remote) bool { return s.may == nil || s.may(r.id) }
+
+// permits reports whether any session of the want may name it to the peer.
+func (w *want) permits(r *remote) bool {
+	return slices.ContainsFunc(w.sessions, func(s *session) bool { return s.permits(r) })
+}
+
+// wantFrom returns the want for a block that the peer has mentioned, or nil if the peer must not
+// learn that there is one.
+func (m *Machine) wantFrom(r *remote, c cid.Cid) *want {
+	if w := m.wants[c]; w != nil && (w.permits(r) || w.ask(r) != nil) {
+		return w
+	}
+	return nil
+}
+
+func (m *Machine) mayServe(r *remote, c cid.Cid) bool {
+	return m.o.MayServe == nil || m.o.MayServe(r.id, c)
+}
+
+func (m *Machine) restrict(e Restrict) {
+	s := m.session(e.Session)
+	s.may = e.May
+	for _, r := range m.order {
+		m.reconsiderAsking(r, []*session{s})
+	}
+}
+
+func (m *Machine) reconsider(e Reconsider) {
+	restricted := slices.DeleteFunc(m.inOrder(), func(s *session) bool { return s.may == nil })
+	for _, r := range m.order {
+		if len(e.Peers) == 0 || slices.Contains(e.Peers, r.id) {
+			m.reconsiderAsking(r, restricted)
+			m.reconsiderServing(r)
+		}
+	}
+}
+
+// reconsiderAsking introduces the peer to those of the sessions that permit it, and removes it
+// from the others.
+func (m *Machine) reconsiderAsking(r *remote, sessions []*session) {
+	excluded := false
+	for _, s := range sessions {
+		if s.permits(r) {
+			m.introduceTo(s, r)
+		} else {
+			excluded = true
+			s.removeMember(r)
+			m.touch(s)
+		}
+	}
+	if excluded {
+		m.retract(r)
+	}
+}
+
+// retract takes back the wants that may no longer be named to the peer. A cancel would name them
+// once more, so the peer gets a full wantlist without them.
+func (m *Machine) retract(r *remote) {
+	for _, w := range inOrder(r.asked) {
+		if w.ask(r) != nil && !w.permits(r) {
+			r.outbox.entries = slices.DeleteFunc(r.outbox.entries, func(e Entry) bool { return e.Cid == w.cid })
+			m.replaceWantlist(r)
+			m.unask(w, r)
+		}
+	}
+}
+
+// narrow cancels a want at the peers that only a session that has left it permitted, as if that
+// session had been alone.
+func (m *Machine) narrow(w *want) {
+	for _, a := range slices.Clone(w.asks) {
+		if w.ask(a.r) == nil || w.permits(a.r) {
+			continue
+		}
+		if a.keeps() {
+			m.cancel(a.r, w.cid, a.again)
+		}
+		m.unask(w, a.r)
+	}
+}
+
+// unask forgets that the peer was asked for a want. Its block may be on the way, and is no junk.
+func (m *Machine) unask(w *want, r *remote) {
+	m.crossing.add(m.now, w.cid)
+	m.release(w, r)
+	w.forget(r)
+	m.watch(r)
+	m.requeue(w)
+}
+
+// reconsiderServing withholds what the peer may no longer have, and has the driver look for the
+// withheld blocks that it may have now.
+func (m *Machine) reconsiderServing(r *remote) {
+	if m.o.MayServe == nil {
+		return
+	}
+	l := &r.ledger
+	r.outbox.haves = slices.DeleteFunc(r.outbox.haves, func(c cid.Cid) bool {
+		lost := !m.mayServe(r, c)
+		if lost {
+			r.outbox.dontHaves = append(r.outbox.dontHaves, c)
+		}
+		return lost
+	})
+	for _, i := range l.queue.Remove(func(i int) bool { return !m.mayServe(r, m.catalog.names[i]) }) {
+		o := l.wants[m.catalog.names[i]]
+		o.withheld = true
+		m.grant(o, -1)
+	}
+	var released []cid.Cid
+	for e := l.missing.Front(); e != nil; e = e.Next() {
+		if o := e.Value.(*owed); o.withheld && m.mayServe(r, o.cid) {
+			o.withheld = false
+			released = append(released, o.cid)
+		}
+	}
+	if len(released) > 0 {
+		m.do(Recheck{Cids: released})
+	}
+	m.lookUp(r)
+}

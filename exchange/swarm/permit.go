@@ -1,0 +1,240 @@
+package swarm
+
+import (
+	"slices"
+
+	"github.com/ipfs/go-cid"
+	"github.com/libp2p/go-libp2p/core/peer"
+
+	"github.com/p2pnode/p2pnode/exchange/frame"
+)
+
+// This file applies permissions: which peers may be asked about a DAG, and what a peer may see of it.
+
+const (
+	// refusalsMax is how many refused Opens of a peer are remembered. The oldest make room, and are
+	// repeated after refuseTime.
+	refusalsMax = 64
+	// recallsMax is how often a peer may cut short its own refusal of one DAG.
+	recallsMax = 8
+)
+
+// refusal is an Open that was ended for lack of permission.
+type refusal struct {
+	channel uint32
+	key     Key
+	cause   cid.Cid // the block that the peer could not see
+}
+
+// permits reports whether any session of the fetch may name the DAG to the peer.
+func (f *fetch) permits(id peer.ID) bool {
+	if len(f.may) < len(f.ids) {
+		return true
+	}
+	return slices.ContainsFunc(f.ids, func(session uint64) bool { return f.may[session](id) })
+}
+
+// MayAsk reports whether a DAG may be named to a peer. One that is not being fetched may.
+func (m *Machine) MayAsk(key Key, id peer.ID) bool {
+	d := m.dags[key]
+	return d == nil || d.fetch == nil || d.fetch.permits(id)
+}
+
+func (m *Machine) mayServe(r *remote, c cid.Cid) bool {
+	return m.o.MayServe == nil || m.o.MayServe(r.id, c)
+}
+
+// obstacle returns a block that makes the DAG unknown to the peer, or cid.Undef. That is any block
+// that a walk must read and the peer may not have, or the root while only a fetch that excludes the
+// peer knows of it.
+func (m *Machine) obstacle(r *remote, key Key) cid.Cid {
+	d := m.dags[key]
+	if !m.mayServe(r, key.Root) || d != nil && d.state == dagAsked && !m.MayAsk(key, r.id) {
+		return key.Root
+	}
+	if d == nil || d.state != dagKnown || m.o.MayServe == nil {
+		return cid.Undef
+	}
+	for _, c := range d.inner {
+		if !m.mayServe(r, c) {
+			return c
+		}
+	}
+	for i, c := range d.leaves {
+		if d.have.has(i) && c.Type() != cid.Raw && !m.mayServe(r, c) {
+			return c
+		}
+	}
+	return cid.Undef
+}
+
+// refuses ends the peer's channel if the DAG is unknown to it, and reports whether it did.
+func (m *Machine) refuses(l *link) bool {
+	cause := m.obstacle(l.r, l.d.key)
+	if cause.Defined() {
+		m.refuse(l, cause)
+	}
+	return cause.Defined()
+}
+
+// refuse ends the peer's channel as for an absent DAG, and remembers to recall the peer.
+func (m *Machine) refuse(l *link, cause cid.Cid) {
+	r, x := l.r, refusal{l.theirs.number, l.d.key, cause}
+	x.key.masked = false
+	m.end(l, frame.EndUnknown)
+	r.refusals = slices.DeleteFunc(r.refusals, func(o refusal) bool { return o.key == x.key })
+	if !m.lift(r, x) { // the permission may have come during the Load
+		r.refusals = append(r.refusals[max(0, len(r.refusals)+1-refusalsMax):], x)
+	}
+}
+
+// lift reports whether the peer has got the permission that it lacked. If so, it is recalled once
+// the DAG turns out to be here: else it would learn that the DAG used to be.
+func (m *Machine) lift(r *remote, x refusal) bool {
+	if !m.mayServe(r, x.cause) || m.obstacle(r, x.key).Defined() {
+		return false
+	}
+	if d := m.dags[x.key]; d != nil && d.fetch != nil && d.fetch.permits(r.id) {
+		m.recall(r, Checked{Channel: x.channel})
+	} else {
+		m.do(Check{Peer: r.id, Channel: x.channel, Cid: x.cause})
+	}
+	return true
+}
+
+// recall tells the peer to repeat a refused Open, by a Have on the ended channel.
+func (m *Machine) recall(r *remote, e Checked) {
+	if r.byTheirs(e.Channel) == nil {
+		m.send(r, frame.Have{Channel: e.Channel})
+	}
+}
+
+// recalled opens a DAG again if a Have is for a channel that the peer has refused.
+func (m *Machine) recalled(r *remote, channel uint32) {
+	l := find(r.links, func(l *link) bool { return l.mine.refused != 0 && l.mine.refused == channel })
+	if l != nil && l.recalls < recallsMax {
+		l.recalls++
+		l.mine.refused, l.mine.reopenAt = 0, m.now
+		m.seek(l.d)
+	}
+}
+
+// shown returns the stored leaves that the peer may see.
+func (l *link) shown() leaves {
+	if l.hidden == nil {
+		return l.d.have
+	}
+	shown := slices.Clone(l.d.have)
+	for k, w := range l.hidden {
+		shown[k] &^= w
+	}
+	return shown
+}
+
+func (l *link) shows(i int) bool { return l.d.have.has(i) && (l.hidden == nil || !l.hidden.has(i)) }
+
+func (l *link) hide(i int) {
+	if l.hidden == nil {
+		l.hidden, l.queue.Shows = newLeaves(len(l.d.leaves)), l.shows
+	}
+	l.hidden.add(i)
+}
+
+// screen decides anew which stored leaves are hidden from the peer.
+func (m *Machine) screen(l *link) {
+	if m.o.MayServe == nil {
+		return
+	}
+	l.hidden, l.queue.Shows = nil, nil
+	for i, c := range l.d.leaves {
+		if l.d.have.has(i) && !m.mayServe(l.r, c) {
+			l.hide(i)
+		}
+	}
+}
+
+// screenFresh splits newly stored leaves into those that the peer may see, and those that it may
+// not but has sent itself: they need an acknowledgement, which tells it nothing.
+func (m *Machine) screenFresh(l *link, fresh []int) (shown, receipts []int) {
+	for _, i := range fresh {
+		if m.mayServe(l.r, l.d.leaves[i]) {
+			shown = append(shown, i)
+		} else if l.hide(i); l.gave[i] {
+			receipts = append(receipts, i)
+		}
+		delete(l.gave, i)
+	}
+	return shown, receipts
+}
+
+func (m *Machine) restrict(e Restrict) {
+	d := m.fetches[e.ID]
+	if d == nil {
+		return
+	}
+	if d.fetch.may[e.ID] = e.May; e.May == nil {
+		delete(d.fetch.may, e.ID)
+	}
+	m.reconsiderFetch(d)
+}
+
+// reconsiderFetch applies a change of the sessions that fetch a DAG, or of their restrictions.
+func (m *Machine) reconsiderFetch(d *dag) {
+	for _, l := range slices.Clone(d.links) {
+		m.reconsiderLink(l)
+	}
+	for _, r := range m.order {
+		r.refusals = slices.DeleteFunc(r.refusals, func(x refusal) bool { return x.key == d.key && m.lift(r, x) })
+	}
+	m.seek(d)
+}
+
+func (m *Machine) reconsider(e Reconsider) {
+	for _, r := range m.order {
+		if len(e.Peers) > 0 && !slices.Contains(e.Peers, r.id) {
+			continue
+		}
+		r.refusals = slices.DeleteFunc(r.refusals, func(x refusal) bool { return m.lift(r, x) })
+		for _, l := range slices.Clone(r.links) {
+			if f := l.d.fetch; len(e.Peers) > 0 && f != nil && len(f.may) > 0 && l.mine.refused != 0 {
+				l.mine.reopenAt = m.now // its own view of us has probably changed too
+			}
+			m.reconsiderLink(l)
+		}
+	}
+	for _, d := range m.inOrder() {
+		if d.fetch != nil && len(d.fetch.may) > 0 {
+			m.seek(d)
+		}
+	}
+}
+
+// reconsiderLink closes the channels that have lost their permission, and updates what the peer
+// sees on one that stays open.
+func (m *Machine) reconsiderLink(l *link) {
+	if f := l.d.fetch; f != nil && !f.permits(l.r.id) {
+		m.close(l)
+		m.watch(l.r)
+		if l.theirs.state == channelClosed {
+			m.unlink(l)
+		}
+	}
+	if l.theirs.state == channelClosed || l.theirs.state == channelOpening || m.refuses(l) || l.theirs.state != channelOpen {
+		return
+	}
+	before := l.hidden
+	m.screen(l)
+	m.miss(l, frame.MissGone, l.queue.Remove(func(i int) bool { return !l.shows(i) }))
+	var fresh []int
+	for w, word := range before {
+		for i := range inWord(w, word) {
+			if l.shows(i) {
+				fresh = append(fresh, i)
+			}
+		}
+	}
+	if len(fresh) > 0 {
+		m.tell(l, rangesOf(fresh))
+		m.uploads.Restocked()
+	}
+}
