@@ -13,6 +13,7 @@ import (
 	"github.com/libp2p/go-libp2p/core/peer"
 	ma "github.com/multiformats/go-multiaddr"
 
+	"github.com/p2pnode/p2pnode/internal/p2phost"
 	"github.com/p2pnode/p2pnode/internal/standing"
 	"github.com/p2pnode/p2pnode/internal/ticket"
 	"github.com/p2pnode/p2pnode/unixfs"
@@ -51,7 +52,7 @@ type check struct {
 
 // checks are all, those first that explain the others.
 func (n *Node) checks() []check {
-	list := []check{{"disk", n.checkDisk}, {"files", checkFiles}, {"clock", n.clocks.check}}
+	list := []check{{"disk", n.checkDisk}, {"files", checkFiles}, {"clock", n.checkClock}}
 	if n.host == nil {
 		return append(list, check{"network", func(context.Context) Finding { return offline() }}, check{"banned", n.checkBanned})
 	}
@@ -113,7 +114,7 @@ func (n *Node) DoctorOf(ctx context.Context, about string) (iter.Seq[Finding], e
 		return n.findings(ctx, func(ctx context.Context) iter.Seq[Finding] { return n.doctorTicket(ctx, t) }), nil
 	}
 	if strings.HasPrefix(about, "/") && !strings.HasPrefix(about, "/ipfs/") {
-		ai, err := parseAddr(about)
+		ai, err := p2phost.ParseAddr(about)
 		if err != nil {
 			return nil, err
 		}
@@ -166,7 +167,7 @@ func (n *Node) checkPorts(context.Context) Finding {
 			if err != nil {
 				continue
 			}
-			usual = usual || port == defaultPort
+			usual = usual || port == p2phost.DefaultPort
 			if name := ma.ProtocolWithCode(code).Name + " " + port; !strings.Contains(strings.Join(ports, ", ")+",", name+",") {
 				ports = append(ports, name)
 			}
@@ -175,7 +176,7 @@ func (n *Node) checkPorts(context.Context) Finding {
 	f := Finding{State: FindingOK, Found: "listens on " + strings.Join(ports, ", ")}
 	if n.wantsPort && !usual {
 		f.State = FindingWarning
-		f.Found += fmt.Sprintf(": another program has port %s, so the next start may bring other ports", defaultPort)
+		f.Found += fmt.Sprintf(": another program has port %s, so the next start may bring other ports", p2phost.DefaultPort)
 		f.Do = "end that program, or choose a port with p2pnode config set listen"
 	}
 	return f

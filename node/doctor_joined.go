@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/p2pnode/p2pnode/internal/cause"
+	"github.com/p2pnode/p2pnode/internal/p2phost"
 )
 
 const (
@@ -30,7 +31,7 @@ func (n *Node) checkPeers(ctx context.Context) Finding {
 	var dials sync.WaitGroup
 	for i, ai := range joins {
 		dials.Go(func() {
-			if err := n.dial(ctx, ai); err != nil {
+			if err := p2phost.Dial(ctx, n.host, ai); err != nil {
 				why[i] = n.causeOf(ai.ID, err)
 			}
 		})

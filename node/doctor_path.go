@@ -9,6 +9,7 @@ import (
 	"github.com/libp2p/go-libp2p/core/peer"
 	ma "github.com/multiformats/go-multiaddr"
 
+	"github.com/p2pnode/p2pnode/internal/p2phost"
 	"github.com/p2pnode/p2pnode/internal/reach"
 )
 
@@ -52,32 +53,18 @@ func relayOf(a ma.Multiaddr) string {
 	return id
 }
 
-// best is the connection to a peer that is used, nil if there is none: any that needs no relay, else the first.
-func (n *Node) best(p peer.ID) network.Conn {
-	var first network.Conn
-	for _, c := range n.host.Network().ConnsToPeer(p) {
-		if n.paths.Of(c) != reach.Relayed {
-			return c
-		}
-		if first == nil {
-			first = c
-		}
-	}
-	return first
-}
-
 // meet connects to a peer, if it is not connected, and gives a relayed connection the time to become a direct one.
 func (n *Node) meet(ctx context.Context, ai peer.AddrInfo) (network.Conn, error) {
-	if c := n.best(ai.ID); c != nil {
+	if c := n.paths.Best(ai.ID); c != nil {
 		return c, nil
 	}
-	if err := n.dial(ctx, ai); err != nil {
+	if err := p2phost.Dial(ctx, n.host, ai); err != nil {
 		return nil, err
 	}
-	c := n.best(ai.ID)
+	c := n.paths.Best(ai.ID)
 	if c != nil && n.paths.Of(c) == reach.Relayed {
 		n.awaitDirect(ctx, ai.ID)
-		c = n.best(ai.ID)
+		c = n.paths.Best(ai.ID)
 	}
 	if c == nil {
 		return nil, fmt.Errorf("connection to %s ended at once", ai.ID)
@@ -106,7 +93,7 @@ func (n *Node) awaitDirect(ctx context.Context, p peer.ID) {
 	n.host.Network().Notify(watch)
 	defer n.host.Network().StopNotify(watch)
 	for {
-		if c := n.best(p); c == nil || n.paths.Of(c) != reach.Relayed {
+		if c := n.paths.Best(p); c == nil || n.paths.Of(c) != reach.Relayed {
 			return
 		}
 		select {

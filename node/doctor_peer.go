@@ -73,7 +73,7 @@ func (n *Node) doctorPeer(ctx context.Context, ai peer.AddrInfo) iter.Seq[Findin
 			}
 		}
 		_ = next("ping", n.checkPing(ctx, conn)) && next("program", n.checkProgram(ai.ID)) &&
-			next("network", n.checkMember(ai.ID)) && next("clock", n.clocks.checkPeer(ai.ID))
+			next("network", n.checkMember(ai.ID)) && next("clock", n.checkPeerClock(ai.ID))
 	}
 }
 

@@ -93,7 +93,7 @@ func (n *Node) sightings(ctx context.Context) []sighting {
 	var asks sync.WaitGroup
 	asked := 0
 	for _, p := range n.host.Network().Peers() {
-		c := n.best(p)
+		c := n.paths.Best(p)
 		if c == nil || asked == seersMax || n.paths.Of(c) == reach.Relayed || !manet.IsPublicAddr(c.RemoteMultiaddr()) {
 			continue
 		}

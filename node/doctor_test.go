@@ -112,7 +112,7 @@ func TestDoctorClock(t *testing.T) {
 	if err := n.Connect(t.Context(), other.Addrs()[0]); err != nil {
 		t.Fatal(err)
 	}
-	until(t, "time of a peer", func() bool { return n.ClocksSeen() == 1 })
+	until(t, "time of a peer", func() bool { return n.KnowsClock(other.ID()) })
 	state(t, findings(t, n), "clock", node.FindingOK, "UTC")
 	n.SeeClock("a", time.Hour)
 	n.SeeClock("b", -24*time.Hour)

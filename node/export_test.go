@@ -8,13 +8,12 @@ import (
 )
 
 // SeeClock is as if a peer had said that its clock is ahead.
-func (n *Node) SeeClock(p peer.ID, ahead time.Duration) { n.clocks.note(p, ahead) }
+func (n *Node) SeeClock(p peer.ID, ahead time.Duration) { n.clocks.Note(p, ahead) }
 
-// ClocksSeen is of how many peers.
-func (n *Node) ClocksSeen() int {
-	n.clocks.mu.Lock()
-	defer n.clocks.mu.Unlock()
-	return len(n.clocks.ahead)
+// KnowsClock reports whether a peer has said what time it has.
+func (n *Node) KnowsClock(p peer.ID) bool {
+	_, known := n.clocks.Ahead(p)
+	return known
 }
 
 // Unusual is for tests: no network of theirs has crowded regions.

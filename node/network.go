@@ -5,7 +5,6 @@ import (
 	"fmt"
 
 	"github.com/ipfs/go-cid"
-	"github.com/libp2p/go-libp2p"
 	"github.com/libp2p/go-libp2p/core/crypto"
 	"github.com/libp2p/go-libp2p/core/host"
 	"github.com/libp2p/go-libp2p/core/peer"
@@ -13,6 +12,7 @@ import (
 	"github.com/p2pnode/p2pnode/dht"
 	"github.com/p2pnode/p2pnode/exchange"
 	"github.com/p2pnode/p2pnode/gossip"
+	"github.com/p2pnode/p2pnode/internal/p2phost"
 	"github.com/p2pnode/p2pnode/internal/reach"
 	"github.com/p2pnode/p2pnode/internal/standing"
 )
@@ -24,10 +24,10 @@ type networking struct {
 	joins     bool            // it was told of peers
 	bootstrap []peer.AddrInfo // these
 	standing  *standing.Book
-	clocks    clocks
+	clocks    p2phost.Clocks
 
 	host      host.Host
-	wantsPort bool // defaultPort, if no other program has it
+	wantsPort bool // p2phost.DefaultPort, if no other program has it
 	relays    *reach.Relays
 	paths     *reach.Paths
 	relayKey  cid.Cid // by which peers find this node as a relay; undefined if it is none
@@ -42,15 +42,13 @@ func (n *Node) openHost(key crypto.PrivKey, o Options) error {
 	if n.host = o.Host; n.host != nil {
 		return nil
 	}
-	own, err := reachable(o, n.relays)
+	h, err := p2phost.New(key, n.standing, n.relays, p2phost.Options{
+		Listen: o.Listen, PreferDefaultPort: o.Repo != "", Announce: o.Announce, Bootstrap: o.Bootstrap, PSK: o.PSK,
+		NoNATTraversal: o.NoNATTraversal, Relay: o.Relay, PortMapping: o.PortMapping, Libp2p: o.Libp2p,
+	})
 	if err != nil {
 		return err
 	}
-	h, err := newHost(key, o, append([]libp2p.Option{gate(n.standing)}, own...)...)
-	if err != nil {
-		return err
-	}
-	dialsBack(h, o.Relay)
 	n.closers = append(n.closers, h.Close)
 	n.host, n.wantsPort = h, o.Listen == nil && o.Repo != ""
 	return nil
@@ -63,7 +61,7 @@ func (n *Node) openNetwork(ctx context.Context, key crypto.PrivKey, o Options) e
 	}
 	n.paths = reach.NewPaths(n.host.Network())
 	n.id = n.host.ID()
-	bootstrap, err := parseAddrs(o.Bootstrap)
+	bootstrap, err := p2phost.ParseAddrs(o.Bootstrap)
 	if err != nil {
 		return fmt.Errorf("read bootstrap: %w", err)
 	}
@@ -78,7 +76,7 @@ func (n *Node) openNetwork(ctx context.Context, key crypto.PrivKey, o Options) e
 		Bootstrap: bootstrap,
 		Store:     n.state,
 		Refuse:    n.standing.Banned,
-		Fault:     n.hearDHT,
+		Fault:     p2phost.DHTJudge{Book: n.standing}.Malformed,
 		Logger:    o.Logger,
 
 		BehindRouter: func() bool { return n.relays.BehindRouter(n.host) },
@@ -87,11 +85,15 @@ func (n *Node) openNetwork(ctx context.Context, key crypto.PrivKey, o Options) e
 		return fmt.Errorf("open dht: %w", err)
 	}
 	n.promises = n.dht
-	n.openReach(o)
+	n.closers = append(n.closers, p2phost.FindRelays(n.host, n.relays, n.dht, o.Network, bootstrap))
+	if o.Relay {
+		n.relayKey = reach.Key(o.Network)
+	}
+	judge := p2phost.GossipJudge{Book: n.standing}
 	n.gossip, err = gossip.New(n.host, gossip.Options{
 		Network: o.Network,
-		Score:   n.gossipScore,
-		Invalid: n.hearGossip,
+		Score:   judge.Score,
+		Invalid: judge.Invalid,
 		Store:   n.state,
 		Finder:  n.dht,
 		Pacer:   n.dht,
@@ -115,15 +117,18 @@ func (n *Node) openNetwork(ctx context.Context, key crypto.PrivKey, o Options) e
 
 // runNetwork has the protocols run once the node starts.
 func (n *Node) runNetwork(o Options) {
-	n.background("standing", func(ctx context.Context) error { n.keepAway(ctx); return nil })
-	n.background("clocks", func(ctx context.Context) error { return n.clocks.watch(ctx, n.host) })
+	n.background("standing", func(ctx context.Context) error {
+		p2phost.DropBanned(ctx, n.standing, n.host, n.dht, n.log)
+		return nil
+	})
+	n.background("clocks", func(ctx context.Context) error { return n.clocks.Watch(ctx, n.host) })
 	n.background("dht", n.dht.Run)
 	n.background("reach", func(ctx context.Context) error { return n.relays.Watch(ctx, n.host, len(o.Announce) > 0) })
 	if o.Host == nil {
 		n.background("router", func(ctx context.Context) error { n.relays.SpareRouter(ctx, n.host); return nil })
 	}
 	if n.relayKey.Defined() {
-		n.background("relay", func(ctx context.Context) error { return n.carry(ctx, o.Network) })
+		n.background("relay", func(ctx context.Context) error { return p2phost.Carry(ctx, n.host, n.dht, o.Network) })
 	}
 	n.background("paths", func(ctx context.Context) error { n.paths.Run(ctx); return nil })
 	n.background("promises", func(ctx context.Context) error { n.keepPromises(ctx); return nil })

@@ -2,10 +2,8 @@ package node
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"iter"
-	"math/rand/v2"
 	"slices"
 	"strings"
 	"time"
@@ -13,7 +11,6 @@ import (
 	"github.com/ipfs/go-cid"
 	"github.com/libp2p/go-libp2p/core/network"
 	"github.com/libp2p/go-libp2p/core/peer"
-	"github.com/libp2p/go-libp2p/p2p/net/swarm"
 	ma "github.com/multiformats/go-multiaddr"
 
 	"github.com/p2pnode/p2pnode/block"
@@ -21,6 +18,7 @@ import (
 	"github.com/p2pnode/p2pnode/gossip"
 	"github.com/p2pnode/p2pnode/internal/cause"
 	"github.com/p2pnode/p2pnode/internal/handshake"
+	"github.com/p2pnode/p2pnode/internal/p2phost"
 	"github.com/p2pnode/p2pnode/internal/reach"
 	"github.com/p2pnode/p2pnode/unixfs"
 )
@@ -28,9 +26,12 @@ import (
 // connectTimeout bounds a dial that nobody waits for.
 const connectTimeout = 15 * time.Second
 
+// ErrPortTaken means that another program listens on a port that the node was told to.
+var ErrPortTaken = p2phost.ErrPortTaken
+
 // ErrAddress means an address that does not say which peer it is of, or is no
 // multiaddr at all.
-var ErrAddress = errors.New("not a multiaddr with /p2p/ID")
+var ErrAddress = p2phost.ErrAddress
 
 // PeerInfo is what is known of a connected peer.
 type PeerInfo struct {
@@ -66,7 +67,7 @@ func (n *Node) Connect(ctx context.Context, addr string) (err error) {
 	if n.host == nil {
 		return fmt.Errorf("connect to %s: %w", addr, ErrOffline)
 	}
-	ai, err := parseAddr(addr)
+	ai, err := p2phost.ParseAddr(addr)
 	if err != nil {
 		return err
 	}
@@ -75,17 +76,7 @@ func (n *Node) Connect(ctx context.Context, addr string) (err error) {
 	if n.standing.Banned(ai.ID) {
 		return fmt.Errorf("connect to %s: %w", addr, ErrBanned)
 	}
-	began := time.Now()
-	if err = n.dial(ctx, ai); err != nil && time.Since(began) < connectAgainMax {
-		// It may have met a dial from there, which neither side survives over TCP.
-		pause := time.NewTimer(connectPause/2 + rand.N(connectPause))
-		defer pause.Stop()
-		select {
-		case <-pause.C:
-			err = n.dial(ctx, ai)
-		case <-ctx.Done():
-		}
-	}
+	err = p2phost.Connect(ctx, n.host, ai)
 	if handshake.IsClock(err) {
 		return fmt.Errorf("connect to %s: the clock of this machine is behind the peer's, set it: it shows %s: %w",
 			addr, time.Now().UTC().Format(time.DateTime), err)
@@ -116,22 +107,6 @@ func (e *UnreachedError) Unwrap() error { return e.err }
 // Remedy is what whoever wants to connect can do; empty if nothing is known that helps.
 func (e *UnreachedError) Remedy() string { return e.cause.Remedy() }
 
-const (
-	// connectAgainMax is how soon a dial must have failed to be tried once more.
-	connectAgainMax = time.Second
-	// connectPause is about how long later.
-	connectPause = 300 * time.Millisecond
-)
-
-func (n *Node) dial(ctx context.Context, ai peer.AddrInfo) error {
-	// That a dial of our own failed a moment ago is no answer to somebody who asks for one
-	// now.
-	if s, ok := n.host.Network().(*swarm.Swarm); ok {
-		s.Backoff().Clear(ai.ID)
-	}
-	return n.host.Connect(ctx, ai)
-}
-
 // Peers returns the connected peers, ordered by ID.
 func (n *Node) Peers() []PeerInfo {
 	if n.host == nil {
@@ -139,7 +114,7 @@ func (n *Node) Peers() []PeerInfo {
 	}
 	var list []PeerInfo
 	for _, id := range n.host.Network().Peers() {
-		c := n.best(id)
+		c := n.paths.Best(id)
 		if c == nil {
 			continue
 		}
@@ -275,33 +250,3 @@ func (n *Node) GetValue(ctx context.Context, key string) (_ []byte, err error) {
 // Gossip returns the node's publish and subscribe, nil when offline. The methods of a nil Gossip
 // return errors.
 func (n *Node) Gossip() *gossip.Gossip { return n.gossip }
-
-func parseAddr(text string) (peer.AddrInfo, error) {
-	addr, err := ma.NewMultiaddr(text)
-	if err != nil {
-		return peer.AddrInfo{}, fmt.Errorf("read address %q: %w: %w", text, ErrAddress, err)
-	}
-	ai, err := peer.AddrInfoFromP2pAddr(addr)
-	if err != nil {
-		return peer.AddrInfo{}, fmt.Errorf("read address %q: %w: %w", text, ErrAddress, err)
-	}
-	return *ai, nil
-}
-
-// parseAddrs joins the addresses of one peer.
-func parseAddrs(texts []string) ([]peer.AddrInfo, error) {
-	var list []peer.AddrInfo
-	for _, text := range texts {
-		ai, err := parseAddr(text)
-		if err != nil {
-			return nil, err
-		}
-		i := slices.IndexFunc(list, func(x peer.AddrInfo) bool { return x.ID == ai.ID })
-		if i < 0 {
-			list = append(list, ai)
-		} else {
-			list[i].Addrs = append(list[i].Addrs, ai.Addrs...)
-		}
-	}
-	return list, nil
-}

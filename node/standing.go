@@ -1,34 +1,18 @@
 package node
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"time"
 
-	"github.com/ipfs/go-datastore"
-	"github.com/libp2p/go-libp2p"
+	ma "github.com/multiformats/go-multiaddr"
+
 	"github.com/libp2p/go-libp2p/core/peer"
 
-	"github.com/p2pnode/p2pnode/crdt/replica"
-	"github.com/p2pnode/p2pnode/exchange"
+	"github.com/p2pnode/p2pnode/internal/p2phost"
+	"github.com/p2pnode/p2pnode/internal/reach"
 	"github.com/p2pnode/p2pnode/internal/standing"
-)
-
-// What faults take from a peer's score, of 100. It is banned at half of that.
-const (
-	// weightGarbage is for what no honest program sends: it is forgiven twice, and a third time
-	// only after a while.
-	weightGarbage = 20
-	// weightOdd is for what can have an honest cause now and then. An honest peer comes to a tenth
-	// within a few minutes never.
-	weightOdd = 6
-	// weightGossip is for invalid messages of gossip, which has no ear for a peer after two of them: so the
-	// second has to ban.
-	weightGossip = 30
-	// weightBan bans at once.
-	weightBan = 100
 )
 
 // ErrBanned means a peer that was banned by BanPeer.
@@ -125,118 +109,16 @@ func (n *Node) openStanding(ctx context.Context) (err error) {
 	return err
 }
 
-// leftoverTime is for how long after a start peers may send what the process before had asked them for:
-// they notice after up to 45 seconds that it is gone, and slow lines take their time.
-const leftoverTime = 3 * time.Minute
-
-// ranBefore is where it is noted that the node has had a network.
-var ranBefore = datastore.NewKey("/ran")
-
 // judge makes the judge of the exchange.
 func (n *Node) judge(ctx context.Context) (exchangeJudge, error) {
-	j := exchangeJudge{Book: n.standing}
-	switch ran, err := n.state.Has(ctx, ranBefore); {
-	case err != nil:
-		return j, fmt.Errorf("read whether the node ran before: %w", err)
-	case ran:
-		j.leftovers = time.Now().Add(leftoverTime)
-	default:
-		if err := n.state.Put(ctx, ranBefore, []byte("yes")); err != nil { // as on a full disk
-			n.log.Debug("note that the node runs", "err", err)
-		}
-	}
-	return j, nil
+	j, err := p2phost.OpenExchangeJudge(ctx, n.standing, n.state, n.log)
+	return exchangeJudge{j}, err
 }
 
-// exchangeJudge is what the exchange tells of peers, and hears of them.
-type exchangeJudge struct {
-	*standing.Book
-	leftovers time.Time // until then blocks that nobody asked for may be what an earlier process wanted
-}
+type exchangeJudge struct{ p2phost.ExchangeJudge }
 
-// Score implements exchange.Judge. Whom the operator has named is asked last as well if it sends garbage.
-func (j exchangeJudge) Score(p peer.ID) float64 { return j.Of(p).Score }
+func (j exchangeJudge) ban(p peer.ID) { j.Corrupt(p) }
 
-// Report implements exchange.Judge. Slowness, stalls and broken promises are no fault here: honest
-// peers have slow lines, and lose blocks that they had.
-func (j exchangeJudge) Report(p peer.ID, f exchange.Fault) {
-	switch f {
-	case exchange.FaultJunk:
-		if !j.mayBeLeft() {
-			j.note(p, string(f), weightOdd)
-		}
-	case exchange.FaultMalformed:
-		j.note(p, string(f), weightGarbage)
-	case exchange.FaultFrame, exchange.FaultNodes:
-		j.note(p, string(f), weightOdd)
-	}
-}
+type docsJudge = p2phost.DocsJudge
 
-// ban hears of those who have sent corrupt blocks again and again. Whoever sends what is left of an earlier
-// process forgets it when it is disconnected.
-func (j exchangeJudge) ban(p peer.ID) {
-	if j.mayBeLeft() {
-		j.HangUp(p)
-		return
-	}
-	j.note(p, "corrupt blocks", weightBan)
-}
-
-func (j exchangeJudge) mayBeLeft() bool { return time.Now().Before(j.leftovers) }
-
-func (j exchangeJudge) note(p peer.ID, what string, weight float64) {
-	j.Book.Report(p, "exchange", what, weight)
-}
-
-// docsJudge is what documents tell of peers.
-type docsJudge struct{ *standing.Book }
-
-// Report implements replica.Judge. Two histories are no fault here: whoever runs two machines with
-// one key, or restores a backup, has made them in good faith.
-func (j docsJudge) Report(p peer.ID, f replica.Fault) {
-	if f != replica.FaultForked {
-		j.Book.Report(p, "documents", string(f), f.Weight())
-	}
-}
-
-// hearGossip notes that a peer has written an invalid message.
-func (n *Node) hearGossip(p peer.ID) {
-	n.standing.Report(p, "gossip", "invalid message", weightGossip)
-}
-
-// hearDHT notes that a peer has sent a malformed question or answer.
-func (n *Node) hearDHT(p peer.ID) {
-	n.standing.Report(p, "dht", "malformed message", weightGarbage)
-}
-
-// gossipScore is what gossip learns of a peer's score. Until the peer is banned that is never so little that gossip
-// would stop to listen: what is not heard cannot be judged.
-func (n *Node) gossipScore(p peer.ID) float64 {
-	score := n.standing.Score(p)
-	if score <= standing.BanScore {
-		return score
-	}
-	return max(score, -weightGarbage)
-}
-
-// gate has a host refuse banned peers, and whom the gater refuses that it has.
-func gate(b *standing.Book) libp2p.Option {
-	return func(c *libp2p.Config) (err error) {
-		c.ConnectionGater, err = b.Gater(c.ConnectionGater)
-		return err
-	}
-}
-
-// keepAway has banned peers leave, until ctx ends.
-func (n *Node) keepAway(ctx context.Context) {
-	n.standing.Run(ctx, n.host.Network(), func(p peer.ID) {
-		n.dht.Drop(p)
-		e := n.standing.Of(p)
-		why := "by order"
-		if !e.Until.IsZero() && len(e.Faults) > 0 {
-			last := e.Faults[len(e.Faults)-1]
-			why = cmp.Or(last.Protocol+": "+last.What, why)
-		}
-		n.log.Info("peer banned", "peer", p, "for", why, "until", e.Until)
-	})
-}
+func isRelayed(a ma.Multiaddr) bool { return reach.IsRelayed(a) }

@@ -44,6 +44,20 @@ func (p *Paths) Of(c network.Conn) Path {
 	return Direct
 }
 
+// Best returns the connection to a peer that is used, nil if there is none: any that needs no relay, else the first.
+func (p *Paths) Best(id peer.ID) network.Conn {
+	var first network.Conn
+	for _, c := range p.net.ConnsToPeer(id) {
+		if !isRelayed(c) {
+			return c
+		}
+		if first == nil {
+			first = c
+		}
+	}
+	return first
+}
+
 // Run keeps watch until ctx ends.
 func (p *Paths) Run(ctx context.Context) {
 	watch := &network.NotifyBundle{
@@ -77,10 +91,10 @@ func (p *Paths) connected(c network.Conn) {
 	}
 }
 
-func isRelayed(c network.Conn) bool { return byRelay(c.RemoteMultiaddr()) }
+func isRelayed(c network.Conn) bool { return IsRelayed(c.RemoteMultiaddr()) }
 
-// byRelay tells whether an address leads by way of a relay.
-func byRelay(a ma.Multiaddr) bool {
+// IsRelayed reports whether an address leads through a relay.
+func IsRelayed(a ma.Multiaddr) bool {
 	_, err := a.ValueForProtocol(ma.P_CIRCUIT)
 	return err == nil
 }

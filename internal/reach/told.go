@@ -20,7 +20,7 @@ func (r *Relays) Told(addrs []ma.Multiaddr) []ma.Multiaddr {
 	r.mu.Lock()
 	r.local = ma.FilterAddrs(addrs, manet.IsPrivateAddr)
 	r.mu.Unlock()
-	relayed := func(a ma.Multiaddr) bool { return byRelay(a) && manet.IsPublicAddr(a) }
+	relayed := func(a ma.Multiaddr) bool { return IsRelayed(a) && manet.IsPublicAddr(a) }
 	if r.State().Verdict != network.ReachabilityPublic && !slices.ContainsFunc(addrs, relayed) && !r.own.public() {
 		return addrs
 	}

@@ -1,4 +1,4 @@
-package node
+package p2phost
 
 import (
 	"fmt"
@@ -69,7 +69,7 @@ func newHost(key crypto.PrivKey, o Options, own ...libp2p.Option) (host.Host, er
 	tries := [][]string{o.Listen}
 	if o.Listen == nil {
 		tries = [][]string{defaultListen, anyPort}
-		if o.Repo == "" {
+		if !o.PreferDefaultPort {
 			tries = [][]string{anyPort}
 		}
 	}
@@ -150,11 +150,6 @@ func withoutQUIC(addrs []string) []string {
 	return kept
 }
 
-func isRelayed(a ma.Multiaddr) bool {
-	_, err := a.ValueForProtocol(ma.P_CIRCUIT)
-	return err == nil
-}
-
 // rankDials prefers TCP to QUIC on loopback and private addresses, where
 // kernel TCP carries three times the bytes per processor second; elsewhere
 // libp2p's own ranking holds (QUIC first: one round trip less, better through NATs).
@@ -171,7 +166,7 @@ func rankDials(addrs []ma.Multiaddr) []network.AddrDelay {
 	}
 	ranked := swarm.DefaultDialRanker(public)
 	for i, d := range ranked {
-		if d.Delay > 0 && !reach.IsQUIC(d.Addr) && !isRelayed(d.Addr) {
+		if d.Delay > 0 && !reach.IsQUIC(d.Addr) && !reach.IsRelayed(d.Addr) {
 			ranked[i].Delay = max(d.Delay, tcpDelay)
 		}
 	}

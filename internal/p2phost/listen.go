@@ -1,4 +1,4 @@
-package node
+package p2phost
 
 import (
 	"errors"
@@ -22,14 +22,14 @@ var ErrPortTaken = errors.New("port is taken by another program")
 // errNoAddress is a machine that has none of the addresses that a node was told to listen on.
 var errNoAddress = errors.New("this machine has none of these addresses")
 
-// defaultPort is that of defaultListen.
-const defaultPort = "4101"
+// DefaultPort is the port of a node with a repo, unless another program has it.
+const DefaultPort = "4101"
 
 // defaultListen is tried first; anyPort if one of its ports is taken.
 var (
 	defaultListen = []string{
-		"/ip4/0.0.0.0/tcp/" + defaultPort, "/ip4/0.0.0.0/udp/" + defaultPort + "/quic-v1",
-		"/ip6/::/tcp/" + defaultPort, "/ip6/::/udp/" + defaultPort + "/quic-v1",
+		"/ip4/0.0.0.0/tcp/" + DefaultPort, "/ip4/0.0.0.0/udp/" + DefaultPort + "/quic-v1",
+		"/ip6/::/tcp/" + DefaultPort, "/ip6/::/udp/" + DefaultPort + "/quic-v1",
 	}
 	anyPort = []string{
 		"/ip4/0.0.0.0/tcp/0", "/ip4/0.0.0.0/udp/0/quic-v1",

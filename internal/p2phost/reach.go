@@ -1,4 +1,4 @@
-package node
+package p2phost
 
 import (
 	"context"
@@ -87,23 +87,21 @@ func dialsBack(h host.Host, yes bool) {
 	}
 }
 
-// openReach lets the search for relays begin, and says what this node is to others behind routers.
-func (n *Node) openReach(o Options) {
+// FindRelays starts the search for the relays of a network. Until leave is called, the host
+// identifies itself as a member of that network.
+func FindRelays(h host.Host, relays *reach.Relays, d *dht.DHT, network string, bootstrap []peer.AddrInfo) (leave func() error) {
 	var lacked atomic.Bool // a relay, at the last search
-	n.relays.Start(n.host, func(ctx context.Context) iter.Seq2[peer.AddrInfo, error] {
+	relays.Start(h, func(ctx context.Context) iter.Seq2[peer.AddrInfo, error] {
 		// Only the first search of a node without a relay is urgent.
-		if lacks := len(n.relays.State().Relays) == 0; lacked.Swap(lacks) || !lacks {
+		if lacks := len(relays.State().Relays) == 0; lacked.Swap(lacks) || !lacks {
 			ctx = dht.Unhurried(ctx)
 		}
-		return n.dht.FindProviders(ctx, reach.Key(o.Network))
+		return d.FindProviders(ctx, reach.Key(network))
 	})
-	for _, p := range n.bootstrap {
-		n.relays.Name(p.ID)
+	for _, p := range bootstrap {
+		relays.Name(p.ID)
 	}
-	n.closers = append(n.closers, reach.Join(n.host, o.Network))
-	if o.Relay {
-		n.relayKey = reach.Key(o.Network)
-	}
+	return reach.Join(h, network)
 }
 
 // What a relay carries for others, in bytes per second: 100 Mbit/s, and a quarter of that for each peer.
@@ -112,10 +110,10 @@ const (
 	carryPeerRate = carryRate / 4
 )
 
-// carry carries connections for peers behind routers, which find this node by the DHT.
-func (n *Node) carry(ctx context.Context, network string) error {
-	if err := n.dht.ProvideNew(ctx, n.relayKey); err != nil {
+// Carry relays connections for peers behind NAT, which find this node in the DHT, until ctx ends.
+func Carry(ctx context.Context, h host.Host, d *dht.DHT, network string) error {
+	if err := d.ProvideNew(ctx, reach.Key(network)); err != nil {
 		return fmt.Errorf("let peers find this relay: %w", err)
 	}
-	return reach.Carry(ctx, n.host, network, reach.Rates{All: carryRate, Peer: carryPeerRate})
+	return reach.Carry(ctx, h, network, reach.Rates{All: carryRate, Peer: carryPeerRate})
 }

@@ -1,4 +1,4 @@
-package node
+package p2phost
 
 import (
 	"net/netip"

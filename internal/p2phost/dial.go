@@ -1,0 +1,82 @@
+package p2phost
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"math/rand/v2"
+	"slices"
+	"time"
+
+	"github.com/libp2p/go-libp2p/core/host"
+	"github.com/libp2p/go-libp2p/core/peer"
+	"github.com/libp2p/go-libp2p/p2p/net/swarm"
+	ma "github.com/multiformats/go-multiaddr"
+)
+
+// ErrAddress means an address without a peer ID, or one that is no multiaddr.
+var ErrAddress = errors.New("not a multiaddr with /p2p/ID")
+
+const (
+	// connectAgainMax is how soon a dial must have failed to be tried once more.
+	connectAgainMax = time.Second
+	// connectPause is about how long later.
+	connectPause = 300 * time.Millisecond
+)
+
+// Dial dials a peer now, whatever its backoff.
+func Dial(ctx context.Context, h host.Host, ai peer.AddrInfo) error {
+	// That a dial of our own failed a moment ago is no answer to somebody who asks for one
+	// now.
+	if s, ok := h.Network().(*swarm.Swarm); ok {
+		s.Backoff().Clear(ai.ID)
+	}
+	return h.Connect(ctx, ai)
+}
+
+// Connect is Dial, once more after a pause if it fails at once.
+func Connect(ctx context.Context, h host.Host, ai peer.AddrInfo) (err error) {
+	began := time.Now()
+	if err = Dial(ctx, h, ai); err != nil && time.Since(began) < connectAgainMax {
+		// It may have met a dial from there, which neither side survives over TCP.
+		pause := time.NewTimer(connectPause/2 + rand.N(connectPause))
+		defer pause.Stop()
+		select {
+		case <-pause.C:
+			err = Dial(ctx, h, ai)
+		case <-ctx.Done():
+		}
+	}
+	return err
+}
+
+// ParseAddr reads a multiaddr with /p2p/ID. The error is ErrAddress.
+func ParseAddr(text string) (peer.AddrInfo, error) {
+	addr, err := ma.NewMultiaddr(text)
+	if err != nil {
+		return peer.AddrInfo{}, fmt.Errorf("read address %q: %w: %w", text, ErrAddress, err)
+	}
+	ai, err := peer.AddrInfoFromP2pAddr(addr)
+	if err != nil {
+		return peer.AddrInfo{}, fmt.Errorf("read address %q: %w: %w", text, ErrAddress, err)
+	}
+	return *ai, nil
+}
+
+// ParseAddrs reads multiaddrs with /p2p/ID, and merges those of one peer.
+func ParseAddrs(texts []string) ([]peer.AddrInfo, error) {
+	var list []peer.AddrInfo
+	for _, text := range texts {
+		ai, err := ParseAddr(text)
+		if err != nil {
+			return nil, err
+		}
+		i := slices.IndexFunc(list, func(x peer.AddrInfo) bool { return x.ID == ai.ID })
+		if i < 0 {
+			list = append(list, ai)
+		} else {
+			list[i].Addrs = append(list[i].Addrs, ai.Addrs...)
+		}
+	}
+	return list, nil
+}
