@@ -1,25 +1,21 @@
 package node
 
 import (
-	"cmp"
 	"context"
-	"fmt"
 	"iter"
-	"math"
+	"slices"
 	"strings"
 	"time"
 
-	"github.com/ipfs/go-cid"
 	"github.com/libp2p/go-libp2p/core/peer"
-	ma "github.com/multiformats/go-multiaddr"
 
+	"github.com/p2pnode/p2pnode/internal/doctor"
 	"github.com/p2pnode/p2pnode/internal/p2phost"
-	"github.com/p2pnode/p2pnode/internal/standing"
 	"github.com/p2pnode/p2pnode/internal/ticket"
 	"github.com/p2pnode/p2pnode/unixfs"
 )
 
-// FindingState is how good it is what was found.
+// FindingState is a finding's severity.
 type FindingState string
 
 // The states of findings.
@@ -29,7 +25,7 @@ const (
 	FindingProblem FindingState = "problem" // something does not work
 )
 
-// Finding is what a look at one thing has shown.
+// Finding is the result of one check.
 type Finding struct {
 	Name  string       `json:"name"` // of the thing; it stays the same
 	State FindingState `json:"state"`
@@ -44,60 +40,37 @@ type Finding struct {
 	Cause string        `json:"cause,omitempty"` // why it is not reached, in a word or two
 }
 
-// check looks at one thing. The finding needs no name.
-type check struct {
-	name string
-	look func(context.Context) Finding
-}
-
-// checks are all, those first that explain the others.
-func (n *Node) checks() []check {
-	list := []check{{"disk", n.checkDisk}, {"files", checkFiles}, {"clock", n.checkClock}}
-	if n.host == nil {
-		return append(list, check{"network", func(context.Context) Finding { return offline() }}, check{"banned", n.checkBanned})
+// doctor returns the checks over the parts that this node has.
+func (n *Node) doctor() *doctor.Doctor {
+	d := &doctor.Doctor{Blocks: n.Local(), Sizes: n.store, Keeper: n.keeper, ReadOnly: n.readOnly,
+		Standing: n.standing, Clocks: &n.clocks, Tickets: doctorTickets{n}}
+	if n.disk != nil {
+		d.Disk = n.disk
 	}
-	return append(list, check{"ports", n.checkPorts}, check{"peers", n.checkPeers}, check{"reach", n.checkReach},
-		check{"router", n.checkRouter}, check{"relay", n.checkRelays},
-		check{"dht", n.checkTable}, check{"crowded", n.checkCrowded}, check{"banned", n.checkBanned})
-}
-
-func offline() Finding {
-	return Finding{Name: "network", State: FindingWarning, Found: "the node is offline: what needs the network was not looked at", Do: "p2pnode daemon starts one that is not"}
+	if n.host != nil {
+		d.Network = doctor.Network{Host: n.host, Relays: n.relays, Paths: n.paths, DHT: n.dht, Exchange: n.exchange,
+			Bootstrap: n.bootstrap, PrefersDefaultPort: n.wantsPort}
+	}
+	return d
 }
 
 // Doctor looks at all that can be wrong with the node, and yields what it finds, one thing after the other.
 func (n *Node) Doctor(ctx context.Context) iter.Seq[Finding] {
-	return n.findings(ctx, n.doctor)
+	return n.findings(ctx, (*doctor.Doctor).Node)
 }
 
-// findings makes each loop over the findings of look a call of the node. If the node is closed,
-// the last finding says so.
-func (n *Node) findings(ctx context.Context, look func(context.Context) iter.Seq[Finding]) iter.Seq[Finding] {
-	return func(yield func(Finding) bool) {
-		for f, err := range admitted(ctx, n, func(ctx context.Context) iter.Seq2[Finding, error] { return infallible(look(ctx)) }) {
-			if err != nil {
-				f = Finding{Name: "node", State: FindingProblem, Found: err.Error(), Do: "open the node again"}
-			}
-			if !yield(f) {
-				return
-			}
-		}
-	}
+// DoctorContent looks for what keeps others' content from getting here, or that which is here from getting to
+// others, and yields what it finds as soon as it is known. It takes half a minute at most.
+func (n *Node) DoctorContent(ctx context.Context, path unixfs.Path) iter.Seq[Finding] {
+	path.Segments = slices.Clone(path.Segments)
+	return n.findings(ctx, func(d *doctor.Doctor, ctx context.Context) iter.Seq[doctor.Finding] { return d.Content(ctx, path) })
 }
 
-func (n *Node) doctor(ctx context.Context) iter.Seq[Finding] {
-	return func(yield func(Finding) bool) {
-		for _, c := range n.checks() {
-			if ctx.Err() != nil {
-				return
-			}
-			f := c.look(ctx)
-			f.Name = c.name
-			if !yield(f) {
-				return
-			}
-		}
-	}
+// DoctorPeer reports how a peer is reached, or why it is not, and what is known of it, as soon as it is. Without
+// addresses it is looked for in the DHT. It takes half a minute at most.
+func (n *Node) DoctorPeer(ctx context.Context, ai peer.AddrInfo) iter.Seq[Finding] {
+	ai = cloneAddrs(ai)
+	return n.findings(ctx, func(d *doctor.Doctor, ctx context.Context) iter.Seq[doctor.Finding] { return d.Peer(ctx, ai) })
 }
 
 // DoctorOf looks for what is wrong with one thing: content, by its CID, a path or a ticket, or a peer, by its ID or
@@ -111,7 +84,7 @@ func (n *Node) DoctorOf(ctx context.Context, about string) (iter.Seq[Finding], e
 		if err != nil {
 			return nil, err
 		}
-		return n.findings(ctx, func(ctx context.Context) iter.Seq[Finding] { return n.doctorTicket(ctx, t) }), nil
+		return n.findings(ctx, func(d *doctor.Doctor, ctx context.Context) iter.Seq[doctor.Finding] { return d.Ticket(ctx, t) }), nil
 	}
 	if strings.HasPrefix(about, "/") && !strings.HasPrefix(about, "/ipfs/") {
 		ai, err := p2phost.ParseAddr(about)
@@ -131,140 +104,19 @@ func (n *Node) DoctorOf(ctx context.Context, about string) (iter.Seq[Finding], e
 	return n.DoctorContent(ctx, path), nil
 }
 
-// diskLow is how many free bytes are few: a large file more, and the disk is full.
-const diskLow = 2 << 30
-
-func (n *Node) checkDisk(context.Context) Finding {
-	if n.disk == nil {
-		return Finding{State: FindingOK, Found: "blocks are not on a disk of this node's"}
-	}
-	free := n.disk.Stats().FreeBytes
-	left := fmt.Sprintf("%.1f GB are free", float64(free)/1e9)
-	switch err := n.disk.Writable(); {
-	case n.readOnly:
-		return Finding{State: FindingWarning, Found: "the repo is on a read-only file system, and takes nothing new", Do: "mount it for writing"}
-	case err != nil:
-		return Finding{State: FindingProblem, Found: fmt.Sprintf("the repo takes nothing new: %v", err), Do: "free some space; p2pnode gc removes what is not pinned"}
-	case free < 0:
-		return Finding{State: FindingOK, Found: "the repo can be written to"}
-	case free < diskLow:
-		return Finding{State: FindingWarning, Found: left, Do: "free some space; p2pnode gc removes what is not pinned"}
-	}
-	return Finding{State: FindingOK, Found: left}
-}
-
-// checkPorts tells whether the node has the port by which routers and other peers know it.
-func (n *Node) checkPorts(context.Context) Finding {
-	addrs := n.host.Network().ListenAddresses()
-	if len(addrs) == 0 {
-		return Finding{State: FindingWarning, Found: "the node listens on nothing: nobody can connect to it", Do: "p2pnode config set listen names addresses"}
-	}
-	var ports []string
-	usual := false
-	for _, a := range addrs {
-		for _, code := range []int{ma.P_TCP, ma.P_UDP} {
-			port, err := a.ValueForProtocol(code)
+// findings makes each loop over the findings of look a call of the node. If the node is closed,
+// the last finding says so.
+func (n *Node) findings(ctx context.Context, look func(*doctor.Doctor, context.Context) iter.Seq[doctor.Finding]) iter.Seq[Finding] {
+	all := admitted(ctx, n, func(ctx context.Context) iter.Seq2[doctor.Finding, error] { return infallible(look(n.doctor(), ctx)) })
+	return func(yield func(Finding) bool) {
+		for f, err := range all {
 			if err != nil {
-				continue
+				f = doctor.Finding{Name: "node", State: doctor.Problem, Found: err.Error(), Do: "open the node again"}
 			}
-			usual = usual || port == p2phost.DefaultPort
-			if name := ma.ProtocolWithCode(code).Name + " " + port; !strings.Contains(strings.Join(ports, ", ")+",", name+",") {
-				ports = append(ports, name)
+			if !yield(Finding{Name: f.Name, State: FindingState(f.State), Found: f.Found, Do: f.Do,
+				Peer: f.Peer, Addr: f.Addr, Path: f.Path, RTT: f.RTT, Cause: f.Cause}) {
+				return
 			}
 		}
 	}
-	f := Finding{State: FindingOK, Found: "listens on " + strings.Join(ports, ", ")}
-	if n.wantsPort && !usual {
-		f.State = FindingWarning
-		f.Found += fmt.Sprintf(": another program has port %s, so the next start may bring other ports", p2phost.DefaultPort)
-		f.Do = "end that program, or choose a port with p2pnode config set listen"
-	}
-	return f
-}
-
-// checkTable tells how much of the routing table was there before the last start: if strangers crowd
-// a node out when it starts, little is.
-func (n *Node) checkTable(context.Context) Finding {
-	h := n.dht.Health()
-	found := fmt.Sprintf("peers in the routing table: %d, known before the last start: %d", h.TableSize, h.TableKept)
-	switch {
-	case h.TableSize == 0:
-		return Finding{State: FindingProblem, Found: "the routing table is empty: nothing is found, and nobody finds what is here", Do: "p2pnode peers connect MULTIADDR joins a network"}
-	case h.TableKept < h.TableSize/2:
-		return Finding{State: FindingOK, Found: found,
-			Do: "nothing while the node is new to the network; if it is not, connect to peers that you know: p2pnode peers connect MULTIADDR"}
-	}
-	return Finding{State: FindingOK, Found: found}
-}
-
-const (
-	// crowdedShown is how many crowded CIDs are named.
-	crowdedShown = 5
-	// crowdedByChance is the share of all CIDs next to which there are as many peers without anybody's doing.
-	crowdedByChance = 0.01
-)
-
-// checkCrowded tells of CIDs next to which somebody may have placed peers, to hide them.
-func (n *Node) checkCrowded(ctx context.Context) Finding {
-	crowded := n.dht.Health().Crowded
-	if len(crowded) == 0 {
-		return Finding{State: FindingOK, Found: "nothing that this node provides is in a crowded region of the DHT"}
-	}
-	f := Finding{State: FindingOK,
-		Found: fmt.Sprintf("CIDs of this node next to which there are far more peers than elsewhere: %d: %s", len(crowded), n.names(ctx, crowded)),
-		Do:    "nothing: their records go to more peers for that; whoever does not find them can connect to an address that p2pnode id prints"}
-	if unusual(len(crowded), n.dht.Stats().Provided) {
-		f.State = FindingWarning
-		f.Found += "; somebody may want to hide them"
-	}
-	return f
-}
-
-// unusual tells whether chance makes so many of the CIDs that are provided crowded once in twenty times at most.
-func unusual(crowded, provided int) bool {
-	usual := crowdedByChance * float64(provided)
-	return float64(crowded) > usual+2*math.Sqrt(usual)
-}
-
-// names lists some CIDs as their pins have them, for the DHT knows hashes alone.
-func (n *Node) names(ctx context.Context, list []cid.Cid) string {
-	pinned := make(map[string]string)
-	if pins, err := n.pins.List(ctx); err == nil { // else the hashes have to do
-		for _, p := range pins {
-			pinned[string(p.Cid.Hash())] = strings.TrimSpace(p.Cid.String() + " " + p.Name)
-		}
-	}
-	var names []string
-	for _, c := range list[:min(len(list), crowdedShown)] {
-		names = append(names, cmp.Or(pinned[string(c.Hash())], c.String()))
-	}
-	if more := len(list) - len(names); more > 0 {
-		names = append(names, fmt.Sprintf("and %d more", more))
-	}
-	return strings.Join(names, ", ")
-}
-
-// checkBanned tells of peers that are kept away, and of those that would be, had the operator not named them.
-func (n *Node) checkBanned(context.Context) Finding {
-	faults, orders := 0, 0
-	var spared []string
-	for _, p := range n.PeerScores() {
-		switch {
-		case p.Status == PeerBanned && p.Until.IsZero():
-			orders++
-		case p.Status == PeerBanned:
-			faults++
-		case p.Status == PeerTrusted && p.Score <= standing.BanScore:
-			spared = append(spared, p.ID)
-		}
-	}
-	switch {
-	case len(spared) > 0:
-		return Finding{State: FindingWarning, Found: "sends garbage, and is not banned because you have named it: " + strings.Join(spared, ", "),
-			Do: "tell its owner, whose disk may be failing (p2pnode verify), or use p2pnode peers ban PEER"}
-	case faults+orders > 0:
-		return Finding{State: FindingOK, Found: fmt.Sprintf("peers banned for faults: %d, by order: %d", faults, orders),
-			Do: "p2pnode peers score tells why; p2pnode peers allow PEER ends a ban"}
-	}
-	return Finding{State: FindingOK, Found: "no peer is banned"}
 }

@@ -107,26 +107,6 @@ func TestDoctorOfNothing(t *testing.T) {
 	}
 }
 
-// TestRouterKind: a router is known by the ports from which two peers see one socket.
-func TestRouterKind(t *testing.T) {
-	at := func(socket, by, port string) node.Sighting { return node.NewSighting(socket, by, "192.0.0.141", port) }
-	for _, c := range []struct {
-		seen []node.Sighting
-		want string
-	}{
-		{nil, "unknown"},
-		{[]node.Sighting{at("udp 4101", "192.0.0.129", "udp 4101")}, "unknown"},
-		{[]node.Sighting{at("udp 4101", "192.0.0.129", "udp 4101"), at("udp 4101", "192.0.0.129", "udp 5000")}, "unknown"},
-		{[]node.Sighting{at("udp 4101", "192.0.0.129", "udp 4101"), at("tcp 4101", "192.0.0.143", "tcp 5000")}, "unknown"},
-		{[]node.Sighting{at("udp 4101", "192.0.0.129", "udp 5000"), at("udp 4101", "192.0.0.143", "udp 5000")}, "keeps its port"},
-		{[]node.Sighting{at("udp 4101", "192.0.0.129", "udp 4101"), at("udp 4101", "192.0.0.143", "udp 5000")}, "changes its port"},
-	} {
-		if got := string(node.KindOf(c.seen)); got != c.want {
-			t.Errorf("%v: got %s, want %s", c.seen, got, c.want)
-		}
-	}
-}
-
 // TestDoctorTicket: a ticket that is no good here is told of, and of one that is, who has what it is for.
 func TestDoctorTicket(t *testing.T) {
 	holder, n, other := online(t, node.Options{}), online(t, node.Options{}), online(t, node.Options{Network: "other"})

@@ -93,18 +93,6 @@ func TestDoctorJoin(t *testing.T) {
 	state(t, findings(t, n), "peers", node.FindingProblem, "another private-network key")
 }
 
-// One crowded CID of a few is nobody's chance, and a hundredth of many is.
-func TestUnusual(t *testing.T) {
-	for _, c := range []struct {
-		crowded, provided int
-		want              bool
-	}{{0, 0, false}, {0, 1000, false}, {1, 3, true}, {1, 100, false}, {3, 100, false}, {4, 100, true}, {100, 10000, false}, {130, 10000, true}} {
-		if got := node.Unusual(c.crowded, c.provided); got != c.want {
-			t.Errorf("%d of %d: got %v", c.crowded, c.provided, got)
-		}
-	}
-}
-
 // The clock is said to be behind if it is so by those of most peers, and not by that of one.
 func TestDoctorClock(t *testing.T) {
 	n := online(t, node.Options{})

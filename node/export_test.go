@@ -16,8 +16,5 @@ func (n *Node) KnowsClock(p peer.ID) bool {
 	return known
 }
 
-// Unusual is for tests: no network of theirs has crowded regions.
-var Unusual = unusual
-
 // TrimCache is what the node does each minute.
 func (n *Node) TrimCache(ctx context.Context) error { return n.keeper.Trim(ctx) }

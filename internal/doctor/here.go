@@ -1,4 +1,4 @@
-package node
+package doctor
 
 import (
 	"context"
@@ -9,7 +9,6 @@ import (
 	"github.com/ipfs/go-cid"
 
 	"github.com/p2pnode/p2pnode/block"
-	"github.com/p2pnode/p2pnode/blockstore"
 	"github.com/p2pnode/p2pnode/internal/retain"
 	"github.com/p2pnode/p2pnode/unixfs"
 )
@@ -21,6 +20,11 @@ const (
 	hereMax = 1 << 20
 )
 
+// Sizer returns the size of a local block, or block.ErrNotFound.
+type Sizer interface {
+	Size(context.Context, cid.Cid) (int, error)
+}
+
 // presence is how much of some content is here.
 type presence struct {
 	blocks  int
@@ -30,11 +34,11 @@ type presence struct {
 	cut     bool    // there was no time to look at all
 }
 
-// whole tells whether all of it is here.
+// whole reports whether all of it is here.
 func (p presence) whole() bool { return p.lacking == 0 && !p.cut }
 
 // look walks what is here below root.
-func (n *Node) look(ctx context.Context, root cid.Cid) (presence, error) {
+func (d *Doctor) look(ctx context.Context, root cid.Cid) (presence, error) {
 	ctx, cancel := context.WithTimeout(ctx, hereTime)
 	defer cancel()
 	var p presence
@@ -48,7 +52,7 @@ func (n *Node) look(ctx context.Context, root cid.Cid) (presence, error) {
 		if p.cut = ctx.Err() != nil || p.blocks == hereMax; p.cut {
 			break
 		}
-		size, err := sizeOf(ctx, n.store, c)
+		size, err := sizeOf(ctx, d.Sizes, c)
 		switch {
 		case errors.Is(err, block.ErrNotFound):
 			if p.lacking++; !p.first.Defined() {
@@ -63,7 +67,7 @@ func (n *Node) look(ctx context.Context, root cid.Cid) (presence, error) {
 		if c.Type() == cid.Raw {
 			continue
 		}
-		links, err := retain.LinksOf(ctx, n.Local(), c)
+		links, err := retain.LinksOf(ctx, d.Blocks, c)
 		if err != nil && !retain.HasNoLinks(err) && ctx.Err() == nil {
 			return p, err
 		}
@@ -74,7 +78,7 @@ func (n *Node) look(ctx context.Context, root cid.Cid) (presence, error) {
 	return p, nil
 }
 
-func sizeOf(ctx context.Context, store blockstore.Store, c cid.Cid) (int, error) {
+func sizeOf(ctx context.Context, store Sizer, c cid.Cid) (int, error) {
 	if b, inline := block.Inline(c); inline {
 		return b.Size(), nil
 	}
@@ -82,29 +86,29 @@ func sizeOf(ctx context.Context, store blockstore.Store, c cid.Cid) (int, error)
 }
 
 // checkHere tells how much of what a path leads to is here, and which block is to be asked for.
-func (n *Node) checkHere(ctx context.Context, path unixfs.Path) (Finding, presence) {
-	f := Finding{Name: "here", State: FindingOK}
+func (d *Doctor) checkHere(ctx context.Context, path unixfs.Path) (Finding, presence) {
+	f := Finding{Name: "here", State: OK}
 	lacks := presence{lacking: 1, first: path.Root}
 	var noLink *unixfs.NoLinkError
 	var noDir *unixfs.NotDirError
-	root, err := unixfs.Follow(ctx, n.Local(), path)
+	root, err := unixfs.Follow(ctx, d.Blocks, path)
 	switch {
 	case errors.As(err, &noLink), errors.As(err, &noDir):
-		f.State, f.Found, f.Do = FindingProblem, err.Error(), fmt.Sprintf("p2pnode ls %s lists what there is", path.Root)
+		f.State, f.Found, f.Do = Problem, err.Error(), fmt.Sprintf("p2pnode ls %s lists what there is", path.Root)
 		return f, presence{}
 	case err != nil:
-		if _, gone := n.store.Size(ctx, path.Root); gone == nil { // the beginning of the way
+		if _, gone := d.Sizes.Size(ctx, path.Root); gone == nil { // the beginning of the way
 			f.Found = "its root is here, and what follows is not"
 			return f, lacks
 		}
 		f.Found = "it is not here"
 		return f, lacks
 	}
-	p, err := n.look(ctx, root)
+	p, err := d.look(ctx, root)
 	some := fmt.Sprintf("%.1f MB, in blocks: %d", float64(p.bytes)/1e6, p.blocks)
 	switch {
 	case err != nil:
-		f.State, f.Found, f.Do = FindingProblem, err.Error(), "p2pnode verify looks at every block"
+		f.State, f.Found, f.Do = Problem, err.Error(), "p2pnode verify looks at every block"
 	case p.blocks == 0:
 		f.Found = "it is not here"
 	case p.lacking > 0:

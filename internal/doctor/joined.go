@@ -1,4 +1,4 @@
-package node
+package doctor
 
 import (
 	"context"
@@ -19,27 +19,27 @@ const (
 
 // checkPeers tells how many peers are connected, and if none is, why those are not reached by whom the node
 // was told to join.
-func (n *Node) checkPeers(ctx context.Context) Finding {
-	if count := len(n.host.Network().Peers()); count > 0 {
-		return Finding{State: FindingOK, Found: fmt.Sprintf("connected peers: %d", count)}
+func (d *Doctor) checkPeers(ctx context.Context) Finding {
+	if count := len(d.Host.Network().Peers()); count > 0 {
+		return Finding{State: OK, Found: fmt.Sprintf("connected peers: %d", count)}
 	}
-	f := Finding{State: FindingProblem, Found: "no peer is connected", Do: "p2pnode peers connect MULTIADDR joins a network; p2pnode config set bootstrap has each start do so"}
+	f := Finding{State: Problem, Found: "no peer is connected", Do: "p2pnode peers connect MULTIADDR joins a network; p2pnode config set bootstrap has each start do so"}
 	ctx, cancel := context.WithTimeout(ctx, joinTime)
 	defer cancel()
-	joins := n.bootstrap[:min(len(n.bootstrap), joinsMax)]
+	joins := d.Bootstrap[:min(len(d.Bootstrap), joinsMax)]
 	why := make([]cause.Cause, len(joins))
 	var dials sync.WaitGroup
 	for i, ai := range joins {
 		dials.Go(func() {
-			if err := p2phost.Dial(ctx, n.host, ai); err != nil {
-				why[i] = n.causeOf(ai.ID, err)
+			if err := p2phost.Dial(ctx, d.Host, ai); err != nil {
+				why[i] = d.causeOf(ai.ID, err)
 			}
 		})
 	}
 	dials.Wait()
 	for i, c := range why {
 		if c == "" {
-			return Finding{State: FindingWarning, Found: fmt.Sprintf("no peer was connected, and %s is now", joins[i].ID), Do: "nothing; if it happens again, see that this machine's line is good"}
+			return Finding{State: Warning, Found: fmt.Sprintf("no peer was connected, and %s is now", joins[i].ID), Do: "nothing; if it happens again, see that this machine's line is good"}
 		}
 		f.Found += fmt.Sprintf("; %s, by which it is to join, %s", joins[i].ID, c.Words())
 		if c.Remedy() != "" {

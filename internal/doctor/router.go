@@ -1,4 +1,4 @@
-package node
+package doctor
 
 import (
 	"context"
@@ -37,25 +37,25 @@ type sighting struct {
 
 // checkRouter tells which kind of router there is before this node: whether it keeps one port for all
 // destinations, as a hole that is punched needs it.
-func (n *Node) checkRouter(ctx context.Context) Finding {
-	seen := n.sightings(ctx)
-	own, _ := n.host.Network().InterfaceListenAddresses() // without them a public address is taken for a router's
+func (d *Doctor) checkRouter(ctx context.Context) Finding {
+	seen := d.sightings(ctx)
+	own, _ := d.Host.Network().InterfaceListenAddresses() // without them a public address is taken for a router's
 	for _, s := range seen {
 		if slices.ContainsFunc(own, func(a ma.Multiaddr) bool { ip, err := manet.ToIP(a); return err == nil && ip.String() == s.ip }) {
-			return Finding{State: FindingOK, Found: "there is none: others see this machine's own address, " + s.ip}
+			return Finding{State: OK, Found: "there is none: others see this machine's own address, " + s.ip}
 		}
 	}
 	switch kindOf(seen) {
 	case keepsPort:
-		return Finding{State: FindingOK, Found: fmt.Sprintf("there is one, %s, which keeps its port for all destinations: holes can be punched through it", seen[0].ip)}
+		return Finding{State: OK, Found: fmt.Sprintf("there is one, %s, which keeps its port for all destinations: holes can be punched through it", seen[0].ip)}
 	case changesPort:
-		return Finding{State: FindingOK, Found: fmt.Sprintf("there is one, %s, which takes another port for each destination: no hole can be punched from here to another home, and a relay carries everything", seen[0].ip),
+		return Finding{State: OK, Found: fmt.Sprintf("there is one, %s, which takes another port for each destination: no hole can be punched from here to another home, and a relay carries everything", seen[0].ip),
 			Do: "nothing, if that is fast enough; else forward a port in the router, or try p2pnode config set port_mapping true"}
 	}
 	if len(seen) == 0 {
-		return Finding{State: FindingOK, Found: "no peer outside of this network is connected directly that could say from where it sees this node"}
+		return Finding{State: OK, Found: "no peer outside of this network is connected directly that could say from where it sees this node"}
 	}
-	return Finding{State: FindingOK, Found: fmt.Sprintf("there is one, %s; which kind it is can be said once two peers with different public addresses are connected", seen[0].ip)}
+	return Finding{State: OK, Found: fmt.Sprintf("there is one, %s; which kind it is can be said once two peers with different public addresses are connected", seen[0].ip)}
 }
 
 // routerKind is what a router does with the ports of what goes out.
@@ -85,21 +85,21 @@ func kindOf(seen []sighting) routerKind {
 }
 
 // sightings asks peers with public addresses from where they see this node.
-func (n *Node) sightings(ctx context.Context) []sighting {
+func (d *Doctor) sightings(ctx context.Context) []sighting {
 	ctx, cancel := context.WithTimeout(ctx, seenTime)
 	defer cancel()
 	var mu sync.Mutex // guards list
 	var list []sighting
 	var asks sync.WaitGroup
 	asked := 0
-	for _, p := range n.host.Network().Peers() {
-		c := n.paths.Best(p)
-		if c == nil || asked == seersMax || n.paths.Of(c) == reach.Relayed || !manet.IsPublicAddr(c.RemoteMultiaddr()) {
+	for _, p := range d.Host.Network().Peers() {
+		c := d.Paths.Best(p)
+		if c == nil || asked == seersMax || d.Paths.Of(c) == reach.Relayed || !manet.IsPublicAddr(c.RemoteMultiaddr()) {
 			continue
 		}
 		asked++
 		asks.Go(func() {
-			if s, err := n.seenBy(ctx, p); err == nil { // who does not answer says nothing
+			if s, err := d.seenBy(ctx, p); err == nil { // who does not answer says nothing
 				mu.Lock()
 				defer mu.Unlock()
 				list = append(list, s)
@@ -111,8 +111,8 @@ func (n *Node) sightings(ctx context.Context) []sighting {
 }
 
 // seenBy asks a peer from where it sees this node.
-func (n *Node) seenBy(ctx context.Context, p peer.ID) (sighting, error) {
-	s, err := n.host.NewStream(network.WithNoDial(ctx, "doctor"), p, identify.ID)
+func (d *Doctor) seenBy(ctx context.Context, p peer.ID) (sighting, error) {
+	s, err := d.Host.NewStream(network.WithNoDial(ctx, "doctor"), p, identify.ID)
 	if err != nil {
 		return sighting{}, err
 	}

@@ -1,4 +1,4 @@
-package node
+package doctor
 
 import (
 	"context"
@@ -36,83 +36,78 @@ type search struct {
 	err   error
 }
 
-// DoctorContent looks for what keeps others' content from getting here, or that which is here from getting to
-// others, and yields what it finds as soon as it is known. It takes half a minute at most.
-func (n *Node) DoctorContent(ctx context.Context, path unixfs.Path) iter.Seq[Finding] {
-	path.Segments = slices.Clone(path.Segments)
-	return n.findings(ctx, func(ctx context.Context) iter.Seq[Finding] { return n.doctorContent(ctx, path) })
-}
-
-func (n *Node) doctorContent(ctx context.Context, path unixfs.Path) iter.Seq[Finding] {
+// Content checks why content cannot be fetched, or why others cannot fetch it from here, and yields each finding
+// as soon as it is known. It takes diagnoseTime at most.
+func (d *Doctor) Content(ctx context.Context, path unixfs.Path) iter.Seq[Finding] {
 	if !path.Root.Defined() {
-		return slices.Values([]Finding{{Name: "here", State: FindingProblem, Found: block.ErrUndefined.Error(), Do: "name the content by its CID"}})
+		return slices.Values([]Finding{{Name: "here", State: Problem, Found: block.ErrUndefined.Error(), Do: "name the content by its CID"}})
 	}
 	return func(yield func(Finding) bool) {
 		ctx, cancel := context.WithTimeout(ctx, diagnoseTime)
 		defer cancel()
-		here, p := n.checkHere(ctx, path)
+		here, p := d.checkHere(ctx, path)
 		switch {
-		case !yield(here), here.State == FindingProblem:
+		case !yield(here), here.State == Problem:
 			return
-		case n.host == nil:
+		case d.Host == nil:
 			yield(offline())
 			return
 		case p.whole():
-			n.doctorSharer(ctx, path.Root, yield)
+			d.asProvider(ctx, path.Root, yield)
 			return
 		}
 		want := p.first
 		if !want.Defined() {
 			want = path.Root
 		}
-		n.doctorFetcher(ctx, path, want, yield)
+		d.asFetcher(ctx, path, want, yield)
 	}
 }
 
-// doctorSharer tells whether others can get from here what is here.
-func (n *Node) doctorSharer(ctx context.Context, root cid.Cid, yield func(Finding) bool) {
-	f := n.checkReach(ctx)
+// asProvider reports whether others can get from here what is here.
+func (d *Doctor) asProvider(ctx context.Context, root cid.Cid, yield func(Finding) bool) {
+	f := d.checkReach(ctx)
 	f.Name = "reach"
-	if yield(n.checkProvided(ctx, root)) && yield(f) {
-		yield(Finding{Name: "verdict", State: FindingOK, Found: "get finds it here, without the network",
-			Do: "if somebody else cannot get it: p2pnode doctor " + n.nameOf(unixfs.Path{Root: root}) + ", there"})
+	if yield(d.checkProvided(ctx, root)) && yield(f) {
+		yield(Finding{Name: "verdict", State: OK, Found: "get finds it here, without the network",
+			Do: "if somebody else cannot get it: p2pnode doctor " + d.nameOf(unixfs.Path{Root: root}) + ", there"})
 	}
 }
 
-// checkProvided tells whether the network knows that this node has c.
-func (n *Node) checkProvided(ctx context.Context, c cid.Cid) Finding {
-	f := Finding{Name: "provided", State: FindingOK}
+// checkProvided reports whether the network knows that this node has c.
+func (d *Doctor) checkProvided(ctx context.Context, c cid.Cid) Finding {
+	f := Finding{Name: "provided", State: OK}
 	name := c
-	if x, unlisted := n.holders.of(c); unlisted {
-		name = x.key
+	if key, unlisted := d.Tickets.Unlisted(c); unlisted {
+		name = key
 	}
-	at, ordered, err := n.dht.Provided(ctx, name)
+	at, ordered, err := d.DHT.Provided(ctx, name)
 	switch {
 	case err != nil:
-		f.State, f.Found, f.Do = FindingProblem, err.Error(), "see that the repo can be read: p2pnode doctor"
+		f.State, f.Found, f.Do = Problem, err.Error(), "see that the repo can be read: p2pnode doctor"
 	case !at.IsZero():
 		f.Found = "the network was told that it is here: " + at.UTC().Format("2006-01-02 15:04 UTC")
 	case ordered:
-		f.State, f.Found, f.Do = FindingWarning, "the network was not told yet that it is here", "wait a moment; if it stays so, p2pnode doctor says what is wrong with the network"
+		f.State, f.Found, f.Do = Warning, "the network was not told yet that it is here", "wait a moment; if it stays so, p2pnode doctor says what is wrong with the network"
 	default:
 		f.Found, f.Do = "the network is not told that it is here: only peers that are connected get it", "p2pnode provide "+c.String()
 	}
 	return f
 }
 
-// doctorFetcher looks for peers that have what is missing here.
-func (n *Node) doctorFetcher(ctx context.Context, path unixfs.Path, want cid.Cid, yield func(Finding) bool) {
-	if len(n.host.Network().Peers()) == 0 {
-		f := n.checkPeers(ctx)
+// asFetcher looks for peers that have what is missing here.
+func (d *Doctor) asFetcher(ctx context.Context, path unixfs.Path, want cid.Cid, yield func(Finding) bool) {
+	if len(d.Host.Network().Peers()) == 0 {
+		f := d.checkPeers(ctx)
 		f.Name = "peers"
-		if f.State == FindingProblem && !yield(f) {
+		if f.State == Problem && !yield(f) {
 			return
 		}
 	}
 	ctx, cancel := context.WithCancel(ctx)
 	found := make(chan any) // holder or search
 	var looks sync.WaitGroup
-	looks.Go(func() { n.findHolders(ctx, &looks, path.Root, want, found) })
+	looks.Go(func() { d.findHolders(ctx, &looks, path.Root, want, found) })
 	go func() { looks.Wait(); close(found) }()
 	defer func() {
 		cancel()
@@ -127,18 +122,18 @@ func (n *Node) doctorFetcher(ctx context.Context, path unixfs.Path, want cid.Cid
 		case holder:
 			all, f = append(all, x), x.Finding
 		case search:
-			s, f = x, n.searched(x)
+			s, f = x, d.searched(x)
 		}
 		if !yield(f) {
 			return
 		}
 	}
-	yield(verdict(n.nameOf(path), s, all))
+	yield(verdict(d.nameOf(path), s, all))
 }
 
 // nameOf is by what somebody gets it. What is found by ticket alone has no other name for others.
-func (n *Node) nameOf(path unixfs.Path) string {
-	if _, unlisted := n.holders.of(path.Root); unlisted {
+func (d *Doctor) nameOf(path unixfs.Path) string {
+	if _, unlisted := d.Tickets.Unlisted(path.Root); unlisted {
 		return "with the ticket"
 	}
 	return strings.TrimPrefix(path.String(), "/ipfs/")
@@ -146,7 +141,7 @@ func (n *Node) nameOf(path unixfs.Path) string {
 
 // findHolders sends those who may have want, and how the search for them went. Peers that are connected are
 // asked as well, as get does; but not for what is found by ticket alone, of which strangers are to hear nothing.
-func (n *Node) findHolders(ctx context.Context, looks *sync.WaitGroup, root, want cid.Cid, found chan<- any) {
+func (d *Doctor) findHolders(ctx context.Context, looks *sync.WaitGroup, root, want cid.Cid, found chan<- any) {
 	send := func(x any) {
 		select {
 		case found <- x:
@@ -160,7 +155,7 @@ func (n *Node) findHolders(ctx context.Context, looks *sync.WaitGroup, root, wan
 		}
 		asked[ai.ID] = true
 		looks.Go(func() {
-			if h := n.askHolder(ctx, ai, want); named || h.state == holds {
+			if h := d.askHolder(ctx, ai, root, want); named || h.state == holds {
 				send(h)
 			}
 		})
@@ -168,7 +163,7 @@ func (n *Node) findHolders(ctx context.Context, looks *sync.WaitGroup, root, wan
 	s, began := search{}, time.Now()
 	limited, cancel := context.WithTimeout(ctx, searchTime)
 	defer cancel()
-	for ai, err := range n.holders.FindProviders(limited, root) {
+	for ai, err := range d.Tickets.Providers(limited, root) {
 		if err != nil {
 			s.err, s.cut = err, limited.Err() != nil
 			break
@@ -184,17 +179,17 @@ func (n *Node) findHolders(ctx context.Context, looks *sync.WaitGroup, root, wan
 	}
 	s.took = time.Since(began)
 	send(s)
-	if _, unlisted := n.holders.of(root); unlisted {
+	if _, unlisted := d.Tickets.Unlisted(root); unlisted {
 		return
 	}
-	for _, p := range n.host.Network().Peers() {
+	for _, p := range d.Host.Network().Peers() {
 		ask(peer.AddrInfo{ID: p}, false)
 	}
 }
 
 // searched tells how a search went.
-func (n *Node) searched(s search) Finding {
-	f := Finding{Name: "search", State: FindingOK}
+func (d *Doctor) searched(s search) Finding {
+	f := Finding{Name: "search", State: OK}
 	took := s.took.Round(100 * time.Millisecond)
 	switch {
 	case s.named > 0:
@@ -203,11 +198,11 @@ func (n *Node) searched(s search) Finding {
 			f.Found += ", and was not ended"
 		}
 	case s.cut:
-		f.State, f.Found, f.Do = FindingProblem, fmt.Sprintf("nobody was named who has it within %s", took), "p2pnode doctor says how this node stands in the network"
+		f.State, f.Found, f.Do = Problem, fmt.Sprintf("nobody was named who has it within %s", took), "p2pnode doctor says how this node stands in the network"
 	case s.err != nil:
-		f.State, f.Found, f.Do = FindingProblem, s.err.Error(), "p2pnode peers connect MULTIADDR joins a network"
+		f.State, f.Found, f.Do = Problem, s.err.Error(), "p2pnode peers connect MULTIADDR joins a network"
 	default:
-		f.State, f.Found = FindingProblem, fmt.Sprintf("nobody in the network %s says that they have it; the search took %s", n.dht.Stats().Network, took)
+		f.State, f.Found = Problem, fmt.Sprintf("nobody in the network %s says that they have it; the search took %s", d.DHT.Stats().Network, took)
 		f.Do = "on a machine that has it, p2pnode doctor with the same CID says whether the network knows; p2pnode status says which network it is in"
 	}
 	return f
@@ -215,7 +210,7 @@ func (n *Node) searched(s search) Finding {
 
 // verdict is what follows from all that was found.
 func verdict(name string, s search, all []holder) Finding {
-	f := Finding{Name: "verdict", State: FindingProblem}
+	f := Finding{Name: "verdict", State: Problem}
 	get := "p2pnode get " + name
 	count := make(map[holding]int)
 	direct := 0
@@ -231,13 +226,17 @@ func verdict(name string, s search, all []holder) Finding {
 	}
 	switch {
 	case direct > 0:
-		f.State, f.Found, f.Do = FindingOK, fmt.Sprintf("it can be fetched: peers that have it and are reached: %d", count[holds]), get
+		f.State, f.Found, f.Do = OK, fmt.Sprintf("it can be fetched: peers that have it and are reached: %d", count[holds]), get
 	case count[holds] > 0:
-		f.State, f.Found, f.Do = FindingOK, "it can be fetched, through a relay: no faster than that carries", get
+		f.State, f.Found, f.Do = OK, "it can be fetched, through a relay: no faster than that carries", get
+	case count[withdrawn] > 0:
+		f.Found, f.Do = "the issuer has withdrawn the ticket", "ask who made it for a new one"
 	case count[mute] > 0:
 		f.Found, f.Do = "whoever may have it does not answer questions for blocks", "try again in a minute"
 	case count[lacks] > 0:
 		f.Found, f.Do = "those who are said to have it, and are reached, do not have it", "ask whoever has it to add it again"
+	case count[unproven] > 0 && count[unreached] == 0:
+		f.Found, f.Do = "no peer that is reached proves the ticket", "see that its issuer is online and still shares it: p2pnode shares ls, there"
 	case count[unreached] > 0:
 		f.Found, f.Do = fmt.Sprintf("it cannot be fetched now: peers that have it: %d, and none is reached", count[unreached]), why.Remedy()
 	case s.err != nil:

@@ -1,4 +1,4 @@
-package node
+package doctor
 
 import (
 	"context"
@@ -18,33 +18,33 @@ import (
 )
 
 // checkReach tells how others get to this node.
-func (n *Node) checkReach(context.Context) Finding {
-	s := n.relays.State()
+func (d *Doctor) checkReach(context.Context) Finding {
+	s := d.Relays.State()
 	switch {
 	case !s.Used:
-		return Finding{State: FindingOK, Found: "others reach this node by its own addresses alone" + n.byTransports()}
+		return Finding{State: OK, Found: "others reach this node by its own addresses alone" + d.byTransports()}
 	case s.Verdict == network.ReachabilityPublic:
-		return Finding{State: FindingOK, Found: "others connect to this node directly" + n.byTransports()}
+		return Finding{State: OK, Found: "others connect to this node directly" + d.byTransports()}
 	case len(s.Relays) == 1:
-		return Finding{State: FindingOK, Found: "others reach this node by way of a relay, and go on without it where the routers let them: if it ends, nobody gets here",
+		return Finding{State: OK, Found: "others reach this node by way of a relay, and go on without it where the routers let them: if it ends, nobody gets here",
 			Do: "nothing; a second relay in the network would make it safe"}
 	case len(s.Relays) > 1:
-		return Finding{State: FindingOK, Found: fmt.Sprintf("others reach this node by way of %d relays, and go on without them where the routers let them", len(s.Relays))}
+		return Finding{State: OK, Found: fmt.Sprintf("others reach this node by way of %d relays, and go on without them where the routers let them", len(s.Relays))}
 	}
-	return Finding{State: FindingOK, Found: "no relay was met: if there is a router before this node, nobody behind another gets here", Do: "nothing on one local network; in a wider one a machine with a public address should run p2pnode daemon --relay"}
+	return Finding{State: OK, Found: "no relay was met: if there is a router before this node, nobody behind another gets here", Do: "nothing on one local network; in a wider one a machine with a public address should run p2pnode daemon --relay"}
 }
 
 // byTransports names the transports by which others have reached this node from outside, or have said
 // that they can; nothing if nobody has.
-func (n *Node) byTransports() string {
+func (d *Doctor) byTransports() string {
 	var addrs []ma.Multiaddr
-	if h, ok := n.host.(interface {
+	if h, ok := d.Host.(interface {
 		ConfirmedAddrs() (reachable, unreachable, unknown []ma.Multiaddr)
 	}); ok {
 		addrs, _, _ = h.ConfirmedAddrs()
 	}
-	for _, c := range n.host.Network().Conns() {
-		if c.Stat().Direction == network.DirInbound && n.paths.Of(c) == reach.Direct && manet.IsPublicAddr(c.RemoteMultiaddr()) {
+	for _, c := range d.Host.Network().Conns() {
+		if c.Stat().Direction == network.DirInbound && d.Paths.Of(c) == reach.Direct && manet.IsPublicAddr(c.RemoteMultiaddr()) {
 			addrs = append(addrs, c.LocalMultiaddr())
 		}
 	}
@@ -60,24 +60,24 @@ func (n *Node) byTransports() string {
 }
 
 // checkRelays tells how far the relays are with which this node has a place.
-func (n *Node) checkRelays(ctx context.Context) Finding {
-	relays := n.relays.State().Relays
+func (d *Doctor) checkRelays(ctx context.Context) Finding {
+	relays := d.Relays.State().Relays
 	if len(relays) == 0 {
-		return Finding{State: FindingOK, Found: "this node has a place with no relay"}
+		return Finding{State: OK, Found: "this node has a place with no relay"}
 	}
 	ctx, cancel := context.WithTimeout(ctx, pingTime)
 	defer cancel()
 	trips := make([]time.Duration, len(relays))
 	var pings sync.WaitGroup
 	for i, p := range relays {
-		pings.Go(func() { trips[i] = n.roundTrip(ctx, p) })
+		pings.Go(func() { trips[i] = d.roundTrip(ctx, p) })
 	}
 	pings.Wait()
-	f := Finding{State: FindingOK}
+	f := Finding{State: OK}
 	var told []string
 	for i, p := range relays {
 		if trips[i] == 0 {
-			f.State, f.Do = FindingWarning, "nothing for now: this node looks for another one when the connection ends"
+			f.State, f.Do = Warning, "nothing for now: this node looks for another one when the connection ends"
 			told = append(told, fmt.Sprintf("%s, which does not answer", p))
 			continue
 		}
@@ -88,10 +88,10 @@ func (n *Node) checkRelays(ctx context.Context) Finding {
 }
 
 // roundTrip measures that to a peer; 0 if it does not answer until ctx ends.
-func (n *Node) roundTrip(ctx context.Context, p peer.ID) time.Duration {
+func (d *Doctor) roundTrip(ctx context.Context, p peer.ID) time.Duration {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	if r, ok := <-ping.Ping(ctx, n.host, p); ok && r.Error == nil {
+	if r, ok := <-ping.Ping(ctx, d.Host, p); ok && r.Error == nil {
 		return r.RTT
 	}
 	return 0

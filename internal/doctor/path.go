@@ -1,4 +1,4 @@
-package node
+package doctor
 
 import (
 	"context"
@@ -33,9 +33,9 @@ func transport(a ma.Multiaddr) string {
 }
 
 // way says how the peer of a connection is reached by it.
-func (n *Node) way(c network.Conn) string {
+func (d *Doctor) way(c network.Conn) string {
 	a := c.RemoteMultiaddr()
-	switch n.paths.Of(c) {
+	switch d.Paths.Of(c) {
 	case reach.Relayed:
 		return "through relay " + relayOf(a)
 	case reach.Punched:
@@ -54,17 +54,17 @@ func relayOf(a ma.Multiaddr) string {
 }
 
 // meet connects to a peer, if it is not connected, and gives a relayed connection the time to become a direct one.
-func (n *Node) meet(ctx context.Context, ai peer.AddrInfo) (network.Conn, error) {
-	if c := n.paths.Best(ai.ID); c != nil {
+func (d *Doctor) meet(ctx context.Context, ai peer.AddrInfo) (network.Conn, error) {
+	if c := d.Paths.Best(ai.ID); c != nil {
 		return c, nil
 	}
-	if err := p2phost.Dial(ctx, n.host, ai); err != nil {
+	if err := p2phost.Dial(ctx, d.Host, ai); err != nil {
 		return nil, err
 	}
-	c := n.paths.Best(ai.ID)
-	if c != nil && n.paths.Of(c) == reach.Relayed {
-		n.awaitDirect(ctx, ai.ID)
-		c = n.paths.Best(ai.ID)
+	c := d.Paths.Best(ai.ID)
+	if c != nil && d.Paths.Of(c) == reach.Relayed {
+		d.awaitDirect(ctx, ai.ID)
+		c = d.Paths.Best(ai.ID)
 	}
 	if c == nil {
 		return nil, fmt.Errorf("connection to %s ended at once", ai.ID)
@@ -72,13 +72,13 @@ func (n *Node) meet(ctx context.Context, ai peer.AddrInfo) (network.Conn, error)
 	return c, nil
 }
 
-// limited tells whether a peer is reached through a relay alone that carries little.
-func (n *Node) limited(p peer.ID) bool {
-	return n.host.Network().Connectedness(p) == network.Limited
+// limited reports whether a peer is reached through a relay alone that carries little.
+func (d *Doctor) limited(p peer.ID) bool {
+	return d.Host.Network().Connectedness(p) == network.Limited
 }
 
 // awaitDirect returns when there is a connection to the peer without a relay, or none will come soon.
-func (n *Node) awaitDirect(ctx context.Context, p peer.ID) {
+func (d *Doctor) awaitDirect(ctx context.Context, p peer.ID) {
 	ctx, cancel := context.WithTimeout(ctx, punchTime)
 	defer cancel()
 	news := make(chan struct{}, 1)
@@ -90,10 +90,10 @@ func (n *Node) awaitDirect(ctx context.Context, p peer.ID) {
 			}
 		}
 	}}
-	n.host.Network().Notify(watch)
-	defer n.host.Network().StopNotify(watch)
+	d.Host.Network().Notify(watch)
+	defer d.Host.Network().StopNotify(watch)
 	for {
-		if c := n.paths.Best(p); c == nil || n.paths.Of(c) != reach.Relayed {
+		if c := d.Paths.Best(p); c == nil || d.Paths.Of(c) != reach.Relayed {
 			return
 		}
 		select {

@@ -1,8 +1,8 @@
-package node
+package doctor
 
 import "context"
 
 // checkFiles has nothing to look at: Windows has no limit that matters.
 func checkFiles(context.Context) Finding {
-	return Finding{State: FindingOK, Found: "the system has no limit for open files"}
+	return Finding{State: OK, Found: "the system has no limit for open files"}
 }

@@ -1,0 +1,35 @@
+package node
+
+import (
+	"context"
+	"errors"
+	"iter"
+
+	"github.com/ipfs/go-cid"
+	"github.com/libp2p/go-libp2p/core/peer"
+
+	"github.com/p2pnode/p2pnode/internal/ticket"
+)
+
+// doctorTickets implements doctor.Tickets.
+type doctorTickets struct{ n *Node }
+
+func (d doctorTickets) Open(ctx context.Context, t ticket.Ticket) (otherNetwork bool, err error) {
+	if _, err = d.n.OpenTicket(ctx, t.String()); errors.Is(err, ErrOffline) {
+		return false, nil // local blocks can be checked all the same
+	}
+	return errors.Is(err, ErrNetwork), err
+}
+
+func (d doctorTickets) Unlisted(c cid.Cid) (key cid.Cid, ok bool) {
+	x, ok := d.n.holders.of(c)
+	return x.key, ok
+}
+
+func (d doctorTickets) Providers(ctx context.Context, c cid.Cid) iter.Seq2[peer.AddrInfo, error] {
+	return d.n.holders.FindProviders(ctx, c)
+}
+
+func (d doctorTickets) Introduce(ctx context.Context, p peer.ID, root cid.Cid) (withdrawn bool, err error) {
+	return false, nil
+}
