@@ -28,16 +28,7 @@ func TestChaos(t *testing.T) {
 		for range 100 {
 			c.after(time.Duration(c.rng.Int64N(int64(5*time.Second)<<(seed%4))), c.disturb)
 		}
-		c.run(time.Minute, func() bool { return false })
-		for id := range uint64(chaosSessions) {
-			c.step(swap.CloseSession{Session: id})
-		}
-		for i := range c.peers {
-			c.step(swap.PeerDown{Peer: peer.ID(fmt.Sprint(i))})
-		}
-		if left := c.n.m.Stats(); left.Peers+left.Wants+left.Sessions > 0 || !c.n.m.Next().IsZero() {
-			t.Errorf("seed %d: %+v are left, and an alarm at %v", seed, left, c.n.m.Next())
-		}
+		c.runToEnd(seed)
 	}
 }
 
@@ -47,6 +38,23 @@ type chaos struct {
 	n     *node
 	peers int
 	cids  []cid.Cid
+
+	filter func(swap.Event) bool // reports whether an event is to happen; nil lets all
+	watch  func(swap.Action)     // may be nil
+}
+
+// runToEnd runs for a minute, and checks that nothing is left once all peers and sessions are gone.
+func (c *chaos) runToEnd(seed uint64) {
+	c.run(time.Minute, func() bool { return false })
+	for id := range uint64(chaosSessions) {
+		c.step(swap.CloseSession{Session: id})
+	}
+	for i := range c.peers {
+		c.step(swap.PeerDown{Peer: peer.ID(fmt.Sprint(i))})
+	}
+	if left := c.n.m.Stats(); left.Peers+left.Wants+left.Sessions > 0 || !c.n.m.Next().IsZero() {
+		c.t.Errorf("seed %d: %+v are left, and an alarm at %v", seed, left, c.n.m.Next())
+	}
 }
 
 func (c *chaos) oneIn(n int) bool { return c.rng.IntN(n) == 0 }
@@ -80,7 +88,13 @@ func (c *chaos) disturb() {
 }
 
 func (c *chaos) step(e swap.Event) {
+	if c.filter != nil && !c.filter(e) {
+		return
+	}
 	for _, a := range feed[swap.Action](c.n, e) {
+		if c.watch != nil {
+			c.watch(a)
+		}
 		c.do(a)
 	}
 	if next := c.n.m.Next(); !next.IsZero() && (next.Before(c.n.wake) || !c.n.wake.After(c.now)) {

@@ -68,9 +68,16 @@ func (m *Machine) reconsiderAsking(r *remote, sessions []*session) {
 // retract takes back the wants that may no longer be named to the peer. A cancel would name them
 // once more, so the peer gets a full wantlist without them.
 func (m *Machine) retract(r *remote) {
+	queued := len(r.outbox.entries)
+	r.outbox.entries = slices.DeleteFunc(r.outbox.entries, func(e Entry) bool {
+		w := m.wants[e.Cid]
+		return w == nil || !w.permits(r) // a want that has ended may have been restricted too
+	})
+	if len(r.outbox.entries) < queued {
+		m.replaceWantlist(r)
+	}
 	for _, w := range inOrder(r.asked) {
 		if w.ask(r) != nil && !w.permits(r) {
-			r.outbox.entries = slices.DeleteFunc(r.outbox.entries, func(e Entry) bool { return e.Cid == w.cid })
 			m.replaceWantlist(r)
 			m.unask(w, r)
 		}

@@ -56,6 +56,10 @@ func (l *link) check() error {
 		return errors.New("7: nodes are expected on a closed channel")
 	case l.mine.state != channelClosed && l.d.fetch == nil:
 		return errors.New("7: our channel outlives the fetch")
+	case l.mine.state != channelClosed && !l.d.fetch.permits(l.r.id):
+		return errors.New("8: our channel outlives the permission")
+	case l.mine.state == channelClosed && len(l.asks) > 0:
+		return errors.New("7: leaves are expected on a closed channel")
 	case l.mine.state == channelOpening && l.mine.peer != peerUnheard:
 		return errors.New("7: an answered channel is not open")
 	}

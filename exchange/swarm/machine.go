@@ -43,6 +43,7 @@
 //  5. Every leaf that a peer asks for gets one answer, a block or a miss.
 //  6. What is kept for a peer is bounded, and freed when it disconnects.
 //  7. The states of channels and of the verdict agree with that of their DAG.
+//  8. Our channels go only to peers that a session of the fetch permits.
 //
 // Sources: Legout, Urvoy-Keller and Michiardi, "Rarest first and choke algorithms are
 // enough" (IMC 2006); BEP 3 and BEP 16 of BitTorrent.

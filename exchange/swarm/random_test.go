@@ -17,14 +17,17 @@ import (
 )
 
 // TestRandom surrounds a machine with peers that answer late, wrongly or never, while fetches of
-// several DAGs begin and end. The invariants must hold after every event, and the machine must
-// fall quiet once all peers and fetches are gone.
+// several DAGs begin and end. In every third run permissions come and go too. The invariants must
+// hold after every event, and the machine must fall quiet once all peers and fetches are gone.
 func TestRandom(t *testing.T) {
 	base := newSim(t, 1, 1, 200<<10)
 	for seed := range uint64(150) {
 		c := newChaos(t, seed, base.leaves[0])
 		for range 150 {
 			c.after(time.Duration(c.rng.Int64N(int64(10*time.Second)<<(seed%4))), c.disturb)
+			if c.may != nil {
+				c.after(time.Duration(c.rng.Int64N(int64(10*time.Second)<<(seed%4))), c.changePermission)
+			}
 		}
 		c.after(2*time.Minute, func() {
 			for i := range c.peers {
@@ -58,6 +61,10 @@ type chaos struct {
 	names [][]cid.Cid    // the leaves of each DAG
 	dagOf map[uint32]int // by a channel that the machine opened
 	wake  time.Time
+
+	may      func(peer.ID) bool // nil in a run without permissions
+	excluded map[peer.ID]bool
+	secret   map[peer.ID]cid.Cid // a block that the peer may not have
 }
 
 func newChaos(t *testing.T, seed uint64, leaf block.Block) *chaos {
@@ -67,6 +74,11 @@ func newChaos(t *testing.T, seed uint64, leaf block.Block) *chaos {
 	if c.oneIn(3) {
 		pace.Set(50 << 10 << c.rng.IntN(5))
 		o.Appetite.Set(200 << 10)
+	}
+	if seed%3 == 2 {
+		c.excluded, c.secret = make(map[peer.ID]bool), make(map[peer.ID]cid.Cid)
+		c.may = func(p peer.ID) bool { return !c.excluded[p] }
+		o.MayServe = c.mayServe
 	}
 	c.m, c.peers = swarm.New(o), 1+c.rng.IntN(14)
 	for d := range chaosDAGs {
@@ -101,6 +113,15 @@ func (c *chaos) connect(i int) {
 	c.step(swarm.PeerUp{Peer: peer.ID(fmt.Sprint(i)), RTT: c.delay() / 20, Near: c.oneIn(5), Bitswap: i%5 == 3})
 }
 
+func (c *chaos) mayServe(p peer.ID, name cid.Cid) bool { return c.secret[p] != name }
+
+func (c *chaos) changePermission() {
+	c.step(swarm.Wake{})
+	p, d := peer.ID(fmt.Sprint(c.rng.IntN(c.peers))), c.rng.IntN(chaosDAGs)
+	c.excluded[p], c.secret[p] = c.oneIn(3), []cid.Cid{cid.Undef, c.roots[d], c.names[d][0]}[c.rng.IntN(3)]
+	c.step(swarm.Reconsider{Peers: []peer.ID{p}[:c.rng.IntN(2)]})
+}
+
 // disturb does something that the machine did not ask for.
 func (c *chaos) disturb() {
 	i, d, id := c.rng.IntN(c.peers), c.rng.IntN(chaosDAGs), c.rng.Uint64N(chaosFetches)
@@ -110,7 +131,7 @@ func (c *chaos) disturb() {
 		c.step(swarm.PeerDown{Peer: p})
 		c.connect(i)
 	case 1, 2:
-		c.step(swarm.Fetch{ID: id, Root: c.roots[d], Order: swarm.Order(c.rng.IntN(3))})
+		c.step(swarm.Fetch{ID: id, Root: c.roots[d], Order: swarm.Order(c.rng.IntN(3)), May: []func(peer.ID) bool{c.may, nil}[id/2]})
 	case 3:
 		c.step(swarm.Leave{ID: id})
 	case 4, 5:
@@ -161,13 +182,18 @@ func (c *chaos) do(a swarm.Action) {
 		d := slices.Index(c.roots, a.Key.Root)
 		sizes := slices.Repeat([]int{[]int{1000, 100 << 10, -1, -1}[d]}, chaosLeaves)
 		e := swarm.Loaded{Key: a.Key, Index: swarm.Index{Leaves: c.names[d], Sizes: sizes, Nodes: 1}}
-		if sizes[0] < 0 && a.Leaves == nil {
+		if sizes[0] < 0 && a.Leaves == nil || a.Key.IsMasked() {
 			e.Err, e.Missing = block.ErrNotFound, c.roots[d]
 		}
 		c.later(e)
+	case swarm.Check:
+		c.later(swarm.Checked{Peer: a.Peer, Channel: a.Channel})
 	case swarm.ServeNodes:
 		c.later(swarm.Served{Peer: a.Peer, Seq: a.Seq, Failed: c.oneIn(10)})
 	case swarm.Serve:
+		if slices.Contains(a.Cids, c.secret[a.Peer]) {
+			c.t.Fatalf("seed %d: %+v has a forbidden leaf", c.seed, a)
+		}
 		c.later(swarm.Served{Peer: a.Peer, Seq: a.Seq, Size: 1, Failed: c.oneIn(20), Missing: a.Numbers[:c.rng.IntN(20)/19]})
 		for _, i := range a.Numbers[c.rng.IntN(10)/9:] {
 			c.say(a.Peer, frame.Got{Channel: a.Channel, Ranges: []frame.Range{{First: i, Count: 1}}})
@@ -185,7 +211,7 @@ func (c *chaos) answer(p peer.ID, f frame.Frame) {
 		c.say(p, frame.Have{Channel: f.Channel, Ranges: c.someLeaves()[:c.rng.IntN(2)]})
 		c.say(p, frame.Have{Channel: f.Channel, Ranges: c.someLeaves()})
 		if c.oneIn(6) {
-			c.say(p, frame.End{Channel: f.Channel, Reason: frame.EndWrong})
+			c.say(p, frame.End{Channel: f.Channel, Reason: []frame.EndReason{frame.EndWrong, frame.EndUnknown}[f.Channel%2]})
 		}
 		if f.Nodes {
 			e := swarm.Indexed{Peer: p, Channel: f.Channel, Leaves: c.names[d], Nodes: 1, Pushed: c.rng.IntN(3)}
