@@ -26,6 +26,9 @@ func (d *Doc) announcing(ctx context.Context, topic Topic) {
 		case <-d.news:
 		}
 		d.announce(ctx, topic)
+		if ctx.Err() != nil {
+			signal(d.news) // it may have been interrupted, so farewell repeats it
+		}
 		last = time.Now()
 		pause.Reset(announceInterval)
 		select {
@@ -68,12 +71,16 @@ func (d *Doc) farewell(ctx context.Context, topic Topic, last time.Time) {
 	}
 }
 
-// announcement says which heads are on disk. If they are too many it says some.
+// announcement returns the heads that are on disk, or some if they are too many, sealed.
 func (d *Doc) announcement(ctx context.Context) ([]byte, error) {
-	return ask(ctx, d, d.says)
+	a, err := ask(ctx, d, d.says)
+	if err != nil {
+		return nil, err
+	}
+	return a.Seal(d.id, d.replica.o.Host.ID())
 }
 
-func (d *Doc) says(s *state) []byte {
+func (d *Doc) says(s *state) wire.Announcement {
 	a := wire.Announcement{Commits: uint64(s.core.Recent()), Blocks: d.fresh}
 	d.fresh = nil
 	heads := s.tip.Heads
@@ -87,12 +94,13 @@ func (d *Doc) says(s *state) []byte {
 		author, _ := s.core.AuthorOf(h.ID)
 		a.Heads = append(a.Heads, wire.Head{ID: h.ID, Author: author, Signature: *h.Signature})
 	}
-	return a.Append(nil)
+	return a
 }
 
 // judge decides what becomes of an announcement before anyone else sees it. What nobody can
 // have got from an honest peer is rejected. A head by somebody who may not write as far as is
-// known here is ignored: the role may be in what is missing.
+// known here is ignored: the role may be in what is missing. A valid plain announcement is
+// applied, but not forwarded.
 func (d *Doc) judge(ctx context.Context, m Message) Verdict {
 	if m.From == d.replica.o.Host.ID() {
 		return Accept
@@ -101,11 +109,15 @@ func (d *Doc) judge(ctx context.Context, m Message) Verdict {
 	if err := d.heed(ctx, m.From, func(ctx context.Context) error { verdict = d.examine(ctx, m); return nil }); err != nil {
 		return Ignore
 	}
+	if verdict == Accept && !wire.Sealed(m.Data) {
+		d.queuePlain(m)
+		return Ignore
+	}
 	return verdict
 }
 
 func (d *Doc) examine(ctx context.Context, m Message) Verdict {
-	a, err := wire.DecodeAnnouncement(m.Data)
+	a, err := wire.OpenAnnouncement(m.Data, d.id, m.From)
 	switch {
 	case errors.Is(err, wire.ErrVersion):
 		return Ignore
@@ -159,20 +171,24 @@ func (d *Doc) hearing(ctx context.Context, topic Topic) {
 		if err != nil {
 			return
 		}
-		if m.From == d.replica.o.Host.ID() {
-			continue
+		if m.From != d.replica.o.Host.ID() {
+			d.take(ctx, m)
 		}
-		d.replica.counts.heard.Add(1)
-		err = d.heed(ctx, m.From, func(ctx context.Context) error { return d.hear(ctx, m) })
-		if err != nil && ctx.Err() == nil {
-			d.replica.log.Info("take announcement", "doc", d.id, "peer", m.Via, "err", err)
-		}
+	}
+}
+
+// take handles an announcement that judge has found valid.
+func (d *Doc) take(ctx context.Context, m Message) {
+	d.replica.counts.heard.Add(1)
+	err := d.heed(ctx, m.From, func(ctx context.Context) error { return d.hear(ctx, m) })
+	if err != nil && ctx.Err() == nil {
+		d.replica.log.Info("take announcement", "doc", d.id, "peer", m.Via, "err", err)
 	}
 }
 
 // hear applies what came along with an announcement, and calls for what did not.
 func (d *Doc) hear(ctx context.Context, m Message) error {
-	a, err := wire.DecodeAnnouncement(m.Data)
+	a, err := wire.OpenAnnouncement(m.Data, d.id, m.From)
 	if err != nil {
 		return err // the judge had let it pass
 	}
@@ -192,9 +208,10 @@ func (d *Doc) hear(ctx context.Context, m Message) error {
 	if err != nil || len(missing) == 0 && !more {
 		return err
 	}
-	d.call(call{from: m.Via, heads: missing, quiet: true})
+	forwarded := wire.Sealed(m.Data)
+	d.call(call{from: m.Via, heads: missing, quiet: forwarded})
 	if m.From != m.Via {
-		d.call(call{from: m.From, heads: missing, quiet: true})
+		d.call(call{from: m.From, heads: missing, quiet: forwarded})
 	}
 	return nil
 }
@@ -215,7 +232,14 @@ func (d *Doc) takeAlong(ctx context.Context, m Message, a wire.Announcement) err
 		heads[i] = crdt.Head{ID: h.ID, Signature: &h.Signature}
 	}
 	// Whoever passed it on may not have known what is wrong with a commit that is signed.
-	_, err = d.receive(ctx, m.From, blocks, heads)
+	report, err := d.receive(ctx, m.From, blocks, heads)
+	switch {
+	case len(report.Applied) == 0:
+	case wire.Sealed(m.Data):
+		signal(d.nudges) // legacy peers cannot read what the topic has forwarded
+	default:
+		d.announceSoon() // the topic has not forwarded it
+	}
 	return err
 }
 
@@ -234,8 +258,14 @@ func (d *Doc) queueCommits(own []block.Block) {
 
 // announceSoon schedules an announcement of the heads.
 func (d *Doc) announceSoon() {
+	signal(d.news)
+	signal(d.nudges)
+}
+
+// signal puts a token into c, unless one is there.
+func signal(c chan<- struct{}) {
 	select {
-	case d.news <- struct{}{}:
+	case c <- struct{}{}:
 	default:
 	}
 }

@@ -26,12 +26,15 @@ type Doc struct {
 	turn    turn          // taken before mu by who changes or loads the document
 	begun   chan struct{} // closed once its first commit is here
 	news    chan struct{} // a token when there is something to announce
+	nudges  chan struct{} // the same for legacy peers
+	plain   chan Message  // their announcements
 	calls   chan call     // whom to pull from
 	redeems chan struct{} // a token when the held ticket is to be presented
 	issuer  atomic.Value  // the peer.ID that made the held ticket
 	gone    chan struct{} // closed when it is forgotten
 	running sync.WaitGroup
 	health  health
+	proven  proven
 	guest   atomic.Pointer[guest] // the function of an Update that has mu, or nil
 
 	mu       turn   // guards the following
@@ -92,6 +95,8 @@ func newDoc(r *Replica, id commit.ID, name string) *Doc {
 		mu:       newTurn(),
 		begun:    make(chan struct{}),
 		news:     make(chan struct{}, 1),
+		nudges:   make(chan struct{}, 1),
+		plain:    make(chan Message, plainMax),
 		calls:    make(chan call, callsMax),
 		redeems:  make(chan struct{}, 1),
 		gone:     make(chan struct{}),

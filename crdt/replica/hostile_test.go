@@ -111,14 +111,25 @@ func TestForgedAnnouncements(t *testing.T) {
 		stranger := announce(3, b, crdt.Head{ID: h.ID, Signature: commit.Sign(keyOf(3), d.ID(), h.ID)})
 		junk := announce(2, b, h)
 		junk.Blocks[0], _ = commit.Block([]byte("no commit"))
+		seal := func(a wire.Announcement, doc commit.ID, from peer.ID) []byte {
+			data, err := a.Seal(doc, from)
+			if err != nil {
+				t.Fatal(err)
+			}
+			return data
+		}
 		for name, c := range map[string]struct {
 			data []byte
 			want replica.Verdict
 			says replica.Fault
 		}{
-			"good":             {good.Append(nil), replica.Accept, ""},
+			"good":             {seal(good, d.ID(), x.host.ID()), replica.Accept, ""},
+			"plain":            {good.Append(nil), replica.Ignore, ""},
+			"sealed forgery":   {seal(unsigned, d.ID(), x.host.ID()), replica.Reject, replica.FaultForged},
+			"another key":      {seal(good, foreign.ID(), x.host.ID()), replica.Reject, replica.FaultMalformed},
+			"republished":      {seal(good, d.ID(), a.host.ID()), replica.Reject, replica.FaultMalformed},
 			"no message":       {[]byte{1, 2, 3}, replica.Reject, replica.FaultMalformed},
-			"newer version":    {[]byte{2, 2, 3}, replica.Ignore, ""},
+			"newer version":    {[]byte{3, 2, 3}, replica.Ignore, ""},
 			"bad signature":    {unsigned.Append(nil), replica.Reject, replica.FaultForged},
 			"another's name":   {stolen.Append(nil), replica.Reject, replica.FaultForged},
 			"another document": {announceBytes(2, fb, fh), replica.Reject, replica.FaultForged},

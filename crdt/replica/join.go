@@ -141,8 +141,9 @@ func (d *Doc) requestRole(ctx context.Context, t Ticket) error {
 	return fmt.Errorf("redeem ticket for %s: %w", t.Doc, &StatusError{t.Peer.ID, status})
 }
 
-// fetch pulls the document from a peer, which is remembered, and waits for its beginning.
+// fetch pulls the document from a ticket's issuer, which is remembered, and waits for its beginning.
 func (d *Doc) fetch(ctx context.Context, from peer.AddrInfo) error {
+	d.proven.add(from.ID)
 	if err := d.introduce(ctx, from); err != nil {
 		return fmt.Errorf("join document %s: %w", d.id, err)
 	}

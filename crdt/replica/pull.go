@@ -39,8 +39,17 @@ func (d *Doc) pullAll(ctx context.Context, from peer.ID) (applied int, err error
 	if err != nil {
 		return 0, err
 	}
+	known := d.proven.has(from)
+	if len(request.Have) > 0 {
+		if known, err = d.authenticate(ctx, from); err != nil {
+			return 0, err
+		}
+	}
+	if !known {
+		request = wire.Request{Kind: wire.Pull} // names no commit, so the answer is the whole document
+	}
 	st, status, err := d.request(ctx, from, request)
-	if err == nil && status == wire.Unclear {
+	if err == nil && status == wire.Unclear && known {
 		st.release()
 		st, status, err = d.requestAfterSurvey(ctx, from, request.Have)
 	}
@@ -52,8 +61,10 @@ func (d *Doc) pullAll(ctx context.Context, from peer.ID) (applied int, err error
 		return 0, &StatusError{from, status}
 	}
 	r.counts.pulled.Add(1)
-	d.acquaint(ctx, from)
 	applied, err = d.unpack(ctx, from, st)
+	if known || applied > 0 { // any stranger can answer OK
+		d.acquaint(ctx, from)
+	}
 	r.counts.bytes.Add(st.bytesRead)
 	return applied, err
 }

@@ -9,6 +9,9 @@
 // The data type is in package crdt, the messages are in package wire, and the layout on disk is in
 // package store. The document itself says who may write; anyone who knows its ID may read it.
 //
+// Any commit's ID leads to the document's, so announcements are sealed, and requests name commits only
+// to peers that have proven to know the ID (proof.go). Older builds are served by legacy.go.
+//
 // Invariant: what others are told of is on disk; so nobody has seen a commit of this node that
 // a crash can undo, and the node never makes another one in its place.
 package replica

@@ -80,6 +80,7 @@ type call struct {
 	heads    []commit.ID // which it should have; none if it may have any
 	tries    int
 	refusals int  // by a peer that was busy
+	deferred bool // once, for the proof of a legacy peer
 	quiet    bool // others in the topic hear of it themselves
 }
 
@@ -109,6 +110,7 @@ func (r *Replica) run(ctx context.Context) {
 	serving, end := context.WithCancel(context.WithoutCancel(ctx))
 	defer end()
 	var docs, serves sync.WaitGroup
+	r.o.Host.SetStreamHandler(wire.HelloProtocol, r.handle)
 	r.o.Host.SetStreamHandler(wire.Protocol, r.handle)
 	r.mu.Lock()
 	r.start = func(f func(context.Context)) { docs.Go(func() { f(ctx) }) }
@@ -123,6 +125,7 @@ func (r *Replica) run(ctx context.Context) {
 	r.mu.Unlock()
 	docs.Wait()
 	r.o.Host.RemoveStreamHandler(wire.Protocol)
+	r.o.Host.RemoveStreamHandler(wire.HelloProtocol)
 	r.mu.Lock()
 	r.answer = nil
 	r.mu.Unlock()
@@ -161,6 +164,8 @@ func (d *Doc) run(ctx context.Context) {
 	})
 	tasks.Go(func() { d.announcing(ctx, topic) })
 	tasks.Go(func() { d.hearing(ctx, topic) })
+	tasks.Go(func() { d.hearingPlain(ctx) })
+	tasks.Go(func() { d.nudging(ctx, topic) })
 	tasks.Go(func() { d.greeting(ctx, topic) })
 	tasks.Go(func() { d.redeeming(ctx) })
 	d.pulling(ctx, topic)
@@ -239,6 +244,11 @@ func (d *Doc) answer(ctx context.Context, c call) {
 	if err != nil || len(c.heads) > 0 && !lacks {
 		return
 	}
+	if !c.deferred && d.awaitsProof(ctx, c.from) {
+		c.deferred = true
+		time.AfterFunc(againDelay, func() { d.call(c) })
+		return
+	}
 	applied, err := d.pull(ctx, c.from)
 	if isBusy(err) && c.refusals < refusalsMax {
 		pause := busyPause(c.refusals)
@@ -250,7 +260,9 @@ func (d *Doc) answer(ctx context.Context, c call) {
 		d.replica.counts.failed.Add(1)
 		d.replica.log.Info("pull document", "doc", d.id, "peer", c.from, "err", err)
 	}
-	if applied > 0 && !c.quiet {
+	if applied > 0 && c.quiet {
+		signal(d.nudges)
+	} else if applied > 0 {
 		d.announceSoon()
 	}
 	if len(c.heads) == 0 || c.tries == triesMax {

@@ -74,13 +74,15 @@ func (r *Replica) respond(ctx context.Context, st *stream, from peer.ID) *Doc {
 	r.mu.Lock()
 	d := r.topics[req.Topic]
 	r.mu.Unlock()
-	if d == nil || req.Proof != wire.Proof(d.id, from, st.Conn().LocalPeer()) {
+	if d == nil || !d.checkProof(from, req.Proof) {
 		r.reply(st, wire.Unknown)
 		return nil
 	}
 	r.counts.served.Add(1)
 	err = d.heed(ctx, from, func(ctx context.Context) error {
 		switch req.Kind {
+		case wire.Hello:
+			return d.answerHello(st, from)
 		case wire.Redeem:
 			return d.redeem(ctx, st, from, req.Secret)
 		case wire.Survey:

@@ -79,7 +79,11 @@ func (st *stream) Write(b []byte) (int, error) {
 // request sends a request about the document. It returns the status of the reply and the stream
 // with the rest of it, which the caller must release.
 func (d *Doc) request(ctx context.Context, to peer.ID, req wire.Request) (*stream, wire.Status, error) {
-	s, err := d.replica.o.Host.NewStream(ctx, to, wire.Protocol)
+	protocol := wire.Protocol
+	if req.Kind == wire.Hello {
+		protocol = wire.HelloProtocol
+	}
+	s, err := d.replica.o.Host.NewStream(ctx, to, protocol)
 	if err != nil {
 		return nil, 0, err
 	}

@@ -10,13 +10,17 @@
 //	heads         how many, up to HeadsMax; of each: ID (32 bytes), author (32), signature (64)
 //	blocks        how many, up to HeadsMax; of each: size, bytes; InlineMax bytes in all
 //
+// Announcements are published sealed (seal.go); older builds publish them as they stand here.
+//
 // A stream carries one request and its answer. The asker sends the request and closes its half:
 //
 //	request  kind (a byte), topic (32), proof (32), then
 //	         1 pull:   commits, how many landmarks, up to LandmarksMax; of each: ID (32)
 //	         2 redeem: secret (32)
 //	         3 survey: how many ranges, up to reconcile.RangesMax; of each: point, point
-//	answer   status (a byte); if that is OK, to a pull: a bundle, and to a survey, of each range:
+//	         4 hello:  nothing; sent by HelloProtocol
+//	answer   status (a byte); if that is OK, to a hello: the answerer's proof (32), to a pull: a
+//	         bundle, and to a survey, of each range:
 //	         1 list:   how many, up to reconcile.ListMax; of each: prefix (8)
 //	         2 parts:  how many, up to reconcile.PartsMax; of each: point, print (16)
 //	point    gen, prefix (8)
@@ -28,7 +32,10 @@
 // The ranges of a survey are in their order, and do not overlap.
 //
 // The topic is a hash of the document's name, and the proof one of the name and of both peers,
-// so who does not know the name learns nothing from a request. A bundle is one zstd frame:
+// so neither reveals the name. Any commit's ID leads to it, so landmarks and ranges are sent only to
+// peers that have proven to know it, by a request of their own or by the answer to a hello.
+//
+// A bundle is one zstd frame:
 //
 //	bundle   a base or nothing, sections, then 0 (a byte)
 //	base     2 (a byte), size, up to BaseSizeMax, and bytes: see crdt.Base
@@ -64,6 +71,9 @@ import (
 
 // Protocol is that of requests.
 const Protocol = protocol.ID("/p2pnode/crdt/sync/1")
+
+// HelloProtocol is that of Hello requests. A peer that advertises it also reads sealed announcements.
+const HelloProtocol = protocol.ID("/p2pnode/crdt/hello/1")
 
 // Limits on messages.
 const (
@@ -126,7 +136,7 @@ func (a *Announcement) Append(b []byte) []byte {
 	return b
 }
 
-// DecodeAnnouncement reads an announcement, whose blocks are commits, as far as bytes tell.
+// DecodeAnnouncement reads an announcement that is not sealed, whose blocks are commits, as far as bytes tell.
 func DecodeAnnouncement(data []byte) (a Announcement, err error) {
 	p := &parser{rest: data}
 	if v := p.byte(); p.err == nil && v != 1 {
@@ -168,6 +178,7 @@ const (
 	Pull   Kind = 1 + iota // sends what is not known to the landmarks
 	Redeem                 // makes a writer, or what the ticket says, of the peer that asks
 	Survey                 // tells what there is in ranges of commits
+	Hello                  // proves that the answerer knows the document's name too
 )
 
 // Status is how an answer begins.
@@ -214,6 +225,8 @@ func (r *Request) Append(b []byte) []byte {
 	b = append(b, byte(r.Kind))
 	b = append(append(b, r.Topic[:]...), r.Proof[:]...)
 	switch r.Kind {
+	case Hello:
+		return b
 	case Redeem:
 		return append(b, r.Secret[:]...)
 	case Survey:
@@ -248,6 +261,7 @@ func DecodeRequest(data []byte) (r Request, err error) {
 		copy(r.Secret[:], p.take(len(r.Secret)))
 	case Survey:
 		r.Ranges = p.ranges()
+	case Hello:
 	default:
 		if p.err == nil {
 			return r, fmt.Errorf("decode request: kind %d: %w", r.Kind, ErrVersion)

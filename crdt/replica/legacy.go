@@ -1,0 +1,113 @@
+package replica
+
+import (
+	"context"
+	"math/rand/v2"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/libp2p/go-libp2p/core/peer"
+
+	"github.com/p2pnode/p2pnode/crdt/wire"
+)
+
+// A legacy peer runs a build that publishes announcements in plain text, ignores sealed ones and
+// answers no hello. This file keeps such peers in sync without repeating their plain text.
+const (
+	// plainMax is how many plain announcements of a document wait to be applied. Later pulls bring
+	// what a dropped one held.
+	plainMax = 64
+	// nudgesMax is how many legacy peers are notified of a change. They announce it to the others.
+	nudgesMax = pullsMax
+	// nudgeTimeout is how long a slow legacy peer may delay the next notification of the others.
+	nudgeTimeout = 5 * time.Second
+)
+
+// isLegacy reports whether a peer has not advertised wire.HelloProtocol.
+func (r *Replica) isLegacy(p peer.ID) bool {
+	id, err := r.o.Host.Peerstore().FirstSupportedProtocol(p, wire.HelloProtocol)
+	return err != nil || id == ""
+}
+
+// awaitsProof reports whether a pull from a peer would fetch the whole document again, for want of
+// the proof that a legacy peer sends only with a request of its own.
+func (d *Doc) awaitsProof(ctx context.Context, p peer.ID) bool {
+	select {
+	case <-d.begun:
+		return d.replica.isLegacy(p) && !d.mayLearn(ctx, p)
+	default:
+		return false
+	}
+}
+
+// queuePlain hands a valid plain announcement to hearingPlain. The topic must not deliver it, since
+// it would also forward it to peers that lack the document's ID.
+func (d *Doc) queuePlain(m Message) {
+	select {
+	case d.plain <- m:
+	default:
+	}
+}
+
+// hearingPlain takes the announcements of legacy peers.
+func (d *Doc) hearingPlain(ctx context.Context) {
+	for {
+		select {
+		case <-ctx.Done():
+			return
+		case m := <-d.plain:
+			d.take(ctx, m)
+		}
+	}
+}
+
+// nudging notifies legacy peers of changes, at most once in lingerTime. When ctx ends it still
+// notifies them of the last change and leaves them lingerTime to pull, within farewellTimeout.
+func (d *Doc) nudging(ctx context.Context, topic Topic) {
+	grace, cancel := context.WithCancel(context.WithoutCancel(ctx))
+	defer cancel()
+	defer context.AfterFunc(ctx, func() { time.AfterFunc(farewellTimeout, cancel) })()
+	for grace.Err() == nil {
+		select {
+		case <-d.nudges:
+		case <-ctx.Done():
+			select {
+			case <-d.nudges:
+			default:
+				return
+			}
+		}
+		end := ctx.Done()
+		if d.nudge(grace, topic) {
+			end = grace.Done()
+		}
+		select {
+		case <-time.After(lingerTime):
+		case <-end:
+		}
+	}
+}
+
+// nudge pulls from some legacy members, and reports whether there are any. The pull names the new
+// heads, so the peer pulls in turn.
+func (d *Doc) nudge(ctx context.Context, topic Topic) bool {
+	ctx, cancel := context.WithTimeout(ctx, nudgeTimeout)
+	defer cancel()
+	peers := slices.DeleteFunc(slices.Clone(topic.Peers()), func(p peer.ID) bool { return !d.replica.isLegacy(p) || !d.mayLearn(ctx, p) })
+	rand.Shuffle(len(peers), func(i, j int) { peers[i], peers[j] = peers[j], peers[i] })
+	var pulls sync.WaitGroup
+	for _, p := range peers[:min(len(peers), nudgesMax)] {
+		pulls.Go(func() {
+			applied, err := d.pull(ctx, p)
+			if err != nil {
+				d.call(call{from: p}) // the background pull waits for busy and slow peers, and logs
+			}
+			if applied > 0 {
+				d.announceSoon()
+			}
+		})
+	}
+	pulls.Wait()
+	return len(peers) > 0
+}
