@@ -59,7 +59,7 @@ func (o *observer) record(id protocol.ID, buf []byte) {
 	o.raw = append(o.raw, buf...)
 	if id == frame.Protocol {
 		f, err := frame.Decode(buf)
-		o.lines = append(o.lines, fmt.Sprintf("%T %.32v %v", f, f, err))
+		o.lines = append(o.lines, fmt.Sprintf("%T %.100s %v", f, fmt.Sprint(f), err))
 		return
 	}
 	m, err := wire.Decode(buf)
@@ -248,7 +248,9 @@ func TestNoInvitationForHiddenLeaves(t *testing.T) {
 		stranger, shown := observe(w, h, frame.Protocol), []frame.Range{{First: 0, Count: 5}}
 		stranger.say(frame.Open{Channel: 1, Root: blocks[0].Cid()})
 		stranger.take()
-		stranger.say(frame.Got{Channel: 1, Ranges: shown}, frame.Request{Channel: 1, Ranges: shown})
+		stranger.say(frame.Got{Channel: 1, Ranges: shown})
+		stranger.take()                                        // the invitations for the leaves that it lacked until now
+		stranger.say(frame.Request{Channel: 1, Ranges: shown}) // ends the backoff of invitations
 		time.Sleep(time.Minute)
 		if lines, _ := stranger.take(); slices.Contains(lines, "frame.Idle {} <nil>") || len(lines) < 5 {
 			t.Errorf("heard %q", lines)
