@@ -3,6 +3,7 @@ package disk
 import (
 	"context"
 	"errors"
+	"io/fs"
 	"os"
 	"slices"
 	"time"
@@ -49,7 +50,8 @@ func (s *Store) Frozen() <-chan struct{} {
 }
 
 // Segments returns those that there are, the last one first. Compaction copies to the last one: so whoever
-// copies in this order always has all that was here before.
+// copies in this order always has all that was here before. A file that was deleted or truncated behind the
+// store's back is left out, or listed with its present size.
 func (s *Store) Segments() ([]Segment, error) {
 	var list []Segment
 	for _, n := range slices.Backward(s.segs.Numbers()) {
@@ -59,10 +61,13 @@ func (s *Store) Segments() ([]Segment, error) {
 			continue
 		}
 		info, err := os.Stat(at.Path)
+		if errors.Is(err, fs.ErrNotExist) {
+			continue
+		}
 		if err != nil {
 			return nil, err
 		}
-		at.Modified = info.ModTime()
+		at.Size, at.Modified = min(at.Size, info.Size()), info.ModTime()
 		list = append(list, at)
 	}
 	return list, nil

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io/fs"
 	"os"
+	"strings"
 
 	"github.com/p2pnode/p2pnode/blockstore/disk/index"
 	"github.com/p2pnode/p2pnode/blockstore/disk/volume"
@@ -25,11 +26,16 @@ func (s *Store) openLayout() error {
 			return err
 		}
 	}
+	return s.checkVersion()
+}
+
+func (s *Store) checkVersion() error {
 	got, err := os.ReadFile(s.versionPath())
 	if err != nil {
 		return fmt.Errorf("read version: %w", err)
 	}
-	if string(got) != version {
+	// The store's owner may append a note after a comma, which keeps out builds that predate notes.
+	if format, _, noted := strings.Cut(string(got), ","); string(got) != version && !(noted && format+"\n" == version) {
 		return fmt.Errorf("%w: it says %.40q, this program knows %q", ErrVersion, got, version)
 	}
 	return nil

@@ -179,7 +179,7 @@ func (s *Store) openIndex(ctx context.Context) error {
 	if err != nil {
 		return fmt.Errorf("rebuild index: %w", err)
 	}
-	if res.BadBytes > 0 {
+	if s.badBytes = res.BadBytes; res.BadBytes > 0 {
 		s.opts.Logger.Error("index is rebuilt; some of the segments is no good block", "blocks", res.Blocks, "bad_bytes", res.BadBytes)
 	}
 	return s.loadIndex(ctx, dir)

@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"os"
+	"path/filepath"
 
 	"github.com/p2pnode/p2pnode/block"
 	"github.com/p2pnode/p2pnode/blockstore/disk/segment"
@@ -30,7 +31,10 @@ func Salvage(ctx context.Context, path string, visit func(block.Block) error) (S
 		return SalvageResult{}, fmt.Errorf("salvage blocks: %w", err)
 	}
 	from, to := car.Sections(f, info.Size())
-	res, err := segment.Scan(ctx, f, from, to, func(sec segment.Section) error {
+	if _, ok := segment.Number(filepath.Base(path)); ok && filepath.Base(filepath.Dir(path)) == "segments" {
+		from, to = min(segment.HeaderSize, info.Size()), info.Size() // its header may have decayed
+	}
+	res, err := segment.Scan(ctx, &segment.Lenient{File: f}, from, to, func(sec segment.Section) error {
 		b, err := block.Verify(sec.Cid, bytes.Clone(sec.Data))
 		if err != nil {
 			return err

@@ -161,3 +161,16 @@ func readTable(name string) (number uint64, err error) {
 	}
 	return binary.BigEndian.Uint64(it.Value().Value), nil
 }
+
+// Verify checks the files of an open database's tables, which badger does only when it opens them. Unlike
+// db.VerifyChecksum it reads no mapped memory, where a truncated file or a bad sector ends the process.
+func Verify(db *badger.DB) error {
+	for _, t := range db.Tables() {
+		_, err := readTable(table.NewFilename(t.ID, db.Opts().Dir))
+		// A compaction may have removed it meanwhile.
+		if err != nil && slices.ContainsFunc(db.Tables(), func(now badger.TableInfo) bool { return now.ID == t.ID }) {
+			return fmt.Errorf("check table %d: %w", t.ID, explain(err))
+		}
+	}
+	return nil
+}

@@ -93,20 +93,10 @@ func (r *logReader) entry() (meta byte, key, value []byte, err error) {
 	if err != nil && err != io.EOF {
 		return 0, nil, nil, err
 	}
-	var fields [3]uint64
-	at := min(2, len(header))
-	for i := range fields {
-		var n int
-		if fields[i], n = binary.Uvarint(header[at:]); n <= 0 {
-			return 0, nil, nil, errLogEnds
-		}
-		at += n
-	}
-	keySize, valueSize := fields[0], fields[1]
-	if keySize <= versionSize || max(keySize, valueSize) > uint64(r.left) {
+	at, keySize, end, ok := parseEntryHeader(header, r.left)
+	if !ok {
 		return 0, nil, nil, errLogEnds
 	}
-	end := at + int(keySize+valueSize)
 	e, err := r.next(end + crc32.Size)
 	if err != nil {
 		return 0, nil, nil, err
@@ -115,6 +105,24 @@ func (r *logReader) entry() (meta byte, key, value []byte, err error) {
 		return 0, nil, nil, errLogEnds
 	}
 	return e[0], e[at:][:keySize-versionSize], e[at:end][keySize:], nil
+}
+
+// parseEntryHeader returns where an entry's key starts, its size, and where the value ends. left is the number
+// of bytes from the entry's start to the end of the log.
+func parseEntryHeader(header []byte, left int64) (start, keySize, end int, ok bool) {
+	var fields [3]uint64
+	start = min(2, len(header))
+	for i := range fields {
+		var n int
+		if fields[i], n = binary.Uvarint(header[start:]); n <= 0 {
+			return 0, 0, 0, false
+		}
+		start += n
+	}
+	if fields[0] <= versionSize || max(fields[0], fields[1]) > uint64(left) {
+		return 0, 0, 0, false
+	}
+	return start, int(fields[0]), start + int(fields[0]+fields[1]), true
 }
 
 func (r *logReader) next(size int) ([]byte, error) {

@@ -39,20 +39,26 @@ type mark struct {
 	durable uint64
 }
 
+// readMark returns the number in a mark's file; ok is false if that is missing or torn, as after a power loss.
+func readMark(path string) (number uint64, ok bool, err error) {
+	b, err := os.ReadFile(path)
+	if errors.Is(err, fs.ErrNotExist) {
+		return 0, false, nil
+	}
+	if err != nil || len(b) != numberSize+crc32.Size || crc32.Checksum(b[:numberSize], y.CastagnoliCrcTable) != binary.BigEndian.Uint32(b[numberSize:]) {
+		return 0, false, err
+	}
+	return binary.BigEndian.Uint64(b), true, nil
+}
+
 // check returns ErrDamaged if the database lacks an acknowledged transaction.
 func (m *mark) check(found contents) error {
-	b, err := os.ReadFile(m.path)
-	if errors.Is(err, fs.ErrNotExist) {
-		return nil
-	}
-	if err != nil {
+	number, ok, err := readMark(m.path)
+	if !ok {
 		return err
 	}
-	if len(b) != numberSize+crc32.Size || crc32.Checksum(b[:numberSize], y.CastagnoliCrcTable) != binary.BigEndian.Uint32(b[numberSize:]) {
-		return nil // a power loss can tear it
-	}
 	// A transaction is synced before the next is written, so a later one vouches for it like the mark.
-	if want := max(binary.BigEndian.Uint64(b), found.last); found.unbroken < want {
+	if want := max(number, found.last); found.unbroken < want {
 		return fmt.Errorf("transaction %d of %d is unreadable or missing (high-water mark %s): %w", found.unbroken+1, want, m.path, ErrDamaged)
 	}
 	return nil

@@ -62,6 +62,16 @@ type file struct {
 	doomed bool     // to be removed when the last reader is done
 }
 
+// Name returns the file name of segment n.
+func Name(n uint32) string { return fmt.Sprintf("%08d", n) + suffix }
+
+// Number returns the number in a file name, and whether the name is that of a segment.
+func Number(name string) (uint32, bool) {
+	digits, isSegment := strings.CutSuffix(name, suffix)
+	n, err := strconv.ParseUint(digits, 10, 32)
+	return uint32(n), isSegment && err == nil && n > 0
+}
+
 // List finds the segments of dir, without opening one. There are none if there
 // is no such folder.
 func List(dir string) (*Set, error) {
@@ -71,16 +81,15 @@ func List(dir string) (*Set, error) {
 	}
 	s := &Set{dir: dir, all: make(map[uint32]*file)}
 	for _, e := range entries {
-		name, isSegment := strings.CutSuffix(e.Name(), suffix)
-		n, err := strconv.ParseUint(name, 10, 32)
-		if !isSegment || err != nil || n == 0 {
+		n, ok := Number(e.Name())
+		if !ok {
 			continue // not ours
 		}
 		info, err := e.Info()
 		if err != nil {
 			return nil, fmt.Errorf("list segments: %w", err)
 		}
-		s.all[uint32(n)] = &file{number: uint32(n), size: info.Size()}
+		s.all[n] = &file{number: n, size: info.Size()}
 	}
 	return s, nil
 }
@@ -96,7 +105,7 @@ func (s *Set) Close() {
 
 // Path returns the path of segment n, be it there or not.
 func (s *Set) Path(n uint32) string {
-	return filepath.Join(s.dir, fmt.Sprintf("%08d", n)+suffix)
+	return filepath.Join(s.dir, Name(n))
 }
 
 // Numbers returns the numbers of all segments, ascending.

@@ -4,14 +4,15 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"slices"
 )
 
 // Scratch makes a folder for temporary files that need so many bytes: where the
 // system has such files, or else anywhere that forgets them. A container may have
-// no folder /tmp, or a small one.
-func Scratch(pattern string, need int64) (string, error) {
+// no folder /tmp, or a small one; the spare folders are tried last.
+func Scratch(pattern string, need int64, spare ...string) (string, error) {
 	var tried []error
-	for _, parent := range append([]string{os.TempDir()}, otherScratch()...) {
+	for _, parent := range slices.Concat([]string{os.TempDir()}, otherScratch(), spare) {
 		err := CheckSpace(parent, need)
 		if err == nil {
 			var dir string
