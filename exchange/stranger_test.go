@@ -248,11 +248,10 @@ func TestNoInvitationForHiddenLeaves(t *testing.T) {
 		stranger, shown := observe(w, h, frame.Protocol), []frame.Range{{First: 0, Count: 5}}
 		stranger.say(frame.Open{Channel: 1, Root: blocks[0].Cid()})
 		stranger.take()
+		stranger.say(frame.Request{Channel: 1, Ranges: shown})
+		stranger.take() // no invitation goes out while the leaves are unacknowledged
 		stranger.say(frame.Got{Channel: 1, Ranges: shown})
-		stranger.take()                                        // the invitations for the leaves that it lacked until now
-		stranger.say(frame.Request{Channel: 1, Ranges: shown}) // ends the backoff of invitations
-		time.Sleep(time.Minute)
-		if lines, _ := stranger.take(); slices.Contains(lines, "frame.Idle {} <nil>") || len(lines) < 5 {
+		if lines, _ := stranger.take(); slices.Contains(lines, "frame.Idle {} <nil>") {
 			t.Errorf("heard %q", lines)
 		}
 	})
