@@ -3,6 +3,7 @@ package main
 import (
 	"archive/tar"
 	"context"
+	"fmt"
 	"io"
 	"io/fs"
 	"os"
@@ -14,6 +15,7 @@ import (
 
 	"github.com/p2pnode/p2pnode/control"
 	"github.com/p2pnode/p2pnode/internal/infile"
+	"github.com/p2pnode/p2pnode/internal/scan"
 )
 
 // addOptions are the flags of add.
@@ -45,12 +47,11 @@ func addCommand(a *app) *cobra.Command {
 			return a.withMade(cmd.Context(), func(b *backend) error {
 				var done added
 				err := a.each(cmd.Context(), args, func(name string) error {
-					root, p, err := a.add(cmd.Context(), b, name, o)
+					root, left, err := a.add(cmd.Context(), b, name, o)
 					if err == nil {
 						done.Roots.Roots = append(done.Roots.Roots, root.Cid)
-						leftOut, vanished := p.out()
-						done.LeftOut = append(done.LeftOut, leftOut...)
-						done.vanished = done.vanished || vanished
+						done.LeftOut = append(done.LeftOut, left.Names...)
+						done.vanished = done.vanished || left.Vanished
 					}
 					return err
 				})
@@ -75,49 +76,65 @@ func addCommand(a *app) *cobra.Command {
 	return cmd
 }
 
-// add adds one path and prints its lines when all of it is durable. It returns the
-// root, and the packer, which knows what was left out.
-func (a *app) add(ctx context.Context, b *backend, name string, o addOptions) (root control.Item, p *packer, err error) {
-	p = &packer{app: a, mode: o.mode, mtime: o.mtime}
+// omissions are what an add has left out.
+type omissions scan.LeftOut
+
+func (o omissions) out() (names []string, vanished bool) { return o.Names, o.Vanished }
+
+// add adds one path and prints its lines when all of it is durable.
+func (a *app) add(ctx context.Context, b *backend, name string, o addOptions) (root control.Item, left omissions, err error) {
 	if name == "-" {
 		root, err = a.addFile(ctx, b, a.stdin, name, 0, o)
-		return root, p, err
+		return root, left, err
 	}
 	info, err := os.Stat(name)
 	if err != nil {
-		return root, p, err
+		return root, left, err
 	}
-	if p.private, err = a.private(); err != nil {
-		return root, p, err
-	}
-	if err := p.private.check(name); err != nil {
-		return root, p, err
+	private, err := a.refusePrivate(name)
+	if err != nil {
+		return root, left, err
 	}
 	abs, err := filepath.Abs(name)
 	if err != nil {
-		return root, p, err
+		return root, left, err
 	}
 	base := filepath.Base(abs)
 	switch mode := info.Mode(); {
 	case mode.IsRegular() && !o.mode && !o.mtime, mode.Type() == fs.ModeNamedPipe && isOpen(name):
 		f, err := os.Open(name)
 		if err != nil {
-			return root, p, err
+			return root, left, err
 		}
 		defer f.Close()
 		root, err = a.addFile(ctx, b, f, base, info.Size(), o)
-		return root, p, err
+		return root, left, err
 	case !mode.IsRegular() && !mode.IsDir():
 		err := usage("%s is neither file, directory nor link", name)
 		err.Hint = "p2pnode add - reads what is written to it"
-		return root, p, err
+		return root, left, err
 	}
 	real, err := filepath.EvalSymlinks(name) // links in a folder stay, but this is what was named
 	if err != nil {
-		return root, p, err
+		return root, left, err
 	}
-	root, err = a.addTree(ctx, b, p, real, base, o)
-	return root, p, err
+	return a.addTree(ctx, b, private, real, base, o)
+}
+
+// refusePrivate fails if name is a repo or lies in one, and returns what to leave out below it.
+func (a *app) refusePrivate(name string) (scan.Private, error) {
+	dir, err := a.repo()
+	if err != nil {
+		return scan.Private{}, err
+	}
+	private := scan.OpenPrivate(dir)
+	at, err := private.Enclosing(name)
+	if at != "" {
+		err = &control.Error{Code: control.CodeAuth,
+			Message: "add " + name + ": " + at + " holds the private key of a node, and is not published",
+			Hint:    "what else is in there can be added from a copy outside of it"}
+	}
+	return private, err
 }
 
 // isOpen tells whether name stands for what this process was given open, as shells name the
@@ -171,31 +188,34 @@ func (c counted) Read(p []byte) (int, error) {
 
 // addTree sends a directory, or a file with what is known of it, as a tar.
 // Lines are kept until the root is durable: what is printed is never lost.
-func (a *app) addTree(ctx context.Context, b *backend, p *packer, name, base string, o addOptions) (control.Item, error) {
+func (a *app) addTree(ctx context.Context, b *backend, private scan.Private, name, base string, o addOptions) (control.Item, omissions, error) {
 	m := a.meter("add " + base)
 	defer m.end()
+	p := scan.New(scan.Options{Private: private, Mode: o.mode, Mtime: o.mtime, Started: a.started,
+		OnLeftOut: func(name, why string) { fmt.Fprintf(a.stderr, "p2pnode: left out %s: %s\n", display(name), why) },
+		OnRead:    func(n int) { m.bytes.Add(int64(n)) }})
 	if m.shown {
-		m.total.Store(p.size(name))
+		m.total.Store(p.Size(name))
 	}
 	var items []control.Item
-	p.meter = m
-	root, err := b.AddTree(ctx, func(t *tar.Writer) error { return p.pack(ctx, t, name) }, o.AddOptions,
+	root, err := b.AddTree(ctx, func(t *tar.Writer) error { return p.Pack(ctx, t, name) }, o.AddOptions,
 		func(it control.Item) {
 			if !a.quiet {
 				items = append(items, it)
 			}
 		})
 	m.end()
+	left := omissions(p.LeftOut())
 	if err != nil {
-		return root, err
+		return root, left, err
 	}
 	for _, it := range append(items, root) {
 		it.Name = path.Join(base, it.Name)
 		if err := a.printAdded(it); err != nil {
-			return root, err
+			return root, left, err
 		}
 	}
-	return root, nil
+	return root, left, nil
 }
 
 // printAdded prints one line of an add.

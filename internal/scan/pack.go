@@ -1,0 +1,219 @@
+// Package scan reads a folder that may be in use, and writes it as a tar.
+//
+// It makes no blocks, and follows no symbolic link.
+//
+// Invariant: no repo and no copy of the node's private key is packed, and each omission is reported.
+package scan
+
+import (
+	"archive/tar"
+	"context"
+	"errors"
+	"io"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"sync"
+	"time"
+
+	"github.com/p2pnode/p2pnode/internal/infile"
+	"github.com/p2pnode/p2pnode/internal/outfile"
+)
+
+// copySize is what is read at once, in bytes.
+const copySize = 1 << 20
+
+// Options says how to pack. The zero value records names and content alone.
+type Options struct {
+	// Private knows the repo in use. Other repos are left out without it too.
+	Private Private
+	// Mode and Mtime record permissions and modification times.
+	Mode, Mtime bool
+	// Started is when the user asked. An older file that is removed before its turn has Vanished.
+	Started time.Time
+	// OnLeftOut is called at once with each name that is left out. Default: nothing.
+	OnLeftOut func(name, why string)
+	// OnRead is called with each number of bytes read of files. Default: nothing.
+	OnRead func(bytes int)
+}
+
+// LeftOut is what a tar lacks of its folder.
+type LeftOut struct {
+	Names    []string
+	Vanished bool // one of them was there at Options.Started, and was removed meanwhile
+}
+
+// Packer writes one file or folder as a tar.
+type Packer struct {
+	o   Options
+	buf []byte
+
+	mu   sync.Mutex // guards left: a tree is packed while its answer is read
+	left LeftOut
+}
+
+// New returns a Packer.
+func New(o Options) *Packer {
+	if o.OnLeftOut == nil {
+		o.OnLeftOut = func(string, string) {}
+	}
+	if o.OnRead == nil {
+		o.OnRead = func(int) {}
+	}
+	return &Packer{o: o, buf: make([]byte, copySize)}
+}
+
+// leaveOut reports every omission: a user who keeps the folder by its CID must know what it lacks.
+func (p *Packer) leaveOut(name, why string) {
+	p.o.OnLeftOut(name, why)
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.left.Names = append(p.left.Names, name)
+}
+
+// vanish leaves out what was there when its folder was read. Files that come and go while the
+// folder is in use are no loss: only what is older than the command should be in it.
+func (p *Packer) vanish(name string, d fs.DirEntry) {
+	p.leaveOut(name, "it was removed meanwhile")
+	l, ok := d.(listed)
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if ok && !l.changed.IsZero() && l.changed.Before(p.o.Started) {
+		p.left.Vanished = true
+	}
+}
+
+// LeftOut returns what was left out so far. It may be called during Pack.
+func (p *Packer) LeftOut() LeftOut {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.left
+}
+
+// Size returns the bytes of all files below dir, as far as they can be seen.
+func (p *Packer) Size(dir string) (total int64) {
+	_ = p.o.Private.walk(dir, nil, func(_ string, d os.DirEntry, err error) error {
+		if err == nil && d.Type().IsRegular() {
+			if info, err := d.Info(); err == nil {
+				total += info.Size()
+			}
+		}
+		return nil
+	})
+	return total
+}
+
+// Pack writes root, named ".", and all below it. It fails with infile.ErrChanged if a file shrinks or is
+// rewritten while it is read.
+func (p *Packer) Pack(ctx context.Context, t *tar.Writer, root string) error {
+	private := func(name string) { p.leaveOut(name, "it holds the private key of a node") }
+	return p.o.Private.walk(root, private, func(name string, d os.DirEntry, err error) error {
+		if err := context.Cause(ctx); err != nil {
+			return err
+		}
+		if err == nil {
+			rel, _ := filepath.Rel(root, name) // it begins with root
+			err = p.entry(t, name, filepath.ToSlash(rel), d)
+		}
+		if errors.Is(err, fs.ErrNotExist) && name != root {
+			p.vanish(name, d)
+			return nil
+		}
+		return err
+	})
+}
+
+func (p *Packer) entry(t *tar.Writer, name, rel string, d os.DirEntry) error {
+	info, err := d.Info()
+	if err != nil {
+		return err
+	}
+	h := &tar.Header{Name: rel, Format: tar.FormatPAX}
+	if p.o.Mode {
+		h.Mode = int64(info.Mode().Perm())
+	}
+	if p.o.Mtime {
+		h.ModTime = info.ModTime().Round(time.Nanosecond)
+	}
+	switch {
+	case d.Type().IsRegular() && outfile.IsTemp(d.Name()) && rel != ".":
+		p.leaveOut(name, "a get is writing it, or was interrupted")
+		return nil
+	case d.Type().IsRegular():
+		return p.file(t, name, h)
+	case d.IsDir():
+		h.Typeflag = tar.TypeDir
+	case d.Type()&os.ModeSymlink != 0:
+		h.Typeflag, h.Mode = tar.TypeSymlink, 0
+		if h.Linkname, err = os.Readlink(name); err != nil {
+			return err
+		}
+	default:
+		p.leaveOut(name, "neither file, directory nor link")
+		return nil
+	}
+	return t.WriteHeader(h)
+}
+
+// file packs a regular file, or fails if it shrinks or is rewritten meanwhile.
+func (p *Packer) file(t *tar.Writer, name string, h *tar.Header) error {
+	f, err := os.Open(name)
+	if err != nil {
+		return err
+	}
+	defer f.Close()
+	r, err := infile.NewReader(f)
+	if err != nil {
+		return err
+	}
+	// The header needs the size first, and only reading shows that of a generated file.
+	n, err := io.ReadFull(r, p.buf)
+	whole := err == io.EOF || err == io.ErrUnexpectedEOF // a file's own errors are PathErrors
+	h.Typeflag, h.Size = tar.TypeReg, r.Size()
+	if whole {
+		h.Size, err = int64(n), nil
+	} else if err == nil && h.Size < int64(n) {
+		h.Size, err = sizeOf(name)
+	}
+	if err != nil {
+		return err
+	}
+	if err := t.WriteHeader(h); err != nil {
+		return err
+	}
+	p.o.OnRead(n)
+	if _, err := t.Write(p.buf[:n]); err != nil || whole {
+		return err
+	}
+	rest := h.Size - int64(n)
+	copied, err := io.CopyBuffer(struct{ io.Writer }{t}, counted{io.LimitReader(r, rest), p.o.OnRead}, p.buf)
+	if err != nil {
+		return err
+	}
+	if copied < rest {
+		return &fs.PathError{Op: "read", Path: name, Err: infile.ErrChanged}
+	}
+	return r.Check()
+}
+
+// counted reports the bytes that are read.
+type counted struct {
+	r      io.Reader
+	onRead func(int)
+}
+
+func (c counted) Read(p []byte) (int, error) {
+	n, err := c.r.Read(p)
+	c.onRead(n)
+	return n, err
+}
+
+// sizeOf counts the bytes of a file whose system says less than there is, as that of /proc does.
+func sizeOf(name string) (int64, error) {
+	f, err := os.Open(name)
+	if err != nil {
+		return 0, err
+	}
+	defer f.Close()
+	return io.Copy(io.Discard, f)
+}
