@@ -1,7 +1,8 @@
 // Package ui is the page on which a person sees what a node does, and adds files. It is a few files that
 // a browser takes as they are: no build makes them, and they load nothing from elsewhere.
 //
-// The page knows the control API alone. It gets the API's token in exchange for a key in its address.
+// The page knows the control API, and a route for early answers to its uploads. It gets
+// the API's token in exchange for a key in its address.
 //
 // Invariant: a key works once. An address ends up in the browser's command line and history, where
 // other users of the machine may read it; the token never does.
@@ -47,7 +48,9 @@ func New(api http.Handler, token string) (*Page, error) {
 	static := http.FileServerFS(page)
 	mux := http.NewServeMux()
 	p := &Page{Handler: mux, token: token}
-	mux.Handle("/api/", api)
+	uploads := &answers{token: token}
+	mux.Handle("/api/", uploads.record(api))
+	mux.HandleFunc("GET /answer/{id}", uploads.serve)
 	mux.HandleFunc("POST /token", p.redeem)
 	mux.HandleFunc("/", func(w http.ResponseWriter, r *http.Request) {
 		h := w.Header()

@@ -11,10 +11,13 @@ addEventListener("hashchange", () => location.reload()); // a new address was pa
 export const token = sessionStorage.getItem("token");
 const headers = { Authorization: `Bearer ${token}` };
 
+const parse = (text) => text.split("\n").slice(0, -1).filter(Boolean).map((line) => JSON.parse(line)); // whole lines
+const errorOf = (event) => new Error([event.message, event.hint].filter(Boolean).join(": "));
+
 function read(text) {
-  const events = text.split("\n").filter(Boolean).map((line) => JSON.parse(line));
+  const events = parse(text);
   const last = events.at(-1);
-  if (last?.type === "error") throw new Error([last.message, last.hint].filter(Boolean).join(": "));
+  if (last?.type === "error") throw errorOf(last);
   if (last?.type !== "result") throw new Error("The daemon stopped before it had answered.");
   return { items: events.filter((e) => e.type === "item"), result: last };
 }
@@ -30,15 +33,27 @@ export async function call(route, { method = "GET", query = {} } = {}) {
   return read(await answer.text());
 }
 
-// upload adds a file. XMLHttpRequest tells how much is sent; fetch does not.
+const refusalPause = 500; // milliseconds between two looks for a refusal
+
+// refusal returns the error with which the daemon has refused an upload, if it has. The browser shows no
+// answer while it is sending, and none at all if the daemon hangs up first.
+async function refusal(id) {
+  const text = await fetch(`/answer/${id}`, { headers }).then((answer) => (answer.ok ? answer.text() : "")).catch(() => "");
+  const last = parse(text).at(-1);
+  return last?.type === "error" ? errorOf(last) : null;
+}
+
+// upload adds a file. XMLHttpRequest reports how much is sent; fetch does not.
 export function upload(file, share, progress) {
   return new Promise((done, failed) => {
+    const id = crypto.randomUUID();
     const r = new XMLHttpRequest();
     r.open("POST", `/api/v1/add?${new URLSearchParams({ name: file.name, share })}`);
     r.setRequestHeader("Authorization", headers.Authorization);
     r.setRequestHeader("Content-Type", "application/octet-stream");
+    r.setRequestHeader("Upload-Id", id);
     r.upload.onprogress = (e) => progress(e.total ? e.loaded / e.total : 1);
-    r.onerror = () => failed(new Error("The file could not be read, or the daemon does not answer."));
+    r.onerror = async () => failed(await refusal(id) ?? new Error("The file could not be read, or the daemon does not answer."));
     r.onload = () => {
       try {
         done(read(r.responseText).result);
@@ -46,6 +61,17 @@ export function upload(file, share, progress) {
         failed(e);
       }
     };
+    async function watch() {
+      if (r.readyState === XMLHttpRequest.DONE) return;
+      const error = await refusal(id);
+      if (!error) {
+        setTimeout(watch, refusalPause);
+        return;
+      }
+      r.abort();
+      failed(error);
+    }
+    setTimeout(watch, refusalPause);
     r.send(file);
   });
 }

@@ -115,6 +115,7 @@ function drawKept() {
       if (!confirm(`Remove ${p.name || p.cid} from this node?`)) return;
       await call(p.shared ? "shares/rm" : "pin/rm", { method: "POST", query: { ref: p.cid } });
       await loadKept();
+      drawRoom();
     }));
     return element("li", "", nameOf(p.cid, p.name), actions,
       element("span", "more", `${p.shared ? "shared by ticket, " : ""}${p.created ? new Date(p.created).toLocaleString() : ""}`));
@@ -176,9 +177,16 @@ async function add({ file, folder }, share) {
   }
 }
 
+// drawRoom shows at once that an add has filled the storage, or a removal has made room.
+function drawRoom() {
+  attempt(drawStorage);
+  attempt(drawDoctor);
+}
+
 async function addAll(files) {
   const share = at("share").checked; // read once: a later click must not publish files that are still waiting
   for (const f of files) await add(f, share);
+  drawRoom();
 }
 
 function listen() {
