@@ -25,16 +25,6 @@ func settingJSON(c *config.Config, s config.Setting) setJSON {
 	return setJSON{Key: s.Key, Value: s.Value(), Origin: c.Origin(s.Key), Default: s.Default, Env: s.Env(), Doc: s.Doc}
 }
 
-// alwaysListed reports whether config list --json prints key even if it is not set. Programs
-// compare that list with a saved copy, so this set does not grow.
-func alwaysListed(key string) bool {
-	switch key {
-	case "network", "listen", "bootstrap", "mdns", "psk_file", "gateway", "api", "limit_up", "limit_down", "log_level":
-		return true
-	}
-	return false
-}
-
 // setting returns one setting of an existing repo.
 func (a *app) setting(key string) (setJSON, error) {
 	if _, err := config.Default().Find(key); err != nil { // reported even without a repo
@@ -86,9 +76,6 @@ func configListCommand(a *app) *cobra.Command {
 				return err
 			}
 			for _, s := range c.Settings() {
-				if a.json && !alwaysListed(s.Key) && !c.IsSet(s.Key) {
-					continue
-				}
 				v := settingJSON(c, s)
 				line := v.Key + " = " + config.Format(v.Value)
 				if !a.quiet {

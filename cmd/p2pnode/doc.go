@@ -45,13 +45,21 @@ func docCreateCommand(a *app) *cobra.Command {
 func docOpenCommand(a *app) *cobra.Command {
 	var name string
 	var timeout time.Duration
+	var waitRole bool
 	cmd := a.docAt("open TICKET", "Take part in a document, given by a ticket or its ID, and print its ID; - reads it from standard input", cobra.ExactArgs(1),
 		func(cmd *cobra.Command, b *backend, args []string) error {
 			ticket, err := a.ticket(args[0])
 			if err != nil {
 				return err
 			}
+			var deadline time.Time
+			if timeout > 0 {
+				deadline = time.Now().Add(timeout)
+			}
 			d, err := b.OpenDoc(cmd.Context(), ticket, name, timeout)
+			if err == nil && waitRole {
+				d, err = a.awaitRole(cmd.Context(), b, d, deadline)
+			}
 			if err != nil {
 				return err
 			}
@@ -62,6 +70,7 @@ func docOpenCommand(a *app) *cobra.Command {
 	cmd.Long = "Take part in a document, given by a ticket or its ID, and print its ID. A ticket holds a secret, which others\n" +
 		"on this machine can see among the arguments of a command: p2pnode doc open - reads it from standard input."
 	cmd.Flags().StringVar(&name, "name", "", "name of the document here, with a ticket")
+	cmd.Flags().BoolVar(&waitRole, "wait-role", false, "succeed only once the ticket's role is granted; waits for an issuer that is away")
 	timeoutFlag(cmd.Flags(), &timeout)
 	return cmd
 }

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"encoding/json"
 	"errors"
+	"math/big"
 	"regexp"
 	"slices"
 	"strconv"
@@ -17,9 +18,10 @@ import (
 )
 
 func docSetCommand(a *app) *cobra.Command {
+	var kind string
 	cmd := a.docAt("set NAME /PATH VALUE", "Set a value: text, a number, or any JSON that doc get prints", cobra.ExactArgs(3),
 		func(cmd *cobra.Command, b *backend, args []string) error {
-			value, err := a.valueOf(args[2])
+			value, err := a.typedValue(kind, args[2])
 			if err != nil {
 				return err
 			}
@@ -28,19 +30,57 @@ func docSetCommand(a *app) *cobra.Command {
 	cmd.Long = "Set a value: null, true, false, a number, text, a JSON object, or a JSON array without objects or arrays in it.\n" +
 		"Only what differs is changed, in one commit. An object at the path / replaces the whole document.\n\n" +
 		"What has quotes around it is text: '\"true\"'. A number that would come out with other digits, as 1.10 or one of\n" +
-		"20 digits would, is kept as text, and that is said."
+		"20 digits would, is kept as text, and that is said. --type turns the guessing off."
+	cmd.Flags().StringVar(&kind, "type", "", "read VALUE as number (rounded to 64 bits if need be), text or json")
 	cmd.SetFlagErrorFunc(func(cmd *cobra.Command, err error) error {
 		return &control.Error{Code: control.CodeUsage, Message: err.Error(), Hint: "a value that begins with - comes last, after --: p2pnode doc set NAME /PATH -- VALUE"}
 	})
 	return cmd
 }
 
-// valueOf is an argument as JSON that will be read as the argument is. Quoted text, arrays and objects are JSON
-// already.
-func (a *app) valueOf(arg string) (string, error) {
+// typedValue is an argument as JSON, by the flag --type.
+func (a *app) typedValue(kind, arg string) (string, error) {
 	if !utf8.ValidString(arg) {
 		return "", usage("doc set: the value is not UTF-8")
 	}
+	switch kind {
+	case "":
+		return a.valueOf(arg)
+	case "number":
+		return a.numberOf(arg)
+	case "text":
+		text, err := json.Marshal(arg)
+		return string(text), err
+	case "json":
+		if !json.Valid([]byte(arg)) {
+			return "", usage("doc set: the value is not JSON: %s", whyNotJSON(arg))
+		}
+		return arg, nil
+	}
+	return "", usage("invalid --type %q: use number, text or json", kind)
+}
+
+// numberOf is a decimal number as JSON: an int64, or else the nearest float64.
+func (a *app) numberOf(arg string) (string, error) {
+	arg = strings.TrimSpace(arg)
+	if n, err := strconv.ParseInt(arg, 10, 64); err == nil {
+		return strconv.FormatInt(n, 10), nil
+	}
+	f, err := strconv.ParseFloat(arg, 64)
+	if err != nil || strings.Trim(arg, "0123456789+-.eE") != "" { // ParseFloat also takes NaN, Inf and hexadecimal
+		return "", usage("doc set: %q is not a decimal number that fits 64 bits, such as 42 or 1.5", arg)
+	}
+	nearest := strconv.FormatFloat(f, 'e', -1, 64)
+	given, ok := new(big.Rat).SetString(arg)
+	if kept, _ := new(big.Rat).SetString(nearest); !ok || given.Cmp(kept) != 0 {
+		a.note("%s is rounded to %v", arg, f)
+	}
+	return nearest, nil
+}
+
+// valueOf is an argument as JSON that will be read as the argument is. Quoted text, arrays and objects are JSON
+// already.
+func (a *app) valueOf(arg string) (string, error) {
 	if json.Valid([]byte(arg)) {
 		if start := strings.TrimSpace(arg)[0]; strings.IndexByte(`"[{`, start) >= 0 || arg == "true" || arg == "false" || arg == "null" {
 			return arg, nil
@@ -48,7 +88,7 @@ func (a *app) valueOf(arg string) (string, error) {
 		if keeps(arg) {
 			return arg, nil
 		}
-		a.note("%s is kept as text: as a value of another kind it would be read as something else", display(arg))
+		a.note("%s is kept as text: as a value of another kind it would be read as something else; --type number stores a number", display(arg))
 	} else if regexp.MustCompile(`(?s)^\s*(\{.*:.*\}|\[.*[,"'“”].*\])\s*$`).MatchString(arg) {
 		a.note("the value is kept as text, since it is not JSON: %s", whyNotJSON(arg))
 	}
