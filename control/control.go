@@ -106,6 +106,8 @@ func New(n *node.Node, o Options) http.Handler {
 	events("POST /api/v1/shares/rm", s.unshare)
 	events("GET /api/v1/shares/ticket", s.ticket)
 	events("POST /api/v1/tickets/open", s.openTicket)
+	events("GET /api/v1/downloads/ls", s.downloads)
+	events("POST /api/v1/downloads/rm", s.removeDownload)
 	events("POST /api/v1/gc", s.gc)
 	events("POST /api/v1/verify", s.verify)
 	events("GET /api/v1/stat", s.stat)

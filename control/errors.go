@@ -17,6 +17,7 @@ import (
 	"github.com/p2pnode/p2pnode/exchange"
 	"github.com/p2pnode/p2pnode/internal/docedit"
 	"github.com/p2pnode/p2pnode/internal/errno"
+	"github.com/p2pnode/p2pnode/internal/retain"
 	"github.com/p2pnode/p2pnode/internal/ticket"
 	"github.com/p2pnode/p2pnode/node"
 	"github.com/p2pnode/p2pnode/unixfs"
@@ -91,8 +92,12 @@ func classes() []class {
 		{CodeLocked, "end that process, or wait for it", true, as[*node.LockedError]},
 		{CodeNoRepo, "run p2pnode init, or name another repo with --repo", false, is(node.ErrNoRepo)},
 		{CodeGeneral, "name another folder with --repo; ipfs dag export CID | p2pnode car import - brings content over", false, is(node.ErrKubo)},
+		{CodeGeneral, "use the newer version of p2pnode that has last opened this repo", false, is(node.ErrRepoVersion)},
+		{CodeFull, "p2pnode downloads ls lists the unfinished downloads: finish them, or give them up with p2pnode downloads rm; or free some space, or raise storage_max", true, is(retain.ErrPartialRoots)},
 		{CodeFull, "raise storage_max, or unpin what is not needed: p2pnode pin ls", true, is(disk.ErrLimit)},
 		{CodeFull, "free some space; p2pnode gc removes what is not pinned", true, full},
+		{CodeGeneral, "no block was removed: use the newer version of p2pnode that has opened this repo before", false, is(node.ErrUnknownRoots)},
+		{CodeNotFound, "p2pnode downloads ls lists the unfinished downloads", false, is(node.ErrNoDownload)},
 		{CodeGeneral, "the repo is on a read-only file system: it can be read, and nothing else", false, is(node.ErrReadOnly)},
 		{CodeGeneral, "end that program, or choose another port with --listen or p2pnode config set listen; port 0 is any that is free", true, is(node.ErrPortTaken)},
 		{CodeCorrupt, "it is no archive as p2pnode doc export writes it, or not all of it", false, is(archive.ErrMalformed, archive.ErrIncomplete)},

@@ -15,6 +15,7 @@ import (
 	"strings"
 
 	"github.com/p2pnode/p2pnode/internal/outfile"
+	repos "github.com/p2pnode/p2pnode/internal/repo"
 	"github.com/p2pnode/p2pnode/node"
 )
 
@@ -59,6 +60,7 @@ func Listen(repo string) (net.Listener, error) {
 	if err != nil {
 		return nil, fmt.Errorf("listen for control: %w", err)
 	}
+	repos.AdmitOldCommands(repo)
 	return buffered{l}, nil
 }
 

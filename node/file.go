@@ -10,6 +10,7 @@ import (
 
 	"github.com/p2pnode/p2pnode/exchange"
 	"github.com/p2pnode/p2pnode/internal/ctxio"
+	"github.com/p2pnode/p2pnode/internal/download"
 	"github.com/p2pnode/p2pnode/unixfs"
 )
 
@@ -67,32 +68,62 @@ func (r reading) writeTo(src io.WriterTo, w io.Writer) (int64, error) {
 // Only Close and Progress may be called concurrently with other methods.
 type Tree struct {
 	*unixfs.Walker
-	r reading
+	r       reading
+	attempt *download.Attempt
+	single  bool // the root is no directory, so the end of its bytes is the end of the walk
 }
 
-// Get walks the file or directory at path in depth-first order.
+// Get walks the file or directory at path in depth-first order. A walk that has fetched blocks and is closed
+// before its end leaves a [Download].
 func (n *Node) Get(ctx context.Context, path unixfs.Path) (*Tree, error) {
 	ctx, r := n.read(ctx)
 	link, err := r.session.resolve(ctx, path, exchange.FetchOptions{})
 	if err != nil {
 		return nil, r.abandon(err)
 	}
+	attempt := n.beginDownload(ctx, r.session, link.Cid, path)
+	r.onClose(func() { attempt.End(download.Interrupted) }) // before the hold ends
 	r.hold(link.Cid)
 	w := unixfs.NewWalker(ctx, r.session, link.Cid, unixfs.WalkOptions{})
 	r.onClose(func() { _ = w.Close() }) // it never fails
-	return &Tree{w, r}, nil
+	return &Tree{Walker: w, r: r, attempt: attempt}, nil
 }
 
 // Next goes to the next entry, and returns io.EOF after the last.
-func (t *Tree) Next() (*unixfs.Entry, error) { return use(t.r, t.Walker.Next) }
+func (t *Tree) Next() (*unixfs.Entry, error) {
+	e, err := use(t.r, t.Walker.Next)
+	switch err {
+	case nil:
+		t.single = e.Path == "" && e.Type != unixfs.TypeDir
+	case io.EOF:
+		t.attempt.End(download.Complete)
+	}
+	return e, err
+}
 
 // Read reads from the current entry, and returns io.EOF at its end.
 func (t *Tree) Read(p []byte) (int, error) {
-	return use(t.r, func() (int, error) { return t.Walker.Read(p) })
+	n, err := use(t.r, func() (int, error) { return t.Walker.Read(p) })
+	if err == io.EOF {
+		t.entryRead()
+	}
+	return n, err
 }
 
 // WriteTo writes the rest of the current entry to w.
-func (t *Tree) WriteTo(w io.Writer) (int64, error) { return t.r.writeTo(t.Walker, w) }
+func (t *Tree) WriteTo(w io.Writer) (int64, error) {
+	n, err := t.r.writeTo(t.Walker, w)
+	if err == nil {
+		t.entryRead()
+	}
+	return n, err
+}
+
+func (t *Tree) entryRead() {
+	if t.single {
+		t.attempt.End(download.Complete)
+	}
+}
 
 // Progress reports how far the network part of the fetch is.
 func (t *Tree) Progress() exchange.Progress { return t.r.session.Progress() }

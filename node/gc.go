@@ -7,8 +7,14 @@ import (
 	"github.com/p2pnode/p2pnode/internal/retain"
 )
 
-// ErrCollecting means that a collection runs already.
-var ErrCollecting = retain.ErrCollecting
+// Errors of collection and eviction that callers decide on.
+var (
+	// ErrCollecting means that a collection runs already.
+	ErrCollecting = retain.ErrCollecting
+	// ErrUnknownRoots means that a newer program has used the repo, and may keep blocks in a way that this
+	// one does not know. Nothing is collected or evicted.
+	ErrUnknownRoots = retain.ErrUnknownKind
+)
 
 // GCOptions says how to collect.
 type GCOptions struct {
@@ -23,8 +29,8 @@ type GCResult struct {
 	Freed   int64 `json:"freed"`   // bytes in removed blocks
 }
 
-// GC removes the blocks that no pin reaches and no running call uses. Reads and
-// adds go on meanwhile. It removes nothing at all when it cannot prove the set
+// GC removes the blocks that no pin, share or unfinished download reaches and no running call uses.
+// Reads and adds go on meanwhile. It removes nothing at all when it cannot prove the set
 // of pins complete (ErrPinsDamaged) or cannot read an inner block of a pinned
 // DAG, because then it does not know what is garbage.
 func (n *Node) GC(ctx context.Context, o GCOptions) (_ GCResult, err error) {

@@ -13,6 +13,7 @@ import (
 
 	"github.com/p2pnode/p2pnode/crdt/replica"
 	"github.com/p2pnode/p2pnode/dht"
+	"github.com/p2pnode/p2pnode/internal/download"
 	"github.com/p2pnode/p2pnode/internal/lifetime"
 	"github.com/p2pnode/p2pnode/internal/pin"
 	"github.com/p2pnode/p2pnode/internal/tracing"
@@ -32,9 +33,10 @@ type Node struct {
 	storage
 	networking
 	sharing
-	pins     *pin.Set
-	promises promises
-	docs     *replica.Replica // nil without an Ed25519 key
+	pins      *pin.Set
+	downloads *download.Set
+	promises  promises
+	docs      *replica.Replica // nil without an Ed25519 key
 
 	tasks    []task // until start
 	stop     context.CancelFunc
@@ -71,15 +73,17 @@ func Open(ctx context.Context, o Options) (_ *Node, err error) {
 	if err := n.openShares(ctx); err != nil {
 		return nil, err
 	}
+	if err := n.openDownloads(ctx); err != nil {
+		return nil, err
+	}
 	if err := n.openTracer(o); err != nil {
 		return nil, err
 	}
 	if err := n.openStanding(ctx); err != nil {
 		return nil, err
 	}
-	if n.disk != nil && n.disk.Writable() == nil && !n.readOnly {
-		stop := n.keeper.Start()
-		n.closers = append(n.closers, func() error { stop(); return nil })
+	if err := n.startKeeper(ctx); err != nil {
+		return nil, err
 	}
 	if o.Offline {
 		n.promises = dht.NewPromises(n.state)

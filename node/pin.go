@@ -54,7 +54,7 @@ const pinProgressInterval = 200 * time.Millisecond
 // Pin fetches everything below path and keeps it. When it returns nil, the
 // blocks and the pin are on disk. An existing pin of that root gets the new name, or
 // keeps its own if name is empty. progress, if not nil, is called now and then by one goroutine, and not
-// after Pin has returned.
+// after Pin has returned. A Pin that is interrupted leaves a [Download].
 func (n *Node) Pin(ctx context.Context, path unixfs.Path, name string, progress func(PinProgress)) (_ cid.Cid, err error) {
 	ctx, call, err := n.life.Admit(ctx)
 	if err != nil {
@@ -120,14 +120,15 @@ func (n *Node) firstNodes(ctx context.Context, root cid.Cid, most int) ([]cid.Ci
 }
 
 // pin fetches and keeps what is below path. Some blocks below which all is here may be told.
-func (n *Node) pin(ctx context.Context, call *lifetime.Call, path unixfs.Path, name string, here []cid.Cid, progress func(PinProgress)) (cid.Cid, error) {
+func (n *Node) pin(ctx context.Context, call *lifetime.Call, path unixfs.Path, name string, here []cid.Cid, progress func(PinProgress)) (_ cid.Cid, err error) {
 	if len(name) > pinNameSizeMax {
 		return cid.Undef, fmt.Errorf("name of %d bytes (limit %d)", len(name), pinNameSizeMax)
 	}
 	var root cid.Cid
-	drop := func() {}
-	defer func() { drop() }()
-	err := n.keeper.WithRoom(ctx, func() error {
+	end := func() {}
+	defer func() { end() }()
+	outer := ctx
+	err = n.keeper.WithRoom(ctx, func() error {
 		ctx, cancel := context.WithCancel(ctx)
 		defer cancel()
 		g := n.Session(ctx)
@@ -137,12 +138,13 @@ func (n *Node) pin(ctx context.Context, call *lifetime.Call, path unixfs.Path, n
 			visited, stop = g.tell(progress)
 			defer call.Aside(stop) // it waits for the callback
 		}
-		found, err := g.find(ctx, path, here...)
-		if err != nil {
-			return err
+		found, findErr := g.find(ctx, path, here...)
+		if findErr != nil {
+			return findErr
 		}
 		if !root.Defined() { // held across tries, so that no room is made at its expense
-			root, drop = found, g.Hold(found)
+			drop, attempt := g.Hold(found), n.beginDownload(outer, g, found, path)
+			root, end = found, func() { attempt.End(outcomeOf(err)); drop() }
 		}
 		if _, err := unixfs.Fetch(ctx, g, root, unixfs.FetchOptions{Progress: visited}); err != nil {
 			return err
@@ -165,7 +167,11 @@ func (n *Node) putPin(ctx context.Context, root cid.Cid, name string) (err error
 		return err
 	}
 	defer call.End(&err)
-	return n.pins.Put(ctx, root, name)
+	if err := n.pins.Put(ctx, root, name); err != nil {
+		return err
+	}
+	_ = n.downloads.Remove(ctx, root) // an add or an import has completed it; usually there is none
+	return nil
 }
 
 // find resolves a path to the root of a DAG, of any codec, that will be fetched as a whole.

@@ -70,6 +70,7 @@ func OwnedBy(dir string, pid int) (bool, error) { return repo.OwnedBy(dir, pid) 
 
 // storage is the part of a Node that keeps blocks and state.
 type storage struct {
+	folder   *repo.Repo  // nil for none
 	dir      string      // of the repo; "" for none
 	readOnly bool        // it takes no writes: what must be kept is refused
 	disk     *disk.Store // nil when the store was injected or is memory
@@ -100,9 +101,37 @@ func (n *Node) openRepo(ctx context.Context, o Options) (crypto.PrivKey, error) 
 	if err := n.openState(o); err != nil {
 		return nil, err
 	}
-	n.keeper = retain.New(retain.Options{Store: store, Disk: n.disk, Unsaved: n.unsaved, Collected: n.keepPromises, Logger: n.log})
+	if n.folder != nil && n.takesWrites() {
+		if err := n.folder.Upgrade(); err != nil {
+			return nil, err
+		}
+	}
+	n.keeper = retain.New(retain.Options{Store: store, Disk: n.disk, State: n.state, Unsaved: n.unsaved, Collected: n.keepPromises, Logger: n.log})
 	n.store = n.keeper.Store()
 	return key, nil
+}
+
+// takesWrites is false for a repo that was opened for reading only, also because its disk is full. Such a
+// repo keeps its format.
+func (n *Node) takesWrites() bool { return !n.readOnly && (n.disk == nil || n.disk.Writable() == nil) }
+
+// startKeeper completes the migration and starts eviction, once all root sets are added.
+func (n *Node) startKeeper(ctx context.Context) error {
+	if !n.takesWrites() {
+		return nil
+	}
+	if err := n.keeper.Register(ctx); err != nil {
+		if ctx.Err() != nil {
+			return err
+		}
+		// The node opens all the same: a full disk is cured by its GC.
+		n.log.Warn("the repo's upgrade is not complete, and will be repeated", "err", err)
+	}
+	if n.disk != nil {
+		stop := n.keeper.Start()
+		n.closers = append(n.closers, func() error { stop(); return nil })
+	}
+	return nil
 }
 
 // unsaved returns a block that has arrived from a peer and is not stored yet.
@@ -152,7 +181,7 @@ func (n *Node) openFolder(o Options) (crypto.PrivKey, error) {
 		return nil, exportLocked(err)
 	}
 	n.closers = append(n.closers, r.Close)
-	n.readOnly = r.ReadOnly
+	n.folder, n.readOnly = r, r.ReadOnly
 	if r.KeyWasOpen {
 		n.log.Warn("the private key was readable by the group of its file, and is not any more", "repo", o.Repo)
 	}

@@ -14,7 +14,7 @@ func gcCommand(a *app) *cobra.Command {
 	var dry bool
 	cmd := &cobra.Command{
 		Use:   "gc",
-		Short: "Remove blocks that no pin needs",
+		Short: "Remove blocks that no pin, share or unfinished download needs",
 		Args:  cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			return a.with(cmd.Context(), func(b *backend) error {
@@ -22,6 +22,7 @@ func gcCommand(a *app) *cobra.Command {
 				if err != nil {
 					return err
 				}
+				a.noteDownloads(cmd.Context(), b)
 				return a.result(r, func() error {
 					verb := "removed"
 					if dry {

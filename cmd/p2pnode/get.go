@@ -32,8 +32,8 @@ func getCommand(a *app) *cobra.Command {
 		Long: "Fetch a file or directory and write it to OUT, by default the last part of REF in the current\n" +
 			"folder. A file replaces a file, and is written to a device or pipe; a directory is merged into a\n" +
 			"directory. Nothing is ever written outside of OUT, and no file has its name before it is whole.\n" +
-			"After an interruption the same command goes on: what has arrived is in the repo, and files that\n" +
-			"were put into OUT or changed there meanwhile are kept (exit code 3).",
+			"After an interruption the same command goes on: the repo keeps what has arrived for 7 days (see\n" +
+			"p2pnode downloads), and files that were put into OUT or changed there meanwhile are kept (exit code 3).",
 		Args: cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if args[0] == "-" || ticket.Is(args[0]) {

@@ -12,27 +12,12 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
-	"strconv"
-	"strings"
 
 	"github.com/gofrs/flock"
 	"github.com/libp2p/go-libp2p/core/crypto"
 
 	"github.com/p2pnode/p2pnode/internal/errno"
-	"github.com/p2pnode/p2pnode/internal/outfile"
 )
-
-// version is the layout that this program reads and writes:
-//
-//	version     the number of the layout, as text
-//	lock        held while a process owns the repo; its text is that process's id
-//	key         the private key, libp2p's protobuf encoding, mode 0600
-//	config.toml settings of the command line program
-//	blocks/     blockstore/disk
-//	state/      badger: pins, shares, documents, provider journal, peers
-//	state.mark  the number of its last durable transaction; older builds ignore it
-//	api.sock    control socket of a running daemon
-const version = 1
 
 // Errors of a repo that callers decide on.
 var (
@@ -76,19 +61,13 @@ func Check(dir string) error {
 	if isKubo(dir) {
 		return fmt.Errorf("open %s: %w", dir, ErrKubo)
 	}
-	text, err := os.ReadFile(filepath.Join(dir, "version"))
-	if errors.Is(err, fs.ErrNotExist) {
-		return fmt.Errorf("open %s: %w", dir, ErrNoRepo)
-	}
+	v, err := readVersion(dir)
 	if err != nil {
-		return fmt.Errorf("read repo version: %w", err)
+		return err
 	}
-	v, err := strconv.Atoi(strings.TrimSpace(string(text)))
-	if err != nil {
-		return fmt.Errorf("open %s: its file version holds no number, so it is no repo of p2pnode, or damaged: %w", dir, err)
-	}
-	if v > version {
-		return fmt.Errorf("open %s: version %d, this program knows %d: %w", dir, v, version, ErrVersion)
+	_, fence, _ := readFence(dir) // the store reports a file that cannot be read
+	if v = max(v, fence); v > format {
+		return fmt.Errorf("open %s: version %d, this program knows %d: %w", dir, v, format, ErrVersion)
 	}
 	return nil
 }
@@ -147,7 +126,7 @@ func Open(dir string) (_ *Repo, err error) {
 	// The version is written last: a folder that has it has everything.
 	switch err := Check(dir); {
 	case errors.Is(err, ErrNoRepo):
-		if err := outfile.Write(filepath.Join(dir, "version"), fmt.Appendf(nil, "%d\n", version), outfile.Options{NewMode: 0o600}); err != nil {
+		if err := writeVersion(dir, format); err != nil {
 			return nil, fmt.Errorf("make repo: %w", err)
 		}
 	case err != nil:
@@ -160,6 +139,7 @@ func Open(dir string) (_ *Repo, err error) {
 // processes lock two files of one name.
 func (r *Repo) Close() error {
 	if !r.ReadOnly && r.lock.Locked() {
+		dismissOldCommands(r.dir)
 		_ = os.Truncate(r.lock.Path(), 0)
 		giveBack(r.dir)
 	}

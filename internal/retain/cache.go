@@ -58,6 +58,7 @@ func (k *evictor) trim(ctx context.Context) error {
 
 // evict removes blocks that no pin reaches and no running call uses, the least recently used
 // first. Given what must stay, want says how many bytes to free; evict returns how many it did.
+// Inherited blocks go only under a storage limit.
 func (k *Keeper) evict(ctx context.Context, want func(Marks) (int64, error)) (int64, error) {
 	if k.disk.Frozen() != nil {
 		return 0, disk.ErrFrozen // deleting would empty the cache and free nothing
@@ -73,6 +74,9 @@ func (k *Keeper) evict(ctx context.Context, want func(Marks) (int64, error)) (in
 	}
 	defer k.store.end()
 	marked, err := k.mark(ctx, held)
+	if err == nil && k.disk.Stats().SizeMax == 0 {
+		err = k.markInherited(ctx, marked)
+	}
 	if err != nil {
 		return 0, err
 	}

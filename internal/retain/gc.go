@@ -25,8 +25,9 @@ type Collected struct {
 	Freed   int64 // bytes in removed blocks
 }
 
-// GC removes the blocks that no root reaches and no running call uses; a dry run only counts them. It removes
-// nothing if a root set or an inner block of a complete root cannot be read.
+// GC removes the blocks that no root reaches and no running call uses; inherited ones too; a dry run only
+// counts them. It removes nothing if a kind of root is unknown, or if a root set or an inner block of a complete
+// root cannot be read.
 func (k *Keeper) GC(ctx context.Context, dry bool) (Collected, error) {
 	held, err := k.beginGC(ctx)
 	if err != nil {
@@ -48,6 +49,9 @@ func (k *Keeper) GC(ctx context.Context, dry bool) (Collected, error) {
 		}
 	}
 	if !dry {
+		if err := k.disinherit(ctx); err != nil {
+			k.log.Warn("clear the list of unpinned blocks from before the upgrade", "err", err)
+		}
 		k.collected(ctx)
 	}
 	return res, nil
@@ -71,7 +75,7 @@ func (k *Keeper) beginGC(ctx context.Context) (held []cid.Cid, err error) {
 	}
 }
 
-// Remove removes the blocks below root that no other root reaches and no running call uses.
+// Remove removes the blocks below root that no other root reaches, no running call uses, and that are not inherited.
 func (k *Keeper) Remove(ctx context.Context, root cid.Cid) error {
 	held, running := k.store.begin(ofAll)
 	for ; running != nil; held, running = k.store.begin(ofAll) {
@@ -83,6 +87,9 @@ func (k *Keeper) Remove(ctx context.Context, root cid.Cid) error {
 	}
 	defer k.store.end()
 	marked, err := k.mark(ctx, held)
+	if err == nil {
+		err = k.markInherited(ctx, marked)
+	}
 	if err != nil {
 		return err
 	}
@@ -102,6 +109,9 @@ func (k *Keeper) Remove(ctx context.Context, root cid.Cid) error {
 
 // mark marks the blocks below all roots, and those that are here below held ones.
 func (k *Keeper) mark(ctx context.Context, held []cid.Cid) (Marks, error) {
+	if err := k.checkKinds(ctx, k.state); err != nil {
+		return nil, err
+	}
 	roots, err := k.Roots(ctx)
 	if err != nil {
 		return nil, err

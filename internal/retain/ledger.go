@@ -38,6 +38,7 @@ type Ledger[T Record] struct {
 	readOnly bool
 	prefix   ds.Key // of the records
 	sumKey   ds.Key // of the summary
+	watch    func(context.Context, cid.Cid)
 
 	mu  sync.Mutex
 	sum summary
@@ -99,8 +100,20 @@ func (l *Ledger[T]) Remove(ctx context.Context, c cid.Cid) error {
 	})
 }
 
-// change replaces the bytes of a record, nil standing for none, in one transaction.
+// Watch has f called after each change of a record, before the call that made it returns. It must be set before the ledger is used.
+func (l *Ledger[T]) Watch(f func(ctx context.Context, root cid.Cid)) { l.watch = f }
+
+// change commits a change and reports it to the watcher.
 func (l *Ledger[T]) change(ctx context.Context, c cid.Cid, next func(old []byte) ([]byte, error)) error {
+	err := l.commit(ctx, c, next)
+	if err == nil && l.watch != nil {
+		l.watch(ctx, c)
+	}
+	return err
+}
+
+// commit replaces the bytes of a record, nil standing for none, in one transaction.
+func (l *Ledger[T]) commit(ctx context.Context, c cid.Cid, next func(old []byte) ([]byte, error)) error {
 	if err := ctx.Err(); err != nil {
 		return err
 	}

@@ -16,7 +16,9 @@ import (
 //
 // Sixteen bytes of a digest name the bytes well enough. What is inside its own
 // name has no digest: it is never marked, and visited as often as it is linked.
-type Marks map[[16]byte]visits
+type Marks map[[markSize]byte]visits
+
+const markSize = 16
 
 // visits is a set of names of the same bytes.
 type visits uint8
@@ -52,7 +54,7 @@ func visitOf(c cid.Cid) visits {
 	return asOther
 }
 
-func markOf(c cid.Cid) (m [16]byte) {
+func markOf(c cid.Cid) (m [markSize]byte) {
 	h := c.Hash()
 	copy(m[:], h[max(0, len(h)-len(m)):])
 	return m
@@ -93,7 +95,7 @@ func (m Marks) Partial(ctx context.Context, g block.Getter, roots []cid.Cid) err
 
 // walk visits inner blocks depth first with a stack of its own: the depth of a
 // DAG is a stranger's choice. A block that an earlier partial walk has marked
-// Has had its children marked too, as far as they were there; pins are walked
+// has had its children marked too, as far as they were there; pins are walked
 // first.
 func (m Marks) walk(ctx context.Context, g block.Getter, root cid.Cid, partial bool) error {
 	stack := []cid.Cid{root}
@@ -103,7 +105,7 @@ func (m Marks) walk(ctx context.Context, g block.Getter, root cid.Cid, partial b
 		if !m.Visit(c) && !(partial && c == root) {
 			continue
 		}
-		if c.Type() == cid.Raw {
+		if c.Type() == cid.Raw || partial && block.Check(c) != nil { // a stranger's link may name no block
 			continue
 		}
 		links, err := LinksOf(ctx, g, c)
@@ -118,6 +120,31 @@ func (m Marks) walk(ctx context.Context, g block.Getter, root cid.Cid, partial b
 		}
 	}
 	return nil
+}
+
+// StoredBelow returns the bytes of the blocks below root that are in the store.
+func (k *Keeper) StoredBelow(ctx context.Context, root cid.Cid) (bytes int64, _ error) {
+	seen := make(Marks)
+	for stack := []cid.Cid{root}; len(stack) > 0; {
+		c := stack[len(stack)-1]
+		stack = stack[:len(stack)-1]
+		if block.Check(c) != nil || !seen.Visit(c) {
+			continue
+		}
+		size, err := k.store.Size(ctx, c)
+		var links []codec.Link
+		if err == nil && c.Type() != cid.Raw {
+			links, err = LinksOf(ctx, k.store.Store, c)
+		}
+		if err != nil && !HasNoLinks(err) {
+			return 0, err
+		}
+		bytes += int64(size)
+		for _, l := range links {
+			stack = append(stack, l.Cid)
+		}
+	}
+	return bytes, nil
 }
 
 // LinksOf gets a block and returns its links.

@@ -5,7 +5,8 @@
 // It does not know what a root is for: each kind is a package that implements RootSet.
 //
 // Invariant: no block below a root, or that a running call has written or reads, is ever removed;
-// and nothing is removed unless every root set has proven itself complete.
+// and nothing is removed unless every kind of root that the repo records has a root set, and each has
+// proven itself complete.
 package retain
 
 import (
@@ -15,6 +16,8 @@ import (
 	"sync/atomic"
 
 	"github.com/ipfs/go-cid"
+	ds "github.com/ipfs/go-datastore"
+	dssync "github.com/ipfs/go-datastore/sync"
 
 	"github.com/p2pnode/p2pnode/block"
 	"github.com/p2pnode/p2pnode/blockstore"
@@ -27,6 +30,8 @@ type Options struct {
 	Store blockstore.Store
 	// Disk is Store if that is on disk. Eviction and Verify need it.
 	Disk *disk.Store
+	// State records the kinds of roots and the inherited blocks. Default: memory.
+	State ds.Datastore
 	// Unsaved returns a block that has arrived and is not stored yet. Default: there is none.
 	Unsaved func(cid.Cid) (block.Block, bool)
 	// Collected is called at the end of a garbage collection or an eviction. Default: nothing.
@@ -39,10 +44,12 @@ type Options struct {
 type Keeper struct {
 	store     *Store
 	disk      *disk.Store
+	state     ds.Datastore
 	unsaved   func(cid.Cid) (block.Block, bool)
 	collected func(context.Context)
 	log       *slog.Logger
 	sets      []RootSet
+	watch     func(context.Context, cid.Cid)
 	freed     atomic.Int64 // bytes
 
 	asks  chan ask      // for room
@@ -51,6 +58,9 @@ type Keeper struct {
 
 // New returns a Keeper without root sets.
 func New(o Options) *Keeper {
+	if o.State == nil {
+		o.State = dssync.MutexWrap(ds.NewMapDatastore())
+	}
 	if o.Unsaved == nil {
 		o.Unsaved = func(cid.Cid) (block.Block, bool) { return block.Block{}, false }
 	}
@@ -60,7 +70,7 @@ func New(o Options) *Keeper {
 	if o.Logger == nil {
 		o.Logger = slog.New(slog.DiscardHandler)
 	}
-	return &Keeper{store: newStore(o.Store), disk: o.Disk, unsaved: o.Unsaved, collected: o.Collected, log: o.Logger,
+	return &Keeper{store: newStore(o.Store), disk: o.Disk, state: o.State, unsaved: o.Unsaved, collected: o.Collected, log: o.Logger,
 		asks: make(chan ask), ended: make(chan struct{})}
 }
 
@@ -82,7 +92,7 @@ func (k *Keeper) Writable() error {
 		return err
 	}
 	if need := k.store.refused.Load(); need > 0 && k.disk.Shortage(need) > 0 {
-		return fmt.Errorf("%w, and all of it is pinned or in use", disk.ErrFull)
+		return fmt.Errorf("%w, and all of it is pinned, shared, in use or part of an unfinished download", disk.ErrFull)
 	}
 	return nil
 }

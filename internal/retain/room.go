@@ -3,7 +3,9 @@ package retain
 import (
 	"context"
 	"errors"
+	"fmt"
 	"log/slog"
+	"slices"
 	"time"
 
 	"github.com/p2pnode/p2pnode/blockstore/disk"
@@ -24,6 +26,9 @@ const (
 
 // errNoRoom means that all that is on the disk is pinned, or in use.
 var errNoRoom = errors.New("nothing can go that is not pinned or in use")
+
+// ErrPartialRoots comes with the error of a full storage, part of which unfinished downloads take.
+var ErrPartialRoots = errors.New("unfinished downloads take part of the space")
 
 // evictor is the state of the goroutine that answers asks and trims the cache.
 type evictor struct {
@@ -81,7 +86,12 @@ func (k *Keeper) room(ctx context.Context, need int64, why purpose) error {
 func (k *Keeper) WithRoom(ctx context.Context, fetch func() error) error {
 	for try := 1; ; try++ {
 		err := fetch()
-		if !errors.Is(err, disk.ErrFull) || k.store.room == nil || try == pinTriesMax || k.store.room(ctx, pinRoom, toKeep) != nil {
+		if !errors.Is(err, disk.ErrFull) || k.store.room == nil || try == pinTriesMax {
+			return err
+		}
+		if none := k.store.room(ctx, pinRoom, toKeep); errors.Is(none, ErrPartialRoots) && !errors.Is(err, ErrPartialRoots) {
+			return fmt.Errorf("%w (%w)", err, ErrPartialRoots)
+		} else if none != nil {
 			return err
 		}
 	}
@@ -137,13 +147,22 @@ func (k *evictor) serve(ctx context.Context, need int64, why purpose) error {
 	}
 	k.notBefore = time.Time{}
 	if err == nil && freed == 0 {
-		err = errNoRoom
+		err = k.explainNoRoom(ctx)
 	}
 	if err != nil {
 		k.notBefore = time.Now().Add(roomPauseFactor * time.Since(began))
 	}
 	k.tell(want, freed, err)
 	return err
+}
+
+// explainNoRoom returns errNoRoom, with ErrPartialRoots if there is one that no running call fetches.
+func (k *Keeper) explainNoRoom(ctx context.Context) error {
+	roots, _ := k.Roots(ctx) // errNoRoom is right without them, too
+	if slices.ContainsFunc(roots, func(r Root) bool { return r.Partial && !k.store.holds(r.Cid) }) {
+		return fmt.Errorf("%w; %w", errNoRoom, ErrPartialRoots)
+	}
+	return errNoRoom
 }
 
 // tell says once what happens from now on. To be full is usual for who has set a limit.

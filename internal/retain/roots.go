@@ -11,7 +11,7 @@ import (
 
 // A RootSet is one kind of root, such as pins or shares. A Ledger does most of the work.
 type RootSet interface {
-	// Kind names the roots in the singular, such as "pin".
+	// Kind names the roots in the singular, such as "pin". The repo records it, so it never changes.
 	Kind() string
 	// Roots returns all roots. An error means that some may be missing, and stops collection.
 	Roots(ctx context.Context) ([]Root, error)
@@ -20,6 +20,8 @@ type RootSet interface {
 	// Saved returns the roots of this kind in the state of another repo or of a backup, and changes
 	// nothing. After an error, those that could be read are returned all the same.
 	Saved(ctx context.Context, state ds.Batching) ([]Saved, error)
+	// Watch has f called after a root was added, changed or removed.
+	Watch(f func(ctx context.Context, root cid.Cid))
 }
 
 // Root is a DAG that is kept.
@@ -54,7 +56,17 @@ type Saved struct {
 }
 
 // Add registers a root set. All must be added before the Keeper is used.
-func (k *Keeper) Add(set RootSet) { k.sets = append(k.sets, set) }
+func (k *Keeper) Add(set RootSet) {
+	k.sets = append(k.sets, set)
+	set.Watch(func(ctx context.Context, c cid.Cid) {
+		if k.watch != nil {
+			k.watch(ctx, c)
+		}
+	})
+}
+
+// Watch has f called after a root of any set was added, changed or removed. It must be set before the Keeper is used.
+func (k *Keeper) Watch(f func(context.Context, cid.Cid)) { k.watch = f }
 
 // Roots returns the roots of all sets, in the order of Add, or an error if some may be missing.
 func (k *Keeper) Roots(ctx context.Context) (all []Root, err error) {
@@ -71,9 +83,10 @@ func (k *Keeper) Roots(ctx context.Context) (all []Root, err error) {
 	return all, nil
 }
 
-// Saved returns the roots of all kinds in the state of another repo or of a backup. After an error, those
-// that could be read are returned all the same.
+// Saved returns the roots of all kinds in the state of another repo or of a backup. After an error, such
+// as ErrUnknownKind, those that could be read are returned all the same.
 func (k *Keeper) Saved(ctx context.Context, state ds.Batching) (all []Saved, err error) {
+	err = k.checkKinds(ctx, state)
 	for _, set := range k.sets {
 		saved, setErr := set.Saved(ctx, state)
 		for _, s := range saved {

@@ -170,6 +170,13 @@ func (s *Store) Hold(root cid.Cid) (drop func()) {
 	})
 }
 
+// holds reports whether a running call holds root.
+func (s *Store) holds(root cid.Cid) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.roots[root] > 0
+}
+
 // begin starts a collection and returns the roots that are held. If one runs already
 // it returns that.
 func (s *Store) begin(why collection) (held []cid.Cid, running *round) {

@@ -1,0 +1,98 @@
+package main
+
+import (
+	"context"
+	"strconv"
+	"time"
+
+	"github.com/spf13/cobra"
+)
+
+func downloadsCommand(a *app) *cobra.Command {
+	cmd := group("downloads", "List and give up unfinished downloads", downloadsLsCommand(a), downloadsRmCommand(a))
+	cmd.Long = "An interrupted get or pin add is safe from gc and eviction for 7 days after its last attempt, so that\n" +
+		"the same command fetches only the rest. The latest 256 are kept."
+	return cmd
+}
+
+func downloadsLsCommand(a *app) *cobra.Command {
+	return &cobra.Command{
+		Use:   "ls",
+		Short: "List unfinished downloads: CID, bytes that are here, expiry, and the path if one was asked for",
+		Args:  cobra.NoArgs,
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			return a.with(cmd.Context(), func(b *backend) error {
+				for d, err := range b.Downloads(cmd.Context()) {
+					if err != nil {
+						return err
+					}
+					fields := []string{d.Cid, strconv.FormatInt(d.Bytes, 10), "until", d.Expires.Local().Format(time.RFC3339)}
+					if refName(d.Ref) != d.Cid {
+						fields = append(fields, d.Ref)
+					}
+					if a.quiet {
+						fields = fields[:1]
+					}
+					if err := a.item(d, fields...); err != nil {
+						return err
+					}
+				}
+				return a.end()
+			})
+		},
+	}
+}
+
+func downloadsRmCommand(a *app) *cobra.Command {
+	var all bool
+	cmd := &cobra.Command{
+		Use:   "rm CID… | --all",
+		Short: "Give up unfinished downloads; gc or eviction then removes their blocks",
+		Args:  cobra.ArbitraryArgs,
+		RunE: func(cmd *cobra.Command, args []string) error {
+			if all == (len(args) > 0) {
+				return usage("downloads rm: give either CIDs or --all")
+			}
+			return a.with(cmd.Context(), func(b *backend) error { return a.removeDownloads(cmd.Context(), b, args) })
+		},
+	}
+	cmd.Flags().BoolVar(&all, "all", false, "give up every unfinished download")
+	return cmd
+}
+
+// removeDownloads removes those of cids, or all if there are no cids.
+func (a *app) removeDownloads(ctx context.Context, b *backend, cids []string) error {
+	if len(cids) == 0 {
+		for d, err := range b.Downloads(ctx) {
+			if err != nil {
+				return err
+			}
+			cids = append(cids, d.Cid)
+		}
+	}
+	err := a.each(ctx, cids, func(ref string) error {
+		p, err := b.RemoveDownload(ctx, ref)
+		if err != nil {
+			return err
+		}
+		return a.item(p, p.Cid)
+	})
+	if err != nil {
+		return err
+	}
+	return a.end()
+}
+
+// noteDownloads mentions the space that unfinished downloads take. An older daemon has none.
+func (a *app) noteDownloads(ctx context.Context, b *backend) {
+	var n, bytes int64
+	for d, err := range b.Downloads(ctx) {
+		if err != nil {
+			return
+		}
+		n, bytes = n+1, bytes+d.Bytes
+	}
+	if n > 0 {
+		a.note("kept %s (%s): p2pnode downloads ls lists them, and p2pnode downloads rm gives them up", count(n, "unfinished download"), size(bytes))
+	}
+}

@@ -1,0 +1,106 @@
+package repo
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"strconv"
+	"strings"
+
+	"github.com/p2pnode/p2pnode/internal/outfile"
+)
+
+// format is the layout that this program writes. It reads all earlier ones.
+//
+//	version         the format's number, as text
+//	lock            held while a process owns the repo; its text is that process's id
+//	key             the private key, libp2p's protobuf encoding, mode 0600
+//	config.toml     settings of the command line program
+//	blocks/         blockstore/disk
+//	blocks/VERSION  the store's own format, then the fence: ", repo format 2"
+//	state/          badger: roots and their kinds, documents, provider journal, peers
+//	state.mark      the number of its last durable transaction
+//	api.sock        control socket of a running daemon
+//
+// Format 2 has the files of format 1, but roots that builds of format 1 would collect. Those builds
+// read the version file even before they call a daemon, so it says 1 while a daemon serves the repo,
+// and after that daemon was killed. The fence keeps them out at those times: they cannot open the blocks.
+const format = 2
+
+const fencePrefix = ", repo format "
+
+func versionPath(dir string) string { return filepath.Join(dir, "version") }
+func fencePath(dir string) string   { return filepath.Join(dir, "blocks", "VERSION") }
+
+// readVersion returns the number in the version file, or ErrNoRepo.
+func readVersion(dir string) (int, error) {
+	text, err := os.ReadFile(versionPath(dir))
+	if errors.Is(err, fs.ErrNotExist) {
+		return 0, fmt.Errorf("open %s: %w", dir, ErrNoRepo)
+	}
+	if err != nil {
+		return 0, fmt.Errorf("read repo version: %w", err)
+	}
+	v, err := strconv.Atoi(strings.TrimSpace(string(text)))
+	if err != nil {
+		return 0, fmt.Errorf("open %s: its file version holds no number, so it is no repo of p2pnode, or damaged: %w", dir, err)
+	}
+	return v, nil
+}
+
+func writeVersion(dir string, v int) error {
+	return outfile.Write(versionPath(dir), fmt.Appendf(nil, "%d\n", v), outfile.Options{NewMode: 0o600})
+}
+
+// readFence returns the store's own text and the format that the fence names, 0 if there is none.
+func readFence(dir string) (store string, fence int, err error) {
+	text, err := os.ReadFile(fencePath(dir))
+	store, number, _ := strings.Cut(strings.TrimSpace(string(text)), fencePrefix)
+	fence, _ = strconv.Atoi(number)
+	return store, fence, err
+}
+
+// Upgrade brings the repo to the current format, which earlier builds refuse. The caller has opened the
+// block store, and has written nothing yet that those builds would mishandle. Each step replaces one
+// file atomically, so an interrupted upgrade is completed by the next.
+func (r *Repo) Upgrade() error {
+	store, fence, err := readFence(r.dir)
+	switch {
+	case errors.Is(err, fs.ErrNotExist): // the blocks are kept elsewhere
+		err = nil
+	case err == nil && fence < format:
+		text := fmt.Appendf(nil, "%s%s%d\n", store, fencePrefix, format)
+		err = outfile.Write(fencePath(r.dir), text, outfile.Options{NewMode: 0o600})
+	}
+	if err == nil {
+		err = raiseVersion(r.dir)
+	}
+	if err != nil {
+		return fmt.Errorf("upgrade %s to format %d: %w", r.dir, format, err)
+	}
+	return nil
+}
+
+func raiseVersion(dir string) error {
+	if v, err := readVersion(dir); err != nil || v >= format {
+		return err
+	}
+	return writeVersion(dir, format)
+}
+
+// AdmitOldCommands lets commands of format 1 call the daemon that owns the repo in dir, until it closes
+// the repo. It does nothing without the fence, and on a disk that takes no writes.
+func AdmitOldCommands(dir string) {
+	if _, fence, _ := readFence(dir); fence == format {
+		_ = writeVersion(dir, 1) // otherwise those commands report a newer repo, which is true
+	}
+}
+
+// dismissOldCommands undoes AdmitOldCommands.
+func dismissOldCommands(dir string) {
+	if _, fence, _ := readFence(dir); fence == format {
+		_ = raiseVersion(dir) // otherwise the fence refuses them, in less clear words
+	}
+}

@@ -1,0 +1,90 @@
+package retain
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strconv"
+
+	ds "github.com/ipfs/go-datastore"
+	"github.com/ipfs/go-datastore/query"
+)
+
+// Inherited blocks are those that no root reached when a repo of format 1 was first opened. The first
+// release removed such blocks only on request, so one may be a user's only copy. They stay until GC runs, or
+// until a storage limit needs their space.
+//
+// The state lists them below inheritedPrefix, in numbered pages of concatenated keys of Marks.
+
+const (
+	inheritedPrefix = "/inherited"
+	// pageSize is in bytes: 16,384 blocks, and well below the size of the state's largest transaction.
+	pageSize = 256 << 10
+)
+
+// inherit lists the blocks that no root reaches.
+func (k *Keeper) inherit(ctx context.Context) error {
+	marked, err := k.mark(ctx, nil)
+	if err != nil {
+		marked = nil // damaged roots: any block may be unreferenced
+	}
+	if err := k.disinherit(ctx); err != nil { // the pages of an interrupted attempt
+		return err
+	}
+	var list []byte
+	for c, err := range k.store.All(ctx) {
+		if err != nil {
+			return err
+		}
+		if key := markOf(c); !marked.Has(c) {
+			list = append(list, key[:]...)
+		}
+	}
+	number := 0
+	for page := range slices.Chunk(list, pageSize) {
+		if err := k.state.Put(ctx, ds.NewKey(inheritedPrefix).ChildString(strconv.Itoa(number)), page); err != nil {
+			return err
+		}
+		number++
+	}
+	if len(list) > 0 {
+		k.log.Info("unpinned blocks from before the upgrade are kept until gc runs or storage_max needs their space", "blocks", len(list)/markSize)
+	}
+	return nil
+}
+
+// disinherit empties the list.
+func (k *Keeper) disinherit(ctx context.Context) error {
+	for page, err := range ds.QueryIter(ctx, k.state, query.Query{Prefix: inheritedPrefix, KeysOnly: true}) {
+		if err == nil {
+			err = k.state.Delete(ctx, ds.RawKey(page.Key))
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// markInherited adds the inherited blocks to marked. It is called during a collection.
+func (k *Keeper) markInherited(ctx context.Context, marked Marks) error {
+	if err := k.Register(ctx); err != nil { // the disk may have been full at the start
+		return err
+	}
+	return k.readInherited(ctx, marked)
+}
+
+func (k *Keeper) readInherited(ctx context.Context, marked Marks) error {
+	for page, err := range ds.QueryIter(ctx, k.state, query.Query{Prefix: inheritedPrefix}) {
+		if err != nil {
+			return fmt.Errorf("read unpinned blocks from before the upgrade: %w", err)
+		}
+		if len(page.Value)%markSize != 0 {
+			return fmt.Errorf("read %s: %w", page.Key, ErrDamaged)
+		}
+		for key := range slices.Chunk(page.Value, markSize) {
+			marked[[markSize]byte(key)] |= 0 // present, but not visited: its links are not implied
+		}
+	}
+	return nil
+}

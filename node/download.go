@@ -1,0 +1,81 @@
+package node
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"iter"
+	"time"
+
+	"github.com/ipfs/go-cid"
+
+	"github.com/p2pnode/p2pnode/blockstore/disk"
+	"github.com/p2pnode/p2pnode/internal/download"
+	"github.com/p2pnode/p2pnode/unixfs"
+)
+
+// ErrNoDownload means that a CID is not that of an unfinished download.
+var ErrNoDownload = download.ErrUnknown
+
+// Download is a Get or Pin that has fetched blocks and is not complete. These are safe from collection and
+// eviction for seven days after the last attempt, so that repeating the call fetches only the rest.
+// The latest 256 downloads are kept.
+type Download struct {
+	Cid     cid.Cid   `json:"cid"`
+	Ref     string    `json:"ref"`   // as it was asked for: the CID, or a path that leads to it
+	Bytes   int64     `json:"bytes"` // of its blocks that are here
+	Expires time.Time `json:"expires"`
+}
+
+func (n *Node) openDownloads(ctx context.Context) (err error) {
+	if n.downloads, err = download.Open(ctx, n.life, n.state, n.readOnly); err == nil {
+		n.keeper.Add(n.downloads)
+	}
+	return err
+}
+
+// Downloads yields the unfinished downloads, the oldest first.
+func (n *Node) Downloads(ctx context.Context) iter.Seq2[Download, error] {
+	return admitted(ctx, n, func(ctx context.Context) iter.Seq2[Download, error] {
+		return func(yield func(Download, error) bool) {
+			list, err := n.downloads.List(ctx)
+			if err != nil {
+				yield(Download{}, err)
+				return
+			}
+			for _, d := range list {
+				size, err := n.keeper.StoredBelow(ctx, d.Cid)
+				if !yield(Download{Cid: d.Cid, Ref: d.Ref, Bytes: size, Expires: d.Expires}, err) || err != nil {
+					return
+				}
+			}
+		}
+	})
+}
+
+// RemoveDownload gives up an unfinished download; its blocks stay until they are collected or evicted. It does
+// not stop a running transfer. The error is ErrNoDownload if there is none.
+func (n *Node) RemoveDownload(ctx context.Context, root cid.Cid) (err error) {
+	ctx, call, err := n.life.Admit(ctx)
+	if err != nil {
+		return fmt.Errorf("remove download %s: %w", root, err)
+	}
+	defer call.End(&err)
+	return n.downloads.Remove(ctx, root)
+}
+
+// beginDownload notes that s fetches all of the DAG below root, to which path leads.
+func (n *Node) beginDownload(ctx context.Context, s *Session, root cid.Cid, path unixfs.Path) *download.Attempt {
+	return n.downloads.Begin(ctx, root, path.String(), func() bool { return s.Progress().Blocks > 0 })
+}
+
+// outcomeOf classifies the result of a pin.
+func outcomeOf(err error) download.Outcome {
+	switch {
+	case err == nil:
+		return download.Complete
+	case errors.Is(err, disk.ErrFull):
+		return download.TooLarge
+	}
+	return download.Interrupted
+}

@@ -1,0 +1,166 @@
+package node_test
+
+import (
+	"bytes"
+	"errors"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/ipfs/go-cid"
+	ds "github.com/ipfs/go-datastore"
+	"golang.org/x/sys/unix"
+
+	"github.com/p2pnode/p2pnode/blockstore/disk"
+	"github.com/p2pnode/p2pnode/internal/repo"
+	"github.com/p2pnode/p2pnode/internal/retain"
+	"github.com/p2pnode/p2pnode/node"
+	"github.com/p2pnode/p2pnode/unixfs"
+)
+
+// The files version and blocks/VERSION. Builds of format 1 open a repo only with those of format1.
+var (
+	format1 = [2]string{"1\n", "p2pnode blocks 1\n"}
+	format2 = [2]string{"2\n", "p2pnode blocks 1, repo format 2\n"}
+)
+
+func formatFiles(dir string) [2]string {
+	return [2]string{filepath.Join(dir, "version"), filepath.Join(dir, "blocks", "VERSION")}
+}
+
+func wantFormat(t *testing.T, dir string, want [2]string) {
+	t.Helper()
+	for i, name := range formatFiles(dir) {
+		if got, err := os.ReadFile(name); string(got) != want[i] {
+			t.Errorf("%s says %q (%v), want %q", name, got, err, want[i])
+		}
+	}
+}
+
+// unmigrated makes a repo with 8 MiB of unpinned content, a state of format 1, and the given format files.
+func unmigrated(t *testing.T, dir string, texts [2]string) (unpinned cid.Cid) {
+	t.Helper()
+	n := mustOpen(t, dir)
+	link, err := n.Add(t.Context(), bytes.NewReader(randomBytes(200, 8<<20)), node.AddOptions{NoPin: true})
+	if err := errors.Join(err, n.Close()); err != nil {
+		t.Fatal(err)
+	}
+	state, err := repo.OpenState(filepath.Join(dir, "state"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	err = errors.Join(state.Delete(t.Context(), ds.NewKey("/retention")), state.Close())
+	for i, name := range formatFiles(dir) {
+		err = errors.Join(err, os.WriteFile(name, []byte(texts[i]), 0o600))
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+	return link.Cid
+}
+
+func isWhole(t *testing.T, n *node.Node, root cid.Cid) bool {
+	_, err := unixfs.Fetch(t.Context(), n.Local(), root, unixfs.FetchOptions{})
+	return err == nil
+}
+
+// The cases are what a kill leaves before each step. Package retain tests those within the state.
+func TestUpgradeKeepsUnpinnedBlocks(t *testing.T) {
+	for name, texts := range map[string][2]string{"not begun": format1, "fenced": {format1[0], format2[1]}, "version raised": format2} {
+		t.Run(name, func(t *testing.T) {
+			dir, ok := smallDisk(t)
+			if !ok {
+				return
+			}
+			old := unmigrated(t, dir, texts)
+			mustOpen(t, dir).Close()
+			wantFormat(t, dir, format2)
+			n := mustOpen(t, dir)
+			cached, err := n.Add(t.Context(), bytes.NewReader(randomBytes(1, 8<<20)), node.AddOptions{NoPin: true})
+			if err := errors.Join(err, n.TrimCache(t.Context())); err != nil {
+				t.Fatal(err)
+			}
+			if isWhole(t, n, cached.Cid) {
+				t.Error("what came after the upgrade is not trimmed")
+			}
+			for i := byte(2); err == nil; i++ {
+				_, err = n.Add(t.Context(), bytes.NewReader(randomBytes(i, 2<<20)), node.AddOptions{})
+			}
+			if !errors.Is(err, disk.ErrFull) || !isWhole(t, n, old) {
+				t.Errorf("fill the disk: %v; the file from before the upgrade is whole: %v", err, isWhole(t, n, old))
+			}
+			if _, err := n.GC(t.Context(), node.GCOptions{}); err != nil || isWhole(t, n, old) {
+				t.Errorf("GC has not removed it: %v", err)
+			}
+		})
+	}
+}
+
+func TestUpgradeWaitsForAWritableDisk(t *testing.T) {
+	for _, obstacle := range []string{"full", "read-only"} {
+		t.Run(obstacle, func(t *testing.T) {
+			mount, ok := smallDisk(t)
+			if !ok {
+				return
+			}
+			dir, filler := filepath.Join(mount, "repo"), filepath.Join(mount, "filler")
+			old := unmigrated(t, dir, format1)
+			if obstacle == "full" {
+				_ = os.Remove(filepath.Join(dir, "blocks", "ballast"))
+				fillUp(t, filler)
+			} else if err := unix.Mount("", mount, "", unix.MS_REMOUNT|unix.MS_RDONLY, ""); err != nil {
+				t.Fatal(err)
+			}
+			n := mustOpen(t, dir)
+			if !isWhole(t, n, old) {
+				t.Error("the repo cannot be read")
+			}
+			n.Close()
+			wantFormat(t, dir, format1)
+			if err := errors.Join(unix.Mount("", mount, "", unix.MS_REMOUNT, ""), os.RemoveAll(filler)); err != nil {
+				t.Fatal(err)
+			}
+			if n = mustOpen(t, dir); n.TrimCache(t.Context()) != nil || !isWhole(t, n, old) {
+				t.Error("the late upgrade has lost the unpinned file")
+			}
+			wantFormat(t, dir, format2)
+		})
+	}
+}
+
+func TestOldCommandsAreAdmittedOnlyBehindTheFence(t *testing.T) {
+	dir := t.TempDir()
+	n := mustOpen(t, dir)
+	repo.AdmitOldCommands(dir)
+	wantFormat(t, dir, [2]string{format1[0], format2[1]})
+	n.Close()
+	wantFormat(t, dir, format2)
+
+	later := strings.Replace(format2[1], "format 2", "format 3", 1)
+	if err := os.WriteFile(formatFiles(dir)[1], []byte(later), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	if err := node.CheckRepo(dir); !errors.Is(err, node.ErrRepoVersion) {
+		t.Errorf("the fence of a later format: %v", err)
+	}
+}
+
+// Under a storage limit inherited blocks make room, a download does not, and the error names it.
+func TestStorageMaxEvictsInheritedBlocksButNoDownload(t *testing.T) {
+	dir := t.TempDir()
+	old := unmigrated(t, dir, format1)
+	seed, _, root := seeded(t)
+	n := online(t, node.Options{Repo: dir, StorageMax: node.StorageMaxMin, Bootstrap: seed.Addrs()})
+	interruptedGet(t, n, root)
+	var err error
+	for i := byte(10); err == nil; i++ {
+		_, err = n.Add(t.Context(), bytes.NewReader(randomBytes(i, 8<<20)), node.AddOptions{})
+	}
+	if !errors.Is(err, disk.ErrLimit) || !errors.Is(err, retain.ErrPartialRoots) {
+		t.Errorf("fill the storage: %v", err)
+	}
+	if list := downloadsOf(t, n); isWhole(t, n, old) || len(list) != 1 || list[0].Bytes < 2<<20 {
+		t.Errorf("downloads: %+v; the inherited file is whole: %v", list, isWhole(t, n, old))
+	}
+}
