@@ -3,6 +3,7 @@ package replica_test
 import (
 	"bytes"
 	"context"
+	"errors"
 	"io"
 	"sync"
 	"testing"
@@ -10,6 +11,7 @@ import (
 
 	"github.com/libp2p/go-libp2p/core/network"
 
+	"github.com/p2pnode/p2pnode/crdt"
 	"github.com/p2pnode/p2pnode/crdt/commit"
 	"github.com/p2pnode/p2pnode/crdt/replica"
 	"github.com/p2pnode/p2pnode/crdt/wire"
@@ -87,7 +89,7 @@ func TestStrangerLearnsNothing(t *testing.T) {
 					d := a.create("notes", writer(2))
 					blocks, heads := genesis(t, l, a, d)
 					b, h := made(t, 2, d.ID(), blocks, heads, set("k", 1))
-					overheard := bundle(t, append(heads[:0:0], h), b)
+					overheard := bundle(t, []crdt.Head{h}, b)
 					x := l.recorder(d.ID(), a, legacy, func(r wire.Request) []byte { return reply(r, overheard) })
 					if err := x.topic.Publish(l.ctx, announceBytes(2, b, h)); err != nil {
 						t.Fatal(err)
@@ -178,5 +180,21 @@ func TestPlainAnnouncementIsResealed(t *testing.T) {
 			t.Errorf("the other member has %v", v)
 		}
 		blameless(t, a, b)
+	})
+}
+
+// Removal ends the right to write. The ID stays the permission to read, so only a fork shuts a reader out.
+func TestFormerMemberReadsButCannotWrite(t *testing.T) {
+	inLab(t, func(l *lab) {
+		a, b := l.person(1, replica.Options{}), l.person(2, replica.Options{})
+		da := a.create("notes", writer(2))
+		l.connect(a, b)
+		db := b.open(da.ID().String())
+		edit(t, da, func(tx *crdt.Tx) { tx.Grant(authorOf(2), commit.None) })
+		edit(t, da, set("k", "after the removal"))
+		within(t, time.Second, da, db)
+		if _, err := db.Update(l.ctx, func(tx *crdt.Tx) error { tx.Set("k", 1); return nil }); !errors.Is(err, crdt.ErrRole) {
+			t.Errorf("an edit after the removal: %v", err)
+		}
 	})
 }
