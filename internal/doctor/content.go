@@ -78,7 +78,8 @@ func (d *Doctor) asProvider(ctx context.Context, root cid.Cid, yield func(Findin
 func (d *Doctor) checkProvided(ctx context.Context, c cid.Cid) Finding {
 	f := Finding{Name: "provided", State: OK}
 	name := c
-	if key, unlisted := d.Tickets.Unlisted(c); unlisted {
+	key, unlisted := d.Tickets.Unlisted(c)
+	if unlisted {
 		name = key
 	}
 	at, ordered, err := d.DHT.Provided(ctx, name)
@@ -89,6 +90,8 @@ func (d *Doctor) checkProvided(ctx context.Context, c cid.Cid) Finding {
 		f.Found = "the network was told that it is here: " + at.UTC().Format("2006-01-02 15:04 UTC")
 	case ordered:
 		f.State, f.Found, f.Do = Warning, "the network was not told yet that it is here", "wait a moment; if it stays so, p2pnode doctor says what is wrong with the network"
+	case unlisted: // providing c would publish it
+		f.Found = "the network is not told that it is here: only peers that are connected get it, with the ticket"
 	default:
 		f.Found, f.Do = "the network is not told that it is here: only peers that are connected get it", "p2pnode provide "+c.String()
 	}
