@@ -102,10 +102,13 @@ func classes() []class {
 		{CodeGeneral, "end that program, or choose another port with --listen or p2pnode config set listen; port 0 is any that is free", true, is(node.ErrPortTaken)},
 		{CodeCorrupt, "it is no archive as p2pnode doc export writes it, or not all of it", false, is(archive.ErrMalformed, archive.ErrIncomplete)},
 		{CodeUsage, "", false, is(archive.ErrLimit)},
+		{CodeCorrupt, "the backup is unchanged: p2pnode restore DIR brings its content back into the repo; or back up to an empty folder", false, is(node.ErrBackupAhead)},
+		{CodeCorrupt, "p2pnode verify lists damaged blocks, and p2pnode restore DIR repairs the repo from a backup", false, is(node.ErrSourceDamaged)},
+		{CodeCorrupt, "", false, is(node.ErrArchiveDamaged)},
+		{CodeCorrupt, "keep the folder; p2pnode restore --repo NEW FOLDER brings its content, or that of a backup, into a new repo", false, is(badgerdb.ErrDamaged, node.ErrPinsDamaged)},
 		{CodeCorrupt, "run p2pnode verify; damaged blocks are fetched again when a peer has them", false, corrupt},
 		{CodeCorrupt, "", false, as[*codec.FormatError]},
 		{CodeCorrupt, "", false, is(node.ErrCAR)},
-		{CodeCorrupt, "keep a copy of the repo; the files in its blocks/segments are CARs, which p2pnode car import reads", false, is(badgerdb.ErrDamaged)},
 		{CodeCorrupt, "", false, is(replica.ErrDamaged)},
 		{CodeNotFound, "others who have the document must be connected: p2pnode peers ls", true, is(replica.ErrEmpty)},
 		{CodeTimeout, "try a longer --timeout", true, is(context.DeadlineExceeded)},
@@ -162,8 +165,7 @@ func as[E error](err error) bool {
 func full(err error) bool { return errors.Is(err, disk.ErrFull) || errno.Is(err, errno.DiskFull) }
 
 func corrupt(err error) bool {
-	return as[*block.MismatchError](err) || as[*disk.CorruptError](err) ||
-		is(disk.ErrIndex, node.ErrPinsDamaged)(err)
+	return as[*block.MismatchError](err) || as[*disk.CorruptError](err) || errors.Is(err, disk.ErrIndex)
 }
 
 // remedy is what an error itself says that helps.

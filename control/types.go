@@ -60,6 +60,7 @@ type Pin struct {
 	Cid     string    `json:"cid"`
 	Name    string    `json:"name,omitempty"`
 	Created time.Time `json:"created,omitzero"`
+	Private bool      `json:"private,omitempty"` // see node.Pin
 }
 
 // Progress is how far a call is. Zero means unknown or none yet.

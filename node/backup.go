@@ -1,27 +1,29 @@
 package node
 
 import (
-	"archive/tar"
-	"bytes"
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
-	"io/fs"
-	"os"
-	"path/filepath"
-	"slices"
 	"time"
 
-	"github.com/p2pnode/p2pnode/blockstore/disk"
-	"github.com/p2pnode/p2pnode/blockstore/disk/volume"
-	"github.com/p2pnode/p2pnode/internal/ctxio"
+	"github.com/p2pnode/p2pnode/internal/backup"
 	"github.com/p2pnode/p2pnode/internal/repo"
 )
 
-// ErrNoFolder means that a node has no repo that could be copied.
-var ErrNoFolder = errors.New("the node keeps nothing on a disk of its own")
+// Errors of backups.
+var (
+	// ErrNoFolder means that a node has no repo that could be copied.
+	ErrNoFolder = errors.New("the node keeps nothing on a disk of its own")
+	// ErrNoBackup means a folder that holds something else than a backup.
+	ErrNoBackup = backup.ErrNoBackup
+	// ErrSourceDamaged means that the repo that was backed up has damaged or missing blocks, roots or documents.
+	// A BackupFolder keeps the good copies that it had.
+	ErrSourceDamaged = backup.ErrDamaged
+	// ErrBackupAhead means that the repo's state was emptied or rolled back since the backup, which stays as it was.
+	// After a Restore from the backup it can be continued.
+	ErrBackupAhead = backup.ErrAhead
+)
 
 // SavedSegment is a file of blocks as a backup has it.
 type SavedSegment struct {
@@ -30,11 +32,11 @@ type SavedSegment struct {
 	Modified time.Time `json:"modified"` // in the repo
 }
 
-// Backup writes a copy of the repo to w as a tar, while the node goes on: all blocks, and pins, documents and settings
-// as they are at one moment. What comes out of it is a repo. Segments that there are already, in a backup that was
-// made before, are left out.
+// Backup writes a copy of the repo to w as a tar, while the node goes on: all blocks, and roots, documents and settings
+// as they are at one moment. Unpacked, it is a repo. The segments in have, which an earlier backup holds, are left out.
+// Nothing is compacted meanwhile.
 //
-// The order lets a BackupFolder have a whole backup at any time. Nothing is compacted meanwhile.
+// Blocks are hashed as they are copied. After ErrSourceDamaged the tar is whole all the same.
 func (n *Node) Backup(ctx context.Context, w io.Writer, have []SavedSegment) (err error) {
 	ctx, call, err := n.life.Admit(ctx)
 	if err != nil {
@@ -45,99 +47,23 @@ func (n *Node) Backup(ctx context.Context, w io.Writer, have []SavedSegment) (er
 	if n.disk == nil || !ok {
 		return fmt.Errorf("back up: %w", ErrNoFolder)
 	}
-	err = n.disk.Freeze(ctx, func() error {
-		size, err := volume.Taken(filepath.Join(n.dir, "state"))
-		if err != nil {
-			return err
-		}
-		scratch, err := volume.Scratch("p2pnode-backup-*", size+repo.StateTableSize)
-		if err != nil {
-			return err
-		}
-		defer os.RemoveAll(scratch)
-		if err := state.CopyTo(ctx, scratch); err != nil {
-			return err
-		}
-		// Now, so that all that the copied pins need is there.
-		segments, err := n.disk.Segments()
-		if err != nil {
-			return err
-		}
-		return writeBackup(ctx, tar.NewWriter(ctxio.Writer(ctx, w)), n.dir, scratch, segments, have)
-	})
-	if err != nil {
+	segments := make([]backup.Segment, len(have))
+	for i, s := range have {
+		segments[i] = backup.Segment(s)
+	}
+	source := backup.Source{Dir: n.dir, ReadOnly: n.readOnly, Disk: n.disk, State: state, Keeper: n.keeper}
+	if err := source.Write(ctx, w, segments); err != nil {
 		return fmt.Errorf("back up: %w", err)
 	}
 	return nil
 }
 
-// writeBackup writes the files of the repo in dir, with the state that is in another folder.
-func writeBackup(ctx context.Context, w *tar.Writer, dir, state string, segments []disk.Segment, have []SavedSegment) error {
-	list := make([]SavedSegment, len(segments))
-	for i, s := range segments {
-		list[i] = SavedSegment{filepath.Base(s.Path), s.Size, s.Modified.UTC()}
-	}
-	text, err := json.MarshalIndent(list, "", " ")
-	if err != nil {
-		return err
-	}
-	if err := writeEntry(w, repo.BackupName, int64(len(text)), bytes.NewReader(text)); err != nil {
-		return err
-	}
-	// The key comes first, so that the backup of another repo is recognised before it is overwritten.
-	if err := copyEntry(w, "key", filepath.Join(dir, "key"), -1); err != nil {
-		return err
-	}
-	for i, s := range segments {
-		if slices.ContainsFunc(have, func(h SavedSegment) bool {
-			return h.Name == list[i].Name && h.Size == s.Size && h.Modified.Equal(s.Modified)
-		}) {
-			continue
-		}
-		if err := errors.Join(ctx.Err(), copyEntry(w, repo.SegmentsFolder+"/"+list[i].Name, s.Path, s.Size)); err != nil {
-			return err
-		}
-	}
-	files, err := os.ReadDir(state)
-	if err != nil {
-		return err
-	}
-	for _, f := range files {
-		if err := copyEntry(w, "state/"+f.Name(), filepath.Join(state, f.Name()), -1); err != nil {
-			return err
-		}
-	}
-	// The version is last: what has it has everything.
-	for _, name := range []string{"blocks/VERSION", "config.toml", "version"} {
-		err := copyEntry(w, name, filepath.Join(dir, filepath.FromSlash(name)), -1)
-		if err != nil && !(name == "config.toml" && errors.Is(err, fs.ErrNotExist)) {
-			return err
-		}
-	}
-	return w.Close()
-}
+// IsBackup reports whether dir is a backup. Open makes a repo of it for good, unless Options.ReadOnly is set.
+func IsBackup(dir string) bool { return repo.IsBackup(dir) }
 
-// copyEntry writes the first bytes of a file; all if size is below 0.
-func copyEntry(w *tar.Writer, name, from string, size int64) error {
-	f, err := os.Open(from)
-	if err != nil {
-		return err
+// reportBackupDecay has the next run into a backup repair the bad bytes that opening it has met.
+func (n *Node) reportBackupDecay() {
+	if n.readOnly && repo.IsBackup(n.dir) && n.disk.Stats().BadBytes > 0 {
+		_ = backup.Suspect(n.dir) // on a read-only disk the runs find them in time by themselves
 	}
-	defer f.Close()
-	if size < 0 {
-		info, err := f.Stat()
-		if err != nil {
-			return err
-		}
-		size = info.Size()
-	}
-	return writeEntry(w, name, size, f)
-}
-
-func writeEntry(w *tar.Writer, name string, size int64, r io.Reader) error {
-	if err := w.WriteHeader(&tar.Header{Typeflag: tar.TypeReg, Name: name, Size: size, Mode: 0o600, ModTime: time.Now().Truncate(time.Second)}); err != nil {
-		return err
-	}
-	_, err := io.CopyN(w, r, size)
-	return err
 }

@@ -85,7 +85,11 @@ func TestBackupKeepsTheOldOne(t *testing.T) {
 
 	// The same peer with a shorter segment, as an interrupted compaction leaves it.
 	same := t.TempDir()
-	if err := os.Link(filepath.Join(dir, "key"), filepath.Join(same, "key")); err != nil {
+	if err := errors.Join(os.Link(filepath.Join(dir, "key"), filepath.Join(same, "key")), os.CopyFS(filepath.Join(same, "state"), os.DirFS(filepath.Join(dir, "state")))); err != nil {
+		t.Fatal(err)
+	}
+	emptied := mustOpen(t, same)
+	if err := errors.Join(emptied.Unpin(t.Context(), pin), emptied.Close()); err != nil {
 		t.Fatal(err)
 	}
 	next, stream, ends := backupOfOne(t, same, 1000)

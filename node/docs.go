@@ -16,6 +16,7 @@ import (
 	"github.com/p2pnode/p2pnode/blockstore"
 	"github.com/p2pnode/p2pnode/crdt/replica"
 	"github.com/p2pnode/p2pnode/gossip"
+	"github.com/p2pnode/p2pnode/internal/p2phost"
 )
 
 // ErrKeyType means that a node's key is not Ed25519, so that it cannot edit documents.
@@ -41,7 +42,7 @@ func (n *Node) openDocs(ctx context.Context, k crypto.PrivKey, o Options) error 
 	if err != nil {
 		return fmt.Errorf("open documents: %w", err)
 	}
-	r := replica.Options{Store: n.state, Key: ed25519.PrivateKey(raw), Window: o.DocWindow, Host: n.host, Judge: docsJudge{n.standing}, Logger: o.Logger}
+	r := replica.Options{Store: n.state, Key: ed25519.PrivateKey(raw), Window: o.DocWindow, Host: n.host, Judge: p2phost.DocsJudge{Book: n.standing}, Logger: o.Logger}
 	if n.readOnly {
 		r.Store = unwritable{n.state}
 	}

@@ -31,6 +31,10 @@ type Options struct {
 	// before it is opened: the cure for disk.ErrIndex.
 	RebuildIndex bool
 
+	// ReadOnly opens an existing repo without changing it, so that a backup stays one. Writes fail with
+	// ErrReadOnly, and RebuildIndex has no effect.
+	ReadOnly bool
+
 	// Offline opens the repo alone: no host, no network, no listening.
 	Offline bool
 

@@ -40,6 +40,8 @@ type Pin struct {
 	Cid     cid.Cid   `json:"cid"`
 	Name    string    `json:"name,omitempty"`
 	Created time.Time `json:"created"`
+	// Private marks content that Restore found without its audience. It is neither announced nor served until it is pinned again.
+	Private bool `json:"private,omitempty"`
 }
 
 // PinProgress is how far a Pin is: what it has visited, and how the network part does.

@@ -147,8 +147,8 @@ func (n *Node) openDisk(ctx context.Context, o Options) error {
 		return fmt.Errorf("limit storage to %d bytes: the least is %d", o.StorageMax, int64(StorageMaxMin))
 	}
 	dir := filepath.Join(o.Repo, "blocks")
-	opts := disk.Options{SizeMax: o.StorageMax, CacheSizeMax: o.CacheSizeMax, Logger: o.Logger}
-	if o.RebuildIndex {
+	opts := disk.Options{SizeMax: o.StorageMax, CacheSizeMax: o.CacheSizeMax, ReadOnly: o.ReadOnly, Logger: o.Logger}
+	if o.RebuildIndex && !o.ReadOnly {
 		if _, err := disk.RebuildIndex(ctx, dir, opts); err != nil {
 			return fmt.Errorf("rebuild index: %w", err)
 		}
@@ -158,6 +158,7 @@ func (n *Node) openDisk(ctx context.Context, o Options) error {
 		return fmt.Errorf("open blocks: %w", err)
 	}
 	n.closers = append(n.closers, n.disk.Close)
+	n.reportBackupDecay()
 	return nil
 }
 
@@ -176,7 +177,11 @@ func (n *Node) openFolder(o Options) (crypto.PrivKey, error) {
 		}
 		return key, nil
 	}
-	r, err := repo.Open(o.Repo)
+	open := repo.Open
+	if o.ReadOnly {
+		open = repo.OpenReadOnly
+	}
+	r, err := open(o.Repo)
 	if err != nil {
 		return nil, exportLocked(err)
 	}
@@ -195,17 +200,18 @@ func (n *Node) openState(o Options) error {
 		return nil
 	}
 	open := repo.OpenState
+	openCopy := func(dir string) (*repo.State, error) { return repo.OpenStateCopy(dir, filepath.Dir(o.Repo)) }
 	var room func(int64) error // nobody to ask when the blocks are elsewhere
 	if n.disk != nil {
 		room = n.disk.MakeRoom
 		if err := n.disk.Writable(); err != nil {
-			open, room = repo.OpenStateCopy, func(int64) error { return err }
+			open, room = openCopy, func(int64) error { return err }
 		}
 	}
 	if n.readOnly {
-		open = repo.OpenStateCopy
+		open = openCopy
 	}
-	s, err := open(filepath.Join(o.Repo, "state"))
+	s, err := open(repo.StateDir(o.Repo))
 	if err != nil {
 		return err
 	}

@@ -10,6 +10,8 @@ import (
 	"path/filepath"
 	"time"
 
+	"github.com/spf13/cobra"
+
 	"github.com/p2pnode/p2pnode/control"
 	"github.com/p2pnode/p2pnode/internal/config"
 	"github.com/p2pnode/p2pnode/internal/logs"
@@ -26,7 +28,8 @@ type app struct {
 	stdout io.Writer // escapes control characters on a terminal; a pipe or file gets exact bytes
 	stderr io.Writer // always escapes them, since logs are read on a terminal later
 
-	args     []string // as typed
+	args     []string       // as typed
+	command  *cobra.Command // that runs; nil before
 	repoFlag string
 	json     bool
 	quiet    bool
@@ -111,7 +114,7 @@ func (a *app) open(ctx context.Context) (*backend, error) {
 	if !errors.Is(err, control.ErrNoDaemon) {
 		return nil, err
 	}
-	return openLocal(ctx, node.Options{Repo: dir, Offline: true, StorageMax: a.storageMax(dir)})
+	return openLocal(ctx, node.Options{Repo: dir, Offline: true, ReadOnly: a.readsBackup(dir), StorageMax: a.storageMax(dir)})
 }
 
 // openLocal opens the repo itself.

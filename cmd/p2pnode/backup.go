@@ -3,6 +3,7 @@ package main
 import (
 	"context"
 	"io"
+	"strings"
 
 	"github.com/spf13/cobra"
 
@@ -15,9 +16,11 @@ func backupCommand(a *app) *cobra.Command {
 		Short: "Copy the whole repo, also while the daemon runs",
 		Long: "Copy the repo to the folder DIR, or as a tar to standard output: blocks, pins, documents, settings and the\n" +
 			"private key. The first time all of it is copied, then only what is new. DIR is always a whole backup, even if\n" +
-			"the copying is interrupted. It is a repo itself: p2pnode --repo DIR opens it, on another machine too, and\n" +
-			"p2pnode restore DIR brings its content into a repo that there is.",
-		Args: cobra.ExactArgs(1),
+			"the copying is interrupted. If the repo is damaged, DIR keeps its good copies and the exit code is 7.\n" +
+			"p2pnode --repo DIR verify checks a backup, and p2pnode restore DIR brings its content into a repo.\n" +
+			"A daemon, or a command that writes, makes a repo of DIR for good.",
+		Example: "  p2pnode backup /mnt/disk\n  p2pnode backup - | gzip >backup.tar.gz",
+		Args:    cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if args[0] == "-" && isTerminal(a.stdout) {
 				return usage("a backup is not for a terminal: redirect it to a file")
@@ -49,6 +52,9 @@ func (a *app) backup(ctx context.Context, b *backend, to string) error {
 	defer d.Close()
 	r, err := folder.Take(io.TeeReader(d, m))
 	m.end()
+	if r.KeyExposed {
+		a.note("the file system of %s keeps no permissions: every user of a machine that mounts it can read the private key", display(to))
+	}
 	if err != nil {
 		return err
 	}
@@ -56,4 +62,21 @@ func (a *app) backup(ctx context.Context, b *backend, to string) error {
 		a.note("backed up %s of blocks in %s, of which %d are new", size(r.Bytes), count(r.Segments, "file"), r.New)
 		return nil
 	})
+}
+
+// readsBackup reports whether dir is a backup and the running command only reads, so that it can stay one.
+func (a *app) readsBackup(dir string) bool {
+	if a.command == nil || !node.IsBackup(dir) {
+		return false
+	}
+	switch _, name, _ := strings.Cut(a.command.CommandPath(), " "); name {
+	case "gc":
+		return a.command.Flags().Changed("dry-run")
+	case "doc writers":
+		return !a.command.Flags().Changed("grant")
+	case "backup", "car export", "cat", "doc at", "doc export", "doc get", "doc log", "doc ls", "doc watch",
+		"doctor", "get", "id", "ls", "peers score", "pin ls", "shares ls", "stat", "stat exchange", "verify":
+		return true
+	}
+	return false
 }

@@ -52,7 +52,7 @@ func verifyCommand(a *app) *cobra.Command {
 			if err != nil {
 				return err
 			}
-			b, err := openLocal(cmd.Context(), node.Options{Repo: dir, Offline: true, RebuildIndex: true})
+			b, err := openLocal(cmd.Context(), node.Options{Repo: dir, Offline: true, ReadOnly: a.readsBackup(dir), RebuildIndex: true})
 			if err != nil {
 				return err
 			}

@@ -1,6 +1,10 @@
 package main
 
 import (
+	"context"
+	"errors"
+	"slices"
+
 	"github.com/spf13/cobra"
 
 	"github.com/p2pnode/p2pnode/control"
@@ -8,13 +12,16 @@ import (
 )
 
 func restoreCommand(a *app) *cobra.Command {
-	return &cobra.Command{
+	var o node.RestoreOptions
+	cmd := &cobra.Command{
 		Use:   "restore PATH…",
-		Short: "Bring back the blocks and pins of other repos, damaged ones too, and of archives without roots",
-		Long: "Restore takes every good block of a repo's folder, or of CAR files, and pins what was pinned there.\n" +
-			"As far as the old pins cannot be read, everything that nothing else links to is pinned.\n" +
-			"Documents, settings and the private key stay behind. It changes nothing there. No daemon may run.",
-		Args: cobra.MinimumNArgs(1),
+		Short: "Bring back the content of a backup, of another repo, damaged ones too, or of CAR files",
+		Long: "Restore reads the folder of a backup or repo, its tar or tar.gz, or CAR files. It brings back every good block,\n" +
+			"pins and shares with their names and audiences, and documents, which merge with those that are here.\n" +
+			"As far as the old roots cannot be read, content is kept by private pins, which are neither announced nor served.\n" +
+			"It changes nothing in PATH. No daemon may run.",
+		Example: "  p2pnode restore --key --settings /mnt/disk/backup\n  p2pnode restore backup.tar.gz",
+		Args:    cobra.MinimumNArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			dir, err := a.repo()
 			if err != nil {
@@ -24,23 +31,46 @@ func restoreCommand(a *app) *cobra.Command {
 			if err != nil {
 				return err
 			}
-			return b.use(func(b *backend) error {
-				r, err := b.node.Restore(cmd.Context(), args, node.RestoreOptions{Pinned: func(p node.Pin) {
-					_ = a.namedPin(control.Pin{Cid: p.Cid.String(), Name: p.Name, Created: p.Created}) // the result fails as well
-				}})
-				if err != nil {
-					return err
-				}
-				return a.result(r, func() error { return a.tellRestored(r) })
-			})
+			return b.use(func(b *backend) error { return a.restore(cmd.Context(), b.node, args, o) })
 		},
 	}
+	cmd.Flags().BoolVar(&o.Key, "key", false, "take over the private key, and with it the peer ID and the roles in documents")
+	cmd.Flags().BoolVar(&o.Settings, "settings", false, "take over config.toml, and the banned and allowed peers")
+	return cmd
 }
 
-func (a *app) tellRestored(r node.RestoreResult) error {
+func (a *app) restore(ctx context.Context, n *node.Node, paths []string, o node.RestoreOptions) error {
+	if i := slices.Index(paths, "-"); i >= 0 {
+		paths[i] = "/dev/stdin"
+	}
+	o.Note = func(text string) { a.note("%s", text) }
+	o.Pinned = func(p node.Pin) {
+		_ = a.namedPin(control.Pin{Cid: p.Cid.String(), Name: p.Name, Created: p.Created, Private: p.Private}) // the result fails as well
+	}
+	r, err := n.Restore(ctx, paths, o)
+	if err != nil && !errors.Is(err, node.ErrArchiveDamaged) {
+		return err
+	}
+	if err == nil && r.Skipped > 0 {
+		err = &control.Error{Code: control.CodePartial, Message: "some documents or roots were not restored", Hint: "keep the old folder or archive"}
+	}
+	if err != nil {
+		a.noteRestored(r, o)
+		return err
+	}
+	return a.result(r, func() error { a.noteRestored(r, o); return nil })
+}
+
+func (a *app) noteRestored(r node.RestoreResult, o node.RestoreOptions) {
 	a.note("restored %s (%s) and pinned %s", count(r.Blocks, "block"), count(r.Bytes, "byte"), count(r.Pins, "root"))
+	if r.Roots > 0 || r.Docs > 0 {
+		a.note("restored %s, such as shares, and %s", count(r.Roots, "other root"), count(r.Docs, "document"))
+	}
 	if !r.PinsKnown {
 		a.note("not all old pins are known: what nothing links to is pinned as \"restored\", and p2pnode pin rm CID lets go of what was garbage")
+	}
+	if r.Private > 0 {
+		a.note("%s neither announced nor served, as the content may have been private: p2pnode pin add CID publishes one", count(r.Private, "pin"))
 	}
 	if r.Incomplete > 0 {
 		a.note("of %s something is missing: what is whole below is pinned, and p2pnode pin add CID fetches the rest", count(r.Incomplete, "root"))
@@ -48,6 +78,10 @@ func (a *app) tellRestored(r node.RestoreResult) error {
 	if r.BadBytes > 0 {
 		a.note("%s were no good block", count(r.BadBytes, "byte"))
 	}
-	a.note("not restored: documents, settings and the private key")
-	return nil
+	if !o.Key {
+		a.note("not restored: the private key, to which tickets and roles in documents belong (--key)")
+	}
+	if !o.Settings {
+		a.note("not restored: settings (--settings)")
+	}
 }

@@ -32,7 +32,7 @@ func newRoot(a *app) *cobra.Command {
 			return cmd.Help()
 		},
 		PersistentPreRunE: func(cmd *cobra.Command, _ []string) error {
-			a.running = true
+			a.running, a.command = true, cmd
 			if out := cmd.Flags().Lookup("output"); out != nil {
 				_ = out.Value.Set(config.ExpandHome(out.Value.String())) // a string flag takes any text
 			}

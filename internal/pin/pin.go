@@ -22,12 +22,16 @@ type Pin struct {
 	Cid     cid.Cid   `json:"cid"`
 	Name    string    `json:"name,omitempty"`
 	Created time.Time `json:"created"`
+	Private bool      `json:"private,omitempty"` // restored with an unknown audience: neither advertised nor served
 }
 
 // RootCid implements retain.Record.
 func (p Pin) RootCid() cid.Cid { return p.Cid }
 
 func (p Pin) root() retain.Root {
+	if p.Private {
+		return retain.Root{Cid: p.Cid, Name: p.Name, Audience: retain.TicketHolders} // of which it has none
+	}
 	return retain.Root{Cid: p.Cid, Name: p.Name, Audience: retain.Everyone, Advertise: []cid.Cid{p.Cid}}
 }
 
@@ -62,12 +66,12 @@ func (s *Set) Roots(ctx context.Context) (roots []retain.Root, err error) {
 	return roots, err
 }
 
-// Saved implements retain.RootSet. A pin that has a name here keeps it.
+// Saved implements retain.RootSet. A public pin that has a name here keeps it, and a private one replaces none.
 func (s *Set) Saved(ctx context.Context, state ds.Batching) (saved []retain.Saved, err error) {
 	list, err := s.ReadSaved(ctx, state)
 	for _, p := range list {
 		saved = append(saved, retain.Saved{Root: p.root(), Adopt: func(ctx context.Context) (bool, error) {
-			if here, err := s.Get(ctx, p.Cid); err == nil && here.Name != "" {
+			if here, err := s.Get(ctx, p.Cid); err == nil && (p.Private || here.Name != "" && !here.Private) {
 				return false, nil
 			}
 			return true, s.Update(ctx, p.Cid, func(Pin) Pin { return p })

@@ -1,9 +1,11 @@
 package repo
 
 import (
+	"bytes"
 	"crypto/rand"
 	"errors"
 	"fmt"
+	"hash/crc32"
 	"io/fs"
 	"os"
 	"path/filepath"
@@ -25,7 +27,7 @@ func (r *Repo) loadKey() (err error) {
 		return err
 	}
 	info, err := os.Stat(path)
-	if err != nil || info.Mode().Perm()&0o077 == 0 {
+	if err != nil || info.Mode().Perm()&0o077 == 0 || IgnoresModes(r.dir) {
 		return err
 	}
 	r.KeyWasOpen = true
@@ -45,9 +47,29 @@ func readKey(path string) (crypto.PrivKey, error) {
 	if err != nil {
 		return nil, fmt.Errorf("read key: %w", err)
 	}
-	if modesKept && info.Mode().Perm()&0o007 != 0 {
+	if modesKept && info.Mode().Perm()&0o007 != 0 && !IgnoresModes(filepath.Dir(path)) {
 		return nil, keyModeError(path, info)
 	}
+	return parseKey(path)
+}
+
+// IgnoresModes reports whether a new private file in dir is readable by others, as on exFAT. There
+// chmod is no remedy.
+func IgnoresModes(dir string) bool {
+	if !modesKept {
+		return false
+	}
+	f, err := os.CreateTemp(dir, outfile.TempPrefix+"*")
+	if err != nil {
+		return false
+	}
+	defer os.Remove(f.Name())
+	defer f.Close()
+	info, err := f.Stat()
+	return err == nil && info.Mode().Perm()&0o077 != 0
+}
+
+func parseKey(path string) (crypto.PrivKey, error) {
 	text, err := os.ReadFile(path)
 	if err != nil {
 		return nil, fmt.Errorf("read key: %w", err)
@@ -72,6 +94,31 @@ func makeKey(path string) (crypto.PrivKey, error) {
 		return nil, fmt.Errorf("make key: %w", err)
 	}
 	return key, nil
+}
+
+// ReplaceKey is ReplaceFile for a private key, which must be valid.
+func ReplaceKey(path string, key []byte) (former string, err error) {
+	if _, err := crypto.UnmarshalPrivateKey(key); err != nil {
+		return "", fmt.Errorf("read key: %w", err)
+	}
+	return ReplaceFile(path, key)
+}
+
+// ReplaceFile writes a private file. Other content that was there is kept in the file that former
+// names, whose name has a checksum so that no earlier one is overwritten.
+func ReplaceFile(path string, data []byte) (former string, err error) {
+	o := outfile.Options{NewMode: 0o600}
+	switch old, err := os.ReadFile(path); {
+	case errors.Is(err, fs.ErrNotExist):
+	case err != nil || bytes.Equal(old, data):
+		return "", err
+	default:
+		former = fmt.Sprintf("%s.old-%08x", path, crc32.ChecksumIEEE(old))
+		if err := outfile.Write(former, old, o); err != nil {
+			return "", err
+		}
+	}
+	return former, outfile.Write(path, data, o)
 }
 
 // keySizeMax is more than any private key has, in bytes.

@@ -28,9 +28,9 @@ const (
 	stateCloseSpaceMin = StateTableSize / 2
 )
 
-// markSuffix turns the name of the state's folder into that of its high-water mark. The mark lies beside
+// MarkSuffix turns the name of the state's folder into that of its high-water mark. The mark lies beside
 // the folder, so that a lost or replaced folder is noticed too.
-const markSuffix = ".mark"
+const MarkSuffix = ".mark"
 
 var errStateClosed = errors.New("state database is closed")
 
@@ -71,7 +71,7 @@ func stateOptions(dir string) badger.Options {
 }
 
 // OpenState opens or creates the database in dir.
-func OpenState(dir string) (*State, error) { return openMarkedState(dir, dir+markSuffix) }
+func OpenState(dir string) (*State, error) { return openMarkedState(dir, dir+MarkSuffix) }
 
 func openMarkedState(dir, mark string) (*State, error) {
 	db, err := badgerdb.OpenMarked(stateOptions(dir), mark)
@@ -83,14 +83,14 @@ func openMarkedState(dir, mark string) (*State, error) {
 
 // OpenStateCopy opens a temporary copy of the database in dir, which is on a
 // file system that takes no writes, or is full: badger must write to replay its
-// log.
-func OpenStateCopy(dir string) (*State, error) {
-	scratch, err := badgerdb.Copy(dir, StateTableSize)
+// log. For spare, see volume.Scratch.
+func OpenStateCopy(dir string, spare ...string) (*State, error) {
+	scratch, err := badgerdb.Copy(dir, StateTableSize, spare...)
 	if err != nil {
 		return nil, err
 	}
-	mark := filepath.Join(scratch, filepath.Base(dir)+markSuffix)
-	if err := copyMark(mark, dir+markSuffix); err != nil {
+	mark := filepath.Join(scratch, filepath.Base(dir)+MarkSuffix)
+	if err := copyMark(mark, dir+MarkSuffix); err != nil {
 		return nil, errors.Join(fmt.Errorf("open state: %w", err), os.RemoveAll(scratch))
 	}
 	s, err := openMarkedState(scratch, mark)
@@ -238,34 +238,6 @@ func (s *State) Close() error {
 		err = errors.Join(err, os.RemoveAll(s.scratch))
 	}
 	return err
-}
-
-// CopyTo makes a copy of the database as it is at one moment in the folder dir.
-func (s *State) CopyTo(ctx context.Context, dir string) error {
-	c, err := badgerdb.Open(stateOptions(dir))
-	if err != nil {
-		return fmt.Errorf("copy state: %w", err)
-	}
-	all := c.NewWriteBatch()
-	defer all.Cancel()
-	err = s.view(func(tx *badger.Txn) error {
-		it := tx.NewIterator(badger.DefaultIteratorOptions)
-		defer it.Close()
-		for it.Rewind(); it.Valid(); it.Next() {
-			value, err := it.Item().ValueCopy(nil)
-			if err == nil {
-				err = all.Set(it.Item().KeyCopy(nil), value)
-			}
-			if err := errors.Join(err, ctx.Err()); err != nil {
-				return err
-			}
-		}
-		return all.Flush()
-	})
-	if err := errors.Join(err, badgerdb.Close(c)); err != nil {
-		return fmt.Errorf("copy state: %w", err)
-	}
-	return nil
 }
 
 // Query answers from one snapshot. All results are read into memory, whatever the limit, so that no

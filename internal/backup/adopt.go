@@ -1,0 +1,182 @@
+package backup
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/ipfs/go-cid"
+
+	"github.com/p2pnode/p2pnode/block"
+	"github.com/p2pnode/p2pnode/internal/pin"
+	"github.com/p2pnode/p2pnode/internal/retain"
+)
+
+// restoredName is that of a pin whose own is unknown.
+const restoredName = "restored"
+
+// stored is the target's blocks as a shelf.
+type stored struct {
+	block.Getter
+	has func(cid.Cid) bool
+}
+
+func (s stored) Has(c cid.Cid) bool { return s.has(c) }
+
+func (r *restore) shelf(ctx context.Context) shelf {
+	return stored{r.store, func(c cid.Cid) bool {
+		_, err := r.store.Size(ctx, c)
+		return err == nil
+	}}
+}
+
+// adoptRoots makes roots of what was stored: first the old ones, then pins for content that may have lost its root.
+func (r *restore) adoptRoots(ctx context.Context) error {
+	var trusted, outdated []retain.Saved
+	orphans := r.loose
+	for _, old := range r.repos {
+		if old.outdated {
+			outdated = append(outdated, old.roots...)
+		} else {
+			trusted = append(trusted, old.roots...)
+		}
+		if old.doubtful {
+			orphans = append(orphans, old.blocks...)
+		}
+	}
+	// A record without a root withdraws something, so it comes first, and counts even if it is outdated.
+	for _, s := range slices.Concat(trusted, outdated) {
+		if !s.Cid.Defined() {
+			if _, err := s.Adopt(ctx); err != nil {
+				return fmt.Errorf("%ss: %w", s.Kind, err)
+			}
+		}
+	}
+	for _, s := range trusted {
+		if err := r.adopt(ctx, s); err != nil {
+			return fmt.Errorf("%s %s: %w", s.Kind, s.Cid, err)
+		}
+	}
+	return r.pinRest(ctx, outdated, orphans)
+}
+
+// adopt makes an old root a root here. If it lacks blocks, its whole parts are pinned instead.
+func (r *restore) adopt(ctx context.Context, s retain.Saved) error {
+	if !s.Cid.Defined() {
+		return nil
+	}
+	r.linked.Visit(s.Cid)
+	if !s.Partial {
+		missing, err := countMissing(ctx, r.shelf(ctx), make(retain.Marks), s.Cid)
+		if err != nil {
+			return err
+		}
+		if missing > 0 {
+			r.o.Note(fmt.Sprintf("%s %s %s is incomplete (missing blocks: %d)", s.Kind, s.Cid, s.Name, missing))
+			return r.pinParts(ctx, pin.Pin{Cid: s.Cid, Name: cmp.Or(s.Name, restoredName), Private: s.Audience != retain.Everyone})
+		}
+	}
+	changed, err := s.Adopt(ctx)
+	if err == nil && changed && len(s.Advertise) > 0 {
+		err = r.Provide(ctx, s.Advertise...)
+	}
+	if err != nil || !changed {
+		return err
+	}
+	if s.Kind != r.Pins.Kind() {
+		r.res.Roots++
+		return nil
+	}
+	p, err := r.Pins.Get(ctx, s.Cid)
+	if err == nil {
+		r.pinned(p)
+	}
+	return err
+}
+
+// pinRest pins the roots that CAR files name, as an import would. Outdated roots, and blocks that nothing links
+// to, may have been shared by ticket or withdrawn: their pins are private.
+func (r *restore) pinRest(ctx context.Context, outdated []retain.Saved, orphans []cid.Cid) error {
+	var pins []pin.Pin
+	for _, c := range r.named {
+		if r.shelf(ctx).Has(c) {
+			pins = append(pins, pin.Pin{Cid: c, Name: restoredName})
+			r.linked.Visit(c)
+		}
+	}
+	for _, s := range outdated {
+		if s.Cid.Defined() && !s.Partial && r.shelf(ctx).Has(s.Cid) {
+			pins = append(pins, pin.Pin{Cid: s.Cid, Name: cmp.Or(s.Name, restoredName), Private: true})
+			r.linked.Visit(s.Cid)
+		}
+	}
+	seen := make(retain.Marks)
+	for _, c := range orphans {
+		if !r.linked.Has(c) && seen.Visit(c) {
+			pins = append(pins, pin.Pin{Cid: c, Name: restoredName, Private: true})
+		}
+	}
+	for _, p := range pins {
+		if err := r.pinParts(ctx, p); err != nil {
+			return fmt.Errorf("pin %s: %w", p.Cid, err)
+		}
+	}
+	return nil
+}
+
+// pinParts pins a DAG if it is whole, and else all that is whole below it.
+func (r *restore) pinParts(ctx context.Context, p pin.Pin) error {
+	root, seen, from := p.Cid, make(retain.Marks), r.shelf(ctx)
+	for stack := []cid.Cid{root}; len(stack) > 0; {
+		p.Cid, stack = stack[len(stack)-1], stack[:len(stack)-1]
+		if !seen.Visit(p.Cid) {
+			continue
+		}
+		missing, err := countMissing(ctx, from, make(retain.Marks), p.Cid)
+		if err == nil && missing == 0 {
+			err = r.pin(ctx, p)
+		}
+		if err != nil {
+			return err
+		}
+		if missing > 0 {
+			if p.Cid == root {
+				r.res.Incomplete++
+			}
+			links, _ := linksOn(ctx, from, p.Cid)
+			stack = append(stack, links...)
+		}
+	}
+	return nil
+}
+
+func (r *restore) pin(ctx context.Context, p pin.Pin) error {
+	if _, inline := block.Inline(p.Cid); inline {
+		return nil // it is nowhere to be collected
+	}
+	// A pin that is here keeps its audience and its name, and gets no name that was made up.
+	if old, err := r.Pins.Get(ctx, p.Cid); err == nil {
+		if old.Name != "" && old.Name != restoredName || p.Name == restoredName {
+			return nil
+		}
+		p.Private = old.Private
+	}
+	p.Created = time.Now().UTC()
+	err := r.Pins.Update(ctx, p.Cid, func(pin.Pin) pin.Pin { return p })
+	if err == nil && !p.Private {
+		err = r.Provide(ctx, p.Cid)
+	}
+	if err == nil {
+		r.pinned(p)
+	}
+	return err
+}
+
+func (r *restore) pinned(p pin.Pin) {
+	if r.res.Pins++; p.Private {
+		r.res.Private++
+	}
+	r.o.Pinned(p)
+}

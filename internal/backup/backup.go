@@ -1,0 +1,97 @@
+// Package backup copies a running repo as a tar (Source), keeps a folder up to date from such tars (Folder),
+// and brings the content of backups, damaged repos and CAR files into a repo (Target).
+//
+// It knows no kind of root: it asks the retain.Keeper.
+//
+// Invariant: a Folder holds a whole backup at every moment, and a run removes no block that a root of the
+// source needs, and no root or document that the source has lost rather than deleted.
+//
+// The tar holds, in this order:
+//
+//	backup.json          the list of all segments
+//	key
+//	backup.origin        see origin
+//	blocks/segments/*    those that the folder lacks
+//	state/*, state.mark
+//	backup.report        see report
+//	blocks/VERSION, config.toml
+//	version              last: what has it has everything
+//
+// Releases up to 9a42f33 send and expect no origin, mark or report. A Folder drops the report, and adds:
+//
+//	backup.checks        see checks
+//	backup.suspect       empty; damage was seen, so the next run reads all segments
+package backup
+
+import (
+	"errors"
+	"fmt"
+	"strings"
+	"time"
+
+	"github.com/ipfs/go-cid"
+)
+
+// Errors that callers decide on.
+var (
+	// ErrNoBackup means a folder that holds something else than a backup.
+	ErrNoBackup = errors.New("the folder is not empty, and holds no backup")
+	// ErrDamaged means that the repo that was backed up is damaged.
+	ErrDamaged = errors.New("the repo is damaged")
+	// ErrAhead means that a backup has changes that its repo has lost.
+	ErrAhead = errors.New("the backup is newer than the repo, whose state was emptied or rolled back")
+)
+
+const (
+	// listSizeMax bounds each JSON file in bytes: enough for a million roots.
+	listSizeMax = 128 << 20
+	// fileSizeMax bounds the key, the settings and the versions in bytes.
+	fileSizeMax = 1 << 20
+)
+
+// Segment is a file of blocks as the source lists it.
+type Segment struct {
+	Name     string    `json:"name"`
+	Size     int64     `json:"size"`     // bytes
+	Modified time.Time `json:"modified"` // in the repo
+}
+
+func (s Segment) equal(other Segment) bool {
+	return s.Name == other.Name && s.Size == other.Size && s.Modified.Equal(other.Modified)
+}
+
+// origin describes the state in a backup. It comes early, so that a Folder can refuse it before any change.
+type origin struct {
+	History    history `json:"history"`
+	Unreadable string  `json:"unreadable,omitempty"` // why roots or documents may be missing
+}
+
+// report is what the source has found while copying.
+type report struct {
+	Whole   []cid.Cid `json:"whole"`   // roots
+	Partial []cid.Cid `json:"partial"` // roots that may lack blocks, and damaged blocks
+	// Complete means that the segments hold all blocks below the whole roots.
+	Complete bool     `json:"complete"`
+	Blocks   int      `json:"blocks"`         // damaged or missing
+	Docs     []string `json:"docs,omitempty"` // IDs of damaged documents
+	// MoreRoots means that the state has roots that the lists lack.
+	MoreRoots bool `json:"more_roots,omitempty"`
+}
+
+// damage returns ErrDamaged with the reasons, or nil if there is none.
+func damage(o origin, blocks, docs int) error {
+	var reasons []string
+	if o.Unreadable != "" {
+		reasons = append(reasons, o.Unreadable)
+	}
+	if blocks > 0 {
+		reasons = append(reasons, fmt.Sprintf("damaged or missing blocks: %d", blocks))
+	}
+	if docs > 0 {
+		reasons = append(reasons, fmt.Sprintf("damaged documents: %d", docs))
+	}
+	if len(reasons) == 0 {
+		return nil
+	}
+	return fmt.Errorf("%w (%s)", ErrDamaged, strings.Join(reasons, "; "))
+}

@@ -1,0 +1,89 @@
+package backup
+
+import (
+	"bytes"
+	"context"
+	"crypto/ed25519"
+	"errors"
+	"fmt"
+	"io"
+	"slices"
+	"strings"
+
+	ds "github.com/ipfs/go-datastore"
+
+	"github.com/p2pnode/p2pnode/crdt/replica"
+)
+
+// openDocs opens the documents of a state that no node runs on. Nothing is signed, so any key will do.
+func openDocs(ctx context.Context, state ds.Batching) (*replica.Replica, error) {
+	key := ed25519.NewKeyFromSeed(make([]byte, ed25519.SeedSize))
+	return replica.Open(ctx, replica.Options{Store: state, Key: key, MemorySizeMax: 1})
+}
+
+// damagedDocs returns the IDs of the documents whose history cannot be read to its end.
+func damagedDocs(ctx context.Context, state ds.Batching) (ids []string, err error) {
+	docs, err := openDocs(ctx, state)
+	if err != nil {
+		return nil, err
+	}
+	for _, d := range docs.Docs() {
+		if err := d.Export(ctx, io.Discard); err != nil && !errors.Is(err, replica.ErrEmpty) {
+			ids = append(ids, d.ID().String())
+		}
+	}
+	return ids, docs.Close()
+}
+
+// keepDocs replaces the damaged documents of a new state by the readable copies in an old one.
+func keepDocs(ctx context.Context, fresh, old ds.Batching, ids []string) (err error) {
+	from, err := openDocs(ctx, old)
+	if err != nil {
+		return nil // it has no good copies
+	}
+	defer from.Close()
+	to, err := openDocs(ctx, fresh)
+	if err != nil {
+		return err
+	}
+	defer func() { err = errors.Join(err, to.Close()) }()
+	for _, d := range from.Docs() {
+		var archive bytes.Buffer
+		if !slices.Contains(ids, d.ID().String()) || d.Export(ctx, &archive) != nil {
+			continue
+		}
+		if err := to.Forget(ctx, d.ID().String()); err != nil {
+			return err
+		}
+		if _, err := importDoc(ctx, to, d, &archive); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// copyDoc merges a document into a replica.
+func copyDoc(ctx context.Context, to *replica.Replica, d *replica.Doc) (*replica.Doc, error) {
+	var archive bytes.Buffer // Import holds all of it in memory too
+	if err := d.Export(ctx, &archive); err != nil {
+		return nil, err
+	}
+	return importDoc(ctx, to, d, &archive)
+}
+
+// importDoc imports the archive of d. A document that is there keeps its name; a new one whose name is
+// taken gets a part of its ID appended.
+func importDoc(ctx context.Context, to *replica.Replica, d *replica.Doc, archive io.Reader) (*replica.Doc, error) {
+	const idSize = 8 // characters
+	id, name := d.ID().String(), d.Name()
+	for _, here := range to.Docs() {
+		if here.ID() == d.ID() {
+			return to.Import(ctx, archive, "")
+		}
+		if name != "" && here.Name() == d.Name() {
+			stem := strings.ToValidUTF8(name[:min(len(name), replica.NameSizeMax-idSize-1)], "")
+			name = fmt.Sprintf("%s-%s", stem, id[len(id)-idSize:])
+		}
+	}
+	return to.Import(ctx, archive, name)
+}

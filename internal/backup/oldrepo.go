@@ -1,0 +1,196 @@
+package backup
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"slices"
+
+	"github.com/ipfs/go-cid"
+	ds "github.com/ipfs/go-datastore"
+	"github.com/ipfs/go-datastore/query"
+
+	"github.com/p2pnode/p2pnode/blockstore/disk/badgerdb"
+	"github.com/p2pnode/p2pnode/blockstore/disk/volume"
+	"github.com/p2pnode/p2pnode/crdt/replica"
+	"github.com/p2pnode/p2pnode/internal/repo"
+	"github.com/p2pnode/p2pnode/internal/retain"
+)
+
+// oldRepo is a repo or backup that is being restored.
+type oldRepo struct {
+	dir    string
+	blocks []cid.Cid
+	state  ds.Batching
+	roots  []retain.Saved
+	docs   *replica.Replica // nil if they cannot be listed
+
+	doubtful bool // it may have had more roots
+	outdated bool // its roots may have been removed or withdrawn since, so only their names are used
+}
+
+func (old *oldRepo) close() {
+	if old.docs != nil {
+		_ = old.docs.Close()
+	}
+	if old.state != nil {
+		_ = old.state.Close() // a copy
+	}
+}
+
+func anyHasContent(repos []*oldRepo, o Options) bool {
+	return slices.ContainsFunc(repos, func(old *oldRepo) bool {
+		return slices.ContainsFunc(old.roots, func(s retain.Saved) bool { return s.Cid.Defined() }) ||
+			old.docs != nil && len(old.docs.Docs()) > 0 ||
+			o.Key && exists(filepath.Join(old.dir, "key")) || o.Settings && exists(filepath.Join(old.dir, "config.toml"))
+	})
+}
+
+// openState opens a copy of an old state, or salvages it, and lists its roots and documents.
+func (r *restore) openState(ctx context.Context, old *oldRepo) error {
+	dir := repo.StateDir(old.dir)
+	err := fmt.Errorf("it is missing: %w", badgerdb.ErrDamaged)
+	if exists(filepath.Join(dir, "MANIFEST")) { // else badger would take it for a new one
+		var spare []string
+		if r.Dir != "" && r.makeScratch() == nil {
+			spare = append(spare, r.scratch)
+		}
+		var state *repo.State
+		if state, err = repo.OpenStateCopy(dir, spare...); err == nil {
+			old.state = state
+		}
+	}
+	if errors.Is(err, volume.ErrFull) || errors.Is(err, fs.ErrPermission) {
+		return err // the next attempt can do better
+	}
+	salvaged, whole := err != nil, true
+	if salvaged {
+		old.state, whole = repo.SalvageState(ctx, dir)
+	}
+	var rootsErr error
+	old.roots, rootsErr = r.Keeper.Saved(ctx, old.state)
+	switch newer := repo.Check(old.dir); {
+	case errors.Is(newer, repo.ErrVersion):
+		old.doubtful, old.outdated = true, true
+		r.skip("the audiences of a newer release's roots: %v", newer)
+	case salvaged && (!whole || rootsErr != nil):
+		old.doubtful, old.outdated = true, true
+		r.o.Note(fmt.Sprintf("the old state cannot be opened, so names and documents are salvaged as far as possible: %v", err))
+	case rootsErr != nil:
+		old.doubtful = true
+		r.skip("some roots, whose content is kept as private pins: %v", rootsErr)
+	}
+	r.res.PinsKnown = r.res.PinsKnown && !old.doubtful
+	if old.docs, err = openDocs(ctx, old.state); err != nil {
+		r.skip("documents: %v", err)
+	}
+	return ctx.Err()
+}
+
+// finishRepo restores what is not made of blocks.
+func (r *restore) finishRepo(ctx context.Context, old *oldRepo) error {
+	if old.docs != nil {
+		for _, d := range old.docs.Docs() {
+			if err := r.restoreDoc(ctx, d); err != nil {
+				return err
+			}
+		}
+	}
+	if r.o.Settings {
+		if err := r.restoreSettings(ctx, old); err != nil {
+			return fmt.Errorf("settings: %w", err)
+		}
+	}
+	if r.o.Key {
+		if err := r.restoreFile(old, "key", repo.ReplaceKey); err != nil {
+			return fmt.Errorf("key: %w", err)
+		}
+	}
+	if old.doubtful || r.res.Skipped > 0 {
+		return nil
+	}
+	// The target has all that the old repo had, so it may continue that one's backups.
+	runs, err := readHistory(ctx, old.state)
+	if err != nil || len(runs) == 0 {
+		return err
+	}
+	return extendHistory(ctx, r.State, runs...)
+}
+
+// restoreDoc merges a document. Its own faults are reported, and do not stop the others.
+func (r *restore) restoreDoc(ctx context.Context, d *replica.Doc) error {
+	if r.Docs == nil {
+		r.skip("document %s %s: the node's key is not Ed25519", d.ID(), d.Name())
+		return nil
+	}
+	here, err := copyDoc(ctx, r.Docs, d)
+	switch {
+	case ctx.Err() != nil || errors.Is(err, volume.ErrFull):
+		return errors.Join(ctx.Err(), err)
+	case errors.Is(err, replica.ErrEmpty):
+		r.o.Note(fmt.Sprintf("document %s %s was opened and had no commit yet: open it again", d.ID(), d.Name()))
+	case err != nil:
+		r.skip("document %s %s (if it is damaged in this repo, p2pnode doc forget it and restore again): %v", d.ID(), d.Name(), err)
+	default:
+		if r.res.Docs++; here.Name() != d.Name() {
+			r.o.Note(fmt.Sprintf("document %s %s is called %q here", d.ID(), d.Name(), here.Name()))
+		}
+	}
+	return nil
+}
+
+// peerOrders is where the state has the peers that were banned or allowed by hand.
+const peerOrders = "/standing"
+
+func (r *restore) restoreSettings(ctx context.Context, old *oldRepo) error {
+	if exists(filepath.Join(old.dir, "config.toml")) {
+		if err := r.restoreFile(old, "config.toml", repo.ReplaceFile); err != nil {
+			return err
+		}
+	}
+	if old.outdated {
+		return nil
+	}
+	return addMissing(ctx, r.State, old.state, peerOrders)
+}
+
+// addMissing copies the keys below a prefix that a state lacks.
+func addMissing(ctx context.Context, to ds.Datastore, from ds.Read, prefix string) error {
+	for e, err := range ds.QueryIter(ctx, from, query.Query{Prefix: prefix}) {
+		has := false
+		if err == nil {
+			has, err = to.Has(ctx, ds.RawKey(e.Key))
+		}
+		if err == nil && !has {
+			err = to.Put(ctx, ds.RawKey(e.Key), e.Value)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (r *restore) restoreFile(old *oldRepo, name string, replace func(path string, data []byte) (string, error)) error {
+	f, err := os.Open(filepath.Join(old.dir, name))
+	if err != nil {
+		return err
+	}
+	defer f.Close()
+	data, err := io.ReadAll(io.LimitReader(f, fileSizeMax+1))
+	if err == nil && len(data) > fileSizeMax {
+		err = fmt.Errorf("%s has more than %d bytes", name, fileSizeMax)
+	}
+	if err != nil {
+		return err
+	}
+	former, err := replace(filepath.Join(r.Dir, name), data)
+	if err == nil && former != "" {
+		r.o.Note(fmt.Sprintf("the former %s is now %s", name, former))
+	}
+	return err
+}
