@@ -19,17 +19,26 @@ import (
 func backupOfOne(t *testing.T, repo string, size int) (pin cid.Cid, stream []byte, ends []int) {
 	t.Helper()
 	n := mustOpen(t, repo)
+	pin = addNamed(t, n, "", randomBytes(1, size))
+	noError(t, n.Close())
+	stream, ends = streamOf(t, repo)
+	return pin, stream, ends
+}
+
+// streamOf returns a full backup of a repo, which may be damaged, and the offsets at which its files end.
+func streamOf(t *testing.T, repo string) (stream []byte, ends []int) {
+	t.Helper()
+	n := mustOpen(t, repo)
 	defer n.Close()
-	link, err := n.Add(t.Context(), bytes.NewReader(randomBytes(1, size)), node.AddOptions{})
 	var buf bytes.Buffer
-	if err := errors.Join(err, n.Backup(t.Context(), &buf, nil)); err != nil {
+	if err := n.Backup(t.Context(), &buf, nil); err != nil && !errors.Is(err, node.ErrSourceDamaged) {
 		t.Fatal(err)
 	}
 	stream = buf.Bytes()
 	for in := tar.NewReader(&buf); ; {
 		h, err := in.Next()
 		if err == io.EOF {
-			return link.Cid, stream, ends
+			return stream, ends
 		} else if err != nil {
 			t.Fatal(err)
 		}

@@ -125,6 +125,9 @@ func (r *run) copyState(ctx context.Context) (err error) {
 		}
 	}
 	r.report.MoreRoots = rootsErr != nil
+	if errors.Is(rootsErr, retain.ErrUnknownKind) && !errors.Is(rootsErr, retain.ErrDamaged) {
+		rootsErr = nil // the copy has them all the same
+	}
 	var docsErr error
 	r.report.Docs, docsErr = damagedDocs(ctx, state)
 	if err := errors.Join(rootsErr, docsErr); err != nil {
