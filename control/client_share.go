@@ -12,6 +12,7 @@ import (
 type ShareOptions struct {
 	Expires time.Duration // from now on; 0: never
 	Public  bool          // others find it by its CID too
+	Legacy  bool          // the ticket suits older programs, and the content is served by its CID
 }
 
 // addTo adds them to those of an add.
@@ -21,6 +22,7 @@ func (o *ShareOptions) addTo(q url.Values) {
 	}
 	q.Set("share", "true")
 	q.Set("public", strconv.FormatBool(o.Public))
+	q.Set("private", strconv.FormatBool(!o.Public && !o.Legacy))
 	if o.Expires != 0 {
 		q.Set("expires", o.Expires.String())
 	}
@@ -31,12 +33,17 @@ func (c *Client) Shares(ctx context.Context) iter.Seq2[Share, error] {
 	return items[Share](ctx, c, "shares/ls", nil)
 }
 
-// Unshare ends a share.
+// Unshare withdraws all tickets of a share.
 func (c *Client) Unshare(ctx context.Context, ref string) (Pin, error) {
 	return post[Pin](ctx, c, "shares/rm", url.Values{"ref": {ref}})
 }
 
-// Ticket makes a ticket for what is shared.
+// Withdraw ends one ticket, given its text or ID, and returns the root of its share.
+func (c *Client) Withdraw(ctx context.Context, ticket string) (Pin, error) {
+	return post[Pin](ctx, c, "tickets/withdraw", url.Values{"ticket": {ticket}})
+}
+
+// Ticket returns the newest ticket of a share.
 func (c *Client) Ticket(ctx context.Context, ref string) (Ticket, error) {
 	return get[Ticket](ctx, c, "shares/ticket", url.Values{"ref": {ref}})
 }

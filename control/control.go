@@ -104,6 +104,7 @@ func New(n *node.Node, o Options) http.Handler {
 	events("POST /api/v1/pin/rm", s.unpin)
 	events("GET /api/v1/shares/ls", s.shares)
 	events("POST /api/v1/shares/rm", s.unshare)
+	events("POST /api/v1/tickets/withdraw", s.withdraw)
 	events("GET /api/v1/shares/ticket", s.ticket)
 	events("POST /api/v1/tickets/open", s.openTicket)
 	events("GET /api/v1/downloads/ls", s.downloads)

@@ -25,6 +25,7 @@ type feature struct {
 func features() []feature {
 	return []feature{
 		{name: "share", route: "add", param: "share", probe: "transfers"},
+		{name: "private-tickets", route: "add", param: "private"},
 		{name: featureLongValues, probe: "transfers"},
 	}
 }

@@ -39,7 +39,9 @@ const leftOutMax = 10_000
 // relative to the root, which is ".". Items may be lost until the result has
 // been sent; afterwards they are durable.
 func (s *server) add(ctx context.Context, p *params, r *http.Request, out *stream) (any, error) {
+	ticket := ""
 	o := node.AddOptions{
+		Ticket:   func(text string) { ticket = text },
 		Profile:  p.profile(),
 		NoPin:    p.flag("no-pin"),
 		Name:     p.text("name"),
@@ -80,10 +82,12 @@ func (s *server) add(ctx context.Context, p *params, r *http.Request, out *strea
 	if err := errors.Join(err, failed); err != nil {
 		return nil, err
 	}
+	item := itemOf("", root)
+	item.Ticket = ticket
 	return struct {
 		Item
 		LeftOut []string `json:"left_out,omitempty"`
-	}{itemOf("", root), leftOut}, nil
+	}{item, leftOut}, nil
 }
 
 // addArchive adds a tar, which may be compressed with gzip.

@@ -17,10 +17,15 @@ type Share struct {
 	Created time.Time `json:"created,omitzero"`
 	Expires time.Time `json:"expires,omitzero"`
 	Public  bool      `json:"public,omitempty"` // others find it by its CID too
+	Legacy  bool      `json:"legacy,omitempty"` // a legacy ticket has it served by its CID
 
-	Receivers []Receiver `json:"receivers,omitempty"` // who fetch it from this node, or have lately
-	Out       bool       `json:"out,omitempty"`       // those who are connected have all of it, together
+	Tickets   []IssuedTicket `json:"tickets,omitempty"`   // the live ones, oldest first
+	Receivers []Receiver     `json:"receivers,omitempty"` // who fetch it from this node, or have lately
+	Out       bool           `json:"out,omitempty"`       // those who are connected have all of it, together
 }
+
+// IssuedTicket describes a ticket of a share, without its secret.
+type IssuedTicket node.IssuedTicket
 
 // Receiver is how far a peer is with something that it fetches.
 type Receiver struct {
@@ -29,22 +34,23 @@ type Receiver struct {
 	PiecesHere int    `json:"pieces_here"` // that the peer has
 }
 
-// Done tells whether the peer has all of it.
+// Done reports whether the peer has all of it.
 func (r Receiver) Done() bool { return r.Peer != "" && r.PiecesHere == r.Pieces }
 
 // Percent is how much of it the peer has.
 func (r Receiver) Percent() int { return 100 * r.PiecesHere / max(r.Pieces, 1) }
 
 func shareOf(s node.Share) Share {
-	return Share{Cid: s.Cid.String(), Name: s.Name, Size: s.Size, Folder: s.Folder, Created: s.Created, Expires: s.Expires, Public: s.Public}
+	return Share{Cid: s.Cid.String(), Name: s.Name, Size: s.Size, Folder: s.Folder, Created: s.Created, Expires: s.Expires, Public: s.Public, Legacy: s.Legacy}
 }
 
-// share reads how something is to be shared, or nil if it is not.
+// share reads how something is to be shared, or nil if it is not. A client that does not ask for a private ticket
+// may be unable to read one, and gets a legacy ticket.
 func (p *params) share() *node.ShareOptions {
 	if !p.flag("share") {
 		return nil
 	}
-	o := &node.ShareOptions{Name: p.text("name"), Public: p.flag("public")}
+	o := &node.ShareOptions{Name: p.text("name"), Public: p.flag("public"), Legacy: !p.flag("private")}
 	if text := p.text("expires"); text != "" {
 		life, err := time.ParseDuration(text)
 		if err != nil || life <= 0 {
@@ -61,6 +67,15 @@ func (s *server) shares(ctx context.Context, _ *params, out *stream) (any, error
 			return nil, err
 		}
 		told := shareOf(x)
+		tickets, err := s.node.Tickets(ctx, x.Cid)
+		if errors.Is(err, node.ErrNotShared) {
+			continue // since it was listed
+		} else if err != nil {
+			return nil, err
+		}
+		for _, t := range tickets {
+			told.Tickets = append(told.Tickets, IssuedTicket(t))
+		}
 		for _, r := range s.node.Receivers(x.Cid) {
 			told.Receivers = append(told.Receivers, Receiver{r.Peer.String(), r.Of, r.Leaves})
 		}
@@ -83,7 +98,12 @@ func (s *server) unshare(ctx context.Context, p *params, _ *stream) (any, error)
 	return Pin{Cid: root.String()}, nil
 }
 
-// ticket makes one for what is shared, with fresh addresses.
+func (s *server) withdraw(ctx context.Context, p *params, _ *stream) (any, error) {
+	root, err := s.node.Withdraw(ctx, p.text("ticket"))
+	return result(Pin{Cid: root.String()}, err)
+}
+
+// ticket returns the newest of a share, with fresh addresses.
 func (s *server) ticket(ctx context.Context, p *params, _ *stream) (any, error) {
 	root := p.cid()
 	if p.err != nil {

@@ -39,12 +39,13 @@ type Status struct {
 // Item is a file or directory: added, or the entry of a directory.
 type Item struct {
 	Cid     string    `json:"cid"`
-	Name    string    `json:"name"`            // slash-separated, "" for the root
-	Size    uint64    `json:"size"`            // bytes of the file
-	Tsize   uint64    `json:"tsize,omitempty"` // bytes of all blocks below
-	Type    string    `json:"kind"`            // file, directory, symlink, unknown
-	Mode    uint32    `json:"mode,omitempty"`  // permission bits, if recorded
-	ModTime time.Time `json:"mtime,omitzero"`  // if recorded
+	Name    string    `json:"name"`             // slash-separated, "" for the root
+	Size    uint64    `json:"size"`             // bytes of the file
+	Tsize   uint64    `json:"tsize,omitempty"`  // bytes of all blocks below
+	Type    string    `json:"kind"`             // file, directory, symlink, unknown
+	Mode    uint32    `json:"mode,omitempty"`   // permission bits, if recorded
+	ModTime time.Time `json:"mtime,omitzero"`   // if recorded
+	Ticket  string    `json:"ticket,omitempty"` // of the root of an add that shares, on an online node
 }
 
 func itemOf(name string, l unixfs.Link) Item {

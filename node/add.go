@@ -24,7 +24,8 @@ type AddOptions struct {
 	// means build.V1_2025.
 	Profile build.Profile
 
-	// NoPin leaves the root without a pin: the next collection may take it.
+	// NoPin leaves the root without a pin: the next collection may take it. Blocks that are here for
+	// tickets alone stay private.
 	NoPin bool
 
 	// Name is the name of the pin. If it is empty, an existing pin keeps its name.
@@ -32,6 +33,10 @@ type AddOptions struct {
 
 	// Share, if not nil, shares the root by a ticket in place of pinning and providing it.
 	Share *ShareOptions
+
+	// Ticket, if not nil, gets the ticket that Commit issues on an online node. Node.Ticket may by then
+	// return that of another add.
+	Ticket func(text string)
 
 	// OnlyHash computes CIDs and keeps nothing.
 	OnlyHash bool
@@ -66,7 +71,7 @@ func (n *Node) NewAdd(o AddOptions) *Adder {
 	if o.Share != nil {
 		o.Share = new(*o.Share)
 	}
-	a := &Adder{node: n, o: o, build: build.Options{Profile: o.Profile, Progress: o.Progress}, batch: newBatch(n)}
+	a := &Adder{node: n, o: o, build: build.Options{Profile: o.Profile, Progress: o.Progress}, batch: newBatch(n, o)}
 	if a.put = a.batch; o.OnlyHash {
 		a.put = discard{}
 	}
@@ -208,7 +213,7 @@ func (a *Adder) Commit(ctx context.Context, visit func(path string, l unixfs.Lin
 		return root, nil
 	}
 	if a.o.Share != nil {
-		return root, a.node.share(ctx, root, *a.o.Share)
+		return root, a.node.share(ctx, root, *a.o.Share, a.o.Ticket)
 	}
 	a.node.tracer.Tag(ctx, root.Cid)
 	if !a.o.NoPin {

@@ -10,6 +10,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/p2pnode/p2pnode/block"
+	"github.com/p2pnode/p2pnode/internal/access"
 	"github.com/p2pnode/p2pnode/internal/lifetime"
 	"github.com/p2pnode/p2pnode/internal/retain"
 )
@@ -30,6 +31,8 @@ const (
 type batch struct {
 	node  *Node
 	lease *retain.Lease
+	label func(context.Context, []cid.Cid) error // records who may read blocks, before they are stored
+	done  func()                                 // lets their labels be pruned
 
 	blocks  []block.Block
 	bytes   int
@@ -40,8 +43,13 @@ type batch struct {
 	err error
 }
 
-func newBatch(n *Node) *batch {
-	b := &batch{node: n, lease: n.store.Lease()}
+func newBatch(n *Node, o AddOptions) *batch {
+	b := &batch{node: n, lease: n.store.Lease(), label: func(context.Context, []cid.Cid) error { return nil }, done: func() {}}
+	if o.Share.private() {
+		b.label, b.done = n.access.Hide, n.access.Use(access.Scope{})
+	} else if o.NoPin {
+		b.label = n.access.Publish
+	}
 	b.storing.SetLimit(batchesInFlight)
 	b.writes.Store(new(lifetime.Lifetime))
 	return b
@@ -63,6 +71,7 @@ func (b *batch) obey(ctx context.Context) (detach func()) {
 func (b *batch) release() {
 	_ = b.storing.Wait() // flush reports it, if it matters
 	b.node.store.Release(b.lease)
+	b.done()
 }
 
 func (b *batch) Put(ctx context.Context, blocks ...block.Block) error {
@@ -103,7 +112,12 @@ func (b *batch) store(ctx context.Context, blocks []block.Block) (err error) {
 		return err
 	}
 	defer call.End(&err)
-	err = b.node.tracer.Do(ctx, "store", func() error { return b.node.store.PutLeased(ctx, b.lease, blocks) })
+	err = b.node.tracer.Do(ctx, "store", func() error {
+		if err := b.label(ctx, cidsOf(blocks)); err != nil {
+			return err
+		}
+		return b.node.store.PutLeased(ctx, b.lease, blocks)
+	})
 	if err == nil {
 		b.node.announce(blocks)
 	} else if ctx.Err() != nil {
@@ -123,12 +137,15 @@ func (b *batch) flush(ctx context.Context) error {
 
 // announce tells peers that were waiting for blocks that they are here.
 func (n *Node) announce(blocks []block.Block) {
-	if n.exchange == nil {
-		return
+	if n.exchange != nil {
+		n.exchange.Announce(cidsOf(blocks)...)
 	}
+}
+
+func cidsOf(blocks []block.Block) []cid.Cid {
 	cids := make([]cid.Cid, len(blocks))
 	for i, b := range blocks {
 		cids[i] = b.Cid()
 	}
-	n.exchange.Announce(cids...)
+	return cids
 }

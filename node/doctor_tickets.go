@@ -22,14 +22,14 @@ func (d doctorTickets) Open(ctx context.Context, t ticket.Ticket) (otherNetwork 
 }
 
 func (d doctorTickets) Unlisted(c cid.Cid) (key cid.Cid, ok bool) {
-	x, ok := d.n.holders.of(c)
-	return x.key, ok
+	return d.n.holders.Unlisted(c)
 }
 
 func (d doctorTickets) Providers(ctx context.Context, c cid.Cid) iter.Seq2[peer.AddrInfo, error] {
-	return d.n.holders.FindProviders(ctx, c)
+	return d.n.holders.Providers(ctx, c)
 }
 
 func (d doctorTickets) Introduce(ctx context.Context, p peer.ID, root cid.Cid) (withdrawn bool, err error) {
-	return false, nil
+	err = d.n.holders.Introduce(ctx, p, root)
+	return errors.Is(err, ErrWithdrawn), err
 }

@@ -3,17 +3,21 @@ package node
 import (
 	"context"
 
+	"github.com/ipfs/go-cid"
+
+	"github.com/p2pnode/p2pnode/block"
 	"github.com/p2pnode/p2pnode/exchange"
+	"github.com/p2pnode/p2pnode/internal/holders"
 )
 
 // openExchange makes the exchange; nothing runs yet.
 func (n *Node) openExchange(ctx context.Context, o Options) error {
-	n.holders.Finder, n.holders.connect = n.dht, n.greet
 	judge, err := n.judge(ctx)
 	if err != nil {
 		return err
 	}
-	x := exchange.Options{Store: n.served(), Finder: n.holders, Links: links, Judge: judge, Ban: judge.ban, Limits: o.Limits, Logger: o.Logger}
+	x := exchange.Options{Store: n.access.Guard(n.served()), MayServe: n.holders.MayServe, Finder: n.holders, Links: n.inheritingLinks,
+		Judge: judge, Ban: judge.Corrupt, Limits: o.Limits, Logger: o.Logger}
 	if o.NoSwarm {
 		x.Links = nil
 	}
@@ -21,6 +25,16 @@ func (n *Node) openExchange(ctx context.Context, o Options) error {
 		x.Copier = n.disk
 	}
 	n.exchange = exchange.New(n.host, n.traceExchange(x))
+	detach := n.holders.Attach(holders.Network{Host: n.host, Router: n.dht, Exchange: n.exchange})
+	n.closers = append(n.closers, func() error { detach(); return nil })
 	n.background("exchange", n.exchange.Run)
 	return nil
+}
+
+// inheritingLinks returns the links of a block, which the exchange may fetch before any reader has seen them. So
+// those of a private block get its label first.
+func (n *Node) inheritingLinks(b block.Block) ([]cid.Cid, error) {
+	cids, err := links(b)
+	n.access.Inherit(context.Background(), b.Cid(), cids)
+	return cids, err
 }

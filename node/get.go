@@ -9,9 +9,11 @@ import (
 	"sync/atomic"
 
 	"github.com/ipfs/go-cid"
+	"github.com/libp2p/go-libp2p/core/peer"
 
 	"github.com/p2pnode/p2pnode/block"
 	"github.com/p2pnode/p2pnode/exchange"
+	"github.com/p2pnode/p2pnode/internal/holders"
 	"github.com/p2pnode/p2pnode/internal/lifetime"
 	"github.com/p2pnode/p2pnode/internal/retain"
 	"github.com/p2pnode/p2pnode/internal/tracing"
@@ -25,9 +27,9 @@ import (
 type Session struct {
 	life    *lifetime.Lifetime // of the node
 	store   *retain.Store
-	network *exchange.Session   // nil when offline
-	holders *holders            // the same
-	done    <-chan struct{}     // closed when it ends
+	holders *holders.Holders
+	network *holders.Reader     // nil when offline
+	public  bool                // see PublicOnly
 	dag     atomic.Pointer[dag] // to be fetched as such once a block is missing
 	trace   *tracing.Fetch      // nil unless the request is traced
 }
@@ -45,12 +47,13 @@ var (
 
 // Session starts a fetch that lives until ctx ends.
 func (n *Node) Session(ctx context.Context) *Session {
-	s := &Session{life: n.life, store: n.store, trace: n.tracer.NewFetch(ctx)}
+	s := &Session{life: n.life, store: n.store, holders: n.holders, public: holders.IsPublic(ctx), trace: n.tracer.NewFetch(ctx)}
 	if n.exchange != nil {
-		s.network, s.holders, s.done = n.exchange.Session(ctx), n.holders, ctx.Done()
+		var observe func(peer.ID, cid.Cid, int)
 		if s.trace != nil {
-			s.network.Observe(s.trace.Received)
+			observe = s.trace.Received
 		}
+		s.network = n.holders.NewReader(ctx, observe)
 	}
 	return s
 }
@@ -66,17 +69,37 @@ func (s *Session) Get(ctx context.Context, c cid.Cid) (_ block.Block, err error)
 		return block.Block{}, err
 	}
 	defer call.End(&err)
+	b, err := s.local(ctx, c)
+	if s.network == nil {
+		return b, err
+	}
+	if errors.Is(err, block.ErrNotFound) {
+		s.trace.Missing(c)
+		s.fetchDAG(ctx)
+		b, err = s.network.Get(ctx, c)
+	}
+	if err == nil {
+		s.network.Read(ctx, b)
+	}
+	return b, err
+}
+
+// local returns a block without asking the network.
+func (s *Session) local(ctx context.Context, c cid.Cid) (block.Block, error) {
 	if b, ok := block.Inline(c); ok {
 		return b, nil
 	}
 	s.begins(c)
 	b, err := s.store.Get(ctx, c)
-	if err == nil || s.network == nil || !errors.Is(err, block.ErrNotFound) {
-		return b, err
+	if s.hides(ctx, c) { // asked last, since a block gets its label before it is stored
+		return block.Block{}, &block.NotFoundError{Cid: c}
 	}
-	s.trace.Missing(c)
-	s.fetchDAG()
-	return s.network.Get(ctx, c)
+	return b, err
+}
+
+// hides reports whether a block is kept from this reader: see PublicOnly.
+func (s *Session) hides(ctx context.Context, c cid.Cid) bool {
+	return (s.public || s.network == nil && holders.IsPublic(ctx)) && s.holders.Hides(ctx, c)
 }
 
 // FetchDAG says that Get will be asked for the DAG below root. Once a block is missing, the DAG is
@@ -107,14 +130,11 @@ func (s *Session) Fetch(root cid.Cid, o exchange.Order, stops ...cid.Cid) {
 	s.FetchDAG(root, exchange.FetchOptions{Sequential: o == exchange.Forward, OnDemand: o == exchange.Parts, Stops: stops})
 }
 
-// begins notes that what is asked for may be below c. If that was shared by ticket, strangers hear of no block of it.
+// begins notes that what is asked for may be below c.
 func (s *Session) begins(c cid.Cid) {
 	s.trace.Read(c)
-	if s.network == nil {
-		return
-	}
-	if _, ok := s.holders.of(c); ok {
-		s.network.SearchBy(c)
+	if s.network != nil {
+		s.network.Begin(c)
 	}
 }
 
@@ -124,10 +144,9 @@ func (s *Session) Stream(root cid.Cid, whole bool) {
 }
 
 // fetchDAG starts the fetch that FetchDAG has announced.
-func (s *Session) fetchDAG() {
+func (s *Session) fetchDAG(ctx context.Context) {
 	if d := s.dag.Swap(nil); d != nil {
-		s.holders.fetches(d.root, s.done)
-		s.network.FetchDAG(d.root, d.options)
+		s.network.FetchDAG(ctx, d.root, d.options)
 	}
 }
 
@@ -143,18 +162,18 @@ func (s *Session) Prefetch(ctx context.Context, cids ...cid.Cid) {
 	defer call.End(nil)
 	var missing []cid.Cid
 	for _, c := range cids {
-		if _, err := s.store.Size(ctx, c); errors.Is(err, block.ErrNotFound) {
+		if _, err := s.store.Size(ctx, c); errors.Is(err, block.ErrNotFound) || s.hides(ctx, c) {
 			missing = append(missing, c)
 		}
 	}
 	if len(missing) > 0 {
 		s.trace.Missing(missing[0])
-		s.fetchDAG()
+		s.fetchDAG(ctx)
 		s.network.Prefetch(ctx, missing...)
 	}
 }
 
-// Progress tells how far the network part of the fetch is.
+// Progress reports how far the network part of the fetch is.
 func (s *Session) Progress() exchange.Progress {
 	if s == nil || s.network == nil {
 		return exchange.Progress{}
@@ -171,7 +190,9 @@ func (s *Session) flush(ctx context.Context) error {
 }
 
 // Local is a Getter that never asks the network. It is a *Session.
-func (n *Node) Local() block.Getter { return &Session{life: n.life, store: n.store} }
+func (n *Node) Local() block.Getter {
+	return &Session{life: n.life, store: n.store, holders: n.holders}
+}
 
 // resolve resolves a path and has what it leads to fetched in that order.
 func (s *Session) resolve(ctx context.Context, path unixfs.Path, o exchange.FetchOptions) (unixfs.Link, error) {
@@ -211,7 +232,7 @@ func (n *Node) flush(ctx context.Context) error {
 	return n.exchange.Flush(ctx)
 }
 
-// Transfers lists what is being fetched from the network, by whomever.
+// Transfers lists what is being fetched from the network, for any caller.
 func (n *Node) Transfers() []exchange.Transfer {
 	if n.exchange == nil {
 		return nil

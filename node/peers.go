@@ -178,7 +178,7 @@ func (n *Node) FindProviders(ctx context.Context, c cid.Cid) iter.Seq2[peer.Addr
 				yield(peer.AddrInfo{}, fmt.Errorf("find providers: %w", block.ErrUndefined))
 				return
 			}
-			n.dht.FindProviders(ctx, c)(func(ai peer.AddrInfo, err error) bool { return yield(cloneAddrs(ai), err) })
+			n.holders.Providers(ctx, c)(func(ai peer.AddrInfo, err error) bool { return yield(cloneAddrs(ai), err) })
 		}
 	})
 }
@@ -199,7 +199,7 @@ func (n *Node) Provide(ctx context.Context, c cid.Cid) error {
 }
 
 // Offer tells a connected peer that it can have what this node has below c. It is up to the peer
-// to fetch it.
+// to fetch it. Private content is offered only to a peer that proves its ticket; the error is ErrPrivate otherwise.
 func (n *Node) Offer(ctx context.Context, to peer.ID, c cid.Cid) (err error) {
 	ctx, call, err := n.life.Admit(ctx)
 	if err != nil {
@@ -210,6 +210,9 @@ func (n *Node) Offer(ctx context.Context, to peer.ID, c cid.Cid) (err error) {
 		return fmt.Errorf("offer %s: %w", c, ErrOffline)
 	}
 	link, err := unixfs.Resolve(ctx, n.Local(), unixfs.Path{Root: c})
+	if err == nil {
+		err = n.holders.Introduce(ctx, to, c)
+	}
 	if err != nil {
 		return fmt.Errorf("offer %s: %w", c, err)
 	}

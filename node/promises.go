@@ -22,7 +22,7 @@ type promises interface {
 }
 
 // ProvideAll is Provide for many CIDs, which share writes to the disk and lookups. If one of them
-// is not here, none is provided.
+// is not here, or is private (ErrPrivate), none is provided.
 func (n *Node) ProvideAll(ctx context.Context, cids []cid.Cid) (err error) {
 	ctx, call, err := n.life.Admit(ctx)
 	if err != nil {
@@ -39,12 +39,15 @@ func (n *Node) ProvideAll(ctx context.Context, cids []cid.Cid) (err error) {
 		if _, err := n.store.Size(ctx, c); err != nil {
 			return fmt.Errorf("provide %s: %w", c, err)
 		}
+		if n.access.Private(ctx, c) {
+			return fmt.Errorf("provide %s: %w", c, ErrPrivate)
+		}
 	}
-	return n.provide(ctx, slices.Clone(cids)...)
+	return n.provide(ctx, cids...)
 }
 
 // provide orders that the network learns who has the roots; the order is on
-// disk when it returns, and is kept for as long as the blocks are.
+// disk when it returns, and is kept for as long as the blocks are. Private roots are left out.
 func (n *Node) provide(ctx context.Context, roots ...cid.Cid) (err error) {
 	ctx, call, err := n.life.Admit(ctx)
 	if err != nil {
@@ -54,14 +57,25 @@ func (n *Node) provide(ctx context.Context, roots ...cid.Cid) (err error) {
 	if n.readOnly {
 		return fmt.Errorf("provide %s: %w", roots[0], ErrReadOnly)
 	}
-	if err := n.promises.Provide(ctx, roots...); err != nil {
+	public := slices.DeleteFunc(slices.Clone(roots), func(c cid.Cid) bool { return n.access.Private(ctx, c) })
+	if err := n.promises.Provide(ctx, public...); err != nil {
 		return fmt.Errorf("provide %s: %w", roots[0], err)
 	}
 	return nil
 }
 
+// collected drops the provider records and labels of blocks that were removed.
+func (n *Node) collected(ctx context.Context) {
+	n.keepPromises(ctx)
+	// An index rebuild brings back deleted blocks that were not compacted away.
+	final := func() bool { return n.disk == nil || n.disk.Stats().DeadBytes == 0 }
+	if err := n.holders.Prune(ctx, final); err != nil && ctx.Err() == nil {
+		n.log.Warn("labels of removed blocks are kept", "err", err)
+	}
+}
+
 // keepPromises has the keys of all roots provided, also those that an earlier release pinned
-// without a network, and nothing that was collected. It is mended by the next start, and the
+// without a network, and nothing that was collected. It is repaired by the next start, and the
 // next collection, if it fails.
 func (n *Node) keepPromises(ctx context.Context) {
 	roots, err := n.keeper.Roots(ctx)
@@ -77,17 +91,17 @@ func (n *Node) keepPromises(ctx context.Context) {
 	}
 }
 
-// has tells whether a block is in the store, or c is what others find this node by: in a topic, as a
+// has reports whether a public block is in the store, or c is what others find this node by: in a topic, as a
 // relay, or with a ticket. It keeps nothing from being collected.
 func (n *Node) has(ctx context.Context, c cid.Cid) (bool, error) {
 	_, err := n.store.Store.Size(ctx, c)
 	if !errors.Is(err, block.ErrNotFound) {
-		return err == nil, err
+		return err == nil && !n.access.Private(ctx, c), err
 	}
 	if n.relayKey.Defined() && bytes.Equal(c.Hash(), n.relayKey.Hash()) {
 		return true, nil
 	}
-	if ticketed, err := n.hasByTicket(ctx, c); ticketed || err != nil {
+	if ticketed, err := n.holders.Advertises(ctx, c); ticketed || err != nil {
 		return ticketed, err
 	}
 	if n.gossip == nil {

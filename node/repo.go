@@ -106,7 +106,7 @@ func (n *Node) openRepo(ctx context.Context, o Options) (crypto.PrivKey, error) 
 			return nil, err
 		}
 	}
-	n.keeper = retain.New(retain.Options{Store: store, Disk: n.disk, State: n.state, Unsaved: n.unsaved, Collected: n.keepPromises, Logger: n.log})
+	n.keeper = retain.New(retain.Options{Store: store, Disk: n.disk, State: n.state, Unsaved: n.unsaved, Collected: n.collected, Logger: n.log})
 	n.store = n.keeper.Store()
 	return key, nil
 }

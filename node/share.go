@@ -2,159 +2,139 @@ package node
 
 import (
 	"context"
-	"crypto/rand"
-	"errors"
 	"fmt"
 	"iter"
 	"time"
 
 	"github.com/ipfs/go-cid"
-	ds "github.com/ipfs/go-datastore"
 
-	"github.com/p2pnode/p2pnode/block"
 	"github.com/p2pnode/p2pnode/exchange"
-	"github.com/p2pnode/p2pnode/internal/retain"
-	"github.com/p2pnode/p2pnode/internal/ticket"
+	"github.com/p2pnode/p2pnode/internal/access"
+	"github.com/p2pnode/p2pnode/internal/holders"
+	"github.com/p2pnode/p2pnode/internal/share"
 	"github.com/p2pnode/p2pnode/unixfs"
 )
 
-// sharesMax is how many shares a node has at most.
-const sharesMax = 4096
-
 // Errors of shares.
 var (
-	// ErrNotShared means that there is no such share.
-	ErrNotShared = errors.New("not shared")
-	// ErrSharesMax means that there are too many.
-	ErrSharesMax = fmt.Errorf("%d things are shared already, which is the limit", sharesMax)
-	// ErrExpired means a ticket that is good no more.
-	ErrExpired = errors.New("the ticket has expired")
-	// ErrNetwork means a ticket of another network than the node is in.
-	ErrNetwork = errors.New("the ticket is of another network")
+	// ErrNotShared means that there is no such share or ticket.
+	ErrNotShared = share.ErrNotShared
+	// ErrSharesMax means that there are too many shares.
+	ErrSharesMax = share.ErrSharesMax
+	// ErrPrivate means a block that only tickets hold, in a call that would name it to peers without one.
+	ErrPrivate = access.ErrPrivate
 )
 
-// sharing is the part of a Node that makes and opens tickets.
+// sharing is the part of a Node that issues and opens tickets, and decides who may read.
 type sharing struct {
-	shares  *retain.Ledger[share]
-	holders *holders // the exchange searches through it
+	access  *access.Labels
+	shares  *share.Set
+	holders *holders.Holders
 }
 
-// ShareOptions say how something is shared.
+// ShareOptions are the terms of a ticket. Each add with ShareOptions issues a new ticket; earlier tickets for the
+// same content keep their own terms.
 type ShareOptions struct {
-	// Name is what it is called for who gets it; empty: it has none.
+	// Name is what the receiver calls the content; empty: it has no name.
 	Name string
-	// Expires is when its ticket is good no more; zero: never.
+	// Expires is when the ticket ends; zero: never.
 	Expires time.Time
-	// Public has it found by its CID too, as all that is added.
+	// Public advertises the CID and serves it to everyone, as an add does.
 	Public bool
+	// Legacy issues a ticket for programs that cannot prove one. While it lives, the content goes to every peer that
+	// knows its CID.
+	Legacy bool
 }
 
-// Share is something that others get by a ticket. It is kept while it lasts, as if it was pinned.
+func (o *ShareOptions) private() bool { return o != nil && !o.Public && !o.Legacy }
+
+// Share is content that others get by a ticket. It is kept while one of its tickets lives, as if it was pinned.
 type Share struct {
 	Cid     cid.Cid   `json:"cid"`
-	Name    string    `json:"name,omitempty"`
-	Size    uint64    `json:"size"` // bytes
+	Name    string    `json:"name,omitempty"` // in the newest ticket
+	Size    uint64    `json:"size"`           // bytes
 	Folder  bool      `json:"folder,omitempty"`
 	Created time.Time `json:"created"`
-	Expires time.Time `json:"expires,omitzero"`
-	Public  bool      `json:"public,omitempty"`
+	Expires time.Time `json:"expires,omitzero"` // of the last ticket
+	Public  bool      `json:"public,omitempty"` // one of its tickets is
+	Legacy  bool      `json:"legacy,omitempty"` // one of its tickets is
 }
 
-// share is one with what only its tickets tell.
-type share struct {
-	Share
-	Secret ticket.Secret `json:"secret"`
+// PublicOnly returns a context for reading on behalf of strangers, as a public gateway does. A Session made with it,
+// and a Get of Local with it, treat the blocks that only tickets hold as if no peer had them.
+func PublicOnly(ctx context.Context) context.Context { return holders.PublicOnly(ctx) }
+
+// openShares reads the private blocks' labels and all tickets.
+func (n *Node) openShares(ctx context.Context) (err error) {
+	n.access, err = access.Open(ctx, access.Options{State: n.state, Store: n.store.Store, Roots: n.keeper.Roots, Changed: n.accessChanged})
+	if err != nil {
+		return err
+	}
+	n.holders, err = holders.Open(ctx, holders.Options{State: n.state, Store: n.store.Store, Labels: n.access, Life: n.life, Logger: n.log})
+	if err != nil {
+		return err
+	}
+	n.shares, err = share.Open(ctx, share.Options{
+		State:     n.state,
+		ReadOnly:  n.readOnly,
+		Protect:   n.access.Protect,
+		Changed:   n.holders.Issued,
+		Unprovide: func(ctx context.Context, keys ...cid.Cid) error { return n.promises.Unprovide(ctx, keys...) },
+		Remove:    n.keeper.Remove,
+		Logger:    n.log,
+	})
+	if err != nil {
+		return err
+	}
+	n.keeper.Add(n.shares)
+	n.keeper.Watch(n.access.RootChanged)
+	n.background("shares", n.shares.Run)
+	n.background("access", func(ctx context.Context) error { n.access.Settle(ctx); return nil })
+	return nil
 }
 
-// RootCid implements retain.Record.
-func (s share) RootCid() cid.Cid { return s.Cid }
+// accessChanged applies a change of the private blocks to running transfers and provider records.
+func (n *Node) accessChanged(ctx context.Context, hidden bool) {
+	n.holders.Reconsider()
+	if hidden {
+		n.keepPromises(ctx)
+	}
+}
 
-func (s share) expired(now time.Time) bool { return !s.Expires.IsZero() && !now.Before(s.Expires) }
-
-// share shares what was added. What is shared already gets other options; its tickets stay good. When it returns
-// nil, the share is on disk, and so is the order to have it found.
-func (n *Node) share(ctx context.Context, root unixfs.Link, o ShareOptions) (err error) {
+// share issues a ticket for what was added. When it returns nil, the ticket is on disk, and so is the order to
+// advertise its key.
+func (n *Node) share(ctx context.Context, root unixfs.Link, o ShareOptions, issued func(string)) (err error) {
 	ctx, call, err := n.life.Admit(ctx)
 	if err != nil {
 		return fmt.Errorf("share %s: %w", root.Cid, err)
 	}
 	defer call.End(&err)
-	if len(o.Name) > ticket.NameSizeMax {
-		return fmt.Errorf("share %s: name of %d bytes (limit %d)", root.Cid, len(o.Name), ticket.NameSizeMax)
-	}
-	s := share{Share: Share{Cid: root.Cid, Name: o.Name, Size: root.Size, Folder: root.Type == unixfs.TypeDir,
-		Created: time.Now().UTC(), Expires: o.Expires.UTC().Truncate(time.Second), Public: o.Public}}
+	s := share.Share{Cid: root.Cid, Size: root.Size, Folder: root.Type == unixfs.TypeDir}
 	if s.Folder {
 		s.Size = root.Tsize
 	}
-	switch old, err := n.shares.Get(ctx, root.Cid); {
-	case err == nil:
-		s.Secret, s.Created = old.Secret, old.Created
-	case !errors.Is(err, ErrNotPinned):
-		return fmt.Errorf("share %s: %w", root.Cid, err)
-	case n.shares.Count() >= sharesMax:
-		return fmt.Errorf("share %s: %w", root.Cid, ErrSharesMax)
-	default:
-		rand.Read(s.Secret[:]) // it never fails
-	}
-	if err := n.shares.Update(ctx, s.Cid, func(share) share { return s }); err != nil {
+	if s, err = n.shares.Issue(ctx, s, share.Ticket{Name: o.Name, Expires: o.Expires, Public: o.Public, Legacy: o.Legacy}); err != nil {
 		return fmt.Errorf("share %s: %w", root.Cid, err)
 	}
-	n.hold(s)
-	return n.provide(ctx, s.names()...)
-}
-
-// names are those by which others find a share.
-func (s share) names() []cid.Cid {
-	if s.Public {
-		return []cid.Cid{s.Secret.Key(), s.Cid}
-	}
-	return []cid.Cid{s.Secret.Key()}
-}
-
-// hold has the holders of a share found by its key.
-func (n *Node) hold(s share) { n.holders.add(s.Cid, ticketed{key: s.Secret.Key(), public: s.Public}) }
-
-// openShares reads what is shared.
-func (n *Node) openShares(ctx context.Context) (err error) {
-	n.holders = newHolders()
-	if n.shares, err = retain.OpenLedger[share](ctx, n.state, n.readOnly, "/shares", "/sharesummary"); err != nil {
+	if err := n.provide(ctx, s.Root().Advertise...); err != nil || issued == nil || n.host == nil {
 		return err
 	}
-	for _, s := range n.shares.Legible(ctx) {
-		n.hold(s)
-	}
-	n.keeper.Add(shareSet{n.shares})
-	n.background("tickets", n.meeting)
-	n.background("shares", n.endShares)
+	text := n.ticketText(ctx, s)
+	call.Aside(func() { issued(text) })
 	return nil
 }
-
-// shareSet is the shares as a retain.RootSet.
-type shareSet struct{ *retain.Ledger[share] }
-
-func (shareSet) Kind() string { return "share" }
-
-func (x shareSet) Roots(ctx context.Context) (roots []retain.Root, err error) {
-	list, err := x.List(ctx)
-	for _, s := range list {
-		r := retain.Root{Cid: s.Cid, Audience: retain.TicketHolders, Advertise: s.names()}
-		if s.Public {
-			r.Audience = retain.Everyone
-		}
-		roots = append(roots, r)
-	}
-	return roots, err
-}
-
-func (shareSet) Saved(context.Context, ds.Batching) ([]retain.Saved, error) { return nil, nil }
 
 // Shares yields what is shared, in the order of CIDs.
 func (n *Node) Shares(ctx context.Context) iter.Seq2[Share, error] {
 	return admitted(ctx, n, func(ctx context.Context) iter.Seq2[Share, error] {
 		return func(yield func(Share, error) bool) {
-			for s, err := range n.shares.All(ctx) {
-				if !s.expired(time.Now()) && !yield(s.Share, err) {
+			list, err := n.shares.List(ctx)
+			if err != nil {
+				yield(Share{}, err)
+			}
+			for _, s := range list {
+				if !yield(Share{Cid: s.Cid, Name: s.Newest().Name, Size: s.Size, Folder: s.Folder, Created: s.Created,
+					Expires: s.Expires(), Public: s.Public(), Legacy: s.Legacy()}, nil) {
 					return
 				}
 			}
@@ -162,27 +142,13 @@ func (n *Node) Shares(ctx context.Context) iter.Seq2[Share, error] {
 	})
 }
 
-// Unshare ends a share: nobody gets it from this node any more, as its blocks are removed, but for those that
-// something else needs. The error is ErrNotShared when there is none.
+// Unshare withdraws all tickets of a share for good, and removes its blocks unless something else needs them. The
+// error is ErrNotShared when there is no such share.
 func (n *Node) Unshare(ctx context.Context, root cid.Cid) (err error) {
 	ctx, call, err := n.life.Admit(ctx)
-	if err != nil {
-		return fmt.Errorf("unshare %s: %w", root, err)
-	}
-	defer call.End(&err)
-	s, err := n.shares.Get(ctx, root)
 	if err == nil {
-		err = n.shares.Remove(ctx, root)
-	}
-	if errors.Is(err, ErrNotPinned) {
-		err = ErrNotShared
-	}
-	if err != nil {
-		return fmt.Errorf("unshare %s: %w", root, err)
-	}
-	n.holders.remove(root)
-	if err = n.promises.Unprovide(ctx, s.Secret.Key()); err == nil {
-		err = n.keeper.Remove(ctx, root)
+		defer call.End(&err)
+		err = n.shares.Unshare(ctx, root)
 	}
 	if err != nil {
 		return fmt.Errorf("unshare %s: %w", root, err)
@@ -190,38 +156,7 @@ func (n *Node) Unshare(ctx context.Context, root cid.Cid) (err error) {
 	return nil
 }
 
-// expiryInterval is how often a node looks whether a share is over.
-const expiryInterval = time.Minute
-
-// endShares ends shares whose time is over, until ctx ends.
-func (n *Node) endShares(ctx context.Context) error {
-	if n.readOnly {
-		return nil
-	}
-	tick := time.NewTicker(expiryInterval)
-	defer tick.Stop()
-	for {
-		var list []share
-		if n.shares.Count() > 0 {
-			list = n.shares.Legible(ctx)
-		}
-		for _, s := range list {
-			if !s.expired(time.Now()) {
-				continue
-			}
-			if err := n.Unshare(ctx, s.Cid); err != nil && !errors.Is(err, ErrClosed) {
-				n.log.Warn("end a share that has expired", "err", err)
-			}
-		}
-		select {
-		case <-tick.C:
-		case <-ctx.Done():
-			return nil
-		}
-	}
-}
-
-// Receivers tells how far those are who fetch what is shared from this node.
+// Receivers reports how far the peers are that fetch a share from this node.
 func (n *Node) Receivers(root cid.Cid) []exchange.Receiver {
 	if n.exchange == nil {
 		return nil
@@ -229,35 +164,11 @@ func (n *Node) Receivers(root cid.Cid) []exchange.Receiver {
 	return n.exchange.Receivers(root)
 }
 
-// IsOut tells whether those who fetch something from this node have all of it, together: then they can do without it.
+// IsOut reports whether the receivers of a share have all of it between them, and so can do without this node.
 func (n *Node) IsOut(root cid.Cid) bool {
 	if n.exchange == nil {
 		return false
 	}
 	have, of := n.exchange.Elsewhere(root)
 	return of > 0 && have == of
-}
-
-// sharedAbove returns what a block belongs to that is found by ticket alone, as far as it is here.
-func (n *Node) sharedAbove(ctx context.Context, c cid.Cid) (root cid.Cid, ok bool) {
-	for _, root := range n.holders.unlisted() {
-		below := make(retain.Marks)
-		if err := below.Partial(ctx, n.store.Store, []cid.Cid{root}); err == nil && below.Has(c) {
-			return root, true
-		}
-	}
-	return cid.Undef, false
-}
-
-// hasByTicket tells whether c is the key of something that is here, and that is shared or came by a ticket.
-func (n *Node) hasByTicket(ctx context.Context, c cid.Cid) (bool, error) {
-	root, ok := n.holders.byKey(c)
-	if !ok {
-		return false, nil
-	}
-	_, err := n.store.Store.Size(ctx, root)
-	if errors.Is(err, block.ErrNotFound) {
-		return false, nil
-	}
-	return err == nil, err
 }

@@ -56,8 +56,8 @@ func here(t *testing.T, n *node.Node, c cid.Cid) bool {
 	return err == nil
 }
 
-// What is shared is kept, by collections and restarts, until that is over; then it is gone, unless it is pinned. Its
-// tickets stay good when it is shared again.
+// What is shared is kept, by collections and restarts, until that is over; then it is gone, unless it is pinned. Sharing
+// it again makes another ticket.
 func TestShareIsKept(t *testing.T) {
 	ctx, o := t.Context(), node.Options{Repo: t.TempDir()}
 	n := online(t, o)
@@ -81,7 +81,7 @@ func TestShareIsKept(t *testing.T) {
 		t.Fatal(err)
 	}
 	again, err := ticket.Parse(shared(t, n, randomBytes(1, 2<<20), node.ShareOptions{Name: "b"}))
-	if err != nil || again.Secret != a.Secret || again.Name != "b" || !here(t, n, a.Root) {
+	if err != nil || again.Secret == a.Secret || again.Name != "b" || !here(t, n, a.Root) {
 		t.Errorf("shared again: %+v, %v", again, err)
 	}
 	count := 0

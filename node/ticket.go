@@ -10,30 +10,53 @@ import (
 	"github.com/libp2p/go-libp2p/core/network"
 	"github.com/libp2p/go-libp2p/core/peer"
 
+	"github.com/p2pnode/p2pnode/internal/share"
 	"github.com/p2pnode/p2pnode/internal/ticket"
 )
 
-// Ticket makes a ticket for what is shared, with the addresses that this node has now. Whoever has it can get the
-// content; so it goes to no log. The error is ErrNotShared or ErrOffline.
+// Errors of tickets.
+var (
+	// ErrExpired means a ticket whose time is over.
+	ErrExpired = ticket.ErrExpired
+	// ErrWithdrawn means a ticket that its issuer no longer accepts. A receiver learns of it when it fetches.
+	ErrWithdrawn = ticket.ErrWithdrawn
+	// ErrNetwork means a ticket of another network than the node is in.
+	ErrNetwork = errors.New("the ticket is of another network")
+)
+
+// IssuedTicket describes a live ticket of a share, without its secret.
+type IssuedTicket struct {
+	ID      string    `json:"id"` // for Withdraw
+	Name    string    `json:"name,omitempty"`
+	Created time.Time `json:"created"`
+	Expires time.Time `json:"expires,omitzero"`
+	Public  bool      `json:"public,omitempty"`
+	Legacy  bool      `json:"legacy,omitempty"`
+}
+
+// Ticket returns the newest ticket of a share, with the addresses that this node has now. A ticket is the permission
+// to read, so keep it out of logs. The error is ErrNotShared or ErrOffline.
 func (n *Node) Ticket(ctx context.Context, root cid.Cid) (_ string, err error) {
 	ctx, call, err := n.life.Admit(ctx)
 	if err != nil {
 		return "", fmt.Errorf("make ticket for %s: %w", root, err)
 	}
 	defer call.End(&err)
-	s, err := n.shares.Get(ctx, root)
-	if errors.Is(err, ErrNotPinned) {
-		err = ErrNotShared
-	}
+	s, err := n.shares.Newest(ctx, root)
 	if err == nil && n.host == nil {
 		err = ErrOffline
 	}
 	if err != nil {
 		return "", fmt.Errorf("make ticket for %s: %w", root, err)
 	}
+	return n.ticketText(ctx, s), nil
+}
+
+func (n *Node) ticketText(ctx context.Context, s share.Share) string {
 	n.settle(ctx)
-	return ticket.Ticket{Root: s.Cid, Name: s.Name, Size: s.Size, Folder: s.Folder, Network: n.network, Private: n.private,
-		Secret: s.Secret, Expires: s.Expires, Peer: peer.AddrInfo{ID: n.id, Addrs: bestAddrs(n.host.Addrs())}}.String(), nil
+	t := s.Ticket(s.Newest())
+	t.Network, t.Private, t.Peer = n.network, n.private, peer.AddrInfo{ID: n.id, Addrs: share.BestAddrs(n.host.Addrs())}
+	return t.String()
 }
 
 const (
@@ -42,29 +65,74 @@ const (
 	settlePoll = 20 * time.Millisecond
 )
 
-// settle waits until the node knows how others reach it, unless it has had the time to find out, or knows nobody who
-// could help.
+// settle waits until the node knows how others reach it, unless it has had the time to find out, or knows no peer
+// that could help.
 func (n *Node) settle(ctx context.Context) {
-	for time.Since(n.began) < settleTime && (n.joins || len(n.host.Network().Peers()) > 0) {
-		if s := n.relays.State(); !s.Used || s.Verdict != network.ReachabilityUnknown || !sleep(ctx, nil, settlePoll) {
+	for ctx.Err() == nil && time.Since(n.began) < settleTime && (n.joins || len(n.host.Network().Peers()) > 0) {
+		if s := n.relays.State(); !s.Used || s.Verdict != network.ReachabilityUnknown {
 			return
 		}
+		time.Sleep(settlePoll)
 	}
 }
 
-// OpenTicket reads a ticket, and has what it is for found from now on, until this node is closed: get it by the CID
-// that is returned. While it is fetched, and as long as it is here then, this node is one of those that have it
-// for others with the ticket.
-func (n *Node) OpenTicket(ctx context.Context, text string) (Share, error) {
-	if err := n.life.Err(); err != nil {
+// Tickets lists the live tickets of a share, the oldest first. The error is ErrNotShared when there are none.
+func (n *Node) Tickets(ctx context.Context, root cid.Cid) (list []IssuedTicket, err error) {
+	ctx, call, err := n.life.Admit(ctx)
+	if err != nil {
+		return nil, fmt.Errorf("list tickets of %s: %w", root, err)
+	}
+	defer call.End(&err)
+	s, err := n.shares.Get(ctx, root)
+	if err != nil {
+		return nil, fmt.Errorf("list tickets of %s: %w", root, err)
+	}
+	for _, t := range s.Tickets {
+		list = append(list, IssuedTicket{t.Secret.ID(), t.Name, t.Created, t.Expires, t.Public, t.Legacy})
+	}
+	return list, nil
+}
+
+// Withdraw ends one ticket of this node for good, given its text or ID, and returns the root of its share. With the
+// last ticket the share ends, as by Unshare. The error is ErrNotShared when there is no such ticket.
+func (n *Node) Withdraw(ctx context.Context, textOrID string) (_ cid.Cid, err error) {
+	ctx, call, err := n.life.Admit(ctx)
+	if err != nil {
+		return cid.Undef, fmt.Errorf("withdraw ticket: %w", err)
+	}
+	defer call.End(&err)
+	id := textOrID
+	if !ticket.IsID(id) {
+		t, err := ticket.Parse(textOrID)
+		if err != nil {
+			return cid.Undef, err
+		}
+		id = t.Secret.ID()
+	}
+	root, err := n.shares.Withdraw(ctx, id)
+	if err != nil {
+		return cid.Undef, fmt.Errorf("withdraw ticket %s: %w", id, err)
+	}
+	return root, nil
+}
+
+// OpenTicket takes a ticket, whose content is then read by the CID that is returned. The node fetches it only from
+// peers that prove the same ticket, and passes it on only to them, also after a restart. A pin makes it public.
+// A legacy or public ticket proves nothing, and is forgotten at Close.
+func (n *Node) OpenTicket(ctx context.Context, text string) (_ Share, err error) {
+	ctx, call, err := n.life.Admit(ctx)
+	if err != nil {
 		return Share{}, fmt.Errorf("open ticket: %w", err)
 	}
+	defer call.End(&err)
 	t, err := ticket.Parse(text)
 	switch {
 	case err != nil:
 		return Share{}, err
 	case t.Expired(time.Now()):
 		err = fmt.Errorf("%w, on %s", ErrExpired, t.Expires.Local().Format(time.DateTime))
+	case n.shares.Withdrawn(t.Secret):
+		err = ErrWithdrawn
 	case n.host == nil:
 		err = ErrOffline
 	case t.Network != n.network:
@@ -75,9 +143,19 @@ func (n *Node) OpenTicket(ctx context.Context, text string) (Share, error) {
 	if err != nil {
 		return Share{}, fmt.Errorf("open ticket: %w", err)
 	}
-	if t.Peer.ID != n.id {
-		n.relays.Name(t.Peer.ID)
-		n.holders.add(t.Root, ticketed{key: t.Secret.Key(), maker: t.Peer})
-	}
+	n.relays.Name(t.Peer.ID)
+	n.holders.Receive(ctx, t)
 	return Share{Cid: t.Root, Name: t.Name, Size: t.Size, Folder: t.Folder, Expires: t.Expires}, nil
+}
+
+// Part is for a node that is about to close after a fetch by ticket. If other receivers still fetch from it, it calls
+// stays, and returns when they have everything, or are gone, or ctx ends. It gives them as long as the node has run, up
+// to a minute; or up to ten minutes if the issuer has left, since this node may be their only source.
+func (n *Node) Part(ctx context.Context, root cid.Cid, stays func()) {
+	if n.host == nil {
+		return
+	}
+	ctx, unbind := n.life.Bind(ctx)
+	defer unbind()
+	n.holders.Part(ctx, root, stays)
 }

@@ -12,9 +12,9 @@ func (n *Node) openTracer(o Options) (err error) {
 	n.tracer, err = tracing.New(tracing.Options{
 		Provider: o.TracerProvider,
 		Peers:    o.TracePeers,
-		Secret: func(c cid.Cid) bool { // the root of a share is enough to fetch it
-			_, byTicket := n.holders.of(c)
-			return byTicket
+		Secret: func(c cid.Cid) bool {
+			_, unlisted := n.holders.Unlisted(c)
+			return unlisted
 		},
 	})
 	return err

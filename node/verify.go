@@ -80,9 +80,7 @@ func (n *Node) refetch(ctx context.Context, c cid.Cid) bool {
 	ctx, cancel := context.WithTimeout(ctx, refetchTimeout)
 	defer cancel()
 	s := n.Session(ctx)
-	if root, ok := n.sharedAbove(ctx, c); ok {
-		s.begins(root)
-	}
+	s.network.Repair(ctx, c)
 	_, err := s.Get(ctx, c)
 	if err == nil {
 		err = s.flush(ctx)

@@ -7,6 +7,8 @@ import (
 	"net"
 	"strconv"
 
+	"github.com/ipfs/go-cid"
+
 	"github.com/p2pnode/p2pnode/block"
 	"github.com/p2pnode/p2pnode/gateway"
 	"github.com/p2pnode/p2pnode/internal/errno"
@@ -27,8 +29,8 @@ func openGateway(n *node.Node, addr string, log *slog.Logger) (face, error) {
 func newGateway(n *node.Node, l net.Listener, o gateway.Options) (face, error) {
 	o.Names = n
 	o.LocalNetwork = !l.Addr().(*net.TCPAddr).IP.IsLoopback()
-	source := func(ctx context.Context) block.Getter { return session{n.Session(ctx)} }
-	h, err := gateway.New(source, n.Local(), o)
+	source := func(ctx context.Context) block.Getter { return session{n.Session(audience(ctx))} }
+	h, err := gateway.New(source, stored{n.Local().(*node.Session)}, o)
 	if err != nil {
 		return face{}, errors.Join(err, l.Close())
 	}
@@ -92,7 +94,7 @@ func (d *daemon) listenGateway() (net.Listener, error) {
 	return l, nil
 }
 
-// localhost tells whether the name leads browsers to a gateway at addr. They try ::1 first; so
+// localhost reports whether the name leads browsers to a gateway at addr. They try ::1 first; so
 // where addr is 127.0.0.1, the other listener has the same port there, if the machine knows ::1.
 func localhost(addr *net.TCPAddr) (other net.Listener, ok bool) {
 	if addr.IP.IsUnspecified() {
@@ -107,6 +109,21 @@ func localhost(addr *net.TCPAddr) (other net.Listener, ok bool) {
 		return other, true
 	}
 	return nil, !errno.Is(err, errno.AddrInUse) // else browsers would come to somebody else
+}
+
+// audience hides private blocks from every request but the owner's own.
+func audience(ctx context.Context) context.Context {
+	if gateway.FromOwner(ctx) {
+		return ctx
+	}
+	return node.PublicOnly(ctx)
+}
+
+// stored are the blocks that the gateway answers with at once.
+type stored struct{ *node.Session }
+
+func (s stored) Get(ctx context.Context, c cid.Cid) (block.Block, error) {
+	return s.Session.Get(audience(ctx), c)
 }
 
 // session is a fetch for the gateway, which tells what it is doing.

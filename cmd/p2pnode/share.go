@@ -6,7 +6,7 @@ import (
 	"fmt"
 	"io"
 	"path/filepath"
-	"time"
+	"strings"
 
 	"github.com/spf13/cobra"
 
@@ -22,9 +22,10 @@ func shareCommand(a *app) *cobra.Command {
 		Use:   "share PATH…",
 		Short: "Share a file or directory by a ticket, for p2pnode get TICKET",
 		Long: "Share files and directories, and print a ticket for each: one line by which others get it, with\n" +
-			"p2pnode get TICKET, wherever they are. Nobody without the ticket is told of it. - is standard input.\n" +
-			"If a daemon runs, it serves what is shared. Else this command does until Ctrl-C, and the next daemon\n" +
-			"or share goes on: p2pnode shares rm ends it.",
+			"p2pnode get TICKET, wherever they are. Peers without the ticket get nothing. - is standard input.\n" +
+			"Each run makes a new ticket, which lives until it expires or p2pnode shares rm withdraws it.\n" +
+			"A running daemon serves the share. Otherwise this command does until Ctrl-C, and the next daemon\n" +
+			"or share serves it again.",
 		Args: cobra.MinimumNArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if o.Expires < 0 {
@@ -32,6 +33,7 @@ func shareCommand(a *app) *cobra.Command {
 			}
 			incomplete := false
 			err := a.serving(cmd.Context(), func(ctx context.Context, b *backend) error {
+				a.noteShares(ctx, b, "shared earlier, and served until withdrawn or expired")
 				return a.each(ctx, args, func(path string) error {
 					vanished, err := a.share(ctx, b, path, name, o)
 					incomplete = incomplete || vanished
@@ -45,16 +47,11 @@ func shareCommand(a *app) *cobra.Command {
 		},
 	}
 	f := cmd.Flags()
-	f.DurationVar(&o.Expires, "expires", 0, "end it after this long, such as 24h (default: never)")
-	f.BoolVar(&o.Public, "public", false, "let everybody find it who knows its CID, as add does")
-	f.StringVar(&name, "name", "", "what it is called for who gets it (default: the last part of PATH)")
+	f.DurationVar(&o.Expires, "expires", 0, "end the ticket after this long, such as 24h (default: never)")
+	f.BoolVar(&o.Public, "public", false, "advertise the CID and serve it to everyone, as add does")
+	f.BoolVar(&o.Legacy, "legacy-ticket", false, "make a ticket for older versions of p2pnode; any peer that learns the CID can then fetch it")
+	f.StringVar(&name, "name", "", "the name that receivers see (default: the last part of PATH)")
 	return cmd
-}
-
-// shared is something with its ticket.
-type shared struct {
-	control.Item
-	control.Ticket
 }
 
 // share shares one path, and prints its ticket. It reports whether files of it were removed meanwhile.
@@ -64,26 +61,31 @@ func (a *app) share(ctx context.Context, b *backend, path, name string, o contro
 	}
 	silent := *a
 	silent.stdout, silent.json = io.Discard, false
-	root, p, err := silent.add(ctx, b, path, addOptions{AddOptions: control.AddOptions{Name: name, Share: &o}})
+	root, left, err := silent.add(ctx, b, path, addOptions{AddOptions: control.AddOptions{Name: name, Share: &o}})
 	if err != nil {
 		return false, err
 	}
-	t, err := b.Ticket(ctx, root.Cid)
-	if err != nil {
-		return false, err
+	if root.Ticket == "" { // the daemon is an older one
+		t, err := b.Ticket(ctx, root.Cid)
+		if err != nil {
+			return false, err
+		}
+		root.Ticket = t.Ticket
 	}
 	root.Name = name
-	if err := a.item(shared{root, t}, t.Ticket); err != nil {
+	if err := a.item(root, root.Ticket); err != nil {
 		return false, err
 	}
-	a.printQR(t.Ticket)
-	command := t.Ticket
+	a.printQR(root.Ticket)
+	command := root.Ticket
 	if isTerminal(a.stdout) {
 		command = "TICKET" // which is there already
 	}
 	a.note("to get it on another machine: p2pnode get %s", command)
-	_, vanished = p.out()
-	return vanished, nil
+	if !o.Public && !o.Legacy {
+		a.noteExposed(ctx, b, root.Cid)
+	}
+	return left.Vanished, nil
 }
 
 // serving runs f with the daemon. If there is none, this process is one until the command is interrupted.
@@ -96,7 +98,11 @@ func (a *app) serving(ctx context.Context, f func(context.Context, *backend) err
 		c, err := control.Dial(ctx, dir)
 		if err == nil {
 			b := &backend{Client: c, online: true}
-			return b.use(func(b *backend) error { return errors.Join(f(ctx, b), a.end()) })
+			return b.use(func(b *backend) error {
+				err := f(ctx, b)
+				a.noteShares(ctx, b, "the daemon goes on serving")
+				return errors.Join(err, a.end())
+			})
 		}
 		if !errors.Is(err, control.ErrNoDaemon) {
 			return err
@@ -123,6 +129,7 @@ func (a *app) serving(ctx context.Context, f func(context.Context, *backend) err
 		a.note("serving until Ctrl-C")
 		err = a.serveShares(ctx, b)
 	}
+	a.noteShares(context.WithoutCancel(ctx), b, "still shared, and served again by the next share or daemon")
 	stop()
 	if err == nil {
 		err = a.end()
@@ -138,60 +145,42 @@ func shareName(path string) string {
 	return ""
 }
 
-func sharesCommand(a *app) *cobra.Command {
-	ls := &cobra.Command{
-		Use:   "ls",
-		Short: "List what is shared, and below each who fetches it",
-		Args:  cobra.NoArgs,
-		RunE: func(cmd *cobra.Command, _ []string) error {
-			return a.with(cmd.Context(), func(b *backend) error {
-				for s, err := range b.Shares(cmd.Context()) {
-					if err == nil {
-						err = a.item(s, shareFields(s)...)
-					}
-					if err != nil {
-						return err
-					}
-					for _, r := range s.Receivers {
-						if a.json || a.quiet {
-							break
-						}
-						if err := a.println(" ", r.Peer, fmt.Sprintf("%d %%", r.Percent())); err != nil {
-							return err
-						}
-					}
-				}
-				return a.end()
-			})
-		},
+// sharesNamed is how many shares a note names.
+const sharesNamed = 5
+
+// noteShares lists the shares that outlive the command, if there are any.
+func (a *app) noteShares(ctx context.Context, b *backend, state string) {
+	if a.quiet {
+		return
 	}
-	rm := &cobra.Command{
-		Use:   "rm CID…",
-		Short: "Share something no longer, and remove it from this node unless it is pinned",
-		Args:  cobra.MinimumNArgs(1),
-		RunE: func(cmd *cobra.Command, args []string) error {
-			return a.with(cmd.Context(), func(b *backend) error {
-				err := a.each(cmd.Context(), args, func(ref string) error {
-					p, err := b.Unshare(cmd.Context(), ref)
-					if err != nil {
-						return err
-					}
-					return a.item(p, p.Cid)
-				})
-				if err != nil {
-					return err
-				}
-				return a.end()
-			})
-		},
+	var names []string
+	for s, err := range b.Shares(ctx) {
+		if err != nil {
+			return // the share itself reports a failure
+		}
+		names = append(names, nameOf(s))
 	}
-	return group("shares", "What others get by tickets", ls, rm)
+	if more := len(names) - sharesNamed; more > 0 {
+		names = append(names[:sharesNamed], fmt.Sprintf("and %d more", more))
+	}
+	if len(names) > 0 {
+		a.note("%s: %s; p2pnode shares ls lists shares, and p2pnode shares rm ends one", state, strings.Join(names, ", "))
+	}
 }
 
-func shareFields(s control.Share) []string {
-	fields := []string{s.Cid, s.Name}
-	if !s.Expires.IsZero() {
-		fields = append(fields, "until "+s.Expires.Local().Format(time.DateTime))
+// noteExposed warns if the root of a private ticket is served without one all the same.
+func (a *app) noteExposed(ctx context.Context, b *backend, root string) {
+	if a.quiet {
+		return
 	}
-	return fields
+	for s, err := range b.Shares(ctx) {
+		if err == nil && s.Cid == root && (s.Public || s.Legacy) {
+			a.note("an earlier public or legacy ticket still lets any peer fetch it by its CID: p2pnode shares ls lists the tickets")
+		}
+	}
+	for p, err := range b.Pins(ctx) {
+		if err == nil && p.Cid == root {
+			a.note("it is also pinned, so any peer can fetch it by its CID: p2pnode pin rm %s ends that", root)
+		}
+	}
 }

@@ -1,5 +1,5 @@
-// Package ticket is the line by which somebody gets a file or folder: what it is, who has it, and a secret by
-// which all who have it find each other.
+// Package ticket is the line of text that gives access to a file or folder: its root, its issuer, and a secret
+// by which the holders find each other and prove that they may read.
 //
 // It is bytes and text alone, and connects to nobody. Whoever has a ticket can fetch what it is for; so no error
 // quotes one, and Hide takes them out of other texts.
@@ -10,6 +10,7 @@ import (
 	"crypto/sha256"
 	"encoding/base32"
 	"encoding/binary"
+	"encoding/hex"
 	"errors"
 	"fmt"
 	"hash/crc32"
@@ -43,6 +44,10 @@ var (
 	ErrDamaged = errors.New("the ticket is damaged, or not all of it is there")
 	// ErrNewer means a ticket of a newer program.
 	ErrNewer = errors.New("the ticket is of a newer version of p2pnode")
+	// ErrExpired means a ticket whose time is over.
+	ErrExpired = errors.New("the ticket has expired")
+	// ErrWithdrawn means a ticket that its issuer no longer accepts.
+	ErrWithdrawn = errors.New("the ticket was withdrawn by its issuer")
 )
 
 // Secret is what only those know who have the ticket.
@@ -58,7 +63,11 @@ type Ticket struct {
 	Private bool   // who has no key to the network is not let in
 	Secret  Secret
 	Expires time.Time     // in whole seconds; zero if it does not
-	Peer    peer.AddrInfo // who made the ticket
+	Peer    peer.AddrInfo // the issuer
+
+	// Proof means that holders serve the content only to peers that prove the secret. Such a ticket is of
+	// version 2, which programs that cannot prove it refuse. Without it the content is served by CID.
+	Proof bool
 }
 
 // Key is what those are found by who have what a ticket is for. It says nothing to who has no ticket.
@@ -71,8 +80,26 @@ func (s Secret) Key() cid.Cid {
 	return cid.NewCidV1(cid.Raw, named)
 }
 
-// Expired tells whether the ticket is good no more.
+// ID names a ticket in lists and logs. It does not reveal the secret.
+func (s Secret) ID() string {
+	hash := sha256.Sum256(append([]byte("p2pnode ticket id\x00"), s[:]...))
+	return hex.EncodeToString(hash[:8])
+}
+
+// IsID reports whether a text has the form of an ID.
+func IsID(text string) bool {
+	b, err := hex.DecodeString(text)
+	return err == nil && len(b) == 8
+}
+
+// Expired reports whether the ticket is good no more.
 func (t Ticket) Expired(now time.Time) bool { return !t.Expires.IsZero() && !now.Before(t.Expires) }
+
+// The versions, which have the same fields.
+const (
+	versionPlain = 1
+	versionProof = 2
+)
 
 // The flags.
 const (
@@ -91,7 +118,7 @@ var (
 	ed25519  = []byte{0x00, 0x24, 0x08, 0x01, 0x12, 0x20} // begins the ID of a peer with such a key
 )
 
-// String is the ticket as text: "p2pget", and in base32 its bytes: version 1, flags, the digest of the root (32),
+// String is the ticket as text: "p2pget", and in base32 its bytes: the version, flags, the digest of the root (32),
 // the secret (16), the size, the name, the time until which it is good in Unix seconds, the network, the key of the
 // peer (32), its addresses (see addrs.go), and a CRC-32 of all that (Castagnoli, 4, big-endian). Numbers are
 // unsigned varints, and so is the length before a name and what is marked as whole.
@@ -125,7 +152,11 @@ func (t Ticket) String() string {
 	} else {
 		rest = append(rest, key...)
 	}
-	b := appendAddrs(append([]byte{1, flags}, rest...), t.Peer.Addrs)
+	version := byte(versionPlain)
+	if t.Proof {
+		version = versionProof
+	}
+	b := appendAddrs(append([]byte{version, flags}, rest...), t.Peer.Addrs)
 	return mark + text.EncodeToString(binary.BigEndian.AppendUint32(b, crc32.Checksum(b, checksum)))
 }
 
@@ -161,7 +192,7 @@ func parse(s string) (t Ticket, err error) {
 	if crc32.Checksum(b, checksum) != sum {
 		return t, ErrDamaged
 	}
-	if b[0] != 1 {
+	if t.Proof = b[0] == versionProof; !t.Proof && b[0] != versionPlain {
 		return t, ErrNewer
 	}
 	r := &reader{rest: b[2:]}

@@ -67,7 +67,7 @@ func TestRoundTrip(t *testing.T) {
 	plain := usual(t)
 	full := plain
 	full.Root, full.Folder, full.Private, full.Network = cid.NewCidV0(plain.Root.Hash()), true, true, "office"
-	full.Expires = time.Unix(1_900_000_000, 0)
+	full.Expires, full.Proof = time.Unix(1_900_000_000, 0), true
 	full.Peer.ID = peer.ID(plain.Root.Hash()) // as those of RSA keys are
 	full.Peer.Addrs = []ma.Multiaddr{ma.StringCast("/ip6/2001:db8::1/tcp/1"), ma.StringCast("/dns4/home.example/tcp/4101")}
 	leaf := plain

@@ -1,4 +1,4 @@
-package node
+package share
 
 import (
 	"cmp"
@@ -15,7 +15,7 @@ const (
 	ticketKindMax = 4
 )
 
-// The kinds of addresses, the best first for who may be anywhere.
+// The kinds of addresses, best first for a receiver that may be anywhere.
 const (
 	anywhere = iota
 	byRelay
@@ -28,7 +28,7 @@ func reachOf(a ma.Multiaddr) int {
 	switch last := a[len(a)-1].Code(); {
 	case manet.IsIPUnspecified(a) || manet.IsIP6LinkLocal(a):
 		return useless
-	case isRelayed(a):
+	case slices.ContainsFunc(a, func(c ma.Component) bool { return c.Code() == ma.P_CIRCUIT }):
 		if manet.IsPublicAddr(a) {
 			return byRelay
 		}
@@ -43,8 +43,8 @@ func reachOf(a ma.Multiaddr) int {
 	return anywhere
 }
 
-// bestAddrs are those of a node's addresses that a ticket names.
-func bestAddrs(addrs []ma.Multiaddr) []ma.Multiaddr {
+// BestAddrs are those of a node's addresses that a ticket names.
+func BestAddrs(addrs []ma.Multiaddr) []ma.Multiaddr {
 	addrs = slices.Clone(addrs)
 	slices.SortStableFunc(addrs, func(a, b ma.Multiaddr) int { return cmp.Compare(reachOf(a), reachOf(b)) })
 	var best []ma.Multiaddr

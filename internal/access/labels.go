@@ -1,0 +1,199 @@
+// Package access records which blocks are private: held for tickets alone, and so hidden from other peers.
+//
+// Reachability cannot decide that. The blocks of an unfinished add, of a withdrawn share or of a partly evicted
+// download hang on no root, and an index rebuild brings deleted blocks back. So each private block has a label, and
+// only a root that everyone may read overrides it. The package knows no peers and no tickets: see internal/holders.
+//
+// Invariant: a label is on disk before its block is, and stays until the block cannot come back.
+package access
+
+import (
+	"context"
+	"errors"
+	"sync"
+	"sync/atomic"
+
+	"github.com/ipfs/go-cid"
+	ds "github.com/ipfs/go-datastore"
+
+	"github.com/p2pnode/p2pnode/block"
+	"github.com/p2pnode/p2pnode/blockstore"
+	"github.com/p2pnode/p2pnode/internal/retain"
+)
+
+// ErrPrivate means a block that only tickets hold, in a call that would name it to other peers.
+var ErrPrivate = errors.New("it is private: only tickets hold it")
+
+// A Scope identifies the ticket by which a block came. The zero Scope is for blocks that were added here.
+type Scope [16]byte
+
+// Options says how to open Labels. All fields are required.
+type Options struct {
+	// State keeps the labels.
+	State ds.Batching
+	// Store holds the blocks.
+	Store blockstore.Store
+	// Roots lists the roots of all kinds.
+	Roots func(context.Context) ([]retain.Root, error)
+	// Changed is called after stored blocks have become public or, if hidden is true, private.
+	Changed func(ctx context.Context, hidden bool)
+}
+
+// Labels are the private blocks of a repo, by multihash. Its methods are safe for concurrent use.
+type Labels struct {
+	o Options
+
+	saving   sync.Mutex // held while pages are written; guards the following field
+	lastPage uint64
+
+	scanning sync.Mutex  // held while roots are walked
+	scanned  atomic.Bool // exposed is up to date
+
+	mu      sync.RWMutex // guards the following fields
+	scopes  map[string]Scope
+	unsaved map[string]struct{}  // labels that were changed or removed in memory only
+	exposed map[cid.Cid][]string // the labelled blocks below each public root
+	public  map[string]int       // how many of those lists have a block
+	uses    map[Scope]int        // see Use
+	begun   uint64               // calls of Use so far
+}
+
+// Open reads the labels. Until the first Settle, labelled blocks count as private even if they are pinned.
+func Open(ctx context.Context, o Options) (*Labels, error) {
+	l := &Labels{o: o, scopes: make(map[string]Scope), unsaved: make(map[string]struct{}),
+		exposed: make(map[cid.Cid][]string), public: make(map[string]int), uses: make(map[Scope]int)}
+	if err := l.load(ctx); err != nil {
+		return nil, err
+	}
+	l.scanned.Store(len(l.scopes) == 0)
+	return l, nil
+}
+
+// Empty reports whether no block has a label.
+func (l *Labels) Empty() bool {
+	l.mu.RLock()
+	defer l.mu.RUnlock()
+	return len(l.scopes) == 0
+}
+
+// Scope returns the label of a block, which need not be stored, and whether the block is private. It does no I/O.
+func (l *Labels) Scope(c cid.Cid) (s Scope, private bool) {
+	if !c.Defined() {
+		return s, false
+	}
+	hash := c.Hash()
+	l.mu.RLock()
+	defer l.mu.RUnlock()
+	s, labelled := l.scopes[string(hash)]
+	return s, labelled && l.public[string(hash)] == 0
+}
+
+// Exposed reports whether a block has a label that a public root overrides.
+func (l *Labels) Exposed(c cid.Cid) bool {
+	l.mu.RLock()
+	defer l.mu.RUnlock()
+	return l.public[string(c.Hash())] > 0
+}
+
+// Private reports whether a block is private. Unlike Scope it waits for Settle, if the answer depends on that.
+func (l *Labels) Private(ctx context.Context, c cid.Cid) bool {
+	if _, private := l.Scope(c); !private {
+		return false
+	}
+	l.Settle(ctx)
+	_, private := l.Scope(c)
+	return private
+}
+
+func (l *Labels) label(hash string) (s Scope, labelled bool) {
+	l.mu.RLock()
+	defer l.mu.RUnlock()
+	s, labelled = l.scopes[hash]
+	return s, labelled
+}
+
+// stored reports whether the store has a block. When in doubt it has not, so that the block gets a label.
+func (l *Labels) stored(ctx context.Context, c cid.Cid) bool {
+	_, err := l.o.Store.Size(ctx, c)
+	return err == nil
+}
+
+// Claim labels those of the blocks that are not stored, before they are fetched or added. A stored block keeps its
+// label or its lack of one, so a ticket gains nothing by linking to it; and no ticket takes over a block that was
+// added here. The labels reach the disk with Save, or when a guarded store gets one of the blocks.
+func (l *Labels) Claim(ctx context.Context, s Scope, cids ...cid.Cid) {
+	for _, c := range cids {
+		hash := string(c.Hash())
+		if old, labelled := l.label(hash); labelled && (old == s || old == Scope{}) || l.stored(ctx, c) {
+			continue
+		}
+		l.mu.Lock()
+		l.scopes[hash], l.unsaved[hash] = s, struct{}{}
+		l.mu.Unlock()
+	}
+}
+
+// Inherit gives the label of a private node to those of its links that have none and are not stored.
+func (l *Labels) Inherit(ctx context.Context, node cid.Cid, links []cid.Cid) {
+	s, private := l.Scope(node)
+	if !private {
+		return
+	}
+	for _, c := range links {
+		if _, labelled := l.label(string(c.Hash())); !labelled {
+			l.Claim(ctx, s, c)
+		}
+	}
+}
+
+// Hide labels blocks that are about to be added here, unless they are stored. The labels are on disk when it returns.
+func (l *Labels) Hide(ctx context.Context, cids []cid.Cid) error {
+	l.Claim(ctx, Scope{}, cids...)
+	return l.Save(ctx)
+}
+
+// Reveal removes the labels of blocks that have turned out to be public. The change reaches the disk as Claim's does.
+func (l *Labels) Reveal(cids ...cid.Cid) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	for _, c := range cids {
+		hash := string(c.Hash())
+		if _, labelled := l.scopes[hash]; labelled {
+			delete(l.scopes, hash)
+			l.unsaved[hash] = struct{}{}
+		}
+	}
+}
+
+// Publish removes the labels that deleted blocks have left, before the same blocks are added for everyone.
+// A stored block stays private.
+func (l *Labels) Publish(ctx context.Context, cids []cid.Cid) error {
+	for _, c := range cids {
+		if _, private := l.Scope(c); !private {
+			continue
+		}
+		if _, err := l.o.Store.Size(ctx, c); errors.Is(err, block.ErrNotFound) {
+			l.Reveal(c)
+		}
+	}
+	return l.saveFor(ctx, cids)
+}
+
+// Guard returns a store that saves the labels of blocks before the blocks.
+func (l *Labels) Guard(store blockstore.Store) blockstore.Store { return guarded{store, l} }
+
+type guarded struct {
+	blockstore.Store
+	labels *Labels
+}
+
+func (g guarded) Put(ctx context.Context, blocks ...block.Block) error {
+	cids := make([]cid.Cid, len(blocks))
+	for i, b := range blocks {
+		cids[i] = b.Cid()
+	}
+	if err := g.labels.saveFor(ctx, cids); err != nil {
+		return err
+	}
+	return g.Store.Put(ctx, blocks...)
+}

@@ -1,0 +1,121 @@
+// Package holders connects the peers that hold the same ticket, and decides what each may read.
+//
+// It keeps the tickets that a node has issued or received, proves them to peers, finds other holders under a key that
+// says nothing to strangers, and routes each fetch so that only proven peers hear a private CID. Which blocks are
+// private is for internal/access to say, and which tickets are issued for internal/share.
+//
+// Invariant: a peer gets or hears of a private block only while it has proven a live ticket whose DAG has that block.
+package holders
+
+import (
+	"context"
+	"crypto/rand"
+	"iter"
+	"log/slog"
+	"sync"
+	"time"
+
+	"github.com/ipfs/go-cid"
+	ds "github.com/ipfs/go-datastore"
+	"github.com/libp2p/go-libp2p/core/host"
+	"github.com/libp2p/go-libp2p/core/network"
+	"github.com/libp2p/go-libp2p/core/peer"
+
+	"github.com/p2pnode/p2pnode/blockstore"
+	"github.com/p2pnode/p2pnode/exchange"
+	"github.com/p2pnode/p2pnode/internal/access"
+	"github.com/p2pnode/p2pnode/internal/lifetime"
+)
+
+// Options says how to open Holders. All fields are required.
+type Options struct {
+	State  ds.Batching      // keeps the received tickets
+	Store  blockstore.Store // holds the blocks
+	Labels *access.Labels
+	Life   *lifetime.Lifetime // ends all work in the background, and waits for it
+	Logger *slog.Logger
+}
+
+// Router is the DHT.
+type Router interface {
+	FindProviders(ctx context.Context, key cid.Cid) iter.Seq2[peer.AddrInfo, error]
+	ProvideNew(ctx context.Context, keys ...cid.Cid) error
+}
+
+// Network is what an online node adds. All fields are required.
+type Network struct {
+	Host     host.Host
+	Router   Router
+	Exchange *exchange.Exchange
+}
+
+// Holders knows a node's tickets and the peers that have proven them. Its methods are safe for concurrent use, but
+// for Attach.
+type Holders struct {
+	o        Options
+	net      Network // zero when offline
+	began    time.Time
+	salt     string        // of decoys
+	meetings chan struct{} // a token for each that runs
+
+	receiving sync.Mutex // held while received tickets are written
+
+	mu        sync.RWMutex // guards the following fields
+	ring      keyring
+	grants    map[peer.ID]map[access.Scope]struct{} // the tickets that connected peers have proven
+	answering map[peer.ID]int                       // proofs that are being answered
+	lanes     map[*lane]struct{}                    // running fetches by ticket
+}
+
+// Open reads the received tickets from the state.
+func Open(ctx context.Context, o Options) (*Holders, error) {
+	h := &Holders{o: o, began: time.Now(), salt: rand.Text(), meetings: make(chan struct{}, meetingsMax), ring: newKeyring(),
+		grants: make(map[peer.ID]map[access.Scope]struct{}), answering: make(map[peer.ID]int), lanes: make(map[*lane]struct{})}
+	if err := h.load(ctx); err != nil {
+		return nil, err
+	}
+	return h, nil
+}
+
+// Attach answers proofs on a network until detach is called. It must be called before the exchange runs, and after
+// all issued tickets are known: a peer takes a failed proof for a withdrawal.
+func (h *Holders) Attach(net Network) (detach func()) {
+	h.net = net
+	gone := &network.NotifyBundle{DisconnectedF: func(_ network.Network, c network.Conn) { h.revokeIfGone(c.RemotePeer()) }}
+	net.Host.Network().Notify(gone)
+	net.Host.SetStreamHandler(protocolID, h.answer)
+	return func() {
+		net.Host.RemoveStreamHandler(protocolID)
+		net.Host.Network().StopNotify(gone)
+	}
+}
+
+// spawn runs f in the background, unless the node is closed.
+func (h *Holders) spawn(f func(context.Context)) {
+	go func() {
+		if ctx, call, err := h.o.Life.Admit(context.Background()); err == nil {
+			defer call.End(nil)
+			f(ctx)
+		}
+	}()
+}
+
+// Reconsider has the exchange apply a change of tickets or labels to these peers, or to all if none is given.
+func (h *Holders) Reconsider(peers ...peer.ID) {
+	if h.net.Exchange != nil {
+		h.net.Exchange.Reconsider(peers...)
+	}
+}
+
+// sleep returns false if it was cut short.
+func sleep(ctx context.Context, done <-chan struct{}, d time.Duration) bool {
+	pause := time.NewTimer(d)
+	defer pause.Stop()
+	select {
+	case <-pause.C:
+		return true
+	case <-done:
+	case <-ctx.Done():
+	}
+	return false
+}

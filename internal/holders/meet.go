@@ -1,0 +1,133 @@
+package holders
+
+import (
+	"context"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/ipfs/go-cid"
+	"github.com/libp2p/go-libp2p/p2p/protocol/ping"
+
+	"github.com/p2pnode/p2pnode/exchange"
+)
+
+const (
+	// meetDelay is how long a fetch by ticket runs before it advertises itself and looks for other receivers: a
+	// shorter one is not worth a search.
+	meetDelay = 2 * time.Second
+	// meetPause is the pause before the second search. It doubles up to meetPauseMax.
+	meetPause    = 5 * time.Second
+	meetPauseMax = time.Minute
+	// meetTime is how long a search may take.
+	meetTime = 30 * time.Second
+	// companyMax is how many holders one search connects to, and meetingsMax how many fetches search at a time.
+	companyMax  = 16
+	meetingsMax = 16
+	// pollInterval is how often the progress of a fetch or of other receivers is checked.
+	pollInterval = 200 * time.Millisecond
+)
+
+// meet has the receivers of a ticket find each other until done is closed. They then fetch from one another, and
+// the issuer may leave early.
+func (h *Holders) meet(t *held, done <-chan struct{}) {
+	select {
+	case h.meetings <- struct{}{}:
+		h.spawn(func(ctx context.Context) { h.joinOthers(ctx, t, done); <-h.meetings })
+	default: // there are other sources
+	}
+}
+
+func (h *Holders) joinOthers(ctx context.Context, t *held, done <-chan struct{}) {
+	// The first pause outlasts the fetch: a finished receiver is of use to others.
+	if !sleep(ctx, nil, meetDelay) || !h.awaitRoot(ctx, t.key, done) {
+		return
+	}
+	if err := h.net.Router.ProvideNew(ctx, t.key); err != nil && ctx.Err() == nil {
+		h.o.Logger.Warn("let others with the ticket find this node", "ticket", t.Secret.ID(), "err", err)
+	}
+	for pause := meetPause; ; pause = min(2*pause, meetPauseMax) {
+		select {
+		case <-done:
+			return
+		default:
+			h.lookForOthers(ctx, t)
+		}
+		if !sleep(ctx, done, pause) {
+			return
+		}
+	}
+}
+
+// awaitRoot reports whether the root of a ticket's content arrives before its fetch is done.
+func (h *Holders) awaitRoot(ctx context.Context, key cid.Cid, done <-chan struct{}) bool {
+	for fetching := true; ; fetching = sleep(ctx, done, pollInterval) {
+		if !fetching && h.net.Exchange.Flush(ctx) != nil {
+			return false
+		}
+		if here, err := h.Advertises(ctx, key); here || err != nil || !fetching {
+			return here
+		}
+	}
+}
+
+// lookForOthers greets the providers of a ticket's key. The issuer proves it again, so a fetch learns of a
+// withdrawal even while other receivers feed it.
+func (h *Holders) lookForOthers(ctx context.Context, t *held) {
+	ctx, cancel := context.WithTimeout(ctx, meetTime)
+	defer cancel()
+	var greetings sync.WaitGroup
+	defer greetings.Wait()
+	if t.Proof && !t.issued && h.connected(t.Peer.ID) {
+		greetings.Go(func() { h.greet(ctx, t.Peer, t) })
+	}
+	met := 0
+	for p, err := range h.net.Router.FindProviders(ctx, t.key) {
+		if err != nil || met == companyMax {
+			return
+		}
+		if met++; !h.mayHear(p.ID, t) {
+			greetings.Go(func() { h.greet(ctx, p, t) })
+		}
+	}
+}
+
+const (
+	// partTime is how long peers may take to note that everything has arrived.
+	partTime = time.Second
+	// stayTime and stayTimeMax are how long a node stays for others: see Part.
+	stayTime    = time.Minute
+	stayTimeMax = 10 * time.Minute
+)
+
+// Part waits, on an online node, until the other receivers of a root have it or are gone, and calls stays before it
+// waits. It gives them as long as the node has run, up to stayTime; or up to stayTimeMax if the issuer has left,
+// since this node may be their only source. In the end it lets its sources note that everything has arrived.
+func (h *Holders) Part(ctx context.Context, root cid.Cid, stays func()) {
+	t := lookup(h, func(r keyring) *held { return r.withRoot(root) })
+	if t == nil || ctx.Err() != nil {
+		return
+	}
+	needed := func(r exchange.Receiver) bool { return r.Leaves < r.Of && h.connected(r.Peer) }
+	began, fair := time.Now(), min(time.Since(h.began), stayTime)
+	for told := false; slices.ContainsFunc(h.net.Exchange.Receivers(root), needed); told = true {
+		stayed := time.Since(began)
+		if stayed > stayTimeMax || stayed > fair && h.connected(t.Peer.ID) {
+			break
+		}
+		if !told && stays != nil {
+			stays()
+		}
+		if !sleep(ctx, nil, pollInterval) {
+			return
+		}
+	}
+	ctx, cancel := context.WithTimeout(ctx, partTime)
+	defer cancel()
+	var pings sync.WaitGroup
+	defer pings.Wait()
+	peers := h.net.Host.Network().Peers()
+	for _, p := range peers[:min(len(peers), companyMax)] {
+		pings.Go(func() { <-ping.Ping(ctx, h.net.Host, p) })
+	}
+}

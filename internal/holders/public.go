@@ -1,0 +1,94 @@
+package holders
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/ipfs/go-cid"
+	"github.com/libp2p/go-libp2p/core/peer"
+
+	"github.com/p2pnode/p2pnode/block"
+	"github.com/p2pnode/p2pnode/exchange"
+)
+
+type publicKey struct{}
+
+// PublicOnly marks the context of a read on behalf of a stranger, for which private blocks do not exist.
+func PublicOnly(ctx context.Context) context.Context {
+	return context.WithValue(ctx, publicKey{}, true)
+}
+
+// IsPublic reports whether a context has the mark of PublicOnly.
+func IsPublic(ctx context.Context) bool { return ctx.Value(publicKey{}) != nil }
+
+// Hides reports whether a block is kept from strangers: it is private, or the missing root of a ticket.
+func (h *Holders) Hides(ctx context.Context, c cid.Cid) bool {
+	if h.o.Labels.Private(ctx, c) {
+		return true
+	}
+	if !h.route(c).private {
+		return false
+	}
+	_, err := h.o.Store.Size(ctx, c)
+	return err != nil
+}
+
+// publicName returns the CID that a stranger's read asks peers for. For a hidden block that is a decoy, so that the
+// read fails like any other for a block that no peer has, and as late.
+func (r *Reader) publicName(ctx context.Context, c cid.Cid) cid.Cid {
+	if r.h.Hides(ctx, c) {
+		c = r.h.decoy(c)
+	}
+	r.wary.Do(func() { r.avoidHolders(ctx, c) })
+	return c
+}
+
+// avoidHolders keeps a stranger's read from the holders of tickets whose DAGs are not known in full. They would
+// serve this node a private block that has no label here yet, and the stranger would get it.
+func (r *Reader) avoidHolders(ctx context.Context, first cid.Cid) {
+	unknown := func(t *held) bool { return t.Proof && !t.issued && t.over() == nil && !t.dag.whole.Load() }
+	tickets := lookup(r.h, keyring.received)
+	for _, t := range tickets {
+		if unknown(t) {
+			r.h.explore(ctx, t)
+		}
+	}
+	if !slices.ContainsFunc(tickets, unknown) {
+		return
+	}
+	r.open.Restrict(func(p peer.ID) bool { return !r.h.hasProven(p, unknown) })
+	if key, unlisted := r.h.Unlisted(first); unlisted {
+		first = key
+	}
+	r.open.SearchBy(first) // a restricted session has no other search
+}
+
+func (r *Reader) getPublic(ctx context.Context, c cid.Cid) (block.Block, error) {
+	name := r.publicName(ctx, c)
+	b, err := r.open.Get(ctx, name)
+	if err == nil && (name != c || r.h.o.Labels.Private(ctx, c)) { // it has come by a ticket meanwhile
+		return block.Block{}, &block.NotFoundError{Cid: c}
+	}
+	if err == nil || name == c {
+		return b, err
+	}
+	return b, renamed(err, c)
+}
+
+// renamed returns the error of a decoy as that of c.
+func renamed(err error, c cid.Cid) error {
+	if e, ok := errors.AsType[*exchange.NotFoundError](err); ok {
+		own := *e
+		own.Cid = c
+		return &own
+	}
+	if e, ok := errors.AsType[*exchange.TimeoutError](err); ok {
+		return &exchange.TimeoutError{Cid: c, Step: e.Step}
+	}
+	if cause := errors.Unwrap(err); cause != nil {
+		return fmt.Errorf("fetch %s: %w", c, cause)
+	}
+	return &block.NotFoundError{Cid: c}
+}

@@ -1,0 +1,238 @@
+package holders
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+	"sync"
+
+	"github.com/ipfs/go-cid"
+	"github.com/libp2p/go-libp2p/core/peer"
+
+	"github.com/p2pnode/p2pnode/block"
+	"github.com/p2pnode/p2pnode/exchange"
+	"github.com/p2pnode/p2pnode/internal/access"
+	"github.com/p2pnode/p2pnode/unixfs/codec"
+)
+
+// A Reader is the network part of a fetch. It asks for each block in the way that it was reached: by the ticket of
+// the node that links to it, by its own ticket or label, or in public. It is safe for concurrent use.
+type Reader struct {
+	h       *Holders
+	newLane func(*held) *lane
+	open    *lane // for public blocks, and those of legacy tickets
+	public  bool  // see PublicOnly
+	wary    sync.Once
+
+	mu     sync.Mutex // guards the following fields
+	lanes  map[access.Scope]*lane
+	last   *lane            // that was asked
+	linked map[string]route // by multihash, where the route of the linking node differs from the block's own
+	within bool             // a private node was read
+}
+
+// NewReader starts a fetch on an online node, which lives until ctx ends. observe, if not nil, is that of
+// exchange.Session.Observe.
+func (h *Holders) NewReader(ctx context.Context, observe func(peer.ID, cid.Cid, int)) *Reader {
+	r := &Reader{h: h, public: IsPublic(ctx), lanes: make(map[access.Scope]*lane), linked: make(map[string]route)}
+	r.newLane = func(t *held) *lane {
+		ctx, cancel := ctx, context.CancelFunc(nil)
+		if t != nil {
+			ctx, cancel = context.WithCancel(ctx)
+		}
+		l := &lane{Session: h.net.Exchange.Session(ctx), ticket: t, done: ctx.Done(), cancel: cancel}
+		if observe != nil {
+			l.Observe(observe)
+		}
+		return l
+	}
+	r.open = r.newLane(nil)
+	r.last = r.open
+	return r
+}
+
+func (r *Reader) route(c cid.Cid) route {
+	r.mu.Lock()
+	linked, ok := r.linked[string(c.Hash())]
+	r.mu.Unlock()
+	if ok {
+		return linked
+	}
+	return r.h.route(c)
+}
+
+func (r *Reader) link(c cid.Cid, way route) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.linked[string(c.Hash())] = way
+}
+
+// Begin notes that the blocks which are asked for may be below c. Those of a legacy ticket have no labels, and this
+// keeps their CIDs from the DHT.
+func (r *Reader) Begin(c cid.Cid) {
+	if way := r.h.route(c); way.unlisted && !way.private {
+		key, _ := r.h.Unlisted(c)
+		r.open.SearchBy(key)
+	}
+}
+
+// Repair notes that c is fetched on its own because it was lost, and so must be traced back to its ticket.
+func (r *Reader) Repair(ctx context.Context, c cid.Cid) {
+	private := r.h.o.Labels.Private(ctx, c)
+	if r.h.o.Labels.Exposed(c) {
+		return
+	}
+	t := r.h.shareAbove(ctx, c)
+	if t != nil && !t.Proof {
+		r.Begin(t.Root)
+	} else if t != nil {
+		r.link(c, routeOf(t))
+	}
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.within = r.within || private
+}
+
+// Read notes a block that the fetch has read, from the store or the network. Its links inherit its route, and its
+// label before they can be asked for.
+func (r *Reader) Read(ctx context.Context, b block.Block) {
+	if b.Cid().Type() == cid.Raw || r.public {
+		return
+	}
+	r.h.o.Labels.Private(ctx, b.Cid()) // settles whether it is pinned
+	way := r.route(b.Cid())
+	if !way.private && r.h.o.Labels.Empty() {
+		return
+	}
+	links, _ := codec.Links(b) // the reader reports what cannot be parsed
+	t := lookup(r.h, func(ring keyring) *held { return ring.byScope[way.scope] })
+	label := way.scope
+	if t != nil {
+		label = t.labelScope()
+	}
+	if !way.private {
+		way = route{}
+	} else if len(links) > 0 {
+		r.mu.Lock()
+		r.within = true
+		r.mu.Unlock()
+	}
+	for _, l := range links {
+		if way.private {
+			r.h.o.Labels.Claim(ctx, label, l.Cid)
+		}
+		if own := r.h.route(l.Cid); own.private != way.private || way.private && own.scope != label {
+			r.link(l.Cid, way)
+		}
+	}
+}
+
+// laneFor returns the lane in which a missing block is asked for, after labelling the block if that is private.
+func (r *Reader) laneFor(ctx context.Context, c cid.Cid) (*lane, error) {
+	r.h.o.Labels.Private(ctx, c) // settles whether it is pinned
+	way := r.route(c)
+	var t *held
+	if way.private {
+		t = r.h.ticketFor(ctx, way, c)
+	}
+	r.mu.Lock()
+	l := r.open
+	switch {
+	case t != nil && t.Proof:
+		if l = r.lanes[t.scope]; l == nil {
+			l = r.newLane(t)
+			r.h.restrict(l)
+			r.lanes[t.scope] = l
+		}
+	case t == nil && way.private && r.within:
+		r.mu.Unlock()
+		return nil, &refusal{fmt.Errorf("a block is missing, and %w; this node has none of them", access.ErrPrivate)}
+	case way.private:
+		// The caller has named a block of which only a label is left, or a legacy share has it.
+		r.linked[string(c.Hash())] = route{}
+	}
+	r.last = l
+	r.mu.Unlock()
+	if l != r.open {
+		r.h.o.Labels.Claim(ctx, t.labelScope(), c)
+	}
+	return l, nil
+}
+
+// Get fetches a block that the store lacks, or that Hides hides.
+func (r *Reader) Get(ctx context.Context, c cid.Cid) (block.Block, error) {
+	if r.public {
+		return r.getPublic(ctx, c)
+	}
+	l, err := r.laneFor(ctx, c)
+	if err != nil {
+		return block.Block{}, err
+	}
+	b, err := l.get(ctx, c)
+	if err == nil && l == r.open {
+		if way := r.h.route(c); way.private && r.h.ticketFor(ctx, way, c) == nil {
+			r.h.o.Labels.Reveal(c) // its ticket is gone, and a peer serves it without one
+		}
+	}
+	return b, err
+}
+
+// Prefetch has missing blocks fetched that Get will be asked for soon.
+func (r *Reader) Prefetch(ctx context.Context, cids ...cid.Cid) {
+	byLane := make(map[*lane][]cid.Cid)
+	for _, c := range cids {
+		if !c.Defined() {
+			continue
+		}
+		if r.public {
+			byLane[r.open] = append(byLane[r.open], r.publicName(ctx, c))
+		} else if l, err := r.laneFor(ctx, c); err == nil { // Get reports it
+			byLane[l] = append(byLane[l], c)
+		}
+	}
+	for l, cids := range byLane {
+		l.Prefetch(ctx, cids...)
+	}
+}
+
+// FetchDAG starts to fetch a DAG as a whole, and looks for other holders of its ticket.
+func (r *Reader) FetchDAG(ctx context.Context, root cid.Cid, o exchange.FetchOptions) {
+	if r.public {
+		r.open.FetchDAG(r.publicName(ctx, root), o)
+		return
+	}
+	l, err := r.laneFor(ctx, root)
+	if err != nil {
+		return // Get reports it
+	}
+	t := l.ticket
+	if way := r.h.route(root); t == nil && way.unlisted && !way.private {
+		t = r.h.ticketFor(ctx, way, root)
+	}
+	if t != nil && t.over() == nil {
+		r.h.meet(t, l.done)
+	}
+	l.FetchDAG(root, o)
+}
+
+// Progress reports how far the lane is that was asked last.
+func (r *Reader) Progress() exchange.Progress {
+	r.mu.Lock()
+	l := r.last
+	r.mu.Unlock()
+	return l.Progress()
+}
+
+// Flush returns nil when every block that was fetched is in the store.
+func (r *Reader) Flush(ctx context.Context) error {
+	r.mu.Lock()
+	lanes := slices.AppendSeq([]*lane{r.open}, maps.Values(r.lanes))
+	r.mu.Unlock()
+	for _, l := range lanes {
+		if err := l.Flush(ctx); err != nil {
+			return err
+		}
+	}
+	return nil
+}

@@ -1,0 +1,144 @@
+package holders
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"time"
+
+	ds "github.com/ipfs/go-datastore"
+	"github.com/ipfs/go-datastore/query"
+
+	"github.com/p2pnode/p2pnode/internal/access"
+	"github.com/p2pnode/p2pnode/internal/ticket"
+)
+
+const (
+	// receivedPrefix and a ticket's ID are the key of a receivedRecord.
+	receivedPrefix = "/received"
+	// receivedMax is how many tickets of other issuers a node keeps. The oldest make room; their blocks stay private.
+	receivedMax = 256
+)
+
+// receivedRecord is a received ticket that needs proof. With it a node goes on fetching and seeding after a restart.
+type receivedRecord struct {
+	Ticket    string    `json:"ticket"`
+	Opened    time.Time `json:"opened"`
+	Withdrawn bool      `json:"withdrawn,omitempty"`
+}
+
+func (t *held) recordKey() ds.Key { return ds.NewKey(receivedPrefix).ChildString(t.Secret.ID()) }
+
+// load skips a record that it cannot read: the blocks of that ticket stay private.
+func (h *Holders) load(ctx context.Context) error {
+	for e, err := range ds.QueryIter(ctx, h.o.State, query.Query{Prefix: receivedPrefix}) {
+		if err != nil {
+			return fmt.Errorf("read received tickets: %w", err)
+		}
+		var r receivedRecord
+		if json.Unmarshal(e.Value, &r) != nil {
+			continue
+		}
+		if given, err := ticket.Parse(r.Ticket); err == nil {
+			t := hold(given, r.Opened)
+			t.withdrawn = r.Withdrawn
+			h.ring.put(t)
+		}
+	}
+	return nil
+}
+
+// Receive takes a ticket, under which its root is fetched from now on. A ticket of this node changes nothing.
+func (h *Holders) Receive(ctx context.Context, given ticket.Ticket) {
+	h.receiving.Lock()
+	defer h.receiving.Unlock()
+	t := hold(given, time.Now())
+	h.mu.Lock()
+	old := h.ring.withKey(t.key)
+	if old != nil && old.issued {
+		h.mu.Unlock()
+		return
+	}
+	if old != nil && old.scope == t.scope {
+		t.dag = old.dag
+	}
+	h.ring.put(t)
+	all := h.ring.received()
+	h.mu.Unlock()
+	if t.Proof {
+		h.save(ctx, t)
+	}
+	if len(all) > receivedMax {
+		h.forget(ctx, all[0])
+	}
+	h.Reconsider()
+}
+
+// save writes the record of a ticket. A fetch needs no record, so a full or read-only disk does not stop it.
+func (h *Holders) save(ctx context.Context, t *held) {
+	value, err := json.Marshal(receivedRecord{Ticket: t.String(), Opened: t.since.UTC(), Withdrawn: t.withdrawn})
+	if err == nil {
+		err = h.o.State.Put(ctx, t.recordKey(), value)
+	}
+	if err != nil {
+		h.o.Logger.Warn("a ticket is not kept for the next start", "err", err)
+	}
+}
+
+// forget drops a received ticket. It is called with receiving held.
+func (h *Holders) forget(ctx context.Context, t *held) {
+	h.mu.Lock()
+	h.ring.remove(t)
+	h.mu.Unlock()
+	if !t.Proof {
+		return
+	}
+	if err := h.o.State.Delete(ctx, t.recordKey()); err != nil {
+		h.o.Logger.Warn("remove a ticket", "err", err)
+	}
+}
+
+// refused ends a ticket that its issuer has not proven: its fetches fail, and its blocks go to no other holder.
+func (h *Holders) refused(ctx context.Context, scope access.Scope) {
+	h.receiving.Lock()
+	defer h.receiving.Unlock()
+	h.mu.Lock()
+	old := h.ring.byScope[scope]
+	if old == nil || old.issued || old.withdrawn {
+		h.mu.Unlock()
+		return
+	}
+	t := *old
+	t.withdrawn = true
+	h.ring.put(&t)
+	for l := range h.lanes {
+		if l.ticket.scope == scope {
+			l.end(t.over())
+		}
+	}
+	h.mu.Unlock()
+	h.Reconsider()
+	h.save(context.WithoutCancel(ctx), &t) // ctx may be that of one of those fetches
+}
+
+// Prune drops the labels of blocks that are gone for good, and the ended tickets of which no block is left. final is
+// that of access.Labels.Prune.
+func (h *Holders) Prune(ctx context.Context, final func() bool) error {
+	find := func(s access.Scope) *held { return lookup(h, func(r keyring) *held { return r.byScope[s] }) }
+	emptied, err := h.o.Labels.Prune(ctx, final, func(s access.Scope) bool {
+		t := find(s)
+		return t != nil && t.over() == nil
+	})
+	h.receiving.Lock()
+	defer h.receiving.Unlock()
+	for _, s := range emptied {
+		switch t := find(s); {
+		case t == nil || t.issued:
+		case t.over() != nil:
+			h.forget(ctx, t)
+		default:
+			t.dag.whole.Store(false)
+		}
+	}
+	return err
+}
