@@ -134,3 +134,27 @@ func TestDoctorTicket(t *testing.T) {
 		t.Errorf("got %+v", f)
 	}
 }
+
+// A withdrawn ticket is named as such, although its issuer still has the content.
+func TestDoctorWithdrawnTicket(t *testing.T) {
+	holder, n := online(t, node.Options{}), online(t, node.Options{})
+	link, err := holder.Add(t.Context(), strings.NewReader("unlisted"), node.AddOptions{NoPin: true, Share: &node.ShareOptions{Name: "note"}})
+	if err != nil {
+		t.Fatal(err)
+	}
+	text, err := holder.Ticket(t.Context(), link.Cid)
+	if err == nil {
+		err = holder.Unshare(t.Context(), link.Cid)
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+	all := about(t, n, text)
+	last, ok := all["verdict"]
+	if !ok { // opening the ticket has met the issuer already
+		last = all["ticket"]
+	}
+	if last.State != node.FindingProblem || !strings.Contains(last.Found, "withdrawn") {
+		t.Errorf("got %+v", all)
+	}
+}

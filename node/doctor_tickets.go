@@ -29,7 +29,6 @@ func (d doctorTickets) Providers(ctx context.Context, c cid.Cid) iter.Seq2[peer.
 	return d.n.holders.Providers(ctx, c)
 }
 
-func (d doctorTickets) Introduce(ctx context.Context, p peer.ID, root cid.Cid) (withdrawn bool, err error) {
-	err = d.n.holders.Introduce(ctx, p, root)
-	return errors.Is(err, ErrWithdrawn), err
+func (d doctorTickets) Introduce(ctx context.Context, p peer.ID, root cid.Cid) error {
+	return d.n.holders.Introduce(ctx, p, root)
 }

@@ -6,12 +6,9 @@ import (
 	"fmt"
 	"time"
 
-	ma "github.com/multiformats/go-multiaddr"
-
 	"github.com/libp2p/go-libp2p/core/peer"
 
 	"github.com/p2pnode/p2pnode/internal/p2phost"
-	"github.com/p2pnode/p2pnode/internal/reach"
 	"github.com/p2pnode/p2pnode/internal/standing"
 )
 
@@ -110,15 +107,6 @@ func (n *Node) openStanding(ctx context.Context) (err error) {
 }
 
 // judge makes the judge of the exchange.
-func (n *Node) judge(ctx context.Context) (exchangeJudge, error) {
-	j, err := p2phost.OpenExchangeJudge(ctx, n.standing, n.state, n.log)
-	return exchangeJudge{j}, err
+func (n *Node) judge(ctx context.Context) (p2phost.ExchangeJudge, error) {
+	return p2phost.OpenExchangeJudge(ctx, n.standing, n.state, n.log)
 }
-
-type exchangeJudge struct{ p2phost.ExchangeJudge }
-
-func (j exchangeJudge) ban(p peer.ID) { j.Corrupt(p) }
-
-type docsJudge = p2phost.DocsJudge
-
-func isRelayed(a ma.Multiaddr) bool { return reach.IsRelayed(a) }

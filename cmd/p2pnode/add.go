@@ -76,13 +76,8 @@ func addCommand(a *app) *cobra.Command {
 	return cmd
 }
 
-// omissions are what an add has left out.
-type omissions scan.LeftOut
-
-func (o omissions) out() (names []string, vanished bool) { return o.Names, o.Vanished }
-
 // add adds one path and prints its lines when all of it is durable.
-func (a *app) add(ctx context.Context, b *backend, name string, o addOptions) (root control.Item, left omissions, err error) {
+func (a *app) add(ctx context.Context, b *backend, name string, o addOptions) (root control.Item, left scan.LeftOut, err error) {
 	if name == "-" {
 		root, err = a.addFile(ctx, b, a.stdin, name, 0, o)
 		return root, left, err
@@ -188,7 +183,7 @@ func (c counted) Read(p []byte) (int, error) {
 
 // addTree sends a directory, or a file with what is known of it, as a tar.
 // Lines are kept until the root is durable: what is printed is never lost.
-func (a *app) addTree(ctx context.Context, b *backend, private scan.Private, name, base string, o addOptions) (control.Item, omissions, error) {
+func (a *app) addTree(ctx context.Context, b *backend, private scan.Private, name, base string, o addOptions) (control.Item, scan.LeftOut, error) {
 	m := a.meter("add " + base)
 	defer m.end()
 	p := scan.New(scan.Options{Private: private, Mode: o.mode, Mtime: o.mtime, Started: a.started,
@@ -205,7 +200,7 @@ func (a *app) addTree(ctx context.Context, b *backend, private scan.Private, nam
 			}
 		})
 	m.end()
-	left := omissions(p.LeftOut())
+	left := p.LeftOut()
 	if err != nil {
 		return root, left, err
 	}

@@ -228,12 +228,12 @@ func verdict(name string, s search, all []holder) Finding {
 		}
 	}
 	switch {
+	case count[withdrawn] > 0:
+		f.Found, f.Do = "the issuer has withdrawn the ticket", "ask who made it for a new one"
 	case direct > 0:
 		f.State, f.Found, f.Do = OK, fmt.Sprintf("it can be fetched: peers that have it and are reached: %d", count[holds]), get
 	case count[holds] > 0:
 		f.State, f.Found, f.Do = OK, "it can be fetched, through a relay: no faster than that carries", get
-	case count[withdrawn] > 0:
-		f.Found, f.Do = "the issuer has withdrawn the ticket", "ask who made it for a new one"
 	case count[mute] > 0:
 		f.Found, f.Do = "whoever may have it does not answer questions for blocks", "try again in a minute"
 	case count[lacks] > 0:

@@ -6,6 +6,10 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/ipfs/go-cid"
+
+	"github.com/p2pnode/p2pnode/internal/download"
+
 	"github.com/p2pnode/p2pnode/blockstore/disk"
 	"github.com/p2pnode/p2pnode/internal/retain"
 )
@@ -22,6 +26,12 @@ type Keeper interface {
 	Roots(context.Context) ([]retain.Root, error)
 	Writable() error
 	Evictable(context.Context) (int64, error)
+	StoredBelow(context.Context, cid.Cid) (int64, error)
+}
+
+// Downloads lists the unfinished downloads.
+type Downloads interface {
+	List(context.Context) ([]download.Download, error)
 }
 
 const (
@@ -31,8 +41,8 @@ const (
 	limitLowShare = 10
 	// writeMin is the size of one chunk, in bytes: a store that cannot take it is full.
 	writeMin = 1 << 20
-	// evictableTime bounds the measuring of what eviction could free, which follows all roots.
-	evictableTime = 5 * time.Second
+	// measureTime bounds each measuring that follows roots.
+	measureTime = 5 * time.Second
 )
 
 const (
@@ -56,9 +66,35 @@ func (d *Doctor) checkDisk(ctx context.Context) Finding {
 	if errors.Is(err, disk.ErrBroken) {
 		return Finding{State: Problem, Found: fmt.Sprintf("the repo takes nothing new: %v", err), Do: "check the disk, restart the daemon and run p2pnode verify"}
 	}
+	f := d.checkRoom(ctx, errors.Is(err, disk.ErrFull))
+	if f.State != OK {
+		d.addDownloads(ctx, &f)
+	}
+	return f
+}
+
+// addDownloads names the unfinished downloads, which take space and are in no list of pins.
+func (d *Doctor) addDownloads(ctx context.Context, f *Finding) {
+	ctx, cancel := context.WithTimeout(ctx, measureTime)
+	defer cancel()
+	list, err := d.Downloads.List(ctx)
+	if err != nil || len(list) == 0 {
+		return
+	}
+	var sum int64
+	for _, x := range list {
+		bytes, _ := d.Keeper.StoredBelow(ctx, x.Cid) // a partial sum is still a hint
+		sum += bytes
+	}
+	f.Found += fmt.Sprintf("; unfinished downloads: %d, with about %s", len(list), size(sum))
+	f.Do = "give up unfinished downloads (p2pnode downloads ls, p2pnode downloads rm), or " + f.Do
+}
+
+// checkRoom reports on the free space. refused means that the last write found none.
+func (d *Doctor) checkRoom(ctx context.Context, refused bool) Finding {
 	s := d.Disk.Stats()
 	limited := s.SizeMax > 0 && (s.FreeBytes < 0 || s.SizeMax-s.TakenBytes < s.FreeBytes) // the limit comes before the disk's end
-	switch level := d.level(ctx, s, limited, errors.Is(err, disk.ErrFull)); {
+	switch level := d.level(ctx, s, limited, refused); {
 	case level == full && limited:
 		return Finding{State: Problem, Found: "the storage limit is reached, and nothing can be added: " + used(s), Do: raiseLimit}
 	case level == nearlyFull && limited:
@@ -89,8 +125,8 @@ const (
 	full
 )
 
-// level measures the store. refused means that the last write found no room; a node that has just started
-// has had none, so the answer does not depend on it where the numbers suffice.
+// level measures the store. A node that has just started has refused no write yet, so the
+// numbers alone decide where they suffice.
 func (d *Doctor) level(ctx context.Context, s disk.Stats, limited, refused bool) level {
 	left, low := s.FreeBytes, int64(writeMin)
 	if limited {
@@ -103,7 +139,7 @@ func (d *Doctor) level(ctx context.Context, s disk.Stats, limited, refused bool)
 	if !refused && short == 0 {
 		return roomy
 	}
-	ctx, cancel := context.WithTimeout(ctx, evictableTime)
+	ctx, cancel := context.WithTimeout(ctx, measureTime)
 	defer cancel()
 	free, err := d.Keeper.Evictable(ctx)
 	free += s.DeadBytes

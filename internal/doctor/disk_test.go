@@ -5,6 +5,10 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/ipfs/go-cid"
+
+	"github.com/p2pnode/p2pnode/internal/download"
+
 	"github.com/p2pnode/p2pnode/blockstore/disk"
 )
 
@@ -27,6 +31,7 @@ type fakeKeeper struct {
 	refusal   error
 	evictable int64
 	slow      bool
+	downloads int // of 30 MB each
 }
 
 func (f fakeKeeper) Writable() error { return f.refusal }
@@ -36,6 +41,12 @@ func (f fakeKeeper) Evictable(context.Context) (int64, error) {
 		return 0, context.DeadlineExceeded
 	}
 	return f.evictable, nil
+}
+
+func (f fakeKeeper) StoredBelow(context.Context, cid.Cid) (int64, error) { return 30e6, nil }
+
+func (f fakeKeeper) List(context.Context) ([]download.Download, error) {
+	return make([]download.Download, f.downloads), nil
 }
 
 func TestCheckDisk(t *testing.T) {
@@ -51,6 +62,7 @@ func TestCheckDisk(t *testing.T) {
 		"cache at the limit":    {100 * gb, 0.95 * gb, gb, fakeKeeper{evictable: 0.5 * gb}, OK, "storage_max", ""},
 		"pins near the limit":   {100 * gb, 0.9 * gb, gb, fakeKeeper{}, Warning, "nearly reached", "storage_max"},
 		"pins at the limit":     {100 * gb, 0.95 * gb, gb, fakeKeeper{}, Problem, "limit is reached", "storage_max"},
+		"unfinished downloads":  {100 * gb, 0.95 * gb, gb, fakeKeeper{downloads: 2}, Problem, "downloads: 2, with about 60 MB", "downloads rm"},
 		"limit was lowered":     {100 * gb, 5 * gb, gb, fakeKeeper{}, Problem, "limit is reached", "storage_max"},
 		"too many to measure":   {100 * gb, 0.95 * gb, gb, fakeKeeper{slow: true}, Warning, "nearly reached", "storage_max"},
 		"too many, and refused": {100 * gb, 0.95 * gb, gb, fakeKeeper{slow: true, refusal: disk.ErrFull}, Problem, "limit is reached", "storage_max"},
@@ -62,7 +74,7 @@ func TestCheckDisk(t *testing.T) {
 		"quota":                 {100 * gb, gb, 0, fakeKeeper{refusal: disk.ErrFull}, Problem, "quota", "unpin"},
 		"failed write":          {100 * gb, gb, 0, fakeKeeper{refusal: disk.ErrBroken}, Problem, "takes nothing new", "restart"},
 	} {
-		d := Doctor{Disk: fakeDisk{disk.Stats{FreeBytes: c.free, TakenBytes: c.taken, SizeMax: c.limit}}, Keeper: c.keeper}
+		d := Doctor{Disk: fakeDisk{disk.Stats{FreeBytes: c.free, TakenBytes: c.taken, SizeMax: c.limit}}, Keeper: c.keeper, Downloads: c.keeper}
 		if f := d.checkDisk(t.Context()); f.State != c.state || !strings.Contains(f.Found, c.found) || !strings.Contains(f.Do, c.do) {
 			t.Errorf("%s: got %+v, want %s with %q and %q", name, f, c.state, c.found, c.do)
 		}

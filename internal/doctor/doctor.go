@@ -25,15 +25,16 @@ import (
 
 // Doctor holds the parts of a node that the checks read. All but Disk and Network are required.
 type Doctor struct {
-	Blocks   block.Getter // local ones alone
-	Sizes    Sizer
-	Keeper   Keeper
-	Disk     Disk // nil if the blocks are not on a disk of the node's
-	ReadOnly bool // the repo is on a read-only file system
-	Standing *standing.Book
-	Clocks   *p2phost.Clocks
-	Tickets  Tickets
-	Network  // zero while the node is offline
+	Blocks    block.Getter // local ones alone
+	Sizes     Sizer
+	Keeper    Keeper
+	Downloads Downloads
+	Disk      Disk // nil if the blocks are not on a disk of the node's
+	ReadOnly  bool // the repo is on a read-only file system
+	Standing  *standing.Book
+	Clocks    *p2phost.Clocks
+	Tickets   Tickets
+	Network   // zero while the node is offline
 }
 
 // Network holds the parts of a node that is online.

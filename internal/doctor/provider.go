@@ -2,6 +2,7 @@ package doctor
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"time"
 
@@ -9,6 +10,7 @@ import (
 	"github.com/libp2p/go-libp2p/core/peer"
 
 	"github.com/p2pnode/p2pnode/internal/cause"
+	"github.com/p2pnode/p2pnode/internal/ticket"
 )
 
 // answerTime is how long a peer gets to say whether it has a block.
@@ -51,8 +53,8 @@ func (d *Doctor) askHolder(ctx context.Context, ai peer.AddrInfo, root, c cid.Ci
 	h.Found = fmt.Sprintf("%s is reached %s", ai.ID, d.way(conn))
 	ctx, cancel := context.WithTimeout(ctx, answerTime)
 	defer cancel()
-	switch gone, err := d.Tickets.Introduce(ctx, ai.ID, root); {
-	case gone:
+	switch err := d.Tickets.Introduce(ctx, ai.ID, root); {
+	case errors.Is(err, ticket.ErrWithdrawn):
 		h.state, h.State, h.Do = withdrawn, Problem, "ask who made it for a new one"
 		h.Found += ", and has withdrawn the ticket"
 		return h

@@ -12,6 +12,7 @@ import (
 	mocknet "github.com/libp2p/go-libp2p/p2p/net/mock"
 
 	"github.com/p2pnode/p2pnode/internal/reach"
+	"github.com/p2pnode/p2pnode/internal/ticket"
 )
 
 const private = "bafkreigh2akiscaildcqabsyg3dfr6chu3fgpregiymsck7e7aqa4s52zy"
@@ -19,15 +20,12 @@ const private = "bafkreigh2akiscaildcqabsyg3dfr6chu3fgpregiymsck7e7aqa4s52zy"
 // fakeTickets holds all content for private, and ends each proof alike.
 type fakeTickets struct {
 	Tickets
-	withdrawn bool
-	err       error
+	err error
 }
 
 func (f fakeTickets) Unlisted(cid.Cid) (cid.Cid, bool) { return cid.Undef, true }
 
-func (f fakeTickets) Introduce(context.Context, peer.ID, cid.Cid) (bool, error) {
-	return f.withdrawn, f.err
-}
+func (f fakeTickets) Introduce(context.Context, peer.ID, cid.Cid) error { return f.err }
 
 type countingAsker struct{ asked int }
 
@@ -51,7 +49,7 @@ func TestProofComesBeforeTheCID(t *testing.T) {
 	}{
 		{fakeTickets{}, 1, "can be fetched"},
 		{fakeTickets{err: errors.New("no proof")}, 0, "proves the ticket"},
-		{fakeTickets{withdrawn: true, err: errors.New("withdrawn")}, 0, "has withdrawn"},
+		{fakeTickets{err: ticket.ErrWithdrawn}, 0, "has withdrawn"},
 	} {
 		asker := new(countingAsker)
 		d := Doctor{Tickets: c.tickets, Network: Network{Host: h, Paths: reach.NewPaths(h.Network()), Exchange: asker}}

@@ -22,8 +22,8 @@ type Tickets interface {
 	// Providers yields the peers that may have c, without naming a private CID.
 	Providers(ctx context.Context, c cid.Cid) iter.Seq2[peer.AddrInfo, error]
 	// Introduce has this node and p prove the ticket of a private root to each other.
-	// After an error no CID below root may be named to p.
-	Introduce(ctx context.Context, p peer.ID, root cid.Cid) (withdrawn bool, err error)
+	// After an error no CID below root may be named to p; ticket.ErrWithdrawn is the answer of the issuer.
+	Introduce(ctx context.Context, p peer.ID, root cid.Cid) error
 }
 
 // Ticket checks whether a ticket is valid here, and then its content.
