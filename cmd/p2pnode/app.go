@@ -82,9 +82,19 @@ func (a *app) existing() (string, error) {
 	return dir, node.CheckRepo(dir)
 }
 
+// dialable is existing for a command that first looks for a daemon. A newer daemon can be used whatever
+// the format of its repo.
+func (a *app) dialable() (string, error) {
+	dir, err := a.existing()
+	if errors.Is(err, node.ErrRepoVersion) {
+		err = nil
+	}
+	return dir, err
+}
+
 // daemon returns a client of the running daemon.
 func (a *app) daemon(ctx context.Context) (*control.Client, error) {
-	dir, err := a.existing()
+	dir, err := a.dialable()
 	if err != nil {
 		return nil, err
 	}
@@ -103,7 +113,7 @@ func (a *app) daemon(ctx context.Context) (*control.Client, error) {
 // open returns a client of the daemon, or of the repo itself when none runs.
 // The caller closes it.
 func (a *app) open(ctx context.Context) (*backend, error) {
-	dir, err := a.existing()
+	dir, err := a.dialable()
 	if err != nil {
 		return nil, err
 	}

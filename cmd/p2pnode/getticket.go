@@ -46,7 +46,7 @@ func (a *app) getTicket(ctx context.Context, arg string, o getOptions) error {
 	if e := control.Explain(err); e.Code == control.CodeNotFound && errors.Is(err, block.ErrNotFound) {
 		later := "; try again when whoever shares it is there"
 		if !empty {
-			later = "; what has arrived is kept, and the same command goes on when somebody is there who has the rest"
+			later = "; what has arrived is kept for 7 days, and the same command resumes when a peer has the rest"
 		}
 		again := *e
 		again.Hint = strings.TrimPrefix(again.Hint+later, "; ")

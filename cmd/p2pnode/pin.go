@@ -20,6 +20,8 @@ func pinAddCommand(a *app) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "add REF…",
 		Short: "Fetch everything below REF and keep it",
+		Long: "Fetch everything below REF and keep it. After an interruption the repo keeps what has arrived for\n" +
+			"7 days (see p2pnode downloads), and the same command fetches only the rest.",
 		Args:  cobra.MinimumNArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			return a.with(cmd.Context(), func(b *backend) error {
