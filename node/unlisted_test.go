@@ -2,8 +2,8 @@ package node_test
 
 import (
 	"bytes"
+	"context"
 	"errors"
-	"strings"
 	"sync"
 	"testing"
 
@@ -11,6 +11,7 @@ import (
 	"github.com/libp2p/go-libp2p"
 	"github.com/libp2p/go-libp2p/core/host"
 	"github.com/libp2p/go-libp2p/core/network"
+	"github.com/libp2p/go-libp2p/core/peer"
 	"github.com/libp2p/go-libp2p/core/protocol"
 
 	"github.com/p2pnode/p2pnode/block"
@@ -20,7 +21,7 @@ import (
 	"github.com/p2pnode/p2pnode/unixfs"
 )
 
-// spy is a host that notes all that others say to its DHT.
+// spy is a host that notes all that others say to it.
 type spy struct {
 	host.Host
 	mu    *sync.Mutex
@@ -38,14 +39,18 @@ func newSpy(t *testing.T) spy {
 }
 
 func (s spy) SetStreamHandler(p protocol.ID, handle network.StreamHandler) {
-	if strings.Contains(string(p), "/kad/") {
-		next := handle
-		handle = func(st network.Stream) { next(overheard{st, s}) }
-	}
-	s.Host.SetStreamHandler(p, handle)
+	s.Host.SetStreamHandler(p, func(st network.Stream) { handle(overheard{st, s}) })
 }
 
-// of tells whether a block was named.
+func (s spy) NewStream(ctx context.Context, p peer.ID, protocols ...protocol.ID) (network.Stream, error) {
+	st, err := s.Host.NewStream(ctx, p, protocols...)
+	if err != nil {
+		return nil, err
+	}
+	return overheard{st, s}, nil
+}
+
+// of reports whether a block was named.
 func (s spy) of(c cid.Cid) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -65,8 +70,8 @@ func (o overheard) Read(b []byte) (int, error) {
 	return n, err
 }
 
-// The DHT never hears of what is shared by ticket: neither who has it, nor who looks for it, when a block is
-// nowhere either. Who has the ticket gets it from others who have it all the same, when its maker is gone.
+// A DHT server that is connected to all holders hears no CID of a share, not even that of a block that is nowhere.
+// A late receiver gets the share from another one when the issuer is gone.
 func TestUnlisted(t *testing.T) {
 	ctx, watch := t.Context(), newSpy(t)
 	hub := online(t, node.Options{Host: watch})

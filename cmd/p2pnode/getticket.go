@@ -43,7 +43,7 @@ func (a *app) getTicket(ctx context.Context, arg string, o getOptions) error {
 	if err == nil {
 		return drop()
 	}
-	if e := control.Explain(err); e.Code == control.CodeNotFound && errors.Is(err, block.ErrNotFound) {
+	if e := control.Explain(err); e.Code == control.CodeNotFound && errors.Is(err, block.ErrNotFound) && e.Retryable {
 		later := "; try again when whoever shares it is there"
 		if !empty {
 			later = "; what has arrived is kept for 7 days, and the same command resumes when a peer has the rest"

@@ -125,7 +125,7 @@ func (l *Labels) update(ctx context.Context, root cid.Cid) (changed, hidden bool
 	if err != nil {
 		l.scanned.Store(false)
 	}
-	is := slices.ContainsFunc(roots, func(r retain.Root) bool { return r.Cid == root && r.Audience == retain.Everyone })
+	is := err == nil && slices.ContainsFunc(roots, func(r retain.Root) bool { return r.Cid == root && r.Audience == retain.Everyone })
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	switch {

@@ -60,6 +60,8 @@ type dag struct {
 	walking sync.Mutex
 	whole   atomic.Bool                  // every node was stored when it was walked last
 	blocks  atomic.Pointer[retain.Marks] // of a share; a received ticket has labels instead
+
+	consulted atomic.Pointer[consultation] // the last one, of a received ticket
 }
 
 // explore walks the stored DAG of a ticket, unless that was whole before.
@@ -168,7 +170,8 @@ func (h *Holders) Issued(s share.Share) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	blocks := new(dag)
-	for _, t := range slices.Clone(h.ring.byRoot[string(s.Cid.Hash())]) {
+	before := slices.Clone(h.ring.byRoot[string(s.Cid.Hash())])
+	for _, t := range before {
 		if t.issued && t.Root == s.Cid {
 			blocks = t.dag
 			h.ring.remove(t)
@@ -178,6 +181,11 @@ func (h *Holders) Issued(s share.Share) {
 		t := hold(s.Ticket(x), x.Created)
 		t.dag, t.issued, t.listed = blocks, true, x.Public
 		h.ring.put(t)
+	}
+	for _, t := range before {
+		if h.ring.byScope[t.scope] == nil && t.over() == nil {
+			h.announceWithdrawal(t)
+		}
 	}
 }
 

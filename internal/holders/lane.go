@@ -2,7 +2,6 @@ package holders
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"slices"
 	"sync"
@@ -28,6 +27,7 @@ type lane struct {
 	ticket *held // nil for public blocks
 	done   <-chan struct{}
 	cancel context.CancelFunc
+	vetted atomic.Bool           // the issuer has answered, or had the time to
 	over   atomic.Pointer[error] // why the ticket is good no more
 }
 
@@ -67,7 +67,7 @@ func (h *Holders) restrict(l *lane) {
 	}
 	h.mu.Unlock()
 	if why == nil {
-		l.Restrict(func(p peer.ID) bool { return h.mayHear(p, t) })
+		l.Restrict(func(p peer.ID) bool { return (p == t.Peer.ID || l.vetted.Load()) && h.mayHear(p, t) })
 	} else {
 		l.over.Store(&why)
 		l.Restrict(func(p peer.ID) bool { return p == t.Peer.ID })
@@ -94,7 +94,7 @@ func (h *Holders) accompany(ctx context.Context, l *lane) {
 	t := l.ticket
 	identified, err := h.net.Host.EventBus().Subscribe(new(event.EvtPeerIdentificationCompleted))
 	if err != nil {
-		l.end(errors.Join(errors.New("watch connections"), err))
+		l.end(fmt.Errorf("watch connections: %w", err))
 		return
 	}
 	var first sync.WaitGroup
@@ -102,9 +102,13 @@ func (h *Holders) accompany(ctx context.Context, l *lane) {
 	later.SetLimit(proofsMax)
 	ctx, cancel := context.WithCancel(ctx)
 	defer func() { cancel(); _ = identified.Close(); first.Wait(); _ = later.Wait() }() // neither fails
-	if t.Peer.ID != "" {
-		first.Go(func() { h.greet(ctx, t.Peer, t) })
-	}
+	first.Go(func() {
+		if !t.issued {
+			h.consultIssuer(ctx, t)
+		}
+		l.vetted.Store(true)
+		h.Reconsider()
+	})
 	first.Go(func() { h.proveToConnected(ctx, t) })
 	var expiry <-chan time.Time
 	if !t.Expires.IsZero() {

@@ -71,16 +71,12 @@ func (h *Holders) awaitRoot(ctx context.Context, key cid.Cid, done <-chan struct
 	}
 }
 
-// lookForOthers greets the providers of a ticket's key. The issuer proves it again, so a fetch learns of a
-// withdrawal even while other receivers feed it.
+// lookForOthers greets the providers of a ticket's key.
 func (h *Holders) lookForOthers(ctx context.Context, t *held) {
 	ctx, cancel := context.WithTimeout(ctx, meetTime)
 	defer cancel()
 	var greetings sync.WaitGroup
 	defer greetings.Wait()
-	if t.Proof && !t.issued && h.connected(t.Peer.ID) {
-		greetings.Go(func() { h.greet(ctx, t.Peer, t) })
-	}
 	met := 0
 	for p, err := range h.net.Router.FindProviders(ctx, t.key) {
 		if err != nil || met == companyMax {

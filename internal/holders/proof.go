@@ -27,6 +27,7 @@ import (
 // A tag is the HMAC-SHA256, keyed by the secret, of the role, the root and the IDs of initiator and responder, each
 // after its length as a varint. The connection authenticates both IDs, so a tag is of no use to another peer and
 // needs no nonce. The hint spares the responder all but a 256th of its tickets, and is too short to identify one.
+// The issuer announces a withdrawal by a request with the tag of that role.
 const protocolID = "/p2pnode/ticket/1"
 
 const (
@@ -40,8 +41,9 @@ const (
 type role string
 
 const (
-	initiator role = "p2pnode ticket initiator"
-	responder role = "p2pnode ticket responder"
+	initiator  role = "p2pnode ticket initiator"
+	responder  role = "p2pnode ticket responder"
+	withdrawer role = "p2pnode ticket withdrawal"
 )
 
 func (t *held) hint() byte { return t.scope[0] }
@@ -56,12 +58,11 @@ func (t *held) tag(r role, from, to peer.ID) []byte {
 
 // prove exchanges proofs with a connected peer. The error is ticket.ErrWithdrawn if that is the issuer and fails it.
 func (h *Holders) prove(ctx context.Context, p peer.ID, t *held) error {
-	self := h.net.Host.ID()
-	answer, err := h.ask(ctx, p, append([]byte{t.hint()}, t.tag(initiator, self, p)...))
+	answer, err := h.ask(ctx, p, t, initiator)
 	switch {
 	case err != nil:
 		return fmt.Errorf("prove ticket to %s: %w", p, err)
-	case hmac.Equal(answer, t.tag(responder, self, p)):
+	case hmac.Equal(answer, t.tag(responder, h.net.Host.ID(), p)):
 		h.grant(ctx, p, t)
 		return nil
 	case p == t.Peer.ID:
@@ -72,7 +73,7 @@ func (h *Holders) prove(ctx context.Context, p peer.ID, t *held) error {
 	return fmt.Errorf("%w, and peer %s has none", access.ErrPrivate, p)
 }
 
-func (h *Holders) ask(ctx context.Context, p peer.ID, request []byte) ([]byte, error) {
+func (h *Holders) ask(ctx context.Context, p peer.ID, t *held, as role) ([]byte, error) {
 	ctx, cancel := context.WithTimeout(ctx, proofTime)
 	defer cancel()
 	s, err := h.net.Host.NewStream(network.WithAllowLimitedConn(network.WithNoDial(ctx, "ticket"), "ticket"), p, protocolID)
@@ -81,7 +82,7 @@ func (h *Holders) ask(ctx context.Context, p peer.ID, request []byte) ([]byte, e
 	}
 	defer s.Close()
 	defer context.AfterFunc(ctx, func() { _ = s.Reset() })()
-	if _, err := s.Write(request); err != nil {
+	if _, err := s.Write(append([]byte{t.hint()}, t.tag(as, h.net.Host.ID(), p)...)); err != nil {
 		return nil, err
 	}
 	answer := make([]byte, sha256.Size)
@@ -119,9 +120,12 @@ func (h *Holders) respond(s network.Stream) error {
 	answer := make([]byte, sha256.Size)
 	rand.Read(answer) // it never fails
 	for _, t := range lookup(h, func(r keyring) []*held { return slices.Clone(r.byHint[request[0]]) }) {
-		if hmac.Equal(request[1:], t.tag(initiator, p, self)) && t.over() == nil {
+		switch {
+		case hmac.Equal(request[1:], t.tag(initiator, p, self)) && h.stillGood(ctx, t):
 			h.grant(ctx, p, t)
 			answer = t.tag(responder, p, self)
+		case p == t.Peer.ID && hmac.Equal(request[1:], t.tag(withdrawer, p, self)):
+			h.refused(ctx, t.scope)
 		}
 	}
 	_, err = s.Write(answer)

@@ -2,7 +2,7 @@ package holders
 
 import (
 	"context"
-	"fmt"
+	"errors"
 	"maps"
 	"slices"
 	"sync"
@@ -147,7 +147,7 @@ func (r *Reader) laneFor(ctx context.Context, c cid.Cid) (*lane, error) {
 		}
 	case t == nil && way.private && r.within:
 		r.mu.Unlock()
-		return nil, &refusal{fmt.Errorf("a block is missing, and %w; this node has none of them", access.ErrPrivate)}
+		return nil, &refusal{errors.New("a block of private content is missing, and this node has no ticket for it")}
 	case way.private:
 		// The caller has named a block of which only a label is left, or a legacy share has it.
 		r.linked[string(c.Hash())] = route{}

@@ -3,12 +3,14 @@ package holders
 import (
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"time"
 
 	ds "github.com/ipfs/go-datastore"
 	"github.com/ipfs/go-datastore/query"
 
+	"github.com/p2pnode/p2pnode/block"
 	"github.com/p2pnode/p2pnode/internal/access"
 	"github.com/p2pnode/p2pnode/internal/ticket"
 )
@@ -18,6 +20,8 @@ const (
 	receivedPrefix = "/received"
 	// receivedMax is how many tickets of other issuers a node keeps. The oldest make room; their blocks stay private.
 	receivedMax = 256
+	// idleTime is how long a ticket is kept without its root. After it the CID is a public one again.
+	idleTime = 24 * time.Hour
 )
 
 // receivedRecord is a received ticket that needs proof. With it a node goes on fetching and seeding after a restart.
@@ -98,47 +102,34 @@ func (h *Holders) forget(ctx context.Context, t *held) {
 	}
 }
 
-// refused ends a ticket that its issuer has not proven: its fetches fail, and its blocks go to no other holder.
-func (h *Holders) refused(ctx context.Context, scope access.Scope) {
+// Prune forgets the received tickets that are over or idle and whose root is not stored, and drops the labels of
+// blocks that are gone for good. final is that of access.Labels.Prune.
+func (h *Holders) Prune(ctx context.Context, final func() bool) error {
 	h.receiving.Lock()
-	defer h.receiving.Unlock()
-	h.mu.Lock()
-	old := h.ring.byScope[scope]
-	if old == nil || old.issued || old.withdrawn {
-		h.mu.Unlock()
-		return
-	}
-	t := *old
-	t.withdrawn = true
-	h.ring.put(&t)
-	for l := range h.lanes {
-		if l.ticket.scope == scope {
-			l.end(t.over())
+	for _, t := range lookup(h, keyring.received) {
+		_, err := h.o.Store.Size(ctx, t.Root)
+		if errors.Is(err, block.ErrNotFound) && (t.over() != nil || time.Since(t.since) > idleTime) && !h.fetching(t) {
+			h.forget(ctx, t)
 		}
 	}
-	h.mu.Unlock()
-	h.Reconsider()
-	h.save(context.WithoutCancel(ctx), &t) // ctx may be that of one of those fetches
-}
-
-// Prune drops the labels of blocks that are gone for good, and the ended tickets of which no block is left. final is
-// that of access.Labels.Prune.
-func (h *Holders) Prune(ctx context.Context, final func() bool) error {
-	find := func(s access.Scope) *held { return lookup(h, func(r keyring) *held { return r.byScope[s] }) }
-	emptied, err := h.o.Labels.Prune(ctx, final, func(s access.Scope) bool {
-		t := find(s)
-		return t != nil && t.over() == nil
-	})
-	h.receiving.Lock()
-	defer h.receiving.Unlock()
+	h.receiving.Unlock()
+	emptied, err := h.o.Labels.Prune(ctx, final, func(s access.Scope) bool { return h.live(s) != nil })
 	for _, s := range emptied {
-		switch t := find(s); {
-		case t == nil || t.issued:
-		case t.over() != nil:
-			h.forget(ctx, t)
-		default:
+		if t := h.live(s); t != nil {
 			t.dag.whole.Store(false)
 		}
 	}
 	return err
+}
+
+// fetching reports whether a fetch runs under a ticket.
+func (h *Holders) fetching(t *held) bool {
+	h.mu.RLock()
+	defer h.mu.RUnlock()
+	for l := range h.lanes {
+		if l.ticket.scope == t.scope {
+			return true
+		}
+	}
+	return false
 }

@@ -39,6 +39,12 @@ func (s *Set) end(ctx context.Context, root cid.Cid, chosen func(Ticket) bool) e
 	if err != nil {
 		return err
 	}
+	if before.Legacy() && !after.Legacy() {
+		// Its blocks have no labels, and may outlast the removal or come back with an index rebuild.
+		if err := s.o.Protect(ctx, root); err != nil {
+			s.o.Logger.Warn("make the blocks of an ended share private", "err", err)
+		}
+	}
 	var keys []cid.Cid
 	for _, t := range before.without(func(t Ticket) bool { return slices.Contains(after.Tickets, t) }).Tickets {
 		keys = append(keys, t.Secret.Key())
