@@ -22,7 +22,7 @@ func pinAddCommand(a *app) *cobra.Command {
 		Short: "Fetch everything below REF and keep it",
 		Long: "Fetch everything below REF and keep it. After an interruption the repo keeps what has arrived for\n" +
 			"7 days (see p2pnode downloads), and the same command fetches only the rest.",
-		Args:  cobra.MinimumNArgs(1),
+		Args: cobra.MinimumNArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			return a.with(cmd.Context(), func(b *backend) error {
 				err := a.each(cmd.Context(), args, func(ref string) error {
