@@ -67,7 +67,7 @@ func judgeBugs() []Bug {
 		{
 			Name: "fault-unheard", Doc: "nobody is told that a peer sends malformed frames",
 			Edits: []Edit{{
-				"node/standing.go",
+				"internal/p2phost/judge.go",
 				"\tcase exchange.FaultMalformed:\n\t\tj.note(p, string(f), weightGarbage)\n",
 				"",
 			}},
@@ -77,7 +77,7 @@ func judgeBugs() []Bug {
 		{
 			Name: "forgery-unheard", Doc: "nobody is told that a peer announces forged commits",
 			Edits: []Edit{{
-				"node/standing.go",
+				"internal/p2phost/judge.go",
 				"\t\tj.Book.Report(p, \"documents\", string(f), f.Weight())\n",
 				"",
 			}},

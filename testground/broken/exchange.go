@@ -90,8 +90,8 @@ func blockBugs() []Bug {
 				},
 				{
 					"exchange/swap/receive.go",
-					"\tw := m.wants[b.Cid()]\n\tif w == nil {\n\t\tif m.late",
-					"\tw := m.wants[b.Cid()]\n\tif w == nil && len(r.assigned) == 1 {\n\t\tw = r.assigned[0]\n\t\tb = b.As(w.cid)\n\t}\n\tif w == nil {\n\t\tif m.late",
+					"\tw := m.wantFrom(r, b.Cid())\n\tif w == nil {\n\t\tif m.late",
+					"\tw := m.wantFrom(r, b.Cid())\n\tif w == nil && len(r.assigned) == 1 {\n\t\tw = r.assigned[0]\n\t\tb = b.As(w.cid)\n\t}\n\tif w == nil {\n\t\tif m.late",
 				},
 			},
 			Shows: "wrong bytes|which nobody has",

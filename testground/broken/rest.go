@@ -46,7 +46,7 @@ func All() []Bug {
 		mixed(Bug{
 			Name: "pin-unwritten", Doc: "a pin is acknowledged and not written down",
 			Edits: []Edit{{
-				"node/pin.go",
+				"internal/retain/ledger.go",
 				"\tif err := b.Commit(ctx); err != nil {\n\t\treturn err\n\t}\n\tl.sum = sum\n",
 				"\tl.sum = sum\n",
 			}},
