@@ -101,11 +101,6 @@ func (n *Node) openRepo(ctx context.Context, o Options) (crypto.PrivKey, error) 
 	if err := n.openState(o); err != nil {
 		return nil, err
 	}
-	if n.folder != nil && n.takesWrites() {
-		if err := n.folder.Upgrade(); err != nil {
-			return nil, err
-		}
-	}
 	n.keeper = retain.New(retain.Options{Store: store, Disk: n.disk, State: n.state, Unsaved: n.unsaved, Collected: n.collected, Logger: n.log})
 	n.store = n.keeper.Store()
 	return key, nil
@@ -127,6 +122,10 @@ func (n *Node) startKeeper(ctx context.Context) error {
 		// The node opens all the same: a full disk is cured by its GC.
 		n.log.Warn("the repo's upgrade is not complete, and will be repeated", "err", err)
 	}
+	if err := n.upgradeForDownloads(); err != nil {
+		n.log.Warn("the repo's upgrade is not complete, and will be repeated", "err", err)
+	}
+	n.closers = append(n.closers, n.upgradeForDownloads)
 	if n.disk != nil {
 		stop := n.keeper.Start()
 		n.closers = append(n.closers, func() error { stop(); return nil })

@@ -65,6 +65,42 @@ func isWhole(t *testing.T, n *node.Node, root cid.Cid) bool {
 	return err == nil
 }
 
+func sharePrivately(t *testing.T, n *node.Node) {
+	t.Helper()
+	addText(t, n, "private", node.AddOptions{Share: &node.ShareOptions{}})
+}
+
+// A repo can go back to an older build until it holds something that this build would mishandle.
+func TestFormat2BeginsOnFirstNeed(t *testing.T) {
+	share := func(o ...node.ShareOptions) func(*testing.T, *node.Node) {
+		return func(t *testing.T, n *node.Node) {
+			for _, o := range o {
+				addText(t, n, "shared", node.AddOptions{Share: &o})
+			}
+		}
+	}
+	for name, c := range map[string]struct {
+		use  func(*testing.T, *node.Node)
+		want [2]string
+	}{
+		"pin":                {func(t *testing.T, n *node.Node) { addText(t, n, "pinned", node.AddOptions{}) }, format1},
+		"document":           {func(t *testing.T, n *node.Node) { writeDoc(t, n, "notes", 1) }, format1},
+		"legacy ticket":      {share(node.ShareOptions{Legacy: true}), format1},
+		"two legacy tickets": {share(node.ShareOptions{Legacy: true}, node.ShareOptions{Legacy: true, Name: "other"}), format2},
+		"public ticket":      {share(node.ShareOptions{Public: true}), format2},
+		"private ticket":     {sharePrivately, format2},
+	} {
+		t.Run(name, func(t *testing.T) {
+			dir := t.TempDir()
+			n := mustOpen(t, dir)
+			c.use(t, n)
+			wantFormat(t, dir, [2]string{format1[0], c.want[1]}) // as a kill leaves it
+			n.Close()
+			wantFormat(t, dir, c.want)
+		})
+	}
+}
+
 // The cases are what a kill leaves before each step. Package retain tests those within the state.
 func TestUpgradeKeepsUnpinnedBlocks(t *testing.T) {
 	for name, texts := range map[string][2]string{"not begun": format1, "fenced": {format1[0], format2[1]}, "version raised": format2} {
@@ -74,9 +110,11 @@ func TestUpgradeKeepsUnpinnedBlocks(t *testing.T) {
 				return
 			}
 			old := unmigrated(t, dir, texts)
-			mustOpen(t, dir).Close()
-			wantFormat(t, dir, format2)
 			n := mustOpen(t, dir)
+			sharePrivately(t, n)
+			n.Close()
+			wantFormat(t, dir, format2)
+			n = mustOpen(t, dir)
 			cached, err := n.Add(t.Context(), bytes.NewReader(randomBytes(1, 8<<20)), node.AddOptions{NoPin: true})
 			if err := errors.Join(err, n.TrimCache(t.Context())); err != nil {
 				t.Fatal(err)
@@ -124,6 +162,8 @@ func TestUpgradeWaitsForAWritableDisk(t *testing.T) {
 			if n = mustOpen(t, dir); n.TrimCache(t.Context()) != nil || !isWhole(t, n, old) {
 				t.Error("the late upgrade has lost the unpinned file")
 			}
+			sharePrivately(t, n)
+			n.Close()
 			wantFormat(t, dir, format2)
 		})
 	}
@@ -133,6 +173,7 @@ func TestOldCommandsAreAdmittedOnlyBehindTheFence(t *testing.T) {
 	dir := t.TempDir()
 	n := mustOpen(t, dir)
 	repo.AdmitOldCommands(dir)
+	sharePrivately(t, n)
 	wantFormat(t, dir, [2]string{format1[0], format2[1]})
 	n.Close()
 	wantFormat(t, dir, format2)

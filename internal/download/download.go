@@ -71,6 +71,9 @@ func (s *Set) List(ctx context.Context) ([]Download, error) {
 	return slices.DeleteFunc(oldestFirst(list), Download.expired), err
 }
 
+// Count returns the number of downloads, expired ones included.
+func (s *Set) Count() int { return s.ledger.Count() }
+
 func oldestFirst(list []Download) []Download {
 	slices.SortFunc(list, func(a, b Download) int { return a.Expires.Compare(b.Expires) })
 	return list

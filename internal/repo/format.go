@@ -12,7 +12,7 @@ import (
 	"github.com/p2pnode/p2pnode/internal/outfile"
 )
 
-// format is the layout that this program writes. It reads all earlier ones.
+// format is the latest layout. This program reads all earlier ones, and a repo keeps format 1 until Upgrade.
 //
 //	version         the format's number, as text
 //	lock            held while a process owns the repo; its text is that process's id
@@ -24,7 +24,7 @@ import (
 //	state.mark      the number of its last durable transaction
 //	api.sock        control socket of a running daemon
 //
-// Format 2 has the files of format 1, but roots that builds of format 1 would collect. Those builds
+// Format 2 has the files of format 1, but roots that builds of format 1 would collect, or blocks that they would publish. Those builds
 // read the version file even before they call a daemon, so it says 1 while a daemon serves the repo,
 // and after that daemon was killed. The fence keeps them out at those times: they cannot open the blocks.
 const format = 2
@@ -62,24 +62,27 @@ func readFence(dir string) (store string, fence int, err error) {
 	return store, fence, err
 }
 
-// Upgrade brings the repo to the current format, which earlier builds refuse. The caller has opened the
-// block store, and has written nothing yet that those builds would mishandle. Each step replaces one
-// file atomically, so an interrupted upgrade is completed by the next.
+// Upgrade brings the repo to the latest format for good, and earlier builds refuse it. Call it with the block store
+// open, before writing anything that those builds would mishandle. It replaces one file atomically; the version
+// file follows at Close. Further calls cost nothing.
 func (r *Repo) Upgrade() error {
+	r.upgrading.Lock()
+	defer r.upgrading.Unlock()
+	if r.upgraded {
+		return nil
+	}
 	store, fence, err := readFence(r.dir)
 	switch {
 	case errors.Is(err, fs.ErrNotExist): // the blocks are kept elsewhere
-		err = nil
+		err = raiseVersion(r.dir)
 	case err == nil && fence < format:
 		text := fmt.Appendf(nil, "%s%s%d\n", store, fencePrefix, format)
 		err = outfile.Write(fencePath(r.dir), text, outfile.Options{NewMode: 0o600})
 	}
-	if err == nil {
-		err = raiseVersion(r.dir)
-	}
 	if err != nil {
 		return fmt.Errorf("upgrade %s to format %d: %w", r.dir, format, err)
 	}
+	r.upgraded = true
 	return nil
 }
 

@@ -12,6 +12,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"sync"
 
 	"github.com/gofrs/flock"
 	"github.com/libp2p/go-libp2p/core/crypto"
@@ -39,6 +40,9 @@ type Repo struct {
 
 	dir  string
 	lock *flock.Flock
+
+	upgrading sync.Mutex // held across Upgrade; guards upgraded
+	upgraded  bool
 }
 
 // Init makes a repo in dir if there is none, and reports whether it did.
@@ -126,7 +130,7 @@ func Open(dir string) (_ *Repo, err error) {
 	// The version is written last: a folder that has it has everything.
 	switch err := Check(dir); {
 	case errors.Is(err, ErrNoRepo):
-		if err := writeVersion(dir, format); err != nil {
+		if err := writeVersion(dir, 1); err != nil {
 			return nil, fmt.Errorf("make repo: %w", err)
 		}
 	case err != nil:

@@ -1,0 +1,45 @@
+package node
+
+import (
+	"context"
+
+	ds "github.com/ipfs/go-datastore"
+)
+
+// upgrade moves the repo to format 2, which older builds refuse. Until something needs that, a user can go back.
+func (n *Node) upgrade() error {
+	if n.folder == nil || !n.takesWrites() {
+		return nil
+	}
+	return n.folder.Upgrade()
+}
+
+// upgradeForDownloads upgrades a repo that is left with unfinished downloads. One that completes needs no upgrade.
+func (n *Node) upgradeForDownloads() error {
+	if n.downloads.Count() == 0 {
+		return nil
+	}
+	return n.upgrade()
+}
+
+// format2State returns the state for a feature whose records older builds must not ignore: its first write upgrades the repo.
+func (n *Node) format2State() ds.Batching { return upgrading{n.state, n.upgrade} }
+
+type upgrading struct {
+	ds.Batching
+	upgrade func() error
+}
+
+func (u upgrading) Put(ctx context.Context, key ds.Key, value []byte) error {
+	if err := u.upgrade(); err != nil {
+		return err
+	}
+	return u.Batching.Put(ctx, key, value)
+}
+
+func (u upgrading) Batch(ctx context.Context) (ds.Batch, error) {
+	if err := u.upgrade(); err != nil {
+		return nil, err
+	}
+	return u.Batching.Batch(ctx)
+}
