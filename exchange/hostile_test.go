@@ -217,13 +217,31 @@ func TestCorruptPeerIsBanned(t *testing.T) {
 	})
 	connect(t, h, evil)
 	waitFor(t, func() bool { return x.Stats().Peers == 1 })
-	run(t, seed, exchange.Options{Store: store})
+	// The seed waits, or it may have sent everything before the other peer is asked three times.
+	banned := make(chan struct{})
+	run(t, seed, exchange.Options{Store: lateStore{store, banned}})
 	connect(t, h, seed)
-	getAll(ctx, t, x.Session(ctx), cids)
-	waitFor(t, func() bool { return h.Network().Connectedness(evil.ID()) != network.Connected })
+	var fetch sync.WaitGroup
+	fetch.Go(func() { getAll(ctx, t, x.Session(ctx), cids) })
+	func() {
+		defer fetch.Wait()
+		defer close(banned)
+		waitFor(t, func() bool { return h.Network().Connectedness(evil.ID()) != network.Connected })
+	}()
 	if j.count(exchange.FaultJunk) < 3 {
 		t.Errorf("faults: %v", j.faults)
 	}
+}
+
+// lateStore finds no block before a channel is closed.
+type lateStore struct {
+	blockstore.Store
+	ready <-chan struct{}
+}
+
+func (s lateStore) Size(ctx context.Context, c cid.Cid) (int, error) {
+	<-s.ready
+	return s.Store.Size(ctx, c)
 }
 
 // answering has h answer each want with a payload of f's making.
