@@ -52,7 +52,7 @@ func (n *Node) Restore(ctx context.Context, paths []string, o RestoreOptions) (_
 	if n.readOnly {
 		return RestoreResult{}, fmt.Errorf("restore: %w", ErrReadOnly)
 	}
-	target := backup.Target{Dir: n.dir, State: n.state, Keeper: n.keeper, Pins: n.pins, Docs: n.docs, Provide: n.provide}
+	target := backup.Target{Dir: n.dir, State: n.state, Keeper: n.keeper, Labels: n.access, Pins: n.pins, Docs: n.docs, Provide: n.provide}
 	res, err := target.Restore(ctx, paths, backup.Options{
 		Key: o.Key, Settings: o.Settings,
 		Pinned: func(p pin.Pin) {

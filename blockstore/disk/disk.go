@@ -195,7 +195,7 @@ type Stats struct {
 	CorruptBlocks  int64 `json:"corrupt_blocks"`      // quarantined since Open
 	Recovered      int64 `json:"recovered"`           // blocks that Open found behind the mark
 	TruncatedBytes int64 `json:"truncated_bytes"`     // torn, cut off by Open
-	BadBytes       int64 `json:"bad_bytes,omitempty"` // no good block, met by Open while it rebuilt the index
+	BadBytes       int64 `json:"bad_bytes"` // no good block, met by Open while it rebuilt the index
 	Groups         int64 `json:"groups"`              // commits since Open
 	ReadOnly       bool  `json:"read_only"`
 }

@@ -68,6 +68,12 @@ func (r *restore) adopt(ctx context.Context, s retain.Saved) error {
 		return nil
 	}
 	r.linked.Visit(s.Cid)
+	switch s.Audience {
+	case retain.Everyone:
+		r.public = append(r.public, s.Cid)
+	case retain.TicketHolders:
+		r.private = append(r.private, s.Cid)
+	}
 	if !s.Partial {
 		missing, err := countMissing(ctx, r.shelf(ctx), make(retain.Marks), s.Cid)
 		if err != nil {
@@ -103,6 +109,7 @@ func (r *restore) pinRest(ctx context.Context, outdated []retain.Saved, orphans 
 	for _, c := range r.named {
 		if r.shelf(ctx).Has(c) {
 			pins = append(pins, pin.Pin{Cid: c, Name: restoredName})
+			r.public = append(r.public, c)
 			r.linked.Visit(c)
 		}
 	}

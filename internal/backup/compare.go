@@ -12,11 +12,12 @@ import (
 	"github.com/ipfs/go-datastore/query"
 
 	"github.com/p2pnode/p2pnode/blockstore/disk/badgerdb"
+	"github.com/p2pnode/p2pnode/internal/access"
 	"github.com/p2pnode/p2pnode/internal/repo"
 )
 
 // compareStates opens the old and the new state where the origin does not settle the matter: to keep the good
-// copies of damaged documents, and if the old one has no history.
+// copies of damaged documents and the labels of kept blocks, and if the old one has no history.
 func (u *update) compareStates(ctx context.Context) (err error) {
 	if _, err := os.Stat(u.path(repo.NewState)); err != nil {
 		return fmt.Errorf("it has no state: %w", err)
@@ -25,7 +26,7 @@ func (u *update) compareStates(ctx context.Context) (err error) {
 	if u.report != nil {
 		docs = u.report.Docs
 	}
-	if !exists(u.path("state")) || len(docs) == 0 && len(readJSON[origin](u.path(repo.BackupOrigin)).History) > 0 {
+	if !exists(u.path("state")) || len(docs) == 0 && !u.doubtful() && len(readJSON[origin](u.path(repo.BackupOrigin)).History) > 0 {
 		return nil
 	}
 	old, err := repo.OpenStateCopy(u.path("state"), u.dir)
@@ -41,7 +42,10 @@ func (u *update) compareStates(ctx context.Context) (err error) {
 		return err
 	}
 	defer func() { err = errors.Join(err, fresh.Close()) }()
-	if err := checkDescent(ctx, fresh, old, u.origin.History); err != nil || len(docs) == 0 {
+	if err := checkDescent(ctx, fresh, old, u.origin.History); err != nil {
+		return err
+	}
+	if err := access.KeepLabels(ctx, fresh, old); err != nil || len(docs) == 0 {
 		return err
 	}
 	if err := keepDocs(ctx, fresh, old, docs); err != nil {

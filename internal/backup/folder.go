@@ -21,9 +21,11 @@ import (
 type Folder struct {
 	dir string
 
-	mu     sync.Mutex // held by Take throughout; guards the following
-	have   []Segment  // that are in the folder as the source listed them
+	taking sync.Mutex // held by Take throughout; guards the following field
 	checks checks
+
+	mu   sync.Mutex // guards the following field: the writer of a Take's input may be calling Have
+	have []Segment  // that are in the folder as the source listed them
 }
 
 // Result counts what a backup has.
@@ -95,8 +97,8 @@ func (f *Folder) Have() []Segment {
 // Take reads what Source.Write writes. Whenever it is interrupted, the backup that was there before still is.
 // With ErrDamaged the result is valid, unless it is zero: then the backup was not changed.
 func (f *Folder) Take(r io.Reader) (res Result, err error) {
-	f.mu.Lock()
-	defer f.mu.Unlock()
+	f.taking.Lock()
+	defer f.taking.Unlock()
 	lock, err := f.lock()
 	if err == nil {
 		res, err = (&update{Folder: f}).run(r)

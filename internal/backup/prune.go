@@ -65,7 +65,7 @@ func (u *update) prune(ctx context.Context, res *Result) error {
 	if err != nil {
 		return err
 	}
-	if u.suspect || u.report == nil || !u.report.Complete || u.report.MoreRoots {
+	if u.doubtful() {
 		if err := Suspect(u.dir); err != nil {
 			return err
 		}

@@ -7,6 +7,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"slices"
 
 	"github.com/ipfs/go-cid"
 	ds "github.com/ipfs/go-datastore"
@@ -14,6 +15,7 @@ import (
 	"github.com/p2pnode/p2pnode/block"
 	"github.com/p2pnode/p2pnode/blockstore/disk"
 	"github.com/p2pnode/p2pnode/crdt/replica"
+	"github.com/p2pnode/p2pnode/internal/access"
 	"github.com/p2pnode/p2pnode/internal/car"
 	"github.com/p2pnode/p2pnode/internal/pin"
 	"github.com/p2pnode/p2pnode/internal/repo"
@@ -31,6 +33,7 @@ type Target struct {
 	Dir     string // of its repo; "" for none
 	State   ds.Batching
 	Keeper  *retain.Keeper
+	Labels  *access.Labels
 	Pins    *pin.Set
 	Docs    *replica.Replica // nil if it can have none
 	Provide func(context.Context, ...cid.Cid) error
@@ -68,11 +71,13 @@ type restore struct {
 	batch      []block.Block
 	batchBytes int
 
-	repos  []*oldRepo
-	linked retain.Marks // blocks that others link to
-	loose  []cid.Cid    // blocks of CAR files that belong to no repo
-	named  []cid.Cid    // roots in the headers of those files
-	broken error        // ErrArchive, which is returned after the rest is done
+	hidden          []cid.Cid // blocks that had no label until this restore
+	public, private []cid.Cid // roots that were restored, by audience
+	repos           []*oldRepo
+	linked          retain.Marks // blocks that others link to
+	loose           []cid.Cid    // blocks of CAR files that belong to no repo
+	named           []cid.Cid    // roots in the headers of those files
+	broken          error        // ErrArchive, which is returned after the rest is done
 }
 
 // Restore brings in the content of repos, backups, tars of these, and CAR files. It changes nothing there.
@@ -86,6 +91,7 @@ func (t Target) Restore(ctx context.Context, paths []string, o Options) (Restore
 	r := &restore{Target: t, o: o, store: t.Keeper.Store(), linked: make(retain.Marks), res: Restored{PinsKnown: true}}
 	r.lease = r.store.Lease()
 	defer r.close()
+	defer r.Labels.Use(access.Scope{})() // so that no collection drops a label before its block is stored
 	for _, path := range paths {
 		blocks, repos := r.res.Blocks, len(r.repos)
 		err := r.read(ctx, path)
@@ -103,6 +109,9 @@ func (t Target) Restore(ctx context.Context, paths []string, o Options) (Restore
 		return r.res, err
 	}
 	if err := r.adoptRoots(ctx); err != nil {
+		return r.res, err
+	}
+	if err := r.reveal(ctx); err != nil {
 		return r.res, err
 	}
 	for _, old := range r.repos {
@@ -195,15 +204,37 @@ func (r *restore) salvage(ctx context.Context, path string, found *[]cid.Cid) er
 	return err
 }
 
-// flush stores the batch.
+// flush stores the batch. New blocks are private until a public root turns out to reach them: segments also hold
+// withdrawn shares and what came by ticket, and the state that could tell may be unreadable.
 func (r *restore) flush(ctx context.Context) error {
 	batch := r.batch
 	if r.batch, r.batchBytes = nil, 0; len(batch) == 0 {
 		return ctx.Err()
 	}
+	var missing []cid.Cid
 	for _, b := range batch {
 		// Put skips a block that is here. Reading it first sets a decayed copy aside.
-		_, _ = r.store.Get(ctx, b.Cid())
+		if _, err := r.store.Get(ctx, b.Cid()); err == nil {
+			continue
+		}
+		missing = append(missing, b.Cid())
+		if _, private := r.Labels.Scope(b.Cid()); !private && !r.Labels.Exposed(b.Cid()) {
+			r.hidden = append(r.hidden, b.Cid())
+		}
+	}
+	if err := r.Labels.Hide(ctx, missing); err != nil {
+		return err
 	}
 	return r.store.PutLeased(ctx, r.lease, batch)
+}
+
+// reveal takes back the labels of blocks that only public roots reach, so that they cost no memory.
+func (r *restore) reveal(ctx context.Context) error {
+	public, private := make(retain.Marks), make(retain.Marks)
+	if err := errors.Join(public.Partial(ctx, r.store, r.public), private.Partial(ctx, r.store, r.private)); err != nil {
+		return err
+	}
+	r.Labels.Reveal(slices.DeleteFunc(r.hidden, func(c cid.Cid) bool { return !public.Has(c) || private.Has(c) })...)
+	defer r.Labels.Rescan(ctx) // for the roots that were here, and lacked blocks
+	return r.Labels.Save(ctx)
 }

@@ -56,6 +56,11 @@ func (u *update) run(r io.Reader) (Result, error) {
 	return u.finish(context.Background())
 }
 
+// doubtful reports whether the folder may hold needed blocks that the listed segments lack.
+func (u *update) doubtful() bool {
+	return u.suspect || u.report == nil || !u.report.Complete || u.report.MoreRoots
+}
+
 func (u *update) sourceDamage() error {
 	if u.report == nil {
 		return nil
@@ -195,11 +200,12 @@ func (u *update) receiveSegment(r io.Reader, name string) error {
 func (u *update) finish(ctx context.Context) (Result, error) {
 	res := Result{New: len(u.arrived), KeyExposed: repo.IgnoresModes(u.dir)}
 	next := checks{Key: sumOf(u.files["key"]), Segments: make(map[string]check)}
+	have := u.Have()
 	for _, s := range u.list {
 		c, arrived := u.arrived[s.Name]
 		if !arrived {
 			info, err := os.Stat(u.path(repo.SegmentsFolder, s.Name))
-			if err != nil || info.Size() != s.Size || !slices.ContainsFunc(u.have, s.equal) {
+			if err != nil || info.Size() != s.Size || !slices.ContainsFunc(have, s.equal) {
 				return Result{}, fmt.Errorf("it lacks segment %q, and so does the folder: back up again", s.Name)
 			}
 			c = u.checks.Segments[s.Name]
@@ -223,6 +229,8 @@ func (u *update) finish(ctx context.Context) (Result, error) {
 	if err := u.writeJSON(repo.BackupName, u.list); err != nil {
 		return Result{}, err
 	}
+	u.mu.Lock()
+	defer u.mu.Unlock()
 	u.have, u.checks = u.list, next
 	return res, u.verdict(res)
 }

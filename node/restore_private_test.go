@@ -1,0 +1,48 @@
+package node_test
+
+import (
+	"bytes"
+	"errors"
+	"os"
+	"path/filepath"
+	"testing"
+
+	"github.com/ipfs/go-cid"
+
+	"github.com/p2pnode/p2pnode/node"
+)
+
+// A share stays a share and a withdrawn one stays hidden, also if the old state is lost.
+func TestRestorePublishesNothingPrivate(t *testing.T) {
+	b := newBackedUp(t)
+	var shared, withdrawn cid.Cid
+	b.with(t, func(n *node.Node) {
+		share := func(text string) cid.Cid {
+			link, err := n.Add(t.Context(), bytes.NewReader([]byte(text)), node.AddOptions{Share: &node.ShareOptions{Name: text}})
+			noError(t, err)
+			return link.Cid
+		}
+		shared, withdrawn = share("shared"), share("withdrawn")
+		noError(t, n.Unshare(t.Context(), withdrawn))
+	})
+	b.run(t, nil)
+	for _, stateLost := range []bool{false, true} {
+		if stateLost {
+			noError(t, os.RemoveAll(filepath.Join(b.backup, "state")))
+		}
+		n := offline(t)
+		res, err := n.Restore(t.Context(), []string{b.backup}, node.RestoreOptions{})
+		noError(t, err)
+		if !stateLost && (res.Pins != 1 || res.Roots != 1) || stateLost && (res.Pins != 3 || res.Private != 3) {
+			t.Errorf("state lost: %v: got %+v", stateLost, res)
+		}
+		for c, private := range map[cid.Cid]bool{shared: true, withdrawn: true, b.root: stateLost} {
+			if _, err := n.Local().Get(t.Context(), c); err != nil {
+				t.Error(err)
+			}
+			if _, err := n.Local().Get(node.PublicOnly(t.Context()), c); (err != nil) != private {
+				t.Errorf("state lost: %v: read %s as the public: %v", stateLost, c, errors.Unwrap(err))
+			}
+		}
+	}
+}
