@@ -34,13 +34,9 @@ type update struct {
 
 func (u *update) run(r io.Reader) (Result, error) {
 	u.files, u.arrived = make(map[string][]byte), make(map[string]check)
-	if err := repo.SettleState(u.dir); err != nil {
+	if err := repo.SettleBackup(u.dir); err != nil {
 		return Result{}, err
 	}
-	for _, folder := range []string{".", "blocks", repo.SegmentsFolder} {
-		removeAll(u.dir, path.Join(folder, outfile.TempPrefix+"*"))
-	}
-	removeAll(u.dir, repo.SegmentsFolder+"/*.car.new") // of release 9a42f33
 	others, err := u.unlisted(readJSON[[]Segment](u.path(repo.BackupName)))
 	if err != nil {
 		return Result{}, err
@@ -254,6 +250,12 @@ func (u *update) verdict(res Result) error {
 // mark of one state would condemn the other.
 func (u *update) replaceState() error {
 	const mark = "state" + repo.MarkSuffix
+	// Decay of the settings cannot be told from an edit, so the former ones stay beside the new.
+	if old, err := os.ReadFile(u.path("config.toml")); err == nil && u.files["config.toml"] != nil && !bytes.Equal(old, u.files["config.toml"]) {
+		if err := u.writeFile("config.toml.old", old); err != nil {
+			return err
+		}
+	}
 	for _, name := range []string{"blocks/VERSION", "config.toml", "version"} {
 		if data, ok := u.files[name]; ok {
 			if err := u.writeFile(name, data); err != nil {
@@ -277,5 +279,5 @@ func (u *update) replaceState() error {
 			return err
 		}
 	}
-	return errors.Join(repo.SettleState(u.dir), os.RemoveAll(u.path(repo.BackupReport)))
+	return errors.Join(repo.SettleBackup(u.dir), os.RemoveAll(u.path(repo.BackupReport)))
 }

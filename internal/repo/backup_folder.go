@@ -10,6 +10,7 @@ import (
 	"github.com/gofrs/flock"
 
 	"github.com/p2pnode/p2pnode/blockstore/disk/volume"
+	"github.com/p2pnode/p2pnode/internal/outfile"
 )
 
 // A backup is a repo with these files more, which package backup describes. They go when it is opened for writing.
@@ -44,8 +45,9 @@ func StateDir(dir string) string {
 	return state
 }
 
-// SettleState ends an interrupted replacement of a backup's state. The caller holds the lock.
-func SettleState(dir string) error {
+// SettleBackup ends an interrupted replacement of a backup's state, and removes half-written files. The caller
+// holds the lock.
+func SettleBackup(dir string) error {
 	old, fresh := filepath.Join(dir, OldState), filepath.Join(dir, NewState)
 	if StateDir(dir) == old {
 		if err := os.Rename(old, filepath.Join(dir, "state")); err != nil {
@@ -53,6 +55,13 @@ func SettleState(dir string) error {
 		}
 		if err := volume.SyncDir(dir); err != nil {
 			return err
+		}
+	}
+	const temp = outfile.TempPrefix + "*"
+	for _, pattern := range []string{temp, "blocks/" + temp, SegmentsFolder + "/" + temp, SegmentsFolder + "/*.car.new"} {
+		names, _ := fs.Glob(os.DirFS(dir), pattern)
+		for _, name := range names {
+			_ = os.Remove(filepath.Join(dir, name)) // it only costs space
 		}
 	}
 	return errors.Join(os.RemoveAll(old), os.RemoveAll(fresh), os.RemoveAll(fresh+MarkSuffix))
@@ -74,7 +83,7 @@ func leaveBackup(dir string) error {
 	if err := checkFinished(dir); err != nil {
 		return err
 	}
-	err := SettleState(dir)
+	err := SettleBackup(dir)
 	if err == nil {
 		err = os.Remove(filepath.Join(dir, BackupName))
 	}
