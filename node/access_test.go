@@ -174,8 +174,10 @@ func TestPinOverridesTicket(t *testing.T) {
 	stranger.expect("restarted", n, true, blocks...)
 	succeed(t, n.Unpin(ctx, root.Cid))
 	stranger.expect("unpinned", n, false, blocks...)
-	for what, err := range map[string]error{"provide": n.Provide(ctx, root.Cid), "offer": n.Offer(ctx, online(t, node.Options{}).ID(), root.Cid)} {
-		if err == nil || what == "provide" && !errors.Is(err, node.ErrPrivate) {
+	other := online(t, node.Options{})
+	succeed(t, n.Connect(ctx, other.Addrs()[0]))
+	for what, err := range map[string]error{"provide": n.Provide(ctx, root.Cid), "offer": n.Offer(ctx, other.ID(), root.Cid)} {
+		if !errors.Is(err, node.ErrPrivate) {
 			t.Errorf("%s: %v", what, err)
 		}
 	}
@@ -242,6 +244,9 @@ func TestWithdrawnTicketStaysDead(t *testing.T) {
 	mustReceive(t, late, right, data)
 
 	succeed(t, issuer.Close())
+	if _, err := early.OpenTicket(t.Context(), wrong); !errors.Is(err, node.ErrWithdrawn) {
+		t.Errorf("opened again: %v", err)
+	}
 	last := online(t, node.Options{})
 	succeed(t, last.Connect(t.Context(), early.Addrs()[0]))
 	if _, err := receive(t, last, wrong); !errors.Is(err, block.ErrNotFound) {
@@ -349,6 +354,9 @@ func TestReceiverNamesNothing(t *testing.T) {
 
 	n = online(t, o)
 	succeed(t, n.Connect(ctx, hub.Addrs()[0]))
+	for _, err := range n.List(ctx, unixfs.Path{Root: family(t, n, root.Cid)[3]}) { // never fetched, but linked
+		succeed(t, err)
+	}
 	_, err = fs.ReadFile(n.FSContext(ctx, root.Cid), "b/second")
 	succeed(t, err)
 	succeed(t, n.ExportCAR(ctx, unixfs.Path{Root: root.Cid}, io.Discard))

@@ -139,12 +139,13 @@ func (n *Node) OpenTicket(ctx context.Context, text string) (_ Share, err error)
 		err = fmt.Errorf("%w: %s, and this node is in %s", ErrNetwork, t.Network, n.network)
 	case t.Private != n.private:
 		err = fmt.Errorf("%w: of the networks called %s only one has a key", ErrNetwork, t.Network)
+	default:
+		n.relays.Name(t.Peer.ID)
+		err = n.holders.Receive(ctx, t)
 	}
 	if err != nil {
 		return Share{}, fmt.Errorf("open ticket: %w", err)
 	}
-	n.relays.Name(t.Peer.ID)
-	n.holders.Receive(ctx, t)
 	return Share{Cid: t.Root, Name: t.Name, Size: t.Size, Folder: t.Folder, Expires: t.Expires}, nil
 }
 

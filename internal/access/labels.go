@@ -19,6 +19,7 @@ import (
 	"github.com/p2pnode/p2pnode/block"
 	"github.com/p2pnode/p2pnode/blockstore"
 	"github.com/p2pnode/p2pnode/internal/retain"
+	"github.com/p2pnode/p2pnode/unixfs/codec"
 )
 
 // ErrPrivate means a block that only tickets hold, in a call that would name it to other peers.
@@ -121,16 +122,20 @@ func (l *Labels) stored(ctx context.Context, c cid.Cid) bool {
 // Claim labels those of the blocks that are not stored, before they are fetched or added. A stored block keeps its
 // label or its lack of one, so a ticket gains nothing by linking to it; and no ticket takes over a block that was
 // added here. The labels reach the disk with Save, or when a guarded store gets one of the blocks.
-func (l *Labels) Claim(ctx context.Context, s Scope, cids ...cid.Cid) {
+// It reports whether a label is new.
+func (l *Labels) Claim(ctx context.Context, s Scope, cids ...cid.Cid) (fresh bool) {
 	for _, c := range cids {
 		hash := string(c.Hash())
-		if old, labelled := l.label(hash); labelled && (old == s || old == Scope{}) || l.stored(ctx, c) {
+		old, labelled := l.label(hash)
+		if labelled && (old == s || old == Scope{}) || l.stored(ctx, c) {
 			continue
 		}
+		fresh = fresh || !labelled
 		l.mu.Lock()
 		l.scopes[hash], l.unsaved[hash] = s, struct{}{}
 		l.mu.Unlock()
 	}
+	return fresh
 }
 
 // Inherit gives the label of a private node to those of its links that have none and are not stored.
@@ -179,7 +184,8 @@ func (l *Labels) Publish(ctx context.Context, cids []cid.Cid) error {
 	return l.saveFor(ctx, cids)
 }
 
-// Guard returns a store that saves the labels of blocks before the blocks.
+// Guard returns a store that saves the labels of blocks, and of their links, before the blocks. So the missing
+// parts of a download are known as private after a restart too.
 func (l *Labels) Guard(store blockstore.Store) blockstore.Store { return guarded{store, l} }
 
 type guarded struct {
@@ -188,9 +194,18 @@ type guarded struct {
 }
 
 func (g guarded) Put(ctx context.Context, blocks ...block.Block) error {
-	cids := make([]cid.Cid, len(blocks))
-	for i, b := range blocks {
-		cids[i] = b.Cid()
+	var cids []cid.Cid
+	for _, b := range blocks {
+		cids = append(cids, b.Cid())
+		if _, private := g.labels.Scope(b.Cid()); !private {
+			continue
+		}
+		links, _ := codec.Links(b) // a block that cannot be parsed leads nowhere
+		from := len(cids)
+		for _, l := range links {
+			cids = append(cids, l.Cid)
+		}
+		g.labels.Inherit(ctx, b.Cid(), cids[from:])
 	}
 	if err := g.labels.saveFor(ctx, cids); err != nil {
 		return err

@@ -47,7 +47,7 @@ func (h *Holders) route(c cid.Cid) route {
 // ticketFor returns the ticket of a route to c, or nil if this node has none.
 func (h *Holders) ticketFor(ctx context.Context, r route, c cid.Cid) *held {
 	if r.private && r.scope == (access.Scope{}) {
-		return h.shareAbove(ctx, c)
+		return h.above(ctx, c, func(t *held) bool { return t.issued })
 	}
 	return lookup(h, func(ring keyring) *held { return ring.byScope[r.scope] })
 }

@@ -27,7 +27,7 @@ type held struct {
 	dag    *dag
 	issued bool
 	listed bool // the root is advertised too
-	// withdrawn means that the issuer has refused it. Opening it again asks the issuer again.
+	// withdrawn means that the issuer has refused it.
 	withdrawn bool
 }
 
@@ -59,7 +59,7 @@ func (t *held) labelScope() access.Scope {
 type dag struct {
 	walking sync.Mutex
 	whole   atomic.Bool                  // every node was stored when it was walked last
-	blocks  atomic.Pointer[retain.Marks] // of a share; a received ticket has labels instead
+	blocks  atomic.Pointer[retain.Marks] // nil for a received ticket that has labels instead
 
 	consulted atomic.Pointer[consultation] // the last one, of a received ticket
 }
@@ -73,7 +73,7 @@ func (h *Holders) explore(ctx context.Context, t *held) {
 	}
 	marks := make(retain.Marks)
 	whole := marks.Whole(ctx, h.o.Store, t.Root) == nil
-	if t.issued {
+	if t.issued || !t.Proof {
 		if !whole {
 			clear(marks)
 			_ = marks.Partial(ctx, h.o.Store, []cid.Cid{t.Root}) // the rest is not served until the next proof
@@ -83,7 +83,7 @@ func (h *Holders) explore(ctx context.Context, t *held) {
 	t.dag.whole.Store(whole)
 }
 
-// has reports whether the DAG of a share has a block, as far as it was explored.
+// has reports whether the DAG has a block, as far as it was explored.
 func (d *dag) has(c cid.Cid) bool {
 	marks := d.blocks.Load()
 	return marks != nil && marks.Has(c)
@@ -189,17 +189,18 @@ func (h *Holders) Issued(s share.Share) {
 	}
 }
 
-// shareAbove returns a ticket of an unlisted share that has a block, or nil. It reads the nodes of all shares once.
-func (h *Holders) shareAbove(ctx context.Context, c cid.Cid) *held {
-	shares := lookup(h, func(r keyring) (list []*held) {
+// above returns an issued or legacy ticket that fits and whose unlisted DAG has a block, or nil. It reads the nodes of
+// each such DAG once.
+func (h *Holders) above(ctx context.Context, c cid.Cid, fits func(*held) bool) *held {
+	tickets := lookup(h, func(r keyring) (list []*held) {
 		for _, same := range r.byRoot {
-			if t := r.withRoot(same[0].Root); t != nil && t.issued {
+			if t := r.withRoot(same[0].Root); t != nil && fits(t) {
 				list = append(list, t)
 			}
 		}
 		return list
 	})
-	for _, t := range shares {
+	for _, t := range tickets {
 		if h.explore(ctx, t); t.dag.has(c) {
 			return t
 		}

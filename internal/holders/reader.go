@@ -83,7 +83,7 @@ func (r *Reader) Repair(ctx context.Context, c cid.Cid) {
 	if r.h.o.Labels.Exposed(c) {
 		return
 	}
-	t := r.h.shareAbove(ctx, c)
+	t := r.h.above(ctx, c, func(t *held) bool { return t.issued || !private && !t.Proof })
 	if t != nil && !t.Proof {
 		r.Begin(t.Root)
 	} else if t != nil {
@@ -100,7 +100,7 @@ func (r *Reader) Read(ctx context.Context, b block.Block) {
 	if b.Cid().Type() == cid.Raw || r.public {
 		return
 	}
-	r.h.o.Labels.Private(ctx, b.Cid()) // settles whether it is pinned
+	labelled := r.h.o.Labels.Private(ctx, b.Cid())
 	way := r.route(b.Cid())
 	if !way.private && r.h.o.Labels.Empty() {
 		return
@@ -118,13 +118,17 @@ func (r *Reader) Read(ctx context.Context, b block.Block) {
 		r.within = true
 		r.mu.Unlock()
 	}
+	fresh := false
 	for _, l := range links {
-		if way.private {
-			r.h.o.Labels.Claim(ctx, label, l.Cid)
+		if way.private && r.h.o.Labels.Claim(ctx, label, l.Cid) {
+			fresh = true
 		}
 		if own := r.h.route(l.Cid); own.private != way.private || way.private && own.scope != label {
 			r.link(l.Cid, way)
 		}
+	}
+	if fresh && !labelled {
+		r.h.o.Labels.Rescan(ctx) // the node was here before the ticket, maybe in a pin that has lost blocks
 	}
 }
 
@@ -154,8 +158,8 @@ func (r *Reader) laneFor(ctx context.Context, c cid.Cid) (*lane, error) {
 	}
 	r.last = l
 	r.mu.Unlock()
-	if l != r.open {
-		r.h.o.Labels.Claim(ctx, t.labelScope(), c)
+	if l != r.open && r.h.o.Labels.Claim(ctx, t.labelScope(), c) {
+		r.h.o.Labels.RootChanged(ctx, c) // it may be the lost root of a pin
 	}
 	return l, nil
 }

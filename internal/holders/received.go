@@ -1,6 +1,7 @@
 package holders
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -52,16 +53,20 @@ func (h *Holders) load(ctx context.Context) error {
 	return nil
 }
 
-// Receive takes a ticket, under which its root is fetched from now on. A ticket of this node changes nothing.
-func (h *Holders) Receive(ctx context.Context, given ticket.Ticket) {
+// Receive takes a ticket, under which its root is fetched from now on. A ticket of this node changes nothing. The
+// error is ticket.ErrWithdrawn if the issuer has refused it before, and does not accept it now.
+func (h *Holders) Receive(ctx context.Context, given ticket.Ticket) error {
+	t := hold(given, time.Now())
+	if old := lookup(h, func(r keyring) *held { return r.byScope[t.scope] }); old != nil && old.withdrawn && !h.reinstated(ctx, t) {
+		return cmp.Or(ctx.Err(), ticket.ErrWithdrawn)
+	}
 	h.receiving.Lock()
 	defer h.receiving.Unlock()
-	t := hold(given, time.Now())
 	h.mu.Lock()
 	old := h.ring.withKey(t.key)
 	if old != nil && old.issued {
 		h.mu.Unlock()
-		return
+		return nil
 	}
 	if old != nil && old.scope == t.scope {
 		t.dag = old.dag
@@ -76,6 +81,7 @@ func (h *Holders) Receive(ctx context.Context, given ticket.Ticket) {
 		h.forget(ctx, all[0])
 	}
 	h.Reconsider()
+	return nil
 }
 
 // save writes the record of a ticket. A fetch needs no record, so a full or read-only disk does not stop it.

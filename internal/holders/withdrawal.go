@@ -14,6 +14,8 @@ const (
 	verdictTime = time.Second
 	// verdictLife is how long a receiver serves other holders before it asks the issuer again.
 	verdictLife = time.Minute
+	// appealTime is how long the issuer may take to answer when a refused ticket is opened again.
+	appealTime = 3 * time.Second
 )
 
 // live returns the ticket of a scope, or nil if that is over or unknown.
@@ -58,6 +60,13 @@ func (h *Holders) stillGood(ctx context.Context, t *held) bool {
 		h.consultIssuer(ctx, t)
 	}
 	return h.live(t.scope) != nil
+}
+
+// reinstated reports whether the issuer accepts a ticket that it has refused, as it does once a lost repo is restored.
+func (h *Holders) reinstated(ctx context.Context, t *held) bool {
+	ctx, cancel := context.WithTimeout(ctx, appealTime)
+	defer cancel()
+	return h.net.Host.Connect(ctx, t.Peer) == nil && h.prove(ctx, t.Peer.ID, t) == nil
 }
 
 // announceWithdrawal notifies the peers that have proven a ticket of this node. It is called with mu held.
