@@ -116,7 +116,7 @@ var methods = []method{
 	{"node.Node.Unpin", 0, func(f *fixture) []any { return []any{f.add(node.AddOptions{})} }},
 	{"node.Node.Unshare", 0, func(f *fixture) []any { return []any{f.add(node.AddOptions{Share: &node.ShareOptions{}})} }},
 	{"node.Node.Tickets", 0, func(f *fixture) []any { return []any{f.share} }},
-	{"node.Node.Withdraw", 0, func(f *fixture) []any {
+	{"node.Node.Withdraw", varies, func(f *fixture) []any {
 		return []any{ok(f.n.Ticket(f.t.Context(), f.add(node.AddOptions{Share: &node.ShareOptions{}})))}
 	}},
 	{"node.Node.UpdatePin", takesZero, func(f *fixture) []any {

@@ -13,6 +13,9 @@ import (
 	"github.com/libp2p/go-libp2p/core/network"
 	"github.com/libp2p/go-libp2p/core/peer"
 	"github.com/libp2p/go-libp2p/core/protocol"
+	"github.com/libp2p/go-libp2p/p2p/protocol/circuitv2/client"
+	"github.com/libp2p/go-libp2p/p2p/protocol/circuitv2/relay"
+	ma "github.com/multiformats/go-multiaddr"
 
 	"github.com/p2pnode/p2pnode/block"
 	"github.com/p2pnode/p2pnode/blockstore"
@@ -140,5 +143,34 @@ func TestUnlisted(t *testing.T) {
 		if watch.of(c) {
 			t.Errorf("the DHT has heard of %s", c)
 		}
+	}
+}
+
+// A relay that carries a whole share sees neither its CIDs nor its bytes.
+func TestRelayReadsNoShare(t *testing.T) {
+	t.Parallel()
+	ctx, watch := t.Context(), newSpy(t)
+	carrier, err := relay.New(watch, relay.WithInfiniteLimits())
+	succeed(t, err)
+	defer carrier.Close()
+	online(t, node.Options{Host: watch})
+	home, err := libp2p.New(libp2p.NoListenAddrs, libp2p.EnableRelay())
+	succeed(t, err)
+	t.Cleanup(func() { home.Close() })
+	issuer, data := online(t, node.Options{Host: home}), randomBytes(1, 2<<20)
+	given := parsed(t, shared(t, issuer, data, node.ShareOptions{}))
+	_, err = client.Reserve(ctx, home, peer.AddrInfo{ID: watch.ID(), Addrs: watch.Addrs()})
+	succeed(t, err)
+	given.Peer.Addrs = []ma.Multiaddr{ma.StringCast(watch.Addrs()[0].String() + "/p2p/" + watch.ID().String() + "/p2p-circuit")}
+	mustReceive(t, online(t, node.Options{}), given.String(), data)
+	for _, c := range family(t, issuer, given.Root) {
+		if watch.of(c) {
+			t.Errorf("the relay has heard of %s", c)
+		}
+	}
+	watch.mu.Lock()
+	defer watch.mu.Unlock()
+	if plain := bytes.Contains(watch.heard.Bytes(), data[:32]); plain || watch.heard.Len() < len(data) {
+		t.Errorf("the relay has carried %d bytes; in the clear: %t", watch.heard.Len(), plain)
 	}
 }
