@@ -86,7 +86,9 @@ func TestRestoreMergesDocuments(t *testing.T) {
 			noError(t, err)
 		}
 		_, err := d.Compact(t.Context())
-		noError(t, err)
+		if commits, _ := d.Len(t.Context()); err != nil || commits > 20 {
+			t.Fatalf("%d commits after compaction: %v", commits, err)
+		}
 	})
 	restore()
 	list := docs(t, n).Docs()
@@ -138,4 +140,9 @@ func TestRestoreWithoutAudience(t *testing.T) {
 	expect(b.repo, nil, "photos", false) // the mark proves that the tables hold all
 	noError(t, os.Remove(filepath.Join(b.repo, "state.mark")))
 	expect(b.repo, nil, "photos", true)
+
+	table := filepath.Join(b.backup, "state", filesWith(t, b.backup, "photos")[0])
+	data, err := os.ReadFile(table)
+	noError(t, err, os.WriteFile(table, bytes.Replace(data, []byte(`"count"`), []byte(`"mount"`), 1), 0o600))
+	expect(b.backup, nil, "photos", true)
 }

@@ -63,8 +63,11 @@ func (a *app) restore(ctx context.Context, n *node.Node, paths []string, o node.
 
 func (a *app) noteRestored(r node.RestoreResult, o node.RestoreOptions) {
 	a.note("restored %s (%s) and pinned %s", count(r.Blocks, "block"), count(r.Bytes, "byte"), count(r.Pins, "root"))
-	if r.Roots > 0 || r.Docs > 0 {
-		a.note("restored %s, such as shares, and %s", count(r.Roots, "other root"), count(r.Docs, "document"))
+	if r.Roots > 0 {
+		a.note("restored %s: shares or unfinished downloads", count(r.Roots, "other root"))
+	}
+	if r.Docs > 0 {
+		a.note("restored %s", count(r.Docs, "document"))
 	}
 	if !r.PinsKnown {
 		a.note("not all old pins are known: what nothing links to is pinned as \"restored\", and p2pnode pin rm CID lets go of what was garbage")

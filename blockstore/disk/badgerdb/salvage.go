@@ -18,7 +18,7 @@ const (
 )
 
 // Salvage returns the newest readable value of each key in a database that does not open. It ignores the
-// manifest and changes nothing. Unless whole is true, keys may be missing, outdated or deleted long ago; whole means
+// manifest and changes nothing. Unless whole is true, keys may be missing, garbled or deleted long ago; whole means
 // that every table and log entry is intact and that the last transaction is the one in the mark.
 func Salvage(dir, markPath string) (values map[string][]byte, whole bool) {
 	s := salvage{newest: make(map[string]version), intact: true}
@@ -61,26 +61,28 @@ func (s *salvage) add(key []byte, meta byte, value []byte) {
 	}
 }
 
-// readTable reads from both ends, since an iterator stops at the first damaged block.
+// readTable reads from both ends, since an iterator may stop at a damaged block. Checksums are ignored: most
+// entries of such a block are good.
 func (s *salvage) readTable(name string) {
 	if _, err := readTable(name); err != nil {
 		s.intact = false
 	}
-	defer func() { _ = recover() }() // at a damaged structure, which readTable has met too
-	data, err := os.ReadFile(name)
+	if data, err := os.ReadFile(name); err == nil {
+		s.iterate(data, table.NOCACHE)
+		s.iterate(data, table.NOCACHE|table.REVERSED)
+	}
+}
+
+func (s *salvage) iterate(data []byte, how int) {
+	defer func() { _ = recover() }() // at a damaged structure
+	t, err := table.OpenInMemoryTable(data, 0, &table.Options{BlockSize: 4 << 10, Compression: options.None, ChkMode: options.NoVerification})
 	if err != nil {
 		return
 	}
-	t, err := table.OpenInMemoryTable(data, 0, &table.Options{BlockSize: 4 << 10, Compression: options.None, ChkMode: options.OnBlockRead})
-	if err != nil {
-		return
-	}
-	for _, direction := range []int{0, table.REVERSED} {
-		it := t.NewIterator(table.NOCACHE | direction)
-		for it.Rewind(); it.Valid(); it.Next() {
-			s.add(it.Key(), it.Value().Meta, it.Value().Value)
-		}
-		it.Close()
+	it := t.NewIterator(how)
+	defer it.Close()
+	for it.Rewind(); it.Valid(); it.Next() {
+		s.add(it.Key(), it.Value().Meta, it.Value().Value)
 	}
 }
 
