@@ -5,10 +5,13 @@ import (
 	"errors"
 	"os"
 	"path/filepath"
+	"strings"
 	"testing"
 
 	"github.com/ipfs/go-cid"
+	ds "github.com/ipfs/go-datastore"
 
+	"github.com/p2pnode/p2pnode/internal/repo"
 	"github.com/p2pnode/p2pnode/node"
 )
 
@@ -44,5 +47,28 @@ func TestRestorePublishesNothingPrivate(t *testing.T) {
 				t.Errorf("state lost: %v: read %s as the public: %v", stateLost, c, errors.Unwrap(err))
 			}
 		}
+	}
+}
+
+// Roots of a later release are backed up. A restore names their kind, and keeps their content privately.
+func TestRestoreOfUnknownKind(t *testing.T) {
+	b := newBackedUp(t)
+	var unknown cid.Cid
+	b.with(t, func(n *node.Node) {
+		link, err := n.Add(t.Context(), strings.NewReader("in a folder"), node.AddOptions{NoPin: true})
+		noError(t, err)
+		unknown = link.Cid
+	})
+	editState(t, b.repo, func(s *repo.State) {
+		noError(t, s.Put(t.Context(), ds.NewKey("/retention"), []byte(`{"kinds":["pin","folder"]}`)))
+	})
+	b.run(t, nil)
+	n, notes := offline(t), ""
+	res, err := n.Restore(t.Context(), []string{b.backup}, node.RestoreOptions{Note: func(text string) { notes += text }})
+	if err != nil || res.Skipped != 1 || !strings.Contains(notes, "folder") {
+		t.Errorf("got %+v, %q, %v", res, notes, err)
+	}
+	if pins := pinsOf(t, n); pins[b.root].Private || !pins[unknown].Private {
+		t.Errorf("pins: %+v", pins)
 	}
 }
