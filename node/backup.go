@@ -67,3 +67,11 @@ func (n *Node) reportBackupDecay() {
 		_ = backup.Suspect(n.dir) // on a read-only disk the runs find them in time by themselves
 	}
 }
+
+// hideStrays keeps an interrupted backup that was opened as a repo from serving private blocks.
+func (n *Node) hideStrays(ctx context.Context) error {
+	if n.disk == nil {
+		return nil
+	}
+	return backup.HideStrays(ctx, n.dir, n.keeper, n.access, n.takesWrites())
+}

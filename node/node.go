@@ -82,6 +82,9 @@ func Open(ctx context.Context, o Options) (_ *Node, err error) {
 	if err := n.openStanding(ctx); err != nil {
 		return nil, err
 	}
+	if err := n.hideStrays(ctx); err != nil {
+		return nil, err
+	}
 	if err := n.startKeeper(ctx); err != nil {
 		return nil, err
 	}

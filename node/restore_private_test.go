@@ -72,3 +72,28 @@ func TestRestoreOfUnknownKind(t *testing.T) {
 		t.Errorf("pins: %+v", pins)
 	}
 }
+
+// The segments of an interrupted run hold a share of which the backup's state has no label.
+func TestInterruptedBackupPublishesNothingPrivate(t *testing.T) {
+	b := newBackedUp(t)
+	var shared cid.Cid
+	b.with(t, func(n *node.Node) {
+		link, err := n.Add(t.Context(), strings.NewReader("secret"), node.AddOptions{Share: &node.ShareOptions{}})
+		noError(t, err)
+		shared = link.Cid
+	})
+	stream, ends := streamOf(t, b.repo)
+	if err := take(b.backup, stream[:ends[len(ends)-2]]); err == nil {
+		t.Fatal("the run was not interrupted")
+	}
+	for _, readOnly := range []bool{true, false, false} {
+		n, err := node.Open(t.Context(), node.Options{Repo: b.backup, Offline: true, ReadOnly: readOnly})
+		noError(t, err)
+		_, own := n.Local().Get(t.Context(), shared)
+		_, pinned := n.Local().Get(node.PublicOnly(t.Context()), b.root)
+		if _, err := n.Local().Get(node.PublicOnly(t.Context()), shared); err == nil {
+			t.Errorf("read-only: %v: the public reads the share", readOnly)
+		}
+		noError(t, own, pinned, n.Close())
+	}
+}

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 
+	"github.com/ipfs/go-cid"
 	ds "github.com/ipfs/go-datastore"
 	"github.com/ipfs/go-datastore/query"
 )
@@ -20,4 +21,17 @@ func KeepLabels(ctx context.Context, newer ds.Write, older ds.Read) error {
 		}
 	}
 	return nil
+}
+
+// Doubt labels stored blocks that no public root reaches, and whose labels may have been lost. The labels reach the
+// disk with Save.
+func (l *Labels) Doubt(cids ...cid.Cid) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	for _, c := range cids {
+		hash := string(c.Hash())
+		if _, labelled := l.scopes[hash]; !labelled {
+			l.scopes[hash], l.unsaved[hash] = Scope{}, struct{}{}
+		}
+	}
 }

@@ -20,6 +20,7 @@
 // Releases up to 9a42f33 send and expect no origin, mark or report. A Folder drops the report, and adds:
 //
 //	backup.checks        see checks
+//	backup.mixed         empty; see HideStrays
 //	backup.suspect       empty; damage was seen, so the next run reads all segments
 package backup
 

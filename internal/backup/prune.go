@@ -16,6 +16,7 @@ import (
 
 	"github.com/p2pnode/p2pnode/block"
 	"github.com/p2pnode/p2pnode/blockstore/disk/segment"
+	"github.com/p2pnode/p2pnode/blockstore/disk/volume"
 	"github.com/p2pnode/p2pnode/internal/repo"
 	"github.com/p2pnode/p2pnode/internal/retain"
 )
@@ -65,6 +66,7 @@ func (u *update) prune(ctx context.Context, res *Result) error {
 	if err != nil {
 		return err
 	}
+	all := len(unneeded)
 	if u.doubtful() {
 		if err := Suspect(u.dir); err != nil {
 			return err
@@ -77,6 +79,15 @@ func (u *update) prune(ctx context.Context, res *Result) error {
 	}
 	for _, name := range unneeded {
 		if err := os.Remove(u.path(repo.SegmentsFolder, name)); err != nil {
+			return err
+		}
+	}
+	if len(unneeded) == all {
+		// The sync keeps the removed segments from coming back without the marker.
+		if err := volume.SyncDir(u.path(repo.SegmentsFolder)); err != nil && !errors.Is(err, fs.ErrNotExist) {
+			return err
+		}
+		if err := os.RemoveAll(u.path(mixedName)); err != nil {
 			return err
 		}
 	}
