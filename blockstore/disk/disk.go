@@ -182,21 +182,21 @@ var _ blockstore.Store = (*Store)(nil)
 
 // Stats are a store's figures.
 type Stats struct {
-	Blocks         int64 `json:"blocks"`              // held
-	Bytes          int64 `json:"bytes"`               // of their data
-	Segments       int   `json:"segments"`            // files
-	SegmentBytes   int64 `json:"segment_bytes"`       // of these files
-	DeadBytes      int64 `json:"dead_bytes"`          // of these files, which compaction may free
-	CacheBytes     int64 `json:"cache_bytes"`         // of blocks kept in memory
-	FreeBytes      int64 `json:"free_bytes"`          // of the file system; -1 if unknown
-	TotalBytes     int64 `json:"total_bytes"`         // of the file system; 0 if unknown
-	TakenBytes     int64 `json:"taken_bytes"`         // of the file system, by blocks and index
-	SizeMax        int64 `json:"size_max"`            // which these may take; 0: no limit
-	CorruptBlocks  int64 `json:"corrupt_blocks"`      // quarantined since Open
-	Recovered      int64 `json:"recovered"`           // blocks that Open found behind the mark
-	TruncatedBytes int64 `json:"truncated_bytes"`     // torn, cut off by Open
-	BadBytes       int64 `json:"bad_bytes"` // no good block, met by Open while it rebuilt the index
-	Groups         int64 `json:"groups"`              // commits since Open
+	Blocks         int64 `json:"blocks"`          // held
+	Bytes          int64 `json:"bytes"`           // of their data
+	Segments       int   `json:"segments"`        // files
+	SegmentBytes   int64 `json:"segment_bytes"`   // of these files
+	DeadBytes      int64 `json:"dead_bytes"`      // of these files, which compaction may free
+	CacheBytes     int64 `json:"cache_bytes"`     // of blocks kept in memory
+	FreeBytes      int64 `json:"free_bytes"`      // of the file system; -1 if unknown
+	TotalBytes     int64 `json:"total_bytes"`     // of the file system; 0 if unknown
+	TakenBytes     int64 `json:"taken_bytes"`     // of the file system, by blocks and index
+	SizeMax        int64 `json:"size_max"`        // which these may take; 0: no limit
+	CorruptBlocks  int64 `json:"corrupt_blocks"`  // quarantined since Open
+	Recovered      int64 `json:"recovered"`       // blocks that Open found behind the mark
+	TruncatedBytes int64 `json:"truncated_bytes"` // torn, cut off by Open
+	BadBytes       int64 `json:"bad_bytes"`       // no good block, met by Open while it rebuilt the index
+	Groups         int64 `json:"groups"`          // commits since Open
 	ReadOnly       bool  `json:"read_only"`
 }
 
