@@ -92,12 +92,12 @@ var arrows = map[string][]string{
 
 	"node": {"internal/pin", "internal/repo", "internal/retain", "internal/car", "internal/outfile", "internal/cause", "internal/handshake", "internal/reach", "internal/standing", "block", "blockstore", "blockstore/disk", "blockstore/disk/volume", "unixfs", "unixfs/build", "unixfs/codec", "exchange", "dht", "gossip", "crdt/replica", "internal/ticket", "internal/tracing", "internal/logs", "internal/ctxio", "internal/errno", "internal/lifetime"},
 
-	"gateway":          {"internal/car", "block", "unixfs", "unixfs/codec", "internal/errno"},
-	"internal/metrics": {"node", "blockstore/disk", "crdt/replica", "dht", "exchange", "gossip"},
-	"control":          {"internal/ctxio", "internal/outfile", "internal/ticket", "node", "block", "unixfs", "unixfs/build", "unixfs/codec", "exchange", "blockstore/disk", "blockstore/disk/badgerdb", "crdt", "crdt/archive", "crdt/commit", "crdt/replica", "internal/tracing", "dht", "gossip", "internal/docedit", "internal/errno", "internal/terminal"}, // names the errors of all
-	"internal/ui":      {},
-	"internal/config":  {"node", "gateway", "internal/bitrate", "internal/outfile", "internal/suggest", "internal/quantity"},
-	"cmd/p2pnode":      {"internal/config", "internal/bitrate", "node", "gateway", "control", "internal/metrics", "internal/ui", "block", "unixfs", "internal/extract", "internal/outfile", "internal/ticket", "internal/logs", "internal/otlp", "internal/tracing", "internal/errno", "internal/infile", "internal/quantity", "internal/suggest", "internal/terminal"},
+	"gateway":              {"internal/car", "block", "unixfs", "unixfs/codec", "internal/errno"},
+	"internal/app/metrics": {"node", "blockstore/disk", "crdt/replica", "dht", "exchange", "gossip"},
+	"control":              {"internal/ctxio", "internal/outfile", "internal/ticket", "node", "block", "unixfs", "unixfs/build", "unixfs/codec", "exchange", "blockstore/disk", "blockstore/disk/badgerdb", "crdt", "crdt/archive", "crdt/commit", "crdt/replica", "internal/tracing", "dht", "gossip", "internal/docedit", "internal/errno", "internal/terminal"}, // names the errors of all
+	"internal/ui":          {},
+	"internal/app/config":  {"node", "gateway", "internal/bitrate", "internal/outfile", "internal/suggest", "internal/quantity"},
+	"cmd/p2pnode":          {"internal/app/config", "internal/bitrate", "node", "gateway", "control", "internal/app/metrics", "internal/ui", "block", "unixfs", "internal/extract", "internal/outfile", "internal/ticket", "internal/logs", "internal/otlp", "internal/tracing", "internal/errno", "internal/infile", "internal/quantity", "internal/suggest", "internal/terminal"},
 
 	"examples/bank":      {"node", "crdt", "crdt/commit", "crdt/replica"},
 	"examples/cqrs":      {"node", "crdt", "crdt/commit", "crdt/replica"},

@@ -66,17 +66,18 @@ func PublicOnly(ctx context.Context) context.Context { return holders.PublicOnly
 
 // openShares reads the private blocks' labels and all tickets.
 func (n *Node) openShares(ctx context.Context) (err error) {
-	n.access, err = access.Open(ctx, access.Options{State: n.state, Store: n.store.Store, Roots: n.keeper.Roots, Changed: n.accessChanged})
+	n.access, err = access.Open(ctx, access.Options{State: n.format2State(), Store: n.store.Store, Roots: n.keeper.Roots, Changed: n.accessChanged})
 	if err != nil {
 		return err
 	}
-	n.holders, err = holders.Open(ctx, holders.Options{State: n.state, Store: n.store.Store, Labels: n.access, Life: n.life, Logger: n.log})
+	n.holders, err = holders.Open(ctx, holders.Options{State: n.format2State(), Store: n.store.Store, Labels: n.access, Life: n.life, Logger: n.log})
 	if err != nil {
 		return err
 	}
 	n.shares, err = share.Open(ctx, share.Options{
 		State:     n.state,
 		ReadOnly:  n.readOnly,
+		Upgrade:   n.upgrade,
 		Protect:   n.access.Protect,
 		Changed:   n.holders.Issued,
 		Unprovide: func(ctx context.Context, keys ...cid.Cid) error { return n.promises.Unprovide(ctx, keys...) },
@@ -109,6 +110,11 @@ func (n *Node) share(ctx context.Context, root unixfs.Link, o ShareOptions, issu
 		return fmt.Errorf("share %s: %w", root.Cid, err)
 	}
 	defer call.End(&err)
+	if !o.Legacy { // the first release would collect it
+		if err := n.upgrade(); err != nil {
+			return fmt.Errorf("share %s: %w", root.Cid, err)
+		}
+	}
 	s := share.Share{Cid: root.Cid, Size: root.Size, Folder: root.Type == unixfs.TypeDir}
 	if s.Folder {
 		s.Size = root.Tsize

@@ -3,7 +3,7 @@ package main
 import (
 	"github.com/spf13/cobra"
 
-	"github.com/p2pnode/p2pnode/internal/config"
+	"github.com/p2pnode/p2pnode/internal/app/config"
 )
 
 func configCommand(a *app) *cobra.Command {

@@ -10,7 +10,7 @@ import (
 	"strings"
 
 	"github.com/p2pnode/p2pnode/control"
-	"github.com/p2pnode/p2pnode/internal/config"
+	"github.com/p2pnode/p2pnode/internal/app/config"
 	"github.com/p2pnode/p2pnode/internal/extract"
 	"github.com/p2pnode/p2pnode/internal/suggest"
 )

@@ -11,7 +11,7 @@ import (
 	"github.com/libp2p/go-libp2p/gologshim"
 	"go.uber.org/zap"
 
-	"github.com/p2pnode/p2pnode/internal/config"
+	"github.com/p2pnode/p2pnode/internal/app/config"
 	"github.com/p2pnode/p2pnode/internal/logs"
 	"github.com/p2pnode/p2pnode/internal/terminal"
 )

@@ -4,8 +4,8 @@ import (
 	"fmt"
 	"net"
 
-	"github.com/p2pnode/p2pnode/internal/config"
-	"github.com/p2pnode/p2pnode/internal/metrics"
+	"github.com/p2pnode/p2pnode/internal/app/config"
+	"github.com/p2pnode/p2pnode/internal/app/metrics"
 )
 
 // openMetrics has the daemon serve its metrics, if the configuration says where.

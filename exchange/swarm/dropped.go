@@ -1,11 +1,7 @@
 package swarm
 
 import (
-	"slices"
-
 	"github.com/ipfs/go-cid"
-
-	"github.com/p2pnode/p2pnode/exchange/frame"
 )
 
 // Dropped is the Event of blocks that were delivered, and that the store has refused.
@@ -21,13 +17,11 @@ func (e Dropped) apply(m *Machine) {
 		for _, l := range d.links {
 			var got []int
 			for _, c := range e.Cids {
-				if i, ok := d.number[c]; ok && l.mine.state == channelOpen && l.has.has(i) {
+				if i, ok := d.number[c]; ok && l.has.has(i) {
 					got = append(got, i)
 				}
 			}
-			for part := range slices.Chunk(rangesOf(got), frame.RangesMax) {
-				m.send(l.r, frame.Got{Channel: l.mine.number, Ranges: part})
-			}
+			m.acknowledge(l, rangesOf(got))
 		}
 	}
 }

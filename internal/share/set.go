@@ -37,6 +37,8 @@ var (
 type Options struct {
 	State    ds.Batching
 	ReadOnly bool
+	// Upgrade, if not nil, is called before a record is written that builds of repo format 1 cannot read.
+	Upgrade func() error
 	// Protect makes the stored blocks below a root private, before it gets a ticket that needs proof.
 	Protect func(ctx context.Context, root cid.Cid) error
 	// Changed gets each share at Open, and whenever its tickets change. An ended share has none. It must not block.
@@ -184,12 +186,21 @@ func (s *Set) write(ctx context.Context, x Share) (err error) {
 	if len(x.Tickets) == 0 {
 		err = s.ledger.Remove(ctx, x.Cid)
 	} else {
-		err = s.ledger.Update(ctx, x.Cid, func(record) record { return record{Share: x} })
+		err = s.put(ctx, recordOf(x))
 	}
 	if err == nil {
 		s.o.Changed(x)
 	}
 	return err
+}
+
+func (s *Set) put(ctx context.Context, r record) error {
+	if r.Tickets != nil && s.o.Upgrade != nil {
+		if err := s.o.Upgrade(); err != nil {
+			return err
+		}
+	}
+	return s.ledger.Update(ctx, r.Cid, func(record) record { return r })
 }
 
 // Kind implements retain.RootSet.

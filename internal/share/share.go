@@ -36,7 +36,7 @@ type Share struct {
 	Size    uint64    `json:"size"` // bytes
 	Folder  bool      `json:"folder,omitempty"`
 	Created time.Time `json:"created"`
-	Tickets []Ticket  `json:"tickets"` // oldest first
+	Tickets []Ticket  `json:"tickets,omitempty"` // oldest first
 }
 
 // Newest returns the ticket that was issued last, or the zero Ticket.
@@ -103,6 +103,15 @@ type record struct {
 	Name    string        `json:"name,omitempty"`
 	Until   time.Time     `json:"expires,omitzero"`
 	Provide bool          `json:"public,omitempty"`
+}
+
+// recordOf writes a share with one ticket that needs no proof as repo format 1 does.
+func recordOf(s Share) record {
+	if t := s.Newest(); len(s.Tickets) == 1 && !t.NeedsProof() {
+		s.Tickets = nil
+		return record{Share: s, Secret: t.Secret, Name: t.Name, Until: t.Expires, Provide: t.Public}
+	}
+	return record{Share: s}
 }
 
 // RootCid implements retain.Record.

@@ -71,7 +71,7 @@ func TestPrecedence(t *testing.T) {
 }
 
 func TestSettingsAreDocumented(t *testing.T) {
-	page, err := os.ReadFile("../../docs/cli.md")
+	page, err := os.ReadFile("../../../docs/cli.md")
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -14,7 +14,7 @@ import (
 	"github.com/libp2p/go-libp2p"
 	"github.com/prometheus/client_golang/prometheus/testutil/promlint"
 
-	"github.com/p2pnode/p2pnode/internal/metrics"
+	"github.com/p2pnode/p2pnode/internal/app/metrics"
 	"github.com/p2pnode/p2pnode/node"
 )
 
@@ -84,7 +84,7 @@ func TestMetrics(t *testing.T) {
 			t.Errorf("missing: %q", line)
 		}
 	}
-	page, err := os.ReadFile("../../docs/metrics.md")
+	page, err := os.ReadFile("../../../docs/metrics.md")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -116,7 +116,7 @@ func TestQueriedSeriesExist(t *testing.T) {
 	selector := regexp.MustCompile(`\b((?:p2pnode|process|go|libp2p)_\w+)(\{.*?\})?`)
 	label := regexp.MustCompile(`(\w+)(?:="\w+"|=)`) // with its value, if the match is exact
 	for _, name := range []string{"grafana.json", "alerts.yaml"} {
-		text, err := os.ReadFile("../../deploy/" + name)
+		text, err := os.ReadFile("../../../deploy/" + name)
 		if err != nil {
 			t.Fatal(err)
 		}
