@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"errors"
 	"testing"
+	"time"
 
 	"github.com/p2pnode/p2pnode/blockstore"
 	"github.com/p2pnode/p2pnode/blockstore/disk"
@@ -86,5 +87,28 @@ func TestWithdrawnContentCanBePublished(t *testing.T) {
 		succeed(t, err)
 		succeed(t, n.ExportCAR(ctx, unixfs.Path{Root: root}, new(bytes.Buffer)))
 		stranger.expect("published", awaitStored(t, n, root), true, root)
+	}
+}
+
+// A receiver that has pinned a share repairs it by its ticket, since the issuer serves it to nobody else.
+func TestPinnedDownloadIsRepairedByTicket(t *testing.T) {
+	t.Parallel()
+	store, data := blockstore.NewMem(), randomBytes(1, 2<<20)
+	o := node.Options{Repo: t.TempDir(), Store: store}
+	issuer, n := online(t, node.Options{}), online(t, o)
+	text := shared(t, issuer, data, node.ShareOptions{})
+	mustReceive(t, n, text, data)
+	root, err := n.Pin(t.Context(), unixfs.Path{Root: parsed(t, text).Root}, "", nil)
+	succeed(t, err)
+	blocks := family(t, n, root)
+	for _, lost := range blocks[:2] {
+		succeed(t, errors.Join(n.Close(), store.Delete(t.Context(), lost)))
+		n = online(t, o)
+		mustReceive(t, n, text, data)
+		stranger := newBystander(t)
+		for began := time.Now(); !stranger.gets(n, blocks[2]) && time.Since(began) < time.Minute; {
+			// The pin is walked again just after the block is stored.
+		}
+		stranger.expect("repaired", n, true, blocks...)
 	}
 }

@@ -10,6 +10,7 @@ package access
 import (
 	"context"
 	"errors"
+	"slices"
 	"sync"
 	"sync/atomic"
 
@@ -55,6 +56,7 @@ type Labels struct {
 	unsaved map[string]struct{}  // labels that were changed or removed in memory only
 	exposed map[cid.Cid][]string // the labelled blocks below each public root
 	public  map[string]int       // how many of those lists have a block
+	holes   []cid.Cid            // nodes of public roots that the last scan could not read
 	uses    map[Scope]int        // see Use
 	begun   uint64               // calls of Use so far
 }
@@ -210,5 +212,7 @@ func (g guarded) Put(ctx context.Context, blocks ...block.Block) error {
 	if err := g.labels.saveFor(ctx, cids); err != nil {
 		return err
 	}
-	return g.Store.Put(ctx, blocks...)
+	err := g.Store.Put(ctx, blocks...)
+	g.labels.rescanIfRepaired(ctx, func(hole cid.Cid) bool { return slices.Contains(cids, hole) })
+	return err
 }

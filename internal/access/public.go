@@ -2,6 +2,7 @@ package access
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 
@@ -29,15 +30,28 @@ func (l *Labels) Settle(ctx context.Context) {
 func (l *Labels) Rescan(ctx context.Context) {
 	l.scanning.Lock()
 	l.scanned.Store(l.Empty())
+	l.mu.Lock()
+	l.holes = nil
+	l.mu.Unlock()
 	l.scanning.Unlock()
 	l.Settle(ctx)
+}
+
+// rescanIfRepaired is Rescan if one of the chosen holes is stored now, since the blocks below it are public too.
+func (l *Labels) rescanIfRepaired(ctx context.Context, chosen func(hole cid.Cid) bool) {
+	l.mu.RLock()
+	holes := l.holes
+	l.mu.RUnlock()
+	if slices.ContainsFunc(holes, func(c cid.Cid) bool { return chosen(c) && l.stored(ctx, c) }) {
+		l.Rescan(ctx)
+	}
 }
 
 // Protect labels all of the stored DAG below root, also the blocks that were here before. Those that a public root
 // reaches are served without interruption. The labels are on disk when it returns.
 func (l *Labels) Protect(ctx context.Context, root cid.Cid) error {
 	fresh := make(map[string]struct{})
-	err := l.walk(ctx, root, func(hash string) {
+	_, err := l.walk(ctx, root, func(hash string) {
 		if _, labelled := l.label(hash); !labelled {
 			fresh[hash] = struct{}{}
 		}
@@ -67,20 +81,23 @@ func (l *Labels) scan(ctx context.Context, fresh map[string]struct{}) error {
 		return err
 	}
 	found := make(map[cid.Cid][]string)
+	var holes []cid.Cid
 	for _, r := range roots {
 		if r.Audience != retain.Everyone {
 			continue
 		}
-		hashes, err := l.labelledBelow(ctx, r.Cid, fresh)
+		hashes, missing, err := l.labelledBelow(ctx, r.Cid, fresh)
 		if err != nil {
 			return err
 		}
+		holes = append(holes, missing...)
 		if len(hashes) > 0 {
 			found[r.Cid] = hashes
 		}
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
+	l.holes = holes
 	clear(l.exposed)
 	clear(l.public)
 	for root, hashes := range found {
@@ -102,6 +119,7 @@ func (l *Labels) RootChanged(ctx context.Context, root cid.Cid) {
 	if changed {
 		l.o.Changed(ctx, hidden)
 	}
+	l.rescanIfRepaired(ctx, func(cid.Cid) bool { return true })
 }
 
 // update is called with scanning held. When in doubt the root is not public, until the next Settle.
@@ -117,7 +135,7 @@ func (l *Labels) update(ctx context.Context, root cid.Cid) (changed, hidden bool
 		err   error
 	)
 	if !was {
-		hashes, err = l.labelledBelow(ctx, root, nil)
+		hashes, _, err = l.labelledBelow(ctx, root, nil)
 	}
 	if err == nil && len(hashes) > 0 {
 		roots, err = l.o.Roots(ctx)
@@ -151,19 +169,19 @@ func (l *Labels) expose(root cid.Cid, hashes []string) {
 	}
 }
 
-// labelledBelow returns the blocks below root that have a label or are among the fresh ones.
-func (l *Labels) labelledBelow(ctx context.Context, root cid.Cid, fresh map[string]struct{}) (hashes []string, err error) {
-	err = l.walk(ctx, root, func(hash string) {
+// labelledBelow returns the blocks below root that have a label or are among the fresh ones, and the missing nodes.
+func (l *Labels) labelledBelow(ctx context.Context, root cid.Cid, fresh map[string]struct{}) (hashes []string, missing []cid.Cid, err error) {
+	missing, err = l.walk(ctx, root, func(hash string) {
 		_, isFresh := fresh[hash]
 		if _, labelled := l.label(hash); labelled || isFresh {
 			hashes = append(hashes, hash)
 		}
 	})
-	return hashes, err
+	return hashes, missing, err
 }
 
-// walk visits the DAG below root, as far as its nodes are stored.
-func (l *Labels) walk(ctx context.Context, root cid.Cid, visit func(hash string)) error {
+// walk visits the DAG below root, as far as its nodes are stored, and returns the missing ones.
+func (l *Labels) walk(ctx context.Context, root cid.Cid, visit func(hash string)) (missing []cid.Cid, _ error) {
 	seen := make(retain.Marks)
 	for stack := []cid.Cid{root}; len(stack) > 0; {
 		c := stack[len(stack)-1]
@@ -177,12 +195,14 @@ func (l *Labels) walk(ctx context.Context, root cid.Cid, visit func(hash string)
 			continue
 		}
 		links, err := retain.LinksOf(ctx, l.o.Store, c)
-		if err != nil && !retain.HasNoLinks(err) {
-			return err
+		if errors.Is(err, block.ErrNotFound) {
+			missing = append(missing, c)
+		} else if err != nil && !retain.HasNoLinks(err) {
+			return nil, err
 		}
 		for _, link := range links {
 			stack = append(stack, link.Cid)
 		}
 	}
-	return nil
+	return missing, nil
 }

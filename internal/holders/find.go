@@ -1,6 +1,7 @@
 package holders
 
 import (
+	"cmp"
 	"context"
 	"iter"
 	"slices"
@@ -49,7 +50,13 @@ func (h *Holders) ticketFor(ctx context.Context, r route, c cid.Cid) *held {
 	if r.private && r.scope == (access.Scope{}) {
 		return h.above(ctx, c, func(t *held) bool { return t.issued })
 	}
-	return lookup(h, func(ring keyring) *held { return ring.byScope[r.scope] })
+	return lookup(h, func(ring keyring) *held {
+		t := ring.byScope[r.scope]
+		if t == nil || t.over() == nil {
+			return t
+		}
+		return cmp.Or(ring.withRoot(t.Root), t) // a newer ticket may have replaced it
+	})
 }
 
 // decoy returns a CID like c that no peer has, and that does not reveal c.

@@ -59,7 +59,7 @@ func (t *held) labelScope() access.Scope {
 type dag struct {
 	walking sync.Mutex
 	whole   atomic.Bool                  // every node was stored when it was walked last
-	blocks  atomic.Pointer[retain.Marks] // nil for a received ticket that has labels instead
+	blocks  atomic.Pointer[retain.Marks] // found by that walk
 
 	consulted atomic.Pointer[consultation] // the last one, of a received ticket
 }
@@ -73,13 +73,11 @@ func (h *Holders) explore(ctx context.Context, t *held) {
 	}
 	marks := make(retain.Marks)
 	whole := marks.Whole(ctx, h.o.Store, t.Root) == nil
-	if t.issued || !t.Proof {
-		if !whole {
-			clear(marks)
-			_ = marks.Partial(ctx, h.o.Store, []cid.Cid{t.Root}) // the rest is not served until the next proof
-		}
-		t.dag.blocks.Store(&marks)
+	if !whole {
+		clear(marks)
+		_ = marks.Partial(ctx, h.o.Store, []cid.Cid{t.Root}) // the next walk finds the rest
 	}
+	t.dag.blocks.Store(&marks)
 	t.dag.whole.Store(whole)
 }
 
@@ -189,7 +187,7 @@ func (h *Holders) Issued(s share.Share) {
 	}
 }
 
-// above returns an issued or legacy ticket that fits and whose unlisted DAG has a block, or nil. It reads the nodes of
+// above returns a ticket that fits and whose unlisted DAG has a block, or nil. It reads the nodes of
 // each such DAG once.
 func (h *Holders) above(ctx context.Context, c cid.Cid, fits func(*held) bool) *held {
 	tickets := lookup(h, func(r keyring) (list []*held) {

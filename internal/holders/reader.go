@@ -25,6 +25,9 @@ type Reader struct {
 	public  bool  // see PublicOnly
 	wary    sync.Once
 
+	spareOnce sync.Once
+	spare     *lane // see spareFor
+
 	mu     sync.Mutex // guards the following fields
 	lanes  map[access.Scope]*lane
 	last   *lane            // that was asked
@@ -144,11 +147,7 @@ func (r *Reader) laneFor(ctx context.Context, c cid.Cid) (*lane, error) {
 	l := r.open
 	switch {
 	case t != nil && t.Proof:
-		if l = r.lanes[t.scope]; l == nil {
-			l = r.newLane(t)
-			r.h.restrict(l)
-			r.lanes[t.scope] = l
-		}
+		l = r.laneOf(t)
 	case t == nil && way.private && r.within:
 		r.mu.Unlock()
 		return nil, &refusal{errors.New("a block of private content is missing, and this node has no ticket for it")}
@@ -164,6 +163,32 @@ func (r *Reader) laneFor(ctx context.Context, c cid.Cid) (*lane, error) {
 	return l, nil
 }
 
+// laneOf returns the lane of a ticket. It is called with mu held.
+func (r *Reader) laneOf(t *held) *lane {
+	if r.lanes[t.scope] == nil {
+		l := r.newLane(t)
+		r.h.restrict(l)
+		r.lanes[t.scope] = l
+	}
+	return r.lanes[t.scope]
+}
+
+// spareFor returns the lane of a live ticket for a block that a pin has made public here, or nil. The block may be
+// private everywhere else. Starting the lane proves the ticket, so its holders answer public wants too.
+func (r *Reader) spareFor(ctx context.Context, c cid.Cid) *lane {
+	if !r.h.o.Labels.Exposed(c) {
+		return nil
+	}
+	r.spareOnce.Do(func() {
+		if t := r.h.above(ctx, c, func(t *held) bool { return t.Proof && t.over() == nil }); t != nil {
+			r.mu.Lock()
+			defer r.mu.Unlock()
+			r.spare = r.laneOf(t)
+		}
+	})
+	return r.spare
+}
+
 // Get fetches a block that the store lacks, or that Hides hides.
 func (r *Reader) Get(ctx context.Context, c cid.Cid) (block.Block, error) {
 	if r.public {
@@ -173,7 +198,13 @@ func (r *Reader) Get(ctx context.Context, c cid.Cid) (block.Block, error) {
 	if err != nil {
 		return block.Block{}, err
 	}
+	spare := r.spareFor(ctx, c)
 	b, err := l.get(ctx, c)
+	if spare != nil && spare != l && errors.Is(err, block.ErrNotFound) {
+		if b, err := spare.get(ctx, c); err == nil { // it also finds holders that are not connected
+			return b, nil
+		}
+	}
 	if err == nil && l == r.open {
 		if way := r.h.route(c); way.private && r.h.ticketFor(ctx, way, c) == nil {
 			r.h.o.Labels.Reveal(c) // its ticket is gone, and a peer serves it without one
