@@ -85,19 +85,28 @@ var arrows = map[string][]string{
 	"internal/tracing":      {},
 	"gossip":                {"internal/meeting", "internal/lifetime"},
 	"crdt/replica":          {"block", "crdt", "crdt/archive", "crdt/commit", "crdt/internal/store", "crdt/reconcile", "crdt/wire", "internal/ctxio", "internal/lifetime"},
-	"internal/retain":       {"block", "blockstore", "blockstore/disk", "unixfs/codec"},
-	"internal/repo":         {"blockstore/disk/badgerdb", "blockstore/disk/volume", "internal/errno", "internal/outfile"},
-	"internal/pin":          {"internal/retain"},
 	"crdt/datastore":        {"crdt", "crdt/commit", "crdt/replica"}, // above it, and no part of a node
 
-	"node": {"internal/pin", "internal/repo", "internal/retain", "internal/car", "internal/outfile", "internal/cause", "internal/handshake", "internal/reach", "internal/standing", "block", "blockstore", "blockstore/disk", "blockstore/disk/volume", "unixfs", "unixfs/build", "unixfs/codec", "exchange", "dht", "gossip", "crdt/replica", "internal/ticket", "internal/tracing", "internal/logs", "internal/ctxio", "internal/errno", "internal/lifetime"},
+	"internal/retain":   {"block", "blockstore", "blockstore/disk", "unixfs/codec"},
+	"internal/repo":     {"blockstore/disk/badgerdb", "blockstore/disk/volume", "internal/errno", "internal/outfile"},
+	"internal/pin":      {"internal/retain"},
+	"internal/download": {"internal/lifetime", "internal/retain"},
+	"internal/access":   {"block", "blockstore", "internal/retain", "unixfs/codec"},
+	"internal/share":    {"blockstore/disk", "internal/retain", "internal/ticket"},
+	"internal/holders":  {"block", "blockstore", "exchange", "internal/access", "internal/lifetime", "internal/retain", "internal/share", "internal/ticket", "unixfs/codec"},
+	"internal/backup":   {"block", "blockstore/disk", "blockstore/disk/badgerdb", "blockstore/disk/segment", "blockstore/disk/volume", "crdt/replica", "internal/access", "internal/car", "internal/ctxio", "internal/outfile", "internal/pin", "internal/repo", "internal/retain", "unixfs/codec"},
+	"internal/p2phost":  {"crdt/replica", "dht", "exchange", "internal/errno", "internal/handshake", "internal/reach", "internal/standing"},
+	"internal/doctor":   {"block", "blockstore/disk", "dht", "exchange", "internal/cause", "internal/download", "internal/p2phost", "internal/reach", "internal/retain", "internal/standing", "internal/ticket", "unixfs"},
+	"internal/scan":     {"internal/infile", "internal/outfile", "internal/repo"},
+
+	"node": {"block", "blockstore", "blockstore/disk", "crdt/replica", "dht", "exchange", "gossip", "internal/access", "internal/backup", "internal/car", "internal/cause", "internal/ctxio", "internal/doctor", "internal/download", "internal/handshake", "internal/holders", "internal/lifetime", "internal/logs", "internal/p2phost", "internal/pin", "internal/reach", "internal/repo", "internal/retain", "internal/share", "internal/standing", "internal/ticket", "internal/tracing", "unixfs", "unixfs/build", "unixfs/codec"},
 
 	"gateway":              {"internal/car", "block", "unixfs", "unixfs/codec", "internal/errno"},
 	"internal/app/metrics": {"node", "blockstore/disk", "crdt/replica", "dht", "exchange", "gossip"},
-	"control":              {"internal/ctxio", "internal/outfile", "internal/ticket", "node", "block", "unixfs", "unixfs/build", "unixfs/codec", "exchange", "blockstore/disk", "blockstore/disk/badgerdb", "crdt", "crdt/archive", "crdt/commit", "crdt/replica", "internal/tracing", "dht", "gossip", "internal/docedit", "internal/errno", "internal/terminal"}, // names the errors of all
+	"control":              {"block", "blockstore/disk", "blockstore/disk/badgerdb", "crdt", "crdt/archive", "crdt/commit", "crdt/replica", "dht", "exchange", "gossip", "internal/ctxio", "internal/docedit", "internal/errno", "internal/outfile", "internal/repo", "internal/retain", "internal/terminal", "internal/ticket", "internal/tracing", "node", "unixfs", "unixfs/build", "unixfs/codec"}, // names the errors of all
 	"internal/ui":          {},
 	"internal/app/config":  {"node", "gateway", "internal/bitrate", "internal/outfile", "internal/suggest", "internal/quantity"},
-	"cmd/p2pnode":          {"internal/app/config", "internal/bitrate", "node", "gateway", "control", "internal/app/metrics", "internal/ui", "block", "unixfs", "internal/extract", "internal/outfile", "internal/ticket", "internal/logs", "internal/otlp", "internal/tracing", "internal/errno", "internal/infile", "internal/quantity", "internal/suggest", "internal/terminal"},
+	"cmd/p2pnode":          {"block", "control", "gateway", "internal/app/config", "internal/app/metrics", "internal/bitrate", "internal/errno", "internal/extract", "internal/infile", "internal/logs", "internal/otlp", "internal/outfile", "internal/quantity", "internal/scan", "internal/suggest", "internal/terminal", "internal/ticket", "internal/tracing", "internal/ui", "node", "unixfs"},
 
 	"examples/bank":      {"node", "crdt", "crdt/commit", "crdt/replica"},
 	"examples/cqrs":      {"node", "crdt", "crdt/commit", "crdt/replica"},
@@ -116,7 +125,7 @@ var open = []string{"testground"}
 var doors = map[string][]string{
 	"github.com/ipfs/boxo":                {"gateway"},
 	"github.com/dgraph-io/badger":         {"blockstore/disk/badgerdb", "blockstore/disk/index", "internal/repo"},
-	"github.com/libp2p/go-libp2p$":        {"node"}, // libp2p.New
+	"github.com/libp2p/go-libp2p$":        {"internal/p2phost", "node"}, // libp2p.New, and the type of its options
 	"github.com/libp2p/go-libp2p-kad-dht": {"dht"},
 	"github.com/libp2p/go-libp2p-pubsub":  {"gossip"},
 	"github.com/ipld/go-car":              {}, // the oracle of internal/car
