@@ -46,7 +46,7 @@ type batch struct {
 func newBatch(n *Node, o AddOptions) *batch {
 	b := &batch{node: n, lease: n.store.Lease(), label: func(context.Context, []cid.Cid) error { return nil }, done: func() {}}
 	if o.Share.private() {
-		b.label, b.done = n.access.Hide, n.access.Use(access.Scope{})
+		b.label, b.done = n.hide, n.access.Use(access.Scope{})
 	} else if o.NoPin {
 		b.label = n.access.Publish
 	}

@@ -3,6 +3,7 @@ package node
 import (
 	"context"
 
+	"github.com/ipfs/go-cid"
 	ds "github.com/ipfs/go-datastore"
 )
 
@@ -20,6 +21,14 @@ func (n *Node) upgradeForDownloads() error {
 		return nil
 	}
 	return n.upgrade()
+}
+
+// hide labels the blocks of a new share as private, which older builds would ignore.
+func (n *Node) hide(ctx context.Context, cids []cid.Cid) error {
+	if err := n.upgrade(); err != nil {
+		return err
+	}
+	return n.access.Hide(ctx, cids)
 }
 
 // format2State returns the state for a feature whose records older builds must not ignore: its first write upgrades the repo.

@@ -74,7 +74,7 @@ func newScratch(dir string, readOnly bool, need int64) (string, error) {
 		return volume.Scratch(scratchPattern, need)
 	}
 	removeAll(dir, scratchPattern)
-	return volume.Scratch(scratchPattern, need, dir)
+	return volume.ScratchWithSpare(scratchPattern, need, dir)
 }
 
 // removeAll removes leftovers. One that stays only costs space.

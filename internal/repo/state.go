@@ -85,7 +85,7 @@ func openMarkedState(dir, mark string) (*State, error) {
 // file system that takes no writes, or is full: badger must write to replay its
 // log. For spare, see volume.Scratch.
 func OpenStateCopy(dir string, spare ...string) (*State, error) {
-	scratch, err := badgerdb.Copy(dir, StateTableSize, spare...)
+	scratch, err := badgerdb.CopyWithSpare(dir, StateTableSize, spare...)
 	if err != nil {
 		return nil, err
 	}

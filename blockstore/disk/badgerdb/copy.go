@@ -14,13 +14,18 @@ import (
 // Copy makes a copy of the closed database in dir, if there is one, in a temporary
 // folder, with room for a memtable of such a size. It is for file systems that take
 // no writes, or are full: badger must write to replay its logs. The caller removes
-// the folder. For spare, see volume.Scratch.
-func Copy(dir string, memTableSize int64, spare ...string) (scratch string, err error) {
+// the folder.
+func Copy(dir string, memTableSize int64) (scratch string, err error) {
+	return CopyWithSpare(dir, memTableSize)
+}
+
+// CopyWithSpare is Copy with more folders for the copy: see volume.ScratchWithSpare.
+func CopyWithSpare(dir string, memTableSize int64, spare ...string) (scratch string, err error) {
 	names, size, err := list(dir)
 	if err != nil {
 		return "", fmt.Errorf("copy database %s: %w", dir, err)
 	}
-	scratch, err = volume.Scratch("p2pnode-*", size+memTableSize, spare...)
+	scratch, err = volume.ScratchWithSpare("p2pnode-*", size+memTableSize, spare...)
 	if err != nil {
 		return "", fmt.Errorf("copy database %s: %w", dir, err)
 	}

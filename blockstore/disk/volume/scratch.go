@@ -9,8 +9,11 @@ import (
 
 // Scratch makes a folder for temporary files that need so many bytes: where the
 // system has such files, or else anywhere that forgets them. A container may have
-// no folder /tmp, or a small one; the spare folders are tried last.
-func Scratch(pattern string, need int64, spare ...string) (string, error) {
+// no folder /tmp, or a small one.
+func Scratch(pattern string, need int64) (string, error) { return ScratchWithSpare(pattern, need) }
+
+// ScratchWithSpare is Scratch with more folders, which are tried last.
+func ScratchWithSpare(pattern string, need int64, spare ...string) (string, error) {
 	var tried []error
 	for _, parent := range slices.Concat([]string{os.TempDir()}, otherScratch(), spare) {
 		err := CheckSpace(parent, need)
