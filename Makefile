@@ -2,7 +2,7 @@
 GO ?= go
 FUZZTIME ?= 20s
 
-.PHONY: check test release race fuzz bench bench-exchange bench-crdt attacks attacks-smoke reach versus interop durability soak broken exact converge systems operate nightly
+.PHONY: check test release race fuzz bench bench-exchange bench-crdt attacks attacks-smoke reach versus interop durability soak broken exact converge systems operate model nightly
 
 check: ## what every commit must pass
 	$(GO) vet ./...
@@ -19,7 +19,7 @@ release:
 # All that explores, at full length and with new seeds: some hours of two processors.
 # make -k nightly goes on after a failure.
 nightly: FIRST = $(shell date +%s)000
-nightly: systems race durability operate interop broken exact converge fuzz
+nightly: systems race model durability operate interop broken exact converge fuzz
 	$(MAKE) soak MINUTES=60 JOBS=2
 
 # The command builds for each system that people use.
@@ -95,6 +95,12 @@ durability:
 	$(GO) test -count=1 -timeout 1h ./testground/durability -durability.full
 	$(GO) test -count=1 -timeout 30m ./blockstore/disk -run '^(TestPowerLoss|TestKill|TestBitFlips)$$' -args -times 40
 	$(GO) test -count=1 -timeout 30m ./blockstore/disk -run '^TestModel$$' -rapid.checks 200
+
+# The features against each other, from a new seed each night; then with each seeded mistake.
+MODEL_STEPS = 100000
+model:
+	$(GO) test ./testground/model -timeout 6h -v -run TestModel -model.steps $(MODEL_STEPS) -model.seed $(shell date +%s)
+	$(GO) test ./testground/model -timeout 1h -run TestMistakes -model.mistakes
 
 # What an operator does, for root on Linux: packages, the manifests, and an hour against a storage limit.
 operate:
