@@ -66,8 +66,11 @@ func (p Private) walk(root string, leftOut func(name string), visit fs.WalkDirFu
 			return visit(name, d, err)
 		}
 		info, err := d.Info()
-		if err != nil || !p.is(name, info) {
+		if err != nil {
 			return visit(name, d, err)
+		}
+		if !p.is(name, info) { // with info, which saves the visitor a second lstat
+			return visit(name, listed{fs.FileInfoToDirEntry(info), d.(listed).changed}, nil)
 		}
 		if leftOut != nil {
 			leftOut(name)
