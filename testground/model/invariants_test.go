@@ -18,6 +18,7 @@ const (
 	backupIsComplete  invariant = "a backup holds no less than it should"
 	downloadIsKept    invariant = "an interrupted download keeps its blocks"
 	deadTicketFails   invariant = "a dead ticket fetches nothing"
+	ticketIsConfined  invariant = "a ticket opens no other share"
 	strangerHearsNone invariant = "the stranger overhears nothing private"
 	strangerGetsNone  invariant = "the stranger is served nothing private"
 	gatewayWithholds  invariant = "a public gateway serves nothing private"

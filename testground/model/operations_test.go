@@ -44,6 +44,7 @@ func operations() []operation {
 		{"wait", 2, issuer, nil, wait},
 		{"get", 5, receiver, offered, get},
 		{"get-dead", 4, receiver, revoked, getDead},
+		{"get-foreign", 2, receiver, foreign, getForeign},
 		{"interrupt", 2, receiver, fetchable, interrupt(cancelled)},
 		{"interrupt-kill", 1, receiver, fetchable, interrupt(killed)},
 

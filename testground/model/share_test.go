@@ -244,6 +244,24 @@ func getDead(m *member, f *file) {
 	}
 }
 
+// foreign reports whether f is shared privately, and the holder has neither its root nor a ticket for it.
+func foreign(m *member, f *file) bool {
+	root := rootBlock(f)
+	return shared(m, f) && !m.owner.open[root] && !m.damaged[root] && !m.has(root) &&
+		m.ticketFor(f, func(t *ticket) bool { return t.opened }) == nil
+}
+
+// getForeign asks for f by its CID, right after the holder has proven a ticket for another file.
+func getForeign(m *member, f *file) {
+	if i := slices.IndexFunc(m.files, func(g *file) bool { return g != f && fetchable(m, g) && shared(m, g) }); i >= 0 {
+		get(m, m.files[i])
+	}
+	m.known.add(rootBlock(f)) // the holder asks everyone
+	if err := m.download(m.node, f, denialTime); err == nil || m.has(rootBlock(f)) {
+		violate(ticketIsConfined, "the holder got the root of %s", f)
+	}
+}
+
 // fetchable reports whether a get of f has blocks to fetch.
 func fetchable(m *member, f *file) bool {
 	return offered(m, f) && !m.damaged.touches(f) && !m.has(lastBlock(f))
