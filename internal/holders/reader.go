@@ -173,6 +173,22 @@ func (r *Reader) laneOf(t *held) *lane {
 	return r.lanes[t.scope]
 }
 
+// retire reports whether a lane was ended because its ticket ended, and has the next block take a new lane. That one
+// asks the issuer, which may have published the content since.
+func (r *Reader) retire(l *lane) bool {
+	select {
+	case <-l.done:
+	default:
+		return false
+	}
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if r.lanes[l.ticket.scope] == l {
+		delete(r.lanes, l.ticket.scope)
+	}
+	return true
+}
+
 // spareFor returns the lane of a live ticket for a block that a pin has made public here, or nil. The block may be
 // private everywhere else. Starting the lane proves the ticket, so its holders answer public wants too.
 func (r *Reader) spareFor(ctx context.Context, c cid.Cid) *lane {
@@ -200,6 +216,11 @@ func (r *Reader) Get(ctx context.Context, c cid.Cid) (block.Block, error) {
 	}
 	spare := r.spareFor(ctx, c)
 	b, err := l.get(ctx, c)
+	if errors.As(err, new(*refusal)) && r.retire(l) {
+		if l, err = r.laneFor(ctx, c); err == nil {
+			b, err = l.get(ctx, c)
+		}
+	}
 	if spare != nil && spare != l && errors.Is(err, block.ErrNotFound) {
 		if b, err := spare.get(ctx, c); err == nil { // it also finds holders that are not connected
 			return b, nil
