@@ -2,12 +2,12 @@
 // introduces them to each other. It is the Go API of p2pnode: open a node, add
 // and get files, pin them, connect to peers.
 //
-// It is not a protocol and holds no policy of one: what it adds is pins,
-// garbage collection, and the order of an add (blocks are durable before the
-// pin, the pin before the CID is returned).
+// It is not a protocol and holds no policy of one: retention, tickets, backups and the
+// doctor are inner packages, to which its methods forward. What it adds is the order of an
+// add (blocks are durable before the pin, the pin before the CID is returned).
 //
 // Invariant: what a method has acknowledged survives the death of the process
-// and of the machine; and no block that is pinned, or that a running call has
+// and of the machine; and no block that is pinned or shared, or that a running call has
 // written or reads, is ever collected.
 //
 // # Contracts
