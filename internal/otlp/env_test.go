@@ -19,9 +19,12 @@ func TestEnvironmentTurnsTracesOff(t *testing.T) {
 			name, value, _ := strings.Cut(setting, "=")
 			t.Setenv(name, value)
 			e, err := New(t.Context(), "http://127.0.0.1:1", "v1", slog.New(slog.DiscardHandler))
+			if err != nil {
+				t.Fatal(err)
+			}
 			defer e.Close()
-			if err != nil || (e.Provider() == nil) != off {
-				t.Errorf("provider %v, %v", e.Provider(), err)
+			if (e.Provider() == nil) != off {
+				t.Errorf("provider %v", e.Provider())
 			}
 		})
 	}
