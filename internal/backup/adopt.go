@@ -68,10 +68,10 @@ func (r *restore) adopt(ctx context.Context, s retain.Saved) error {
 		return nil
 	}
 	r.linked.Visit(s.Cid)
-	switch s.Audience {
-	case retain.Everyone:
+	if s.Audience == retain.Everyone {
 		r.public = append(r.public, s.Cid)
-	case retain.TicketHolders:
+	}
+	if s.Audience == retain.TicketHolders || s.MayTurnPrivate {
 		r.private = append(r.private, s.Cid)
 	}
 	if !s.Partial {

@@ -32,6 +32,9 @@ type Root struct {
 	Partial   bool // blocks may be missing, as in an unfinished download
 	Audience  Audience
 	Advertise []cid.Cid // keys of its provider records
+
+	// MayTurnPrivate means that the audience can narrow to TicketHolders, as when the public one of two tickets ends.
+	MayTurnPrivate bool
 }
 
 // Audience says which peers a root lets read its blocks.

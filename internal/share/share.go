@@ -85,7 +85,7 @@ func (s Share) Root() retain.Root {
 		r.Advertise = append(r.Advertise, s.Cid)
 	}
 	if s.Public() || s.Legacy() {
-		r.Audience = retain.Everyone
+		r.Audience, r.MayTurnPrivate = retain.Everyone, slices.ContainsFunc(s.Tickets, Ticket.NeedsProof)
 	}
 	return r
 }

@@ -51,6 +51,7 @@ func TestStories(t *testing.T) {
 		{"a pinned ticket is repaired", "owner share 0; holder get 0; holder pin 0; holder restart; holder rot-node 0; holder get 0"},
 		{"a repaired pin is public again", "owner add 0; holder pin 0; owner share 0; owner rot-root 0; owner restart; owner verify"},
 		{"a withdrawn ticket hides no public file", "owner share 1; holder interrupt 1; owner add 1; owner restart; owner withdraw 1; holder get 1"},
+		{"a restored share turns private", "owner share-public 4; owner share 4; holder interrupt 4; owner backup; owner recover 1; owner withdraw 4"},
 		{"a ticket opens one share", "owner share 0; owner share 2; holder get-foreign 0"},
 		{"edits stay among members", "owner edit; holder edit; owner kill; owner edit"},
 		{"a pin survives", "owner add 0; owner add 1; owner unpin 1; owner kill; owner evict; stranger fetch 0"},
