@@ -7,7 +7,7 @@ import (
 
 // An undo is a commit of ordinary edits, so it hides whose work it has brought back: the restored
 // value is the undoer's own. A later undo sees through that by leaving out both the undo and the
-// commits that it undid, whoever made them.
+// commits that it undid, regardless of their authors.
 
 // undone returns the commits that are undone by one that is neither undone nor void.
 func (h *history) undone() map[int]bool {

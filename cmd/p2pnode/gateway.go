@@ -108,7 +108,7 @@ func localhost(addr *net.TCPAddr) (other net.Listener, ok bool) {
 	if err == nil {
 		return other, true
 	}
-	return nil, !errno.Is(err, errno.AddrInUse) // else browsers would come to somebody else
+	return nil, !errno.Is(err, errno.AddrInUse) // or browsers would reach another program
 }
 
 // audience hides private blocks from every request but the owner's own.

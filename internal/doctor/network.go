@@ -66,7 +66,7 @@ const (
 	crowdedByChance = 0.01
 )
 
-// checkCrowded tells of CIDs next to which somebody may have placed peers, to hide them.
+// checkCrowded reports CIDs that a Sybil cluster may be eclipsing.
 func (d *Doctor) checkCrowded(ctx context.Context) Finding {
 	crowded := d.DHT.Health().Crowded
 	if len(crowded) == 0 {
