@@ -2,7 +2,6 @@ package main
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"io"
 	"path/filepath"
@@ -11,8 +10,6 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/p2pnode/p2pnode/control"
-	"github.com/p2pnode/p2pnode/internal/app/config"
-	"github.com/p2pnode/p2pnode/node"
 )
 
 func shareCommand(a *app) *cobra.Command {
@@ -86,55 +83,6 @@ func (a *app) share(ctx context.Context, b *backend, path, name string, o contro
 		a.noteExposed(ctx, b, root.Cid)
 	}
 	return left.Vanished, nil
-}
-
-// serving runs f with the daemon. If there is none, this process is one until the command is interrupted.
-func (a *app) serving(ctx context.Context, f func(context.Context, *backend) error) error {
-	dir, err := a.repo()
-	if err != nil {
-		return err
-	}
-	if err := node.CheckRepo(dir); err == nil {
-		c, err := control.Dial(ctx, dir)
-		if err == nil {
-			b := &backend{Client: c, online: true}
-			return b.use(func(b *backend) error {
-				err := f(ctx, b)
-				a.noteShares(ctx, b, "the daemon goes on serving")
-				return errors.Join(err, a.end())
-			})
-		}
-		if !errors.Is(err, control.ErrNoDaemon) {
-			return err
-		}
-	} else if !errors.Is(err, node.ErrNoRepo) {
-		return err
-	}
-	c, err := config.Load(dir)
-	if err != nil {
-		return err
-	}
-	c.Gateway, c.API, c.Metrics = config.Off, config.Off, config.Off
-	ctx, stop := context.WithCancel(ctx)
-	defer stop()
-	d, err := a.daemonOpen(ctx, stop, dir, c)
-	if err != nil {
-		return err
-	}
-	served := make(chan error, 1)
-	go func() { served <- d.run(ctx, func() {}) }()
-	b := &backend{Client: control.Local(control.New(d.node, control.Options{})), online: true}
-	err = f(ctx, b)
-	if err == nil {
-		a.note("serving until Ctrl-C")
-		err = a.serveShares(ctx, b)
-	}
-	a.noteShares(context.WithoutCancel(ctx), b, "still shared, and served again by the next share or daemon")
-	stop()
-	if err == nil {
-		err = a.end()
-	}
-	return errors.Join(err, b.Close(), <-served, d.close())
 }
 
 // shareName is what a path is called by default.

@@ -1,0 +1,144 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"os"
+	"path/filepath"
+	"strings"
+	"time"
+
+	"github.com/p2pnode/p2pnode/control"
+	"github.com/p2pnode/p2pnode/internal/app/config"
+	"github.com/p2pnode/p2pnode/internal/ticket"
+	"github.com/p2pnode/p2pnode/node"
+)
+
+// openFor opens a node in the network of a ticket: that of the daemon, that of the repo, or if both are in another
+// network, or not there, one in a temporary folder, which drop removes.
+func (a *app) openFor(ctx context.Context, t ticket.Ticket) (b *backend, drop func() error, err error) {
+	drop = func() error { return nil }
+	dir, err := a.repo()
+	if err != nil {
+		return nil, nil, err
+	}
+	here := node.CheckRepo(dir) == nil
+	if here {
+		if b, err := daemonFor(ctx, dir, t); b != nil || err != nil {
+			return b, drop, err
+		}
+	}
+	o, err := a.optionsFor(dir, t)
+	if err != nil {
+		return nil, nil, err
+	}
+	if here && o.Network == t.Network && t.Private == (len(o.PSK) > 0) {
+		b, err := openOnline(ctx, o)
+		var locked *node.LockedError
+		if !errors.As(err, &locked) { // by a command that has no network, or a daemon in another one
+			return b, drop, err
+		}
+	}
+	if o.Network != t.Network {
+		o.Bootstrap = waysIn(t)
+	}
+	o.Listen = []string{"/ip4/0.0.0.0/tcp/0", "/ip6/::/tcp/0"}
+	if !t.Private { // QUIC cannot carry a key
+		o.PSK = nil
+		o.Listen = append(o.Listen, "/ip4/0.0.0.0/udp/0/quic-v1", "/ip6/::/udp/0/quic-v1")
+	}
+	cache := cacheFolder()
+	removeOld(cache)
+	o.Repo, o.Network, o.Relay = filepath.Join(cache, folderOf(t)), t.Network, false
+	b, err = openOnline(ctx, o)
+	return b, func() error { return os.RemoveAll(o.Repo) }, err
+}
+
+// optionsFor are those of the configuration, with the ticket's ways into its network.
+func (a *app) optionsFor(dir string, t ticket.Ticket) (o node.Options, err error) {
+	c, err := config.Load(dir)
+	if err != nil {
+		return o, err
+	}
+	o, err = c.NodeOptions(dir, a.logger(c))
+	if err == nil && t.Private && len(o.PSK) == 0 {
+		err = invalid("ask who gave you the ticket for the key of that network: psk_file names the file that holds it (p2pnode config explain psk_file)",
+			"the ticket is of a private network, %s, and psk_file is not set", display(t.Network))
+	}
+	o.Bootstrap = append(o.Bootstrap, waysIn(t)...)
+	return o, err
+}
+
+// openOnline opens a node of this process that can fetch.
+func openOnline(ctx context.Context, o node.Options) (*backend, error) {
+	b, err := openLocal(ctx, o)
+	if err == nil {
+		b.online = true
+	}
+	return b, err
+}
+
+// daemonFor returns a client of the daemon, or nil if there is none, or it is in another network.
+func daemonFor(ctx context.Context, dir string, t ticket.Ticket) (*backend, error) {
+	c, err := control.Dial(ctx, dir)
+	if errors.Is(err, control.ErrNoDaemon) {
+		return nil, nil
+	}
+	if err != nil {
+		return nil, err
+	}
+	_, err = c.OpenTicket(ctx, t.String())
+	if e := control.Explain(err); e != nil {
+		if e.Code == control.CodeConfig {
+			err = nil
+		}
+		return nil, errors.Join(err, c.Close())
+	}
+	return &backend{Client: c, online: true}, nil
+}
+
+// waysIn are the addresses by which a ticket leads into its network.
+func waysIn(t ticket.Ticket) (addrs []string) {
+	for _, p := range append(t.Relays(), t.Peer) {
+		for _, a := range p.Addrs {
+			addrs = append(addrs, a.String()+"/p2p/"+p.ID.String())
+		}
+	}
+	return addrs
+}
+
+// What a get without a repo leaves behind when it is interrupted is removed after keptTime.
+const (
+	keptPrefix = "get-"
+	keptTime   = 7 * 24 * time.Hour
+)
+
+// cacheFolder holds the folders of gets without a repo.
+func cacheFolder() string {
+	cache, err := os.UserCacheDir()
+	if err != nil {
+		cache = os.TempDir()
+	}
+	return filepath.Join(cache, "p2pnode")
+}
+
+// folderOf is where what a ticket is for is kept until all has arrived, so that an interrupted get goes on.
+func folderOf(t ticket.Ticket) string { return keptPrefix + t.Secret.Key().String()[10:30] }
+
+// removeOld removes what gets have left long ago.
+func removeOld(cache string) {
+	entries, err := os.ReadDir(cache)
+	if err != nil {
+		return // there is nothing yet
+	}
+	for _, e := range entries {
+		dir := filepath.Join(cache, e.Name())
+		info, err := os.Stat(filepath.Join(dir, "lock")) // written by each get
+		if err != nil || !strings.HasPrefix(e.Name(), keptPrefix) || time.Since(info.ModTime()) < keptTime {
+			continue
+		}
+		if locked, err := node.Locked(dir); err == nil && !locked {
+			_ = os.RemoveAll(dir) // the next get tries again
+		}
+	}
+}
