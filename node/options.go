@@ -69,6 +69,10 @@ type Options struct {
 	// PortMapping has the node ask its router to forward a port to it, by UPnP or NAT-PMP.
 	PortMapping bool
 
+	// Internet has the holders of every ticket that this node issues meet through the public IPFS
+	// network, which is used for relays and the ticket's rendezvous key only. It is refused with a PSK.
+	Internet bool
+
 	// NoSwarm has the node speak bitswap alone, as other software does, and not the swarm
 	// protocol beside it: DAGs are fetched and served block by block.
 	NoSwarm bool

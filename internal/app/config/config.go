@@ -33,6 +33,7 @@ type Config struct {
 	Relay        bool
 	Announce     []string
 	PortMapping  bool
+	Internet     bool
 	PSKFile      string
 
 	Gateway           string
@@ -76,6 +77,7 @@ func (c *Config) Settings() []Setting {
 		{"relay", &c.Relay, false, "carry connections for peers of the network that are behind routers; needs a public address", nil},
 		{"announce", &c.Announce, []string(nil), "multiaddrs to tell others beside those that are found: a forwarded port, a machine behind 1:1 NAT", checkAddr},
 		{"port_mapping", &c.PortMapping, false, "ask the router to forward a port, by UPnP or NAT-PMP", nil},
+		{"internet", &c.Internet, false, "let the holders of this node's tickets meet through the public IPFS network; not with psk_file", nil},
 		{"psk_file", &c.PSKFile, "", "file with the 32-byte key, in hex, of a private network", checkPath},
 		{"gateway", &c.Gateway, "127.0.0.1:8080", "host:port of the HTTP gateway, the next free port if it is taken; off for none", checkListen},
 		{"gateway_fixed_port", &c.GatewayFixedPort, false, "fail if the gateway's port is taken, instead of using the next", nil},
@@ -143,6 +145,10 @@ func (c *Config) StorageBytes() int64 {
 
 // NodeOptions returns the options of a node with the repo in dir. It reads PSKFile.
 func (c *Config) NodeOptions(dir string, log *slog.Logger) (node.Options, error) {
+	if c.Internet && c.PSKFile != "" {
+		return node.Options{}, invalid("turn one of them off: p2pnode config set internet false",
+			"use internet (%s) with psk_file (%s): a private network never contacts the public one", c.Origin("internet"), c.Origin("psk_file"))
+	}
 	psk, err := readPSK(c.PSKFile)
 	up, _ := ParseLimit(c.LimitUp) // checked when set
 	down, _ := ParseLimit(c.LimitDown)
@@ -155,6 +161,7 @@ func (c *Config) NodeOptions(dir string, log *slog.Logger) (node.Options, error)
 		Relay:          c.Relay,
 		Announce:       c.Announce,
 		PortMapping:    c.PortMapping,
+		Internet:       c.Internet,
 		PSK:            psk,
 		Limits:         node.Limits{UpBytesPerSec: up, DownBytesPerSec: down},
 		StorageMax:     c.StorageBytes(),
