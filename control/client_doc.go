@@ -129,7 +129,23 @@ func (c *Client) DocLog(ctx context.Context, doc string) iter.Seq2[Entry, error]
 
 // ShareDoc makes a ticket with a role: for an author, or with "" for who redeems it first.
 func (c *Client) ShareDoc(ctx context.Context, doc, role, author string) (Ticket, error) {
-	return post[Ticket](ctx, c, "doc/share", url.Values{"doc": {doc}, "role": {role}, "author": {author}})
+	return c.ShareDocWith(ctx, doc, DocShareOptions{Role: role, Author: author})
+}
+
+// DocShareOptions are the terms of a document's ticket.
+type DocShareOptions struct {
+	Role     string // read, write or manage
+	Author   string // public key in hex that gets the role at once; empty: the first peer to redeem the ticket
+	Internet bool   // the members meet through the public IPFS network
+}
+
+// ShareDocWith makes a ticket for a document.
+func (c *Client) ShareDocWith(ctx context.Context, doc string, o DocShareOptions) (Ticket, error) {
+	q := url.Values{"doc": {doc}, "role": {o.Role}, "author": {o.Author}}
+	if o.Internet {
+		q.Set("internet", "true")
+	}
+	return post[Ticket](ctx, c, "doc/share", q)
 }
 
 // DocMembers yields who has a role in a document.

@@ -3,6 +3,7 @@ package control
 import (
 	"context"
 	"iter"
+	"net/http"
 	"net/url"
 	"strconv"
 	"time"
@@ -13,6 +14,19 @@ type ShareOptions struct {
 	Expires time.Duration // from now on; 0: never
 	Public  bool          // others find it by its CID too
 	Legacy  bool          // the ticket suits older programs, and the content is served by its CID
+
+	Internet bool // the ticket's holders meet through the public IPFS network
+}
+
+// RouteOptions name further ways by which peers reach the node.
+type RouteOptions struct {
+	Via         []string // relays to keep a reservation with, as /ip4/ADDR/tcp/PORT/p2p/ID
+	PortMapping bool     // ask the router for a port, by UPnP or NAT-PMP
+}
+
+// AddRoutes has the node use further routes until it stops. The tickets that it issues afterwards name them.
+func (c *Client) AddRoutes(ctx context.Context, o RouteOptions) error {
+	return c.call(ctx, http.MethodPost, "routes/add", url.Values{"via": o.Via, "port-mapping": {strconv.FormatBool(o.PortMapping)}}, nil, nil)
 }
 
 // addTo adds them to those of an add.
@@ -23,6 +37,9 @@ func (o *ShareOptions) addTo(q url.Values) {
 	q.Set("share", "true")
 	q.Set("public", strconv.FormatBool(o.Public))
 	q.Set("private", strconv.FormatBool(!o.Public && !o.Legacy))
+	if o.Internet {
+		q.Set("internet", "true")
+	}
 	if o.Expires != 0 {
 		q.Set("expires", o.Expires.String())
 	}

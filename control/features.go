@@ -26,6 +26,8 @@ func features() []feature {
 	return []feature{
 		{name: "share", route: "add", param: "share", probe: "transfers"},
 		{name: "private-tickets", route: "add", param: "private"},
+		{name: "internet-tickets", route: "add", param: "internet"},
+		{name: "internet-tickets", route: "doc/share", param: "internet"},
 		{name: featureLongValues, probe: "transfers"},
 	}
 }

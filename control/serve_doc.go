@@ -75,6 +75,7 @@ type Compaction struct {
 // Ticket is by what somebody takes part in a document.
 type Ticket struct {
 	Ticket string `json:"ticket"`
+	Route  Route  `json:"route,omitzero"` // where it works
 }
 
 // roles are the names of roles.
@@ -363,7 +364,7 @@ func (s *server) docShare(ctx context.Context, p *params, _ *stream) (any, error
 		share = func() (replica.Ticket, error) { return d.Invite(ctx, author, role) }
 	}
 	t, err := share()
-	return result(Ticket{t.String()}, err)
+	return result(Ticket{Ticket: t.String()}, err)
 }
 
 func (s *server) docMembers(ctx context.Context, p *params, out *stream) (any, error) {

@@ -27,6 +27,9 @@ type Share struct {
 // IssuedTicket describes a ticket of a share, without its secret.
 type IssuedTicket node.IssuedTicket
 
+// Route says from where the receivers of a ticket reach its issuer. An older daemon leaves it empty.
+type Route node.Route
+
 // Receiver is how far a peer is with something that it fetches.
 type Receiver struct {
 	Peer       string `json:"peer"`
@@ -50,7 +53,10 @@ func (p *params) share() *node.ShareOptions {
 	if !p.flag("share") {
 		return nil
 	}
-	o := &node.ShareOptions{Name: p.text("name"), Public: p.flag("public"), Legacy: !p.flag("private")}
+	o := &node.ShareOptions{Name: p.text("name"), Public: p.flag("public"), Legacy: !p.flag("private"), Internet: p.flag("internet")}
+	if o.Internet && p.text("private") == "" { // a client that knows this parameter reads private tickets
+		o.Legacy = false
+	}
 	if text := p.text("expires"); text != "" {
 		life, err := time.ParseDuration(text)
 		if err != nil || life <= 0 {

@@ -46,6 +46,7 @@ type Item struct {
 	Mode    uint32    `json:"mode,omitempty"`   // permission bits, if recorded
 	ModTime time.Time `json:"mtime,omitzero"`   // if recorded
 	Ticket  string    `json:"ticket,omitempty"` // of the root of an add that shares, on an online node
+	Route   Route     `json:"route,omitzero"`   // where that ticket works
 }
 
 func itemOf(name string, l unixfs.Link) Item {

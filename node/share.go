@@ -44,6 +44,10 @@ type ShareOptions struct {
 	// Legacy issues a ticket for programs that cannot prove one. While it lives, the content goes to every peer that
 	// knows its CID.
 	Legacy bool
+	// Internet has the ticket's holders meet through the public IPFS network, which is used for relays and the
+	// ticket's rendezvous key alone. It cannot be combined with Public, Legacy or Options.PSK. Options.Internet makes
+	// it the default for all other tickets.
+	Internet bool
 }
 
 func (o *ShareOptions) private() bool { return o != nil && !o.Public && !o.Legacy }
@@ -119,7 +123,7 @@ func (n *Node) share(ctx context.Context, root unixfs.Link, o ShareOptions, issu
 	if s.Folder {
 		s.Size = root.Tsize
 	}
-	if s, err = n.shares.Issue(ctx, s, share.Ticket{Name: o.Name, Expires: o.Expires, Public: o.Public, Legacy: o.Legacy}); err != nil {
+	if s, err = n.shares.Issue(ctx, s, share.Ticket{Name: o.Name, Expires: o.Expires, Public: o.Public, Legacy: o.Legacy, Internet: o.Internet}); err != nil {
 		return fmt.Errorf("share %s: %w", root.Cid, err)
 	}
 	if err := n.provide(ctx, s.Root().Advertise...); err != nil || issued == nil || n.host == nil {

@@ -32,6 +32,8 @@ type IssuedTicket struct {
 	Expires time.Time `json:"expires,omitzero"`
 	Public  bool      `json:"public,omitempty"`
 	Legacy  bool      `json:"legacy,omitempty"`
+
+	Internet bool `json:"internet,omitempty"` // its holders meet through the public IPFS network
 }
 
 // Ticket returns the newest ticket of a share, with the addresses that this node has now. A ticket is the permission
@@ -88,7 +90,7 @@ func (n *Node) Tickets(ctx context.Context, root cid.Cid) (list []IssuedTicket, 
 		return nil, fmt.Errorf("list tickets of %s: %w", root, err)
 	}
 	for _, t := range s.Tickets {
-		list = append(list, IssuedTicket{t.Secret.ID(), t.Name, t.Created, t.Expires, t.Public, t.Legacy})
+		list = append(list, IssuedTicket{t.Secret.ID(), t.Name, t.Created, t.Expires, t.Public, t.Legacy, t.Internet})
 	}
 	return list, nil
 }

@@ -39,11 +39,19 @@ type Ticket struct {
 	Doc    commit.ID
 	Peer   peer.AddrInfo
 	Secret *[32]byte // or nil: the role is there already, or reading is all
+
+	// Network is the name of the issuer's network; empty: unknown, as in tickets of earlier releases.
+	Network string
+	// Private means that the issuer's network has a key.
+	Private bool
+	// Internet means that the members meet through the public IPFS network. Earlier releases refuse such a ticket.
+	Internet bool
 }
 
 // clone returns a ticket that shares no memory with t, without empty addresses.
 func (t Ticket) clone() Ticket {
-	c := Ticket{Doc: t.Doc, Peer: peer.AddrInfo{ID: t.Peer.ID}}
+	c := t
+	c.Peer.Addrs = nil
 	for _, a := range t.Peer.Addrs {
 		if len(a) > 0 {
 			c.Peer.Addrs = append(c.Peer.Addrs, slices.Clone(a))

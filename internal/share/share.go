@@ -23,6 +23,8 @@ type Ticket struct {
 	Expires time.Time     `json:"expires,omitzero"`
 	Public  bool          `json:"public,omitempty"` // the root is advertised, and served to everyone
 	Legacy  bool          `json:"legacy,omitempty"` // the root is not advertised, but served to everyone
+
+	Internet bool `json:"internet,omitempty"` // its holders meet through the public IPFS network
 }
 
 // NeedsProof reports whether the ticket is the permission to read.
@@ -72,7 +74,8 @@ func (s Share) Expires() (last time.Time) {
 
 // Ticket returns t as its receiver gets it, but for the network and the issuer.
 func (s Share) Ticket(t Ticket) ticket.Ticket {
-	return ticket.Ticket{Root: s.Cid, Name: t.Name, Size: s.Size, Folder: s.Folder, Secret: t.Secret, Expires: t.Expires, Proof: t.NeedsProof()}
+	return ticket.Ticket{Root: s.Cid, Name: t.Name, Size: s.Size, Folder: s.Folder, Secret: t.Secret, Expires: t.Expires,
+		Proof: t.NeedsProof(), Internet: t.Internet}
 }
 
 // Root returns what the share keeps, for whom, and under which keys.

@@ -68,6 +68,9 @@ type Ticket struct {
 	// Proof means that holders serve the content only to peers that prove the secret. Such a ticket is of
 	// version 2, which programs that cannot prove it refuse. Without it the content is served by CID.
 	Proof bool
+	// Internet means that the holders meet through the public IPFS network. It implies Proof. Such a ticket is of
+	// version 3, which programs that cannot meet there refuse.
+	Internet bool
 }
 
 // Key is what those are found by who have what a ticket is for. It says nothing to who has no ticket.
@@ -97,8 +100,9 @@ func (t Ticket) Expired(now time.Time) bool { return !t.Expires.IsZero() && !now
 
 // The versions, which have the same fields.
 const (
-	versionPlain = 1
-	versionProof = 2
+	versionPlain    = 1
+	versionProof    = 2
+	versionInternet = 3
 )
 
 // The flags.
@@ -153,7 +157,9 @@ func (t Ticket) String() string {
 		rest = append(rest, key...)
 	}
 	version := byte(versionPlain)
-	if t.Proof {
+	if t.Internet {
+		version = versionInternet
+	} else if t.Proof {
 		version = versionProof
 	}
 	b := appendAddrs(append([]byte{version, flags}, rest...), t.Peer.Addrs)
@@ -192,9 +198,10 @@ func parse(s string) (t Ticket, err error) {
 	if crc32.Checksum(b, checksum) != sum {
 		return t, ErrDamaged
 	}
-	if t.Proof = b[0] == versionProof; !t.Proof && b[0] != versionPlain {
+	if b[0] < versionPlain || b[0] > versionInternet {
 		return t, ErrNewer
 	}
+	t.Proof, t.Internet = b[0] >= versionProof, b[0] == versionInternet
 	r := &reader{rest: b[2:]}
 	t.read(r, b[1])
 	if r.failed {
