@@ -119,8 +119,11 @@ func classes() []class {
 		{CodeGeneral, "p2pnode shares rm CID ends one", false, is(node.ErrSharesMax)},
 		{CodeNotFound, "ask for another one: p2pnode share PATH makes it", false, is(node.ErrExpired, node.ErrWithdrawn)},
 		{CodeUsage, "p2pnode get TICKET fetches private content, and p2pnode pin add CID makes it public", false, is(node.ErrPrivate)},
-		{CodeUsage, "copy all of it again, from the first letter to the last", false, is(ticket.ErrDamaged, ticket.ErrTicket)},
+		{CodeUsage, "p2pnode doc open TICKET takes it", false, is(ticket.ErrForDoc)},
+		{CodeUsage, "p2pnode get TICKET takes it", false, is(ticket.ErrForFile)},
+		{CodeUsage, "give one at a time", false, is(ticket.ErrSeveral)},
 		{CodeUsage, "install that version of p2pnode, or a later one", false, is(ticket.ErrNewer)},
+		{CodeUsage, "copy all of it again, from the first letter to the last", false, is(ticket.ErrDamaged, ticket.ErrTicket)},
 		{CodeConfig, "p2pnode get TICKET without a daemon joins the ticket's network", false, is(node.ErrNetwork)},
 		{CodeNotFound, "connect to a peer that has it: p2pnode peers connect MULTIADDR", true, is(block.ErrNotFound)},
 		{CodeNotFound, "p2pnode doc log lists the commits of a document that are here", false, is(crdt.ErrMissing)},
@@ -137,15 +140,12 @@ func classes() []class {
 		{CodeGeneral, "a part of the new text is in: repeat the command", true, is(docedit.ErrContended)},
 		{CodeGeneral, "nothing was changed. A commit holds about 240 KiB and 4,096 keys: set the value in parts, and a long text with p2pnode doc edit", false, is(crdt.ErrFull)},
 		{CodeGeneral, "a key has up to 1,024 bytes of UTF-8, and a path up to 32 keys", false, is(commit.ErrLimit)},
-		{CodeUsage, "", false, is(replica.ErrName, replica.ErrTicket)},
+		{CodeUsage, "", false, is(replica.ErrName)},
 		{CodeUsage, "a REF is a CID, /ipfs/CID/path or ipfs://CID/path", false, as[*unixfs.PathError]},
 		{CodeUsage, "0 is unlimited", false, is(exchange.ErrLimits)},
 		{CodeUsage, "an address is /ip4/ADDR/tcp/PORT/p2p/ID, as p2pnode id prints it", false, is(node.ErrAddress)},
 	}
 }
-
-// hideTickets takes the tickets of documents and of files out of a text.
-func hideTickets(text string) string { return ticket.Hide(replica.HideTickets(text)) }
 
 func is(targets ...error) func(error) bool {
 	return func(err error) bool {
@@ -187,7 +187,7 @@ const messageSizeMax = 2000
 
 // messageOf drops the middle of a long message: the object is at its start, the cause at its end.
 func messageOf(err error) string {
-	text := hideTickets(err.Error())
+	text := ticket.Hide(err.Error())
 	if len(text) <= messageSizeMax {
 		return text
 	}

@@ -12,6 +12,7 @@ import (
 	"github.com/p2pnode/p2pnode/crdt/commit"
 	"github.com/p2pnode/p2pnode/crdt/replica"
 	"github.com/p2pnode/p2pnode/internal/docedit"
+	"github.com/p2pnode/p2pnode/internal/ticket"
 )
 
 // Doc is a document.
@@ -203,7 +204,7 @@ func (s *server) docOpen(ctx context.Context, p *params, _ *stream) (any, error)
 	if err != nil {
 		return nil, err
 	}
-	if !replica.HoldsTicket(p.text("doc")) {
+	if !replica.HoldsTicket(p.text("doc")) && ticket.KindOf(p.text("doc")) == ticket.None {
 		d, err := docs.Open(ctx, p.text("doc"))
 		if err != nil {
 			return nil, err

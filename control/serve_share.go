@@ -30,6 +30,9 @@ type IssuedTicket node.IssuedTicket
 // Route says from where the receivers of a ticket reach its issuer. An older daemon leaves it empty.
 type Route node.Route
 
+// route is that of a ticket that the node has just issued.
+func (s *server) route(string) Route { return Route{} }
+
 // Receiver is how far a peer is with something that it fetches.
 type Receiver struct {
 	Peer       string `json:"peer"`

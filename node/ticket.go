@@ -57,7 +57,7 @@ func (n *Node) Ticket(ctx context.Context, root cid.Cid) (_ string, err error) {
 func (n *Node) ticketText(ctx context.Context, s share.Share) string {
 	n.settle(ctx)
 	t := s.Ticket(s.Newest())
-	t.Network, t.Private, t.Peer = n.network, n.private, peer.AddrInfo{ID: n.id, Addrs: share.BestAddrs(n.host.Addrs())}
+	t.Network, t.Private, t.Peer = n.network, n.private, peer.AddrInfo{ID: n.id, Addrs: ticket.Choose(n.host.Addrs(), ticket.Preference{Default: ticket.DefaultIPs()})}
 	return t.String()
 }
 

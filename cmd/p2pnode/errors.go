@@ -61,6 +61,9 @@ func (a *app) classify(err error) *control.Error {
 	if cause := mistyped(a.args, &e); cause != "" && conf == nil && !strings.Contains(e.Message, cause) {
 		e.Hint = strings.TrimSuffix(cause+"; "+e.Hint, "; ")
 	}
+	if hint := misplacedTicket(a.args, &e); hint != "" {
+		e.Hint = hint
+	}
 	return &e
 }
 

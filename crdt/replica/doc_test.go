@@ -187,7 +187,7 @@ func TestTicket(t *testing.T) {
 		if _, err := b.Join(l.ctx, late, ""); !errors.Is(err, replica.ErrRedeemed) {
 			t.Errorf("redeem what is old: got %v", err)
 		}
-		for _, text := range []string{"", "p2pdoc", text.String() + "a", text.String()[:60], "p2pdoc1", strings.ToUpper(text.String())} {
+		for _, text := range []string{"", "p2pdoc", text.String() + "a", text.String()[:60], "p2pdoc1"} {
 			if _, err := replica.ParseTicket(text); !errors.Is(err, replica.ErrTicket) {
 				t.Errorf("%q: got %v", text, err)
 			}

@@ -13,6 +13,7 @@ import (
 	"github.com/p2pnode/p2pnode/crdt/commit"
 	"github.com/p2pnode/p2pnode/crdt/internal/store"
 	"github.com/p2pnode/p2pnode/crdt/wire"
+	"github.com/p2pnode/p2pnode/internal/ticket"
 )
 
 // Invite grants an author a role, and makes a ticket by which they find the document. The last
@@ -75,7 +76,8 @@ func (d *Doc) ticket(secret *[32]byte) (Ticket, error) {
 	if h == nil {
 		return Ticket{}, fmt.Errorf("share %s: %w", d.id, ErrOffline)
 	}
-	return Ticket{Doc: d.id, Peer: peer.AddrInfo{ID: h.ID(), Addrs: h.Addrs()}, Secret: secret}.clone(), nil
+	addrs := ticket.Choose(h.Addrs(), ticket.Preference{Default: ticket.DefaultIPs()})
+	return Ticket{Doc: d.id, Peer: peer.AddrInfo{ID: h.ID(), Addrs: addrs}, Secret: secret}.clone(), nil
 }
 
 // redeem grants a peer what a ticket says.

@@ -75,7 +75,7 @@ func (s Share) Expires() (last time.Time) {
 // Ticket returns t as its receiver gets it, but for the network and the issuer.
 func (s Share) Ticket(t Ticket) ticket.Ticket {
 	return ticket.Ticket{Root: s.Cid, Name: t.Name, Size: s.Size, Folder: s.Folder, Secret: t.Secret, Expires: t.Expires,
-		Proof: t.NeedsProof(), Internet: t.Internet}
+		Proof: t.NeedsProof() || t.Internet, Internet: t.Internet}
 }
 
 // Root returns what the share keeps, for whom, and under which keys.
@@ -110,7 +110,7 @@ type record struct {
 
 // recordOf writes a share with one ticket that needs no proof as repo format 1 does.
 func recordOf(s Share) record {
-	if t := s.Newest(); len(s.Tickets) == 1 && !t.NeedsProof() {
+	if t := s.Newest(); len(s.Tickets) == 1 && !t.NeedsProof() && !t.Internet {
 		s.Tickets = nil
 		return record{Share: s, Secret: t.Secret, Name: t.Name, Until: t.Expires, Provide: t.Public}
 	}

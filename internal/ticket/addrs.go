@@ -101,7 +101,7 @@ func appendAddrs(b []byte, addrs []ma.Multiaddr) []byte {
 func (r *reader) addrs() (list []ma.Multiaddr) {
 	var relay []byte
 	for len(r.rest) > 0 && len(list) < AddrsMax {
-		flags := r.take(1)[0]
+		flags := r.byte()
 		if flags == 0 {
 			a, err := ma.NewMultiaddrBytes(r.long(sizeMax))
 			r.check(err == nil)
@@ -150,9 +150,11 @@ func (r *reader) addr(start []byte, transport int, port, more, relay []byte) ma.
 
 // Relays are the peers by way of which the maker of a ticket can be reached: ways into the network that are there
 // while the maker is away.
-func (t Ticket) Relays() []peer.AddrInfo {
+func (t Ticket) Relays() []peer.AddrInfo { return relaysOf(t.Peer.Addrs) }
+
+func relaysOf(addrs []ma.Multiaddr) []peer.AddrInfo {
 	var relays []ma.Multiaddr
-	for _, a := range t.Peer.Addrs {
+	for _, a := range addrs {
 		if relay, rest := ma.SplitFunc(a, func(c ma.Component) bool { return c.Code() == ma.P_CIRCUIT }); len(rest) > 0 {
 			relays = append(relays, relay)
 		}

@@ -18,6 +18,21 @@ func (r *reader) check(ok bool) {
 	}
 }
 
+// err is ErrDamaged if a field was not there.
+func (r *reader) err() error {
+	if r.failed {
+		return ErrDamaged
+	}
+	return nil
+}
+
+func (r *reader) byte() byte {
+	if b := r.take(1); b != nil {
+		return b[0]
+	}
+	return 0
+}
+
 // peek is the next n bytes, or none.
 func (r *reader) peek(n int) []byte {
 	if n > len(r.rest) {

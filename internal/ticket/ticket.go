@@ -1,8 +1,8 @@
-// Package ticket is the line of text that gives access to a file or folder: its root, its issuer, and a secret
-// by which the holders find each other and prove that they may read.
+// Package ticket is the line of text that gives access to a file, folder or document: what it is for, its issuer's
+// network and addresses, and a secret. It chooses those addresses, writes and reads both kinds, and finds a ticket in
+// the text that it was pasted with.
 //
-// It is bytes and text alone, and connects to nobody. Whoever has a ticket can fetch what it is for; so no error
-// quotes one, and Hide takes them out of other texts.
+// It connects to nobody. A ticket is a permission, so no error quotes one, and Hide takes them out of other texts.
 package ticket
 
 import (
@@ -12,9 +12,7 @@ import (
 	"encoding/binary"
 	"encoding/hex"
 	"errors"
-	"fmt"
 	"hash/crc32"
-	"strings"
 	"time"
 
 	"github.com/ipfs/go-cid"
@@ -30,9 +28,6 @@ const (
 	AddrsMax       = 12
 )
 
-// mark begins the text of a ticket.
-const mark = "p2pget"
-
 // usualNetwork is left out.
 const usualNetwork = "p2pnode"
 
@@ -44,6 +39,12 @@ var (
 	ErrDamaged = errors.New("the ticket is damaged, or not all of it is there")
 	// ErrNewer means a ticket of a newer program.
 	ErrNewer = errors.New("the ticket is of a newer version of p2pnode")
+	// ErrSeveral means a text with different tickets of the kind that is wanted.
+	ErrSeveral = errors.New("the text holds several different tickets")
+	// ErrForDoc means the ticket of a document where that of a file is wanted.
+	ErrForDoc = errors.New("the ticket is for a document, not for a file or folder")
+	// ErrForFile means the ticket of a file where that of a document is wanted.
+	ErrForFile = errors.New("the ticket is for a file or folder, not for a document")
 	// ErrExpired means a ticket whose time is over.
 	ErrExpired = errors.New("the ticket has expired")
 	// ErrWithdrawn means a ticket that its issuer no longer accepts.
@@ -135,7 +136,6 @@ func (t Ticket) String() string {
 		return is
 	}
 	set(folder, t.Folder)
-	set(private, t.Private)
 	if p := t.Root.Prefix(); set(anyRoot, p.Version != 1 || p.MhType != multihash.SHA2_256 || p.MhLength != 32 || p.Codec != cid.Raw && p.Codec != cid.DagProtobuf) {
 		rest = long(rest, t.Root.Bytes())
 	} else {
@@ -148,9 +148,8 @@ func (t Ticket) String() string {
 	if set(expires, !t.Expires.IsZero()) {
 		rest = binary.AppendUvarint(rest, uint64(t.Expires.Unix()))
 	}
-	if set(named, t.Network != usualNetwork) {
-		rest = long(rest, []byte(t.Network))
-	}
+	networkFlags, rest := appendNetwork(rest, t.Network, t.Private)
+	flags |= networkFlags
 	if key, ok := bytes.CutPrefix([]byte(t.Peer.ID), ed25519); set(anyPeer, !ok || len(key) != 32) {
 		rest = long(rest, []byte(t.Peer.ID))
 	} else {
@@ -163,38 +162,52 @@ func (t Ticket) String() string {
 		version = versionProof
 	}
 	b := appendAddrs(append([]byte{version, flags}, rest...), t.Peer.Addrs)
-	return mark + text.EncodeToString(binary.BigEndian.AppendUint32(b, crc32.Checksum(b, checksum)))
+	return string(File) + text.EncodeToString(binary.BigEndian.AppendUint32(b, crc32.Checksum(b, checksum)))
 }
 
 func long(b, value []byte) []byte {
 	return append(binary.AppendUvarint(b, uint64(len(value))), value...)
 }
 
-// Is tells whether a text is meant to be a ticket.
-func Is(s string) bool { return strings.HasPrefix(compact(s), mark) }
+// appendNetwork appends the name of a network, unless it is the usual one, and returns the flags that go with it.
+func appendNetwork(b []byte, name string, hasKey bool) (flags byte, _ []byte) {
+	if hasKey {
+		flags = private
+	}
+	if name == usualNetwork {
+		return flags, b
+	}
+	return flags | named, long(b, []byte(name))
+}
 
-// compact leaves out blanks and new lines, which chats and mail programs make, and capitals, which QR codes have.
-func compact(s string) string { return strings.ToLower(strings.Join(strings.Fields(s), "")) }
+// network takes what appendNetwork has written.
+func (r *reader) network(flags byte) (name string, hasKey bool) {
+	name = usualNetwork
+	if flags&named != 0 {
+		name = string(r.long(networkSizeMax))
+	}
+	return name, flags&private != 0
+}
 
-// Parse reads a ticket. The error is ErrTicket, ErrDamaged or ErrNewer.
+// Parse finds and reads the ticket of a file or folder in a text: in capitals as from a QR code, wrapped, quoted,
+// or amid other words. The error is ErrTicket, ErrDamaged, ErrNewer, ErrSeveral or ErrForDoc.
 func Parse(s string) (Ticket, error) {
-	t, err := parse(s)
+	p := reduce(s)
+	t, err := find(p, File, decodeFile)
+	if isAbsent(err) && p.kind() == Document {
+		err = ErrForDoc
+	}
 	if err != nil {
-		return Ticket{}, fmt.Errorf("read ticket: %w", err)
+		return Ticket{}, readError(err, File)
 	}
 	return t, nil
 }
 
-func parse(s string) (t Ticket, err error) {
-	code, ok := strings.CutPrefix(compact(s), mark)
-	if !ok {
-		return t, fmt.Errorf("%w: it does not begin with %s", ErrTicket, mark)
-	}
-	b, err := text.DecodeString(code)
-	if err != nil || len(b) < 6 || len(b) > sizeMax || text.EncodeToString(b) != code {
+func decodeFile(b []byte, _ bool) (t Ticket, err error) {
+	if len(b) < 2+crc32.Size {
 		return t, ErrDamaged
 	}
-	b, sum := b[:len(b)-4], binary.BigEndian.Uint32(b[len(b)-4:])
+	b, sum := b[:len(b)-crc32.Size], binary.BigEndian.Uint32(b[len(b)-crc32.Size:])
 	if crc32.Checksum(b, checksum) != sum {
 		return t, ErrDamaged
 	}
@@ -204,15 +217,12 @@ func parse(s string) (t Ticket, err error) {
 	t.Proof, t.Internet = b[0] >= versionProof, b[0] == versionInternet
 	r := &reader{rest: b[2:]}
 	t.read(r, b[1])
-	if r.failed {
-		return t, ErrDamaged
-	}
-	return t, nil
+	return t, r.err()
 }
 
 // read takes the fields from r.
 func (t *Ticket) read(r *reader, flags byte) {
-	t.Folder, t.Private, t.Network = flags&folder != 0, flags&private != 0, usualNetwork
+	t.Folder = flags&folder != 0
 	if flags&anyRoot != 0 {
 		t.Root = r.cid(r.long(sizeMax))
 	} else {
@@ -232,9 +242,7 @@ func (t *Ticket) read(r *reader, flags byte) {
 		r.check(seconds < 1<<40)
 		t.Expires = time.Unix(int64(seconds), 0)
 	}
-	if flags&named != 0 {
-		t.Network = string(r.long(networkSizeMax))
-	}
+	t.Network, t.Private = r.network(flags)
 	id := append(bytes.Clone(ed25519), r.peek(32)...)
 	if flags&anyPeer != 0 {
 		id = r.long(sizeMax)

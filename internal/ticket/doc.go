@@ -1,0 +1,149 @@
+package ticket
+
+import (
+	"bytes"
+	"encoding/binary"
+	"fmt"
+	"hash/crc32"
+	"slices"
+
+	"github.com/libp2p/go-libp2p/core/peer"
+	ma "github.com/multiformats/go-multiaddr"
+)
+
+// Doc is the ticket of a document.
+type Doc struct {
+	ID       [32]byte
+	Secret   *[32]byte     // redeems a role; nil if there is none to redeem
+	Peer     peer.AddrInfo // the issuer
+	Network  string        // of the issuer; empty if the ticket does not say
+	Private  bool          // that network has a key
+	Internet bool          // the members meet through the public IPFS network
+}
+
+// The versions of a document's ticket, which have the same fields.
+const (
+	docVersionPlain    = 1
+	docVersionInternet = 2 // earlier releases refuse it
+)
+
+// plainAddrsMax is how many addresses follow the seal. Earlier releases read eight, of which the seal is one.
+const plainAddrsMax = 7
+
+// String is the ticket as text: "p2pdoc", and in base32 its bytes: the version, the document (32), 0 or else 1 and
+// the secret (32), the peer's ID, the seal, and up to seven multiaddrs. The last three each follow their length.
+//
+// The seal has the form of a multiaddr, /http-path, so that earlier releases take it for an address that they cannot
+// dial. Its value is a CRC-32 of all other bytes of the ticket, flags, the network, and the remaining addresses (see
+// addrs.go): in an internet ticket, all of them. Tickets of earlier releases have no seal.
+func (d Doc) String() string {
+	addrs := d.Peer.Addrs[:min(len(d.Peer.Addrs), AddrsMax)]
+	version, plain := byte(docVersionPlain), min(len(addrs), plainAddrsMax)
+	if d.Internet {
+		version, plain = docVersionInternet, 0
+	}
+	b := append([]byte{version}, d.ID[:]...)
+	if d.Secret == nil {
+		b = append(b, 0)
+	} else {
+		b = append(append(b, 1), d.Secret[:]...)
+	}
+	flags, network := appendNetwork(nil, d.Network, d.Private)
+	seal := appendAddrs(slices.Concat(make([]byte, crc32.Size), []byte{flags}, network), addrs[plain:])
+	b = long(long(b, []byte(d.Peer.ID)), long(sealTag(), seal))
+	sumAt := len(b) - len(seal)
+	for _, a := range addrs[:plain] {
+		b = long(b, a.Bytes())
+	}
+	binary.BigEndian.PutUint32(b[sumAt:], sumAround(b, sumAt))
+	return string(Document) + text.EncodeToString(b)
+}
+
+func sealTag() []byte { return binary.AppendUvarint(nil, ma.P_HTTP_PATH) }
+
+// sumAround is the checksum of b without the four bytes at an offset.
+func sumAround(b []byte, at int) uint32 {
+	return crc32.Update(crc32.Checksum(b[:at], checksum), checksum, b[at+crc32.Size:])
+}
+
+// Relays are the peers through which the issuer is reached.
+func (d Doc) Relays() []peer.AddrInfo { return relaysOf(d.Peer.Addrs) }
+
+// ParseDoc finds and reads the ticket of a document in a text, as Parse does. The error is ErrTicket, ErrDamaged,
+// ErrNewer, ErrSeveral or ErrForFile.
+func ParseDoc(s string) (Doc, error) {
+	p := reduce(s)
+	d, err := find(p, Document, decodeDoc)
+	if isAbsent(err) && p.kind() == File {
+		err = ErrForFile
+	}
+	if err != nil {
+		return Doc{}, readError(err, Document)
+	}
+	return d, nil
+}
+
+func readError(err error, k Kind) error {
+	if err == ErrTicket {
+		return fmt.Errorf("read ticket: %w: it does not begin with %s", err, k)
+	}
+	return fmt.Errorf("read ticket: %w", err)
+}
+
+func decodeDoc(b []byte, last bool) (Doc, error) {
+	r := &reader{rest: b}
+	version := r.byte()
+	d := Doc{Internet: version == docVersionInternet}
+	copy(d.ID[:], r.take(len(d.ID)))
+	if secrets := r.byte(); secrets != 0 {
+		r.check(secrets == 1)
+		d.Secret = new([32]byte)
+		copy(d.Secret[:], r.take(len(d.Secret)))
+	}
+	var err error
+	d.Peer.ID, err = peer.IDFromBytes(r.long(sizeMax))
+	r.check(err == nil)
+	seal, sealed := r.seal()
+	if !sealed {
+		// Only its form shows where such a ticket ends, and every sealed one begins like one without addresses.
+		r.check(version == docVersionPlain && (last || len(r.rest) > 0))
+		d.Peer.Addrs = r.plainAddrs(plainAddrsMax + 1)
+		r.check(len(d.Peer.Addrs) == 0 || d.Peer.Addrs[0][0].Code() != ma.P_SNI) // one bit from the seal's tag
+		return d, r.err()
+	}
+	if binary.BigEndian.Uint32(seal) != sumAround(b, len(b)-len(r.rest)-len(seal)) {
+		return Doc{}, ErrDamaged
+	}
+	if version != docVersionPlain && version != docVersionInternet {
+		return Doc{}, ErrNewer
+	}
+	inner := &reader{rest: seal[crc32.Size:]}
+	d.Network, d.Private = inner.network(inner.byte())
+	d.Peer.Addrs = append(r.plainAddrs(plainAddrsMax), inner.addrs()...)
+	r.check(!inner.failed)
+	return d, r.err()
+}
+
+// seal takes the seal, if one is next, and returns its value.
+func (r *reader) seal() (value []byte, ok bool) {
+	ahead := *r
+	field, ok := bytes.CutPrefix(ahead.long(sizeMax), sealTag())
+	inner := &reader{rest: field}
+	if value = inner.long(sizeMax); !ok || len(inner.rest) > 0 || len(value) <= crc32.Size {
+		return nil, false
+	}
+	*r = ahead
+	return value, true
+}
+
+// plainAddrs takes all that is left, as multiaddrs behind their lengths.
+func (r *reader) plainAddrs(most int) (list []ma.Multiaddr) {
+	for len(r.rest) > 0 {
+		a, err := ma.NewMultiaddrBytes(r.long(sizeMax))
+		if r.check(err == nil && len(list) < most); r.failed {
+			return nil
+		}
+		list = append(list, a)
+	}
+	return list
+}
