@@ -114,6 +114,8 @@ func New(n *node.Node, o Options) http.Handler {
 	events("GET /api/v1/stat", s.stat)
 	events("GET /api/v1/limits", s.limits)
 	events("POST /api/v1/limits", s.setLimits)
+	events("GET /api/v1/relay", s.relay)
+	events("POST /api/v1/relay", s.setRelay)
 	events("GET /api/v1/peers", s.peers)
 	events("POST /api/v1/peers/connect", s.connect)
 	events("GET /api/v1/peers/score", s.scores)

@@ -25,6 +25,7 @@ func (s *server) status(context.Context, *params, *stream) (any, error) {
 	st.Features = featureNames()
 	st.UpNS = int64(time.Since(s.started))
 	st.Limits, _ = s.node.Limits() // offline there are none
+	st.Relay, _ = s.relayStatus()  // most nodes are no relay
 	return st, nil
 }
 

@@ -30,7 +30,8 @@ type Status struct {
 	Paths  node.Paths `json:"paths"`  // how the peers are reached
 	Relays []string   `json:"relays"` // by way of which others reach this node; empty if they need none, or there is none
 
-	Limits node.Limits `json:"limits"`
+	Limits node.Limits  `json:"limits"`
+	Relay  *RelayStatus `json:"relay,omitempty"` // nil if this node is no relay
 
 	// Features names what the daemon supports beyond the first release. Early daemons send no list.
 	Features []string `json:"features"`

@@ -10,7 +10,8 @@ groups:
           summary: "{{ $labels.instance }} does not answer"
           description: "Check that the daemon runs with metrics set, and read its log."
       - alert: NodeAlone
-        expr: p2pnode_dht_table_peers == 0
+        # A relay is ready with an empty table: peers behind NAT are only clients of the DHT.
+        expr: p2pnode_dht_table_peers == 0 unless p2pnode_ready == 1
         for: 10m
         labels: {severity: critical}
         annotations:
@@ -53,3 +54,12 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} cannot answer a tenth of the gateway's requests"
           description: "504 is content that nobody has, or that cannot be reached; p2pnode doctor CID says which."
+      - alert: RelayFull
+        expr: |
+          increase(p2pnode_relay_refused_reservations_total{reason="full"}[15m]) > 0
+            or increase(p2pnode_relay_refused_circuits_total{reason="full"}[15m]) > 0
+        for: 30m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} refuses peers that it should relay for"
+          description: "It is at its limit of reservations or circuits. Run a second relay, or restrict this one with relay_allow."

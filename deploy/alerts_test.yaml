@@ -21,6 +21,9 @@ tests:
     input_series:
       - {series: 'p2pnode_dht_table_peers{instance="bad"}', values: "0x20"}
       - {series: 'p2pnode_dht_table_peers{instance="joining"}', values: "0x5 3x20"}
+      - {series: 'p2pnode_ready{instance="bad"}', values: "0x20"}
+      - {series: 'p2pnode_dht_table_peers{instance="only-relay"}', values: "0x20"}
+      - {series: 'p2pnode_ready{instance="only-relay"}', values: "1x20"}
     promql_expr_test:
       - expr: count by (alertname, instance) (ALERTS{alertstate="firing"})
         eval_time: 9m
@@ -95,3 +98,16 @@ tests:
       - expr: count by (alertname, instance) (ALERTS{alertstate="firing"})
         eval_time: 15m
         exp_samples: [{labels: '{alertname="GatewayFails",instance="bad"}', value: 1}]
+  - name: RelayFull
+    interval: 1m
+    input_series:
+      - {series: 'p2pnode_relay_refused_reservations_total{instance="bad",reason="full"}', values: "0+1x60"}
+      - {series: 'p2pnode_relay_refused_reservations_total{instance="guests",reason="denied"}', values: "0+1x60"}
+      - {series: 'p2pnode_relay_refused_circuits_total{instance="once",reason="full"}', values: "0 1x60"}
+    promql_expr_test:
+      - expr: count by (alertname, instance) (ALERTS{alertstate="firing"})
+        eval_time: 25m
+        exp_samples: []
+      - expr: count by (alertname, instance) (ALERTS{alertstate="firing"})
+        eval_time: 35m
+        exp_samples: [{labels: '{alertname="RelayFull",instance="bad"}', value: 1}]

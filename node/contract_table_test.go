@@ -109,6 +109,8 @@ var methods = []method{
 	}},
 	{"node.Node.Session", 0, nil},
 	{"node.Node.SetLimits", 0, with(node.Limits{})},
+	{"node.Node.RelayPolicy", reports | mayFail, nil},
+	{"node.Node.SetRelayPolicy", mayFail, with(node.RelayPolicy{})},
 	{"node.Node.Shares", 0, nil},
 	{"node.Node.Stats", varies, nil},
 	{"node.Node.Ticket", varies, func(f *fixture) []any { return []any{f.share} }},

@@ -12,6 +12,7 @@ import (
 	"github.com/p2pnode/p2pnode/dht"
 	"github.com/p2pnode/p2pnode/exchange"
 	"github.com/p2pnode/p2pnode/gossip"
+	"github.com/p2pnode/p2pnode/internal/carrier"
 	"github.com/p2pnode/p2pnode/internal/p2phost"
 	"github.com/p2pnode/p2pnode/internal/reach"
 	"github.com/p2pnode/p2pnode/internal/standing"
@@ -30,7 +31,8 @@ type networking struct {
 	wantsPort bool // p2phost.DefaultPort, if no other program has it
 	relays    *reach.Relays
 	paths     *reach.Paths
-	relayKey  cid.Cid // by which peers find this node as a relay; undefined if it is none
+	relayKey  cid.Cid          // by which peers find this node as a relay; undefined if it is none
+	carrier   *carrier.Carrier // nil if it is no relay
 	exchange  *exchange.Exchange
 	dht       *dht.DHT
 	gossip    *gossip.Gossip
@@ -86,8 +88,8 @@ func (n *Node) openNetwork(ctx context.Context, key crypto.PrivKey, o Options) e
 	}
 	n.promises = n.dht
 	n.closers = append(n.closers, p2phost.FindRelays(n.host, n.relays, n.dht, o.Network, bootstrap))
-	if o.Relay {
-		n.relayKey = reach.Key(o.Network)
+	if err := n.openRelay(o); err != nil {
+		return err
 	}
 	judge := p2phost.GossipJudge{Book: n.standing}
 	n.gossip, err = gossip.New(n.host, gossip.Options{
@@ -128,7 +130,7 @@ func (n *Node) runNetwork(o Options) {
 		n.background("router", func(ctx context.Context) error { n.relays.SpareRouter(ctx, n.host); return nil })
 	}
 	if n.relayKey.Defined() {
-		n.background("relay", func(ctx context.Context) error { return p2phost.Carry(ctx, n.host, n.dht, o.Network) })
+		n.background("relay", n.runRelay)
 	}
 	n.background("paths", func(ctx context.Context) error { n.paths.Run(ctx); return nil })
 	n.background("promises", func(ctx context.Context) error { n.keepPromises(ctx); return nil })

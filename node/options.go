@@ -62,6 +62,10 @@ type Options struct {
 	// an address that they can dial.
 	Relay bool
 
+	// RelayPolicy holds a relay's allow-list and rates; the zero value serves the whole network at the
+	// default rates. SetRelayPolicy changes it.
+	RelayPolicy RelayPolicy
+
 	// Announce holds multiaddrs that others are told beside those which the node finds itself: of a
 	// port that a router forwards, or of a machine whose public address is not its own.
 	Announce []string
@@ -82,7 +86,7 @@ type Options struct {
 	PSK []byte
 
 	// Limits bound the bytes per second of blocks to and from peers that are not on the
-	// same network; the zero value is unlimited. SetLimits changes them.
+	// same network, together with all that a relay forwards; the zero value is unlimited. SetLimits changes them.
 	Limits Limits
 
 	// Host is used instead of making one; Close leaves it open. Listen, PSK

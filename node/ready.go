@@ -9,7 +9,8 @@ import (
 var ErrAlone = errors.New("no peer of the network is known")
 
 // Ready returns nil if the node can do its work. The error says why not: ErrClosed; ErrReadOnly, disk.ErrBroken or
-// disk.ErrFull when the repo takes nothing new, ErrAlone when nobody is in the DHT's table.
+// disk.ErrFull when the repo takes nothing new, ErrAlone when nobody is in the DHT's table. A relay may be
+// the only DHT server of its network: it is alone only if it has bootstrap peers and no reservation.
 func (n *Node) Ready() error {
 	if err := n.life.Err(); err != nil {
 		return err
@@ -17,10 +18,16 @@ func (n *Node) Ready() error {
 	if err := n.writable(); err != nil {
 		return err
 	}
-	if n.dht != nil && n.dht.Stats().TableSize == 0 {
+	if n.dht != nil && n.dht.Stats().TableSize == 0 && !n.servesAlone() {
 		return fmt.Errorf("find content of others: %w", ErrAlone)
 	}
 	return nil
+}
+
+// servesAlone reports whether the node is a relay that needs no other DHT server. Peers behind NAT are DHT
+// clients, and so in no routing table.
+func (n *Node) servesAlone() bool {
+	return n.carrier != nil && (!n.joins || n.carrier.Stats().Reservations > 0)
 }
 
 // writable returns nil if the repo takes new blocks.

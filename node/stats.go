@@ -23,6 +23,7 @@ type Stats struct {
 	Gossip   *gossip.Stats   `json:"gossip,omitempty"`
 	Docs     *replica.Stats  `json:"docs,omitempty"`
 	Standing *StandingStats  `json:"standing,omitempty"`
+	Relay    *RelayStats     `json:"relay,omitempty"`
 
 	// CollectedBytes counts the unpinned blocks removed since Open, by GC or to make room.
 	CollectedBytes int64 `json:"collected_bytes"`
@@ -51,6 +52,10 @@ func (n *Node) Stats() Stats {
 		s.Exchange, s.DHT, s.Gossip = &x, &d, &g
 		c := n.standing.Counts()
 		s.Standing = &c
+	}
+	if n.carrier != nil {
+		r := RelayStats(n.carrier.Stats())
+		s.Relay = &r
 	}
 	return s
 }

@@ -26,7 +26,7 @@ func limitCommand(a *app) *cobra.Command {
 			"the same machine or local network do not count. A rate is a number and a unit: kbit, mbit or\n" +
 			"gbit (or Mbps), kB, MB or GB, KiB, MiB or GiB, all per second; 0 is unlimited, and " + bitrate.FromBytes(node.LimitMin).String() + " the least. What is\n" +
 			"changed holds until the daemon ends. With --save it is written to config.toml as well, whose\n" +
-			"limit_up and limit_down hold from the next start on.",
+			"limit_up and limit_down hold from the next start on. On a relay, forwarded bytes count against both.",
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			set := make(map[string]string) // keys of the configuration

@@ -55,7 +55,7 @@ func newRoot(a *app) *cobra.Command {
 	root.AddCommand(
 		initCommand(a), daemonCommand(a), stopCommand(a), statusCommand(a), uiCommand(a), idCommand(a),
 		addCommand(a), getCommand(a), catCommand(a), lsCommand(a), pinCommand(a), downloadsCommand(a), gcCommand(a), verifyCommand(a),
-		docCommand(a), statCommand(a), doctorCommand(a), limitCommand(a), peersCommand(a), findCommand(a), provideCommand(a), offerCommand(a), offersCommand(a), carCommand(a), manCommand(), backupCommand(a), restoreCommand(a),
+		docCommand(a), statCommand(a), doctorCommand(a), limitCommand(a), relayCommand(a), peersCommand(a), findCommand(a), provideCommand(a), offerCommand(a), offersCommand(a), carCommand(a), manCommand(), backupCommand(a), restoreCommand(a),
 		configCommand(a), versionCommand(a), demoCommand(a),
 		shareCommand(a), sharesCommand(a),
 	)

@@ -39,19 +39,13 @@ func statusCommand(a *app) *cobra.Command {
 
 func (a *app) printStatus(st control.Status) error {
 	var lines []string
-	add := func(name string, values ...string) {
-		for _, value := range values {
-			if value != "" {
-				lines = append(lines, fmt.Sprintf("%-8s %s", name, value))
-				name = ""
-			}
-		}
-	}
+	add := func(name string, values ...string) { lines = append(lines, statusLines(name, values...)...) }
 	add("peer", st.ID)
 	add("network", st.Network)
 	add("peers", strconv.Itoa(st.Peers))
 	add("paths", pathsText(st.Paths))
 	add("relays", st.Relays...)
+	lines = append(lines, relayLines(st.Relay)...)
 	add("gateway", cmp.Or(st.Gateway, "off"))
 	add("repo", st.Repo)
 	add("pid", strconv.Itoa(st.PID))
@@ -60,6 +54,17 @@ func (a *app) printStatus(st control.Status) error {
 	add("limits", limitsText(st.Limits))
 	add("addrs", st.Addrs...)
 	return a.lines(lines)
+}
+
+// statusLines returns a line for each value that is not empty, with the name before the first.
+func statusLines(name string, values ...string) (lines []string) {
+	for _, value := range values {
+		if value != "" {
+			lines = append(lines, fmt.Sprintf("%-8s %s", name, value))
+			name = ""
+		}
+	}
+	return lines
 }
 
 // pathsText says how peers are reached; nothing if there are none.

@@ -21,6 +21,7 @@ import (
 	ma "github.com/multiformats/go-multiaddr"
 	manet "github.com/multiformats/go-multiaddr/net"
 
+	"github.com/p2pnode/p2pnode/internal/carrier"
 	"github.com/p2pnode/p2pnode/internal/handshake"
 	"github.com/p2pnode/p2pnode/internal/reach"
 )
@@ -134,7 +135,7 @@ func connections(extra int) libp2p.Option {
 // each peer that keeps a place there.
 func extraConns(o Options) int {
 	if o.Relay {
-		return reach.PlacesMax
+		return carrier.ReservationsMax
 	}
 	return 0
 }

@@ -2,7 +2,6 @@ package reach_test
 
 import (
 	"context"
-	"io"
 	"iter"
 	"net"
 	"slices"
@@ -16,10 +15,8 @@ import (
 	"github.com/libp2p/go-libp2p/core/host"
 	"github.com/libp2p/go-libp2p/core/network"
 	"github.com/libp2p/go-libp2p/core/peer"
-	"github.com/libp2p/go-libp2p/core/protocol"
 	"github.com/libp2p/go-libp2p/p2p/net/conngater"
 	mocknet "github.com/libp2p/go-libp2p/p2p/net/mock"
-	"github.com/libp2p/go-libp2p/p2p/protocol/circuitv2/client"
 	"github.com/libp2p/go-libp2p/p2p/protocol/circuitv2/proto"
 	ma "github.com/multiformats/go-multiaddr"
 
@@ -118,70 +115,6 @@ func TestFindMeetsMany(t *testing.T) {
 			t.Errorf("found %q", ai.ID)
 		}
 	})
-}
-
-// A relay carries for members of its network, at its pace, and for nobody else.
-func TestCarry(t *testing.T) {
-	const pace, more = 4 << 20, 1 << 30 // bytes per second
-	for name, at := range map[string]reach.Rates{"in all": {All: pace, Peer: more}, "for each peer": {All: more, Peer: pace}} {
-		t.Run(name, func(t *testing.T) { testCarry(t, at, pace) })
-	}
-}
-
-func testCarry(t *testing.T, at reach.Rates, pace time.Duration) {
-	const (
-		size = 1 << 20
-		say  = protocol.ID("/test/say")
-	)
-	relay, home, friend, stranger := newHost(t), newHost(t), newHost(t), newHost(t)
-	for _, h := range []host.Host{home, friend} {
-		reach.Join(h, "ours")
-	}
-	reach.Join(stranger, "theirs")
-	ctx, stop := context.WithCancel(t.Context())
-	ended := make(chan error)
-	go func() { ended <- reach.Carry(ctx, relay, "ours", at) }()
-	defer func() {
-		stop()
-		if err := <-ended; err != nil {
-			t.Error(err)
-		}
-	}()
-
-	way := peer.AddrInfo{ID: relay.ID(), Addrs: relay.Addrs()}
-	connect(t, stranger, relay)
-	if _, err := client.Reserve(t.Context(), stranger, way); err == nil || !strings.Contains(err.Error(), "PERMISSION_DENIED") {
-		t.Errorf("place for a stranger: %v", err)
-	}
-	if _, err := client.Reserve(t.Context(), home, way); err != nil {
-		t.Fatal(err)
-	}
-	if info := relay.ConnManager().GetTagInfo(home.ID()); info.Value < 1000 {
-		t.Errorf("a peer with a place is worth %d to the relay", info.Value)
-	}
-	home.SetStreamHandler(say, func(s network.Stream) {
-		_, _ = s.Write(make([]byte, size))
-		s.Close()
-	})
-	through := peer.AddrInfo{ID: home.ID(), Addrs: []ma.Multiaddr{way.Addrs[0].Encapsulate(ma.StringCast("/p2p/" + relay.ID().String() + "/p2p-circuit"))}}
-	if err := stranger.Connect(t.Context(), through); err == nil {
-		t.Error("a stranger was let through")
-	}
-	if err := friend.Connect(t.Context(), through); err != nil {
-		t.Fatal(err)
-	}
-	began := time.Now()
-	s, err := friend.NewStream(t.Context(), home.ID(), say)
-	if err != nil {
-		t.Fatal(err)
-	}
-	got, err := io.ReadAll(s)
-	if err != nil || len(got) != size {
-		t.Fatalf("read %d bytes of %d: %v", len(got), size, err)
-	}
-	if took := time.Since(began); took < size*time.Second/pace/2 {
-		t.Errorf("%d bytes took %s, faster than the pace", size, took)
-	}
 }
 
 // A machine in a data centre dials no addresses of other people's homes.

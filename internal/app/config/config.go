@@ -36,6 +36,10 @@ type Config struct {
 	Internet     bool
 	PSKFile      string
 
+	RelayAllow    []string
+	RelayRate     string
+	RelayPeerRate string
+
 	Gateway           string
 	GatewayFixedPort  bool
 	GatewayHosts      []string
@@ -75,6 +79,9 @@ func (c *Config) Settings() []Setting {
 		{"mdns", &c.MDNS, true, "look for peers on the local network", nil},
 		{"nat_traversal", &c.NATTraversal, true, "use relays and hole punching to be reachable behind a router", nil},
 		{"relay", &c.Relay, false, "carry connections for peers of the network that are behind routers; needs a public address", nil},
+		{"relay_allow", &c.RelayAllow, []string(nil), "IDs of the peers that may hold a reservation at this relay, and that anyone may dial; empty means the whole network, none no peer", checkAllowed},
+		{"relay_rate", &c.RelayRate, "100mbit", "how fast this relay forwards in all; 0 is unlimited", checkLimit},
+		{"relay_peer_rate", &c.RelayPeerRate, "25mbit", "how fast this relay forwards from and to each peer; 0 is unlimited", checkLimit},
 		{"announce", &c.Announce, []string(nil), "multiaddrs to tell others beside those that are found: a forwarded port, a machine behind 1:1 NAT", checkAddr},
 		{"port_mapping", &c.PortMapping, false, "ask the router to forward a port, by UPnP or NAT-PMP", nil},
 		{"internet", &c.Internet, false, "let the holders of this node's tickets meet through the public IPFS network; not with psk_file", nil},
@@ -86,8 +93,8 @@ func (c *Config) Settings() []Setting {
 		{"gateway_sites", &c.GatewaySites, []string(nil), "domains whose DNSLink the gateway serves as a website; * for all", checkGatewayHost},
 		{"api", &c.API, Off, "loopback host:port of the control API beside its socket; off for none", checkAPI},
 		{"metrics", &c.Metrics, Off, "host:port that serves /metrics for Prometheus, /healthz and /readyz; off for none", checkListen},
-		{"limit_up", &c.LimitUp, "0", "how fast blocks are sent to peers beyond the local network, such as 2mbit or 1MB; 0 is unlimited", checkLimit},
-		{"limit_down", &c.LimitDown, "0", "how fast blocks are received from peers beyond the local network; 0 is unlimited", checkLimit},
+		{"limit_up", &c.LimitUp, "0", "how fast blocks are sent to peers beyond the local network, relayed bytes included, such as 2mbit or 1MB; 0 is unlimited", checkLimit},
+		{"limit_down", &c.LimitDown, "0", "how fast blocks are received from peers beyond the local network, relayed bytes included; 0 is unlimited", checkLimit},
 		{"storage_max", &c.StorageMax, "", "how much disk blocks may take, such as 50GB; what nobody has pinned makes room. If empty, that may take a tenth of the disk, and pins all of it", checkStorage},
 		{"log_level", &c.LogLevel, "warn", "debug, info, warn or error", checkLevel},
 		{"log_format", &c.LogFormat, "text", "text, or json for one object a line", checkFormat},
@@ -159,6 +166,7 @@ func (c *Config) NodeOptions(dir string, log *slog.Logger) (node.Options, error)
 		NoMDNS:         !c.MDNS,
 		NoNATTraversal: !c.NATTraversal,
 		Relay:          c.Relay,
+		RelayPolicy:    c.RelayPolicy(),
 		Announce:       c.Announce,
 		PortMapping:    c.PortMapping,
 		Internet:       c.Internet,

@@ -47,6 +47,7 @@ func whole(s node.Stats) node.Stats {
 	fill(&s.Gossip, gossip.Stats{})
 	fill(&s.Docs, replica.Stats{})
 	fill(&s.Standing, node.StandingStats{})
+	fill(&s.Relay, node.RelayStats{})
 	return s
 }
 

@@ -15,7 +15,7 @@ const (
 
 // families are all metrics that the node counts.
 func families() []family {
-	return slices.Concat(ofNode(), ofStore(), ofExchange(), ofDHT(), ofGossip(), ofDocuments())
+	return slices.Concat(ofNode(), ofStore(), ofExchange(), ofDHT(), ofGossip(), ofDocuments(), ofRelay())
 }
 
 func ofNode() []family {
@@ -89,5 +89,20 @@ func ofDocuments() []family {
 		{"documents_received_bytes_total", "Bytes of commits that came from peers.", counter, "", one(func(s node.Stats) uint64 { return s.Docs.BytesIn })},
 		{"documents_rejected_commits_total", "Commits that break a rule.", counter, "", one(func(s node.Stats) uint64 { return s.Docs.Rejected })},
 		{"documents_forks_total", "Commits by authors who have two histories.", counter, "", one(func(s node.Stats) uint64 { return s.Docs.Forks })},
+	}
+}
+
+func ofRelay() []family {
+	return []family{
+		{"relay_reservations", "Peers that hold a reservation at this relay.", gauge, "", one(func(s node.Stats) int { return s.Relay.Reservations })},
+		{"relay_circuits", "Relayed connections that are open.", gauge, "", one(func(s node.Stats) int { return s.Relay.Circuits })},
+		{"relay_circuits_opened_total", "Relayed connections that were established.", counter, "", one(func(s node.Stats) int64 { return s.Relay.CircuitsOpened })},
+		{"relay_forwarded_bytes_total", "Bytes forwarded for other peers.", counter, "", one(func(s node.Stats) int64 { return s.Relay.Bytes })},
+		{"relay_refused_reservations_total", "Reservations refused, by the policy or by a limit.", counter, "reason",
+			each([]string{"denied", "full"}, func(s node.Stats) []int64 { return []int64{s.Relay.ReservationsDenied, s.Relay.ReservationsFull} })},
+		{"relay_refused_circuits_total", "Relayed connections refused.", counter, "reason",
+			each([]string{"denied", "full", "no_target"}, func(s node.Stats) []int64 {
+				return []int64{s.Relay.CircuitsDenied, s.Relay.CircuitsFull, s.Relay.CircuitsNoTarget}
+			})},
 	}
 }

@@ -1,0 +1,112 @@
+package control
+
+import (
+	"context"
+	"errors"
+	"net/url"
+	"strconv"
+	"strings"
+
+	"github.com/libp2p/go-libp2p/core/peer"
+
+	"github.com/p2pnode/p2pnode/node"
+)
+
+// Values of the parameter allow that are no list of peer IDs.
+const (
+	allowMembers = "members"
+	allowNone    = "none"
+)
+
+// RelayStatus describes the relay service of a daemon.
+type RelayStatus struct {
+	node.RelayPolicy
+	node.RelayStats
+}
+
+// Relay returns the policy and counters of the daemon's relay service.
+func (c *Client) Relay(ctx context.Context) (RelayStatus, error) {
+	return get[RelayStatus](ctx, c, "relay", nil)
+}
+
+// SetRelayPolicy replaces the relay's policy until the daemon ends, and returns the result.
+func (c *Client) SetRelayPolicy(ctx context.Context, p node.RelayPolicy) (RelayStatus, error) {
+	var ids []string
+	for _, id := range p.Allow {
+		ids = append(ids, id.String())
+	}
+	switch {
+	case p.Allow == nil:
+		ids = []string{allowMembers}
+	case len(ids) == 0:
+		ids = []string{allowNone}
+	}
+	return post[RelayStatus](ctx, c, "relay", url.Values{
+		"allow":              {strings.Join(ids, ",")},
+		"bytes_per_sec":      {strconv.FormatInt(p.BytesPerSec, 10)},
+		"peer_bytes_per_sec": {strconv.FormatInt(p.PeerBytesPerSec, 10)},
+	})
+}
+
+func (s *server) relayStatus() (*RelayStatus, error) {
+	policy, err := s.node.RelayPolicy()
+	if err != nil {
+		return nil, &Error{Code: CodeConfig, Message: node.ErrNotRelay.Error(), Hint: "start it with p2pnode daemon --relay", cause: err}
+	}
+	return &RelayStatus{policy, *s.node.Stats().Relay}, nil
+}
+
+func (s *server) relay(context.Context, *params, *stream) (any, error) {
+	return result(s.relayStatus())
+}
+
+// setRelay changes the parts of the policy that the request names.
+func (s *server) setRelay(_ context.Context, p *params, _ *stream) (any, error) {
+	st, err := s.relayStatus()
+	if err != nil {
+		return nil, err
+	}
+	policy := node.RelayPolicy{
+		Allow:           p.allowList("allow", st.Allow),
+		BytesPerSec:     p.rate("bytes_per_sec", st.BytesPerSec),
+		PeerBytesPerSec: p.rate("peer_bytes_per_sec", st.PeerBytesPerSec),
+	}
+	if p.err != nil {
+		return nil, p.err
+	}
+	if err := s.node.SetRelayPolicy(policy); err != nil {
+		return nil, err
+	}
+	return result(s.relayStatus())
+}
+
+func (p *params) allowList(name string, missing []peer.ID) []peer.ID {
+	list := []peer.ID{}
+	switch p.text(name) {
+	case "":
+		return missing
+	case allowMembers:
+		return nil
+	case allowNone:
+		return list
+	}
+	for text := range strings.SplitSeq(p.text(name), ",") {
+		id, err := peer.Decode(text)
+		if err != nil {
+			p.fail(name, err)
+		}
+		list = append(list, id)
+	}
+	return list
+}
+
+func (p *params) rate(name string, missing int64) int64 {
+	if p.text(name) == "" {
+		return missing
+	}
+	v, err := strconv.ParseInt(p.text(name), 10, 64)
+	if err != nil {
+		p.fail(name, errors.New("not a number of bytes per second"))
+	}
+	return v
+}

@@ -1,0 +1,104 @@
+package node
+
+import (
+	"context"
+	"errors"
+	"fmt"
+
+	"github.com/libp2p/go-libp2p/core/peer"
+
+	"github.com/p2pnode/p2pnode/exchange"
+	"github.com/p2pnode/p2pnode/internal/carrier"
+	"github.com/p2pnode/p2pnode/internal/reach"
+)
+
+// ErrNotRelay means that a node was opened without Options.Relay, or offline.
+var ErrNotRelay = errors.New("this node is not a relay")
+
+// RelayPolicy says which peers a relay serves, and how fast. Limits apply to relayed bytes as well.
+type RelayPolicy struct {
+	// Allow lists the peers that may hold a reservation. Any peer, of any network, may dial them. With nil,
+	// all members of the node's network may reserve and dial; a list that is empty and not nil admits none.
+	Allow []peer.ID `json:"allow"`
+	// BytesPerSec bounds all relayed traffic, and is LimitMin at least. 0 means 100 Mbit/s, negative unlimited.
+	BytesPerSec int64 `json:"bytes_per_sec"`
+	// PeerBytesPerSec bounds the traffic from and to each peer likewise. 0 means 25 Mbit/s.
+	PeerBytesPerSec int64 `json:"peer_bytes_per_sec"`
+}
+
+// RelayStats are the counters of a relay. All but the first two run from Open.
+type RelayStats struct {
+	Reservations       int   `json:"reservations"`        // held now
+	Circuits           int   `json:"circuits"`            // relayed connections open now
+	CircuitsOpened     int64 `json:"circuits_opened"`     // established
+	Bytes              int64 `json:"bytes"`               // forwarded, each counted once
+	ReservationsDenied int64 `json:"reservations_denied"` // refused by the policy
+	ReservationsFull   int64 `json:"reservations_full"`   // refused by a limit
+	CircuitsDenied     int64 `json:"circuits_denied"`     // refused by the policy
+	CircuitsFull       int64 `json:"circuits_full"`       // refused by a limit
+	CircuitsNoTarget   int64 `json:"circuits_no_target"`  // refused because the target had no reservation
+}
+
+func (p RelayPolicy) checked() (carrier.Policy, error) {
+	for _, rate := range []int64{p.BytesPerSec, p.PeerBytesPerSec} {
+		if err := (exchange.Limits{UpBytesPerSec: max(rate, 0)}).Check(); err != nil {
+			return carrier.Policy{}, err
+		}
+	}
+	for _, id := range p.Allow {
+		if _, err := peer.IDFromBytes([]byte(id)); err != nil {
+			return carrier.Policy{}, fmt.Errorf("allow %q, which is no peer ID: %w", string(id), err)
+		}
+	}
+	return carrier.Policy{Allow: p.Allow, Rate: p.BytesPerSec, PeerRate: p.PeerBytesPerSec}, nil
+}
+
+// openRelay makes the relay service if o asks for one. Peers find it in the DHT.
+func (n *Node) openRelay(o Options) error {
+	if !o.Relay {
+		return nil
+	}
+	policy, err := o.RelayPolicy.checked()
+	if err != nil {
+		return fmt.Errorf("open relay: %w", err)
+	}
+	n.relayKey = reach.Key(o.Network)
+	n.carrier = carrier.New(n.host, carrier.Options{
+		Policy: policy, Member: reach.Member(o.Network), Logger: o.Logger,
+		Charge: func(size int, done <-chan struct{}) { n.exchange.Charge(size, done) }, // opened later
+	})
+	return nil
+}
+
+func (n *Node) runRelay(ctx context.Context) error {
+	if err := n.dht.ProvideNew(ctx, n.relayKey); err != nil {
+		return fmt.Errorf("let peers find this relay: %w", err)
+	}
+	return n.carrier.Run(ctx)
+}
+
+// RelayPolicy returns the current policy, with the default rates filled in. The error is ErrNotRelay.
+func (n *Node) RelayPolicy() (RelayPolicy, error) {
+	if n.carrier == nil {
+		return RelayPolicy{}, fmt.Errorf("read relay policy: %w", ErrNotRelay)
+	}
+	p := n.carrier.Policy()
+	return RelayPolicy{Allow: p.Allow, BytesPerSec: p.Rate, PeerBytesPerSec: p.PeerRate}, nil
+}
+
+// SetRelayPolicy replaces the policy until Close. Running circuits follow the new rates, and only the peers
+// that lose their reservation are disconnected. The error is ErrNotRelay, or exchange.ErrLimits.
+func (n *Node) SetRelayPolicy(p RelayPolicy) error {
+	if err := n.life.Err(); err != nil {
+		return fmt.Errorf("set relay policy: %w", err)
+	}
+	if n.carrier == nil {
+		return fmt.Errorf("set relay policy: %w", ErrNotRelay)
+	}
+	policy, err := p.checked()
+	if err != nil {
+		return fmt.Errorf("set relay policy: %w", err)
+	}
+	n.carrier.SetPolicy(policy)
+	return nil
+}
