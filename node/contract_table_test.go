@@ -12,6 +12,7 @@ import (
 
 	"github.com/p2pnode/p2pnode/crdt"
 	"github.com/p2pnode/p2pnode/crdt/commit"
+	"github.com/p2pnode/p2pnode/crdt/replica"
 	"github.com/p2pnode/p2pnode/exchange"
 	"github.com/p2pnode/p2pnode/gossip"
 	"github.com/p2pnode/p2pnode/node"
@@ -204,6 +205,7 @@ var methods = []method{
 	{"replica.Replica.Import", 0, func(f *fixture) []any { return []any{f.docArchive(), rand.Text()} }},
 	{"replica.Replica.Join", 0, func(f *fixture) []any { return []any{f.docTicket(), rand.Text()} }},
 	{"replica.Replica.Open", 0, func(f *fixture) []any { return []any{f.doc.Name()} }},
+	{"replica.Replica.Restore", 0, func(f *fixture) []any { return []any{f.newDoc(f.peer), replica.RestoreOptions{Tickets: true}} }},
 	{"replica.Replica.Run", mayFail, nil}, // the node runs it
 	{"replica.Replica.Stats", varies, nil},
 

@@ -1,0 +1,136 @@
+package replica
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/libp2p/go-libp2p/core/peer"
+
+	"github.com/p2pnode/p2pnode/crdt"
+	"github.com/p2pnode/p2pnode/crdt/archive"
+	"github.com/p2pnode/p2pnode/crdt/internal/store"
+)
+
+// RestoreOptions says how to restore a document.
+type RestoreOptions struct {
+	// Name is that of the document if it is new here; "" for none.
+	Name string
+	// Tickets also copies the tickets that the other replica has issued or not redeemed yet. They belong to its key.
+	Tickets bool
+}
+
+// Restore merges a document of another replica, such as that of a backup, as Export and Import would. It has no limit
+// on the size of the history, which it holds in memory, and also copies the versions that Recoverable lists.
+func (r *Replica) Restore(ctx context.Context, from *Doc, o RestoreOptions) (_ *Doc, err error) {
+	ctx, admitted, err := r.calls.Admit(ctx)
+	if err != nil {
+		return nil, err
+	}
+	defer admitted.End(&err)
+	if from == nil {
+		return nil, errors.New("restore document: it is nil")
+	}
+	a, err := from.archive(ctx)
+	if err != nil {
+		return nil, fmt.Errorf("restore %s: %w", from.id, err)
+	}
+	var b *candidate
+	if err := sheltered(a, func() (err error) { b, err = r.verify(a); return err }); err != nil {
+		return nil, err
+	}
+	h, err := b.history()
+	if err != nil {
+		return nil, err
+	}
+	d, created, err := r.ensure(ctx, a.Doc, o.Name, h)
+	if err != nil {
+		return nil, err
+	}
+	if !created {
+		_, err = d.absorb(context.WithValue(ctx, blamed{}, peer.ID("")), "", b)
+		d.announceSoon()
+	}
+	if err == nil {
+		err = d.restoreRecords(ctx, from, o.Tickets)
+	}
+	if err != nil {
+		return nil, fmt.Errorf("restore %s: %w", d.id, err)
+	}
+	return d, nil
+}
+
+// archive returns what archive.Read would make of an Export.
+func (d *Doc) archive(ctx context.Context) (*archive.Archive, error) {
+	if err := d.alive(); err != nil {
+		return nil, err
+	}
+	a, blocks := &archive.Archive{Doc: d.id}, newShelf(d.replica.store)
+	return a, d.past(ctx, func(core *crdt.Doc) (err error) {
+		if core.Len() == 0 {
+			return ErrEmpty
+		}
+		if core.Compacted() {
+			base, err := core.Origin()
+			if err != nil {
+				return err
+			}
+			a.Base = &base
+		}
+		for e, err := range core.Commits() {
+			if err != nil {
+				return err
+			}
+			b, err := blocks.Block(e.ID)
+			if err := errors.Join(err, ctx.Err()); err != nil {
+				return err
+			}
+			a.Blocks = append(a.Blocks, b)
+		}
+		a.Heads, err = core.Heads()
+		return err
+	})
+}
+
+// restoreRecords copies what a replica keeps beside the history.
+func (d *Doc) restoreRecords(ctx context.Context, from *Doc, tickets bool) error {
+	if err := d.enter(ctx); err != nil { // the turn keeps out Forget, and a ticket that is being redeemed
+		return err
+	}
+	defer d.turn.release()
+	if err := d.restoreRescues(ctx, from); err != nil || !tickets {
+		return err
+	}
+	defer d.redeemSoon()
+	return d.replica.store.RestoreTickets(ctx, d.id, from.replica.store)
+}
+
+// restoreRescues copies the unforked rescues that are not here. The caller holds the turn.
+func (d *Doc) restoreRescues(ctx context.Context, from *Doc) error {
+	saved, err := from.replica.store.Rescues(ctx, d.id)
+	if err != nil {
+		return err
+	}
+	for _, s := range saved {
+		here, err := d.replica.store.Rescues(ctx, d.id)
+		if err != nil {
+			return err
+		}
+		if s.Forked || slices.ContainsFunc(here, func(r store.Rescue) bool { return isOf(r, idsOf(s.Heads)) }) {
+			continue
+		}
+		slot, ok := freeSlot(here, store.RescuesMax)
+		if !ok {
+			return fmt.Errorf("it has %d saved versions here already: fork some, and restore again", store.RescuesMax)
+		}
+		snapshot, err := from.replica.store.RescueSnapshot(ctx, d.id, s)
+		if err == nil {
+			err = d.replica.store.PutRescue(ctx, d.id, store.Rescue{Slot: slot, Heads: s.Heads}, snapshot)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}

@@ -1,0 +1,84 @@
+package replica_test
+
+import (
+	"errors"
+	"flag"
+	"reflect"
+	"strings"
+	"testing"
+
+	"github.com/p2pnode/p2pnode/crdt"
+	"github.com/p2pnode/p2pnode/crdt/archive"
+	"github.com/p2pnode/p2pnode/crdt/commit"
+	"github.com/p2pnode/p2pnode/crdt/replica"
+)
+
+var largeRestoreFlag = flag.Bool("restore.large", false, "restore a history that no archive can hold, in about 2 GB of memory")
+
+func restored(t *testing.T, to *replica.Replica, from *replica.Doc, o replica.RestoreOptions) *replica.Doc {
+	t.Helper()
+	d, err := to.Restore(t.Context(), from, o)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if !reflect.DeepEqual(heads(t, d), heads(t, from)) {
+		t.Error("the restored document has other heads")
+	}
+	return d
+}
+
+func TestRestoreKeepsSavedVersions(t *testing.T) {
+	inLab(t, func(l *lab) {
+		d, strike := appointee(l, l.person(1, replica.Options{}), l.person(2, replica.Options{}))
+		work, version := view(t, d), heads(t, d)
+		strike()
+		length(t, d)
+		compact(t, d)
+		to := alone(l.t, 1, memory())
+		restored(l.t, to, d, replica.RestoreOptions{})
+		checkRecovery(l, restored(l.t, to, d, replica.RestoreOptions{}), version, work)
+		to.Close()
+	})
+}
+
+func TestRestoreKeepsTickets(t *testing.T) {
+	inLab(t, func(l *lab) {
+		old := l.person(1, replica.Options{})
+		d := old.create("")
+		ticket, err := d.Share(l.ctx, commit.Write)
+		if err != nil {
+			t.Fatal(err)
+		}
+		old.stop()
+		old.host.Close()
+		d, err = alone(l.t, 1, old.store).Open(l.ctx, d.ID().String())
+		if err != nil {
+			t.Fatal(err)
+		}
+		issuer := l.person(1, replica.Options{})
+		ticket.Peer.Addrs = issuer.host.Addrs()
+		for i, step := range []struct {
+			tickets bool
+			want    error
+		}{{false, replica.ErrRedeemed}, {true, nil}, {true, replica.ErrRedeemed}} {
+			if _, err := issuer.Restore(l.ctx, d, replica.RestoreOptions{Tickets: step.tickets}); err != nil {
+				t.Fatal(err)
+			}
+			if _, err := l.person(byte(2+i), replica.Options{}).Join(l.ctx, ticket, ""); !errors.Is(err, step.want) {
+				t.Errorf("join %d: got %v, want %v", i, err, step.want)
+			}
+		}
+	})
+}
+
+func TestRestoreOfLargeHistory(t *testing.T) {
+	if !*largeRestoreFlag {
+		t.Skip("needs -restore.large")
+	}
+	value := strings.Repeat("x", 32<<10)
+	d := createAlone(t, alone(t, 1, memory()))
+	for range archive.SizeMax/len(value) + 1 {
+		edit(t, d, func(tx *crdt.Tx) { tx.Set("key", value) })
+	}
+	restored(t, alone(t, 1, memory()), d, replica.RestoreOptions{})
+}
