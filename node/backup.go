@@ -30,13 +30,15 @@ type SavedSegment struct {
 	Name     string    `json:"name"`
 	Size     int64     `json:"size"`     // bytes
 	Modified time.Time `json:"modified"` // in the repo
+	// Unchecked asks a backup not to read the repo's file. That is faster, and overlooks decay in it.
+	Unchecked bool `json:"unchecked,omitempty"`
 }
 
 // Backup writes a copy of the repo to w as a tar, while the node goes on: all blocks, and roots, documents and settings
 // as they are at one moment. Unpacked, it is a repo. The segments in have, which an earlier backup holds, are left out.
 // Nothing is compacted meanwhile.
 //
-// Blocks are hashed as they are copied. After ErrSourceDamaged the tar is whole all the same.
+// All blocks are hashed, also those in have. After ErrSourceDamaged the tar is whole all the same.
 func (n *Node) Backup(ctx context.Context, w io.Writer, have []SavedSegment) (err error) {
 	ctx, call, err := n.life.Admit(ctx)
 	if err != nil {

@@ -306,3 +306,22 @@ func TestBackupToFreshDisk(t *testing.T) {
 	noError(t, os.Mkdir(filepath.Join(b.backup, "lost+found"), 0o700))
 	b.run(t, nil)
 }
+
+func TestBackupChecksSegmentsThatItHas(t *testing.T) {
+	t.Parallel()
+	b := newBackedUp(t)
+	rot(t, b.repo, b.content[1000:1100])
+	b.with(t, func(n *node.Node) {
+		folder, err := node.OpenBackup(b.backup)
+		noError(t, err)
+		have := folder.Have()
+		for i := range have {
+			have[i].Unchecked = true
+		}
+		noError(t, n.Backup(t.Context(), io.Discard, have))
+	})
+	if res := b.run(t, node.ErrSourceDamaged); res.New != 0 || res.Damaged != 1 || res.Lost != 0 {
+		t.Errorf("got %+v", res)
+	}
+	b.check(t)
+}

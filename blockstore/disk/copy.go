@@ -26,7 +26,7 @@ type Copy struct {
 
 	store *Store
 	sizes map[uint32]int64          // bytes of each segment in the copy
-	bad   map[uint32][]segment.Span // that Write found to be no good section
+	bad   map[uint32][]segment.Span // that Write or Check found to be no good section
 }
 
 // NewCopy lists the segments. Call it within Freeze.
@@ -59,8 +59,21 @@ func (c *Copy) Write(ctx context.Context, w io.Writer, seg Segment) error {
 	if _, err := io.CopyBuffer(w, io.NewSectionReader(in, from, seg.Size-from), make([]byte, copyBufferSize)); err != nil {
 		return err
 	}
-	// Hashing comes second, so that it sees all decay that the copy has.
-	res, err := segment.Scan(ctx, in, from, seg.Size, func(segment.Section) error { return nil })
+	return c.scan(ctx, in, seg) // second, so that it sees all decay that the copy has
+}
+
+// Check hashes the blocks of a segment as Write does, and copies nothing.
+func (c *Copy) Check(ctx context.Context, seg Segment) error {
+	f, err := os.Open(seg.Path)
+	if err != nil {
+		return err
+	}
+	defer f.Close()
+	return c.scan(ctx, &segment.Lenient{File: f}, seg)
+}
+
+func (c *Copy) scan(ctx context.Context, in *segment.Lenient, seg Segment) error {
+	res, err := segment.Scan(ctx, in, min(segment.HeaderSize, seg.Size), seg.Size, func(segment.Section) error { return nil })
 	if res.End < seg.Size {
 		res.Bad = append(res.Bad, segment.Span{From: res.End, To: seg.Size})
 	}
@@ -71,7 +84,7 @@ func (c *Copy) Write(ctx context.Context, w io.Writer, seg Segment) error {
 	return err
 }
 
-// Has reports whether the index places a block within the copy, and Write has found no damage there.
+// Has reports whether the index places a block within the copy, and no damage was found there.
 func (c *Copy) Has(id cid.Cid) bool {
 	l, held, err := c.store.index.Lookup(string(id.Hash()))
 	return err == nil && held && l.Offset+l.SectionSize() <= c.sizes[l.Segment] && !c.isBad(l)
@@ -83,7 +96,7 @@ func (c *Copy) isBad(l index.Location) bool {
 	})
 }
 
-// Damaged returns the blocks that the store holds in the damaged bytes that Write found. They are quarantined,
+// Damaged returns the blocks that the store holds in the damaged bytes that were found. They are quarantined,
 // so that they can be stored again; one whose data is good and whose frame is not is rewritten for the next copy.
 func (c *Copy) Damaged(ctx context.Context) (cids []cid.Cid, err error) {
 	if len(c.bad) == 0 {

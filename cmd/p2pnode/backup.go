@@ -11,12 +11,14 @@ import (
 )
 
 func backupCommand(a *app) *cobra.Command {
-	return &cobra.Command{
+	var quick bool
+	cmd := &cobra.Command{
 		Use:   "backup DIR|-",
 		Short: "Copy the whole repo, also while the daemon runs",
 		Long: "Copy the repo to the folder DIR, or as a tar to standard output: blocks, pins, documents, settings and the\n" +
 			"private key. The first time all of it is copied, then only what is new. DIR is always a whole backup, even if\n" +
-			"the copying is interrupted. If the repo is damaged, DIR keeps its good copies and the exit code is 7.\n" +
+			"the copying is interrupted. Each run checks all blocks of the repo. If it is damaged, DIR keeps its good copies\n" +
+			"and the exit code is 7.\n" +
 			"p2pnode --repo DIR verify checks a backup, and p2pnode restore DIR brings its content into a repo.\n" +
 			"A daemon, or a command that writes, makes a repo of DIR for good.",
 		Example: "  p2pnode backup /mnt/disk\n  p2pnode backup - | gzip >backup.tar.gz",
@@ -25,12 +27,14 @@ func backupCommand(a *app) *cobra.Command {
 			if args[0] == "-" && isTerminal(a.stdout) {
 				return usage("a backup is not for a terminal: redirect it to a file")
 			}
-			return a.with(cmd.Context(), func(b *backend) error { return a.backup(cmd.Context(), b, args[0]) })
+			return a.with(cmd.Context(), func(b *backend) error { return a.backup(cmd.Context(), b, args[0], quick) })
 		},
 	}
+	cmd.Flags().BoolVar(&quick, "quick", false, "do not check the repo's blocks that DIR has already")
+	return cmd
 }
 
-func (a *app) backup(ctx context.Context, b *backend, to string) error {
+func (a *app) backup(ctx context.Context, b *backend, to string, quick bool) error {
 	m := a.meter("backup")
 	defer m.end()
 	if to == "-" {
@@ -45,7 +49,11 @@ func (a *app) backup(ctx context.Context, b *backend, to string) error {
 	if err != nil {
 		return err
 	}
-	d, err := b.Backup(ctx, folder.Have())
+	have := folder.Have()
+	for i := range have {
+		have[i].Unchecked = quick
+	}
+	d, err := b.Backup(ctx, have)
 	if err != nil {
 		return err
 	}

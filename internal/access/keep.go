@@ -35,3 +35,47 @@ func (l *Labels) Doubt(cids ...cid.Cid) {
 		}
 	}
 }
+
+// Saved is the labels of another repo.
+type Saved struct{ scopes map[string]Scope }
+
+// ReadSaved reads the labels in the state of another repo or of a backup.
+func ReadSaved(ctx context.Context, state ds.Batching) (Saved, error) {
+	l, err := Open(ctx, Options{State: state})
+	if err != nil {
+		return Saved{}, err
+	}
+	return Saved{l.scopes}, nil
+}
+
+// Secret reports whether the other repo kept the CID of a block from strangers.
+func (s Saved) Secret(c cid.Cid) bool {
+	scope, labelled := s.scopes[string(c.Hash())]
+	return labelled && scope != Withheld()
+}
+
+// Adopt gives restored blocks, which Hide has labelled as added here, the ticket by which the other repo got them.
+// The holders of that ticket had them before, so they learn nothing. The labels reach the disk with Save.
+func (l *Labels) Adopt(from Saved, restored []cid.Cid) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	for _, c := range restored {
+		hash := string(c.Hash())
+		here, labelled := l.scopes[hash]
+		if there := from.scopes[hash]; labelled && here == (Scope{}) && there != (Scope{}) && there != Withheld() {
+			l.scopes[hash], l.unsaved[hash] = there, struct{}{}
+		}
+	}
+}
+
+// Withhold changes the label of blocks that Hide has labelled to Withheld. The labels reach the disk with Save.
+func (l *Labels) Withhold(cids ...cid.Cid) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	for _, c := range cids {
+		hash := string(c.Hash())
+		if s, labelled := l.scopes[hash]; labelled && s == (Scope{}) {
+			l.scopes[hash], l.unsaved[hash] = Withheld(), struct{}{}
+		}
+	}
+}

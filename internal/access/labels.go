@@ -29,6 +29,10 @@ var ErrPrivate = errors.New("it is private: only tickets hold it")
 // A Scope identifies the ticket by which a block came. The zero Scope is for blocks that were added here.
 type Scope [16]byte
 
+// Withheld is the Scope of blocks that were public in another repo, and that a restore found without a root. They are
+// served to no peer, since their share may have been withdrawn. Their CIDs are no secret, so their links are fetched in public.
+func Withheld() Scope { return Scope{1} }
+
 // Options says how to open Labels. All fields are required.
 type Options struct {
 	// State keeps the labels.
@@ -143,7 +147,7 @@ func (l *Labels) Claim(ctx context.Context, s Scope, cids ...cid.Cid) (fresh boo
 // Inherit gives the label of a private node to those of its links that have none and are not stored.
 func (l *Labels) Inherit(ctx context.Context, node cid.Cid, links []cid.Cid) {
 	s, private := l.Scope(node)
-	if !private {
+	if !private || s == Withheld() {
 		return
 	}
 	for _, c := range links {

@@ -52,7 +52,7 @@ func (l *Labels) rescanIfRepaired(ctx context.Context, chosen func(hole cid.Cid)
 func (l *Labels) Protect(ctx context.Context, root cid.Cid) error {
 	fresh := make(map[string]struct{})
 	_, err := l.walk(ctx, root, func(hash string) {
-		if _, labelled := l.label(hash); !labelled {
+		if s, labelled := l.label(hash); !labelled || s == Withheld() {
 			fresh[hash] = struct{}{}
 		}
 	})

@@ -149,7 +149,7 @@ func (u *unpacking) entry(ctx context.Context, name string, in io.Reader) error 
 	if path.Ext(base) == ".car" {
 		return u.spoolBlocks(in, "spooled.car", func(file string) error { return u.readCAR(ctx, file) })
 	}
-	for _, known := range []string{"key", "config.toml", "version", "blocks/VERSION", "state" + repo.MarkSuffix, repo.BackupName, "state/" + base, repo.OldState + "/" + base} {
+	for _, known := range []string{"key", "config.toml", "version", "blocks/VERSION", "state" + repo.MarkSuffix, repo.BackupName, mixedName, "state/" + base, repo.OldState + "/" + base} {
 		prefix, ok := strings.CutSuffix(name, "/"+known)
 		if !ok || !isPlainName(base) {
 			continue

@@ -55,6 +55,8 @@ type Segment struct {
 	Name     string    `json:"name"`
 	Size     int64     `json:"size"`     // bytes
 	Modified time.Time `json:"modified"` // in the repo
+	// Unchecked asks a backup not to read the repo's file. That is faster, and overlooks decay in it.
+	Unchecked bool `json:"unchecked,omitempty"`
 }
 
 func (s Segment) equal(other Segment) bool {

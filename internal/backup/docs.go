@@ -1,7 +1,6 @@
 package backup
 
 import (
-	"bytes"
 	"context"
 	"crypto/ed25519"
 	"errors"
@@ -48,42 +47,27 @@ func keepDocs(ctx context.Context, fresh, old ds.Batching, ids []string) (err er
 	}
 	defer func() { err = errors.Join(err, to.Close()) }()
 	for _, d := range from.Docs() {
-		var archive bytes.Buffer
-		if !slices.Contains(ids, d.ID().String()) || d.Export(ctx, &archive) != nil {
+		if !slices.Contains(ids, d.ID().String()) || d.Export(ctx, io.Discard) != nil {
 			continue
 		}
 		if err := to.Forget(ctx, d.ID().String()); err != nil {
 			return err
 		}
-		if _, err := importDoc(ctx, to, d, &archive); err != nil {
+		// Without tickets: one may have been redeemed since the old copy.
+		if _, err := to.Restore(ctx, d, replica.RestoreOptions{Name: freeName(to, d)}); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-// copyDoc merges a document into a replica.
-func copyDoc(ctx context.Context, to *replica.Replica, d *replica.Doc) (*replica.Doc, error) {
-	var archive bytes.Buffer // Import holds all of it in memory too
-	if err := d.Export(ctx, &archive); err != nil {
-		return nil, err
-	}
-	return importDoc(ctx, to, d, &archive)
-}
-
-// importDoc imports the archive of d. A document that is there keeps its name; a new one whose name is
-// taken gets a part of its ID appended.
-func importDoc(ctx context.Context, to *replica.Replica, d *replica.Doc, archive io.Reader) (*replica.Doc, error) {
+// freeName returns the name of d for a replica. If another document has it there, a part of the ID is appended.
+func freeName(to *replica.Replica, d *replica.Doc) string {
 	const idSize = 8 // characters
 	id, name := d.ID().String(), d.Name()
-	for _, here := range to.Docs() {
-		if here.ID() == d.ID() {
-			return to.Import(ctx, archive, "")
-		}
-		if name != "" && here.Name() == d.Name() {
-			stem := strings.ToValidUTF8(name[:min(len(name), replica.NameSizeMax-idSize-1)], "")
-			name = fmt.Sprintf("%s-%s", stem, id[len(id)-idSize:])
-		}
+	if name == "" || !slices.ContainsFunc(to.Docs(), func(here *replica.Doc) bool { return here.Name() == name }) {
+		return name
 	}
-	return to.Import(ctx, archive, name)
+	stem := strings.ToValidUTF8(name[:min(len(name), replica.NameSizeMax-idSize-1)], "")
+	return fmt.Sprintf("%s-%s", stem, id[len(id)-idSize:])
 }

@@ -1,6 +1,7 @@
 package backup
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -93,9 +94,16 @@ func (r *restore) openState(ctx context.Context, old *oldRepo) error {
 
 // finishRepo restores what is not made of blocks.
 func (r *restore) finishRepo(ctx context.Context, old *oldRepo) error {
+	if !old.doubtful { // else pins keep all its blocks
+		if err := r.Keeper.Inherit(ctx, old.state, old.blocks); err != nil {
+			return fmt.Errorf("unpinned blocks: %w", err)
+		}
+	}
 	if old.docs != nil {
+		// Tickets belong to the key, and a salvaged state may have lost that one was redeemed.
+		tickets := !old.outdated && (r.o.Key || r.hasKeyOf(old))
 		for _, d := range old.docs.Docs() {
-			if err := r.restoreDoc(ctx, d); err != nil {
+			if err := r.restoreDoc(ctx, d, tickets); err != nil {
 				return err
 			}
 		}
@@ -121,13 +129,19 @@ func (r *restore) finishRepo(ctx context.Context, old *oldRepo) error {
 	return extendHistory(ctx, r.State, runs...)
 }
 
+func (r *restore) hasKeyOf(old *oldRepo) bool {
+	here, err := os.ReadFile(filepath.Join(r.Dir, "key"))
+	there, _ := os.ReadFile(filepath.Join(old.dir, "key")) // a missing one differs
+	return r.Dir != "" && err == nil && bytes.Equal(here, there)
+}
+
 // restoreDoc merges a document. Its own faults are reported, and do not stop the others.
-func (r *restore) restoreDoc(ctx context.Context, d *replica.Doc) error {
+func (r *restore) restoreDoc(ctx context.Context, d *replica.Doc, tickets bool) error {
 	if r.Docs == nil {
 		r.skip("document %s %s: the node's key is not Ed25519", d.ID(), d.Name())
 		return nil
 	}
-	here, err := copyDoc(ctx, r.Docs, d)
+	here, err := r.Docs.Restore(ctx, d, replica.RestoreOptions{Name: freeName(r.Docs, d), Tickets: tickets})
 	switch {
 	case ctx.Err() != nil || errors.Is(err, volume.ErrFull):
 		return errors.Join(ctx.Err(), err)

@@ -7,7 +7,6 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
-	"slices"
 
 	"github.com/ipfs/go-cid"
 	ds "github.com/ipfs/go-datastore"
@@ -37,6 +36,8 @@ type Target struct {
 	Pins    *pin.Set
 	Docs    *replica.Replica // nil if it can have none
 	Provide func(context.Context, ...cid.Cid) error
+	// Receive adds the received tickets of another state.
+	Receive func(context.Context, ds.Read) error
 }
 
 // Options of a restore. Both functions are required.
@@ -111,7 +112,7 @@ func (t Target) Restore(ctx context.Context, paths []string, o Options) (Restore
 	if err := r.adoptRoots(ctx); err != nil {
 		return r.res, err
 	}
-	if err := r.reveal(ctx); err != nil {
+	if err := r.relabel(ctx); err != nil {
 		return r.res, err
 	}
 	for _, old := range r.repos {
@@ -226,15 +227,4 @@ func (r *restore) flush(ctx context.Context) error {
 		return err
 	}
 	return r.store.PutLeased(ctx, r.lease, batch)
-}
-
-// reveal takes back the labels of blocks that only public roots reach, so that they cost no memory.
-func (r *restore) reveal(ctx context.Context) error {
-	public, private := make(retain.Marks), make(retain.Marks)
-	if err := errors.Join(public.Partial(ctx, r.store, r.public), private.Partial(ctx, r.store, r.private)); err != nil {
-		return err
-	}
-	r.Labels.Reveal(slices.DeleteFunc(r.hidden, func(c cid.Cid) bool { return !public.Has(c) || private.Has(c) })...)
-	defer r.Labels.Rescan(ctx) // for the roots that were here, and lacked blocks
-	return r.Labels.Save(ctx)
 }

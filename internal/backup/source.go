@@ -32,8 +32,8 @@ type Source struct {
 	Keeper   *retain.Keeper
 }
 
-// Write writes the repo to w as a tar, without the segments in have. Nothing is compacted meanwhile. After
-// ErrDamaged the tar is whole all the same.
+// Write writes the repo to w as a tar, without the segments in have, which it only hashes. Nothing is compacted
+// meanwhile. After ErrDamaged the tar is whole all the same.
 func (s Source) Write(ctx context.Context, w io.Writer, have []Segment) error {
 	return s.Disk.Freeze(ctx, func() error {
 		if err := repo.Check(s.Dir); err != nil {
@@ -139,7 +139,7 @@ func (r *run) copyState(ctx context.Context) (err error) {
 func (r *run) write(ctx context.Context, have []Segment) error {
 	list := make([]Segment, len(r.blocks.Segments))
 	for i, s := range r.blocks.Segments {
-		list[i] = Segment{filepath.Base(s.Path), s.Size, s.Modified.UTC()}
+		list[i] = Segment{Name: filepath.Base(s.Path), Size: s.Size, Modified: s.Modified.UTC()}
 	}
 	if err := r.writeJSON(repo.BackupName, list); err != nil {
 		return err
@@ -151,13 +151,13 @@ func (r *run) write(ctx context.Context, have []Segment) error {
 		return err
 	}
 	for i, s := range r.blocks.Segments {
-		if slices.ContainsFunc(have, list[i].equal) {
-			continue
+		var err error
+		if at := slices.IndexFunc(have, list[i].equal); at < 0 {
+			err = r.writeSegment(ctx, list[i].Name, s)
+		} else if !have[at].Unchecked {
+			err = r.blocks.Check(ctx, s)
 		}
-		if err := r.begin(repo.SegmentsFolder+"/"+list[i].Name, s.Size); err != nil {
-			return err
-		}
-		if err := r.blocks.Write(ctx, r.out, s); err != nil {
+		if err != nil {
 			return fmt.Errorf("copy %s: %w", s.Path, err)
 		}
 	}
@@ -182,6 +182,13 @@ func (r *run) write(ctx context.Context, have []Segment) error {
 		return err
 	}
 	return r.out.Close()
+}
+
+func (r *run) writeSegment(ctx context.Context, name string, s disk.Segment) error {
+	if err := r.begin(repo.SegmentsFolder+"/"+name, s.Size); err != nil {
+		return err
+	}
+	return r.blocks.Write(ctx, r.out, s)
 }
 
 // copied is the blocks of a store that a copy has.

@@ -39,7 +39,7 @@ func (h *Holders) route(c cid.Cid) route {
 	if t := lookup(h, func(r keyring) *held { return r.withRoot(c) }); t != nil && !(t.Proof && h.o.Labels.Exposed(c)) {
 		return routeOf(t)
 	}
-	if scope, private := h.o.Labels.Scope(c); private {
+	if scope, private := h.o.Labels.Scope(c); private && scope != access.Withheld() {
 		return route{unlisted: true, private: true, scope: scope}
 	}
 	return route{}

@@ -34,11 +34,19 @@ type receivedRecord struct {
 
 func (t *held) recordKey() ds.Key { return ds.NewKey(receivedPrefix).ChildString(t.Secret.ID()) }
 
-// load skips a record that it cannot read: the blocks of that ticket stay private.
 func (h *Holders) load(ctx context.Context) error {
-	for e, err := range ds.QueryIter(ctx, h.o.State, query.Query{Prefix: receivedPrefix}) {
+	tickets, err := readReceived(ctx, h.o.State)
+	for _, t := range tickets {
+		h.ring.put(t)
+	}
+	return err
+}
+
+// readReceived skips a record that it cannot read: the blocks of that ticket stay private.
+func readReceived(ctx context.Context, state ds.Read) (tickets []*held, _ error) {
+	for e, err := range ds.QueryIter(ctx, state, query.Query{Prefix: receivedPrefix}) {
 		if err != nil {
-			return fmt.Errorf("read received tickets: %w", err)
+			return nil, fmt.Errorf("read received tickets: %w", err)
 		}
 		var r receivedRecord
 		if json.Unmarshal(e.Value, &r) != nil {
@@ -47,8 +55,36 @@ func (h *Holders) load(ctx context.Context) error {
 		if given, err := ticket.Parse(r.Ticket); err == nil {
 			t := hold(given, r.Opened)
 			t.withdrawn = r.Withdrawn
-			h.ring.put(t)
+			tickets = append(tickets, t)
 		}
+	}
+	return tickets, nil
+}
+
+// Restore adds the received tickets of another repo's state, so that its unfinished downloads can be completed.
+// A ticket that is known here stays as it is: its issuer is asked before it is used.
+func (h *Holders) Restore(ctx context.Context, state ds.Read) error {
+	tickets, err := readReceived(ctx, state)
+	if err != nil {
+		return err
+	}
+	h.receiving.Lock()
+	defer h.receiving.Unlock()
+	defer h.Reconsider()
+	for _, t := range tickets {
+		if lookup(h, func(r keyring) *held { return r.withKey(t.key) }) != nil {
+			continue
+		}
+		if err := h.write(ctx, t); err != nil {
+			return fmt.Errorf("keep a received ticket: %w", err)
+		}
+		h.mu.Lock()
+		h.ring.put(t)
+		h.mu.Unlock()
+	}
+	all := lookup(h, keyring.received)
+	for _, t := range all[:max(len(all)-receivedMax, 0)] {
+		h.forget(ctx, t)
 	}
 	return nil
 }
@@ -86,13 +122,17 @@ func (h *Holders) Receive(ctx context.Context, given ticket.Ticket) error {
 
 // save writes the record of a ticket. A fetch needs no record, so a full or read-only disk does not stop it.
 func (h *Holders) save(ctx context.Context, t *held) {
-	value, err := json.Marshal(receivedRecord{Ticket: t.String(), Opened: t.since.UTC(), Withdrawn: t.withdrawn})
-	if err == nil {
-		err = h.o.State.Put(ctx, t.recordKey(), value)
-	}
-	if err != nil {
+	if err := h.write(ctx, t); err != nil {
 		h.o.Logger.Warn("a ticket is not kept for the next start", "err", err)
 	}
+}
+
+func (h *Holders) write(ctx context.Context, t *held) error {
+	value, err := json.Marshal(receivedRecord{Ticket: t.String(), Opened: t.since.UTC(), Withdrawn: t.withdrawn})
+	if err != nil {
+		return err
+	}
+	return h.o.State.Put(ctx, t.recordKey(), value)
 }
 
 // forget drops a received ticket. It is called with receiving held.

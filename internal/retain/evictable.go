@@ -12,7 +12,7 @@ import (
 func (k *Keeper) Evictable(ctx context.Context) (int64, error) {
 	marked, err := k.mark(ctx, nil)
 	if err == nil && k.disk.Stats().SizeMax == 0 {
-		err = k.readInherited(ctx, marked)
+		err = readInherited(ctx, k.state, marked)
 	}
 	if err != nil {
 		return 0, fmt.Errorf("measure unpinned blocks: %w", err)

@@ -2,10 +2,11 @@ package retain
 
 import (
 	"context"
+	"crypto/sha256"
 	"fmt"
 	"slices"
-	"strconv"
 
+	"github.com/ipfs/go-cid"
 	ds "github.com/ipfs/go-datastore"
 	"github.com/ipfs/go-datastore/query"
 )
@@ -14,7 +15,7 @@ import (
 // release removed such blocks only on request, so one may be a user's only copy. They stay until GC runs, or
 // until a storage limit needs their space.
 //
-// The state lists them below inheritedPrefix, in numbered pages of concatenated keys of Marks.
+// The state lists them below inheritedPrefix, in pages of concatenated keys of Marks.
 
 const (
 	inheritedPrefix = "/inherited"
@@ -40,12 +41,43 @@ func (k *Keeper) inherit(ctx context.Context) error {
 			list = append(list, key[:]...)
 		}
 	}
-	number := 0
+	return k.addInherited(ctx, list)
+}
+
+// Inherit takes over the inherited blocks of another repo, whose state and restored blocks are given. If that repo is of
+// format 1, these are all that no root reaches. The caller keeps the blocks from eviction until it returns.
+func (k *Keeper) Inherit(ctx context.Context, state ds.Read, restored []cid.Cid) error {
+	m, err := readManifest(ctx, state)
+	if err != nil {
+		return err
+	}
+	there := make(Marks)
+	if err := readInherited(ctx, state, there); err != nil || m != nil && len(there) == 0 {
+		return err
+	}
+	kept, err := k.mark(ctx, nil)
+	if err != nil {
+		kept = make(Marks) // damaged roots: any block may be unreferenced
+	}
+	if err := k.markInherited(ctx, kept); err != nil {
+		return err
+	}
+	var list []byte
+	for _, c := range restored {
+		if key := markOf(c); !kept.Has(c) && (m == nil || there.Has(c)) {
+			list = append(list, key[:]...)
+		}
+	}
+	return k.addInherited(ctx, list)
+}
+
+// addInherited adds keys of Marks to the list. A page is named by its hash, so it replaces no other.
+func (k *Keeper) addInherited(ctx context.Context, list []byte) error {
 	for page := range slices.Chunk(list, pageSize) {
-		if err := k.state.Put(ctx, ds.NewKey(inheritedPrefix).ChildString(strconv.Itoa(number)), page); err != nil {
+		name := fmt.Sprintf("%x", sha256.Sum256(page))
+		if err := k.state.Put(ctx, ds.NewKey(inheritedPrefix).ChildString(name), page); err != nil {
 			return err
 		}
-		number++
 	}
 	if len(list) > 0 {
 		k.log.Info("unpinned blocks from before the upgrade are kept until gc runs or storage_max needs their space", "blocks", len(list)/markSize)
@@ -71,11 +103,11 @@ func (k *Keeper) markInherited(ctx context.Context, marked Marks) error {
 	if err := k.Register(ctx); err != nil { // the disk may have been full at the start
 		return err
 	}
-	return k.readInherited(ctx, marked)
+	return readInherited(ctx, k.state, marked)
 }
 
-func (k *Keeper) readInherited(ctx context.Context, marked Marks) error {
-	for page, err := range ds.QueryIter(ctx, k.state, query.Query{Prefix: inheritedPrefix}) {
+func readInherited(ctx context.Context, state ds.Read, marked Marks) error {
+	for page, err := range ds.QueryIter(ctx, state, query.Query{Prefix: inheritedPrefix}) {
 		if err != nil {
 			return fmt.Errorf("read unpinned blocks from before the upgrade: %w", err)
 		}

@@ -139,3 +139,20 @@ func TestUnknownKindStopsCollection(t *testing.T) {
 		t.Error(err)
 	}
 }
+
+func TestInheritFromAnotherRepo(t *testing.T) {
+	ctx, blocks := t.Context(), storetest.NewBlocks(t, 2, 20)
+	early, late := blocks[0], blocks[1]
+	format1, migrated, store := ds.NewMapDatastore(), ds.NewMapDatastore(), blockstore.NewMem()
+	must(t, store.Put(ctx, early))
+	must(t, keeperOf(store, migrated).Register(ctx))
+	for _, state := range []ds.Datastore{format1, migrated} {
+		k := keeperOf(blockstore.NewMem(), ds.NewMapDatastore())
+		must(t, k.Register(ctx))
+		must(t, k.Store().Put(ctx, blocks...))
+		must(t, k.Inherit(ctx, state, []cid.Cid{early.Cid(), late.Cid()}))
+		if old := state == ds.Datastore(format1); !survivesRemove(t, k, early) || survivesRemove(t, k, late) != old {
+			t.Errorf("format 1: %v: the wrong blocks are inherited", old)
+		}
+	}
+}
