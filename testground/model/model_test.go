@@ -3,6 +3,7 @@ package model
 import (
 	"flag"
 	"maps"
+	"runtime/debug"
 	"slices"
 	"testing"
 	"testing/synctest"
@@ -16,6 +17,14 @@ var (
 	shrinkFlag = flag.Bool("model.shrink", false, "after a failure, search for fewer steps that fail alike")
 )
 
+// gcPercent trades memory for time: most garbage is the large, short-lived tables of databases.
+const gcPercent = 400
+
+func TestMain(m *testing.M) {
+	debug.SetGCPercent(gcPercent)
+	m.Run()
+}
+
 // TestModel runs generated scripts, each on new repos.
 func TestModel(t *testing.T) {
 	r := newRunner(t)
@@ -28,6 +37,7 @@ func TestModel(t *testing.T) {
 		if steps += r.check(t, scripts().Example(seed)); t.Failed() {
 			t.Fatalf("the seed was %d", seed)
 		}
+		t.Logf("seed %d passed, %d steps so far", seed, steps)
 	}
 	t.Logf("%d steps, %.1f per second", steps, float64(steps)/time.Since(began).Seconds())
 	for _, name := range slices.Sorted(maps.Keys(r.seen)) {
@@ -52,6 +62,9 @@ func TestStories(t *testing.T) {
 		{"a repaired pin is public again", "owner add 0; holder pin 0; owner share 0; owner rot-root 0; owner restart; owner verify"},
 		{"a withdrawn ticket hides no public file", "owner share 1; holder interrupt 1; owner add 1; owner restart; owner withdraw 1; holder get 1"},
 		{"a restored share turns private", "owner share-public 4; owner share 4; holder interrupt 4; owner backup; owner recover 1; owner withdraw 4"},
+		{"decay in a segment that the backup has", "owner share 3; owner backup; owner rot-leaf 3; owner backup"},
+		{"received tickets are restored", "owner share 6; holder evict; holder interrupt 6; owner add 6; holder backup; holder recover 1; holder pin 6"},
+		{"a restored public download resumes", "owner add 2; holder interrupt 2; holder archive; holder recover-tar; holder get 2"},
 		{"a ticket opens one share", "owner share 0; owner share 2; holder get-foreign 0"},
 		{"edits stay among members", "owner edit; holder edit; owner kill; owner edit"},
 		{"a pin survives", "owner add 0; owner add 1; owner unpin 1; owner kill; owner evict; stranger fetch 0"},

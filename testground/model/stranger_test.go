@@ -34,14 +34,16 @@ type outsider struct {
 
 func (s *outsider) start() {
 	s.topicName, s.topics = regexp.MustCompile(`crdt/[0-9a-f]{64}`), make(map[string]bool)
-	s.listener = s.openNode("20.3.0.1", &s.heard)
-	s.asker = s.openNode("20.4.0.1", &s.answered)
+	s.listener = s.openNode("20.3.0.1", networkName, &s.heard)
+	// The asker is connected to both members. In their DHT it would search for every CID at every step.
+	s.asker = s.openNode("20.4.0.1", "elsewhere", &s.answered)
 	s.join("small talk") // a node in no topic speaks no gossip
 }
 
-func (s *outsider) openNode(ip string, t *tap) *node.Node {
+func (s *outsider) openNode(ip, network string, t *tap) *node.Node {
 	addr := netip.MustParseAddr(ip)
 	o := s.networked(addr, t.transport(s.fabric.NIC(addr, fabric.Line{})))
+	o.Network = network
 	n, err := node.Open(s.ctx(), o)
 	must(err, "open the stranger")
 	return n

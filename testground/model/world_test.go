@@ -25,6 +25,8 @@ const (
 	denialTime = 5 * time.Second
 )
 
+const networkName = "model"
+
 // world is one run: the nodes, their network and the model.
 type world struct {
 	*runner
@@ -90,7 +92,7 @@ func (w *world) choose(m *member, s step) (*file, bool) {
 // networked returns the options of a node at addr.
 func (w *world) networked(addr netip.Addr, transport libp2p.Option) node.Options {
 	return node.Options{
-		Network: "model", NoMDNS: true, Listen: []string{w.fabric.Listen(netip.AddrPortFrom(addr, 4101))},
+		Network: networkName, NoMDNS: true, Listen: []string{w.fabric.Listen(netip.AddrPortFrom(addr, 4101))},
 		Libp2p: []libp2p.Option{transport, libp2p.DisableIdentifyAddressDiscovery(), libp2p.ForceReachabilityPublic()},
 	}
 }
