@@ -82,7 +82,7 @@ type Options struct {
 	NoSwarm bool
 
 	// PSK is the pre-shared key (32 bytes) of a private network; it restricts
-	// the node to TCP, because QUIC cannot carry it.
+	// the node to TCP and WebSocket, because QUIC cannot carry it.
 	PSK []byte
 
 	// Limits bound the bytes per second of blocks to and from peers that are not on the

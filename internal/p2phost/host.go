@@ -16,13 +16,13 @@ import (
 	libp2pquic "github.com/libp2p/go-libp2p/p2p/transport/quic"
 	"github.com/libp2p/go-libp2p/p2p/transport/tcp"
 	webrtc "github.com/libp2p/go-libp2p/p2p/transport/webrtc"
-	"github.com/libp2p/go-libp2p/p2p/transport/websocket"
 	webtransport "github.com/libp2p/go-libp2p/p2p/transport/webtransport"
 	ma "github.com/multiformats/go-multiaddr"
 	manet "github.com/multiformats/go-multiaddr/net"
 
 	"github.com/p2pnode/p2pnode/internal/carrier"
 	"github.com/p2pnode/p2pnode/internal/handshake"
+	"github.com/p2pnode/p2pnode/internal/proxyws"
 	"github.com/p2pnode/p2pnode/internal/reach"
 )
 
@@ -52,19 +52,23 @@ func newHost(key crypto.PrivKey, o Options, own ...libp2p.Option) (host.Host, er
 		libp2p.UserAgent("p2pnode"),
 		libp2p.DisableMetrics(),
 		libp2p.WithDialTimeout(dialTime),
-		libp2p.SwarmOpts(swarm.WithDialRanker(rankDials)),
 	}
 	if len(o.PSK) > 0 {
 		if len(o.PSK) != 32 {
 			return nil, fmt.Errorf("make host: pre-shared key has %d bytes, not 32", len(o.PSK))
 		}
-		opts = append(opts, libp2p.PrivateNetwork(pnet.PSK(o.PSK)), libp2p.Transport(tcp.NewTCPTransport))
+		opts = append(opts, libp2p.PrivateNetwork(pnet.PSK(o.PSK)))
 	}
 	opts = append(opts, o.Libp2p...)
 	if o.NoNATTraversal {
 		opts = append(opts, libp2p.DisableRelay())
 	}
-	opts = append(opts, resources(extraConns(o)), connections(extraConns(o)), identity(key), security, transports)
+	route := proxyws.FromEnvironment()
+	opts = append(opts, resources(extraConns(o)), connections(extraConns(o)), identity(key), security, dialling(route))
+	if len(o.PSK) > 0 {
+		opts = append(opts, privateTransports(route))
+	}
+	opts = append(opts, transports(route))
 	opts = append(opts, own...)
 
 	tries := [][]string{o.Listen}
@@ -108,18 +112,30 @@ func security(c *libp2p.Config) error {
 	return c.Apply(libp2p.Security(libp2ptls.ID, handshake.New), libp2p.Security(noise.ID, noise.New))
 }
 
-// transports are those of libp2p, but for clocks.
-func transports(c *libp2p.Config) error {
-	if c.Transports != nil || c.PSK != nil {
-		return nil
+// transports are those of libp2p, but for clocks and proxies.
+func transports(route *proxyws.Route) libp2p.Option {
+	return func(c *libp2p.Config) error {
+		if c.Transports != nil || c.PSK != nil {
+			return nil
+		}
+		return c.Apply(
+			libp2p.Transport(tcp.NewTCPTransport),
+			libp2p.Transport(libp2pquic.NewTransport, handshake.QUIC()),
+			libp2p.Transport(route.NewTransport),
+			libp2p.Transport(webtransport.New),
+			libp2p.Transport(webrtc.New),
+		)
 	}
-	return c.Apply(
-		libp2p.Transport(tcp.NewTCPTransport),
-		libp2p.Transport(libp2pquic.NewTransport, handshake.QUIC()),
-		libp2p.Transport(websocket.New),
-		libp2p.Transport(webtransport.New),
-		libp2p.Transport(webrtc.New),
-	)
+}
+
+// privateTransports are those that can carry a pre-shared key. TCP is added even to transports of the caller's.
+func privateTransports(route *proxyws.Route) libp2p.Option {
+	return func(c *libp2p.Config) error {
+		if c.Transports != nil {
+			return c.Apply(libp2p.Transport(tcp.NewTCPTransport))
+		}
+		return c.Apply(libp2p.Transport(tcp.NewTCPTransport), libp2p.Transport(route.NewTransport))
+	}
 }
 
 func connections(extra int) libp2p.Option {

@@ -1,0 +1,153 @@
+package proxyws
+
+import (
+	"bufio"
+	"cmp"
+	"context"
+	"crypto/tls"
+	"crypto/x509"
+	"encoding/base64"
+	"fmt"
+	"io"
+	"net"
+	"net/http"
+	"net/url"
+	"slices"
+	"strings"
+
+	"github.com/libp2p/go-libp2p/core/network"
+	"github.com/libp2p/go-libp2p/p2p/net/swarm"
+	ma "github.com/multiformats/go-multiaddr"
+	madns "github.com/multiformats/go-multiaddr-dns"
+	manet "github.com/multiformats/go-multiaddr/net"
+	"golang.org/x/net/http/httpproxy"
+	"golang.org/x/net/proxy"
+)
+
+// answerSizeMax bounds the head of a proxy's answer, in bytes.
+const answerSizeMax = 64 << 10
+
+// Route decides which WebSocket dials go through which proxy.
+type Route struct {
+	proxyOf func(*url.URL) (*url.URL, error) // nil without a proxy
+	names   *resolver
+	roots   *x509.CertPool // nil: the system's
+}
+
+// FromEnvironment returns the route that HTTPS_PROXY, HTTP_PROXY and NO_PROXY describe, in upper or lower case.
+func FromEnvironment() *Route {
+	return newRoute(*httpproxy.FromEnvironment(), swarm.ResolverFromMaDNS{Resolver: madns.DefaultResolver})
+}
+
+func newRoute(c httpproxy.Config, dns network.MultiaddrDNSResolver) *Route {
+	r := &Route{names: &resolver{MultiaddrDNSResolver: dns}}
+	// Plain WebSocket needs a CONNECT tunnel too, which is the job of the HTTPS proxy.
+	if c.HTTPProxy = cmp.Or(c.HTTPSProxy, c.HTTPProxy); c.HTTPProxy != "" {
+		r.proxyOf = c.ProxyFunc()
+	}
+	return r
+}
+
+// HasProxy reports whether a proxy is configured.
+func (r *Route) HasProxy() bool { return r.proxyOf != nil }
+
+// Resolver returns a resolver for a host with a proxy, whose DNS may never answer.
+func (r *Route) Resolver() network.MultiaddrDNSResolver { return r.names }
+
+// resolvesToLAN reports whether local DNS knows the name in a, and only at private addresses.
+func (r *Route) resolvesToLAN(ctx context.Context, a ma.Multiaddr) bool {
+	addrs, err := r.names.ResolveDNSComponent(ctx, a, resolvedMax)
+	return err == nil && len(addrs) > 0 && !slices.ContainsFunc(addrs, manet.IsPublicAddr)
+}
+
+// proxyFor returns nil for a direct dial.
+func (r *Route) proxyFor(to target) (*url.URL, error) {
+	if !r.HasProxy() || isLAN(to) {
+		return nil, nil
+	}
+	u := &url.URL{Scheme: "http", Host: to.authority}
+	if to.secure {
+		u.Scheme = "https"
+	}
+	return r.proxyOf(u)
+}
+
+func isLAN(to target) bool {
+	if to.ip == nil {
+		host, _, _ := net.SplitHostPort(to.addr) // parseTarget has joined them
+		return strings.HasSuffix(host, ".local") || strings.HasSuffix(host, ".localhost")
+	}
+	a, err := manet.FromIP(to.ip)
+	return err == nil && manet.IsPrivateAddr(a)
+}
+
+// connect opens a TCP connection or a tunnel to the target.
+func (r *Route) connect(ctx context.Context, to target) (net.Conn, error) {
+	via, err := r.proxyFor(to)
+	if err != nil {
+		return nil, fmt.Errorf("choose a proxy: %w", err)
+	}
+	if via == nil {
+		return new(net.Dialer).DialContext(ctx, to.network, to.addr)
+	}
+	c, err := r.tunnel(ctx, via, to.authority)
+	if err != nil {
+		return nil, fmt.Errorf("connect through proxy %s: %w", via.Host, err)
+	}
+	return c, nil
+}
+
+func (r *Route) tunnel(ctx context.Context, via *url.URL, authority string) (net.Conn, error) {
+	var c net.Conn
+	var err error
+	switch via.Scheme {
+	case "http":
+		c, err = new(net.Dialer).DialContext(ctx, "tcp", net.JoinHostPort(via.Hostname(), cmp.Or(via.Port(), "80")))
+	case "https":
+		d := tls.Dialer{Config: &tls.Config{RootCAs: r.roots}}
+		c, err = d.DialContext(ctx, "tcp", net.JoinHostPort(via.Hostname(), cmp.Or(via.Port(), "443")))
+	default:
+		return dialSOCKS(ctx, via, authority)
+	}
+	if err != nil {
+		return nil, err
+	}
+	defer context.AfterFunc(ctx, func() { c.Close() })()
+	if err := requestTunnel(c, via.User, authority); err != nil {
+		_ = c.Close()
+		return nil, cmp.Or(ctx.Err(), err)
+	}
+	return c, nil
+}
+
+func dialSOCKS(ctx context.Context, via *url.URL, authority string) (net.Conn, error) {
+	d, err := proxy.FromURL(via, proxy.Direct)
+	socks, ok := d.(proxy.ContextDialer)
+	if err != nil || !ok {
+		return nil, fmt.Errorf("its scheme %q is not http, https or socks5", via.Scheme)
+	}
+	return socks.DialContext(ctx, "tcp", authority)
+}
+
+// requestTunnel sends CONNECT and reads the answer. Nothing follows that until the client speaks, so no
+// byte of the tunnel is lost in the buffer.
+func requestTunnel(c net.Conn, user *url.Userinfo, authority string) error {
+	request := &http.Request{Method: http.MethodConnect, URL: &url.URL{Opaque: authority}, Host: authority, Header: http.Header{}}
+	if user != nil {
+		password, _ := user.Password() // may be empty
+		request.Header.Set("Proxy-Authorization", "Basic "+base64.StdEncoding.EncodeToString([]byte(user.Username()+":"+password)))
+	}
+	if err := request.Write(c); err != nil {
+		return err
+	}
+	answer, err := http.ReadResponse(bufio.NewReader(io.LimitReader(c, answerSizeMax)), request)
+	switch {
+	case err != nil:
+		return fmt.Errorf("read its answer: %w", err)
+	case answer.StatusCode == http.StatusProxyAuthRequired:
+		return fmt.Errorf("it answers %q: check USER and PASSWORD in HTTPS_PROXY=http://USER:PASSWORD@HOST:PORT", answer.Status)
+	case answer.StatusCode/100 != 2:
+		return fmt.Errorf("it answers %q to CONNECT %s", answer.Status, authority)
+	}
+	return nil
+}
