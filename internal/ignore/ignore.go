@@ -1,0 +1,165 @@
+// Package ignore decides which paths to leave out, by patterns in the syntax of gitignore(5).
+//
+// It reads .gitignore and .git/info/exclude, but neither git's index nor its configuration: a tracked
+// file that a pattern matches is left out too, and case always matters. Unlike git, it follows a
+// .gitignore that is a symbolic link, and reads one in UTF-16.
+//
+// Invariant: a file of patterns that cannot be read is an error, never an empty list.
+package ignore
+
+import (
+	"fmt"
+	"path/filepath"
+	"slices"
+	"strings"
+)
+
+const gitName = ".git"
+
+// Options say what to leave out. The zero value leaves out nothing.
+type Options struct {
+	// Exclude are patterns relative to the root. The last match decides, and overrides Git.
+	Exclude []string
+	// Git leaves out .git, and the matches of the files that git reads.
+	Git bool
+}
+
+// Check returns an error for the first malformed pattern.
+func (o Options) Check() error {
+	_, err := compileAll(o.Exclude)
+	return err
+}
+
+// Rooted returns o for the root that the user typed as path. A pattern may then also begin with "./", or
+// with the root's path, as a shell completes it.
+func (o Options) Rooted(path string) Options {
+	prefixes := []string{".", filepath.Clean(path), "./" + filepath.Clean(path)}
+	if abs, err := filepath.Abs(path); err == nil {
+		prefixes = append(prefixes, abs)
+	}
+	rooted := Options{Git: o.Git}
+	for _, text := range o.Exclude {
+		rooted.Exclude = append(rooted.Exclude, text)
+		body := strings.TrimPrefix(text, "!")
+		for _, prefix := range prefixes {
+			if rest, ok := strings.CutPrefix(body, filepath.ToSlash(prefix)+"/"); ok && rest != "" {
+				rooted.Exclude = append(rooted.Exclude, strings.TrimSuffix(text, body)+"/"+rest)
+			}
+		}
+	}
+	return rooted
+}
+
+func compileAll(texts []string) (patterns []pattern, err error) {
+	for _, text := range texts {
+		p, err := compile(text)
+		if err != nil {
+			return nil, fmt.Errorf("pattern %q: %w", text, err)
+		}
+		patterns = append(patterns, p)
+	}
+	return patterns, nil
+}
+
+// list is the patterns of one source.
+type list struct {
+	depth    int // how many names of a path lead to the folder that they are relative to
+	patterns []pattern
+}
+
+// decide reports whether a pattern matches, and whether the last one that does excludes the path.
+func (l list) decide(names []string, dir bool) (excluded, matched bool) {
+	for i := len(l.patterns) - 1; i >= 0; i-- {
+		if p := &l.patterns[i]; p.matches(names[l.depth:], dir) {
+			return !p.negated, true
+		}
+	}
+	return false, false
+}
+
+// Rules are the patterns in force in one folder. The zero value leaves out nothing.
+type Rules struct {
+	git     bool
+	dir     string
+	names   []string // the path of dir, from the top of the repository or else from the root
+	exclude list
+	files   []list // in rising precedence
+}
+
+// Open returns the rules for the entries of the folder root, an absolute path. Within a repository, the
+// files of its parents apply too. The root itself is never excluded.
+func Open(root string, o Options) (r Rules, err error) {
+	r = Rules{git: o.Git, dir: root}
+	if o.Git {
+		var below []string
+		r.dir, below = repositoryOf(root)
+		if r, err = r.load(); err != nil {
+			return r, err
+		}
+		for _, name := range below {
+			if r, err = r.Enter(name); err != nil {
+				return r, err
+			}
+		}
+	}
+	r.exclude.depth = len(r.names)
+	r.exclude.patterns, err = compileAll(o.Exclude)
+	return r, err
+}
+
+// repositoryOf returns the top of the repository that dir is in, or else dir, and the names from there to dir.
+func repositoryOf(dir string) (top string, below []string) {
+	for top = dir; gitFolder(top) == ""; top = filepath.Dir(top) {
+		if top == filepath.Dir(top) {
+			return dir, nil
+		}
+		below = append(below, filepath.Base(top))
+	}
+	slices.Reverse(below)
+	return top, below
+}
+
+// Enter returns the rules for the entries of the subfolder name.
+func (r Rules) Enter(name string) (Rules, error) {
+	r.dir, r.names = filepath.Join(r.dir, name), append(slices.Clip(r.names), name)
+	if !r.git {
+		return r, nil
+	}
+	return r.load()
+}
+
+// load adds the files of r's own folder.
+func (r Rules) load() (Rules, error) {
+	files := []string{filepath.Join(r.dir, ".gitignore")}
+	if git := gitFolder(r.dir); git != "" {
+		r.files = nil // those of an outer repository end here
+		files = slices.Insert(files, 0, filepath.Join(git, "info", "exclude"))
+	}
+	for _, file := range files {
+		patterns, err := readPatterns(file)
+		if err != nil {
+			return r, err
+		}
+		if len(patterns) > 0 {
+			r.files = append(slices.Clip(r.files), list{len(r.names), patterns})
+		}
+	}
+	return r, nil
+}
+
+// Excludes reports whether the entry name is left out, with all that is below it. A symbolic link is no dir.
+func (r Rules) Excludes(name string, dir bool) bool {
+	names := append(slices.Clip(r.names), name)
+	if excluded, matched := r.exclude.decide(names, dir); matched {
+		return excluded
+	}
+	if r.git && name == gitName {
+		return true
+	}
+	for _, l := range slices.Backward(r.files) {
+		if excluded, matched := l.decide(names, dir); matched {
+			return excluded
+		}
+	}
+	return false
+}
