@@ -20,6 +20,23 @@ type spelling struct {
 	noAccents bool // "é" in one rune is "é" in two
 }
 
+// anySpelling ignores every difference that some volume ignores.
+func anySpelling() spelling { return spelling{noCase: true, noAccents: true} }
+
+// keying is the spelling by which the names of f are kept.
+func (f *folder) keying() spelling {
+	if f.spelling == nil {
+		return anySpelling()
+	}
+	return *f.spelling
+}
+
+// holds reports whether an earlier entry of f may have the place of name.
+func (f *folder) holds(name string) bool {
+	_, found := f.names[f.keying().key(name)]
+	return found
+}
+
 // key is the same for names that are one where the spelling is that.
 func (s spelling) key(name string) string {
 	if s.noAccents {
@@ -52,17 +69,14 @@ func spellingOf(root *os.Root) (s spelling, err error) {
 // for one name, until there are two of a key: then the folder is asked.
 func (x *extraction) taken(path, name string) (bool, error) {
 	top := &x.folders[len(x.folders)-1]
-	s := top.spelling
-	if s == nil {
-		s = &spelling{noCase: true, noAccents: true}
-	}
+	s := top.keying()
 	other, found := top.names[s.key(name)]
 	if found && other != name && top.spelling == nil {
 		asked, err := x.spellingOf(top.root)
 		if err != nil {
 			return false, err
 		}
-		s, top.spelling = &asked, &asked
+		s, top.spelling = asked, &asked
 		keyed := make(map[string]string, len(top.names))
 		for _, n := range top.names {
 			keyed[s.key(n)] = n

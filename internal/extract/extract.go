@@ -37,10 +37,14 @@ type Options struct {
 	Keep func(fs.FileInfo) bool
 }
 
-// To writes tree to out. A file replaces a file; a folder is merged into a folder.
+// To writes tree to out. A file replaces a file; a folder is merged into a folder. An out that
+// ends in a slash is a folder in either case, and is made with its parents.
 func To(out string, tree Archive, o Options) (Result, error) {
-	x := &extraction{tree: tree, progress: cmp.Or(o.Progress, io.Discard), symlinks: o.Symlinks, keep: o.Keep, spellingOf: spellingOf}
-	return x.run(out, o.Name)
+	return newExtraction(tree, o).run(out, o.Name)
+}
+
+func newExtraction(tree Archive, o Options) *extraction {
+	return &extraction{tree: tree, progress: cmp.Or(o.Progress, io.Discard), symlinks: o.Symlinks, keep: o.Keep, spellingOf: spellingOf}
 }
 
 // extraction is the state of one call of To.
@@ -55,8 +59,11 @@ type extraction struct {
 	entries int
 	// spellingOf asks a folder which names it takes for one.
 	spellingOf func(*os.Root) (spelling, error)
-	done       Result
-	buf        []byte
+	// probe replaces refusesSample, and symlink os.Root.Symlink, unless they are nil.
+	probe   func(*os.Root, string) bool
+	symlink func(dir *os.Root, target, name string) error
+	done    Result
+	buf     []byte
 }
 
 // Archive is a tree in depth-first order, root first. Its names come from strangers.
@@ -77,6 +84,12 @@ type Result struct {
 	LeftOut []string `json:"left_out,omitempty"`
 	// Kept are entries that were not written because a different file of their name had to stay.
 	Kept []string `json:"kept,omitempty"`
+	// Renamed are entries whose names the file system refuses.
+	Renamed []Renamed `json:"renamed,omitempty"`
+	// Unlinked are those of the skipped links that the file system cannot hold.
+	Unlinked []string `json:"unsupported_links,omitempty"`
+	// Exposed counts files that were private to their owner, and that the file system opens to others.
+	Exposed int `json:"exposed,omitempty"`
 	// InPlace is set, after an error too, if a single file was written into an existing file or device.
 	InPlace bool `json:"-"`
 }
@@ -85,6 +98,12 @@ type Result struct {
 // is a file.
 func (x *extraction) run(out, base string) (Result, error) {
 	x.buf, x.umask = make([]byte, copySize), outfile.Umask()
+	if x.probe == nil {
+		x.probe = refusesSample
+	}
+	if x.symlink == nil {
+		x.symlink = (*os.Root).Symlink
+	}
 	h, err := x.tree.Next()
 	if err == io.EOF {
 		return x.done, errors.New("extract: nothing arrived")
@@ -95,22 +114,36 @@ func (x *extraction) run(out, base string) (Result, error) {
 	if h.Typeflag == tar.TypeDir {
 		return x.done, x.folder(h, out)
 	}
-	if x.done.Out, err = placeFile(out, base); err != nil {
+	inside, err := x.placeFile(out, base)
+	if err == nil {
+		err = x.alone(h, inside)
+	}
+	if err != nil {
 		return x.done, err
 	}
-	if err := x.alone(h); err != nil {
-		return x.done, err
-	}
-	if _, err := x.tree.Next(); err != io.EOF {
-		return x.done, cmp.Or(err, errors.New("extract: more than one file arrived"))
-	}
-	return x.done, nil
+	return x.done, x.end()
 }
 
-// alone extracts what is no folder, with h as its header, to the name that the user has
-// given it.
-func (x *extraction) alone(h *tar.Header) error {
-	if h.Typeflag == tar.TypeReg {
+// end checks that a tree ends after its single file.
+func (x *extraction) end() error {
+	if _, err := x.tree.Next(); err != io.EOF {
+		return cmp.Or(err, errors.New("extract: more than one file arrived"))
+	}
+	return nil
+}
+
+// next returns the header of the next entry below the root.
+func (x *extraction) next() (*tar.Header, error) {
+	if x.entries++; x.entries > entriesMax {
+		return nil, fmt.Errorf("extract: more than %d entries", entriesMax)
+	}
+	return x.tree.Next()
+}
+
+// alone extracts what is no folder, with h as its header, to x.done.Out. If that is inside a
+// folder that the user named, its name may be a stranger's: a link or device there is not written through.
+func (x *extraction) alone(h *tar.Header, inside bool) error {
+	if info, err := os.Lstat(x.done.Out); h.Typeflag == tar.TypeReg && (!inside || err != nil || info.Mode().IsRegular()) {
 		return x.loneFile(h)
 	}
 	if h.Typeflag == tar.TypeSymlink && !x.symlinks {
@@ -120,7 +153,7 @@ func (x *extraction) alone(h *tar.Header) error {
 	if err != nil {
 		return err
 	}
-	x.push("", root, nil)
+	x.push("", "", root, nil)
 	defer x.pop(0)
 	return errors.Join(x.one(h, filepath.Base(x.done.Out)), x.makeLinks(0))
 }
@@ -128,15 +161,12 @@ func (x *extraction) alone(h *tar.Header) error {
 // all extracts the entries below the root.
 func (x *extraction) all() error {
 	for {
-		h, err := x.tree.Next()
+		h, err := x.next()
 		if err == io.EOF {
 			return x.makeLinks(0)
 		}
 		if err != nil {
 			return err
-		}
-		if x.entries++; x.entries > entriesMax {
-			return fmt.Errorf("extract: more than %d entries", entriesMax)
 		}
 		if err := x.entry(h); err != nil {
 			return err
@@ -162,11 +192,11 @@ func (x *extraction) entry(h *tar.Header) error {
 	if err := checkEntry(name); err != nil {
 		return &NameError{Path: h.Name, What: err.Error()}
 	}
-	taken, err := x.taken(h.Name, name)
+	name, err := x.nameOnDisk(strings.TrimSuffix(h.Name, "/"), name)
 	if err != nil {
 		return err
 	}
-	if taken {
+	if name == "" {
 		x.done.LeftOut = append(x.done.LeftOut, strings.TrimSuffix(h.Name, "/"))
 		return nil
 	}

@@ -22,23 +22,32 @@ const (
 	// a large file would evict what others need, while a small one is likely to be read soon.
 	directSizeMin = 64 << 20
 	directBuffer  = 4 << 20
+	// othersBits are the permissions of all but the owner.
+	othersBits = 0o077
 )
 
-// placeFile is where a file goes: into a folder that is there under its own name, as cp
-// does it.
-func placeFile(out, base string) (string, error) {
-	out = filepath.Clean(out)
-	info, err := os.Stat(out)
-	if errors.Is(err, fs.ErrNotExist) || err == nil && !info.IsDir() {
-		return out, nil
-	}
-	if err != nil {
-		return "", err
+// placeFile sets x.done.Out to where a single file goes, and reports whether that is inside the folder
+// out, under the name base, as with cp.
+func (x *extraction) placeFile(out, base string) (inside bool, err error) {
+	x.done.Out = filepath.Clean(out)
+	if !namesFolder(out) {
+		info, err := os.Stat(x.done.Out)
+		if errors.Is(err, fs.ErrNotExist) || err == nil && !info.IsDir() {
+			return false, nil
+		}
 	}
 	if err := CheckName(base); err != nil {
-		return "", &TargetError{Path: out, IsDir: true}
+		return false, &TargetError{Path: x.done.Out, IsDir: true}
 	}
-	return filepath.Join(out, base), nil
+	if _, err := placeFolder(out, 0o777); err != nil {
+		return false, err
+	}
+	name := fit(out, base, x.probe)
+	if name != base {
+		x.done.Renamed = append(x.done.Renamed, Renamed{From: base, To: name})
+	}
+	x.done.Out = filepath.Join(out, name)
+	return true, nil
 }
 
 // loneFile writes the current entry, which is the whole tree, to the target.
@@ -98,6 +107,9 @@ func (x *extraction) fill(at place, f *outfile.File, h *tar.Header) error {
 	}
 	if err := f.Commit(); err != nil {
 		return err
+	}
+	if mode := fs.FileMode(h.Mode).Perm(); mode != 0 && mode&othersBits == 0 && f.Perm()&othersBits != 0 {
+		x.done.Exposed++
 	}
 	x.done.Files++
 	x.done.Bytes += n

@@ -2,20 +2,24 @@ package extract
 
 import (
 	"archive/tar"
+	"cmp"
 	"errors"
 	"fmt"
 	"io"
 	"io/fs"
 	"os"
+	"path"
 	"path/filepath"
 	"strings"
 
+	"github.com/p2pnode/p2pnode/internal/outfile"
 	"github.com/p2pnode/p2pnode/unixfs"
 )
 
 // folder is a directory that is being filled.
 type folder struct {
 	path   string // from the root; "" is the root
+	onDisk string // path with the substitutes of renamed folders
 	root   *os.Root
 	lock   io.Closer         // see claim
 	names  map[string]string // see taken
@@ -24,14 +28,35 @@ type folder struct {
 	// reopened: an earlier get has finished it, and it gets its header whatever happens.
 	reopened bool
 	spelling *spelling // nil until it matters
+
+	volume      volume
+	renamed     map[string]bool // names in the tree that have a substitute
+	substitutes map[string]bool // by the keys of anySpelling
+}
+
+// namesFolder reports whether a path ends in a separator.
+func namesFolder(out string) bool { return out != "" && os.IsPathSeparator(out[len(out)-1]) }
+
+// fillMode is the mode of a new folder until it is complete: no more open to others than h says.
+func fillMode(h *tar.Header) fs.FileMode {
+	return cmp.Or(fs.FileMode(h.Mode).Perm(), 0o777) | 0o700
 }
 
 // placeFolder makes the folder out unless it is there, and reports whether it did.
-func placeFolder(out string) (made bool, err error) {
+func placeFolder(out string, mode fs.FileMode) (made bool, err error) {
+	withParents := namesFolder(out)
+	if withParents {
+		out = filepath.Clean(out)
+	}
 	info, err := os.Stat(out)
 	switch {
 	case errors.Is(err, fs.ErrNotExist):
-		return true, os.Mkdir(out, 0o777)
+		if withParents {
+			if err := os.MkdirAll(filepath.Dir(out), 0o777); err != nil {
+				return false, err
+			}
+		}
+		return true, os.Mkdir(out, mode)
 	case err != nil:
 		return false, err
 	case !info.IsDir():
@@ -42,7 +67,7 @@ func placeFolder(out string) (made bool, err error) {
 
 // folder extracts a directory, with h as its header, to out.
 func (x *extraction) folder(h *tar.Header, out string) (err error) {
-	made, err := placeFolder(out)
+	made, err := placeFolder(out, fillMode(h))
 	if err != nil {
 		return err
 	}
@@ -55,7 +80,7 @@ func (x *extraction) folder(h *tar.Header, out string) (err error) {
 	if !made && !reopened {
 		h = nil
 	}
-	x.push("", root, h)
+	x.push("", "", root, h)
 	x.folders[0].reopened = reopened
 	defer func() {
 		for i := range x.folders {
@@ -78,8 +103,9 @@ func (x *extraction) enter(parent string) error {
 	return &NameError{Path: parent, What: "entry of a folder that was not announced"}
 }
 
-func (x *extraction) push(path string, root *os.Root, h *tar.Header) {
-	x.folders = append(x.folders, folder{path: path, root: root, lock: claim(root), names: make(map[string]string), header: h})
+func (x *extraction) push(path, onDisk string, root *os.Root, h *tar.Header) {
+	x.folders = append(x.folders, folder{path: path, onDisk: onDisk, root: root, lock: claim(root),
+		names: make(map[string]string), header: h, volume: volume{root: root, probe: x.probe}})
 }
 
 // pop leaves the folders from number i on. Their times are set last, because
@@ -102,7 +128,7 @@ func (x *extraction) mkdir(h *tar.Header, name string) error {
 		return &NameError{Path: h.Name, What: fmt.Sprintf("more than %d folders inside each other", unixfs.DirDepthMax)}
 	}
 	parent := x.folders[len(x.folders)-1].root
-	err := parent.Mkdir(name, 0o777)
+	err := parent.Mkdir(name, fillMode(h))
 	if err != nil && !errors.Is(err, fs.ErrExist) {
 		return err
 	}
@@ -119,7 +145,7 @@ func (x *extraction) mkdir(h *tar.Header, name string) error {
 	if err != nil {
 		return err
 	}
-	x.push(strings.TrimSuffix(h.Name, "/"), root, h)
+	x.push(strings.TrimSuffix(h.Name, "/"), path.Join(x.folders[len(x.folders)-1].onDisk, name), root, h)
 	x.folders[len(x.folders)-1].reopened = x.reopen(root, h)
 	return nil
 }
@@ -136,16 +162,17 @@ func (x *extraction) reopen(root *os.Root, h *tar.Header) bool {
 }
 
 // restore gives a folder the mode and time that were recorded, less the umask: a stranger
-// does not open it to others.
+// does not open it to others. A file system may lack both.
 func (x *extraction) restore(root *os.Root, h *tar.Header) error {
-	if mode := fs.FileMode(h.Mode).Perm(); mode != 0 {
-		if err := root.Chmod(".", mode&^x.umask); err != nil {
+	if at := fileTime(h.ModTime); !noTime(h) { // first, since the mode may close the folder
+		if err := root.Chtimes(".", at, at); err != nil && !outfile.Unsupported(err) {
 			return err
 		}
 	}
-	if noTime(h) {
-		return nil
+	if mode := fs.FileMode(h.Mode).Perm(); mode != 0 {
+		if err := root.Chmod(".", mode&^x.umask); err != nil && !outfile.Unsupported(err) {
+			return err
+		}
 	}
-	at := fileTime(h.ModTime)
-	return root.Chtimes(".", at, at)
+	return nil
 }

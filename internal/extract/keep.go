@@ -20,7 +20,7 @@ type place struct {
 }
 
 // placeOf is the place of name in the open folder f.
-func (f *folder) placeOf(name string) place { return place{f.root, name, path.Join(f.path, name)} }
+func (f *folder) placeOf(name string) place { return place{f.root, name, path.Join(f.onDisk, name)} }
 
 // kept returns the file or link at a place if it must not be replaced, and otherwise nil.
 func (x *extraction) kept(at place) fs.FileInfo {

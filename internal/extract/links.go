@@ -2,9 +2,10 @@ package extract
 
 import (
 	"io/fs"
-	"os"
 	"path"
 	"strings"
+
+	"github.com/p2pnode/p2pnode/internal/outfile"
 )
 
 // link is a symbolic link. It is made after everything else in its folder, so that nothing
@@ -19,7 +20,7 @@ func (x *extraction) makeLinks(i int) error {
 				if target, _ := f.root.Readlink(l.name); target != l.target {
 					x.done.Kept = append(x.done.Kept, at.path)
 				}
-			} else if err := l.create(f.root); err != nil {
+			} else if err := x.makeLink(at, l.target); err != nil {
 				return err
 			}
 		}
@@ -27,14 +28,21 @@ func (x *extraction) makeLinks(i int) error {
 	return nil
 }
 
-// create replaces another link of the same name, but nothing else.
-func (l link) create(dir *os.Root) error {
-	if info, err := dir.Lstat(l.name); err == nil && info.Mode()&fs.ModeSymlink != 0 {
-		if err := dir.Remove(l.name); err != nil {
+// makeLink replaces another link of the same name, but nothing else. It skips the link on a file
+// system that has none.
+func (x *extraction) makeLink(at place, target string) error {
+	if info, err := at.root.Lstat(at.name); err == nil && info.Mode()&fs.ModeSymlink != 0 {
+		if err := at.root.Remove(at.name); err != nil {
 			return err
 		}
 	}
-	return dir.Symlink(l.target, l.name)
+	err := x.symlink(at.root, target, at.name)
+	if !outfile.Unsupported(err) {
+		return err
+	}
+	x.done.Skipped++
+	x.done.Unlinked = append(x.done.Unlinked, at.path)
+	return nil
 }
 
 // staysInside reports whether a link at name to target leads to a place below the

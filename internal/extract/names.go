@@ -1,16 +1,31 @@
 package extract
 
 import (
+	"crypto/sha256"
 	"errors"
+	"fmt"
+	"path"
+	"slices"
 	"strings"
+	"unicode/utf16"
+	"unicode/utf8"
 
 	"github.com/p2pnode/p2pnode/internal/outfile"
 )
 
-// nameSizeMax is the longest name in bytes that common file systems take.
-const nameSizeMax = 255
+const (
+	// nameUnitsMax is the longest name of any common file system, in UTF-16 units. ext4 allows as many bytes.
+	nameUnitsMax = 255
+	// nameSizeSafe is the longest name that all of them take, in bytes: the limit of eCryptfs.
+	nameSizeSafe = 143
+	// extSizeMax is the longest ending that counts as an extension, in bytes.
+	extSizeMax = 16
+	// windowsReserved are the printable characters that Windows, FAT and exFAT refuse in a name.
+	windowsReserved = `\:*?"<>|`
+)
 
 // CheckName reports why a name that a stranger chose cannot be the target of an extraction.
+// A name that passes must still go through Fit.
 func CheckName(name string) error {
 	if outfile.IsTemp(name) {
 		return errors.New("name is reserved for files that are being written")
@@ -18,7 +33,7 @@ func CheckName(name string) error {
 	return checkEntry(name)
 }
 
-// checkEntry refuses names that a file system takes for something else.
+// checkEntry refuses names that no file system has.
 func checkEntry(name string) error {
 	switch {
 	case name == "":
@@ -27,8 +42,47 @@ func checkEntry(name string) error {
 		return errors.New("name of a folder that is there already")
 	case strings.ContainsAny(name, "/\x00"):
 		return errors.New("slash or zero byte in a name")
-	case len(name) > nameSizeMax:
+	case len(name) > nameUnitsMax && len(utf16.Encode([]rune(name))) > nameUnitsMax:
 		return errors.New("name is too long")
 	}
-	return checkSystemName(name)
+	return nil
+}
+
+// windowsRefuses reports whether Windows takes name for a path, a stream, a device or another name.
+func windowsRefuses(name string) bool {
+	return strings.ContainsFunc(name, reserved) || strings.TrimRight(name, " .") != name || isDevice(name)
+}
+
+func reserved(r rune) bool { return r < ' ' || strings.ContainsRune(windowsReserved, r) }
+
+// isDevice reports whether name is a device of Windows. Before Windows 11, an extension changes nothing.
+func isDevice(name string) bool {
+	stem, _, _ := strings.Cut(name, ".")
+	stem = strings.ToUpper(strings.TrimRight(stem, " "))
+	if strings.HasPrefix(stem, "COM") || strings.HasPrefix(stem, "LPT") {
+		return utf8.RuneCountInString(stem[3:]) == 1 && strings.ContainsAny(stem[3:], "0123456789¹²³")
+	}
+	return slices.Contains([]string{"CON", "PRN", "AUX", "NUL", "CONIN$", "CONOUT$"}, stem)
+}
+
+// substitute returns a name that every file system takes, such as "10_30_5d41f3.txt" for "10:30.txt".
+// The digits are a hash of name and attempt. They keep it apart from the other entries, which may not have
+// arrived yet, and from the user's files; and a repeated get chooses the same name.
+func substitute(name string, attempt int) string {
+	sum := sha256.Sum256(fmt.Appendf(nil, "%d/%s", attempt, name))
+	plain := strings.Map(func(r rune) rune {
+		if reserved(r) || r == utf8.RuneError {
+			return '_'
+		}
+		return r
+	}, strings.TrimRight(name, " ."))
+	if isDevice(plain) {
+		plain = "_" + plain
+	}
+	ext := path.Ext(plain)
+	if len(ext) > extSizeMax || ext == plain {
+		ext = ""
+	}
+	stem, end := strings.TrimSuffix(plain, ext), fmt.Sprintf("_%x%s", sum[:3], ext)
+	return strings.ToValidUTF8(stem[:min(len(stem), nameSizeSafe-len(end))], "") + end
 }

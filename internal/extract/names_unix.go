@@ -2,9 +2,5 @@
 
 package extract
 
-// checkSystemName has nothing to add: a slash and a zero byte are all that Unix
-// refuses.
-func checkSystemName(string) error { return nil }
-
-// checkSystemTarget has nothing to add either.
+// checkSystemTarget accepts all: only a slash separates names here.
 func checkSystemTarget(string) error { return nil }

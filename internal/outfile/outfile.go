@@ -59,6 +59,7 @@ type File struct {
 	name string
 	temp string      // the name until Commit; "" if the file is written in place
 	old  fs.FileInfo // the regular file that is replaced; or nil
+	perm fs.FileMode // see Perm
 }
 
 // Create begins the file at path, as a user has named it: links are followed, and devices
@@ -160,7 +161,7 @@ func (f *File) Commit() error {
 		return err
 	}
 	if !f.o.ModTime.IsZero() {
-		if err := f.root.Chtimes(f.temp, f.o.ModTime, f.o.ModTime); err != nil {
+		if err := f.root.Chtimes(f.temp, f.o.ModTime, f.o.ModTime); err != nil && !Unsupported(err) {
 			return err
 		}
 	}
@@ -204,11 +205,20 @@ func (f *File) settle() error {
 	if owned != nil {
 		keepOwner(f.File, owned)
 	}
-	if mode == info.Mode().Perm() {
+	if f.perm = info.Mode().Perm(); mode == f.perm {
 		return nil
 	}
-	return f.Chmod(mode)
+	if err := f.Chmod(mode); err != nil && !Unsupported(err) {
+		return err
+	}
+	if info, err = f.Stat(); err == nil { // some file systems accept any mode, and keep none
+		f.perm = info.Mode().Perm()
+	}
+	return err
 }
+
+// Perm returns the permissions that Commit has left the file with; 0 if it was written in place.
+func (f *File) Perm() fs.FileMode { return f.perm }
 
 // copyInPlace writes over a file that cannot be replaced, because it is mounted there or
 // because its folder belongs to others; cause is why.

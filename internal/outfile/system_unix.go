@@ -36,3 +36,9 @@ func Umask() fs.FileMode {
 	syscall.Umask(mask)
 	return fs.FileMode(mask) & fs.ModePerm
 }
+
+// Unsupported reports whether err, from setting a mode or time or from making a link, means that the
+// file system lacks the feature. FAT and exFAT answer EPERM.
+func Unsupported(err error) bool {
+	return errors.Is(err, errors.ErrUnsupported) || errors.Is(err, syscall.EPERM)
+}
