@@ -83,7 +83,7 @@ func (s *server) add(ctx context.Context, p *params, r *http.Request, out *strea
 		return nil, err
 	}
 	item := itemOf("", root)
-	item.Ticket = ticket
+	item.Ticket, item.Route = ticket, s.route(ticket)
 	return struct {
 		Item
 		LeftOut []string `json:"left_out,omitempty"`

@@ -14,6 +14,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/p2pnode/p2pnode/control"
+	"github.com/p2pnode/p2pnode/internal/ignore"
 	"github.com/p2pnode/p2pnode/internal/infile"
 	"github.com/p2pnode/p2pnode/internal/scan"
 )
@@ -21,13 +22,14 @@ import (
 // addOptions are the flags of add.
 type addOptions struct {
 	control.AddOptions
-	mode, mtime bool
+	contentFlags
 }
 
 // added is what an add has made, and what it has not published.
 type added struct {
 	control.Roots
-	LeftOut []string `json:"left_out,omitempty"`
+	LeftOut  []string `json:"left_out,omitempty"`
+	Excluded []string `json:"excluded,omitempty"`
 
 	vanished bool // some of it should be there, and was removed meanwhile
 }
@@ -44,18 +46,24 @@ func addCommand(a *app) *cobra.Command {
 			"rewritten while it is read fails its PATH; one that only grows is stored up to where it was.",
 		Args: cobra.MinimumNArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
+			args, excluded, err := a.choose(args, o.ignore)
+			if err != nil {
+				return err
+			}
 			return a.withMade(cmd.Context(), func(b *backend) error {
-				var done added
+				done := added{Excluded: excluded}
 				err := a.each(cmd.Context(), args, func(name string) error {
 					root, left, err := a.add(cmd.Context(), b, name, o)
 					if err == nil {
 						done.Roots.Roots = append(done.Roots.Roots, root.Cid)
 						done.LeftOut = append(done.LeftOut, left.Names...)
+						done.Excluded = append(done.Excluded, left.Excluded...)
 						done.vanished = done.vanished || left.Vanished
 					}
 					return err
 				})
 				if err == nil {
+					a.noteExcluded(done.Excluded, o.ignore)
 					err = a.result(done, func() error { return nil })
 				}
 				if err == nil && done.vanished {
@@ -70,8 +78,7 @@ func addCommand(a *app) *cobra.Command {
 	f.BoolVar(&o.OnlyHash, "only-hash", false, "print CIDs and keep nothing")
 	f.BoolVar(&o.NoPin, "no-pin", false, "leave what is added to the next gc")
 	f.StringVar(&o.Name, "name", "", "name of the pin")
-	f.BoolVar(&o.mode, "preserve-mode", false, "record permissions")
-	f.BoolVar(&o.mtime, "preserve-mtime", false, "record times of modification")
+	o.register(f)
 	f.BoolP("recursive", "r", true, "implied for directories")
 	return cmd
 }
@@ -82,54 +89,72 @@ func (a *app) add(ctx context.Context, b *backend, name string, o addOptions) (r
 		root, err = a.addFile(ctx, b, a.stdin, name, 0, o)
 		return root, left, err
 	}
-	info, err := os.Stat(name)
+	source, info, err := a.source(name, o.ignore)
 	if err != nil {
 		return root, left, err
 	}
-	private, err := a.refusePrivate(name)
+	base := shareName(name)
+	if source.Path != "" && (info.IsDir() || o.mode || o.mtime) {
+		return a.addTree(ctx, b, []scan.Source{source}, base, o, func(p *scan.Packer, t *tar.Writer) error { return p.PackSource(ctx, t, source) })
+	}
+	f, err := os.Open(name)
 	if err != nil {
 		return root, left, err
 	}
-	abs, err := filepath.Abs(name)
-	if err != nil {
-		return root, left, err
+	defer f.Close()
+	if scan.IsProgram(info) {
+		left.Programs = 1
 	}
-	base := filepath.Base(abs)
+	root, err = a.addFile(ctx, b, f, base, info.Size(), o)
+	return root, left, err
+}
+
+// source checks that name may be added. The result has no Path if name is a pipe.
+func (a *app) source(name string, rules ignore.Options) (s scan.Source, info fs.FileInfo, err error) {
+	if info, err = os.Stat(name); err != nil {
+		return s, nil, err
+	}
+	if err := a.refusePrivate(name); err != nil {
+		return s, nil, err
+	}
 	switch mode := info.Mode(); {
-	case mode.IsRegular() && !o.mode && !o.mtime, mode.Type() == fs.ModeNamedPipe && isOpen(name):
-		f, err := os.Open(name)
-		if err != nil {
-			return root, left, err
-		}
-		defer f.Close()
-		root, err = a.addFile(ctx, b, f, base, info.Size(), o)
-		return root, left, err
+	case mode.Type() == fs.ModeNamedPipe && isOpen(name):
+		return s, info, nil
 	case !mode.IsRegular() && !mode.IsDir():
 		err := usage("%s is neither file, directory nor link", name)
 		err.Hint = "p2pnode add - reads what is written to it"
-		return root, left, err
+		return s, nil, err
 	}
-	real, err := filepath.EvalSymlinks(name) // links in a folder stay, but this is what was named
-	if err != nil {
-		return root, left, err
+	s.Ignore = rules.Rooted(name)
+	s.Path, err = filepath.EvalSymlinks(name)  // links in a folder stay, but this is what was named
+	if err != nil && info.Mode().IsRegular() { // such as /dev/stdin for a removed file, which still reads as a stream
+		return scan.Source{}, info, nil
 	}
-	return a.addTree(ctx, b, private, real, base, o)
+	return s, info, err
 }
 
-// refusePrivate fails if name is a repo or lies in one, and returns what to leave out below it.
-func (a *app) refusePrivate(name string) (scan.Private, error) {
+// private knows the repo in use, which is never added.
+func (a *app) private() (scan.Private, error) {
 	dir, err := a.repo()
 	if err != nil {
 		return scan.Private{}, err
 	}
-	private := scan.OpenPrivate(dir)
+	return scan.OpenPrivate(dir), nil
+}
+
+// refusePrivate fails if name is a repo or lies in one.
+func (a *app) refusePrivate(name string) error {
+	private, err := a.private()
+	if err != nil {
+		return err
+	}
 	at, err := private.Enclosing(name)
 	if at != "" {
 		err = &control.Error{Code: control.CodeAuth,
 			Message: "add " + name + ": " + at + " holds the private key of a node, and is not published",
 			Hint:    "what else is in there can be added from a copy outside of it"}
 	}
-	return private, err
+	return err
 }
 
 // isOpen tells whether name stands for what this process was given open, as shells name the
@@ -181,19 +206,26 @@ func (c counted) Read(p []byte) (int, error) {
 	return n, err
 }
 
-// addTree sends a directory, or a file with what is known of it, as a tar.
+// addTree sends the tar that pack makes of sources: a directory, a bundle, or a file with its mode and time.
 // Lines are kept until the root is durable: what is printed is never lost.
-func (a *app) addTree(ctx context.Context, b *backend, private scan.Private, name, base string, o addOptions) (control.Item, scan.LeftOut, error) {
+func (a *app) addTree(ctx context.Context, b *backend, sources []scan.Source, base string, o addOptions,
+	pack func(*scan.Packer, *tar.Writer) error) (control.Item, scan.LeftOut, error) {
+	private, err := a.private()
+	if err != nil {
+		return control.Item{}, scan.LeftOut{}, err
+	}
 	m := a.meter("add " + base)
 	defer m.end()
 	p := scan.New(scan.Options{Private: private, Mode: o.mode, Mtime: o.mtime, Started: a.started,
 		OnLeftOut: func(name, why string) { fmt.Fprintf(a.stderr, "p2pnode: left out %s: %s\n", display(name), why) },
 		OnRead:    func(n int) { m.bytes.Add(int64(n)) }})
 	if m.shown {
-		m.total.Store(p.Size(name))
+		for _, s := range sources {
+			m.total.Add(p.Size(s))
+		}
 	}
 	var items []control.Item
-	root, err := b.AddTree(ctx, func(t *tar.Writer) error { return p.Pack(ctx, t, name) }, o.AddOptions,
+	root, err := b.AddTree(ctx, func(t *tar.Writer) error { return pack(p, t) }, o.AddOptions,
 		func(it control.Item) {
 			if !a.quiet {
 				items = append(items, it)

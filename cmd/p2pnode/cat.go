@@ -21,11 +21,11 @@ func catCommand(a *app) *cobra.Command {
 	offset, length := sizeFlag(0), sizeFlag(-1)
 	cmd := &cobra.Command{
 		Use:   "cat REF",
-		Short: "Print a file, or a part of it",
-		Args:  cobra.ExactArgs(1),
+		Short: "Print a file, or a part of it, by its CID or a ticket",
+		Args:  ticketArgs(cobra.ExactArgs(1)),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			return a.with(cmd.Context(), func(b *backend) error {
-				return a.cat(cmd.Context(), b, control.Ref{Ref: args[0], Timeout: timeout}, int64(offset), int64(length))
+			return a.withRef(cmd.Context(), joinTicket(args)[0], func(b *backend, ref string) error {
+				return a.cat(cmd.Context(), b, control.Ref{Ref: ref, Timeout: timeout}, int64(offset), int64(length))
 			})
 		},
 	}

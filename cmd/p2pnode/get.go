@@ -4,13 +4,14 @@ import (
 	"context"
 	"fmt"
 	"path"
+	"path/filepath"
+	"slices"
 	"time"
 
 	"github.com/spf13/cobra"
 
 	"github.com/p2pnode/p2pnode/control"
 	"github.com/p2pnode/p2pnode/internal/extract"
-	"github.com/p2pnode/p2pnode/internal/ticket"
 	"github.com/p2pnode/p2pnode/unixfs"
 )
 
@@ -19,9 +20,12 @@ type getOptions struct {
 	out      string
 	symlinks bool
 	timeout  time.Duration
+	route    routeFlags
 
 	repo    string // the folder of the repo that the blocks go to
 	foreign bool   // the target's name is from a ticket
+	several bool   // tickets are fetched, each under its own name
+	dir     string // where a target without -o goes; "" is the current folder
 }
 
 func getCommand(a *app) *cobra.Command {
@@ -33,31 +37,40 @@ func getCommand(a *app) *cobra.Command {
 			"folder. A file replaces a file, and is written to a device or pipe; a directory is merged into a\n" +
 			"directory. Nothing is ever written outside of OUT, and no file has its name before it is whole.\n" +
 			"After an interruption the same command goes on: the repo keeps what has arrived for 7 days (see\n" +
-			"p2pnode downloads), and files that were put into OUT or changed there meanwhile are kept (exit code 3).",
-		Args: cobra.ExactArgs(1),
+			"p2pnode downloads), and files that were put into OUT or changed there meanwhile are kept (exit code 3).\n" +
+			"An OUT that ends in / is a folder, made if need be. -o - prints a file, or a directory as a tar.\n" +
+			"A name that the file system refuses is changed, and reported. REF - reads tickets from standard input.",
+		Args: ticketArgs(cobra.ExactArgs(1)),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			if args[0] == "-" || ticket.Is(args[0]) {
-				return a.getTicket(cmd.Context(), args[0], o)
+			if args = joinTicket(args); isTicket(args[0]) {
+				return a.getTickets(cmd.Context(), args[0], o)
 			}
 			var err error
 			if o.repo, err = a.repo(); err != nil {
 				return err
 			}
 			return a.with(cmd.Context(), func(b *backend) error {
+				if err := o.route.apply(cmd.Context(), b); err != nil {
+					return err
+				}
 				return a.get(cmd.Context(), b, args[0], refName(args[0]), o)
 			})
 		},
 	}
 	f := cmd.Flags()
-	f.StringVarP(&o.out, "output", "o", "", "where to write")
+	f.StringVarP(&o.out, "output", "o", "", "where to write: a name, a folder/, or - for standard output")
 	f.BoolVar(&o.symlinks, "symlinks", false, "make symbolic links that stay inside of OUT (default: skip all)")
 	timeoutFlag(f, &o.timeout)
+	o.route.registerPortMapping(f)
 	return cmd
 }
 
 // get fetches what ref leads to, which is called name.
 func (a *app) get(ctx context.Context, b *backend, ref, name string, o getOptions) error {
-	out, err := outName(ref, name, o.out)
+	if o.out == "-" {
+		return a.getStream(ctx, b, ref, name, o)
+	}
+	out, err := outName(ref, name, o)
 	if err != nil {
 		return err
 	}
@@ -88,19 +101,64 @@ func (a *app) get(ctx context.Context, b *backend, ref, name string, o getOption
 	if err != nil {
 		return err
 	}
+	if o.out == "" && filepath.Base(out) != name {
+		done.Renamed = slices.Insert(done.Renamed, 0, extract.Renamed{From: name, To: filepath.Base(out)})
+	}
 	return a.printGot(done, o)
+}
+
+// getStream is get to standard output, which then carries no JSON result.
+func (a *app) getStream(ctx context.Context, b *backend, ref, name string, o getOptions) error {
+	m := a.meter("get")
+	defer m.end()
+	id, unwatch := watch(ctx, b, m)
+	defer unwatch()
+	tree, err := b.Get(ctx, control.Ref{Ref: ref, Timeout: o.timeout}, id)
+	if err != nil {
+		return err
+	}
+	defer tree.Close()
+	m.total.Store(max(0, tree.Data.Size))
+	isTar := false
+	done, err := extract.Stream(a.stdout, tree, extract.Options{Name: name, Symlinks: o.symlinks, Progress: m}, func() error {
+		if isTar = true; isTerminal(a.stdout) {
+			return usage("%s is a folder, and its tar is not for a terminal: pipe it to tar x, or name a folder with -o", name)
+		}
+		return nil
+	})
+	unwatch()
+	m.end()
+	if err == nil && isTar {
+		a.noteSkipped(done, o)
+		a.note("%s is a folder: wrote its content as a tar, %s, %s", name, count(done.Files, "file"), size(done.Bytes))
+	}
+	return err
+}
+
+// noteSkipped counts the entries that a get passes over by design.
+func (a *app) noteSkipped(done extract.Result, o getOptions) {
+	switch links := done.Skipped - len(done.Unlinked); {
+	case links > 0 && o.symlinks:
+		a.note("skipped %s to places outside", count(links, "symbolic link"))
+	case links > 0:
+		a.note("skipped %s; --symlinks makes those that stay inside", count(links, "symbolic link"))
+	}
+	if done.Parts > 0 {
+		a.note("skipped %s that another get had not finished", count(done.Parts, "file"))
+	}
 }
 
 // printGot prints the result of a get, and returns errLeftOut if entries are missing from it.
 func (a *app) printGot(done extract.Result, o getOptions) error {
-	switch {
-	case done.Skipped > 0 && o.symlinks:
-		a.note("skipped %s to places outside", count(done.Skipped, "symbolic link"))
-	case done.Skipped > 0:
-		a.note("skipped %s; --symlinks makes those that stay inside", count(done.Skipped, "symbolic link"))
+	a.noteSkipped(done, o)
+	for _, r := range done.Renamed {
+		fmt.Fprintf(a.stderr, "p2pnode: renamed %s to %s: the file system cannot hold that name\n", display(r.From), display(r.To))
 	}
-	if done.Parts > 0 {
-		a.note("skipped %s that another get had not finished", count(done.Parts, "file"))
+	for _, name := range done.Unlinked {
+		fmt.Fprintf(a.stderr, "p2pnode: skipped %s: symbolic links cannot be made there\n", display(name))
+	}
+	if done.Exposed > 0 {
+		a.note("the file system keeps no permissions: other users may be able to read %s", count(done.Exposed, "private file"))
 	}
 	for _, name := range done.LeftOut {
 		fmt.Fprintf(a.stderr, "p2pnode: left out %s: there is another file of that name but for its case or accents, which %s does not tell apart\n",
@@ -134,15 +192,15 @@ func refName(ref string) string {
 }
 
 // outName is where get writes.
-func outName(ref, name, out string) (string, error) {
+func outName(ref, name string, o getOptions) (string, error) {
 	if _, err := unixfs.ParsePath(ref); err != nil {
 		return "", err
 	}
-	if out != "" {
-		return out, nil
+	if o.out != "" {
+		return o.out, nil
 	}
 	if err := extract.CheckName(name); err != nil {
 		return "", usage("%q cannot be a file name (%v): say where to write with -o", name, err)
 	}
-	return name, nil
+	return filepath.Join(o.dir, extract.Fit(filepath.Clean(o.dir), name)), nil
 }

@@ -3,8 +3,10 @@ package main
 import (
 	"context"
 	"errors"
+	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 
 	"github.com/ipfs/go-cid"
@@ -13,14 +15,71 @@ import (
 	"github.com/p2pnode/p2pnode/control"
 	"github.com/p2pnode/p2pnode/internal/ticket"
 	"github.com/p2pnode/p2pnode/node"
+	"github.com/p2pnode/p2pnode/unixfs"
 )
 
-// getTicket fetches what a ticket is for. It needs neither a daemon nor a repo.
-func (a *app) getTicket(ctx context.Context, arg string, o getOptions) error {
+// isTicket reports whether an argument stands for a ticket. A path may have one in a name, and stays a path.
+func isTicket(arg string) bool {
+	_, err := unixfs.ParsePath(arg)
+	return err != nil && (arg == "-" || ticket.Is(arg))
+}
+
+// tickets is ticket for commands that take all that share has printed: a text with a ticket on every line
+// gives one result for each.
+func (a *app) tickets(arg string) ([]string, error) {
+	text, err := a.ticket(arg)
+	if err != nil {
+		return nil, err
+	}
+	var list []string
+	for line := range strings.Lines(text) {
+		switch found := ticketIn(line); {
+		case found == "" && strings.TrimSpace(line) != "":
+			return []string{text}, nil
+		case found != "" && !slices.Contains(list, found):
+			list = append(list, found)
+		}
+	}
+	if len(list) < 2 {
+		return []string{text}, nil
+	}
+	return list, nil
+}
+
+// getTickets fetches the content of the tickets in arg. That of several goes into one folder.
+func (a *app) getTickets(ctx context.Context, arg string, o getOptions) error {
+	texts, err := a.tickets(arg)
+	if err != nil {
+		return err
+	}
+	if o.several = len(texts) > 1; o.several && o.out == "-" {
+		return usage("-o - takes one ticket, and there are %d", len(texts))
+	}
+	labels := make([]string, len(texts)) // an error must not quote a ticket
+	for i := range texts {
+		labels[i] = fmt.Sprintf("ticket %d", i+1)
+	}
+	return a.each(ctx, labels, func(label string) error {
+		return a.onTicket(ctx, texts[slices.Index(labels, label)], &o.route, func(b *backend, t ticket.Ticket, s control.Share) error {
+			return a.getOpened(ctx, b, t, s, o)
+		})
+	})
+}
+
+// withRef runs f on the reference that arg is, or that the ticket in arg is for.
+func (a *app) withRef(ctx context.Context, arg string, f func(b *backend, ref string) error) error {
+	if !isTicket(arg) {
+		return a.with(ctx, func(b *backend) error { return f(b, arg) })
+	}
 	text, err := a.ticket(arg)
 	if err != nil {
 		return err
 	}
+	return a.onTicket(ctx, text, &routeFlags{}, func(b *backend, _ ticket.Ticket, s control.Share) error { return f(b, s.Cid) })
+}
+
+// onTicket runs f with a node that has opened a ticket. It needs neither a daemon nor a repo.
+func (a *app) onTicket(ctx context.Context, text string, route *routeFlags, f func(*backend, ticket.Ticket, control.Share) error) error {
 	t, err := ticket.Parse(text)
 	if err != nil {
 		return err
@@ -31,7 +90,14 @@ func (a *app) getTicket(ctx context.Context, arg string, o getOptions) error {
 	}
 	empty := false
 	err = b.use(func(b *backend) error {
-		err := a.getOpened(ctx, b, t, text, o)
+		var s control.Share
+		err := route.apply(ctx, b)
+		if err == nil {
+			s, err = b.OpenTicket(ctx, t.String())
+		}
+		if err == nil {
+			err = f(b, t, s)
+		}
 		if b.node != nil {
 			st := b.node.Stats().Store
 			empty = st != nil && st.Blocks == 0
@@ -62,7 +128,7 @@ func checkGiven(name string, goesOn bool) error {
 	info, err := os.Lstat(name)
 	what := ""
 	switch {
-	case strings.HasPrefix(name, "."):
+	case strings.HasPrefix(filepath.Base(name), "."):
 		what = "is a hidden name"
 	case err == nil && !(goesOn && info.IsDir()):
 		what = "is there already"
@@ -75,14 +141,16 @@ func checkGiven(name string, goesOn bool) error {
 }
 
 // getOpened fetches what a ticket is for with a node that is in its network.
-func (a *app) getOpened(ctx context.Context, b *backend, t ticket.Ticket, text string, o getOptions) error {
-	s, err := b.OpenTicket(ctx, text)
-	if err != nil {
-		return err
-	}
+func (a *app) getOpened(ctx context.Context, b *backend, t ticket.Ticket, s control.Share, o getOptions) (err error) {
 	name := s.Name
 	if name == "" {
 		name = s.Cid
+	}
+	if o.several && o.out != "" {
+		if err := os.MkdirAll(o.out, 0o777); err != nil {
+			return err
+		}
+		o.dir, o.out = o.out, ""
 	}
 	o.foreign, o.repo = o.out == "", filepath.Join(cacheFolder(), folderOf(t))
 	if node.CheckRepo(o.repo) != nil { // b is the user's own repo
@@ -90,7 +158,7 @@ func (a *app) getOpened(ctx context.Context, b *backend, t ticket.Ticket, text s
 			return err
 		}
 	}
-	if err := a.get(ctx, b, s.Cid, name, o); err != nil || b.node == nil {
+	if err := a.get(ctx, b, s.Cid, name, o); err != nil || b.node == nil || o.out == "-" { // a pipe's reader waits for the exit
 		return err
 	}
 	root, err := cid.Decode(s.Cid)

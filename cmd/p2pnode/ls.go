@@ -13,11 +13,11 @@ func lsCommand(a *app) *cobra.Command {
 	var timeout time.Duration
 	cmd := &cobra.Command{
 		Use:   "ls REF",
-		Short: "List a directory: CID, bytes of all blocks, name",
-		Args:  cobra.ExactArgs(1),
+		Short: "List a directory, by its CID or a ticket: CID, bytes of all blocks, name",
+		Args:  ticketArgs(cobra.ExactArgs(1)),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			return a.with(cmd.Context(), func(b *backend) error {
-				for it, err := range b.List(cmd.Context(), control.Ref{Ref: args[0], Timeout: timeout}) {
+			return a.withRef(cmd.Context(), joinTicket(args)[0], func(b *backend, ref string) error {
+				for it, err := range b.List(cmd.Context(), control.Ref{Ref: ref, Timeout: timeout}) {
 					if err == nil {
 						err = a.item(it, it.Cid, strconv.FormatUint(it.Tsize, 10), it.Name)
 					}

@@ -1,77 +1,121 @@
 package main
 
 import (
+	"cmp"
 	"context"
-	"fmt"
 	"io"
 	"path/filepath"
-	"strings"
 
 	"github.com/spf13/cobra"
 
 	"github.com/p2pnode/p2pnode/control"
+	"github.com/p2pnode/p2pnode/internal/scan"
 )
 
+// shareOptions are the flags of share.
+type shareOptions struct {
+	control.ShareOptions
+	contentFlags
+	route  routeFlags
+	name   string
+	bundle bool
+}
+
 func shareCommand(a *app) *cobra.Command {
-	var o control.ShareOptions
-	var name string
+	var o shareOptions
 	cmd := &cobra.Command{
 		Use:   "share PATH…",
 		Short: "Share a file or directory by a ticket, for p2pnode get TICKET",
-		Long: "Share files and directories, and print a ticket for each: one line by which others get it, with\n" +
-			"p2pnode get TICKET, wherever they are. Peers without the ticket get nothing. - is standard input.\n" +
+		Long: "Share files and directories, and print a ticket for each, or with --bundle one for all: a line by which\n" +
+			"others get it, with p2pnode get TICKET. Peers without the ticket get nothing. - is standard input.\n" +
 			"Each run makes a new ticket, which lives until it expires or p2pnode shares rm withdraws it.\n" +
 			"A running daemon serves the share. Otherwise this command does until Ctrl-C, and the next daemon\n" +
 			"or share serves it again.",
-		Args: cobra.MinimumNArgs(1),
+		Example: "  p2pnode share --bundle --name holiday *.jpg\n  p2pnode share --gitignore --preserve-mode --expires 7d .",
+		Args:    cobra.MinimumNArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if o.Expires < 0 {
 				return usage("--expires %s: it is over", o.Expires)
 			}
-			incomplete := false
-			err := a.serving(cmd.Context(), func(ctx context.Context, b *backend) error {
-				a.noteShares(ctx, b, "shared earlier, and served until withdrawn or expired")
-				return a.each(ctx, args, func(path string) error {
-					vanished, err := a.share(ctx, b, path, name, o)
-					incomplete = incomplete || vanished
-					return err
-				})
-			})
-			if err == nil && incomplete {
-				err = errLeftOut
+			if o.bundle { // a plain share must keep the CID that add gives; a bundle has none to keep
+				o.mode = o.mode || !cmd.Flags().Changed("preserve-mode")
+				o.mtime = o.mtime || !cmd.Flags().Changed("preserve-mtime")
 			}
-			return err
+			o.Internet = o.route.internet
+			return a.shareAll(cmd.Context(), args, o)
 		},
 	}
 	f := cmd.Flags()
-	f.DurationVar(&o.Expires, "expires", 0, "end the ticket after this long, such as 24h (default: never)")
+	f.Var((*durationFlag)(&o.Expires), "expires", "end the ticket after this long, such as 12h, 7d or 2w (default: never)")
+	f.BoolVar(&o.bundle, "bundle", false, "make one ticket for a folder of all PATHs, with modes and times unless --preserve-mode=false or --preserve-mtime=false")
 	f.BoolVar(&o.Public, "public", false, "advertise the CID and serve it to everyone, as add does")
 	f.BoolVar(&o.Legacy, "legacy-ticket", false, "make a ticket for older versions of p2pnode; any peer that learns the CID can then fetch it")
-	f.StringVar(&name, "name", "", "the name that receivers see (default: the last part of PATH)")
+	f.StringVar(&o.name, "name", "", "the name that receivers see (default: the last part of PATH)")
+	o.contentFlags.register(f)
+	o.route.register(f)
 	return cmd
 }
 
-// share shares one path, and prints its ticket. It reports whether files of it were removed meanwhile.
-func (a *app) share(ctx context.Context, b *backend, path, name string, o control.ShareOptions) (vanished bool, err error) {
-	if name == "" {
-		name = shareName(path)
+// shareAll shares the paths that the user has named, and serves them if no daemon does.
+func (a *app) shareAll(ctx context.Context, args []string, o shareOptions) error {
+	paths, excluded, err := a.choose(args, o.ignore)
+	if err != nil {
+		return err
 	}
+	incomplete := false
+	err = a.serving(ctx, func(ctx context.Context, b *backend) error {
+		if err := o.route.apply(ctx, b); err != nil {
+			return err
+		}
+		a.noteShares(ctx, b, "shared earlier, and served until withdrawn or expired")
+		share := func(paths ...string) error {
+			left, err := a.share(ctx, b, paths, o)
+			incomplete, excluded = incomplete || left.Vanished, append(excluded, left.Excluded...)
+			return err
+		}
+		var err error
+		if o.bundle {
+			err = share(withoutRepeats(paths)...)
+		} else if err = a.each(ctx, paths, func(path string) error { return share(path) }); err == nil && len(paths) > 1 {
+			a.note("that is %s, one for each path; --bundle makes one for all", count(len(paths), "ticket"))
+		}
+		if err == nil {
+			a.noteExcluded(excluded, o.ignore)
+		}
+		return err
+	})
+	if err == nil && incomplete {
+		err = errLeftOut
+	}
+	return err
+}
+
+// share shares one path or a bundle, and prints its ticket.
+func (a *app) share(ctx context.Context, b *backend, paths []string, o shareOptions) (left scan.LeftOut, err error) {
 	silent := *a
 	silent.stdout, silent.json = io.Discard, false
-	root, left, err := silent.add(ctx, b, path, addOptions{AddOptions: control.AddOptions{Name: name, Share: &o}})
+	add := addOptions{AddOptions: control.AddOptions{Share: &o.ShareOptions}, contentFlags: o.contentFlags}
+	var root control.Item
+	if o.bundle {
+		add.Name = cmp.Or(o.name, bundleName(paths))
+		root, left, err = silent.addBundle(ctx, b, paths, add)
+	} else {
+		add.Name = cmp.Or(o.name, shareName(paths[0]))
+		root, left, err = silent.add(ctx, b, paths[0], add)
+	}
 	if err != nil {
-		return false, err
+		return scan.LeftOut{}, err
 	}
 	if root.Ticket == "" { // the daemon is an older one
 		t, err := b.Ticket(ctx, root.Cid)
 		if err != nil {
-			return false, err
+			return left, err
 		}
 		root.Ticket = t.Ticket
 	}
-	root.Name = name
+	root.Name = add.Name
 	if err := a.item(root, root.Ticket); err != nil {
-		return false, err
+		return left, err
 	}
 	a.printQR(root.Ticket)
 	command := root.Ticket
@@ -79,10 +123,12 @@ func (a *app) share(ctx context.Context, b *backend, path, name string, o contro
 		command = "TICKET" // which is there already
 	}
 	a.note("to get it on another machine: p2pnode get %s", command)
+	a.noteRoute(root.Route, &o.route)
+	a.noteContent(left, o.ignore)
 	if !o.Public && !o.Legacy {
 		a.noteExposed(ctx, b, root.Cid)
 	}
-	return left.Vanished, nil
+	return left, nil
 }
 
 // shareName is what a path is called by default.
@@ -92,9 +138,6 @@ func shareName(path string) string {
 	}
 	return ""
 }
-
-// sharesNamed is how many shares a note names.
-const sharesNamed = 5
 
 // noteShares lists the shares that outlive the command, if there are any.
 func (a *app) noteShares(ctx context.Context, b *backend, state string) {
@@ -108,11 +151,8 @@ func (a *app) noteShares(ctx context.Context, b *backend, state string) {
 		}
 		names = append(names, nameOf(s))
 	}
-	if more := len(names) - sharesNamed; more > 0 {
-		names = append(names[:sharesNamed], fmt.Sprintf("and %d more", more))
-	}
 	if len(names) > 0 {
-		a.note("%s: %s; p2pnode shares ls lists shares, and p2pnode shares rm ends one", state, strings.Join(names, ", "))
+		a.note("%s: %s; p2pnode shares ls lists shares, and p2pnode shares rm ends one", state, some(names))
 	}
 }
 

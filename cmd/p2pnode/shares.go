@@ -35,11 +35,11 @@ func sharesCommand(a *app) *cobra.Command {
 	rm := &cobra.Command{
 		Use:   "rm CID|TICKET…",
 		Short: "Withdraw one ticket, or all tickets of a CID",
-		Long: "Withdraw tickets for good. TICKET is a ticket, its ID from p2pnode shares ls, or - to read one from standard input.\n" +
+		Long: "Withdraw tickets for good. TICKET is a ticket, its ID from p2pnode shares ls, or - to read tickets from standard input.\n" +
 			"With the last ticket the content is removed from this node, unless it is pinned. Receivers keep what they have.",
 		Args: cobra.MinimumNArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			refs, err := a.shareRefs(args)
+			refs, err := a.shareRefs(joinTicket(args))
 			if err != nil {
 				return err
 			}
@@ -92,18 +92,20 @@ func terms(expires time.Time, public, legacy bool) (fields []string) {
 // shareRefs replaces the tickets among args by their IDs, which an error may quote.
 func (a *app) shareRefs(args []string) (refs []string, err error) {
 	for _, arg := range args {
-		ref, err := a.ticket(arg)
+		texts, err := a.tickets(arg)
 		if err != nil {
 			return nil, err
 		}
-		if ticket.Is(ref) {
-			t, err := ticket.Parse(ref)
-			if err != nil {
-				return nil, err
+		for _, ref := range texts {
+			if ticket.Is(ref) {
+				t, err := ticket.Parse(ref)
+				if err != nil {
+					return nil, err
+				}
+				ref = t.Secret.ID()
 			}
-			ref = t.Secret.ID()
+			refs = append(refs, ref)
 		}
-		refs = append(refs, ref)
 	}
 	return refs, nil
 }

@@ -9,6 +9,7 @@ package ignore
 
 import (
 	"fmt"
+	"os"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -86,11 +87,14 @@ type Rules struct {
 	files   []list // in rising precedence
 }
 
-// Open returns the rules for the entries of the folder root, an absolute path. Within a repository, the
+// Open returns the rules for the entries of the folder root. Within a repository, the
 // files of its parents apply too. The root itself is never excluded.
 func Open(root string, o Options) (r Rules, err error) {
 	r = Rules{git: o.Git, dir: root}
 	if o.Git {
+		if root, err = realPath(root); err != nil {
+			return r, err
+		}
 		var below []string
 		r.dir, below = repositoryOf(root)
 		if r, err = r.load(); err != nil {
@@ -105,6 +109,18 @@ func Open(root string, o Options) (r Rules, err error) {
 	r.exclude.depth = len(r.names)
 	r.exclude.patterns, err = compileAll(o.Exclude)
 	return r, err
+}
+
+// realPath returns the absolute path without symbolic links, whose parents are those that git sees.
+func realPath(path string) (string, error) {
+	if !filepath.IsAbs(path) {
+		here, err := os.Getwd()
+		if err != nil {
+			return "", err
+		}
+		path = here + string(filepath.Separator) + path // Join would take ".." from a link in $PWD
+	}
+	return filepath.EvalSymlinks(path)
 }
 
 // repositoryOf returns the top of the repository that dir is in, or else dir, and the names from there to dir.

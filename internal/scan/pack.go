@@ -12,7 +12,9 @@ import (
 	"io"
 	"io/fs"
 	"os"
+	"path"
 	"path/filepath"
+	"strings"
 	"sync"
 	"time"
 
@@ -37,13 +39,20 @@ type Options struct {
 	OnRead func(bytes int)
 }
 
-// LeftOut is what a tar lacks of its folder.
+// LeftOut is what a tar lacks of its folder, and what it perhaps should lack.
 type LeftOut struct {
 	Names    []string
 	Vanished bool // one of them was there at Options.Started, and was removed meanwhile
+
+	// Excluded are the paths that Source.Ignore left out. They are not among Names.
+	Excluded []string
+	// Sensitive are the packed paths that often hold secrets: .git, .env and .env.*.
+	Sensitive []string
+	// Programs counts the executable files that were packed without their mode.
+	Programs int
 }
 
-// Packer writes one file or folder as a tar.
+// Packer writes a file, a folder or a bundle of them as a tar.
 type Packer struct {
 	o   Options
 	buf []byte
@@ -90,9 +99,33 @@ func (p *Packer) LeftOut() LeftOut {
 	return p.left
 }
 
-// Size returns the bytes of all files below dir, as far as they can be seen.
-func (p *Packer) Size(dir string) (total int64) {
-	_ = p.o.Private.walk(dir, nil, func(_ string, d os.DirEntry, err error) error {
+// exclude records a path that the user's rules leave out.
+func (p *Packer) exclude(name string) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.left.Excluded = append(p.left.Excluded, name)
+}
+
+// remark records a packed entry that the user may want to hear of.
+func (p *Packer) remark(name string, info fs.FileInfo) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	base := info.Name()
+	template := base == ".env.example" || base == ".env.sample" || base == ".env.template"
+	if base == ".git" || !info.IsDir() && !template && (base == ".env" || strings.HasPrefix(base, ".env.")) {
+		p.left.Sensitive = append(p.left.Sensitive, name)
+	}
+	if !p.o.Mode && IsProgram(info) && !strings.Contains(filepath.ToSlash(name), "/.git/") { // every .git has sample hooks
+		p.left.Programs++
+	}
+}
+
+// IsProgram reports whether a file is executable.
+func IsProgram(info fs.FileInfo) bool { return info.Mode().IsRegular() && info.Mode()&0o100 != 0 }
+
+// Size returns the bytes of all files of s, as far as they can be seen; 0 for a stream.
+func (p *Packer) Size(s Source) (total int64) {
+	_ = p.walk(s, func(string) {}, nil, func(_ string, d os.DirEntry, err error) error {
 		if err == nil && d.Type().IsRegular() {
 			if info, err := d.Info(); err == nil {
 				total += info.Size()
@@ -106,14 +139,20 @@ func (p *Packer) Size(dir string) (total int64) {
 // Pack writes root, named ".", and all below it. It fails with infile.ErrChanged if a file shrinks or is
 // rewritten while it is read.
 func (p *Packer) Pack(ctx context.Context, t *tar.Writer, root string) error {
+	return p.PackSource(ctx, t, Source{Path: root})
+}
+
+// PackSource is Pack for the path of s, under its name if it has one, and without what its rules exclude.
+func (p *Packer) PackSource(ctx context.Context, t *tar.Writer, s Source) error {
+	root := s.Path
 	private := func(name string) { p.leaveOut(name, "it holds the private key of a node") }
-	return p.o.Private.walk(root, private, func(name string, d os.DirEntry, err error) error {
+	return p.walk(s, p.exclude, private, func(name string, d os.DirEntry, err error) error {
 		if err := context.Cause(ctx); err != nil {
 			return err
 		}
 		if err == nil {
 			rel, _ := filepath.Rel(root, name) // it begins with root
-			err = p.entry(t, name, filepath.ToSlash(rel), d)
+			err = p.entry(t, name, path.Join(s.Name, filepath.ToSlash(rel)), d)
 		}
 		if errors.Is(err, fs.ErrNotExist) && name != root {
 			p.vanish(name, d)
@@ -121,6 +160,11 @@ func (p *Packer) Pack(ctx context.Context, t *tar.Writer, root string) error {
 		}
 		return err
 	})
+}
+
+// walk visits the entries of s that are neither excluded nor private.
+func (p *Packer) walk(s Source, excluded, private func(name string), visit fs.WalkDirFunc) error {
+	return walkListed(s.Path, s.excluding(excluded, p.o.Private.without(private, visit)))
 }
 
 func (p *Packer) entry(t *tar.Writer, name, rel string, d os.DirEntry) error {
@@ -135,6 +179,7 @@ func (p *Packer) entry(t *tar.Writer, name, rel string, d os.DirEntry) error {
 	if p.o.Mtime {
 		h.ModTime = info.ModTime().Round(time.Nanosecond)
 	}
+	p.remark(name, info)
 	switch {
 	case d.Type().IsRegular() && outfile.IsTemp(d.Name()) && rel != ".":
 		p.leaveOut(name, "a get is writing it, or was interrupted")

@@ -59,9 +59,9 @@ func (p Private) Enclosing(name string) (string, error) {
 	}
 }
 
-// walk is walkListed without what is private; leftOut, unless nil, is told of that.
-func (p Private) walk(root string, leftOut func(name string), visit fs.WalkDirFunc) error {
-	return walkListed(root, func(name string, d fs.DirEntry, err error) error {
+// without returns visit, for walkListed, without what is private; leftOut, unless nil, is told of that.
+func (p Private) without(leftOut func(name string), visit fs.WalkDirFunc) fs.WalkDirFunc {
+	return func(name string, d fs.DirEntry, err error) error {
 		if err != nil || !d.IsDir() && !d.Type().IsRegular() {
 			return visit(name, d, err)
 		}
@@ -75,9 +75,6 @@ func (p Private) walk(root string, leftOut func(name string), visit fs.WalkDirFu
 		if leftOut != nil {
 			leftOut(name)
 		}
-		if d.IsDir() {
-			return filepath.SkipDir
-		}
-		return nil
-	})
+		return skip(d)
+	}
 }

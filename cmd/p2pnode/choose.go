@@ -1,0 +1,102 @@
+package main
+
+import (
+	"fmt"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"github.com/spf13/pflag"
+
+	"github.com/p2pnode/p2pnode/internal/ignore"
+	"github.com/p2pnode/p2pnode/internal/scan"
+)
+
+// namesShown is how many names of a list a note shows.
+const namesShown = 5
+
+// contentFlags choose the files that add and share take, and what they record of them.
+type contentFlags struct {
+	mode, mtime bool
+	ignore      ignore.Options
+}
+
+func (c *contentFlags) register(f *pflag.FlagSet) {
+	f.BoolVar(&c.mode, "preserve-mode", false, "record permissions")
+	f.BoolVar(&c.mtime, "preserve-mtime", false, "record times of modification")
+	f.StringArrayVar(&c.ignore.Exclude, "exclude", nil, "leave out the matches of a `pattern` in the syntax of .gitignore, such as '*.log'; may be repeated")
+	f.BoolVar(&c.ignore.Git, "gitignore", false, "leave out .git, and the matches of .gitignore files and .git/info/exclude")
+}
+
+// choose checks the arguments, and returns those that are not excluded. The rules apply to the paths
+// themselves only if there are several, as a shell's * makes them.
+func (a *app) choose(args []string, o ignore.Options) (chosen, excluded []string, err error) {
+	if err := o.Check(); err != nil {
+		return nil, nil, usage("--exclude: %v", err)
+	}
+	if len(args) == 1 || !o.Git && len(o.Exclude) == 0 {
+		return args, nil, nil
+	}
+	for _, arg := range args {
+		out := false
+		if base := filepath.Base(arg); arg != "-" && base != "." && base != ".." {
+			if out, err = scan.Excluded(arg, o); err != nil {
+				return nil, nil, err
+			}
+		}
+		if out {
+			excluded = append(excluded, arg)
+		} else {
+			chosen = append(chosen, arg)
+		}
+	}
+	if len(chosen) == 0 {
+		return nil, nil, usage("every PATH is excluded: %s", some(excluded))
+	}
+	return chosen, excluded, nil
+}
+
+// noteExcluded sums up the effect of the rules, so that a mistyped pattern shows.
+func (a *app) noteExcluded(excluded []string, o ignore.Options) {
+	switch {
+	case len(excluded) > 0:
+		a.note("excluded %s: %s", count(len(excluded), "path"), some(shortPaths(excluded)))
+	case len(o.Exclude) > 0:
+		a.note("--exclude matched nothing")
+	}
+}
+
+// noteContent names the flags that a share of this content may have wanted.
+func (a *app) noteContent(left scan.LeftOut, o ignore.Options) {
+	if len(left.Sensitive) > 0 {
+		remedy := "--gitignore or --exclude PATTERN"
+		if o.Git {
+			remedy = "--exclude PATTERN"
+		}
+		a.note("the share includes %s, which may hold secrets; to leave that out, withdraw it (p2pnode shares rm TICKET) and share with %s",
+			some(shortPaths(left.Sensitive)), remedy)
+	}
+	if left.Programs > 0 {
+		a.note("%s will arrive without permission to run; --preserve-mode sends it", count(left.Programs, "executable file"))
+	}
+}
+
+// shortPaths makes the paths below the current folder relative.
+func shortPaths(paths []string) []string {
+	here, _ := filepath.Abs(".") // without it, the paths stay as they are
+	short := slices.Clone(paths)
+	for i, path := range paths {
+		if rel, err := filepath.Rel(here, path); err == nil && filepath.IsLocal(rel) {
+			short[i] = rel
+		}
+	}
+	return short
+}
+
+// some lists the first few names, and counts the rest.
+func some(names []string) string {
+	if more := len(names) - namesShown; more > 0 {
+		return fmt.Sprintf("%s, and %d more", strings.Join(names[:namesShown], ", "), more)
+	}
+	return strings.Join(names, ", ")
+}
