@@ -108,3 +108,16 @@ func TestCopyWithoutSum(t *testing.T) {
 	}
 	mustHave(t, s, bs...)
 }
+
+func TestPutReplacesDecayedCopy(t *testing.T) {
+	dir := t.TempDir()
+	s := open(t, dir, disk.Options{CacheSizeMax: -1})
+	bs := storetest.NewBlocks(t, 10, 1000)
+	put(t, s, bs...)
+	flip(t, segmentFiles(t, dir)[0], 8*5000)
+	put(t, s, bs...)
+	mustHave(t, s, bs...)
+	if n := s.Stats().CorruptBlocks; n != 1 {
+		t.Errorf("%d blocks count as corrupt, want 1", n)
+	}
+}

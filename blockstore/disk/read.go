@@ -1,6 +1,7 @@
 package disk
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -134,7 +135,7 @@ func (s *Store) All(ctx context.Context) iter.Seq2[cid.Cid, error] {
 	}
 }
 
-// Put implements blockstore.Store.
+// Put implements blockstore.Store. It replaces a stored copy that has decayed.
 func (s *Store) Put(ctx context.Context, blocks ...block.Block) error {
 	for _, b := range blocks {
 		if err := block.Check(b.Cid()); err != nil {
@@ -212,12 +213,34 @@ func (s *Store) missing(blocks []block.Block) ([]block.Block, error) {
 		return nil, err
 	}
 	out := make([]block.Block, 0, len(blocks))
+	var buf []byte
+	checked := make(map[string]bool) // a file may repeat one block throughout
 	for i, b := range blocks {
-		if _, inline := block.Inline(b.Cid()); !inline && !held[i] {
+		if _, inline := block.Inline(b.Cid()); inline || checked[mhs[i]] {
+			continue
+		}
+		if held[i] {
+			buf, checked[mhs[i]] = slices.Grow(buf[:0], b.Size())[:b.Size()], true
+		}
+		if !held[i] || s.dropIfDecayed(b, buf) {
 			out = append(out, b)
 		}
 	}
 	return out, nil
+}
+
+// dropIfDecayed quarantines the stored copy of b if its bytes differ, and reports whether the store lacks b now.
+// Otherwise a Put would acknowledge a block that cannot be read. buf has the size of b.
+func (s *Store) dropIfDecayed(b block.Block, buf []byte) bool {
+	l, held, err := s.index.Lookup(string(b.Cid().Hash()))
+	if err != nil || !held {
+		return true // the write reports the error
+	}
+	if _, err := s.segs.ReadAt(l.Segment, buf, l.Offset+int64(l.Header)); err == nil && bytes.Equal(buf, b.RawData()) {
+		return false
+	}
+	_, err = s.read(b.Cid(), l)
+	return errors.Is(err, block.ErrNotFound)
 }
 
 // cut makes requests of blocks that stay within the limits of a group.
