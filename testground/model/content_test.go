@@ -5,7 +5,9 @@ import (
 	"context"
 	"fmt"
 	"math/rand/v2"
+	"path"
 	"slices"
+	"time"
 
 	"github.com/ipfs/go-cid"
 
@@ -18,29 +20,77 @@ import (
 
 // The files are tiny, yet have three levels: a root, two inner nodes and six leaves.
 const (
-	fileCount = 8
-	chunkSize = 2048 // bytes
-	fanout    = 3
-	halfSize  = fanout * chunkSize // the bytes below one inner node
+	plainCount = 8 // files that are no folders
+	fileCount  = plainCount + 2
+	chunkSize  = 2048 // bytes
+	fanout     = 3
+	halfSize   = fanout * chunkSize // the bytes below one inner node
 )
 
 func profile() build.Profile {
 	return build.Profile{Name: "model", ChunkSize: chunkSize, LinksMax: fanout, ShardSize: 1 << 18, ShardFanout: 256}
 }
 
-// file is one of the files that steps choose from. Files 2k and 2k+1 have the same first half.
+// file is one of the files that steps choose from. Files 2k and 2k+1 have the same first half. Files 8 and 9
+// are folders: 8 holds that half of file 0, and 9 all of file 0.
 type file struct {
-	index  int
-	data   []byte
-	root   cid.Cid
-	blocks []*piece // parents before their children
+	index   int
+	entries []entry
+	root    cid.Cid
+	blocks  []*piece // parents before their children
+}
+
+// entry is the content of a plain file, whose path is empty, or of a file in a folder.
+type entry struct {
+	path string
+	data []byte
+}
+
+func entriesOf(index int) []entry {
+	own := randomBytes(index, halfSize)
+	if index < plainCount {
+		return []entry{{"", slices.Concat(randomBytes(fileCount+index/2, halfSize), own)}}
+	}
+	return []entry{{"a", entriesOf(0)[0].data[:(index-plainCount+1)*halfSize]}, {"sub/b", own}}
+}
+
+// data returns the bytes of all entries.
+func (f *file) data() (all []byte) {
+	for _, e := range f.entries {
+		all = append(all, e.data...)
+	}
+	return all
+}
+
+// holds reports whether the root of g is a block of f.
+func (f *file) holds(g *file) bool { return slices.Contains(f.blocks, g.blocks[0]) }
+
+// add adds f to a node.
+func (f *file) add(ctx context.Context, n *node.Node, o node.AddOptions) (unixfs.Link, error) {
+	o.Profile = profile()
+	a := n.NewAdd(o)
+	defer a.Abort()
+	if err := f.write(ctx, a, ""); err != nil {
+		return unixfs.Link{}, err
+	}
+	return a.Commit(ctx, nil)
+}
+
+// write gives the entries of f to an add, below a path.
+func (f *file) write(ctx context.Context, a *node.Adder, below string) error {
+	for _, e := range f.entries {
+		if _, err := a.File(ctx, path.Join(below, e.path), bytes.NewReader(e.data), 0, time.Time{}); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 func (f *file) String() string    { return fmt.Sprintf("file %d", f.index) }
 func (f *file) name() string      { return fmt.Sprintf("name-%d", f.index) }
 func (f *file) path() unixfs.Path { return unixfs.Path{Root: f.root} }
 
-// piece is a block of one or two files.
+// piece is a block of one or more files.
 type piece struct {
 	block.Block
 	label    string
@@ -92,8 +142,8 @@ func newLibrary(ctx context.Context) (*library, error) {
 	defer n.Close()
 	l := &library{byHash: make(map[string]*piece)}
 	for i := range fileCount {
-		f := &file{index: i, data: slices.Concat(randomBytes(fileCount+i/2, halfSize), randomBytes(i, halfSize))}
-		link, err := n.Add(ctx, bytes.NewReader(f.data), node.AddOptions{Profile: profile()})
+		f := &file{index: i, entries: entriesOf(i)}
+		link, err := f.add(ctx, n, node.AddOptions{})
 		if err != nil {
 			return nil, err
 		}

@@ -29,6 +29,7 @@ const (
 const (
 	seenEviction = "(blocks were evicted)"
 	seenPartial  = "(a download was left partial)"
+	seenUnissued = "(a killed share left blocks)"
 	seenRefusal  = "(a dead ticket was refused blocks)"
 	seenTopic    = "(the stranger joined the document's topic)"
 	seenRecord   = "(the stranger overheard a public CID)"

@@ -16,9 +16,11 @@ import (
 )
 
 func (m *member) addFile(f *file, o node.AddOptions) {
-	o.Profile = profile()
-	_, err := m.node.Add(m.ctx(), bytes.NewReader(f.data), o)
+	_, err := f.add(m.ctx(), m.node, o)
 	must(err, "add %s", f)
+	for _, p := range f.blocks {
+		delete(m.damaged, p) // an add repairs
+	}
 }
 
 func add(m *member, f *file) {
@@ -99,7 +101,7 @@ func stored(m *member, f *file) bool { return m.has(f.blocks[0]) }
 
 func rootBlock(f *file) *piece      { return f.blocks[0] }
 func lastBlock(f *file) *piece      { return f.blocks[len(f.blocks)-1] }
-func firstInnerNode(f *file) *piece { return f.blocks[1] } // two files have it
+func firstInnerNode(f *file) *piece { return f.blocks[1] } // other files have it too
 
 func rot(choose func(*file) *piece) func(*member, *file) {
 	return func(m *member, f *file) {

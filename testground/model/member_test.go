@@ -5,7 +5,6 @@ import (
 	"net/http"
 	"net/netip"
 	"os"
-	"testing/synctest"
 
 	"github.com/p2pnode/p2pnode/node"
 	"github.com/p2pnode/p2pnode/testground/fabric"
@@ -109,16 +108,6 @@ func (m *member) replaceRepo(dir string) {
 func restart(m *member, _ *file) {
 	m.stop()
 	m.start()
-}
-
-// kill goes on with the files as kill -9 would leave them: a copy made while every goroutine is
-// idle. Nothing that Close writes reaches the copy.
-func kill(m *member, _ *file) {
-	synctest.Wait()
-	image := m.newPath(m.name)
-	must(copyFolder(m.repo, image), "copy the repo")
-	m.stop()
-	m.replaceRepo(image)
 }
 
 // has reports whether a block is here. It leaves damaged blocks unread, so that the node has to find

@@ -65,6 +65,10 @@ func TestStories(t *testing.T) {
 		{"decay in a segment that the backup has", "owner share 3; owner backup; owner rot-leaf 3; owner backup"},
 		{"received tickets are restored", "owner share 6; holder evict; holder interrupt 6; owner add 6; holder backup; holder recover 1; holder pin 6"},
 		{"a restored public download resumes", "owner add 2; holder interrupt 2; holder archive; holder recover-tar; holder get 2"},
+		{"a share repairs a decayed node", "owner add 6; owner unpin 6; owner rot-node 6; owner share 7"},
+		{"a killed share stays private", "owner share-kill 8; owner backup; owner open-backup"},
+		{"a killed restore is completed", "owner add 2; owner share 0; holder pin 2; holder interrupt 0; holder backup; holder recover-kill; holder get 0"},
+		{"a folder is shared", "owner share 9; holder interrupt 9; holder gc; holder get 9; owner add 0; stranger fetch 0"},
 		{"a ticket opens one share", "owner share 0; owner share 2; holder get-foreign 0"},
 		{"edits stay among members", "owner edit; holder edit; owner kill; owner edit"},
 		{"a pin survives", "owner add 0; owner add 1; owner unpin 1; owner kill; owner evict; stranger fetch 0"},
@@ -79,7 +83,7 @@ func TestStories(t *testing.T) {
 			}
 		})
 	}
-	for _, event := range []string{seenEviction, seenPartial, seenTopic, seenRecord, seenRefusal} {
+	for _, event := range []string{seenEviction, seenPartial, seenTopic, seenRecord, seenRefusal, seenUnissued} {
 		if r.seen[event] == 0 && ran == len(stories) {
 			t.Errorf("no story got as far as this, so a check has lost its subject: %s", event)
 		}

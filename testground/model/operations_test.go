@@ -39,6 +39,7 @@ func operations() []operation {
 		{"share-briefly", 2, issuer, anyFile, share(private, briefLife)},
 		{"share-legacy", 1, issuer, anyFile, share(legacy, 0)},
 		{"share-public", 1, issuer, anyFile, share(public, briefLife)},
+		{"share-kill", 1, issuer, anyFile, killShare},
 		{"withdraw", 3, issuer, shared, withdraw},
 		{"unshare", 1, issuer, shared, unshare},
 		{"wait", 2, issuer, nil, wait},
@@ -59,6 +60,7 @@ func operations() []operation {
 		{"recover", 1, both, saved(asFolder), recoverFrom(asFolder)},
 		{"recover-tar", 1, both, saved(asTar), recoverFrom(asTar)},
 		{"recover-tgz", 1, both, saved(asTarGz), recoverFrom(asTarGz)},
+		{"recover-kill", 1, both, savedWithPin, killRestore},
 		{"open-backup", 1, both, saved(asFolder), openBackup},
 
 		{"fetch", 1, []string{stranger}, published, fetch},

@@ -5,6 +5,8 @@ import (
 	"context"
 	"errors"
 	"io"
+	"maps"
+	"math"
 	"slices"
 	"time"
 
@@ -79,9 +81,9 @@ func (w *world) ticketFor(f *file, matches func(*ticket) bool) *ticket {
 	return nil
 }
 
-// ticketed returns the blocks of all files that were ever shared.
+// ticketed returns the blocks of all files that were ever shared, or about to be.
 func (w *world) ticketed() pieces {
-	all := make(pieces)
+	all := maps.Clone(w.unissued)
 	for _, t := range w.tickets {
 		all.add(t.file.blocks...)
 	}
@@ -190,6 +192,22 @@ func openTree(ctx context.Context, n *node.Node, f *file) (*node.Tree, error) {
 	return tree, nil
 }
 
+// readTree reads the entries of a get, until it has limit bytes.
+func readTree(tree *node.Tree, limit int) (data []byte, err error) {
+	for err == nil {
+		var more []byte
+		more, err = io.ReadAll(io.LimitReader(tree, int64(limit-len(data))))
+		if data = append(data, more...); err != nil || len(data) == limit {
+			return data, err
+		}
+		_, err = tree.Next()
+	}
+	if err == io.EOF {
+		err = nil
+	}
+	return data, err
+}
+
 // download reads all of f.
 func (w *world) download(n *node.Node, f *file, limit time.Duration) error {
 	ctx, cancel := w.within(limit)
@@ -199,8 +217,8 @@ func (w *world) download(n *node.Node, f *file, limit time.Duration) error {
 		return err
 	}
 	defer tree.Close()
-	data, err := io.ReadAll(tree)
-	if err == nil && !bytes.Equal(data, f.data) {
+	data, err := readTree(tree, math.MaxInt)
+	if err == nil && !bytes.Equal(data, f.data()) {
 		violate(keptIsReadable, "a get of %s returns other bytes", f)
 	}
 	return err
@@ -248,12 +266,12 @@ func getDead(m *member, f *file) {
 func foreign(m *member, f *file) bool {
 	root := rootBlock(f)
 	return shared(m, f) && !m.owner.open[root] && !m.damaged[root] && !m.has(root) &&
-		m.ticketFor(f, func(t *ticket) bool { return t.opened }) == nil
+		!slices.ContainsFunc(m.tickets, func(t *ticket) bool { return t.opened && t.file.holds(f) })
 }
 
 // getForeign asks for f by its CID, right after the holder has proven a ticket for another file.
 func getForeign(m *member, f *file) {
-	if i := slices.IndexFunc(m.files, func(g *file) bool { return g != f && fetchable(m, g) && shared(m, g) }); i >= 0 {
+	if i := slices.IndexFunc(m.files, func(g *file) bool { return !g.holds(f) && fetchable(m, g) && shared(m, g) }); i >= 0 {
 		get(m, m.files[i])
 	}
 	m.known.add(rootBlock(f)) // the holder asks everyone
@@ -291,7 +309,7 @@ func interrupt(how ending) func(*member, *file) {
 		tree, err := openTree(ctx, m.node, f)
 		must(err, "get %s", f)
 		defer tree.Close()
-		go io.ReadFull(tree, make([]byte, len(f.data)-1)) // it never sees the end; Close stops it
+		go readTree(tree, len(f.data())-1) // it never sees the end; Close stops it
 		for len(m.present(f)) == before || !m.hasNodes(f) {
 			must(ctx.Err(), "get the start of %s", f)
 			m.settle()

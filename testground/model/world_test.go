@@ -37,15 +37,16 @@ type world struct {
 	owner, holder *member
 	stranger      *outsider
 
-	tickets []*ticket // all that were ever issued
-	known   pieces    // blocks whose CIDs the stranger may have heard
-	secrets []secret  // what the stranger must never receive, besides blocks
-	serial  int       // numbers folders and edits
+	tickets  []*ticket // all that were ever issued
+	unissued pieces    // blocks of shares that were killed before they had a ticket
+	known    pieces    // blocks whose CIDs the stranger may have heard
+	secrets  []secret  // what the stranger must never receive, besides blocks
+	serial   int       // numbers folders and edits
 }
 
 func newWorld(t *testing.T, r *runner) *world {
 	f := fabric.New(fabric.Options{Seed: 1, Latency: func(_, _ netip.Addr) time.Duration { return latency }})
-	w := &world{runner: r, t: t, dir: t.TempDir(), fabric: f, known: make(pieces)}
+	w := &world{runner: r, t: t, dir: t.TempDir(), fabric: f, unissued: make(pieces), known: make(pieces)}
 	w.owner, w.holder = newMember(w, owner, "20.1.0.1"), newMember(w, holder, "20.2.0.1")
 	w.stranger = &outsider{world: w}
 	return w
