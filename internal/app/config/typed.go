@@ -56,6 +56,9 @@ func ExpandHome(path string) string {
 	if _, missing := os.Lstat(path); err != nil || missing == nil {
 		return path
 	}
+	if len(rest) > 1 && os.IsPathSeparator(rest[len(rest)-1]) { // which says that it is a folder
+		return filepath.Join(home, rest) + string(filepath.Separator)
+	}
 	return filepath.Join(home, rest)
 }
 
