@@ -19,6 +19,7 @@ import (
 	"github.com/p2pnode/p2pnode/exchange/swap"
 	"github.com/p2pnode/p2pnode/exchange/swarm"
 	"github.com/p2pnode/p2pnode/exchange/wire"
+	"github.com/p2pnode/p2pnode/internal/redial"
 )
 
 // inbound is what the streams of one peer to us share.
@@ -152,7 +153,7 @@ func (x *Exchange) receive(ctx context.Context, s network.Stream) {
 	// The peer may be faster than the host's identification of it.
 	x.host.Peerstore().AddProtocols(p, s.Protocol())
 	x.post(ctx, refresh{p})
-	r := &inStream{inbound: in, x: x, peer: p, stream: s, reader: wire.NewReader(s)}
+	r := &inStream{inbound: in, x: x, peer: p, stream: s, reader: wire.NewReader(redial.Reader(x.host, s))}
 	take := r.takeMessage
 	if s.Protocol() == frame.Protocol {
 		take = r.takeFrame

@@ -39,7 +39,7 @@ type Progress struct {
 	Peers              int    // that had something of it
 	Wants              int    // blocks that are waited for
 	Asked              int    // of these, those that a peer is asked for
-	Phase              string // "idle", "fetching", "asking", "searching" or "connecting"
+	Phase              string // "idle", "fetching", "asking", "searching" or "connecting"; of a node also "waiting"
 	Sources            []Source
 }
 

@@ -25,6 +25,7 @@ const lateTime = 10 * time.Second
 type lane struct {
 	*exchange.Session
 	ticket *held // nil for public blocks
+	wait   *wait // nil if the fetch fails when its sources are lost
 	done   <-chan struct{}
 	cancel context.CancelFunc
 	vetted atomic.Bool           // the issuer has answered, or had the time to
@@ -38,7 +39,11 @@ func (l *lane) end(why error) {
 }
 
 func (l *lane) get(ctx context.Context, c cid.Cid) (block.Block, error) {
-	b, err := l.Get(ctx, c)
+	get := l.Get
+	if l.wait != nil && l.over.Load() == nil {
+		get = l.wait.get
+	}
+	b, err := get(ctx, c)
 	if why := l.over.Load(); why != nil && err != nil && ctx.Err() == nil {
 		err = &refusal{*why}
 	}

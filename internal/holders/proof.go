@@ -16,6 +16,7 @@ import (
 	"github.com/libp2p/go-libp2p/core/peer"
 
 	"github.com/p2pnode/p2pnode/internal/access"
+	"github.com/p2pnode/p2pnode/internal/redial"
 	"github.com/p2pnode/p2pnode/internal/ticket"
 )
 
@@ -58,7 +59,8 @@ func (t *held) tag(r role, from, to peer.ID) []byte {
 
 // prove exchanges proofs with a connected peer. The error is ticket.ErrWithdrawn if that is the issuer and fails it.
 func (h *Holders) prove(ctx context.Context, p peer.ID, t *held) error {
-	answer, err := h.ask(ctx, p, t, initiator)
+	var answer []byte
+	err := redial.Across(ctx, h.net.Host, p, func() (err error) { answer, err = h.ask(ctx, p, t, initiator); return err })
 	switch {
 	case err != nil:
 		return fmt.Errorf("prove ticket to %s: %w", p, err)

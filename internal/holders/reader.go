@@ -6,6 +6,7 @@ import (
 	"maps"
 	"slices"
 	"sync"
+	"sync/atomic"
 
 	"github.com/ipfs/go-cid"
 	"github.com/libp2p/go-libp2p/core/peer"
@@ -13,6 +14,7 @@ import (
 	"github.com/p2pnode/p2pnode/block"
 	"github.com/p2pnode/p2pnode/exchange"
 	"github.com/p2pnode/p2pnode/internal/access"
+	"github.com/p2pnode/p2pnode/internal/redial"
 	"github.com/p2pnode/p2pnode/unixfs/codec"
 )
 
@@ -24,6 +26,7 @@ type Reader struct {
 	open    *lane // for public blocks, and those of legacy tickets
 	public  bool  // see PublicOnly
 	wary    sync.Once
+	first   atomic.Pointer[cid.Cid] // see Begin
 
 	spareOnce sync.Once
 	spare     *lane // see spareFor
@@ -45,6 +48,9 @@ func (h *Holders) NewReader(ctx context.Context, observe func(peer.ID, cid.Cid, 
 			ctx, cancel = context.WithCancel(ctx)
 		}
 		l := &lane{Session: h.net.Exchange.Session(ctx), ticket: t, done: ctx.Done(), cancel: cancel}
+		if patience := redial.PatienceOf(ctx); patience.Limit > 0 {
+			l.wait = h.newWait(l, patience, r.root)
+		}
 		if observe != nil {
 			l.Observe(observe)
 		}
@@ -74,10 +80,21 @@ func (r *Reader) link(c cid.Cid, way route) {
 // Begin notes that the blocks which are asked for may be below c. Those of a legacy ticket have no labels, and this
 // keeps their CIDs from the DHT.
 func (r *Reader) Begin(c cid.Cid) {
+	if r.first.Load() == nil {
+		r.first.CompareAndSwap(nil, new(c))
+	}
 	if way := r.h.route(c); way.unlisted && !way.private {
 		key, _ := r.h.Unlisted(c)
 		r.open.SearchBy(key)
 	}
+}
+
+// root returns the CID that the fetch began with, whose providers probably have the rest.
+func (r *Reader) root() cid.Cid {
+	if c := r.first.Load(); c != nil {
+		return *c
+	}
+	return cid.Undef
 }
 
 // Repair notes that c is fetched on its own because it was lost, and so must be traced back to its ticket.
@@ -277,7 +294,11 @@ func (r *Reader) Progress() exchange.Progress {
 	r.mu.Lock()
 	l := r.last
 	r.mu.Unlock()
-	return l.Progress()
+	p := l.Progress()
+	if l.wait != nil && l.wait.waiting.Load() {
+		p.Phase = string(redial.PeerAway)
+	}
+	return p
 }
 
 // Flush returns nil when every block that was fetched is in the store.

@@ -5,6 +5,7 @@ import (
 	"io"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/libp2p/go-libp2p/core/host"
@@ -21,6 +22,8 @@ const (
 	probeTime    = 4 * time.Second
 	replacedTime = time.Second
 	probeTrips   = 4
+	// noteInterval is how often a Reader calls Heard at most.
+	noteInterval = 200 * time.Millisecond
 	// replacedMax is how many connections Watch probes at a time.
 	replacedMax = 64
 
@@ -40,21 +43,58 @@ func Heard(h host.Host, c network.Conn) {
 	_ = h.Peerstore().Put(c.RemotePeer(), heardKey, arrival{c.ID(), time.Now()}) // without it the probe alone decides
 }
 
-func heardSince(h host.Host, c network.Conn, t time.Time) bool {
-	v, _ := h.Peerstore().Get(c.RemotePeer(), heardKey)
-	last, ok := v.(arrival)
-	return ok && last.conn == c.ID() && last.at.After(t)
+// Reader reads from a stream, and calls Heard as data arrives.
+func Reader(h host.Host, s network.Stream) io.Reader { return &reader{host: h, stream: s} }
+
+type reader struct {
+	host   host.Host
+	stream network.Stream
+	noted  time.Time
 }
 
-// Probe closes the connections to a peer that are dead. It sends nothing on one that has just carried data.
-func Probe(ctx context.Context, h host.Host, p peer.ID) {
+func (r *reader) Read(p []byte) (int, error) {
+	n, err := r.stream.Read(p)
+	if n > 0 && time.Since(r.noted) > noteInterval {
+		r.noted = time.Now()
+		Heard(r.host, r.stream.Conn())
+	}
+	return n, err
+}
+
+func lastArrival(h host.Host, p peer.ID) arrival {
+	v, _ := h.Peerstore().Get(p, heardKey) // nil if nothing has arrived
+	last, _ := v.(arrival)
+	return last
+}
+
+// HeardSince reports whether Heard was called for a peer after t.
+func HeardSince(h host.Host, p peer.ID, t time.Time) bool { return lastArrival(h, p).at.After(t) }
+
+func heardSince(h host.Host, c network.Conn, t time.Time) bool {
+	last := lastArrival(h, c.RemotePeer())
+	return last.conn == c.ID() && last.at.After(t)
+}
+
+// Probe closes the connections to a peer that are dead, and reports whether there was one. It sends nothing to a peer
+// that has just sent data. Otherwise it probes the peer's relays too: the same outage may have killed the way to them.
+func Probe(ctx context.Context, h host.Host, p peer.ID) bool {
+	lately := time.Now().Add(-QuietTime)
+	if HeardSince(h, p, lately) {
+		return false
+	}
 	var probes sync.WaitGroup
-	defer probes.Wait()
-	for _, c := range h.Network().ConnsToPeer(p) {
-		if !heardSince(h, c, time.Now().Add(-QuietTime)) {
-			probes.Go(func() { closeIfDead(ctx, h, c, probeTime) })
+	var closed atomic.Bool
+	for _, q := range append(relaysOf(h.Peerstore().Addrs(p)), p) {
+		for _, c := range h.Network().ConnsToPeer(q) {
+			probes.Go(func() {
+				if !heardSince(h, c, lately) && closeIfDead(ctx, h, c, probeTime) && q == p {
+					closed.Store(true)
+				}
+			})
 		}
 	}
+	probes.Wait()
+	return closed.Load()
 }
 
 // closeIfDead reports whether it has closed the connection. A refused stream is a sign of life too.
@@ -92,12 +132,12 @@ func greet(ctx context.Context, c network.Conn) error {
 // up during an outage, and libp2p would still prefer them for new streams.
 func Watch(ctx context.Context, h host.Host) {
 	type pair struct{ old, fresh network.Conn }
-	replaced := make(chan pair, replacedMax)
+	queue := make(chan pair, replacedMax)
 	notice := &network.NotifyBundle{ConnectedF: func(n network.Network, fresh network.Conn) {
 		for _, old := range n.ConnsToPeer(fresh.RemotePeer()) {
 			if time.Since(old.Stat().Opened) > QuietTime && old != fresh {
 				select {
-				case replaced <- pair{old, fresh}:
+				case queue <- pair{old, fresh}:
 				default: // the transport's timeout ends it
 				}
 			}
@@ -111,7 +151,7 @@ func Watch(ctx context.Context, h host.Host) {
 		select {
 		case <-ctx.Done():
 			return
-		case r := <-replaced:
+		case r := <-queue:
 			slots <- struct{}{}
 			probes.Go(func() {
 				defer func() { <-slots }()

@@ -7,7 +7,6 @@ package redial
 import (
 	"context"
 	"slices"
-	"sync"
 	"time"
 
 	"github.com/libp2p/go-libp2p/core/host"
@@ -47,11 +46,8 @@ func Dial(ctx context.Context, h host.Host, p peer.AddrInfo) error {
 			_ = c.Close() // it is of no use either way
 		}
 	}
-	var probes sync.WaitGroup
-	defer probes.Wait()
 	for _, relay := range relaysOf(slices.Concat(p.Addrs, h.Peerstore().Addrs(p.ID))) {
 		clearBackoff(h, relay)
-		probes.Go(func() { Probe(ctx, h, relay) }) // the outage may have killed that connection too
 	}
 	clearBackoff(h, p.ID)
 	dial, cancel := context.WithTimeout(ctx, dialTime)

@@ -1,0 +1,133 @@
+package holders
+
+import (
+	"context"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/libp2p/go-libp2p/core/peer"
+
+	"github.com/p2pnode/p2pnode/internal/cause"
+	"github.com/p2pnode/p2pnode/internal/redial"
+)
+
+const (
+	// watchInterval is how often a fetch that may wait is checked for progress.
+	watchInterval = 500 * time.Millisecond
+	// addrTime is how long the addresses of a lost source are kept after each dial.
+	addrTime = 10 * time.Minute
+	// searchTime is how long one search for a lost source may take.
+	searchTime = 10 * time.Second
+)
+
+// watch reconnects to the lane's sources whenever blocks are wanted and none arrives, until the lane ends.
+func (w *wait) watch(ctx context.Context) {
+	blocks, moved := int64(0), time.Now()
+	for sleep(ctx, w.lane.done, watchInterval) {
+		p := w.lane.Progress()
+		sources := w.sources(p)
+		if w.moves(p.Blocks, blocks) {
+			blocks, moved = p.Blocks, time.Now()
+			w.noteMoving()
+		} else if time.Since(moved) >= redial.QuietTime && w.begun.Load() {
+			w.reconnect(ctx, sources, blocks)
+		}
+	}
+}
+
+// moves reports whether a block has arrived, or the reader wants none.
+func (w *wait) moves(blocks, before int64) bool { return blocks != before || w.gets.Load() == 0 }
+
+// reconnect keeps the sources connected and searches for others, until the fetch moves again or ends.
+func (w *wait) reconnect(ctx context.Context, sources []peer.AddrInfo, blocks int64) {
+	ctx, cancel := context.WithCancel(ctx)
+	var tasks sync.WaitGroup
+	defer tasks.Wait()
+	defer cancel()
+	for _, p := range sources {
+		tasks.Go(func() { w.keepConnected(ctx, p) })
+	}
+	tasks.Go(func() {
+		for pause := watchInterval; redial.Sleep(ctx, pause); pause = w.searchPause() {
+			if w.waiting.Load() {
+				w.search(ctx)
+			}
+		}
+	})
+	connected := func(p peer.AddrInfo) bool { return redial.Connected(w.h.net.Host, p.ID) }
+	for !w.moves(w.lane.Progress().Blocks, blocks) {
+		if w.parked.Load() > 0 || !slices.ContainsFunc(sources, connected) {
+			w.noteWaiting()
+		}
+		if w.waited() >= w.patience.Limit {
+			w.wake()
+		}
+		if !sleep(ctx, w.lane.done, watchInterval) {
+			return
+		}
+	}
+}
+
+// keepConnected probes a source, redials it and proves the lane's ticket again, until ctx ends.
+func (w *wait) keepConnected(ctx context.Context, p peer.AddrInfo) {
+	host := w.h.net.Host
+	for ready := true; ctx.Err() == nil; redial.Sleep(ctx, redial.Pause) {
+		redial.Probe(ctx, host, p.ID)
+		if !redial.Connected(host, p.ID) {
+			ready = false
+			host.Peerstore().AddAddrs(p.ID, host.Peerstore().Addrs(p.ID), addrTime)
+			if err := redial.Dial(ctx, host, p); cause.Of(err) == cause.Banned {
+				w.ban(p.ID)
+				return
+			} else if err != nil {
+				w.h.o.Logger.Debug("redial a source", "peer", p.ID, "err", err)
+				continue
+			}
+		}
+		if t := w.lane.ticket; t != nil && (!ready || !w.proven(p.ID)) && w.h.prove(ctx, p.ID, t) != nil {
+			continue
+		}
+		if !ready {
+			ready = true
+			w.wake()
+		}
+	}
+}
+
+func (w *wait) ban(p peer.ID) {
+	w.mu.Lock()
+	if !slices.Contains(w.banned, p) && len(w.banned) < companyMax {
+		w.banned = append(w.banned, p)
+	}
+	w.mu.Unlock()
+	w.wake()
+}
+
+// search dials the providers of the lane's content: a source may be back at another address, or a new one have come.
+func (w *wait) search(ctx context.Context) {
+	key := w.root()
+	if t := w.lane.ticket; t != nil {
+		key = t.key
+	}
+	if !key.Defined() {
+		return
+	}
+	var dials sync.WaitGroup
+	defer dials.Wait()
+	search, cancel := context.WithTimeout(ctx, searchTime)
+	defer cancel()
+	providers, host, found := w.h.Providers(search, key), w.h.net.Host, 0
+	for p, err := range providers {
+		if found++; err != nil || found > companyMax {
+			return
+		}
+		if p.ID != host.ID() && !redial.Connected(host, p.ID) {
+			dials.Go(func() {
+				if redial.Dial(ctx, host, p) == nil {
+					w.wake()
+				}
+			})
+		}
+	}
+}

@@ -1,0 +1,61 @@
+package redial
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"github.com/libp2p/go-libp2p/core/host"
+	"github.com/libp2p/go-libp2p/core/network"
+	"github.com/libp2p/go-libp2p/core/peer"
+
+	"github.com/p2pnode/p2pnode/internal/cause"
+)
+
+const (
+	// switchesMax is how often a request is repeated on another connection.
+	switchesMax = 3
+	// switchTime is how far apart the two peers may see a punched connection replace a relayed one.
+	switchTime = time.Second
+	switchPoll = 20 * time.Millisecond
+)
+
+// Across calls request, and again if that fails because its connection to p was replaced by another: hole punching
+// closes the relayed one under running streams. Repeating the request must do no harm.
+func Across(ctx context.Context, h host.Host, p peer.ID, request func() error) error {
+	for n := 0; ; n++ {
+		before := h.Network().ConnsToPeer(p)
+		err := request()
+		if err == nil || n == switchesMax || ctx.Err() != nil || !replaced(ctx, h, p, before) {
+			return err
+		}
+	}
+}
+
+func replaced(ctx context.Context, h host.Host, p peer.ID, before []network.Conn) bool {
+	isOpen := func(c network.Conn) bool { return !c.IsClosed() }
+	for end := time.Now().Add(switchTime); ; {
+		now := h.Network().ConnsToPeer(p)
+		lost := slices.ContainsFunc(before, network.Conn.IsClosed)
+		if lost && slices.ContainsFunc(now, isOpen) {
+			return true
+		}
+		switching := slices.ContainsFunc(before, relayed) && (lost || len(now) > 1)
+		if !switching || time.Now().After(end) || !Sleep(ctx, switchPoll) {
+			return false
+		}
+	}
+}
+
+// Direct waits for hole punching if only a limited relay leads to a peer. The error is cause.ErrNoHole or that of ctx.
+func Direct(ctx context.Context, h host.Host, p peer.ID) error {
+	for end := time.Now().Add(punchTime); h.Network().Connectedness(p) == network.Limited; {
+		if time.Now().After(end) {
+			return cause.ErrNoHole
+		}
+		if !Sleep(ctx, switchPoll) {
+			return ctx.Err()
+		}
+	}
+	return nil
+}
