@@ -51,13 +51,13 @@ func (e *NotFoundError) PeersAsked() int { return e.Reason.Asked }
 // other address, and no relay carries to it.
 func (e *NotFoundError) Private() bool { return e.cause() == cause.Router }
 
-// cause is why the last provider could not be reached.
+// cause is why the first provider that was named could not be reached.
 func (e *NotFoundError) cause() cause.Cause { return cause.Of(e.Reason.DialErr) }
 
 func (e *NotFoundError) Error() string {
 	what := string(e.Reason.Phase)
 	switch {
-	case e.Alone:
+	case e.Alone && !e.namesProvider():
 		what = "no peer is connected, so nobody could be asked"
 		if c := cause.Of(e.Search).From(e.Own); c != cause.Unknown {
 			what = "no peer is connected: the one to join by " + c.Words()
@@ -67,15 +67,24 @@ func (e *NotFoundError) Error() string {
 	case e.Reason.Phase == PhaseUndialable:
 		what = "the only peer that has it "
 		if n := e.Reason.Undialable; n > 1 {
-			what = fmt.Sprintf("none of %d peers that have it was reached; the last ", n)
+			what = fmt.Sprintf("none of %d peers that have it was reached; the first ", n)
 		}
 		what += e.unreached()
 	case e.Reason.Phase == PhaseRefused:
 		what = plural(e.Reason.Providers, "provider") + " found, none of which has it"
+		if e.Reason.DialErr != nil {
+			what = fmt.Sprintf("%s found; those reached lack it, and another %s", plural(e.Reason.Providers, "provider"), e.unreached())
+		}
 	case e.Reason.Phase == PhaseStalled:
 		what = fmt.Sprintf("stalled: %s, %d not reached", plural(e.Reason.Providers, "provider"), e.Reason.Undialable)
 	}
 	return fmt.Sprintf("fetch %s: %s (%s asked)", e.Cid, what, plural(e.Reason.Asked, "peer"))
+}
+
+// namesProvider reports whether the failed dial of a provider says more than that no peer is connected.
+func (e *NotFoundError) namesProvider() bool {
+	c := e.cause()
+	return e.Reason.Phase == PhaseUndialable && (c == cause.Router || c == cause.Limited || c != cause.Unknown && cause.Of(e.Search) == cause.Unknown)
 }
 
 // unreached says of a provider why it was not reached.
@@ -90,13 +99,15 @@ func (e *NotFoundError) unreached() string {
 // Remedy says what whoever wants the block can do; empty if nothing is known that helps.
 func (e *NotFoundError) Remedy() string {
 	switch {
+	case e.namesProvider():
+		return e.cause().Remedy()
 	case e.Alone && cause.Of(e.Search).Remedy() != "":
 		return cause.Of(e.Search).Remedy()
 	case e.Alone:
 		return "join a network with p2pnode peers connect MULTIADDR; p2pnode doctor says what is wrong"
 	case e.Reason.Phase == PhaseNoProviders:
 		return "see that whoever has it is online and in the same network: p2pnode status, there and here; p2pnode peers connect MULTIADDR connects to it"
-	case e.Reason.Phase == PhaseUndialable:
+	case e.Reason.DialErr != nil:
 		return e.cause().Remedy()
 	}
 	return ""

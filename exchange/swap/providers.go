@@ -1,6 +1,7 @@
 package swap
 
 import (
+	"cmp"
 	"iter"
 	"slices"
 	"strings"
@@ -136,6 +137,7 @@ func (m *Machine) provider(e Provider) {
 				continue
 			}
 			w.search.providers[e.Peer], w.search.named = false, m.now
+			w.search.first = cmp.Or(w.search.first, e.Peer)
 		}
 		fresh = append(fresh, c)
 	}
@@ -178,7 +180,9 @@ func (m *Machine) dialFailed(e DialFailed) {
 	for w := range m.searching(d.wants) {
 		delete(w.search.dialing, e.Peer)
 		w.search.providers[e.Peer] = true
-		w.search.dialErr = e.Err
+		if ps := w.search; e.Peer == ps.first || !ps.providers[ps.first] {
+			ps.dialErr = e.Err
+		}
 		m.pursue(w)
 	}
 }

@@ -45,7 +45,8 @@ type search struct {
 	nextLookup time.Time
 	providers  map[peer.ID]bool // true if it could not be reached
 	named      time.Time        // when the last one was found
-	dialErr    error            // of the last failed dial
+	first      peer.ID          // the provider that was named first: a ticket's issuer
+	dialErr    error            // of the dial of first, or else of the last one that failed
 	dialing    map[peer.ID]bool
 
 	lastHope    time.Time // when a peer was last expected to answer

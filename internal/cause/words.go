@@ -8,13 +8,13 @@ func (c Cause) Words() string {
 	case Silent:
 		return "does not answer: it is off, or behind a router or firewall that lets nobody in"
 	case Router:
-		return "is behind a router, and no relay carries to it, or it is gone"
+		return "is behind a router (NAT) and has no relay, or it is gone"
 	case Routers:
-		return "is behind a router, as this node is, and there is no relay to pass both; or it is gone"
+		return "is behind a router (NAT), as this node is, and there is no relay to pass both; or it is gone"
 	case Unrelayed:
 		return "cannot be reached through its relay: it is off, or has lost its connection"
 	case Limited:
-		return "is reached only through a relay that carries little data, and the routers let no direct connection through"
+		return "is reached only through a relay that carries little data, and hole punching failed: the routers let no direct connection through"
 	case Key:
 		return "accepts connections, and does not understand this node: it has another private-network key"
 	case Stranger:
@@ -33,15 +33,23 @@ func (c Cause) Words() string {
 	return "could not be reached"
 }
 
+// What the sender can do to be reached from another network.
+const (
+	viaRelay = "--via RELAY, where RELAY is a machine with a public address that runs p2pnode daemon --relay"
+	widen    = "ask the sender to share again with --internet, with --port-mapping, or with " + viaRelay
+)
+
 // Remedy is what to do about it; empty if nothing is known that helps.
 func (c Cause) Remedy() string {
 	switch c {
 	case Refused:
 		return "start p2pnode daemon there"
 	case Silent:
-		return "see that it runs; if it is behind a router, have both join by a machine with a public address that runs p2pnode daemon --relay"
-	case Router, Routers, Limited:
-		return "have both join by a machine with a public address that runs p2pnode daemon --relay"
+		return "see that it runs; if it is behind a router, " + widen
+	case Router, Routers:
+		return widen
+	case Limited:
+		return "ask the sender to share again with --port-mapping, or with " + viaRelay
 	case Unrelayed, Stranger, Nowhere:
 		return "see that it runs and is connected: p2pnode doctor, there"
 	case Key:
