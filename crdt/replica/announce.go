@@ -26,6 +26,7 @@ func (d *Doc) announcing(ctx context.Context, topic Topic) {
 		case <-d.news:
 		}
 		d.announce(ctx, topic)
+		signal(d.probes)
 		if ctx.Err() != nil {
 			signal(d.news) // it may have been interrupted, so farewell repeats it
 		}

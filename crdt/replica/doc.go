@@ -31,11 +31,15 @@ type Doc struct {
 	calls   chan call     // whom to pull from
 	redeems chan struct{} // a token when the held ticket is to be presented
 	issuer  atomic.Value  // the peer.ID that made the held ticket
+	probes  chan struct{} // a token when something was announced
 	gone    chan struct{} // closed when it is forgotten
 	running sync.WaitGroup
 	health  health
 	proven  proven
 	guest   atomic.Pointer[guest] // the function of an Update that has mu, or nil
+
+	supplied  atomic.Uint64 // counts the complete pulls from members
+	swallowed atomic.Bool   // an announcement went into a dead connection
 
 	mu       turn   // guards the following
 	state    *state // nil when it is put away
@@ -99,6 +103,7 @@ func newDoc(r *Replica, id commit.ID, name string) *Doc {
 		plain:    make(chan Message, plainMax),
 		calls:    make(chan call, callsMax),
 		redeems:  make(chan struct{}, 1),
+		probes:   make(chan struct{}, 1),
 		gone:     make(chan struct{}),
 		changed:  make(chan struct{}),
 		watchers: make(map[*watcher]struct{}),

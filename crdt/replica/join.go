@@ -11,12 +11,14 @@ import (
 	"github.com/p2pnode/p2pnode/crdt/commit"
 	"github.com/p2pnode/p2pnode/crdt/internal/store"
 	"github.com/p2pnode/p2pnode/crdt/wire"
+	"github.com/p2pnode/p2pnode/internal/redial"
 )
 
 // Join takes part in the document of a ticket, under a name, or "": it connects to the ticket's
 // issuer, redeems the ticket, and pulls the document. A document that is here already keeps its name.
 // Join waits for a busy issuer until ctx ends, for five minutes at most. While the issuer is away, the
 // document comes from any other member, and the ticket is kept and redeemed later: see Doc.TicketState.
+// With a context of node.WithWait, Join redials an issuer that is lost after it has answered.
 //
 // If Join fails, a document that was not here is not here afterwards either, unless part of it has
 // arrived; the error then says so.
@@ -101,7 +103,7 @@ func (d *Doc) join(ctx context.Context, t Ticket, away error) error {
 
 // hopeless reports whether using a ticket has failed for another reason than its issuer's absence.
 func (r *Replica) hopeless(ctx context.Context, t Ticket, err error) bool {
-	return err != nil && (isRefusal(err) || errors.Is(err, ErrInUpdate) || ctx.Err() != nil || t.Secret != nil && t.Peer.ID == r.o.Host.ID())
+	return err != nil && (isRefusal(err) || errors.Is(err, ErrInUpdate) || errors.Is(err, errGaveUp) || ctx.Err() != nil || t.Secret != nil && t.Peer.ID == r.o.Host.ID())
 }
 
 // isRefusal reports whether err is an issuer's last word on a ticket.
@@ -115,13 +117,14 @@ func isRefusal(err error) bool {
 func (d *Doc) present(ctx context.Context, t Ticket) error {
 	r := d.replica
 	return retry(ctx, pullTimeout, isBusy, func() error {
-		if err := r.o.Host.Connect(ctx, t.Peer); err != nil {
+		if err := d.connect(ctx, t.Peer); err != nil {
 			return fmt.Errorf("join document %s: %w", t.Doc, err)
 		}
 		if t.Secret == nil {
 			return nil
 		}
-		return r.withSlot(ctx, func() error { return d.requestRole(ctx, t) })
+		redeem := func() error { return r.withSlot(ctx, func() error { return d.requestRole(ctx, t) }) }
+		return d.outlast(ctx, t.Peer, func() (bool, error) { return false, redial.Across(ctx, r.o.Host, t.Peer.ID, redeem) })
 	})
 }
 
@@ -147,7 +150,8 @@ func (d *Doc) fetch(ctx context.Context, from peer.AddrInfo) error {
 	if err := d.introduce(ctx, from); err != nil {
 		return fmt.Errorf("join document %s: %w", d.id, err)
 	}
-	if err := retry(ctx, pullTimeout, isBusy, func() error { _, err := d.pull(ctx, from.ID); return err }); err != nil {
+	pull := func() (bool, error) { applied, err := d.pull(ctx, from.ID); return applied > 0, err }
+	if err := retry(ctx, pullTimeout, isBusy, func() error { return d.outlast(ctx, from, pull) }); err != nil {
 		return err
 	}
 	return d.wait(ctx)

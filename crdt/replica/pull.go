@@ -8,6 +8,7 @@ import (
 
 	"github.com/p2pnode/p2pnode/crdt/commit"
 	"github.com/p2pnode/p2pnode/crdt/wire"
+	"github.com/p2pnode/p2pnode/internal/redial"
 )
 
 const (
@@ -21,7 +22,9 @@ const (
 // ends the pull; commits applied until then stay.
 func (d *Doc) pull(ctx context.Context, from peer.ID) (applied int, err error) {
 	err = d.heed(ctx, from, func(ctx context.Context) error {
-		return d.replica.withSlot(ctx, func() (err error) { applied, err = d.pullAll(ctx, from); return err })
+		return redial.Across(ctx, d.replica.o.Host, from, func() error {
+			return d.replica.withSlot(ctx, func() error { n, err := d.pullAll(ctx, from); applied += n; return err })
+		})
 	})
 	if err != nil {
 		err = fmt.Errorf("pull %s from %s: %w", d.id, from, err)
@@ -64,6 +67,9 @@ func (d *Doc) pullAll(ctx context.Context, from peer.ID) (applied int, err error
 	applied, err = d.unpack(ctx, from, st)
 	if known || applied > 0 { // any stranger can answer OK
 		d.acquaint(ctx, from)
+		if err == nil {
+			d.supplied.Add(1)
+		}
 	}
 	r.counts.bytes.Add(st.bytesRead)
 	return applied, err

@@ -168,6 +168,7 @@ func (d *Doc) run(ctx context.Context) {
 	tasks.Go(func() { d.nudging(ctx, topic) })
 	tasks.Go(func() { d.greeting(ctx, topic) })
 	tasks.Go(func() { d.redeeming(ctx) })
+	tasks.Go(func() { d.probing(ctx, topic) })
 	d.pulling(ctx, topic)
 	tasks.Wait()
 	if err := topic.Close(); err != nil {
@@ -198,6 +199,9 @@ func (d *Doc) greeting(ctx context.Context, topic Topic) {
 			return
 		}
 		d.call(call{from: p})
+		if d.swallowed.Swap(false) { // the peer may not have noticed the break
+			d.announceSoon()
+		}
 		if d.issuer.Load() == p {
 			d.redeemSoon()
 		}

@@ -11,6 +11,7 @@ import (
 	"github.com/libp2p/go-libp2p/core/peer"
 
 	"github.com/p2pnode/p2pnode/crdt/wire"
+	"github.com/p2pnode/p2pnode/internal/redial"
 )
 
 const (
@@ -31,6 +32,8 @@ func (e *StatusError) Error() string { return fmt.Sprintf("peer %s answers: %s",
 // stream is a libp2p stream with an idle timeout and an overall deadline.
 type stream struct {
 	network.Stream
+	reader    io.Reader // of Stream
+	probe     func()    // closes the connection if it is dead; nil on the answering side
 	end       time.Time
 	bytesRead uint64
 	stop      func() bool
@@ -38,7 +41,7 @@ type stream struct {
 
 // newStream wraps s, and aborts it when ctx ends. The caller must release it.
 func newStream(ctx context.Context, s network.Stream) *stream {
-	st := &stream{Stream: s, end: time.Now().Add(pullTimeout)}
+	st := &stream{Stream: s, reader: s, end: time.Now().Add(pullTimeout)}
 	st.stop = context.AfterFunc(ctx, st.abort)
 	return st
 }
@@ -64,7 +67,10 @@ func (st *stream) Read(b []byte) (int, error) {
 	if err := st.SetReadDeadline(st.deadline()); err != nil {
 		return 0, err
 	}
-	n, err := st.Stream.Read(b)
+	if st.probe != nil {
+		defer time.AfterFunc(redial.QuietTime, st.probe).Stop()
+	}
+	n, err := st.reader.Read(b)
 	st.bytesRead += uint64(n)
 	return n, err
 }
@@ -83,11 +89,16 @@ func (d *Doc) request(ctx context.Context, to peer.ID, req wire.Request) (*strea
 	if req.Kind == wire.Hello {
 		protocol = wire.HelloProtocol
 	}
-	s, err := d.replica.o.Host.NewStream(ctx, to, protocol)
+	h := d.replica.o.Host
+	if err := redial.Direct(ctx, h, to); err != nil {
+		return nil, 0, err
+	}
+	s, err := h.NewStream(ctx, to, protocol)
 	if err != nil {
 		return nil, 0, err
 	}
 	st := newStream(ctx, s)
+	st.reader, st.probe = redial.Reader(h, s), func() { redial.Probe(ctx, h, to) }
 	req.Topic = wire.Topic(d.id)
 	req.Proof = wire.Proof(d.id, s.Conn().LocalPeer(), to)
 	if _, err = st.Write(req.Append(nil)); err == nil {

@@ -1,0 +1,125 @@
+package replica
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/libp2p/go-libp2p/core/network"
+	"github.com/libp2p/go-libp2p/core/peer"
+
+	"github.com/p2pnode/p2pnode/block"
+	"github.com/p2pnode/p2pnode/internal/cause"
+	"github.com/p2pnode/p2pnode/internal/redial"
+)
+
+// fewMembers is the largest topic whose connections are probed after an edit. In a larger one other members pass the
+// edit on.
+const fewMembers = 4
+
+// errGaveUp means that an issuer, lost in the middle of a Join, has not come back in time.
+var errGaveUp = fmt.Errorf("the rest of the document is %w", block.ErrNotFound)
+
+// connect connects to a ticket's issuer. A Join that is resumed waits for it.
+func (d *Doc) connect(ctx context.Context, issuer peer.AddrInfo) error {
+	h, patience, began := d.replica.o.Host, redial.PatienceOf(ctx), time.Now()
+	err := h.Connect(ctx, issuer)
+	if err == nil {
+		err = redial.Direct(ctx, h, issuer.ID)
+	}
+	if err != nil && patience.Resumed {
+		err = d.awaitIssuer(ctx, issuer, began.Add(patience.Limit), err)
+	} else if err != nil {
+		err = d.unreached(err)
+	}
+	if err != nil {
+		return err
+	}
+	for _, c := range h.Network().ConnsToPeer(issuer.ID) {
+		if !c.Stat().Opened.Before(began) {
+			redial.Heard(h, c) // its handshake
+		}
+	}
+	patience.Tell(redial.Moving)
+	return nil
+}
+
+func (d *Doc) unreached(err error) error {
+	own, _ := d.replica.o.Host.Network().InterfaceListenAddresses() // only the words of the error need them
+	return cause.Explain("the ticket's issuer", err, own)
+}
+
+// outlast calls request, and again each time an issuer is back that was lost after it had answered, within the
+// patience of ctx. request reports whether it has made progress.
+func (d *Doc) outlast(ctx context.Context, issuer peer.AddrInfo, request func() (moved bool, err error)) error {
+	h, patience := d.replica.o.Host, redial.PatienceOf(ctx)
+	began, begun := time.Now().Add(-redial.QuietTime), patience.Resumed // the issuer may just have answered the step before
+	for end := (time.Time{}); ; patience.Tell(redial.Moving) {
+		before := h.Network().ConnsToPeer(issuer.ID)
+		moved, err := request()
+		lost := !redial.Connected(h, issuer.ID) || slices.ContainsFunc(before, network.Conn.IsClosed) || errors.Is(err, network.ErrReset)
+		begun = begun || redial.HeardSince(h, issuer.ID, began)
+		if err == nil || patience.Limit <= 0 || !lost || !begun || isRefusal(err) || ctx.Err() != nil {
+			return err
+		}
+		if moved || end.IsZero() {
+			end = time.Now().Add(patience.Limit)
+		}
+		// A daemon that stops resets its streams before it closes its connections. One that stays has meant the reset.
+		if redial.Sleep(ctx, redial.Pause) && len(before) > 0 && !slices.ContainsFunc(before, network.Conn.IsClosed) {
+			return err
+		}
+		if err := d.awaitIssuer(ctx, issuer, end, err); err != nil {
+			return err
+		}
+	}
+}
+
+// awaitIssuer redials an issuer that was lost with the error why. It returns why as soon as another member has
+// supplied the document.
+func (d *Doc) awaitIssuer(ctx context.Context, issuer peer.AddrInfo, end time.Time, why error) error {
+	patience, supplied := redial.PatienceOf(ctx), d.supplied.Load()
+	for time.Now().Before(end) {
+		patience.Tell(redial.PeerAway)
+		err := redial.Dial(ctx, d.replica.o.Host, issuer)
+		if err == nil {
+			return nil
+		}
+		if ctx.Err() == nil {
+			why = d.unreached(err)
+		}
+		switch {
+		case d.supplied.Load() != supplied, cause.Of(err) == cause.Banned, d.forgotten():
+			return why
+		case !redial.Sleep(ctx, redial.Pause):
+			return fmt.Errorf("wait for the issuer to come back: %w: %w", why, ctx.Err())
+		}
+	}
+	return fmt.Errorf("%w after a wait of %s: %w", errGaveUp, patience.Limit, why)
+}
+
+// probing probes the connections to the members after each announcement, which a dead one would swallow. The topic
+// redials a member whose connection is closed.
+func (d *Doc) probing(ctx context.Context, topic Topic) {
+	for {
+		select {
+		case <-ctx.Done():
+			return
+		case <-d.probes:
+		}
+		if members := topic.Peers(); len(members) <= fewMembers && redial.Sleep(ctx, redial.QuietTime) {
+			var probes sync.WaitGroup
+			for _, p := range members {
+				probes.Go(func() {
+					if redial.Probe(ctx, d.replica.o.Host, p) {
+						d.swallowed.Store(true)
+					}
+				})
+			}
+			probes.Wait()
+		}
+	}
+}
