@@ -11,6 +11,7 @@ import (
 	"net/http"
 	"net/url"
 	"sync"
+	"sync/atomic"
 	"time"
 )
 
@@ -21,6 +22,8 @@ type Client struct {
 	token string
 	http  *http.Client
 	stop  func() error // of the server, with Local
+
+	ticket atomic.Pointer[url.Values] // the query that opened the last one
 }
 
 // newClient makes a client; first, if not nil, is a connection made already.
@@ -56,6 +59,17 @@ func (c *Client) Close() error {
 
 // do sends a request. An error answer is returned as its *Error.
 func (c *Client) do(ctx context.Context, method, route string, query url.Values, body io.Reader, contentType string) (*http.Response, error) {
+	if t := c.transferOf(ctx, method, route, query); t != nil && body == nil {
+		return t.data(ctx)
+	}
+	if route == routeOpenTicket {
+		c.ticket.Store(&query)
+	}
+	return c.send(ctx, method, route, query, body, contentType)
+}
+
+// send is do without a wait.
+func (c *Client) send(ctx context.Context, method, route string, query url.Values, body io.Reader, contentType string) (*http.Response, error) {
 	if err := c.checkParams(ctx, route, query); err != nil {
 		return nil, err
 	}
@@ -102,6 +116,9 @@ func unreachable(ctx context.Context, route string, err error) error {
 
 // call sends a request without a body and reads the events of its answer.
 func (c *Client) call(ctx context.Context, method, route string, query url.Values, on func(kind string, line []byte) error, result any) error {
+	if t := c.transferOf(ctx, method, route, query); t != nil {
+		return t.events(ctx, on, result)
+	}
 	resp, err := c.do(ctx, method, route, query, nil, "")
 	if err != nil {
 		return err

@@ -11,6 +11,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/p2pnode/p2pnode/internal/redial"
 	"github.com/p2pnode/p2pnode/internal/terminal"
 	"github.com/p2pnode/p2pnode/internal/tracing"
 )
@@ -100,6 +101,8 @@ func (s *server) events(f func(context.Context, *params, *stream) (any, error)) 
 		ctx, cancel := p.deadline(r.Context())
 		defer cancel()
 		out := &stream{w: w}
+		// Only the Join of a document notifies, from the handler's goroutine. A client that is gone has cancelled ctx.
+		ctx = p.patience(ctx, func(s redial.State) { _ = out.progress(Progress{Phase: string(s)}) })
 		result, err := f(ctx, p, out)
 		err = s.judge(ctx, r, p, err)
 		out.end(result, err)
@@ -150,6 +153,7 @@ func (s *server) data(f func(ctx context.Context, p *params, w *dataWriter) erro
 		p := newParams(r)
 		ctx, cancel := p.deadline(r.Context())
 		defer cancel()
+		ctx = p.patience(ctx, nil)
 		out := &dataWriter{w: w}
 		err := s.judge(ctx, r, p, f(ctx, p, out))
 		out.end()

@@ -38,6 +38,8 @@ type app struct {
 	log     *logs.Handler // nil until a node needs one
 	notices *slog.Logger  // takes the place of plain lines on stderr; nil unless a daemon logs JSON
 
+	waiting waiting
+
 	started time.Time
 	running bool // the command line was understood
 }

@@ -27,13 +27,14 @@ const (
 // meter shows how far a transfer is, on standard error: a bar on a terminal,
 // a line now and then with --progress=plain, else nothing.
 type meter struct {
-	label string
-	start time.Time
-	bytes atomic.Int64
-	total atomic.Int64 // 0: unknown
-	peers atomic.Int64 // -1: not a matter of peers
-	told  atomic.Pointer[control.Progress]
-	shown bool
+	label   string
+	start   time.Time
+	bytes   atomic.Int64
+	total   atomic.Int64 // 0: unknown
+	peers   atomic.Int64 // -1: not a matter of peers
+	told    atomic.Pointer[control.Progress]
+	shown   bool
+	waiting *waiting // may be nil
 
 	stopOnce sync.Once
 	stop     func()
@@ -41,7 +42,7 @@ type meter struct {
 
 // meter starts to show; stop ends it, and is needed.
 func (a *app) meter(label string) *meter {
-	m := &meter{label: display(label), start: time.Now(), stop: func() {}}
+	m := &meter{label: display(label), start: time.Now(), stop: func() {}, waiting: &a.waiting}
 	m.peers.Store(-1)
 	switch {
 	case a.quiet || a.json || a.progress == "none":
@@ -50,6 +51,7 @@ func (a *app) meter(label string) *meter {
 		m.plain(a.stderr)
 	case isTerminal(a.stderr):
 		m.shown = true
+		a.waiting.bar.Store(true)
 		m.bar(terminal.Raw(a.stderr))
 	}
 	return m
@@ -146,6 +148,11 @@ func (m *meter) text() string {
 	parts := []string{size(bytes)}
 	if total > 0 {
 		parts[0] += " of " + size(total)
+	}
+	if m.waiting != nil {
+		if text := m.waiting.text(); text != "" {
+			return parts[0] + ", " + text
+		}
 	}
 	seconds := time.Since(m.start).Seconds()
 	if rate := float64(bytes) / seconds; rate > 0 && seconds > 0 {

@@ -38,7 +38,7 @@ func newRoot(a *app) *cobra.Command {
 			}
 			switch a.progress {
 			case "auto", "plain", "none":
-				return nil
+				return a.applyWait(cmd)
 			}
 			return usage("--progress is auto, plain or none, not %q", a.progress)
 		},
@@ -65,6 +65,7 @@ func newRoot(a *app) *cobra.Command {
 		return &control.Error{Code: control.CodeUsage, Message: err.Error(), Hint: seeHelp(cmd)}
 	})
 	explainArgs(root)
+	addWaitFlags(root)
 	return root
 }
 

@@ -1,0 +1,224 @@
+package control
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"hash/crc32"
+	"io"
+	"maps"
+	"net/http"
+	"net/url"
+	"time"
+
+	"github.com/p2pnode/p2pnode/internal/redial"
+)
+
+// daemonPause lies between two attempts to reach a daemon that has gone away.
+const daemonPause = 250 * time.Millisecond
+
+// isTransfer reports whether a route takes the parameters wait and resumed, and may be repeated.
+func isTransfer(route string) bool {
+	switch route {
+	case "get", "cat", "car/export", "pin/add", "pin/update", "doc/open", "progress":
+		return true
+	}
+	return false
+}
+
+// patience reads the parameters wait and resumed. notify may be nil.
+func (p *params) patience(ctx context.Context, notify func(redial.State)) context.Context {
+	text := p.text("wait")
+	if text == "" {
+		return ctx
+	}
+	limit, err := time.ParseDuration(text)
+	if err != nil || limit < 0 {
+		p.fail("wait", errors.New("not a duration"))
+	}
+	if limit <= 0 {
+		return ctx
+	}
+	return redial.WithPatience(ctx, redial.Patience{Limit: limit, Resumed: p.flag("resumed"), Notify: notify})
+}
+
+// A transfer is a request that waits for lost peers, and is repeated when the daemon is back after a restart.
+type transfer struct {
+	c             *Client
+	method, route string
+	query         url.Values
+	patience      redial.Patience
+	deadline      time.Time // of the parameter timeout; zero if there is none
+}
+
+// transferOf returns nil unless ctx has patience and the request is a transfer.
+func (c *Client) transferOf(ctx context.Context, method, route string, query url.Values) *transfer {
+	p := redial.PatienceOf(ctx)
+	if p.Limit <= 0 || !isTransfer(route) {
+		return nil
+	}
+	t := &transfer{c: c, method: method, route: route, query: url.Values{"wait": {p.Limit.String()}}, patience: p}
+	maps.Copy(t.query, query)
+	if timeout, _ := time.ParseDuration(query.Get("timeout")); timeout > 0 {
+		t.deadline = time.Now().Add(timeout)
+	}
+	return t
+}
+
+func (t *transfer) send(ctx context.Context) (*http.Response, error) {
+	return t.c.send(ctx, t.method, t.route, t.query, nil, "")
+}
+
+// lostDaemon reports whether err means that the daemon has stopped or died.
+func (t *transfer) lostDaemon(err error) bool {
+	e, ok := errors.AsType[*Error](err)
+	return ok && e.Code == CodeUnreachable && e.Retryable && t.c.stop == nil
+}
+
+// resend repeats the request once the daemon, lost with the error why, is back.
+func (t *transfer) resend(ctx context.Context, why error) (*http.Response, error) {
+	t.query.Set("resumed", "true")
+	for end := time.Now().Add(t.patience.Limit); time.Now().Before(end); {
+		if t.route != "progress" { // the transfer that it follows may not have begun
+			t.patience.Tell(redial.DaemonAway)
+		}
+		if !redial.Sleep(ctx, daemonPause) {
+			return nil, context.Cause(ctx)
+		}
+		if !t.deadline.IsZero() {
+			left := time.Until(t.deadline).Round(time.Millisecond)
+			if left <= 0 {
+				return nil, fmt.Errorf("wait for the daemon to come back: %v: %w", why, context.DeadlineExceeded)
+			}
+			t.query.Set("timeout", left.String())
+		}
+		if t.lostDaemon(t.c.reopenTicket(ctx)) { // the request reports any other trouble with its ticket
+			continue
+		}
+		if resp, err := t.send(ctx); !t.lostDaemon(err) {
+			return resp, err
+		}
+	}
+	return nil, fmt.Errorf("waited %s for the daemon to come back: %w", t.patience.Limit, why)
+}
+
+// reopenTicket hands the last ticket to a daemon that was restarted, which has forgotten how to reach its issuer.
+func (c *Client) reopenTicket(ctx context.Context) error {
+	if query := c.ticket.Load(); query != nil {
+		return c.call(ctx, http.MethodPost, routeOpenTicket, *query, nil, nil)
+	}
+	return nil
+}
+
+const routeOpenTicket = "tickets/open"
+
+// events is Client.call for a transfer.
+func (t *transfer) events(ctx context.Context, on func(kind string, line []byte) error, result any) error {
+	begun := t.route == "progress"
+	peek := func(kind string, line []byte) error {
+		if p := (Progress{}); kind == kindProgress && json.Unmarshal(line, &p) == nil {
+			begun = begun || p.Blocks > 0 || t.route == "doc/open"
+			if s := redial.State(p.Phase); s == redial.PeerAway || s == redial.Moving {
+				t.patience.Tell(s)
+			}
+		}
+		if on == nil {
+			return nil
+		}
+		return on(kind, line)
+	}
+	resp, err := t.send(ctx)
+	for err == nil {
+		err = interrupted(ctx, readEvents(resp.Body, peek, result))
+		_ = resp.Body.Close() // it was only read
+		if !begun || !t.lostDaemon(err) {
+			break
+		}
+		resp, err = t.resend(ctx, err)
+	}
+	return err
+}
+
+// data sends a transfer that is answered with bytes. The body of the response spans restarts of the daemon.
+func (t *transfer) data(ctx context.Context) (*http.Response, error) {
+	ctx, cancel := context.WithCancel(ctx)
+	first, err := t.send(ctx)
+	if err != nil {
+		cancel()
+		return nil, err
+	}
+	whole := *first
+	whole.Trailer = make(http.Header)
+	whole.Body = &resumingBody{
+		data: newData(ctx, first), trailer: whole.Trailer, cancel: cancel, table: crc32.MakeTable(crc32.Castagnoli),
+		resend: func(why error) (*Data, error) {
+			if !t.lostDaemon(why) {
+				return nil, why
+			}
+			resp, err := t.resend(ctx, why)
+			if err != nil {
+				return nil, err
+			}
+			return newData(ctx, resp), nil
+		},
+	}
+	return &whole, nil
+}
+
+// resumingBody joins the answers to repetitions of one request. Each starts from the beginning, which the daemon has
+// in its repo by then, so the reader's files and pipes never see the break.
+type resumingBody struct {
+	data    *Data
+	resend  func(why error) (*Data, error)
+	cancel  context.CancelFunc
+	trailer http.Header // gets the verdict on the whole
+
+	table     *crc32.Table
+	delivered int64  // bytes
+	sum       uint32 // of these
+}
+
+func (b *resumingBody) Read(p []byte) (int, error) {
+	if b.trailer.Get(resultTrailer) != "" {
+		return 0, io.EOF
+	}
+	n, err := b.data.Read(p)
+	b.delivered, b.sum = b.delivered+int64(n), crc32.Update(b.sum, b.table, p[:n])
+	switch {
+	case err == nil || n > 0: // Data repeats its error
+		return n, nil
+	case err == io.EOF:
+		b.end(event(kindResult, nil))
+	default:
+		if err := b.resume(err); err != nil {
+			b.end(event(kindError, Explain(err)))
+		}
+	}
+	return b.Read(p)
+}
+
+func (b *resumingBody) end(last []byte) { b.trailer.Set(resultTrailer, string(last[:len(last)-1])) }
+
+// resume gets a new answer, and reads it up to where the last one broke off with the error why.
+func (b *resumingBody) resume(why error) error {
+	for {
+		next, err := b.resend(why)
+		if err != nil {
+			return err
+		}
+		_ = b.data.Close() // it has ended
+		b.data = next
+		sum := crc32.New(b.table)
+		if _, why = io.CopyN(sum, next, b.delivered); why == io.EOF || why == nil && sum.Sum32() != b.sum {
+			return &Error{Code: CodeUnreachable, Retryable: true, Hint: "repeat the command",
+				Message: "resume transfer: the restarted daemon answers differently"}
+		}
+		if why == nil {
+			return nil
+		}
+	}
+}
+
+// Close ends the request, and with it the current answer.
+func (b *resumingBody) Close() error { b.cancel(); return nil }
