@@ -62,9 +62,10 @@ type driver struct {
 func newDriver(x *Exchange) *driver {
 	pace, appetite := new(flow.Pace), new(flow.Appetite)
 	uploads := upload.New(upload.Options{Pace: pace, WritingSizeMax: x.o.ServingSizeMax})
-	swarms := swarm.New(swarm.Options{Seed: rand.Uint64(), Uploads: uploads, Appetite: appetite, MayServe: x.o.MayServe})
+	swarms := swarm.New(swarm.Options{Seed: rand.Uint64(), Uploads: uploads, Appetite: appetite, MayServe: x.o.MayServe, Outsider: x.o.Outsider})
 	swaps := swap.New(swap.Options{
 		Seed: rand.Uint64(), Search: x.o.Finder != nil, Uploads: uploads, Shared: swarms.Shared, Appetite: appetite, MayServe: x.o.MayServe,
+		Outsider: x.o.Outsider,
 	})
 	return &driver{
 		x:            x,

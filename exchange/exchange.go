@@ -85,6 +85,9 @@ type Options struct {
 	// version or codec. It returns at once, from any goroutine, and Reconsider must follow a change of
 	// its answers. Default: every peer may have every block.
 	MayServe func(peer.ID, cid.Cid) bool
+	// Outsider reports whether a peer must hear nothing of the sessions that have no Restrict. It returns
+	// at once, from any goroutine, and Reconsider must follow a change of its answers. Default: no peer is one.
+	Outsider func(peer.ID) bool
 	// Finder searches for peers that have a block. Default: none.
 	Finder Finder
 	// Links are those of a block, in their order; an error means that it cannot be a node

@@ -106,5 +106,10 @@ func (x *Exchange) mayName(p peer.ID, c cid.Cid) bool {
 		rules = append(rules, w.s.may)
 	}
 	x.mu.Unlock()
-	return len(rules) == 0 || slices.ContainsFunc(rules, func(may func(peer.ID) bool) bool { return may == nil || may(p) })
+	return len(rules) == 0 || slices.ContainsFunc(rules, func(may func(peer.ID) bool) bool {
+		if may == nil {
+			return x.o.Outsider == nil || !x.o.Outsider(p)
+		}
+		return may(p)
+	})
 }

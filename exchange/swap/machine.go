@@ -71,6 +71,8 @@ type Options struct {
 	Appetite *flow.Appetite
 	// MayServe reports whether a peer may have a block; if not, the block counts as absent. Default: all may.
 	MayServe func(peer.ID, cid.Cid) bool
+	// Outsider reports whether only a session's own restriction can permit asking a peer. Default: no peer is one.
+	Outsider func(peer.ID) bool
 }
 
 // Stats counts what the machine has seen; the first three are as of now.

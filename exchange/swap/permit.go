@@ -9,7 +9,14 @@ import (
 // This file applies permissions: which peers may be asked for a block, and which may be served one.
 
 // permits reports whether the session may name its blocks to the peer.
-func (s *session) permits(r *remote) bool { return s.may == nil || s.may(r.id) }
+func (s *session) permits(r *remote) bool {
+	if s.may == nil {
+		return !r.outsider
+	}
+	return s.may(r.id)
+}
+
+func (m *Machine) isOutsider(r *remote) bool { return m.o.Outsider != nil && m.o.Outsider(r.id) }
 
 // permits reports whether any session of the want may name it to the peer.
 func (w *want) permits(r *remote) bool {
@@ -41,7 +48,11 @@ func (m *Machine) reconsider(e Reconsider) {
 	restricted := slices.DeleteFunc(m.inOrder(), func(s *session) bool { return s.may == nil })
 	for _, r := range m.order {
 		if len(e.Peers) == 0 || slices.Contains(e.Peers, r.id) {
-			m.reconsiderAsking(r, restricted)
+			sessions := restricted
+			if is := m.isOutsider(r); is != r.outsider {
+				r.outsider, sessions = is, m.inOrder()
+			}
+			m.reconsiderAsking(r, sessions)
 			m.reconsiderServing(r)
 		}
 	}

@@ -29,6 +29,8 @@ const (
 
 // remote is a connected peer.
 type remote struct {
+	outsider bool // see Options.Outsider
+
 	id     peer.ID
 	caps   Caps
 	outbox outbox
@@ -61,7 +63,7 @@ func (m *Machine) peerUp(e PeerUp) {
 		return
 	}
 	r := &remote{id: e.Peer, caps: e.Caps, record: record{score: e.Score}, asked: make(map[*want]struct{})}
-	r.ledger = m.newLedger(r)
+	r.ledger, r.outsider = m.newLedger(r), m.isOutsider(r)
 	r.src = source.Make(policy(), m.o.Appetite)
 	r.src.Near, r.ledger.up.Near, r.src.Window.RTT = e.Near, e.Near, e.RTT
 	r.src.Timer.Fire = func() { m.checkDeadlines(r) }

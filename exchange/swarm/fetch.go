@@ -14,6 +14,8 @@ import (
 
 // fetch is the state of a DAG that is wanted here, shared by all Fetch events for it.
 type fetch struct {
+	outsider func(peer.ID) bool // that of the Options
+
 	ids       []uint64                      // shared with actions, so never changed in place
 	reads     map[uint64]int                // the leaf that each reader is at; -1 if it reads parts
 	providers []peer.ID                     // said to have the DAG, connected or not
@@ -59,6 +61,7 @@ func (m *Machine) fetch(e Fetch) {
 	m.fetches[e.ID] = d
 	if d.fetch == nil {
 		d.fetch = &fetch{reads: make(map[uint64]int), may: make(map[uint64]func(peer.ID) bool), leafSize: source.SizeUnknown, began: m.now}
+		d.fetch.outsider = m.o.Outsider
 		d.fetch.settle.Fire = func() { m.settle(d) }
 		d.fetch.shortage.rescan.Fire = func() { m.touch(d) }
 		d.fetch.review.Fire = func() { m.touch(d) }

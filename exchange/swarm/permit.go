@@ -28,10 +28,10 @@ type refusal struct {
 
 // permits reports whether any session of the fetch may name the DAG to the peer.
 func (f *fetch) permits(id peer.ID) bool {
-	if len(f.may) < len(f.ids) {
+	if len(f.may) < len(f.ids) && (f.outsider == nil || !f.outsider(id)) {
 		return true
 	}
-	return slices.ContainsFunc(f.ids, func(session uint64) bool { return f.may[session](id) })
+	return slices.ContainsFunc(f.ids, func(session uint64) bool { return f.may[session] != nil && f.may[session](id) })
 }
 
 // MayAsk reports whether a DAG may be named to a peer. One that is not being fetched may.
@@ -203,7 +203,7 @@ func (m *Machine) reconsider(e Reconsider) {
 		}
 	}
 	for _, d := range m.inOrder() {
-		if d.fetch != nil && len(d.fetch.may) > 0 {
+		if d.fetch != nil && (len(d.fetch.may) > 0 || m.o.Outsider != nil) {
 			m.seek(d)
 		}
 	}

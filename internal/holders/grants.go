@@ -10,13 +10,16 @@ import (
 	"github.com/p2pnode/p2pnode/internal/access"
 )
 
-// MayServe reports whether a peer may have a block. It does no I/O.
+// MayServe reports whether a peer may have a block. It does no I/O. To an outsider every block is private.
 //
 // An issued ticket gives the blocks below its root. A received one gives only the blocks that came by it: its issuer
 // chooses the links, and could otherwise reach any private block whose CID it knows.
 func (h *Holders) MayServe(p peer.ID, c cid.Cid) bool {
 	label, private := h.o.Labels.Scope(c)
-	return !private || h.hasProven(p, func(t *held) bool { return t.scope == label || t.issued && t.dag.has(c) })
+	if !private && !h.isOutsider(p) {
+		return true
+	}
+	return h.hasProven(p, func(t *held) bool { return t.scope == label || t.issued && t.dag.has(c) })
 }
 
 // hasProven reports whether a peer has proven a live ticket that fits.

@@ -47,6 +47,7 @@ type Network struct {
 	Host     host.Host
 	Router   Router
 	Exchange *exchange.Exchange
+	Internet Internet // may be nil
 }
 
 // Holders knows a node's tickets and the peers that have proven them. Its methods are safe for concurrent use, but

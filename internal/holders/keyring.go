@@ -164,6 +164,7 @@ func lookup[T any](h *Holders, f func(keyring) T) T {
 
 // Issued replaces the tickets that this node has issued for a root. Those that are left out end at once.
 func (h *Holders) Issued(s share.Share) {
+	defer h.reviewInternet()
 	defer h.Reconsider()
 	h.mu.Lock()
 	defer h.mu.Unlock()

@@ -60,6 +60,7 @@ func (r *refusal) Unwrap() []error { return []error{r.why, block.ErrNotFound} }
 // only the issuer, which knows the CIDs and may have published the content since.
 func (h *Holders) restrict(l *lane) {
 	t := l.ticket
+	h.meetIssuer(t)
 	release := h.o.Labels.Use(t.labelScope())
 	l.SearchBy(t.key)
 	h.mu.Lock()

@@ -58,7 +58,7 @@ func (r *Reader) avoidHolders(ctx context.Context, first cid.Cid) {
 	if !slices.ContainsFunc(tickets, unknown) {
 		return
 	}
-	r.open.Restrict(func(p peer.ID) bool { return !r.h.hasProven(p, unknown) })
+	r.open.Restrict(func(p peer.ID) bool { return !r.h.isOutsider(p) && !r.h.hasProven(p, unknown) })
 	if key, unlisted := r.h.Unlisted(first); unlisted {
 		first = key
 	}
