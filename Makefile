@@ -76,10 +76,12 @@ attacks-smoke:
 	$(GO) run ./testground attacks -short -jobs 2
 
 # Files from one home to another, through routers of all kinds, beside Kubo; for root on Linux, on a machine
-# that does nothing else. Runs that are in KEEP are not made again; ONLY takes rows with a text in their names.
+# that does nothing else. Runs that are in KEEP are not made again; ONLY takes rows with a text in their names,
+# of the one table that TABLES then names.
+TABLES ?= newcomers events exchanges
 reach: KEEP = $(or $(TMPDIR),/tmp)/reach-$(shell git rev-parse --short HEAD)
 reach:
-	$(GO) run ./testground reach -keep "$(KEEP)" -only "$(ONLY)" -out docs/benchmarks/reach.md
+	for t in $(TABLES); do $(GO) run ./testground reach -table $$t -keep "$(KEEP)" -only "$(ONLY)" -out docs/benchmarks/reach.md || exit; done
 
 # Documents beside Yjs, Loro and Automerge, which npm installs and Node.js 20 runs, and go-ds-crdt.
 bench-crdt:

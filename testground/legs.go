@@ -23,6 +23,8 @@ type leg struct {
 	alone bool    // Kubo has no column
 	mixed bool    // Kubo takes part in our runs
 	once  bool    // one run is enough
+
+	event *reach.Event // of a row of the events
 }
 
 const (

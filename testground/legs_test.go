@@ -85,3 +85,39 @@ func TestLegs(t *testing.T) {
 		names[l.name] = true
 	}
 }
+
+// TestEventVerdicts: the worst run of an event counts, and success alone is not enough.
+func TestEventVerdicts(t *testing.T) {
+	outage := leg{event: &reach.Event{Mishap: reach.Outage, At: reach.Sharer, Gap: outageGap, Load: reach.File, Size: eventSize}}
+	good := reach.Result{Stall: 3, Waited: true, Carried: 200_000}
+	slow, silent, relayed := good, good, good
+	slow.Stall, silent.Waited, relayed.Carried = 16, false, 2_000_000
+	for want, r := range map[string]reach.Result{
+		"holds": good, "missed: time": slow, "missed: silent": silent, "missed: no hole": relayed,
+		"missed: gave up": {Failure: "gave up", Waited: true},
+	} {
+		if got := outage.eventCells([]reach.Result{good, r, good}); got[len(got)-1] != want {
+			t.Errorf("%+v: %q, want %s", r, got, want)
+		}
+	}
+}
+
+// TestNewcomerVerdicts: every run must be in time, and a failure must be explained on both sides.
+func TestNewcomerVerdicts(t *testing.T) {
+	for _, tt := range []struct {
+		fails bool
+		runs  []reach.Result
+		want  string
+	}{
+		{false, []reach.Result{{First: 2}, {First: 5}}, "holds"},
+		{false, []reach.Result{{First: 2}, {First: 2}, {First: 6}}, "missed: first byte"},
+		{false, []reach.Result{{First: 2}, {Failure: "gave up"}}, "missed: gave up"},
+		{true, []reach.Result{{Failure: "a symmetric NAT", Told: "a symmetric NAT"}}, "holds"},
+		{true, []reach.Result{{Failure: "a symmetric NAT"}}, "missed: the sharer is not told why"},
+		{true, []reach.Result{{Failure: "not found", Told: "a symmetric NAT"}}, "missed: the receiver is not told why"},
+	} {
+		if got := (leg{fails: tt.fails}).newcomerCells(tt.runs); got[len(got)-1] != tt.want {
+			t.Errorf("%+v: %q, want %s", tt.runs, got, tt.want)
+		}
+	}
+}

@@ -190,7 +190,13 @@ func (t *tour) section() string {
 		ours, kubo := t.results[l.name+reach.Ours], t.results[l.name+reach.Kubo]
 		fmt.Fprintf(&b, "| %s | %s | %s | %s | %s |\n", l.name, l.goal(), l.figures(ours), l.verdict(ours), l.figures(kubo))
 	}
-	b.WriteString("\n" + reachMethod + "\n")
+	return b.String() + t.footer(reachMethod)
+}
+
+// footer is the method, and the runs that could not be made.
+func (t *tour) footer(method string) string {
+	var b strings.Builder
+	b.WriteString("\n" + method + "\n")
 	for _, err := range t.failed {
 		first, _, _ := strings.Cut(err.Error(), "\n")
 		fmt.Fprintf(&b, "\nNot made: %s\n", first)

@@ -93,7 +93,7 @@ func actions() []action {
 		{"bench", "the exchange: what the lines allow, ours and boxo's, -seeds 1..5, as one table; -out FILE.md", cli.bench},
 		{"attacks", "what must hold when somebody attacks, -seeds 1..5, beside other software; -short: once, with fewer peers; -out FILE.md", cli.attacks},
 		{"costs", "what networks of -peers 50,100,200 take of this machine, as a table and as curves; -out FILE.md", cli.costs},
-		{"reach", "files from one home to another, through routers of all kinds, ours and Kubo's, as a table; -only TEXT, -out FILE.md", cli.reach},
+		{"reach", "files from one home to another, through routers of all kinds, ours and Kubo's, as a table; -table events|newcomers, -only REGEXP, -out FILE.md", cli.reach},
 		{"soak", "random runs for -minutes, mixed faults most of all, until one fails", cli.soak},
 		{"broken", "builds with a mistake each, and that a run finds it; -only NAME", cli.broken},
 	}

@@ -8,10 +8,16 @@ import (
 	"flag"
 	"fmt"
 	"io"
+	"maps"
 	"os"
 	"path/filepath"
+	"regexp"
+	"slices"
 	"strings"
+	"sync"
 	"time"
+
+	"golang.org/x/sync/errgroup"
 
 	"github.com/p2pnode/p2pnode/testground/measure"
 	"github.com/p2pnode/p2pnode/testground/process"
@@ -31,29 +37,53 @@ func (c cli) reach(ctx context.Context, args []string) (err error) {
 		return fmt.Errorf("make a folder for daemons: %w", err)
 	}
 	defer func() { err = errors.Join(err, os.RemoveAll(t.bench.Dir)) }()
-	for n := range cmp.Or(t.runs, keptMax) {
-		for _, l := range t.legs {
-			for _, program := range l.programs() {
-				if ctx.Err() == nil && (n == 0 || !l.once) {
-					t.one(ctx, c, l, program, n+1)
-				}
-			}
+	if t.runs > 0 {
+		if err := t.prepare(ctx); err != nil {
+			return err
 		}
 	}
+	if t.bench.Internet != nil {
+		defer func() { err = errors.Join(err, t.bench.Internet.Close()) }()
+	}
+	t.all(ctx, c)
 	return t.end(c.out)
+}
+
+// sheet is one table of the reach command.
+type sheet struct {
+	name, title string
+	legs        []leg
+	runs, jobs  int // defaults of the flags
+	rtt         time.Duration
+	internet    bool // the rows need a reach.Internet
+	tell        func(leg, reach.Result) string
+	section     func(*tour) string
+}
+
+func sheets() []sheet {
+	return []sheet{
+		{name: "exchanges", title: reachTitle, legs: legs(), runs: 3, jobs: 1, rtt: reachRTT, tell: leg.tell, section: (*tour).section},
+		eventSheet(), newcomerSheet(),
+	}
 }
 
 // tour is the trials as they were ordered, and what came of them.
 type tour struct {
-	legs      []leg
-	runs      int
+	sheet
 	only      string
 	out, keep string // keep is a folder of results; empty: none
+	older     bool   // there is a binary for the column before
 	bench     reach.Bench
 
+	building sync.Mutex // guards bench.Binaries
+
+	mu      sync.Mutex                // guards the following
 	results map[string][]reach.Result // by leg and program
 	failed  []error
 }
+
+// before is the program of the column that -before adds.
+const before = "before"
 
 const (
 	reachRTT  = 40 * time.Millisecond
@@ -65,25 +95,43 @@ const (
 
 func (c cli) parseTour(args []string) (*tour, error) {
 	t := &tour{results: make(map[string][]reach.Result)}
-	t.bench = reach.Bench{Binaries: make(map[string]string), RTT: reachRTT, Up: reachUp, Down: reachDown}
-	var ours, kubo string
 	flags := flag.NewFlagSet("reach", flag.ContinueOnError)
-	flags.IntVar(&t.runs, "runs", 3, "`times` that each exchange is made; 0 makes none, and shows those that are kept")
-	flags.StringVar(&t.only, "only", "", "rows with this `text` in their names")
+	table := flags.String("table", "exchanges", "`name` of the table: exchanges, events or newcomers")
+	runs := flags.Int("runs", 0, "`times` that each row is run (default: 3 exchanges, 1 event, 20 newcomers); 0 shows the runs that are kept")
+	jobs := flags.Int("jobs", 0, "`number` of runs at a time (default: 18 events, else 1)")
+	flags.StringVar(&t.only, "only", "", "rows whose names match this `regexp`")
 	flags.StringVar(&t.out, "out", "", "Markdown `file`, in which the section is replaced, or added")
 	flags.StringVar(&t.keep, "keep", "", "`folder` of results: runs that are there are not made again")
-	flags.StringVar(&ours, "daemon", "", "p2pnode `file` (default: build it)")
-	flags.StringVar(&kubo, "kubo", "", "Kubo `file` (default: build it); none: without Kubo")
+	ours := flags.String("daemon", "", "p2pnode `file` (default: build it); for newcomers, a build of reach.BuildStandIn")
+	older := flags.String("before", "", "older p2pnode `file`, for a further column of the events")
+	kubo := flags.String("kubo", "", "Kubo `file` (default: build it); none: without Kubo")
 	rest, err := c.parse(flags, args)
 	if err != nil {
 		return nil, err
 	}
-	t.bench.Binaries[reach.Ours], t.bench.Binaries[reach.Kubo] = ours, kubo
-	for _, l := range legs() {
-		if strings.Contains(l.name, t.only) && !(l.mixed && kubo == "none") {
-			l.alone = l.alone || kubo == "none"
-			t.legs = append(t.legs, l)
+	all := sheets()
+	i := slices.IndexFunc(all, func(s sheet) bool { return s.name == *table })
+	if i < 0 {
+		return nil, usageError{fmt.Errorf("-table: %q, want exchanges, events or newcomers", *table)}
+	}
+	t.sheet = all[i]
+	flags.Visit(func(f *flag.Flag) {
+		if f.Name == "runs" {
+			t.runs = *runs
 		}
+	})
+	t.jobs, t.older = max(1, cmp.Or(*jobs, t.jobs)), *older != ""
+	t.bench = reach.Bench{
+		Binaries: map[string]string{reach.Ours: *ours, reach.StandIn: *ours, reach.Kubo: *kubo, before: *older},
+		RTT:      t.rtt, Up: reachUp, Down: reachDown, Parallel: t.jobs > 1,
+	}
+	only, err := regexp.Compile(t.only)
+	if err != nil {
+		return nil, usageError{fmt.Errorf("-only: %w", err)}
+	}
+	t.legs = slices.DeleteFunc(t.legs, func(l leg) bool { return !only.MatchString(l.name) || l.mixed && *kubo == "none" })
+	for i := range t.legs {
+		t.legs[i].alone = t.legs[i].alone || *kubo == "none"
 	}
 	switch {
 	case len(rest) > 0:
@@ -98,6 +146,38 @@ func (c cli) parseTour(args []string) (*tour, error) {
 		}
 	}
 	return t, nil
+}
+
+// prepare starts the network that the rows share, if they do.
+func (t *tour) prepare(ctx context.Context) error {
+	if !t.internet {
+		return nil
+	}
+	b, err := t.built(ctx, reach.StandIn, reach.Kubo)
+	if err == nil {
+		t.bench.Internet, err = b.OpenInternet(ctx, t.jobs)
+	}
+	return err
+}
+
+// all makes all runs, t.jobs at a time.
+func (t *tour) all(ctx context.Context, c cli) {
+	var runs errgroup.Group
+	runs.SetLimit(t.jobs)
+	for n := range cmp.Or(t.runs, keptMax) {
+		for _, l := range t.legs {
+			programs := l.programs()
+			if l.event != nil && t.older {
+				programs = append(programs, before)
+			}
+			for _, program := range programs {
+				if ctx.Err() == nil && (n == 0 || !l.once) {
+					runs.Go(func() error { t.one(ctx, c, l, program, n+1); return nil })
+				}
+			}
+		}
+	}
+	_ = runs.Wait() // errors are in t.failed
 }
 
 // one makes a run, unless it is kept.
@@ -117,6 +197,8 @@ func (t *tour) one(ctx context.Context, c cli, l leg, program string, n int) {
 			err = measure.WriteFile(file, func(w io.Writer) error { return json.NewEncoder(w).Encode(r) })
 		}
 	}
+	t.mu.Lock()
+	defer t.mu.Unlock()
 	switch {
 	case ctx.Err() != nil:
 	case err != nil:
@@ -124,7 +206,7 @@ func (t *tour) one(ctx context.Context, c cli, l leg, program string, n int) {
 		fmt.Fprintf(c.errs, "%s: %v\n", name, err)
 	default:
 		t.results[l.name+program] = append(t.results[l.name+program], r)
-		fmt.Fprintf(c.errs, "%s: %s\n", name, l.tell(r))
+		fmt.Fprintf(c.errs, "%s: %s\n", name, t.tell(l, r))
 	}
 }
 
@@ -138,38 +220,60 @@ func readJSON(file string, to any) error {
 
 func (t *tour) run(ctx context.Context, l leg, program string) (reach.Result, error) {
 	needed := []string{program}
-	if l.mixed {
+	switch {
+	case t.internet:
+		needed = nil // see prepare
+	case l.mixed:
 		needed = append(needed, reach.Kubo)
 	}
-	for _, p := range needed {
+	b, err := t.built(ctx, needed...)
+	if err != nil {
+		return reach.Result{}, err
+	}
+	if program == before {
+		b.Binaries[reach.Ours], program = b.Binaries[before], reach.Ours
+	}
+	return l.trial(program).Run(ctx, b)
+}
+
+// built builds the programs that are still missing, and returns a copy of the bench.
+func (t *tour) built(ctx context.Context, programs ...string) (b reach.Bench, err error) {
+	t.building.Lock()
+	defer t.building.Unlock()
+	for _, p := range programs {
 		if t.bench.Binaries[p] != "" {
 			continue
 		}
 		binary, err := buildProgram(ctx, t.bench.Dir, p)
 		if err != nil {
-			return reach.Result{}, err
+			return b, err
 		}
 		t.bench.Binaries[p] = binary
 	}
-	return l.trial(program).Run(ctx, t.bench)
+	b = t.bench
+	b.Binaries = maps.Clone(b.Binaries)
+	return b, nil
 }
 
 // buildProgram builds one of the programs that are compared into a folder.
 func buildProgram(ctx context.Context, dir, program string) (binary string, err error) {
-	if program == reach.Kubo {
+	switch program {
+	case reach.Kubo:
 		return process.BuildKubo(ctx, dir)
+	case reach.StandIn:
+		return reach.BuildStandIn(ctx, dir)
 	}
 	return procs.Build(ctx, dir)
 }
 
 // end shows the table, and fails if a run of ours could not be made.
 func (t *tour) end(out io.Writer) error {
-	text := t.section()
+	text := t.sheet.section(t)
 	if _, err := io.WriteString(out, text); err != nil {
 		return err
 	}
 	if t.out != "" {
-		t.failed = append(t.failed, replaceSection(t.out, reachTitle, text))
+		t.failed = append(t.failed, replaceSection(t.out, t.title, text))
 	}
 	return errors.Join(t.failed...)
 }

@@ -71,8 +71,9 @@ func Open(o Options) (*Lab, error) {
 		}
 		l.tuns = append(l.tuns, tun)
 	}
-	// Without the right to, packets are late more often.
-	_ = l.hurry()
+	if !o.Parallel {
+		_ = l.hurry() // without the right to, packets are late more often
+	}
 	for i, tun := range l.tuns {
 		l.tasks.Go(func() { l.read(i, tun) })
 	}

@@ -40,6 +40,9 @@ type Options struct {
 	// Routers are those between a host and its line, the nearest first. Nil, or none: the host has
 	// its public address itself.
 	Routers func(host int) []nat.Options
+	// Parallel must be set if the process has several labs at a time. A lab then does not raise the
+	// priority of the process, which would raise that of the other labs' programs too.
+	Parallel bool
 }
 
 // UnavailableError says why there can be no lab on this machine.
@@ -72,7 +75,27 @@ type Host struct {
 }
 
 // Addr is the address that others see the host at: its own, or its router's.
-func (h *Host) Addr() netip.Addr { return hostAddr(h.number) }
+func (h *Host) Addr() (addr netip.Addr) {
+	h.lab.with(func(n *link.Net) { addr = n.Addr(h.number) })
+	return addr
+}
+
+// Reboot makes the host's routers forget their connections.
+func (h *Host) Reboot() { h.lab.with(func(n *link.Net) { n.Reboot(h.number, n.Addr(h.number)) }) }
+
+// Renumber is Reboot with a new public address, in the same /16. The host must have a router.
+func (h *Host) Renumber() {
+	h.lab.with(func(n *link.Net) {
+		addr := n.Addr(h.number).As4()
+		addr[2]++
+		n.Reboot(h.number, netip.AddrFrom4(addr))
+	})
+}
+
+// SetRouters replaces the routers of a host that was opened with at least one.
+func (h *Host) SetRouters(routers ...nat.Options) {
+	h.lab.with(func(n *link.Net) { n.SetRouters(h.number, routers...) })
+}
 
 // Do runs f on a thread inside the host: sockets that f makes and programs that it starts
 // are the host's, and stay so when f has returned. One f runs at a time.

@@ -18,6 +18,8 @@ import (
 const (
 	Ours = "p2pnode"
 	Kubo = "kubo"
+	// StandIn is p2pnode as BuildStandIn builds it.
+	StandIn = "stand-in"
 )
 
 // Home is a kind of home by what is between it and the internet.
@@ -55,6 +57,8 @@ type Bench struct {
 	Dir      string            // for everything temporary; it must exist
 	RTT      time.Duration     // between any two
 	Up, Down int               // bits per second of each home's line
+	Parallel bool              // several trials run at a time
+	Internet *Internet         // where Newcomers meet
 }
 
 // Trial is something that is measured.
@@ -75,5 +79,10 @@ type Result struct {
 	Minutes []int64 `json:"new_by_minute,omitempty"` // new connections in each minute of doing nothing
 	Late    float64 `json:"late_s"`                  // of the emulation, the mean of all packets
 	Sent    []int64 `json:"sent_bytes,omitempty"`    // by the peer on the street, then by each home
+	Ticket  float64 `json:"ticket_s,omitempty"`      // until the ticket is printed
+	Stall   float64 `json:"stall_s,omitempty"`       // the longest after the path's return
+	Waited  bool    `json:"waited,omitempty"`        // the receiver's command said that it was waiting
+	Carried int64   `json:"carried_bytes,omitempty"` // sent by relays; in an Event, after the path's return
+	Told    string  `json:"told,omitempty"`          // the sharer's explanation of a failure
 	Log     string  `json:"log,omitempty"`
 }

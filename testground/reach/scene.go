@@ -100,9 +100,10 @@ func (b Bench) open(homes []Home) (*netns.Lab, error) {
 		}
 	}
 	lab, err := netns.Open(netns.Options{
-		Hosts:   len(routers),
-		Latency: func(_, _ int) time.Duration { return b.RTT / 2 },
-		Routers: func(i int) []nat.Options { return routers[i] },
+		Hosts:    len(routers),
+		Parallel: b.Parallel,
+		Latency:  func(_, _ int) time.Duration { return b.RTT / 2 },
+		Routers:  func(i int) []nat.Options { return routers[i] },
 	})
 	if err != nil {
 		return nil, err

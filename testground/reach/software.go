@@ -24,6 +24,7 @@ type daemon interface {
 	Start(ctx context.Context) error
 	Stop() error
 	Kill()
+	Pid() int
 	Addr() string
 	Tail() string
 	Command(ctx context.Context, args ...string) (string, error)

@@ -116,6 +116,23 @@ func (n *Net) SetRouters(host int, routers ...nat.Options) {
 	}
 }
 
+// Reboot makes the routers of a host forget their connections, and gives the last one the public
+// address addr, which may be the old one. Packets to an address that was given up are lost.
+func (n *Net) Reboot(host int, addr netip.Addr) {
+	h := n.hosts[host]
+	delete(n.byAddr, h.addr)
+	h.addr, n.byAddr[addr] = addr, host
+	routers := make([]nat.Options, len(h.routers))
+	for i, r := range h.routers {
+		routers[i] = r.Options()
+		routers[i].Seed++ // or it would choose the old ports again
+	}
+	n.SetRouters(host, routers...)
+}
+
+// Addr is the public address of a host.
+func (n *Net) Addr(host int) netip.Addr { return n.hosts[host].addr }
+
 // Count returns how many connections the router next to a host knows; none if there is no router.
 func (n *Net) Count(now time.Time, host int) nat.Count {
 	if len(n.hosts[host].routers) == 0 {

@@ -2,6 +2,7 @@ package link_test
 
 import (
 	"encoding/binary"
+	"net/netip"
 	"testing"
 	"time"
 
@@ -94,5 +95,34 @@ func TestRoutersDrop(t *testing.T) {
 	}
 	if n := w.Count(w.now, 1); n != (nat.Count{}) {
 		t.Errorf("a host without a router has %+v", n)
+	}
+}
+
+// A rebooted router lets no answer to an old connection in, and a new address replaces the old one.
+func TestReboot(t *testing.T) {
+	w := newWorld(2, link.Options{})
+	w.SetRouters(0, nat.Options{})
+	arrives := func(from int, to netip.Addr) bool {
+		p := packet(from, 1-from, 100, udp)
+		copy(p[16:], to.AsSlice())
+		before := len(w.out)
+		w.Send(w.now, from, seal(p, 4101, 4101))
+		w.run()
+		return len(w.out) > before
+	}
+	if !arrives(0, addr(1)) || !arrives(1, addr(0)) {
+		t.Fatal("no answer before the reboot")
+	}
+	w.Reboot(0, addr(0))
+	if arrives(1, addr(0)) {
+		t.Error("the router remembers a connection")
+	}
+	fresh := addr(0).Next()
+	w.Reboot(0, fresh)
+	if !arrives(0, addr(1)) || [4]byte(w.out[len(w.out)-1].Packet[12:16]) != fresh.As4() {
+		t.Fatal("no packet from the new address")
+	}
+	if old, now := arrives(1, addr(0)), arrives(1, fresh); old || !now {
+		t.Errorf("answer to the old address arrives: %t, to the new one: %t", old, now)
 	}
 }

@@ -105,6 +105,9 @@ func New(outside netip.Addr, o Options) *Table {
 	}
 }
 
+// Options returns the router's kind.
+func (t *Table) Options() Options { return t.o }
+
 // Out returns from where a packet of somebody inside comes to others; ok is false if it is dropped.
 func (t *Table) Out(now time.Time, p Packet) (from netip.AddrPort, ok bool) {
 	if t.o.NoUDP && !p.TCP || p.To.Addr() == t.outside {
