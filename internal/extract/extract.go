@@ -40,7 +40,8 @@ type Options struct {
 // To writes tree to out. A file replaces a file; a folder is merged into a folder. An out that
 // ends in a slash is a folder in either case, and is made with its parents.
 func To(out string, tree Archive, o Options) (Result, error) {
-	return newExtraction(tree, o).run(out, o.Name)
+	done, err := newExtraction(tree, o).run(out, o.Name)
+	return done, explainTarget(out, err)
 }
 
 func newExtraction(tree Archive, o Options) *extraction {

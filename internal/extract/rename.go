@@ -3,9 +3,11 @@ package extract
 import (
 	"crypto/rand"
 	"errors"
+	"fmt"
 	"io/fs"
 	"os"
 	"path"
+	"path/filepath"
 	"runtime"
 	"unicode/utf8"
 
@@ -80,6 +82,22 @@ func fit(dir, name string, probe func(*os.Root, string) bool) string {
 		return substitute(name, 0)
 	}
 	return name
+}
+
+// explainTarget adds the cause to an error about a target that its folder refuses. A name that the user
+// has chosen is never changed.
+func explainTarget(out string, err error) error {
+	if !errors.As(err, new(*fs.PathError)) && !errors.As(err, new(*os.LinkError)) {
+		return err
+	}
+	dir, name := filepath.Dir(filepath.Clean(out)), filepath.Base(out)
+	if _, missing := os.Lstat(out); missing == nil {
+		return err
+	}
+	if _, missing := os.Stat(dir); missing != nil || Fit(dir, name) == name {
+		return err
+	}
+	return fmt.Errorf("write %s: the file system cannot hold that name, so choose another: %w", out, err)
 }
 
 // nameOnDisk reserves a name in the current folder for the entry at treePath, which is called name.

@@ -1,4 +1,4 @@
-// Package quantity reads numbers and sizes as people write them, with a decimal point or a decimal comma.
+// Package quantity reads numbers, sizes and durations as people write them, with a decimal point or a decimal comma.
 //
 // Invariant: a number that has two readings, such as 1,500, is refused and never guessed.
 package quantity

@@ -2,7 +2,7 @@
 //
 // It makes no blocks, and follows no symbolic link.
 //
-// Invariant: no repo and no copy of the node's private key is packed, and each omission is reported.
+// Invariant: no repo and no copy of the node's private key is packed, and each omission is recorded.
 package scan
 
 import (
