@@ -12,6 +12,8 @@ import (
 	"github.com/libp2p/go-libp2p/core/peer"
 	"github.com/libp2p/go-libp2p/p2p/net/swarm"
 	ma "github.com/multiformats/go-multiaddr"
+
+	"github.com/p2pnode/p2pnode/internal/reach"
 )
 
 // ErrAddress means an address without a peer ID, or one that is no multiaddr.
@@ -24,12 +26,17 @@ const (
 	connectPause = 300 * time.Millisecond
 )
 
-// Dial dials a peer now, whatever its backoff.
+// Dial dials a peer now, whatever its dial backoff and that of its relays.
 func Dial(ctx context.Context, h host.Host, ai peer.AddrInfo) error {
 	// That a dial of our own failed a moment ago is no answer to somebody who asks for one
 	// now.
 	if s, ok := h.Network().(*swarm.Swarm); ok {
 		s.Backoff().Clear(ai.ID)
+		for _, a := range slices.Concat(ai.Addrs, h.Peerstore().Addrs(ai.ID)) {
+			if relay := reach.RelayIn(a); relay != "" {
+				s.Backoff().Clear(relay)
+			}
+		}
 	}
 	return h.Connect(ctx, ai)
 }

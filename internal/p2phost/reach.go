@@ -11,9 +11,11 @@ import (
 	"github.com/libp2p/go-libp2p/core/host"
 	"github.com/libp2p/go-libp2p/core/network"
 	"github.com/libp2p/go-libp2p/core/peer"
+	basichost "github.com/libp2p/go-libp2p/p2p/host/basic"
 	"github.com/libp2p/go-libp2p/p2p/protocol/autonatv2"
 	ma "github.com/multiformats/go-multiaddr"
 	manet "github.com/multiformats/go-multiaddr/net"
+	"go.uber.org/fx"
 
 	"github.com/p2pnode/p2pnode/dht"
 	"github.com/p2pnode/p2pnode/internal/reach"
@@ -28,15 +30,28 @@ func reachable(o Options, relays *reach.Relays) ([]libp2p.Option, error) {
 			return nil, fmt.Errorf("announce %s: %w", text, err)
 		}
 	}
-	opts := []libp2p.Option{throughRouters(relays), telling(announce, relays, slices.ContainsFunc(o.Bootstrap, isPrivate))}
-	if o.PortMapping {
-		opts = append(opts, libp2p.NATPortMap())
-	}
-	return opts, nil
+	private := slices.ContainsFunc(o.Bootstrap, isPrivate)
+	return []libp2p.Option{throughNAT(relays), mapping(relays, o.PortMapping), telling(announce, relays, private)}, nil
 }
 
-// throughRouters has a host reached by way of relays while others cannot dial it.
-func throughRouters(relays *reach.Relays) libp2p.Option {
+// mapping lets a host map its ports: from the start if now is set, else on request.
+func mapping(relays *reach.Relays, now bool) libp2p.Option {
+	return func(c *libp2p.Config) error {
+		if c.NATManager == nil {
+			c.NATManager = func(n network.Network) basichost.NATManager {
+				m := relays.PortMapper(n)
+				if now {
+					n.Notify(&network.NotifyBundle{ListenF: func(network.Network, ma.Multiaddr) { m.Start() }})
+				}
+				return m
+			}
+		}
+		return nil
+	}
+}
+
+// throughNAT has a host reached through relays and hole punches while others cannot dial it.
+func throughNAT(relays *reach.Relays) libp2p.Option {
 	return func(c *libp2p.Config) error {
 		c.ConnectionGater = relays.Gater(c.ConnectionGater)
 		if c.RelayCustom {
@@ -46,12 +61,23 @@ func throughRouters(relays *reach.Relays) libp2p.Option {
 			public := network.ReachabilityPublic // until the node runs, and finds out
 			c.ForceReachability = &public
 		}
-		return c.Apply(
-			libp2p.EnableRelay(),
-			libp2p.EnableAutoNATv2(),
-			libp2p.EnableHolePunching(relays.Punching()...),
-			libp2p.EnableAutoRelayWithPeerSource(relays.Find, relays.Options()...),
-		)
+		c.EnableAutoRelay, c.EnableHolePunching = false, false // relays does both
+		if !c.CustomUDPBlackHoleSuccessCounter {
+			c.UDPBlackHoleSuccessCounter = relays.BlackHole("UDP")
+		}
+		if !c.CustomIPv6BlackHoleSuccessCounter {
+			c.IPv6BlackHoleSuccessCounter = relays.BlackHole("IPv6")
+		}
+		attach := func(h *basichost.BasicHost, observed basichost.ObservedAddrsManager) {
+			relays.Attach(h, func() []ma.Multiaddr {
+				addrs := c.AddrsFactory(h.AllAddrs())
+				if observed != nil {
+					addrs = slices.Concat(addrs, observed.Addrs(1))
+				}
+				return ma.FilterAddrs(addrs, manet.IsPublicAddr)
+			})
+		}
+		return c.Apply(libp2p.EnableRelay(), libp2p.EnableAutoNATv2(), libp2p.WithFxOption(fx.Invoke(attach)))
 	}
 }
 
@@ -61,6 +87,7 @@ func telling(announce []ma.Multiaddr, relays *reach.Relays, private bool) libp2p
 	return func(c *libp2p.Config) error {
 		found := c.AddrsFactory
 		c.AddrsFactory = func(own []ma.Multiaddr) []ma.Multiaddr {
+			own = slices.Concat(own, relays.Extra())
 			if found != nil {
 				own = found(own)
 			}
@@ -91,15 +118,18 @@ func dialsBack(h host.Host, yes bool) {
 // identifies itself as a member of that network.
 func FindRelays(h host.Host, relays *reach.Relays, d *dht.DHT, network string, bootstrap []peer.AddrInfo) (leave func() error) {
 	var lacked atomic.Bool // a relay, at the last search
-	relays.Start(h, func(ctx context.Context) iter.Seq2[peer.AddrInfo, error] {
+	var own reach.Source
+	own.Search = func(ctx context.Context) iter.Seq2[peer.AddrInfo, error] {
 		// Only the first search of a node without a relay is urgent.
 		if lacks := len(relays.State().Relays) == 0; lacked.Swap(lacks) || !lacks {
 			ctx = dht.Unhurried(ctx)
 		}
 		return d.FindProviders(ctx, reach.Key(network))
-	})
+	}
 	for _, p := range bootstrap {
 		relays.Name(p.ID)
+		own.Bootstrap = append(own.Bootstrap, p.ID)
 	}
+	relays.Start(own)
 	return reach.Join(h, network)
 }

@@ -85,7 +85,7 @@ func (r *Relays) Name(p peer.ID) {
 // trusts reports whether the foreign private addresses of a peer are worth a dial.
 func (r *Relays) trusts(p peer.ID) bool {
 	r.mu.Lock()
-	named, verdict := slices.Contains(r.named, p), r.state.Verdict
+	named, verdict := slices.Contains(r.named, p), r.verdict
 	r.mu.Unlock()
 	onlyLAN := verdict == network.ReachabilityUnknown && r.own.private() && !r.own.public()
 	return named || onlyLAN || r.near.has(p)
@@ -95,6 +95,10 @@ func (r *Relays) trusts(p peer.ID) bool {
 func (d *dials) InterceptAddrDial(p peer.ID, a ma.Multiaddr) bool {
 	if d.relays.own.foreign(a) && !d.routed.Load() && !d.relays.trusts(p) {
 		return false
+	}
+	d.relays.forgiveOutage()
+	if relay := RelayIn(a); relay != "" {
+		d.relays.links.suspect(relay) // the dial would wait in vain on a dead connection to the relay
 	}
 	return d.ConnectionGater.InterceptAddrDial(p, a)
 }

@@ -13,5 +13,5 @@ func RelaysOn(list func() ([]net.Addr, error)) *Relays {
 	return r
 }
 
-// Neighbours is the filter among the options of Punching.
+// Neighbours is the filter of hole punches.
 func (r *Relays) Neighbours() holepunch.AddrFilter { return r.near }

@@ -98,3 +98,13 @@ func IsRelayed(a ma.Multiaddr) bool {
 	_, err := a.ValueForProtocol(ma.P_CIRCUIT)
 	return err == nil
 }
+
+// RelayIn returns the relay that an address leads through, or "".
+func RelayIn(a ma.Multiaddr) peer.ID {
+	relay, rest := ma.SplitFunc(a, func(c ma.Component) bool { return c.Code() == ma.P_CIRCUIT })
+	if len(rest) == 0 {
+		return ""
+	}
+	_, id := peer.SplitAddr(relay)
+	return id
+}

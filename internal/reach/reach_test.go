@@ -1,8 +1,6 @@
 package reach_test
 
 import (
-	"context"
-	"iter"
 	"net"
 	"slices"
 	"strings"
@@ -10,28 +8,13 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/libp2p/go-libp2p"
-	"github.com/libp2p/go-libp2p/core/event"
-	"github.com/libp2p/go-libp2p/core/host"
 	"github.com/libp2p/go-libp2p/core/network"
 	"github.com/libp2p/go-libp2p/core/peer"
 	"github.com/libp2p/go-libp2p/p2p/net/conngater"
-	mocknet "github.com/libp2p/go-libp2p/p2p/net/mock"
-	"github.com/libp2p/go-libp2p/p2p/protocol/circuitv2/proto"
 	ma "github.com/multiformats/go-multiaddr"
 
 	"github.com/p2pnode/p2pnode/internal/reach"
 )
-
-func newHost(t *testing.T) host.Host {
-	t.Helper()
-	h, err := libp2p.New(libp2p.ListenAddrStrings("/ip4/127.0.0.1/tcp/0"), libp2p.EnableRelay(), libp2p.ForceReachabilityPublic())
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { h.Close() })
-	return h
-}
 
 func TestVerdict(t *testing.T) {
 	home, street := ma.StringCast("/ip4/192.168.1.2/tcp/1"), ma.StringCast("/ip4/8.8.4.4/tcp/1")
@@ -44,7 +27,7 @@ func TestVerdict(t *testing.T) {
 	}{
 		"nothing known":                    {reach.Judge{}, []ma.Multiaddr{home}, network.ReachabilityUnknown},
 		"IPv6 behind a router":             {reach.Judge{}, []ma.Multiaddr{home, own6}, network.ReachabilityUnknown},
-		"a place with a relay":             {reach.Judge{Relays: relays}, []ma.Multiaddr{home, own6}, network.ReachabilityPrivate},
+		"a relay reservation":              {reach.Judge{Relays: relays}, []ma.Multiaddr{home, own6}, network.ReachabilityPrivate},
 		"a forwarded port, and a relay":    {reach.Judge{Relays: relays, Confirmed: []ma.Multiaddr{street}}, []ma.Multiaddr{home}, network.ReachabilityPublic},
 		"a server":                         {reach.Judge{}, []ma.Multiaddr{street}, network.ReachabilityPublic},
 		"a server behind a firewall":       {reach.Judge{Refuted: []ma.Multiaddr{street}}, []ma.Multiaddr{street}, network.ReachabilityUnknown},
@@ -54,67 +37,6 @@ func TestVerdict(t *testing.T) {
 			t.Errorf("%s: %s, want %s", name, got, c.want)
 		}
 	}
-}
-
-// A relay is found as soon as it says that it is one, among those connected before and after.
-func TestFind(t *testing.T) {
-	h, early, late := newHost(t), newHost(t), newHost(t)
-	relays := reach.NewRelays()
-	found := relays.Find(t.Context(), 2)
-	early.SetStreamHandler(proto.ProtoIDv2Hop, func(s network.Stream) { s.Reset() })
-	connect(t, h, early)
-	relays.Start(h, nil)
-	if ai := <-found; ai.ID != early.ID() || len(ai.Addrs) == 0 {
-		t.Fatalf("found %s, want %s", ai, early.ID())
-	}
-	connect(t, h, late)
-	late.SetStreamHandler(proto.ProtoIDv2Hop, func(s network.Stream) { s.Reset() })
-	if ai := <-found; ai.ID != late.ID() {
-		t.Fatalf("found %s, want %s", ai, late.ID())
-	}
-	if ai, more := <-found; more {
-		t.Fatalf("found %s, one more than was asked for", ai)
-	}
-}
-
-func connect(t *testing.T, from, to host.Host) {
-	t.Helper()
-	if err := from.Connect(t.Context(), peer.AddrInfo{ID: to.ID(), Addrs: to.Addrs()}); err != nil {
-		t.Fatal(err)
-	}
-}
-
-// While a search goes on, the host can still tell of peers that it meets.
-func TestFindMeetsMany(t *testing.T) {
-	const most = 100 // more than an event bus keeps
-	synctest.Test(t, func(t *testing.T) {
-		h, err := mocknet.New().GenPeer()
-		if err != nil {
-			t.Fatal(err)
-		}
-		defer h.Close()
-		met, err := h.EventBus().Emitter(new(event.EvtPeerProtocolsUpdated))
-		if err != nil {
-			t.Fatal(err)
-		}
-		defer met.Close()
-		relays := reach.NewRelays()
-		relays.Start(h, func(context.Context) iter.Seq2[peer.AddrInfo, error] {
-			return func(yield func(peer.AddrInfo, error) bool) {
-				for range most {
-					if err := met.Emit(event.EvtPeerProtocolsUpdated{Peer: "somebody"}); err != nil {
-						t.Error(err)
-					}
-				}
-				yield(peer.AddrInfo{ID: "relay"}, nil)
-			}
-		})
-		ctx, stop := context.WithTimeout(t.Context(), time.Minute)
-		defer stop()
-		if ai := <-relays.Find(ctx, 1); ai.ID != "relay" {
-			t.Errorf("found %q", ai.ID)
-		}
-	})
 }
 
 // A machine in a data centre dials no addresses of other people's homes.

@@ -51,7 +51,7 @@ func (r *Relays) SpareRouter(ctx context.Context, h host.Host) {
 
 // BehindRouter reports whether a host reaches the internet through a router that is to be spared.
 func (r *Relays) BehindRouter(h host.Host) bool {
-	switch r.State().Verdict {
+	switch r.currentVerdict() {
 	case network.ReachabilityPublic:
 		return false
 	case network.ReachabilityUnknown: // for good, on a host that uses no relays

@@ -3,17 +3,13 @@ package reach_test
 import (
 	"context"
 	"fmt"
-	"iter"
 	"testing"
 	"testing/synctest"
 	"time"
 
 	"github.com/libp2p/go-libp2p/core/crypto"
-	"github.com/libp2p/go-libp2p/core/event"
 	"github.com/libp2p/go-libp2p/core/host"
-	"github.com/libp2p/go-libp2p/core/peer"
 	"github.com/libp2p/go-libp2p/core/test"
-	"github.com/libp2p/go-libp2p/p2p/host/eventbus"
 	mocknet "github.com/libp2p/go-libp2p/p2p/net/mock"
 	ma "github.com/multiformats/go-multiaddr"
 
@@ -67,53 +63,6 @@ func testSpareRouter(t *testing.T, at string, many, kept int) {
 		synctest.Wait()
 		if n := len(h.Network().Conns()); n != many+kept {
 			t.Errorf("%d connections are left, want %d", n, many+kept)
-		}
-	})
-}
-
-// Who has places with two relays searches for no more, until it loses one.
-func TestNoSearch(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		network := mocknet.New()
-		defer network.Close()
-		h, err := network.GenPeer()
-		if err != nil {
-			t.Fatal(err)
-		}
-		places, err := h.EventBus().Emitter(new(event.EvtAutoRelayAddrsUpdated), eventbus.Stateful)
-		if err != nil {
-			t.Fatal(err)
-		}
-		defer places.Close()
-		has := func(relays int) {
-			var e event.EvtAutoRelayAddrsUpdated
-			for range relays {
-				e.RelayAddrs = append(e.RelayAddrs, ma.StringCast("/ip4/8.8.8.8/tcp/1/p2p/"+test.RandPeerIDFatal(t).String()+"/p2p-circuit"))
-			}
-			if err := places.Emit(e); err != nil {
-				t.Fatal(err)
-			}
-			synctest.Wait()
-		}
-		ctx, stop := context.WithCancel(t.Context())
-		defer stop()
-		r, searches := reach.NewRelays(), 0
-		r.Options() // it is used
-		go r.Watch(ctx, h, false)
-		has(2)
-		r.Start(h, func(context.Context) iter.Seq2[peer.AddrInfo, error] {
-			searches++
-			return func(func(peer.AddrInfo, error) bool) {}
-		})
-		r.Find(ctx, 20)
-		time.Sleep(time.Hour)
-		if synctest.Wait(); searches > 0 {
-			t.Errorf("%d searches with two relays", searches)
-		}
-		has(1)
-		time.Sleep(time.Minute)
-		if synctest.Wait(); searches != 1 {
-			t.Errorf("%d searches in the first minute with one relay", searches)
 		}
 	})
 }

@@ -18,14 +18,14 @@ const neighboursMax = 256
 // what this network is like; so they are told only while nothing else leads here.
 func (r *Relays) Told(addrs []ma.Multiaddr) []ma.Multiaddr {
 	r.mu.Lock()
-	r.local = ma.FilterAddrs(addrs, manet.IsPrivateAddr)
+	r.local = slices.DeleteFunc(ma.FilterAddrs(addrs, manet.IsPrivateAddr), IsRelayed)
 	r.mu.Unlock()
 	relayed := func(a ma.Multiaddr) bool { return IsRelayed(a) && manet.IsPublicAddr(a) }
-	if r.State().Verdict != network.ReachabilityPublic && !slices.ContainsFunc(addrs, relayed) && !r.own.public() {
+	if r.currentVerdict() != network.ReachabilityPublic && !slices.ContainsFunc(addrs, relayed) && !r.own.public() {
 		return addrs
 	}
-	if public := ma.FilterAddrs(addrs, manet.IsPublicAddr); len(public) > 0 {
-		return public
+	if slices.ContainsFunc(addrs, manet.IsPublicAddr) { // a relay at a private address is one that the user has named
+		return ma.FilterAddrs(addrs, func(a ma.Multiaddr) bool { return manet.IsPublicAddr(a) || IsRelayed(a) })
 	}
 	return addrs
 }

@@ -1,0 +1,280 @@
+// Package portmap has the gateway of a home forward a host's ports, by UPnP or NAT-PMP.
+//
+// It replaces libp2p's NAT manager, which cannot be started later, gives no reason for a failure,
+// and never finds a NAT-PMP gateway on Linux. It does not speak PCP, and maps no IPv6 ports.
+//
+// Invariant: nothing is sent before Start, and only public addresses are reported.
+package portmap
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"net/netip"
+	"slices"
+	"strconv"
+	"sync"
+	"time"
+
+	ma "github.com/multiformats/go-multiaddr"
+	manet "github.com/multiformats/go-multiaddr/net"
+)
+
+// Reasons for the lack of a mapping.
+var (
+	ErrNoGateway = errors.New("the router answers neither UPnP nor NAT-PMP")
+	ErrDoubleNAT = errors.New("the router is itself behind NAT")
+	errNoPort    = errors.New("the node listens on no IPv4 port that the router can reach")
+	errClosed    = errors.New("the node is closed")
+)
+
+const (
+	// lease is how long a mapping outlives a process that was killed.
+	lease = 2 * time.Minute
+	// renewEvery is short, because a gateway that reboots forgets its mappings without notice.
+	renewEvery = 10 * time.Second
+	// After a failure the gateway is searched again after a tenth of the time since the last success, within these bounds.
+	retryShare = 10
+	retryMin   = 5 * time.Second
+	retryMax   = 5 * time.Minute
+	// roundTime bounds one search and its mappings.
+	roundTime = 10 * time.Second
+	// removeTime is how long the removal of mappings may delay an exit.
+	removeTime = 2 * time.Second
+)
+
+// Port is a port of this machine.
+type Port struct {
+	Protocol string // "tcp" or "udp"
+	Number   uint16
+}
+
+// Gateway is a router that maps ports.
+type Gateway interface {
+	// External returns its address on the outside.
+	External(ctx context.Context) (netip.Addr, error)
+	// Map makes or renews a mapping, at the wished external port if possible, and returns the external port.
+	Map(ctx context.Context, p Port, wish uint16) (uint16, error)
+	// Unmap removes a mapping.
+	Unmap(ctx context.Context, p Port, external uint16) error
+}
+
+// Mapper keeps the mappings of one host. It implements libp2p's basichost.NATManager.
+type Mapper struct {
+	listening func() []ma.Multiaddr
+	discover  func(context.Context) (Gateway, error)
+	changed   func()
+	again     chan struct{} // asks for a round now
+	running   sync.WaitGroup
+
+	mu      sync.Mutex
+	stop    context.CancelFunc // nil before Start
+	closed  bool
+	mapped  map[Port]netip.AddrPort
+	waiting []chan error // for the result of a round
+}
+
+// New returns an idle Mapper for the addresses that listening returns. It calls changed after each round of requests.
+func New(listening func() []ma.Multiaddr, discover func(context.Context) (Gateway, error), changed func()) *Mapper {
+	return &Mapper{listening: listening, discover: discover, changed: changed, again: make(chan struct{}, 1)}
+}
+
+// Start maps the ports now, and keeps them mapped until Close.
+func (m *Mapper) Start() {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if m.stop == nil && !m.closed {
+		ctx, stop := context.WithCancel(context.Background())
+		m.stop = stop
+		m.running.Go(func() { m.run(ctx) })
+		return
+	}
+	select {
+	case m.again <- struct{}{}:
+	default:
+	}
+}
+
+// Started reports whether Start has been called.
+func (m *Mapper) Started() bool {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	return m.stop != nil
+}
+
+// Await returns the mapped addresses. If there are none it calls Start, and waits for them or for the reason.
+func (m *Mapper) Await(ctx context.Context) ([]ma.Multiaddr, error) {
+	result := make(chan error, 1)
+	m.mu.Lock()
+	switch {
+	case m.closed:
+		result <- errClosed
+	case len(m.mapped) > 0:
+		result <- nil
+	default:
+		m.waiting = append(m.waiting, result)
+	}
+	m.mu.Unlock()
+	if len(result) == 0 {
+		m.Start()
+	}
+	select {
+	case err := <-result:
+		return m.Addrs(), err
+	case <-ctx.Done():
+		return nil, ctx.Err()
+	}
+}
+
+// Close removes the mappings.
+func (m *Mapper) Close() error {
+	m.mu.Lock()
+	if m.closed = true; m.stop != nil {
+		m.stop()
+	}
+	m.mu.Unlock()
+	m.running.Wait()
+	m.report(nil, errClosed)
+	return nil
+}
+
+// Addrs returns the mapped addresses.
+func (m *Mapper) Addrs() (addrs []ma.Multiaddr) {
+	if !m.HasDiscoveredNAT() {
+		return nil
+	}
+	for _, a := range m.listening() {
+		if mapped := m.GetMapping(a); mapped != nil {
+			addrs = append(addrs, mapped)
+		}
+	}
+	return ma.Unique(addrs)
+}
+
+// HasDiscoveredNAT reports whether a port is mapped.
+func (m *Mapper) HasDiscoveredNAT() bool {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	return len(m.mapped) > 0
+}
+
+// GetMapping returns the mapped address of a listen address, or nil.
+func (m *Mapper) GetMapping(a ma.Multiaddr) ma.Multiaddr {
+	p, ok := portOf(a)
+	m.mu.Lock()
+	at, mapped := m.mapped[p]
+	m.mu.Unlock()
+	if !ok || !mapped {
+		return nil
+	}
+	return ma.StringCast(fmt.Sprintf("/ip4/%s/%s/%d", at.Addr(), p.Protocol, at.Port())).Encapsulate(a[2:])
+}
+
+// portOf returns the port of a listen address, if a gateway can forward to it.
+func portOf(a ma.Multiaddr) (Port, bool) {
+	if len(a) < 2 || a[0].Code() != ma.P_IP4 || manet.IsIPLoopback(a) || a[1].Code() != ma.P_TCP && a[1].Code() != ma.P_UDP {
+		return Port{}, false
+	}
+	number, err := strconv.ParseUint(a[1].Value(), 10, 16)
+	return Port{a[1].Protocol().Name, uint16(number)}, err == nil
+}
+
+func (m *Mapper) report(mapped map[Port]netip.AddrPort, err error) {
+	m.mu.Lock()
+	waiting := m.waiting
+	m.mapped, m.waiting = mapped, nil
+	m.mu.Unlock()
+	m.changed()
+	for _, result := range waiting {
+		result <- err
+	}
+}
+
+// session is the state of a running Mapper.
+type session struct {
+	gateway  Gateway         // nil if it has to be searched
+	external map[Port]uint16 // the last granted ports, which are asked for again: tickets name them
+}
+
+func (m *Mapper) run(ctx context.Context) {
+	s := session{external: make(map[Port]uint16)}
+	defer s.remove(context.WithoutCancel(ctx))
+	for worked := time.Now(); ; {
+		mapped, err := m.round(ctx, &s)
+		if ctx.Err() != nil {
+			return
+		}
+		m.report(mapped, err)
+		pause := renewEvery
+		if err == nil {
+			worked = time.Now()
+		} else {
+			s.gateway, pause = nil, min(max(time.Since(worked)/retryShare, retryMin), retryMax)
+		}
+		select {
+		case <-ctx.Done():
+			return
+		case <-m.again:
+		case <-time.After(pause):
+		}
+	}
+}
+
+// round makes or renews all mappings. It fails only if it gets none.
+func (m *Mapper) round(ctx context.Context, s *session) (mapped map[Port]netip.AddrPort, err error) {
+	ctx, cancel := context.WithTimeout(ctx, roundTime)
+	defer cancel()
+	if len(m.ports()) == 0 {
+		return nil, errNoPort
+	}
+	if s.gateway == nil {
+		if s.gateway, err = m.discover(ctx); err != nil {
+			return nil, err
+		}
+	}
+	ip, err := s.gateway.External(ctx)
+	if err != nil {
+		return nil, fmt.Errorf("ask the router for its address: %w", err)
+	}
+	if !ip.Is4() || ip.IsUnspecified() {
+		return nil, errors.New("the router has no IPv4 address on the internet")
+	}
+	if !manet.IsPublicAddr(ma.StringCast("/ip4/" + ip.String())) {
+		return nil, fmt.Errorf("%w: its external address is %s", ErrDoubleNAT, ip)
+	}
+	mapped = make(map[Port]netip.AddrPort)
+	for _, p := range m.ports() {
+		external, refusal := s.gateway.Map(ctx, p, cmp.Or(s.external[p], p.Number))
+		if refusal != nil {
+			err = fmt.Errorf("ask the router to forward %s port %d: %w", p.Protocol, p.Number, refusal)
+			continue
+		}
+		s.external[p], mapped[p] = external, netip.AddrPortFrom(ip, external)
+	}
+	if len(mapped) == 0 {
+		return nil, cmp.Or(err, errNoPort)
+	}
+	return mapped, nil
+}
+
+func (m *Mapper) ports() []Port {
+	set := make(map[Port]bool)
+	for _, a := range m.listening() {
+		if p, ok := portOf(a); ok {
+			set[p] = true
+		}
+	}
+	return slices.Collect(maps.Keys(set))
+}
+
+func (s *session) remove(ctx context.Context) {
+	ctx, cancel := context.WithTimeout(ctx, removeTime)
+	defer cancel()
+	for p, external := range s.external {
+		if s.gateway != nil && ctx.Err() == nil {
+			_ = s.gateway.Unmap(ctx, p, external) // else the lease ends it
+		}
+	}
+}

@@ -1,0 +1,56 @@
+package reach
+
+import (
+	"context"
+	"fmt"
+	"slices"
+
+	"github.com/libp2p/go-libp2p/core/network"
+	ma "github.com/multiformats/go-multiaddr"
+
+	"github.com/p2pnode/p2pnode/internal/reach/portmap"
+)
+
+// Reasons for the lack of a port mapping.
+var (
+	ErrNoGateway = portmap.ErrNoGateway
+	ErrDoubleNAT = portmap.ErrDoubleNAT
+)
+
+// PortMapper returns the NAT manager for a host that is being made. It is idle until its Start or MapPorts,
+// and removes its mappings when the host is closed.
+func (r *Relays) PortMapper(n network.Network) *portmap.Mapper {
+	r.ports = portmap.New(n.ListenAddresses, portmap.Discover, r.nudge)
+	return r.ports
+}
+
+// MapPorts starts port mapping, unless it runs, and waits for the mapped addresses. The host's addresses then include them.
+// The error is ErrNoGateway, ErrDoubleNAT or the gateway's refusal, and ErrOff for a host that was made elsewhere.
+// Mapping is tried again in the background after an error.
+func (r *Relays) MapPorts(ctx context.Context) ([]ma.Multiaddr, error) {
+	if r.ports == nil {
+		return nil, fmt.Errorf("map ports: %w", ErrOff)
+	}
+	addrs, err := r.ports.Await(ctx)
+	if err != nil {
+		return nil, fmt.Errorf("map ports: %w", err)
+	}
+	return addrs, nil
+}
+
+// Mapped returns the mapped addresses, and whether port mapping has been started.
+func (r *Relays) Mapped() (addrs []ma.Multiaddr, on bool) {
+	if r.ports == nil {
+		return nil, false
+	}
+	return r.ports.Addrs(), r.ports.Started()
+}
+
+// Extra returns the addresses that libp2p may not know yet: those through relays, and the mapped ones that AutoNAT has not refuted.
+func (r *Relays) Extra() []ma.Multiaddr {
+	mapped, _ := r.Mapped()
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	mapped = slices.DeleteFunc(mapped, func(a ma.Multiaddr) bool { return ma.Contains(r.refuted, a) })
+	return slices.Concat(r.circuits, mapped)
+}
