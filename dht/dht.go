@@ -233,7 +233,7 @@ func (d *DHT) serve(ctx context.Context, c *core) error {
 	sweep := func(ctx context.Context, c *core) { d.sweep(ctx, c, done == 0) }
 	var tasks sync.WaitGroup
 	for _, task := range []func(context.Context, *core){
-		d.join, d.refresh, d.watchPeers, d.watchClock, d.saveTable, d.provideFresh, d.provideBacklog, sweep,
+		d.join, d.refresh, d.stayFindable, d.watchPeers, d.watchClock, d.saveTable, d.provideFresh, d.provideBacklog, sweep,
 	} {
 		tasks.Go(func() { task(ctx, c) })
 	}

@@ -167,7 +167,7 @@ func (d *DHT) askSilent(ctx context.Context, c *core) error {
 
 // pause is how long to wait before the lookup of another bucket.
 func (d *DHT) pause() time.Duration {
-	if slices.Contains(d.host.Mux().Protocols(), d.network.protocol()) {
+	if d.serves() {
 		return bucketPause
 	}
 	return askerPause
