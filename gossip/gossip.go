@@ -26,6 +26,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"slices"
 	"strings"
 	"sync"
 	"time"
@@ -34,8 +35,8 @@ import (
 	dssync "github.com/ipfs/go-datastore/sync"
 	pubsub "github.com/libp2p/go-libp2p-pubsub"
 	"github.com/libp2p/go-libp2p/core/host"
-	"github.com/libp2p/go-libp2p/core/network"
 	"github.com/libp2p/go-libp2p/core/peer"
+	"github.com/libp2p/go-libp2p/core/protocol"
 
 	"github.com/p2pnode/p2pnode/internal/lifetime"
 )
@@ -74,6 +75,9 @@ var (
 type Options struct {
 	// Network keeps the topics of different networks apart. "" means "p2pnode".
 	Network string
+	// Protocol replaces the protocol IDs of gossipsub, so that two Gossips can share a host and the peers of one
+	// hear nothing of the other. "" means the standard ones.
+	Protocol protocol.ID
 	// Buffer is how many messages each subscription holds for a slow reader
 	// before the newest are dropped. Zero means 64.
 	Buffer int
@@ -270,6 +274,7 @@ func (g *Gossip) starter(ctx context.Context, tasks *sync.WaitGroup) func() (*pu
 
 func (g *Gossip) newPubSub(ctx context.Context) (*pubsub.PubSub, error) {
 	return pubsub.NewGossipSub(ctx, g.host,
+		pubsub.WithGossipSubProtocols(g.protocols(), g.supports),
 		pubsub.WithMessageSignaturePolicy(pubsub.StrictSign),
 		pubsub.WithMaxMessageSize(DataSizeMax+envelopeSizeMax),
 		pubsub.WithSubscriptionFilter(g.tally),
@@ -288,25 +293,31 @@ func (g *Gossip) newPubSub(ctx context.Context) (*pubsub.PubSub, error) {
 // hangUp ends the streams of pubsub, whose readers would else live as long as
 // the connections, and refuses new ones.
 func (g *Gossip) hangUp() {
-	for _, id := range pubsub.GossipSubDefaultProtocols {
+	for _, id := range g.protocols() {
 		g.host.RemoveStreamHandler(id)
 	}
 	for _, c := range g.host.Network().Conns() {
 		for _, s := range c.GetStreams() {
-			if isGossip(s) {
+			if slices.Contains(g.protocols(), s.Protocol()) {
 				_ = s.Reset() // the peer may have closed it already
 			}
 		}
 	}
 }
 
-func isGossip(s network.Stream) bool {
-	for _, id := range pubsub.GossipSubDefaultProtocols {
-		if s.Protocol() == id {
-			return true
-		}
+func (g *Gossip) protocols() []protocol.ID {
+	if g.o.Protocol != "" {
+		return []protocol.ID{g.o.Protocol}
 	}
-	return false
+	return pubsub.GossipSubDefaultProtocols
+}
+
+// supports gives Options.Protocol the features of gossipsub 1.2.
+func (g *Gossip) supports(feature pubsub.GossipSubFeature, id protocol.ID) bool {
+	if g.o.Protocol != "" {
+		id = pubsub.GossipSubID_v12
+	}
+	return pubsub.GossipSubDefaultFeatures(feature, id)
 }
 
 // Stats is a moment of gossip's life; the counts begin with New.

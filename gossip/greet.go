@@ -68,6 +68,6 @@ func (g *Gossip) maySpeak(p peer.ID) bool {
 	if err != nil || len(all) == 0 {
 		return true
 	}
-	some, err := g.host.Peerstore().SupportsProtocols(p, pubsub.GossipSubDefaultProtocols...)
+	some, err := g.host.Peerstore().SupportsProtocols(p, g.protocols()...)
 	return err != nil || len(some) > 0
 }
