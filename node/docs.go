@@ -10,12 +10,10 @@ import (
 	"github.com/ipfs/go-cid"
 	ds "github.com/ipfs/go-datastore"
 	"github.com/libp2p/go-libp2p/core/crypto"
-	"github.com/libp2p/go-libp2p/core/peer"
 
 	"github.com/p2pnode/p2pnode/block"
 	"github.com/p2pnode/p2pnode/blockstore"
 	"github.com/p2pnode/p2pnode/crdt/replica"
-	"github.com/p2pnode/p2pnode/gossip"
 	"github.com/p2pnode/p2pnode/internal/p2phost"
 )
 
@@ -46,13 +44,18 @@ func (n *Node) openDocs(ctx context.Context, k crypto.PrivKey, o Options) error 
 	if n.readOnly {
 		r.Store = unwritable{n.state}
 	}
-	if n.gossip != nil {
-		r.Topics = topics{n.gossip}
+	if n.topics != nil {
+		r.Topics = n.topics
 	}
 	if n.docs, err = replica.Open(ctx, r); err != nil {
 		return err
 	}
 	n.closers = append(n.closers, n.closeDocs)
+	if n.topics != nil {
+		if err := n.topics.Prune(ctx, n.docs.Docs()); err != nil { // as on a full disk
+			n.log.Warn("take forgotten documents off the public network", "err", err)
+		}
+	}
 	return nil
 }
 
@@ -78,44 +81,6 @@ func (n *Node) startDocs() (stop func()) {
 		}
 	})
 	return func() { cancel(); running.Wait() }
-}
-
-// topics are those of gossip.
-type topics struct{ gossip *gossip.Gossip }
-
-func (t topics) Join(name string, judge func(context.Context, replica.Message) replica.Verdict) (replica.Topic, error) {
-	topic, err := t.gossip.Join(name, func(ctx context.Context, m gossip.Message) gossip.Verdict {
-		verdict := judge(ctx, replica.Message(m))
-		if verdict == replica.Reject {
-			return gossip.Ignore // it goes no further, and the Judge of documents has heard of it
-		}
-		return gossip.Verdict(verdict)
-	})
-	if err != nil {
-		return nil, err
-	}
-	sub, err := topic.Subscribe()
-	if err != nil {
-		return nil, errors.Join(err, topic.Close())
-	}
-	return joined{topic, sub}, nil
-}
-
-func (t topics) Introduce(ctx context.Context, topic string, who peer.AddrInfo) error {
-	return t.gossip.Introduce(ctx, topic, who)
-}
-
-func (t topics) Forget(ctx context.Context, topic string) error { return t.gossip.Forget(ctx, topic) }
-
-// joined is a topic and what comes in it.
-type joined struct {
-	*gossip.Topic
-	sub *gossip.Subscription
-}
-
-func (j joined) Next(ctx context.Context) (replica.Message, error) {
-	m, err := j.sub.Next(ctx)
-	return replica.Message(m), err
 }
 
 // unwritable is a state that takes no documents: it is a copy that is thrown away.

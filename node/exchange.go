@@ -8,6 +8,7 @@ import (
 	"github.com/p2pnode/p2pnode/block"
 	"github.com/p2pnode/p2pnode/exchange"
 	"github.com/p2pnode/p2pnode/internal/holders"
+	"github.com/p2pnode/p2pnode/internal/internet"
 )
 
 // openExchange makes the exchange; nothing runs yet.
@@ -17,7 +18,7 @@ func (n *Node) openExchange(ctx context.Context, o Options) error {
 		return err
 	}
 	x := exchange.Options{Store: n.access.Guard(n.served()), MayServe: n.holders.MayServe, Finder: n.holders, Links: n.inheritingLinks,
-		Judge: judge, Ban: judge.Corrupt, Limits: o.Limits, Logger: o.Logger}
+		Outsider: n.border.Outsider, Judge: judge, Ban: judge.Corrupt, Limits: o.Limits, Logger: o.Logger}
 	if o.NoSwarm {
 		x.Links = nil
 	}
@@ -25,7 +26,9 @@ func (n *Node) openExchange(ctx context.Context, o Options) error {
 		x.Copier = n.disk
 	}
 	n.exchange = exchange.New(n.host, n.traceExchange(x))
-	detach := n.holders.Attach(holders.Network{Host: n.host, Router: n.dht, Exchange: n.exchange})
+	router := internet.Router{DHT: n.dht, Side: n.internet}
+	detach := n.holders.Attach(holders.Network{Host: n.host, Router: router, Exchange: n.exchange, Internet: n.internet})
+	n.internet.Review()
 	n.closers = append(n.closers, func() error { detach(); return nil })
 	n.background("exchange", n.exchange.Run)
 	return nil

@@ -13,8 +13,10 @@ import (
 	"github.com/p2pnode/p2pnode/exchange"
 	"github.com/p2pnode/p2pnode/gossip"
 	"github.com/p2pnode/p2pnode/internal/carrier"
+	"github.com/p2pnode/p2pnode/internal/internet"
 	"github.com/p2pnode/p2pnode/internal/p2phost"
 	"github.com/p2pnode/p2pnode/internal/reach"
+	"github.com/p2pnode/p2pnode/internal/redial"
 	"github.com/p2pnode/p2pnode/internal/standing"
 )
 
@@ -36,17 +38,20 @@ type networking struct {
 	exchange  *exchange.Exchange
 	dht       *dht.DHT
 	gossip    *gossip.Gossip
+	publicSide
+
+	internetDefault bool // Options.Internet
 }
 
 // openHost makes the host, unless there is one.
 func (n *Node) openHost(key crypto.PrivKey, o Options) error {
-	n.relays = reach.NewRelays()
+	n.relays, n.border = reach.NewRelays(), internet.NewBorder()
 	if n.host = o.Host; n.host != nil {
 		return nil
 	}
 	h, err := p2phost.New(key, n.standing, n.relays, p2phost.Options{
 		Listen: o.Listen, PreferDefaultPort: o.Repo != "", Announce: o.Announce, Bootstrap: o.Bootstrap, PSK: o.PSK,
-		NoNATTraversal: o.NoNATTraversal, Relay: o.Relay, PortMapping: o.PortMapping, Libp2p: o.Libp2p,
+		NoNATTraversal: o.NoNATTraversal, Relay: o.Relay, PortMapping: o.PortMapping, Libp2p: o.Libp2p, Gater: n.border.Gater,
 	})
 	if err != nil {
 		return err
@@ -73,7 +78,7 @@ func (n *Node) openNetwork(ctx context.Context, key crypto.PrivKey, o Options) e
 		n.standing.Name(p.ID)
 		bootstrap[i].Addrs = reach.BothWays(p.Addrs)
 	}
-	n.dht, err = dht.New(n.host, dht.Options{
+	n.dht, err = dht.New(n.border.Inside(n.host), dht.Options{
 		Network:   o.Network,
 		Bootstrap: bootstrap,
 		Store:     n.state,
@@ -91,18 +96,8 @@ func (n *Node) openNetwork(ctx context.Context, key crypto.PrivKey, o Options) e
 	if err := n.openRelay(o); err != nil {
 		return err
 	}
-	judge := p2phost.GossipJudge{Book: n.standing}
-	n.gossip, err = gossip.New(n.host, gossip.Options{
-		Network: o.Network,
-		Score:   judge.Score,
-		Invalid: judge.Invalid,
-		Store:   n.state,
-		Finder:  n.dht,
-		Pacer:   n.dht,
-		Logger:  o.Logger,
-	})
-	if err != nil {
-		return fmt.Errorf("open gossip: %w", err)
+	if err := n.openGossip(ctx, o); err != nil {
+		return err
 	}
 	if err := o.Limits.Check(); err != nil {
 		return fmt.Errorf("open exchange: %w", err)
@@ -115,6 +110,24 @@ func (n *Node) openNetwork(ctx context.Context, key crypto.PrivKey, o Options) e
 		return err
 	}
 	return n.openExchange(ctx, o)
+}
+
+// openGossip makes the gossip of the node's network, and the public side with its own.
+func (n *Node) openGossip(ctx context.Context, o Options) (err error) {
+	judge := p2phost.GossipJudge{Book: n.standing}
+	g := gossip.Options{
+		Network: o.Network,
+		Score:   judge.Score,
+		Invalid: judge.Invalid,
+		Store:   n.state,
+		Finder:  n.dht,
+		Pacer:   n.dht,
+		Logger:  o.Logger,
+	}
+	if n.gossip, err = gossip.New(n.border.Inside(n.host), g); err != nil {
+		return fmt.Errorf("open gossip: %w", err)
+	}
+	return n.openInternet(ctx, g)
 }
 
 // runNetwork has the protocols run once the node starts.
@@ -133,6 +146,7 @@ func (n *Node) runNetwork(o Options) {
 		n.background("relay", n.runRelay)
 	}
 	n.background("paths", func(ctx context.Context) error { n.paths.Run(ctx); return nil })
+	n.background("redial", func(ctx context.Context) error { redial.Watch(ctx, n.host); return nil })
 	n.background("promises", func(ctx context.Context) error { n.keepPromises(ctx); return nil })
 	n.background("events", n.logEvents)
 	n.background("gossip", n.gossip.Run)
@@ -147,6 +161,7 @@ func (n *Node) runNetwork(o Options) {
 func (n *Node) greet(ctx context.Context, ai peer.AddrInfo) {
 	ctx, cancel := context.WithTimeout(ctx, connectTimeout)
 	defer cancel()
+	n.border.Admit(ai.ID)
 	if err := n.host.Connect(ctx, ai); err != nil {
 		n.log.Debug("connect to local peer", "peer", ai.ID, "err", err)
 	}

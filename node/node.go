@@ -54,6 +54,11 @@ func Open(ctx context.Context, o Options) (_ *Node, err error) {
 	o = o.withDefaults()
 	n := &Node{life: new(lifetime.Lifetime), log: o.Logger}
 	n.network, n.private, n.joins, n.began = o.Network, len(o.PSK) > 0, len(o.Bootstrap) > 0, time.Now()
+	if n.internetDefault = o.Internet; o.Internet {
+		if err := n.checkInternet(); err != nil {
+			return nil, fmt.Errorf("open node with Options.Internet: %w", err)
+		}
+	}
 	defer func() {
 		if err != nil {
 			n.Close()

@@ -73,6 +73,7 @@ func (n *Node) Connect(ctx context.Context, addr string) (err error) {
 	}
 	n.standing.Name(ai.ID)
 	n.relays.Name(ai.ID)
+	n.border.Admit(ai.ID)
 	if n.standing.Banned(ai.ID) {
 		return fmt.Errorf("connect to %s: %w", addr, ErrBanned)
 	}

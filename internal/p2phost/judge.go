@@ -9,6 +9,7 @@ import (
 
 	"github.com/ipfs/go-datastore"
 	"github.com/libp2p/go-libp2p"
+	"github.com/libp2p/go-libp2p/core/connmgr"
 	"github.com/libp2p/go-libp2p/core/host"
 	"github.com/libp2p/go-libp2p/core/peer"
 
@@ -129,10 +130,13 @@ type DHTJudge struct{ Book *standing.Book }
 // Malformed notes that a peer has sent a malformed request or response.
 func (j DHTJudge) Malformed(p peer.ID) { j.Book.Report(p, "dht", "malformed message", weightGarbage) }
 
-// gate has a host refuse banned peers, and whom the gater refuses that it has.
-func gate(b *standing.Book) libp2p.Option {
+// gate has a host refuse banned peers, and those that its own gater or a further one refuses.
+func gate(b *standing.Book, further func(connmgr.ConnectionGater) connmgr.ConnectionGater) libp2p.Option {
 	return func(c *libp2p.Config) (err error) {
 		c.ConnectionGater, err = b.Gater(c.ConnectionGater)
+		if err == nil && further != nil {
+			c.ConnectionGater = further(c.ConnectionGater)
+		}
 		return err
 	}
 }

@@ -8,6 +8,7 @@ package p2phost
 
 import (
 	"github.com/libp2p/go-libp2p"
+	"github.com/libp2p/go-libp2p/core/connmgr"
 	"github.com/libp2p/go-libp2p/core/crypto"
 	"github.com/libp2p/go-libp2p/core/host"
 
@@ -33,6 +34,8 @@ type Options struct {
 	Relay bool
 	// PortMapping asks the router to forward a port, by UPnP or NAT-PMP.
 	PortMapping bool
+	// Gater adds to the host's connection gater. Default: nothing.
+	Gater func(next connmgr.ConnectionGater) connmgr.ConnectionGater
 	// Libp2p holds further options. They replace the defaults for identity, transports and limits.
 	Libp2p []libp2p.Option
 }
@@ -44,7 +47,7 @@ func New(key crypto.PrivKey, book *standing.Book, relays *reach.Relays, o Option
 	if err != nil {
 		return nil, err
 	}
-	h, err := newHost(key, o, append([]libp2p.Option{gate(book)}, own...)...)
+	h, err := newHost(key, o, append([]libp2p.Option{gate(book, o.Gater)}, own...)...)
 	if err != nil {
 		return nil, err
 	}

@@ -1,0 +1,104 @@
+package internet
+
+import (
+	"context"
+	"errors"
+
+	"github.com/libp2p/go-libp2p/core/host"
+	"github.com/libp2p/go-libp2p/core/network"
+	"github.com/libp2p/go-libp2p/core/peer"
+	"github.com/libp2p/go-libp2p/core/protocol"
+	"github.com/libp2p/go-libp2p/p2p/protocol/identify"
+	ma "github.com/multiformats/go-multiaddr"
+)
+
+var errOutsider = errors.New("open stream: the peer is not of this node's network")
+
+// Inside returns the host for the DHT and gossip of the node's network. It exchanges no stream with an outsider and
+// has no address at a public relay. These protocols hear of peers from insiders only, so a peer that they dial is
+// admitted.
+func (b *Border) Inside(h host.Host) host.Host { return inside{h, b} }
+
+type inside struct {
+	host.Host
+	border *Border
+}
+
+// Addrs implements host.Host.
+func (h inside) Addrs() []ma.Multiaddr { return h.border.Own(h.Host.Addrs()) }
+
+// Connect implements host.Host.
+func (h inside) Connect(ctx context.Context, p peer.AddrInfo) error {
+	h.border.Admit(p.ID)
+	return h.Host.Connect(ctx, p)
+}
+
+// NewStream implements host.Host.
+func (h inside) NewStream(ctx context.Context, p peer.ID, ids ...protocol.ID) (network.Stream, error) {
+	if h.border.excluded(p) {
+		return nil, errOutsider
+	}
+	s, err := h.Host.NewStream(ctx, p, ids...)
+	if err == nil && h.border.Outsider(p) { // known only now that the peer is identified
+		_ = s.Reset()
+		return nil, errOutsider
+	}
+	return s, err
+}
+
+// SetStreamHandler implements host.Host.
+func (h inside) SetStreamHandler(id protocol.ID, handle network.StreamHandler) {
+	h.Host.SetStreamHandler(id, h.guard(handle))
+}
+
+// SetStreamHandlerMatch implements host.Host.
+func (h inside) SetStreamHandlerMatch(id protocol.ID, match func(protocol.ID) bool, handle network.StreamHandler) {
+	h.Host.SetStreamHandlerMatch(id, match, h.guard(handle))
+}
+
+func (h inside) guard(handle network.StreamHandler) network.StreamHandler {
+	return func(s network.Stream) {
+		p := s.Conn().RemotePeer()
+		if ids, ok := h.Host.(interface{ IDService() identify.IDService }); ok && h.border.Outsider(p) {
+			<-ids.IDService().IdentifyWait(s.Conn()) // a member's first stream may be faster; identify has a time limit
+		}
+		if h.border.Outsider(p) {
+			_ = s.Reset()
+			return
+		}
+		handle(s)
+	}
+}
+
+// outside is the host of the public side. A peer that it dials becomes an outsider.
+type outside struct {
+	host.Host
+	border *Border
+}
+
+// Connect implements host.Host.
+func (h outside) Connect(ctx context.Context, p peer.AddrInfo) error {
+	h.dialling(p.ID)
+	return h.Host.Connect(ctx, p)
+}
+
+// NewStream implements host.Host.
+func (h outside) NewStream(ctx context.Context, p peer.ID, ids ...protocol.ID) (network.Stream, error) {
+	h.dialling(p)
+	return h.Host.NewStream(ctx, p, ids...)
+}
+
+func (h outside) dialling(p peer.ID) {
+	if len(h.Network().ConnsToPeer(p)) == 0 {
+		h.border.exclude(p)
+	}
+}
+
+// client is a host that takes no streams, so its DHT is never a server and leaves the handlers of the node's alone.
+type client struct{ host.Host }
+
+// SetStreamHandler implements host.Host.
+func (client) SetStreamHandler(protocol.ID, network.StreamHandler) {}
+
+// RemoveStreamHandler implements host.Host.
+func (client) RemoveStreamHandler(protocol.ID) {}

@@ -1,0 +1,124 @@
+package internet
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"sync"
+	"sync/atomic"
+
+	"github.com/libp2p/go-libp2p/core/peer"
+
+	"github.com/p2pnode/p2pnode/crdt/replica"
+	"github.com/p2pnode/p2pnode/gossip"
+)
+
+// topic is that of a document in both gossips. It implements replica.Topic.
+type topic struct {
+	docs     *Documents
+	name     string
+	judge    func(context.Context, replica.Message) replica.Verdict
+	messages chan replica.Message
+	arrivals chan peer.ID
+	own      *half
+	public   atomic.Pointer[half] // nil unless it is an internet document
+}
+
+// half is the topic in one gossip.
+type half struct {
+	*gossip.Topic
+	ended   chan struct{} // closed when no more messages come
+	err     error         // why; set before
+	stop    context.CancelFunc
+	reading sync.WaitGroup
+}
+
+// join joins the topic in a gossip, and passes on its messages and arrivals.
+func (t *topic) join(g *gossip.Gossip) (*half, error) {
+	joined, err := g.Join(t.name, func(ctx context.Context, m gossip.Message) gossip.Verdict {
+		verdict := t.judge(ctx, replica.Message(m))
+		if verdict == replica.Reject {
+			return gossip.Ignore // it goes no further, and the Judge of documents has heard of it
+		}
+		return gossip.Verdict(verdict)
+	})
+	if err != nil {
+		return nil, err
+	}
+	sub, err := joined.Subscribe()
+	if err != nil {
+		return nil, errors.Join(err, joined.Close())
+	}
+	next := func(ctx context.Context) (replica.Message, error) {
+		m, err := sub.Next(ctx)
+		return replica.Message(m), err
+	}
+	ctx, stop := context.WithCancel(context.Background())
+	h := &half{Topic: joined, ended: make(chan struct{}), stop: stop}
+	h.reading.Go(func() { h.err = pump(ctx, next, t.messages); close(h.ended) })
+	h.reading.Go(func() { _ = pump(ctx, joined.Arrival, t.arrivals) }) // it ends with the messages
+	return h, nil
+}
+
+func pump[T any](ctx context.Context, next func(context.Context) (T, error), to chan<- T) error {
+	for {
+		v, err := next(ctx)
+		if err != nil {
+			return err
+		}
+		select {
+		case to <- v:
+		case <-ctx.Done():
+			return gossip.ErrClosed
+		}
+	}
+}
+
+func (h *half) close() error {
+	h.stop()
+	h.reading.Wait()
+	return h.Close()
+}
+
+func receive[T any](ctx context.Context, from <-chan T, own *half) (v T, err error) {
+	select {
+	case v = <-from:
+	case <-own.ended:
+		err = own.err
+	case <-ctx.Done():
+		err = ctx.Err()
+	}
+	return v, err
+}
+
+// Next implements replica.Topic.
+func (t *topic) Next(ctx context.Context) (replica.Message, error) {
+	return receive(ctx, t.messages, t.own)
+}
+
+// Arrival implements replica.Topic.
+func (t *topic) Arrival(ctx context.Context) (peer.ID, error) { return receive(ctx, t.arrivals, t.own) }
+
+// Publish implements replica.Topic. Each half may wait for a first listener, so neither waits for the other.
+func (t *topic) Publish(ctx context.Context, data []byte) error {
+	public := t.public.Load()
+	if public == nil {
+		return t.own.Publish(ctx, data)
+	}
+	published := make(chan error, 1)
+	go func() { published <- public.Publish(ctx, data) }()
+	return errors.Join(t.own.Publish(ctx, data), <-published)
+}
+
+// Peers implements replica.Topic.
+func (t *topic) Peers() []peer.ID {
+	peers := t.own.Peers()
+	if public := t.public.Load(); public != nil {
+		peers = slices.Concat(peers, public.Peers())
+		slices.Sort(peers)
+	}
+	return slices.Compact(peers)
+}
+
+// Close implements replica.Topic.
+func (t *topic) Close() error { return t.docs.leave(t) }
