@@ -2,44 +2,82 @@ package main
 
 import (
 	"cmp"
+	"context"
+	"errors"
 	"time"
 
 	"github.com/spf13/cobra"
 
 	"github.com/p2pnode/p2pnode/control"
+	"github.com/p2pnode/p2pnode/internal/app/config"
+	"github.com/p2pnode/p2pnode/internal/ticket"
 )
 
+type docOpenOptions struct {
+	name     string
+	timeout  time.Duration
+	waitRole bool
+	route    routeFlags
+}
+
 func docOpenCommand(a *app) *cobra.Command {
-	var name string
-	var timeout time.Duration
-	var waitRole bool
-	cmd := a.docAt("open TICKET", "Take part in a document, given by a ticket or its ID, and print its ID; - reads it from standard input", cobra.ExactArgs(1),
-		func(cmd *cobra.Command, b *backend, args []string) error {
-			ticket, err := a.ticket(args[0])
+	var o docOpenOptions
+	cmd := &cobra.Command{
+		Use:   "open TICKET",
+		Short: "Take part in a document, given by a ticket or its ID, and print its ID; - reads it from standard input",
+		Long: "Take part in a document, given by a ticket or its ID, and print its ID. A ticket needs neither a daemon nor\n" +
+			"a repo, but only a daemon keeps the document in sync afterwards. A ticket holds a secret, which others\n" +
+			"on this machine can see among the arguments of a command: p2pnode doc open - reads it from standard input.",
+		Args: ticketArgs(cobra.ExactArgs(1)),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			ctx := cmd.Context()
+			text, err := a.ticket(joinTicket(args)[0])
 			if err != nil {
 				return err
 			}
-			var deadline time.Time
-			if timeout > 0 {
-				deadline = time.Now().Add(timeout)
+			open := func(b *backend) error { return a.docOpen(ctx, b, text, o) }
+			t, err := ticket.ParseDoc(text)
+			if err != nil { // a name, an ID, or a bad ticket, which the node explains if there is a repo
+				if _, absent := a.existing(); absent != nil && ticket.KindOf(text) != ticket.None {
+					return err
+				}
+				return a.with(ctx, open)
 			}
-			d, err := b.OpenDoc(cmd.Context(), ticket, name, timeout)
-			if err == nil && waitRole {
-				d, err = a.awaitRole(cmd.Context(), b, d, deadline)
-			}
+			b, err := a.openForDoc(ctx, t)
 			if err != nil {
 				return err
 			}
-			a.noteTicket(d)
-			a.noteRecoverable(d)
-			return a.result(d, func() error { return a.println(d.ID) })
-		})
-	cmd.Long = "Take part in a document, given by a ticket or its ID, and print its ID. A ticket holds a secret, which others\n" +
-		"on this machine can see among the arguments of a command: p2pnode doc open - reads it from standard input."
-	cmd.Flags().StringVar(&name, "name", "", "name of the document here, with a ticket")
-	cmd.Flags().BoolVar(&waitRole, "wait-role", false, "succeed only once the ticket's role is granted; waits for an issuer that is away")
-	timeoutFlag(cmd.Flags(), &timeout)
+			return b.use(open)
+		},
+	}
+	cmd.Flags().StringVar(&o.name, "name", "", "name of the document here, with a ticket")
+	cmd.Flags().BoolVar(&o.waitRole, "wait-role", false, "succeed only once the ticket's role is granted; waits for an issuer that is away")
+	timeoutFlag(cmd.Flags(), &o.timeout)
+	o.route.registerPortMapping(cmd.Flags())
 	return cmd
+}
+
+func (a *app) docOpen(ctx context.Context, b *backend, text string, o docOpenOptions) error {
+	var deadline time.Time
+	if o.timeout > 0 {
+		deadline = time.Now().Add(o.timeout)
+	}
+	if err := o.route.apply(ctx, b); err != nil {
+		return err
+	}
+	d, err := b.OpenDoc(ctx, text, o.name, o.timeout)
+	if err == nil && o.waitRole {
+		d, err = a.awaitRole(ctx, b, d, deadline)
+	}
+	if err != nil {
+		return err
+	}
+	a.noteTicket(d)
+	a.noteRecoverable(d)
+	if b.online && b.node != nil {
+		a.note("the document is here; to send and receive later edits, run p2pnode daemon")
+	}
+	return a.result(d, func() error { return a.println(d.ID) })
 }
 
 // noteTicket tells of a role that a ticket has not brought.
@@ -54,19 +92,58 @@ func (a *app) noteTicket(d control.Doc) {
 }
 
 func docShareCommand(a *app) *cobra.Command {
-	var role, author string
-	cmd := a.docAt("share NAME", "Print a ticket by which somebody takes part in a document", cobra.ExactArgs(1),
-		func(cmd *cobra.Command, b *backend, args []string) error {
-			t, err := b.ShareDoc(cmd.Context(), args[0], role, author)
-			if err != nil {
+	var o control.DocShareOptions
+	var route routeFlags
+	cmd := &cobra.Command{
+		Use:   "share NAME",
+		Short: "Print a ticket by which somebody takes part in a document",
+		Long: "Print a ticket by which somebody takes part in a document: p2pnode doc open TICKET. With --role\n" +
+			"write or manage, the first who opens it and reaches this node within seven days gets that role,\n" +
+			"and until then reads from any member. With --author too, that author gets the role at once.\n" +
+			"A running daemon serves the document. Otherwise this command does until Ctrl-C, if it prints to a\n" +
+			"terminal, has --internet, --via or --port-mapping, or the setting internet is on.",
+		Args: cobra.ExactArgs(1),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			o.Internet = route.internet
+			share := func(ctx context.Context, b *backend) error {
+				if err := route.apply(ctx, b); err != nil {
+					return err
+				}
+				t, err := b.ShareDocWith(ctx, args[0], o)
+				if err == nil {
+					err = a.result(t, func() error { return a.println(t.Ticket) })
+				}
+				if err == nil {
+					a.noteRoute(t.Route, &route)
+				}
 				return err
 			}
-			return a.result(t, func() error { return a.println(t.Ticket) })
-		})
-	cmd.Long = "Print a ticket by which somebody takes part in a document: p2pnode doc open TICKET. With --role\n" +
-		"write or manage, the first who opens it and reaches this daemon within seven days gets that role,\n" +
-		"and until then reads from any member. With --author too, that author gets the role at once."
-	cmd.Flags().StringVar(&role, "role", "read", "read, write or manage")
-	cmd.Flags().StringVar(&author, "author", "", "public key, in hex, of who gets the role")
+			ctx := cmd.Context()
+			if !a.servesDoc(ctx, route) {
+				return a.with(ctx, func(b *backend) error { return share(ctx, b) })
+			}
+			return a.servingUntil(ctx, share, func(ctx context.Context, _ *backend) error { <-ctx.Done(); return nil })
+		},
+	}
+	cmd.Flags().StringVar(&o.Role, "role", "read", "read, write or manage")
+	cmd.Flags().StringVar(&o.Author, "author", "", "public key, in hex, of who gets the role")
+	route.register(cmd.Flags())
 	return cmd
+}
+
+// servesDoc reports whether doc share takes the place of a missing daemon. A script that has not asked for a route
+// gets an error instead, since it would wait for the command to end.
+func (a *app) servesDoc(ctx context.Context, route routeFlags) bool {
+	dir, err := a.existing()
+	if err != nil {
+		return false
+	}
+	if c, err := control.Dial(ctx, dir); !errors.Is(err, control.ErrNoDaemon) {
+		if err == nil {
+			_ = c.Close() // nothing was sent
+		}
+		return false
+	}
+	c, err := config.Load(dir)
+	return err == nil && c.Internet || route.internet || len(route.Via) > 0 || route.PortMapping || isTerminal(a.stdout)
 }

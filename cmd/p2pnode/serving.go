@@ -11,6 +11,16 @@ import (
 
 // serving runs f with the daemon. If there is none, this process is one until the command is interrupted.
 func (a *app) serving(ctx context.Context, f func(context.Context, *backend) error) error {
+	return a.servingUntil(ctx, f, func(ctx context.Context, b *backend) error {
+		if err := a.serveShares(ctx, b); err != nil {
+			return err
+		}
+		return a.end()
+	})
+}
+
+// servingUntil is serving, but without a daemon it ends when wait returns.
+func (a *app) servingUntil(ctx context.Context, f, wait func(context.Context, *backend) error) error {
 	dir, err := a.repo()
 	if err != nil {
 		return err
@@ -48,12 +58,9 @@ func (a *app) serving(ctx context.Context, f func(context.Context, *backend) err
 	err = f(ctx, b)
 	if err == nil {
 		a.note("serving until Ctrl-C")
-		err = a.serveShares(ctx, b)
+		err = wait(ctx, b)
 	}
 	a.noteShares(context.WithoutCancel(ctx), b, "still shared, and served again by the next share or daemon")
 	stop()
-	if err == nil {
-		err = a.end()
-	}
 	return errors.Join(err, b.Close(), <-served, d.close())
 }

@@ -5,10 +5,15 @@ import (
 	"errors"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"time"
 
+	"github.com/libp2p/go-libp2p/core/peer"
+	manet "github.com/multiformats/go-multiaddr/net"
+
 	"github.com/p2pnode/p2pnode/control"
+	"github.com/p2pnode/p2pnode/dht"
 	"github.com/p2pnode/p2pnode/internal/app/config"
 	"github.com/p2pnode/p2pnode/internal/ticket"
 	"github.com/p2pnode/p2pnode/node"
@@ -32,7 +37,7 @@ func (a *app) openFor(ctx context.Context, t ticket.Ticket) (b *backend, drop fu
 	if err != nil {
 		return nil, nil, err
 	}
-	if here && o.Network == t.Network && t.Private == (len(o.PSK) > 0) {
+	if here && (t.Internet || o.Network == t.Network) && t.Private == (len(o.PSK) > 0) {
 		b, err := openOnline(ctx, o)
 		var locked *node.LockedError
 		if !errors.As(err, &locked) { // by a command that has no network, or a daemon in another one
@@ -40,7 +45,7 @@ func (a *app) openFor(ctx context.Context, t ticket.Ticket) (b *backend, drop fu
 		}
 	}
 	if o.Network != t.Network {
-		o.Bootstrap = waysIn(t)
+		o.Bootstrap = waysInAnew(t)
 	}
 	o.Listen = []string{"/ip4/0.0.0.0/tcp/0", "/ip6/::/tcp/0"}
 	if !t.Private { // QUIC cannot carry a key
@@ -54,6 +59,33 @@ func (a *app) openFor(ctx context.Context, t ticket.Ticket) (b *backend, drop fu
 	return b, func() error { return os.RemoveAll(o.Repo) }, err
 }
 
+// openForDoc returns the daemon, or else the repo with a network until the command ends. A missing repo is made,
+// and joins the network of the ticket: it has no content that would be announced there.
+func (a *app) openForDoc(ctx context.Context, d ticket.Doc) (*backend, error) {
+	dir, err := a.dialable()
+	isNew := errors.Is(err, node.ErrNoRepo)
+	if err == nil {
+		var c *control.Client
+		if c, err = control.Dial(ctx, dir); err == nil {
+			return &backend{Client: c, online: true}, nil
+		}
+	}
+	if !isNew && !errors.Is(err, control.ErrNoDaemon) {
+		return nil, err
+	}
+	t := ticket.Ticket{Network: d.Network, Private: d.Private, Internet: d.Internet, Peer: d.Peer}
+	o, err := a.optionsFor(dir, t)
+	if err != nil {
+		return nil, err
+	}
+	if isNew && !t.Internet && t.Network != "" && t.Network != o.Network {
+		a.note("the document is in the network %s; to keep it in sync: p2pnode daemon --network %[1]s", display(t.Network))
+		o.Network, o.Bootstrap = t.Network, waysInAnew(t)
+	}
+	o.Relay = false
+	return openOnline(ctx, o)
+}
+
 // optionsFor are those of the configuration, with the ticket's ways into its network.
 func (a *app) optionsFor(dir string, t ticket.Ticket) (o node.Options, err error) {
 	c, err := config.Load(dir)
@@ -64,6 +96,12 @@ func (a *app) optionsFor(dir string, t ticket.Ticket) (o node.Options, err error
 	if err == nil && t.Private && len(o.PSK) == 0 {
 		err = invalid("ask who gave you the ticket for the key of that network: psk_file names the file that holds it (p2pnode config explain psk_file)",
 			"the ticket is of a private network, %s, and psk_file is not set", display(t.Network))
+	}
+	if t.Internet || o.Network != t.Network { // this node stays in its network, or is replaced by a temporary one
+		return o, err
+	}
+	if len(o.Bootstrap) == 0 && o.Network == dht.NetworkPublic && !t.Private {
+		o.Bootstrap = addrsOf(dht.PublicBootstrappers()) // which a list of any others would replace
 	}
 	o.Bootstrap = append(o.Bootstrap, waysIn(t)...)
 	return o, err
@@ -98,8 +136,23 @@ func daemonFor(ctx context.Context, dir string, t ticket.Ticket) (*backend, erro
 }
 
 // waysIn are the addresses by which a ticket leads into its network.
-func waysIn(t ticket.Ticket) (addrs []string) {
-	for _, p := range append(t.Relays(), t.Peer) {
+func waysIn(t ticket.Ticket) []string { return addrsOf(append(t.Relays(), t.Peer)) }
+
+// waysInAnew are the bootstrap peers of a node that was not in the ticket's network before. The relays in a ticket of
+// the public network may have gone, and then the built-in bootstrappers lead to the issuer. The peers in an internet
+// ticket are no way in: they stay outsiders.
+func waysInAnew(t ticket.Ticket) []string {
+	switch {
+	case t.Internet:
+		return nil
+	case t.Network == dht.NetworkPublic && !t.Private && slices.ContainsFunc(t.Peer.Addrs, manet.IsPublicAddr):
+		return append(waysIn(t), addrsOf(dht.PublicBootstrappers())...)
+	}
+	return waysIn(t)
+}
+
+func addrsOf(peers []peer.AddrInfo) (addrs []string) {
+	for _, p := range peers {
 		for _, a := range p.Addrs {
 			addrs = append(addrs, a.String()+"/p2p/"+p.ID.String())
 		}
