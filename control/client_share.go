@@ -3,7 +3,6 @@ package control
 import (
 	"context"
 	"iter"
-	"net/http"
 	"net/url"
 	"strconv"
 	"time"
@@ -24,9 +23,10 @@ type RouteOptions struct {
 	PortMapping bool     // ask the router for a port, by UPnP or NAT-PMP
 }
 
-// AddRoutes has the node use further routes until it stops. The tickets that it issues afterwards name them.
-func (c *Client) AddRoutes(ctx context.Context, o RouteOptions) error {
-	return c.call(ctx, http.MethodPost, "routes/add", url.Values{"via": o.Via, "port-mapping": {strconv.FormatBool(o.PortMapping)}}, nil, nil)
+// AddRoutes has the node use further routes until it stops. The tickets that it issues afterwards name them. It
+// returns the route that a ticket would have now.
+func (c *Client) AddRoutes(ctx context.Context, o RouteOptions) (Route, error) {
+	return post[Route](ctx, c, "routes/add", url.Values{"via": o.Via, "port-mapping": {strconv.FormatBool(o.PortMapping)}})
 }
 
 // addTo adds them to those of an add.

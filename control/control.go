@@ -107,6 +107,7 @@ func New(n *node.Node, o Options) http.Handler {
 	events("POST /api/v1/tickets/withdraw", s.withdraw)
 	events("GET /api/v1/shares/ticket", s.ticket)
 	events("POST /api/v1/tickets/open", s.openTicket)
+	events("POST /api/v1/routes/add", s.addRoutes)
 	events("GET /api/v1/downloads/ls", s.downloads)
 	events("POST /api/v1/downloads/rm", s.removeDownload)
 	events("POST /api/v1/gc", s.gc)

@@ -13,6 +13,7 @@ import (
 	"github.com/p2pnode/p2pnode/crdt/replica"
 	"github.com/p2pnode/p2pnode/internal/docedit"
 	"github.com/p2pnode/p2pnode/internal/ticket"
+	"github.com/p2pnode/p2pnode/node"
 )
 
 // Doc is a document.
@@ -215,7 +216,7 @@ func (s *server) docOpen(ctx context.Context, p *params, _ *stream) (any, error)
 	if err != nil {
 		return nil, err
 	}
-	d, err := docs.Join(ctx, t, p.text("name"))
+	d, err := s.node.JoinDoc(ctx, t, p.text("name"))
 	if err != nil {
 		return nil, err
 	}
@@ -354,18 +355,15 @@ func (s *server) docLog(ctx context.Context, p *params, out *stream) (any, error
 
 // docShare makes a ticket: for an author, who gets the role now, or for who redeems it first.
 func (s *server) docShare(ctx context.Context, p *params, _ *stream) (any, error) {
-	role := p.role()
-	author, named := p.author()
-	d, err := s.doc(ctx, p)
-	if err != nil {
-		return nil, err
+	o := node.DocShareOptions{Role: p.role(), Internet: p.flag("internet")}
+	if author, named := p.author(); named {
+		o.Author = &author
 	}
-	share := func() (replica.Ticket, error) { return d.Share(ctx, role) }
-	if named {
-		share = func() (replica.Ticket, error) { return d.Invite(ctx, author, role) }
+	if p.err != nil {
+		return nil, p.err
 	}
-	t, err := share()
-	return result(Ticket{Ticket: t.String()}, err)
+	t, err := s.node.ShareDoc(ctx, p.text("doc"), o)
+	return result(Ticket{Ticket: t.String(), Route: s.route(t.String())}, err)
 }
 
 func (s *server) docMembers(ctx context.Context, p *params, out *stream) (any, error) {

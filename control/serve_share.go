@@ -31,7 +31,15 @@ type IssuedTicket node.IssuedTicket
 type Route node.Route
 
 // route is that of a ticket that the node has just issued.
-func (s *server) route(string) Route { return Route{} }
+func (s *server) route(ticket string) Route { return Route(s.node.TicketRoute(ticket)) }
+
+func (s *server) addRoutes(ctx context.Context, p *params, _ *stream) (any, error) {
+	o := node.RouteOptions{Via: p.query["via"], PortMapping: p.flag("port-mapping")}
+	if p.err != nil {
+		return nil, p.err
+	}
+	return result(s.node.AddRoutes(ctx, o))
+}
 
 // Receiver is how far a peer is with something that it fetches.
 type Receiver struct {
@@ -57,7 +65,7 @@ func (p *params) share() *node.ShareOptions {
 		return nil
 	}
 	o := &node.ShareOptions{Name: p.text("name"), Public: p.flag("public"), Legacy: !p.flag("private"), Internet: p.flag("internet")}
-	if o.Internet && p.text("private") == "" { // a client that knows this parameter reads private tickets
+	if o.Internet && (o.Public || p.text("private") == "") { // a client that knows this parameter proves tickets
 		o.Legacy = false
 	}
 	if text := p.text("expires"); text != "" {
@@ -119,7 +127,7 @@ func (s *server) ticket(ctx context.Context, p *params, _ *stream) (any, error) 
 		return nil, p.err
 	}
 	text, err := s.node.Ticket(ctx, root)
-	return result(Ticket{Ticket: text}, err)
+	return result(Ticket{Ticket: text, Route: s.route(text)}, err)
 }
 
 // openTicket has what a ticket is for found from now on.

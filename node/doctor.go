@@ -49,7 +49,7 @@ func (n *Node) doctor() *doctor.Doctor {
 	}
 	if n.host != nil {
 		d.Network = doctor.Network{Host: n.host, Relays: n.relays, Paths: n.paths, DHT: n.dht, Exchange: n.exchange,
-			Bootstrap: n.bootstrap, PrefersDefaultPort: n.wantsPort}
+			Routes: n.routes, Visits: &n.visits, Bootstrap: n.bootstrap, PrefersDefaultPort: n.wantsPort}
 	}
 	return d
 }

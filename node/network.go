@@ -145,6 +145,7 @@ func (n *Node) runNetwork(o Options) {
 	if n.relayKey.Defined() {
 		n.background("relay", n.runRelay)
 	}
+	n.runRoutes(o)
 	n.background("paths", func(ctx context.Context) error { n.paths.Run(ctx); return nil })
 	n.background("redial", func(ctx context.Context) error { redial.Watch(ctx, n.host); return nil })
 	n.background("promises", func(ctx context.Context) error { n.keepPromises(ctx); return nil })

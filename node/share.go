@@ -12,6 +12,7 @@ import (
 	"github.com/p2pnode/p2pnode/internal/access"
 	"github.com/p2pnode/p2pnode/internal/holders"
 	"github.com/p2pnode/p2pnode/internal/share"
+	"github.com/p2pnode/p2pnode/internal/ticket"
 	"github.com/p2pnode/p2pnode/unixfs"
 )
 
@@ -30,6 +31,7 @@ type sharing struct {
 	access  *access.Labels
 	shares  *share.Set
 	holders *holders.Holders
+	routing
 }
 
 // ShareOptions are the terms of a ticket. Each add with ShareOptions issues a new ticket; earlier tickets for the
@@ -45,8 +47,8 @@ type ShareOptions struct {
 	// knows its CID.
 	Legacy bool
 	// Internet has the ticket's holders meet through the public IPFS network, which is used for relays and the
-	// ticket's rendezvous key alone. It cannot be combined with Public, Legacy or Options.PSK. Options.Internet makes
-	// it the default for all other tickets.
+	// ticket's rendezvous key alone. There the content goes only to peers with the ticket, Public or not. It cannot
+	// be combined with Legacy or Options.PSK. Options.Internet makes it the default for all but legacy tickets.
 	Internet bool
 }
 
@@ -114,8 +116,14 @@ func (n *Node) share(ctx context.Context, root unixfs.Link, o ShareOptions, issu
 		return fmt.Errorf("share %s: %w", root.Cid, err)
 	}
 	defer call.End(&err)
-	if !o.Legacy { // the first release would collect it
-		if err := n.upgrade(); err != nil {
+	if o.Legacy && o.Internet {
+		return fmt.Errorf("share %s: %w", root.Cid, ticket.ErrLegacyInternet)
+	}
+	if !o.Legacy {
+		if o.Internet, err = n.wantsInternet(o.Internet); err == nil {
+			err = n.upgrade() // the first release would collect it
+		}
+		if err != nil {
 			return fmt.Errorf("share %s: %w", root.Cid, err)
 		}
 	}

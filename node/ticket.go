@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"github.com/ipfs/go-cid"
-	"github.com/libp2p/go-libp2p/core/network"
 	"github.com/libp2p/go-libp2p/core/peer"
 
 	"github.com/p2pnode/p2pnode/internal/share"
@@ -36,7 +35,8 @@ type IssuedTicket struct {
 	Internet bool `json:"internet,omitempty"` // its holders meet through the public IPFS network
 }
 
-// Ticket returns the newest ticket of a share, with the addresses that this node has now. A ticket is the permission
+// Ticket returns the newest ticket of a share, with the addresses that this node has now. While a relay reservation or
+// a port mapping is still to come, it waits for that, 15 seconds at most. A ticket is the permission
 // to read, so keep it out of logs. The error is ErrNotShared or ErrOffline.
 func (n *Node) Ticket(ctx context.Context, root cid.Cid) (_ string, err error) {
 	ctx, call, err := n.life.Admit(ctx)
@@ -55,27 +55,9 @@ func (n *Node) Ticket(ctx context.Context, root cid.Cid) (_ string, err error) {
 }
 
 func (n *Node) ticketText(ctx context.Context, s share.Share) string {
-	n.settle(ctx)
 	t := s.Ticket(s.Newest())
-	t.Network, t.Private, t.Peer = n.network, n.private, peer.AddrInfo{ID: n.id, Addrs: ticket.Choose(n.host.Addrs(), ticket.Preference{Default: ticket.DefaultIPs()})}
+	t.Network, t.Private, t.Peer = n.network, n.private, peer.AddrInfo{ID: n.id, Addrs: n.routes.Await(ctx, t.Internet)}
 	return t.String()
-}
-
-const (
-	// settleTime is how long after its start a node may need to find out how others reach it.
-	settleTime = 4 * time.Second
-	settlePoll = 20 * time.Millisecond
-)
-
-// settle waits until the node knows how others reach it, unless it has had the time to find out, or knows no peer
-// that could help.
-func (n *Node) settle(ctx context.Context) {
-	for ctx.Err() == nil && time.Since(n.began) < settleTime && (n.joins || len(n.host.Network().Peers()) > 0) {
-		if s := n.relays.State(); !s.Used || s.Verdict != network.ReachabilityUnknown {
-			return
-		}
-		time.Sleep(settlePoll)
-	}
 }
 
 // Tickets lists the live tickets of a share, the oldest first. The error is ErrNotShared when there are none.
@@ -137,18 +119,24 @@ func (n *Node) OpenTicket(ctx context.Context, text string) (_ Share, err error)
 		err = ErrWithdrawn
 	case n.host == nil:
 		err = ErrOffline
-	case t.Network != n.network:
-		err = fmt.Errorf("%w: %s, and this node is in %s", ErrNetwork, t.Network, n.network)
-	case t.Private != n.private:
-		err = fmt.Errorf("%w: of the networks called %s only one has a key", ErrNetwork, t.Network)
 	default:
-		n.relays.Name(t.Peer.ID)
-		err = n.holders.Receive(ctx, t)
+		err = n.receive(ctx, t)
 	}
 	if err != nil {
 		return Share{}, fmt.Errorf("open ticket: %w", err)
 	}
 	return Share{Cid: t.Root, Name: t.Name, Size: t.Size, Folder: t.Folder, Expires: t.Expires}, nil
+}
+
+// receive has the holders of a ticket met from now on.
+func (n *Node) receive(ctx context.Context, t ticket.Ticket) error {
+	if err := n.checkNetwork(t.Network, t.Private, t.Internet); err != nil {
+		return err
+	}
+	n.relays.Name(t.Peer.ID)
+	n.routes.Learn(t.Peer)
+	n.meetIssuer(t.Peer, t.Internet)
+	return n.holders.Receive(ctx, t)
 }
 
 // Part is for a node that is about to close after a fetch by ticket. If other receivers still fetch from it, it calls

@@ -1,5 +1,18 @@
 package node
 
+import (
+	"context"
+	"fmt"
+	"slices"
+
+	"github.com/libp2p/go-libp2p/core/peer"
+
+	"github.com/p2pnode/p2pnode/internal/logs"
+	"github.com/p2pnode/p2pnode/internal/p2phost"
+	"github.com/p2pnode/p2pnode/internal/route"
+	"github.com/p2pnode/p2pnode/internal/ticket"
+)
+
 // Route says from where the receivers of a ticket reach its issuer.
 type Route struct {
 	// Works is "anywhere", "most-homes", "this-network" or "this-machine".
@@ -9,4 +22,92 @@ type Route struct {
 	By string `json:"by"`
 	// Missing names the routes that were asked for and are not in the ticket, each with its cause.
 	Missing string `json:"missing,omitempty"`
+}
+
+// RouteOptions name further ways by which peers reach a node.
+type RouteOptions struct {
+	// Via are relays to keep a reservation with, as /ip4/ADDR/tcp/PORT/p2p/ID.
+	Via []string
+	// PortMapping asks the router for a port, as Options.PortMapping does.
+	PortMapping bool
+}
+
+// routing is the part of a Node that finds the addresses of its tickets.
+type routing struct {
+	routes *route.Planner // nil when the node is offline
+	visits route.Visits
+}
+
+// runRoutes has the node plan its tickets' routes, and log the receivers that find none.
+func (n *Node) runRoutes(o Options) {
+	n.routes = route.NewPlanner(route.Options{Host: n.host, Relays: n.relays, Addrs: n.ticketAddrs, DefaultIPs: ticket.DefaultIPs,
+		Announce: slices.Clone(o.Announce), Bootstrap: n.bootstrap, Public: n.inPublicNetwork()})
+	n.background("visits", func(ctx context.Context) error {
+		n.visits.Run(ctx, n.host.Network(), n.relays.PunchFailed, func(p peer.ID) {
+			n.log.Warn("a peer came through a public relay, but no hole could be punched through the two routers, so it can fetch nothing; "+route.Advice,
+				logs.EventKey, "no-path", "peer", p)
+		})
+		return nil
+	})
+}
+
+// AddRoutes has the node use further routes until Close, and returns the route that a ticket would now have. A relay
+// that grants no reservation is an error. A router that maps no port is not: Route.Missing says why.
+func (n *Node) AddRoutes(ctx context.Context, o RouteOptions) (_ Route, err error) {
+	ctx, call, err := n.life.Admit(ctx)
+	if err != nil {
+		return Route{}, fmt.Errorf("add routes: %w", err)
+	}
+	defer call.End(&err)
+	if n.host == nil {
+		return Route{}, fmt.Errorf("add routes: %w", ErrOffline)
+	}
+	relays, err := p2phost.ParseAddrs(o.Via)
+	if err != nil {
+		return Route{}, fmt.Errorf("use relay: %w", err)
+	}
+	for _, r := range relays {
+		if n.standing.Name(r.ID); n.standing.Banned(r.ID) {
+			return Route{}, fmt.Errorf("use relay %s: %w", r.ID, ErrBanned)
+		}
+	}
+	if err := n.routes.Add(ctx, relays, o.PortMapping); err != nil {
+		return Route{}, err
+	}
+	return Route(n.routes.Judge(n.routes.Addrs(false), false)), nil
+}
+
+// TicketRoute says from where a ticket of this node works, be it for a file or a document. It is the zero Route for
+// any other text.
+func (n *Node) TicketRoute(text string) Route {
+	t, err := ticket.Parse(text)
+	if err != nil {
+		d, _ := ticket.ParseDoc(text) // names no issuer after an error
+		t.Peer, t.Internet = d.Peer, d.Internet
+	}
+	if n.routes == nil || t.Peer.ID != n.id {
+		return Route{}
+	}
+	return Route(n.routes.Judge(t.Peer.Addrs, t.Internet || n.inPublicNetwork()))
+}
+
+// wantsInternet applies the node's default to a ticket that is about to be issued.
+func (n *Node) wantsInternet(asked bool) (bool, error) {
+	if !asked && !n.internetDefault {
+		return false, nil
+	}
+	return true, n.checkInternet()
+}
+
+// checkNetwork refuses a ticket whose issuer this node cannot meet.
+func (n *Node) checkNetwork(name string, private, internet bool) error {
+	switch {
+	case internet:
+		return n.checkInternet()
+	case name != n.network:
+		return fmt.Errorf("%w: %s, and this node is in %s", ErrNetwork, name, n.network)
+	case private != n.private:
+		return fmt.Errorf("%w: of the networks called %s only one has a key", ErrNetwork, name)
+	}
+	return nil
 }

@@ -62,7 +62,7 @@ func (a *app) docOpen(ctx context.Context, b *backend, text string, o docOpenOpt
 	if o.timeout > 0 {
 		deadline = time.Now().Add(o.timeout)
 	}
-	if err := o.route.apply(ctx, b); err != nil {
+	if err := a.mapPort(ctx, b, o.route); err != nil {
 		return err
 	}
 	d, err := b.OpenDoc(ctx, text, o.name, o.timeout)

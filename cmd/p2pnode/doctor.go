@@ -26,13 +26,13 @@ func doctorCommand(a *app) *cobra.Command {
 			"With a REF, as get takes it: is it here, who has it, who of them is reached, and how. With a PEER, its\n" +
 			"ID or an address: how it is reached, or why not. Either takes half a minute at most. With a TICKET, or -\n" +
 			"to read it from stdin: is it good, and who has what it is for. As get, that needs no daemon and no repo.",
-		Args: cobra.MaximumNArgs(1),
+		Args: ticketArgs(cobra.MaximumNArgs(1)),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			ctx := cmd.Context()
 			if len(args) == 0 {
 				return a.with(ctx, func(b *backend) error { return a.printFindings(b.Doctor(ctx)) })
 			}
-			about, err := a.ticket(args[0])
+			about, err := a.ticket(joinTicket(args)[0])
 			if err != nil {
 				return err
 			}

@@ -50,7 +50,7 @@ func getCommand(a *app) *cobra.Command {
 				return err
 			}
 			return a.with(cmd.Context(), func(b *backend) error {
-				if err := o.route.apply(cmd.Context(), b); err != nil {
+				if err := a.mapPort(cmd.Context(), b, o.route); err != nil {
 					return err
 				}
 				return a.get(cmd.Context(), b, args[0], refName(args[0]), o)

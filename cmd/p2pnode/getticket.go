@@ -91,7 +91,7 @@ func (a *app) onTicket(ctx context.Context, text string, route *routeFlags, f fu
 	empty := false
 	err = b.use(func(b *backend) error {
 		var s control.Share
-		err := route.apply(ctx, b)
+		err := a.mapPort(ctx, b, *route)
 		if err == nil {
 			s, err = b.OpenTicket(ctx, t.String())
 		}

@@ -2,10 +2,12 @@ package main
 
 import (
 	"context"
+	"strings"
 
 	"github.com/spf13/pflag"
 
 	"github.com/p2pnode/p2pnode/control"
+	"github.com/p2pnode/p2pnode/internal/route"
 )
 
 // routeFlags are the flags that widen where a ticket works.
@@ -26,17 +28,62 @@ func (r *routeFlags) registerPortMapping(f *pflag.FlagSet) {
 	f.BoolVar(&r.PortMapping, "port-mapping", false, "ask the router for a port, by UPnP or NAT-PMP")
 }
 
-// apply has the node use the relays and the port mapping of the flags. It comes before a ticket is issued or opened.
+// apply has the node use the relays and the port mapping of the flags. It comes before a ticket is issued.
 func (r *routeFlags) apply(ctx context.Context, b *backend) error {
 	if len(r.Via) == 0 && !r.PortMapping {
 		return nil
 	}
-	return b.AddRoutes(ctx, r.RouteOptions)
+	_, err := b.AddRoutes(ctx, r.RouteOptions)
+	return err
+}
+
+// mapPort applies the flag of a receiver, which goes on without a port if the router maps none.
+func (a *app) mapPort(ctx context.Context, b *backend, flags routeFlags) error {
+	if !flags.PortMapping {
+		return nil
+	}
+	r, err := b.AddRoutes(ctx, flags.RouteOptions)
+	if r.Missing != "" {
+		a.note("%s", r.Missing)
+	}
+	return err
 }
 
 // noteRoute says where a ticket works, and which flag would widen that.
-func (a *app) noteRoute(route control.Route, _ *routeFlags) {
-	if route.Works != "" {
-		a.note("the ticket works: %s", route.Works)
+func (a *app) noteRoute(r control.Route, flags *routeFlags) {
+	if r.Missing != "" {
+		a.note("%s", r.Missing)
 	}
+	if text := describeRoute(r, flags); text != "" {
+		a.note("%s", text)
+	}
+}
+
+// describeRoute is empty for the route of an older daemon.
+func describeRoute(r control.Route, flags *routeFlags) string {
+	var wider []string
+	if !flags.internet && r.Works != route.MostHomes {
+		wider = append(wider, "--internet reaches most homes")
+	}
+	if !flags.PortMapping {
+		wider = append(wider, "--port-mapping reaches all, if the router grants a port")
+	}
+	advice := strings.Join(append(wider, "--via RELAY reaches all, through a machine that runs p2pnode daemon --relay"), "; ")
+	switch r.By {
+	case route.ByPublicAddress:
+		return "the ticket works anywhere: this machine has a public address"
+	case route.ByMappedPort:
+		return "the ticket works anywhere: the router has mapped a port"
+	case route.ByRelay:
+		return "the ticket works anywhere, through a relay"
+	case route.ByLimitedRelay:
+		return "the ticket works from most homes, by hole punching, but not from behind a symmetric NAT as in many mobile networks; " + advice
+	case route.ByIPv6:
+		return "the ticket works in this local network only, unless the router lets IPv6 connections in; " + advice
+	case route.ByPrivateAddress:
+		return "the ticket works in this local network only; " + advice
+	case route.ByLoopback:
+		return "the ticket works on this machine only: it has no network, or the setting listen names only loopback"
+	}
+	return ""
 }

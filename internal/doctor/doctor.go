@@ -15,6 +15,7 @@ import (
 	"github.com/p2pnode/p2pnode/block"
 	"github.com/p2pnode/p2pnode/dht"
 	"github.com/p2pnode/p2pnode/internal/reach"
+	"github.com/p2pnode/p2pnode/internal/route"
 
 	"github.com/ipfs/go-cid"
 	"github.com/libp2p/go-libp2p/core/peer"
@@ -41,6 +42,8 @@ type Doctor struct {
 type Network struct {
 	Host               host.Host
 	Relays             *reach.Relays
+	Routes             *route.Planner
+	Visits             *route.Visits
 	Paths              *reach.Paths
 	DHT                DHT
 	Exchange           Asker

@@ -2,7 +2,9 @@ package doctor
 
 import (
 	"context"
+	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 	"sync"
@@ -15,23 +17,49 @@ import (
 	manet "github.com/multiformats/go-multiaddr/net"
 
 	"github.com/p2pnode/p2pnode/internal/reach"
+	"github.com/p2pnode/p2pnode/internal/route"
 )
 
-// checkReach tells how others get to this node.
+// widen is the remedy for a node that only its own network reaches.
+const widen = "nothing for one local network; beyond it, share with --internet, --port-mapping or --via RELAY"
+
+// checkReach reports from where this node's tickets work.
 func (d *Doctor) checkReach(context.Context) Finding {
-	s := d.Relays.State()
-	switch {
-	case !s.Used:
-		return Finding{State: OK, Found: "others reach this node by its own addresses alone" + d.byTransports()}
-	case s.Verdict == network.ReachabilityPublic:
-		return Finding{State: OK, Found: "others connect to this node directly" + d.byTransports()}
-	case len(s.Relays) == 1:
-		return Finding{State: OK, Found: "others reach this node by way of a relay, and go on without it where the routers let them: if it ends, nobody gets here",
-			Do: "nothing; a second relay in the network would make it safe"}
-	case len(s.Relays) > 1:
-		return Finding{State: OK, Found: fmt.Sprintf("others reach this node by way of %d relays, and go on without them where the routers let them", len(s.Relays))}
+	if failed := d.Visits.Failed(); len(failed) > 0 {
+		return Finding{State: Warning, Do: route.Advice, Peer: failed[len(failed)-1].String(),
+			Found: fmt.Sprintf("peers that lately came through a public relay, and to which no hole could be punched: %d", len(failed))}
 	}
-	return Finding{State: OK, Found: "no relay was met: if there is a router before this node, nobody behind another gets here", Do: "nothing on one local network; in a wider one a machine with a public address should run p2pnode daemon --relay"}
+	s := d.Relays.State()
+	r := d.Routes.Judge(d.Routes.Addrs(true), false)
+	f := Finding{State: OK}
+	switch r.By {
+	case route.ByPublicAddress:
+		f.Found = "others connect to this node directly" + d.byTransports()
+	case route.ByMappedPort:
+		f.Found = "others connect to this node directly, at a port that the router has mapped"
+	case route.ByRelay:
+		f.Found = fmt.Sprintf("others reach this node by way of %d relays, and go on without them where the routers let them", len(s.Relays))
+		if len(s.Relays) == 1 {
+			f.Found = "others reach this node by way of a relay, and go on without it where the routers let them: if it ends, nobody gets here"
+			f.Do = "nothing; a second relay in the network would make it safe"
+		}
+	case route.ByLimitedRelay:
+		f.Found, f.Do = "most homes reach this node, by hole punching through public relays; peers behind a symmetric NAT do not", "nothing; for those, "+route.Advice
+	case route.ByLoopback:
+		f = Finding{State: Warning, Found: "this node has only loopback addresses, so its tickets work on this machine only", Do: "join a network, and check the setting listen"}
+	default:
+		f = Finding{State: Warning, Found: "this node has no public address, mapped port or relay, so its tickets work in this local network only", Do: widen}
+		for _, relay := range slices.Sorted(maps.Keys(s.Refused)) {
+			f.Found += fmt.Sprintf("; %s: %v", relay, s.Refused[relay])
+			if errors.Is(s.Refused[relay], reach.ErrRefused) {
+				f.Do = "ask the relay's operator to run p2pnode relay allow " + d.Host.ID().String()
+			}
+		}
+	}
+	if r.Missing != "" {
+		f.Found += "; " + r.Missing
+	}
+	return f
 }
 
 // byTransports names the transports by which others have reached this node from outside, or have said

@@ -150,9 +150,10 @@ func (r *reader) addr(start []byte, transport int, port, more, relay []byte) ma.
 
 // Relays are the peers by way of which the maker of a ticket can be reached: ways into the network that are there
 // while the maker is away.
-func (t Ticket) Relays() []peer.AddrInfo { return relaysOf(t.Peer.Addrs) }
+func (t Ticket) Relays() []peer.AddrInfo { return RelaysOf(t.Peer.Addrs) }
 
-func relaysOf(addrs []ma.Multiaddr) []peer.AddrInfo {
+// RelaysOf are the relays that addresses lead through.
+func RelaysOf(addrs []ma.Multiaddr) []peer.AddrInfo {
 	var relays []ma.Multiaddr
 	for _, a := range addrs {
 		if relay, rest := ma.SplitFunc(a, func(c ma.Component) bool { return c.Code() == ma.P_CIRCUIT }); len(rest) > 0 {

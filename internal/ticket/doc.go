@@ -67,7 +67,7 @@ func sumAround(b []byte, at int) uint32 {
 }
 
 // Relays are the peers through which the issuer is reached.
-func (d Doc) Relays() []peer.AddrInfo { return relaysOf(d.Peer.Addrs) }
+func (d Doc) Relays() []peer.AddrInfo { return RelaysOf(d.Peer.Addrs) }
 
 // ParseDoc finds and reads the ticket of a document in a text, as Parse does. The error is ErrTicket, ErrDamaged,
 // ErrNewer, ErrSeveral or ErrForFile.

@@ -1,0 +1,75 @@
+// Package route decides how the receivers of a ticket reach its issuer: it waits for the addresses that can still come,
+// has internal/ticket choose among them, and says from where they work.
+//
+// It makes no reservation and maps no port itself: internal/reach does.
+//
+// Invariant: a Route is derived from the addresses in the ticket, never from what the node expects to have.
+package route
+
+import (
+	"slices"
+
+	"github.com/libp2p/go-libp2p/core/peer"
+	ma "github.com/multiformats/go-multiaddr"
+	manet "github.com/multiformats/go-multiaddr/net"
+
+	"github.com/p2pnode/p2pnode/internal/ticket"
+)
+
+// From where a ticket works.
+const (
+	Anywhere    = "anywhere"
+	MostHomes   = "most-homes" // wherever a hole punch succeeds
+	ThisNetwork = "this-network"
+	ThisMachine = "this-machine"
+)
+
+// The sorts of addresses.
+const (
+	ByMappedPort     = "mapped-port"
+	ByPublicAddress  = "public-address"
+	ByRelay          = "relay"
+	ByLimitedRelay   = "limited-relay"
+	ByIPv6           = "ipv6" // global, but routers usually let nothing in
+	ByPrivateAddress = "private-address"
+	ByLoopback       = "loopback"
+)
+
+// Route says from where a ticket works, and by which sort of address.
+type Route struct {
+	Works, By string
+	Missing   string // the routes that were asked for and did not come, with their causes
+}
+
+// facts are what a host knows of its addresses at one moment.
+type facts struct {
+	open    []ma.Multiaddr // announced, confirmed, or public on an interface
+	mapped  []ma.Multiaddr
+	limited []peer.ID // relays that carry only hole punches
+}
+
+// judge returns the widest route among the addresses of a ticket.
+func (f facts) judge(addrs []ma.Multiaddr) Route {
+	public := ma.FilterAddrs(addrs, manet.IsPublicAddr)
+	relays := ticket.RelaysOf(public)
+	has := func(list []ma.Multiaddr) bool {
+		return slices.ContainsFunc(public, func(a ma.Multiaddr) bool { return slices.ContainsFunc(list, a.Equal) })
+	}
+	switch {
+	case has(f.mapped):
+		return Route{Works: Anywhere, By: ByMappedPort}
+	case has(f.open):
+		return Route{Works: Anywhere, By: ByPublicAddress}
+	case slices.ContainsFunc(relays, func(r peer.AddrInfo) bool { return !slices.Contains(f.limited, r.ID) }):
+		return Route{Works: Anywhere, By: ByRelay}
+	case len(relays) > 0:
+		return Route{Works: MostHomes, By: ByLimitedRelay}
+	case slices.ContainsFunc(public, isIP6):
+		return Route{Works: ThisNetwork, By: ByIPv6}
+	case slices.ContainsFunc(addrs, func(a ma.Multiaddr) bool { return !manet.IsIPLoopback(a) }):
+		return Route{Works: ThisNetwork, By: ByPrivateAddress}
+	}
+	return Route{Works: ThisMachine, By: ByLoopback}
+}
+
+func isIP6(a ma.Multiaddr) bool { return a[0].Code() == ma.P_IP6 }
