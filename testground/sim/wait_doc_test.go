@@ -1,0 +1,92 @@
+package sim_test
+
+import (
+	"context"
+	"encoding/hex"
+	"fmt"
+	"math/rand/v2"
+	"testing"
+	"time"
+
+	"github.com/p2pnode/p2pnode/crdt"
+	"github.com/p2pnode/p2pnode/crdt/commit"
+	"github.com/p2pnode/p2pnode/crdt/replica"
+	"github.com/p2pnode/p2pnode/node"
+	"github.com/p2pnode/p2pnode/testground/fabric"
+	"github.com/p2pnode/p2pnode/testground/sim"
+)
+
+func (p pair) docs(of *sim.Peer) *replica.Replica {
+	r, err := of.Node().Docs()
+	p.must(err)
+	return r
+}
+
+// write adds pages of 10 kB to the sender's document, and returns the last commit.
+func (p pair) write(pages int) (last commit.ID) {
+	d, err := p.docs(p.sender).Open(p.Context(), "notes")
+	p.must(err)
+	noise := rand.NewChaCha8([32]byte{byte(pages)})
+	for i := range pages {
+		page := make([]byte, 10_000)
+		noise.Read(page)
+		last, err = d.Update(p.Context(), func(tx *crdt.Tx) error { tx.Set(fmt.Sprint(i), hex.EncodeToString(page)); return nil })
+		p.must(err)
+	}
+	return last
+}
+
+// invite makes a document at the sender, and returns a ticket to write in it.
+func (p pair) invite(pages int) (replica.Ticket, commit.ID) {
+	d, err := p.docs(p.sender).Create(p.Context(), "notes")
+	p.must(err)
+	last := p.write(pages)
+	ticket, err := d.Share(p.Context(), commit.Write)
+	p.must(err)
+	return ticket, last
+}
+
+func TestJoinOutlastsOutage(t *testing.T) {
+	for name, away := range outages() {
+		inPair(t, name, func(p pair) {
+			p.sender.SetLine(fabric.Line{Up: 1e6, Down: 8e6})
+			ticket, last := p.invite(50)
+			docs, done := p.docs(p.receiver), make(chan error, 1)
+			go func() {
+				d, err := docs.Join(node.WithWait(p.Context(), time.Hour), ticket, "notes")
+				if err == nil {
+					if has, _ := d.Has(p.Context(), last); !has {
+						err = fmt.Errorf("commit %s is missing", last)
+					}
+				}
+				done <- err
+			}()
+			time.Sleep(2 * time.Second)
+			mend := away(p)
+			time.Sleep(2 * time.Minute)
+			p.sender.SetLine(fabric.Line{Up: 8e6, Down: 8e6})
+			mend()
+			p.must(p.ends(done, resumeTime))
+		})
+	}
+}
+
+func TestSyncOutlastsOutage(t *testing.T) {
+	for _, name := range []string{"sender offline", "receiver offline"} {
+		for _, length := range []time.Duration{10 * time.Second, 100 * time.Second, 5 * time.Minute} {
+			inPair(t, name+"/"+length.String(), func(p pair) {
+				ticket, _ := p.invite(1)
+				d, err := p.docs(p.receiver).Join(p.Context(), ticket, "notes")
+				p.must(err)
+				time.Sleep(10 * time.Second)
+				mend := outages()[name](p)
+				last := p.write(2)
+				time.Sleep(length)
+				mend()
+				ctx, cancel := context.WithTimeout(p.Context(), resumeTime)
+				defer cancel()
+				p.must(d.Wait(ctx, last))
+			})
+		}
+	}
+}
