@@ -88,6 +88,9 @@ type Options struct {
 	// Outsider reports whether a peer must hear nothing of the sessions that have no Restrict. It returns
 	// at once, from any goroutine, and Reconsider must follow a change of its answers. Default: no peer is one.
 	Outsider func(peer.ID) bool
+	// Secret reports whether the links of a block are only for restricted sessions. Below a root that is
+	// not secret, such a node counts as missing until a peer sends it. It returns at once. Default: none is.
+	Secret func(cid.Cid) bool
 	// Finder searches for peers that have a block. Default: none.
 	Finder Finder
 	// Links are those of a block, in their order; an error means that it cannot be a node

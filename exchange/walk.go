@@ -48,7 +48,7 @@ func (x *Exchange) load(ctx context.Context, a swarm.Load) swarm.Loaded {
 	}
 	if a.Leaves == nil {
 		w := skeleton.New(a.Key.Root, a.Key.Stops()...)
-		if e.Err = x.walk(ctx, w, func(cid.Cid, block.Block) error { return nil }); e.Err != nil {
+		if e.Err = x.walk(ctx, w, x.border(a.Key.Root)); e.Err != nil {
 			if errors.Is(e.Err, block.ErrNotFound) {
 				e.Missing, _ = w.Next()
 			}

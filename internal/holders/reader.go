@@ -121,7 +121,7 @@ func (r *Reader) Read(ctx context.Context, b block.Block) {
 		return
 	}
 	labelled := r.h.o.Labels.Private(ctx, b.Cid())
-	way := r.route(b.Cid())
+	way := r.routeBelow(ctx, b.Cid())
 	if !way.private && r.h.o.Labels.Empty() {
 		return
 	}
