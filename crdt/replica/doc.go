@@ -9,6 +9,8 @@ import (
 	"sync"
 	"sync/atomic"
 
+	"github.com/libp2p/go-libp2p/core/peer"
+
 	"github.com/p2pnode/p2pnode/block"
 	"github.com/p2pnode/p2pnode/crdt"
 	"github.com/p2pnode/p2pnode/crdt/commit"
@@ -18,28 +20,29 @@ import (
 
 // Doc is a document that is kept here. Its methods are safe for concurrent use.
 type Doc struct {
-	replica *Replica
-	id      commit.ID
-	name    string
-	used    atomic.Uint64 // when, by the replica's clock
-	size    atomic.Int64  // about how many bytes it takes in memory
-	turn    turn          // taken before mu by who changes or loads the document
-	begun   chan struct{} // closed once its first commit is here
-	news    chan struct{} // a token when there is something to announce
-	nudges  chan struct{} // the same for legacy peers
-	plain   chan Message  // their announcements
-	calls   chan call     // whom to pull from
-	redeems chan struct{} // a token when the held ticket is to be presented
-	issuer  atomic.Value  // the peer.ID that made the held ticket
-	probes  chan struct{} // a token when something was announced
-	gone    chan struct{} // closed when it is forgotten
-	running sync.WaitGroup
-	health  health
-	proven  proven
-	guest   atomic.Pointer[guest] // the function of an Update that has mu, or nil
+	replica  *Replica
+	id       commit.ID
+	name     string
+	used     atomic.Uint64 // when, by the replica's clock
+	size     atomic.Int64  // about how many bytes it takes in memory
+	turn     turn          // taken before mu by who changes or loads the document
+	begun    chan struct{} // closed once its first commit is here
+	news     chan struct{} // a token when there is something to announce
+	nudges   chan struct{} // the same for legacy peers
+	plain    chan Message  // their announcements
+	calls    chan call     // whom to pull from
+	redeems  chan struct{} // a token when the held ticket is to be presented
+	issuer   atomic.Value  // the peer.ID that made the held ticket
+	probes   chan struct{} // a token when something was announced
+	arrivals chan peer.ID  // of members, for probing
+	gone     chan struct{} // closed when it is forgotten
+	running  sync.WaitGroup
+	health   health
+	proven   proven
+	guest    atomic.Pointer[guest] // the function of an Update that has mu, or nil
 
 	supplied  atomic.Uint64 // counts the complete pulls from members
-	swallowed atomic.Bool   // an announcement went into a dead connection
+	swallowed atomic.Bool   // a member has missed an announcement
 
 	mu       turn   // guards the following
 	state    *state // nil when it is put away
@@ -104,6 +107,7 @@ func newDoc(r *Replica, id commit.ID, name string) *Doc {
 		calls:    make(chan call, callsMax),
 		redeems:  make(chan struct{}, 1),
 		probes:   make(chan struct{}, 1),
+		arrivals: make(chan peer.ID, fewMembers),
 		gone:     make(chan struct{}),
 		changed:  make(chan struct{}),
 		watchers: make(map[*watcher]struct{}),

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"sync"
 	"time"
 
 	"github.com/libp2p/go-libp2p/core/network"
@@ -15,10 +14,6 @@ import (
 	"github.com/p2pnode/p2pnode/internal/cause"
 	"github.com/p2pnode/p2pnode/internal/redial"
 )
-
-// fewMembers is the largest topic whose connections are probed after an edit. In a larger one other members pass the
-// edit on.
-const fewMembers = 4
 
 // errGaveUp means that an issuer, lost in the middle of a Join, has not come back in time.
 var errGaveUp = fmt.Errorf("the rest of the document is %w", block.ErrNotFound)
@@ -99,27 +94,4 @@ func (d *Doc) awaitIssuer(ctx context.Context, issuer peer.AddrInfo, end time.Ti
 		}
 	}
 	return fmt.Errorf("%w after a wait of %s: %w", errGaveUp, patience.Limit, why)
-}
-
-// probing probes the connections to the members after each announcement, which a dead one would swallow. The topic
-// redials a member whose connection is closed.
-func (d *Doc) probing(ctx context.Context, topic Topic) {
-	for {
-		select {
-		case <-ctx.Done():
-			return
-		case <-d.probes:
-		}
-		if members := topic.Peers(); len(members) <= fewMembers && redial.Sleep(ctx, redial.QuietTime) {
-			var probes sync.WaitGroup
-			for _, p := range members {
-				probes.Go(func() {
-					if redial.Probe(ctx, d.replica.o.Host, p) {
-						d.swallowed.Store(true)
-					}
-				})
-			}
-			probes.Wait()
-		}
-	}
 }

@@ -199,9 +199,7 @@ func (d *Doc) greeting(ctx context.Context, topic Topic) {
 			return
 		}
 		d.call(call{from: p})
-		if d.swallowed.Swap(false) { // the peer may not have noticed the break
-			d.announceSoon()
-		}
+		d.noteArrival(p)
 		if d.issuer.Load() == p {
 			d.redeemSoon()
 		}

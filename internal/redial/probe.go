@@ -5,7 +5,6 @@ import (
 	"io"
 	"slices"
 	"sync"
-	"sync/atomic"
 	"time"
 
 	"github.com/libp2p/go-libp2p/core/host"
@@ -75,42 +74,34 @@ func heardSince(h host.Host, c network.Conn, t time.Time) bool {
 	return last.conn == c.ID() && last.at.After(t)
 }
 
-// Probe closes the connections to a peer that are dead, and reports whether there was one. It sends nothing to a peer
-// that has just sent data. Otherwise it probes the peer's relays too: the same outage may have killed the way to them.
-func Probe(ctx context.Context, h host.Host, p peer.ID) bool {
+// Probe closes the connections to a peer that are dead. It sends nothing to a peer that has just sent data. Otherwise
+// it probes the peer's relays too: the same outage may have killed the way to them.
+func Probe(ctx context.Context, h host.Host, p peer.ID) {
 	lately := time.Now().Add(-QuietTime)
 	if HeardSince(h, p, lately) {
-		return false
+		return
 	}
 	var probes sync.WaitGroup
-	var closed atomic.Bool
+	defer probes.Wait()
 	for _, q := range append(relaysOf(h.Peerstore().Addrs(p)), p) {
 		for _, c := range h.Network().ConnsToPeer(q) {
-			probes.Go(func() {
-				if !heardSince(h, c, lately) && closeIfDead(ctx, h, c, probeTime) && q == p {
-					closed.Store(true)
-				}
-			})
+			if !heardSince(h, c, lately) {
+				probes.Go(func() { closeIfDead(ctx, h, c, probeTime) })
+			}
 		}
 	}
-	probes.Wait()
-	return closed.Load()
 }
 
-// closeIfDead reports whether it has closed the connection. A refused stream is a sign of life too.
-func closeIfDead(ctx context.Context, h host.Host, c network.Conn, limit time.Duration) bool {
+// closeIfDead closes a connection that is silent for limit after a probe. A refused stream is a sign of life too.
+func closeIfDead(ctx context.Context, h host.Host, c network.Conn, limit time.Duration) {
 	began := time.Now()
 	probe, cancel := context.WithTimeout(ctx, limit+probeTrips*h.Peerstore().LatencyEWMA(c.RemotePeer()))
 	defer cancel()
 	if greet(probe, c) == nil {
 		Heard(h, c)
-		return false
+	} else if probe.Err() != nil && ctx.Err() == nil && !heardSince(h, c, began) {
+		_ = c.Close() // the peer cannot be told
 	}
-	if probe.Err() == nil || ctx.Err() != nil || heardSince(h, c, began) {
-		return false
-	}
-	_ = c.Close() // the peer cannot be told
-	return true
 }
 
 func greet(ctx context.Context, c network.Conn) error {
