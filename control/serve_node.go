@@ -22,6 +22,7 @@ func (s *server) status(context.Context, *params, *stream) (any, error) {
 	peers := s.node.Peers()
 	st.Peers, st.Paths = len(peers), node.PathsOf(peers)
 	st.Relays = append([]string{}, s.node.Relays()...)
+	st.Reservations = append([]node.Reservation{}, s.node.Reservations()...)
 	st.Features = featureNames()
 	st.UpNS = int64(time.Since(s.started))
 	st.Limits, _ = s.node.Limits() // offline there are none

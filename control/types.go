@@ -30,6 +30,8 @@ type Status struct {
 	Paths  node.Paths `json:"paths"`  // how the peers are reached
 	Relays []string   `json:"relays"` // by way of which others reach this node; empty if they need none, or there is none
 
+	Reservations []node.Reservation `json:"reservations"` // held at those relays, and refused by others
+
 	Limits node.Limits  `json:"limits"`
 	Relay  *RelayStatus `json:"relay,omitempty"` // nil if this node is no relay
 

@@ -110,6 +110,7 @@ var methods = []method{
 	}},
 	{"node.Node.Session", 0, nil},
 	{"node.Node.SetLimits", 0, with(node.Limits{})},
+	{"node.Node.Reservations", reports | varies, nil},
 	{"node.Node.RelayPolicy", reports | mayFail, nil},
 	{"node.Node.SetRelayPolicy", mayFail, with(node.RelayPolicy{})},
 	{"node.Node.Shares", 0, nil},

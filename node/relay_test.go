@@ -2,6 +2,7 @@ package node_test
 
 import (
 	"errors"
+	"slices"
 	"testing"
 
 	"github.com/libp2p/go-libp2p/core/peer"
@@ -54,4 +55,25 @@ func TestRelayPolicyIsChecked(t *testing.T) {
 	if p, err := n.RelayPolicy(); err != nil || p.Allow == nil || p.BytesPerSec != 100e6/8 || p.PeerBytesPerSec != 25e6/8 {
 		t.Errorf("got %+v, %v; want an empty list and the default rates", p, err)
 	}
+}
+
+// A refused node learns of it.
+func TestReservationDenied(t *testing.T) {
+	o := relayOptions()
+	o.RelayPolicy.Allow = []peer.ID{}
+	relay, err := node.Open(t.Context(), o)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer relay.Close()
+	o.Relay, o.Bootstrap = false, relay.Addrs()
+	home, err := node.Open(t.Context(), o)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer home.Close()
+	want := []node.Reservation{{Relay: relay.ID().String(), State: node.ReservationDenied}}
+	until(t, "both sides know of the refusal", func() bool {
+		return slices.Equal(home.Reservations(), want) && relay.Stats().Relay.ReservationsDenied > 0
+	})
 }

@@ -45,6 +45,7 @@ func (a *app) printStatus(st control.Status) error {
 	add("peers", strconv.Itoa(st.Peers))
 	add("paths", pathsText(st.Paths))
 	add("relays", st.Relays...)
+	add("refused", refusalLines(st)...)
 	lines = append(lines, relayLines(st.Relay)...)
 	add("gateway", cmp.Or(st.Gateway, "off"))
 	add("repo", st.Repo)
@@ -62,6 +63,19 @@ func statusLines(name string, values ...string) (lines []string) {
 		if value != "" {
 			lines = append(lines, fmt.Sprintf("%-8s %s", name, value))
 			name = ""
+		}
+	}
+	return lines
+}
+
+// refusalLines name the relays that refused a reservation, and the remedy.
+func refusalLines(st control.Status) (lines []string) {
+	for _, r := range st.Reservations {
+		switch r.State {
+		case node.ReservationDenied:
+			lines = append(lines, r.Relay+" does not admit this node; its operator can run:", "p2pnode relay allow "+st.ID)
+		case node.ReservationFull:
+			lines = append(lines, r.Relay+" has no free reservation")
 		}
 	}
 	return lines

@@ -1,0 +1,49 @@
+package node
+
+import (
+	"errors"
+	"maps"
+	"slices"
+
+	"github.com/p2pnode/p2pnode/internal/reach"
+)
+
+// ReservationState is a relay's answer to this node's request for a reservation.
+type ReservationState string
+
+const (
+	ReservationHeld    ReservationState = "held"    // the relay forwards whole transfers
+	ReservationLimited ReservationState = "limited" // held, but the relay forwards only enough for a hole punch
+	ReservationDenied  ReservationState = "denied"  // this node is not on its allow-list, or of another network
+	ReservationFull    ReservationState = "full"    // the relay has no room
+)
+
+// Reservation is this node's standing with one relay.
+type Reservation struct {
+	Relay string           `json:"relay"` // peer ID
+	State ReservationState `json:"state"`
+}
+
+// Reservations returns the reservations that this node holds, followed by those that were refused.
+func (n *Node) Reservations() []Reservation {
+	if n.relays == nil {
+		return nil
+	}
+	var list []Reservation
+	s := n.relays.State()
+	for _, relay := range s.Relays {
+		state := ReservationHeld
+		if slices.Contains(s.Limited, relay) {
+			state = ReservationLimited
+		}
+		list = append(list, Reservation{relay.String(), state})
+	}
+	for _, relay := range slices.Sorted(maps.Keys(s.Refused)) {
+		state := ReservationDenied
+		if errors.Is(s.Refused[relay], reach.ErrFull) {
+			state = ReservationFull
+		}
+		list = append(list, Reservation{relay.String(), state})
+	}
+	return list
+}
