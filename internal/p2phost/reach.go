@@ -87,7 +87,7 @@ func telling(announce []ma.Multiaddr, relays *reach.Relays, private bool) libp2p
 	return func(c *libp2p.Config) error {
 		found := c.AddrsFactory
 		c.AddrsFactory = func(own []ma.Multiaddr) []ma.Multiaddr {
-			own = slices.Concat(own, relays.Extra())
+			own = relays.Complete(own)
 			if found != nil {
 				own = found(own)
 			}

@@ -13,6 +13,7 @@ import (
 	"github.com/libp2p/go-libp2p/p2p/net/swarm"
 	"github.com/libp2p/go-libp2p/p2p/protocol/circuitv2/proto"
 	"github.com/libp2p/go-libp2p/p2p/protocol/ping"
+	ma "github.com/multiformats/go-multiaddr"
 	"github.com/multiformats/go-multistream"
 )
 
@@ -87,20 +88,24 @@ func checkRelay(ctx context.Context, n network.Network, c network.Conn) {
 	if slices.ContainsFunc(c.GetStreams(), isCircuit) {
 		patience = busyPingTime
 	}
-	for wait := pingTime; sleep(ctx, wait); wait = redialPauseMin {
-		side, err := sideDial(ctx, n, c)
-		if err != nil && !errors.Is(err, errors.ErrUnsupported) {
-			patience = pingTime // an outage explains the silence, not a queue
-			continue
-		}
-		if err == nil {
-			_ = side.Close()
-		}
-		if sleep(ctx, patience) {
-			_ = c.Close()
-		}
-		return
+	for wait := pingTime; sleep(ctx, wait) && pathIsDown(ctx, n, c); wait = redialPauseMin {
+		patience = pingTime // an outage explains the silence, not a queue
 	}
+	if sleep(ctx, patience) {
+		_ = c.Close()
+	}
+}
+
+// pathIsDown reports whether a second connection along the path of c fails. It is false if none can be tried.
+func pathIsDown(ctx context.Context, n network.Network, c network.Conn) bool {
+	if c.Stat().Direction != network.DirOutbound {
+		return false
+	}
+	side, err := sideDial(ctx, n, c.RemotePeer(), c.RemoteMultiaddr())
+	if err == nil {
+		_ = side.Close()
+	}
+	return err != nil && !errors.Is(err, errors.ErrUnsupported)
 }
 
 func isCircuit(s network.Stream) bool {
@@ -118,20 +123,19 @@ func answers(ctx context.Context, c network.Conn) bool {
 	return ctx.Err() == nil && !c.IsClosed()
 }
 
-// sideDial makes a second connection along the path of c, which the host does not learn of.
-// The error is errors.ErrUnsupported if that path cannot be dialled from here.
-func sideDial(ctx context.Context, n network.Network, c network.Conn) (transport.CapableConn, error) {
+// sideDial makes a connection that the host does not learn of. The error is errors.ErrUnsupported without a transport for it.
+func sideDial(ctx context.Context, n network.Network, p peer.ID, at ma.Multiaddr) (transport.CapableConn, error) {
 	s, ok := n.(*swarm.Swarm)
-	if !ok || c.Stat().Direction != network.DirOutbound {
+	if !ok {
 		return nil, errors.ErrUnsupported
 	}
-	t := s.TransportForDialing(c.RemoteMultiaddr())
+	t := s.TransportForDialing(at)
 	if t == nil {
 		return nil, errors.ErrUnsupported
 	}
 	ctx, cancel := context.WithTimeout(ctx, sideDialTime)
 	defer cancel()
-	return t.Dial(ctx, c.RemoteMultiaddr(), c.RemotePeer())
+	return t.Dial(ctx, at, p)
 }
 
 // sleep waits, and reports whether ctx has lasted.

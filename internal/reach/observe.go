@@ -28,8 +28,9 @@ const (
 )
 
 // observer learns the host's current public QUIC address from a relay. A QUIC connection survives a new address
-// of the NAT, and both of its ends keep reporting the old one; only a new handshake shows the new one.
-// That handshake uses the same ports, so the NAT sees no further connection. The zero value works.
+// of the NAT, and both of its ends keep reporting the old one; only a new handshake shows the new one. A host
+// whose dial to the relay was won by TCP, as at the end of an outage, knows no QUIC address at all.
+// The zero value works.
 type observer struct {
 	mu     sync.Mutex
 	began  time.Time          // of the last observation
@@ -40,16 +41,13 @@ type observer struct {
 
 // refresh starts an observation by a relay, unless a recent one exists. It returns a channel that is closed when the result is there.
 func (o *observer) refresh(n network.Network, relay peer.ID) <-chan struct{} {
-	conns := directConns(n, relay)
-	i := slices.IndexFunc(conns, func(c network.Conn) bool {
-		return IsQUIC(c.RemoteMultiaddr()) && manet.IsPublicAddr(c.RemoteMultiaddr()) && time.Since(c.Stat().Opened) > observedTime
-	})
+	at := observerAddr(n, relay)
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	if o.done != nil && time.Since(o.began) < observedTime {
 		return o.done
 	}
-	if i < 0 { // libp2p's own observation is current: TCP does not survive a new address
+	if at == nil {
 		o.seen = nil
 		return nil
 	}
@@ -60,7 +58,7 @@ func (o *observer) refresh(n network.Network, relay peer.ID) <-chan struct{} {
 		defer close(done)
 		defer cancel()
 		// After an error the punch goes on with the addresses that are known.
-		if a, err := observe(ctx, n, conns[i]); err == nil && manet.IsPublicAddr(a) && IsQUIC(a) {
+		if a, err := observe(ctx, n, relay, at); err == nil && manet.IsPublicAddr(a) && isPlainQUIC(a) {
 			o.mu.Lock()
 			defer o.mu.Unlock()
 			o.seen = []ma.Multiaddr{a}
@@ -69,12 +67,34 @@ func (o *observer) refresh(n network.Network, relay peer.ID) <-chan struct{} {
 	return done
 }
 
-// await returns the latest observation, after a short wait if it has to be refreshed.
-func (o *observer) await(n network.Network, relay peer.ID) []ma.Multiaddr {
+// observerAddr returns the QUIC address at which to ask a relay. It is nil if the relay has none on the internet,
+// or if libp2p's own observation is current.
+func observerAddr(n network.Network, relay peer.ID) ma.Multiaddr {
+	for _, c := range directConns(n, relay) {
+		switch at := c.RemoteMultiaddr(); {
+		case !manet.IsPublicAddr(at):
+		case isPlainQUIC(at) && time.Since(c.Stat().Opened) < observedTime:
+			return nil
+		case isPlainQUIC(at):
+			return at
+		default:
+			addrs := n.Peerstore().Addrs(relay)
+			if i := slices.IndexFunc(addrs, func(a ma.Multiaddr) bool { return isPlainQUIC(a) && a[0].Equal(&at[0]) }); i >= 0 {
+				return addrs[i]
+			}
+		}
+	}
+	return nil
+}
+
+func isPlainQUIC(a ma.Multiaddr) bool { return len(a) == 3 && IsQUIC(a) }
+
+// await returns the latest observation. It starts a new one if that is old, and waits for it no longer than patience.
+func (o *observer) await(n network.Network, relay peer.ID, patience time.Duration) []ma.Multiaddr {
 	if done := o.refresh(n, relay); done != nil {
 		select {
 		case <-done:
-		case <-time.After(observeWait):
+		case <-time.After(patience):
 		}
 	}
 	o.mu.Lock()
@@ -93,9 +113,9 @@ func (o *observer) close() {
 	}
 }
 
-// observe asks the peer of c, on a new connection, where that comes from.
-func observe(ctx context.Context, n network.Network, c network.Conn) (ma.Multiaddr, error) {
-	side, err := sideDial(ctx, n, c)
+// observe asks a peer, on a new connection, where that comes from.
+func observe(ctx context.Context, n network.Network, p peer.ID, at ma.Multiaddr) (ma.Multiaddr, error) {
+	side, err := sideDial(ctx, n, p, at)
 	if err != nil {
 		return nil, err
 	}

@@ -3,7 +3,6 @@ package reach
 import (
 	"context"
 	"fmt"
-	"slices"
 
 	"github.com/libp2p/go-libp2p/core/network"
 	ma "github.com/multiformats/go-multiaddr"
@@ -44,13 +43,4 @@ func (r *Relays) Mapped() (addrs []ma.Multiaddr, on bool) {
 		return nil, false
 	}
 	return r.ports.Addrs(), r.ports.Started()
-}
-
-// Extra returns the addresses that libp2p may not know yet: those through relays, and the mapped ones that AutoNAT has not refuted.
-func (r *Relays) Extra() []ma.Multiaddr {
-	mapped, _ := r.Mapped()
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	mapped = slices.DeleteFunc(mapped, func(a ma.Multiaddr) bool { return ma.Contains(r.refuted, a) })
-	return slices.Concat(r.circuits, mapped)
 }

@@ -76,7 +76,11 @@ func (p *puncher) connected(n network.Network, c network.Conn) {
 func (p *puncher) FilterLocal(to peer.ID, _ []ma.Multiaddr) []ma.Multiaddr {
 	var seen []ma.Multiaddr
 	if conns := slices.DeleteFunc(p.host.Network().ConnsToPeer(to), func(c network.Conn) bool { return !isRelayed(c) }); len(conns) > 0 {
-		seen = p.observer.await(p.host.Network(), relayOf(conns[len(conns)-1]))
+		c, patience := conns[len(conns)-1], observeWait
+		if c.Stat().Direction == network.DirOutbound {
+			patience = 0 // the other peer is timing this answer
+		}
+		seen = p.observer.await(p.host.Network(), relayOf(c), patience)
 	}
 	return p.neighbours.FilterLocal(to, ma.Unique(slices.DeleteFunc(slices.Concat(p.public(), seen), IsRelayed)))
 }

@@ -2,6 +2,7 @@ package reach
 
 import (
 	"net"
+	"slices"
 	"sync"
 
 	"github.com/libp2p/go-libp2p/core/network"
@@ -89,6 +90,19 @@ func (r *Relays) currentVerdict() network.Reachability {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	return r.verdict
+}
+
+// Complete brings the addresses that libp2p has found up to date: it adds the current ones through relays,
+// and the mapped ones that AutoNAT has not refuted.
+func (r *Relays) Complete(found []ma.Multiaddr) []ma.Multiaddr {
+	if r.host != nil {
+		found = slices.DeleteFunc(slices.Clone(found), IsRelayed)
+	}
+	mapped, _ := r.Mapped()
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	mapped = slices.DeleteFunc(mapped, func(a ma.Multiaddr) bool { return ma.Contains(r.refuted, a) })
+	return slices.Concat(found, r.circuits, mapped)
 }
 
 // update changes the roster, and has Watch act on it.

@@ -20,8 +20,10 @@ const (
 	candidatePause = time.Minute
 	// A lost relay is redialled at once, and then after a thirtieth of the time that it has been away,
 	// so that its return is noticed in a small fraction of the outage.
-	redialShare    = 30
-	redialPauseMin = time.Second
+	redialShare = 30
+	// redialShareReplaced applies instead once others have replaced it: an idle host should dial little.
+	redialShareReplaced = 2
+	redialPauseMin      = time.Second
 	// redialPauseUrgent bounds that pause for a named relay, and while there is no reservation at all.
 	redialPauseUrgent = 5 * time.Second
 	redialPauseMax    = 2 * time.Minute
@@ -187,7 +189,7 @@ type grant struct {
 
 // granted notes a reservation. The first one after an outage shows that the path is back, so the other lost relays are due.
 func (r roster) granted(e *relay, g grant, now time.Time) {
-	if e.phase == lost && len(r.advertised()) == 0 {
+	if len(r.advertised()) == 0 {
 		for _, other := range r {
 			if other.phase == lost && !isRefusal(other.err) {
 				other.next = now
@@ -211,14 +213,16 @@ func (r roster) failed(e *relay, err error, connected bool, now time.Time) {
 		return
 	}
 	e.lose(now)
-	most := redialPauseMax
+	share, most := time.Duration(redialShare), redialPauseMax
 	switch {
 	case isRefusal(err):
-		most = candidatePause
+		share, most = redialShareReplaced, candidatePause
 	case e.named || len(r.advertised()) == 0:
 		most = redialPauseUrgent
+	case r.covered(e.rank()):
+		share = redialShareReplaced
 	}
-	e.next = now.Add(min(max(now.Sub(e.lostAt)/redialShare, redialPauseMin), most))
+	e.next = now.Add(min(max(now.Sub(e.lostAt)/share, redialPauseMin), most))
 }
 
 // lose ends a reservation, and makes the first redial due. A relay that drops every new connection is not dialled in a tight loop.

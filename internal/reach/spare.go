@@ -19,7 +19,7 @@ const (
 	// passingMax is how many do when they are in use, or have swapped blocks.
 	passingMax = 64
 	// tableTag is kad-dht's mark on the peers in its table. It protects up to 40 of them, and gives
-	// the others tableValue. None needs a connection to keep its place.
+	// the others tableValue. None needs a connection to stay in the table.
 	tableTag   = "kbucket"
 	tableValue = 5
 	// passingTime is how long one may pass at least: time enough to find out what it is good for.

@@ -193,7 +193,7 @@ func (k *keeper) protect(reserved []peer.ID) {
 // tell has libp2p push new addresses to its peers, and the DHT serve or only ask.
 func (k *keeper) tell(circuits []ma.Multiaddr, verdict network.Reachability) (err error) {
 	// This event has libp2p compute all addresses anew, so it serves for mapped ones too.
-	if extra := k.Extra(); !slices.EqualFunc(extra, k.toldAddrs, ma.Multiaddr.Equal) {
+	if extra := k.Complete(nil); !slices.EqualFunc(extra, k.toldAddrs, ma.Multiaddr.Equal) {
 		k.toldAddrs = extra
 		err = k.addresses.Emit(event.EvtAutoRelayAddrsUpdated{RelayAddrs: circuits})
 	}
