@@ -117,8 +117,8 @@ func (w *wait) search(ctx context.Context) {
 	defer dials.Wait()
 	search, cancel := context.WithTimeout(ctx, searchTime)
 	defer cancel()
-	providers, host, found := w.h.Providers(search, key), w.h.net.Host, 0
-	for p, err := range providers {
+	host, found := w.h.net.Host, 0
+	for p, err := range w.h.Providers(search, key) {
 		if found++; err != nil || found > companyMax {
 			return
 		}

@@ -19,7 +19,7 @@ import (
 )
 
 const (
-	// steadyTime is how long a source must have been connected before its lack of a block is final: it takes that
+	// steadyTime is how long a source must have been back before its lack of a block is final: it takes that
 	// to identify it and to exchange proofs.
 	steadyTime = 5 * time.Second
 	// awaitedMax is how many of a fetch's sources, the largest first, are waited for besides the ticket's issuer.
@@ -49,6 +49,7 @@ type wait struct {
 	mu      sync.Mutex    // guards the following fields
 	changed chan struct{} // closed when parked calls should ask again
 	since   time.Time     // when the waiting began; zero once a block has arrived
+	fed     time.Time     // when the fetch was last seen to move
 	banned  []peer.ID     // sources that are not waited for
 }
 
@@ -121,9 +122,12 @@ func (w *wait) hopes(missing *exchange.NotFoundError, began time.Time, slept boo
 
 // steady reports whether a peer could be asked throughout an attempt.
 func (w *wait) steady(p peer.ID, began time.Time) bool {
+	w.mu.Lock()
+	fed := w.fed
+	w.mu.Unlock()
 	return w.proven(p) && slices.ContainsFunc(w.h.net.Host.Network().ConnsToPeer(p), func(c network.Conn) bool {
 		stat := c.Stat()
-		return !stat.Limited && !stat.Opened.After(began) && time.Since(stat.Opened) >= steadyTime
+		return !stat.Limited && (stat.Opened.Before(fed) || !stat.Opened.After(began) && time.Since(stat.Opened) >= steadyTime)
 	})
 }
 
@@ -215,7 +219,7 @@ func (w *wait) noteWaiting() {
 func (w *wait) noteMoving() {
 	w.waiting.Store(false)
 	w.mu.Lock()
-	w.since = time.Time{}
+	w.since, w.fed = time.Time{}, time.Now()
 	w.mu.Unlock()
 	w.wake()
 }

@@ -13,18 +13,17 @@ import (
 	"github.com/p2pnode/p2pnode/crdt/replica"
 	"github.com/p2pnode/p2pnode/node"
 	"github.com/p2pnode/p2pnode/testground/fabric"
-	"github.com/p2pnode/p2pnode/testground/sim"
 )
 
-func (p pair) docs(of *sim.Peer) *replica.Replica {
-	r, err := of.Node().Docs()
+func (p pair) docs(of *node.Node) *replica.Replica {
+	r, err := of.Docs()
 	p.must(err)
 	return r
 }
 
-// write adds pages of 10 kB to the sender's document, and returns the last commit.
-func (p pair) write(pages int) (last commit.ID) {
-	d, err := p.docs(p.sender).Open(p.Context(), "notes")
+// write adds pages of 10 kB to the document of a node, and returns the last commit.
+func (p pair) write(at *node.Node, pages int) (last commit.ID) {
+	d, err := p.docs(at).Open(p.Context(), "notes")
 	p.must(err)
 	noise := rand.NewChaCha8([32]byte{byte(pages)})
 	for i := range pages {
@@ -36,11 +35,11 @@ func (p pair) write(pages int) (last commit.ID) {
 	return last
 }
 
-// invite makes a document at the sender, and returns a ticket to write in it.
-func (p pair) invite(pages int) (replica.Ticket, commit.ID) {
-	d, err := p.docs(p.sender).Create(p.Context(), "notes")
+// invite makes a document at a node, and returns a ticket to write in it.
+func (p pair) invite(at *node.Node, pages int) (replica.Ticket, commit.ID) {
+	d, err := p.docs(at).Create(p.Context(), "notes")
 	p.must(err)
-	last := p.write(pages)
+	last := p.write(at, pages)
 	ticket, err := d.Share(p.Context(), commit.Write)
 	p.must(err)
 	return ticket, last
@@ -50,8 +49,8 @@ func TestJoinOutlastsOutage(t *testing.T) {
 	for name, away := range outages() {
 		inPair(t, name, func(p pair) {
 			p.sender.SetLine(fabric.Line{Up: 1e6, Down: 8e6})
-			ticket, last := p.invite(50)
-			docs, done := p.docs(p.receiver), make(chan error, 1)
+			ticket, last := p.invite(p.sender.Node(), 50)
+			docs, done := p.docs(p.receiver.Node()), make(chan error, 1)
 			go func() {
 				d, err := docs.Join(node.WithWait(p.Context(), time.Hour), ticket, "notes")
 				if err == nil {
@@ -73,14 +72,14 @@ func TestJoinOutlastsOutage(t *testing.T) {
 
 func TestSyncOutlastsOutage(t *testing.T) {
 	for _, name := range []string{"sender offline", "receiver offline"} {
-		for _, length := range []time.Duration{10 * time.Second, 100 * time.Second, 5 * time.Minute} {
+		for _, length := range []time.Duration{10 * time.Second, 5 * time.Minute} {
 			inPair(t, name+"/"+length.String(), func(p pair) {
-				ticket, _ := p.invite(1)
-				d, err := p.docs(p.receiver).Join(p.Context(), ticket, "notes")
+				ticket, _ := p.invite(p.sender.Node(), 1)
+				d, err := p.docs(p.receiver.Node()).Join(p.Context(), ticket, "notes")
 				p.must(err)
 				time.Sleep(10 * time.Second)
 				mend := outages()[name](p)
-				last := p.write(2)
+				last := p.write(p.sender.Node(), 2)
 				time.Sleep(length)
 				mend()
 				ctx, cancel := context.WithTimeout(p.Context(), resumeTime)

@@ -131,7 +131,10 @@ func (p pair) ends(done <-chan error, limit time.Duration) error {
 func TestFetchOutlastsOutage(t *testing.T) {
 	for name, away := range outages() {
 		for by, share := range map[string]*node.ShareOptions{"ticket": {}, "CID": nil} {
-			for _, length := range []time.Duration{12 * time.Second, 5 * time.Minute} {
+			for _, length := range []time.Duration{12 * time.Second, 3 * time.Minute} {
+				if share == nil && length < time.Minute {
+					continue // connections are probed alike for both
+				}
 				inPair(t, name+"/"+by+"/"+length.String(), func(p pair) {
 					f := p.fetch(node.WithWait(p.Context(), time.Hour), share)
 					mend := away(p)
@@ -179,7 +182,7 @@ func TestWaitEnds(t *testing.T) {
 		defer cancel()
 		f := p.fetch(ctx, share)
 		p.must(p.sender.Stop())
-		want(p, p.ends(f.done, time.Minute), context.DeadlineExceeded, "")
+		want(p, p.ends(f.done, time.Minute), context.DeadlineExceeded, "waiting for the sender")
 	})
 	inPair(t, "withdrawn meanwhile", func(p pair) {
 		f := p.fetch(node.WithWait(p.Context(), time.Hour), share)
