@@ -151,6 +151,7 @@ func (s *server) data(f func(ctx context.Context, p *params, w *dataWriter) erro
 	return func(w http.ResponseWriter, r *http.Request) {
 		r.Body = http.MaxBytesReader(w, r.Body, bodyBytesMax)
 		p := newParams(r)
+		p.addForm(r)
 		ctx, cancel := p.deadline(r.Context())
 		defer cancel()
 		ctx = p.patience(ctx, nil)
