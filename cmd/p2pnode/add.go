@@ -179,7 +179,7 @@ func (a *app) addFile(ctx context.Context, b *backend, r io.Reader, base string,
 		return root, err
 	}
 	root.Name = base
-	return root, a.printAdded(root)
+	return root, a.printAdded(root, o)
 }
 
 // checked makes the reading of a regular file fail if the file shrinks or is rewritten meanwhile.
@@ -238,15 +238,18 @@ func (a *app) addTree(ctx context.Context, b *backend, sources []scan.Source, ba
 	}
 	for _, it := range append(items, root) {
 		it.Name = path.Join(base, it.Name)
-		if err := a.printAdded(it); err != nil {
+		if err := a.printAdded(it, o); err != nil {
 			return root, left, err
 		}
 	}
 	return root, left, nil
 }
 
-// printAdded prints one line of an add.
-func (a *app) printAdded(it control.Item) error {
+// printAdded prints one line of an add. A share prints its ticket instead.
+func (a *app) printAdded(it control.Item, o addOptions) error {
+	if o.Share != nil {
+		return nil
+	}
 	if a.quiet {
 		return a.item(it, it.Cid)
 	}

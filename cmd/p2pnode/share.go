@@ -3,7 +3,6 @@ package main
 import (
 	"cmp"
 	"context"
-	"io"
 	"path/filepath"
 
 	"github.com/spf13/cobra"
@@ -92,16 +91,14 @@ func (a *app) shareAll(ctx context.Context, args []string, o shareOptions) error
 
 // share shares one path or a bundle, and prints its ticket.
 func (a *app) share(ctx context.Context, b *backend, paths []string, o shareOptions) (left scan.LeftOut, err error) {
-	silent := *a
-	silent.stdout, silent.json = io.Discard, false
 	add := addOptions{AddOptions: control.AddOptions{Share: &o.ShareOptions}, contentFlags: o.contentFlags}
 	var root control.Item
 	if o.bundle {
 		add.Name = cmp.Or(o.name, bundleName(paths))
-		root, left, err = silent.addBundle(ctx, b, paths, add)
+		root, left, err = a.addBundle(ctx, b, paths, add)
 	} else {
 		add.Name = cmp.Or(o.name, shareName(paths[0]))
-		root, left, err = silent.add(ctx, b, paths[0], add)
+		root, left, err = a.add(ctx, b, paths[0], add)
 	}
 	if err != nil {
 		return scan.LeftOut{}, err
