@@ -10,6 +10,9 @@ import (
 	"github.com/p2pnode/p2pnode/node"
 )
 
+// savedSegmentsMax is how many segments fit into a request to the daemon: about 3 TiB. Further ones are copied again.
+const savedSegmentsMax = 12_000
+
 func backupCommand(a *app) *cobra.Command {
 	var quick bool
 	cmd := &cobra.Command{
@@ -50,6 +53,7 @@ func (a *app) backup(ctx context.Context, b *backend, to string, quick bool) err
 		return err
 	}
 	have := folder.Have()
+	have = have[:min(len(have), savedSegmentsMax)]
 	for i := range have {
 		have[i].Unchecked = quick
 	}
