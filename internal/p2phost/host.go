@@ -63,7 +63,7 @@ func newHost(key crypto.PrivKey, o Options, own ...libp2p.Option) (host.Host, er
 	if o.NoNATTraversal {
 		opts = append(opts, libp2p.DisableRelay())
 	}
-	route := proxyws.FromEnvironment()
+	route := proxyws.FromEnvironment(nil)
 	opts = append(opts, resources(extraConns(o)), connections(extraConns(o)), identity(key), security, dialling(route))
 	if len(o.PSK) > 0 {
 		opts = append(opts, privateTransports(route))

@@ -6,6 +6,7 @@ import (
 	"encoding/base64"
 	"errors"
 	"io"
+	"log/slog"
 	"net"
 	"net/http"
 	"net/http/httptest"
@@ -83,7 +84,7 @@ func TestLowerCaseVariable(t *testing.T) {
 		t.Setenv(name, "")
 	}
 	t.Setenv("https_proxy", "http://proxy:3128")
-	if !FromEnvironment().HasProxy() {
+	if !FromEnvironment(nil).HasProxy() {
 		t.Error("https_proxy is ignored")
 	}
 }
@@ -151,12 +152,16 @@ func TestDial(t *testing.T) {
 			defer proxy.Close()
 			via := strings.Replace(proxy.URL, "//", "//"+url.UserPassword("ann", c.password).String()+"@", 1)
 			r := newRoute(httpproxy.Config{HTTPSProxy: via}, dns{ip: c.ip})
-			r.roots = roots
+			var log strings.Builder
+			r.roots, r.log = roots, slog.New(slog.NewTextHandler(&log, nil))
 			office := newHost(t, r)
 			err := office.Connect(t.Context(), peer.AddrInfo{ID: relay.ID(), Addrs: []ma.Multiaddr{ma.StringCast(c.addr)}})
 			if c.wantErr != "" {
 				if err == nil || !strings.Contains(err.Error(), c.wantErr) || strings.Contains(err.Error(), c.password) {
 					t.Fatalf("got %v, want %q and no password", err, c.wantErr)
+				}
+				if strings.Contains(err.Error(), "through proxy") && !strings.Contains(log.String(), c.wantErr) {
+					t.Errorf("the proxy's refusal is not in the log: %q", &log)
 				}
 				return
 			}

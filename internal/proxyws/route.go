@@ -7,13 +7,16 @@ import (
 	"crypto/tls"
 	"crypto/x509"
 	"encoding/base64"
+	"errors"
 	"fmt"
 	"io"
+	"log/slog"
 	"net"
 	"net/http"
 	"net/url"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/libp2p/go-libp2p/core/network"
 	"github.com/libp2p/go-libp2p/p2p/net/swarm"
@@ -22,25 +25,35 @@ import (
 	manet "github.com/multiformats/go-multiaddr/net"
 	"golang.org/x/net/http/httpproxy"
 	"golang.org/x/net/proxy"
+	"golang.org/x/time/rate"
 )
 
-// answerSizeMax bounds the head of a proxy's answer, in bytes.
-const answerSizeMax = 64 << 10
+const (
+	// answerSizeMax bounds the head of a proxy's answer, in bytes.
+	answerSizeMax = 64 << 10
+	// warningPause keeps redials through a failing proxy from filling the log.
+	warningPause = 10 * time.Minute
+)
 
 // Route decides which WebSocket dials go through which proxy.
 type Route struct {
-	proxyOf func(*url.URL) (*url.URL, error) // nil without a proxy
-	names   *resolver
-	roots   *x509.CertPool // nil: the system's
+	proxyOf  func(*url.URL) (*url.URL, error) // nil without a proxy
+	names    *resolver
+	roots    *x509.CertPool // nil: the system's
+	log      *slog.Logger
+	warnings rate.Sometimes
 }
 
 // FromEnvironment returns the route that HTTPS_PROXY, HTTP_PROXY and NO_PROXY describe, in upper or lower case.
-func FromEnvironment() *Route {
-	return newRoute(*httpproxy.FromEnvironment(), swarm.ResolverFromMaDNS{Resolver: madns.DefaultResolver})
+// log, which may be nil, is warned of a failing proxy: libp2p drops that cause from the error of a relayed dial.
+func FromEnvironment(log *slog.Logger) *Route {
+	r := newRoute(*httpproxy.FromEnvironment(), swarm.ResolverFromMaDNS{Resolver: madns.DefaultResolver})
+	r.log = cmp.Or(log, r.log)
+	return r
 }
 
 func newRoute(c httpproxy.Config, dns network.MultiaddrDNSResolver) *Route {
-	r := &Route{names: &resolver{MultiaddrDNSResolver: dns}}
+	r := &Route{names: &resolver{MultiaddrDNSResolver: dns}, log: slog.New(slog.DiscardHandler), warnings: rate.Sometimes{Interval: warningPause}}
 	// Plain WebSocket needs a CONNECT tunnel too, which is the job of the HTTPS proxy.
 	if c.HTTPProxy = cmp.Or(c.HTTPSProxy, c.HTTPProxy); c.HTTPProxy != "" {
 		r.proxyOf = c.ProxyFunc()
@@ -92,6 +105,9 @@ func (r *Route) connect(ctx context.Context, to target) (net.Conn, error) {
 	}
 	c, err := r.tunnel(ctx, via, to.authority)
 	if err != nil {
+		if !errors.Is(err, context.Canceled) { // as when another address has won
+			r.warnings.Do(func() { r.log.Warn("cannot connect through the proxy", "proxy", via.Host, "err", err) })
+		}
 		return nil, fmt.Errorf("connect through proxy %s: %w", via.Host, err)
 	}
 	return c, nil
