@@ -51,11 +51,6 @@ func (n *Node) openDocs(ctx context.Context, k crypto.PrivKey, o Options) error 
 		return err
 	}
 	n.closers = append(n.closers, n.closeDocs)
-	if n.topics != nil {
-		if err := n.topics.Prune(ctx, n.docs.Docs()); err != nil { // as on a full disk
-			n.log.Warn("take forgotten documents off the public network", "err", err)
-		}
-	}
 	return nil
 }
 

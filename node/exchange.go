@@ -29,7 +29,6 @@ func (n *Node) openExchange(ctx context.Context, o Options) error {
 	n.exchange = exchange.New(n.host, n.traceExchange(x))
 	router := internet.Router{DHT: n.dht, Side: n.internet}
 	detach := n.holders.Attach(holders.Network{Host: n.host, Router: router, Exchange: n.exchange, Internet: n.internet})
-	n.internet.Review()
 	n.closers = append(n.closers, func() error { detach(); return nil })
 	n.background("exchange", n.exchange.Run)
 	return nil

@@ -44,6 +44,17 @@ func (n *Node) openInternet(ctx context.Context, o gossip.Options) (err error) {
 	return nil
 }
 
+// resumeInternet opens the border for the tickets of an earlier run, before any protocol runs.
+func (n *Node) resumeInternet(ctx context.Context) {
+	n.internet.Review()
+	if n.docs == nil {
+		return
+	}
+	if err := n.topics.Resume(ctx, n.docs.Docs()); err != nil { // as on a full disk
+		n.log.Warn("take forgotten documents off the public network", "err", err)
+	}
+}
+
 // inPublicNetwork reports whether the node's own network is the public one, and not a private network of that name.
 func (n *Node) inPublicNetwork() bool {
 	public := func(p peer.AddrInfo) bool { return slices.ContainsFunc(p.Addrs, manet.IsPublicAddr) }

@@ -109,7 +109,11 @@ func (n *Node) openNetwork(ctx context.Context, key crypto.PrivKey, o Options) e
 	if err := n.openDocs(ctx, key, o); err != nil {
 		return err
 	}
-	return n.openExchange(ctx, o)
+	if err := n.openExchange(ctx, o); err != nil {
+		return err
+	}
+	n.resumeInternet(ctx)
+	return nil
 }
 
 // openGossip makes the gossip of the node's network, and the public side with its own.

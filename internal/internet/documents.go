@@ -3,6 +3,7 @@ package internet
 import (
 	"context"
 	"encoding/hex"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"slices"
@@ -22,16 +23,21 @@ import (
 
 const (
 	// statePrefix holds the public gossip's state, and below documentsPrefix a record for each internet document.
-	// Its key ends in the topic. Its value lists the members that are insiders, separated by spaces: after a restart
-	// the public side may be the first to dial them.
+	// Its key ends in the topic, and its value is a JSON list of members.
 	statePrefix     = "/internet"
 	documentsPrefix = "/documents"
-	// insidersMax is how many a record lists; the oldest make room.
-	insidersMax = 64
+	// membersMax is how many a record lists; the oldest make room.
+	membersMax = 64
 	// gossipNetwork and gossipProtocol are the same whatever the networks of a document's members.
 	gossipNetwork  = "internet"
 	gossipProtocol = "/p2pnode/internet/meshsub/1.2.0"
 )
+
+// member keeps the side of a peer across a restart, after which either end may dial first and by any route.
+type member struct {
+	Peer     peer.ID `json:"peer"`
+	Outsider bool    `json:"outsider,omitempty"`
+}
 
 // Documents gives each document a topic in the node's gossip, and each internet document a second one in a gossip
 // that outsiders may join. That one has its own protocol, so its peers hear of no other topic. It implements
@@ -42,8 +48,8 @@ type Documents struct {
 	own, public *gossip.Gossip
 	wanted      chan struct{} // holds a token once the public gossip has a topic
 
-	mu       sync.Mutex           // guards the following fields, and is held while a record is written
-	internet map[string][]peer.ID // the records, by topic
+	mu       sync.Mutex          // guards the following fields, and is held while a record is written
+	internet map[string][]member // the records, by topic
 	joined   map[string]*topic
 }
 
@@ -56,19 +62,14 @@ func OpenDocuments(ctx context.Context, side *Side, own *gossip.Gossip, o gossip
 		return nil, err
 	}
 	d := &Documents{side: side, state: state, own: own, public: public, wanted: make(chan struct{}, 1),
-		internet: make(map[string][]peer.ID), joined: make(map[string]*topic)}
+		internet: make(map[string][]member), joined: make(map[string]*topic)}
 	for e, err := range ds.QueryIter(ctx, state, query.Query{Prefix: documentsPrefix}) {
 		if err != nil {
 			return nil, fmt.Errorf("read internet documents: %w", err)
 		}
-		var insiders []peer.ID
-		for text := range strings.FieldsSeq(string(e.Value)) {
-			if p, err := peer.Decode(text); err == nil {
-				insiders = append(insiders, p)
-				side.o.Border.Admit(p)
-			}
-		}
-		d.internet[strings.TrimPrefix(e.Key, documentsPrefix+"/")] = insiders
+		var members []member
+		_ = json.Unmarshal(e.Value, &members) // members that cannot be read are met anew
+		d.internet[strings.TrimPrefix(e.Key, documentsPrefix+"/")] = members
 	}
 	return d, nil
 }
@@ -90,17 +91,26 @@ func (d *Documents) Run(ctx context.Context) error {
 	}
 }
 
-// Prune drops the records of all documents but these. The others were forgotten without a network.
-func (d *Documents) Prune(ctx context.Context, docs []*replica.Doc) (err error) {
+// Resume tells the border of the members of these documents, and drops the records of all others: those were
+// forgotten without a network.
+func (d *Documents) Resume(ctx context.Context, docs []*replica.Doc) (err error) {
 	kept := make(map[string]bool)
 	for _, doc := range docs {
 		kept[topicOf(doc.ID())] = true
 	}
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	for name := range d.internet {
+	for name, members := range d.internet {
 		if !kept[name] {
 			err = errors.Join(err, d.remove(ctx, name))
+			continue
+		}
+		for _, m := range members {
+			if m.Outsider {
+				d.side.o.Border.exclude(m.Peer)
+			} else {
+				d.side.o.Border.Admit(m.Peer)
+			}
 		}
 	}
 	return err
@@ -132,15 +142,15 @@ func (d *Documents) Add(ctx context.Context, doc commit.ID) (undo func(), err er
 }
 
 // write stores a record. mu is held.
-func (d *Documents) write(ctx context.Context, name string, insiders []peer.ID) error {
-	var value []byte
-	for _, p := range insiders {
-		value = fmt.Appendf(value, "%s ", p)
+func (d *Documents) write(ctx context.Context, name string, members []member) error {
+	value, err := json.Marshal(members)
+	if err == nil {
+		err = d.state.Put(ctx, recordKey(name), value)
 	}
-	if err := d.state.Put(ctx, recordKey(name), value); err != nil {
+	if err != nil {
 		return err
 	}
-	d.internet[name] = insiders
+	d.internet[name] = members
 	return d.state.Sync(ctx, recordKey(name))
 }
 
@@ -213,26 +223,27 @@ func (d *Documents) leave(t *topic) error {
 
 // Introduce implements replica.Introducer. The node's gossip never hears of an outsider, since it would dial it.
 func (d *Documents) Introduce(ctx context.Context, name string, who peer.AddrInfo) error {
-	if !d.side.Outsider(who.ID) {
-		return errors.Join(d.own.Introduce(ctx, name, who), d.noteInsider(ctx, name, who.ID))
+	m := member{who.ID, d.side.Outsider(who.ID)}
+	isInternet, err := d.note(ctx, name, m)
+	switch {
+	case !m.Outsider:
+		return errors.Join(err, d.own.Introduce(ctx, name, who))
+	case isInternet:
+		return errors.Join(err, d.public.Introduce(ctx, name, who))
 	}
-	d.mu.Lock()
-	_, is := d.internet[name]
-	d.mu.Unlock()
-	if !is {
-		return nil
-	}
-	return d.public.Introduce(ctx, name, who)
+	return nil
 }
 
-func (d *Documents) noteInsider(ctx context.Context, name string, p peer.ID) error {
+// note adds a member to the record of a document, if it has one.
+func (d *Documents) note(ctx context.Context, name string, m member) (isInternet bool, err error) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	insiders, is := d.internet[name]
-	if !is || slices.Contains(insiders, p) {
-		return nil
+	members, is := d.internet[name]
+	if !is || slices.Contains(members, m) {
+		return is, nil
 	}
-	return d.write(ctx, name, append(insiders[max(0, len(insiders)+1-insidersMax):], p))
+	members = slices.DeleteFunc(slices.Clone(members), func(old member) bool { return old.Peer == m.Peer })
+	return true, d.write(ctx, name, append(members[max(0, len(members)+1-membersMax):], m))
 }
 
 // Forget implements replica.Introducer.
