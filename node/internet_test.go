@@ -24,10 +24,19 @@ import (
 // not be parallel.
 func standIn(t *testing.T) *node.Node {
 	t.Helper()
-	public := online(t, node.Options{Network: "ipfs"})
+	public := unrelayed(t, node.Options{Network: "ipfs"})
+	unrelayed(t, node.Options{Network: "ipfs", Bootstrap: public.Addrs()})
+	until(t, "DHT of the stand-in", func() bool { return public.Stats().DHT.TableSize > 0 })
 	kad.DefaultBootstrapPeers = []ma.Multiaddr{ma.StringCast(public.Addrs()[0])}
 	t.Cleanup(func() { kad.DefaultBootstrapPeers = nil })
 	return public
+}
+
+// unrelayed returns a node whose tickets wait for no relay.
+func unrelayed(t *testing.T, o node.Options) *node.Node {
+	t.Helper()
+	o.NoNATTraversal = true
+	return online(t, o)
 }
 
 func seesPeer(n *node.Node, p peer.ID) bool {
@@ -47,7 +56,7 @@ func fetchesSoon(t *testing.T, n *node.Node, c cid.Cid) bool {
 
 func TestInternetTicketOpensNothingElse(t *testing.T) {
 	public := standIn(t)
-	sharer, member, receiver := online(t, node.Options{}), online(t, node.Options{}), online(t, node.Options{Network: "other"})
+	sharer, member, receiver := unrelayed(t, node.Options{}), unrelayed(t, node.Options{}), unrelayed(t, node.Options{Network: "other"})
 	pin, publicPin := addText(t, sharer, "pinned", node.AddOptions{}), addText(t, public, "public", node.AddOptions{})
 	receiverPin := addText(t, receiver, "the receiver's", node.AddOptions{})
 	ownTopic, err := sharer.Gossip().Join("news", nil)
@@ -55,7 +64,7 @@ func TestInternetTicketOpensNothingElse(t *testing.T) {
 	_, err = ownTopic.Subscribe()
 	succeed(t, err)
 	shared(t, sharer, []byte("by an ordinary ticket"), node.ShareOptions{})
-	if len(public.Peers()) > 0 {
+	if seesPeer(public, sharer.ID()) {
 		t.Fatal("the public network was contacted without an internet ticket")
 	}
 
@@ -104,10 +113,10 @@ func hasProvider(t *testing.T, n *node.Node, c cid.Cid) bool {
 
 func TestInternetTicketOutlivesRestartUntilItExpires(t *testing.T) {
 	public, o := standIn(t), node.Options{Repo: t.TempDir()}
-	sharer := online(t, o)
+	sharer := unrelayed(t, o)
 	root := parsed(t, shared(t, sharer, []byte("hello"), node.ShareOptions{Internet: true})).Root
 	succeed(t, sharer.Close())
-	sharer = online(t, o)
+	sharer = unrelayed(t, o)
 	until(t, "visit after the restart", func() bool { return seesPeer(sharer, public.ID()) })
 	addText(t, sharer, "brief", node.AddOptions{Share: &node.ShareOptions{Internet: true, Expires: time.Now().Add(2 * time.Second)}})
 	succeed(t, sharer.Unshare(t.Context(), root))
@@ -119,7 +128,7 @@ func TestInternetTicketOutlivesRestartUntilItExpires(t *testing.T) {
 func TestInternetDocumentSyncsAfterRestarts(t *testing.T) {
 	public := standIn(t)
 	ownerOptions, guestOptions := node.Options{Repo: t.TempDir()}, node.Options{Repo: t.TempDir(), Network: "other"}
-	owner, guest := online(t, ownerOptions), online(t, guestOptions)
+	owner, guest := unrelayed(t, ownerOptions), unrelayed(t, guestOptions)
 	open := func(n *node.Node) *replica.Doc {
 		d, err := docs(t, n).Open(t.Context(), "notes")
 		succeed(t, err)
@@ -139,10 +148,10 @@ func TestInternetDocumentSyncsAfterRestarts(t *testing.T) {
 	eventually(t, open(owner), `{"a":1}`)
 
 	succeed(t, errors.Join(owner.Close(), guest.Close()))
-	owner = online(t, ownerOptions) // at another port
+	owner = unrelayed(t, ownerOptions) // at another port
 	set(owner, "b")
 	until(t, "visit after the restart", func() bool { return seesPeer(owner, public.ID()) })
-	guest = online(t, guestOptions)
+	guest = unrelayed(t, guestOptions)
 	eventually(t, open(guest), `{"a":1,"b":1}`)
 	if st := owner.Stats(); st.DHT.TableSize > 0 || st.Gossip.Peers > 0 {
 		t.Errorf("outsiders are in the owner's network: %+v, %+v", st.DHT, st.Gossip)
@@ -158,8 +167,8 @@ func TestInternetNeverWithKey(t *testing.T) {
 		t.Errorf("open with a key and Internet: got %v", err)
 	}
 	standIn(t)
-	text := shared(t, online(t, node.Options{}), []byte("hello"), node.ShareOptions{Internet: true})
-	if _, err := online(t, node.Options{PSK: key}).OpenTicket(t.Context(), text); !errors.Is(err, node.ErrNetwork) {
+	text := shared(t, unrelayed(t, node.Options{}), []byte("hello"), node.ShareOptions{Internet: true})
+	if _, err := unrelayed(t, node.Options{PSK: key}).OpenTicket(t.Context(), text); !errors.Is(err, node.ErrNetwork) {
 		t.Errorf("open an internet ticket with a key: got %v", err)
 	}
 }
