@@ -160,7 +160,7 @@ func requestTunnel(c net.Conn, user *url.Userinfo, authority string) error {
 	switch {
 	case err != nil:
 		return fmt.Errorf("read its answer: %w", err)
-	case answer.StatusCode == http.StatusProxyAuthRequired:
+	case answer.StatusCode == http.StatusProxyAuthRequired, answer.StatusCode == http.StatusUnauthorized:
 		return fmt.Errorf("it answers %q: check USER and PASSWORD in HTTPS_PROXY=http://USER:PASSWORD@HOST:PORT", answer.Status)
 	case answer.StatusCode/100 != 2:
 		return fmt.Errorf("it answers %q to CONNECT %s", answer.Status, authority)
