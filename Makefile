@@ -101,7 +101,7 @@ durability:
 # The features against each other, from a new seed each night; then with each seeded mistake.
 MODEL_STEPS = 100000
 model:
-	$(GO) test ./testground/model -timeout 6h -v -run TestModel -model.steps $(MODEL_STEPS) -model.seed $(shell date +%s)
+	TMPDIR=$(or $(wildcard /dev/shm),$(TMPDIR)) $(GO) test ./testground/model -timeout 6h -v -run TestModel -model.steps $(MODEL_STEPS) -model.seed $(shell date +%s)
 	$(GO) test ./testground/model -timeout 1h -run TestMistakes -model.mistakes
 
 # What an operator does, for root on Linux: packages, the manifests, and an hour against a storage limit.
