@@ -91,11 +91,16 @@ func crowdLegs() []leg {
 		{name: "five homes with daemons", trial: crowd(reach.Crowd{}), took: 1.5 * allowed, alone: true},
 		{name: "five homes with only the ticket", trial: crowd(reach.Crowd{Fresh: true}), took: 1.5 * allowed, alone: true},
 		{name: "five homes and a sharer that leaves", trial: crowd(reach.Crowd{Leaves: true}), alone: true},
-		{
-			name: "a home in a network of 120", most: 100, new: 20, alone: true, once: true,
-			trial: func(program string) reach.Trial {
-				return reach.Quiet{Program: program, Home: reach.Cone, Others: 119, Settle: 3 * time.Minute, Watch: 10 * time.Minute}
-			},
+		quietLeg(25), quietLeg(120),
+	}
+}
+
+// quietLeg is an idle home in a network of so many peers.
+func quietLeg(peers int) leg {
+	return leg{
+		name: fmt.Sprint("a home in a network of ", peers), most: 100, new: 20, alone: true, once: true,
+		trial: func(program string) reach.Trial {
+			return reach.Quiet{Program: program, Home: reach.Cone, Others: peers - 1, Settle: 3 * time.Minute, Watch: 10 * time.Minute}
 		},
 	}
 }

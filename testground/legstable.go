@@ -220,7 +220,7 @@ A goal is held against the median, and no run may fail.
   homes and loses power as soon as it reports that all parts are out; the other two start then.
 - In the rows with a limited relay, that is a Kubo and p2pnode runs with ` + "`--network ipfs`" + `. Both homes are cones;
   in the row without a hole the fetcher's is symmetric.
-- The network of 120 is run once; all others there have public addresses. The home adds a file. Its router's connections
+- The networks of 25 and 120 are run once; all others there have public addresses. The home adds a file. Its router's connections
   are counted from the start, and the new ones from the third minute to the thirteenth, which includes a DHT refresh.
 - Connections are those that the home's router remembers, as Linux does: TCP until it is closed, UDP for two minutes
   after the last packet.`

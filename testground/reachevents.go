@@ -132,7 +132,7 @@ return; a punched path is punched again. The worst run counts.
   (punched) or symmetric (relayed). It runs a daemon for documents and for its own restart.
 - The event comes after a third of a 3 MB file, or of the first "doc open" of a 2 MB document; an edit in each direction
   must follow that. In the rows of edits the document is open, and each side edits during the event or on its return.
-- A restart is SIGTERM and a launch 20 s later. An outage drops all packets for 45 s, and the router forgets its connections.
+- A restart is SIGTERM, SIGKILL after 3 s, and a launch 20 s later. An outage drops all packets for 45 s, and the router forgets its connections.
   Sleep is SIGSTOP and dropped packets for 45 s; unlike real sleep, it lets the monotonic clock run on. A new address
   follows an outage of 5 s.
 - "Moves after" is the longest wait for the next 100 kB after the path's return, of which the line takes 0.8 s; for

@@ -92,6 +92,7 @@ allows no hole, so there the goal is that both sides are told why.
 
 - Both users have an empty home folder, a new public address and no daemon. One types "share --internet" or "doc share --internet".
   The other types "get" or "doc open" with the first ticket, as soon as it is printed; the first byte and the end count from then.
+  A document is written beforehand, after "init".
 - The public network is six Kubos, DHT servers and limited relays, in namespaces with no route out. Two of them replace the
   built-in bootstrappers ("go build -overlay"). Lookups in the live network, which is untried, take longer.
 - The first byte is an upper bound: the time until the file exists, the command ends, or 200 kB have come down the line.

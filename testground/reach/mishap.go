@@ -29,6 +29,9 @@ const (
 	Receiver Party = "receiver"
 )
 
+// drainMax is the time between SIGTERM and SIGKILL. With more, a daemon finishes the transfer first.
+const drainMax = 3 * time.Second
+
 // machine is a host and the programs on it.
 type machine struct {
 	host   *netns.Host
@@ -40,7 +43,11 @@ type machine struct {
 // the launch of the daemon, not its readiness. The daemon lives until ctx ends.
 func (m machine) suffer(ctx context.Context, what Mishap, gap time.Duration) (back time.Time, err error) {
 	if what == Restart {
-		if err := errors.Join(m.daemon.Stop(), wait(ctx, gap)); err != nil {
+		impatient := time.AfterFunc(drainMax, m.daemon.Kill)
+		if err := m.daemon.Stop(); impatient.Stop() && err != nil {
+			return back, err
+		}
+		if err := wait(ctx, gap); err != nil {
 			return back, err
 		}
 		return time.Now(), m.daemon.Start(ctx)

@@ -53,7 +53,7 @@ func (n Newcomers) Run(ctx context.Context, b Bench) (r Result, err error) {
 	share := []string{"share", "--internet", fileName}
 	if n.Load == File {
 		sum, err = write(sharer.file(), n.Size)
-	} else {
+	} else if _, err = sharer.Command(ctx, "init"); err == nil {
 		share, err = []string{"doc", "share", "--internet", docName}, writeDoc(ctx, sharer, n.Size)
 	}
 	if err != nil {
