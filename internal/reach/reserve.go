@@ -116,10 +116,17 @@ func reason(err error) error {
 	return err
 }
 
-// publicAddrs returns the direct public addresses of a relay, at most relayAddrsMax, plain TCP and QUIC first.
+// publicAddrs returns the direct public addresses of a relay, at most relayAddrsMax. WebSocket on port 443
+// comes first, as the only one that an office's proxy lets through; then plain TCP and QUIC.
 func publicAddrs(addrs []ma.Multiaddr) []ma.Multiaddr {
 	addrs = ma.Unique(ma.FilterAddrs(addrs, manet.IsPublicAddr, func(a ma.Multiaddr) bool { return !IsRelayed(a) }))
-	slices.SortStableFunc(addrs, func(a, b ma.Multiaddr) int { return len(a) - len(b) })
+	weight := func(a ma.Multiaddr) int {
+		if port, _ := a.ValueForProtocol(ma.P_TCP); port == "443" && len(a) > 2 {
+			return 0
+		}
+		return len(a)
+	}
+	slices.SortStableFunc(addrs, func(a, b ma.Multiaddr) int { return weight(a) - weight(b) })
 	return addrs[:min(len(addrs), relayAddrsMax)]
 }
 
