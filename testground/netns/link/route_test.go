@@ -117,7 +117,7 @@ func TestReboot(t *testing.T) {
 	if arrives(1, addr(0)) {
 		t.Error("the router remembers a connection")
 	}
-	fresh := addr(0).Next()
+	fresh := addr(9)
 	w.Reboot(0, fresh)
 	if !arrives(0, addr(1)) || [4]byte(w.out[len(w.out)-1].Packet[12:16]) != fresh.As4() {
 		t.Fatal("no packet from the new address")
