@@ -63,8 +63,8 @@ func newHost(key crypto.PrivKey, o Options, own ...libp2p.Option) (host.Host, er
 	if o.NoNATTraversal {
 		opts = append(opts, libp2p.DisableRelay())
 	}
-	route := proxyws.FromEnvironment(nil)
-	opts = append(opts, resources(extraConns(o)), connections(extraConns(o)), identity(key), security, dialling(route))
+	route, relayed := proxyws.FromEnvironment(nil), new(circuits)
+	opts = append(opts, resources(extraConns(o)), connections(extraConns(o)), identity(key), security, dialling(route, relayed))
 	if len(o.PSK) > 0 {
 		opts = append(opts, privateTransports(route))
 	}
@@ -86,6 +86,7 @@ func newHost(key crypto.PrivKey, o Options, own ...libp2p.Option) (host.Host, er
 		}
 		h, err = listen(addrs, opts)
 		if err == nil {
+			relayed.host.Store(&h)
 			return h, nil
 		}
 	}

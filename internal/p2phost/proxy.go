@@ -16,7 +16,7 @@ import (
 const proxyDelay = 500 * time.Millisecond
 
 // dialling ranks dials and resolves names, on the assumption that a proxy, if there is one, may be the only exit.
-func dialling(route *proxyws.Route) libp2p.Option {
+func dialling(route *proxyws.Route, relayed *circuits) libp2p.Option {
 	return func(c *libp2p.Config) error {
 		rank := rankDials
 		if route.HasProxy() {
@@ -26,7 +26,7 @@ func dialling(route *proxyws.Route) libp2p.Option {
 			}
 		}
 		// First, so that a ranker among the caller's options replaces it.
-		c.SwarmOpts = append([]swarm.Option{swarm.WithDialRanker(rank)}, c.SwarmOpts...)
+		c.SwarmOpts = append([]swarm.Option{swarm.WithDialRanker(relayed.ranker(rank))}, c.SwarmOpts...)
 		return nil
 	}
 }

@@ -18,7 +18,7 @@ const (
 	waitMax = 15 * time.Second
 	// nearWait is how long peers on a private network get to connect, and to grant a reservation.
 	nearWait = 4 * time.Second
-	// secondWait is how long a ticket that has one relay waits for a second.
+	// secondWait is how long a ticket that has one relay waits for a second, or for better ones.
 	secondWait = 2 * time.Second
 	// retryPause is how long after a failure a route is not waited for, so that one command with many paths waits once.
 	retryPause = 5 * time.Second
@@ -113,11 +113,16 @@ func (p *Planner) newRelays() (relays []peer.ID) {
 	return relays
 }
 
-// expectsSecond reports whether the ticket depends on one relay, and another is likely.
+// expectsSecond reports whether the ticket depends on relays, and a second or a better one is likely.
 func (p *Planner) expectsSecond(internet bool) bool {
 	addrs := p.o.Addrs(internet)
 	relays, by := ticket.RelaysOf(addrs), p.facts().judge(addrs).By
-	if len(relays) != 1 || by == ByMappedPort || by == ByPublicAddress {
+	switch {
+	case len(relays) == 0 || by == ByMappedPort || by == ByPublicAddress:
+		return false
+	case p.o.Relays.State().Provisional:
+		return true
+	case len(relays) > 1:
 		return false
 	}
 	return by == ByLimitedRelay || len(p.o.Bootstrap) > 1 || slices.ContainsFunc(p.newRelays(), func(r peer.ID) bool { return r != relays[0].ID })
