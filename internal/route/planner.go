@@ -13,9 +13,11 @@ import (
 	"github.com/libp2p/go-libp2p/core/host"
 	"github.com/libp2p/go-libp2p/core/peer"
 	"github.com/libp2p/go-libp2p/core/peerstore"
+	"github.com/libp2p/go-libp2p/p2p/net/swarm"
 	ma "github.com/multiformats/go-multiaddr"
 	manet "github.com/multiformats/go-multiaddr/net"
 
+	"github.com/p2pnode/p2pnode/internal/cause"
 	"github.com/p2pnode/p2pnode/internal/reach"
 	"github.com/p2pnode/p2pnode/internal/ticket"
 )
@@ -93,15 +95,17 @@ func (p *Planner) via(ctx context.Context, relay peer.AddrInfo) error {
 	case err == nil:
 		return nil
 	case errors.Is(err, reach.ErrRefused):
-		return fmt.Errorf("use relay %s: %w: it is in another network, or its operator has to run p2pnode relay allow %s", relay.ID, err, p.o.Host.ID())
+		return fmt.Errorf("%w: it is in another network, or its operator has to run p2pnode relay allow %s", err, p.o.Host.ID())
 	case errors.Is(err, reach.ErrNoRelay):
-		return fmt.Errorf("use relay %s: %w: it has to run p2pnode daemon --relay", relay.ID, err)
+		return fmt.Errorf("%w: it has to run p2pnode daemon --relay", err)
 	case errors.Is(err, reach.ErrOff):
-		return fmt.Errorf("use relay %s: %w: set nat_traversal to true", relay.ID, err)
+		return fmt.Errorf("%w: set nat_traversal to true", err)
 	case ctx.Err() != nil:
-		return fmt.Errorf("use relay %s: no answer within %s: check its address, and that it runs", relay.ID, addTime)
+		return fmt.Errorf("reserve at relay %s: no answer within %s: check its address, and that it runs", relay.ID, addTime)
+	case errors.As(err, new(*swarm.DialError)):
+		return fmt.Errorf("reserve at relay %s: it %s; check its address", relay.ID, cause.Of(err).Words())
 	}
-	return fmt.Errorf("use relay %s: %w", relay.ID, err)
+	return err
 }
 
 func (p *Planner) mapPorts(ctx context.Context) {
@@ -165,13 +169,13 @@ func (p *Planner) Judge(addrs []ma.Multiaddr, public bool) Route {
 	}
 	p.mu.Unlock()
 	if public && r.Works != Anywhere && r.Works != MostHomes {
-		cause := "none granted a reservation in time"
+		why := "none granted a reservation in time"
 		if !p.o.Relays.State().Used {
-			cause = reach.ErrOff.Error()
+			why = reach.ErrOff.Error()
 		} else if len(p.o.DefaultIPs()) == 0 {
-			cause = "this machine has no route to the internet"
+			why = "this machine has no route to the internet"
 		}
-		missing = append(missing, "no relay of the public network is in the ticket: "+cause)
+		missing = append(missing, "no relay of the public network is in the ticket: "+why)
 	}
 	r.Missing = strings.Join(missing, "; ")
 	return r

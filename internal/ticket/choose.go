@@ -114,7 +114,7 @@ func splitRelay(a ma.Multiaddr) (hop ma.Multiaddr, relay peer.ID) {
 	return hop, relay
 }
 
-// Choose returns those of a host's addresses that its tickets name, at most AddrsMax.
+// Choose returns copies of those of a host's addresses that its tickets name, at most AddrsMax.
 func Choose(addrs []ma.Multiaddr, p Preference) (chosen []ma.Multiaddr) {
 	addrs = slices.Clone(addrs)
 	slices.SortStableFunc(addrs, func(a, b ma.Multiaddr) int {
@@ -135,7 +135,7 @@ func Choose(addrs []ma.Multiaddr, p Preference) (chosen []ma.Multiaddr) {
 		})
 		if !spare && taken[s] < s.room() && (s.relay == "" || slices.Contains(relays, s.relay)) {
 			taken[s]++
-			chosen = append(chosen, a)
+			chosen = append(chosen, slices.Clone(a))
 		}
 	}
 	// The addresses of a relay stand together, so that its key is written once.
