@@ -96,7 +96,7 @@ func (n networkName) serviceNames() []string {
 // bootstrap is whom to dial when nobody was named.
 func (n networkName) bootstrap() []peer.AddrInfo {
 	if n.public() {
-		return kad.GetDefaultBootstrapPeerAddrInfos()
+		return PublicBootstrappers()
 	}
 	return nil
 }
