@@ -79,6 +79,7 @@ const settleTime = 4 * time.Minute
 // home starts a node behind a router.
 func (l *lab) home(ctx context.Context, by *standIn) (*labNode, *router) {
 	h := l.hostAt(netip.AddrFrom4([4]byte{192, 168, byte(len(l.nodes)), 2}), nil)
+	makeClient(l.t, h)
 	relays, r := reach.NewRelays(), &router{closed: make(map[peer.ID]time.Time)}
 	h.Network().Notify(&network.NotifyBundle{ConnectedF: r.open, DisconnectedF: r.close})
 	go relays.SpareRouter(ctx, h)
