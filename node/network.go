@@ -51,7 +51,7 @@ func (n *Node) openHost(key crypto.PrivKey, o Options) error {
 	}
 	h, err := p2phost.New(key, n.standing, n.relays, p2phost.Options{
 		Listen: o.Listen, PreferDefaultPort: o.Repo != "", Announce: o.Announce, Bootstrap: o.Bootstrap, PSK: o.PSK,
-		NoNATTraversal: o.NoNATTraversal, Relay: o.Relay, PortMapping: o.PortMapping, Libp2p: o.Libp2p, Gater: n.border.Gater,
+		NoNATTraversal: o.NoNATTraversal, Relay: o.Relay, PortMapping: o.PortMapping, Libp2p: o.Libp2p, Logger: o.Logger, Gater: n.border.Gater,
 	})
 	if err != nil {
 		return err

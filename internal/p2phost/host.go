@@ -63,7 +63,7 @@ func newHost(key crypto.PrivKey, o Options, own ...libp2p.Option) (host.Host, er
 	if o.NoNATTraversal {
 		opts = append(opts, libp2p.DisableRelay())
 	}
-	route, relayed := proxyws.FromEnvironment(nil), new(circuits)
+	route, relayed := proxyws.FromEnvironment(o.Logger), new(circuits)
 	opts = append(opts, resources(extraConns(o)), connections(extraConns(o)), identity(key), security, dialling(route, relayed))
 	if len(o.PSK) > 0 {
 		opts = append(opts, privateTransports(route))

@@ -7,6 +7,8 @@
 package p2phost
 
 import (
+	"log/slog"
+
 	"github.com/libp2p/go-libp2p"
 	"github.com/libp2p/go-libp2p/core/connmgr"
 	"github.com/libp2p/go-libp2p/core/crypto"
@@ -36,6 +38,8 @@ type Options struct {
 	PortMapping bool
 	// Gater adds to the host's connection gater. Default: nothing.
 	Gater func(next connmgr.ConnectionGater) connmgr.ConnectionGater
+	// Logger gets warnings about a proxy. Default: none.
+	Logger *slog.Logger
 	// Libp2p holds further options. They replace the defaults for identity, transports and limits.
 	Libp2p []libp2p.Option
 }
