@@ -121,7 +121,7 @@ var methods = []method{
 	{"node.Node.Unshare", 0, func(f *fixture) []any { return []any{f.add(node.AddOptions{Share: &node.ShareOptions{}})} }},
 	{"node.Node.TicketRoute", 0, func(f *fixture) []any { return []any{f.ticket} }},
 	{"node.Node.AddRoutes", 0, with(node.RouteOptions{})},
-	{"node.Node.ShareDoc", 0, func(f *fixture) []any { return []any{f.newDoc(f.n).ID().String(), node.DocShareOptions{}} }},
+	{"node.Node.ShareDoc", 0, func(f *fixture) []any { return []any{f.doc.ID().String(), node.DocShareOptions{}} }},
 	{"node.Node.JoinDoc", 0, func(f *fixture) []any { return []any{f.docTicket(), rand.Text()} }},
 	{"node.Node.Tickets", 0, func(f *fixture) []any { return []any{f.share} }},
 	{"node.Node.Withdraw", varies, func(f *fixture) []any {

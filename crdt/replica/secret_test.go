@@ -22,7 +22,7 @@ func TestTicketIsSecret(t *testing.T) {
 			ticket, ticket + "a", ticket[:110], strings.ToUpper(ticket), "p2pnode doc open " + ticket, `"` + ticket + `"`,
 			ticket[:60] + "\n" + ticket[60:] + "\nx",
 		} {
-			_, parse := replica.ParseTicket(text[1:])
+			_, parse := replica.ParseTicket(strings.NewReplacer("p2pdoc", "2pdoc", "P2PDOC", "2PDOC").Replace(text))
 			_, open := a.Open(l.ctx, text)
 			_, create := a.Create(l.ctx, text)
 			_, id := replica.ParseID(text)

@@ -126,7 +126,8 @@ func (p *Planner) Learn(issuer peer.AddrInfo) {
 
 func (p *Planner) facts() (f facts) {
 	f.mapped, _ = p.o.Relays.Mapped()
-	f.limited = p.o.Relays.State().Limited
+	s := p.o.Relays.State()
+	f.carriers = slices.DeleteFunc(slices.Clone(s.Relays), func(r peer.ID) bool { return slices.Contains(s.Limited, r) })
 	var refuted []ma.Multiaddr
 	if h, ok := p.o.Host.(interface {
 		ConfirmedAddrs() (reachable, unreachable, unknown []ma.Multiaddr)

@@ -179,10 +179,13 @@ func TestRefusalNamesTheRemedy(t *testing.T) {
 	}
 }
 
-// An address that peers merely saw this host come from, and one of IPv6, are behind a router.
+// An address that peers merely saw this host come from, and one of IPv6, are behind a router. A relay that the host
+// no longer lists is not known to carry content.
 func TestJudge(t *testing.T) {
 	p := new(home).planner(route.Options{Announce: []string{"/dns4/home.example.org/tcp/1", "/ip4/10.0.0.1/tcp/1"}}, true)
+	replaced := "/ip4/1.1.1.2/tcp/1/p2p/" + test.RandPeerIDFatal(t).String() + "/p2p-circuit"
 	for addr, want := range map[string]string{
+		replaced:                       route.ByLimitedRelay,
 		"/dns4/home.example.org/tcp/1": route.ByPublicAddress,
 		"/ip4/10.0.0.1/tcp/1":          route.ByPrivateAddress,
 		"/ip4/9.9.9.9/tcp/1":           route.ByPrivateAddress,

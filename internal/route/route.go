@@ -43,9 +43,9 @@ type Route struct {
 
 // facts are what a host knows of its addresses at one moment.
 type facts struct {
-	open    []ma.Multiaddr // announced, confirmed, or public on an interface
-	mapped  []ma.Multiaddr
-	limited []peer.ID // relays that carry only hole punches
+	open     []ma.Multiaddr // announced, confirmed, or public on an interface
+	mapped   []ma.Multiaddr
+	carriers []peer.ID // relays known to carry content, and not only hole punches
 }
 
 // judge returns the widest route among the addresses of a ticket.
@@ -60,7 +60,7 @@ func (f facts) judge(addrs []ma.Multiaddr) Route {
 		return Route{Works: Anywhere, By: ByMappedPort}
 	case has(f.open):
 		return Route{Works: Anywhere, By: ByPublicAddress}
-	case slices.ContainsFunc(relays, func(r peer.AddrInfo) bool { return !slices.Contains(f.limited, r.ID) }):
+	case slices.ContainsFunc(relays, func(r peer.AddrInfo) bool { return slices.Contains(f.carriers, r.ID) }):
 		return Route{Works: Anywhere, By: ByRelay}
 	case len(relays) > 0:
 		return Route{Works: MostHomes, By: ByLimitedRelay}
