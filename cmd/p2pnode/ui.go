@@ -22,10 +22,11 @@ func uiCommand(a *app) *cobra.Command {
 	var noOpen bool
 	cmd := &cobra.Command{
 		Use:   "ui",
-		Short: "Open a web page that shows what the daemon does",
-		Long: "Open the daemon's web page: content, transfers, peers, documents, storage and what doctor says.\n" +
-			"Drop files on it to add them. The page is served to this machine only. Each printed address works\n" +
-			"once, and whoever opens it controls the daemon until that stops.",
+		Short: "Open the daemon's web page",
+		Long: "Open the daemon's web page, to send and receive files by ticket, browse pins, edit documents and watch\n" +
+			"transfers. The page is served to this machine only. Each printed address works once, and gives full\n" +
+			"control of the daemon until it stops.",
+		Example: "  p2pnode ui\n  p2pnode ui --no-open",
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			c, err := a.daemon(cmd.Context())
@@ -41,16 +42,16 @@ func uiCommand(a *app) *cobra.Command {
 				return err
 			}
 			if err := browse(cmd.Context(), page.URL); err != nil {
-				a.note("no browser was opened (%v): open the address yourself", err)
+				a.note("cannot start a browser (%v): open the address above in one", err)
 			}
 			return nil
 		},
 	}
-	cmd.Flags().BoolVar(&noOpen, "no-open", false, "print the address alone")
+	cmd.Flags().BoolVar(&noOpen, "no-open", false, "print the address without opening a browser")
 	return cmd
 }
 
-// browse opens an address as a person's desktop does.
+// browse opens an address in the default browser.
 func browse(ctx context.Context, url string) error {
 	switch {
 	case runtime.GOOS == "windows":
@@ -58,12 +59,12 @@ func browse(ctx context.Context, url string) error {
 	case runtime.GOOS == "darwin":
 		return exec.CommandContext(ctx, "open", url).Run()
 	case os.Getenv("DISPLAY") == "" && os.Getenv("WAYLAND_DISPLAY") == "":
-		return errors.New("there is no desktop")
+		return errors.New("DISPLAY and WAYLAND_DISPLAY are not set")
 	}
 	return exec.CommandContext(ctx, "xdg-open", url).Run()
 }
 
-// page is the daemon's web page. It is served once somebody has asked for it.
+// page is the daemon's web page. Its server starts at the first request for an address.
 type page struct {
 	node    *node.Node
 	options control.Options
@@ -83,7 +84,7 @@ func (p *page) open() (string, error) {
 	}
 	o := p.options
 	o.Token = rand.Text()
-	h, err := ui.New(control.New(p.node, o), o.Token)
+	h, err := ui.New(p.node, control.New(p.node, o), o.Token)
 	if err != nil {
 		return "", err
 	}
@@ -102,5 +103,6 @@ func (p *page) close() error {
 	if p.server == nil {
 		return nil
 	}
+	defer p.handler.Close()
 	return p.server.Close()
 }

@@ -1,7 +1,7 @@
 package ui
 
 import (
-	"crypto/subtle"
+	"bytes"
 	"net/http"
 	"slices"
 	"sync"
@@ -12,7 +12,7 @@ const (
 	uploadHeader = "Upload-Id"
 	// answersMax bounds the uploads whose answers are kept. The oldest goes first.
 	answersMax = 16
-	// answerSizeMax bounds what is kept of one answer, in bytes. That to one file is a single event.
+	// answerSizeMax bounds what is kept of one answer, in bytes. Its end is kept, where the error is.
 	answerSizeMax = 8 << 10
 )
 
@@ -30,9 +30,7 @@ type answer struct {
 	body []byte
 }
 
-func (a *answers) authorized(r *http.Request) bool {
-	return subtle.ConstantTimeCompare([]byte(r.Header.Get("Authorization")), []byte("Bearer "+a.token)) == 1
-}
+func (a *answers) authorized(r *http.Request) bool { return sameSecret(bearer(r), a.token) }
 
 // record returns api, with its answers to the page's uploads kept.
 func (a *answers) record(api http.Handler) http.Handler {
@@ -83,7 +81,11 @@ type recorder struct {
 
 func (r recorder) Write(p []byte) (int, error) {
 	r.all.mu.Lock()
-	r.kept.body = append(r.kept.body, p[:min(len(p), answerSizeMax-len(r.kept.body))]...)
+	body := append(r.kept.body, p...)
+	for len(body) > answerSizeMax {
+		_, body, _ = bytes.Cut(body, []byte("\n"))
+	}
+	r.kept.body = body
 	r.all.mu.Unlock()
 	return r.ResponseWriter.Write(p)
 }

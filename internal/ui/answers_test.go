@@ -26,7 +26,7 @@ func fullPage(t *testing.T) *ui.Page {
 	n, err := node.Open(t.Context(), node.Options{Offline: true, Store: fullStore{blockstore.NewMem()}})
 	must(t, err)
 	t.Cleanup(func() { n.Close() })
-	page, err := ui.New(control.New(n, control.Options{Token: "token"}), "token")
+	page, err := ui.New(n, control.New(n, control.Options{Token: "token"}), "token")
 	must(t, err)
 	return page
 }
@@ -39,7 +39,7 @@ func TestPageNamesRefusalWhileSending(t *testing.T) {
 	film := file(t, "film", noise(16<<20))
 	must(t, os.Truncate(film, 100<<30)) // sparse
 	b.open(server.URL + page.Link())
-	b.see("#doctor", "disk")
+	b.see("#who", "peer")
 	b.drop(film)
 	b.see("#added", "storage limit is reached")
 	b.see("#added", "raise storage_max")

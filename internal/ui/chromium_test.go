@@ -92,15 +92,13 @@ func (b *browser) send(method string, params object) int {
 	return b.id
 }
 
-// next reads a message. It confirms questions; errors of the page fail the test.
+// next reads a message. Errors of the page fail the test.
 func (b *browser) next() (m message) {
 	b.t.Helper()
 	data, err := b.in.ReadBytes(0)
 	must(b.t, err)
 	must(b.t, json.Unmarshal(data[:len(data)-1], &m))
 	switch {
-	case m.Params["type"] == "confirm":
-		b.send("Page.handleJavaScriptDialog", object{"accept": true})
 	case m.Error != nil, m.Result["exceptionDetails"] != nil, m.Method == "Runtime.exceptionThrown", m.Method == "Page.javascriptDialogOpening":
 		b.t.Fatalf("browser: %s", data[:len(data)-1])
 	}
@@ -133,8 +131,9 @@ func (b *browser) eval(format string, args ...any) any {
 func (b *browser) see(selector, text string) {
 	b.t.Helper()
 	b.eval(`new Promise((done, failed) => {
-		const look = () => document.querySelector(%q)?.innerText.includes(%q) && done();
-		new MutationObserver(look).observe(document, {subtree: true, childList: true});
+		const look = () => document.querySelector(%q)?.checkVisibility() && content(document.querySelector(%[1]q)).includes(%q) && done();
+		const content = (e) => e.matches("input, textarea") ? e.value : e.innerText;
+		setInterval(look, 50); // a field's value changes without an event
 		setTimeout(() => failed("not on the page: " + document.body.innerText), %d);
 		look();
 	})`, selector, text, (patience / 3).Milliseconds())
@@ -170,15 +169,55 @@ func (b *browser) copy(selector string) (text string) {
 	return text
 }
 
+// press presses Tab, Enter or Escape.
+func (b *browser) press(key string) {
+	b.t.Helper()
+	event := object{"key": key, "windowsVirtualKeyCode": map[string]int{"Tab": 9, "Enter": 13, "Escape": 27}[key]}
+	if key == "Enter" {
+		event["text"] = "\r"
+	}
+	for _, event["type"] = range []string{"keyDown", "keyUp"} {
+		b.call("Input.dispatchKeyEvent", event)
+	}
+}
+
+func (b *browser) focused(selector string) bool {
+	return b.eval("document.activeElement.matches(%q)", selector).(bool)
+}
+
+// tabTo presses Tab until an element has the focus.
+func (b *browser) tabTo(selector string) {
+	b.t.Helper()
+	for i := 0; !b.focused(selector); i++ {
+		if i == 60 {
+			b.t.Fatalf("Tab does not reach %s", selector)
+		}
+		b.press("Tab")
+	}
+}
+
+// enter uses a control by keyboard: it types text, if any, and presses Enter.
+func (b *browser) enter(selector, text string) {
+	b.t.Helper()
+	b.see(selector, "")
+	b.tabTo(selector)
+	if text != "" {
+		b.write(text)
+	}
+	b.press("Enter")
+}
+
+func (b *browser) write(text string) { b.call("Input.insertText", object{"text": text}) }
+
 // drop drags files from the disk onto the page.
 func (b *browser) drop(files ...string) {
 	b.t.Helper()
 	data := object{"items": []any{}, "files": files, "dragOperationsMask": 1}
-	b.input("#drop", "Input.dispatchDragEvent", object{"data": data}, "dragEnter", "dragOver", "drop")
+	b.input("h1", "Input.dispatchDragEvent", object{"data": data}, "dragEnter", "dragOver", "drop")
 }
 
-func (b *browser) screenshot() {
+func (b *browser) screenshot(name string) {
 	png, err := base64.StdEncoding.DecodeString(b.call("Page.captureScreenshot", object{"captureBeyondViewport": true})["data"].(string))
 	must(b.t, err)
-	must(b.t, os.WriteFile(filepath.Join(b.t.ArtifactDir(), "page.png"), png, 0o644))
+	must(b.t, os.WriteFile(filepath.Join(b.t.ArtifactDir(), name+".png"), png, 0o644))
 }

@@ -15,12 +15,12 @@ import (
 // below /api/ is the API's.
 func TestHandler(t *testing.T) {
 	api := http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) { io.WriteString(w, "api "+r.URL.Path) })
-	h, err := ui.New(api, "token")
+	h, err := ui.New(nil, api, "token")
 	if err != nil {
 		t.Fatal(err)
 	}
 	for path, want := range map[string]string{
-		"/": "<title>p2pnode", "/page.js": `from "./api.js"`, "/api.js": "Authorization", "/style.css": "prefers-color-scheme", "/api/v1/status": "api /api/v1/status",
+		"/": "<title>p2pnode", "/page.js": `from "./api.js"`, "/api.js": "Authorization", "/style.css": "color-scheme", "/api/v1/status": "api /api/v1/status",
 	} {
 		w := httptest.NewRecorder()
 		h.ServeHTTP(w, httptest.NewRequest("GET", path, nil))
@@ -37,8 +37,22 @@ func TestHandler(t *testing.T) {
 	}
 }
 
+func TestRoutesNeedTokenOrKey(t *testing.T) {
+	page, err := ui.New(nil, http.NotFoundHandler(), "token")
+	must(t, err)
+	for _, route := range []string{"POST /ui/save", "POST /ui/describe", "POST /ui/qr", "POST /ui/downloads/add", "POST /ui/downloads/ls",
+		"POST /ui/downloads/rm", "POST /ui/downloads/retry", "POST /ui/doc/outline", "POST /ui/doc/sync", "GET /save/KEY"} {
+		method, path, _ := strings.Cut(route, " ")
+		w := httptest.NewRecorder()
+		page.ServeHTTP(w, httptest.NewRequest(method, path, strings.NewReader("{}")))
+		if w.Code != http.StatusUnauthorized && w.Code != http.StatusForbidden {
+			t.Errorf("%s: status %d", route, w.Code)
+		}
+	}
+}
+
 func TestKeyWorksOnce(t *testing.T) {
-	page, err := ui.New(http.NotFoundHandler(), "secret")
+	page, err := ui.New(nil, http.NotFoundHandler(), "secret")
 	must(t, err)
 	opens := func(link string) bool {
 		w, r := httptest.NewRecorder(), httptest.NewRequest("POST", "/token", nil)

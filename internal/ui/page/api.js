@@ -1,77 +1,66 @@
-// The control API: events, one JSON object a line, of which the last is a result or an error.
+// The daemon's routes. An answer is events, one JSON object a line, of which the last is a result or an error.
 
-// The key follows the # of the address, and buys the token once. The tab keeps that across reloads.
-if (location.hash.length > 1) {
-  const key = location.hash.slice(1);
+// A key follows the # of the address and buys the token once. The tab keeps the token across reloads.
+const keyInAddress = () => /^#(\w+)$/.exec(location.hash)?.[1];
+if (keyInAddress()) {
+  const key = keyInAddress();
   history.replaceState(null, "", "/");
   const answer = await fetch("/token", { method: "POST", headers: { Authorization: `Bearer ${key}` } }).catch(() => null);
   if (answer?.ok) sessionStorage.setItem("token", await answer.text());
 }
-addEventListener("hashchange", () => location.reload()); // a new address was pasted into this tab
+addEventListener("hashchange", () => keyInAddress() && location.reload()); // a new address was pasted into this tab
+
 export const token = sessionStorage.getItem("token");
-const headers = { Authorization: `Bearer ${token}` };
+export const headers = { Authorization: `Bearer ${token}` };
 
-const parse = (text) => text.split("\n").slice(0, -1).filter(Boolean).map((line) => JSON.parse(line)); // whole lines
-const errorOf = (event) => new Error([event.message, event.hint].filter(Boolean).join(": "));
-
-function read(text) {
-  const events = parse(text);
-  const last = events.at(-1);
-  if (last?.type === "error") throw errorOf(last);
-  if (last?.type !== "result") throw new Error("The daemon stopped before it had answered.");
-  return { items: events.filter((e) => e.type === "item"), result: last };
-}
-
-export async function call(route, { method = "GET", query = {} } = {}) {
-  let answer;
-  try {
-    answer = await fetch(`/api/v1/${route}?${new URLSearchParams(query)}`, { method, headers });
-  } catch {
-    throw new Error("The daemon does not answer. Once it runs again, run: p2pnode ui");
+// A Failure has a hint on what to do. offline marks the loss of the daemon.
+export class Failure extends Error {
+  constructor({ message, hint, offline }) {
+    super(message);
+    Object.assign(this, { hint, offline });
   }
-  if (answer.status === 401) throw new Error("The daemon was restarted. Open the page with: p2pnode ui");
-  return read(await answer.text());
 }
 
-const refusalPause = 500; // milliseconds between two looks for a refusal
+export const offline = () => new Failure({ message: "The daemon does not answer.", hint: "When it runs again, open a new page with p2pnode ui.", offline: true });
 
-// refusal returns the error with which the daemon has refused an upload, if it has. The browser shows no
-// answer while it is sending, and none at all if the daemon hangs up first.
-async function refusal(id) {
-  const text = await fetch(`/answer/${id}`, { headers }).then((answer) => (answer.ok ? answer.text() : "")).catch(() => "");
-  const last = parse(text).at(-1);
-  return last?.type === "error" ? errorOf(last) : null;
-}
+// wholeEvents parses the complete lines of a text.
+export const wholeEvents = (text) => text.split("\n").slice(0, -1).filter(Boolean).map((line) => JSON.parse(line));
 
-// upload adds a file. XMLHttpRequest reports how much is sent; fetch does not.
-export function upload(file, share, progress) {
-  return new Promise((done, failed) => {
-    const id = crypto.randomUUID();
-    const r = new XMLHttpRequest();
-    r.open("POST", `/api/v1/add?${new URLSearchParams({ name: file.name, share })}`);
-    r.setRequestHeader("Authorization", headers.Authorization);
-    r.setRequestHeader("Content-Type", "application/octet-stream");
-    r.setRequestHeader("Upload-Id", id);
-    r.upload.onprogress = (e) => progress(e.total ? e.loaded / e.total : 1);
-    r.onerror = async () => failed(await refusal(id) ?? new Error("The file could not be read, or the daemon does not answer."));
-    r.onload = () => {
-      try {
-        done(read(r.responseText).result);
-      } catch (e) {
-        failed(e);
+async function* eventsOf(path, request) {
+  try {
+    const answer = await fetch(path, { ...request, headers });
+    if (answer.status === 401) throw offline();
+    const reader = answer.body.pipeThrough(new TextDecoderStream()).getReader();
+    try {
+      for (let rest = "", chunk; !(chunk = await reader.read()).done;) {
+        const text = rest + chunk.value;
+        rest = text.slice(text.lastIndexOf("\n") + 1);
+        yield* wholeEvents(text);
       }
-    };
-    async function watch() {
-      if (r.readyState === XMLHttpRequest.DONE) return;
-      const error = await refusal(id);
-      if (!error) {
-        setTimeout(watch, refusalPause);
-        return;
-      }
-      r.abort();
-      failed(error);
+    } finally {
+      reader.cancel().catch(() => {});
     }
-    setTimeout(watch, refusalPause);
-    r.send(file);
-  });
+  } catch (e) {
+    throw e.name === "AbortError" ? e : offline();
+  }
 }
+
+// read returns the result with its items. Beyond limit items it ends the request and sets more.
+async function read(events, limit = Infinity) {
+  const items = [];
+  for await (const e of events) {
+    if (e.type === "error") throw new Failure(e);
+    if (e.type === "result") return { ...e, items };
+    if (e.type !== "item") continue;
+    if (items.length === limit) return { items, more: true };
+    items.push(e);
+  }
+  throw offline();
+}
+
+// get and post call the control API.
+export const get = (route, query = {}, limit) => read(eventsOf(`/api/v1/${route}?${new URLSearchParams(query)}`), limit);
+export const post = (route, form, signal) => read(eventsOf(`/api/v1/${route}`, { method: "POST", body: new URLSearchParams(form), signal }));
+
+// ask calls one of the page's own routes.
+export const ask = (route, body = {}) => read(eventsOf(`/ui/${route}`, { method: "POST", body: JSON.stringify(body) }));

@@ -1,0 +1,64 @@
+// The editor of one text. It sends what was typed as a change of a base, and the daemon merges that with the
+// edits of peers.
+//
+// Invariant: the document has every edit that led to base, and the textarea is base plus the typing since.
+import { ask } from "./api.js";
+import { h } from "./dom.js";
+
+const savePause = 700; // milliseconds from a keystroke to its commit
+const retryPause = 3000; // milliseconds
+
+export class Editor {
+  area;
+  loaded = false;
+  error = null;
+  #place;
+  #changed;
+  #base = "";
+  #composing = false;
+  #timer = 0;
+  #last = Promise.resolve();
+
+  // changed is called when loaded, unsaved or error may have changed.
+  constructor(doc, path, label, changed) {
+    this.#place = { doc, path };
+    this.#changed = changed;
+    this.area = h("textarea", { "aria-label": label, readonly: "", spellcheck: "false", dir: "auto" });
+    this.area.oninput = () => { this.#syncIn(savePause); changed(); };
+    this.area.addEventListener("compositionstart", () => { this.#composing = true; });
+    this.area.addEventListener("compositionend", () => { this.#composing = false; this.#syncIn(savePause); });
+  }
+
+  get unsaved() { return this.area.value !== this.#base; }
+
+  // sync stores the typing and shows the edits of peers. Exchanges never overlap.
+  sync() { return (this.#last = this.#last.then(() => this.#exchange())); }
+
+  #syncIn(pause) {
+    this.#timer ||= setTimeout(() => { this.#timer = 0; this.sync(); }, pause);
+  }
+
+  async #exchange() {
+    if (this.#composing) return; // changing the textarea would cancel the input method; its end syncs
+    const text = this.area.value;
+    try {
+      const { splices } = await ask("doc/sync", { ...this.#place, base: this.#base, text });
+      this.#base = text;
+      if (this.area.value === text && !this.#composing) this.#apply(splices);
+      else this.#syncIn(savePause); // the splices no longer fit, and the next answer has them again
+      this.error = null;
+    } catch (e) {
+      this.error = e;
+      this.#syncIn(retryPause);
+    }
+    this.#changed();
+  }
+
+  #apply(splices) {
+    const { scrollTop } = this.area;
+    for (const s of splices.toReversed()) this.area.setRangeText(s.text, s.from, s.to, "preserve");
+    this.area.scrollTop = scrollTop;
+    this.#base = this.area.value;
+    this.loaded = true;
+  }
+}

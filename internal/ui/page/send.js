@@ -1,0 +1,81 @@
+// The two drop zones: Send issues private tickets, and Publish makes public pins.
+import { actions, at, bar, list, more, nameOf, row } from "./dom.js";
+import { button, errorOf } from "./feedback.js";
+import { percent } from "./format.js";
+import { refreshHealth } from "./node.js";
+import { refreshPins } from "./pins.js";
+import { refreshShares, showShare } from "./shares.js";
+import { chosen, dropped } from "./sources.js";
+import { upload } from "./upload.js";
+import { go, view } from "./views.js";
+
+const sending = {
+  view: "transfers", rows: "added", inputs: ["files", "folder"], refresh: refreshShares,
+  terms: () => ({ share: true, private: true, expires: at("expires").value, internet: at("internet").checked }),
+};
+const publishing = { view: "pins", rows: "pinned", inputs: ["pin-files", "pin-folder"], refresh: refreshPins, terms: () => ({}) };
+
+const jobs = new Set(); // uploads that wait or run, and those with an error or a note to read
+let queue = Promise.resolve();
+
+function jobRow(job) {
+  const { name } = job.source;
+  const running = !job.error && !job.note;
+  const stop = button(running ? "Cancel" : "Dismiss", name, () => { job.stop.abort(); jobs.delete(job); draw(); });
+  const state = job.sent === undefined ? "waiting" : job.sent < 1 ? percent(job.sent) : "storing";
+  return row(job.id, nameOf(name), actions(running && state, stop), running && bar(job.sent ?? 0, name), job.note && more(job.note), job.error && errorOf(job.error));
+}
+
+function draw() {
+  for (const zone of [sending, publishing]) list(zone.rows, [...jobs].filter((job) => job.zone === zone), jobRow);
+}
+
+// A ticket opens by itself only if that interrupts nothing.
+const idle = () => view() === "transfers" && !document.querySelector("dialog[open]") && !at("ticket").value;
+
+async function perform(job, terms, alone) {
+  const { name } = job.source;
+  try {
+    const content = await job.source.read();
+    const added = await upload(content, { name, ...terms }, (sent) => { job.sent = sent; draw(); }, job.stop.signal);
+    await job.zone.refresh();
+    if (content.repos?.length) job.note = `Added without ${content.repos.join(", ")}: a repo holds a node's private key.`;
+    else jobs.delete(job);
+    draw();
+    if (added.ticket && alone && !job.note && idle()) await showShare(added.cid, added);
+  } catch (e) {
+    job.error = e;
+    draw();
+  }
+}
+
+function add(zone, sources) {
+  const terms = zone.terms(); // read once: a later click must not change the terms of files that still wait
+  for (const source of sources) {
+    const job = { id: crypto.randomUUID(), zone, source, stop: new AbortController() };
+    jobs.add(job);
+    queue = queue.then(() => perform(job, terms, sources.length === 1));
+  }
+  queue.then(refreshHealth);
+  draw();
+}
+
+for (const zone of [sending, publishing]) {
+  for (const input of zone.inputs.map(at)) input.onchange = () => { add(zone, chosen(input)); input.value = ""; };
+}
+for (const b of document.querySelectorAll("[data-picks]")) b.onclick = () => at(b.dataset.picks).click();
+
+// Files may be dropped anywhere. Only the Pins view publishes them. Dragged text is left to the browser.
+for (const kind of ["dragover", "dragleave", "drop"]) {
+  document.addEventListener(kind, (e) => {
+    if (!e.dataTransfer.types.includes("Files")) return;
+    e.preventDefault();
+    document.body.classList.toggle("dragging", kind === "dragover");
+    if (kind !== "drop") return;
+    const zone = view() === publishing.view ? publishing : sending;
+    go(zone.view);
+    add(zone, dropped(e.dataTransfer));
+  });
+}
+
+addEventListener("beforeunload", (e) => [...jobs].some((job) => !job.error && !job.note) && e.preventDefault());

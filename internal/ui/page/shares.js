@@ -1,0 +1,42 @@
+// The tickets that this node has issued for files and folders.
+import { get, post } from "./api.js";
+import { browse, opener } from "./browse.js";
+import { actions, list, more, row } from "./dom.js";
+import { button, confirmed } from "./feedback.js";
+import { newestFirst, short, size, when } from "./format.js";
+import { refreshHealth } from "./node.js";
+import { poll } from "./poll.js";
+import { showTicket } from "./ticket.js";
+
+export let shares = [];
+
+async function withdraw(t, name) {
+  const rest = t.share.tickets.length > 1 ? "The other tickets for this content keep working." : "This node deletes its copy unless it is pinned.";
+  if (!await confirmed(`Withdraw the ticket for ${name}?`, `The ticket stops working. Receivers keep what they have downloaded. ${rest}`, "Withdraw")) return;
+  await post("tickets/withdraw", { ticket: t.id });
+  await refreshShares();
+  refreshHealth();
+}
+
+function ticketRow(t) {
+  const { cid, folder, tickets } = t.share;
+  const name = t.name || short(cid);
+  const newest = t.id === tickets.at(-1).id; // the daemon prints no other one again
+  return row(t.id, opener(name, () => browse(cid, name)), actions(
+    newest && button("Show", name, async () => showShare(cid, await get("shares/ticket", { ref: cid }))),
+    button("Withdraw", name, () => withdraw(t, name)),
+  ), more(folder && "Folder", size(t.share.size), t.expires ? `expires ${when(t.expires)}` : "never expires", t.internet && "internet",
+    (t.public || t.legacy) && "readable by CID", tickets.length > 1 && `issued ${when(t.created)}`));
+}
+
+export const refreshShares = poll("shares", 2, async () => {
+  ({ items: shares } = await get("shares/ls"));
+  const tickets = shares.flatMap((share) => (share.tickets ?? []).map((t) => ({ ...t, share }))).sort(newestFirst);
+  list("shares", tickets, ticketRow, "Tickets for what you send appear here.");
+});
+
+// showShare shows the newest ticket of a share, given its text and route.
+export function showShare(cid, { ticket, route }) {
+  const t = shares.find((s) => s.cid === cid)?.tickets.at(-1) ?? {};
+  return showTicket({ ticket, route, name: t.name || short(cid), expires: t.expires ? when(t.expires) : "Never", command: "p2pnode get" });
+}

@@ -1,0 +1,46 @@
+// A source is a file or folder that the user has dropped or chosen. Its read returns what upload takes.
+import { Failure } from "./api.js";
+import { tar } from "./tar.js";
+
+const fileSource = (file) => ({ name: file.name, read: async () => ({ body: file }) });
+
+// folderSource leaves out repos, as p2pnode add does, since each holds a node's private key.
+const folderSource = (name, list) => ({
+  name,
+  async read() {
+    const entries = await list();
+    const paths = new Set(entries.map((e) => e.path));
+    const repos = entries.filter((e) => e.file && /(^|\/)key$/.test(e.path)).map((e) => e.path.slice(0, -"key".length))
+      .filter((dir) => paths.has(`${dir}version`) || paths.has(`${dir}lock`));
+    if (repos.includes("")) throw new Failure({ message: "This folder is a repo, which holds a node's private key.", hint: "Choose another folder." });
+    const kept = entries.filter((e) => !repos.some((dir) => `${e.path}/`.startsWith(dir)));
+    return { body: tar([{ path: "." }, ...kept]), folder: true, repos };
+  },
+});
+
+async function walk(directory, prefix, entries) {
+  const reader = directory.createReader();
+  for (let batch; (batch = await new Promise((done, failed) => { reader.readEntries(done, failed); })).length;) {
+    for (const e of batch) {
+      const path = prefix + e.name;
+      entries.push({ path, file: e.isFile ? await new Promise((done, failed) => { e.file(done, failed); }) : null });
+      if (e.isDirectory) await walk(e, `${path}/`, entries);
+    }
+  }
+  return entries;
+}
+
+// dropped must be called while the drop event is handled.
+export function dropped(transfer) {
+  return [...transfer.items].filter((item) => item.kind === "file").map((item) => {
+    const entry = item.webkitGetAsEntry();
+    return entry?.isDirectory ? folderSource(entry.name, () => walk(entry, "", [])) : fileSource(item.getAsFile());
+  });
+}
+
+export function chosen(input) {
+  const files = [...input.files];
+  if (!input.webkitdirectory || !files.length) return files.map(fileSource);
+  const name = files[0].webkitRelativePath.split("/")[0];
+  return [folderSource(name, () => files.map((file) => ({ path: file.webkitRelativePath.slice(name.length + 1), file })))];
+}
