@@ -38,6 +38,7 @@ type Doc struct {
 	gone     chan struct{} // closed when it is forgotten
 	running  sync.WaitGroup
 	health   health
+	pullers  pullers
 	proven   proven
 	guest    atomic.Pointer[guest] // the function of an Update that has mu, or nil
 

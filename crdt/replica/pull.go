@@ -3,6 +3,7 @@ package replica
 import (
 	"context"
 	"fmt"
+	"sync"
 
 	"github.com/libp2p/go-libp2p/core/peer"
 
@@ -22,6 +23,11 @@ const (
 // ends the pull; commits applied until then stay.
 func (d *Doc) pull(ctx context.Context, from peer.ID) (applied int, err error) {
 	err = d.heed(ctx, from, func(ctx context.Context) error {
+		end, err := d.pullers.begin(ctx, from)
+		if err != nil {
+			return err
+		}
+		defer end()
 		return redial.Across(ctx, d.replica.o.Host, from, func() error {
 			return d.replica.withSlot(ctx, func() error { n, err := d.pullAll(ctx, from); applied += n; return err })
 		})
@@ -30,6 +36,45 @@ func (d *Doc) pull(ctx context.Context, from peer.ID) (applied int, err error) {
 		err = fmt.Errorf("pull %s from %s: %w", d.id, from, err)
 	}
 	return applied, err
+}
+
+// pullers admits one pull of a document from each peer at a time. A second one would fetch the same commits again.
+type pullers struct {
+	mu      sync.Mutex
+	running map[peer.ID]chan struct{} // closed when the pull has ended
+}
+
+// begin waits for the turn of a pull from p.
+func (s *pullers) begin(ctx context.Context, p peer.ID) (end func(), err error) {
+	for {
+		ended, mine := s.take(p)
+		if mine {
+			return func() {
+				s.mu.Lock()
+				defer s.mu.Unlock()
+				delete(s.running, p)
+				close(ended)
+			}, nil
+		}
+		select {
+		case <-ended:
+		case <-ctx.Done():
+			return nil, ctx.Err()
+		}
+	}
+}
+
+func (s *pullers) take(p peer.ID) (ended chan struct{}, mine bool) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if ended := s.running[p]; ended != nil {
+		return ended, false
+	}
+	if s.running == nil {
+		s.running = make(map[peer.ID]chan struct{})
+	}
+	s.running[p] = make(chan struct{})
+	return s.running[p], true
 }
 
 func (d *Doc) pullAll(ctx context.Context, from peer.ID) (applied int, err error) {

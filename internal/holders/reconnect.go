@@ -8,6 +8,7 @@ import (
 
 	"github.com/libp2p/go-libp2p/core/peer"
 
+	"github.com/p2pnode/p2pnode/exchange"
 	"github.com/p2pnode/p2pnode/internal/cause"
 	"github.com/p2pnode/p2pnode/internal/redial"
 )
@@ -55,10 +56,10 @@ func (w *wait) reconnect(ctx context.Context, sources []peer.AddrInfo, blocks in
 			}
 		}
 	})
-	connected := func(p peer.AddrInfo) bool { return redial.Connected(w.h.net.Host, p.ID) }
-	for !w.moves(w.lane.Progress().Blocks, blocks) {
-		if w.parked.Load() > 0 || !slices.ContainsFunc(sources, connected) {
-			w.noteWaiting()
+	for p := w.lane.Progress(); !w.moves(p.Blocks, blocks); p = w.lane.Progress() {
+		away := w.away(sources, p)
+		if w.waiting.Store(away); away {
+			w.startClock()
 		}
 		if w.waited() >= w.patience.Limit {
 			w.wake()
@@ -67,6 +68,18 @@ func (w *wait) reconnect(ctx context.Context, sources []peer.AddrInfo, blocks in
 			return
 		}
 	}
+}
+
+// away reports whether the fetch lacks a source, as opposed to a block being slow.
+func (w *wait) away(sources []peer.AddrInfo, progress exchange.Progress) bool {
+	lost := func(p peer.AddrInfo) bool { return !redial.Connected(w.h.net.Host, p.ID) }
+	switch issuer := w.issuer(); {
+	case issuer.ID != "" && !lost(issuer), len(sources) > 0 && !slices.ContainsFunc(sources, lost):
+		return false
+	case w.parked.Load() > 0:
+		return true
+	}
+	return progress.Peers == 0
 }
 
 // keepConnected probes a source, redials it and proves the lane's ticket again, until ctx ends.

@@ -170,7 +170,7 @@ func (w *wait) sources(p exchange.Progress) (list []peer.AddrInfo) {
 func (w *wait) park(ctx context.Context, changed <-chan struct{}) (release func(), err error) {
 	w.parked.Add(1)
 	defer w.parked.Add(-1)
-	w.noteWaiting()
+	w.startClock()
 	select {
 	case w.scout <- struct{}{}:
 		release = func() { <-w.scout }
@@ -207,8 +207,8 @@ func (w *wait) wake() {
 	w.changed = make(chan struct{})
 }
 
-func (w *wait) noteWaiting() {
-	w.waiting.Store(true)
+// startClock begins the time that the patience limits, unless it runs.
+func (w *wait) startClock() {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	if w.since.IsZero() {

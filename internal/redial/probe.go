@@ -146,13 +146,23 @@ func Watch(ctx context.Context, h host.Host) {
 			slots <- struct{}{}
 			probes.Go(func() {
 				defer func() { <-slots }()
-				closeIfDead(ctx, h, r.old, replacedTime)
-				// libp2p punches no hole while it has a direct connection. The peer's next dial starts a punch.
-				if r.old.IsClosed() && !relayed(r.old) && relayed(r.fresh) && r.fresh.Stat().Direction == network.DirInbound {
-					_ = r.fresh.Close()
-				}
+				retire(ctx, h, r.old, r.fresh)
 			})
 		}
+	}
+}
+
+// retire closes an old connection if it is dead and a fresh one works.
+func retire(ctx context.Context, h host.Host, old, fresh network.Conn) {
+	greeted, cancel := context.WithTimeout(ctx, probeTime)
+	defer cancel()
+	if greet(greeted, fresh) != nil {
+		return // a mere test of the path replaces nothing
+	}
+	closeIfDead(ctx, h, old, replacedTime)
+	// libp2p punches no hole while it has a direct connection. The peer's next dial starts a punch.
+	if old.IsClosed() && !relayed(old) && relayed(fresh) && fresh.Stat().Direction == network.DirInbound {
+		_ = fresh.Close()
 	}
 }
 
