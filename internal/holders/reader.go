@@ -246,6 +246,9 @@ func (r *Reader) Get(ctx context.Context, c cid.Cid) (block.Block, error) {
 	if err == nil && l == r.open {
 		if way := r.h.route(c); way.private && r.h.ticketFor(ctx, way, c) == nil {
 			r.h.o.Labels.Reveal(c) // its ticket is gone, and a peer serves it without one
+			if c.Type() != cid.Raw {
+				_ = r.h.o.Labels.Save(ctx) // or its links are refused after a restart; a full disk must not stop a read
+			}
 		}
 	}
 	return b, err
@@ -289,12 +292,18 @@ func (r *Reader) FetchDAG(ctx context.Context, root cid.Cid, o exchange.FetchOpt
 	l.FetchDAG(root, o)
 }
 
-// Progress reports how far the lane is that was asked last.
+// Progress reports how far the lane is that was asked last, and what all lanes have received.
 func (r *Reader) Progress() exchange.Progress {
 	r.mu.Lock()
-	l := r.last
+	l, lanes := r.last, slices.AppendSeq([]*lane{r.open}, maps.Values(r.lanes))
 	r.mu.Unlock()
 	p := l.Progress()
+	for _, other := range lanes {
+		if other != l {
+			more := other.Progress()
+			p.Blocks, p.Bytes = p.Blocks+more.Blocks, p.Bytes+more.Bytes
+		}
+	}
 	if l.wait != nil && l.wait.waiting.Load() {
 		p.Phase = string(redial.PeerAway)
 	}

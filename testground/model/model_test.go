@@ -69,6 +69,8 @@ func TestStories(t *testing.T) {
 		{"a killed share stays private", "owner share-kill 8; owner backup; owner open-backup"},
 		{"a killed restore is completed", "owner add 2; owner share 0; holder pin 2; holder interrupt 0; holder backup; holder recover-kill; holder get 0"},
 		{"a folder is shared", "owner share 9; holder interrupt 9; holder gc; holder get 9; owner add 0; stranger fetch 0"},
+		{"content that became public stays so", "owner share 0; owner withdraw 0; holder get-dead 0; owner add 0; holder evict; holder interrupt 0; holder restart; holder get 0"},
+		{"a download by two routes is kept", "owner share 0; holder get 0; owner add 9; holder evict; holder interrupt 9; holder gc"},
 		{"a ticket opens one share", "owner share 0; owner share 2; holder get-foreign 0"},
 		{"edits stay among members", "owner edit; holder edit; owner kill; owner edit"},
 		{"a pin survives", "owner add 0; owner add 1; owner unpin 1; owner kill; owner evict; stranger fetch 0"},
