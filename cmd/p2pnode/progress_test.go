@@ -42,14 +42,14 @@ func TestMeterSwarm(t *testing.T) {
 // Without a terminal there is no bar; a line if asked for; nothing when quiet.
 func TestMeterModes(t *testing.T) {
 	for _, test := range []struct {
-		app  app
+		app  *app
 		want string
 	}{
-		{app{progress: "auto"}, ""},
-		{app{progress: "none"}, ""},
-		{app{progress: "plain", quiet: true}, ""},
-		{app{progress: "plain", json: true}, ""},
-		{app{progress: "plain"}, "p2pnode: get: 0 B"},
+		{&app{progress: "auto"}, ""},
+		{&app{progress: "none"}, ""},
+		{&app{progress: "plain", quiet: true}, ""},
+		{&app{progress: "plain", json: true}, ""},
+		{&app{progress: "plain"}, "p2pnode: get: 0 B"},
 	} {
 		var stderr bytes.Buffer
 		test.app.stderr = &stderr

@@ -27,7 +27,7 @@ const (
 func (d *Doc) noteArrival(p peer.ID) {
 	select {
 	case d.arrivals <- p:
-	default: // the topic is not small
+	default: // the topic is not small, or not probed
 	}
 	if d.swallowed.Swap(false) {
 		d.announceSoon()
@@ -37,6 +37,9 @@ func (d *Doc) noteArrival(p peer.ID) {
 // probing checks after each announcement that the latest members are still there, and redials those that are not. A
 // dead connection would swallow edits until the transport times out.
 func (d *Doc) probing(ctx context.Context, topic Topic) {
+	if _, dials := d.replica.o.Topics.(Introducer); !dials {
+		return // the program decides which members are connected
+	}
 	var regains errgroup.Group
 	regains.SetLimit(fewMembers)
 	defer regains.Wait()

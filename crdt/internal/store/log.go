@@ -21,8 +21,8 @@ const (
 	pageBits = 8
 	// singleReadsMax is up to how many entries single reads are cheaper than a query for their page.
 	singleReadsMax = 32
-	// markSize is roughly how many bytes of commits lie between two marks.
-	markSize = 4 << 20
+	// markSize is roughly how many bytes of commits lie between two marks. An interrupted pull loses that much.
+	markSize = 512 << 10
 )
 
 func pageKey(doc commit.ID, page uint64) string {
