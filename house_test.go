@@ -22,6 +22,7 @@ var arrows = map[string][]string{
 	"internal/diff":     {},
 	"internal/errno":    {},
 	"internal/infile":   {},
+	"internal/ignore":   {},
 	"internal/lifetime": {},
 	"internal/quantity": {},
 	"internal/terminal": {},
@@ -36,11 +37,15 @@ var arrows = map[string][]string{
 	"internal/bitrate":       {"internal/quantity"},
 	"internal/suggest":       {},
 	"internal/cause":         {"internal/errno"},
+	"internal/redial":        {"internal/cause"},
 	"internal/handshake":     {},
 	"internal/meeting":       {},
-	"internal/reach":         {},
+	"internal/reach/portmap": {},
+	"internal/reach":         {"internal/reach/portmap"},
 	"internal/standing":      {},
 	"internal/ticket":        {},
+	"internal/proxyws":       {},
+	"internal/carrier":       {},
 
 	"internal/car":              {"block"},
 	"dht/keyspace":              {},
@@ -78,13 +83,13 @@ var arrows = map[string][]string{
 	"blockstore/disk/index": {"blockstore/disk/badgerdb"},
 	"blockstore/disk":       {"internal/car", "block", "blockstore", "blockstore/disk/index", "blockstore/disk/segment", "blockstore/disk/volume"},
 	"dht":                   {"dht/keyspace", "dht/prompt"},
-	"exchange":              {"block", "blockstore", "exchange/wire", "exchange/frame", "exchange/flow", "exchange/internal/upload", "exchange/skeleton", "exchange/swap", "exchange/swarm", "internal/cause"},
+	"exchange":              {"block", "blockstore", "exchange/flow", "exchange/frame", "exchange/internal/upload", "exchange/skeleton", "exchange/swap", "exchange/swarm", "exchange/wire", "internal/cause", "internal/redial"},
 	"internal/docedit":      {"crdt", "crdt/commit", "internal/diff"},
 	"internal/logs":         {},
 	"internal/otlp":         {},
 	"internal/tracing":      {},
 	"gossip":                {"internal/meeting", "internal/lifetime"},
-	"crdt/replica":          {"block", "crdt", "crdt/archive", "crdt/commit", "crdt/internal/store", "crdt/reconcile", "crdt/wire", "internal/ctxio", "internal/lifetime"},
+	"crdt/replica":          {"block", "crdt", "crdt/archive", "crdt/commit", "crdt/internal/store", "crdt/reconcile", "crdt/wire", "internal/cause", "internal/ctxio", "internal/lifetime", "internal/redial", "internal/ticket"},
 	"crdt/datastore":        {"crdt", "crdt/commit", "crdt/replica"}, // above it, and no part of a node
 
 	"internal/retain":   {"block", "blockstore", "blockstore/disk", "unixfs/codec"},
@@ -93,20 +98,22 @@ var arrows = map[string][]string{
 	"internal/download": {"internal/lifetime", "internal/retain"},
 	"internal/access":   {"block", "blockstore", "internal/retain", "unixfs/codec"},
 	"internal/share":    {"blockstore/disk", "internal/retain", "internal/ticket"},
-	"internal/holders":  {"block", "blockstore", "exchange", "internal/access", "internal/lifetime", "internal/retain", "internal/share", "internal/ticket", "unixfs/codec"},
+	"internal/route":    {"internal/cause", "internal/reach", "internal/ticket"},
+	"internal/holders":  {"block", "blockstore", "exchange", "internal/access", "internal/cause", "internal/lifetime", "internal/redial", "internal/retain", "internal/share", "internal/ticket", "unixfs/codec"},
+	"internal/internet": {"crdt/commit", "crdt/replica", "crdt/wire", "dht", "gossip", "internal/reach"},
 	"internal/backup":   {"block", "blockstore/disk", "blockstore/disk/badgerdb", "blockstore/disk/segment", "blockstore/disk/volume", "crdt/replica", "internal/access", "internal/car", "internal/ctxio", "internal/outfile", "internal/pin", "internal/repo", "internal/retain", "unixfs/codec"},
-	"internal/p2phost":  {"crdt/replica", "dht", "exchange", "internal/errno", "internal/handshake", "internal/reach", "internal/standing"},
-	"internal/doctor":   {"block", "blockstore/disk", "dht", "exchange", "internal/cause", "internal/download", "internal/p2phost", "internal/reach", "internal/retain", "internal/standing", "internal/ticket", "unixfs"},
-	"internal/scan":     {"internal/infile", "internal/outfile", "internal/repo"},
+	"internal/p2phost":  {"crdt/replica", "dht", "exchange", "internal/carrier", "internal/errno", "internal/handshake", "internal/proxyws", "internal/reach", "internal/standing"},
+	"internal/doctor":   {"block", "blockstore/disk", "dht", "exchange", "internal/cause", "internal/download", "internal/p2phost", "internal/reach", "internal/retain", "internal/route", "internal/standing", "internal/ticket", "unixfs"},
+	"internal/scan":     {"internal/ctxio", "internal/ignore", "internal/infile", "internal/outfile", "internal/repo"},
 
-	"node": {"block", "blockstore", "blockstore/disk", "crdt/replica", "dht", "exchange", "gossip", "internal/access", "internal/backup", "internal/car", "internal/cause", "internal/ctxio", "internal/doctor", "internal/download", "internal/handshake", "internal/holders", "internal/lifetime", "internal/logs", "internal/p2phost", "internal/pin", "internal/reach", "internal/repo", "internal/retain", "internal/share", "internal/standing", "internal/ticket", "internal/tracing", "unixfs", "unixfs/build", "unixfs/codec"},
+	"node": {"block", "blockstore", "blockstore/disk", "crdt/commit", "crdt/replica", "dht", "exchange", "gossip", "internal/access", "internal/backup", "internal/car", "internal/carrier", "internal/cause", "internal/ctxio", "internal/doctor", "internal/download", "internal/handshake", "internal/holders", "internal/internet", "internal/lifetime", "internal/logs", "internal/p2phost", "internal/pin", "internal/reach", "internal/redial", "internal/repo", "internal/retain", "internal/route", "internal/share", "internal/standing", "internal/ticket", "internal/tracing", "unixfs", "unixfs/build", "unixfs/codec"},
 
 	"gateway":              {"internal/car", "block", "unixfs", "unixfs/codec", "internal/errno"},
 	"internal/app/metrics": {"node", "blockstore/disk", "crdt/replica", "dht", "exchange", "gossip"},
-	"control":              {"block", "blockstore/disk", "blockstore/disk/badgerdb", "crdt", "crdt/archive", "crdt/commit", "crdt/replica", "dht", "exchange", "gossip", "internal/ctxio", "internal/docedit", "internal/errno", "internal/outfile", "internal/repo", "internal/retain", "internal/terminal", "internal/ticket", "internal/tracing", "node", "unixfs", "unixfs/build", "unixfs/codec"}, // names the errors of all
-	"internal/ui":          {},
+	"control":              {"block", "blockstore/disk", "blockstore/disk/badgerdb", "crdt", "crdt/archive", "crdt/commit", "crdt/replica", "dht", "exchange", "gossip", "internal/ctxio", "internal/docedit", "internal/errno", "internal/outfile", "internal/redial", "internal/repo", "internal/retain", "internal/terminal", "internal/ticket", "internal/tracing", "node", "unixfs", "unixfs/build", "unixfs/codec"}, // names the errors of all
+	"internal/ui":          {"control", "crdt", "crdt/commit", "crdt/replica", "internal/diff", "internal/docedit", "internal/redial", "internal/ticket", "node", "unixfs"},
 	"internal/app/config":  {"node", "gateway", "internal/bitrate", "internal/outfile", "internal/suggest", "internal/quantity"},
-	"cmd/p2pnode":          {"block", "control", "gateway", "internal/app/config", "internal/app/metrics", "internal/bitrate", "internal/errno", "internal/extract", "internal/infile", "internal/logs", "internal/otlp", "internal/outfile", "internal/quantity", "internal/scan", "internal/suggest", "internal/terminal", "internal/ticket", "internal/tracing", "internal/ui", "node", "unixfs"},
+	"cmd/p2pnode":          {"block", "control", "dht", "gateway", "internal/app/config", "internal/app/metrics", "internal/bitrate", "internal/errno", "internal/extract", "internal/ignore", "internal/infile", "internal/logs", "internal/otlp", "internal/outfile", "internal/quantity", "internal/redial", "internal/route", "internal/scan", "internal/suggest", "internal/terminal", "internal/ticket", "internal/tracing", "internal/ui", "node", "unixfs"},
 
 	"examples/bank":      {"node", "crdt", "crdt/commit", "crdt/replica"},
 	"examples/cqrs":      {"node", "crdt", "crdt/commit", "crdt/replica"},
@@ -131,6 +138,8 @@ var doors = map[string][]string{
 	"github.com/ipld/go-car":              {}, // the oracle of internal/car
 	"go.opentelemetry.io/otel/sdk":        {"internal/otlp"},
 	"github.com/aymanbagabas/go-udiff":    {"internal/diff"},
+	"github.com/huin/goupnp":              {"internal/reach/portmap"},
+	"github.com/jackpal/go-nat-pmp":       {"internal/reach/portmap"},
 	"github.com/spf13/cobra":              {"cmd/p2pnode"},
 }
 
