@@ -10,6 +10,7 @@ package access
 import (
 	"context"
 	"errors"
+	"fmt"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -54,6 +55,8 @@ type Labels struct {
 
 	scanning sync.Mutex  // held while roots are walked
 	scanned  atomic.Bool // exposed is up to date
+
+	shared sharedCache
 
 	mu      sync.RWMutex // guards the following fields
 	scopes  map[string]Scope
@@ -177,13 +180,20 @@ func (l *Labels) Reveal(cids ...cid.Cid) {
 }
 
 // Publish removes the labels that deleted blocks have left, before the same blocks are added for everyone.
-// A stored block stays private.
+// A stored block stays private, and so does a lost block of a live share.
 func (l *Labels) Publish(ctx context.Context, cids []cid.Cid) error {
 	for _, c := range cids {
 		if _, private := l.Scope(c); !private {
 			continue
 		}
-		if _, err := l.o.Store.Size(ctx, c); errors.Is(err, block.ErrNotFound) {
+		if _, err := l.o.Store.Size(ctx, c); !errors.Is(err, block.ErrNotFound) {
+			continue
+		}
+		shared, err := l.sharedBlocks(ctx)
+		if err != nil {
+			return fmt.Errorf("list the blocks of shares: %w", err)
+		}
+		if !shared.mayHave(string(c.Hash())) {
 			l.Reveal(c)
 		}
 	}

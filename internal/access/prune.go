@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"sync"
 
 	"github.com/ipfs/go-cid"
@@ -28,7 +29,7 @@ func (l *Labels) Use(s Scope) (release func()) {
 	})
 }
 
-// Prune drops the labels of blocks that are not stored. It returns the scopes of which no label is left.
+// Prune drops the labels of blocks that are neither stored nor part of a live share. It returns the scopes of which no label is left.
 //
 // final reports whether every deleted block is gone for good; nothing is dropped otherwise. A scope that is resumable
 // keeps all its labels as long as one of its blocks is stored, since they name the rest of the download.
@@ -54,6 +55,13 @@ func (l *Labels) Prune(ctx context.Context, final func() bool, resumable func(Sc
 			continue
 		}
 		gone = append(gone, missing...)
+	}
+	if len(gone) > 0 {
+		shared, err := l.sharedBlocks(ctx)
+		if err != nil {
+			return nil, fmt.Errorf("drop labels of deleted blocks: %w", err)
+		}
+		gone = slices.DeleteFunc(gone, shared.mayHave)
 	}
 	if len(gone) == 0 || !final() || !l.drop(gone, begun) {
 		return nil, nil

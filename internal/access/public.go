@@ -113,6 +113,7 @@ func (l *Labels) scan(ctx context.Context, fresh map[string]struct{}) error {
 // RootChanged takes note that a root was added, changed or removed. It costs nothing in a repo without labels.
 func (l *Labels) RootChanged(ctx context.Context, root cid.Cid) {
 	ctx = context.WithoutCancel(ctx) // the root has changed all the same
+	l.shared.reset()
 	l.scanning.Lock()
 	changed, hidden := l.update(ctx, root)
 	l.scanning.Unlock()

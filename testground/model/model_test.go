@@ -61,6 +61,7 @@ func TestStories(t *testing.T) {
 		{"a pinned ticket is repaired", "owner share 0; holder get 0; holder pin 0; holder restart; holder rot-node 0; holder get 0"},
 		{"a repaired pin is public again", "owner add 0; holder pin 0; owner share 0; owner rot-root 0; owner restart; owner verify"},
 		{"a withdrawn ticket hides no public file", "owner share 1; holder interrupt 1; owner add 1; owner restart; owner withdraw 1; holder get 1"},
+		{"a lost block of a share stays private", "owner share 7; owner add-unpinned 8; owner rot-leaf 7; owner gc; owner add 7; owner unpin 7"},
 		{"a restored share turns private", "owner share-public 4; owner share 4; holder interrupt 4; owner backup; owner recover 1; owner withdraw 4"},
 		{"decay in a segment that the backup has", "owner share 3; owner backup; owner rot-leaf 3; owner backup"},
 		{"received tickets are restored", "owner share 6; holder evict; holder interrupt 6; owner add 6; holder backup; holder recover 1; holder pin 6"},
