@@ -1,5 +1,6 @@
-# Peers talk to peers, and ask for names; nobody else reaches them but by their gateways, and
-# they reach nobody else. Another policy of this kind is how a partition is made.
+# Peers may reach only each other and DNS, and accept connections only from each other.
+# NetworkPolicies are additive: another one can allow more, as "gateway" does, but never less.
+# To make a partition, replace this policy with one per side that allows only that side's pods.
 apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
 metadata:
@@ -30,7 +31,7 @@ spec:
         - {port: 53, protocol: UDP}
         - {port: 53, protocol: TCP}
 ---
-# The Service "gateway" is for every pod of the cluster.
+# Every pod of the cluster may reach the Service "gateway".
 apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
 metadata:
