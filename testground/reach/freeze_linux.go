@@ -1,11 +1,19 @@
 package reach
 
-import "syscall"
+import (
+	"os"
+	"syscall"
+)
 
-// freeze stops a process, or lets it go on.
+// freeze stops or continues a process. The error is os.ErrProcessDone if it has ended.
 func freeze(pid int, frozen bool) error {
-	if frozen {
-		return syscall.Kill(pid, syscall.SIGSTOP)
+	p, err := os.FindProcess(pid)
+	if err != nil {
+		return err
 	}
-	return syscall.Kill(pid, syscall.SIGCONT)
+	defer p.Release()
+	if frozen {
+		return p.Signal(syscall.SIGSTOP)
+	}
+	return p.Signal(syscall.SIGCONT)
 }

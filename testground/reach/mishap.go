@@ -4,7 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"syscall"
+	"os"
 	"time"
 
 	"github.com/p2pnode/p2pnode/testground/netns"
@@ -76,7 +76,7 @@ func (m machine) freeze(frozen bool) (err error) {
 		err = freeze(m.daemon.Pid(), frozen)
 	}
 	if m.client != 0 {
-		if e := freeze(m.client, frozen); !errors.Is(e, syscall.ESRCH) { // it may have ended
+		if e := freeze(m.client, frozen); !errors.Is(e, os.ErrProcessDone) { // it may have ended
 			err = errors.Join(err, e)
 		}
 	}
