@@ -38,12 +38,14 @@ func addCommand(a *app) *cobra.Command {
 	var o addOptions
 	cmd := &cobra.Command{
 		Use:   "add PATH…",
-		Short: "Add files and directories; the last line is the root",
-		Long: "Add files and directories with all that is in them, hidden files too. Each PATH is added and\n" +
-			"pinned by itself; - is standard input. A PATH that is a symbolic link stands for what it leads to;\n" +
-			"links in a directory are kept as links. What is printed is durable. A repo of p2pnode in a\n" +
-			"directory is left out, since it holds the private key of its node. A file that shrinks or is\n" +
-			"rewritten while it is read fails its PATH; one that only grows is stored up to where it was.",
+		Short: "Add files and directories to the repo and print their CIDs",
+		Long: "Add files and directories recursively, including hidden files. Each PATH is added and pinned\n" +
+			"separately; - reads standard input. The last line of output is the root. A CID is printed only\n" +
+			"after its content is safely on disk.\n\n" +
+			"A PATH that is a symbolic link is followed; links inside a directory are stored as links. A\n" +
+			"p2pnode repo inside a directory is skipped, because it contains a private key. A file that\n" +
+			"shrinks or is rewritten during the read fails its PATH. A file that only grows is stored at its\n" +
+			"original size.",
 		Args: cobra.MinimumNArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			args, excluded, err := a.choose(args, o.ignore)
@@ -74,9 +76,9 @@ func addCommand(a *app) *cobra.Command {
 		},
 	}
 	f := cmd.Flags()
-	f.StringVar(&o.Profile, "profile", "", "how files are cut and named: unixfs-v1-2025 (default) or unixfs-v0-2015")
-	f.BoolVar(&o.OnlyHash, "only-hash", false, "print CIDs and keep nothing")
-	f.BoolVar(&o.NoPin, "no-pin", false, "leave what is added to the next gc")
+	f.StringVar(&o.Profile, "profile", "", "chunking and CID profile: unixfs-v1-2025 (default) or unixfs-v0-2015")
+	f.BoolVar(&o.OnlyHash, "only-hash", false, "print CIDs without storing any blocks")
+	f.BoolVar(&o.NoPin, "no-pin", false, "do not pin; the next gc may remove the content")
 	f.StringVar(&o.Name, "name", "", "name of the pin")
 	o.register(f)
 	f.BoolP("recursive", "r", true, "implied for directories")

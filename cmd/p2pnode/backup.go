@@ -17,15 +17,15 @@ func backupCommand(a *app) *cobra.Command {
 	var quick bool
 	cmd := &cobra.Command{
 		Use:   "backup DIR|-",
-		Short: "Copy the whole repo, also while the daemon runs",
-		Long: "Copy the repo to the folder DIR, or as a tar to standard output: blocks, pins, documents, settings and the\n" +
-			"private key. The first time all of it is copied, then only what is new. DIR is always a whole backup, even if\n" +
-			"the copying is interrupted. Each run checks all blocks of the repo. If it is damaged, DIR keeps its good copies\n" +
-			"and the exit code is 7.\n" +
-			"p2pnode --repo DIR verify checks a backup, and p2pnode restore DIR brings its content into a repo.\n" +
-			"A daemon, or a command that writes, makes a repo of DIR for good.",
-		Example: "  p2pnode backup /mnt/disk\n  p2pnode backup - | gzip >backup.tar.gz",
-		Args:    cobra.ExactArgs(1),
+		Short: "Back up the repo, even while the daemon runs",
+		Long: "Copy the repo to the folder DIR, or to standard output as a tar archive. A backup contains\n" +
+			"blocks, pins, documents, settings and the private key. Later runs copy only new data, and DIR\n" +
+			"remains a complete backup if a run is interrupted.\n\n" +
+			"Each run verifies every block of the repo. If the repo is damaged, DIR keeps its good copies and\n" +
+			"the exit code is 7.\n\n" +
+			"\"p2pnode --repo DIR verify\" checks a backup, and \"p2pnode restore DIR\" restores it. Running a\n" +
+			"daemon or a command that writes on DIR permanently turns the backup into a repo.",
+		Args: cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if args[0] == "-" && isTerminal(a.stdout) {
 				return usage("a backup is not for a terminal: redirect it to a file")
@@ -33,7 +33,7 @@ func backupCommand(a *app) *cobra.Command {
 			return a.with(cmd.Context(), func(b *backend) error { return a.backup(cmd.Context(), b, args[0], quick) })
 		},
 	}
-	cmd.Flags().BoolVar(&quick, "quick", false, "do not check the repo's blocks that DIR has already")
+	cmd.Flags().BoolVar(&quick, "quick", false, "verify only the blocks that DIR does not have yet")
 	return cmd
 }
 

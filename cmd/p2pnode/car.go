@@ -16,14 +16,14 @@ import (
 )
 
 func carCommand(a *app) *cobra.Command {
-	return group("car", "Move content by archives of blocks (CAR)", carExportCommand(a), carImportCommand(a))
+	return group("car", "Export and import CAR archives", carExportCommand(a), carImportCommand(a))
 }
 
 func carExportCommand(a *app) *cobra.Command {
 	var timeout time.Duration
 	cmd := &cobra.Command{
 		Use:   "export REF",
-		Short: "Write everything below REF to standard output as CARv1",
+		Short: "Write the DAG of REF to standard output as a CARv1 archive",
 		Args:  cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if isTerminal(a.stdout) {
@@ -48,9 +48,9 @@ func carExportCommand(a *app) *cobra.Command {
 func carImportCommand(a *app) *cobra.Command {
 	return &cobra.Command{
 		Use:   "import FILE…",
-		Short: "Store the blocks of archives and pin their roots; - is standard input",
-		Long: "Store the blocks of archives and pin their roots; - is standard input.\n" +
-			"Roots are checked after the last archive, so name all parts of a split archive in one command.",
+		Short: "Import CAR archives and pin their roots",
+		Long: "Store the blocks of CAR archives and pin their roots; - reads standard input. Roots are checked\n" +
+			"after the last archive, so pass all parts of a split archive in one command.",
 		Args: cobra.MinimumNArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			return a.withMade(cmd.Context(), func(b *backend) error { return a.carImport(cmd.Context(), b, args) })

@@ -21,7 +21,7 @@ func catCommand(a *app) *cobra.Command {
 	offset, length := sizeFlag(0), sizeFlag(-1)
 	cmd := &cobra.Command{
 		Use:   "cat REF",
-		Short: "Print a file, or a part of it, by its CID or a ticket",
+		Short: "Print a file or a byte range, by CID or ticket",
 		Args:  ticketArgs(cobra.ExactArgs(1)),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			return a.withRef(cmd.Context(), joinTicket(args)[0], func(b *backend, ref string) error {

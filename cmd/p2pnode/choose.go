@@ -22,10 +22,10 @@ type contentFlags struct {
 }
 
 func (c *contentFlags) register(f *pflag.FlagSet) {
-	f.BoolVar(&c.mode, "preserve-mode", false, "record permissions")
-	f.BoolVar(&c.mtime, "preserve-mtime", false, "record times of modification")
-	f.StringArrayVar(&c.ignore.Exclude, "exclude", nil, "leave out the matches of a `pattern` in the syntax of .gitignore, such as '*.log'; may be repeated")
-	f.BoolVar(&c.ignore.Git, "gitignore", false, "leave out .git, and the matches of .gitignore files and .git/info/exclude")
+	f.BoolVar(&c.mode, "preserve-mode", false, "record file permissions")
+	f.BoolVar(&c.mtime, "preserve-mtime", false, "record modification times")
+	f.StringArrayVar(&c.ignore.Exclude, "exclude", nil, "skip paths that match a .gitignore-style `pattern`, such as '*.log'; repeatable")
+	f.BoolVar(&c.ignore.Git, "gitignore", false, "skip .git and paths that match .gitignore files or .git/info/exclude")
 }
 
 // choose checks the arguments, and returns those that are not excluded. The rules apply to the paths

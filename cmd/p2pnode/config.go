@@ -7,7 +7,7 @@ import (
 )
 
 func configCommand(a *app) *cobra.Command {
-	return group("config", "Read and change the configuration",
+	return group("config", "Show and change settings",
 		configGetCommand(a), configSetCommand(a), configListCommand(a), configCheckCommand(a), configExplainCommand(a))
 }
 
@@ -53,7 +53,7 @@ func (a *app) effective() (*config.Config, error) {
 func configGetCommand(a *app) *cobra.Command {
 	return &cobra.Command{
 		Use:   "get KEY",
-		Short: "Print the value that holds",
+		Short: "Print the effective value of a setting",
 		Args:  cobra.ExactArgs(1),
 		RunE: func(_ *cobra.Command, args []string) error {
 			v, err := a.setting(args[0])
@@ -68,7 +68,7 @@ func configGetCommand(a *app) *cobra.Command {
 func configListCommand(a *app) *cobra.Command {
 	return &cobra.Command{
 		Use:   "list",
-		Short: "Print every key, its value and where that comes from",
+		Short: "List all settings with their values and sources",
 		Args:  cobra.NoArgs,
 		RunE: func(*cobra.Command, []string) error {
 			c, err := a.effective()
@@ -93,7 +93,7 @@ func configListCommand(a *app) *cobra.Command {
 func configCheckCommand(a *app) *cobra.Command {
 	return &cobra.Command{
 		Use:   "check",
-		Short: "Tell whether the configuration is valid",
+		Short: "Validate the configuration",
 		Args:  cobra.NoArgs,
 		RunE: func(*cobra.Command, []string) error {
 			c, err := a.effective()
@@ -111,7 +111,7 @@ func configCheckCommand(a *app) *cobra.Command {
 func configExplainCommand(a *app) *cobra.Command {
 	return &cobra.Command{
 		Use:   "explain KEY",
-		Short: "Tell what a key means, its value and where that comes from",
+		Short: "Describe a setting, its value and its source",
 		Args:  cobra.ExactArgs(1),
 		RunE: func(_ *cobra.Command, args []string) error {
 			v, err := a.setting(args[0])
@@ -134,9 +134,10 @@ func configExplainCommand(a *app) *cobra.Command {
 func configSetCommand(a *app) *cobra.Command {
 	return &cobra.Command{
 		Use:   "set KEY VALUE",
-		Short: "Change a value in the file; a list is separated by commas",
-		Long:  "Change a value in config.toml of the repo. Comments and order stay. A running daemon reads it when\nit starts the next time.",
-		Args:  cobra.ExactArgs(2),
+		Short: "Change a setting in config.toml",
+		Long: "Change a setting in the repo's config.toml, preserving comments and order. Separate list items\n" +
+			"with commas. The change takes effect when the daemon next starts.",
+		Args: cobra.ExactArgs(2),
 		RunE: func(_ *cobra.Command, args []string) error {
 			if _, err := config.Parse(args[0], args[1]); err != nil { // reported even without a repo
 				return err

@@ -17,10 +17,11 @@ const drainMax = 30 * time.Second
 func daemonCommand(a *app) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "daemon",
-		Short: "Run a peer until it is stopped",
-		Long: "Run a peer in the foreground; the repo is made if there is none. It prints \"ready\" on standard\n" +
-			"error when it serves. The first SIGINT, SIGTERM or SIGHUP ends it in order, a second at once. Every\n" +
-			"flag is also a key of the configuration (p2pnode config) and a variable of the environment.",
+		Short: "Run the node in the foreground",
+		Long: "Run the node in the foreground, creating the repo if needed. The daemon prints \"ready\" on\n" +
+			"standard error once it is serving. The first SIGINT, SIGTERM or SIGHUP starts a graceful\n" +
+			"shutdown; a second SIGINT or SIGTERM exits immediately.\n\n" +
+			"Each daemon flag is also a setting (see \"p2pnode config\") and an environment variable.",
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			dir, err := a.repo()

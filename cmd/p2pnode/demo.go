@@ -35,9 +35,9 @@ func demoCommand(a *app) *cobra.Command {
 	var once bool
 	cmd := &cobra.Command{
 		Use:   "demo [FILE]",
-		Short: "Show five peers that find and fetch a file from each other",
-		Long: "Run five peers in this process, on loopback, with repos in a temporary folder. One adds FILE (or\n" +
-			"8 MiB of random bytes); another, which has never heard of it, finds it through the DHT and fetches it.",
+		Short: "Run five local peers that find and transfer a file",
+		Long: "Run five peers in this process, on loopback, with temporary repos. One peer adds FILE, or 8 MiB\n" +
+			"of random bytes. Another peer finds the provider through the DHT and downloads the file.",
 		Args: cobra.MaximumNArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) (err error) {
 			dir, err := os.MkdirTemp("", "p2pnode-demo-")
@@ -53,7 +53,7 @@ func demoCommand(a *app) *cobra.Command {
 			return d.run(cmd.Context(), file, once)
 		},
 	}
-	cmd.Flags().BoolVar(&once, "once", false, "fetch the gateway's URL once and exit instead of serving until Ctrl-C")
+	cmd.Flags().BoolVar(&once, "once", false, "fetch the gateway URL once and exit, instead of serving until Ctrl-C")
 	return cmd
 }
 

@@ -17,7 +17,7 @@ import (
 )
 
 func docCommand(a *app) *cobra.Command {
-	return group("doc", "Documents that many people edit, and that merge",
+	return group("doc", "Create, share and edit collaborative documents (CRDTs)",
 		docCreateCommand(a), docOpenCommand(a), docLsCommand(a), docGetCommand(a), docAtCommand(a), docSetCommand(a), docRmCommand(a), docEditCommand(a),
 		docWatchCommand(a), docLogCommand(a), docShareCommand(a), docWritersCommand(a),
 		docExportCommand(a), docImportCommand(a), docForgetCommand(a), docCompactCommand(a), docForkCommand(a), docRebuildCommand(a))
@@ -31,7 +31,7 @@ func (a *app) docAt(use, short string, args cobra.PositionalArgs, f func(cmd *co
 }
 
 func docCreateCommand(a *app) *cobra.Command {
-	return a.docAt("create NAME", "Make a document and print its ID", cobra.ExactArgs(1),
+	return a.docAt("create NAME", "Create a document and print its ID", cobra.ExactArgs(1),
 		func(cmd *cobra.Command, b *backend, args []string) error {
 			d, err := b.CreateDoc(cmd.Context(), args[0])
 			if err != nil {
@@ -89,7 +89,7 @@ func pathOf(args []string) control.DocPath {
 }
 
 func docGetCommand(a *app) *cobra.Command {
-	return a.docAt("get NAME [/PATH]", "Print what is in a document: text as it is, anything else as JSON with sorted keys", cobra.RangeArgs(1, 2),
+	return a.docAt("get NAME [/PATH]", "Print a document or a value: text verbatim, other values as JSON with sorted keys", cobra.RangeArgs(1, 2),
 		func(cmd *cobra.Command, b *backend, args []string) error {
 			v, err := b.GetDoc(cmd.Context(), pathOf(args))
 			if e := control.Explain(err); e == nil || e.Code == control.CodeNotFound && e.Hint == "" { // the path may have vanished
@@ -134,14 +134,14 @@ func (a *app) edited(e control.Edited, err error) error {
 }
 
 func docRmCommand(a *app) *cobra.Command {
-	return a.docAt("rm NAME /PATH", "Remove what is there; what others change there at the same time stays", cobra.ExactArgs(2),
+	return a.docAt("rm NAME /PATH", "Remove a value; concurrent edits by other authors survive", cobra.ExactArgs(2),
 		func(cmd *cobra.Command, b *backend, args []string) error {
 			return a.edited(b.RemoveDoc(cmd.Context(), pathOf(args)))
 		})
 }
 
 func docEditCommand(a *app) *cobra.Command {
-	return a.docAt("edit NAME /PATH", "Make a text be what standard input says, by changing what differs", cobra.ExactArgs(2),
+	return a.docAt("edit NAME /PATH", "Replace a text with standard input, committing only the differences", cobra.ExactArgs(2),
 		func(cmd *cobra.Command, b *backend, args []string) error {
 			text, converted := config.FromUTF16(a.stdin)
 			if converted {
@@ -152,7 +152,7 @@ func docEditCommand(a *app) *cobra.Command {
 }
 
 func docWatchCommand(a *app) *cobra.Command {
-	return a.docAt("watch NAME", "Print what changes: path, author, whether by this node; / is anything", cobra.ExactArgs(1),
+	return a.docAt("watch NAME", "Print changes as they happen: path (/ means any), author, whether local", cobra.ExactArgs(1),
 		func(cmd *cobra.Command, b *backend, args []string) error {
 			var last control.Delta
 			for d, err := range b.WatchDoc(cmd.Context(), args[0]) {
@@ -189,7 +189,7 @@ func deltaFields(d control.Delta) []string {
 }
 
 func docLogCommand(a *app) *cobra.Command {
-	return a.docAt("log NAME", "List commits: gen, time by the author's clock, author, bytes, ID", cobra.ExactArgs(1),
+	return a.docAt("log NAME", "List commits: generation, author's timestamp, author, size, ID", cobra.ExactArgs(1),
 		func(cmd *cobra.Command, b *backend, args []string) error {
 			for e, err := range b.DocLog(cmd.Context(), args[0]) {
 				if err == nil {
@@ -206,7 +206,7 @@ func docLogCommand(a *app) *cobra.Command {
 
 func docWritersCommand(a *app) *cobra.Command {
 	var grant, role string
-	cmd := a.docAt("writers NAME", "List who has a role in a document, or change it", cobra.ExactArgs(1),
+	cmd := a.docAt("writers NAME", "List or change the roles in a document", cobra.ExactArgs(1),
 		func(cmd *cobra.Command, b *backend, args []string) error {
 			if grant != "" {
 				if err := b.Grant(cmd.Context(), args[0], grant, role); err != nil {
@@ -224,7 +224,7 @@ func docWritersCommand(a *app) *cobra.Command {
 			a.checkRecoverable(cmd.Context(), b, args[0])
 			return a.end()
 		})
-	cmd.Flags().StringVar(&grant, "grant", "", "public key, in hex, of who gets another role first")
-	cmd.Flags().StringVar(&role, "role", "write", "none, read, write or manage")
+	cmd.Flags().StringVar(&grant, "grant", "", "assign --role to the author with this public key (hex) before listing")
+	cmd.Flags().StringVar(&role, "role", "write", "role for --grant: none, read, write or manage")
 	return cmd
 }

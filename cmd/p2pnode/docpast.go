@@ -14,7 +14,7 @@ import (
 )
 
 func docAtCommand(a *app) *cobra.Command {
-	return a.docAt("at NAME HEAD… [/PATH]", "Print what was in a document as of a version, given by its newest commits", cobra.MinimumNArgs(2),
+	return a.docAt("at NAME HEAD… [/PATH]", "Print an earlier version of a document, given its head commits", cobra.MinimumNArgs(2),
 		func(cmd *cobra.Command, b *backend, args []string) error {
 			at, heads := control.DocPath{Doc: args[0]}, args[1:]
 			if last := len(heads) - 1; strings.HasPrefix(heads[last], "/") {
@@ -29,7 +29,7 @@ func docAtCommand(a *app) *cobra.Command {
 }
 
 func docForkCommand(a *app) *cobra.Command {
-	cmd := a.docAt("fork NAME NEW [HEAD…]", "Make a document that begins with what another holds, or held as of a version, and print its ID", cobra.MinimumNArgs(2),
+	cmd := a.docAt("fork NAME NEW [HEAD…]", "Copy a document, or an earlier version of it, without its history", cobra.MinimumNArgs(2),
 		func(cmd *cobra.Command, b *backend, args []string) error {
 			d, err := b.ForkDoc(cmd.Context(), args[0], args[1], args[2:]...)
 			if err != nil {
@@ -38,14 +38,15 @@ func docForkCommand(a *app) *cobra.Command {
 			a.checkRecoverable(cmd.Context(), b, args[0]) // the user may have meant a saved version
 			return a.result(d, func() error { return a.println(d.ID) })
 		})
-	cmd.Long = "Make a document that begins with what another holds, or held as of a version, and print its ID. Only this node\n" +
-		"manages the copy, and the history stays behind. This also recovers work that a removed manager has voided:\n" +
-		"p2pnode doc ls prints the command, with the heads of the version that was saved."
+	cmd.Long = "Create a document from the content of another and print its ID. With HEAD commits, the copy\n" +
+		"starts from that version. The copy has no history, and this node is its only manager.\n\n" +
+		"A fork also recovers edits that a removed manager has voided: \"p2pnode doc ls\" prints the\n" +
+		"command, with the heads of the saved version."
 	return cmd
 }
 
 func docExportCommand(a *app) *cobra.Command {
-	return a.docAt("export NAME FILE", "Write a document with all its history to a file (CAR); - is standard output", cobra.ExactArgs(2),
+	return a.docAt("export NAME FILE", "Export a document and its history as a CAR file; - is standard output", cobra.ExactArgs(2),
 		func(cmd *cobra.Command, b *backend, args []string) error {
 			if args[1] != "-" {
 				return a.exportDoc(cmd.Context(), b, args[0], args[1])
@@ -84,14 +85,14 @@ func (a *app) exportDoc(ctx context.Context, b *backend, doc, name string) error
 }
 
 func docForgetCommand(a *app) *cobra.Command {
-	return a.docAt("forget NAME", "Remove a document from this node, with own edits that nobody else has", cobra.ExactArgs(1),
+	return a.docAt("forget NAME", "Remove a document from this node, including unsynced local edits", cobra.ExactArgs(1),
 		func(cmd *cobra.Command, b *backend, args []string) error {
 			return b.ForgetDoc(cmd.Context(), args[0])
 		})
 }
 
 func docRebuildCommand(a *app) *cobra.Command {
-	cmd := a.docAt("rebuild NAME", "Compute a damaged document again from its commits, and print its ID", cobra.ExactArgs(1),
+	cmd := a.docAt("rebuild NAME", "Rebuild a damaged document from its commits", cobra.ExactArgs(1),
 		func(cmd *cobra.Command, b *backend, args []string) error {
 			d, err := b.RebuildDoc(cmd.Context(), args[0])
 			if err != nil {
@@ -99,13 +100,14 @@ func docRebuildCommand(a *app) *cobra.Command {
 			}
 			return a.result(d, func() error { return a.println(d.ID) })
 		})
-	cmd.Long = "Compute a document again from its commits on disk, and print its ID. p2pnode doc ls says which are damaged: with\n" +
-		"those something cannot be done, as the program fails at it. Nothing is lost by it: the commits are what counts."
+	cmd.Long = "Recompute a document from its commits on disk and print its ID. Some operations fail on a\n" +
+		"damaged document; \"p2pnode doc ls\" reports the damaged ones. A rebuild loses no data, because\n" +
+		"the commits are the source of truth."
 	return cmd
 }
 
 func docCompactCommand(a *app) *cobra.Command {
-	cmd := a.docAt("compact NAME", "Forget the history of a document as far as all who write have agreed", cobra.ExactArgs(1),
+	cmd := a.docAt("compact NAME", "Discard old history, as far as all writers have agreed", cobra.ExactArgs(1),
 		func(cmd *cobra.Command, b *backend, args []string) error {
 			c, err := b.CompactDoc(cmd.Context(), args[0])
 			if err != nil {
@@ -120,15 +122,18 @@ func docCompactCommand(a *app) *cobra.Command {
 			}
 			return a.result(c, func() error { return a.println(strconv.Itoa(c.Forgotten), cmp.Or(c.Horizon, "-")) })
 		})
-	cmd.Long = "Forget the history of a document before its horizon, on this node. Who created it names the horizon by this, and\n" +
-		"whoever may write agrees to it, as by any edit: so when all of them have run it, the history can be forgotten everywhere.\n" +
-		"Prints how many commits were forgotten, and the one before which nothing is kept; if none were, standard error says why.\n" +
-		"A manager who was appointed later cannot name a horizon: p2pnode doc fork makes a copy without the history."
+	cmd.Long = "Discard this node's copy of a document's history before the horizon, the oldest commit to keep.\n" +
+		"The document's creator proposes a horizon by running this command. Each writer accepts it by\n" +
+		"running the command or by making any edit. Once all writers have accepted, every member can\n" +
+		"discard the history.\n\n" +
+		"The output is the number of discarded commits and the horizon. If no commit was discarded,\n" +
+		"standard error gives the reason. A manager appointed later cannot propose a horizon;\n" +
+		"\"p2pnode doc fork\" makes a copy without the history."
 	return cmd
 }
 
 func docImportCommand(a *app) *cobra.Command {
-	cmd := a.docAt("import FILE [NAME]", "Keep a document that was exported, and print its ID; - is standard input", cobra.RangeArgs(1, 2),
+	cmd := a.docAt("import FILE [NAME]", "Import an exported document and print its ID", cobra.RangeArgs(1, 2),
 		func(cmd *cobra.Command, b *backend, args []string) error {
 			in, name := a.stdin, ""
 			if len(args) > 1 {
@@ -149,7 +154,8 @@ func docImportCommand(a *app) *cobra.Command {
 			a.noteRecoverable(d)
 			return a.result(d, func() error { return a.println(d.ID) })
 		})
-	cmd.Long = "Keep a document that p2pnode doc export has written, and print its ID. If the document is here already,\n" +
-		"what it lacks is added to it. An archive that is damaged, or not whole, is refused."
+	cmd.Long = "Import an archive written by \"p2pnode doc export\" and print the document's ID; - reads standard\n" +
+		"input. If the document already exists, the missing commits are merged into it. A damaged or\n" +
+		"incomplete archive is rejected."
 	return cmd
 }

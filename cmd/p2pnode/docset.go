@@ -27,11 +27,13 @@ func docSetCommand(a *app) *cobra.Command {
 			}
 			return a.edited(b.SetDoc(cmd.Context(), pathOf(args), value))
 		})
-	cmd.Long = "Set a value: null, true, false, a number, text, a JSON object, or a JSON array without objects or arrays in it.\n" +
-		"Only what differs is changed, in one commit. An object at the path / replaces the whole document.\n\n" +
-		"What has quotes around it is text: '\"true\"'. A number that would come out with other digits, as 1.10 or one of\n" +
-		"20 digits would, is kept as text, and that is said. --type turns the guessing off."
-	cmd.Flags().StringVar(&kind, "type", "", "read VALUE as number (rounded to 64 bits if need be), text or json")
+	cmd.Long = "Set a value: null, true, false, a number, text, a JSON object, or a JSON array without nested\n" +
+		"objects or arrays. One commit records only the differences. An object at the path / replaces the\n" +
+		"whole document.\n\n" +
+		"A value in double quotes is text: '\"true\"'. A number whose digits would change, such as 1.10 or\n" +
+		"a 20-digit integer, is stored as text, with a note on standard error. --type disables type\n" +
+		"detection."
+	cmd.Flags().StringVar(&kind, "type", "", "parse VALUE as number (rounded to 64 bits if needed), text or json")
 	cmd.SetFlagErrorFunc(func(cmd *cobra.Command, err error) error {
 		return &control.Error{Code: control.CodeUsage, Message: err.Error(), Hint: "a value that begins with - comes last, after --: p2pnode doc set NAME /PATH -- VALUE"}
 	})

@@ -24,10 +24,11 @@ func docOpenCommand(a *app) *cobra.Command {
 	var o docOpenOptions
 	cmd := &cobra.Command{
 		Use:   "open TICKET",
-		Short: "Take part in a document, given by a ticket or its ID, and print its ID; - reads it from standard input",
-		Long: "Take part in a document, given by a ticket or its ID, and print its ID. A ticket needs neither a daemon nor\n" +
-			"a repo, but only a daemon keeps the document in sync afterwards. A ticket holds a secret, which others\n" +
-			"on this machine can see among the arguments of a command: p2pnode doc open - reads it from standard input.",
+		Short: "Join a document by ticket or ID",
+		Long: "Join a document by ticket or ID, and print its ID. Opening a ticket needs no daemon and no repo,\n" +
+			"but only a daemon keeps the document in sync afterwards.\n\n" +
+			"A ticket contains a secret, and other users of this machine can see command arguments.\n" +
+			"\"p2pnode doc open -\" reads the ticket from standard input instead.",
 		Args: ticketArgs(cobra.ExactArgs(1)),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			ctx := cmd.Context()
@@ -50,8 +51,8 @@ func docOpenCommand(a *app) *cobra.Command {
 			return b.use(open)
 		},
 	}
-	cmd.Flags().StringVar(&o.name, "name", "", "name of the document here, with a ticket")
-	cmd.Flags().BoolVar(&o.waitRole, "wait-role", false, "succeed only once the ticket's role is granted; waits for an issuer that is away")
+	cmd.Flags().StringVar(&o.name, "name", "", "local name for a document opened by ticket")
+	cmd.Flags().BoolVar(&o.waitRole, "wait-role", false, "wait until the ticket's role is granted, even if the issuer is offline")
 	timeoutFlag(cmd.Flags(), &o.timeout)
 	o.route.registerPortMapping(cmd.Flags())
 	return cmd
@@ -96,12 +97,13 @@ func docShareCommand(a *app) *cobra.Command {
 	var route routeFlags
 	cmd := &cobra.Command{
 		Use:   "share NAME",
-		Short: "Print a ticket by which somebody takes part in a document",
-		Long: "Print a ticket by which somebody takes part in a document: p2pnode doc open TICKET. With --role\n" +
-			"write or manage, the first who opens it and reaches this node within seven days gets that role,\n" +
-			"and until then reads from any member. With --author too, that author gets the role at once.\n" +
-			"A running daemon serves the document. Otherwise this command does until Ctrl-C, if it prints to a\n" +
-			"terminal, has --internet, --via or --port-mapping, or the setting internet is on.",
+		Short: "Print a ticket that invites a peer to a document",
+		Long: "Print a ticket for \"p2pnode doc open TICKET\". With --role write or manage, the first peer that\n" +
+			"opens the ticket and reaches this node within seven days gets the role. Until then that peer can\n" +
+			"read from any member. With --author, that author gets the role immediately.\n\n" +
+			"A running daemon serves the document. Without a daemon, this command serves it until Ctrl-C,\n" +
+			"provided that the output is a terminal, that --internet, --via or --port-mapping is given, or\n" +
+			"that the internet setting is on.",
 		Args: cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			o.Internet = route.internet
@@ -125,8 +127,8 @@ func docShareCommand(a *app) *cobra.Command {
 			return a.servingUntil(ctx, share, func(ctx context.Context, _ *backend) error { <-ctx.Done(); return nil })
 		},
 	}
-	cmd.Flags().StringVar(&o.Role, "role", "read", "read, write or manage")
-	cmd.Flags().StringVar(&o.Author, "author", "", "public key, in hex, of who gets the role")
+	cmd.Flags().StringVar(&o.Role, "role", "read", "role that the ticket grants: read, write or manage")
+	cmd.Flags().StringVar(&o.Author, "author", "", "public key (hex) of the author who gets the role")
 	route.register(cmd.Flags())
 	return cmd
 }

@@ -19,13 +19,14 @@ import (
 func doctorCommand(a *app) *cobra.Command {
 	return &cobra.Command{
 		Use:   "doctor [REF|PEER|TICKET]",
-		Short: "Look for what is wrong with the node, a get or a peer, and say what to do",
-		Long: "Look at the disk, the ports, the peers and the DHT, and print a line for each: ok, warning or\n" +
-			"problem; what was looked at; what was found. What to do follows where there is something.\n" +
-			"With -q only warnings and problems are printed.\n\n" +
-			"With a REF, as get takes it: is it here, who has it, who of them is reached, and how. With a PEER, its\n" +
-			"ID or an address: how it is reached, or why not. Either takes half a minute at most. With a TICKET, or -\n" +
-			"to read it from stdin: is it good, and who has what it is for. As get, that needs no daemon and no repo.",
+		Short: "Diagnose the node, a failing download or an unreachable peer",
+		Long: "Check the disk, ports, peers and DHT. Each line shows a state (ok, warning or problem), the\n" +
+			"check and its finding, followed by advice if there is any. -q prints only warnings and problems.\n\n" +
+			"With a REF, doctor reports whether the content is local, which peers provide it, and how each is\n" +
+			"reached. With a PEER (an ID or address), it reports the route to the peer or the reason there is\n" +
+			"none. Both take at most 30 seconds.\n\n" +
+			"With a TICKET, doctor validates the ticket and looks for providers of its content; - reads the\n" +
+			"ticket from standard input. Like get, this needs no daemon and no repo.",
 		Args: ticketArgs(cobra.MaximumNArgs(1)),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			ctx := cmd.Context()

@@ -9,16 +9,17 @@ import (
 )
 
 func downloadsCommand(a *app) *cobra.Command {
-	cmd := group("downloads", "List and give up unfinished downloads", downloadsLsCommand(a), downloadsRmCommand(a))
-	cmd.Long = "An interrupted get or pin add is safe from gc and eviction for 7 days after its last attempt, so that\n" +
-		"the same command fetches only the rest. The latest 256 are kept."
+	cmd := group("downloads", "List and abandon unfinished downloads", downloadsLsCommand(a), downloadsRmCommand(a))
+	cmd.Long = "The blocks of an interrupted get or pin add are protected from gc and eviction for 7 days after\n" +
+		"the last attempt, so repeating the command fetches only the remainder. The repo tracks the\n" +
+		"latest 256 downloads."
 	return cmd
 }
 
 func downloadsLsCommand(a *app) *cobra.Command {
 	return &cobra.Command{
 		Use:   "ls",
-		Short: "List unfinished downloads: CID, bytes that are here, expiry, and the path if one was asked for",
+		Short: "List unfinished downloads: CID, bytes stored, expiry, requested path",
 		Args:  cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			return a.with(cmd.Context(), func(b *backend) error {
@@ -47,7 +48,7 @@ func downloadsRmCommand(a *app) *cobra.Command {
 	var all bool
 	cmd := &cobra.Command{
 		Use:   "rm CID… | --all",
-		Short: "Give up unfinished downloads; gc or eviction then removes their blocks",
+		Short: "Abandon unfinished downloads, so that gc or eviction can remove their blocks",
 		Args:  cobra.ArbitraryArgs,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if all == (len(args) > 0) {
@@ -56,7 +57,7 @@ func downloadsRmCommand(a *app) *cobra.Command {
 			return a.with(cmd.Context(), func(b *backend) error { return a.removeDownloads(cmd.Context(), b, args) })
 		},
 	}
-	cmd.Flags().BoolVar(&all, "all", false, "give up every unfinished download")
+	cmd.Flags().BoolVar(&all, "all", false, "abandon every unfinished download")
 	return cmd
 }
 

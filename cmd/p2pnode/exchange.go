@@ -38,7 +38,7 @@ type exchanged struct {
 func statExchangeCommand(a *app) *cobra.Command {
 	return &cobra.Command{
 		Use:   "exchange",
-		Short: "Print what was exchanged with which peer",
+		Short: "Print block exchange statistics for each peer",
 		Args:  cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			return a.with(cmd.Context(), func(b *backend) error {

@@ -33,7 +33,7 @@ func gcCommand(a *app) *cobra.Command {
 			})
 		},
 	}
-	cmd.Flags().BoolVar(&dry, "dry-run", false, "count garbage and remove nothing")
+	cmd.Flags().BoolVar(&dry, "dry-run", false, "count unreferenced blocks without removing them")
 	return cmd
 }
 
@@ -41,7 +41,7 @@ func verifyCommand(a *app) *cobra.Command {
 	var rebuild bool
 	cmd := &cobra.Command{
 		Use:   "verify",
-		Short: "Read and hash every block of the repo, and look for all that pins need",
+		Short: "Check the hash of every block, and that all pins are complete",
 		Args:  cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			verify := func(b *backend) error { return a.verify(cmd.Context(), b) }
@@ -59,7 +59,7 @@ func verifyCommand(a *app) *cobra.Command {
 			return b.use(verify)
 		},
 	}
-	cmd.Flags().BoolVar(&rebuild, "rebuild-index", false, "make the index anew from the segments first; no daemon may run")
+	cmd.Flags().BoolVar(&rebuild, "rebuild-index", false, "rebuild the index from the segments first; the daemon must be stopped")
 	return cmd
 }
 

@@ -32,14 +32,16 @@ func getCommand(a *app) *cobra.Command {
 	var o getOptions
 	cmd := &cobra.Command{
 		Use:   "get REF [-o OUT]",
-		Short: "Fetch a file or directory, by its CID or a ticket, and write it to disk",
-		Long: "Fetch a file or directory and write it to OUT, by default the last part of REF in the current\n" +
-			"folder. A file replaces a file, and is written to a device or pipe; a directory is merged into a\n" +
-			"directory. Nothing is ever written outside of OUT, and no file has its name before it is whole.\n" +
-			"After an interruption the same command goes on: the repo keeps what has arrived for 7 days (see\n" +
-			"p2pnode downloads), and files that were put into OUT or changed there meanwhile are kept (exit code 3).\n" +
-			"An OUT that ends in / is a folder, made if need be. -o - prints a file, or a directory as a tar.\n" +
-			"A name that the file system refuses is changed, and reported. REF - reads tickets from standard input.",
+		Short: "Download a file or directory by ticket or CID",
+		Long: "Download a file or directory to OUT, by default the last component of REF in the current folder.\n" +
+			"REF is a ticket, a CID or CID/path; - reads tickets from standard input.\n\n" +
+			"A file replaces an existing file, or is written to a device or pipe. A directory is merged into\n" +
+			"an existing directory. An OUT that ends in / is a folder, created if needed. -o - prints a file,\n" +
+			"or a directory as a tar archive. The command never writes outside OUT, and a file gets its final\n" +
+			"name only when it is complete. A name that the file system rejects is changed and reported.\n\n" +
+			"Repeating an interrupted command resumes the download: the repo keeps the received blocks for 7\n" +
+			"days (see \"p2pnode downloads\"). Files created or changed in OUT in the meantime are kept (exit\n" +
+			"code 3).",
 		Args: ticketArgs(cobra.ExactArgs(1)),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if args = joinTicket(args); isTicket(args[0]) {
@@ -58,8 +60,8 @@ func getCommand(a *app) *cobra.Command {
 		},
 	}
 	f := cmd.Flags()
-	f.StringVarP(&o.out, "output", "o", "", "where to write: a name, a folder/, or - for standard output")
-	f.BoolVar(&o.symlinks, "symlinks", false, "make symbolic links that stay inside of OUT (default: skip all)")
+	f.StringVarP(&o.out, "output", "o", "", "destination: a name, a folder/, or - for standard output")
+	f.BoolVar(&o.symlinks, "symlinks", false, "create symbolic links that stay inside OUT (default: skip all links)")
 	timeoutFlag(f, &o.timeout)
 	o.route.registerPortMapping(f)
 	return cmd

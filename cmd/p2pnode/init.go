@@ -12,7 +12,7 @@ import (
 func initCommand(a *app) *cobra.Command {
 	return &cobra.Command{
 		Use:   "init",
-		Short: "Make a repo, if there is none",
+		Short: "Create a repo if none exists",
 		Args:  cobra.NoArgs,
 		RunE: func(*cobra.Command, []string) error {
 			dir, err := a.repo()

@@ -21,12 +21,14 @@ func limitCommand(a *app) *cobra.Command {
 	var save bool
 	cmd := &cobra.Command{
 		Use:   "limit",
-		Short: "Print or change how fast the daemon exchanges blocks",
-		Long: "Print how fast the daemon sends and receives blocks at most, or change it at once. Peers on\n" +
-			"the same machine or local network do not count. A rate is a number and a unit: kbit, mbit or\n" +
-			"gbit (or Mbps), kB, MB or GB, KiB, MiB or GiB, all per second; 0 is unlimited, and " + bitrate.FromBytes(node.LimitMin).String() + " the least. What is\n" +
-			"changed holds until the daemon ends. With --save it is written to config.toml as well, whose\n" +
-			"limit_up and limit_down hold from the next start on. On a relay, forwarded bytes count against both.",
+		Short: "Show or change the daemon's bandwidth limits",
+		Long: "Show the daemon's upload and download limits for blocks, or change them immediately. Peers on\n" +
+			"the same machine or local network are exempt. On a relay, forwarded bytes count against both\n" +
+			"limits.\n\n" +
+			"A rate is a number and a unit, per second: kbit, mbit, gbit (or Mbps), kB, MB, GB, KiB, MiB or\n" +
+			"GiB. 0 is unlimited, and the minimum is " + bitrate.FromBytes(node.LimitMin).String() + ".\n\n" +
+			"A change lasts until the daemon stops. --save also writes limit_up and limit_down to\n" +
+			"config.toml, for later starts.",
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			set := make(map[string]string) // keys of the configuration
@@ -46,9 +48,9 @@ func limitCommand(a *app) *cobra.Command {
 		},
 	}
 	f := cmd.Flags()
-	f.StringVar(&up, "up", "", "rate to send at, such as 2mbit; 0 is unlimited")
-	f.StringVar(&down, "down", "", "rate to receive at, such as 20mbit; 0 is unlimited")
-	f.BoolVar(&save, "save", false, "write it to config.toml too")
+	f.StringVar(&up, "up", "", "upload limit, such as 2mbit; 0 is unlimited")
+	f.StringVar(&down, "down", "", "download limit, such as 20mbit; 0 is unlimited")
+	f.BoolVar(&save, "save", false, "also write the limits to config.toml")
 	return cmd
 }
 

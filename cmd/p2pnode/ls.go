@@ -13,7 +13,7 @@ func lsCommand(a *app) *cobra.Command {
 	var timeout time.Duration
 	cmd := &cobra.Command{
 		Use:   "ls REF",
-		Short: "List a directory, by its CID or a ticket: CID, bytes of all blocks, name",
+		Short: "List a directory by CID or ticket: CID, total block size, name",
 		Args:  ticketArgs(cobra.ExactArgs(1)),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			return a.withRef(cmd.Context(), joinTicket(args)[0], func(b *backend, ref string) error {

@@ -12,7 +12,7 @@ import (
 func offerCommand(a *app) *cobra.Command {
 	return &cobra.Command{
 		Use:   "offer CID PEER…",
-		Short: "Tell connected peers, by their IDs, of content that they may fetch",
+		Short: "Offer content to connected peers, by peer ID",
 		Args:  cobra.MinimumNArgs(2),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			return a.order(cmd.Context(), args[1:], "offered to %s", func(c *control.Client, ctx context.Context, peer string) error {
@@ -26,7 +26,7 @@ func offersCommand(a *app) *cobra.Command {
 	follow := false
 	cmd := &cobra.Command{
 		Use:   "offers",
-		Short: "List what peers have offered: CID, bytes, peer; pin add or get fetches it",
+		Short: "List content offered by peers: CID, size, peer",
 		Args:  cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			c, err := a.daemon(cmd.Context())
@@ -45,6 +45,6 @@ func offersCommand(a *app) *cobra.Command {
 			return a.end()
 		},
 	}
-	cmd.Flags().BoolVarP(&follow, "follow", "f", false, "wait for more")
+	cmd.Flags().BoolVarP(&follow, "follow", "f", false, "keep running and print new offers")
 	return cmd
 }

@@ -12,14 +12,14 @@ import (
 )
 
 func peersCommand(a *app) *cobra.Command {
-	return group("peers", "Connect to peers, list them, and keep some away",
+	return group("peers", "List, connect to and ban peers",
 		peersLsCommand(a), peersConnectCommand(a), peersScoreCommand(a), peersBanCommand(a), peersAllowCommand(a))
 }
 
 func peersLsCommand(a *app) *cobra.Command {
 	return &cobra.Command{
 		Use:   "ls",
-		Short: "List connected peers: ID, address, direction, round trip, program, path",
+		Short: "List connected peers: ID, address, direction, round-trip time, agent, path",
 		Args:  cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			c, err := a.daemon(cmd.Context())
@@ -50,7 +50,7 @@ func peersLsCommand(a *app) *cobra.Command {
 func peersConnectCommand(a *app) *cobra.Command {
 	return &cobra.Command{
 		Use:   "connect MULTIADDR…",
-		Short: "Connect to peers by their addresses, as p2pnode id prints them",
+		Short: "Connect to peers by multiaddr, as printed by p2pnode id",
 		Args:  cobra.MinimumNArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			return a.order(cmd.Context(), args, "connected to %s", (*control.Client).Connect)
@@ -87,7 +87,7 @@ func findCommand(a *app) *cobra.Command {
 	var timeout time.Duration
 	cmd := &cobra.Command{
 		Use:   "find CID",
-		Short: "Find peers that say they have something: ID, addresses",
+		Short: "Find the providers of a CID: peer ID, addresses",
 		Args:  cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			c, err := a.daemon(cmd.Context())
@@ -118,7 +118,7 @@ func findCommand(a *app) *cobra.Command {
 func provideCommand(a *app) *cobra.Command {
 	return &cobra.Command{
 		Use:   "provide CID…",
-		Short: "Tell the network that this node has something",
+		Short: "Publish provider records for CIDs in the DHT",
 		Args:  cobra.MinimumNArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			c, err := a.daemon(cmd.Context())

@@ -9,7 +9,7 @@ import (
 )
 
 func pinCommand(a *app) *cobra.Command {
-	return group("pin", "Keep content from being collected", pinAddCommand(a), pinUpdateCommand(a), pinLsCommand(a), pinRmCommand(a))
+	return group("pin", "Protect content from garbage collection", pinAddCommand(a), pinUpdateCommand(a), pinLsCommand(a), pinRmCommand(a))
 }
 
 func pinAddCommand(a *app) *cobra.Command {
@@ -19,9 +19,9 @@ func pinAddCommand(a *app) *cobra.Command {
 	)
 	cmd := &cobra.Command{
 		Use:   "add REF…",
-		Short: "Fetch everything below REF and keep it",
-		Long: "Fetch everything below REF and keep it. After an interruption the repo keeps what has arrived for\n" +
-			"7 days (see p2pnode downloads), and the same command fetches only the rest.",
+		Short: "Fetch content recursively and pin it",
+		Long: "Fetch all blocks of REF and pin them. Repeating an interrupted command fetches only the\n" +
+			"remainder: the repo keeps the received blocks for 7 days (see \"p2pnode downloads\").",
 		Args: cobra.MinimumNArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			return a.with(cmd.Context(), func(b *backend) error {
@@ -37,7 +37,7 @@ func pinAddCommand(a *app) *cobra.Command {
 			})
 		},
 	}
-	cmd.Flags().StringVar(&name, "name", "", "name of the pin; without it, an existing pin keeps its name")
+	cmd.Flags().StringVar(&name, "name", "", "name of the pin (default: an existing pin keeps its name)")
 	timeoutFlag(cmd.Flags(), &timeout)
 	return cmd
 }
@@ -46,7 +46,7 @@ func pinUpdateCommand(a *app) *cobra.Command {
 	var timeout time.Duration
 	cmd := &cobra.Command{
 		Use:   "update CID REF",
-		Short: "Fetch everything below REF and keep it in the place of a pin, which shares some of it",
+		Short: "Replace a pin with a new version, reusing the blocks they share",
 		Args:  cobra.ExactArgs(2),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			return a.with(cmd.Context(), func(b *backend) error {
@@ -121,7 +121,7 @@ func pinLsCommand(a *app) *cobra.Command {
 func pinRmCommand(a *app) *cobra.Command {
 	return &cobra.Command{
 		Use:   "rm CID…",
-		Short: "Let go of pins; gc removes what nothing else needs",
+		Short: "Remove pins, so that gc can remove their blocks",
 		Args:  cobra.MinimumNArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			return a.with(cmd.Context(), func(b *backend) error {

@@ -15,7 +15,7 @@ import (
 )
 
 func relayCommand(a *app) *cobra.Command {
-	return group("relay", "Change which peers this relay serves, and how fast",
+	return group("relay", "Manage this relay's allow-list and bandwidth limits",
 		relayAllowCommand(a), relayDenyCommand(a), relayLimitCommand(a))
 }
 
@@ -23,8 +23,8 @@ func relayAllowCommand(a *app) *cobra.Command {
 	return &cobra.Command{
 		Use:   "allow PEER...",
 		Short: "Add peers to the relay's allow-list",
-		Long: "Add peer IDs to relay_allow, in config.toml and in the running daemon. Only listed peers may hold a\n" +
-			"reservation, and anyone may dial them. Without a list, a relay serves its whole network.",
+		Long: "Add peer IDs to relay_allow, in config.toml and in the running daemon. Only listed peers may\n" +
+			"hold a reservation; any peer may dial them. Without a list, a relay serves its whole network.",
 		Args: cobra.MinimumNArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			return a.editAllowed(cmd.Context(), args, func(list []peer.ID, id peer.ID) []peer.ID {
@@ -126,9 +126,9 @@ func relayLimitCommand(a *app) *cobra.Command {
 	var all, each string
 	cmd := &cobra.Command{
 		Use:   "limit",
-		Short: "Change how fast the relay forwards",
-		Long: "Set relay_rate or relay_peer_rate, in config.toml and in the running daemon. Rates are written as for\n" +
-			"p2pnode limit, whose limits apply to relayed bytes too.",
+		Short: "Change the relay's bandwidth limits",
+		Long: "Set relay_rate or relay_peer_rate, in config.toml and in the running daemon. Rates use the\n" +
+			"syntax of \"p2pnode limit\", whose limits also apply to relayed traffic.",
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			set := make(map[string]string) // keys of the configuration
@@ -147,8 +147,8 @@ func relayLimitCommand(a *app) *cobra.Command {
 			return a.limitRelay(cmd.Context(), set)
 		},
 	}
-	cmd.Flags().StringVar(&all, "all", "", "rate of all peers together, such as 50mbit; 0 is unlimited")
-	cmd.Flags().StringVar(&each, "peer", "", "rate from and to each peer, such as 10mbit; 0 is unlimited")
+	cmd.Flags().StringVar(&all, "all", "", "limit for all peers together, such as 50mbit; 0 is unlimited")
+	cmd.Flags().StringVar(&each, "peer", "", "limit from and to each peer, such as 10mbit; 0 is unlimited")
 	return cmd
 }
 

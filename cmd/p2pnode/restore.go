@@ -15,13 +15,13 @@ func restoreCommand(a *app) *cobra.Command {
 	var o node.RestoreOptions
 	cmd := &cobra.Command{
 		Use:   "restore PATH…",
-		Short: "Bring back the content of a backup, of another repo, damaged ones too, or of CAR files",
-		Long: "Restore reads the folder of a backup or repo, its tar or tar.gz, or CAR files. It brings back every good block,\n" +
-			"pins and shares with their names and audiences, and documents, which merge with those that are here.\n" +
-			"As far as the old roots cannot be read, content is kept by private pins, which are neither announced nor served.\n" +
-			"It changes nothing in PATH. No daemon may run.",
-		Example: "  p2pnode restore --key --settings /mnt/disk/backup\n  p2pnode restore backup.tar.gz",
-		Args:    cobra.MinimumNArgs(1),
+		Short: "Restore content from a backup, another repo or CAR files",
+		Long: "Restore from the folder of a backup or repo (even a damaged one), from its tar or tar.gz\n" +
+			"archive, or from CAR files. The command recovers every intact block, pins and shares with their\n" +
+			"names and audiences, and documents, which merge with the local ones.\n\n" +
+			"If the old roots are unreadable, private pins keep the content; these are neither advertised nor\n" +
+			"served. PATH is never modified. The daemon must be stopped.",
+		Args: cobra.MinimumNArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			dir, err := a.repo()
 			if err != nil {
@@ -34,8 +34,8 @@ func restoreCommand(a *app) *cobra.Command {
 			return b.use(func(b *backend) error { return a.restore(cmd.Context(), b.node, args, o) })
 		},
 	}
-	cmd.Flags().BoolVar(&o.Key, "key", false, "take over the private key, and with it the peer ID and the roles in documents")
-	cmd.Flags().BoolVar(&o.Settings, "settings", false, "take over config.toml, and the banned and allowed peers")
+	cmd.Flags().BoolVar(&o.Key, "key", false, "also restore the private key, and with it the peer ID and document roles")
+	cmd.Flags().BoolVar(&o.Settings, "settings", false, "also restore config.toml and the lists of banned and allowed peers")
 	return cmd
 }
 

@@ -16,9 +16,10 @@ func newRoot(a *app) *cobra.Command {
 	var version bool
 	root := &cobra.Command{
 		Use:   "p2pnode",
-		Short: "A peer-to-peer content-addressed network",
-		Long: "p2pnode adds files under names that are hashes of their content, and fetches them\n" +
-			"from whichever peers have them.",
+		Short: "Share files and documents peer to peer",
+		Long: "p2pnode shares files and documents directly between peers, and verifies all content by its hash.\n\n" +
+			"  p2pnode share PATH    print a ticket and serve the file or directory\n" +
+			"  p2pnode get TICKET    download it on another machine",
 		SilenceErrors: true,
 		SilenceUsage:  true,
 		Args:          cobra.ArbitraryArgs,
@@ -47,26 +48,43 @@ func newRoot(a *app) *cobra.Command {
 	root.SetErr(a.stderr)
 	root.SetIn(a.stdin)
 	f := root.PersistentFlags()
-	f.StringVar(&a.repoFlag, "repo", "", "folder of the repo (default $"+repoVar+", else p2pnode in the user's data folder)")
-	f.BoolVar(&a.json, "json", false, "print JSON, one object a line")
-	f.BoolVarP(&a.quiet, "quiet", "q", false, "print no progress, and as little else as makes sense")
-	f.StringVar(&a.progress, "progress", "auto", "auto: a bar if stderr is a terminal; plain: a line now and then; none")
-	root.Flags().BoolVar(&version, "version", false, "print the versions of p2pnode and Go")
-	root.AddCommand(
-		initCommand(a), daemonCommand(a), stopCommand(a), statusCommand(a), uiCommand(a), idCommand(a),
-		addCommand(a), getCommand(a), catCommand(a), lsCommand(a), pinCommand(a), downloadsCommand(a), gcCommand(a), verifyCommand(a),
-		docCommand(a), statCommand(a), doctorCommand(a), limitCommand(a), relayCommand(a), peersCommand(a), findCommand(a), provideCommand(a), offerCommand(a), offersCommand(a), carCommand(a), manCommand(), backupCommand(a), restoreCommand(a),
-		configCommand(a), versionCommand(a), demoCommand(a),
-		shareCommand(a), sharesCommand(a),
-	)
+	f.StringVar(&a.repoFlag, "repo", "", "repo folder (default $"+repoVar+", or p2pnode in the user's data folder)")
+	f.BoolVar(&a.json, "json", false, "print JSON, one object per line")
+	f.BoolVarP(&a.quiet, "quiet", "q", false, "print only essential output, without progress")
+	f.StringVar(&a.progress, "progress", "auto", "progress display: auto (a bar on a terminal), plain (periodic lines) or none")
+	root.Flags().BoolVar(&version, "version", false, "print the p2pnode and Go versions")
+	addCommands(root, a)
 	root.SetHelpCommand(helpCommand())
+	root.InitDefaultHelpCmd()
 	root.InitDefaultCompletionCmd("completion")
 	root.SetFlagErrorFunc(func(cmd *cobra.Command, err error) error {
 		return &control.Error{Code: control.CodeUsage, Message: err.Error(), Hint: seeHelp(cmd)}
 	})
 	explainArgs(root)
 	addWaitFlags(root)
+	addExamples(root)
 	return root
+}
+
+// addCommands adds every command, in the groups that the help lists.
+func addCommands(root *cobra.Command, a *app) {
+	section := func(id, title string, commands ...*cobra.Command) {
+		root.AddGroup(&cobra.Group{ID: id, Title: title})
+		for _, cmd := range commands {
+			cmd.GroupID = id
+		}
+		root.AddCommand(commands...)
+	}
+	section("send", "Send and receive files:", shareCommand(a), getCommand(a))
+	section("transfers", "Manage transfers:", sharesCommand(a), downloadsCommand(a), limitCommand(a), uiCommand(a))
+	section("content", "Publish and read content:", addCommand(a), catCommand(a), lsCommand(a), pinCommand(a), carCommand(a))
+	section("documents", "Edit documents together:", docCommand(a))
+	section("node", "Run a node:",
+		initCommand(a), daemonCommand(a), stopCommand(a), statusCommand(a), idCommand(a), configCommand(a), relayCommand(a))
+	section("network", "Find peers and content:", peersCommand(a), findCommand(a), provideCommand(a), offerCommand(a), offersCommand(a))
+	section("repo", "Maintain the repo:", gcCommand(a), verifyCommand(a), backupCommand(a), restoreCommand(a))
+	section("diagnose", "Troubleshoot:", doctorCommand(a), statCommand(a))
+	root.AddCommand(demoCommand(a), versionCommand(a), manCommand())
 }
 
 func unknownCommand(cmd *cobra.Command, name string) error {
@@ -109,7 +127,7 @@ func seeHelp(cmd *cobra.Command) string { return "see " + cmd.CommandPath() + " 
 func helpCommand() *cobra.Command {
 	return &cobra.Command{
 		Use:   "help [COMMAND]",
-		Short: "Help about any command",
+		Short: "Show help for a command",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			about, rest, err := cmd.Root().Find(args)
 			if err != nil {

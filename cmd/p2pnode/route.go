@@ -18,14 +18,14 @@ type routeFlags struct {
 
 // register adds the flags of a command that issues tickets.
 func (r *routeFlags) register(f *pflag.FlagSet) {
-	f.BoolVar(&r.internet, "internet", false, "meet the receivers through the public IPFS network, which reaches most homes")
-	f.StringArrayVar(&r.Via, "via", nil, "be reached through the relay at this `address`, as p2pnode id prints it there; may be repeated")
+	f.BoolVar(&r.internet, "internet", false, "connect to receivers through the public IPFS network, which traverses most home NATs")
+	f.StringArrayVar(&r.Via, "via", nil, "accept connections through the relay at this `address` (from p2pnode id on the relay); repeatable")
 	r.registerPortMapping(f)
 }
 
 // registerPortMapping adds the one flag that helps a receiver too.
 func (r *routeFlags) registerPortMapping(f *pflag.FlagSet) {
-	f.BoolVar(&r.PortMapping, "port-mapping", false, "ask the router for a port, by UPnP or NAT-PMP")
+	f.BoolVar(&r.PortMapping, "port-mapping", false, "request a port mapping from the router, by UPnP or NAT-PMP")
 }
 
 // apply has the node use the relays and the port mapping of the flags. It comes before a ticket is issued.

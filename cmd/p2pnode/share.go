@@ -24,14 +24,14 @@ func shareCommand(a *app) *cobra.Command {
 	var o shareOptions
 	cmd := &cobra.Command{
 		Use:   "share PATH…",
-		Short: "Share a file or directory by a ticket, for p2pnode get TICKET",
-		Long: "Share files and directories, and print a ticket for each, or with --bundle one for all: a line by which\n" +
-			"others get it, with p2pnode get TICKET. Peers without the ticket get nothing. - is standard input.\n" +
-			"Each run makes a new ticket, which lives until it expires or p2pnode shares rm withdraws it.\n" +
-			"A running daemon serves the share. Otherwise this command does until Ctrl-C, and the next daemon\n" +
-			"or share serves it again.",
-		Example: "  p2pnode share --bundle --name holiday *.jpg\n  p2pnode share --gitignore --preserve-mode --expires 7d .",
-		Args:    cobra.MinimumNArgs(1),
+		Short: "Share files or directories and print a ticket",
+		Long: "Share files and directories, and print one ticket for each PATH, or one for all with --bundle; -\n" +
+			"reads standard input. The receiver runs \"p2pnode get TICKET\". Peers without the ticket cannot\n" +
+			"download the content.\n\n" +
+			"Each run issues a new ticket, valid until it expires or \"p2pnode shares rm\" withdraws it. A\n" +
+			"running daemon serves the share. Without a daemon, this command serves it until Ctrl-C, and the\n" +
+			"next daemon or share command serves it again.",
+		Args: cobra.MinimumNArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if o.Expires < 0 {
 				return usage("--expires %s: it is over", o.Expires)
@@ -45,11 +45,11 @@ func shareCommand(a *app) *cobra.Command {
 		},
 	}
 	f := cmd.Flags()
-	f.Var((*durationFlag)(&o.Expires), "expires", "end the ticket after this long, such as 12h, 7d or 2w (default: never)")
-	f.BoolVar(&o.bundle, "bundle", false, "make one ticket for a folder of all PATHs, with modes and times unless --preserve-mode=false or --preserve-mtime=false")
-	f.BoolVar(&o.Public, "public", false, "advertise the CID and serve it to everyone, as add does")
-	f.BoolVar(&o.Legacy, "legacy-ticket", false, "make a ticket for older versions of p2pnode; any peer that learns the CID can then fetch it")
-	f.StringVar(&o.name, "name", "", "the name that receivers see (default: the last part of PATH)")
+	f.Var((*durationFlag)(&o.Expires), "expires", "ticket lifetime, such as 12h, 7d or 2w (default: no expiry)")
+	f.BoolVar(&o.bundle, "bundle", false, "issue one ticket for a folder of all PATHs; --preserve-mode and --preserve-mtime then default to true")
+	f.BoolVar(&o.Public, "public", false, "advertise the CID and serve it to any peer, as add does")
+	f.BoolVar(&o.Legacy, "legacy-ticket", false, "issue a ticket for older p2pnode versions; any peer that learns the CID can then fetch it")
+	f.StringVar(&o.name, "name", "", "name shown to receivers (default: the last component of PATH)")
 	o.contentFlags.register(f)
 	o.route.register(f)
 	return cmd

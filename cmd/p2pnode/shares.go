@@ -15,8 +15,8 @@ func sharesCommand(a *app) *cobra.Command {
 	ls := &cobra.Command{
 		Use:   "ls",
 		Short: "List shares, their tickets and their downloaders",
-		Long: "List shares. A share that is marked legacy or public is served to any peer that knows its CID.\n" +
-			"Below a share are its tickets, if it has several, and the peers that fetch it.",
+		Long: "List shares. Each share is followed by its tickets, if it has several, and by its downloaders. A\n" +
+			"share marked legacy or public is served to any peer that knows its CID.",
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			return a.with(cmd.Context(), func(b *backend) error {
@@ -35,8 +35,9 @@ func sharesCommand(a *app) *cobra.Command {
 	rm := &cobra.Command{
 		Use:   "rm CID|TICKET…",
 		Short: "Withdraw one ticket, or all tickets of a CID",
-		Long: "Withdraw tickets for good. TICKET is a ticket, its ID from p2pnode shares ls, or - to read tickets from standard input.\n" +
-			"With the last ticket the content is removed from this node, unless it is pinned. Receivers keep what they have.",
+		Long: "Withdraw tickets permanently. TICKET is a ticket, its ID from \"p2pnode shares ls\", or - to read\n" +
+			"tickets from standard input. Withdrawing the last ticket removes the content from this node,\n" +
+			"unless it is pinned. Receivers keep their copies.",
 		Args: cobra.MinimumNArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			refs, err := a.shareRefs(joinTicket(args))
@@ -51,7 +52,7 @@ func sharesCommand(a *app) *cobra.Command {
 			})
 		},
 	}
-	return group("shares", "List and withdraw what others get by tickets", ls, rm)
+	return group("shares", "List shares and withdraw tickets", ls, rm)
 }
 
 func (a *app) printShare(s control.Share) error {

@@ -14,11 +14,11 @@ import (
 func peersScoreCommand(a *app) *cobra.Command {
 	return &cobra.Command{
 		Use:   "score [PEER]",
-		Short: "Tell what peers have done wrong, and who is banned: ID, score, status, end of the ban",
-		Long: "Tell what is known of peers that have done wrong, or were banned or allowed, the worst first:\n" +
-			"ID, score, status, end of the ban. A score is 0 if nothing bad is known, and -100 at worst; at -50\n" +
-			"a peer is banned for an hour. With a PEER, its ID or an address, also the last 20 things that it\n" +
-			"did wrong: time, protocol, what it was, and what that took from the score.",
+		Short: "List peer scores and bans: ID, score, status, ban expiry",
+		Long: "List misbehaving, banned and allowed peers, lowest score first: ID, score, status, ban expiry.\n" +
+			"Scores range from 0 (no known faults) to -100. A peer that reaches -50 is banned for an hour.\n\n" +
+			"With a PEER (an ID or address), the output includes its last 20 faults: time, protocol,\n" +
+			"description, penalty.",
 		Args: cobra.MaximumNArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			who := ""
@@ -65,7 +65,7 @@ func (a *app) printScores(list []node.PeerScore, faults bool) error {
 func peersBanCommand(a *app) *cobra.Command {
 	return &cobra.Command{
 		Use:   "ban PEER…",
-		Short: "Keep peers away until they are allowed, by their IDs or addresses",
+		Short: "Ban peers by ID or address, until they are allowed again",
 		Args:  cobra.MinimumNArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			return a.settle(cmd.Context(), args, "banned %s", (*control.Client).Ban)
@@ -76,7 +76,7 @@ func peersBanCommand(a *app) *cobra.Command {
 func peersAllowCommand(a *app) *cobra.Command {
 	return &cobra.Command{
 		Use:   "allow PEER…",
-		Short: "End the bans of peers, and ban them no more for what they do",
+		Short: "Unban peers and exempt them from automatic bans",
 		Args:  cobra.MinimumNArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			return a.settle(cmd.Context(), args, "allowed %s", (*control.Client).Allow)

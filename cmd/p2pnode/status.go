@@ -20,7 +20,7 @@ import (
 func statusCommand(a *app) *cobra.Command {
 	return &cobra.Command{
 		Use:   "status",
-		Short: "Tell what the daemon does",
+		Short: "Show the daemon's status",
 		Args:  cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			c, err := a.daemon(cmd.Context())
@@ -98,7 +98,7 @@ func pathsText(p node.Paths) string {
 func idCommand(a *app) *cobra.Command {
 	return &cobra.Command{
 		Use:   "id",
-		Short: "Print the peer ID, and the addresses of the daemon",
+		Short: "Print the peer ID and the daemon's addresses",
 		Args:  cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			return a.with(cmd.Context(), func(b *backend) error {
@@ -129,7 +129,7 @@ const stopPoll = 50 * time.Millisecond
 func stopCommand(a *app) *cobra.Command {
 	return &cobra.Command{
 		Use:   "stop",
-		Short: "End the daemon, and wait until it has",
+		Short: "Stop the daemon and wait for it to exit",
 		Args:  cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			ctx := cmd.Context()
@@ -204,7 +204,7 @@ func (a *app) awaitUnlock(ctx context.Context) error {
 func statCommand(a *app) *cobra.Command {
 	c := &cobra.Command{
 		Use:   "stat",
-		Short: "Print counters of every part of the node",
+		Short: "Print the node's counters",
 		Args:  cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			return a.with(cmd.Context(), func(b *backend) error {

@@ -22,11 +22,10 @@ func uiCommand(a *app) *cobra.Command {
 	var noOpen bool
 	cmd := &cobra.Command{
 		Use:   "ui",
-		Short: "Open the daemon's web page",
-		Long: "Open the daemon's web page, to send and receive files by ticket, browse pins, edit documents and watch\n" +
-			"transfers. The page is served to this machine only. Each printed address works once, and gives full\n" +
-			"control of the daemon until it stops.",
-		Example: "  p2pnode ui\n  p2pnode ui --no-open",
+		Short: "Open the web UI",
+		Long: "Open the daemon's web UI, to send and receive files by ticket, browse pins, edit documents and\n" +
+			"watch transfers. The UI is served to this machine only. Each printed URL works once, and grants\n" +
+			"full control of the daemon until it stops.",
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			c, err := a.daemon(cmd.Context())
@@ -47,7 +46,7 @@ func uiCommand(a *app) *cobra.Command {
 			return nil
 		},
 	}
-	cmd.Flags().BoolVar(&noOpen, "no-open", false, "print the address without opening a browser")
+	cmd.Flags().BoolVar(&noOpen, "no-open", false, "print the URL without opening a browser")
 	return cmd
 }
 

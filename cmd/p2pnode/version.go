@@ -43,7 +43,7 @@ func thisBuild() build {
 func versionCommand(a *app) *cobra.Command {
 	return &cobra.Command{
 		Use:   "version",
-		Short: "Print the versions of p2pnode and Go",
+		Short: "Print the p2pnode and Go versions",
 		Args:  cobra.NoArgs,
 		RunE:  func(*cobra.Command, []string) error { return a.version() },
 	}

@@ -20,7 +20,7 @@ const waitDefault = time.Hour
 func addWaitFlags(root *cobra.Command) {
 	for _, path := range []string{"get", "cat", "pin add", "pin update", "car export", "doc open"} {
 		if cmd, _, err := root.Find(strings.Fields(path)); err == nil {
-			cmd.Flags().Var(new(durationFlag(waitDefault)), "wait", "once the transfer has begun, wait this long for a lost sender or daemon; 0 fails at once; a longer --timeout raises it")
+			cmd.Flags().Var(new(durationFlag(waitDefault)), "wait", "how long a started transfer waits for a lost sender or daemon; 0 fails immediately; a longer --timeout raises it")
 		}
 	}
 }

@@ -12,7 +12,7 @@ import (
 
 // timeoutFlag is the flag of every command that may search the network.
 func timeoutFlag(f *pflag.FlagSet, d *time.Duration) {
-	f.Var((*durationFlag)(d), "timeout", "give up after this long, such as 30s (default: when it is known that nobody has it)")
+	f.Var((*durationFlag)(d), "timeout", "give up after this long, such as 30s (default: when the search ends without a provider)")
 }
 
 // watch follows the fetch that is given the returned id, and shows on m which
