@@ -34,7 +34,7 @@ func (a *app) addBundle(ctx context.Context, b *backend, paths []string, o addOp
 		if sources[i], _, err = a.source(path, o.ignore); err != nil {
 			return root, left, err
 		}
-		names[i] = cmp.Or(strings.Trim(shareName(path), `/`+string(filepath.Separator)), "root")
+		names[i] = cmp.Or(strings.Trim(filepath.ToSlash(shareName(path)), "/"), "root")
 		if sources[i].Path == "" {
 			pipe, err := os.Open(path)
 			if err != nil {

@@ -97,12 +97,13 @@ func (n Newcomers) receive(ctx context.Context, r *Result, u user, ticket string
 	var id string
 	done := make(chan error, 1)
 	go func() {
-		if n.Load == File {
-			done <- p.Wait()
-			return
-		}
 		var err error
-		id, err = awaitWord(ctx, p, idMin, newcomerMax) // the command may go on serving
+		if n.Load != File {
+			id, err = awaitWord(ctx, p, idMin, newcomerMax)
+		}
+		if err == nil {
+			err = p.Wait() // it holds the repo until it ends
+		}
 		done <- err
 	}()
 	for ended := false; !ended; {
