@@ -15,6 +15,7 @@ package netns
 import (
 	"fmt"
 	"net/netip"
+	"sync/atomic"
 	"time"
 
 	"github.com/p2pnode/p2pnode/testground/fabric"
@@ -72,12 +73,15 @@ type Host struct {
 	lab    *Lab
 	number int
 	thread *process.Thread
+	moved  atomic.Pointer[netip.Addr] // see Renumber; not under the lab's lock, since Options.Latency may call Addr
 }
 
 // Addr is the address that others see the host at: its own, or its router's.
-func (h *Host) Addr() (addr netip.Addr) {
-	h.lab.with(func(n *link.Net) { addr = n.Addr(h.number) })
-	return addr
+func (h *Host) Addr() netip.Addr {
+	if addr := h.moved.Load(); addr != nil {
+		return *addr
+	}
+	return hostAddr(h.number)
 }
 
 // Reboot makes the host's routers forget their connections.
@@ -89,6 +93,7 @@ func (h *Host) Renumber() {
 		addr := n.Addr(h.number).As4()
 		addr[2]++
 		n.Reboot(h.number, netip.AddrFrom4(addr))
+		h.moved.Store(new(n.Addr(h.number)))
 	})
 }
 
