@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net"
 	"slices"
 	"time"
 
@@ -55,7 +56,9 @@ func (d *Doc) outlast(ctx context.Context, issuer peer.AddrInfo, request func() 
 	for end := (time.Time{}); ; patience.Tell(redial.Moving) {
 		before := h.Network().ConnsToPeer(issuer.ID)
 		moved, err := request()
-		lost := !redial.Connected(h, issuer.ID) || slices.ContainsFunc(before, network.Conn.IsClosed) || errors.Is(err, network.ErrReset)
+		// After sleep a stream has timed out before its connection is known to be dead.
+		silent := isTimeout(err)
+		lost := silent || !redial.Connected(h, issuer.ID) || slices.ContainsFunc(before, network.Conn.IsClosed) || errors.Is(err, network.ErrReset)
 		begun = begun || redial.HeardSince(h, issuer.ID, began)
 		if err == nil || patience.Limit <= 0 || !lost || !begun || isRefusal(err) || ctx.Err() != nil {
 			return err
@@ -64,13 +67,18 @@ func (d *Doc) outlast(ctx context.Context, issuer peer.AddrInfo, request func() 
 			end = time.Now().Add(patience.Limit)
 		}
 		// A daemon that stops resets its streams before it closes its connections. One that stays has meant the reset.
-		if redial.Sleep(ctx, redial.Pause) && len(before) > 0 && !slices.ContainsFunc(before, network.Conn.IsClosed) {
+		if redial.Sleep(ctx, redial.Pause) && !silent && len(before) > 0 && !slices.ContainsFunc(before, network.Conn.IsClosed) {
 			return err
 		}
 		if err := d.awaitIssuer(ctx, issuer, end, err); err != nil {
 			return err
 		}
 	}
+}
+
+func isTimeout(err error) bool {
+	timeout, ok := errors.AsType[net.Error](err)
+	return ok && timeout.Timeout()
 }
 
 // awaitIssuer redials an issuer that was lost with the error why. It returns why as soon as another member has

@@ -1,0 +1,36 @@
+package replica
+
+import (
+	"fmt"
+	"os"
+	"testing"
+	"time"
+
+	"github.com/libp2p/go-libp2p/core/peer"
+	mocknet "github.com/libp2p/go-libp2p/p2p/net/mock"
+
+	"github.com/p2pnode/p2pnode/internal/redial"
+)
+
+// A node that wakes from sleep finds its streams timed out, while its connections still look open.
+func TestOutlastRepeatsAfterTimeout(t *testing.T) {
+	net, err := mocknet.FullMeshConnected(2)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer net.Close()
+	own, issuer := net.Hosts()[0], net.Hosts()[1].ID()
+	d := &Doc{replica: &Replica{o: Options{Host: own}}}
+	ctx := redial.WithPatience(t.Context(), redial.Patience{Limit: time.Hour})
+	requests := 0
+	err = d.outlast(ctx, peer.AddrInfo{ID: issuer}, func() (bool, error) {
+		if requests++; requests > 1 {
+			return true, nil
+		}
+		redial.Heard(own, own.Network().ConnsToPeer(issuer)[0])
+		return true, fmt.Errorf("pull: %w", os.ErrDeadlineExceeded)
+	})
+	if err != nil || requests != 2 {
+		t.Errorf("got %v after %d requests, want success after 2", err, requests)
+	}
+}
