@@ -162,7 +162,10 @@ func TestRelayReadsNoShare(t *testing.T) {
 	_, err = client.Reserve(ctx, home, peer.AddrInfo{ID: watch.ID(), Addrs: watch.Addrs()})
 	succeed(t, err)
 	given.Peer.Addrs = []ma.Multiaddr{ma.StringCast(watch.Addrs()[0].String() + "/p2p/" + watch.ID().String() + "/p2p-circuit")}
-	mustReceive(t, online(t, node.Options{}), given.String(), data)
+	guest, err := libp2p.New(libp2p.NoListenAddrs, libp2p.EnableRelay()) // or the issuer may dial it, past the relay
+	succeed(t, err)
+	t.Cleanup(func() { guest.Close() })
+	mustReceive(t, online(t, node.Options{Host: guest}), given.String(), data)
 	for _, c := range family(t, issuer, given.Root) {
 		if watch.of(c) {
 			t.Errorf("the relay has heard of %s", c)
