@@ -75,7 +75,7 @@ func New(data []byte, p Prefix) (Block, error) {
 		code = multihash.SHA2_256
 	}
 	if p.V0 && (code != multihash.SHA2_256 || p.Codec != cid.DagProtobuf) {
-		return Block{}, fmt.Errorf("name block: CIDv0 needs dag-pb and sha2-256: %w", ErrHashFunction)
+		return Block{}, fmt.Errorf("make block: CIDv0 requires dag-pb and sha2-256: %w", ErrHashFunction)
 	}
 	if len(data) > SizeMax {
 		return Block{}, &SizeError{Size: len(data), Max: SizeMax}
@@ -86,7 +86,7 @@ func New(data []byte, p Prefix) (Block, error) {
 	}
 	mh, err := multihash.Encode(digest, code)
 	if err != nil {
-		return Block{}, fmt.Errorf("name block: encode multihash: %w", err)
+		return Block{}, fmt.Errorf("make block: encode multihash: %w", err)
 	}
 	if p.V0 {
 		return Block{cid: cid.NewCidV0(mh), data: data}, nil
@@ -198,7 +198,7 @@ type MismatchError struct {
 }
 
 func (e *MismatchError) Error() string {
-	return fmt.Sprintf("verify %s: the %d bytes do not hash to it", e.Cid, e.Size)
+	return fmt.Sprintf("verify %s: hash mismatch (%d bytes)", e.Cid, e.Size)
 }
 
 // SizeError means a block over the limit. Cid is undefined if it has no name yet.

@@ -210,5 +210,5 @@ func ExampleVerify() {
 	c := cid.MustParse("bafkreicysg23kiwv34eg2d7qweipxwosdo2py4ldv42nbauguluen5v6am")
 	_, err := block.Verify(c, []byte("goodbye\n"))
 	fmt.Println(err)
-	// Output: verify bafkreicysg23kiwv34eg2d7qweipxwosdo2py4ldv42nbauguluen5v6am: the 8 bytes do not hash to it
+	// Output: verify bafkreicysg23kiwv34eg2d7qweipxwosdo2py4ldv42nbauguluen5v6am: hash mismatch (8 bytes)
 }

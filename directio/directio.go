@@ -1,12 +1,11 @@
-// Package directio (inner: its API is not promised) writes large amounts to files around the page
-// cache, where the system can (Linux, and file systems with O_DIRECT); elsewhere it just writes.
+// Package directio (inner: its API is not promised) bypasses the page cache for large writes, on Linux file systems
+// with O_DIRECT. Elsewhere it writes normally.
 //
-// What will not be read again soon gains nothing from a copy in memory; making one
-// costs up to a processor second per GiB, and drives out what other programs need.
-// It is not a promise: what was written is durable after a sync, as ever.
+// Caching data that will not be read soon costs up to a CPU second per GiB and evicts other programs' pages. Direct
+// writes still need an fsync to be durable.
 //
-// Invariant: a page is written by one way at a time. It is filled up through the
-// cache before direct writes begin behind it.
+// Invariant: cached and direct writes never share a page at the same time. A partial page is filled through the cache
+// before direct writes start after it.
 package directio
 
 import "os"

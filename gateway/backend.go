@@ -120,7 +120,7 @@ func (b *backend) Get(ctx context.Context, p path.ImmutablePath, ranges ...gatew
 		}
 		return md, gateway.NewGetResponseFromReader(n, size), nil
 	}
-	return md, nil, blame(fmt.Errorf("read %s: %T is not served", p, n))
+	return md, nil, blame(fmt.Errorf("read %s: unsupported node type %T", p, n))
 }
 
 // httpTime fits t into an HTTP date, whose year has four digits. The zero time means none.

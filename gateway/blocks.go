@@ -16,7 +16,7 @@ import (
 // getsMax is the number of blocks that one batch asks for at once.
 const getsMax = 16
 
-var errReadOnly = errors.New("the gateway only reads")
+var errReadOnly = errors.New("the gateway is read-only")
 
 // store is the local getter as boxo's blockstore. It has every block that an
 // identity CID carries.

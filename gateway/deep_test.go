@@ -45,7 +45,7 @@ func (d *dag) chain(n ipld.Node, size uint64, levels int) ipld.Node {
 	return n
 }
 
-const tooDeep = "nested deeper than this gateway reads"
+const tooDeep = "exceeds this gateway's nesting limit"
 
 // TestDeepFile asks for files whose nodes lie deeper inside each other than any
 // builder makes them.
@@ -123,7 +123,7 @@ func TestLargeNodes(t *testing.T) {
 		n = d.node(data, links...)
 	}
 	s := newSite(t, always(missing("no peers")), d.memory(), gateway.Options{})
-	s.get("/ipfs/"+n.Cid().String()).want(t, 502).wantText(t, "exceeds what this gateway serves")
+	s.get("/ipfs/"+n.Cid().String()).want(t, 502).wantText(t, "limit for one response")
 }
 
 // TestDeepDirectory archives directories inside each other, beyond any path.

@@ -27,7 +27,7 @@ const (
 )
 
 // errTooDeep means content that is nested deeper than any honest content.
-var errTooDeep = errors.New("the content is nested deeper than this gateway reads")
+var errTooDeep = errors.New("the content exceeds this gateway's nesting limit")
 
 // level is how deep a node is: in a file, or in directories.
 type level struct{ file, dirs int }

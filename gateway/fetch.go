@@ -21,10 +21,10 @@ import (
 var errStalled = errors.New("no content within the time limit")
 
 // errTooLarge means that a request has read all that it may.
-var errTooLarge = errors.New("the content exceeds what this gateway serves in one response")
+var errTooLarge = errors.New("the content exceeds this gateway's limit for one response")
 
 // errBusy means that the listings that are made now take all there is for them.
-var errBusy = errors.New("too many large directories are being listed at once: try again")
+var errBusy = errors.New("too many concurrent listings of large directories: try again")
 
 // fetch is what one request asks of the network and what became of it. It is
 // found in the request's context, since boxo passes nothing else down to the

@@ -313,7 +313,7 @@ func (h *handler) serve(c *client, r *http.Request, from origin) {
 		out.retag()
 	}
 	if out.incomplete() {
-		h.options.Logger.Info("gateway response broken off", "path", r.URL.Path, "cause", f.failure())
+		h.options.Logger.Info("gateway response aborted", "path", r.URL.Path, "cause", f.failure())
 		out.Flush() // the client learns that there was an answer, and that it broke
 		panic(http.ErrAbortHandler)
 	}

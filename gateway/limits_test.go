@@ -116,7 +116,7 @@ func TestListingsLimit(t *testing.T) {
 	}
 	busy := make(chan answer)
 	go func() { busy <- s.get(target) }()
-	(<-busy).want(t, 503, "Retry-After: 1", "Cache-Control: no-store").wantText(t, "at once")
+	(<-busy).want(t, 503, "Retry-After: 1", "Cache-Control: no-store").wantText(t, "too many concurrent listings")
 	close(release)
 	for range 4 {
 		if a := <-done; a.err != nil || a.StatusCode != 200 {

@@ -29,7 +29,7 @@ func (h *handler) escapes(r *http.Request, from origin) string {
 	if from.shared {
 		// net/http drops the Host header of such a request, so it may have named a site.
 		if from.content && r.URL.IsAbs() && len(h.options.Sites) > 0 {
-			return "a gateway with sites serves no paths by absolute URI: send the path, and the name in Host"
+			return "a gateway that serves sites does not accept absolute URIs: send the path, and the name in the Host header"
 		}
 		return ""
 	}

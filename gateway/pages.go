@@ -101,33 +101,33 @@ func (t trouble) page(r *http.Request) errorPage {
 	switch t.status {
 	case http.StatusBadRequest:
 		if t.host != "" {
-			return errorPage{Title: "There is no website at " + t.host, Text: "This node finds no DNSLink record of the domain. With one, it serves what that names:",
+			return errorPage{Title: "No website at " + t.host, Text: "This node found no DNSLink record for the domain. To serve a site here, add this DNS record:",
 				Command: "_dnslink." + t.host + "  TXT  dnslink=/ipfs/CID"}
 		}
-		return errorPage{Title: "This address leads to nothing", Text: "It should have a CID in it, whole and without anything added. Paste it here:", Form: true}
+		return errorPage{Title: "Invalid address", Text: "The address must contain a complete CID with no extra characters. Paste the CID here:", Form: true}
 	case http.StatusForbidden:
 		return errorPage{Title: "This gateway does not know the name " + t.host,
-			Text:    "If the name is yours, allow it where the gateway runs, and start the daemon again. Several names are separated by commas.",
+			Text:    "If the name is yours, run this command on the gateway's machine and restart the daemon. Separate several names with commas.",
 			Command: hostCommand(t.host)}
 	case http.StatusNotFound:
 		up := ""
 		if dir := path.Dir(strings.TrimSuffix(r.URL.Path, "/")); strings.Count(dir, "/") > 1 || !strings.HasPrefix(r.URL.Path, "/ip") {
 			up = (&url.URL{Path: strings.TrimSuffix(dir, "/") + "/"}).String()
 		}
-		return errorPage{Title: "There is no such file", Text: "The folder is here, but nothing in it has this name. Names are case-sensitive.", Up: up}
+		return errorPage{Title: "File not found", Text: "The folder exists, but has no entry with this name. Names are case-sensitive.", Up: up}
 	case http.StatusTooManyRequests, http.StatusServiceUnavailable:
-		return errorPage{Title: "This node is busy", Text: "It serves as many requests as it can. Try again in a moment.", Retry: true}
+		return errorPage{Title: "This node is busy", Text: "The gateway has reached its limit of concurrent requests. Try again in a moment.", Retry: true}
 	case http.StatusGatewayTimeout:
-		p := errorPage{Title: "Nobody has this right now", Retry: true,
-			Text: "This node does not have it, and no peer has sent it. Whoever has it may be offline: try again later."}
+		p := errorPage{Title: "Content not available", Retry: true,
+			Text: "This node does not have the content, and no peer has sent it. Its providers may be offline: try again later."}
 		var lost *fetchError
 		if errors.As(t.cause, &lost) {
-			p.Text += " To see which peers have announced it, run this where the gateway runs:"
+			p.Text += " To list its providers, run this command on the gateway's machine:"
 			p.Command = "p2pnode find " + lost.cid.String()
 		}
 		return p
 	case http.StatusBadGateway:
-		return errorPage{Title: "This cannot be shown", Text: "The content is there, but it is damaged, or larger than this gateway shows at once."}
+		return errorPage{Title: "Cannot display this content", Text: "The content is damaged, or exceeds this gateway's limits."}
 	}
 	return errorPage{Title: http.StatusText(t.status), Text: "The gateway cannot answer this request."}
 }

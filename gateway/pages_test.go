@@ -36,9 +36,9 @@ func TestPages(t *testing.T) {
 		{"/", "127.0.0.1", 200, `<form action="/ipfs/"`, ""},
 		{"/", "localhost:1", 200, `<form action="/ipfs/"`, ""},
 		{"/ipfs/" + dir + "/empty/", "127.0.0.1", 200, "This folder is empty", ""},
-		{"/ipfs/" + dir + "/none", "127.0.0.1", 404, "There is no such file", `no link named "none"`},
-		{"/ipfs/nonsense", "127.0.0.1", 400, "It should have a CID in it", "invalid cid"},
-		{"/ipfs/" + nobody.String(), "127.0.0.1", 504, "Nobody has this right now", "no providers"},
+		{"/ipfs/" + dir + "/none", "127.0.0.1", 404, "File not found", `no link named "none"`},
+		{"/ipfs/nonsense", "127.0.0.1", 400, "must contain a complete CID", "invalid cid"},
+		{"/ipfs/" + nobody.String(), "127.0.0.1", 504, "Content not available", "no providers"},
 		{"/ipfs/" + dir, "files.example.org:80", 403, "p2pnode config set gateway_hosts files.example.org", "p2pnode config set gateway_hosts files.example.org"},
 	} {
 		page := s.get(c.target, "Host: "+c.host, browser).want(t, c.status, "Content-Type: text/html").wantText(t, c.page)

@@ -165,7 +165,7 @@ func (a *Adder) Again(path, from string) (unixfs.Link, error) {
 	defer a.handle.leave(nil)
 	l, found := a.tree.Find(from)
 	if !found {
-		return l, fmt.Errorf("link to %s: no file of that name has been added", from)
+		return l, fmt.Errorf("link to %s: no file has been added at that path", from)
 	}
 	l.Name = ""
 	return l, a.tree.Add(path, l)

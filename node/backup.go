@@ -14,7 +14,7 @@ import (
 // Errors of backups.
 var (
 	// ErrNoFolder means that a node has no repo that could be copied.
-	ErrNoFolder = errors.New("the node keeps nothing on a disk of its own")
+	ErrNoFolder = errors.New("the node has no repo on disk")
 	// ErrNoBackup means a folder that holds something else than a backup.
 	ErrNoBackup = backup.ErrNoBackup
 	// ErrSourceDamaged means that the repo that was backed up has damaged or missing blocks, roots or documents.

@@ -72,7 +72,7 @@ func (n *Node) startDocs() (stop func()) {
 	var running sync.WaitGroup
 	running.Go(func() {
 		if err := n.docs.Run(ctx); err != nil {
-			n.log.Error("protocol ended", "protocol", "documents", "err", err)
+			n.log.Error("protocol stopped with an error", "protocol", "documents", "err", err)
 		}
 	})
 	return func() { cancel(); running.Wait() }

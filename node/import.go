@@ -91,7 +91,7 @@ func (im *Importer) store(ctx context.Context, r io.Reader) ([]cid.Cid, error) {
 		}
 		b, err := block.Verify(c, data)
 		if errors.Is(err, block.ErrHashFunction) && slices.ContainsFunc(archive.Roots, CanBePinned) {
-			im.add.node.log.Warn("a block of an archive is left out", "cause", err)
+			im.add.node.log.Warn("skipping a block of the archive", "cause", err)
 			continue
 		}
 		if err != nil {

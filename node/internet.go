@@ -51,7 +51,7 @@ func (n *Node) resumeInternet(ctx context.Context) {
 		return
 	}
 	if err := n.topics.Resume(ctx, n.docs.Docs()); err != nil { // as on a full disk
-		n.log.Warn("take forgotten documents off the public network", "err", err)
+		n.log.Warn("cannot remove forgotten documents from the public network", "err", err)
 	}
 }
 

@@ -168,6 +168,6 @@ func (n *Node) greet(ctx context.Context, ai peer.AddrInfo) {
 	defer cancel()
 	n.border.Admit(ai.ID)
 	if err := n.host.Connect(ctx, ai); err != nil {
-		n.log.Debug("connect to local peer", "peer", ai.ID, "err", err)
+		n.log.Debug("cannot connect to a local peer", "peer", ai.ID, "err", err)
 	}
 }

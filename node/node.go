@@ -123,7 +123,7 @@ func (n *Node) start() {
 		n.running.Go(func() error {
 			err := t.run(ctx)
 			if err != nil && ctx.Err() == nil {
-				n.log.Error("protocol ended", "protocol", t.name, "err", err)
+				n.log.Error("protocol stopped with an error", "protocol", t.name, "err", err)
 			}
 			return err
 		})

@@ -79,7 +79,7 @@ func (n *Node) Connect(ctx context.Context, addr string) (err error) {
 	}
 	err = p2phost.Connect(ctx, n.host, ai)
 	if handshake.IsClock(err) {
-		return fmt.Errorf("connect to %s: the clock of this machine is behind the peer's, set it: it shows %s: %w",
+		return fmt.Errorf("connect to %s: the clock of this machine is behind the peer's; correct it (it shows %s): %w",
 			addr, time.Now().UTC().Format(time.DateTime), err)
 	}
 	if err != nil {

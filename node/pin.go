@@ -124,7 +124,7 @@ func (n *Node) firstNodes(ctx context.Context, root cid.Cid, most int) ([]cid.Ci
 // pin fetches and keeps what is below path. Some blocks below which all is here may be told.
 func (n *Node) pin(ctx context.Context, call *lifetime.Call, path unixfs.Path, name string, here []cid.Cid, progress func(PinProgress)) (_ cid.Cid, err error) {
 	if len(name) > pinNameSizeMax {
-		return cid.Undef, fmt.Errorf("name of %d bytes (limit %d)", len(name), pinNameSizeMax)
+		return cid.Undef, fmt.Errorf("name of %d bytes exceeds the limit of %d", len(name), pinNameSizeMax)
 	}
 	var root cid.Cid
 	end := func() {}

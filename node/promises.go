@@ -70,7 +70,7 @@ func (n *Node) collected(ctx context.Context) {
 	// An index rebuild brings back deleted blocks that were not compacted away.
 	final := func() bool { return n.disk == nil || n.disk.Stats().DeadBytes == 0 }
 	if err := n.holders.Prune(ctx, final); err != nil && ctx.Err() == nil {
-		n.log.Warn("labels of removed blocks are kept", "err", err)
+		n.log.Warn("cannot drop the labels of removed blocks", "err", err)
 	}
 }
 
@@ -87,7 +87,7 @@ func (n *Node) keepPromises(ctx context.Context) {
 		err = n.promises.Reconcile(ctx, keys, n.has)
 	}
 	if err != nil && ctx.Err() == nil {
-		n.log.Warn("compare what is provided with what is here", "err", err)
+		n.log.Warn("cannot reconcile provider records with stored content", "err", err)
 	}
 }
 

@@ -19,7 +19,7 @@ func (n *Node) Ready() error {
 		return err
 	}
 	if n.dht != nil && n.dht.Stats().TableSize == 0 && !n.servesAlone() {
-		return fmt.Errorf("find content of others: %w", ErrAlone)
+		return fmt.Errorf("find content: %w", ErrAlone)
 	}
 	return nil
 }

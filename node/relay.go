@@ -47,7 +47,7 @@ func (p RelayPolicy) checked() (carrier.Policy, error) {
 	}
 	for _, id := range p.Allow {
 		if _, err := peer.IDFromBytes([]byte(id)); err != nil {
-			return carrier.Policy{}, fmt.Errorf("allow %q, which is no peer ID: %w", string(id), err)
+			return carrier.Policy{}, fmt.Errorf("allow %q: invalid peer ID: %w", string(id), err)
 		}
 	}
 	return carrier.Policy{Allow: p.Allow, Rate: p.BytesPerSec, PeerRate: p.PeerBytesPerSec}, nil
@@ -72,7 +72,7 @@ func (n *Node) openRelay(o Options) error {
 
 func (n *Node) runRelay(ctx context.Context) error {
 	if err := n.dht.ProvideNew(ctx, n.relayKey); err != nil {
-		return fmt.Errorf("let peers find this relay: %w", err)
+		return fmt.Errorf("publish the relay's provider record: %w", err)
 	}
 	return n.carrier.Run(ctx)
 }

@@ -120,10 +120,10 @@ func (n *Node) startKeeper(ctx context.Context) error {
 			return err
 		}
 		// The node opens all the same: a full disk is cured by its GC.
-		n.log.Warn("the repo's upgrade is not complete, and will be repeated", "err", err)
+		n.log.Warn("repo upgrade is incomplete and will be retried", "err", err)
 	}
 	if err := n.upgradeForDownloads(); err != nil {
-		n.log.Warn("the repo's upgrade is not complete, and will be repeated", "err", err)
+		n.log.Warn("repo upgrade is incomplete and will be retried", "err", err)
 	}
 	n.closers = append(n.closers, n.upgradeForDownloads)
 	if n.disk != nil {
@@ -143,7 +143,7 @@ func (n *Node) unsaved(c cid.Cid) (block.Block, bool) {
 
 func (n *Node) openDisk(ctx context.Context, o Options) error {
 	if o.StorageMax != 0 && o.StorageMax < StorageMaxMin {
-		return fmt.Errorf("limit storage to %d bytes: the least is %d", o.StorageMax, int64(StorageMaxMin))
+		return fmt.Errorf("limit storage to %d bytes: the minimum is %d", o.StorageMax, int64(StorageMaxMin))
 	}
 	dir := filepath.Join(o.Repo, "blocks")
 	opts := disk.Options{SizeMax: o.StorageMax, CacheSizeMax: o.CacheSizeMax, ReadOnly: o.ReadOnly, Logger: o.Logger}
@@ -187,7 +187,7 @@ func (n *Node) openFolder(o Options) (crypto.PrivKey, error) {
 	n.closers = append(n.closers, r.Close)
 	n.folder, n.readOnly = r, r.ReadOnly
 	if r.KeyWasOpen {
-		n.log.Warn("the private key was readable by the group of its file, and is not any more", "repo", o.Repo)
+		n.log.Warn("the private key was group-readable; removed that permission", "repo", o.Repo)
 	}
 	return r.Key, nil
 }

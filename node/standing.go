@@ -16,7 +16,7 @@ import (
 var ErrBanned = errors.New("peer is banned")
 
 // ErrSelf means that a node was told to keep away from itself.
-var ErrSelf = errors.New("it is this node itself")
+var ErrSelf = errors.New("the peer is this node itself")
 
 // PeerFault is something that no honest peer does, or not often.
 type PeerFault = standing.Fault

@@ -20,7 +20,7 @@ var (
 	// ErrWithdrawn means a ticket that its issuer no longer accepts. A receiver learns of it when it fetches.
 	ErrWithdrawn = ticket.ErrWithdrawn
 	// ErrNetwork means a ticket of another network than the node is in.
-	ErrNetwork = errors.New("the ticket is of another network")
+	ErrNetwork = errors.New("the ticket is for another network")
 )
 
 // IssuedTicket describes a live ticket of a share, without its secret.

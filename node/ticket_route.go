@@ -44,7 +44,7 @@ func (n *Node) runRoutes(o Options) {
 		Announce: slices.Clone(o.Announce), Bootstrap: n.bootstrap, Public: n.inPublicNetwork()})
 	n.background("visits", func(ctx context.Context) error {
 		n.visits.Run(ctx, n.host.Network(), n.relays.PunchFailed, func(p peer.ID) {
-			n.log.Warn("a peer came through a public relay, but no hole could be punched through the two routers, so it can fetch nothing; "+route.Advice,
+			n.log.Warn("a peer connected through a public relay, but hole punching through the two routers failed, so it can fetch nothing; "+route.Advice,
 				logs.EventKey, "no-path", "peer", p)
 		})
 		return nil
@@ -107,7 +107,7 @@ func (n *Node) checkNetwork(name string, private, internet bool) error {
 	case name != n.network:
 		return fmt.Errorf("%w: %s, and this node is in %s", ErrNetwork, name, n.network)
 	case private != n.private:
-		return fmt.Errorf("%w: of the networks called %s only one has a key", ErrNetwork, name)
+		return fmt.Errorf("%w: both networks are called %s, but only one has a pre-shared key", ErrNetwork, name)
 	}
 	return nil
 }

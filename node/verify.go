@@ -86,7 +86,7 @@ func (n *Node) refetch(ctx context.Context, c cid.Cid) bool {
 		err = s.flush(ctx)
 	}
 	if err != nil {
-		n.log.Warn("refetch damaged block", "cid", c, "err", err)
+		n.log.Warn("cannot refetch a damaged block", "cid", c, "err", err)
 	}
 	return err == nil
 }

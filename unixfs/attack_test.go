@@ -291,7 +291,7 @@ func (l liar) Get(context.Context, cid.Cid) (block.Block, error) { return l.b, n
 func TestGetterAnswersWithAnotherBlock(t *testing.T) {
 	b := must[block.Block](t)(block.New([]byte("x"), block.Prefix{Codec: cid.Raw}))
 	c := must[block.Block](t)(block.New([]byte("x"), block.Prefix{Codec: cid.DagProtobuf})).Cid()
-	if _, err := drain(liar{b}, c, unixfs.WalkOptions{}); err == nil || !strings.Contains(err.Error(), "answered with") {
+	if _, err := drain(liar{b}, c, unixfs.WalkOptions{}); err == nil || !strings.Contains(err.Error(), "returned the wrong block") {
 		t.Errorf("%v", err)
 	}
 }

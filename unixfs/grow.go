@@ -41,7 +41,7 @@ func growNode(p place, b block.Block, n *codec.Node) (grown, error) {
 	switch {
 	case n.Type == codec.TypeFile || n.Type == codec.TypeRaw:
 		if p.kind == kindShard {
-			return grown{}, malformed(b.Cid(), "a file where a HAMT node must be")
+			return grown{}, malformed(b.Cid(), "expected a HAMT node, found a file")
 		}
 		return growFile(p, b, n)
 	case n.Type == codec.TypeDir && isEntry:
@@ -56,7 +56,7 @@ func growNode(p place, b block.Block, n *codec.Node) (grown, error) {
 		g.link.Type, g.link.Size = TypeSymlink, uint64(len(n.Data))
 		return g, nil
 	default:
-		return grown{}, malformed(b.Cid(), "UnixFS node of type %d in the wrong place", n.Type)
+		return grown{}, malformed(b.Cid(), "unexpected UnixFS node of type %d", n.Type)
 	}
 }
 
@@ -64,7 +64,7 @@ func growRaw(p place, b block.Block) (grown, error) {
 	size := uint64(b.Size())
 	switch {
 	case p.kind == kindShard:
-		return grown{}, malformed(b.Cid(), "a raw block where a HAMT node must be")
+		return grown{}, malformed(b.Cid(), "expected a HAMT node, found a raw block")
 	case p.kind == kindPart && size != p.size:
 		return grown{}, malformed(b.Cid(), "leaf of %d bytes where %d are declared", size, p.size)
 	}
@@ -166,7 +166,7 @@ func (c *fileParts) next() (place, error) {
 // growDir goes on to the entries of a plain directory.
 func growDir(p place, b block.Block, n *codec.Node) (grown, error) {
 	if p.depth >= DirDepthMax {
-		return grown{}, malformed(b.Cid(), "more than %d directories inside each other", DirDepthMax)
+		return grown{}, malformed(b.Cid(), "more than %d nested directories", DirDepthMax)
 	}
 	g := grown{link: p.link, links: len(n.Links), kind: kindEntry}
 	g.link.Type = TypeDir
@@ -186,7 +186,7 @@ func growDir(p place, b block.Block, n *codec.Node) (grown, error) {
 		first, last = false, l.Name
 		child, err := entryPlace(p, b.Cid(), l, l.Name)
 		if err == nil && twice {
-			err = malformed(b.Cid(), "two entries of the name %.64q", l.Name)
+			err = malformed(b.Cid(), "duplicate entry name %.64q", l.Name)
 		}
 		return child, err
 	}
@@ -223,7 +223,7 @@ func growShard(p place, b block.Block, n *codec.Node) (grown, error) {
 		return grown{}, malformed(c, "HAMT node of fanout %d below one of %d", w.Fanout, p.width)
 	}
 	if p.kind != kindShard && p.depth >= DirDepthMax {
-		return grown{}, malformed(c, "more than %d directories inside each other", DirDepthMax)
+		return grown{}, malformed(c, "more than %d nested directories", DirDepthMax)
 	}
 	slots, err := w.Slots(n.Data, len(n.Links))
 	if err != nil {

@@ -28,7 +28,7 @@ func ParsePath(s string) (Path, error) {
 	if !isURL {
 		var absolute bool
 		if rest, absolute = strings.CutPrefix(s, "/ipfs/"); !absolute && strings.HasPrefix(s, "/") {
-			return Path{}, &PathError{Path: s, What: "an absolute path starts with /ipfs/"}
+			return Path{}, &PathError{Path: s, What: "an absolute path must start with /ipfs/"}
 		}
 	}
 	if isURL {
@@ -102,7 +102,7 @@ func badName(name string) string {
 	case name == "":
 		return "empty name"
 	case name == "." || name == "..":
-		return fmt.Sprintf("name %q", name)
+		return fmt.Sprintf("invalid name %q", name)
 	case strings.ContainsAny(name, "/\x00"):
 		return fmt.Sprintf("name %.64q has a slash or a NUL", name)
 	}

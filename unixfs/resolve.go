@@ -84,7 +84,7 @@ func lookUpField(at place, b block.Block, names []string) (l Link, used int, err
 }
 
 // errNoEntry is the result of a lookup that finds no link.
-var errNoEntry = errors.New("no entry of this name")
+var errNoEntry = errors.New("no entry with this name")
 
 // getBlock gets the block at p, under the very CID that p has.
 func getBlock(ctx context.Context, g block.Getter, p place) (block.Block, error) {
@@ -93,7 +93,7 @@ func getBlock(ctx context.Context, g block.Getter, p place) (block.Block, error)
 	}
 	b, err := g.Get(ctx, p.cid)
 	if err == nil && !b.Cid().Equals(p.cid) {
-		err = fmt.Errorf("the getter answered with %s", b.Cid())
+		err = fmt.Errorf("the getter returned the wrong block %s", b.Cid())
 	}
 	if err != nil {
 		return block.Block{}, missing(p, err)

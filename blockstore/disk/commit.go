@@ -360,7 +360,7 @@ func (c *committer) seal() {
 func (c *committer) fail(cause error) error {
 	if c.broken == nil {
 		c.broken = fmt.Errorf("%w: %w", ErrBroken, cause)
-		c.s.opts.Logger.Error("store takes no more writes", "dir", c.s.dir, "err", cause)
+		c.s.opts.Logger.Error("disk write failed; the store rejects writes until it is reopened", "dir", c.s.dir, "err", cause)
 	}
 	return c.broken
 }

@@ -114,7 +114,7 @@ func (c *Copy) Damaged(ctx context.Context) (cids []cid.Cid, err error) {
 	}
 	for i := 0; i < len(entries) && !c.store.readOnly; i++ {
 		if _, err := c.store.copyLast(ctx, entries[i:i+1]); err != nil {
-			c.store.opts.Logger.Warn("set a damaged block aside", "cid", cids[i], "err", err)
+			c.store.opts.Logger.Warn("cannot rewrite or quarantine a damaged block", "cid", cids[i], "err", err)
 		}
 	}
 	return cids, nil

@@ -120,12 +120,12 @@ var (
 	ErrFull = volume.ErrFull
 	// ErrBroken means that the disk failed to take what was written. Reading
 	// goes on; writing does not until the store is opened again.
-	ErrBroken = errors.New("disk failed; store takes no more writes")
+	ErrBroken = errors.New("disk failed; store accepts no more writes")
 	// ErrIndex means that the index does not agree with the segments: call
 	// RebuildIndex. Open does so itself where nothing can be lost by it.
 	ErrIndex = index.ErrDamaged
 	// ErrVersion means a store of another, probably newer, format.
-	ErrVersion = errors.New("unknown version of the store's format")
+	ErrVersion = errors.New("unknown block store format")
 	// ErrReadOnly means a write to a store that was opened read-only.
 	ErrReadOnly = errors.New("store is read-only")
 	// ErrClosed means that the store was closed.
@@ -142,7 +142,7 @@ type CorruptError struct {
 }
 
 func (e *CorruptError) Error() string {
-	return fmt.Sprintf("read %s: corrupt in %s at %d: %v", e.Cid, e.Segment, e.Offset, e.Cause)
+	return fmt.Sprintf("read %s: corrupt in %s at offset %d: %v", e.Cid, e.Segment, e.Offset, e.Cause)
 }
 
 // Unwrap makes the error a block.ErrNotFound too.

@@ -20,7 +20,7 @@ func (s *Store) openLayout() error {
 	if !s.readOnly {
 		err := s.makeLayout()
 		if volume.IsReadOnly(err) {
-			s.opts.Logger.Warn("file system is read-only, and so is the store", "dir", s.dir)
+			s.opts.Logger.Warn("file system is read-only; opening the store read-only", "dir", s.dir)
 			s.readOnly = true
 		} else if err != nil {
 			return err
@@ -36,7 +36,7 @@ func (s *Store) checkVersion() error {
 	}
 	// The store's owner may append a note after a comma, which keeps out builds that predate notes.
 	if format, _, noted := strings.Cut(string(got), ","); string(got) != version && !(noted && format+"\n" == version) {
-		return fmt.Errorf("%w: it says %.40q, this program knows %q", ErrVersion, got, version)
+		return fmt.Errorf("%w: found %.40q, this build supports %q", ErrVersion, got, version)
 	}
 	return nil
 }

@@ -33,11 +33,11 @@ func (s *Store) quarantine(c cid.Cid, l index.Location, cause error) error {
 		return err
 	}
 	if keepErr := s.keepAside(mh, l); keepErr != nil {
-		s.opts.Logger.Warn("corrupt section is not kept", "cid", c, "err", keepErr)
+		s.opts.Logger.Warn("cannot save a corrupt block in quarantine", "cid", c, "err", keepErr)
 	}
 	s.cache.remove(mh)
 	if dropErr := s.committer.submit(ctx, &request{changes: []index.Change{{Multihash: mh, From: &l}}}); dropErr != nil {
-		s.opts.Logger.Error("index keeps a corrupt block", "cid", c, "err", dropErr)
+		s.opts.Logger.Error("cannot remove a corrupt block from the index", "cid", c, "err", dropErr)
 	}
 	s.corrupt.Add(1)
 	s.opts.Logger.Error("block is corrupt", "cid", c, "segment", err.Segment, "offset", l.Offset, "cause", cause)
@@ -63,7 +63,7 @@ func (s *Store) keepAside(mh string, l index.Location) error {
 		return err
 	}
 	if len(entries) >= quarantineFilesMax {
-		return fmt.Errorf("quarantine holds %d sections already", len(entries))
+		return fmt.Errorf("quarantine is full (%d sections)", len(entries))
 	}
 	if err := s.checkSpace(l.SectionSize(), false); err != nil {
 		return err

@@ -171,16 +171,16 @@ func (s *Store) openIndex(ctx context.Context) error {
 	if !errors.Is(err, ErrIndex) {
 		return err
 	}
-	s.opts.Logger.Warn("index is rebuilt from the segments", "dir", s.dir, "cause", err)
+	s.opts.Logger.Warn("index is being rebuilt from the segments", "dir", s.dir, "cause", err)
 	if err := s.closeIndex(); err != nil {
-		s.opts.Logger.Warn("close damaged index", "err", err)
+		s.opts.Logger.Warn("cannot close the damaged index", "err", err)
 	}
 	res, err := s.replaceIndex(ctx, dir)
 	if err != nil {
 		return fmt.Errorf("rebuild index: %w", err)
 	}
 	if s.badBytes = res.BadBytes; res.BadBytes > 0 {
-		s.opts.Logger.Error("index is rebuilt; some of the segments is no good block", "blocks", res.Blocks, "bad_bytes", res.BadBytes)
+		s.opts.Logger.Error("index rebuilt; some segment data is corrupt", "blocks", res.Blocks, "bad_bytes", res.BadBytes)
 	}
 	return s.loadIndex(ctx, dir)
 }

@@ -67,7 +67,7 @@ func (s *Store) loadIndex(ctx context.Context, dir string) (err error) {
 	}
 	if !found {
 		if s.hasSections() {
-			return fmt.Errorf("load index: it is empty, the segments are not: %w", ErrIndex)
+			return fmt.Errorf("load index: the index is empty but the segments are not: %w", ErrIndex)
 		}
 		_, err := s.index.Update(nil, &index.Position{})
 		return err
@@ -124,7 +124,7 @@ func (s *Store) recoverTail(ctx context.Context, t tail) (end int64, whole bool,
 		if size < segment.HeaderSize && t.last && !s.readOnly {
 			s.segs.Remove(t.number) // it was being made
 		} else {
-			s.opts.Logger.Error("segment is shorter than the index says", "segment", s.segs.Path(t.number),
+			s.opts.Logger.Error("segment is shorter than the index records", "segment", s.segs.Path(t.number),
 				"bytes", size, "expected", t.from)
 		}
 		return size, false, nil
@@ -151,7 +151,7 @@ func (s *Store) recoverTail(ctx context.Context, t tail) (end int64, whole bool,
 		}
 	}
 	if end < size {
-		s.opts.Logger.Warn("torn end of segment is cut off", "segment", s.segs.Path(t.number), "at", end, "bytes", size-end)
+		s.opts.Logger.Warn("truncating a torn write at the end of a segment", "segment", s.segs.Path(t.number), "at", end, "bytes", size-end)
 		s.truncated.Add(size - end)
 	}
 	if err := in.flush(); err != nil {
@@ -174,10 +174,10 @@ func (s *Store) settleSegment(n uint32) error {
 
 func (s *Store) reportBad(n uint32, res segment.ScanResult) {
 	for _, b := range res.Bad {
-		s.opts.Logger.Warn("no good section", "segment", s.segs.Path(n), "from", b.From, "to", b.To)
+		s.opts.Logger.Warn("skipping corrupt bytes in a segment", "segment", s.segs.Path(n), "from", b.From, "to", b.To)
 	}
 	if res.GaveUp {
-		s.opts.Logger.Error("too much that looks like sections and is not", "segment", s.segs.Path(n), "from", res.End)
+		s.opts.Logger.Error("segment scan abandoned: too many invalid sections", "segment", s.segs.Path(n), "from", res.End)
 	}
 }
 

@@ -41,7 +41,7 @@ func (s *Store) checkSpace(need int64, urgent bool) error {
 		r.free += ballastSize
 	}
 	if r.free-need < floor {
-		return fmt.Errorf("%w: %d bytes are free, %d are needed and %d kept", r.full, r.free, need, floor)
+		return fmt.Errorf("%w: %d bytes are free, %d are needed and %d reserved", r.full, r.free, need, floor)
 	}
 	return s.prove(r.free, need, index.UpdateSpaceMin)
 }
@@ -88,7 +88,7 @@ func (s *Store) MakeRoom(need int64) error {
 	err := s.hasRoom(need)
 	if errors.Is(err, ErrFull) && s.hasBallast() {
 		if err := os.Remove(s.ballastPath()); err == nil {
-			s.opts.Logger.Warn("disk is full: ballast is thrown off", "dir", s.dir)
+			s.opts.Logger.Warn("disk is full: deleted the ballast file to free space", "dir", s.dir)
 		}
 		err = s.hasRoom(need)
 	}
@@ -127,7 +127,7 @@ func (s *Store) adjustBallast() {
 	}
 	if !s.hasBallast() && s.checkSpace(ballastSize, false) == nil {
 		if err := volume.Reserve(s.ballastPath(), ballastSize); err != nil {
-			s.opts.Logger.Warn("no ballast", "dir", s.dir, "err", err)
+			s.opts.Logger.Warn("cannot create the ballast file", "dir", s.dir, "err", err)
 		}
 	}
 }

@@ -17,7 +17,7 @@ func KeepLabels(ctx context.Context, newer ds.Write, older ds.Read) error {
 			err = newer.Put(ctx, ds.RawKey(page.Key), page.Value)
 		}
 		if err != nil {
-			return fmt.Errorf("keep labels of private blocks: %w", err)
+			return fmt.Errorf("save labels of private blocks: %w", err)
 		}
 	}
 	return nil

@@ -1,10 +1,10 @@
-// Package access records which blocks are private: held for tickets alone, and so hidden from other peers.
+// Package access labels private blocks, which are stored only for tickets and hidden from other peers.
 //
-// Reachability cannot decide that. The blocks of an unfinished add, of a withdrawn share or of a partly evicted
-// download hang on no root, and an index rebuild brings deleted blocks back. So each private block has a label, and
-// only a root that everyone may read overrides it. The package knows no peers and no tickets: see internal/holders.
+// Reachability cannot decide privacy: no root reaches the blocks of an unfinished add, a withdrawn share or a partly
+// evicted download, and an index rebuild restores deleted blocks. Each private block therefore has a label, which
+// only a public root overrides. Peers and tickets are handled by internal/holders.
 //
-// Invariant: a label is on disk before its block is, and stays until the block cannot come back.
+// Invariant: a label is on disk before its block, and stays until the block cannot reappear.
 package access
 
 import (
@@ -25,7 +25,7 @@ import (
 )
 
 // ErrPrivate means a block that only tickets hold, in a call that would name it to other peers.
-var ErrPrivate = errors.New("it is private: only tickets hold it")
+var ErrPrivate = errors.New("the content is private and requires a ticket")
 
 // A Scope identifies the ticket by which a block came. The zero Scope is for blocks that were added here.
 type Scope [16]byte

@@ -44,7 +44,7 @@ func (l *Labels) load(ctx context.Context) error {
 
 func (l *Labels) apply(page []byte) error {
 	if len(page) < len(Scope{}) {
-		return errors.New("a page is cut off")
+		return errors.New("truncated label page")
 	}
 	s := Scope(page)
 	remove := s == noLabel()

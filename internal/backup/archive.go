@@ -155,7 +155,7 @@ func (u *unpacking) entry(ctx context.Context, name string, in io.Reader) error 
 			continue
 		}
 		if u.stateFiles++; u.stateFiles > stateFilesMax {
-			return fmt.Errorf("it has more than %d files of states", stateFilesMax)
+			return fmt.Errorf("the archive has more than %d state files", stateFilesMax)
 		}
 		old, err := u.repoAt(prefix)
 		if err == nil {
@@ -188,7 +188,7 @@ func (u *unpacking) repoAt(prefix string) (*oldRepo, error) {
 		return old, nil
 	}
 	if len(u.byPrefix) == reposMax {
-		return nil, fmt.Errorf("it holds more than %d repos: unpack it, and name their folders", reposMax)
+		return nil, fmt.Errorf("the archive holds more than %d repos: unpack it and name their folders", reposMax)
 	}
 	if err := u.makeScratch(); err != nil {
 		return nil, err

@@ -44,7 +44,7 @@ func (r *restore) relabel(ctx context.Context) error {
 func (r *restore) adoptTickets(ctx context.Context, old *oldRepo, secret retain.Marks) error {
 	labels, err := access.ReadSaved(ctx, old.state)
 	if err != nil {
-		r.o.Note(fmt.Sprintf("open the tickets of unfinished downloads again: %v", err))
+		r.o.Note(fmt.Sprintf("the tickets of unfinished downloads were not restored; repeat those downloads with their tickets: %v", err))
 	}
 	unknown := err != nil || old.doubtful || exists(filepath.Join(old.dir, mixedName))
 	for _, c := range old.blocks {

@@ -1,10 +1,10 @@
-// Package backup copies a running repo as a tar (Source), keeps a folder up to date from such tars (Folder),
-// and brings the content of backups, damaged repos and CAR files into a repo (Target).
+// Package backup implements backup and restore. Source writes a running repo as a tar, Folder keeps an incremental
+// backup from such tars, and Target restores backups, damaged repos and CAR files into a repo.
 //
-// It knows no kind of root: it asks the retain.Keeper.
+// The roots come from retain.Keeper, whatever their kind.
 //
-// Invariant: a Folder holds a whole backup at every moment, and a run removes no block that a root of the
-// source needs, and no root or document that the source has lost rather than deleted.
+// Invariant: a Folder holds a complete backup at all times. A run removes no block that a root of the source needs,
+// and no root or document that the source has lost rather than deleted.
 //
 // The tar holds, in this order:
 //
@@ -15,7 +15,7 @@
 //	state/*, state.mark
 //	backup.report        see report
 //	blocks/VERSION, config.toml
-//	version              last: what has it has everything
+//	version              last, so it marks a complete tar
 //
 // Releases up to 9a42f33 send and expect no origin, mark or report. A Folder drops the report, and adds:
 //

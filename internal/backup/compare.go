@@ -20,7 +20,7 @@ import (
 // copies of damaged documents and the labels of kept blocks, and if the old one has no history.
 func (u *update) compareStates(ctx context.Context) (err error) {
 	if _, err := os.Stat(u.path(repo.NewState)); err != nil {
-		return fmt.Errorf("it has no state: %w", err)
+		return fmt.Errorf("the backup stream has no state database: %w", err)
 	}
 	var docs []string
 	if u.report != nil {

@@ -54,7 +54,7 @@ func anyHasContent(repos []*oldRepo, o Options) bool {
 // openState opens a copy of an old state, or salvages it, and lists its roots and documents.
 func (r *restore) openState(ctx context.Context, old *oldRepo) error {
 	dir := repo.StateDir(old.dir)
-	err := fmt.Errorf("it is missing: %w", badgerdb.ErrDamaged)
+	err := fmt.Errorf("state database is missing: %w", badgerdb.ErrDamaged)
 	if exists(filepath.Join(dir, "MANIFEST")) { // else badger would take it for a new one
 		var spare []string
 		if r.Dir != "" && r.makeScratch() == nil {
@@ -77,10 +77,10 @@ func (r *restore) openState(ctx context.Context, old *oldRepo) error {
 	switch newer := repo.Check(old.dir); {
 	case errors.Is(newer, repo.ErrVersion):
 		old.doubtful, old.outdated = true, true
-		r.skip("the audiences of a newer release's roots: %v", newer)
+		r.skip("the access settings of roots written by a newer release: %v", newer)
 	case salvaged && (!whole || rootsErr != nil):
 		old.doubtful, old.outdated = true, true
-		r.o.Note(fmt.Sprintf("the old state cannot be opened, so names and documents are salvaged as far as possible: %v", err))
+		r.o.Note(fmt.Sprintf("the old state database cannot be opened; salvaging names and documents: %v", err))
 	case rootsErr != nil:
 		old.doubtful = true
 		r.skip("some roots, whose content is kept as private pins: %v", rootsErr)
@@ -146,12 +146,12 @@ func (r *restore) restoreDoc(ctx context.Context, d *replica.Doc, tickets bool) 
 	case ctx.Err() != nil || errors.Is(err, volume.ErrFull):
 		return errors.Join(ctx.Err(), err)
 	case errors.Is(err, replica.ErrEmpty):
-		r.o.Note(fmt.Sprintf("document %s %s was opened and had no commit yet: open it again", d.ID(), d.Name()))
+		r.o.Note(fmt.Sprintf("document %s %s had no commits yet: open it again with its ticket", d.ID(), d.Name()))
 	case err != nil:
 		r.skip("document %s %s (if it is damaged in this repo, p2pnode doc forget it and restore again): %v", d.ID(), d.Name(), err)
 	default:
 		if r.res.Docs++; here.Name() != d.Name() {
-			r.o.Note(fmt.Sprintf("document %s %s is called %q here", d.ID(), d.Name(), here.Name()))
+			r.o.Note(fmt.Sprintf("document %s %s is named %q in this repo", d.ID(), d.Name(), here.Name()))
 		}
 	}
 	return nil
@@ -204,7 +204,7 @@ func (r *restore) restoreFile(old *oldRepo, name string, replace func(path strin
 	}
 	former, err := replace(filepath.Join(r.Dir, name), data)
 	if err == nil && former != "" {
-		r.o.Note(fmt.Sprintf("the former %s is now %s", name, former))
+		r.o.Note(fmt.Sprintf("the previous %s was saved as %s", name, former))
 	}
 	return err
 }

@@ -84,7 +84,7 @@ type restore struct {
 // Restore brings in the content of repos, backups, tars of these, and CAR files. It changes nothing there.
 func (t Target) Restore(ctx context.Context, paths []string, o Options) (Restored, error) {
 	if (o.Key || o.Settings) && t.Dir == "" {
-		return Restored{}, errors.New("the node has no folder for a key or settings")
+		return Restored{}, errors.New("cannot restore a key or settings: the node has no repo folder")
 	}
 	if t.Dir != "" {
 		removeAll(t.Dir, restorePattern)
@@ -104,7 +104,7 @@ func (t Target) Restore(ctx context.Context, paths []string, o Options) (Restore
 		}
 	}
 	if (o.Key || o.Settings) && len(r.repos) != 1 {
-		return r.res, fmt.Errorf("a key or settings come from exactly one repo or backup, and there are %d", len(r.repos))
+		return r.res, fmt.Errorf("restoring a key or settings requires exactly one repo or backup, found %d", len(r.repos))
 	}
 	if err := r.flush(ctx); err != nil {
 		return r.res, err

@@ -71,7 +71,7 @@ func (u *update) receive(in *tar.Reader) error {
 		return err
 	}
 	if h.Name != repo.BackupName {
-		return fmt.Errorf("it begins with %q, and not with a list of segments", h.Name)
+		return fmt.Errorf("the backup stream begins with %q instead of the segment list", h.Name)
 	}
 	if err := decode(in, h, &u.list); err != nil {
 		return err
@@ -117,11 +117,11 @@ func (u *update) accept() error {
 	old, err := os.ReadFile(u.path("key"))
 	switch {
 	case len(key) == 0:
-		return errors.New("it has no key")
+		return errors.New("the backup stream has no key")
 	case err != nil && !errors.Is(err, fs.ErrNotExist):
 		return err
 	case err == nil && !bytes.Equal(old, key) && sumOf(key) != u.checks.Key: // else the backup's copy has decayed
-		return errors.New("it holds the backup of another repo, or of one with another key: choose an empty folder, or get the key back with p2pnode restore --key")
+		return errors.New("the folder holds the backup of another repo, or of one with another key: choose an empty folder, or recover the key with p2pnode restore --key")
 	case !u.origin.History.follows(readJSON[origin](u.path(repo.BackupOrigin)).History):
 		return ErrAhead
 	case u.origin.Unreadable != "" && exists(u.path("state")):
@@ -151,7 +151,7 @@ func (u *update) receiveFile(in io.Reader, h *tar.Header) (err error) {
 	case folder == "state/" && isPlainName(name):
 		return u.save(in, path.Join(repo.NewState, name), nil)
 	}
-	return fmt.Errorf("it has a file %q", h.Name)
+	return fmt.Errorf("unexpected file %q in the backup stream", h.Name)
 }
 
 // save writes a file. ready, if not nil, is called before the file gets its name.
@@ -205,7 +205,7 @@ func (u *update) finish(ctx context.Context) (Result, error) {
 		if !arrived {
 			info, err := os.Stat(u.path(repo.SegmentsFolder, s.Name))
 			if err != nil || info.Size() != s.Size || !slices.ContainsFunc(have, s.equal) {
-				return Result{}, fmt.Errorf("it lacks segment %q, and so does the folder: back up again", s.Name)
+				return Result{}, fmt.Errorf("segment %q is in neither the backup stream nor the folder: back up again", s.Name)
 			}
 			c = u.checks.Segments[s.Name]
 		}
@@ -245,7 +245,7 @@ func (u *update) verdict(res Result) error {
 	case res.Lost > 0:
 		return fmt.Errorf("%w; the backup is up to date, but has no good copy of %d of the blocks", err, res.Lost)
 	default:
-		return fmt.Errorf("%w; the backup is up to date, and keeps the good copies that it had", err)
+		return fmt.Errorf("%w; the backup is up to date, and keeps its earlier good copies", err)
 	}
 }
 

@@ -40,9 +40,9 @@ func Parse(text string) (Rate, error) {
 		return Rate(math.Round(bits)), nil
 	}
 	if regexp.MustCompile(`^(?i)[kmg]b(/s|ps)?$`).MatchString(unit) && !known {
-		return 0, fmt.Errorf("%q is not a rate, as it may mean bits or bytes: write mbit or MB, kbit or kB", text)
+		return 0, fmt.Errorf("%q is not a rate: the unit may mean bits or bytes; write mbit or MB, kbit or kB", text)
 	}
-	return 0, fmt.Errorf("%q is not a rate such as 20mbit or 2.5MB, nor 0", text)
+	return 0, fmt.Errorf("%q is not a rate such as 20mbit or 2.5MB, or 0", text)
 }
 
 // bitsOf returns the bits per second in a unit. The case of a lone B or b decides between bytes and bits.

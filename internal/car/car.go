@@ -1,16 +1,15 @@
-// Package car reads and writes content-addressed archives: exports of DAGs, archives of
-// documents and the segments of the block store. It writes version 1 and reads 1 and 2.
+// Package car reads CARv1 and CARv2 (content-addressed archives) and writes CARv1. DAG exports, document archives and
+// block store segments use the format.
 //
 //	CARv1    varint(n) | header | section | section | ...
 //	header   DAG-CBOR {"roots": [CID, ...], "version": 1}
 //	section  varint(n) | CID | data             n = length of CID and data together
 //	CARv2    pragma | 16 bytes | offset | size | index offset | ... | CARv1 | index
 //
-// It checks no hashes; callers pass what they read to block.Verify. It replaces go-car,
-// which its tests compare it with, because that allocates whatever length a section declares.
+// It verifies no hashes; callers pass each section to block.Verify. It replaces go-car, its test oracle, because
+// go-car allocates whatever length a section declares.
 //
-// Invariant: a Reader's memory grows with the bytes that have arrived, and it returns io.EOF
-// only between sections.
+// Invariant: a Reader's memory grows only with the bytes received, and it returns io.EOF only between sections.
 //
 // Source: https://ipld.io/specs/transport/car/
 package car

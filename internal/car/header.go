@@ -39,7 +39,7 @@ const (
 	headerSizeV2 = len(pragmaV2) + 40
 )
 
-var errHeader = errors.New("it does not begin with the header of a CAR of version 1 or 2")
+var errHeader = errors.New("missing or invalid CARv1 or CARv2 header")
 
 // WriteHeader begins an archive with one root.
 func WriteHeader(w io.Writer, root cid.Cid) error {
@@ -77,7 +77,7 @@ func parseHeader(h []byte) ([]cid.Cid, error) {
 		return nil, errHeader
 	}
 	if count > rootsMax {
-		return nil, fmt.Errorf("%d roots (limit %d)", count, rootsMax)
+		return nil, fmt.Errorf("%d roots exceed the limit of %d", count, rootsMax)
 	}
 	var roots []cid.Cid
 	for range count {

@@ -84,7 +84,7 @@ func (r *Reader) frame(limit uint64) ([]byte, error) {
 		return nil, err
 	}
 	if size > limit {
-		return nil, fmt.Errorf("a section of %d bytes (limit %d)", size, limit)
+		return nil, fmt.Errorf("section of %d bytes exceeds the limit of %d", size, limit)
 	}
 	var data []byte
 	for have := 0; have < int(size); have = len(data) {

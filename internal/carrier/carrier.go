@@ -1,5 +1,5 @@
-// Package carrier is the server side of a circuit relay: libp2p's relay service with an access policy,
-// rate limits and counters. Package reach is the client side.
+// Package carrier is the circuit relay v2 server: libp2p's relay service with an allow-list for relay reservations,
+// rate limits and counters. Package reach is the client side of NAT traversal.
 //
 // Invariant: every circuit leads to a peer that the current policy admits.
 package carrier

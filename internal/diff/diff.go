@@ -1,8 +1,8 @@
-// Package diff finds the edits that turn one text or list into another. It aims at the edits that a
-// person made, so that they merge with concurrent ones; they are not always the fewest.
+// Package diff computes the edits that turn one text or list into another. It approximates the edits that a person
+// made, so that they merge well with concurrent ones; the edit script is not always minimal.
 //
-// Invariant: the result depends on the input alone, and the time is about linear in its size. Where
-// the search runs out of its budget, hunks get coarser and stay correct.
+// Invariant: the result is deterministic, and the time is about linear in the input size. When the search exceeds its
+// budget, hunks become coarser but stay correct.
 package diff
 
 import (

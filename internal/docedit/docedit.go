@@ -1,7 +1,7 @@
-// Package docedit makes a place in a document hold a given text or JSON value, by editing only what
-// differs. Concurrent edits of the rest then survive a merge, and nothing is doubled.
+// Package docedit sets a path in a CRDT document to a text or JSON value by editing only the differences. Concurrent
+// edits of the rest then survive a merge, and nothing is duplicated.
 //
-// Invariant: after a successful edit, readers see exactly the given value at that place.
+// Invariant: after a successful edit, readers see exactly the given value at that path.
 package docedit
 
 import (

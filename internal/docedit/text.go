@@ -19,7 +19,7 @@ const (
 )
 
 // ErrContended means that other edits kept changing a text between the steps of a Text.
-var ErrContended = errors.New("others keep changing the text")
+var ErrContended = errors.New("concurrent edits keep changing the text; try again")
 
 // A Text rewrites one text, in as many commits as that takes.
 type Text struct {

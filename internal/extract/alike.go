@@ -85,7 +85,7 @@ func (x *extraction) taken(path, name string) (bool, error) {
 		other, found = top.names[s.key(name)]
 	}
 	if found && other == name {
-		return false, &NameError{Path: path, What: "two entries of one name"}
+		return false, &NameError{Path: path, What: "duplicate entry name"}
 	}
 	if !found {
 		top.names[s.key(name)] = name

@@ -9,7 +9,7 @@ func (e *NameError) Error() string { return "extract " + e.Path + ": " + e.What 
 type LinkError struct{ Path, Target string }
 
 func (e *LinkError) Error() string {
-	return "get " + e.Path + ": it is no file, but a symbolic link to " + e.Target
+	return "get " + e.Path + ": not a file, but a symbolic link to " + e.Target
 }
 
 // TargetError reports a target of the wrong kind: a file where a folder should go, or a
@@ -23,5 +23,5 @@ func (e *TargetError) Error() string {
 	if e.IsDir {
 		return e.Path + " is a directory"
 	}
-	return e.Path + " is there and is not a directory"
+	return e.Path + " exists and is not a directory"
 }

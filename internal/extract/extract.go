@@ -1,9 +1,8 @@
-// Package extract writes a fetched file or tree to disk. It knows tar entries, not blocks or
-// peers. It syncs nothing: the content is durable in the repo and can be written again.
+// Package extract writes a fetched file or tree to disk, safe from path traversal. Its input is tar entries. It does
+// not fsync: the content is durable in the repo and can be written again.
 //
-// Invariant: nothing is written outside the target, whatever the names and links in the tree
-// or on the disk, because every folder is reached through an os.Root of its own. No file has
-// its name before it is complete.
+// Invariant: no name or symbolic link, in the tree or on disk, causes a write outside the target, because every
+// folder is opened as its own os.Root. A file gets its final name only when it is complete.
 package extract
 
 import (
@@ -107,7 +106,7 @@ func (x *extraction) run(out, base string) (Result, error) {
 	}
 	h, err := x.tree.Next()
 	if err == io.EOF {
-		return x.done, errors.New("extract: nothing arrived")
+		return x.done, errors.New("extract: no entry was received")
 	}
 	if err != nil {
 		return x.done, err
@@ -128,7 +127,7 @@ func (x *extraction) run(out, base string) (Result, error) {
 // end checks that a tree ends after its single file.
 func (x *extraction) end() error {
 	if _, err := x.tree.Next(); err != io.EOF {
-		return cmp.Or(err, errors.New("extract: more than one file arrived"))
+		return cmp.Or(err, errors.New("extract: more than one file was received"))
 	}
 	return nil
 }
@@ -221,6 +220,6 @@ func (x *extraction) one(h *tar.Header, name string) error {
 		top.links = append(top.links, link{name, h.Linkname})
 		return nil
 	default:
-		return fmt.Errorf("extract %s: entry of type %q", h.Name, h.Typeflag)
+		return fmt.Errorf("extract %s: unsupported entry type %q", h.Name, h.Typeflag)
 	}
 }

@@ -100,7 +100,7 @@ func (x *extraction) enter(parent string) error {
 			return errors.Join(x.makeLinks(i+1), x.pop(i+1))
 		}
 	}
-	return &NameError{Path: parent, What: "entry of a folder that was not announced"}
+	return &NameError{Path: parent, What: "entry without a parent folder"}
 }
 
 func (x *extraction) push(path, onDisk string, root *os.Root, h *tar.Header) {
@@ -125,7 +125,7 @@ func (x *extraction) pop(i int) error {
 
 func (x *extraction) mkdir(h *tar.Header, name string) error {
 	if len(x.folders) >= unixfs.DirDepthMax {
-		return &NameError{Path: h.Name, What: fmt.Sprintf("more than %d folders inside each other", unixfs.DirDepthMax)}
+		return &NameError{Path: h.Name, What: fmt.Sprintf("more than %d nested folders", unixfs.DirDepthMax)}
 	}
 	parent := x.folders[len(x.folders)-1].root
 	err := parent.Mkdir(name, fillMode(h))
@@ -138,7 +138,7 @@ func (x *extraction) mkdir(h *tar.Header, name string) error {
 			return err
 		}
 		if !info.IsDir() {
-			return fmt.Errorf("extract %s: there is something else of this name", h.Name)
+			return fmt.Errorf("extract %s: the name exists and is not a directory", h.Name)
 		}
 	}
 	root, err := parent.OpenRoot(name)

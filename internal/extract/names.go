@@ -28,7 +28,7 @@ const (
 // A name that passes must still go through Fit.
 func CheckName(name string) error {
 	if outfile.IsTemp(name) {
-		return errors.New("name is reserved for files that are being written")
+		return errors.New("name is reserved for temporary files")
 	}
 	return checkEntry(name)
 }
@@ -39,9 +39,9 @@ func checkEntry(name string) error {
 	case name == "":
 		return errors.New("empty name")
 	case name == "." || name == "..":
-		return errors.New("name of a folder that is there already")
+		return errors.New("name is . or ..")
 	case strings.ContainsAny(name, "/\x00"):
-		return errors.New("slash or zero byte in a name")
+		return errors.New("name contains a slash or a NUL byte")
 	case len(name) > nameUnitsMax && len(utf16.Encode([]rune(name))) > nameUnitsMax:
 		return errors.New("name is too long")
 	}

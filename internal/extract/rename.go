@@ -97,7 +97,7 @@ func explainTarget(out string, err error) error {
 	if _, missing := os.Stat(dir); missing != nil || Fit(dir, name) == name {
 		return err
 	}
-	return fmt.Errorf("write %s: the file system cannot hold that name, so choose another: %w", out, err)
+	return fmt.Errorf("write %s: the file system does not allow that name; choose another: %w", out, err)
 }
 
 // nameOnDisk reserves a name in the current folder for the entry at treePath, which is called name.
@@ -105,7 +105,7 @@ func explainTarget(out string, err error) error {
 func (x *extraction) nameOnDisk(treePath, name string) (string, error) {
 	top := &x.folders[len(x.folders)-1]
 	if top.renamed[name] {
-		return "", &NameError{Path: treePath, What: "two entries of one name"}
+		return "", &NameError{Path: treePath, What: "duplicate entry name"}
 	}
 	if !top.volume.refuses(name) && !top.substitutes[anySpelling().key(name)] {
 		taken, err := x.taken(treePath, name)
@@ -127,5 +127,5 @@ func (x *extraction) nameOnDisk(treePath, name string) (string, error) {
 		x.done.Renamed = append(x.done.Renamed, Renamed{From: treePath, To: path.Join(top.onDisk, other)})
 		return other, nil
 	}
-	return "", &NameError{Path: treePath, What: "the file system refuses the name, and other entries have its substitutes"}
+	return "", &NameError{Path: treePath, What: "the file system rejects the name, and other entries use all its substitutes"}
 }

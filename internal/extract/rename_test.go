@@ -79,7 +79,7 @@ func TestOnlyRefusedNamesChange(t *testing.T) {
 	if got := files(t, out); !slices.Equal(got, []string{"CON", "a:b.", done.Renamed[0].To}) {
 		t.Errorf("wrote %q", got)
 	}
-	if _, err := extract(archiveOf(t, dirEntry(".")), filepath.Join(out, long), false); err == nil || !strings.Contains(err.Error(), "cannot hold") {
+	if _, err := extract(archiveOf(t, dirEntry(".")), filepath.Join(out, long), false); err == nil || !strings.Contains(err.Error(), "does not allow") {
 		t.Errorf("a target that is refused: %v", err)
 	}
 }

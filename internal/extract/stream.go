@@ -22,11 +22,11 @@ func Stream(w io.Writer, tree Archive, o Options, onFolder func() error) (Result
 	h, err := tree.Next()
 	switch {
 	case err == io.EOF:
-		return x.done, errors.New("extract: nothing arrived")
+		return x.done, errors.New("extract: no entry was received")
 	case err != nil:
 		return x.done, err
 	case h.Typeflag == tar.TypeSymlink:
-		return x.done, fmt.Errorf("print %s: it is no file, but a symbolic link to %s", o.Name, h.Linkname)
+		return x.done, fmt.Errorf("print %s: not a file, but a symbolic link to %s", o.Name, h.Linkname)
 	case h.Typeflag == tar.TypeDir:
 		if err = onFolder(); err == nil {
 			err = x.repack(tar.NewWriter(w))
@@ -74,7 +74,7 @@ func (x *extraction) repack(w *tar.Writer) error {
 		case h.Typeflag == tar.TypeReg:
 			clean.Size, usual = h.Size, 0o644
 		case h.Typeflag != tar.TypeSymlink:
-			return fmt.Errorf("extract %s: entry of type %q", h.Name, h.Typeflag)
+			return fmt.Errorf("extract %s: unsupported entry type %q", h.Name, h.Typeflag)
 		case !x.symlinks || !staysInside(h.Name, h.Linkname):
 			x.done.Skipped++
 			continue
@@ -99,14 +99,14 @@ func admit(open []folder, h *tar.Header) ([]folder, error) {
 		open = open[:len(open)-1]
 	}
 	if len(open) == 0 {
-		return nil, &NameError{Path: parent, What: "entry of a folder that was not announced"}
+		return nil, &NameError{Path: parent, What: "entry without a parent folder"}
 	}
 	if err := checkEntry(name); err != nil {
 		return nil, &NameError{Path: h.Name, What: err.Error()}
 	}
 	names := open[len(open)-1].names
 	if _, twice := names[name]; twice {
-		return nil, &NameError{Path: h.Name, What: "two entries of one name"}
+		return nil, &NameError{Path: h.Name, What: "duplicate entry name"}
 	}
 	names[name] = name
 	if h.Typeflag == tar.TypeDir {

@@ -1,13 +1,11 @@
-// Package handshake is libp2p's TLS for peers whose clocks are wrong.
+// Package handshake is libp2p's TLS handshake, made tolerant of clock skew.
 //
-// libp2p dates a certificate by the clock of who makes it and judges it by the clock of who
-// gets it, so that clocks that are an hour apart keep peers apart. The dates say nothing: a
-// peer makes its certificate when it starts, and proves by signature that its key is its own.
-// So ours are valid at all times, and Transport does not look at the dates of others'.
+// libp2p dates a certificate by the issuer's clock and validates it by the receiver's, so an hour of skew prevents a
+// connection. The dates add no security: a peer creates its certificate at startup and proves ownership of its key by
+// signature. This package's certificates are therefore always valid, and Transport ignores the dates of remote ones.
+// The wire protocol is unchanged and interoperates with any libp2p peer.
 //
-// It is no other protocol: peers of any libp2p can be on the other side.
-//
-// Invariant: whoever gets through has proven the peer ID that it is known by.
+// Invariant: a peer that completes the handshake has proven its peer ID.
 package handshake
 
 import (
@@ -68,7 +66,7 @@ var _ sec.SecureTransport = (*Transport)(nil)
 func New(id protocol.ID, key crypto.PrivKey, muxers []upgrader.StreamMuxer) (*Transport, error) {
 	self, err := peer.IDFromPrivateKey(key)
 	if err != nil {
-		return nil, fmt.Errorf("name TLS identity: %w", err)
+		return nil, fmt.Errorf("create TLS identity: %w", err)
 	}
 	identity, err := libp2ptls.NewIdentity(key, timeless)
 	if err != nil {

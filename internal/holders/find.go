@@ -151,7 +151,7 @@ func (h *Holders) greet(ctx context.Context, p peer.AddrInfo, t *held) {
 		err = h.prove(ctx, p.ID, t)
 	}
 	if err != nil {
-		h.o.Logger.Debug("greet a holder of a ticket", "peer", p.ID, "err", err)
+		h.o.Logger.Debug("cannot greet a ticket holder", "peer", p.ID, "err", err)
 	}
 }
 

@@ -1,10 +1,12 @@
-// Package holders connects the peers that hold the same ticket, and decides what each may read.
+// Package holders implements access control for private blocks: it connects the peers that hold the same ticket and
+// decides what each may read.
 //
-// It keeps the tickets that a node has issued or received, proves them to peers, finds other holders under a key that
-// says nothing to strangers, and routes each fetch so that only proven peers hear a private CID. Which blocks are
-// private is for internal/access to say, and which tickets are issued for internal/share.
+// It stores the tickets that a node has issued or received, proves them to peers, and finds other holders by provider
+// records under a rendezvous key that reveals nothing to outsiders. It routes each fetch so that only proven peers
+// see a private CID. internal/access labels the private blocks, and internal/share issues the tickets.
 //
-// Invariant: a peer gets or hears of a private block only while it has proven a live ticket whose DAG has that block.
+// Invariant: a peer receives a private block, or its CID, only while it has proven a live ticket whose DAG contains
+// that block.
 package holders
 
 import (

@@ -44,7 +44,7 @@ func (h *Holders) joinOthers(ctx context.Context, t *held, done <-chan struct{})
 		return
 	}
 	if err := h.net.Router.ProvideNew(ctx, t.key); err != nil && ctx.Err() == nil {
-		h.o.Logger.Warn("let others with the ticket find this node", "ticket", t.Secret.ID(), "err", err)
+		h.o.Logger.Warn("cannot publish the provider record of a ticket", "ticket", t.Secret.ID(), "err", err)
 	}
 	for pause := meetPause; ; pause = min(2*pause, meetPauseMax) {
 		select {

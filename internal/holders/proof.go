@@ -72,7 +72,7 @@ func (h *Holders) prove(ctx context.Context, p peer.ID, t *held) error {
 		return ticket.ErrWithdrawn
 	}
 	h.revoke(p, t)
-	return fmt.Errorf("%w, and peer %s has none", access.ErrPrivate, p)
+	return fmt.Errorf("%w, and peer %s has proven none", access.ErrPrivate, p)
 }
 
 func (h *Holders) ask(ctx context.Context, p peer.ID, t *held, as role) ([]byte, error) {
@@ -110,7 +110,7 @@ func (h *Holders) respond(s network.Stream) error {
 	p, self := s.Conn().RemotePeer(), h.net.Host.ID()
 	defer h.countAnswers(p, -1)
 	if h.countAnswers(p, 1) > answersPerPeerMax {
-		return errors.New("too many proofs at once")
+		return errors.New("too many concurrent ticket proofs")
 	}
 	limited, cancel := context.WithTimeout(ctx, proofTime)
 	defer cancel()

@@ -76,7 +76,7 @@ func (h *Holders) Restore(ctx context.Context, state ds.Read) error {
 			continue
 		}
 		if err := h.write(ctx, t); err != nil {
-			return fmt.Errorf("keep a received ticket: %w", err)
+			return fmt.Errorf("save a received ticket: %w", err)
 		}
 		h.mu.Lock()
 		h.ring.put(t)
@@ -123,7 +123,7 @@ func (h *Holders) Receive(ctx context.Context, given ticket.Ticket) error {
 // save writes the record of a ticket. A fetch needs no record, so a full or read-only disk does not stop it.
 func (h *Holders) save(ctx context.Context, t *held) {
 	if err := h.write(ctx, t); err != nil {
-		h.o.Logger.Warn("a ticket is not kept for the next start", "err", err)
+		h.o.Logger.Warn("cannot save a ticket; it will be lost at the next start", "err", err)
 	}
 }
 
@@ -144,7 +144,7 @@ func (h *Holders) forget(ctx context.Context, t *held) {
 		return
 	}
 	if err := h.o.State.Delete(ctx, t.recordKey()); err != nil {
-		h.o.Logger.Warn("remove a ticket", "err", err)
+		h.o.Logger.Warn("cannot remove a ticket", "err", err)
 	}
 }
 

@@ -94,7 +94,7 @@ func (w *wait) keepConnected(ctx context.Context, p peer.AddrInfo) {
 				w.ban(p.ID)
 				return
 			} else if err != nil {
-				w.h.o.Logger.Debug("redial a source", "peer", p.ID, "err", err)
+				w.h.o.Logger.Debug("cannot redial a source", "peer", p.ID, "err", err)
 				continue
 			}
 		}

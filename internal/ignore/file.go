@@ -55,7 +55,7 @@ func readText(file string) (string, error) {
 		text, err = unicode.UTF16(unicode.LittleEndian, unicode.UseBOM).NewDecoder().Bytes(text)
 	}
 	if bytes.IndexByte(text, 0) >= 0 {
-		return "", fmt.Errorf("%s has zero bytes, as in a mix of encodings: save it as UTF-8", file)
+		return "", fmt.Errorf("%s contains NUL bytes, probably from mixed encodings: save it as UTF-8", file)
 	}
 	return strings.TrimPrefix(string(text), "\ufeff"), err
 }

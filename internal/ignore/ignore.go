@@ -1,10 +1,10 @@
-// Package ignore decides which paths to leave out, by patterns in the syntax of gitignore(5).
+// Package ignore matches paths against gitignore(5) patterns.
 //
-// It reads .gitignore and .git/info/exclude, but neither git's index nor its configuration: a tracked
-// file that a pattern matches is left out too, and case always matters. Unlike git, it follows a
-// .gitignore that is a symbolic link, and reads one in UTF-16.
+// It reads .gitignore and .git/info/exclude, but not git's index or configuration: a tracked file that matches is
+// excluded too, and matching is always case-sensitive. Unlike git, it follows a .gitignore that is a symbolic link,
+// and accepts UTF-16.
 //
-// Invariant: a file of patterns that cannot be read is an error, never an empty list.
+// Invariant: an unreadable pattern file is an error, never an empty list.
 package ignore
 
 import (

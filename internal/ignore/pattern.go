@@ -36,7 +36,7 @@ func (t *token) has(b byte) bool { return t.set[b/8]&(1<<(b%8)) != 0 }
 
 var (
 	errEmpty   = errors.New("the pattern is empty")
-	errEscape  = errors.New(`it ends in a backslash; / separates folders, and \ escapes the next character`)
+	errEscape  = errors.New(`trailing backslash; / separates folders, and \ escapes the next character`)
 	errBracket = errors.New(`a [ is not closed; \[ matches a bracket`)
 )
 
@@ -108,7 +108,7 @@ func cutSet(text string) (t token, rest string, err error) {
 		if name, rest, ok := cutClass(text); ok {
 			ranges := classRanges(name)
 			if ranges == "" {
-				return t, "", fmt.Errorf("[:%s:] is no character class", name)
+				return t, "", fmt.Errorf("unknown character class [:%s:]", name)
 			}
 			for ; ranges != ""; ranges = ranges[2:] {
 				t.add(ranges[0], ranges[1])

@@ -1,11 +1,11 @@
-// Package infile reads files that other programs may be writing. It takes no locks and makes no
-// copies: it detects a change, and does not prevent one.
+// Package infile reads files that other programs may be writing. It detects a concurrent change but does not prevent
+// one: it takes no locks and makes no copies.
 //
-// A file's size and times are compared before and after the read. If they differ, the bytes are
-// read again and compared by checksum, so that appending, touching or renaming does no harm.
+// A file's size and timestamps are compared before and after the read. If they differ, the bytes are read again and
+// compared by checksum, so appending, touching and renaming are harmless.
 //
-// Invariant: a Reader returns io.EOF only if the file still begins with the bytes that were read.
-// A write that changes neither size nor times, as through an old memory mapping, is not seen.
+// Invariant: a Reader returns io.EOF only if the file still begins with the bytes that were read. A write that
+// changes neither size nor timestamps, such as one through an old memory mapping, is not detected.
 package infile
 
 import (

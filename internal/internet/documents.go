@@ -130,13 +130,13 @@ func (d *Documents) Add(ctx context.Context, doc commit.ID) (undo func(), err er
 		err = d.joinPublic(t)
 	}
 	if err != nil {
-		return nil, fmt.Errorf("meet through the internet: %w", errors.Join(err, d.remove(ctx, name)))
+		return nil, fmt.Errorf("enable internet rendezvous: %w", errors.Join(err, d.remove(ctx, name)))
 	}
 	return func() {
 		d.mu.Lock()
 		defer d.mu.Unlock()
 		if err := d.remove(context.WithoutCancel(ctx), name); err != nil {
-			d.side.o.Logger.Warn("take a document off the public network", "err", err)
+			d.side.o.Logger.Warn("cannot remove a document from the public network", "err", err)
 		}
 	}, nil
 }

@@ -12,7 +12,7 @@ import (
 	ma "github.com/multiformats/go-multiaddr"
 )
 
-var errOutsider = errors.New("open stream: the peer is not of this node's network")
+var errOutsider = errors.New("open stream: the peer is outside this node's network")
 
 // Inside returns the host for the DHT and gossip of the node's network. It exchanges no stream with an outsider and
 // has no address at a public relay. These protocols hear of peers from insiders only, so a peer that they dial is

@@ -1,12 +1,12 @@
-// Package internet lets the holders of a ticket meet through the public IPFS network, while the node stays in a
-// network of its own. The public side is a client of the IPFS DHT on the node's one host. It runs only while an
-// internet ticket needs it, meets relays, and provides and finds the keys of those tickets.
+// Package internet lets ticket holders rendezvous through the public IPFS network while the node stays in its own
+// network. The public side is a client-mode IPFS DHT on the node's single host. It runs only while an internet ticket
+// needs it, discovers relays, and publishes and looks up the provider records of those tickets.
 //
-// It is not a second network of the node: no pin, want or topic is announced there. Relay reservations and hole
-// punching are internal/reach's, and proofs of tickets are internal/holders' and crdt/replica's.
+// No pin, want or topic is announced there. internal/reach handles relay reservations and hole punching;
+// internal/holders and crdt/replica handle ticket proofs.
 //
-// Invariant: a peer that was met through the public side is an outsider until the user or the node's own network
-// names it, and the node's DHT and gossip exchange no stream with an outsider.
+// Invariant: a peer found through the public side is an outsider until the user or the node's own network names it,
+// and the node's DHT and gossip exchange no stream with an outsider.
 package internet
 
 import (
@@ -190,7 +190,7 @@ func (s *Side) advertise(ctx context.Context) {
 			told, err = now, s.records.renew(ctx)
 		}
 		if err != nil && ctx.Err() == nil {
-			s.o.Logger.Warn("advertise internet tickets", "err", err)
+			s.o.Logger.Warn("cannot publish the provider records of internet tickets", "err", err)
 		}
 		select {
 		case <-tick.C:

@@ -15,7 +15,7 @@ import (
 )
 
 // ErrZero is the error of a nil Lifetime, whose owner did not come from its constructor.
-var ErrZero = errors.New("use of a zero value: get one from the function that opens it")
+var ErrZero = errors.New("use of a zero value: call its constructor")
 
 // Lifetime is the time until an object is closed. The zero value is open; nil admits nothing.
 type Lifetime struct {

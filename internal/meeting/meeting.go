@@ -1,10 +1,10 @@
-// Package meeting decides when the members of a topic look for each other, and who dials whom.
+// Package meeting schedules peer discovery for a gossip topic: when to search the DHT for members, and which side
+// dials.
 //
-// It is pure: it has no clock and no connections. Package gossip tells it what happens, and does
-// what it says.
+// It is a pure state machine without a clock or connections. Package gossip feeds it events and executes its actions.
 //
-// Invariant: whatever others say about who is in a topic, what is under way at a time and what is
-// remembered have fixed limits.
+// Invariant: concurrent operations and remembered peers have fixed limits, whatever peers claim about a topic's
+// members.
 package meeting
 
 import (

@@ -91,7 +91,7 @@ func (e *Exporter) Close() {
 	ctx, cancel := context.WithTimeout(context.Background(), flushTimeout)
 	defer cancel()
 	if err := e.provider.Shutdown(ctx); err != nil {
-		e.client.log.Warn("send the last traces", "err", err)
+		e.client.log.Warn("cannot send the last traces", "err", err)
 	}
 }
 

@@ -11,7 +11,7 @@ import (
 const linksMax = 40
 
 // errLinks means links that lead in a circle.
-var errLinks = errors.New("too many links")
+var errLinks = errors.New("too many levels of symbolic links")
 
 // follow returns the path at the end of all links that path leads through, whether or not
 // there is a file yet.

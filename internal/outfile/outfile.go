@@ -1,13 +1,11 @@
-// Package outfile puts files at their names.
+// Package outfile writes output files atomically.
 //
-// A new file is there whole or not at all, with the permissions and the owner of the
-// one that it replaces. What cannot be replaced is written to as it is: devices, pipes,
-// mount points, and files in folders that take no others. A link is followed when a user
-// has named it.
+// A new file appears complete or not at all, with the permissions and owner of the file that it replaces. Targets
+// that cannot be replaced are written in place: devices, pipes, mount points, and files in folders that allow no new
+// entries. A symbolic link is followed if the user named it. The package is not meant for growing files such as logs
+// and databases.
 //
-// It is not for what grows, such as logs and databases.
-//
-// Invariant: what is no regular file stays what it is.
+// Invariant: a target that is not a regular file is never replaced.
 package outfile
 
 import (
@@ -104,7 +102,7 @@ func CreateIn(root *os.Root, name string, o Options) (*File, error) {
 	case old.Mode().IsRegular():
 		f.old = old
 	default:
-		return nil, fmt.Errorf("write %s: there is something else of this name", name)
+		return nil, fmt.Errorf("write %s: the name exists and is not a regular file", name)
 	}
 	// The owner may write until Commit, which takes away what is too much.
 	if f.File, err = root.OpenFile(f.temp, os.O_WRONLY|os.O_CREATE|os.O_EXCL, f.mode()|0o600); err != nil {

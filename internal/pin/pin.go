@@ -1,7 +1,7 @@
-// Package pin is the root set of pins: complete DAGs that are kept until they are unpinned,
-// advertised by their CID, and served to everyone.
+// Package pin is the root set of pins: complete DAGs that are kept until they are unpinned, advertised by a provider
+// record for their CID, and served to every peer.
 //
-// It fetches nothing. It is the smallest retain.RootSet, and the one to copy for a new kind of root.
+// It fetches nothing. It is the smallest retain.RootSet, and the model for a new kind of root.
 //
 // Invariant: a pin is on disk when Put returns.
 package pin

@@ -140,7 +140,7 @@ func dialSOCKS(ctx context.Context, via *url.URL, authority string) (net.Conn, e
 	d, err := proxy.FromURL(via, proxy.Direct)
 	socks, ok := d.(proxy.ContextDialer)
 	if err != nil || !ok {
-		return nil, fmt.Errorf("its scheme %q is not http, https or socks5", via.Scheme)
+		return nil, fmt.Errorf("unsupported proxy scheme %q: use http, https or socks5", via.Scheme)
 	}
 	return socks.DialContext(ctx, "tcp", authority)
 }
@@ -159,11 +159,11 @@ func requestTunnel(c net.Conn, user *url.Userinfo, authority string) error {
 	answer, err := http.ReadResponse(bufio.NewReader(io.LimitReader(c, answerSizeMax)), request)
 	switch {
 	case err != nil:
-		return fmt.Errorf("read its answer: %w", err)
+		return fmt.Errorf("read the proxy's response: %w", err)
 	case answer.StatusCode == http.StatusProxyAuthRequired, answer.StatusCode == http.StatusUnauthorized:
-		return fmt.Errorf("it answers %q: check USER and PASSWORD in HTTPS_PROXY=http://USER:PASSWORD@HOST:PORT", answer.Status)
+		return fmt.Errorf("the proxy answers %q: check USER and PASSWORD in HTTPS_PROXY=http://USER:PASSWORD@HOST:PORT", answer.Status)
 	case answer.StatusCode/100 != 2:
-		return fmt.Errorf("it answers %q to CONNECT %s", answer.Status, authority)
+		return fmt.Errorf("the proxy answers %q to CONNECT %s", answer.Status, authority)
 	}
 	return nil
 }

@@ -1,6 +1,6 @@
-// Package quantity reads numbers, sizes and durations as people write them, with a decimal point or a decimal comma.
+// Package quantity parses numbers, sizes and durations, with a decimal point or a decimal comma.
 //
-// Invariant: a number that has two readings, such as 1,500, is refused and never guessed.
+// Invariant: an ambiguous number, such as 1,500, is rejected.
 package quantity
 
 import (

@@ -1,5 +1,5 @@
-// Package redial gets a lost peer back: it finds connections that have died without a sign, closes them, and dials
-// past libp2p's backoff. It moves no content and starts no search; the transfers that use it decide whom they need.
+// Package redial reconnects to lost peers: it detects half-open connections by probing, closes them, and dials past
+// libp2p's backoff. It transfers no content and starts no lookup; its callers choose the peers.
 //
 // Invariant: a connection is closed as dead only if nothing has arrived on it since an unanswered probe began.
 package redial

@@ -70,7 +70,7 @@ func SettleBackup(dir string) error {
 // checkFinished refuses a backup whose first run never ended: it would pass for a repo without pins.
 func checkFinished(dir string) error {
 	if IsBackup(dir) && !(exists(StateDir(dir)) && exists(filepath.Join(dir, "version"))) {
-		return fmt.Errorf("open backup %s: it was never finished (back up again, or save its blocks with p2pnode restore): %w", dir, fs.ErrNotExist)
+		return fmt.Errorf("open backup %s: the backup was never finished (back up again, or salvage its blocks with p2pnode restore): %w", dir, fs.ErrNotExist)
 	}
 	return nil
 }

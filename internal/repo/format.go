@@ -45,7 +45,7 @@ func readVersion(dir string) (int, error) {
 	}
 	v, err := strconv.Atoi(strings.TrimSpace(string(text)))
 	if err != nil {
-		return 0, fmt.Errorf("open %s: its file version holds no number, so it is no repo of p2pnode, or damaged: %w", dir, err)
+		return 0, fmt.Errorf("open %s: the version file holds no number, so the folder is damaged or not a p2pnode repo: %w", dir, err)
 	}
 	return v, nil
 }

@@ -98,7 +98,7 @@ func Locked(dir string) (bool, error) {
 	lock := flock.New(filepath.Join(dir, "lock"), flock.SetPermissions(0o600))
 	free, err := lock.TryRLock()
 	if err != nil {
-		return false, fmt.Errorf("look at the lock of %s: %w", dir, err)
+		return false, fmt.Errorf("check the lock of %s: %w", dir, err)
 	}
 	if !free {
 		return true, nil

@@ -1,7 +1,7 @@
-// Package repo is a node's folder: its format version, its lock, its private key, and the state
-// database that holds everything that cannot be rebuilt from blocks.
+// Package repo manages a node's folder: format version, lock, private key, and the state database, which holds
+// everything that cannot be rebuilt from blocks.
 //
-// It does not open the block store, and does not know what the state's keys mean.
+// It neither opens the block store nor interprets the state's keys.
 //
 // Invariant: one process at a time has a repo open, and a folder with a version file is complete.
 package repo
@@ -25,9 +25,9 @@ var (
 	// ErrNoRepo means that the folder holds no repo.
 	ErrNoRepo = errors.New("no repo")
 	// ErrVersion means a repo of a newer program.
-	ErrVersion = errors.New("repo is of a newer version")
+	ErrVersion = errors.New("repo has a newer version")
 	// ErrKubo means a folder that Kubo keeps its data in.
-	ErrKubo = errors.New("the folder is a repo of Kubo, which p2pnode does not use")
+	ErrKubo = errors.New("the folder is a Kubo repo, which p2pnode cannot use")
 	// ErrKeyMode means a private key that others can read.
 	ErrKeyMode = errors.New("private key is readable by others")
 )
@@ -71,7 +71,7 @@ func Check(dir string) error {
 	}
 	_, fence, _ := readFence(dir) // the store reports a file that cannot be read
 	if v = max(v, fence); v > format {
-		return fmt.Errorf("open %s: version %d, this program knows %d: %w", dir, v, format, ErrVersion)
+		return fmt.Errorf("open %s: version %d, this build supports up to %d: %w", dir, v, format, ErrVersion)
 	}
 	return nil
 }

@@ -51,7 +51,7 @@ func (k *evictor) trim(ctx context.Context) error {
 	})
 	k.looked = k.disk.Stats().Bytes
 	if k.looked < st.Bytes {
-		k.log.Info("what nobody has pinned took more than a tenth of the disk: the least recently used went", "bytes_freed", st.Bytes-k.looked)
+		k.log.Info("unpinned blocks exceeded a tenth of the disk: evicted the least recently used", "bytes_freed", st.Bytes-k.looked)
 	}
 	return err
 }

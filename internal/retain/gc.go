@@ -50,7 +50,7 @@ func (k *Keeper) GC(ctx context.Context, dry bool) (Collected, error) {
 	}
 	if !dry {
 		if err := k.disinherit(ctx); err != nil {
-			k.log.Warn("clear the list of unpinned blocks from before the upgrade", "err", err)
+			k.log.Warn("cannot clear the list of unpinned blocks from before the upgrade", "err", err)
 		}
 		k.collected(ctx)
 	}

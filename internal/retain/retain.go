@@ -1,12 +1,11 @@
-// Package retain decides which blocks a node keeps. It owns the one list of root sets (pins, shares
-// and so on) that garbage collection, eviction, verification, backup, restore, reproviding and
-// serving all read.
+// Package retain implements garbage collection, LRU eviction and verification of a node's blocks. It owns the single
+// list of root sets (pins, shares, unfinished downloads), which backup, restore, reproviding and serving also read.
 //
-// It does not know what a root is for: each kind is a package that implements RootSet.
+// Each kind of root is a separate package that implements RootSet.
 //
-// Invariant: no block below a root, or that a running call has written or reads, is ever removed;
-// and nothing is removed unless every kind of root that the repo records has a root set, and each has
-// proven itself complete.
+// Invariant: a block is never removed if a root reaches it, or if a running call has written it or is reading it.
+// Nothing is removed unless every kind of root that the repo records has a root set, and each set has proven itself
+// complete.
 package retain
 
 import (

@@ -25,7 +25,7 @@ const (
 )
 
 // errNoRoom means that all that is on the disk is pinned, or in use.
-var errNoRoom = errors.New("nothing can go that is not pinned or in use")
+var errNoRoom = errors.New("all remaining blocks are pinned or in use")
 
 // ErrPartialRoots comes with the error of a full storage, part of which unfinished downloads take.
 var ErrPartialRoots = errors.New("unfinished downloads take part of the space")
@@ -124,7 +124,7 @@ func (k *evictor) run(ctx context.Context) {
 			a.done <- k.serve(ctx, a.need, a.why)
 		case <-look.C:
 			if err := k.trim(ctx); err != nil && !errors.Is(err, errNoRoom) && !errors.Is(err, disk.ErrFrozen) {
-				k.log.Warn("the cache could not be made smaller", "err", err)
+				k.log.Warn("cannot shrink the cache", "err", err)
 			}
 		case <-ctx.Done():
 			return
@@ -176,8 +176,8 @@ func (k *evictor) tell(want, freed int64, err error) {
 	}
 	k.told = true
 	if err != nil {
-		k.log.Log(context.Background(), level, what+", and no room can be made", "bytes_wanted", want, "err", err)
+		k.log.Log(context.Background(), level, what+", and no space can be freed", "bytes_wanted", want, "err", err)
 		return
 	}
-	k.log.Log(context.Background(), level, what+": what is not pinned and was not used for longest goes, now and whenever it is full", "bytes_freed", freed)
+	k.log.Log(context.Background(), level, what+": evicting least recently used unpinned blocks, now and whenever space runs out", "bytes_freed", freed)
 }

@@ -1,6 +1,6 @@
-// Package scan reads a folder that may be in use, and writes it as a tar.
+// Package scan writes a folder as a tar while other programs may be changing it.
 //
-// It makes no blocks, and follows no symbolic link.
+// It creates no blocks and follows no symbolic links.
 //
 // Invariant: no repo and no copy of the node's private key is packed, and each omission is recorded.
 package scan
@@ -83,7 +83,7 @@ func (p *Packer) leaveOut(name, why string) {
 // vanish leaves out what was there when its folder was read. Files that come and go while the
 // folder is in use are no loss: only what is older than the command should be in it.
 func (p *Packer) vanish(name string, d fs.DirEntry) {
-	p.leaveOut(name, "it was removed meanwhile")
+	p.leaveOut(name, "it was removed during the scan")
 	l, ok := d.(listed)
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -182,7 +182,7 @@ func (p *Packer) entry(t *tar.Writer, name, rel string, d os.DirEntry) error {
 	p.remark(name, info)
 	switch {
 	case d.Type().IsRegular() && outfile.IsTemp(d.Name()) && rel != ".":
-		p.leaveOut(name, "a get is writing it, or was interrupted")
+		p.leaveOut(name, "it belongs to a running or interrupted get")
 		return nil
 	case d.Type().IsRegular():
 		return p.file(t, name, h)
@@ -194,7 +194,7 @@ func (p *Packer) entry(t *tar.Writer, name, rel string, d os.DirEntry) error {
 			return err
 		}
 	default:
-		p.leaveOut(name, "neither file, directory nor link")
+		p.leaveOut(name, "not a file, directory or symbolic link")
 		return nil
 	}
 	return t.WriteHeader(h)

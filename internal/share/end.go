@@ -42,7 +42,7 @@ func (s *Set) end(ctx context.Context, root cid.Cid, chosen func(Ticket) bool) e
 	if before.Legacy() && !after.Legacy() {
 		// Its blocks have no labels, and may outlast the removal or come back with an index rebuild.
 		if err := s.o.Protect(ctx, root); err != nil {
-			s.o.Logger.Warn("make the blocks of an ended share private", "err", err)
+			s.o.Logger.Warn("cannot make the blocks of an ended share private", "err", err)
 		}
 	}
 	var keys []cid.Cid
@@ -120,7 +120,7 @@ func (s *Set) Run(ctx context.Context) error {
 	for !s.o.ReadOnly {
 		pause, err := s.sweep(ctx)
 		if err != nil && ctx.Err() == nil {
-			s.o.Logger.Warn("end a share that has expired", "err", err)
+			s.o.Logger.Warn("cannot end an expired share", "err", err)
 		}
 		select {
 		case <-time.After(pause):

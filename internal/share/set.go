@@ -30,7 +30,7 @@ var (
 	// ErrNotShared means that there is no such share or ticket.
 	ErrNotShared = errors.New("not shared")
 	// ErrSharesMax means that there are too many shares.
-	ErrSharesMax = fmt.Errorf("%d things are shared already, which is the limit", sharesMax)
+	ErrSharesMax = fmt.Errorf("the limit of %d shares is reached: remove some with p2pnode shares rm", sharesMax)
 )
 
 // Options says how to open a Set. All fields are required.
@@ -130,7 +130,7 @@ func (s *Set) List(ctx context.Context) (list []Share, err error) {
 // returns the share with that ticket alone, which is on disk by then.
 func (s *Set) Issue(ctx context.Context, x Share, t Ticket) (Share, error) {
 	if len(t.Name) > ticket.NameSizeMax {
-		return Share{}, fmt.Errorf("name of %d bytes (limit %d)", len(t.Name), ticket.NameSizeMax)
+		return Share{}, fmt.Errorf("name of %d bytes exceeds the limit of %d", len(t.Name), ticket.NameSizeMax)
 	}
 	rand.Read(t.Secret[:]) // it never fails
 	t.Created, t.Expires, t.Legacy = time.Now().UTC(), t.Expires.UTC().Truncate(time.Second), t.Legacy && !t.Public
@@ -167,7 +167,7 @@ func (s *Set) merge(ctx context.Context, x Share) (changed bool, err error) {
 		return false, nil
 	}
 	if x.Tickets = append(s.live(old).Tickets, x.Tickets...); len(x.Tickets) > ticketsMax {
-		return false, fmt.Errorf("it has %d tickets, which is the limit: withdraw some with p2pnode shares rm", ticketsMax)
+		return false, fmt.Errorf("the share has reached the limit of %d tickets: withdraw some with p2pnode shares rm", ticketsMax)
 	}
 	if err := s.write(ctx, x); err != nil {
 		return false, err

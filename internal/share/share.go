@@ -1,8 +1,8 @@
-// Package share is the root set of shares: DAGs that are kept for as long as one of their tickets lives.
+// Package share is the root set of shares: DAGs that are kept while at least one of their tickets is live.
 //
-// It issues, expires and withdraws tickets. It talks to no peer: internal/holders does.
+// It issues, expires and withdraws (revokes) tickets. internal/holders handles all communication with peers.
 //
-// Invariant: a ticket that was withdrawn never lives again, whether its content is shared anew or restored.
+// Invariant: a withdrawn ticket never becomes valid again, even if its content is shared again or restored.
 package share
 
 import (

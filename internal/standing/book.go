@@ -1,12 +1,11 @@
-// Package standing keeps one standing for each peer, whatever protocol it misbehaves in. Faults
-// take from its score, time gives back, and whoever has lost too much is kept away for a while.
+// Package standing keeps one peer score per peer across all protocols, and bans misbehaving peers. Each fault lowers
+// the score, which decays back to zero; a peer that reaches BanScore is banned temporarily.
 //
-// It does not judge: what is a fault, and how much it weighs, says whoever reports it. It stops
-// peers that misbehave, and not those who come back under another name: identities are free.
+// The reporting protocol defines each fault and its weight. Peer scoring is no Sybil defence, because a banned peer
+// can return under a new identity at no cost; package dht has the defences against Sybil and eclipse attacks.
 //
-// Invariant: a peer that the operator has named is never banned for faults, and one that the
-// operator has banned stays away until it is allowed. What is remembered of all others is
-// bounded, however many come.
+// Invariant: a peer that the operator has named is never banned for faults, and an operator's ban lasts until the
+// peer is allowed. The memory for all other peers is bounded.
 package standing
 
 import (

@@ -34,7 +34,7 @@ func Open(ctx context.Context, store datastore.Datastore) (*Book, error) {
 	}
 	for e, err := range datastore.QueryIter(ctx, store, query.Query{Prefix: orders.String()}) {
 		if err != nil {
-			return nil, fmt.Errorf("open standing of peers: %w", err)
+			return nil, fmt.Errorf("load banned and allowed peers: %w", err)
 		}
 		if p, err := peer.Decode(datastore.RawKey(e.Key).BaseNamespace()); err == nil { // else by a later version
 			b.orders[p] = order(e.Value)

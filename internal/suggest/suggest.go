@@ -1,4 +1,5 @@
-// Package suggest finds what was meant: the name near a misspelled one, or the plain character for a typographic one.
+// Package suggest makes "did you mean" hints: the closest name to a misspelled one, or the ASCII character for a
+// typographic one.
 package suggest
 
 // Nearest returns the first of the names that is closest to name, and the number of

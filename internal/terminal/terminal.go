@@ -1,5 +1,5 @@
-// Package terminal escapes the characters by which a stranger's text could move the cursor, retitle the
-// window, or hide or reverse other text.
+// Package terminal prevents terminal escape injection. It escapes the characters with which untrusted text could move
+// the cursor, retitle the window, or hide or reverse other text.
 //
 // Invariant: escaping changes nothing else, and valid JSON keeps its meaning under Text and Writer.
 package terminal

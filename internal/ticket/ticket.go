@@ -1,8 +1,8 @@
-// Package ticket is the line of text that gives access to a file, folder or document: what it is for, its issuer's
-// network and addresses, and a secret. It chooses those addresses, writes and reads both kinds, and finds a ticket in
-// the text that it was pasted with.
+// Package ticket encodes and decodes tickets: one-line capabilities for a file, folder or document. A ticket holds
+// its target, its issuer's network and addresses, and a secret. The package also selects those addresses and finds a
+// ticket in pasted text.
 //
-// It connects to nobody. A ticket is a permission, so no error quotes one, and Hide takes them out of other texts.
+// It opens no connections. A ticket grants access, so no error quotes one, and Hide redacts tickets from other text.
 package ticket
 
 import (
@@ -36,9 +36,9 @@ var (
 	// ErrTicket means a text that is no ticket, or not a whole one.
 	ErrTicket = errors.New("not a ticket")
 	// ErrDamaged means a ticket of which a letter is wrong, or missing.
-	ErrDamaged = errors.New("the ticket is damaged, or not all of it is there")
+	ErrDamaged = errors.New("the ticket is damaged or incomplete")
 	// ErrNewer means a ticket of a newer program.
-	ErrNewer = errors.New("the ticket is of a newer version of p2pnode")
+	ErrNewer = errors.New("the ticket is from a newer version of p2pnode")
 	// ErrSeveral means a text with different tickets of the kind that is wanted.
 	ErrSeveral = errors.New("the text holds several different tickets")
 	// ErrForDoc means the ticket of a document where that of a file is wanted.

@@ -43,7 +43,7 @@ func ProfileByName(name string) (Profile, error) {
 			return p, nil
 		}
 	}
-	return Profile{}, fmt.Errorf("unixfs profile %q is unknown (there are %s and %s)", name, V1_2025.Name, V0_2015.Name)
+	return Profile{}, fmt.Errorf("unixfs profile %q is unknown: use %s or %s", name, V1_2025.Name, V0_2015.Name)
 }
 
 func (p Profile) orDefault() Profile {

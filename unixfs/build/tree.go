@@ -43,7 +43,7 @@ type dir struct {
 func newDir() *dir { return &dir{links: map[string]unixfs.Link{}, dirs: map[string]*dir{}} }
 
 // errExists means a name that is taken.
-var errExists = errors.New("there is an entry of this name already")
+var errExists = errors.New("an entry with this name already exists")
 
 // NewTree returns an empty tree. Of o, Profile and Progress count.
 func NewTree(p block.Putter, o Options) *Tree {

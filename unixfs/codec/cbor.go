@@ -8,8 +8,8 @@ import (
 var (
 	errCBOR      = errors.New("malformed dag-cbor")
 	errNested    = errors.New("lists or maps nested too deep")
-	errTrailing  = errors.New("bytes after the value")
-	errLinkBytes = errors.New("link is not a CID after a zero byte")
+	errTrailing  = errors.New("trailing bytes after the value")
+	errLinkBytes = errors.New("link is not a zero byte followed by a CID")
 )
 
 // CBOR major types (RFC 8949, section 3.1). A head is the major type in three

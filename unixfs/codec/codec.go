@@ -1,23 +1,17 @@
-// Package codec (inner: its API is not promised) turns blocks into nodes and links, and nodes into
-// bytes.
+// Package codec (inner: its API is not promised) decodes blocks into nodes and links, and encodes nodes.
 //
-// Node is a UnixFS node: a dag-pb block with a UnixFS message as its data.
-// Decode reads one and Encode writes one, byte for byte as Kubo does. Links is
-// for those who only follow links, in blocks of any codec of which is known where
-// they stand: dag-pb, dag-cbor, dag-json, dag-jose, git, and raw, json and cbor.
+// Node is a UnixFS node: a dag-pb block whose data is a UnixFS message. Decode reads one, and Encode writes the same
+// bytes as Kubo. Links extracts only the links, from dag-pb, dag-cbor, dag-json, dag-jose, git, raw, json and cbor
+// blocks.
 //
-// It knows one block at a time. Whether sizes agree between parent and child,
-// whether a name may be that of an entry, where a HAMT node stands: all that is
-// for the packages above to check. It does not build values of dag-cbor and
-// dag-json; it runs over them.
+// The package handles one block at a time. Callers check parent and child sizes, entry names and HAMT positions. It
+// scans dag-cbor and dag-json without building their values.
 //
-// Invariant: decoding allocates in proportion to the bytes of the block, never
-// to what they declare; every CID that it gives out passes block.Check. What is
-// decoded is encoded in the one canonical form, and from then on stays the same.
+// Invariant: decoding allocates in proportion to the block's size, never to declared lengths, and every returned CID
+// passes block.Check. A decoded node encodes to one canonical form, which further round trips preserve.
 //
-// Sources: dag-pb (https://ipld.io/specs/codecs/dag-pb/spec/), the UnixFS
-// specification (https://specs.ipfs.tech/unixfs/), dag-cbor
-// (https://ipld.io/specs/codecs/dag-cbor/spec/) and dag-json
+// Sources: dag-pb (https://ipld.io/specs/codecs/dag-pb/spec/), the UnixFS specification
+// (https://specs.ipfs.tech/unixfs/), dag-cbor (https://ipld.io/specs/codecs/dag-cbor/spec/) and dag-json
 // (https://ipld.io/specs/codecs/dag-json/spec/).
 package codec
 

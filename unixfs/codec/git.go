@@ -23,7 +23,7 @@ const sha1Size = 20
 // no part of this one.
 const gitModule = "160000"
 
-var errGit = errors.New("malformed object of git")
+var errGit = errors.New("malformed git object")
 
 // gitLinks finds the links of an object of git (https://ipld.io/specs/codecs/git/).
 func gitLinks(b []byte) ([]Link, error) {

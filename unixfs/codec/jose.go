@@ -2,7 +2,7 @@ package codec
 
 import "errors"
 
-var errJOSE = errors.New("signature of what is no CID")
+var errJOSE = errors.New("dag-jose payload is not a CID")
 
 // joseLinks finds the links of signed or encrypted data: a map of dag-cbor whose "payload", if it
 // has one, is the bytes of the CID that was signed (https://ipld.io/specs/codecs/dag-jose/spec/).

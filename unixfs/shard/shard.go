@@ -1,15 +1,13 @@
-// Package shard (inner: its API is not promised) is the arithmetic of HAMT directories: which child
-// of which node an entry belongs to, given the hash of its name.
+// Package shard (inner: its API is not promised) maps the hash of an entry's name to its slot in a HAMT-sharded
+// directory.
 //
-// A HAMT (hash array mapped trie) node has a fixed number of slots, its fanout.
-// Each level takes the next log2(fanout) bits of the hash of a name as the slot;
-// two names in one slot move down together until their hashes part. The block
-// of a node lists only the slots in use: a bit field says which, and the name of
-// each link starts with its slot in hexadecimal. A link of just that prefix
-// leads to another node, a longer one is an entry.
+// A HAMT (hash array mapped trie) node has a fixed number of slots, its fanout. Each level uses the next log2(fanout)
+// bits of the hash as the slot; colliding names move down until their hashes differ. A node's block lists only
+// occupied slots: a bitfield marks them, and each link's name starts with its slot in hexadecimal. A link with only
+// that prefix leads to another node; a longer one is an entry.
 //
-// The package knows neither blocks nor codecs. Invariant: the place of a name
-// depends on the set of names alone, not on the order in which they came.
+// The package handles neither blocks nor codecs. Invariant: a name's position depends only on the set of names, not
+// on insertion order.
 //
 // Source: https://specs.ipfs.tech/unixfs/#hamtdirectory.
 package shard
@@ -40,7 +38,7 @@ var (
 	// ErrDepth means names that no number of levels can part.
 	ErrDepth = errors.New("sharded directory too deep")
 	// ErrField means a bit field that does not fit the fanout or the links.
-	ErrField = errors.New("bit field does not fit the node")
+	ErrField = errors.New("bitfield does not match the node")
 	// ErrName means a link name without the prefix that its slot demands.
 	ErrName = errors.New("link name does not start with its slot")
 )

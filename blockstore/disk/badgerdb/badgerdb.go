@@ -1,14 +1,13 @@
-// Package badgerdb (inner: its API is not promised) opens badger databases, whatever a crash left
-// in their folders, and says what is wrong with those that it cannot open.
+// Package badgerdb (inner: its API is not promised) opens badger databases after a crash, and diagnoses those that
+// cannot be opened.
 //
-// It is not a layer above badger: what it returns is a *badger.DB. It repairs
-// nothing and rebuilds nothing; that is for those who know what is inside.
+// It returns a plain *badger.DB. Repairing or rebuilding the content is the caller's job.
 //
-// Invariant: what was acknowledged by a commit with SyncWrites is in the database
-// that OpenMarked returns; or there is an error, and nothing of it was removed.
+// Invariant: OpenMarked returns a database with every commit that was acknowledged under SyncWrites, or it returns an
+// error and removes none of them.
 //
-// Sources: badger v4.9, for what it does and in what order: db.go (Open),
-// memtable.go, value.go, manifest.go, levels.go and table/table.go.
+// Sources: badger v4.9, for its order of operations: db.go (Open), memtable.go, value.go, manifest.go, levels.go and
+// table/table.go.
 package badgerdb
 
 import (

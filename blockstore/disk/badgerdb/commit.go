@@ -19,7 +19,7 @@ const flushFailed = "error flushing memtable"
 // ErrUnsettled means that an earlier commit has failed, or may yet come to be:
 // badger ends the process if it is asked to write on, so nothing is written before
 // the database is opened again.
-var ErrUnsettled = errors.New("an earlier write has failed; open the database again")
+var ErrUnsettled = errors.New("an earlier write failed; reopen the database")
 
 // Commit is txn.Commit for a database that Open has opened, with two differences.
 // What it has acknowledged is durable on every system, if the database syncs its

@@ -97,7 +97,7 @@ func readManifest(o badger.Options) (map[uint64]badger.TableManifest, error) {
 		return nil, fmt.Errorf("read manifest: %w", err)
 	}
 	if startsWithRecord(tail) {
-		return nil, fmt.Errorf("read manifest: the record at byte %d has a wrong length: %w", end, ErrDamaged)
+		return nil, fmt.Errorf("read manifest: invalid record length at byte %d: %w", end, ErrDamaged)
 	}
 	return manifest.Tables, nil
 }
@@ -126,7 +126,7 @@ func checkNew(dir string) error {
 	}
 	for _, name := range files {
 		if info, err := os.Lstat(name); err != nil || info.Size() > 0 {
-			return fmt.Errorf("there is %s and no %s: %w", filepath.Base(name), badger.ManifestFilename, ErrDamaged)
+			return fmt.Errorf("%s exists but %s is missing: %w", filepath.Base(name), badger.ManifestFilename, ErrDamaged)
 		}
 	}
 	return nil
@@ -136,12 +136,12 @@ func checkNew(dir string) error {
 func readTable(name string) (number uint64, err error) {
 	defer func() {
 		if p := recover(); p != nil {
-			err = fmt.Errorf("its structure is damaged: %w", ErrDamaged)
+			err = fmt.Errorf("invalid file structure: %w", ErrDamaged)
 		}
 	}()
 	data, err := os.ReadFile(name)
 	if errors.Is(err, fs.ErrNotExist) {
-		return 0, fmt.Errorf("it is missing: %w", ErrDamaged)
+		return 0, fmt.Errorf("file is missing: %w", ErrDamaged)
 	}
 	if err != nil {
 		return 0, err

@@ -61,7 +61,7 @@ func readLog(name string) (numbers []uint64, err error) {
 		return nil, err
 	}
 	if binary.BigEndian.Uint64(header) != 0 { // badger would notice only after it has changed other files
-		return nil, fmt.Errorf("its header names an encryption key: %w", ErrDamaged)
+		return nil, fmt.Errorf("log header names an encryption key: %w", ErrDamaged)
 	}
 	if filepath.Ext(name) == valueLogExt {
 		return nil, nil

@@ -1,15 +1,12 @@
-// Package index (inner: its API is not promised) keeps where each block is: its segment, offset,
-// length and checksum, by multihash, in a badger database.
+// Package index (inner: its API is not promised) maps each block's multihash to its segment, offset, length and
+// checksum, in a badger database.
 //
-// It never looks at a segment, and holds nothing that is not in the segments too:
-// whoever is told ErrDamaged can make it anew from them.
+// It never reads a segment. All its data is derived from the segments, so the caller can rebuild it after ErrDamaged.
 //
-// Invariant: an index that has lost something says so. Its state counts and sums
-// up the entries, and every transaction that changes some rewrites it; a listing
-// that does not come to the same is ErrDamaged. It has to prove that, since badger
-// ends an iteration without an error when it cannot read on, and a flipped bit in
-// its log makes it forget what came after (whole transactions, and then the mark,
-// the place up to which the index knows the segments, goes back with them).
+// Invariant: the index detects lost entries. Every transaction that changes entries rewrites their count and sum, and
+// a listing that does not match them fails with ErrDamaged. The check is needed because badger ends an iteration
+// silently on a read error, and drops all transactions after a flipped bit in its log. The mark, the position up to
+// which the segments are indexed, rolls back with those transactions.
 //
 // Sources: badger v4.9; CRC-32C of RFC 3720, section 12.1, by package hash/crc32.
 package index
@@ -280,7 +277,7 @@ func (x *Index) Each(visit func(Entry) bool) error {
 		}
 		if got.Mark = want.Mark; got != want {
 			x.short.Store(true)
-			return fmt.Errorf("list index: %d blocks of %d bytes, where %d of %d are expected: %w",
+			return fmt.Errorf("list index: found %d blocks of %d bytes, expected %d blocks of %d bytes: %w",
 				got.Blocks, got.Bytes, want.Blocks, want.Bytes, ErrDamaged)
 		}
 		return nil

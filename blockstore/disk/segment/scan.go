@@ -152,7 +152,7 @@ func (s *scanner) bytes(off int64, n int) ([]byte, error) {
 			if err == nil || errors.Is(err, io.EOF) {
 				err = io.ErrUnexpectedEOF // size promised more
 			}
-			return nil, fmt.Errorf("read %d bytes at %d: %w", n, off, err)
+			return nil, fmt.Errorf("read %d bytes at offset %d: %w", n, off, err)
 		}
 	}
 	return s.buf[off-s.base:][:n:n], nil

@@ -1,16 +1,14 @@
-// Package segment (inner: its API is not promised) keeps blocks in append-only files, the segments,
-// each of which is a valid CARv1 file that any IPFS tool can read.
+// Package segment (inner: its API is not promised) stores blocks in append-only files called segments. Each is a
+// valid CARv1 file that any IPFS tool can read.
 //
 //	N.car   header | section | section | ...
 //	section varint(n) | CID | bytes          n = length of CID and bytes together
 //
-// It does not know which blocks are alive, or where each one is: that is package
-// index's. It groups nothing and caches nothing: that is the store's.
+// Package index records which blocks are live and where; package disk does group commit and caching.
 //
-// Invariant: a section needs neither magic nor checksum, since its CID is both.
-// Scan believes none that does not hash to it, so a torn tail ends where the last
-// good section does; whoever reads at a place has to verify what is there. What
-// Append has returned without an error is on disk.
+// Invariant: a section's CID serves as its magic number and checksum. Scan accepts only sections that hash to their
+// CID, so a torn tail starts after the last valid section. A caller that reads at an offset must verify the bytes.
+// Data is on disk when Append returns without an error.
 //
 // Source: https://ipld.io/specs/transport/car/carv1/
 package segment
@@ -38,7 +36,7 @@ const OpenMax = 128
 const suffix = ".car"
 
 // ErrGone means that the segment was removed.
-var ErrGone = errors.New("segment is gone")
+var ErrGone = errors.New("segment no longer exists")
 
 // Set are the segments of a folder. Each has a number from 1 on, by which it is
 // called. Files are opened when needed and counted, so that one is only removed

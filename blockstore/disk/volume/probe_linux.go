@@ -25,7 +25,7 @@ func Probe(dir string, size int64) error {
 		f.Close()
 	}
 	if errors.Is(err, unix.EDQUOT) {
-		return fmt.Errorf("%w: your quota refuses %d bytes in %s: %w", ErrFull, size, dir, err)
+		return fmt.Errorf("%w: disk quota does not allow %d bytes in %s: %w", ErrFull, size, dir, err)
 	}
 	return nil // what else is wrong, those who write find out
 }

@@ -25,5 +25,5 @@ func ScratchWithSpare(pattern string, need int64, spare ...string) (string, erro
 		}
 		tried = append(tried, err)
 	}
-	return "", fmt.Errorf("make temporary folder for %d bytes (set TMPDIR to one with room): %w", need, errors.Join(tried...))
+	return "", fmt.Errorf("make temporary folder for %d bytes (set TMPDIR to a folder with enough free space): %w", need, errors.Join(tried...))
 }

@@ -1,16 +1,14 @@
-// Package volume (inner: its API is not promised) asks a file system for what package os does not:
-// how much space it has left, that data and names are durable, that bytes are really taken, and
-// what is meant by the error of one that is full or read-only.
+// Package volume (inner: its API is not promised) provides file system operations that package os lacks: free space,
+// fsync of data and directories, preallocation, and detection of disk-full and read-only errors.
 //
-// It opens no store and knows no format; large writes are package directio's.
+// It knows no store format. Package directio handles large writes.
 //
-// Invariant: what was synced or written whole here survives a power loss, as far
-// as the drive tells the truth; after a sync that failed nobody knows what is on
-// disk (Rebello et al., "Can Applications Recover from fsync Failures?", USENIX
-// ATC 2020), so none is tried again.
+// Invariant: data that was synced or written whole here survives a power loss, if the drive honours flushes. A failed
+// fsync is never retried, because the state on disk is then unknown (Rebello et al., "Can Applications Recover from
+// fsync Failures?", USENIX ATC 2020).
 //
-// Sources: fdatasync(2), fallocate(2), statfs(2); fcntl(2) of macOS for
-// F_FULLFSYNC; FlushFileBuffers and GetDiskFreeSpaceExW of Windows.
+// Sources: fdatasync(2), fallocate(2), statfs(2); fcntl(2) of macOS for F_FULLFSYNC; FlushFileBuffers and
+// GetDiskFreeSpaceExW of Windows.
 package volume
 
 import (
