@@ -12,35 +12,35 @@ import (
 	"github.com/p2pnode/p2pnode/crdt/commit"
 )
 
-// Report says what became of what Apply was given.
+// Report is the outcome of [Doc.Apply].
 type Report struct {
 	Applied  []block.Block // parents before children
 	Rejected []Rejection
-	Missing  []commit.ID // parents of waiting commits, which are not here; up to MissingMax
-	Void     []commit.ID // commits that were applied before and have no effect any more
-	Outside  []commit.ID // commits that were applied before and are no part of the document any more: see Horizon
+	Missing  []commit.ID // absent parents of waiting commits; up to MissingMax
+	Void     []commit.ID // previously applied commits that no longer have an effect
+	Outside  []commit.ID // previously applied commits that the horizon now excludes: see Horizon
 	Forks    []Fork
-	// Disputed reports that a manager who is known to be removed has changed roles or named a horizon.
+	// Disputed reports that a manager known to be removed has changed roles or named a horizon.
 	// Such a commit is void, yet its removals, its appointees' commits and its horizon all count.
 	Disputed bool
 }
 
-// Fork is two commits of one author of which neither follows the other. They do no harm here;
-// that they are there proves that the author's key is used twice.
+// Fork is two concurrent commits by one author. They merge normally, but prove that the
+// author's key is in use twice.
 type Fork struct {
 	Author   commit.Author
 	ID1, ID2 commit.ID
 }
 
-// Rejection is a commit, or a head, that will be refused everywhere, and why.
+// Rejection is a commit or head that every replica refuses, and the reason.
 type Rejection struct {
 	ID  commit.ID
 	Err error
 }
 
-// Apply takes commits, and heads that their authors have signed, in any order and as often as
-// they come. It applies what is authentic and has all its parents; the rest waits, of which so
-// much is kept for the next time as there is room for. An error means that the state is lost.
+// Apply merges commits and signed heads, in any order and with duplicates. Authentic commits
+// whose parents are present are applied; the rest wait for a later call, up to [WaitingMax]
+// bytes. Edits must be sealed ([ErrOpen]); any other error means that the state is lost.
 func (d *Doc) Apply(blocks []block.Block, heads []Head) (Report, error) {
 	var r Report
 	if d.open != nil {
@@ -86,7 +86,7 @@ func (d *Doc) Apply(blocks []block.Block, heads []Head) (Report, error) {
 func (d *Doc) receive(b block.Block, r *Report) {
 	c, id, err := commit.Decode(b)
 	if err == nil && (len(c.Parents) == 0) != (id == d.id) {
-		err = fmt.Errorf("commit %s begins another document: %w", id, ErrInvalid)
+		err = fmt.Errorf("commit %s belongs to another document: %w", id, ErrInvalid)
 	}
 	if err == nil && d.base != nil && c.Gen <= uint64(d.base.gen) && !d.Has(id) {
 		err = fmt.Errorf("commit %s: %w", id, ErrBeforeHorizon)
@@ -107,7 +107,7 @@ func (d *Doc) authenticate(h Head, r *Report) {
 		return
 	}
 	if !commit.Verify(w.commit.Author, d.id, h.ID, h.Signature) {
-		r.Rejected = append(r.Rejected, Rejection{h.ID, fmt.Errorf("head %s: signature: %w", h.ID, ErrInvalid)})
+		r.Rejected = append(r.Rejected, Rejection{h.ID, fmt.Errorf("verify head %s: bad signature: %w", h.ID, ErrInvalid)})
 		return
 	}
 	d.waiting.sign(w, h.Signature)
@@ -202,7 +202,7 @@ func (d *Doc) vouches(w *waiter, i int, by commit.Author) error {
 		return nil
 	}
 	if c.Author == by && p.Signature != nil || c.Author != by && !commit.Verify(by, d.id, p.ID, p.Signature) {
-		return fmt.Errorf("parent %s: signature: %w", p.ID, ErrInvalid)
+		return fmt.Errorf("verify parent %s: bad signature: %w", p.ID, ErrInvalid)
 	}
 	w.vouch(i)
 	return nil
@@ -222,7 +222,7 @@ func (d *Doc) reject(w *waiter, err error, r *Report) {
 		if errors.Is(err, ErrBeforeHorizon) {
 			cause = ErrBeforeHorizon
 		}
-		err = fmt.Errorf("follows what was rejected: %w", cause)
+		err = fmt.Errorf("an ancestor was rejected: %w", cause)
 		list = append(list, d.waiting.children[w.id]...)
 	}
 }
@@ -251,7 +251,7 @@ func (a *applying) admit(w *waiter) error {
 		}
 	}
 	if c.Gen != uint64(gen)+1 {
-		return fmt.Errorf("gen %d after %d: %w", c.Gen, gen, ErrInvalid)
+		return fmt.Errorf("generation %d does not follow %d: %w", c.Gen, gen, ErrInvalid)
 	}
 	ops, err := parseOps(c)
 	if err != nil {
@@ -262,7 +262,7 @@ func (a *applying) admit(w *waiter) error {
 		return fmt.Errorf("by %s: %w", c.Author, ErrRole)
 	}
 	if !slices.Equal(h.refs(parents), c.Refs) {
-		return fmt.Errorf("%d refs: %w", len(c.Refs), ErrInvalid)
+		return fmt.Errorf("its %d refs do not match its history: %w", len(c.Refs), ErrInvalid)
 	}
 	a.apply(w, parents, role, ops)
 	return nil

@@ -22,12 +22,11 @@ import (
 //	compact_base.go     bases: making, encoding and verifying them
 //	compact_fold.go     objects without their history
 
-// Retire names a horizon: the newest commit that all active writers have built on or, failing that,
-// the newest of all. Once every writer has committed after this, Compact can drop the history
-// before it. Retire returns the one or two commits that it makes, and the new head.
+// Retire names a horizon: the newest commit that all active writers have built on or, failing
+// that, the newest of all. Once every writer has committed after this, Compact can drop the
+// history before it. Retire returns the one or two commits that it makes, and the new head.
 //
-// Edits must be sealed. The error is ErrRole unless the author has managed the document since its
-// first commit.
+// Edits must be sealed. The error is [ErrRole] unless the author is one of the [Doc.Founders].
 func (d *Doc) Retire(key ed25519.PrivateKey, wall uint64) ([]block.Block, Head, error) {
 	if d.open != nil {
 		return nil, Head{}, fmt.Errorf("set horizon of %s: %w", d.id, ErrOpen)
@@ -59,7 +58,7 @@ func (d *Doc) Retire(key ed25519.PrivateKey, wall uint64) ([]block.Block, Head, 
 		return blocks, Head{}, fmt.Errorf("set horizon of %s: %w", d.id, err)
 	}
 	if len(data) > BaseSizeMax {
-		return blocks, Head{}, fmt.Errorf("set horizon of %s: its content has %d bytes and a base may have %d, so remove some: %w", d.id, len(data), BaseSizeMax, ErrFull)
+		return blocks, Head{}, fmt.Errorf("set horizon of %s: its content has %d bytes and the limit is %d; remove some content: %w", d.id, len(data), BaseSizeMax, ErrFull)
 	}
 	digest := commit.Digest(sha256.Sum256(data))
 	id := d.history.ids[at]
@@ -75,8 +74,8 @@ func (d *Doc) Retire(key ed25519.PrivateKey, wall uint64) ([]block.Block, Head, 
 	return append(blocks, b), head, err
 }
 
-// Founders returns the authors who may call Retire, sorted: the managers whom the first commit
-// appointed, and who still are.
+// Founders returns the authors who may call Retire, sorted: those who have been managers since
+// the first commit.
 func (d *Doc) Founders() []commit.Author {
 	return slices.DeleteFunc(sortedAuthors(d.Members()), func(a commit.Author) bool {
 		return d.Role(a) < commit.Manage || !d.history.founder(a)
@@ -98,9 +97,9 @@ func (d *Doc) Pending() (id commit.ID, awaited []commit.Author, ok bool) {
 	return h.ids[at], awaited, true
 }
 
-// Agree makes an empty commit if that advances the pending horizon: if the author is awaited, or
-// nobody is. Otherwise it returns the zero Block. Edits must be sealed, and the heads few enough
-// for one commit to follow.
+// Agree makes an empty commit if that advances the pending horizon: if the author is awaited,
+// or no author is. Otherwise it returns the zero Block. Edits must be sealed, and the heads few
+// enough for one commit to follow.
 func (d *Doc) Agree(key ed25519.PrivateKey, wall uint64) (block.Block, Head, error) {
 	_, awaited, ok := d.Pending()
 	if !ok || len(awaited) > 0 && !slices.Contains(awaited, d.author) || d.Role(d.author) < commit.Write {
@@ -138,7 +137,7 @@ func (d *Doc) Outranks(o *Doc) bool {
 	return d.history.Commit(a).Outranks(o.history.Commit(b))
 }
 
-// Wrong returns the commits that were named as horizons with a false digest. Such a lie would
+// Wrong returns the commits that were named as horizons with a false digest, which would
 // deceive replicas that start from the base.
 func (d *Doc) Wrong() []commit.ID {
 	var list []commit.ID
@@ -202,9 +201,9 @@ func (d *Doc) Compact() ([]commit.ID, error) {
 // Compacted reports whether the history begins with a base: see Origin.
 func (d *Doc) Compacted() bool { return d.base != nil }
 
-// Base returns the document as of the horizon in effect, in the same bytes on every replica, for
-// Begin. Unless Compact was called, it replays the commits up to the horizon. Without a horizon the
-// error is ErrMissing.
+// Base returns the document as of the horizon in effect, for [Begin]. Its bytes are the same on
+// every replica. Unless Compact was called, it replays the commits up to the horizon. Without a
+// horizon the error is [ErrMissing].
 func (d *Doc) Base() (Base, error) {
 	h := d.history
 	if h.horizons.Current() < 0 {
@@ -221,7 +220,7 @@ func (d *Doc) Base() (Base, error) {
 // older than the one in effect. Without a base the error is ErrMissing.
 func (d *Doc) Origin() (Base, error) {
 	if d.base == nil {
-		return Base{}, fmt.Errorf("base of %s: all its history is here: %w", d.id, ErrMissing)
+		return Base{}, fmt.Errorf("base of %s: the document is not compacted: %w", d.id, ErrMissing)
 	}
 	return d.signedBase(0, d.base.bytes)
 }
@@ -237,14 +236,14 @@ func Begin(id commit.ID, b Base, author commit.Author, blocks Blocks) (*Doc, err
 		return nil, err
 	}
 	if d.id != id || d.base == nil || len(d.history.ids) != 1 || d.history.ids[0] != b.At {
-		return nil, fmt.Errorf("begin %s: not its base: %w", id, ErrSnapshot)
+		return nil, fmt.Errorf("begin %s: the base does not match the document: %w", id, ErrSnapshot)
 	}
 	return d, nil
 }
 
-// Proven reports whether later commits confirm the base that the document begins with: someone who
-// has managed the document since its first commit named its horizon, and all writers have seen
-// that. Such a manager is trusted: by forking the history they could prove any base.
+// Proven reports whether later commits confirm the document's base: a founder named its
+// horizon, and all writers have seen that. Founders are trusted: by forking the history they
+// could prove any base.
 func (d *Doc) Proven() bool {
 	return d.base != nil && slices.ContainsFunc(d.history.horizons.Named(), func(z *horizon.Horizon) bool {
 		return z.At == 0 && z.Witnessed && z.Digest == sha256.Sum256(d.base.bytes)

@@ -68,7 +68,7 @@ func newBase(doc commit.ID, data []byte) (*base, error) {
 // BaseSizeMax is the size limit of a base in bytes.
 const BaseSizeMax = 32 << 20
 
-// Base is a document as of a horizon, signed by someone who has managed it since its first commit.
+// Base is a document as of a horizon, signed by one of its [Doc.Founders].
 type Base struct {
 	At        commit.ID // the horizon
 	Author    commit.Author
@@ -76,7 +76,7 @@ type Base struct {
 	Bytes     []byte
 }
 
-// CertificateSize is how many bytes a base has besides its Bytes.
+// CertificateSize is the size of an encoded base without its Bytes.
 const CertificateSize = len(commit.ID{}) + len(commit.Author{}) + len(commit.Signature{})
 
 // Encode returns the horizon (32 bytes), the author (32), the signature (64), and Bytes.
@@ -99,18 +99,18 @@ func DecodeBase(data []byte) (b Base, err error) {
 func (b *Base) verify(doc commit.ID) error {
 	head := len(magic) + len(doc)
 	if len(b.Bytes) < head+4 || string(b.Bytes[:head]) != magic+string(doc[:]) {
-		return fmt.Errorf("not of this document: %w", ErrSnapshot)
+		return fmt.Errorf("the base belongs to another document: %w", ErrSnapshot)
 	}
 	r := pack.NewReader(b.Bytes[head:])
 	if inner := r.Sized(); len(inner) > 0 || r.Err() != nil {
-		return fmt.Errorf("no base: %w", ErrSnapshot)
+		return fmt.Errorf("the snapshot is not a base: %w", ErrSnapshot)
 	}
 	begun, err := newBase(doc, r.Sized())
 	if err != nil {
 		return fmt.Errorf("first commit: %w: %w", ErrSnapshot, err)
 	}
 	if !begun.founders[b.Author] || !commit.VerifyBase(b.Author, doc, b.At, sha256.Sum256(b.Bytes), &b.Signature) {
-		return fmt.Errorf("signature: %w", ErrSnapshot)
+		return fmt.Errorf("the base is not signed by a founder: %w", ErrSnapshot)
 	}
 	return nil
 }
@@ -126,7 +126,7 @@ func (d *Doc) signedBase(at int, data []byte) (Base, error) {
 		}
 	}
 	if by == nil {
-		return Base{}, fmt.Errorf("base of %s: who named the horizon: %w", d.id, ErrMissing)
+		return Base{}, fmt.Errorf("base of %s: find the commit that named the horizon: %w", d.id, ErrMissing)
 	}
 	return Base{h.ids[at], h.authorOf(by.By), by.Signature, bytes.Clone(data)}, nil
 }
@@ -191,12 +191,12 @@ func (r *restorer) header(doc commit.ID, whole []byte) *base {
 	inner, genesis := r.Sized(), r.Sized()
 	if len(inner) > 0 {
 		if at := len(magic) + len(doc); len(inner) <= at || inner[at] != 0 {
-			r.Fail("a base in a base")
+			r.Fail("nested base")
 			return nil
 		}
 		begun, err := restore(bytes.Clone(inner), commit.Author{}, nil)
 		if err != nil || begun.base == nil || begun.id != doc {
-			r.Fail("a base that is none")
+			r.Fail("invalid base")
 			return nil
 		}
 		return begun.base

@@ -9,42 +9,41 @@ import (
 	"github.com/p2pnode/p2pnode/crdt/commit"
 )
 
-// Delta is how an object has changed. Objects of different kinds under one key have deltas of
-// their own, though a reader sees one of them only.
+// Delta is the change of one object. Objects of different kinds under one key have separate
+// deltas, though readers see only one of them.
 type Delta struct {
 	Path   []string
 	Kind   commit.Kind
 	Change Change
-	// Old and New are the values of counters and registers, as View has them; nil if there was
-	// or is none.
+	// Old and New are the values of a counter or register, as in View; nil if absent.
 	Old, New any
-	// Splices turn what a text or list was into what it is, one after the other.
+	// Splices, applied in order, turn the old text or list into the new one.
 	Splices []Splice
-	// Added and Gone are elements of a set, in the order of their bytes.
+	// Added and Gone are elements of a set, sorted by their encoding.
 	Added, Gone []any
 }
 
-// Change says what has become of an object.
+// Change is the type of a [Delta].
 type Change byte
 
-// The changes.
+// The types of change.
 const (
-	Made    Change = 1 + iota // it was not there
-	Changed                   // it holds something else
-	Removed                   // it is not there any more
+	Made    Change = 1 + iota // the object is new
+	Changed                   // its content differs
+	Removed                   // it no longer exists
 )
 
-// Splice replaces a part of a text or list: Old of a text, or OldValues of a list, from Pos
-// on by what is New. Pos is valid after the splices before it.
+// Splice replaces Old in a text, or OldValues in a list, with the new content at Pos. Pos takes
+// the preceding splices into account.
 type Splice struct {
 	Pos                  int
 	Old, New             string
 	OldValues, NewValues []any
 }
 
-// Deltas is what Apply and Update have changed since it was called last: maps before what is
-// in them, in the order of keys and kinds. The first call tells nothing; from then on the Doc
-// notes changes, which takes time and memory in proportion to them.
+// Deltas returns the changes made by Apply and Update since the previous call, sorted by key
+// and kind, maps before their content. The first call returns nothing and starts the tracking,
+// which costs time and memory in proportion to the changes.
 func (d *Doc) Deltas() []Delta {
 	notes := d.notes
 	d.notes = make(map[string]*note)

@@ -7,9 +7,9 @@ import (
 	"github.com/p2pnode/p2pnode/crdt/commit"
 )
 
-// Diff is what has changed since a version. It takes as long as reading the commits since then, and
-// reading again what they deleted; where a counter, register, set or map has changed and that was too
-// long ago, or a writer was removed since, as long as applying all commits did.
+// Diff returns the changes since a version. It reads the later commits and the content they
+// deleted. It replays the whole history if a writer was removed since, or if a counter,
+// register, set or map has changed and the version is too old.
 func (d *Doc) Diff(since ...commit.ID) ([]Delta, error) {
 	seen, err := d.version(since)
 	if err != nil {
@@ -40,8 +40,8 @@ func (d *Doc) Diff(since ...commit.ID) ([]Delta, error) {
 // nearMax is how many commits Near finds few.
 const nearMax = 1 << 10
 
-// Near tells whether Diff costs little: few commits have come since the version, and nothing older must
-// be read but what they deleted. While edits are not sealed it does not.
+// Near reports whether Diff is cheap: few commits follow the version, and only the content they
+// deleted must be read from older ones. It is false while edits are unsealed.
 func (d *Doc) Near(since ...commit.ID) bool {
 	seen, err := d.version(since)
 	if err != nil {

@@ -1,32 +1,36 @@
-// Package crdt is documents that merge: many people edit one, online or not, and whoever has
-// the same commits has the same document.
+// Package crdt implements documents as conflict-free replicated data types (CRDTs): many
+// authors edit one document, online or offline, and replicas with the same commits have the
+// same state.
 //
-// A Doc is a map of keys to texts, lists, counters, registers, sets and maps. What changes it
-// are commits (package commit), which are blocks: each names those that its author had seen,
-// so that the history is a DAG, and the first one's hash is the name of the document.
+// To store and sync documents, use package replica, which a node provides. This package has no
+// network, storage, goroutines or clock.
 //
-// The state is a function of the DAG and of nothing else: not of the order in which commits
-// came, nor of clocks, nor of what arrived twice. Four rules make it so.
+// # Editing and merging
 //
-//   - A commit is applied when all its parents are. Until then it waits, in bounded memory.
-//   - What an operation takes away is what its author had seen, which is what its commit's
-//     ancestors have put there. So nothing has to be remembered of what is gone, and a removal
-//     is as short as its key.
-//   - Where concurrent operations contradict each other, gen, author and ID decide, which nobody
-//     can choose freely: gen is one more than that of the newest parent, or the commit is
-//     rejected. Clocks decide nothing.
-//   - Who may do what is in the DAG too. When somebody is removed, what they committed without
-//     being known to who removed them has no effect any more, wherever it was already applied.
+// A [Doc] maps keys to texts, lists, counters, registers, sets and maps. [Create] makes its
+// first commit and [New] an empty replica. [Doc.Update] edits, [Doc.Seal] turns the edits into
+// a signed commit, and [Doc.Apply] merges commits and reports the missing ones. [Doc.View]
+// reads.
 //
-// The history need not be kept for ever: a manager names a horizon (Retire), and when all who may
-// write have seen that, what is before it can be forgotten (Compact). The state is the same
-// wherever it was forgotten and wherever not.
+// # Convergence
 //
-// It is no network and no database: it is given blocks, and says which it applied and which it
-// lacks. It starts no goroutine and reads no clock.
+// A commit (package commit) is a block that links to the commits its author had seen. The hash
+// of this DAG's first commit is the document's ID. The state depends only on the DAG, not on
+// delivery order, duplicates or clocks:
 //
-// Invariant: commits that are applied are authentic. For each there is a chain of signatures,
-// from a signed head, over those that authors pass on of the parents by others, to it.
+//   - A commit waits, in bounded memory, until all its parents are applied.
+//   - An operation removes only what its commit's ancestors wrote, so a removal needs just a
+//     key and leaves no tombstone.
+//   - Conflicts are decided by generation, author and ID. A generation must be one more than
+//     the parents' greatest, so an author cannot choose it.
+//   - Roles are part of the DAG. Removing a member voids that member's commits that the remover
+//     had not seen, on every replica.
+//
+// To drop old history, a manager names a horizon ([Doc.Retire]). Once every writer has seen it,
+// [Doc.Compact] drops the commits before it without changing the state.
+//
+// Invariant: every applied commit is authentic. A chain of signatures leads to it from a signed
+// head, through the parent signatures that commits carry.
 package crdt
 
 import (
@@ -38,35 +42,35 @@ import (
 	"github.com/p2pnode/p2pnode/crdt/commit"
 )
 
-// Errors that callers decide on.
+// Errors to test for with [errors.Is].
 var (
-	// ErrRole means a commit, or an edit, by somebody who may not make it.
+	// ErrRole means that the author's role does not permit a commit or edit.
 	ErrRole = errors.New("not allowed")
-	// ErrOpen means that there are edits that were not sealed yet.
+	// ErrOpen means that there are unsealed edits: call Seal.
 	ErrOpen = errors.New("edits are not sealed")
-	// ErrFull means that the edits do not fit into the open commit, which must be sealed first,
-	// or that they fit into none.
+	// ErrFull means that the edits do not fit in the open commit, which must be sealed first, or in
+	// any commit.
 	ErrFull = errors.New("commit is full")
-	// ErrHeads means that there are more heads than a commit can follow: Merge must be called.
+	// ErrHeads means that there are more heads than a commit can have parents: call Merge.
 	ErrHeads = errors.New("too many heads")
-	// ErrPosition means an edit at a position that is not there.
+	// ErrPosition means that an edit's position is out of range.
 	ErrPosition = errors.New("no such position")
-	// ErrMissing means commits that are not here.
-	ErrMissing = errors.New("commits are not here")
-	// ErrSnapshot means bytes that are no snapshot, or a damaged one.
-	ErrSnapshot = errors.New("no good snapshot")
-	// ErrPast means that a version of the past cannot be changed.
-	ErrPast = errors.New("of the past")
-	// ErrBeforeHorizon means what is before the horizon, or concurrent to it, and no part of the
-	// document any more: see Compact.
+	// ErrMissing means that this replica lacks the required commits.
+	ErrMissing = errors.New("commits are missing")
+	// ErrSnapshot means that a snapshot is invalid or damaged.
+	ErrSnapshot = errors.New("invalid snapshot")
+	// ErrPast means an attempt to change a past version.
+	ErrPast = errors.New("a past version is read-only")
+	// ErrBeforeHorizon means that a commit or version is before the horizon or concurrent with it,
+	// and so no longer part of the document: see Compact.
 	ErrBeforeHorizon = errors.New("before the horizon")
-	// ErrInvalid means a commit that breaks a rule, and will on every replica.
+	// ErrInvalid means that a commit breaks a rule. Every replica rejects it.
 	ErrInvalid = errors.New("invalid commit")
 )
 
-// Blocks are the blocks of the commits that were applied.
+// Blocks is the caller's store of applied commits.
 type Blocks interface {
-	// Block finds one. It is asked for those alone that Apply or Seal have returned before.
+	// Block returns a commit. It is called only for commits that Apply or Seal has returned.
 	Block(id commit.ID) (block.Block, error)
 }
 
@@ -98,8 +102,7 @@ type Doc struct {
 // merger is a text or a list.
 type merger interface{ merge(*history) }
 
-// New is a replica of a document of which nothing is known yet but its name. Edits here are
-// by the author.
+// New returns an empty replica of the document id, whose edits are made by author.
 func New(id commit.ID, author commit.Author, blocks Blocks) *Doc {
 	d := &Doc{
 		id:      id,
@@ -114,19 +117,19 @@ func New(id commit.ID, author commit.Author, blocks Blocks) *Doc {
 	return d
 }
 
-// NonceSize is how many bytes the operations of a first commit begin with, which make its
-// document another one than those of the same author and time.
+// NonceSize is the size of the nonce that starts a first commit's operations. It distinguishes
+// documents with the same author and time.
 const NonceSize = 16
 
-// Genesis is a first commit.
+// Genesis describes a document's first commit.
 type Genesis struct {
 	Nonce   [NonceSize]byte               // random
-	Wall    uint64                        // milliseconds since 1970
-	Members map[commit.Author]commit.Role // besides the creator, who manages
-	From    []commit.ID                   // the document of which this is a copy, and its heads; or nothing
+	Wall    uint64                        // Unix time in milliseconds
+	Members map[commit.Author]commit.Role // besides the creator, who is a manager
+	From    []commit.ID                   // for a fork: the source document and its heads
 }
 
-// Create makes the first commit of a document, by the author with this key.
+// Create returns the first commit of a new document, signed with key.
 func Create(key ed25519.PrivateKey, g Genesis) (block.Block, Head, error) {
 	if len(key) != ed25519.PrivateKeySize {
 		return block.Block{}, Head{}, fmt.Errorf("create document: key of %d bytes: %w", len(key), commit.ErrMalformed)
@@ -153,10 +156,10 @@ func Create(key ed25519.PrivateKey, g Genesis) (block.Block, Head, error) {
 	return b, Head{id, commit.Sign(key, id, id)}, nil
 }
 
-// ID names the document: it is that of its first commit.
+// ID returns the document's ID, which is that of its first commit.
 func (d *Doc) ID() commit.ID { return d.id }
 
-// Len is how many commits are here, of those that were applied.
+// Len returns the number of applied commits, without compacted ones.
 func (d *Doc) Len() int {
 	if d.base != nil {
 		return d.count() - 1
@@ -164,14 +167,13 @@ func (d *Doc) Len() int {
 	return d.count()
 }
 
-// Has tells whether a commit was applied.
+// Has reports whether a commit was applied.
 func (d *Doc) Has(id commit.ID) bool {
 	_, ok := d.history.number(id)
 	return ok
 }
 
-// Heads are the applied commits that no other one follows, by ID. While edits are not sealed,
-// there are none to tell.
+// Heads returns the applied commits without children, sorted by ID. Edits must be sealed.
 func (d *Doc) Heads() ([]Head, error) {
 	if d.open != nil {
 		return nil, fmt.Errorf("heads of %s: %w", d.id, ErrOpen)
@@ -184,7 +186,7 @@ func (d *Doc) Heads() ([]Head, error) {
 	return heads, nil
 }
 
-// Role is what an author may do, as far as this replica knows.
+// Role returns an author's role as known to this replica.
 func (d *Doc) Role(author commit.Author) commit.Role {
 	return d.history.roleNow(author)
 }

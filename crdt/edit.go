@@ -7,12 +7,12 @@ import (
 	"github.com/p2pnode/p2pnode/crdt/commit"
 )
 
-// Tx is edits that are being made; it is the document's map. Positions in texts and lists are
-// those after the edits that were made before, in the same Tx too. What the Doc tells does
-// not change before the Tx is over. The first edit that cannot be made fails the Tx.
+// Tx is a transaction on the document's root map. Positions in texts and lists reflect all
+// earlier edits, including its own. Reads of the Doc do not change until the Tx ends. The first
+// invalid edit fails the Tx.
 //
-// A Tx copies the values that it is given. The zero Tx, and one whose Update has returned, reach no
-// document: their edits have no effect.
+// A Tx copies the values passed to it. Edits have no effect on the zero Tx, or after its Update
+// has returned.
 type Tx struct {
 	Keys
 	doc      *Doc
@@ -68,8 +68,8 @@ const (
 	valueSize = 4
 )
 
-// ValueSizeMax is how many bytes a value can have, at most, that is set or added at a path: all of
-// an Update goes into one commit.
+// ValueSizeMax returns the size in bytes of the largest value that can be set or added at path.
+// An Update must fit in one commit.
 func ValueSizeMax(path ...string) int {
 	size := opsMax - editSize - valueSize
 	for _, key := range path {
@@ -78,7 +78,7 @@ func ValueSizeMax(path ...string) int {
 	return max(size, 0)
 }
 
-// Full tells whether there are more edits than one commit can hold, so that the Tx will fail.
+// Full reports whether the edits exceed one commit, so that the Tx will fail.
 func (tx *Tx) Full() bool { return tx.size > opsMax || tx.objects > commit.ObjectsMax }
 
 // detached reports whether the Tx reaches no document. tx may be nil.

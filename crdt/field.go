@@ -6,14 +6,13 @@ import (
 	"github.com/p2pnode/p2pnode/crdt/commit"
 )
 
-// Field is a register of one value that holds something. It stays as it is when the document
-// changes.
+// Field is an immutable copy of a non-empty single-value register.
 type Field struct {
 	Path []string
 	data string // a value's bytes
 }
 
-// Value is what it holds; nil for the zero Field.
+// Value returns the value, or nil for the zero Field.
 func (f Field) Value() any {
 	if f.data == "" {
 		return nil
@@ -21,7 +20,7 @@ func (f Field) Value() any {
 	return commit.Value([]byte(f.data))
 }
 
-// Bytes is what it holds, not copied, if that is bytes.
+// Bytes returns the value without copying it, if it is a []byte.
 func (f Field) Bytes() (s string, ok bool) {
 	if f.data == "" {
 		return "", false
@@ -46,7 +45,7 @@ func (tx *Tx) Field(path ...string) Register {
 	return r
 }
 
-// Field finds the register at a path, whatever else is under its keys.
+// Field returns the register at path, even if another kind under its keys hides it.
 func (d *Doc) Field(path ...string) (f Field, ok bool) {
 	r, ok := d.find(commit.Register, path).(*register)
 	if !ok || !r.live() {
@@ -55,7 +54,7 @@ func (d *Doc) Field(path ...string) (f Field, ok bool) {
 	return Field{slices.Clone(path), r.winner(d.history)}, true
 }
 
-// Fields are those in the map at a path, and in the maps in it, in no order.
+// Fields returns the fields in the map at path and its nested maps, unordered.
 func (d *Doc) Fields(path ...string) []Field {
 	if m, ok := d.find(commit.Map, path).(*mapping); ok {
 		return d.fields(nil, m, slices.Clip(path))

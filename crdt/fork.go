@@ -14,10 +14,9 @@ import (
 // pieceMax is how much of a text or list goes into one operation of a copy, in bytes.
 const pieceMax = 64 << 10
 
-// Fork makes another document, by the author with this key, that begins with what this one, or
-// the version that At has shown, holds. Its first commit names where it is from; the others,
-// which are returned in order, hold the state. The history stays behind, and so do roles and
-// the values of a MultiRegister that have lost: g says who may do what.
+// Fork creates a new document, signed with key, with the content of d, which may be a version
+// from At. It returns the commits in order: the first names the source, and the others hold the
+// state. History, roles and a MultiRegister's losing values are not copied; g sets the roles.
 func (d *Doc) Fork(key ed25519.PrivateKey, g Genesis) ([]block.Block, Head, error) {
 	heads, err := d.Heads()
 	if err != nil {
@@ -43,8 +42,7 @@ func (d *Doc) Fork(key ed25519.PrivateKey, g Genesis) ([]block.Block, Head, erro
 	return c.blocks, c.head, nil
 }
 
-// From tells of which document this is a copy, and of which of its heads. ok is false if it is
-// no copy.
+// From returns the document and heads that d was forked from. ok is false if d is not a fork.
 func (d *Doc) From() (id commit.ID, heads []commit.ID, ok bool, err error) {
 	b, err := d.genesis(&source{blocks: d.blocks})
 	var c *commit.Commit

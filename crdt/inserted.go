@@ -74,7 +74,7 @@ func (i *inserted[E]) append(to []E, first, n int) ([]E, error) {
 	for end := first + n; first < end; {
 		if first < i.first || first >= i.first+len(i.list) {
 			if err := i.load(first); err != nil {
-				return nil, fmt.Errorf("read what was deleted from %s: %w", i.former.doc.id, err)
+				return nil, fmt.Errorf("read deleted content of %s: %w", i.former.doc.id, err)
 			}
 		}
 		part := i.list[first-i.first:]

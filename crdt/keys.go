@@ -6,11 +6,11 @@ import (
 	"github.com/p2pnode/p2pnode/crdt/commit"
 )
 
-// Keys edits a map: it leads to what is under its keys.
+// Keys edits a map and returns editors for the objects under its keys.
 //
-// A key holds one kind at a time. A write (Set, Insert, Add, Make) replaces the other kinds under its
-// key and the keys above, so readers see what was written. Reading, deleting and removing elements
-// replace nothing.
+// A key holds one kind at a time. A write (Set, Insert, Add, Make) replaces the other kinds
+// under its key and the keys above, so readers see what was written. Reading, deleting and
+// removing elements replace nothing.
 type Keys struct {
 	tx *Tx
 	at *path
@@ -18,39 +18,38 @@ type Keys struct {
 
 func (m Keys) child(key string, k commit.Kind) *path { return m.tx.path(m.at, name{key, k}) }
 
-// Map is the map under a key.
+// Map returns the map under key.
 func (m Keys) Map(key string) Keys { return Keys{m.tx, m.child(key, commit.Map)} }
 
-// Text is the text under a key.
+// Text returns the text under key.
 func (m Keys) Text(key string) Text { return Text{m.tx, m.child(key, commit.Text)} }
 
-// List is the list under a key.
+// List returns the list under key.
 func (m Keys) List(key string) List { return List{m.tx, m.child(key, commit.List)} }
 
-// Counter is the counter under a key.
+// Counter returns the counter under key.
 func (m Keys) Counter(key string) Counter { return Counter{m.tx, m.child(key, commit.Counter)} }
 
-// GrowCounter is the counter under a key that only grows.
+// GrowCounter returns the grow-only counter under key.
 func (m Keys) GrowCounter(key string) Counter { return Counter{m.tx, m.child(key, commit.GrowCounter)} }
 
-// MultiRegister is the register under a key that keeps all values that were set at the same
-// time.
+// MultiRegister returns the multi-value register under key, which keeps all concurrent values.
 func (m Keys) MultiRegister(key string) Register {
 	return Register{tx: m.tx, at: m.child(key, commit.MultiRegister)}
 }
 
-// Register is the register under a key that keeps one value.
+// Register returns the single-value register under key.
 func (m Keys) Register(key string) Register {
 	return Register{tx: m.tx, at: m.child(key, commit.Register)}
 }
 
-// Members is the set under a key.
+// Members returns the set under key.
 func (m Keys) Members(key string) Set { return Set{m.tx, m.child(key, commit.Set)} }
 
-// Set sets the register under a key: to nil, a bool, int, int64, float64, string or []byte.
+// Set sets the register under key to nil, a bool, int, int64, float64, string or []byte.
 func (m Keys) Set(key string, v any) { m.Register(key).Set(v) }
 
-// Make makes the map be there, though it be empty.
+// Make creates the map, even if it stays empty.
 func (m Keys) Make() {
 	if m.at != nil { // the document is there
 		m.tx.replace(m.at)
@@ -58,7 +57,7 @@ func (m Keys) Make() {
 	}
 }
 
-// Remove removes all that is under a key. What others change there at the same time stays.
+// Remove removes everything under key. Concurrent changes to it survive.
 func (m Keys) Remove(key string) {
 	if m.tx.detached() {
 		return
@@ -79,10 +78,10 @@ type Text struct {
 	at *path
 }
 
-// Len is how many code points there are.
+// Len returns the number of code points.
 func (t Text) Len() int { return t.at.known().length }
 
-// Before is what the text was before the Tx.
+// Before returns the text as it was before the Tx.
 func (t Text) Before() string {
 	if o := t.tx.find(t.at); o != nil {
 		return o.content.(*text).rope.String()
@@ -93,10 +92,10 @@ func (t Text) Before() string {
 // Make keeps the text in the document while it is empty, until it is removed.
 func (t Text) Make() { t.tx.keep(t.at) }
 
-// Insert puts s, which must be valid UTF-8, before the code point at pos.
+// Insert inserts s, which must be valid UTF-8, at position pos.
 func (t Text) Insert(pos int, s string) {
 	if !utf8.ValidString(s) {
-		t.tx.fail("insert what is not UTF-8 in %q: %w", t.at.known().name.key, commit.ErrMalformed)
+		t.tx.fail("insert in %q: the text is not valid UTF-8: %w", t.at.known().name.key, commit.ErrMalformed)
 		return
 	}
 	if s != "" {
@@ -105,7 +104,7 @@ func (t Text) Insert(pos int, s string) {
 	t.tx.insert(t.at, pos, utf8.RuneCountInString(s), []byte(s))
 }
 
-// Delete removes n code points from pos on.
+// Delete deletes n code points starting at pos.
 func (t Text) Delete(pos, n int) { t.tx.delete(t.at, pos, n) }
 
 // List edits a list of values.
@@ -114,13 +113,13 @@ type List struct {
 	at *path
 }
 
-// Len is how many values there are.
+// Len returns the number of values.
 func (l List) Len() int { return l.at.known().length }
 
 // Make keeps the list in the document while it is empty, until it is removed.
 func (l List) Make() { l.tx.keep(l.at) }
 
-// Insert puts values before that at pos.
+// Insert inserts values at position pos.
 func (l List) Insert(pos int, values ...any) {
 	var data []byte
 	for _, v := range values {
@@ -136,7 +135,7 @@ func (l List) Insert(pos int, values ...any) {
 	l.tx.insert(l.at, pos, len(values), data)
 }
 
-// Delete removes n values from pos on.
+// Delete deletes n values starting at pos.
 func (l List) Delete(pos, n int) { l.tx.delete(l.at, pos, n) }
 
 // Counter edits a counter.
@@ -145,11 +144,11 @@ type Counter struct {
 	at *path
 }
 
-// Add adds n, which must not be negative if the counter only grows. The sum of all that was added is
-// exact: where it is no int64, readers see the nearest one.
+// Add adds n, which must not be negative for a grow-only counter. The sum is exact; if it
+// overflows, readers see the nearest int64.
 func (c Counter) Add(n int64) {
 	if n < 0 && c.at.known().name.kind == commit.GrowCounter {
-		c.tx.fail("add %d to %q, which only grows: %w", n, c.at.name.key, commit.ErrMalformed)
+		c.tx.fail("add %d to grow-only counter %q: %w", n, c.at.name.key, commit.ErrMalformed)
 	}
 	c.tx.replace(c.at)
 	c.tx.add(c.at, commit.Op{Code: commit.OpAdd, Delta: n})
@@ -170,8 +169,7 @@ func (r Register) Set(v any) {
 	r.tx.put(r.at, commit.OpSet, v)
 }
 
-// Clear removes the value, and nothing else that is under the same key. What others set at the same
-// time stays.
+// Clear removes the value, but no other kind under the same key. A concurrent Set survives.
 func (r Register) Clear() { r.tx.clear(r.at) }
 
 // Set edits a set of values.
@@ -180,7 +178,7 @@ type Set struct {
 	at *path
 }
 
-// Add adds a value. It wins over who removes it at the same time.
+// Add adds a value. It wins over a concurrent Remove.
 func (s Set) Add(v any) {
 	s.tx.replace(s.at)
 	s.tx.put(s.at, commit.OpAdd, v)

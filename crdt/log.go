@@ -8,14 +8,12 @@ import (
 	"github.com/p2pnode/p2pnode/crdt/commit"
 )
 
-// At is the document as of a version, to read: what these commits and their ancestors have
-// done. It does not change, whatever comes later. Roles are those that the version knows: what
-// a writer has done who was removed only later has its effect in it, and if the version
-// holds both the removal and what it makes void, that has none. So it is what a replica has to
-// which nobody ever sent anything else. The version of no commits is an empty document.
+// At returns an immutable view of the document at a version: heads and their ancestors. It
+// equals a replica that received only those commits. Roles are the version's too: a writer's
+// commits are void only if it includes the writer's removal. Without heads the document is
+// empty or, after compaction, the error is [ErrBeforeHorizon].
 //
-// It reads the version's commits again, and takes as long as applying them did. Its heads are
-// not signed.
+// At replays the version's commits. The result's heads are unsigned.
 func (d *Doc) At(heads ...commit.ID) (*Doc, error) {
 	version, err := d.version(heads)
 	if err != nil {
@@ -64,21 +62,21 @@ func (d *Doc) at(version []int, from *source) (*Doc, error) {
 	return past, nil
 }
 
-// Entry is a commit as a log shows it.
+// Entry is a commit in the log.
 type Entry struct {
 	ID      commit.ID
 	Author  commit.Author
 	Gen     uint64
-	Wall    uint64 // milliseconds since 1970, as the author says
+	Wall    uint64 // Unix milliseconds, by the author's clock
 	Parents []commit.ID
-	// Void tells that the commit has no effect, as its author was removed.
+	// Void means that the commit has no effect because its author was removed.
 	Void bool
-	// Deltas are what it has changed, if Log was asked.
+	// Deltas are the commit's changes. Only Log sets them.
 	Deltas []Delta
 }
 
-// Commits are those that are not in a version, or all that are here, in an order that is the same on every
-// replica which has the same ones: parents before children, and branches one after the other.
+// Commits yields the commits after a version, or all commits. Replicas with the same commits
+// use the same order: parents before children, one branch at a time.
 func (d *Doc) Commits(since ...commit.ID) iter.Seq2[Entry, error] {
 	since = slices.Clone(since)
 	return func(yield func(Entry, error) bool) {
@@ -97,8 +95,8 @@ func (d *Doc) Commits(since ...commit.ID) iter.Seq2[Entry, error] {
 	}
 }
 
-// Log is Commits with what each has changed: the deltas, one after the other, make of the
-// version the document. A commit that removes a writer has changed what is void by it.
+// Log is like Commits, with each commit's deltas. Applied in order, they turn the version into
+// the current document. The deltas of a writer's removal revert the commits that it voids.
 func (d *Doc) Log(since ...commit.ID) iter.Seq2[Entry, error] {
 	since = slices.Clone(since)
 	return func(yield func(Entry, error) bool) {

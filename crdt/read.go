@@ -23,8 +23,8 @@ func (tx *Tx) ops(p *path) []commit.Op {
 	return ops
 }
 
-// Value is what the register holds, of one that keeps several a []any, the winner first. ok is
-// false if it holds nothing.
+// Value returns the register's value; for a multi-value register, a []any with the winner
+// first. ok is false if it is empty.
 func (r Register) Value() (v any, ok bool) {
 	if n := len(r.at.known().edits); n > 0 {
 		v := commit.Value(r.tx.edits[r.at.edits[n-1]].op.Data)
@@ -39,7 +39,7 @@ func (r Register) Value() (v any, ok bool) {
 	return nil, false
 }
 
-// Value is how much the counter has: the sum of all that was ever added, or the nearest int64.
+// Value returns the sum of all additions, or the nearest int64.
 func (c Counter) Value() int64 {
 	var n amount
 	if before, ok := c.tx.have(c.at).(*sum); ok {
@@ -51,7 +51,7 @@ func (c Counter) Value() int64 {
 	return n.int64()
 }
 
-// Has tells whether a value is in the set.
+// Has reports whether the set contains v.
 func (s Set) Has(v any) bool {
 	data, err := commit.AppendValue(nil, v)
 	if err != nil {
@@ -67,7 +67,7 @@ func (s Set) Has(v any) bool {
 	return ok && len(before.elements[string(data)]) > 0
 }
 
-// Values are the values in the set, in the order of their bytes.
+// Values returns the set's values, sorted by their encoding.
 func (s Set) Values() []any {
 	elements := make(map[string]bool)
 	if before, ok := s.tx.have(s.at).(*set); ok {
@@ -85,7 +85,7 @@ func (s Set) Values() []any {
 	return values(slices.Sorted(maps.Keys(elements)))
 }
 
-// String is the text.
+// String returns the text.
 func (t Text) String() string {
 	var r rope.Rope
 	if before, ok := t.tx.have(t.at).(*text); ok {
@@ -105,7 +105,7 @@ func (t Text) String() string {
 	return r.String()
 }
 
-// Values are the values in the list.
+// Values returns the list's values.
 func (l List) Values() []any {
 	var all []string
 	if before, ok := l.tx.have(l.at).(*list); ok {

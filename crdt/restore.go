@@ -11,13 +11,13 @@ import (
 	"github.com/p2pnode/p2pnode/crdt/pack"
 )
 
-// Restore is a replica with the state of a snapshot, without applying the commits again. The
-// heads are those of the snapshot, with their signatures; edits are by the author.
+// Restore returns a replica with the state of a snapshot, without replaying commits. heads are
+// the snapshot's signed heads; author makes the replica's edits.
 //
-// A snapshot is believed, and so are the signatures. Its checksum finds accidents; but that the
-// state is what the commits make of the document, nobody can know without applying them. So a
-// snapshot from one's own disk is as good as the commits there; to take one from somebody else
-// is to trust them as much as all writers together.
+// The snapshot and signatures are trusted. A checksum detects accidental damage, but only a
+// replay could show that the state matches the commits. A snapshot from the local disk is as
+// safe as the commits there; accepting a peer's snapshot trusts that peer as much as all
+// writers together.
 func Restore(snapshot []byte, heads []Head, author commit.Author, blocks Blocks) (*Doc, error) {
 	d, err := restore(snapshot, author, blocks)
 	if err != nil {
@@ -29,10 +29,10 @@ func Restore(snapshot []byte, heads []Head, author commit.Author, blocks Blocks)
 func restore(snapshot []byte, author commit.Author, blocks Blocks) (*Doc, error) {
 	n := len(snapshot) - 4
 	if n < len(magic)+len(commit.ID{}) || string(snapshot[:len(magic)]) != magic {
-		return nil, fmt.Errorf("restore document: no snapshot: %w", ErrSnapshot)
+		return nil, fmt.Errorf("restore document: unknown format: %w", ErrSnapshot)
 	}
 	if checksum(snapshot[:n]) != binary.BigEndian.Uint32(snapshot[n:]) {
-		return nil, fmt.Errorf("restore document: checksum: %w", ErrSnapshot)
+		return nil, fmt.Errorf("restore document: checksum mismatch: %w", ErrSnapshot)
 	}
 	d := New(commit.ID(snapshot[len(magic):]), author, blocks)
 	r := &restorer{Reader: pack.NewReader(snapshot[len(magic)+len(d.id) : n]), history: d.history}
@@ -125,7 +125,7 @@ func (r *restorer) authors() {
 		h.last = append(h.last, -1)
 	}
 	if len(h.known) != len(h.authors) {
-		r.Fail("an author who is there twice")
+		r.Fail("duplicate author")
 	}
 	h.author = make([]int32, 0, h.graph.Len())
 	for left := h.graph.Len(); left > 0 && r.Err() == nil; left = h.graph.Len() - len(h.author) {
@@ -182,7 +182,7 @@ func (r *restorer) horizons() {
 		h.horizons.Restore(z)
 	}
 	if h.base != nil && h.horizons.Current() < 0 {
-		r.Fail("a base that is no horizon")
+		r.Fail("base without a horizon")
 	}
 }
 
@@ -246,7 +246,7 @@ func (r *restorer) content(o *object, depth int) {
 		r.sequence(&c.ordered)
 		s := r.Sized()
 		if !utf8.Valid(s) || utf8.RuneCount(s) != c.seq.Len() {
-			r.Fail("a text of another length")
+			r.Fail("text length mismatch")
 			return
 		}
 		c.rope.Insert(0, s)
@@ -257,7 +257,7 @@ func (r *restorer) content(o *object, depth int) {
 			values = append(values, r.value())
 		}
 		if len(values) != c.seq.Len() {
-			r.Fail("a list of another length")
+			r.Fail("list length mismatch")
 			return
 		}
 		c.values.insert(0, values)
@@ -267,7 +267,7 @@ func (r *restorer) content(o *object, depth int) {
 func (r *restorer) value() string {
 	v := r.Sized()
 	if r.Err() == nil && !commit.IsValue(v) {
-		r.Fail("%x is no value", v)
+		r.Fail("invalid value %x", v)
 	}
 	return string(v)
 }

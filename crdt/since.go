@@ -7,8 +7,8 @@ import (
 	"github.com/p2pnode/p2pnode/crdt/commit"
 )
 
-// Since lists what is in the version of these heads and not in that of have, parents before
-// children. Commits that are not here do not count.
+// Since returns the commits in the version heads but not in the version have, parents before
+// children. Unknown commits are ignored.
 func (d *Doc) Since(heads, have []commit.ID) []commit.ID {
 	spans, _ := d.history.graph.Diff(d.here(heads), d.here(have))
 	var list []commit.ID
@@ -33,11 +33,10 @@ func (d *Doc) here(ids []commit.ID) []int {
 	return slices.Compact(version)
 }
 
-// Landmarks are up to most commits from which somebody else can tell what is here: the heads,
-// and those that were the heads when 1, 2, 4, 8 and so on fewer commits were here. Who knows
-// the latter of some time, knows all that was here then; so of what came since, no more than
-// as much again is sent twice. The horizon comes first, if there is one: who has forgotten what
-// is before it knows by that whether this is needed here.
+// Landmarks returns up to most commits that summarize this replica's history for a peer: the
+// current heads, and the heads of 1, 2, 4, 8… commits ago. A peer that knows one of these
+// versions need not send it, so duplicates at most double a transfer. The horizon, if any,
+// comes first, so that a compacted peer can decide whether to send its base.
 func (d *Doc) Landmarks(most int) []commit.ID {
 	n := d.count()
 	var list []commit.ID
@@ -69,12 +68,11 @@ func (d *Doc) count() int {
 	return n
 }
 
-// Recent is how many commits are here that follow the horizon, or all if there is none: where the
-// horizon is the same it can be compared, whoever has forgotten the others.
+// Recent returns the number of commits after the horizon, or of all commits if there is none.
+// Replicas with the same horizon can compare it, compacted or not.
 func (d *Doc) Recent() int { return d.count() - d.history.horizons.Current() - 1 }
 
-// Gens are the commits that follow the horizon, or all if there is none, and their gens, parents
-// before children.
+// Gens yields the commits counted by Recent and their generations, parents before children.
 func (d *Doc) Gens() iter.Seq2[commit.ID, uint64] {
 	return func(yield func(commit.ID, uint64) bool) {
 		for n := d.history.horizons.Current() + 1; n < d.count(); n++ {
@@ -85,8 +83,7 @@ func (d *Doc) Gens() iter.Seq2[commit.ID, uint64] {
 	}
 }
 
-// Without are up to most commits from which can be told what is here besides the lacked ones:
-// the newest of the others.
+// Without returns up to most heads of the history that remains without the lacked commits.
 func (d *Doc) Without(lacked []commit.ID, most int) []commit.ID {
 	older := make([]bool, d.count()) // than another that is not lacked
 	without := make(map[int]bool, len(lacked))
@@ -110,7 +107,7 @@ func (d *Doc) Without(lacked []commit.ID, most int) []commit.ID {
 	return list
 }
 
-// AuthorOf is the author of a commit that was applied.
+// AuthorOf returns the author of an applied commit.
 func (d *Doc) AuthorOf(id commit.ID) (a commit.Author, ok bool) {
 	n, ok := d.history.number(id)
 	if !ok {
@@ -119,7 +116,7 @@ func (d *Doc) AuthorOf(id commit.ID) (a commit.Author, ok bool) {
 	return d.history.authorOf(n), true
 }
 
-// Members are the authors who have a role.
+// Members returns the authors who have a role.
 func (d *Doc) Members() map[commit.Author]commit.Role {
 	members := make(map[commit.Author]commit.Role)
 	for a := range d.history.grants {

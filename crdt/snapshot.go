@@ -45,9 +45,9 @@ const magic = "crdt\x02"
 // checksum is a CRC-32C, which processors compute.
 func checksum(b []byte) uint32 { return crc32.Checksum(b, crc32.MakeTable(crc32.Castagnoli)) }
 
-// Snapshot is the document in bytes, for Restore. They are the same wherever the same commits
-// were applied, in whatever order: so a version can be named by the hash of its snapshot. Heads
-// are in it, but not their signatures. Edits must be sealed.
+// Snapshot encodes the document for [Restore]. The same commits give the same bytes in any
+// order, so a snapshot's hash identifies a version. It includes the heads but not their
+// signatures. Edits must be sealed.
 func (d *Doc) Snapshot() ([]byte, error) {
 	if d.open != nil {
 		return nil, fmt.Errorf("snapshot of %s: %w", d.id, ErrOpen)

@@ -25,8 +25,8 @@ type opened struct {
 	step    step
 }
 
-// Update makes the edits that f makes, all of them or, if f or an edit fails, none. They are
-// part of a commit once Seal has been called. f must keep no part of the Tx.
+// Update applies the edits of f atomically: if f or an edit fails, nothing changes. Seal turns
+// them into a commit. f must not retain any part of the Tx.
 func (d *Doc) Update(f func(*Tx) error) error {
 	if f == nil {
 		return fmt.Errorf("edit %s: the function is nil: %w", d.id, commit.ErrMalformed)
@@ -72,7 +72,7 @@ func (d *Doc) take(tx *Tx) error {
 		have, objects = d.open.writer.Size(), len(d.open.objects)
 	}
 	if have+tx.size > opsMax+tx.room || objects+tx.objects > commit.ObjectsMax {
-		return fmt.Errorf("edit %s: %d bytes after %d, %d objects after %d: %w", d.id, tx.size, have, tx.objects, objects, ErrFull)
+		return fmt.Errorf("edit %s: %d bytes added to %d, %d objects added to %d: %w", d.id, tx.size, have, tx.objects, objects, ErrFull)
 	}
 	if d.open == nil {
 		parents := slices.Clone(d.history.graph.Heads())
@@ -120,9 +120,9 @@ func (d *Doc) index(p *path) int {
 	return p.index
 }
 
-// Seal ends the open commit, and returns it and its head, signed with the author's key. wall
-// is the time for readers, in milliseconds since 1970. If there were no edits, the block is
-// the zero Block. After an Undo that needs more commits than one, the next one is open then.
+// Seal closes the open commit and returns it with its head, signed with the author's key. wall
+// is the time to display, in Unix milliseconds. Without edits it returns the zero Block. After
+// an Undo that spans several commits, it opens the next one.
 func (d *Doc) Seal(key ed25519.PrivateKey, wall uint64) (block.Block, Head, error) {
 	o := d.open
 	if o == nil {
@@ -173,9 +173,8 @@ func (d *Doc) checkKey(key ed25519.PrivateKey) error {
 	return nil
 }
 
-// Merge makes a commit without edits, if there are more heads than a commit can follow: it
-// follows as many of them as it can. It is called until the block that it returns is the zero
-// Block. Edits must be sealed.
+// Merge makes an empty commit that joins as many heads as possible, if there are more than
+// [commit.ParentsMax]. Call it until it returns the zero Block. Edits must be sealed.
 func (d *Doc) Merge(key ed25519.PrivateKey, wall uint64) (block.Block, Head, error) {
 	heads := d.history.graph.Heads()
 	if len(heads) <= commit.ParentsMax {

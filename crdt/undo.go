@@ -10,32 +10,29 @@ import (
 	"github.com/p2pnode/p2pnode/crdt/commit"
 )
 
-// Undo makes edits that undo the last commit by the author that is not undone yet, and says so
-// in the open commit, which the author must seal. Of what the commit has changed, it makes what
-// would be there if the commit had had no effect: what others have done since stays, and what
-// of the commit is not there any more is not undone twice. A commit that its author has undone
-// counts as never made, so several people can undo in turn, in any order.
+// Undo reverts the author's latest commit that is not yet undone, in a new open commit that the
+// caller must seal. Later edits by others stay, and no change is reverted twice. An undone
+// commit counts as never made, so several authors can undo in any order.
 //
-//   - What it inserted into a text or list, and is still there, is deleted. What it deleted, and
-//     nobody else did, is inserted again, where it was.
-//   - A register that still has its value gets the value from before.
-//   - What it added to a counter is subtracted.
-//   - Elements that it alone added are removed, and those that it alone removed are added.
-//   - What it removed from a map, or replaced by another kind, is there again, unless that would
-//     hide what was written under the key since.
+//   - Its surviving insertions in a text or list are deleted. Content that it alone deleted is
+//     reinserted in place.
+//   - A register that still has its value gets the previous one.
+//   - Its additions to a counter are subtracted.
+//   - Set elements that it alone added are removed, and those that it alone removed are added.
+//   - Map entries that it removed or replaced by another kind are restored, unless that would
+//     hide a later write to the key.
 //
-// Roles are not undone. There must be no open commit; ErrMissing means that there is nothing
-// to undo. Where more comes back than one commit can hold, Seal opens the next one: it must be called
-// until it returns the zero Block, and until then Update gets ErrFull.
+// Roles are not undone. Edits must be sealed first; [ErrMissing] means that there is nothing to
+// undo. If the undo exceeds one commit, call Seal until it returns the zero Block; until then
+// Update returns [ErrFull].
 //
-// It takes as long as following what has happened since that commit, and reading again what it
-// deleted. All commits are applied again for what a counter, register, set or map was too long ago, and
-// the first time after Restore.
+// Undo reads the later commits and the deleted content. It replays the whole history for an old
+// value of a counter, register, set or map, and on the first call after Restore.
 //
-// An undo is made of ordinary edits. Two concurrent undos therefore merge like edits, and each may
-// bring back what the other takes away. Text that is inserted again is a copy, which later undos
-// recognize by its content. They cannot once the copy is deleted too: text that was deleted, restored
-// and deleted again may come back with another undo.
+// An undo consists of ordinary edits, so concurrent undos merge like edits, and each may
+// restore what the other removes. Reinserted text is a copy, which later undos recognize by its
+// content until it is deleted too: text that was deleted, restored and deleted again may come
+// back with another undo.
 func (d *Doc) Undo() error {
 	h := d.history
 	undone := h.undone()
@@ -52,8 +49,8 @@ func (d *Doc) Undo() error {
 	})
 }
 
-// Redo undoes the last Undo by the author that nobody has redone yet, if the author has edited
-// nothing since. Else, ErrMissing says so. Edits must be sealed as those of Undo.
+// Redo reverts the author's latest Undo that is not yet redone. The error is [ErrMissing] if
+// there is none, or if the author has edited since. Seal as for Undo.
 func (d *Doc) Redo() error {
 	h := d.history
 	undone := h.undone()

@@ -8,14 +8,13 @@ import (
 	"github.com/p2pnode/p2pnode/crdt/rope"
 )
 
-// View is the whole document as plain values: a map of keys to strings (texts), []any (lists,
-// sets, of which the values are in the order of their bytes, and registers that keep several
-// values), int64 (counters), map[string]any (maps) and what registers hold. Where things of
-// different kinds are under one key, it shows the first in the order in which package commit
-// lists kinds.
+// View returns the document as plain values: string for a text, int64 for a counter,
+// map[string]any for a map, a register's value, and []any for a list, a multi-value register or
+// a set (sorted by encoding). If a key holds several kinds, View shows the one with the lowest
+// [commit.Kind].
 func (d *Doc) View() map[string]any { return d.root.content.view(d.history).(map[string]any) }
 
-// Get is what View has under a path of keys.
+// Get returns the part of View at path.
 func (d *Doc) Get(path ...string) (v any, ok bool) {
 	o := d.root
 	for _, key := range path {
@@ -63,8 +62,8 @@ func (d *Doc) object(kind commit.Kind, path []string) *object {
 	return o
 }
 
-// Convert tells which position in a text is the same in another unit: of bytes of UTF-8, or
-// of 16-bit units, as JavaScript counts. Where there is no text, it is 0.
+// Convert converts a position in the text at path between code points, UTF-8 bytes and UTF-16
+// units (as in JavaScript). Without a text it returns 0.
 func (d *Doc) Convert(pos int, from, to rope.Unit, path ...string) int {
 	if t, ok := d.find(commit.Text, path).(*text); ok {
 		return t.rope.Convert(pos, from, to)
@@ -72,17 +71,17 @@ func (d *Doc) Convert(pos int, from, to rope.Unit, path ...string) int {
 	return 0
 }
 
-// Cursor is a gap in a text or list that stays where it is while others edit. It means the
-// same on every replica that has its heads.
+// Cursor is a position in a text or list that is stable under concurrent edits. It is valid on
+// every replica that has its heads.
 type Cursor struct {
-	Heads []commit.ID // what was seen when it was made
+	Heads []commit.ID // the version it was made at
 	Kind  commit.Kind // Text or List
 	Path  []string
 	Pos   int
-	Left  bool // it stays with what is before it, not with what is after it
+	Left  bool // sticks to the preceding element instead of the next
 }
 
-// Cursor makes a cursor. Edits must be sealed.
+// Cursor returns a cursor at pos. Edits must be sealed.
 func (d *Doc) Cursor(kind commit.Kind, pos int, left bool, path ...string) (Cursor, error) {
 	heads, err := d.Heads()
 	if err != nil {
@@ -95,8 +94,8 @@ func (d *Doc) Cursor(kind commit.Kind, pos int, left bool, path ...string) (Curs
 	return c, nil
 }
 
-// Find tells where a cursor is now, which is at 0 if its text is gone. It fails if the
-// cursor's heads are not here.
+// Find returns a cursor's current position, or 0 if its text or list is gone. It fails if the
+// cursor's heads are missing.
 func (d *Doc) Find(c Cursor) (pos int, err error) {
 	version, err := d.version(c.Heads)
 	if err != nil {
@@ -114,8 +113,8 @@ func (d *Doc) Find(c Cursor) (pos int, err error) {
 	return o.seq.Shift(&d.history.graph, d.history, version, c.Pos, c.Left), nil
 }
 
-// Dump is the state in bytes, which are the same wherever the same commits were applied. It
-// is for tests and comparisons. Edits must be sealed.
+// Dump encodes the state for tests and comparisons: the same commits give the same bytes. Edits
+// must be sealed.
 func (d *Doc) Dump() []byte {
 	var b []byte
 	for _, n := range d.history.byID(d.history.graph.Heads()) {

@@ -8,15 +8,14 @@ import (
 	"github.com/p2pnode/p2pnode/crdt/commit"
 )
 
-// Limits on what waits to be applied.
+// Limits on waiting commits.
 const (
-	// WaitingMax is how many bytes may wait from one Apply to the next. When it is too much,
-	// what has waited longest is forgotten; it can be fetched again.
+	// WaitingMax is the size in bytes of the commits kept between calls of Apply. Beyond it the
+	// oldest are dropped, and can be fetched again.
 	WaitingMax = 64 << 20
 	// waiterSize is what a commit takes besides its block, about.
 	waiterSize = 512 // bytes
-	// MissingMax is how many missing commits a Report names: parents of those that have waited
-	// longest.
+	// MissingMax is the limit of Report.Missing. Parents of the longest-waiting commits come first.
 	MissingMax = 1024
 	// mapsMin is up to how many commits the maps of what waits may have had room for, and keep it.
 	mapsMin = 1024
@@ -245,6 +244,6 @@ func (q *waiting) missing() []commit.ID {
 	return slices.SortedFunc(maps.Keys(found), commit.ID.Compare)
 }
 
-// Waiting is how many bytes of commits wait for others, or for a signature. Who makes a new
-// Doc of what was applied forgets them.
+// Waiting returns the size in bytes of the commits that await a parent or a signature. A Doc
+// rebuilt from the applied commits loses them.
 func (d *Doc) Waiting() int { return d.waiting.size }

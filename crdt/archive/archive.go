@@ -1,15 +1,12 @@
-// Package archive holds a document in one file, with all its history.
+// Package archive exports a document and its history as one stream, and imports it. [Write]
+// exports; [Read], [Archive.Open] and [Archive.Import] import.
 //
-// The file is a CAR (version 1), which any IPFS tool can read. Its one root is the block of
-// the heads and their signatures (commit.Heads); that comes first, and then all commits,
-// parents before children. So whoever has the file can check all of it, and needs nothing else.
-// Of a document whose history was forgotten the base comes before the commits, cut into raw blocks.
+// An archive is a self-contained, verifiable CARv1 that any IPFS tool can read. Its single root
+// and first block holds the signed heads ([commit.Heads]). A compacted document's base follows,
+// split into raw blocks, and then all commits, parents before children.
 //
-// It knows no files, and no network: it writes and reads streams.
-//
-// Invariant: what Read has returned was in one stream of limited size, each block hashes to
-// its CID, and nothing of it is trusted: that is for crdt.Doc.Apply, which rejects what is
-// not authentic.
+// Invariant: Read returns a bounded amount of data, and each block hashes to its CID. Nothing
+// else is trusted: [crdt.Doc.Apply] rejects forged commits.
 package archive
 
 import (
@@ -29,16 +26,16 @@ import (
 
 // Errors of Read and Import.
 var (
-	// ErrMalformed means a stream that Write would not have written.
+	// ErrMalformed means that the stream is not a valid archive.
 	ErrMalformed = errors.New("malformed archive")
-	// ErrLimit means an archive that is too large.
+	// ErrLimit means that an archive exceeds SizeMax.
 	ErrLimit = errors.New("archive over the limit")
-	// ErrIncomplete means an archive in which commits are missing, or invalid.
+	// ErrIncomplete means that commits are missing or invalid.
 	ErrIncomplete = errors.New("incomplete archive")
 )
 
-// SizeMax is how many bytes the blocks of an archive may have. All are in memory until the heads
-// have proven that they are authentic.
+// SizeMax is the maximum total size of an archive's blocks in bytes. They all stay in memory
+// until the heads authenticate them.
 const SizeMax = 256 << 20
 
 // blockMax is the largest block: one of heads.
@@ -47,7 +44,7 @@ const blockMax = 1 << 20
 // bufferSize is how many bytes are written at once: most commits are tiny.
 const bufferSize = 64 << 10
 
-// Write writes a document, of which no edits may be open. The blocks are those of its commits.
+// Write exports d, whose edits must be sealed, reading its commits from blocks.
 func Write(w io.Writer, d *crdt.Doc, blocks crdt.Blocks) error {
 	heads, err := d.Heads()
 	if err != nil {
@@ -95,11 +92,11 @@ func Write(w io.Writer, d *crdt.Doc, blocks crdt.Blocks) error {
 	return nil
 }
 
-// Archive is what was read.
+// Archive is the result of Read.
 type Archive struct {
 	Doc    commit.ID
 	Heads  []crdt.Head
-	Base   *crdt.Base // with which the history begins, or nil
+	Base   *crdt.Base // the start of a compacted history, or nil
 	Blocks []block.Block
 }
 
@@ -114,7 +111,7 @@ func Read(r io.Reader) (*Archive, error) {
 		return nil, fmt.Errorf("import: heads: %w", ended(err))
 	}
 	if !slices.Equal(in.Roots, []cid.Cid{b.Cid()}) {
-		return nil, fmt.Errorf("import: not a CAR of which the one root comes first: %w", ErrMalformed)
+		return nil, fmt.Errorf("import: the CAR must have one root, as its first block: %w", ErrMalformed)
 	}
 	root, err := commit.DecodeHeads(b)
 	if err != nil {
@@ -160,7 +157,7 @@ func (a *Archive) begin(data []byte) error {
 // ended is what it means that the stream ends before anything is there.
 func ended(err error) error {
 	if errors.Is(err, io.EOF) {
-		return fmt.Errorf("the stream ends: %w", ErrMalformed)
+		return fmt.Errorf("unexpected end of stream: %w", ErrMalformed)
 	}
 	return err
 }
@@ -184,7 +181,7 @@ func next(in *car.Reader) (block.Block, error) {
 	return b, nil
 }
 
-// Open is a replica to import the archive into where nothing else of the document is.
+// Open returns a new replica to import the archive into.
 func (a *Archive) Open(author commit.Author, blocks crdt.Blocks) (*crdt.Doc, error) {
 	if a.Base == nil {
 		return crdt.New(a.Doc, author, blocks), nil
@@ -196,8 +193,8 @@ func (a *Archive) Open(author commit.Author, blocks crdt.Blocks) (*crdt.Doc, err
 	return d, nil
 }
 
-// Import applies an archive to a replica of its document, which checks all of it. Who holds the
-// replica must keep what the report says was applied. Commits before the replica's horizon are no error.
+// Import verifies and applies the archive to a replica of its document. The caller must store
+// the report's applied commits. Commits before the replica's horizon are not an error.
 func (a *Archive) Import(d *crdt.Doc) (crdt.Report, error) {
 	if d.ID() != a.Doc {
 		return crdt.Report{}, fmt.Errorf("import %s into %s: %w", a.Doc, d.ID(), ErrMalformed)
@@ -216,7 +213,7 @@ func (a *Archive) Import(d *crdt.Doc) (crdt.Report, error) {
 		}
 	}
 	if d.Compacted() && !d.Proven() {
-		return report, fmt.Errorf("import %s: nothing proves its beginning: %w", a.Doc, ErrIncomplete)
+		return report, fmt.Errorf("import %s: no commit proves its base: %w", a.Doc, ErrIncomplete)
 	}
 	return report, nil
 }

@@ -1,18 +1,16 @@
-// Package causal (inner: its API is not promised) says which commit of a document came before
-// which.
+// Package causal (inner: its API is not promised) tracks the causal order of a document's
+// commits.
 //
-// It numbers commits in the order in which they were added, so parents have smaller
-// numbers than their children. Numbers are local: two replicas number the same commits
-// differently, so nothing that replicas must agree on may be decided by them. A version
-// is a set of commits, given by some of its members of which all others are ancestors;
-// the empty version is that before the first commit.
+// Commits are numbered in order of addition, so parents have smaller numbers than children.
+// Numbers differ between replicas and must not decide anything that replicas agree on. A
+// version is a set of commits, given by its heads; the empty version precedes the first commit.
 //
-// A commit is critical if every other one is its ancestor or its descendant. What was
-// written after a critical commit can be understood without what was written before
-// (Gentle and Kleppmann, "Collaborative Text Editing with Eg-walker", EuroSys 2025, §3.5).
+// A commit is critical if every other commit is its ancestor or descendant. Edits after it can
+// be merged without the history before it (Gentle and Kleppmann, "Collaborative Text Editing
+// with Eg-walker", EuroSys 2025, §3.5).
 //
-// Invariant: memory is in proportion to the branches and merges, not to the commits: a run
-// of commits, each the only child of the one before when it was added, is one entry.
+// Invariant: memory is proportional to branches and merges, not to commits: a linear run of
+// commits is one entry.
 package causal
 
 import (

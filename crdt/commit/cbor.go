@@ -60,7 +60,7 @@ func (p *parser) fail(format string, args ...any) {
 // head reads a head of this type, which must be the shortest.
 func (p *parser) head(kind byte) uint64 {
 	if len(p.rest) == 0 || p.rest[0]>>5 != kind {
-		p.fail("no head of type %d", kind)
+		p.fail("expected CBOR major type %d", kind)
 		return 0
 	}
 	short := p.rest[0] & 31
@@ -70,7 +70,7 @@ func (p *parser) head(kind byte) uint64 {
 	}
 	size := 1 << (short - 24)
 	if short > 27 || len(p.rest) < 1+size {
-		p.fail("head 0x%x", p.rest[0])
+		p.fail("invalid CBOR head 0x%x", p.rest[0])
 		return 0
 	}
 	var n uint64
@@ -78,7 +78,7 @@ func (p *parser) head(kind byte) uint64 {
 		n = n<<8 | uint64(c)
 	}
 	if least := uint64(1) << (size * 4); n < 24 || size > 1 && n < least {
-		p.fail("%d in %d bytes", n, size)
+		p.fail("%d is not minimally encoded in %d bytes", n, size)
 		return 0
 	}
 	p.rest = p.rest[1+size:]
@@ -101,7 +101,7 @@ func (p *parser) array(least, most int) int {
 func (p *parser) bytes(size int) []byte {
 	n := p.head(typeBytes)
 	if p.err == nil && (n > uint64(len(p.rest)) || size >= 0 && n != uint64(size)) {
-		p.fail("%d bytes, %d are there, %d expected", n, len(p.rest), size)
+		p.fail("%d bytes declared, %d remaining, %d expected", n, len(p.rest), size)
 	}
 	if p.err != nil {
 		return nil
@@ -113,7 +113,7 @@ func (p *parser) bytes(size int) []byte {
 
 func (p *parser) link() (id ID) {
 	if len(p.rest) < linkSize || string(p.rest[:len(link)]) != link {
-		p.fail("no link to a commit")
+		p.fail("expected a link to a commit")
 		return id
 	}
 	copy(id[:], p.rest[len(link):linkSize])

@@ -1,27 +1,26 @@
-// Package commit holds the bytes of commits, of which the history of a document consists.
+// Package commit encodes and signs the commits that form a document's history. Most programs
+// need only [ID], [Author], [Role] and [Kind]; package crdt interprets operations and checks
+// roles.
 //
-// A commit is a block: what one author did at one time, and links to the commits that the
-// author had seen last. It is DAG-CBOR, so that any IPFS tool can follow the links, and this
-// array:
+// A commit is a DAG-CBOR block, so any IPFS tool can follow its links. It holds one author's
+// operations and links to the heads that the author had seen:
 //
 //	[version 1, gen, wall, author, parents, refs, ops]
 //	gen      unsigned: 1 + the greatest gen of the parents, 1 if there are none
-//	wall     unsigned: milliseconds since 1970 by the author's clock; it decides nothing
+//	wall     unsigned: Unix milliseconds by the author's clock, for display only
 //	author   32 bytes: an Ed25519 key
 //	parents  up to 64, by ascending CID, each a link, or [link, 64 bytes] with the signature
 //	         of the parent's author
-//	refs     up to 64 links to older commits, which Refs names
+//	refs     up to 64 links to older commits: see Refs
 //	ops      bytes: see Ops
 //
-// The document is not named: it is the one commit without parents that all others lead to.
-// A commit is not signed either. An author signs the name of a newest one, its head, and by
-// that everything before it that is the same author's; for parents by others the author
-// passes on their signatures. So who has verified a head, has verified its ancestors.
+// A commit names no document: that is its one ancestor without parents. Nor is it signed. An
+// author signs the ID of a head, which covers that author's earlier commits, and a commit
+// carries the signatures of parents by other authors. Verifying a head thus verifies its
+// ancestors.
 //
-// It does not know what operations mean, nor whether an author may commit.
-//
-// Invariant: what Decode returns encodes to the same bytes again, so two names are never the
-// same commit; and it is in proportion to the bytes that were given.
+// Invariant: a decoded commit encodes to the same bytes, so it has exactly one ID, and its
+// memory is proportional to the input.
 package commit
 
 import (
@@ -39,26 +38,26 @@ import (
 
 // Limits on commits.
 const (
-	// SizeMax is the largest commit in bytes.
+	// SizeMax is the maximum size of a commit in bytes.
 	SizeMax = 256 << 10
-	// ParentsMax is how many parents a commit may have.
+	// ParentsMax is the maximum number of parents.
 	ParentsMax = 64
-	// RefsMax is how many refs a commit may have.
+	// RefsMax is the maximum number of refs.
 	RefsMax = 64
-	// GenMax is the largest gen: how long a chain of commits may be.
+	// GenMax is the maximum generation: the length of the longest chain.
 	GenMax = 1 << 40
 )
 
 // version is that of the format. A document with commits of a newer one cannot be read.
 const version = 1
 
-// ID names a commit: it is the SHA2-256 digest of its CID.
+// ID identifies a commit: it is the SHA2-256 digest in its CID.
 type ID [32]byte
 
 // prefix is the beginning of each CID of a commit: version 1, dag-cbor, sha2-256, 32 bytes.
 const prefix = "\x01\x71\x12\x20"
 
-// IDOf is the ID in a CID. ok is false if it cannot be that of a commit.
+// IDOf returns the ID in a CID. ok is false if the CID cannot be a commit's.
 func IDOf(c cid.Cid) (id ID, ok bool) {
 	s := c.KeyString()
 	if len(s) != len(prefix)+len(id) || s[:len(prefix)] != prefix {
@@ -68,7 +67,7 @@ func IDOf(c cid.Cid) (id ID, ok bool) {
 	return id, true
 }
 
-// Cid is the CID of the block.
+// Cid returns the commit's CID.
 func (id ID) Cid() cid.Cid {
 	mh, err := multihash.Encode(id[:], multihash.SHA2_256)
 	if err != nil {
@@ -79,10 +78,10 @@ func (id ID) Cid() cid.Cid {
 
 func (id ID) String() string { return id.Cid().String() }
 
-// Compare orders IDs as their CIDs are ordered.
+// Compare orders IDs like their CIDs.
 func (id ID) Compare(other ID) int { return bytes.Compare(id[:], other[:]) }
 
-// Author is who commits: an Ed25519 public key.
+// Author is a committer's Ed25519 public key.
 type Author [ed25519.PublicKeySize]byte
 
 func (a Author) String() string { return hex.EncodeToString(a[:]) }
@@ -90,17 +89,16 @@ func (a Author) String() string { return hex.EncodeToString(a[:]) }
 // Signature is an author's signature of a head.
 type Signature [ed25519.SignatureSize]byte
 
-// Parent is a commit that the author had seen. Signature is that of the parent's author,
-// or nil.
+// Parent is a commit that the author had seen. Signature is by the parent's author, or nil.
 type Parent struct {
 	ID        ID
 	Signature *Signature
 }
 
-// Commit is what a commit block says.
+// Commit is a decoded commit block.
 type Commit struct {
 	Gen     uint64
-	Wall    uint64 // milliseconds since 1970, for display only
+	Wall    uint64 // Unix milliseconds, for display only
 	Author  Author
 	Parents []Parent // ascending
 	Refs    []ID
@@ -109,15 +107,15 @@ type Commit struct {
 
 // Errors of Encode and Decode.
 var (
-	// ErrMalformed means bytes that are no commit.
+	// ErrMalformed means that the input is not a valid commit.
 	ErrMalformed = errors.New("malformed commit")
-	// ErrLimit means a commit beyond one of the limits of this package.
+	// ErrLimit means that a commit exceeds a limit of this package.
 	ErrLimit = errors.New("commit over the limit")
-	// ErrVersion means a commit in a newer format.
+	// ErrVersion means that a commit has a newer format.
 	ErrVersion = errors.New("commit of a newer version")
 )
 
-// Encode makes the block. It fails if the commit is over a limit, or not in order.
+// Encode returns the block. It fails if a limit is exceeded or the parents are unsorted.
 func (c *Commit) Encode() (block.Block, error) {
 	if err := c.check(); err != nil {
 		return block.Block{}, fmt.Errorf("encode commit: %w", err)
@@ -149,7 +147,7 @@ func (c *Commit) Encode() (block.Block, error) {
 	return Block(b)
 }
 
-// Decode reads a block. The commit's Ops are part of the block's bytes.
+// Decode parses a block. The commit's Ops alias the block's bytes.
 func Decode(b block.Block) (*Commit, ID, error) {
 	id, ok := IDOf(b.Cid())
 	if !ok {
@@ -187,7 +185,7 @@ func decode(data []byte) (*Commit, error) {
 	}
 	c.Ops = p.bytes(-1)
 	if p.err == nil && len(p.rest) > 0 {
-		p.err = fmt.Errorf("%d bytes too many: %w", len(p.rest), ErrMalformed)
+		p.err = fmt.Errorf("%d trailing bytes: %w", len(p.rest), ErrMalformed)
 	}
 	if p.err != nil {
 		return nil, p.err
@@ -218,7 +216,7 @@ func ascending(parents []Parent) bool {
 	return true
 }
 
-// Block is the block of a commit that came without its name. Decode tells whether it is one.
+// Block hashes data into a block with a commit's CID. Decode checks its content.
 func Block(data []byte) (block.Block, error) {
 	return block.New(data, block.Prefix{Codec: cid.DagCBOR})
 }

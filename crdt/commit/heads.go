@@ -8,11 +8,11 @@ import (
 	"github.com/p2pnode/p2pnode/block"
 )
 
-// HeadsMax is how many heads a block of heads may name.
+// HeadsMax is the maximum number of heads in a Heads block.
 const HeadsMax = 4096
 
-// Heads names the newest commits of a document, with the signatures of their authors: what a
-// file must hold besides the commits themselves. It is DAG-CBOR too, and this array:
+// Heads lists a document's newest commits with their authors' signatures, which an archive
+// needs besides the commits. It is this DAG-CBOR array:
 //
 //	[version 1, link to the first commit, heads]
 //	heads    by ascending CID, each [link, 64 bytes]
@@ -21,10 +21,10 @@ type Heads struct {
 	Heads []Parent
 }
 
-// Encode makes the block. Heads must be in order, and have signatures.
+// Encode returns the block. The heads must be sorted and signed.
 func (h *Heads) Encode() (block.Block, error) {
 	if len(h.Heads) > HeadsMax || !ascending(h.Heads) {
-		return block.Block{}, fmt.Errorf("encode %d heads: not in order, or: %w (%d)", len(h.Heads), ErrLimit, HeadsMax)
+		return block.Block{}, fmt.Errorf("encode %d heads: unsorted, or %w (%d)", len(h.Heads), ErrLimit, HeadsMax)
 	}
 	b := appendHead(nil, typeArray, 3)
 	b = appendHead(b, typeUnsigned, version)
@@ -41,7 +41,7 @@ func (h *Heads) Encode() (block.Block, error) {
 	return block.New(b, block.Prefix{Codec: cid.DagCBOR})
 }
 
-// DecodeHeads reads a block of heads. It checks no signature.
+// DecodeHeads parses a Heads block without verifying signatures.
 func DecodeHeads(b block.Block) (*Heads, error) {
 	p := &parser{rest: b.RawData()}
 	p.array(3, 3)
@@ -60,7 +60,7 @@ func DecodeHeads(b block.Block) (*Heads, error) {
 		h.Heads = append(h.Heads, head)
 	}
 	if p.err == nil && (len(p.rest) > 0 || !ascending(h.Heads)) {
-		p.fail("%d bytes too many, or heads out of order", len(p.rest))
+		p.fail("%d trailing bytes, or heads out of order", len(p.rest))
 	}
 	if p.err != nil {
 		return nil, fmt.Errorf("decode heads: %w", p.err)

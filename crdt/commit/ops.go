@@ -11,92 +11,90 @@ import (
 
 // Limits on operations.
 const (
-	// ObjectsMax is how many objects one commit may change.
+	// ObjectsMax is the maximum number of objects in a commit.
 	ObjectsMax = 4096
-	// DepthMax is how deep objects may be nested.
+	// DepthMax is the maximum nesting depth.
 	DepthMax = 32
-	// KeyMax is the longest key in bytes.
+	// KeyMax is the maximum key length in bytes.
 	KeyMax = 1024
-	// HorizonSize is how many bytes an OpHorizon has.
+	// HorizonSize is the size of an OpHorizon's Data.
 	HorizonSize = len(ID{}) + len(Digest{}) + len(Signature{})
 )
 
-// Kind is a type of objects.
+// Kind is an object's type.
 type Kind byte
 
 // The kinds. A document is a Map.
 const (
 	Map         Kind = 1 + iota
-	Text             // Unicode code points in order
-	List             // values in order
+	Text             // a sequence of Unicode code points
+	List             // a sequence of values
 	Counter          // a sum of increments and decrements
 	GrowCounter      // a sum of increments
-	Register         // one value: of concurrent ones, all replicas choose the same
+	Register         // one value; all replicas pick the same of concurrent ones
 	MultiRegister
 	Set
 	kinds
 )
 
-// Object is one that the operations of a commit are about: the child of that kind, under
-// that key of a map. Parent is the index of the map among the objects, or -1 for the
-// document.
+// Object is the target of operations: the child with this kind and key in a map. Parent is the
+// map's index among the commit's objects, or -1 for the document.
 type Object struct {
 	Parent int
 	Kind   Kind
 	Key    string
 }
 
-// Code is what an operation does.
+// Code is an operation's type.
 type Code byte
 
-// The codes, with the fields of Op that each has.
+// The codes, with the fields of Op that each uses.
 const (
-	OpMake    Code = iota // makes the object be there, though it be empty
-	OpClear               // removes all from the object, and below it, that the author has seen
-	OpInsert              // Pos, Data: of a Text, its UTF-8; of a List, Count values one after the other
+	OpMake    Code = iota // creates the object, even if empty
+	OpClear               // recursively removes the content that the author has seen
+	OpInsert              // Pos, Data: UTF-8 for a Text, Count concatenated values for a List
 	OpDelete              // Pos, Count
-	OpAdd                 // Delta of counters, Data of a Set: a value
-	OpSet                 // Data of registers: a value
-	OpRemove              // Data of a Set: a value
-	OpRole                // Data: an author; Count: the role. It has no object
-	OpUndo                // Data: the ID of an older commit, which the others undo. It has no object
-	OpFrom                // Data: the ID of a document that this one is a copy of, or then of its heads. It has no object
-	OpHorizon             // Data: the ID of a commit, the digest of the document as of it, and the author's signature of both (SignBase). It has no object
+	OpAdd                 // Delta for a counter; Data, a value, for a Set
+	OpSet                 // Data: a register's value
+	OpRemove              // Data: a Set's value
+	OpRole                // no object; Data: an author; Count: the role
+	OpUndo                // no object; Data: the ID of the commit that this one undoes
+	OpFrom                // no object; Data: the ID of a fork's source, or in later ops of its heads
+	OpHorizon             // no object; Data: a commit's ID, the document's digest at it, and their signature (SignBase)
 	codes                 // at most codesMax
 )
 
 // codesMax is for how many codes there is room.
 const codesMax = 16
 
-// Op is one operation. The commit's author made each on what the ones before had left.
+// Op is one operation. It applies to the result of the preceding ones.
 type Op struct {
 	Code   Code
 	Object int // index among the objects; -1 for the document
 	Pos    int
-	Count  int // of a Text's Insert, the code points
+	Count  int // for an insertion in a Text, the code points
 	Delta  int64
 	Data   []byte
 }
 
-// Ops are the operations of a commit. Their bytes are, in unsigned varints of the shortest
-// form where nothing else is said:
+// Ops are a commit's operations. Numbers are minimal unsigned varints unless noted:
 //
-//	objects   how many; of each: parent+1, kind, length of the key, key
-//	ops       to the end; of each: code + 16 × (object+1), then
-//	          insert: position, length, data; of a list: position, count, length, data
+//	objects   count; for each: parent+1, kind, key length, key
+//	ops       to the end; for each: code + 16 × (object+1), then
+//	          insert: position, length, data; in a list: position, count, length, data
 //	          delete: position, count
-//	          add: delta; of a set: length, data
+//	          add: delta; in a set: length, data
 //	          set, remove: length, data
 //	          role: role, 32 bytes
 //	          undo, from: 32 bytes
-//	          horizon: 64 bytes
+//	          horizon: 128 bytes
 //
-// The first object is the child of the document or of none but those before it. A position
-// is written as its distance, in zigzag form as deltas are, from where the operation before
-// in the same object has ended, so that what is typed in one go repeats the same byte.
+// An object's parent is the document or an earlier object. Deltas and positions are
+// zigzag-encoded. A position is relative to the end of the previous operation on the same
+// object, so continuous typing repeats the same byte.
 type Ops struct {
 	Objects  []Object
-	Document []Op // those that have no object
+	Document []Op // the operations without an object
 	body     []byte
 }
 
@@ -112,7 +110,7 @@ func (o *Ops) All() iter.Seq[Op] {
 	}
 }
 
-// Edits tells whether any operation changes an object, or undoes one that did.
+// Edits reports whether any operation changes an object or undoes a commit.
 func (o *Ops) Edits() bool {
 	for op := range o.All() {
 		if op.Code == OpUndo || op.Object >= 0 {
@@ -122,8 +120,8 @@ func (o *Ops) Edits() bool {
 	return false
 }
 
-// ParseOps reads the operations of a commit. Whether they name positions that are there, and
-// objects of a kind that has such operations, is not for the bytes to say.
+// ParseOps parses a commit's operations. It checks that each suits its object's kind, but not
+// that its position exists in the document.
 func ParseOps(data []byte) (*Ops, error) {
 	o := new(Ops)
 	r := pack.NewReader(data)
@@ -201,7 +199,7 @@ func (r *reader) op() Op {
 		if kind == Set {
 			op.Data = r.value()
 		} else if op.Delta = r.Signed(); kind == GrowCounter && op.Delta < 0 {
-			r.Fail("%d added to a counter that grows", op.Delta)
+			r.Fail("%d added to a grow-only counter", op.Delta)
 		}
 	case OpSet, OpRemove:
 		op.Data = r.value()
@@ -237,7 +235,7 @@ func (r *reader) splice(op *Op, kind Kind) {
 		op.Count = utf8.RuneCount(op.Data)
 	}
 	if op.Count == 0 {
-		r.Fail("an operation on nothing, or on what is not UTF-8")
+		r.Fail("empty operation, or invalid UTF-8")
 	}
 	if op.Code == OpInsert {
 		*cursor += op.Count
@@ -282,10 +280,10 @@ func (c Code) fits(kind Kind, object int) bool {
 	return false
 }
 
-// Role is what an author may do with a document.
+// Role is an author's permission in a document.
 type Role byte
 
-// The roles. Each may do what those before it may.
+// The roles. Each includes those before it.
 const (
 	None Role = iota
 	Read

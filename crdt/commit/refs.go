@@ -1,13 +1,12 @@
 package commit
 
-// RefsEvery is how many commits of the longest chain have refs: one in so many.
+// RefsEvery is the interval, in generations, between commits that have refs.
 const RefsEvery = 8
 
-// Refs tells how far back on the longest chain the commits are to which a commit with this
-// gen must refer, besides its parents: 8, 16, 32 and so on for as long as that divides gen.
-// With them a chain of n commits can be fetched in O(log n) waves, at a price of one ref for
-// every four commits. The longest chain goes from a commit to the parent with the greatest
-// gen, of several to the one with the least ID.
+// Refs returns the distances back along the longest chain to the commits that a commit of
+// generation gen must link besides its parents: 8, 16, 32… while they divide gen. These skip
+// links let n commits be fetched in O(log n) round trips, for one ref per four commits. The
+// longest chain follows the parent with the greatest generation, then the least ID.
 func Refs(gen uint64) []uint64 {
 	var back []uint64
 	for d := uint64(RefsEvery); d < gen && gen%d == 0; d *= 2 {

@@ -8,12 +8,12 @@ const (
 	basePurpose = "p2pnode/crdt/base/1\x00"
 )
 
-// Sign signs a commit as a head of a document, which is named by its first commit.
+// Sign signs a commit as a head of the document doc.
 func Sign(key ed25519.PrivateKey, doc, head ID) *Signature {
 	return (*Signature)(ed25519.Sign(key, message(headPurpose, doc, head)))
 }
 
-// Verify tells whether the author has signed a head of the document.
+// Verify reports whether s is author's signature of a head of doc.
 func Verify(author Author, doc, head ID, s *Signature) bool {
 	return s != nil && ed25519.Verify(author[:], message(headPurpose, doc, head), s[:])
 }
@@ -21,12 +21,12 @@ func Verify(author Author, doc, head ID, s *Signature) bool {
 // Digest is a SHA2-256 digest.
 type Digest [32]byte
 
-// SignBase signs what a document was as of a commit.
+// SignBase signs the digest of a document's state at a commit.
 func SignBase(key ed25519.PrivateKey, doc, at ID, d Digest) *Signature {
 	return (*Signature)(ed25519.Sign(key, append(message(basePurpose, doc, at), d[:]...)))
 }
 
-// VerifyBase tells whether the author has signed what the document was as of a commit.
+// VerifyBase reports whether s is author's signature from SignBase.
 func VerifyBase(author Author, doc, at ID, d Digest, s *Signature) bool {
 	return s != nil && ed25519.Verify(author[:], append(message(basePurpose, doc, at), d[:]...), s[:])
 }
@@ -38,7 +38,7 @@ func message(purpose string, doc, id ID) []byte {
 	return append(m, id[:]...)
 }
 
-// AuthorOf is the author who has this key.
+// AuthorOf returns the public key of key as an Author.
 func AuthorOf(key ed25519.PrivateKey) Author {
 	return Author(key.Public().(ed25519.PublicKey))
 }

@@ -61,8 +61,8 @@ func AppendValue(b []byte, v any) ([]byte, error) {
 	return b, fmt.Errorf("encode a value of type %T: %w", v, ErrMalformed)
 }
 
-// Value is the value that the bytes, which AppendValue or ParseOps must have accepted, say:
-// nil, bool, int64, float64, string or []byte.
+// Value decodes data, which AppendValue or ParseOps must have accepted, to nil, bool, int64,
+// float64, string or []byte.
 func Value(data []byte) any {
 	switch data[0] {
 	case valueFalse:
@@ -84,7 +84,7 @@ func Value(data []byte) any {
 	return nil
 }
 
-// Bytes is the value that data says, if that is a []byte. It is a part of data.
+// Bytes returns the value in data, without copying, if it is a []byte.
 func Bytes(data string) (s string, ok bool) {
 	if data[0] != valueBytes {
 		return "", false
@@ -96,10 +96,10 @@ func Bytes(data string) (s string, ok bool) {
 	return data[at+1:], true
 }
 
-// IsValue tells whether the bytes are those of one value.
+// IsValue reports whether data encodes exactly one value.
 func IsValue(data []byte) bool { return len(data) > 0 && valueSize(data) == len(data) }
 
-// Values cuts the data of a list's insertion into values.
+// Values splits the data of a list insertion into values.
 func Values(data []byte) [][]byte {
 	var values [][]byte
 	for len(data) > 0 {

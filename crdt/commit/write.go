@@ -5,7 +5,7 @@ import (
 	"unicode/utf8"
 )
 
-// Writer gathers the operations of one commit. The zero value is empty.
+// Writer encodes the operations of one commit. The zero value is empty.
 type Writer struct {
 	objects []Object
 	index   map[Object]int
@@ -14,7 +14,7 @@ type Writer struct {
 	body    []byte // operations, as bytes
 }
 
-// Object is the index of an object.
+// Object returns o's index, adding o if it is new.
 func (w *Writer) Object(o Object) int {
 	if i, ok := w.index[o]; ok {
 		return i
@@ -32,10 +32,10 @@ func (w *Writer) Object(o Object) int {
 	return i
 }
 
-// Objects are those with an index. The slice must not be changed.
+// Objects returns the objects by index. The slice must not be changed.
 func (w *Writer) Objects() []Object { return w.objects }
 
-// Add adds an operation, of which the object must have an index.
+// Add appends an operation, whose object must have an index.
 func (w *Writer) Add(op Op) {
 	b := binary.AppendUvarint(w.body, uint64(int(op.Code)+codesMax*(op.Object+1)))
 	switch op.Code {
@@ -73,13 +73,13 @@ func appendSized(b, data []byte) []byte {
 	return append(binary.AppendUvarint(b, uint64(len(data))), data...)
 }
 
-// Size is how many bytes the operations have so far.
+// Size returns an upper bound of the encoded size in bytes.
 func (w *Writer) Size() int { return len(w.table) + len(w.body) + binary.MaxVarintLen16 }
 
-// Empty tells whether there are no operations.
+// Empty reports whether there are no operations.
 func (w *Writer) Empty() bool { return len(w.body) == 0 }
 
-// Bytes are the operations as a commit holds them.
+// Bytes returns the encoded operations for Commit.Ops.
 func (w *Writer) Bytes() []byte {
 	b := make([]byte, 0, w.Size())
 	b = binary.AppendUvarint(b, uint64(len(w.objects)))

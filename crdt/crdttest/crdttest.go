@@ -1,18 +1,17 @@
-// Package crdttest (inner: its API is not promised) tries to make replicas of a document differ.
+// Package crdttest (inner: its API is not promised) is a randomized convergence test for
+// documents.
 //
-// Run plays one schedule, which a seed decides: replicas edit, and send each other what they
-// did over a network that delays, repeats, reorders and loses it, and falls into parts;
-// replicas start anew from their blocks, or from snapshots, and forget what is before a horizon; writers undo what they did, are
-// removed and come back; some use their key twice, and up to half as many as there are honest
-// ones send commits that break every rule. In the end the network is whole, and then all must
-// have the same state, log and snapshot, and versions of the past that have not changed. The
-// state must be what a model says: that knows the definitions alone, and computes everything
-// from all commits.
+// Run plays one seeded schedule. Replicas edit and exchange commits over a network that delays,
+// duplicates, reorders, drops and partitions. They restart from blocks or snapshots, and
+// compact. Writers undo, are removed and return; some fork their history, and Byzantine
+// members, up to half as many as the honest ones, send invalid commits. After the network
+// heals, all replicas must have the same state, log and snapshot, and unchanged past versions.
+// The state must match a reference model that computes it from all commits.
 //
-// It is no test of the network: there are neither peers nor a wire, only blocks and heads.
+// Only blocks and heads are exchanged: there are no peers and no wire format.
 //
-// Invariant: the same seed and Options make the same schedule, so every failure can be
-// played again.
+// Invariant: the same seed and Options give the same schedule, so every failure can be
+// replayed.
 package crdttest
 
 import (

@@ -79,7 +79,7 @@ func (m *model) add(b block.Block) error {
 		n.role = m.role(c.Author, n.before, n.void)
 	}
 	if n.role < commit.Write {
-		return fmt.Errorf("commit %s is by somebody who may not write", id)
+		return fmt.Errorf("commit %s is by an author without the write role", id)
 	}
 	data := c.Ops
 	if gen == 0 {

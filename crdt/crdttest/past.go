@@ -37,7 +37,7 @@ func (n *network) remember(r *replica) error {
 		return err
 	}
 	if !bytes.Equal(past.Dump(), alone.doc.Dump()) || !reflect.DeepEqual(past.View(), alone.doc.View()) {
-		return fmt.Errorf("replica %d: at %v the document was %v, who has nothing else has %v", r.number, heads, past.View(), alone.doc.View())
+		return fmt.Errorf("replica %d: at %v the document was %v, a replica with only those commits has %v", r.number, heads, past.View(), alone.doc.View())
 	}
 	n.memories = append(n.memories, memory{heads, past.Dump()})
 	return r.tell(past, heads)

@@ -35,8 +35,8 @@ type batch struct {
 	index     map[ds.Key]int // of the edit of each key, counting those that are made
 }
 
-// Batch gathers edits. Those that fit into one commit, of 240 KiB and 4,096 keys and namespaces, are
-// there all or none, here and everywhere; more become several commits, in the order of the edits.
+// Batch collects edits. A batch that fits in one commit (240 KiB, 4,096 keys and namespaces) is
+// atomic on every node; a larger one becomes several commits, in order.
 func (d *Datastore) Batch(context.Context) (ds.Batch, error) {
 	if d.doc == nil {
 		return nil, errZero
@@ -80,7 +80,7 @@ func (b *batch) Commit(ctx context.Context) error {
 			n, err = b.commit(ctx, n)
 		}
 		if err != nil {
-			return fmt.Errorf("commit batch: %d edits are made, %d are left: %w", b.made, len(b.edits), err)
+			return fmt.Errorf("commit batch: %d edits written, %d remaining: %w", b.made, len(b.edits), err)
 		}
 		for _, e := range b.edits[:n] {
 			delete(b.index, e.key)

@@ -1,17 +1,13 @@
-// Package datastore is a document as a datastore: keys and values that several nodes change, each
-// on its own disk, for programs that know the interfaces of go-datastore. It takes the place of
-// go-ds-crdt.
+// Package datastore presents a replicated document as a go-datastore, in place of go-ds-crdt:
+// several nodes change the same keys, each on its own disk. Pass a document from package
+// replica to [New]; the replica stores, syncs and closes it.
 //
-// The value of /a/b is the register b in the map a of the document. Of values that were put at the
-// same time one wins, the same everywhere; a value that is put while somebody else deletes the key
-// stays.
+// The value of /a/b is the register b in the document's map a. Of concurrent puts, the same one
+// wins on every node, and a put wins over a concurrent delete. Only registers that hold bytes
+// and whose names are valid namespaces are keys; all other content is ignored.
 //
-// It is no replica: package replica keeps the document, brings what others change, and closes it.
-// Registers that hold something else than bytes are no keys of it, nor are those with names that
-// cannot be namespaces, nor texts, lists and whatever else there may be in the document.
-//
-// Invariant: what Put, Delete and Commit have acknowledged is on disk, and what a query returns was
-// all there at one moment.
+// Invariant: Put, Delete and Commit are durable when they return, and a query reads a
+// consistent snapshot.
 package datastore
 
 import (
@@ -30,14 +26,13 @@ import (
 	"github.com/p2pnode/p2pnode/crdt/replica"
 )
 
-// Options says what a Datastore does beside. The zero value is nothing.
+// Options sets a Datastore's hooks. The zero value has none.
 type Options struct {
-	// PutHook is called when Get returns another value than before, whoever has put it: see
-	// DeleteHook.
+	// PutHook is called when any node changes a key's value: see DeleteHook.
 	PutHook func(ds.Key, []byte)
-	// DeleteHook is called when a key that was there is not there any more. Hooks are called one
-	// after the other, some time after the change, and may use the Datastore, but not Close it. Of
-	// changes of one key that come before its hook was called, it tells the last.
+	// DeleteHook is called when a key is removed. Hooks run one at a time, asynchronously, and may
+	// use the Datastore but not Close it. If a key changes again before its hook runs, only the
+	// last change is reported.
 	DeleteHook func(ds.Key)
 }
 
@@ -52,22 +47,22 @@ var _ ds.Batching = (*Datastore)(nil)
 
 var errZero = errors.New("use of a zero Datastore: get one from New")
 
-// SizeError means a value that does not fit into a commit.
+// SizeError means that a value does not fit in a commit.
 type SizeError struct {
 	Key  ds.Key
 	Size int // of the value, in bytes
-	Max  int // that of the largest for this key
+	Max  int // the limit for this key
 }
 
 func (e *SizeError) Error() string {
 	return fmt.Sprintf("value of %d bytes for %s: at most %d fit into a commit", e.Size, e.Key, e.Max)
 }
 
-// Unwrap makes it a crdt.ErrFull.
+// Unwrap returns [crdt.ErrFull].
 func (e *SizeError) Unwrap() error { return crdt.ErrFull }
 
-// New is a datastore of what is in a document. Hooks, if there are any, are told of what changes
-// from now on; then it must be closed.
+// New returns a datastore over doc. Hooks report changes from now on; a datastore with hooks
+// must be closed.
 func New(ctx context.Context, doc *replica.Doc, o Options) (*Datastore, error) {
 	if doc == nil || doc.ID() == (commit.ID{}) {
 		return nil, errors.New("open datastore: no document: create, open or join one first")
@@ -86,8 +81,8 @@ func New(ctx context.Context, doc *replica.Doc, o Options) (*Datastore, error) {
 	return d, nil
 }
 
-// Close ends hooks, after the one that is under way. The document stays open, and usable through the
-// Datastore. Later calls do nothing.
+// Close stops the hooks and waits for a running one. The document stays open and usable through
+// the Datastore. Later calls do nothing.
 func (d *Datastore) Close() error {
 	if d.doc == nil {
 		return errZero
@@ -125,13 +120,13 @@ func fits(k ds.Key, size int) error {
 	return nil
 }
 
-// Put sets the value of a key. It is on disk when Put returns; the others hear of it then. A value
-// that is too large is a *SizeError; keys have up to 32 namespaces of up to 1 KiB of UTF-8.
+// Put durably sets a key's value, then announces it to peers. An oversized value gives a
+// *[SizeError]. Keys have up to 32 namespaces of up to 1 KiB of UTF-8.
 func (d *Datastore) Put(ctx context.Context, k ds.Key, value []byte) error {
 	return d.update(ctx, "put", k, edit{key: k, value: value})
 }
 
-// Delete removes the value of a key, as far as it is known here.
+// Delete removes the values of a key that this node has seen.
 func (d *Datastore) Delete(ctx context.Context, k ds.Key) error {
 	return d.update(ctx, "delete", k, edit{key: k, remove: true})
 }
@@ -167,7 +162,7 @@ func (d *Datastore) value(ctx context.Context, k ds.Key) (string, error) {
 	return "", ds.ErrNotFound // as it is: there is code that compares
 }
 
-// Get returns the value of a key, as far as it is known here. The error is ds.ErrNotFound.
+// Get returns a key's value on this node, or [ds.ErrNotFound].
 func (d *Datastore) Get(ctx context.Context, k ds.Key) ([]byte, error) {
 	value, err := d.value(ctx, k)
 	if err != nil {
@@ -176,12 +171,12 @@ func (d *Datastore) Get(ctx context.Context, k ds.Key) ([]byte, error) {
 	return []byte(value), nil
 }
 
-// Has tells whether a key has a value, as far as it is known here.
+// Has reports whether a key has a value on this node.
 func (d *Datastore) Has(ctx context.Context, k ds.Key) (bool, error) {
 	return ds.GetBackedHas(ctx, d, k)
 }
 
-// GetSize returns how many bytes the value of a key has, or -1 and ds.ErrNotFound.
+// GetSize returns the size of a key's value in bytes, or -1 and [ds.ErrNotFound].
 func (d *Datastore) GetSize(ctx context.Context, k ds.Key) (int, error) {
 	value, err := d.value(ctx, k)
 	if err != nil {
@@ -190,7 +185,7 @@ func (d *Datastore) GetSize(ctx context.Context, k ds.Key) (int, error) {
 	return len(value), nil
 }
 
-// Sync does nothing: what is acknowledged is on disk.
+// Sync does nothing: writes are already durable.
 func (d *Datastore) Sync(context.Context, ds.Key) error {
 	if d.doc == nil {
 		return errZero
@@ -198,7 +193,7 @@ func (d *Datastore) Sync(context.Context, ds.Key) error {
 	return nil
 }
 
-// Query finds what is under a prefix, of which the cost is in proportion to what is there.
+// Query runs a query. Its cost is proportional to the entries under the prefix.
 func (d *Datastore) Query(ctx context.Context, q query.Query) (query.Results, error) {
 	if d.doc == nil {
 		return nil, errZero

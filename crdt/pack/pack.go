@@ -1,10 +1,8 @@
-// Package pack (inner: its API is not promised) reads the numbers and bytes of which operations,
-// and the state of a document, are written.
+// Package pack (inner: its API is not promised) encodes the numbers and byte strings of
+// operations and snapshots. Numbers are minimal varints, as in encoding/binary.
 //
-// Numbers are varints as encoding/binary has them, in the shortest form.
-//
-// Invariant: a Reader yields no more than what is there; so whoever makes room for as many
-// things as Count tells has been given at least a byte for each.
+// Invariant: Count never exceeds the remaining input, so an allocation sized by it is backed by
+// at least one received byte per item.
 package pack
 
 import (
@@ -43,7 +41,7 @@ func (r *Reader) Len() int { return len(r.data) - r.at }
 // End checks that nothing is left.
 func (r *Reader) End() {
 	if n := r.Len(); n > 0 {
-		r.Fail("%d bytes too many", n)
+		r.Fail("%d trailing bytes", n)
 	}
 }
 
@@ -51,7 +49,7 @@ func (r *Reader) End() {
 func (r *Reader) UpTo(most int) int {
 	n := r.uvarint()
 	if most < 0 || n > uint64(most) {
-		r.Fail("%d, over %d", n, most)
+		r.Fail("%d exceeds the limit of %d", n, most)
 		return 0
 	}
 	return int(n)
@@ -81,7 +79,7 @@ func (r *Reader) Signed() int64 {
 func (r *Reader) Count(size int) int {
 	n := r.uvarint()
 	if n > uint64(r.Len()/size) {
-		r.Fail("%d of %d bytes each, %d are there", n, size, r.Len())
+		r.Fail("%d items of %d bytes declared, %d bytes remaining", n, size, r.Len())
 		return 0
 	}
 	return int(n)
@@ -90,7 +88,7 @@ func (r *Reader) Count(size int) int {
 // Bytes are the next n, which must not be changed.
 func (r *Reader) Bytes(n int) []byte {
 	if n < 0 || n > r.Len() {
-		r.Fail("%d bytes, %d are there", n, r.Len())
+		r.Fail("%d bytes declared, %d remaining", n, r.Len())
 		return nil
 	}
 	r.at += n

@@ -1,23 +1,19 @@
-// Package reconcile (inner: its API is not promised) finds out which of one's commits somebody else
-// has, by questions about ranges of them: so that replicas whose heads tell each other nothing need
-// not send each other all that those heads follow.
+// Package reconcile (inner: its API is not promised) implements range-based set reconciliation
+// (Meyer, SRDS 2023). It finds the commits that a peer lacks when the two replicas know none of
+// each other's heads.
 //
-// Commits are in the order of their gens and then of their IDs. A question is a range. Whoever
-// has few commits in it answers with a list of them; whoever has many cuts it into parts with
-// about as many commits each, and gives a print of each part. A part with the print of one's own
-// is the same on both sides; the others are the next questions. So of n commits of which d
-// differ, about d·log n ranges are asked about, in log n rounds of questions (Meyer,
-// "Range-Based Set Reconciliation", SRDS 2023).
+// Commits are sorted by generation, then ID. A question is a range. A peer with few commits in
+// it lists them; otherwise it splits the range evenly and returns a fingerprint (Print) of each
+// part. Parts whose fingerprints differ are the next questions. With n commits and d
+// differences, a Survey asks about d·log n ranges in log n rounds.
 //
-// A print is a SHA-256 of the IDs in their order. It is computed anew for each question, from
-// memory, at the speed of hashing: no tree is kept, and no other commits with the same print can
-// be made, as they could if prints of commits were added up. Prints, and the IDs in lists, are
-// cut short: whoever makes two that are alike gains that their own commit is thought to be known.
+// A fingerprint is a SHA-256 of the sorted IDs, recomputed from memory for each question. It
+// needs no tree and, unlike a sum of hashes, resists forgery. Fingerprints and listed IDs are
+// truncated: a collision only makes the attacker's own commit appear known.
 //
-// It is not a transfer, and knows no peers: packages crdt/wire and crdt/replica bring the
-// questions to somebody.
+// Packages crdt/wire and crdt/replica carry the questions.
 //
-// Invariant: a Survey ends, after at most questionsMax questions, whatever the answers are.
+// Invariant: a Survey ends after at most questionsMax questions, whatever the answers are.
 package reconcile
 
 import (

@@ -9,13 +9,13 @@ import (
 	"github.com/p2pnode/p2pnode/crdt/wire"
 )
 
-// Introducer is a Broadcaster that remembers who is in a topic, and connects to them when nobody
-// else is there: after a restart, too.
+// Introducer is a Broadcaster that remembers a topic's peers across restarts, and dials them
+// when the topic is empty.
 type Introducer interface {
-	// Introduce tells that a peer is in a topic, whether that is joined here or not. When it returns,
-	// that is on disk. Without addresses those count by which the peer is connected.
+	// Introduce durably records a peer of a topic, joined or not. Without addresses it uses those
+	// of the peer's connections.
 	Introduce(ctx context.Context, topic string, who peer.AddrInfo) error
-	// Forget removes what it knows of a topic that was left.
+	// Forget removes the records of a topic that was left.
 	Forget(ctx context.Context, topic string) error
 }
 
@@ -37,7 +37,7 @@ func (d *Doc) introduce(ctx context.Context, who peer.AddrInfo) error {
 // it again soon.
 func (d *Doc) acquaint(ctx context.Context, p peer.ID) {
 	if err := d.introduce(ctx, peer.AddrInfo{ID: p}); err != nil && ctx.Err() == nil {
-		d.replica.log.Info("remember who has a document", "doc", d.id, "peer", p, "err", err)
+		d.replica.log.Info("record peer of document", "doc", d.id, "peer", p, "err", err)
 	}
 }
 
@@ -49,6 +49,6 @@ func (d *Doc) unlearn(ctx context.Context) {
 		return
 	}
 	if err := i.Forget(ctx, d.topic()); err != nil {
-		d.replica.log.Info("forget who has a document", "doc", d.id, "err", err)
+		d.replica.log.Info("forget peers of document", "doc", d.id, "err", err)
 	}
 }

@@ -183,7 +183,7 @@ func (d *Doc) take(ctx context.Context, m Message) {
 	d.replica.counts.heard.Add(1)
 	err := d.heed(ctx, m.From, func(ctx context.Context) error { return d.hear(ctx, m) })
 	if err != nil && ctx.Err() == nil {
-		d.replica.log.Info("take announcement", "doc", d.id, "peer", m.Via, "err", err)
+		d.replica.log.Info("apply announcement", "doc", d.id, "peer", m.Via, "err", err)
 	}
 }
 

@@ -102,9 +102,9 @@ func (d *Doc) replace(ctx context.Context, old store.Tip, h store.History) error
 		err = r.store.Replace(ctx, d.id, old, h)
 	}
 	if err != nil {
-		return fmt.Errorf("begin %s anew: %w", d.id, err)
+		return fmt.Errorf("restart %s from its base: %w", d.id, err)
 	}
-	r.log.Info("document begins with its horizon", "doc", d.id, "horizon", h.Base.At, "before", old.Len(), "now", len(h.Blocks))
+	r.log.Info("document history replaced by a compacted base", "doc", d.id, "horizon", h.Base.At, "before", old.Len(), "now", len(h.Blocks))
 	d.fail(nil, crdt.ErrBeforeHorizon)
 	if _, err := d.load(ctx); err != nil { // the log is replaced all the same, and the next call loads it
 		r.log.Warn("load document", "doc", d.id, "err", err)

@@ -14,31 +14,31 @@ import (
 // two commits, and a base to be computed on every replica.
 const horizonMin = 16
 
-// Compaction is how far the history of a document is forgotten here.
+// Compaction describes how much of a document's history this node has dropped.
 type Compaction struct {
-	// Horizon is the commit before which nothing is kept here; the zero ID if all is.
+	// Horizon is where the local history starts; the zero ID if it is complete.
 	Horizon commit.ID
-	// Forgotten is how many commits were here before and are no more, the horizon included.
+	// Forgotten is the number of commits dropped, including the horizon.
 	Forgotten int
-	// Pending is the next horizon, that was named and is not in effect yet; the zero ID if there is none.
+	// Pending is the horizon that is named but not yet in effect, or the zero ID.
 	Pending commit.ID
-	// Awaited have to commit before that can be, by author.
+	// Awaited are the writers who must commit before Pending takes effect, sorted.
 	Awaited []commit.Author
-	// Reason says why nothing was forgotten, and what to do; "" if something was.
+	// Reason explains why nothing was dropped and what to do; otherwise it is "".
 	Reason string
 }
 
-// Compact forgets the history before the horizon, from memory and disk. Who manages the document
-// since its first commit names a horizon by it, if none is pending and 16 commits have come since the
-// last; and who may write agrees to the one that is pending by a commit without edits. So where
-// everybody has called it, the history is forgotten. Others keep theirs until they call it.
+// Compact drops the history before the horizon from memory and disk. Called by a founder (a
+// manager since the first commit), it names a horizon if none is pending and 16 commits follow
+// the last. Called by a writer, it agrees to the pending horizon with an empty commit. Each
+// replica keeps its history until it calls Compact itself.
 //
-// A call that forgets nothing says why: in Compaction.Reason if a later call can succeed, and by a
-// crdt.ErrRole if a horizon is due that this manager cannot name, or if no member can name one any more.
+// If nothing is dropped, Compaction.Reason says why when a later call can succeed. The error is
+// [crdt.ErrRole] if a horizon is due that this manager cannot name, or if no founder is left.
 //
-// The document is locked for as long as applying all its commits takes. Once Compact has cut the log,
-// in one transaction, the rest of it is removed in parts. If ctx ends before, that goes on; if the
-// replica is closed, or the process dies, it goes on when the replica is opened again.
+// The document is locked for the duration of a full replay. The log is cut in one transaction
+// and the old entries are deleted in batches. Deletion continues after ctx ends, and resumes at
+// the next Open after Close or a crash.
 func (d *Doc) Compact(ctx context.Context) (Compaction, error) {
 	c, err := d.compact(ctx)
 	if err != nil {
@@ -60,7 +60,7 @@ func (d *Doc) Compact(ctx context.Context) (Compaction, error) {
 }
 
 // errSweeping means that what was asked for has happened.
-var errSweeping = errors.New("it is done, and what is left on disk is being removed")
+var errSweeping = errors.New("the change took effect, and the old data is still being deleted")
 
 func (d *Doc) compact(ctx context.Context) (c Compaction, err error) {
 	var forgotten int
@@ -105,7 +105,7 @@ func (d *Doc) explainCompaction(core *crdt.Doc) (reason string, err error) {
 	case core.Recent() < horizonMin:
 		return fmt.Sprintf("the history is too short: a horizon needs %d new commits, and there are %d", horizonMin, core.Recent()), nil
 	case slices.Contains(founders, me):
-		return "the horizon was given up because a writer had committed without seeing it: compact again", nil
+		return "the horizon was abandoned because a writer committed without seeing it: compact again", nil
 	}
 	reason = fmt.Sprintf("only a manager since the first commit can name a horizon: %s must compact the document first", founders[0])
 	if core.Role(me) == commit.Manage {
@@ -198,7 +198,7 @@ func (d *Doc) spawn(f func()) bool {
 func (d *Doc) sweepSoon() {
 	d.spawn(func() {
 		if err := d.sweep(); err != nil && !errors.Is(err, ErrClosed) && !errors.Is(err, ErrUnknown) {
-			d.replica.log.Warn("remove what is before the horizon", "doc", d.id, "err", err)
+			d.replica.log.Warn("delete compacted history", "doc", d.id, "err", err)
 		}
 	})
 }

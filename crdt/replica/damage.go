@@ -29,13 +29,13 @@ const (
 	crashesTime = time.Hour
 )
 
-// DamagedError means a document with which something cannot be done, as the program fails at it. Others are
-// not concerned, and neither are the commits on disk. It is an ErrDamaged.
+// DamagedError means that some operations fail on a document. Other documents and the commits
+// on disk are unaffected. It matches [ErrDamaged].
 type DamagedError struct {
 	Doc   commit.ID
-	Name  string // here, or ""
+	Name  string // local name, or ""
 	Cause error
-	// Remedy is what to do.
+	// Remedy tells the user how to recover.
 	Remedy string
 }
 
@@ -88,7 +88,7 @@ type health struct {
 }
 
 // errShunned means a message that is not looked at.
-var errShunned = errors.New("what this peer, or others, have sent about the document made it panic: no more is looked at")
+var errShunned = errors.New("ignoring this peer's commits: data from it or from other peers made the document panic")
 
 // hears reports whether messages of a peer are looked at.
 func (h *health) hears(p peer.ID) bool {
@@ -123,8 +123,8 @@ func (h *health) heal() {
 	h.crashes, h.suspect, h.damage, h.partial, h.shunned = 0, true, nil, nil, nil
 }
 
-// Damage is why the document, or part of what can be done with it, does not work, or nil. It is a
-// *DamagedError.
+// Damage returns a *[DamagedError] if some or all operations on the document fail, and
+// otherwise nil.
 func (d *Doc) Damage() error {
 	h := &d.health
 	h.mu.Lock()
@@ -138,8 +138,8 @@ func (d *Doc) Damage() error {
 	return nil
 }
 
-// Rebuild computes the document again from its commits on disk, whatever was wrong with it, and looks at
-// what peers send again.
+// Rebuild clears any damage, recomputes the document from its commits on disk, and accepts
+// commits from all peers again.
 func (d *Doc) Rebuild(ctx context.Context) error {
 	if err := d.enter(ctx); err != nil {
 		return fmt.Errorf("rebuild document %s: %w", d.id, err)
@@ -216,7 +216,7 @@ func (d *Doc) suffer(ctx context.Context, n attempt, c *crash) *DamagedError {
 	h := &d.health
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	e := &DamagedError{Doc: d.id, Name: d.name, Cause: c, Remedy: "it is computed again from its commits: try again"}
+	e := &DamagedError{Doc: d.id, Name: d.name, Cause: c, Remedy: "it will be rebuilt from its commits: try again"}
 	h.suspect = true
 	from, ok := ctx.Value(blamed{}).(peer.ID)
 	switch {
@@ -227,13 +227,13 @@ func (d *Doc) suffer(ctx context.Context, n attempt, c *crash) *DamagedError {
 		if !slices.Contains(h.shunned, from) {
 			h.shunned = append(h.shunned, from)
 		}
-		e.Remedy = fmt.Sprintf("nothing more is taken from peer %s; a newer p2pnode may know better, or %s", from, d.rebuilds())
+		e.Remedy = fmt.Sprintf("commits from peer %s are now ignored; try a newer p2pnode, or %s", from, d.rebuilds())
 		if len(h.shunned) >= crashesMax {
-			e.Remedy = "edits of others are not taken any more; a newer p2pnode may know better, or " + d.rebuilds()
+			e.Remedy = "commits from all peers are now ignored; try a newer p2pnode, or " + d.rebuilds()
 		}
 		h.partial = e
 	case n == secondTry:
-		e.Remedy = "that happens each time; a newer p2pnode may know better"
+		e.Remedy = "the operation fails every time; try a newer p2pnode"
 	default:
 		now := time.Now()
 		if now.Sub(h.last) > crashesTime {
@@ -254,7 +254,7 @@ func (d *Doc) complain(c *crash) error {
 	h := &d.health
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	e := &DamagedError{Doc: d.id, Name: d.name, Cause: c, Remedy: "this cannot be read of it, all else can; a newer p2pnode may know better, or " + d.rebuilds()}
+	e := &DamagedError{Doc: d.id, Name: d.name, Cause: c, Remedy: "only this read fails; try a newer p2pnode, or " + d.rebuilds()}
 	if h.partial == nil { // else it was said
 		d.replica.log.Error("document crashed", "doc", d.id, "name", d.name, "err", e, "stack", string(c.stack))
 	}
@@ -267,7 +267,7 @@ func (d *Doc) condemn(cause error) error {
 	h := &d.health
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	e := &DamagedError{Doc: d.id, Name: d.name, Cause: cause, Remedy: d.rebuilds() + "; if that fails, a newer p2pnode may be able to, and others who have the document still do"}
+	e := &DamagedError{Doc: d.id, Name: d.name, Cause: cause, Remedy: d.rebuilds() + "; if that fails, try a newer p2pnode; other members still have their copies"}
 	h.damage = e
 	var c *crash
 	errors.As(cause, &c)
@@ -285,5 +285,5 @@ func (c *crash) trace() string {
 // rebuilds is how to have the document rebuilt.
 func (d *Doc) rebuilds() string {
 	e := DamagedError{Doc: d.id, Name: d.name}
-	return fmt.Sprintf("p2pnode doc rebuild %s, or Doc.Rebuild, computes it again from its commits", e.called())
+	return fmt.Sprintf("run p2pnode doc rebuild %s (Doc.Rebuild in Go) to recompute it from its commits", e.called())
 }

@@ -18,7 +18,7 @@ import (
 	"github.com/p2pnode/p2pnode/crdt/wire"
 )
 
-// Doc is a document that is kept here. Its methods are safe for concurrent use.
+// Doc is a stored document. It is safe for concurrent use.
 type Doc struct {
 	replica  *Replica
 	id       commit.ID
@@ -115,10 +115,10 @@ func newDoc(r *Replica, id commit.ID, name string) *Doc {
 	}
 }
 
-// ID names the document everywhere.
+// ID returns the document's global ID.
 func (d *Doc) ID() commit.ID { return d.id }
 
-// Name is what the document is called here, or "".
+// Name returns the document's local name, or "".
 func (d *Doc) Name() string { return d.name }
 
 // wait waits for the beginning of the document.

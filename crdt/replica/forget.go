@@ -10,13 +10,12 @@ import (
 	"github.com/p2pnode/p2pnode/crdt/wire"
 )
 
-// Forget leaves the topic of a document and removes all of it from the store, own commits that
-// nobody else has included. At once the document is not here any more, whatever happens; the rest is
-// removed in parts, and Forget returns when that is done. If ctx ends before, it goes on; if the
-// replica is closed, or the process dies, it goes on when the replica is opened again. Who opens the
-// document then anew gets what others have.
+// Forget leaves a document's topic and deletes the document, including commits that no peer
+// has. The document disappears at once; Forget returns when its data is deleted, in batches.
+// Deletion continues after ctx ends, and resumes at the next Open after Close or a crash.
+// Opening the document again fetches it from peers.
 //
-// In a node's repo the document's bytes leave the files too, not only its keys the database.
+// In a node's repo the bytes are erased from the database's files too.
 func (r *Replica) Forget(ctx context.Context, nameOrID string) error {
 	d, _, err := r.find(nameOrID)
 	if err == nil && d == nil {
@@ -62,7 +61,7 @@ func (r *Replica) dismissUnbegun(ctx context.Context, d *Doc) {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), patience)
 	defer cancel()
 	if err := r.forget(ctx, d); err != nil && !d.forgotten() && r.alive() == nil {
-		r.log.Warn("remove document of which nothing has come", "doc", d.id, "err", err)
+		r.log.Warn("remove document that received no commits", "doc", d.id, "err", err)
 	}
 }
 

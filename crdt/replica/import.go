@@ -11,13 +11,13 @@ import (
 	"github.com/p2pnode/p2pnode/internal/ctxio"
 )
 
-// Import adds an archive that Export has written. The document gets the name if it is new here, "" for
-// none. If it is here already, under this name or with "", it gains the commits that it lacks, whichever
-// side has compacted; commits that a horizon excludes are skipped, as they are from peers.
+// Import adds an archive written by Export. A new document gets the name, which may be "". If
+// the document exists and name is its name or "", it gains the commits it lacks, whichever side
+// has compacted; commits that a horizon excludes are skipped, as they are from peers.
 //
-// The whole archive is verified first, and after an error nothing has changed. Errors are those of
-// package archive, ErrName for the name of another document, and a *DamagedError for an archive at which
-// the program fails. A Read that blocks is abandoned when ctx ends or the replica is closed.
+// The whole archive is verified first, and after an error nothing has changed. Errors are those
+// of package archive, [ErrName] for another document's name, and a *[DamagedError] if applying
+// the archive panics. A blocked Read is abandoned when ctx ends or the replica is closed.
 func (r *Replica) Import(ctx context.Context, in io.Reader, name string) (_ *Doc, err error) {
 	ctx, admitted, err := r.calls.Admit(ctx)
 	if err != nil {
@@ -42,9 +42,9 @@ func (r *Replica) Import(ctx context.Context, in io.Reader, name string) (_ *Doc
 	}
 	if name != "" && name != d.name {
 		if other, _, _ := r.find(name); other != nil && other != d { // no error matters beside ErrName
-			return nil, fmt.Errorf("import %s as %q: this is another document, %s: %w", a.Doc, HideTickets(name), other.id, ErrName)
+			return nil, fmt.Errorf("import %s as %q: the name belongs to another document, %s: %w", a.Doc, HideTickets(name), other.id, ErrName)
 		}
-		return nil, fmt.Errorf("import %s as %q: it is here as %q: %w", a.Doc, HideTickets(name), d.name, ErrName)
+		return nil, fmt.Errorf("import %s as %q: the document already exists as %q: %w", a.Doc, HideTickets(name), d.name, ErrName)
 	}
 	if _, err := d.absorb(context.WithValue(ctx, blamed{}, peer.ID("")), "", b); err != nil {
 		return nil, fmt.Errorf("import %s: nothing was changed: %w", d.id, err)
@@ -83,7 +83,7 @@ func (r *Replica) verify(a *archive.Archive) (b *candidate, err error) {
 }
 
 // archiveRemedy is what to do about an archive that makes a document crash.
-const archiveRemedy = "nothing was taken from the archive; a newer p2pnode may know better"
+const archiveRemedy = "nothing was imported; try a newer p2pnode"
 
 // sheltered calls f, which reads an archive, and tells by an error that it panics. a may be nil.
 func sheltered(a *archive.Archive, f func() error) error {

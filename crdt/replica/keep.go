@@ -32,7 +32,7 @@ func (r *Replica) ensure(ctx context.Context, id commit.ID, name string, h store
 		return err
 	})
 	if err != nil {
-		return nil, false, fmt.Errorf("keep document %q: %w", HideTickets(name), err)
+		return nil, false, fmt.Errorf("add document %q: %w", HideTickets(name), err)
 	}
 	return d, created, nil
 }
@@ -77,7 +77,7 @@ func (r *Replica) vacancy(id commit.ID, name string) (*Doc, error) {
 		return nil, fmt.Errorf("%w: %w", errLeaving, ErrName)
 	}
 	if len(r.docs) >= DocsMax {
-		return nil, fmt.Errorf("%d: %w", DocsMax, ErrFull)
+		return nil, fmt.Errorf("the limit is %d: %w", DocsMax, ErrFull)
 	}
 	return nil, nil
 }
@@ -89,11 +89,11 @@ func checkName(name string) error {
 	case len(name) > NameSizeMax:
 		return fmt.Errorf("it is longer than %d bytes: %w", NameSizeMax, ErrName)
 	case strings.ContainsAny(name, "/\n\x00"):
-		return fmt.Errorf("it holds a slash, a line end or a zero byte: %w", ErrName)
+		return fmt.Errorf("it contains a slash, a newline or a NUL byte: %w", ErrName)
 	case notID == nil:
 		return fmt.Errorf("it looks like a document's ID: %w", ErrName)
 	case HoldsTicket(name):
-		return fmt.Errorf("it holds a ticket: %w", ErrName)
+		return fmt.Errorf("it contains a ticket: %w", ErrName)
 	}
 	return nil
 }

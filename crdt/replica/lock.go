@@ -8,10 +8,10 @@ import (
 	"github.com/p2pnode/p2pnode/internal/lifetime"
 )
 
-// ErrInUpdate means what cannot be done within the function of an Update, which has the document to
-// itself: edit the same document, wait for it, or read its past. What View, Get and the like tell
-// can be read there: it is the document without the edits that the function makes.
-var ErrInUpdate = errors.New("called within the function of an Update of the same document: call it before, or after")
+// ErrInUpdate means that the function passed to Update tried to edit the same document, wait
+// for it or read its history. View, Get and similar reads work there, and do not show the
+// function's edits.
+var ErrInUpdate = errors.New("called inside an Update of the same document: call it before or after the Update")
 
 // turn is a lock that can be waited for until a context ends.
 type turn chan struct{}

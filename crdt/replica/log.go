@@ -13,8 +13,7 @@ import (
 	"github.com/p2pnode/p2pnode/crdt/internal/store"
 )
 
-// Log yields the commits on disk, parents before children, in the order in which they came
-// here.
+// Log yields the commits on disk in order of arrival, parents before children.
 func (d *Doc) Log(ctx context.Context) iter.Seq2[*commit.Commit, error] {
 	return func(yield func(*commit.Commit, error) bool) {
 		if err := d.readLog(ctx, yield); err != nil && !errors.Is(err, errEnough) {

@@ -52,8 +52,8 @@ func (d *Doc) study(f func() error) error {
 	return err
 }
 
-// At is the document as of a version, to read: see crdt.Doc.At. It is the caller's own, and
-// takes as long as applying the version's commits did. It also finds the versions of Recoverable.
+// At returns a private, read-only copy of the document at a version: see [crdt.Doc.At]. It
+// replays the version's commits. It also accepts the versions from Recoverable.
 func (d *Doc) At(ctx context.Context, heads ...commit.ID) (*crdt.Doc, error) {
 	var past *crdt.Doc
 	err := d.past(ctx, func(core *crdt.Doc) (err error) { past, err = d.version(ctx, core, heads); return err })
@@ -72,8 +72,8 @@ func (d *Doc) version(ctx context.Context, core *crdt.Doc, heads []commit.ID) (*
 	return nil, err
 }
 
-// History yields the commits that are not in a version, or all, with what each has changed: see
-// crdt.Doc.Log. Those that come while it is read are not in it.
+// History yields the commits after a version, or all commits, with their changes: see
+// [crdt.Doc.Log]. Commits that arrive during the iteration are omitted.
 func (d *Doc) History(ctx context.Context, since ...commit.ID) iter.Seq2[crdt.Entry, error] {
 	since = slices.Clone(since)
 	return func(yield func(crdt.Entry, error) bool) {
@@ -95,7 +95,7 @@ func (d *Doc) History(ctx context.Context, since ...commit.ID) iter.Seq2[crdt.En
 	}
 }
 
-// Diff is what has changed since a version: see crdt.Doc.Diff.
+// Diff returns the changes since a version: see [crdt.Doc.Diff].
 func (d *Doc) Diff(ctx context.Context, since ...commit.ID) ([]crdt.Delta, error) {
 	if d.visited() != nil {
 		return nil, fmt.Errorf("read document %s: %w", d.id, ErrInUpdate)
@@ -116,10 +116,9 @@ func (d *Doc) Diff(ctx context.Context, since ...commit.ID) ([]crdt.Delta, error
 	return deltas, err
 }
 
-// Fork makes another document, known here by a name, "" for none, which begins with what this one holds,
-// or held as of a version if its newest commits are given: see crdt.Doc.Fork. The history stays behind.
-// The author who edits here manages it; nobody else has a role in it. A fork of a version that Recoverable
-// lists brings back the work that a removed manager has voided.
+// Fork creates a document with d's content, at the version heads if given, and without its
+// history: see [crdt.Doc.Fork]. name may be "". This node's author is its manager and only
+// member. Forking a version from Recoverable recovers work that a removed manager has voided.
 func (d *Doc) Fork(ctx context.Context, name string, heads ...commit.ID) (*Doc, error) {
 	r := d.replica
 	var blocks []block.Block
@@ -142,26 +141,25 @@ func (d *Doc) Fork(ctx context.Context, name string, heads ...commit.ID) (*Doc, 
 		return fork, err
 	}
 	if err := d.markForked(ctx, heads); err != nil { // the fork is there all the same
-		r.log.Info("note that a saved version is forked", "doc", d.id, "err", err)
+		r.log.Info("mark saved version as forked", "doc", d.id, "err", err)
 	}
 	return fork, nil
 }
 
-// From tells of which document this is a copy, and of which of its heads: see Fork. ok is false if it is
-// none.
+// From returns the document and heads that d was forked from. ok is false if d is not a fork.
 func (d *Doc) From(ctx context.Context) (id commit.ID, heads []commit.ID, ok bool, err error) {
 	err = d.use(ctx, func(s *state) error { id, heads, ok, err = s.core.From(); return err })
 	return id, heads, ok, err
 }
 
-// Undo undoes the last commit of this node that is not undone yet: see crdt.Doc.Undo. It returns
-// the commit that does so, or the last of several, once they are on disk. If there is nothing to undo,
-// the error is crdt.ErrMissing.
+// Undo reverts this node's latest commit that is not yet undone: see [crdt.Doc.Undo]. It
+// returns the new commit, or the last of several, once on disk. If there is nothing to undo,
+// the error is [crdt.ErrMissing].
 func (d *Doc) Undo(ctx context.Context) (commit.ID, error) {
 	return d.inverse(ctx, (*crdt.Doc).Undo)
 }
 
-// Redo undoes the last Undo: see crdt.Doc.Redo.
+// Redo reverts the last Undo: see [crdt.Doc.Redo].
 func (d *Doc) Redo(ctx context.Context) (commit.ID, error) {
 	return d.inverse(ctx, (*crdt.Doc).Redo)
 }

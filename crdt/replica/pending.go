@@ -18,20 +18,21 @@ const (
 	redeemPauseMax = 10 * time.Minute
 )
 
-// ErrRolePending comes with crdt.ErrRole from an edit while the document's ticket is TicketPending.
-var ErrRolePending = errors.New("the role is pending until the node that made the ticket is online")
+// ErrRolePending accompanies [crdt.ErrRole] from an edit while the ticket is [TicketPending].
+var ErrRolePending = errors.New("the role is pending until the ticket's issuer is online")
 
-// TicketState is what has become of a ticket with a role that was opened while its issuer was away.
+// TicketState is the state of a role-granting ticket that was opened while its issuer was
+// offline.
 type TicketState string
 
 // The states of a ticket.
 const (
-	TicketSettled TicketState = ""        // there was no such ticket, or a role has come since
-	TicketPending TicketState = "pending" // it is redeemed as soon as the issuer is reached
-	TicketRefused TicketState = "refused" // the issuer has refused it; the document can still be read
+	TicketSettled TicketState = ""        // no such ticket, or a role was granted since
+	TicketPending TicketState = "pending" // will be redeemed when the issuer is reachable
+	TicketRefused TicketState = "refused" // refused by the issuer; the document stays readable
 )
 
-// TicketState tells whether this node still waits for the role of the ticket that it joined by.
+// TicketState reports whether this node still awaits the role of the ticket it joined with.
 func (d *Doc) TicketState(ctx context.Context) (TicketState, error) {
 	if err := d.alive(); err != nil {
 		return TicketSettled, err

@@ -125,7 +125,7 @@ func (d *Doc) pullAll(ctx context.Context, from peer.ID) (applied int, err error
 func (d *Doc) requestAfterSurvey(ctx context.Context, from peer.ID, landmarks []commit.ID) (*stream, wire.Status, error) {
 	have, err := d.survey(ctx, from)
 	if err != nil {
-		return nil, 0, fmt.Errorf("survey: %w", err)
+		return nil, 0, fmt.Errorf("reconcile commits: %w", err)
 	}
 	if have == nil {
 		have = landmarks

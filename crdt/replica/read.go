@@ -14,34 +14,34 @@ import (
 // What is read here shows the edits of an Update as soon as they are made, which may be before it returns.
 // The function of an Update can read too: it sees the document without its own edits.
 
-// View is the whole document as plain values: see crdt.Doc.View.
+// View returns the document as plain values: see [crdt.Doc.View].
 func (d *Doc) View(ctx context.Context) (map[string]any, error) {
 	return ask(ctx, d, func(s *state) map[string]any { return s.core.View() })
 }
 
-// Get is what View has under a path of keys. ok reports whether there is anything.
+// Get returns the part of View at path. ok reports whether it exists.
 func (d *Doc) Get(ctx context.Context, path ...string) (v any, ok bool, err error) {
 	err = d.use(ctx, func(s *state) error { v, ok = s.core.Get(path...); return nil })
 	return v, ok, err
 }
 
-// Field finds a register: see crdt.Doc.Field.
+// Field returns a register: see [crdt.Doc.Field].
 func (d *Doc) Field(ctx context.Context, path ...string) (f crdt.Field, ok bool, err error) {
 	err = d.use(ctx, func(s *state) error { f, ok = s.core.Field(slices.Clone(path)...); return nil })
 	return f, ok, err
 }
 
-// Fields are the registers in a map: see crdt.Doc.Fields. They are all of one moment.
+// Fields returns a consistent snapshot of a map's registers: see [crdt.Doc.Fields].
 func (d *Doc) Fields(ctx context.Context, path ...string) ([]crdt.Field, error) {
 	return ask(ctx, d, func(s *state) []crdt.Field { return s.core.Fields(path...) })
 }
 
-// Role is what an author may do, as far as is known here.
+// Role returns an author's role as known to this node.
 func (d *Doc) Role(ctx context.Context, a commit.Author) (commit.Role, error) {
 	return ask(ctx, d, func(s *state) commit.Role { return s.core.Role(a) })
 }
 
-// Members are those who have a role, by author.
+// Members returns the members, sorted by author.
 func (d *Doc) Members(ctx context.Context) ([]Member, error) {
 	return ask(ctx, d, func(s *state) (list []Member) {
 		for a, role := range s.core.Members() {
@@ -52,7 +52,7 @@ func (d *Doc) Members(ctx context.Context) ([]Member, error) {
 	})
 }
 
-// Heads are the newest commits on disk, by ID. They are known of a damaged document too.
+// Heads returns the newest commits on disk, sorted by ID, even of a damaged document.
 func (d *Doc) Heads(ctx context.Context) ([]commit.ID, error) {
 	t, err := d.tip(ctx)
 	if err != nil {
@@ -61,7 +61,7 @@ func (d *Doc) Heads(ctx context.Context) ([]commit.ID, error) {
 	return idsOf(t.Heads), nil
 }
 
-// Len is how many commits of the document are on disk. It is known of a damaged document too.
+// Len returns the number of commits on disk, even of a damaged document.
 func (d *Doc) Len(ctx context.Context) (int, error) {
 	t, err := d.tip(ctx)
 	return int(t.Len()), err

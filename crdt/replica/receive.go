@@ -33,7 +33,7 @@ func (d *Doc) integrate(ctx context.Context, from peer.ID, blocks []block.Block,
 	report.Rejected = invalid(report)
 	r := d.replica
 	for _, id := range report.Outside {
-		r.log.Warn("commit is outside of the horizon of the document", "doc", d.id, "commit", id)
+		r.log.Warn("commit excluded by the document's horizon", "doc", d.id, "commit", id)
 	}
 	for _, x := range report.Rejected {
 		r.counts.rejected.Add(1)

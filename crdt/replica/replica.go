@@ -1,19 +1,24 @@
-// Package replica keeps the documents of a node: on disk, and the same as everybody else's.
+// Package replica stores CRDT documents on disk and syncs them with peers.
 //
-// A Doc is a crdt.Doc with a log of its commits, which many may edit and read at once. What
-// Update has acknowledged is on disk. While Run runs, heads are gossiped as they change, one
-// topic for each document, and what is missing is pulled from peers over streams: when an
-// announcement names what is not here, when a peer comes, and now and then from anybody, so
-// that whatever was lost is there in the end.
+// # Usage
 //
-// The data type is in package crdt, the messages are in package wire, and the layout on disk is in
-// package store. The document itself says who may write; anyone who knows its ID may read it.
+// A node provides a [Replica]; [Open] builds one over any datastore. [Replica.Create] makes a
+// document, [Doc.Update] edits it durably, and [Doc.View] and [Doc.Watch] read it. [Doc.Share]
+// issues a ticket, which a peer passes to [Replica.Join]. Roles in the document decide who may
+// write; anyone with its ID may read. Package crdt defines the data types.
 //
-// Any commit's ID leads to the document's, so announcements are sealed, and requests name commits only
-// to peers that have proven to know the ID (proof.go). Older builds are served by legacy.go.
+// # Sync
 //
-// Invariant: what others are told of is on disk; so nobody has seen a commit of this node that
-// a crash can undo, and the node never makes another one in its place.
+// [Replica.Run] gossips new heads on one topic per document. It pulls missing commits over a
+// stream (package wire) when an announcement names unknown commits, when a peer joins the
+// topic, and periodically (anti-entropy).
+//
+// Any commit's ID leads to the document's, so announcements are encrypted, and requests name
+// commits only to peers that have proven they know the ID (proof.go). legacy.go serves older
+// builds.
+//
+// Invariant: a commit is on disk before any peer learns of it, so a crash never makes this node
+// fork its own history.
 package replica
 
 import (
@@ -44,60 +49,60 @@ import (
 
 // Limits.
 const (
-	// DocsMax is how many documents a replica keeps: each is a topic, of which a peer may be
-	// in a bounded number.
+	// DocsMax is the maximum number of documents. Each uses a gossip topic, and topics per peer are
+	// limited.
 	DocsMax = 200
-	// NameSizeMax is the longest name of a document in bytes.
+	// NameSizeMax is the maximum length of a document's name in bytes.
 	NameSizeMax = 255
 	// memoryDefault is how much memory documents take, about, in bytes.
 	memoryDefault = 256 << 20
 )
 
-// Errors that callers decide on.
+// Errors to test for with [errors.Is].
 var (
-	// ErrUnknown means that there is no such document here.
+	// ErrUnknown means that the replica has no such document.
 	ErrUnknown = errors.New("document is unknown")
-	// ErrName means a name that is taken, or cannot be one.
-	ErrName = errors.New("not a name for a document")
+	// ErrName means that a name is taken or invalid.
+	ErrName = errors.New("unusable document name")
 	// ErrFull means that there are too many documents.
 	ErrFull = errors.New("too many documents")
-	// ErrClosed is the error of everything once the replica is closed.
+	// ErrClosed is returned by all calls after Close.
 	ErrClosed = errors.New("documents are closed")
-	// ErrOffline is the error of what needs the network where there is none.
+	// ErrOffline means that a call needs the network and Options.Host is nil.
 	ErrOffline = errors.New("documents are offline")
-	// ErrEmpty means that nothing has come yet of a document that others have.
-	ErrEmpty = errors.New("nothing of the document is here yet")
+	// ErrEmpty means that no commit of the document has arrived yet.
+	ErrEmpty = errors.New("no commit of the document has arrived yet")
 )
 
-// ErrDamaged means that the store does not hold what was written to it.
+// ErrDamaged means that the stored document is corrupt.
 var ErrDamaged = store.ErrDamaged
 
-// Options says how to open a Replica.
+// Options configures a Replica. Store and Key are required.
 type Options struct {
-	// Store keeps the documents. Its batches are atomic, and on disk when committed.
+	// Store holds the documents. Its batches must be atomic, and durable on commit.
 	Store ds.Batching
-	// Key is that of the author who edits here.
+	// Key signs this replica's commits.
 	Key ed25519.PrivateKey
-	// Host is how to reach others; nil for nobody.
+	// Host connects to peers. Nil means offline.
 	Host host.Host
-	// Topics spreads announcements; nil for nobody to hear them.
+	// Topics gossips announcements. Nil disables them.
 	Topics Broadcaster
-	// Judge hears of misbehaviour. Default: nobody.
+	// Judge receives reports of misbehaving peers. Default: none.
 	Judge Judge
-	// Window is for how long edits wait for others, to become one commit with them, which Undo
-	// takes back as a whole. Each Update takes so much longer. Zero: each Update is a commit, and
-	// those that come while the disk is busy are written together.
+	// Window is how long edits are collected into one commit, which Undo reverts as a whole. It
+	// delays each Update by up to that long. Zero: each Update is a commit, and those that arrive
+	// while the disk is busy share a write.
 	Window time.Duration
-	// Interval is about how often a document is compared with a peer's. Default 30 s.
+	// Interval is the approximate time between a document's syncs with a peer. Default 30 s.
 	Interval time.Duration
-	// MemorySizeMax is how many bytes documents take in memory, about, before those that were
-	// not used for the longest time are put away. Default 256 MiB.
+	// MemorySizeMax is the approximate memory in bytes above which the least recently used
+	// documents are evicted from memory. Default 256 MiB.
 	MemorySizeMax int64
-	// Logger gets what an operator may want to know. Default: discarded.
+	// Logger receives events for operators. Default: discarded.
 	Logger *slog.Logger
 }
 
-// Replica is the documents of a node. Its methods are safe for concurrent use.
+// Replica holds a node's documents. It is safe for concurrent use.
 type Replica struct {
 	o        Options
 	calls    *lifetime.Lifetime // of Run, Join, Import and Export, which Close interrupts
@@ -154,7 +159,7 @@ func (o Options) check() (Options, error) {
 	return o, nil
 }
 
-// Open opens the documents that are in the store. The replica must be closed before the store.
+// Open opens the documents in o.Store. Close the replica before the store.
 func Open(ctx context.Context, o Options) (*Replica, error) {
 	o, err := o.check()
 	if err != nil {
@@ -204,9 +209,9 @@ func (r *Replica) add(id commit.ID, name string) *Doc {
 	return d
 }
 
-// Close ends Run and every other call, and waits for edits that are being written. From then on the
-// store is not used, and everything that can return an error returns ErrClosed. Later calls only wait
-// for the first. Within the function of an Update, Close does nothing and returns ErrInUpdate.
+// Close ends Run and all other calls, and waits for writes in progress. Afterwards the store is
+// unused, and every method that can fail returns [ErrClosed]. Repeated calls wait for the
+// first. Inside an Update function, Close does nothing and returns [ErrInUpdate].
 func (r *Replica) Close() error {
 	if r.calls == nil {
 		return fmt.Errorf("close documents: %w", lifetime.ErrZero)
@@ -251,17 +256,17 @@ func (r *Replica) spawn(f func()) bool {
 	}
 }
 
-// Author is who edits here.
+// Author returns the author of this replica's edits.
 func (r *Replica) Author() commit.Author { return r.author }
 
-// Member is somebody with a role in a document.
+// Member is an author with a role in a document.
 type Member struct {
 	Author commit.Author
 	Role   commit.Role
 }
 
-// Create makes a document, which is known here by a name; "" for none. Members have roles in
-// it from the start, and the author who edits here manages it.
+// Create creates a document with a local name, which may be "". This replica's author is a
+// manager, and members have their roles from the first commit.
 func (r *Replica) Create(ctx context.Context, name string, members ...Member) (*Doc, error) {
 	if err := r.alive(); err != nil {
 		return nil, err
@@ -288,7 +293,7 @@ func genesis(members []Member) crdt.Genesis {
 	return g
 }
 
-// ParseID reads the ID of a document, or of a commit: a CID.
+// ParseID parses the ID of a document or commit, which is a CID.
 func ParseID(text string) (commit.ID, error) {
 	c, err := cid.Decode(text)
 	if err != nil {
@@ -296,14 +301,14 @@ func ParseID(text string) (commit.ID, error) {
 	}
 	id, ok := commit.IDOf(c)
 	if !ok {
-		return commit.ID{}, fmt.Errorf("read document ID %q: not that of a commit: %w", HideTickets(text), ErrUnknown)
+		return commit.ID{}, fmt.Errorf("read document ID %q: the CID is not a commit's: %w", HideTickets(text), ErrUnknown)
 	}
 	return id, nil
 }
 
-// Open finds a document by its name or ID. One of which only the ID is known is kept from now
-// on, and looked for among the peers in its topic; Open returns when its beginning is here. A document that
-// is damaged is returned with its DamagedError, to be rebuilt.
+// Open returns a document by name or ID. An unknown ID is added to the replica and sought among
+// its topic's peers; Open waits for its first commits. A damaged document is returned with its
+// [DamagedError], so that it can be rebuilt.
 func (r *Replica) Open(ctx context.Context, nameOrID string) (*Doc, error) {
 	d, id, err := r.find(nameOrID)
 	if err != nil {
@@ -334,7 +339,7 @@ func (r *Replica) find(nameOrID string) (*Doc, commit.ID, error) {
 	return r.docs[id], id, nil
 }
 
-// Docs are the documents that are known, by name and ID.
+// Docs returns all documents, sorted by name and ID.
 func (r *Replica) Docs() []*Doc {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -346,7 +351,7 @@ func (r *Replica) Docs() []*Doc {
 	return list
 }
 
-// Block finds a commit of any document: commits are blocks like all others.
+// Block returns a commit of any document as a block.
 func (r *Replica) Block(ctx context.Context, c cid.Cid) (block.Block, error) {
 	if err := r.alive(); err != nil {
 		return block.Block{}, err

@@ -2,21 +2,21 @@ package replica
 
 import "github.com/libp2p/go-libp2p/core/peer"
 
-// Fault is a way for a peer to misbehave.
+// Fault is a kind of peer misbehaviour.
 type Fault string
 
-// The faults that a Judge hears of.
+// The faults reported to a Judge.
 const (
 	FaultMalformed  = Fault("malformed message about a document")
 	FaultForged     = Fault("forged head of a document")
 	FaultInvalid    = Fault("invalid commit of a document")
-	FaultIncomplete = Fault("heads of a document without what they follow")
+	FaultIncomplete = Fault("heads of a document without their ancestors")
 	FaultForked     = Fault("two histories of a document by one author")
 )
 
-// Weight returns how many of a peer's at most 100 points the fault costs. Messages that no honest
-// program sends cost most. Two histories cost little: restoring an old backup makes them, and they
-// do no harm.
+// Weight returns the fault's penalty to a peer score of at most 100. Messages that no honest
+// program sends cost most. A forked history costs little: restoring an old backup causes one,
+// and it is harmless.
 func (f Fault) Weight() float64 {
 	switch f {
 	case FaultMalformed, FaultForged, FaultInvalid:
@@ -29,7 +29,7 @@ func (f Fault) Weight() float64 {
 	return 0
 }
 
-// Judge is told of faults: those of the peer that sent or relayed a message, or for FaultForked
+// Judge receives faults: those of the peer that sent or relayed a message or, for FaultForked,
 // those of the author. Report must not block.
 type Judge interface {
 	Report(peer.ID, Fault)

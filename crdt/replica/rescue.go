@@ -121,7 +121,7 @@ func (d *Doc) rescue(ctx context.Context, core *crdt.Doc, t threat) error {
 	}
 	message := "a removed manager has changed roles or history, which may undo other people's work"
 	if t == toOwnWork {
-		message = "a removal or a horizon has taken edits of this node out of the document"
+		message = "a removal or a horizon has voided this node's edits"
 	}
 	command := d.forkCommand(idsOf(heads))
 	slot, ok := freeSlot(rescues, t.room())
@@ -136,7 +136,7 @@ func (d *Doc) rescue(ctx context.Context, core *crdt.Doc, t threat) error {
 	if err := d.replica.store.PutRescue(ctx, d.id, store.Rescue{Slot: slot, Heads: heads}, snapshot); err != nil {
 		return err
 	}
-	d.replica.log.Warn(message+"; the version before is saved", "doc", d.id, "recover", command)
+	d.replica.log.Warn(message+"; the previous version is saved", "doc", d.id, "recover", command)
 	return nil
 }
 

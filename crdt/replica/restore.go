@@ -13,9 +13,9 @@ import (
 	"github.com/p2pnode/p2pnode/crdt/internal/store"
 )
 
-// RestoreOptions says how to restore a document.
+// RestoreOptions configures [Replica.Restore].
 type RestoreOptions struct {
-	// Name is that of the document if it is new here; "" for none.
+	// Name is the local name for a new document; "" for none.
 	Name string
 	// Tickets also copies the tickets that the other replica has issued or not redeemed yet. They belong to its key.
 	Tickets bool
@@ -30,7 +30,7 @@ func (r *Replica) Restore(ctx context.Context, from *Doc, o RestoreOptions) (_ *
 	}
 	defer admitted.End(&err)
 	if from == nil {
-		return nil, errors.New("restore document: it is nil")
+		return nil, errors.New("restore document: the source document is nil")
 	}
 	a, err := from.archive(ctx)
 	if err != nil {
@@ -122,7 +122,7 @@ func (d *Doc) restoreRescues(ctx context.Context, from *Doc) error {
 		}
 		slot, ok := freeSlot(here, store.RescuesMax)
 		if !ok {
-			return fmt.Errorf("it has %d saved versions here already: fork some, and restore again", store.RescuesMax)
+			return fmt.Errorf("the document already has %d saved versions: fork some, and restore again", store.RescuesMax)
 		}
 		snapshot, err := from.replica.store.RescueSnapshot(ctx, d.id, s)
 		if err == nil {

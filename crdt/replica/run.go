@@ -40,35 +40,35 @@ const (
 	refusalsMax = 20
 )
 
-// Verdict is what becomes of a message.
+// Verdict is the result of validating a message.
 type Verdict int
 
 // The verdicts.
 const (
-	Accept Verdict = iota // pass it on
-	Reject                // drop it, and hold it against whoever passed it on
+	Accept Verdict = iota // forward it
+	Reject                // drop it and penalize the forwarding peer
 	Ignore                // drop it
 )
 
-// Message is a message of a topic.
+// Message is a message received on a topic.
 type Message struct {
-	From peer.ID // who wrote it
-	Via  peer.ID // who passed it on
+	From peer.ID // the publisher
+	Via  peer.ID // the forwarding peer
 	Data []byte
 }
 
-// Broadcaster has topics.
+// Broadcaster provides pubsub topics.
 type Broadcaster interface {
-	// Join enters a topic. judge is asked of each message before anyone sees it.
+	// Join joins a topic. judge validates each message before delivery.
 	Join(name string, judge func(context.Context, Message) Verdict) (Topic, error)
 }
 
-// Topic is where the announcements of a document are.
+// Topic carries one document's announcements.
 type Topic interface {
 	Publish(ctx context.Context, data []byte) error
-	// Next waits for a message. An error means that there will be none.
+	// Next waits for a message. An error is final.
 	Next(ctx context.Context) (Message, error)
-	// Arrival waits for a peer that comes into the topic, those first that are there.
+	// Arrival waits for a peer to join the topic. Current peers come first.
 	Arrival(ctx context.Context) (peer.ID, error)
 	Peers() []peer.ID
 	Close() error
@@ -84,9 +84,9 @@ type call struct {
 	quiet    bool // others in the topic hear of it themselves
 }
 
-// Run keeps the documents the same as everybody else's until ctx ends, and waits for all that
-// it started. What was edited right before is announced, for which Topics and Host must still be
-// there: that takes up to a second. Close ends it too, with ErrClosed. Only one Run can run at a time.
+// Run syncs the documents with peers until ctx ends, and waits for its goroutines. It takes up
+// to a second to announce the last edits, so Topics and Host must outlive it. After Close it
+// returns [ErrClosed]. Only one Run may be active.
 func (r *Replica) Run(ctx context.Context) error {
 	bound, admitted, err := r.calls.Admit(ctx)
 	if err != nil {
@@ -94,7 +94,7 @@ func (r *Replica) Run(ctx context.Context) error {
 	}
 	defer admitted.End(nil)
 	if !r.runs.CompareAndSwap(false, true) {
-		return errors.New("run documents: Run is running already")
+		return errors.New("run documents: Run is already running")
 	}
 	defer r.runs.Store(false)
 	if r.o.Host != nil {
@@ -290,24 +290,24 @@ type counts struct {
 	rejected, forks, ignored      atomic.Uint64
 }
 
-// Stats is a moment of a replica's life; the counts begin with Open.
+// Stats is a snapshot of a replica's counters since Open.
 type Stats struct {
 	Docs       int    `json:"docs"`
-	MemorySize int64  `json:"memory_size"` // bytes, about
+	MemorySize int64  `json:"memory_size"` // approximate bytes
 	Announced  uint64 `json:"announced"`   // announcements sent
 	Heard      uint64 `json:"heard"`       // announcements received
 	Forged     uint64 `json:"forged"`      // announcements rejected
 	Pulled     uint64 `json:"pulled"`      // pulls from peers
 	Failed     uint64 `json:"failed"`      // pulls that failed
-	Surveyed   uint64 `json:"surveyed"`    // pulls before which commits were compared
+	Surveyed   uint64 `json:"surveyed"`    // pulls that needed set reconciliation
 	Served     uint64 `json:"served"`      // requests answered
-	BytesIn    uint64 `json:"bytes_in"`    // pulled
-	Rejected   uint64 `json:"rejected"`    // commits that break a rule
-	Forks      uint64 `json:"forks"`       // commits by authors who have two histories
-	Ignored    uint64 `json:"ignored"`     // snapshots that were damaged, so that the log was applied
+	BytesIn    uint64 `json:"bytes_in"`    // bytes pulled
+	Rejected   uint64 `json:"rejected"`    // invalid commits
+	Forks      uint64 `json:"forks"`       // commits that fork their author's history
+	Ignored    uint64 `json:"ignored"`     // damaged snapshots, replaced by a replay of the log
 }
 
-// Stats can be called at any time.
+// Stats returns the counters, even after Close.
 func (r *Replica) Stats() Stats {
 	c := &r.counts
 	s := Stats{

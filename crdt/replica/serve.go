@@ -91,7 +91,7 @@ func (r *Replica) respond(ctx context.Context, st *stream, from peer.ID) *Doc {
 		return d.send(ctx, st, from, req)
 	})
 	if err != nil {
-		r.log.Info("answer about document", "doc", d.id, "peer", from, "err", err)
+		r.log.Info("serve document", "doc", d.id, "peer", from, "err", err)
 		st.abort()
 	}
 	return d

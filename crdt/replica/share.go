@@ -16,8 +16,8 @@ import (
 	"github.com/p2pnode/p2pnode/internal/ticket"
 )
 
-// Invite grants an author a role, and makes a ticket by which they find the document. The last
-// manager cannot give herself a lesser role: the error is crdt.ErrRole.
+// Invite grants author a role and returns a ticket that locates the document. Demoting the last
+// manager fails with [crdt.ErrRole].
 func (d *Doc) Invite(ctx context.Context, author commit.Author, role commit.Role) (Ticket, error) {
 	t, err := d.ticket(nil) // before the role is granted: an error means that it is not
 	if err == nil {
@@ -29,9 +29,9 @@ func (d *Doc) Invite(ctx context.Context, author commit.Author, role commit.Role
 	return t, nil
 }
 
-// Share makes a ticket for whoever redeems it first: with a role from Write on, which this
-// node must be able to grant, it gets that; else it may read. It is redeemed at this node,
-// within TicketLife.
+// Share issues a ticket. For Write or Manage, which only a manager can grant, the first peer to
+// redeem it at this node within [TicketLife] gets the role. A ticket for a lower role lets any
+// holder read, and does not expire.
 func (d *Doc) Share(ctx context.Context, role commit.Role) (Ticket, error) {
 	if err := d.alive(); err != nil {
 		return Ticket{}, err
@@ -102,7 +102,7 @@ func (d *Doc) redeem(ctx context.Context, st *stream, from peer.ID, secret [32]b
 }
 
 // errHasRole means that a ticket would grant nothing new.
-var errHasRole = errors.New("the role is there already")
+var errHasRole = errors.New("the role is already granted")
 
 // claim grants an author the role of a ticket. The ticket is marked as used in the same write as
 // the commit that grants the role. Its user may claim it again and succeeds while they have the

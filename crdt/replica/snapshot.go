@@ -58,7 +58,7 @@ func (d *Doc) restore(ctx context.Context, t store.Tip) (*state, error) {
 		return nil, store.ErrNoSnapshot // it is older than the log's beginning
 	}
 	if of.End > t.End {
-		return nil, fmt.Errorf("snapshot of %d commits, %d are there: %w", of.End, t.End, ErrDamaged)
+		return nil, fmt.Errorf("the snapshot has %d commits, the log %d: %w", of.End, t.End, ErrDamaged)
 	}
 	shelf := newShelf(d.replica.store)
 	core, err := crdt.Restore(data, of.Heads, d.replica.author, shelf)
@@ -150,7 +150,7 @@ func (d *Doc) saveSnapshot(ctx context.Context, s *state, data []byte) {
 func (d *Doc) rest(ctx context.Context) {
 	s, data, err := d.restable(ctx)
 	if err != nil {
-		d.replica.log.Info("snapshot of document", "doc", d.id, "err", err)
+		d.replica.log.Info("encode snapshot of document", "doc", d.id, "err", err)
 	} else if data != nil {
 		d.saveSnapshot(context.WithoutCancel(ctx), s, data)
 	}

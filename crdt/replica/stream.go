@@ -21,7 +21,7 @@ const (
 	pullTimeout = 5 * time.Minute
 )
 
-// StatusError is what a peer has answered instead of what it was asked for.
+// StatusError is a peer's refusal of a request.
 type StatusError struct {
 	Peer   peer.ID
 	Status wire.Status

@@ -90,7 +90,7 @@ func (d *Doc) question(ctx context.Context, from peer.ID, ranges []reconcile.Ran
 	}
 	data, err := io.ReadAll(io.LimitReader(st, int64(wire.AnswersSizeMax)+1))
 	if err != nil {
-		return nil, fmt.Errorf("read answers to a survey: %w", err)
+		return nil, fmt.Errorf("read reconciliation answers: %w", err)
 	}
 	d.replica.counts.bytes.Add(st.bytesRead)
 	return wire.DecodeAnswers(data, len(ranges))

@@ -15,27 +15,27 @@ import (
 // ticketSizeMax is the length of the longest text that every release reads as a ticket.
 const ticketSizeMax = 2 << 10
 
-// TicketLife is how long a ticket makes somebody a member.
+// TicketLife is how long a ticket from Share can be redeemed. The granted role does not expire.
 const TicketLife = 7 * 24 * time.Hour
 
-// Errors of tickets.
+// Ticket errors.
 var (
-	// ErrTicket means a text that is no ticket.
+	// ErrTicket means that a text is not a valid ticket.
 	ErrTicket = ticket.ErrTicket
-	// ErrRedeemed means a ticket that somebody else has used, or that is too old.
+	// ErrRedeemed means that a ticket is used, expired or unknown to its issuer.
 	ErrRedeemed = errors.New("ticket is not valid any more")
 )
 
-// Ticket is what somebody needs to take part in a document: its ID, where it is, and maybe a
-// secret, by which the first one who comes gets a role.
+// Ticket is an invitation to a document: its ID, the issuer's addresses and, optionally, a
+// secret that grants a role to its first user.
 type Ticket struct {
 	Doc    commit.ID
 	Peer   peer.AddrInfo
-	Secret *[32]byte // or nil: the role is there already, or reading is all
+	Secret *[32]byte // nil if the role is already granted, or for reading only
 
 	// Network is the name of the issuer's network; empty: unknown, as in tickets of earlier releases.
 	Network string
-	// Private means that the issuer's network has a key.
+	// Private means that the issuer's network has a pre-shared key.
 	Private bool
 	// Internet means that the members meet through the public IPFS network. Earlier releases refuse such a ticket.
 	Internet bool
@@ -56,15 +56,15 @@ func (t Ticket) clone() Ticket {
 	return c
 }
 
-// String is the ticket as one word that begins with "p2pdoc" and has a checksum. Earlier releases read it too, unless
-// Internet is set.
+// String encodes the ticket as one checksummed word that starts with "p2pdoc". Earlier releases
+// read it too, unless Internet is set.
 func (t Ticket) String() string {
 	t = t.clone()
 	return ticket.Doc{ID: t.Doc, Secret: t.Secret, Peer: t.Peer, Network: t.Network, Private: t.Private, Internet: t.Internet}.String()
 }
 
-// ParseTicket finds and reads the ticket in a text. What chats, mail programs and terminals put around and into it does
-// not count. Errors are ErrTicket, and do not quote the text.
+// ParseTicket finds and parses the ticket in text, ignoring the characters that chats, mail
+// programs and terminals add. Errors match [ErrTicket] and do not quote the text.
 func ParseTicket(text string) (t Ticket, err error) {
 	d, err := ticket.ParseDoc(text)
 	if err != nil && !errors.Is(err, ErrTicket) {

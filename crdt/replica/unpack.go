@@ -53,7 +53,7 @@ func (u *unpacker) take(ctx context.Context, s wire.Section) (err error) {
 func (u *unpacker) prove(ctx context.Context, s wire.Section) error {
 	b := u.unproven
 	if b.size += sizeOf(s); b.size > wire.SectionSizeMax { // no fault: writers may have agreed late
-		return fmt.Errorf("base that %d bytes do not prove: %w", b.size, wire.ErrLimit)
+		return fmt.Errorf("base is still unproven after %d bytes: %w", b.size, wire.ErrLimit)
 	}
 	b.shelf.keep(s.Blocks...)
 	report, err := b.core.Apply(s.Blocks, s.Heads)
@@ -101,7 +101,7 @@ func (u *unpacker) apply(ctx context.Context, s wire.Section) error {
 		return slices.ContainsFunc(s.Heads, func(h crdt.Head) bool { return !st.core.Has(h.ID) })
 	})
 	if incomplete {
-		return u.blame(FaultIncomplete, fmt.Errorf("heads without what they follow: %w", wire.ErrMalformed))
+		return u.blame(FaultIncomplete, fmt.Errorf("heads without their ancestors: %w", wire.ErrMalformed))
 	}
 	return err
 }
@@ -110,7 +110,7 @@ func (u *unpacker) apply(ctx context.Context, s wire.Section) error {
 func (u *unpacker) end(err error) error {
 	switch {
 	case errors.Is(err, io.EOF) && u.unproven != nil:
-		return u.blame(FaultIncomplete, fmt.Errorf("base that nothing proves: %w", wire.ErrMalformed))
+		return u.blame(FaultIncomplete, fmt.Errorf("no commit proves the base: %w", wire.ErrMalformed))
 	case errors.Is(err, io.EOF):
 		return nil
 	case errors.Is(err, wire.ErrMalformed), errors.Is(err, wire.ErrLimit):

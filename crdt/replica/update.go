@@ -16,24 +16,24 @@ import (
 // of them.
 const patience = time.Second
 
-// ErrPending means edits of which it is not known yet whether they are on disk: they are on their way there, and
-// are made unless the process dies or the disk fails. Whoever makes them again may have them twice.
+// ErrPending means that edits are still being written, and will take effect unless the process
+// or the disk fails. A retry may apply them twice.
 var ErrPending = errors.New("the edits may have been made: they are still being written")
 
-// Update makes the edits that f makes, all or none. It returns when the commit that they are
-// part of is on disk, with its ID; the zero ID if there were no edits. If it returns an error, nothing was
-// changed, unless that is an ErrPending: ctx has ended while a slow disk was writing. The ID is returned with
-// it, if it is known.
+// Update applies the edits of f atomically. It returns their commit's ID once that is on disk,
+// or the zero ID if there were no edits. After an error nothing has changed, except for
+// [ErrPending]: ctx ended during the write, and the ID is returned if known.
 //
-// Each Update is a commit of its own, which Undo takes back; with Options.Window, those of that time are one.
-// f is called while the document is locked, and sometimes again. It can read the document by View, Get and the
-// like, which do not show its edits; what would change the same document, or wait for it, gives ErrInUpdate.
+// Each Update is one commit and one step of Undo, unless Options.Window combines them. f runs
+// with the document locked, and may run more than once. It may call View, Get and similar
+// reads, which do not show its edits; changing or waiting for the same document returns
+// [ErrInUpdate].
 func (d *Doc) Update(ctx context.Context, f func(*crdt.Tx) error) (commit.ID, error) {
 	return d.update(ctx, alone, f)
 }
 
-// Gather is Update for edits that nobody takes back by themselves: those that come while the disk is busy are
-// one commit, which costs less than one for each.
+// Gather is like Update for edits that need no separate Undo. Edits that arrive while the disk
+// is busy share one commit, which is cheaper.
 func (d *Doc) Gather(ctx context.Context, f func(*crdt.Tx) error) (commit.ID, error) {
 	return d.update(ctx, shared, f)
 }

@@ -10,17 +10,17 @@ import (
 	"github.com/p2pnode/p2pnode/crdt/commit"
 )
 
-// Has tells whether all of these commits are here, so that View shows them.
+// Has reports whether all the commits are applied, so that View shows them.
 func (d *Doc) Has(ctx context.Context, heads ...commit.ID) (bool, error) {
 	return ask(ctx, d, func(s *state) bool {
 		return !slices.ContainsFunc(heads, func(id commit.ID) bool { return !s.core.Has(id) })
 	})
 }
 
-// Wait waits until all of these commits are here. So who is told of an edit by its author, with the
-// commit that Update has returned or the author's Heads, can read it here. It asks nobody for them:
-// what is announced, or compared, brings them. A commit that Compact has forgotten is not here.
-// The zero ID, which Update returns for no edits, gives crdt.ErrMissing at once.
+// Wait blocks until all the commits are applied. With an ID from another node's Update or
+// Heads, it gives read-your-writes across nodes. It sends no request: normal sync delivers the
+// commits. Compacted commits count as absent. The zero ID, which Update returns for no edits,
+// fails at once with [crdt.ErrMissing].
 func (d *Doc) Wait(ctx context.Context, heads ...commit.ID) error {
 	if slices.Contains(heads, commit.ID{}) {
 		return fmt.Errorf("wait for commits of %s: the zero ID names none: %w", d.id, cmp.Or(d.alive(), crdt.ErrMissing))

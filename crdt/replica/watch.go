@@ -11,18 +11,18 @@ import (
 	"github.com/p2pnode/p2pnode/crdt/commit"
 )
 
-// Delta says that something in a document has changed.
+// Delta is a notification that part of a document has changed.
 type Delta struct {
-	// Path is where: keys, from the document down. None means anywhere, or roles.
+	// Path is the keys from the root to the change. Empty means anywhere, or roles.
 	Path []string
-	// Kind is what is there, or 0 without a path. What is in a map may have changed with it.
+	// Kind is the kind at Path, or 0 without a path. A map's content may have changed too.
 	Kind commit.Kind
-	// Author is who changed it, or the zero Author for several.
+	// Author made the change; it is the zero Author for several.
 	Author commit.Author
-	// Local tells that it was changed by this node.
+	// Local means that this node made the change.
 	Local bool
-	// Voided tells that what the author did there has no effect any more, because the author
-	// was removed before others knew of it, or as it is outside of a horizon.
+	// Voided means that the author's change lost its effect: it was concurrent with the author's
+	// removal, or a horizon excludes it.
 	Voided bool
 }
 
@@ -78,10 +78,10 @@ func (x Delta) key() string {
 	return string(b)
 }
 
-// Watch yields what changes, from the beginning of the iteration until ctx ends, or with
-// ErrClosed, or ErrUnknown if the document is forgotten. The first delta comes at once and has no path: whoever looks at the document only
-// then misses nothing. Who is slow gets what has changed meanwhile once, and if it is too much
-// a delta without a path; the document does not wait.
+// Watch yields changes from the start of the iteration until ctx ends. It ends with [ErrClosed]
+// after Close, and [ErrUnknown] after Forget. The first delta comes at once and has no path:
+// read the document then to miss nothing. A slow consumer never blocks the document: its deltas
+// are coalesced, into one without a path if there are too many.
 func (d *Doc) Watch(ctx context.Context) iter.Seq2[Delta, error] {
 	return func(yield func(Delta, error) bool) {
 		if err := d.alive(); err != nil {

@@ -1,14 +1,13 @@
-// Package rope (inner: its API is not promised) holds a long text that is edited in the middle.
+// Package rope (inner: its API is not promised) stores a long text for fast edits at any
+// position.
 //
-// Positions are counted in Unicode code points, as in all of crdt, and converted to and from
-// bytes of UTF-8 and the 16-bit units in which JavaScript, Java and LSP count. Nothing is
-// normalised: the text is what was inserted, code point by code point.
+// Positions count Unicode code points, as in all of crdt, and convert to and from UTF-8 bytes
+// and the UTF-16 units of JavaScript, Java and LSP. Text is not normalised.
 //
-// It is a list of blocks, each a list of chunks, each up to 1 KiB of bytes: finding a
-// position passes over whole blocks and chunks by their sizes, and the last chunk is
-// remembered, for whoever types there next.
+// A rope is a list of blocks, each a list of chunks of up to 1 KiB. A search skips whole blocks
+// and chunks by size, and the last chunk is cached for the next keystroke.
 //
-// Invariant: no chunk is empty, and each is valid UTF-8.
+// Invariant: every chunk is non-empty, valid UTF-8.
 package rope
 
 import (
@@ -16,14 +15,14 @@ import (
 	"unicode/utf8"
 )
 
-// Unit is what positions and sizes are counted in.
+// Unit is a unit of positions and sizes.
 type Unit int
 
 // The units.
 const (
 	Runes Unit = iota // Unicode code points
-	Bytes             // of UTF-8
-	UTF16             // 16-bit units of UTF-16
+	Bytes             // UTF-8 bytes
+	UTF16             // UTF-16 code units
 	units
 )
 

@@ -1,21 +1,19 @@
-// Package sequence (inner: its API is not promised) merges concurrent insertions into, and
-// deletions from, one order of elements: the characters of a text, the values of a list.
+// Package sequence (inner: its API is not promised) merges concurrent insertions and deletions
+// in a text or list.
 //
-// It is the algorithm eg-walker (Gentle and Kleppmann, EuroSys 2025). What is kept is a
-// log of operations with the positions at which their authors made them. While everybody
-// has seen everything, a position is valid as it stands, and applying an operation is
-// adding it to the log. Where operations are concurrent, a walker replays those since the
-// last critical commit, with the state of a list CRDT that is thrown away afterwards, and
-// finds out where each belongs now. Among insertions at the same place the order is that
-// of FugueMax (Weidner and Kleppmann, "The Art of the Fugue", 2023), which does not mix what
-// different people have typed, forwards or backwards.
+// It implements eg-walker (Gentle and Kleppmann, EuroSys 2025). The state is a log of
+// operations with their original positions. Sequential operations are just appended. For
+// concurrent ones, a walker replays the log since the last critical commit through a temporary
+// list CRDT to transform their positions. Insertions at the same position are ordered by
+// FugueMax (Weidner and Kleppmann, "The Art of the Fugue", 2023), which does not interleave
+// runs typed forwards or backwards.
 //
-// It does not hold the elements: it knows each by its number, which counts all that were
-// ever inserted, in the order of the log. What is to be done to them it tells a Sink.
+// Elements are stored elsewhere: the package numbers them in order of insertion and reports
+// changes to a Sink.
 //
-// Invariant: the order, and which operations are void because their position was never
-// there, depend on the commits alone: not on the order in which these came, nor on where
-// a replay began. A replay begins with the verified length of the sequence for that reason.
+// Invariant: the order, and which operations are void for an invalid position, depend only on
+// the commits, not on their arrival order or on where a replay began. A replay therefore starts
+// from the sequence's verified length.
 package sequence
 
 import (

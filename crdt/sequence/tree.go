@@ -40,7 +40,7 @@ func (n *node) slot(kid int32) int {
 			return i
 		}
 	}
-	panic("sequence: a node does not know its kid")
+	panic("sequence: node is not a child of its parent")
 }
 
 // first is the first item, or none.

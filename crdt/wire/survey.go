@@ -59,7 +59,7 @@ func DecodeAnswers(data []byte, n int) ([]reconcile.Answer, error) {
 		answers = append(answers, a)
 	}
 	if err := p.end(); err != nil {
-		return nil, fmt.Errorf("decode answers to a survey: %w", err)
+		return nil, fmt.Errorf("decode reconciliation answers: %w", err)
 	}
 	return answers, nil
 }

@@ -1,57 +1,54 @@
-// Package wire (inner: its API is not promised) holds the bytes by which replicas of a document
-// tell each other what they have: announcements, which are gossiped, and what goes over streams of
-// Protocol.
+// Package wire (inner: its API is not promised) is the wire format of document sync: gossiped
+// announcements, and requests and answers on streams of Protocol.
 //
-// An announcement says which heads its sender has, and may bring commits along. Numbers are
-// unsigned varints, but in bundles of the shortest form:
+// An announcement lists its sender's heads and may include commits. Numbers are unsigned
+// varints, minimal except in bundles:
 //
 //	announcement  version 1 (a byte), commits, heads, blocks
-//	commits       how many the sender has that follow the horizon, or all if there is none
-//	heads         how many, up to HeadsMax; of each: ID (32 bytes), author (32), signature (64)
-//	blocks        how many, up to HeadsMax; of each: size, bytes; InlineMax bytes in all
+//	commits       the sender's count after the horizon, or of all if there is none
+//	heads         count, up to HeadsMax; for each: ID (32 bytes), author (32), signature (64)
+//	blocks        count, up to HeadsMax; for each: size, bytes; InlineMax bytes in all
 //
-// Announcements are published sealed (seal.go); older builds publish them as they stand here.
+// Announcements are encrypted (seal.go); older builds publish them in the clear.
 //
-// A stream carries one request and its answer. The asker sends the request and closes its half:
+// A stream carries one request and its answer. The client sends the request and half-closes:
 //
 //	request  kind (a byte), topic (32), proof (32), then
-//	         1 pull:   commits, how many landmarks, up to LandmarksMax; of each: ID (32)
+//	         1 pull:   commits, landmark count, up to LandmarksMax; for each: ID (32)
 //	         2 redeem: secret (32)
-//	         3 survey: how many ranges, up to reconcile.RangesMax; of each: point, point
-//	         4 hello:  nothing; sent by HelloProtocol
-//	answer   status (a byte); if that is OK, to a hello: the answerer's proof (32), to a pull: a
-//	         bundle, and to a survey, of each range:
-//	         1 list:   how many, up to reconcile.ListMax; of each: prefix (8)
-//	         2 parts:  how many, up to reconcile.PartsMax; of each: point, print (16)
+//	         3 survey: range count, up to reconcile.RangesMax; for each: point, point
+//	         4 hello:  nothing; sent on HelloProtocol
+//	answer   status (a byte); after OK, for a hello: the server's proof (32), for a pull: a
+//	         bundle, and for each range of a survey:
+//	         1 list:   count, up to reconcile.ListMax; for each: prefix (8)
+//	         2 parts:  count, up to reconcile.PartsMax; for each: point, fingerprint (16)
 //	point    gen, prefix (8)
 //
-// A pull says how many commits its sender has. If the landmarks leave much of that in the dark,
-// the answer may be to make a survey first, see package reconcile, and to name landmarks that
-// leave out nothing. Who has, or does not want to, says 0.
+// A pull states the client's commit count. If the landmarks explain too little of it, the
+// server may ask for a survey (set reconciliation, package reconcile) and a new pull with exact
+// landmarks. A count of 0 declines a survey, or follows one. A survey's ranges are sorted and
+// disjoint.
 //
-// The ranges of a survey are in their order, and do not overlap.
-//
-// The topic is a hash of the document's name, and the proof one of the name and of both peers,
-// so neither reveals the name. Any commit's ID leads to it, so landmarks and ranges are sent only to
-// peers that have proven to know it, by a request of their own or by the answer to a hello.
+// The topic is a hash of the document's ID, and the proof a hash of the ID and both peers, so
+// neither reveals the ID. Any commit's ID leads to it, so landmarks and ranges go only to peers
+// that have proven they know it, in a request or in the answer to a hello.
 //
 // A bundle is one zstd frame:
 //
-//	bundle   a base or nothing, sections, then 0 (a byte)
+//	bundle   an optional base, sections, then 0 (a byte)
 //	base     2 (a byte), size, up to BaseSizeMax, and bytes: see crdt.Base
 //	section  1 (a byte), heads, blocks
-//	heads    how many, up to SectionHeadsMax; of each: ID (32), signature (64)
-//	blocks   of each: size, which is not 0, and bytes; then 0
+//	heads    count, up to SectionHeadsMax; for each: ID (32), signature (64)
+//	blocks   for each: size, which is not 0, and bytes; then 0
 //
-// The blocks of a section come parents before children, and with those before and those that
-// the asker named they are all that its heads follow. So each section can be applied by itself,
-// and memory is bounded by that of one. Who does not have what is before a horizon any more sends
-// the document as of it, a base, to those who have not named it among their landmarks.
+// A section's blocks come parents first. With earlier sections and the client's landmarks they
+// complete the history of its heads, so sections are applied one at a time in bounded memory. A
+// compacted server sends its base unless the landmarks include the horizon.
 //
-// It does not know whether a commit may be applied, nor whether a signature is right.
+// The package checks neither signatures nor roles.
 //
-// Invariant: what is decoded is in proportion to the bytes that came, but for the blocks of a
-// bundle, which are bounded by SectionSizeMax, and a base, which is by BaseSizeMax, as bytes that were compressed can be much more.
+// Invariant: decoded data is proportional to the input, except in compressed bundles, where
+// SectionSizeMax and BaseSizeMax bound it.
 package wire
 
 import (
@@ -181,16 +178,16 @@ const (
 	Hello                  // proves that the answerer knows the document's name too
 )
 
-// Status is how an answer begins.
+// Status is the first byte of an answer.
 type Status byte
 
 // The statuses.
 const (
 	OK      Status = iota
 	Unknown        // no such document, or the proof is wrong
-	Busy           // another time
-	Refused        // the ticket is used up, or never was
-	Unclear        // the landmarks say too little: a survey should be made
+	Busy           // retry later
+	Refused        // the ticket is used, expired or unknown
+	Unclear        // the landmarks are insufficient: run a survey
 	statuses
 )
 
@@ -198,7 +195,7 @@ func (s Status) String() string {
 	if s >= statuses {
 		return fmt.Sprintf("status %d", byte(s))
 	}
-	return [...]string{"ok", "document is unknown there", "peer is busy", "ticket is not valid", "landmarks say too little"}[s]
+	return [...]string{"ok", "peer does not have the document", "peer is busy", "ticket is not valid", "set reconciliation is required"}[s]
 }
 
 // StatusOf reads a status.
@@ -342,7 +339,7 @@ func (p *parser) upTo(most int) int {
 
 func (p *parser) end() error {
 	if p.err == nil && len(p.rest) > 0 {
-		return fmt.Errorf("%d bytes too many: %w", len(p.rest), ErrMalformed)
+		return fmt.Errorf("%d trailing bytes: %w", len(p.rest), ErrMalformed)
 	}
 	return p.err
 }

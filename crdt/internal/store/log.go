@@ -45,7 +45,7 @@ func (s *Store) Append(ctx context.Context, doc commit.ID, t Tip, blocks []block
 		t, err = s.appendTo(ctx, b, doc, t, blocks, heads, offer)
 	}
 	if err != nil {
-		return t, fmt.Errorf("keep commits of %s: %w", doc, err)
+		return t, fmt.Errorf("store commits of %s: %w", doc, err)
 	}
 	return t, nil
 }

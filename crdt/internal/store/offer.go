@@ -43,7 +43,7 @@ func (o *Offer) encode() []byte {
 // PutOffer writes an offer. Append writes one atomically with commits.
 func (s *Store) PutOffer(ctx context.Context, doc commit.ID, o Offer) error {
 	if err := s.ds.Put(ctx, offerKey(doc, o.Secret), o.encode()); err != nil {
-		return fmt.Errorf("keep ticket of %s: %w", doc, err)
+		return fmt.Errorf("store ticket of %s: %w", doc, err)
 	}
 	return nil
 }

@@ -31,7 +31,7 @@ func (s *Store) RestoreTickets(ctx context.Context, doc commit.ID, from *Store) 
 			err = s.putDurably(ctx, k, e.Value)
 		}
 		if err != nil {
-			return fmt.Errorf("keep ticket of %s: %w", doc, err)
+			return fmt.Errorf("store ticket of %s: %w", doc, err)
 		}
 	}
 	return nil

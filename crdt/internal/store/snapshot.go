@@ -43,14 +43,14 @@ func (s *Store) Snapshot(ctx context.Context, doc commit.ID) (of Tip, data []byt
 		return of, nil, ErrNoSnapshot
 	}
 	if err != nil {
-		return of, nil, fmt.Errorf("read record of snapshot: %w", err)
+		return of, nil, fmt.Errorf("read snapshot header: %w", err)
 	}
 	n := len(header) - checksumSize
 	if n < 3 || header[0] != snapshotVersion {
-		return of, nil, fmt.Errorf("read record of snapshot: another version: %w", ErrDamaged)
+		return of, nil, fmt.Errorf("read snapshot header: unknown version: %w", ErrDamaged)
 	}
 	if checksum(header[:n]) != binary.BigEndian.Uint32(header[n:]) {
-		return of, nil, fmt.Errorf("read record of snapshot: checksum: %w", ErrDamaged)
+		return of, nil, fmt.Errorf("read snapshot header: checksum mismatch: %w", ErrDamaged)
 	}
 	parts := int(binary.BigEndian.Uint16(header[1:]))
 	if of, err = decodeTip(header[3:n]); err != nil {

@@ -90,7 +90,7 @@ func (s *Store) list(ctx context.Context, q query.Query, yield func(doc commit.I
 		c, err := cid.Decode(ds.RawKey(e.Key).BaseNamespace())
 		doc, ok := commit.IDOf(c)
 		if err != nil || !ok {
-			s.logger.Error("what is no document is passed over in the store", "key", e.Key)
+			s.logger.Error("skipping invalid document key in the store", "key", e.Key)
 			continue
 		}
 		yield(doc, e.Value)

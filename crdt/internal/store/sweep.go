@@ -17,7 +17,7 @@ import (
 func (s *Store) Unswept(ctx context.Context) (docs []commit.ID, err error) {
 	err = s.list(ctx, query.Query{Prefix: cutsPrefix, KeysOnly: true}, func(doc commit.ID, _ []byte) { docs = append(docs, doc) })
 	if err != nil {
-		return nil, fmt.Errorf("list cut documents: %w", err)
+		return nil, fmt.Errorf("list compacted documents: %w", err)
 	}
 	return docs, nil
 }
