@@ -20,24 +20,24 @@ type FindingState string
 
 // The states of findings.
 const (
-	FindingOK      FindingState = "ok"
-	FindingWarning FindingState = "warning" // it works, and could soon work worse
-	FindingProblem FindingState = "problem" // something does not work
+	FindingOK      FindingState = "ok"      // no action is needed
+	FindingWarning FindingState = "warning" // it works with limits, or may soon stop working
+	FindingProblem FindingState = "problem" // it does not work
 )
 
 // Finding is the result of one check.
 type Finding struct {
-	Name  string       `json:"name"` // of the thing; it stays the same
+	Name  string       `json:"name"` // of the check; stable across releases
 	State FindingState `json:"state"`
 	Found string       `json:"found"`
-	Do    string       `json:"do,omitempty"` // what an operator can do
+	Do    string       `json:"do,omitempty"` // the remedy; empty if State is FindingOK
 
-	// Of a peer that was looked at:
+	// Set if the finding is about a peer:
 	Peer  string        `json:"peer,omitempty"`
 	Addr  string        `json:"addr,omitempty"`
-	Path  string        `json:"path,omitempty"` // by which it is reached, as in PeerInfo
+	Path  string        `json:"path,omitempty"` // as in PeerInfo
 	RTT   time.Duration `json:"rtt_ns,omitempty"`
-	Cause string        `json:"cause,omitempty"` // why it is not reached, in a word or two
+	Cause string        `json:"cause,omitempty"` // why the dial failed, in a word or two
 }
 
 // doctor returns the checks over the parts that this node has.
@@ -49,32 +49,32 @@ func (n *Node) doctor() *doctor.Doctor {
 	}
 	if n.host != nil {
 		d.Network = doctor.Network{Host: n.host, Relays: n.relays, Paths: n.paths, DHT: n.dht, Exchange: n.exchange,
-			Routes: n.routes, Visits: &n.visits, Bootstrap: n.bootstrap, PrefersDefaultPort: n.wantsPort}
+			Routes: n.routes, Visits: &n.visits, Bootstrap: n.bootstrap, Private: n.private, PrefersDefaultPort: n.wantsPort}
 	}
 	return d
 }
 
-// Doctor looks at all that can be wrong with the node, and yields what it finds, one thing after the other.
+// Doctor checks the node's storage, clock, connectivity, NAT, relay reservations and DHT, and yields one finding per check.
 func (n *Node) Doctor(ctx context.Context) iter.Seq[Finding] {
 	return n.findings(ctx, (*doctor.Doctor).Node)
 }
 
-// DoctorContent looks for what keeps others' content from getting here, or that which is here from getting to
-// others, and yields what it finds as soon as it is known. It takes half a minute at most.
+// DoctorContent checks whether missing content can be fetched, or whether peers can fetch local content. It yields
+// each finding as soon as it is known, and takes at most 30 seconds.
 func (n *Node) DoctorContent(ctx context.Context, path unixfs.Path) iter.Seq[Finding] {
 	path.Segments = slices.Clone(path.Segments)
 	return n.findings(ctx, func(d *doctor.Doctor, ctx context.Context) iter.Seq[doctor.Finding] { return d.Content(ctx, path) })
 }
 
-// DoctorPeer reports how a peer is reached, or why it is not, and what is known of it, as soon as it is. Without
-// addresses it is looked for in the DHT. It takes half a minute at most.
+// DoctorPeer reports the path to a peer or why the dial fails, and the peer's score, protocols and clock. A peer
+// without addresses is looked up in the DHT. It takes at most 30 seconds.
 func (n *Node) DoctorPeer(ctx context.Context, ai peer.AddrInfo) iter.Seq[Finding] {
 	ai = cloneAddrs(ai)
 	return n.findings(ctx, func(d *doctor.Doctor, ctx context.Context) iter.Seq[doctor.Finding] { return d.Peer(ctx, ai) })
 }
 
-// DoctorOf looks for what is wrong with one thing: content, by its CID, a path or a ticket, or a peer, by its ID or
-// an address. The error says that it is none of these.
+// DoctorOf diagnoses content, given as a CID, path or ticket, or a peer, given as an ID or multiaddr.
+// It returns an error if about is none of these.
 func (n *Node) DoctorOf(ctx context.Context, about string) (iter.Seq[Finding], error) {
 	if err := n.life.Err(); err != nil {
 		return nil, err
@@ -93,7 +93,7 @@ func (n *Node) DoctorOf(ctx context.Context, about string) (iter.Seq[Finding], e
 		}
 		return n.DoctorPeer(ctx, ai), nil
 	}
-	// Old peer IDs look like old CIDs, which are more.
+	// A peer ID that starts with Qm is also a CIDv0, which is the likelier meaning.
 	if id, err := peer.Decode(about); err == nil && !strings.HasPrefix(about, "Qm") {
 		return n.DoctorPeer(ctx, peer.AddrInfo{ID: id}), nil
 	}
@@ -111,7 +111,7 @@ func (n *Node) findings(ctx context.Context, look func(*doctor.Doctor, context.C
 	return func(yield func(Finding) bool) {
 		for f, err := range all {
 			if err != nil {
-				f = doctor.Finding{Name: "node", State: doctor.Problem, Found: err.Error(), Do: "open the node again"}
+				f = doctor.Finding{Name: "node", State: doctor.Problem, Found: err.Error(), Do: "start the node again with p2pnode daemon"}
 			}
 			if !yield(Finding{Name: f.Name, State: FindingState(f.State), Found: f.Found, Do: f.Do,
 				Peer: f.Peer, Addr: f.Addr, Path: f.Path, RTT: f.RTT, Cause: f.Cause}) {

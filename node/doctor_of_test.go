@@ -20,8 +20,8 @@ func about(t *testing.T, n *node.Node, what string) map[string]node.Finding {
 	}
 	all := make(map[string]node.Finding)
 	for f := range list {
-		if f.Name == "" || f.Found == "" || f.State == node.FindingProblem && f.Do == "" {
-			t.Errorf("says too little: %+v", f)
+		if f.Name == "" || f.Found == "" || (f.State == node.FindingOK) != (f.Do == "") {
+			t.Errorf("want a name, a text, and a remedy exactly if it is not ok: %+v", f)
 		}
 		all[f.Name] = f
 	}
@@ -37,7 +37,7 @@ func TestDoctorContent(t *testing.T) {
 	}
 	c := link.Cid
 	all := about(t, fetcher, c.String())
-	state(t, all, "here", node.FindingOK, "not here")
+	state(t, all, "here", node.FindingOK, "not stored locally")
 	state(t, all, "peers", node.FindingProblem, "no peer")
 	state(t, all, "verdict", node.FindingProblem, "")
 
@@ -46,14 +46,14 @@ func TestDoctorContent(t *testing.T) {
 	}
 	all = about(t, fetcher, c.String()+"/a/path")
 	state(t, all, "provider", node.FindingOK, holder.ID().String())
-	if p := all["provider"]; p.Path != "direct" || p.Peer != holder.ID().String() || !strings.Contains(p.Found, "has it") {
+	if p := all["provider"]; p.Path != "direct" || p.Peer != holder.ID().String() || !strings.Contains(p.Found, "has the content") {
 		t.Errorf("got %+v", p)
 	}
 	state(t, all, "verdict", node.FindingOK, "can be fetched")
 
 	all = about(t, holder, "/ipfs/"+c.String())
-	state(t, all, "here", node.FindingOK, "all of it")
-	state(t, all, "verdict", node.FindingOK, "without the network")
+	state(t, all, "here", node.FindingOK, "all of the content")
+	state(t, all, "verdict", node.FindingWarning, "unable to reach this node") // it listens on loopback
 	if _, told := all["provided"]; !told {
 		t.Error("does not say whether it is provided")
 	}
@@ -63,7 +63,7 @@ func TestDoctorContent(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	state(t, about(t, fetcher, missing.String()), "verdict", node.FindingProblem, "nobody")
+	state(t, about(t, fetcher, missing.String()), "verdict", node.FindingProblem, "no provider was found")
 }
 
 // TestDoctorPeer: how a peer is reached, or why it is not.
@@ -71,9 +71,9 @@ func TestDoctorPeer(t *testing.T) {
 	n, other := online(t, node.Options{}), online(t, node.Options{Network: "other"})
 	all := about(t, n, other.Addrs()[0])
 	state(t, all, "standing", node.FindingOK, "")
-	state(t, all, "path", node.FindingOK, "directly by ")
-	state(t, all, "ping", node.FindingOK, "answers after")
-	state(t, all, "program", node.FindingOK, "exchanges blocks")
+	state(t, all, "path", node.FindingOK, "directly over ")
+	state(t, all, "ping", node.FindingOK, "round-trip time")
+	state(t, all, "program", node.FindingOK, "block exchange")
 	state(t, all, "network", node.FindingWarning, "network other")
 	state(t, all, "clock", node.FindingOK, "")
 
@@ -91,7 +91,7 @@ func TestDoctorPeer(t *testing.T) {
 		t.Fatal(err)
 	}
 	all = about(t, n, addr)
-	state(t, all, "address", node.FindingWarning, "refused")
+	state(t, all, "address", node.FindingWarning, "refuses connections")
 	state(t, all, "path", node.FindingProblem, "refuses connections")
 	state(t, about(t, n, n.ID().String()), "path", node.FindingOK, "itself")
 }
@@ -120,9 +120,9 @@ func TestDoctorTicket(t *testing.T) {
 	}
 	all := about(t, n, text)
 	state(t, all, "ticket", node.FindingOK, `"note"`)
-	state(t, all, "provider", node.FindingOK, "and has it")
+	state(t, all, "provider", node.FindingOK, "has the content")
 	state(t, all, "verdict", node.FindingOK, "can be fetched")
-	if do := all["verdict"].Do; strings.Contains(do, link.Cid.String()) || strings.Contains(do, text) {
+	if do := all["verdict"].Found + all["verdict"].Do; strings.Contains(do, link.Cid.String()) || strings.Contains(do, text) {
 		t.Errorf("names what is unlisted: %s", do)
 	}
 	all = about(t, other, text)
@@ -130,7 +130,7 @@ func TestDoctorTicket(t *testing.T) {
 	if len(all) != 1 {
 		t.Errorf("goes on with %v", all)
 	}
-	if f := about(t, holder, text)["provided"]; !strings.Contains(f.Found, "the network was ") { // told, or not told yet
+	if f := about(t, holder, text)["provided"]; !strings.Contains(f.Found, "the provider record ") { // published, or not yet
 		t.Errorf("got %+v", f)
 	}
 }

@@ -20,8 +20,8 @@ func findings(t *testing.T, n *node.Node) map[string]node.Finding {
 	t.Helper()
 	all := make(map[string]node.Finding)
 	for f := range n.Doctor(t.Context()) {
-		if f.Found == "" || f.State != node.FindingOK && f.Do == "" {
-			t.Errorf("says too little: %+v", f)
+		if f.Found == "" || (f.State == node.FindingOK) != (f.Do == "") {
+			t.Errorf("want a text, and a remedy exactly if it is not ok: %+v", f)
 		}
 		all[f.Name] = f
 	}
@@ -43,6 +43,7 @@ func TestDoctor(t *testing.T) {
 	state(t, all, "ports", node.FindingOK, "tcp ")
 	state(t, all, "peers", node.FindingProblem, "no peer")
 	state(t, all, "dht", node.FindingProblem, "empty")
+	state(t, all, "relay", node.FindingWarning, "no relay reservation")
 	state(t, all, "banned", node.FindingOK, "no peer")
 
 	friend := online(t, node.Options{})
@@ -52,7 +53,7 @@ func TestDoctor(t *testing.T) {
 	until(t, "peer in the table", func() bool { return alone.Stats().DHT.TableSize > 0 })
 	all = findings(t, alone)
 	state(t, all, "peers", node.FindingOK, "1")
-	state(t, all, "dht", node.FindingOK, "1, known before the last start: 0")
+	state(t, all, "dht", node.FindingOK, "1 peer in the routing table, 0 known before")
 
 	offline, err := node.Open(t.Context(), node.Options{Repo: t.TempDir(), Offline: true})
 	if err != nil {
@@ -90,7 +91,7 @@ func TestDoctorJoin(t *testing.T) {
 	key := func(b byte) []byte { return bytes.Repeat([]byte{b}, 32) }
 	other := online(t, node.Options{PSK: key(1)})
 	n := online(t, node.Options{PSK: key(2), Bootstrap: other.Addrs()})
-	state(t, findings(t, n), "peers", node.FindingProblem, "another private-network key")
+	state(t, findings(t, n), "peers", node.FindingProblem, "different pre-shared key")
 }
 
 // The clock is said to be behind if it is so by those of most peers, and not by that of one.
@@ -120,7 +121,7 @@ func TestGetAlone(t *testing.T) {
 	began := time.Now()
 	_, err = n.Get(t.Context(), path)
 	var missing *exchange.NotFoundError
-	if !errors.As(err, &missing) || !strings.Contains(err.Error(), "another private-network key") || !strings.Contains(missing.Remedy(), "psk_file") {
+	if !errors.As(err, &missing) || !strings.Contains(err.Error(), "different pre-shared key") || !strings.Contains(missing.Remedy(), "psk_file") {
 		t.Errorf("got %v", err)
 	}
 	if took := time.Since(began); took > 15*time.Second { // 10 and what a busy machine takes

@@ -75,27 +75,27 @@ func (n *Node) membership() condition {
 	if time.Since(n.began) < joinGrace {
 		return condition{}
 	}
-	return condition{"alone", slog.LevelInfo, "no peer of the network is known; p2pnode doctor says why", []any{"network", n.network}}
+	return condition{"alone", slog.LevelInfo, "the routing table is empty; run p2pnode doctor", []any{"network", n.network}}
 }
 
 func (n *Node) reachability() condition {
 	switch s := n.relays.State(); {
 	case s.Verdict == network.ReachabilityPublic:
-		return condition{"reachable", slog.LevelInfo, "reachable directly", []any{"addrs", n.Addrs()}}
+		return condition{"reachable", slog.LevelInfo, "reachable at a public address", []any{"addrs", n.Addrs()}}
 	case len(s.Relays) > 0:
 		return condition{"relayed", slog.LevelInfo, "reachable through relays", []any{"relays", s.Relays}}
 	case !s.Used || time.Since(n.began) < joinGrace:
 		return condition{}
 	}
-	return condition{"local", slog.LevelInfo, "no public address or relay; probably reachable only from the local network", nil}
+	return condition{"local", slog.LevelInfo, "no public address or relay reservation; probably reachable only from the local network", nil}
 }
 
 func (n *Node) writability() condition {
 	switch err := n.writable(); {
 	case errors.Is(err, disk.ErrFull):
-		return condition{"full", slog.LevelWarn, "storage is full; unpin something, raise storage_max or free disk space", []any{"err", err}}
+		return condition{"full", slog.LevelWarn, "storage is full; free disk space, raise storage_max, or run p2pnode pin rm CID", []any{"err", err}}
 	case err != nil:
-		return condition{"read-only", slog.LevelWarn, "the repo takes no writes", []any{"err", err}}
+		return condition{"read-only", slog.LevelWarn, "the repo is not writable; run p2pnode doctor", []any{"err", err}}
 	}
-	return condition{"writable", slog.LevelInfo, "the repo takes writes again", nil}
+	return condition{"writable", slog.LevelInfo, "the repo is writable again", nil}
 }

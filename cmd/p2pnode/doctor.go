@@ -3,7 +3,6 @@ package main
 import (
 	"context"
 	"errors"
-	"fmt"
 	"io/fs"
 	"iter"
 	"os"
@@ -16,12 +15,16 @@ import (
 	"github.com/p2pnode/p2pnode/node"
 )
 
+// doctorSilence is how long doctor runs before it notes that the verdict is still to come.
+const doctorSilence = time.Second
+
 func doctorCommand(a *app) *cobra.Command {
 	return &cobra.Command{
 		Use:   "doctor [REF|PEER|TICKET]",
 		Short: "Diagnose the node, a failing download or an unreachable peer",
-		Long: "Check the disk, ports, peers and DHT. Each line shows a state (ok, warning or problem), the\n" +
-			"check and its finding, followed by advice if there is any. -q prints only warnings and problems.\n\n" +
+		Long: "Check the disk, ports, peers, NAT, relay reservations and DHT. The verdict comes first, then the\n" +
+			"findings, worst first: a state (ok, warning or problem), the check and its result. A remedy follows\n" +
+			"each warning and problem; -q prints only those. The exit code is 0 whatever the checks find.\n\n" +
 			"With a REF, doctor reports whether the content is local, which peers provide it, and how each is\n" +
 			"reached. With a PEER (an ID or address), it reports the route to the peer or the reason there is\n" +
 			"none. Both take at most 30 seconds.\n\n" +
@@ -37,7 +40,15 @@ func doctorCommand(a *app) *cobra.Command {
 			if err != nil {
 				return err
 			}
-			look := func(b *backend) error { return a.printFindings(b.DoctorOf(ctx, about)) }
+			look := func(b *backend) error {
+				if !a.json {
+					defer time.AfterFunc(doctorSilence, func() { a.note("checking; this can take up to 30 seconds") }).Stop()
+				}
+				if b.node != nil {
+					return a.printFindings(withoutDaemon(b.DoctorOf(ctx, about)))
+				}
+				return a.printFindings(b.DoctorOf(ctx, about))
+			}
 			if !ticket.Is(about) {
 				return a.with(ctx, look)
 			}
@@ -46,8 +57,8 @@ func doctorCommand(a *app) *cobra.Command {
 	}
 }
 
-// withTicket runs f on a node in the network of a ticket, if that is good. What an interrupted get has left for it
-// stays.
+// withTicket runs f on a node in the ticket's network, unless the ticket has expired. It keeps the blocks of an
+// interrupted get.
 func (a *app) withTicket(ctx context.Context, text string, f func(*backend) error) error {
 	t, err := ticket.Parse(text)
 	if err != nil {
@@ -55,8 +66,8 @@ func (a *app) withTicket(ctx context.Context, text string, f func(*backend) erro
 	}
 	if t.Expired(time.Now()) {
 		return a.printFindings(func(yield func(node.Finding, error) bool) {
-			yield(node.Finding{Name: "ticket", State: node.FindingProblem, Found: "it has expired, on " + t.Expires.Local().Format(time.DateTime),
-				Do: "ask who made it for a new one"}, nil)
+			yield(node.Finding{Name: "ticket", State: node.FindingProblem, Found: "the ticket expired at " + t.Expires.Local().Format(time.DateTime),
+				Do: "ask the sender for a new ticket, from p2pnode share PATH"}, nil)
 		})
 	}
 	_, fresh := os.Stat(filepath.Join(cacheFolder(), folderOf(t)))
@@ -71,28 +82,19 @@ func (a *app) withTicket(ctx context.Context, text string, f func(*backend) erro
 	return err
 }
 
-func (a *app) printFindings(findings iter.Seq2[node.Finding, error]) error {
-	for f, err := range findings {
-		if err == nil {
-			err = a.printFinding(f)
+// withoutDaemon corrects the verdict on local content for a node that ends with this command, and so serves no peer.
+func withoutDaemon(findings iter.Seq2[node.Finding, error]) iter.Seq2[node.Finding, error] {
+	return func(yield func(node.Finding, error) bool) {
+		local := false
+		for f, err := range findings {
+			local = local || f.Name == "provided"
+			if local && f.Name == verdictName && f.State != node.FindingProblem {
+				f = node.Finding{Name: verdictName, State: node.FindingWarning, Do: "start the node with p2pnode daemon",
+					Found: "the content is stored locally, but no daemon is running to serve it"}
+			}
+			if !yield(f, err) {
+				return
+			}
 		}
-		if err != nil {
-			return err
-		}
 	}
-	return a.end()
-}
-
-func (a *app) printFinding(f node.Finding) error {
-	if a.json {
-		return a.emit("item", f)
-	}
-	if a.quiet && f.State == node.FindingOK {
-		return nil
-	}
-	_, err := fmt.Fprintf(a.stdout, "%-8s %-8s %s\n", f.State, f.Name, display(f.Found))
-	if err == nil && f.Do != "" {
-		_, err = fmt.Fprintf(a.stdout, "%17s %s\n", "→", display(f.Do))
-	}
-	return err
 }

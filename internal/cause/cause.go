@@ -1,7 +1,7 @@
-// Package cause says why a peer could not be reached, as somebody would who knows networks: what is
-// wrong, and what to do. It reads the errors of libp2p's dials, and dials nobody itself.
+// Package cause classifies libp2p dial errors (connection refused, timeout, NAT without a relay, failed hole punching,
+// wrong pre-shared key) and gives each class a description and a remedy. It dials nothing itself.
 //
-// Invariant: what is not understood is Unknown, and never taken for something else.
+// Invariant: an unrecognised error is Unknown, never a guess.
 package cause
 
 import (
@@ -22,26 +22,26 @@ import (
 // Cause is why a peer, or one of its addresses, could not be reached.
 type Cause string
 
-// The causes.
+// The causes. Their values appear in JSON and must not change.
 const (
 	Unknown   Cause = "unknown"
-	Refused   Cause = "refused"       // the machine is there, and the program is not
-	Silent    Cause = "no answer"     // nothing came back
-	Router    Cause = "router"        // it has private addresses only, which lead elsewhere from here
-	Routers   Cause = "both routers"  // so has this node
-	Unrelayed Cause = "left relay"    // its relay has no place for it any more, or is gone itself
-	Limited   Cause = "limited relay" // which carries no more than it takes to punch a hole, and there is none
-	Key       Cause = "other key"     // somebody answers who does not understand
+	Refused   Cause = "refused"       // nothing listens on the port
+	Silent    Cause = "no answer"     // the dial timed out
+	Router    Cause = "router"        // the peer has only private addresses: it is behind NAT
+	Routers   Cause = "both routers"  // both the peer and this node are behind NAT
+	Unrelayed Cause = "left relay"    // the relay is down, or the peer has no reservation there
+	Limited   Cause = "limited relay" // hole punching failed, and the relay carries no content
+	Key       Cause = "other key"     // the security handshake failed
 	Stranger  Cause = "other peer"    // another peer answers there
 	Banned    Cause = "banned"
-	Nowhere   Cause = "no address"      // nobody knows one
+	Nowhere   Cause = "no address"      // no address is known
 	Skipped   Cause = "not tried"       // this node cannot dial such an address, or has just done so
-	NoWay     Cause = "no way"          // this machine has no network that leads there
+	NoWay     Cause = "no way"          // no route to the network
 	Clock     Cause = "clock is behind" // of this machine
 )
 
 // ErrNoHole means that only a limited relay leads to a peer, and hole punching has failed.
-var ErrNoHole = errors.New("the routers let no direct connection through, and the relay carries no data")
+var ErrNoHole = errors.New("hole punching between the NAT routers failed, and the limited relay carries no content")
 
 // Miss is an address at which a peer was not reached.
 type Miss struct {
@@ -78,7 +78,7 @@ func dials(err error) []*swarm.DialError {
 	return nil
 }
 
-// Of tells why a dial has failed.
+// Of classifies a dial error.
 func Of(err error) Cause {
 	switch {
 	case errors.Is(err, swarm.ErrGaterDisallowedConnection):

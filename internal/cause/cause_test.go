@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 	"testing"
 
 	"github.com/libp2p/go-libp2p"
@@ -139,7 +140,7 @@ func TestWords(t *testing.T) {
 	all := []cause.Cause{cause.Refused, cause.Silent, cause.Router, cause.Routers, cause.Unrelayed, cause.Limited, cause.Key, cause.Stranger, cause.Banned, cause.Nowhere, cause.Skipped, cause.NoWay, cause.Clock}
 	var said []string
 	for _, c := range all {
-		if c.Words() == cause.Unknown.Words() || slices.Contains(said, c.Words()) || c.Remedy() == "" {
+		if c.Words() == cause.Unknown.Words() || slices.Contains(said, c.Words()) || c.Remedy() == "" || c.DialRemedy() == "" || strings.Contains(c.DialRemedy(), "sender") {
 			t.Errorf("%s: %q, %q", c, c.Words(), c.Remedy())
 		}
 		said = append(said, c.Words())

@@ -1,67 +1,76 @@
 package cause
 
-// Words say the cause of a peer, in a sentence of which the subject is left out.
+// Words describes the cause as a predicate: the caller puts the peer in front, as in "the provider " + c.Words().
 func (c Cause) Words() string {
 	switch c {
 	case Refused:
-		return "refuses connections: the machine is on, and the node is not"
+		return "refuses connections: the machine is up, but no node listens on that port"
 	case Silent:
-		return "does not answer: it is off, or behind a router or firewall that lets nobody in"
+		return "does not respond: it is offline, or behind a NAT router or firewall"
 	case Router:
-		return "is behind a router (NAT) and has no relay, or it is gone"
+		return "is offline, or behind a NAT router with no relay reservation"
 	case Routers:
-		return "is behind a router (NAT), as this node is, and there is no relay to pass both; or it is gone"
+		return "is offline, or behind a NAT router like this node, with no relay between them"
 	case Unrelayed:
-		return "cannot be reached through its relay: it is off, or has lost its connection"
+		return "is unreachable through its relay: the peer or the relay is offline, or the reservation has ended"
 	case Limited:
-		return "is reached only through a relay that carries little data, and hole punching failed: the routers let no direct connection through"
+		return "is reachable only through a limited relay, which carries no content, and hole punching between the NAT routers failed"
 	case Key:
-		return "accepts connections, and does not understand this node: it has another private-network key"
+		return "fails the security handshake: it probably has a different pre-shared key"
 	case Stranger:
-		return "has moved: another peer answers at its address"
+		return "is no longer at its address: a different peer ID answers there"
 	case Banned:
-		return "is banned here"
+		return "is banned by this node"
 	case Nowhere:
-		return "has told nobody an address"
+		return "has no known address"
 	case Skipped:
 		return "has no address that this node can dial"
 	case NoWay:
-		return "cannot be reached from this machine, which has no network that leads there"
+		return "is unreachable: this machine has no route to its network"
 	case Clock:
-		return "is refused, because the clock of this machine is behind"
+		return "has a certificate that is not valid yet: this machine's clock is behind"
 	}
-	return "could not be reached"
+	return "is unreachable"
 }
 
-// What the sender can do to be reached from another network.
-const (
-	viaRelay = "--via RELAY, where RELAY is a machine with a public address that runs p2pnode daemon --relay"
-	widen    = "ask the sender to share again with --internet, with --port-mapping, or with " + viaRelay
-)
+const viaRelay = "--via RELAY, where RELAY is the address of a public machine that runs p2pnode daemon --relay"
 
-// Remedy is what to do about it; empty if nothing is known that helps.
+// Remedy returns advice for a receiver that cannot reach the sender of some content. It is empty for Unknown.
 func (c Cause) Remedy() string {
+	const reshare = "share again with --internet, --port-mapping or " + viaRelay
 	switch c {
 	case Refused:
-		return "start p2pnode daemon there"
-	case Silent:
-		return "see that it runs; if it is behind a router, " + widen
-	case Router, Routers:
-		return widen
+		return "ask the sender to keep p2pnode share or p2pnode daemon running"
+	case Silent, Router, Routers:
+		return "check that the sender is online; if it is on another network, ask it to " + reshare
 	case Limited:
-		return "ask the sender to share again with --port-mapping, or with " + viaRelay
+		return "ask the sender to share again with --port-mapping or " + viaRelay
+	}
+	return c.DialRemedy()
+}
+
+// DialRemedy is Remedy for a peer that is dialled for its own sake, such as a bootstrap peer. It is empty for Unknown.
+func (c Cause) DialRemedy() string {
+	const open = "start it with p2pnode daemon --port-mapping, or connect it to a public machine that runs p2pnode daemon --relay"
+	switch c {
+	case Refused:
+		return "run p2pnode daemon on that machine; p2pnode id there prints its current addresses"
+	case Silent, Router, Routers:
+		return "check that the peer is online; if it is behind NAT, " + open
+	case Limited:
+		return "on the peer's machine, " + open
 	case Unrelayed, Stranger, Nowhere:
-		return "see that it runs and is connected: p2pnode doctor, there"
+		return "run p2pnode doctor on the peer's machine; p2pnode id there prints its current addresses"
 	case Key:
-		return "give both the same psk_file, or none: p2pnode config get psk_file"
+		return "give both nodes the same key, or none; p2pnode config get psk_file prints the key's path"
 	case Banned:
-		return "p2pnode peers allow PEER lets it come back"
+		return "lift the ban with p2pnode peers allow PEER"
 	case Skipped:
-		return "see that both can speak a transport: a node with a psk_file has TCP alone"
+		return "compare the transports that p2pnode id prints on both machines; a node with a psk_file cannot use QUIC"
 	case NoWay:
-		return "see that this machine is online, and with which of IPv4 and IPv6"
+		return "check that this machine is online, and that p2pnode id shows the same IP version (IPv4 or IPv6) on both machines"
 	case Clock:
-		return "set the clock"
+		return "set this machine's clock"
 	}
 	return ""
 }

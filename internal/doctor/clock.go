@@ -9,28 +9,30 @@ import (
 	"github.com/libp2p/go-libp2p/core/peer"
 )
 
-// clockOff is by how much a clock must be wrong to matter to anybody.
+// clockOff is the smallest clock skew that is reported.
 const clockOff = 5 * time.Minute
 
-// checkClock compares the clock here with those of peers. It does not find a clock that is ahead.
+// checkClock compares the local clock with those of peers. It cannot detect a clock that is ahead.
 func (d *Doctor) checkClock(context.Context) Finding {
-	shows := "the clock shows " + time.Now().UTC().Format("2006-01-02 15:04 UTC")
+	now := "system time is " + utc(time.Now())
 	if by := d.Clocks.Behind(); by >= clockOff {
-		return Finding{State: Problem, Found: fmt.Sprintf("%s, and is behind those of most peers by %s or more", shows, strings.TrimSuffix(by.Round(time.Minute).String(), "0s")),
-			Do: "set it: other software refuses connections by it, and edits of documents get wrong times"}
+		return problem(fmt.Sprintf("%s, behind most peers by %s or more: TLS handshakes can fail, and document edits get wrong timestamps", now, minutes(by)),
+			"set the clock or enable time synchronisation (with systemd: timedatectl set-ntp true)")
 	}
-	return Finding{State: OK, Found: shows}
+	return ok(now)
 }
 
-// checkPeerClock tells of the clock of one peer. It does not find one that is behind.
+// checkPeerClock compares a peer's clock with the local one. It cannot detect a peer that is behind.
 func (d *Doctor) checkPeerClock(p peer.ID) Finding {
 	ahead, known := d.Clocks.Ahead(p)
 	switch {
 	case !known:
-		return Finding{State: OK, Found: "it has not said what time it has"}
+		return ok("the peer has not reported its time")
 	case ahead >= clockOff:
-		return Finding{State: Warning, Found: fmt.Sprintf("its clock is ahead of this one by %s or more", strings.TrimSuffix(ahead.Round(time.Minute).String(), "0s")),
-			Do: "p2pnode doctor says whether it is this one that is wrong; set the one that is"}
+		return warning(fmt.Sprintf("the peer's clock is ahead of this machine's by %s or more", minutes(ahead)),
+			"set the clock that is wrong; p2pnode doctor compares this machine's with other peers")
 	}
-	return Finding{State: OK, Found: "its clock is not ahead of this one"}
+	return ok("the peer's clock is not ahead of this machine's")
 }
+
+func minutes(d time.Duration) string { return strings.TrimSuffix(d.Round(time.Minute).String(), "0s") }

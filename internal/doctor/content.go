@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"iter"
 	"slices"
-	"strings"
 	"sync"
 	"time"
 
@@ -13,8 +12,6 @@ import (
 	"github.com/libp2p/go-libp2p/core/peer"
 
 	"github.com/p2pnode/p2pnode/block"
-	"github.com/p2pnode/p2pnode/internal/cause"
-	"github.com/p2pnode/p2pnode/internal/reach"
 	"github.com/p2pnode/p2pnode/unixfs"
 )
 
@@ -40,17 +37,17 @@ type search struct {
 // as soon as it is known. It takes diagnoseTime at most.
 func (d *Doctor) Content(ctx context.Context, path unixfs.Path) iter.Seq[Finding] {
 	if !path.Root.Defined() {
-		return slices.Values([]Finding{{Name: "here", State: Problem, Found: block.ErrUndefined.Error(), Do: "name the content by its CID"}})
+		return slices.Values([]Finding{problem(block.ErrUndefined.Error(), "name the content: p2pnode doctor CID").named("here")})
 	}
 	return func(yield func(Finding) bool) {
 		ctx, cancel := context.WithTimeout(ctx, diagnoseTime)
 		defer cancel()
 		here, p := d.checkHere(ctx, path)
 		switch {
-		case !yield(here), here.State == Problem:
+		case !yield(here.named("here")), here.State == Problem:
 			return
 		case d.Host == nil:
-			yield(offline())
+			_ = yield(offline()) && yield(offlineVerdict(p).named("verdict"))
 			return
 		case p.whole():
 			d.asProvider(ctx, path.Root, yield)
@@ -64,19 +61,14 @@ func (d *Doctor) Content(ctx context.Context, path unixfs.Path) iter.Seq[Finding
 	}
 }
 
-// asProvider reports whether others can get from here what is here.
+// asProvider reports whether peers can find and fetch content that is stored locally.
 func (d *Doctor) asProvider(ctx context.Context, root cid.Cid, yield func(Finding) bool) {
-	f := d.checkReach(ctx)
-	f.Name = "reach"
-	if yield(d.checkProvided(ctx, root)) && yield(f) {
-		yield(Finding{Name: "verdict", State: OK, Found: "get finds it here, without the network",
-			Do: "if somebody else cannot get it: p2pnode doctor " + d.nameOf(unixfs.Path{Root: root}) + ", there"})
-	}
+	provided, reached := d.checkProvided(ctx, root).named("provided"), d.checkReach(ctx).named("reach")
+	_ = yield(provided) && yield(reached) && yield(providerVerdict(provided, reached).named("verdict"))
 }
 
-// checkProvided reports whether the network knows that this node has c.
+// checkProvided reports whether the DHT has this node's provider record for c.
 func (d *Doctor) checkProvided(ctx context.Context, c cid.Cid) Finding {
-	f := Finding{Name: "provided", State: OK}
 	name := c
 	key, unlisted := d.Tickets.Unlisted(c)
 	if unlisted {
@@ -85,24 +77,21 @@ func (d *Doctor) checkProvided(ctx context.Context, c cid.Cid) Finding {
 	at, ordered, err := d.DHT.Provided(ctx, name)
 	switch {
 	case err != nil:
-		f.State, f.Found, f.Do = Problem, err.Error(), "see that the repo can be read: p2pnode doctor"
+		return problem(err.Error(), "check the repo's disk with p2pnode doctor")
 	case !at.IsZero():
-		f.Found = "the network was told that it is here: " + at.UTC().Format("2006-01-02 15:04 UTC")
+		return ok("the provider record was published at " + utc(at))
 	case ordered:
-		f.State, f.Found, f.Do = Warning, "the network was not told yet that it is here", "wait a moment; if it stays so, p2pnode doctor says what is wrong with the network"
+		return warning("the provider record is not published yet", "wait a minute; if this persists, "+checkNode)
 	case unlisted: // providing c would publish it
-		f.Found = "the network is not told that it is here: only peers that are connected get it, with the ticket"
-	default:
-		f.Found, f.Do = "the network is not told that it is here: only peers that are connected get it", "p2pnode provide "+c.String()
+		return ok("no provider record: receivers use the addresses in the ticket")
 	}
-	return f
+	return warning("no provider record: only connected peers can find the content here", "publish one with p2pnode provide "+c.String())
 }
 
 // asFetcher looks for peers that have what is missing here.
 func (d *Doctor) asFetcher(ctx context.Context, path unixfs.Path, want cid.Cid, yield func(Finding) bool) {
 	if len(d.Host.Network().Peers()) == 0 {
-		f := d.checkPeers(ctx)
-		f.Name = "peers"
+		f := d.checkPeers(ctx).named("peers")
 		if f.State == Problem && !yield(f) {
 			return
 		}
@@ -125,21 +114,13 @@ func (d *Doctor) asFetcher(ctx context.Context, path unixfs.Path, want cid.Cid, 
 		case holder:
 			all, f = append(all, x), x.Finding
 		case search:
-			s, f = x, d.searched(x)
+			s, f = x, d.searched(x).named("search")
 		}
 		if !yield(f) {
 			return
 		}
 	}
-	yield(verdict(d.nameOf(path), s, all))
-}
-
-// nameOf is by what somebody gets it. What is found by ticket alone has no other name for others.
-func (d *Doctor) nameOf(path unixfs.Path) string {
-	if _, unlisted := d.Tickets.Unlisted(path.Root); unlisted {
-		return "with the ticket"
-	}
-	return strings.TrimPrefix(path.String(), "/ipfs/")
+	yield(verdict(s, all).named("verdict"))
 }
 
 // findHolders sends those who may have want, and how the search for them went. Peers that are connected are
@@ -190,62 +171,21 @@ func (d *Doctor) findHolders(ctx context.Context, looks *sync.WaitGroup, root, w
 	}
 }
 
-// searched tells how a search went.
+// searched reports on a provider lookup.
 func (d *Doctor) searched(s search) Finding {
-	f := Finding{Name: "search", State: OK}
-	took := s.took.Round(100 * time.Millisecond)
+	took := max(s.took.Round(time.Millisecond), time.Millisecond)
 	switch {
 	case s.named > 0:
-		f.Found = fmt.Sprintf("peers that say they have it: %d; the first was named after %s, and the search took %s", s.named, s.first.Round(10*time.Millisecond), took)
+		found := fmt.Sprintf("found %s in %s, the first after %s", count(s.named, "provider"), took, max(s.first.Round(time.Millisecond), time.Millisecond))
 		if s.cut {
-			f.Found += ", and was not ended"
+			found += "; the lookup was cut short"
 		}
+		return ok(found)
 	case s.cut:
-		f.State, f.Found, f.Do = Problem, fmt.Sprintf("nobody was named who has it within %s", took), "p2pnode doctor says how this node stands in the network"
+		return problem(fmt.Sprintf("the provider lookup timed out after %s", took), checkNode)
 	case s.err != nil:
-		f.State, f.Found, f.Do = Problem, s.err.Error(), "p2pnode peers connect MULTIADDR joins a network"
-	default:
-		f.State, f.Found = Problem, fmt.Sprintf("nobody in the network %s says that they have it; the search took %s", d.DHT.Stats().Network, took)
-		f.Do = "on a machine that has it, p2pnode doctor with the same CID says whether the network knows; p2pnode status says which network it is in"
+		return problem("the provider lookup failed: "+s.err.Error(), joinNetwork)
 	}
-	return f
-}
-
-// verdict is what follows from all that was found.
-func verdict(name string, s search, all []holder) Finding {
-	f := Finding{Name: "verdict", State: Problem}
-	get := "p2pnode get " + name
-	count := make(map[holding]int)
-	direct := 0
-	why := cause.Unknown
-	for _, h := range all {
-		count[h.state]++
-		if h.state == holds && h.Path != string(reach.Relayed) {
-			direct++
-		}
-		if h.state == unreached {
-			why = h.cause
-		}
-	}
-	switch {
-	case count[withdrawn] > 0:
-		f.Found, f.Do = "the issuer has withdrawn the ticket", "ask who made it for a new one"
-	case direct > 0:
-		f.State, f.Found, f.Do = OK, fmt.Sprintf("it can be fetched: peers that have it and are reached: %d", count[holds]), get
-	case count[holds] > 0:
-		f.State, f.Found, f.Do = OK, "it can be fetched, through a relay: no faster than that carries", get
-	case count[mute] > 0:
-		f.Found, f.Do = "whoever may have it does not answer questions for blocks", "try again in a minute"
-	case count[lacks] > 0:
-		f.Found, f.Do = "those who are said to have it, and are reached, do not have it", "ask whoever has it to add it again"
-	case count[unproven] > 0 && count[unreached] == 0:
-		f.Found, f.Do = "no peer that is reached proves the ticket", "see that its issuer is online and still shares it: p2pnode shares ls, there"
-	case count[unreached] > 0:
-		f.Found, f.Do = fmt.Sprintf("it cannot be fetched now: peers that have it: %d, and none is reached", count[unreached]), why.Remedy()
-	case s.err != nil:
-		f.Found, f.Do = "nobody can be asked who has it", "join a network: p2pnode peers connect MULTIADDR"
-	default:
-		f.Found, f.Do = "nobody has it who could be asked", "see that whoever has it is online, and in the same network"
-	}
-	return f
+	return problem(fmt.Sprintf("no provider record in network %s; the lookup took %s", d.DHT.Stats().Network, took),
+		"run the same p2pnode doctor command on a machine that has the content")
 }

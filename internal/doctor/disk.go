@@ -46,48 +46,52 @@ const (
 )
 
 const (
-	freeDisk     = "free some space; p2pnode gc removes what is not pinned"
-	freeFullDisk = "free some space on the disk, or unpin what is not needed (p2pnode pin ls, p2pnode shares ls) and run p2pnode gc"
-	raiseLimit   = "unpin what is not needed (p2pnode pin ls, p2pnode shares ls), or raise the limit with p2pnode config set storage_max and restart the daemon"
+	unpin        = "remove pins or shares (p2pnode pin rm CID, p2pnode shares rm CID)"
+	freeDisk     = "free some space on the disk; p2pnode gc removes unpinned blocks"
+	freeFullDisk = "free some space on the disk, or " + unpin + " and run p2pnode gc"
+	raiseLimit   = unpin + ", or run p2pnode config set storage_max SIZE and restart the daemon"
 )
 
-// checkDisk reports whether the repo takes new blocks, and which of disk and storage_max is in the way.
+// checkDisk reports whether the repo accepts new blocks, and whether the disk or storage_max limits it.
 func (d *Doctor) checkDisk(ctx context.Context) Finding {
 	if d.Disk == nil {
-		return Finding{State: OK, Found: "blocks are not on a disk of this node's"}
+		return ok("the node has no block store on disk")
 	}
 	if d.ReadOnly {
-		return Finding{State: Warning, Found: "the repo is on a read-only file system, and takes nothing new", Do: "mount it for writing"}
+		return warning("the repo is on a read-only file system: content can be read, but not added", "remount it read-write, or use another repo: p2pnode --repo DIR init")
 	}
 	if err := d.Disk.Writable(); err != nil {
-		return Finding{State: Problem, Found: fmt.Sprintf("the repo takes nothing new: %v", err), Do: freeDisk}
+		return problem("the repo is not writable: "+err.Error(), freeDisk)
 	}
 	err := d.Keeper.Writable()
 	if errors.Is(err, disk.ErrBroken) {
-		return Finding{State: Problem, Found: fmt.Sprintf("the repo takes nothing new: %v", err), Do: "check the disk, restart the daemon and run p2pnode verify"}
+		return problem("the repo is not writable: "+err.Error(), "check the disk, restart the daemon and run p2pnode verify")
 	}
-	f := d.checkRoom(ctx, errors.Is(err, disk.ErrFull))
-	if f.State != OK {
-		d.addDownloads(ctx, &f)
-	}
-	return f
+	return d.withDownloads(ctx, d.checkRoom(ctx, errors.Is(err, disk.ErrFull)))
 }
 
-// addDownloads names the unfinished downloads, which take space and are in no list of pins.
-func (d *Doctor) addDownloads(ctx context.Context, f *Finding) {
+// withDownloads adds the unfinished downloads to a finding of low space: they take space, and no pin lists them.
+func (d *Doctor) withDownloads(ctx context.Context, f Finding) Finding {
+	if f.State == OK {
+		return f
+	}
 	ctx, cancel := context.WithTimeout(ctx, measureTime)
 	defer cancel()
 	list, err := d.Downloads.List(ctx)
 	if err != nil || len(list) == 0 {
-		return
+		return f
 	}
 	var sum int64
 	for _, x := range list {
 		bytes, _ := d.Keeper.StoredBelow(ctx, x.Cid) // a partial sum is still a hint
 		sum += bytes
 	}
-	f.Found += fmt.Sprintf("; unfinished downloads: %d, with about %s", len(list), size(sum))
-	f.Do = "give up unfinished downloads (p2pnode downloads ls, p2pnode downloads rm), or " + f.Do
+	rate := warning
+	if f.State == Problem {
+		rate = problem
+	}
+	return rate(fmt.Sprintf("%s; about %s in %s", f.Found, size(sum), count(len(list), "unfinished download")),
+		"abandon unfinished downloads (p2pnode downloads ls, p2pnode downloads rm CID), or "+f.Do)
 }
 
 // checkRoom reports on the free space. refused means that the last write found none.
@@ -96,24 +100,25 @@ func (d *Doctor) checkRoom(ctx context.Context, refused bool) Finding {
 	limited := s.SizeMax > 0 && (s.FreeBytes < 0 || s.SizeMax-s.TakenBytes < s.FreeBytes) // the limit comes before the disk's end
 	switch level := d.level(ctx, s, limited, refused); {
 	case level == full && limited:
-		return Finding{State: Problem, Found: "the storage limit is reached, and nothing can be added: " + used(s), Do: raiseLimit}
+		return problem("the storage limit is reached, so nothing can be added: "+used(s), raiseLimit)
 	case level == nearlyFull && limited:
-		return Finding{State: Warning, Found: "the storage limit is nearly reached: " + used(s), Do: raiseLimit}
+		return warning("the storage limit is nearly reached: "+used(s), raiseLimit)
 	case level == full && s.FreeBytes >= diskLow:
-		return Finding{State: Problem, Found: "the disk quota is reached, and nothing can be added", Do: freeFullDisk}
+		return problem("the disk quota is reached, so nothing can be added", freeFullDisk)
 	case level == full:
-		return Finding{State: Problem, Found: "the disk is full, and nothing can be added", Do: freeFullDisk}
+		return problem("the disk is full, so nothing can be added", freeFullDisk)
 	}
-	f := Finding{State: OK, Found: fmt.Sprintf("%.1f GB are free", float64(s.FreeBytes)/1e9)}
-	if s.FreeBytes < 0 {
-		f.Found = "the repo can be written to"
-	} else if s.FreeBytes < diskLow {
-		f.State, f.Do = Warning, freeDisk
-	}
+	usage := ""
 	if s.SizeMax > 0 {
-		f.Found += "; " + used(s)
+		usage = "; " + used(s)
 	}
-	return f
+	switch {
+	case s.FreeBytes < 0:
+		return ok("the repo is writable" + usage)
+	case s.FreeBytes < diskLow:
+		return warning("only "+size(s.FreeBytes)+" free"+usage, freeDisk)
+	}
+	return ok(size(s.FreeBytes) + " free" + usage)
 }
 
 // level is how full a store is with blocks that eviction may not remove. A cache that fills it does not count.
@@ -157,12 +162,5 @@ func (d *Doctor) level(ctx context.Context, s disk.Stats, limited, refused bool)
 }
 
 func used(s disk.Stats) string {
-	return fmt.Sprintf("%s are used of a storage_max of %s, part of which is a reserve", size(s.TakenBytes), size(s.SizeMax))
-}
-
-func size(bytes int64) string {
-	if bytes < 1e9 {
-		return fmt.Sprintf("%.0f MB", float64(bytes)/1e6)
-	}
-	return fmt.Sprintf("%.1f GB", float64(bytes)/1e9)
+	return fmt.Sprintf("%s used of a storage_max of %s, which includes a reserve", size(s.TakenBytes), size(s.SizeMax))
 }

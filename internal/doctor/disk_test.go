@@ -57,22 +57,22 @@ func TestCheckDisk(t *testing.T) {
 		state              State
 		found, do          string
 	}{
-		"plenty":                {100 * gb, gb, 0, fakeKeeper{}, OK, "100.0 GB are free", ""},
-		"below the limit":       {100 * gb, 0.2 * gb, gb, fakeKeeper{}, OK, "200 MB are used of a storage_max of 1.0 GB", ""},
+		"plenty":                {100 * gb, gb, 0, fakeKeeper{}, OK, "100.0 GB free", ""},
+		"below the limit":       {100 * gb, 0.2 * gb, gb, fakeKeeper{}, OK, "200 MB used of a storage_max of 1.0 GB", ""},
 		"cache at the limit":    {100 * gb, 0.95 * gb, gb, fakeKeeper{evictable: 0.5 * gb}, OK, "storage_max", ""},
 		"pins near the limit":   {100 * gb, 0.9 * gb, gb, fakeKeeper{}, Warning, "nearly reached", "storage_max"},
 		"pins at the limit":     {100 * gb, 0.95 * gb, gb, fakeKeeper{}, Problem, "limit is reached", "storage_max"},
-		"unfinished downloads":  {100 * gb, 0.95 * gb, gb, fakeKeeper{downloads: 2}, Problem, "downloads: 2, with about 60 MB", "downloads rm"},
+		"unfinished downloads":  {100 * gb, 0.95 * gb, gb, fakeKeeper{downloads: 2}, Problem, "about 60 MB in 2 unfinished downloads", "downloads rm"},
 		"limit was lowered":     {100 * gb, 5 * gb, gb, fakeKeeper{}, Problem, "limit is reached", "storage_max"},
 		"too many to measure":   {100 * gb, 0.95 * gb, gb, fakeKeeper{slow: true}, Warning, "nearly reached", "storage_max"},
 		"too many, and refused": {100 * gb, 0.95 * gb, gb, fakeKeeper{slow: true, refusal: disk.ErrFull}, Problem, "limit is reached", "storage_max"},
 		"a large add failed":    {100 * gb, 0.95 * gb, gb, fakeKeeper{evictable: 0.9 * gb, refusal: disk.ErrFull}, OK, "storage_max", ""},
-		"low disk":              {gb, gb, 0, fakeKeeper{}, Warning, "1.0 GB are free", "free some space"},
-		"cache fills the disk":  {50e6, gb, 0, fakeKeeper{evictable: gb}, Warning, "are free", "p2pnode gc"},
-		"pins fill the disk":    {50e6, gb, 0, fakeKeeper{}, Problem, "disk is full", "unpin"},
-		"disk before the limit": {50e6, gb, 10 * gb, fakeKeeper{}, Problem, "disk is full", "unpin"},
-		"quota":                 {100 * gb, gb, 0, fakeKeeper{refusal: disk.ErrFull}, Problem, "quota", "unpin"},
-		"failed write":          {100 * gb, gb, 0, fakeKeeper{refusal: disk.ErrBroken}, Problem, "takes nothing new", "restart"},
+		"low disk":              {gb, gb, 0, fakeKeeper{}, Warning, "only 1.0 GB free", "free some space"},
+		"cache fills the disk":  {50e6, gb, 0, fakeKeeper{evictable: gb}, Warning, "only 50 MB free", "p2pnode gc"},
+		"pins fill the disk":    {50e6, gb, 0, fakeKeeper{}, Problem, "disk is full", "pin rm"},
+		"disk before the limit": {50e6, gb, 10 * gb, fakeKeeper{}, Problem, "disk is full", "pin rm"},
+		"quota":                 {100 * gb, gb, 0, fakeKeeper{refusal: disk.ErrFull}, Problem, "quota", "pin rm"},
+		"failed write":          {100 * gb, gb, 0, fakeKeeper{refusal: disk.ErrBroken}, Problem, "not writable", "restart"},
 	} {
 		d := Doctor{Disk: fakeDisk{disk.Stats{FreeBytes: c.free, TakenBytes: c.taken, SizeMax: c.limit}}, Keeper: c.keeper, Downloads: c.keeper}
 		if f := d.checkDisk(t.Context()); f.State != c.state || !strings.Contains(f.Found, c.found) || !strings.Contains(f.Do, c.do) {

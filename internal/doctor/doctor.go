@@ -1,8 +1,10 @@
-// Package doctor finds out what is wrong with a node, a peer, some content or a ticket, and says what to do.
+// Package doctor diagnoses a node, a peer, some content or a ticket: storage, NAT type, relay reservations, the
+// routing table, provider records and peer scores.
 //
-// It repairs nothing: the checks read the node's parts, dial peers and ask them questions.
+// It repairs nothing: the checks read the node's state, dial peers and query them.
 //
-// Invariant: the CID of a private share is named to no peer that has not proven its ticket.
+// Invariants: a finding is OK only if it needs no action, and has a remedy otherwise. The CID of a private share is
+// sent to no peer that has not proven its ticket.
 package doctor
 
 import (
@@ -48,6 +50,7 @@ type Network struct {
 	DHT                DHT
 	Exchange           Asker
 	Bootstrap          []peer.AddrInfo
+	Private            bool // the network has a pre-shared key, which rules out the public IPFS network
 	PrefersDefaultPort bool // the host listens on p2phost.DefaultPort unless another program does
 }
 
@@ -59,38 +62,13 @@ type DHT interface {
 	FindPeer(context.Context, peer.ID) (peer.AddrInfo, error)
 }
 
-// State is a finding's severity.
-type State string
-
-// The states of findings.
-const (
-	OK      State = "ok"
-	Warning State = "warning" // it works, and could soon work worse
-	Problem State = "problem" // something does not work
-)
-
-// Finding is the result of one check.
-type Finding struct {
-	Name  string // of the check; scripts rely on it
-	State State
-	Found string
-	Do    string // what an operator can do
-
-	// Of a peer that was checked:
-	Peer  string
-	Addr  string
-	Path  string // a reach.Path
-	RTT   time.Duration
-	Cause string // a cause.Cause, if it is not reached
-}
-
-// check looks at one thing. The finding needs no name.
+// check is one test of the node. Its function leaves the finding unnamed.
 type check struct {
 	name string
 	look func(context.Context) Finding
 }
 
-// checks are all, those first that explain the others.
+// checks lists the checks of the node, causes before their effects.
 func (d *Doctor) checks() []check {
 	list := []check{{"disk", d.checkDisk}, {"files", checkFiles}, {"clock", d.checkClock}}
 	if d.Host == nil {
@@ -102,7 +80,7 @@ func (d *Doctor) checks() []check {
 }
 
 func offline() Finding {
-	return Finding{Name: "network", State: Warning, Found: "the node is offline: what needs the network was not looked at", Do: "p2pnode daemon starts one that is not"}
+	return warning("the node is offline, so the network checks were skipped", startDaemon).named("network")
 }
 
 // Node runs all checks of the node itself, and yields their findings one after the other.
@@ -112,9 +90,7 @@ func (d *Doctor) Node(ctx context.Context) iter.Seq[Finding] {
 			if ctx.Err() != nil {
 				return
 			}
-			f := c.look(ctx)
-			f.Name = c.name
-			if !yield(f) {
+			if !yield(c.look(ctx).named(c.name)) {
 				return
 			}
 		}

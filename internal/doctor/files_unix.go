@@ -17,11 +17,11 @@ func checkFiles(context.Context) Finding {
 		err = syscall.Getrlimit(syscall.RLIMIT_NOFILE, &limit)
 	}
 	if err != nil {
-		return Finding{State: OK, Found: "the system does not tell how many files are open"}
+		return ok("the system does not report the number of open files")
 	}
-	f := Finding{State: OK, Found: fmt.Sprintf("open files and connections: %d of %d", len(open), limit.Cur)}
+	found := fmt.Sprintf("%d open files and sockets, of a limit of %d", len(open), limit.Cur)
 	if uint64(len(open)) > uint64(limit.Cur)/5*4 {
-		f.State, f.Do = Warning, "start the daemon with a higher limit: ulimit -n, or LimitNOFILE of a service"
+		return warning(found, "raise the limit (ulimit -n, or LimitNOFILE in a systemd unit) and start p2pnode daemon again")
 	}
-	return f
+	return ok(found)
 }

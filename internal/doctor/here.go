@@ -85,38 +85,36 @@ func sizeOf(ctx context.Context, store Sizer, c cid.Cid) (int, error) {
 	return store.Size(ctx, c)
 }
 
-// checkHere tells how much of what a path leads to is here, and which block is to be asked for.
+// checkHere reports how much of a path's content is stored locally, and the first missing block. Missing content needs
+// no action yet: the verdict says whether it can be fetched.
 func (d *Doctor) checkHere(ctx context.Context, path unixfs.Path) (Finding, presence) {
-	f := Finding{Name: "here", State: OK}
+	const absent, verify = "the content is not stored locally", "check the stored blocks with p2pnode verify"
 	lacks := presence{lacking: 1, first: path.Root}
-	var noLink *unixfs.NoLinkError
-	var noDir *unixfs.NotDirError
 	root, err := unixfs.Follow(ctx, d.Blocks, path)
 	switch {
-	case errors.As(err, &noLink), errors.As(err, &noDir):
-		f.State, f.Found, f.Do = Problem, err.Error(), fmt.Sprintf("p2pnode ls %s lists what there is", path.Root)
-		return f, presence{}
-	case err != nil:
-		if _, gone := d.Sizes.Size(ctx, path.Root); gone == nil { // the beginning of the way
-			f.Found = "its root is here, and what follows is not"
-			return f, lacks
+	case errors.As(err, new(*unixfs.NotDirError)):
+		return problem(err.Error(), "end the path at the file, or check the whole DAG with p2pnode doctor "+path.Root.String()), presence{}
+	case errors.As(err, new(*unixfs.NoLinkError)):
+		return problem(err.Error(), "correct the path; p2pnode ls "+path.Root.String()+" lists the root"), presence{}
+	case errors.Is(err, block.ErrNotFound):
+		if _, err := d.Sizes.Size(ctx, path.Root); err == nil {
+			return ok("the root block is stored locally, but the rest of the path is not"), lacks
 		}
-		f.Found = "it is not here"
-		return f, lacks
+		return ok(absent), lacks
+	case err != nil:
+		return problem(err.Error(), "check the path, or "+verify), presence{}
 	}
 	p, err := d.look(ctx, root)
-	some := fmt.Sprintf("%.1f MB, in blocks: %d", float64(p.bytes)/1e6, p.blocks)
+	amount := size(p.bytes) + " in " + count(p.blocks, "block")
 	switch {
 	case err != nil:
-		f.State, f.Found, f.Do = Problem, err.Error(), "p2pnode verify looks at every block"
+		return problem(err.Error(), verify), p
 	case p.blocks == 0:
-		f.Found = "it is not here"
+		return ok(absent), p
 	case p.lacking > 0:
-		f.Found = "a part of it is here: " + some + "; what is missing first is " + p.first.String()
+		return ok(fmt.Sprintf("part of the content is stored locally: %s; the first missing block is %s", amount, p.first)), p
 	case p.cut:
-		f.Found = "much of it is here, if not all: " + some
-	default:
-		f.Found = "all of it is here: " + some
+		return ok("at least " + amount + " are stored locally; the rest was not checked"), p
 	}
-	return f, p
+	return ok("all of the content is stored locally: " + amount), p
 }

@@ -1,6 +1,7 @@
 package doctor
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"sync"
@@ -11,19 +12,18 @@ import (
 )
 
 const (
-	// joinsMax is how many of the peers to join by are looked at when nobody is connected.
+	// joinsMax is how many bootstrap peers are dialled when no peer is connected.
 	joinsMax = 4
 	// joinTime is how long they get.
 	joinTime = 8 * time.Second
 )
 
-// checkPeers tells how many peers are connected, and if none is, why those are not reached by whom the node
-// was told to join.
+// checkPeers counts the connected peers. If there are none, it dials the bootstrap peers and reports why they fail.
 func (d *Doctor) checkPeers(ctx context.Context) Finding {
-	if count := len(d.Host.Network().Peers()); count > 0 {
-		return Finding{State: OK, Found: fmt.Sprintf("connected peers: %d", count)}
+	if n := len(d.Host.Network().Peers()); n > 0 {
+		return ok(count(n, "peer") + " connected")
 	}
-	f := Finding{State: Problem, Found: "no peer is connected", Do: "p2pnode peers connect MULTIADDR joins a network; p2pnode config set bootstrap has each start do so"}
+	found, do := "no peer is connected", joinNetwork
 	ctx, cancel := context.WithTimeout(ctx, joinTime)
 	defer cancel()
 	joins := d.Bootstrap[:min(len(d.Bootstrap), joinsMax)]
@@ -39,12 +39,11 @@ func (d *Doctor) checkPeers(ctx context.Context) Finding {
 	dials.Wait()
 	for i, c := range why {
 		if c == "" {
-			return Finding{State: Warning, Found: fmt.Sprintf("no peer was connected, and %s is now", joins[i].ID), Do: "nothing; if it happens again, see that this machine's line is good"}
+			return warning(fmt.Sprintf("no peer was connected until this check redialled bootstrap peer %s", joins[i].ID),
+				"run p2pnode doctor again; if this recurs, check this machine's network link")
 		}
-		f.Found += fmt.Sprintf("; %s, by which it is to join, %s", joins[i].ID, c.Words())
-		if c.Remedy() != "" {
-			f.Do = c.Remedy()
-		}
+		found += fmt.Sprintf("; bootstrap peer %s %s", joins[i].ID, c.Words())
+		do = cmp.Or(c.DialRemedy(), do)
 	}
-	return f
+	return problem(found, do)
 }

@@ -15,11 +15,11 @@ import (
 	"github.com/p2pnode/p2pnode/internal/standing"
 )
 
-// checkPorts reports whether the node has the port by which routers and other peers know it.
+// checkPorts reports the listen ports, and whether the default port was taken.
 func (d *Doctor) checkPorts(context.Context) Finding {
 	addrs := d.Host.Network().ListenAddresses()
 	if len(addrs) == 0 {
-		return Finding{State: Warning, Found: "the node listens on nothing: nobody can connect to it", Do: "p2pnode config set listen names addresses"}
+		return warning("the node has no listen address, so peers cannot dial it", d.listenOn(p2phost.DefaultPort))
 	}
 	var ports []string
 	usual := false
@@ -35,34 +35,37 @@ func (d *Doctor) checkPorts(context.Context) Finding {
 			}
 		}
 	}
-	f := Finding{State: OK, Found: "listens on " + strings.Join(ports, ", ")}
+	found := "listening on " + strings.Join(ports, ", ")
 	if d.PrefersDefaultPort && !usual {
-		f.State = Warning
-		f.Found += fmt.Sprintf(": another program has port %s, so the next start may bring other ports", p2phost.DefaultPort)
-		f.Do = "end that program, or choose a port with p2pnode config set listen"
+		return warning(fmt.Sprintf("%s: port %s is in use by another program, so the ports may change at the next start", found, p2phost.DefaultPort),
+			"stop that program, or "+d.listenOn("PORT"))
 	}
-	return f
+	return ok(found)
 }
 
-// checkTable tells how much of the routing table was there before the last start: if strangers crowd
-// a node out when it starts, little is.
+// listenOn is the remedy that makes a node listen on a port of all IPv4 interfaces.
+func (d *Doctor) listenOn(port string) string {
+	addrs := "/ip4/0.0.0.0/tcp/" + port
+	if !d.Private { // QUIC does not work with a pre-shared key
+		addrs += ",/ip4/0.0.0.0/udp/" + port + "/quic-v1"
+	}
+	return "run p2pnode config set listen " + addrs + " and restart the daemon"
+}
+
+// checkTable reports the routing table's size and how many of its peers predate the last start. Few do on a node that
+// Sybils eclipse, but also on a new one, so the share is not rated.
 func (d *Doctor) checkTable(context.Context) Finding {
 	h := d.DHT.Health()
-	found := fmt.Sprintf("peers in the routing table: %d, known before the last start: %d", h.TableSize, h.TableKept)
-	switch {
-	case h.TableSize == 0:
-		return Finding{State: Problem, Found: "the routing table is empty: nothing is found, and nobody finds what is here", Do: "p2pnode peers connect MULTIADDR joins a network"}
-	case h.TableKept < h.TableSize/2:
-		return Finding{State: OK, Found: found,
-			Do: "nothing while the node is new to the network; if it is not, connect to peers that you know: p2pnode peers connect MULTIADDR"}
+	if h.TableSize == 0 {
+		return problem("the routing table is empty: the node can neither find providers nor publish provider records", joinNetwork)
 	}
-	return Finding{State: OK, Found: found}
+	return ok(fmt.Sprintf("%s in the routing table, %d known before the last start", count(h.TableSize, "peer"), h.TableKept))
 }
 
 const (
 	// crowdedShown is how many crowded CIDs are named.
 	crowdedShown = 5
-	// crowdedByChance is the share of all CIDs next to which there are as many peers without anybody's doing.
+	// crowdedByChance is the share of CIDs whose region is that dense without an attack.
 	crowdedByChance = 0.01
 )
 
@@ -70,16 +73,14 @@ const (
 func (d *Doctor) checkCrowded(ctx context.Context) Finding {
 	crowded := d.DHT.Health().Crowded
 	if len(crowded) == 0 {
-		return Finding{State: OK, Found: "nothing that this node provides is in a crowded region of the DHT"}
+		return ok("no sign of a Sybil cluster near this node's provider records")
 	}
-	f := Finding{State: OK,
-		Found: fmt.Sprintf("CIDs of this node next to which there are far more peers than elsewhere: %d: %s", len(crowded), d.names(ctx, crowded)),
-		Do:    "nothing: their records go to more peers for that; whoever does not find them can connect to an address that p2pnode id prints"}
-	if unusual(len(crowded), d.DHT.Stats().Provided) {
-		f.State = Warning
-		f.Found += "; somebody may want to hide them"
+	found := fmt.Sprintf("the DHT is unusually dense near %s (%s)", count(len(crowded), "provided CID"), d.names(ctx, crowded))
+	if !unusual(len(crowded), d.DHT.Stats().Provided) {
+		return ok(found + ", no more often than chance predicts")
 	}
-	return f
+	return warning(found+": a Sybil cluster may be censoring the provider records, so they are sent to more peers",
+		"if a peer cannot find the content, have it run p2pnode peers connect MULTIADDR with an address from p2pnode id")
 }
 
 // unusual reports whether chance makes so many of the CIDs that are provided crowded once in twenty times at most.
@@ -109,7 +110,7 @@ func (d *Doctor) names(ctx context.Context, list []cid.Cid) string {
 	return strings.Join(names, ", ")
 }
 
-// checkBanned tells of peers that are kept away, and of those that would be, had the operator not named them.
+// checkBanned counts the banned peers, and reports trusted peers whose score would otherwise ban them.
 func (d *Doctor) checkBanned(context.Context) Finding {
 	faults, orders := 0, 0
 	var spared []string
@@ -125,11 +126,10 @@ func (d *Doctor) checkBanned(context.Context) Finding {
 	}
 	switch {
 	case len(spared) > 0:
-		return Finding{State: Warning, Found: "sends garbage, and is not banned because you have named it: " + strings.Join(spared, ", "),
-			Do: "tell its owner, whose disk may be failing (p2pnode verify), or use p2pnode peers ban PEER"}
+		return warning("trusted peers keep sending invalid data, and are exempt from automatic bans: "+strings.Join(spared, ", "),
+			"ask their operators to run p2pnode verify, as a disk may be failing, or ban them with p2pnode peers ban PEER")
 	case faults+orders > 0:
-		return Finding{State: OK, Found: fmt.Sprintf("peers banned for faults: %d, by order: %d", faults, orders),
-			Do: "p2pnode peers score tells why; p2pnode peers allow PEER ends a ban"}
+		return ok(fmt.Sprintf("%s banned: %d for a low peer score, %d by the operator", count(faults+orders, "peer"), faults, orders))
 	}
-	return Finding{State: OK, Found: "no peer is banned"}
+	return ok("no peer is banned")
 }

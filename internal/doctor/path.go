@@ -32,23 +32,23 @@ func transport(a ma.Multiaddr) string {
 	return "another transport"
 }
 
-// way says how the peer of a connection is reached by it.
+// way describes the path of a connection.
 func (d *Doctor) way(c network.Conn) string {
 	a := c.RemoteMultiaddr()
 	switch d.Paths.Of(c) {
 	case reach.Relayed:
 		return "through relay " + relayOf(a)
 	case reach.Punched:
-		return "directly by " + transport(a) + ", through the routers of both"
+		return "directly over " + transport(a) + ", after hole punching"
 	}
-	return "directly by " + transport(a)
+	return "directly over " + transport(a)
 }
 
 // relayOf is the relay that an address leads by.
 func relayOf(a ma.Multiaddr) string {
 	id, err := a.ValueForProtocol(ma.P_P2P) // the first is the relay's
 	if err != nil {
-		return "that is unknown"
+		return "(unknown ID)"
 	}
 	return id
 }
@@ -67,7 +67,7 @@ func (d *Doctor) meet(ctx context.Context, ai peer.AddrInfo) (network.Conn, erro
 		c = d.Paths.Best(ai.ID)
 	}
 	if c == nil {
-		return nil, fmt.Errorf("connection to %s ended at once", ai.ID)
+		return nil, fmt.Errorf("connect to %s: the connection closed immediately", ai.ID)
 	}
 	return c, nil
 }

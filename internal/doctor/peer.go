@@ -1,6 +1,7 @@
 package doctor
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -29,7 +30,7 @@ const pingTime = 5 * time.Second
 // without addresses is looked up in the DHT. It takes diagnoseTime at most.
 func (d *Doctor) Peer(ctx context.Context, ai peer.AddrInfo) iter.Seq[Finding] {
 	if err := ai.ID.Validate(); err != nil {
-		return slices.Values([]Finding{{Name: "address", State: Problem, Found: err.Error(), Do: "name the peer by its ID"}})
+		return slices.Values([]Finding{problem(err.Error(), "name the peer by its ID: p2pnode doctor PEER").named("address")})
 	}
 	return func(yield func(Finding) bool) {
 		ctx, cancel := context.WithTimeout(ctx, diagnoseTime)
@@ -46,7 +47,7 @@ func (d *Doctor) Peer(ctx context.Context, ai peer.AddrInfo) iter.Seq[Finding] {
 			return
 		}
 		if ai.ID == d.Host.ID() {
-			next("path", Finding{State: OK, Found: "it is this node itself", Do: "p2pnode doctor, without an argument, looks at it"})
+			next("path", ok("the peer is this node itself"))
 			return
 		}
 		d.Relays.Name(ai.ID)
@@ -60,7 +61,7 @@ func (d *Doctor) Peer(ctx context.Context, ai peer.AddrInfo) iter.Seq[Finding] {
 		}
 		conn, err := d.meet(ctx, ai)
 		if err != nil {
-			d.tellMisses(ai.ID, err, next)
+			d.reportMisses(ai.ID, err, next)
 			return
 		}
 		for _, c := range d.Host.Network().ConnsToPeer(ai.ID) {
@@ -73,19 +74,19 @@ func (d *Doctor) Peer(ctx context.Context, ai peer.AddrInfo) iter.Seq[Finding] {
 	}
 }
 
-// checkStanding reports whether a peer is banned, or has done something wrong.
+// checkStanding reports a peer's score and ban.
 func (d *Doctor) checkStanding(p peer.ID) Finding {
 	s := d.Standing.Of(p)
+	faults, allow := "list its faults with p2pnode peers score "+p.String(), "lift the ban with p2pnode peers allow "+p.String()
 	switch {
 	case s.Status == standing.Banned && s.Until.IsZero():
-		return Finding{State: Problem, Found: "it is banned, by order", Do: "p2pnode peers allow " + p.String()}
+		return problem("the peer is banned by the operator", allow)
 	case s.Status == standing.Banned:
-		return Finding{State: Problem, Found: "it is banned for what it did, until " + s.Until.UTC().Format("15:04 UTC"),
-			Do: fmt.Sprintf("p2pnode peers score %s tells what it was; p2pnode peers allow %s lets it come back", p, p)}
+		return problem("the peer is banned for a low peer score until "+utc(s.Until), faults+"; "+allow)
 	case len(s.Faults) > 0:
-		return Finding{State: Warning, Found: fmt.Sprintf("it has done wrong: score %.0f, and at -50 it is banned", s.Score), Do: "p2pnode peers score " + p.String() + " tells what it was"}
+		return warning(fmt.Sprintf("the peer score is %.0f; an untrusted peer is banned at %d", s.Score, int(standing.BanScore)), faults)
 	}
-	return Finding{State: OK, Found: "nothing bad is known of it"}
+	return ok("the peer is not banned and has no penalties")
 }
 
 // findAddrs looks for the addresses of a peer.
@@ -97,45 +98,49 @@ func (d *Doctor) findAddrs(ctx context.Context, p peer.ID) (Finding, []ma.Multia
 	took := time.Since(began).Round(10 * time.Millisecond)
 	switch {
 	case err == nil:
-		return Finding{State: OK, Found: fmt.Sprintf("the network names %d addresses of it, after %s", len(ai.Addrs), took)}, ai.Addrs
+		return ok(fmt.Sprintf("the DHT returned %s for the peer in %s", count(len(ai.Addrs), "multiaddr"), took)), ai.Addrs
 	case errors.Is(err, dht.ErrNotFound):
-		return Finding{State: Problem, Found: "nobody in the network knows an address of it", Do: "see that it is online and in the same network; p2pnode id, there, prints its addresses"}, nil
+		return problem("the DHT has no address for the peer", "check that the peer is online, and run p2pnode doctor MULTIADDR with an address from p2pnode id on its machine"), nil
 	}
-	return Finding{State: Problem, Found: err.Error(), Do: "p2pnode doctor says how this node stands in the network"}, nil
+	return problem("the address lookup failed: "+err.Error(), checkNode), nil
 }
 
-// tellMisses tells why a peer was not reached: at each address, and in all.
-func (d *Doctor) tellMisses(p peer.ID, err error, next func(string, Finding) bool) {
+// reportMisses reports why a dial failed: for each address, and then overall.
+func (d *Doctor) reportMisses(p peer.ID, err error, next func(string, Finding) bool) {
+	c := d.causeOf(p, err)
+	do := strings.ReplaceAll(cmp.Or(c.DialRemedy(), checkThere), "PEER", p.String())
 	for _, m := range cause.Misses(err) {
 		if m.Cause == cause.Skipped { // such as a loopback address, which is this node's own
 			continue
 		}
-		if !next("address", Finding{State: Warning, Addr: m.Addr.String(), Cause: string(m.Cause), Found: fmt.Sprintf("%s: %s", m.Addr, m.Cause)}) {
+		f := warning(fmt.Sprintf("the peer at %s %s", m.Addr, m.Cause.Words()), do)
+		f.Addr, f.Cause = m.Addr.String(), string(m.Cause)
+		if !next("address", f) {
 			return
 		}
 	}
-	c := d.causeOf(p, err)
-	f := Finding{State: Problem, Found: "it " + c.Words(), Do: c.Remedy(), Cause: string(c)}
-	if c == cause.Unknown {
-		f.Found, f.Do = "it was not reached: "+err.Error(), "p2pnode doctor, there, says how it stands"
+	f := problem("the peer "+c.Words(), do)
+	if f.Cause = string(c); c == cause.Unknown {
+		f.Found += ": " + err.Error()
 	}
 	next("path", f)
 }
 
-// connection tells of one connection.
+// connection describes one connection. old means that it predates the check.
 func (d *Doctor) connection(c network.Conn, old bool) Finding {
-	who := "this node has dialled it"
+	direction := "outbound"
 	if c.Stat().Direction == network.DirInbound {
-		who = "it has dialled this node"
+		direction = "inbound"
 	}
-	f := Finding{State: OK, Addr: c.RemoteMultiaddr().String(), Path: string(d.Paths.Of(c))}
-	f.Found = fmt.Sprintf("it is reached %s, at %s; %s", d.way(c), c.RemoteMultiaddr(), who)
 	if old {
-		f.Found += fmt.Sprintf(", %s ago", time.Since(c.Stat().Opened).Round(time.Second))
+		direction += fmt.Sprintf(", opened %s ago", time.Since(c.Stat().Opened).Round(time.Second))
 	}
-	if f.Path == string(reach.Relayed) {
-		f.Do = "nothing; it would be faster without a relay, if one of the two had a public address or a router that keeps its ports"
+	f := ok(fmt.Sprintf("connected %s, at %s (%s)", d.way(c), c.RemoteMultiaddr(), direction))
+	if d.limited(c.RemotePeer()) {
+		f = problem("the peer "+cause.Limited.Words(), cause.Limited.DialRemedy())
+		f.Cause = string(cause.Limited)
 	}
+	f.Addr, f.Path = c.RemoteMultiaddr().String(), string(d.Paths.Of(c))
 	return f
 }
 
@@ -145,14 +150,16 @@ func (d *Doctor) checkPing(ctx context.Context, c network.Conn) Finding {
 	defer cancel()
 	rtt := d.roundTrip(ctx, c.RemotePeer())
 	if rtt == 0 {
-		return Finding{State: Warning, Found: fmt.Sprintf("it does not answer within %s", pingTime), Do: "its line may be busy, or the connection dead: try again"}
+		return warning(fmt.Sprintf("no reply within %s: the link is congested or the connection is dead", pingTime), "retry with p2pnode doctor "+c.RemotePeer().String())
 	}
-	return Finding{State: OK, RTT: rtt, Found: "it answers after " + rtt.Round(100*time.Microsecond).String()}
+	f := ok("round-trip time " + rtt.Round(100*time.Microsecond).String())
+	f.RTT = rtt
+	return f
 }
 
-// checkProgram tells what a peer runs, and what it can do.
+// checkProgram reports a peer's agent version and protocols.
 func (d *Doctor) checkProgram(p peer.ID) Finding {
-	agent := "a program that does not tell its name"
+	agent := "an unnamed program"
 	if v, err := d.Host.Peerstore().Get(p, "AgentVersion"); err == nil {
 		if name, _ := v.(string); name != "" {
 			agent = name
@@ -160,42 +167,40 @@ func (d *Doctor) checkProgram(p peer.ID) Finding {
 	}
 	speaks, err := d.Host.Peerstore().GetProtocols(p)
 	if err != nil || len(speaks) == 0 {
-		return Finding{State: Warning, Found: agent + ", which has not said what it speaks", Do: "try again in a moment"}
+		return warning(agent+" has not listed its protocols yet", "retry with p2pnode doctor "+p.String())
 	}
 	var can []string
 	for _, ability := range []struct {
 		name string
 		by   func(protocol.ID) bool
 	}{
-		{"exchanges blocks", func(id protocol.ID) bool { return slices.Contains(exchange.Protocols(), id) }},
-		{"answers for the DHT", func(id protocol.ID) bool { return strings.HasSuffix(string(id), "/kad/1.0.0") }},
-		{"carries gossip", func(id protocol.ID) bool { return strings.HasPrefix(string(id), "/meshsub/") }},
-		{"is a relay", func(id protocol.ID) bool { return id == proto.ProtoIDv2Hop }},
+		{"block exchange", func(id protocol.ID) bool { return slices.Contains(exchange.Protocols(), id) }},
+		{"DHT server mode", func(id protocol.ID) bool { return strings.HasSuffix(string(id), "/kad/1.0.0") }},
+		{"gossipsub", func(id protocol.ID) bool { return strings.HasPrefix(string(id), "/meshsub/") }},
+		{"circuit relay", func(id protocol.ID) bool { return id == proto.ProtoIDv2Hop }},
 	} {
 		if slices.ContainsFunc(speaks, ability.by) {
 			can = append(can, ability.name)
 		}
 	}
-	f := Finding{State: OK, Found: agent + ": " + strings.Join(can, ", ")}
-	if !slices.Contains(can, "exchanges blocks") {
-		f.State, f.Found, f.Do = Warning, agent+" exchanges no blocks: nothing can be fetched from it", "see which program it is"
+	if !slices.Contains(can, "block exchange") {
+		return warning(agent+" supports no block exchange protocol, so nothing can be fetched from it", "look for another provider with p2pnode find CID")
 	}
-	return f
+	return ok(agent + " supports " + strings.Join(can, ", "))
 }
 
 // checkMember reports whether a peer is in this node's network.
 func (d *Doctor) checkMember(p peer.ID) Finding {
 	own := d.DHT.Stats().Network
-	speaks, err := d.Host.Peerstore().GetProtocols(p)
-	if err != nil || len(speaks) == 0 || slices.Contains(speaks, reach.Member(own)) {
-		return Finding{State: OK, Found: "it is in the same network, " + own}
+	speaks, _ := d.Host.Peerstore().GetProtocols(p) // checkProgram reports an empty list
+	if slices.Contains(speaks, reach.Member(own)) {
+		return ok("the peer is in the same network, " + own)
 	}
-	prefix := string(reach.Member(""))
 	for _, id := range speaks {
-		if other, ok := strings.CutPrefix(string(id), prefix); ok {
-			return Finding{State: Warning, Found: fmt.Sprintf("it is in network %s, and this node in %s: they get blocks from each other while they are connected, and do not find each other", other, own),
-				Do: "start both with the same --network"}
+		if other, named := strings.CutPrefix(string(id), string(reach.Member(""))); named {
+			return warning(fmt.Sprintf("the peer is in network %s and this node in %s: they exchange blocks while connected, but share no DHT", other, own),
+				"start both with the same name: p2pnode daemon --network NAME")
 		}
 	}
-	return Finding{State: OK, Found: "it does not say which network it is in, as other software does not"}
+	return ok("the peer advertises no network name, as is normal for other IPFS software")
 }

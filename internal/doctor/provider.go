@@ -1,6 +1,7 @@
 package doctor
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -40,43 +41,63 @@ type holder struct {
 	cause cause.Cause // of unreached
 }
 
-// askHolder connects to a peer that is said to have root, and asks it for the block c below that.
-func (d *Doctor) askHolder(ctx context.Context, ai peer.AddrInfo, root, c cid.Cid) holder {
-	h := holder{Finding: Finding{Name: "provider", State: OK, Peer: ai.ID.String()}}
-	conn, err := d.meet(ctx, ai)
-	if err != nil || d.limited(ai.ID) {
+// Remedies that a provider's finding shares with the verdict.
+const (
+	retryProvider = "retry in a minute, as the provider may be busy; p2pnode doctor PEER checks the connection to it"
+	addAgain      = "ask the provider to add the content again with p2pnode add PATH"
+	checkShare    = "ask the sender to check that p2pnode shares ls lists the ticket, and that its node is online"
+)
+
+// fetchRemedy is the remedy for an unreachable provider.
+func fetchRemedy(c cause.Cause) string { return cmp.Or(c.Remedy(), checkThere) }
+
+// askHolder connects to a provider of root, and asks it for the block c below root.
+func (d *Doctor) askHolder(ctx context.Context, ai peer.AddrInfo, root, c cid.Cid) (h holder) {
+	if conn, err := d.meet(ctx, ai); err != nil || d.limited(ai.ID) {
 		h.state, h.cause = unreached, d.causeOf(ai.ID, err)
-		h.State, h.Cause, h.Found = Warning, string(h.cause), fmt.Sprintf("%s %s", ai.ID, h.cause.Words())
-		return h
+		h.Finding = warning(fmt.Sprintf("%s %s", ai.ID, h.cause.Words()), fetchRemedy(h.cause))
+		h.Cause = string(h.cause)
+	} else {
+		h.state = d.ask(ctx, ai.ID, root, c)
+		h.Finding = h.state.finding(fmt.Sprintf("%s, connected %s,", ai.ID, d.way(conn)))
+		h.Addr, h.Path, h.RTT = conn.RemoteMultiaddr().String(), string(d.Paths.Of(conn)), d.Host.Peerstore().LatencyEWMA(ai.ID)
 	}
-	h.Addr, h.Path, h.RTT = conn.RemoteMultiaddr().String(), string(d.Paths.Of(conn)), d.Host.Peerstore().LatencyEWMA(ai.ID)
-	h.Found = fmt.Sprintf("%s is reached %s", ai.ID, d.way(conn))
+	h.Name, h.Peer = "provider", ai.ID.String()
+	return h
+}
+
+// ask asks a connected peer for c, after it has proven the ticket if root is private.
+func (d *Doctor) ask(ctx context.Context, p peer.ID, root, c cid.Cid) holding {
 	ctx, cancel := context.WithTimeout(ctx, answerTime)
 	defer cancel()
-	switch err := d.Tickets.Introduce(ctx, ai.ID, root); {
+	switch err := d.Tickets.Introduce(ctx, p, root); {
 	case errors.Is(err, ticket.ErrWithdrawn):
-		h.state, h.State, h.Do = withdrawn, Problem, "ask who made it for a new one"
-		h.Found += ", and has withdrawn the ticket"
-		return h
+		return withdrawn
 	case err != nil:
-		h.state, h.State = unproven, Warning
-		h.Found += ", and does not prove the ticket, so it is not asked"
-		return h
+		return unproven
 	}
-	switch has, err := d.Exchange.Ask(ctx, ai.ID, c); {
+	switch has, err := d.Exchange.Ask(ctx, p, c); {
 	case err != nil:
-		h.state, h.State = mute, Warning
-		h.Found += ", and does not say whether it has it"
-		h.Do = "try again: it may be busy; p2pnode doctor " + ai.ID.String() + " tells more of it"
+		return mute
 	case !has:
-		h.state, h.State = lacks, Warning
-		h.Found += ", and does not have it"
-		h.Do = "add it there once more; what a peer has removed is said to be there for up to two days"
-	default:
-		h.state = holds
-		h.Found += ", and has it"
+		return lacks
 	}
-	return h
+	return holds
+}
+
+// finding rates the answer of a connected provider.
+func (h holding) finding(provider string) Finding {
+	switch h {
+	case holds:
+		return ok(provider + " has the content")
+	case withdrawn:
+		return problem(provider+" has withdrawn the ticket", newTicket)
+	case unproven:
+		return warning(provider+" failed the ticket proof, so it was not asked for the content", checkShare)
+	case lacks:
+		return warning(provider+" does not have the content; a provider record outlives it by up to 48 hours", addAgain)
+	}
+	return warning(provider+" does not answer block requests", retryProvider)
 }
 
 // causeOf is why a dial to a peer has failed, as far as this node knows more of it than its error says.

@@ -54,7 +54,7 @@ func TestProofComesBeforeTheCID(t *testing.T) {
 		asker := new(countingAsker)
 		d := Doctor{Tickets: c.tickets, Network: Network{Host: h, Paths: reach.NewPaths(h.Network()), Exchange: asker}}
 		got := d.askHolder(t.Context(), peer.AddrInfo{ID: other.ID()}, root, root)
-		if f := verdict("", search{}, []holder{got}); asker.asked != c.asked || !strings.Contains(f.Found, c.verdict) {
+		if f := verdict(search{}, []holder{got}); asker.asked != c.asked || !strings.Contains(f.Found, c.verdict) {
 			t.Errorf("asked %d times, and says %q; want %d and %q", asker.asked, f.Found, c.asked, c.verdict)
 		}
 	}

@@ -16,54 +16,82 @@ import (
 	ma "github.com/multiformats/go-multiaddr"
 	manet "github.com/multiformats/go-multiaddr/net"
 
+	"github.com/p2pnode/p2pnode/internal/p2phost"
 	"github.com/p2pnode/p2pnode/internal/reach"
 	"github.com/p2pnode/p2pnode/internal/route"
 )
 
-// widen is the remedy for a node that only its own network reaches.
-const widen = "nothing for one local network; beyond it, share with --internet, --port-mapping or --via RELAY"
+// route returns the widest route to this node.
+func (d *Doctor) route() route.Route { return d.Routes.Judge(d.Routes.Addrs(true), false) }
+
+// dialable reports whether peers on the internet can dial a node without a relay.
+func dialable(r route.Route) bool { return r.By == route.ByPublicAddress || r.By == route.ByMappedPort }
 
 // checkReach reports from where this node's tickets work.
 func (d *Doctor) checkReach(context.Context) Finding {
 	if failed := d.Visits.Failed(); len(failed) > 0 {
-		return Finding{State: Warning, Do: route.Advice, Peer: failed[len(failed)-1].String(),
-			Found: fmt.Sprintf("peers that lately came through a public relay, and to which no hole could be punched: %d", len(failed))}
+		f := warning("hole punching failed with "+count(len(failed), "peer")+" that recently connected through a limited relay, which carries no content", route.Advice)
+		f.Peer = failed[len(failed)-1].String()
+		return f
 	}
-	s := d.Relays.State()
-	r := d.Routes.Judge(d.Routes.Addrs(true), false)
-	f := Finding{State: OK}
-	switch r.By {
-	case route.ByPublicAddress:
-		f.Found = "others connect to this node directly" + d.byTransports()
-	case route.ByMappedPort:
-		f.Found = "others connect to this node directly, at a port that the router has mapped"
-	case route.ByRelay:
-		f.Found = fmt.Sprintf("others reach this node by way of %d relays, and go on without them where the routers let them", len(s.Relays))
-		if len(s.Relays) == 1 {
-			f.Found = "others reach this node by way of a relay, and go on without it where the routers let them: if it ends, nobody gets here"
-			f.Do = "nothing; a second relay in the network would make it safe"
-		}
-	case route.ByLimitedRelay:
-		f.Found, f.Do = "most homes reach this node, by hole punching through public relays; peers behind a symmetric NAT do not", "nothing; for those, "+route.Advice
-	case route.ByLoopback:
-		f = Finding{State: Warning, Found: "this node has only loopback addresses, so its tickets work on this machine only", Do: "join a network, and check the setting listen"}
-	default:
-		f = Finding{State: Warning, Found: "this node has no public address, mapped port or relay, so its tickets work in this local network only", Do: widen}
-		for _, relay := range slices.Sorted(maps.Keys(s.Refused)) {
-			f.Found += fmt.Sprintf("; %s: %v", relay, s.Refused[relay])
-			if errors.Is(s.Refused[relay], reach.ErrRefused) {
-				f.Do = "ask the relay's operator to run p2pnode relay allow " + d.Host.ID().String()
-			}
-		}
-	}
-	if r.Missing != "" {
-		f.Found += "; " + r.Missing
-	}
-	return f
+	return d.rateRoute(d.route(), d.Relays.State())
 }
 
-// byTransports names the transports by which others have reached this node from outside, or have said
-// that they can; nothing if nobody has.
+// rateRoute is OK only if every peer can reach the node, and no port mapping that was asked for is missing.
+func (d *Doctor) rateRoute(r route.Route, s reach.State) Finding {
+	missing := ""
+	if r.Missing != "" {
+		missing = "; " + r.Missing
+	}
+	switch r.By {
+	case route.ByPublicAddress:
+		return ok("peers can dial this node directly" + d.byTransports())
+	case route.ByMappedPort:
+		return ok("peers can dial this node directly, through a port mapping on the router")
+	case route.ByRelay:
+		found := "peers reach this node through " + count(len(s.Relays), "relay") + ", and then directly if hole punching succeeds"
+		if missing != "" {
+			return warning(found+missing, "enable UPnP or NAT-PMP on the router, or run p2pnode config set port_mapping false and restart the daemon")
+		}
+		return ok(found)
+	case route.ByLimitedRelay:
+		return warning("peers reach this node only by hole punching through limited relays, which fails behind a symmetric NAT"+missing, route.Advice)
+	case route.ByLoopback:
+		return warning("the node has only loopback addresses, so its tickets work on this machine only"+missing, d.widen(r, s))
+	}
+	return warning("no public address, port mapping or public relay, so this node's tickets work in the local network only"+missing, d.widen(r, s))
+}
+
+// widen is the remedy for a node that only its own machine or local network can reach.
+func (d *Doctor) widen(r route.Route, s reach.State) string {
+	switch {
+	case r.By == route.ByLoopback:
+		return "connect this machine to a network; if it is connected, " + d.listenOn(p2phost.DefaultPort)
+	case !s.Used:
+		return "to be reachable from other networks, run p2pnode config set nat_traversal true and restart the daemon"
+	case d.Private:
+		return "to be reachable from other networks, use p2pnode share --port-mapping PATH or p2pnode share --via RELAY PATH"
+	}
+	return "to be reachable from other networks, use p2pnode share --internet PATH; --port-mapping and --via RELAY are alternatives"
+}
+
+// noRelay rates the lack of a relay reservation, which only a node with a public address or port can afford.
+func (d *Doctor) noRelay(r route.Route, s reach.State) Finding {
+	if dialable(r) {
+		return ok("no relay reservation is needed")
+	}
+	found, do := "no relay reservation: if this node is behind NAT, peers outside cannot reach it", d.widen(r, s)
+	for _, relay := range slices.Sorted(maps.Keys(s.Refused)) {
+		found += fmt.Sprintf("; %s: %v", relay, s.Refused[relay])
+		if errors.Is(s.Refused[relay], reach.ErrRefused) {
+			do = "ask the relay's operator to run p2pnode relay allow " + d.Host.ID().String()
+		}
+	}
+	return warning(found, do)
+}
+
+// byTransports names the transports on which inbound connections or AutoNAT have confirmed this node's
+// reachability, if any.
 func (d *Doctor) byTransports() string {
 	var addrs []ma.Multiaddr
 	if h, ok := d.Host.(interface {
@@ -84,14 +112,15 @@ func (d *Doctor) byTransports() string {
 	if names = slices.Compact(names); len(names) == 0 {
 		return ""
 	}
-	return ", by " + strings.Join(names, " and ")
+	return ", over " + strings.Join(names, " and ")
 }
 
-// checkRelays tells how far the relays are with which this node has a place.
+// checkRelays lists the relay reservations, with the round-trip time to each relay.
 func (d *Doctor) checkRelays(ctx context.Context) Finding {
-	relays := d.Relays.State().Relays
+	s := d.Relays.State()
+	relays := s.Relays
 	if len(relays) == 0 {
-		return Finding{State: OK, Found: "this node has a place with no relay"}
+		return d.noRelay(d.route(), s)
 	}
 	ctx, cancel := context.WithTimeout(ctx, pingTime)
 	defer cancel()
@@ -101,18 +130,19 @@ func (d *Doctor) checkRelays(ctx context.Context) Finding {
 		pings.Go(func() { trips[i] = d.roundTrip(ctx, p) })
 	}
 	pings.Wait()
-	f := Finding{State: OK}
-	var told []string
+	var list []string
 	for i, p := range relays {
-		if trips[i] == 0 {
-			f.State, f.Do = Warning, "nothing for now: this node looks for another one when the connection ends"
-			told = append(told, fmt.Sprintf("%s, which does not answer", p))
-			continue
+		answer := "no reply"
+		if trips[i] > 0 {
+			answer = "round trip " + trips[i].Round(100*time.Microsecond).String()
 		}
-		told = append(told, fmt.Sprintf("%s, %s away", p, trips[i].Round(100*time.Microsecond)))
+		list = append(list, fmt.Sprintf("%s (%s)", p, answer))
 	}
-	f.Found = strings.Join(told, "; ")
-	return f
+	found := count(len(relays), "relay reservation") + ": " + strings.Join(list, ", ")
+	if slices.Contains(trips, 0) {
+		return warning(found, "the node replaces a dead relay by itself; run p2pnode doctor again in a minute")
+	}
+	return ok(found)
 }
 
 // roundTrip measures that to a peer; 0 if it does not answer until ctx ends.

@@ -35,27 +35,34 @@ type sighting struct {
 	port   string
 }
 
-// checkRouter tells which kind of router there is before this node: whether it keeps one port for all
-// destinations, as a hole that is punched needs it.
+// checkRouter detects the NAT type from the addresses at which peers observe this node.
 func (d *Doctor) checkRouter(ctx context.Context) Finding {
 	seen := d.sightings(ctx)
 	own, _ := d.Host.Network().InterfaceListenAddresses() // without them a public address is taken for a router's
 	for _, s := range seen {
 		if slices.ContainsFunc(own, func(a ma.Multiaddr) bool { ip, err := manet.ToIP(a); return err == nil && ip.String() == s.ip }) {
-			return Finding{State: OK, Found: "there is none: others see this machine's own address, " + s.ip}
+			return ok("no NAT: peers see this machine's own address, " + s.ip)
 		}
 	}
-	switch kindOf(seen) {
-	case keepsPort:
-		return Finding{State: OK, Found: fmt.Sprintf("there is one, %s, which keeps its port for all destinations: holes can be punched through it", seen[0].ip)}
-	case changesPort:
-		return Finding{State: OK, Found: fmt.Sprintf("there is one, %s, which takes another port for each destination: no hole can be punched from here to another home, and a relay carries everything", seen[0].ip),
-			Do: "nothing, if that is fast enough; else forward a port in the router, or try p2pnode config set port_mapping true"}
-	}
+	return rateNAT(seen, dialable(d.route()))
+}
+
+// rateNAT rates the NAT type. Hole punching needs one public port for all destinations; an open port makes it unnecessary.
+func rateNAT(seen []sighting, open bool) Finding {
 	if len(seen) == 0 {
-		return Finding{State: OK, Found: "no peer outside of this network is connected directly that could say from where it sees this node"}
+		return ok("NAT type not tested: no peer with a public address is connected directly")
 	}
-	return Finding{State: OK, Found: fmt.Sprintf("there is one, %s; which kind it is can be said once two peers with different public addresses are connected", seen[0].ip)}
+	at := " at " + seen[0].ip
+	switch kind := kindOf(seen); {
+	case kind == keepsPort:
+		return ok("cone NAT" + at + ": it keeps one port for all destinations, so hole punching can work")
+	case kind == changesPort && open:
+		return ok("symmetric NAT" + at + ", with an open port for inbound connections")
+	case kind == changesPort:
+		return warning("symmetric NAT"+at+": hole punching fails, so transfers with other peers behind NAT need a relay that carries content",
+			"run p2pnode config set port_mapping true and restart the daemon, or forward a port and use p2pnode daemon --announce MULTIADDR")
+	}
+	return ok("NAT" + at + "; detecting its type needs two peers with different public addresses")
 }
 
 // routerKind is what a router does with the ports of what goes out.
@@ -120,11 +127,11 @@ func (d *Doctor) seenBy(ctx context.Context, p peer.ID) (sighting, error) {
 	defer context.AfterFunc(ctx, func() { _ = s.Reset() })()
 	var answer pb.Identify
 	if err := pbio.NewDelimitedReader(s, identitySizeMax).ReadMsg(&answer); err != nil {
-		return sighting{}, fmt.Errorf("ask %s who this node is: %w", p, err)
+		return sighting{}, fmt.Errorf("read identify message of %s: %w", p, err)
 	}
 	seen, err := ma.NewMultiaddrBytes(answer.ObservedAddr)
 	if err != nil {
-		return sighting{}, fmt.Errorf("read address seen by %s: %w", p, err)
+		return sighting{}, fmt.Errorf("parse address seen by %s: %w", p, err)
 	}
 	_, local, err := endpoint(s.Conn().LocalMultiaddr())
 	if err != nil {
@@ -142,12 +149,12 @@ func (d *Doctor) seenBy(ctx context.Context, p peer.ID) (sighting, error) {
 func endpoint(a ma.Multiaddr) (ip, port string, err error) {
 	addr, err := manet.ToIP(a)
 	if err != nil {
-		return "", "", fmt.Errorf("read address %s: %w", a, err)
+		return "", "", fmt.Errorf("parse address %s: %w", a, err)
 	}
 	for _, code := range []int{ma.P_TCP, ma.P_UDP} {
 		if port, err = a.ValueForProtocol(code); err == nil {
 			return addr.String(), ma.ProtocolWithCode(code).Name + " " + port, nil
 		}
 	}
-	return "", "", fmt.Errorf("read address %s: it has no port", a)
+	return "", "", fmt.Errorf("parse address %s: no port", a)
 }

@@ -29,7 +29,7 @@ type Tickets interface {
 // Ticket checks whether a ticket is valid here, and then its content.
 func (d *Doctor) Ticket(ctx context.Context, t ticket.Ticket) iter.Seq[Finding] {
 	return func(yield func(Finding) bool) {
-		f := d.checkTicket(ctx, t)
+		f := d.checkTicket(ctx, t).named("ticket")
 		if !yield(f) || f.State == Problem {
 			return
 		}
@@ -37,26 +37,24 @@ func (d *Doctor) Ticket(ctx context.Context, t ticket.Ticket) iter.Seq[Finding] 
 	}
 }
 
-// checkTicket opens a ticket, so that what it is for is found.
+// checkTicket opens a ticket, so that its content can be looked up.
 func (d *Doctor) checkTicket(ctx context.Context, t ticket.Ticket) Finding {
-	f := Finding{Name: "ticket", State: OK}
-	if otherNetwork, err := d.Tickets.Open(ctx, t); err != nil {
-		f.State, f.Found, f.Do = Problem, err.Error(), "ask who made it for a new one"
-		if otherNetwork {
-			f.Do = "p2pnode get with the ticket joins its network by itself while no daemon runs; a private one needs its psk_file"
-		}
-		return f
+	switch otherNetwork, err := d.Tickets.Open(ctx, t); {
+	case otherNetwork:
+		return problem(err.Error(), "p2pnode get TICKET joins the ticket's network by itself; a private network also needs its key: p2pnode config set psk_file FILE")
+	case err != nil:
+		return problem(err.Error(), newTicket)
 	}
-	what := "a file"
+	what := "file"
 	if t.Folder {
-		what = "a folder"
+		what = "folder"
 	}
-	f.Found = fmt.Sprintf("it is for %s, %q, of %.1f MB, in network %s; peer %s made it", what, t.Name, float64(t.Size)/1e6, t.Network, t.Peer.ID)
-	if !t.Expires.IsZero() {
-		f.Found += ", and it is good until " + t.Expires.UTC().Format("2006-01-02 15:04 UTC")
-		if left := time.Until(t.Expires); left < time.Hour {
-			f.State, f.Do = Warning, "fetch it soon, or ask for a new one"
-		}
+	found := fmt.Sprintf("%s %q, %s, in network %s, issued by %s", what, t.Name, size(int64(t.Size)), t.Network, t.Peer.ID)
+	switch {
+	case t.Expires.IsZero():
+		return ok(found)
+	case time.Until(t.Expires) < time.Hour:
+		return warning(found+"; expires within an hour, at "+utc(t.Expires), "run p2pnode get TICKET now, or "+newTicket)
 	}
-	return f
+	return ok(found + "; expires at " + utc(t.Expires))
 }

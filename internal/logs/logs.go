@@ -1,5 +1,5 @@
-// Package logs keeps a log readable when one thing happens many times: a failure
-// repeated for every batch, or a request repeated by a stranger.
+// Package logs is a slog handler that deduplicates repeated messages, such as a failure in every batch or a request
+// that a remote peer repeats, and an HTTP middleware that logs refused requests.
 //
 // Invariant: every record is either written or counted in a summary.
 package logs

@@ -16,7 +16,7 @@ func Refusals(log *slog.Logger, server string, h http.Handler) http.Handler {
 	reasons := map[int]string{
 		http.StatusUnauthorized:    "wrong or missing token",
 		http.StatusForbidden:       "host or origin not allowed",
-		http.StatusTooManyRequests: "too many at once",
+		http.StatusTooManyRequests: "too many concurrent requests",
 	}
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		status := httpsnoop.CaptureMetrics(h, w, r).Code

@@ -31,7 +31,7 @@ type Clocks struct {
 func (c *Clocks) Watch(ctx context.Context, h host.Host) error {
 	sub, err := h.EventBus().Subscribe(new(event.EvtPeerIdentificationCompleted))
 	if err != nil {
-		return fmt.Errorf("subscribe to identifications: %w", err)
+		return fmt.Errorf("subscribe to identify events: %w", err)
 	}
 	defer sub.Close()
 	for {

@@ -61,11 +61,11 @@ func Connect(ctx context.Context, h host.Host, ai peer.AddrInfo) (err error) {
 func ParseAddr(text string) (peer.AddrInfo, error) {
 	addr, err := ma.NewMultiaddr(text)
 	if err != nil {
-		return peer.AddrInfo{}, fmt.Errorf("read address %q: %w: %w", text, ErrAddress, err)
+		return peer.AddrInfo{}, fmt.Errorf("parse address %q: %w: %w", text, ErrAddress, err)
 	}
 	ai, err := peer.AddrInfoFromP2pAddr(addr)
 	if err != nil {
-		return peer.AddrInfo{}, fmt.Errorf("read address %q: %w: %w", text, ErrAddress, err)
+		return peer.AddrInfo{}, fmt.Errorf("parse address %q: %w: %w", text, ErrAddress, err)
 	}
 	return *ai, nil
 }

@@ -55,7 +55,7 @@ func newHost(key crypto.PrivKey, o Options, own ...libp2p.Option) (host.Host, er
 	}
 	if len(o.PSK) > 0 {
 		if len(o.PSK) != 32 {
-			return nil, fmt.Errorf("make host: pre-shared key has %d bytes, not 32", len(o.PSK))
+			return nil, fmt.Errorf("create libp2p host: the pre-shared key has %d bytes, but must have 32", len(o.PSK))
 		}
 		opts = append(opts, libp2p.PrivateNetwork(pnet.PSK(o.PSK)))
 	}

@@ -46,12 +46,12 @@ func OpenExchangeJudge(ctx context.Context, b *standing.Book, state datastore.Da
 	j := ExchangeJudge{Book: b}
 	switch ran, err := state.Has(ctx, ranBefore); {
 	case err != nil:
-		return j, fmt.Errorf("read whether the node ran before: %w", err)
+		return j, fmt.Errorf("read the restart marker: %w", err)
 	case ran:
 		j.leftovers = time.Now().Add(leftoverTime)
 	default:
 		if err := state.Put(ctx, ranBefore, []byte("yes")); err != nil { // as on a full disk
-			log.Debug("note that the node runs", "err", err)
+			log.Debug("cannot write the restart marker", "err", err)
 		}
 	}
 	return j, nil
@@ -146,7 +146,7 @@ func DropBanned(ctx context.Context, b *standing.Book, h host.Host, d *dht.DHT, 
 	b.Run(ctx, h.Network(), func(p peer.ID) {
 		d.Drop(p)
 		e := b.Of(p)
-		why := "by order"
+		why := "operator's request"
 		if !e.Until.IsZero() && len(e.Faults) > 0 {
 			last := e.Faults[len(e.Faults)-1]
 			why = cmp.Or(last.Protocol+": "+last.What, why)

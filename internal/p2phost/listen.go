@@ -20,7 +20,7 @@ import (
 var ErrPortTaken = errors.New("port is taken by another program")
 
 // errNoAddress is a machine that has none of the addresses that a node was told to listen on.
-var errNoAddress = errors.New("this machine has none of these addresses")
+var errNoAddress = errors.New("no network interface has any of these addresses")
 
 // DefaultPort is the port of a node with a repo, unless another program has it.
 const DefaultPort = "4101"
@@ -49,7 +49,7 @@ func listen(addrs []string, opts []libp2p.Option) (host.Host, error) {
 	}
 	h, err := libp2p.New(append([]libp2p.Option{listenLater}, opts...)...)
 	if err != nil {
-		return nil, fmt.Errorf("make host: %w", err)
+		return nil, fmt.Errorf("create libp2p host: %w", err)
 	}
 	if err := listenAll(h, list); err != nil {
 		h.Close()

@@ -1,9 +1,9 @@
-// Package p2phost makes a node's libp2p host and ties it to what every protocol shares: listening,
-// resource limits, NAT traversal, dialling, the peers' clocks and the weights of their faults.
+// Package p2phost builds a node's libp2p host: transports, listeners, the resource manager's limits, connection gating,
+// NAT traversal and dialling. It also estimates clock skew and sets the peer score penalty of each fault.
 //
-// It speaks no protocol of the node: the DHT, the exchange and gossip are built on its host.
+// It implements none of the node's protocols: the DHT, the exchange and gossip run on its host.
 //
-// Invariant: a host listens on every address that it was given, or is not made.
+// Invariant: a host is not created if a port that the caller named is in use, so no transport is lost silently.
 package p2phost
 
 import (

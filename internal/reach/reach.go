@@ -1,8 +1,8 @@
-// Package reach makes a host behind NAT reachable. The host keeps reservations at two relays, public peers that
-// carry connections for others. A peer that dials it through one punches a hole through both NATs, and goes on
-// without the relay. On request the host also maps its ports on the gateway.
+// Package reach implements NAT traversal with circuit relay v2 and hole punching (DCUtR). A host behind NAT keeps
+// relay reservations at two relays; a peer dials it through one, and both then try to upgrade to a direct connection.
+// On request the host also maps its ports on the router, by UPnP or NAT-PMP.
 //
-// Relays are peers that the host has met, that a DHT names, or that the user has named. The package does not relay for others.
+// Relay candidates come from connected peers, the DHT and the user. The package does not relay for other peers.
 //
 // Invariant: the host advertises a relay only while it holds a reservation there.
 package reach

@@ -22,10 +22,10 @@ import (
 
 // Reasons for the lack of a relay reservation.
 var (
-	ErrOff     = errors.New("NAT traversal is turned off")
+	ErrOff     = errors.New("NAT traversal is disabled")
 	ErrNoRelay = errors.New("the peer is not a relay")
-	ErrRefused = errors.New("the relay does not admit this node")
-	ErrFull    = errors.New("the relay has no free reservation")
+	ErrRefused = errors.New("the relay denied the reservation")
+	ErrFull    = errors.New("the relay has no free reservation slot")
 )
 
 const (
@@ -64,7 +64,7 @@ func (r *Relays) Via(ctx context.Context, at peer.AddrInfo) (err error) {
 	r.update(func(list roster) {
 		others := slices.DeleteFunc(list.sorted(), func(e *relay) bool { return !e.named || e.ID == at.ID })
 		if len(others) >= viaMax {
-			err = fmt.Errorf("%d relays are named already; restart the node to forget them", viaMax)
+			err = fmt.Errorf("the limit of %d --via relays is reached; restart the node to clear them", viaMax)
 			return
 		}
 		e := cmp.Or(list[at.ID], &asked)

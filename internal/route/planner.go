@@ -95,15 +95,15 @@ func (p *Planner) via(ctx context.Context, relay peer.AddrInfo) error {
 	case err == nil:
 		return nil
 	case errors.Is(err, reach.ErrRefused):
-		return fmt.Errorf("%w: it is in another network, or its operator has to run p2pnode relay allow %s", err, p.o.Host.ID())
+		return fmt.Errorf("%w: it is in another network, or its operator must run p2pnode relay allow %s", err, p.o.Host.ID())
 	case errors.Is(err, reach.ErrNoRelay):
-		return fmt.Errorf("%w: it has to run p2pnode daemon --relay", err)
+		return fmt.Errorf("%w: start it with p2pnode daemon --relay", err)
 	case errors.Is(err, reach.ErrOff):
-		return fmt.Errorf("%w: set nat_traversal to true", err)
+		return fmt.Errorf("%w: run p2pnode config set nat_traversal true and restart the node", err)
 	case ctx.Err() != nil:
-		return fmt.Errorf("reserve at relay %s: no answer within %s: check its address, and that it runs", relay.ID, addTime)
+		return fmt.Errorf("reserve at relay %s: no response within %s; check that it is running, and its address with p2pnode id there", relay.ID, addTime)
 	case errors.As(err, new(*swarm.DialError)):
-		return fmt.Errorf("reserve at relay %s: it %s; check its address", relay.ID, cause.Of(err).Words())
+		return fmt.Errorf("reserve at relay %s: the relay %s; check its address with p2pnode id there", relay.ID, cause.Of(err).Words())
 	}
 	return err
 }
@@ -166,7 +166,7 @@ func (p *Planner) Judge(addrs []ma.Multiaddr, public bool) Route {
 	var missing []string
 	p.mu.Lock()
 	if p.unmapped != nil && len(f.mapped) == 0 && r.By != ByPublicAddress {
-		missing = append(missing, "no port is mapped: "+p.unmapped.Error())
+		missing = append(missing, "port mapping failed: "+p.unmapped.Error())
 	}
 	p.mu.Unlock()
 	if public && r.Works != Anywhere && r.Works != MostHomes {
@@ -176,7 +176,7 @@ func (p *Planner) Judge(addrs []ma.Multiaddr, public bool) Route {
 		} else if len(p.o.DefaultIPs()) == 0 {
 			why = "this machine has no route to the internet"
 		}
-		missing = append(missing, "no relay of the public network is in the ticket: "+why)
+		missing = append(missing, "the ticket has no public relay: "+why)
 	}
 	r.Missing = strings.Join(missing, "; ")
 	return r

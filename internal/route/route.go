@@ -1,5 +1,6 @@
-// Package route decides how the receivers of a ticket reach its issuer: it waits for the addresses that can still come,
-// has internal/ticket choose among them, and says from where they work.
+// Package route selects the addresses in a ticket and rates their reachability: public address, port mapping, relay,
+// limited relay or LAN only. It waits for pending relay reservations and port mappings, and detects inbound peers
+// whose hole punch failed.
 //
 // It makes no reservation and maps no port itself: internal/reach does.
 //

@@ -20,8 +20,8 @@ const (
 	visitCheck = 500 * time.Millisecond
 )
 
-// Advice is what helps where a hole punch fails.
-const Advice = "try --port-mapping on either side, or share with --via and a machine that runs p2pnode daemon --relay"
+// Advice is the remedy for a failed hole punch.
+const Advice = "use --port-mapping on either side, or share with --via RELAY, where RELAY is the address of a public machine that runs p2pnode daemon --relay"
 
 type visit struct {
 	peer   peer.ID

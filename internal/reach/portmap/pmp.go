@@ -47,7 +47,7 @@ func (g pmp) Map(ctx context.Context, p Port, wish uint16) (uint16, error) {
 		return 0, err
 	}
 	if answer.MappedExternalPort == 0 {
-		return 0, errors.New("it granted no port")
+		return 0, errors.New("the NAT-PMP response has no external port")
 	}
 	return answer.MappedExternalPort, nil
 }

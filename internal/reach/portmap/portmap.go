@@ -1,7 +1,7 @@
-// Package portmap has the gateway of a home forward a host's ports, by UPnP or NAT-PMP.
+// Package portmap requests port mappings from a NAT router, by UPnP IGD or NAT-PMP, and renews their leases.
 //
 // It replaces libp2p's NAT manager, which cannot be started later, gives no reason for a failure,
-// and never finds a NAT-PMP gateway on Linux. It does not speak PCP, and maps no IPv6 ports.
+// and never finds a NAT-PMP gateway on Linux. It does not support PCP or IPv6.
 //
 // Invariant: nothing is sent before Start, and only public addresses are reported.
 package portmap
@@ -25,7 +25,7 @@ import (
 // Reasons for the lack of a mapping.
 var (
 	ErrNoGateway = errors.New("the router answers neither UPnP nor NAT-PMP")
-	ErrDoubleNAT = errors.New("the router is itself behind NAT")
+	ErrDoubleNAT = errors.New("the router is itself behind NAT (double NAT or CGNAT)")
 	errNoPort    = errors.New("the node listens on no IPv4 port that the router can reach")
 	errClosed    = errors.New("the node is closed")
 )
@@ -236,10 +236,10 @@ func (m *Mapper) round(ctx context.Context, s *session) (mapped map[Port]netip.A
 	}
 	ip, err := s.gateway.External(ctx)
 	if err != nil {
-		return nil, fmt.Errorf("ask the router for its address: %w", err)
+		return nil, fmt.Errorf("query the router's external address: %w", err)
 	}
 	if !ip.Is4() || ip.IsUnspecified() {
-		return nil, errors.New("the router has no IPv4 address on the internet")
+		return nil, errors.New("the router has no public IPv4 address")
 	}
 	if !manet.IsPublicAddr(ma.StringCast("/ip4/" + ip.String())) {
 		return nil, fmt.Errorf("%w: its external address is %s", ErrDoubleNAT, ip)
@@ -248,7 +248,7 @@ func (m *Mapper) round(ctx context.Context, s *session) (mapped map[Port]netip.A
 	for _, p := range m.ports() {
 		external, refusal := s.gateway.Map(ctx, p, cmp.Or(s.external[p], p.Number))
 		if refusal != nil {
-			err = fmt.Errorf("ask the router to forward %s port %d: %w", p.Protocol, p.Number, refusal)
+			err = fmt.Errorf("map %s port %d on the router: %w", p.Protocol, p.Number, refusal)
 			continue
 		}
 		s.external[p], mapped[p] = external, netip.AddrPortFrom(ip, external)

@@ -1,0 +1,100 @@
+package main
+
+import (
+	"errors"
+	"go/scanner"
+	"go/token"
+	"io"
+	"os"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"testing"
+
+	"github.com/p2pnode/p2pnode/node"
+)
+
+func TestDoctorLeadsWithItsVerdict(t *testing.T) {
+	disk := node.Finding{Name: "disk", State: node.FindingOK, Found: "free"}
+	reach := node.Finding{Name: "reach", State: node.FindingWarning, Found: "local", Do: "widen"}
+	peers := node.Finding{Name: "peers", State: node.FindingProblem, Found: "none: why", Do: "join"}
+	dht := node.Finding{Name: "dht", State: node.FindingProblem, Found: "empty", Do: "join"}
+	verdict := node.Finding{Name: "verdict", State: node.FindingOK, Found: "fetchable"}
+	for name, c := range map[string]struct {
+		list  []node.Finding
+		quiet bool
+		err   error
+		want  string
+	}{
+		"healthy": {list: []node.Finding{disk, disk}, want: "ok verdict all checks passed||ok disk free|ok disk free|"},
+		"worst first": {list: []node.Finding{disk, peers, reach, dht},
+			want: "problem verdict none (2 problems, 1 warning)||problem peers none: why| → join|problem dht empty|warning reach local| → widen|ok disk free|"},
+		"own verdict":    {list: []node.Finding{reach, verdict}, want: "ok verdict fetchable||warning reach local| → widen|"},
+		"quiet":          {list: []node.Finding{disk, reach}, quiet: true, want: "warning reach local| → widen|"},
+		"quiet, healthy": {list: []node.Finding{disk, verdict}, quiet: true},
+		"interrupted":    {list: []node.Finding{disk, disk}, err: io.ErrUnexpectedEOF, want: "ok disk free|ok disk free|"},
+	} {
+		var out strings.Builder
+		a := &app{stdout: &out, stderr: io.Discard, quiet: c.quiet}
+		err := a.printFindings(func(yield func(node.Finding, error) bool) {
+			for _, f := range c.list {
+				yield(f, nil)
+			}
+			if c.err != nil {
+				yield(node.Finding{}, c.err)
+			}
+		})
+		got := strings.ReplaceAll(regexp.MustCompile(` +`).ReplaceAllString(out.String(), " "), "\n", "|")
+		if got != c.want || !errors.Is(err, c.err) {
+			t.Errorf("%s: got %q, %v; want %q", name, got, err, c.want)
+		}
+	}
+}
+
+// Every command line in a remedy names a command, and flags that it has.
+func TestDoctorRemediesNameCommands(t *testing.T) {
+	call, seen := regexp.MustCompile(`p2pnode(( [a-z]+)+)(( --[a-z-]+)*)`), 0
+	for _, dir := range []string{"doctor", "cause", "route"} {
+		for _, text := range stringsOfPackage(t, filepath.Join("..", "..", "internal", dir)) {
+			for _, m := range call.FindAllStringSubmatch(text, -1) {
+				seen++
+				cmd, _, err := helpRoot().Find(strings.Fields(m[1]))
+				if err != nil || cmd.HasSubCommands() {
+					t.Errorf("%s: %q is not a command", text, m[0])
+					continue
+				}
+				for _, flag := range strings.Fields(m[3]) {
+					if cmd.Flag(flag[2:]) == nil {
+						t.Errorf("%s: %s has no %s", text, cmd.CommandPath(), flag)
+					}
+				}
+			}
+		}
+	}
+	if seen == 0 {
+		t.Error("found no command")
+	}
+}
+
+// stringsOfPackage returns the string literals of a package, without its tests.
+func stringsOfPackage(t *testing.T, dir string) (list []string) {
+	t.Helper()
+	files, _ := filepath.Glob(filepath.Join(dir, "*.go")) // the pattern is valid
+	for _, name := range files {
+		if strings.HasSuffix(name, "_test.go") {
+			continue
+		}
+		src, err := os.ReadFile(name)
+		if err != nil {
+			t.Fatal(err)
+		}
+		var s scanner.Scanner
+		s.Init(token.NewFileSet().AddFile(name, -1, len(src)), src, nil, 0)
+		for _, tok, text := s.Scan(); tok != token.EOF; _, tok, text = s.Scan() {
+			if tok == token.STRING {
+				list = append(list, text)
+			}
+		}
+	}
+	return list
+}
