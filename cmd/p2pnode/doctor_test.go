@@ -51,6 +51,19 @@ func TestDoctorLeadsWithItsVerdict(t *testing.T) {
 	}
 }
 
+func TestDoctorWithoutDaemonServesNoPeer(t *testing.T) {
+	for check, want := range map[string]node.FindingState{"provided": node.FindingWarning, "provider": node.FindingOK} {
+		var last node.Finding
+		for last = range withoutDaemon(func(yield func(node.Finding, error) bool) {
+			_ = yield(node.Finding{Name: check, State: node.FindingOK}, nil) && yield(node.Finding{Name: "verdict", State: node.FindingOK}, nil)
+		}) {
+		}
+		if last.State != want {
+			t.Errorf("after %s: got %+v, want %s", check, last, want)
+		}
+	}
+}
+
 // Every command line in a remedy names a command, and flags that it has.
 func TestDoctorRemediesNameCommands(t *testing.T) {
 	call, seen := regexp.MustCompile(`p2pnode(( [a-z]+)+)(( --[a-z-]+)*)`), 0

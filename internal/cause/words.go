@@ -51,24 +51,24 @@ func (c Cause) Remedy() string {
 
 // DialRemedy is Remedy for a peer that is dialled for its own sake, such as a bootstrap peer. It is empty for Unknown.
 func (c Cause) DialRemedy() string {
-	const open = "start it with p2pnode daemon --port-mapping, or connect it to a public machine that runs p2pnode daemon --relay"
+	const open = "run p2pnode daemon --port-mapping there, or connect it to a public machine that runs p2pnode daemon --relay"
 	switch c {
 	case Refused:
 		return "run p2pnode daemon on that machine; p2pnode id there prints its current addresses"
 	case Silent, Router, Routers:
 		return "check that the peer is online; if it is behind NAT, " + open
 	case Limited:
-		return "on the peer's machine, " + open
+		return "the peer needs an open port or a full relay: " + open
 	case Unrelayed, Stranger, Nowhere:
-		return "run p2pnode doctor on the peer's machine; p2pnode id there prints its current addresses"
+		return "run p2pnode doctor on the other machine; p2pnode id there prints its current addresses"
 	case Key:
 		return "give both nodes the same key, or none; p2pnode config get psk_file prints the key's path"
 	case Banned:
 		return "lift the ban with p2pnode peers allow PEER"
 	case Skipped:
-		return "compare the transports that p2pnode id prints on both machines; a node with a psk_file cannot use QUIC"
+		return "compare the transports that p2pnode id prints here and there; a node with a psk_file cannot use QUIC"
 	case NoWay:
-		return "check that this machine is online, and that p2pnode id shows the same IP version (IPv4 or IPv6) on both machines"
+		return "check that this machine is online, and that p2pnode id shows the same IP version (IPv4 or IPv6) here and there"
 	case Clock:
 		return "set this machine's clock"
 	}

@@ -16,20 +16,20 @@ import (
 )
 
 const (
-	// diagnoseTime is how long it takes at most to find out what is wrong with one thing.
+	// diagnoseTime bounds the diagnosis of one peer, CID or ticket.
 	diagnoseTime = 30 * time.Second
-	// searchTime of that is for the search of providers: what is left is to meet the last of them.
+	// searchTime of that is for the provider lookup; the rest is for dialling the last provider.
 	searchTime = 18 * time.Second
-	// holdersMax is how many peers are looked at for one content.
+	// holdersMax is how many providers are checked.
 	holdersMax = 16
 )
 
-// search is how a search for providers went.
+// search is the outcome of a provider lookup.
 type search struct {
 	named int           // providers
-	first time.Duration // after which the first was named
+	first time.Duration // until the first provider
 	took  time.Duration
-	cut   bool // it was ended before its time
+	cut   bool // ended by a limit
 	err   error
 }
 
@@ -88,7 +88,7 @@ func (d *Doctor) checkProvided(ctx context.Context, c cid.Cid) Finding {
 	return warning("no provider record: only connected peers can find the content here", "publish one with p2pnode provide "+c.String())
 }
 
-// asFetcher looks for peers that have what is missing here.
+// asFetcher looks for providers of the missing block want.
 func (d *Doctor) asFetcher(ctx context.Context, path unixfs.Path, want cid.Cid, yield func(Finding) bool) {
 	if len(d.Host.Network().Peers()) == 0 {
 		f := d.checkPeers(ctx).named("peers")
@@ -123,8 +123,8 @@ func (d *Doctor) asFetcher(ctx context.Context, path unixfs.Path, want cid.Cid, 
 	yield(verdict(s, all).named("verdict"))
 }
 
-// findHolders sends those who may have want, and how the search for them went. Peers that are connected are
-// asked as well, as get does; but not for what is found by ticket alone, of which strangers are to hear nothing.
+// findHolders sends each provider's answer and the lookup's outcome to found. Like get, it also asks the connected
+// peers, unless the content is private: its CID must not reach them.
 func (d *Doctor) findHolders(ctx context.Context, looks *sync.WaitGroup, root, want cid.Cid, found chan<- any) {
 	send := func(x any) {
 		select {

@@ -35,9 +35,9 @@ type Downloads interface {
 }
 
 const (
-	// diskLow is how many free bytes are few: a large file more, and the disk is full.
+	// diskLow is the free space, in bytes, that one large file could fill.
 	diskLow = 2 << 30
-	// limitLowShare is the part of storage_max, one byte in so many, that is little to have left.
+	// limitLowShare makes less than a tenth of storage_max count as low.
 	limitLowShare = 10
 	// writeMin is the size of one chunk, in bytes: a store that cannot take it is full.
 	writeMin = 1 << 20

@@ -42,9 +42,9 @@ func (f Finding) named(name string) Finding {
 
 // Remedies that several checks share.
 const (
-	joinNetwork = "join a network with p2pnode peers connect MULTIADDR (from p2pnode id on a running node), or at every start with p2pnode config set bootstrap MULTIADDR"
+	joinNetwork = "join a network with p2pnode peers connect MULTIADDR, or at every start with p2pnode config set bootstrap MULTIADDR; p2pnode id on another machine prints its MULTIADDR"
 	checkNode   = "check this node's connectivity with p2pnode doctor"
-	checkThere  = "run p2pnode doctor on the peer's machine"
+	checkThere  = "run p2pnode doctor on the other machine"
 	startDaemon = "start the node with p2pnode daemon, and repeat this command"
 	newTicket   = "ask the sender for a new ticket, from p2pnode share PATH"
 )

@@ -14,9 +14,9 @@ import (
 )
 
 const (
-	// hereTime is how long it is looked how much of a DAG is here.
+	// hereTime bounds the walk over the local part of a DAG.
 	hereTime = 5 * time.Second
-	// hereMax is at how many blocks that ends in any case.
+	// hereMax bounds that walk in blocks.
 	hereMax = 1 << 20
 )
 
@@ -25,19 +25,19 @@ type Sizer interface {
 	Size(context.Context, cid.Cid) (int, error)
 }
 
-// presence is how much of some content is here.
+// presence is how much of a DAG is stored locally.
 type presence struct {
 	blocks  int
 	bytes   int64
 	lacking int     // known links that lead to nothing; there may be more below
 	first   cid.Cid // of these
-	cut     bool    // there was no time to look at all
+	cut     bool    // a limit ended the walk
 }
 
-// whole reports whether all of it is here.
+// whole reports whether the whole DAG is stored.
 func (p presence) whole() bool { return p.lacking == 0 && !p.cut }
 
-// look walks what is here below root.
+// look walks the local blocks below root.
 func (d *Doctor) look(ctx context.Context, root cid.Cid) (presence, error) {
 	ctx, cancel := context.WithTimeout(ctx, hereTime)
 	defer cancel()

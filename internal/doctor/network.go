@@ -80,16 +80,16 @@ func (d *Doctor) checkCrowded(ctx context.Context) Finding {
 		return ok(found + ", no more often than chance predicts")
 	}
 	return warning(found+": a Sybil cluster may be censoring the provider records, so they are sent to more peers",
-		"if a peer cannot find the content, have it run p2pnode peers connect MULTIADDR with an address from p2pnode id")
+		"if a peer cannot find the content, ask it to run p2pnode peers connect MULTIADDR; p2pnode id prints this node's MULTIADDR")
 }
 
-// unusual reports whether chance makes so many of the CIDs that are provided crowded once in twenty times at most.
+// unusual reports whether chance would crowd that many of the provided CIDs at most once in twenty times.
 func unusual(crowded, provided int) bool {
 	usual := crowdedByChance * float64(provided)
 	return float64(crowded) > usual+2*math.Sqrt(usual)
 }
 
-// names lists some CIDs as their roots have them, for the DHT knows hashes alone.
+// names lists the first few CIDs in the form of their public roots: the DHT knows only multihashes.
 func (d *Doctor) names(ctx context.Context, list []cid.Cid) string {
 	pinned := make(map[string]string)
 	if roots, err := d.Keeper.Roots(ctx); err == nil { // else the hashes have to do
@@ -127,7 +127,7 @@ func (d *Doctor) checkBanned(context.Context) Finding {
 	switch {
 	case len(spared) > 0:
 		return warning("trusted peers keep sending invalid data, and are exempt from automatic bans: "+strings.Join(spared, ", "),
-			"ask their operators to run p2pnode verify, as a disk may be failing, or ban them with p2pnode peers ban PEER")
+			"ask their operators to run p2pnode verify, as a disk may be failing; or ban them with p2pnode peers ban PEER")
 	case faults+orders > 0:
 		return ok(fmt.Sprintf("%s banned: %d for a low peer score, %d by the operator", count(faults+orders, "peer"), faults, orders))
 	}

@@ -16,7 +16,7 @@ import (
 // punchTime is how long two peers that have met through a relay get to punch a hole.
 const punchTime = 5 * time.Second
 
-// transport names that of an address; of a relayed one it is that to the relay.
+// transport names the transport of an address; for a relayed address, the transport to the relay.
 func transport(a ma.Multiaddr) string {
 	for _, t := range []struct {
 		code int
@@ -44,7 +44,7 @@ func (d *Doctor) way(c network.Conn) string {
 	return "directly over " + transport(a)
 }
 
-// relayOf is the relay that an address leads by.
+// relayOf returns the peer ID of the relay in an address.
 func relayOf(a ma.Multiaddr) string {
 	id, err := a.ValueForProtocol(ma.P_P2P) // the first is the relay's
 	if err != nil {
@@ -72,7 +72,7 @@ func (d *Doctor) meet(ctx context.Context, ai peer.AddrInfo) (network.Conn, erro
 	return c, nil
 }
 
-// limited reports whether a peer is reached through a relay alone that carries little.
+// limited reports whether a peer is connected only through a limited relay.
 func (d *Doctor) limited(p peer.ID) bool {
 	return d.Host.Network().Connectedness(p) == network.Limited
 }

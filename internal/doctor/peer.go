@@ -100,7 +100,7 @@ func (d *Doctor) findAddrs(ctx context.Context, p peer.ID) (Finding, []ma.Multia
 	case err == nil:
 		return ok(fmt.Sprintf("the DHT returned %s for the peer in %s", count(len(ai.Addrs), "multiaddr"), took)), ai.Addrs
 	case errors.Is(err, dht.ErrNotFound):
-		return problem("the DHT has no address for the peer", "check that the peer is online, and run p2pnode doctor MULTIADDR with an address from p2pnode id on its machine"), nil
+		return problem("the DHT has no address for the peer", "check that the peer is online, and run p2pnode doctor MULTIADDR; p2pnode id on that machine prints its MULTIADDR"), nil
 	}
 	return problem("the address lookup failed: "+err.Error(), checkNode), nil
 }
@@ -199,7 +199,7 @@ func (d *Doctor) checkMember(p peer.ID) Finding {
 	for _, id := range speaks {
 		if other, named := strings.CutPrefix(string(id), string(reach.Member(""))); named {
 			return warning(fmt.Sprintf("the peer is in network %s and this node in %s: they exchange blocks while connected, but share no DHT", other, own),
-				"start both with the same name: p2pnode daemon --network NAME")
+				"restart this node in the peer's network with p2pnode daemon --network NAME")
 		}
 	}
 	return ok("the peer advertises no network name, as is normal for other IPFS software")

@@ -22,7 +22,7 @@ type Asker interface {
 	Ask(context.Context, peer.ID, cid.Cid) (has bool, err error)
 }
 
-// holding is what became of asking a peer for content.
+// holding is the outcome of asking a peer for content.
 type holding string
 
 const (
@@ -100,7 +100,7 @@ func (h holding) finding(provider string) Finding {
 	return warning(provider+" does not answer block requests", retryProvider)
 }
 
-// causeOf is why a dial to a peer has failed, as far as this node knows more of it than its error says.
+// causeOf classifies a failed dial, using the bans and addresses that the error does not mention.
 func (d *Doctor) causeOf(p peer.ID, err error) cause.Cause {
 	if d.Standing.Banned(p) {
 		return cause.Banned

@@ -145,7 +145,7 @@ func (d *Doctor) checkRelays(ctx context.Context) Finding {
 	return ok(found)
 }
 
-// roundTrip measures that to a peer; 0 if it does not answer until ctx ends.
+// roundTrip pings a peer. It returns 0 if there is no reply before ctx ends.
 func (d *Doctor) roundTrip(ctx context.Context, p peer.ID) time.Duration {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()

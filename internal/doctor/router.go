@@ -19,7 +19,7 @@ import (
 )
 
 const (
-	// seersMax is how many peers are asked from where they see this node.
+	// seersMax is how many peers are asked for this node's observed address.
 	seersMax = 8
 	// seenTime is how long they get to answer.
 	seenTime = 3 * time.Second
@@ -27,7 +27,7 @@ const (
 	identitySizeMax = 8 << 10
 )
 
-// sighting is from where a peer sees a socket of this node.
+// sighting is the address at which a peer observes a socket of this node.
 type sighting struct {
 	socket string // protocol and port
 	by     string // its IP address
@@ -65,7 +65,7 @@ func rateNAT(seen []sighting, open bool) Finding {
 	return ok("NAT" + at + "; detecting its type needs two peers with different public addresses")
 }
 
-// routerKind is what a router does with the ports of what goes out.
+// routerKind is a NAT's mapping behaviour.
 type routerKind string
 
 const (
@@ -74,7 +74,7 @@ const (
 	changesPort routerKind = "changes its port"
 )
 
-// kindOf compares from where different peers see the same socket.
+// kindOf compares the addresses at which different peers observe the same socket.
 func kindOf(seen []sighting) routerKind {
 	kind := unknownKind
 	for i, a := range seen {
@@ -91,7 +91,7 @@ func kindOf(seen []sighting) routerKind {
 	return kind
 }
 
-// sightings asks peers with public addresses from where they see this node.
+// sightings collects observed addresses from peers with public addresses.
 func (d *Doctor) sightings(ctx context.Context) []sighting {
 	ctx, cancel := context.WithTimeout(ctx, seenTime)
 	defer cancel()
@@ -106,7 +106,7 @@ func (d *Doctor) sightings(ctx context.Context) []sighting {
 		}
 		asked++
 		asks.Go(func() {
-			if s, err := d.seenBy(ctx, p); err == nil { // who does not answer says nothing
+			if s, err := d.seenBy(ctx, p); err == nil { // a silent peer is left out
 				mu.Lock()
 				defer mu.Unlock()
 				list = append(list, s)
@@ -117,7 +117,7 @@ func (d *Doctor) sightings(ctx context.Context) []sighting {
 	return list
 }
 
-// seenBy asks a peer from where it sees this node.
+// seenBy asks a peer for this node's observed address, by the identify protocol.
 func (d *Doctor) seenBy(ctx context.Context, p peer.ID) (sighting, error) {
 	s, err := d.Host.NewStream(network.WithNoDial(ctx, "doctor"), p, identify.ID)
 	if err != nil {

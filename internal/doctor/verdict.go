@@ -60,5 +60,5 @@ func verdict(s search, all []holder) Finding {
 	case s.err != nil:
 		return problem(cannot+"the provider lookup failed", joinNetwork)
 	}
-	return problem(cannot+"no provider was found", "check that a node with the content is online, and that p2pnode status shows the same network on both")
+	return problem(cannot+"no provider was found", "check that a node with the content is online, and in the network that p2pnode status shows")
 }

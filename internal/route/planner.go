@@ -97,7 +97,7 @@ func (p *Planner) via(ctx context.Context, relay peer.AddrInfo) error {
 	case errors.Is(err, reach.ErrRefused):
 		return fmt.Errorf("%w: it is in another network, or its operator must run p2pnode relay allow %s", err, p.o.Host.ID())
 	case errors.Is(err, reach.ErrNoRelay):
-		return fmt.Errorf("%w: start it with p2pnode daemon --relay", err)
+		return fmt.Errorf("%w: run p2pnode daemon --relay on that machine", err)
 	case errors.Is(err, reach.ErrOff):
 		return fmt.Errorf("%w: run p2pnode config set nat_traversal true and restart the node", err)
 	case ctx.Err() != nil:
