@@ -259,7 +259,7 @@ func (a *applying) admit(w *waiter) error {
 	}
 	role := h.roleOf(c, parents)
 	if role < commit.Write {
-		return fmt.Errorf("by %s: %w", c.Author, ErrRole)
+		return fmt.Errorf("author %s lacks the write role: %w", c.Author, ErrRole)
 	}
 	if !slices.Equal(h.refs(parents), c.Refs) {
 		return fmt.Errorf("its %d refs do not match its history: %w", len(c.Refs), ErrInvalid)

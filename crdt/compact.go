@@ -32,7 +32,7 @@ func (d *Doc) Retire(key ed25519.PrivateKey, wall uint64) ([]block.Block, Head, 
 		return nil, Head{}, fmt.Errorf("set horizon of %s: %w", d.id, ErrOpen)
 	}
 	if d.Role(d.author) < commit.Manage || !d.history.founder(d.author) {
-		return nil, Head{}, fmt.Errorf("set horizon of %s: by %s: %w", d.id, d.author, ErrRole)
+		return nil, Head{}, fmt.Errorf("set horizon of %s: author %s has not been a manager since the first commit: %w", d.id, d.author, ErrRole)
 	}
 	if err := cmp.Or(d.broken, d.checkKey(key)); err != nil {
 		return nil, Head{}, err

@@ -132,7 +132,7 @@ type Genesis struct {
 // Create returns the first commit of a new document, signed with key.
 func Create(key ed25519.PrivateKey, g Genesis) (block.Block, Head, error) {
 	if len(key) != ed25519.PrivateKeySize {
-		return block.Block{}, Head{}, fmt.Errorf("create document: key of %d bytes: %w", len(key), commit.ErrMalformed)
+		return block.Block{}, Head{}, fmt.Errorf("create document: a key of %d bytes is not an Ed25519 private key: %w", len(key), commit.ErrMalformed)
 	}
 	author := commit.AuthorOf(key)
 	var w commit.Writer

@@ -105,7 +105,7 @@ func (tx *Tx) path(parent *path, n name) *path {
 		p.cleared = parent.cleared
 	}
 	if len(n.key) > commit.KeyMax || !utf8.ValidString(n.key) || p.depth > commit.DepthMax {
-		tx.fail("key of %d bytes at depth %d: %w", len(n.key), p.depth, commit.ErrLimit)
+		tx.fail("key of %d bytes at depth %d is too long, too deep or not UTF-8: %w", len(n.key), p.depth, commit.ErrLimit)
 	}
 	switch c := tx.have(p).(type) {
 	case *text:
@@ -184,7 +184,7 @@ func (tx *Tx) insert(p *path, pos, n int, data []byte) {
 		return
 	}
 	if pos < 0 || pos > p.length {
-		tx.fail("insert at %d of %d in %q: %w", pos, p.length, p.name.key, ErrPosition)
+		tx.fail("insert at %d (length %d) in %q: %w", pos, p.length, p.name.key, ErrPosition)
 		return
 	}
 	if n > 0 {
@@ -199,7 +199,7 @@ func (tx *Tx) delete(p *path, pos, n int) {
 		return
 	}
 	if pos < 0 || n < 0 || n > p.length-pos {
-		tx.fail("delete %d at %d of %d in %q: %w", n, pos, p.length, p.name.key, ErrPosition)
+		tx.fail("delete %d at %d (length %d) in %q: %w", n, pos, p.length, p.name.key, ErrPosition)
 		return
 	}
 	if n > 0 {

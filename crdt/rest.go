@@ -35,7 +35,7 @@ func (d *Doc) proceed() error {
 	if len(r.edits) == 0 {
 		d.rest = nil
 	} else if again && len(r.edits) == left {
-		return fmt.Errorf("undo in %s: an edit of %d bytes: %w", d.id, len(r.edits[0].op.Data), ErrFull)
+		return fmt.Errorf("undo in %s: an edit of %d bytes is too large: %w", d.id, len(r.edits[0].op.Data), ErrFull)
 	}
 	return d.take(tx)
 }

@@ -15,7 +15,7 @@ func (tx *Tx) Grant(author commit.Author, role commit.Role) {
 		return
 	}
 	if mine := tx.doc.Role(tx.doc.author); mine < commit.Manage {
-		tx.fail("grant by %s: %w", tx.doc.author, ErrRole)
+		tx.fail("grant role: author %s is not a manager: %w", tx.doc.author, ErrRole)
 	}
 	if err := checkGrant(author, role); err != nil {
 		tx.fail("%w", err)

@@ -54,7 +54,7 @@ func (d *Doc) writable() error {
 		return d.broken
 	}
 	if d.Role(d.author) < commit.Write {
-		return fmt.Errorf("edit %s: by %s: %w", d.id, d.author, ErrRole)
+		return fmt.Errorf("edit %s: author %s lacks the write role: %w", d.id, d.author, ErrRole)
 	}
 	if n := len(d.history.graph.Heads()); n > commit.ParentsMax {
 		return fmt.Errorf("edit %s: %d heads: %w", d.id, n, ErrHeads)
@@ -168,7 +168,7 @@ func (d *Doc) Seal(key ed25519.PrivateKey, wall uint64) (block.Block, Head, erro
 // checkKey refuses any key but the author's.
 func (d *Doc) checkKey(key ed25519.PrivateKey) error {
 	if len(key) != ed25519.PrivateKeySize || commit.AuthorOf(key) != d.author {
-		return fmt.Errorf("seal commit of %s: not the key of %s: %w", d.id, d.author, ErrRole)
+		return fmt.Errorf("seal commit of %s: the key does not belong to author %s: %w", d.id, d.author, ErrRole)
 	}
 	return nil
 }
@@ -181,7 +181,7 @@ func (d *Doc) Merge(key ed25519.PrivateKey, wall uint64) (block.Block, Head, err
 		return block.Block{}, Head{}, nil
 	}
 	if d.Role(d.author) < commit.Write {
-		return block.Block{}, Head{}, fmt.Errorf("merge heads of %s: by %s: %w", d.id, d.author, ErrRole)
+		return block.Block{}, Head{}, fmt.Errorf("merge heads of %s: author %s lacks the write role: %w", d.id, d.author, ErrRole)
 	}
 	return d.follows(heads[:commit.ParentsMax], key, wall)
 }

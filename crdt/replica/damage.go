@@ -271,7 +271,7 @@ func (d *Doc) condemn(cause error) error {
 	h.damage = e
 	var c *crash
 	errors.As(cause, &c)
-	d.replica.log.Error("document cannot be computed", "doc", d.id, "name", d.name, "err", e, "stack", c.trace())
+	d.replica.log.Error("document cannot be rebuilt from its commits", "doc", d.id, "name", d.name, "err", e, "stack", c.trace())
 	return e
 }
 

@@ -16,7 +16,7 @@ import (
 // purgeTimeout is how long a document that comes back waits for the purge of its earlier self.
 const purgeTimeout = 30 * time.Second
 
-var errLeaving = errors.New("it is being forgotten")
+var errLeaving = errors.New("the document is still being deleted")
 
 // keep is ensure for a complete history, which may be empty.
 func (r *Replica) keep(ctx context.Context, id commit.ID, name string, blocks []block.Block, heads []crdt.Head) (*Doc, error) {

@@ -47,7 +47,7 @@ func (d *Doc) Share(ctx context.Context, role commit.Role) (Ticket, error) {
 		return Ticket{}, err
 	}
 	if mine < commit.Manage {
-		return Ticket{}, d.explainRemoval(ctx, fmt.Errorf("share %s: by %s: %w", d.id, d.replica.author, crdt.ErrRole))
+		return Ticket{}, d.explainRemoval(ctx, fmt.Errorf("share %s: author %s is not a manager: %w", d.id, d.replica.author, crdt.ErrRole))
 	}
 	var secret [32]byte
 	rand.Read(secret[:]) // it never fails

@@ -110,7 +110,7 @@ func (d *Doc) follow(ctx context.Context, s *state, first uint64) error {
 		if got < want && pastHorizon(s.core, m.Heads) {
 			s.tip.Excluded += want - got // no head leads to an excluded branch, so it was never applied
 		} else if got != want {
-			return fmt.Errorf("%d of %d commits can be applied: %w", got, want, ErrDamaged)
+			return fmt.Errorf("only %d of %d commits can be applied: %w", got, want, ErrDamaged)
 		}
 		first = m.End
 	}

@@ -23,7 +23,7 @@ func (d *Doc) Has(ctx context.Context, heads ...commit.ID) (bool, error) {
 // fails at once with [crdt.ErrMissing].
 func (d *Doc) Wait(ctx context.Context, heads ...commit.ID) error {
 	if slices.Contains(heads, commit.ID{}) {
-		return fmt.Errorf("wait for commits of %s: the zero ID names none: %w", d.id, cmp.Or(d.alive(), crdt.ErrMissing))
+		return fmt.Errorf("wait for commits of %s: the zero ID is not a commit: %w", d.id, cmp.Or(d.alive(), crdt.ErrMissing))
 	}
 	for {
 		changed, err := ask(ctx, d, func(*state) chan struct{} { return d.changed })
