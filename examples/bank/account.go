@@ -10,12 +10,11 @@ import (
 	"github.com/p2pnode/p2pnode/crdt/replica"
 )
 
-// ErrFunds means a withdrawal of more than there is, as far as this node knows.
-var ErrFunds = errors.New("not enough in the account")
+// ErrFunds means that a withdrawal exceeds the balance known to this node.
+var ErrFunds = errors.New("insufficient funds")
 
-// Account is a document with a counter "balance", to which deposits and withdrawals add, and a
-// map "reversed" of the amounts of withdrawals that were taken back, by the ID of their entry.
-// It is used by one at a time.
+// Account is a document with a counter "balance" and a map "reversed" from the entry IDs of
+// reversed withdrawals to their amounts. It is not safe for concurrent use.
 type Account struct {
 	docs *replica.Replica
 	doc  *replica.Doc
@@ -27,7 +26,7 @@ func (a Account) Deposit(ctx context.Context, amount int64) error {
 	return err
 }
 
-// Withdraw takes from the account, or returns ErrFunds. It knows what this node knows.
+// Withdraw subtracts from the account, or returns ErrFunds. It checks only the local balance.
 func (a Account) Withdraw(ctx context.Context, amount int64) error {
 	have, err := a.Balance(ctx)
 	if err != nil {
@@ -39,7 +38,7 @@ func (a Account) Withdraw(ctx context.Context, amount int64) error {
 	return a.Deposit(ctx, -amount)
 }
 
-// Balance is what the document has made of its history.
+// Balance returns the current balance.
 func (a Account) Balance(ctx context.Context) (int64, error) {
 	view, err := a.doc.View(ctx)
 	balance, _ := view["balance"].(int64)
@@ -51,7 +50,7 @@ func (a Account) Balance(ctx context.Context) (int64, error) {
 	return balance, err
 }
 
-// BalanceAt is what the balance was in a version, which doc.Heads has named.
+// BalanceAt returns the balance at a version from doc.Heads.
 func (a Account) BalanceAt(ctx context.Context, version []commit.ID) (int64, error) {
 	log, err := a.Log(ctx, version)
 	balance, reversed := int64(0), make(map[string]bool)
@@ -59,14 +58,13 @@ func (a Account) BalanceAt(ctx context.Context, version []commit.ID) (int64, err
 		if e.Reverses == "" || !reversed[e.Reverses] {
 			balance += e.Amount
 		}
-		reversed[e.Reverses] = true // who takes the same back again changes nothing
+		reversed[e.Reverses] = true // a repeated reversal changes nothing
 	}
 	return balance, err
 }
 
-// Settle takes back each withdrawal that, in the order of the log, has found too little. It can
-// be repeated. But two who settle at the same time and know different logs might take back more
-// than they must: so it is for one, the bank, to do.
+// Settle reverses each withdrawal that overdraws the account in log order. It is idempotent, but
+// concurrent calls with different logs could reverse too much, so only the bank should call it.
 func (a Account) Settle(ctx context.Context) error {
 	version, err := a.doc.Heads(ctx)
 	if err != nil {
@@ -83,7 +81,7 @@ func (a Account) Settle(ctx context.Context) error {
 	have, bounced := int64(0), make(map[string]int64)
 	for _, e := range log {
 		switch {
-		case e.Reverses != "" || reversed[e.ID]: // one makes up for the other
+		case e.Reverses != "" || reversed[e.ID]: // a reversal and its withdrawal cancel out
 		case have+e.Amount < 0:
 			bounced[e.ID] = -e.Amount
 		default:

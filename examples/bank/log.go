@@ -11,13 +11,13 @@ import (
 	"github.com/p2pnode/p2pnode/crdt/commit"
 )
 
-// Entry is a line of the log.
+// Entry is a deposit, withdrawal or reversal.
 type Entry struct {
-	ID       string        // the commit, and which of its operations
+	ID       string        // the commit and the operation's index
 	Author   commit.Author // proven by a signature
 	Time     time.Time     // by the author's clock, which may be wrong
-	Amount   int64         // of a withdrawal negative
-	Reverses string        // the ID of the withdrawal that this takes back, or ""
+	Amount   int64         // negative for a withdrawal
+	Reverses string        // the ID of the withdrawal that this reverses, or ""
 }
 
 // Audit prints the log, with the balance after each entry.
@@ -32,19 +32,18 @@ func (a Account) Audit(ctx context.Context, out io.Writer) error {
 		balance += e.Amount
 		note := ""
 		if e.Reverses != "" {
-			note = "  takes back " + short(e.Reverses)
+			note = "  reverses " + short(e.Reverses)
 		}
 		fmt.Fprintf(out, "  %s  %s  by %.8s  %+5d = %4d%s\n", short(e.ID), e.Time.Format(time.DateTime), e.Author, e.Amount, balance, note)
 	}
 	return err
 }
 
-// short is the end of an entry's ID, which is enough to tell a few apart.
+// short abbreviates an entry's ID for display.
 func short(id string) string { return id[max(0, len(id)-8):] }
 
-// Log is the entries of a version: causes before effects, and in the same order on every replica.
-// It is read off the commits, which are blocks that name the ones before: there is no second
-// record of what has happened, which could say something else.
+// Log returns a version's entries in causal order, the same on every replica. They are read from
+// the commits themselves, so no second record can disagree.
 func (a Account) Log(ctx context.Context, version []commit.ID) ([]Entry, error) {
 	commits := make(map[commit.ID]*commit.Commit)
 	for todo := slices.Clone(version); len(todo) > 0; {
@@ -83,10 +82,10 @@ func (a Account) Log(ctx context.Context, version []commit.ID) ([]Entry, error) 
 	return log, nil
 }
 
-// read finds the entries in a commit: what it adds to the balance, and what it takes back.
+// read returns a commit's entries: its additions to the balance, and its reversals.
 func read(id commit.ID, c *commit.Commit) (entries []Entry, err error) {
 	if c.Gen == 1 {
-		return nil, nil // the beginning, which says only who are members
+		return nil, nil // the first commit only lists members
 	}
 	ops, err := commit.ParseOps(c.Ops)
 	if err != nil {
@@ -95,7 +94,7 @@ func read(id commit.ID, c *commit.Commit) (entries []Entry, err error) {
 	balance := commit.Object{Parent: -1, Kind: commit.Counter, Key: "balance"}
 	for op := range ops.All() {
 		if op.Object < 0 {
-			continue // somebody gets a role
+			continue // a role grant
 		}
 		e := Entry{ID: fmt.Sprintf("%s/%d", id, len(entries)), Author: c.Author, Time: time.UnixMilli(int64(c.Wall))}
 		if o := ops.Objects[op.Object]; o == balance {

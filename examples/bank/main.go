@@ -1,14 +1,12 @@
-// Command bank is an account that two people use, of which the document's history is the log of
-// deposits and withdrawals: who did each, and when. The balance is derived, for now and for any
-// former version.
+// Command bank is an event-sourced account shared by two people. The document's history is the log
+// of deposits and withdrawals, with authors and times. Current and past balances are derived from
+// it.
 //
-// What such an account promises: each entry is its author's, none is lost or counted twice, and
-// whoever has the same entries sees the same balance. What it cannot promise is that the balance
-// is never below zero. A node that cannot reach the others knows only what it has heard: so two
-// people can each withdraw what is there once, and both withdrawals have happened. It can be seen
-// by all afterwards, and be made good: here the bank takes back the one that stands later in the
-// log. Who must not pay out too much in the first place has to ask one who decides, or to divide
-// the money beforehand, so that each spends only his part; no merging can do that.
+// Every entry is authentic and counted exactly once, and replicas with the same entries have the
+// same balance. But the balance can go negative: during a partition, two people can each withdraw
+// the same money. All replicas see the overdraft afterwards, and here the bank reverses the later
+// withdrawal in the log. No merge can prevent an overdraft: that takes a coordinator, or dividing
+// the money in advance (escrow).
 package main
 
 import (
@@ -39,7 +37,7 @@ func main() {
 	}
 }
 
-// run tells the story, with repos in dir.
+// run plays the scenario with repos in dir.
 func run(ctx context.Context, dir string, out io.Writer) (err error) {
 	ctx, cancel := context.WithTimeout(ctx, time.Minute)
 	defer cancel()
@@ -50,12 +48,12 @@ func run(ctx context.Context, dir string, out io.Writer) (err error) {
 		return err
 	}
 	fmt.Fprintln(out, "Ann deposits 100, and Bob withdraws 30.")
-	fmt.Fprintln(out, "Bob wants 500 more:", bob.account.Withdraw(ctx, 500))
+	fmt.Fprintln(out, "Bob tries to withdraw 500:", bob.account.Withdraw(ctx, 500))
 
 	if err := overdraw(ctx, ann, bob); err != nil {
 		return err
 	}
-	fmt.Fprintln(out, "Bob leaves the network. He withdraws 50, and so does Ann. When they meet, both see:")
+	fmt.Fprintln(out, "Bob goes offline. He withdraws 50, and so does Ann. After reconnecting, both see:")
 	if err := ann.account.Audit(ctx, out); err != nil {
 		return err
 	}
@@ -65,17 +63,17 @@ func run(ctx context.Context, dir string, out io.Writer) (err error) {
 	if err := bob.waitFor(ctx, 20); err != nil {
 		return err
 	}
-	fmt.Fprintln(out, "Ann, whose bank it is, takes back the one for which there was not enough. Bob sees:")
+	fmt.Fprintln(out, "Ann, who runs the bank, reverses the withdrawal that overdrew the account. Bob sees:")
 	if err := bob.account.Audit(ctx, out); err != nil {
 		return err
 	}
 	was, err := bob.account.BalanceAt(ctx, before)
-	fmt.Fprintln(out, "Before Bob's first withdrawal there was", was)
+	fmt.Fprintln(out, "Before Bob's first withdrawal the balance was", was)
 	return err
 }
 
 // begin has Ann open the account with 100, and Bob join and withdraw 30. It returns the version
-// between.
+// before the withdrawal.
 func begin(ctx context.Context, ann, bob *person) (before []commit.ID, err error) {
 	if err := errors.Join(ann.open(ctx, false), bob.open(ctx, false)); err != nil {
 		return nil, err
@@ -99,7 +97,7 @@ func begin(ctx context.Context, ann, bob *person) (before []commit.ID, err error
 	return before, errors.Join(bob.account.Withdraw(ctx, 30), ann.waitFor(ctx, 70))
 }
 
-// overdraw has both withdraw 50 of 70 while neither hears of the other, and meet.
+// overdraw has both withdraw 50 of 70 during a partition, then reconnect.
 func overdraw(ctx context.Context, ann, bob *person) error {
 	if err := bob.reopen(ctx, true); err != nil {
 		return err
@@ -116,14 +114,14 @@ func overdraw(ctx context.Context, ann, bob *person) error {
 	return errors.Join(ann.waitFor(ctx, -30), bob.waitFor(ctx, -30))
 }
 
-// person is somebody with a node.
+// person is a user with a node.
 type person struct {
-	repo    string // the folder that keeps the node's key and documents
+	repo    string // holds the node's key and documents
 	node    *node.Node
 	account Account
 }
 
-// open starts the node, on the network or without any.
+// open starts the node, online or offline.
 func (p *person) open(ctx context.Context, offline bool) error {
 	n, err := node.Open(ctx, node.Options{
 		Repo:    p.repo,
@@ -147,7 +145,7 @@ func (p *person) close() error {
 	return p.node.Close()
 }
 
-// reopen ends the node and starts it again. The account is what it was.
+// reopen restarts the node. The account persists.
 func (p *person) reopen(ctx context.Context, offline bool) error {
 	if err := errors.Join(p.close(), p.open(ctx, offline)); err != nil {
 		return err
@@ -157,7 +155,7 @@ func (p *person) reopen(ctx context.Context, offline bool) error {
 	return err
 }
 
-// waitFor waits until the balance is as it should be.
+// waitFor waits until the account has the given balance.
 func (p *person) waitFor(ctx context.Context, balance int64) error {
 	have := int64(0)
 	for _, err := range p.account.doc.Watch(ctx) {

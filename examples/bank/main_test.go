@@ -17,7 +17,7 @@ func TestStory(t *testing.T) {
 	if err := run(t.Context(), t.TempDir(), &out); err != nil {
 		t.Fatal(err)
 	}
-	for _, want := range []string{" -50 =  -30\n", "+50 =   20  takes back ", "Before Bob's first withdrawal there was 100\n"} {
+	for _, want := range []string{" -50 =  -30\n", "+50 =   20  reverses ", "Before Bob's first withdrawal the balance was 100\n"} {
 		if !strings.Contains(out.String(), want) {
 			t.Errorf("printed %q, want %q in it", out.String(), want)
 		}

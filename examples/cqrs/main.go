@@ -1,10 +1,9 @@
-// Command cqrs keeps commands and queries apart: two writers append events to a log, and an
-// office, which may only read, answers questions from a view of it.
+// Command cqrs separates commands from queries: two writers append events to a log, and a read-only
+// office answers queries from a view of it.
 //
-// The log is a document, with a map of events under names that nobody else chooses: so nothing is
-// ever overwritten, and all replicas have the same events in the end. It is in no order, so views
-// must not depend on one: sums, counts, sets and maxima do not. Replication carries the log alone.
-// What is derived from it stays where it is derived.
+// The log is a document with a map of events under random keys, so no event is overwritten and all
+// replicas converge. It is unordered, so views must use commutative operations such as sums,
+// counts, sets and maxima. Only the log is replicated; views stay local.
 package main
 
 import (
@@ -30,7 +29,7 @@ func main() {
 	}
 }
 
-// Event is something that has happened in the warehouse: so many came, or went if it is negative.
+// Event is a change of stock: positive for arrivals, negative for departures.
 type Event struct {
 	Item   string
 	Change int64
@@ -43,7 +42,7 @@ func record(ctx context.Context, doc *replica.Doc, e Event) error {
 	if err != nil {
 		return err
 	}
-	name := rand.Text() // outside of the edit, which may be made twice
+	name := rand.Text() // outside the edit function, which may run twice
 	_, err = doc.Update(ctx, func(tx *crdt.Tx) error {
 		tx.Map("events").Set(name, data)
 		return nil
@@ -51,13 +50,13 @@ func record(ctx context.Context, doc *replica.Doc, e Event) error {
 	return err
 }
 
-// decode reads an event of the log. What is no event is left out, by all views alike.
+// decode parses an event. All views skip invalid events alike.
 func decode(v any) (e Event, ok bool) {
 	data, ok := v.([]byte)
 	return e, ok && json.Unmarshal(data, &e) == nil
 }
 
-// run tells the story.
+// run plays the scenario.
 func run(ctx context.Context, out io.Writer) (err error) {
 	ctx, cancel := context.WithTimeout(ctx, time.Minute)
 	defer cancel()
@@ -82,13 +81,13 @@ func run(ctx context.Context, out io.Writer) (err error) {
 	if err != nil {
 		return err
 	}
-	fmt.Fprintf(out, "The office follows the log: %v, to be ordered soon: %v\n", view.Stock(), view.Low(10))
+	fmt.Fprintf(out, "The office follows the log: %v, low stock: %v\n", view.Stock(), view.Low(10))
 
 	err = record(ctx, w.office, Event{"bolts", 1_000_000})
 	if !errors.Is(err, crdt.ErrRole) {
-		return fmt.Errorf("the office, which may not write, has written: %v", err)
+		return fmt.Errorf("write as the read-only office: got %v, want a role error", err)
 	}
-	fmt.Fprintln(out, "It may not write:", err)
+	fmt.Fprintln(out, "Its write is refused:", err)
 
 	stop()
 	if err := <-ended; err != nil {
@@ -97,14 +96,14 @@ func run(ctx context.Context, out io.Writer) (err error) {
 	if err := record(ctx, w.dock, Event{"nuts", 500}); err != nil {
 		return err
 	}
-	fmt.Fprintln(out, "The view is thrown away. Meanwhile 500 nuts come.")
+	fmt.Fprintln(out, "The view is dropped. Meanwhile 500 nuts arrive.")
 
 	view = NewView()
 	go func() { ended <- view.Follow(ctx, w.office) }()
 	if err := view.Await(ctx, 5); err != nil {
 		return err
 	}
-	fmt.Fprintf(out, "A new one is built from the log: %v, to be ordered soon: %v\n", view.Stock(), view.Low(10))
+	fmt.Fprintf(out, "A new view is built from the log: %v, low stock: %v\n", view.Stock(), view.Low(10))
 	cancel()
 	return <-ended
 }
@@ -115,7 +114,7 @@ type warehouse struct {
 	dock, shop, office *replica.Doc
 }
 
-// open starts them. The dock makes the log; the shop may write to it, and the office may read it.
+// open starts the nodes. The dock creates the log; the shop may write, and the office may read.
 func open(ctx context.Context) (*warehouse, error) {
 	w := new(warehouse)
 	for _, at := range []struct {

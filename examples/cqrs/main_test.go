@@ -18,7 +18,7 @@ func TestStory(t *testing.T) {
 	if err := run(t.Context(), &out); err != nil {
 		t.Fatal(err)
 	}
-	for _, want := range []string{"map[bolts:70 nuts:5], to be ordered soon: [nuts]", "map[bolts:70 nuts:505], to be ordered soon: []"} {
+	for _, want := range []string{"map[bolts:70 nuts:5], low stock: [nuts]", "map[bolts:70 nuts:505], low stock: []"} {
 		if !strings.Contains(out.String(), want) {
 			t.Errorf("printed %q, want %q in it", out.String(), want)
 		}

@@ -9,26 +9,26 @@ import (
 	"github.com/p2pnode/p2pnode/crdt/replica"
 )
 
-// View is the stock of each item: what the log says, as one wants to ask it. It is in memory, it
-// can be thrown away at any time, and any number of other views can be made of the same log.
+// View is the stock of each item, derived from the log. It lives in memory and can be dropped at
+// any time; one log can feed any number of views.
 type View struct {
 	mu      sync.Mutex // guards the following
 	seen    map[string]bool
 	stock   map[string]int64
-	changed chan struct{} // closed when there is more to see, and replaced
+	changed chan struct{} // closed and replaced on each change
 }
 
-// NewView is a view in which nothing has happened yet.
+// NewView returns an empty view.
 func NewView() *View {
 	return &View{seen: make(map[string]bool), stock: make(map[string]int64), changed: make(chan struct{})}
 }
 
 // Follow keeps the view up to date with a log until ctx ends.
 //
-// A delta with a path names the event that has come, and each event is counted once, however
-// often it is named. A delta without a path says that anything may have changed: the first one
-// does, and one for who was slow. An event that is voided, because its writer was removed, may
-// have been counted. In these cases the view is built again.
+// A delta with a path names a new event, which is counted once even if it is named again. The view
+// is rebuilt after a delta without a path (the first, or one for a slow consumer), which means that
+// anything may have changed, and after a voided event, which may have been counted before its
+// writer was removed.
 func (v *View) Follow(ctx context.Context, doc *replica.Doc) error {
 	for delta, err := range doc.Watch(ctx) {
 		if err != nil {
@@ -46,7 +46,7 @@ func (v *View) Follow(ctx context.Context, doc *replica.Doc) error {
 	return nil
 }
 
-// rebuild forgets everything and reads the whole log.
+// rebuild resets the view and reads the whole log.
 func (v *View) rebuild(ctx context.Context, doc *replica.Doc) error {
 	log, _, err := doc.Get(ctx, "events")
 	if err != nil {
@@ -77,7 +77,7 @@ func (v *View) add(ctx context.Context, doc *replica.Doc, id string) error {
 	return nil
 }
 
-// count counts an event, unless it was counted or is none. mu is held.
+// count applies an event, unless it is invalid or already counted. mu is held.
 func (v *View) count(id string, data any) {
 	event, ok := decode(data)
 	if !ok || v.seen[id] {
@@ -87,20 +87,20 @@ func (v *View) count(id string, data any) {
 	v.stock[event.Item] += event.Change
 }
 
-// wake wakes who waits. mu is held.
+// wake wakes the waiters. mu is held.
 func (v *View) wake() {
 	close(v.changed)
 	v.changed = make(chan struct{})
 }
 
-// Stock tells how much there is of each item.
+// Stock returns the quantity of each item.
 func (v *View) Stock() map[string]int64 {
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	return maps.Clone(v.stock)
 }
 
-// Low lists the items of which there are fewer than n, by name.
+// Low returns the items with a stock below n, sorted by name.
 func (v *View) Low(n int64) []string {
 	v.mu.Lock()
 	defer v.mu.Unlock()
@@ -114,7 +114,7 @@ func (v *View) Low(n int64) []string {
 	return items
 }
 
-// Await waits until so many events have been counted.
+// Await waits until the given number of events is counted.
 func (v *View) Await(ctx context.Context, events int) error {
 	for {
 		v.mu.Lock()

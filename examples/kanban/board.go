@@ -18,10 +18,10 @@ type Board struct{ doc *replica.Doc }
 // Card is a card in a column.
 type Card struct {
 	ID, Title, Column string
-	rank              string // cards of a column are in the order of rank, then ID
+	rank              string // a column's cards are sorted by rank, then ID
 }
 
-// Begin makes the columns.
+// Begin creates the columns.
 func (b Board) Begin(ctx context.Context, columns ...string) error {
 	_, err := b.doc.Update(ctx, func(tx *crdt.Tx) error {
 		for i, name := range columns {
@@ -32,7 +32,7 @@ func (b Board) Begin(ctx context.Context, columns ...string) error {
 	return err
 }
 
-// Title names a card, which need not have been there.
+// Title sets a card's title, creating the card if needed.
 func (b Board) Title(ctx context.Context, id, title string) error {
 	_, err := b.doc.Update(ctx, func(tx *crdt.Tx) error {
 		tx.Map("cards").Map(id).Set("title", title)
@@ -41,7 +41,7 @@ func (b Board) Title(ctx context.Context, id, title string) error {
 	return err
 }
 
-// Move puts a card into a column, before the one that is at pos there now, or at the end.
+// Move puts a card into a column at position pos, or at the end.
 func (b Board) Move(ctx context.Context, id, column string, pos int) error {
 	cards, err := b.Cards(ctx)
 	if err != nil {
@@ -62,7 +62,7 @@ func (b Board) Move(ctx context.Context, id, column string, pos int) error {
 	return err
 }
 
-// Cards are all that have a place, in the order of their rank.
+// Cards returns the cards that are in a column, sorted by rank.
 func (b Board) Cards(ctx context.Context) ([]Card, error) {
 	v, _, err := b.doc.Get(ctx, "cards")
 	all, _ := v.(map[string]any)
@@ -81,7 +81,7 @@ func (b Board) Cards(ctx context.Context) ([]Card, error) {
 	return cards, err
 }
 
-// Show is the board as text, a line for each column.
+// Show renders the board as text, one line per column.
 func (b Board) Show(ctx context.Context) (string, error) {
 	cards, err := b.Cards(ctx)
 	if err != nil {
@@ -102,9 +102,8 @@ func (b Board) Show(ctx context.Context) (string, error) {
 	return text.String(), err
 }
 
-// between is a rank after a and before b: letters, of which there is always room for one more.
-// "" is before and after all. If two people put cards into the same gap at the same time, the
-// ranks are equal, and the IDs decide.
+// between returns a rank after a and before b (fractional indexing with letters). "" means no
+// bound. Concurrent moves into the same gap get equal ranks, and the IDs break the tie.
 func between(a, b string) string {
 	var rank []byte
 	for i := 0; ; i++ {
@@ -120,7 +119,7 @@ func between(a, b string) string {
 		}
 		rank = append(rank, low)
 		if high > low {
-			b = "" // it is before b already
+			b = "" // the rank is already below b
 		}
 	}
 }

@@ -1,13 +1,10 @@
-// Command kanban is a board of columns and cards that two people use, one of them on a train.
-// Both move the same card, to different columns. When they meet, it is in one of them, and in the
-// same one for both.
+// Command kanban is a board shared by two people, one of them offline. Both move the same card to
+// different columns; after reconnecting, both see it in the same single column.
 //
-// That is a matter of the model. If a column were a list of cards, a move would be a removal from
-// one list and an insertion into another: both people would remove the card, each would insert it
-// elsewhere, and it would be there twice. So columns hold nothing here. A card says where it is,
-// in one register, with both its column and its rank in it. A register has one value, and of two
-// that were set at the same time all replicas choose the same, whatever clocks say. The title is a
-// register of its own, so who renames a card does not undo who moves it.
+// The data model ensures that. If columns were lists of cards, a move would be a deletion and an
+// insertion, and concurrent moves would duplicate the card. Instead each card stores its column and
+// rank in one register. Of concurrent values all replicas pick the same, regardless of clocks. The
+// title is a separate register, so a rename does not undo a move.
 package main
 
 import (
@@ -39,7 +36,7 @@ func main() {
 	}
 }
 
-// run tells the story, with Bob's repo in dir, and returns the board as Ann and as Bob sees it.
+// run plays the scenario with Bob's repo in dir, and returns Ann's and Bob's final boards.
 func run(ctx context.Context, dir string, out io.Writer) (seen []string, err error) {
 	ctx, cancel := context.WithTimeout(ctx, time.Minute)
 	defer cancel()
@@ -52,7 +49,7 @@ func run(ctx context.Context, dir string, out io.Writer) (seen []string, err err
 	if err != nil {
 		return nil, err
 	}
-	fmt.Fprintf(out, "Ann and Bob share a board:\n%sBob takes a train.\n", text)
+	fmt.Fprintf(out, "Ann and Bob share a board:\n%sBob goes offline.\n", text)
 	if err := bob.reopen(ctx, true); err != nil {
 		return nil, err
 	}
@@ -67,14 +64,14 @@ func run(ctx context.Context, dir string, out io.Writer) (seen []string, err err
 		return nil, err
 	}
 	fmt.Fprintln(out, "He renames sand, and moves paint to done and varnish to doing.")
-	fmt.Fprintln(out, "She moves paint to doing, and sand to done. He comes home.")
+	fmt.Fprintln(out, "She moves paint to doing, and sand to done. He reconnects.")
 	if err := bob.reopen(ctx, false); err != nil {
 		return nil, err
 	}
 	if err := bob.node.Connect(ctx, ann.node.Addrs()[0]); err != nil {
 		return nil, err
 	}
-	// Whoever sees the last edit of somebody sees the ones before it.
+	// An author's edits arrive in order, so waiting for the last one is enough.
 	hers, err := ann.waitFor(ctx, "varnish", "doing")
 	if err != nil {
 		return nil, err
@@ -87,7 +84,7 @@ func run(ctx context.Context, dir string, out io.Writer) (seen []string, err err
 	return []string{hers, his}, nil
 }
 
-// begin has Ann make a board, and Bob join.
+// begin has Ann create a board, and Bob join.
 func begin(ctx context.Context, ann, bob *person) error {
 	hers, err := ann.open(ctx, false)
 	if err != nil {
@@ -116,14 +113,14 @@ func begin(ctx context.Context, ann, bob *person) error {
 	return err
 }
 
-// person is somebody with a node.
+// person is a user with a node.
 type person struct {
-	repo  string // the folder that keeps the node's key and documents; "" if nothing outlives it
+	repo  string // holds the node's key and documents; "" for memory
 	node  *node.Node
 	board Board
 }
 
-// open starts the node, on the network or without any, and returns its documents.
+// open starts the node, online or offline, and returns its documents.
 func (p *person) open(ctx context.Context, offline bool) (*replica.Replica, error) {
 	n, err := node.Open(ctx, node.Options{
 		Repo:    p.repo,
@@ -146,7 +143,7 @@ func (p *person) close() error {
 	return p.node.Close()
 }
 
-// reopen ends the node and starts it again. The board is what it was.
+// reopen restarts the node. The board persists.
 func (p *person) reopen(ctx context.Context, offline bool) error {
 	if err := p.close(); err != nil {
 		return err

@@ -1,10 +1,9 @@
-// Command kv is a replicated key-value store: three nodes, each of which answers from what it has
-// and takes writes, whether it reaches the others or not.
+// Command kv is a replicated key-value store on three nodes. Each serves reads and writes locally,
+// even when partitioned.
 //
-// The store is a document, in which each key is a register. Of two values that are put under one
-// key at the same time one wins, the same on all nodes; a value that is put while somebody else
-// deletes the key stays. What a node has put first, others see first: who sees the second Put of
-// a node has seen its first.
+// The store is a document with one register per key. Of concurrent puts, the same one wins on all
+// nodes, and a put wins over a concurrent delete. Writes arrive in causal order: a node that sees
+// another's second Put has seen its first.
 package main
 
 import (
@@ -31,7 +30,7 @@ func main() {
 	}
 }
 
-// run tells the story.
+// run plays the scenario.
 func run(ctx context.Context, out io.Writer) (err error) {
 	ctx, cancel := context.WithTimeout(ctx, time.Minute)
 	defer cancel()
@@ -71,20 +70,20 @@ func run(ctx context.Context, out io.Writer) (err error) {
 // Store is one node's copy of the store.
 type Store struct{ doc *replica.Doc }
 
-// Put sets the value of a key, which is up to 1 KiB of UTF-8. It is on this node's disk, if it
-// has one, when Put returns; the others hear of it then.
+// Put sets the value of a key, which is up to 1 KiB of UTF-8. It is on this node's disk, if it has
+// one, when Put returns, and is then announced to peers.
 func (s Store) Put(ctx context.Context, key string, value []byte) error {
 	_, err := s.doc.Update(ctx, func(tx *crdt.Tx) error { tx.Set(key, value); return nil })
 	return err
 }
 
-// Delete removes the values of a key that this node knows of.
+// Delete removes the values of a key that this node has seen.
 func (s Store) Delete(ctx context.Context, key string) error {
 	_, err := s.doc.Update(ctx, func(tx *crdt.Tx) error { tx.Remove(key); return nil })
 	return err
 }
 
-// Get returns the value of a key, as far as this node knows. ok is false if there is none.
+// Get returns a key's value on this node. ok is false if there is none.
 func (s Store) Get(ctx context.Context, key string) (value []byte, ok bool, err error) {
 	v, _, err := s.doc.Get(ctx, key)
 	value, ok = v.([]byte)
@@ -104,7 +103,7 @@ func (s Store) List(ctx context.Context, prefix string) ([]string, error) {
 	return keys, err
 }
 
-// Await waits until a key has a value here, or, if that is nil, until it has none.
+// Await waits until a key has the given value or, for nil, is absent.
 func (s Store) Await(ctx context.Context, key string, value []byte) error {
 	for _, err := range s.doc.Watch(ctx) {
 		if err != nil {
@@ -118,8 +117,8 @@ func (s Store) Await(ctx context.Context, key string, value []byte) error {
 	return fmt.Errorf("wait for %s: %w", key, ctx.Err())
 }
 
-// open starts nodes that share a store. The first one makes it, and gives the others tickets.
-// closeNodes is to be called in any case.
+// open starts nodes that share a store. The first creates it and issues tickets to the others. Call
+// closeNodes even after an error.
 func open(ctx context.Context, count int) (stores []Store, closeNodes func() error, err error) {
 	var nodes []*node.Node
 	closeNodes = func() (err error) {

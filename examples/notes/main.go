@@ -1,9 +1,7 @@
-// Command notes has two people edit one text while neither can reach the other. Then they meet,
-// and see the same.
+// Command notes shows two people who edit one text offline, reconnect and converge.
 //
-// Each person is a node with a repo of its own. Nobody is asked before an edit, nothing is
-// locked, and there is no server that has the true text: whoever has the same edits has the same
-// text. What one person has typed in one go stays together.
+// Each person runs a node with its own repo. There is no lock and no server: replicas with the same
+// edits have the same text, and concurrent runs of typing are not interleaved.
 package main
 
 import (
@@ -37,7 +35,7 @@ func main() {
 	}
 }
 
-// run tells the story, with repos in dir, and returns what Ann and what Bob sees in the end.
+// run plays the scenario with repos in dir, and returns Ann's and Bob's final texts.
 func run(ctx context.Context, dir string, out io.Writer) (seen []string, err error) {
 	ctx, cancel := context.WithTimeout(ctx, time.Minute)
 	defer cancel()
@@ -47,7 +45,7 @@ func run(ctx context.Context, dir string, out io.Writer) (seen []string, err err
 	if err := begin(ctx, ann, bob); err != nil {
 		return nil, err
 	}
-	fmt.Fprintln(out, "Ann has begun a note, and Bob has a copy. Now both leave the network.")
+	fmt.Fprintln(out, "Ann has started a note, and Bob has a copy. Both go offline.")
 	if err := errors.Join(ann.reopen(ctx, true), bob.reopen(ctx, true)); err != nil {
 		return nil, err
 	}
@@ -63,7 +61,7 @@ func run(ctx context.Context, dir string, out io.Writer) (seen []string, err err
 	if err != nil {
 		return nil, err
 	}
-	fmt.Fprintf(out, "\nAnn, offline, sees:\n%s\nThey meet again.\n", alone)
+	fmt.Fprintf(out, "\nAnn, offline, sees:\n%s\nThey reconnect.\n", alone)
 
 	if err := errors.Join(ann.reopen(ctx, false), bob.reopen(ctx, false)); err != nil {
 		return nil, err
@@ -71,7 +69,7 @@ func run(ctx context.Context, dir string, out io.Writer) (seen []string, err err
 	if err := bob.node.Connect(ctx, ann.node.Addrs()[0]); err != nil {
 		return nil, err
 	}
-	// Whoever sees an edit sees all that its author had seen: so one word of the last is enough.
+	// Edits arrive in causal order, so waiting for a word of the last one is enough.
 	byAnn, err := ann.waitFor(ctx, "Sunday")
 	if err != nil {
 		return nil, err
@@ -84,7 +82,7 @@ func run(ctx context.Context, dir string, out io.Writer) (seen []string, err err
 	return []string{byAnn, byBob}, nil
 }
 
-// begin has Ann write the first line, and Bob join by a ticket, which people would send by mail.
+// begin has Ann write the first line, and Bob join with a ticket, which people would send by mail.
 func begin(ctx context.Context, ann, bob *person) error {
 	hers, err := ann.open(ctx, false)
 	if err != nil {
@@ -108,14 +106,14 @@ func begin(ctx context.Context, ann, bob *person) error {
 	return err
 }
 
-// person is somebody with a node.
+// person is a user with a node.
 type person struct {
-	repo string // the folder that keeps the node's key and documents
+	repo string // holds the node's key and documents
 	node *node.Node
 	note *replica.Doc
 }
 
-// open starts the node, on the network or without any, and returns its documents.
+// open starts the node, online or offline, and returns its documents.
 func (p *person) open(ctx context.Context, offline bool) (*replica.Replica, error) {
 	n, err := node.Open(ctx, node.Options{
 		Repo:    p.repo,
@@ -138,7 +136,7 @@ func (p *person) close() error {
 	return p.node.Close()
 }
 
-// reopen ends the node and starts it again. The note is what it was.
+// reopen restarts the node. The note persists.
 func (p *person) reopen(ctx context.Context, offline bool) error {
 	if err := p.close(); err != nil {
 		return err

@@ -1,10 +1,9 @@
-// Command presence shows who is here and where everybody's cursor is, as editors do for those who
-// write the same text.
+// Command presence shows online users and their cursors, as a collaborative editor does.
 //
-// All of it is gossip: each node says now and then where it is, and whoever was not heard for a
-// while is gone. Nothing is stored, nothing is merged, and what was lost is said again. That is
-// right for what nobody wants to know tomorrow, and wrong for all else: see the other examples.
-// Messages are signed, so nobody speaks for another node; names are what each chooses.
+// Each node gossips its state periodically, and a user without a recent heartbeat expires. Nothing
+// is stored or merged: the next heartbeat replaces a lost one. This suits only ephemeral state; the
+// other examples show durable state. Messages are signed, so a node cannot be impersonated, but
+// names are self-chosen.
 package main
 
 import (
@@ -26,7 +25,7 @@ func main() {
 	}
 }
 
-// run tells the story of three people, who forget each other after ttl.
+// run plays the scenario with three users, who expire after ttl.
 func run(ctx context.Context, out io.Writer, ttl time.Duration) (err error) {
 	ctx, cancel := context.WithTimeout(ctx, time.Minute)
 	defer cancel()
@@ -57,7 +56,7 @@ func run(ctx context.Context, out io.Writer, ttl time.Duration) (err error) {
 		fmt.Fprintf(out, "%s\n  here: %v\n", what, people)
 		return err
 	}
-	if err := show("All come in; Cem sees", cem, Person{"Ann", 0}, Person{"Bob", 0}, Person{"Cem", 0}); err != nil {
+	if err := show("All three join; Cem sees", cem, Person{"Ann", 0}, Person{"Bob", 0}, Person{"Cem", 0}); err != nil {
 		return err
 	}
 	if err := errors.Join(bob.Move(ctx, 42), ann.Move(ctx, 7)); err != nil {
@@ -69,11 +68,11 @@ func run(ctx context.Context, out io.Writer, ttl time.Duration) (err error) {
 	if err := bob.Leave(); err != nil {
 		return err
 	}
-	if err := show("Bob says goodbye; Ann sees", ann, Person{"Ann", 7}, Person{"Cem", 0}); err != nil {
+	if err := show("Bob leaves; Ann sees", ann, Person{"Ann", 7}, Person{"Cem", 0}); err != nil {
 		return err
 	}
 	if err := nodes[2].Close(); err != nil {
 		return err
 	}
-	return show(fmt.Sprintf("Cem's node dies; after %v Ann sees", ttl), ann, Person{"Ann", 7})
+	return show(fmt.Sprintf("Cem's node crashes; after %v Ann sees", ttl), ann, Person{"Ann", 7})
 }

@@ -17,8 +17,8 @@ func TestPresence(t *testing.T) {
 		t.Fatal(err)
 	}
 	for _, want := range []string{
-		"here: [{Ann 7} {Bob 42} {Cem 0}]\nBob says goodbye",
-		"here: [{Ann 7} {Cem 0}]\nCem's node dies",
+		"here: [{Ann 7} {Bob 42} {Cem 0}]\nBob leaves",
+		"here: [{Ann 7} {Cem 0}]\nCem's node crashes",
 		"Ann sees\n  here: [{Ann 7}]\n",
 	} {
 		if !strings.Contains(out.String(), want) {

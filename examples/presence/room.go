@@ -10,7 +10,7 @@ import (
 	"github.com/p2pnode/p2pnode/gossip"
 )
 
-// Room is a topic in which everybody says now and then that he is here, and where his cursor is.
+// Room is a topic on which users publish heartbeats with their cursors.
 type Room struct {
 	topic *gossip.Topic
 	name  string
@@ -24,8 +24,8 @@ type Room struct {
 	changed chan struct{} // closed when the roster changes, and replaced
 }
 
-// Enter comes into the room under a name. Others forget whom they have not heard for ttl, which
-// is the same for all. Leave must be called.
+// Enter joins the room under a name. Users expire after ttl of silence, which must be the same for
+// all. The caller must call Leave.
 func Enter(g *gossip.Gossip, name string, ttl time.Duration) (*Room, error) {
 	topic, err := g.Join("presence", func(_ context.Context, m gossip.Message) gossip.Verdict {
 		if _, ok := decode(m.Data); !ok {
@@ -53,14 +53,14 @@ func Enter(g *gossip.Gossip, name string, ttl time.Duration) (*Room, error) {
 	return r, nil
 }
 
-// Leave says goodbye and ends what Enter has started.
+// Leave announces the departure and stops the room's goroutines.
 func (r *Room) Leave() error {
 	r.leave()
 	<-r.ended
 	return r.topic.Close()
 }
 
-// Move tells the others where the cursor is.
+// Move publishes a new cursor position.
 func (r *Room) Move(ctx context.Context, cursor int) error {
 	select {
 	case r.moves <- cursor:
@@ -72,7 +72,7 @@ func (r *Room) Move(ctx context.Context, cursor int) error {
 	}
 }
 
-// Await waits until those who are here, oneself among them, are as they should be.
+// Await waits until the online users, including this one, are the expected ones.
 func (r *Room) Await(ctx context.Context, ok func([]Person) bool) ([]Person, error) {
 	for {
 		r.mu.Lock()
@@ -84,25 +84,25 @@ func (r *Room) Await(ctx context.Context, ok func([]Person) bool) ([]Person, err
 		select {
 		case <-changed:
 		case <-ctx.Done():
-			return people, fmt.Errorf("wait for people, with %v here: %w", people, ctx.Err())
+			return people, fmt.Errorf("wait for users (online: %v): %w", people, ctx.Err())
 		}
 	}
 }
 
-// listen hears what all say, this node included, until ctx or the network ends.
+// listen receives heartbeats, including this node's, until ctx ends or the node closes.
 func (r *Room) listen(ctx context.Context, sub *gossip.Subscription) {
 	for {
 		m, err := sub.Next(ctx)
 		if err != nil {
 			return
 		}
-		s, _ := decode(m.Data) // it can be decoded: the topic's validator has
+		s, _ := decode(m.Data) // the topic's validator has already decoded it
 		r.change(func(list roster) bool { return list.hear(time.Now(), m.From, s) })
 	}
 }
 
-// speak says what this node has to say: at each move, several times within ttl, as messages may
-// be lost, and when it leaves. Whoever comes later hears it from then on; nobody keeps it.
+// speak publishes this node's state on each move, on leaving, and several times per ttl, because
+// messages may be lost and are not stored for later arrivals.
 func (r *Room) speak(ctx context.Context) {
 	beat := time.NewTicker(r.ttl / 4)
 	defer beat.Stop()
@@ -126,7 +126,7 @@ func (r *Room) speak(ctx context.Context) {
 	}
 }
 
-// change changes the roster, and wakes who waits for that.
+// change updates the roster and wakes its waiters.
 func (r *Room) change(f func(roster) bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()

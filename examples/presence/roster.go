@@ -9,32 +9,32 @@ import (
 	"github.com/libp2p/go-libp2p/core/peer"
 )
 
-// Limits on what strangers can make a roster hold.
+// Limits on the memory that untrusted peers can use in a roster.
 const (
 	peopleMax = 1000
 	nameMax   = 64 // bytes
 )
 
-// Person is somebody who is here.
+// Person is an online user.
 type Person struct {
 	Name   string
 	Cursor int
 }
 
-// state is what somebody says about himself.
+// state is a user's heartbeat.
 type state struct {
 	Person
 	Gone bool
-	Time int64 // nanoseconds since 1970, by the sender's clock: it orders what one sender says
+	Time int64 // Unix nanoseconds by the sender's clock; orders one sender's heartbeats
 }
 
-// decode reads a state that somebody has sent.
+// decode parses a received state.
 func decode(data []byte) (s state, ok bool) {
 	err := json.Unmarshal(data, &s)
 	return s, err == nil && len(s.Name) <= nameMax
 }
 
-// roster is who is here, as far as was heard. It has no clock: it is told what time it is.
+// roster tracks the online users. It has no clock: callers pass the time.
 type roster map[peer.ID]heard
 
 type heard struct {
@@ -42,8 +42,7 @@ type heard struct {
 	at time.Time
 }
 
-// hear notes what somebody has said, and tells whether that was news. Gossip may bring what was
-// said before after what was said later.
+// hear records a heartbeat and reports whether it changed anything. Gossip may reorder heartbeats.
 func (r roster) hear(now time.Time, from peer.ID, s state) bool {
 	last, known := r[from]
 	if known && s.Time <= last.Time || !known && len(r) >= peopleMax {
@@ -53,8 +52,8 @@ func (r roster) hear(now time.Time, from peer.ID, s state) bool {
 	return !known || s.Person != last.Person || s.Gone != last.Gone
 }
 
-// expire forgets those who were not heard for ttl, and tells whether anybody was here of them.
-// Who has said goodbye is kept till then too, so that nothing older brings him back.
+// expire drops users silent for ttl, and reports whether any was online. A user who has left is
+// kept until then too, so that a delayed heartbeat cannot revive them.
 func (r roster) expire(now time.Time, ttl time.Duration) (changed bool) {
 	for id, h := range r {
 		if now.Sub(h.at) >= ttl {
@@ -65,7 +64,7 @@ func (r roster) expire(now time.Time, ttl time.Duration) (changed bool) {
 	return changed
 }
 
-// here lists who is here, by name.
+// here returns the online users, sorted by name.
 func (r roster) here() []Person {
 	var people []Person
 	for _, h := range r {

@@ -19,10 +19,10 @@ import (
 )
 
 const (
-	// batch is how many counts go into one commit. For large files it is some thousands, up to
-	// commit.ObjectsMax; so few make it easy to die in the middle.
+	// batch is the number of counts per commit. Real files would use thousands, up to
+	// commit.ObjectsMax; a small batch makes it easy to crash midway.
 	batch = 4
-	// wordMax is where long words are cut, in characters: a word is a key, which must be short.
+	// wordMax is the length in characters at which words are truncated, since keys must be short.
 	wordMax = 64
 )
 
@@ -31,10 +31,10 @@ type Table interface {
 	Update(ctx context.Context, f func(*crdt.Tx) error) (commit.ID, error)
 }
 
-// Map counts the words of all files that a node holds, and writes the counts to a table. It can
-// be stopped at any time, and be begun again.
+// Map counts the words of a node's pinned files and writes the counts to a table. It can be
+// interrupted and restarted at any time.
 func Map(ctx context.Context, n *node.Node, table Table) error {
-	for pin, err := range n.Pins(ctx) { // what is pinned is here, to the last block
+	for pin, err := range n.Pins(ctx) { // a pinned file is complete
 		if err != nil {
 			return err
 		}
@@ -45,8 +45,8 @@ func Map(ctx context.Context, n *node.Node, table Table) error {
 	return nil
 }
 
-// mapFile counts the words of one file. With the last counts it says how many words there are:
-// without that, nobody could tell a part from the whole.
+// mapFile counts the words of one file. Its last batch includes the number of words, which marks
+// the count as complete.
 func mapFile(ctx context.Context, n *node.Node, table Table, file cid.Cid) error {
 	f, err := n.OpenFile(ctx, unixfs.Path{Root: file})
 	if err != nil {
@@ -78,7 +78,7 @@ func mapFile(ctx context.Context, n *node.Node, table Table, file cid.Cid) error
 	return nil
 }
 
-// count counts words, which are letters in a row, in lower case.
+// count counts runs of letters, in lower case.
 func count(r io.Reader) (map[string]int, error) {
 	in, counts, word := bufio.NewReader(r), make(map[string]int), []rune(nil)
 	for {
@@ -102,13 +102,13 @@ func count(r io.Reader) (map[string]int, error) {
 	}
 }
 
-// Total is the counts of all files that were counted to the end.
+// Total sums the completely counted files.
 type Total struct {
 	Words        map[string]int
-	Begun, Files int // of which something is counted; of which all is
+	Begun, Files int // files with some counts; files with all
 }
 
-// Reduce adds up what has been counted, as far as this replica knows.
+// Reduce sums the counts known to this replica.
 func Reduce(ctx context.Context, doc *replica.Doc) (Total, error) {
 	files, err := doc.View(ctx)
 	t := Total{Words: make(map[string]int), Begun: len(files)}
@@ -116,7 +116,7 @@ func Reduce(ctx context.Context, doc *replica.Doc) (Total, error) {
 		entry, _ := v.(map[string]any)
 		counts, _ := entry["counts"].(map[string]any)
 		if entry["words"] != int64(len(counts)) {
-			continue // somebody is at it, or has died
+			continue // still being counted, or its node crashed
 		}
 		t.Files++
 		for word, n := range counts {

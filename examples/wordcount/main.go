@@ -1,12 +1,9 @@
-// Command wordcount counts words where the files are: each node counts the files that it holds,
-// and writes the counts of each to a document that all share. There is no coordinator that hands
-// out work; the reduction is the merge.
+// Command wordcount is a distributed word count without a coordinator. Each node counts its own
+// files and writes the results to a shared document; the merge is the reduce step.
 //
-// The count of a word in a file stands under the CID of the file. A CID names bytes, so whoever
-// counts the file finds the same number, and sets the same register to the same value. So it does
-// no harm that two nodes count one file, nor that one counts it again because it does not know
-// whether it has finished; and what a node leaves half done when it dies, another that holds the
-// file completes.
+// Counts are stored under the file's CID, so every node that counts a file sets the same registers
+// to the same values. Duplicate and repeated work is therefore harmless, and if a node crashes,
+// another with the same file finishes the count.
 package main
 
 import (
@@ -42,12 +39,12 @@ var texts = []string{
 	"Every boat has an anchor, a captain and a cook; the cook has the fish.",
 }
 
-// result is what run has seen.
+// result holds the totals that run observed.
 type result struct {
 	half, byAnn, byBob Total
 }
 
-// run tells the story.
+// run plays the scenario.
 func run(ctx context.Context, out io.Writer) (r result, err error) {
 	ctx, cancel := context.WithTimeout(ctx, time.Minute)
 	defer cancel()
@@ -78,7 +75,7 @@ func run(ctx context.Context, out io.Writer) (r result, err error) {
 
 	err = Map(ctx, cem.node, dying{cem, bob})
 	if !errors.Is(err, replica.ErrClosed) {
-		return r, fmt.Errorf("count on a node that dies: %v, want %w", err, replica.ErrClosed)
+		return r, fmt.Errorf("count on a crashing node: %v, want %w", err, replica.ErrClosed)
 	}
 	if err := Map(ctx, ann.node, ann.doc); err != nil {
 		return r, err
@@ -86,7 +83,7 @@ func run(ctx context.Context, out io.Writer) (r result, err error) {
 	if r.half, err = await(ctx, bob.doc, func(t Total) bool { return t.Files == 1 && t.Begun == 2 }); err != nil {
 		return r, err
 	}
-	fmt.Fprintf(out, "Ann counts hers. Cem's node dies while it counts. Bob sees: %v\n", r.half)
+	fmt.Fprintf(out, "Ann counts hers. Cem's node crashes while counting. Bob sees: %v\n", r.half)
 
 	if err := errors.Join(Map(ctx, ann.node, ann.doc), Map(ctx, bob.node, bob.doc)); err != nil {
 		return r, err
@@ -98,12 +95,12 @@ func run(ctx context.Context, out io.Writer) (r result, err error) {
 	if r.byBob, err = await(ctx, bob.doc, all); err != nil {
 		return r, err
 	}
-	fmt.Fprintln(out, "Ann counts hers once more, and Bob counts what he has.")
+	fmt.Fprintln(out, "Ann counts hers again, and Bob counts both of his.")
 	fmt.Fprintf(out, "Ann sees: %v\nBob sees: %v\n", r.byAnn, r.byBob)
 	return r, nil
 }
 
-// String tells how far the count is, and which words come most often.
+// String reports the progress and the most frequent words.
 func (t Total) String() string {
 	words := slices.SortedFunc(maps.Keys(t.Words), func(a, b string) int {
 		return cmp.Or(cmp.Compare(t.Words[b], t.Words[a]), cmp.Compare(a, b))
@@ -115,7 +112,7 @@ func (t Total) String() string {
 	return text
 }
 
-// await waits until a total is as it should be.
+// await waits until the total is the expected one.
 func await(ctx context.Context, doc *replica.Doc, ok func(Total) bool) (Total, error) {
 	for _, err := range doc.Watch(ctx) {
 		if err != nil {
@@ -128,14 +125,14 @@ func await(ctx context.Context, doc *replica.Doc, ok func(Total) bool) (Total, e
 	return Total{}, ctx.Err()
 }
 
-// person is somebody with a node, a file and a copy of the counts.
+// person is a user with a node, a file and a replica of the counts.
 type person struct {
 	node *node.Node
 	doc  *replica.Doc
 	file unixfs.Link
 }
 
-// enter starts a node. The first one makes the document, and gives the others tickets.
+// enter starts a node. The first creates the document and issues tickets to the others.
 func enter(ctx context.Context, others []*person) (*person, error) {
 	n, err := node.Open(ctx, node.Options{Network: "wordcount", Listen: []string{"/ip4/127.0.0.1/tcp/0"}, NoMDNS: true})
 	if err != nil {
@@ -157,7 +154,7 @@ func enter(ctx context.Context, others []*person) (*person, error) {
 	return p, nil
 }
 
-// dying is a table of somebody whose node dies when a witness has seen the first of his counts.
+// dying is a table whose node crashes once a witness has seen its first counts.
 type dying struct{ who, witness *person }
 
 func (d dying) Update(ctx context.Context, f func(*crdt.Tx) error) (commit.ID, error) {
