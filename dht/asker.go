@@ -39,7 +39,7 @@ func bound(answer *pb.Message) {
 }
 
 // errPassedOver takes a peer out of a lookup.
-var errPassedOver = errors.New("peer is passed over")
+var errPassedOver = errors.New("peer skipped")
 
 type passOverKey struct{}
 

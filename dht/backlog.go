@@ -197,7 +197,7 @@ func (d *DHT) provideThin(ctx context.Context, c *core, before int) int {
 		return size
 	}
 	if err := d.journal.add(ctx, thin); err != nil && ctx.Err() == nil {
-		d.log.Warn("provide again in a larger network", "error", err)
+		d.log.Warn("reprovide after network growth", "error", err)
 		return before
 	}
 	signal(d.fresh.backlog)

@@ -58,7 +58,7 @@ func awaitJump(ctx context.Context, began time.Time) jump {
 // connections may look alive for a while, and hold nobody.
 func (d *DHT) watchClock(ctx context.Context, _ *core) {
 	for began := time.Now(); awaitJump(ctx, began) != none; began = time.Now() {
-		d.log.Debug("the clock has jumped", "since", began.Round(0))
+		d.log.Debug("clock jump detected", "since", began.Round(0))
 		d.rejoin()
 		d.refreshSoon()
 	}

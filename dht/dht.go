@@ -1,26 +1,29 @@
-// Package dht finds who has a block: provider records, peer addresses and
-// signed values in a Kademlia distributed hash table.
+// Package dht finds content and peers in a Kademlia distributed hash table: provider records,
+// peer addresses and signed values.
 //
-// The table, the lookups and the server side are go-libp2p-kad-dht's, which
-// enters the house here and nowhere else. This package adds what a node needs
-// around it: networks by name, a journal of what this node provides, a routing
-// table that survives a restart, patient joining, and multicast DNS for the LAN.
+// # Usage
 //
-// Identities cost nothing, so nothing here goes by how many peers say something.
-// Who was in the routing table keeps his place. Records go to whole regions of the
-// key space where somebody crowds a key, and searches ask there. No answer, and no
-// peer's records, can use up what others need.
+// Call [New] and [DHT.Run]. [DHT.Provide] publishes provider records and [DHT.FindProviders]
+// looks them up; [RunMDNS] finds peers on the LAN. The package neither transfers blocks nor
+// verifies providers.
 //
-// It is not a block exchange: it never moves a block and never judges whether a
-// provider told the truth.
+// Only this package imports go-libp2p-kad-dht, which supplies the routing table, lookups and
+// server. It adds named networks, a provider journal, a persistent routing table and bootstrap
+// retries.
 //
-// Invariant: once Provide has returned nil, the CIDs are in the journal on
-// durable storage and stay there, provided again and again, until Unprovide.
-// Nothing but the journal says what is provided; every queue can be rebuilt
-// from it.
+// # Sybil and eclipse defence
 //
-// Sources: the libp2p kad-dht specification; IPIP-337 and Kubo's reprovide
-// sweep for how many records are kept alive.
+// Identities are free, so no decision depends on how many peers agree.
+//
+//   - Eclipse (table.go): known peers keep their routing-table slots, also across restarts.
+//   - Sybil (region.go): if peers cluster around a key, records and searches cover its whole
+//     region.
+//   - Flooding (shelf.go): no peer's records or answers can exhaust what others need.
+//
+// Invariant: once Provide returns nil, the CIDs are durably in the journal and are reprovided
+// until Unprovide. Every queue can be rebuilt from the journal.
+//
+// Sources: the libp2p kad-dht specification; IPIP-337 and Kubo's reprovide sweep.
 package dht
 
 import (
@@ -45,46 +48,45 @@ import (
 	"golang.org/x/sync/errgroup"
 )
 
-// ErrNoPeers is the error of every lookup that had nobody to ask: the routing
-// table is empty, or the DHT is not running.
+// ErrNoPeers means that a lookup had no peer to ask: the routing table is empty, or the DHT is
+// not running.
 var ErrNoPeers = errors.New("no DHT peers")
 
 // errRunTwice is a mistake of the caller.
-var errRunTwice = errors.New("run DHT: it runs already")
+var errRunTwice = errors.New("run DHT: already running")
 
-// Options configure a DHT. The zero value is a server in the default network
-// that forgets everything when the process ends.
+// Options configures a DHT. The zero value is a server in the default network with no
+// persistent state.
 type Options struct {
-	// Network names the network: lower-case letters, digits and hyphens, at most
-	// 32. "" means "p2pnode"; "ipfs" is the public IPFS DHT together with
-	// the LAN DHT of peers with private addresses.
+	// Network is the network's name: up to 32 lower-case letters, digits and inner hyphens. ""
+	// means "p2pnode"; "ipfs" is the public IPFS DHT plus a LAN DHT for private addresses.
 	Network string
-	// Bootstrap are the peers to join through. nil means the network's own: the
-	// public bootstrappers for "ipfs", nobody for any other network.
+	// Bootstrap lists the bootstrap peers. nil means the public bootstrappers for "ipfs", and none
+	// for other networks.
 	Bootstrap []peer.AddrInfo
-	// Store keeps the journal, records of others and the routing-table snapshot.
-	// Sync must make what was put durable. nil keeps them in memory.
+	// Store holds the journal, other peers' records and the routing-table snapshot. Its Sync must
+	// make writes durable. nil means memory.
 	Store ds.Batching
-	// ReprovideInterval is how often every record is sent again. Zero means 22 h;
-	// peers forget a record after 48 h.
+	// ReprovideInterval is how often provider records are republished. Zero means 22 h; records
+	// expire after 48 h.
 	ReprovideInterval time.Duration
 	// SnapshotInterval is how often the routing table is saved when it has
 	// changed. Zero means 30 s.
 	SnapshotInterval time.Duration
-	// Refuse tells whom to have nothing to do with: such peers do not enter the routing
-	// table, and lookups do not ask them. It must return at once. nil refuses nobody.
+	// Refuse reports whether a peer is banned from the routing table and from lookups. It must not
+	// block. nil bans no peer.
 	Refuse func(peer.ID) bool
-	// Fault hears of each malformed message, and who has sent it. It must return at once.
+	// Fault is called with the sender of each malformed message. It must not block.
 	Fault func(peer.ID)
-	// BehindRouter tells whether connections pass a router that has room for few, as at home. While
-	// they do, refreshing and reproviding dial slowly: see Unhurried. It must return at once. nil means never.
+	// BehindRouter reports whether the node is behind NAT with a small connection table, as on a
+	// home router. Refreshes and reprovides then dial slowly: see Unhurried. It must not block. nil
+	// means never.
 	BehindRouter func() bool
-	// Logger hears of what goes on in the background. nil means silence.
+	// Logger receives background events. nil discards them.
 	Logger *slog.Logger
 }
 
-// DHT is one node's membership in one network. Run makes it live; the journal
-// works before and after.
+// DHT is a node's membership in one network. Lookups need Run; the journal works without it.
 type DHT struct {
 	host      host.Host
 	pacer     *pacer
@@ -119,8 +121,8 @@ type DHT struct {
 // core is kad-dht while it runs.
 type core = kad.IpfsDHT
 
-// New prepares a DHT on h and starts nothing. It refuses a bad network name
-// with *NameError.
+// New returns a DHT on h that does nothing until Run. An invalid network name gives a
+// *[NameError].
 func New(h host.Host, o Options) (*DHT, error) {
 	n, err := parseNetwork(o.Network)
 	if err != nil {
@@ -177,10 +179,9 @@ func newDHT(h host.Host, n networkName, o Options) *DHT {
 	}
 }
 
-// Run joins the network, answers its peers, and provides what the journal
-// holds, until ctx ends; then it saves the routing table, waits for everything
-// it started and returns nil. The host must outlive it, and the store must
-// outlive both: a request in flight may still read a record.
+// Run joins the network, serves peers and publishes the journal's provider records until ctx
+// ends. It then saves the routing table, waits for its goroutines and returns nil. The host
+// must outlive Run, and the store both: a request in flight may still read a record.
 func (d *DHT) Run(ctx context.Context) error {
 	if !d.running.CompareAndSwap(false, true) {
 		return errRunTwice
@@ -266,17 +267,17 @@ func (d *DHT) start(known []knownPeer) (*core, error) {
 	return c, err
 }
 
-// Stats is a moment of a DHT's life.
+// Stats is a snapshot of a DHT's counters.
 type Stats struct {
 	Network string `json:"network"`
 	// Mode is "server", "client", "auto" (a server once it is seen to be
 	// reachable), or "stopped".
 	Mode           string `json:"mode"`
 	TableSize      int    `json:"table_size"`      // peers in the routing table
-	Provided       int    `json:"provided"`        // CIDs whose records have been sent and are kept alive
-	Pending        int    `json:"pending"`         // CIDs that wait for their first record to be sent
+	Provided       int    `json:"provided"`        // CIDs whose provider records are published and renewed
+	Pending        int    `json:"pending"`         // CIDs not yet published
 	ProvidesDone   uint64 `json:"provides_done"`   // since Run
-	ProvidesFailed uint64 `json:"provides_failed"` // attempts; each is tried again
+	ProvidesFailed uint64 `json:"provides_failed"` // attempts; each is retried
 	Lookups        uint64 `json:"lookups"`         // finds, gets and puts begun by callers
 	LookupsRunning int    `json:"lookups_running"`
 }
@@ -286,8 +287,8 @@ type counts struct {
 	provided, failed, lookups atomic.Uint64
 }
 
-// Stats can be called at any time. Peers and counts are those of the public and the LAN DHT
-// together; the mode and the state of the CIDs are the LAN DHT's if only that has peers.
+// Stats may be called at any time. Peers and counters sum the public and the LAN DHT. Mode,
+// Provided and Pending are the LAN DHT's if only it has peers.
 func (d *DHT) Stats() Stats {
 	s, primary := Stats{Network: string(d.network), Mode: "stopped"}, d.primary()
 	s.Provided, s.Pending = primary.journal.sizes()

@@ -13,19 +13,19 @@ import (
 // crowdedMax is how many of the CIDs in crowded regions are remembered: more than a person reads.
 const crowdedMax = 256
 
-// Health is how well a node stands in its network, for a person to see.
+// Health describes a node's view of its network, for diagnostics.
 type Health struct {
 	TableSize int `json:"table_size"` // peers in the routing table
-	TableKept int `json:"table_kept"` // those of them that were known before the last start
-	// NetworkSize is about how many peers the network has; 0 while that is not known.
+	TableKept int `json:"table_kept"` // those known before the last start
+	// NetworkSize is the estimated number of peers, or 0 if unknown.
 	NetworkSize int `json:"network_size"`
-	// Crowded are the CIDs that this node provides next to which there were far more peers than
-	// there are elsewhere, when their records were last sent. Somebody may want to hide them; the
-	// records went to more peers for that. The journal keeps no codec, so all are raw.
+	// Crowded lists the provided CIDs that had far more peers nearby than expected when last
+	// published, a sign of a Sybil attack. Their records went to more peers. The journal keeps no
+	// codec, so all are raw CIDs.
 	Crowded []cid.Cid `json:"crowded,omitempty"`
 }
 
-// Health can be called at any time.
+// Health may be called at any time.
 func (d *DHT) Health() Health {
 	d = d.primary()
 	c, _ := d.gate.peek()

@@ -47,7 +47,7 @@ const (
 	scanMax = 8192
 )
 
-// EntryError is a journal entry that cannot be read.
+// EntryError describes an unreadable journal entry.
 type EntryError struct {
 	Key  string
 	What string

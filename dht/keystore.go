@@ -14,7 +14,7 @@ import (
 )
 
 // errKeystoreReadOnly answers changes that the reprovider has no business making.
-var errKeystoreReadOnly = errors.New("change provider journal: only Provide and Unprovide do")
+var errKeystoreReadOnly = errors.New("change provider journal: it is read-only; use Provide or Unprovide")
 
 // journalKeys shows the journal's finished part to the stock reprovider as its
 // keystore, so that there is one list of what is provided and not two that can

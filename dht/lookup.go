@@ -25,16 +25,14 @@ const (
 	addressLookupTimeout  = 15 * time.Second
 )
 
-// ErrNotFound is the error of FindPeer and GetValue when everyone was asked.
+// ErrNotFound means that FindPeer or GetValue finished without a result.
 var ErrNotFound = errors.New("not found in the DHT")
 
-// FindProviders looks for peers that have c and yields each of them once, as
-// soon as it is heard of, never this node itself. It ends when the lookup does;
-// breaking out of the loop ends the lookup.
+// FindProviders yields each provider of c once, as soon as it is found, and never this node.
+// Breaking out of the loop cancels the lookup.
 //
-// Records outlive the addresses that came with them, so a provider may come
-// without: its addresses are looked for, and it is yielded without only if there
-// are none. An error comes last: ErrNoPeers if there was nobody to ask, or the
+// Provider records outlive their addresses. Missing addresses are looked up, and a provider is
+// yielded without any only if none is found. An error comes last: [ErrNoPeers] or the
 // context's.
 func (d *DHT) FindProviders(ctx context.Context, c cid.Cid) iter.Seq2[peer.AddrInfo, error] {
 	return func(yield func(peer.AddrInfo, error) bool) {
@@ -237,8 +235,8 @@ func (s *providerSet) unclaimed() []peer.ID {
 	return all
 }
 
-// FindPeer returns the addresses of a peer. Of a connected peer that has not
-// said yet where it listens, they are the far ends of its connections.
+// FindPeer returns a peer's addresses. For a connected peer that has not yet sent its listen
+// addresses, they are its connections' remote addresses.
 func (d *DHT) FindPeer(ctx context.Context, id peer.ID) (peer.AddrInfo, error) {
 	var found peer.AddrInfo
 	err := d.lookup(ctx, func(ctx context.Context, c *core) (err error) {
@@ -273,8 +271,8 @@ func (d *DHT) GetValue(ctx context.Context, key string) ([]byte, error) {
 	return value, nil
 }
 
-// PutValue stores a signed record with the peers nearest to its key. It refuses
-// one that does not validate, or that is older than what is there.
+// PutValue stores a signed record on the peers closest to its key. It rejects a record that is
+// invalid or older than the stored one.
 func (d *DHT) PutValue(ctx context.Context, key string, value []byte) error {
 	err := d.lookup(ctx, func(ctx context.Context, c *core) error {
 		return c.PutValue(ctx, key, value)
@@ -321,8 +319,8 @@ func (d *DHT) lookupHere(ctx context.Context, f func(context.Context, *core) err
 	}
 }
 
-// WaitPeers returns once there is somebody to ask, or with the error of ctx. It
-// returns ErrNoPeers at once when the DHT is not running.
+// WaitPeers blocks until the routing table has a peer or ctx ends. It returns [ErrNoPeers] at
+// once if the DHT is not running.
 func (d *DHT) WaitPeers(ctx context.Context) error {
 	ctx, _, leave, err := d.gate.enter(ctx)
 	if err != nil {

@@ -12,8 +12,8 @@ import (
 	"github.com/p2pnode/p2pnode/dht/keyspace"
 )
 
-// Provided tells whether this node provides c, and when the network was told so last; the time is zero
-// until it has been.
+// Provided reports whether this node provides c, and when its provider record was last
+// published; the time is zero before that.
 func (d *DHT) Provided(ctx context.Context, c cid.Cid) (at time.Time, ordered bool, err error) {
 	d, k := d.primary(), keyspace.Of(c.Hash())
 	value, err := d.journal.store.Get(ctx, doneKey(k))
@@ -25,7 +25,7 @@ func (d *DHT) Provided(ctx context.Context, c cid.Cid) (at time.Time, ordered bo
 		ordered, err = d.journal.store.Has(ctx, todoKey(k))
 	}
 	if err != nil {
-		return time.Time{}, false, fmt.Errorf("look up what is provided: %w", err)
+		return time.Time{}, false, fmt.Errorf("read provider journal: %w", err)
 	}
 	return time.Time{}, ordered, nil
 }

@@ -21,13 +21,12 @@ const (
 	movePoll = 2 * time.Second
 )
 
-// RunMDNS announces h on the local network and calls found with each other peer
-// of the same network, until ctx ends; found may be called from several
-// goroutines at once and should connect. When the machine comes to another network it begins
-// anew there, and closes the connections that have stayed behind.
+// RunMDNS announces h by multicast DNS and calls found for each other peer of the same network,
+// until ctx ends. found may be called concurrently and should connect. When the machine changes
+// networks, discovery restarts and stale connections are closed.
 //
-// A machine without multicast is no error: that is logged, and tried again in
-// case an interface comes up. The only error is *NameError.
+// Missing multicast support is logged and retried, in case an interface comes up. The only
+// error is *[NameError].
 func RunMDNS(ctx context.Context, h host.Host, network string, found func(peer.AddrInfo)) error {
 	n, err := parseNetwork(network)
 	if err != nil {

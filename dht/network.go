@@ -14,9 +14,9 @@ import (
 	manet "github.com/multiformats/go-multiaddr/net"
 )
 
-// The two names that mean something of their own.
+// The predefined network names.
 const (
-	// NetworkDefault is the network of everyone who names none.
+	// NetworkDefault is used when no network is named.
 	NetworkDefault = "p2pnode"
 	// NetworkPublic is the public IPFS DHT, with its own rules and bootstrappers.
 	NetworkPublic = "ipfs"
@@ -26,10 +26,10 @@ const (
 // DNS label together with the "_p2pnode-" of multicast DNS.
 const networkNameSizeMax = 32
 
-// NameError refuses a network name.
+// NameError describes an invalid network name.
 type NameError struct {
 	Name string
-	What string // what is wrong with it
+	What string // the reason
 }
 
 func (e *NameError) Error() string {

@@ -34,13 +34,13 @@ const (
 
 type unhurriedKey struct{}
 
-// Unhurried returns a context for lookups that nobody waits for. While Options.BehindRouter says so,
-// they share a budget of nine dials a minute with the DHT's own upkeep, and may take minutes.
+// Unhurried returns a context for background lookups. While Options.BehindRouter is true, they
+// share nine dials a minute with the DHT's maintenance, and may take minutes.
 func Unhurried(ctx context.Context) context.Context {
 	return context.WithValue(ctx, unhurriedKey{}, true)
 }
 
-// Pace returns Unhurried(ctx), and reports whether that slows anything at present.
+// Pace returns Unhurried(ctx), and reports whether dials are currently rate-limited.
 func (d *DHT) Pace(ctx context.Context) (context.Context, bool) {
 	return Unhurried(ctx), d.o.BehindRouter()
 }

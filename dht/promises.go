@@ -13,15 +13,15 @@ import (
 	"github.com/p2pnode/p2pnode/dht/keyspace"
 )
 
-// Promises are what a node has promised to provide. They are made and taken back with or
-// without a network: the DHT that next runs on the same store keeps them.
+// Promises is the journal of CIDs for which a node publishes provider records. It works
+// offline: the next DHT on the same store publishes them.
 type Promises struct{ journal *journal }
 
-// NewPromises returns those on a store, whose Sync must make what was put durable. While a
-// DHT has the store, it is the DHT that is told.
+// NewPromises returns the journal in store, whose Sync must make writes durable. While a DHT
+// uses the store, call the DHT's methods instead.
 func NewPromises(store ds.Batching) Promises { return Promises{newJournal(store)} }
 
-// Provide promises that this node has the blocks. The promise is durable when it returns.
+// Provide durably adds the CIDs to the journal.
 func (p Promises) Provide(ctx context.Context, cids ...cid.Cid) error {
 	hashes := hashesOf(cids)
 	if err := p.journal.add(ctx, hashes); err != nil {
@@ -30,7 +30,7 @@ func (p Promises) Provide(ctx context.Context, cids ...cid.Cid) error {
 	return nil
 }
 
-// Unprovide ends the promise, durably.
+// Unprovide durably removes the CIDs.
 func (p Promises) Unprovide(ctx context.Context, cids ...cid.Cid) error {
 	hashes := hashesOf(cids)
 	if err := p.journal.remove(ctx, hashes); err != nil {
@@ -39,12 +39,12 @@ func (p Promises) Unprovide(ctx context.Context, cids ...cid.Cid) error {
 	return nil
 }
 
-// Here tells whether a node has a block.
+// Here reports whether the node has a block.
 type Here func(context.Context, cid.Cid) (bool, error)
 
-// Reconcile makes the promises agree with what is there: those of wanted that were never
-// promised are, and what is not here any more is promised no longer. What here cannot tell
-// stays as it is; the first such error is returned when all else is done.
+// Reconcile adds the wanted CIDs that are present but not in the journal, and removes those
+// whose blocks are gone. If here fails for a CID, its entry is unchanged; the first such error
+// is returned at the end.
 func (p Promises) Reconcile(ctx context.Context, wanted []cid.Cid, here Here) error {
 	if err := p.journal.load(ctx); err != nil {
 		return fmt.Errorf("load provider journal: %w", err)

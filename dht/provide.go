@@ -37,11 +37,11 @@ const (
 )
 
 // errFewTookIt is an attempt to provide that may be tried again.
-var errFewTookIt = errors.New("fewer than half of the nearest peers took the record")
+var errFewTookIt = errors.New("fewer than half of the closest peers accepted the provider record")
 
-// Provide promises that this node has the blocks. It returns once the promise
-// is durable in the journal; the records are sent in the background, at once if
-// there are peers, else when there are, and again before they expire.
+// Provide advertises this node as a provider of the CIDs. It returns once they are durably in
+// the journal. Provider records are published in the background as soon as there are peers, and
+// renewed before they expire.
 func (d *DHT) Provide(ctx context.Context, cids ...cid.Cid) error {
 	for _, d := range d.all() {
 		if err := d.promises().Provide(ctx, cids...); err != nil {
@@ -52,8 +52,8 @@ func (d *DHT) Provide(ctx context.Context, cids ...cid.Cid) error {
 	return nil
 }
 
-// Unprovide ends the promise: the CIDs leave the journal durably. Records that
-// were sent, and what this node answers itself, expire within 48 hours.
+// Unprovide durably removes the CIDs from the journal. Published provider records, including
+// this node's own copies, expire within 48 hours.
 func (d *DHT) Unprovide(ctx context.Context, cids ...cid.Cid) error {
 	for _, d := range d.all() {
 		for _, h := range hashesOf(cids) {
@@ -66,7 +66,7 @@ func (d *DHT) Unprovide(ctx context.Context, cids ...cid.Cid) error {
 	return nil
 }
 
-// Reconcile makes the promises agree with what is there: see Promises.
+// Reconcile aligns the journal with the stored blocks: see [Promises.Reconcile].
 func (d *DHT) Reconcile(ctx context.Context, wanted []cid.Cid, here Here) error {
 	defer signal(d.fresh.backlog)
 	return errors.Join(d.promises().Reconcile(ctx, wanted, here), d.mirror(ctx))
@@ -182,7 +182,7 @@ func (r *row) flush(ctx context.Context) {
 	r.sent = sent[:0]
 	took := r.near.confirm(ctx, sent[len(sent)-1].hash)
 	if few(took, len(r.near.peers)) {
-		d.log.Debug("provide", "count", len(sent), "error", fmt.Errorf("%w: %d of %d answer", errFewTookIt, took, len(r.near.peers)))
+		d.log.Debug("provide", "count", len(sent), "error", fmt.Errorf("%w: %d of %d responded", errFewTookIt, took, len(r.near.peers)))
 		d.counts.failed.Add(uint64(len(sent)))
 		return
 	}
@@ -200,7 +200,7 @@ func (d *DHT) finish(ctx context.Context, sent []entry) {
 	defer d.counts.provided.Add(uint64(len(sent)))
 	// What was sent is noted even when the DHT is stopping.
 	if err := d.journal.finish(context.WithoutCancel(ctx), sent); err != nil {
-		d.log.Warn("note provided CIDs", "count", len(sent), "error", err)
+		d.log.Warn("journal published provider records", "count", len(sent), "error", err)
 		return
 	}
 	d.schedule(sent)

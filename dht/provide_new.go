@@ -7,8 +7,8 @@ import (
 	"github.com/ipfs/go-cid"
 )
 
-// ProvideNew is Provide for those of the CIDs that the journal does not have. So whoever calls it at each
-// start sends no record again that is there.
+// ProvideNew is like Provide but skips CIDs already in the journal, so calling it at each start
+// republishes nothing.
 func (d *DHT) ProvideNew(ctx context.Context, cids ...cid.Cid) error {
 	for _, d := range d.all() {
 		missing, err := d.journal.missing(ctx, hashesOf(cids))

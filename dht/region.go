@@ -14,11 +14,11 @@ import (
 	"github.com/p2pnode/p2pnode/dht/keyspace"
 )
 
-// Whoever wants to hide what a key stands for takes the places next to it: identities cost
-// nothing. They cannot take the places of others. So where the nearest peers are far nearer than
-// they are elsewhere, records go to all peers of the region in which the nearest should be, and
-// whoever searches asks them all. That holds whoever they are, and whether they are many because
-// of an attack or by chance, which happens to a key in a hundred.
+// Sybil defence. An attacker can censor a key by creating identities closer to it than any honest
+// peer, but cannot remove honest peers from the key space. So when the closest peers are far closer
+// than the network's size predicts (the region is "crowded"), provider records go to all peers of
+// the region where the closest should lie, and searches ask them all. This needs no knowledge of
+// which peers are Sybils, and also applies to the one key in a hundred that is crowded by chance.
 
 const (
 	// crowdedShare is how near the last of the nearest is, by how far it is on average, where a
@@ -95,7 +95,7 @@ func (d *DHT) neighbours(ctx context.Context, c *core, hash multihash.Multihash)
 		defer mu.Unlock()
 		peers = append(peers, p)
 	})
-	d.log.Debug("provide in a crowded region", "hash", hash.B58String(), "peers", len(peers))
+	d.log.Debug("provide to the whole region of a possible Sybil cluster", "hash", hash.B58String(), "peers", len(peers))
 	return peers, true, ctx.Err()
 }
 

@@ -27,7 +27,7 @@ const (
 	snapshotVersion = 1
 )
 
-// SnapshotError is a routing-table snapshot that cannot be used.
+// SnapshotError describes an unusable routing-table snapshot.
 type SnapshotError struct{ What string }
 
 func (e *SnapshotError) Error() string {
@@ -91,7 +91,7 @@ func decodeSnapshot(b []byte) (snapshot, error) {
 		return snapshot{}, &SnapshotError{err.Error()}
 	}
 	if s.Version != snapshotVersion {
-		return snapshot{}, &SnapshotError{fmt.Sprintf("version %d is not known", s.Version)}
+		return snapshot{}, &SnapshotError{fmt.Sprintf("unknown version %d", s.Version)}
 	}
 	s.Peers = slices.DeleteFunc(s.Peers, func(p knownPeer) bool {
 		return p.ID.Validate() != nil || len(p.Addrs) == 0

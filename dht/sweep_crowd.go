@@ -74,7 +74,7 @@ func (d *DHT) provideAround(ctx context.Context, c *core, r region, crowd []peer
 		err = d.journal.add(ctx, around)
 	}
 	if err != nil && ctx.Err() == nil {
-		d.log.Warn("provide again in a crowded region", "error", err)
+		d.log.Warn("reprovide to the whole region of a possible Sybil cluster", "error", err)
 	}
 	signal(d.fresh.backlog)
 }
@@ -111,7 +111,7 @@ func (d *DHT) providePaced(ctx context.Context, c *core, r region, crowd []peer.
 		d.crowded.note(h, region{key, r.size}.crowdedBy(nearest))
 	}
 	if err := d.journal.renew(ctx, hashes, time.Now()); err != nil {
-		d.log.Warn("note provided CIDs", "count", len(hashes), "error", err)
+		d.log.Warn("journal published provider records", "count", len(hashes), "error", err)
 	}
 	return true
 }

@@ -10,6 +10,10 @@ import (
 	"github.com/libp2p/go-libp2p/core/peerstore"
 )
 
+// Eclipse defence. Live peers keep their routing-table slots. After a restart, recall restores those
+// seen within recallAgeMax ahead of any newcomer, so Sybil identities can fill only empty slots.
+// mayEnter keeps banned peers out.
+
 const (
 	snapshotInterval = 30 * time.Second
 	snapshotFirst    = 2 * time.Second // for nodes that do not live long
@@ -70,15 +74,15 @@ func (d *DHT) recall(c *core, known []knownPeer) {
 		d.host.Peerstore().AddAddrs(p.ID, p.Addrs, peerstore.RecentlyConnectedAddrTTL)
 		const asked, replaceable = false, false
 		if _, err := table.TryAddPeer(p.ID, asked, replaceable); err != nil {
-			d.log.Debug("recall peer", "peer", p.ID, "error", err)
+			d.log.Debug("restore peer to routing table", "peer", p.ID, "error", err)
 			continue
 		}
 		table.UpdateLastSuccessfulOutboundQueryAt(p.ID, p.Seen)
 	}
 }
 
-// Drop takes a peer out of the routing table at once, and out of what is saved of it. It may
-// come back unless Options.Refuse has something against it.
+// Drop removes a peer from the routing table and its snapshot. The peer may return unless
+// Options.Refuse bans it.
 func (d *DHT) Drop(p peer.ID) {
 	for _, d := range d.all() {
 		d.contacts.forget(p)

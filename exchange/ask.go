@@ -14,11 +14,11 @@ import (
 	"github.com/p2pnode/p2pnode/exchange/wire"
 )
 
-// ErrNotHeard means a peer that is not connected, or speaks no bitswap.
-var ErrNotHeard = errors.New("the peer is not connected, or exchanges no blocks")
+// ErrNotHeard means that a peer is not connected or does not speak bitswap.
+var ErrNotHeard = errors.New("the peer is not connected or does not speak bitswap")
 
-// Ask asks a connected peer whether it has a block. It waits for the answer until ctx ends; the block
-// is not fetched. It fails if only restricted sessions fetch the block, and none permits the peer.
+// Ask asks a connected peer whether it has a block, without fetching it, and waits until ctx
+// ends. It fails if only restricted sessions fetch the block, and none permits the peer.
 func (x *Exchange) Ask(ctx context.Context, p peer.ID, c cid.Cid) (has bool, err error) {
 	if !x.mayName(p, c) {
 		return false, fmt.Errorf("ask %s for %s: %w", p, c, errNotPermitted)

@@ -8,7 +8,7 @@ import (
 	"github.com/p2pnode/p2pnode/block"
 )
 
-var errSecret = errors.New("a secret node is below a root that is not")
+var errSecret = errors.New("a private node is below a public root")
 
 // border returns a visitor that ends a walk where a public DAG links into a secret one. A fetch would otherwise name
 // the missing leaves of that one to every peer.

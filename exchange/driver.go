@@ -21,7 +21,7 @@ import (
 // protocols are the versions of bitswap, the best first.
 var protocols = []protocol.ID{wire.Protocol120, wire.Protocol110, wire.Protocol100}
 
-// Protocols lists the protocols that may be spoken, the best first.
+// Protocols returns the supported protocols, preferred first.
 func Protocols() []protocol.ID { return slices.Concat(swarmProtocols, protocols) }
 
 // refresh makes the loop recheck whether a peer is connected, and what it speaks.

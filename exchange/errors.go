@@ -13,7 +13,7 @@ import (
 	"github.com/p2pnode/p2pnode/internal/cause"
 )
 
-// Phase is how far a fetch had come when it was given up.
+// Phase is the stage at which a fetch failed.
 type Phase = swap.Phase
 
 // The phases. See exchange/swap.
@@ -25,30 +25,29 @@ const (
 	PhaseStalled     = swap.PhaseStalled
 )
 
-// NotFoundError says that a block could not be fetched, and what was tried. It
-// is a block.ErrNotFound.
+// NotFoundError describes a failed fetch and what was tried. It matches [block.ErrNotFound].
 type NotFoundError struct {
 	Cid    cid.Cid
 	Reason swap.Reason
 	Alone  bool           // no peer was connected
-	Search error          // of the last search, if Alone
-	Own    []ma.Multiaddr // addresses of this machine, which say whether it is behind a router too
+	Search error          // the last provider search's error, if Alone
+	Own    []ma.Multiaddr // local addresses, which show whether this node is behind NAT too
 }
 
-// Phase is how far the fetch had come, in words for people.
+// Phase returns the stage at which the fetch failed, for display.
 func (e *NotFoundError) Phase() string { return string(e.Reason.Phase) }
 
-// Providers is how many peers the search named.
+// Providers returns the number of providers found.
 func (e *NotFoundError) Providers() int { return e.Reason.Providers }
 
-// Undialable is how many of these could not be connected to.
+// Undialable returns the number of unreachable providers.
 func (e *NotFoundError) Undialable() int { return e.Reason.Undialable }
 
-// PeersAsked is how many peers were asked for the block.
+// PeersAsked returns the number of peers asked.
 func (e *NotFoundError) PeersAsked() int { return e.Reason.Asked }
 
-// Private reports whether a provider could not be reached because it is on a private network: it has no
-// other address, and no relay carries to it.
+// Private reports whether a provider was unreachable behind NAT: it has only private addresses
+// and no relay reservation.
 func (e *NotFoundError) Private() bool { return e.cause() == cause.Router }
 
 // cause is why the first provider that was named could not be reached.
@@ -58,16 +57,16 @@ func (e *NotFoundError) Error() string {
 	what := string(e.Reason.Phase)
 	switch {
 	case e.Alone && !e.namesProvider():
-		what = "no peer is connected, so nobody could be asked"
+		what = "no peer is connected"
 		if c := cause.Of(e.Search).From(e.Own); c != cause.Unknown {
-			what = "no peer is connected: the one to join by " + c.Words()
+			what = "no peer is connected: the bootstrap peer " + c.Words()
 		}
 	case e.Reason.Phase == PhaseNoProviders:
-		what = "nobody says that they have it"
+		what = "no providers found"
 	case e.Reason.Phase == PhaseUndialable:
 		what = "the only peer that has it "
 		if n := e.Reason.Undialable; n > 1 {
-			what = fmt.Sprintf("none of %d peers that have it was reached; the first ", n)
+			what = fmt.Sprintf("none of %d providers is reachable; the first ", n)
 		}
 		what += e.unreached()
 	case e.Reason.Phase == PhaseRefused:
@@ -96,7 +95,7 @@ func (e *NotFoundError) unreached() string {
 	return c.Words()
 }
 
-// Remedy says what whoever wants the block can do; empty if nothing is known that helps.
+// Remedy returns advice for the user, or "" if there is none.
 func (e *NotFoundError) Remedy() string {
 	switch {
 	case e.namesProvider():
@@ -104,9 +103,9 @@ func (e *NotFoundError) Remedy() string {
 	case e.Alone && cause.Of(e.Search).Remedy() != "":
 		return cause.Of(e.Search).Remedy()
 	case e.Alone:
-		return "join a network with p2pnode peers connect MULTIADDR; p2pnode doctor says what is wrong"
+		return "join a network with p2pnode peers connect MULTIADDR, or run p2pnode doctor"
 	case e.Reason.Phase == PhaseNoProviders:
-		return "see that whoever has it is online and in the same network: p2pnode status, there and here; p2pnode peers connect MULTIADDR connects to it"
+		return "check that a provider is online and in the same network (p2pnode status on both nodes), or dial it with p2pnode peers connect MULTIADDR"
 	case e.Reason.DialErr != nil:
 		return e.cause().Remedy()
 	}
@@ -133,14 +132,14 @@ func (e *NotFoundError) Unwrap() error { return block.ErrNotFound }
 // missing block.
 func (e *NotFoundError) NotFound() bool { return true }
 
-// TimeoutError says that the time given for a fetch was over, and what the
-// session was doing then. It is a context.DeadlineExceeded.
+// TimeoutError means that a fetch passed its deadline, and names the step it was in. It matches
+// [context.DeadlineExceeded].
 type TimeoutError struct {
 	Cid  cid.Cid
 	Step string // "fetching", "asking", "searching" or "connecting"
 }
 
-// Phase is what the session was doing.
+// Phase returns Step.
 func (e *TimeoutError) Phase() string { return e.Step }
 
 func (e *TimeoutError) Error() string {

@@ -1,24 +1,25 @@
-// Package exchange fetches blocks from peers and serves them: over bitswap, by their names,
-// and to and from peers that speak the swarm protocol DAGs, by the numbers of their leaves.
+// Package exchange fetches blocks from peers and serves them: by CID over bitswap, and as whole
+// DAGs over the swarm protocol.
 //
-// It is not a store and not a search: it keeps blocks in a blockstore.Store,
-// finds peers through a Finder, and tells a Judge how they behave. What to ask
-// of whom is decided by two machines, in exchange/swap for blocks and in exchange/swarm
-// for DAGs; the bytes are made by exchange/wire and exchange/frame; this package is the
-// driver between the machines and the world.
+// # Usage
 //
-// A block of a DAG that is fetched whole is the swarm's, unless no peer of the swarm has
-// it: then it is asked for by name. What came one way is asked for no more the other way.
-// Peers that speak bitswap alone take part in swarms too: bitswap_peer.go translates the
-// swarm machine's requests. One scheduler, exchange/internal/upload, serves both protocols.
+// Call [New] and [Exchange.Run], then open a [Session] per download. [Session.Get] fetches a
+// block and [Session.FetchDAG] a DAG. Blocks live in a [blockstore.Store], a [Finder] finds
+// providers, and a [Judge] keeps peer scores.
 //
-// One goroutine (Run's) owns the machines and never waits for anything but the
-// next event: reading, hashing, storing, writing, dialing and searching each
-// happen elsewhere and come back as events.
+// # Design
 //
-// Invariant: a block is handed out only after it was verified, and announced
-// only after it was stored. Memory for strangers is bounded by the bytes that
-// they have sent, and by limits.go.
+// This package drives two state machines, exchange/swap for blocks and exchange/swarm for DAGs,
+// with the wire formats exchange/wire and exchange/frame. A DAG's blocks come from its swarm,
+// or by CID if no swarm peer has them; a block that arrives one way is not requested the other
+// way. Bitswap-only peers join swarms through bitswap_peer.go. One scheduler,
+// exchange/internal/upload, serves both protocols.
+//
+// Run's goroutine owns the machines and waits only for events. All I/O and hashing run
+// elsewhere and report back as events.
+//
+// Invariant: a block is returned only after it is verified, and announced only after it is
+// stored. A peer's memory cost is bounded by the bytes it has sent, and by limits.go.
 package exchange
 
 import (
@@ -45,23 +46,23 @@ import (
 	"github.com/p2pnode/p2pnode/exchange/wire"
 )
 
-// Finder names peers that may have a block. The sequence ends when the search
-// has; an error is yielded last.
+// Finder searches for a block's providers. The sequence ends with the search; an error comes
+// last.
 type Finder interface {
 	FindProviders(ctx context.Context, c cid.Cid) iter.Seq2[peer.AddrInfo, error]
 }
 
-// Judge knows what peers have earned. Both methods return at once.
+// Judge keeps peer scores. Its methods must not block.
 type Judge interface {
-	// Score is below 0 for a peer that is to be asked last.
+	// Score returns a peer's score. Peers below 0 are asked last.
 	Score(peer.ID) float64
 	Report(peer.ID, Fault)
 }
 
-// Fault is a way for a peer to misbehave.
+// Fault is a kind of peer misbehaviour.
 type Fault = swap.Fault
 
-// The faults that a Judge hears of.
+// The faults reported to a Judge.
 const (
 	FaultJunk      = swap.FaultJunk
 	FaultPromise   = swap.FaultPromise
@@ -73,48 +74,48 @@ const (
 	FaultSlow      = Fault("message too slow")
 )
 
-// Options says how to build an Exchange. The zero value works: it serves and
-// keeps nothing, and asks connected peers only.
+// Options configures an Exchange. With the zero value it serves and stores nothing, and asks
+// only connected peers.
 type Options struct {
-	// Store holds the blocks that are served, and gets those that are fetched.
+	// Store holds the blocks to serve and receives fetched ones.
 	Store blockstore.Store
-	// Copier copies what the Store holds and a peer gets. Default: it is read like all else.
+	// Copier reads blocks for serving without hashing them. Default: Store.Get.
 	Copier Copier
-	// MayServe reports whether a peer may have a block. If not, the peer gets the answers of a node
-	// that lacks it. The Store knows blocks by multihash, so the answer must not depend on the CID's
-	// version or codec. It returns at once, from any goroutine, and Reconsider must follow a change of
-	// its answers. Default: every peer may have every block.
+	// MayServe reports whether a peer may have a block. If not, the node answers as if it lacked
+	// the block. The Store indexes by multihash, so the answer must not depend on the CID's version
+	// or codec. It must be safe for concurrent use and not block; call Reconsider when its answers
+	// change. Default: always true.
 	MayServe func(peer.ID, cid.Cid) bool
-	// Outsider reports whether a peer must hear nothing of the sessions that have no Restrict. It returns
-	// at once, from any goroutine, and Reconsider must follow a change of its answers. Default: no peer is one.
+	// Outsider reports whether to hide unrestricted sessions from a peer. It must be safe for
+	// concurrent use and not block; call Reconsider when its answers change. Default: always false.
 	Outsider func(peer.ID) bool
-	// Secret reports whether the links of a block are only for restricted sessions. Below a root that is
-	// not secret, such a node counts as missing until a peer sends it. It returns at once. Default: none is.
+	// Secret reports whether only restricted sessions may follow a block's links. Below a root that
+	// is not secret, such a node counts as missing until a peer sends it. It must not block.
+	// Default: always false.
 	Secret func(cid.Cid) bool
-	// Finder searches for peers that have a block. Default: none.
+	// Finder searches for providers. Default: none.
 	Finder Finder
-	// Links are those of a block, in their order; an error means that it cannot be a node
-	// of a DAG. Default: none, and DAGs are fetched block by block.
+	// Links returns a block's links in order, or an error if it is not a DAG node. Default: none,
+	// and DAGs are fetched block by block.
 	Links func(block.Block) ([]cid.Cid, error)
-	// Judge hears of misbehaviour. Default: nobody.
+	// Judge receives faults. Default: none.
 	Judge Judge
-	// Ban is told of a peer that has sent what no honest peer does, and decides whether to
-	// disconnect it and keep it away. It returns at once. Default: the exchange does so for an hour.
+	// Ban is called for a peer that sent what no honest peer does, and decides whether to
+	// disconnect and ban it. It must not block. Default: a one-hour ban.
 	Ban func(peer.ID)
 	// OnSend observes the blocks that are served. Default: none.
 	OnSend SendObserver
-	// Logger gets what an operator may want to know. Default: discarded.
+	// Logger receives events for operators. Default: discarded.
 	Logger *slog.Logger
-	// UnsavedSizeMax is how many bytes of blocks may wait for the store before
-	// reading from peers pauses. Default 16 MiB.
+	// UnsavedSizeMax is the bytes of fetched blocks that may await the store before reading from
+	// peers pauses. Default 16 MiB, minimum 8 MiB.
 	UnsavedSizeMax int64
-	// ServingSizeMax is how many bytes of replies may be under way. A write that has timed out
-	// counts only against peers that have lost a reply. Default 64 MiB.
+	// ServingSizeMax limits the bytes of replies in flight. A write that has timed out counts only
+	// against peers that have lost a reply. Default 64 MiB.
 	ServingSizeMax int
-	// DialsMax is how many providers are dialed at a time. Default 8.
+	// DialsMax limits concurrent dials to providers. Default 8.
 	DialsMax int
-	// Limits bound what goes to peers and comes from them. SetLimits changes them.
-	// Default: unlimited.
+	// Limits are the initial bandwidth limits: see SetLimits. Default: unlimited.
 	Limits Limits
 }
 
@@ -156,7 +157,7 @@ type Exchange struct {
 	banned     map[peer.ID]time.Time
 }
 
-// ErrStopped is returned by Get when the exchange does not run any more.
+// ErrStopped is returned by Get after Run has ended.
 var ErrStopped = errors.New("exchange stopped")
 
 // New returns an exchange over h that does nothing until Run.
@@ -200,11 +201,10 @@ func New(h host.Host, o Options) *Exchange {
 	}
 }
 
-// Run serves and fetches until ctx ends, and waits for all that it started. It
-// can be called once.
+// Run serves and fetches until ctx ends, and waits for its goroutines. It can be called once.
 func (x *Exchange) Run(ctx context.Context) error {
 	if !x.started.CompareAndSwap(false, true) {
-		return errors.New("run exchange: it was run before")
+		return errors.New("run exchange: Run can be called only once")
 	}
 	if err := x.o.Limits.Check(); err != nil {
 		return fmt.Errorf("run exchange: %w", err)
@@ -289,8 +289,8 @@ func sleep(d time.Duration, done <-chan struct{}) bool {
 	}
 }
 
-// Announce says that the store holds these blocks from now on: peers, and Gets,
-// that wait for them are answered. Blocks that the exchange fetched need no Announce.
+// Announce reports that the store now has these blocks, which answers waiting peers and Gets.
+// Blocks that the exchange fetched need no Announce.
 func (x *Exchange) Announce(cids ...cid.Cid) {
 	if x.started.Load() { // else nobody waits
 		x.spawn(func() { x.announce(context.Background(), cids) })

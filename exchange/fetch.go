@@ -24,8 +24,8 @@ type FetchOptions struct {
 	Stops []cid.Cid
 }
 
-// FetchDAG starts to fetch and store the DAG below root, for as long as the session lives. It does
-// not wait for the blocks. A session fetches one DAG this way, the first.
+// FetchDAG starts fetching and storing the DAG below root for the session's lifetime. It does
+// not wait for the blocks. Only a session's first call has an effect.
 func (s *Session) FetchDAG(root cid.Cid, o FetchOptions) {
 	if block.Check(root) != nil || s.x.o.Links == nil {
 		return
@@ -48,21 +48,19 @@ func (s *Session) Fetch(root cid.Cid, o Order, stops ...cid.Cid) {
 	s.FetchDAG(root, FetchOptions{Sequential: o == Forward, OnDemand: o == Parts, Stops: stops})
 }
 
-// StopsMax is how many blocks a Fetch leaves out.
+// StopsMax is the limit of FetchOptions.Stops.
 const StopsMax = frame.StopsMax
 
-// Order is in which order the blocks of a DAG are wanted.
+// Order is the order in which a DAG's blocks are fetched.
 type Order = swarm.Order
 
 // The orders.
 const (
-	// Rarest is all of them, those first that are rare, so that the peers that fetch the
-	// same can soon have them from each other.
+	// Rarest fetches all blocks, rarest first, so that downloaders can soon serve each other.
 	Rarest = swarm.Rarest
-	// Forward is all of them from the beginning to the end, as they are read: what Get
-	// waits for comes before all others, and these only so far ahead as a reader may soon
-	// need them.
+	// Forward fetches all blocks in reading order: the one that Get waits for first, then a limited
+	// read-ahead.
 	Forward = swarm.Forward
-	// Parts is only what Get and Prefetch ask for.
+	// Parts fetches only the blocks that Get and Prefetch ask for.
 	Parts = swarm.Parts
 )

@@ -230,7 +230,7 @@ func (r *reception) index(p peer.ID, f frame.Index) *swarm.Indexed {
 	case more:
 		e.Err = fmt.Errorf("walk ends before %s", c)
 	case f.Nodes != e.Nodes || f.Leaves != len(leaves) || f.Pushed > len(leaves):
-		e.Err = fmt.Errorf("%d nodes and %d leaves, of which %d follow, where there are %d and %d", f.Nodes, f.Leaves, f.Pushed, e.Nodes, len(leaves))
+		e.Err = fmt.Errorf("index declares %d nodes and %d leaves (%d pushed), but the DAG has %d and %d", f.Nodes, f.Leaves, f.Pushed, e.Nodes, len(leaves))
 	default:
 		e.Leaves, e.Inner = leaves, r.walk.Inner()
 	}

@@ -23,15 +23,15 @@ const (
 	offersPerPeerMax = 16
 )
 
-// ErrNoSwarm means a peer that is not connected, or does not speak the swarm protocol.
+// ErrNoSwarm means that a peer is not connected or does not speak the swarm protocol.
 var ErrNoSwarm = errors.New("no connected peer that speaks the swarm protocol")
 
-// Offered is a DAG that a peer has offered. Nothing of it is here for that reason: whoever wants
-// it fetches it.
+// Offered is a DAG that a peer has offered. An offer transfers no blocks: fetch the DAG to
+// accept it.
 type Offered struct {
 	From peer.ID
 	Root cid.Cid
-	Size int64 // bytes of all blocks, as the peer says; 0 if it does not
+	Size int64 // total bytes, as claimed by the peer; 0 if unknown
 }
 
 // offers is what peers have offered, oldest first. The zero value has none.
@@ -84,9 +84,9 @@ func (o *offers) after(n uint64) ([]numbered, <-chan struct{}) {
 	return slices.Clone(o.list[i:]), o.fresh
 }
 
-// Offer tells a peer of a DAG that it may want. Nothing else is sent: the peer asks for it, or
-// does not. size is that of all blocks in bytes, 0 if unknown. It fails for a root that the peer
-// may not be served, or that restricted sessions keep from it.
+// Offer advertises a DAG to a peer, which decides whether to fetch it. size is its total in
+// bytes, or 0 if unknown. Offer fails if the peer may not be served the root, or restricted
+// sessions hide it from the peer.
 func (x *Exchange) Offer(ctx context.Context, to peer.ID, root cid.Cid, size int64) error {
 	if err := block.Check(root); err != nil {
 		return fmt.Errorf("offer %s to %s: %w", root, to, err)
@@ -107,8 +107,8 @@ func (x *Exchange) Offer(ctx context.Context, to peer.ID, root cid.Cid, size int
 	return nil
 }
 
-// Offers yields what peers have offered, oldest first, and then what they offer, until ctx ends.
-// What was offered long ago, or by somebody who offers much, may have been forgotten.
+// Offers yields past offers, oldest first, then new ones until ctx ends. Old offers, and those
+// of a peer that makes many, may have been dropped.
 func (x *Exchange) Offers(ctx context.Context) iter.Seq[Offered] {
 	return func(yield func(Offered) bool) {
 		seen := uint64(0)
@@ -128,7 +128,7 @@ func (x *Exchange) Offers(ctx context.Context) iter.Seq[Offered] {
 	}
 }
 
-// Offered lists what peers have offered, oldest first.
+// Offered returns the peers' offers, oldest first.
 func (x *Exchange) Offered() (list []Offered) {
 	all, _ := x.offers.after(0)
 	for _, o := range all {

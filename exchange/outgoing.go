@@ -15,11 +15,11 @@ import (
 	"github.com/p2pnode/p2pnode/exchange/wire"
 )
 
-// Copier copies the bytes of blocks that go to a peer. It need not hash them, which costs more
-// than all else about sending them: the peer does, and believes nobody.
+// Copier reads blocks for serving. It may skip hashing, the main cost of sending a block,
+// because the receiver verifies it.
 type Copier interface {
-	// Copy appends the bytes of a block to dst. ok is false, and dst is as it was, if they are not
-	// here, or may not be what was stored: then the Store finds out.
+	// Copy appends a block's bytes to dst. If they are missing or may be corrupt, ok is false, dst
+	// is unchanged, and the exchange falls back to the Store.
 	Copy(dst []byte, c cid.Cid) (_ []byte, ok bool)
 }
 
@@ -91,7 +91,7 @@ func (x *Exchange) newServedTag() connmgr.DecayingTag {
 	}
 	tag, err := decayer.RegisterDecayingTag(servedTag, time.Minute, connmgr.DecayFixed(servedDecay), connmgr.BumpOverwrite())
 	if err != nil {
-		x.log.Debug("tag peers that are served", "err", err)
+		x.log.Debug("tag served peers", "err", err)
 		return nil
 	}
 	return tag

@@ -15,32 +15,30 @@ import (
 	"golang.org/x/time/rate"
 )
 
-// Limits bound the bytes per second of blocks that go to and come from peers, those of all
-// peers together. 0 is unlimited. Peers on the same network or machine do not count, nor does
-// what is said about blocks.
+// Limits are bandwidth limits for block data in bytes per second, summed over all peers; 0 is
+// unlimited. LAN and loopback peers and control messages are exempt.
 type Limits struct {
 	UpBytesPerSec   int64 `json:"up_bytes_per_sec"`
 	DownBytesPerSec int64 `json:"down_bytes_per_sec"`
 }
 
-// LimitMin is the lowest limit, in bytes/s. With less, blocks of a megabyte take so long
-// that peers give them up.
+// LimitMin is the lowest limit, in bytes/s. Below it, peers time out on 1 MiB blocks.
 const LimitMin = 500_000 / 8
 
-// Check reports whether limits can be kept.
+// Check returns [ErrLimits] if a limit is neither 0 nor at least LimitMin.
 func (l Limits) Check() error {
 	for _, n := range []int64{l.UpBytesPerSec, l.DownBytesPerSec} {
 		if n != 0 && n < LimitMin {
-			return fmt.Errorf("%w: %d bytes/s, the least is %d", ErrLimits, n, LimitMin)
+			return fmt.Errorf("%w: %d bytes/s, the minimum is %d", ErrLimits, n, LimitMin)
 		}
 	}
 	return nil
 }
 
-// ErrLimits is returned for limits that cannot be kept.
+// ErrLimits means that a limit is below LimitMin.
 var ErrLimits = errors.New("limit too low")
 
-// SetLimits sets the limits from now on. The error is ErrLimits, if there is one.
+// SetLimits changes the limits. Its only error is [ErrLimits].
 func (x *Exchange) SetLimits(l Limits) error {
 	if err := l.Check(); err != nil {
 		return fmt.Errorf("set limits: %w", err)
@@ -53,7 +51,7 @@ func (x *Exchange) SetLimits(l Limits) error {
 	return nil
 }
 
-// Limits returns those that hold.
+// Limits returns the current limits.
 func (x *Exchange) Limits() Limits {
 	return Limits{UpBytesPerSec: x.up.get(), DownBytesPerSec: x.down.get()}
 }

@@ -19,13 +19,12 @@ const changedMax = 1024
 
 var errNotPermitted = errors.New("the peer is not permitted to learn of this block")
 
-// Restrict makes the session name its CIDs only to peers for which may is true, from now on. It
-// searches for providers only under the name given to SearchBy. may returns at once, from any
-// goroutine, and Reconsider must follow a change of its answers. nil lifts the restriction.
+// Restrict makes the session reveal its CIDs only to peers for which may is true, and search
+// for providers only of the CID given to SearchBy. may must be safe for concurrent use and not
+// block; call Reconsider when its answers change. nil lifts the restriction.
 //
-// A block that several sessions want is asked of the peers that any of them permits: an
-// unrestricted session that wants it would name it to everybody anyway. Serving the fetched
-// blocks is up to Options.MayServe.
+// A block that several sessions want is requested from the peers that any of them permits,
+// since an unrestricted session reveals it anyway. Options.MayServe controls serving.
 func (s *Session) Restrict(may func(peer.ID) bool) {
 	s.x.mu.Lock()
 	s.may = may

@@ -92,8 +92,8 @@ func (r *recentlySaved) add(c cid.Cid) {
 	}
 }
 
-// Unsaved returns a block that has come and is not in the store yet. What is neither
-// here nor, asked afterwards, in the store, has not come, or could not be stored.
+// Unsaved returns a received block that is not yet stored. If Unsaved and then the store both
+// miss a block, it has not arrived or could not be stored.
 func (x *Exchange) Unsaved(c cid.Cid) (block.Block, bool) {
 	x.mu.Lock()
 	defer x.mu.Unlock()
@@ -101,8 +101,8 @@ func (x *Exchange) Unsaved(c cid.Cid) (block.Block, bool) {
 	return b, ok
 }
 
-// Flush returns when every block that was handed out is in the store, or could
-// not be put there. Reading from peers pauses meanwhile.
+// Flush waits until every block returned so far is stored or has failed to be. Reading from
+// peers pauses meanwhile.
 func (x *Exchange) Flush(ctx context.Context) error {
 	if err := x.unsaved.Acquire(ctx, x.o.UnsavedSizeMax); err != nil {
 		return fmt.Errorf("flush exchange: %w", err)
@@ -111,9 +111,8 @@ func (x *Exchange) Flush(ctx context.Context) error {
 	return nil
 }
 
-// Flush returns nil when every block that the session handed out is in the
-// store. A failure of the store while the session lived counts against it,
-// whichever session the block was for.
+// Flush returns nil once every block that the session returned is stored. It reports any store
+// failure during the session's lifetime, even for another session's block.
 func (s *Session) Flush(ctx context.Context) error {
 	if err := s.x.Flush(ctx); err != nil {
 		return err

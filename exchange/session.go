@@ -14,9 +14,8 @@ import (
 	"github.com/p2pnode/p2pnode/exchange/swap"
 )
 
-// Session fetches blocks that belong together, such as those of one DAG: peers
-// that had some of them are asked for the others. It is a block.Getter and a
-// block.Prefetcher, and safe for any number of concurrent calls.
+// Session fetches related blocks, such as one DAG's: peers that had some are asked for the
+// rest. It implements [block.Getter] and [block.Prefetcher], and is safe for concurrent use.
 type Session struct {
 	x      *Exchange
 	id     uint64
@@ -85,8 +84,8 @@ func (s *Session) close() {
 	x.post(context.Background(), swap.CloseSession{Session: s.id})
 }
 
-// Get fetches a block from peers. It does not look into the store, which its
-// caller has done. If nobody has the block the error is a *NotFoundError.
+// Get fetches a block from peers; the caller checks the store first. If no peer supplies it,
+// the error is a *[NotFoundError].
 func (s *Session) Get(ctx context.Context, c cid.Cid) (block.Block, error) {
 	if b, ok := block.Inline(c); ok {
 		return b, nil
@@ -144,7 +143,7 @@ func (s *Session) step() string {
 	return phase
 }
 
-// Prefetch has blocks fetched and stored that Get will be asked for soon.
+// Prefetch starts fetching and storing blocks that Get will need soon.
 func (s *Session) Prefetch(ctx context.Context, cids ...cid.Cid) {
 	x := s.x
 	var want []cid.Cid
@@ -179,7 +178,7 @@ func (x *Exchange) await(c cid.Cid, w *waiter) (b block.Block, saved bool, err e
 		return block.Block{}, false, w.s.ended()
 	}
 	if len(x.waiting) >= waitersMax {
-		return block.Block{}, false, fmt.Errorf("fetch %s: over %d blocks are being fetched", c, waitersMax)
+		return block.Block{}, false, fmt.Errorf("fetch %s: the limit of %d concurrent wants is reached", c, waitersMax)
 	}
 	x.waiting[c] = append(x.waiting[c], w)
 	w.s.prefetches = w.s.prefetches || w.ch == nil
@@ -226,8 +225,8 @@ func (x *Exchange) takeWaiting(c cid.Cid) []*waiter {
 	return list
 }
 
-// SearchBy has the session search for providers of root alone from now on, whichever block it is that
-// no peer has: the Finder hears of no other.
+// SearchBy makes the session search only for providers of root, whichever block is missing, so
+// the Finder learns no other CID.
 func (s *Session) SearchBy(root cid.Cid) {
 	s.x.mu.Lock()
 	defer s.x.mu.Unlock()
@@ -297,7 +296,7 @@ func (x *Exchange) fail(a swap.Fail, hopes func(session uint64) bool) {
 	}
 	x.setWaiting(a.Cid, wait)
 	x.mu.Unlock()
-	x.log.Debug("want given up", "cid", a.Cid, "phase", a.Reason.Phase, "hopeful", len(wait))
+	x.log.Debug("want abandoned", "cid", a.Cid, "phase", a.Reason.Phase, "hopeful", len(wait))
 	end = slices.DeleteFunc(end, func(w *waiter) bool { return w.ch == nil })
 	if len(end) == 0 {
 		return

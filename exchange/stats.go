@@ -13,7 +13,7 @@ import (
 	"github.com/p2pnode/p2pnode/exchange/swarm"
 )
 
-// Stats is what the exchange has done since Run began. Sizes are in bytes.
+// Stats holds the exchange's counters since Run. Sizes are in bytes.
 type Stats struct {
 	swap.Stats
 	Swarm         swarm.Stats   `json:"swarm"`
@@ -24,38 +24,37 @@ type Stats struct {
 	Members       []MemberStats `json:"members"` // peers that speak the swarm protocol
 }
 
-// PeerStats is what is known of one peer.
+// PeerStats describes one bitswap peer.
 type PeerStats = swap.PeerStats
 
-// MemberStats is what is known of a peer that speaks the swarm protocol.
+// MemberStats describes one peer of the swarm protocol.
 type MemberStats = swarm.PeerStats
 
-// Progress tells how a session does.
+// Progress is a snapshot of a session.
 type Progress struct {
 	Blocks, Bytes int64 // received
-	// Leaves is how many the DAG has that is fetched as a whole, once that is known, and
-	// LeavesHere how many of them are here.
+	// Leaves is the number of leaves in the fetched DAG, once known, and LeavesHere the number
+	// present.
 	Leaves, LeavesHere int
-	Peers              int    // that had something of it
-	Wants              int    // blocks that are waited for
-	Asked              int    // of these, those that a peer is asked for
-	Phase              string // "idle", "fetching", "asking", "searching" or "connecting"; of a node also "waiting"
+	Peers              int    // peers that had some of its blocks
+	Wants              int    // blocks awaited
+	Asked              int    // awaited blocks requested from a peer
+	Phase              string // "idle", "fetching", "asking", "searching" or "connecting"; a node adds "waiting"
 	Sources            []Source
 }
 
-// Source is a peer that blocks of a session came from, or are to come from.
+// Source is a peer that has sent, or is asked for, a session's blocks.
 type Source struct {
 	Peer  peer.ID
-	Bytes int64   // that came
+	Bytes int64   // received
 	Asked int     // blocks
-	Rate  float64 // bytes/s at which it delivers, to all sessions; 0 if it is asked for nothing
+	Rate  float64 // bytes/s over all sessions; 0 without open requests
 }
 
 // sourcesMax is how many peers a session remembers to have had something from.
 const sourcesMax = 256
 
-// Stats returns the counts and a table of the connected peers. They are zero if
-// Run does not run.
+// Stats returns the counters and the connected peers. They are zero unless Run is active.
 func (x *Exchange) Stats() Stats {
 	s := Stats{Limits: x.Limits()}
 	x.inspect(func(m *swap.Machine, w *swarm.Machine) {
@@ -68,7 +67,7 @@ func (x *Exchange) Stats() Stats {
 	return s
 }
 
-// Progress tells how the session does.
+// Progress returns the session's state.
 func (s *Session) Progress() Progress {
 	p := Progress{Blocks: s.blocks.Load(), Bytes: s.bytes.Load(), Phase: "idle"}
 	of := s.sources()
@@ -114,7 +113,7 @@ func (s *Session) sources() map[peer.ID]Source {
 	return of
 }
 
-// Peers tells which peers had something of the session.
+// Peers returns the peers that had some of the session's blocks.
 func (s *Session) Peers() []peer.ID {
 	var list []peer.ID
 	s.x.inspect(func(m *swap.Machine, _ *swarm.Machine) { list = m.SessionPeers(s.id) })
@@ -137,7 +136,7 @@ type Transfer struct {
 	Progress
 }
 
-// Transfers lists what sessions fetch as DAGs, the oldest first.
+// Transfers returns the DAGs being fetched, oldest first.
 func (x *Exchange) Transfers() []Transfer {
 	x.mu.Lock()
 	sessions := slices.SortedFunc(maps.Values(x.sessions), func(a, b *Session) int { return cmp.Compare(a.id, b.id) })
@@ -151,7 +150,7 @@ func (x *Exchange) Transfers() []Transfer {
 	return transfers
 }
 
-// Receiver is how far a peer is that fetches a DAG.
+// Receiver is the progress of a peer that fetches a DAG.
 type Receiver = swarm.Receiver
 
 // Receivers returns the progress of the peers that fetch the DAG below root from this one, or

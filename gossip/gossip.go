@@ -1,24 +1,26 @@
-// Package gossip spreads small signed messages to everyone who has joined a
-// topic, usually within a second and without any of them knowing all the others.
+// Package gossip is publish/subscribe for small signed messages. They usually reach a topic's
+// members within a second, though no member knows all the others.
 //
-// The protocol is gossipsub 1.1 and later by go-libp2p-pubsub, which enters the
-// house here and nowhere else. This package fixes its policy: every message is
-// signed by its author, every size and count is bounded, peers are scored, and a
-// message is validated before it is passed on.
+// # Usage
 //
-// Members of a topic who are not connected look for each other: among those whom they have
-// met before, and by a Finder.
+// Call [New] and [Gossip.Run], [Gossip.Join] a topic, then [Topic.Publish] and
+// [Topic.Subscribe]. Members find each other among remembered peers and through a [Finder].
 //
-// It is not reliable delivery: a message may be lost, or come twice after a
-// while, or out of order. What has to arrive is fetched by other means; gossip
-// only says that it exists.
+// Delivery is best effort: a message may be lost, reordered or, after a while, repeated. Use
+// gossip to announce data, and fetch the data by other means.
 //
-// Invariant: Subscription.Next never returns a message that its author did not
-// sign or that the topic's Validator did not accept.
+// # Protocol
 //
-// Sources: the libp2p gossipsub specification, versions 1.0 to 1.3; Vyzovitis et
-// al., "GossipSub: Attack-Resilient Message Propagation", 2020; the score
-// parameters of Lotus, a Filecoin client.
+// Only this package imports go-libp2p-pubsub (gossipsub 1.1 and later). Its policy is fixed:
+// messages are signed and validated before forwarding, sizes and counts are bounded, and a peer
+// score (score.go) keeps spammers out of the mesh.
+//
+// Invariant: [Subscription.Next] returns only messages that their author signed and the topic's
+// [Validator] accepted.
+//
+// Sources: the libp2p gossipsub specification, versions 1.0 to 1.3; Vyzovitis et al.,
+// "GossipSub: Attack-Resilient Message Propagation", 2020; the score parameters of Lotus, a
+// Filecoin client.
 package gossip
 
 import (
@@ -45,7 +47,7 @@ import (
 const (
 	// DataSizeMax is the largest message in bytes.
 	DataSizeMax = 64 << 10
-	// TopicsMax is how many topics one peer may be in, this one included.
+	// TopicsMax limits the topics of any peer, including this one.
 	TopicsMax = 256
 	// TopicSizeMax is the longest topic name in bytes.
 	TopicSizeMax = 128
@@ -59,15 +61,14 @@ const (
 )
 
 var (
-	// ErrStopped is the error of everything once Run has ended.
+	// ErrStopped is returned by all calls after Run has ended.
 	ErrStopped = errors.New("gossip has stopped")
-	// ErrRejected is the error of publishing what the topic's own Validator does
-	// not accept.
+	// ErrRejected means that the topic's Validator refused a message passed to Publish.
 	ErrRejected = errors.New("message rejected by the topic's validator")
-	// ErrClosed is the error of a topic or a subscription that was closed.
+	// ErrClosed means that the topic or subscription is closed.
 	ErrClosed = errors.New("closed")
 
-	errRunTwice = errors.New("run gossip: it can run once")
+	errRunTwice = errors.New("run gossip: Run can be called only once")
 	errNoGossip = errors.New("no gossip: the node is offline, or the value is not from New")
 )
 
@@ -75,37 +76,35 @@ var (
 type Options struct {
 	// Network keeps the topics of different networks apart. "" means "p2pnode".
 	Network string
-	// Protocol replaces the protocol IDs of gossipsub, so that two Gossips can share a host and the peers of one
-	// hear nothing of the other. "" means the standard ones.
+	// Protocol replaces gossipsub's protocol IDs, so that two isolated Gossips can share a host. ""
+	// means the standard ones.
 	Protocol protocol.ID
 	// Buffer is how many messages each subscription holds for a slow reader
 	// before the newest are dropped. Zero means 64.
 	Buffer int
-	// Score is what is known of a peer from elsewhere, around −100 to 100; it is
-	// added to the peer's gossip score. At −50 nothing is heard of the peer or told it, and down to
-	// −10 it costs nothing. It must return at once and must not call back into this package. nil
-	// means nothing is known.
+	// Score returns an application-specific peer score, about −100 to 100, which is added to the
+	// gossipsub score. Values from −10 to 0 count as 0; at −50 the peer is graylisted. It must not
+	// block or call this package. nil means 0.
 	Score func(peer.ID) float64
-	// Invalid hears of peers that have written what no honest peer does: a message without a valid
-	// signature, or one of their own that the topic's Validator rejects. Who has passed on what
-	// another wrote may have another Validator. It must return at once and must not call back
-	// into this package. nil means nobody hears.
+	// Invalid is called for a peer that sends a message without a valid signature, or its own
+	// message that the Validator rejects. Forwarders of rejected messages are not reported: their
+	// Validator may differ. It must not block or call this package. It may be nil.
 	Invalid func(peer.ID)
-	// Store keeps who was in which topic with this peer, so that they find each other after a
-	// restart. Its batches are atomic, and on disk when committed and synced. nil means memory.
+	// Store remembers each topic's members, to find them after a restart. Its batches must be
+	// atomic, and durable once committed and synced. nil means memory.
 	Store ds.Batching
-	// Finder finds members of a topic who are not connected, and lets them find this peer. nil means
-	// that only those meet who know of each other.
+	// Finder discovers a topic's members and advertises this peer. With nil, only peers that
+	// already know each other meet.
 	Finder Finder
-	// Pacer slows the searches that are repeated long after a topic was joined. nil means none is slowed.
+	// Pacer rate-limits the searches that are repeated long after a join. nil means no limit.
 	Pacer Pacer
-	// Logger hears of what goes on in the background. nil means silence.
+	// Logger receives background events. nil discards them.
 	Logger *slog.Logger
 }
 
-// Gossip is one host's part in the topics of one network. It can be used before
-// Run: topics are joined when Run begins, publishing waits for it. A host that has never
-// joined a topic does not speak gossipsub.
+// Gossip is a host's membership in the topics of one network. It can be used before Run: joins
+// take effect and publishing proceeds when Run starts. A host that has never joined a topic
+// does not speak gossipsub.
 //
 // The methods of a nil or zero Gossip, Topic or Subscription return errors.
 type Gossip struct {
@@ -129,17 +128,17 @@ type Gossip struct {
 	woke   time.Time      // when that was
 }
 
-// New prepares gossip on h and starts nothing. The host needs its private key,
-// as every message is signed with it.
+// New returns a Gossip on h that does nothing until Run. The host must have its private key, to
+// sign messages.
 func New(h host.Host, o Options) (*Gossip, error) {
 	if h == nil {
-		return nil, errors.New("make gossip: the host is nil")
+		return nil, errors.New("create gossip: the host is nil")
 	}
 	if o.Network == "" {
 		o.Network = "p2pnode"
 	}
 	if len(o.Network) > networkSizeMax || strings.Contains(o.Network, "/") {
-		return nil, fmt.Errorf("network name %q: longer than %d bytes or with a slash", o.Network, networkSizeMax)
+		return nil, fmt.Errorf("network name %q: use at most %d bytes and no slash", o.Network, networkSizeMax)
 	}
 	if o.Buffer <= 0 {
 		o.Buffer = bufferDefault
@@ -175,8 +174,8 @@ func (g *Gossip) admit(ctx context.Context) (context.Context, *lifetime.Call, er
 	return g.calls.Admit(ctx)
 }
 
-// Run takes part in the network until ctx ends, waits for everything it started
-// that can be waited for, and returns nil. It can run once.
+// Run gossips until ctx ends, waits for the goroutines that it can wait for, and returns nil.
+// It can be called once.
 func (g *Gossip) Run(ctx context.Context) error {
 	if !g.usable() {
 		return errNoGossip
@@ -320,19 +319,19 @@ func (g *Gossip) supports(feature pubsub.GossipSubFeature, id protocol.ID) bool 
 	return pubsub.GossipSubDefaultFeatures(feature, id)
 }
 
-// Stats is a moment of gossip's life; the counts begin with New.
+// Stats is a snapshot of the counters since New.
 type Stats struct {
 	Topics      int    `json:"topics"`
 	Peers       int    `json:"peers"`     // that speak gossipsub
-	Links       int    `json:"links"`     // mesh links: peers that pass messages on, summed over topics
-	Delivered   uint64 `json:"delivered"` // messages that were valid and new, own ones included
+	Links       int    `json:"links"`     // mesh peers, summed over topics
+	Delivered   uint64 `json:"delivered"` // valid new messages, including own ones
 	Duplicate   uint64 `json:"duplicate"`
 	Rejected    uint64 `json:"rejected"`    // by signature, size or a Validator
 	Undelivered uint64 `json:"undelivered"` // dropped because a subscription's reader was slow
 	Unsent      uint64 `json:"unsent"`      // RPCs dropped because a peer was slow
 }
 
-// Stats can be called at any time.
+// Stats may be called at any time.
 func (g *Gossip) Stats() Stats {
 	if !g.usable() {
 		return Stats{}

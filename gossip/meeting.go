@@ -69,7 +69,7 @@ func newMeetings(h host.Host, o Options, y *tally) *meetings {
 // run lives until ctx ends.
 func (m *meetings) run(ctx context.Context) {
 	if away, err := m.book.wake(ctx, time.Now()); err != nil {
-		m.log.Warn("read when this peer ran last", "err", err)
+		m.log.Warn("read time of last run", "err", err)
 	} else if away > recordTime {
 		m.away.Store(true)
 	}
@@ -257,7 +257,7 @@ func (m *meetings) noting(ctx context.Context) {
 		signal(m.wake)
 		for _, topic := range sorted(news.entered) {
 			if err := m.recall(ctx, topic); err != nil && ctx.Err() == nil {
-				m.log.Warn("recall who was in a topic", "err", err)
+				m.log.Warn("load members of a topic", "err", err)
 			}
 		}
 	}
@@ -294,12 +294,11 @@ func (m *meetings) addrs(p peer.ID) []ma.Multiaddr {
 	return addrs
 }
 
-// Introduce tells that a peer is in a topic, whether this one has joined it or not. When it returns
-// that is on disk: while the topic is joined, the peer is looked for whenever too few others are there,
-// after a restart too. Without addresses those count that are known from a connection.
+// Introduce durably records a peer as a member of a topic, joined or not. While the topic is
+// joined and has too few peers, that peer is sought, also after a restart. Without addresses,
+// those known from a connection are used.
 //
-// Members of a topic remember each other by themselves. Whoever was introduced is forgotten after
-// those who have only said that they are in the topic.
+// Members also remember each other automatically, but introduced peers are evicted last.
 func (g *Gossip) Introduce(ctx context.Context, topic string, who peer.AddrInfo) (err error) {
 	if err := cmp.Or(checkName(topic), who.ID.Validate()); err != nil {
 		return fmt.Errorf("introduce peer: %w", err)

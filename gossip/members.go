@@ -105,7 +105,7 @@ func decodePage(b []byte) ([]member, error) {
 		return nil, err
 	}
 	if p.Version != pageVersion {
-		return nil, fmt.Errorf("version %d is not known", p.Version)
+		return nil, fmt.Errorf("unknown version %d", p.Version)
 	}
 	var members []member
 	for _, j := range p.Members[:min(len(p.Members), membersMax)] {
@@ -166,7 +166,7 @@ func (b *book) note(ctx context.Context, topics []string, m member, here func(pe
 			err = batch.Put(ctx, keyOf(topic).page(), data)
 		}
 		if err != nil {
-			return fmt.Errorf("note member of topic %q: %w", topic, err)
+			return fmt.Errorf("record member of topic %q: %w", topic, err)
 		}
 	}
 	if batch == nil {
@@ -177,7 +177,7 @@ func (b *book) note(ctx context.Context, topics []string, m member, here func(pe
 		err = b.sync(ctx)
 	}
 	if err != nil {
-		return fmt.Errorf("note member of %d topics: %w", len(topics), err)
+		return fmt.Errorf("record member of %d topics: %w", len(topics), err)
 	}
 	return nil
 }

@@ -13,7 +13,8 @@ import (
 // pacedSearchTime replaces searchTime while each dial waits for its turn.
 const pacedSearchTime = 3 * time.Minute
 
-// Pacer spaces out dials that nobody waits for, to spare a home's router. A *dht.DHT is one.
+// Pacer rate-limits background dials to spare a home router's NAT table. *dht.DHT implements
+// it.
 type Pacer interface {
 	// Pace returns a context under which the Finder and Connect dial slowly, or false if there is no need.
 	Pace(ctx context.Context) (context.Context, bool)

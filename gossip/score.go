@@ -8,15 +8,13 @@ import (
 	"github.com/libp2p/go-libp2p/core/peer"
 )
 
-// The score of a peer is a point for each message that it was the first to bring of late, less what
-// it has done wrong, and less what is known of it from elsewhere. Below 0 it is in no mesh: it hears
-// what there is and may be asked for it, but is not relied on. Below scoreSilent there is no more
-// talk with it.
+// A peer score is one point per recent first delivery, minus penalties, plus the application's
+// score. Below 0 a peer is pruned from every mesh but still exchanges gossip. Below scoreSilent it
+// is graylisted.
 //
-// The terms are gossipsub's. That all is forgotten in an hour, and that an hour in the mesh is worth
-// next to nothing, are from Filecoin (Lotus), whose network is large and attacked. Whoever brings
-// nothing is not blamed, as it is there: nobody knows how many messages are due in the topics of
-// people, and most are quiet.
+// The terms are gossipsub's. The one-hour decay and the tiny weight of time in the mesh come from
+// Filecoin (Lotus), whose network is large and attacked. Unlike there, too few deliveries cost
+// nothing: these topics have no known message rate, and most are quiet.
 const (
 	// scoreMemory is for how long anything counts, good or bad. It is as long for those who have
 	// left, so that coming back mends nothing; longer would cost memory for every name that a

@@ -27,16 +27,16 @@ const (
 	recordTime = 12 * time.Hour
 )
 
-// Finder finds peers by keys: a distributed hash table.
+// Finder discovers peers by key, as a DHT does.
 type Finder interface {
-	// Provide tells others that this peer can be found by keys, again and again until Unprovide, after
-	// restarts too. ProvideNew does that for those of which it is not told yet.
+	// Provide publishes provider records for keys and renews them, across restarts, until
+	// Unprovide. ProvideNew skips keys that are already provided.
 	Provide(ctx context.Context, keys ...cid.Cid) error
 	ProvideNew(ctx context.Context, keys ...cid.Cid) error
 	Unprovide(ctx context.Context, keys ...cid.Cid) error
-	// FindProviders yields those who can be found by a key.
+	// FindProviders yields the providers of a key.
 	FindProviders(ctx context.Context, key cid.Cid) iter.Seq2[peer.AddrInfo, error]
-	// FindPeer finds where a peer listens now.
+	// FindPeer returns a peer's current addresses.
 	FindPeer(ctx context.Context, id peer.ID) (peer.AddrInfo, error)
 }
 
@@ -74,7 +74,7 @@ func (m *meetings) search(ctx context.Context, topic string, c meeting.Company) 
 	defer cancel()
 	fresh, err := m.advertise(ctx, topic)
 	if err != nil && ctx.Err() == nil {
-		m.log.Warn("let members of a topic find this peer", "err", err)
+		m.log.Warn("publish provider record for a topic", "err", err)
 	}
 	if c != meeting.Full && len(m.host.Network().Peers()) > 0 && !m.postpone(ctx, topic) {
 		m.look(ctx, topic)
@@ -108,7 +108,8 @@ func (m *meetings) advertise(ctx context.Context, topic string) (fresh bool, err
 	return fresh, nil
 }
 
-// Advertises tells whether a key is one by which others find this peer in a topic, and not that of a block.
+// Advertises reports whether key is the provider key of one of this peer's topics, and not a
+// block's.
 func (g *Gossip) Advertises(ctx context.Context, key cid.Cid) (_ bool, err error) {
 	ctx, call, err := g.admit(ctx)
 	if err != nil {
@@ -163,7 +164,7 @@ func (m *meetings) absent(ctx context.Context, topic string) iter.Seq[peer.ID] {
 func (m *meetings) choose(ctx context.Context, topic string, heard []peer.ID, n int) []peer.ID {
 	members, err := m.book.members(ctx, topic)
 	if err != nil && ctx.Err() == nil {
-		m.log.Warn("recall who was in a topic", "err", err)
+		m.log.Warn("load members of a topic", "err", err)
 	}
 	for _, o := range members {
 		if !m.here(o.ID) && !slices.Contains(heard, o.ID) {

@@ -20,8 +20,7 @@ type Subscription struct {
 	inner    *pubsub.Subscription // guarded by gossip.life; nil until gossip runs
 }
 
-// Subscribe begins to receive the topic's messages. Each subscription receives
-// all of them, from now on.
+// Subscribe returns a subscription to all of the topic's future messages.
 func (t *Topic) Subscribe() (*Subscription, error) {
 	if !t.usable() {
 		return nil, fmt.Errorf("subscribe: %w", lifetime.ErrZero)

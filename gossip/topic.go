@@ -25,29 +25,28 @@ const (
 
 // Message is one message of a topic. Each Validator and Subscription gets its own copy of Data.
 type Message struct {
-	From peer.ID // who wrote and signed it
-	Via  peer.ID // who passed it on: From itself, or anyone
+	From peer.ID // the author and signer
+	Via  peer.ID // the forwarding peer, possibly From
 	Data []byte
 }
 
-// Verdict is what a Validator makes of a message.
+// Verdict is a Validator's result.
 type Verdict int
 
 const (
-	// Accept delivers the message and passes it on.
+	// Accept delivers and forwards the message.
 	Accept Verdict = iota
-	// Reject drops it and holds it against the peer that passed it on.
+	// Reject drops it and lowers the forwarding peer's score.
 	Reject
-	// Ignore drops it and holds it against nobody: it may be right but it is old,
-	// or cannot be judged.
+	// Ignore drops it without penalty: it may be valid but is stale or cannot be checked.
 	Ignore
 )
 
-// Validator judges the messages of a topic before anyone sees them, this
-// peer's own included. It is called from several goroutines at once.
+// Validator checks a topic's messages, including this peer's own, before they are delivered or
+// forwarded. It is called concurrently.
 type Validator func(ctx context.Context, m Message) Verdict
 
-// TopicError refuses a topic.
+// TopicError explains why a topic cannot be used.
 type TopicError struct {
 	Name string
 	What string
@@ -55,13 +54,13 @@ type TopicError struct {
 
 func (e *TopicError) Error() string { return fmt.Sprintf("topic %q: %s", e.Name, e.What) }
 
-// SizeError refuses a message.
+// SizeError means that a message exceeds DataSizeMax.
 type SizeError struct {
 	Size int // bytes
 }
 
 func (e *SizeError) Error() string {
-	return fmt.Sprintf("message of %d bytes, more than %d", e.Size, DataSizeMax)
+	return fmt.Sprintf("message of %d bytes exceeds the limit of %d", e.Size, DataSizeMax)
 }
 
 // Topic is a joined topic.
@@ -78,9 +77,8 @@ type Topic struct {
 	events *pubsub.TopicEventHandler // nil until somebody waits for an arrival
 }
 
-// Join enters a topic, once until it is closed. A nil validator accepts
-// everything that is signed and not too large. Nothing is received before
-// Subscribe.
+// Join joins a topic, and fails if it is already joined. A nil validator accepts every signed
+// message within the size limit. Call Subscribe to receive.
 func (g *Gossip) Join(name string, validate Validator) (*Topic, error) {
 	if !g.usable() {
 		return nil, fmt.Errorf("join topic %q: %w", name, errNoGossip)
@@ -94,9 +92,9 @@ func (g *Gossip) Join(name string, validate Validator) (*Topic, error) {
 	case g.stopped():
 		return nil, fmt.Errorf("join topic %q: %w", name, ErrStopped)
 	case g.topics[name] != nil:
-		return nil, &TopicError{name, "joined already"}
+		return nil, &TopicError{name, "already joined"}
 	case len(g.topics) == TopicsMax:
-		return nil, &TopicError{name, fmt.Sprintf("more than %d topics", TopicsMax)}
+		return nil, &TopicError{name, fmt.Sprintf("the limit of %d topics is reached; close one first", TopicsMax)}
 	}
 	t := &Topic{gossip: g, name: name, validate: validate, subs: make(map[*Subscription]struct{})}
 	if g.spawn != nil {
@@ -111,9 +109,9 @@ func (g *Gossip) Join(name string, validate Validator) (*Topic, error) {
 func checkName(name string) error {
 	switch {
 	case name == "" || len(name) > TopicSizeMax:
-		return &TopicError{name, fmt.Sprintf("not between 1 and %d bytes long", TopicSizeMax)}
+		return &TopicError{name, fmt.Sprintf("the name must have 1 to %d bytes", TopicSizeMax)}
 	case !utf8.ValidString(name):
-		return &TopicError{name, "not UTF-8"}
+		return &TopicError{name, "the name is not valid UTF-8"}
 	}
 	return nil
 }
@@ -214,10 +212,9 @@ func (t *Topic) verdict(ctx context.Context, from, via peer.ID, data []byte) pub
 	}
 }
 
-// Publish signs a copy of data and sends it to everyone in the topic, own subscriptions
-// included. It returns when the message is on its way, which says nothing about
-// its arrival: there may be nobody. Before Run it waits, and for two seconds at most if nobody is
-// known in the topic while peers are connecting.
+// Publish signs a copy of data and sends it to the topic, including local subscriptions.
+// Success does not mean that any peer received it. Publish waits for Run, and for up to two
+// seconds if the topic has no known peers while peers are connecting.
 func (t *Topic) Publish(ctx context.Context, data []byte) error {
 	if len(data) > DataSizeMax {
 		return &SizeError{len(data)}
@@ -264,7 +261,7 @@ func (t *Topic) publish(ctx context.Context, data []byte) error {
 	return cmp.Or(t.ended(ctx), stopped(err))
 }
 
-// Peers lists who is known to be in the topic, among the connected peers.
+// Peers returns the connected peers known to be in the topic.
 func (t *Topic) Peers() []peer.ID {
 	if !t.usable() {
 		return nil
@@ -277,9 +274,8 @@ func (t *Topic) Peers() []peer.ID {
 	return t.inner.ListPeers()
 }
 
-// Arrival waits for a peer that comes into the topic, among the connected peers; those who
-// are there already come first. It is for one caller at a time. Its errors are ErrClosed,
-// ErrStopped and the context's.
+// Arrival waits for a connected peer to join the topic; current members come first. Only one
+// goroutine may call it at a time. Its errors are ErrClosed, ErrStopped and the context's.
 func (t *Topic) Arrival(ctx context.Context) (peer.ID, error) {
 	if !t.usable() {
 		return "", fmt.Errorf("watch topic: %w", lifetime.ErrZero)

@@ -63,8 +63,9 @@ func (m *meetings) withdraw(ctx context.Context, key topicKey) error {
 	return m.book.drop(ctx, key)
 }
 
-// Forget removes what is known of who was in a topic that this peer has left, and has it found there no
-// more: what others were told expires within 48 hours. Without it that happens after an hour or two.
+// Forget deletes the remembered members of a topic that this peer has left, and stops
+// advertising it; published provider records expire within 48 hours. Otherwise this happens
+// after one to two hours.
 func (g *Gossip) Forget(ctx context.Context, topic string) (err error) {
 	if err := checkName(topic); err != nil {
 		return err

@@ -1,15 +1,12 @@
-// Package keyspace (inner: its API is not promised) is the geometry of Kademlia: keys of 256 bits
-// and the XOR distance between them.
+// Package keyspace (inner: its API is not promised) implements Kademlia's 256-bit keys and XOR
+// distance. It finds the known peers closest to a key, and how much of the key space a finished
+// lookup has covered. It has no routing table and does no I/O.
 //
-// It is not a routing table and sends nothing; it answers which of the peers
-// that are known lie nearest to a key, and how much of the key space a finished
-// lookup has proven to know.
+// Invariant: the first Region.Exact results of Region.Nearest are the closest of all peers in
+// the network, known or not.
 //
-// Invariant: the first Region.Exact results of Region.Nearest are the nearest of
-// all peers of the network, the unknown ones included.
-//
-// Source: Maymounkov and Mazières, "Kademlia: A Peer-to-peer Information System
-// Based on the XOR Metric", 2002; libp2p's kad-dht specification for the hash.
+// Source: Maymounkov and Mazières, "Kademlia: A Peer-to-peer Information System Based on the
+// XOR Metric", 2002; libp2p's kad-dht specification for the hash.
 package keyspace
 
 import (

@@ -1,10 +1,11 @@
-// Package prompt (inner: its API is not promised) lets kad-dht's reprovider be closed without a
-// hang, and without a wait in most cases.
+// Package prompt (inner: its API is not promised) lets kad-dht's reprovider close without
+// hanging, and usually without waiting.
 //
-// The reprovider sleeps after an error of its router, even that of being closed, and its Close waits
-// meanwhile for a mutex. In virtual time that is for ever: no time goes by while somebody waits for a mutex.
+// The reprovider sleeps after any router error, even that of being closed, while its Close
+// waits for a mutex. That deadlocks in virtual time, which does not advance while a goroutine
+// waits for a mutex.
 //
-// Invariant: once Settle has returned, the reprovider has nothing to sleep for.
+// Invariant: after Settle returns, the reprovider has no reason to sleep.
 package prompt
 
 import (

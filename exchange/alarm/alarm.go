@@ -1,8 +1,8 @@
-// Package alarm (inner: its API is not promised) calls functions when their time has come, for
-// machines to which time is told: it has no clock and starts nothing.
+// Package alarm (inner: its API is not promised) provides timers for state machines. The caller
+// supplies the time: there is no clock and no goroutine.
 //
-// Invariant: an Alarm that is set rings once, at the first Ring at its time or after,
-// those of equal times in the order in which they were set.
+// Invariant: a set Alarm fires once, at the first Ring at or after its time. Alarms with equal
+// times fire in the order they were set.
 package alarm
 
 import (

@@ -1,11 +1,12 @@
-// Package flow (inner: its API is not promised) decides how much may be in flight: Window for what
-// is asked of one peer, and Uplink for what is sent to all. Brake keeps the router's queue short,
-// and Pace and Appetite keep the user's upload and download limits.
+// Package flow (inner: its API is not promised) implements flow and congestion control. Window
+// sizes the request pipeline to one peer, and Uplink the data in flight to all. Brake prevents
+// bufferbloat by keeping the bottleneck's queue short. Pace and Appetite enforce the upload and
+// download limits.
 //
-// It moves nothing and knows no peer: it is told the time and what was measured, and says
-// how much.
+// It does no I/O: callers pass the time and their measurements.
 //
-// Invariant: neither grows without a rate that was measured to rise, nor beyond its limit.
+// Invariant: Window and Uplink grow only with a measured rise in rate, and never beyond their
+// limits.
 package flow
 
 import "time"

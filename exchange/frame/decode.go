@@ -58,7 +58,7 @@ func Decode(buf []byte) (Frame, error) {
 		return nil, nil
 	}
 	if len(p.rest) > 0 {
-		p.err = fmt.Errorf("%d bytes too many: %w", len(p.rest), ErrMalformed)
+		p.err = fmt.Errorf("%d trailing bytes: %w", len(p.rest), ErrMalformed)
 	}
 	if p.err != nil {
 		return nil, p.err
@@ -84,7 +84,7 @@ func (p *parser) upTo(most uint64) uint64 {
 		return 0
 	}
 	if n > most {
-		p.fail(fmt.Errorf("%d, over %d: %w", n, most, ErrMalformed))
+		p.fail(fmt.Errorf("%d exceeds the limit of %d: %w", n, most, ErrMalformed))
 		return 0
 	}
 	p.rest = p.rest[size:]

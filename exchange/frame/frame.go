@@ -1,14 +1,11 @@
-// Package frame (inner: its API is not promised) holds the bytes of the swarm protocol, in which a
-// peer asks another for a DAG and not for blocks.
+// Package frame (inner: its API is not promised) is the wire format of the swarm protocol,
+// which transfers whole DAGs. docs/swarm-protocol.md specifies when each frame is sent. Block
+// bytes are neither copied nor hashed.
 //
-// It is no protocol: it does not decide who may send which frame; docs/swarm-protocol.md
-// does. Block bytes are neither copied nor hashed.
+// Invariant: Decode's result is proportional to its input and within this package's limits,
+// whatever lengths the input declares.
 //
-// Invariant: what Decode returns is in proportion to the bytes that it was given, and
-// within the limits of this package, whatever they say.
-//
-// A frame is an unsigned varint length, a type byte and this body, in which all numbers
-// are unsigned varints:
+// A frame is a length, a type byte and this body. All numbers are unsigned varints:
 //
 //	0x10 Open     channel, flags (1 nodes), root, from, leaves, credit, n, n stops
 //	0x11 Request  channel, ranges
@@ -28,9 +25,9 @@
 //	0x31 Ping
 //	0x32 Pong     clock
 //	cid           length, binary CID
-//	ranges        n, n times: first less the end of the range before, count-1
+//	ranges        n, n times: first minus the end of the previous range, count-1
 //
-// Frames of other types are passed over.
+// Frames of unknown types are skipped.
 package frame
 
 import (

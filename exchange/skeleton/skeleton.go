@@ -1,15 +1,13 @@
-// Package skeleton (inner: its API is not promised) walks a DAG in the one order that both sides of
-// a transfer follow: breadth first, links as they stand, nothing twice.
+// Package skeleton (inner: its API is not promised) defines the DAG traversal that both ends of
+// a transfer share: breadth first, in link order, without duplicates.
 //
-// It is no fetcher and knows no bytes: whoever reads the blocks, from a store or
-// from a peer, tells a Walk what the next one is, a node with links or a leaf. So a
-// peer can send the nodes of a DAG without their names: the receiver's own Walk says
-// which block must come next, and a block that does not hash to that name is a breach.
-// When the walk is over both sides know the same leaves by the same numbers, and a
-// few bytes name thousands of them.
+// The caller reads the blocks and tells a Walk whether the next one is an inner node or a leaf.
+// A peer can thus send inner nodes without their CIDs: the receiver's Walk knows which CID
+// comes next, and a mismatch is a protocol violation. Afterwards both ends number the leaves
+// alike, so a few bytes can request thousands.
 //
-// Invariant: two walks from the same root with the same stops, told the same, are the
-// same. What a Walk holds is in proportion to the links it was told of, and bounded.
+// Invariant: walks with the same root, stops and input are identical. A Walk's memory is
+// bounded, and proportional to the links it has seen.
 package skeleton
 
 import (
@@ -112,7 +110,7 @@ func (w *Walk) Leaf() error {
 }
 
 // errOver means that a walk is told of a block beyond its end.
-var errOver = errors.New("walk: nothing comes next")
+var errOver = errors.New("walk DAG: no block remains")
 
 // Leaves returns those met so far, each at its number. The caller must not change them.
 func (w *Walk) Leaves() []cid.Cid { return w.leaves }

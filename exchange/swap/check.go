@@ -51,7 +51,7 @@ func (m *Machine) checkWant(w *want) error {
 	case w.holder != nil && !m.isConnected(w.holder):
 		return fmt.Errorf("1: assigned to a peer that is gone")
 	case len(w.sessions) == 0:
-		return fmt.Errorf("nobody wants it")
+		return fmt.Errorf("no session wants it")
 	case w.search != nil && !w.search.look.IsSet():
 		return fmt.Errorf("2: the search has come to a halt")
 	}

@@ -1,10 +1,10 @@
-// Package swap (inner: its API is not promised) fetches and serves blocks by name, as bitswap does,
-// and searches for their providers. It is a machine without network, clock or goroutine: a driver
-// tells it what happened and does what it says. The wire format is in exchange/wire.
+// Package swap (inner: its API is not promised) is the state machine of bitswap: it fetches and
+// serves blocks by CID, keeps wantlists and searches for providers. It has no I/O, clock or
+// goroutine: a driver feeds it events and runs its actions. The wire format is in exchange/wire.
 //
 // A want is in one of three states:
 //
-//	           a peer has room
+//	           a peer has capacity
 //	Ready ←───────────────────→ Assigned ──→ delivered
 //	  │    DONT_HAVE, silence,     ↑
 //	  │    disconnect              │ a peer is found, or fails us
@@ -12,7 +12,7 @@
 //	  └──────────────────────→ Searching ──→ failed
 //	     no known peer has it
 //
-// What one peer has said about it:
+// Its state at one peer:
 //
 //	openHave ──→ saidHave ──→ openBlock ←── provider
 //	    └──→ saidDont, silent ←──┘
@@ -28,14 +28,14 @@
 //
 // Invariants (see Machine.Invariants):
 //  1. A want is assigned to at most one peer.
-//  2. Every peer that owes something has a running deadline.
-//  3. What is asked of a peer fits its window: bytes, and entriesMax entries.
+//  2. Every peer with open requests has a running deadline.
+//  3. Requests to a peer fit its window: bytes, and entriesMax entries.
 //     Bytes that are probably lost do not count.
 //  4. Nothing is announced that the store does not hold.
 //  5. Every want received gets one answer, is kept, or was cancelled.
-//  6. A HAVE is dated evidence: a broken promise erases it and costs credit.
-//  7. What is kept for a peer is bounded, and freed when it disconnects.
-//  8. A want is named only to peers that one of its sessions permits.
+//  6. A HAVE is dated evidence: a failed delivery erases it and costs credit.
+//  7. Per-peer state is bounded, and freed when it disconnects.
+//  8. A want is revealed only to peers that one of its sessions permits.
 //
 // Sources: the bitswap specification; anacrolix/torrent (rate-based windows,
 // stealing instead of endgame).

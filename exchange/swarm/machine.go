@@ -1,15 +1,14 @@
-// Package swarm (inner: its API is not promised) decides how a DAG spreads among peers that know
-// its leaves by number: which leaf to ask of whom, and what to announce. It is a machine without
-// network, clock or goroutine, as exchange/swap is for blocks that are asked for by name.
+// Package swarm (inner: its API is not promised) is the state machine of the swarm protocol. It
+// decides which of a DAG's numbered leaves to request from which peer (rarest first), and which
+// to announce. exchange/swap does the same for blocks requested by CID.
 //
-// It moves no bytes and walks no DAG: a driver tells it what happened, with all blocks
-// verified, and does what it says. Frames are exchange/frame's; docs/swarm-protocol.md says
-// what they mean.
+// It has no I/O, clock or goroutine: a driver feeds it events, with verified blocks, and runs its
+// actions. exchange/frame encodes the frames, and docs/swarm-protocol.md specifies them.
 //
 // The life of a leaf:
 //
-//	needed → asked of one peer, with a deadline → delivered → held → told to all
-//	   ↑         │ miss, silence, the channel ends; or taken back for a faster peer
+//	needed → asked of one peer, with a deadline → delivered → held → announced
+//	   ↑         │ miss, silence, the channel ends; or reassigned to a faster peer
 //	   └─────────┘
 //
 // A DAG is in one of three states:
@@ -21,7 +20,7 @@
 //	                ↓ │
 //	               Asked
 //
-// The verdict of its fetch tells the driver whether to ask for blocks by name instead:
+// The verdict of its fetch tells the driver whether to ask for blocks by CID instead:
 //
 //	Pending → Unknown ⇄ Reloading        and from each to Known, with the DAG
 //
@@ -37,11 +36,11 @@
 //
 // Invariants (check_test.go asserts them):
 //  1. A leaf is asked of at most one peer, unless one has let its deadline pass.
-//  2. Every peer that owes something has a running deadline.
-//  3. What is asked of a peer fits its window, and what it allows, but for a few leaves.
+//  2. Every peer with open requests has a running deadline.
+//  3. Requests to a peer fit its window and its allowance, except for a few leaves.
 //  4. Nothing is announced that the store does not hold.
 //  5. Every leaf that a peer asks for gets one answer, a block or a miss.
-//  6. What is kept for a peer is bounded, and freed when it disconnects.
+//  6. Per-peer state is bounded, and freed when it disconnects.
 //  7. The states of channels and of the verdict agree with that of their DAG.
 //  8. Our channels go only to peers that a session of the fetch permits.
 //

@@ -1,14 +1,10 @@
-// Package wire (inner: its API is not promised) holds the bytes of bitswap: messages in, messages
-// out.
+// Package wire (inner: its API is not promised) is the wire format of bitswap.
 //
-// It is not a protocol: it decides nothing about whom to ask or answer, and it
-// hashes nothing. A Reader turns a stream into Messages under limits, a Writer
-// does the reverse. Block bytes are never copied on the way out, and on the way
-// in they are slices of the one buffer that the message was read into.
+// A Reader decodes a stream into Messages under limits, and a Writer encodes them. Neither hashes
+// or copies block bytes: a decoded block is a slice of its message's buffer.
 //
-// Invariant: whatever a stranger sends, a Reader holds at most twice the bytes
-// of this message, or as many as of the one before it, that have really
-// arrived, plus bufferMin; a declared length or count buys no memory.
+// Invariant: a Reader holds at most twice the received bytes of the current message, or the size
+// of the previous one, plus bufferMin. A declared length or count allocates no memory.
 //
 // Source: the bitswap specification, https://specs.ipfs.tech/bitswap-protocol/.
 // A message is an unsigned varint length followed by this protobuf message:
@@ -118,7 +114,7 @@ func (p Payload) Block() (block.Block, error) {
 		return block.Block{}, err
 	}
 	if b.Cid().Prefix() != p.Prefix {
-		return block.Block{}, fmt.Errorf("name payload: digest of %d bytes: %w", p.Prefix.MhLength, block.ErrHashFunction)
+		return block.Block{}, fmt.Errorf("compute CID of payload: digest of %d bytes: %w", p.Prefix.MhLength, block.ErrHashFunction)
 	}
 	return b, nil
 }

@@ -1,5 +1,5 @@
-// Package script plays the scripts that specify a machine, for its tests. A line of a script is a
-// command or a # comment, and what the machine does about it stands indented below.
+// Package script runs the test scripts that specify a state machine. Each line is a command or
+// a # comment, with the machine's expected actions indented below it.
 package script
 
 import (

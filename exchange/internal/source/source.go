@@ -1,12 +1,11 @@
-// Package source tracks a peer that is asked for blocks, over either protocol: how much it may
-// owe, how long it may be silent, and how long it is left alone afterwards. It does not choose
-// what to ask for, and reads no clock.
+// Package source tracks a peer that blocks are downloaded from, over either protocol: its pipeline
+// depth, idle timeout and backoff. It does not choose blocks, and reads no clock.
 //
 // A Source is in one of three states:
 //
 //	      first block
 //	New ──────────────→ Proven
-//	│ ↑                  │ ↑      ↓ silent for longer than its patience
+//	│ ↑                  │ ↑      ↓ the idle timeout expires
 //	↓ │                  ↓ │      ↑ the backoff ends, or it sends something after all
 //	└─┴──── Stalled ─────┴─┘
 //

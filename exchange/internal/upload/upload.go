@@ -12,7 +12,7 @@
 // A new peer starts as Served, so that its first request costs no extra round trip.
 //
 // A Reply counts against the uplink until the receiver acknowledges it, because a finished write
-// only shows that a buffer had room:
+// only shows that a buffer accepted it:
 //
 //	Writing ──→ Written ──→ Arrived
 //	               │           ↑ acknowledged late
@@ -20,8 +20,8 @@
 //
 // The acknowledgement or the timeout may also overtake the end of the write.
 //
-// Bitswap has no acknowledgement, but boxo and p2pnode cancel a want once its block is there, and
-// that serves as one. For a peer that has not been seen to do so, the end of the write has to do.
+// Bitswap has no acknowledgement, but boxo and p2pnode cancel a want once its block arrives, and
+// that serves as one. For a peer that has not been seen to do so, the end of the write counts instead.
 //
 // Invariants, which Scheduler.Check verifies:
 //  1. A peer is Choked exactly when its allowance is zero.
