@@ -15,8 +15,8 @@ import (
 	"time"
 )
 
-// Client calls the control API of one node. Its methods are safe for concurrent
-// use, and their errors are of type *Error where the server sent them.
+// Client is a client of one node's control API. It is safe for concurrent use. Errors from the server have type
+// *Error.
 type Client struct {
 	base  string
 	token string
@@ -48,7 +48,7 @@ func newClient(base, token string, dial func(context.Context) (net.Conn, error),
 	return &Client{base: base, token: token, http: &http.Client{Transport: t}}
 }
 
-// Close ends the client's connections, and with Local the server too.
+// Close closes the client's connections and, after Local, the server.
 func (c *Client) Close() error {
 	c.http.CloseIdleConnections()
 	if c.stop == nil {
@@ -111,7 +111,7 @@ func unreachable(ctx context.Context, route string, err error) error {
 		err = u.Err // without the URL, which means nothing to a user
 	}
 	return &Error{Code: CodeUnreachable, Message: fmt.Sprintf("call %s: %v", route, err), Retryable: true,
-		Hint: "see what the daemon printed last", cause: err}
+		Hint: "check the daemon's log", cause: err}
 }
 
 // call sends a request without a body and reads the events of its answer.

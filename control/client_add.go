@@ -14,13 +14,13 @@ import (
 	"sync"
 )
 
-// AddOptions say how to add. The zero value pins, with the default profile.
+// AddOptions configures an add. The zero value pins the content and uses the default profile.
 type AddOptions struct {
 	Profile  string // empty: the node's default
 	Name     string // of the pin
 	NoPin    bool
 	OnlyHash bool
-	Share    *ShareOptions // nil: it is not shared
+	Share    *ShareOptions // nil: do not share
 }
 
 func (o AddOptions) query() url.Values {
@@ -34,16 +34,16 @@ func (o AddOptions) query() url.Values {
 	return q
 }
 
-// AddFile adds the bytes of r as a file. When it returns, they are durable.
+// AddFile adds the bytes of r as a file. They are durable when it returns.
 func (c *Client) AddFile(ctx context.Context, r io.Reader, o AddOptions) (Item, error) {
 	var root Item
 	err := c.upload(ctx, "add", o.query(), readerBody(r), "application/octet-stream", nil, &root)
 	return root, err
 }
 
-// AddTree adds what pack writes: entries with names relative to the root, which
-// is "."; modes and times of zero are not recorded. Items come in as they are
-// built, the root last as the result; all are durable when AddTree returns.
+// AddTree adds the tar entries that pack writes. Names are relative to the root, "."; a zero mode or time is not
+// recorded. AddTree calls item for each entry as it is built, and returns the root. All entries are durable when
+// it returns.
 func (c *Client) AddTree(ctx context.Context, pack func(*tar.Writer) error, o AddOptions, item func(Item)) (Item, error) {
 	b := &body{write: func(w io.Writer) error {
 		buf := bufio.NewWriterSize(w, bufferSize) // net/http flushes every write

@@ -14,9 +14,9 @@ import (
 	"github.com/p2pnode/p2pnode/node"
 )
 
-// Data is an answer of bytes. Read returns io.EOF only if all of it has arrived.
+// Data is a response body. Read returns io.EOF only if the body is complete.
 type Data struct {
-	Size int64 // bytes, as announced; -1 if unknown
+	Size int64 // bytes, from the response header; -1 if unknown
 
 	ctx  func() error // why the caller gave up, nil if it did not
 	resp *http.Response
@@ -31,7 +31,7 @@ func (c *Client) data(ctx context.Context, route string, query url.Values) (*Dat
 	return newData(ctx, resp), nil
 }
 
-// Backup returns a copy of the repo as a tar, without the segments that there are already.
+// Backup returns a copy of the repo as a tar archive, without the segments in have.
 func (c *Client) Backup(ctx context.Context, have []node.SavedSegment) (*Data, error) {
 	list, err := json.Marshal(have)
 	if err != nil {
@@ -82,17 +82,18 @@ func (d *Data) verdict(err error) error {
 	return io.EOF
 }
 
-// Finish reads what is left, which should be nothing, and returns how the answer
-// ended: nil if all is well. A reader that failed asks it for the reason.
+// Finish discards the rest of the body and returns the server's error, if any. Call it after a decoder has failed,
+// to learn the cause.
 func (d *Data) Finish() error {
 	_, err := io.Copy(io.Discard, d)
 	return err
 }
 
-// Close gives up what has not been read.
+// Close abandons the rest of the response.
 func (d *Data) Close() error { return d.resp.Body.Close() }
 
-// Cat returns bytes of a file; a length below zero means all from offset.
+// Cat returns length bytes of a file from offset. A negative length reads to the end. A non-empty id lets Watch
+// follow the fetch.
 func (c *Client) Cat(ctx context.Context, r Ref, offset, length int64, id string) (*Data, error) {
 	q := r.query()
 	q.Set("id", id)
@@ -108,8 +109,8 @@ func (c *Client) ExportCAR(ctx context.Context, r Ref) (*Data, error) {
 	return c.data(ctx, "car/export", r.query())
 }
 
-// Tree is a file or directory as it arrives: a tar of names relative to the
-// root, which is ".", in depth-first order. Names come from strangers.
+// Tree is a downloading file or directory: a tar stream in depth-first order, with names relative to the root,
+// ".". The names are untrusted.
 type Tree struct {
 	*tar.Reader
 	Data *Data
@@ -126,7 +127,7 @@ func (c *Client) Get(ctx context.Context, r Ref, id string) (*Tree, error) {
 	return &Tree{Reader: tar.NewReader(bufio.NewReaderSize(d, bufferSize)), Data: d}, nil
 }
 
-// Next goes to the next entry. It returns io.EOF only if all has arrived.
+// Next advances to the next entry. It returns io.EOF only if the tree is complete.
 func (t *Tree) Next() (*tar.Header, error) {
 	h, err := t.Reader.Next()
 	if err == nil {
@@ -152,5 +153,5 @@ func (t *Tree) reason(err error) error {
 	return err
 }
 
-// Close gives up what has not been read.
+// Close abandons the rest of the response.
 func (t *Tree) Close() error { return t.Data.Close() }

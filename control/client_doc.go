@@ -11,25 +11,23 @@ import (
 	"time"
 )
 
-// Docs yields the documents that are kept.
+// Docs yields the node's documents.
 func (c *Client) Docs(ctx context.Context) iter.Seq2[Doc, error] {
 	return items[Doc](ctx, c, "doc/ls", nil)
 }
 
-// CreateDoc makes a document, under a name or "".
+// CreateDoc creates a document. The name may be empty.
 func (c *Client) CreateDoc(ctx context.Context, name string) (Doc, error) {
 	return post[Doc](ctx, c, "doc/create", url.Values{"name": {name}})
 }
 
-// ForkDoc makes a document that begins with what another one holds, or held as of the version of these
-// commits.
+// ForkDoc creates a document from the content of doc, or from its version at heads.
 func (c *Client) ForkDoc(ctx context.Context, doc, name string, heads ...string) (Doc, error) {
 	return post[Doc](ctx, c, "doc/fork", url.Values{"doc": {doc}, "name": {name}, "head": heads})
 }
 
-// OpenDoc takes part in a document that is given by a ticket or ID; of a ticket under a name,
-// or "". It waits until the beginning of the document has come, for up to a time if that is
-// not 0.
+// OpenDoc joins a document by ticket or ID. With a ticket, name is the optional local name. OpenDoc waits for the
+// document's first commit; a timeout of 0 means no limit.
 func (c *Client) OpenDoc(ctx context.Context, ref, name string, timeout time.Duration) (Doc, error) {
 	q := url.Values{"doc": {ref}, "name": {name}}
 	if timeout > 0 {
@@ -43,24 +41,24 @@ func (c *Client) ForgetDoc(ctx context.Context, doc string) error {
 	return c.call(ctx, http.MethodPost, "doc/forget", url.Values{"doc": {doc}}, nil, nil)
 }
 
-// CompactDoc forgets what is before the horizon of a document, and agrees to the next one, or names it,
-// where the node may.
+// CompactDoc discards a document's history before its horizon. If the node's role allows, it also accepts or
+// proposes the next horizon.
 func (c *Client) CompactDoc(ctx context.Context, doc string) (Compaction, error) {
 	return post[Compaction](ctx, c, "doc/compact", url.Values{"doc": {doc}})
 }
 
-// DocPath is a place in a document: its name or ID, and keys as Pointer makes them.
+// DocPath locates a value: a document's name or ID, and a path as returned by Pointer.
 type DocPath struct{ Doc, Path string }
 
 func (d DocPath) query() url.Values { return url.Values{"doc": {d.Doc}, "path": {d.Path}} }
 
-// GetDoc tells what is somewhere, as JSON.
+// GetDoc returns a value as JSON.
 func (c *Client) GetDoc(ctx context.Context, at DocPath) (json.RawMessage, error) {
 	v, err := get[struct{ Value json.RawMessage }](ctx, c, "doc/get", at.query())
 	return v.Value, err
 }
 
-// DocAt tells what was somewhere as of the version of these commits, as JSON.
+// DocAt returns a value of the version at heads, as JSON.
 func (c *Client) DocAt(ctx context.Context, at DocPath, heads ...string) (json.RawMessage, error) {
 	q := at.query()
 	q["head"] = heads
@@ -73,8 +71,8 @@ func (c *Client) ExportDoc(ctx context.Context, doc string) (*Data, error) {
 	return c.data(ctx, "doc/export", url.Values{"doc": {doc}})
 }
 
-// ImportDoc keeps a document that was exported, under a name or "". If it is here already, what
-// is lacking is added to it.
+// ImportDoc imports an archive from ExportDoc. The name may be empty. If the document exists, the missing commits
+// are merged into it.
 func (c *Client) ImportDoc(ctx context.Context, archive io.Reader, name string) (Doc, error) {
 	var d Doc
 	err := c.upload(ctx, "doc/import", url.Values{"name": {name}}, readerBody(archive), "application/vnd.ipld.car", nil, &d)
@@ -85,7 +83,7 @@ func (c *Client) ImportDoc(ctx context.Context, archive io.Reader, name string) 
 // do not read.
 const queryBytesMax = 8 << 10
 
-// SetDoc makes a place hold a JSON value, in one commit that changes only what differs. Arrays hold scalars only.
+// SetDoc sets a JSON value, in one commit that records only the differences. Arrays hold only scalars.
 func (c *Client) SetDoc(ctx context.Context, at DocPath, value string) (Edited, error) {
 	q := at.query()
 	q.Set("value", value)
@@ -100,24 +98,24 @@ func (c *Client) SetDoc(ctx context.Context, at DocPath, value string) (Edited, 
 	return post[Edited](ctx, c, "doc/set", q)
 }
 
-// RebuildDoc computes a document again from its commits on disk, whatever was wrong with it.
+// RebuildDoc recomputes a document from its commits on disk.
 func (c *Client) RebuildDoc(ctx context.Context, doc string) (Doc, error) {
 	return post[Doc](ctx, c, "doc/rebuild", url.Values{"doc": {doc}})
 }
 
-// RemoveDoc removes what is somewhere.
+// RemoveDoc removes a value.
 func (c *Client) RemoveDoc(ctx context.Context, at DocPath) (Edited, error) {
 	return post[Edited](ctx, c, "doc/rm", at.query())
 }
 
-// PutText makes a text be what is read, by changing what differs.
+// PutText replaces a text with the content of a reader, committing only the differences.
 func (c *Client) PutText(ctx context.Context, at DocPath, text io.Reader) (Edited, error) {
 	var e Edited
 	err := c.upload(ctx, "doc/text", at.query(), readerBody(text), "text/plain; charset=utf-8", nil, &e)
 	return e, err
 }
 
-// WatchDoc yields what changes, until ctx ends.
+// WatchDoc yields a document's changes until ctx ends.
 func (c *Client) WatchDoc(ctx context.Context, doc string) iter.Seq2[Delta, error] {
 	return items[Delta](ctx, c, "doc/watch", url.Values{"doc": {doc}})
 }
@@ -127,7 +125,7 @@ func (c *Client) DocLog(ctx context.Context, doc string) iter.Seq2[Entry, error]
 	return items[Entry](ctx, c, "doc/log", url.Values{"doc": {doc}})
 }
 
-// ShareDoc makes a ticket with a role: for an author, or with "" for who redeems it first.
+// ShareDoc issues a ticket that grants role to author or, if author is empty, to the first peer that redeems it.
 func (c *Client) ShareDoc(ctx context.Context, doc, role, author string) (Ticket, error) {
 	return c.ShareDocWith(ctx, doc, DocShareOptions{Role: role, Author: author})
 }
@@ -139,7 +137,7 @@ type DocShareOptions struct {
 	Internet bool   // the members meet through the public IPFS network
 }
 
-// ShareDocWith makes a ticket for a document.
+// ShareDocWith issues a ticket for a document.
 func (c *Client) ShareDocWith(ctx context.Context, doc string, o DocShareOptions) (Ticket, error) {
 	q := url.Values{"doc": {doc}, "role": {o.Role}, "author": {o.Author}}
 	if o.Internet {
@@ -148,7 +146,7 @@ func (c *Client) ShareDocWith(ctx context.Context, doc string, o DocShareOptions
 	return post[Ticket](ctx, c, "doc/share", q)
 }
 
-// DocMembers yields who has a role in a document.
+// DocMembers yields the authors that have a role in a document.
 func (c *Client) DocMembers(ctx context.Context, doc string) iter.Seq2[Member, error] {
 	return items[Member](ctx, c, "doc/members", url.Values{"doc": {doc}})
 }

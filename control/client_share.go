@@ -8,23 +8,23 @@ import (
 	"time"
 )
 
-// ShareOptions say how something is shared.
+// ShareOptions configures a share.
 type ShareOptions struct {
-	Expires time.Duration // from now on; 0: never
-	Public  bool          // others find it by its CID too
-	Legacy  bool          // the ticket suits older programs, and the content is served by its CID
+	Expires time.Duration // lifetime of the ticket; 0: no expiry
+	Public  bool          // the CID is advertised, and served to any peer
+	Legacy  bool          // older versions can read the ticket; any peer with the CID is served
 
 	Internet bool // the ticket's holders meet through the public IPFS network
 }
 
-// RouteOptions name further ways by which peers reach the node.
+// RouteOptions adds NAT traversal methods to a running node.
 type RouteOptions struct {
 	Via         []string // relays to keep a reservation with, as /ip4/ADDR/tcp/PORT/p2p/ID
 	PortMapping bool     // ask the router for a port, by UPnP or NAT-PMP
 }
 
-// AddRoutes has the node use further routes until it stops. The tickets that it issues afterwards name them. It
-// returns the route that a ticket would have now.
+// AddRoutes makes the node use more relays or a port mapping until it stops; later tickets include them. It
+// returns the route of a ticket issued now.
 func (c *Client) AddRoutes(ctx context.Context, o RouteOptions) (Route, error) {
 	return post[Route](ctx, c, "routes/add", url.Values{"via": o.Via, "port-mapping": {strconv.FormatBool(o.PortMapping)}})
 }
@@ -45,7 +45,7 @@ func (o *ShareOptions) addTo(q url.Values) {
 	}
 }
 
-// Shares yields what others get by tickets.
+// Shares yields the node's shares.
 func (c *Client) Shares(ctx context.Context) iter.Seq2[Share, error] {
 	return items[Share](ctx, c, "shares/ls", nil)
 }
@@ -55,7 +55,7 @@ func (c *Client) Unshare(ctx context.Context, ref string) (Pin, error) {
 	return post[Pin](ctx, c, "shares/rm", url.Values{"ref": {ref}})
 }
 
-// Withdraw ends one ticket, given its text or ID, and returns the root of its share.
+// Withdraw withdraws one ticket, given by its text or ID, and returns the root of its share.
 func (c *Client) Withdraw(ctx context.Context, ticket string) (Pin, error) {
 	return post[Pin](ctx, c, "tickets/withdraw", url.Values{"ticket": {ticket}})
 }
@@ -65,7 +65,7 @@ func (c *Client) Ticket(ctx context.Context, ref string) (Ticket, error) {
 	return get[Ticket](ctx, c, "shares/ticket", url.Values{"ref": {ref}})
 }
 
-// OpenTicket has what a ticket is for found by the node, and tells what that is. Get it by its CID.
+// OpenTicket registers a ticket with the node and describes its content, which Get can then fetch by CID.
 func (c *Client) OpenTicket(ctx context.Context, ticket string) (Share, error) {
 	return post[Share](ctx, c, "tickets/open", url.Values{"ticket": {ticket}})
 }

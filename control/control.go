@@ -1,27 +1,27 @@
-// Package control is the local API of a node: an HTTP server over a
-// node.Node, and the client that the command line uses. A daemon serves it on a
-// Unix socket that only its owner can open, and on a loopback TCP port if asked
-// to; a command without a daemon serves it to itself in memory (Local), so that
-// there is one way through the code.
+// Package control implements a node's local HTTP API: a server over a
+// [node.Node], and the [Client] that the command line uses. A daemon serves the
+// API on a Unix socket that only its owner can open ([Dial]), and optionally on
+// a loopback TCP port ([DialTCP]). Without a daemon, a command calls the same
+// handler in memory ([Local]).
 //
-// It is not the gateway: it changes state, so it never shares an origin with
-// content and answers no web page. It is no policy either: every route is a
-// thin translation of one method of node.
+// The API changes state, so it never shares an origin with the gateway and
+// rejects cross-origin requests. It holds no policy: each route translates to
+// a method of the node.
 //
-// Routes lie under /api/v1/. Parameters are in the query, or in the body as a
-// form; what changes anything is a POST. Most routes answer with a stream of events, one JSON object a line:
+// Routes are under /api/v1/. Parameters go in the query or in a form body, and
+// every route that changes state is a POST. Most routes return a stream of
+// events, one JSON object per line:
 //
-//	{"v":1,"type":"progress",…}   how far it is
-//	{"v":1,"type":"item",…}       one of many answers
-//	{"v":1,"type":"result",…}     the answer; nothing comes after it
-//	{"v":1,"type":"error",…}      why there is none; nothing comes after it
+//	{"v":1,"type":"progress",…}   progress so far
+//	{"v":1,"type":"item",…}       one element of a list
+//	{"v":1,"type":"result",…}     the last event on success
+//	{"v":1,"type":"error",…}      the last event on failure
 //
-// get, cat and car export answer with the data itself. The trailer
-// P2pnode-Result then holds the event that ended it.
+// Routes such as get, cat and car/export return raw data, and put the last
+// event in the P2pnode-Result trailer.
 //
-// Invariant: an answer is complete only with its result. A client that sees no
-// result, in the stream or in the trailer, reports an error, whatever it has
-// received before.
+// Invariant: a response is complete only with its result. A client that gets
+// none, in the stream or the trailer, reports an error.
 package control
 
 import (
@@ -51,23 +51,22 @@ const (
 	drainMax = 10 * time.Second
 )
 
-// Options say what the server knows beyond the node. The zero value serves the
-// node alone, and refuses to stop it.
+// Options configures the server. With the zero value, the stop and ui routes fail.
 type Options struct {
-	// Status is what the status route tells; the server fills in what it knows.
+	// Status is the base of the status route's result; the server adds the node's fields.
 	Status Status
 
-	// Stop asks the process to end; it must not wait for that. Nil: refused.
+	// Stop starts a shutdown and must not wait for it. Nil: the stop route fails.
 	Stop func()
 
-	// Page has a web page of the daemon served, and returns its URL. Nil: there is none.
+	// Page starts the web UI if needed, and returns its URL. Nil: the ui route fails.
 	Page func() (string, error)
 
 	// Token, if not empty, must be in the Authorization header of every request,
 	// as "Bearer TOKEN".
 	Token string
 
-	// Logger hears of requests that failed. Nil: nobody does.
+	// Logger receives failed requests. Nil: no logging.
 	Logger *slog.Logger
 
 	// TracerProvider records a span for each request that moves content. Nil: none.
@@ -82,7 +81,7 @@ type server struct {
 	fetches fetches
 }
 
-// New makes the handler of a node's control API.
+// New returns the handler of a node's control API.
 func New(n *node.Node, o Options) http.Handler {
 	if o.Logger == nil {
 		o.Logger = slog.New(slog.DiscardHandler)
@@ -163,7 +162,7 @@ func (s *server) routeDocs(mux *http.ServeMux) {
 	mux.HandleFunc("GET /api/v1/doc/export", s.data(s.docExport))
 }
 
-// Server serves h with the limits that a handler cannot set for itself.
+// Server returns an HTTP server for h, with a header timeout and size limit.
 func Server(h http.Handler) *http.Server {
 	return &http.Server{
 		Handler:           h,

@@ -7,11 +7,11 @@ import (
 	"time"
 )
 
-// Download is a get or pin that is not complete, and whose blocks are kept until it expires.
+// Download is an unfinished get or pin. Its blocks are kept until it expires.
 type Download struct {
 	Cid     string    `json:"cid"`
-	Ref     string    `json:"ref,omitempty"` // as it was asked for
-	Bytes   int64     `json:"bytes"`         // that are here
+	Ref     string    `json:"ref,omitempty"` // as requested
+	Bytes   int64     `json:"bytes"`         // stored so far
 	Expires time.Time `json:"expires,omitzero"`
 }
 
@@ -40,7 +40,7 @@ func (c *Client) Downloads(ctx context.Context) iter.Seq2[Download, error] {
 	return items[Download](ctx, c, "downloads/ls", nil)
 }
 
-// RemoveDownload gives up an unfinished download.
+// RemoveDownload abandons an unfinished download.
 func (c *Client) RemoveDownload(ctx context.Context, ref string) (Pin, error) {
 	return post[Pin](ctx, c, "downloads/rm", url.Values{"ref": {ref}})
 }

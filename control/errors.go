@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"net/http"
+	"slices"
 	"strings"
 
 	"github.com/p2pnode/p2pnode/block"
@@ -24,8 +25,7 @@ import (
 	"github.com/p2pnode/p2pnode/unixfs/codec"
 )
 
-// Code is the class of an error. It is the exit code of the command line, and
-// survives the way through the socket.
+// Code is the class of an error, and the exit code of the command line.
 type Code int
 
 // The codes. They are documented and never change their meaning.
@@ -33,12 +33,12 @@ const (
 	CodeOK          Code = 0
 	CodeGeneral     Code = 1   // anything else
 	CodeUsage       Code = 2   // malformed command, CID, path or address
-	CodePartial     Code = 3   // done in part
+	CodePartial     Code = 3   // partial success
 	CodeAuth        Code = 4   // token or role missing or wrong, request refused
-	CodeNotFound    Code = 5   // content that nobody has, a name that is not there
-	CodeTimeout     Code = 6   // the given time is over
+	CodeNotFound    Code = 5   // content without a provider, or an unknown name
+	CodeTimeout     Code = 6   // the timeout expired
 	CodeCorrupt     Code = 7   // bytes that do not verify
-	CodeUnreachable Code = 8   // no daemon, or it went away
+	CodeUnreachable Code = 8   // no daemon, or it stopped
 	CodeNoRepo      Code = 10  // no repo in the folder
 	CodeLocked      Code = 11  // another process owns the repo
 	CodeFull        Code = 12  // no space left
@@ -46,21 +46,21 @@ const (
 	CodeInterrupted Code = 130 // cancelled by the user
 )
 
-// Error is an error as it goes over the wire and onto the screen.
+// Error is an error with its class and remedy, as the API sends it.
 type Error struct {
 	Code      Code   `json:"code"`
 	Message   string `json:"message"`
 	Hint      string `json:"hint,omitempty"`      // what the user can do
 	Retryable bool   `json:"retryable,omitempty"` // the same call may work later
+	Param     string `json:"param,omitempty"`     // the invalid request parameter; Message then begins with "invalid PARAM"
 
-	cause error // nil when it came over the wire
+	cause error // nil in an error from a daemon
 }
 
 func (e *Error) Error() string { return e.Message }
 func (e *Error) Unwrap() error { return e.cause }
 
-// Is makes errors that came over the wire answer to the errors of the same class
-// that callers ask for.
+// Is matches the sentinel error of e's class, so that errors.Is works for errors from a daemon.
 func (e *Error) Is(target error) bool {
 	switch target {
 	case block.ErrNotFound:
@@ -89,63 +89,63 @@ func classes() []class {
 	return []class{
 		{CodeInterrupted, "", true, is(context.Canceled)},
 		{CodeUnreachable, "the daemon is stopping", true, is(node.ErrClosed)},
-		{CodeLocked, "end that process, or wait for it", true, as[*node.LockedError]},
-		{CodeNoRepo, "run p2pnode init, or name another repo with --repo", false, is(node.ErrNoRepo)},
-		{CodeGeneral, "name another folder with --repo; ipfs dag export CID | p2pnode car import - brings content over", false, is(node.ErrKubo)},
-		{CodeGeneral, "use the newer version of p2pnode that has last opened this repo", false, is(node.ErrRepoVersion)},
-		{CodeFull, "p2pnode downloads ls lists the unfinished downloads: finish them, or give them up with p2pnode downloads rm; or free some space, or raise storage_max", true, is(retain.ErrPartialRoots)},
-		{CodeFull, "raise storage_max, or unpin what is not needed: p2pnode pin ls", true, is(disk.ErrLimit)},
-		{CodeFull, "free some space; p2pnode gc removes what is not pinned", true, full},
-		{CodeGeneral, "no block was removed: use the newer version of p2pnode that has opened this repo before", false, is(node.ErrUnknownRoots)},
-		{CodeNotFound, "p2pnode downloads ls lists the unfinished downloads", false, is(node.ErrNoDownload)},
-		{CodeGeneral, "the repo is on a read-only file system: it can be read, and nothing else", false, is(node.ErrReadOnly)},
-		{CodeGeneral, "end that program, or choose another port with --listen or p2pnode config set listen; port 0 is any that is free", true, is(node.ErrPortTaken)},
-		{CodeCorrupt, "it is no archive as p2pnode doc export writes it, or not all of it", false, is(archive.ErrMalformed, archive.ErrIncomplete)},
+		{CodeLocked, "wait for that process to finish; if it is the daemon, stop it: p2pnode stop", true, as[*node.LockedError]},
+		{CodeNoRepo, "run p2pnode init, or choose another repo with --repo", false, is(node.ErrNoRepo)},
+		{CodeGeneral, "choose another folder with --repo; to copy content from Kubo: ipfs dag export CID | p2pnode car import --repo FOLDER -", false, is(node.ErrKubo)},
+		{CodeGeneral, "use the newer p2pnode version that last opened this repo", false, is(node.ErrRepoVersion)},
+		{CodeFull, "free some space, raise storage_max, or finish the unfinished downloads (p2pnode downloads ls); to abandon them: p2pnode downloads rm --all", true, is(retain.ErrPartialRoots)},
+		{CodeFull, "raise storage_max, or remove pins (p2pnode pin rm CID) or shares (p2pnode shares rm CID)", true, is(disk.ErrLimit)},
+		{CodeFull, "free some space; to remove unpinned blocks: p2pnode gc", true, full},
+		{CodeGeneral, "no blocks were removed; use the newer p2pnode version that wrote to this repo", false, is(node.ErrUnknownRoots)},
+		{CodeNotFound, "to list unfinished downloads: p2pnode downloads ls", false, is(node.ErrNoDownload)},
+		{CodeGeneral, "the repo is on a read-only file system: remount it writable, or use a copy with --repo", false, is(node.ErrReadOnly)},
+		{CodeGeneral, "stop the program that uses the port, or choose another with the listen setting or the daemon's --listen; port 0 picks a free one", true, is(node.ErrPortTaken)},
+		{CodeCorrupt, "the file is truncated or is not a document archive; ask for a new one from p2pnode doc export", false, is(archive.ErrMalformed, archive.ErrIncomplete)},
 		{CodeUsage, "", false, is(archive.ErrLimit)},
-		{CodeCorrupt, "the backup is unchanged: p2pnode restore DIR brings its content back into the repo; or back up to an empty folder", false, is(node.ErrBackupAhead)},
-		{CodeCorrupt, "p2pnode verify lists damaged blocks, and p2pnode restore DIR repairs the repo from a backup", false, is(node.ErrSourceDamaged)},
+		{CodeCorrupt, "the backup is unchanged; back up to an empty folder, or stop the daemon and restore its content: p2pnode restore DIR", false, is(node.ErrBackupAhead)},
+		{CodeCorrupt, "to list damaged blocks: p2pnode verify; to repair them from a backup, with the daemon stopped: p2pnode restore DIR", false, is(node.ErrSourceDamaged)},
 		{CodeCorrupt, "", false, is(node.ErrArchiveDamaged)},
-		{CodeCorrupt, "keep the folder; p2pnode restore --repo NEW FOLDER brings its content, or that of a backup, into a new repo", false, is(badgerdb.ErrDamaged, node.ErrPinsDamaged)},
+		{CodeCorrupt, "keep the folder; to recover it, or a backup, into a new repo: p2pnode restore --repo NEW FOLDER", false, is(badgerdb.ErrDamaged, node.ErrPinsDamaged)},
 		{CodeCorrupt, "run p2pnode verify; damaged blocks are fetched again when a peer has them", false, corrupt},
 		{CodeCorrupt, "", false, as[*codec.FormatError]},
 		{CodeCorrupt, "", false, is(node.ErrCAR)},
 		{CodeCorrupt, "", false, is(replica.ErrDamaged)},
-		{CodeNotFound, "others who have the document must be connected: p2pnode peers ls", true, is(replica.ErrEmpty)},
+		{CodeNotFound, "the daemon must be running and connected to a member of the document; to list connections: p2pnode peers ls", true, is(replica.ErrEmpty)},
 		{CodeTimeout, "try a longer --timeout", true, is(context.DeadlineExceeded)},
 		{CodeNotFound, "", false, as[*unixfs.NoLinkError]},
 		{CodeNotFound, "", false, as[*unixfs.NotDirError]},
-		{CodeNotFound, "p2pnode pin ls lists what is pinned", false, is(node.ErrNotPinned)},
-		{CodeNotFound, "p2pnode shares ls lists what is shared", false, is(node.ErrNotShared)},
-		{CodeGeneral, "p2pnode shares rm CID ends one", false, is(node.ErrSharesMax)},
-		{CodeNotFound, "ask for another one: p2pnode share PATH makes it", false, is(node.ErrExpired, node.ErrWithdrawn)},
-		{CodeUsage, "p2pnode get TICKET fetches private content, and p2pnode pin add CID makes it public", false, is(node.ErrPrivate)},
-		{CodeUsage, "p2pnode doc open TICKET takes it", false, is(ticket.ErrForDoc)},
-		{CodeUsage, "p2pnode get TICKET takes it", false, is(ticket.ErrForFile)},
-		{CodeUsage, "leave out --legacy-ticket or --internet", false, is(ticket.ErrLegacyInternet)},
-		{CodeUsage, "give one at a time", false, is(ticket.ErrSeveral)},
+		{CodeNotFound, "to list pins: p2pnode pin ls", false, is(node.ErrNotPinned)},
+		{CodeNotFound, "to list shares: p2pnode shares ls", false, is(node.ErrNotShared)},
+		{CodeGeneral, "withdraw a share first: p2pnode shares rm CID", false, is(node.ErrSharesMax)},
+		{CodeNotFound, "ask the sender for a new ticket from p2pnode share", false, is(node.ErrExpired, node.ErrWithdrawn)},
+		{CodeUsage, "to download private content: p2pnode get TICKET; to make it public: p2pnode pin add CID", false, is(node.ErrPrivate)},
+		{CodeUsage, "to open a document: p2pnode doc open TICKET", false, is(ticket.ErrForDoc)},
+		{CodeUsage, "to download a file or folder: p2pnode get TICKET", false, is(ticket.ErrForFile)},
+		{CodeUsage, "use either --legacy-ticket or --internet", false, is(ticket.ErrLegacyInternet)},
+		{CodeUsage, "pass one ticket at a time", false, is(ticket.ErrSeveral)},
 		{CodeUsage, "install that version of p2pnode, or a later one", false, is(ticket.ErrNewer)},
-		{CodeUsage, "copy all of it again, from the first letter to the last", false, is(ticket.ErrDamaged, ticket.ErrTicket)},
-		{CodeConfig, "p2pnode get TICKET joins the ticket's network by itself; for a document, run the daemon in it: p2pnode config set network NAME", false, is(node.ErrNetwork)},
-		{CodeNotFound, "connect to a peer that has it: p2pnode peers connect MULTIADDR", true, is(block.ErrNotFound)},
-		{CodeNotFound, "p2pnode doc log lists the commits of a document that are here", false, is(crdt.ErrMissing)},
-		{CodeNotFound, "p2pnode doc compact has forgotten what is older", false, is(crdt.ErrBeforeHorizon)},
-		{CodeNotFound, "p2pnode doc ls lists the documents", false, is(replica.ErrUnknown)},
-		{CodeUnreachable, "start one with p2pnode daemon", true, is(node.ErrOffline, replica.ErrOffline)},
-		{CodeGeneral, "p2pnode peers connect reaches it; peers that speak bitswap alone take no offers", true, is(exchange.ErrNoSwarm)},
-		{CodeAuth, "p2pnode peers allow PEER lets it come back", false, is(node.ErrBanned)},
+		{CodeUsage, "copy the whole ticket again", false, is(ticket.ErrDamaged, ticket.ErrTicket)},
+		{CodeConfig, "p2pnode get TICKET joins the ticket's network automatically; for a document, restart the daemon in that network: p2pnode daemon --network NAME", false, is(node.ErrNetwork)},
+		{CodeNotFound, "connect to a provider: p2pnode peers connect MULTIADDR", true, is(block.ErrNotFound)},
+		{CodeNotFound, "to list the local commits: p2pnode doc log NAME", false, is(crdt.ErrMissing)},
+		{CodeNotFound, "compaction discarded that version; to list the remaining commits: p2pnode doc log NAME", false, is(crdt.ErrBeforeHorizon)},
+		{CodeNotFound, "to list documents: p2pnode doc ls", false, is(replica.ErrUnknown)},
+		{CodeUnreachable, "start the daemon: p2pnode daemon", true, is(node.ErrOffline, replica.ErrOffline)},
+		{CodeGeneral, "bitswap-only peers do not accept offers; to connect to a p2pnode peer: p2pnode peers connect MULTIADDR", true, is(exchange.ErrNoSwarm)},
+		{CodeAuth, "to lift the ban: p2pnode peers allow PEER", false, is(node.ErrBanned)},
 		{CodeUsage, "", false, is(node.ErrSelf)},
-		{CodeAuth, "keep the daemon running, and it comes by itself; or ask another manager for a ticket", true, is(replica.ErrRolePending)},
-		{CodeAuth, "ask for another one: p2pnode doc share makes it", false, is(replica.ErrRedeemed)},
-		{CodeAuth, "p2pnode doc writers NAME lists who may", false, is(crdt.ErrRole)},
+		{CodeAuth, "keep the daemon running until the issuer is back online, or ask another manager for a ticket", true, is(replica.ErrRolePending)},
+		{CodeAuth, "ask a manager for a new ticket from p2pnode doc share", false, is(replica.ErrRedeemed)},
+		{CodeAuth, "to list the roles: p2pnode doc writers NAME", false, is(crdt.ErrRole)},
 		{CodeUsage, "set the whole list: only the elements that differ are changed", false, is(docedit.ErrInList)},
-		{CodeGeneral, "a part of the new text is in: repeat the command", true, is(docedit.ErrContended)},
-		{CodeGeneral, "nothing was changed. A commit holds about 240 KiB and 4,096 keys: set the value in parts, and a long text with p2pnode doc edit", false, is(crdt.ErrFull)},
+		{CodeGeneral, "the edit was only partly applied: repeat the command", true, is(docedit.ErrContended)},
+		{CodeGeneral, "nothing was changed: a commit holds about 240 KiB and 4,096 keys; set the value in parts, or for a long text use: p2pnode doc edit NAME /PATH", false, is(crdt.ErrFull)},
 		{CodeGeneral, "a key has up to 1,024 bytes of UTF-8, and a path up to 32 keys", false, is(commit.ErrLimit)},
 		{CodeUsage, "", false, is(replica.ErrName)},
 		{CodeUsage, "a REF is a CID, /ipfs/CID/path or ipfs://CID/path", false, as[*unixfs.PathError]},
-		{CodeGeneral, "p2pnode get writes it to disk, or with -o - prints a directory as a tar; p2pnode ls lists a directory", false, as[*unixfs.NotFileError]},
+		{CodeGeneral, "to list a directory: p2pnode ls REF; to download it: p2pnode get REF", false, as[*unixfs.NotFileError]},
 		{CodeUsage, "0 is unlimited", false, is(exchange.ErrLimits)},
-		{CodeUsage, "an address is /ip4/ADDR/tcp/PORT/p2p/ID, as p2pnode id prints it", false, is(node.ErrAddress)},
+		{CodeUsage, "use a multiaddr such as /ip4/ADDR/tcp/PORT/p2p/ID, which p2pnode id prints on that machine", false, is(node.ErrAddress)},
 	}
 }
 
@@ -187,17 +187,33 @@ func remedy(err error) string {
 // trailer and a screen.
 const messageSizeMax = 2000
 
+// repeatsWindow is how many earlier lines withoutRepeats compares, so that a name full of line ends costs linear time.
+const repeatsWindow = 8
+
 // messageOf drops the middle of a long message: the object is at its start, the cause at its end.
 func messageOf(err error) string {
-	text := ticket.Hide(err.Error())
+	text := ticket.Hide(withoutRepeats(err.Error()))
 	if len(text) <= messageSizeMax {
 		return text
 	}
 	return strings.ToValidUTF8(text[:messageSizeMax/2]+"…"+text[len(text)-messageSizeMax/2:], "")
 }
 
-// Explain gives err its code and hint. It returns nil for nil. An *Error inside
-// err keeps its class and gets the message of the whole.
+// withoutRepeats drops the lines of a joined error that repeat an earlier cause, as when a write and
+// the flush after it both hit a full disk.
+func withoutRepeats(text string) string {
+	var kept []string
+	for line := range strings.SplitSeq(text, "\n") {
+		repeats := func(earlier string) bool { return earlier == line || strings.HasSuffix(earlier, ": "+line) }
+		if !slices.ContainsFunc(kept[max(0, len(kept)-repeatsWindow):], repeats) {
+			kept = append(kept, line)
+		}
+	}
+	return strings.Join(kept, "\n")
+}
+
+// Explain classifies err and adds a hint. It returns nil for nil. If err wraps an *Error, the result has that
+// error's class and the message of err.
 func Explain(err error) *Error {
 	if err == nil {
 		return nil

@@ -60,3 +60,12 @@ func TestExplain(t *testing.T) {
 		t.Error("nil is an error")
 	}
 }
+
+func TestExplainNamesARepeatedCauseOnce(t *testing.T) {
+	full := fmt.Errorf("put 8 blocks: %w", disk.ErrFull)
+	first := fmt.Errorf("add file: %w", full)
+	got := control.Explain(errors.Join(first, full, errors.New("close repo"))).Message
+	if want := first.Error() + "\nclose repo"; got != want {
+		t.Errorf("message %q, want %q", got, want)
+	}
+}

@@ -220,7 +220,7 @@ func (s *server) judge(ctx context.Context, r *http.Request, p *params, err erro
 	}
 	if errors.Is(ctx.Err(), context.DeadlineExceeded) {
 		e := *Explain(context.DeadlineExceeded)
-		e.Message, e.cause = fmt.Sprintf("gave up after %s: %v", p.text("timeout"), err), err
+		e.Message, e.cause = fmt.Sprintf("timed out after %s: %v", p.text("timeout"), err), err
 		tracing.Fail(ctx, int(e.Code))
 		return &e
 	}
@@ -242,7 +242,7 @@ type envelope struct {
 }
 
 // errTruncated means an answer without its end: the daemon died or was stopped.
-var errTruncated = errors.New("answer ended early: the daemon went away")
+var errTruncated = errors.New("incomplete response: the daemon stopped or crashed")
 
 func truncated(cause error) error {
 	err := errTruncated
@@ -250,7 +250,7 @@ func truncated(cause error) error {
 		err = fmt.Errorf("%w: %w", errTruncated, cause)
 	}
 	return &Error{Code: CodeUnreachable, Message: err.Error(), Retryable: true,
-		Hint: "see what the daemon printed last", cause: err}
+		Hint: "check the daemon's log", cause: err}
 }
 
 // readEvents reads events until the last, decodes that into result, and hands
@@ -262,7 +262,7 @@ func readEvents(r io.Reader, on func(kind string, line []byte) error, result any
 		line := lines.Bytes()
 		var e envelope
 		if err := json.Unmarshal(line, &e); err != nil || e.V != 1 {
-			return &Error{Code: CodeUnreachable, Message: "answer is no p2pnode event", cause: err}
+			return &Error{Code: CodeUnreachable, Message: "the response is not a p2pnode event", cause: err}
 		}
 		switch e.Type {
 		case kindError:
@@ -287,7 +287,7 @@ func readEvents(r io.Reader, on func(kind string, line []byte) error, result any
 func decodeError(line []byte) error {
 	e := &Error{}
 	if err := json.Unmarshal(line, e); err != nil {
-		return fmt.Errorf("read error of daemon: %w", err)
+		return fmt.Errorf("decode the daemon's error: %w", err)
 	}
 	if e.Code == CodeOK {
 		e.Code = CodeGeneral

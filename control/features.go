@@ -35,7 +35,7 @@ func features() []feature {
 const featureLongValues = "long-values"
 
 // restartHint is the remedy for a daemon that is older than its client.
-const restartHint = "the running daemon is older than this command: restart it (p2pnode stop, then p2pnode daemon; or systemctl restart p2pnode)"
+const restartHint = "the running daemon is older than this command; restart its service, or run p2pnode stop and then p2pnode daemon"
 
 // errNoRoute is the cause of the error for a route that the daemon lacks.
 var errNoRoute = errors.New("the daemon has no such route")
@@ -73,13 +73,13 @@ func (c *Client) require(ctx context.Context, name string) error {
 		}
 	}
 	return &Error{Code: CodeUnreachable, Hint: restartHint,
-		Message: fmt.Sprintf("the daemon (version %s) lacks the feature %q, so nothing was sent to it", st.Version, name)}
+		Message: fmt.Sprintf("the daemon (version %s) does not support %q, so the request was not sent", st.Version, name)}
 }
 
 // foreignAnswer is the error for a response that is no stream of events.
 func foreignAnswer(route string, resp *http.Response) *Error {
-	e := &Error{Code: CodeUnreachable, Message: fmt.Sprintf("call %s: daemon answers %s", route, resp.Status),
-		Hint: "the daemon may be of another version"}
+	e := &Error{Code: CodeUnreachable, Message: fmt.Sprintf("call %s: the daemon returned %s", route, resp.Status),
+		Hint: "the daemon may be a different version"}
 	if resp.StatusCode == http.StatusNotFound || resp.StatusCode == http.StatusMethodNotAllowed {
 		e.Hint, e.cause = restartHint, errNoRoute
 	}

@@ -109,7 +109,7 @@ func progressOf(p exchange.Progress) Progress {
 	return told
 }
 
-// transfers lists what is being fetched, by whomever.
+// transfers lists the running downloads of all clients.
 func (s *server) transfers(context.Context, *params, *stream) (any, error) {
 	list := Transfers{Transfers: []Transfer{}}
 	for _, t := range s.node.Transfers() {

@@ -22,9 +22,9 @@ func (g *guard) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	w.Header().Set("Cache-Control", "no-store")
 	switch {
 	case !localHost(r.Host):
-		refuse(w, http.StatusForbidden, "host "+r.Host+" is not served")
+		refuse(w, http.StatusForbidden, "host "+r.Host+" is not allowed: use localhost or a loopback address")
 	case !sameOrigin(r):
-		refuse(w, http.StatusForbidden, "requests of web pages are not served")
+		refuse(w, http.StatusForbidden, "cross-origin requests are not allowed")
 	case !g.authorized(r):
 		w.Header().Set("WWW-Authenticate", "Bearer")
 		refuse(w, http.StatusUnauthorized, "wrong or missing token")
@@ -48,7 +48,7 @@ func localHost(hostport string) bool {
 	return strings.EqualFold(host, "localhost") || net.ParseIP(strings.Trim(host, "[]")).IsLoopback()
 }
 
-// sameOrigin tells whether a request comes from outside of browsers, or from a
+// sameOrigin reports whether a request comes from outside of browsers, or from a
 // page that this server itself has served.
 func sameOrigin(r *http.Request) bool {
 	switch r.Header.Get("Sec-Fetch-Site") {

@@ -8,8 +8,8 @@ import (
 	"sync"
 )
 
-// Local serves h to the returned client in memory, for a process that owns the
-// repo itself. Close ends both, and returns when no call of h runs any more.
+// Local returns a client that calls h in memory, for a process that has opened the repo itself. Its Close waits
+// for running calls of h.
 func Local(h http.Handler) *Client {
 	l := &pipes{conns: make(chan net.Conn), closed: make(chan struct{})}
 	calls := &calls{inner: h}

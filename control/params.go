@@ -49,7 +49,17 @@ func (p *params) addForm(r *http.Request) {
 	}
 }
 
+// fail records that a parameter is invalid, and quotes its value.
 func (p *params) fail(name string, err error) {
+	p.record(name, fmt.Sprintf("invalid %s %q: %v", name, p.text(name), err), err)
+}
+
+// refuse is fail for a parameter that is missing, repeated or too long to quote.
+func (p *params) refuse(name string, err error) {
+	p.record(name, fmt.Sprintf("invalid %s: %v", name, err), err)
+}
+
+func (p *params) record(name, message string, err error) {
 	if p.err != nil {
 		return
 	}
@@ -58,7 +68,7 @@ func (p *params) fail(name string, err error) {
 		p.err = err
 		return
 	}
-	p.err = &Error{Code: CodeUsage, Message: fmt.Sprintf("parameter %s: %v", name, err), cause: err}
+	p.err = &Error{Code: CodeUsage, Message: message, Param: name, cause: err}
 }
 
 func (p *params) text(name string) string { return p.query.Get(name) }
@@ -70,7 +80,7 @@ func (p *params) flag(name string) bool {
 	}
 	v, err := strconv.ParseBool(text)
 	if err != nil {
-		p.fail(name, errors.New("not true or false"))
+		p.fail(name, errors.New("use true or false"))
 	}
 	return v
 }
@@ -83,7 +93,7 @@ func (p *params) size(name string, missing int64) int64 {
 	}
 	v, err := strconv.ParseInt(text, 10, 64)
 	if err != nil || v < 0 {
-		p.fail(name, errors.New("not a number of bytes"))
+		p.fail(name, errors.New("use a number of bytes"))
 	}
 	return v
 }
@@ -100,7 +110,7 @@ func (p *params) path() unixfs.Path {
 func (p *params) cid() cid.Cid {
 	v := p.path()
 	if len(v.Segments) > 0 {
-		p.fail("ref", errors.New("want a CID without a path"))
+		p.fail("ref", errors.New("use a CID without a path"))
 	}
 	return v.Root
 }
@@ -113,7 +123,7 @@ func (p *params) peer() peer.ID {
 	}
 	id, err := peer.Decode(text)
 	if err != nil {
-		p.fail("peer", fmt.Errorf("%q is no peer ID, as p2pnode peers ls prints it", p.text("peer")))
+		p.fail("peer", errors.New("use a peer ID, such as 12D3KooW…, or a multiaddr that ends with one"))
 	}
 	return id
 }
@@ -139,7 +149,7 @@ func (p *params) deadline(ctx context.Context) (context.Context, context.CancelF
 	}
 	d, err := time.ParseDuration(text)
 	if err != nil || d < 0 {
-		p.fail("timeout", errors.New("not a duration"))
+		p.fail("timeout", errors.New("use a duration such as 30s"))
 	}
 	if d <= 0 {
 		return ctx, func() {}

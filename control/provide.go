@@ -2,16 +2,17 @@ package control
 
 import (
 	"context"
+	"fmt"
 	"net/url"
 	"strings"
 
 	"github.com/ipfs/go-cid"
 )
 
-// ProvideAllMax is how many CIDs one call of ProvideAll can carry.
+// ProvideAllMax is the maximum number of CIDs in one call of ProvideAll.
 const ProvideAllMax = 10_000
 
-// ProvideAll is Provide for up to ProvideAllMax CIDs at once. If the node lacks one, it provides none.
+// ProvideAll is Provide for up to ProvideAllMax CIDs. If the node lacks one of them, it publishes no record.
 func (c *Client) ProvideAll(ctx context.Context, cids []string) error {
 	form := url.Values{"cids": {strings.Join(cids, " ")}}.Encode()
 	return c.upload(ctx, "provide/all", nil, readerBody(strings.NewReader(form)), typeForm, nil, nil)
@@ -22,7 +23,7 @@ func (s *server) provideAll(ctx context.Context, p *params, _ *stream) (any, err
 	for text := range strings.FieldsSeq(p.text("cids")) {
 		c, err := cid.Decode(text)
 		if err != nil {
-			p.fail("cids", err)
+			p.refuse("cids", fmt.Errorf("%q is not a CID", text))
 			break
 		}
 		cids = append(cids, c)
@@ -30,5 +31,5 @@ func (s *server) provideAll(ctx context.Context, p *params, _ *stream) (any, err
 	if p.err != nil {
 		return nil, p.err
 	}
-	return nil, s.node.ProvideAll(ctx, cids)
+	return nil, needsLocal(s.node.ProvideAll(ctx, cids))
 }

@@ -29,7 +29,7 @@ func (c *Client) Relay(ctx context.Context) (RelayStatus, error) {
 	return get[RelayStatus](ctx, c, "relay", nil)
 }
 
-// SetRelayPolicy replaces the relay's policy until the daemon ends, and returns the result.
+// SetRelayPolicy replaces the relay's policy until the daemon stops, and returns the result.
 func (c *Client) SetRelayPolicy(ctx context.Context, p node.RelayPolicy) (RelayStatus, error) {
 	var ids []string
 	for _, id := range p.Allow {
@@ -51,7 +51,7 @@ func (c *Client) SetRelayPolicy(ctx context.Context, p node.RelayPolicy) (RelayS
 func (s *server) relayStatus() (*RelayStatus, error) {
 	policy, err := s.node.RelayPolicy()
 	if err != nil {
-		return nil, &Error{Code: CodeConfig, Message: node.ErrNotRelay.Error(), Hint: "start it with p2pnode daemon --relay", cause: err}
+		return nil, &Error{Code: CodeConfig, Message: node.ErrNotRelay.Error(), Hint: "restart the daemon as a relay: p2pnode daemon --relay", cause: err}
 	}
 	return &RelayStatus{policy, *s.node.Stats().Relay}, nil
 }
@@ -106,7 +106,7 @@ func (p *params) rate(name string, missing int64) int64 {
 	}
 	v, err := strconv.ParseInt(p.text(name), 10, 64)
 	if err != nil {
-		p.fail(name, errors.New("not a number of bytes per second"))
+		p.fail(name, errors.New("use a number of bytes per second"))
 	}
 	return v
 }

@@ -35,7 +35,7 @@ func (p *params) patience(ctx context.Context, notify func(redial.State)) contex
 	}
 	limit, err := time.ParseDuration(text)
 	if err != nil || limit < 0 {
-		p.fail("wait", errors.New("not a duration"))
+		p.fail("wait", errors.New("use a duration such as 30s"))
 	}
 	if limit <= 0 {
 		return ctx
@@ -212,7 +212,7 @@ func (b *resumingBody) resume(why error) error {
 		sum := crc32.New(b.table)
 		if _, why = io.CopyN(sum, next, b.delivered); why == io.EOF || why == nil && sum.Sum32() != b.sum {
 			return &Error{Code: CodeUnreachable, Retryable: true, Hint: "repeat the command",
-				Message: "resume transfer: the restarted daemon answers differently"}
+				Message: "resume transfer: the restarted daemon returned different data"}
 		}
 		if why == nil {
 			return nil

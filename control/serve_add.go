@@ -126,7 +126,7 @@ func (u unended) Read(p []byte) (int, error) {
 	case n > 0:
 		return n, nil
 	}
-	return 0, fmt.Errorf("the tar is cut off: %w", io.ErrUnexpectedEOF)
+	return 0, fmt.Errorf("truncated tar archive: %w", io.ErrUnexpectedEOF)
 }
 
 // addTree adds the entries of an archive, by whatever program it was written, and returns the
@@ -200,6 +200,6 @@ func addEntry(ctx context.Context, a *node.Adder, name string, h *tar.Header, r 
 	case tar.TypeSymlink:
 		return a.Symlink(ctx, name, h.Linkname, recordedTime(h))
 	default:
-		return unixfs.Link{}, &Error{Code: CodeUsage, Message: fmt.Sprintf("archive entry of type %q", h.Typeflag)}
+		return unixfs.Link{}, &Error{Code: CodeUsage, Message: fmt.Sprintf("unsupported archive entry type %q", h.Typeflag)}
 	}
 }

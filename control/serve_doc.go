@@ -16,33 +16,33 @@ import (
 	"github.com/p2pnode/p2pnode/node"
 )
 
-// Doc is a document.
+// Doc describes a document.
 type Doc struct {
 	ID      string   `json:"id"`
-	Name    string   `json:"name,omitempty"` // here
+	Name    string   `json:"name,omitempty"` // local to this node
 	Commits int      `json:"commits"`
 	Heads   []string `json:"heads"`
-	// Damaged is what does not work with it, and what to do, or "".
+	// Damaged describes the damage and its remedy, or is "".
 	Damaged string `json:"damaged,omitempty"`
-	// TicketState is "pending" or "refused" while the role of a ticket has not come, else "".
+	// TicketState is "pending" or "refused" while a ticket's role has not been granted, else "".
 	TicketState string `json:"ticket_state,omitempty"`
 	// Recoverable lists, by their heads, the versions that the node saved before a removal voided work.
 	Recoverable [][]string `json:"recoverable,omitempty"`
 }
 
-// Value is what is somewhere in a document.
+// Value is a value in a document.
 type Value struct {
 	Value any `json:"value"`
 }
 
-// Edited is the commit that an edit has become part of; "" if nothing was to be changed.
+// Edited holds the commit of an edit, or "" if nothing changed.
 type Edited struct {
 	Commit string `json:"commit"`
 }
 
-// Delta is something that has changed in a document.
+// Delta describes a change to a document.
 type Delta struct {
-	Path   string `json:"path"` // as Pointer makes it; "" is anywhere
+	Path   string `json:"path"` // as returned by Pointer; "" means any path
 	Author string `json:"author,omitempty"`
 	Local  bool   `json:"local,omitempty"`
 	Voided bool   `json:"voided,omitempty"`
@@ -58,23 +58,23 @@ type Entry struct {
 	Size    int       `json:"size"` // bytes of operations
 }
 
-// Member is somebody with a role in a document.
+// Member is an author with a role in a document.
 type Member struct {
 	Author string `json:"author"`
 	Role   string `json:"role"`
 }
 
-// Compaction is how far the history of a document is forgotten on the node.
+// Compaction is the result of discarding a document's history.
 type Compaction struct {
-	Horizon   string   `json:"horizon"`   // the commit before which nothing is kept; "" if all is
-	Forgotten int      `json:"forgotten"` // commits, now
+	Horizon   string   `json:"horizon"`   // the oldest commit kept; "" with the full history
+	Forgotten int      `json:"forgotten"` // commits discarded by this call
 	Pending   string   `json:"pending"`   // the next horizon; "" if there is none
-	Awaited   []string `json:"awaited"`   // authors who must commit, or compact, before that can be forgotten
-	// Reason says why nothing was forgotten.
+	Awaited   []string `json:"awaited"`   // authors who have yet to accept Pending, by a commit or a compaction
+	// Reason says why no commit was discarded.
 	Reason string `json:"reason,omitempty"`
 }
 
-// Ticket is by what somebody takes part in a document.
+// Ticket is a ticket for a share or a document.
 type Ticket struct {
 	Ticket string `json:"ticket"`
 	Route  Route  `json:"route,omitzero"` // where it works
@@ -83,8 +83,8 @@ type Ticket struct {
 // roles are the names of roles.
 func roles() []string { return []string{"none", "read", "write", "manage"} }
 
-// Pointer is a path of keys as text: /a/b, where ~1 stands for a slash in a key and ~0 for ~
-// (RFC 6901). The document is "".
+// Pointer formats a path of keys as a JSON Pointer (RFC 6901): /a/b, with ~1 for a slash and ~0 for a tilde. The
+// document's root is "".
 func Pointer(path []string) string {
 	var b strings.Builder
 	for _, k := range path {
@@ -100,7 +100,7 @@ func (p *params) keys() []string {
 		return nil
 	}
 	if text[0] != '/' {
-		p.fail("path", fmt.Errorf("%q does not begin with /", text))
+		p.fail("path", errors.New("begin the path with /, as in /title"))
 		return nil
 	}
 	keys := strings.Split(text[1:], "/")
@@ -114,7 +114,7 @@ func (p *params) keys() []string {
 func (p *params) place() []string {
 	path := p.keys()
 	if len(path) == 0 {
-		p.fail("path", errors.New("want a key"))
+		p.fail("path", errors.New("name a key, as in /title"))
 	}
 	return path
 }
@@ -125,7 +125,7 @@ func (p *params) role() commit.Role {
 			return commit.Role(i)
 		}
 	}
-	p.fail("role", fmt.Errorf("none of %s", strings.Join(roles(), ", ")))
+	p.fail("role", errors.New("use none, read, write or manage"))
 	return commit.None
 }
 
@@ -137,7 +137,7 @@ func (p *params) author() (a commit.Author, ok bool) {
 	}
 	b, err := hex.DecodeString(text)
 	if err != nil || len(b) != len(a) {
-		p.fail("author", errors.New("not an Ed25519 key in hex"))
+		p.fail("author", errors.New("use an Ed25519 public key of 64 hex digits"))
 		return a, false
 	}
 	return commit.Author(b), true
@@ -250,7 +250,7 @@ func (s *server) docGet(ctx context.Context, p *params, _ *stream) (any, error) 
 	}
 	v, ok, err := d.Get(ctx, path...)
 	if err == nil && !ok {
-		err = &Error{Code: CodeNotFound, Message: fmt.Sprintf("nothing is at %s", Pointer(path))}
+		err = &Error{Code: CodeNotFound, Message: fmt.Sprintf("no value at %s", Pointer(path))}
 	}
 	return result(Value{v}, err)
 }
@@ -269,7 +269,7 @@ func update(ctx context.Context, d *replica.Doc, f func(*crdt.Tx) error) (Edited
 func (s *server) docSet(ctx context.Context, p *params, _ *stream) (any, error) {
 	v, err := parseValue(p.text("value"))
 	if err != nil {
-		p.fail("value", err)
+		p.refuse("value", err)
 	}
 	var path []string
 	if _, isObject := v.(map[string]any); !isObject || p.text("path") != "/" {
@@ -388,7 +388,7 @@ func (s *server) docGrant(ctx context.Context, p *params, _ *stream) (any, error
 	role := p.role()
 	author, named := p.author()
 	if !named {
-		p.fail("author", errors.New("missing"))
+		p.refuse("author", errors.New("a public key is required"))
 	}
 	d, err := s.doc(ctx, p)
 	if err != nil {

@@ -4,10 +4,12 @@ import (
 	"cmp"
 	"context"
 	"encoding/json"
+	"errors"
 	"net/http"
 	"os"
 	"time"
 
+	"github.com/p2pnode/p2pnode/block"
 	"github.com/p2pnode/p2pnode/node"
 )
 
@@ -54,7 +56,7 @@ func (s *server) stop(context.Context, *params, *stream) (any, error) {
 
 func (s *server) page(context.Context, *params, *stream) (any, error) {
 	if s.options.Page == nil {
-		return nil, &Error{Code: CodeUnreachable, Message: "no daemon is running", Hint: "start one with p2pnode daemon"}
+		return nil, &Error{Code: CodeUnreachable, Message: "no daemon is running", Hint: "start the daemon: p2pnode daemon"}
 	}
 	url, err := s.options.Page()
 	return result(Page{url}, err)
@@ -75,7 +77,7 @@ func (s *server) connect(ctx context.Context, p *params, _ *stream) (any, error)
 	}
 	// However many ways of dialing there were, and whatever each failed with.
 	return nil, &Error{Code: CodeGeneral, Message: err.Error(), Retryable: true, cause: err,
-		Hint: cmp.Or(remedy(err), "the peer may be off, behind a firewall, or in another network (its name, or its key)")}
+		Hint: cmp.Or(remedy(err), "the peer may be offline, behind a firewall, or in a network with a different name or key")}
 }
 
 // scores tells of one peer, or of all of which there is something to tell.
@@ -131,7 +133,7 @@ func (s *server) find(ctx context.Context, p *params, out *stream) (any, error) 
 	}
 	for ai, err := range s.node.FindProviders(ctx, c) {
 		if e := Explain(err); e != nil && e.Code == CodeGeneral {
-			e.Retryable, e.Hint = true, "see p2pnode peers ls; p2pnode peers connect MULTIADDR joins a network"
+			e.Retryable, e.Hint = true, "to list connections: p2pnode peers ls; to join a network: p2pnode peers connect MULTIADDR"
 			return nil, e
 		}
 		if err != nil {
@@ -153,7 +155,17 @@ func (s *server) provide(ctx context.Context, p *params, _ *stream) (any, error)
 	if p.err != nil {
 		return nil, p.err
 	}
-	return nil, s.node.Provide(ctx, c)
+	return nil, needsLocal(s.node.Provide(ctx, c))
+}
+
+// needsLocal replaces the hint for missing content in a route that does not fetch.
+func needsLocal(err error) error {
+	if !errors.Is(err, block.ErrNotFound) {
+		return err
+	}
+	e := Explain(err)
+	e.Hint = "the content is not in this repo; to fetch it: p2pnode pin add CID"
+	return e
 }
 
 func (s *server) offer(ctx context.Context, p *params, _ *stream) (any, error) {
@@ -162,7 +174,7 @@ func (s *server) offer(ctx context.Context, p *params, _ *stream) (any, error) {
 	if p.err != nil {
 		return nil, p.err
 	}
-	return nil, s.node.Offer(ctx, to, c)
+	return nil, needsLocal(s.node.Offer(ctx, to, c))
 }
 
 // offers sends what was offered, and what is if follow is set.
@@ -209,7 +221,7 @@ func (s *server) backup(ctx context.Context, p *params, w *dataWriter) error {
 	var have []node.SavedSegment
 	if text := p.text("have"); text != "" {
 		if err := json.Unmarshal([]byte(text), &have); err != nil {
-			p.fail("have", err)
+			p.refuse("have", err)
 		}
 	}
 	if p.err != nil {

@@ -15,7 +15,7 @@ func (p *params) heads() (ids []commit.ID) {
 	for _, text := range p.query["head"] {
 		id, err := replica.ParseID(text)
 		if err != nil {
-			p.fail("head", fmt.Errorf("%q is not the CID of a commit", text))
+			p.refuse("head", fmt.Errorf("%q is not the CID of a commit", text))
 			return nil
 		}
 		ids = append(ids, id)
@@ -27,7 +27,7 @@ func (p *params) heads() (ids []commit.ID) {
 func (s *server) docAt(ctx context.Context, p *params, _ *stream) (any, error) {
 	path, heads := p.keys(), p.heads()
 	if len(heads) == 0 {
-		p.fail("head", errors.New("missing"))
+		p.refuse("head", errors.New("at least one commit is required"))
 	}
 	d, err := s.doc(ctx, p)
 	if err != nil {
@@ -39,7 +39,7 @@ func (s *server) docAt(ctx context.Context, p *params, _ *stream) (any, error) {
 	}
 	v, ok := past.Get(path...)
 	if !ok {
-		return nil, &Error{Code: CodeNotFound, Message: fmt.Sprintf("nothing was at %s", Pointer(path))}
+		return nil, &Error{Code: CodeNotFound, Message: fmt.Sprintf("no value at %s in that version", Pointer(path))}
 	}
 	return Value{v}, nil
 }

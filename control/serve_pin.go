@@ -2,6 +2,7 @@ package control
 
 import (
 	"context"
+	"errors"
 
 	"github.com/ipfs/go-cid"
 
@@ -26,7 +27,7 @@ func (s *server) updatePin(ctx context.Context, p *params, out *stream) (any, er
 	ref := p.path()
 	old, err := cid.Decode(p.text("old"))
 	if err != nil {
-		p.fail("old", err)
+		p.fail("old", errors.New("use the CID of a pin"))
 	}
 	if p.err != nil {
 		return nil, p.err

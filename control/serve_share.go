@@ -8,7 +8,7 @@ import (
 	"github.com/p2pnode/p2pnode/node"
 )
 
-// Share is something that others get by a ticket.
+// Share is content that ticket holders can download.
 type Share struct {
 	Cid     string    `json:"cid"`
 	Name    string    `json:"name,omitempty"`
@@ -16,18 +16,18 @@ type Share struct {
 	Folder  bool      `json:"folder,omitempty"`
 	Created time.Time `json:"created,omitzero"`
 	Expires time.Time `json:"expires,omitzero"`
-	Public  bool      `json:"public,omitempty"` // others find it by its CID too
-	Legacy  bool      `json:"legacy,omitempty"` // a legacy ticket has it served by its CID
+	Public  bool      `json:"public,omitempty"` // the CID is advertised, and served to any peer
+	Legacy  bool      `json:"legacy,omitempty"` // a legacy ticket exists, so any peer with the CID is served
 
 	Tickets   []IssuedTicket `json:"tickets,omitempty"`   // the live ones, oldest first
-	Receivers []Receiver     `json:"receivers,omitempty"` // who fetch it from this node, or have lately
-	Out       bool           `json:"out,omitempty"`       // those who are connected have all of it, together
+	Receivers []Receiver     `json:"receivers,omitempty"` // current and recent downloaders
+	Out       bool           `json:"out,omitempty"`       // the connected downloaders together have all pieces
 }
 
 // IssuedTicket describes a ticket of a share, without its secret.
 type IssuedTicket node.IssuedTicket
 
-// Route says from where the receivers of a ticket reach its issuer. An older daemon leaves it empty.
+// Route describes from where receivers can reach a ticket's issuer. An older daemon leaves it empty.
 type Route node.Route
 
 // route is that of a ticket that the node has just issued.
@@ -41,17 +41,17 @@ func (s *server) addRoutes(ctx context.Context, p *params, _ *stream) (any, erro
 	return result(s.node.AddRoutes(ctx, o))
 }
 
-// Receiver is how far a peer is with something that it fetches.
+// Receiver is a peer's progress in downloading a share.
 type Receiver struct {
 	Peer       string `json:"peer"`
 	Pieces     int    `json:"pieces"`
 	PiecesHere int    `json:"pieces_here"` // that the peer has
 }
 
-// Done reports whether the peer has all of it.
+// Done reports whether the peer has all pieces.
 func (r Receiver) Done() bool { return r.Peer != "" && r.PiecesHere == r.Pieces }
 
-// Percent is how much of it the peer has.
+// Percent returns the percentage of pieces that the peer has.
 func (r Receiver) Percent() int { return 100 * r.PiecesHere / max(r.Pieces, 1) }
 
 func shareOf(s node.Share) Share {
@@ -71,7 +71,7 @@ func (p *params) share() *node.ShareOptions {
 	if text := p.text("expires"); text != "" {
 		life, err := time.ParseDuration(text)
 		if err != nil || life <= 0 {
-			p.fail("expires", errors.New("not a duration, such as 24h"))
+			p.fail("expires", errors.New("use a positive duration such as 24h"))
 		}
 		o.Expires = time.Now().Add(life)
 	}

@@ -23,8 +23,8 @@ func (s *server) docText(ctx context.Context, p *params, r *http.Request, _ *str
 		return nil, &Error{Code: CodeUsage, Message: fmt.Sprintf("read text: %v", err), cause: err}
 	}
 	if !utf8.Valid(body.Bytes()) {
-		return nil, &Error{Code: CodeUsage, Message: "read text: it is not UTF-8",
-			Hint: "save it as UTF-8, or convert it: iconv -f LATIN1 -t UTF-8 FILE"}
+		return nil, &Error{Code: CodeUsage, Message: "read text: not UTF-8",
+			Hint: "save the file as UTF-8, or convert it: iconv -f LATIN1 -t UTF-8 FILE"}
 	}
 	path := p.place()
 	d, err := s.doc(ctx, p)

@@ -37,15 +37,15 @@ const (
 // ErrNoDaemon means that no daemon serves a repo.
 var ErrNoDaemon = errors.New("no daemon is running")
 
-// Listen listens on the socket of repo. The caller owns the repo, so a socket
-// that is there was left by a process that died. Only this user can connect.
+// Listen listens on the control socket of repo, which only this user can connect to. The caller must hold the
+// repo's lock, because Listen replaces an existing socket.
 func Listen(repo string) (net.Listener, error) {
 	path, err := socketPath(repo)
 	if err != nil {
-		return nil, fmt.Errorf("listen for control: %w", err)
+		return nil, fmt.Errorf("listen on the control socket: %w", err)
 	}
 	if err := os.Remove(path); err != nil && !errors.Is(err, fs.ErrNotExist) {
-		return nil, fmt.Errorf("listen for control: %w", err)
+		return nil, fmt.Errorf("listen on the control socket: %w", err)
 	}
 	pointer := filepath.Join(repo, pointerName)
 	if filepath.Dir(path) != filepath.Clean(repo) {
@@ -54,11 +54,11 @@ func Listen(repo string) (net.Listener, error) {
 		err = nil
 	}
 	if err != nil {
-		return nil, fmt.Errorf("listen for control: %w", err)
+		return nil, fmt.Errorf("listen on the control socket: %w", err)
 	}
 	l, err := listenPrivate(path)
 	if err != nil {
-		return nil, fmt.Errorf("listen for control: %w", err)
+		return nil, fmt.Errorf("listen on the control socket: %w", err)
 	}
 	repos.AdmitOldCommands(repo)
 	return buffered{l}, nil
@@ -152,10 +152,10 @@ func dialSocket(ctx context.Context, repo, path string) (*Client, error) {
 func ListenTCP(addr string) (net.Listener, error) {
 	host, _, err := net.SplitHostPort(addr)
 	if err != nil {
-		return nil, fmt.Errorf("listen for control on %q: %w", addr, err)
+		return nil, fmt.Errorf("serve the control API on %q: %w", addr, err)
 	}
 	if ip := net.ParseIP(host); host != "localhost" && (ip == nil || !ip.IsLoopback()) {
-		return nil, fmt.Errorf("listen for control on %q: not a loopback address", addr)
+		return nil, fmt.Errorf("serve the control API on %q: not a loopback address", addr)
 	}
 	return net.Listen("tcp", addr)
 }
@@ -169,8 +169,7 @@ func DialTCP(addr, token string) *Client {
 	}, nil)
 }
 
-// Token returns the token of repo for TCP, made when it is asked for first. It
-// lies in a file that only this user can read.
+// Token returns the repo's token for the TCP API, creating it on first use. Only this user can read its file.
 func Token(repo string) (string, error) {
 	path := filepath.Join(repo, tokenName)
 	text, err := os.ReadFile(path)
@@ -184,7 +183,7 @@ func Token(repo string) (string, error) {
 	rand.Read(secret) // never fails
 	token := hex.EncodeToString(secret)
 	if err := outfile.Write(path, []byte(token+"\n"), outfile.Options{Mode: 0o600}); err != nil {
-		return "", fmt.Errorf("make control token: %w", err)
+		return "", fmt.Errorf("create control token: %w", err)
 	}
 	return token, nil
 }

@@ -103,7 +103,10 @@ func TestTarExtracts(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	resp.Body.Close()
+	_, err = io.Copy(io.Discard, resp.Body) // the header arrives before the add has finished
+	if err := errors.Join(err, resp.Body.Close()); err != nil {
+		t.Fatal(err)
+	}
 	for ref, want := range map[string]string{root: "site/sub/same", root + "/site/sub/same": "same", hello: hello} {
 		resp, err := http.Get(server.URL + "/api/v1/get?usual-modes=true&ref=" + ref)
 		if err != nil {

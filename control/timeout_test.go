@@ -52,7 +52,7 @@ func TestTimeoutInTheMiddle(t *testing.T) {
 		if !errors.Is(err, context.DeadlineExceeded) || codeOf(err) != control.CodeTimeout {
 			t.Fatalf("%s: %v", what, err)
 		}
-		for _, part := range []string{"gave up after 500ms", leaf.String(), "out of time while "} {
+		for _, part := range []string{"timed out after 500ms", leaf.String(), "out of time while "} {
 			if !strings.Contains(err.Error(), part) {
 				t.Errorf("%s: %q does not say %q", what, err, part)
 			}

@@ -9,13 +9,13 @@ import (
 	"github.com/p2pnode/p2pnode/unixfs"
 )
 
-// Identity is who the node is and where it is reached.
+// Identity is a node's peer ID and addresses.
 type Identity struct {
 	ID    string   `json:"id"`
 	Addrs []string `json:"addrs"` // multiaddrs with /p2p/ID; empty offline
 }
 
-// Status is what runs.
+// Status describes a running daemon.
 type Status struct {
 	ID      string   `json:"id"`
 	PID     int      `json:"pid"`
@@ -28,7 +28,7 @@ type Status struct {
 	UpNS    int64    `json:"up_ns"` // since the start, in nanoseconds
 
 	Paths  node.Paths `json:"paths"`  // how the peers are reached
-	Relays []string   `json:"relays"` // by way of which others reach this node; empty if they need none, or there is none
+	Relays []string   `json:"relays"` // that hold a reservation for this node
 
 	Reservations []node.Reservation `json:"reservations"` // held at those relays, and refused by others
 
@@ -39,7 +39,7 @@ type Status struct {
 	Features []string `json:"features"`
 }
 
-// Item is a file or directory: added, or the entry of a directory.
+// Item is an added file or directory, or a directory entry.
 type Item struct {
 	Cid     string    `json:"cid"`
 	Name    string    `json:"name"`             // slash-separated, "" for the root
@@ -68,56 +68,56 @@ type Pin struct {
 	Private bool      `json:"private,omitempty"` // see node.Pin
 }
 
-// Progress is how far a call is. Zero means unknown or none yet.
+// Progress is the state of a running call. A zero field means unknown or none yet.
 type Progress struct {
 	Bytes  int64  `json:"bytes"`
 	Total  int64  `json:"total,omitempty"` // bytes
 	Blocks int64  `json:"blocks,omitempty"`
 	Peers  int    `json:"peers"`
-	Phase  string `json:"phase,omitempty"` // what it waits for
-	// Of what is fetched as a whole, once it is known: the pieces that carry its content.
+	Phase  string `json:"phase,omitempty"` // the current step, such as "searching" or "waiting"
+	// Pieces and PiecesHere count all leaf blocks of the DAG and the stored ones, once known.
 	Pieces     int `json:"pieces,omitempty"`
 	PiecesHere int `json:"pieces_here,omitempty"`
-	// PiecesAsked are on their way: peers are asked for them.
+	// PiecesAsked counts the pieces requested from peers and not yet received.
 	PiecesAsked int      `json:"pieces_asked,omitempty"`
-	Sources     []Source `json:"sources,omitempty"` // who has sent most first
+	Sources     []Source `json:"sources,omitempty"` // most bytes first
 }
 
-// Source is a peer that something came from, or is to come from.
+// Source is a peer that a download receives or requests blocks from.
 type Source struct {
 	Peer        string  `json:"peer"`
-	Bytes       int64   `json:"bytes"` // that came
+	Bytes       int64   `json:"bytes"` // received from it
 	PiecesAsked int     `json:"pieces_asked,omitempty"`
 	Rate        float64 `json:"rate,omitempty"` // bytes/s at which it sends
 }
 
-// Transfer is something that is being fetched.
+// Transfer is a running download.
 type Transfer struct {
 	Cid string `json:"cid"`
 	Progress
 }
 
-// Transfers are those that run.
+// Transfers lists the running downloads.
 type Transfers struct {
 	Transfers []Transfer `json:"transfers"`
 }
 
-// Page is a web page of the daemon. Its address has a secret.
+// Page holds the URL of the daemon's web UI, which contains a secret.
 type Page struct {
 	URL string `json:"url"`
 }
 
-// Peers are the connected peers.
+// Peers lists the connected peers.
 type Peers struct {
 	Peers []node.PeerInfo `json:"peers"`
 }
 
-// Scores are what is known of peers.
+// Scores lists peer scores.
 type Scores struct {
 	Peers []node.PeerScore `json:"peers"`
 }
 
-// Provider is a peer that says it has something.
+// Provider is a peer with a provider record for a CID.
 type Provider struct {
 	ID    string   `json:"id"`
 	Addrs []string `json:"addrs"`
@@ -126,14 +126,14 @@ type Provider struct {
 // Offer is content that a peer offers.
 type Offer struct {
 	CID  string `json:"cid"`
-	Size int64  `json:"size"` // bytes of all blocks, as the peer says
+	Size int64  `json:"size"` // bytes of all blocks, as claimed by the peer
 	Peer string `json:"peer"`
 }
 
 // Roots are the roots of an imported archive.
 type Roots struct {
 	Roots []string `json:"roots"`
-	// Pinned is how many of them an import has pinned; what no pin reaches is garbage.
+	// Pinned is the number of roots that the import pinned. Blocks below no pin are garbage.
 	Pinned int `json:"-"`
 }
 

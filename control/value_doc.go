@@ -53,7 +53,7 @@ func (r valueReader) token() (json.Token, error) {
 		return number(t)
 	case string:
 		if replaced(r.text[start:r.dec.InputOffset()], t) {
-			return nil, errors.New("a text that is not Unicode")
+			return nil, errors.New("a string is not valid Unicode")
 		}
 	}
 	return t, nil
@@ -102,7 +102,7 @@ func (r valueReader) array(path []string) (any, error) {
 			return elements, err
 		}
 		if _, nested := t.(json.Delim); nested {
-			return nil, fmt.Errorf("%s/%d is an object or array inside an array, and a document's lists hold only "+
+			return nil, fmt.Errorf("%s/%d is an object or array inside an array, but lists hold only "+
 				"strings, numbers, booleans and null: use an object with a key for each element", Pointer(path), len(elements))
 		}
 		elements = append(elements, t)
@@ -116,10 +116,10 @@ func number(n json.Number) (any, error) {
 	}
 	f, err := n.Float64()
 	if err != nil {
-		return nil, fmt.Errorf("number %s: too large: send it as text", n)
+		return nil, fmt.Errorf("number %s is too large: store it as a string", n)
 	}
 	if kept := strconv.FormatFloat(f, 'g', -1, 64); decimalOf(n.String()) != decimalOf(kept) {
-		return nil, fmt.Errorf("number %s: it would become %s: send it as text", n, kept)
+		return nil, fmt.Errorf("number %s would be rounded to %s: store it as a string", n, kept)
 	}
 	return f, nil
 }
@@ -145,7 +145,7 @@ func decimalOf(text string) (d decimal) {
 	return d
 }
 
-// replaced tells whether decoding a JSON text has put a replacement character in the place of something else.
+// replaced reports whether decoding a JSON text has put a replacement character in the place of something else.
 func replaced(text, decoded string) bool {
 	const mark = string(utf8.RuneError)
 	return strings.Count(decoded, mark) > strings.Count(text, mark)+strings.Count(strings.ToLower(text), `\ufffd`)

@@ -123,8 +123,8 @@ func (a *app) source(name string, rules ignore.Options) (s scan.Source, info fs.
 	case mode.Type() == fs.ModeNamedPipe && isOpen(name):
 		return s, info, nil
 	case !mode.IsRegular() && !mode.IsDir():
-		err := usage("%s is neither file, directory nor link", name)
-		err.Hint = "p2pnode add - reads what is written to it"
+		err := usage("%s is not a file, directory or symbolic link", name)
+		err.Hint = "to read from a pipe or device, redirect it to standard input and use - as PATH"
 		return s, nil, err
 	}
 	s.Ignore = rules.Rooted(name)
@@ -153,13 +153,13 @@ func (a *app) refusePrivate(name string) error {
 	at, err := private.Enclosing(name)
 	if at != "" {
 		err = &control.Error{Code: control.CodeAuth,
-			Message: "add " + name + ": " + at + " holds the private key of a node, and is not published",
-			Hint:    "what else is in there can be added from a copy outside of it"}
+			Message: "add " + name + ": " + at + " is a repo and contains a private key",
+			Hint:    "copy the files that you need out of the repo first"}
 	}
 	return err
 }
 
-// isOpen tells whether name stands for what this process was given open, as shells name the
+// isOpen reports whether name stands for what this process was given open, as shells name the
 // output of a command: /dev/fd/63. A pipe of another name may have nobody who writes.
 func isOpen(name string) bool {
 	info, err := os.Lstat(name)

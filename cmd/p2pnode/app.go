@@ -105,7 +105,7 @@ func (a *app) daemon(ctx context.Context) (*control.Client, error) {
 		return nil, &control.Error{
 			Code:      control.CodeUnreachable,
 			Message:   fmt.Sprintf("no daemon is running on %s", dir),
-			Hint:      "start one with p2pnode daemon",
+			Hint:      "start the daemon: p2pnode daemon",
 			Retryable: true,
 		}
 	}
@@ -162,7 +162,7 @@ func (b *backend) explain(err error) error {
 	}
 	if e.Code == control.CodeNotFound && e.Retryable && !b.online {
 		offline := *e
-		offline.Hint = "no daemon is running, so only the repo was searched: start one with p2pnode daemon"
+		offline.Hint = "no daemon is running, so only the local repo was searched; start the daemon: p2pnode daemon"
 		return &offline
 	}
 	return err

@@ -28,7 +28,7 @@ func backupCommand(a *app) *cobra.Command {
 		Args: cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if args[0] == "-" && isTerminal(a.stdout) {
-				return usage("a backup is not for a terminal: redirect it to a file")
+				return usage("refusing to write a backup to a terminal: redirect the output to a file")
 			}
 			return a.with(cmd.Context(), func(b *backend) error { return a.backup(cmd.Context(), b, args[0], quick) })
 		},
@@ -65,13 +65,13 @@ func (a *app) backup(ctx context.Context, b *backend, to string, quick bool) err
 	r, err := folder.Take(io.TeeReader(d, m))
 	m.end()
 	if r.KeyExposed {
-		a.note("the file system of %s keeps no permissions: every user of a machine that mounts it can read the private key", display(to))
+		a.note("the file system of %s does not support permissions: any user who mounts it can read the private key", display(to))
 	}
 	if err != nil {
 		return err
 	}
 	return a.result(r, func() error {
-		a.note("backed up %s of blocks in %s, of which %d are new", size(r.Bytes), count(r.Segments, "file"), r.New)
+		a.note("backed up %s of blocks in %s (%d new)", size(r.Bytes), count(r.Segments, "file"), r.New)
 		return nil
 	})
 }

@@ -46,7 +46,7 @@ func (a *app) addBundle(ctx context.Context, b *backend, paths []string, o addOp
 	}
 	for i, name := range scan.Distinct(names) {
 		if sources[i].Name = name; name != names[i] {
-			a.note("%s is called %s in the bundle, since another path has its name", paths[i], name)
+			a.note("renamed %s to %s in the bundle: another path has the same name", paths[i], name)
 		}
 	}
 	return a.addTree(ctx, b, sources, o.Name, o, func(p *scan.Packer, t *tar.Writer) error { return p.PackBundle(ctx, t, sources) })

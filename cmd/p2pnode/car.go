@@ -27,7 +27,7 @@ func carExportCommand(a *app) *cobra.Command {
 		Args:  cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if isTerminal(a.stdout) {
-				return usage("an archive is not for a terminal: redirect it to a file")
+				return usage("refusing to write an archive to a terminal: redirect the output to a file")
 			}
 			return a.with(cmd.Context(), func(b *backend) error {
 				m := a.meter("export")
@@ -76,10 +76,10 @@ func (a *app) carImport(ctx context.Context, b *backend, names []string) error {
 		case r.Err != nil:
 			return r.Err
 		case r.Pinned == 0 && anyPinned:
-			fmt.Fprintf(a.stderr, "p2pnode: %s names no root: its blocks are pinned only as far as the other archives' roots reach them\n", display(name))
+			fmt.Fprintf(a.stderr, "p2pnode: %s has no root: only its blocks below the other archives' roots are pinned\n", display(name))
 		case r.Pinned == 0:
-			fmt.Fprintf(a.stderr, "p2pnode: %s names no root, so nothing of it is pinned, and the next gc removes it: "+
-				"keep all of it with p2pnode restore FILE, or a part with p2pnode pin add CID\n", display(name))
+			a.warn("%s has no root, so its blocks are unpinned and the next gc removes them; "+
+				"to keep one DAG: p2pnode pin add CID; to keep all blocks, with the daemon stopped: p2pnode restore FILE", name)
 		}
 		for _, c := range r.Roots.Roots {
 			if printed[c] {

@@ -32,7 +32,7 @@ func (c *contentFlags) register(f *pflag.FlagSet) {
 // themselves only if there are several, as a shell's * makes them.
 func (a *app) choose(args []string, o ignore.Options) (chosen, excluded []string, err error) {
 	if err := o.Check(); err != nil {
-		return nil, nil, usage("--exclude: %v", err)
+		return nil, nil, usage("invalid --exclude: %v", err)
 	}
 	if len(args) == 1 || !o.Git && len(o.Exclude) == 0 {
 		return args, nil, nil
@@ -73,11 +73,11 @@ func (a *app) noteContent(left scan.LeftOut, o ignore.Options) {
 		if o.Git {
 			remedy = "--exclude PATTERN"
 		}
-		a.note("the share includes %s, which may hold secrets; to leave that out, withdraw it (p2pnode shares rm TICKET) and share with %s",
+		a.note("the share includes %s, which may contain secrets; withdraw it (p2pnode shares rm TICKET) and share again with %s",
 			some(shortPaths(left.Sensitive)), remedy)
 	}
 	if left.Programs > 0 {
-		a.note("%s will arrive without permission to run; --preserve-mode sends it", count(left.Programs, "executable file"))
+		a.note("%s will lose the execute permission; use --preserve-mode to keep it", count(left.Programs, "executable file"))
 	}
 }
 

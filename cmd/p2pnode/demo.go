@@ -144,7 +144,7 @@ func (d *demo) join(ctx context.Context) error {
 	if err := starting.Wait(); err != nil {
 		return err
 	}
-	return d.step("peers 1 to %d run on loopback, in a network of their own; 2 to %d know only peer 1", demoPeers-1, demoPeers-1)
+	return d.step("started peers 1 to %d in a separate network on loopback; 2 to %d bootstrap from peer 1", demoPeers-1, demoPeers-1)
 }
 
 // add lets peer 2 add the file.
@@ -172,13 +172,13 @@ func (d *demo) stranger(ctx context.Context, root cid.Cid) (*node.Node, error) {
 		return nil, err
 	}
 	d.peers[demoPeers-1] = n
-	if err := d.step("peer %d joined; it knows only peer 1 and has no blocks", demoPeers); err != nil {
+	if err := d.step("peer %d joined through peer 1, with an empty repo", demoPeers); err != nil {
 		return nil, err
 	}
 	for {
 		for p, err := range n.FindProviders(ctx, root) {
 			if err == nil && p.ID == d.peers[1].ID() {
-				return n, d.step("peer %d asked the DHT who has it: peer 2, %s", demoPeers, p.ID)
+				return n, d.step("peer %d found the provider in the DHT: peer 2, %s", demoPeers, p.ID)
 			}
 		}
 		select {
@@ -208,10 +208,10 @@ func (d *demo) fetch(ctx context.Context, n *node.Node, root cid.Cid, source str
 		return err
 	}
 	if bytes != got.Size() || !c.atEnd() {
-		return errors.New("compare: what arrived is not what was added")
+		return errors.New("compare: the download and the original differ in size")
 	}
 	rate := float64(bytes) / time.Since(d.start).Seconds()
-	return d.step("peer %d fetched %s from peer 2, every byte the same (%s/s)", demoPeers, size(bytes), size(int64(rate)))
+	return d.step("peer %d fetched %s from peer 2 and verified it (%s/s)", demoPeers, size(bytes), size(int64(rate)))
 }
 
 // serve shows the file through the gateway of peer n.
@@ -225,13 +225,13 @@ func (d *demo) serve(ctx context.Context, n *node.Node, root cid.Cid, once bool)
 	go func() { served <- f.server.Serve(f.listener) }() // ends with Close below
 	defer f.server.Close()
 	url := fmt.Sprintf("http://%s/ipfs/%s", f.listener.Addr(), root)
-	if err := d.step("peer %d serves it at %s", demoPeers, url); err != nil {
+	if err := d.step("peer %d serves the file at %s", demoPeers, url); err != nil {
 		return err
 	}
 	if once {
 		return d.visit(ctx, url)
 	}
-	d.app.note("Ctrl-C ends the demo")
+	d.app.note("press Ctrl-C to stop the demo")
 	select {
 	case err := <-served:
 		return err
@@ -258,7 +258,7 @@ func (d *demo) visit(ctx context.Context, url string) error {
 	if resp.StatusCode != http.StatusOK {
 		return fmt.Errorf("fetch %s: %s", url, resp.Status)
 	}
-	return d.step("the gateway answers %s, %s", resp.Status, size(bytes))
+	return d.step("the gateway returned %s, %s", resp.Status, size(bytes))
 }
 
 func (d *demo) close() error {
@@ -291,7 +291,7 @@ func (c *comparer) Write(p []byte) (int, error) {
 	return len(p), nil
 }
 
-// atEnd tells whether nothing of the original is left.
+// atEnd reports whether nothing of the original is left.
 func (c *comparer) atEnd() bool {
 	n, err := c.original.Read(make([]byte, 1))
 	return n == 0 && errors.Is(err, io.EOF)

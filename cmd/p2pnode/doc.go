@@ -30,8 +30,15 @@ func (a *app) docAt(use, short string, args cobra.PositionalArgs, f func(cmd *co
 	}}
 }
 
+// docNew is docAt for a command that adds a document. Like add, it creates the repo if needed.
+func (a *app) docNew(use, short string, args cobra.PositionalArgs, f func(cmd *cobra.Command, b *backend, args []string) error) *cobra.Command {
+	return &cobra.Command{Use: use, Short: short, Args: args, RunE: func(cmd *cobra.Command, args []string) error {
+		return a.withMade(cmd.Context(), func(b *backend) error { return f(cmd, b, args) })
+	}}
+}
+
 func docCreateCommand(a *app) *cobra.Command {
-	return a.docAt("create NAME", "Create a document and print its ID", cobra.ExactArgs(1),
+	return a.docNew("create NAME", "Create a document and print its ID", cobra.ExactArgs(1),
 		func(cmd *cobra.Command, b *backend, args []string) error {
 			d, err := b.CreateDoc(cmd.Context(), args[0])
 			if err != nil {
@@ -44,7 +51,7 @@ func docCreateCommand(a *app) *cobra.Command {
 // noteRecoverable says how to get back work that a removal has taken out of a document.
 func (a *app) noteRecoverable(d control.Doc) {
 	for _, heads := range d.Recoverable {
-		a.note("a removal or a removed manager may have taken work out of %s; the version before is saved: p2pnode doc fork %s NEW %s",
+		a.note("the removal of a member may have voided edits in %s; to recover the earlier version: p2pnode doc fork %s NEW %s",
 			cmp.Or(d.Name, d.ID), d.ID, strings.Join(heads, " "))
 	}
 }
@@ -126,7 +133,7 @@ func (a *app) edited(e control.Edited, err error) error {
 	}
 	return a.result(e, func() error {
 		if e.Commit == "" {
-			a.note("nothing has changed")
+			a.note("no changes")
 			return nil
 		}
 		return a.println(e.Commit)
@@ -145,7 +152,7 @@ func docEditCommand(a *app) *cobra.Command {
 		func(cmd *cobra.Command, b *backend, args []string) error {
 			text, converted := config.FromUTF16(a.stdin)
 			if converted {
-				a.note("the text is UTF-16, and is kept as UTF-8")
+				a.note("converted the text from UTF-16 to UTF-8")
 			}
 			return a.edited(b.PutText(cmd.Context(), pathOf(args), text))
 		})

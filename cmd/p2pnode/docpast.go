@@ -52,7 +52,7 @@ func docExportCommand(a *app) *cobra.Command {
 				return a.exportDoc(cmd.Context(), b, args[0], args[1])
 			}
 			if isTerminal(a.stdout) {
-				return usage("an archive is not for a terminal: redirect it to a file")
+				return usage("refusing to write an archive to a terminal: redirect the output to a file")
 			}
 			d, err := b.ExportDoc(cmd.Context(), args[0])
 			if err != nil {
@@ -114,11 +114,11 @@ func docCompactCommand(a *app) *cobra.Command {
 				return err
 			}
 			if c.Reason != "" {
-				a.note("nothing was forgotten: %s", c.Reason)
+				a.note("no history was discarded: %s", c.Reason)
 			}
 			a.checkRecoverable(cmd.Context(), b, args[0])
 			if n := len(c.Awaited); n > 0 {
-				a.note("%d more must edit the document, or compact it: %s", n, strings.Join(c.Awaited, " "))
+				a.note("waiting for %s to edit or compact the document: %s", count(n, "more writer"), strings.Join(c.Awaited, " "))
 			}
 			return a.result(c, func() error { return a.println(strconv.Itoa(c.Forgotten), cmp.Or(c.Horizon, "-")) })
 		})
@@ -133,7 +133,7 @@ func docCompactCommand(a *app) *cobra.Command {
 }
 
 func docImportCommand(a *app) *cobra.Command {
-	cmd := a.docAt("import FILE [NAME]", "Import an exported document and print its ID", cobra.RangeArgs(1, 2),
+	cmd := a.docNew("import FILE [NAME]", "Import an exported document and print its ID", cobra.RangeArgs(1, 2),
 		func(cmd *cobra.Command, b *backend, args []string) error {
 			in, name := a.stdin, ""
 			if len(args) > 1 {

@@ -24,10 +24,10 @@ func (a *app) awaitRole(ctx context.Context, b *backend, d control.Doc, deadline
 	for d.TicketState == "pending" {
 		switch {
 		case !b.online:
-			return fail(control.CodeUnreachable, "no daemon is running", "start one with p2pnode daemon")
+			return fail(control.CodeUnreachable, "no daemon is running", "start the daemon: p2pnode daemon")
 		case !deadline.IsZero() && time.Now().After(deadline):
 			return fail(control.CodeTimeout, "the ticket's issuer was not reached in time",
-				"the document can be read, and the daemon gets the role when the issuer is back")
+				"the document is readable; keep the daemon running to receive the role when the issuer is back online")
 		}
 		select {
 		case <-ctx.Done():
@@ -39,7 +39,7 @@ func (a *app) awaitRole(ctx context.Context, b *backend, d control.Doc, deadline
 		}
 	}
 	if d.TicketState == "refused" {
-		return fail(control.CodeAuth, "the ticket is used, too old or no longer valid", "the document can be read; ask for another ticket")
+		return fail(control.CodeAuth, "the ticket is already used, expired or revoked", "the document is readable; ask the issuer for a new ticket")
 	}
 	return d, nil
 }

@@ -35,7 +35,7 @@ func docSetCommand(a *app) *cobra.Command {
 		"detection."
 	cmd.Flags().StringVar(&kind, "type", "", "parse VALUE as number (rounded to 64 bits if needed), text or json")
 	cmd.SetFlagErrorFunc(func(cmd *cobra.Command, err error) error {
-		return &control.Error{Code: control.CodeUsage, Message: err.Error(), Hint: "a value that begins with - comes last, after --: p2pnode doc set NAME /PATH -- VALUE"}
+		return &control.Error{Code: control.CodeUsage, Message: err.Error(), Hint: "put -- before a value that begins with a dash: p2pnode doc set NAME /PATH -- VALUE"}
 	})
 	return cmd
 }
@@ -43,7 +43,7 @@ func docSetCommand(a *app) *cobra.Command {
 // typedValue is an argument as JSON, by the flag --type.
 func (a *app) typedValue(kind, arg string) (string, error) {
 	if !utf8.ValidString(arg) {
-		return "", usage("doc set: the value is not UTF-8")
+		return "", usage("invalid VALUE: not UTF-8")
 	}
 	switch kind {
 	case "":
@@ -55,7 +55,7 @@ func (a *app) typedValue(kind, arg string) (string, error) {
 		return string(text), err
 	case "json":
 		if !json.Valid([]byte(arg)) {
-			return "", usage("doc set: the value is not JSON: %s", whyNotJSON(arg))
+			return "", usage("invalid VALUE: not JSON: %s", whyNotJSON(arg))
 		}
 		return arg, nil
 	}
@@ -70,12 +70,12 @@ func (a *app) numberOf(arg string) (string, error) {
 	}
 	f, err := strconv.ParseFloat(arg, 64)
 	if err != nil || strings.Trim(arg, "0123456789+-.eE") != "" { // ParseFloat also takes NaN, Inf and hexadecimal
-		return "", usage("doc set: %q is not a decimal number that fits 64 bits, such as 42 or 1.5", arg)
+		return "", usage("invalid VALUE %q: use a decimal number that fits in 64 bits, such as 42 or 1.5", arg)
 	}
 	nearest := strconv.FormatFloat(f, 'e', -1, 64)
 	given, ok := new(big.Rat).SetString(arg)
 	if kept, _ := new(big.Rat).SetString(nearest); !ok || given.Cmp(kept) != 0 {
-		a.note("%s is rounded to %v", arg, f)
+		a.note("rounded %s to %v", arg, f)
 	}
 	return nearest, nil
 }
@@ -90,9 +90,9 @@ func (a *app) valueOf(arg string) (string, error) {
 		if keeps(arg) {
 			return arg, nil
 		}
-		a.note("%s is kept as text: as a value of another kind it would be read as something else; --type number stores a number", display(arg))
+		a.note("stored %s as text, because a number would not keep its exact spelling; use --type number to store a number", display(arg))
 	} else if regexp.MustCompile(`(?s)^\s*(\{.*:.*\}|\[.*[,"'“”].*\])\s*$`).MatchString(arg) {
-		a.note("the value is kept as text, since it is not JSON: %s", whyNotJSON(arg))
+		a.note("stored the value as text, because it is not valid JSON: %s", whyNotJSON(arg))
 	}
 	text, err := json.Marshal(arg)
 	return string(text), err
@@ -102,12 +102,12 @@ func (a *app) valueOf(arg string) (string, error) {
 func whyNotJSON(arg string) string {
 	var syntax *json.SyntaxError
 	if !errors.As(json.Unmarshal([]byte(arg), new(any)), &syntax) {
-		return "it is malformed"
+		return "syntax error"
 	}
 	return cmp.Or(suggest.Stray(arg[max(0, syntax.Offset-1):]), syntax.Error())
 }
 
-// keeps tells whether a number has the same digits when it is read again.
+// keeps reports whether a number has the same digits when it is read again.
 func keeps(number string) bool {
 	if n, err := strconv.ParseInt(number, 10, 64); err == nil {
 		return strconv.FormatInt(n, 10) == number

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -76,7 +77,7 @@ func (a *app) docOpen(ctx context.Context, b *backend, text string, o docOpenOpt
 	a.noteTicket(d)
 	a.noteRecoverable(d)
 	if b.online && b.node != nil {
-		a.note("the document is here; to send and receive later edits, run p2pnode daemon")
+		a.note("joined the document; to sync later edits, start the daemon: p2pnode daemon")
 	}
 	return a.result(d, func() error { return a.println(d.ID) })
 }
@@ -86,9 +87,9 @@ func (a *app) noteTicket(d control.Doc) {
 	name := display(cmp.Or(d.Name, d.ID))
 	switch d.TicketState {
 	case "pending":
-		a.note("%s can be read, but the ticket's role is pending: the node that made the ticket is away, and the daemon gets the role when it is back", name)
+		a.note("%s is readable, but the ticket's role is pending: the issuer is offline, and a running daemon receives the role when it is back", name)
 	case "refused":
-		a.note("%s can be read, but the ticket was refused: it is used, too old or no longer valid; ask for another one", name)
+		a.note("%s is readable, but the ticket was refused: it is already used, expired or revoked; ask the issuer for a new ticket", name)
 	}
 }
 
@@ -122,7 +123,7 @@ func docShareCommand(a *app) *cobra.Command {
 			}
 			ctx := cmd.Context()
 			if !a.servesDoc(ctx, route) {
-				return a.with(ctx, func(b *backend) error { return share(ctx, b) })
+				return a.with(ctx, func(b *backend) error { return explainUnserved(share(ctx, b), b, args[0]) })
 			}
 			return a.servingUntil(ctx, share, func(ctx context.Context, _ *backend) error { <-ctx.Done(); return nil })
 		},
@@ -131,6 +132,16 @@ func docShareCommand(a *app) *cobra.Command {
 	cmd.Flags().StringVar(&o.Author, "author", "", "public key (hex) of the author who gets the role")
 	route.register(cmd.Flags())
 	return cmd
+}
+
+// explainUnserved says what to do if doc share failed because nothing serves the document.
+func explainUnserved(err error, b *backend, doc string) error {
+	if b.online || err == nil || control.Explain(err).Code != control.CodeUnreachable {
+		return err
+	}
+	return &control.Error{Code: control.CodeUnreachable, Retryable: true,
+		Message: fmt.Sprintf("share %s: no daemon is running to serve the document", doc),
+		Hint:    "start the daemon first: p2pnode daemon; or run this command on a terminal, where it serves until Ctrl-C"}
 }
 
 // servesDoc reports whether doc share takes the place of a missing daemon. A script that has not asked for a route

@@ -52,7 +52,7 @@ func downloadsRmCommand(a *app) *cobra.Command {
 		Args:  cobra.ArbitraryArgs,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if all == (len(args) > 0) {
-				return usage("downloads rm: give either CIDs or --all")
+				return usage("downloads rm: specify either CIDs or --all")
 			}
 			return a.with(cmd.Context(), func(b *backend) error { return a.removeDownloads(cmd.Context(), b, args) })
 		},
@@ -94,6 +94,6 @@ func (a *app) noteDownloads(ctx context.Context, b *backend) {
 		n, bytes = n+1, bytes+d.Bytes
 	}
 	if n > 0 {
-		a.note("kept %s (%s): p2pnode downloads ls lists them, and p2pnode downloads rm gives them up", count(n, "unfinished download"), size(bytes))
+		a.note("kept %s (%s); to list: p2pnode downloads ls; to abandon: p2pnode downloads rm --all", count(n, "unfinished download"), size(bytes))
 	}
 }

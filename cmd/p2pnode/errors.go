@@ -46,17 +46,17 @@ func (a *app) classify(err error) *control.Error {
 		e.Code, e.Hint = control.CodeUsage, "see p2pnode --help"
 	case errors.As(err, &name):
 		e.Code = control.CodeCorrupt
-		e.Hint = "whoever made this directory made it to harm or by mistake; p2pnode cat reads single files of it"
+		e.Hint = "the directory is malformed or malicious; to read a single file: p2pnode cat CID/PATH"
 	case errors.As(err, &link):
-		e.Hint = "--symlinks makes it"
+		e.Hint = "use --symlinks to create the link"
 	case errors.As(err, &target):
-		e.Code, e.Hint = control.CodeUsage, "name another place with -o"
+		e.Code, e.Hint = control.CodeUsage, "choose another destination with -o"
 	case errors.As(err, &conf):
 		e.Code, e.Hint = control.CodeConfig, conf.Hint
 	case errors.Is(err, errSignal):
 		e.Code, e.Message, e.Hint = control.CodeInterrupted, "interrupted", ""
 	case e.Code == control.CodeGeneral && errors.As(err, &path) && errors.Is(err, fs.ErrPermission):
-		e.Hint = "see who owns " + display(path.Path)
+		e.Hint = "check the owner and permissions of " + display(path.Path)
 	}
 	if cause := mistyped(a.args, &e); cause != "" && conf == nil && !strings.Contains(e.Message, cause) {
 		e.Hint = strings.TrimSuffix(cause+"; "+e.Hint, "; ")
@@ -64,6 +64,7 @@ func (a *app) classify(err error) *control.Error {
 	if hint := misplacedTicket(a.args, &e); hint != "" {
 		e.Hint = hint
 	}
+	e.Message, e.Hint = a.asTyped(&e), a.forRepo(e.Hint)
 	return &e
 }
 
@@ -87,10 +88,10 @@ func mistyped(args []string, e *control.Error) string {
 			return stray
 		}
 		if strings.Contains(arg, "Program Files/Git/") {
-			return "Git Bash has turned an argument that begins with / into a Windows path: set MSYS_NO_PATHCONV=1"
+			return "Git Bash converted an argument that begins with / to a Windows path: set MSYS_NO_PATHCONV=1"
 		}
 		if strings.Contains(arg, `\`) && (filepath.Separator != '\\' || !local) {
-			return "a backslash does not separate names here: use /"
+			return "a backslash is not a path separator here: use /"
 		}
 	}
 	return ""
@@ -110,7 +111,7 @@ func (a *app) each(ctx context.Context, args []string, f func(arg string) error)
 		if len(args) == 1 || ctx.Err() != nil || code == control.CodeUnreachable || code == control.CodeFull {
 			return err
 		}
-		fmt.Fprintf(a.stderr, "p2pnode: %s: %s\n", display(arg), display(strings.ReplaceAll(err.Error(), "\n", "; ")))
+		fmt.Fprintf(a.stderr, "p2pnode: %s: %s\n", display(arg), display(strings.ReplaceAll(a.asTyped(control.Explain(err)), "\n", "; ")))
 		if failed++; first == nil {
 			first = err
 		}
@@ -119,7 +120,7 @@ func (a *app) each(ctx context.Context, args []string, f func(arg string) error)
 		return first
 	}
 	return &control.Error{Code: control.CodePartial, Retryable: true,
-		Message: fmt.Sprintf("failed: %d of %s; the first: %v", failed, count(len(args), "argument"), first)}
+		Message: fmt.Sprintf("%d of %s failed; first error: %v", failed, count(len(args), "argument"), first)}
 }
 
 // report prints an error and returns the exit code.
@@ -146,7 +147,7 @@ func (a *app) report(err error) int {
 }
 
 // errLeftOut means that all is done but for what stderr and the result have named.
-var errLeftOut = errors.New("something was left out")
+var errLeftOut = errors.New("some entries were skipped")
 
 // errSignal is the cause of a context that a signal has ended.
 var errSignal = fmt.Errorf("interrupted: %w", context.Canceled)

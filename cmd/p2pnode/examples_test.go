@@ -13,13 +13,15 @@ import (
 // parsedOnly returns the examples that TestExamplesRun must not execute, each with its reason.
 func parsedOnly() map[string]string {
 	return map[string]string{
-		"p2pnode share --internet photos":    "contacts the public IPFS network",
-		"p2pnode doc share notes --internet": "contacts the public IPFS network",
-		"p2pnode daemon --network ipfs":      "contacts the public IPFS network",
-		"p2pnode ui":                         "opens a browser",
-		"p2pnode doc watch notes":            "never ends",
-		"p2pnode offers --follow":            "never ends",
-		"p2pnode demo":                       "never ends",
+		"p2pnode share --internet photos":     "contacts the public IPFS network",
+		"p2pnode doc share notes --internet":  "contacts the public IPFS network",
+		"p2pnode daemon --network ipfs":       "contacts the public IPFS network",
+		"p2pnode share --port-mapping photos": "contacts the router",
+		"p2pnode get --port-mapping TICKET":   "contacts the router",
+		"p2pnode ui":                          "opens a browser",
+		"p2pnode doc watch notes":             "never ends",
+		"p2pnode offers --follow":             "never ends",
+		"p2pnode demo":                        "never ends",
 	}
 }
 

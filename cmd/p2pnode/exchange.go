@@ -105,6 +105,11 @@ func trafficOf(st control.Stat) []traffic {
 	return list
 }
 
+// stateText returns the table's word for a state, whose spelling in JSON is fixed.
+func stateText(state string) string {
+	return map[string]string{"silent": "stalled", "chokes us": "choking this node", "waits": "choked"}[state]
+}
+
 func (a *app) printTraffic(all exchanged) error {
 	if text := limitsText(all.Limits); text != "" {
 		if err := a.println("limits: " + text); err != nil {
@@ -112,7 +117,7 @@ func (a *app) printTraffic(all exchanged) error {
 		}
 	}
 	w := tabwriter.NewWriter(a.stdout, 0, 0, 2, ' ', tabwriter.AlignRight)
-	fmt.Fprintln(w, "in\ttwice\tby name\tout\tout ÷ in\trate\tround trip\t  peer")
+	fmt.Fprintln(w, "in\tduplicate\tbitswap blocks\tout\tout/in\trate\tRTT\t  peer")
 	for _, t := range all.Peers {
 		ratio := "–"
 		if t.BytesIn > 0 {
@@ -120,7 +125,7 @@ func (a *app) printTraffic(all exchanged) error {
 		}
 		name := t.Peer
 		if t.State != "" {
-			name += " (" + t.State + ")"
+			name += " (" + stateText(t.State) + ")"
 		}
 		fmt.Fprintf(w, "%s\t%s\t%d\t%s\t%s\t%s/s\t%v\t  %s\n", size(t.BytesIn), size(t.BytesDup), t.BlocksByName, size(t.BytesOut), ratio,
 			size(int64(t.Rate)), time.Duration(t.RTTNS).Round(time.Millisecond/10), name)

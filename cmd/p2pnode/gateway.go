@@ -79,7 +79,7 @@ func (d *daemon) listenGateway() (net.Listener, error) {
 	if d.config.GatewayFixedPort {
 		l, err := gateway.ListenFixed(addr)
 		if err != nil {
-			return nil, invalid("end what has the port, or choose another: p2pnode config explain gateway", "open the gateway: %v", err)
+			return nil, invalid("stop the program that uses the port, or choose another with --gateway HOST:PORT", "open the gateway: %v", err)
 		}
 		return l, nil
 	}
@@ -89,7 +89,7 @@ func (d *daemon) listenGateway() (net.Listener, error) {
 	}
 	_, port, _ := net.SplitHostPort(addr) // it was checked
 	if got := strconv.Itoa(l.Addr().(*net.TCPAddr).Port); d.config.IsSet("gateway") && port != "0" && got != port {
-		d.log.Warn("the gateway's port is taken, so it has another; gateway_fixed_port = true makes this an error", "wanted", addr, "has", l.Addr())
+		d.log.Warn("gateway port is taken, using the next free one; set gateway_fixed_port to fail instead", "wanted", addr, "has", l.Addr())
 	}
 	return l, nil
 }
@@ -129,5 +129,5 @@ func (s stored) Get(ctx context.Context, c cid.Cid) (block.Block, error) {
 // session is a fetch for the gateway, which tells what it is doing.
 type session struct{ *node.Session }
 
-// Phase implements what gateway.New asks for.
+// Phase returns the fetch's phase, for the gateway's error pages.
 func (s session) Phase() string { return s.Progress().Phase }

@@ -70,8 +70,8 @@ func (a *app) verify(ctx context.Context, b *backend) error {
 	}
 	if r.Corrupt > r.Repaired || r.Missing > 0 {
 		return &control.Error{Code: control.CodeCorrupt,
-			Message: fmt.Sprintf("damaged: %d of %s; missing of what is pinned: %s", r.Corrupt-r.Repaired, count(r.Blocks, "block"), count(r.Missing, "block")),
-			Hint:    "what is damaged is in quarantine; p2pnode pin add CID fetches what is missing again"}
+			Message: fmt.Sprintf("verify repo: %d of %s damaged, %s missing", r.Corrupt-r.Repaired, count(r.Blocks, "block"), count(r.Missing, "pinned block")),
+			Hint:    "damaged blocks are quarantined; to fetch a pin's missing blocks, with the daemon running: p2pnode pin add CID"}
 	}
 	return a.result(r, func() error { return a.printFlat(r) })
 }

@@ -47,7 +47,11 @@ func getCommand(a *app) *cobra.Command {
 			if args = joinTicket(args); isTicket(args[0]) {
 				return a.getTickets(cmd.Context(), args[0], o)
 			}
-			var err error
+			_, err := unixfs.ParsePath(args[0])
+			if err != nil { // reported even without a repo
+				return &control.Error{Code: control.CodeUsage, Message: err.Error(),
+					Hint: "a REF is a CID, CID/path, or a ticket that begins with p2pget"}
+			}
 			if o.repo, err = a.repo(); err != nil {
 				return err
 			}
@@ -83,23 +87,14 @@ func (a *app) get(ctx context.Context, b *backend, ref, name string, o getOption
 	if err != nil {
 		return err
 	}
-	m := a.meter("get")
-	defer m.end()
-	id, unwatch := watch(ctx, b, m)
-	defer unwatch()
-	tree, err := b.Get(ctx, control.Ref{Ref: ref, Timeout: o.timeout}, id)
-	if err != nil {
-		return err
-	}
-	defer tree.Close()
-	m.total.Store(max(0, tree.Data.Size))
-	keep := resume.begin(out, o.foreign)
-	done, err := extract.To(out, tree, extract.Options{Name: path.Base(name), Symlinks: o.symlinks, Progress: m, Keep: keep})
-	unwatch()
-	m.end()
-	if err == nil && len(done.Kept) == 0 || done.InPlace { // the next run must replace what is half written in place
-		resume.finish()
-	}
+	done, err := a.fetchTree(ctx, b, control.Ref{Ref: ref, Timeout: o.timeout}, func(tree *control.Tree, m *meter) (extract.Result, error) {
+		keep := resume.begin(out, o.foreign)
+		done, err := extract.To(out, tree, extract.Options{Name: path.Base(name), Symlinks: o.symlinks, Progress: m, Keep: keep})
+		if err == nil && len(done.Kept) == 0 || done.InPlace { // the next run must replace what is half written in place
+			resume.finish()
+		}
+		return done, err
+	})
 	if err != nil {
 		return err
 	}
@@ -111,42 +106,47 @@ func (a *app) get(ctx context.Context, b *backend, ref, name string, o getOption
 
 // getStream is get to standard output, which then carries no JSON result.
 func (a *app) getStream(ctx context.Context, b *backend, ref, name string, o getOptions) error {
+	isTar := false
+	done, err := a.fetchTree(ctx, b, control.Ref{Ref: ref, Timeout: o.timeout}, func(tree *control.Tree, m *meter) (extract.Result, error) {
+		return extract.Stream(a.stdout, tree, extract.Options{Name: name, Symlinks: o.symlinks, Progress: m}, func() error {
+			if isTar = true; isTerminal(a.stdout) {
+				return usage("%s is a folder: refusing to write a tar archive to a terminal; pipe the output to tar x, or use -o FOLDER", name)
+			}
+			return nil
+		})
+	})
+	if err == nil && isTar {
+		a.noteSkipped(done, o)
+		a.note("wrote the folder %s as a tar archive: %s, %s", name, count(done.Files, "file"), size(done.Bytes))
+	}
+	return err
+}
+
+// fetchTree starts a download and passes it to write. The progress display has ended when it returns.
+func (a *app) fetchTree(ctx context.Context, b *backend, ref control.Ref, write func(*control.Tree, *meter) (extract.Result, error)) (extract.Result, error) {
 	m := a.meter("get")
 	defer m.end()
 	id, unwatch := watch(ctx, b, m)
 	defer unwatch()
-	tree, err := b.Get(ctx, control.Ref{Ref: ref, Timeout: o.timeout}, id)
+	tree, err := b.Get(ctx, ref, id)
 	if err != nil {
-		return err
+		return extract.Result{}, err
 	}
 	defer tree.Close()
 	m.total.Store(max(0, tree.Data.Size))
-	isTar := false
-	done, err := extract.Stream(a.stdout, tree, extract.Options{Name: name, Symlinks: o.symlinks, Progress: m}, func() error {
-		if isTar = true; isTerminal(a.stdout) {
-			return usage("%s is a folder, and its tar is not for a terminal: pipe it to tar x, or name a folder with -o", name)
-		}
-		return nil
-	})
-	unwatch()
-	m.end()
-	if err == nil && isTar {
-		a.noteSkipped(done, o)
-		a.note("%s is a folder: wrote its content as a tar, %s, %s", name, count(done.Files, "file"), size(done.Bytes))
-	}
-	return err
+	return write(tree, m)
 }
 
 // noteSkipped counts the entries that a get passes over by design.
 func (a *app) noteSkipped(done extract.Result, o getOptions) {
 	switch links := done.Skipped - len(done.Unlinked); {
 	case links > 0 && o.symlinks:
-		a.note("skipped %s to places outside", count(links, "symbolic link"))
+		a.note("skipped %s pointing outside the destination", count(links, "symbolic link"))
 	case links > 0:
-		a.note("skipped %s; --symlinks makes those that stay inside", count(links, "symbolic link"))
+		a.note("skipped %s; use --symlinks to create links that stay inside the destination", count(links, "symbolic link"))
 	}
 	if done.Parts > 0 {
-		a.note("skipped %s that another get had not finished", count(done.Parts, "file"))
+		a.note("skipped %s left by another get", count(done.Parts, "partial file"))
 	}
 }
 
@@ -154,20 +154,20 @@ func (a *app) noteSkipped(done extract.Result, o getOptions) {
 func (a *app) printGot(done extract.Result, o getOptions) error {
 	a.noteSkipped(done, o)
 	for _, r := range done.Renamed {
-		fmt.Fprintf(a.stderr, "p2pnode: renamed %s to %s: the file system cannot hold that name\n", display(r.From), display(r.To))
+		fmt.Fprintf(a.stderr, "p2pnode: renamed %s to %s: the file system does not allow that name\n", display(r.From), display(r.To))
 	}
 	for _, name := range done.Unlinked {
-		fmt.Fprintf(a.stderr, "p2pnode: skipped %s: symbolic links cannot be made there\n", display(name))
+		fmt.Fprintf(a.stderr, "p2pnode: skipped %s: the destination does not support symbolic links\n", display(name))
 	}
 	if done.Exposed > 0 {
-		a.note("the file system keeps no permissions: other users may be able to read %s", count(done.Exposed, "private file"))
+		a.note("the file system does not support permissions: other users may be able to read %s", count(done.Exposed, "private file"))
 	}
 	for _, name := range done.LeftOut {
-		fmt.Fprintf(a.stderr, "p2pnode: left out %s: there is another file of that name but for its case or accents, which %s does not tell apart\n",
+		fmt.Fprintf(a.stderr, "p2pnode: left out %s: its name differs from another only in case or accents, which the file system of %s ignores\n",
 			display(name), display(done.Out))
 	}
 	for _, name := range done.Kept {
-		fmt.Fprintf(a.stderr, "p2pnode: left out %s: a different file of that name is there; move it away and repeat the command\n", display(name))
+		fmt.Fprintf(a.stderr, "p2pnode: left out %s: a different file with that name exists; move it and repeat the command\n", display(name))
 	}
 	err := a.result(done, func() error {
 		if !a.quiet {
@@ -202,7 +202,7 @@ func outName(ref, name string, o getOptions) (string, error) {
 		return o.out, nil
 	}
 	if err := extract.CheckName(name); err != nil {
-		return "", usage("%q cannot be a file name (%v): say where to write with -o", name, err)
+		return "", usage("%q is not a valid file name (%v): choose a destination with -o", name, err)
 	}
 	return filepath.Join(o.dir, extract.Fit(filepath.Clean(o.dir), name)), nil
 }

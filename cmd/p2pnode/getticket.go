@@ -53,7 +53,7 @@ func (a *app) getTickets(ctx context.Context, arg string, o getOptions) error {
 		return err
 	}
 	if o.several = len(texts) > 1; o.several && o.out == "-" {
-		return usage("-o - takes one ticket, and there are %d", len(texts))
+		return usage("-o - accepts one ticket, got %d", len(texts))
 	}
 	labels := make([]string, len(texts)) // an error must not quote a ticket
 	for i := range texts {
@@ -108,9 +108,9 @@ func (a *app) onTicket(ctx context.Context, text string, route *routeFlags, f fu
 		return drop()
 	}
 	if e := control.Explain(err); e.Code == control.CodeNotFound && errors.Is(err, block.ErrNotFound) && e.Retryable {
-		later := "; try again when whoever shares it is there"
+		later := "; try again when the sender is online"
 		if !empty {
-			later = "; what has arrived is kept for 7 days, and the same command resumes when a peer has the rest"
+			later = "; the received data is kept for 7 days: repeat the command to resume"
 		}
 		again := *e
 		again.Hint = strings.TrimPrefix(again.Hint+later, "; ")
@@ -129,14 +129,14 @@ func checkGiven(name string, goesOn bool) error {
 	what := ""
 	switch {
 	case strings.HasPrefix(filepath.Base(name), "."):
-		what = "is a hidden name"
+		what = "the sender chose a hidden name"
 	case err == nil && !(goesOn && info.IsDir()):
-		what = "is there already"
+		what = "the destination already exists"
 	default:
 		return nil
 	}
-	refused := usage("get %s: it %s", display(name), what)
-	refused.Hint = "say where to write with -o; a folder is merged into one that is there, and a file replaces a file"
+	refused := usage("get %s: %s", display(name), what)
+	refused.Hint = "choose a destination with -o, which replaces an existing file or merges into an existing folder"
 	return refused
 }
 
@@ -163,7 +163,7 @@ func (a *app) getOpened(ctx context.Context, b *backend, t ticket.Ticket, s cont
 	}
 	root, err := cid.Decode(s.Cid)
 	if err == nil {
-		b.node.Part(ctx, root, func() { a.note("passing it on to others who fetch it, for a while; Ctrl-C ends that") })
+		b.node.Part(ctx, root, func() { a.note("seeding to other downloaders for a short time; press Ctrl-C to stop") })
 	}
 	return err
 }

@@ -19,7 +19,7 @@ func defaultRepo() (string, error) {
 	below, err := filepath.Rel(xdg.Home, xdg.DataHome)
 	u, unknown := user.Current()
 	if err != nil || unknown != nil || !filepath.IsAbs(u.HomeDir) || u.HomeDir == filepath.Dir(u.HomeDir) {
-		return "", &control.Error{Code: control.CodeNoRepo, Message: "no home folder is known, and so no repo",
+		return "", &control.Error{Code: control.CodeNoRepo, Message: "locate the repo: the home folder is unknown",
 			Hint: "set HOME, or name the repo with --repo or $" + repoVar}
 	}
 	return filepath.Join(u.HomeDir, below, "p2pnode"), nil

@@ -28,7 +28,7 @@ func initCommand(a *app) *cobra.Command {
 				Made bool   `json:"made"`
 			}{dir, made}, func() error {
 				if !made {
-					a.note("there is a repo already")
+					a.note("the repo already exists")
 				}
 				return a.println(dir)
 			})
@@ -46,7 +46,7 @@ func (a *app) withMade(ctx context.Context, f func(*backend) error) error {
 		if _, err := node.Init(dir); err != nil {
 			return err
 		}
-		a.note("made a repo in %s", display(dir))
+		a.note("created a repo in %s", display(dir))
 	}
 	return a.with(ctx, f)
 }

@@ -5,6 +5,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/p2pnode/p2pnode/control"
 	"github.com/p2pnode/p2pnode/internal/app/config"
 	"github.com/p2pnode/p2pnode/internal/bitrate"
 	"github.com/p2pnode/p2pnode/node"
@@ -37,7 +38,7 @@ func limitCommand(a *app) *cobra.Command {
 					continue
 				}
 				if _, err := config.ParseLimit(text); err != nil {
-					return usage("--%s: %v", name, err)
+					return usage("invalid --%s: %v", name, err)
 				}
 				set["limit_"+name] = text
 			}
@@ -57,6 +58,10 @@ func limitCommand(a *app) *cobra.Command {
 // limit changes what set has, which is valid, and prints what holds then.
 func (a *app) limit(cmd *cobra.Command, set map[string]string, save bool) error {
 	c, err := a.daemon(cmd.Context())
+	if e := control.Explain(err); e != nil && e.Code == control.CodeUnreachable && len(set) > 0 {
+		e.Hint += "; or set limit_up or limit_down for its next start: p2pnode config set KEY RATE"
+		return e
+	}
 	if err != nil {
 		return err
 	}
@@ -79,10 +84,10 @@ func (a *app) limit(cmd *cobra.Command, set map[string]string, save bool) error 
 	switch {
 	case save:
 		if err := a.saveSettings(set); err != nil {
-			return fmt.Errorf("save limits, which hold until the daemon ends: %w", err)
+			return fmt.Errorf("save limits (they apply until the daemon stops): %w", err)
 		}
 	case len(set) > 0:
-		a.note("not saved: it holds until the daemon ends")
+		a.note("the change lasts until the daemon stops; use --save to keep it")
 	}
 	return a.result(limited{l, save}, func() error {
 		return a.lines([]string{"up    " + limitText(l.UpBytesPerSec), "down  " + limitText(l.DownBytesPerSec)})

@@ -1,7 +1,9 @@
 package main
 
 import (
+	"bytes"
 	"fmt"
+	"io"
 	"log"
 	"log/slog"
 	"net/url"
@@ -24,7 +26,35 @@ func (a *app) logger(c *config.Config) *slog.Logger {
 	} else {
 		a.log = logs.NewHandler(slog.NewTextHandler(a.stderr, o))
 	}
-	return slog.New(a.log)
+	logger := slog.New(a.log)
+	divertMDNSLog(logger)
+	return logger
+}
+
+// divertMDNSLog turns the output of the mDNS library into debug records. The library has no logger
+// option, and prints to the standard logger whenever a machine lacks IPv4 or IPv6 multicast.
+func divertMDNSLog(to *slog.Logger) {
+	rest := log.Writer()
+	if earlier, ok := rest.(mdnsLog); ok {
+		rest = earlier.rest
+	}
+	log.SetOutput(mdnsLog{to, rest})
+}
+
+// mdnsLog is an output of the standard logger, which calls Write once per message.
+type mdnsLog struct {
+	to   *slog.Logger
+	rest io.Writer
+}
+
+func (m mdnsLog) Write(message []byte) (int, error) {
+	for _, mark := range []string{"[zeroconf] ", "[ERR] zeroconf: ", "[WARN] mdns: ", "failed to unregister: "} {
+		if i := bytes.Index(message, []byte(mark)); i >= 0 {
+			m.to.Debug("mDNS library", "message", string(bytes.TrimSpace(message[i:])))
+			return len(message), nil
+		}
+	}
+	return m.rest.Write(message)
 }
 
 // escapeLibraryLogs escapes control characters in the global loggers of libraries, which quote peers.

@@ -1,13 +1,13 @@
-// Command p2pnode is the face of a node at the command line: it starts daemons,
-// adds and fetches files, and tells how things are.
+// Command p2pnode shares files and documents between peers, and runs the node
+// as a daemon. "p2pnode --help" lists its commands, and docs/cli.md is the
+// reference.
 //
-// It is not where anything is decided: every command is a call of the control
-// API, on the socket of a running daemon, or, when none runs, on the repo
-// itself in memory.
+// Commands call the control API: over the socket of a running daemon, or in
+// memory on the repo if none runs.
 //
-// Invariant: standard output carries data only, and the exit code tells what
-// kind of failure there was (errors.go). Whatever a stranger has named reaches
-// neither the terminal nor a path of the file system unchecked.
+// Invariant: standard output carries only data, and the exit code gives the
+// class of a failure (errors.go). Names from peers are checked before they
+// reach the terminal or the file system.
 package main
 
 import "os"

@@ -106,7 +106,8 @@ func findCommand(a *app) *cobra.Command {
 				found++
 			}
 			if found == 0 {
-				return &control.Error{Code: control.CodeNotFound, Message: "no peer says that it has " + args[0], Retryable: true}
+				return &control.Error{Code: control.CodeNotFound, Message: "no provider found for " + args[0], Retryable: true,
+					Hint: "to diagnose the search: p2pnode doctor CID"}
 			}
 			return a.end()
 		},
@@ -134,7 +135,7 @@ func provideCommand(a *app) *cobra.Command {
 					done[arg] = err == nil
 				}
 			}
-			return a.orderOf(cmd.Context(), c, args, "the network is being told of %s", func(c *control.Client, ctx context.Context, arg string) error {
+			return a.orderOf(cmd.Context(), c, args, "publishing a provider record for %s", func(c *control.Client, ctx context.Context, arg string) error {
 				if done[arg] {
 					return nil
 				}

@@ -29,11 +29,16 @@ func (a *app) println(fields ...string) error {
 	return err
 }
 
-// note tells something that is no data, unless nothing shall be told.
+// note prints a message on standard error, unless --quiet is set.
 func (a *app) note(format string, args ...any) {
 	if !a.quiet {
-		fmt.Fprintf(a.stderr, "p2pnode: %s\n", display(fmt.Sprintf(format, args...)))
+		a.warn(format, args...)
 	}
+}
+
+// warn is a note that --quiet does not suppress.
+func (a *app) warn(format string, args ...any) {
+	fmt.Fprintf(a.stderr, "p2pnode: %s\n", display(a.forRepo(fmt.Sprintf(format, args...))))
 }
 
 // emit prints an event in JSON.

@@ -22,7 +22,7 @@ func TestReport(t *testing.T) {
 		{errors.New("boom\x1b"), true, false, 1, "", "p2pnode: error: boom\\x1b\n"},
 		{errors.New("unknown flag"), false, false, 2, "", "p2pnode: error: unknown flag\nhint: see p2pnode --help\n"},
 		{errors.Join(errors.New("a"), errors.New("b")), true, false, 1, "", "p2pnode: error: a; b\n"},
-		{&extract.NameError{Path: "x", What: "bad"}, true, false, 7, "", "p2pnode: error: extract x: bad\nhint: whoever made this directory made it to harm or by mistake; p2pnode cat reads single files of it\n"},
+		{&extract.NameError{Path: "x", What: "bad"}, true, false, 7, "", "p2pnode: error: extract x: bad\nhint: the directory is malformed or malicious; to read a single file: p2pnode cat CID/PATH\n"},
 		{errSignal, true, false, 130, "", "p2pnode: error: interrupted\n"},
 		{&control.Error{Code: 3, Message: "half"}, true, true, 3, `{"v":1,"type":"error","code":3,"message":"half"}` + "\n", "p2pnode: error: half\n"},
 	} {

@@ -174,7 +174,7 @@ func (m *meter) text() string {
 		parts = append(parts, fmt.Sprintf("%d of %s", p.PiecesHere, count(int64(p.Pieces), "piece")))
 	}
 	if p != nil && p.PiecesAsked > 0 {
-		parts = append(parts, fmt.Sprintf("%d on their way", p.PiecesAsked))
+		parts = append(parts, fmt.Sprintf("%d requested", p.PiecesAsked))
 	}
 	return strings.Join(parts, ", ") + sourcesText(p)
 }

@@ -20,7 +20,7 @@ type received struct {
 	control.Receiver
 }
 
-// serveShares tells who fetches what is shared, until ctx ends or nothing is shared any more.
+// serveShares tells who fetches what is shared, until ctx ends or no shares are left.
 func (a *app) serveShares(ctx context.Context, b *backend) error {
 	tick := time.NewTicker(receiversInterval)
 	defer tick.Stop()
@@ -41,7 +41,7 @@ func (a *app) serveShares(ctx context.Context, b *backend) error {
 			busy := slices.ContainsFunc(s.Receivers, func(r control.Receiver) bool { return !r.Done() })
 			if s.Out && busy && !out[s.Cid] && !a.json {
 				a.clear(live)
-				a.note("all parts of %s are out: those who fetch it have them from each other if you end this now", nameOf(s))
+				a.note("the downloaders together have all of %s and can finish without this node", nameOf(s))
 			}
 			out[s.Cid] = s.Out
 			for _, r := range s.Receivers {
@@ -60,7 +60,7 @@ func (a *app) serveShares(ctx context.Context, b *backend) error {
 			fmt.Fprint(a.stderr, line)
 		}
 		if shares == 0 {
-			a.note("nothing is shared any more")
+			a.note("no shares are left")
 			return nil
 		}
 		select {
@@ -82,7 +82,7 @@ func (a *app) tellReceiver(s control.Share, r, before control.Receiver, live boo
 	switch {
 	case r.Done() && !before.Done():
 		a.clear(live)
-		a.note("%s has %s", shortPeer(r.Peer), nameOf(s))
+		a.note("%s has downloaded %s", shortPeer(r.Peer), nameOf(s))
 	case before.Peer == "":
 		a.clear(live)
 		a.note("%s fetches %s", shortPeer(r.Peer), nameOf(s))

@@ -45,7 +45,7 @@ func relayDenyCommand(a *app) *cobra.Command {
 			"reservations and circuits. After the last one is removed, the relay admits no peer.",
 		Args: cobra.MinimumNArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			open := invalid("p2pnode relay allow PEER starts one; p2pnode peers ban PEER shuts out a single peer",
+			open := invalid("to start a list: p2pnode relay allow PEER; to block a single peer: p2pnode peers ban PEER",
 				"the relay has no allow-list: it serves its whole network")
 			return a.editAllowed(cmd.Context(), args, func(list []peer.ID, id peer.ID) []peer.ID {
 				return slices.DeleteFunc(list, func(listed peer.ID) bool { return listed == id })
@@ -90,7 +90,7 @@ func (a *app) editAllowed(ctx context.Context, args []string, edit func([]peer.I
 	}
 	switch {
 	case !running:
-		a.note("saved: it holds from the next start of p2pnode daemon --relay")
+		a.note("saved; the change takes effect at the next start of p2pnode daemon --relay")
 	case config.FormatAllowed(current.Allow) != config.FormatAllowed(saved.Allow):
 		a.note("the daemon's list differs from config.toml's: --relay-allow or $P2PNODE_RELAY_ALLOW overrides the file at the next start")
 	}
@@ -137,12 +137,12 @@ func relayLimitCommand(a *app) *cobra.Command {
 					continue
 				}
 				if _, err := config.ParseRelayRate(f.text); err != nil {
-					return usage("--%s: %v", f.name, err)
+					return usage("invalid --%s: %v", f.name, err)
 				}
 				set[f.key] = f.text
 			}
 			if len(set) == 0 {
-				return usage("relay limit needs --all or --peer; p2pnode status prints the rates")
+				return usage("relay limit needs --all or --peer; to show the saved rates: p2pnode config list")
 			}
 			return a.limitRelay(cmd.Context(), set)
 		},
@@ -173,7 +173,7 @@ func (a *app) limitRelay(ctx context.Context, set map[string]string) error {
 			return err
 		}
 		current = cfg.RelayPolicy()
-		a.note("saved: it holds from the next start of p2pnode daemon --relay")
+		a.note("saved; the change takes effect at the next start of p2pnode daemon --relay")
 	}
 	return a.printRelayPolicy(current)
 }
@@ -211,5 +211,5 @@ func allowedText(list []peer.ID) (lines []string) {
 }
 
 func ratesText(p node.RelayPolicy) string {
-	return limitText(max(p.BytesPerSec, 0)) + " in all, " + limitText(max(p.PeerBytesPerSec, 0)) + " per peer"
+	return limitText(max(p.BytesPerSec, 0)) + " total, " + limitText(max(p.PeerBytesPerSec, 0)) + " per peer"
 }

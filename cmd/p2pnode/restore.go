@@ -70,21 +70,21 @@ func (a *app) noteRestored(r node.RestoreResult, o node.RestoreOptions) {
 		a.note("restored %s", count(r.Docs, "document"))
 	}
 	if !r.PinsKnown {
-		a.note("not all old pins are known: what nothing links to is pinned as \"restored\", and p2pnode pin rm CID lets go of what was garbage")
+		a.note("the old pin list is incomplete, so every root found is pinned as \"restored\"; to remove an unwanted one: p2pnode pin rm CID")
 	}
 	if r.Private > 0 {
-		a.note("%s neither announced nor served, as the content may have been private: p2pnode pin add CID publishes one", count(r.Private, "pin"))
+		a.note("%s will not be advertised or served, because the content may be private; to publish one: p2pnode pin add CID", count(r.Private, "pin"))
 	}
 	if r.Incomplete > 0 {
-		a.note("of %s something is missing: what is whole below is pinned, and p2pnode pin add CID fetches the rest", count(r.Incomplete, "root"))
+		a.note("blocks are missing below %s, so only the complete parts are pinned; to fetch the rest, with the daemon running: p2pnode pin add CID", count(r.Incomplete, "root"))
 	}
 	if r.BadBytes > 0 {
-		a.note("%s were no good block", count(r.BadBytes, "byte"))
+		a.note("skipped %s of damaged data", count(r.BadBytes, "byte"))
 	}
 	if !o.Key {
-		a.note("not restored: the private key, to which tickets and roles in documents belong (--key)")
+		a.note("not restored: the private key, which tickets and document roles depend on (use --key)")
 	}
 	if !o.Settings {
-		a.note("not restored: settings (--settings)")
+		a.note("not restored: settings (use --settings)")
 	}
 }

@@ -41,7 +41,7 @@ func newRoot(a *app) *cobra.Command {
 			case "auto", "plain", "none":
 				return a.applyWait(cmd)
 			}
-			return usage("--progress is auto, plain or none, not %q", a.progress)
+			return usage("invalid --progress %q: use auto, plain or none", a.progress)
 		},
 	}
 	root.SetOut(a.stdout)
@@ -57,9 +57,7 @@ func newRoot(a *app) *cobra.Command {
 	root.SetHelpCommand(helpCommand())
 	root.InitDefaultHelpCmd()
 	root.InitDefaultCompletionCmd("completion")
-	root.SetFlagErrorFunc(func(cmd *cobra.Command, err error) error {
-		return &control.Error{Code: control.CodeUsage, Message: err.Error(), Hint: seeHelp(cmd)}
-	})
+	root.SetFlagErrorFunc(flagError)
 	explainArgs(root)
 	addWaitFlags(root)
 	addExamples(root)
@@ -96,8 +94,17 @@ func unknownCommand(cmd *cobra.Command, name string) error {
 	return err
 }
 
-// nearest is the command whose name has one letter more, less or other, or the
-// same letters in another order; names are too short to look further.
+// synonyms maps the command names of other programs to the ones that do the same here.
+func synonyms() map[string]string {
+	return map[string]string{
+		"send": "share", "upload": "share", "receive": "get", "download": "get", "fetch": "get",
+		"start": "daemon", "run": "daemon", "serve": "daemon", "shutdown": "stop",
+		"list": "ls", "ls": "list", "show": "get", "remove": "rm", "delete": "rm", "new": "create", "join": "open",
+	}
+}
+
+// nearest returns the subcommand that name probably means: a synonym, an anagram, or a name one edit away.
+// Names are too short to look further.
 func nearest(cmd *cobra.Command, name string) string {
 	letters := func(s string) string {
 		b := []byte(s)
@@ -105,7 +112,7 @@ func nearest(cmd *cobra.Command, name string) string {
 		return string(b)
 	}
 	for _, c := range cmd.Commands() {
-		if letters(c.Name()) == letters(name) {
+		if c.Name() == synonyms()[name] || letters(c.Name()) == letters(name) {
 			return c.Name()
 		}
 	}
@@ -198,7 +205,7 @@ func needCommand(cmd *cobra.Command, args []string) error {
 	if len(args) > 0 {
 		return unknownCommand(cmd, args[0])
 	}
-	err := usage("%s needs a command of its own", shortPath(cmd))
+	err := usage("%s: missing subcommand", shortPath(cmd))
 	err.Hint = seeHelp(cmd)
 	return err
 }

@@ -63,12 +63,12 @@ func (a *app) noteRoute(r control.Route, flags *routeFlags) {
 func describeRoute(r control.Route, flags *routeFlags) string {
 	var wider []string
 	if !flags.internet && r.Works != route.MostHomes {
-		wider = append(wider, "--internet reaches most homes")
+		wider = append(wider, "--internet (works behind most home NATs)")
 	}
 	if !flags.PortMapping {
-		wider = append(wider, "--port-mapping reaches all, if the router grants a port")
+		wider = append(wider, "--port-mapping (if the router supports it)")
 	}
-	advice := strings.Join(append(wider, "--via RELAY reaches all, through a machine that runs p2pnode daemon --relay"), "; ")
+	advice := "to reach more receivers, use " + strings.Join(append(wider, "--via RELAY (a machine that runs p2pnode daemon --relay)"), " or ")
 	switch r.By {
 	case route.ByPublicAddress:
 		return "the ticket works anywhere: this machine has a public address"
@@ -77,13 +77,13 @@ func describeRoute(r control.Route, flags *routeFlags) string {
 	case route.ByRelay:
 		return "the ticket works anywhere, through a relay"
 	case route.ByLimitedRelay:
-		return "the ticket works from most homes, by hole punching, but not from behind a symmetric NAT as in many mobile networks; " + advice
+		return "the ticket works from most home networks by hole punching, but not behind symmetric NAT (many mobile networks); " + advice
 	case route.ByIPv6:
-		return "the ticket works in this local network only, unless the router lets IPv6 connections in; " + advice
+		return "the ticket works on the local network only, unless the router allows inbound IPv6; " + advice
 	case route.ByPrivateAddress:
-		return "the ticket works in this local network only; " + advice
+		return "the ticket works on the local network only; " + advice
 	case route.ByLoopback:
-		return "the ticket works on this machine only: it has no network, or the setting listen names only loopback"
+		return "the ticket works on this machine only: no network is up, or the listen setting has only loopback addresses"
 	}
 	return ""
 }

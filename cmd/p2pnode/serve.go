@@ -137,7 +137,7 @@ func (d *daemon) run(ctx context.Context, ready func()) error {
 	for _, f := range d.faces {
 		draining.Go(func() error {
 			if err := f.server.Shutdown(bound); err != nil {
-				d.log.Warn("requests were cut off", "after", drainMax)
+				d.log.Warn("shutdown aborted running requests", "after", drainMax)
 				return f.server.Close()
 			}
 			return nil
@@ -158,7 +158,7 @@ func (d *daemon) drop() (err error) {
 func (d *daemon) close() error {
 	defer d.traces.Close()
 	if err := d.page.close(); err != nil {
-		d.log.Warn("close the web page", "err", err)
+		d.log.Warn("close the web UI", "err", err)
 	}
 	closed := make(chan error, 1)
 	go func() { closed <- d.node.Close() }() // the process ends with it or without it

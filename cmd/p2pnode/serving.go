@@ -31,7 +31,7 @@ func (a *app) servingUntil(ctx context.Context, f, wait func(context.Context, *b
 			b := &backend{Client: c, online: true}
 			return b.use(func(b *backend) error {
 				err := f(ctx, b)
-				a.noteShares(ctx, b, "the daemon goes on serving")
+				a.noteShares(ctx, b, "the daemon is serving")
 				return errors.Join(err, a.end())
 			})
 		}
@@ -60,7 +60,7 @@ func (a *app) servingUntil(ctx context.Context, f, wait func(context.Context, *b
 		a.note("serving until Ctrl-C")
 		err = wait(ctx, b)
 	}
-	a.noteShares(context.WithoutCancel(ctx), b, "still shared, and served again by the next share or daemon")
+	a.noteShares(context.WithoutCancel(ctx), b, "still shared (the next share or daemon command resumes serving)")
 	stop()
 	return errors.Join(err, b.Close(), <-served, d.close())
 }

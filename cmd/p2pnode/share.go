@@ -34,7 +34,7 @@ func shareCommand(a *app) *cobra.Command {
 		Args: cobra.MinimumNArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if o.Expires < 0 {
-				return usage("--expires %s: it is over", o.Expires)
+				return usage("invalid --expires %q: use a positive duration, such as 12h or 7d", o.Expires)
 			}
 			if o.bundle { // a plain share must keep the CID that add gives; a bundle has none to keep
 				o.mode = o.mode || !cmd.Flags().Changed("preserve-mode")
@@ -66,7 +66,7 @@ func (a *app) shareAll(ctx context.Context, args []string, o shareOptions) error
 		if err := o.route.apply(ctx, b); err != nil {
 			return err
 		}
-		a.noteShares(ctx, b, "shared earlier, and served until withdrawn or expired")
+		a.noteShares(ctx, b, "also serving earlier shares")
 		share := func(paths ...string) error {
 			left, err := a.share(ctx, b, paths, o)
 			incomplete, excluded = incomplete || left.Vanished, append(excluded, left.Excluded...)
@@ -76,7 +76,7 @@ func (a *app) shareAll(ctx context.Context, args []string, o shareOptions) error
 		if o.bundle {
 			err = share(withoutRepeats(paths)...)
 		} else if err = a.each(ctx, paths, func(path string) error { return share(path) }); err == nil && len(paths) > 1 {
-			a.note("that is %s, one for each path; --bundle makes one for all", count(len(paths), "ticket"))
+			a.note("issued %s, one per path; use --bundle for a single ticket", count(len(paths), "ticket"))
 		}
 		if err == nil {
 			a.noteExcluded(excluded, o.ignore)
@@ -149,7 +149,7 @@ func (a *app) noteShares(ctx context.Context, b *backend, state string) {
 		names = append(names, nameOf(s))
 	}
 	if len(names) > 0 {
-		a.note("%s: %s; p2pnode shares ls lists shares, and p2pnode shares rm ends one", state, some(names))
+		a.note("%s: %s; to list: p2pnode shares ls; to withdraw: p2pnode shares rm CID", state, some(names))
 	}
 }
 
@@ -160,12 +160,12 @@ func (a *app) noteExposed(ctx context.Context, b *backend, root string) {
 	}
 	for s, err := range b.Shares(ctx) {
 		if err == nil && s.Cid == root && (s.Public || s.Legacy) {
-			a.note("an earlier public or legacy ticket still lets any peer fetch it by its CID: p2pnode shares ls lists the tickets")
+			a.note("an earlier public or legacy ticket still lets any peer fetch it by its CID; to list the tickets: p2pnode shares ls")
 		}
 	}
 	for p, err := range b.Pins(ctx) {
 		if err == nil && p.Cid == root {
-			a.note("it is also pinned, so any peer can fetch it by its CID: p2pnode pin rm %s ends that", root)
+			a.note("the content is also pinned, so any peer can fetch it by its CID; to make it private: p2pnode pin rm %s", root)
 		}
 	}
 }

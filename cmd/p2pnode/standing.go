@@ -24,7 +24,7 @@ func peersScoreCommand(a *app) *cobra.Command {
 			who := ""
 			if len(args) > 0 {
 				if who = args[0]; who == "" {
-					return usage("the name of a peer is empty")
+					return usage("invalid PEER \"\": use a peer ID or multiaddr")
 				}
 			}
 			return a.with(cmd.Context(), func(b *backend) error {

@@ -196,7 +196,7 @@ func (a *app) awaitUnlock(ctx context.Context) error {
 		select {
 		case <-time.After(stopPoll):
 		case <-ctx.Done():
-			return fmt.Errorf("wait for the daemon to end: %w", context.Cause(ctx))
+			return fmt.Errorf("wait for the daemon to exit: %w", context.Cause(ctx))
 		}
 	}
 }

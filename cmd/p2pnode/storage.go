@@ -9,7 +9,7 @@ import (
 func (a *app) storageMax(dir string) int64 {
 	c, err := config.Load(dir)
 	if err != nil {
-		a.note("the configuration is ignored, storage_max too: %v", err)
+		a.note("ignoring the invalid configuration, including storage_max: %v", err)
 		return 0
 	}
 	return c.StorageBytes()

@@ -77,9 +77,9 @@ func misplacedTicket(args []string, e *control.Error) string {
 			continue
 		}
 		if kind == ticket.Document {
-			return "that is the ticket of a document: p2pnode doc open TICKET takes it"
+			return "the argument is a document ticket; use: p2pnode doc open TICKET"
 		}
-		return "that is the ticket of a file or folder: p2pnode get TICKET takes it"
+		return "the argument is a file ticket; use: p2pnode get TICKET"
 	}
 	return ""
 }

@@ -94,8 +94,8 @@ func (a *app) optionsFor(dir string, t ticket.Ticket) (o node.Options, err error
 	}
 	o, err = c.NodeOptions(dir, a.logger(c))
 	if err == nil && t.Private && len(o.PSK) == 0 {
-		err = invalid("ask who gave you the ticket for the key of that network: psk_file names the file that holds it (p2pnode config explain psk_file)",
-			"the ticket is of a private network, %s, and psk_file is not set", display(t.Network))
+		err = invalid("ask the sender for the network's key file, and set $P2PNODE_PSK_FILE or the psk_file setting to its path",
+			"the ticket is for the private network %s, but psk_file is not set", display(t.Network))
 	}
 	if t.Internet || o.Network != t.Network { // this node stays in its network, or is replaced by a temporary one
 		return o, err

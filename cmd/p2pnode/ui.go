@@ -41,7 +41,7 @@ func uiCommand(a *app) *cobra.Command {
 				return err
 			}
 			if err := browse(cmd.Context(), page.URL); err != nil {
-				a.note("cannot start a browser (%v): open the address above in one", err)
+				a.note("cannot start a browser (%v): open the URL above manually", err)
 			}
 			return nil
 		},

@@ -41,7 +41,7 @@ func (a *app) applyWait(cmd *cobra.Command) error {
 		return nil // it transfers nothing
 	}
 	if limit < 0 {
-		return usage("--wait is a duration such as 10m, or 0, not %s", limit)
+		return usage("invalid --wait %q: use a duration such as 10m, or 0", limit)
 	}
 	if timeout, _ := cmd.Flags().GetDuration("timeout"); !cmd.Flags().Changed("wait") {
 		limit = max(limit, timeout)
@@ -66,9 +66,9 @@ func (a *app) showState(s redial.State) {
 	switch {
 	case w.bar.Load():
 	case s == redial.Moving:
-		a.note("the transfer goes on")
+		a.note("transfer resumed")
 	default:
-		a.note("%s; Ctrl-C stops, and the same command resumes", w.words())
+		a.note("%s; press Ctrl-C to stop, and repeat the command to resume", w.words())
 	}
 }
 

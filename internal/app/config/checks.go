@@ -31,7 +31,7 @@ func checkNetwork(name string) (string, error) {
 		return (r < 'a' || r > 'z') && (r < '0' || r > '9') && r != '-'
 	})
 	if name == "" || len(name) > networkNameMax || strange >= 0 {
-		return "", fmt.Errorf("%q is not a network's name: 1 to %d of a-z, 0-9 and hyphens", name, networkNameMax)
+		return "", fmt.Errorf("%q is not a network name: use 1 to %d lowercase letters, digits or hyphens", name, networkNameMax)
 	}
 	return name, nil
 }
@@ -61,7 +61,7 @@ func checkPeerAddr(text string) (string, error) {
 // checkPath catches "C:\new\test.key", which is valid TOML with a line end and a tab in it.
 func checkPath(path string) (string, error) {
 	if strings.ContainsFunc(path, unicode.IsControl) {
-		return "", fmt.Errorf("%q holds a control character; %s", path, backslashAdvice)
+		return "", fmt.Errorf("%q contains a control character; %s", path, backslashAdvice)
 	}
 	return path, nil
 }
@@ -117,7 +117,7 @@ func checkGatewayHost(text string) (string, error) {
 		_, err = gateway.ParseHost(host)
 	}
 	if err != nil {
-		return "", fmt.Errorf("%q is not the name of a host, such as files.example.org", text)
+		return "", fmt.Errorf("%q is not a host name, such as files.example.org", text)
 	}
 	return host, nil
 }
@@ -142,7 +142,7 @@ func parseStorage(text string) (int64, error) {
 func checkStorage(text string) (string, error) {
 	n, err := parseStorage(text)
 	if err == nil && n != 0 && n < node.StorageMaxMin {
-		err = fmt.Errorf("%q is less than %s, which is the least", text, humanize.Bytes(node.StorageMaxMin))
+		err = fmt.Errorf("%q is below the minimum of %s", text, humanize.Bytes(node.StorageMaxMin))
 	}
 	return text, err
 }
@@ -154,7 +154,7 @@ func ParseLimit(text string) (int64, error) {
 	}
 	r, err := bitrate.Parse(text)
 	if least := bitrate.FromBytes(node.LimitMin); r != 0 && r < least {
-		return 0, fmt.Errorf("%q is less than %s, which is the least", text, least)
+		return 0, fmt.Errorf("%q is below the minimum of %s", text, least)
 	}
 	return r.Bytes(), err
 }
@@ -178,14 +178,14 @@ func checkCollector(text string) (string, error) {
 		return Off, nil
 	}
 	if u, err := url.Parse(text); err != nil || u.Hostname() == "" || u.Scheme != "http" && u.Scheme != "https" {
-		return "", errors.New("not a URL such as http://127.0.0.1:4318, nor off")
+		return "", errors.New("use a URL such as http://127.0.0.1:4318, or off")
 	}
 	return text, nil
 }
 
 func checkTracePeer(id string) (string, error) {
 	if _, err := peer.Decode(id); err != nil && id != "*" {
-		return "", fmt.Errorf("%q is not a peer ID as p2pnode id prints it, nor *", id)
+		return "", fmt.Errorf("%q is not a peer ID (12D3KooW…) or *", id)
 	}
 	return id, nil
 }

@@ -73,33 +73,33 @@ func Default() *Config {
 // Settings returns all settings, bound to the fields of c, in the order they are listed.
 func (c *Config) Settings() []Setting {
 	return []Setting{
-		{"network", &c.Network, "p2pnode", "name of the network to join; ipfs is the public one", checkNetwork},
-		{"listen", &c.Listen, []string(nil), "multiaddrs to listen on; empty means TCP and QUIC on port 4101, or any if it is taken", checkAddr},
-		{"bootstrap", &c.Bootstrap, []string(nil), "multiaddrs with /p2p/ID of peers to join the network by", checkPeerAddr},
-		{"mdns", &c.MDNS, true, "look for peers on the local network", nil},
-		{"nat_traversal", &c.NATTraversal, true, "use relays and hole punching to be reachable behind a router", nil},
-		{"relay", &c.Relay, false, "carry connections for peers of the network that are behind routers; needs a public address", nil},
-		{"relay_allow", &c.RelayAllow, []string(nil), "IDs of the peers that may hold a reservation at this relay, and that anyone may dial; empty means the whole network, none no peer", checkAllowed},
-		{"relay_rate", &c.RelayRate, "100mbit", "how fast this relay forwards in all; 0 is unlimited", checkLimit},
-		{"relay_peer_rate", &c.RelayPeerRate, "25mbit", "how fast this relay forwards from and to each peer; 0 is unlimited", checkLimit},
-		{"announce", &c.Announce, []string(nil), "multiaddrs to tell others beside those that are found: a forwarded port, a machine behind 1:1 NAT", checkAddr},
-		{"port_mapping", &c.PortMapping, false, "ask the router to forward a port, by UPnP or NAT-PMP", nil},
-		{"internet", &c.Internet, false, "let the holders of this node's tickets meet through the public IPFS network; not with psk_file", nil},
-		{"psk_file", &c.PSKFile, "", "file with the 32-byte key, in hex, of a private network", checkPath},
-		{"gateway", &c.Gateway, "127.0.0.1:8080", "host:port of the HTTP gateway, the next free port if it is taken; off for none", checkListen},
-		{"gateway_fixed_port", &c.GatewayFixedPort, false, "fail if the gateway's port is taken, instead of using the next", nil},
-		{"gateway_hosts", &c.GatewayHosts, []string(nil), "names under which the gateway serves files, such as files.example.org behind a reverse proxy; * for all", checkGatewayHost},
-		{"gateway_subdomains", &c.GatewaySubdomains, []string(nil), "domains with a DNS record for all names below, where each site has an origin of its own: CID.ipfs.example.org", checkGatewayDomain},
+		{"network", &c.Network, "p2pnode", "name of the network to join; ipfs is the public IPFS network", checkNetwork},
+		{"listen", &c.Listen, []string(nil), "multiaddrs to listen on; if empty, TCP and QUIC on port 4101, or on a free port if that is in use", checkAddr},
+		{"bootstrap", &c.Bootstrap, []string(nil), "multiaddrs of bootstrap peers, each ending in /p2p/ID", checkPeerAddr},
+		{"mdns", &c.MDNS, true, "discover peers on the local network by mDNS", nil},
+		{"nat_traversal", &c.NATTraversal, true, "use relays and hole punching to stay reachable behind NAT", nil},
+		{"relay", &c.Relay, false, "act as a circuit relay for this network's peers behind NAT; needs a public address", nil},
+		{"relay_allow", &c.RelayAllow, []string(nil), "peer IDs that may hold a reservation at this relay; empty admits the whole network, and none admits no peer", checkAllowed},
+		{"relay_rate", &c.RelayRate, "100mbit", "total bandwidth limit of this relay; 0 is unlimited", checkLimit},
+		{"relay_peer_rate", &c.RelayPeerRate, "25mbit", "relay bandwidth limit from and to each peer; 0 is unlimited", checkLimit},
+		{"announce", &c.Announce, []string(nil), "multiaddrs to advertise in addition to the detected ones, such as a forwarded port or a 1:1 NAT address", checkAddr},
+		{"port_mapping", &c.PortMapping, false, "request a port mapping from the router, by UPnP or NAT-PMP", nil},
+		{"internet", &c.Internet, false, "connect to ticket holders through the public IPFS network; incompatible with psk_file", nil},
+		{"psk_file", &c.PSKFile, "", "file with the pre-shared key of a private network: 32 bytes in hex, or a libp2p swarm.key", checkPath},
+		{"gateway", &c.Gateway, "127.0.0.1:8080", "host:port of the HTTP gateway, or off; the next free port replaces one that is in use", checkListen},
+		{"gateway_fixed_port", &c.GatewayFixedPort, false, "fail if the gateway port is in use, instead of taking the next free one", nil},
+		{"gateway_hosts", &c.GatewayHosts, []string(nil), "host names that the gateway accepts, such as files.example.org behind a reverse proxy; * accepts all", checkGatewayHost},
+		{"gateway_subdomains", &c.GatewaySubdomains, []string(nil), "domains with wildcard DNS for a subdomain gateway, which gives each site its own origin: CID.ipfs.example.org", checkGatewayDomain},
 		{"gateway_sites", &c.GatewaySites, []string(nil), "domains whose DNSLink the gateway serves as a website; * for all", checkGatewayHost},
-		{"api", &c.API, Off, "loopback host:port of the control API beside its socket; off for none", checkAPI},
-		{"metrics", &c.Metrics, Off, "host:port that serves /metrics for Prometheus, /healthz and /readyz; off for none", checkListen},
-		{"limit_up", &c.LimitUp, "0", "how fast blocks are sent to peers beyond the local network, relayed bytes included, such as 2mbit or 1MB; 0 is unlimited", checkLimit},
-		{"limit_down", &c.LimitDown, "0", "how fast blocks are received from peers beyond the local network, relayed bytes included; 0 is unlimited", checkLimit},
-		{"storage_max", &c.StorageMax, "", "how much disk blocks may take, such as 50GB; what nobody has pinned makes room. If empty, that may take a tenth of the disk, and pins all of it", checkStorage},
-		{"log_level", &c.LogLevel, "warn", "debug, info, warn or error", checkLevel},
-		{"log_format", &c.LogFormat, "text", "text, or json for one object a line", checkFormat},
-		{"traces", &c.Traces, Off, "URL of an OpenTelemetry collector (OTLP over HTTP), such as http://127.0.0.1:4318; off for none", checkCollector},
-		{"trace_peers", &c.TracePeers, []string(nil), "IDs of the peers that traces extend to and from; * for all", checkTracePeer},
+		{"api", &c.API, Off, "loopback host:port for the control API, in addition to its socket, or off", checkAPI},
+		{"metrics", &c.Metrics, Off, "host:port for Prometheus /metrics, /healthz and /readyz, or off", checkListen},
+		{"limit_up", &c.LimitUp, "0", "upload limit outside the local network, including relayed traffic, such as 2mbit or 1MB; 0 is unlimited", checkLimit},
+		{"limit_down", &c.LimitDown, "0", "download limit outside the local network, including relayed traffic; 0 is unlimited", checkLimit},
+		{"storage_max", &c.StorageMax, "", "disk space limit for blocks, such as 50GB; unpinned blocks are evicted to stay below it; if empty, unpinned blocks may use a tenth of the disk and pins are unlimited", checkStorage},
+		{"log_level", &c.LogLevel, "warn", "minimum log level: debug, info, warn or error", checkLevel},
+		{"log_format", &c.LogFormat, "text", "log format: text, or json for one object per line", checkFormat},
+		{"traces", &c.Traces, Off, "URL of an OpenTelemetry collector (OTLP over HTTP), such as http://127.0.0.1:4318, or off", checkCollector},
+		{"trace_peers", &c.TracePeers, []string(nil), "peer IDs with which trace context is exchanged; * for all", checkTracePeer},
 	}
 }
 
@@ -115,7 +115,7 @@ func Load(dir string) (*Config, error) {
 	for _, s := range c.Settings() {
 		if raw, ok := file[s.Key]; ok {
 			if err := s.set(raw); err != nil {
-				return nil, invalid(s.hint(), "read %s: %s: %v", path, s.Key, err)
+				return nil, invalid("edit the file, or run: p2pnode config set "+s.Key+" VALUE", "read %s: %s: %v", path, s.Key, err)
 			}
 			c.origins[s.Key] = path
 		}
@@ -123,7 +123,7 @@ func Load(dir string) (*Config, error) {
 	for _, s := range c.Settings() {
 		if text := unquote(os.Getenv(s.Env())); text != "" {
 			if err := s.parse(text); err != nil {
-				return nil, invalid(s.hint(), "read $%s: %v", s.Env(), err)
+				return nil, invalid("correct or unset the variable; "+s.hint(), "read $%s: %v", s.Env(), err)
 			}
 			c.origins[s.Key] = "$" + s.Env()
 		}
@@ -153,7 +153,7 @@ func (c *Config) StorageBytes() int64 {
 // NodeOptions returns the options of a node with the repo in dir. It reads PSKFile.
 func (c *Config) NodeOptions(dir string, log *slog.Logger) (node.Options, error) {
 	if c.Internet && c.PSKFile != "" {
-		return node.Options{}, invalid("turn one of them off: p2pnode config set internet false",
+		return node.Options{}, invalid("turn off one of the two settings",
 			"use internet (%s) with psk_file (%s): a private network never contacts the public one", c.Origin("internet"), c.Origin("psk_file"))
 	}
 	psk, err := readPSK(c.PSKFile)

@@ -24,7 +24,7 @@ func TestEditConfig(t *testing.T) {
 func TestSuggest(t *testing.T) {
 	for key, want := range map[string]string{
 		"netwrk": `did you mean "network"?`, "psk-file": `did you mean "psk_file"?`, "Gateway": `did you mean "gateway"?`,
-		"zzzzzzzzzzz": "p2pnode config list shows all keys",
+		"zzzzzzzzzzz": "each setting is listed as a flag in p2pnode daemon --help",
 	} {
 		if got := suggestKey(key); got != want {
 			t.Errorf("%s: %s", key, got)

@@ -43,7 +43,7 @@ func Save(dir, key, text string) error {
 		return err
 	}
 	if _, err := parseFile(path, []byte(edited)); err != nil {
-		return fmt.Errorf("set %s: the result would not be valid, nothing was changed: %w", key, err)
+		return fmt.Errorf("set %s: the edited file would be invalid, so it is unchanged: %w", key, err)
 	}
 	return outfile.Write(path, []byte(edited), outfile.Options{NewMode: 0o600, FolderOwner: true})
 }
@@ -127,7 +127,7 @@ func parseFile(path string, data []byte) (map[string]any, error) {
 	}
 	for _, key := range slices.Sorted(maps.Keys(file)) {
 		if _, isTable := file[key].(map[string]any); isTable {
-			return nil, invalid("remove the line ["+key+"]; p2pnode config list shows all keys", "read %s: %q is a table, and the settings are in none", path, key)
+			return nil, invalid("remove the line ["+key+"]", "read %s: %q is a table, but all settings are top-level keys", path, key)
 		}
 		if _, err := Default().Find(key); err != nil {
 			return nil, invalid(suggestKey(key), "read %s: unknown key %q", path, key)

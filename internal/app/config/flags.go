@@ -23,7 +23,7 @@ func DefineFlags(f *pflag.FlagSet) {
 		case string:
 			f.String(s.flag(), v, s.Doc)
 		case []string:
-			f.StringArray(s.flag(), nil, s.Doc+"; may be repeated")
+			f.StringArray(s.flag(), nil, s.Doc+"; repeatable")
 		case bool:
 			if v {
 				s.Doc = "do not " + s.Doc
@@ -45,7 +45,7 @@ func (c *Config) ApplyFlags(f *pflag.FlagSet) error {
 			continue
 		}
 		if err := s.apply(f.Lookup(name).Value); err != nil {
-			return fmt.Errorf("--%s: %w", name, err)
+			return fmt.Errorf("invalid --%s: %w", name, err)
 		}
 		c.origins[s.Key] = "--" + name
 	}

@@ -35,7 +35,7 @@ func readPSK(path string) ([]byte, error) {
 	}
 	key := decodePSK(data)
 	if len(key) != pskSize {
-		return nil, invalid("openssl rand -hex 32 makes one", "read psk_file %s: not a key of %d bytes in hex: %s", path, pskSize, keyDefect(string(data)))
+		return nil, invalid("to generate a key: openssl rand -hex 32", "read psk_file %s: not a key of %d bytes in hex: %s", path, pskSize, keyDefect(string(data)))
 	}
 	return key, nil
 }
@@ -52,9 +52,9 @@ func missingHint(path string, err error) string {
 	case strings.ContainsAny(path, "$%"):
 		return "variables in a setting are not expanded: use ~/ or the full path"
 	case len(decodePSK([]byte(path))) == pskSize:
-		return "psk_file is the name of a file that holds the key, not the key"
+		return "psk_file takes the path of a key file, not the key itself"
 	case !filepath.IsAbs(path):
-		return "it was looked for in the current folder and in the repo"
+		return "a relative path is resolved against the current folder, then the repo"
 	}
 	return ""
 }
@@ -64,7 +64,7 @@ func keyDefect(text string) string {
 	words := strings.Fields(text)
 	if len(words) > 0 && strings.HasPrefix(words[0], pskHeader) {
 		if len(words) < 2 || words[1] != "/base16/" {
-			return "after its header it needs a line /base16/, /base64/ or /bin/, and the key in that encoding"
+			return "the header must be followed by a line /base16/, /base64/ or /bin/ and the key in that encoding"
 		}
 		words = words[2:]
 	}
@@ -73,7 +73,7 @@ func keyDefect(text string) string {
 	if rest == "" {
 		return fmt.Sprintf("it has %d digits, not %d", len(digits), 2*pskSize)
 	}
-	return cmp.Or(suggest.Stray(rest), fmt.Sprintf("character %d is no hex digit", len(digits)-len(rest)+1))
+	return cmp.Or(suggest.Stray(rest), fmt.Sprintf("character %d is not a hex digit", len(digits)-len(rest)+1))
 }
 
 // decodePSK returns nil, or something of another length, if data is no key.

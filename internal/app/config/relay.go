@@ -18,7 +18,7 @@ const nobody = "none"
 func ParsePeer(text string) (peer.ID, error) {
 	id, err := peer.Decode(text[strings.LastIndex(text, "/")+1:])
 	if err != nil {
-		return "", fmt.Errorf("%q is not a peer ID as p2pnode id prints it", text)
+		return "", fmt.Errorf("%q is not a peer ID, such as 12D3KooW…", text)
 	}
 	return id, nil
 }

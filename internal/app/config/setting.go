@@ -40,7 +40,7 @@ func suggestKey(key string) string {
 	}
 	nearest, edits := suggest.Nearest(strings.ToLower(strings.ReplaceAll(key, "-", "_")), keys)
 	if edits > typosMax {
-		return "p2pnode config list shows all keys"
+		return "each setting is listed as a flag in p2pnode daemon --help"
 	}
 	return fmt.Sprintf("did you mean %q?", nearest)
 }
@@ -53,7 +53,8 @@ func (s Setting) Value() any { return reflect.ValueOf(s.field).Elem().Interface(
 
 func (s Setting) store(v any) { reflect.ValueOf(s.field).Elem().Set(reflect.ValueOf(v)) }
 
-func (s Setting) hint() string { return "p2pnode config explain " + s.Key }
+// hint describes the setting in place: config explain needs a repo with a valid configuration.
+func (s Setting) hint() string { return s.Key + ": " + s.Doc }
 
 // Format returns a setting's value in the form that Save accepts.
 func Format(v any) string {
@@ -111,9 +112,9 @@ func spell(v any) (string, error) {
 	case float64:
 		return strconv.FormatFloat(v, 'f', -1, 64), nil
 	case []any:
-		return "", errors.New("want one value, not a list")
+		return "", errors.New("expected one value, not a list")
 	}
-	return "", errors.New("want a string, not a table or a date")
+	return "", errors.New("expected a string, not a table or a date")
 }
 
 // setList stores the members that are not blank, if all pass the setting's check.

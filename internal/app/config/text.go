@@ -27,8 +27,8 @@ func readText(path string) ([]byte, error) {
 	return data, nil
 }
 
-// FromUTF16 reads r as UTF-8 if it begins with the mark of UTF-16, and reports whether it does.
-// Everything else is left as it is.
+// FromUTF16 converts r to UTF-8 if it begins with a UTF-16 byte order mark, and reports whether it does. Other
+// input passes through unchanged.
 func FromUTF16(r io.Reader) (io.Reader, bool) {
 	buf := bufio.NewReader(r)
 	start, _ := buf.Peek(2) // what goes wrong is for whoever reads on

@@ -70,7 +70,7 @@ func TestRefusalsNameTheCause(t *testing.T) {
 		`psk_file = "C:\Users\ann\psk.key"`: "backslash",
 		`psk_file = "C:\new\test.key"`:      "backslash",
 		`psk_file = "$HOME/psk.key"`:        "not expanded",
-		`psk_file = "missing.key"`:          "current folder and in the repo",
+		`psk_file = "missing.key"`:          "current folder, then the repo",
 		`storage_max = 1,5GB`:               "needs quotes: storage_max = '1,5GB'",
 		`traces = http://me:sesame@host`:    "needs quotes: traces = '…'",
 		`storage_max = "1,500GB"`:           "write 1500 or 1.5",

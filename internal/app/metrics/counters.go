@@ -14,7 +14,7 @@ import (
 // counters are those of a node, read when somebody asks.
 type counters struct{ node *node.Node }
 
-// Describe tells nothing: so the registry checks what Collect yields.
+// Describe sends no descriptors, which makes this an unchecked collector.
 func (counters) Describe(chan<- *prometheus.Desc) {}
 
 // Collect implements prometheus.Collector.

@@ -1,8 +1,7 @@
-// Package metrics serves what an operator watches: counters for Prometheus, and whether the node is
-// alive and ready. It measures nothing that the node does not count itself, but how long the gateway's
-// requests take.
+// Package metrics serves Prometheus metrics and the liveness and readiness checks. It exports the
+// node's own counters, and measures only the gateway's requests itself.
 //
-// Names that begin with p2pnode_ are promised to dashboards and alerts: docs/metrics.md lists them.
+// Names that begin with p2pnode_ are stable, for dashboards and alerts. docs/metrics.md lists them.
 package metrics
 
 import (
@@ -19,7 +18,7 @@ import (
 	"github.com/p2pnode/p2pnode/node"
 )
 
-// Metrics are those of one process.
+// Metrics is the Prometheus registry of one process.
 type Metrics struct {
 	registry *prometheus.Registry
 	begun    *prometheus.HistogramVec
@@ -33,21 +32,21 @@ func New(version string) *Metrics {
 		registry: prometheus.NewRegistry(),
 		begun: prometheus.NewHistogramVec(prometheus.HistogramOpts{
 			Name:    "p2pnode_gateway_first_byte_seconds",
-			Help:    "Time until the gateway began to answer a request.",
+			Help:    "Time to the first byte of a gateway response.",
 			Buckets: prometheus.ExponentialBuckets(0.001, 4, 9), // up to a minute
 		}, []string{"code"}),
 		done: prometheus.NewHistogramVec(prometheus.HistogramOpts{
 			Name:    "p2pnode_gateway_request_seconds",
-			Help:    "Time until the gateway had answered a request.",
+			Help:    "Duration of gateway requests.",
 			Buckets: prometheus.ExponentialBuckets(0.001, 4, 12), // up to an hour
 		}, []string{"code", "method"}),
 		aborted: prometheus.NewCounter(prometheus.CounterOpts{
 			Name: "p2pnode_gateway_aborted_total",
-			Help: "Responses that the gateway began and could not finish.",
+			Help: "Gateway responses aborted after the header.",
 		}),
 	}
 	build := prometheus.NewGaugeFunc(prometheus.GaugeOpts{
-		Name: "p2pnode_build_info", Help: "1, with the version of the program.",
+		Name: "p2pnode_build_info", Help: "Always 1; the label holds the p2pnode version.",
 		ConstLabels: prometheus.Labels{"version": version},
 	}, func() float64 { return 1 })
 	m.registry.MustRegister(m.begun, m.done, m.aborted, build,
@@ -91,7 +90,7 @@ func condition(name, help string, holds func() bool) prometheus.Collector {
 // Server serves /metrics, /healthz and /readyz of a node.
 func (m *Metrics) Server(n *node.Node) *http.Server {
 	m.registry.MustRegister(counters{n},
-		condition("p2pnode_ready", "1 while /readyz answers 200.", func() bool { return n.Ready() == nil }),
+		condition("p2pnode_ready", "1 while /readyz returns 200.", func() bool { return n.Ready() == nil }),
 		condition("p2pnode_store_writable", "0 while the repo is full or read-only.", func() bool {
 			err := n.Ready() // it reports the repo first
 			return err == nil || errors.Is(err, node.ErrAlone)
