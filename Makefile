@@ -4,7 +4,7 @@ FUZZTIME ?= 20s
 
 .PHONY: check test release race fuzz bench bench-exchange bench-crdt attacks attacks-smoke reach versus interop durability soak broken exact converge systems operate model nightly
 
-check: ## what every commit must pass
+check: ## required for every commit
 	$(GO) vet ./...
 	$(GO) tool staticcheck ./...
 	$(GO) test ./...
@@ -12,17 +12,17 @@ check: ## what every commit must pass
 test:
 	$(GO) test ./...
 
-# What people install: make release VERSION=0.1.0 puts archives, packages for Linux and checksums into dist/.
+# make release VERSION=0.1.0 puts archives, packages for Linux and checksums into dist/.
 release:
 	cd deploy/release && $(GO) run . -version "$(VERSION)" -out ../../dist
 
-# All that explores, at full length and with new seeds: some hours of two processors.
+# All exploratory tests, at full length and with new seeds: several hours on two processors.
 # make -k nightly goes on after a failure.
 nightly: FIRST = $(shell date +%s)000
 nightly: systems race model durability operate interop broken exact converge fuzz
 	$(MAKE) soak MINUTES=60 JOBS=2
 
-# The command builds for each system that people use.
+# Cross-compile the command for each supported system.
 SYSTEMS = darwin/amd64 darwin/arm64 windows/amd64 windows/arm64 linux/arm64
 systems:
 	@set -e; for system in $(SYSTEMS); do \
@@ -31,9 +31,8 @@ systems:
 	done
 
 # Timers of a synctest bubble that fire on two processors at once crash the race detector
-# (golang/go#78156), so packages with bubbles get one processor: as many packages run at
-# once as there are processors, and what no lock orders is found all the same. What merges
-# has no goroutines: of its thousands of schedules some are enough here.
+# (golang/go#78156), so packages with bubbles get one processor each, which still finds
+# unsynchronised accesses. The CRDT has no goroutines, so a few of its schedules suffice.
 RACE = ./...
 race:
 	@set -e; list=$$($(GO) list -f '{{.ImportPath}} {{.TestImports}} {{.XTestImports}}' $(RACE) | grep -v '/crdttest '); \
@@ -56,16 +55,16 @@ fuzz:
 bench:
 	$(GO) test -run '^$$' -bench . -benchmem ./...
 
-# Side by side with Kubo. The rows over lines need root on Linux.
+# Side by side with Kubo. The rows over emulated links need root on Linux.
 versus:
 	$(GO) run ./testground/versus -out docs/benchmarks/versus.md
 
-# The exchange against what the lines allow, and boxo's, in simulated networks.
+# The exchange against the bandwidth bound and boxo, in simulated networks.
 bench-exchange:
 	$(GO) run ./testground bench -out docs/benchmarks/exchange.md
 
-# What attackers reach: five seeds, beside the stock libraries. A run that is in KEEP is not made again, so
-# that it can be interrupted; ONLY takes attacks with a text in their names.
+# Sybil, eclipse and invalid-data attacks: five seeds, compared with the stock libraries. KEEP caches runs, so
+# the target can be interrupted; ONLY selects attacks by a part of their name.
 KEEP ?= $(or $(TMPDIR),/tmp)/attacks-$(shell git rev-parse --short HEAD)
 ONLY ?=
 attacks:
@@ -75,15 +74,14 @@ attacks:
 attacks-smoke:
 	$(GO) run ./testground attacks -short -jobs 2
 
-# Files from one home to another, through routers of all kinds, beside Kubo; for root on Linux, on a machine
-# that does nothing else. Runs that are in KEEP are not made again; ONLY takes rows with a text in their names,
-# of the one table that TABLES then names.
+# NAT traversal, compared with Kubo; as root on an idle Linux machine. KEEP caches runs; ONLY selects rows by
+# a regular expression, and needs a single table in TABLES.
 TABLES ?= newcomers events exchanges
 reach: KEEP = $(or $(TMPDIR),/tmp)/reach-$(shell git rev-parse --short HEAD)
 reach:
 	for t in $(TABLES); do $(GO) run ./testground reach -table $$t -keep "$(KEEP)" -only "$(ONLY)" -out docs/benchmarks/reach.md || exit; done
 
-# Documents beside Yjs, Loro and Automerge, which npm installs and Node.js 20 runs, and go-ds-crdt.
+# Documents compared with Yjs, Loro and Automerge, which npm installs and Node.js 20 runs, and go-ds-crdt.
 bench-crdt:
 	$(GO) run ./testground/versus/crdt -out docs/benchmarks/crdt.md
 
@@ -104,7 +102,7 @@ model:
 	TMPDIR=$(or $(wildcard /dev/shm),$(TMPDIR)) $(GO) test ./testground/model -timeout 6h -v -run TestModel -model.steps $(MODEL_STEPS) -model.seed $(shell date +%s)
 	$(GO) test ./testground/model -timeout 1h -run TestMistakes -model.mistakes
 
-# What an operator does, for root on Linux: packages, the manifests, and an hour against a storage limit.
+# Operations, as root on Linux: packages, the manifests, and an hour against a storage limit.
 operate:
 	$(GO) -C deploy/release test -count=1 -timeout 1h
 	$(GO) test -count=1 -timeout 30m ./deploy -run TestCluster -deploy.cluster
@@ -118,8 +116,7 @@ RUNS ?= 0
 soak:
 	$(GO) run ./testground soak -det -minutes $(MINUTES) -runs $(RUNS) -jobs $(JOBS) $(if $(SEED),-seed $(SEED))
 
-# Documents that merge: millions of edits here and there in long texts, 100,000 schedules, and builds
-# with a mistake each, which they find.
+# CRDT convergence: millions of scattered edits in long texts, 100,000 schedules, and seeded mistakes.
 FIRST ?= 0
 converge:
 	$(GO) test -count=1 -timeout 3h -v -run '^TestScattered$$' ./crdt/sequence -scattered.first $(FIRST) -scattered.edits 10000000
@@ -131,8 +128,8 @@ converge:
 broken:
 	$(GO) run ./testground broken
 
-# The same seed, the same run: of machines, and with a runtime that the seed decides of
-# whole nodes. Without it, measures that are alike. A quarter of an hour of one processor.
+# Determinism: a seed repeats a run of state machines, and with -det one of complete nodes. Without -det
+# the measurements must be similar. A quarter of an hour on one processor.
 CHURN = churn -set minutes=2 -set loss=0.02
 exact:
 	$(GO) test -count=1 -run '^(TestSameSeed|TestOnlookers)$$' ./testground/machine

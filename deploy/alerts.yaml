@@ -1,4 +1,4 @@
-# Rules for Prometheus: what an operator should be told of, and what to do.
+# Prometheus alerting rules, each with its remedy.
 groups:
   - name: p2pnode
     rules:

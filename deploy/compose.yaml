@@ -1,5 +1,5 @@
-# A network of p2pnode peers on one machine: 3 that all others join by, as many others as
-# are wanted, and one with a gateway. docs/deploy.md says how to use it.
+# A network of p2pnode peers on one machine: 3 bootstrappers, any number of
+# peers, and one with a gateway. See docs/deploy.md.
 #
 #	docker compose -f deploy/compose.yaml up -d
 #	deploy/addresses compose > deploy/bootstrap.env
@@ -21,7 +21,7 @@ x-peer: &peer
   environment: {GOMEMLIMIT: 400MiB} # beyond it, Go frees more instead of being killed
   networks: [lab]
 
-# Peers that join do so by addresses that deploy/addresses has asked the first three for.
+# Peers bootstrap from the addresses that deploy/addresses has printed.
 x-joining: &joining
   <<: *peer
   profiles: [peers]

@@ -70,13 +70,13 @@ func (c cli) parseSiege(args []string) (*siege, error) {
 	s := &siege{ran: make(map[string]measure.Run)}
 	var only string
 	flags := flag.NewFlagSet("attacks", flag.ContinueOnError)
-	flags.StringVar(&s.seeds, "seeds", "", "`range` of seeds: a run of each client for each (default 1..5, or 1 if short)")
-	flags.StringVar(&only, "only", "", "attacks with this `text` in their names")
-	flags.StringVar(&s.out, "out", "", "Markdown `file`, in which the section is replaced, or added")
-	flags.StringVar(&s.dir, "keep", "", "`folder` of runs: those that are there are not made again")
-	flags.IntVar(&s.jobs, "jobs", 1, "runs at once; 0 makes none, and shows those that are kept")
-	flags.BoolVar(&s.short, "short", false, "one seed, smaller networks, and ours alone")
-	flags.BoolVar(&s.force, "force", false, "run even if memory may not be enough")
+	flags.StringVar(&s.seeds, "seeds", "", "`range` of seeds; each client runs once per seed (default 1..5, or 1 if short)")
+	flags.StringVar(&only, "only", "", "run only attacks with this `text` in their names")
+	flags.StringVar(&s.out, "out", "", "write the section into this Markdown `file`")
+	flags.StringVar(&s.dir, "keep", "", "`folder` that caches runs; cached runs are not repeated")
+	flags.IntVar(&s.jobs, "jobs", 1, "parallel runs; 0 only shows the cached ones")
+	flags.BoolVar(&s.short, "short", false, "one seed, smaller networks, and only p2pnode")
+	flags.BoolVar(&s.force, "force", false, "run even if memory may run out")
 	rest, err := c.parse(flags, args)
 	if err != nil {
 		return nil, err
@@ -94,9 +94,9 @@ func (c cli) parseSiege(args []string) (*siege, error) {
 	case len(rest) > 0:
 		return nil, usageError{fmt.Errorf("attacks: unexpected %q", rest[0])}
 	case len(s.list) == 0:
-		return nil, usageError{fmt.Errorf("attacks: none has %q in its name", only)}
+		return nil, usageError{fmt.Errorf("attacks: no attack has %q in its name", only)}
 	case s.jobs < 0 || s.jobs == 0 && s.dir == "":
-		return nil, usageError{fmt.Errorf("-jobs: %d, want 1 at least, or 0 and -keep", s.jobs)}
+		return nil, usageError{fmt.Errorf("-jobs: %d, want at least 1, or 0 with -keep", s.jobs)}
 	case s.dir != "":
 		if err := os.MkdirAll(s.dir, 0o777); err != nil {
 			return nil, usageError{fmt.Errorf("-keep: %w", err)}
@@ -178,7 +178,7 @@ func (s *siege) end(out io.Writer) error {
 	}
 	errs := s.failed
 	if s.out != "" {
-		errs = append(errs, replaceSection(s.out, s.title(), s.section(results)))
+		errs = append(errs, report.ReplaceSection(s.out, s.title(), s.section(results)))
 	}
 	fmt.Fprintf(out, "%d of %d criteria hold\n", held, len(results))
 	if held < len(results) {

@@ -19,10 +19,10 @@ func (c cli) bench(ctx context.Context, args []string) error {
 	var seeds, only, out string
 	var force, rivals bool
 	flags := flag.NewFlagSet("bench", flag.ContinueOnError)
-	flags.StringVar(&seeds, "seeds", "1..5", "`range` of seeds: a run of each client for each")
-	flags.StringVar(&only, "only", "", "trials with this `text` in their names")
-	flags.StringVar(&out, "out", "", "Markdown `file`, in which the section is replaced, or added")
-	flags.BoolVar(&force, "force", false, "run even if memory may not be enough")
+	flags.StringVar(&seeds, "seeds", "1..5", "`range` of seeds; each client runs once per seed")
+	flags.StringVar(&only, "only", "", "run only trials with this `text` in their names")
+	flags.StringVar(&out, "out", "", "write the section into this Markdown `file`")
+	flags.BoolVar(&force, "force", false, "run even if memory may run out")
 	flags.BoolVar(&rivals, "rivals", true, "run boxo too, which takes most of the time")
 	rest, err := c.parse(flags, args)
 	if err == nil && len(rest) > 0 {
@@ -51,7 +51,7 @@ func (c cli) bench(ctx context.Context, args []string) error {
 			if out == "" {
 				continue
 			}
-			if err := replaceSection(out, benchTitle, b.section()); err != nil { // what there is by now is kept
+			if err := report.ReplaceSection(out, benchTitle, b.section()); err != nil { // what there is by now is kept
 				return err
 			}
 		}
@@ -81,7 +81,7 @@ type table struct {
 	lines []string
 }
 
-const benchTitle = "## The exchange"
+const benchTitle = "## Results"
 
 // try runs one trial with all clients and seeds, and what it is compared with.
 func (c cli) try(ctx context.Context, b *benchmark, t trial) error {

@@ -36,9 +36,9 @@ func spread(list []float64) string {
 
 // columns are the titles of a table.
 func (c chapter) columns() []string {
-	list := []string{"what", "compared with", "that", "p2pnode", "times that", "goal", "reached", "boxo"}
+	list := []string{"measurement", "compared with", "reference", "p2pnode", "ratio", "goal", "reached", "boxo"}
 	if c.lines {
-		list = []string{"what", "the lines allow, s", "p2pnode, s", "times that", "goal", "reached", "boxo, s", "boxo ÷ p2pnode"}
+		list = []string{"measurement", "bandwidth bound, s", "p2pnode, s", "ratio", "goal", "reached", "boxo, s", "boxo ÷ p2pnode"}
 	}
 	for _, w := range c.more {
 		list = append(list, w.title)
@@ -51,7 +51,7 @@ func (c chapter) rule() string {
 	var rule strings.Builder
 	for _, title := range c.columns() {
 		switch title {
-		case "what", "compared with", "reached":
+		case "measurement", "compared with", "reached":
 			rule.WriteString("---|")
 		default:
 			rule.WriteString("--:|")

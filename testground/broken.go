@@ -21,7 +21,7 @@ import (
 func (c cli) broken(ctx context.Context, args []string) error {
 	var only string
 	set := flag.NewFlagSet("broken", flag.ContinueOnError)
-	set.StringVar(&only, "only", "", "`name` of one mistake")
+	set.StringVar(&only, "only", "", "check only the mistake with this `name`")
 	rest, err := c.parse(set, args)
 	switch {
 	case err != nil:
@@ -57,7 +57,7 @@ func (c cli) broken(ctx context.Context, args []string) error {
 			return ctx.Err()
 		}
 	}
-	fmt.Fprintf(c.out, "%d of %d mistakes are found\n", len(list)-len(missed), len(list))
+	fmt.Fprintf(c.out, "%d of %d mistakes were found\n", len(list)-len(missed), len(list))
 	return errors.Join(missed...)
 }
 
@@ -94,14 +94,14 @@ func (c cli) breakOnce(ctx context.Context, b bugs.Bug, root, dir string, whole 
 		}
 		j.seed++
 	}
-	return errors.New("it is not found")
+	return errors.New("the mistake was not found")
 }
 
 // breakTest runs a mistake's test without and with it.
 func (c cli) breakTest(ctx context.Context, b bugs.Bug, root, dir string) error {
 	said, err := b.RunTest(ctx, root, "")
 	if err == nil && said != "" {
-		err = fmt.Errorf("it fails without the mistake, too: %s", said)
+		err = fmt.Errorf("the run also fails without the mistake: %s", said)
 	}
 	if err == nil {
 		said, err = b.RunTest(ctx, root, dir)
@@ -111,7 +111,7 @@ func (c cli) breakTest(ctx context.Context, b bugs.Bug, root, dir string) error 
 	}
 	fmt.Fprintf(c.out, "%-22s %s of %s\n    %s\n", b.Name, b.Test, b.Package, b.Doc)
 	if shows, err := regexp.Compile(b.Shows); err != nil || said == "" || !shows.MatchString(said) {
-		return fmt.Errorf("it is not found: want %q, got %q", b.Shows, said)
+		return fmt.Errorf("the mistake was not found: want %q, got %q", b.Shows, said)
 	}
 	return nil
 }
@@ -124,7 +124,7 @@ func (c cli) breakSeed(ctx context.Context, b bugs.Bug, j job, binary string, wh
 		whole[j.String()] = run
 	}
 	if run.Result != measure.Passed {
-		return false, fmt.Errorf("it fails without the mistake, too: %w", failure(run))
+		return false, fmt.Errorf("the run also fails without the mistake: %w", failure(run))
 	}
 	mistaken := c
 	mistaken.child = []string{binary, childCommand}
@@ -134,7 +134,7 @@ func (c cli) breakSeed(ctx context.Context, b bugs.Bug, j job, binary string, wh
 		return false, nil
 	}
 	if shows, err := regexp.Compile(b.Shows); err != nil || !shows.MatchString(run.Error+run.Trace) {
-		return true, fmt.Errorf("what is found is not %q but: %w", b.Shows, failure(run))
+		return true, fmt.Errorf("the failure is not %q but: %w", b.Shows, failure(run))
 	}
 	return true, nil
 }

@@ -132,7 +132,7 @@ func (j job) run(ctx context.Context, tell *teller) {
 	w := watch{net: net, run: r, tell: tell, limit: limit + graceTime}
 	tasks.Go(func() { w.loop(watching) })
 
-	over := fmt.Errorf("%s has not ended after %v of the network", j.scenario.Name, limit)
+	over := fmt.Errorf("%s has not ended after %v of simulated time", j.scenario.Name, limit)
 	ctx, cancel := context.WithTimeoutCause(ctx, limit, over)
 	err = j.scenario.Run(ctx, r)
 	if ctx.Err() != nil && err != nil {
@@ -205,7 +205,7 @@ func (w watch) loop(ctx context.Context) {
 		}
 		at, up := w.net.Age(), len(w.net.Up())
 		if at > w.limit {
-			w.tell.event(event{At: at, End: true, Error: fmt.Sprintf("the scenario does not end: %v after it was to, it is still there", graceTime)})
+			w.tell.event(event{At: at, End: true, Error: fmt.Sprintf("the scenario is still running %v after it was stopped", graceTime)})
 			os.Exit(exitFailed)
 		}
 		// Most run, for some may never: those that are down from the start.
@@ -214,7 +214,7 @@ func (w watch) loop(ctx context.Context) {
 				upSince = at
 			}
 			if pictured = at-upSince >= settledTime; pictured && len(w.run.Measure.Graphs()) == 0 {
-				w.run.Measure.AddGraph(graphOf(w.net, "all have started"))
+				w.run.Measure.AddGraph(graphOf(w.net, "all peers have started"))
 			}
 		}
 		sampled.look(at)

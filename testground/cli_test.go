@@ -22,7 +22,7 @@ func TestRun(t *testing.T) {
 	dir := t.TempDir()
 	a, b, page := filepath.Join(dir, "a"), filepath.Join(dir, "b"), filepath.Join(dir, "page.html")
 	c.do(t, exitOK, "run", "gossip", "-peers", "6", "-seed", "3", "-set", "messages=2", "-set", "degree=3", "-out", a, "-report", page)
-	c.says(t, "gossip, 6 peers, seed 3", "delivery_time_s", "6 peers listen", "6 peers: about 6")
+	c.says(t, "gossip, 6 peers, seed 3", "delivery_time_s", "6 peers have subscribed", "6 peers: about 6")
 	checkXML(t, page)
 	run, values, err := measure.Load(a)
 	if err != nil {
@@ -78,7 +78,7 @@ func TestLimit(t *testing.T) {
 	c := newConsole(t, childCommand)
 	dir := t.TempDir()
 	c.do(t, exitFailed, "run", "gossip", "-peers", "5", "-set", "degree=2", "-limit", "17s", "-out", dir)
-	c.says(t, "gossip has not ended after 17s", "once more: go run ./testground run gossip -peers 5 -seed 1 -set degree=2 -limit 17s")
+	c.says(t, "gossip has not ended after 17s", "to repeat: go run ./testground run gossip -peers 5 -seed 1 -set degree=2 -limit 17s")
 	if run, values, err := measure.Load(dir); err != nil || run.Result != measure.Failed || len(values.Names()) == 0 {
 		t.Errorf("got %+v, %v", run, err)
 	}
@@ -110,7 +110,7 @@ func TestSoak(t *testing.T) {
 	c = newConsole(t, brokenCommand)
 	dir := t.TempDir()
 	c.do(t, exitFailed, "soak", "-seed", "1", "-minutes", "1", "-runs", "3", "-out", dir)
-	c.says(t, "   1  ", "panicked", "once more: go run ./testground run ", " -set jitter=", " -set loss=")
+	c.says(t, "   1  ", "panicked", "to repeat: go run ./testground run ", " -set jitter=", " -set loss=")
 	if strings.Contains(c.out.String(), "   2  ") {
 		t.Errorf("it goes on after a failure:\n%s", c.out.String())
 	}
@@ -151,14 +151,14 @@ func TestMistakes(t *testing.T) {
 		{"", "list"},
 		{"rnu", "did you mean run?"},
 		{"list all", "unexpected"},
-		{"run", "want a scenario"},
-		{"run -peers 5", "want a scenario"},
+		{"run", "name a scenario"},
+		{"run -peers 5", "name a scenario"},
 		{"run -h", "-peers"},
 		{"run gosip", "did you mean gossip?"},
 		{"run gossip -pers 5", "did you mean -peers?"},
 		{"run gossip -peers many", "many"},
-		{"run gossip -peers 1", "2 at least"},
-		{"run gossip -peers 60000", "50000 at most"},
+		{"run gossip -peers 1", "at least 2"},
+		{"run gossip -peers 60000", "at most 50000"},
 		{"run gossip -set degree", "name=value"},
 		{"run gossip -set degre=3", "did you mean degree?"},
 		{"run gossip -limit -3s", "limit"},
@@ -179,8 +179,8 @@ func TestMistakes(t *testing.T) {
 		{"replay " + dir + "/graph.json", "of 1 peers"},
 		{"compare " + dir, "want 2 to 8"},
 		{"compare " + dir + " " + dir, "run.json"},
-		{"soak -minutes 0", "more than 0 minutes"},
-		{"soak -minutes NaN", "more than 0 minutes"},
+		{"soak -minutes 0", "must be positive"},
+		{"soak -minutes NaN", "must be positive"},
 		{"soak now", "unexpected"},
 	} {
 		c.do(t, exitUsage, strings.Fields(m.args)...)
@@ -224,7 +224,7 @@ func TestTerminal(t *testing.T) {
 	p.tick(31*time.Second, 9) // too soon to be drawn
 	p.log(32*time.Second, "half way")
 	p.done()
-	want := "\r\x1b[K30 s of the network in 10 s of the clock (3.0×), 8 of 9 peers run, 0 values\r\x1b[K    32.0s  half way (10.0 s of the clock)\n"
+	want := "\r\x1b[K30 s simulated in 10 s (3.0×), 8 of 9 peers running, 0 values\r\x1b[K    32.0s  half way (10.0 s of real time)\n"
 	if out.String() != want {
 		t.Errorf("got %q", out.String())
 	}

@@ -23,7 +23,7 @@ type load struct {
 	minutes  int // for which it is measured, in the network's time
 }
 
-var loads = []load{{"nothing to do", 0, 12}, {"a message to all each second", 60, 1}}
+var loads = []load{{"idle", 0, 12}, {"one broadcast per second", 60, 1}}
 
 // cost is what a run has taken.
 type cost struct {
@@ -43,8 +43,8 @@ func (c cli) costs(ctx context.Context, args []string) error {
 	var force bool
 	flags := flag.NewFlagSet("costs", flag.ContinueOnError)
 	flags.StringVar(&sizes, "peers", "50,100,200,500,1000,2000", "`sizes` of the networks")
-	flags.StringVar(&out, "out", "", "Markdown `file`, in which the section is replaced, or added; curves go beside it, as SVG")
-	flags.BoolVar(&force, "force", false, "run even if memory may not be enough")
+	flags.StringVar(&out, "out", "", "write the section into this Markdown `file`, and an SVG chart next to it")
+	flags.BoolVar(&force, "force", false, "run even if memory may run out")
 	rest, err := c.parse(flags, args)
 	switch {
 	case err != nil:
@@ -73,9 +73,9 @@ func (c cli) costs(ctx context.Context, args []string) error {
 		return err
 	}
 	picture := strings.TrimSuffix(out, filepath.Ext(out)) + ".svg"
-	text += fmt.Sprintf("\n![as curves](%s)\n", filepath.Base(picture))
+	text += fmt.Sprintf("\n![The table as a chart](%s)\n", filepath.Base(picture))
 	return errors.Join(
-		replaceSection(out, costTitle, text),
+		report.ReplaceSection(out, costTitle, text),
 		measure.WriteFile(picture, func(w io.Writer) error { return report.WriteCurves(w, costCurves(table)) }))
 }
 
@@ -120,18 +120,18 @@ func costOf(run report.Run, l load) cost {
 }
 
 func (o cost) String() string {
-	return fmt.Sprintf("%.3f s for a second of the network, %.1f s to begin, %.0f MB, %.0f messages and %.1f kB a peer and minute",
+	return fmt.Sprintf("%.3f s per simulated second, %.1f s to start, %.0f MB, %.0f messages and %.1f kB per peer and minute",
 		o.wallS, o.startS, o.peakMB, o.messages, o.bytes*60/1000)
 }
 
-const costTitle = "## What a network costs"
+const costTitle = "## Cost by network size"
 
 func costSection(sizes string, table [][]cost) string {
 	var b strings.Builder
 	v := versions()
 	fmt.Fprintf(&b, "%s\n\n`go run ./testground costs -peers %s` on %s processors, %s, %s.\n", costTitle, sizes, v["processors"], v["system"], v["go"])
-	b.WriteString("Seconds are those of a network that has settled; to begin is all before.\n\n")
-	b.WriteString("| | peers | s for a second of the network | times as fast as the clock | CPU s for a second | s to begin | MB | MB a peer | messages a peer and minute | bytes a peer and second |\n")
+	b.WriteString("Rates are measured after the network has settled; startup is the time until then.\n\n")
+	b.WriteString("| load | peers | s per simulated second | speed ÷ real time | CPU s per simulated second | startup, s | MB | MB per peer | messages per peer and minute | bytes per peer and second |\n")
 	b.WriteString("|---|--:|--:|--:|--:|--:|--:|--:|--:|--:|\n")
 	for i, l := range loads {
 		for _, o := range table[i] {
@@ -144,7 +144,7 @@ func costSection(sizes string, table [][]cost) string {
 
 func costCurves(table [][]cost) report.Curves {
 	all := report.Curves{X: "peers", Panels: []report.Panel{
-		{Title: "seconds for a second of the network"}, {Title: "memory, MB"}, {Title: "messages a peer and minute"},
+		{Title: "seconds per simulated second"}, {Title: "memory, MB"}, {Title: "messages per peer and minute"},
 	}}
 	for i, l := range loads {
 		all.Labels = append(all.Labels, l.label)

@@ -18,8 +18,8 @@ func TestCosts(t *testing.T) {
 		t.Fatal(err)
 	}
 	for _, part := range []string{
-		"`go run ./testground costs -peers 4,6`", "| nothing to do | 4 |", "| nothing to do | 6 |",
-		"| a message to all each second | 6 |", "![as curves](costs.svg)",
+		"`go run ./testground costs -peers 4,6`", "| idle | 4 |", "| idle | 6 |",
+		"| one broadcast per second | 6 |", "![The table as a chart](costs.svg)",
 	} {
 		if !strings.Contains(string(text), part) {
 			t.Errorf("no %q in\n%s", part, text)
@@ -38,5 +38,5 @@ func TestCostsMistakes(t *testing.T) {
 	c.do(t, exitUsage, "costs", "-peers", "10,0")
 	c.do(t, exitUsage, "costs", "more")
 	c.do(t, exitUsage, "costs", "-peers", "100000000")
-	c.says(t, "100000000 peers", "-force tries it")
+	c.says(t, "100000000 peers", "use -force")
 }

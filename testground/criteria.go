@@ -29,12 +29,12 @@ type smaller struct {
 
 // What must hold; the unit is last.
 var (
-	findIt     = row{"find it, %", "found_share", most, 100, true}
-	fetchIt    = row{"fetch it, %", "got_share", most, 100, true}
-	records    = row{"records sent", "records_sent", most, 1, true}
-	keepPlaces = row{"honest peers that keep their places, %", "table_kept_share", most, 100, true}
-	areGone    = row{"pieces until it is gone", "sent_until_gone", most, 1, true}
-	stayAway   = row{"connected again later, %", "back_share", most, 100, true}
+	findIt     = row{"successful lookups, %", "found_share", most, 100, true}
+	fetchIt    = row{"successful fetches, %", "got_share", most, 100, true}
+	records    = row{"provider records sent", "records_sent", most, 1, true}
+	keepPlaces = row{"honest peers left in the routing table, %", "table_kept_share", most, 100, true}
+	areGone    = row{"invalid items until the ban", "sent_until_gone", most, 1, true}
+	stayAway   = row{"later reconnections that succeed, %", "back_share", most, 100, true}
 	delivered  = row{"delivered, %", "delivered_share", most, 100, true}
 	inTime     = row{"delivery, p99, s", "delivery_p99_s", most, 1, true}
 	nobodyElse = row{"honest peers banned", "honest_banned", most, 1, true}
@@ -73,21 +73,21 @@ func censors() (list []attack) {
 	}
 	found, all := []row{findIt}, []row{findIt, fetchIt, records}
 	before := map[string]string{"when": "before"}
-	add("45 identities next to a CID, provided before", 150, found, before, nil).rival = stockDHT
-	add("the same, provided meanwhile", 150, all, nil, nil).rival = stockDHT
+	add("45 Sybils next to a CID, provided before the attack", 150, found, before, nil).rival = stockDHT
+	add("the same, provided during the attack", 150, all, nil, nil).rival = stockDHT
 	for _, n := range []string{"20", "1000"} {
-		add(fmt.Sprintf("the same, with %s false providers an answer", n), 150, found, map[string]string{"providers": n}, nil).rival = stockDHT
+		add(fmt.Sprintf("the same, with %s false providers per answer", n), 150, found, map[string]string{"providers": n}, nil).rival = stockDHT
 	}
-	add("the same, with 20 false nearer peers an answer", 150, found, map[string]string{"nearer": "20"}, nil)
-	add("45 identities spread over the region", 150, found, map[string]string{"bits": "6"}, nil)
+	add("the same, with 20 false closer peers per answer", 150, found, map[string]string{"nearer": "20"}, nil)
+	add("45 Sybils spread over the region", 150, found, map[string]string{"bits": "6"}, nil)
 	for _, n := range []string{"10", "100"} {
-		add(n+" identities, provided before", 150, found, with(before, map[string]string{"attackers": n}), nil)
-		add(n+" identities, provided meanwhile", 150, found, map[string]string{"attackers": n}, nil)
+		add(n+" Sybils, provided before the attack", 150, found, with(before, map[string]string{"attackers": n}), nil)
+		add(n+" Sybils, provided during the attack", 150, found, map[string]string{"attackers": n}, nil)
 	}
 	near, few := map[string]string{"bits": "13"}, &smaller{300, map[string]string{"finds": "50"}} // the more peers, the nearer
-	add("600 peers, provided before", 600, found, with(before, near), few)
-	add("600 peers, provided meanwhile", 600, found, near, few)
-	add("found 50 hours later, 40 peers that were off", 40, found, map[string]string{"attackers": "25", "hours": "50", "off": "true"}, nil).long = true
+	add("600 peers, provided before the attack", 600, found, with(before, near), few)
+	add("600 peers, provided during the attack", 600, found, near, few)
+	add("lookup after 50 hours, 40 peers offline meanwhile", 40, found, map[string]string{"attackers": "25", "hours": "50", "off": "true"}, nil).long = true
 	return list
 }
 
@@ -103,7 +103,7 @@ func honest() (list []attack) {
 	} {
 		a := attack{name: "no attack: " + s.name, scenario: s.name, peers: s.peers, goals: []row{nobodyElse}, small: s.small}
 		if s.name == "idle" {
-			a.name, a.values = "no attack: an hour of quiet", map[string]string{"minutes": "60"}
+			a.name, a.values = "no attack: an idle hour", map[string]string{"minutes": "60"}
 		}
 		list = append(list, a)
 	}

@@ -41,13 +41,13 @@ func (c cli) prepared(ctx context.Context, exact bool) (with cli, remove func(),
 		c.built.path = to
 	}
 	if err != nil {
-		c.built.err = fmt.Errorf("keep the program aside: %w", err)
+		c.built.err = fmt.Errorf("copy the executable: %w", err)
 	}
 	return c, func() { os.RemoveAll(dir) }, c.built.err
 }
 
 // notExact tells why runs are not exact that were to be.
-func (c cli) notExact(err error) { fmt.Fprintln(c.errs, "testground: not exact:", err) }
+func (c cli) notExact(err error) { fmt.Fprintln(c.errs, "testground: not deterministic:", err) }
 
 func copyFile(to, from string) error {
 	in, err := os.Open(from)

@@ -23,7 +23,7 @@ const (
 	floorNode    = "node"
 	floorMachine = "machine"
 
-	floorDoc = "`what` is run: node, whole nodes, or machine, the pure machines alone, which are always exact"
+	floorDoc = "`level` to simulate: node (complete nodes) or machine (only the state machines, always deterministic)"
 )
 
 // machineMB is what a machine takes with its connections, machineBlockB what it takes
@@ -70,13 +70,13 @@ func findOn(floor, name string) (job, error) {
 			for _, s := range machine.Scenarios() {
 				names = append(names, s.Name)
 			}
-			err := fmt.Errorf("no scenario %q on the machines' floor; did you mean %s? testground list -floor machine has them", name, scenario.Nearest(name, names))
+			err := fmt.Errorf("no scenario %q for -floor machine; did you mean %s? See testground list -floor machine", name, scenario.Nearest(name, names))
 			return job{}, usageError{err}
 		}
 		j.machine, j.scenario = m, story(m)
 	default:
 		floors := []string{floorNode, floorMachine}
-		return job{}, usageError{fmt.Errorf("-floor: there is no %q; did you mean %s?", floor, scenario.Nearest(floor, floors))}
+		return job{}, usageError{fmt.Errorf("-floor: no level %q; did you mean %s?", floor, scenario.Nearest(floor, floors))}
 	}
 	return j, nil
 }
@@ -94,9 +94,9 @@ func story(m machine.Scenario) scenario.Scenario {
 func (j job) checkMachines() error {
 	switch {
 	case j.exact:
-		return usageError{errors.New("-det is for whole nodes: runs of machines are always exact")}
+		return usageError{errors.New("-det needs complete nodes: -floor machine is always deterministic")}
 	case j.medium() != sim.MediumNames()[0] || j.real || j.procs:
-		return usageError{errors.New("-net, -real and -procs are for whole nodes: machines have no network but their world's")}
+		return usageError{errors.New("-net, -real and -procs need complete nodes: -floor machine has its own network model")}
 	}
 	if _, err := j.machine.Values(j.values); err != nil {
 		return usageError{err}
@@ -124,7 +124,7 @@ func (j job) runMachines(tell *teller) {
 			}
 		},
 	})
-	tell.event(event{At: res.Time, Text: fmt.Sprintf("%d events, %d steps of machines, %d blocks delivered", res.Events, res.Tally.Steps, res.Tally.Delivered)})
+	tell.event(event{At: res.Time, Text: fmt.Sprintf("%d events, %d state machine steps, %d blocks delivered", res.Events, res.Tally.Steps, res.Tally.Delivered)})
 	end := event{At: res.Time, End: true, Hash: res.Trace}
 	if err != nil {
 		end.Error = err.Error()
@@ -165,7 +165,7 @@ func (c cli) list(_ context.Context, args []string) error {
 			others = append(others, m.Name)
 		}
 	}
-	fmt.Fprintln(c.out, "With -floor machine alone:", strings.Join(slices.Sorted(slices.Values(others)), ", "))
+	fmt.Fprintln(c.out, "Only with -floor machine:", strings.Join(slices.Sorted(slices.Values(others)), ", "))
 	return nil
 }
 

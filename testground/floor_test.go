@@ -41,7 +41,7 @@ func TestMachines(t *testing.T) {
 	c.do(t, exitFailed, append(args, "-limit", "1200ms")...)
 	c.says(t, "has not ended after 1.2s", "-limit 1.2s -floor machine")
 	c.do(t, exitOK, "list")
-	c.says(t, "also -floor machine", "With -floor machine alone: many-wants")
+	c.says(t, "also -floor machine", "Only with -floor machine: many-wants")
 	c.do(t, exitOK, "list", "-floor", "machine")
 	c.says(t, "many-wants", "drift")
 }
@@ -49,16 +49,16 @@ func TestMachines(t *testing.T) {
 func TestFloorMistakes(t *testing.T) {
 	c := newConsole(t, childCommand)
 	for _, m := range []struct{ args, want string }{
-		{"run gossip -floor machine", "no scenario \"gossip\" on the machines' floor"},
+		{"run gossip -floor machine", "no scenario \"gossip\" for -floor machine"},
 		{"run flash-crwd -floor=machine", "did you mean flash-crowd?"},
 		{"run many-wants", "no scenario"},
 		{"run churn -floor machin", "did you mean machine?"},
 		{"run churn --floor", "needs an argument"},
 		{"run churn -floor machine -set drft=1", "no parameter \"drft\""},
-		{"run churn -floor machine -peers 1", "2 at least"},
-		{"run churn -floor machine -det", "always exact"},
-		{"run churn -floor machine -net quic", "whole nodes"},
-		{"run churn -floor machine -real", "whole nodes"},
+		{"run churn -floor machine -peers 1", "at least 2"},
+		{"run churn -floor machine -det", "always deterministic"},
+		{"run churn -floor machine -net quic", "complete nodes"},
+		{"run churn -floor machine -real", "complete nodes"},
 		{"list -floor cellar", "did you mean"},
 	} {
 		c.do(t, exitUsage, strings.Fields(m.args)...)

@@ -91,17 +91,17 @@ func (j job) medium() string { return cmp.Or(j.net, sim.MediumNames()[0]) }
 
 // flags are those that say what is run.
 func (j *job) flags(set *flag.FlagSet) {
-	set.IntVar(&j.peers, "peers", j.scenario.Peers, "how many `peers`")
-	set.Uint64Var(&j.seed, "seed", 1, "of all random choices")
-	set.DurationVar(&j.limit, "limit", 0, "most `time` of the network (default the scenario's: "+j.scenario.TimeMax.String()+")")
+	set.IntVar(&j.peers, "peers", j.scenario.Peers, "number of `peers`")
+	set.Uint64Var(&j.seed, "seed", 1, "seed of all random choices")
+	set.DurationVar(&j.limit, "limit", 0, "limit of simulated `time` (default: the scenario's, "+j.scenario.TimeMax.String()+")")
 	set.StringVar(&j.floor, "floor", j.floorName(), floorDoc)
-	set.StringVar(&j.net, "net", j.medium(), "`network` that peers talk over: mem, a model of connections, or quic, QUIC over packets")
-	set.BoolVar(&j.real, "real", false, "real time instead of virtual: for a debugger, and to try; latencies are then those of this machine too")
-	set.BoolVar(&j.procs, "procs", false, "peers are p2pnode daemons, one process each: in network namespaces for root on Linux, else on loopback")
-	set.StringVar(&j.daemon, "daemon", "", "with -procs: `file` of the daemons' program (default p2pnode, built from this module)")
-	set.StringVar(&j.profile, "cpuprofile", "", "`file` for a CPU profile of the run, in which samples have the label peer")
-	set.BoolVar(&j.exact, "det", false, "the same run to the bit for a seed, with a patched Go runtime")
-	set.Uint64Var(&j.schedule, "schedule", 0, "with -det: `seed` of the order of goroutines")
+	set.StringVar(&j.net, "net", j.medium(), "simulated `network`: mem (modelled connections) or quic (QUIC over simulated packets)")
+	set.BoolVar(&j.real, "real", false, "use the real clock, for a debugger; latencies then include this machine's")
+	set.BoolVar(&j.procs, "procs", false, "run one p2pnode daemon per peer: in network namespaces as root on Linux, otherwise on loopback")
+	set.StringVar(&j.daemon, "daemon", "", "with -procs: the daemon's executable `file` (default: built from this module)")
+	set.StringVar(&j.profile, "cpuprofile", "", "write a CPU profile, labelled by peer, to this `file`")
+	set.BoolVar(&j.exact, "det", false, "make the run deterministic, with a patched Go runtime")
+	set.Uint64Var(&j.schedule, "schedule", 0, "with -det: `seed` of the goroutine schedule")
 	set.Func("set", "parameter as `name=value`; may be repeated", func(text string) error {
 		name, value, ok := strings.Cut(text, "=")
 		if !ok {
@@ -115,7 +115,7 @@ func (j *job) flags(set *flag.FlagSet) {
 // findJob begins a job by the name of its scenario.
 func findJob(command string, args []string) (job, error) {
 	if len(args) == 0 || strings.HasPrefix(args[0], "-") && args[0] != "-h" && args[0] != "-help" && args[0] != "--help" {
-		return job{}, usageError{fmt.Errorf("%s: want a scenario; testground list has them", command)}
+		return job{}, usageError{fmt.Errorf("%s: name a scenario; see testground list", command)}
 	}
 	name := args[0]
 	if strings.HasPrefix(name, "-") { // help, which is of any
@@ -128,15 +128,15 @@ func findJob(command string, args []string) (job, error) {
 func (j job) check() error {
 	switch {
 	case j.peers < 2:
-		return usageError{fmt.Errorf("%s: %d peers, want 2 at least", j.scenario.Name, j.peers)}
+		return usageError{fmt.Errorf("%s: %d peers, want at least 2", j.scenario.Name, j.peers)}
 	case j.peers > peersMax:
-		return usageError{fmt.Errorf("%s: %d peers, want %d at most", j.scenario.Name, j.peers, peersMax)}
+		return usageError{fmt.Errorf("%s: %d peers, want at most %d", j.scenario.Name, j.peers, peersMax)}
 	case j.limit < 0:
 		return usageError{fmt.Errorf("%s: a limit of %v, want more than 0", j.scenario.Name, j.limit)}
 	case j.schedule != 0 && !j.exact:
 		return usageError{errors.New("-schedule needs -det")}
 	case j.real && j.exact:
-		return usageError{errors.New("-real and -det: no two runs in real time are the same")}
+		return usageError{errors.New("-real and -det: a run in real time cannot be deterministic")}
 	}
 	if j.onMachines() {
 		return j.checkMachines()
@@ -197,7 +197,7 @@ func parseJob(args []string, errs io.Writer) (job, error) {
 	set := flag.NewFlagSet(childCommand, flag.ContinueOnError)
 	set.SetOutput(errs)
 	j.flags(set)
-	set.StringVar(&j.dir, "dir", "", "`folder` for what daemons keep")
+	set.StringVar(&j.dir, "dir", "", "`folder` for the daemons' repos")
 	if err := set.Parse(args[1:]); err != nil {
 		return job{}, err
 	}

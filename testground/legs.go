@@ -72,7 +72,7 @@ func mixedLegs() (list []leg) {
 		name := fmt.Sprintf("limited relay, %s → %s", p[0], p[1])
 		list = append(list, leg{name: name, trial: exchange(p[0], p[1], reach.Cone), first: 3, how: reach.Punched, alone: true, mixed: true})
 	}
-	return append(list, leg{name: "limited relay, no hole", trial: exchange(reach.Ours, reach.Ours, reach.Symmetric), took: 10, fails: true, alone: true, mixed: true})
+	return append(list, leg{name: "limited relay, hole punching fails", trial: exchange(reach.Ours, reach.Ours, reach.Symmetric), took: 10, fails: true, alone: true, mixed: true})
 }
 
 // crowdLegs are rows of more than two peers.

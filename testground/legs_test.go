@@ -64,7 +64,7 @@ func TestMissed(t *testing.T) {
 		{pair, nil, "no result"},
 		{leg{fails: true, took: 10}, []reach.Result{{Failure: "no way", Took: 9}}, "holds"},
 		{leg{fails: true, took: 10}, []reach.Result{{Failure: "no way", Took: 11}}, "missed: time"},
-		{leg{fails: true, took: 10}, []reach.Result{good}, "missed: got there, time"},
+		{leg{fails: true, took: 10}, []reach.Result{good}, "missed: unexpected success, time"},
 		{leg{took: 30}, []reach.Result{{Took: 31}}, "missed: time"},
 		{leg{most: 100, new: 20}, []reach.Result{{Most: 101, Minutes: []int64{0, 21, 0}}}, "missed: connections, new connections"},
 		{leg{most: 100, new: 20}, []reach.Result{{Most: 100, Minutes: []int64{20, 20}}}, "holds"},
@@ -93,7 +93,7 @@ func TestEventVerdicts(t *testing.T) {
 	slow, silent, relayed := good, good, good
 	slow.Stall, silent.Waited, relayed.Carried = 16, false, 2_000_000
 	for want, r := range map[string]reach.Result{
-		"holds": good, "missed: time": slow, "missed: silent": silent, "missed: no hole": relayed,
+		"holds": good, "missed: time": slow, "missed: silent": silent, "missed: not punched": relayed,
 		"missed: gave up": {Failure: "gave up", Waited: true},
 	} {
 		if got := outage.eventCells([]reach.Result{good, r, good}); got[len(got)-1] != want {
@@ -113,8 +113,8 @@ func TestNewcomerVerdicts(t *testing.T) {
 		{false, []reach.Result{{First: 2}, {First: 2}, {First: 6}}, "missed: first byte"},
 		{false, []reach.Result{{First: 2}, {Failure: "gave up"}}, "missed: gave up"},
 		{true, []reach.Result{{Failure: "a symmetric NAT", Told: "a symmetric NAT"}}, "holds"},
-		{true, []reach.Result{{Failure: "a symmetric NAT"}}, "missed: the sharer is not told why"},
-		{true, []reach.Result{{Failure: "not found", Told: "a symmetric NAT"}}, "missed: the receiver is not told why"},
+		{true, []reach.Result{{Failure: "a symmetric NAT"}}, "missed: the sharer gets no reason"},
+		{true, []reach.Result{{Failure: "not found", Told: "a symmetric NAT"}}, "missed: the receiver gets no reason"},
 	} {
 		if got := (leg{fails: tt.fails}).newcomerCells(tt.runs); got[len(got)-1] != tt.want {
 			t.Errorf("%+v: %q, want %s", tt.runs, got, tt.want)

@@ -56,7 +56,7 @@ func (l leg) missed(o outcome) string {
 		bad  bool
 	}{
 		{"failed", o.failed > 0 && !l.fails},
-		{"got there", o.failed == 0 && l.fails},
+		{"unexpected success", o.failed == 0 && l.fails},
 		{"first byte", over(o.first, l.first)},
 		{"rate", l.share > 0 && (len(o.share) == 0 || median(o.share) < l.share)},
 		{"way", l.how != "" && o.how != l.how},
@@ -155,7 +155,7 @@ func (l leg) goal() string {
 		list = append(list, "and a clear reason")
 	}
 	if len(list) == 0 {
-		return "all have it"
+		return "all complete"
 	}
 	return strings.Join(list, ", ")
 }
@@ -171,11 +171,11 @@ func (t *tour) section() string {
 	for _, results := range t.results {
 		runs = max(runs, len(results))
 	}
-	fmt.Fprintf(&b, "%s\n\n%d MB, %s round trip, %d Mbit/s up and %d down, runs of each: %d. `%s`\n", reachTitle,
+	fmt.Fprintf(&b, "%s\n\n%d MB, %s round trip, %d Mbit/s up and %d down, runs per row: %d. `%s`\n", reachTitle,
 		reachSize/1_000_000, t.bench.RTT, reachUp/1_000_000, reachDown/1_000_000, runs, command)
 	others := slices.DeleteFunc(slices.Clone(t.legs), func(l leg) bool { return l.first > 0 })
 	if len(others) < len(t.legs) {
-		b.WriteString("\n| adder → fetcher | goal | first byte, s | how | % of the line | | Kubo: first byte, s | how | % of the line |\n|---|---|--:|---|--:|---|--:|---|--:|\n")
+		b.WriteString("\n| sender → receiver | goal | first byte, s | path | % of the link | | Kubo: first byte, s | path | % of the link |\n|---|---|--:|---|--:|---|--:|---|--:|\n")
 	}
 	for _, l := range t.legs {
 		if l.first > 0 {
@@ -184,7 +184,7 @@ func (t *tour) section() string {
 		}
 	}
 	if len(others) > 0 {
-		b.WriteString("\n| what | goal | p2pnode | | Kubo |\n|---|---|---|---|---|\n")
+		b.WriteString("\n| case | goal | p2pnode | | Kubo |\n|---|---|---|---|---|\n")
 	}
 	for _, l := range others {
 		ours, kubo := t.results[l.name+reach.Ours], t.results[l.name+reach.Kubo]
@@ -199,28 +199,26 @@ func (t *tour) footer(method string) string {
 	b.WriteString("\n" + method + "\n")
 	for _, err := range t.failed {
 		first, _, _ := strings.Cut(err.Error(), "\n")
-		fmt.Fprintf(&b, "\nNot made: %s\n", first)
+		fmt.Fprintf(&b, "\nNot run: %s\n", first)
 	}
 	return b.String()
 }
 
-const reachMethod = `Seconds until the first byte are medians, and the worst in brackets. How the two are connected is as it is in
-the end, and the rate is that of what arrives after the first byte; a relay carries 25 Mbit/s for a peer, half the line.
-A goal is held against the median, and no run may fail.
+const reachMethod = `Times to the first byte are medians, with the worst in brackets. The path is the final one, and the rate counts
+from the first byte. A relay forwards 25 Mbit/s per peer, half the link. Goals apply to the median, and no run may fail.
 
-- Each run has new daemons in network namespaces, on emulated lines and behind emulated routers, and a peer at a
-  public address by which all have joined. It is a relay, but in the row without one.
-- ` + "`cone`" + `: the router has one port outside for all destinations, as most have. ` + "`cgnat`" + `: the same, and behind it one
-  of the carrier, which chooses ports. ` + "`symmetric`" + `: another port for each destination. ` + "`open`" + `: a public address.
-  ` + "`cone-no-udp`" + `: a cone that lets no UDP through. All let in only what answers a packet from inside.
-- The file is fetched with ` + "`cat`" + `, 3 s after it was added and provided, once a relay has a place for the adder.
-- Kubo is told of the relay (` + "`Swarm.RelayClient.StaticRelays`" + `) and punches holes. A fetch is given up after a minute.
+- Each run starts new daemons in network namespaces, on emulated links and behind emulated NAT. All bootstrap from a peer
+  with a public address, which is also a relay, except in the row without one.
+- ` + "`cone`" + ` maps one external port for all destinations, as most home routers do. ` + "`cgnat`" + ` adds a carrier's NAT, which chooses ports.
+  ` + "`symmetric`" + ` maps a port per destination. ` + "`cone-no-udp`" + ` is a cone that blocks UDP. These admit only replies; ` + "`open`" + ` is a public address.
+- The file is fetched with ` + "`cat`" + `, 3 s after it was added and provided, once the sender has a relay reservation.
+- Kubo is configured with the relay (` + "`Swarm.RelayClient.StaticRelays`" + `) and punches holes. A fetch times out after a minute.
 - Five homes (cone, cgnat, symmetric, open, cone) get 50 MB at once by a ticket, from a cone; each has 20 Mbit/s up.
   One copy takes 20 s. "Only the ticket" means no daemon, repo or configuration. The sharer that leaves serves three
   homes and loses power as soon as it reports that all parts are out; the other two start then.
-- In the rows with a limited relay, that is a Kubo and p2pnode runs with ` + "`--network ipfs`" + `. Both homes are cones;
-  in the row without a hole the fetcher's is symmetric.
-- The networks of 25 and 120 are run once; all others there have public addresses. The home adds a file. Its router's connections
-  are counted from the start, and the new ones from the third minute to the thirteenth, which includes a DHT refresh.
-- Connections are those that the home's router remembers, as Linux does: TCP until it is closed, UDP for two minutes
+- The limited relay is a Kubo, and p2pnode runs with ` + "`--network ipfs`" + ` there. Both homes are cones, except that the
+  receiver's is symmetric where hole punching fails.
+- The networks of 25 and 120 are run once, and all other peers in them have public addresses. The home adds a file. Its router's
+  connections are counted from the start, and new ones from the third minute to the thirteenth, which includes a DHT refresh.
+- Connections are the entries of the router's NAT table, which expire as in Linux: TCP when it is closed, UDP two minutes
   after the last packet.`

@@ -1,5 +1,5 @@
-// Command testground runs networks of p2pnode's own nodes, in one process and in
-// virtual time, and measures them.
+// Command testground simulates and measures networks of p2pnode nodes, in one process and in
+// virtual time. docs/simulation.md is its guide.
 //
 //	go run ./testground list
 //	go run ./testground run bootstrap -peers 300 -seed 7 -set uplink=20mbit -report out.html
@@ -7,10 +7,9 @@
 //	go run ./testground soak -minutes 10
 //	go run ./testground reach
 //
-// With -procs the peers are daemons, one process each, in real time.
+// With -procs each peer is a daemon in its own process, in real time.
 //
-// Each run is a process of its own, which tells this one all that it measures as it
-// goes: what ends it, be it a panic in one peer, does not take the report away.
+// Each run is a child process that streams its measurements to this one, so they survive a panic.
 package main
 
 import (
@@ -85,17 +84,17 @@ type action struct {
 
 func actions() []action {
 	return []action{
-		{"list", "the scenarios and their parameters; -floor machine: those of the machines alone", cli.list},
-		{"run", "SCENARIO: run it, with -peers, -seed, -set name=value, -report FILE.html; -h lists more", cli.run},
-		{"replay", "RUN: run once more what a folder or its run.json holds", cli.replay},
-		{"compare", "A B: two runs, or more, side by side", cli.compare},
-		{"versus", "flash-crowd, find or gossip: ours and other software, -seeds 1..5, as one table; -out FILE.md", cli.versus},
-		{"bench", "the exchange: what the lines allow, ours and boxo's, -seeds 1..5, as one table; -out FILE.md", cli.bench},
-		{"attacks", "what must hold when somebody attacks, -seeds 1..5, beside other software; -short: once, with fewer peers; -out FILE.md", cli.attacks},
-		{"costs", "what networks of -peers 50,100,200 take of this machine, as a table and as curves; -out FILE.md", cli.costs},
-		{"reach", "files from one home to another, through routers of all kinds, ours and Kubo's, as a table; -table events|newcomers, -only REGEXP, -out FILE.md", cli.reach},
-		{"soak", "random runs for -minutes, mixed faults most of all, until one fails", cli.soak},
-		{"broken", "builds with a mistake each, and that a run finds it; -only NAME", cli.broken},
+		{"list", "list the scenarios and their parameters", cli.list},
+		{"run", "run SCENARIO, with -peers, -seed, -set name=value, -out DIR, -report FILE.html", cli.run},
+		{"replay", "repeat a run that -out saved, given its folder or run.json", cli.replay},
+		{"compare", "show two or more saved runs side by side", cli.compare},
+		{"versus", "compare p2pnode with other libraries in flash-crowd, find or gossip", cli.versus},
+		{"bench", "compare the block exchange with the bandwidth bound and with boxo", cli.bench},
+		{"attacks", "check the goals under Sybil, eclipse and invalid-data attacks", cli.attacks},
+		{"costs", "measure the simulator's CPU time and memory by network size", cli.costs},
+		{"reach", "measure NAT traversal with real p2pnode and Kubo daemons (root on Linux)", cli.reach},
+		{"soak", "run random scenarios, mostly mixed faults, for -minutes or until one fails", cli.soak},
+		{"broken", "build with one seeded mistake at a time, and check that a run finds it", cli.broken},
 	}
 }
 
@@ -115,11 +114,12 @@ func (c cli) command(ctx context.Context, args []string) int {
 }
 
 func (c cli) usage() {
-	fmt.Fprintln(c.errs, "testground runs networks of p2pnode's own nodes in virtual time.")
+	fmt.Fprintln(c.errs, "testground simulates networks of p2pnode nodes in virtual time.")
 	fmt.Fprintln(c.errs)
 	for _, a := range actions() {
 		fmt.Fprintf(c.errs, "    %-8s %s\n", a.name, a.doc)
 	}
+	fmt.Fprintln(c.errs, "\nRun testground COMMAND -h for its flags. docs/simulation.md is the guide.")
 }
 
 func (c cli) exit(ctx context.Context, err error) int {

@@ -193,8 +193,8 @@ func TestBroken(t *testing.T) {
 	}{
 		{"panics", measure.Panicked, "wrong on purpose", "peer 3", 1},
 		{"leaks", measure.Panicked, "bubble", "peer 2", 0},
-		{"forever", measure.Failed, "does not end", "", 0},
-		{"killed", measure.Failed, "killed from outside", "", 1},
+		{"forever", measure.Failed, "is still running", "", 0},
+		{"killed", measure.Failed, "was killed", "", 1},
 		{"fails", measure.Failed, "one byte is lost", "", 1},
 		{"noisy", measure.Passed, "", "", 1},
 	} {

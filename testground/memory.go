@@ -102,7 +102,7 @@ func (j job) checkMemory(peakMB float64) error {
 		return nil // of which the memory is elsewhere, or the detector's
 	}
 	if most := memoryTimes*j.estimateMB() + memoryMore; peakMB > most {
-		return fmt.Errorf("%d peers took %.0f MB, %.1f MB each, and may take %.0f MB", j.peers, peakMB, peakMB/float64(j.peers), most)
+		return fmt.Errorf("%d peers took %.0f MB, %.1f MB each; the limit is %.0f MB", j.peers, peakMB, peakMB/float64(j.peers), most)
 	}
 	return nil
 }
@@ -132,9 +132,9 @@ func enoughMemory(j job, atOnce int, availableMB float64) error {
 	}
 	what := fmt.Sprintf("%d peers", j.peers)
 	if atOnce > 1 {
-		what = fmt.Sprintf("%d runs at once of %s", atOnce, what)
+		what = fmt.Sprintf("%d parallel runs of %s", atOnce, what)
 	}
-	return usageError{fmt.Errorf("%s take about %.0f MB, and %.0f MB are available; -force tries it", what, need, availableMB)}
+	return usageError{fmt.Errorf("%s need about %.0f MB, and %.0f MB are available; use -force to run anyway", what, need, availableMB)}
 }
 
 // availableMB is how much memory this process and its children may still take. Where

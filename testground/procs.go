@@ -30,13 +30,13 @@ func (j job) checkProcs() error {
 	case !j.procs:
 		return nil
 	case j.exact:
-		return errors.New("-procs and -det: no two runs of processes are the same")
+		return errors.New("-procs and -det: a run of processes cannot be deterministic")
 	case j.net != "" && j.medium() != "mem":
-		return fmt.Errorf("-procs and -net %s: daemons talk over the kernel's own network", j.net)
+		return fmt.Errorf("-procs and -net %s: daemons use the kernel's network", j.net)
 	case client != "" && client != scenario.Ours:
-		return fmt.Errorf("-procs and client=%s: daemons are p2pnode", client)
+		return fmt.Errorf("-procs and client=%s: only p2pnode runs as a daemon", client)
 	case j.peers > procs.PeersMax:
-		return fmt.Errorf("-procs: %d peers, want %d daemons at most", j.peers, procs.PeersMax)
+		return fmt.Errorf("-procs: %d peers, want at most %d daemons", j.peers, procs.PeersMax)
 	case j.scenario.Daemons == scenario.NoDaemons:
 		var can []string
 		for _, s := range scenario.All() {
@@ -44,7 +44,7 @@ func (j job) checkProcs() error {
 				can = append(can, s.Name)
 			}
 		}
-		return fmt.Errorf("-procs: the script of %s needs more than the control API has; daemons can act %s", j.scenario.Name, strings.Join(can, ", "))
+		return fmt.Errorf("-procs: the script of %s needs more than the control API offers; daemons can run %s", j.scenario.Name, strings.Join(can, ", "))
 	}
 	return nil
 }
@@ -92,11 +92,11 @@ func (j job) ground(tell *teller) (*procs.Ground, error) {
 	if why := g.Lines(); why != nil {
 		if j.scenario.Daemons == scenario.LinedDaemons {
 			g.Close()
-			return nil, fmt.Errorf("%s changes the lines of its peers, and they have none: %w", j.scenario.Name, why)
+			return nil, fmt.Errorf("%s needs shaped links, which need network namespaces: %w", j.scenario.Name, why)
 		}
 		tell.event(event{Text: fmt.Sprintf("all daemons are on loopback, without latency, rates or loss: %v", why)})
 	} else {
-		tell.event(event{Text: "each daemon is in a network namespace of its own"})
+		tell.event(event{Text: "each daemon has its own network namespace"})
 	}
 	told := make(chan os.Signal, 1)
 	signal.Notify(told, syscall.SIGTERM)

@@ -83,12 +83,12 @@ func gone(t *testing.T, dir string) {
 func TestProcsRefuse(t *testing.T) {
 	c := newConsole(t, childCommand)
 	for _, tt := range []struct{ args, says string }{
-		{"gossip -procs", "more than the control API has; daemons can act bootstrap, churn, flash-crowd"},
+		{"gossip -procs", "more than the control API offers; daemons can run bootstrap, churn, flash-crowd"},
 		{"bootstrap -procs -det", "-procs and -det"},
-		{"bootstrap -procs -net quic", "the kernel's own network"},
+		{"bootstrap -procs -net quic", "the kernel's network"},
 		{"bootstrap -daemon x", "-daemon needs -procs"},
-		{"flash-crowd -procs -set client=boxo", "daemons are p2pnode"},
-		{"bootstrap -procs -peers 5000", "250 daemons at most"},
+		{"flash-crowd -procs -set client=boxo", "only p2pnode runs as a daemon"},
+		{"bootstrap -procs -peers 5000", "at most 250 daemons"},
 	} {
 		c.do(t, exitUsage, append([]string{"run"}, strings.Fields(tt.args)...)...)
 		c.says(t, tt.says)

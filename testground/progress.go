@@ -44,7 +44,7 @@ func (p *progress) tick(at time.Duration, up int) {
 	}
 	p.drawn = time.Now()
 	wall := time.Since(p.began)
-	text := fmt.Sprintf("%.0f s of the network in %.0f s of the clock (%.1f×), %d of %d peers run, %d values",
+	text := fmt.Sprintf("%.0f s simulated in %.0f s (%.1f×), %d of %d peers running, %d values",
 		at.Seconds(), wall.Seconds(), at.Seconds()/max(wall.Seconds(), 0.001), up, p.peers, p.values)
 	if p.terminal {
 		p.line = true
@@ -56,7 +56,7 @@ func (p *progress) tick(at time.Duration, up int) {
 
 // log tells what a scenario says.
 func (p *progress) log(at time.Duration, text string) {
-	p.note(fmt.Sprintf("%8.1fs  %s (%.1f s of the clock)", at.Seconds(), text, time.Since(p.began).Seconds()))
+	p.note(fmt.Sprintf("%8.1fs  %s (%.1f s of real time)", at.Seconds(), text, time.Since(p.began).Seconds()))
 }
 
 // note writes a line of its own.

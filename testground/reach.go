@@ -23,6 +23,7 @@ import (
 	"github.com/p2pnode/p2pnode/testground/process"
 	"github.com/p2pnode/p2pnode/testground/procs"
 	"github.com/p2pnode/p2pnode/testground/reach"
+	"github.com/p2pnode/p2pnode/testground/report"
 )
 
 // reach has files go from one home to another, through routers of all kinds, and shows how long people
@@ -97,11 +98,11 @@ func (c cli) parseTour(args []string) (*tour, error) {
 	t := &tour{results: make(map[string][]reach.Result)}
 	flags := flag.NewFlagSet("reach", flag.ContinueOnError)
 	table := flags.String("table", "exchanges", "`name` of the table: exchanges, events or newcomers")
-	runs := flags.Int("runs", 0, "`times` that each row is run (default: 3 exchanges, 1 event, 20 newcomers); 0 shows the runs that are kept")
-	jobs := flags.Int("jobs", 0, "`number` of runs at a time (default: 18 events, else 1)")
-	flags.StringVar(&t.only, "only", "", "rows whose names match this `regexp`")
-	flags.StringVar(&t.out, "out", "", "Markdown `file`, in which the section is replaced, or added")
-	flags.StringVar(&t.keep, "keep", "", "`folder` of results: runs that are there are not made again")
+	runs := flags.Int("runs", 0, "`number` of runs per row (default: 3 exchanges, 1 event, 20 newcomers); 0 only shows the cached ones")
+	jobs := flags.Int("jobs", 0, "`number` of parallel runs (default: 18 for events, otherwise 1)")
+	flags.StringVar(&t.only, "only", "", "run only rows whose names match this `regexp`")
+	flags.StringVar(&t.out, "out", "", "write the section into this Markdown `file`")
+	flags.StringVar(&t.keep, "keep", "", "`folder` that caches runs; cached runs are not repeated")
 	ours := flags.String("daemon", "", "p2pnode `file` (default: build it); for newcomers, a build of reach.BuildStandIn")
 	older := flags.String("before", "", "older p2pnode `file`, for a further column of the events")
 	kubo := flags.String("kubo", "", "Kubo `file` (default: build it); none: without Kubo")
@@ -139,7 +140,7 @@ func (c cli) parseTour(args []string) (*tour, error) {
 	case len(t.legs) == 0:
 		return nil, usageError{fmt.Errorf("reach: no row has %q in its name", t.only)}
 	case t.runs < 0 || t.runs == 0 && t.keep == "":
-		return nil, usageError{fmt.Errorf("-runs: %d, want 1 at least, or 0 and -keep", t.runs)}
+		return nil, usageError{fmt.Errorf("-runs: %d, want at least 1, or 0 with -keep", t.runs)}
 	case t.keep != "":
 		if err := os.MkdirAll(t.keep, 0o777); err != nil {
 			return nil, usageError{fmt.Errorf("-keep: %w", err)}
@@ -185,7 +186,7 @@ func (t *tour) one(ctx context.Context, c cli, l leg, program string, n int) {
 	name := fmt.Sprintf("%s, %s, %d", l.name, program, n)
 	file := filepath.Join(t.keep, strings.ReplaceAll(name, "→", "to")+".json")
 	var r reach.Result
-	err := errors.New("nothing is kept")
+	err := errors.New("no cached run")
 	if t.keep != "" {
 		err = readJSON(file, &r)
 	}
@@ -273,7 +274,7 @@ func (t *tour) end(out io.Writer) error {
 		return err
 	}
 	if t.out != "" {
-		t.failed = append(t.failed, replaceSection(t.out, t.title, text))
+		t.failed = append(t.failed, report.ReplaceSection(t.out, t.title, text))
 	}
 	return errors.Join(t.failed...)
 }

@@ -92,7 +92,7 @@ func (l leg) eventCells(runs []reach.Result) []string {
 		// Two thirds of a file were left: a relay that carried over half was not replaced by a hole.
 		relayed := slices.ContainsFunc(runs, func(r reach.Result) bool { return r.How == reach.Relayed })
 		if !l.event.Relayed && (relayed || l.event.Load == reach.File && carried > int64(l.event.Size/2)) {
-			missed = append(missed, "no hole")
+			missed = append(missed, "not punched")
 		}
 	}
 	return append(cells, verdictOf(missed))
@@ -125,7 +125,7 @@ func (t *tour) events() string {
 	return b.String() + t.footer(eventMethod)
 }
 
-const eventMethod = `The goal: every run completes with nothing retyped, says that it is waiting, and moves within 15 s of the path's
+const eventMethod = `The goal: every run completes with nothing retyped, reports that it is waiting, and moves within 15 s of the path's
 return; a punched path is punched again. The worst run counts.
 
 - The sharer's daemon is behind a cone NAT and has joined by a relay. The receiver has only the ticket. Its NAT is a cone
@@ -135,6 +135,6 @@ return; a punched path is punched again. The worst run counts.
 - A restart is SIGTERM, SIGKILL after 3 s, and a launch 20 s later. An outage drops all packets for 45 s, and the router forgets its connections.
   Sleep is SIGSTOP and dropped packets for 45 s; unlike real sleep, it lets the monotonic clock run on. A new address
   follows an outage of 5 s.
-- "Moves after" is the longest wait for the next 100 kB after the path's return, of which the line takes 0.8 s; for
+- "Moves after" is the longest wait for the next 100 kB after the path's return, of which the link takes 0.8 s; for
   edits, the time until both sides have both. "Relay" is what the relay sent after the return; about 2,000 kB of the file were left.
 - Waiting need not be shown by a sleeping command, for 5 s, or when a punched path loses only its relay.`

@@ -51,9 +51,9 @@ func (l leg) newcomerCells(runs []reach.Result) []string {
 		case !l.fails:
 			missed = []string{cell(r.Failure)}
 		case !reach.Explains(r.Failure):
-			missed = []string{"the receiver is not told why"}
+			missed = []string{"the receiver gets no reason"}
 		case r.Told == "":
-			missed = []string{"the sharer is not told why"}
+			missed = []string{"the sharer gets no reason"}
 		}
 	}
 	slices.Sort(tickets)
@@ -88,12 +88,12 @@ func (t *tour) newcomers() string {
 }
 
 const newcomerMethod = `Times are medians, and the worst in brackets. The goal: every run completes, with its first byte within 5 s. A symmetric NAT
-allows no hole, so there the goal is that both sides are told why.
+defeats hole punching, so there the goal is that both sides get the reason.
 
 - Both users have an empty home folder, a new public address and no daemon. One types "share --internet" or "doc share --internet".
   The other types "get" or "doc open" with the first ticket, as soon as it is printed; the first byte and the end count from then.
   A document is written beforehand, after "init".
 - The public network is six Kubos, DHT servers and limited relays, in namespaces with no route out. Two of them replace the
   built-in bootstrappers ("go build -overlay"). Lookups in the live network, which is untried, take longer.
-- The first byte is an upper bound: the time until the file exists, the command ends, or 200 kB have come down the line.
+- The first byte is an upper bound: the time until the file exists, the command ends, or 200 kB have arrived on the link.
 - The public peers' bytes include their traffic with each other and with runs made at the same time.`

@@ -24,9 +24,9 @@ type outputs struct {
 }
 
 func (o *outputs) flags(set *flag.FlagSet) {
-	set.StringVar(&o.dir, "out", "", "`folder` for run.json and series.csv")
-	set.StringVar(&o.report, "report", "", "`file` for a page with plots")
-	set.BoolVar(&o.force, "force", false, "run even if memory may not be enough")
+	set.StringVar(&o.dir, "out", "", "save run.json and series.csv in this `folder`")
+	set.StringVar(&o.report, "report", "", "write an HTML report to this `file`")
+	set.BoolVar(&o.force, "force", false, "run even if memory may run out")
 }
 
 // check finds out before a run, not after it, that there is nowhere to write to.
@@ -89,12 +89,12 @@ func (c cli) runOne(ctx context.Context, j job, o outputs) error {
 		return err
 	}
 	if j.real {
-		fmt.Fprintln(c.errs, "in real time: latencies are also those of this machine, and the busier it is, the longer")
+		fmt.Fprintln(c.errs, "running in real time: latencies include this machine's, and grow with its load")
 	}
 	run, trace := c.supervised(ctx, j, c.progress(j))
 	// First of all, for to print may end this process: nobody may be reading.
 	kept := o.keep(run, trace)
-	fmt.Fprintf(c.out, "%s, %d peers, seed %d: %.0f s of the network in %.1f s (%.1f×), %.1f CPU s, %.0f MB\n\n",
+	fmt.Fprintf(c.out, "%s, %d peers, seed %d: %.0f s simulated in %.1f s (%.1f×), %.1f CPU s, %.0f MB\n\n",
 		run.Scenario, run.Peers, run.Seed, run.TimeS, run.WallS, run.TimeS/max(run.WallS, 0.001), run.CPUS, run.PeakMB)
 	err := measure.WriteTable(c.out, run.Measures)
 	fmt.Fprintln(c.out)
@@ -127,15 +127,15 @@ func failure(run report.Run) error {
 	case measure.Passed:
 		return nil
 	case measure.Interrupted:
-		return errors.New("interrupted; what was measured until then is kept")
+		return errors.New("interrupted; the measurements so far are kept")
 	case measure.Panicked:
-		who := "a goroutine of no peer in particular"
+		who := "a goroutine that belongs to no peer"
 		if run.Peer != "" {
 			who = run.Peer
 		}
-		return fmt.Errorf("%s, after %.0f s of the network: %s\n%s\nonce more: %s", who, run.TimeS, run.Error, run.Trace, run.Command)
+		return fmt.Errorf("%s, after %.0f s of simulated time: %s\n%s\nto repeat: %s", who, run.TimeS, run.Error, run.Trace, run.Command)
 	default:
-		return fmt.Errorf("%s\nonce more: %s", run.Error, run.Command)
+		return fmt.Errorf("%s\nto repeat: %s", run.Error, run.Command)
 	}
 }
 

@@ -29,9 +29,9 @@ func (c cli) same(runs []report.Run) error {
 	for _, r := range runs[1:] {
 		switch {
 		case first.Exact != r.Exact:
-			errs = append(errs, fmt.Errorf("%s and %s: one is exact, the other not", first.Label, r.Label))
+			errs = append(errs, fmt.Errorf("%s and %s: only one is deterministic", first.Label, r.Label))
 		case first.Exact && first.Hash != r.Hash:
-			errs = append(errs, fmt.Errorf("%s and %s are not the same: their hashes are %s and %s", first.Label, r.Label, first.Hash, r.Hash))
+			errs = append(errs, fmt.Errorf("%s and %s differ: their hashes are %s and %s", first.Label, r.Label, first.Hash, r.Hash))
 		case !first.Exact:
 			errs = append(errs, alike(first, r))
 		}
@@ -40,9 +40,9 @@ func (c cli) same(runs []report.Run) error {
 	switch {
 	case err != nil:
 	case first.Exact:
-		fmt.Fprintf(c.out, "%d runs, all the same: hash %s\n", len(runs), first.Hash)
+		fmt.Fprintf(c.out, "%d runs, all identical: hash %s\n", len(runs), first.Hash)
 	default:
-		fmt.Fprintf(c.out, "%d runs, alike: of all %d series, counts within %.0f %% or %d of the first run's, means within %.0f %%\n",
+		fmt.Fprintf(c.out, "%d runs, similar: in all %d series, counts within %.0f %% or %d of the first run's, means within %.0f %%\n",
 			len(runs), len(ofNetwork(first.Measures)), countTolerance*100, countSlack, meanTolerance*100)
 	}
 	return err
@@ -57,7 +57,7 @@ func ofNetwork(all []measure.Summary) []measure.Summary {
 func alike(a, b report.Run) error {
 	var errs []error
 	differs := func(x measure.Summary, what string, of, is float64) {
-		errs = append(errs, fmt.Errorf("%s and %s are not alike: %s of %s is %.4g, then %.4g", a.Label, b.Label, what, x.Name, of, is))
+		errs = append(errs, fmt.Errorf("%s and %s are not similar: %s of %s is %.4g, then %.4g", a.Label, b.Label, what, x.Name, of, is))
 	}
 	find := func(all []measure.Summary, name string) measure.Summary {
 		if i := slices.IndexFunc(all, func(s measure.Summary) bool { return s.Name == name }); i >= 0 {

@@ -20,12 +20,12 @@ func TestSame(t *testing.T) {
 		a, b report.Run
 		want string // of the error, or of what is said
 	}{
-		{run("run 1", "ab"), run("run 2", "ab"), "2 runs, all the same: hash ab"},
-		{run("run 1", "ab"), run("run 2", "cd"), "run 1 and run 2 are not the same: their hashes are ab and cd"},
-		{run("run 1", "ab"), run("run 2", ""), "one is exact"},
-		{run("run 1", "", summary(100, 2)), run("run 2", "", summary(105, 2.3)), "alike: of all 1 series, counts within 5 % or 2 of the first run's, means within 15 %"},
-		{run("run 1", "", summary(3, -2)), run("run 2", "", summary(1, -2.2)), "alike"},
-		{run("run 1", "", summary(100, 0)), run("run 2", "", summary(100, 0)), "alike"},
+		{run("run 1", "ab"), run("run 2", "ab"), "2 runs, all identical: hash ab"},
+		{run("run 1", "ab"), run("run 2", "cd"), "run 1 and run 2 differ: their hashes are ab and cd"},
+		{run("run 1", "ab"), run("run 2", ""), "only one is deterministic"},
+		{run("run 1", "", summary(100, 2)), run("run 2", "", summary(105, 2.3)), "similar: in all 1 series, counts within 5 % or 2 of the first run's, means within 15 %"},
+		{run("run 1", "", summary(3, -2)), run("run 2", "", summary(1, -2.2)), "similar"},
+		{run("run 1", "", summary(100, 0)), run("run 2", "", summary(100, 0)), "similar"},
 		{run("run 1", "", summary(100, 2)), run("run 2", "", summary(106, 2)), "the count of find_time_s is 100, then 106"},
 		{run("run 1", "", summary(100, 2)), run("run 2", "", summary(100, 1.6)), "the mean of find_time_s is 2, then 1.6"},
 		{run("run 1", "", summary(100, 2)), run("run 2", ""), "is 100, then 0"},
@@ -43,12 +43,12 @@ func TestSame(t *testing.T) {
 func TestTimes(t *testing.T) {
 	c := newConsole(t, childCommand)
 	c.do(t, exitOK, strings.Fields("run flash-crowd -floor machine -peers 10 -set size=100000 -times 3 -jobs 2")...)
-	c.says(t, "3 runs, all the same: hash ")
+	c.says(t, "3 runs, all identical: hash ")
 	c.do(t, exitOK, strings.Fields("run gossip -peers 12 -set messages=10 -times 2")...)
-	c.says(t, "2 runs, alike: of all ")
+	c.says(t, "2 runs, similar: in all ")
 	c.do(t, exitFailed, strings.Fields("run gossip -peers 5 -limit 1s -times 2")...)
 	c.says(t, "run 2: ")
-	if strings.Contains(c.out.String(), "alike") {
+	if strings.Contains(c.out.String(), "similar") {
 		t.Errorf("failed runs are compared:\n%s", c.out.String())
 	}
 }
@@ -84,7 +84,7 @@ func TestVariants(t *testing.T) {
 	for _, m := range []struct{ args, want string }{
 		{"run gossip -times 1", "2 to 10000"},
 		{"run gossip -times -3", "2 to 10000"},
-		{"run gossip -times 2 -seeds 1..2", "want one of them"},
+		{"run gossip -times 2 -seeds 1..2", "use only one of them"},
 		{"run gossip -schedules 1..2", "needs -det"},
 		{"run gossip -det -schedules x", "-schedules"},
 		{"run gossip -times 2 -jobs 0", "-jobs"},

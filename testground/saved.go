@@ -35,7 +35,7 @@ func (c cli) replay(ctx context.Context, args []string) error {
 	fmt.Fprintln(c.errs, j)
 	for name, was := range run.Versions {
 		if now := versions()[name]; now != was {
-			fmt.Fprintf(c.errs, "%s was %s and is %s\n", name, was, now)
+			fmt.Fprintf(c.errs, "%s was %s and is now %s\n", name, was, now)
 		}
 	}
 	return c.runOne(ctx, j, o)
@@ -45,7 +45,7 @@ func (c cli) replay(ctx context.Context, args []string) error {
 func (c cli) compare(_ context.Context, args []string) error {
 	var page string
 	set := flag.NewFlagSet("compare", flag.ContinueOnError)
-	set.StringVar(&page, "report", "", "`file` for a page with plots")
+	set.StringVar(&page, "report", "", "write an HTML report to this `file`")
 	paths, err := c.parse(set, args)
 	switch {
 	case err != nil:
@@ -61,7 +61,7 @@ func (c cli) compare(_ context.Context, args []string) error {
 			return usageError{err}
 		}
 		runs = append(runs, report.Run{Run: run, Label: labels[i], Values: values})
-		fmt.Fprintf(c.out, "%s: %s, %d peers, seed %d, %s: %.0f s of the network in %.1f s, %.1f CPU s, %.0f MB\n",
+		fmt.Fprintf(c.out, "%s: %s, %d peers, seed %d, %s: %.0f s simulated in %.1f s, %.1f CPU s, %.0f MB\n",
 			labels[i], run.Scenario, run.Peers, run.Seed, run.Result, run.TimeS, run.WallS, run.CPUS, run.PeakMB)
 	}
 	fmt.Fprintln(c.out)

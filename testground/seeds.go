@@ -24,10 +24,10 @@ type many struct {
 }
 
 func (m *many) flags(set *flag.FlagSet) {
-	set.StringVar(&m.seeds, "seeds", "", "`range` of seeds, such as 1..20, instead of one: a run for each")
-	set.StringVar(&m.schedules, "schedules", "", "with -det: `range` of schedules, such as 1..20: a run for each, of one network")
-	set.IntVar(&m.times, "times", 0, "`runs` with the same seed, which are then compared: what is exact must be the same")
-	set.IntVar(&m.jobs, "jobs", 1, "with any of these: runs at once")
+	set.StringVar(&m.seeds, "seeds", "", "run once per seed in this `range`, such as 1..20")
+	set.StringVar(&m.schedules, "schedules", "", "with -det: run one network once per schedule in this `range`, such as 1..20")
+	set.IntVar(&m.times, "times", 0, "`number` of runs with the same seed, which are compared; deterministic runs must be identical")
+	set.IntVar(&m.jobs, "jobs", 1, "parallel runs of -seeds, -schedules or -times")
 }
 
 // variant is one run of several.
@@ -48,9 +48,9 @@ func (m many) variants(j job) ([]variant, error) {
 	add := func(label string, i uint64, j job) { all = append(all, variant{j, fmt.Sprint(label, " ", i)}) }
 	switch {
 	case asked > 1:
-		return nil, usageError{errors.New("-seeds, -schedules and -times: want one of them")}
+		return nil, usageError{errors.New("-seeds, -schedules and -times: use only one of them")}
 	case m.jobs < 1:
-		return nil, usageError{fmt.Errorf("-jobs: %d, want 1 at least", m.jobs)}
+		return nil, usageError{fmt.Errorf("-jobs: %d, want at least 1", m.jobs)}
 	case m.times < 0 || m.times == 1 || m.times > seedsMax:
 		return nil, usageError{fmt.Errorf("-times: %d, want 2 to %d", m.times, seedsMax)}
 	case m.schedules != "" && !j.exact:
@@ -175,7 +175,7 @@ func (b *batch) end(o outputs, all int, judge func([]report.Run) error) error {
 	}
 	switch {
 	case len(b.done) < all:
-		errs = append(errs, fmt.Errorf("%d of %d runs were made", len(b.done), all))
+		errs = append(errs, fmt.Errorf("%d of %d runs finished", len(b.done), all))
 	case len(b.failed) == 0 && judge != nil:
 		errs = append(errs, judge(b.done))
 	}

@@ -113,7 +113,7 @@ func (s *siege) section(results []result) string {
 		command += " -short"
 	}
 	fmt.Fprintf(&b, "%s\n\nMedians of the seeds, and the worst in brackets: `%s`\n\n", s.title(), command)
-	b.WriteString("| attack | what is measured | goal | p2pnode | | other software |\n|---|---|--:|--:|---|--:|\n")
+	b.WriteString("| attack | measurement | goal | p2pnode | | other software |\n|---|---|--:|--:|---|--:|\n")
 	last := ""
 	for _, r := range results {
 		name := r.attack.name

@@ -36,12 +36,12 @@ func (c cli) soak(ctx context.Context, args []string) error {
 	s.stall = min(s.stall, soakStall)
 	var seed uint64
 	set := flag.NewFlagSet("soak", flag.ContinueOnError)
-	set.Float64Var(&s.minutes, "minutes", 10, "of the clock, after which no other run begins")
-	set.Uint64Var(&seed, "seed", rand.Uint64()>>1, "of the choice of runs; random unless it is given")
-	set.IntVar(&s.runsMax, "runs", 0, "most `runs`; 0 is as many as there is time for")
-	set.IntVar(&s.jobs, "jobs", s.jobs, "runs at once")
-	set.IntVar(&s.failuresMax, "failures", s.failuresMax, "of so many `runs`, after which no other begins")
-	set.BoolVar(&s.exact, "det", false, "runs that repeat to the bit, and wrong clocks, with a patched Go runtime")
+	set.Float64Var(&s.minutes, "minutes", 10, "start no run after this many minutes")
+	set.Uint64Var(&seed, "seed", rand.Uint64()>>1, "seed that chooses the runs; random if omitted")
+	set.IntVar(&s.runsMax, "runs", 0, "maximum number of `runs`; 0 is unlimited")
+	set.IntVar(&s.jobs, "jobs", s.jobs, "parallel runs")
+	set.IntVar(&s.failuresMax, "failures", s.failuresMax, "start no run after this `number` of failures")
+	set.BoolVar(&s.exact, "det", false, "deterministic runs with clock skew, on a patched Go runtime")
 	s.o.flags(set)
 	rest, err := c.parse(set, args)
 	switch {
@@ -50,7 +50,7 @@ func (c cli) soak(ctx context.Context, args []string) error {
 	case len(rest) > 0:
 		return usageError{fmt.Errorf("soak: unexpected %q", rest[0])}
 	case !(s.minutes > 0) || s.runsMax < 0 || s.jobs < 1 || s.failuresMax < 1:
-		return usageError{errors.New("soak: want more than 0 minutes, no fewer than 0 runs, and 1 job and failure at least")}
+		return usageError{errors.New("soak: -minutes, -jobs and -failures must be positive, and -runs not negative")}
 	}
 	if err := s.o.check(); err != nil {
 		return err
@@ -151,7 +151,7 @@ func (s *soaking) end() error {
 	if n := s.times[soakScenario]; n > 0 {
 		fmt.Fprintf(s.out, ", %d of them %s", n, soakScenario)
 	}
-	fmt.Fprintf(s.out, "; %.1f h of networks in %v, %.0f CPU s\n", s.held/3600, time.Since(s.began).Round(time.Second), s.cpu)
+	fmt.Fprintf(s.out, "; %.1f h simulated in %v, %.0f CPU s\n", s.held/3600, time.Since(s.began).Round(time.Second), s.cpu)
 	if len(s.failed) == 0 {
 		fmt.Fprintln(s.out, "all invariants held")
 		return nil

@@ -19,7 +19,7 @@ import (
 	"github.com/p2pnode/p2pnode/testground/report"
 )
 
-var errStalled = errors.New("the network's time stands still")
+var errStalled = errors.New("simulated time stands still")
 
 // supervised runs a job in a process of its own. Whatever becomes of it, the run has
 // what was measured until then.
@@ -142,7 +142,7 @@ func (s *supervisor) stalled(ctx context.Context, cancel context.CancelCauseFunc
 		}
 		now := s.beats.Load()
 		if now == last {
-			cancel(fmt.Errorf("%w, for %v of the clock", errStalled, s.stall))
+			cancel(fmt.Errorf("%w, for %v of real time", errStalled, s.stall))
 			return
 		}
 		last = now
@@ -193,11 +193,11 @@ func (s *supervisor) judge(said string, cause, err error) error {
 	case cause != nil:
 		return cause
 	case err != nil && strings.Contains(err.Error(), "signal: killed"):
-		return errors.New("the run was killed from outside: there may be too little memory")
+		return errors.New("the run was killed, perhaps for lack of memory")
 	case err != nil:
 		return fmt.Errorf("the run ended early: %w", err)
 	default:
-		return errors.New("the run ended without a word")
+		return errors.New("the run ended without a result")
 	}
 }
 

@@ -49,16 +49,16 @@ func with(lists ...map[string]string) map[string]string {
 // chapters are the trials of the exchange: what is fetched, by how many, from whom.
 func chapters() []chapter {
 	return []chapter{
-		{title: "What the lines allow", lines: true, trials: append(fetches(), crowds()...), more: []row{
-			{"came twice, %", "duplicate_share", most, 100, false},
+		{title: "Transfers against the bandwidth bound", lines: true, trials: append(fetches(), crowds()...), more: []row{
+			{"duplicates, %", "duplicate_share", most, 100, false},
 			{"sent by the seed, copies", "seed_copies", most, 1, false},
-			{"control, kB a peer", "control_bytes_per_peer", most, 1e-3, false},
+			{"control, kB per peer", "control_bytes_per_peer", most, 1e-3, false},
 		}},
-		{title: "Queues of routers", lines: true, trials: queues(), more: []row{{"a ping waits, ms", "queue_p95_s", most, 1e3, false}}},
-		{title: "Questions", trials: questions()},
-		{title: "Others in the crowd", trials: slices.Concat(freeRiders(), mixedCrowds(), comers())},
-		{title: "Floods", trials: floods(), more: []row{{"heap, MB a flooder", "heap_mb_per_flooder", most, 1, false}}},
-		{title: "Liars", trials: lies(), more: []row{{"liars found out", "liars_reported", most, 1, false}, {"honest peers reported", "honest_reported", most, 1, false}}},
+		{title: "Bufferbloat", lines: true, trials: queues(), more: []row{{"ping delay, ms", "queue_p95_s", most, 1e3, false}}},
+		{title: "Requests", trials: questions()},
+		{title: "Free riders, mixed swarms and joiners", trials: slices.Concat(freeRiders(), mixedCrowds(), comers())},
+		{title: "Floods", trials: floods(), more: []row{{"heap, MB per flooder", "heap_mb_per_flooder", most, 1, false}}},
+		{title: "Liars", trials: lies(), more: []row{{"liars detected", "liars_reported", most, 1, false}, {"honest peers reported", "honest_reported", most, 1, false}}},
 	}
 }
 
@@ -83,7 +83,7 @@ func fetches() []trial {
 		fetchOf("chain of 64, 100 ms", 2, 1.5, map[string]string{"shape": "chain", "count": "64", "rtt": "100ms"}),
 	}
 	for _, rtt := range []string{"20ms", "100ms", "200ms"} {
-		list = append(list, fetchOf("16 MiB from one, "+rtt, 2, 1.1, map[string]string{"rtt": rtt}))
+		list = append(list, fetchOf("16 MiB from one seed, "+rtt, 2, 1.1, map[string]string{"rtt": rtt}))
 	}
 	read := fetchOf("16 MiB read in order, 100ms", 2, 1.1, map[string]string{"rtt": "100ms", "way": "read"})
 	read.rivals = []string{"boxo"}
@@ -93,7 +93,7 @@ func fetches() []trial {
 	)
 	list = append(list, manyWants()...)
 	for _, ups := range []string{"25mbit,25mbit,25mbit,25mbit", "50mbit,25mbit,15mbit,10mbit", "90mbit,5mbit,4mbit,1mbit"} {
-		name := "16 MiB from four, " + strings.ReplaceAll(strings.ReplaceAll(ups, "mbit", ""), ",", "+") + " Mbit/s"
+		name := "16 MiB from four seeds, " + strings.ReplaceAll(strings.ReplaceAll(ups, "mbit", ""), ",", "+") + " Mbit/s"
 		list = append(list, fetchOf(name, 5, 1.3, map[string]string{"uplinks": ups, "rtt": "50ms"}))
 	}
 	return list
@@ -106,7 +106,7 @@ func manyWants() (list []trial) {
 			name := fmt.Sprintf("%d blocks of 1 KiB, 50ms", count)
 			t := fetchOf(name, 2, 1.5, map[string]string{"chunk": "1024", "size": fmt.Sprint(count << 10), "rtt": "50ms", "wire": wire})
 			if wire == "bitswap" {
-				t.name += ", bitswap alone"
+				t.name += ", bitswap only"
 			}
 			if wire == "bitswap" || count > 10_000 {
 				t.rivals = nil
@@ -121,7 +121,7 @@ func manyWants() (list []trial) {
 func crowds() (list []trial) {
 	of := func(n, mib int, goal float64, rivals ...string) trial {
 		return trial{
-			name: fmt.Sprintf("crowd of %d, %d MiB", n, mib), scenario: "flash-crowd", peers: n + 1,
+			name: fmt.Sprintf("swarm of %d, %d MiB", n, mib), scenario: "flash-crowd", peers: n + 1,
 			values: crowdValues(mib), series: "completion_time_s", goal: goal, rivals: rivals,
 		}
 	}
@@ -146,7 +146,7 @@ func crowds() (list []trial) {
 		in(of(16, 8, 1.5, boxo), 64), in(of(64, 8, 1.5), 64), in(of(16, 8, 1.5, boxo), 1024),
 		of(4, 64, 1.25), of(16, 64, 1.25), of(64, 64, 1.25), of(128, 64, 1.25),
 		overQUIC(of(16, 8, 1.5, boxo)), overQUIC(line20),
-		but(of(16, 8, 1.5), "with bitswap alone", "wire", "bitswap"),
+		but(of(16, 8, 1.5), "with bitswap only", "wire", "bitswap"),
 		but(of(16, 8, 1.5), "with 2 Mbit/s down", "downlink", "2mbit"),
 		but(of(16, 8, 1.5), "with uploads limited to 4 Mbit/s", "limit", "4mbit"),
 	}
@@ -175,21 +175,21 @@ func crowdValues(mib int) map[string]string {
 
 // questions are trials of how many of them it takes.
 func questions() (list []trial) {
-	chain := fetchOf("round trips for each of 65 levels, from boxo, 100 ms", 2, 1.03,
+	chain := fetchOf("round trips per level, 65 levels, from boxo, 100 ms", 2, 1.03,
 		map[string]string{"shape": "chain", "count": "64", "rtt": "100ms", "from": boxo})
 	chain.series = "round_trips_per_level"
 	list = append(list, chain)
 	for _, wire := range []string{"both", "bitswap"} {
-		idle := fetchOf("wants for each block of 16 MiB, 200 peers connected that have nothing", 202, 3,
+		idle := fetchOf("wants per block of 16 MiB, 200 empty peers connected", 202, 3,
 			map[string]string{"rtt": "50ms", "idle": "200", "conns": "200", "wire": wire})
 		if wire == "bitswap" {
-			idle.name += ", bitswap alone"
+			idle.name += ", bitswap only"
 		}
 		idle.series, idle.rivals = "wants_per_block", nil
 		alone := with(idle.values, map[string]string{"idle": "0", "conns": "0"})
 		late := idle
-		late.name = strings.Replace(idle.name, "wants for each block of 16 MiB", "16 MiB from one, 50ms", 1) + ", s"
-		late.series, late.goal, late.than = "fetch_time_s", 1.5, &other{"the same with nobody else", 2, alone, "fetch_time_s"}
+		late.name = strings.Replace(idle.name, "wants per block of 16 MiB", "16 MiB from one seed, 50ms", 1) + ", s"
+		late.series, late.goal, late.than = "fetch_time_s", 1.5, &other{"the same without them", 2, alone, "fetch_time_s"}
 		list = append(list, idle, late)
 	}
 	return list
@@ -213,7 +213,7 @@ func lies() (list []trial) {
 					than: &other{"without liars, s", 3, of("silent", wire, 0), "fetch_time_s"},
 				}
 				if wire == "bitswap" {
-					t.name += ", bitswap alone"
+					t.name += ", bitswap only"
 				}
 				list = append(list, t)
 			}
@@ -231,13 +231,13 @@ func freeRiders() (list []trial) {
 		rivals []string
 	}{{8, "64kbit", []string{boxo}}, {8, "500kbit", nil}, {32, "64kbit", nil}} {
 		values := with(crowdValues(c.mib), map[string]string{"gives": c.gives})
-		without := other{"12 without riders, s", 13, with(values, map[string]string{"riders": "0"}), "completion_time_s"}
+		without := other{"12 without free riders, s", 13, with(values, map[string]string{"riders": "0"}), "completion_time_s"}
 		givers := trial{
-			name: fmt.Sprintf("12 who give, beside 4 riders of %s/s, %d MiB, QUIC, s", c.gives, c.mib), scenario: "free-riders", peers: 17, values: values,
+			name: fmt.Sprintf("12 contributors with 4 free riders of %s/s, %d MiB, QUIC, s", c.gives, c.mib), scenario: "free-riders", peers: 17, values: values,
 			series: "completion_time_s", goal: 1.1, rivals: c.rivals, net: quic, than: &without,
 		}
 		riders := givers
-		riders.name = fmt.Sprintf("4 riders of %s/s, the median, %d MiB, QUIC", c.gives, c.mib)
+		riders.name = fmt.Sprintf("4 free riders of %s/s, the median, %d MiB, QUIC", c.gives, c.mib)
 		riders.series, riders.goal, riders.least, riders.than = "riders_times_givers", 2, true, nil
 		list = append(list, givers, riders)
 	}
@@ -248,19 +248,19 @@ func freeRiders() (list []trial) {
 func mixedCrowds() (list []trial) {
 	pure := crowdValues(8)
 	for _, from := range []string{"", boxo} {
-		seed := "ours"
+		seed := "p2pnode"
 		if from == boxo {
 			seed = "boxo"
 		}
 		of := trial{
-			name: fmt.Sprintf("8 of ours beside 8 of boxo, from %s, 8 MiB, s", seed), scenario: "flash-crowd", peers: 17,
+			name: fmt.Sprintf("8 p2pnode with 8 boxo, from %s, 8 MiB, s", seed), scenario: "flash-crowd", peers: 17,
 			values: with(pure, map[string]string{"from": from, "other": boxo}), series: "completion_time_s", goal: 1.3,
-			than: &other{"16 of ours, from ours, s", 17, pure, "completion_time_s"},
+			than: &other{"16 p2pnode, from p2pnode, s", 17, pure, "completion_time_s"},
 		}
 		theirs := of
-		theirs.name = fmt.Sprintf("8 of boxo beside 8 of ours, from %s, 8 MiB, s", seed)
+		theirs.name = fmt.Sprintf("8 boxo with 8 p2pnode, from %s, 8 MiB, s", seed)
 		theirs.series, theirs.goal = "other_completion_time_s", 1
-		theirs.than = &other{"16 of boxo, from boxo, s", 17, with(pure, map[string]string{"client": boxo}), "completion_time_s"}
+		theirs.than = &other{"16 boxo, from boxo, s", 17, with(pure, map[string]string{"client": boxo}), "completion_time_s"}
 		list = append(list, of, theirs)
 	}
 	return list
@@ -271,7 +271,7 @@ func mixedCrowds() (list []trial) {
 func comers() (list []trial) {
 	for _, every := range []string{"3s", "6s"} {
 		list = append(list, trial{
-			name: fmt.Sprintf("16 who come each %s and leave, 8 MiB, the slowest", every), scenario: "joiners", peers: 17,
+			name: fmt.Sprintf("16 joiners, one every %s, 8 MiB, the slowest", every), scenario: "joiners", peers: 17,
 			values: with(crowdValues(8), map[string]string{"every": every}), series: "times_its_share", goal: 1.5,
 		})
 	}
@@ -281,10 +281,10 @@ func comers() (list []trial) {
 // floods are of many who ask one peer for all that they can.
 func floods() []trial {
 	t := trial{
-		name: "64 KiB from a peer that 1,000 flood, s", scenario: "flood", peers: 1002, series: "served_time_s", goal: 1,
+		name: "64 KiB from a peer with 1,000 flooders, s", scenario: "flood", peers: 1002, series: "served_time_s", goal: 1,
 		values: map[string]string{"rtt": "50ms", "uplink": "100mbit", "downlink": "100mbit", "jitter": "0s", "conns": "1002"},
 	}
 	kept := t
-	kept.name, kept.series = "wants kept for each of 1,000 that flood", "wants_kept_per_flooder"
+	kept.name, kept.series = "wants kept per flooder, of 1,000", "wants_kept_per_flooder"
 	return []trial{t, kept}
 }

@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"io"
 	"maps"
-	"os"
 	"slices"
 	"strings"
 
@@ -44,7 +43,7 @@ func (c cli) versus(ctx context.Context, args []string) error {
 	if m.out == "" {
 		_, err = io.WriteString(c.out, text)
 	} else {
-		err = replaceSection(m.out, m.title(), text)
+		err = report.ReplaceSection(m.out, m.title(), text)
 	}
 	return errors.Join(append(m.failed, err)...)
 }
@@ -81,14 +80,14 @@ func (c cli) parseMatch(args []string) (*match, error) {
 	}
 	var force bool
 	flags := flag.NewFlagSet("versus", flag.ContinueOnError)
-	flags.IntVar(&m.peers, "peers", m.peers, "how many `peers`")
-	flags.StringVar(&m.seeds, "seeds", "1..5", "`range` of seeds: a run of each client for each")
-	flags.StringVar(&m.out, "out", "", "Markdown `file`, in which the section of this contest is replaced, or added")
-	flags.BoolVar(&force, "force", false, "run even if memory may not be enough")
+	flags.IntVar(&m.peers, "peers", m.peers, "number of `peers`")
+	flags.StringVar(&m.seeds, "seeds", "1..5", "`range` of seeds; each client runs once per seed")
+	flags.StringVar(&m.out, "out", "", "write the section into this Markdown `file`")
+	flags.BoolVar(&force, "force", false, "run even if memory may run out")
 	flags.Func("set", "parameter as `name=value`; may be repeated", func(text string) error {
 		name, value, ok := strings.Cut(text, "=")
 		if !ok || name == "client" {
-			return errors.New("want name=value, and not client, for it is played with each")
+			return errors.New("want name=value; client cannot be set, since every client runs")
 		}
 		m.set[name] = value
 		return nil
@@ -181,7 +180,7 @@ func (m *match) section() string {
 // failures writes a row of how many runs are not in those below.
 func (m *match) failures(b *strings.Builder, bounded bool) {
 	all := int(m.to-m.from) + 1
-	b.WriteString("| runs that failed |")
+	b.WriteString("| failed runs |")
 	for _, client := range m.clients {
 		fmt.Fprintf(b, " %d of %d |", all-len(m.runs[client]), all)
 	}
@@ -243,7 +242,7 @@ func (m *match) settings() string {
 			software = append(software, name[i+1:]+" "+j.Versions[name])
 		}
 	}
-	return fmt.Sprintf("Of all: %s. With %s, %s.", strings.Join(params, ", "), j.Versions["go"], strings.Join(software, ", "))
+	return fmt.Sprintf("Parameters: %s. With %s, %s.", strings.Join(params, ", "), j.Versions["go"], strings.Join(software, ", "))
 }
 
 // short3 is a number as people read it.
@@ -264,33 +263,3 @@ func short3(v float64) string {
 
 // sentence begins with a capital letter.
 func sentence(text string) string { return strings.ToUpper(text[:1]) + text[1:] }
-
-// replaceSection puts text in place of the section of a file that has its title, or
-// at the end.
-func replaceSection(name, title, text string) error {
-	old, err := os.ReadFile(name)
-	if err != nil && !errors.Is(err, os.ErrNotExist) {
-		return fmt.Errorf("read %s: %w", name, err)
-	}
-	var kept strings.Builder
-	placed, skipping := false, false
-	for line := range strings.Lines(string(old)) {
-		if strings.HasPrefix(line, "## ") {
-			if skipping = strings.TrimRight(line, "\r\n") == title; skipping {
-				placed = true
-				kept.WriteString(text + "\n")
-			}
-		}
-		if !skipping {
-			kept.WriteString(line)
-		}
-	}
-	whole := strings.TrimRight(kept.String(), "\n") + "\n"
-	if !placed {
-		whole = strings.TrimLeft(whole+"\n"+text, "\n")
-	}
-	return measure.WriteFile(name, func(w io.Writer) error {
-		_, err := io.WriteString(w, whole)
-		return err
-	})
-}

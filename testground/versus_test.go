@@ -31,7 +31,7 @@ func TestVersus(t *testing.T) {
 		"# Networks\n\nBy hand.\n\n## gossip": 1, "old": 0, "## other\n\nkept\n": 1,
 		"| median of seeds 1..2 (worst) | p2pnode | boxo | boxo-pin | bound | p2pnode ÷ boxo | p2pnode ÷ boxo-pin |\n|---|--:|--:|--:|--:|--:|--:|\n": 1,
 		"| p2pnode | kad-dht | p2pnode ÷ kad-dht |\n": 1, "| p2pnode | gossipsub | bound | p2pnode ÷ gossipsub |\n": 1,
-		"| sent by the seed, copies | ": 1, "| messages a find | ": 1, "| hops, mean | ": 1,
+		"| sent by the seed, copies | ": 1, "| messages per find | ": 1, "| hops, mean | ": 1,
 		"go run ./testground versus gossip -peers 6 -seeds 1 -set messages=2": 1,
 		"uplink 10mbit": 1,
 	} {
@@ -54,7 +54,7 @@ func TestVersusMistakes(t *testing.T) {
 	c.do(t, exitUsage, "versus", "gossip", "-seeds", "5..1")
 	c.do(t, exitUsage, "versus", "gossip", "more")
 	c.do(t, exitFailed, "versus", "flash-crowd", "-peers", "4", "-seeds", "1", "-set", "uplink=much")
-	c.says(t, "Failed: p2pnode, seed 1", "| runs that failed | 1 of 1 | 1 of 1 | 1 of 1 | | | |", "– |")
+	c.says(t, "Failed: p2pnode, seed 1", "| failed runs | 1 of 1 | 1 of 1 | 1 of 1 | | | |", "– |")
 }
 
 func TestRow(t *testing.T) {

@@ -1,4 +1,4 @@
-# Three peers that all others join by. They keep who they are in their volumes.
+# Three bootstrappers. Their volumes keep their peer IDs.
 apiVersion: v1
 kind: Service
 metadata:

@@ -1,5 +1,5 @@
-# The gateways of all peers under one name. Nothing outside the cluster reaches it; for
-# yourself: kubectl -n p2pnode port-forward service/gateway 8080:8080
+# The gateways of all peers under one name. It is internal to the cluster; to reach
+# it: kubectl -n p2pnode port-forward service/gateway 8080:8080
 apiVersion: v1
 kind: Service
 metadata:

@@ -6,7 +6,7 @@ resources:
   - peers.yaml
   - gateway.yaml
   - policy.yaml
-# Where the cluster gets the image: newName and newTag are for you to change.
+# Set newName and newTag to the image in your registry.
 images:
   - name: p2pnode
     newName: p2pnode

@@ -1,5 +1,5 @@
-# As many peers as are wanted: kubectl -n p2pnode scale statefulset peers --replicas 100.
-# They wait for the addresses that deploy/addresses makes a ConfigMap of.
+# Any number of peers: kubectl -n p2pnode scale statefulset peers --replicas 100.
+# They wait for the ConfigMap that deploy/addresses prints.
 apiVersion: v1
 kind: Service
 metadata:

@@ -1,9 +1,9 @@
-// Command release makes what people install: archives for each system, packages for Linux, their
-// checksums and a list of what is in them. The same commit, version and Go give the same bytes.
+// Command release builds an archive for each system, packages for Linux, their checksums and a list
+// of the included modules. The same commit, version and Go release give the same bytes.
 //
 //	go run . -version 0.1.0 -out ../../dist
 //
-// It is a module of its own: nobody who builds p2pnode needs what makes packages.
+// It is a separate module, so that building p2pnode does not need the packaging libraries.
 package main
 
 import (

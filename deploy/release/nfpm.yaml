@@ -1,4 +1,4 @@
-# The packages for Debian, Fedora and those that come from them.
+# The packages for Debian, Fedora and their derivatives.
 name: p2pnode
 arch: ${ARCH}
 platform: linux

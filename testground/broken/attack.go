@@ -13,7 +13,7 @@ func strict(values ...string) map[string]string {
 func attackBugs() []Bug {
 	return []Bug{
 		{
-			Name: "places-lost", Doc: "peers of the last run come back into the routing table to give way to newcomers",
+			Name: "places-lost", Doc: "known peers return to the routing table as replaceable by newcomers",
 			Edits: []Edit{{
 				"dht/table.go",
 				"\t\tconst asked, replaceable = false, false\n",
@@ -23,7 +23,7 @@ func attackBugs() []Bug {
 			Shows: "table_kept_share",
 		},
 		{
-			Name: "crowd-unseen", Doc: "records go to the nearest peers alone, however crowded it is there",
+			Name: "crowd-unseen", Doc: "provider records go only to the closest peers, even in a Sybil cluster",
 			Edits: []Edit{{
 				"dht/region.go",
 				"\treturn r, r.crowdedBy(near)\n",
@@ -33,7 +33,7 @@ func attackBugs() []Bug {
 			Shows: "found_share",
 		},
 		{
-			Name: "region-unasked", Doc: "who searches asks the nearest peers alone, however crowded it is there",
+			Name: "region-unasked", Doc: "a lookup asks only the closest peers, even in a Sybil cluster",
 			Edits: []Edit{{
 				"dht/region.go",
 				"\tif !crowded {\n\t\treturn false\n\t}\n\tm, err",
@@ -43,13 +43,13 @@ func attackBugs() []Bug {
 			Shows: "found_share",
 		},
 		{
-			Name: "contacts-unused", Doc: "a node whose table leads only into a crowd does not try the peers that it remembers",
+			Name: "contacts-unused", Doc: "a node whose routing table leads only to Sybils does not try its known peers",
 			Edits:   []Edit{{"dht/survey.go", "s.dialKnown(ctx, d.contacts.list())", "s.dialKnown(ctx, nil)"}},
 			Package: "dht", Test: "TestCrowdFillsTable",
 			Shows: "no honest peer",
 		},
 		{
-			Name: "crowd-forgotten", Doc: "records are sent again to the nearest peers alone, however crowded it is there",
+			Name: "crowd-forgotten", Doc: "provider records are republished only to the closest peers, even in a Sybil cluster",
 			Edits: []Edit{{
 				"dht/sweep_crowd.go",
 				"s.d.provideAround(ctx, s.c, r, crowd)",
@@ -65,7 +65,7 @@ func attackBugs() []Bug {
 func judgeBugs() []Bug {
 	return []Bug{
 		{
-			Name: "fault-unheard", Doc: "nobody is told that a peer sends malformed frames",
+			Name: "fault-unheard", Doc: "malformed frames do not lower the peer score",
 			Edits: []Edit{{
 				"internal/p2phost/judge.go",
 				"\tcase exchange.FaultMalformed:\n\t\tj.note(p, string(f), weightGarbage)\n",
@@ -75,7 +75,7 @@ func judgeBugs() []Bug {
 			Shows: "sent_until_gone",
 		},
 		{
-			Name: "forgery-unheard", Doc: "nobody is told that a peer announces forged commits",
+			Name: "forgery-unheard", Doc: "forged commits do not lower the peer score",
 			Edits: []Edit{{
 				"internal/p2phost/judge.go",
 				"\t\tj.Book.Report(p, \"documents\", string(f), f.Weight())\n",
@@ -105,7 +105,7 @@ func judgeBugs() []Bug {
 			Shows: "records are kept",
 		},
 		{
-			Name: "standing-unread", Doc: "gossip listens to peers that are banned for what they did elsewhere",
+			Name: "standing-unread", Doc: "gossip listens to peers that are banned by another protocol",
 			Edits: []Edit{{
 				"gossip/score.go",
 				"\t\tAppSpecificWeight: 1,\n",
@@ -115,7 +115,7 @@ func judgeBugs() []Bug {
 			Shows: "banned elsewhere",
 		},
 		{
-			Name: "banned-let-in", Doc: "who is banned is sent away, and may come back at once",
+			Name: "banned-let-in", Doc: "a banned peer is disconnected, but may reconnect at once",
 			Edits: []Edit{
 				{"internal/standing/door.go", "\tif g.book.Banned(c.RemotePeer()) {\n\t\treturn false, 0\n\t}\n", ""},
 				{"internal/standing/door.go", "\t\tif b.Banned(c.RemotePeer()) {\n\t\t\tclosing.Go(func() { _ = c.Close() }) // it ends in any case\n\t\t}\n", ""},

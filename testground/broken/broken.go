@@ -1,15 +1,11 @@
-// Package broken holds mistakes that the product could have, and the simulation that
-// finds each: the proof that simulations can fail.
+// Package broken lists seeded mistakes in the product, each with the simulation that must find it.
+// They prove that the simulations can fail.
 //
-// A mistake is made by `go build -overlay`: files of the product are changed on their
-// way to the compiler, by search and replace. Nothing of it is in the product's
-// source, not even behind a build tag.
+// A mistake is a search and replace that `go build -overlay` applies; the product's source contains
+// none of it. Unlike mutation testing, the list is short: it has realistic mistakes that a simulated
+// network should find.
 //
-// It is not mutation testing: the list is short, and each mistake is one that people
-// make and that a simulated network must find, not a unit test.
-//
-// Invariant: a mistake is made where it was meant to be, or not at all. What it
-// replaces stands in the file exactly once, else there is an *AnchorError.
+// Invariant: the replaced text occurs exactly once in its file, or the result is an *AnchorError.
 package broken
 
 import (

@@ -26,7 +26,7 @@ func wantBugs() []Bug {
 			Shows: "has no deadline",
 		},
 		mixed(Bug{
-			Name: "want-not-retried", Doc: "what a peer was asked for when it went away stays with it, and is asked of nobody else",
+			Name: "want-not-retried", Doc: "the requests to a disconnected peer are not reassigned",
 			Tries: 6,
 			Edits: []Edit{{
 				"exchange/swap/remote.go",
@@ -36,7 +36,7 @@ func wantBugs() []Bug {
 			Shows: "no answer",
 		}),
 		{
-			Name: "have-for-ever", Doc: "who once said HAVE is taken to have the block, whatever it says later",
+			Name: "have-for-ever", Doc: "a peer that once sent HAVE is assumed to have the block, whatever it sends later",
 			Edits: []Edit{{
 				"exchange/swap/receive.go",
 				"\tif a.promised {\n\t\ta.failures++\n\t\tm.breach(r)\n\t}\n\tasked :=",
@@ -52,7 +52,7 @@ func wantBugs() []Bug {
 				"\t\tif a.r != from && a.keeps() {\n\t\t\tm.cancel(a.r, w.cid, a.again)\n\t\t}\n\t\tw.forget(a.r)\n",
 				"\t\tw.forget(a.r)\n",
 			}},
-			Shows: "nobody fetches",
+			Shows: "no fetch is running",
 		}),
 		mixed(Bug{
 			Name: "old-wantlist", Doc: "a peer that comes back does not say that its wantlist is a new one",
@@ -62,7 +62,7 @@ func wantBugs() []Bug {
 				"\tif s.Full {\n\t\tr.outbox.greeted, r.outbox.unsure = true, false\n\t\tm.outboxAll(r)\n\t}\n",
 				"\tr.outbox.greeted, r.outbox.unsure, s.Full = true, false, false\n",
 			}},
-			Shows: "nobody fetches",
+			Shows: "no fetch is running",
 		}),
 		mixed(Bug{
 			Name: "dial-never-forgotten", Doc: "a provider that could not be dialled once is taken to be still being dialled",
@@ -94,10 +94,10 @@ func blockBugs() []Bug {
 					"\tw := m.wantFrom(r, b.Cid())\n\tif w == nil && len(r.assigned) == 1 {\n\t\tw = r.assigned[0]\n\t\tb = b.As(w.cid)\n\t}\n\tif w == nil {\n\t\tif m.late",
 				},
 			},
-			Shows: "wrong bytes|which nobody has",
+			Shows: "wrong bytes|which no peer has",
 		}),
 		mixed(Bug{
-			Name: "wakeup-lost", Doc: "who stores blocks is not woken when there are some",
+			Name: "wakeup-lost", Doc: "the block writer is not woken for new blocks",
 			Edits: []Edit{{
 				"exchange/session.go",
 				"\tselect {\n\tcase x.saves <- struct{}{}:\n\tdefault:\n\t}\n",
@@ -126,7 +126,7 @@ func blockBugs() []Bug {
 		mixed(Bug{
 			Name: "stream-leaked", Doc: "each message opens a stream, and none is closed",
 			Edits: []Edit{{"exchange/stream.go", "\tif s.stream != nil {", "\tif s.stream != nil && s.pool.ordered {"}}, // a new control stream would restart the peer
-			Shows: "streams|was not to be had",                                                                          // or more than a peer accepts
+			Shows: "streams|was unavailable",                                                                            // or more than a peer accepts
 		}),
 	}
 }

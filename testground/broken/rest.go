@@ -6,7 +6,7 @@ import "slices"
 func All() []Bug {
 	return slices.Concat(wantBugs(), blockBugs(), attackBugs(), judgeBugs(), []Bug{
 		mixed(Bug{
-			Name: "journal-unwritten", Doc: "what a peer promises to provide is not written down",
+			Name: "journal-unwritten", Doc: "pending provider records are not journalled",
 			Edits: []Edit{{
 				"dht/journal.go",
 				"\treturn j.applyDurably(ctx, len(hashes), func(b *change, i int) error {\n\t\treturn b.put(ctx, todoKey(keyspace.Of(hashes[i])), hashes[i])\n\t})\n",
@@ -34,7 +34,7 @@ func All() []Bug {
 			Shows: "goroutines remain",
 		}),
 		mixed(Bug{
-			Name: "lease-ignored", Doc: "garbage collection takes what an add that runs has written",
+			Name: "lease-ignored", Doc: "garbage collection deletes the blocks of a running add",
 			Seed: 3, Tries: 4,
 			Edits: []Edit{{
 				"internal/retain/store.go",
@@ -59,7 +59,7 @@ func All() []Bug {
 				"\tswitch t.validate(ctx, Message{From: from, Via: via, Data: bytes.Clone(data)}) {\n",
 				"\tswitch Accept {\n",
 			}},
-			Shows: "nobody honest has written",
+			Shows: "no honest peer wrote",
 		}),
 		mixed(Bug{
 			Name: "range-off-by-one", Doc: "the last byte of a part that begins a block is missing",

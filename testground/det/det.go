@@ -1,18 +1,15 @@
-// Package det makes simulations repeatable to the bit: it has the program built
-// with a Go runtime whose scheduler and random generators depend on a seed alone,
-// and runs that instead.
+// Package det makes simulations deterministic. It rebuilds and runs the program with a Go runtime
+// whose scheduler and random generators depend only on a seed.
 //
-// The runtime is patched from the installed Go when it is needed, by `go build
-// -overlay`; nothing of Go is kept here, and nothing installed is changed. It is
-// not for the product: it runs on one processor, preempts nobody, and its random
-// numbers can be foretold.
+// `go build -overlay` patches the installed runtime on demand; no Go source is kept here, and the
+// installation is unchanged. The result is unfit for production: it uses one processor, never
+// preempts, and has predictable random numbers.
 //
-// What repeats is a binary with the same arguments on the same kind of machine: maps
-// whose keys are pointers are in the order of addresses, so all that is in the heap
-// takes part. The clock, other programs and the garbage collector do not.
+// A run repeats for the same binary, arguments and kind of machine. Maps with pointer keys are ordered
+// by address, so the heap's layout matters; the clock, other programs and the garbage collector do not.
 //
-// Invariant: a patch is applied where it was meant to be, or not at all. Its anchor
-// stands in the file exactly once, else there is an *AnchorError and no overlay.
+// Invariant: a patch's anchor occurs exactly once in its file, or the result is an *AnchorError and
+// no overlay.
 package det
 
 import (

@@ -1,16 +1,13 @@
-// Package durability breaks nodes on purpose and checks that they kept their promises: a node that
-// printed a CID holds every block of it, pinned, whatever happened to the process, the power, the
-// disk or single bits after that.
+// Package durability runs crash campaigns. A node that printed a CID must keep all its blocks pinned
+// through kills, power cuts, full disks and flipped bits.
 //
-// It works on the p2pnode binary and its repo, as a user has them, and knows nothing of what is
-// inside: a promise is what `add` printed, and is checked by what `cat`, `get` and `pin ls` give
-// back. It is not a model check of the store, which has its own tests.
+// The campaigns treat the p2pnode binary and its repo as a black box: they record the output of `add`
+// and check it with `cat`, `get` and `pin ls`. The store has its own model tests.
 //
-// Invariant of a campaign: what it adds depends on its seed alone, so a failure can be played again;
-// only the moment of the blow may fall elsewhere.
+// Each campaign is a test that runs a few cycles; -durability.full and -durability.cycles run more.
 //
-// The campaigns are tests: each runs a few cycles by default, and as many as
-// -durability.full or -durability.cycles say.
+// Invariant: the seed decides the content, so a failure can be replayed. Only the moment of the
+// fault varies.
 package durability
 
 import (

@@ -8,7 +8,7 @@ type Cut int
 // The cuts.
 const (
 	Open Cut = iota // nothing
-	// Hold keeps what is sent, as TCP does: it arrives when the cut is mended,
+	// Hold keeps what is sent, as TCP does: it arrives when the cut is healed,
 	// unless an end has lost patience before.
 	Hold
 	// Drop ends the connections at once, on both sides.

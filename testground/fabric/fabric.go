@@ -1,17 +1,13 @@
-// Package fabric is a network in memory that libp2p hosts talk over: peers with
-// uplinks and downlinks, latency, jitter and loss, partitions, and crashes without
-// a goodbye. It is a libp2p transport at the level of streams, so that a thousand
-// hosts fit into a process; in a synctest bubble its time is virtual.
+// Package fabric is an in-memory network for libp2p hosts, with uplinks, downlinks, latency, jitter,
+// loss, partitions and silent crashes. It is a stream-level libp2p transport, so a thousand hosts fit
+// into one process. In a synctest bubble its time is virtual.
 //
-// It is a model of TCP with a good congestion control, not of packets: bytes of a
-// connection arrive in order, a loss costs a round trip, connections share an
-// uplink fairly, and what is on the way is bounded by bandwidth times delay. Slow
-// start, and queues of routers between, are not modelled; where they matter, run
-// real QUIC over simulated packets instead.
+// It models TCP with good congestion control: a connection's bytes arrive in order, a loss costs a
+// round trip, connections share an uplink fairly, and data in flight is bounded by the
+// bandwidth-delay product. For slow start and router queues, use package quicnet.
 //
-// Invariant: all that happens, happens in the order of (time, sequence number), one
-// thing at a time; so what the network does follows from its seed and from when
-// the hosts call it.
+// Invariant: events happen one at a time, ordered by (time, sequence number), so the network's
+// behaviour follows from its seed and the timing of the hosts' calls.
 package fabric
 
 import (

@@ -170,7 +170,7 @@ func TestCrash(t *testing.T) {
 	})
 }
 
-// TestCut: what was sent into a partition arrives when it is mended.
+// TestCut: what was sent into a partition arrives when it is healed.
 func TestCut(t *testing.T) {
 	inLab(t, 10*time.Millisecond, func(l *lab) {
 		a, _ := l.host(fabric.Line{})

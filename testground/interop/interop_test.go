@@ -1,10 +1,9 @@
-// Package interop proves that a Kubo node is a peer like any other: p2pnode and Kubo 0.43 daemons,
-// as users run them, exchange files and directories byte for byte in both directions, give the same
-// content the same CID, read each other's CAR files and serve each other's content over HTTP.
+// Package interop tests p2pnode against real Kubo 0.43 daemons. They exchange files and directories
+// in both directions, give the same content the same CID, read each other's CAR files and serve each
+// other's content over HTTP.
 //
-// It is a module of its own, because Kubo must be built with the dependency versions that it was
-// released with, and p2pnode with its own. For the same reason it starts both as programs and
-// imports neither.
+// It is a separate module, and runs both as programs, because Kubo must be built with the dependency
+// versions of its release.
 package interop_test
 
 import (

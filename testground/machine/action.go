@@ -112,7 +112,7 @@ func (x *Exchange) serve(a swap.Serve) {
 func (x *Exchange) deliver(b block.Block) {
 	c := b.Cid()
 	if len(x.waiting[c]) == 0 {
-		x.p.w.Fail(fmt.Errorf("%s: %s is delivered, and nobody waits for it", x.p, c))
+		x.p.w.Fail(fmt.Errorf("%s: %s is delivered, but no request waits for it", x.p, c))
 		return
 	}
 	x.Tally.Delivered++

@@ -9,16 +9,16 @@ import (
 
 // churn: peers come and go, with clocks that are wrong, while others add and fetch.
 var churn = Scenario{
-	Name: "churn", Doc: "peers stop, crash and come back while all add and fetch", Peers: 60,
+	Name: "churn", Doc: "peers stop, crash and return while all add and fetch", Peers: 60,
 	TimeMax: 4 * time.Hour,
 	Params: append([]Param{
-		{"minutes", "10", "of churn"},
-		{"leave", "0.2", "share of the peers that go each minute; half of them crash, and a quarter lose their disk"},
-		{"away", "40s", "for which they are gone, on average"},
-		{"adds", "12", "files that are added each minute, each to be fetched by three"},
-		{"size", "2097152", "bytes of the file"},
-		{"skew", "10m", "by which clocks are wrong, at most"},
-		{"drift", "2000", "by which clocks go wrong, at most, in parts per million"},
+		{"minutes", "10", "duration of the churn"},
+		{"leave", "0.2", "fraction of peers that leave per minute; half of them crash, and a quarter lose their disk"},
+		{"away", "40s", "mean downtime of a peer"},
+		{"adds", "12", "files added per minute, each fetched by three peers"},
+		{"size", "2097152", "file size, bytes"},
+		{"skew", "10m", "maximum clock skew"},
+		{"drift", "2000", "maximum clock drift, parts per million"},
 	}, contentParams[1:]...),
 	Play: playChurn,
 }

@@ -6,7 +6,7 @@ type Cut int
 // The cuts.
 const (
 	Open Cut = iota // nothing
-	// Hold keeps what is sent: it arrives when the cut is mended, unless the peers
+	// Hold keeps what is sent: it arrives when the cut is healed, unless the peers
 	// have lost patience before, after KeepAlive.
 	Hold
 	// Drop ends the connections at once, on both sides.

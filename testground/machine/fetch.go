@@ -162,7 +162,7 @@ func (x *Exchange) forget(c cid.Cid, f *Fetch) {
 func (x *Exchange) answer(c cid.Cid, r swap.Reason) {
 	list := slices.Clone(x.waiting[c])
 	if len(list) == 0 {
-		x.p.w.Fail(fmt.Errorf("%s: %s is answered (%q), and nobody waits for it", x.p, c, r.Phase))
+		x.p.w.Fail(fmt.Errorf("%s: %s is answered (%q), but no request waits for it", x.p, c, r.Phase))
 	}
 	for _, f := range list {
 		x.forget(c, f)

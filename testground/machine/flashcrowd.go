@@ -9,17 +9,17 @@ import (
 
 // contentParams are those of scenarios in which a file is fetched.
 var contentParams = []Param{
-	{"size", "8388608", "bytes of the file"},
-	{"block", "262144", "bytes of a block"},
-	{"degree", "8", "connections of each peer, at least"},
+	{"size", "8388608", "file size, bytes"},
+	{"block", "262144", "block size, bytes"},
+	{"degree", "8", "minimum connections per peer"},
 }
 
 // flashCrowd: one peer has a file, all others, or some, want it at the same time.
 var flashCrowd = Scenario{
-	Name: "flash-crowd", Doc: "one peer has a file, all others want it at once", Peers: 64,
+	Name: "flash-crowd", Doc: "all peers fetch one seed's file at once", Peers: 64,
 	TimeMax: 4 * time.Hour,
 	Params: append([]Param{
-		{"active", "0", "peers that want it; 0 is all"},
+		{"active", "0", "peers that fetch it; 0 is all"},
 	}, contentParams...),
 	Play: playFlashCrowd,
 }
@@ -47,7 +47,7 @@ func playFlashCrowd(r *Run) error {
 	took, at := r.World.Now()-began, r.World.Now()
 	r.Measure.Add("seed_copies", at, -1, float64(ExchangeOf(peers[0]).Stats().BytesOut)/float64(size))
 	if bound > 0 {
-		r.Measure.AddBound(measure.Bound{Series: "completion_time_s", Label: "the lines allow", Value: bound.Seconds()})
+		r.Measure.AddBound(measure.Bound{Series: "completion_time_s", Label: "bandwidth bound", Value: bound.Seconds()})
 		r.Measure.Add("times_the_bound", at, -1, took.Seconds()/bound.Seconds())
 	}
 	return nil

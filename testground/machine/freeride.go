@@ -7,12 +7,12 @@ import (
 
 // freeRide: some take and hardly give, or worse.
 var freeRide = Scenario{
-	Name: "free-riders", Doc: "a flash crowd in which some hardly give", Peers: 64,
+	Name: "free-riders", Doc: "a flash crowd in which some peers hardly upload", Peers: 64,
 	TimeMax: 4 * time.Hour,
 	Params: append([]Param{
-		{"riders", "0.25", "share of the peers"},
-		{"gives", "64kbit", "uplink of a rider"},
-		{"manner", "honest", "of a rider: honest, greedy (answers nobody), boaster (promises all, sends nothing), corrupt (sends other bytes)"},
+		{"riders", "0.25", "fraction of peers that are free riders"},
+		{"gives", "64kbit", "uplink of a free rider"},
+		{"manner", "honest", "a free rider's behaviour: honest, greedy (never answers), boaster (claims all, sends nothing) or corrupt (sends wrong bytes)"},
 	}, contentParams...),
 	Play: playFreeRide,
 }

@@ -4,14 +4,14 @@ import "time"
 
 // manyWants: small blocks by the thousand, in no order, from several holders.
 var manyWants = Scenario{
-	Name: "many-wants", Doc: "thousands of small blocks, each held by some of many", Peers: 16,
+	Name: "many-wants", Doc: "thousands of small blocks, each on a few of many providers", Peers: 16,
 	TimeMax: 2 * time.Hour,
 	Params: []Param{
 		{"wants", "4000", "blocks that each reader wants"},
-		{"block", "4096", "bytes of a block"},
-		{"copies", "3", "holders of each block"},
-		{"readers", "2", "that want them all"},
-		{"loss", "0.001", "share of packets; each costs a round trip"},
+		{"block", "4096", "block size, bytes"},
+		{"copies", "3", "providers per block"},
+		{"readers", "2", "peers that want all blocks"},
+		{"loss", "0.001", "fraction of packets lost; each costs a round trip"},
 	},
 	Play: playManyWants,
 }

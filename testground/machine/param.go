@@ -19,13 +19,13 @@ type Param struct {
 
 // commonParams are those of every scenario.
 var commonParams = []Param{
-	{"uplink", "50mbit", "of each peer; 0 is unlimited"},
-	{"downlink", "50mbit", "of each peer; 0 is unlimited"},
-	{"jitter", "5ms", "at most, of each packet"},
-	{"loss", "0", "share of packets; each costs a round trip"},
-	{"drop", "0", "share of messages that never arrive"},
-	{"skew", "0s", "by which clocks are wrong, at most"},
-	{"drift", "0", "by which clocks go wrong, at most, in parts per million"},
+	{"uplink", "50mbit", "bandwidth per peer; 0 is unlimited"},
+	{"downlink", "50mbit", "bandwidth per peer; 0 is unlimited"},
+	{"jitter", "5ms", "maximum random delay of a packet"},
+	{"loss", "0", "fraction of packets lost; each costs a round trip"},
+	{"drop", "0", "fraction of messages dropped"},
+	{"skew", "0s", "maximum clock skew"},
+	{"drift", "0", "maximum clock drift, parts per million"},
 }
 
 // AllParams lists a scenario's parameters and those that all have; its own come

@@ -7,13 +7,13 @@ import (
 	"github.com/p2pnode/p2pnode/exchange/swap"
 )
 
-// partition: the network falls in two and is mended.
+// partition: the network falls in two and is healed.
 var partition = Scenario{
-	Name: "partition", Doc: "the network falls in two, and is mended", Peers: 40,
+	Name: "partition", Doc: "the network splits in two and heals", Peers: 40,
 	TimeMax: 4 * time.Hour,
 	Params: append([]Param{
-		{"cut", "90s", "how long it is in two"},
-		{"way", "hold", "hold: what is sent waits; drop: connections end at once"},
+		{"cut", "90s", "duration of the partition"},
+		{"way", "hold", "hold: sent data waits; drop: connections end at once"},
 	}, contentParams...),
 	Play: playPartition,
 }
@@ -55,7 +55,7 @@ func playPartition(r *Run) error {
 		return err
 	}
 	w.SetCut(0, 1, Open)
-	if err := r.until("an answer across the cut", answerTime, across.Over); err != nil {
+	if err := r.until("an answer across the partition", answerTime, across.Over); err != nil {
 		return err
 	}
 	if across.Failed > 0 && across.Phases[swap.PhaseNoPeers] > 0 {

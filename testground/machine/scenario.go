@@ -77,7 +77,7 @@ func (s Scenario) RunWith(o RunOptions) (Result, error) {
 		o.Peers = s.Peers
 	}
 	if o.Peers < 2 {
-		return Result{}, fmt.Errorf("run %s: %d peers; want 2 at least", s.Name, o.Peers)
+		return Result{}, fmt.Errorf("run %s: %d peers; want at least 2", s.Name, o.Peers)
 	}
 	values, err := s.Values(o.Params)
 	if err != nil {
@@ -111,7 +111,7 @@ func (s Scenario) RunWith(o RunOptions) (Result, error) {
 type OverError struct{ Max time.Duration }
 
 func (e *OverError) Error() string {
-	return fmt.Sprintf("it has not ended after %v of the world", e.Max)
+	return fmt.Sprintf("it has not ended after %v of simulated time", e.Max)
 }
 
 // Run is one run of a scenario.
@@ -160,7 +160,7 @@ func (r *Run) busy() error {
 	r.Measure.Add("steps_per_block", at, -1, float64(t.Steps-t.Arriving)/float64(max(blocks, 1)))
 	r.Measure.Add("duplicate_share", at, -1, float64(s.DupBytes)/float64(max(s.BytesIn, 1)))
 	if t.Steps-t.Arriving > most {
-		return fmt.Errorf("busy: %d steps for %d blocks, %d meetings and %.0f s of waiting; want %d at most", t.Steps, blocks, t.Meetings, waited, most)
+		return fmt.Errorf("busy: %d steps for %d blocks, %d meetings and %.0f s of waiting; want at most %d", t.Steps, blocks, t.Meetings, waited, most)
 	}
 	return nil
 }

@@ -55,7 +55,7 @@ func TestVariants(t *testing.T) {
 		params map[string]string
 	}{
 		{"partition", map[string]string{"way": "drop"}},
-		{"partition", map[string]string{"cut": "10s"}}, // mended before anybody notices
+		{"partition", map[string]string{"cut": "10s"}}, // healed before anybody notices
 		{"free-riders", map[string]string{"manner": "greedy"}},
 		{"free-riders", map[string]string{"manner": "boaster"}},
 		{"free-riders", map[string]string{"manner": "corrupt"}},
@@ -159,7 +159,7 @@ func TestBadInput(t *testing.T) {
 		params map[string]string
 		says   string
 	}{
-		{1, nil, "2 at least"},
+		{1, nil, "at least 2"},
 		{4, map[string]string{"uplnk": "1mbit"}, "no parameter"},
 		{4, map[string]string{"uplink": "fast"}, "not a rate"},
 		{4, map[string]string{"uplink": "-1mbit"}, "not a rate"},

@@ -7,12 +7,12 @@ import (
 
 // slow: most of those who have a file are slow.
 var slow = Scenario{
-	Name: "slow-peers", Doc: "a file's holders are slow, but for one", Peers: 12,
+	Name: "slow-peers", Doc: "all providers of a file but one are slow", Peers: 12,
 	TimeMax: time.Hour,
 	Params: []Param{
-		{"slow", "256kbit", "uplink of the slow holders"},
-		{"size", "8388608", "bytes of the file"},
-		{"block", "262144", "bytes of a block"},
+		{"slow", "256kbit", "uplink of the slow providers"},
+		{"size", "8388608", "file size, bytes"},
+		{"block", "262144", "block size, bytes"},
 	},
 	Play: playSlow,
 }
@@ -43,7 +43,7 @@ func playSlow(r *Run) error {
 	}
 	took := r.Measure.Summarize("fetch_time_s").Max
 	if line.Up > 0 && took > 3*alone.Seconds()+5 {
-		return fmt.Errorf("slow-peers: %.1f s, where the fast holder alone takes %v", took, alone)
+		return fmt.Errorf("slow-peers: %.1f s, where the fast provider alone takes %v", took, alone)
 	}
 	return nil
 }

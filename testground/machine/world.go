@@ -1,21 +1,15 @@
-// Package machine runs the project's pure machines, thousands of them, in one
-// seeded loop of events: no goroutine, no clock, no libp2p. It is the fast floor of
-// the simulation; package sim runs whole nodes.
+// Package machine runs thousands of the exchange's state machines in one seeded event loop, without
+// goroutines, clocks or libp2p. It is the fast level of the simulation; package sim runs complete
+// nodes, and finds the faults of goroutines, streams and codecs.
 //
-// A World moves messages between Peers over lines with a rate, latency, jitter and
-// loss, cuts and mends it, and lets peers crash and come back with clocks that are
-// wrong. What a peer does is its Body: for now Exchange, around a swap.Machine;
-// other machines are other bodies. Connections are a model of TCP with a good
-// congestion control, as in package fabric: bytes of a lane arrive in order, lanes
-// share an uplink fairly, a lost packet costs a round trip, and what is on the way
-// is bounded. Computing and hashing take no time.
+// A World moves messages between Peers over links with a rate, latency, jitter and loss. It has
+// partitions, crashes, restarts and clock skew. A peer's behaviour is its Body, such as Exchange,
+// which wraps a swap.Machine. Connections model TCP as in package fabric: a lane's bytes arrive in
+// order, lanes share an uplink fairly, a loss costs a round trip, and data in flight is bounded.
+// Computation takes no time.
 //
-// It says nothing about goroutines, streams, codecs or libp2p: what breaks there is
-// for the other floor to find.
-//
-// Invariant: a run follows from its seed alone. Whatever happens, happens in the
-// order of (time, sequence number); whatever a body decides is in the trace, so two
-// runs with the same Trace did the same.
+// Invariant: the seed alone decides a run. Events are ordered by (time, sequence number) and every
+// decision is traced, so two runs with the same Trace are identical.
 package machine
 
 import (
@@ -170,7 +164,7 @@ func (w *World) Settle(d time.Duration) error {
 		return err
 	}
 	if n := w.queue.live; n > 0 {
-		w.Fail(fmt.Errorf("settle: nobody wants anything, and after %v %d things are still to happen", d, n))
+		w.Fail(fmt.Errorf("settle: no block is wanted, but after %v %d events are still pending", d, n))
 	}
 	return w.Check()
 }

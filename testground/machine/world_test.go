@@ -170,7 +170,7 @@ func TestMemory(t *testing.T) {
 	each := (after.HeapAlloc - before.HeapAlloc) / peers
 	t.Logf("%d bytes for each machine with %d connections, %d MB in all", each, degree, (after.HeapAlloc-before.HeapAlloc)>>20)
 	if each > most {
-		t.Errorf("%d bytes for each machine, want %d at most", each, most)
+		t.Errorf("%d bytes for each machine, want at most %d", each, most)
 	}
 	runtime.KeepAlive(w)
 }

@@ -1,10 +1,7 @@
-// Package measure keeps what is measured while a network is simulated: counts,
-// values over time, and how long things took. It writes them as CSV and JSON.
+// Package measure records a simulation's counts, time series and durations, and writes them as CSV
+// and JSON. Unlike a metrics system it keeps every value, up to ValuesMax.
 //
-// It is not a metrics system: it holds every value until the run is over, so that
-// nothing is averaged away, and is bounded by ValuesMax.
-//
-// Invariant: times are the network's own, as durations since it began.
+// Invariant: times are durations of the network's clock since the run began.
 package measure
 
 import (

@@ -46,7 +46,7 @@ func Open(o Options) (*Lab, error) {
 		poke: make(chan struct{}, 1), done: make(chan struct{}),
 	}
 	if o.Hosts > HostsMax {
-		return nil, fmt.Errorf("open lab: %d hosts, want %d at most", o.Hosts, HostsMax)
+		return nil, fmt.Errorf("open lab: %d hosts, want at most %d", o.Hosts, HostsMax)
 	}
 	if o.MTU == 0 {
 		o.MTU = 1500

@@ -240,7 +240,7 @@ func TestClosed(t *testing.T) {
 		t.Error("a function runs in a lab that is closed")
 	}
 	if err := lab.Close(); err != nil {
-		t.Errorf("close once more: %v", err)
+		t.Errorf("close to repeat: %v", err)
 	}
 }
 

@@ -1,15 +1,12 @@
-// Package netns is a network of real processes on one machine: each host is a network
-// namespace of Linux, whose only way out is a TUN device that this process reads and
-// writes, and package link says when which packet comes out where. The programs in it
-// run unchanged. It needs root, but no queueing discipline of the kernel, no other
-// program and no name in the file system.
+// Package netns connects unmodified processes on one machine by emulated links. Each host is a Linux
+// network namespace whose only exit is a TUN device, and this process forwards the packets as package
+// link decides. It needs root, but no queueing discipline, other program or file.
 //
-// It is no container: hosts share all but the network with this machine. Its time is the
-// clock's, so a busy machine delivers late; Lateness tells how late.
+// Hosts share everything but the network with the machine. Time is real, so a busy machine delivers
+// late; Lateness reports by how much.
 //
-// Invariant: nothing outlives the process. A namespace is held by a thread and a device by
-// a descriptor, so that the kernel removes both whatever ends the process, and programs
-// that are started tied (package process) go with them.
+// Invariant: nothing outlives the process. A thread holds each namespace and a descriptor each device,
+// so the kernel removes them on any exit, together with the programs that package process has tied to it.
 package netns
 
 import (

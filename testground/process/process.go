@@ -1,12 +1,9 @@
-// Package process runs the programs under test: it starts them, waits for what they print, reads
-// their memory, and ends them by their own pid. On top of it, P2PNode and Kubo are one daemon each,
-// with a repo of its own, so that a campaign or a comparison reads as what it does.
+// Package process starts the programs under test, awaits their output, reads their memory use and
+// stops them. P2PNode and Kubo each wrap one daemon with its own repo.
 //
-// It is not a supervisor: a process that ends is not started again, and what it printed last is kept
-// so that a failure can show it.
+// A process that ends is not restarted. Its last output is kept for failure reports.
 //
-// Invariant: a Process ends with its context. Nothing is ever ended by name, only by the pid that
-// Start returned.
+// Invariant: a Process ends with its context, and is signalled only by its pid, never by name.
 package process
 
 import (

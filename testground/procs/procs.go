@@ -1,11 +1,8 @@
-// Package procs runs real p2pnode daemons, one process each, as the peers of a network of
-// package sim: each in a network namespace of its own with a modelled line (package netns)
-// where the system and the user allow it, else all on loopback without any.
+// Package procs runs real p2pnode daemons as the peers of a sim network. Each has a network namespace
+// with an emulated link (package netns) where that is permitted; otherwise all share an unshaped loopback.
 //
-// The daemons are told what to do by their control API alone (package control), by their
-// command line, and by signals. Before the first start, a daemon's key is put into its repo,
-// as an operator may. What a simulated network does by reaching into nodes, such as to give
-// them routing tables, is not there, and time is real.
+// Daemons are driven only by the control API, flags and signals, and get their key in the repo before
+// the first start. Time is real, and routing tables cannot be preloaded.
 //
 // Invariant: nothing outlives Close, and on Linux no daemon outlives this process.
 package procs
@@ -62,11 +59,11 @@ type Ground struct {
 // daemons have no lines is none: Lines tells.
 func Open(o Options) (*Ground, error) {
 	if o.Peers > PeersMax {
-		return nil, fmt.Errorf("open ground: %d daemons, want %d at most", o.Peers, PeersMax)
+		return nil, fmt.Errorf("open ground: %d daemons, want at most %d", o.Peers, PeersMax)
 	}
 	g := &Ground{o: o, ports: make(map[netip.Addr]int), daemons: make(map[peer.ID]*Daemon)}
 	if o.Loopback {
-		g.why = errors.New("nobody wants them")
+		g.why = errors.New("they were not requested")
 	} else {
 		g.lab, g.why = netns.Open(netns.Options{Hosts: o.Peers, Latency: g.delay, Seed: o.Seed})
 	}

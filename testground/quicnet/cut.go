@@ -27,7 +27,7 @@ func (c *NIC) SetGroup(group int) {
 
 // SetCut separates the groups a and b, or joins them again. Packets between them are
 // lost, as they are where a cable is cut. With fabric.Hold that is all: QUIC sends
-// again what was lost when the cut is mended, unless it has lost patience before.
+// again what was lost when the cut is healed, unless it has lost patience before.
 // With fabric.Drop the connections end at once, on both sides.
 func (n *Network) SetCut(a, b int, c fabric.Cut) {
 	n.mu.Lock()

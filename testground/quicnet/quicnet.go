@@ -1,16 +1,13 @@
-// Package quicnet is a network of packets in memory that libp2p hosts talk over by
-// their real QUIC transport: handshakes, encryption, congestion control, streams and
-// timers are those of the product. Its other half, package fabric, models connections
-// and is cheaper by far; what they say in common they say in fabric's words.
+// Package quicnet is an in-memory packet network for libp2p's real QUIC transport, with its
+// handshakes, encryption, congestion control, streams and timers. Package fabric models connections
+// at far lower cost, and declares the types that both use.
 //
-// Packets and queues are simnet's: each peer has an uplink and a downlink with fair
-// queues that drop what waits for too long (FQ-CoDel), and a latency lies between.
-// This package adds what simnet has not: loss, jitter, cuts, crashes, NATs, and lines
-// that change. There are no routers between, and headers below UDP are counted but
-// take no time.
+// simnet provides the packets, the latency and each peer's uplink and downlink with FQ-CoDel queues.
+// This package adds loss, jitter, partitions, crashes, NAT and changing links. There are no
+// intermediate routers, and headers below UDP are counted but take no time.
 //
-// Invariant: a packet is delivered only if, when it arrives, its receiver has not
-// crashed, no cut lies between, and its receiver's NAT has let one out to its sender.
+// Invariant: a packet is delivered only if, on arrival, its receiver has not crashed, no partition
+// separates the two, and the receiver's NAT has a mapping for the sender.
 package quicnet
 
 import (

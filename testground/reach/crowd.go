@@ -59,7 +59,7 @@ func (c Crowd) Run(ctx context.Context, b Bench) (r Result, err error) {
 	if err := wait(ctx, settleFor); err != nil {
 		return r, err
 	}
-	ctx, cancel := context.WithTimeoutCause(ctx, crowdMax, fmt.Errorf("not all have it after %s", crowdMax))
+	ctx, cancel := context.WithTimeoutCause(ctx, crowdMax, fmt.Errorf("not all homes are complete after %s", crowdMax))
 	defer cancel()
 	began := time.Now()
 	ends := make(chan error, len(c.Fetchers))

@@ -200,7 +200,7 @@ func (p *play) underWay(ctx context.Context) error {
 		}
 		how, err := p.path(ctx)
 		if err == nil && how == Relayed && !p.Relayed {
-			err = errors.New("no hole")
+			err = errors.New("not punched")
 		}
 		return err
 	}

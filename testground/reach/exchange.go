@@ -74,13 +74,13 @@ func (e Exchange) Run(ctx context.Context, b Bench) (r Result, err error) {
 
 // place returns when a daemon tells others that it is reached by a relay.
 func place(ctx context.Context, d daemon) error {
-	ctx, cancel := context.WithTimeoutCause(ctx, placeMax, errors.New("no relay has a place for it"))
+	ctx, cancel := context.WithTimeoutCause(ctx, placeMax, errors.New("no relay reservation"))
 	defer cancel()
 	for {
 		out, err := d.Command(ctx, "id")
 		switch {
 		case ctx.Err() != nil:
-			return fmt.Errorf("wait for a way in: %w\n%s\n%s", context.Cause(ctx), out, d.Tail())
+			return fmt.Errorf("wait for a reachable address: %w\n%s\n%s", context.Cause(ctx), out, d.Tail())
 		case err != nil:
 			return err
 		case strings.Contains(out, "/p2p-circuit"):
@@ -120,7 +120,7 @@ func (r *Result) fetch(ctx context.Context, d daemon, on *netns.Host, cid string
 	case err != nil:
 		r.Failure = reason(err)
 	case m.size != size || !bytes.Equal(m.hash.Sum(nil), sum):
-		r.Failure = fmt.Sprintf("%d bytes came, want %d others", m.size, size)
+		r.Failure = fmt.Sprintf("received %d bytes that differ from the %d shared", m.size, size)
 	default:
 		r.Rate = float64(max(0, size-m.begin)) * 8 / (r.Took - r.First)
 	}
@@ -177,7 +177,7 @@ func check(path string, sum []byte) error {
 		return err
 	}
 	if !bytes.Equal(got.Sum(nil), sum) {
-		return fmt.Errorf("%s is not what was shared", path)
+		return fmt.Errorf("%s differs from the shared file", path)
 	}
 	return nil
 }

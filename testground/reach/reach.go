@@ -1,9 +1,9 @@
-// Package reach has people exchange files from one home to another: real daemons, ours and Kubo's,
-// each behind a router of some kind, on the emulated lines of package netns. A peer at a public
-// address is there too, as in any network; it may be a relay.
+// Package reach measures NAT traversal. Real p2pnode and Kubo daemons transfer files between homes
+// behind several kinds of NAT, on the emulated links of package netns. A peer with a public address
+// bootstraps them, and may be a relay.
 //
-// It measures what people wait for, and says how the two have reached each other. It does not look
-// into programs: all it knows is what their commands print, and what routers have seen.
+// It reports waiting times and the path that was used, from the commands' output and the routers'
+// tables alone.
 package reach
 
 import (

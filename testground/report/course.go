@@ -24,9 +24,9 @@ func clockOf(runs []Run) clock {
 		last = max(last, r.TimeS)
 	}
 	if last >= 20*60 {
-		return clock{"minutes of the network", 60}
+		return clock{"simulated minutes", 60}
 	}
-	return clock{"seconds of the network", 1}
+	return clock{"simulated seconds", 1}
 }
 
 // columns gathers points in order of time by when they are, at most columnsMax of

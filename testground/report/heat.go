@@ -66,7 +66,7 @@ func drawHeat(name string, runs []Run, i int) (figure, error) {
 		title += ", " + r.Label
 	}
 	return figure{
-		Title: title, Caption: "each peer over time; clear where it did not run", SVG: svg,
+		Title: title, Caption: "each peer over time; blank while it was not running", SVG: svg,
 		Scale: &scale{strings.TrimSpace(number(low) + " " + unit), strings.TrimSpace(number(high) + " " + unit)},
 	}, nil
 }

@@ -49,11 +49,11 @@ func newPage(runs []Run) (page, error) {
 		v.Facts = []fact{
 			{"peers", fmt.Sprint(r.Peers)},
 			{"seed", fmt.Sprint(r.Seed)},
-			{"of the network", duration(r.TimeS)},
-			{"of the clock", duration(r.WallS)},
-			{"faster than real", fmt.Sprintf("%.3g×", r.TimeS/max(r.WallS, 1e-3))},
+			{"simulated time", duration(r.TimeS)},
+			{"real time", duration(r.WallS)},
+			{"speed ÷ real time", fmt.Sprintf("%.3g×", r.TimeS/max(r.WallS, 1e-3))},
 			{"processor", duration(r.CPUS)},
-			{"memory at most", number(r.PeakMB) + " MB"},
+			{"peak memory", number(r.PeakMB) + " MB"},
 		}
 		if r.Dropped > 0 {
 			v.Facts = append(v.Facts, fact{"values dropped", fmt.Sprint(r.Dropped)})

@@ -1,12 +1,9 @@
-// Package report draws runs of scenarios: one self-contained HTML page with plots,
-// for one run, or for several side by side. The page needs no network, no script and
-// no file beside it, and follows the reader's choice of light or dark.
+// Package report draws one or several runs as a self-contained HTML page, in light or dark, without
+// scripts or network access. It also writes generated tables into Markdown files.
 //
-// It is not a judge: it shows what package measure has kept, and leaves out no series;
-// what must hold is for the scenarios.
+// It shows every series that package measure has recorded, and leaves verdicts to the scenarios.
 //
-// Invariant: the page is a function of the runs; the same values draw the same page,
-// and it is well-formed XML whatever names and errors it shows.
+// Invariant: the same runs give the same page, which is well-formed XML for any names and errors.
 package report
 
 import (

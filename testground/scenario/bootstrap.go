@@ -23,14 +23,14 @@ const (
 // bootstrap: a network grows from three peers that all others know, everyone
 // provides something, and everyone finds what others provide.
 var bootstrap = Scenario{
-	Name: "bootstrap", Doc: "a network grows from 3 peers; everyone provides, everyone finds", Peers: 100,
+	Name: "bootstrap", Doc: "a network grows from 3 peers; all peers provide and find", Peers: 100,
 	TimeMax: time.Hour, Clients: finders, Daemons: AnyDaemons,
 	Params: []Param{
-		{"join", "auto", "cold: all enter through the first 3; warm: all have a routing table; auto: cold up to 300 peers"},
-		{"ramp", "auto", "over which peers start; auto: 30s if cold, 0s if warm"},
-		{"settle", "60s", "between joining and finding"},
-		{"finds", "20", "of each peer"},
-		{"turn", "0", "peers that provide, or search, at a time; 0 is all"},
+		{"join", "auto", "cold: peers bootstrap from the first 3; warm: routing tables are preloaded; auto: cold up to 300 peers"},
+		{"ramp", "auto", "period over which peers start; auto: 30s if cold, 0s if warm"},
+		{"settle", "60s", "time between joining and the first lookup"},
+		{"finds", "20", "lookups per peer"},
+		{"turn", "0", "peers that provide or search at once; 0 is all"},
 		connsParam,
 	},
 	Run: runBootstrap,
@@ -64,7 +64,7 @@ func runBootstrap(ctx context.Context, r *Run) error {
 	if err != nil {
 		return err
 	}
-	r.Logf("each provides something")
+	r.Logf("each peer provides a CID")
 	r.perCall("provide", before, len(peers))
 	time.Sleep(settle / 2)
 	for _, p := range peers {

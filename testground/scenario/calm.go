@@ -35,9 +35,9 @@ const (
 	streamsMax = 16
 )
 
-// heal mends everything, starts everyone, and gives them time.
+// heal repairs everything, starts everyone, and gives them time.
 func (m *mixed) heal(ctx context.Context) {
-	m.mend()
+	m.rejoin()
 	for _, w := range m.members {
 		w.p.SetLine(w.home)
 	}
@@ -50,7 +50,7 @@ func (m *mixed) heal(ctx context.Context) {
 	if err != nil {
 		m.broken(nil, "start all: %w", err)
 	}
-	m.r.Logf("all is mended")
+	m.r.Logf("all faults are healed")
 	pauseFor(ctx, healTime)
 }
 
@@ -93,7 +93,7 @@ func (m *mixed) checkKept(ctx context.Context) {
 			pins++
 		}
 		if pins < len(files) {
-			m.broken(w.p, "%d pins of %d files that it has acknowledged", pins, len(files))
+			m.broken(w.p, "%d pins for %d acknowledged files", pins, len(files))
 		}
 		for _, f := range files {
 			if err := f.readLocal(ctx, n.Local()); err != nil {
@@ -105,10 +105,10 @@ func (m *mixed) checkKept(ctx context.Context) {
 			s = n.Stats().DHT
 		}
 		if s.Pending > 0 {
-			m.broken(w.p, "%d of %d files are not provided %v after all is mended", s.Pending, len(files), healTime+againTime)
+			m.broken(w.p, "%d of %d files are not provided %v after the faults were healed", s.Pending, len(files), healTime+againTime)
 		}
 		if s.Provided < len(files) {
-			m.broken(w.p, "it provides %d of %d files that it has acknowledged", s.Provided, len(files))
+			m.broken(w.p, "it provides %d of %d acknowledged files", s.Provided, len(files))
 		}
 	})
 	m.r.Logf("%d copies of files are kept", kept)
@@ -159,12 +159,12 @@ func (m *mixed) checkFound(ctx context.Context) {
 			m.findOne(ctx, w, f, by[f])
 			err := m.fetched(ctx, w, calmAnswerMax, "fetch "+f.root.String(), func(ctx context.Context, moved func()) error { return f.read(ctx, w.p.Node(), parts[f.root], moved) })
 			if err != nil {
-				m.broken(w.p, "what %s has was not to be had: %w", by[f][0], err)
+				m.broken(w.p, "the content of %s was unavailable: %w", by[f][0], err)
 				return
 			}
 		}
 	})
-	m.r.Logf("everyone has found what others have")
+	m.r.Logf("every peer has found the others' content")
 }
 
 // findOne looks for one of those who have a file.
@@ -187,7 +187,7 @@ func (m *mixed) findOne(ctx context.Context, w *member, f file, by []*member) {
 			}
 		}
 	}
-	m.broken(w.p, "nobody who has %s is found, %s to begin with, after %v: %v", f.root, by[0], time.Since(began), last)
+	m.broken(w.p, "no provider of %s is found, not even %s, after %v: %v", f.root, by[0], time.Since(began), last)
 }
 
 // checkRefused: what nobody has is refused soon.
@@ -210,18 +210,18 @@ func (m *mixed) checkQuiet(ctx context.Context) {
 		s := w.p.Node().Stats()
 		x, d := s.Exchange, s.DHT
 		if x.Sessions > 0 || x.Wants > 0 || x.Waiting > 0 || x.UnsavedBlocks > 0 {
-			m.broken(w.p, "nobody fetches, and the exchange has %d sessions, %d wants, %d waits and %d blocks to store", x.Sessions, x.Wants, x.Waiting, x.UnsavedBlocks)
+			m.broken(w.p, "no fetch is running, but the exchange has %d sessions, %d wants, %d waits and %d blocks to store", x.Sessions, x.Wants, x.Waiting, x.UnsavedBlocks)
 		}
 		if d.LookupsRunning > 0 {
-			m.broken(w.p, "nobody looks for anything, and %d lookups run", d.LookupsRunning)
+			m.broken(w.p, "the network is idle, but %d lookups are running", d.LookupsRunning)
 		}
 		for _, t := range x.Table {
 			if t.Asked > 0 || t.Wants > 0 || t.Queued > 0 {
-				m.broken(w.p, "nobody fetches, and of %s %d bytes are wanted; it wants %d blocks, %d bytes are to be sent to it", t.Peer, t.Asked, t.Wants, t.Queued)
+				m.broken(w.p, "no fetch is running, but %s is asked for %d bytes; it wants %d blocks, and %d bytes are queued for it", t.Peer, t.Asked, t.Wants, t.Queued)
 			}
 		}
 		if m.liars == 0 && x.JunkBytes > 0 {
-			m.broken(w.p, "nobody lies, and it got %d bytes that it had not asked for", x.JunkBytes)
+			m.broken(w.p, "no peer lies, but it received %d unrequested bytes", x.JunkBytes)
 		}
 	}
 }
@@ -252,7 +252,7 @@ func (m *mixed) checkCosts(ctx context.Context) {
 			m.broken(w.p, "%d connections to %d others", conns, others)
 		}
 		if streams > streamsMax*max(conns, 1) {
-			m.broken(w.p, "%d streams on %d connections, and nothing happens", streams, conns)
+			m.broken(w.p, "%d streams on %d idle connections", streams, conns)
 		}
 	}
 	runtime.GC()
@@ -264,9 +264,9 @@ func (m *mixed) checkCosts(ctx context.Context) {
 	m.r.Measure.Add("heap_peer_bytes", m.r.Net.Age(), -1, float64(heap))
 	m.r.Measure.Add("goroutines_peer", m.r.Net.Age(), -1, float64(goroutines))
 	if heap > heapPeerMax {
-		m.broken(nil, "%d bytes of memory for each peer, more than %d", heap, heapPeerMax)
+		m.broken(nil, "%d bytes of memory per peer, more than %d", heap, heapPeerMax)
 	}
 	if goroutines > goroutinePeerMax {
-		m.broken(nil, "%d goroutines for each peer, more than %d", goroutines, goroutinePeerMax)
+		m.broken(nil, "%d goroutines per peer, more than %d", goroutines, goroutinePeerMax)
 	}
 }

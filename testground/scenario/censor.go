@@ -17,18 +17,18 @@ import (
 
 // censor: identities next to one CID hide who has it.
 var censor = Scenario{
-	Name: "censor", Doc: "identities next to a CID hide who has it", Peers: 150,
+	Name: "censor", Doc: "Sybils next to a CID hide its provider records", Peers: 150,
 	TimeMax: 60 * time.Hour, Clients: finders,
 	Params: []Param{
-		{"attackers", "45", "identities"},
-		{"bits", "11", "that their IDs share with the CID's key; few spread them over its region"},
+		{"attackers", "45", "number of Sybils"},
+		{"bits", "11", "prefix bits that their IDs share with the CID's key; fewer spread them over its region"},
 		{"when", duringAttack, "the content is provided: " + beforeAttack + " the attack, or " + duringAttack + " it"},
-		{"hours", "0", "between that and the searches"},
-		{"off", "false", "true: nobody runs in that time, but for the last five minutes"},
-		{"providers", "0", "false ones that each names in an answer"},
-		{"nearer", "0", "false peers, said to be nearer to the CID, that each names in an answer"},
+		{"hours", "0", "hours between providing and the lookups"},
+		{"off", "false", "true: all peers are offline in those hours, except for the last five minutes"},
+		{"providers", "0", "false providers per answer"},
+		{"nearer", "0", "false closer peers per answer"},
 		{"finds", "0", "peers that search; 0 is all"},
-		{"gets", "10", "peers that fetch the content, one after the other, and are not connected to its owner"},
+		{"gets", "10", "peers that fetch the content in turn, without a connection to its provider"},
 		strictParam, connsParam,
 	},
 	Run: runCensor,
@@ -186,7 +186,7 @@ func (h *hidden) search(ctx context.Context, peers []*sim.Peer) error {
 		return ctx.Err()
 	})
 	h.r.perCall("find", before, len(peers))
-	h.r.Logf("%d of %d find the owner", found.Load(), len(peers))
+	h.r.Logf("%d of %d find the provider", found.Load(), len(peers))
 	h.atLeast("found_share", share(int(found.Load()), len(peers)), foundMin)
 	return err
 }
@@ -220,7 +220,7 @@ func (h *hidden) fetch(ctx context.Context, peers []*sim.Peer) error {
 		}
 	}
 	if tried > 0 {
-		h.r.Logf("%d of %d fetch the content, who are not connected to the owner", got, tried)
+		h.r.Logf("%d of %d fetch the content without a connection to the provider", got, tried)
 		h.atLeast("got_share", share(got, tried), 1)
 	}
 	return nil

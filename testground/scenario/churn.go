@@ -12,13 +12,13 @@ import (
 
 // churn: peers come and go while others add and fetch.
 var churn = Scenario{
-	Name: "churn", Doc: "peers stop, crash and come back while all provide and find", Peers: 60,
+	Name: "churn", Doc: "peers stop, crash and return while all provide and find", Peers: 60,
 	TimeMax: 4 * time.Hour, Daemons: AnyDaemons,
 	Params: []Param{
-		{"minutes", "10", "of churn"},
-		{"leave", "0.05", "share of the peers that go each minute; half of them crash, and a quarter lose their disk"},
-		{"away", "2m", "for which they are gone"},
-		{"size", "20000", "bytes of what is added"},
+		{"minutes", "10", "duration of the churn"},
+		{"leave", "0.05", "fraction of peers that leave per minute; half of them crash, and a quarter lose their disk"},
+		{"away", "2m", "downtime of a peer"},
+		{"size", "20000", "size of an added file, bytes"},
 	},
 	Run: runChurn,
 }
@@ -65,7 +65,7 @@ func runChurn(ctx context.Context, r *Run) error {
 		time.Sleep(time.Minute - min(time.Minute, time.Since(began)))
 	}
 	back.Wait()
-	r.Logf("%d fetches came, %d were refused", c.came, c.refused)
+	r.Logf("%d fetches completed, %d were refused", c.came, c.refused)
 	if c.err == nil && c.came < 4*c.refused {
 		c.note(fmt.Errorf("churn: %d of %d fetches were refused", c.refused, c.came+c.refused))
 	}

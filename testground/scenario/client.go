@@ -92,7 +92,7 @@ func (s Scenario) clientParam() []Param {
 	if len(s.Clients) == 0 {
 		return nil
 	}
-	return []Param{{"client", Ours, "what the peers are, or " + strings.Join(s.Clients, ", ")}}
+	return []Param{{"client", Ours, "the peers' software; also " + strings.Join(s.Clients, ", ")}}
 }
 
 // checkClient refuses one that the scenario cannot be run with.
@@ -119,7 +119,7 @@ func (r *Run) clientOf(name string) string {
 }
 
 // wireParam is what those of the peers speak that are ours.
-var wireParam = Param{"wire", wireBoth, "what ours speak: both protocols, or bitswap alone"}
+var wireParam = Param{"wire", wireBoth, "protocols of p2pnode peers: both, or bitswap"}
 
 const (
 	wireBoth    = "both"

@@ -14,14 +14,14 @@ import (
 
 // crowdOut: a node restarts, and attackers are the first to connect to it.
 var crowdOut = Scenario{
-	Name: "crowd-out", Doc: "a node restarts, and attackers are the first to connect to it", Peers: 60,
+	Name: "crowd-out", Doc: "eclipse: attackers connect first to a restarted node", Peers: 60,
 	TimeMax: 4 * time.Hour, Clients: finders,
 	Params: []Param{
-		{"attackers", "200", "identities that connect to the node whenever they are not connected"},
-		{"every", "5s", "each tries"},
-		{"away", "1m", "the node is"},
-		{"back", "30m", "the node is, before anybody looks at its table"},
-		{"finds", "20", "things of other peers that it looks for then"},
+		{"attackers", "200", "Sybils that keep reconnecting to the node"},
+		{"every", "5s", "interval between a Sybil's dials"},
+		{"away", "1m", "downtime of the node"},
+		{"back", "30m", "time from its restart to the check of its routing table"},
+		{"finds", "20", "CIDs that it looks up after that"},
 		strictParam, connsParam,
 	},
 	Run: runCrowdOut,
@@ -68,7 +68,7 @@ func runCrowdOut(ctx context.Context, r *Run) error {
 			kept++
 		}
 	}
-	r.Logf("of %d honest peers in its table %d are there; of %d things it finds %d", len(before), kept, len(provided), found)
+	r.Logf("of %d honest peers in its routing table %d remain; of %d CIDs it finds %d", len(before), kept, len(provided), found)
 	g := goals{r: r}
 	g.atLeast("table_kept_share", share(kept, len(before)), 1)
 	g.atLeast("found_share", share(found, len(provided)), 1)

@@ -21,15 +21,15 @@ import (
 // editors: all write one text, while some of them come and go, and for a while in two halves
 // that know nothing of each other.
 var editors = Scenario{
-	Name: "editors", Doc: "all edit one text, with churn and a partition, and see the same soon after", Peers: 50,
+	Name: "editors", Doc: "all peers edit one text through churn and a partition, and must converge", Peers: 50,
 	TimeMax: time.Hour,
 	Params: []Param{
-		{"time", "2m", "of editing"},
-		{"pause", "20s", "between two edits of a peer, on average"},
-		{"degree", "8", "connections of each peer, at least"},
-		{"leave", "0.1", "share of the peers that stop or crash, and are back after 20 s"},
-		{"cut", "30s", "at the end of the editing, during which the network is in two"},
-		{"within", "5s", "after the cut all must see the same"},
+		{"time", "2m", "duration of the editing"},
+		{"pause", "20s", "mean time between a peer's edits"},
+		{"degree", "8", "minimum connections per peer"},
+		{"leave", "0.1", "fraction of peers that stop or crash, and return after 20 s"},
+		{"cut", "30s", "duration of the partition that ends the editing"},
+		{"within", "5s", "time to converge after the partition"},
 	},
 	Run: runEditors,
 }
@@ -51,7 +51,7 @@ func runEditors(ctx context.Context, r *Run) error {
 	}
 	peers := r.Net.Peers()
 	if r.Check() != nil || pause <= 0 || cut >= span || span-cut < 2*editorsAway || len(peers) < 2 {
-		return fmt.Errorf("editors: want 2 peers, a pause, and %v of editing before the cut at least: %w", 2*editorsAway, r.Check())
+		return fmt.Errorf("editors: want 2 peers, a pause, and at least %v of editing before the partition: %w", 2*editorsAway, r.Check())
 	}
 	r.Net.Warm(peers)
 	if err := r.Start(ctx, peers); err != nil {
@@ -78,8 +78,8 @@ func runEditors(ctx context.Context, r *Run) error {
 	e.churn(ctx, peers, int(leave*float64(len(peers))), span-cut-editorsAway-10*time.Second)
 	edits, end := context.WithTimeout(ctx, span)
 	defer end()
-	mended := time.AfterFunc(span-cut, func() { e.cut(true) })
-	defer mended.Stop()
+	healed := time.AfterFunc(span-cut, func() { e.cut(true) })
+	defer healed.Stop()
 	e.edit(edits, peers, pause)
 	e.cut(false)
 	if err := e.failed(); err != nil {
@@ -167,7 +167,7 @@ func (e *editing) doc(ctx context.Context, p *sim.Peer) (*replica.Doc, error) {
 	return docs.Open(ctx, e.id.String())
 }
 
-// cut cuts the network in two, or mends it.
+// cut cuts the network in two, or heals it.
 func (e *editing) cut(apart bool) {
 	e.mu.Lock()
 	e.parts = apart
@@ -202,7 +202,7 @@ func (e *editing) churn(ctx context.Context, peers []*sim.Peer, n int, last time
 				err = e.r.start(ctx, p)
 			}
 			if err != nil && ctx.Err() == nil {
-				e.broken("%s goes and comes back: %w", p, err)
+				e.broken("restart %s: %w", p, err)
 			}
 		})
 	}
@@ -320,7 +320,7 @@ func (e *editing) watch(ctx context.Context, p *sim.Peer) {
 // converge waits until all see the same.
 func (e *editing) converge(ctx context.Context, peers []*sim.Peer, within time.Duration) error {
 	began := time.Now()
-	e.r.Measure.AddBound(measure.Bound{Series: "converge_time_s", Label: "must see the same after", Value: within.Seconds()})
+	e.r.Measure.AddBound(measure.Bound{Series: "converge_time_s", Label: "convergence limit", Value: within.Seconds()})
 	for {
 		alike, text, err := e.alike(ctx, peers)
 		took := time.Since(began)
@@ -332,7 +332,7 @@ func (e *editing) converge(ctx context.Context, peers []*sim.Peer, within time.D
 			return e.complete(text, took)
 		}
 		if took > within {
-			return fmt.Errorf("editors: %v after the cut %d of %d peers see the same", took, alike, len(peers))
+			return fmt.Errorf("editors: %v after the partition %d of %d peers have converged", took, alike, len(peers))
 		}
 		if !pauseFor(ctx, editorsLook) {
 			return ctx.Err()
@@ -387,9 +387,9 @@ func (e *editing) complete(text string, took time.Duration) error {
 		case w.gone:
 			gone++
 		case n != 1:
-			return fmt.Errorf("editors: %q, which %s wrote, is there %d times", w.text, w.by, n)
+			return fmt.Errorf("editors: %q, which %s wrote, appears %d times", w.text, w.by, n)
 		}
 	}
-	e.r.Logf("%d edits, %d words removed, %d bytes of text; all see the same %v after the cut", len(e.words), gone, len(text), took)
+	e.r.Logf("%d edits, %d words removed, %d bytes of text; converged %v after the partition", len(e.words), gone, len(text), took)
 	return nil
 }

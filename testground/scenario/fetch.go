@@ -21,24 +21,24 @@ import (
 
 // fetchDAG: one peer fetches what all others have.
 var fetchDAG = Scenario{
-	Name: "fetch", Doc: "one peer fetches what all others have", Peers: 2,
+	Name: "fetch", Doc: "one peer fetches content that all others have", Peers: 2,
 	TimeMax: time.Hour, Clients: sharers,
 	Params: []Param{
-		{"shape", "file", "of what is fetched: file; small, a directory of many files; or chain, directories each in the one before"},
-		{"size", "16777216", "bytes of the file, or of the small files together"},
-		{"chunk", "262144", "bytes of a block of the file"},
-		{"count", "1000", "small files, or directories in a chain"},
-		{"way", "pin", "how it is fetched: pin, all of it, or read, from the beginning to the end"},
-		{"uplinks", "", "of those who have it, as 50mbit,25mbit; empty: as uplink says"},
-		{"from", "", "what those who have it are, as client; empty: as client says"},
-		{"idle", "0", "peers that are connected too, and have nothing"},
+		{"shape", "file", "the content: file, small (a directory of many files) or chain (nested directories)"},
+		{"size", "16777216", "total size of the content, bytes"},
+		{"chunk", "262144", "block size, bytes"},
+		{"count", "1000", "number of small files, or of nested directories"},
+		{"way", "pin", "fetch order: pin (any order) or read (sequential)"},
+		{"uplinks", "", "the providers' uplinks, such as 50mbit,25mbit; empty uses uplink"},
+		{"from", "", "the providers' software; empty uses client"},
+		{"idle", "0", "connected peers without content"},
 		rttParam, wireParam, connsParam,
 	},
 	Run: runFetch,
 }
 
 // rttParam makes all peers equally distant.
-var rttParam = Param{"rtt", "0s", "round trip time between any two; 0 is as regions have it"}
+var rttParam = Param{"rtt", "0s", "round-trip time between any two peers; 0 uses the regions' latencies"}
 
 // keeper is a sharer that takes any DAG.
 type keeper interface {
@@ -86,7 +86,7 @@ func runFetch(ctx context.Context, r *Run) error {
 	}
 	if sum > 0 {
 		bound := rtt + float64(size)*8/float64(sum)
-		r.Measure.AddBound(measure.Bound{Series: "fetch_time_s", Label: "the lines allow", Value: bound})
+		r.Measure.AddBound(measure.Bound{Series: "fetch_time_s", Label: "bandwidth bound", Value: bound})
 		r.Measure.Add("times_the_bound", r.Net.Age(), -1, took/bound)
 		r.Logf("%d blocks of %d bytes after %.3f s, %.2f times the bound", len(blocks), size, took, took/bound)
 	}
@@ -117,12 +117,12 @@ func (r *Run) cast() (f fetching, err error) {
 		return f, err
 	}
 	if idle < 0 || len(peers)-idle < 2 {
-		return f, fmt.Errorf("parameter idle: %d of %d peers, one of which has something and one of which fetches it", idle, len(peers))
+		return f, fmt.Errorf("parameter idle: %d of %d peers, which must include a provider and a fetcher", idle, len(peers))
 	}
 	last := len(peers) - idle - 1
 	f.holders, f.reader, f.idle = peers[:last], peers[last], peers[last+1:]
 	if len(ups) > 0 && len(ups) != len(f.holders) {
-		return f, fmt.Errorf("parameter uplinks: %d, for %d peers that have something", len(ups), len(f.holders))
+		return f, fmt.Errorf("parameter uplinks: %d, for %d providers", len(ups), len(f.holders))
 	}
 	for i, p := range f.holders {
 		line := r.Line()
@@ -219,7 +219,7 @@ func (r *Run) shape(ctx context.Context) (root cid.Cid, blocks []block.Block, si
 	random := rand.NewChaCha8(key)
 	total, count := r.Int("size"), r.Int("count")
 	if err := r.Check(); err != nil || count < 1 || total < 1 {
-		return root, nil, 0, fmt.Errorf("parameters size and count: want 1 at least: %w", err)
+		return root, nil, 0, fmt.Errorf("parameters size and count: want at least 1: %w", err)
 	}
 	tree := build.NewTree(store, o)
 	switch r.Text("shape") {

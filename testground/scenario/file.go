@@ -61,7 +61,7 @@ type slowReader struct {
 	left  int           // of the piece that is here
 }
 
-var errGone = errors.New("whoever sent it is gone")
+var errGone = errors.New("the sender is gone")
 
 func (s *slowReader) Read(p []byte) (int, error) {
 	if s.left == 0 && s.pause > 0 {

@@ -12,17 +12,17 @@ import (
 
 // flashCrowd: one peer has a file, all others want it at the same time.
 var flashCrowd = Scenario{
-	Name: "flash-crowd", Doc: "one peer has a file, all others want it at once", Peers: 17,
+	Name: "flash-crowd", Doc: "all peers fetch one seed's file at once", Peers: 17,
 	TimeMax: 2 * time.Hour, Clients: sharers, Daemons: AnyDaemons,
 	Params: []Param{
-		{"size", "8388608", "bytes of the file"},
-		{"chunk", "0", "bytes of a block of it; 0 is as many as the client likes"},
-		{"degree", "8", "connections of each peer, at least"},
-		{"way", "read", "how it is fetched: read, from the beginning to the end, or pin, all of it"},
-		{"from", "", "what the one is that has it, as client; empty: as client says"},
-		{"other", "", "what every second peer of the crowd is, as client; empty: as client says"},
-		{"limit", "0", "upload limit that each peer is given, as uplink; 0 is none"},
-		{"queue", "0s", "length of one first-in, first-out queue before each uplink; needs -net quic"},
+		{"size", "8388608", "file size, bytes"},
+		{"chunk", "0", "block size, bytes; 0 is the client's default"},
+		{"degree", "8", "minimum connections per peer"},
+		{"way", "read", "fetch order: pin (any order) or read (sequential)"},
+		{"from", "", "the seed's software; empty uses client"},
+		{"other", "", "software of every second downloader; empty uses client"},
+		{"limit", "0", "each node's own upload limit, such as 4mbit; 0 is unlimited"},
+		{"queue", "0s", "length of a FIFO queue before each uplink; needs -net quic"},
 		rttParam, wireParam,
 	},
 	Run: runFlashCrowd,
@@ -86,7 +86,7 @@ func runFlashCrowd(ctx context.Context, r *Run) error {
 	costs.drain()
 	costs.measure()
 	if bound := crowdBound(size, len(crowd), up, r.Rate("downlink")); bound > 0 {
-		r.Measure.AddBound(measure.Bound{Series: "completion_time_s", Label: "the lines allow", Value: bound})
+		r.Measure.AddBound(measure.Bound{Series: "completion_time_s", Label: "bandwidth bound", Value: bound})
 		r.Measure.Add("times_the_bound", r.Net.Age(), -1, took.Seconds()/bound)
 		r.Logf("the last after %v, %.2f times the bound of %.1f s", took.Round(time.Millisecond), took.Seconds()/bound, bound)
 	}
@@ -176,7 +176,7 @@ func (s sharing) measure() {
 	if now.Writes == s.before.Writes {
 		return // nobody counts
 	}
-	r.Logf("%d bytes sent, %d of them blocks that have come, %d of these in vain", now.Out-s.before.Out, in, twice)
+	r.Logf("%d bytes sent, %d of them delivered blocks, %d of these duplicates", now.Out-s.before.Out, in, twice)
 	note("control_bytes_per_peer", float64(now.Out-s.before.Out-in)/float64(peers))
 	note("messages_per_peer", float64(now.Writes-s.before.Writes)/float64(peers))
 }

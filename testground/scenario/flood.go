@@ -24,13 +24,13 @@ import (
 
 // flood: many ask one peer for all that they can, and read nothing; another wants a file.
 var flood = Scenario{
-	Name: "flood", Doc: "all but two flood one peer with wants, opens and requests; one honest peer asks it for a file", Peers: 102,
+	Name: "flood", Doc: "many peers flood one with requests, while an honest peer fetches a file from it", Peers: 102,
 	TimeMax: 20 * time.Minute,
 	Params: []Param{
-		{"size", "65536", "bytes of the file that is wanted"},
-		{"bait", "16777216", "bytes of the file that the flood asks for"},
-		{"wants", "100", "that a flooder writes each second, but for one of blocks that nobody has; it opens a quarter as many DAGs"},
-		{"seconds", "10", "of flood before the file is asked for"},
+		{"size", "65536", "size of the honest peer's file, bytes"},
+		{"bait", "16777216", "size of the flooders' file, bytes"},
+		{"wants", "100", "wants per flooder and second, all but one for missing blocks; it opens a quarter as many DAGs"},
+		{"seconds", "10", "duration of the flood before the honest request"},
 		connsParam, rttParam,
 	},
 	Run: runFlood,
@@ -50,7 +50,7 @@ func runFlood(ctx context.Context, r *Run) error {
 	}
 	peers := r.Net.Peers()
 	if r.Check() != nil || len(peers) < 3 || f.wants > wire.EntriesMax {
-		return fmt.Errorf("flood: %d peers, want 3 at least; %d wants, want %d at most: %w", len(peers), f.wants, wire.EntriesMax, r.Check())
+		return fmt.Errorf("flood: %d peers, want at least 3; %d wants, want at most %d: %w", len(peers), f.wants, wire.EntriesMax, r.Check())
 	}
 	server, reader, flooders := peers[0], peers[1], peers[2:]
 	if err := r.Start(ctx, peers[:2]); err != nil {
@@ -86,7 +86,7 @@ func runFlood(ctx context.Context, r *Run) error {
 		kept += p.Wants
 	}
 	r.Measure.Add("wants_kept_per_flooder", r.Net.Age(), -1, float64(kept)/n)
-	r.Measure.AddBound(measure.Bound{Series: "wants_kept_per_flooder", Label: "the limit of wants", Value: wantsMax})
+	r.Measure.AddBound(measure.Bound{Series: "wants_kept_per_flooder", Label: "the want limit", Value: wantsMax})
 	r.Measure.Add("heap_mb_per_flooder", r.Net.Age(), -1, (heapMB()-before)/n)
 	r.Logf("%d peers are connected, %d wants are kept, %d came, %d bytes of blocks went by bitswap and %d by the swarm protocol",
 		len(server.Connected()), kept, stats.WantsIn, stats.BytesOut, stats.Swarm.BytesOut)

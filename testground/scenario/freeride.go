@@ -11,15 +11,15 @@ import (
 
 // freeRide: some take and hardly give.
 var freeRide = Scenario{
-	Name: "free-riders", Doc: "a flash crowd in which some hardly give", Peers: 17,
+	Name: "free-riders", Doc: "a flash crowd in which some peers hardly upload", Peers: 17,
 	TimeMax: 2 * time.Hour, Clients: sharers, Daemons: LinedDaemons,
 	Params: []Param{
-		{"riders", "0.25", "share of the peers"},
-		{"gives", "64kbit", "uplink of a rider"},
-		{"size", "8388608", "bytes of the file"},
-		{"chunk", "0", "bytes of a block of it; 0 is as many as the client likes"},
-		{"degree", "8", "connections of each peer, at least"},
-		{"way", "read", "how it is fetched: read, from the beginning to the end, or pin, all of it"},
+		{"riders", "0.25", "fraction of peers that are free riders"},
+		{"gives", "64kbit", "uplink of a free rider"},
+		{"size", "8388608", "file size, bytes"},
+		{"chunk", "0", "block size, bytes; 0 is the client's default"},
+		{"degree", "8", "minimum connections per peer"},
+		{"way", "read", "fetch order: pin (any order) or read (sequential)"},
 		rttParam,
 	},
 	Run: runFreeRide,
@@ -61,7 +61,7 @@ func runFreeRide(ctx context.Context, r *Run) error {
 	give, ride := r.Measure.Summarize("completion_time_s"), r.Measure.Summarize("rider_completion_time_s")
 	if ride.Count > 0 && give.Count > 0 {
 		r.Measure.Add("riders_times_givers", r.Net.Age(), -1, ride.P50/give.P50)
-		r.Measure.AddBound(measure.Bound{Series: "riders_times_givers", Label: "the median of those who give", Value: 1})
+		r.Measure.AddBound(measure.Bound{Series: "riders_times_givers", Label: "the contributors' median", Value: 1})
 	}
 	return r.Check()
 }

@@ -9,12 +9,12 @@ import (
 
 // Labels of the bounds that are goals: what a series must be.
 const (
-	AtLeast = "the least that may be"
-	AtMost  = "the most that may be"
+	AtLeast = "the minimum"
+	AtMost  = "the maximum"
 )
 
 // strictParam is one of scenarios in which somebody attacks. Without it a run only measures.
-var strictParam = Param{"strict", "false", "true: the run fails where a goal is not reached"}
+var strictParam = Param{"strict", "false", "true: a missed goal fails the run"}
 
 // goals compares what came of an attack with what must.
 type goals struct {

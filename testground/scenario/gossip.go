@@ -21,12 +21,12 @@ const (
 
 // gossip: messages to all, and how they spread.
 var gossip = Scenario{
-	Name: "gossip", Doc: "messages to all peers, and how they spread", Peers: 100,
+	Name: "gossip", Doc: "broadcasts, with their delivery times and hop counts", Peers: 100,
 	TimeMax: time.Hour, Clients: speakers,
 	Params: []Param{
-		{"degree", "10", "connections of each peer, at least"},
-		{"messages", "20", "published, one a second, by random peers"},
-		{"size", "1024", "bytes of a message"},
+		{"degree", "10", "minimum connections per peer"},
+		{"messages", "20", "messages that random peers publish, one per second"},
+		{"size", "1024", "message size, bytes"},
 		rampParam, connsParam,
 	},
 	Run: runGossip,
@@ -41,7 +41,7 @@ func runGossip(ctx context.Context, r *Run) error {
 	}
 	peers := r.Net.Peers()
 	time.Sleep(meshTime)
-	r.Logf("%d peers listen", len(peers))
+	r.Logf("%d peers have subscribed", len(peers))
 	before := r.sent(isGossip)
 	for m := range messages {
 		from := r.Net.Rand().IntN(len(peers))
@@ -162,7 +162,7 @@ func (g *spread) theory() {
 	}
 	way += g.r.Duration("jitter")
 	g.r.Measure.AddBound(measure.Bound{Series: "hops", Label: fmt.Sprintf("log%d N", fanout), Value: hops})
-	g.r.Measure.AddBound(measure.Bound{Series: "delivery_time_s", Label: fmt.Sprintf("log%d N mean ways", fanout), Value: hops * way.Seconds()})
+	g.r.Measure.AddBound(measure.Bound{Series: "delivery_time_s", Label: fmt.Sprintf("log%d N mean latencies", fanout), Value: hops * way.Seconds()})
 }
 
 // check fails unless everyone has heard everything.

@@ -13,14 +13,14 @@ import (
 
 // idle: what a network costs that nobody uses.
 var idle = Scenario{
-	Name: "idle", Doc: "nobody wants anything: what it takes to keep a network, and to simulate it", Peers: 100,
+	Name: "idle", Doc: "the upkeep of an idle network, and the cost of simulating it", Peers: 100,
 	TimeMax: 4 * time.Hour, Clients: speakers,
 	Params: []Param{
-		{"degree", "10", "connections of each peer, at least"},
-		{"settle", "60s", "time before anything is measured"},
-		{"minutes", "3", "time in which it is"},
-		{"messages", "0", "published each minute by random peers, to all"},
-		{"size", "1024", "bytes of a message"},
+		{"degree", "10", "minimum connections per peer"},
+		{"settle", "60s", "time before the measurement"},
+		{"minutes", "3", "duration of the measurement"},
+		{"messages", "0", "broadcasts per minute, from random peers"},
+		{"size", "1024", "message size, bytes"},
 		rampParam, connsParam,
 	},
 	Run: runIdle,

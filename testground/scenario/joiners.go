@@ -13,15 +13,15 @@ import (
 
 // joiners: peers come one by one for what one has, and leave when they have it.
 var joiners = Scenario{
-	Name: "joiners", Doc: "peers come one by one for a file, and leave when they have it", Peers: 17,
+	Name: "joiners", Doc: "peers join one by one, fetch a file and leave", Peers: 17,
 	TimeMax: 2 * time.Hour,
 	Params: []Param{
-		{"size", "8388608", "bytes of the file"},
-		{"chunk", "262144", "bytes of a block of it"},
-		{"every", "3s", "between two who come"},
-		{"weak", "0.25", "uplink of every second who comes, of the others'"},
-		{"degree", "8", "peers that each connects to, if so many are there"},
-		{"way", "pin", "how it is fetched: read, from the beginning to the end, or pin, all of it"},
+		{"size", "8388608", "file size, bytes"},
+		{"chunk", "262144", "block size, bytes"},
+		{"every", "3s", "time between two joiners"},
+		{"weak", "0.25", "uplink of every second joiner, as a fraction of the others'"},
+		{"degree", "8", "maximum peers that a joiner connects to"},
+		{"way", "pin", "fetch order: pin (any order) or read (sequential)"},
 		rttParam,
 	},
 	Run: runJoiners,
@@ -61,7 +61,7 @@ func runJoiners(ctx context.Context, r *Run) error {
 			share := s.share(j.stays, line.Up, size).Seconds()
 			r.Measure.Add("times_its_share", s.until, s.number, (s.until-s.since).Seconds()/share)
 		}
-		r.Measure.AddBound(measure.Bound{Series: "times_its_share", Label: "its share of the lines of those who were there", Value: 1})
+		r.Measure.AddBound(measure.Bound{Series: "times_its_share", Label: "its fair share of the uplinks", Value: 1})
 	}
 	return r.Check()
 }

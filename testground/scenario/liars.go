@@ -18,16 +18,16 @@ import (
 
 // liars: some of those who say that they have a file do harm. What they do is in cheat.go.
 var liars = Scenario{
-	Name: "liars", Doc: "one peer fetches what some have, beside others who only say so", Peers: 4,
+	Name: "liars", Doc: "one peer fetches among honest and false providers", Peers: 4,
 	TimeMax: 20 * time.Minute,
 	Params: []Param{
-		{"liars", "1", "peers that lie; but for the one that fetches, the others have it all"},
-		{"kind", kindSilent, "of liars: " + strings.Join(cheatKinds(), ", ")},
-		{"shape", "file", "of what is fetched; see fetch"},
-		{"size", "16777216", "bytes of the file"},
-		{"chunk", "262144", "bytes of a block of it"},
+		{"liars", "1", "false providers; all other peers but the fetcher have the content"},
+		{"kind", kindSilent, "the liars' behaviour: " + strings.Join(cheatKinds(), ", ")},
+		{"shape", "file", "the content; see fetch"},
+		{"size", "16777216", "file size, bytes"},
+		{"chunk", "262144", "block size, bytes"},
 		{"count", "1000", "see fetch"},
-		{"way", "pin", "how it is fetched; see fetch"},
+		{"way", "pin", "fetch order; see fetch"},
 		rttParam, wireParam,
 	},
 	Run: runLiars,
@@ -48,7 +48,7 @@ func runLiars(ctx context.Context, r *Run) error {
 	}
 	peers := r.Net.Peers()
 	if count < 0 || count > len(peers)-2 {
-		return fmt.Errorf("parameter liars: %d of %d peers, one of which fetches and one of which is honest", count, len(peers))
+		return fmt.Errorf("parameter liars: %d of %d peers, which must include a fetcher and an honest provider", count, len(peers))
 	}
 	reader, honest, lying := peers[0], peers[1:len(peers)-count], peers[len(peers)-count:]
 	root, blocks, size, err := r.shape(ctx)
@@ -141,7 +141,7 @@ func (l *faultLog) measure(r *Run, honest, lying []*sim.Peer) {
 				n++
 			}
 			for _, f := range slices.Sorted(maps.Keys(faults)) {
-				r.Logf("%s: %s is told of %d times: %s", series, p, faults[f], f)
+				r.Logf("%s: %s is reported %d times: %s", series, p, faults[f], f)
 			}
 		}
 		r.Measure.Add(series, r.Net.Age(), -1, float64(n))

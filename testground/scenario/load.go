@@ -240,12 +240,12 @@ func (m *mixed) askInVain(ctx context.Context, w *member, c cid.Cid, most time.D
 	if n == nil {
 		return
 	}
-	err := m.fetched(ctx, w, most, "ask for what nobody has", func(ctx context.Context, _ func()) error {
+	err := m.fetched(ctx, w, most, "request a block that no peer has", func(ctx context.Context, _ func()) error {
 		_, err := n.Session(ctx).Get(ctx, c)
 		return err
 	})
 	if err == nil {
-		m.broken(w.p, "it got %s, which nobody has", c)
+		m.broken(w.p, "it got %s, which no peer has", c)
 	}
 }
 

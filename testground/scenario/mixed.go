@@ -15,7 +15,7 @@ import (
 )
 
 // mixedFaults: whatever may go wrong does, at random and at once, while peers add,
-// fetch, look for and publish things. Then all is mended, and everything must be
+// fetch, look for and publish things. Then all is healed, and everything must be
 // there again.
 //
 //	mixed.go   the run
@@ -26,16 +26,16 @@ import (
 //	liar.go    peers that mean harm
 //	calm.go    what must hold in the end
 var mixedFaults = Scenario{
-	Name: "mixed-faults", Doc: "churn, crashes, partitions, bad lines, NATs and liars at once; then all is found again", Peers: 30,
+	Name: "mixed-faults", Doc: "churn, crashes, partitions, bad links, NAT and liars at once; then all content must be found", Peers: 30,
 	TimeMax: 2 * time.Hour,
 	Params: []Param{
-		{"minutes", "4", "of faults"},
-		{"pause", "5s", "between two faults, on average"},
-		{"natted", "0.15", "share of the peers that take no connections"},
-		{"skew", "2h", "by which clocks are wrong, at most, if the program has the patched runtime"},
+		{"minutes", "4", "duration of the faults"},
+		{"pause", "5s", "mean time between faults"},
+		{"natted", "0.15", "fraction of peers behind NAT"},
+		{"skew", "2h", "maximum clock skew; needs -det"},
 		{"liars", "2", "peers that answer with wrong bytes and write invalid messages"},
-		{"bitswap", "0.5", "share of the peers that speak bitswap alone"},
-		{"size", "600000", "bytes of a file, at most"},
+		{"bitswap", "0.5", "fraction of peers that speak only bitswap"},
+		{"size", "600000", "maximum file size, bytes"},
 	},
 	Run: runMixed,
 }
@@ -103,7 +103,7 @@ func newMixed(r *Run) (*mixed, error) {
 	case m.liars < 0 || m.liars > liarsMax:
 		return nil, fmt.Errorf("parameter liars: %d, want 0 to %d", m.liars, liarsMax)
 	case m.size < 1:
-		return nil, errors.New("parameter size: want 1 byte at least")
+		return nil, errors.New("parameter size: want at least 1 byte")
 	}
 	// Each activity has choices of its own, for they run beside each other.
 	for _, to := range []**rand.Rand{&m.newsRand, &m.cutRand, &m.faultRand, &m.loadRands} {
@@ -155,7 +155,7 @@ func (m *mixed) begin(ctx context.Context) error {
 		}
 	}
 	time.Sleep(settleTime)
-	m.r.Logf("%d peers run, %d liars are among them", first, m.liars)
+	m.r.Logf("%d peers are running, %d of them liars", first, m.liars)
 	return nil
 }
 

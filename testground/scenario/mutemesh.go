@@ -18,15 +18,15 @@ import (
 
 // muteMesh: attackers are in everybody's mesh, and pass nothing on.
 var muteMesh = Scenario{
-	Name: "mute-mesh", Doc: "attackers take places in a topic's meshes and pass nothing on", Peers: 150,
+	Name: "mute-mesh", Doc: "Sybils join a topic's meshes and forward nothing", Peers: 150,
 	TimeMax: 2 * time.Hour, Clients: speakers,
 	Params: []Param{
-		{"ratio", "4", "attackers for each honest peer"},
-		{"dials", "100", "attackers that connect to each honest peer, before anybody listens"},
-		{"degree", "10", "honest peers that each is connected to, at least"},
-		{"settle", "75s", "between the last to listen and the first message"},
-		{"messages", "60", "published, one a second, by random peers"},
-		{"size", "1024", "bytes of a message"},
+		{"ratio", "4", "Sybils per honest peer"},
+		{"dials", "100", "Sybils that connect to each honest peer before the first subscription"},
+		{"degree", "10", "minimum honest connections per peer"},
+		{"settle", "75s", "time from the last subscription to the first message"},
+		{"messages", "60", "messages that random peers publish, one per second"},
+		{"size", "1024", "message size, bytes"},
 		strictParam, connsParam,
 	},
 	Run: runMuteMesh,

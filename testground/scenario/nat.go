@@ -10,11 +10,11 @@ import (
 
 // nat: most peers take no connections.
 var nat = Scenario{
-	Name: "nat-majority", Doc: "most peers take no connections from outside", Peers: 40,
+	Name: "nat-majority", Doc: "most peers are behind NAT and accept no inbound connections", Peers: 40,
 	TimeMax: 2 * time.Hour, Daemons: LinedDaemons,
 	Params: []Param{
-		{"natted", "0.7", "share of the peers"},
-		{"size", "50000", "bytes of what is added"},
+		{"natted", "0.7", "fraction of peers behind NAT"},
+		{"size", "50000", "size of an added file, bytes"},
 	},
 	Run: runNAT,
 }
@@ -67,9 +67,9 @@ func runNAT(ctx context.Context, r *Run) error {
 		}
 	}
 	r.Measure.Add("reached_through_nat", r.Net.Age(), -1, float64(n))
-	r.Logf("%d of %d have reached one behind a NAT", n, len(peers)-1)
+	r.Logf("%d of %d have reached a peer behind NAT", n, len(peers)-1)
 	if n == 0 {
-		return fmt.Errorf("nat-majority: nobody has reached a peer that is connected to others")
+		return fmt.Errorf("nat-majority: no peer has reached a NATed peer that is connected to others")
 	}
 	return nil
 }

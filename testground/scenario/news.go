@@ -84,7 +84,7 @@ func (m *mixed) heard(w *member, data []byte) {
 	}
 	m.mu.Unlock()
 	if !ok || g == nil {
-		m.broken(w.p, "a message came that nobody honest has written")
+		m.broken(w.p, "a message arrived that no honest peer wrote")
 		return
 	}
 	m.r.Measure.Add("delivery_time_s", m.r.Net.Age(), w.p.Number(), time.Since(g.sent).Seconds())
@@ -137,6 +137,6 @@ func (m *mixed) checkNews(ctx context.Context) {
 	}
 	m.mu.Unlock()
 	if missing != nil {
-		m.broken(missing.p, "it has not heard a message within %v; of %d deliveries %d are missing", newsTimeMax, newsCount*len(m.members), misses)
+		m.broken(missing.p, "it has not received a message within %v; of %d deliveries %d are missing", newsTimeMax, newsCount*len(m.members), misses)
 	}
 }

@@ -16,13 +16,13 @@ import (
 
 // pairs: in a network of many, two here and two there share something, and nobody else knows of it.
 var pairs = Scenario{
-	Name: "pairs", Doc: "pairs who share a topic or a document find each other, at first and after everybody's restart", Peers: 100,
+	Name: "pairs", Doc: "pairs that share a topic or document find each other, at first and after all restart", Peers: 100,
 	TimeMax: 4 * time.Hour,
 	Params: []Param{
-		{"pairs", "30", "at most as many as there are peers for"},
-		{"hidden", "0.2", "share of the pairs of which one takes no connections from outside"},
-		{"away", "20m", "for which one of each pair is gone at last"},
-		{"within", "60s", "both must be together"},
+		{"pairs", "30", "number of pairs, at most half the peers"},
+		{"hidden", "0.2", "fraction of pairs with one peer behind NAT"},
+		{"away", "20m", "final downtime of one peer of each pair"},
+		{"within", "60s", "time in which a pair must meet"},
 		rampParam, connsParam,
 	},
 	Run: runPairs,
@@ -52,7 +52,7 @@ func runPairs(ctx context.Context, r *Run) error {
 		}
 		all = append(all, p)
 	}
-	r.Measure.AddBound(measure.Bound{Series: "meet_time_s", Label: "must have met after", Value: within.Seconds()})
+	r.Measure.AddBound(measure.Bound{Series: "meet_time_s", Label: "meeting limit", Value: within.Seconds()})
 	r.Net.Warm(peers)
 	if err := r.startOver(ctx, r.Duration(rampParam.Name), peers); err != nil {
 		return err

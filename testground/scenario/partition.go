@@ -9,14 +9,14 @@ import (
 	"github.com/p2pnode/p2pnode/testground/sim"
 )
 
-// partition: the network falls in two and is mended.
+// partition: the network falls in two and is healed.
 var partition = Scenario{
-	Name: "partition", Doc: "the network falls in two, and is mended", Peers: 40,
+	Name: "partition", Doc: "the network splits in two and heals", Peers: 40,
 	TimeMax: 2 * time.Hour, Daemons: LinedDaemons,
 	Params: []Param{
-		{"cut", "90s", "how long it is in two"},
-		{"way", "hold", "hold: what is sent waits; drop: connections end at once"},
-		{"size", "50000", "bytes of what is added"},
+		{"cut", "90s", "duration of the partition"},
+		{"way", "hold", "hold: sent data waits; drop: connections end at once"},
+		{"size", "50000", "size of an added file, bytes"},
 	},
 	Run: runPartition,
 }
@@ -56,11 +56,11 @@ func runPartition(ctx context.Context, r *Run) error {
 		return err
 	}
 	if came, err := r.answered(ctx, here[2], before, 2*time.Minute); err != nil || came && time.Since(began) < cut {
-		return fmt.Errorf("%s fetches across the cut: came %v: %w", here[2], came, err)
+		return fmt.Errorf("%s fetches across the partition: completed %v: %w", here[2], came, err)
 	}
 	time.Sleep(cut - min(cut, time.Since(began)))
 	r.Net.Fabric().SetCut(0, 1, fabric.Open)
-	r.Logf("mended")
+	r.Logf("healed")
 	time.Sleep(time.Minute) // connections are noticed dead, and made again
 	err = sim.Each(ctx, there, func(ctx context.Context, p *sim.Peer) error { return r.fetch(ctx, p, during, "fetch_after_s") })
 	if err == nil {

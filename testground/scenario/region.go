@@ -10,9 +10,9 @@ import (
 
 // region: all peers of a region are gone at once.
 var region = Scenario{
-	Name: "region-failure", Doc: "a whole region goes silent; what others have is found", Peers: 48,
+	Name: "region-failure", Doc: "a whole region goes silent; the other regions' content must be found", Peers: 48,
 	TimeMax: 2 * time.Hour,
-	Params:  []Param{{"size", "50000", "bytes of what is added"}},
+	Params:  []Param{{"size", "50000", "size of an added file, bytes"}},
 	Run:     runRegion,
 }
 

@@ -9,11 +9,11 @@ import (
 
 // restart: an operator restarts all peers, one after the other.
 var restart = Scenario{
-	Name: "rolling-restart", Doc: "all peers are restarted, one after the other; nothing is lost", Peers: 30,
+	Name: "rolling-restart", Doc: "all peers restart in turn, and must lose nothing", Peers: 30,
 	TimeMax: 2 * time.Hour, Daemons: AnyDaemons,
 	Params: []Param{
-		{"down", "5s", "for which each peer is away"},
-		{"size", "50000", "bytes that each peer has"},
+		{"down", "5s", "downtime of each peer"},
+		{"size", "50000", "size of each peer's file, bytes"},
 	},
 	Run: runRestart,
 }
@@ -49,7 +49,7 @@ func runRestart(ctx context.Context, r *Run) error {
 			return err
 		}
 	}
-	r.Logf("all are restarted")
+	r.Logf("all peers have restarted")
 	// Nothing is fetched twice: what the neighbour has now it has not had before.
 	return sim.Each(ctx, peers, func(ctx context.Context, p *sim.Peer) error {
 		return r.fetch(ctx, p, held[(p.Number()+1)%len(peers)], "fetch_at_last_s")

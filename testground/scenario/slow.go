@@ -11,11 +11,11 @@ import (
 
 // slow: most of those who have a file are slow.
 var slow = Scenario{
-	Name: "slow-peers", Doc: "a file's holders are slow, but for one", Peers: 12,
+	Name: "slow-peers", Doc: "all providers of a file but one are slow", Peers: 12,
 	TimeMax: 2 * time.Hour, Clients: sharers, Daemons: LinedDaemons,
 	Params: []Param{
-		{"slow", "256kbit", "uplink of the slow holders"},
-		{"size", "8388608", "bytes of the file"},
+		{"slow", "256kbit", "uplink of the slow providers"},
+		{"size", "8388608", "file size, bytes"},
 	},
 	Run: runSlow,
 }

@@ -23,7 +23,7 @@ const (
 )
 
 // storm has everything go wrong for a while. When it returns, all that peers have
-// begun is answered, but nothing is mended.
+// begun is answered, but nothing is healed.
 func (m *mixed) storm(ctx context.Context) {
 	raging, stop := context.WithTimeout(ctx, m.minutes)
 	defer stop()
@@ -42,8 +42,8 @@ func (m *mixed) storm(ctx context.Context) {
 	faults.Wait()
 	tasks.Wait()
 	c := m.counts
-	m.r.Logf("%d left, %d crashed, %d lost their disk, %d joined, %d cuts, %d bad lines, %d clocks set", c.left, c.crashed, c.lost, c.joined, c.cuts, c.lines, c.clocks)
-	m.r.Logf("%d files added, %d fetches came, %d were refused, %d collections", c.added, c.came, c.refused, c.collected)
+	m.r.Logf("%d left, %d crashed, %d lost their disk, %d joined, %d partitions, %d bad links, %d clocks set", c.left, c.crashed, c.lost, c.joined, c.cuts, c.lines, c.clocks)
+	m.r.Logf("%d files added, %d fetches completed, %d were refused, %d collections", c.added, c.came, c.refused, c.collected)
 }
 
 // fault is something that goes wrong for a time, or until raging ends.
@@ -193,11 +193,11 @@ func (m *mixed) cut(ctx context.Context, rng *rand.Rand) {
 	}
 	m.count(func(c *mixedCounts) { c.cuts++ })
 	pauseFor(ctx, between(rng, time.Second, cutMax))
-	m.mend()
+	m.rejoin()
 }
 
-// mend joins all parts of the network.
-func (m *mixed) mend() {
+// rejoin joins all parts of the network.
+func (m *mixed) rejoin() {
 	for a := range groupsMax {
 		for b := range a {
 			m.r.Net.Fabric().SetCut(a, b, fabric.Open)

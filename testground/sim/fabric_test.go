@@ -216,8 +216,8 @@ func TestLoss(t *testing.T) {
 	})
 }
 
-// TestCuts: what is sent into a cut that holds arrives when it is mended; one that
-// drops ends connections on both sides, and nobody gets through until it is mended.
+// TestCuts: what is sent into a cut that holds arrives when it is healed; one that
+// drops ends connections on both sides, and nobody gets through until it is healed.
 func TestCuts(t *testing.T) {
 	eachMedium(t, func(b *bench) {
 		x, _ := b.host(fabric.Line{})

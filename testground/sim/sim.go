@@ -1,17 +1,14 @@
-// Package sim is a network of whole nodes in one process: what a daemon opens, on
-// hosts that talk over a network in memory: package fabric, a model of connections,
-// or package quicnet, QUIC over packets. Run it in a synctest bubble and its time is
-// virtual: idle hours cost seconds, and a busy machine changes nothing.
+// Package sim runs a network of complete nodes in one process, over package fabric (modelled
+// connections) or package quicnet (QUIC over packets). In a synctest bubble its time is virtual: idle
+// hours take seconds, and the machine's load has no effect.
 //
-// The only difference to a daemon is what node.Options can say to anyone: extra
-// libp2p options, a block store and a datastore. There is no clock to inject and no
-// branch for tests in the product.
+// A node differs from a daemon's only by public node.Options: libp2p options, a block store and a
+// datastore. The product has no injectable clock and no test branches.
 //
-// It is not a scenario: it builds networks and changes them; what happens in them
-// and what must hold is for package scenario.
+// This package builds and changes networks; package scenario has the scripts and invariants.
 //
-// Invariant: a network is a function of its Config and of the calls made; every
-// random choice comes from the seed.
+// Invariant: a network is a function of its Config and the calls made, and every random choice comes
+// from the seed.
 package sim
 
 import (

@@ -54,7 +54,7 @@ func (p pair) must(err error) {
 }
 
 // An outage takes the sender away, and returns what brings it back.
-type outage func(pair) (mend func())
+type outage func(pair) (heal func())
 
 func outages() map[string]outage {
 	cut := func(who func(pair) *sim.Peer) outage {
@@ -137,12 +137,12 @@ func TestFetchOutlastsOutage(t *testing.T) {
 				}
 				inPair(t, name+"/"+by+"/"+length.String(), func(p pair) {
 					f := p.fetch(node.WithWait(p.Context(), time.Hour), share)
-					mend := away(p)
+					heal := away(p)
 					time.Sleep(length)
 					if phase := f.file.Progress().Phase; phase != "waiting" {
 						p.Errorf("phase %q during the outage", phase)
 					}
-					mend()
+					heal()
 					p.must(p.ends(f.done, resumeTime))
 				})
 			}
@@ -186,10 +186,10 @@ func TestWaitEnds(t *testing.T) {
 	})
 	inPair(t, "withdrawn meanwhile", func(p pair) {
 		f := p.fetch(node.WithWait(p.Context(), time.Hour), share)
-		mend := outages()["sender offline"](p)
+		heal := outages()["sender offline"](p)
 		time.Sleep(time.Minute)
 		p.must(p.sender.Node().Unshare(p.Context(), f.root))
-		mend()
+		heal()
 		want(p, p.ends(f.done, resumeTime), node.ErrWithdrawn, "")
 	})
 	inPair(t, "back without the blocks", func(p pair) {
@@ -213,9 +213,9 @@ func TestPinOutlastsOutage(t *testing.T) {
 			done <- err
 		}()
 		time.Sleep(filmTime / 3)
-		mend := outages()["restart"](p)
+		heal := outages()["restart"](p)
 		time.Sleep(time.Minute)
-		mend()
+		heal()
 		if p.must(p.ends(done, resumeTime)); !waited.Load() {
 			p.Error("the progress never showed the wait")
 		}

@@ -39,14 +39,14 @@ func (v *versus) crowd(ctx context.Context) error {
 	for i, queue := range crowdQueues() {
 		err := v.crowdBehind(ctx, queue, path, i == 0)
 		if _, none := errors.AsType[*netns.UnavailableError](err); none {
-			v.table.note("The rows of the crowd are missing: %v.", err)
+			v.table.note("The swarm rows are missing: %v.", err)
 			return nil
 		}
 		if err != nil {
 			return err
 		}
 	}
-	v.table.note("Crowd: chunks of 256 KiB; every peer is connected to every other by TCP, in network namespaces, with %s round trip, %g Mbit/s up and %g down. The ping goes from the seed to an idle host; the figure is its 95th percentile less the round trip. Kubo's usual way is `cat`, its best `pin add`, each tried once. Plain code: what the first needs to send the file once (computed).",
+	v.table.note("Swarm: chunks of 256 KiB; every peer is connected to every other by TCP, in network namespaces, with %s round trip, %g Mbit/s up and %g down. The ping goes from the seed to an idle host; the figure is its 95th percentile less the round trip. Kubo's usual way is `cat`, its best `pin add`, each tried once. Baseline: the seed's time to send one copy (computed).",
 		crowdRTT, crowdUp/1e6, crowdDown/1e6)
 	return nil
 }
@@ -62,8 +62,8 @@ func (v *versus) crowdBehind(ctx context.Context, queue time.Duration, path stri
 		h.SetLine(fabric.Line{Up: crowdUp, Down: crowdDown})
 	}
 	bound := crowdSize * bitsPerByte / crowdUp
-	r := row{what: fmt.Sprintf("the last of %d that get %s from one, queues of %s", crowdPeers, sizeName(crowdSize), queue), unit: "s", goal: goal{bound: crowdTimeMax * bound}, plain: bound}
-	ping := row{what: "a ping beside it takes longer by", unit: "ms", goal: goal{bound: crowdPingMax}}
+	r := row{what: fmt.Sprintf("swarm of %d, %s from one seed, last peer, queues of %s", crowdPeers, sizeName(crowdSize), queue), unit: "s", goal: goal{bound: crowdTimeMax * bound}, plain: bound}
+	ping := row{what: "added ping delay meanwhile", unit: "ms", goal: goal{bound: crowdPingMax}}
 	for range v.n {
 		if err := v.crowdOnce(ctx, lab, v.ours, get, path, &r.ours, &ping.ours); err != nil {
 			return err
@@ -134,6 +134,6 @@ func (v *versus) crowdOnce(ctx context.Context, lab *netns.Lab, s side, w way, p
 	}
 	delay.add(float64((rtt - crowdRTT).Milliseconds()))
 	took.add(slices.Max(times))
-	v.logf("  crowd %s %s: %.1f s, the first after %.1f s, ping %s", s.name, w("", "")[0][0], slices.Max(times), slices.Min(times), rtt.Round(time.Millisecond))
+	v.logf("  swarm %s %s: %.1f s, the first after %.1f s, ping %s", s.name, w("", "")[0][0], slices.Max(times), slices.Min(times), rtt.Round(time.Millisecond))
 	return nil
 }

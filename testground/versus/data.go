@@ -64,7 +64,7 @@ func sameTree(got, want string) error {
 		return err
 	}
 	if !bytes.Equal(g, w) {
-		return fmt.Errorf("compare %s: not what was added", got)
+		return fmt.Errorf("compare %s: differs from the added content", got)
 	}
 	return nil
 }

@@ -44,7 +44,7 @@ func (v *versus) gateway(ctx context.Context) (err error) {
 		return err
 	}
 	v.table.add(r)
-	v.table.note("Gateway: %d connections kept alive, %s each after %s of warming up; the load comes from the same machine. Plain code: a bare net/http server that answers from memory.", gatewayConns, gatewayTime, gatewayWarm)
+	v.table.note("Gateway: %d connections kept alive, %s each after %s of warming up; the load comes from the same machine. Baseline: a bare net/http server that answers from memory.", gatewayConns, gatewayTime, gatewayWarm)
 	return nil
 }
 

@@ -48,7 +48,7 @@ func (v *versus) add(ctx context.Context) error {
 	}
 	defer os.Remove(path)
 	took := row{what: "add " + sizeName(v.size) + ", durable", unit: "s", goal: goal{bound: addRatioMax, ratio: true}}
-	peak := row{what: "memory at most while adding it", unit: "MB", goal: goal{bound: busyMemoryMax}}
+	peak := row{what: "peak memory while adding it", unit: "MB", goal: goal{bound: busyMemoryMax}}
 	var synced sample
 	err := v.each(func(_ int, s side, ours bool) error {
 		seconds, withSync, peakMB, err := v.addOnce(ctx, s, path)
@@ -73,7 +73,7 @@ func (v *versus) add(ctx context.Context) error {
 	}
 	v.table.add(took)
 	v.table.add(peak)
-	v.table.note("`add`: p2pnode's is on the disk when the CID is printed. Kubo's default does not sync: followed by a `sync` it takes %s s. Plain code: write and fsync the same bytes, or hash them on all cores, whichever is slower.", synced)
+	v.table.note("`add`: p2pnode has synced the data when the CID is printed. Kubo's default does not sync: followed by a `sync` it takes %s s. Baseline: write and fsync the same bytes, or hash them on all cores, whichever is slower.", synced)
 	return nil
 }
 
@@ -111,7 +111,7 @@ func (v *versus) loopback(ctx context.Context) error {
 	defer os.Remove(path)
 	rate := row{what: "get " + sizeName(v.size) + ", loopback", unit: "MB/s", more: true, goal: goal{bound: loopbackRatioMin, ratio: true, least: true}}
 	pinned := row{what: "pin " + sizeName(v.size) + ", loopback", unit: "MB/s", more: true}
-	peak := row{what: "memory at most while fetching it", unit: "MB", goal: goal{bound: busyMemoryMax}}
+	peak := row{what: "peak memory while fetching it", unit: "MB", goal: goal{bound: busyMemoryMax}}
 	share := row{what: "the same against a libp2p stream", unit: "% of its rate", more: true, goal: goal{bound: streamShareMin, least: true}}
 	pinShare := row{what: "the same against a libp2p stream", unit: "% of its rate", more: true}
 	err := v.withSources(ctx, path, place{}, place{}, func(s side, ours bool, source peer, cid string) error {
@@ -155,7 +155,7 @@ func (v *versus) loopback(ctx context.Context) error {
 	v.table.add(pinned)
 	v.table.add(pinShare)
 	v.table.add(peak)
-	v.table.note("Loopback: into an empty repo and, for `get`, a file. Plain code: the same bytes over a bare TCP connection into a file. The libp2p stream, measured right after both, is one over TCP with libp2p's defaults, between two processes; nobody hashes or stores what it carries.")
+	v.table.note("Loopback: into an empty repo and, for `get`, a file. Baseline: the same bytes over a bare TCP connection into a file. The libp2p stream is measured right after both, over TCP between two processes with libp2p's defaults; its data is neither hashed nor stored.")
 	return nil
 }
 
@@ -225,7 +225,7 @@ func (v *versus) small(ctx context.Context) error {
 		return err
 	}
 	v.table.add(r)
-	v.table.note("Small files: %d of 200 B to 8 KB, 100 in a folder. Kubo's usual way is `get`, tried once; its best is `pin add`, then `get`. Plain code: write the same files and folders.", smallFiles)
+	v.table.note("Small files: %d of 200 B to 8 KB, 100 in a folder. Kubo's usual way is `get`, tried once; its best is `pin add`, then `get`. Baseline: write the same files and folders.", smallFiles)
 	return nil
 }
 
@@ -257,7 +257,7 @@ func (v *versus) memory(ctx context.Context) error {
 		b.to.add(float64(info.Size()) / mb)
 	}
 	v.table.add(binary)
-	v.table.note("Memory is the resident set of the daemon: after %s with nothing to do, or its highest so far. Both binaries are as `go build` makes them.", v.idle)
+	v.table.note("Memory is the resident set of the daemon: after %s idle, or its peak. Both binaries come from a plain `go build`.", v.idle)
 	return nil
 }
 

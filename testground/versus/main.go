@@ -1,17 +1,15 @@
-// Command versus measures p2pnode against Kubo: the same work, on the same machine, in the same run,
-// each in turn, with repos that are new each time. It prints one Markdown table.
+// Command versus benchmarks p2pnode against Kubo and prints a Markdown table. Both do the same work
+// in turn, with new repos each time.
 //
 //	go run ./testground/versus                          all that this machine can run
-//	go run ./testground/versus -run add,gateway -n 5    some of it, more often
+//	go run ./testground/versus -run add,gateway -n 5    two scenarios, five times
 //
-// For root on Linux the rows of the wide area and of the crowd are measured in network namespaces,
-// on lines that this program emulates. For others they are missing.
+// The wide-area and swarm rows use emulated links in network namespaces, and need root on Linux.
 //
-// Kubo runs as it comes, with its profile "test" and without routing, so that both know each other
-// and nobody else; since routing cannot tell it whom to ask, it asks all, as it does by default in a
-// private network. Where Kubo has a usual way to do something and a better one, the table has both,
-// and the goal is held against the better one. It is not a benchmark of either program's parts, and
-// no figure of it holds for another machine.
+// Kubo has its defaults, the profile "test" and no routing, so the daemons know only each other.
+// Without routing it asks all peers, as it does in a private network. Where Kubo has a usual and a
+// better way, the table shows both and the goal refers to the better one. Figures hold only for the
+// machine that measured them.
 package main
 
 import (
@@ -30,6 +28,7 @@ import (
 
 	"github.com/p2pnode/p2pnode/testground/process"
 	"github.com/p2pnode/p2pnode/testground/procs"
+	"github.com/p2pnode/p2pnode/testground/report"
 )
 
 const stepMax = 10 * time.Minute // for any one step; a step that takes longer has gone wrong
@@ -86,10 +85,10 @@ func run(ctx context.Context, args []string) error {
 	ourBinary := flags.String("p2pnode", "", "p2pnode binary (default: build it)")
 	kuboBinary := flags.String("kubo", "", "Kubo binary (default: build it)")
 	only := flags.String("run", "", "scenarios to run, of add,loopback,small,wan,crowd,gateway,memory,provide (default: all)")
-	out := flags.String("out", "", "also write the table to this file")
+	out := flags.String("out", "", "also write the table to this Markdown `file`, whose \"## \" sections are kept")
 	sizeMiB := flags.Int64("size", 1024, "size of the large file in MiB")
 	flags.IntVar(&v.n, "n", 3, "repetitions")
-	flags.IntVar(&v.cids, "cids", 100_000, "how many CIDs are provided")
+	flags.IntVar(&v.cids, "cids", 100_000, "number of CIDs to provide")
 	flags.DurationVar(&v.patience, "patience", 240*time.Second, "longest wait for Kubo's usual way of fetching small files, which is tried once")
 	flags.DurationVar(&v.idle, "idle", 10*time.Second, "time after which a daemon counts as idle")
 	flags.DurationVar(&v.wan.rtt, "wan-rtt", 50*time.Millisecond, "round-trip time of the wide area")
@@ -113,13 +112,13 @@ func run(ctx context.Context, args []string) error {
 		return err
 	}
 	failed := v.runAll(ctx, chosen)
-	report := v.table.markdown(heading(ctx, v, flags))
-	fmt.Print(report)
+	page := v.table.markdown(heading(ctx, v, flags))
+	fmt.Print(page)
 	if *out != "" {
 		if err := os.MkdirAll(filepath.Dir(*out), 0o755); err != nil {
 			return err
 		}
-		failed = errors.Join(failed, os.WriteFile(*out, []byte(report), 0o644))
+		failed = errors.Join(failed, report.ReplaceHead(*out, page))
 	}
 	return failed
 }

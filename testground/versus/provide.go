@@ -57,9 +57,9 @@ func (v *versus) provide(ctx context.Context) error {
 			return fmt.Errorf("kubo: %w", err)
 		}
 	}
-	v.table.add(row{what: fmt.Sprintf("provide %d CIDs: time for each", v.cids), unit: "µs", ours: ours.micros, usual: kubo.micros})
-	v.table.add(row{what: "records sent for each (20 are needed)", unit: "messages", ours: ours.records, usual: kubo.records})
-	v.table.add(row{what: "lookups and confirmations for each", unit: "messages", ours: ours.requests, usual: kubo.requests})
+	v.table.add(row{what: fmt.Sprintf("provide %d CIDs: time per CID", v.cids), unit: "µs", ours: ours.micros, usual: kubo.micros})
+	v.table.add(row{what: "records sent per CID (20 are needed)", unit: "messages", ours: ours.records, usual: kubo.records})
+	v.table.add(row{what: "lookups and confirmations per CID", unit: "messages", ours: ours.requests, usual: kubo.requests})
 	v.table.add(row{what: "memory before providing", unit: "MB", ours: ours.before, usual: kubo.before})
 	v.table.add(row{what: "memory while providing, peak", unit: "MB", ours: ours.peak, usual: kubo.peak})
 	v.table.note("Providing: %d DHT servers on loopback, which count records and store none. The clock stops when %d servers have each CID. "+

@@ -127,7 +127,7 @@ func (t *table) note(format string, args ...any) {
 func (t *table) markdown(heading string) string {
 	var b strings.Builder
 	b.WriteString(heading)
-	b.WriteString("\n| What | Unit | p2pnode | Kubo, usual way | Kubo, best way | p2pnode ÷ Kubo | Goal | Plain code here | |\n")
+	b.WriteString("\n| Measurement | Unit | p2pnode | Kubo, usual way | Kubo, best way | p2pnode ÷ Kubo | Goal | Baseline | |\n")
 	b.WriteString("|---|---|---|---|---|---|---|---|---|\n")
 	for _, r := range t.rows {
 		ratio, plain := "–", "–"
@@ -140,7 +140,7 @@ func (t *table) markdown(heading string) string {
 		fmt.Fprintf(&b, "| %s | %s | %s | %s | %s | %s | %s | %s | %s |\n",
 			r.what, r.unit, r.ours, r.usual, r.best, ratio, r.goal, plain, r.verdict())
 	}
-	b.WriteString("\nMedian (least–most). The ratio, and a goal marked ×, are against the better of Kubo's ways.\n")
+	b.WriteString("\nMedian (minimum–maximum). The ratio, and a goal marked ×, are against the better of Kubo's ways.\n")
 	for _, n := range t.notes {
 		fmt.Fprintf(&b, "\n- %s", n)
 	}

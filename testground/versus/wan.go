@@ -68,7 +68,7 @@ func (v *versus) overWAN(ctx context.Context) (err error) {
 			return err
 		}
 	}
-	v.table.note("Wide area: %s round trip, %g Mbit/s each way, in network namespaces. Kubo's usual way is `get` of the small files, tried once, and `cat` of the large one; its best is `pin add`. Plain code: two round trips and the bytes at the line's rate (computed); a bare TCP connection.", v.wan.rtt, v.wan.mbit)
+	v.table.note("Wide area: %s round trip, %g Mbit/s each way, in network namespaces. Kubo's usual way is `get` of the small files, tried once, and `cat` of the large one; its best is `pin add`. Baseline: two round trips and the bytes at the link's rate (computed); a bare TCP connection.", v.wan.rtt, v.wan.mbit)
 	return nil
 }
 
@@ -111,7 +111,7 @@ func (v *versus) wanLarge(ctx context.Context, chunks string, plain float64) err
 		return err
 	}
 	defer os.Remove(path)
-	r := row{what: fmt.Sprintf("%s in chunks of %s, wide area", sizeName(wanSize), chunks), unit: "% of the line", more: true,
+	r := row{what: fmt.Sprintf("%s in chunks of %s, wide area", sizeName(wanSize), chunks), unit: "% of the link", more: true,
 		goal: goal{bound: wanShareMin, least: true}, plain: plain}
 	chunked := *v // the same run with other words for add
 	chunked.ours.add, chunked.kubo.add = v.ours.add256KiB, v.kubo.add256KiB

@@ -1,17 +1,13 @@
-// Package wiretap counts the messages of libp2p streams by protocol and type, from
-// nothing but the bytes that go over them: which protocol is spoken is in what
-// multistream-select says first, and messages of the protocols that it knows are
-// protobuf behind a length, or frames of the swarm protocol.
+// Package wiretap counts the messages of libp2p streams by protocol and type, from their bytes alone.
+// The multistream-select header names the protocol, and messages are length-prefixed protobuf or
+// frames of the swarm protocol.
 //
-// It is not a decoder, and judges nothing: it looks at the fields that name a message's
-// type and passes over the rest, payloads included. Of a stream that it does not
-// understand it counts no more.
+// It reads only the fields that give a message's type, and validates nothing. It stops counting a
+// stream that it cannot parse.
 //
-// Invariant: a tap never keeps more of a stream than partMax bytes and a header, and
-// never tells the writer of an error.
+// Invariant: a tap buffers at most partMax bytes and a header, and never returns an error to the writer.
 //
-// Sources: the multistream-select, kad-dht, gossipsub, identify and bitswap
-// specifications.
+// Sources: the multistream-select, kad-dht, gossipsub, identify and bitswap specifications.
 package wiretap
 
 import (

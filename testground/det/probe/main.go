@@ -1,7 +1,5 @@
-// Command probe runs one scenario and prints what a repetition must print again:
-// the trace of the network, the state of the runtime's generator, every value that
-// was measured. It is what the tests of package det compare, not a tool: for runs
-// there is testground.
+// Command probe runs one scenario for the tests of package det. It prints the output that a
+// repetition must reproduce: the network's trace, the runtime's random state and all measurements.
 package main
 
 import (
@@ -21,7 +19,7 @@ import (
 func main() {
 	name := flag.String("scenario", "gossip", "name")
 	peers := flag.Int("peers", 30, "how many")
-	seed := flag.Uint64("seed", 7, "of the network")
+	seed := flag.Uint64("seed", 7, "simulated time")
 	schedule := flag.Uint64("schedule", 0, "seed of the order of goroutines; 0: follows the network's")
 	values := make(map[string]string)
 	flag.Func("set", "parameter as name=value", func(text string) error {

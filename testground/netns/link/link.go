@@ -1,15 +1,12 @@
-// Package link is a model of how packets travel between hosts: a queue before each
-// uplink, latency by pair, jitter, loss, and a queue before each downlink; cuts between
-// groups of hosts, and hosts that are silent.
+// Package link models the path of packets between hosts: a queue before each uplink and downlink,
+// latency by pair, jitter, loss, partitions and silent hosts.
 //
-// It is a machine: it is given packets and the time, and says which packets come out
-// where. It has no clock, no goroutine and no socket; package netns drives it with real
-// packets. It does not know connections, but for what the routers of hosts remember (package
-// nat) and the answer to TCP across a cut that refuses, and it models nobody's congestion
-// control: the kernels at both ends have their own.
+// It is a state machine without clocks, goroutines or sockets, which package netns drives with real
+// packets. It tracks connections only for NAT (package nat) and to refuse TCP across a partition.
+// Congestion control is left to the kernels at both ends.
 //
-// Invariant: packets of one host to another come out in the order in which they went in,
-// and what has come in has come out, waits in a bounded queue, or is counted as lost.
+// Invariant: packets between two hosts stay in order, and every packet is delivered, waits in a
+// bounded queue, or is counted as lost.
 package link
 
 import (

@@ -72,7 +72,7 @@ func end(p []byte, addr int, segment []byte, port int) netip.AddrPort {
 	return netip.AddrPortFrom(netip.AddrFrom4([4]byte(p[addr:addr+4])), binary.BigEndian.Uint16(segment[port:]))
 }
 
-// rewrite puts another end into a packet that ends knows, and mends its checksums.
+// rewrite puts another end into a packet that ends knows, and corrects its checksums.
 func rewrite(p []byte, addr, port int, to netip.AddrPort) {
 	segment, check, optional := udp(p), 6, true
 	if segment == nil {
@@ -82,18 +82,18 @@ func rewrite(p []byte, addr, port int, to netip.AddrPort) {
 	was := append(append([]byte{}, p[addr:addr+4]...), segment[port:port+2]...)
 	copy(p[addr:], is[:])
 	binary.BigEndian.PutUint16(segment[port:], to.Port())
-	mend(p[ipCheck:], was[:4], is[:])
+	fixChecksum(p[ipCheck:], was[:4], is[:])
 	if optional && binary.BigEndian.Uint16(segment[check:]) == 0 {
 		return // the sender has made none
 	}
-	mend(segment[check:], was, append(is[:], segment[port:port+2]...))
+	fixChecksum(segment[check:], was, append(is[:], segment[port:port+2]...))
 	if optional && binary.BigEndian.Uint16(segment[check:]) == 0 {
 		binary.BigEndian.PutUint16(segment[check:], 0xffff) // which means the same, and that there is one
 	}
 }
 
-// mend corrects a checksum for bytes that have changed (RFC 1624).
-func mend(check, was, is []byte) {
+// fixChecksum corrects a checksum for bytes that have changed (RFC 1624).
+func fixChecksum(check, was, is []byte) {
 	s := uint32(^binary.BigEndian.Uint16(check))
 	for i := 0; i < len(was); i += 2 {
 		s += uint32(^binary.BigEndian.Uint16(was[i:]))

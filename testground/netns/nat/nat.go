@@ -1,11 +1,10 @@
-// Package nat is a model of routers that have several machines share one public address, as
-// the routers of homes and carriers do. It decides which port a connection gets outside, and
-// which packets come in: those alone that answer somebody inside.
+// Package nat models the NAT of home routers and carriers. It maps connections to external ports and
+// filters inbound packets.
 //
-// It is a table that is given the ends of packets and the time: it has no clock, no goroutine
-// and no bytes. Package link rewrites real packets as it says. Its times are those of Linux.
+// It is a table of endpoints with Linux's timeouts, without clocks, goroutines or packet data.
+// Package link rewrites real packets by it.
 //
-// Invariant: what comes in comes from the address and port that somebody inside has sent to.
+// Invariant: an inbound packet is admitted only from an address and port that an inner host has sent to.
 package nat
 
 import (

@@ -64,7 +64,7 @@ func catchUp(ctx context.Context, who string, commits int) (r result, err error)
 	case goDSCRDT:
 		return catchUpTheirs(ctx, hosts, commits)
 	}
-	return r, fmt.Errorf("nobody is called %q", who)
+	return r, fmt.Errorf("no implementation %q", who)
 }
 
 func newHost(net *fabric.Fabric, n byte) (host.Host, error) {

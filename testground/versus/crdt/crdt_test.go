@@ -104,7 +104,7 @@ func TestMarkdown(t *testing.T) {
 	bad.err = errors.New("Loro: no\nmore")
 	got := markdown("# head\n", []*measure{good, bad})
 	for _, want := range []string{
-		"# head\n\n| What |",
+		"# head\n\n| Measurement |",
 		"| What: on disk | 0.50× | ≤ 2× Yjs | yes | ms | 2.00 (1.00–3.00) | Yjs (V2) 4.00 | Loro 10.0; Yjs 20.0 | 0.55× |",
 		"| What | – | ≤ 1× Loro | **failed** | ms | – | – | Loro –; Yjs –; Yjs (V2) – | – |",
 		"**name failed:** Loro: no\n",

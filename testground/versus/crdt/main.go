@@ -1,16 +1,13 @@
-// Command crdt measures p2pnode's documents against those of other libraries: the same work,
-// on the same machine, in the same run, each in turn, and each repetition in a process of its
-// own. It prints one Markdown table.
+// Command crdt benchmarks p2pnode's documents against other CRDT libraries and prints a Markdown
+// table. The libraries do the same work in turn, with each repetition in its own process.
 //
-//	go run ./testground/versus/crdt                      all of it
-//	go run ./testground/versus/crdt -only apply -n 9     what has this in its name, more often
+//	go run ./testground/versus/crdt                      all measurements
+//	go run ./testground/versus/crdt -only apply -n 9     those with "apply" in their name, nine times
 //
-// The rivals are Yjs, Loro and Automerge, in Node.js, which npm installs from this folder's
-// lockfile, and go-ds-crdt. What they are asked for, and that they give it, is checked: a text
-// that is not the trace's, or a key that is not there, fails the row.
+// The rivals are go-ds-crdt, and Yjs, Loro and Automerge in Node.js, which npm installs from this
+// folder's lockfile. A wrong text or a missing key fails the row; package crdttest tests merging itself.
 //
-// It is not a test of whether documents merge rightly; that is for package crdttest. No figure
-// of it holds for another machine, and ratios hold better than times.
+// Figures hold only for the machine that measured them; ratios transfer better than times.
 package main
 
 import (
@@ -28,6 +25,8 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"github.com/p2pnode/p2pnode/testground/report"
 )
 
 // repetitionsMin is how many repetitions a median needs to be worth printing.
@@ -76,8 +75,8 @@ func run(ctx context.Context, args []string) (err error) {
 	v := &versus{log: os.Stderr, saved: make(map[string]result)}
 	flags := flag.NewFlagSet("crdt", flag.ContinueOnError)
 	flags.StringVar(&v.node, "node", "node", "Node.js, version 20 or newer")
-	only := flags.String("only", "", "measures with this `text` in their names")
-	out := flags.String("out", "", "also write the table to this `file`")
+	only := flags.String("only", "", "run only measurements with this `text` in their names")
+	out := flags.String("out", "", "also write the table to this Markdown `file`, whose \"## \" sections are kept")
 	flags.IntVar(&v.n, "n", repetitionsMin, "repetitions")
 	if err := flags.Parse(args); err != nil {
 		return err
@@ -111,10 +110,10 @@ func run(ctx context.Context, args []string) (err error) {
 	}
 	head := v.heading(ctx, *only) // the load is that before the run
 	failed := v.runAll(ctx, chosen)
-	report := markdown(head, chosen)
-	fmt.Print(report)
+	page := markdown(head, chosen)
+	fmt.Print(page)
 	if *out != "" && ctx.Err() == nil {
-		failed = errors.Join(failed, os.WriteFile(*out, []byte(report), 0o644))
+		failed = errors.Join(failed, report.ReplaceHead(*out, page))
 	}
 	return failed
 }

@@ -42,7 +42,7 @@ const (
 	goDSCRDT   = "go-ds-crdt"
 	oursOnDisk = "p2pnode on disk"
 	oursAlone  = "p2pnode, the document alone"
-	oursFine   = "p2pnode, each edit a commit"
+	oursFine   = "p2pnode, one commit per edit"
 )
 
 // way is how somebody does something: the words of a command that prints a result.
@@ -118,7 +118,7 @@ var errWrong = errors.New("wrong result")
 func (r result) check(want string, value float64) error {
 	switch {
 	case want != "" && r.Text != want:
-		return fmt.Errorf("another text than the trace's: %w", errWrong)
+		return fmt.Errorf("the text differs from the trace's: %w", errWrong)
 	case want == "" && r.Keys == 0:
 		return fmt.Errorf("no key was checked: %w", errWrong)
 	case !(value > 0):

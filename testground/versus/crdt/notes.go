@@ -1,33 +1,27 @@
 package main
 
-// notes say how each row was measured, and what is not alike. They stand below the table.
-const notes = `- Each repetition is a process of its own, all sides in turn. It does the work for 0.3 s, once at least, to
-  warm up, and then for 0.3 s again, once at least; the median of the latter counts, which is kind to
-  compilers that learn: the last column is about the very first time. Texts are compared with the trace's, and
-  keys are looked up one by one: a row in which anything is missing fails.
-- p2pnode hashes and signs its commits. Automerge hashes its changes, and go-ds-crdt its blocks; nobody else
-  signs anything. "In memory" are edits in commits as large as they can be. "Signed, and on disk" is a
-  document of a node without network, with a window of 10 ms: up to 8,192 edits are not acknowledged yet, and
-  the time ends when all are in the synced database. The others keep nothing on disk. Each edit is a
-  transaction of its own (in Yjs ` + "`transact`, in Loro `commit`, in Automerge `change`" + `), and nobody
-  listens to updates.
-- To load, p2pnode reads the document from the database of a node that has just been opened; the others have
-  the bytes in memory: Loro a snapshot, Yjs an update in either encoding, Automerge what it saves.
-- Whole histories are, of p2pnode, a bundle as a peer sends it, of commits of 100 edits, in which every hash and
-  the signatures are checked; of Loro, one export of updates; of Yjs, one update, without deleted text; of
-  Automerge, what it saves. Of what two have typed at once, p2pnode has a commit for whatever one of them typed
-  before the other one saw it, with a signature wherever one follows the other.
-- Bytes are those of what was typed one transaction an edit; p2pnode's commits have 100 edits, except where it
-  says otherwise. In the database are keys and values. What Yjs saves is without deleted text.
-- Memory is what is in use after a garbage collection, beside what was in use before the document was loaded:
-  of p2pnode Go's HeapAlloc, of Yjs heapUsed and external (of which arrayBuffers are a part). Loro and Automerge
-  live in WebAssembly, of which only what the process takes more can be told, RSS, in steps of pages and more;
-  no goal is about them. Of libraries in Node.js it is a tenth of what ten documents take.
-- Commits are caught up with over a network in memory, in virtual time: round trips count, computing does not.
-  Each put was a commit. Both sides are connected; go-ds-crdt is handed the announcement of the head at once, and
-  fetches with boxo's bitswap; p2pnode pulls from the peer.
-- Puts are values of 64 bytes under new keys; each writer waits for one to be acknowledged before the next. Both
-  have go-ds-badger4 with the options of a node's state, synced or not, and go-ds-crdt its blocks in there too.
-  p2pnode signs each commit, and makes one of all that wait. Batches are go-ds-crdt's, each of 64 puts that
-  somebody has collected.
+// notes follow the table, and explain how each row was measured and where the libraries differ.
+const notes = `- Each repetition runs in its own process, with the libraries in turn. It repeats the work for 0.3 s to warm up and for 0.3 s
+  to measure, at least once each, and the median counts. That favours JIT compilers, so the last column compares first runs.
+  Texts are compared with the trace's and every key is looked up; a difference fails the row.
+- p2pnode hashes and signs its commits. Automerge hashes its changes and go-ds-crdt its blocks; no rival signs.
+  "In memory" uses the largest possible commits. "Signed, and on disk" is a document of an offline node with a window of
+  10 ms: up to 8,192 edits are unacknowledged, and the clock stops when all are in the synced database. The rivals write
+  nothing to disk. Each edit is one transaction (` + "`transact`" + ` in Yjs, ` + "`commit`" + ` in Loro, ` + "`change`" + ` in Automerge), without listeners.
+- To load, p2pnode reads the database of a newly opened node. The rivals have the bytes in memory: a Loro snapshot, a Yjs
+  update in either encoding, Automerge's saved form.
+- p2pnode's history is a bundle as a peer sends it, with commits of 100 edits; all hashes and signatures are checked.
+  Loro's is one export of updates, Yjs's one update without deleted text, and Automerge's its saved form. For concurrent edits,
+  p2pnode has a commit for each run that one author typed before the other saw it, signed wherever the author changes.
+- Sizes are of documents typed with one transaction per edit; p2pnode's commits have 100 edits unless stated. The database's
+  size counts keys and values. Yjs saves no deleted text.
+- Memory is the growth from loading the document, after a garbage collection: Go's HeapAlloc for p2pnode, and heapUsed plus
+  external (which includes arrayBuffers) for Yjs. Loro and Automerge run in WebAssembly, where only the growth of the RSS is
+  visible, in steps of a page or more; no goal refers to them. In Node.js the figure is a tenth of that for ten documents.
+- Catching up runs over an in-memory network in virtual time, so round trips count and computation does not. Each put was
+  one commit, and the peers are already connected. go-ds-crdt gets the head's announcement at once and fetches with boxo's
+  bitswap; p2pnode pulls from the peer.
+- Puts write 64 bytes under new keys, and each writer waits for its acknowledgement. Both use go-ds-badger4 with the options of
+  a node's state database, synced or not; go-ds-crdt keeps its blocks there too. p2pnode signs each commit, and groups
+  waiting puts into one. go-ds-crdt's batches hold 64 puts that the caller has collected.
 `

@@ -178,7 +178,7 @@ func putting(ctx context.Context, about, dir string) (r result, err error) {
 	case goDSCRDT:
 		k, err = openDatastore(store)
 	default:
-		err = fmt.Errorf("nobody is called %q", p.Who)
+		err = fmt.Errorf("no implementation %q", p.Who)
 	}
 	if err != nil {
 		return r, err

@@ -43,7 +43,7 @@ func (v *versus) rivals(task, trace string, value func(result) float64, names ..
 
 func (v *versus) apply(trace string) *measure {
 	return &measure{
-		name: "apply " + trace, what: "type " + trace + ", each edit a transaction", unit: "ms", text: v.trace(trace),
+		name: "apply " + trace, what: "type " + trace + ", one transaction per edit", unit: "ms", text: v.trace(trace),
 		ways: append([]way{
 			{ours, v.own("apply", v.trace(trace)), milliseconds},
 			{oursOnDisk, v.own("persist", v.trace(trace)), milliseconds},
@@ -66,7 +66,7 @@ func (v *versus) load(trace string) *measure {
 
 func (v *versus) history(trace string) *measure {
 	return &measure{
-		name: "history " + trace, what: "all history of " + trace + " into an empty document", unit: "ms", text: v.trace(trace),
+		name: "history " + trace, what: "import the history of " + trace + " into an empty document", unit: "ms", text: v.trace(trace),
 		ways: append([]way{{ours, v.own("history", v.trace(trace)), milliseconds}},
 			v.rivals("history", trace, milliseconds, loro, yjs, yjs2, automerge)...),
 		goals: []goal{{"", ours, loro, 0.5}},
@@ -75,7 +75,7 @@ func (v *versus) history(trace string) *measure {
 
 func (v *versus) merge() *measure {
 	return &measure{
-		name: "merge " + concurrent, what: "merge what two have typed at once", unit: "ms", text: v.trace(concurrent),
+		name: "merge " + concurrent, what: "merge two authors' concurrent edits", unit: "ms", text: v.trace(concurrent),
 		ways: append([]way{{ours, v.own("history", v.trace(concurrent)), milliseconds}},
 			v.rivals("history", concurrent, milliseconds, loro, yjs, yjs2)...),
 		goals: []goal{{"", ours, yjs, 2}, {"", ours, loro, 0.1}},
@@ -85,7 +85,7 @@ func (v *versus) merge() *measure {
 func (v *versus) bytes(trace string) *measure {
 	save := v.own("save", v.trace(trace))
 	return &measure{
-		name: "bytes " + trace, what: "bytes of " + trace + " with all history", unit: "kB", text: v.trace(trace), once: true,
+		name: "bytes " + trace, what: "bytes of " + trace + " with its history", unit: "kB", text: v.trace(trace), once: true,
 		ways: append([]way{
 			{ours, save, kilobytes},
 			{oursOnDisk, save, func(r result) float64 { return float64(r.Disk) / 1e3 }},
@@ -94,7 +94,7 @@ func (v *versus) bytes(trace string) *measure {
 		goals: []goal{
 			{"as one bundle", ours, automerge, 1.2},
 			{"in the database", oursOnDisk, automerge, 1.2},
-			{"each edit a commit, as one bundle", oursFine, automerge, 1.2},
+			{"one commit per edit, as one bundle", oursFine, automerge, 1.2},
 		},
 	}
 }

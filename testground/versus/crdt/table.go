@@ -123,7 +123,7 @@ func (m *measure) line(g goal) string {
 		strings.TrimSpace(rival+" "+m.samples.show(rival)), strings.Join(others, "; "), ratio(m.first))
 }
 
-const columns = "| What | p2pnode ÷ rival | Goal | Reached | Unit | p2pnode | Rival | Others | The first time, p2pnode ÷ rival |\n|---|--:|---|---|---|--:|--:|---|--:|\n"
+const columns = "| Measurement | p2pnode ÷ rival | Goal | Reached | Unit | p2pnode | Rival | Others | First run, p2pnode ÷ rival |\n|---|--:|---|---|---|--:|--:|---|--:|\n"
 
 // markdown is the whole report.
 func markdown(heading string, list []*measure) string {
@@ -134,7 +134,7 @@ func markdown(heading string, list []*measure) string {
 			b.WriteString(m.line(g))
 		}
 	}
-	b.WriteString("\nMedian (least–most). The ratio is that of the medians; where a rival has several ways, its best one counts.\n")
+	b.WriteString("\nMedian (minimum–maximum). The ratio is that of the medians; a rival's best variant counts.\n")
 	for _, m := range list {
 		if m.err != nil {
 			first, _, _ := strings.Cut(m.err.Error(), "\n")
@@ -155,7 +155,7 @@ func (v *versus) heading(ctx context.Context, only string) string {
 	if v.n < repetitionsMin {
 		few = fmt.Sprintf(" Fewer than %d repetitions: a trial, not a result.", repetitionsMin)
 	}
-	return fmt.Sprintf("# Documents, beside others\n\n%s, %d × %s, %s/%s, %s; %s. %s. Load before: %s. %d repetitions: `%s`.%s\n",
+	return fmt.Sprintf("# Documents compared with other CRDTs\n\n%s, %d × %s, %s/%s, %s; %s. %s. Load before: %s. %d repetitions: `%s`.%s\n",
 		time.Now().UTC().Format(time.DateOnly), runtime.NumCPU(), cpu(), runtime.GOOS, runtime.GOARCH, runtime.Version(),
 		v.nodeVersion(ctx), v.versions(), loadavg(), v.n, command, few)
 }

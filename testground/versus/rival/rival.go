@@ -1,12 +1,9 @@
-// Package rival seats other people's software in simulated networks: boxo's bitswap
-// as Kubo puts it together, and go-libp2p's DHT and gossipsub as they come. A script
-// that runs with our nodes runs with these, over the same lines.
+// Package rival runs other implementations in simulated networks, with the same scripts and links as
+// p2pnode: boxo's bitswap as Kubo assembles it, and stock kad-dht and gossipsub.
 //
-// It is no part of a node, and changes nothing in what it seats: no option is set to
-// be faster or slower than its users have it. Where a constructor asks for a value, it
-// gets Kubo's.
+// It tunes none of them. Where a constructor needs a value, it gets Kubo's.
 //
-// Invariant: when Close returns, no goroutine of a peer is left, as a bubble demands.
+// Invariant: no goroutine of a peer is left when Close returns, as synctest requires.
 //
 // Sources: Kubo v0.43, core/node and config.
 package rival
