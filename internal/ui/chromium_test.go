@@ -139,6 +139,12 @@ func (b *browser) see(selector, text string) {
 	})`, selector, text, (patience / 3).Milliseconds())
 }
 
+// until waits for a JavaScript condition.
+func (b *browser) until(condition string) {
+	b.t.Helper()
+	b.eval("new Promise((done) => setInterval(() => (%s) && done(), 50))", condition)
+}
+
 // input sends events of the given types to the middle of an element.
 func (b *browser) input(selector, method string, event object, types ...string) {
 	b.t.Helper()

@@ -22,20 +22,25 @@ type user struct {
 	*browser
 	node   *node.Node
 	server *httptest.Server
+	faults *faults
 	width  int
 	folder string
 }
 
-func newUser(t *testing.T, width int, scheme string) user {
-	u := user{browser: newBrowser(t), width: width, folder: t.TempDir()}
-	var err error
-	u.node, err = node.Open(t.Context(), node.Options{Repo: t.TempDir(), Network: "test", NoMDNS: true, Listen: []string{"/ip4/127.0.0.1/tcp/0"}})
+func newNode(t *testing.T) *node.Node {
+	n, err := node.Open(t.Context(), node.Options{Repo: t.TempDir(), Network: "test", NoMDNS: true, Listen: []string{"/ip4/127.0.0.1/tcp/0"}})
 	must(t, err)
-	t.Cleanup(func() { u.node.Close() })
+	t.Cleanup(func() { n.Close() })
+	return n
+}
+
+func newUser(t *testing.T, width int, scheme string) user {
+	u := user{browser: newBrowser(t), width: width, folder: t.TempDir(), node: newNode(t)}
 	page, err := ui.New(u.node, control.New(u.node, control.Options{Token: "token", Status: control.Status{Network: "test"}}), "token")
 	must(t, err)
 	t.Cleanup(page.Close)
-	u.server = httptest.NewServer(page)
+	u.faults = &faults{page: page, abandoned: make(chan struct{})}
+	u.server = httptest.NewServer(u.faults)
 	t.Cleanup(u.server.Close)
 	u.call("Emulation.setDeviceMetricsOverride", object{"width": width, "height": 800, "deviceScaleFactor": 1, "mobile": width < 500})
 	u.call("Emulation.setEmulatedMedia", object{"features": []object{{"name": "prefers-color-scheme", "value": scheme}}})
@@ -100,8 +105,12 @@ func TestPage(t *testing.T) {
 	sendFolder(t, desk, phone)
 	withdraw(t, phone, desk)
 	editTogether(t, desk, phone)
+	typeWithoutDaemon(desk)
+	chooseTerms(t, desk)
+	cancelUpload(t, phone)
+	waitAndRetry(t, desk, phone)
 	pinAndUnpin(t, phone)
-	desk.eval(`new Promise((done) => setInterval(() => /no peer is connected/i.test(document.querySelector("#health").innerText) || done(), 50))`)
+	desk.until(`!/no peer is connected/i.test(document.querySelector("#health").innerText)`)
 	desk.visit("node")
 	desk.see("#identity", desk.node.ID().String())
 	desk.see("#peers", "direct")
@@ -169,6 +178,7 @@ func withdraw(t *testing.T, from, to user) {
 	to.enter("#ticket", ticket[:60])
 	to.see("#receive .hint", "copy")
 	to.look("errors")
+	to.eval(`document.querySelector("#ticket").value = ""`)
 }
 
 func editTogether(t *testing.T, owner, guest user) {

@@ -1,0 +1,123 @@
+package ui_test
+
+import (
+	"bytes"
+	"fmt"
+	"io"
+	"net/http"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/p2pnode/p2pnode/node"
+)
+
+// stalledName is the name of an upload that the daemon never answers.
+const stalledName = "stalled.txt"
+
+// faults stands between the browser and the page's handler.
+type faults struct {
+	page      http.Handler
+	noSync    atomic.Bool   // the editor's requests get no answer
+	abandoned chan struct{} // closed when the browser gives up the stalled upload
+}
+
+func (f *faults) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+	body, _ := io.ReadAll(r.Body)
+	r.Body = io.NopCloser(bytes.NewReader(body))
+	internet := strings.Contains(r.URL.RawQuery+string(body), "internet=true")
+	switch {
+	case internet: // the node would dial the public bootstrappers
+		fmt.Fprintf(w, `{"type": "error", "message": "Internet ticket requested at %s"}`+"\n", r.URL.Path)
+	case r.URL.Query().Get("name") == stalledName:
+		<-r.Context().Done()
+		close(f.abandoned)
+	case r.URL.Path == "/ui/doc/sync" && f.noSync.Load():
+		panic(http.ErrAbortHandler)
+	default:
+		f.page.ServeHTTP(w, r)
+	}
+}
+
+// typeWithoutDaemon needs an open document.
+func typeWithoutDaemon(u user) {
+	u.faults.noSync.Store(true)
+	u.tabTo("textarea")
+	u.write("draft")
+	u.see("#saved", "Not saved")
+	u.see("#editor .hint", "stays in this tab")
+	u.look("not-saved")
+	u.faults.noSync.Store(false)
+	u.see("#saved", "Saved")
+	docs, err := u.node.Docs()
+	must(u.t, err)
+	if text, _, err := docs.Docs()[0].Get(u.t.Context(), "body"); !strings.Contains(fmt.Sprint(text), "draft") {
+		u.t.Errorf("the document has %q: %v", text, err)
+	}
+}
+
+// chooseTerms needs an open document.
+func chooseTerms(t *testing.T, u user) {
+	u.click("#doc-internet")
+	u.enter("#invite button", "")
+	u.see("#invite .error", "Internet ticket requested at /api/v1/doc/share")
+	u.visit("transfers")
+	u.click("#internet")
+	u.drop(file(t, "far.txt", []byte("far")))
+	u.see("#added .error", "Internet ticket requested at /api/v1/add")
+	u.click("#internet")
+
+	u.eval(`document.querySelector("#expires").value = "1h"`)
+	earliest := time.Now().Add(time.Hour - time.Second) // the expiry is in whole seconds
+	u.drop(file(t, "brief.txt", []byte("brief")))
+	u.ticket()
+	u.see("#shares li:first-child", "brief.txt")
+	u.look("terms")
+	if u.eval(`document.querySelector("#shares li").innerText.includes("never")`).(bool) {
+		t.Error("the list does not show the expiry")
+	}
+	for s, err := range u.node.Shares(t.Context()) {
+		must(t, err)
+		if inAnHour := s.Expires.After(earliest) && time.Until(s.Expires) <= time.Hour+time.Second; inAnHour != (s.Name == "brief.txt") {
+			t.Errorf("%s expires at %v", s.Name, s.Expires)
+		}
+	}
+}
+
+func cancelUpload(t *testing.T, u user) {
+	u.visit("transfers")
+	u.drop(file(t, stalledName, []byte("stalled")))
+	u.see("#added", "storing")
+	u.look("upload")
+	u.enter("#added [data-key=Cancel]", "")
+	u.until(`!document.querySelector("#added [data-key]")`)
+	select {
+	case <-u.faults.abandoned:
+	case <-time.After(patience):
+		t.Error("Cancel did not end the request")
+	}
+}
+
+func waitAndRetry(t *testing.T, provider, u user) {
+	gone := newNode(t)
+	var ticket string
+	_, err := gone.Add(t.Context(), strings.NewReader("gone"), node.AddOptions{Share: &node.ShareOptions{Name: "gone.txt"}, Ticket: func(s string) { ticket = s }})
+	must(t, err)
+	must(t, gone.Close())
+	u.enter("#ticket", ticket)
+	u.see("#downloads li:first-child", "Looking for the sender")
+
+	late, err := provider.node.Add(t.Context(), strings.NewReader("late"), node.AddOptions{OnlyHash: true})
+	must(t, err)
+	u.enter("#ticket", late.Cid.String())
+	u.see("#downloads li:first-child [data-key=Retry]", "")
+	u.look("waiting")
+	_, err = provider.node.Add(t.Context(), strings.NewReader("late"), node.AddOptions{})
+	must(t, err)
+	u.enter("#downloads li:first-child [data-key=Retry]", "")
+	u.see("#downloads li:first-child", "Ready to save")
+
+	u.enter("#downloads [data-key=Cancel]", "")
+	u.until(`!document.querySelector("#downloads").innerText.includes("gone.txt")`)
+}
