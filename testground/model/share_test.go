@@ -309,9 +309,18 @@ func interrupt(how ending) func(*member, *file) {
 		tree, err := openTree(ctx, m.node, f)
 		must(err, "get %s", f)
 		defer tree.Close()
-		go readTree(tree, len(f.data())-1) // it never sees the end; Close stops it
+		read := make(chan error, 1)
+		go func() { // it never sees the end; Close stops it
+			_, err := readTree(tree, len(f.data())-1)
+			read <- err
+		}()
 		for len(m.present(f)) == before || !m.hasNodes(f) {
 			must(ctx.Err(), "get the start of %s", f)
+			select {
+			case err := <-read:
+				must(err, "read the start of %s", f)
+			default:
+			}
 			m.settle()
 		}
 		time.Sleep(recordTime)
