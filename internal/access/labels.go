@@ -55,6 +55,8 @@ type Labels struct {
 
 	scanning sync.Mutex  // held while roots are walked
 	scanned  atomic.Bool // exposed is up to date
+	// unchecked means that Hide has labelled blocks since the last scan. A public root may have lost one of them.
+	unchecked atomic.Bool
 
 	shared sharedCache
 
@@ -162,7 +164,9 @@ func (l *Labels) Inherit(ctx context.Context, node cid.Cid, links []cid.Cid) {
 
 // Hide labels blocks that are about to be added here, unless they are stored. The labels are on disk when it returns.
 func (l *Labels) Hide(ctx context.Context, cids []cid.Cid) error {
-	l.Claim(ctx, Scope{}, cids...)
+	if l.Claim(ctx, Scope{}, cids...) {
+		l.unchecked.Store(true)
+	}
 	return l.Save(ctx)
 }
 

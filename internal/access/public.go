@@ -56,7 +56,7 @@ func (l *Labels) Protect(ctx context.Context, root cid.Cid) error {
 			fresh[hash] = struct{}{}
 		}
 	})
-	if err == nil && len(fresh) > 0 {
+	if err == nil && (len(fresh) > 0 || l.unchecked.Load()) {
 		l.scanning.Lock()
 		err = l.scan(ctx, fresh)
 		l.scanning.Unlock()
@@ -76,6 +76,7 @@ func (l *Labels) Protect(ctx context.Context, root cid.Cid) error {
 // scan walks all public roots, and then adds the fresh labels together with what it has found. It is called with
 // scanning held.
 func (l *Labels) scan(ctx context.Context, fresh map[string]struct{}) error {
+	l.unchecked.Store(false)
 	roots, err := l.o.Roots(ctx)
 	if err != nil {
 		return err

@@ -26,10 +26,13 @@ type Reader struct {
 	open    *lane // for public blocks, and those of legacy tickets
 	public  bool  // see PublicOnly
 	wary    sync.Once
+	repairs atomic.Bool             // see Repair
 	first   atomic.Pointer[cid.Cid] // see Begin
 
 	spareOnce sync.Once
 	spare     *lane // see spareFor
+
+	rootAudience chan audience // holds one value, and is empty while the network is asked; see rootIsPublic
 
 	mu     sync.Mutex // guards the following fields
 	lanes  map[access.Scope]*lane
@@ -42,6 +45,8 @@ type Reader struct {
 // exchange.Session.Observe.
 func (h *Holders) NewReader(ctx context.Context, observe func(peer.ID, cid.Cid, int)) *Reader {
 	r := &Reader{h: h, public: IsPublic(ctx), lanes: make(map[access.Scope]*lane), linked: make(map[string]route)}
+	r.rootAudience = make(chan audience, 1)
+	r.rootAudience <- audienceUnknown
 	r.newLane = func(t *held) *lane {
 		ctx, cancel := ctx, context.CancelFunc(nil)
 		if t != nil {
@@ -99,6 +104,7 @@ func (r *Reader) root() cid.Cid {
 
 // Repair notes that c is fetched on its own because it was lost, and so must be traced back to its ticket.
 func (r *Reader) Repair(ctx context.Context, c cid.Cid) {
+	r.repairs.Store(true)
 	private := r.h.o.Labels.Private(ctx, c)
 	if r.h.o.Labels.Exposed(c) {
 		return
@@ -160,14 +166,14 @@ func (r *Reader) laneFor(ctx context.Context, c cid.Cid) (*lane, error) {
 	if way.private {
 		t = r.h.ticketFor(ctx, way, c)
 	}
+	if t == nil && way.private && r.isWithin() && !r.rootIsPublic(ctx) {
+		return nil, &refusal{errors.New("a block of private content is missing, and this node has no ticket for it")}
+	}
 	r.mu.Lock()
 	l := r.open
 	switch {
 	case t != nil && t.Proof:
 		l = r.laneOf(t)
-	case t == nil && way.private && r.within:
-		r.mu.Unlock()
-		return nil, &refusal{errors.New("a block of private content is missing, and this node has no ticket for it")}
 	case way.private:
 		// The caller has named a block of which only a label is left, or a legacy share has it.
 		r.linked[string(c.Hash())] = route{}
@@ -178,6 +184,12 @@ func (r *Reader) laneFor(ctx context.Context, c cid.Cid) (*lane, error) {
 		r.h.o.Labels.RootChanged(ctx, c) // it may be the lost root of a pin
 	}
 	return l, nil
+}
+
+func (r *Reader) isWithin() bool {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return r.within
 }
 
 // laneOf returns the lane of a ticket. It is called with mu held.
