@@ -237,7 +237,7 @@ func (n *Node) Transfers() []exchange.Transfer {
 	if n.exchange == nil {
 		return nil
 	}
-	return n.exchange.Transfers()
+	return n.holders.Transfers()
 }
 
 // links are those of a block in any codec that is known.

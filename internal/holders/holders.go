@@ -68,12 +68,14 @@ type Holders struct {
 	grants    map[peer.ID]map[access.Scope]struct{} // the tickets that connected peers have proven
 	answering map[peer.ID]int                       // proofs that are being answered
 	lanes     map[*lane]struct{}                    // running fetches by ticket
+	stalled   map[*wait]struct{}                    // fetches that are reconnecting to their sources
 }
 
 // Open reads the received tickets from the state.
 func Open(ctx context.Context, o Options) (*Holders, error) {
 	h := &Holders{o: o, began: time.Now(), salt: rand.Text(), meetings: make(chan struct{}, meetingsMax), ring: newKeyring(),
-		grants: make(map[peer.ID]map[access.Scope]struct{}), answering: make(map[peer.ID]int), lanes: make(map[*lane]struct{})}
+		grants: make(map[peer.ID]map[access.Scope]struct{}), answering: make(map[peer.ID]int), lanes: make(map[*lane]struct{}),
+		stalled: make(map[*wait]struct{})}
 	if err := h.load(ctx); err != nil {
 		return nil, err
 	}

@@ -28,8 +28,9 @@ type lane struct {
 	wait   *wait // nil if the fetch fails when its sources are lost
 	done   <-chan struct{}
 	cancel context.CancelFunc
-	vetted atomic.Bool           // the issuer has answered, or had the time to
-	over   atomic.Pointer[error] // why the ticket is good no more
+	dag    atomic.Pointer[cid.Cid] // root that is fetched as a whole, if any
+	vetted atomic.Bool             // the issuer has answered, or had the time to
+	over   atomic.Pointer[error]   // why the ticket is good no more
 }
 
 // end fails the lane's fetches because its ticket is over.

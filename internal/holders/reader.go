@@ -301,6 +301,7 @@ func (r *Reader) FetchDAG(ctx context.Context, root cid.Cid, o exchange.FetchOpt
 	if t != nil && t.over() == nil {
 		r.h.meet(t, l.done)
 	}
+	l.dag.Store(&root)
 	l.FetchDAG(root, o)
 }
 

@@ -42,6 +42,7 @@ func (w *wait) moves(blocks, before int64) bool { return blocks != before || w.g
 
 // reconnect keeps the sources connected and searches for others, until the fetch moves again or ends.
 func (w *wait) reconnect(ctx context.Context, sources []peer.AddrInfo, blocks int64) {
+	defer w.h.listStalled(w)()
 	ctx, cancel := context.WithCancel(ctx)
 	var tasks sync.WaitGroup
 	defer tasks.Wait()
