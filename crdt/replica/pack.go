@@ -37,6 +37,7 @@ func (p *packer) pack(ctx context.Context, t store.Tip, ids []commit.ID) error {
 	if err != nil {
 		return err
 	}
+	sent := make(map[commit.ID]bool) // heads; most outlast a mark when a document has many writers
 	for _, m := range marks {
 		k, _ := slices.BinarySearch(numbers, m.End)
 		if k == 0 {
@@ -46,8 +47,11 @@ func (p *packer) pack(ctx context.Context, t store.Tip, ids []commit.ID) error {
 		if err != nil {
 			return err
 		}
-		if len(heads) == 0 {
+		if heads = slices.DeleteFunc(heads, func(h crdt.Head) bool { return sent[h.ID] }); len(heads) == 0 {
 			continue // the heads of a later mark prove these commits
+		}
+		for _, h := range heads {
+			sent[h.ID] = true
 		}
 		if err := p.section(ctx, heads, numbers[:k]); err != nil {
 			return err
