@@ -64,7 +64,7 @@ func (a *app) classify(err error) *control.Error {
 	if hint := misplacedTicket(a.args, &e); hint != "" {
 		e.Hint = hint
 	}
-	e.Message, e.Hint = a.asTyped(&e), a.forRepo(e.Hint)
+	e.Message, e.Hint = a.forRepo(a.asTyped(&e)), a.forRepo(e.Hint)
 	return &e
 }
 

@@ -54,13 +54,13 @@ func (a *app) asTyped(e *control.Error) string {
 	return strings.Replace(e.Message, "invalid "+e.Param, "invalid "+name, 1)
 }
 
-// forRepo adds the user's --repo to the commands that a hint or note names, so that they work when pasted.
+// forRepo adds the user's --repo to the commands that a message names, so that they work when pasted.
 // Semicolons separate clauses. A clause that is about another machine stays unchanged.
 func (a *app) forRepo(text string) string {
 	if a.repoFlag == "" || a.command == nil || !strings.Contains(text, "p2pnode ") {
 		return text
 	}
-	remote := regexp.MustCompile(`\b(ask|there|sender|operator|(a|another|that|the other) machine|on (that|the) peer)\b`)
+	remote := regexp.MustCompile(`\b(ask|there|sender|operator|(a|another|other|public|that) machine|on (that|the) peer)\b`)
 	clauses := strings.Split(text, ";")
 	for i, clause := range clauses {
 		if !remote.MatchString(clause) {
@@ -72,7 +72,10 @@ func (a *app) forRepo(text string) string {
 
 // addRepoFlag inserts --repo after each command in text whose result depends on the repo.
 func addRepoFlag(root *cobra.Command, text, repo string) string {
-	return regexp.MustCompile(`\bp2pnode( [a-z]+\b){1,2}( --repo| --help| TICKET)?`).ReplaceAllStringFunc(text, func(call string) string {
+	return regexp.MustCompile(`"?\bp2pnode( [a-z]+\b){1,2}( --repo| --help| TICKET)?`).ReplaceAllStringFunc(text, func(call string) string {
+		if call[0] == '"' { // the user's input, quoted by an error
+			return call
+		}
 		cmd, _, err := root.Find(strings.Fields(call)[1:])
 		if err != nil || cmd == root || cmd.Name() == "version" { // "a newer p2pnode version" is prose
 			return call

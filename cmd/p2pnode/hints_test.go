@@ -17,6 +17,8 @@ func TestHintsNameTheRepo(t *testing.T) {
 		"ask the sender to run p2pnode share; or p2pnode pin ls": "ask the sender to run p2pnode share; or p2pnode pin ls --repo r",
 		"to get it on another machine: p2pnode get p2pgetabc":    "",
 		"p2pnode restore --repo NEW FOLDER":                      "",
+		`parse path "p2pnode gc"`:                                "",
+		"a public machine that runs p2pnode daemon --relay":      "",
 		"see p2pnode gc --help":                                  "",
 		"use: p2pnode get TICKET":                                "",
 		"connect to a p2pnode peer":                              "",
