@@ -1,6 +1,7 @@
 package replica
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -8,20 +9,20 @@ import (
 
 	"github.com/libp2p/go-libp2p/core/peer"
 
+	"github.com/p2pnode/p2pnode/block"
 	"github.com/p2pnode/p2pnode/crdt/commit"
 	"github.com/p2pnode/p2pnode/crdt/internal/store"
 	"github.com/p2pnode/p2pnode/crdt/wire"
 	"github.com/p2pnode/p2pnode/internal/redial"
 )
 
-// Join takes part in the document of a ticket, under a name, or "": it connects to the ticket's
-// issuer, redeems the ticket, and pulls the document. A document that is here already keeps its name.
+// Join connects to a ticket's issuer, redeems the ticket, and pulls the document, which gets the
+// optional name. A document that the replica already has keeps its name.
 // Join waits for a busy issuer until ctx ends, for five minutes at most. While the issuer is away, the
 // document comes from any other member, and the ticket is kept and redeemed later: see Doc.TicketState.
 // With a context of node.WithWait, Join redials an issuer that is lost after it has answered.
 //
-// If Join fails, a document that was not here is not here afterwards either, unless part of it has
-// arrived; the error then says so.
+// A failed Join leaves no new document behind, unless part of it has arrived; the error then says so.
 func (r *Replica) Join(ctx context.Context, t Ticket, name string) (_ *Doc, err error) {
 	ctx, admitted, err := r.calls.Admit(ctx)
 	if err != nil {
@@ -29,7 +30,7 @@ func (r *Replica) Join(ctx context.Context, t Ticket, name string) (_ *Doc, err 
 	}
 	defer admitted.End(&err)
 	if t.Doc == (commit.ID{}) || t.Secret != nil && t.Peer.ID == "" {
-		return nil, fmt.Errorf("join document: no document or no issuer is named; ParseTicket and Share make tickets: %w", ErrTicket)
+		return nil, fmt.Errorf("join document: the ticket lacks a document or an issuer; get one from ParseTicket or Share: %w", ErrTicket)
 	}
 	d, err := r.join(ctx, t.clone(), name)
 	if ended := ctx.Err(); err != nil && ended != nil && !errors.Is(err, ended) {
@@ -44,7 +45,7 @@ func (r *Replica) join(ctx context.Context, t Ticket, name string) (*Doc, error)
 	}
 	d, err := r.vacancy(t.Doc, name)
 	if d != nil {
-		return d, d.join(ctx, t, d.present(ctx, t))
+		return d, d.join(ctx, t, d.present(ctx, t), false)
 	}
 	if err != nil && !errors.Is(err, errLeaving) {
 		return nil, fmt.Errorf("join document %s as %q: %w", t.Doc, HideTickets(name), err)
@@ -58,32 +59,48 @@ func (r *Replica) join(ctx context.Context, t Ticket, name string) (*Doc, error)
 	if err != nil {
 		return nil, err
 	}
-	if err = d.join(ctx, t, away); err == nil || !created {
+	if err = d.join(ctx, t, away, created); err == nil || !created {
 		return d, err
 	}
 	if r.dismissUnbegun(ctx, d); !d.forgotten() {
-		err = fmt.Errorf("%w; the document is here, but may be incomplete: join it again", err)
+		err = fmt.Errorf("%w; the local copy may be incomplete: open the ticket again", err)
 	}
 	return nil, err
 }
 
-// othersTime is how long to look for other holders of a document when a ticket's issuer is away.
-const othersTime = 30 * time.Second
+const (
+	// othersTime is how long to look for other members of a document when a ticket's issuer is away.
+	othersTime = 30 * time.Second
+	// pollTime is how often a Join checks whether their pull has ended: too short for a user to notice.
+	pollTime = 50 * time.Millisecond
+)
 
-// waitForOthers waits for the first commit from any peer in the topic. away is why the ticket's
-// issuer could not be reached.
-func (d *Doc) waitForOthers(ctx context.Context, away error) error {
-	ctx, cancel := context.WithTimeout(ctx, othersTime)
+// waitForOthers waits for the document from any peer in the topic; away is why the ticket's issuer did not supply it.
+// A new document needs one complete pull, which gets more time for as long as commits arrive.
+func (d *Doc) waitForOthers(ctx context.Context, away error, isNew bool) error {
+	first, cancel := context.WithTimeout(ctx, othersTime)
 	defer cancel()
-	if err := d.wait(ctx); err != nil {
-		return fmt.Errorf("%w; and nobody else was found who has it: %w", away, err)
+	if err := d.wait(first); err != nil {
+		return fmt.Errorf("%w; and no other member was found: %w", away, err)
+	}
+	for had, end := 0, (time.Time{}); isNew && d.supplied.Load() == 0; {
+		has, err := ask(ctx, d, func(s *state) int { return s.core.Len() })
+		if err != nil {
+			return err
+		}
+		if has != had {
+			had, end = has, time.Now().Add(othersTime)
+		}
+		if time.Now().After(end) || !redial.Sleep(ctx, pollTime) {
+			return fmt.Errorf("%w; and no other member has sent the rest: %w", away, cmp.Or(ctx.Err(), block.ErrNotFound))
+		}
 	}
 	return nil
 }
 
-// join gets the document once a ticket was presented. away is the error of that. An issuer who fails
+// join gets the document once a ticket was presented. away is the error of that. An issuer that fails
 // to send the document counts as away too.
-func (d *Doc) join(ctx context.Context, t Ticket, away error) error {
+func (d *Doc) join(ctx context.Context, t Ticket, away error, isNew bool) error {
 	if away == nil {
 		away = d.fetch(ctx, t.Peer)
 	}
@@ -95,7 +112,7 @@ func (d *Doc) join(ctx context.Context, t Ticket, away error) error {
 	case d.replica.hopeless(ctx, t, away):
 		return away
 	}
-	if err := d.waitForOthers(ctx, away); err != nil || t.Secret == nil {
+	if err := d.waitForOthers(ctx, away, isNew); err != nil || t.Secret == nil {
 		return err
 	}
 	return d.hold(ctx, t)
@@ -112,7 +129,7 @@ func isRefusal(err error) bool {
 	return errors.Is(err, ErrRedeemed) || errors.As(err, &answer) && answer.Status == wire.Unknown
 }
 
-// present connects to the peer that made a ticket, and redeems it. It waits for a busy peer for as
+// present connects to a ticket's issuer, and redeems it. It waits for a busy peer for as
 // long as the pulls that occupy it can take.
 func (d *Doc) present(ctx context.Context, t Ticket) error {
 	r := d.replica

@@ -4,12 +4,16 @@ import (
 	"bytes"
 	"context"
 	"errors"
+	"strings"
 	"testing"
 	"time"
+
+	"github.com/libp2p/go-libp2p/core/peer"
 
 	"github.com/p2pnode/p2pnode/crdt"
 	"github.com/p2pnode/p2pnode/crdt/commit"
 	"github.com/p2pnode/p2pnode/crdt/replica"
+	"github.com/p2pnode/p2pnode/crdt/wire"
 )
 
 func share(t *testing.T, l *lab, d *replica.Doc, role commit.Role) replica.Ticket {
@@ -205,6 +209,27 @@ func TestClosed(t *testing.T) {
 		}
 		if err := a.Close(); err != nil {
 			t.Errorf("close it again: %v", err)
+		}
+	})
+}
+
+// An issuer that stays connected and fails in the middle of its answer must not make a Join succeed.
+func TestJoinReportsPartialDocument(t *testing.T) {
+	inLab(t, func(l *lab) {
+		a, b := l.person(1, replica.Options{}), l.person(2, replica.Options{})
+		d := a.create("notes", writer(2))
+		blocks, heads := genesis(t, l, a, d)
+		_, withheld := made(t, 2, d.ID(), blocks, heads, set("k", 1))
+		var partial bytes.Buffer
+		w := wire.NewBundleWriter(&partial)
+		if err := errors.Join(w.Heads(heads), w.Block(blocks[0]), w.Heads([]crdt.Head{withheld}), w.Close()); err != nil {
+			t.Fatal(err)
+		}
+		issuer := l.host(3)
+		issuer.SetStreamHandler(wire.Protocol, answer(t, []byte{byte(wire.OK)}, partial.Bytes()))
+		ticket := replica.Ticket{Doc: d.ID(), Peer: peer.AddrInfo{ID: issuer.ID(), Addrs: issuer.Addrs()}}
+		if _, err := b.Join(l.ctx, ticket, "notes"); err == nil || !strings.Contains(err.Error(), "may be incomplete") {
+			t.Errorf("got %v, want an error about an incomplete copy", err)
 		}
 	})
 }
