@@ -100,8 +100,8 @@ func (e *NotFoundError) Remedy() string {
 	switch {
 	case e.namesProvider():
 		return e.cause().Remedy()
-	case e.Alone && cause.Of(e.Search).Remedy() != "":
-		return cause.Of(e.Search).Remedy()
+	case e.Alone && cause.Of(e.Search).DialRemedy() != "":
+		return cause.Of(e.Search).DialRemedy()
 	case e.Alone:
 		return "join a network with p2pnode peers connect MULTIADDR, or run p2pnode doctor"
 	case e.Reason.Phase == PhaseNoProviders:
