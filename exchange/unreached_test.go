@@ -38,7 +38,7 @@ func TestGoneReceiverDoesNotHideTheCause(t *testing.T) {
 		root := file(t, blockstore.NewMem(), 1, 1000, 1000)
 		issuer := peer.AddrInfo{ID: seed.ID(), Addrs: []ma.Multiaddr{place(w, seed)}}
 		x := w.run(h, exchange.Options{Finder: thenGone{issuer}})
-		if _, err := x.Session(w.ctx).Get(w.ctx, root); err == nil || !strings.Contains(err.Error(), "none of 2") || !strings.Contains(err.Error(), "hole punching failed") {
+		if _, err := x.Session(w.ctx).Get(w.ctx, root); err == nil || !strings.Contains(err.Error(), "none of 2") || !strings.Contains(err.Error(), "hole punching between the NAT routers failed") {
 			t.Errorf("got %v", err)
 		}
 	})
