@@ -91,7 +91,7 @@ func (a *app) writeFindings(list []node.Finding) error {
 		fmt.Fprintf(&text, "%-8s %-8s %s\n", f.State, f.Name, display(f.Found))
 		if !printed[f.Do] {
 			printed[f.Do] = true
-			fmt.Fprintf(&text, "%17s %s\n", "→", display(f.Do))
+			fmt.Fprintf(&text, "%17s %s\n", "→", display(a.forRepo(f.Do)))
 		}
 	}
 	_, err := io.WriteString(a.stdout, text.String())
