@@ -1,13 +1,10 @@
-// Package block holds the unit that everything else moves: bytes together with
-// the hash that names them.
+// Package block defines Block, a byte slice together with the CID that it hashes to.
 //
-// It is not a store and not a network; it only says what a block is and which
-// blocks are allowed to exist.
+// Use [New] to hash new data, and [Verify] to check untrusted data against a CID. [Getter] and [Putter] are the
+// interfaces to stores and networks.
 //
-// Invariant: a non-zero Block cannot exist unless its bytes hash to its CID.
-// New and Verify are the only ways to make one, so no code above this package
-// checks a hash: nothing unverified can be handed to it. Its bytes must never
-// be changed by whoever holds it.
+// Invariant: the bytes of a non-zero Block hash to its CID. Every constructor checks this, so higher layers never
+// verify a hash. Callers must not modify a block's bytes.
 package block
 
 import (
@@ -20,12 +17,11 @@ import (
 	"github.com/multiformats/go-multihash"
 )
 
-// Limits that hold for every block on every path into the system.
+// Limits that apply to every block.
 const (
-	// SizeMax is the largest block in bytes that bitswap peers accept
-	// (bitswap specification, "Block Sizes").
+	// SizeMax is the largest block in bytes that bitswap peers accept (bitswap specification, "Block Sizes").
 	SizeMax = 2 << 20
-	// CIDSizeMax is the longest binary CID in bytes that is read from a peer.
+	// CIDSizeMax is the longest binary CID in bytes that is accepted from a peer.
 	CIDSizeMax = 168
 	// IdentitySizeMax is the most data in bytes that an identity CID may inline.
 	IdentitySizeMax = 128
@@ -37,38 +33,36 @@ type Block struct {
 	data []byte
 }
 
-// Getter finds the block that c names.
+// Getter retrieves blocks by CID.
 //
-// The error is ErrNotFound (as errors.Is sees it) when the getter knows that it
-// cannot have the block; a getter that asks a network returns when ctx ends at
-// the latest. Implementations are safe for concurrent use.
+// The error matches ErrNotFound if the block is known to be unavailable. A getter that uses the network returns at
+// the latest when ctx ends. Implementations are safe for concurrent use.
 type Getter interface {
 	Get(ctx context.Context, c cid.Cid) (Block, error)
 }
 
-// Putter keeps blocks. When Put returns nil, every block is kept with the
-// durability that the implementation promises; on an error any subset may be.
+// Putter stores blocks. If Put returns nil, every block has the durability that the implementation guarantees; after
+// an error, any subset may be stored.
 type Putter interface {
 	Put(ctx context.Context, blocks ...Block) error
 }
 
-// Prefetcher is an optional companion of Getter: Prefetch says which blocks
-// Get will be asked for soon, nearest first. It returns at once and promises
-// nothing.
+// Prefetcher is an optional interface of a Getter. Prefetch hints which blocks Get will be called for, soonest first.
+// It does not block and guarantees nothing.
 type Prefetcher interface {
 	Prefetch(ctx context.Context, cids ...cid.Cid)
 }
 
-// Prefix says how a block is to be named: codec and hash function, as CIDv1,
-// or as CIDv0 where V0 is set (which fixes dag-pb and sha2-256).
+// Prefix selects the codec and hash function of a block's CID. The CID is version 1 unless V0 is set, which requires
+// dag-pb and sha2-256.
 type Prefix struct {
 	Codec uint64 // multicodec of the content, e.g. cid.Raw
 	Hash  uint64 // multihash code; 0 means sha2-256
 	V0    bool
 }
 
-// New names data, which the block then owns. It fails on data over SizeMax and
-// on hash functions that are not allowed.
+// New hashes data and returns a block that owns it. It fails if data exceeds SizeMax or the hash function is not
+// allowed.
 func New(data []byte, p Prefix) (Block, error) {
 	code := p.Hash
 	if code == 0 {
@@ -94,8 +88,7 @@ func New(data []byte, p Prefix) (Block, error) {
 	return Block{cid: cid.NewCidV1(p.Codec, mh), data: data}, nil
 }
 
-// Verify makes a block of c and data, which the block then owns, if data hashes
-// to c. It fails with a *MismatchError if it does not.
+// Verify returns a block that owns data if data hashes to c, and a *MismatchError if it does not.
 func Verify(c cid.Cid, data []byte) (Block, error) {
 	if len(data) > SizeMax {
 		return Block{}, &SizeError{Cid: c, Size: len(data), Max: SizeMax}
@@ -114,15 +107,14 @@ func Verify(c cid.Cid, data []byte) (Block, error) {
 	return Block{cid: c, data: data}, nil
 }
 
-// Check tells whether c is a name that a block may have: defined, short enough,
-// and of an allowed hash function. It is cheap and allocates nothing that a
-// stranger has not paid for, so decoders call it on every CID they read.
+// Check returns an error unless c is defined, within CIDSizeMax, and uses an allowed hash function. It is cheap and
+// safe on untrusted input, so decoders call it on every CID.
 func Check(c cid.Cid) error {
 	_, err := digestOf(c)
 	return err
 }
 
-// Inline returns the block that an identity CID carries inside itself.
+// Inline returns the block embedded in an identity CID.
 func Inline(c cid.Cid) (Block, bool) {
 	if !c.Defined() || c.Prefix().MhType != multihash.IDENTITY {
 		return Block{}, false
@@ -134,20 +126,19 @@ func Inline(c cid.Cid) (Block, bool) {
 	return Block{cid: c, data: d.Digest}, true
 }
 
-// Cid returns the name of the block.
+// Cid returns the block's CID.
 func (b Block) Cid() cid.Cid { return b.cid }
 
-// RawData returns the bytes of the block, which must not be changed. The name
-// is that of the IPFS libraries' Block interface, which Block satisfies.
+// RawData returns the block's bytes, which must not be modified. It implements the IPFS libraries' Block interface.
 func (b Block) RawData() []byte { return b.data }
 
-// Size returns the number of bytes.
+// Size returns the length in bytes.
 func (b Block) Size() int { return len(b.data) }
 
 // String returns the CID in brackets, for logs.
 func (b Block) String() string { return "[Block " + b.cid.String() + "]" }
 
-// Loggable satisfies the IPFS libraries' Block interface.
+// Loggable implements the IPFS libraries' Block interface.
 func (b Block) Loggable() map[string]any { return map[string]any{"block": b.cid.String()} }
 
 func digestOf(c cid.Cid) (*multihash.DecodedMultihash, error) {
@@ -167,9 +158,9 @@ func digestOf(c cid.Cid) (*multihash.DecodedMultihash, error) {
 	return d, nil
 }
 
-// Errors that callers decide on.
+// Errors to test with errors.Is.
 var (
-	// ErrNotFound is what a Getter returns for a block it does not have.
+	// ErrNotFound means that a Getter does not have the block.
 	ErrNotFound = errors.New("block not found")
 	// ErrHashFunction means a hash function, or a digest length, that is not allowed.
 	ErrHashFunction = errors.New("hash function not allowed")
@@ -179,7 +170,7 @@ var (
 	ErrUndefined = errors.New("undefined CID")
 )
 
-// NotFoundError is ErrNotFound with the block it is about.
+// NotFoundError is an ErrNotFound that names the block.
 type NotFoundError struct{ Cid cid.Cid }
 
 func (e *NotFoundError) Error() string { return "block " + e.Cid.String() + " not found" }
@@ -187,21 +178,20 @@ func (e *NotFoundError) Error() string { return "block " + e.Cid.String() + " no
 // Unwrap makes errors.Is(err, ErrNotFound) true.
 func (e *NotFoundError) Unwrap() error { return ErrNotFound }
 
-// NotFound satisfies the interface by which the IPFS libraries recognise a
-// missing block (go-ipld-format IsNotFound).
+// NotFound lets go-ipld-format's IsNotFound recognise the error.
 func (e *NotFoundError) NotFound() bool { return true }
 
-// MismatchError means bytes that do not hash to the CID they were given under.
+// MismatchError reports data that does not hash to its claimed CID.
 type MismatchError struct {
 	Cid  cid.Cid
-	Size int // bytes that were offered
+	Size int // length of the data
 }
 
 func (e *MismatchError) Error() string {
 	return fmt.Sprintf("verify %s: hash mismatch (%d bytes)", e.Cid, e.Size)
 }
 
-// SizeError means a block over the limit. Cid is undefined if it has no name yet.
+// SizeError reports a block over the size limit. Cid is undefined if it was not yet computed.
 type SizeError struct {
 	Cid       cid.Cid
 	Size, Max int // bytes

@@ -1,11 +1,9 @@
-// Package blockstore says what a store of blocks promises, and has the simplest
-// one, Mem.
+// Package blockstore defines the Store interface and an in-memory implementation, Mem.
 //
-// It is not durable storage (see blockstore/disk) and knows no network. Every
-// store must pass storetest.Run.
+// Use blockstore/disk for durable storage. Test a new implementation with storetest.Run. Stores never use the
+// network.
 //
-// Invariant: a store returns a block or an error, never bytes that do not hash
-// to the CID they were asked by.
+// Invariant: a store never returns bytes that do not hash to the requested CID.
 package blockstore
 
 import (
@@ -17,34 +15,29 @@ import (
 	"github.com/p2pnode/p2pnode/block"
 )
 
-// Store keeps blocks by their multihash: CIDs that differ only in version or
-// codec name the same bytes, and Get answers with the CID it was asked by.
+// Store stores blocks by multihash: CIDs that differ only in version or codec name the same bytes, and Get returns
+// the block under the requested CID.
 //
-// Identity CIDs carry their block inside themselves: Get and Size always answer
-// them, Put and Delete accept and ignore them, and All does not list them.
+// Identity CIDs embed their block: Get and Size always succeed for them, Put and Delete ignore them, and All omits
+// them.
 //
-// All methods are safe for concurrent use. They fail with the context's error
-// when it has ended, and on CIDs that block.Check refuses, except that Delete
-// ignores these.
+// All methods are safe for concurrent use. They fail with the context's error once it has ended, and on CIDs that
+// block.Check rejects, except that Delete ignores those.
 type Store interface {
-	// Get returns the block, or an error that is block.ErrNotFound.
+	// Get returns the block, or an error matching block.ErrNotFound.
 	block.Getter
 
-	// Put keeps all blocks. When it returns nil they are as durable as the
-	// store can make them. Blocks that are held already cost nothing.
+	// Put stores all blocks. When it returns nil, they are as durable as the store allows. Duplicates take no space.
 	block.Putter
 
-	// Size returns the number of bytes of a block without reading it, or an
-	// error that is block.ErrNotFound.
+	// Size returns a block's length without reading it, or an error matching block.ErrNotFound.
 	Size(ctx context.Context, c cid.Cid) (int, error)
 
-	// Delete forgets blocks; those that are not there are no error.
+	// Delete removes blocks. A missing block is not an error.
 	Delete(ctx context.Context, cids ...cid.Cid) error
 
-	// All yields the CID of every block that was there when the loop started
-	// and was not deleted since, in no order and under the CID that it was first
-	// put by. Blocks put meanwhile may or may not appear. The loop may call the
-	// store's other methods, Delete included. An error is yielded once, last, and means that the listing is
-	// not complete; without one it is.
+	// All yields, in no particular order, every block that was stored when the loop started and has not been deleted,
+	// under the CID of its first Put. Blocks added meanwhile may or may not appear. The loop may call any method,
+	// including Delete. The listing is complete unless it ends with an error, which is yielded once.
 	All(ctx context.Context) iter.Seq2[cid.Cid, error]
 }

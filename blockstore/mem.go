@@ -10,8 +10,8 @@ import (
 	"github.com/p2pnode/p2pnode/block"
 )
 
-// Mem keeps blocks in memory, without a limit: for tests, simulations and
-// short-lived nodes. The zero Mem is not usable; call NewMem.
+// Mem is an unbounded in-memory Store for tests, simulations and short-lived nodes. The zero Mem is not usable; call
+// NewMem.
 type Mem struct {
 	mu     sync.RWMutex // guards blocks
 	blocks map[string]block.Block
@@ -102,7 +102,7 @@ func (m *Mem) Delete(ctx context.Context, cids ...cid.Cid) error {
 	return nil
 }
 
-// All implements Store. It lists what is there when the loop starts.
+// All implements Store. It lists the blocks stored when the loop starts.
 func (m *Mem) All(ctx context.Context) iter.Seq2[cid.Cid, error] {
 	return func(yield func(cid.Cid, error) bool) {
 		m.mu.RLock()

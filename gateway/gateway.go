@@ -1,26 +1,19 @@
-// Package gateway serves content-addressed data over HTTP, read-only: files and
-// directories by path and by subdomain, verifiable blocks and CARs, IPNS
-// records and DNSLink sites.
+// Package gateway is a read-only IPFS HTTP gateway. It serves files and directories by path and by subdomain,
+// verifiable blocks and CARs, IPNS records and DNSLink sites.
 //
-// It is not a network and not a store: it asks a block.Getter and never learns
-// where a block came from. It is not a control API either; nothing it serves
-// changes state, and it must keep its own port so that content never shares an
-// origin with control.
+// Create the handler with [New], and serve it with [Listen] and [Server]. Blocks come from a block.Getter. No request
+// changes state. Give the gateway its own port, so that content never shares an origin with a control API.
 //
-// Invariant: a response that looks complete is complete. A block that cannot be
-// had before the first byte is a 504 that names the phase in which the search
-// ended; after the first byte the connection is broken, never ended politely.
+// Invariant: a response that looks complete is complete. A block that is unavailable before the first byte causes a
+// 504 that names the phase of the search; after the first byte, the connection is aborted.
 //
-// The HTTP semantics are those of boxo's gateway, held to the public
-// conformance suite. This package puts around it: a guard against requests that
-// a web page could forge (hosts.go, origin.go), a bound on the time and blocks that one
-// request may cost (fetch.go), a reader that keeps few of them in memory
-// (files.go), patience with slow clients (client.go), the ranges of RFC 9110
-// (ranges.go), pages for people (pages.go, listing.go), and a short way to the
-// answer of the most common request (quick.go).
+// The HTTP semantics are those of boxo's gateway, tested with the public conformance suite. This package adds
+// protection from DNS rebinding and forged requests (hosts.go, origin.go), time and block limits per request
+// (fetch.go), bounded read-ahead (files.go), idle timeouts for slow clients (client.go), RFC 9110 ranges (ranges.go),
+// HTML pages (pages.go, listing.go), and a fast path for the most common request (quick.go).
 //
-// Sources: https://specs.ipfs.tech/http-gateways/ (path, subdomain, trustless,
-// DNSLink, web-_redirects-file), IPIP-402, 412, 523, 524, 548; RFC 9110.
+// Sources: https://specs.ipfs.tech/http-gateways/ (path, subdomain, trustless, DNSLink, web-_redirects-file),
+// IPIP-402, 412, 523, 524, 548; RFC 9110.
 package gateway
 
 import (
@@ -64,45 +57,37 @@ const (
 	sandbox = "sandbox allow-downloads allow-forms allow-modals allow-popups allow-scripts"
 )
 
-// Names gets IPNS records. *dht.DHT has it.
+// Names looks up IPNS records. *dht.DHT implements it.
 type Names interface {
-	// GetValue returns the record that key, "/ipns/" and the binary name, leads
-	// to. It need not be valid: the gateway verifies what it is given.
+	// GetValue returns the record under key, which is "/ipns/" and the binary name. The gateway validates the record.
 	GetValue(ctx context.Context, key string) ([]byte, error)
 }
 
-// Resolver looks up DNS TXT records, for DNSLink. *net.Resolver has it.
+// Resolver looks up DNS TXT records for DNSLink. *net.Resolver implements it.
 type Resolver interface {
 	LookupTXT(ctx context.Context, name string) ([]string, error)
 }
 
-// Options say how to serve. The zero value serves localhost and the loopback
-// addresses, and resolves no IPNS names.
+// Options configure a gateway. The zero value serves localhost and loopback addresses, and resolves no IPNS names.
 type Options struct {
-	// Hosts are further names under which the gateway is reached, without port.
-	// A domain serves {cid}.ipfs.HOST and redirects paths there; an IP address
-	// serves paths. Requests for any other Host are refused.
+	// Hosts lists the gateway's additional host names, without port. A domain serves {cid}.ipfs.HOST and redirects
+	// paths there; an IP address serves paths. Requests for any other Host are refused.
 	Hosts []string
 
-	// PathHosts are further names that serve paths alone, for want of a DNS record
-	// for all names below them. "*" is every name, which gives up the guard against
-	// DNS rebinding.
+	// PathHosts lists additional names that serve only paths, for domains without wildcard DNS. "*" matches every
+	// name, which disables the DNS rebinding protection.
 	PathHosts []string
 
-	// LocalNetwork says that others on the network reach the gateway as well. It
-	// then also serves paths under every IP address, and under names that nobody
-	// outside of the network can have: without a dot, or in .local, .internal and
-	// .home.arpa.
+	// LocalNetwork is for a gateway that LAN clients reach. It also serves paths under every IP address and under
+	// LAN-only names: those without a dot, or in .local, .internal and .home.arpa.
 	LocalNetwork bool
 
-	// LocalhostInPlace lets localhost serve files where they are asked for. Only web
-	// pages, which need an origin of their own, are redirected to {cid}.ipfs.localhost.
-	// Default: every path is, as under Hosts.
+	// LocalhostInPlace makes localhost serve files without a redirect. Only web pages, which need their own origin,
+	// are redirected to {cid}.ipfs.localhost. Default: every path is, as under Hosts.
 	LocalhostInPlace bool
 
-	// Sites are domains whose DNSLink is served when they are the Host, as with
-	// a website that points its A record here. "*" serves every DNSLink domain,
-	// which gives up the guard against DNS rebinding.
+	// Sites lists domains whose DNSLink is served when they are the Host, as for a website whose A record points
+	// here. "*" serves every DNSLink domain, which disables the DNS rebinding protection.
 	Sites []string
 
 	// Names finds IPNS records. Nil: none are found.
@@ -111,31 +96,29 @@ type Options struct {
 	// DNS resolves DNSLink. Nil: the system's resolver.
 	DNS Resolver
 
-	// RetrievalTimeout is how long a request may go on without sending a byte,
-	// though its client would take it. Default 30 s.
+	// RetrievalTimeout is how long a request may wait for content while its client is ready to read. Default 30 s.
 	RetrievalTimeout time.Duration
 
-	// PauseMax is how long a client may take nothing. Default RetrievalTimeout if
-	// that is set, else RequestDurationMax: whoever pauses a film may go on.
+	// PauseMax is how long a client may stop reading. Default: RetrievalTimeout if set, else RequestDurationMax, so
+	// that a paused video can resume.
 	PauseMax time.Duration
 
-	// RequestDurationMax ends a request that is still running. Default 12 h.
+	// RequestDurationMax limits a request's total duration. Default 12 h.
 	RequestDurationMax time.Duration
 
-	// ConcurrencyMax is the number of requests served at once; more are told 429.
-	// Requests whose clients take nothing do not count. Default 128.
+	// ConcurrencyMax limits concurrent requests; further ones get status 429. Requests of paused clients do not
+	// count. Default 128.
 	ConcurrencyMax int
 
-	// StreamBlocksMax and StreamSizeMax bound what one CAR or TAR may carry, in
-	// blocks and in bytes, repeated blocks counted each time. Default 262,144
-	// and 64 GiB. A stream over the limit is broken off.
+	// StreamBlocksMax and StreamSizeMax limit the blocks and bytes of one CAR or TAR response, counting repeated
+	// blocks each time. Default 262,144 and 64 GiB. A stream over the limit is aborted.
 	StreamBlocksMax int
 	StreamSizeMax   int64
 
-	// Metrics is where the boxo gateway's metrics are registered. Nil: nowhere.
+	// Metrics registers the boxo gateway's metrics. Nil disables them.
 	Metrics prometheus.Registerer
 
-	// Logger hears of requests that could not be answered. Nil: nobody does.
+	// Logger receives failed requests. Nil discards them.
 	Logger *slog.Logger
 }
 
@@ -170,14 +153,15 @@ func (o Options) withDefaults() Options {
 	return o
 }
 
-// New makes the handler. source opens a session that may ask the network and
-// lives until ctx ends, one for each request that needs one; if it has a method
-// Phase() string, that tells what a request was waiting for when its time was
-// over; if it has Stream(root cid.Cid, whole bool), it is told of the file that is
-// read. local never asks the network, and answers alone where the client says
-// only-if-cached; if it has Hold(root cid.Cid) (release func()), the DAG that a
-// response reads is held until the response ends. Both get the context of the request,
-// for [FromOwner].
+// New returns the gateway's handler.
+//
+// source is called once for each request that needs a session, which may use the network and lives until ctx ends.
+// local never uses the network, and alone answers only-if-cached requests. Both receive the request's context, for
+// [FromOwner]. They may have these methods:
+//
+//	Phase() string                      // session: the wait to report on a timeout
+//	Stream(root cid.Cid, whole bool)    // session: receives the file being read
+//	Hold(root cid.Cid) (release func()) // local: holds a DAG until the response ends
 func New(source func(ctx context.Context) block.Getter, local block.Getter, o Options) (http.Handler, error) {
 	o = o.withDefaults()
 	hosts, err := newHosts(o)

@@ -72,7 +72,7 @@ func newHosts(o Options) (*hosts, error) {
 	return h, nil
 }
 
-// ParseHost returns a name, or an address, as requests have it, without the port that name may have.
+// ParseHost normalizes a domain or IP address to its form in requests, without a port.
 func ParseHost(name string) (string, error) {
 	host, err := asRequested(name)
 	if err != nil || host == "" || strings.ContainsAny(name, "*/, ") {

@@ -11,13 +11,13 @@ import (
 )
 
 const (
-	// AddrDefault is where Listen listens if it is not told.
+	// AddrDefault is the address that Listen uses if addr is empty.
 	AddrDefault = "127.0.0.1:8080"
 	// portsMax is the number of ports that Listen tries.
 	portsMax = 16
 )
 
-// Server serves h with the limits that no handler can set for itself.
+// Server returns a server for h, with the limits that a handler cannot set itself.
 func Server(h http.Handler) *http.Server {
 	return &http.Server{
 		Handler:           h,
@@ -29,13 +29,11 @@ func Server(h http.Handler) *http.Server {
 	}
 }
 
-// Listen listens on addr, "host:port", or on the next free port after it, up to
-// 16. Without a host it is the loopback address: whoever wants to be reached
-// from elsewhere must name the address, such as 0.0.0.0. The listener tells
-// where it ended up.
+// Listen listens on addr, "host:port", or on the next free port, trying 16 in all. An empty host means loopback; to
+// accept remote clients, name an address such as 0.0.0.0. The listener's Addr reports the port.
 func Listen(addr string) (net.Listener, error) { return listen(addr, portsMax) }
 
-// ListenFixed is Listen without the ports after it.
+// ListenFixed is like Listen, but tries only the given port.
 func ListenFixed(addr string) (net.Listener, error) { return listen(addr, 1) }
 
 func listen(addr string, ports uint64) (net.Listener, error) {

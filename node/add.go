@@ -17,37 +17,33 @@ import (
 
 var errAddEnded = errors.New("the add or import has ended: start another")
 
-// AddOptions says how to add. The zero value adds with the default profile and
-// pins.
+// AddOptions configure an add. The zero value uses the default profile and pins the root.
 type AddOptions struct {
-	// Profile decides chunk size, layout and CID version; the zero Profile
-	// means build.V1_2025.
+	// Profile selects chunk size, layout and CID version; the zero Profile means build.V1_2025.
 	Profile build.Profile
 
-	// NoPin leaves the root without a pin: the next collection may take it. Blocks that are here for
-	// tickets alone stay private.
+	// NoPin leaves the root unpinned, so garbage collection may remove it. Private blocks stay private.
 	NoPin bool
 
-	// Name is the name of the pin. If it is empty, an existing pin keeps its name.
+	// Name names the pin. If it is empty, an existing pin keeps its name.
 	Name string
 
-	// Share, if not nil, shares the root by a ticket in place of pinning and providing it.
+	// Share, if not nil, shares the root by ticket instead of pinning and providing it.
 	Share *ShareOptions
 
-	// Ticket, if not nil, gets the ticket that Commit issues on an online node. Node.Ticket may by then
-	// return that of another add.
+	// Ticket, if not nil, receives the ticket that Commit issues on an online node. Node.Ticket may already return
+	// that of a later add.
 	Ticket func(text string)
 
-	// OnlyHash computes CIDs and keeps nothing.
+	// OnlyHash computes CIDs and stores nothing.
 	OnlyHash bool
 
-	// Progress, if not nil, is told of bytes that have been read.
+	// Progress, if not nil, is called with each count of bytes read.
 	Progress func(bytes int)
 }
 
-// Adder adds files and directories by their paths. What it has written is safe
-// from collection until Commit or Abort, one of which must be called. Only
-// Abort may be called concurrently with other methods.
+// Adder adds files and directories by path. Its blocks are safe from garbage collection until Commit or Abort, one of
+// which must be called. Only Abort may be called concurrently with other methods.
 type Adder struct {
 	handle  *handle
 	node    *Node
@@ -118,8 +114,8 @@ func (a *Adder) noteRoot(path string, link *unixfs.Link, err *error) {
 	}
 }
 
-// File adds the bytes of r at path. The path "" makes the file the root. Mode
-// and mtime are kept in the DAG unless they are zero.
+// File adds the content of r at path. The path "" makes the file the root. A non-zero mode or mtime is stored in the
+// DAG.
 func (a *Adder) File(ctx context.Context, path string, r io.Reader, mode fs.FileMode, mtime time.Time) (link unixfs.Link, err error) {
 	defer a.noteRoot(path, &link, &err)
 	var end func(*error)
@@ -157,7 +153,7 @@ func (a *Adder) Symlink(ctx context.Context, path, target string, mtime time.Tim
 	return build.Symlink(ctx, a.put, target, o)
 }
 
-// Again adds at path what was added at from: a file or symlink that has two names.
+// Again adds at path the file or symlink that was added at from, as for a hard link.
 func (a *Adder) Again(path, from string) (unixfs.Link, error) {
 	if err := a.handle.enter(); err != nil {
 		return unixfs.Link{}, fmt.Errorf("link to %s: %w", from, err)
@@ -171,7 +167,7 @@ func (a *Adder) Again(path, from string) (unixfs.Link, error) {
 	return l, a.tree.Add(path, l)
 }
 
-// Remove takes back the file or symlink that was added at path, if there is one.
+// Remove drops the file or symlink that was added at path, if any.
 func (a *Adder) Remove(path string) {
 	if a.handle.enter() == nil {
 		defer a.handle.leave(nil)
@@ -179,8 +175,7 @@ func (a *Adder) Remove(path string) {
 	}
 }
 
-// Dir adds a directory, which needs it only if it is empty or has a mode or
-// mtime to keep.
+// Dir adds a directory. It is needed only for an empty directory, or to record a mode or mtime.
 func (a *Adder) Dir(path string, mode fs.FileMode, mtime time.Time) error {
 	if err := a.handle.enter(); err != nil {
 		return fmt.Errorf("add directory %s: %w", path, err)
@@ -189,9 +184,9 @@ func (a *Adder) Dir(path string, mode fs.FileMode, mtime time.Time) error {
 	return a.tree.Dir(path, mode, mtime)
 }
 
-// Commit builds the directories, tells visit of each, and returns the root.
-// When it returns without error, every block is on disk, then the pin, then the
-// order to provide the root. It fails if the last attempt to add the path "" did.
+// Commit builds the directories, calls visit for each, and returns the root. On success the blocks, the pin and the
+// request for a provider record are on disk, written in that order. It fails if the last attempt to add the path ""
+// failed.
 func (a *Adder) Commit(ctx context.Context, visit func(path string, l unixfs.Link)) (_ unixfs.Link, err error) {
 	defer a.Abort()
 	ctx, end, err := a.begin(ctx)
@@ -227,11 +222,11 @@ func (a *Adder) Commit(ctx context.Context, visit func(path string, l unixfs.Lin
 	return root, nil
 }
 
-// Abort gives up what was not committed; the blocks are garbage then. Running and later calls
-// fail. After Commit it does nothing.
+// Abort discards an uncommitted add; its blocks become garbage. Running and later calls fail. After Commit it does
+// nothing.
 func (a *Adder) Abort() { a.handle.close(errAddEnded) }
 
-// Add adds the bytes of r as a file.
+// Add adds the content of r as a file.
 func (n *Node) Add(ctx context.Context, r io.Reader, o AddOptions) (unixfs.Link, error) {
 	a := n.NewAdd(o)
 	defer a.Abort()

@@ -13,32 +13,32 @@ import (
 
 // Errors of backups.
 var (
-	// ErrNoFolder means that a node has no repo that could be copied.
+	// ErrNoFolder means that the node has no repo on disk to back up.
 	ErrNoFolder = errors.New("the node has no repo on disk")
-	// ErrNoBackup means a folder that holds something else than a backup.
+	// ErrNoBackup means a non-empty folder that holds no backup.
 	ErrNoBackup = backup.ErrNoBackup
-	// ErrSourceDamaged means that the repo that was backed up has damaged or missing blocks, roots or documents.
-	// A BackupFolder keeps the good copies that it had.
+	// ErrSourceDamaged means that the source repo has damaged or missing blocks, roots or documents. A BackupFolder
+	// keeps its earlier good copies.
 	ErrSourceDamaged = backup.ErrDamaged
-	// ErrBackupAhead means that the repo's state was emptied or rolled back since the backup, which stays as it was.
-	// After a Restore from the backup it can be continued.
+	// ErrBackupAhead means that the repo's state was emptied or rolled back after the backup, which is left
+	// unchanged. Backups can continue after a Restore from it.
 	ErrBackupAhead = backup.ErrAhead
 )
 
-// SavedSegment is a file of blocks as a backup has it.
+// SavedSegment describes a segment file in a backup.
 type SavedSegment struct {
 	Name     string    `json:"name"`
 	Size     int64     `json:"size"`     // bytes
 	Modified time.Time `json:"modified"` // in the repo
-	// Unchecked asks a backup not to read the repo's file. That is faster, and overlooks decay in it.
+	// Unchecked skips reading the repo's file, which is faster but misses corruption.
 	Unchecked bool `json:"unchecked,omitempty"`
 }
 
-// Backup writes a copy of the repo to w as a tar, while the node goes on: all blocks, and roots, documents and settings
-// as they are at one moment. Unpacked, it is a repo. The segments in have, which an earlier backup holds, are left out.
-// Nothing is compacted meanwhile.
+// Backup writes the running repo to w as a tar: all blocks, and a snapshot of roots, documents and settings. The
+// unpacked tar is a repo. The segments in have, which an earlier backup holds, are omitted. Compaction pauses
+// meanwhile.
 //
-// All blocks are hashed, also those in have. After ErrSourceDamaged the tar is whole all the same.
+// All blocks are verified, including those in have. The tar is complete even after ErrSourceDamaged.
 func (n *Node) Backup(ctx context.Context, w io.Writer, have []SavedSegment) (err error) {
 	ctx, call, err := n.life.Admit(ctx)
 	if err != nil {
@@ -60,7 +60,7 @@ func (n *Node) Backup(ctx context.Context, w io.Writer, have []SavedSegment) (er
 	return nil
 }
 
-// IsBackup reports whether dir is a backup. Open makes a repo of it for good, unless Options.ReadOnly is set.
+// IsBackup reports whether dir is a backup. Open permanently turns it into a repo, unless Options.ReadOnly is set.
 func IsBackup(dir string) bool { return repo.IsBackup(dir) }
 
 // reportBackupDecay has the next run into a backup repair the bad bytes that opening it has met.

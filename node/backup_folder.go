@@ -9,22 +9,23 @@ import (
 	"github.com/p2pnode/p2pnode/internal/lifetime"
 )
 
-// BackupFolder is a folder with a backup, which is a repo too. Opening it without Options.ReadOnly makes it one for good.
+// BackupFolder is a folder with a backup. Opening it as a node without Options.ReadOnly permanently turns it into a
+// repo.
 type BackupFolder struct{ folder *backup.Folder }
 
-// BackupResult counts what a backup has.
+// BackupResult describes a backup.
 type BackupResult struct {
-	Segments int   `json:"segments"` // files of blocks
-	Bytes    int64 `json:"bytes"`    // of them
-	New      int   `json:"new"`      // of them, which were copied this time
+	Segments int   `json:"segments"` // segment files
+	Bytes    int64 `json:"bytes"`    // their size
+	New      int   `json:"new"`      // segments copied by this run
 
 	Damaged    int  `json:"damaged,omitempty"`     // blocks that are damaged or missing in the repo
 	Lost       int  `json:"lost,omitempty"`        // blocks that the backup lacks too
-	KeyExposed bool `json:"key_exposed,omitempty"` // the file system keeps no permissions, so others can read the private key
+	KeyExposed bool `json:"key_exposed,omitempty"` // the file system has no permissions, so others can read the private key
 }
 
-// OpenBackup opens the folder of an older backup, or an empty one, which is made if it is missing. The error is
-// ErrNoBackup where there is anything else. It reads some of the backup, so that Have omits decayed segments.
+// OpenBackup opens an existing backup or an empty folder, which it creates if needed. Any other folder is
+// ErrNoBackup. It verifies part of the backup, so that Have omits corrupt segments.
 func OpenBackup(dir string) (*BackupFolder, error) {
 	folder, err := backup.Open(dir)
 	if err != nil {
@@ -33,7 +34,7 @@ func OpenBackup(dir string) (*BackupFolder, error) {
 	return &BackupFolder{folder}, nil
 }
 
-// Have lists the segments that need not come again.
+// Have lists the segments that Node.Backup can omit.
 func (b *BackupFolder) Have() (have []SavedSegment) {
 	if b.folder != nil {
 		for _, s := range b.folder.Have() {
@@ -43,8 +44,8 @@ func (b *BackupFolder) Have() (have []SavedSegment) {
 	return have
 }
 
-// Take reads what Node.Backup writes. Whenever it is interrupted, the backup that was there before still is.
-// With ErrSourceDamaged the backup is up to date, unless the result is zero. See also ErrBackupAhead.
+// Take updates the backup from the output of Node.Backup. An interruption leaves the previous backup intact. After
+// ErrSourceDamaged the backup is up to date, unless the result is zero. See also ErrBackupAhead.
 func (b *BackupFolder) Take(r io.Reader) (BackupResult, error) {
 	switch {
 	case b.folder == nil:

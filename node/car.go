@@ -18,8 +18,7 @@ import (
 	"github.com/p2pnode/p2pnode/unixfs/codec"
 )
 
-// ExportCAR writes the DAG below path to w as CARv1, in depth-first order, each
-// block once by each of its names.
+// ExportCAR writes the DAG below path to w as CARv1, in depth-first order, each block once per CID.
 func (n *Node) ExportCAR(ctx context.Context, path unixfs.Path, w io.Writer) (err error) {
 	if w == nil {
 		return fmt.Errorf("export %s: %w", path, ctxio.ErrNilWriter)

@@ -5,11 +5,11 @@ import (
 	"errors"
 )
 
-// ErrClosed is the error of a call that Close has cut short, or that comes after it.
+// ErrClosed is returned by a call that Close interrupts, or that starts after Close.
 var ErrClosed = errors.New("node is closed")
 
-// Close cancels running calls and waits for them, but not for their callbacks. It then ends
-// everything that Open started and gives the repo up. Later calls return what the first did.
+// Close cancels running calls and waits for them, but not for their callbacks. It then stops everything that Open
+// started and unlocks the repo. Later calls return the first call's result.
 func (n *Node) Close() error {
 	if n.life == nil {
 		return nil

@@ -1,26 +1,37 @@
-// Package node assembles a peer: it opens a repo, starts the protocols, and
-// introduces them to each other. It is the Go API of p2pnode: open a node, add
-// and get files, pin them, connect to peers.
+// Package node embeds a p2pnode peer in a Go program.
 //
-// It is not a protocol and holds no policy of one: retention, tickets, backups and the
-// doctor are inner packages, to which its methods forward. What it adds is the order of an
-// add (blocks are durable before the pin, the pin before the CID is returned).
+// Call [Open] to start a node and [Node.Close] to stop it. The zero [Options] keep everything in memory; set Repo to
+// store it on disk.
 //
-// Invariant: what a method has acknowledged survives the death of the process
-// and of the machine; and no block that is pinned or shared, or that a running call has
-// written or reads, is ever collected.
+//	n, err := node.Open(ctx, node.Options{Repo: dir})
+//	...
+//	defer n.Close()
+//	root, err := n.Add(ctx, r, node.AddOptions{})
+//
+// # Tasks
+//
+//   - Publish: [Node.Add] for a file, [Node.NewAdd] for a directory.
+//   - Fetch: [Node.OpenFile], [Node.Get], [Node.List], [Node.FS].
+//   - Share privately: AddOptions.Share and [Node.Ticket]; the receiver calls [Node.OpenTicket].
+//   - Keep or free content: [Node.Pin], [Node.Unpin], [Node.GC].
+//   - Edit CRDT documents: [Node.Docs], [Node.ShareDoc], [Node.JoinDoc].
+//   - Reach peers: [Node.Connect], [Node.Gossip], [Node.Doctor].
+//   - Protect data: [Node.Backup], [Node.Restore], [Node.Verify].
 //
 // # Contracts
 //
-// These hold for Node and for everything it hands out:
+// An acknowledged write survives a process crash and a power loss: blocks are durable before their pin, and the pin
+// before the CID is returned. Garbage collection never removes a block that is pinned or shared, or that a running
+// call has written or is reading.
 //
-//   - Close may be called at any time, from a callback or a loop body too. Running and later
-//     calls fail with ErrClosed, or the like of gossip and replica; methods that report state,
-//     such as Stats, go on working.
-//   - A slice that is passed in may be reused when the call returns, and one that is returned
-//     belongs to the caller. The bytes of a block.Block are shared and read-only.
-//   - A call returns when its context ends, even while its io.Reader or io.Writer blocks. A
-//     stream with deadlines, such as a net.Conn, is interrupted and left without a deadline. Of
-//     any other, one Read or Write stays pending until the stream unblocks or is closed.
-//   - A zero CID, path or peer ID, a nil stream and a zero Node, File or Adder are errors.
+// The following holds for Node and every value that it returns:
+//
+//   - Close may be called at any time, even from a callback or a loop body. Running and later calls fail with
+//     ErrClosed, or its equivalent in gossip and replica. Methods that report state, such as Stats, keep working.
+//   - A slice argument may be reused after the call, and a returned slice belongs to the caller. The bytes of a
+//     block.Block are shared and read-only.
+//   - A call returns when its context ends, even if its io.Reader or io.Writer blocks. A stream with deadlines,
+//     such as a net.Conn, is interrupted and left without a deadline. On any other stream, one Read or Write stays
+//     pending until it unblocks or is closed.
+//   - A zero CID, path or peer ID, a nil stream, and a zero Node, File or Adder cause errors.
 package node

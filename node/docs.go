@@ -17,7 +17,7 @@ import (
 	"github.com/p2pnode/p2pnode/internal/p2phost"
 )
 
-// ErrKeyType means that a node's key is not Ed25519, so that it cannot edit documents.
+// ErrKeyType means that the node's key is not Ed25519, which editing documents requires.
 var ErrKeyType = errors.New("key is not Ed25519")
 
 // Docs returns the node's documents. The error is ErrKeyType or ErrClosed.

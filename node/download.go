@@ -14,16 +14,15 @@ import (
 	"github.com/p2pnode/p2pnode/unixfs"
 )
 
-// ErrNoDownload means that a CID is not that of an unfinished download.
+// ErrNoDownload means that a CID has no unfinished download.
 var ErrNoDownload = download.ErrUnknown
 
-// Download is a Get or Pin that has fetched blocks and is not complete. These are safe from collection and
-// eviction for seven days after the last attempt, so that repeating the call fetches only the rest.
-// The latest 256 downloads are kept.
+// Download is an unfinished Get or Pin. Its blocks are safe from garbage collection and eviction for seven days after
+// the last attempt, so a retry fetches only the rest. The latest 256 downloads are kept.
 type Download struct {
 	Cid     cid.Cid   `json:"cid"`
-	Ref     string    `json:"ref"`   // as it was asked for: the CID, or a path that leads to it
-	Bytes   int64     `json:"bytes"` // of its blocks that are here
+	Ref     string    `json:"ref"`   // as requested: the CID, or a path to it
+	Bytes   int64     `json:"bytes"` // size of its stored blocks
 	Expires time.Time `json:"expires"`
 }
 
@@ -34,7 +33,7 @@ func (n *Node) openDownloads(ctx context.Context) (err error) {
 	return err
 }
 
-// Downloads yields the unfinished downloads, the oldest first.
+// Downloads yields the unfinished downloads, oldest first.
 func (n *Node) Downloads(ctx context.Context) iter.Seq2[Download, error] {
 	return admitted(ctx, n, func(ctx context.Context) iter.Seq2[Download, error] {
 		return func(yield func(Download, error) bool) {
@@ -53,8 +52,8 @@ func (n *Node) Downloads(ctx context.Context) iter.Seq2[Download, error] {
 	})
 }
 
-// RemoveDownload gives up an unfinished download; its blocks stay until they are collected or evicted. It does
-// not stop a running transfer. The error is ErrNoDownload if there is none.
+// RemoveDownload abandons an unfinished download; its blocks stay until they are collected or evicted. It does not
+// stop a running transfer. The error is ErrNoDownload if there is none.
 func (n *Node) RemoveDownload(ctx context.Context, root cid.Cid) (err error) {
 	ctx, call, err := n.life.Admit(ctx)
 	if err != nil {

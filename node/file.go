@@ -63,9 +63,8 @@ func (r reading) writeTo(src io.WriterTo, w io.Writer) (int64, error) {
 	return use(r, func() (int64, error) { return src.WriteTo(r.writer(w)) })
 }
 
-// Tree is a file or directory that is being fetched: read it like an
-// archive/tar.Reader. Close it when done; it is safe from collection until then.
-// Only Close and Progress may be called concurrently with other methods.
+// Tree is a file or directory being fetched, read like an archive/tar.Reader. It must be closed, and is safe from
+// garbage collection until then. Only Close and Progress may be called concurrently with other methods.
 type Tree struct {
 	*unixfs.Walker
 	r       reading
@@ -89,7 +88,7 @@ func (n *Node) Get(ctx context.Context, path unixfs.Path) (*Tree, error) {
 	return &Tree{Walker: w, r: r, attempt: attempt}, nil
 }
 
-// Next goes to the next entry, and returns io.EOF after the last.
+// Next advances to the next entry, and returns io.EOF after the last.
 func (t *Tree) Next() (*unixfs.Entry, error) {
 	e, err := use(t.r, t.Walker.Next)
 	switch err {
@@ -125,7 +124,7 @@ func (t *Tree) entryRead() {
 	}
 }
 
-// Progress reports how far the network part of the fetch is.
+// Progress reports the progress of the network transfer.
 func (t *Tree) Progress() exchange.Progress { return t.r.session.Progress() }
 
 // Close ends the fetch. Running and later calls fail with fs.ErrClosed; a second Close does nothing.
@@ -139,8 +138,7 @@ type File struct {
 	r reading
 }
 
-// OpenFile opens the file at path, to be read from the beginning to the end: what comes
-// next is fetched before it is asked for.
+// OpenFile opens the file at path for sequential reading, and prefetches its blocks.
 func (n *Node) OpenFile(ctx context.Context, path unixfs.Path) (*File, error) {
 	return n.open(ctx, path, exchange.FetchOptions{Sequential: true})
 }
@@ -190,7 +188,7 @@ func (f *File) Seek(offset int64, whence int) (int64, error) {
 	return use(f.r, func() (int64, error) { return f.File.Seek(offset, whence) })
 }
 
-// WriteTo writes everything from the current offset on to w.
+// WriteTo writes the rest of the file to w.
 func (f *File) WriteTo(w io.Writer) (int64, error) { return f.r.writeTo(f.File, w) }
 
 // LimitReadAhead bounds the bytes that are fetched ahead of Read and WriteTo. Default and
@@ -213,7 +211,7 @@ func (f *File) Link() unixfs.Link {
 // Size returns the size of the file in bytes.
 func (f *File) Size() int64 { return int64(f.Link().Size) }
 
-// Progress reports how far the network part of the fetch is.
+// Progress reports the progress of the network transfer.
 func (f *File) Progress() exchange.Progress { return f.r.session.Progress() }
 
 // Close ends the fetch. Running and later calls fail with fs.ErrClosed; a second Close does nothing.

@@ -15,17 +15,16 @@ import (
 	"github.com/p2pnode/p2pnode/unixfs"
 )
 
-// FS returns the directory root as a file system, for everything in Go that
-// reads one: templates, http.FileServerFS, fs.WalkDir, os.CopyFS. Missing blocks are
-// fetched when they are read. An open file or directory is safe from collection, with
-// everything below it, until it is closed; to keep the whole tree, pin it or use Session.Hold.
+// FS returns the directory root as a file system, for use with templates, http.FileServerFS, fs.WalkDir or os.CopyFS.
+// Missing blocks are fetched on demand. An open file or directory, with everything below it, is safe from garbage
+// collection until it is closed; to keep the whole tree, pin it or use Session.Hold.
 //
-// It implements fs.ReadLinkFS. Open and Stat follow symbolic links; a link that is absolute or
-// leads out of root counts as dangling.
+// It implements fs.ReadLinkFS. Open and Stat follow symbolic links; a link that is absolute or leaves root counts as
+// dangling.
 func (n *Node) FS(root cid.Cid) fs.FS { return n.FSContext(context.Background(), root) }
 
-// FSContext is like FS, but stops fetching when ctx ends. Calls that are waiting for the
-// network, reads of open files included, then fail with the error of ctx.
+// FSContext is like FS, but stops fetching when ctx ends. Calls that wait for the network, including reads of open
+// files, then fail with ctx's error.
 func (n *Node) FSContext(ctx context.Context, root cid.Cid) fs.FS {
 	return &tree{root: root, read: func() (context.Context, reading) { return n.read(ctx) }}
 }

@@ -7,32 +7,31 @@ import (
 	"github.com/p2pnode/p2pnode/internal/retain"
 )
 
-// Errors of collection and eviction that callers decide on.
+// Errors of garbage collection and eviction.
 var (
-	// ErrCollecting means that a collection runs already.
+	// ErrCollecting means that a garbage collection is already running.
 	ErrCollecting = retain.ErrCollecting
-	// ErrUnknownRoots means that a newer program has used the repo, and may keep blocks in a way that this
-	// one does not know. Nothing is collected or evicted.
+	// ErrUnknownRoots means that a newer version has used the repo and may have recorded an unknown kind of root.
+	// Nothing is collected or evicted.
 	ErrUnknownRoots = retain.ErrUnknownKind
 )
 
-// GCOptions says how to collect.
+// GCOptions configure GC.
 type GCOptions struct {
 	// DryRun counts garbage and deletes nothing.
 	DryRun bool
 }
 
-// GCResult counts what a collection found.
+// GCResult is the result of GC.
 type GCResult struct {
 	Kept    int   `json:"kept"`    // blocks
-	Removed int   `json:"removed"` // blocks; with DryRun those that would be
+	Removed int   `json:"removed"` // blocks; with DryRun, removable ones
 	Freed   int64 `json:"freed"`   // bytes in removed blocks
 }
 
-// GC removes the blocks that no pin, share or unfinished download reaches and no running call uses.
-// Reads and adds go on meanwhile. It removes nothing at all when it cannot prove the set
-// of pins complete (ErrPinsDamaged) or cannot read an inner block of a pinned
-// DAG, because then it does not know what is garbage.
+// GC removes the blocks that no pin, share or unfinished download reaches and no running call uses. Reads and adds
+// continue meanwhile. It removes nothing if it cannot prove the pin set complete (ErrPinsDamaged) or cannot read an
+// inner block of a pinned DAG, since garbage is then unknown.
 func (n *Node) GC(ctx context.Context, o GCOptions) (_ GCResult, err error) {
 	ctx, call, err := n.life.Admit(ctx)
 	if err != nil {

@@ -21,9 +21,8 @@ import (
 	"github.com/p2pnode/p2pnode/unixfs/codec"
 )
 
-// Session is one fetch, which may be of many blocks that belong together: the
-// store answers first, then the network, where peers that had one block are
-// asked first for the next. It lives until the context it was made with ends.
+// Session fetches related blocks: from the store first, then from the network, preferring peers that had earlier
+// blocks. It lives until its context ends.
 type Session struct {
 	life    *lifetime.Lifetime // of the node
 	store   *retain.Store
@@ -58,8 +57,7 @@ func (n *Node) Session(ctx context.Context) *Session {
 	return s
 }
 
-// Get returns the block. A block that the store had and found damaged is
-// fetched again, like one that it never had.
+// Get returns the block. A corrupt stored block is fetched again like a missing one.
 func (s *Session) Get(ctx context.Context, c cid.Cid) (_ block.Block, err error) {
 	if !c.Defined() {
 		return block.Block{}, fmt.Errorf("get block: %w", block.ErrUndefined)
@@ -102,8 +100,8 @@ func (s *Session) hides(ctx context.Context, c cid.Cid) bool {
 	return (s.public || s.network == nil && holders.IsPublic(ctx)) && s.holders.Hides(ctx, c)
 }
 
-// FetchDAG says that Get will be asked for the DAG below root. Once a block is missing, the DAG is
-// fetched as a whole instead of block by block. A session fetches one DAG this way, the first.
+// FetchDAG declares that Get will be called for the DAG below root. At the first missing block, the DAG is fetched as
+// a whole instead of block by block. Only a session's first DAG is fetched this way.
 func (s *Session) FetchDAG(root cid.Cid, o exchange.FetchOptions) {
 	if !root.Defined() {
 		return // Get reports it
@@ -113,9 +111,8 @@ func (s *Session) FetchDAG(root cid.Cid, o exchange.FetchOptions) {
 	s.dag.Store(&dag{root, o})
 }
 
-// Hold protects the blocks below root, those that are here and those that arrive, from
-// collection and eviction until release is called. It fetches nothing. Files and trees hold
-// their blocks by themselves.
+// Hold protects the present and future blocks below root from garbage collection and eviction until release is
+// called. It fetches nothing. File and Tree hold their own blocks.
 func (s *Session) Hold(root cid.Cid) (release func()) {
 	if s.store == nil {
 		return func() {}
@@ -138,7 +135,7 @@ func (s *Session) begins(c cid.Cid) {
 	}
 }
 
-// Stream is FetchDAG for a file that is read: all of it from the beginning, or parts.
+// Stream is FetchDAG for a file that is read whole from the start, or in parts.
 func (s *Session) Stream(root cid.Cid, whole bool) {
 	s.FetchDAG(root, exchange.FetchOptions{Sequential: whole, OnDemand: !whole})
 }
@@ -150,7 +147,7 @@ func (s *Session) fetchDAG(ctx context.Context) {
 	}
 }
 
-// Prefetch says what Get will be asked for; see block.Prefetcher.
+// Prefetch implements block.Prefetcher.
 func (s *Session) Prefetch(ctx context.Context, cids ...cid.Cid) {
 	if s.network == nil {
 		return
@@ -173,7 +170,7 @@ func (s *Session) Prefetch(ctx context.Context, cids ...cid.Cid) {
 	}
 }
 
-// Progress reports how far the network part of the fetch is.
+// Progress reports the progress of the network transfer.
 func (s *Session) Progress() exchange.Progress {
 	if s == nil || s.network == nil {
 		return exchange.Progress{}
@@ -189,7 +186,7 @@ func (s *Session) flush(ctx context.Context) error {
 	return s.network.Flush(ctx)
 }
 
-// Local is a Getter that never asks the network. It is a *Session.
+// Local returns a Getter that never uses the network. It is a *Session.
 func (n *Node) Local() block.Getter {
 	return &Session{life: n.life, store: n.store, holders: n.holders}
 }
@@ -232,7 +229,7 @@ func (n *Node) flush(ctx context.Context) error {
 	return n.exchange.Flush(ctx)
 }
 
-// Transfers lists what is being fetched from the network, for any caller.
+// Transfers lists the running network fetches of all callers.
 func (n *Node) Transfers() []exchange.Transfer {
 	if n.exchange == nil {
 		return nil

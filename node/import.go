@@ -16,15 +16,13 @@ import (
 	"github.com/p2pnode/p2pnode/unixfs"
 )
 
-// ErrCAR means an archive that is cut off, malformed or holds a block that does
-// not hash to its CID.
+// ErrCAR means an archive that is truncated, malformed or holds a block that does not hash to its CID.
 var ErrCAR = errors.New("bad CAR")
 
-// ImportCAR stores the blocks of a CARv1 or CARv2 and pins its roots, which
-// must be complete with what the node already has. Nothing of it is pinned on
-// an error, or if no root CanBePinned; what was stored is then garbage. A block whose hash
-// function is not allowed is left out: that is an error only if a root needs it, or if there is
-// none to tell. For an archive in several parts, see NewImport.
+// ImportCAR stores the blocks of a CARv1 or CARv2 and pins its roots, which must be complete together with the stored
+// blocks. After an error, or if no root CanBePinned, nothing is pinned and the blocks are garbage. A block with a
+// disallowed hash function is skipped; that is an error only if a root needs it or no root can be pinned. For a
+// multi-part archive, see NewImport.
 func (n *Node) ImportCAR(ctx context.Context, r io.Reader) ([]cid.Cid, error) {
 	im := n.NewImport()
 	defer im.Close()
@@ -35,23 +33,22 @@ func (n *Node) ImportCAR(ctx context.Context, r io.Reader) ([]cid.Cid, error) {
 	return roots, im.Pin(ctx, roots)
 }
 
-// CanBePinned reports whether a pin of root keeps anything: an archive that has no root
-// names an empty block that is inside its own name.
+// CanBePinned reports whether pinning root keeps anything. It is false for an undefined CID and a raw identity CID,
+// the placeholder of rootless archives.
 func CanBePinned(root cid.Cid) bool {
 	_, inline := block.Inline(root)
 	return root.Defined() && (!inline || root.Type() != cid.Raw)
 }
 
-// Importer imports DAGs that are spread over several archives: Add each, then Pin their roots.
-// The blocks are safe from collection until Close, which must be called. Only Close may be
-// called concurrently with other methods.
+// Importer imports DAGs that span several archives: Add each, then Pin their roots. The blocks are safe from garbage
+// collection until Close, which must be called. Only Close may be called concurrently with other methods.
 type Importer struct{ add Adder }
 
 // NewImport starts an import.
 func (n *Node) NewImport() *Importer { return &Importer{*n.NewAdd(AddOptions{})} }
 
-// Add stores the blocks of a CARv1 or CARv2, and returns the roots that it names. After ErrCAR
-// the import can go on with other archives.
+// Add stores the blocks of a CARv1 or CARv2 and returns its roots. After ErrCAR the import can continue with other
+// archives.
 func (im *Importer) Add(ctx context.Context, r io.Reader) (_ []cid.Cid, err error) {
 	if r == nil {
 		return nil, fmt.Errorf("import: %w", ctxio.ErrNilReader)
@@ -103,8 +100,8 @@ func (im *Importer) store(ctx context.Context, r io.Reader) ([]cid.Cid, error) {
 	}
 }
 
-// Pin pins those of roots that CanBePinned; an existing pin keeps its name. It asks no peer: if
-// a root is not complete here, the error is ErrCAR and none is pinned.
+// Pin pins the roots that CanBePinned; an existing pin keeps its name. It fetches nothing: if a root is incomplete,
+// the error is ErrCAR and none is pinned.
 func (im *Importer) Pin(ctx context.Context, roots []cid.Cid) (err error) {
 	ctx, end, err := im.add.begin(ctx)
 	if err != nil {
@@ -139,5 +136,5 @@ func (im *Importer) Pin(ctx context.Context, roots []cid.Cid) (err error) {
 	return nil
 }
 
-// Close ends the import; blocks that no pin reaches are garbage then. A second Close does nothing.
+// Close ends the import; unpinned blocks become garbage. A second Close does nothing.
 func (im *Importer) Close() error { im.add.Abort(); return nil }

@@ -19,7 +19,7 @@ import (
 	"github.com/p2pnode/p2pnode/internal/tracing"
 )
 
-// ErrOffline is returned by what needs the network on a node without one.
+// ErrOffline is returned by calls that need the network on an offline node.
 var ErrOffline = errors.New("node is offline")
 
 // Node is a running peer. Its methods are safe for concurrent use.
@@ -48,8 +48,7 @@ type Node struct {
 	closeErr  error
 }
 
-// Open opens the node that o describes. It runs until Close; ctx bounds the
-// opening only.
+// Open starts a node, which runs until Close; ctx bounds only the opening.
 func Open(ctx context.Context, o Options) (_ *Node, err error) {
 	o = o.withDefaults()
 	n := &Node{life: new(lifetime.Lifetime), log: o.Logger}

@@ -13,118 +13,114 @@ import (
 	"github.com/p2pnode/p2pnode/blockstore"
 )
 
-// DefaultNetwork is the network that a node joins when none is named.
+// DefaultNetwork is the network that a node joins by default.
 const DefaultNetwork = "p2pnode"
 
-// StorageMaxMin is the lowest StorageMax: of less, most would be kept free for the index.
+// StorageMaxMin is the lowest StorageMax; below it, the index's reserve would dominate.
 const StorageMaxMin = 256e6
 
-// Options says what a node is made of. The zero value is a node that keeps
-// everything in memory, listens on free ports of all interfaces and joins
-// DefaultNetwork.
+// Options configure a node. The zero value keeps everything in memory, listens on free ports of all interfaces and
+// joins DefaultNetwork.
 type Options struct {
-	// Repo is the folder that holds the node's key, blocks and state; it is
-	// made if it is missing. Empty means memory: nothing outlives Close.
+	// Repo is the folder for the node's key, blocks and state; it is created if missing. Empty means in memory:
+	// nothing outlives Close.
 	Repo string
 
-	// RebuildIndex makes the index of the block store anew from the segments
-	// before it is opened: the cure for disk.ErrIndex.
+	// RebuildIndex rebuilds the block store's index from its segments before opening it, which repairs disk.ErrIndex.
 	RebuildIndex bool
 
-	// ReadOnly opens an existing repo without changing it, so that a backup stays one. Writes fail with
-	// ErrReadOnly, and RebuildIndex has no effect.
+	// ReadOnly opens an existing repo or backup without changing it. Writes fail with ErrReadOnly, and RebuildIndex
+	// has no effect.
 	ReadOnly bool
 
-	// Offline opens the repo alone: no host, no network, no listening.
+	// Offline opens only the repo, without a libp2p host or network.
 	Offline bool
 
 	// Network is the name of the network; empty means DefaultNetwork, "ipfs"
 	// the public IPFS network. Nodes of different networks do not see each other.
 	Network string
 
-	// Listen holds the multiaddrs to listen on; nil means TCP and QUIC on all
-	// interfaces, port 4101 if it is free and any other if not. A list that is empty and
-	// not nil has the node listen on nothing. The error is ErrPortTaken when another program,
-	// or node, has a port.
+	// Listen holds the multiaddrs to listen on. Nil means TCP and QUIC on all interfaces: on port 4101 if Repo is set
+	// and the port is free, else on any port. An empty non-nil list disables listening. The error is ErrPortTaken if
+	// a port is in use.
 	Listen []string
 
-	// Bootstrap holds multiaddrs, with /p2p/ID, of peers to join the network by.
+	// Bootstrap holds the multiaddrs, with /p2p/ID, of bootstrap peers.
 	Bootstrap []string
 
-	// NoMDNS turns off looking for peers on the local network.
+	// NoMDNS disables peer discovery on the local network.
 	NoMDNS bool
 
-	// NoNATTraversal keeps the node from having itself reached through its router: it then keeps no
-	// place with a relay and punches no holes, and whoever cannot dial it does not reach it.
+	// NoNATTraversal disables relay reservations and hole punching, so only peers that can dial the node directly
+	// reach it.
 	NoNATTraversal bool
 
-	// Relay has the node carry connections for peers of its network that sit behind routers. It needs
-	// an address that they can dial.
+	// Relay makes the node a circuit relay for peers of its network that are behind NAT. It needs an address that
+	// they can dial.
 	Relay bool
 
 	// RelayPolicy holds a relay's allow-list and rates; the zero value serves the whole network at the
 	// default rates. SetRelayPolicy changes it.
 	RelayPolicy RelayPolicy
 
-	// Announce holds multiaddrs that others are told beside those which the node finds itself: of a
-	// port that a router forwards, or of a machine whose public address is not its own.
+	// Announce holds multiaddrs to advertise besides the detected ones, such as a forwarded port or the public
+	// address of a 1:1 NAT.
 	Announce []string
 
-	// PortMapping has the node ask its router to forward a port to it, by UPnP or NAT-PMP.
+	// PortMapping asks the router to forward a port, by UPnP or NAT-PMP.
 	PortMapping bool
 
-	// Internet has the holders of every ticket that this node issues meet through the public IPFS
-	// network, which is used for relays and the ticket's rendezvous key only. It is refused with a PSK.
+	// Internet makes the holders of this node's tickets meet through the public IPFS network, which is used only for
+	// relays and the ticket's rendezvous key. It cannot be combined with PSK.
 	Internet bool
 
-	// NoSwarm has the node speak bitswap alone, as other software does, and not the swarm
-	// protocol beside it: DAGs are fetched and served block by block.
+	// NoSwarm disables the swarm protocol. The node then speaks only bitswap, as other software does, and transfers
+	// DAGs block by block.
 	NoSwarm bool
 
 	// PSK is the pre-shared key (32 bytes) of a private network; it restricts
 	// the node to TCP and WebSocket, because QUIC cannot carry it.
 	PSK []byte
 
-	// Limits bound the bytes per second of blocks to and from peers that are not on the
-	// same network, together with all that a relay forwards; the zero value is unlimited. SetLimits changes them.
+	// Limits cap the bandwidth of blocks to and from peers outside the local network, including relayed traffic. The
+	// zero value is unlimited. SetLimits changes them.
 	Limits Limits
 
-	// Host is used instead of making one; Close leaves it open. Listen, PSK
-	// and Libp2p are then ignored.
+	// Host replaces the host that Open would create; Close leaves it open. Listen, PSK and Libp2p are then ignored.
 	Host host.Host
 
-	// Libp2p holds further options for the host that Open makes. Those that set
-	// the identity, the connection manager or the resource manager replace ours.
+	// Libp2p holds extra options for the host that Open creates. An identity, connection manager or resource manager
+	// replaces the default.
 	Libp2p []libp2p.Option
 
-	// Store is used instead of the repo's block store; Close leaves it open.
+	// Store replaces the repo's block store; Close leaves it open.
 	Store blockstore.Store
 
-	// State is used instead of the repo's database of pins, provider journal
-	// and settings; Close leaves it open. Its batches must be atomic.
+	// State replaces the repo's database of pins, provider journal and settings; Close leaves it open. Its batches
+	// must be atomic.
 	State datastore.Batching
 
-	// StorageMax is how many bytes the repo's blocks may take on disk, StorageMaxMin at least. When they
-	// do, what nobody has pinned makes room, the least recently used first; where all is pinned, adds
-	// fail with disk.ErrLimit. 0 means that what is pinned may fill the disk, and the rest a tenth of it.
+	// StorageMax limits the bytes of blocks on disk, and is at least StorageMaxMin. At the limit, the least recently
+	// used unpinned blocks are evicted; if all are pinned, adds fail with disk.ErrLimit. With 0, pinned blocks may
+	// fill the disk, and unpinned ones a tenth of it.
 	StorageMax int64
 
 	// CacheSizeMax bounds the verified blocks kept in memory, in bytes;
 	// 0 means 32 MiB.
 	CacheSizeMax int64
 
-	// DocWindow is for how long edits of a document wait for others, to become one commit with
-	// them, which one Undo takes back. Each Update takes so much longer; with 0 each is a commit.
+	// DocWindow is how long a document edit waits for others to share its commit, which one Undo reverts. Each Update
+	// takes that much longer; with 0, each is a commit.
 	DocWindow time.Duration
 
-	// Logger gets what an operator may want to know; nil discards it.
+	// Logger receives the node's log; nil discards it.
 	Logger *slog.Logger
 
 	// TracerProvider records spans for adds and fetches whose context has a sampled
 	// span; nil turns tracing off. See docs/traces.md.
 	TracerProvider trace.TracerProvider
 
-	// TracePeers holds the IDs of the peers that traces extend to and from, or "*" for all.
+	// TracePeers holds the IDs of the peers that share traces with this node, or "*" for all.
 	TracePeers []string
 }
 

@@ -26,25 +26,23 @@ import (
 // connectTimeout bounds a dial that nobody waits for.
 const connectTimeout = 15 * time.Second
 
-// ErrPortTaken means that another program listens on a port that the node was told to.
+// ErrPortTaken means that a port in Options.Listen is in use.
 var ErrPortTaken = p2phost.ErrPortTaken
 
-// ErrAddress means an address that does not say which peer it is of, or is no
-// multiaddr at all.
+// ErrAddress means an invalid multiaddr, or one without a peer ID.
 var ErrAddress = p2phost.ErrAddress
 
-// PeerInfo is what is known of a connected peer.
+// PeerInfo describes a connected peer.
 type PeerInfo struct {
 	ID        string        `json:"id"`
 	Addr      string        `json:"addr"`
 	Direction string        `json:"direction"` // "inbound" or "outbound"
-	Path      string        `json:"path"`      // "direct", "punched" through routers, or "relayed"
-	RTT       time.Duration `json:"rtt_ns"`    // 0 when it was not measured
+	Path      string        `json:"path"`      // "direct", "punched" (hole punching) or "relayed"
+	RTT       time.Duration `json:"rtt_ns"`    // 0 if not measured
 	Agent     string        `json:"agent,omitempty"`
 }
 
-// Addrs returns the addresses that the node can be reached by, each with /p2p/ID: those that it tells others, and
-// those of its private networks.
+// Addrs returns the node's advertised and private-network addresses, each with /p2p/ID.
 func (n *Node) Addrs() []string {
 	if n.host == nil {
 		return nil
@@ -56,8 +54,8 @@ func (n *Node) Addrs() []string {
 	return addrs
 }
 
-// Connect connects to the peer at addr, a multiaddr with /p2p/ID. Until the node is closed the peer is
-// not banned for faults: whoever names it knows it. The error is ErrBanned if it was by BanPeer.
+// Connect connects to the peer at addr, a multiaddr with /p2p/ID. The peer is then trusted until Close: faults do not
+// ban it. The error is ErrBanned if BanPeer banned it.
 func (n *Node) Connect(ctx context.Context, addr string) (err error) {
 	ctx, call, err := n.life.Admit(ctx)
 	if err != nil {
@@ -88,7 +86,7 @@ func (n *Node) Connect(ctx context.Context, addr string) (err error) {
 	return nil
 }
 
-// UnreachedError says why a peer could not be connected to.
+// UnreachedError explains a failed connection to a peer.
 type UnreachedError struct {
 	Addr  string
 	cause cause.Cause
@@ -102,10 +100,10 @@ func (e *UnreachedError) Error() string {
 	return fmt.Sprintf("connect to %s: the peer %s", e.Addr, e.cause.Words())
 }
 
-// Unwrap returns what libp2p says.
+// Unwrap returns libp2p's error.
 func (e *UnreachedError) Unwrap() error { return e.err }
 
-// Remedy is what whoever wants to connect can do; empty if nothing is known that helps.
+// Remedy returns advice for the user, or "" if there is none.
 func (e *UnreachedError) Remedy() string { return e.cause.Remedy() }
 
 // Peers returns the connected peers, ordered by ID.
@@ -136,11 +134,11 @@ func (n *Node) Peers() []PeerInfo {
 // Paths counts connected peers by how they are reached.
 type Paths struct {
 	Direct  int `json:"direct"`
-	Punched int `json:"punched"` // through the routers of both
+	Punched int `json:"punched"` // by hole punching
 	Relayed int `json:"relayed"`
 }
 
-// PathsOf counts them.
+// PathsOf counts peers by path.
 func PathsOf(list []PeerInfo) (p Paths) {
 	for _, info := range list {
 		switch reach.Path(info.Path) {
@@ -155,7 +153,7 @@ func PathsOf(list []PeerInfo) (p Paths) {
 	return p
 }
 
-// Relays returns the IDs of the relays by way of which others reach this node.
+// Relays returns the IDs of the relays through which peers reach this node.
 func (n *Node) Relays() []string {
 	if n.relays == nil {
 		return nil
@@ -167,7 +165,7 @@ func (n *Node) Relays() []string {
 	return ids
 }
 
-// FindProviders yields the peers that say they have c, as they are found.
+// FindProviders yields the peers with a provider record for c, as they are found.
 func (n *Node) FindProviders(ctx context.Context, c cid.Cid) iter.Seq2[peer.AddrInfo, error] {
 	return admitted(ctx, n, func(ctx context.Context) iter.Seq2[peer.AddrInfo, error] {
 		return func(yield func(peer.AddrInfo, error) bool) {
@@ -193,14 +191,14 @@ func cloneAddrs(ai peer.AddrInfo) peer.AddrInfo {
 	return ai
 }
 
-// Provide tells the network that this node has c. It returns when the order is
-// on disk; it is repeated for as long as the node runs.
+// Provide publishes a provider record for the stored block c. It returns once the request is on disk; the node
+// republishes the record while it runs.
 func (n *Node) Provide(ctx context.Context, c cid.Cid) error {
 	return n.ProvideAll(ctx, []cid.Cid{c})
 }
 
-// Offer tells a connected peer that it can have what this node has below c. It is up to the peer
-// to fetch it. Private content is offered only to a peer that proves its ticket; the error is ErrPrivate otherwise.
+// Offer notifies a connected peer that it may fetch the DAG below c; the peer decides whether to do so. Private
+// content is offered only to a peer that proves its ticket; otherwise the error is ErrPrivate.
 func (n *Node) Offer(ctx context.Context, to peer.ID, c cid.Cid) (err error) {
 	ctx, call, err := n.life.Admit(ctx)
 	if err != nil {
@@ -220,8 +218,8 @@ func (n *Node) Offer(ctx context.Context, to peer.ID, c cid.Cid) (err error) {
 	return n.exchange.Offer(ctx, to, c, int64(link.Tsize))
 }
 
-// Offers yields what peers have offered, and with follow what they offer until ctx ends or the
-// node is closed. Nothing is fetched for being offered.
+// Offers yields the offers received and, with follow, new ones until ctx ends or the node closes. An offer starts no
+// fetch.
 func (n *Node) Offers(ctx context.Context, follow bool) iter.Seq[exchange.Offered] {
 	return func(yield func(exchange.Offered) bool) {
 		switch {
@@ -251,6 +249,5 @@ func (n *Node) GetValue(ctx context.Context, key string) (_ []byte, err error) {
 	return slices.Clone(value), err
 }
 
-// Gossip returns the node's publish and subscribe, nil when offline. The methods of a nil Gossip
-// return errors.
+// Gossip returns the node's pubsub, or nil when offline. The methods of a nil Gossip return errors.
 func (n *Node) Gossip() *gossip.Gossip { return n.gossip }

@@ -22,29 +22,28 @@ import (
 // pinNameSizeMax bounds a pin's name in bytes.
 const pinNameSizeMax = 255
 
-// Errors of pins that callers decide on.
+// Errors of pins.
 var (
 	// ErrNotPinned means that there is no such pin.
 	ErrNotPinned = retain.ErrNotKept
-	// ErrReadOnly means a change of what a repo keeps that is on a read-only file
-	// system.
+	// ErrReadOnly means a write to a repo that is read-only, by option or file system.
 	ErrReadOnly = disk.ErrReadOnly
-	// ErrPinsDamaged means that the pins cannot be proven complete: their
-	// number or digest is not what the last change left. Nothing is collected
-	// while that is so.
+	// ErrPinsDamaged means that the pin set cannot be proven complete: its count or digest differs from the last
+	// recorded one. Garbage collection is then refused.
 	ErrPinsDamaged = retain.ErrDamaged
 )
 
-// Pin keeps a whole DAG from being collected.
+// Pin protects a whole DAG from garbage collection.
 type Pin struct {
 	Cid     cid.Cid   `json:"cid"`
 	Name    string    `json:"name,omitempty"`
 	Created time.Time `json:"created"`
-	// Private marks content that Restore found without its audience. It is neither announced nor served until it is pinned again.
+	// Private marks content whose audience Restore could not recover. It is neither announced nor served until it is
+	// pinned again.
 	Private bool `json:"private,omitempty"`
 }
 
-// PinProgress is how far a Pin is: what it has visited, and how the network part does.
+// PinProgress reports the blocks that Pin has visited, and its network transfer.
 type PinProgress struct {
 	unixfs.Totals
 	Network exchange.Progress
@@ -53,10 +52,9 @@ type PinProgress struct {
 // pinProgressInterval is how often a Pin tells how far it is.
 const pinProgressInterval = 200 * time.Millisecond
 
-// Pin fetches everything below path and keeps it. When it returns nil, the
-// blocks and the pin are on disk. An existing pin of that root gets the new name, or
-// keeps its own if name is empty. progress, if not nil, is called now and then by one goroutine, and not
-// after Pin has returned. A Pin that is interrupted leaves a [Download].
+// Pin fetches and pins the DAG below path. On success the blocks and the pin are on disk. An existing pin of that
+// root is renamed, unless name is empty. progress, if not nil, is called periodically by one goroutine, and not after
+// Pin returns. An interrupted Pin leaves a [Download].
 func (n *Node) Pin(ctx context.Context, path unixfs.Path, name string, progress func(PinProgress)) (_ cid.Cid, err error) {
 	ctx, call, err := n.life.Admit(ctx)
 	if err != nil {
@@ -70,9 +68,8 @@ func (n *Node) Pin(ctx context.Context, path unixfs.Path, name string, progress 
 	return root, nil
 }
 
-// UpdatePin is Pin in the place of a pin that exists, which ends when the new one is on disk, and
-// whose name, if it has one, the new one gets. What both have in common is not asked for again, nor the nodes
-// above it where they are among the first blocks of the old one.
+// UpdatePin pins path under the name of the pin old, and removes old once the new pin is on disk. Shared blocks are
+// not fetched again, nor are the inner nodes above them that are among the first blocks of old.
 func (n *Node) UpdatePin(ctx context.Context, old cid.Cid, path unixfs.Path, progress func(PinProgress)) (_ cid.Cid, err error) {
 	fail := func(err error) (cid.Cid, error) {
 		return cid.Undef, fmt.Errorf("update pin %s to %s: %w", old, path, err)
@@ -209,8 +206,8 @@ func (s *Session) tell(progress func(PinProgress)) (visited func(unixfs.Totals),
 	return func(t unixfs.Totals) { last.Store(&t) }, func() { close(end); <-ended }
 }
 
-// Unpin lets go of a pinned root; its blocks stay until they are collected. The
-// error is ErrNotPinned when it has no pin.
+// Unpin removes the pin of root; its blocks stay until they are collected. The error is ErrNotPinned if there is
+// none.
 func (n *Node) Unpin(ctx context.Context, root cid.Cid) (err error) {
 	ctx, call, err := n.life.Admit(ctx)
 	if err != nil {
@@ -220,8 +217,7 @@ func (n *Node) Unpin(ctx context.Context, root cid.Cid) (err error) {
 	return n.pins.Remove(ctx, root)
 }
 
-// Pins returns every pin, or an error that is ErrPinsDamaged when some are
-// lost.
+// Pins yields every pin, or an error matching ErrPinsDamaged if some are lost.
 func (n *Node) Pins(ctx context.Context) iter.Seq2[Pin, error] {
 	return admitted(ctx, n, func(ctx context.Context) iter.Seq2[Pin, error] {
 		return func(yield func(Pin, error) bool) {

@@ -21,8 +21,8 @@ type promises interface {
 	Reconcile(ctx context.Context, wanted []cid.Cid, here dht.Here) error
 }
 
-// ProvideAll is Provide for many CIDs, which share writes to the disk and lookups. If one of them
-// is not here, or is private (ErrPrivate), none is provided.
+// ProvideAll is Provide for many CIDs, with batched disk writes and lookups. If one is missing or private
+// (ErrPrivate), none is provided.
 func (n *Node) ProvideAll(ctx context.Context, cids []cid.Cid) (err error) {
 	ctx, call, err := n.life.Admit(ctx)
 	if err != nil {

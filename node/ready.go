@@ -8,9 +8,9 @@ import (
 // ErrAlone means that a node knows no peer of its network.
 var ErrAlone = errors.New("no peer of the network is known")
 
-// Ready returns nil if the node can do its work. The error says why not: ErrClosed; ErrReadOnly, disk.ErrBroken or
-// disk.ErrFull when the repo takes nothing new, ErrAlone when nobody is in the DHT's table. A relay may be
-// the only DHT server of its network: it is alone only if it has bootstrap peers and no reservation.
+// Ready returns nil if the node is ready for work. Otherwise it returns ErrClosed; ErrReadOnly, disk.ErrBroken or
+// disk.ErrFull if the repo accepts no writes; or ErrAlone if the DHT's routing table is empty. A relay may be its
+// network's only DHT server, so it is alone only if it has bootstrap peers and no reservation.
 func (n *Node) Ready() error {
 	if err := n.life.Err(); err != nil {
 		return err

@@ -15,10 +15,10 @@ import (
 // ErrNotRelay means that a node was opened without Options.Relay, or offline.
 var ErrNotRelay = errors.New("this node is not a relay")
 
-// RelayPolicy says which peers a relay serves, and how fast. Limits apply to relayed bytes as well.
+// RelayPolicy sets which peers a relay serves, and at what rates. Limits also apply to relayed bytes.
 type RelayPolicy struct {
-	// Allow lists the peers that may hold a reservation. Any peer, of any network, may dial them. With nil,
-	// all members of the node's network may reserve and dial; a list that is empty and not nil admits none.
+	// Allow lists the peers that may hold a relay reservation. Any peer, of any network, may dial them. With nil, all
+	// members of the node's network may reserve and dial; an empty non-nil list admits none.
 	Allow []peer.ID `json:"allow"`
 	// BytesPerSec bounds all relayed traffic, and is LimitMin at least. 0 means 100 Mbit/s, negative unlimited.
 	BytesPerSec int64 `json:"bytes_per_sec"`
@@ -26,7 +26,7 @@ type RelayPolicy struct {
 	PeerBytesPerSec int64 `json:"peer_bytes_per_sec"`
 }
 
-// RelayStats are the counters of a relay. All but the first two run from Open.
+// RelayStats are the counters of a relay. All but the first two count since Open.
 type RelayStats struct {
 	Reservations       int   `json:"reservations"`        // held now
 	Circuits           int   `json:"circuits"`            // relayed connections open now

@@ -19,13 +19,13 @@ import (
 	"github.com/p2pnode/p2pnode/internal/retain"
 )
 
-// Errors of a repo that callers decide on.
+// Errors of repos.
 var (
 	// ErrNoRepo means that the folder holds no repo.
 	ErrNoRepo = repo.ErrNoRepo
-	// ErrRepoVersion means a repo of a newer program.
+	// ErrRepoVersion means a repo in a newer format.
 	ErrRepoVersion = repo.ErrVersion
-	// ErrKubo means a folder that Kubo keeps its data in.
+	// ErrKubo means that the folder is a Kubo repo.
 	ErrKubo = repo.ErrKubo
 	// ErrKeyMode means a private key that others can read.
 	ErrKeyMode = repo.ErrKeyMode
@@ -34,7 +34,7 @@ var (
 // LockedError means that another process owns the repo.
 type LockedError struct {
 	Repo string
-	PID  int // 0 when the owner left none, or is not of this machine
+	PID  int // 0 if unknown, or on another machine
 }
 
 func (e *LockedError) Error() string { return (*repo.LockedError)(e).Error() }
@@ -47,7 +47,7 @@ func exportLocked(err error) error {
 	return err
 }
 
-// Init makes a repo in dir if there is none, and reports whether it did.
+// Init creates a repo in dir if there is none, and reports whether it did.
 func Init(dir string) (made bool, err error) {
 	made, err = repo.Init(dir)
 	return made, exportLocked(err)
@@ -57,15 +57,15 @@ func Init(dir string) (made bool, err error) {
 // ErrNoRepo, ErrRepoVersion or ErrKubo. It takes no lock.
 func CheckRepo(dir string) error { return repo.Check(dir) }
 
-// HoldsRepo reports whether dir is a repo, be it half made, a copy, or of a newer program: it has a node's
-// private key beside a version or a lock. A program that publishes folders should leave these out.
+// HoldsRepo reports whether dir has a node's private key beside a version or lock file, as even a partial, copied or
+// newer repo does. A program that publishes folders should skip such directories.
 func HoldsRepo(dir string) bool { return repo.Holds(dir) }
 
 // Locked reports whether a process owns the repo in dir.
 func Locked(dir string) (bool, error) { return repo.Locked(dir) }
 
-// OwnedBy reports whether a process that knows itself as pid owns the repo in dir. A copy of a
-// repo has the pid of the original's owner in it, but no lock.
+// OwnedBy reports whether the process whose own PID is pid owns the repo in dir. A copied repo contains the original
+// owner's PID, but is not locked.
 func OwnedBy(dir string, pid int) (bool, error) { return repo.OwnedBy(dir, pid) }
 
 // storage is the part of a Node that keeps blocks and state.

@@ -8,23 +8,23 @@ import (
 	"github.com/p2pnode/p2pnode/internal/reach"
 )
 
-// ReservationState is a relay's answer to this node's request for a reservation.
+// ReservationState is a relay's answer to this node's reservation request.
 type ReservationState string
 
 const (
 	ReservationHeld    ReservationState = "held"    // the relay forwards whole transfers
 	ReservationLimited ReservationState = "limited" // held, but the relay forwards only enough for a hole punch
-	ReservationDenied  ReservationState = "denied"  // this node is not on its allow-list, or of another network
-	ReservationFull    ReservationState = "full"    // the relay has no room
+	ReservationDenied  ReservationState = "denied"  // this node is not on the allow-list, or in another network
+	ReservationFull    ReservationState = "full"    // the relay is at capacity
 )
 
-// Reservation is this node's standing with one relay.
+// Reservation is the state of a relay reservation.
 type Reservation struct {
 	Relay string           `json:"relay"` // peer ID
 	State ReservationState `json:"state"`
 }
 
-// Reservations returns the reservations that this node holds, followed by those that were refused.
+// Reservations returns this node's held reservations, followed by the refused ones.
 func (n *Node) Reservations() []Reservation {
 	if n.relays == nil {
 		return nil

@@ -8,41 +8,41 @@ import (
 	"github.com/p2pnode/p2pnode/internal/pin"
 )
 
-// ErrArchiveDamaged means that a tar is cut off or damaged. Restore has brought back its readable part.
+// ErrArchiveDamaged means that a tar is truncated or damaged. Its readable part was restored.
 var ErrArchiveDamaged = backup.ErrArchive
 
-// RestoreOptions says what to restore besides content, and where to report.
+// RestoreOptions configure Restore.
 type RestoreOptions struct {
-	// Pinned, if not nil, is called for every pin that was made.
+	// Pinned, if not nil, is called for every pin created.
 	Pinned func(Pin)
-	// Note, if not nil, is called with a sentence about each thing that was renamed, incomplete or skipped.
+	// Note, if not nil, receives a sentence for each renamed, incomplete or skipped item.
 	Note func(string)
-	// Key replaces the repo's private key, from the next Open on. The former one is kept beside it.
+	// Key replaces the repo's private key from the next Open on. The previous key is kept beside it.
 	Key bool
-	// Settings replaces config.toml in the same way, and adds the peers that were banned or allowed.
+	// Settings replaces config.toml likewise, and adds the banned and allowed peers.
 	Settings bool
 }
 
-// RestoreResult counts what Restore has brought back.
+// RestoreResult is the result of Restore.
 type RestoreResult struct {
-	Blocks     int64 `json:"blocks"`     // good ones that were found, garbage among them
-	Bytes      int64 `json:"bytes"`      // of them
-	BadBytes   int64 `json:"bad_bytes"`  // that are no good block
-	Pins       int   `json:"pins"`       // that were made
-	PinsKnown  bool  `json:"pins_known"` // the old roots were all there; else all that nothing links to is pinned
-	Incomplete int   `json:"incomplete"` // roots of which something is missing; what is whole below them is pinned
-	Roots      int   `json:"roots"`      // of other kinds than pins, such as shares
-	Docs       int   `json:"docs"`       // that were added or merged
-	Private    int   `json:"private"`    // of the pins, which are neither announced nor served
-	Skipped    int   `json:"skipped"`    // documents or kinds of roots that stayed behind
+	Blocks     int64 `json:"blocks"`     // valid blocks found, including garbage
+	Bytes      int64 `json:"bytes"`      // their size
+	BadBytes   int64 `json:"bad_bytes"`  // corrupt bytes
+	Pins       int   `json:"pins"`       // pins created
+	PinsKnown  bool  `json:"pins_known"` // all old roots were readable; else every unreferenced block is pinned
+	Incomplete int   `json:"incomplete"` // roots with missing blocks; their complete subtrees are pinned
+	Roots      int   `json:"roots"`      // roots other than pins, such as shares
+	Docs       int   `json:"docs"`       // documents added or merged
+	Private    int   `json:"private"`    // private pins, neither announced nor served
+	Skipped    int   `json:"skipped"`    // documents or kinds of roots not restored
 }
 
-// Restore brings back the content of other repos, which need not open any more: blocks, documents, and every root
-// with its name and audience. A path is that of a repo or backup, of a tar or tar.gz of one, of a CAR file or of a
-// folder with such files. It changes nothing there, and fails with fs.ErrNotExist for a path that holds nothing.
+// Restore imports the content of other repos, even damaged ones: blocks, documents, and every root with its name and
+// audience. Each path is a repo or backup, a tar or tar.gz of one, a CAR file, or a folder of such files. Restore
+// does not modify them, and fails with fs.ErrNotExist for a path without content.
 //
-// As far as the old roots cannot be read, everything that no other block links to gets a private pin, so that
-// no collection takes it and no peer learns of it.
+// If old roots are unreadable, every unreferenced block gets a private pin, so that it is neither collected nor
+// revealed to peers.
 func (n *Node) Restore(ctx context.Context, paths []string, o RestoreOptions) (_ RestoreResult, err error) {
 	ctx, call, err := n.life.Admit(ctx)
 	if err != nil {

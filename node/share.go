@@ -22,7 +22,7 @@ var (
 	ErrNotShared = share.ErrNotShared
 	// ErrSharesMax means that there are too many shares.
 	ErrSharesMax = share.ErrSharesMax
-	// ErrPrivate means a block that only tickets hold, in a call that would name it to peers without one.
+	// ErrPrivate means that a call would reveal a private block to peers without a ticket.
 	ErrPrivate = access.ErrPrivate
 )
 
@@ -37,24 +37,24 @@ type sharing struct {
 // ShareOptions are the terms of a ticket. Each add with ShareOptions issues a new ticket; earlier tickets for the
 // same content keep their own terms.
 type ShareOptions struct {
-	// Name is what the receiver calls the content; empty: it has no name.
+	// Name is the content's name for the receiver; it may be empty.
 	Name string
-	// Expires is when the ticket ends; zero: never.
+	// Expires is the ticket's expiry; zero means never.
 	Expires time.Time
 	// Public advertises the CID and serves it to everyone, as an add does.
 	Public bool
-	// Legacy issues a ticket for programs that cannot prove one. While it lives, the content goes to every peer that
-	// knows its CID.
+	// Legacy issues a ticket for older builds, which lack ticket proofs. While it is live, any peer that knows the
+	// CID can fetch the content.
 	Legacy bool
-	// Internet has the ticket's holders meet through the public IPFS network, which is used for relays and the
-	// ticket's rendezvous key alone. There the content goes only to peers with the ticket, Public or not. It cannot
-	// be combined with Legacy or Options.PSK. Options.Internet makes it the default for all but legacy tickets.
+	// Internet makes the ticket's holders meet through the public IPFS network, which is used only for relays and the
+	// ticket's rendezvous key. Peers there need the ticket, even with Public. It cannot be combined with Legacy or
+	// Options.PSK. Options.Internet makes it the default except for legacy tickets.
 	Internet bool
 }
 
 func (o *ShareOptions) private() bool { return o != nil && !o.Public && !o.Legacy }
 
-// Share is content that others get by a ticket. It is kept while one of its tickets lives, as if it was pinned.
+// Share is content that peers fetch by ticket. It is kept like a pin while one of its tickets is live.
 type Share struct {
 	Cid     cid.Cid   `json:"cid"`
 	Name    string    `json:"name,omitempty"` // in the newest ticket
@@ -62,12 +62,12 @@ type Share struct {
 	Folder  bool      `json:"folder,omitempty"`
 	Created time.Time `json:"created"`
 	Expires time.Time `json:"expires,omitzero"` // of the last ticket
-	Public  bool      `json:"public,omitempty"` // one of its tickets is
-	Legacy  bool      `json:"legacy,omitempty"` // one of its tickets is
+	Public  bool      `json:"public,omitempty"` // has a public ticket
+	Legacy  bool      `json:"legacy,omitempty"` // has a legacy ticket
 }
 
-// PublicOnly returns a context for reading on behalf of strangers, as a public gateway does. A Session made with it,
-// and a Get of Local with it, treat the blocks that only tickets hold as if no peer had them.
+// PublicOnly returns a context for reads on behalf of untrusted clients, such as a public gateway's. With it, a
+// Session and Local's Get treat private blocks as if no peer had them.
 func PublicOnly(ctx context.Context) context.Context { return holders.PublicOnly(ctx) }
 
 // openShares reads the private blocks' labels and all tickets.
@@ -142,7 +142,7 @@ func (n *Node) share(ctx context.Context, root unixfs.Link, o ShareOptions, issu
 	return nil
 }
 
-// Shares yields what is shared, in the order of CIDs.
+// Shares yields the shares, ordered by CID.
 func (n *Node) Shares(ctx context.Context) iter.Seq2[Share, error] {
 	return admitted(ctx, n, func(ctx context.Context) iter.Seq2[Share, error] {
 		return func(yield func(Share, error) bool) {
@@ -160,8 +160,8 @@ func (n *Node) Shares(ctx context.Context) iter.Seq2[Share, error] {
 	})
 }
 
-// Unshare withdraws all tickets of a share for good, and removes its blocks unless something else needs them. The
-// error is ErrNotShared when there is no such share.
+// Unshare permanently withdraws all tickets of a share, and removes its blocks unless they are needed otherwise. The
+// error is ErrNotShared if there is no such share.
 func (n *Node) Unshare(ctx context.Context, root cid.Cid) (err error) {
 	ctx, call, err := n.life.Admit(ctx)
 	if err == nil {
@@ -174,7 +174,7 @@ func (n *Node) Unshare(ctx context.Context, root cid.Cid) (err error) {
 	return nil
 }
 
-// Receivers reports how far the peers are that fetch a share from this node.
+// Receivers reports the progress of the peers that fetch a share from this node.
 func (n *Node) Receivers(root cid.Cid) []exchange.Receiver {
 	if n.exchange == nil {
 		return nil
@@ -182,7 +182,7 @@ func (n *Node) Receivers(root cid.Cid) []exchange.Receiver {
 	return n.exchange.Receivers(root)
 }
 
-// IsOut reports whether the receivers of a share have all of it between them, and so can do without this node.
+// IsOut reports whether a share's receivers together hold all of it, and so no longer need this node.
 func (n *Node) IsOut(root cid.Cid) bool {
 	if n.exchange == nil {
 		return false

@@ -15,37 +15,37 @@ import (
 // ErrBanned means a peer that was banned by BanPeer.
 var ErrBanned = errors.New("peer is banned")
 
-// ErrSelf means that a node was told to keep away from itself.
+// ErrSelf means that a peer ID to ban is the node's own.
 var ErrSelf = errors.New("the peer is this node itself")
 
-// PeerFault is something that no honest peer does, or not often.
+// PeerFault is a misbehaviour that lowers a peer score.
 type PeerFault = standing.Fault
 
 // PeerStatus is how a peer is treated.
 type PeerStatus = standing.Status
 
-// The ways to treat a peer.
+// Values of PeerStatus.
 const (
 	PeerNormal  = standing.Normal
-	PeerTrusted = standing.Trusted // it was named by the operator, and is not banned for faults
+	PeerTrusted = standing.Trusted // named by the operator, so never banned for faults
 	PeerBanned  = standing.Banned
 )
 
-// PeerScore is what is known of a peer, from all protocols.
+// PeerScore is a peer's score across all protocols.
 type PeerScore struct {
 	ID     string     `json:"id"`
-	Score  float64    `json:"score"` // 0 if nothing bad is known, and −100 at worst
+	Score  float64    `json:"score"` // from 0 (no faults) down to −100
 	Status PeerStatus `json:"status"`
-	// Until is the end of a ban for faults. A ban by the operator has none.
+	// Until is the end of a ban for faults. An operator's ban has none.
 	Until  time.Time   `json:"until,omitzero"`
-	Faults []PeerFault `json:"faults"` // the last ones, oldest first
+	Faults []PeerFault `json:"faults"` // the latest, oldest first
 }
 
 func scoreOf(e standing.Entry) PeerScore {
 	return PeerScore{ID: e.Peer.String(), Score: e.Score, Status: e.Status, Until: e.Until, Faults: append([]PeerFault{}, e.Faults...)}
 }
 
-// PeerScore tells what is known of a peer. It can be called of anyone.
+// PeerScore returns the score of any peer, known or not.
 func (n *Node) PeerScore(p peer.ID) PeerScore {
 	if n.standing == nil {
 		return PeerScore{}
@@ -53,9 +53,8 @@ func (n *Node) PeerScore(p peer.ID) PeerScore {
 	return scoreOf(n.standing.Of(p))
 }
 
-// PeerScores tells of all peers that have faults, or that the operator has banned or allowed, the
-// worst first. What a peer has done is forgotten with the end of the process, and what the operator
-// has said is not.
+// PeerScores returns the peers that have faults or that the operator has banned or allowed, worst first. Only the
+// operator's decisions survive a restart.
 func (n *Node) PeerScores() []PeerScore {
 	if n.standing == nil {
 		return nil
@@ -67,7 +66,7 @@ func (n *Node) PeerScores() []PeerScore {
 	return list
 }
 
-// BanPeer disconnects a peer, and keeps it away until it is allowed.
+// BanPeer disconnects a peer and bans it until AllowPeer.
 func (n *Node) BanPeer(ctx context.Context, p peer.ID) (err error) {
 	ctx, call, err := n.life.Admit(ctx)
 	if err != nil {
@@ -83,7 +82,7 @@ func (n *Node) BanPeer(ctx context.Context, p peer.ID) (err error) {
 	return n.standing.Ban(ctx, p)
 }
 
-// AllowPeer ends whatever ban a peer has. From then on it gets none for faults.
+// AllowPeer lifts any ban of a peer, and exempts it from bans for faults.
 func (n *Node) AllowPeer(ctx context.Context, p peer.ID) (err error) {
 	ctx, call, err := n.life.Admit(ctx)
 	if err != nil {

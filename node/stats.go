@@ -11,8 +11,7 @@ import (
 	"github.com/p2pnode/p2pnode/internal/standing"
 )
 
-// Stats is a snapshot of every part of the node. Parts that it does not have
-// are left out.
+// Stats is a snapshot of the node's counters. Absent components are omitted.
 type Stats struct {
 	ID       string          `json:"id"`
 	Peers    int             `json:"peers"`
@@ -25,11 +24,11 @@ type Stats struct {
 	Standing *StandingStats  `json:"standing,omitempty"`
 	Relay    *RelayStats     `json:"relay,omitempty"`
 
-	// CollectedBytes counts the unpinned blocks removed since Open, by GC or to make room.
+	// CollectedBytes counts the bytes of unpinned blocks removed since Open, by GC or eviction.
 	CollectedBytes int64 `json:"collected_bytes"`
 }
 
-// StandingStats are what peers were found to do wrong since the start, in all protocols.
+// StandingStats count peer faults since Open, across all protocols.
 type StandingStats = standing.Counts
 
 // Stats returns counters of every part of the node.
@@ -60,14 +59,13 @@ func (n *Node) Stats() Stats {
 	return s
 }
 
-// Limits bound the bytes per second of blocks to and from peers, see exchange.Limits.
+// Limits cap the bandwidth of blocks to and from peers; see exchange.Limits.
 type Limits = exchange.Limits
 
 // LimitMin is the lowest limit, in bytes/s.
 const LimitMin = exchange.LimitMin
 
-// SetLimits bounds what is exchanged with peers from now on. The error is ErrOffline, or
-// exchange.ErrLimits.
+// SetLimits changes the bandwidth limits. The error is ErrOffline or exchange.ErrLimits.
 func (n *Node) SetLimits(l Limits) error {
 	if err := n.life.Err(); err != nil {
 		return fmt.Errorf("set limits: %w", err)
@@ -78,7 +76,7 @@ func (n *Node) SetLimits(l Limits) error {
 	return n.exchange.SetLimits(l)
 }
 
-// Limits returns those that hold. The error is ErrOffline.
+// Limits returns the current limits. The error is ErrOffline.
 func (n *Node) Limits() (Limits, error) {
 	if n.exchange == nil {
 		return Limits{}, fmt.Errorf("tell limits: %w", ErrOffline)

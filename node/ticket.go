@@ -15,11 +15,11 @@ import (
 
 // Errors of tickets.
 var (
-	// ErrExpired means a ticket whose time is over.
+	// ErrExpired means that a ticket has expired.
 	ErrExpired = ticket.ErrExpired
 	// ErrWithdrawn means a ticket that its issuer no longer accepts. A receiver learns of it when it fetches.
 	ErrWithdrawn = ticket.ErrWithdrawn
-	// ErrNetwork means a ticket of another network than the node is in.
+	// ErrNetwork means that a ticket is for another network.
 	ErrNetwork = errors.New("the ticket is for another network")
 )
 
@@ -35,9 +35,9 @@ type IssuedTicket struct {
 	Internet bool `json:"internet,omitempty"` // its holders meet through the public IPFS network
 }
 
-// Ticket returns the newest ticket of a share, with the addresses that this node has now. While a relay reservation or
-// a port mapping is still to come, it waits for that, 15 seconds at most. A ticket is the permission
-// to read, so keep it out of logs. The error is ErrNotShared or ErrOffline.
+// Ticket returns a share's newest ticket, with the node's current addresses. It waits up to 15 seconds for a pending
+// relay reservation or port mapping. A ticket grants read access, so keep it out of logs. The error is ErrNotShared
+// or ErrOffline.
 func (n *Node) Ticket(ctx context.Context, root cid.Cid) (_ string, err error) {
 	ctx, call, err := n.life.Admit(ctx)
 	if err != nil {
@@ -60,7 +60,7 @@ func (n *Node) ticketText(ctx context.Context, s share.Share) string {
 	return t.String()
 }
 
-// Tickets lists the live tickets of a share, the oldest first. The error is ErrNotShared when there are none.
+// Tickets lists a share's live tickets, oldest first. The error is ErrNotShared if there are none.
 func (n *Node) Tickets(ctx context.Context, root cid.Cid) (list []IssuedTicket, err error) {
 	ctx, call, err := n.life.Admit(ctx)
 	if err != nil {
@@ -77,8 +77,8 @@ func (n *Node) Tickets(ctx context.Context, root cid.Cid) (list []IssuedTicket, 
 	return list, nil
 }
 
-// Withdraw ends one ticket of this node for good, given its text or ID, and returns the root of its share. With the
-// last ticket the share ends, as by Unshare. The error is ErrNotShared when there is no such ticket.
+// Withdraw permanently revokes one of this node's tickets, given its text or ID, and returns its share's root.
+// Revoking the last ticket ends the share, like Unshare. The error is ErrNotShared if there is no such ticket.
 func (n *Node) Withdraw(ctx context.Context, textOrID string) (_ cid.Cid, err error) {
 	ctx, call, err := n.life.Admit(ctx)
 	if err != nil {
@@ -100,9 +100,9 @@ func (n *Node) Withdraw(ctx context.Context, textOrID string) (_ cid.Cid, err er
 	return root, nil
 }
 
-// OpenTicket takes a ticket, whose content is then read by the CID that is returned. The node fetches it only from
-// peers that prove the same ticket, and passes it on only to them, also after a restart. A pin makes it public.
-// A legacy or public ticket proves nothing, and is forgotten at Close.
+// OpenTicket accepts a ticket; read its content by the returned CID. The node exchanges that content only with peers
+// that prove the same ticket, also after a restart. Pinning makes it public. A legacy or public ticket involves no
+// proof, and is forgotten at Close.
 func (n *Node) OpenTicket(ctx context.Context, text string) (_ Share, err error) {
 	ctx, call, err := n.life.Admit(ctx)
 	if err != nil {
@@ -139,9 +139,9 @@ func (n *Node) receive(ctx context.Context, t ticket.Ticket) error {
 	return n.holders.Receive(ctx, t)
 }
 
-// Part is for a node that is about to close after a fetch by ticket. If other receivers still fetch from it, it calls
-// stays, and returns when they have everything, or are gone, or ctx ends. It gives them as long as the node has run, up
-// to a minute; or up to ten minutes if the issuer has left, since this node may be their only source.
+// Part keeps seeding before Close, after a fetch by ticket. If other receivers still fetch from this node, it calls
+// stays and returns when they finish or leave, or ctx ends. It waits as long as the node has run, up to a minute; or
+// up to ten minutes if the issuer has left, since this node may be their only source.
 func (n *Node) Part(ctx context.Context, root cid.Cid, stays func()) {
 	if n.host == nil {
 		return

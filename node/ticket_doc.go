@@ -14,18 +14,18 @@ import (
 	"github.com/p2pnode/p2pnode/internal/p2phost"
 )
 
-// DocShareOptions are the terms of a document's ticket. The zero value makes a ticket to read.
+// DocShareOptions are the terms of a document's ticket. The zero value grants read access.
 type DocShareOptions struct {
-	// Role is what the ticket grants.
+	// Role is the role that the ticket grants.
 	Role commit.Role
 	// Author, if not nil, gets the role at once. Otherwise the first peer to redeem the ticket does.
 	Author *commit.Author
-	// Internet has the members meet through the public IPFS network, as ShareOptions.Internet does.
+	// Internet makes the members meet through the public IPFS network, like ShareOptions.Internet.
 	Internet bool
 }
 
-// ShareDoc makes a ticket for a document of this node, given by its name or ID. Unlike replica.Doc.Share and Invite, it
-// names the network and waits for the node's addresses, as Ticket does.
+// ShareDoc issues a ticket for a document, given by name or ID. Unlike replica.Doc.Share and Invite, it includes the
+// network and waits for the node's addresses, as Ticket does.
 func (n *Node) ShareDoc(ctx context.Context, doc string, o DocShareOptions) (t replica.Ticket, err error) {
 	ctx, call, err := n.life.Admit(ctx)
 	if err != nil {
@@ -63,8 +63,8 @@ func (n *Node) ShareDoc(ctx context.Context, doc string, o DocShareOptions) (t r
 	return t, nil
 }
 
-// JoinDoc takes part in a document, as replica.Replica.Join does. It also meets the issuer of an internet ticket, and
-// returns ErrNetwork for a ticket of another network whose issuer is out of reach.
+// JoinDoc joins a document, like replica.Replica.Join. It also finds the issuer of an internet ticket, and returns
+// ErrNetwork for another network's ticket whose issuer is unreachable.
 func (n *Node) JoinDoc(ctx context.Context, t replica.Ticket, name string) (_ *replica.Doc, err error) {
 	ctx, call, err := n.life.Admit(ctx)
 	if err != nil {

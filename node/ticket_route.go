@@ -13,20 +13,20 @@ import (
 	"github.com/p2pnode/p2pnode/internal/ticket"
 )
 
-// Route says from where the receivers of a ticket reach its issuer.
+// Route describes from where a ticket's issuer is reachable.
 type Route struct {
 	// Works is "anywhere", "most-homes", "this-network" or "this-machine".
 	Works string `json:"works"`
 	// By is the address that reaches furthest: "public-address", "mapped-port", "relay", "limited-relay",
 	// "ipv6", "private-address" or "loopback".
 	By string `json:"by"`
-	// Missing names the routes that were asked for and are not in the ticket, each with its cause.
+	// Missing lists the requested routes that the ticket lacks, each with its cause.
 	Missing string `json:"missing,omitempty"`
 }
 
-// RouteOptions name further ways by which peers reach a node.
+// RouteOptions add ways for peers to reach a node.
 type RouteOptions struct {
-	// Via are relays to keep a reservation with, as /ip4/ADDR/tcp/PORT/p2p/ID.
+	// Via lists relays to hold a reservation with, as /ip4/ADDR/tcp/PORT/p2p/ID.
 	Via []string
 	// PortMapping asks the router for a port, as Options.PortMapping does.
 	PortMapping bool
@@ -44,15 +44,15 @@ func (n *Node) runRoutes(o Options) {
 		Announce: slices.Clone(o.Announce), Bootstrap: n.bootstrap, Public: n.inPublicNetwork()})
 	n.background("visits", func(ctx context.Context) error {
 		n.visits.Run(ctx, n.host.Network(), n.relays.PunchFailed, func(p peer.ID) {
-			n.log.Warn("a peer connected through a public relay, but hole punching through the two routers failed, so it can fetch nothing; "+route.Advice,
+			n.log.Warn("hole punching failed with a peer that connected through a limited relay, so it cannot fetch anything; "+route.Advice,
 				logs.EventKey, "no-path", "peer", p)
 		})
 		return nil
 	})
 }
 
-// AddRoutes has the node use further routes until Close, and returns the route that a ticket would now have. A relay
-// that grants no reservation is an error. A router that maps no port is not: Route.Missing says why.
+// AddRoutes enables more routes until Close, and returns the route of a ticket issued now. A refused relay
+// reservation is an error. A failed port mapping is not: Route.Missing gives the cause.
 func (n *Node) AddRoutes(ctx context.Context, o RouteOptions) (_ Route, err error) {
 	ctx, call, err := n.life.Admit(ctx)
 	if err != nil {
@@ -77,8 +77,7 @@ func (n *Node) AddRoutes(ctx context.Context, o RouteOptions) (_ Route, err erro
 	return Route(n.routes.Judge(n.routes.Addrs(false), false)), nil
 }
 
-// TicketRoute says from where a ticket of this node works, be it for a file or a document. It is the zero Route for
-// any other text.
+// TicketRoute returns the route of a file or document ticket of this node, and the zero Route for any other text.
 func (n *Node) TicketRoute(text string) Route {
 	t, err := ticket.Parse(text)
 	if err != nil {

@@ -14,40 +14,35 @@ import (
 // refetchTimeout bounds the search for a good copy of one damaged block.
 const refetchTimeout = 20 * time.Second
 
-// ErrNoDisk means that the node keeps its blocks in memory or in an injected
-// store: there is no disk to verify.
+// ErrNoDisk means that there is no disk to verify: the blocks are in memory or in Options.Store.
 var ErrNoDisk = errors.New("node has no disk store")
 
-// VerifyOptions says what to do with what is found. A damaged index cannot be
-// repaired on a running node: see Options.RebuildIndex.
+// VerifyOptions configure Verify. A running node cannot repair a damaged index: see Options.RebuildIndex.
 type VerifyOptions struct {
-	// Problem, if not nil, is told of every damaged block.
+	// Problem, if not nil, is called for every damaged or missing block.
 	Problem func(VerifyProblem)
 }
 
-// VerifyProblem is a block that was on disk and no longer hashes to its CID, and
-// has been moved to quarantine; or one that a pin needs and that is not here.
+// VerifyProblem is a corrupt block that was quarantined, or a missing block that a pin needs.
 type VerifyProblem struct {
 	Cid      string `json:"cid"`
 	Error    string `json:"error"`
-	Repaired bool   `json:"repaired"`      // a peer had a good copy, which is stored
-	Pin      string `json:"pin,omitempty"` // the root that needs what is not here
+	Repaired bool   `json:"repaired"`      // a good copy was fetched and stored
+	Pin      string `json:"pin,omitempty"` // the root that needs the missing block
 }
 
-// VerifyResult counts what Verify found.
+// VerifyResult is the result of Verify.
 type VerifyResult struct {
-	Blocks   int64 `json:"blocks"`  // read, damaged ones included
-	Bytes    int64 `json:"bytes"`   // of them
-	Corrupt  int64 `json:"corrupt"` // damaged
+	Blocks   int64 `json:"blocks"`  // blocks read, including corrupt ones
+	Bytes    int64 `json:"bytes"`   // their size
+	Corrupt  int64 `json:"corrupt"` // corrupt blocks
 	Repaired int64 `json:"repaired"`
-	Pins     int   `json:"pins"`    // none of which is lost
-	Missing  int64 `json:"missing"` // blocks that pins need, that are not here and could not be fetched again
+	Pins     int   `json:"pins"`    // pins, proven complete as a set
+	Missing  int64 `json:"missing"` // blocks that pins need and that could not be fetched again
 }
 
-// Verify reads and hashes every block, proves that no pin is lost, and looks for all
-// that pins need. A block that is damaged, which is put in quarantine, or missing is
-// fetched again on a node with a network. Its error means that not everything could
-// be checked.
+// Verify hashes every block, proves that no pin is lost, and checks that pinned DAGs are complete. Corrupt blocks are
+// quarantined, and an online node refetches corrupt and missing ones. An error means that the check is incomplete.
 func (n *Node) Verify(ctx context.Context, o VerifyOptions) (_ VerifyResult, err error) {
 	ctx, call, err := n.life.Admit(ctx)
 	if err != nil {

@@ -13,20 +13,20 @@ func malformed(c cid.Cid, format string, args ...any) error {
 	return &codec.FormatError{Cid: c, What: fmt.Sprintf(format, args...)}
 }
 
-// LimitError means a DAG that is well formed but larger than the caller allows.
+// LimitError reports a well-formed DAG that exceeds the caller's limit.
 type LimitError struct {
-	What string // what there is too much of
+	What string // the limited quantity
 	Max  uint64
 }
 
 func (e *LimitError) Error() string { return fmt.Sprintf("walk: more than %d %s", e.Max, e.What) }
 
-// PathError means text that is not a path to content.
+// PathError reports an invalid content path.
 type PathError struct{ Path, What string }
 
 func (e *PathError) Error() string { return fmt.Sprintf("parse path %q: %s", e.Path, e.What) }
 
-// NoLinkError means a directory or a record without the link that a path asks for.
+// NoLinkError reports a directory or record that lacks a link named in a path.
 type NoLinkError struct {
 	Cid  cid.Cid // the directory or record
 	Name string  // the entry that is missing
@@ -37,8 +37,7 @@ func (e *NoLinkError) Error() string {
 	return fmt.Sprintf("resolve %s: no link named %q under %s", e.Path, e.Name, e.Cid)
 }
 
-// NotDirError means a path that goes on below something that has no entries,
-// or a listing of it.
+// NotDirError reports a path through, or a listing of, a node that is not a directory.
 type NotDirError struct {
 	Cid  cid.Cid
 	Path string

@@ -17,12 +17,12 @@ import (
 // it, blocks are visited as often as they are linked, within LinksMax.
 const seenMax = 1 << 24
 
-// FetchOptions say how much is fetched. The zero value fetches everything.
+// FetchOptions limit a Fetch. The zero value fetches everything.
 type FetchOptions struct {
 	Depth        int          // levels of blocks, the root being the first; default 0, all
-	Progress     func(Totals) // called now and then, and at the end; default nil
+	Progress     func(Totals) // called periodically and at the end; default nil
 	WindowBlocks int          // blocks in flight; default 1024
-	WindowBytes  int64        // bytes of them; default 32 MiB
+	WindowBytes  int64        // their total size; default 32 MiB
 	LinksMax     uint64       // links followed in all; default 2^28
 }
 
@@ -32,9 +32,9 @@ type Totals struct {
 	Bytes  int64
 }
 
-// Fetch gets every block of the DAG below c, of any codec that codec.Links knows, each
-// once, and drops it: what it is good for is that the getter keeps them. The
-// error is the first in depth-first order; everything before it has been got.
+// Fetch gets every block of the DAG below c once and discards it, so that a caching getter stores the DAG. It follows
+// every codec that codec.Links knows. It returns the first error in depth-first order; all earlier blocks have been
+// fetched.
 func Fetch(ctx context.Context, g block.Getter, c cid.Cid, o FetchOptions) (Totals, error) {
 	ctx, cancel := context.WithCancel(ctx)
 	opts := WalkOptions{WindowBlocks: o.WindowBlocks, WindowBytes: o.WindowBytes, LinksMax: o.LinksMax}.walk()

@@ -19,9 +19,8 @@ const (
 	readAheadMax = 32 << 20
 )
 
-// File reads one file: in order, from any offset, or at many offsets at once.
-// Blocks are fetched ahead of a reader that goes on in order. Apart from ReadAt,
-// it is not safe for concurrent use. Close must be called.
+// File reads one file, sequentially or at arbitrary offsets. Sequential reads prefetch blocks. Only ReadAt is safe
+// for concurrent use. Close must be called.
 type File struct {
 	link   Link
 	start  func(from, to uint64, window int64) (*walk, context.CancelFunc)
@@ -38,8 +37,8 @@ type File struct {
 	err    error
 }
 
-// Open opens the file at c, of which it gets the first block. It fails with a
-// *NotFileError on anything else. The file ends with Close or with ctx.
+// Open opens the file at c and gets its first block. It fails with a *NotFileError if c is not a file. The file is
+// usable until Close or the end of ctx.
 func Open(ctx context.Context, g block.Getter, c cid.Cid) (*File, error) {
 	root := rootPlace(c, kindEntry)
 	b, err := getBlock(ctx, g, root)
@@ -86,14 +85,14 @@ func (h held) Prefetch(ctx context.Context, cids ...cid.Cid) {
 	}
 }
 
-// Link returns what is known about the file.
+// Link returns the file's metadata.
 func (f *File) Link() Link { return f.link }
 
-// Size returns the bytes of the file.
+// Size returns the file's size in bytes.
 func (f *File) Size() int64 { return int64(f.link.Size) }
 
-// LimitReadAhead bounds the bytes that are fetched ahead of Read and WriteTo, from now on.
-// Beyond the block that is read there may then be none. Default and maximum are 32 MiB.
+// LimitReadAhead limits the bytes that Read and WriteTo prefetch from now on, possibly to only the current block.
+// Default and maximum are 32 MiB.
 func (f *File) LimitReadAhead(bytes int64) {
 	f.ahead = min(max(bytes, 1), readAheadMax)
 	if f.window > f.ahead && f.w != nil {
@@ -102,7 +101,7 @@ func (f *File) LimitReadAhead(bytes int64) {
 	}
 }
 
-// Read reads on from the current offset.
+// Read reads from the current offset.
 func (f *File) Read(p []byte) (int, error) {
 	if len(p) == 0 {
 		return 0, nil
@@ -115,7 +114,7 @@ func (f *File) Read(p []byte) (int, error) {
 	return n, nil
 }
 
-// WriteTo writes everything from the current offset on, without copying it.
+// WriteTo writes the rest of the file to dst, without an extra copy.
 func (f *File) WriteTo(dst io.Writer) (int64, error) {
 	total := int64(0)
 	for {
@@ -173,7 +172,7 @@ func (f *File) more() error {
 	return nil
 }
 
-// Seek sets the offset of the next Read. Only nodes on the way are fetched.
+// Seek sets the offset of the next Read. Only nodes on the path to it are fetched.
 func (f *File) Seek(offset int64, whence int) (int64, error) {
 	switch whence {
 	case io.SeekStart:
@@ -242,7 +241,7 @@ func (f *File) ReadAt(p []byte, offset int64) (int, error) {
 	return n, nil
 }
 
-// Close ends the file and waits for what it started.
+// Close closes the file and waits for its goroutines.
 func (f *File) Close() error {
 	f.cancel()
 	f.leave()

@@ -11,19 +11,16 @@ import (
 	"github.com/p2pnode/p2pnode/block"
 )
 
-// List yields the entries of a directory, sharded or not, in the order in which
-// they are stored. The first block of each entry is got, ahead of the loop, for
-// its type and size; raw leaves need none.
+// List yields the entries of a plain or sharded directory in stored order. It prefetches each entry's first block for
+// its type and size, except for raw leaves.
 //
-// An error together with a link that has a name is about this entry alone, and
-// the list goes on: the name is not a lawful one, or the block was not found.
-// Any other error comes last.
+// An error yielded with a named link concerns only that entry, whose name is invalid or whose block was not found,
+// and the listing continues. Any other error ends it.
 func List(ctx context.Context, g block.Getter, c cid.Cid) iter.Seq2[Link, error] {
 	return list(ctx, g, c, growStat)
 }
 
-// Names is List without getting the entries: of these only name, CID and Tsize
-// are known.
+// Names is like List, but does not fetch the entries: only Name, Cid and Tsize are set.
 func Names(ctx context.Context, g block.Getter, c cid.Cid) iter.Seq2[Link, error] {
 	return list(ctx, g, c, growName)
 }

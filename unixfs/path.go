@@ -10,16 +10,15 @@ import (
 	"github.com/p2pnode/p2pnode/block"
 )
 
-// Path names content: a root and the names of entries from there.
+// Path is a root CID and a sequence of entry names below it.
 type Path struct {
 	Root     cid.Cid
 	Segments []string
 }
 
-// ParsePath reads CID, /ipfs/CID/a/b, CID/a/b and ipfs://CID/a/b. Only in the
-// last, which is a URL, are names percent-encoded. Slashes in a row and at the
-// end count for nothing, nor does "."; ".." takes back the name before it, as in
-// URLs. It fails with a *PathError.
+// ParsePath parses CID, /ipfs/CID/a/b, CID/a/b and ipfs://CID/a/b. Names are percent-encoded only in the last form.
+// Repeated and trailing slashes and "." are ignored; ".." removes the preceding name, as in URLs. It fails with a
+// *PathError.
 func ParsePath(s string) (Path, error) {
 	if len(s) > PathSizeMax {
 		return Path{}, &PathError{Path: s[:64] + "…", What: fmt.Sprintf("longer than %d bytes", PathSizeMax)}
@@ -77,8 +76,7 @@ func (p Path) upTo(n int) string {
 	return strings.Join(append([]string{"/ipfs", p.Root.String()}, p.Segments[:n]...), "/")
 }
 
-// SplitPath splits a path from a directory down, "" being the directory itself,
-// into names. It fails with a *PathError.
+// SplitPath splits a relative path into names; "" is the directory itself. It fails with a *PathError.
 func SplitPath(path string) ([]string, error) {
 	if path == "" {
 		return nil, nil

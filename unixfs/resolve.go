@@ -15,8 +15,7 @@ import (
 	"github.com/p2pnode/p2pnode/unixfs/shard"
 )
 
-// Resolve follows p as Follow does, and returns the file, directory or symlink at
-// its end, whose first block it gets.
+// Resolve is like Follow, but gets the target's first block and returns the file, directory or symlink.
 func Resolve(ctx context.Context, g block.Getter, p Path) (Link, error) {
 	l, err := follow(ctx, g, p)
 	if err != nil {
@@ -174,7 +173,7 @@ func (p *place) holds(hash uint64) bool {
 	return err == nil && w.Share(hash, p.level) == p.hash
 }
 
-// Stat returns what c is, from its first block.
+// Stat describes c, from its first block.
 func Stat(ctx context.Context, g block.Getter, c cid.Cid) (Link, error) {
 	return Resolve(ctx, g, Path{Root: c})
 }

@@ -1,20 +1,15 @@
-// Package unixfs reads files and directories that are DAGs of blocks.
+// Package unixfs reads UnixFS files and directories from a block.Getter.
 //
-// All reading goes through one ordered parallel walk (walk.go): blocks are asked
-// for ahead of the reader, across files and directories alike, and handed out in
-// depth-first order. Walker, List, File and Fetch are thin users of it; Resolve
-// follows a Path from block to block.
+// Use [Open] to read a file, [List] to list a directory, [NewWalker] to read a whole tree, and [Fetch] to get every
+// block of a DAG. [Resolve] follows a [Path]. Package unixfs/build creates the DAGs.
 //
-// What a single block says is for unixfs/codec to decode, where an entry of a
-// HAMT belongs for unixfs/shard to tell; unixfs/build makes what is read here.
-// The package is not a store and not a network: blocks come from a block.Getter.
-// It has no clock. It starts goroutines to keep Gets in flight; Close, or the
-// end of the context, ends them.
+// All readers share one ordered parallel walk (walk.go), which prefetches blocks across files and directories and
+// delivers them in depth-first order. Its goroutines end with Close or the context. The package reads no clock.
+// unixfs/codec decodes single blocks, and unixfs/shard locates HAMT entries.
 //
-// Invariant: nothing a stranger has built makes it allocate without bound,
-// loop for ever or hand out more, fewer or other bytes than a node declares.
-// Every count, size, depth and name is checked where a block is taken in, and a
-// lie is a *codec.FormatError that names the block.
+// Invariant: no untrusted DAG causes unbounded allocation, an endless loop, or output that differs from what its
+// nodes declare. Every count, size, depth and name is checked on arrival, and a violation is a *codec.FormatError
+// that names the block.
 //
 // Sources: the UnixFS specification (https://specs.ipfs.tech/unixfs/).
 package unixfs
@@ -26,21 +21,20 @@ import (
 	"github.com/ipfs/go-cid"
 )
 
-// Limits that hold for every DAG, whoever built it.
+// Limits that apply to every DAG.
 const (
-	// FileDepthMax is how many levels of nodes a file may have. Width 2 and
-	// depth 64 would already be more bytes than a size can count.
+	// FileDepthMax is the most levels of nodes in a file. Width 2 at depth 64 already overflows a size.
 	FileDepthMax = 64
-	// DirDepthMax is how many directories may lie inside each other.
+	// DirDepthMax is the deepest nesting of directories.
 	DirDepthMax = 1024
 	// PathSizeMax is the longest path in bytes from the root of a walk.
 	PathSizeMax = 64 << 10
 )
 
-// Type says what a Link leads to.
+// Type is the kind of a Link's target.
 type Type uint8
 
-// The types. Directories are of TypeDir whether they are sharded or not.
+// The types. TypeDir covers plain and sharded directories.
 const (
 	TypeUnknown Type = iota
 	TypeFile
@@ -62,7 +56,7 @@ func (t Type) String() string {
 	}
 }
 
-// Link is an entry of a directory, or a root, and what is known about it.
+// Link describes a directory entry or a root.
 type Link struct {
 	Name    string      // "" for a root
 	Cid     cid.Cid     //

@@ -15,19 +15,18 @@ import (
 const (
 	WindowBlocksDefault = 1024
 	WindowBytesDefault  = 32 << 20
-	// LinksMaxDefault bounds a walk of a DAG that refers to itself so often
-	// that it would never end.
+	// LinksMaxDefault bounds the walk of a DAG that repeats subtrees exponentially (a DAG bomb).
 	LinksMaxDefault = 1 << 28
-	// BytesMaxDefault does the same for bytes of file: 64 TiB.
+	// BytesMaxDefault likewise bounds file bytes: 64 TiB.
 	BytesMaxDefault = 1 << 46
 )
 
 // WalkOptions limit a walk. The zero value works.
 type WalkOptions struct {
 	WindowBlocks int    // blocks in flight or waiting for the reader; default 1024
-	WindowBytes  int64  // bytes of them; default 32 MiB
+	WindowBytes  int64  // their total size; default 32 MiB
 	LinksMax     uint64 // links followed in all; default 2^28
-	BytesMax     uint64 // bytes of files handed out in all; default 64 TiB
+	BytesMax     uint64 // total bytes of files; default 64 TiB
 }
 
 func (o WalkOptions) walk() walkOptions {
@@ -44,15 +43,14 @@ func (o WalkOptions) walk() walkOptions {
 	return w
 }
 
-// Entry is a file, directory or symlink that a Walker has come to.
+// Entry is a file, directory or symlink visited by a Walker.
 type Entry struct {
 	Path string // from the root, separated by slashes; "" is the root itself
 	Link
 }
 
-// Walker reads everything below a CID in depth-first order, like tar.Reader:
-// Next goes to the next entry, Read gives the bytes of the current one (of a
-// symlink: its target). Blocks are fetched ahead, across files and directories.
+// Walker reads the tree below a CID in depth-first order, like tar.Reader: Next advances to the next entry, and Read
+// returns its content, or a symlink's target. Blocks are prefetched across files and directories.
 //
 // It is not safe for concurrent use. Close must be called.
 type Walker struct {
@@ -81,9 +79,8 @@ func rootPlace(c cid.Cid, k kind) place {
 	return place{cid: c, kind: k, to: math.MaxUint64, link: Link{Cid: c}}
 }
 
-// Next goes to the next entry, dropping what is left of the current one. It
-// returns io.EOF at the end. Any other error is final: it is the first one in
-// the order of the walk.
+// Next advances to the next entry, skipping the rest of the current one. It returns io.EOF at the end. Any other
+// error is final, and is the first in walk order.
 func (w *Walker) Next() (*Entry, error) {
 	if w.err != nil {
 		return nil, w.err
@@ -128,7 +125,7 @@ func (w *Walker) Read(p []byte) (int, error) {
 	return n, nil
 }
 
-// WriteTo writes what is left of the current entry, without copying it.
+// WriteTo writes the rest of the current entry to dst, without an extra copy.
 func (w *Walker) WriteTo(dst io.Writer) (int64, error) {
 	total := int64(0)
 	for {
@@ -182,7 +179,7 @@ func (w *Walker) take(data []byte) error {
 	return nil
 }
 
-// Close ends the walk and waits for what it started.
+// Close ends the walk and waits for its goroutines.
 func (w *Walker) Close() error {
 	w.cancel()
 	w.w.wg.Wait()

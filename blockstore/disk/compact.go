@@ -12,10 +12,10 @@ import (
 	"github.com/p2pnode/p2pnode/blockstore/disk/segment"
 )
 
-// CompactResult says what Compact did.
+// CompactResult is the result of Compact.
 type CompactResult struct {
-	Segments int   // that were removed
-	Freed    int64 // bytes that they had beyond what was copied
+	Segments int   // segments removed
+	Freed    int64 // bytes freed, net of those copied
 	Copied   int64 // bytes
 }
 
@@ -31,21 +31,18 @@ const (
 	deadShareMin = 64
 )
 
-// Compact rewrites the segments of which more than half is dead and, as long as
-// the disk is too full to take a Put, others too. It copies what is alive behind
-// the last segment, like a Put, and removes the file when its last reader is
-// done. Readers and writers go on meanwhile.
+// Compact rewrites segments that are more than half dead, and others too while the disk is too full for a Put. It
+// appends their live blocks to the last segment, and removes each old file when its last reader is done. Reads and
+// writes continue meanwhile.
 //
-// It begins with segments that are dead altogether. Of each other it copies a
-// little from the end, and cuts that off before it goes on: so it needs room for
-// one step, however full the disk is, and may use the reserve for that but for
-// what the index needs. It gives up a part of a segment only when the index says
-// that nothing in it is alive, and lists the whole index to be sure that it knows.
+// Entirely dead segments go first. The others are copied from the end in small steps and truncated after each, so
+// compaction needs space for only one step. It may use the free-space reserve, except the index's part. It discards a
+// range only if a complete listing of the index shows no live block in it.
 func (s *Store) Compact(ctx context.Context) (CompactResult, error) {
 	return s.CompactFor(ctx, compactBytesMax)
 }
 
-// CompactFor is like Compact, but counts the disk as full until it has room for need bytes.
+// CompactFor is like Compact, but treats the disk as full until need bytes are available.
 func (s *Store) CompactFor(ctx context.Context, need int64) (CompactResult, error) {
 	var res CompactResult
 	if err := s.enterWrite(ctx); err != nil {

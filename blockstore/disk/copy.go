@@ -19,8 +19,8 @@ import (
 // copyBufferSize is how many bytes of a segment are copied at a time.
 const copyBufferSize = 1 << 20
 
-// Copy is a checked copy of the segments as they were at one moment. It is valid within one Freeze, and
-// not safe for concurrent use.
+// Copy is a verified point-in-time copy of the segments. It is valid within one Freeze, and not safe for concurrent
+// use.
 type Copy struct {
 	Segments []Segment
 
@@ -43,8 +43,7 @@ func (s *Store) NewCopy() (*Copy, error) {
 	return c, err
 }
 
-// Write writes the bytes of one of the segments to w, and hashes its blocks. Damage is no error: see Has
-// and Damaged.
+// Write copies a segment to w and verifies its blocks. Damage is not an error: see Has and Damaged.
 func (c *Copy) Write(ctx context.Context, w io.Writer, seg Segment) error {
 	f, err := os.Open(seg.Path)
 	if err != nil {
@@ -62,7 +61,7 @@ func (c *Copy) Write(ctx context.Context, w io.Writer, seg Segment) error {
 	return c.scan(ctx, in, seg) // second, so that it sees all decay that the copy has
 }
 
-// Check hashes the blocks of a segment as Write does, and copies nothing.
+// Check verifies a segment's blocks as Write does, without copying.
 func (c *Copy) Check(ctx context.Context, seg Segment) error {
 	f, err := os.Open(seg.Path)
 	if err != nil {
@@ -96,8 +95,8 @@ func (c *Copy) isBad(l index.Location) bool {
 	})
 }
 
-// Damaged returns the blocks that the store holds in the damaged bytes that were found. They are quarantined,
-// so that they can be stored again; one whose data is good and whose frame is not is rewritten for the next copy.
+// Damaged returns the stored blocks that lie in the damaged ranges found so far. They are quarantined so that they
+// can be stored again. A block with intact data and a damaged frame is rewritten for the next copy.
 func (c *Copy) Damaged(ctx context.Context) (cids []cid.Cid, err error) {
 	if len(c.bad) == 0 {
 		return nil, nil

@@ -1,39 +1,38 @@
-// Package disk keeps blocks on disk: their bytes in append-only segment files,
-// which are valid CARv1 files (package segment), and where each one is in a badger
-// index (package index). What is here holds the two together: group commit,
-// verified reads, recovery, compaction, and stopping before the disk is full.
+// Package disk is a durable, crash-safe blockstore.Store.
 //
-// It is not a database: what has no hash (pins, settings) has no place here.
+// Call [Open] with a directory, then use Put, Get and Delete. [Store.Compact] frees the space of deleted blocks,
+// [Store.Verify] finds corruption, and [RebuildIndex] repairs the index. Put fails with ErrFull before the disk
+// fills.
 //
-//	dir/VERSION             format of what follows
+// # Layout
+//
+// Blocks are appended to segment files, which are valid CARv1 files, and located by a badger index. Data without a
+// hash, such as pins and settings, belongs elsewhere.
+//
+//	dir/VERSION             format version
 //	dir/segments/N.car      sections: varint(len) | CID | bytes
 //	dir/index/              badger: multihash -> segment, offset, length, checksum
-//	dir/clean               what the index held when the store was last closed
+//	dir/clean               summary of the index at the last Close
 //	dir/quarantine/         sections that did not hash to their CID
-//	dir/ballast             bytes to be freed when the disk is full
+//	dir/ballast             reserved space, freed when the disk is full
 //
-// Put is durable when it returns. Concurrent callers share the cost: one
-// goroutine, the committer, writes a group of blocks by one pwritev, makes them
-// durable by one fdatasync, then enters them into the index by one synced
-// transaction, and only then lets their callers go.
+// # Durability
 //
-// Content proves itself, and the index can be rebuilt from the segments. The
-// index carries a mark, the place up to which it knows the segments; Open reads
-// what follows the mark, keeps every section that hashes to its CID, and cuts
-// off what was torn. After a rebuild, blocks that were deleted but not yet
-// compacted away are there again: for a store of content this costs space, not
-// truth, and the next garbage collection deletes them once more.
+// Put is durable when it returns. Concurrent callers share a group commit: one pwritev, one fdatasync, and one synced
+// index transaction.
 //
-// Invariant: bytes that do not hash to their CID are never returned as a block,
-// and no acknowledged block is given up by anything but Delete and the decay of
-// the disk, which is reported. What is copied for a peer, who hashes it, has the
-// checksum that was taken when it was last hashed here.
+// The index records a mark, the position up to which the segments are indexed. Open scans from the mark, keeps every
+// section that hashes to its CID, and truncates a torn tail. A rebuild restores deleted blocks that were not yet
+// compacted; the next garbage collection deletes them again.
 //
-// The pitfalls that shaped it: badger's value log loses synced data, its log
-// replay stops at a flipped bit, its iterators end early without an error, and
-// its maps turn a full disk into SIGBUS; after a failed fsync the kernel calls
-// dirty pages clean (Rebello et al., "Can Applications Recover from fsync
-// Failures?", USENIX ATC 2020), so no write is tried after one.
+// Invariant: bytes that do not hash to their CID are never returned as a block. An acknowledged block is lost only by
+// Delete or by disk corruption, which is reported. Bytes copied for a peer, which hashes them itself, match the
+// checksum taken when they were last hashed here.
+//
+// The design avoids these failure modes: badger's value log loses synced data, its log replay stops at a flipped bit,
+// its iterators end early without an error, and its memory maps turn a full disk into SIGBUS. After a failed fsync
+// the kernel marks dirty pages clean (Rebello et al., "Can Applications Recover from fsync Failures?", USENIX ATC
+// 2020), so no further write is attempted.
 package disk
 
 import (
@@ -55,29 +54,26 @@ import (
 	"github.com/p2pnode/p2pnode/blockstore/disk/volume"
 )
 
-// Options of a store. The zero value works.
+// Options configure a store. The zero value works.
 type Options struct {
-	// SegmentSizeMax is the size in bytes at which the next segment is begun.
-	// One that holds a single block may exceed it. Default: 1/32 of the file
-	// system, at least 4 and at most 256 MiB.
+	// SegmentSizeMax is the size in bytes at which a new segment starts. A segment with a single block may exceed it.
+	// Default: 1/32 of the file system, between 4 and 256 MiB.
 	SegmentSizeMax int64
-	// CacheSizeMax is how many bytes of blocks that were read and verified are
-	// kept, so that they need not be again. Default 32 MiB; negative: none.
+	// CacheSizeMax is the size in bytes of the in-memory cache of verified blocks. Default 32 MiB; negative disables
+	// it.
 	CacheSizeMax int64
-	// SizeMax is how many bytes blocks and index may take on disk: before that Put is refused with
-	// ErrLimit. What is there stays. Default: what the file system has.
+	// SizeMax limits the bytes of blocks and index on disk. Put fails with ErrLimit before it is exceeded; nothing is
+	// deleted. Default: the file system's size.
 	SizeMax int64
-	// FreeSpaceMin is how many bytes of the file system Put leaves free, and of SizeMax.
-	// Default: 5 % of it, at most 512 MiB. It is never less than the 32 MiB
-	// that the index may need.
+	// FreeSpaceMin is the reserve in bytes that Put leaves free, of the file system and of SizeMax. Default: 5%, at
+	// most 512 MiB. It is never less than the 32 MiB that the index may need.
 	FreeSpaceMin int64
-	// OnCorrupt hears of every block that was held but is lost, after it was
-	// quarantined. It is called by the goroutine that found it and must not block.
+	// OnCorrupt is called for each lost block after it is quarantined. It runs on the goroutine that found the block
+	// and must not block.
 	OnCorrupt func(cid.Cid, error)
-	// Logger hears of recoveries and corruption. Default: nothing is logged.
+	// Logger receives recoveries and corruption. Default: nothing is logged.
 	Logger *slog.Logger
-	// ReadOnly refuses all writes and changes no file. A store on a read-only
-	// file system is opened so even without it.
+	// ReadOnly rejects all writes and changes no file. It is implied on a read-only file system.
 	ReadOnly bool
 
 	// space stands in for the statfs of a directory in tests.
@@ -113,16 +109,14 @@ func (o Options) withDefaults() Options {
 	return o
 }
 
-// Errors that callers decide on, besides block.ErrNotFound and *CorruptError.
+// Errors to test with errors.Is, besides block.ErrNotFound and *CorruptError.
 var (
-	// ErrFull means that there is not enough free space left. Reading and
-	// deleting go on.
+	// ErrFull means that there is not enough free space. Reads and deletes still work.
 	ErrFull = volume.ErrFull
-	// ErrBroken means that the disk failed to take what was written. Reading
-	// goes on; writing does not until the store is opened again.
+	// ErrBroken means that a disk write failed. Reads still work; writes fail until the store is reopened.
 	ErrBroken = errors.New("disk failed; store accepts no more writes")
-	// ErrIndex means that the index does not agree with the segments: call
-	// RebuildIndex. Open does so itself where nothing can be lost by it.
+	// ErrIndex means that the index disagrees with the segments: call RebuildIndex. Open rebuilds it automatically if
+	// that hides no loss.
 	ErrIndex = index.ErrDamaged
 	// ErrVersion means a store of another, probably newer, format.
 	ErrVersion = errors.New("unknown block store format")
@@ -132,12 +126,12 @@ var (
 	ErrClosed = errors.New("store is closed")
 )
 
-// CorruptError means that a block was held but its bytes on disk are wrong. It
-// is a block.ErrNotFound: the store does not have the block any more.
+// CorruptError reports a stored block whose bytes on disk are wrong. It matches block.ErrNotFound, because the store
+// no longer has the block.
 type CorruptError struct {
 	Cid     cid.Cid
 	Segment string // path of the file
-	Offset  int64  // of the block's section in it, in bytes
+	Offset  int64  // of the block's section, in bytes
 	Cause   error
 }
 
@@ -145,14 +139,13 @@ func (e *CorruptError) Error() string {
 	return fmt.Sprintf("read %s: corrupt in %s at offset %d: %v", e.Cid, e.Segment, e.Offset, e.Cause)
 }
 
-// Unwrap makes the error a block.ErrNotFound too.
+// Unwrap makes the error match block.ErrNotFound too.
 func (e *CorruptError) Unwrap() []error { return []error{block.ErrNotFound, e.Cause} }
 
-// NotFound satisfies the interface by which the IPFS libraries recognise a
-// missing block.
+// NotFound lets the IPFS libraries recognise a missing block.
 func (e *CorruptError) NotFound() bool { return true }
 
-// Store is an open store. It is a blockstore.Store.
+// Store is an open store. It implements blockstore.Store.
 type Store struct {
 	dir      string
 	opts     Options
@@ -180,35 +173,32 @@ type Store struct {
 
 var _ blockstore.Store = (*Store)(nil)
 
-// Stats are a store's figures.
+// Stats holds a store's counters.
 type Stats struct {
-	Blocks         int64 `json:"blocks"`          // held
-	Bytes          int64 `json:"bytes"`           // of their data
-	Segments       int   `json:"segments"`        // files
-	SegmentBytes   int64 `json:"segment_bytes"`   // of these files
-	DeadBytes      int64 `json:"dead_bytes"`      // of these files, which compaction may free
-	CacheBytes     int64 `json:"cache_bytes"`     // of blocks kept in memory
+	Blocks         int64 `json:"blocks"`          // stored blocks
+	Bytes          int64 `json:"bytes"`           // size of their data
+	Segments       int   `json:"segments"`        // segment files
+	SegmentBytes   int64 `json:"segment_bytes"`   // size of these files
+	DeadBytes      int64 `json:"dead_bytes"`      // bytes that compaction may free
+	CacheBytes     int64 `json:"cache_bytes"`     // size of cached blocks
 	FreeBytes      int64 `json:"free_bytes"`      // of the file system; -1 if unknown
 	TotalBytes     int64 `json:"total_bytes"`     // of the file system; 0 if unknown
-	TakenBytes     int64 `json:"taken_bytes"`     // of the file system, by blocks and index
-	SizeMax        int64 `json:"size_max"`        // which these may take; 0: no limit
+	TakenBytes     int64 `json:"taken_bytes"`     // disk usage of blocks and index
+	SizeMax        int64 `json:"size_max"`        // limit of TakenBytes; 0: none
 	CorruptBlocks  int64 `json:"corrupt_blocks"`  // quarantined since Open
-	Recovered      int64 `json:"recovered"`       // blocks that Open found behind the mark
-	TruncatedBytes int64 `json:"truncated_bytes"` // torn, cut off by Open
-	BadBytes       int64 `json:"bad_bytes"`       // no good block, met by Open while it rebuilt the index
-	Groups         int64 `json:"groups"`          // commits since Open
+	Recovered      int64 `json:"recovered"`       // blocks that Open found after the mark
+	TruncatedBytes int64 `json:"truncated_bytes"` // torn bytes that Open truncated
+	BadBytes       int64 `json:"bad_bytes"`       // corrupt bytes found by Open's index rebuild
+	Groups         int64 `json:"groups"`          // group commits since Open
 	ReadOnly       bool  `json:"read_only"`
 }
 
-// Open opens the store in dir, or makes one. It reads the segments behind the
-// mark, and rebuilds an index that is missing, damaged or incomplete, which
-// takes the time to hash all segments. ErrIndex is what a rebuild would hide: a
-// segment with blocks is gone. The caller sees to it that nobody else has the
-// store open.
+// Open opens or creates the store in dir. It scans the segments after the mark, and rebuilds a missing, damaged or
+// incomplete index by hashing all segments. It returns ErrIndex if a segment with blocks is missing, which a rebuild
+// would hide. The caller must ensure exclusive access to dir.
 func Open(dir string, o Options) (*Store, error) { return OpenContext(context.Background(), dir, o) }
 
-// OpenContext is Open, which ctx bounds. What it has read of the segments until then, it
-// need not read again the next time.
+// OpenContext is like Open, but stops when ctx ends. The next call resumes the scan where it stopped.
 func OpenContext(ctx context.Context, dir string, o Options) (*Store, error) {
 	s := &Store{dir: dir, opts: o.withDefaults(), readOnly: o.ReadOnly}
 	s.cache = newCache(s.opts.CacheSizeMax)
@@ -261,8 +251,7 @@ func (s *Store) sizeSegments() {
 	}
 }
 
-// Close waits for running operations, and closes the store. Operations that
-// are begun afterwards fail with ErrClosed.
+// Close waits for running operations and closes the store. Later operations fail with ErrClosed.
 func (s *Store) Close() error {
 	s.gate.Lock()
 	again := s.closed
@@ -307,7 +296,7 @@ func (s *Store) enter(ctx context.Context) error {
 
 func (s *Store) leave() { s.ops.Done() }
 
-// Stats returns the store's figures.
+// Stats returns the store's counters.
 func (s *Store) Stats() Stats {
 	if s.enter(context.Background()) != nil {
 		return Stats{}

@@ -9,18 +9,18 @@ import (
 	"time"
 )
 
-// ErrFrozen means that nothing can be compacted while a copy of the store is being made.
+// ErrFrozen means that compaction is refused while the store is being copied.
 var ErrFrozen = errors.New("a backup is running")
 
-// Segment is a file of the store as it is at a moment. Later it has more at its end, or is gone.
+// Segment describes a segment file at one moment. The file may later grow or be removed.
 type Segment struct {
 	Path     string
 	Size     int64 // bytes that hold whole sections
 	Modified time.Time
 }
 
-// Freeze calls f while no bytes are taken away, so that the segments can be copied. Blocks are read, written
-// and deleted meanwhile; only compaction is refused, with ErrFrozen, and so no room is made on a full disk.
+// Freeze calls f while no segment shrinks, so that f can copy them. Reads, writes and deletes continue. Compaction
+// fails with ErrFrozen, so no space is freed on a full disk.
 func (s *Store) Freeze(ctx context.Context, f func() error) error {
 	if err := s.enter(ctx); err != nil {
 		return err
@@ -49,9 +49,8 @@ func (s *Store) Frozen() <-chan struct{} {
 	return nil
 }
 
-// Segments returns those that there are, the last one first. Compaction copies to the last one: so whoever
-// copies in this order always has all that was here before. A file that was deleted or truncated behind the
-// store's back is left out, or listed with its present size.
+// Segments lists the segments, newest first. Compaction appends to the newest, so a copy made in this order misses no
+// earlier block. A file that another program deleted or truncated is omitted, or listed with its current size.
 func (s *Store) Segments() ([]Segment, error) {
 	var list []Segment
 	for _, n := range slices.Backward(s.segs.Numbers()) {

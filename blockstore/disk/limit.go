@@ -6,7 +6,7 @@ import (
 	"github.com/p2pnode/p2pnode/blockstore/disk/volume"
 )
 
-// ErrLimit means that the store has reached its SizeMax. It is an ErrFull.
+// ErrLimit means that the store has reached SizeMax. It matches ErrFull.
 var ErrLimit = fmt.Errorf("storage limit is reached: %w", ErrFull)
 
 // room is what a Put may write.

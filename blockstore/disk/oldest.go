@@ -21,8 +21,8 @@ const (
 	reserveMax = 4 << 30
 )
 
-// Shortage returns how many bytes should go so that a Put of need bytes, and others
-// after it, are not refused with ErrFull. It is 0 while there is room for that one.
+// Shortage returns how many bytes to free so that a Put of need bytes, and later ones, do not fail with ErrFull. It
+// is 0 if that Put fits.
 func (s *Store) Shortage(need int64) int64 {
 	if s.checkSpace(need, false) == nil {
 		return 0
@@ -38,11 +38,10 @@ func (s *Store) Shortage(need int64) int64 {
 	return max(need+reserve, need+reserve+s.floor(r.total)-r.free)
 }
 
-// Oldest yields the least recently used of the blocks that mayGo accepts, until they come to
-// want bytes or there are no more. A block is used when it is stored, read, or copied by
-// compaction. Reads are remembered only until the store is closed.
+// Oldest yields the least recently used blocks that mayGo accepts, until they total want bytes or none is left.
+// Storing, reading and compacting a block count as use. Reads are forgotten at Close.
 //
-// Like All it ends with an error if the listing is not complete.
+// Like All, it ends with an error if the listing is incomplete.
 func (s *Store) Oldest(ctx context.Context, want int64, mayGo func(cid.Cid) bool) iter.Seq2[cid.Cid, error] {
 	return func(yield func(cid.Cid, error) bool) {
 		if err := s.enter(ctx); err != nil {
@@ -78,7 +77,7 @@ func (s *Store) Oldest(ctx context.Context, want int64, mayGo func(cid.Cid) bool
 	}
 }
 
-// SizeOf returns how many bytes the blocks take that which says yes to.
+// SizeOf returns the total size in bytes of the blocks that which accepts.
 func (s *Store) SizeOf(ctx context.Context, which func(cid.Cid) bool) (sum int64, err error) {
 	if err := s.enter(ctx); err != nil {
 		return 0, err

@@ -20,8 +20,7 @@ import (
 // away under it; a second move of the same block takes minutes.
 const readAttemptsMax = 4
 
-// Get implements blockstore.Store. A block whose bytes have decayed is a
-// *CorruptError, and is not held any more.
+// Get implements blockstore.Store. A corrupt block is dropped and reported as a *CorruptError.
 func (s *Store) Get(ctx context.Context, c cid.Cid) (block.Block, error) {
 	if b, ok := block.Inline(c); ok {
 		return b, ctx.Err()
@@ -61,9 +60,8 @@ func (s *Store) Get(ctx context.Context, c cid.Cid) (block.Block, error) {
 	return block.Block{}, s.lost(c, segment.ErrGone)
 }
 
-// Copy appends the bytes of a block to dst, for somebody who hashes them before they are
-// believed, like a peer that gets them. A checksum tells whether they are those that were
-// stored; where it does not say so, ok is false, and Get finds out what is wrong.
+// Copy appends a block's bytes to dst without hashing them, for a receiver that verifies them, such as a peer. Unless
+// they match the stored checksum, ok is false, and Get reports the cause.
 func (s *Store) Copy(dst []byte, c cid.Cid) (_ []byte, ok bool) {
 	if block.Check(c) != nil || s.enter(context.Background()) != nil {
 		return dst, false
@@ -135,7 +133,7 @@ func (s *Store) All(ctx context.Context) iter.Seq2[cid.Cid, error] {
 	}
 }
 
-// Put implements blockstore.Store. It replaces a stored copy that has decayed.
+// Put implements blockstore.Store. It replaces a corrupt stored copy.
 func (s *Store) Put(ctx context.Context, blocks ...block.Block) error {
 	for _, b := range blocks {
 		if err := block.Check(b.Cid()); err != nil {
@@ -156,7 +154,7 @@ func (s *Store) Put(ctx context.Context, blocks ...block.Block) error {
 	return s.committer.submit(ctx, cut(missing)...)
 }
 
-// Delete implements blockstore.Store. The space is free after a compaction.
+// Delete implements blockstore.Store. Compaction frees the space.
 func (s *Store) Delete(ctx context.Context, cids ...cid.Cid) error {
 	if err := s.enterWrite(ctx); err != nil {
 		return err
@@ -190,8 +188,7 @@ func (s *Store) enterWrite(ctx context.Context) error {
 	return s.enter(ctx)
 }
 
-// Writable returns nil, or why the store was opened for reading alone:
-// ErrReadOnly, or ErrFull.
+// Writable returns nil, or the reason that the store was opened read-only: ErrReadOnly or ErrFull.
 func (s *Store) Writable() error {
 	switch {
 	case !s.readOnly:

@@ -13,18 +13,16 @@ import (
 	"github.com/p2pnode/p2pnode/blockstore/disk/volume"
 )
 
-// RebuildResult says what RebuildIndex found.
+// RebuildResult is the result of RebuildIndex.
 type RebuildResult struct {
-	Blocks   int64 // that are in the index now
-	Bytes    int64 // of their data
-	BadBytes int64 // that are no good section, of the segments that were read this time
+	Blocks   int64 // blocks in the new index
+	Bytes    int64 // size of their data
+	BadBytes int64 // corrupt bytes in the segments that this run read
 }
 
-// RebuildIndex makes the index of the store in dir anew, by hashing all of its
-// segments. The store must not be open. The old index is replaced when the new
-// one is complete and durable; a rebuild that was interrupted changes nothing, and the
-// next one goes on where it was, unless the store was opened in between.
-// Blocks that were deleted and not yet compacted away are there again.
+// RebuildIndex rebuilds the index of the store in dir by hashing all segments. The store must not be open. The old
+// index is replaced once the new one is complete and durable. An interrupted rebuild changes nothing, and the next
+// one resumes it unless the store was opened in between. Deleted blocks that were not yet compacted reappear.
 func RebuildIndex(ctx context.Context, dir string, o Options) (RebuildResult, error) {
 	s := &Store{dir: dir, opts: o.withDefaults()}
 	res, err := s.rebuild(ctx)

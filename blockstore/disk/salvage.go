@@ -14,12 +14,12 @@ import (
 
 // SalvageResult counts the bytes of a file that Salvage could not use.
 type SalvageResult struct {
-	BadBytes int64 // that are no good block
-	GaveUp   bool  // after too much that looks like blocks and is none: there may be good ones behind
+	BadBytes int64 // bytes outside any valid block
+	GaveUp   bool  // the scan stopped after too many invalid sections; valid blocks may follow
 }
 
-// Salvage gives every good block of a file to visit: of a segment, whose store need
-// not open any more, or of any other CAR, whatever else is in it.
+// Salvage calls visit for every valid block in a segment or other CAR file, skipping any damage. The segment's store
+// need not be usable.
 func Salvage(ctx context.Context, path string, visit func(block.Block) error) (SalvageResult, error) {
 	f, err := os.Open(path)
 	if err != nil {

@@ -17,7 +17,7 @@ import (
 // should others fill the disk.
 const ballastSize = 2 * index.UpdateSpaceMin
 
-// SpaceFor returns how many bytes a Put of the blocks needs at most.
+// SpaceFor returns the most bytes that a Put of the blocks needs.
 func SpaceFor(blocks []block.Block) (need int64) {
 	for _, b := range blocks {
 		need += int64(b.Size()) + segment.SectionHeaderMax
@@ -81,9 +81,8 @@ func (s *Store) prove(free, need, kept int64) error {
 	return s.opts.probe(s.dir, need+kept)
 }
 
-// MakeRoom fails with ErrFull unless there are need bytes for what may be written
-// on a full disk too, here or beside the store: a deletion, a pin. It throws the
-// ballast off for it.
+// MakeRoom returns ErrFull unless need bytes are available for a write that must work on a full disk, such as a
+// deletion or a pin, in or beside the store. It deletes the ballast file if necessary.
 func (s *Store) MakeRoom(need int64) error {
 	err := s.hasRoom(need)
 	if errors.Is(err, ErrFull) && s.hasBallast() {

@@ -12,19 +12,16 @@ import (
 	"github.com/p2pnode/p2pnode/blockstore/disk/segment"
 )
 
-// VerifyResult says what Verify found.
+// VerifyResult is the result of Verify.
 type VerifyResult struct {
-	Blocks  int64 // that were read, corrupt ones included
-	Bytes   int64 // of their data
-	Corrupt int64 // that were held and are lost
+	Blocks  int64 // blocks read, including corrupt ones
+	Bytes   int64 // size of their data
+	Corrupt int64 // blocks lost
 }
 
-// Verify reads and hashes every block that is held when it is called, whatever
-// the cache knows, and checks that the index has lost none. Each corrupt block
-// is quarantined and then given to report (which may be nil), as a
-// *CorruptError or as the error of a disk that cannot be read. Verify's own
-// error means that not everything could be checked; ErrIndex, that the index
-// is damaged.
+// Verify reads and hashes every stored block, bypassing the cache, and checks that the index is complete. Each
+// corrupt block is quarantined and then passed to report, which may be nil, with a *CorruptError or the disk's read
+// error. An error from Verify means that the check is incomplete; ErrIndex means that the index is damaged.
 func (s *Store) Verify(ctx context.Context, report func(cid.Cid, error)) (VerifyResult, error) {
 	var res VerifyResult
 	if err := s.enter(ctx); err != nil {

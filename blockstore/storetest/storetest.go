@@ -1,8 +1,7 @@
-// Package storetest is the contract of blockstore.Store as tests. Every store
-// must pass Run.
+// Package storetest is the contract test suite of blockstore.Store. Call [Run] from the tests of every
+// implementation.
 //
-// It is not a test of durability: what survives a crash is for the store's own
-// tests to show.
+// It does not test durability; each store needs its own crash tests.
 package storetest
 
 import (
@@ -17,8 +16,8 @@ import (
 	"github.com/p2pnode/p2pnode/blockstore"
 )
 
-// Run checks the stores that open makes. Each call of open returns an empty
-// store, which is closed by a t.Cleanup of open's own if it needs to be.
+// Run tests the stores that open returns. Each call of open must return an empty store, and register a t.Cleanup if
+// the store needs closing.
 func Run(t *testing.T, open func(t *testing.T) blockstore.Store) {
 	tests := []struct {
 		name string
@@ -50,7 +49,7 @@ func Run(t *testing.T, open func(t *testing.T) blockstore.Store) {
 	}
 }
 
-// NewBlock makes a raw block of size bytes that seed determines.
+// NewBlock returns a raw block of size bytes, derived from seed.
 func NewBlock(t testing.TB, seed, size int) block.Block {
 	t.Helper()
 	data := make([]byte, size)
@@ -60,7 +59,7 @@ func NewBlock(t testing.TB, seed, size int) block.Block {
 	return named(t, data, block.Prefix{Codec: cid.Raw})
 }
 
-// NewBlocks makes n different blocks of about size bytes.
+// NewBlocks returns n distinct blocks of about size bytes.
 func NewBlocks(t testing.TB, n, size int) []block.Block {
 	t.Helper()
 	bs := make([]block.Block, n)

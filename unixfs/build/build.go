@@ -1,20 +1,16 @@
-// Package build turns files and directories into DAGs of blocks.
+// Package build turns files and directories into UnixFS DAGs.
 //
-// File cuts a file into chunks, names them on all cores, and piles balanced
-// nodes on top until one root is left. Tree does so for everything below a
-// directory; directories are lists of named links, split into a HAMT when one
-// block would grow too large. A Profile has every choice that decides which CID
-// comes out.
+// Use [File] for one file and [Tree] for a directory. File splits its input into chunks, hashes them on all cores,
+// and builds a balanced tree. A directory too large for one block is sharded into a HAMT. A [Profile] holds every
+// parameter that affects the CID.
 //
-// It is not a store: blocks go to a block.Putter, in batches. It has no clock.
-// It starts goroutines to hash and to put, and waits for them before it returns;
-// a Tree that is not finished must be aborted.
+// Blocks go to a block.Putter in batches. The package reads no clock, and waits for its goroutines before returning;
+// an unfinished Tree must be aborted.
 //
-// Invariant: with the same Profile and the same content the root CID equals the
-// one that Kubo gives, byte for byte. What is put can be read by package unixfs.
+// Invariant: the same Profile and content give the same root CID as Kubo. Package unixfs can read every DAG built
+// here.
 //
-// Sources: the UnixFS specification (https://specs.ipfs.tech/unixfs/), IPIP-499
-// for the profiles.
+// Sources: the UnixFS specification (https://specs.ipfs.tech/unixfs/), IPIP-499 for the profiles.
 package build
 
 import (
@@ -28,16 +24,15 @@ import (
 	"github.com/p2pnode/p2pnode/unixfs/codec"
 )
 
-// Options say how a DAG is built. The zero value works.
+// Options configure a build. The zero value works.
 type Options struct {
 	Profile  Profile         // default V1_2025
 	Mode     fs.FileMode     // permission bits to record; default 0, none
 	ModTime  time.Time       // to record; default zero, none
-	Progress func(bytes int) // called with the bytes of file just taken in; default nil
+	Progress func(bytes int) // called with each count of bytes read; default nil
 }
 
-// Symlink puts a symbolic link to target. Only a modification time is
-// recorded with it, as in Kubo.
+// Symlink stores a symbolic link to target. As in Kubo, only its modification time is recorded.
 func Symlink(ctx context.Context, p block.Putter, target string, o Options) (unixfs.Link, error) {
 	out := newBatch(p)
 	l, err := buildSymlink(ctx, out, target, o)

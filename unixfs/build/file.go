@@ -18,12 +18,11 @@ const firstReadSize = 4 << 10
 // chunksPerCore bounds the chunks in flight: one being hashed, one waiting.
 const chunksPerCore = 2
 
-// File reads r to its end and puts the blocks of the file, leaves first.
-// When it returns without an error, p has kept all of them.
-// Only io.EOF itself is the end: any other error of r is returned.
+// File reads r to io.EOF and stores the file's blocks in p, leaves first. On success, p has stored all of them. Any
+// error of r other than io.EOF itself is returned.
 //
-// A mode or a modification time cannot be recorded in a raw leaf, so a file of
-// one chunk that has them becomes a dag-pb leaf under every profile.
+// A raw leaf cannot hold a mode or modification time, so a single-chunk file with either becomes a dag-pb leaf under
+// every profile.
 func File(ctx context.Context, p block.Putter, r io.Reader, o Options) (unixfs.Link, error) {
 	out := newBatch(p)
 	l, err := buildFile(ctx, out, r, o)

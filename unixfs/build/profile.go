@@ -9,9 +9,8 @@ import (
 	"github.com/p2pnode/p2pnode/unixfs/codec"
 )
 
-// Profile is every choice that decides which CID a file or directory gets. Two
-// builders with the same profile give the same CID. The zero Profile means
-// V1_2025.
+// Profile holds every parameter that affects the CID of a file or directory. Equal profiles give equal CIDs. The zero
+// Profile means V1_2025.
 type Profile struct {
 	Name        string
 	V0          bool // CIDv0 and leaves wrapped in dag-pb; else CIDv1 and raw leaves
@@ -19,8 +18,8 @@ type Profile struct {
 	LinksMax    int  // children of a file node
 	ShardSize   int  // a directory estimated at more bytes than this is sharded
 	ShardFanout int  // children of a HAMT node, a power of two
-	// ShardByLinks estimates a directory by its names and CIDs alone, as Kubo
-	// did until 0.39; else its size is that of the block it would make.
+	// ShardByLinks estimates a directory's size from its names and CIDs, as Kubo did until 0.39. Otherwise the
+	// encoded block's size is used.
 	ShardByLinks bool
 }
 

@@ -17,12 +17,11 @@ import (
 	"github.com/p2pnode/p2pnode/unixfs/codec"
 )
 
-// Tree builds a directory with everything below it. Files are built as they
-// come; directories when all is known. Directories that a path needs are made.
-// It is safe for concurrent use.
+// Tree builds a directory tree. Files are built as they are added, and directories in Finish. Parent directories are
+// created as needed. It is safe for concurrent use.
 //
-// Paths are relative and separated by slashes; "" is the root, which is a
-// directory unless a file or a symlink is put there.
+// Paths are relative and slash-separated; "" is the root, which is a directory unless a file or symlink is added
+// there.
 type Tree struct {
 	out *batch
 	o   Options
@@ -45,7 +44,7 @@ func newDir() *dir { return &dir{links: map[string]unixfs.Link{}, dirs: map[stri
 // errExists means a name that is taken.
 var errExists = errors.New("an entry with this name already exists")
 
-// NewTree returns an empty tree. Of o, Profile and Progress count.
+// NewTree returns an empty tree. It uses only o.Profile and o.Progress.
 func NewTree(p block.Putter, o Options) *Tree {
 	return &Tree{out: newBatch(p), o: o, root: newDir()}
 }
@@ -72,13 +71,13 @@ func (t *Tree) Symlink(ctx context.Context, path, target string, modTime time.Ti
 	return t.hang(path, l)
 }
 
-// Add hangs what has been built already at path.
+// Add links an already built DAG at path.
 func (t *Tree) Add(path string, l unixfs.Link) error {
 	_, err := t.hang(path, l)
 	return err
 }
 
-// Find returns the file or symlink that was hung at path.
+// Find returns the file or symlink at path.
 func (t *Tree) Find(path string) (l unixfs.Link, found bool) {
 	d, name := t.above(path)
 	t.mu.Lock()
@@ -89,7 +88,7 @@ func (t *Tree) Find(path string) (l unixfs.Link, found bool) {
 	return l, found
 }
 
-// Remove takes the file or symlink at path out again, if there is one.
+// Remove removes the file or symlink at path, if any.
 func (t *Tree) Remove(path string) {
 	d, name := t.above(path)
 	t.mu.Lock()
@@ -113,7 +112,7 @@ func (t *Tree) above(path string) (*dir, string) {
 	return d, names[last]
 }
 
-// Dir makes sure that there is a directory at path and records what is given.
+// Dir ensures that path is a directory, and records mode and modTime.
 func (t *Tree) Dir(path string, mode fs.FileMode, modTime time.Time) error {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -176,9 +175,8 @@ func (t *Tree) dir(names []string) (*dir, error) {
 	return d, nil
 }
 
-// Finish builds the directories from the bottom up and returns the root. visit,
-// unless nil, sees each of them with its path, the root last. When Finish
-// returns without an error, all blocks of the tree are kept.
+// Finish builds the directories bottom-up and returns the root. It calls visit, if not nil, for each directory, the
+// root last. On success, all blocks of the tree are stored.
 func (t *Tree) Finish(ctx context.Context, visit func(path string, l unixfs.Link)) (unixfs.Link, error) {
 	t.mu.Lock()
 	root, alone := t.root, t.alone
@@ -203,8 +201,7 @@ func (t *Tree) Finish(ctx context.Context, visit func(path string, l unixfs.Link
 	return l, nil
 }
 
-// Abort forgets the tree and waits for what it started. It is for trees that
-// are not finished.
+// Abort discards an unfinished tree and waits for its goroutines.
 func (t *Tree) Abort() { t.out.drop() }
 
 func (t *Tree) finish(ctx context.Context, d *dir, path string, visit func(string, unixfs.Link)) (unixfs.Link, error) {
