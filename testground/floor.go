@@ -23,7 +23,7 @@ const (
 	floorNode    = "node"
 	floorMachine = "machine"
 
-	floorDoc = "`level` to simulate: node (complete nodes) or machine (only the state machines, always deterministic)"
+	floorDoc = "`level` to simulate: node for complete nodes, or machine for only the state machines"
 )
 
 // machineMB is what a machine takes with its connections, machineBlockB what it takes

@@ -233,7 +233,7 @@ func (m *match) settings() string {
 	j := m.job(scenario.Ours, m.from).record()
 	var params, software []string
 	for _, name := range slices.Sorted(maps.Keys(j.Params)) {
-		if name != "client" {
+		if name != "client" && j.Params[name] != "" {
 			params = append(params, name+" "+j.Params[name])
 		}
 	}

@@ -92,7 +92,7 @@ func (s Scenario) clientParam() []Param {
 	if len(s.Clients) == 0 {
 		return nil
 	}
-	return []Param{{"client", Ours, "the peers' software; also " + strings.Join(s.Clients, ", ")}}
+	return []Param{{"client", Ours, "the peers' software: p2pnode, " + strings.Join(s.Clients, ", ")}}
 }
 
 // checkClient refuses one that the scenario cannot be run with.
