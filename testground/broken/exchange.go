@@ -85,8 +85,8 @@ func blockBugs() []Bug {
 			Edits: []Edit{
 				{
 					"block/block.go",
-					"// Cid returns the name of the block.\n",
-					"// As gives the bytes another name.\nfunc (b Block) As(c cid.Cid) Block { return Block{cid: c, data: b.data} }\n\n// Cid returns the name of the block.\n",
+					"func (b Block) Cid() cid.Cid { return b.cid }\n",
+					"func (b Block) Cid() cid.Cid { return b.cid }\n\nfunc (b Block) As(c cid.Cid) Block { return Block{cid: c, data: b.data} }\n",
 				},
 				{
 					"exchange/swap/receive.go",
