@@ -76,7 +76,7 @@ func New(data []byte, p Prefix) (Block, error) {
 	}
 	digest, err := sum(code, -1, data)
 	if err != nil {
-		return Block{}, fmt.Errorf("name block: %w", err)
+		return Block{}, fmt.Errorf("make block: %w", err)
 	}
 	mh, err := multihash.Encode(digest, code)
 	if err != nil {

@@ -18,6 +18,8 @@
 //   - Reach peers: [Node.Connect], [Node.Gossip], [Node.Doctor].
 //   - Protect data: [Node.Backup], [Node.Restore], [Node.Verify].
 //
+// The package only assembles the protocols; its methods forward to inner packages, which hold the policy.
+//
 // # Contracts
 //
 // An acknowledged write survives a process crash and a power loss: blocks are durable before their pin, and the pin

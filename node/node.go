@@ -68,7 +68,7 @@ func Open(ctx context.Context, o Options) (_ *Node, err error) {
 		return nil, err
 	}
 	if n.id, err = peer.IDFromPrivateKey(key); err != nil {
-		return nil, fmt.Errorf("name peer: %w", err)
+		return nil, fmt.Errorf("derive peer ID: %w", err)
 	}
 	if n.pins, err = pin.Open(ctx, n.state, n.readOnly); err != nil {
 		return nil, err

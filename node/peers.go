@@ -104,7 +104,7 @@ func (e *UnreachedError) Error() string {
 func (e *UnreachedError) Unwrap() error { return e.err }
 
 // Remedy returns advice for the user, or "" if there is none.
-func (e *UnreachedError) Remedy() string { return e.cause.Remedy() }
+func (e *UnreachedError) Remedy() string { return e.cause.DialRemedy() }
 
 // Peers returns the connected peers, ordered by ID.
 func (n *Node) Peers() []PeerInfo {

@@ -79,7 +79,7 @@ func (n *Node) SetLimits(l Limits) error {
 // Limits returns the current limits. The error is ErrOffline.
 func (n *Node) Limits() (Limits, error) {
 	if n.exchange == nil {
-		return Limits{}, fmt.Errorf("tell limits: %w", ErrOffline)
+		return Limits{}, fmt.Errorf("get limits: %w", ErrOffline)
 	}
 	return n.exchange.Limits(), nil
 }

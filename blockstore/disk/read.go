@@ -98,7 +98,7 @@ func (s *Store) Size(ctx context.Context, c cid.Cid) (int, error) {
 	defer s.leave()
 	l, held, err := s.index.Lookup(string(c.Hash()))
 	if err != nil {
-		return 0, fmt.Errorf("size of %s: %w", c, err)
+		return 0, fmt.Errorf("get size of %s: %w", c, err)
 	}
 	if !held {
 		return 0, &block.NotFoundError{Cid: c}

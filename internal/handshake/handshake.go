@@ -119,7 +119,7 @@ func (t *Transport) config(p peer.ID, remote *crypto.PubKey) *tls.Config {
 		if p != "" && !p.MatchesPublicKey(key) {
 			actual, err := peer.IDFromPublicKey(key)
 			if err != nil {
-				return fmt.Errorf("name peer: %w", err)
+				return fmt.Errorf("derive peer ID: %w", err)
 			}
 			return sec.ErrPeerIDMismatch{Expected: p, Actual: actual}
 		}
@@ -156,7 +156,7 @@ func (t *Transport) shake(ctx context.Context, raw net.Conn, c *tls.Conn, remote
 	id, err := peer.IDFromPublicKey(*remote) // there is one, or the judge would have refused
 	if err != nil {
 		raw.Close()
-		return nil, fmt.Errorf("name peer: %w", err)
+		return nil, fmt.Errorf("derive peer ID: %w", err)
 	}
 	s := &conn{Conn: c, local: t.self, remote: id, key: *remote}
 	// One that knows no muxers here names "libp2p"; then they are agreed on afterwards.

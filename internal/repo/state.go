@@ -95,7 +95,7 @@ func OpenStateCopy(dir string, spare ...string) (*State, error) {
 	}
 	s, err := openMarkedState(scratch, mark)
 	if err != nil {
-		return nil, errors.Join(fmt.Errorf("copy of %s: %w", dir, err), os.RemoveAll(scratch))
+		return nil, errors.Join(fmt.Errorf("open a copy of %s: %w", dir, err), os.RemoveAll(scratch))
 	}
 	s.scratch = scratch
 	return s, nil
