@@ -14,6 +14,8 @@
 //	refs     up to 64 links to older commits: see Refs
 //	ops      bytes: see Ops
 //
+// The commits of a private document have version 2: see [Envelope].
+//
 // A commit names no document: that is its one ancestor without parents. Nor is it signed. An
 // author signs the ID of a head, which covers that author's earlier commits, and a commit
 // carries the signatures of parents by other authors. Verifying a head thus verifies its
@@ -48,8 +50,11 @@ const (
 	GenMax = 1 << 40
 )
 
-// version is that of the format. A document with commits of a newer one cannot be read.
-const version = 1
+// The versions of the format, and their numbers of fields. A document with commits of a newer one cannot be read.
+const (
+	versionPlain, fieldsPlain     = 1, 7
+	versionPrivate, fieldsPrivate = 2, 10
+)
 
 // ID identifies a commit: it is the SHA2-256 digest in its CID.
 type ID [32]byte
@@ -103,6 +108,8 @@ type Commit struct {
 	Parents []Parent // ascending
 	Refs    []ID
 	Ops     []byte
+	// Envelope replaces Ops in a private document. It is nil in version 1.
+	Envelope *Envelope
 }
 
 // Errors of Encode and Decode.
@@ -120,9 +127,37 @@ func (c *Commit) Encode() (block.Block, error) {
 	if err := c.check(); err != nil {
 		return block.Block{}, fmt.Errorf("encode commit: %w", err)
 	}
-	b := make([]byte, 0, 128+len(c.Ops)+112*len(c.Parents)+linkSize*len(c.Refs))
-	b = appendHead(b, typeArray, 7)
-	b = appendHead(b, typeUnsigned, version)
+	b := appendBytes(c.appendHeader(make([]byte, 0, c.sizeHint(true))), c.body())
+	if len(b) > SizeMax {
+		return block.Block{}, fmt.Errorf("encode commit of %d bytes: %w (%d)", len(b), ErrLimit, SizeMax)
+	}
+	return Block(b)
+}
+
+func (c *Commit) body() []byte {
+	if c.Envelope != nil {
+		return c.Envelope.Sealed
+	}
+	return c.Ops
+}
+
+func (c *Commit) sizeHint(withBody bool) int {
+	size := 128 + 112*len(c.Parents) + linkSize*len(c.Refs)
+	if c.Envelope != nil {
+		size += 80 + len(c.Envelope.Control)
+	}
+	if withBody {
+		size += len(c.body())
+	}
+	return size
+}
+
+func (c *Commit) appendHeader(b []byte) []byte {
+	if c.Envelope == nil {
+		b = appendHead(appendHead(b, typeArray, fieldsPlain), typeUnsigned, versionPlain)
+	} else {
+		b = appendHead(appendHead(b, typeArray, fieldsPrivate), typeUnsigned, versionPrivate)
+	}
 	b = appendHead(b, typeUnsigned, c.Gen)
 	b = appendHead(b, typeUnsigned, c.Wall)
 	b = appendBytes(b, c.Author[:])
@@ -140,11 +175,10 @@ func (c *Commit) Encode() (block.Block, error) {
 	for _, r := range c.Refs {
 		b = appendLink(b, r)
 	}
-	b = appendBytes(b, c.Ops)
-	if len(b) > SizeMax {
-		return block.Block{}, fmt.Errorf("encode commit of %d bytes: %w (%d)", len(b), ErrLimit, SizeMax)
+	if c.Envelope != nil {
+		b = c.Envelope.appendClear(b, c.Gen)
 	}
-	return Block(b)
+	return b
 }
 
 // Decode parses a block. The commit's Ops alias the block's bytes.
@@ -165,9 +199,13 @@ func decode(data []byte) (*Commit, error) {
 		return nil, ErrLimit
 	}
 	p := &parser{rest: data}
-	p.array(7, 7)
-	if v := p.unsigned(); p.err == nil && v != version {
-		return nil, fmt.Errorf("version %d: %w", v, ErrVersion)
+	fields, version := p.array(fieldsPlain, fieldsPrivate), p.unsigned()
+	private := version == versionPrivate && fields == fieldsPrivate
+	if p.err == nil && !private && version != versionPlain {
+		return nil, fmt.Errorf("version %d: %w", version, ErrVersion)
+	}
+	if !private && fields != fieldsPlain {
+		p.fail("array of %d", fields)
 	}
 	c := &Commit{Gen: p.unsigned(), Wall: p.unsigned()}
 	copy(c.Author[:], p.bytes(len(c.Author)))
@@ -183,7 +221,11 @@ func decode(data []byte) (*Commit, error) {
 			break
 		}
 	}
-	c.Ops = p.bytes(-1)
+	if private {
+		c.Envelope = p.envelope(c.Gen)
+	} else {
+		c.Ops = p.bytes(-1)
+	}
 	if p.err == nil && len(p.rest) > 0 {
 		p.err = fmt.Errorf("%d trailing bytes: %w", len(p.rest), ErrMalformed)
 	}
@@ -202,6 +244,8 @@ func (c *Commit) check() error {
 		return fmt.Errorf("gen %d with %d parents: %w", c.Gen, len(c.Parents), ErrMalformed)
 	case !ascending(c.Parents):
 		return fmt.Errorf("parents not in order: %w", ErrMalformed)
+	case c.Envelope != nil:
+		return c.Envelope.check(c.Gen)
 	}
 	return nil
 }

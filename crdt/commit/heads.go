@@ -27,7 +27,7 @@ func (h *Heads) Encode() (block.Block, error) {
 		return block.Block{}, fmt.Errorf("encode %d heads: unsorted, or %w (%d)", len(h.Heads), ErrLimit, HeadsMax)
 	}
 	b := appendHead(nil, typeArray, 3)
-	b = appendHead(b, typeUnsigned, version)
+	b = appendHead(b, typeUnsigned, versionPlain)
 	b = appendLink(b, h.Doc)
 	b = appendHead(b, typeArray, uint64(len(h.Heads)))
 	for _, p := range h.Heads {
@@ -45,7 +45,7 @@ func (h *Heads) Encode() (block.Block, error) {
 func DecodeHeads(b block.Block) (*Heads, error) {
 	p := &parser{rest: b.RawData()}
 	p.array(3, 3)
-	if v := p.unsigned(); p.err == nil && v != version {
+	if v := p.unsigned(); p.err == nil && v != versionPlain {
 		return nil, fmt.Errorf("decode heads: version %d: %w", v, ErrVersion)
 	}
 	h := &Heads{Doc: p.link()}

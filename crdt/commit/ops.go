@@ -204,7 +204,7 @@ func (r *reader) op() Op {
 	case OpSet, OpRemove:
 		op.Data = r.value()
 	case OpRole:
-		op.Count = r.UpTo(int(roles) - 1)
+		op.Count = r.UpTo(int(Manage))
 		op.Data = r.Bytes(len(Author{}))
 	case OpUndo, OpFrom:
 		op.Data = r.Bytes(len(ID{}))
@@ -289,5 +289,6 @@ const (
 	Read
 	Write
 	Manage
-	roles
+	Owner    // of a private document: removes managers
+	Recovery // the offline key of a private document: replaces owners
 )
