@@ -1,0 +1,89 @@
+package authority
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/p2pnode/p2pnode/crdt/commit"
+)
+
+// Limits on the ancestors of an amendment. Amendments are never compacted, and each one has all of them evaluated again.
+// Revocations are exempt, so that a full roster never protects a member.
+const (
+	// AmendmentsMax is the number of amendments after which no further grant is accepted.
+	AmendmentsMax = 4096
+	// LinksMax is the number of amendments that the devices of one writer may make.
+	LinksMax = 64
+)
+
+// Check reports why every replica rejects an amendment whose ancestors are the view's set, or nil. An accepted
+// amendment may still have no effect, if its author was removed concurrently.
+func (v *View) Check(author commit.Author, a *commit.Amendment) error {
+	if !slices.Equal(a.After, v.roster.Latest(v.set)) {
+		return fmt.Errorf("it names other amendments than its ancestors have: %w", ErrInvalid)
+	}
+	if len(a.After) == 0 {
+		return checkFirst(author, a)
+	}
+	for _, g := range a.Grants {
+		if g.Role > commit.Owner {
+			return fmt.Errorf("only the first commit names a recovery key: %w", ErrInvalid)
+		}
+		if !slices.ContainsFunc(v.grants[author], func(own *grant) bool { return len(own.ends) == 0 && own.mayGive(g) }) {
+			return fmt.Errorf("a grant needs the role manage, and at least the granted role: %w", ErrRole)
+		}
+	}
+	if a.Revocation != nil {
+		return v.checkRevocation(author, a)
+	}
+	return v.checkLimits(author)
+}
+
+func checkFirst(author commit.Author, a *commit.Amendment) error {
+	recoveries, owned := 0, false
+	for _, g := range a.Grants {
+		if g.Role == commit.Recovery {
+			recoveries++
+		}
+		owned = owned || g.Role == commit.Owner && g.Card.Device == author
+	}
+	if recoveries != 1 || !owned || a.Revocation != nil {
+		return fmt.Errorf("the first commit must make its author an owner, and name one other key for recovery: %w", ErrInvalid)
+	}
+	return nil
+}
+
+func (v *View) checkRevocation(author commit.Author, a *commit.Amendment) error {
+	role := v.Role(author)
+	if role < commit.Manage {
+		return fmt.Errorf("a removal needs the role manage: %w", ErrRole)
+	}
+	if role == commit.Recovery && !slices.ContainsFunc(a.Grants, func(g commit.Grant) bool { return g.Role == commit.Owner }) {
+		return fmt.Errorf("a recovery must name an owner: %w", ErrInvalid)
+	}
+	cut, ok := v.roster.Past(a.Revocation.CutAmendments)
+	if !ok || !v.set.Covers(cut) || !slices.Equal(a.Revocation.CutAmendments, v.roster.Latest(cut)) {
+		return fmt.Errorf("its cut is not among its ancestors: %w", ErrInvalid)
+	}
+	return nil
+}
+
+func (v *View) checkLimits(author commit.Author) error {
+	me, _ := v.Member(author)
+	all, mine := 0, 0
+	for i, e := range v.roster.entries {
+		if !v.set.Has(i) {
+			continue
+		}
+		if all++; v.power[i] == commit.Write && len(e.Grants) > 0 && e.Grants[0].Card.Person == me.Card.Person {
+			mine++
+		}
+	}
+	switch {
+	case all >= AmendmentsMax:
+		return fmt.Errorf("the document has had %d changes of membership; fork it: %w", AmendmentsMax, ErrInvalid)
+	case me.Role < commit.Manage && mine >= LinksMax:
+		return fmt.Errorf("a writer may link %d devices; ask a manager: %w", LinksMax, ErrRole)
+	}
+	return nil
+}

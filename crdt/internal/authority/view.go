@@ -1,0 +1,154 @@
+package authority
+
+import (
+	"bytes"
+	"slices"
+
+	"github.com/p2pnode/p2pnode/crdt/commit"
+)
+
+// View is the membership as of a set of amendments. It never changes.
+type View struct {
+	roster    *Roster
+	set       Set
+	power     []commit.Role              // of each amendment
+	grants    map[commit.Author][]*grant // valid ones, the highest role first
+	effective Set
+	revokes   bool
+}
+
+// grant is a valid grant.
+type grant struct {
+	commit.Grant
+	in   int   // the amendment that makes it
+	ends []int // the revocations that end it
+}
+
+// View evaluates a set of amendments that holds its ancestors, one role at a time from the top.
+func (r *Roster) View(s Set) *View {
+	v := &View{roster: r, set: s, power: make([]commit.Role, len(r.entries)), grants: make(map[commit.Author][]*grant)}
+	var members, revocations []int
+	for i, e := range r.entries {
+		if !s.Has(i) {
+			continue
+		}
+		if members = append(members, i); e.Revocation != nil {
+			revocations = append(revocations, i)
+		}
+	}
+	v.revokes = len(revocations) > 0
+	for role := commit.Recovery; role > commit.None; role-- {
+		for _, i := range members {
+			e := r.entries[i]
+			if v.power[i] == commit.None && slices.ContainsFunc(v.grants[e.Author], func(g *grant) bool { return v.empowers(g, i) }) {
+				v.power[i] = role
+			}
+			for _, g := range e.Grants {
+				if g.Role == role && v.valid(g, i) {
+					v.grants[g.Card.Device] = append(v.grants[g.Card.Device], v.end(&grant{Grant: g, in: i}, revocations))
+				}
+			}
+		}
+	}
+	return v
+}
+
+// empowers reports whether a grant counts for an amendment by its device: rule 1.
+func (v *View) empowers(g *grant, i int) bool {
+	entries := v.roster.entries
+	return g.in != i && entries[i].past.Has(g.in) && !slices.ContainsFunc(g.ends, func(r int) bool { return !entries[r].cut.Has(i) })
+}
+
+// valid reports whether a grant in amendment i is valid: rule 2.
+func (v *View) valid(g commit.Grant, i int) bool {
+	e := v.roster.entries[i]
+	return len(e.After) == 0 || slices.ContainsFunc(v.grants[e.Author], func(own *grant) bool { return own.mayGive(g) && v.empowers(own, i) })
+}
+
+func (own *grant) mayGive(g commit.Grant) bool {
+	needed := commit.Manage
+	if own.Card.Person == g.Card.Person {
+		needed = commit.Write
+	}
+	return own.Role >= max(needed, g.Role)
+}
+
+// end finds the revocations that end a grant: rule 3.
+func (v *View) end(g *grant, revocations []int) *grant {
+	entries := v.roster.entries
+	for _, r := range revocations {
+		if v.power[r] >= max(g.Role+1, commit.Manage) && entries[r].Revocation.Names(g.Card) && !entries[g.in].past.Has(r) {
+			g.ends, v.effective = append(g.ends, r), v.effective.With(r)
+		}
+	}
+	return g
+}
+
+// Keeps reports whether an edit by author is valid: rule 4. inCut reports whether a revocation's cut has the edit.
+func (v *View) Keeps(author commit.Author, inCut func(revocation int) bool) bool {
+	return slices.ContainsFunc(v.grants[author], func(g *grant) bool {
+		return g.Role >= commit.Write && !slices.ContainsFunc(g.ends, func(r int) bool { return !inCut(r) })
+	})
+}
+
+// Effective returns the revocations that end a valid grant.
+func (v *View) Effective() Set { return v.effective }
+
+// Revokes reports whether any amendment has a revocation. Otherwise every commit is valid.
+func (v *View) Revokes() bool { return v.revokes }
+
+// Power returns the power of an amendment.
+func (v *View) Power(i int) commit.Role { return v.power[i] }
+
+// Role returns a device's role.
+func (v *View) Role(device commit.Author) commit.Role {
+	for _, g := range v.grants[device] {
+		if len(g.ends) == 0 {
+			return g.Role
+		}
+	}
+	return commit.None
+}
+
+// Member is a device with a role.
+type Member struct {
+	commit.Grant
+	By commit.Author // the device that made the grant
+}
+
+// Member returns the grant that gives a device its role. A device is a keeper only if all its grants say so.
+func (v *View) Member(device commit.Author) (m Member, ok bool) {
+	var best *grant
+	for _, g := range v.grants[device] {
+		if len(g.ends) == 0 && (best == nil || v.precedes(g, best)) {
+			best = g
+		}
+	}
+	if best == nil {
+		return m, false
+	}
+	return Member{best.Grant, v.roster.entries[best.in].Author}, true
+}
+
+// precedes orders a device's grants alike on all replicas.
+func (v *View) precedes(a, b *grant) bool {
+	switch {
+	case a.Role != b.Role:
+		return a.Role > b.Role
+	case a.Keeper != b.Keeper:
+		return b.Keeper
+	}
+	return v.roster.entries[a.in].ID.Compare(v.roster.entries[b.in].ID) < 0
+}
+
+// Members returns all devices that have a role, sorted.
+func (v *View) Members() []Member {
+	var list []Member
+	for device := range v.grants {
+		if m, ok := v.Member(device); ok {
+			list = append(list, m)
+		}
+	}
+	slices.SortFunc(list, func(a, b Member) int { return bytes.Compare(a.Card.Device[:], b.Card.Device[:]) })
+	return list
+}
