@@ -69,11 +69,13 @@ var arrows = map[string][]string{
 	"crdt/rope":                 {},
 	"crdt/pack":                 {},
 	"crdt/internal/horizon":     {"crdt/causal", "crdt/commit"},
+	"crdt/internal/authority":   {"block", "crdt/commit"},
+	"crdt/internal/seal":        {"crdt/commit"},
 	"crdt/sequence":             {"crdt/causal", "crdt/pack"},
 
 	"internal/extract":      {"directio", "internal/outfile", "unixfs"},
 	"unixfs/build":          {"block", "unixfs", "unixfs/codec", "unixfs/shard"},
-	"crdt":                  {"block", "crdt/causal", "crdt/commit", "crdt/internal/horizon", "crdt/pack", "crdt/rope", "crdt/sequence"},
+	"crdt":                  {"block", "crdt/causal", "crdt/commit", "crdt/internal/authority", "crdt/internal/horizon", "crdt/internal/seal", "crdt/pack", "crdt/rope", "crdt/sequence"},
 	"crdt/crdttest":         {"block", "crdt", "crdt/commit"},
 	"crdt/archive":          {"internal/car", "block", "crdt", "crdt/commit"},
 	"crdt/internal/store":   {"block", "crdt", "crdt/commit"},
@@ -147,7 +149,7 @@ var doors = map[string][]string{
 // so that a script or a seed decides everything they do. unixfs and its builder
 // read no clock either, but keep Gets in flight and hash on all cores.
 var (
-	noGoroutines = []string{"internal/diff", "internal/docedit", "block", "blockstore", "internal/ticket", "unixfs/codec", "unixfs/shard", "exchange/wire", "exchange/swap", "exchange/swarm", "exchange/internal/machine", "exchange/internal/source", "exchange/internal/upload", "exchange/skeleton", "exchange/alarm", "exchange/flow", "exchange/frame", "internal/meeting", "dht/keyspace", "crdt/causal", "crdt/internal/horizon", "crdt/sequence", "crdt/rope", "crdt/pack", "crdt/commit", "crdt", "crdt/crdttest", "crdt/archive", "crdt/reconcile", "crdt/wire"}
+	noGoroutines = []string{"internal/diff", "internal/docedit", "block", "blockstore", "internal/ticket", "unixfs/codec", "unixfs/shard", "exchange/wire", "exchange/swap", "exchange/swarm", "exchange/internal/machine", "exchange/internal/source", "exchange/internal/upload", "exchange/skeleton", "exchange/alarm", "exchange/flow", "exchange/frame", "internal/meeting", "dht/keyspace", "crdt/causal", "crdt/internal/authority", "crdt/internal/horizon", "crdt/internal/seal", "crdt/sequence", "crdt/rope", "crdt/pack", "crdt/commit", "crdt", "crdt/crdttest", "crdt/archive", "crdt/reconcile", "crdt/wire"}
 	noClock      = append([]string{"unixfs", "unixfs/build"}, noGoroutines...)
 )
 

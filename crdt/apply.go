@@ -4,9 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"maps"
-	"runtime"
 	"slices"
-	"sync"
 
 	"github.com/p2pnode/p2pnode/block"
 	"github.com/p2pnode/p2pnode/crdt/commit"
@@ -18,6 +16,7 @@ type Report struct {
 	Rejected []Rejection
 	Missing  []commit.ID // absent parents of waiting commits; up to MissingMax
 	Void     []commit.ID // previously applied commits that no longer have an effect
+	Restored []commit.ID // in a private document, those that were void or locked and now have an effect
 	Outside  []commit.ID // previously applied commits that the horizon now excludes: see Horizon
 	Forks    []Fork
 	// Disputed reports that a manager known to be removed has changed roles or named a horizon.
@@ -113,101 +112,6 @@ func (d *Doc) authenticate(h Head, r *Report) {
 	d.waiting.sign(w, h.Signature)
 }
 
-// proven are the waiting commits that can be applied, parents before children: those that are
-// signed, if all that they follow is here, and what they follow. A commit that is vouched for
-// by one that cannot be applied yet waits with it: nobody could commit after it, as nobody
-// has its signature.
-func (d *Doc) proven(r *Report) []*waiter {
-	var list []*waiter
-	complete := d.waiting.proven()
-	d.verifyEdges(complete)
-	needed := make(map[*waiter]bool)
-	for _, w := range slices.Backward(complete) {
-		if !needed[w] && w.signature == nil {
-			continue
-		}
-		list = append(list, w)
-		for i, p := range w.commit.Parents {
-			parent, ok := d.waiting.commits[p.ID]
-			if !ok {
-				continue // it is applied
-			}
-			if err := d.vouches(w, i, parent.commit.Author); err != nil {
-				d.reject(w, err, r)
-				break
-			}
-			if parent.signature == nil {
-				parent.signature = p.Signature
-			}
-			needed[parent] = true
-		}
-	}
-	slices.Reverse(list)
-	return list
-}
-
-// verifyFew is up to how many signatures are not worth the trouble of verifying them at once.
-const verifyFew = 16
-
-// verifyEdges looks at the signatures that proven will ask for, on all processors: of what many have
-// written in turns they are most of the work.
-func (d *Doc) verifyEdges(complete []*waiter) {
-	type edge struct {
-		w  *waiter
-		i  int // parent
-		by commit.Author
-		ok bool
-	}
-	var edges []edge
-	needed := make(map[*waiter]bool)
-	for _, w := range slices.Backward(complete) {
-		if !needed[w] && w.signature == nil {
-			continue
-		}
-		for i, p := range w.commit.Parents {
-			if parent, ok := d.waiting.commits[p.ID]; ok {
-				needed[parent] = true
-				if by := parent.commit.Author; by != w.commit.Author && !w.vouches(i) {
-					edges = append(edges, edge{w, i, by, false})
-				}
-			}
-		}
-	}
-	if len(edges) <= verifyFew {
-		return
-	}
-	var tasks sync.WaitGroup
-	for part := range slices.Chunk(edges, (len(edges)-1)/runtime.GOMAXPROCS(0)+1) {
-		tasks.Go(func() {
-			for k := range part {
-				e := &part[k]
-				p := e.w.commit.Parents[e.i]
-				e.ok = commit.Verify(e.by, d.id, p.ID, p.Signature)
-			}
-		})
-	}
-	tasks.Wait()
-	for _, e := range edges {
-		if e.ok {
-			e.w.vouch(e.i)
-		}
-	}
-}
-
-// vouches checks that a commit has the signature of its i-th parent if that is by somebody
-// else, and none if it is by the same author.
-func (d *Doc) vouches(w *waiter, i int, by commit.Author) error {
-	c, p := w.commit, w.commit.Parents[i]
-	if w.vouches(i) {
-		return nil
-	}
-	if c.Author == by && p.Signature != nil || c.Author != by && !commit.Verify(by, d.id, p.ID, p.Signature) {
-		return fmt.Errorf("verify parent %s: bad signature: %w", p.ID, ErrInvalid)
-	}
-	w.vouch(i)
-	return nil
-}
-
 // reject drops a commit, and those that wait for it.
 func (d *Doc) reject(w *waiter, err error, r *Report) {
 	list := []*waiter{w}
@@ -233,7 +137,13 @@ type applying struct {
 	report   *Report
 	admitted []*waiter
 	void     []commit.ID // commits that were applied and have become void
+	// hidden is not nil if the state of a private document must be computed again. It holds the commits that had no
+	// effect until then.
+	hidden map[commit.ID]bool
 }
+
+// stale reports whether the state must be computed again.
+func (a *applying) stale() bool { return len(a.void) > 0 || a.hidden != nil }
 
 // admit applies a commit of which all parents are applied, or tells what is wrong with it.
 func (a *applying) admit(w *waiter) error {
@@ -246,12 +156,21 @@ func (a *applying) admit(w *waiter) error {
 	for i, p := range c.Parents {
 		n, _ := h.number(p.ID)
 		gen = max(gen, h.gens[n])
-		if err := d.vouches(w, i, h.authorOf(n)); err != nil {
+		if err := d.vouches(w, i, d.originOf(n)); err != nil {
 			return err
 		}
 	}
 	if c.Gen != uint64(gen)+1 {
 		return fmt.Errorf("generation %d does not follow %d: %w", c.Gen, gen, ErrInvalid)
+	}
+	if len(parents) > 0 && (c.Envelope != nil) != d.Private() {
+		return fmt.Errorf("it has another version than its document: %w", ErrInvalid)
+	}
+	if !slices.Equal(h.refs(parents), c.Refs) {
+		return fmt.Errorf("its %d refs do not match its history: %w", len(c.Refs), ErrInvalid)
+	}
+	if c.Envelope != nil {
+		return a.admitPrivate(w, parents)
 	}
 	ops, err := parseOps(c)
 	if err != nil {
@@ -260,9 +179,6 @@ func (a *applying) admit(w *waiter) error {
 	role := h.roleOf(c, parents)
 	if role < commit.Write {
 		return fmt.Errorf("author %s lacks the write role: %w", c.Author, ErrRole)
-	}
-	if !slices.Equal(h.refs(parents), c.Refs) {
-		return fmt.Errorf("its %d refs do not match its history: %w", len(c.Refs), ErrInvalid)
 	}
 	a.apply(w, parents, role, ops)
 	return nil
@@ -313,7 +229,7 @@ func (a *applying) grant(g grant) {
 // finish brings the state up to date.
 func (a *applying) finish() error {
 	d := a.doc
-	from := &source{fresh: make(map[commit.ID]block.Block), blocks: d.blocks}
+	from := d.source(make(map[commit.ID]block.Block))
 	for _, w := range a.admitted {
 		from.fresh[w.id] = w.block
 	}
@@ -324,7 +240,7 @@ func (a *applying) finish() error {
 	}
 	unproven := d.unproven()
 	a.sort(outside, unproven)
-	if len(a.void) > 0 || len(unproven) > 0 {
+	if a.stale() || len(unproven) > 0 {
 		ids := slices.DeleteFunc(slices.Clone(d.history.ids), func(id commit.ID) bool { return unproven[id] })
 		if err := d.rebuild(ids, from, nil); err != nil {
 			return err
@@ -333,6 +249,9 @@ func (a *applying) finish() error {
 			return err
 		}
 		a.report.Void = slices.DeleteFunc(a.void, func(id commit.ID) bool { return unproven[id] || outside[id] })
+	}
+	if a.hidden != nil {
+		a.reportHidden()
 	}
 	d.merge()
 	d.forget()

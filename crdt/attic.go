@@ -69,7 +69,7 @@ func (a *attic) after(first int) []loss {
 // again, once.
 func (d *Doc) remember() error {
 	past := d.blank()
-	if err := past.rebuild(d.history.ids, &source{blocks: d.blocks}, nil); err != nil {
+	if err := past.rebuild(d.history.ids, d.source(nil), nil); err != nil {
 		return err
 	}
 	d.attic = past.attic

@@ -31,6 +31,9 @@ func (d *Doc) Retire(key ed25519.PrivateKey, wall uint64) ([]block.Block, Head, 
 	if d.open != nil {
 		return nil, Head{}, fmt.Errorf("set horizon of %s: %w", d.id, ErrOpen)
 	}
+	if d.Private() {
+		return nil, Head{}, fmt.Errorf("set horizon of %s: %w", d.id, ErrVersion)
+	}
 	if d.Role(d.author) < commit.Manage || !d.history.founder(d.author) {
 		return nil, Head{}, fmt.Errorf("set horizon of %s: author %s has not been a manager since the first commit: %w", d.id, d.author, ErrRole)
 	}
@@ -53,7 +56,7 @@ func (d *Doc) Retire(key ed25519.PrivateKey, wall uint64) ([]block.Block, Head, 
 	if at < 0 {
 		at = d.history.graph.Heads()[0]
 	}
-	data, err := d.baseAt(at, &source{fresh: fresh, blocks: d.blocks})
+	data, err := d.baseAt(at, d.source(fresh))
 	if err != nil {
 		return blocks, Head{}, fmt.Errorf("set horizon of %s: %w", d.id, err)
 	}
@@ -160,7 +163,7 @@ func (d *Doc) Compact() ([]commit.ID, error) {
 	if d.broken != nil {
 		return nil, d.broken
 	}
-	from := &source{blocks: d.blocks}
+	from := d.source(nil)
 	outside, err := d.conclude(from)
 	if err != nil {
 		d.broken = err
@@ -209,7 +212,7 @@ func (d *Doc) Base() (Base, error) {
 	if h.horizons.Current() < 0 {
 		return Base{}, fmt.Errorf("base of %s: no horizon: %w", d.id, ErrMissing)
 	}
-	data, err := d.baseAt(h.horizons.Current(), &source{blocks: d.blocks})
+	data, err := d.baseAt(h.horizons.Current(), d.source(nil))
 	if err != nil {
 		return Base{}, err
 	}

@@ -22,7 +22,7 @@ func (d *Doc) Diff(since ...commit.ID) ([]Delta, error) {
 	if !ok {
 		return d.repeatedSince(seen)
 	}
-	f := &former{doc: d, touched: new(touches), judge: d.history, version: seen, first: first, from: &source{blocks: d.blocks}}
+	f := &former{doc: d, touched: new(touches), judge: d.history, version: seen, first: first, from: d.source(nil)}
 	if err := f.touchedSince(); err != nil {
 		return nil, fmt.Errorf("diff of %s: %w", d.id, err)
 	}
@@ -75,7 +75,7 @@ func (d *Doc) changedFrom(seen []int) (first int, ok bool) {
 
 // repeatedSince is what has changed since a version, by applying it and what came after it again.
 func (d *Doc) repeatedSince(seen []int) ([]Delta, error) {
-	from := &source{blocks: d.blocks}
+	from := d.source(nil)
 	past, err := d.at(seen, from)
 	if err != nil {
 		return nil, err

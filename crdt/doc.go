@@ -85,6 +85,7 @@ type Doc struct {
 	id      commit.ID
 	blocks  Blocks
 	author  commit.Author // who edits here
+	keys    *keyring      // of a private document
 	history *history
 	root    *object
 	signed  map[commit.ID]*commit.Signature // of heads
@@ -108,6 +109,7 @@ func New(id commit.ID, author commit.Author, blocks Blocks) *Doc {
 		id:      id,
 		blocks:  blocks,
 		author:  author,
+		keys:    newKeyring(),
 		history: newHistory(),
 		root:    newObject(nil, name{kind: commit.Map}),
 		signed:  make(map[commit.ID]*commit.Signature),

@@ -30,10 +30,29 @@ func (d *Doc) Fork(key ed25519.PrivateKey, g Genesis) ([]block.Block, Head, erro
 	if err != nil {
 		return nil, Head{}, err
 	}
-	c := copying{doc: New(head.ID, commit.AuthorOf(key), nil), history: d.history, key: key, wall: g.Wall, blocks: []block.Block{first}, head: head}
+	return d.copyTo(first, head, key, g.Wall)
+}
+
+// ForkPrivate is Fork for a private copy, which is how a document of version 1 is migrated. The copy does not name
+// its source, whose ID would let any keeper read it.
+func (d *Doc) ForkPrivate(key ed25519.PrivateKey, g PrivateGenesis) ([]block.Block, Head, error) {
+	if d.open != nil {
+		return nil, Head{}, fmt.Errorf("fork %s: %w", d.id, ErrOpen)
+	}
+	first, head, err := CreatePrivate(key, g)
+	if err != nil {
+		return nil, Head{}, err
+	}
+	return d.copyTo(first, head, key, g.Wall)
+}
+
+// copyTo returns the commits of a new document that begins with first and has the content of d.
+func (d *Doc) copyTo(first block.Block, head Head, key ed25519.PrivateKey, wall uint64) ([]block.Block, Head, error) {
+	c := copying{doc: New(head.ID, commit.AuthorOf(key), nil), history: d.history, key: key, wall: wall, blocks: []block.Block{first}, head: head}
 	if _, err := c.doc.Apply(c.blocks, []Head{head}); err != nil {
 		return nil, Head{}, err
 	}
+	c.take(c.doc.Rekey(key, wall))
 	c.object(nil, d.root)
 	c.seal()
 	if c.err != nil {
@@ -44,14 +63,14 @@ func (d *Doc) Fork(key ed25519.PrivateKey, g Genesis) ([]block.Block, Head, erro
 
 // From returns the document and heads that d was forked from. ok is false if d is not a fork.
 func (d *Doc) From() (id commit.ID, heads []commit.ID, ok bool, err error) {
-	b, err := d.genesis(&source{blocks: d.blocks})
+	b, err := d.genesis(d.source(nil))
 	var c *commit.Commit
 	if err == nil {
 		c, _, err = commit.Decode(b)
 	}
 	var ops *commit.Ops
 	if err == nil {
-		ops, err = parseOps(c)
+		ops, err = d.Ops(c)
 	}
 	if err != nil {
 		return id, nil, false, fmt.Errorf("origin of %s: %w", d.id, err)
@@ -82,7 +101,11 @@ func (c *copying) seal() {
 	if c.err != nil {
 		return
 	}
-	b, head, err := c.doc.Seal(c.key, c.wall)
+	c.take(c.doc.Seal(c.key, c.wall))
+}
+
+// take adds a commit, if one was made.
+func (c *copying) take(b block.Block, head Head, err error) {
 	if c.err = err; err == nil && b.Size() > 0 {
 		c.blocks, c.head = append(c.blocks, b), head
 	}

@@ -29,6 +29,8 @@ type history struct {
 
 	base     *base // what commit 0 stands for after compaction, or nil
 	horizons *horizon.Tracker
+
+	private *privateHistory // nil in version 1; otherwise it replaces grants, roles and removed
 }
 
 // grant says that an author has a role from a commit on.
@@ -116,12 +118,17 @@ func (h *history) beats(a, b int) bool {
 }
 
 // Voids reports whether any commit may be void.
-func (h *history) Voids() bool { return len(h.removed)+len(h.skipped) > 0 }
+func (h *history) Voids() bool {
+	return len(h.removed)+len(h.skipped) > 0 || h.private != nil && h.private.now().Revokes()
+}
 
 // Void lists the commits of a version that an author has made who was removed at the same
 // time, as far as the version knows. They keep their place, as others may have built on them.
 func (h *history) Void(version []int) []int {
 	var void []int
+	if h.private != nil {
+		void = h.privateVoid(version)
+	}
 	for _, r := range h.removed {
 		if !h.graph.Contains(version, r.commit) {
 			continue
@@ -144,6 +151,10 @@ func (h *history) Void(version []int) []int {
 
 // isVoid reports whether commit c is void in the version.
 func (h *history) isVoid(version []int, c int) bool {
+	if h.private != nil {
+		_, void := slices.BinarySearch(h.voidIn(h.viewAt(version)), c)
+		return void
+	}
 	author := h.authorOf(c)
 	return slices.ContainsFunc(h.removed, func(r grant) bool {
 		return r.author == author && h.graph.Contains(version, r.commit) &&
@@ -155,6 +166,9 @@ func (h *history) isVoid(version []int, c int) bool {
 // the least. Grants by those who were removed meanwhile are void, removals are not: two who
 // remove each other are both removed.
 func (h *history) role(author commit.Author, version []int) commit.Role {
+	if h.private != nil {
+		return h.viewAt(version).Role(author)
+	}
 	var valid []grant
 	for _, g := range h.grants[author] {
 		if h.graph.Contains(version, g.commit) && (g.role < commit.Write || !h.isVoid(version, g.commit)) {
@@ -179,6 +193,9 @@ func (h *history) role(author commit.Author, version []int) commit.Role {
 // roleNow is what an author may do as of the version that holds every commit. It changes with
 // grants alone: which of them come before which stays as it is, whatever is added.
 func (h *history) roleNow(author commit.Author) commit.Role {
+	if h.private != nil {
+		return h.private.now().Role(author)
+	}
 	role, ok := h.roles[author]
 	if !ok && len(h.grants[author]) > 0 {
 		role = h.role(author, h.graph.Heads())

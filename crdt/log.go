@@ -22,7 +22,7 @@ func (d *Doc) At(heads ...commit.ID) (*Doc, error) {
 	if len(heads) == 0 && d.base != nil {
 		return nil, fmt.Errorf("version of %s: %w", d.id, ErrBeforeHorizon)
 	}
-	from := &source{blocks: d.blocks}
+	from := d.source(nil)
 	past, err := d.at(version, from)
 	if err != nil {
 		return nil, err
@@ -71,6 +71,8 @@ type Entry struct {
 	Parents []commit.ID
 	// Void means that the commit has no effect because its author was removed.
 	Void bool
+	// Locked means that the commit has no effect yet, because it or an ancestor lacks its key.
+	Locked bool
 	// Deltas are the commit's changes. Only Log sets them.
 	Deltas []Delta
 }
@@ -85,7 +87,7 @@ func (d *Doc) Commits(since ...commit.ID) iter.Seq2[Entry, error] {
 			yield(Entry{}, fmt.Errorf("log of %s: %w", d.id, err))
 			return
 		}
-		from := &source{blocks: d.blocks}
+		from := d.source(nil)
 		for _, n := range d.sorted(seen) {
 			e, _, err := d.entry(n, from)
 			if !yield(e, err) || err != nil {
@@ -103,14 +105,14 @@ func (d *Doc) Log(since ...commit.ID) iter.Seq2[Entry, error] {
 		seen, err := d.version(since)
 		var past *Doc
 		if err == nil {
-			past, err = d.at(seen, &source{blocks: d.blocks})
+			past, err = d.at(seen, d.source(nil))
 		}
 		if err != nil {
 			yield(Entry{}, fmt.Errorf("log of %s: %w", d.id, err))
 			return
 		}
 		past.Deltas()
-		from := &source{blocks: d.blocks}
+		from := d.source(nil)
 		for _, n := range d.sorted(seen) {
 			e, c, err := d.entry(n, from)
 			if err == nil {
@@ -141,11 +143,11 @@ func (d *Doc) sorted(seen []int) []int {
 // entry is that of commit n.
 func (d *Doc) entry(n int, from *source) (Entry, *commit.Commit, error) {
 	h := d.history
-	c, _, err := from.commit(h.ids[n])
+	_, c, err := from.decode(h.ids[n])
 	if err != nil {
 		return Entry{}, nil, fmt.Errorf("log of %s: %w", d.id, err)
 	}
-	e := Entry{ID: h.ids[n], Author: c.Author, Gen: c.Gen, Wall: c.Wall, Void: h.isVoid(h.graph.Heads(), n)}
+	e := Entry{ID: h.ids[n], Author: c.Author, Gen: c.Gen, Wall: c.Wall, Void: h.isVoid(h.graph.Heads(), n), Locked: h.private.isLocked(n)}
 	for _, p := range c.Parents {
 		e.Parents = append(e.Parents, p.ID)
 	}
@@ -154,18 +156,35 @@ func (d *Doc) entry(n int, from *source) (Entry, *commit.Commit, error) {
 
 // follow applies a commit that was valid before, and of which the parents are here.
 func (d *Doc) follow(from *source, c *commit.Commit, id commit.ID) error {
-	ops, err := parseOps(c)
-	if err != nil {
+	a := applying{doc: d, report: new(Report)}
+	if err := a.reapply(from, c, id); err != nil {
 		return err
 	}
-	parents := d.history.parents(c)
-	a := applying{doc: d, report: new(Report)}
-	a.apply(&waiter{id: id, commit: c}, parents, d.history.roleOf(c, parents), ops)
-	if len(a.void) > 0 {
+	if a.stale() {
 		if err := d.rebuild(d.history.ids, from, nil); err != nil {
 			return err
 		}
 	}
 	d.merge()
 	return nil
+}
+
+func (a *applying) reapply(from *source, c *commit.Commit, id commit.ID) (err error) {
+	h, w := a.doc.history, &waiter{id: id, commit: c}
+	parents := h.parents(c)
+	if c.Envelope == nil {
+		ops, err := parseOps(c)
+		if err == nil {
+			a.apply(w, parents, h.roleOf(c, parents), ops)
+		}
+		return err
+	}
+	control, err := commit.ParseControl(c)
+	if err == nil && !c.Envelope.IsEdit() {
+		w.block, err = from.block(id)
+	}
+	if err == nil {
+		a.applyPrivate(w, parents, control)
+	}
+	return err
 }

@@ -28,7 +28,7 @@ func Restore(snapshot []byte, heads []Head, author commit.Author, blocks Blocks)
 
 func restore(snapshot []byte, author commit.Author, blocks Blocks) (*Doc, error) {
 	n := len(snapshot) - 4
-	if n < len(magic)+len(commit.ID{}) || string(snapshot[:len(magic)]) != magic {
+	if n < len(magic)+len(commit.ID{}) || !slices.Contains([]string{magic, privateMagic}, string(snapshot[:len(magic)])) {
 		return nil, fmt.Errorf("restore document: unknown format: %w", ErrSnapshot)
 	}
 	if checksum(snapshot[:n]) != binary.BigEndian.Uint32(snapshot[n:]) {
@@ -43,6 +43,9 @@ func restore(snapshot []byte, author commit.Author, blocks Blocks) (*Doc, error)
 	r.grants()
 	r.horizons()
 	r.undos()
+	if string(snapshot[:len(magic)]) == privateMagic && r.Err() == nil {
+		r.private(d)
+	}
 	r.mapping(d.root, 0)
 	r.End()
 	d.attic = attic{since: d.history.graph.Len(), absent: true}

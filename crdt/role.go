@@ -14,6 +14,9 @@ func (tx *Tx) Grant(author commit.Author, role commit.Role) {
 	if tx.detached() {
 		return
 	}
+	if tx.doc.Private() {
+		tx.fail("grant role: a private document invites by contact card: %w", ErrVersion)
+	}
 	if mine := tx.doc.Role(tx.doc.author); mine < commit.Manage {
 		tx.fail("grant role: author %s is not a manager: %w", tx.doc.author, ErrRole)
 	}

@@ -119,6 +119,9 @@ func (d *Doc) AuthorOf(id commit.ID) (a commit.Author, ok bool) {
 // Members returns the authors who have a role.
 func (d *Doc) Members() map[commit.Author]commit.Role {
 	members := make(map[commit.Author]commit.Role)
+	for _, m := range d.Devices() {
+		members[m.Card.Device] = m.Role
+	}
 	for a := range d.history.grants {
 		if role := d.Role(a); role > commit.None {
 			members[a] = role

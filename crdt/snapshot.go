@@ -61,12 +61,18 @@ func (d *Doc) Snapshot() ([]byte, error) {
 	for i, n := range order {
 		w.number[n] = int32(i)
 	}
-	w.b = append(append(w.b, magic...), d.id[:]...)
+	if w.b = []byte(magic); d.Private() {
+		w.b = []byte(privateMagic)
+	}
+	w.b = append(w.b, d.id[:]...)
 	w.header(d)
 	w.commits()
 	w.grants()
 	w.horizons()
 	w.undos()
+	if d.Private() {
+		w.private(d)
+	}
 	w.mapping(d.root.content.(*mapping))
 	return binary.BigEndian.AppendUint32(w.b, checksum(w.b)), nil
 }

@@ -82,27 +82,40 @@ func parseOps(c *commit.Commit) (*commit.Ops, error) {
 
 // source finds the commits that were applied: those of this Apply, and older ones.
 type source struct {
-	fresh  map[commit.ID]block.Block
-	blocks Blocks
+	fresh map[commit.ID]block.Block
+	doc   *Doc
 }
+
+func (d *Doc) source(fresh map[commit.ID]block.Block) *source { return &source{fresh, d} }
 
 func (s *source) block(id commit.ID) (block.Block, error) {
 	if b, ok := s.fresh[id]; ok {
 		return b, nil
 	}
-	return s.blocks.Block(id)
+	return s.doc.blocks.Block(id)
 }
 
-func (s *source) commit(id commit.ID) (*commit.Commit, *commit.Ops, error) {
+func (s *source) decode(id commit.ID) (block.Block, *commit.Commit, error) {
 	b, err := s.block(id)
 	if err != nil {
-		return nil, nil, err
+		return b, nil, err
 	}
 	c, _, err := commit.Decode(b)
+	return b, c, err
+}
+
+// commit returns a commit and its operations. A locked commit has none.
+func (s *source) commit(id commit.ID) (*commit.Commit, *commit.Ops, error) {
+	_, c, err := s.decode(id)
 	if err != nil {
 		return nil, nil, err
 	}
-	ops, err := parseOps(c)
+	if h := s.doc.history; s.doc.Locked() > 0 {
+		if n, ok := h.number(id); ok && h.private.isLocked(n) {
+			return c, new(commit.Ops), nil
+		}
+	}
+	ops, err := s.doc.Ops(c)
 	return c, ops, err
 }
 
@@ -114,22 +127,13 @@ func (d *Doc) rebuild(ids []commit.ID, from *source, skip map[commit.ID]bool) er
 		return err
 	}
 	begun := h.graph.Len() // by the base
+	decrypted := make(map[int]*commit.Ops)
 	for _, id := range ids[min(begun, len(ids)):] {
-		c, ops, err := from.commit(id)
-		if err != nil {
+		if err := d.readd(h, id, from, decrypted); err != nil {
 			return fmt.Errorf("compute history of %s: %w", d.id, err)
 		}
-		parents := h.parents(c)
-		role := h.roleOf(c, parents)
-		n := h.add(c.Author, parents)
-		h.name(n, id)
-		for _, g := range grants(c, n, role, ops) {
-			h.grant(g)
-		}
-		h.undoes(n, ops)
-		h.trackHorizons(d.id, n, parents, role, ops)
 		if skip[id] {
-			h.skipped = append(h.skipped, n)
+			h.skipped = append(h.skipped, h.graph.Len()-1)
 		}
 	}
 	if d.notes != nil {
@@ -143,16 +147,44 @@ func (d *Doc) rebuild(ids []commit.ID, from *source, skip map[commit.ID]bool) er
 	void := h.Void(h.graph.Heads())
 	heads := h.graph.Prefix(begun) // of the commits before n
 	for n := begun; n < len(ids); n++ {
-		_, ops, err := from.commit(ids[n])
-		if err != nil {
-			return fmt.Errorf("compute state of %s: %w", d.id, err)
+		ops := decrypted[n]
+		if h.private == nil {
+			if _, ops, err = from.commit(ids[n]); err != nil {
+				return fmt.Errorf("compute state of %s: %w", d.id, err)
+			}
 		}
 		parents := h.graph.Parents(nil, n)
-		_, isVoid := slices.BinarySearch(void, n)
-		d.apply(&step{history: h, commit: n, unseen: h.unseen(heads, parents), void: isVoid}, ops)
+		if _, isVoid := slices.BinarySearch(void, n); ops != nil {
+			d.apply(&step{history: h, commit: n, unseen: h.unseen(heads, parents), void: isVoid}, ops)
+		}
 		heads = slices.DeleteFunc(heads, func(p int) bool { return slices.Contains(parents, p) })
 		heads = append(heads, n)
 	}
+	return nil
+}
+
+// readd adds a commit that was valid before to a new history. It keeps the operations that it has decrypted.
+func (d *Doc) readd(h *history, id commit.ID, from *source, decrypted map[int]*commit.Ops) error {
+	b, c, err := from.decode(id)
+	if err != nil {
+		return err
+	}
+	parents := h.parents(c)
+	if c.Envelope != nil {
+		return d.readdPrivate(h, id, b, c, parents, decrypted)
+	}
+	ops, err := parseOps(c)
+	if err != nil {
+		return err
+	}
+	role := h.roleOf(c, parents)
+	n := h.add(c.Author, parents)
+	h.name(n, id)
+	for _, g := range grants(c, n, role, ops) {
+		h.grant(g)
+	}
+	h.undoes(n, ops)
+	h.trackHorizons(d.id, n, parents, role, ops)
 	return nil
 }
 
@@ -222,6 +254,6 @@ func (d *Doc) origin() (*history, *object, error) {
 // blank returns a replica with the same base and no commits.
 func (d *Doc) blank() *Doc {
 	b := New(d.id, d.author, d.blocks)
-	b.base, b.judged = d.base, d.judged
+	b.base, b.judged, b.keys = d.base, d.judged, d.keys.clone()
 	return b
 }

@@ -56,8 +56,13 @@ func (d *Doc) writable() error {
 	if d.Role(d.author) < commit.Write {
 		return fmt.Errorf("edit %s: author %s lacks the write role: %w", d.id, d.author, ErrRole)
 	}
-	if n := len(d.history.graph.Heads()); n > commit.ParentsMax {
+	if n := len(d.history.tips()); n > commit.ParentsMax {
 		return fmt.Errorf("edit %s: %d heads: %w", d.id, n, ErrHeads)
+	}
+	if d.Private() {
+		if _, err := d.editEpoch(); err != nil {
+			return fmt.Errorf("edit %s: %w", d.id, err)
+		}
 	}
 	return nil
 }
@@ -75,9 +80,7 @@ func (d *Doc) take(tx *Tx) error {
 		return fmt.Errorf("edit %s: %d bytes added to %d, %d objects added to %d: %w", d.id, tx.size, have, tx.objects, objects, ErrFull)
 	}
 	if d.open == nil {
-		parents := slices.Clone(d.history.graph.Heads())
-		n := d.history.add(d.author, parents)
-		d.open = &opened{number: n, parents: parents, step: step{history: d.history, commit: n}}
+		d.begin(d.history.tips())
 	}
 	o := d.open
 	for _, e := range tx.edits {
@@ -100,6 +103,45 @@ func (d *Doc) take(tx *Tx) error {
 	}
 	d.merge()
 	return nil
+}
+
+// begin opens a commit that follows some heads.
+func (d *Doc) begin(heads []int) {
+	h, parents := d.history, slices.Clone(heads)
+	n := h.add(d.author, parents)
+	d.open = &opened{number: n, parents: parents, step: step{history: h, commit: n}}
+	if p := h.private; p != nil {
+		p.setEpoch(n, p.chosen.epoch) // writable has chosen it
+		p.place(n, parents, false)
+	}
+}
+
+// header returns a commit by the author without its operations. envelope is nil in version 1.
+func (d *Doc) header(parents []int, wall uint64, envelope *commit.Envelope) *commit.Commit {
+	h := d.history
+	c := &commit.Commit{Gen: uint64(h.gens[h.main(parents)]) + 1, Wall: wall, Author: d.author, Refs: h.refs(parents), Envelope: envelope}
+	c.Parents = make([]commit.Parent, len(parents))
+	for i, n := range h.byID(parents) {
+		c.Parents[i].ID = h.ids[n]
+		if o := d.originOf(n); o.mustSign(c) {
+			c.Parents[i].Signature = o.signature
+		}
+	}
+	return c
+}
+
+// encodeOpen returns the block of the open commit.
+func (d *Doc) encodeOpen(wall uint64) (block.Block, error) {
+	o := d.open
+	if !d.Private() {
+		c := d.header(o.parents, wall, nil)
+		c.Ops = o.writer.Bytes()
+		return c.Encode()
+	}
+	epoch := d.history.private.epochOf(o.number)
+	c := d.header(o.parents, wall, &commit.Envelope{Epoch: epoch})
+	d.keys.epochs[epoch].Seal(d.id, c, o.writer.Bytes())
+	return c.Encode()
 }
 
 // index is the index of an object in the open commit; the object is made if it is not there.
@@ -132,15 +174,7 @@ func (d *Doc) Seal(key ed25519.PrivateKey, wall uint64) (block.Block, Head, erro
 		return block.Block{}, Head{}, err
 	}
 	h := d.history
-	c := &commit.Commit{Gen: uint64(h.gens[o.number]), Wall: wall, Author: d.author, Refs: h.refs(o.parents), Ops: o.writer.Bytes()}
-	for _, n := range h.byID(o.parents) {
-		p := commit.Parent{ID: h.ids[n]}
-		if h.authorOf(n) != d.author {
-			p.Signature = d.signed[p.ID]
-		}
-		c.Parents = append(c.Parents, p)
-	}
-	b, err := c.Encode()
+	b, err := d.encodeOpen(wall)
 	if err != nil {
 		return block.Block{}, Head{}, fmt.Errorf("seal commit of %s: %w", d.id, err)
 	}
@@ -148,7 +182,7 @@ func (d *Doc) Seal(key ed25519.PrivateKey, wall uint64) (block.Block, Head, erro
 	h.name(o.number, id)
 	h.trackHorizons(d.id, o.number, o.parents, h.role(d.author, o.parents), &commit.Ops{Document: o.others})
 	// The commit may be the witness of a horizon.
-	if _, err := d.conclude(&source{blocks: d.blocks}); err != nil {
+	if _, err := d.conclude(d.source(nil)); err != nil {
 		return block.Block{}, Head{}, fmt.Errorf("seal commit of %s: %w", d.id, err)
 	}
 	for _, w := range d.waiting.arrived(id) {
@@ -176,7 +210,7 @@ func (d *Doc) checkKey(key ed25519.PrivateKey) error {
 // Merge makes an empty commit that joins as many heads as possible, if there are more than
 // [commit.ParentsMax]. Call it until it returns the zero Block. Edits must be sealed.
 func (d *Doc) Merge(key ed25519.PrivateKey, wall uint64) (block.Block, Head, error) {
-	heads := d.history.graph.Heads()
+	heads := d.history.tips()
 	if len(heads) <= commit.ParentsMax {
 		return block.Block{}, Head{}, nil
 	}
@@ -191,8 +225,10 @@ func (d *Doc) follows(heads []int, key ed25519.PrivateKey, wall uint64) (block.B
 	if err := cmp.Or(d.broken, d.checkKey(key)); err != nil {
 		return block.Block{}, Head{}, err
 	}
-	parents := slices.Clone(heads)
-	n := d.history.add(d.author, parents)
-	d.open = &opened{number: n, parents: parents, step: step{history: d.history, commit: n}}
+	if d.Private() {
+		b, head, _, err := d.emit(key, wall, heads, commit.Control{})
+		return b, head, err
+	}
+	d.begin(heads)
 	return d.Seal(key, wall)
 }

@@ -109,7 +109,7 @@ func (d *Doc) undo(choose func(mine []int, i int) (targets []int, done bool, err
 
 // edited tells whether a commit has edited anything.
 func (d *Doc) edited(n int) (bool, error) {
-	_, ops, err := (&source{blocks: d.blocks}).commit(d.history.ids[n])
+	_, ops, err := d.source(nil).commit(d.history.ids[n])
 	return err == nil && ops.Edits(), err
 }
 
@@ -119,7 +119,7 @@ func (d *Doc) revert(targets []int) error {
 		return err
 	}
 	h := d.history
-	f := &former{doc: d, touched: new(touches), version: h.graph.Heads(), from: &source{blocks: d.blocks}}
+	f := &former{doc: d, touched: new(touches), version: h.graph.Heads(), from: d.source(nil)}
 	wanted := h.without(targets)
 	f.judge, f.first = wanted, wanted.skipped[0]
 	f.turn = h.turn(targets)
@@ -170,7 +170,7 @@ func (d *Doc) skipping(commits []int) (*Doc, error) {
 		skip[d.history.ids[n]] = true
 	}
 	then := d.blank()
-	return then, then.rebuild(d.history.ids, &source{blocks: d.blocks}, skip)
+	return then, then.rebuild(d.history.ids, d.source(nil), skip)
 }
 
 // reverting is a document that becomes what it was, where something is touched.

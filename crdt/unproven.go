@@ -44,9 +44,13 @@ func (d *Doc) unproven() map[commit.ID]bool {
 	return list
 }
 
-// forget drops the signatures of commits that are not heads any more.
+// forget drops the signatures of commits on which no commit will be made.
 func (d *Doc) forget() {
-	if heads := d.history.graph.Heads(); len(d.signed) > len(heads) {
+	heads := d.history.graph.Heads()
+	if d.Locked() > 0 {
+		heads = slices.Concat(heads, d.history.tips())
+	}
+	if len(d.signed) > len(heads) {
 		signed := make(map[commit.ID]*commit.Signature, len(heads))
 		for _, n := range heads {
 			id := d.history.ids[n]

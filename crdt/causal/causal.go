@@ -168,6 +168,21 @@ func (g *Graph) Critical(c int) (Span, bool) {
 	return Span{}, false
 }
 
+// Unsettle makes the commits of a span count as not critical from now on, because a later commit changes their effect.
+// Commit s.End must be in the graph.
+func (g *Graph) Unsettle(s Span) {
+	var kept []Span
+	for _, c := range g.critical {
+		if before := (Span{c.First, min(c.End, s.First)}); before.Len() > 0 {
+			kept = append(kept, before)
+		}
+		if after := (Span{max(c.First, s.End), c.End}); after.Len() > 0 {
+			kept = append(kept, after)
+		}
+	}
+	g.critical = kept
+}
+
 // CriticalSpans are all critical commits: spans that have others between them, ascending. They
 // must not be changed.
 func (g *Graph) CriticalSpans() []Span { return g.critical }

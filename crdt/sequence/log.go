@@ -51,7 +51,7 @@ func (l *log) add(g *causal.Graph, c int, kind Kind, pos, n int) {
 		last = int(l.commits[k-1].commit + l.commits[k-1].count - 1)
 	}
 	// A run does not leave a chain, so that whoever follows the chain meets it in order.
-	if last < 0 || !(last == c || g.Chain(last, c)) || !l.extend(kind, pos, n) {
+	if last < 0 || !(last == c || g.Chain(last, c) && !entersCritical(g, last, c)) || !l.extend(kind, pos, n) {
 		l.runs = append(l.runs, run{at: l.n, pos: int32(pos), length: unknown, element: int32(l.elements), kind: kind})
 	}
 	l.sign(c, last, n)
@@ -206,4 +206,11 @@ func (p piece) start() int {
 		return p.pos - p.n + 1
 	}
 	return p.pos
+}
+
+// entersCritical reports whether a critical span begins after commit a, and no later than b. Within a chain that
+// happens only after Graph.Unsettle. A run must begin there, to hold the length.
+func entersCritical(g *causal.Graph, a, b int) bool {
+	span, critical := g.Critical(b)
+	return critical && a < span.First
 }

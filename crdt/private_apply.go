@@ -1,0 +1,185 @@
+package crdt
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/p2pnode/p2pnode/block"
+	"github.com/p2pnode/p2pnode/crdt/commit"
+	"github.com/p2pnode/p2pnode/crdt/internal/authority"
+)
+
+// admitPrivate applies a commit of version 2 whose place in the graph is checked, or returns why every replica rejects
+// it. The verdict needs no key, so keepers reach the same one.
+func (a *applying) admitPrivate(w *waiter, parents []int) error {
+	d, c := a.doc, w.commit
+	control, err := commit.ParseControl(c)
+	if err != nil {
+		return errors.Join(ErrInvalid, err)
+	}
+	h := d.history
+	if len(parents) == 0 {
+		h = newHistory() // the document stays empty if its first commit is rejected
+		h.private = newPrivateHistory()
+	}
+	if err := h.checkControl(d.id, c, control, parents); err != nil {
+		return err
+	}
+	d.keys.learn(d.id, control.Wraps)
+	a.applyPrivate(w, parents, control)
+	return nil
+}
+
+func (h *history) checkControl(doc commit.ID, c *commit.Commit, control *commit.Control, parents []int) error {
+	before := h.viewAt(parents)
+	switch {
+	case len(parents) == 0 && control.Amendment == nil:
+		return fmt.Errorf("the first commit names no owner: %w", ErrInvalid)
+	case len(parents) > 0 && before.Role(c.Author) < commit.Write:
+		return fmt.Errorf("author %s lacks the write role: %w", c.Author, ErrRole)
+	case c.Envelope.IsEdit() && !slices.ContainsFunc(h.private.epochs[c.Envelope.Epoch], func(n int) bool { return h.graph.Contains(parents, n) }):
+		return fmt.Errorf("the edit does not follow its epoch: %w", ErrInvalid)
+	case len(control.Horizon) > 0:
+		return fmt.Errorf("horizon in a private document: %w", ErrInvalid)
+	case control.Amendment == nil:
+		return nil
+	}
+	if err := commit.VerifyAmendment(doc, c, control.Amendment); err != nil {
+		return errors.Join(ErrInvalid, err)
+	}
+	return h.checkAmendment(c.Author, control.Amendment, parents)
+}
+
+func (h *history) checkAmendment(author commit.Author, a *commit.Amendment, parents []int) error {
+	if err := h.viewAt(parents).Check(author, a); errors.Is(err, authority.ErrRole) {
+		return roleError{err}
+	} else if err != nil {
+		return fmt.Errorf("%w: %w", ErrInvalid, err)
+	}
+	r := a.Revocation
+	if r == nil || len(r.Cut) == 0 {
+		return nil
+	}
+	cut, ok := h.numbered(r.Cut)
+	if !ok || slices.ContainsFunc(cut, func(n int) bool { return !h.graph.Contains(parents, n) }) {
+		return fmt.Errorf("its cut is not among its ancestors: %w", ErrInvalid)
+	}
+	if !slices.Equal(r.CutAmendments, h.private.roster.Latest(h.amendmentsIn(cut))) {
+		return fmt.Errorf("it names other amendments than its cut has: %w", ErrInvalid)
+	}
+	return nil
+}
+
+// roleError is a refusal of package authority as an ErrRole.
+type roleError struct{ error }
+
+func (roleError) Is(target error) bool { return target == ErrRole }
+
+// applyPrivate applies a commit of version 2 that may be applied.
+func (a *applying) applyPrivate(w *waiter, parents []int, control *commit.Control) {
+	d, h, c := a.doc, a.doc.history, w.commit
+	if other := h.fork(c.Author, parents); other >= 0 {
+		a.report.Forks = append(a.report.Forks, Fork{c.Author, h.ids[other], w.id})
+	}
+	var voidBefore []int
+	if control.Amendment != nil && len(parents) > 0 {
+		voidBefore = h.Void(h.graph.Heads())
+	}
+	unseen := h.unseen(h.graph.Heads(), parents)
+	n, locked := h.addPrivate(w.id, w.block, c, control, parents, d.keys)
+	if w.signature != nil {
+		d.signed[w.id] = w.signature
+	}
+	switch {
+	case a.hidden != nil: // the state is computed again in the end
+	case control.Amendment != nil:
+		if !slices.Equal(voidBefore, slices.DeleteFunc(h.Void(h.graph.Heads()), func(c int) bool { return c == n })) {
+			a.hidden = h.hidden(voidBefore)
+		}
+	case len(control.Wraps) > 0 && h.private.canOpenMore(d.keys):
+		a.hidden = h.hidden(h.Void(h.graph.Heads()))
+	case c.Envelope.IsEdit() && !locked:
+		ops, _ := d.keys.ops(d.id, c) // it fails only in version 1
+		h.undoes(n, ops)
+		d.apply(&step{history: h, commit: n, unseen: unseen, void: h.isVoid(h.graph.Heads(), n)}, ops)
+	}
+}
+
+// addPrivate adds a commit of version 2 to the history.
+func (h *history) addPrivate(id commit.ID, b block.Block, c *commit.Commit, control *commit.Control, parents []int, keys *keyring) (n int, locked bool) {
+	if h.private == nil {
+		h.private = newPrivateHistory()
+	}
+	n = h.add(c.Author, parents)
+	h.name(n, id)
+	h.addControl(n, b, control)
+	h.horizons.Add(n, parents, nil)
+	e := c.Envelope
+	lacksKey := e.IsEdit() && !keys.has(e.Epoch)
+	if lacksKey {
+		h.private.lacks[e.Epoch] = true
+	}
+	h.private.setEpoch(n, e.Epoch)
+	return n, h.private.place(n, parents, lacksKey)
+}
+
+// readdPrivate is readd for a commit of version 2.
+func (d *Doc) readdPrivate(h *history, id commit.ID, b block.Block, c *commit.Commit, parents []int, decrypted map[int]*commit.Ops) error {
+	control, err := commit.ParseControl(c)
+	if err != nil {
+		return err
+	}
+	n, locked := h.addPrivate(id, b, c, control, parents, d.keys)
+	switch {
+	case locked:
+		for _, p := range c.Parents { // they may be the frontier
+			if p.Signature != nil {
+				d.signed[p.ID] = p.Signature
+			}
+		}
+	case c.Envelope.IsEdit():
+		decrypted[n], _ = d.keys.ops(d.id, c) // it fails only in version 1
+		h.undoes(n, decrypted[n])
+	}
+	return nil
+}
+
+// hidden returns the commits that have no effect on the state: the void ones, and those that are locked.
+func (h *history) hidden(void []int) map[commit.ID]bool {
+	hidden := make(map[commit.ID]bool)
+	for _, n := range void {
+		hidden[h.ids[n]] = true
+	}
+	for n, locked := range h.private.locked {
+		if locked {
+			hidden[h.ids[n]] = true
+		}
+	}
+	return hidden
+}
+
+// reportHidden lists the earlier commits whose effect has changed, after the state was computed again.
+func (a *applying) reportHidden() {
+	h := a.doc.history
+	now, fresh := h.hidden(h.Void(h.graph.Heads())), make(map[commit.ID]bool)
+	for _, w := range a.admitted {
+		fresh[w.id] = true
+	}
+	for _, id := range h.ids {
+		switch {
+		case fresh[id]:
+		case now[id] && !a.hidden[id]:
+			a.report.Void = append(a.report.Void, id)
+		case a.hidden[id] && !now[id]:
+			a.report.Restored = append(a.report.Restored, id)
+		}
+	}
+}
+
+// signsOwnParent reports whether c must carry the signature of a parent by its own author. Any commit may become the
+// last one that a reader can open, and that reader needs its signature to build on it. Only a plain run of edits
+// under one key is opened as a whole.
+func signsOwnParent(c *commit.Commit, parentEpoch commit.Digest) bool {
+	return c.Envelope != nil && (len(c.Parents) > 1 || !c.Envelope.IsEdit() || c.Envelope.Epoch != parentEpoch)
+}

@@ -1,0 +1,240 @@
+package crdt
+
+import (
+	"cmp"
+	"crypto/ecdh"
+	"crypto/ed25519"
+	"fmt"
+	"maps"
+	"slices"
+
+	"github.com/p2pnode/p2pnode/block"
+	"github.com/p2pnode/p2pnode/crdt/commit"
+	"github.com/p2pnode/p2pnode/crdt/internal/seal"
+)
+
+// wrapsMax is the number of wraps in one commit: about 150 kB.
+const wrapsMax = 1024
+
+// keyring holds the epoch keys that were wrapped for this device. Keys of void epochs stay, since valid edits may
+// build on what they encrypt.
+type keyring struct {
+	signing ed25519.PrivateKey // nil until Unlock
+	wrapKey *ecdh.PrivateKey   // derived when it is first needed
+	epochs  map[commit.Digest]seal.Key
+}
+
+func newKeyring() *keyring { return &keyring{epochs: make(map[commit.Digest]seal.Key)} }
+
+func (k *keyring) clone() *keyring { return &keyring{k.signing, k.wrapKey, maps.Clone(k.epochs)} }
+
+func (k *keyring) has(epoch commit.Digest) bool {
+	_, ok := k.epochs[epoch]
+	return ok
+}
+
+// learn takes the keys that are wrapped for this device, and ignores garbage.
+func (k *keyring) learn(doc commit.ID, wraps []commit.Wrap) {
+	if k.signing == nil || len(wraps) == 0 {
+		return
+	}
+	me := commit.AuthorOf(k.signing)
+	for _, w := range wraps {
+		if w.To != me || k.has(w.Epoch) {
+			continue
+		}
+		if k.wrapKey == nil {
+			k.wrapKey = commit.WrapKeyOf(k.signing)
+		}
+		if key, ok := seal.Unwrap(doc, w, k.wrapKey); ok {
+			k.epochs[w.Epoch] = key
+		}
+	}
+}
+
+// ops returns the operations of a commit of either version. In a private document it never fails: all replicas must
+// accept the same commits, with or without the key, so garbage counts as an empty edit.
+func (k *keyring) ops(doc commit.ID, c *commit.Commit) (*commit.Ops, error) {
+	if c.Envelope == nil {
+		return parseOps(c)
+	}
+	if key, ok := k.epochs[c.Envelope.Epoch]; ok {
+		if data, ok := key.Open(doc, c); ok {
+			if ops, err := commit.ParseOps(data); err == nil {
+				return ops, nil
+			}
+		}
+	}
+	return new(commit.Ops), nil
+}
+
+// choice caches the result of editEpoch until more control arrives.
+type choice struct {
+	controls int // amendments and commits with keys
+	epoch    commit.Digest
+	err      error
+}
+
+// editEpoch returns the epoch for a new edit: one that follows every revocation that ends a grant.
+func (d *Doc) editEpoch() (commit.Digest, error) {
+	p := d.history.private
+	if controls := len(p.amendments) + len(p.keyCommits); p.chosen.controls != controls {
+		p.chosen = choice{controls: controls}
+		p.chosen.epoch, p.chosen.err = d.chooseEpoch()
+	}
+	return p.chosen.epoch, p.chosen.err
+}
+
+func (d *Doc) chooseEpoch() (commit.Digest, error) {
+	h, p := d.history, d.history.private
+	effective := p.now().Effective()
+	if p.lockedCount > 0 {
+		// Positions in an edit refer to the version of its parents, which must therefore equal the state.
+		shown := slices.DeleteFunc(h.Void(h.graph.Heads()), p.isLocked)
+		if !h.amendmentsIn(p.frontier).Covers(effective) || !slices.Equal(shown, h.Void(p.frontier)) {
+			return commit.Digest{}, ErrLocked
+		}
+	}
+	stale := func(n int) bool { return !h.amendmentsIn([]int{n}).Covers(effective) }
+	for _, k := range slices.Backward(p.keyCommits) {
+		if e := k.control.Epoch; d.keys.has(e) && !p.isLocked(k.commit) && !slices.ContainsFunc(p.epochs[e], stale) {
+			return e, nil
+		}
+	}
+	return commit.Digest{}, ErrEpoch
+}
+
+// Rekey starts a new epoch if Update would fail with [ErrEpoch], and wraps its key for the current readers.
+// Otherwise it returns the zero Block. Edits must be sealed. With more than 1,024 readers, call Supply afterwards.
+func (d *Doc) Rekey(key ed25519.PrivateKey, wall uint64) (block.Block, Head, error) {
+	if err := d.Unlock(key); err != nil || !d.Private() || d.Role(d.author) < commit.Write {
+		return block.Block{}, Head{}, err
+	}
+	if _, err := d.editEpoch(); err != ErrEpoch {
+		return block.Block{}, Head{}, nil
+	}
+	secret, readers := seal.NewKey(), d.readers()
+	me := slices.IndexFunc(readers, func(c commit.Card) bool { return c.Device == d.author })
+	readers[0], readers[me] = readers[me], readers[0]
+	control := commit.Control{Epoch: secret.Epoch()}
+	for _, card := range readers[:min(len(readers), wrapsMax)] {
+		w, err := secret.Wrap(d.id, card)
+		if err != nil {
+			return block.Block{}, Head{}, fmt.Errorf("change the key of %s: %w", d.id, err)
+		}
+		control.Wraps = append(control.Wraps, w)
+	}
+	slices.SortFunc(control.Wraps, commit.Wrap.Compare)
+	b, head, _, err := d.emit(key, wall, d.history.tips(), control)
+	return b, head, err
+}
+
+// readers returns the cards of all members but keepers.
+func (d *Doc) readers() (cards []commit.Card) {
+	for _, m := range d.history.private.now().Members() {
+		if !m.Keeper {
+			cards = append(cards, m.Card)
+		}
+	}
+	return cards
+}
+
+// delivery is a key that a reader needs.
+type delivery struct {
+	epoch commit.Digest
+	to    commit.Card
+}
+
+// owed returns up to wrapsMax keys that this device has, and that no current writer has wrapped for a reader. The
+// wraps of a removed writer do not count: they may be garbage.
+func (d *Doc) owed() (list []delivery) {
+	p := d.history.private
+	if p == nil || d.Role(d.author) < commit.Write {
+		return nil
+	}
+	controls := len(p.amendments) + len(p.keyCommits)
+	if p.supplied == controls {
+		return nil
+	}
+	done := make(map[commit.Wrap]bool) // without their boxes
+	for _, k := range p.keyCommits {
+		if d.Role(d.history.authorOf(k.commit)) >= commit.Write {
+			for _, w := range k.control.Wraps {
+				done[commit.Wrap{Epoch: w.Epoch, To: w.To}] = true
+			}
+		}
+	}
+	readers := d.readers()
+	for _, k := range p.keyCommits {
+		e := k.control.Epoch
+		if !d.keys.has(e) || p.isLocked(k.commit) {
+			continue
+		}
+		for _, to := range readers {
+			if w := (commit.Wrap{Epoch: e, To: to.Device}); !done[w] && len(list) < wrapsMax {
+				done[w], list = true, append(list, delivery{e, to})
+			}
+		}
+	}
+	if len(list) == 0 {
+		p.supplied = controls
+	}
+	return list
+}
+
+// Owes reports whether Supply would make a commit.
+func (d *Doc) Owes() bool { return len(d.owed()) > 0 }
+
+// Supply wraps keys for the readers that lack them. Call it after Amend and after Apply, until it returns the zero
+// Block. Edits must be sealed.
+func (d *Doc) Supply(key ed25519.PrivateKey, wall uint64) (block.Block, Head, error) {
+	if err := d.Unlock(key); err != nil {
+		return block.Block{}, Head{}, err
+	}
+	var control commit.Control
+	for _, x := range d.owed() {
+		w, err := d.keys.epochs[x.epoch].Wrap(d.id, x.to)
+		if err != nil {
+			return block.Block{}, Head{}, fmt.Errorf("send keys of %s: %w", d.id, err)
+		}
+		control.Wraps = append(control.Wraps, w)
+	}
+	if len(control.Wraps) == 0 {
+		return block.Block{}, Head{}, nil
+	}
+	slices.SortFunc(control.Wraps, commit.Wrap.Compare)
+	b, head, _, err := d.emit(key, wall, d.history.tips(), control)
+	return b, head, err
+}
+
+// emit makes a commit of a private document that has no edit, and applies it as any other replica will.
+func (d *Doc) emit(key ed25519.PrivateKey, wall uint64, parents []int, control commit.Control) (block.Block, Head, Report, error) {
+	var none Report
+	switch {
+	case d.open != nil:
+		return block.Block{}, Head{}, none, fmt.Errorf("commit to %s: %w", d.id, ErrOpen)
+	case len(parents) > commit.ParentsMax:
+		return block.Block{}, Head{}, none, fmt.Errorf("commit to %s: %d heads: %w", d.id, len(parents), ErrHeads)
+	}
+	if err := cmp.Or(d.broken, d.checkKey(key)); err != nil {
+		return block.Block{}, Head{}, none, err
+	}
+	c := d.header(parents, wall, &commit.Envelope{Control: control.Encode()})
+	if control.Amendment != nil {
+		commit.SignAmendment(key, d.id, c, *control.Amendment)
+	}
+	b, err := c.Encode()
+	if err != nil {
+		return block.Block{}, Head{}, none, fmt.Errorf("commit to %s: %w", d.id, err)
+	}
+	id, _ := commit.IDOf(b.Cid())
+	head := Head{id, commit.Sign(key, d.id, id)}
+	report, err := d.Apply([]block.Block{b}, []Head{head})
+	if err == nil && len(report.Rejected) > 0 {
+		err = report.Rejected[0].Err
+	}
+	if err != nil {
+		return block.Block{}, Head{}, none, err
+	}
+	return b, head, report, nil
+}

@@ -1,0 +1,136 @@
+package crdt
+
+import (
+	"bytes"
+	"cmp"
+	"slices"
+
+	"github.com/p2pnode/p2pnode/block"
+	"github.com/p2pnode/p2pnode/crdt/commit"
+	"github.com/p2pnode/p2pnode/crdt/pack"
+)
+
+// The snapshot of a private document has this magic, and one more section before the root. It holds decrypted content,
+// but no key.
+//
+//	controls    how many commits have an amendment or keys; of each: commits since the one before it, length, block
+//	epochs      runs of commits: how many commits; 0 if they are no edits, else 1 or, if the key is missing, 2, and the epoch
+//	signatures  how many commits that are not locked have only locked children; of each: commit, 64 bytes
+const privateMagic = "crdt\x03"
+
+// The states of an epoch in a snapshot.
+const (
+	epochNone = iota
+	epochOpen
+	epochLocked
+)
+
+func (w *writer) private(d *Doc) {
+	h, p := d.history, d.history.private
+	for _, s := range p.unsettled {
+		s.First, s.End = int(w.number[s.First]), int(w.number[s.End])
+		w.graph.Unsettle(s)
+	}
+	controls := slices.Clone(p.keyCommits)
+	for i, a := range p.amendments {
+		controls = append(controls, keyCommit{commit: a.commit, block: p.roster.Entry(i).Block})
+	}
+	slices.SortFunc(controls, func(a, b keyCommit) int { return cmp.Compare(w.number[a.commit], w.number[b.commit]) })
+	w.uint(len(controls))
+	last := 0
+	for _, c := range controls {
+		w.uint(int(w.number[c.commit]) - last)
+		w.b, last = pack.AppendSized(w.b, c.block.RawData()), int(w.number[c.commit])
+	}
+	w.epochs(p)
+	inner := slices.DeleteFunc(h.byID(p.frontier), func(n int) bool { return slices.Contains(h.graph.Heads(), n) || d.signed[h.ids[n]] == nil })
+	w.uint(len(inner))
+	for _, n := range inner {
+		w.uint(int(w.number[n]))
+		w.b = append(w.b, d.signed[h.ids[n]][:]...)
+	}
+}
+
+func (w *writer) epochs(p *privateHistory) {
+	for i := 0; i < len(w.order); {
+		epoch, first := p.epochOf(w.order[i]), i
+		for i < len(w.order) && p.epochOf(w.order[i]) == epoch {
+			i++
+		}
+		w.uint(i - first)
+		switch {
+		case epoch == commit.Digest{}:
+			w.uint(epochNone)
+		case p.lacks[epoch]:
+			w.b = append(append(w.b, epochLocked), epoch[:]...)
+		default:
+			w.b = append(append(w.b, epochOpen), epoch[:]...)
+		}
+	}
+}
+
+func (r *restorer) private(d *Doc) {
+	h := r.history
+	h.private = newPrivateHistory()
+	at := 0
+	for i := range r.Count(2) {
+		before := at
+		if at = r.after(at); (i == 0) != (at == 0) || i > 0 && at == before {
+			r.Fail("control of commit %d", at)
+		}
+		if b, err := commit.Block(bytes.Clone(r.Sized())); r.Err() == nil && (err != nil || !r.control(at, b)) {
+			r.Fail("control of commit %d", at)
+		}
+		if r.Err() != nil {
+			return
+		}
+	}
+	r.epochs()
+	for range r.Count(1 + len(commit.Signature{})) {
+		if n, s := r.commit(), r.Bytes(len(commit.Signature{})); r.Err() == nil {
+			d.signed[h.ids[n]] = new(commit.Signature(s))
+		}
+	}
+}
+
+// control adds the control of commit n, and reports whether the block fits.
+func (r *restorer) control(n int, b block.Block) bool {
+	h := r.history
+	c, id, err := commit.Decode(b)
+	if err != nil || id != h.ids[n] || c.Envelope == nil {
+		return false
+	}
+	control, err := commit.ParseControl(c)
+	if err == nil {
+		h.addControl(n, b, control)
+	}
+	return err == nil
+}
+
+func (r *restorer) epochs() {
+	g, p := &r.history.graph, r.history.private
+	for n := 0; n < g.Len() && r.Err() == nil; {
+		var epoch commit.Digest
+		count, state := r.UpTo(g.Len()-n), r.UpTo(epochLocked)
+		if count == 0 {
+			r.Fail("an epoch without commits")
+		}
+		if state != epochNone {
+			copy(epoch[:], r.Bytes(len(epoch)))
+		}
+		if state == epochLocked {
+			p.lacks[epoch] = true
+		}
+		p.setEpoch(n, epoch)
+		n += count
+	}
+	if len(p.lacks) == 0 || r.Err() != nil {
+		p.frontier = slices.Clone(g.Heads())
+		return
+	}
+	var parents []int
+	for n := range g.Len() {
+		parents = g.Parents(parents[:0], n)
+		p.place(n, parents, p.lacks[p.epochOf(n)])
+	}
+}
