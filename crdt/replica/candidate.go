@@ -38,7 +38,7 @@ func (d *Doc) newCandidate(ctx context.Context, from peer.ID, base crdt.Base) (*
 // history returns the candidate as the store takes it.
 func (b *candidate) history() (store.History, error) {
 	heads, err := b.core.Heads()
-	return store.History{Base: b.base, Blocks: b.applied, Heads: heads, Excluded: len(b.applied) - b.core.Len()}, err
+	return store.History{Private: b.core.Private(), Base: b.base, Blocks: b.applied, Heads: heads, Excluded: len(b.applied) - b.core.Len()}, err
 }
 
 // relation is how a candidate's history lies to the local one.

@@ -84,14 +84,17 @@ func (c *change) sealAll() (last commit.ID, err error) {
 }
 
 // mergeHeads makes empty commits until one commit can follow all heads.
-func (c *change) mergeHeads() error {
-	for {
-		b, _, err := c.state.core.Merge(c.key, c.now)
-		if err != nil || b.Size() == 0 {
-			return err
-		}
-		c.add(b)
+func (c *change) mergeHeads() error { return c.repeat(c.state.core.Merge) }
+
+// prepareEdit makes the commits that an edit needs before it: merges, and a new epoch.
+func (c *change) prepareEdit() error {
+	if err := c.mergeHeads(); err != nil {
+		return err
 	}
+	if err := c.rekey(); err != nil {
+		return err
+	}
+	return c.supply()
 }
 
 // apply applies commits made elsewhere.

@@ -23,6 +23,7 @@ type Doc struct {
 	replica  *Replica
 	id       commit.ID
 	name     string
+	private  bool          // version 2
 	used     atomic.Uint64 // when, by the replica's clock
 	size     atomic.Int64  // about how many bytes it takes in memory
 	turn     turn          // taken before mu by who changes or loads the document
@@ -263,6 +264,9 @@ func (d *Doc) replay(ctx context.Context, t store.Tip) (*state, error) {
 		if s.core, err = crdt.Begin(d.id, base, d.replica.author, s.shelf); err != nil {
 			return nil, errors.Join(ErrDamaged, err)
 		}
+	}
+	if err := s.core.Unlock(d.replica.o.Key); err != nil {
+		return nil, err
 	}
 	s.tip.Excluded = 0
 	if err := d.follow(ctx, s, t.First); err != nil {

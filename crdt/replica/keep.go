@@ -49,12 +49,17 @@ func (r *Replica) ensureOnce(ctx context.Context, id commit.ID, name string, h s
 		return nil, false, err
 	}
 	ctx = context.WithoutCancel(ctx) // or nobody could say whether it is there
+	if h.Private && r.o.BeforePrivate != nil {
+		if err := r.o.BeforePrivate(); err != nil {
+			return nil, false, err
+		}
+	}
 	if err := r.store.Create(ctx, id, name, h); err != nil {
 		return nil, false, err
 	}
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	return r.add(id, name), true, nil
+	return r.add(id, name, h.Private), true, nil
 }
 
 // vacancy returns the document with this ID, or else checks that one can be added under the name.

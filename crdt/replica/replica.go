@@ -98,6 +98,9 @@ type Options struct {
 	// MemorySizeMax is the approximate memory in bytes above which the least recently used
 	// documents are evicted from memory. Default 256 MiB.
 	MemorySizeMax int64
+	// BeforePrivate, if not nil, is called before a private document is stored, and may refuse that. Older builds cannot
+	// open one.
+	BeforePrivate func() error
 	// Logger receives events for operators. Default: discarded.
 	Logger *slog.Logger
 }
@@ -188,8 +191,12 @@ func Open(ctx context.Context, o Options) (*Replica, error) {
 	if err != nil {
 		return nil, fmt.Errorf("open documents: %w", err)
 	}
+	private, err := r.store.Private(ctx)
+	if err != nil {
+		return nil, fmt.Errorf("open documents: %w", err)
+	}
 	for id, name := range names {
-		r.add(id, name)
+		r.add(id, name, private[id])
 	}
 	if err := errors.Join(r.resume(ctx), r.resumeCuts(ctx)); err != nil {
 		return nil, fmt.Errorf("open documents: %w", errors.Join(err, r.Close())) // sweeps may have begun
@@ -198,12 +205,15 @@ func Open(ctx context.Context, o Options) (*Replica, error) {
 }
 
 // add makes a document known. mu is held, or nobody else is there.
-func (r *Replica) add(id commit.ID, name string) *Doc {
+func (r *Replica) add(id commit.ID, name string, private bool) *Doc {
 	d := newDoc(r, id, name)
+	d.private = private
 	r.docs[id] = d
-	r.topics[wire.Topic(id)] = d
 	if name != "" {
 		r.names[name] = d
+	}
+	if !private {
+		r.topics[wire.Topic(id)] = d
 	}
 	r.begin(d)
 	return d
@@ -351,7 +361,7 @@ func (r *Replica) Docs() []*Doc {
 	return list
 }
 
-// Block returns a commit of any document as a block.
+// Block returns a commit of any document of version 1. Those of private documents go only to members.
 func (r *Replica) Block(ctx context.Context, c cid.Cid) (block.Block, error) {
 	if err := r.alive(); err != nil {
 		return block.Block{}, err
@@ -360,7 +370,14 @@ func (r *Replica) Block(ctx context.Context, c cid.Cid) (block.Block, error) {
 	if !ok {
 		return block.Block{}, &block.NotFoundError{Cid: c}
 	}
-	return r.store.Block(ctx, id)
+	b, err := r.store.Block(ctx, id)
+	if err != nil {
+		return b, err
+	}
+	if decoded, _, err := commit.Decode(b); err == nil && decoded.Envelope != nil {
+		return block.Block{}, &block.NotFoundError{Cid: c}
+	}
+	return b, nil
 }
 
 // relax puts documents away that were not used for the longest time, while all together take

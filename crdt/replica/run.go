@@ -135,7 +135,7 @@ func (r *Replica) run(ctx context.Context) {
 
 // begin has a document kept the same as everybody else's, if Run runs. mu is held.
 func (r *Replica) begin(d *Doc) {
-	if r.start != nil {
+	if r.start != nil && !d.private {
 		d.running.Add(1)
 		r.start(func(ctx context.Context) { defer d.running.Done(); d.run(ctx) })
 	}

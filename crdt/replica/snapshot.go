@@ -62,6 +62,9 @@ func (d *Doc) restore(ctx context.Context, t store.Tip) (*state, error) {
 	}
 	shelf := newShelf(d.replica.store)
 	core, err := crdt.Restore(data, of.Heads, d.replica.author, shelf)
+	if err == nil {
+		err = core.Unlock(d.replica.o.Key)
+	}
 	if err != nil {
 		return nil, err
 	}

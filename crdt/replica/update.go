@@ -61,7 +61,7 @@ func (d *Doc) update(ctx context.Context, who company, f func(*crdt.Tx) error) (
 			who = shared
 		}
 		id, g, err := d.edit(ctx, who, f)
-		if errors.Is(err, crdt.ErrHeads) {
+		if errors.Is(err, crdt.ErrHeads) || errors.Is(err, crdt.ErrEpoch) {
 			if err := d.merge(ctx); err != nil {
 				return commit.ID{}, err
 			}
@@ -204,13 +204,13 @@ func (d *Doc) seal(g *group) {
 	}
 }
 
-// merge makes commits without edits until an edit can follow all heads.
+// merge makes commits without edits until an edit is possible.
 func (d *Doc) merge(ctx context.Context) error {
 	if err := d.enter(ctx); err != nil {
 		return fmt.Errorf("merge heads of %s: %w", d.id, err)
 	}
 	defer d.turn.release()
-	_, err := d.step(ctx, (*change).mergeHeads)
+	_, err := d.step(ctx, (*change).prepareEdit)
 	return err
 }
 
@@ -220,7 +220,7 @@ func (d *Doc) commitEdit(ctx context.Context, offer *store.Offer, edit func(*crd
 	var id commit.ID
 	var refused error
 	_, err := d.step(ctx, func(c *change) (err error) {
-		if err := c.mergeHeads(); err != nil {
+		if err := c.prepareEdit(); err != nil {
 			return err
 		}
 		if refused = edit(c.state.core); refused != nil {

@@ -151,33 +151,32 @@ func (d *Doc) deltas(ctx context.Context, c *change) []Delta {
 // tellApart is a delta for each object that each commit of a change is about.
 func (d *Doc) tellApart(ctx context.Context, c *change) (list []Delta) {
 	for _, b := range c.own {
-		list = appendDeltas(list, b, Delta{Local: true})
+		list = appendDeltas(list, c.state.core, b, Delta{Local: true})
 	}
 	for _, b := range c.report.Applied {
-		list = appendDeltas(list, b, Delta{})
+		list = appendDeltas(list, c.state.core, b, Delta{})
+	}
+	if len(c.report.Restored) > 0 {
+		return []Delta{{}} // as a rule, all of a document that has just received its keys
 	}
 	for _, id := range slices.Concat(c.report.Void, c.report.Outside) {
 		b, err := d.replica.store.Block(ctx, id)
 		if err != nil {
 			return []Delta{{}} // look at everything
 		}
-		list = appendDeltas(list, b, Delta{Voided: true})
+		list = appendDeltas(list, c.state.core, b, Delta{Voided: true})
 	}
 	return list
 }
 
 // appendDeltas adds those of a commit, one for each object that it changes.
-func appendDeltas(list []Delta, b block.Block, like Delta) []Delta {
+func appendDeltas(list []Delta, core *crdt.Doc, b block.Block, like Delta) []Delta {
 	c, _, err := commit.Decode(b)
 	if err != nil {
 		return list // it could not have been applied
 	}
 	like.Author = c.Author
-	data := c.Ops
-	if c.Gen == 1 {
-		data = data[min(crdt.NonceSize, len(data)):]
-	}
-	ops, err := commit.ParseOps(data)
+	ops, err := core.Ops(c)
 	if err != nil {
 		return list
 	}

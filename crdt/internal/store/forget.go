@@ -22,6 +22,7 @@ func (s *Store) Forget(ctx context.Context, doc commit.ID) error {
 	err = errors.Join(
 		b.Put(ctx, key(forgottenPrefix, doc.String()), nil),
 		b.Delete(ctx, key(docsPrefix, doc.String())),
+		b.Delete(ctx, key(privatePrefix, doc.String())),
 		b.Delete(ctx, key(tipsPrefix, doc.String())))
 	if err != nil {
 		return err
@@ -40,7 +41,7 @@ type Eraser interface {
 // it calls proceed, and stops at its error; the document then stays in Forgotten.
 func (s *Store) Purge(ctx context.Context, doc commit.ID, eraser Eraser, proceed func() error) error {
 	var prefixes []string
-	for _, p := range []string{logPrefix, marksPrefix, basesPrefix, snapshotsPrefix, ticketsPrefix, rescuesPrefix, cutsPrefix, tipsPrefix, docsPrefix} {
+	for _, p := range []string{logPrefix, marksPrefix, basesPrefix, snapshotsPrefix, ticketsPrefix, rescuesPrefix, cutsPrefix, tipsPrefix, docsPrefix, privatePrefix} {
 		prefixes = append(prefixes, key(p, doc.String()).String())
 	}
 	// Keys are listed once: a query for each batch would pass over the tombstones of all earlier ones.

@@ -2,6 +2,7 @@
 // It knows the keys and their encodings; it neither applies commits nor talks to peers.
 //
 //	/crdt/docs/<doc>                      name
+//	/crdt/private/<doc>                   empty: the document has version 2
 //	/crdt/tips/<doc>                      Tip
 //	/crdt/log/<doc>/<page>/<entry>        commit; empty if a horizon excluded it
 //	/crdt/marks/<doc>/<number>            an earlier Tip, see Marks
@@ -42,6 +43,7 @@ const (
 	docsPrefix      = "/crdt/docs"
 	tipsPrefix      = "/crdt/tips"
 	logPrefix       = "/crdt/log"
+	privatePrefix   = "/crdt/private"
 	marksPrefix     = "/crdt/marks"
 	commitsPrefix   = "/crdt/commits"
 	snapshotsPrefix = "/crdt/snapshots"
@@ -69,6 +71,15 @@ type Store struct {
 
 // New returns a Store over d, whose batches must be atomic, and durable once committed.
 func New(d ds.Batching, logger *slog.Logger) *Store { return &Store{d, logger} }
+
+// Private returns the documents of version 2.
+func (s *Store) Private(ctx context.Context) (map[commit.ID]bool, error) {
+	private := make(map[commit.ID]bool)
+	if err := s.list(ctx, query.Query{Prefix: privatePrefix}, func(doc commit.ID, _ []byte) { private[doc] = true }); err != nil {
+		return nil, fmt.Errorf("list private documents: %w", err)
+	}
+	return private, nil
+}
 
 // Names returns the name of every document.
 func (s *Store) Names(ctx context.Context) (map[commit.ID]string, error) {
@@ -100,6 +111,7 @@ func (s *Store) list(ctx context.Context, q query.Query, yield func(doc commit.I
 
 // History is the whole content of a log.
 type History struct {
+	Private  bool          // the document has version 2
 	Base     *crdt.Base    // nil unless the history was compacted
 	Blocks   []block.Block // parents first
 	Heads    []crdt.Head
@@ -122,6 +134,9 @@ func (s *Store) Create(ctx context.Context, doc commit.ID, name string, h Histor
 	}
 	if t.End > 0 {
 		err = b.Put(ctx, key(tipsPrefix, doc.String()), t.encode())
+	}
+	if h.Private {
+		err = errors.Join(err, b.Put(ctx, key(privatePrefix, doc.String()), nil))
 	}
 	if err := errors.Join(err, b.Put(ctx, key(docsPrefix, doc.String()), []byte(name)), b.Delete(ctx, unfinished)); err != nil {
 		return err
