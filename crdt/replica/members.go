@@ -55,41 +55,69 @@ func (d *Doc) Devices(ctx context.Context) ([]crdt.Device, error) {
 
 // Amend changes the membership of a private document: see [crdt.Doc.Amend]. In the same write it replaces the key
 // after a removal, and wraps the keys for new members. It returns the amendment's ID once all that is on disk.
+// InviteCard, SetRole and Remove are the usual ways to call it; they check more.
 func (d *Doc) Amend(ctx context.Context, a crdt.Amendment) (commit.ID, error) {
+	return d.changeMembers(ctx, func(m *amending) error { return m.amend(a) })
+}
+
+// amending is a step that changes the membership.
+type amending struct {
+	*change
+	core *crdt.Doc
+	last commit.ID // the latest amendment, or zero
+	// removes is set once an amendment has ended a grant.
+	removes bool
+}
+
+// amend makes an amendment. After a refusal the state is intact.
+func (m *amending) amend(a crdt.Amendment) error {
+	b, head, report, err := m.core.Amend(m.key, m.now, a)
+	if err != nil {
+		return err
+	}
+	m.add(b)
+	m.report.Void = append(m.report.Void, report.Void...)
+	m.report.Restored = append(m.report.Restored, report.Restored...)
+	m.last, m.removes = head.ID, m.removes || a.Remove != nil
+	return nil
+}
+
+// changeMembers writes the amendments that f makes, with a new key if they remove a member, and with keys for new
+// members. It returns the last amendment, or the zero ID.
+func (d *Doc) changeMembers(ctx context.Context, f func(*amending) error) (commit.ID, error) {
 	if err := d.enter(ctx); err != nil {
 		return commit.ID{}, fmt.Errorf("change members of %s: %w", d.id, err)
 	}
-	defer d.turn.release()
-	var id commit.ID
-	var refused error
-	_, err := d.step(ctx, func(c *change) (err error) {
+	id, err := d.changeMembersInTurn(ctx, f)
+	d.turn.release()
+	return id, d.explainRole(ctx, err)
+}
+
+func (d *Doc) changeMembersInTurn(ctx context.Context, f func(*amending) error) (commit.ID, error) {
+	if !d.private {
+		return commit.ID{}, fmt.Errorf("change members of %s: the document is not private: %w", d.id, crdt.ErrVersion)
+	}
+	var m amending
+	var refused error // the pending edits of others must still be written
+	_, err := d.step(ctx, func(c *change) error {
 		if err := c.mergeHeads(); err != nil {
 			return err
 		}
-		id, refused, err = c.amend(a)
-		return err
+		m = amending{change: c, core: c.state.core}
+		if refused = f(&m); m.last == (commit.ID{}) {
+			return nil
+		}
+		if m.removes {
+			if err := c.rekey(); err != nil {
+				return err
+			}
+		}
+		return c.supply()
 	})
-	if err := cmp.Or(err, d.explainRole(ctx, refused)); err != nil {
+	if err := cmp.Or(err, refused); err != nil {
 		return commit.ID{}, err
 	}
-	return id, nil
-}
-
-// amend makes an amendment and the commits that must follow it. After a refusal the state is intact, and the pending
-// edits of others can still be written.
-func (c *change) amend(a crdt.Amendment) (id commit.ID, refused, err error) {
-	b, head, report, refused := c.state.core.Amend(c.key, c.now, a)
-	if refused != nil {
-		return id, refused, nil
-	}
-	c.add(b)
-	c.report.Void, c.report.Restored = report.Void, report.Restored
-	if a.Remove != nil {
-		if err := c.rekey(); err != nil {
-			return id, nil, err
-		}
-	}
-	return head.ID, nil, c.supply()
+	return m.last, nil
 }
 
 // rekey starts a new epoch if an edit needs one.

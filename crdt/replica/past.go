@@ -1,6 +1,7 @@
 package replica
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -12,6 +13,7 @@ import (
 	"github.com/p2pnode/p2pnode/crdt"
 	"github.com/p2pnode/p2pnode/crdt/archive"
 	"github.com/p2pnode/p2pnode/crdt/commit"
+	"github.com/p2pnode/p2pnode/crdt/internal/store"
 	"github.com/p2pnode/p2pnode/internal/ctxio"
 )
 
@@ -119,7 +121,33 @@ func (d *Doc) Diff(ctx context.Context, since ...commit.ID) ([]crdt.Delta, error
 // Fork creates a document with d's content, at the version heads if given, and without its
 // history: see [crdt.Doc.Fork]. name may be "". This node's author is its manager and only
 // member. Forking a version from Recoverable recovers work that a removed manager has voided.
+//
+// The copy is not encrypted, so Fork refuses a private document with [crdt.ErrVersion]: use ForkPrivate.
 func (d *Doc) Fork(ctx context.Context, name string, heads ...commit.ID) (*Doc, error) {
+	if d.private {
+		return nil, fmt.Errorf("fork %s: the copy of a private document must be private too (doc fork --private, Doc.ForkPrivate): %w", d.id, cmp.Or(d.alive(), crdt.ErrVersion))
+	}
+	return d.fork(ctx, name, heads, false, func(core *crdt.Doc) ([]block.Block, crdt.Head, error) {
+		return core.Fork(d.replica.o.Key, genesis(nil))
+	})
+}
+
+// ForkPrivate is Fork for a private copy of a document of either version. It migrates a document of version 1, and it
+// is the only way to change a recovery key. This device owns the copy; other members come only from o.
+//
+// The error is [crdt.ErrLocked] if the copy would lack commits that still wait for their key.
+func (d *Doc) ForkPrivate(ctx context.Context, name string, o PrivateOptions, heads ...commit.ID) (*Doc, error) {
+	return d.fork(ctx, name, heads, true, func(core *crdt.Doc) ([]block.Block, crdt.Head, error) {
+		// A removed member receives no more keys, and may copy what it can read.
+		if core.Locked() > 0 && (core.Role(d.replica.author) > commit.None || len(core.View()) == 0) {
+			return nil, crdt.Head{}, fmt.Errorf("fork %s: this device cannot read %d commits: %w", d.id, core.Locked(), crdt.ErrLocked)
+		}
+		return core.ForkPrivate(d.replica.o.Key, d.replica.privateGenesis(o))
+	})
+}
+
+// fork stores the commits that write makes of a version.
+func (d *Doc) fork(ctx context.Context, name string, heads []commit.ID, private bool, write func(*crdt.Doc) ([]block.Block, crdt.Head, error)) (*Doc, error) {
 	r := d.replica
 	var blocks []block.Block
 	var head crdt.Head
@@ -128,7 +156,7 @@ func (d *Doc) Fork(ctx context.Context, name string, heads ...commit.ID) (*Doc, 
 			core, err = d.version(ctx, core, heads)
 		}
 		if err == nil {
-			blocks, head, err = core.Fork(r.o.Key, genesis(nil))
+			blocks, head, err = write(core)
 		}
 		return err
 	})
@@ -136,7 +164,7 @@ func (d *Doc) Fork(ctx context.Context, name string, heads ...commit.ID) (*Doc, 
 		return nil, err
 	}
 	id, _ := commit.IDOf(blocks[0].Cid())
-	fork, err := r.keep(ctx, id, name, blocks, []crdt.Head{head})
+	fork, _, err := r.ensure(ctx, id, name, store.History{Private: private, Blocks: blocks, Heads: []crdt.Head{head}})
 	if err != nil || len(heads) == 0 {
 		return fork, err
 	}

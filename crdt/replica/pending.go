@@ -53,6 +53,9 @@ func (d *Doc) TicketState(ctx context.Context) (TicketState, error) {
 
 // explainRole adds the state of the ticket to an error that is for lack of a role.
 func (d *Doc) explainRole(ctx context.Context, err error) error {
+	if d.private {
+		return d.explainPrivate(ctx, err)
+	}
 	if !errors.Is(err, crdt.ErrRole) {
 		return err
 	}

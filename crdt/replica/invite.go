@@ -1,0 +1,137 @@
+package replica
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/p2pnode/p2pnode/crdt"
+	"github.com/p2pnode/p2pnode/crdt/commit"
+)
+
+// ErrPerson means that a contact card claims to be a further device of a member. Any device can claim that, so ask the
+// member before calling [Doc.AddDevice].
+var ErrPerson = errors.New("the card claims to be a device of an existing member")
+
+// InviteCard gives a device a role in a private document, and the keys to all its history. It needs no network: the
+// device can then get the document from any member or keeper, or from an export. The ticket locates the document, and
+// is of no use to another device. For a device that is a member already, InviteCard changes the role.
+//
+// The error is [ErrPerson] if the card claims a member's person, and [crdt.ErrRole] unless this device manages the
+// document and has at least that role.
+func (d *Doc) InviteCard(ctx context.Context, card commit.Card, role commit.Role) (Ticket, error) {
+	return d.inviteWith(ctx, func(m *amending) error {
+		if err := checkRole(role); err != nil {
+			return fmt.Errorf("invite %s to %s: %w", card.Device, d.id, err)
+		}
+		members := roster(m.core.Devices())
+		if old, ok := members.find(card.Device); ok && !old.Keeper {
+			return m.setRole(card.Device, role, true)
+		}
+		if err := members.checkPerson(card); err != nil {
+			return fmt.Errorf("invite %s to %s: %w", card.Device, d.id, err)
+		}
+		return m.amend(crdt.Amendment{Grants: []commit.Grant{{Card: card, Role: role}}})
+	})
+}
+
+// AddDevice is InviteCard for a further device of a member, which gets that person's role, but at most Manage. Managers
+// add the devices of readers this way; all others link their own: see [Replica.Link]. The error is [crdt.ErrMember] if
+// the card names no member's person.
+func (d *Doc) AddDevice(ctx context.Context, card commit.Card) (Ticket, error) {
+	return d.inviteWith(ctx, func(m *amending) error {
+		own := roster(m.core.Devices()).of(card.Person).filter(isPersonal)
+		if len(own) == 0 {
+			return fmt.Errorf("add device %s to %s: its person, %s: %w", card.Device, d.id, card.Person, crdt.ErrMember)
+		}
+		if own.has(card.Device) {
+			return nil
+		}
+		return m.amend(crdt.Amendment{Grants: []commit.Grant{{Card: card, Role: min(own.highest(), commit.Manage)}}})
+	})
+}
+
+// isPersonal reports whether a member is a person's device, unlike a keeper or the recovery key.
+func isPersonal(m crdt.Device) bool { return !m.Keeper && m.Role < commit.Recovery }
+
+func (d *Doc) inviteWith(ctx context.Context, f func(*amending) error) (Ticket, error) {
+	if _, err := d.changeMembers(ctx, f); err != nil {
+		return Ticket{}, err
+	}
+	return d.privateTicket(context.WithoutCancel(ctx), nil) // the role is granted
+}
+
+func checkRole(role commit.Role) error {
+	if role < commit.Read || role > commit.Owner {
+		return fmt.Errorf("role %d: use Read, Write, Manage or Owner: %w", role, commit.ErrMalformed)
+	}
+	return nil
+}
+
+// checkPerson refuses a card that a list of members, or a removal, would confuse with another member.
+func (r roster) checkPerson(card commit.Card) error {
+	for _, m := range r {
+		same := m.Card.Person == card.Person || commit.Person(m.Card.Device) == card.Person || m.Card.Person == commit.Person(card.Device)
+		if same && m.Card.Device != card.Device {
+			return fmt.Errorf("%w, %s", ErrPerson, m.Card.Person)
+		}
+	}
+	return nil
+}
+
+// SetRole changes a person's role in a private document. who is the key of the person or of one of the devices. Only
+// that device becomes an owner; the others become managers. None removes the person, as Remove does.
+//
+// A demotion ends the old grants and makes new ones in one commit, and so needs a higher role than the person's. The
+// person's work stays. SetRole returns the zero ID if nothing had to change.
+func (d *Doc) SetRole(ctx context.Context, who commit.Author, role commit.Role) (commit.ID, error) {
+	if role == commit.None {
+		removal, err := d.Remove(ctx, who, RemoveOptions{})
+		return removal.Commit, err
+	}
+	if err := checkRole(role); err != nil {
+		return commit.ID{}, fmt.Errorf("change the role of %s in %s: %w", who, d.id, err)
+	}
+	if role < commit.Owner {
+		d.syncBriefly(ctx) // a demotion voids what it has not seen
+	}
+	return d.changeMembers(ctx, func(m *amending) error { return m.setRole(who, role, false) })
+}
+
+func (m *amending) setRole(who commit.Author, role commit.Role, oneDevice bool) error {
+	x, err := target(m.core, who, oneDevice)
+	if err != nil {
+		return err
+	}
+	devices := roster(m.core.Devices()).named(x).filter(isPersonal)
+	if len(devices) == 0 {
+		return fmt.Errorf("change the role of %s in %s: it is removed, a keeper or the recovery key: %w", who, m.core.ID(), crdt.ErrMember)
+	}
+	if !devices.has(who) {
+		who = devices[0].Card.Device
+	}
+	var grants []commit.Grant
+	for _, old := range devices {
+		g := commit.Grant{Card: old.Card, Role: role}
+		if old.Card.Device != who {
+			g.Role = min(role, commit.Manage)
+		}
+		grants = append(grants, g)
+	}
+	if devices.highest() > role {
+		return revoke(m.core, m.amend, x, grants)
+	}
+	grants = slices.DeleteFunc(grants, func(g commit.Grant) bool { return m.core.Role(g.Card.Device) >= g.Role })
+	if len(grants) == 0 {
+		return nil
+	}
+	return m.amend(crdt.Amendment{Grants: grants})
+}
+
+func (d *Doc) privateTicket(_ context.Context, secret *[32]byte) (Ticket, error) {
+	if d.replica.o.Host == nil {
+		return Ticket{Doc: d.id}, nil
+	}
+	return d.ticket(secret)
+}

@@ -1,0 +1,140 @@
+package replica
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/p2pnode/p2pnode/crdt"
+	"github.com/p2pnode/p2pnode/crdt/commit"
+)
+
+// syncFirstTime is how long a removal waits for the members' latest commits. It voids the target's commits that it
+// has not seen, but an absent or slow member must not delay it.
+const syncFirstTime = 5 * time.Second
+
+// ErrRemoved accompanies [crdt.ErrRole] on a device that was removed from a private document.
+var ErrRemoved = errors.New("this device was removed from the document")
+
+// RemoveOptions are the terms of a removal. The zero value removes a person and keeps their work.
+type RemoveOptions struct {
+	// Device removes only the named device, not the other devices of its person.
+	Device bool
+	// Cut is the version up to which the target's edits, invitations and removals stay valid. An earlier version undoes
+	// what a stolen device has done. Default: everything that this node has.
+	Cut []commit.ID
+}
+
+// Removal is the outcome of [Doc.Remove] or [Replica.Recover].
+type Removal struct {
+	Commit commit.ID
+	// Removed lists the devices that have lost their role, including those whose invitation the cut has voided.
+	Removed []crdt.Device
+	// Invited lists the members whom a removed device had invited. They stay: review them.
+	Invited []crdt.Device
+}
+
+// Remove removes a person from a private document, with all their devices, and replaces the document's key. who is the
+// key of the person or of one of the devices. The error is [crdt.ErrRole] unless this device manages the document and
+// has a higher role than the target.
+//
+// Remove first syncs for up to five seconds, since it voids the target's commits that this node lacks. It cancels this
+// node's open tickets, as does every manager who hears of it. Repeating it with an earlier cut voids more.
+func (d *Doc) Remove(ctx context.Context, who commit.Author, o RemoveOptions) (Removal, error) {
+	d.syncBriefly(ctx)
+	return d.remove(ctx, who, o)
+}
+
+func (d *Doc) remove(ctx context.Context, who commit.Author, o RemoveOptions) (Removal, error) {
+	var result Removal
+	id, err := d.changeMembers(ctx, func(m *amending) error {
+		x, err := target(m.core, who, o.Device)
+		if err != nil {
+			return err
+		}
+		before := roster(m.core.Devices())
+		switch named := before.named(x); {
+		case named.has(d.replica.author):
+			return fmt.Errorf("remove %s from %s: that includes this device, and no member can resign; name one other device, or ask a higher role: %w", who, d.id, crdt.ErrRole)
+		case len(named) == 0 && len(o.Cut) == 0:
+			return fmt.Errorf("remove %s from %s: already removed: %w", who, d.id, crdt.ErrMember)
+		}
+		x.Cut = o.Cut
+		err = revoke(m.core, m.amend, x, nil)
+		result = compare(before, m.core.Devices(), x)
+		return err
+	})
+	if err != nil {
+		return Removal{}, err
+	}
+	result.Commit = id
+	return result, nil
+}
+
+// revoke ends all grants of the devices that x names, and makes others in their place. A device may hold grants under
+// several persons, and a revocation of one person leaves the rest.
+func revoke(core *crdt.Doc, amend func(crdt.Amendment) error, x crdt.Removal, grants []commit.Grant) error {
+	named := roster(core.Devices()).named(x)
+	if err := amend(crdt.Amendment{Grants: grants, Remove: &x}); err != nil {
+		return err
+	}
+	for _, m := range named {
+		left := commit.None
+		if i := slices.IndexFunc(grants, func(g commit.Grant) bool { return g.Card.Device == m.Card.Device }); i >= 0 {
+			left = grants[i].Role
+		}
+		if core.Role(m.Card.Device) <= left {
+			continue
+		}
+		if err := amend(crdt.Amendment{Grants: grants, Remove: &crdt.Removal{Device: m.Card.Device, Cut: x.Cut}}); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// compare describes the effect of a removal.
+func compare(before, after roster, x crdt.Removal) Removal {
+	removed := before.filter(func(m crdt.Device) bool { return !after.has(m.Card.Device) })
+	invited := after.filter(func(m crdt.Device) bool {
+		return m.Role < commit.Recovery && (removed.has(m.By) || m.By == x.Device)
+	})
+	return Removal{Removed: removed, Invited: invited}
+}
+
+// syncBriefly syncs with the members that answer in time. The caller goes on in any case.
+func (d *Doc) syncBriefly(ctx context.Context) {
+	if d.alive() != nil || !d.private || d.replica.o.Host == nil {
+		return
+	}
+	_, cancel := context.WithTimeout(ctx, syncFirstTime)
+	defer cancel()
+}
+
+// explainPrivate adds to an error of a private document what the user can do.
+func (d *Doc) explainPrivate(ctx context.Context, err error) error {
+	if !errors.Is(err, crdt.ErrRole) && !errors.Is(err, crdt.ErrLocked) {
+		return err
+	}
+	me := d.replica.author
+	explained, unread := ask(ctx, d, func(s *state) error {
+		m, member := roster(s.core.Devices()).find(me)
+		switch {
+		case m.Keeper:
+			return fmt.Errorf("%w: this device is a keeper, which stores the document but has no key", err)
+		case member && errors.Is(err, crdt.ErrLocked):
+			return fmt.Errorf("%w: %d commits cannot be read yet; sync with a member who can write, and try again", err, s.core.Locked())
+		case member:
+			return err
+		case everyone(s.core).has(me):
+			return fmt.Errorf("%w: %w; ask a manager for a new invitation, or copy what is readable: p2pnode doc fork --private %s NEW", err, ErrRemoved, d.id)
+		}
+		return fmt.Errorf("%w: this device is not a member; send a manager its contact card: p2pnode card", err)
+	})
+	if unread != nil {
+		return err
+	}
+	return explained
+}
