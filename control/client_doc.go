@@ -125,33 +125,7 @@ func (c *Client) DocLog(ctx context.Context, doc string) iter.Seq2[Entry, error]
 	return items[Entry](ctx, c, "doc/log", url.Values{"doc": {doc}})
 }
 
-// ShareDoc issues a ticket that grants role to author or, if author is empty, to the first peer that redeems it.
-func (c *Client) ShareDoc(ctx context.Context, doc, role, author string) (Ticket, error) {
-	return c.ShareDocWith(ctx, doc, DocShareOptions{Role: role, Author: author})
-}
-
-// DocShareOptions are the terms of a document's ticket.
-type DocShareOptions struct {
-	Role     string // read, write or manage
-	Author   string // public key in hex that gets the role at once; empty: the first peer to redeem the ticket
-	Internet bool   // the members meet through the public IPFS network
-}
-
-// ShareDocWith issues a ticket for a document.
-func (c *Client) ShareDocWith(ctx context.Context, doc string, o DocShareOptions) (Ticket, error) {
-	q := url.Values{"doc": {doc}, "role": {o.Role}, "author": {o.Author}}
-	if o.Internet {
-		q.Set("internet", "true")
-	}
-	return post[Ticket](ctx, c, "doc/share", q)
-}
-
 // DocMembers yields the authors that have a role in a document.
 func (c *Client) DocMembers(ctx context.Context, doc string) iter.Seq2[Member, error] {
 	return items[Member](ctx, c, "doc/members", url.Values{"doc": {doc}})
-}
-
-// Grant gives an author a role in a document.
-func (c *Client) Grant(ctx context.Context, doc, author, role string) error {
-	return c.call(ctx, http.MethodPost, "doc/grant", url.Values{"doc": {doc}, "role": {role}, "author": {author}}, nil, nil)
 }

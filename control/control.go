@@ -136,6 +136,10 @@ func New(n *node.Node, o Options) http.Handler {
 	mux.HandleFunc("GET /api/v1/car/export", s.data(s.carExport))
 	mux.HandleFunc("POST /api/v1/backup", s.data(s.backup))
 	s.routeDocs(mux)
+	s.routeMembers(mux)
+	s.routeDevice(mux)
+	s.routeKeeper(mux)
+	s.routeAttach(mux)
 	return &guard{token: o.Token, inner: tracing.Control(o.TracerProvider, mux)}
 }
 

@@ -86,6 +86,10 @@ type class struct {
 
 // classes is ordered: a corrupt block, for one, is also one that is not found.
 func classes() []class {
+	return slices.Concat(membersClasses(), deviceClasses(), keeperClasses(), attachClasses(), baseClasses())
+}
+
+func baseClasses() []class {
 	return []class{
 		{CodeInterrupted, "", true, is(context.Canceled)},
 		{CodeUnreachable, "the daemon is stopping", true, is(node.ErrClosed)},

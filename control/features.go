@@ -23,13 +23,13 @@ type feature struct {
 
 // features lists those of this build. Every new parameter whose loss would change the result needs a row.
 func features() []feature {
-	return []feature{
+	return slices.Concat([]feature{
 		{name: "share", route: "add", param: "share", probe: "transfers"},
 		{name: "private-tickets", route: "add", param: "private"},
 		{name: "internet-tickets", route: "add", param: "internet"},
 		{name: "internet-tickets", route: "doc/share", param: "internet"},
 		{name: featureLongValues, probe: "transfers"},
-	}
+	}, membersFeatures(), deviceFeatures(), keeperFeatures(), attachFeatures())
 }
 
 const featureLongValues = "long-values"

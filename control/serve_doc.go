@@ -12,8 +12,6 @@ import (
 	"github.com/p2pnode/p2pnode/crdt/commit"
 	"github.com/p2pnode/p2pnode/crdt/replica"
 	"github.com/p2pnode/p2pnode/internal/docedit"
-	"github.com/p2pnode/p2pnode/internal/ticket"
-	"github.com/p2pnode/p2pnode/node"
 )
 
 // Doc describes a document.
@@ -80,8 +78,8 @@ type Ticket struct {
 	Route  Route  `json:"route,omitzero"` // where it works
 }
 
-// roles are the names of roles.
-func roles() []string { return []string{"none", "read", "write", "manage"} }
+// roles returns the names of the roles, indexed by commit.Role. Only private documents have the last two.
+func roles() []string { return []string{"none", "read", "write", "manage", "owner", "recovery"} }
 
 // Pointer formats a path of keys as a JSON Pointer (RFC 6901): /a/b, with ~1 for a slash and ~0 for a tilde. The
 // document's root is "".
@@ -120,12 +118,12 @@ func (p *params) place() []string {
 }
 
 func (p *params) role() commit.Role {
-	for i, name := range roles() {
+	for i, name := range roles()[:commit.Owner+1] {
 		if p.query.Get("role") == name {
 			return commit.Role(i)
 		}
 	}
-	p.fail("role", errors.New("use none, read, write or manage"))
+	p.fail("role", errors.New("use none, read, write or manage, or owner in a private document"))
 	return commit.None
 }
 
@@ -193,30 +191,6 @@ func (s *server) docCreate(ctx context.Context, p *params, _ *stream) (any, erro
 		return nil, err
 	}
 	d, err := docs.Create(ctx, p.text("name"))
-	if err != nil {
-		return nil, err
-	}
-	return docOf(ctx, d)
-}
-
-// docOpen takes a ticket, a name or an ID.
-func (s *server) docOpen(ctx context.Context, p *params, _ *stream) (any, error) {
-	docs, err := s.node.Docs()
-	if err != nil {
-		return nil, err
-	}
-	if !replica.HoldsTicket(p.text("doc")) && ticket.KindOf(p.text("doc")) == ticket.None {
-		d, err := docs.Open(ctx, p.text("doc"))
-		if err != nil {
-			return nil, err
-		}
-		return docOf(ctx, d)
-	}
-	t, err := replica.ParseTicket(p.text("doc"))
-	if err != nil {
-		return nil, err
-	}
-	d, err := s.node.JoinDoc(ctx, t, p.text("name"))
 	if err != nil {
 		return nil, err
 	}
@@ -353,19 +327,6 @@ func (s *server) docLog(ctx context.Context, p *params, out *stream) (any, error
 	return nil, nil
 }
 
-// docShare makes a ticket: for an author, who gets the role now, or for who redeems it first.
-func (s *server) docShare(ctx context.Context, p *params, _ *stream) (any, error) {
-	o := node.DocShareOptions{Role: p.role(), Internet: p.flag("internet")}
-	if author, named := p.author(); named {
-		o.Author = &author
-	}
-	if p.err != nil {
-		return nil, p.err
-	}
-	t, err := s.node.ShareDoc(ctx, p.text("doc"), o)
-	return result(Ticket{Ticket: t.String(), Route: s.route(t.String())}, err)
-}
-
 func (s *server) docMembers(ctx context.Context, p *params, out *stream) (any, error) {
 	d, err := s.doc(ctx, p)
 	if err != nil {
@@ -381,19 +342,4 @@ func (s *server) docMembers(ctx context.Context, p *params, out *stream) (any, e
 		}
 	}
 	return nil, nil
-}
-
-// docGrant gives an author a role.
-func (s *server) docGrant(ctx context.Context, p *params, _ *stream) (any, error) {
-	role := p.role()
-	author, named := p.author()
-	if !named {
-		p.refuse("author", errors.New("a public key is required"))
-	}
-	d, err := s.doc(ctx, p)
-	if err != nil {
-		return nil, err
-	}
-	id, err := d.Update(ctx, func(tx *crdt.Tx) error { tx.Grant(author, role); return nil })
-	return result(Edited{id.String()}, err)
 }

@@ -32,6 +32,9 @@ type call struct {
 func (f *fixture) prepare(m method) *call {
 	ctx, cancel := context.WithCancelCause(f.t.Context())
 	c := &call{method: m, on: reflect.ValueOf(f.receiver(ctx, m.owner())), cancel: cancel, body: func() {}}
+	if m.is(onPrivate) {
+		c.on = reflect.ValueOf(f.private)
+	}
 	if !c.on.IsValid() || !c.fn().IsValid() {
 		f.t.Fatalf("%s: the fixture has no such receiver or method", m.name)
 	}

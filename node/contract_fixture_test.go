@@ -46,8 +46,9 @@ type fixture struct {
 	car              []byte  // of file
 	ticket           string  // of share
 
-	doc  *replica.Doc
-	head commit.ID
+	doc     *replica.Doc
+	head    commit.ID
+	private *replica.Doc
 }
 
 // newFixture opens a node. The other one is only connected to by methods that do so themselves.
@@ -67,7 +68,7 @@ func newFixture(t *testing.T, o node.Options, other *node.Node) *fixture {
 	f.car = car.Bytes()
 	f.share = f.add(node.AddOptions{Share: &node.ShareOptions{}})
 	f.ticket = ok(f.n.Ticket(ctx, f.share))
-	f.doc = f.newDoc(f.n)
+	f.doc, f.private = f.newDoc(f.n), f.newPrivateDoc(f.n)
 	f.head = ok(f.doc.Update(ctx, func(tx *crdt.Tx) error { tx.Set("bytes", []byte("bytes")); return nil }))
 	ok(0, f.topic().Publish(ctx, nil)) // gossip runs
 	return f

@@ -5,6 +5,7 @@ import (
 	"crypto/rand"
 	"io"
 	"io/fs"
+	"slices"
 	"strings"
 	"time"
 
@@ -30,6 +31,7 @@ const (
 	reports                     // it reports state, which needs nothing that Close releases
 	takesZero                   // a zero ID or function has a meaning
 	closes                      // it closes its receiver, so it never fails for that being closed
+	onPrivate                   // its receiver is the fixture's private document
 )
 
 // method is a row of the table: "package.Type.Method", and valid arguments without the context.
@@ -56,7 +58,9 @@ func ofEdit(*fixture) []any   { return []any{edit} }
 func edit(tx *crdt.Tx) error { tx.Set("key", rand.Text()); return nil }
 
 // methods lists every exported method of node, gossip and crdt/replica, and those of Node.FS.
-var methods = []method{
+var methods = slices.Concat(baseMethods, privateMethods(), membersMethods(), syncMethods(), horizonMethods(), keeperMethods(), attachMethods())
+
+var baseMethods = []method{
 	{"node.Node.Add", 0, func(*fixture) []any {
 		return []any{strings.NewReader("text"), node.AddOptions{Progress: func(int) {}}}
 	}},

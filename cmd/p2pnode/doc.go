@@ -5,6 +5,7 @@ import (
 	"context"
 	"encoding/json"
 	"io"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -17,10 +18,12 @@ import (
 )
 
 func docCommand(a *app) *cobra.Command {
-	return group("doc", "Create, share and edit collaborative documents (CRDTs)",
+	cmd := group("doc", "Create, share and edit collaborative documents (CRDTs)",
 		docCreateCommand(a), docOpenCommand(a), docLsCommand(a), docGetCommand(a), docAtCommand(a), docSetCommand(a), docRmCommand(a), docEditCommand(a),
 		docWatchCommand(a), docLogCommand(a), docShareCommand(a), docWritersCommand(a),
 		docExportCommand(a), docImportCommand(a), docForgetCommand(a), docCompactCommand(a), docForkCommand(a), docRebuildCommand(a))
+	cmd.AddCommand(slices.Concat(docMembersCommands(a), docKeeperCommands(a), docAttachCommands(a))...)
+	return cmd
 }
 
 // docAt makes a command about one document, whose first argument is its name or ID.

@@ -1,26 +1,31 @@
 package main
 
 import (
-	_ "embed"
+	"embed"
 	"strings"
 
 	"github.com/spf13/cobra"
 )
 
-// examplesText has one paragraph per command: its path in brackets, then comments and shell
+// exampleTexts have one paragraph per command: its path in brackets, then comments and shell
 // lines. TestExamplesRun executes every shell line.
 //
-//go:embed examples.txt
-var examplesText string
+//go:embed examples*.txt
+var exampleTexts embed.FS
 
 // parseExamples returns the indented Examples section of each command, by command path.
 func parseExamples() map[string]string {
 	sections := make(map[string]string)
-	text := strings.ReplaceAll(examplesText, "\r\n", "\n") // a Windows checkout may convert line endings
-	for paragraph := range strings.SplitSeq(strings.TrimSpace(text), "\n\n") {
-		header, body, _ := strings.Cut(paragraph, "\n")
-		body = "  " + strings.ReplaceAll(body, "\n", "\n  ")
-		sections[strings.Trim(header, "[]")] = strings.ReplaceAll(body, "\n  #", "\n\n  #")
+	files, _ := exampleTexts.ReadDir(".") // embedded files are always readable
+	for _, file := range files {
+		data, _ := exampleTexts.ReadFile(file.Name())
+		text := strings.ReplaceAll(string(data), "\r\n", "\n") // a Windows checkout may convert line endings
+		for paragraph := range strings.SplitSeq(strings.TrimSpace(text), "\n\n") {
+			if header, body, ok := strings.Cut(paragraph, "\n"); ok {
+				body = "  " + strings.ReplaceAll(body, "\n", "\n  ")
+				sections[strings.Trim(header, "[]")] = strings.ReplaceAll(body, "\n  #", "\n\n  #")
+			}
+		}
 	}
 	return sections
 }

@@ -10,6 +10,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"syscall"
 	"testing"
@@ -64,7 +65,7 @@ func exampleSetup(command string) []string {
 	case "doc import":
 		return []string{`p2pnode doc export notes notes.car`, noDaemon}
 	}
-	return nil
+	return slices.Concat(membersExampleSetup(command), deviceExampleSetup(command), keeperExampleSetup(command), attachExampleSetup(command))
 }
 
 // TestExamplesRun executes the examples of the help in a shell, each in a new folder. Two daemons on
@@ -148,7 +149,7 @@ func newShell(t *testing.T, vars map[string]string) *shell {
 
 // command prepares a line, with its placeholders filled in.
 func (sh *shell) command(ctx context.Context, line string) *exec.Cmd {
-	line = regexp.MustCompile(`\b(TICKET|CID|OLD_CID|PEER|MULTIADDR|COMMIT|AUTHOR_KEY)\b`).ReplaceAllString(line, `"$$$1"`)
+	line = regexp.MustCompile(`\b(TICKET|CID|OLD_CID|PEER|MULTIADDR|COMMIT|AUTHOR_KEY|CARD|RECOVERY_KEY|RECOVERY_CARD|PERSON|DEVICE|KEEPER)\b`).ReplaceAllString(line, `"$$$1"`)
 	cmd := exec.CommandContext(ctx, "bash", "-euo", "pipefail", "-c", line)
 	cmd.Dir = sh.dir
 	for name, value := range sh.vars {

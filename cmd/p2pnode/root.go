@@ -76,7 +76,8 @@ func addCommands(root *cobra.Command, a *app) {
 	section("send", "Send and receive files:", shareCommand(a), getCommand(a))
 	section("transfers", "Manage transfers:", sharesCommand(a), downloadsCommand(a), limitCommand(a), uiCommand(a))
 	section("content", "Publish and read content:", addCommand(a), catCommand(a), lsCommand(a), pinCommand(a), carCommand(a))
-	section("documents", "Edit documents together:", docCommand(a))
+	section("documents", "Edit documents together:",
+		slices.Concat([]*cobra.Command{docCommand(a)}, membersCommands(a), deviceCommands(a), keeperCommands(a))...)
 	section("node", "Run a node:",
 		initCommand(a), daemonCommand(a), stopCommand(a), statusCommand(a), idCommand(a), configCommand(a), relayCommand(a))
 	section("network", "Find peers and content:", peersCommand(a), findCommand(a), provideCommand(a), offerCommand(a), offersCommand(a))

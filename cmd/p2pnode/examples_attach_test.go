@@ -1,0 +1,6 @@
+//go:build !windows
+
+package main
+
+// attachExampleSetup is exampleSetup for examples_attach.txt.
+func attachExampleSetup(string) []string { return nil }

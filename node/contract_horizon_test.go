@@ -1,0 +1,4 @@
+package node_test
+
+// horizonMethods returns the rows of methods for the compaction of private documents.
+func horizonMethods() []method { return nil }

@@ -1,0 +1,4 @@
+package node_test
+
+// membersMethods returns the rows of methods for membership.
+func membersMethods() []method { return nil }

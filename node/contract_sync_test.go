@@ -1,0 +1,4 @@
+package node_test
+
+// syncMethods returns the rows of methods for the sync of private documents.
+func syncMethods() []method { return nil }
