@@ -61,6 +61,10 @@ func (c Card) message() []byte {
 
 // Verify checks that the device has signed the card, and that keys can be encrypted to it.
 func (c Card) Verify() error {
+	// Zero means "none" in a Revocation, so no removal could name such a member. The zero key has signatures too.
+	if c.Device == (Author{}) || c.Person == (Person{}) {
+		return fmt.Errorf("contact card of %s: its device or person is zero: %w", c.Device, ErrMalformed)
+	}
 	if !ed25519.Verify(c.Device[:], c.message(), c.Signature[:]) {
 		return fmt.Errorf("contact card of %s: bad signature: %w", c.Device, ErrMalformed)
 	}

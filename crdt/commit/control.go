@@ -23,7 +23,7 @@ const (
 // of duplicates:
 //
 //	1 blobs      count; for each: length, CID
-//	2 keys       0, or 1 and the digest of a new epoch; count; for each wrap: epoch, device, 80 bytes
+//	2 keys       0, or 1, a new epoch and its claim; count; for each wrap: epoch, device, 80 bytes
 //	3 amendment  after; count; for each grant: card, role, 1 for a keeper or 0; revocation; signature
 //	4 horizon    the rest
 //
@@ -34,6 +34,7 @@ const (
 type Control struct {
 	Blobs     [][]byte // roots of the attachments that the edit refers to
 	Epoch     Digest   // of a new key, or zero
+	Claim     Digest   // proves to the key's holders that the commit's author has the key of Epoch
 	Wraps     []Wrap
 	Amendment *Amendment
 	Horizon   []byte // see package crdt
@@ -112,7 +113,7 @@ func (c *Control) Encode() []byte {
 	}
 	b := []byte{controlKeys, 0}
 	if c.Epoch != (Digest{}) {
-		b = append([]byte{controlKeys, 1}, c.Epoch[:]...)
+		b = slices.Concat([]byte{controlKeys, 1}, c.Epoch[:], c.Claim[:])
 	}
 	b = pack.AppendUint(b, len(c.Wraps))
 	for _, w := range c.Wraps {
@@ -183,6 +184,7 @@ func ParseControl(c *Commit) (*Control, error) {
 func (c *Control) readKeys(r *pack.Reader) {
 	if r.UpTo(1) == 1 {
 		copy(c.Epoch[:], r.Bytes(len(c.Epoch)))
+		copy(c.Claim[:], r.Bytes(len(c.Claim)))
 	}
 	for range r.Count(len(Digest{}) + len(Author{}) + WrapSize) {
 		var w Wrap

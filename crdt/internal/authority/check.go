@@ -10,9 +10,10 @@ import (
 // Limits on the ancestors of an amendment. Amendments are never compacted, and each one has all of them evaluated again.
 // Revocations are exempt, so that a full roster never protects a member.
 const (
-	// AmendmentsMax is the number of amendments after which no further grant is accepted.
+	// AmendmentsMax is the number of managers' amendments after which no further grant is accepted. Those of writers
+	// and void ones do not count, or any writer could stop all invitations for good.
 	AmendmentsMax = 4096
-	// LinksMax is the number of amendments that the devices of one writer may make.
+	// LinksMax is the number of grants that the devices of one writer may make.
 	LinksMax = 64
 )
 
@@ -36,7 +37,7 @@ func (v *View) Check(author commit.Author, a *commit.Amendment) error {
 	if a.Revocation != nil {
 		return v.checkRevocation(author, a)
 	}
-	return v.checkLimits(author)
+	return v.checkLimits(author, a)
 }
 
 func checkFirst(author commit.Author, a *commit.Amendment) error {
@@ -68,21 +69,25 @@ func (v *View) checkRevocation(author commit.Author, a *commit.Amendment) error 
 	return nil
 }
 
-func (v *View) checkLimits(author commit.Author) error {
-	me, _ := v.Member(author)
-	all, mine := 0, 0
-	for i, e := range v.roster.entries {
-		if !v.set.Has(i) {
-			continue
-		}
-		if all++; v.power[i] == commit.Write && len(e.Grants) > 0 && e.Grants[0].Card.Person == me.Card.Person {
-			mine++
+func (v *View) checkLimits(author commit.Author, a *commit.Amendment) error {
+	managed, links := 0, make(map[commit.Person]int)
+	count := func(grants []commit.Grant) {
+		for _, g := range grants {
+			links[g.Card.Person]++
 		}
 	}
-	switch {
-	case all >= AmendmentsMax:
+	for i, power := range v.power {
+		if power >= commit.Manage {
+			managed++
+		} else if power == commit.Write {
+			count(v.roster.entries[i].Grants)
+		}
+	}
+	if managed >= AmendmentsMax {
 		return fmt.Errorf("the document has had %d changes of membership; fork it: %w", AmendmentsMax, ErrInvalid)
-	case me.Role < commit.Manage && mine >= LinksMax:
+	}
+	count(a.Grants)
+	if v.Role(author) < commit.Manage && slices.ContainsFunc(a.Grants, func(g commit.Grant) bool { return links[g.Card.Person] > LinksMax }) {
 		return fmt.Errorf("a writer may link %d devices; ask a manager: %w", LinksMax, ErrRole)
 	}
 	return nil

@@ -24,16 +24,24 @@ type grant struct {
 	ends []int // the revocations that end it
 }
 
+// target is the device or the person that a revocation names.
+type target struct {
+	device commit.Author
+	person commit.Person
+}
+
 // View evaluates a set of amendments that holds its ancestors, one role at a time from the top.
 func (r *Roster) View(s Set) *View {
 	v := &View{roster: r, set: s, power: make([]commit.Role, len(r.entries)), grants: make(map[commit.Author][]*grant)}
-	var members, revocations []int
+	var members []int
+	revocations := make(map[target][]int)
 	for i, e := range r.entries {
 		if !s.Has(i) {
 			continue
 		}
 		if members = append(members, i); e.Revocation != nil {
-			revocations = append(revocations, i)
+			t := target{e.Revocation.Device, e.Revocation.Person}
+			revocations[t] = append(revocations[t], i)
 		}
 	}
 	v.revokes = len(revocations) > 0
@@ -74,10 +82,10 @@ func (own *grant) mayGive(g commit.Grant) bool {
 }
 
 // end finds the revocations that end a grant: rule 3.
-func (v *View) end(g *grant, revocations []int) *grant {
+func (v *View) end(g *grant, revocations map[target][]int) *grant {
 	entries := v.roster.entries
-	for _, r := range revocations {
-		if v.power[r] >= max(g.Role+1, commit.Manage) && entries[r].Revocation.Names(g.Card) && !entries[g.in].past.Has(r) {
+	for _, r := range slices.Concat(revocations[target{device: g.Card.Device}], revocations[target{person: g.Card.Person}]) {
+		if v.power[r] >= max(g.Role+1, commit.Manage) && !entries[g.in].past.Has(r) {
 			g.ends, v.effective = append(g.ends, r), v.effective.With(r)
 		}
 	}

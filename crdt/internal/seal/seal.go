@@ -21,6 +21,7 @@ import (
 // The purposes separate the uses of one key.
 const (
 	epochPurpose = "p2pnode/crdt/epoch/2\x00"
+	claimPurpose = "p2pnode/crdt/claim/2\x00"
 	editPurpose  = "p2pnode/crdt/edit/2\x00"
 	wrapPurpose  = "p2pnode/crdt/wrap/2\x00"
 )
@@ -37,6 +38,17 @@ func NewKey() (k Key) {
 // Epoch returns the public name of the key. It commits to the key, so all readers of an edit decrypt it alike.
 func (k Key) Epoch() commit.Digest {
 	return sha256.Sum256(append([]byte(epochPurpose), k[:]...))
+}
+
+// Claim returns the proof that an author has the key. An epoch's name is public, so a removed member can declare it
+// again on a version before the removal. Without the proof, members who have only that version would wrap the key for
+// the removed one.
+func (k Key) Claim(doc commit.ID, author commit.Author) commit.Digest {
+	claim, err := hkdf.Key(sha256.New, k[:], nil, claimPurpose+string(doc[:])+string(author[:]), len(commit.Digest{}))
+	if err != nil {
+		panic(err) // the length is valid
+	}
+	return commit.Digest(claim)
 }
 
 // cipher returns AES-256-GCM under the key of one commit, which is why the nonce can be zero.
