@@ -7,6 +7,7 @@ import (
 	"crypto/sha256"
 	"fmt"
 	"slices"
+	"strings"
 
 	"github.com/p2pnode/p2pnode/crdt/pack"
 )
@@ -14,6 +15,8 @@ import (
 const (
 	// WrapSize is the size of an encrypted epoch key: HPKE's ephemeral key, the key and a tag.
 	WrapSize = 80
+	// AddrsSizeMax is the maximum size of a Grant's Addrs in bytes.
+	AddrsSizeMax = 1024
 
 	amendmentPurpose = "p2pnode/crdt/amendment/2\x00"
 )
@@ -24,10 +27,11 @@ const (
 //
 //	1 blobs      count; for each: length, CID
 //	2 keys       0, or 1, a new epoch and its claim; count; for each wrap: epoch, device, 80 bytes
-//	3 amendment  after; count; for each grant: card, role, 1 for a keeper or 0; revocation; signature
+//	3 amendment  after; count; for each grant: card, role, keeper; revocation; signature
 //	4 horizon    the rest
 //
 //	after        count, 32 bytes each
+//	keeper       0; 1 for a keeper; or 2 for a keeper with addresses, length, text
 //	revocation   0; or 1 for a device or 2 for a person, 32 bytes, cut, cut's amendments (both as after)
 //
 // Only an edit has blobs, and it has no other control.
@@ -75,6 +79,9 @@ type Grant struct {
 	Role Role
 	// Keeper marks a grant of Read that brings no keys: the device stores and forwards the document.
 	Keeper bool
+	// Addrs are a keeper's multiaddrs, separated by spaces: up to AddrsSizeMax bytes of printable ASCII. They are only
+	// hints for dialing.
+	Addrs string
 }
 
 // Revocation ends the grants of a device, or of all devices of a person.
@@ -125,9 +132,13 @@ func (c *Control) Encode() []byte {
 func (a *Amendment) append(b []byte) []byte {
 	b = pack.AppendUint(appendIDs(b, a.After), len(a.Grants))
 	for _, g := range a.Grants {
-		b = append(g.Card.append(b), byte(g.Role), 0)
-		if g.Keeper {
-			b[len(b)-1] = 1
+		switch b = append(g.Card.append(b), byte(g.Role)); {
+		case !g.Keeper:
+			b = append(b, 0)
+		case g.Addrs == "":
+			b = append(b, 1)
+		default:
+			b = pack.AppendSized(append(b, 2), []byte(g.Addrs))
 		}
 	}
 	switch r := a.Revocation; {
@@ -199,11 +210,7 @@ func (c *Control) readKeys(r *pack.Reader) {
 func readAmendment(r *pack.Reader) *Amendment {
 	a := &Amendment{After: readIDs(r)}
 	for range r.Count(cardSize + 2) {
-		g := Grant{Card: cardOf(r.Bytes(cardSize)), Role: Role(r.UpTo(int(Recovery))), Keeper: r.UpTo(1) == 1}
-		if g.Role == None || g.Keeper && g.Role != Read {
-			r.Fail("grant of role %d", g.Role)
-		}
-		a.Grants = append(a.Grants, g)
+		a.Grants = append(a.Grants, readGrant(r))
 	}
 	ordered(r, a.Grants, Grant.Compare)
 	if kind := r.UpTo(2); kind > 0 {
@@ -222,6 +229,21 @@ func readAmendment(r *pack.Reader) *Amendment {
 	}
 	copy(a.Signature[:], r.Bytes(len(a.Signature)))
 	return a
+}
+
+func readGrant(r *pack.Reader) Grant {
+	g := Grant{Card: cardOf(r.Bytes(cardSize)), Role: Role(r.UpTo(int(Recovery)))}
+	keeper := r.UpTo(2)
+	if g.Keeper = keeper > 0; keeper == 2 {
+		g.Addrs = string(r.Sized())
+	}
+	if g.Role == None || g.Keeper && g.Role != Read {
+		r.Fail("grant of role %d", g.Role)
+	}
+	if len(g.Addrs) > AddrsSizeMax || strings.ContainsFunc(g.Addrs, func(c rune) bool { return c < ' ' || c > '~' }) {
+		r.Fail("a keeper's addresses are too long, or not printable")
+	}
+	return g
 }
 
 // Compare orders grants by device.

@@ -1,10 +1,20 @@
 package authority
 
+import "math/bits"
+
 // Set is a set of amendments: a bitmap by their numbers, without trailing zero bytes. So equal sets are equal strings.
 type Set string
 
 // Has reports whether the set has an amendment.
 func (s Set) Has(i int) bool { return i/8 < len(s) && s[i/8]&(1<<(i%8)) != 0 }
+
+// Len returns the number of amendments in the set.
+func (s Set) Len() (n int) {
+	for i := range len(s) {
+		n += bits.OnesCount8(s[i])
+	}
+	return n
+}
 
 // With returns the set and one more amendment.
 func (s Set) With(i int) Set {

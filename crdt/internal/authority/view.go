@@ -2,6 +2,7 @@ package authority
 
 import (
 	"bytes"
+	"cmp"
 	"slices"
 
 	"github.com/p2pnode/p2pnode/crdt/commit"
@@ -138,7 +139,7 @@ func (v *View) Member(device commit.Author) (m Member, ok bool) {
 	return Member{best.Grant, v.roster.entries[best.in].Author}, true
 }
 
-// precedes orders a device's grants alike on all replicas.
+// precedes orders a device's grants alike on all replicas. Among equal roles, a grant replaces its ancestors.
 func (v *View) precedes(a, b *grant) bool {
 	switch {
 	case a.Role != b.Role:
@@ -146,7 +147,8 @@ func (v *View) precedes(a, b *grant) bool {
 	case a.Keeper != b.Keeper:
 		return b.Keeper
 	}
-	return v.roster.entries[a.in].ID.Compare(v.roster.entries[b.in].ID) < 0
+	x, y := v.roster.entries[a.in], v.roster.entries[b.in]
+	return cmp.Or(y.past.Len()-x.past.Len(), x.ID.Compare(y.ID)) < 0
 }
 
 // Members returns all devices that have a role, sorted.
