@@ -156,6 +156,9 @@ func (tx *Tx) add(target *path, op commit.Op) {
 	if tx.detached() {
 		return
 	}
+	if !tx.doc.Private() && countBlobs(target, op) > 0 {
+		tx.fail("attachment at %q: %w: only private documents hold attachments", target.name.key, ErrVersion)
+	}
 	size, objects := tx.cost(target, op)
 	tx.size += size
 	tx.objects += objects
@@ -170,7 +173,7 @@ func (tx *Tx) add(target *path, op commit.Op) {
 
 // cost is how many bytes and objects more there are with an operation.
 func (tx *Tx) cost(target *path, op commit.Op) (size, objects int) {
-	size = editSize + len(op.Data)
+	size = editSize + len(op.Data) + listedSize*countBlobs(target, op)
 	for p := target; p != nil && !p.edited; p = p.parent {
 		objects++
 		size += objectSize + len(p.name.key)

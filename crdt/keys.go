@@ -46,7 +46,8 @@ func (m Keys) Register(key string) Register {
 // Members returns the set under key.
 func (m Keys) Members(key string) Set { return Set{m.tx, m.child(key, commit.Set)} }
 
-// Set sets the register under key to nil, a bool, int, int64, float64, string or []byte.
+// Set sets the register under key to nil, a bool, int, int64, float64, string or []byte; in a
+// private document also to a [commit.Blob].
 func (m Keys) Set(key string, v any) { m.Register(key).Set(v) }
 
 // Make creates the map, even if it stays empty.
@@ -161,7 +162,7 @@ type Register struct {
 	beside bool // it shares its keys with other kinds: see Tx.Field
 }
 
-// Set sets the value: nil, a bool, int, int64, float64, string or []byte.
+// Set sets the value, which has one of the types that [Keys.Set] takes.
 func (r Register) Set(v any) {
 	if !r.beside {
 		r.tx.replace(r.at)

@@ -22,6 +22,7 @@ type opened struct {
 	ops     int
 	objects []*object   // by their index in writer
 	others  []commit.Op // that have no object
+	blobs   roots       // that the operations write
 	step    step
 }
 
@@ -74,7 +75,7 @@ func (d *Doc) take(tx *Tx) error {
 	}
 	have, objects := 0, 0
 	if d.open != nil {
-		have, objects = d.open.writer.Size(), len(d.open.objects)
+		have, objects = d.open.writer.Size()+listedSize*len(d.open.blobs), len(d.open.objects)
 	}
 	if have+tx.size > opsMax+tx.room || objects+tx.objects > commit.ObjectsMax {
 		return fmt.Errorf("edit %s: %d bytes added to %d, %d objects added to %d: %w", d.id, tx.size, have, tx.objects, objects, ErrFull)
@@ -86,6 +87,9 @@ func (d *Doc) take(tx *Tx) error {
 	for _, e := range tx.edits {
 		e.op.Object = d.index(e.target)
 		o.writer.Add(e.op)
+		if e.op.Code != commit.OpRemove {
+			o.blobs.add(valuesOf(e.target, e.op))
+		}
 		if e.op.Object < 0 {
 			o.others = append(o.others, e.op)
 		}
@@ -139,7 +143,8 @@ func (d *Doc) encodeOpen(wall uint64) (block.Block, error) {
 		return c.Encode()
 	}
 	epoch := d.history.private.epochOf(o.number)
-	c := d.header(o.parents, wall, &commit.Envelope{Epoch: epoch})
+	control := commit.Control{Blobs: o.blobs.sorted()}
+	c := d.header(o.parents, wall, &commit.Envelope{Control: control.Encode(), Epoch: epoch})
 	d.keys.epochs[epoch].Seal(d.id, c, o.writer.Bytes())
 	return c.Encode()
 }

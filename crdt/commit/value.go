@@ -14,6 +14,7 @@ import (
 //	4 real: 8 bytes, big-endian IEEE 754; not NaN, of which there are many
 //	5 string: length, UTF-8
 //	6 bytes: length, bytes
+//	7 blob: see Blob; version 1 rejects it, like any unknown byte
 //
 // Equal values have equal bytes, so that sets can compare them.
 const (
@@ -24,9 +25,10 @@ const (
 	valueReal
 	valueString
 	valueBytes
+	valueBlob
 )
 
-// AppendValue appends a value: nil, bool, int, int64, float64, string or []byte.
+// AppendValue appends a value: nil, bool, int, int64, float64, string, []byte or Blob.
 func AppendValue(b []byte, v any) ([]byte, error) {
 	switch v := v.(type) {
 	case nil:
@@ -57,12 +59,14 @@ func AppendValue(b []byte, v any) ([]byte, error) {
 	case []byte:
 		b = binary.AppendUvarint(append(b, valueBytes), uint64(len(v)))
 		return append(b, v...), nil
+	case Blob:
+		return v.append(b)
 	}
 	return b, fmt.Errorf("encode a value of type %T: %w", v, ErrMalformed)
 }
 
-// Value decodes data, which AppendValue or ParseOps must have accepted, to nil, bool, int64,
-// float64, string or []byte.
+// Value decodes data, which AppendValue, ParseOps or ParseEdit must have accepted, to nil, bool, int64,
+// float64, string, []byte or Blob.
 func Value(data []byte) any {
 	switch data[0] {
 	case valueFalse:
@@ -80,6 +84,8 @@ func Value(data []byte) any {
 			return string(data[1+size:])
 		}
 		return append([]byte{}, data[1+size:]...)
+	case valueBlob:
+		return blobOf(data[:blobSize(data)])
 	}
 	return nil
 }
@@ -96,7 +102,7 @@ func Bytes(data string) (s string, ok bool) {
 	return data[at+1:], true
 }
 
-// IsValue reports whether data encodes exactly one value.
+// IsValue reports whether data encodes exactly one value other than a Blob: see IsBlob.
 func IsValue(data []byte) bool { return len(data) > 0 && valueSize(data) == len(data) }
 
 // Values splits the data of a list insertion into values.
@@ -104,13 +110,16 @@ func Values(data []byte) [][]byte {
 	var values [][]byte
 	for len(data) > 0 {
 		n := valueSize(data)
+		if n == 0 {
+			n = blobSize(data)
+		}
 		values = append(values, data[:n:n])
 		data = data[n:]
 	}
 	return values
 }
 
-// valueSize is how many bytes the value has with which data begins, or 0 if that is none.
+// valueSize returns the size of the value that data begins with, or 0 if there is none or it is a Blob.
 func valueSize(data []byte) int {
 	if len(data) == 0 {
 		return 0
