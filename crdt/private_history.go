@@ -46,6 +46,7 @@ type amendment struct {
 // keyCommit is a commit with a new epoch or with wraps.
 type keyCommit struct {
 	commit  int
+	author  commit.Author
 	block   block.Block
 	control *commit.Control
 }
@@ -130,7 +131,7 @@ func (h *history) addControl(n int, b block.Block, control *commit.Control) {
 		p.epochs[control.Epoch] = append(p.epochs[control.Epoch], n)
 	}
 	if control.Epoch != (commit.Digest{}) || len(control.Wraps) > 0 {
-		p.keyCommits = append(p.keyCommits, keyCommit{n, b, control})
+		p.keyCommits = append(p.keyCommits, keyCommit{n, h.authorOf(n), b, control})
 	}
 	a := control.Amendment
 	if a == nil {

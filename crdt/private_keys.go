@@ -78,7 +78,8 @@ type choice struct {
 // editEpoch returns the epoch for a new edit: one that follows every revocation that ends a grant.
 func (d *Doc) editEpoch() (commit.Digest, error) {
 	p := d.history.private
-	if controls := len(p.amendments) + len(p.keyCommits); p.chosen.controls != controls {
+	unsure := d.open == nil && p.lockedCount > 0 && slices.ContainsFunc(p.latest, p.isLocked) // any edit may change the answer
+	if controls := len(p.amendments) + len(p.keyCommits); p.chosen.controls != controls || unsure {
 		p.chosen = choice{controls: controls}
 		p.chosen.epoch, p.chosen.err = d.chooseEpoch()
 	}
@@ -91,17 +92,29 @@ func (d *Doc) chooseEpoch() (commit.Digest, error) {
 	if p.lockedCount > 0 {
 		// Positions in an edit refer to the version of its parents, which must therefore equal the state.
 		shown := slices.DeleteFunc(h.Void(h.graph.Heads()), p.isLocked)
-		if !h.amendmentsIn(p.frontier).Covers(effective) || !slices.Equal(shown, h.Void(p.frontier)) {
+		if !d.writesAtTips() || !h.amendmentsIn(p.frontier).Covers(effective) || !slices.Equal(shown, h.Void(p.frontier)) {
 			return commit.Digest{}, ErrLocked
 		}
 	}
-	stale := func(n int) bool { return !h.amendmentsIn([]int{n}).Covers(effective) }
 	for _, k := range slices.Backward(p.keyCommits) {
-		if e := k.control.Epoch; d.keys.has(e) && !p.isLocked(k.commit) && !slices.ContainsFunc(p.epochs[e], stale) {
-			return e, nil
+		if d.offers(k) && h.amendmentsIn([]int{k.commit}).Covers(effective) {
+			return k.control.Epoch, nil
 		}
 	}
 	return commit.Digest{}, ErrEpoch
+}
+
+// writesAtTips reports whether the author may write, both now and as of the commits that are not locked.
+func (d *Doc) writesAtTips() bool {
+	h := d.history
+	return d.Role(d.author) >= commit.Write && (d.Locked() == 0 || h.role(d.author, h.tips()) >= commit.Write)
+}
+
+// offers reports whether a commit that is not locked starts an epoch whose key both this device and its author have. An
+// epoch's name is public, so a removed member could otherwise declare it again on a version before the removal.
+func (d *Doc) offers(k keyCommit) bool {
+	key, ok := d.keys.epochs[k.control.Epoch]
+	return ok && !d.history.private.isLocked(k.commit) && k.control.Claim == key.Claim(d.id, k.author)
 }
 
 // Rekey starts a new epoch if Update would fail with [ErrEpoch], and wraps its key for the current readers.
@@ -116,7 +129,7 @@ func (d *Doc) Rekey(key ed25519.PrivateKey, wall uint64) (block.Block, Head, err
 	secret, readers := seal.NewKey(), d.readers()
 	me := slices.IndexFunc(readers, func(c commit.Card) bool { return c.Device == d.author })
 	readers[0], readers[me] = readers[me], readers[0]
-	control := commit.Control{Epoch: secret.Epoch()}
+	control := commit.Control{Epoch: secret.Epoch(), Claim: secret.Claim(d.id, d.author)}
 	for _, card := range readers[:min(len(readers), wrapsMax)] {
 		w, err := secret.Wrap(d.id, card)
 		if err != nil {
@@ -149,7 +162,7 @@ type delivery struct {
 // wraps of a removed writer do not count: they may be garbage.
 func (d *Doc) owed() (list []delivery) {
 	p := d.history.private
-	if p == nil || d.Role(d.author) < commit.Write {
+	if p == nil || !d.writesAtTips() {
 		return nil
 	}
 	controls := len(p.amendments) + len(p.keyCommits)
@@ -158,7 +171,7 @@ func (d *Doc) owed() (list []delivery) {
 	}
 	done := make(map[commit.Wrap]bool) // without their boxes
 	for _, k := range p.keyCommits {
-		if d.Role(d.history.authorOf(k.commit)) >= commit.Write {
+		if d.Role(k.author) >= commit.Write {
 			for _, w := range k.control.Wraps {
 				done[commit.Wrap{Epoch: w.Epoch, To: w.To}] = true
 			}
@@ -167,7 +180,7 @@ func (d *Doc) owed() (list []delivery) {
 	readers := d.readers()
 	for _, k := range p.keyCommits {
 		e := k.control.Epoch
-		if !d.keys.has(e) || p.isLocked(k.commit) {
+		if !d.offers(k) {
 			continue
 		}
 		for _, to := range readers {

@@ -119,7 +119,7 @@ func (d *Doc) revert(targets []int) error {
 		return err
 	}
 	h := d.history
-	f := &former{doc: d, touched: new(touches), version: h.graph.Heads(), from: d.source(nil)}
+	f := &former{doc: d, touched: new(touches), version: h.tips(), from: d.source(nil)}
 	wanted := h.without(targets)
 	f.judge, f.first = wanted, wanted.skipped[0]
 	f.turn = h.turn(targets)
