@@ -16,7 +16,12 @@ func (c *Client) Docs(ctx context.Context) iter.Seq2[Doc, error] {
 	return items[Doc](ctx, c, "doc/ls", nil)
 }
 
-// CreateDoc creates a document. The name may be empty.
+// MatchDocs yields the documents whose name contains text, ignoring case, or whose ID begins with it.
+func (c *Client) MatchDocs(ctx context.Context, text string) iter.Seq2[Doc, error] {
+	return items[Doc](ctx, c, "doc/ls", url.Values{"match": {text}})
+}
+
+// CreateDoc creates a document of version 1: see CreatePrivateDoc. The name may be empty.
 func (c *Client) CreateDoc(ctx context.Context, name string) (Doc, error) {
 	return post[Doc](ctx, c, "doc/create", url.Values{"name": {name}})
 }

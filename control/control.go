@@ -148,6 +148,8 @@ func (s *server) routeDocs(mux *http.ServeMux) {
 	mux.HandleFunc("GET /api/v1/doc/ls", s.events(s.docList))
 	mux.HandleFunc("POST /api/v1/doc/create", s.events(s.docCreate))
 	mux.HandleFunc("POST /api/v1/doc/fork", s.events(s.docFork))
+	mux.HandleFunc("POST /api/v1/doc/create-private", s.events(s.docCreatePrivate))
+	mux.HandleFunc("POST /api/v1/doc/fork-private", s.events(s.docForkPrivate))
 	mux.HandleFunc("POST /api/v1/doc/open", s.events(s.docOpen))
 	mux.HandleFunc("GET /api/v1/doc/get", s.events(s.docGet))
 	mux.HandleFunc("GET /api/v1/doc/at", s.events(s.docAt))

@@ -28,6 +28,7 @@ func features() []feature {
 		{name: "private-tickets", route: "add", param: "private"},
 		{name: "internet-tickets", route: "add", param: "internet"},
 		{name: "internet-tickets", route: "doc/share", param: "internet"},
+		{name: "doc-match", route: "doc/ls", param: "match"},
 		{name: featureLongValues, probe: "transfers"},
 	}, membersFeatures(), deviceFeatures(), keeperFeatures(), attachFeatures())
 }

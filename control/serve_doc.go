@@ -14,70 +14,6 @@ import (
 	"github.com/p2pnode/p2pnode/internal/docedit"
 )
 
-// Doc describes a document.
-type Doc struct {
-	ID      string   `json:"id"`
-	Name    string   `json:"name,omitempty"` // local to this node
-	Commits int      `json:"commits"`
-	Heads   []string `json:"heads"`
-	// Damaged describes the damage and its remedy, or is "".
-	Damaged string `json:"damaged,omitempty"`
-	// TicketState is "pending" or "refused" while a ticket's role has not been granted, else "".
-	TicketState string `json:"ticket_state,omitempty"`
-	// Recoverable lists, by their heads, the versions that the node saved before a removal voided work.
-	Recoverable [][]string `json:"recoverable,omitempty"`
-}
-
-// Value is a value in a document.
-type Value struct {
-	Value any `json:"value"`
-}
-
-// Edited holds the commit of an edit, or "" if nothing changed.
-type Edited struct {
-	Commit string `json:"commit"`
-}
-
-// Delta describes a change to a document.
-type Delta struct {
-	Path   string `json:"path"` // as returned by Pointer; "" means any path
-	Author string `json:"author,omitempty"`
-	Local  bool   `json:"local,omitempty"`
-	Voided bool   `json:"voided,omitempty"`
-}
-
-// Entry is a commit of a document.
-type Entry struct {
-	ID      string    `json:"id"`
-	Gen     uint64    `json:"gen"`
-	Author  string    `json:"author"`
-	Time    time.Time `json:"time"` // by the author's clock
-	Parents []string  `json:"parents"`
-	Size    int       `json:"size"` // bytes of operations
-}
-
-// Member is an author with a role in a document.
-type Member struct {
-	Author string `json:"author"`
-	Role   string `json:"role"`
-}
-
-// Compaction is the result of discarding a document's history.
-type Compaction struct {
-	Horizon   string   `json:"horizon"`   // the oldest commit kept; "" with the full history
-	Forgotten int      `json:"forgotten"` // commits discarded by this call
-	Pending   string   `json:"pending"`   // the next horizon; "" if there is none
-	Awaited   []string `json:"awaited"`   // authors who have yet to accept Pending, by a commit or a compaction
-	// Reason says why no commit was discarded.
-	Reason string `json:"reason,omitempty"`
-}
-
-// Ticket is a ticket for a share or a document.
-type Ticket struct {
-	Ticket string `json:"ticket"`
-	Route  Route  `json:"route,omitzero"` // where it works
-}
-
 // roles returns the names of the roles, indexed by commit.Role. Only private documents have the last two.
 func roles() []string { return []string{"none", "read", "write", "manage", "owner", "recovery"} }
 
@@ -153,13 +89,23 @@ func (s *server) doc(ctx context.Context, p *params) (*replica.Doc, error) {
 	return docs.Open(ctx, p.text("doc"))
 }
 
+// docOf describes one document in full.
 func docOf(ctx context.Context, d *replica.Doc) (any, error) {
+	x, err := summaryOf(ctx, d)
+	if err == nil && x.Private && x.Damaged == "" {
+		x.Locked, err = d.Locked(ctx)
+	}
+	return result(x, err)
+}
+
+// summaryOf describes a document without loading a private one.
+func summaryOf(ctx context.Context, d *replica.Doc) (Doc, error) {
 	heads, err := d.Heads(ctx)
 	if err != nil {
-		return nil, err
+		return Doc{}, err
 	}
 	n, err := d.Len(ctx)
-	x := Doc{ID: d.ID().String(), Name: d.Name(), Commits: n, Heads: commitNames(heads)}
+	x := Doc{ID: d.ID().String(), Name: d.Name(), Commits: n, Heads: commitNames(heads), Private: d.Private()}
 	state, unread := d.TicketState(ctx)
 	if x.TicketState = string(state); !errors.Is(unread, replica.ErrDamaged) {
 		err = errors.Join(err, unread)
@@ -174,7 +120,7 @@ func docOf(ctx context.Context, d *replica.Doc) (any, error) {
 	for _, heads := range versions {
 		x.Recoverable = append(x.Recoverable, commitNames(heads))
 	}
-	return result(x, err)
+	return x, err
 }
 
 func commitNames(ids []commit.ID) []string {
@@ -186,6 +132,9 @@ func commitNames(ids []commit.ID) []string {
 }
 
 func (s *server) docCreate(ctx context.Context, p *params, _ *stream) (any, error) {
+	if p.refusePrivate("doc/create-private"); p.err != nil {
+		return nil, p.err
+	}
 	docs, err := s.node.Docs()
 	if err != nil {
 		return nil, err
@@ -197,15 +146,20 @@ func (s *server) docCreate(ctx context.Context, p *params, _ *stream) (any, erro
 	return docOf(ctx, d)
 }
 
-func (s *server) docList(ctx context.Context, _ *params, out *stream) (any, error) {
+// docList lists the documents whose name contains the parameter match, ignoring case, or whose ID begins with it.
+func (s *server) docList(ctx context.Context, p *params, out *stream) (any, error) {
 	docs, err := s.node.Docs()
 	if err != nil {
 		return nil, err
 	}
+	match := strings.ToLower(p.text("match"))
 	for _, d := range docs.Docs() {
-		x, err := docOf(ctx, d)
+		if !strings.Contains(strings.ToLower(d.Name()), match) && !strings.HasPrefix(d.ID().String(), match) {
+			continue
+		}
+		x, err := summaryOf(ctx, d)
 		if err != nil && ctx.Err() == nil {
-			x = Doc{ID: d.ID().String(), Name: d.Name(), Heads: []string{}, Damaged: err.Error()} // the others are fine
+			x = Doc{ID: d.ID().String(), Name: d.Name(), Heads: []string{}, Private: d.Private(), Damaged: err.Error()} // the others are fine
 		} else if err != nil {
 			return nil, err
 		}
@@ -222,11 +176,21 @@ func (s *server) docGet(ctx context.Context, p *params, _ *stream) (any, error) 
 	if err != nil {
 		return nil, err
 	}
-	v, ok, err := d.Get(ctx, path...)
-	if err == nil && !ok {
-		err = &Error{Code: CodeNotFound, Message: fmt.Sprintf("no value at %s", Pointer(path))}
+	locked, err := d.Locked(ctx) // before Get, so that a key that arrives in between leaves no false "no value"
+	if err != nil {
+		return nil, err
 	}
-	return result(Value{v}, err)
+	v, ok, err := d.Get(ctx, path...)
+	object, isObject := v.(map[string]any)
+	switch {
+	case err != nil:
+		return nil, err
+	case locked > 0 && (!ok || len(path) == 0 && isObject && len(object) == 0):
+		return nil, s.lockedError(ctx, d, locked)
+	case !ok:
+		return nil, &Error{Code: CodeNotFound, Message: fmt.Sprintf("no value at %s", Pointer(path))}
+	}
+	return Value{Value: v, Locked: locked}, nil
 }
 
 // update makes one edit and returns its commit.
@@ -296,6 +260,11 @@ func (s *server) docWatch(ctx context.Context, p *params, out *stream) (any, err
 		if x.Author != (commit.Author{}) {
 			y.Author = x.Author.String()
 		}
+		if y.Path == "" && d.Private() {
+			if y.Locked, err = d.Locked(ctx); err != nil {
+				return nil, err
+			}
+		}
 		if err := out.item(y); err != nil {
 			return nil, err
 		}
@@ -317,6 +286,9 @@ func (s *server) docLog(ctx context.Context, p *params, out *stream) (any, error
 			return nil, err
 		}
 		e := Entry{ID: b.Cid().String(), Gen: c.Gen, Author: c.Author.String(), Time: time.UnixMilli(int64(c.Wall)).UTC(), Parents: []string{}, Size: len(c.Ops)}
+		if c.Envelope != nil {
+			e.Size, e.Kind = len(c.Envelope.Sealed), kindOf(c)
+		}
 		for _, x := range c.Parents {
 			e.Parents = append(e.Parents, x.ID.String())
 		}
@@ -332,14 +304,25 @@ func (s *server) docMembers(ctx context.Context, p *params, out *stream) (any, e
 	if err != nil {
 		return nil, err
 	}
-	list, err := d.Members(ctx)
+	list, err := s.membersOf(ctx, d)
 	if err != nil {
 		return nil, err
 	}
 	for _, m := range list {
-		if err := out.item(Member{m.Author.String(), roles()[m.Role]}); err != nil {
+		if err := out.item(m); err != nil {
 			return nil, err
 		}
 	}
 	return nil, nil
+}
+
+func (s *server) membersOf(ctx context.Context, d *replica.Doc) (list []Member, err error) {
+	if d.Private() {
+		return s.devicesOf(ctx, d)
+	}
+	members, err := d.Members(ctx)
+	for _, m := range members {
+		list = append(list, Member{Author: m.Author.String(), Role: roles()[m.Role]})
+	}
+	return list, err
 }

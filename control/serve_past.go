@@ -37,16 +37,20 @@ func (s *server) docAt(ctx context.Context, p *params, _ *stream) (any, error) {
 	if err != nil {
 		return nil, err
 	}
+	if locked := past.Locked(); locked > 0 {
+		return nil, s.lockedError(ctx, d, locked)
+	}
 	v, ok := past.Get(path...)
 	if !ok {
 		return nil, &Error{Code: CodeNotFound, Message: fmt.Sprintf("no value at %s in that version", Pointer(path))}
 	}
-	return Value{v}, nil
+	return Value{Value: v}, nil
 }
 
 // docFork makes a copy of a document, as of a version if one is given.
 func (s *server) docFork(ctx context.Context, p *params, _ *stream) (any, error) {
 	heads, name := p.heads(), p.text("name")
+	p.refusePrivate("doc/fork-private")
 	d, err := s.doc(ctx, p)
 	if err != nil {
 		return nil, err

@@ -21,6 +21,7 @@ func privateMethods() []method {
 			return []any{crdt.Amendment{Grants: []commit.Grant{{Card: newCard(), Role: commit.Read}}}}
 		}},
 		{"replica.Doc.Devices", onPrivate, nil},
+		{"replica.Doc.Locked", onPrivate, nil},
 		{"replica.Doc.Private", onPrivate, nil},
 	}
 }

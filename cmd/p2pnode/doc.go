@@ -40,43 +40,53 @@ func (a *app) docNew(use, short string, args cobra.PositionalArgs, f func(cmd *c
 	}}
 }
 
-func docCreateCommand(a *app) *cobra.Command {
-	return a.docNew("create NAME", "Create a document and print its ID", cobra.ExactArgs(1),
-		func(cmd *cobra.Command, b *backend, args []string) error {
-			d, err := b.CreateDoc(cmd.Context(), args[0])
-			if err != nil {
-				return err
-			}
-			return a.result(d, func() error { return a.println(d.ID) })
-		})
-}
-
 // noteRecoverable says how to get back work that a removal has taken out of a document.
 func (a *app) noteRecoverable(d control.Doc) {
+	fork := "fork"
+	if d.Private {
+		fork = "fork --private"
+	}
 	for _, heads := range d.Recoverable {
-		a.note("the removal of a member may have voided edits in %s; to recover the earlier version: p2pnode doc fork %s NEW %s",
-			cmp.Or(d.Name, d.ID), d.ID, strings.Join(heads, " "))
+		a.note("the removal of a member may have voided edits in %s; to recover the earlier version: p2pnode doc %s %s NEW %s",
+			cmp.Or(d.Name, d.ID), fork, d.ID, strings.Join(heads, " "))
 	}
 }
 
-// checkRecoverable is noteRecoverable for a command whose answer lacks the document. The command reports any error itself.
-func (a *app) checkRecoverable(ctx context.Context, b *backend, doc string) {
-	if a.quiet {
-		return
+// noteLocked says that a document's content is incomplete.
+func (a *app) noteLocked(doc string, locked int) {
+	if locked > 0 {
+		a.note("%s has %s that this device has no key for, so its content is incomplete; members receive the key at their next sync with a writer",
+			doc, count(locked, "commit"))
 	}
-	if d, err := b.OpenDoc(ctx, doc, "", 0); err == nil {
-		a.noteRecoverable(d)
+}
+
+// checkRecoverable is noteRecoverable and noteLocked for a command whose answer lacks the document. It returns the
+// number of locked commits. The command reports any error itself.
+func (a *app) checkRecoverable(ctx context.Context, b *backend, doc string) (locked int) {
+	if a.quiet && !a.json {
+		return 0
 	}
+	d, err := b.OpenDoc(ctx, doc, "", 0)
+	if err != nil {
+		return 0
+	}
+	a.noteRecoverable(d)
+	a.noteLocked(doc, d.Locked)
+	return d.Locked
 }
 
 func docLsCommand(a *app) *cobra.Command {
-	return a.docAt("ls", "List documents: ID, commits, name", cobra.NoArgs,
-		func(cmd *cobra.Command, b *backend, _ []string) error {
-			for d, err := range b.Docs(cmd.Context()) {
-				if err == nil {
-					err = a.item(d, d.ID, strconv.Itoa(d.Commits), d.Name)
-				}
+	cmd := a.docAt("ls [TEXT]", "List documents: ID, commits, name, whether private", cobra.MaximumNArgs(1),
+		func(cmd *cobra.Command, b *backend, args []string) error {
+			for d, err := range b.MatchDocs(cmd.Context(), strings.Join(args, "")) {
 				if err != nil {
+					return err
+				}
+				fields := []string{d.ID, strconv.Itoa(d.Commits), d.Name}
+				if d.Private {
+					fields = append(fields, "(private)")
+				}
+				if err := a.item(d, fields...); err != nil {
 					return err
 				}
 				if d.Damaged != "" {
@@ -87,6 +97,9 @@ func docLsCommand(a *app) *cobra.Command {
 			}
 			return a.end()
 		})
+	cmd.Long = "List this node's documents by name: the ID, the number of commits, the name, and \"(private)\" for a\n" +
+		"private document. With TEXT, list those whose name contains it or whose ID begins with it."
+	return cmd
 }
 
 // pathOf is the place that arguments name.
@@ -102,20 +115,21 @@ func docGetCommand(a *app) *cobra.Command {
 	return a.docAt("get NAME [/PATH]", "Print a document or a value: text verbatim, other values as JSON with sorted keys", cobra.RangeArgs(1, 2),
 		func(cmd *cobra.Command, b *backend, args []string) error {
 			v, err := b.GetDoc(cmd.Context(), pathOf(args))
+			locked := 0
 			if e := control.Explain(err); e == nil || e.Code == control.CodeNotFound && e.Hint == "" { // the path may have vanished
-				a.checkRecoverable(cmd.Context(), b, args[0])
+				locked = a.checkRecoverable(cmd.Context(), b, args[0])
 			}
 			if err != nil {
 				return err
 			}
-			return a.value(v)
+			return a.value(v, locked)
 		})
 }
 
 // value prints what is in a document: text to the last byte, but on a terminal with a final newline, and anything
 // else as JSON.
-func (a *app) value(v json.RawMessage) error {
-	return a.result(control.Value{Value: v}, func() error {
+func (a *app) value(v json.RawMessage, locked int) error {
+	return a.result(control.Value{Value: v, Locked: locked}, func() error {
 		var text string
 		isText := json.Unmarshal(v, &text) == nil && string(v) != "null"
 		if !isText {
@@ -165,6 +179,7 @@ func docWatchCommand(a *app) *cobra.Command {
 	return a.docAt("watch NAME", "Print changes as they happen: path (/ means any), author, whether local", cobra.ExactArgs(1),
 		func(cmd *cobra.Command, b *backend, args []string) error {
 			var last control.Delta
+			locked := 0
 			for d, err := range b.WatchDoc(cmd.Context(), args[0]) {
 				if err == nil {
 					err = a.item(d, deltaFields(d)...)
@@ -174,6 +189,12 @@ func docWatchCommand(a *app) *cobra.Command {
 				}
 				if d.Voided && !last.Voided {
 					a.checkRecoverable(cmd.Context(), b, args[0])
+				}
+				if d.Path == "" && d.Locked != locked {
+					a.noteLocked(args[0], d.Locked)
+					if locked = d.Locked; locked == 0 {
+						a.note("the keys have arrived, and %s is complete", args[0])
+					}
 				}
 				last = d
 			}
@@ -199,42 +220,21 @@ func deltaFields(d control.Delta) []string {
 }
 
 func docLogCommand(a *app) *cobra.Command {
-	return a.docAt("log NAME", "List commits: generation, author's timestamp, author, size, ID", cobra.ExactArgs(1),
+	return a.docAt("log NAME", "List commits: generation, author's timestamp, author, size, ID, and the kind if private", cobra.ExactArgs(1),
 		func(cmd *cobra.Command, b *backend, args []string) error {
 			for e, err := range b.DocLog(cmd.Context(), args[0]) {
-				if err == nil {
-					err = a.item(e, strconv.FormatUint(e.Gen, 10), e.Time.Format(time.RFC3339), e.Author, strconv.Itoa(e.Size), e.ID)
-				}
 				if err != nil {
+					return err
+				}
+				fields := []string{strconv.FormatUint(e.Gen, 10), e.Time.Format(time.RFC3339), e.Author, strconv.Itoa(e.Size), e.ID}
+				if e.Kind != "" {
+					fields = append(fields, e.Kind)
+				}
+				if err := a.item(e, fields...); err != nil {
 					return err
 				}
 			}
 			a.checkRecoverable(cmd.Context(), b, args[0])
 			return a.end()
 		})
-}
-
-func docWritersCommand(a *app) *cobra.Command {
-	var grant, role string
-	cmd := a.docAt("writers NAME", "List or change the roles in a document", cobra.ExactArgs(1),
-		func(cmd *cobra.Command, b *backend, args []string) error {
-			if grant != "" {
-				if err := b.Grant(cmd.Context(), args[0], grant, role); err != nil {
-					return err
-				}
-			}
-			for m, err := range b.DocMembers(cmd.Context(), args[0]) {
-				if err == nil {
-					err = a.item(m, m.Author, m.Role)
-				}
-				if err != nil {
-					return err
-				}
-			}
-			a.checkRecoverable(cmd.Context(), b, args[0])
-			return a.end()
-		})
-	cmd.Flags().StringVar(&grant, "grant", "", "assign --role to the author with this public key (hex) before listing")
-	cmd.Flags().StringVar(&role, "role", "write", "role for --grant: none, read, write or manage")
-	return cmd
 }

@@ -24,25 +24,8 @@ func docAtCommand(a *app) *cobra.Command {
 			if err != nil {
 				return err
 			}
-			return a.value(v)
+			return a.value(v, 0)
 		})
-}
-
-func docForkCommand(a *app) *cobra.Command {
-	cmd := a.docAt("fork NAME NEW [HEAD…]", "Copy a document, or an earlier version of it, without its history", cobra.MinimumNArgs(2),
-		func(cmd *cobra.Command, b *backend, args []string) error {
-			d, err := b.ForkDoc(cmd.Context(), args[0], args[1], args[2:]...)
-			if err != nil {
-				return err
-			}
-			a.checkRecoverable(cmd.Context(), b, args[0]) // the user may have meant a saved version
-			return a.result(d, func() error { return a.println(d.ID) })
-		})
-	cmd.Long = "Create a document from the content of another and print its ID. With HEAD commits, the copy\n" +
-		"starts from that version. The copy has no history, and this node is its only manager.\n\n" +
-		"A fork also recovers edits that a removed manager has voided: \"p2pnode doc ls\" prints the\n" +
-		"command, with the heads of the saved version."
-	return cmd
 }
 
 func docExportCommand(a *app) *cobra.Command {
@@ -152,6 +135,7 @@ func docImportCommand(a *app) *cobra.Command {
 				return err
 			}
 			a.noteRecoverable(d)
+			a.noteLocked(cmp.Or(d.Name, d.ID), d.Locked)
 			return a.result(d, func() error { return a.println(d.ID) })
 		})
 	cmd.Long = "Import an archive written by \"p2pnode doc export\" and print the document's ID; - reads standard\n" +

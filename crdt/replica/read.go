@@ -52,6 +52,12 @@ func (d *Doc) Members(ctx context.Context) ([]Member, error) {
 	})
 }
 
+// Locked returns the number of commits that reads omit, because they or their ancestors wait for a key. It is 0 for a
+// document of version 1. On a keeper, every edit is locked.
+func (d *Doc) Locked(ctx context.Context) (int, error) {
+	return ask(ctx, d, func(s *state) int { return s.core.Locked() })
+}
+
 // Heads returns the newest commits on disk, sorted by ID, even of a damaged document.
 func (d *Doc) Heads(ctx context.Context) ([]commit.ID, error) {
 	t, err := d.tip(ctx)
@@ -69,6 +75,9 @@ func (d *Doc) Len(ctx context.Context) (int, error) {
 
 // tip is that of the log on disk.
 func (d *Doc) tip(ctx context.Context) (store.Tip, error) {
+	if d.private && d.size.Load() == 0 && d.alive() == nil {
+		return d.replica.store.Tip(ctx, d.id) // a list of thousands of documents must not load and decrypt them all
+	}
 	t, err := ask(ctx, d, func(s *state) store.Tip { return s.tip })
 	if errors.Is(err, ErrDamaged) {
 		return d.replica.store.Tip(ctx, d.id)

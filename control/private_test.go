@@ -1,0 +1,120 @@
+package control_test
+
+import (
+	"crypto/ed25519"
+	"net/http"
+	"net/http/httptest"
+	"strings"
+	"testing"
+
+	"github.com/p2pnode/p2pnode/control"
+	"github.com/p2pnode/p2pnode/crdt"
+	"github.com/p2pnode/p2pnode/crdt/commit"
+	"github.com/p2pnode/p2pnode/crdt/replica"
+)
+
+func check(t *testing.T, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
+	}
+}
+
+func membersOf(t *testing.T, c *control.Client, doc string) (list []control.Member) {
+	t.Helper()
+	for m, err := range c.DocMembers(t.Context(), doc) {
+		check(t, err)
+		list = append(list, m)
+	}
+	return list
+}
+
+func TestRecoveryKeyStaysInTheClient(t *testing.T) {
+	api, sent := control.New(newNode(t), control.Options{}), make(chan string, 1)
+	c := control.Local(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if r.Method == http.MethodPost {
+			sent <- r.URL.Query().Get("recovery")
+		}
+		api.ServeHTTP(w, r)
+	}))
+	defer c.Close()
+	first, err := c.CreatePrivateDoc(t.Context(), "first", "")
+	check(t, err)
+	key, err := replica.ParseRecoveryKey(first.RecoveryKey)
+	check(t, err)
+	if got := <-sent; got != key.Card().String() {
+		t.Errorf("the daemon received %q, want the key's card", got)
+	}
+	second, err := c.ForkPrivateDoc(t.Context(), "first", "second", key.Card().String())
+	if err != nil || second.RecoveryKey != "" || !second.Private {
+		t.Fatalf("fork under an existing key: %+v, %v", second, err)
+	}
+	if got := membersOf(t, c, "second")[1]; got.Role != "recovery" || got.Author != key.Card().Device.String() {
+		t.Errorf("the fork's last member is %+v, want the recovery key", got)
+	}
+}
+
+func TestARequestForPrivacyIsNeverIgnored(t *testing.T) {
+	mux := http.NewServeMux() // a daemon that has only the routes of version 1
+	api := control.New(newNode(t), control.Options{})
+	mux.Handle("POST /api/v1/doc/create", api)
+	mux.Handle("POST /api/v1/doc/fork", api)
+	old := control.Local(mux)
+	defer old.Close()
+	_, err := old.CreatePrivateDoc(t.Context(), "notes", "")
+	wantRestartHint(t, "create", err)
+	_, err = old.ForkPrivateDoc(t.Context(), "notes", "copy", "")
+	wantRestartHint(t, "fork", err)
+
+	for _, route := range []string{"create?name=x&private=true", "fork?doc=x&name=y&recovery=p2pcard"} {
+		w := httptest.NewRecorder()
+		api.ServeHTTP(w, httptest.NewRequest(http.MethodPost, "http://localhost/api/v1/doc/"+route, nil))
+		if !strings.Contains(w.Body.String(), "creates an unencrypted document") {
+			t.Errorf("doc/%s answered %s", route, w.Body)
+		}
+	}
+}
+
+func TestMembersAreGroupedByPerson(t *testing.T) {
+	n := newNode(t)
+	c := control.Local(control.New(n, control.Options{}))
+	defer c.Close()
+	card := func(person byte) commit.Card { return newCard(t, commit.Person{person}) }
+	docs, err := n.Docs()
+	check(t, err)
+	_, err = docs.CreatePrivate(t.Context(), "notes", replica.PrivateOptions{Recovery: card(0), Members: []commit.Grant{
+		{Card: card(1), Role: commit.Write}, {Card: card(2), Role: commit.Read}, {Card: card(2), Role: commit.Manage},
+		{Card: card(0), Role: commit.Read, Keeper: true},
+	}})
+	check(t, err)
+	var got []string
+	for _, m := range membersOf(t, c, "notes") {
+		switch {
+		case m.Self:
+			m.Person = "self"
+		case m.Keeper:
+			m.Person += "keeper"
+		}
+		got = append(got, m.Role+":"+strings.TrimRight(m.Person, "0"))
+	}
+	if got, want := strings.Join(got, " "), "owner:self manage:02 read:02 write:01 read:keeper recovery:"; got != want {
+		t.Errorf("members %q, want %q", got, want)
+	}
+}
+
+func newCard(t *testing.T, person commit.Person) commit.Card {
+	_, key, err := ed25519.GenerateKey(nil)
+	check(t, err)
+	return commit.NewCard(key, person)
+}
+
+func TestErrorsOfPrivateDocumentsHaveCodes(t *testing.T) {
+	for err, want := range map[error]control.Code{
+		crdt.ErrLocked: control.CodeAuth, replica.ErrRemoved: control.CodeAuth, crdt.ErrMember: control.CodeNotFound,
+		crdt.ErrVersion: control.CodeUsage, replica.ErrPerson: control.CodeUsage,
+	} {
+		if got := control.Explain(err).Code; got != want {
+			t.Errorf("%v: code %d, want %d", err, got, want)
+		}
+	}
+}
