@@ -33,6 +33,9 @@ func (r *Replica) Import(ctx context.Context, in io.Reader, name string) (_ *Doc
 		return nil, err
 	}
 	h, err := b.history()
+	if err == nil && h.Private {
+		err = r.dropPlaceholder(ctx, a.Doc)
+	}
 	if err != nil {
 		return nil, err
 	}

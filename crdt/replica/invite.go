@@ -128,10 +128,3 @@ func (m *amending) setRole(who commit.Author, role commit.Role, oneDevice bool) 
 	}
 	return m.amend(crdt.Amendment{Grants: grants})
 }
-
-func (d *Doc) privateTicket(_ context.Context, secret *[32]byte) (Ticket, error) {
-	if d.replica.o.Host == nil {
-		return Ticket{Doc: d.id}, nil
-	}
-	return d.ticket(secret)
-}

@@ -22,6 +22,9 @@ import (
 // document comes from any other member, and the ticket is kept and redeemed later: see Doc.TicketState.
 // With a context of node.WithWait, Join redials an issuer that is lost after it has answered.
 //
+// A private document is readable only with a role, so its ticket from Share needs the issuer at once. With one from
+// InviteCard, the keepers and members that it names stand in for the issuer.
+//
 // A failed Join leaves no new document behind, unless part of it has arrived; the error then says so.
 func (r *Replica) Join(ctx context.Context, t Ticket, name string) (_ *Doc, err error) {
 	ctx, admitted, err := r.calls.Admit(ctx)
@@ -31,6 +34,9 @@ func (r *Replica) Join(ctx context.Context, t Ticket, name string) (_ *Doc, err 
 	defer admitted.End(&err)
 	if t.Doc == (commit.ID{}) || t.Secret != nil && t.Peer.ID == "" {
 		return nil, fmt.Errorf("join document: the ticket lacks a document or an issuer; get one from ParseTicket or Share: %w", ErrTicket)
+	}
+	if t.Link {
+		return nil, fmt.Errorf("join document: %w for a document: it links two devices of one person, which then share all private documents (device join, Replica.JoinLink)", ErrTicket)
 	}
 	d, err := r.join(ctx, t.clone(), name)
 	if ended := ctx.Err(); err != nil && ended != nil && !errors.Is(err, ended) {
@@ -43,7 +49,13 @@ func (r *Replica) join(ctx context.Context, t Ticket, name string) (*Doc, error)
 	if r.o.Host == nil {
 		return nil, fmt.Errorf("join document %s: %w", t.Doc, ErrOffline)
 	}
+	if t.Encrypted {
+		return r.joinPrivate(ctx, t, name)
+	}
 	d, err := r.vacancy(t.Doc, name)
+	if d != nil && d.private {
+		return nil, fmt.Errorf("join document %s: %w for a private document", t.Doc, ErrTicket)
+	}
 	if d != nil {
 		return d, d.join(ctx, t, d.present(ctx, t), false)
 	}
@@ -147,15 +159,18 @@ func (d *Doc) present(ctx context.Context, t Ticket) error {
 
 // requestRole shows a ticket's secret to its issuer.
 func (d *Doc) requestRole(ctx context.Context, t Ticket) error {
-	st, status, err := d.request(ctx, t.Peer.ID, wire.Request{Kind: wire.Redeem, Secret: *t.Secret})
+	request := wire.Request{Kind: wire.Redeem, Secret: *t.Secret}
+	st, status, err := d.request(ctx, t.Peer.ID, request)
 	if err != nil {
 		return fmt.Errorf("redeem ticket for %s: %w", t.Doc, err)
 	}
-	st.release()
-	switch status {
-	case wire.OK:
+	defer st.release()
+	switch {
+	case status == wire.OK:
 		return nil
-	case wire.Refused:
+	case d.private && (status == wire.Refused || status == wire.Unknown):
+		return fmt.Errorf("redeem ticket for %s: %w", t.Doc, refusal(st))
+	case status == wire.Refused:
 		return fmt.Errorf("redeem ticket for %s: %w", t.Doc, ErrRedeemed)
 	}
 	return fmt.Errorf("redeem ticket for %s: %w", t.Doc, &StatusError{t.Peer.ID, status})

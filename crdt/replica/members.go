@@ -16,9 +16,6 @@ import (
 // Card returns this device's contact card, with which a manager invites it to a private document.
 func (r *Replica) Card() commit.Card { return commit.NewCard(r.o.Key, r.person()) }
 
-// person returns the label of this device's person; zero for a device that is not linked.
-func (r *Replica) person() commit.Person { return commit.Person{} }
-
 // PrivateOptions describes a new private document.
 type PrivateOptions struct {
 	// Recovery is the card of an offline key that can replace the owners. It is required, and fixed for good.

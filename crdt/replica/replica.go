@@ -117,6 +117,7 @@ type Replica struct {
 	clock    atomic.Uint64 // counts uses, to know the oldest
 	size     atomic.Int64  // bytes of all documents in memory, about
 	counts   counts
+	links    links
 	pulls    chan struct{} // slots
 	serves   chan struct{}
 	surveys  chan struct{}

@@ -41,6 +41,9 @@ func (r *Replica) Restore(ctx context.Context, from *Doc, o RestoreOptions) (_ *
 		return nil, err
 	}
 	h, err := b.history()
+	if err == nil && h.Private {
+		err = r.dropPlaceholder(ctx, a.Doc)
+	}
 	if err != nil {
 		return nil, err
 	}

@@ -18,7 +18,13 @@ import (
 
 // Invite grants author a role and returns a ticket that locates the document. Demoting the last
 // manager fails with [crdt.ErrRole].
+//
+// A private document needs more than the author's key, so there Invite only changes the role of a member's device: use
+// InviteCard.
 func (d *Doc) Invite(ctx context.Context, author commit.Author, role commit.Role) (Ticket, error) {
+	if d.private {
+		return d.inviteMember(ctx, author, role)
+	}
 	t, err := d.ticket(nil) // before the role is granted: an error means that it is not
 	if err == nil {
 		_, err = d.Update(ctx, func(tx *crdt.Tx) error { tx.Grant(author, role); return nil })
@@ -32,9 +38,15 @@ func (d *Doc) Invite(ctx context.Context, author commit.Author, role commit.Role
 // Share issues a ticket. For Write or Manage, which only a manager can grant, the first peer to
 // redeem it at this node within [TicketLife] gets the role. A ticket for a lower role lets any
 // holder read, and does not expire.
+//
+// Every ticket of a private document is redeemed, one for Read too, and only a manager issues it. An owner may grant
+// Owner. Any removal or demotion that this node hears of cancels the ticket.
 func (d *Doc) Share(ctx context.Context, role commit.Role) (Ticket, error) {
 	if err := d.alive(); err != nil {
 		return Ticket{}, err
+	}
+	if d.private {
+		return d.sharePrivate(ctx, max(role, commit.Read), TicketLife)
 	}
 	if role > commit.Manage {
 		return Ticket{}, fmt.Errorf("share %s with role %d: use Read, Write or Manage: %w", d.id, role, commit.ErrMalformed)
@@ -55,17 +67,19 @@ func (d *Doc) Share(ctx context.Context, role commit.Role) (Ticket, error) {
 	if err != nil {
 		return Ticket{}, err
 	}
-	offer := store.Offer{Secret: secret, Role: role, Expires: time.Now().Add(TicketLife)}
-	d.replica.change.Lock() // across I/O: nothing is written of what is forgotten
-	defer d.replica.change.Unlock()
-	if d.forgotten() {
-		return Ticket{}, fmt.Errorf("share %s: %w", d.id, ErrUnknown)
-	}
-	ctx = context.WithoutCancel(ctx)
-	if err := d.replica.store.PutOffer(ctx, d.id, offer); err != nil {
+	if err := d.putOffer(ctx, store.Offer{Secret: secret, Role: role, Expires: time.Now().Add(TicketLife)}); err != nil {
 		return Ticket{}, err
 	}
 	return t, nil
+}
+
+func (d *Doc) putOffer(ctx context.Context, o store.Offer) error {
+	d.replica.change.Lock() // across I/O: nothing is written of what is forgotten
+	defer d.replica.change.Unlock()
+	if d.forgotten() {
+		return fmt.Errorf("share %s: %w", d.id, ErrUnknown)
+	}
+	return d.replica.store.PutOffer(context.WithoutCancel(ctx), d.id, o)
 }
 
 func (d *Doc) ticket(secret *[32]byte) (Ticket, error) {

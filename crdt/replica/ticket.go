@@ -39,16 +39,23 @@ type Ticket struct {
 	Private bool
 	// Internet means that the members meet through the public IPFS network. Earlier releases refuse such a ticket.
 	Internet bool
+
+	// Encrypted means that the document is private. Earlier releases refuse such a ticket. Only it has the fields below.
+	Encrypted bool
+	// Link means that the ticket links a device: see [Replica.JoinLink].
+	Link bool
+	// Heads is the issuer's version. It exposes a forged history from another member.
+	Heads []commit.ID
+	// Others are keepers and members that supply the document to an invited device while the issuer is away.
+	Others []peer.AddrInfo
 }
 
 // clone returns a ticket that shares no memory with t, without empty addresses.
 func (t Ticket) clone() Ticket {
 	c := t
-	c.Peer.Addrs = nil
-	for _, a := range t.Peer.Addrs {
-		if len(a) > 0 {
-			c.Peer.Addrs = append(c.Peer.Addrs, slices.Clone(a))
-		}
+	c.Peer, c.Heads, c.Others = clonePeer(t.Peer), slices.Clone(t.Heads), nil
+	for _, p := range t.Others {
+		c.Others = append(c.Others, clonePeer(p))
 	}
 	if t.Secret != nil {
 		c.Secret = new(*t.Secret)
@@ -56,11 +63,26 @@ func (t Ticket) clone() Ticket {
 	return c
 }
 
+func clonePeer(p peer.AddrInfo) peer.AddrInfo {
+	c := peer.AddrInfo{ID: p.ID}
+	for _, a := range p.Addrs {
+		if len(a) > 0 {
+			c.Addrs = append(c.Addrs, slices.Clone(a))
+		}
+	}
+	return c
+}
+
 // String encodes the ticket as one checksummed word that starts with "p2pdoc". Earlier releases
-// read it too, unless Internet is set.
+// read it too, unless Internet or Encrypted is set.
 func (t Ticket) String() string {
 	t = t.clone()
-	return ticket.Doc{ID: t.Doc, Secret: t.Secret, Peer: t.Peer, Network: t.Network, Private: t.Private, Internet: t.Internet}.String()
+	d := ticket.Doc{ID: t.Doc, Secret: t.Secret, Peer: t.Peer, Network: t.Network, Private: t.Private, Internet: t.Internet,
+		Encrypted: t.Encrypted, Link: t.Link, Others: t.Others}
+	for _, id := range t.Heads {
+		d.Heads = append(d.Heads, id)
+	}
+	return d.String()
 }
 
 // ParseTicket finds and parses the ticket in text, ignoring the characters that chats, mail
@@ -70,5 +92,10 @@ func ParseTicket(text string) (t Ticket, err error) {
 	if err != nil && !errors.Is(err, ErrTicket) {
 		err = fmt.Errorf("read ticket: %w that can be opened: %w", ErrTicket, errors.Unwrap(err))
 	}
-	return Ticket{Doc: d.ID, Secret: d.Secret, Peer: d.Peer, Network: d.Network, Private: d.Private, Internet: d.Internet}, err
+	t = Ticket{Doc: d.ID, Secret: d.Secret, Peer: d.Peer, Network: d.Network, Private: d.Private, Internet: d.Internet,
+		Encrypted: d.Encrypted, Link: d.Link, Others: d.Others}
+	for _, id := range d.Heads {
+		t.Heads = append(t.Heads, id)
+	}
+	return t, err
 }

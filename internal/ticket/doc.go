@@ -19,12 +19,18 @@ type Doc struct {
 	Network  string        // of the issuer; empty if the ticket does not say
 	Private  bool          // that network has a key
 	Internet bool          // the members meet through the public IPFS network
+
+	Encrypted bool            // the document is private; only then are the following written
+	Link      bool            // it is the index of a person's devices
+	Heads     [][32]byte      // the issuer's version
+	Others    []peer.AddrInfo // members that may have the document too
 }
 
-// The versions of a document's ticket, which have the same fields.
+// The versions of a document's ticket. Earlier releases refuse the later ones.
 const (
-	docVersionPlain    = 1
-	docVersionInternet = 2 // earlier releases refuse it
+	docVersionPlain     = 1
+	docVersionInternet  = 2
+	docVersionEncrypted = 3
 )
 
 // plainAddrsMax is how many addresses follow the seal. Earlier releases read eight, of which the seal is one.
@@ -36,10 +42,23 @@ const plainAddrsMax = 7
 // The seal has the form of a multiaddr, /http-path, so that earlier releases take it for an address that they cannot
 // dial. Its value is a CRC-32 of all other bytes of the ticket, flags, the network, and the remaining addresses (see
 // addrs.go): in an internet ticket, all of them. Tickets of earlier releases have no seal.
+//
+// In version 3 all addresses are in the seal, after the fields that appendEncrypted describes.
 func (d Doc) String() string {
+	b := d.encode()
+	for d.Encrypted && len(b) > sizeMax && d.shorten() {
+		b = d.encode()
+	}
+	return string(Document) + text.EncodeToString(b)
+}
+
+func (d Doc) encode() []byte {
 	addrs := d.Peer.Addrs[:min(len(d.Peer.Addrs), AddrsMax)]
 	version, plain := byte(docVersionPlain), min(len(addrs), plainAddrsMax)
-	if d.Internet {
+	switch {
+	case d.Encrypted:
+		version, plain = docVersionEncrypted, 0
+	case d.Internet:
 		version, plain = docVersionInternet, 0
 	}
 	b := append([]byte{version}, d.ID[:]...)
@@ -49,14 +68,18 @@ func (d Doc) String() string {
 		b = append(append(b, 1), d.Secret[:]...)
 	}
 	flags, network := appendNetwork(nil, d.Network, d.Private)
-	seal := appendAddrs(slices.Concat(make([]byte, crc32.Size), []byte{flags}, network), addrs[plain:])
+	seal := slices.Concat(make([]byte, crc32.Size), []byte{flags}, network)
+	if d.Encrypted {
+		seal = d.appendEncrypted(seal)
+	}
+	seal = appendAddrs(seal, addrs[plain:])
 	b = long(long(b, []byte(d.Peer.ID)), long(sealTag(), seal))
 	sumAt := len(b) - len(seal)
 	for _, a := range addrs[:plain] {
 		b = long(b, a.Bytes())
 	}
 	binary.BigEndian.PutUint32(b[sumAt:], sumAround(b, sumAt))
-	return string(Document) + text.EncodeToString(b)
+	return b
 }
 
 func sealTag() []byte { return binary.AppendUvarint(nil, ma.P_HTTP_PATH) }
@@ -114,11 +137,14 @@ func decodeDoc(b []byte, last bool) (Doc, error) {
 	if binary.BigEndian.Uint32(seal) != sumAround(b, len(b)-len(r.rest)-len(seal)) {
 		return Doc{}, ErrDamaged
 	}
-	if version != docVersionPlain && version != docVersionInternet {
+	if version < docVersionPlain || version > docVersionEncrypted {
 		return Doc{}, ErrNewer
 	}
 	inner := &reader{rest: seal[crc32.Size:]}
 	d.Network, d.Private = inner.network(inner.byte())
+	if version == docVersionEncrypted {
+		d.readEncrypted(inner)
+	}
 	d.Peer.Addrs = append(r.plainAddrs(plainAddrsMax), inner.addrs()...)
 	r.check(!inner.failed)
 	return d, r.err()

@@ -23,6 +23,8 @@ type Offer struct {
 	Role       commit.Role
 	Expires    time.Time
 	RedeemedBy *commit.Author // nil while it is unused
+	// Revocations is how many a private document had when the ticket was issued. A further one cancels the ticket.
+	Revocations uint32
 }
 
 func offerKey(doc commit.ID, secret [32]byte) ds.Key {
@@ -31,11 +33,14 @@ func offerKey(doc commit.ID, secret [32]byte) ds.Key {
 }
 
 // encode returns the role (1 byte), the expiry (Unix seconds, 8 bytes, big-endian) and, once the
-// offer is redeemed, the author (32 bytes).
+// offer is redeemed, the author (32 bytes). Revocations follow (4 bytes, big-endian) unless they are zero.
 func (o *Offer) encode() []byte {
 	b := binary.BigEndian.AppendUint64([]byte{byte(o.Role)}, uint64(o.Expires.Unix()))
 	if o.RedeemedBy != nil {
 		b = append(b, o.RedeemedBy[:]...)
+	}
+	if o.Revocations > 0 {
+		b = binary.BigEndian.AppendUint32(b, o.Revocations)
 	}
 	return b
 }
@@ -57,10 +62,14 @@ func (s *Store) Offer(ctx context.Context, doc commit.ID, secret [32]byte) (Offe
 	if err != nil {
 		return Offer{}, fmt.Errorf("read ticket of %s: %w", doc, err)
 	}
+	var revocations uint32
+	if n := len(b) - 4; n == 9 || n == 9+len(commit.Author{}) {
+		b, revocations = b[:n], binary.BigEndian.Uint32(b[n:])
+	}
 	if len(b) != 9 && len(b) != 9+len(commit.Author{}) {
 		return Offer{}, fmt.Errorf("decode ticket: %w", ErrDamaged)
 	}
-	o := Offer{Secret: secret, Role: commit.Role(b[0]), Expires: time.Unix(int64(binary.BigEndian.Uint64(b[1:])), 0)}
+	o := Offer{Secret: secret, Role: commit.Role(b[0]), Expires: time.Unix(int64(binary.BigEndian.Uint64(b[1:])), 0), Revocations: revocations}
 	if len(b) > 9 {
 		o.RedeemedBy = (*commit.Author)(b[9:])
 	}

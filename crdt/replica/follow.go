@@ -1,0 +1,296 @@
+package replica
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/libp2p/go-libp2p/core/peer"
+
+	"github.com/p2pnode/p2pnode/crdt"
+	"github.com/p2pnode/p2pnode/crdt/commit"
+	"github.com/p2pnode/p2pnode/internal/redial"
+)
+
+const (
+	// followPause is the least time between two passes, so that a burst of edits costs one.
+	followPause = 200 * time.Millisecond
+	// The pause before a failed pass is repeated doubles from the first to the second.
+	followRetryMin = 2 * time.Second
+	followRetryMax = time.Minute
+)
+
+var errNoDevice = errors.New("no linked device is connected")
+
+// follower keeps a person's private documents on all linked devices. Its state only saves work: a new one looks at all
+// documents that the index does not list as complete.
+type follower struct {
+	replica  *Replica
+	amended  map[commit.ID]int  // the number of each document's amendments when it was last shared
+	followed map[commit.ID]bool // as in the store
+	devices  string             // describes the devices and cards with which all documents were last shared
+	settled  bool               // the last pass has left nothing to do
+}
+
+// following follows the index until ctx ends.
+func (r *Replica) following(ctx context.Context) {
+	f := &follower{replica: r}
+	for pause := followRetryMin; ; {
+		var again <-chan time.Time
+		if err := r.withLinks(ctx, f.pass); err != nil && ctx.Err() == nil {
+			r.log.Debug("follow linked devices", "err", err)
+			again, pause = time.After(jitter(pause)), min(2*pause, followRetryMax)
+		} else {
+			pause = followRetryMin
+		}
+		select {
+		case <-ctx.Done():
+			return
+		case <-r.links.wake:
+		case <-again:
+		}
+		if !redial.Sleep(ctx, followPause) {
+			return
+		}
+	}
+}
+
+// pass shares and fetches whatever is due. The caller holds the turn of the links.
+func (f *follower) pass(ctx context.Context) (err error) {
+	r := f.replica
+	changed, due := f.changes(ctx)
+	if !due {
+		return nil
+	}
+	defer func() { f.settled = err == nil }()
+	x, err := r.index(ctx)
+	if err != nil || x == nil {
+		return err
+	}
+	if !x.linked().has(r.author) {
+		r.log.Warn("this device was unlinked from its person's other devices")
+		return r.leaveLink(ctx)
+	}
+	if next, err := ParseID(x.content.text(keyNext)); err == nil {
+		return f.move(ctx, x, next)
+	}
+	return errors.Join(f.shareAll(ctx, x, changed), f.fetchAll(ctx, x))
+}
+
+// changes returns the documents whose membership has changed, and whether a pass is due.
+func (f *follower) changes(ctx context.Context) (changed map[commit.ID]bool, due bool) {
+	l := &f.replica.links
+	if f.amended == nil { // a new follower leaves the changes to the one that has seen the past
+		f.amended = make(map[commit.ID]int)
+		return nil, true
+	}
+	l.mu.Lock()
+	changed, l.touched = l.touched, make(map[commit.ID]bool)
+	index := l.own.Index
+	l.mu.Unlock()
+	for id := range changed {
+		d := f.replica.byID(id)
+		if d == nil {
+			delete(f.amended, id)
+			continue
+		}
+		if n, err := ask(ctx, d, func(s *state) int { return len(s.core.Amendments()) }); err == nil && n == f.amended[id] && id != index {
+			delete(changed, id)
+		}
+	}
+	return changed, len(changed) > 0 || !f.settled || !strings.HasPrefix(f.devices, index.String())
+}
+
+// shareAll gives the linked devices their roles, and lists the documents in the index.
+func (f *follower) shareAll(ctx context.Context, x *index, changed map[commit.ID]bool) (failed error) {
+	r := f.replica
+	devices := fmt.Sprint(x.doc.id, x.members, x.unlinked(), x.content.at(keyCards))
+	var entries []entry
+	persons := []commit.Person{x.person}
+	for _, d := range r.Docs() {
+		if !d.private || !changed[d.id] && (devices == f.devices || x.complete(d.id)) {
+			continue
+		}
+		members, err := f.share(ctx, x, d)
+		if err != nil && !errors.Is(err, ErrUnknown) && !errors.Is(err, ErrDamaged) {
+			failed = cmp.Or(failed, err)
+			r.links.mu.Lock()
+			r.links.touched[d.id] = true // for the retry, which it must not hasten
+			r.links.mu.Unlock()
+		}
+		if me, ok := members.filter(isPersonal).find(r.author); ok {
+			entries = append(entries, x.listing(d, members)...)
+			if !slices.Contains(persons, me.Card.Person) {
+				persons = append(persons, me.Card.Person)
+			}
+		}
+	}
+	entries = append(entries, x.missingCards(persons...)...)
+	for _, m := range x.linked() {
+		device := m.Card.Device.String()
+		if _, ok := x.card(x.person, m.Card.Device); ok && m.Card.Device != r.author && x.content.at(keyDevices, device)[keyServed] == nil {
+			entries = append(entries, entry{[]string{keyDevices, device, keyServed}, true})
+		}
+	}
+	f.devices = devices
+	if err := x.write(ctx, entries); err != nil {
+		f.devices = ""
+		return err
+	}
+	return failed
+}
+
+// complete reports whether the index lists all linked devices as members of a document, and no unlinked one.
+func (x *index) complete(doc commit.ID) bool {
+	listed := x.content.at(keyDocs, doc.String())
+	return !slices.ContainsFunc(x.linked(), func(m crdt.Device) bool { return listed[m.Card.Device.String()] != true }) &&
+		!slices.ContainsFunc(x.unlinked(), func(device commit.Author) bool { return listed[device.String()] == true })
+}
+
+// listing returns what the index lacks about a document. A linked device is never taken off the list, so devices with
+// different versions of the document do not undo each other's entries.
+func (x *index) listing(d *Doc, members roster) (list []entry) {
+	id := d.id.String()
+	listed := x.content.at(keyDocs, id)
+	if listed[keyName] == nil {
+		list = append(list, entry{[]string{keyDocs, id, keyName}, strings.ToValidUTF8(d.name, "")})
+	}
+	for _, m := range x.linked() {
+		if device := m.Card.Device; members.has(device) && listed[device.String()] != true {
+			list = append(list, entry{[]string{keyDocs, id, device.String()}, true})
+		}
+	}
+	for _, device := range x.unlinked() {
+		if !members.has(device) && listed[device.String()] == true {
+			list = append(list, entry{[]string{keyDocs, id, device.String()}, false})
+		}
+	}
+	return list
+}
+
+// share adds the linked devices to a document and removes the unlinked ones, as far as this device's role allows. It
+// returns the members afterwards.
+func (f *follower) share(ctx context.Context, x *index, d *Doc) (members roster, err error) {
+	var amended int
+	_, err = d.changeMembers(ctx, func(m *amending) error {
+		err := x.amend(m)
+		members, amended = m.core.Devices(), len(m.core.Amendments())
+		return err
+	})
+	if errors.Is(err, crdt.ErrRole) || errors.Is(err, crdt.ErrInvalid) { // a limit of the document: a retry cannot help
+		f.replica.log.Warn("add linked devices to document", "doc", d.id, "err", err)
+		err = nil
+	}
+	if err != nil {
+		return nil, err
+	}
+	f.amended[d.id] = amended
+	return members, nil
+}
+
+// amend makes the amendments of share.
+func (x *index) amend(m *amending) error {
+	members := roster(m.core.Devices())
+	me, _ := members.find(x.doc.replica.author)
+	if me.Role < commit.Write {
+		return nil
+	}
+	for _, device := range x.unlinked() {
+		if old, ok := members.of(me.Card.Person).find(device); ok && me.Role >= commit.Manage && old.Role < me.Role {
+			if err := m.amend(crdt.Amendment{Remove: &crdt.Removal{Device: device}}); err != nil {
+				return err
+			}
+		}
+	}
+	var grants []commit.Grant
+	former, listed := everyone(m.core), x.content.at(keyDocs, m.core.ID().String())
+	for _, other := range x.linked() {
+		device := other.Card.Device
+		// A device that a manager or a recovery has removed may be stolen, and stays out.
+		welcome := !former.has(device) || listed[device.String()] == false && !members.has(device)
+		if card, ok := x.card(me.Card.Person, device); ok && welcome {
+			grants = append(grants, commit.Grant{Card: card, Role: min(me.Role, commit.Manage)})
+		}
+	}
+	if len(grants) == 0 {
+		return nil
+	}
+	return m.amend(crdt.Amendment{Grants: grants})
+}
+
+// fetchAll gets the documents that list this device, unless they have been here before.
+func (f *follower) fetchAll(ctx context.Context, x *index) (failed error) {
+	r := f.replica
+	if f.followed == nil {
+		if f.followed, failed = r.store.Followed(ctx); failed != nil {
+			return failed
+		}
+	}
+	docs := x.content.at(keyDocs)
+	for key := range docs {
+		id, err := ParseID(key)
+		if err != nil || f.followed[id] || docs.at(key)[r.author.String()] != true {
+			continue
+		}
+		if d := r.byID(id); d == nil || !d.private || d.checkMember(ctx) != nil {
+			_, err = x.fetch(ctx, id, r.freeName(docs.at(key).text(keyName), id))
+		}
+		if err == nil {
+			err = r.store.SetFollowed(ctx, id)
+		}
+		f.followed[id], failed = err == nil, cmp.Or(failed, err)
+	}
+	return failed
+}
+
+// fetch gets a document from any linked device that is connected.
+func (x *index) fetch(ctx context.Context, id commit.ID, name string) (*Doc, error) {
+	r := x.doc.replica
+	peers := r.connected(x.linked())
+	if len(peers) == 0 {
+		return nil, errNoDevice
+	}
+	return r.obtain(ctx, id, name, func(d *Doc, _ bool) (err error) {
+		for _, p := range peers {
+			if err = d.fetch(ctx, peer.AddrInfo{ID: p}); err == nil {
+				err = d.checkMember(ctx)
+			}
+			if err == nil {
+				break
+			}
+		}
+		return err
+	})
+}
+
+// freeName returns a name that no other document has: this one, this one with a part of the ID, or none.
+func (r *Replica) freeName(name string, id commit.ID) string {
+	text := id.String()
+	for _, name := range []string{name, name + "-" + text[len(text)-idSuffixSize:]} {
+		if _, err := r.vacancy(id, name); !errors.Is(err, ErrName) {
+			return name
+		}
+	}
+	return ""
+}
+
+// move follows the other devices to the index that has replaced x.
+func (f *follower) move(ctx context.Context, x *index, next commit.ID) error {
+	r := f.replica
+	if d := r.byID(next); d != nil && !d.hidden() || next == x.doc.id {
+		return fmt.Errorf("follow index %s: it is not a new index", next)
+	}
+	if err := r.hide(ctx, next); err != nil {
+		return err
+	}
+	if d := r.byID(next); d == nil || d.checkMember(ctx) != nil {
+		if _, err := x.fetch(ctx, next, ""); err != nil {
+			return err
+		}
+	}
+	return r.adopt(ctx, next, x.person)
+}

@@ -1,0 +1,187 @@
+package replica
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"slices"
+	"time"
+
+	"github.com/libp2p/go-libp2p/core/peer"
+
+	"github.com/p2pnode/p2pnode/crdt"
+	"github.com/p2pnode/p2pnode/crdt/commit"
+	"github.com/p2pnode/p2pnode/crdt/internal/store"
+)
+
+const (
+	// supplierDialTime is how long a member other than the ticket's issuer gets to accept a connection.
+	supplierDialTime = 10 * time.Second
+	// idSuffixSize is how many characters of its ID tell a document from another of the same name.
+	idSuffixSize = 8
+)
+
+// errUnvouched means that a member has sent a compacted history that the ticket does not confirm.
+var errUnvouched = errors.New("its compacted history lacks the ticket's version, and so cannot be verified; ask for a new ticket")
+
+// joinPrivate is join for a private document. Nothing of it is readable without a role, so no ticket is held for later.
+func (r *Replica) joinPrivate(ctx context.Context, t Ticket, name string) (*Doc, error) {
+	if err := r.dropPlaceholder(ctx, t.Doc); err != nil {
+		return nil, fmt.Errorf("join document %s: %w", t.Doc, err)
+	}
+	d, err := r.vacancy(t.Doc, name)
+	if err != nil && !errors.Is(err, errLeaving) {
+		return nil, fmt.Errorf("join document %s as %q: %w", t.Doc, HideTickets(name), err)
+	}
+	if d == nil {
+		d = newDoc(r, t.Doc, name) // nothing is written of a ticket that is refused
+		d.private = true
+	}
+	away := d.present(ctx, t)
+	switch {
+	case r.hopeless(ctx, t, away):
+		return nil, away
+	case away != nil && t.Secret != nil:
+		return nil, fmt.Errorf("%w; only its issuer can redeem the ticket of a private document: try again later, or have this device invited by its contact card", away)
+	}
+	return r.obtain(ctx, t.Doc, name, func(d *Doc, isNew bool) error {
+		if away == nil {
+			away = d.fetch(ctx, t.Peer)
+		}
+		if away != nil && ctx.Err() == nil {
+			away = d.fetchFromOthers(ctx, t, away, isNew)
+		}
+		if isRefusal(away) {
+			return fmt.Errorf("%w; the ticket may be for another device, or this one was removed: %w", away, crdt.ErrRole)
+		}
+		if err := cmp.Or(away, d.checkMember(ctx)); err != nil {
+			return err
+		}
+		for _, p := range t.Others {
+			d.introduceMember(ctx, p)
+		}
+		return nil
+	})
+}
+
+// obtain has fill complete a private document, which is added if it is new. A new one that stays empty, or that is
+// forged, is removed again.
+func (r *Replica) obtain(ctx context.Context, id commit.ID, name string, fill func(d *Doc, isNew bool) error) (*Doc, error) {
+	if err := r.dropPlaceholder(ctx, id); err != nil {
+		return nil, err
+	}
+	d, created, err := r.ensure(ctx, id, name, store.History{Private: true})
+	if err != nil {
+		return nil, err
+	}
+	switch err = fill(d, created); {
+	case err == nil:
+		return d, nil
+	case !created:
+	case errors.Is(err, errUnvouched), errors.Is(err, crdt.ErrVersion):
+		err = errors.Join(err, r.forget(ctx, d))
+	default:
+		if r.dismissUnbegun(ctx, d); !d.forgotten() {
+			err = fmt.Errorf("%w; the local copy may be incomplete: try again", err)
+		}
+	}
+	return nil, err
+}
+
+// dropPlaceholder makes room for a private document. Opening an unknown ID adds an empty document of version 1.
+func (r *Replica) dropPlaceholder(ctx context.Context, id commit.ID) error {
+	d := r.byID(id)
+	if d == nil || d.private {
+		return nil
+	}
+	if n, err := d.Len(ctx); err != nil || n > 0 {
+		return cmp.Or(err, fmt.Errorf("document %s is not private: %w", id, crdt.ErrVersion))
+	}
+	return r.forget(ctx, d)
+}
+
+// byID returns a document, or nil.
+func (r *Replica) byID(id commit.ID) *Doc {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return r.docs[id]
+}
+
+// fetchFromOthers gets the document from the other members that a ticket names; away is why its issuer did not supply it.
+func (d *Doc) fetchFromOthers(ctx context.Context, t Ticket, away error, isNew bool) error {
+	for _, p := range t.Others {
+		if p.ID == d.replica.o.Host.ID() {
+			continue
+		}
+		err := d.replica.dial(ctx, p)
+		if err == nil {
+			err = d.fetch(ctx, p)
+		}
+		if err == nil && isNew {
+			return d.checkHeads(ctx, p.ID, t.Heads)
+		}
+		if err == nil {
+			return nil
+		}
+		away = fmt.Errorf("%w; member %s: %v", away, p.ID, err) // the issuer's error decides what the caller does
+	}
+	if !isNew && !isRefusal(away) && d.checkMember(ctx) == nil {
+		return nil // it is here, and syncs when a member appears
+	}
+	return away
+}
+
+func (r *Replica) dial(ctx context.Context, p peer.AddrInfo) error {
+	ctx, cancel := context.WithTimeout(ctx, supplierDialTime)
+	defer cancel()
+	return r.o.Host.Connect(ctx, p)
+}
+
+// checkHeads refuses a base that does not lead to the issuer's version. A complete history proves itself.
+func (d *Doc) checkHeads(ctx context.Context, from peer.ID, heads []commit.ID) error {
+	return d.use(ctx, func(s *state) error {
+		if s.core.Compacted() && !slices.ContainsFunc(heads, s.core.Has) {
+			return fmt.Errorf("join document %s from member %s: %w", d.id, from, errUnvouched)
+		}
+		return nil
+	})
+}
+
+// checkMember returns nil if this device has a role in the private document.
+func (d *Doc) checkMember(ctx context.Context) error {
+	return d.explainRole(ctx, d.use(ctx, func(s *state) error {
+		switch {
+		case s.core.Len() > 0 && !s.core.Private():
+			return fmt.Errorf("join document %s: it is not private: %w", d.id, crdt.ErrVersion)
+		case s.core.Role(d.replica.author) == commit.None:
+			return fmt.Errorf("join document %s: %w", d.id, crdt.ErrRole)
+		}
+		return nil
+	}))
+}
+
+// introduceMember has a peer's addresses remembered if it is a member. They only speed up finding it.
+func (d *Doc) introduceMember(ctx context.Context, p peer.AddrInfo) {
+	device, _ := authorOf(p.ID) // the zero Author has no role
+	if role, err := d.Role(ctx, device); err != nil || role == commit.None || device == d.replica.author {
+		return
+	}
+	if err := d.introduce(ctx, p); err != nil {
+		d.replica.log.Info("record peer of document", "doc", d.id, "peer", p.ID, "err", err)
+	}
+}
+
+// refusal reads why an issuer has refused a private document's ticket.
+func refusal(st io.Reader) error {
+	var reason [1]byte
+	_, _ = io.ReadFull(st, reason[:]) // without one, it stays refusedInvalid
+	switch reason[0] {
+	case refusedCancelled:
+		return errCancelled
+	case refusedPerson:
+		return fmt.Errorf("%w for this device: %w; a manager adds it by its contact card: p2pnode doc invite --same-person", ErrRedeemed, ErrPerson)
+	}
+	return ErrRedeemed
+}

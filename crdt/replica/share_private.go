@@ -1,0 +1,200 @@
+package replica
+
+import (
+	"context"
+	"crypto/rand"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/libp2p/go-libp2p/core/peer"
+
+	"github.com/p2pnode/p2pnode/crdt"
+	"github.com/p2pnode/p2pnode/crdt/commit"
+	"github.com/p2pnode/p2pnode/crdt/internal/store"
+	"github.com/p2pnode/p2pnode/crdt/wire"
+	"github.com/p2pnode/p2pnode/internal/ticket"
+)
+
+// The reason for refusing a private document's ticket follows the status, in one byte.
+const (
+	refusedInvalid byte = iota
+	refusedCancelled
+	refusedPerson
+)
+
+var errCancelled = fmt.Errorf("%w: the removal of a member has cancelled it", ErrRedeemed)
+
+// inviteMember is Invite for a private document.
+func (d *Doc) inviteMember(ctx context.Context, device commit.Author, role commit.Role) (Ticket, error) {
+	members, err := d.Devices(ctx)
+	if err != nil {
+		return Ticket{}, err
+	}
+	m, ok := roster(members).filter(isPersonal).find(device)
+	if !ok {
+		return Ticket{}, fmt.Errorf("invite %s to %s: a private document needs the device's contact card (doc invite, Doc.InviteCard): %w", device, d.id, crdt.ErrVersion)
+	}
+	return d.InviteCard(ctx, m.Card, max(role, commit.Read))
+}
+
+// sharePrivate issues a ticket that can be redeemed for a time.
+func (d *Doc) sharePrivate(ctx context.Context, role commit.Role, life time.Duration) (Ticket, error) {
+	if err := checkRole(role); err != nil {
+		return Ticket{}, fmt.Errorf("share %s: %w", d.id, err)
+	}
+	if d.replica.o.Host == nil {
+		return Ticket{}, fmt.Errorf("share %s: %w", d.id, ErrOffline)
+	}
+	o := store.Offer{Role: role, Expires: time.Now().Add(life)}
+	rand.Read(o.Secret[:]) // it never fails
+	var mine commit.Role
+	err := d.use(ctx, func(s *state) error {
+		mine, o.Revocations = s.core.Role(d.replica.author), revocations(s.core)
+		return nil
+	})
+	if err != nil {
+		return Ticket{}, err
+	}
+	if mine < max(role, commit.Manage) {
+		return Ticket{}, d.explainRole(ctx, fmt.Errorf("share %s: only a manager invites, and only an owner invites owners: %w", d.id, crdt.ErrRole))
+	}
+	t, err := d.privateTicket(ctx, &o.Secret)
+	if err == nil {
+		err = d.putOffer(ctx, o)
+	}
+	if err != nil {
+		return Ticket{}, err
+	}
+	return t, nil
+}
+
+// revocations counts a document's removals and demotions. The count never falls, not even after a compaction.
+func revocations(core *crdt.Doc) (n uint32) {
+	for _, a := range amendments(core) {
+		if a.Revocation != nil {
+			n++
+		}
+	}
+	return n
+}
+
+// privateTicket returns a ticket for the current version. Offline, it has no addresses of the issuer.
+func (d *Doc) privateTicket(ctx context.Context, secret *[32]byte) (t Ticket, err error) {
+	r := d.replica
+	t = Ticket{Doc: d.id, Secret: secret, Encrypted: true, Link: d.hidden()}
+	if t.Peer.ID, err = peerOf(r.author); err != nil {
+		return Ticket{}, err
+	}
+	if h := r.o.Host; h != nil {
+		t.Peer.Addrs = ticket.Choose(h.Addrs(), ticket.Preference{Default: ticket.DefaultIPs()})
+	}
+	if t.Heads, err = d.Heads(ctx); err != nil {
+		return Ticket{}, err
+	}
+	if t.Others, err = d.suppliers(ctx); err != nil {
+		return Ticket{}, err
+	}
+	t.Heads = t.Heads[:min(len(t.Heads), ticket.HeadsMax)]
+	return t.clone(), nil
+}
+
+// suppliers returns the members that a ticket names besides its issuer: keepers first, then connected members.
+func (d *Doc) suppliers(ctx context.Context) ([]peer.AddrInfo, error) {
+	var list []peer.AddrInfo
+	members, err := d.Devices(ctx)
+	if err != nil {
+		return nil, err
+	}
+	for _, p := range d.replica.connected(members) {
+		addrs := ticket.Choose(d.replica.o.Host.Peerstore().Addrs(p), ticket.Preference{})
+		if len(addrs) > 0 && !slices.ContainsFunc(list, func(o peer.AddrInfo) bool { return o.ID == p }) {
+			list = append(list, peer.AddrInfo{ID: p, Addrs: addrs})
+		}
+	}
+	return list[:min(len(list), ticket.OthersMax)], nil
+}
+
+// connected returns the members to which the host has a connection.
+func (r *Replica) connected(members roster) (list []peer.ID) {
+	for _, m := range members {
+		if p, err := peerOf(m.Card.Device); err == nil && r.o.Host != nil && len(r.o.Host.Network().ConnsToPeer(p)) > 0 {
+			list = append(list, p)
+		}
+	}
+	return list
+}
+
+// redeemCard grants a peer the role of a private document's ticket, and answers it.
+func (d *Doc) redeemCard(ctx context.Context, st *stream, from peer.ID, secret [32]byte, card *commit.Card) error {
+	ctx, cancel := context.WithDeadline(ctx, st.end)
+	defer cancel()
+	err := store.ErrNoOffer
+	if author, _ := authorOf(from); card != nil && author == card.Device && card.Verify() == nil {
+		err = d.claimCard(ctx, *card, secret)
+	}
+	answer := []byte{byte(wire.Refused), refusedInvalid}
+	switch {
+	case err == nil:
+		answer = []byte{byte(wire.OK)}
+	case errors.Is(err, store.ErrNoOffer), errors.Is(err, ErrUnknown): // a stranger cannot tell whether the document is here
+		answer = []byte{byte(wire.Unknown)}
+	case errors.Is(err, errCancelled):
+		answer[1] = refusedCancelled
+	case errors.Is(err, ErrPerson):
+		answer[1] = refusedPerson
+		d.replica.log.Warn("ticket refused: the card claims to be a device of a member", "doc", d.id, "peer", from)
+	case !errors.Is(err, ErrRedeemed) && !errors.Is(err, crdt.ErrRole):
+		return err
+	}
+	_, err = st.Write(answer)
+	return err
+}
+
+// claimCard is claim for a private document.
+func (d *Doc) claimCard(ctx context.Context, card commit.Card, secret [32]byte) error {
+	if err := d.enter(ctx); err != nil {
+		return err
+	}
+	defer d.turn.release()
+	o, err := d.replica.store.Offer(ctx, d.id, secret)
+	if err != nil {
+		return err
+	}
+	used := o.RedeemedBy != nil
+	if used && *o.RedeemedBy != card.Device || time.Now().After(o.Expires) {
+		return ErrRedeemed
+	}
+	o.RedeemedBy = &card.Device
+	_, err = d.changeMembersInTurn(ctx, func(m *amending) error {
+		members := roster(m.core.Devices())
+		old, known := members.filter(isPersonal).find(card.Device)
+		switch {
+		case old.Role >= o.Role:
+			return errHasRole
+		case used:
+			return ErrRedeemed
+		case revocations(m.core) != o.Revocations:
+			return errCancelled
+		case known:
+			card = old.Card // it stays with its person
+		default:
+			if err := members.checkPerson(card); err != nil {
+				return err
+			}
+		}
+		err := m.amend(crdt.Amendment{Grants: []commit.Grant{{Card: card, Role: o.Role}}})
+		if err == nil {
+			m.offer = &o
+		}
+		return err
+	})
+	if !errors.Is(err, errHasRole) {
+		return err
+	}
+	if used {
+		return nil
+	}
+	return d.replica.store.PutOffer(ctx, d.id, o)
+}
