@@ -60,7 +60,7 @@ func (k *keyring) ops(doc commit.ID, c *commit.Commit) (*commit.Ops, error) {
 	}
 	if key, ok := k.epochs[c.Envelope.Epoch]; ok {
 		if data, ok := key.Open(doc, c); ok {
-			if ops, err := commit.ParseOps(data); err == nil {
+			if ops, err := commit.ParseEdit(c, data); err == nil {
 				return ops, nil
 			}
 		}

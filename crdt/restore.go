@@ -269,7 +269,7 @@ func (r *restorer) content(o *object, depth int) {
 
 func (r *restorer) value() string {
 	v := r.Sized()
-	if r.Err() == nil && !commit.IsValue(v) {
+	if r.Err() == nil && !commit.IsValue(v) && (r.history.private == nil || !commit.IsBlob(v)) {
 		r.Fail("invalid value %x", v)
 	}
 	return string(v)
