@@ -40,7 +40,7 @@ func (n *Node) openDocs(ctx context.Context, k crypto.PrivKey, o Options) error 
 	if err != nil {
 		return fmt.Errorf("open documents: %w", err)
 	}
-	r := replica.Options{Store: n.state, Key: ed25519.PrivateKey(raw), Window: o.DocWindow, Host: n.host, Judge: p2phost.DocsJudge{Book: n.standing}, BeforePrivate: n.upgrade, Logger: o.Logger}
+	r := replica.Options{Store: n.state, Key: ed25519.PrivateKey(raw), Window: o.DocWindow, Host: n.host, Judge: p2phost.DocsJudge{Book: n.standing}, BeforePrivate: n.upgrade, Keep: n.keepOptions(o), Logger: o.Logger}
 	if n.readOnly {
 		r.Store = unwritable{n.state}
 	}

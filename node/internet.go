@@ -50,7 +50,7 @@ func (n *Node) resumeInternet(ctx context.Context) {
 	if n.docs == nil {
 		return
 	}
-	if err := n.topics.Resume(ctx, n.docs.Docs()); err != nil { // as on a full disk
+	if err := n.topics.Resume(ctx, append(n.docs.Docs(), n.docs.Indexes()...)); err != nil { // as on a full disk
 		n.log.Warn("cannot remove forgotten documents from the public network", "err", err)
 	}
 }

@@ -27,6 +27,12 @@ func (d *Doc) topic() string {
 
 // introduce has somebody remembered who has the document.
 func (d *Doc) introduce(ctx context.Context, who peer.AddrInfo) error {
+	if d.private {
+		if !d.isMember(who.ID) {
+			d.proven.add(who.ID)
+		}
+		return d.remember(ctx, who)
+	}
 	if i, ok := d.replica.o.Topics.(Introducer); ok {
 		return i.Introduce(ctx, d.topic(), who)
 	}
@@ -36,7 +42,11 @@ func (d *Doc) introduce(ctx context.Context, who peer.AddrInfo) error {
 // acquaint has a peer remembered that has proven to know the document. If that fails, the peer proves
 // it again soon.
 func (d *Doc) acquaint(ctx context.Context, p peer.ID) {
-	if err := d.introduce(ctx, peer.AddrInfo{ID: p}); err != nil && ctx.Err() == nil {
+	record := d.introduce
+	if d.private {
+		record = d.remember
+	}
+	if err := record(ctx, peer.AddrInfo{ID: p}); err != nil && ctx.Err() == nil {
 		d.replica.log.Info("record peer of document", "doc", d.id, "peer", p, "err", err)
 	}
 }

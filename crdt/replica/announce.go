@@ -246,6 +246,12 @@ func (d *Doc) takeAlong(ctx context.Context, m Message, a wire.Announcement) err
 
 // queueCommits announces the heads with these commits inline, if they fit. mu is held.
 func (d *Doc) queueCommits(own []block.Block) {
+	if d.private {
+		if d.state != nil { // or a reader has found it broken, and the next comparison tells
+			d.spread("", own, d.state.tip.Heads)
+		}
+		return
+	}
 	size := 0
 	d.fresh = append(d.fresh, own...)
 	for _, b := range d.fresh {
@@ -259,6 +265,10 @@ func (d *Doc) queueCommits(own []block.Block) {
 
 // announceSoon schedules an announcement of the heads.
 func (d *Doc) announceSoon() {
+	if d.private {
+		d.syncSoon()
+		return
+	}
 	signal(d.news)
 	signal(d.nudges)
 }

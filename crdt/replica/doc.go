@@ -41,10 +41,13 @@ type Doc struct {
 	health   health
 	pullers  pullers
 	proven   proven
+	keeping  docKeeping
 	guest    atomic.Pointer[guest] // the function of an Update that has mu, or nil
 
 	supplied  atomic.Uint64 // counts the complete pulls from members
 	swallowed atomic.Bool   // a member has missed an announcement
+	owing     atomic.Bool   // a reader lacks a key that this node has
+	supplying atomic.Bool   // supplyKeys is scheduled
 
 	mu       turn   // guards the following
 	state    *state // nil when it is put away
@@ -63,6 +66,8 @@ type state struct {
 	tip   store.Tip // of the log on disk
 	saved saved     // the snapshot on disk; of who has the turn
 	group *group    // edits that are not sealed, or nil
+
+	indexed int // how many amendments the index reflects
 }
 
 // group is edits that are written to disk together.
@@ -105,11 +110,8 @@ func newDoc(r *Replica, id commit.ID, name string) *Doc {
 		begun:    make(chan struct{}),
 		news:     make(chan struct{}, 1),
 		nudges:   make(chan struct{}, 1),
-		plain:    make(chan Message, plainMax),
-		calls:    make(chan call, callsMax),
 		redeems:  make(chan struct{}, 1),
 		probes:   make(chan struct{}, 1),
-		arrivals: make(chan peer.ID, fewMembers),
 		gone:     make(chan struct{}),
 		changed:  make(chan struct{}),
 		watchers: make(map[*watcher]struct{}),
@@ -197,16 +199,25 @@ func (d *Doc) drop(err error) {
 // note tells how large the state is, and that it has begun. mu is held.
 func (d *Doc) note(s *state) {
 	d.weigh(stateSize + 2*int64(s.tip.Size+s.tip.BaseSize()) + wire.BlockSize*int64(s.tip.Len()) + int64(s.core.Waiting()))
+	if d.private {
+		d.noteIndex(s)
+		d.supplySoon(s)
+	}
 	if s.tip.End > 0 && !d.hasBegun {
 		d.hasBegun = true
 		close(d.begun)
 	}
+	d.noteKeeping(s)
 }
 
 // weigh notes how many bytes the document takes in memory.
 func (d *Doc) weigh(size int64) {
 	r := d.replica
-	if r.size.Add(size-d.size.Swap(size)) > r.o.MemorySizeMax && r.relaxing.CompareAndSwap(false, true) {
+	before := d.size.Swap(size)
+	if (before == 0) != (size == 0) {
+		r.resident.set(d, size > 0)
+	}
+	if r.size.Add(size-before) > r.o.MemorySizeMax && r.relaxing.CompareAndSwap(false, true) {
 		if !r.spawn(r.relax) {
 			r.relaxing.Store(false)
 		}

@@ -88,9 +88,12 @@ func (d *Doc) vanish(ctx context.Context) error {
 		return err
 	}
 	close(d.gone)
+	r.catalog.remove(d)
+	signal(r.partners.wake)
 	r.mu.Lock()
 	delete(r.docs, d.id)
 	delete(r.topics, wire.Topic(d.id))
+	delete(r.private, wire.Topic(d.id))
 	if d.name != "" {
 		delete(r.names, d.name)
 	}

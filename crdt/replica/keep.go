@@ -42,7 +42,7 @@ func (r *Replica) ensureOnce(ctx context.Context, id commit.ID, name string, h s
 		return nil, false, err
 	}
 	defer r.change.release()
-	if d, err := r.vacancy(id, name); d != nil || err != nil {
+	if d, err := r.vacancyFor(id, name, h.Private); d != nil || err != nil {
 		return d, false, err
 	}
 	if err := ctx.Err(); err != nil {
@@ -58,12 +58,19 @@ func (r *Replica) ensureOnce(ctx context.Context, id commit.ID, name string, h s
 		return nil, false, err
 	}
 	r.mu.Lock()
-	defer r.mu.Unlock()
-	return r.add(id, name, h.Private), true, nil
+	d = r.add(id, name, h.Private)
+	r.mu.Unlock()
+	r.links.touch(d)
+	return d, true, nil
 }
 
-// vacancy returns the document with this ID, or else checks that one can be added under the name.
+// vacancy is vacancyFor a document of version 1.
 func (r *Replica) vacancy(id commit.ID, name string) (*Doc, error) {
+	return r.vacancyFor(id, name, false)
+}
+
+// vacancyFor returns the document with this ID, or else checks that one can be added under the name.
+func (r *Replica) vacancyFor(id commit.ID, name string, private bool) (*Doc, error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if err := r.alive(); err != nil {
@@ -81,7 +88,10 @@ func (r *Replica) vacancy(id commit.ID, name string) (*Doc, error) {
 	if _, ok := r.leaving[id]; ok {
 		return nil, fmt.Errorf("%w: %w", errLeaving, ErrName)
 	}
-	if len(r.docs) >= DocsMax {
+	if private && len(r.private) >= PrivateDocsMax {
+		return nil, fmt.Errorf("the limit is %d private documents: %w", PrivateDocsMax, ErrFull)
+	}
+	if !private && len(r.topics) >= DocsMax {
 		return nil, fmt.Errorf("the limit is %d: %w", DocsMax, ErrFull)
 	}
 	return nil, nil

@@ -84,7 +84,7 @@ func (d *Doc) hidden() bool {
 
 // Indexes returns the documents that Docs omits: those in which linked devices list their documents.
 func (r *Replica) Indexes() []*Doc {
-	return slices.DeleteFunc(r.Docs(), func(d *Doc) bool { return !d.hidden() })
+	return slices.DeleteFunc(r.allDocs(), func(d *Doc) bool { return !d.hidden() })
 }
 
 // person returns the label of this device's person; zero for a device that was never linked.

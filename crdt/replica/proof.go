@@ -16,7 +16,8 @@ import (
 // provenMax is how many peers a document remembers as knowing its ID. One that is dropped proves it again.
 const provenMax = 1024
 
-// proven is the set of peers that have proven to know a document's ID, or have issued a ticket for it.
+// proven is the set of peers that have proven to know a document's ID, or have issued a ticket for it. Of a private
+// document it holds those that may be asked although the roster here does not name them; it admits no request.
 type proven struct {
 	mu    sync.Mutex
 	peers map[peer.ID]bool
@@ -35,6 +36,12 @@ func (s *proven) add(p peer.ID) {
 		}
 	}
 	s.peers[p] = true
+}
+
+func (s *proven) remove(p peer.ID) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	delete(s.peers, p)
 }
 
 func (s *proven) has(p peer.ID) bool {
@@ -70,6 +77,9 @@ func (d *Doc) mayLearn(ctx context.Context, p peer.ID) bool {
 // authenticate is mayLearn, but it asks a peer for its proof if that is missing and the peer's
 // build can answer.
 func (d *Doc) authenticate(ctx context.Context, p peer.ID) (bool, error) {
+	if d.private {
+		return true, nil // request checks its membership
+	}
 	if known := d.mayLearn(ctx, p); known || d.replica.isLegacy(p) {
 		return known, nil
 	}

@@ -79,6 +79,9 @@ func (s *pullers) take(p peer.ID) (ended chan struct{}, mine bool) {
 
 func (d *Doc) pullAll(ctx context.Context, from peer.ID) (applied int, err error) {
 	r := d.replica
+	if err := d.charge(from, 0); err != nil {
+		return 0, err
+	}
 	ctx, cancel := context.WithTimeout(ctx, pullTimeout+idleTimeout) // the stream times out first
 	defer cancel()
 	request, err := ask(ctx, d, func(s *state) wire.Request {
@@ -87,7 +90,7 @@ func (d *Doc) pullAll(ctx context.Context, from peer.ID) (applied int, err error
 	if err != nil {
 		return 0, err
 	}
-	known := d.proven.has(from)
+	known := d.private || d.proven.has(from)
 	if len(request.Have) > 0 {
 		if known, err = d.authenticate(ctx, from); err != nil {
 			return 0, err

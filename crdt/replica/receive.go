@@ -1,8 +1,10 @@
 package replica
 
 import (
+	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"slices"
 
 	"github.com/libp2p/go-libp2p/core/peer"
@@ -10,6 +12,7 @@ import (
 	"github.com/p2pnode/p2pnode/block"
 	"github.com/p2pnode/p2pnode/crdt"
 	"github.com/p2pnode/p2pnode/crdt/commit"
+	"github.com/p2pnode/p2pnode/crdt/internal/store"
 )
 
 // receive applies and stores commits from a peer. The report's rejections are the peer's faults.
@@ -28,8 +31,14 @@ func (d *Doc) receive(ctx context.Context, from peer.ID, blocks []block.Block, h
 // integrate applies and stores commits made elsewhere; from is "" for an archive. The report omits
 // commits before the horizon, which the sender may not know yet. The caller holds the turn.
 func (d *Doc) integrate(ctx context.Context, from peer.ID, blocks []block.Block, heads []crdt.Head) (crdt.Report, error) {
+	if err := cmp.Or(d.checkVersion(blocks), d.charge(from, store.SizeOf(blocks))); err != nil {
+		return crdt.Report{}, err
+	}
 	c, err := d.step(ctx, func(c *change) error { return c.apply(blocks, heads) })
 	report := c.report
+	if d.private && err == nil && len(report.Applied) > 0 {
+		d.spread(from, report.Applied, c.heads)
+	}
 	report.Rejected = invalid(report)
 	r := d.replica
 	for _, id := range report.Outside {
@@ -41,6 +50,20 @@ func (d *Doc) integrate(ctx context.Context, from peer.ID, blocks []block.Block,
 	}
 	d.reportForks(report.Forks)
 	return report, err
+}
+
+// checkVersion refuses the first commit if it has another version than the document was added with. Otherwise a
+// private document could end up in a topic, or a public one pass for private.
+func (d *Doc) checkVersion(blocks []block.Block) error {
+	for _, b := range blocks {
+		if id, _ := commit.IDOf(b.Cid()); id != d.id {
+			continue
+		}
+		if c, _, err := commit.Decode(b); err == nil && (c.Envelope != nil) != d.private {
+			return fmt.Errorf("apply the first commit of %s: the document was added with the other version; forget it and add it again: %w", d.id, crdt.ErrVersion)
+		}
+	}
+	return nil
 }
 
 // invalid returns the rejections that have another cause than a horizon.

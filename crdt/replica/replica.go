@@ -17,6 +17,16 @@
 // commits only to peers that have proven they know the ID (proof.go). legacy.go serves older
 // builds.
 //
+// Private documents have no topic and no goroutine. Their sync is organized by peer:
+//
+//	catalog.go   the members and heads of every document, loaded or not
+//	admit.go     the check of membership before any commit is named
+//	partner.go   the connected members, and the queue of pulls from each
+//	feed.go      news of commits, forwarded among neighbours
+//	compare.go   anti-entropy: one digest for all common documents
+//	locate.go    finding and dialling members
+//	idle.go      eviction of idle documents, and keys that are owed
+//
 // Invariant: a commit is on disk before any peer learns of it, so a crash never makes this node
 // fork its own history.
 package replica
@@ -24,19 +34,17 @@ package replica
 import (
 	"cmp"
 	"context"
-	"crypto/ed25519"
 	"crypto/rand"
 	"errors"
 	"fmt"
 	"log/slog"
+	"maps"
 	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
 
 	"github.com/ipfs/go-cid"
-	ds "github.com/ipfs/go-datastore"
-	"github.com/libp2p/go-libp2p/core/host"
 	"github.com/libp2p/go-libp2p/core/peer"
 
 	"github.com/p2pnode/p2pnode/block"
@@ -49,9 +57,11 @@ import (
 
 // Limits.
 const (
-	// DocsMax is the maximum number of documents. Each uses a gossip topic, and topics per peer are
-	// limited.
+	// DocsMax is the maximum number of documents of version 1. Each uses a gossip topic, and topics per
+	// peer are limited.
 	DocsMax = 200
+	// PrivateDocsMax is the maximum number of private documents. An idle one takes about 2 kB of memory.
+	PrivateDocsMax = 50_000
 	// NameSizeMax is the maximum length of a document's name in bytes.
 	NameSizeMax = 255
 	// memoryDefault is how much memory documents take, about, in bytes.
@@ -77,34 +87,6 @@ var (
 // ErrDamaged means that the stored document is corrupt.
 var ErrDamaged = store.ErrDamaged
 
-// Options configures a Replica. Store and Key are required.
-type Options struct {
-	// Store holds the documents. Its batches must be atomic, and durable on commit.
-	Store ds.Batching
-	// Key signs this replica's commits.
-	Key ed25519.PrivateKey
-	// Host connects to peers. Nil means offline.
-	Host host.Host
-	// Topics gossips announcements. Nil disables them.
-	Topics Broadcaster
-	// Judge receives reports of misbehaving peers. Default: none.
-	Judge Judge
-	// Window is how long edits are collected into one commit, which Undo reverts as a whole. It
-	// delays each Update by up to that long. Zero: each Update is a commit, and those that arrive
-	// while the disk is busy share a write.
-	Window time.Duration
-	// Interval is the approximate time between a document's syncs with a peer. Default 30 s.
-	Interval time.Duration
-	// MemorySizeMax is the approximate memory in bytes above which the least recently used
-	// documents are evicted from memory. Default 256 MiB.
-	MemorySizeMax int64
-	// BeforePrivate, if not nil, is called before a private document is stored, and may refuse that. Older builds cannot
-	// open one.
-	BeforePrivate func() error
-	// Logger receives events for operators. Default: discarded.
-	Logger *slog.Logger
-}
-
 // Replica holds a node's documents. It is safe for concurrent use.
 type Replica struct {
 	o        Options
@@ -124,10 +106,15 @@ type Replica struct {
 	relaxing atomic.Bool
 	runs     atomic.Bool
 	change   turn // held while the list of documents is written to disk
+	catalog  catalog
+	partners partners
+	resident resident
+	keeping  keeping
 
 	mu      sync.Mutex // guards the following
 	docs    map[commit.ID]*Doc
-	topics  map[[32]byte]*Doc
+	topics  map[[32]byte]*Doc // of version 1
+	private map[[32]byte]*Doc // by their topics
 	names   map[string]*Doc
 	leaving map[commit.ID]struct{} // forgotten documents of which something is left
 	served  map[peer.ID]int        // requests of each peer that are being answered
@@ -135,32 +122,6 @@ type Replica struct {
 	tasks   sync.WaitGroup              // what must end before the store is closed
 	start   func(func(context.Context)) // starts what must end with Run; nil unless it runs
 	answer  func(func(context.Context)) // starts what may end a little later; nil before, and after
-}
-
-// check returns the options with their defaults, or what is wrong with them.
-func (o Options) check() (Options, error) {
-	switch {
-	case o.Store == nil:
-		return o, errors.New("Options.Store is nil")
-	case len(o.Key) != ed25519.PrivateKeySize:
-		return o, fmt.Errorf("Options.Key has %d bytes, an Ed25519 private key has %d", len(o.Key), ed25519.PrivateKeySize)
-	case o.Interval < 0:
-		return o, fmt.Errorf("Options.Interval is negative: %v", o.Interval)
-	}
-	o.Key = slices.Clone(o.Key)
-	if o.MemorySizeMax == 0 {
-		o.MemorySizeMax = memoryDefault
-	}
-	if o.Interval == 0 {
-		o.Interval = intervalDefault
-	}
-	if o.Logger == nil {
-		o.Logger = slog.New(slog.DiscardHandler)
-	}
-	if o.Judge == nil {
-		o.Judge = lenient{}
-	}
-	return o, nil
 }
 
 // Open opens the documents in o.Store. Close the replica before the store.
@@ -183,26 +144,43 @@ func Open(ctx context.Context, o Options) (*Replica, error) {
 		change:  newTurn(),
 		docs:    make(map[commit.ID]*Doc),
 		topics:  make(map[[32]byte]*Doc),
+		private: make(map[[32]byte]*Doc),
 		names:   make(map[string]*Doc),
 		leaving: make(map[commit.ID]struct{}),
 		served:  make(map[peer.ID]int),
 		closed:  make(chan struct{}),
 	}
-	names, err := r.store.Names(ctx)
-	if err != nil {
+	r.catalog.init(r.author)
+	r.partners.init()
+	if err := r.openDocs(ctx); err != nil {
 		return nil, fmt.Errorf("open documents: %w", err)
-	}
-	private, err := r.store.Private(ctx)
-	if err != nil {
-		return nil, fmt.Errorf("open documents: %w", err)
-	}
-	for id, name := range names {
-		r.add(id, name, private[id])
 	}
 	if err := errors.Join(r.resume(ctx), r.resumeCuts(ctx)); err != nil {
 		return nil, fmt.Errorf("open documents: %w", errors.Join(err, r.Close())) // sweeps may have begun
 	}
 	return r, nil
+}
+
+// openDocs makes the stored documents known, and loads none.
+func (r *Replica) openDocs(ctx context.Context) error {
+	names, err := r.store.Names(ctx)
+	if err != nil {
+		return err
+	}
+	private, err := r.store.Private(ctx)
+	if err != nil {
+		return err
+	}
+	if err := r.links.open(ctx, r); err != nil {
+		return err
+	}
+	for id, name := range names {
+		r.add(id, name, private[id])
+	}
+	if err := r.openIndex(ctx); err != nil {
+		return err
+	}
+	return r.openKeeping(ctx)
 }
 
 // add makes a document known. mu is held, or nobody else is there.
@@ -213,9 +191,14 @@ func (r *Replica) add(id commit.ID, name string, private bool) *Doc {
 	if name != "" {
 		r.names[name] = d
 	}
-	if !private {
-		r.topics[wire.Topic(id)] = d
+	if private {
+		r.private[wire.Topic(id)] = d
+		r.catalog.add(d)
+		signal(r.catalog.wake)
+		return d
 	}
+	d.plain, d.calls, d.arrivals = make(chan Message, plainMax), make(chan call, callsMax), make(chan peer.ID, fewMembers)
+	r.topics[wire.Topic(id)] = d
 	r.begin(d)
 	return d
 }
@@ -227,7 +210,7 @@ func (r *Replica) Close() error {
 	if r.calls == nil {
 		return fmt.Errorf("close documents: %w", lifetime.ErrZero)
 	}
-	for _, d := range r.Docs() {
+	for _, d := range r.allDocs() {
 		if d.visited() != nil {
 			return fmt.Errorf("close documents: %w", ErrInUpdate)
 		}
@@ -245,12 +228,13 @@ func (r *Replica) close() {
 	// A snapshot only saves time, so the function of an Update that blocks is not waited for.
 	ctx, cancel := context.WithTimeout(context.Background(), patience)
 	defer cancel()
-	for _, d := range r.Docs() {
+	for _, d := range r.resident.list() {
 		if d.turn.take(ctx) == nil {
 			d.rest(ctx)
 			d.turn.release()
 		}
 	}
+	r.saveIndex(context.Background())
 	r.disk.Close(ErrClosed)
 }
 
@@ -352,14 +336,16 @@ func (r *Replica) find(nameOrID string) (*Doc, commit.ID, error) {
 
 // Docs returns all documents, sorted by name and ID.
 func (r *Replica) Docs() []*Doc {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	var list []*Doc
-	for _, d := range r.docs {
-		list = append(list, d)
-	}
+	list := slices.DeleteFunc(r.allDocs(), (*Doc).hidden)
 	slices.SortFunc(list, func(a, b *Doc) int { return cmp.Or(cmp.Compare(a.name, b.name), a.id.Compare(b.id)) })
 	return list
+}
+
+// allDocs returns all documents, in no order.
+func (r *Replica) allDocs() []*Doc {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return slices.Collect(maps.Values(r.docs))
 }
 
 // Block returns a commit of any document of version 1. Those of private documents go only to members.
@@ -379,18 +365,4 @@ func (r *Replica) Block(ctx context.Context, c cid.Cid) (block.Block, error) {
 		return block.Block{}, &block.NotFoundError{Cid: c}
 	}
 	return b, nil
-}
-
-// relax puts documents away that were not used for the longest time, while all together take
-// too much memory. The one that was used last stays.
-func (r *Replica) relax() {
-	defer r.relaxing.Store(false)
-	docs := r.Docs()
-	slices.SortFunc(docs, func(a, b *Doc) int { return cmp.Compare(a.used.Load(), b.used.Load()) })
-	for _, d := range docs[:max(len(docs)-1, 0)] {
-		if r.size.Load() <= r.o.MemorySizeMax {
-			return
-		}
-		d.putAway()
-	}
 }

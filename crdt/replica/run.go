@@ -97,6 +97,9 @@ func (r *Replica) Run(ctx context.Context) error {
 		return errors.New("run documents: Run is already running")
 	}
 	defer r.runs.Store(false)
+	var tidying sync.WaitGroup
+	defer tidying.Wait()
+	tidying.Go(func() { r.tidying(bound) })
 	if r.o.Host != nil {
 		r.run(bound)
 	}
@@ -112,18 +115,24 @@ func (r *Replica) run(ctx context.Context) {
 	var docs, serves sync.WaitGroup
 	r.o.Host.SetStreamHandler(wire.HelloProtocol, r.handle)
 	r.o.Host.SetStreamHandler(wire.Protocol, r.handle)
+	r.o.Host.SetStreamHandler(wire.PrivateProtocol, r.handle)
 	r.mu.Lock()
 	r.start = func(f func(context.Context)) { docs.Go(func() { f(ctx) }) }
 	r.answer = func(f func(context.Context)) { serves.Go(func() { f(serving) }) }
-	for _, d := range r.docs {
+	for _, d := range r.topics {
 		r.begin(d)
 	}
 	r.mu.Unlock()
+	docs.Go(func() { r.meeting(ctx) })
+	docs.Go(func() { r.indexing(ctx) })
+	docs.Go(func() { r.following(ctx) })
+	docs.Go(func() { r.runKeeping(ctx) })
 	<-ctx.Done()
 	r.mu.Lock()
 	r.start = nil
 	r.mu.Unlock()
 	docs.Wait()
+	r.o.Host.RemoveStreamHandler(wire.PrivateProtocol)
 	r.o.Host.RemoveStreamHandler(wire.Protocol)
 	r.o.Host.RemoveStreamHandler(wire.HelloProtocol)
 	r.mu.Lock()
@@ -131,11 +140,32 @@ func (r *Replica) run(ctx context.Context) {
 	r.mu.Unlock()
 	end()
 	serves.Wait()
+	r.partners.reset()
+}
+
+// background runs f in a goroutine that ends with Run. It reports false, and does nothing, unless Run runs with a host.
+func (r *Replica) background(f func(context.Context)) bool {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if r.start != nil {
+		r.start(f)
+	}
+	return r.start != nil
+}
+
+// lingering is background for work that goes on while the last edits are flushed.
+func (r *Replica) lingering(f func(context.Context)) bool {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if r.answer != nil {
+		r.answer(f)
+	}
+	return r.answer != nil
 }
 
 // begin has a document kept the same as everybody else's, if Run runs. mu is held.
 func (r *Replica) begin(d *Doc) {
-	if r.start != nil && !d.private {
+	if r.start != nil {
 		d.running.Add(1)
 		r.start(func(ctx context.Context) { defer d.running.Done(); d.run(ctx) })
 	}
@@ -208,6 +238,10 @@ func (d *Doc) greeting(ctx context.Context, topic Topic) {
 
 // call has a peer pulled from.
 func (d *Doc) call(c call) {
+	if d.private {
+		d.replica.queue(c.from, d, errand{heads: c.heads})
+		return
+	}
 	select {
 	case d.calls <- c:
 	default:

@@ -24,19 +24,21 @@ const (
 
 // handle answers a request, while Run runs.
 func (r *Replica) handle(s network.Stream) {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	if r.answer == nil {
+	if !r.lingering(func(ctx context.Context) { r.serve(ctx, s) }) {
 		_ = s.Reset() // the peer may have before
-		return
 	}
-	r.answer(func(ctx context.Context) { r.serve(ctx, s) })
 }
 
 func (r *Replica) serve(ctx context.Context, s network.Stream) {
 	st := newStream(ctx, s)
 	defer st.stop()
 	defer s.Close()
+	respond := r.respond
+	if s.Protocol() == wire.PrivateProtocol {
+		if respond = r.respondPrivate; r.serveFeed(ctx, st) {
+			return
+		}
+	}
 	select {
 	case r.serves <- struct{}{}:
 		defer func() { <-r.serves }()
@@ -49,7 +51,7 @@ func (r *Replica) serve(ctx context.Context, s network.Stream) {
 		r.reply(st, wire.Busy)
 		return
 	}
-	if d := r.respond(ctx, st, from); d != nil {
+	if d := respond(ctx, st, from); d != nil {
 		d.acquaint(ctx, from) // it may wait for the disk, while the peer sends its next request
 	}
 }
@@ -164,6 +166,10 @@ func (d *Doc) send(ctx context.Context, st *stream, to peer.ID, req wire.Request
 	x, err := d.plan(ctx, req.Have)
 	if err != nil {
 		return err
+	}
+	if st.admitted != nil && !st.admitted() { // the plan may hold what follows its removal
+		d.replica.reply(st, wire.Busy)
+		return nil
 	}
 	if x.news && x.base == nil { // else what is not here is before the horizon
 		d.call(call{from: to})

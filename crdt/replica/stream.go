@@ -9,6 +9,7 @@ import (
 
 	"github.com/libp2p/go-libp2p/core/network"
 	"github.com/libp2p/go-libp2p/core/peer"
+	"github.com/libp2p/go-libp2p/core/protocol"
 
 	"github.com/p2pnode/p2pnode/crdt/wire"
 	"github.com/p2pnode/p2pnode/internal/redial"
@@ -37,6 +38,7 @@ type stream struct {
 	end       time.Time
 	bytesRead uint64
 	stop      func() bool
+	admitted  func() bool // reports whether the client of a private document still is a member; else nil
 }
 
 // newStream wraps s, and aborts it when ctx ends. The caller must release it.
@@ -85,23 +87,30 @@ func (st *stream) Write(b []byte) (int, error) {
 // request sends a request about the document. It returns the status of the reply and the stream
 // with the rest of it, which the caller must release.
 func (d *Doc) request(ctx context.Context, to peer.ID, req wire.Request) (*stream, wire.Status, error) {
-	protocol := wire.Protocol
-	if req.Kind == wire.Hello {
-		protocol = wire.HelloProtocol
+	r := d.replica
+	req.Topic, req.Proof = wire.Topic(d.id), wire.Proof(d.id, r.o.Host.ID(), to)
+	switch {
+	case d.private:
+		return d.requestPrivate(ctx, to, req)
+	case req.Kind == wire.Hello:
+		return r.exchange(ctx, to, wire.HelloProtocol, req.Append(nil))
 	}
-	h := d.replica.o.Host
+	return r.exchange(ctx, to, wire.Protocol, req.Append(nil))
+}
+
+// exchange sends the bytes of a request, and returns what request does.
+func (r *Replica) exchange(ctx context.Context, to peer.ID, id protocol.ID, request []byte) (*stream, wire.Status, error) {
+	h := r.o.Host
 	if err := redial.Direct(ctx, h, to); err != nil {
 		return nil, 0, err
 	}
-	s, err := h.NewStream(ctx, to, protocol)
+	s, err := h.NewStream(ctx, to, id)
 	if err != nil {
 		return nil, 0, err
 	}
 	st := newStream(ctx, s)
 	st.reader, st.probe = redial.Reader(h, s), func() { redial.Probe(ctx, h, to) }
-	req.Topic = wire.Topic(d.id)
-	req.Proof = wire.Proof(d.id, s.Conn().LocalPeer(), to)
-	if _, err = st.Write(req.Append(nil)); err == nil {
+	if _, err = st.Write(request); err == nil {
 		err = s.CloseWrite()
 	}
 	// A busy peer answers without reading the request, which on QUIC fails the write.
@@ -113,8 +122,13 @@ func (d *Doc) request(ctx context.Context, to peer.ID, req wire.Request) (*strea
 	status, err := wire.StatusOf(answer[0])
 	if err != nil {
 		st.release()
-		d.replica.o.Judge.Report(to, FaultMalformed)
+		r.o.Judge.Report(to, FaultMalformed)
 		return nil, 0, err
 	}
 	return st, status, nil
+}
+
+// rest reads the remainder of a request or an answer. Beyond most bytes it stops, so that decoding fails.
+func (st *stream) rest(most int) ([]byte, error) {
+	return io.ReadAll(io.LimitReader(st, int64(most)+1))
 }

@@ -1,5 +1,5 @@
 // Package wire (inner: its API is not promised) is the wire format of document sync: gossiped
-// announcements, and requests and answers on streams of Protocol.
+// announcements, and requests and answers on streams of Protocol. Private documents use PrivateProtocol instead.
 //
 // An announcement lists its sender's heads and may include commits. Numbers are unsigned
 // varints, minimal except in bundles:
@@ -215,6 +215,11 @@ type Request struct {
 	Have    []commit.ID       // of a Pull
 	Secret  [32]byte          // of a Redeem
 	Ranges  []reconcile.Range // of a Survey
+
+	// Only PrivateProtocol has the following.
+	Card       *commit.Card // of a Redeem
+	Signer     *Signer
+	Amendments []block.Block
 }
 
 // Append appends the request's bytes. It must be within the limits.
@@ -245,15 +250,7 @@ func DecodeRequest(data []byte) (r Request, err error) {
 	copy(r.Proof[:], p.take(len(r.Proof)))
 	switch r.Kind {
 	case Pull:
-		r.Commits = p.number()
-		for range p.upTo(LandmarksMax) {
-			var id commit.ID
-			copy(id[:], p.take(len(id)))
-			r.Have = append(r.Have, id)
-			if p.err != nil {
-				break
-			}
-		}
+		r.Commits, r.Have = p.number(), p.landmarks()
 	case Redeem:
 		copy(r.Secret[:], p.take(len(r.Secret)))
 	case Survey:
@@ -335,6 +332,15 @@ func (p *parser) upTo(most int) int {
 		return 0
 	}
 	return int(n)
+}
+
+func (p *parser) landmarks() (list []commit.ID) {
+	for n := p.upTo(LandmarksMax); n > 0 && p.err == nil; n-- {
+		var id commit.ID
+		copy(id[:], p.take(len(id)))
+		list = append(list, id)
+	}
+	return list
 }
 
 func (p *parser) end() error {

@@ -1,0 +1,256 @@
+package replica
+
+import (
+	"context"
+	"crypto/ed25519"
+	"crypto/subtle"
+	"errors"
+	"fmt"
+
+	"github.com/libp2p/go-libp2p/core/peer"
+
+	"github.com/p2pnode/p2pnode/block"
+	"github.com/p2pnode/p2pnode/crdt"
+	"github.com/p2pnode/p2pnode/crdt/commit"
+	"github.com/p2pnode/p2pnode/crdt/wire"
+)
+
+// unseenMax is how many amendments that are new here one request has verified. Each one costs an evaluation of the
+// roster, and a former manager can sign any number.
+const unseenMax = 512
+
+var (
+	errNoMember = errors.New("the peer is not a member of the document")
+	errRemoved  = fmt.Errorf("this device was removed from the document: %w", crdt.ErrRole)
+)
+
+type signerKey struct{}
+
+// withSigner returns a context whose requests about private documents are authorised by key, not by the host's.
+func withSigner(ctx context.Context, key ed25519.PrivateKey) context.Context {
+	return context.WithValue(ctx, signerKey{}, key)
+}
+
+// requestPrivate is request for a private document. Only a ticket's secret goes to a peer that is neither a member nor
+// introduced. A peer that does not know this device is shown the amendments.
+func (d *Doc) requestPrivate(ctx context.Context, to peer.ID, req wire.Request) (*stream, wire.Status, error) {
+	r, self := d.replica, d.replica.author
+	if key, ok := ctx.Value(signerKey{}).(ed25519.PrivateKey); ok {
+		req.Signer, self = wire.Sign(key, req.Proof), commit.AuthorOf(key)
+	}
+	if req.Kind == wire.Redeem {
+		return r.exchange(ctx, to, wire.PrivateProtocol, req.AppendPrivate(nil))
+	}
+	if err := d.mayAsk(ctx, to); err != nil {
+		return nil, 0, err
+	}
+	st, status, err := r.exchange(ctx, to, wire.PrivateProtocol, req.AppendPrivate(nil))
+	if err != nil || status != wire.Unknown {
+		return st, status, err
+	}
+	st.release()
+	if req.Amendments, err = ask(ctx, d, func(s *state) []block.Block { return s.core.Amendments() }); err != nil {
+		return nil, 0, err
+	}
+	if len(req.Amendments) == 0 {
+		return nil, 0, &StatusError{to, status}
+	}
+	if err := d.mayAsk(ctx, to); err != nil { // they may hold its removal by now
+		return nil, 0, err
+	}
+	st, status, err = r.exchange(ctx, to, wire.PrivateProtocol, req.AppendPrivate(nil))
+	if err != nil || status != wire.Refused {
+		return st, status, err
+	}
+	defer st.release()
+	return nil, 0, d.hearRemoval(ctx, st, to, self)
+}
+
+// mayAsk checks that commits may be named to a peer.
+func (d *Doc) mayAsk(ctx context.Context, p peer.ID) error {
+	if _, err := d.readCircle(ctx); err != nil || d.isMember(p) || d.proven.has(p) {
+		return err
+	}
+	return errNoMember
+}
+
+// hearRemoval verifies and records the amendments by which a member refuses this device. It returns the request's error.
+func (d *Doc) hearRemoval(ctx context.Context, st *stream, from peer.ID, self commit.Author) error {
+	data, err := st.rest(wire.AmendmentsSizeMax)
+	if err != nil {
+		return err
+	}
+	proof, err := wire.DecodeAmendments(data)
+	if err != nil {
+		return err
+	}
+	var notice removalNotice
+	err = d.use(ctx, func(s *state) error {
+		unseen := unseenOf(s, proof)
+		if role, err := s.core.RoleWith(self, unseen); err != nil || role != commit.None || len(unseen) == 0 {
+			return &StatusError{from, wire.Unknown}
+		}
+		last, id, err := commit.Decode(unseen[len(unseen)-1])
+		if err == nil {
+			notice = removalNotice{id, last.Author}
+		}
+		return err
+	})
+	if err != nil {
+		return err
+	}
+	x := &d.replica.catalog
+	x.mu.Lock()
+	_, knew := x.removals[d]
+	if !knew && !d.forgotten() {
+		x.removals[d], x.unsaved[d] = notice, true
+	}
+	x.mu.Unlock()
+	if !knew {
+		d.replica.log.Warn("this device was removed from a document", "doc", d.id, "by", notice.by)
+		d.replica.saveIndex(ctx)
+	}
+	return errRemoved
+}
+
+// Removed reports whether a member has proven that this device was removed from a private document, and by which
+// device. The document then shows its last state before the removal, and later edits reach nobody. A new invitation ends
+// that.
+func (d *Doc) Removed() (by commit.Author, ok bool) {
+	if d.alive() != nil {
+		return by, false
+	}
+	x := &d.replica.catalog
+	x.mu.Lock()
+	defer x.mu.Unlock()
+	n, ok := x.removals[d]
+	return n.by, ok
+}
+
+// unseenOf returns the first unseenMax amendments that the document lacks.
+func unseenOf(s *state, amendments []block.Block) (list []block.Block) {
+	for _, b := range amendments {
+		if id, _ := commit.IDOf(b.Cid()); !s.core.Has(id) && len(list) < unseenMax {
+			list = append(list, b)
+		}
+	}
+	return list
+}
+
+// respondPrivate is respond for wire.PrivateProtocol. It returns the document if the peer is a member.
+func (r *Replica) respondPrivate(ctx context.Context, st *stream, from peer.ID) *Doc {
+	defer r.dismiss(from)
+	data, err := st.rest(wire.PrivateRequestSizeMax)
+	var d *Doc
+	switch {
+	case err != nil || len(data) == 0:
+		st.abort()
+		return nil
+	case wire.Kind(data[0]) == wire.Compare:
+		err = r.answerCompare(st, from, data)
+	case wire.Kind(data[0]) == wire.Locate:
+		err = r.answerLocate(st, from, data)
+	default:
+		var req wire.Request
+		if req, err = wire.DecodePrivateRequest(data); err == nil {
+			d = r.answerPrivate(ctx, st, from, req)
+		}
+	}
+	if errors.Is(err, wire.ErrMalformed) || errors.Is(err, wire.ErrLimit) {
+		r.o.Judge.Report(from, FaultMalformed)
+	}
+	if err != nil {
+		st.abort()
+	}
+	return d
+}
+
+// privateDoc returns the private document with a topic, or nil.
+func (r *Replica) privateDoc(topic [32]byte) *Doc {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return r.private[topic]
+}
+
+// answerPrivate answers a request about one document. Until the client is admitted, every failure looks as if the
+// document were not here.
+func (r *Replica) answerPrivate(ctx context.Context, st *stream, from peer.ID, req wire.Request) (member *Doc) {
+	d := r.privateDoc(req.Topic)
+	if d == nil || !d.provesID(from, req.Proof) {
+		r.reply(st, wire.Unknown)
+		return nil
+	}
+	ctx, cancel := context.WithDeadline(ctx, st.end)
+	defer cancel()
+	err := d.heed(ctx, from, func(ctx context.Context) error {
+		if req.Kind == wire.Redeem {
+			return d.redeemCard(ctx, st, from, req.Secret, req.Card)
+		}
+		if !d.admit(ctx, st, from, req) {
+			return nil
+		}
+		member = d
+		r.counts.served.Add(1)
+		switch req.Kind {
+		case wire.Survey:
+			return d.answerSurvey(ctx, st, req.Ranges)
+		case wire.Push:
+			return d.answerPush(ctx, st, from, req.Have)
+		}
+		return d.send(ctx, st, from, req)
+	})
+	switch {
+	case err != nil && member == nil && req.Kind != wire.Redeem:
+		r.reply(st, wire.Unknown)
+	case err != nil:
+		r.log.Info("serve document", "doc", d.id, "peer", from, "err", err)
+		st.abort()
+	}
+	return member
+}
+
+// provesID reports whether proof shows that a peer knows the document's ID.
+func (d *Doc) provesID(from peer.ID, proof [32]byte) bool {
+	want := wire.Proof(d.id, from, d.replica.o.Host.ID())
+	return subtle.ConstantTimeCompare(proof[:], want[:]) == 1
+}
+
+// admit reports whether the client of a request is a member, by the amendments here and those that it shows.
+// Otherwise it answers the request.
+func (d *Doc) admit(ctx context.Context, st *stream, from peer.ID, req wire.Request) bool {
+	client, err := authorOf(from)
+	if req.Signer != nil && req.Signer.Verify(req.Proof) {
+		client, err = req.Signer.Author, nil
+	}
+	circle := d.circle()
+	st.admitted = func() bool { now := d.circle(); return now == circle || now.Has(client) }
+	if err == nil && circle.Has(client) {
+		return true
+	}
+	// A plain request of a stranger does not load the document.
+	if err != nil || circle != nil && req.Signer == nil && len(req.Amendments) == 0 {
+		d.replica.reply(st, wire.Unknown)
+		return false
+	}
+	var role commit.Role
+	var removal []block.Block
+	err = d.use(ctx, func(s *state) (err error) {
+		circle = d.circle()
+		if role, err = s.core.RoleWith(client, unseenOf(s, req.Amendments)); role == commit.None && len(req.Amendments) > 0 {
+			removal = s.core.RemovalProof(client)
+		}
+		return err
+	})
+	switch {
+	case err == nil && role > commit.None:
+		d.proven.add(from)
+		return true
+	case err == nil && removal != nil:
+		if _, err := st.Write(wire.AppendAmendments([]byte{byte(wire.Refused)}, removal)); err != nil {
+			st.abort()
+		}
+	default:
+		d.replica.reply(st, wire.Unknown)
+	}
+	return false
+}

@@ -1,0 +1,237 @@
+package replica
+
+import (
+	"context"
+	"errors"
+	"time"
+
+	"github.com/libp2p/go-libp2p/core/network"
+	"github.com/libp2p/go-libp2p/core/peer"
+
+	"github.com/p2pnode/p2pnode/crdt/commit"
+	"github.com/p2pnode/p2pnode/crdt/internal/mesh"
+	"github.com/p2pnode/p2pnode/crdt/wire"
+)
+
+const (
+	// followRounds is for how many intervals a peer gets news after it has compared with this node. A member compares
+	// only with its neighbours, so a comparison is also a subscription.
+	followRounds = 4
+	// retryRounds is after how many comparisons one fruitless pull is tried again.
+	retryRounds = 8
+	// neighbourTag protects the connections to neighbours from the connection manager.
+	neighbourTag = "private-docs"
+)
+
+// comparison is the anti-entropy with one partner.
+type comparison struct {
+	neighbour bool
+	comparing bool
+	due       time.Time
+	failures  int // in a row
+	rounds    int
+	followed  time.Time // until when it gets news
+
+	// Some differences last: a member has not joined a document, has forgotten it, or was removed. They must not cost a
+	// pull, or a list of documents, in every round.
+	fruitless map[commit.ID]fruitless
+	settled   mesh.Difference // the digests of all documents when only such differences were left
+}
+
+// fruitless is a difference that a pull has not changed.
+type fruitless struct {
+	mesh.Difference
+	circle *mesh.Circle
+}
+
+// covers reports whether another pull would be fruitless too. A peer without the document cares only for its members.
+func (f fruitless) covers(now mesh.Difference, circle *mesh.Circle) bool {
+	return f.Difference == now || f.Theirs == (wire.Digest{}) && now.Theirs == f.Theirs && f.circle == circle
+}
+
+func (c *comparison) follows(now time.Time) bool { return now.Before(c.followed) }
+
+// restart has the next comparison run at once, and take nothing for granted.
+func (c *comparison) restart() { c.due, c.fruitless, c.settled = time.Time{}, nil, mesh.Difference{} }
+
+// compareDue starts the comparisons that are due, and returns when the next one is.
+func (r *Replica) compareDue(neighbours map[commit.Author]bool) time.Time {
+	now, s := time.Now(), &r.partners
+	next := now.Add(r.o.Interval)
+	var due []*partner
+	changed := make(map[peer.ID]bool)
+	s.mu.Lock()
+	for a, p := range s.all {
+		if p.neighbour != neighbours[a] {
+			p.neighbour, changed[p.id] = neighbours[a], neighbours[a]
+		}
+		switch {
+		case !p.neighbour || p.comparing:
+		case !p.due.After(now):
+			p.comparing, p.due, due = true, now.Add(jitter(r.o.Interval)), append(due, p)
+		case p.due.Before(next):
+			next = p.due
+		}
+	}
+	s.mu.Unlock()
+	for id, is := range changed {
+		if is {
+			r.o.Host.ConnManager().Protect(id, neighbourTag)
+		} else {
+			r.o.Host.ConnManager().Unprotect(id, neighbourTag)
+		}
+	}
+	for _, p := range due {
+		r.background(func(ctx context.Context) { r.compared(p, r.compare(ctx, p)) })
+	}
+	return next
+}
+
+// compared ends a comparison. One that has failed is repeated sooner: the peer may be busy, or still starting.
+func (r *Replica) compared(p *partner, err error) {
+	s := &r.partners
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	defer signal(s.wake)
+	if p.comparing = false; err == nil {
+		p.failures = 0
+		return
+	}
+	if again := time.Now().Add(jitter(againDelay << min(p.failures, 8))); again.Before(p.due) {
+		p.due = again
+	}
+	p.failures++
+}
+
+// compare finds the documents that differ at a partner, and queues their pulls. A pull also makes the partner fetch
+// what it lacks.
+func (r *Replica) compare(ctx context.Context, p *partner) error {
+	ctx, cancel := context.WithTimeout(network.WithNoDial(ctx, "the member was connected"), pullTimeout)
+	defer cancel()
+	r.retryFruitless(p)
+	buckets := consult(r, func(t *mesh.Table) []wire.Digest { return t.Digests(p.author, 1) })
+	answer, clear, err := r.requestComparison(ctx, p.id, buckets)
+	all := mesh.Difference{Mine: buckets[0], Theirs: answer.All}
+	r.partners.mu.Lock()
+	skip := all == p.settled || len(p.errands) > 0 // the round after these errands finds the rest
+	r.partners.mu.Unlock()
+	if err != nil || all.Mine == all.Theirs || skip {
+		return err
+	}
+	if !clear {
+		buckets = consult(r, func(t *mesh.Table) []wire.Digest { return t.Digests(p.author, t.Buckets(p.author)) })
+		if answer, _, err = r.requestComparison(ctx, p.id, buckets); err != nil {
+			return err
+		}
+	}
+	r.resolve(p, all, consult(r, func(t *mesh.Table) map[commit.ID]mesh.Difference {
+		return t.Differences(p.author, len(buckets), answer)
+	}))
+	return nil
+}
+
+// resolve queues a pull for each difference that is not known to be fruitless.
+func (r *Replica) resolve(p *partner, all mesh.Difference, differences map[commit.ID]mesh.Difference) {
+	s := &r.partners
+	s.mu.Lock()
+	known := p.fruitless
+	p.fruitless = nil
+	s.mu.Unlock()
+	lasting := make(map[commit.ID]fruitless)
+	for id, difference := range differences {
+		d := r.privateDoc(wire.Topic(id))
+		if d == nil {
+			continue
+		}
+		if f, ok := known[id]; ok && f.covers(difference, d.circle()) {
+			lasting[id] = f
+		} else {
+			r.queue(p.id, d, errand{seen: difference})
+		}
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if len(lasting) == len(differences) {
+		p.settled = all
+	}
+	for id, f := range p.fruitless { // the errands may have begun
+		lasting[id] = f
+	}
+	p.fruitless = lasting
+}
+
+// noteFruitless records a pull that has brought nothing, unless it has failed by accident.
+func (r *Replica) noteFruitless(p *partner, d *Doc, seen mesh.Difference, err error) {
+	if answer, ok := errors.AsType[*StatusError](err); err != nil && !errors.Is(err, errRemoved) && (!ok || answer.Status != wire.Unknown) {
+		return
+	}
+	circle := d.circle()
+	r.partners.mu.Lock()
+	defer r.partners.mu.Unlock()
+	if p.fruitless == nil {
+		p.fruitless = make(map[commit.ID]fruitless)
+	}
+	p.fruitless[d.id] = fruitless{seen, circle}
+}
+
+// retryFruitless repeats one fruitless pull now and then. The partner may have imported the document from before this
+// device was a member, and no digest shows that.
+func (r *Replica) retryFruitless(p *partner) {
+	var id commit.ID
+	r.partners.mu.Lock()
+	if p.rounds++; p.rounds%retryRounds == 0 {
+		for id = range p.fruitless {
+			break
+		}
+	}
+	r.partners.mu.Unlock()
+	if d := r.privateDoc(wire.Topic(id)); d != nil {
+		r.queue(p.id, d, errand{})
+	}
+}
+
+// requestComparison sends digests. clear is false if the peer asks for more of them.
+func (r *Replica) requestComparison(ctx context.Context, to peer.ID, buckets []wire.Digest) (c wire.Comparison, clear bool, err error) {
+	st, status, err := r.exchange(ctx, to, wire.PrivateProtocol, wire.AppendCompare(nil, buckets))
+	if err != nil {
+		return c, false, err
+	}
+	defer st.release()
+	if status != wire.OK && status != wire.Unclear {
+		return c, false, &StatusError{to, status}
+	}
+	data, err := st.rest(wire.ComparisonSizeMax)
+	if err != nil {
+		return c, false, err
+	}
+	if c, err = wire.DecodeComparison(data); err != nil {
+		r.o.Judge.Report(to, FaultMalformed)
+	}
+	return c, status == wire.OK, err
+}
+
+// answerCompare answers a comparison from the index. A stranger gets the answer of a node without documents.
+func (r *Replica) answerCompare(st *stream, from peer.ID, request []byte) error {
+	buckets, err := wire.DecodeCompare(request)
+	if err != nil {
+		return err
+	}
+	a, _ := authorOf(from) // the zero key is no member
+	status, member := wire.OK, false
+	answer := consult(r, func(t *mesh.Table) wire.Comparison {
+		c, clear := t.Answer(a, buckets)
+		if member = t.Knows(a); !clear {
+			status = wire.Unclear
+		}
+		return c
+	})
+	if member {
+		r.partners.mu.Lock()
+		if p := r.partners.get(from); p != nil {
+			p.followed = time.Now().Add(followRounds * r.o.Interval)
+		}
+		r.partners.mu.Unlock()
+	}
+	_, err = st.Write(answer.Append([]byte{byte(status)}))
+	return err
+}

@@ -1,0 +1,249 @@
+package replica
+
+import (
+	"bufio"
+	"bytes"
+	"context"
+	"errors"
+	"io"
+	"slices"
+	"time"
+
+	"github.com/libp2p/go-libp2p/core/network"
+	"github.com/libp2p/go-libp2p/core/peer"
+
+	"github.com/p2pnode/p2pnode/block"
+	"github.com/p2pnode/p2pnode/crdt"
+	"github.com/p2pnode/p2pnode/crdt/commit"
+	"github.com/p2pnode/p2pnode/crdt/internal/mesh"
+	"github.com/p2pnode/p2pnode/crdt/internal/store"
+	"github.com/p2pnode/p2pnode/crdt/wire"
+	"github.com/p2pnode/p2pnode/internal/redial"
+)
+
+const (
+	// backlogMax is how many bytes of news wait for one peer. Beyond it news is dropped, and a comparison follows.
+	backlogMax = 256 << 10
+	// hearTimeout is how long a document that is busy may hold up the news of others. Then it is pulled later.
+	hearTimeout = 2 * time.Second
+	// flushPoll is how often the end of Run checks whether all news is sent.
+	flushPoll = 10 * time.Millisecond
+)
+
+// feed is the stream of news to one partner, and the one from it.
+type feed struct {
+	backlog []byte
+	busy    bool           // a goroutine writes the backlog
+	probing bool           // a probe is scheduled
+	out     network.Stream // nil before the first news; of that goroutine while busy
+	in      network.Stream // nil if there is none
+}
+
+// close ends the outgoing stream after what was written. The feed is not busy.
+func (f *feed) close() {
+	if f.out != nil {
+		_ = f.out.Close() // the connection may be gone
+	}
+}
+
+// spread sends news of commits that were just stored. from has supplied them, or is "". Each member forwards all that it
+// stores, in order, so the parents of a commit have usually arrived before it.
+func (d *Doc) spread(from peer.ID, commits []block.Block, heads []crdt.Head) {
+	r, circle := d.replica, d.circle()
+	audience := r.partners.audience(circle, from == "")
+	if from == "" && len(audience) == 0 && circle.Len() > 0 {
+		d.dialSoon()
+	}
+	if audience = slices.DeleteFunc(audience, func(p *partner) bool { return p.id == from }); len(audience) == 0 {
+		return
+	}
+	fresh := make(map[commit.ID]bool, len(commits))
+	for _, b := range commits {
+		id, _ := commit.IDOf(b.Cid())
+		fresh[id] = true
+	}
+	news := wire.News{Topic: wire.Topic(d.id)}
+	for _, h := range heads {
+		if fresh[h.ID] && len(news.Heads) < wire.HeadsMax {
+			news.Heads = append(news.Heads, h)
+		}
+	}
+	if len(commits) <= wire.HeadsMax && store.SizeOf(commits) <= wire.InlineMax {
+		news.Blocks = commits
+	}
+	frame := news.Frame()
+	for _, p := range audience {
+		r.post(p, frame, from == "" && len(audience) <= fewMembers)
+	}
+	r.counts.announced.Add(1)
+}
+
+// post queues a frame for a partner. With probe, a dead connection is found within seconds.
+func (r *Replica) post(p *partner, frame []byte, probe bool) {
+	s := &r.partners
+	s.mu.Lock()
+	if s.all[p.author] != p {
+		s.mu.Unlock()
+		return
+	}
+	if len(p.feed.backlog) < backlogMax {
+		p.feed.backlog = append(p.feed.backlog, frame...)
+	} else {
+		p.due = time.Time{}
+		signal(s.wake)
+	}
+	write, probe := !p.feed.busy, probe && !p.feed.probing
+	p.feed.busy, p.feed.probing, s.spoken = true, p.feed.probing || probe, time.Now()
+	s.mu.Unlock()
+	if write && !r.lingering(func(ctx context.Context) { r.feeding(ctx, p) }) {
+		s.mu.Lock()
+		p.feed.busy, p.feed.backlog = false, nil
+		s.mu.Unlock()
+	}
+	if probe {
+		r.background(func(ctx context.Context) {
+			due := redial.Sleep(ctx, redial.QuietTime)
+			s.mu.Lock()
+			p.feed.probing = false
+			s.mu.Unlock()
+			if due {
+				redial.Probe(ctx, r.o.Host, p.id)
+			}
+		})
+	}
+}
+
+// feeding writes a partner's backlog until it is empty. After a failure a comparison makes up for lost news.
+func (r *Replica) feeding(ctx context.Context, p *partner) {
+	s := &r.partners
+	for {
+		s.mu.Lock()
+		data := p.feed.backlog
+		p.feed.backlog, p.feed.busy = nil, len(data) > 0
+		s.mu.Unlock()
+		if len(data) == 0 {
+			return
+		}
+		reused := p.feed.out != nil
+		err := r.writeFeed(ctx, p, data)
+		if err == nil {
+			continue
+		}
+		if reused { // it may have ended long ago
+			_ = r.writeFeed(ctx, p, data)
+		}
+		s.mu.Lock()
+		if soon := time.Now().Add(againDelay); p.failures == 0 && soon.Before(p.due) {
+			p.due = soon
+			signal(s.wake)
+		}
+		s.mu.Unlock()
+	}
+}
+
+func (r *Replica) writeFeed(ctx context.Context, p *partner, data []byte) (err error) {
+	ctx, cancel := context.WithTimeout(network.WithNoDial(ctx, "the member was connected"), idleTimeout)
+	defer cancel()
+	out := p.feed.out
+	if out == nil {
+		if out, err = r.o.Host.NewStream(ctx, p.id, wire.PrivateProtocol); err != nil {
+			return err
+		}
+		data = append([]byte{byte(wire.Feed)}, data...)
+	}
+	reset := func() { _ = out.Reset() } // it fails only on a stream that has ended
+	defer context.AfterFunc(ctx, reset)()
+	if _, err = out.Write(data); err != nil {
+		reset()
+		p.feed.out = nil
+		return err
+	}
+	p.feed.out = out
+	return nil
+}
+
+// flushNews waits until the last news is sent and its receivers have had lingerTime to pull, within farewellTimeout.
+func (r *Replica) flushNews() {
+	s := &r.partners
+	for end := time.Now().Add(farewellTimeout); time.Now().Before(end); time.Sleep(flushPoll) {
+		s.mu.Lock()
+		busy := time.Since(s.spoken) < lingerTime
+		for _, p := range s.all {
+			busy = busy || p.feed.busy
+		}
+		s.mu.Unlock()
+		if !busy {
+			return
+		}
+	}
+}
+
+// serveFeed reports whether a stream is a feed, or has ended at once, and reads it to its end. It leaves a request unread.
+func (r *Replica) serveFeed(ctx context.Context, st *stream) bool {
+	var kind [1]byte
+	if _, err := io.ReadFull(st, kind[:]); err != nil {
+		st.abort()
+		return true
+	}
+	if wire.Kind(kind[0]) != wire.Feed {
+		st.reader = io.MultiReader(bytes.NewReader(kind[:]), st.reader)
+		return false
+	}
+	defer st.abort()
+	from := st.Conn().RemotePeer()
+	if !r.adoptFeed(from, st.Stream) || st.SetReadDeadline(time.Time{}) != nil {
+		return true
+	}
+	for in := bufio.NewReader(redial.Reader(r.o.Host, st.Stream)); ; {
+		news, err := wire.ReadNews(in)
+		if errors.Is(err, wire.ErrMalformed) || errors.Is(err, wire.ErrLimit) {
+			r.o.Judge.Report(from, FaultMalformed)
+		}
+		if err != nil {
+			return true
+		}
+		if d := r.privateDoc(news.Topic); d != nil && len(news.Heads) > 0 && (d.isMember(from) || d.proven.has(from)) {
+			r.counts.heard.Add(1)
+			d.hearNews(ctx, from, news)
+		}
+	}
+}
+
+// adoptFeed accepts a feed from a member of any document, in place of its previous one.
+func (r *Replica) adoptFeed(from peer.ID, in network.Stream) bool {
+	a, err := authorOf(from)
+	if err != nil || !consult(r, func(t *mesh.Table) bool { return t.Knows(a) }) {
+		return false
+	}
+	r.partners.mu.Lock()
+	f := &r.partners.get(from).feed
+	old := f.in
+	f.in = in
+	r.partners.mu.Unlock()
+	if old != nil {
+		_ = old.Reset() // it has usually ended
+	}
+	return true
+}
+
+// hearNews applies the commits that come with news, and pulls if that is not enough.
+func (d *Doc) hearNews(ctx context.Context, from peer.ID, news wire.News) {
+	ctx, cancel := context.WithTimeout(ctx, hearTimeout)
+	defer cancel()
+	heads := idsOf(news.Heads)
+	var has bool
+	err := d.heed(ctx, from, func(ctx context.Context) (err error) {
+		if has, err = d.Has(ctx, heads...); err != nil || has || len(news.Blocks) == 0 {
+			return err
+		}
+		if _, err = d.receive(ctx, from, news.Blocks, news.Heads); err == nil {
+			has, err = d.Has(ctx, heads...)
+		}
+		return err
+	})
+	if err != nil && ctx.Err() == nil {
+		d.replica.log.Debug("apply news", "doc", d.id, "peer", from, "err", err)
+	} else if !has {
+		d.call(call{from: from, heads: heads})
+	}
+}

@@ -1,0 +1,115 @@
+package replica
+
+import (
+	"cmp"
+	"context"
+	"maps"
+	"math/rand/v2"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/p2pnode/p2pnode/crdt/commit"
+	"github.com/p2pnode/p2pnode/internal/redial"
+)
+
+const (
+	// idleTime is how long a private document stays loaded without use, at least; at most twice that. Loading it again
+	// from its snapshot takes milliseconds.
+	idleTime = time.Minute
+	// A writer waits for a random time of up to supplyPause for each writer before it wraps missing keys. The first one's
+	// commit then reaches most others before their time has come.
+	supplyPause    = 250 * time.Millisecond
+	supplyPauseMax = 30 * time.Second
+)
+
+// resident is the set of documents that are in memory.
+type resident struct {
+	mu   sync.Mutex
+	docs map[*Doc]bool
+}
+
+func (s *resident) set(d *Doc, loaded bool) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.docs == nil {
+		s.docs = make(map[*Doc]bool)
+	}
+	if s.docs[d] = true; !loaded {
+		delete(s.docs, d)
+	}
+}
+
+func (s *resident) list() []*Doc {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return slices.Collect(maps.Keys(s.docs))
+}
+
+// relax puts documents away that were not used for the longest time, while all together take too much memory. The one
+// that was used last stays. It frees a sixteenth more than it must, so that not every load sorts all documents.
+func (r *Replica) relax() {
+	defer r.relaxing.Store(false)
+	docs := r.resident.list()
+	slices.SortFunc(docs, func(a, b *Doc) int { return cmp.Compare(a.used.Load(), b.used.Load()) })
+	goal := r.o.MemorySizeMax
+	if len(docs) > DocsMax {
+		goal -= goal / 16
+	}
+	for _, d := range docs[:max(len(docs)-1, 0)] {
+		if r.size.Load() <= goal {
+			return
+		}
+		d.putAway()
+	}
+}
+
+// tidying puts idle private documents away and saves the index, until ctx ends.
+func (r *Replica) tidying(ctx context.Context) {
+	for before := map[*Doc]uint64(nil); redial.Sleep(ctx, idleTime); {
+		now := make(map[*Doc]uint64)
+		for _, d := range r.resident.list() {
+			used := d.used.Load()
+			if last, ok := before[d]; ok && last == used && ctx.Err() == nil {
+				d.putAway()
+			}
+			if d.private {
+				now[d] = used
+			}
+		}
+		before = now
+		r.saveIndex(ctx)
+	}
+}
+
+// supplySoon schedules supplyKeys if a reader lacks a key that this node has. mu is held.
+func (d *Doc) supplySoon(s *state) {
+	if !s.core.Owes() {
+		d.owing.Store(false)
+		return
+	}
+	d.owing.Store(true)
+	if !d.supplying.CompareAndSwap(false, true) {
+		return
+	}
+	writers := 0
+	for _, m := range s.core.Devices() {
+		if m.Role >= commit.Write {
+			writers++
+		}
+	}
+	pause := rand.N(min(time.Duration(writers)*supplyPause, supplyPauseMax))
+	started := d.replica.background(func(ctx context.Context) {
+		due := redial.Sleep(ctx, pause)
+		d.supplying.Store(false)
+		if !due {
+			return
+		}
+		if err := d.supplyKeys(ctx); err != nil && ctx.Err() == nil && !d.forgotten() {
+			d.replica.log.Info("send keys of document", "doc", d.id, "err", err)
+		}
+	})
+	if !started {
+		d.supplying.Store(false)
+	}
+}

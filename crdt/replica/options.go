@@ -1,0 +1,71 @@
+package replica
+
+import (
+	"crypto/ed25519"
+	"errors"
+	"fmt"
+	"log/slog"
+	"slices"
+	"time"
+
+	ds "github.com/ipfs/go-datastore"
+	"github.com/libp2p/go-libp2p/core/host"
+)
+
+// Options configures a Replica. Store and Key are required.
+type Options struct {
+	// Store holds the documents. Its batches must be atomic, and durable on commit.
+	Store ds.Batching
+	// Key signs this replica's commits.
+	Key ed25519.PrivateKey
+	// Host connects to peers. Nil means offline.
+	Host host.Host
+	// Topics gossips announcements. Nil disables them.
+	Topics Broadcaster
+	// Locator finds the members of private documents. Nil means that only connected members sync.
+	Locator Locator
+	// Keep makes the replica a keeper of other members' private documents. Default: it keeps none.
+	Keep KeepOptions
+	// Judge receives reports of misbehaving peers. Default: none.
+	Judge Judge
+	// Window is how long edits are collected into one commit, which Undo reverts as a whole. It
+	// delays each Update by up to that long. Zero: each Update is a commit, and those that arrive
+	// while the disk is busy share a write.
+	Window time.Duration
+	// Interval is the approximate time between a document's syncs with a peer. Default 30 s.
+	Interval time.Duration
+	// MemorySizeMax is the approximate memory in bytes above which the least recently used
+	// documents are evicted from memory. Default 256 MiB.
+	MemorySizeMax int64
+	// BeforePrivate, if not nil, is called before a private document is stored, and may refuse that. Older builds cannot
+	// open one.
+	BeforePrivate func() error
+	// Logger receives events for operators. Default: discarded.
+	Logger *slog.Logger
+}
+
+// check returns the options with their defaults, or what is wrong with them.
+func (o Options) check() (Options, error) {
+	switch {
+	case o.Store == nil:
+		return o, errors.New("Options.Store is nil")
+	case len(o.Key) != ed25519.PrivateKeySize:
+		return o, fmt.Errorf("Options.Key has %d bytes, an Ed25519 private key has %d", len(o.Key), ed25519.PrivateKeySize)
+	case o.Interval < 0:
+		return o, fmt.Errorf("Options.Interval is negative: %v", o.Interval)
+	}
+	o.Key = slices.Clone(o.Key)
+	if o.MemorySizeMax == 0 {
+		o.MemorySizeMax = memoryDefault
+	}
+	if o.Interval == 0 {
+		o.Interval = intervalDefault
+	}
+	if o.Logger == nil {
+		o.Logger = slog.New(slog.DiscardHandler)
+	}
+	if o.Judge == nil {
+		o.Judge = lenient{}
+	}
+	return o, nil
+}

@@ -1,0 +1,264 @@
+package replica
+
+import (
+	"context"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/libp2p/go-libp2p/core/network"
+	"github.com/libp2p/go-libp2p/core/peer"
+
+	"github.com/p2pnode/p2pnode/crdt/commit"
+	"github.com/p2pnode/p2pnode/crdt/internal/mesh"
+	"github.com/p2pnode/p2pnode/crdt/wire"
+	"github.com/p2pnode/p2pnode/internal/redial"
+)
+
+const (
+	// audienceMax is the number of peers that get one piece of news from this node. A member has about nine neighbours;
+	// only an author and a hub, through which others connect, reach more.
+	audienceMax = 64
+	// workersMax is the number of background pulls from one peer. It leaves a slot for other peers.
+	workersMax = pullsMax - 1
+	// planPause lies between two choices of neighbours, each of which looks at all circles.
+	planPause = 100 * time.Millisecond
+)
+
+// partners are the connected members of private documents.
+type partners struct {
+	wake chan struct{} // a token when members or connections have changed
+
+	mu     sync.Mutex // guards the following, and the fields of each partner; no other lock is taken under it
+	all    map[commit.Author]*partner
+	spoken time.Time // when news was last queued
+}
+
+// partner is a connected member. An idle one has no goroutine but the reader of its feed.
+type partner struct {
+	id     peer.ID
+	author commit.Author
+
+	errands map[*Doc]errand
+	workers int
+	feed    feed
+	comparison
+}
+
+// errand is a pull that waits. It is dropped if the document has the heads, or the print, by its turn.
+type errand struct {
+	heads []commit.ID
+	seen  mesh.Difference // by a comparison, or zero
+	done  chan error      // gets the result; nil, or with room for it
+}
+
+func (s *partners) init() {
+	s.wake, s.all = make(chan struct{}, 1), make(map[commit.Author]*partner)
+}
+
+// reset forgets all partners, once their goroutines have ended.
+func (s *partners) reset() {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for _, p := range s.all {
+		p.feed.close()
+	}
+	clear(s.all)
+}
+
+// get returns the partner for a peer, which it adds if necessary, or nil for a key that no member can have. mu is held.
+func (s *partners) get(id peer.ID) *partner {
+	a, err := authorOf(id)
+	if err == nil && s.all[a] == nil {
+		s.all[a] = &partner{id: id, author: a}
+		signal(s.wake)
+	}
+	return s.all[a]
+}
+
+// audience returns the partners that get news of a document: this node's neighbours, and then those that have picked it
+// as theirs, or with everyone all members.
+func (s *partners) audience(c *mesh.Circle, everyone bool) (list []*partner) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for _, a := range c.Neighbours(func(a commit.Author) bool { return s.all[a] != nil }) {
+		list = append(list, s.all[a])
+	}
+	now, chosen := time.Now(), len(list)
+	for _, wanted := range []bool{true, false} {
+		for a, p := range s.all {
+			if len(list) < audienceMax && p.follows(now) == wanted && (wanted || everyone) && c.Has(a) && !slices.Contains(list[:chosen], p) {
+				list = append(list, p)
+			}
+		}
+	}
+	return list
+}
+
+// meeting keeps track of the connected members, compares documents with the neighbours among them, and dials missing
+// ones, until ctx ends. Then it flushes the last news.
+func (r *Replica) meeting(ctx context.Context) {
+	defer r.flushNews()
+	notice := &network.NotifyBundle{
+		ConnectedF:    func(_ network.Network, c network.Conn) { r.noteConnection(c.RemotePeer(), true) },
+		DisconnectedF: func(_ network.Network, c network.Conn) { r.noteConnection(c.RemotePeer(), false) },
+	}
+	r.o.Host.Network().Notify(notice)
+	defer r.o.Host.Network().StopNotify(notice)
+	timer := time.NewTimer(0)
+	defer timer.Stop()
+	for {
+		select {
+		case <-ctx.Done():
+			return
+		case <-r.partners.wake:
+		case <-timer.C:
+		}
+		began := time.Now()
+		online := r.muster()
+		next := r.compareDue(consult(r, func(t *mesh.Table) map[commit.Author]bool {
+			return t.Neighbours(func(a commit.Author) bool { return online[a] })
+		}))
+		timer.Reset(min(time.Until(next), r.dialDue(ctx, online)))
+		redial.Sleep(ctx, max(planPause, 10*time.Since(began)))
+	}
+}
+
+// noteConnection has a member compared with when it connects: news may have been lost on an earlier connection.
+func (r *Replica) noteConnection(id peer.ID, opened bool) {
+	a, err := authorOf(id)
+	if err != nil || !consult(r, func(t *mesh.Table) bool { return t.Knows(a) }) {
+		return
+	}
+	s := &r.partners
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if opened {
+		s.get(id).restart()
+	}
+	signal(s.wake)
+}
+
+// muster makes the partners those members that are connected, and returns them.
+func (r *Replica) muster() map[commit.Author]bool {
+	h, online := r.o.Host, make(map[commit.Author]bool)
+	var ids []peer.ID
+	for _, id := range h.Network().Peers() {
+		if a, err := authorOf(id); err == nil && consult(r, func(t *mesh.Table) bool { return t.Knows(a) }) && redial.Connected(h, id) {
+			online[a], ids = true, append(ids, id)
+		}
+	}
+	s := &r.partners
+	var gone []*partner
+	s.mu.Lock()
+	for _, id := range ids {
+		s.get(id)
+	}
+	for a, p := range s.all {
+		if !online[a] && p.workers == 0 && !p.comparing && !p.feed.busy {
+			delete(s.all, a)
+			gone = append(gone, p)
+		}
+	}
+	s.mu.Unlock()
+	for _, p := range gone {
+		p.feed.close()
+		h.ConnManager().Unprotect(p.id, neighbourTag)
+	}
+	return online
+}
+
+// queue has a document pulled from a peer in the background. A peer has one errand for each document at most.
+func (r *Replica) queue(from peer.ID, d *Doc, e errand) {
+	s := &r.partners
+	s.mu.Lock()
+	p := s.get(from)
+	if p == nil {
+		s.mu.Unlock()
+		return
+	}
+	if old, ok := p.errands[d]; ok {
+		if e.done == nil {
+			e.done = old.done
+		}
+		if !slices.Equal(old.heads, e.heads) {
+			e.heads, e.seen = nil, mesh.Difference{} // one pull serves both, and must not be dropped
+		}
+	}
+	if p.errands == nil {
+		p.errands = make(map[*Doc]errand)
+	}
+	p.errands[d] = e
+	more := p.workers < workersMax
+	if more {
+		p.workers++
+	}
+	s.mu.Unlock()
+	if more && !r.background(func(ctx context.Context) { r.working(ctx, p) }) {
+		s.mu.Lock()
+		defer s.mu.Unlock()
+		p.workers--
+		p.errands = nil
+	}
+}
+
+// next takes an errand, or else ends a worker.
+func (s *partners) next(p *partner, stop bool) (*Doc, errand) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if !stop {
+		for d, e := range p.errands {
+			delete(p.errands, d)
+			return d, e
+		}
+	}
+	p.errands = nil
+	p.workers--
+	return nil, errand{}
+}
+
+// working runs a partner's errands. Those that are left when the peer goes are found again by the next comparison.
+func (r *Replica) working(ctx context.Context, p *partner) {
+	for {
+		d, e := r.partners.next(p, ctx.Err() != nil || !redial.Connected(r.o.Host, p.id))
+		if d == nil {
+			return
+		}
+		before := d.print()
+		err := retry(ctx, r.o.Interval, isBusy, func() error { return d.runErrand(ctx, p.id, e) })
+		if e.done != nil {
+			e.done <- err
+		}
+		if err != nil && ctx.Err() == nil {
+			r.counts.failed.Add(1)
+			r.log.Debug("pull document", "doc", d.id, "peer", p.id, "err", err)
+		}
+		if e.seen != (mesh.Difference{}) && before == d.print() {
+			r.noteFruitless(p, d, e.seen, err)
+		}
+	}
+}
+
+// runErrand pulls, unless another peer has supplied the commits meanwhile. Errands of a document take turns for that.
+func (d *Doc) runErrand(ctx context.Context, from peer.ID, e errand) error {
+	end, err := d.pullers.begin(ctx, "")
+	if err != nil {
+		return err
+	}
+	defer end()
+	if e.seen.Theirs != (wire.Digest{}) && e.seen.Theirs == d.print() {
+		return nil
+	}
+	if lacks, err := d.lacks(ctx, e.heads); err != nil || len(e.heads) > 0 && !lacks {
+		return err
+	}
+	_, err = d.pull(network.WithNoDial(ctx, "the member was connected"), from)
+	return err
+}
+
+// syncSoon has the document synced with its neighbours.
+func (d *Doc) syncSoon() {
+	for _, p := range d.replica.partners.audience(d.circle(), false) {
+		d.call(call{from: p.id})
+	}
+}
