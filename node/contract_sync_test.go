@@ -1,4 +1,9 @@
 package node_test
 
 // syncMethods returns the rows of methods for the sync of private documents.
-func syncMethods() []method { return nil }
+func syncMethods() []method {
+	return []method{
+		{"replica.Doc.Removed", reports | onPrivate, nil},
+		{"replica.Doc.Sync", onPrivate, nil},
+	}
+}

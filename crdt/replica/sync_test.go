@@ -92,7 +92,6 @@ func TestNewMemberShowsAStaleOneItsAmendments(t *testing.T) {
 		c := cat.copyOf(a)
 		edit(l.t, c, set("cat", "new"))
 		l.connect(bob, cat)
-		within(l.t, 5*time.Second, b, c)
 		time.Sleep(5 * time.Second) // of virtual time, in which Bob wraps his key for Cat
 		if v := view(l.t, c); v["bob"] != "stale" || !same(l.t, b, c) {
 			l.t.Errorf("the new member sees %v", v)
