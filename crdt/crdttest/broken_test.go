@@ -38,7 +38,7 @@ var mistakes = []broken.Bug{{
 }, {
 	Name:  "void-kept",
 	Doc:   "what a removed writer has done stays where it was applied before",
-	Edits: []broken.Edit{{File: "crdt/apply.go", Anchor: "if len(a.void) > 0 || len(unproven) > 0 {", With: "if len(unproven) > 0 {"}},
+	Edits: []broken.Edit{{File: "crdt/apply.go", Anchor: "if a.stale() || len(unproven) > 0 {", With: "if len(unproven) > 0 {"}},
 }, {
 	Name:  "void-late",
 	Doc:   "what a removed writer has done has an effect if it comes after the removal",
@@ -66,7 +66,7 @@ var mistakes = []broken.Bug{{
 }, {
 	Name:  "signature-unchecked",
 	Doc:   "a parent by somebody else needs no signature",
-	Edits: []broken.Edit{{File: "crdt/apply.go", Anchor: "c.Author != by && !commit.Verify(by, d.id, p.ID, p.Signature)", With: "c.Author != by && p.Signature != nil && !commit.Verify(by, d.id, p.ID, p.Signature)"}},
+	Edits: []broken.Edit{{File: "crdt/vouch.go", Anchor: "must != (p.Signature != nil) || must && !known", With: "must && p.Signature != nil && !known"}},
 }, {
 	Name:  "log-by-arrival",
 	Doc:   "what the log of a text notes depends on what else was here",

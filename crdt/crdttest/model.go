@@ -204,8 +204,10 @@ type object struct {
 }
 
 // View is what crdt.Doc.View should be.
-func (m *model) view() map[string]any {
-	void := m.void(m.all())
+func (m *model) view() map[string]any { return m.viewWithout(m.void(m.all())) }
+
+// viewWithout returns the document in which these commits are void.
+func (m *model) viewWithout(void map[*node]bool) map[string]any {
 	var ops []op
 	for _, n := range m.commits {
 		if !void[n] {
