@@ -6,6 +6,7 @@ import (
 	"crypto/hkdf"
 	"crypto/sha256"
 	"encoding/base32"
+	"encoding/hex"
 	"fmt"
 	"slices"
 	"strings"
@@ -38,7 +39,7 @@ func NewCard(key ed25519.PrivateKey, person Person) Card {
 	if person == (Person{}) {
 		c.Person = Person(c.Device)
 	}
-	c.Signature = Signature(ed25519.Sign(key, c.message()))
+	c.Signature = *sign(key, c.message())
 	return c
 }
 
@@ -65,15 +66,30 @@ func (c Card) Verify() error {
 	if c.Device == (Author{}) || c.Person == (Person{}) {
 		return fmt.Errorf("contact card of %s: its device or person is zero: %w", c.Device, ErrMalformed)
 	}
-	if !ed25519.Verify(c.Device[:], c.message(), c.Signature[:]) {
+	if !verify(c.Device, c.message(), &c.Signature) {
 		return fmt.Errorf("contact card of %s: bad signature: %w", c.Device, ErrMalformed)
 	}
-	anyKey, _ := ecdh.X25519().NewPrivateKey(c.Device[:]) // any 32 bytes are a key
-	public, _ := ecdh.X25519().NewPublicKey(c.WrapKey[:]) // the same
-	if _, err := anyKey.ECDH(public); err != nil {
+	if hasLowOrder(c.WrapKey) {
 		return fmt.Errorf("contact card of %s: its X25519 key has low order: %w", c.Device, ErrMalformed)
 	}
 	return nil
+}
+
+// hasLowOrder reports whether X25519 with this point yields zero, which HPKE refuses. One such card would stop every
+// rotation. The points are 0, 1, the two of order 8, p-1, p and p+1; X25519 ignores the top bit.
+func hasLowOrder(point [32]byte) bool {
+	point[31] &= 0x7f
+	switch hex.EncodeToString(point[:]) {
+	case "0000000000000000000000000000000000000000000000000000000000000000",
+		"0100000000000000000000000000000000000000000000000000000000000000",
+		"e0eb7a7c3b41b8ae1656e3faf19fc46ada098deb9c32b1fd866205165f49b800",
+		"5f9c95bca3508c24b1d0b1559c83ef5b04445cc4581c8e86d8224eddd09f1157",
+		"ecffffffffffffffffffffffffffffffffffffffffffffffffffffffffffff7f",
+		"edffffffffffffffffffffffffffffffffffffffffffffffffffffffffffff7f",
+		"eeffffffffffffffffffffffffffffffffffffffffffffffffffffffffffff7f":
+		return true
+	}
+	return false
 }
 
 func (c Card) append(b []byte) []byte {

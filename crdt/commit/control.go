@@ -272,7 +272,7 @@ func ordered[T any](r *pack.Reader, list []T, compare func(T, T) int) {
 func SignAmendment(key ed25519.PrivateKey, doc ID, c *Commit, a Amendment) {
 	control := (&Control{Amendment: &a}).Encode()
 	c.Envelope.Control = control
-	copy(control[len(control)-len(a.Signature):], ed25519.Sign(key, amendmentMessage(doc, c)))
+	copy(control[len(control)-len(a.Signature):], sign(key, amendmentMessage(doc, c))[:])
 }
 
 // VerifyAmendment checks the signatures of an amendment that ParseControl has read from c, and of its cards.
@@ -280,7 +280,7 @@ func VerifyAmendment(doc ID, c *Commit, a *Amendment) error {
 	if c.Gen == 1 {
 		doc = ID{}
 	}
-	if !ed25519.Verify(c.Author[:], amendmentMessage(doc, c), a.Signature[:]) {
+	if !verify(c.Author, amendmentMessage(doc, c), &a.Signature) {
 		return fmt.Errorf("amendment by %s: bad signature: %w", c.Author, ErrMalformed)
 	}
 	for _, g := range a.Grants {

@@ -10,12 +10,12 @@ const (
 
 // Sign signs a commit as a head of the document doc.
 func Sign(key ed25519.PrivateKey, doc, head ID) *Signature {
-	return (*Signature)(ed25519.Sign(key, message(headPurpose, doc, head)))
+	return sign(key, message(headPurpose, doc, head))
 }
 
 // Verify reports whether s is author's signature of a head of doc.
 func Verify(author Author, doc, head ID, s *Signature) bool {
-	return s != nil && ed25519.Verify(author[:], message(headPurpose, doc, head), s[:])
+	return verify(author, message(headPurpose, doc, head), s)
 }
 
 // Digest is a SHA2-256 digest.
@@ -23,12 +23,20 @@ type Digest [32]byte
 
 // SignBase signs the digest of a document's state at a commit.
 func SignBase(key ed25519.PrivateKey, doc, at ID, d Digest) *Signature {
-	return (*Signature)(ed25519.Sign(key, append(message(basePurpose, doc, at), d[:]...)))
+	return sign(key, append(message(basePurpose, doc, at), d[:]...))
 }
 
 // VerifyBase reports whether s is author's signature from SignBase.
 func VerifyBase(author Author, doc, at ID, d Digest, s *Signature) bool {
-	return s != nil && ed25519.Verify(author[:], append(message(basePurpose, doc, at), d[:]...), s[:])
+	return verify(author, append(message(basePurpose, doc, at), d[:]...), s)
+}
+
+func sign(key ed25519.PrivateKey, message []byte) *Signature {
+	return (*Signature)(ed25519.Sign(key, message))
+}
+
+func verify(author Author, message []byte, s *Signature) bool {
+	return s != nil && ed25519.Verify(author[:], message, s[:])
 }
 
 func message(purpose string, doc, id ID) []byte {
