@@ -79,20 +79,13 @@ var mistakes = []broken.Bug{{
 
 // Each mistake is found by schedules that pass without it.
 func TestBroken(t *testing.T) {
-	root, err := filepath.Abs("../..")
-	if err != nil {
-		t.Fatal(err)
-	}
 	for i, bug := range mistakes {
 		t.Run(bug.Name, func(t *testing.T) {
-			files, err := bug.Files(root)
-			if err != nil {
-				t.Fatal(err)
-			}
+			files := filesOf(t, bug)
 			if i >= 2 && !*all {
 				return // that the mistake can be made is what is checked
 			}
-			out, err := run(t, root, files)
+			out, err := run(t, files, "TestSchedules", "-converge.schedules", "20000")
 			if err == nil || !strings.Contains(out, ": seed ") && !strings.Contains(out, "panic: runtime error") {
 				t.Errorf("%s: not found: %v\n%s", bug.Doc, err, out)
 			}
@@ -105,27 +98,41 @@ func TestBroken(t *testing.T) {
 	}
 }
 
-// run plays schedules with some files replaced.
-func run(t *testing.T, root string, files map[string][]byte) (string, error) {
+// filesOf returns the files that a mistake changes.
+func filesOf(t *testing.T, bug broken.Bug) map[string][]byte {
 	t.Helper()
+	files, err := bug.Files("../..")
+	if err != nil {
+		t.Fatal(err)
+	}
+	return files
+}
+
+// run runs a test of this package with some files replaced.
+func run(t *testing.T, files map[string][]byte, test string, flags ...string) (string, error) {
+	root, err := filepath.Abs("../..")
+	if err != nil {
+		return "", err
+	}
 	dir := t.TempDir()
 	replace := make(map[string]string)
 	for name, text := range files {
 		path := filepath.Join(dir, strings.ReplaceAll(name, "/", "-"))
 		if err := os.WriteFile(path, text, 0o600); err != nil {
-			t.Fatal(err)
+			return "", err
 		}
 		replace[filepath.Join(root, filepath.FromSlash(name))] = path
 	}
 	overlay, err := json.Marshal(map[string]any{"Replace": replace})
 	if err != nil {
-		t.Fatal(err)
+		return "", err
 	}
 	path := filepath.Join(dir, "overlay.json")
 	if err := os.WriteFile(path, overlay, 0o600); err != nil {
-		t.Fatal(err)
+		return "", err
 	}
-	cmd := exec.CommandContext(t.Context(), "go", "test", "-count=1", "-timeout", "10m", "-overlay", path, "-run", "^TestSchedules$", "./crdt/crdttest", "-converge.schedules", "20000")
+	args := []string{"test", "-count=1", "-vet=off", "-timeout", "3h", "-overlay", path, "-run", "^" + test + "$", "./crdt/crdttest"}
+	cmd := exec.CommandContext(t.Context(), "go", append(args, flags...)...)
 	cmd.Dir = root
 	out, err := cmd.CombinedOutput()
 	return string(out), err

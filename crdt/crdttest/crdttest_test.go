@@ -15,7 +15,7 @@ import (
 var (
 	first     = flag.Uint64("converge.first", 0, "the first seed")
 	schedules = flag.Uint64("converge.schedules", 1000, "how many seeds")
-	private   = flag.Uint64("converge.private", 200, "how many seeds for private documents")
+	private   = flag.Uint64("converge.private", 100, "how many seeds for private documents")
 )
 
 // play runs a number of schedules on all processors, until one fails.
@@ -39,8 +39,8 @@ func play(t *testing.T, count uint64, o crdttest.Options) {
 
 func TestSchedules(t *testing.T) { play(t, *schedules, crdttest.Options{}) }
 
-// A seed also decides the keys, whose source is global. So these schedules run on one processor; start a process for each
-// range of seeds to use more.
+// A seed also decides the keys, whose source is global. So these schedules run on one processor; TestPrivateLong starts a
+// process for each.
 func TestPrivateSchedules(t *testing.T) { crdttest.PlayPrivate(t, *first, *private) }
 
 // Each kind of object alone, so that concurrent edits meet.

@@ -52,7 +52,7 @@ func (m *team) content(d *device) map[string]any {
 				n.before[earlier], n.void[earlier] = true, !then.counts(edits[i])
 			}
 		}
-		if ops, err := commit.ParseOps(r.ops); err == nil {
+		if ops, err := commit.ParseEdit(r.Commit, r.ops); err == nil {
 			for o := range ops.All() {
 				n.ops = append(n.ops, op{Op: o, node: n, index: len(n.ops), path: pathOf(ops.Objects, o.Object)})
 			}
@@ -227,18 +227,20 @@ func (m *team) write(d *device, word string) *record {
 	})
 }
 
-// checkConvergence compares the replicas after they have received all commits.
+// checkConvergence compares the replicas after they have received all commits. After heal, all readers show the same
+// edits.
 func (m *team) checkConvergence() {
 	snapshots := make(map[version][]byte) // by the commits that are not locked
-	var readers []*device
+	dumps := make(map[version][]byte)     // by the edits that are shown
 	for _, d := range m.honest() {
 		m.checkRoles(d)
 		m.must(d.watch())
-		if m.rules(m.all).reads(d.author()) {
-			readers = append(readers, d)
-		}
-		if !slices.Contains(readers, d) || !bytes.Equal(d.doc.Dump(), readers[0].doc.Dump()) || len(readers) == 1 {
+		shown := m.shown(d, m.all)
+		if other, ok := dumps[shown]; !ok {
 			m.checkState(d)
+			dumps[shown] = d.doc.Dump()
+		} else if !bytes.Equal(d.doc.Dump(), other) {
+			m.fail("%s differs from a device that shows the same edits", d.name)
 		}
 		snapshot, err := d.doc.Snapshot()
 		m.must(err)
@@ -248,11 +250,6 @@ func (m *team) checkConvergence() {
 				m.fail("the snapshot of %s differs", d.name)
 			}
 			snapshots[opened] = snapshot
-		}
-	}
-	for _, d := range readers {
-		if !bytes.Equal(d.doc.Dump(), readers[0].doc.Dump()) {
-			m.fail("%s and %s differ", d.name, readers[0].name)
 		}
 	}
 	switch d := pick(m.rng, m.honest()); m.rng.IntN(6) {

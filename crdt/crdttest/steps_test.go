@@ -29,7 +29,7 @@ func pick[T any](rng *rand.Rand, list []T) T { return list[rng.IntN(len(list))] 
 func (m *team) play() {
 	defer func() {
 		if p := recover(); p != nil {
-			m.t.Logf("seed %d, step %d: panic\n%s", m.seed, m.now, m.story())
+			m.t.Logf("seed %d, step %d: panic%s", m.seed, m.now, m.story())
 			panic(p)
 		}
 	}()

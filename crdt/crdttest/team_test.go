@@ -4,6 +4,7 @@ import (
 	"crypto/ecdh"
 	"crypto/ed25519"
 	"errors"
+	"fmt"
 	"math/rand/v2"
 	"slices"
 	"testing"
@@ -80,8 +81,7 @@ func newTeam(t *testing.T, seed uint64, all []identity) *team {
 
 func (m *team) fail(format string, args ...any) {
 	m.t.Helper()
-	m.t.Log(m.story())
-	m.t.Fatalf("seed %d, step %d: "+format, append([]any{m.seed, m.now}, args...)...)
+	m.t.Fatalf("seed %d, step %d: %s%s", m.seed, m.now, fmt.Sprintf(format, args...), m.story())
 }
 
 func (m *team) must(err error) {

@@ -1,0 +1,105 @@
+package crdttest_test
+
+import (
+	"flag"
+	"fmt"
+	"runtime"
+	"strings"
+	"sync"
+	"testing"
+
+	"github.com/p2pnode/p2pnode/testground/broken"
+)
+
+var long = flag.Uint64("converge.long", 0, "how many seeds for private documents, on all processors and with cached signatures")
+
+const (
+	view  = "crdt/internal/authority/view.go"
+	check = "crdt/internal/authority/check.go"
+	keys  = "crdt/private_keys.go"
+)
+
+func mistake(name, doc, file, anchor, with string) broken.Bug {
+	return broken.Bug{Name: name, Doc: doc, Test: "TestPrivateSchedules", Edits: []broken.Edit{{File: file, Anchor: anchor, With: with}}}
+}
+
+// privateMistakes are mistakes in authority and rotation.
+func privateMistakes() []broken.Bug {
+	const fresh = "h.amendmentsIn([]int{k.commit}).Covers(effective)"
+	claim := mistake("claim-unchecked", "a removed member can declare a newer epoch again", keys, "k.control.Claim == key.Claim(d.id, k.author)", "key != seal.Key{}")
+	claim.Test = "TestEpochDeclaredAgainDoesNotLeak" // random schedules are unlikely to take its six steps
+	return []broken.Bug{
+		mistake("equals-revoke", "a member can remove an equal", view, "max(g.Role+1, commit.Manage)", "max(g.Role, commit.Manage)"),
+		mistake("seen-grants-only", "a revocation spares concurrent grants", view, "!entries[g.in].past.Has(r)", "r != g.in && entries[r].past.Has(g.in)"),
+		mistake("void-grants-count", "a removed manager's unseen invitations stay", view, "g.Role == role && v.valid(g, i)", "g.Role == role"),
+		mistake("cut-ignored", "a removal ends the invitations that it keeps", view, "return !entries[r].cut.Has(i)", "return r >= 0"),
+		mistake("writers-invite", "a writer can invite another person", view, "if own.Card.Person == g.Card.Person {", "if own.Role == commit.Write {"),
+		mistake("links-unchecked", "an amendment can hide its ancestors", check, "!slices.Equal(a.After, v.roster.Latest(v.set))", "false"),
+		mistake("cards-unchecked", "a manager can replace the X25519 key in a card", "crdt/commit/control.go", "g.Card.Verify(); err != nil", "g.Card.Verify(); err != nil && c.Gen == 1"),
+		mistake("holders", "an epoch is used while all its known holders are members", keys, fresh,
+			"!slices.ContainsFunc(p.keyCommits, func(o keyCommit) bool { return slices.ContainsFunc(o.control.Wraps, func(w commit.Wrap) bool { return w.Epoch == k.control.Epoch && d.Role(w.To) == commit.None }) })"),
+		mistake("no-rotation", "an epoch outlasts a removal", keys, fresh, "true"),
+		mistake("trust-old-wraps", "the wraps of a removed writer count as delivered", keys, "if d.Role(k.author) >= commit.Write {", "if true {"),
+		mistake("keepers-read", "keepers get keys", keys, "if !m.Keeper {", "if true {"),
+		mistake("locked-grant", "a member writes before the grant that allows it", keys, "d.Locked() == 0 || h.role(d.author, h.tips()) >= commit.Write", "h != nil"),
+		mistake("wrap-unchecked", "a wrap may hold another key than it names", "crdt/internal/seal/seal.go", "k.Epoch() == w.Epoch", "true"),
+		claim,
+	}
+}
+
+// cachedSignatures makes the schedules about twice as fast, with the same commits and verdicts: a signature that the
+// process has made is not verified again by each replica.
+var cachedSignatures = []broken.Edit{{
+	File:   "crdt/commit/sign.go",
+	Anchor: "return (*Signature)(ed25519.Sign(key, message))\n}",
+	With: `s := (*Signature)(ed25519.Sign(key, message))
+	if len(signed) > 1<<16 {
+		clear(signed)
+	}
+	signed[string(key[32:])+string(s[:])+string(message)] = true
+	return s
+}
+
+var signed = make(map[string]bool)`,
+}, {
+	File:   "crdt/commit/sign.go",
+	Anchor: "ed25519.Verify(author[:], message, s[:])",
+	With:   "(signed[string(author[:])+string(s[:])+string(message)] || ed25519.Verify(author[:], message, s[:]))",
+}}
+
+// Each mistake is found by schedules that pass without it.
+func TestPrivateBroken(t *testing.T) {
+	for i, bug := range privateMistakes() {
+		t.Run(bug.Name, func(t *testing.T) {
+			bug.Edits = append(bug.Edits, cachedSignatures...)
+			files := filesOf(t, bug)
+			if i >= 1 && !*all {
+				return // only its anchor is checked
+			}
+			out, err := run(t, files, bug.Test, "-converge.private", "20000")
+			_, found, ok := strings.Cut(out, ": seed ")
+			if err == nil || !ok {
+				t.Fatalf("%s: not found: %v\n%s", bug.Doc, err, out)
+			}
+			t.Log("seed " + found[:strings.IndexByte(found, '\n')])
+		})
+	}
+}
+
+func TestPrivateLong(t *testing.T) {
+	if *long == 0 {
+		t.Skip("set -converge.long")
+	}
+	files, processes := filesOf(t, broken.Bug{Name: "cached-signatures", Edits: cachedSignatures}), uint64(runtime.GOMAXPROCS(0))
+	var wg sync.WaitGroup
+	for i := range processes {
+		wg.Go(func() {
+			from, to := *long*i/processes, *long*(i+1)/processes
+			out, err := run(t, files, "TestPrivateSchedules", "-v", "-converge.first", fmt.Sprint(*first+from), "-converge.private", fmt.Sprint(to-from))
+			if t.Log(out); err != nil {
+				t.Error(err)
+			}
+		})
+	}
+	wg.Wait()
+}
