@@ -27,12 +27,19 @@ import (
 // history before it. Retire returns the one or two commits that it makes, and the new head.
 //
 // Edits must be sealed. The error is [ErrRole] unless the author is one of the [Doc.Founders].
+//
+// In a private document each writer must call Agree, since an edit does not count. Retire may make
+// a third commit for a new key, and fails with [ErrLocked] while commits wait for one.
 func (d *Doc) Retire(key ed25519.PrivateKey, wall uint64) ([]block.Block, Head, error) {
 	if d.open != nil {
 		return nil, Head{}, fmt.Errorf("set horizon of %s: %w", d.id, ErrOpen)
 	}
 	if d.Private() {
-		return nil, Head{}, fmt.Errorf("set horizon of %s: %w", d.id, ErrVersion)
+		blocks, head, err := d.retirePrivate(key, wall)
+		if err != nil {
+			err = fmt.Errorf("set horizon of %s: %w", d.id, err)
+		}
+		return blocks, head, err
 	}
 	if d.Role(d.author) < commit.Manage || !d.history.founder(d.author) {
 		return nil, Head{}, fmt.Errorf("set horizon of %s: author %s has not been a manager since the first commit: %w", d.id, d.author, ErrRole)
@@ -78,9 +85,12 @@ func (d *Doc) Retire(key ed25519.PrivateKey, wall uint64) ([]block.Block, Head, 
 }
 
 // Founders returns the authors who may call Retire, sorted: those who have been managers since
-// the first commit.
+// the first commit or, in a private document, all managers and owners.
 func (d *Doc) Founders() []commit.Author {
 	return slices.DeleteFunc(sortedAuthors(d.Members()), func(a commit.Author) bool {
+		if d.Private() {
+			return !manages(d.Role(a))
+		}
 		return d.Role(a) < commit.Manage || !d.history.founder(a)
 	})
 }
@@ -90,6 +100,12 @@ func (d *Doc) Founders() []commit.Author {
 // ok is false if no horizon is pending.
 func (d *Doc) Pending() (id commit.ID, awaited []commit.Author, ok bool) {
 	h := d.history
+	if d.Private() {
+		if z := d.pending(); z != nil {
+			return z.at, z.Awaited(), true
+		}
+		return id, nil, false
+	}
 	at, awaited := h.horizons.Pending(func(p horizon.Proposal) bool {
 		right, judged := d.judged[claim{h.ids[p.At], p.Digest}]
 		return judged && !right
@@ -103,7 +119,12 @@ func (d *Doc) Pending() (id commit.ID, awaited []commit.Author, ok bool) {
 // Agree makes an empty commit if that advances the pending horizon: if the author is awaited,
 // or no author is. Otherwise it returns the zero Block. Edits must be sealed, and the heads few
 // enough for one commit to follow.
+//
+// In a private document the commit is a vote, and Agree first checks the digest with a replay.
 func (d *Doc) Agree(key ed25519.PrivateKey, wall uint64) (block.Block, Head, error) {
+	if d.Private() {
+		return d.agreePrivate(key, wall)
+	}
 	_, awaited, ok := d.Pending()
 	if !ok || len(awaited) > 0 && !slices.Contains(awaited, d.author) || d.Role(d.author) < commit.Write {
 		return block.Block{}, Head{}, nil
@@ -121,18 +142,18 @@ func (d *Doc) Agree(key ed25519.PrivateKey, wall uint64) (block.Block, Head, err
 // Horizon returns the horizon in effect, which every other commit precedes or follows. ok is false
 // if there is none.
 func (d *Doc) Horizon() (id commit.ID, ok bool) {
-	if d.history.horizons.Current() < 0 {
-		return id, false
+	if n := d.history.floor(); n >= 0 {
+		return d.history.ids[n], true
 	}
-	return d.history.ids[d.history.horizons.Current()], true
+	return id, false
 }
 
 // Outranks reports whether d's horizon would be in effect on a replica that also knew o's. A nil
 // o has none.
 func (d *Doc) Outranks(o *Doc) bool {
-	a, b := d.history.horizons.Current(), horizon.None
+	a, b := d.history.floor(), horizon.None
 	if o != nil {
-		b = o.history.horizons.Current()
+		b = o.history.floor()
 	}
 	if a == horizon.None || b == horizon.None {
 		return a != horizon.None
@@ -156,12 +177,22 @@ func (d *Doc) Wrong() []commit.ID {
 // Compact drops the history before the horizon; asking for an older version then fails with
 // ErrBeforeHorizon. It returns the commits that are no longer needed: the horizon, its ancestors,
 // and those it excludes. Without a horizon, or with nothing before it, there are none.
+//
+// In a private document a later commit may need the dropped history, and only a replica that still
+// has it can merge that commit. So wait for stragglers first. A keeper uses CompactTo.
 func (d *Doc) Compact() ([]commit.ID, error) {
 	if d.open != nil {
 		return nil, fmt.Errorf("compact %s: %w", d.id, ErrOpen)
 	}
 	if d.broken != nil {
 		return nil, d.broken
+	}
+	if _, ok := d.Horizon(); ok && d.Private() {
+		b, err := d.Base()
+		if err != nil {
+			return nil, err
+		}
+		return d.CompactTo(b)
 	}
 	from := d.source(nil)
 	outside, err := d.conclude(from)
@@ -178,18 +209,28 @@ func (d *Doc) Compact() ([]commit.ID, error) {
 	if err != nil {
 		return nil, err
 	}
-	gone, rest := append(gone, d.history.ids[:floor+1]...), slices.Clone(d.history.ids[floor:])
+	gone = append(gone, d.history.ids[:floor+1]...)
 	begun, err := restore(data, d.author, d.blocks)
 	if err != nil {
 		return nil, err
 	}
-	d.base = begun.base
-	if err = d.rebuild(rest, from, nil); err == nil {
+	if err := d.restart(begun.base, floor); err != nil {
+		return nil, err
+	}
+	return gone, nil
+}
+
+// restart replaces the commits up to floor by a base.
+func (d *Doc) restart(b *base, floor int) error {
+	d.base = b
+	from := d.source(nil)
+	err := d.rebuild(slices.Clone(d.history.ids[floor:]), from, nil)
+	if err == nil {
 		_, err = d.settle(from)
 	}
 	if err != nil {
 		d.broken = err
-		return nil, err
+		return err
 	}
 	for _, w := range slices.Clone(d.waiting.order) {
 		if w.commit.Gen <= uint64(d.base.gen) {
@@ -198,7 +239,7 @@ func (d *Doc) Compact() ([]commit.ID, error) {
 	}
 	d.merge()
 	d.forget()
-	return gone, nil
+	return nil
 }
 
 // Compacted reports whether the history begins with a base: see Origin.
@@ -209,8 +250,11 @@ func (d *Doc) Compacted() bool { return d.base != nil }
 // horizon the error is [ErrMissing].
 func (d *Doc) Base() (Base, error) {
 	h := d.history
-	if h.horizons.Current() < 0 {
+	if h.floor() < 0 {
 		return Base{}, fmt.Errorf("base of %s: no horizon: %w", d.id, ErrMissing)
+	}
+	if d.Private() {
+		return d.BaseAt(h.ids[h.floor()])
 	}
 	data, err := d.baseAt(h.horizons.Current(), d.source(nil))
 	if err != nil {
@@ -225,12 +269,25 @@ func (d *Doc) Origin() (Base, error) {
 	if d.base == nil {
 		return Base{}, fmt.Errorf("base of %s: the document is not compacted: %w", d.id, ErrMissing)
 	}
+	if d.Private() {
+		if z := d.history.baseBallot(); z != nil {
+			return d.baseOf(z)
+		}
+		return Base{}, fmt.Errorf("base of %s: find the commit that named the horizon: %w", d.id, ErrMissing)
+	}
 	return d.signedBase(0, d.base.bytes)
 }
 
 // Begin returns a replica that starts from a base. Apply the commits that follow the base, and do
 // not trust the replica until Proven reports true.
 func Begin(id commit.ID, b Base, author commit.Author, blocks Blocks) (*Doc, error) {
+	if isSealed(b.Bytes) {
+		d, err := beginSealed(id, b, author, blocks)
+		if err != nil {
+			return nil, fmt.Errorf("begin %s: %w", id, err)
+		}
+		return d, nil
+	}
 	if err := b.verify(id); err != nil {
 		return nil, fmt.Errorf("begin %s: %w", id, err)
 	}
@@ -247,7 +304,14 @@ func Begin(id commit.ID, b Base, author commit.Author, blocks Blocks) (*Doc, err
 // Proven reports whether later commits confirm the document's base: a founder named its
 // horizon, and all writers have seen that. Founders are trusted: by forking the history they
 // could prove any base.
+//
+// In a private document all writers as of the horizon have voted for the base. A creator can be
+// the only one on an old version: see Supersedes and LatestAmendments.
 func (d *Doc) Proven() bool {
+	if d.base != nil && d.Private() {
+		z := d.history.baseBallot()
+		return z != nil && z.InEffect()
+	}
 	return d.base != nil && slices.ContainsFunc(d.history.horizons.Named(), func(z *horizon.Horizon) bool {
 		return z.At == 0 && z.Witnessed && z.Digest == sha256.Sum256(d.base.bytes)
 	})

@@ -16,11 +16,12 @@ import (
 // content to one commit, the horizon: later commits have seen all of it and need no more detail.
 // Its bytes are therefore the same on every replica.
 type base struct {
-	bytes    []byte // a snapshot
+	bytes    []byte // a snapshot, unless sealed
 	genesis  block.Block
 	founders map[commit.Author]bool
 	gen      uint32
 	spine    []commit.ID // see spineOf
+	sealed   *sealedBase // in a private document, where it replaces genesis and founders
 }
 
 // spineOf returns the ancestors of commit n that later commits may refer to (see commit.Refs): for
@@ -189,6 +190,14 @@ func (w *writer) header(d *Doc) {
 // header reads the base of a snapshot. It returns nil if the history is complete.
 func (r *restorer) header(doc commit.ID, whole []byte) *base {
 	inner, genesis := r.Sized(), r.Sized()
+	if isSealed(inner) {
+		id, b, err := parseSealed(bytes.Clone(inner))
+		if err != nil || id != doc {
+			r.Fail("invalid base")
+			return nil
+		}
+		return b
+	}
 	if len(inner) > 0 {
 		if at := len(magic) + len(doc); len(inner) <= at || inner[at] != 0 {
 			r.Fail("nested base")
@@ -209,11 +218,17 @@ func (r *restorer) header(doc commit.ID, whole []byte) *base {
 		r.Fail("first commit: %v", err)
 		return nil
 	}
-	b.bytes, b.gen = whole, uint32(r.UpTo(1<<31-1))
+	b.bytes = whole
+	b.readSpine(r.Reader)
+	return b
+}
+
+// readSpine reads the horizon's gen and spine.
+func (b *base) readSpine(r *pack.Reader) {
+	b.gen = uint32(r.UpTo(1<<31 - 1))
 	for back := uint64(commit.RefsEvery); back <= uint64(b.gen); back *= 2 {
 		if id := r.Bytes(len(commit.ID{})); r.Err() == nil {
 			b.spine = append(b.spine, commit.ID(id))
 		}
 	}
-	return b
 }

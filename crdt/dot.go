@@ -128,7 +128,7 @@ func (r *register) view(h *history) any {
 }
 
 func (r *register) dump(h *history, b []byte) []byte {
-	return dumpDots(h, b, r.fold(h, h.horizons.Current()).dots)
+	return dumpDots(h, b, r.fold(h, h.floor()).dots)
 }
 
 // set is a Set: each element is there as long as it has dots, so who adds it wins over who
@@ -183,7 +183,7 @@ func (e *set) view(*history) any {
 func (e *set) dump(h *history, b []byte) []byte {
 	for _, v := range e.sorted() {
 		b = dumpString(b, v)
-		b = dumpDots(h, b, h.first(e.elements[v], h.horizons.Current()))
+		b = dumpDots(h, b, h.first(e.elements[v], h.floor()))
 	}
 	return b
 }

@@ -70,6 +70,11 @@ func (h *history) add(author commit.Author, parents []int) int {
 	h.author = append(h.author, a)
 	n := h.graph.Add(parents...)
 	h.last[a] = n
+	if h.private != nil {
+		for _, z := range h.private.ballots {
+			z.Follow(&h.graph, n, parents)
+		}
+	}
 	return n
 }
 
@@ -152,8 +157,9 @@ func (h *history) Void(version []int) []int {
 // isVoid reports whether commit c is void in the version.
 func (h *history) isVoid(version []int, c int) bool {
 	if h.private != nil {
-		_, void := slices.BinarySearch(h.voidIn(h.viewAt(version)), c)
-		return void
+		void := h.voidIn(h.viewAt(version))
+		_, found := slices.BinarySearch(void, c)
+		return found || slices.Contains(h.frozen(version, void), c)
 	}
 	author := h.authorOf(c)
 	return slices.ContainsFunc(h.removed, func(r grant) bool {

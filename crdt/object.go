@@ -179,7 +179,7 @@ func (m *mapping) view(h *history) any {
 func (m *mapping) dump(h *history, b []byte) []byte {
 	for _, o := range m.sorted() {
 		b = append(dumpString(b, o.name.key), byte(o.name.kind))
-		b = dumpDots(h, b, h.first(o.made, h.horizons.Current()))
+		b = dumpDots(h, b, h.first(o.made, h.floor()))
 		b = dumpString(b, string(o.content.dump(h, nil)))
 	}
 	return b

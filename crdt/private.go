@@ -20,6 +20,9 @@ import (
 //	private_apply.go    admits commits
 //	private_keys.go     the keyring; new epochs, and wraps for readers that lack them
 //	private_amend.go    grants and revocations
+//	private_horizon.go  votes for horizons, and the commits that break them
+//	private_compact.go  naming a horizon, voting, and dropping the history before it
+//	private_base.go     the encrypted state that replaces that history
 //	private_snapshot.go their part of a snapshot
 
 // Errors of private documents.

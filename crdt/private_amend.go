@@ -26,7 +26,8 @@ type Removal struct {
 	Device commit.Author
 	Person commit.Person // all devices of this person, instead of Device
 	// Cut is the version up to which the target's edits and invitations stay valid. By default it is all that this
-	// replica shows. An earlier one undoes what a stolen device has done.
+	// replica shows. An earlier one undoes what a stolen device has done. It is raised to the horizon in effect,
+	// except for the recovery key, whose earlier cut cancels the horizon.
 	Cut []commit.ID
 }
 
@@ -54,6 +55,8 @@ func (d *Doc) draft(change Amendment) (*commit.Amendment, error) {
 		return nil, ErrVersion
 	case d.open != nil:
 		return nil, ErrOpen
+	case len(p.frontier) == 0:
+		return nil, ErrLocked
 	case len(change.Grants) == 0 && change.Remove == nil:
 		return nil, fmt.Errorf("the amendment is empty: %w", commit.ErrMalformed)
 	}
@@ -68,6 +71,9 @@ func (d *Doc) draft(change Amendment) (*commit.Amendment, error) {
 		cut, err := d.version(r.Cut)
 		if err != nil {
 			return nil, fmt.Errorf("cut: %w", err)
+		}
+		if floor := h.floor(); len(cut) > 0 && floor >= 0 && d.Role(d.author) < commit.Recovery {
+			cut = slices.Compact(slices.Sorted(slices.Values(append(cut, floor))))
 		}
 		a.Revocation = &commit.Revocation{Device: r.Device, Person: r.Person}
 		for _, n := range h.byID(h.graph.Reduce(cut)) {

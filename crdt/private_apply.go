@@ -41,7 +41,7 @@ func (h *history) checkControl(doc commit.ID, c *commit.Commit, control *commit.
 	case c.Envelope.IsEdit() && !slices.ContainsFunc(h.private.epochs[c.Envelope.Epoch], func(n int) bool { return h.graph.Contains(parents, n) }):
 		return fmt.Errorf("the edit does not follow its epoch: %w", ErrInvalid)
 	case len(control.Horizon) > 0:
-		return fmt.Errorf("horizon in a private document: %w", ErrInvalid)
+		return checkVote(doc, c.Author, control.Horizon)
 	case control.Amendment == nil:
 		return nil
 	}
@@ -56,6 +56,9 @@ func (h *history) checkAmendment(author commit.Author, a *commit.Amendment, pare
 		return roleError{err}
 	} else if err != nil {
 		return fmt.Errorf("%w: %w", ErrInvalid, err)
+	}
+	if err := h.checkAgainstBase(a, parents); err != nil {
+		return err
 	}
 	r := a.Revocation
 	if r == nil || len(r.Cut) == 0 {
@@ -83,7 +86,8 @@ func (a *applying) applyPrivate(w *waiter, parents []int, control *commit.Contro
 		a.report.Forks = append(a.report.Forks, Fork{c.Author, h.ids[other], w.id})
 	}
 	var voidBefore []int
-	if control.Amendment != nil && len(parents) > 0 {
+	judges := len(parents) > 0 && (control.Amendment != nil || parents[0] < h.floor()) // the latter cancels a horizon
+	if judges {
 		voidBefore = h.Void(h.graph.Heads())
 	}
 	unseen := h.unseen(h.graph.Heads(), parents)
@@ -93,10 +97,8 @@ func (a *applying) applyPrivate(w *waiter, parents []int, control *commit.Contro
 	}
 	switch {
 	case a.hidden != nil: // the state is computed again in the end
-	case control.Amendment != nil:
-		if !slices.Equal(voidBefore, slices.DeleteFunc(h.Void(h.graph.Heads()), func(c int) bool { return c == n })) {
-			a.hidden = h.hidden(voidBefore)
-		}
+	case judges && !slices.Equal(voidBefore, slices.DeleteFunc(h.Void(h.graph.Heads()), func(c int) bool { return c == n })):
+		a.hidden = h.hidden(voidBefore)
 	case len(control.Wraps) > 0 && h.private.canOpenMore(d.keys):
 		a.hidden = h.hidden(h.Void(h.graph.Heads()))
 	case c.Envelope.IsEdit() && !locked:
@@ -114,7 +116,6 @@ func (h *history) addPrivate(id commit.ID, b block.Block, c *commit.Commit, cont
 	n = h.add(c.Author, parents)
 	h.name(n, id)
 	h.addControl(n, b, control)
-	h.horizons.Add(n, parents, nil)
 	e := c.Envelope
 	lacksKey := e.IsEdit() && !keys.has(e.Epoch)
 	if lacksKey {

@@ -31,6 +31,9 @@ type privateHistory struct {
 	chosen     choice
 	supplied   int // the number of amendments and commits with keys when no key was owed
 
+	ballots []*ballot
+	votes   []keyCommit // those that count, without author and control
+
 	locked      []bool // by commit; missing entries are false
 	lockedCount int
 	lacks       map[commit.Digest]bool // the epochs of locked edits whose keys are missing
@@ -49,6 +52,7 @@ type keyCommit struct {
 	author  commit.Author
 	block   block.Block
 	control *commit.Control
+	stale   bool // it came with a base, and its epoch may precede a removal
 }
 
 // epochRun says that the commits from first on, up to the next run, have one epoch. It is zero unless they are edits.
@@ -79,7 +83,7 @@ func (p *privateHistory) view(s authority.Set) *view {
 	if len(p.views) == viewsMax {
 		clear(p.views)
 	}
-	p.views[s] = &view{View: p.roster.View(s)}
+	p.views[s] = &view{View: p.roster.View(s), scanned: 1} // the first commit, or a base, is never void
 	return p.views[s]
 }
 
@@ -121,17 +125,21 @@ func (h *history) voidIn(v *view) []int {
 
 // privateVoid returns the commits of a version that are void in it, ascending.
 func (h *history) privateVoid(version []int) []int {
-	return slices.DeleteFunc(slices.Clone(h.voidIn(h.viewAt(version))), func(n int) bool { return !h.graph.Contains(version, n) })
+	void := slices.DeleteFunc(slices.Clone(h.voidIn(h.viewAt(version))), func(n int) bool { return !h.graph.Contains(version, n) })
+	if more := h.frozen(version, void); len(more) > 0 {
+		void = slices.Compact(slices.Sorted(slices.Values(append(void, more...))))
+	}
+	return void
 }
 
 // addControl records the control of the newest commit, n.
 func (h *history) addControl(n int, b block.Block, control *commit.Control) {
 	p := h.private
-	if control.Epoch != (commit.Digest{}) {
-		p.epochs[control.Epoch] = append(p.epochs[control.Epoch], n)
-	}
 	if control.Epoch != (commit.Digest{}) || len(control.Wraps) > 0 {
-		p.keyCommits = append(p.keyCommits, keyCommit{n, h.authorOf(n), b, control})
+		p.addKeys(keyCommit{commit: n, author: h.authorOf(n), block: b, control: control})
+	}
+	if len(control.Horizon) > 0 {
+		h.addVote(n, b, control.Horizon)
 	}
 	a := control.Amendment
 	if a == nil {
@@ -143,10 +151,24 @@ func (h *history) addControl(n int, b block.Block, control *commit.Control) {
 		cut, _ = h.numbered(a.Revocation.Cut)
 	}
 	h.unsettle(n, parents, cut, a.Grants)
-	p.roster.Add(authority.Entry{ID: h.ids[n], Author: h.authorOf(n), Block: b, Amendment: a})
-	p.amendments = append(p.amendments, amendment{n, cut})
+	p.addAmendment(authority.Entry{ID: h.ids[n], Author: h.authorOf(n), Block: b, Amendment: a}, amendment{n, cut})
 	p.latest = append(slices.DeleteFunc(p.latest, func(c int) bool { return h.graph.Contains(parents, c) }), n)
-	for _, g := range a.Grants {
+	for _, z := range p.ballots {
+		h.judgeAmendment(z, len(p.amendments)-1)
+	}
+}
+
+func (p *privateHistory) addKeys(k keyCommit) {
+	if e := k.control.Epoch; e != (commit.Digest{}) {
+		p.epochs[e] = append(p.epochs[e], k.commit)
+	}
+	p.keyCommits = append(p.keyCommits, k)
+}
+
+func (p *privateHistory) addAmendment(e authority.Entry, place amendment) {
+	p.roster.Add(e)
+	p.amendments = append(p.amendments, place)
+	for _, g := range e.Grants {
 		p.granted[g.Card.Device] = true
 	}
 }
@@ -164,7 +186,7 @@ func (h *history) unsettle(n int, parents, cut []int, grants []commit.Grant) {
 		if g.Role < commit.Write || !h.private.granted[g.Card.Device] {
 			continue
 		}
-		void := h.privateVoid(parents)
+		void := h.privateVoid(parents) // a horizon may keep them void, but only until it is cancelled
 		if i := slices.IndexFunc(void, func(c int) bool { return h.authorOf(c) == g.Card.Device }); i >= 0 {
 			first = min(first, void[i])
 		}

@@ -97,11 +97,17 @@ func (d *Doc) chooseEpoch() (commit.Digest, error) {
 		}
 	}
 	for _, k := range slices.Backward(p.keyCommits) {
-		if d.offers(k) && h.amendmentsIn([]int{k.commit}).Covers(effective) {
+		if d.fresh(k) {
 			return k.control.Epoch, nil
 		}
 	}
 	return commit.Digest{}, ErrEpoch
+}
+
+// fresh reports whether a commit offers an epoch that follows every revocation that ends a grant.
+func (d *Doc) fresh(k keyCommit) bool {
+	h := d.history
+	return !k.stale && d.offers(k) && h.amendmentsIn([]int{k.commit}).Covers(h.private.now().Effective())
 }
 
 // writesAtTips reports whether the author may write, both now and as of the commits that are not locked.

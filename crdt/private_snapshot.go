@@ -13,7 +13,8 @@ import (
 // The snapshot of a private document has this magic, and one more section before the root. It holds decrypted content,
 // but no key.
 //
-//	controls    how many commits have an amendment or keys; of each: commits since the one before it, length, block
+//	base        only if there is one: 1 if its key is missing, else 0
+//	controls    how many later commits have an amendment, keys or a vote; of each: commits since the one before it, length, block
 //	epochs      runs of commits: how many commits; 0 if they are no edits, else 1 or, if the key is missing, 2, and the epoch
 //	signatures  how many commits that are not locked have only locked children; of each: commit, 64 bytes
 const privateMagic = "crdt\x03"
@@ -31,9 +32,15 @@ func (w *writer) private(d *Doc) {
 		s.First, s.End = int(w.number[s.First]), int(w.number[s.End])
 		w.graph.Unsettle(s)
 	}
-	controls := slices.Clone(p.keyCommits)
+	controls := slices.Concat(p.keyCommits, p.votes)
 	for i, a := range p.amendments {
 		controls = append(controls, keyCommit{commit: a.commit, block: p.roster.Entry(i).Block})
+	}
+	if d.base != nil {
+		controls = slices.DeleteFunc(controls, func(c keyCommit) bool { return c.commit == 0 })
+		if w.b = append(w.b, 0); p.isLocked(0) {
+			w.b[len(w.b)-1] = 1
+		}
 	}
 	slices.SortFunc(controls, func(a, b keyCommit) int { return cmp.Compare(w.number[a.commit], w.number[b.commit]) })
 	w.uint(len(controls))
@@ -72,10 +79,16 @@ func (w *writer) epochs(p *privateHistory) {
 func (r *restorer) private(d *Doc) {
 	h := r.history
 	h.private = newPrivateHistory()
+	if h.base != nil {
+		h.private.addCarried(h.base.sealed)
+		if r.UpTo(1) == 1 {
+			h.private.lacks[h.base.sealed.epoch] = true
+		}
+	}
 	at := 0
 	for i := range r.Count(2) {
 		before := at
-		if at = r.after(at); (i == 0) != (at == 0) || i > 0 && at == before {
+		if at = r.after(at); (at == before) != (i == 0 && h.base == nil) {
 			r.Fail("control of commit %d", at)
 		}
 		if b, err := commit.Block(bytes.Clone(r.Sized())); r.Err() == nil && (err != nil || !r.control(at, b)) {
@@ -131,6 +144,10 @@ func (r *restorer) epochs() {
 	var parents []int
 	for n := range g.Len() {
 		parents = g.Parents(parents[:0], n)
-		p.place(n, parents, p.lacks[p.epochOf(n)])
+		epoch := p.epochOf(n)
+		if b := r.history.base; n == 0 && b != nil {
+			epoch = b.sealed.epoch
+		}
+		p.place(n, parents, p.lacks[epoch])
 	}
 }

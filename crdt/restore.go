@@ -38,12 +38,16 @@ func restore(snapshot []byte, author commit.Author, blocks Blocks) (*Doc, error)
 	r := &restorer{Reader: pack.NewReader(snapshot[len(magic)+len(d.id) : n]), history: d.history}
 	d.base = r.header(d.id, snapshot)
 	d.history.base = d.base
+	private := string(snapshot[:len(magic)]) == privateMagic
+	if d.base != nil && private != (d.base.sealed != nil) {
+		r.Fail("base of another version")
+	}
 	r.commits()
 	r.authors()
 	r.grants()
 	r.horizons()
 	r.undos()
-	if string(snapshot[:len(magic)]) == privateMagic && r.Err() == nil {
+	if private && r.Err() == nil {
 		r.private(d)
 	}
 	r.mapping(d.root, 0)
@@ -184,7 +188,7 @@ func (r *restorer) horizons() {
 		}
 		h.horizons.Restore(z)
 	}
-	if h.base != nil && h.horizons.Current() < 0 {
+	if h.base != nil && h.base.sealed == nil && h.horizons.Current() < 0 {
 		r.Fail("base without a horizon")
 	}
 }

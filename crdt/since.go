@@ -41,7 +41,7 @@ func (d *Doc) Landmarks(most int) []commit.ID {
 	n := d.count()
 	var list []commit.ID
 	seen := make(map[int]bool)
-	if floor := d.history.horizons.Current(); floor >= 0 && most > 0 {
+	if floor := d.history.floor(); floor >= 0 && most > 0 {
 		seen[floor] = true
 		list = append(list, d.history.ids[floor])
 	}
@@ -70,12 +70,12 @@ func (d *Doc) count() int {
 
 // Recent returns the number of commits after the horizon, or of all commits if there is none.
 // Replicas with the same horizon can compare it, compacted or not.
-func (d *Doc) Recent() int { return d.count() - d.history.horizons.Current() - 1 }
+func (d *Doc) Recent() int { return d.count() - d.history.floor() - 1 }
 
 // Gens yields the commits counted by Recent and their generations, parents before children.
 func (d *Doc) Gens() iter.Seq2[commit.ID, uint64] {
 	return func(yield func(commit.ID, uint64) bool) {
-		for n := d.history.horizons.Current() + 1; n < d.count(); n++ {
+		for n := d.history.floor() + 1; n < d.count(); n++ {
 			if !yield(d.history.ids[n], uint64(d.history.gens[n])) {
 				return
 			}

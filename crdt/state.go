@@ -244,6 +244,10 @@ func (d *Doc) origin() (*history, *object, error) {
 	if d.base == nil {
 		return newHistory(), newObject(nil, name{kind: commit.Map}), nil
 	}
+	if d.base.sealed != nil {
+		h, root := d.openSealed()
+		return h, root, nil
+	}
 	begun, err := restore(d.base.bytes, d.author, d.blocks)
 	if err != nil {
 		return nil, nil, err

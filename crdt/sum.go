@@ -39,7 +39,7 @@ func (c *sum) total() amount {
 }
 
 func (c *sum) dump(h *history, b []byte) []byte {
-	return dumpDots(h, b, c.fold(h, h.horizons.Current()).dots)
+	return dumpDots(h, b, c.fold(h, h.floor()).dots)
 }
 
 // fold makes of all dots up to a horizon as few as can hold their sum, which is one if that is an

@@ -22,6 +22,8 @@
 // The package sees commits by number and knows nothing of their content. Package crdt checks who
 // named a horizon, computes digests, and drops the history (crdt/compact.go).
 //
+// Private documents have other rules: see [Ballot].
+//
 // Invariant: whether a commit is a witness depends on its ancestors alone, so all replicas agree on
 // it and no later commit undoes it.
 package horizon

@@ -53,7 +53,11 @@ func (k Key) Claim(doc commit.ID, author commit.Author) commit.Digest {
 
 // cipher returns AES-256-GCM under the key of one commit, which is why the nonce can be zero.
 func (k Key) cipher(doc commit.ID, salt []byte) cipher.AEAD {
-	key, err := hkdf.Key(sha256.New, k[:], salt, editPurpose+string(doc[:]), len(k))
+	return k.cipherFor(editPurpose, doc, salt)
+}
+
+func (k Key) cipherFor(purpose string, doc commit.ID, salt []byte) cipher.AEAD {
+	key, err := hkdf.Key(sha256.New, k[:], salt, purpose+string(doc[:]), len(k))
 	if err != nil {
 		panic(err) // the length is valid
 	}
