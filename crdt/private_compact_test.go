@@ -1,0 +1,342 @@
+package crdt_test
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/p2pnode/p2pnode/block"
+	"github.com/p2pnode/p2pnode/crdt"
+	"github.com/p2pnode/p2pnode/crdt/commit"
+)
+
+func (d *device) admit(o *device, role commit.Role) {
+	d.t.Helper()
+	d.must(d.amend(crdt.Amendment{Grants: []commit.Grant{{Card: o.card, Role: role}}}))
+	o.meet(d)
+}
+
+func (d *device) jot(word string) {
+	d.t.Helper()
+	d.must(d.edit(func(tx *crdt.Tx) { tx.Text("text").Insert(0, word) }))
+}
+
+func (d *device) retire() error {
+	blocks, _, err := d.Retire(d.key, 0)
+	for _, b := range blocks {
+		d.keep(b, crdt.Head{}, nil)
+	}
+	return err
+}
+
+// compact really deletes the commits that Compact returns.
+func (d *device) compact() error {
+	gone, err := d.Compact()
+	d.discard(gone)
+	return err
+}
+
+func (d *device) discard(gone []commit.ID) {
+	for _, id := range gone {
+		delete(d.stored, id)
+	}
+	d.log = slices.DeleteFunc(slices.Clone(d.log), func(b block.Block) bool { id, _ := commit.IDOf(b.Cid()); return slices.Contains(gone, id) })
+}
+
+// duplicate returns a new replica for d's key, with the history of from.
+func (d *device) duplicate(from *device) *device {
+	d.t.Helper()
+	c := &device{t: d.t, key: d.key, card: d.card, stored: make(map[commit.ID]block.Block)}
+	c.Doc = crdt.New(from.ID(), c.card.Device, c)
+	if from.Compacted() {
+		base, err := from.Origin()
+		d.must(err)
+		c.Doc, err = crdt.Begin(from.ID(), base, c.card.Device, c)
+		d.must(err)
+	}
+	d.must(c.Unlock(c.key))
+	c.receive(from.log, from.heads())
+	if c.Compacted() && !c.Proven() {
+		d.t.Fatal("the base is not proven")
+	}
+	return c
+}
+
+// offer applies what it can, and reports whether that was all.
+func (d *device) offer(from *device) bool {
+	d.t.Helper()
+	report, err := d.Apply(from.log, from.heads())
+	d.must(err)
+	for _, x := range report.Rejected {
+		if !errors.Is(x.Err, crdt.ErrBeforeHorizon) {
+			d.t.Fatal(x.Err)
+		}
+	}
+	for _, b := range report.Applied {
+		d.keep(b, crdt.Head{}, nil)
+	}
+	return !slices.ContainsFunc(from.heads(), func(h crdt.Head) bool { return !d.Has(h.ID) })
+}
+
+func (d *device) hasStartOf(o *device) bool {
+	base, err := o.Origin()
+	return err != nil && d.Has(o.ID()) || err == nil && d.Has(base.At)
+}
+
+// meet pulls as package replica does, with bases and with history that is needed again. Then it votes.
+func (d *device) meet(from *device) {
+	d.t.Helper()
+	if !d.offer(from) {
+		c := d.duplicate(from)
+		if from.hasStartOf(d) && c.offer(d) || !d.hasStartOf(from) && !from.hasStartOf(d) && c.Supersedes(d.Doc) {
+			d.Doc, d.stored, d.log = c.Doc, c.stored, c.log
+			d.reload() // to read from this device's store
+		}
+	}
+	for d.keep(d.Supply(d.key, 0)) || d.keep(d.Agree(d.key, 0)) {
+	}
+}
+
+func gather(team ...*device) {
+	for range 3 {
+		for _, a := range team {
+			for _, b := range team {
+				a.meet(b)
+			}
+		}
+	}
+}
+
+// agree puts a horizon into effect, named by the first device.
+func agree(team ...*device) {
+	team[0].t.Helper()
+	gather(team...)
+	team[0].must(team[0].retire())
+	gather(team...)
+	if _, ok := team[0].Horizon(); !ok {
+		team[0].t.Fatal("no horizon is in effect")
+	}
+}
+
+func wantText(t *testing.T, want string, team ...*device) {
+	t.Helper()
+	for i, d := range team {
+		if d.text() != want {
+			t.Errorf("device %d has %q, want %q", i, d.text(), want)
+		}
+	}
+}
+
+// When the creator's device is lost, the manager who is left compacts.
+func TestPrivateHeirCompacts(t *testing.T) {
+	team := newTeam(t, 5)
+	creator, heir, spare, late, recovery := team[0], team[1], team[2], team[3], team[4]
+	creator.admit(heir, commit.Manage)
+	for range 100 {
+		heir.jot("x")
+	}
+	heir.must(heir.retire())
+	if _, awaited, _ := heir.Pending(); !slices.Equal(awaited, []commit.Author{creator.card.Device}) {
+		t.Fatalf("awaited: %v", awaited)
+	}
+	recovery.meet(heir)
+	recovery.must(recovery.amend(crdt.Amendment{Remove: &crdt.Removal{Device: creator.card.Device}, Grants: []commit.Grant{{Card: spare.card, Role: commit.Owner}}}))
+	heir.meet(recovery)
+	if _, _, pending := heir.Pending(); pending {
+		t.Error("the horizon still awaits the removed creator")
+	}
+	agree(heir, spare)
+	if heir.must(heir.compact()); heir.Len() > 3 {
+		t.Errorf("%d commits remain", heir.Len())
+	}
+	heir.admit(late, commit.Write)
+	late.jot("y")
+	spare.meet(late)
+	wantText(t, "y"+strings.Repeat("x", 100), late, spare)
+	if !late.Compacted() || !bytes.Equal(late.Dump(), spare.Dump()) {
+		t.Error("the new member has not started from the base, or differs from a complete replica")
+	}
+}
+
+// Schedule 11: the creator is removed, and her old backup names a horizon alone.
+func TestPrivateOldBackupNamesHorizon(t *testing.T) {
+	for _, forgets := range []bool{false, true} {
+		team := newTeam(t, 3)
+		ann, bob, recovery := team[0], team[1], team[2]
+		backup := ann.duplicate(ann)
+		ann.admit(bob, commit.Manage)
+		recovery.meet(ann)
+		recovery.must(recovery.amend(crdt.Amendment{Remove: &crdt.Removal{Device: ann.card.Device}, Grants: []commit.Grant{{Card: bob.card, Role: commit.Owner}}}))
+		bob.meet(recovery)
+		for range 100 {
+			bob.jot("n")
+		}
+		backup.jot("old")
+		if agree(backup); forgets {
+			backup.must(backup.compact())
+		}
+		bob.meet(backup)
+		wantText(t, strings.Repeat("n", 100), bob)
+		if _, ok := bob.Horizon(); ok || bob.Role(ann.card.Device) != commit.None || bob.Role(bob.card.Device) != commit.Owner {
+			t.Errorf("horizon %v; Ann is %v, Bob %v", ok, bob.Role(ann.card.Device), bob.Role(bob.card.Device))
+		}
+	}
+}
+
+func TestPrivateCreatorCannotCompactAnOwnerAway(t *testing.T) {
+	team := newTeam(t, 3)
+	ann, bob := team[0], team[1]
+	fork := ann.duplicate(ann)
+	ann.admit(bob, commit.Owner)
+	ticket := ann.LatestAmendments()
+	bob.jot("work")
+	agree(fork)
+	fork.must(fork.compact())
+	bob.meet(fork)
+	wantText(t, "work", bob)
+	if bob.duplicate(fork).HasAmendment(ticket[0]) {
+		t.Error("the forged base has the ticket's amendment")
+	}
+}
+
+func TestPrivateWithheldVoteErasesNothing(t *testing.T) {
+	team := newTeam(t, 3)
+	owner, liar := team[0], team[1]
+	owner.admit(liar, commit.Write)
+	twin := liar.duplicate(liar)
+	owner.jot("a")
+	owner.must(owner.retire())
+	liar.meet(owner)
+	twin.must(twin.edit(func(tx *crdt.Tx) { tx.Set("k", 1) }))
+	owner.meet(twin)
+	owner.jot("b")
+	owner.meet(liar)
+	if _, ok := owner.Horizon(); ok {
+		t.Error("the horizon is in effect")
+	}
+	wantText(t, "ba", owner)
+}
+
+// Only the recovery key can cut before a horizon. A replica that has compacted then fetches the history again.
+func TestPrivateCutBeforeHorizon(t *testing.T) {
+	team := newTeam(t, 4)
+	owner, heir, writer, recovery := team[0], team[1], team[2], team[3]
+	owner.admit(heir, commit.Manage)
+	owner.admit(writer, commit.Write)
+	early := []commit.ID{owner.heads()[0].ID}
+	writer.jot("w")
+	owner.meet(writer)
+	owner.jot("stolen")
+	agree(owner, heir, writer)
+	heir.must(heir.amend(crdt.Amendment{Remove: &crdt.Removal{Device: writer.card.Device, Cut: early}}))
+	recovery.meet(heir)
+	heir.must(heir.compact())
+	wantText(t, "stolenw", heir, recovery)
+	recovery.must(recovery.amend(crdt.Amendment{Remove: &crdt.Removal{Device: owner.card.Device, Cut: early}, Grants: []commit.Grant{{Card: heir.card, Role: commit.Owner}}}))
+	heir.meet(recovery)
+	wantText(t, "w", heir, recovery)
+}
+
+func TestPrivateVoidWorkStaysVoidUntilHorizonIsCancelled(t *testing.T) {
+	team := newTeam(t, 4)
+	owner, writer, reader := team[0], team[1], team[2]
+	owner.admit(writer, commit.Write)
+	owner.admit(reader, commit.Read)
+	backup := owner.duplicate(owner)
+	writer.jot("void")
+	owner.must(owner.amend(crdt.Amendment{Remove: &crdt.Removal{Device: writer.card.Device}}))
+	owner.meet(writer)
+	owner.jot("a")
+	agree(owner, reader)
+	owner.must(owner.compact())
+	owner.admit(writer, commit.Write)
+	reader.meet(owner)
+	reader.reload()
+	wantText(t, "a", owner, writer, reader)
+	backup.must(backup.edit(func(tx *crdt.Tx) { tx.Set("k", 1) }))
+	reader.meet(backup)
+	owner.meet(reader)
+	if !strings.Contains(reader.text(), "void") || owner.text() != reader.text() {
+		t.Errorf("the reader has %q, the owner %q", reader.text(), owner.text())
+	}
+}
+
+func TestPrivateKeeperCompactsWithoutKey(t *testing.T) {
+	team := newTeam(t, 4)
+	owner, keeper, late := team[0], team[1], team[2]
+	owner.must(owner.amend(crdt.Amendment{Grants: []commit.Grant{{Card: keeper.card, Role: commit.Read, Keeper: true}}}))
+	owner.jot("marker")
+	agree(owner, keeper)
+	if err := keeper.compact(); !errors.Is(err, crdt.ErrLocked) {
+		t.Fatalf("the keeper compacts alone: %v", err)
+	}
+	base, err := owner.Base()
+	owner.must(err)
+	forged := base
+	forged.Bytes = append(slices.Clone(base.Bytes), 0)
+	if _, err := keeper.CompactTo(forged); !errors.Is(err, crdt.ErrMissing) {
+		t.Errorf("compact to a forged base: %v", err)
+	}
+	gone, err := keeper.CompactTo(base)
+	keeper.must(err)
+	keeper.discard(gone)
+	keeper.reload()
+	snapshot, _ := keeper.Snapshot()
+	if keeper.Len() != 1 || bytes.Contains(snapshot, []byte("marker")) {
+		t.Errorf("the keeper has %d commits, or the content", keeper.Len())
+	}
+	owner.must(owner.amend(crdt.Amendment{Grants: []commit.Grant{{Card: late.card, Role: commit.Write}}}))
+	keeper.meet(owner)
+	late.meet(keeper)
+	wantText(t, "marker", late)
+}
+
+func TestPrivateBaseNeedsManagerAndVotes(t *testing.T) {
+	team := newTeam(t, 3)
+	owner, writer := team[0], team[1]
+	owner.admit(writer, commit.Write)
+	owner.jot("a")
+	if err := writer.retire(); !errors.Is(err, crdt.ErrRole) {
+		t.Errorf("a writer names a horizon: %v", err)
+	}
+	owner.must(owner.retire())
+	naming, heads := owner.log[len(owner.log)-1:], owner.heads()
+	gather(owner, writer)
+	base, err := owner.Base()
+	owner.must(err)
+	begun, err := crdt.Begin(owner.ID(), base, writer.card.Device, writer)
+	owner.must(err)
+	if _, err := begun.Apply(naming, heads); err != nil || begun.Len() != 1 || begun.Proven() {
+		t.Errorf("one vote of two proves the base: %v", err)
+	}
+	base.Author, base.Signature = writer.card.Device, *commit.SignBase(writer.key, owner.ID(), base.At, digestOf(base))
+	if _, err := crdt.Begin(owner.ID(), base, writer.card.Device, writer); !errors.Is(err, crdt.ErrSnapshot) {
+		t.Errorf("begin with a writer's base: %v", err)
+	}
+}
+
+func TestPrivateWrongDigestGetsNoVote(t *testing.T) {
+	team := newTeam(t, 3)
+	owner, writer := team[0], team[1]
+	owner.admit(writer, commit.Write)
+	owner.jot("a")
+	writer.meet(owner)
+	owner.must(owner.retire())
+	c, _, err := commit.Decode(owner.log[len(owner.log)-1])
+	owner.must(err)
+	control, err := commit.ParseControl(c)
+	owner.must(err)
+	at, wrong := commit.ID(control.Horizon), commit.Digest{1}
+	control.Horizon = slices.Concat(control.Horizon[:64], wrong[:], commit.SignBase(owner.key, owner.ID(), at, wrong)[:])
+	c.Envelope.Control = control.Encode()
+	b, err := c.Encode()
+	owner.must(err)
+	id, _ := commit.IDOf(b.Cid())
+	writer.receive([]block.Block{b}, []crdt.Head{{ID: id, Signature: commit.Sign(owner.key, owner.ID(), id)}})
+	if writer.keep(writer.Agree(writer.key, 0)) || fmt.Sprint(writer.Wrong()) != fmt.Sprint([]commit.ID{at}) {
+		t.Errorf("the writer has voted, or lists %v as wrong", writer.Wrong())
+	}
+}
