@@ -13,6 +13,7 @@ import (
 
 	"github.com/p2pnode/p2pnode/crdt/replica"
 	"github.com/p2pnode/p2pnode/dht"
+	"github.com/p2pnode/p2pnode/internal/attach"
 	"github.com/p2pnode/p2pnode/internal/download"
 	"github.com/p2pnode/p2pnode/internal/lifetime"
 	"github.com/p2pnode/p2pnode/internal/pin"
@@ -33,10 +34,11 @@ type Node struct {
 	storage
 	networking
 	sharing
-	pins      *pin.Set
-	downloads *download.Set
-	promises  promises
-	docs      *replica.Replica // nil without an Ed25519 key
+	pins        *pin.Set
+	downloads   *download.Set
+	attachments *attach.Set
+	promises    promises
+	docs        *replica.Replica // nil without an Ed25519 key
 
 	tasks    []task // until start
 	stop     context.CancelFunc
@@ -80,6 +82,9 @@ func Open(ctx context.Context, o Options) (_ *Node, err error) {
 	if err := n.openDownloads(ctx); err != nil {
 		return nil, err
 	}
+	if err := n.openAttachments(ctx); err != nil {
+		return nil, err
+	}
 	if err := n.openTracer(o); err != nil {
 		return nil, err
 	}
@@ -94,11 +99,14 @@ func Open(ctx context.Context, o Options) (_ *Node, err error) {
 	}
 	if o.Offline {
 		n.promises = dht.NewPromises(n.state)
-		return n, n.openDocs(ctx, key, o)
+		err := n.openDocs(ctx, key, o)
+		n.connectAttachments()
+		return n, err
 	}
 	if err := n.openNetwork(ctx, key, o); err != nil {
 		return nil, err
 	}
+	n.connectAttachments()
 	n.runNetwork(o)
 	n.start()
 	return n, nil

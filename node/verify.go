@@ -74,6 +74,9 @@ func (n *Node) refetch(ctx context.Context, c cid.Cid) bool {
 	}
 	ctx, cancel := context.WithTimeout(ctx, refetchTimeout)
 	defer cancel()
+	if ours, err := n.attachments.Repair(ctx, c); ours {
+		return err == nil
+	}
 	s := n.Session(ctx)
 	s.network.Repair(ctx, c)
 	_, err := s.Get(ctx, c)

@@ -116,10 +116,20 @@ func (op Op) Values(kind Kind) []byte {
 	return nil
 }
 
+// HasEnvelope reports, without decoding it, whether a valid commit belongs to a private document.
+func HasEnvelope(encoded []byte) bool { return len(encoded) > 1 && encoded[1] == versionPrivate }
+
 // ParseEdit is ParseOps for the decrypted operations of c, a commit of a private document. It accepts blobs, but
 // writing one requires its root in c's control: replicas without the key could not keep the attachment otherwise.
 func ParseEdit(c *Commit, data []byte) (*Ops, error) {
-	return ParseOps(data)
+	o, err := parseOps(data)
+	if err == nil && o.blobs {
+		err = o.checkListed(c)
+	}
+	if err != nil {
+		return nil, err
+	}
+	return o, nil
 }
 
 // checkListed returns an error if the operations write a blob whose root c does not list.

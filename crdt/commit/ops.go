@@ -96,6 +96,7 @@ type Ops struct {
 	Objects  []Object
 	Document []Op // the operations without an object
 	body     []byte
+	blobs    bool // a value is a Blob
 }
 
 // All yields the operations. Their Data must not be changed.
@@ -123,6 +124,14 @@ func (o *Ops) Edits() bool {
 // ParseOps parses a commit's operations. It checks that each suits its object's kind, but not
 // that its position exists in the document.
 func ParseOps(data []byte) (*Ops, error) {
+	o, err := parseOps(data)
+	if err == nil && o.blobs {
+		return nil, fmt.Errorf("parse operations: an attachment outside a private document: %w", ErrMalformed)
+	}
+	return o, err
+}
+
+func parseOps(data []byte) (*Ops, error) {
 	o := new(Ops)
 	r := pack.NewReader(data)
 	depth := make([]int, 0, 8)
@@ -151,6 +160,7 @@ func ParseOps(data []byte) (*Ops, error) {
 			o.Document = append(o.Document, op)
 		}
 	}
+	o.blobs = check.blobs
 	if err := cmp.Or(r.Err(), check.Err()); err != nil {
 		return nil, fmt.Errorf("parse operations: %w: %w", ErrMalformed, err)
 	}
@@ -166,6 +176,7 @@ type reader struct {
 	*pack.Reader
 	objects []Object
 	cursors []int // where the last operation in each object has ended
+	blobs   bool  // a value was a Blob
 }
 
 // numberMax is the largest position or count.
@@ -253,7 +264,10 @@ func (r *reader) value() []byte {
 
 func (r *reader) cutValue(data []byte) (value, rest []byte) {
 	n := valueSize(data)
-	if n <= 0 {
+	if n == 0 {
+		n, r.blobs = blobSize(data), true
+	}
+	if n == 0 {
 		r.Fail("no value")
 		return nil, nil
 	}

@@ -27,7 +27,7 @@ import (
 // ErrPrivate means a block that only tickets hold, in a call that would name it to other peers.
 var ErrPrivate = errors.New("the content is private and requires a ticket")
 
-// A Scope identifies the ticket by which a block came. The zero Scope is for blocks that were added here.
+// A Scope identifies the ticket by which a block came, or its attachment. The zero Scope is for blocks that were added here.
 type Scope [16]byte
 
 // Withheld is the Scope of blocks that were public in another repo, and that a restore found without a root. They are
@@ -131,14 +131,14 @@ func (l *Labels) stored(ctx context.Context, c cid.Cid) bool {
 }
 
 // Claim labels those of the blocks that are not stored, before they are fetched or added. A stored block keeps its
-// label or its lack of one, so a ticket gains nothing by linking to it; and no ticket takes over a block that was
-// added here. The labels reach the disk with Save, or when a guarded store gets one of the blocks.
+// label or its lack of one, so a ticket gains nothing by linking to it; no ticket takes over a block that was
+// added here, and no attachment one of a ticket. The labels reach the disk with Save, or when a guarded store gets one of the blocks.
 // It reports whether a label is new.
 func (l *Labels) Claim(ctx context.Context, s Scope, cids ...cid.Cid) (fresh bool) {
 	for _, c := range cids {
 		hash := string(c.Hash())
 		old, labelled := l.label(hash)
-		if labelled && (old == s || old == Scope{}) || l.stored(ctx, c) {
+		if labelled && (old == s || old == Scope{} || s.isAttachment() && !old.isAttachment() && old != Withheld()) || l.stored(ctx, c) {
 			continue
 		}
 		fresh = fresh || !labelled

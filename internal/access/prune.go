@@ -31,8 +31,8 @@ func (l *Labels) Use(s Scope) (release func()) {
 
 // Prune drops the labels of blocks that are neither stored nor part of a live share. It returns the scopes of which no label is left.
 //
-// final reports whether every deleted block is gone for good; nothing is dropped otherwise. A scope that is resumable
-// keeps all its labels as long as one of its blocks is stored, since they name the rest of the download.
+// final reports whether every deleted block is gone for good; nothing is dropped otherwise. An attachment, and a scope that is
+// resumable, keeps all its labels as long as one of its blocks is stored, since they name the rest of the download.
 func (l *Labels) Prune(ctx context.Context, final func() bool, resumable func(Scope) bool) (emptied []Scope, err error) {
 	if l.Empty() || !final() {
 		return nil, nil
@@ -51,7 +51,7 @@ func (l *Labels) Prune(ctx context.Context, final func() bool, resumable func(Sc
 		}
 		if len(missing) == len(hashes) {
 			emptied = append(emptied, s)
-		} else if resumable(s) {
+		} else if s.isAttachment() || resumable(s) {
 			continue
 		}
 		gone = append(gone, missing...)

@@ -58,6 +58,27 @@ func (k *Keeper) checkKinds(ctx context.Context, state ds.Read) error {
 //
 // The Keeper is safe to use after an error: it evicts nothing that might be inherited.
 func (k *Keeper) Register(ctx context.Context) error {
+	k.recording.Lock()
+	defer k.recording.Unlock()
+	return k.register(ctx)
+}
+
+// Record names the kind of an optional set in the state. Call it before the set keeps a block.
+func (k *Keeper) Record(ctx context.Context, set RootSet) error {
+	k.recording.Lock()
+	defer k.recording.Unlock()
+	if !k.unrecorded[set.Kind()] {
+		return nil
+	}
+	delete(k.unrecorded, set.Kind())
+	err := k.register(ctx)
+	if err != nil {
+		k.unrecorded[set.Kind()] = true
+	}
+	return err
+}
+
+func (k *Keeper) register(ctx context.Context) error {
 	m, err := readManifest(ctx, k.state)
 	if err != nil {
 		return err
@@ -70,7 +91,7 @@ func (k *Keeper) Register(ctx context.Context) error {
 		m = new(manifest)
 	}
 	for _, set := range k.sets {
-		if !slices.Contains(m.Kinds, set.Kind()) {
+		if !slices.Contains(m.Kinds, set.Kind()) && !k.unrecorded[set.Kind()] {
 			m.Kinds, changed = append(m.Kinds, set.Kind()), true
 		}
 	}

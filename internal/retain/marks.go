@@ -123,12 +123,19 @@ func (m Marks) walk(ctx context.Context, g block.Getter, root cid.Cid, partial b
 }
 
 // StoredBelow returns the bytes of the blocks below root that are in the store.
-func (k *Keeper) StoredBelow(ctx context.Context, root cid.Cid) (bytes int64, _ error) {
-	seen := make(Marks)
+func (k *Keeper) StoredBelow(ctx context.Context, root cid.Cid) (bytes int64, err error) {
+	bytes, _, err = k.Survey(ctx, root)
+	return bytes, err
+}
+
+// Survey is StoredBelow, and also reports whether the whole DAG is stored and can be followed.
+func (k *Keeper) Survey(ctx context.Context, root cid.Cid) (bytes int64, whole bool, _ error) {
+	seen, whole := make(Marks), true
 	for stack := []cid.Cid{root}; len(stack) > 0; {
 		c := stack[len(stack)-1]
 		stack = stack[:len(stack)-1]
-		if block.Check(c) != nil || !seen.Visit(c) {
+		valid := block.Check(c) == nil
+		if whole = whole && valid; !valid || !seen.Visit(c) {
 			continue
 		}
 		size, err := k.store.Size(ctx, c)
@@ -137,14 +144,14 @@ func (k *Keeper) StoredBelow(ctx context.Context, root cid.Cid) (bytes int64, _ 
 			links, err = LinksOf(ctx, k.store.Store, c)
 		}
 		if err != nil && !HasNoLinks(err) {
-			return 0, err
+			return 0, false, err
 		}
-		bytes += int64(size)
+		bytes, whole = bytes+int64(size), whole && err == nil
 		for _, l := range links {
 			stack = append(stack, l.Cid)
 		}
 	}
-	return bytes, nil
+	return bytes, whole, nil
 }
 
 // LinksOf gets a block and returns its links.

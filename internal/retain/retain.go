@@ -1,5 +1,6 @@
 // Package retain implements garbage collection, LRU eviction and verification of a node's blocks. It owns the single
-// list of root sets (pins, shares, unfinished downloads), which backup, restore, reproviding and serving also read.
+// list of root sets (pins, shares, unfinished downloads, attachments), which backup, restore, reproviding and serving
+// also read.
 //
 // Each kind of root is a separate package that implements RootSet.
 //
@@ -12,6 +13,7 @@ import (
 	"context"
 	"fmt"
 	"log/slog"
+	"sync"
 	"sync/atomic"
 
 	"github.com/ipfs/go-cid"
@@ -51,6 +53,9 @@ type Keeper struct {
 	watch     func(context.Context, cid.Cid)
 	freed     atomic.Int64 // bytes
 
+	recording  sync.Mutex      // held while the manifest is written; guards the following field
+	unrecorded map[string]bool // kinds of optional sets, until Record
+
 	asks  chan ask      // for room
 	ended chan struct{} // closed when asks get no more answers
 }
@@ -70,7 +75,7 @@ func New(o Options) *Keeper {
 		o.Logger = slog.New(slog.DiscardHandler)
 	}
 	return &Keeper{store: newStore(o.Store), disk: o.Disk, state: o.State, unsaved: o.Unsaved, collected: o.Collected, log: o.Logger,
-		asks: make(chan ask), ended: make(chan struct{})}
+		unrecorded: make(map[string]bool), asks: make(chan ask), ended: make(chan struct{})}
 }
 
 // Store returns the store through which all reads and writes must go.

@@ -159,7 +159,7 @@ func (k *evictor) serve(ctx context.Context, need int64, why purpose) error {
 // explainNoRoom returns errNoRoom, with ErrPartialRoots if there is one that no running call fetches.
 func (k *Keeper) explainNoRoom(ctx context.Context) error {
 	roots, _ := k.Roots(ctx) // errNoRoom is right without them, too
-	if slices.ContainsFunc(roots, func(r Root) bool { return r.Partial && !k.store.holds(r.Cid) }) {
+	if slices.ContainsFunc(roots, func(r Root) bool { return r.Partial && !r.OnDemand && !k.store.holds(r.Cid) }) {
 		return fmt.Errorf("%w; %w", errNoRoom, ErrPartialRoots)
 	}
 	return errNoRoom

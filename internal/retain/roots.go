@@ -20,6 +20,11 @@ type RootSet interface {
 	// Saved returns the roots of this kind in the state of another repo or of a backup, and changes
 	// nothing. After an error, those that could be read are returned all the same.
 	Saved(ctx context.Context, state ds.Batching) ([]Saved, error)
+}
+
+// A WatchedSet is a RootSet whose roots have an audience other than AsCached, which access control must follow.
+type WatchedSet interface {
+	RootSet
 	// Watch has f called after a root was added, changed or removed.
 	Watch(f func(ctx context.Context, root cid.Cid))
 }
@@ -30,6 +35,7 @@ type Root struct {
 	Cid       cid.Cid
 	Name      string
 	Partial   bool // blocks may be missing, as in an unfinished download
+	OnDemand  bool // missing blocks are normal, and no sign of an unfinished download
 	Audience  Audience
 	Advertise []cid.Cid // keys of its provider records
 
@@ -59,13 +65,20 @@ type Saved struct {
 }
 
 // Add registers a root set. All must be added before the Keeper is used.
-func (k *Keeper) Add(set RootSet) {
+func (k *Keeper) Add(set WatchedSet) {
 	k.sets = append(k.sets, set)
 	set.Watch(func(ctx context.Context, c cid.Cid) {
 		if k.watch != nil {
 			k.watch(ctx, c)
 		}
 	})
+}
+
+// AddOptional registers a root set that the repo names only after Record. Until then, builds that lack its kind can
+// still collect garbage. Its roots must have the audience AsCached.
+func (k *Keeper) AddOptional(set RootSet) {
+	k.sets = append(k.sets, set)
+	k.unrecorded[set.Kind()] = true
 }
 
 // Watch has f called after a root of any set was added, changed or removed. It must be set before the Keeper is used.

@@ -59,7 +59,11 @@ func (s *Store) Replace(ctx context.Context, doc commit.ID, old Tip, h History) 
 	if err != nil {
 		return err
 	}
-	return s.commitCut(ctx, b, doc, old.First, t)
+	if err := s.commitCut(ctx, b, doc, old.First, t); err != nil {
+		return err
+	}
+	s.notify(h.change(doc))
+	return nil
 }
 
 // commitCut commits b with the new tip t and a note that the entries between from and t.First need

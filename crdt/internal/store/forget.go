@@ -27,7 +27,11 @@ func (s *Store) Forget(ctx context.Context, doc commit.ID) error {
 	if err != nil {
 		return err
 	}
-	return b.Commit(ctx)
+	if err := b.Commit(ctx); err != nil {
+		return err
+	}
+	s.notify(AttachmentChange{Doc: doc, Replace: true, Members: true, Forgotten: true})
+	return nil
 }
 
 // An Eraser is a datastore in whose files deleted values linger.
@@ -41,11 +45,11 @@ type Eraser interface {
 // it calls proceed, and stops at its error; the document then stays in Forgotten.
 func (s *Store) Purge(ctx context.Context, doc commit.ID, eraser Eraser, proceed func() error) error {
 	var prefixes []string
-	for _, p := range []string{logPrefix, marksPrefix, basesPrefix, snapshotsPrefix, ticketsPrefix, rescuesPrefix, cutsPrefix, tipsPrefix, docsPrefix, privatePrefix} {
+	for _, p := range []string{logPrefix, marksPrefix, basesPrefix, snapshotsPrefix, ticketsPrefix, rescuesPrefix, cutsPrefix, tipsPrefix, docsPrefix, privatePrefix, attachmentsPrefix, checksumsPrefix} {
 		prefixes = append(prefixes, key(p, doc.String()).String())
 	}
 	// Keys are listed once: a query for each batch would pass over the tombstones of all earlier ones.
-	keys := []ds.Key{key(snapshotsPrefix, doc.String()), key(cutsPrefix, doc.String())}
+	keys := []ds.Key{key(snapshotsPrefix, doc.String()), key(cutsPrefix, doc.String()), key(checksumsPrefix, doc.String())}
 	for _, p := range prefixes {
 		for e, err := range ds.QueryIter(ctx, s.ds, query.Query{Prefix: p, KeysOnly: true}) {
 			if err != nil {

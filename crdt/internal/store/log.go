@@ -56,6 +56,10 @@ func (s *Store) appendTo(ctx context.Context, b ds.Batch, doc commit.ID, t Tip, 
 	if err != nil {
 		return t, err
 	}
+	change := changeOf(doc, blocks...)
+	if b, err = s.putRoots(ctx, b, doc, change.Roots); err != nil {
+		return t, err
+	}
 	t.Heads = heads
 	if err := b.Put(ctx, key(tipsPrefix, doc.String()), t.encode()); err != nil {
 		return t, err
@@ -65,7 +69,11 @@ func (s *Store) appendTo(ctx context.Context, b ds.Batch, doc commit.ID, t Tip, 
 			return t, err
 		}
 	}
-	return t, b.Commit(ctx)
+	if err := b.Commit(ctx); err != nil {
+		return t, err
+	}
+	s.notify(change)
+	return t, nil
 }
 
 // putEntries writes commits beyond tip t. It commits batches as they fill, and returns the last one

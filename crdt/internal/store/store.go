@@ -15,6 +15,8 @@
 //	/crdt/snapshots/<doc>                 header of the snapshot, see snapshotVersion
 //	/crdt/snapshots/<doc>/<count>/<part>  part of the snapshot of count commits
 //	/crdt/rescues/<doc>/<slot>[/<part>]   Rescue
+//	/crdt/attachments/<doc>/<root>        empty: the base or a commit lists this attachment
+//	/crdt/attachmentsums/<doc>            checksum of those roots
 //
 // Documents and commits are named by CID; hashes and numbers are in hex. The low eight bits of a
 // commit's number are its entry, the others its page.
@@ -29,6 +31,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"sync/atomic"
 
 	"github.com/ipfs/go-cid"
 	ds "github.com/ipfs/go-datastore"
@@ -67,10 +70,11 @@ var ErrDamaged = errors.New("document is damaged on disk")
 type Store struct {
 	ds     ds.Batching
 	logger *slog.Logger
+	watch  atomic.Pointer[func(AttachmentChange)]
 }
 
 // New returns a Store over d, whose batches must be atomic, and durable once committed.
-func New(d ds.Batching, logger *slog.Logger) *Store { return &Store{d, logger} }
+func New(d ds.Batching, logger *slog.Logger) *Store { return &Store{ds: d, logger: logger} }
 
 // Private returns the documents of version 2.
 func (s *Store) Private(ctx context.Context) (map[commit.ID]bool, error) {
@@ -141,7 +145,11 @@ func (s *Store) Create(ctx context.Context, doc commit.ID, name string, h Histor
 	if err := errors.Join(err, b.Put(ctx, key(docsPrefix, doc.String()), []byte(name)), b.Delete(ctx, unfinished)); err != nil {
 		return err
 	}
-	return b.Commit(ctx)
+	if err := b.Commit(ctx); err != nil {
+		return err
+	}
+	s.notify(h.change(doc))
+	return nil
 }
 
 // putHistory writes a history from entry first on. It returns the last batch still open, with the
@@ -156,7 +164,11 @@ func (s *Store) putHistory(ctx context.Context, doc commit.ID, first uint64, h H
 	if b, err = s.ds.Batch(ctx); err != nil {
 		return nil, t, err
 	}
-	return s.putEntries(ctx, b, doc, t, h.Blocks)
+	if b, t, err = s.putEntries(ctx, b, doc, t, h.Blocks); err != nil {
+		return nil, t, err
+	}
+	b, err = s.putRoots(ctx, b, doc, h.change(doc).Roots)
+	return b, t, err
 }
 
 func key(prefix string, parts ...string) ds.Key {

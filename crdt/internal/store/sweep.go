@@ -46,6 +46,9 @@ func (s *Store) FinishCut(ctx context.Context, doc commit.ID, first uint64) (don
 	if err != nil || t.First != first {
 		return false, err
 	}
+	if err := s.releaseRoots(ctx, doc, t); err != nil {
+		return false, err
+	}
 	return true, s.ds.Delete(ctx, key(cutsPrefix, doc.String()))
 }
 

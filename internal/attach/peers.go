@@ -1,0 +1,265 @@
+package attach
+
+import (
+	"context"
+	"crypto/ed25519"
+	"errors"
+	"io"
+	"slices"
+	"time"
+
+	"github.com/ipfs/go-cid"
+	"github.com/libp2p/go-libp2p/core/crypto"
+	"github.com/libp2p/go-libp2p/core/host"
+	"github.com/libp2p/go-libp2p/core/network"
+	"github.com/libp2p/go-libp2p/core/peer"
+	"golang.org/x/sync/errgroup"
+
+	"github.com/p2pnode/p2pnode/crdt/commit"
+	"github.com/p2pnode/p2pnode/crdt/replica"
+	"github.com/p2pnode/p2pnode/exchange"
+	"github.com/p2pnode/p2pnode/internal/access"
+)
+
+// protocolID is a greeting, by which a member announces that it fetches an attachment.
+//
+//	request: root (36 bytes)
+//	answer:  0, once the responder has decided
+//
+// Each side then exchanges the attachment's blocks with the other, if its own replica shows the other's peer ID as a
+// member. The answer is constant, so a stranger learns nothing from it. The exchange decides without I/O; the greeting
+// is where a document may be loaded.
+const protocolID = "/p2pnode/attachment/1"
+
+const (
+	// greetTime is how long a peer may take for its part of a greeting.
+	greetTime = 15 * time.Second
+	// greetingsMax is how many greetings one search sends at a time.
+	greetingsMax = 16
+	// answersPerPeerMax is how many greetings of one peer are answered at a time.
+	answersPerPeerMax = 32
+	// grantsPerPeerMax is for how many attachments a peer is admitted at a time. The oldest makes room.
+	grantsPerPeerMax = 512
+)
+
+// A grant admits a connected peer to an attachment.
+type grant struct {
+	doc   commit.ID // of which the peer is a member
+	since time.Time
+}
+
+// Serve answers greetings, and lets sessions use the network, until stop is called.
+func (s *Set) Serve(h host.Host, x *exchange.Exchange) (stop func()) {
+	s.host, s.exchange = h, x
+	gone := &network.NotifyBundle{DisconnectedF: func(_ network.Network, c network.Conn) { s.revokeIfGone(c.RemotePeer()) }}
+	h.Network().Notify(gone)
+	h.SetStreamHandler(protocolID, s.answer)
+	return func() {
+		h.RemoveStreamHandler(protocolID)
+		h.Network().StopNotify(gone)
+	}
+}
+
+// MayServe reports whether a peer may have a block as part of an attachment. It does no I/O.
+//
+// The block's label decides, not its place below a root. A writer chooses the links of its attachments, and could
+// otherwise reach any private block whose CID it knows.
+func (s *Set) MayServe(p peer.ID, c cid.Cid) bool {
+	scope, _ := s.o.Labels.Scope(c)
+	return s.admitted(p, scope)
+}
+
+func (s *Set) admitted(p peer.ID, scope access.Scope) bool {
+	s.mu.RLock()
+	defer s.mu.RUnlock()
+	_, ok := s.grants[p][scope]
+	return ok
+}
+
+func (s *Set) connected(p peer.ID) bool {
+	return s.host.Network().Connectedness(p) != network.NotConnected
+}
+
+// members returns the peers that may have the attachments of the documents: all other devices, keepers included.
+func (s *Set) members(ctx context.Context, docs ...*replica.Doc) map[peer.ID]commit.ID {
+	found := make(map[peer.ID]commit.ID)
+	for _, d := range docs {
+		devices, _ := d.Devices(ctx) // a document that cannot be loaded admits no peer
+		for _, device := range devices {
+			if p, err := peerOf(device.Card.Device); err == nil && p != s.host.ID() {
+				found[p] = d.ID()
+			}
+		}
+	}
+	return found
+}
+
+func peerOf(a commit.Author) (peer.ID, error) {
+	key, err := crypto.UnmarshalEd25519PublicKey(ed25519.PublicKey(a[:]))
+	if err != nil {
+		return "", err
+	}
+	return peer.IDFromPublicKey(key)
+}
+
+// admit grants an attachment to those of the peers that are members, and returns them.
+func (s *Set) admit(ctx context.Context, root cid.Cid, peers ...peer.ID) (admitted []peer.ID) {
+	for current := false; !current && ctx.Err() == nil; {
+		s.mu.RLock()
+		epoch := s.epoch
+		s.mu.RUnlock()
+		admitted, current = s.grant(epoch, root, peers, s.members(ctx, s.docsOf(root)...))
+	}
+	for _, p := range admitted {
+		s.revokeIfGone(p)
+		s.exchange.Reconsider(p)
+	}
+	return admitted
+}
+
+// grant does nothing if the members may have changed since epoch.
+func (s *Set) grant(epoch uint64, root cid.Cid, peers []peer.ID, members map[peer.ID]commit.ID) (admitted []peer.ID, current bool) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if epoch != s.epoch && len(members) > 0 {
+		return nil, false
+	}
+	for _, p := range peers {
+		doc, ok := members[p]
+		if !ok {
+			continue
+		}
+		if s.grants[p] == nil {
+			s.grants[p] = make(map[access.Scope]grant)
+		}
+		s.grants[p][access.AttachmentScope(root)] = grant{doc, time.Now()}
+		if len(s.grants[p]) > grantsPerPeerMax {
+			delete(s.grants[p], oldest(s.grants[p]))
+		}
+		admitted = append(admitted, p)
+	}
+	return admitted, true
+}
+
+func oldest(grants map[access.Scope]grant) (found access.Scope) {
+	since := time.Now()
+	for scope, g := range grants {
+		if !g.since.After(since) {
+			found, since = scope, g.since
+		}
+	}
+	return found
+}
+
+// suspend ends the grants by a document at once, and renews in the background those that still hold. mu is held.
+func (s *Set) suspend(doc commit.ID) {
+	s.epoch++
+	ended := make(map[access.Scope][]peer.ID)
+	for p, grants := range s.grants {
+		for scope, g := range grants {
+			if g.doc == doc {
+				delete(grants, scope)
+				ended[scope] = append(ended[scope], p)
+			}
+		}
+	}
+	if len(ended) == 0 {
+		return
+	}
+	s.spawn(context.Background(), func(ctx context.Context) {
+		defer s.exchange.Reconsider()
+		for scope, peers := range ended {
+			s.admit(ctx, s.rootOf(scope), peers...)
+		}
+	})
+}
+
+func (s *Set) revokeIfGone(p peer.ID) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.grants[p] != nil && !s.connected(p) {
+		delete(s.grants, p)
+	}
+}
+
+// greet greets those of the peers that are members, and returns the ones that have answered.
+func (s *Set) greet(ctx context.Context, root cid.Cid, peers ...peer.ID) []peer.ID {
+	members := s.members(ctx, s.docsOf(root)...)
+	answered := make([]peer.ID, len(peers))
+	var greetings errgroup.Group
+	greetings.SetLimit(greetingsMax)
+	for i, p := range peers {
+		if _, ok := members[p]; !ok {
+			continue
+		}
+		greetings.Go(func() error {
+			if err := s.ask(ctx, p, root); err != nil {
+				s.o.Logger.Debug("cannot greet a member about an attachment", "peer", p, "err", err)
+			} else if len(s.admit(ctx, root, p)) > 0 {
+				answered[i] = p
+			}
+			return nil
+		})
+	}
+	_ = greetings.Wait() // none fails
+	return slices.DeleteFunc(answered, func(p peer.ID) bool { return p == "" })
+}
+
+func (s *Set) ask(ctx context.Context, p peer.ID, root cid.Cid) error {
+	ctx, cancel := context.WithTimeout(ctx, greetTime)
+	defer cancel()
+	stream, err := s.host.NewStream(network.WithAllowLimitedConn(network.WithNoDial(ctx, "attachment"), "attachment"), p, protocolID)
+	if err != nil {
+		return err
+	}
+	defer stream.Close()
+	defer context.AfterFunc(ctx, func() { _ = stream.Reset() })()
+	if _, err := stream.Write(root.Bytes()); err != nil {
+		return err
+	}
+	_, err = io.ReadFull(stream, make([]byte, 1))
+	return err
+}
+
+func (s *Set) answer(stream network.Stream) {
+	if err := s.respond(stream); err != nil {
+		_ = stream.Reset()
+		return
+	}
+	_ = stream.Close() // the peer greets again if the answer is lost
+}
+
+func (s *Set) respond(stream network.Stream) error {
+	ctx, call, err := s.o.Life.Admit(context.Background())
+	if err != nil {
+		return err
+	}
+	defer call.End(nil)
+	p := stream.Conn().RemotePeer()
+	defer s.countAnswers(p, -1)
+	if s.countAnswers(p, 1) > answersPerPeerMax {
+		return errors.New("too many concurrent greetings")
+	}
+	ctx, cancel := context.WithTimeout(ctx, greetTime)
+	defer cancel()
+	defer context.AfterFunc(ctx, func() { _ = stream.Reset() })()
+	var request [commit.BlobRootSize]byte
+	if _, err := io.ReadFull(stream, request[:]); err != nil {
+		return err
+	}
+	if root, ok := commit.BlobRoot(request[:]); ok {
+		s.admit(ctx, root, p)
+	}
+	_, err = stream.Write([]byte{0})
+	return err
+}
+
+func (s *Set) countAnswers(p peer.ID, change int) int {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	n := s.answering[p] + change
+	if s.answering[p] = n; n == 0 {
+		delete(s.answering, p)
+	}
+	return n
+}

@@ -1,0 +1,222 @@
+package node
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"time"
+	"unicode/utf8"
+
+	"github.com/ipfs/go-cid"
+	"github.com/libp2p/go-libp2p/core/peer"
+
+	"github.com/p2pnode/p2pnode/block"
+	"github.com/p2pnode/p2pnode/crdt/commit"
+	"github.com/p2pnode/p2pnode/crdt/replica"
+	"github.com/p2pnode/p2pnode/exchange"
+	"github.com/p2pnode/p2pnode/internal/attach"
+	"github.com/p2pnode/p2pnode/internal/attach/agefile"
+	"github.com/p2pnode/p2pnode/unixfs"
+)
+
+// Errors of attachments.
+var (
+	// ErrAttachmentDamaged means that an attachment is truncated or altered, or does not match its key and size.
+	ErrAttachmentDamaged = agefile.ErrDamaged
+	// ErrAttachmentUnavailable means that neither this node nor a reachable member has a part of an attachment.
+	ErrAttachmentUnavailable = attach.ErrUnavailable
+)
+
+func (n *Node) openAttachments(ctx context.Context) (err error) {
+	o := attach.Options{State: n.format2State(), Keeper: n.keeper, Labels: n.access, Life: n.life, Logger: n.log, ReadOnly: n.readOnly}
+	n.attachments, err = attach.Open(ctx, o)
+	return err
+}
+
+// connectAttachments gives the attachments the documents and the network, as far as the node has them.
+func (n *Node) connectAttachments() {
+	if n.docs == nil {
+		return
+	}
+	n.attachments.Follow(n.docs)
+	if n.exchange != nil {
+		stop := n.attachments.Serve(n.host, n.exchange)
+		n.closers = append(n.closers, func() error { stop(); return nil })
+		n.background("attachments", n.attachments.Run)
+	}
+}
+
+// mayServe reports whether a peer may have a block.
+func (n *Node) mayServe(p peer.ID, c cid.Cid) bool {
+	return n.holders.MayServe(p, c) || n.attachments.MayServe(p, c)
+}
+
+// Attach encrypts the content of r under a new key, and stores it. Set the result as a value in a private document:
+// the node then keeps the blocks until the document is forgotten or compacted without the value, and serves them to
+// its members and keepers only. Without such an edit they become garbage after a day. The name may be "".
+func (n *Node) Attach(ctx context.Context, r io.Reader, name string) (_ commit.Blob, err error) {
+	switch {
+	case r == nil:
+		return commit.Blob{}, errors.New("attach file: the reader is nil")
+	case len(name) > commit.BlobNameMax || !utf8.ValidString(name):
+		return commit.Blob{}, fmt.Errorf("attach file: the name must be UTF-8 of at most %d bytes: %w", commit.BlobNameMax, commit.ErrMalformed)
+	}
+	encrypted, key, err := agefile.Encrypt(r)
+	if err != nil {
+		return commit.Blob{}, fmt.Errorf("attach file: %w", err)
+	}
+	a := n.NewAdd(AddOptions{Share: new(ShareOptions)}) // for private labels; it is never committed
+	defer a.Abort()
+	link, err := a.File(ctx, "", encrypted, 0, time.Time{})
+	if err != nil {
+		return commit.Blob{}, fmt.Errorf("attach file: %w", err)
+	}
+	ctx, call, err := n.life.Admit(ctx)
+	if err != nil {
+		return commit.Blob{}, fmt.Errorf("attach file: %w", err)
+	}
+	defer call.End(&err)
+	defer a.batch.obey(ctx)()
+	if err = a.batch.flush(ctx); err == nil {
+		err = n.attachments.Added(ctx, link.Cid, int64(link.Tsize))
+	}
+	if err != nil {
+		return commit.Blob{}, fmt.Errorf("attach file: %w", err)
+	}
+	return commit.Blob{Root: link.Cid, Key: key, Size: agefile.PlainSize(int64(link.Size)), Name: name}, nil
+}
+
+// Attachment is an open attachment: an io.ReadSeekCloser and io.ReaderAt that reads ahead. It returns only
+// authenticated bytes. Only ReadAt, Close and Progress may be called concurrently with other methods.
+type Attachment struct {
+	r       reading
+	session *attach.Session
+	plain   *io.SectionReader
+}
+
+// OpenAttachment opens the attachment that a value of a private document refers to. It fetches the first and the last
+// block, and then the parts that are read, from the document's members and keepers. Fetched parts are kept like the
+// node's own. The Attachment must be closed.
+func (n *Node) OpenAttachment(ctx context.Context, b commit.Blob) (*Attachment, error) {
+	err := n.life.Err()
+	if _, valid := commit.BlobRoot(b.Root.Bytes()); err == nil && !valid {
+		err = block.ErrUndefined
+	}
+	if err != nil {
+		return nil, fmt.Errorf("open attachment: %w", err)
+	}
+	r := reading{handle: &handle{node: n.life}}
+	ctx, r.handle.release = r.handle.bind(ctx)
+	a := &Attachment{r: r, session: n.attachments.NewSession(ctx, b.Root)}
+	r.onClose(a.session.Finish)
+	r.onClose(n.store.Hold(b.Root))
+	if err := a.open(ctx, b); err != nil {
+		return nil, r.abandon(fmt.Errorf("open attachment %s: %w", b.Root, err))
+	}
+	return a, nil
+}
+
+func (a *Attachment) open(ctx context.Context, b commit.Blob) error {
+	a.session.FetchDAG(exchange.FetchOptions{OnDemand: true})
+	f, err := unixfs.Open(ctx, a.session, b.Root)
+	if err != nil {
+		return err
+	}
+	a.r.onClose(func() { _ = f.Close() }) // it never fails
+	f.LimitReadAhead(0)                   // the header says nothing about what is read next
+	defer f.LimitReadAhead(f.Size())
+	a.plain, err = agefile.Decrypt(f, b.Key, b.Size)
+	return err
+}
+
+// Read reads from the current offset.
+func (a *Attachment) Read(p []byte) (int, error) {
+	return use(a.r, func() (int, error) { return a.plain.Read(p) })
+}
+
+// ReadAt reads len(p) bytes at offset, or returns io.EOF at the end.
+func (a *Attachment) ReadAt(p []byte, offset int64) (int, error) {
+	return use(a.r, func() (int, error) {
+		if offset < 0 {
+			return 0, fmt.Errorf("read attachment at offset %d: %w", offset, fs.ErrInvalid)
+		}
+		return a.plain.ReadAt(p, offset)
+	})
+}
+
+// Seek sets the offset of the next Read.
+func (a *Attachment) Seek(offset int64, whence int) (int64, error) {
+	return use(a.r, func() (int64, error) { return a.plain.Seek(offset, whence) })
+}
+
+// Progress reports the progress of the network transfer.
+func (a *Attachment) Progress() exchange.Progress { return a.session.Progress() }
+
+// Close ends the fetch. Running and later calls fail with fs.ErrClosed; a second Close does nothing.
+func (a *Attachment) Close() error { a.r.close(); return nil }
+
+// AttachmentStatus describes the attachments of a document on this node.
+type AttachmentStatus struct {
+	// Complete has every root that the document's history lists. It is true for those that are stored in full.
+	Complete map[cid.Cid]bool
+	// FetchAll means that missing ones are fetched in the background, not only when they are read.
+	FetchAll bool
+}
+
+// Attachments returns the status of a document's attachments. It needs no key.
+func (n *Node) Attachments(ctx context.Context, doc commit.ID) (status AttachmentStatus, _ error) {
+	err := n.withDoc(ctx, "list attachments", doc, func(ctx context.Context, d *replica.Doc) error {
+		roots, err := d.Attachments(ctx)
+		status = AttachmentStatus{Complete: make(map[cid.Cid]bool), FetchAll: n.attachments.FetchesAll(doc)}
+		for _, root := range roots {
+			status.Complete[root] = n.attachments.Status(ctx, root).Complete
+		}
+		return err
+	})
+	return status, err
+}
+
+// FetchAttachments fetches all attachments that a document's history lists, and returns when they are on disk. One
+// that fails does not stop the others.
+func (n *Node) FetchAttachments(ctx context.Context, doc commit.ID) error {
+	return n.withDoc(ctx, "fetch attachments", doc, func(ctx context.Context, _ *replica.Doc) error {
+		return n.attachments.FetchAll(ctx, doc)
+	})
+}
+
+// SetFetchAttachments sets whether this node fetches all present and future attachments of a document in the
+// background, or only those that are read, which is the default. The setting outlasts a restart.
+func (n *Node) SetFetchAttachments(ctx context.Context, doc commit.ID, all bool) error {
+	return n.withDoc(ctx, "set policy for attachments", doc, func(ctx context.Context, _ *replica.Doc) error {
+		if n.readOnly {
+			return ErrReadOnly
+		}
+		return n.attachments.SetFetchAll(ctx, doc, all)
+	})
+}
+
+// withDoc runs f as a call of the node.
+func (n *Node) withDoc(ctx context.Context, verb string, doc commit.ID, f func(context.Context, *replica.Doc) error) (err error) {
+	ctx, call, err := n.life.Admit(ctx)
+	if err != nil {
+		return fmt.Errorf("%s: %w", verb, err)
+	}
+	defer call.End(&err)
+	var d *replica.Doc
+	docs, err := n.Docs()
+	if err == nil {
+		d, err = docs.Lookup(doc)
+	}
+	if err == nil {
+		err = ctx.Err()
+	}
+	if err == nil {
+		err = f(ctx, d)
+	}
+	if err != nil {
+		return fmt.Errorf("%s: %w", verb, err)
+	}
+	return nil
+}
