@@ -151,6 +151,9 @@ func (d *Doc) agreed(at commit.ID) *ballot {
 // commit can cancel it, unless this replica has compacted.
 func (d *Doc) InEffect(at commit.ID) bool { return d.agreed(at) != nil }
 
+// BeginsWith reports whether a commit is the horizon at which the history was compacted.
+func (d *Doc) BeginsWith(at commit.ID) bool { return d.base != nil && d.history.ids[0] == at }
+
 // BaseAt is [Doc.Base] for any horizon of a private document that is in effect. The error is [ErrLocked] if the replica
 // lacks a key, as a keeper does.
 func (d *Doc) BaseAt(at commit.ID) (Base, error) {

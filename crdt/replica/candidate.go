@@ -51,6 +51,8 @@ const (
 	newer
 	// An older candidate precedes the local horizon, or is excluded by it.
 	older
+	// A private candidate is apart if neither history can be merged with the other or replace it.
+	apart
 )
 
 func (b *candidate) relationTo(local *crdt.Doc) relation {
@@ -74,10 +76,16 @@ func (d *Doc) absorb(ctx context.Context, from peer.ID, b *candidate) (applied i
 	if err != nil {
 		return 0, err
 	}
+	if h.Private != d.private {
+		return 0, fmt.Errorf("the document was added with the other version; forget it and add it again: %w", crdt.ErrVersion)
+	}
 	if err := d.enter(ctx); err != nil {
 		return 0, err
 	}
 	defer d.turn.release()
+	if d.private {
+		return d.absorbPrivate(ctx, from, b, h)
+	}
 	var how relation
 	var tip store.Tip
 	look := func(s *state) error { how, tip = b.relationTo(s.core), s.tip; return nil }
@@ -89,22 +97,31 @@ func (d *Doc) absorb(ctx context.Context, from peer.ID, b *candidate) (applied i
 		report, err := d.integrate(ctx, from, h.Blocks, h.Heads)
 		return len(report.Applied), err
 	case newer:
-		return len(h.Blocks), d.replace(context.WithoutCancel(ctx), tip, h) // never half done
+		return len(h.Blocks), d.replace(context.WithoutCancel(ctx), tip, h, how) // never half done
 	}
 	return 0, nil
 }
 
 // replace replaces the log that ends at old. The caller holds the turn.
-func (d *Doc) replace(ctx context.Context, old store.Tip, h store.History) error {
+func (d *Doc) replace(ctx context.Context, old store.Tip, h store.History, how relation) (err error) {
 	r := d.replica
-	err := d.rescueFromBase(ctx, h.Base)
+	if how == newer {
+		err = d.rescueFromBase(ctx, h.Base)
+	}
 	if err == nil {
 		err = r.store.Replace(ctx, d.id, old, h)
 	}
 	if err != nil {
+		if d.private {
+			d.fail(nil, err) // the next load repairs the index
+		}
 		return fmt.Errorf("restart %s from its base: %w", d.id, err)
 	}
-	r.log.Info("document history replaced by a compacted base", "doc", d.id, "horizon", h.Base.At, "before", old.Len(), "now", len(h.Blocks))
+	if how == newer {
+		r.log.Info("document history replaced by a compacted base", "doc", d.id, "horizon", h.Base.At, "before", old.Len(), "now", len(h.Blocks))
+	} else {
+		r.log.Warn("a commit has cancelled the document's horizon, and its history was fetched again", "doc", d.id, "before", old.Len(), "now", len(h.Blocks))
+	}
 	d.fail(nil, crdt.ErrBeforeHorizon)
 	if _, err := d.load(ctx); err != nil { // the log is replaced all the same, and the next call loads it
 		r.log.Warn("load document", "doc", d.id, "err", err)

@@ -110,7 +110,7 @@ func (r *Replica) openIndex(ctx context.Context) error {
 func (r *Replica) indexing(ctx context.Context) {
 	for _, d := range r.resident.list() {
 		if d.private { // it may have been loaded before Run
-			_ = d.use(ctx, func(s *state) error { d.supplySoon(s); return nil })
+			_ = d.use(ctx, func(s *state) error { d.supplySoon(s); d.tendSoon(s); return nil })
 		}
 	}
 	for {

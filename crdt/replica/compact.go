@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"time"
 
 	"github.com/p2pnode/p2pnode/crdt"
 	"github.com/p2pnode/p2pnode/crdt/commit"
@@ -24,6 +25,8 @@ type Compaction struct {
 	Pending commit.ID
 	// Awaited are the writers who must commit before Pending takes effect, sorted.
 	Awaited []commit.Author
+	// Due is when a private document's history before the horizon in effect may be dropped, or zero.
+	Due time.Time
 	// Reason explains why nothing was dropped and what to do; otherwise it is "".
 	Reason string
 }
@@ -36,13 +39,23 @@ type Compaction struct {
 // If nothing is dropped, Compaction.Reason says why when a later call can succeed. The error is
 // [crdt.ErrRole] if a horizon is due that this manager cannot name, or if no founder is left.
 //
+// In a private document any manager names a horizon, and the writers' replicas vote for it when they
+// sync. A later call drops the history, Options.HorizonWait after this node saw the last vote. A
+// keeper needs a connected member that has compacted.
+//
 // The document is locked for the duration of a full replay. The log is cut in one transaction
 // and the old entries are deleted in batches. Deletion continues after ctx ends, and resumes at
 // the next Open after Close or a crash.
-func (d *Doc) Compact(ctx context.Context) (Compaction, error) {
-	c, err := d.compact(ctx)
+func (d *Doc) Compact(ctx context.Context) (Compaction, error) { return d.compactAndSweep(ctx, false) }
+
+func (d *Doc) compactAndSweep(ctx context.Context, now bool) (c Compaction, err error) {
+	if d.private {
+		c, err = d.compactPrivate(ctx, now)
+	} else {
+		c, err = d.compact(ctx)
+	}
 	if err != nil {
-		return c, err
+		return c, fmt.Errorf("compact %s: %w", d.id, err)
 	}
 	swept := make(chan error, 1)
 	if !d.spawn(func() { swept <- d.sweep() }) {
@@ -82,10 +95,7 @@ func (d *Doc) compact(ctx context.Context) (c Compaction, err error) {
 			return err
 		})
 	}
-	if err != nil {
-		return c, fmt.Errorf("compact %s: %w", d.id, err)
-	}
-	return c, nil
+	return c, err
 }
 
 // explainCompaction returns why Compact has forgotten nothing.

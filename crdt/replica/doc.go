@@ -52,6 +52,7 @@ type Doc struct {
 	mu       turn   // guards the following
 	state    *state // nil when it is put away
 	hasBegun bool
+	horizon  horizonWatch
 	fresh    []block.Block // own commits, to be announced; nil when they are too many
 	changed  chan struct{} // closed when there are more commits
 
@@ -202,6 +203,7 @@ func (d *Doc) note(s *state) {
 	if d.private {
 		d.noteIndex(s)
 		d.supplySoon(s)
+		d.tendSoon(s)
 	}
 	if s.tip.End > 0 && !d.hasBegun {
 		d.hasBegun = true

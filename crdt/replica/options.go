@@ -34,6 +34,9 @@ type Options struct {
 	Window time.Duration
 	// Interval is the approximate time between a document's syncs with a peer. Default 30 s.
 	Interval time.Duration
+	// HorizonWait is how long Doc.Compact keeps a private document's history after this node saw a horizon take
+	// effect. Default 30 days.
+	HorizonWait time.Duration
 	// MemorySizeMax is the approximate memory in bytes above which the least recently used
 	// documents are evicted from memory. Default 256 MiB.
 	MemorySizeMax int64
@@ -51,6 +54,8 @@ func (o Options) check() (Options, error) {
 		return o, errors.New("Options.Store is nil")
 	case len(o.Key) != ed25519.PrivateKeySize:
 		return o, fmt.Errorf("Options.Key has %d bytes, an Ed25519 private key has %d", len(o.Key), ed25519.PrivateKeySize)
+	case o.HorizonWait < 0:
+		return o, fmt.Errorf("Options.HorizonWait is negative: %v", o.HorizonWait)
 	case o.Interval < 0:
 		return o, fmt.Errorf("Options.Interval is negative: %v", o.Interval)
 	}

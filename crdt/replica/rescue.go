@@ -89,7 +89,7 @@ func (d *Doc) rescueFromBase(ctx context.Context, base *crdt.Base) error {
 	}
 	core, me := before.core, d.replica.author
 	t := noThreat
-	if core.Len() > 0 && core.Role(base.Author) < commit.Manage {
+	if !d.private && core.Len() > 0 && core.Role(base.Author) < commit.Manage {
 		t = toOthers
 	}
 	for id := range core.Gens() {

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"slices"
 
 	"github.com/p2pnode/p2pnode/block"
 	"github.com/p2pnode/p2pnode/crdt"
@@ -88,6 +87,11 @@ func (d *Doc) restore(ctx context.Context, t store.Tip) (*state, error) {
 
 // follow applies the log from its first commit that is not applied yet, mark by mark.
 func (d *Doc) follow(ctx context.Context, s *state, first uint64) error {
+	if d.private && s.tip.BaseParts > 0 {
+		if err := d.replica.store.Reindex(ctx, d.id, s.tip); err != nil {
+			return err
+		}
+	}
 	if first == s.tip.End {
 		return nil
 	}
@@ -123,7 +127,7 @@ func (d *Doc) follow(ctx context.Context, s *state, first uint64) error {
 // pastHorizon reports whether a horizon is in effect and all these heads are applied.
 func pastHorizon(core *crdt.Doc, heads []crdt.Head) bool {
 	_, ok := core.Horizon()
-	return ok && !slices.ContainsFunc(heads, func(h crdt.Head) bool { return !core.Has(h.ID) })
+	return ok && !lacks(core, heads)
 }
 
 // outside is how many commits of the log are no part of the document any more, by a horizon that has

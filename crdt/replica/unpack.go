@@ -9,6 +9,7 @@ import (
 
 	"github.com/libp2p/go-libp2p/core/peer"
 
+	"github.com/p2pnode/p2pnode/block"
 	"github.com/p2pnode/p2pnode/crdt"
 	"github.com/p2pnode/p2pnode/crdt/wire"
 )
@@ -21,7 +22,8 @@ func (d *Doc) unpack(ctx context.Context, from peer.ID, r io.Reader) (applied in
 	for {
 		section, err := bundle.Next()
 		if err != nil {
-			return u.applied, u.end(err)
+			err = u.end(ctx, err)
+			return u.applied, err
 		}
 		if err := u.take(ctx, section); err != nil {
 			return u.applied, err
@@ -35,12 +37,18 @@ type unpacker struct {
 	from     peer.ID
 	unproven *candidate // a base that takes the next sections until they prove it, or nil
 	applied  int        // commits
+
+	// These concern private documents.
+	whole    bool  // the bundle is the peer's whole history, so the peer lacks the local horizon
+	stranded bool  // a head needs history that was compacted here
+	refused  error // why the proven candidate was not absorbed so far
 }
 
 func (u *unpacker) take(ctx context.Context, s wire.Section) (err error) {
 	switch {
 	case s.Base != nil:
 		u.unproven, err = u.doc.newCandidate(ctx, u.from, *s.Base)
+		u.whole = u.unproven != nil
 		return err
 	case u.unproven != nil:
 		return u.prove(ctx, s)
@@ -66,9 +74,12 @@ func (u *unpacker) prove(ctx context.Context, s wire.Section) error {
 	if b.applied = append(b.applied, report.Applied...); !b.core.Proven() {
 		return nil
 	}
-	u.unproven = nil
 	n, err := u.doc.absorb(ctx, u.from, b)
-	u.applied += n
+	if u.applied += n; errors.Is(err, errApart) {
+		u.refused = err // a later amendment may settle the difference
+		return nil
+	}
+	u.unproven, u.refused = nil, nil
 	return err
 }
 
@@ -94,11 +105,13 @@ func (u *unpacker) apply(ctx context.Context, s wire.Section) error {
 	case len(report.Rejected) > 0:
 		return report.Rejected[0].Err
 	}
+	u.whole = u.whole || slices.ContainsFunc(s.Blocks, func(b block.Block) bool { return b.Cid() == u.doc.id.Cid() })
 	incomplete, err := ask(ctx, u.doc, func(st *state) bool {
+		u.stranded = u.stranded || u.doc.private && st.core.Compacted() && lacks(st.core, s.Heads)
 		if _, ok := st.core.Horizon(); ok {
 			return false // an honest peer's heads may precede it, or be excluded by it
 		}
-		return slices.ContainsFunc(s.Heads, func(h crdt.Head) bool { return !st.core.Has(h.ID) })
+		return lacks(st.core, s.Heads)
 	})
 	if incomplete {
 		return u.blame(FaultIncomplete, fmt.Errorf("heads without their ancestors: %w", wire.ErrMalformed))
@@ -107,8 +120,15 @@ func (u *unpacker) apply(ctx context.Context, s wire.Section) error {
 }
 
 // end returns the outcome of a bundle whose reader stopped with err.
-func (u *unpacker) end(err error) error {
+func (u *unpacker) end(ctx context.Context, err error) error {
 	switch {
+	case errors.Is(err, io.EOF) && u.refused != nil:
+		u.doc.replica.log.Warn("merge document", "doc", u.doc.id, "peer", u.from, "err", u.refused)
+		return nil
+	case errors.Is(err, io.EOF) && u.stranded && !u.whole:
+		n, err := u.doc.refetch(ctx, u.from)
+		u.applied += n
+		return err
 	case errors.Is(err, io.EOF) && u.unproven != nil:
 		return u.blame(FaultIncomplete, fmt.Errorf("no commit proves the base: %w", wire.ErrMalformed))
 	case errors.Is(err, io.EOF):

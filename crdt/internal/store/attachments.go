@@ -14,7 +14,6 @@ import (
 	"github.com/ipfs/go-datastore/query"
 
 	"github.com/p2pnode/p2pnode/block"
-	"github.com/p2pnode/p2pnode/crdt"
 	"github.com/p2pnode/p2pnode/crdt/commit"
 )
 
@@ -70,12 +69,10 @@ func changeOf(doc commit.ID, blocks ...block.Block) AttachmentChange {
 func (h History) change(doc commit.ID) AttachmentChange {
 	change := changeOf(doc, h.Blocks...)
 	if h.Base != nil {
-		change.Roots, change.Members = appendRoots(change.Roots, baseRoots(h.Base)), true
+		change.Roots, change.Members = appendRoots(change.Roots, h.Base.Blobs()), true
 	}
 	return change
 }
-
-func baseRoots(*crdt.Base) [][]byte { return nil }
 
 // appendRoots skips entries that no Blob can have.
 func appendRoots(roots []cid.Cid, listed [][]byte) []cid.Cid {
@@ -222,7 +219,7 @@ func (s *Store) listed(ctx context.Context, doc commit.ID, t Tip) (roots []cid.C
 		if err != nil {
 			return nil, err
 		}
-		roots = appendRoots(nil, baseRoots(&base))
+		roots = appendRoots(nil, base.Blobs())
 	}
 	err := s.Read(ctx, doc, t.First, t.End, func(b block.Block) error {
 		roots = append(roots, changeOf(doc, b).Roots...)

@@ -53,9 +53,19 @@ func (s *Store) Cut(ctx context.Context, doc commit.ID, old Tip, base *crdt.Base
 	return t, s.commitCut(ctx, b, doc, old.First, t)
 }
 
-// Replace replaces the log that ends at old by a history with a base. The old entries are left to Sweep.
+// Replace replaces the log that ends at old by another history. The old entries are left to Sweep.
+// After a failure in a private document that has a base, call Reindex.
 func (s *Store) Replace(ctx context.Context, doc commit.ID, old Tip, h History) error {
+	overlaps := h.Private && old.BaseParts > 0
+	if overlaps {
+		if err := s.putDurably(ctx, replacingKey(doc), nil); err != nil {
+			return err
+		}
+	}
 	b, t, err := s.putHistory(ctx, doc, old.End, h)
+	if err == nil && overlaps {
+		err = b.Delete(ctx, replacingKey(doc))
+	}
 	if err != nil {
 		return err
 	}

@@ -1,0 +1,247 @@
+package replica
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/libp2p/go-libp2p/core/peer"
+
+	"github.com/p2pnode/p2pnode/crdt"
+	"github.com/p2pnode/p2pnode/crdt/commit"
+	"github.com/p2pnode/p2pnode/crdt/internal/store"
+	"github.com/p2pnode/p2pnode/crdt/wire"
+)
+
+const (
+	// horizonWaitDefault leaves time to notice a stolen device, or to bring an old backup online.
+	horizonWaitDefault = 30 * 24 * time.Hour
+	// baseRetryTime is how long a keeper waits before it asks the members for a base again.
+	baseRetryTime = time.Hour
+)
+
+// horizonWatch is a private document's progress towards compaction. The document's mu guards it.
+type horizonWatch struct {
+	next   store.Horizon // as on disk, or zero if unread
+	tended uint64        // the end of the log when tend was last scheduled
+	asked  time.Time     // when a keeper last asked for a base
+}
+
+func (r *Replica) horizonWait() time.Duration { return cmp.Or(r.o.HorizonWait, horizonWaitDefault) }
+
+// isDue reports whether the wait for a horizon has ended.
+func (r *Replica) isDue(h store.Horizon) bool {
+	return h.At != (commit.ID{}) && time.Since(h.Seen) >= r.horizonWait()
+}
+
+// CompactNow is Compact without the wait of a private document. A commit from an old backup, or a recovery with a cut
+// before the horizon, can then be merged only if another replica still has the history.
+func (d *Doc) CompactNow(ctx context.Context) (Compaction, error) {
+	return d.compactAndSweep(ctx, true)
+}
+
+// compactPrivate votes, drops the history that is due, and names the next horizon.
+func (d *Doc) compactPrivate(ctx context.Context, now bool) (c Compaction, err error) {
+	next, err := d.advance(ctx, (*change).voteAndName, now)
+	if err != nil {
+		return c, err
+	}
+	keyless := false
+	if d.replica.isDue(next) || now && next.At != (commit.ID{}) {
+		c.Forgotten, err = d.dropHistory(ctx, func(core *crdt.Doc) (crdt.Base, error) { return core.BaseAt(next.At) })
+		if keyless = errors.Is(err, crdt.ErrLocked); keyless {
+			c.Forgotten, err = d.dropWithMembersBase(ctx)
+		}
+		if err == nil {
+			next, err = d.advance(context.WithoutCancel(ctx), flush, false)
+		}
+		if err != nil {
+			return c, err
+		}
+	}
+	if next.At != (commit.ID{}) {
+		c.Due = next.Seen.Add(d.replica.horizonWait())
+	}
+	return c, d.use(context.WithoutCancel(ctx), func(s *state) (err error) {
+		if origin, err := s.core.Origin(); err == nil {
+			c.Horizon = origin.At
+		}
+		if c.Pending, c.Awaited, _ = s.core.Pending(); c.Forgotten == 0 {
+			c.Reason, err = d.explainPrivate(s.core, c, keyless)
+		}
+		return err
+	})
+}
+
+// explainPrivate returns why Compact has dropped nothing.
+func (d *Doc) explainPrivate(core *crdt.Doc, c Compaction, keyless bool) (string, error) {
+	switch {
+	case core.Len() == 0:
+		return "", ErrEmpty
+	case keyless:
+		return "this node cannot read the document, and no connected member has compacted it: compact it on a member first", nil
+	case !c.Due.IsZero():
+		return fmt.Sprintf("the horizon is in effect, and its history stays until %s in case of a recovery or an old backup: compact again then",
+			c.Due.UTC().Format(time.RFC3339)), nil
+	case core.Locked() > 0 && core.Role(d.replica.author) >= commit.Write:
+		return "some commits are waiting for a key: sync with another writer, and compact again", nil
+	case len(c.Awaited) > 0:
+		return fmt.Sprintf("the horizon awaits the votes of %d of the writers: each must sync the document, or be removed", len(c.Awaited)), nil
+	case core.Recent() < horizonMin:
+		return fmt.Sprintf("the history is too short: a horizon needs %d new commits, and there are %d", horizonMin, core.Recent()), nil
+	}
+	return "only a manager can name a horizon: one must compact the document first", nil
+}
+
+// vote votes for the pending horizon, if its digest is right.
+func (c *change) vote() error {
+	if core := c.state.core; core.Locked() > 0 || core.Role(commit.AuthorOf(c.key)) < commit.Write {
+		return nil
+	}
+	return cmp.Or(c.mergeHeads(), c.repeat(c.state.core.Agree))
+}
+
+// voteAndName also names a horizon, if none is pending and this author may.
+func (c *change) voteAndName() error {
+	core := c.state.core
+	if err := c.vote(); err != nil {
+		return err
+	}
+	if _, _, pending := core.Pending(); pending || core.Recent() < horizonMin {
+		return nil
+	}
+	blocks, _, err := core.Retire(c.key, c.now)
+	c.add(blocks...)
+	if errors.Is(err, crdt.ErrRole) || errors.Is(err, crdt.ErrLocked) {
+		return nil // see explainPrivate
+	}
+	return cmp.Or(err, c.supply())
+}
+
+// advance runs op, and returns the horizon to compact at next, or zero. That is the one that has waited longest, so that
+// frequent horizons do not put compaction off for ever; or else the newest.
+func (d *Doc) advance(ctx context.Context, op operation, newest bool) (next store.Horizon, err error) {
+	if err := d.enter(ctx); err != nil {
+		return next, err
+	}
+	defer d.turn.release()
+	if _, err := d.step(ctx, op); err != nil {
+		return next, err
+	}
+	ctx = context.WithoutCancel(ctx)
+	saved, err := d.replica.store.Horizon(ctx, d.id)
+	if err != nil {
+		return next, err
+	}
+	err = d.useInTurn(ctx, func(s *state) error {
+		if at, _ := s.core.Horizon(); hasHistory(s.core, saved.At) && (!newest || at == saved.At) {
+			next = saved
+		} else if hasHistory(s.core, at) {
+			next = store.Horizon{At: at, Seen: time.Now()}
+		}
+		d.horizon.next = next
+		return nil
+	})
+	if err != nil || next == saved || next.At == (commit.ID{}) {
+		return next, err
+	}
+	return next, d.replica.store.PutHorizon(ctx, d.id, next)
+}
+
+// hasHistory reports whether a horizon is in effect, and has commits before it.
+func hasHistory(core *crdt.Doc, at commit.ID) bool {
+	return core.InEffect(at) && !core.BeginsWith(at)
+}
+
+// dropHistory compacts at a base, and returns the number of commits dropped.
+func (d *Doc) dropHistory(ctx context.Context, baseOf func(*crdt.Doc) (crdt.Base, error)) (forgotten int, err error) {
+	if err := d.enter(ctx); err != nil {
+		return 0, err
+	}
+	defer d.turn.release()
+	var refused error
+	_, err = d.step(ctx, func(c *change) error {
+		core := c.state.core
+		var base crdt.Base
+		if base, refused = baseOf(core); refused != nil {
+			return nil // the pending edits of others must still be written
+		}
+		gone, err := core.CompactTo(base)
+		if errors.Is(err, crdt.ErrMissing) || err == nil && len(gone) == 0 {
+			return nil
+		}
+		if err == nil {
+			base, err = core.Origin()
+		}
+		c.base, forgotten = &base, len(gone)
+		return err
+	})
+	if errors.Is(refused, crdt.ErrMissing) { // a commit has just cancelled the horizon
+		refused = nil
+	}
+	if err := cmp.Or(err, refused); err != nil {
+		return 0, err
+	}
+	return forgotten, nil
+}
+
+// dropWithMembersBase compacts without a key. The digest that the writers have voted for proves the base.
+func (d *Doc) dropWithMembersBase(ctx context.Context) (forgotten int, err error) {
+	circle, err := d.readCircle(ctx)
+	if err != nil || circle.Len() == 0 || d.replica.o.Host == nil {
+		return 0, err
+	}
+	for _, p := range d.reachable(ctx, circle) {
+		var base *crdt.Base
+		err := d.replica.withSlot(ctx, func() (err error) { base, err = d.fetchBase(ctx, p); return err })
+		if err != nil {
+			d.replica.log.Info("fetch base of document", "doc", d.id, "peer", p, "err", err)
+		}
+		if base == nil {
+			continue
+		}
+		if n, err := d.dropHistory(ctx, func(*crdt.Doc) (crdt.Base, error) { return *base, nil }); n > 0 || err != nil {
+			return n, err
+		}
+	}
+	return 0, ctx.Err()
+}
+
+// fetchBase returns the base with which a member's history begins, or nil.
+func (d *Doc) fetchBase(ctx context.Context, from peer.ID) (base *crdt.Base, err error) {
+	err = d.pullWhole(ctx, from, func(s wire.Section) (bool, error) { base = s.Base; return false, nil })
+	return base, err
+}
+
+// tendSoon schedules tend if a write has left something to do for a horizon. mu is held.
+func (d *Doc) tendSoon(s *state) {
+	w, core := &d.horizon, s.core
+	at, _ := core.Horizon()
+	_, awaited, _ := core.Pending()
+	waits := hasHistory(core, w.next.At)
+	unseen := !waits && hasHistory(core, at)
+	due := waits && d.replica.isDue(w.next) && time.Since(w.asked) >= baseRetryTime && d.Kept()
+	if w.tended == s.tip.End || !unseen && !due && !slices.Contains(awaited, d.replica.author) {
+		return
+	}
+	if !d.replica.background(func(ctx context.Context) { d.tend(ctx, due || unseen) }) {
+		return
+	}
+	if w.tended = s.tip.End; due {
+		w.asked = time.Now()
+	}
+}
+
+// tend votes and starts the wait. A keeper also compacts, as it has no user to ask for that.
+func (d *Doc) tend(ctx context.Context, mayCompact bool) {
+	next, err := d.advance(ctx, (*change).vote, false)
+	if err == nil && mayCompact && d.replica.isDue(next) && d.Kept() {
+		_, err = d.Compact(ctx)
+	}
+	if err != nil && ctx.Err() == nil && !d.forgotten() {
+		d.replica.log.Info("advance horizon of document", "doc", d.id, "err", err)
+	}
+}
