@@ -52,6 +52,11 @@ func (c *Client) CompactDoc(ctx context.Context, doc string) (Compaction, error)
 	return post[Compaction](ctx, c, "doc/compact", url.Values{"doc": {doc}})
 }
 
+// CompactDocNow is CompactDoc without the 30 days that a private document keeps its history.
+func (c *Client) CompactDocNow(ctx context.Context, doc string) (Compaction, error) {
+	return post[Compaction](ctx, c, "doc/compact", url.Values{"doc": {doc}, "now": {"true"}})
+}
+
 // DocPath locates a value: a document's name or ID, and a path as returned by Pointer.
 type DocPath struct{ Doc, Path string }
 

@@ -29,6 +29,7 @@ func features() []feature {
 		{name: "internet-tickets", route: "add", param: "internet"},
 		{name: "internet-tickets", route: "doc/share", param: "internet"},
 		{name: "doc-match", route: "doc/ls", param: "match"},
+		{name: "compact-now", route: "doc/compact", param: "now"},
 		{name: featureLongValues, probe: "transfers"},
 	}, membersFeatures(), deviceFeatures(), keeperFeatures(), attachFeatures())
 }

@@ -85,15 +85,21 @@ func (s *server) docRebuild(ctx context.Context, p *params, _ *stream) (any, err
 
 // docCompact forgets what is before the horizon of a document.
 func (s *server) docCompact(ctx context.Context, p *params, _ *stream) (any, error) {
+	now := p.flag("now")
 	d, err := s.doc(ctx, p)
 	if err != nil {
 		return nil, err
 	}
-	c, err := d.Compact(ctx)
+	compact := d.Compact
+	if now {
+		compact = d.CompactNow
+	}
+	c, err := compact(ctx)
 	if err != nil {
 		return nil, err
 	}
 	answer := Compaction{Horizon: nameOf(c.Horizon), Forgotten: c.Forgotten, Pending: nameOf(c.Pending), Awaited: []string{}, Reason: c.Reason}
+	answer.Private, answer.Due = d.Private(), c.Due
 	for _, a := range c.Awaited {
 		answer.Awaited = append(answer.Awaited, a.String())
 	}

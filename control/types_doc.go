@@ -68,6 +68,10 @@ type Compaction struct {
 	Forgotten int      `json:"forgotten"` // commits discarded by this call
 	Pending   string   `json:"pending"`   // the next horizon; "" if there is none
 	Awaited   []string `json:"awaited"`   // authors who have yet to accept Pending, by a commit or a compaction
+	// Private means that the document has version 2, whose writers accept a horizon when they sync.
+	Private bool `json:"private,omitempty"`
+	// Due is when a private document's history before the horizon in effect may be discarded.
+	Due time.Time `json:"due,omitzero"`
 	// Reason says why no commit was discarded.
 	Reason string `json:"reason,omitempty"`
 }

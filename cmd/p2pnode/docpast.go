@@ -90,9 +90,14 @@ func docRebuildCommand(a *app) *cobra.Command {
 }
 
 func docCompactCommand(a *app) *cobra.Command {
+	var now bool
 	cmd := a.docAt("compact NAME", "Discard old history, as far as all writers have agreed", cobra.ExactArgs(1),
 		func(cmd *cobra.Command, b *backend, args []string) error {
-			c, err := b.CompactDoc(cmd.Context(), args[0])
+			compact := b.CompactDoc
+			if now {
+				compact = b.CompactDocNow
+			}
+			c, err := compact(cmd.Context(), args[0])
 			if err != nil {
 				return err
 			}
@@ -101,7 +106,11 @@ func docCompactCommand(a *app) *cobra.Command {
 			}
 			a.checkRecoverable(cmd.Context(), b, args[0])
 			if n := len(c.Awaited); n > 0 {
-				a.note("waiting for %s to edit or compact the document: %s", count(n, "more writer"), strings.Join(c.Awaited, " "))
+				action := "edit or compact"
+				if c.Private {
+					action = "sync"
+				}
+				a.note("waiting for %s to %s the document: %s", count(n, "more writer"), action, strings.Join(c.Awaited, " "))
 			}
 			return a.result(c, func() error { return a.println(strconv.Itoa(c.Forgotten), cmp.Or(c.Horizon, "-")) })
 		})
@@ -111,7 +120,11 @@ func docCompactCommand(a *app) *cobra.Command {
 		"discard the history.\n\n" +
 		"The output is the number of discarded commits and the horizon. If no commit was discarded,\n" +
 		"standard error gives the reason. A manager appointed later cannot propose a horizon;\n" +
-		"\"p2pnode doc fork\" makes a copy without the history."
+		"\"p2pnode doc fork\" makes a copy without the history.\n\n" +
+		"In a private document any manager proposes a horizon, and each writer's node accepts it when it\n" +
+		"syncs. Run the command again 30 days later to discard the history. Until then, edits from an old\n" +
+		"backup can still be merged, and the recovery key can undo what a stolen device did."
+	cmd.Flags().BoolVar(&now, "now", false, "discard a private document's history without waiting 30 days")
 	return cmd
 }
 

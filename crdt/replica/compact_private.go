@@ -70,14 +70,14 @@ func (d *Doc) compactPrivate(ctx context.Context, now bool) (c Compaction, err e
 			c.Horizon = origin.At
 		}
 		if c.Pending, c.Awaited, _ = s.core.Pending(); c.Forgotten == 0 {
-			c.Reason, err = d.explainPrivate(s.core, c, keyless)
+			c.Reason, err = d.explainWait(s.core, c, keyless)
 		}
 		return err
 	})
 }
 
-// explainPrivate returns why Compact has dropped nothing.
-func (d *Doc) explainPrivate(core *crdt.Doc, c Compaction, keyless bool) (string, error) {
+// explainWait returns why Compact has dropped nothing.
+func (d *Doc) explainWait(core *crdt.Doc, c Compaction, keyless bool) (string, error) {
 	switch {
 	case core.Len() == 0:
 		return "", ErrEmpty
@@ -116,7 +116,7 @@ func (c *change) voteAndName() error {
 	blocks, _, err := core.Retire(c.key, c.now)
 	c.add(blocks...)
 	if errors.Is(err, crdt.ErrRole) || errors.Is(err, crdt.ErrLocked) {
-		return nil // see explainPrivate
+		return nil // see explainWait
 	}
 	return cmp.Or(err, c.supply())
 }

@@ -48,7 +48,6 @@ func (l *lab) compactAll(d *replica.Doc, others ...*replica.Doc) {
 
 func TestManagerCompactsPrivateDocumentAfterVotesAndWait(t *testing.T) {
 	inLab(t, func(l *lab) {
-		const month = 30 * 24 * time.Hour
 		ann, bob := l.person(1, replica.Options{}), l.person(2, replica.Options{})
 		a := ann.found()
 		amendWith(l.t, a, admitting(2, commit.Manage))
@@ -61,14 +60,15 @@ func TestManagerCompactsPrivateDocumentAfterVotesAndWait(t *testing.T) {
 		time.Sleep(5 * time.Second) // of virtual time
 		agreed, want := time.Now(), view(l.t, b)
 		ann.stop()
-		bob.stop()
-		time.Sleep(month - time.Hour)
-		bob = l.reopen(bob, 2)
-		b = bob.open(a.ID().String())
-		if c := l.compactLater(b); c.Forgotten != 0 || c.Due.After(agreed.Add(month)) || !strings.Contains(c.Reason, "until") {
+		time.Sleep(time.Minute)
+		c := l.compactLater(b)
+		if early := agreed.Add(30 * 24 * time.Hour).Sub(c.Due); c.Forgotten != 0 || early < 0 || early > 6*time.Second || !strings.Contains(c.Reason, "until") {
 			l.t.Fatalf("during the wait: %+v", c)
 		}
-		time.Sleep(time.Hour)
+		bob.stop()
+		bob.host.Close()
+		bob = l.person(2, replica.Options{Store: bob.store, HorizonWait: time.Minute}) // counted from before the restart
+		b = bob.open(a.ID().String())
 		if c := l.compactLater(b); c.Forgotten < 20 || !c.Due.IsZero() {
 			l.t.Fatalf("after the wait: %+v", c)
 		}
@@ -78,11 +78,11 @@ func TestManagerCompactsPrivateDocumentAfterVotesAndWait(t *testing.T) {
 			l.t.Fatal(err)
 		}
 		amendWith(l.t, b, admitting(3, commit.Write))
-		c := l.person(3, replica.Options{}).copyOf(b)
-		if got := view(l.t, c); fmt.Sprint(got) != fmt.Sprint(want) {
+		imported := l.person(3, replica.Options{}).copyOf(b)
+		if got := view(l.t, imported); fmt.Sprint(got) != fmt.Sprint(want) {
 			l.t.Errorf("the import has %v, want %v", got, want)
 		}
-		edit(l.t, c, set("new", 1))
+		edit(l.t, imported, set("new", 1))
 	})
 }
 
@@ -96,7 +96,7 @@ func TestStaleReaderAndKeeperTakeTheBase(t *testing.T) {
 		l.connect(ann, kim)
 		fillPrivate(l.t, a)
 		l.compactLater(a)
-		within(l.t, time.Minute, a, k)
+		time.Sleep(time.Minute) // of virtual time
 		if c := compacted(l.t, func() (replica.Compaction, error) { return k.CompactNow(l.ctx) }); !strings.Contains(c.Reason, "member first") {
 			l.t.Errorf("the keeper before any member: %+v", c)
 		}
@@ -157,28 +157,33 @@ func TestCompactedReplicaFetchesHistoryAgain(t *testing.T) {
 // Without the history anywhere, the restored device takes the base and saves its own work.
 func TestOldBackupTakesTheBaseAndSavesItsWork(t *testing.T) {
 	inLab(t, func(l *lab) {
-		ann, bob, old := l.person(1, replica.Options{}), l.person(2, replica.Options{}), l.person(2, replica.Options{})
+		ann, old := l.person(1, replica.Options{}), l.person(2, replica.Options{})
 		a := ann.found(grantTo(2, commit.Write))
 		edit(l.t, a, set("first", 1))
-		b, restored := bob.copyOf(a), old.copyOf(a)
-		edit(l.t, restored, set("late", 1))
+		edit(l.t, old.copyOf(a), set("late", 1))
 		old.stop()
+		old.host.Close()
+		bob := l.person(2, replica.Options{})
+		b := bob.copyOf(a)
 		l.connect(ann, bob)
 		fillPrivate(l.t, a)
 		l.compactAll(a, b)
 		bob.stop()
 		bob.host.Close()
 		old = l.reopen(old, 2)
-		restored = old.open(a.ID().String())
-		l.connect(ann, old)
+		restored := old.open(a.ID().String())
+		l.connect(old, ann)
 		within(l.t, 2*time.Minute, a, restored)
 		versions, err := restored.Recoverable(l.ctx)
 		if err != nil || len(versions) != 1 {
 			l.t.Fatalf("saved versions: %v, %v", versions, err)
 		}
 		past, err := restored.At(l.ctx, versions[0]...)
-		if err != nil || past["late"] == nil {
-			l.t.Errorf("the saved version has %v: %v", past, err)
+		if err != nil {
+			l.t.Fatal(err)
+		}
+		if _, ok := past.Get("late"); !ok {
+			l.t.Errorf("the saved version has %v", past.View())
 		}
 	})
 }
