@@ -165,6 +165,9 @@ func (r *Replica) noteFruitless(p *partner, d *Doc, seen mesh.Difference, err er
 	if answer, ok := errors.AsType[*StatusError](err); err != nil && !errors.Is(err, errRemoved) && (!ok || answer.Status != wire.Unknown) {
 		return
 	}
+	if seen.Theirs == (wire.Digest{}) {
+		d.offerAgain(p.author)
+	}
 	circle := d.circle()
 	r.partners.mu.Lock()
 	defer r.partners.mu.Unlock()

@@ -1,0 +1,154 @@
+package keep
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"sync"
+	"time"
+
+	ds "github.com/ipfs/go-datastore"
+
+	"github.com/p2pnode/p2pnode/crdt/commit"
+)
+
+// dismissalTime is how long a member tries to tell a keeper of its removal. Such a keeper is often gone for good.
+const dismissalTime = 30 * 24 * time.Hour
+
+// Notice says what a member has to tell one keeper of a document.
+type Notice struct {
+	Doc    commit.ID     `json:"-"`
+	Keeper commit.Author `json:"keeper"`
+	Kind   Kind          `json:"kind,omitempty"` // Offer, Dismiss, or 0 if the keeper has been told
+	Since  time.Time     `json:"since"`
+}
+
+// Notices is a member's durable list of the keepers that have not heard of their grant or removal yet. It is safe for
+// concurrent use.
+type Notices struct {
+	store ds.Datastore
+
+	writing sync.Mutex // held across a write, so that the disk sees changes in order
+	mu      sync.Mutex // guards the following
+	docs    map[commit.ID][]Notice
+}
+
+// OpenNotices reads the notices in store.
+func OpenNotices(ctx context.Context, store ds.Datastore) (*Notices, error) {
+	n := &Notices{store: store, docs: make(map[commit.ID][]Notice)}
+	return n, each(ctx, store, noticesPrefix, func(doc commit.ID, _ string, list []Notice) {
+		for i := range list {
+			list[i].Doc = doc
+		}
+		n.docs[doc] = list
+	})
+}
+
+// Due returns the notices that are not delivered.
+func (n *Notices) Due() (due []Notice) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	for _, list := range n.docs {
+		for _, x := range list {
+			if x.Kind != 0 {
+				due = append(due, x)
+			}
+		}
+	}
+	return due
+}
+
+// Expired reports whether a notice is no longer worth delivering.
+func (x Notice) Expired(now time.Time) bool {
+	return x.Kind == Dismiss && now.Sub(x.Since) > dismissalTime
+}
+
+// Set records a document's current keepers: a new one is due an offer, and a former one a dismissal. It calls keepers
+// in the order of the writes, so the last write has the latest list.
+func (n *Notices) Set(ctx context.Context, doc commit.ID, now time.Time, keepers func() []commit.Author) error {
+	return n.change(ctx, doc, func(list []Notice) []Notice {
+		current := keepers()
+		for i, x := range list {
+			if keeps := slices.Contains(current, x.Keeper); keeps && x.Kind == Dismiss {
+				list[i].Kind, list[i].Since = Offer, now
+			} else if !keeps && x.Kind != Dismiss {
+				list[i].Kind, list[i].Since = Dismiss, now
+			}
+		}
+		for _, k := range current {
+			if !slices.ContainsFunc(list, func(x Notice) bool { return x.Keeper == k }) {
+				list = append(list, Notice{doc, k, Offer, now})
+			}
+		}
+		return list
+	})
+}
+
+// Repeat makes the offer to a keeper due again. It ignores any other device.
+func (n *Notices) Repeat(ctx context.Context, doc commit.ID, keeper commit.Author) error {
+	return n.change(ctx, doc, func(list []Notice) []Notice {
+		if i := slices.IndexFunc(list, func(x Notice) bool { return x.Keeper == keeper && x.Kind == 0 }); i >= 0 {
+			list[i].Kind = Offer
+		}
+		return list
+	})
+}
+
+// Done records that a notice was delivered, unless another has replaced it.
+func (n *Notices) Done(ctx context.Context, x Notice) error {
+	return n.change(ctx, x.Doc, func(list []Notice) []Notice {
+		i := slices.Index(list, x)
+		switch {
+		case i >= 0 && x.Kind == Dismiss:
+			return slices.Delete(list, i, i+1)
+		case i >= 0:
+			list[i].Kind = 0
+		}
+		return list
+	})
+}
+
+// Prune removes the records of the documents that are gone.
+func (n *Notices) Prune(ctx context.Context, gone func(commit.ID) bool) error {
+	n.mu.Lock()
+	var docs []commit.ID
+	for doc := range n.docs {
+		docs = append(docs, doc)
+	}
+	n.mu.Unlock()
+	for _, doc := range docs {
+		if !gone(doc) {
+			continue
+		}
+		if err := n.change(ctx, doc, func([]Notice) []Notice { return nil }); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (n *Notices) change(ctx context.Context, doc commit.ID, f func([]Notice) []Notice) (err error) {
+	n.writing.Lock()
+	defer n.writing.Unlock()
+	n.mu.Lock()
+	before := n.docs[doc]
+	n.mu.Unlock()
+	after := f(slices.Clone(before))
+	switch k := docKey(noticesPrefix, doc); {
+	case slices.Equal(before, after):
+		return nil
+	case len(after) == 0:
+		err = n.store.Delete(ctx, k)
+	default:
+		err = put(ctx, n.store, k, after)
+	}
+	if err != nil {
+		return fmt.Errorf("record keepers of %s: %w", doc, err)
+	}
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	if n.docs[doc] = after; len(after) == 0 {
+		delete(n.docs, doc)
+	}
+	return nil
+}
