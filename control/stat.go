@@ -18,17 +18,18 @@ import (
 // Keys may be added, but keep their name, type and meaning. Counters start at zero with
 // the process, and parts that the node does not run are nil.
 type Stat struct {
-	ID             string           `json:"id"`
-	Peers          int              `json:"peers"` // connected
-	Pins           int              `json:"pins"`
-	Store          *disk.Stats      `json:"store,omitempty"`
-	Exchange       *ExchangeStat    `json:"exchange,omitempty"`
-	DHT            *dht.Stats       `json:"dht,omitempty"`
-	Gossip         *gossip.Stats    `json:"gossip,omitempty"`
-	Docs           *replica.Stats   `json:"docs,omitempty"`
-	Standing       *StandingStat    `json:"standing,omitempty"`
-	Relay          *node.RelayStats `json:"relay,omitempty"`
-	CollectedBytes int64            `json:"collected_bytes"` // of unpinned blocks removed
+	ID             string               `json:"id"`
+	Peers          int                  `json:"peers"` // connected
+	Pins           int                  `json:"pins"`
+	Store          *disk.Stats          `json:"store,omitempty"`
+	Exchange       *ExchangeStat        `json:"exchange,omitempty"`
+	DHT            *dht.Stats           `json:"dht,omitempty"`
+	Gossip         *gossip.Stats        `json:"gossip,omitempty"`
+	Docs           *replica.Stats       `json:"docs,omitempty"`
+	Standing       *StandingStat        `json:"standing,omitempty"`
+	Relay          *node.RelayStats     `json:"relay,omitempty"`
+	Keeper         *replica.KeeperStats `json:"keeper,omitempty"`
+	CollectedBytes int64                `json:"collected_bytes"` // of unpinned blocks removed
 }
 
 // StandingStat counts the misbehaviour of peers.
@@ -110,7 +111,7 @@ func (c *Client) Counters(ctx context.Context) (Stat, error) { return get[Stat](
 func statOf(s node.Stats) Stat {
 	st := Stat{
 		ID: s.ID, Peers: s.Peers, Pins: s.Pins, CollectedBytes: s.CollectedBytes,
-		Store: s.Store, DHT: s.DHT, Gossip: s.Gossip, Docs: s.Docs, Relay: s.Relay,
+		Store: s.Store, DHT: s.DHT, Gossip: s.Gossip, Docs: s.Docs, Relay: s.Relay, Keeper: s.Keeper,
 	}
 	if s.Exchange != nil {
 		st.Exchange = exchangeStatOf(s.Exchange)

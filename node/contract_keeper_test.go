@@ -1,4 +1,22 @@
 package node_test
 
+import (
+	"github.com/libp2p/go-libp2p/core/peer"
+
+	"github.com/p2pnode/p2pnode/crdt/commit"
+)
+
 // keeperMethods returns the rows of methods for keepers.
-func keeperMethods() []method { return nil }
+func keeperMethods() []method {
+	stranger := func(f *fixture) peer.AddrInfo { return peer.AddrInfo{ID: f.stranger} }
+	return []method{
+		{"replica.Doc.AddKeeper", onPrivate | mayFail, func(f *fixture) []any { return []any{stranger(f)} }},
+		{"replica.Doc.AddKeeperCard", onPrivate | mayFail, func(f *fixture) []any { return []any{newCard(), stranger(f)} }},
+		{"replica.Doc.Keepers", onPrivate, nil},
+		{"replica.Doc.Kept", onPrivate | reports, nil},
+		{"replica.Doc.Synced", onPrivate | mayFail | takesZero, with([]commit.ID{})},
+		{"replica.Replica.DropKept", mayFail, with(commit.ID{1})},
+		{"replica.Replica.KeeperStats", reports, nil},
+		{"replica.Replica.Kept", 0, nil},
+	}
+}

@@ -82,7 +82,7 @@ func Open(ctx context.Context, o Options) (_ *Node, err error) {
 	if err := n.openDownloads(ctx); err != nil {
 		return nil, err
 	}
-	if err := n.openAttachments(ctx); err != nil {
+	if err := n.openAttachments(ctx, o.FetchAttachments); err != nil {
 		return nil, err
 	}
 	if err := n.openTracer(o); err != nil {

@@ -8,6 +8,7 @@ import (
 	"github.com/ipfs/go-datastore"
 	"github.com/libp2p/go-libp2p"
 	"github.com/libp2p/go-libp2p/core/host"
+	"github.com/libp2p/go-libp2p/core/peer"
 	"go.opentelemetry.io/otel/trace"
 
 	"github.com/p2pnode/p2pnode/blockstore"
@@ -112,6 +113,17 @@ type Options struct {
 	// DocWindow is how long a document edit waits for others to share its commit, which one Undo reverts. Each Update
 	// takes that much longer; with 0, each is a commit.
 	DocWindow time.Duration
+
+	// FetchAttachments fetches every attachment of every document in the background, not only when it is opened.
+	FetchAttachments bool
+
+	// KeepFor makes the node a keeper: it stores and forwards, without their keys, the private documents that one of
+	// these devices has created or offers as an owner. See docs/guides/run-a-keeper.md.
+	KeepFor []peer.ID
+
+	// KeepQuota limits the bytes of all kept documents with their attachments, and KeepOwnerQuota those of each owner.
+	// 0 means no limit.
+	KeepQuota, KeepOwnerQuota int64
 
 	// Logger receives the node's log; nil discards it.
 	Logger *slog.Logger

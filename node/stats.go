@@ -23,6 +23,8 @@ type Stats struct {
 	Docs     *replica.Stats  `json:"docs,omitempty"`
 	Standing *StandingStats  `json:"standing,omitempty"`
 	Relay    *RelayStats     `json:"relay,omitempty"`
+	// Keeper is nil unless the node serves owners or still keeps documents.
+	Keeper *replica.KeeperStats `json:"keeper,omitempty"`
 
 	// CollectedBytes counts the bytes of unpinned blocks removed since Open, by GC or eviction.
 	CollectedBytes int64 `json:"collected_bytes"`
@@ -43,7 +45,7 @@ func (n *Node) Stats() Stats {
 	}
 	if n.docs != nil {
 		d := n.docs.Stats()
-		s.Docs = &d
+		s.Docs, s.Keeper = &d, n.keeperStats()
 	}
 	if n.host != nil {
 		s.Peers = len(n.host.Network().Peers())

@@ -26,7 +26,7 @@ import (
 	"github.com/p2pnode/p2pnode/internal/standing"
 )
 
-// Doctor holds the parts of a node that the checks read. All but Disk and Network are required.
+// Doctor holds the parts of a node that the checks read. All but Disk, Keeping and Network are required.
 type Doctor struct {
 	Blocks    block.Getter // local ones alone
 	Sizes     Sizer
@@ -37,7 +37,8 @@ type Doctor struct {
 	Standing  *standing.Book
 	Clocks    *p2phost.Clocks
 	Tickets   Tickets
-	Network   // zero while the node is offline
+	Keeping   *Keeping // nil unless the node is a keeper of documents
+	Network            // zero while the node is offline
 }
 
 // Network holds the parts of a node that is online.
@@ -71,6 +72,9 @@ type check struct {
 // checks lists the checks of the node, causes before their effects.
 func (d *Doctor) checks() []check {
 	list := []check{{"disk", d.checkDisk}, {"files", checkFiles}, {"clock", d.checkClock}}
+	if d.Keeping != nil {
+		list = append(list, check{"keeper", d.checkKeeping})
+	}
 	if d.Host == nil {
 		return append(list, check{"network", func(context.Context) Finding { return offline() }}, check{"banned", d.checkBanned})
 	}

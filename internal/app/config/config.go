@@ -40,6 +40,11 @@ type Config struct {
 	RelayRate     string
 	RelayPeerRate string
 
+	KeepFor          []string
+	KeepQuota        string
+	KeepOwnerQuota   string
+	FetchAttachments bool
+
 	Gateway           string
 	GatewayFixedPort  bool
 	GatewayHosts      []string
@@ -96,6 +101,10 @@ func (c *Config) Settings() []Setting {
 		{"limit_up", &c.LimitUp, "0", "upload limit outside the local network, including relayed traffic, such as 2mbit or 1MB; 0 is unlimited", checkLimit},
 		{"limit_down", &c.LimitDown, "0", "download limit outside the local network, including relayed traffic; 0 is unlimited", checkLimit},
 		{"storage_max", &c.StorageMax, "", "disk space limit for blocks, such as 50GB; unpinned blocks are evicted to stay below it; if empty, unpinned blocks may use a tenth of the disk and pins are unlimited", checkStorage},
+		{"fetch_attachments", &c.FetchAttachments, false, "fetch all attachments of documents in the background, instead of on demand", nil},
+		{"keep_for", &c.KeepFor, []string(nil), "peer IDs of the owners whose private documents this node stores and forwards as a keeper; empty turns the keeper off", checkOwner},
+		{"keep_quota", &c.KeepQuota, "10GB", "size limit for all kept documents and their attachments; 0 is unlimited", checkQuota},
+		{"keep_owner_quota", &c.KeepOwnerQuota, "0", "size limit for the kept documents of each owner, such as 1GB; 0 is unlimited", checkQuota},
 		{"log_level", &c.LogLevel, "warn", "minimum log level: debug, info, warn or error", checkLevel},
 		{"log_format", &c.LogFormat, "text", "log format: text, or json for one object per line", checkFormat},
 		{"traces", &c.Traces, Off, "URL of an OpenTelemetry collector (OTLP over HTTP), such as http://127.0.0.1:4318, or off", checkCollector},
@@ -176,6 +185,8 @@ func (c *Config) NodeOptions(dir string, log *slog.Logger) (node.Options, error)
 		TracePeers:     c.TracePeers,
 		Logger:         log,
 	}
+	o.FetchAttachments = c.FetchAttachments
+	c.SetKeeper(&o)
 	if len(c.Listen) > 0 { // to a node, an empty list means listening on nothing
 		o.Listen = c.Listen
 	}

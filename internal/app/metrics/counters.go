@@ -48,6 +48,7 @@ func whole(s node.Stats) node.Stats {
 	fill(&s.Docs, replica.Stats{})
 	fill(&s.Standing, node.StandingStats{})
 	fill(&s.Relay, node.RelayStats{})
+	fill(&s.Keeper, replica.KeeperStats{})
 	return s
 }
 

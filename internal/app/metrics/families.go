@@ -15,7 +15,7 @@ const (
 
 // families are all metrics that the node counts.
 func families() []family {
-	return slices.Concat(ofNode(), ofStore(), ofExchange(), ofDHT(), ofGossip(), ofDocuments(), ofRelay())
+	return slices.Concat(ofNode(), ofStore(), ofExchange(), ofDHT(), ofGossip(), ofDocuments(), ofRelay(), ofKeeper())
 }
 
 func ofNode() []family {
@@ -104,5 +104,17 @@ func ofRelay() []family {
 			each([]string{"denied", "full", "no_target"}, func(s node.Stats) []int64 {
 				return []int64{s.Relay.CircuitsDenied, s.Relay.CircuitsFull, s.Relay.CircuitsNoTarget}
 			})},
+	}
+}
+
+func ofKeeper() []family {
+	return []family{
+		{"keeper_documents", "Documents that this node stores as a keeper.", gauge, "", one(func(s node.Stats) int { return s.Keeper.Docs })},
+		{"keeper_bytes", "Size of the kept documents and their attachments.", gauge, "", one(func(s node.Stats) int64 { return s.Keeper.Size })},
+		{"keeper_quota_bytes", "Size limit for all kept documents; 0 if unlimited.", gauge, "", one(func(s node.Stats) int64 { return s.Keeper.SizeMax })},
+		{"keeper_blocked_documents", "Kept documents that cannot grow.", gauge, "reason",
+			each([]string{"quota", "unserved"}, func(s node.Stats) []int { return []int{s.Keeper.OverQuota, s.Keeper.Unserved} })},
+		{"keeper_refusals_total", "Offers, commits and attachments that the keeper refused.", counter, "reason",
+			each([]string{"quota", "unserved"}, func(s node.Stats) []uint64 { return []uint64{s.Keeper.RefusedQuota, s.Keeper.RefusedPeer} })},
 	}
 }

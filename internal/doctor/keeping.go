@@ -1,0 +1,39 @@
+package doctor
+
+import (
+	"context"
+	"fmt"
+)
+
+// Keeping describes a node that stores other members' documents as a keeper.
+type Keeping struct {
+	Docs, OverQuota, Unserved int
+	Size, Quota               int64 // bytes; a quota of 0 is unlimited
+	StorageMax                int64 // the same
+}
+
+// quotaWarningPercent is the use of the quota from which the operator should act.
+const quotaWarningPercent = 90
+
+func (d *Doctor) checkKeeping(context.Context) Finding {
+	const makeRoom = ", or drop a document: p2pnode keeper ls, then p2pnode keeper drop ID"
+	k := d.Keeping
+	found := fmt.Sprintf("keeping %s, %s", count(k.Docs, "document"), size(k.Size))
+	if k.Quota > 0 {
+		found += " of " + size(k.Quota)
+	}
+	switch {
+	case k.OverQuota > 0:
+		return problem(fmt.Sprintf("%s; a full quota refuses edits or attachments of %s", found, count(k.OverQuota, "document")),
+			"raise keep_quota or keep_owner_quota and restart the daemon"+makeRoom)
+	case k.Unserved > 0:
+		return warning(fmt.Sprintf("%s; the owner of %s is not in keep_for, so new edits are refused", found, count(k.Unserved, "document")),
+			"add the owner to keep_for and restart the daemon"+makeRoom)
+	case k.Quota > 0 && k.Size/quotaWarningPercent >= k.Quota/100:
+		return warning(found+"; the quota is nearly full", "raise keep_quota and restart the daemon"+makeRoom)
+	case k.StorageMax > 0 && (k.Quota == 0 || k.Quota > k.StorageMax):
+		return warning(fmt.Sprintf("%s; storage_max allows only %s, so attachments within the quota may not fit", found, size(k.StorageMax)),
+			"set keep_quota below storage_max, and restart the daemon")
+	}
+	return ok(found)
+}
