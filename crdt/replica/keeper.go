@@ -73,7 +73,7 @@ type keeping struct {
 // docKeeping is a document's part of keeping.
 type docKeeping struct {
 	amendments int             // how many noteKeeping has seen
-	end        uint64          // of the log, at that time
+	log        [2]uint64       // its first and next entry at that time
 	keepers    []commit.Author // the current ones
 	attempts   map[cid.Cid]*fetchAttempt
 	retry      time.Time     // attempts that ended before it are repeated
@@ -114,7 +114,7 @@ func (r *Replica) openKeeping(ctx context.Context) (err error) {
 // historySize returns the bytes that a log is charged.
 func historySize(t store.Tip) int64 { return int64(t.Size + t.BaseSize() + keep.EntrySize*t.Len()) }
 
-// docByID returns a document, or nil.
+// docByID returns a document, or nil. Unlike Lookup it also answers during Close, when no document must count as gone.
 func (r *Replica) docByID(id commit.ID) *Doc {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -222,10 +222,11 @@ func (d *Doc) noteKeeping(s *state) {
 	kept := k.ledger.SetHistory(d.id, historySize(s.tip))
 	amendments := s.core.Amendments()
 	k.mu.Lock()
-	grew, amended := d.keeping.end != s.tip.End, d.keeping.amendments != len(amendments)
-	d.keeping.end, d.keeping.amendments = s.tip.End, len(amendments)
+	log := [2]uint64{s.tip.First, s.tip.End}
+	changed, amended := d.keeping.log != log, d.keeping.amendments != len(amendments)
+	d.keeping.log, d.keeping.amendments = log, len(amendments)
 	k.mu.Unlock()
-	if kept && grew {
+	if kept && changed {
 		d.tendSoon()
 	}
 	if !amended || len(keep.Addrs(amendments)) == 0 {

@@ -20,7 +20,9 @@ import (
 // keeperKey is the number of the keeper's key in these tests.
 const keeperKey = 100
 
-func (p *person) address() peer.AddrInfo { return peer.AddrInfo{ID: p.host.ID(), Addrs: p.host.Addrs()} }
+func (p *person) address() peer.AddrInfo {
+	return peer.AddrInfo{ID: p.host.ID(), Addrs: p.host.Addrs()}
+}
 
 // keeperFor starts the keeper on a store, which may be nil.
 func (l *lab) keeperFor(store ds.Batching, o replica.KeepOptions, owners ...*person) *person {

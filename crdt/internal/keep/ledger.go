@@ -58,7 +58,7 @@ type account struct {
 	proven      int // see Account
 	history     int64
 	attachments map[cid.Cid]int64 // bytes charged
-	refused     map[claim]int64 // bytes that did not fit
+	refused     map[claim]int64   // bytes that did not fit
 }
 
 // claim names bytes that are to be stored: an attachment, or else the commits of one member. A member whose commits
