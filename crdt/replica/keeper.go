@@ -62,7 +62,7 @@ type keeping struct {
 	refused  struct{ unserved, quota atomic.Uint64 }
 
 	mu         sync.Mutex            // guards the following, and every docKeeping
-	due        map[*Doc]struct{}     // kept documents that tend must look at
+	due        map[*Doc]struct{}     // kept documents that tendKept must look at
 	unfinished map[*Doc]struct{}     // those with incomplete attachments
 	fetches    map[commit.Author]int // running, by owner
 	requests   map[peer.ID]int       // being answered
@@ -158,7 +158,7 @@ func (r *Replica) tendAll(ctx context.Context, tasks *sync.WaitGroup) {
 	for ticked := false; ; {
 		r.dispatchNotices(ctx, tasks)
 		for d := range r.takeDue(ticked) {
-			if err := d.tend(ctx, tasks); err != nil && ctx.Err() == nil && !d.forgotten() {
+			if err := d.tendKept(ctx, tasks); err != nil && ctx.Err() == nil && !d.forgotten() {
 				r.log.Warn("tend kept document", "doc", d.id, "err", err)
 			}
 		}
@@ -204,8 +204,8 @@ func (k *keeping) noteArrival(p peer.ID) {
 	}
 }
 
-// tendSoon has a kept document looked at.
-func (d *Doc) tendSoon() {
+// tendKeptSoon has a kept document looked at.
+func (d *Doc) tendKeptSoon() {
 	k := &d.replica.keeping
 	k.mu.Lock()
 	defer k.mu.Unlock()
@@ -227,7 +227,7 @@ func (d *Doc) noteKeeping(s *state) {
 	d.keeping.log, d.keeping.amendments = log, len(amendments)
 	k.mu.Unlock()
 	if kept && changed {
-		d.tendSoon()
+		d.tendKeptSoon()
 	}
 	if !amended || len(keep.Addrs(amendments)) == 0 {
 		return
@@ -242,7 +242,7 @@ func (d *Doc) noteKeeping(s *state) {
 	d.keeping.keepers = keepers
 	k.mu.Unlock()
 	if slices.Contains(keepers, r.author) {
-		d.tendSoon() // a restored document has no account yet
+		d.tendKeptSoon() // a restored document has no account yet
 	} else if !kept && s.core.Role(r.author) > commit.None {
 		r.spawn(func() { d.recordKeepers(amendments) })
 	}

@@ -269,7 +269,7 @@ func (d *Doc) awaitAttachments(ctx context.Context) keep.Reply {
 	k.mu.Unlock()
 	lacks, err := d.lackingAttachments(ctx)
 	if slices.ContainsFunc(lacks, func(x keep.Lack) bool { return x.Status == keep.Pending }) {
-		d.tendSoon()
+		d.tendKeptSoon()
 		select {
 		case <-progress:
 		case <-time.After(attachmentWait):

@@ -52,7 +52,7 @@ func (r *Replica) resumeKeeping(ctx context.Context) {
 			_ = d.use(ctx, func(*state) error { return nil }) // noteKeeping sees the grant; damage is logged
 		} else if l.Has(d.id) {
 			if lacks, err := d.lackingAttachments(ctx); err != nil || len(lacks) > 0 {
-				d.tendSoon()
+				d.tendKeptSoon()
 			}
 		}
 	}
@@ -83,7 +83,7 @@ func (r *Replica) dropKept(ctx context.Context, id commit.ID, byOperator bool) e
 		if err := r.forget(ctx, d); err != nil && !d.forgotten() {
 			return err
 		}
-		d.tendSoon() // ends its fetches
+		d.tendKeptSoon() // ends its fetches
 	}
 	r.log.Info("dropped kept document", "doc", id, "by_operator", byOperator)
 	return r.keeping.ledger.Close(context.WithoutCancel(ctx), id, byOperator)
@@ -106,8 +106,8 @@ func (d *Doc) lacking(ctx context.Context, roots []cid.Cid) []keep.Lack {
 	return d.replica.keeping.ledger.Lacks(d.id, roots, held)
 }
 
-// tend brings a kept document's account up to date, and starts the fetches that are due.
-func (d *Doc) tend(ctx context.Context, tasks *sync.WaitGroup) error {
+// tendKept brings a kept document's account up to date, and starts the fetches that are due.
+func (d *Doc) tendKept(ctx context.Context, tasks *sync.WaitGroup) error {
 	r, k := d.replica, &d.replica.keeping
 	k.mu.Lock()
 	delete(k.unfinished, d)
