@@ -56,7 +56,7 @@ func (b *blobs) blob(n byte, held bool) commit.Blob {
 	sum, _ := multihash.Sum([]byte{n}, multihash.SHA2_256, -1)
 	root := cid.NewCidV1(cid.Raw, sum)
 	b.change(func() { b.held[root] = held })
-	return commit.Blob{Root: root, Key: [32]byte{n}, Size: 1}
+	return commit.Blob{Root: root, Key: commit.BlobKey{n}, Size: 1}
 }
 
 func TestSyncedWaitsForTheAttachmentsOfThisNode(t *testing.T) {
