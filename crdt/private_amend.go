@@ -26,8 +26,9 @@ type Removal struct {
 	Device commit.Author
 	Person commit.Person // all devices of this person, instead of Device
 	// Cut is the version up to which the target's edits and invitations stay valid. By default it is all that this
-	// replica shows. An earlier one undoes what a stolen device has done. It is raised to the horizon in effect,
-	// except for the recovery key, whose earlier cut cancels the horizon.
+	// replica shows. An earlier one undoes what a stolen device has done. A manager's cut is raised to the horizon
+	// in effect. An earlier cut by an owner or the recovery key cancels the horizon, and needs a replica that has not
+	// compacted.
 	Cut []commit.ID
 }
 
@@ -72,7 +73,7 @@ func (d *Doc) draft(change Amendment) (*commit.Amendment, error) {
 		if err != nil {
 			return nil, fmt.Errorf("cut: %w", err)
 		}
-		if floor := h.floor(); len(cut) > 0 && floor >= 0 && d.Role(d.author) < commit.Recovery {
+		if floor := h.floor(); len(cut) > 0 && floor >= 0 && d.Role(d.author) < commit.Owner {
 			cut = slices.Compact(slices.Sorted(slices.Values(append(cut, floor))))
 		}
 		a.Revocation = &commit.Revocation{Device: r.Device, Person: r.Person}

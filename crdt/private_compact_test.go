@@ -220,7 +220,7 @@ func TestPrivateWithheldVoteErasesNothing(t *testing.T) {
 	wantText(t, "ba", owner)
 }
 
-// Only the recovery key can cut before a horizon. A replica that has compacted then fetches the history again.
+// A manager cannot cut before a horizon, but the recovery key can. A replica that has compacted then fetches the history again.
 func TestPrivateCutBeforeHorizon(t *testing.T) {
 	team := newTeam(t, 4)
 	owner, heir, writer, recovery := team[0], team[1], team[2], team[3]
@@ -339,4 +339,17 @@ func TestPrivateWrongDigestGetsNoVote(t *testing.T) {
 	if writer.keep(writer.Agree(writer.key, 0)) || fmt.Sprint(writer.Wrong()) != fmt.Sprint([]commit.ID{at}) {
 		t.Errorf("the writer has voted, or lists %v as wrong", writer.Wrong())
 	}
+}
+
+// Replicas vote without asking their users, so a stolen manager's horizon must not take the owner's remedy away.
+func TestPrivateOwnerUndoesManagerAcrossHorizon(t *testing.T) {
+	team := newTeam(t, 3)
+	owner, thief := team[0], team[1]
+	owner.jot("work")
+	owner.admit(thief, commit.Manage)
+	early := []commit.ID{owner.heads()[0].ID}
+	thief.must(thief.edit(func(tx *crdt.Tx) { tx.Text("text").Delete(0, 4) }))
+	agree(thief, owner)
+	owner.must(owner.amend(crdt.Amendment{Remove: &crdt.Removal{Device: thief.card.Device, Cut: early}}))
+	wantText(t, "work", owner)
 }
