@@ -241,9 +241,10 @@ func (d *Doc) noteKeeping(s *state) {
 	k.mu.Lock()
 	d.keeping.keepers = keepers
 	k.mu.Unlock()
-	if slices.Contains(keepers, r.author) {
+	switch isKeeper := slices.Contains(keepers, r.author); {
+	case isKeeper && len(k.ledger.Policy().Owners) > 0:
 		d.tendKeptSoon() // a restored document has no account yet
-	} else if !kept && s.core.Role(r.author) > commit.None {
+	case !isKeeper && !kept && s.core.Role(r.author) > commit.None:
 		r.spawn(func() { d.recordKeepers(amendments) })
 	}
 }

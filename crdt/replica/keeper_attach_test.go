@@ -90,3 +90,30 @@ func TestSyncedWaitsForTheAttachmentsOfThisNode(t *testing.T) {
 		}
 	})
 }
+
+func TestCompactionFreesAKeepersQuota(t *testing.T) {
+	inLab(t, func(l *lab) {
+		own := &blobs{held: make(map[cid.Cid]bool)}
+		ann := l.person(1, replica.Options{Keep: replica.KeepOptions{Attachments: own}})
+		options := replica.KeepOptions{Attachments: &blobs{held: make(map[cid.Cid]bool), source: own}}
+		keeper := l.keeperFor(nil, options, ann)
+		a := ann.found()
+		l.expect("AddKeeper", a.AddKeeper(l.ctx, keeper.address()), nil)
+		l.expect("Synced", a.Synced(l.ctx, edit(l.t, a, set("file", own.blob(1, true)))), nil)
+		edit(l.t, a, set("file", "replaced"))
+		fillPrivate(l.t, a)
+		l.expect("Synced", a.Synced(l.ctx), nil)
+		before := keeper.expectKept(1)[0]
+		l.compactAll(a)
+		l.compactAll(keeper.open(a.ID().String()))
+		time.Sleep(time.Second) // of virtual time
+		if after := keeper.expectKept(1)[0]; before.AttachmentsSize == 0 || after.AttachmentsSize != 0 || after.HistorySize >= before.HistorySize {
+			l.t.Errorf("%+v before, %+v after", before, after)
+		}
+
+		keeper.quit()
+		keeper = l.keeperFor(nil, options, ann) // a new keeper begins with the base
+		l.expect("AddKeeper", a.AddKeeper(l.ctx, keeper.address()), nil)
+		l.expect("Synced", a.Synced(l.ctx, edit(l.t, a, set("later", 1))), nil)
+	})
+}
