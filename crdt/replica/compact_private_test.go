@@ -8,6 +8,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/libp2p/go-libp2p/core/peer"
+
 	"github.com/p2pnode/p2pnode/crdt"
 	"github.com/p2pnode/p2pnode/crdt/commit"
 	"github.com/p2pnode/p2pnode/crdt/replica"
@@ -210,6 +212,38 @@ func TestBaseOfAnOldMembershipIsRefused(t *testing.T) {
 		time.Sleep(2 * time.Minute) // of virtual time
 		if role, _ := b.Role(l.ctx, authorOf(2)); role != commit.Owner || len(view(l.t, b)) != 1 {
 			l.t.Errorf("Bob is %v and has %v", role, view(l.t, b))
+		}
+	})
+}
+
+func TestKeeperTakesACompactedDocumentAndCompactsByItself(t *testing.T) {
+	inLab(t, func(l *lab) {
+		ann := l.person(1, replica.Options{})
+		kim := l.person(keeperKey, replica.Options{HorizonWait: time.Minute, Keep: replica.KeepOptions{Owners: []peer.ID{ann.host.ID()}}})
+		a := ann.found()
+		fillPrivate(l.t, a)
+		l.compactAll(a)
+		if err := a.AddKeeper(l.ctx, kim.address()); err != nil {
+			l.t.Fatal(err)
+		}
+		fillPrivate(l.t, a)
+		l.expect("Synced", a.Synced(l.ctx), nil)
+		k := kim.open(a.ID().String())
+		l.compactAll(a)
+		edit(l.t, a, set("early", 1))
+		time.Sleep(2 * time.Minute) // of virtual time
+		if n, _ := k.Len(l.ctx); n < 20 {
+			l.t.Errorf("the keeper has not waited: %d commits", n)
+		}
+		edit(l.t, a, set("due", 1))
+		time.Sleep(time.Minute)
+		if n, _ := k.Len(l.ctx); n != 3 {
+			l.t.Errorf("the keeper has %d commits, want the vote and two edits", n)
+		}
+		for _, e := range storedEntries(l.t, kim.store) {
+			if bytes.Contains(e.Value, []byte("marker")) {
+				l.t.Errorf("the keeper can read %s", e.Key)
+			}
 		}
 	})
 }
