@@ -14,6 +14,7 @@ import (
 	"github.com/p2pnode/p2pnode/block"
 	"github.com/p2pnode/p2pnode/blockstore"
 	"github.com/p2pnode/p2pnode/crdt/replica"
+	"github.com/p2pnode/p2pnode/internal/internet"
 	"github.com/p2pnode/p2pnode/internal/p2phost"
 )
 
@@ -45,7 +46,7 @@ func (n *Node) openDocs(ctx context.Context, k crypto.PrivKey, o Options) error 
 		r.Store = unwritable{n.state}
 	}
 	if n.topics != nil {
-		r.Topics = n.topics
+		r.Topics, r.Locator = n.topics, internet.Members{Documents: n.topics, DHT: n.dht}
 	}
 	if n.docs, err = replica.Open(ctx, r); err != nil {
 		return err

@@ -59,6 +59,11 @@ func consult[T any](r *Replica, f func(*mesh.Table) T) T {
 	return f(r.catalog.table)
 }
 
+// knows reports whether a device is a member of any private document.
+func (r *Replica) knows(a commit.Author) bool {
+	return consult(r, func(t *mesh.Table) bool { return t.Knows(a) })
+}
+
 // circle returns the other members of a private document, or nil if it is unread.
 func (d *Doc) circle() *mesh.Circle {
 	return consult(d.replica, func(t *mesh.Table) *mesh.Circle { return t.Circle(d.id) })

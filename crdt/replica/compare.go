@@ -5,7 +5,6 @@ import (
 	"errors"
 	"time"
 
-	"github.com/libp2p/go-libp2p/core/network"
 	"github.com/libp2p/go-libp2p/core/peer"
 
 	"github.com/p2pnode/p2pnode/crdt/commit"
@@ -25,7 +24,7 @@ const (
 
 // comparison is the anti-entropy with one partner.
 type comparison struct {
-	neighbour bool
+	protected bool // by neighbourTag
 	comparing bool
 	due       time.Time
 	failures  int // in a row
@@ -61,12 +60,20 @@ func (r *Replica) compareDue(neighbours map[commit.Author]bool) time.Time {
 	var due []*partner
 	changed := make(map[peer.ID]bool)
 	s.mu.Lock()
+	protected := 0
+	for _, p := range s.all {
+		if p.protected {
+			protected++
+		}
+	}
 	for a, p := range s.all {
-		if p.neighbour != neighbours[a] {
-			p.neighbour, changed[p.id] = neighbours[a], neighbours[a]
+		if p.protected && !neighbours[a] {
+			p.protected, changed[p.id] = false, false
+		} else if !p.protected && neighbours[a] && protected < mesh.ConnectionsMax {
+			p.protected, changed[p.id], protected = true, true, protected+1
 		}
 		switch {
-		case !p.neighbour || p.comparing:
+		case !neighbours[a] || p.comparing:
 		case !p.due.After(now):
 			p.comparing, p.due, due = true, now.Add(jitter(r.o.Interval)), append(due, p)
 		case p.due.Before(next):
@@ -106,17 +113,23 @@ func (r *Replica) compared(p *partner, err error) {
 // compare finds the documents that differ at a partner, and queues their pulls. A pull also makes the partner fetch
 // what it lacks.
 func (r *Replica) compare(ctx context.Context, p *partner) error {
-	ctx, cancel := context.WithTimeout(network.WithNoDial(ctx, "the member was connected"), pullTimeout)
+	ctx, cancel := context.WithTimeout(undialled(ctx), pullTimeout)
 	defer cancel()
 	r.retryFruitless(p)
 	buckets := consult(r, func(t *mesh.Table) []wire.Digest { return t.Digests(p.author, 1) })
 	answer, clear, err := r.requestComparison(ctx, p.id, buckets)
+	if err != nil {
+		return err
+	}
+	if err := r.remember(ctx, peer.AddrInfo{ID: p.id}); err != nil {
+		r.log.Debug("record addresses of a member", "peer", p.id, "err", err)
+	}
 	all := mesh.Difference{Mine: buckets[0], Theirs: answer.All}
 	r.partners.mu.Lock()
 	skip := all == p.settled || len(p.errands) > 0 // the round after these errands finds the rest
 	r.partners.mu.Unlock()
-	if err != nil || all.Mine == all.Theirs || skip {
-		return err
+	if all.Mine == all.Theirs || skip {
+		return nil
 	}
 	if !clear {
 		buckets = consult(r, func(t *mesh.Table) []wire.Digest { return t.Digests(p.author, t.Buckets(p.author)) })

@@ -51,8 +51,8 @@ func (f *feed) close() {
 func (d *Doc) spread(from peer.ID, commits []block.Block, heads []crdt.Head) {
 	r, circle := d.replica, d.circle()
 	audience := r.partners.audience(circle, from == "")
-	if from == "" && len(audience) == 0 && circle.Len() > 0 {
-		d.dialSoon()
+	if from == "" && len(audience) < min(circle.Len(), mesh.Degree) {
+		r.dialSoon(circle)
 	}
 	if audience = slices.DeleteFunc(audience, func(p *partner) bool { return p.id == from }); len(audience) == 0 {
 		return
@@ -142,7 +142,7 @@ func (r *Replica) feeding(ctx context.Context, p *partner) {
 }
 
 func (r *Replica) writeFeed(ctx context.Context, p *partner, data []byte) (err error) {
-	ctx, cancel := context.WithTimeout(network.WithNoDial(ctx, "the member was connected"), idleTimeout)
+	ctx, cancel := context.WithTimeout(undialled(ctx), idleTimeout)
 	defer cancel()
 	out := p.feed.out
 	if out == nil {
@@ -212,7 +212,7 @@ func (r *Replica) serveFeed(ctx context.Context, st *stream) bool {
 // adoptFeed accepts a feed from a member of any document, in place of its previous one.
 func (r *Replica) adoptFeed(from peer.ID, in network.Stream) bool {
 	a, err := authorOf(from)
-	if err != nil || !consult(r, func(t *mesh.Table) bool { return t.Knows(a) }) {
+	if err != nil || !r.knows(a) {
 		return false
 	}
 	r.partners.mu.Lock()

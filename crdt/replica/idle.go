@@ -66,6 +66,7 @@ func (r *Replica) relax() {
 
 // tidying puts idle private documents away and saves the index, until ctx ends.
 func (r *Replica) tidying(ctx context.Context) {
+	var strangers map[commit.Author]bool
 	for before := map[*Doc]uint64(nil); redial.Sleep(ctx, idleTime); {
 		now := make(map[*Doc]uint64)
 		for _, d := range r.resident.list() {
@@ -79,6 +80,7 @@ func (r *Replica) tidying(ctx context.Context) {
 		}
 		before = now
 		r.saveIndex(ctx)
+		strangers = r.pruneAddresses(ctx, strangers)
 	}
 }
 

@@ -2,42 +2,191 @@ package replica
 
 import (
 	"context"
+	"errors"
+	"maps"
+	"math/rand/v2"
+	"slices"
+	"sync"
 	"time"
 
+	"github.com/libp2p/go-libp2p/core/network"
 	"github.com/libp2p/go-libp2p/core/peer"
+	ma "github.com/multiformats/go-multiaddr"
 
 	"github.com/p2pnode/p2pnode/crdt/commit"
 	"github.com/p2pnode/p2pnode/crdt/internal/mesh"
+	"github.com/p2pnode/p2pnode/internal/cause"
 	"github.com/p2pnode/p2pnode/internal/redial"
 )
 
-// Locator finds the members of private documents.
-type Locator interface{}
+const (
+	// informantsMax is how many connected members are asked for the addresses of another.
+	informantsMax = 3
+	// searchTimeout bounds the search for a member. A DHT lookup behind a home router takes that long.
+	searchTimeout = 30 * time.Second
+	// syncSearchTimeout is how long Sync looks for members when none is connected.
+	syncSearchTimeout = 8 * time.Second
+)
 
-func (d *Doc) remember(ctx context.Context, who peer.AddrInfo) error {
-	if h := d.replica.o.Host; h != nil {
-		h.Peerstore().AddAddrs(who.ID, who.Addrs, time.Hour)
+// Locator connects the members of private documents. A member's peer ID follows from the roster. Its addresses are
+// remembered, or come from other members, or else from the Locator. In each method, shares reports whether the peer is a
+// member of a document.
+type Locator interface {
+	// Met notes that a peer has a document, or is said to have it.
+	Met(ctx context.Context, doc commit.ID, p peer.ID) error
+	// Dial makes one attempt to connect to a member.
+	Dial(ctx context.Context, who peer.AddrInfo, shares func(doc commit.ID) bool) error
+	// Find looks up the addresses of a member, for example in a DHT.
+	Find(ctx context.Context, p peer.ID, shares func(doc commit.ID) bool) ([]ma.Multiaddr, error)
+}
+
+// dialler drives the schedule of dials for one Run.
+type dialler struct {
+	replica *Replica
+
+	mu    sync.Mutex // guards dials; the catalog's lock is taken under it
+	dials *mesh.Dials
+}
+
+func newDialler(r *Replica) *dialler {
+	return &dialler{replica: r, dials: mesh.NewDials(rand.New(rand.NewPCG(rand.Uint64(), rand.Uint64())))}
+}
+
+// dialDue starts the dials that are due, and returns the time until the next.
+func (l *dialler) dialDue(online map[commit.Author]bool) (wait time.Duration) {
+	r := l.replica
+	r.partners.mu.Lock()
+	urgent := slices.Collect(maps.Keys(r.partners.urgent))
+	clear(r.partners.urgent)
+	r.partners.mu.Unlock()
+	if r.o.Locator == nil {
+		return r.o.Interval
 	}
-	return nil
+	alone := len(r.o.Host.Network().Peers()) == 0
+	l.mu.Lock()
+	if r.partners.alone.Swap(alone) && !alone {
+		l.dials.Hurry(time.Now())
+	}
+	dials := consult(r, func(t *mesh.Table) (dials []mesh.Dial) {
+		dials, wait = l.dials.Plan(time.Now(), t, online, urgent)
+		return dials
+	})
+	l.mu.Unlock()
+	for _, dial := range dials {
+		r.background(func(ctx context.Context) {
+			err := r.locate(ctx, dial)
+			if err != nil && ctx.Err() == nil {
+				r.log.Debug("dial a member of a document", "member", dial.To, "err", err)
+			}
+			l.mu.Lock()
+			defer l.mu.Unlock()
+			l.dials.End(time.Now(), dial.To, err == nil)
+			signal(r.partners.wake)
+		})
+	}
+	return wait
 }
 
-func (d *Doc) dialSoon() {}
+// dialSoon has the absent neighbours of a circle dialled, since they have missed an edit.
+func (r *Replica) dialSoon(c *mesh.Circle) {
+	s := &r.partners
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if r.o.Locator != nil && r.runs.Load() {
+		s.urgent[c] = true
+		signal(s.wake)
+	}
+}
 
-// reach connects to a member.
+// locate connects to a member: at its remembered addresses, and with a search at those that other members or the Locator
+// know.
+func (r *Replica) locate(ctx context.Context, dial mesh.Dial) error {
+	p, err := peerOf(dial.To)
+	if err != nil {
+		return err
+	}
+	shares := func(doc commit.ID) bool {
+		return consult(r, func(t *mesh.Table) bool { return t.Circle(doc).Has(dial.To) })
+	}
+	tried := r.addresses.get(dial.To)
+	err = r.o.Locator.Dial(ctx, peer.AddrInfo{ID: p, Addrs: tried}, shares)
+	if err == nil || !dial.Search || errors.Is(err, cause.ErrNoHole) || cause.Of(err) == cause.Banned {
+		return err
+	}
+	ctx, cancel := context.WithTimeout(ctx, searchTimeout)
+	defer cancel()
+	try := func(addrs []ma.Multiaddr) bool {
+		if addrs = slices.DeleteFunc(addrs, func(a ma.Multiaddr) bool { return slices.ContainsFunc(tried, a.Equal) }); len(addrs) > 0 {
+			tried, err = append(tried, addrs...), r.o.Locator.Dial(ctx, peer.AddrInfo{ID: p, Addrs: addrs}, shares)
+		}
+		return redial.Connected(r.o.Host, p)
+	}
+	for _, informant := range r.informants(dial.To) {
+		if try(r.requestAddrs(ctx, informant, dial.To)) {
+			return nil
+		}
+	}
+	addrs, unfound := r.o.Locator.Find(ctx, p, shares)
+	if try(addrs) {
+		return nil
+	}
+	return errors.Join(err, unfound)
+}
+
+// informants returns some connected members that share a document with another.
+func (r *Replica) informants(of commit.Author) (list []peer.ID) {
+	r.partners.mu.Lock()
+	all := slices.Collect(maps.Values(r.partners.all))
+	r.partners.mu.Unlock()
+	for _, p := range all {
+		if len(list) < informantsMax && consult(r, func(t *mesh.Table) bool { return t.Together(p.author, of) }) {
+			list = append(list, p.id)
+		}
+	}
+	return list
+}
+
+// reach connects to a member now. Without a Locator it tries only known addresses.
 func (d *Doc) reach(ctx context.Context, p peer.ID) error {
-	return redial.Dial(ctx, d.replica.o.Host, peer.AddrInfo{ID: p})
+	r := d.replica
+	a, err := authorOf(p)
+	switch {
+	case err != nil:
+		return err
+	case r.o.Locator == nil:
+		return redial.Dial(ctx, r.o.Host, peer.AddrInfo{ID: p, Addrs: r.addresses.get(a)})
+	}
+	return r.locate(ctx, mesh.Dial{To: a, Search: true})
 }
 
-func (r *Replica) dialDue(ctx context.Context, online map[commit.Author]bool) time.Duration {
-	return r.o.Interval
-}
-
-func (r *Replica) answerLocate(st *stream, from peer.ID, request []byte) error { return nil }
-
-func (d *Doc) reachable(ctx context.Context, c *mesh.Circle) (list []peer.ID) {
-	for _, a := range c.Neighbours(func(a commit.Author) bool { p, _ := peerOf(a); return redial.Connected(d.replica.o.Host, p) }) {
-		p, _ := peerOf(a)
+// reachable returns the connected neighbours in a circle. If there is none, it dials until one answers.
+func (r *Replica) reachable(ctx context.Context, c *mesh.Circle) (list []peer.ID) {
+	connected := func(a commit.Author) bool {
+		p, err := peerOf(a)
+		return err == nil && redial.Connected(r.o.Host, p)
+	}
+	if r.o.Locator != nil && len(c.Neighbours(connected)) == 0 {
+		ctx, cancel := context.WithTimeout(ctx, syncSearchTimeout)
+		defer cancel()
+		var dials sync.WaitGroup
+		remembered := c.Neighbours(func(a commit.Author) bool { return len(r.addresses.get(a)) > 0 })
+		for _, a := range c.Neighbours(func(a commit.Author) bool { return len(remembered) < mesh.Degree || slices.Contains(remembered, a) }) {
+			dials.Go(func() {
+				if r.locate(ctx, mesh.Dial{To: a, Search: true}) == nil {
+					cancel()
+				}
+			})
+		}
+		dials.Wait()
+	}
+	for _, a := range c.Neighbours(connected) {
+		p, _ := peerOf(a) // connected has checked it
 		list = append(list, p)
 	}
 	return list
+}
+
+// undialled returns a context whose streams use existing connections only. Dials are the dialler's.
+func undialled(ctx context.Context) context.Context {
+	return network.WithNoDial(ctx, "the member was connected")
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/libp2p/go-libp2p/core/network"
@@ -27,11 +28,13 @@ const (
 
 // partners are the connected members of private documents.
 type partners struct {
-	wake chan struct{} // a token when members or connections have changed
+	wake  chan struct{} // a token when members or connections have changed
+	alone atomic.Bool   // the host had no connection when dials were last planned
 
 	mu     sync.Mutex // guards the following, and the fields of each partner; no other lock is taken under it
 	all    map[commit.Author]*partner
-	spoken time.Time // when news was last queued
+	urgent map[*mesh.Circle]bool // those with an edit that has missed a neighbour
+	spoken time.Time             // when news was last queued
 }
 
 // partner is a connected member. An idle one has no goroutine but the reader of its feed.
@@ -53,7 +56,7 @@ type errand struct {
 }
 
 func (s *partners) init() {
-	s.wake, s.all = make(chan struct{}, 1), make(map[commit.Author]*partner)
+	s.wake, s.all, s.urgent = make(chan struct{}, 1), make(map[commit.Author]*partner), make(map[*mesh.Circle]bool)
 }
 
 // reset forgets all partners, once their goroutines have ended.
@@ -105,6 +108,7 @@ func (r *Replica) meeting(ctx context.Context) {
 	}
 	r.o.Host.Network().Notify(notice)
 	defer r.o.Host.Network().StopNotify(notice)
+	dialler := newDialler(r)
 	timer := time.NewTimer(0)
 	defer timer.Stop()
 	for {
@@ -119,18 +123,20 @@ func (r *Replica) meeting(ctx context.Context) {
 		next := r.compareDue(consult(r, func(t *mesh.Table) map[commit.Author]bool {
 			return t.Neighbours(func(a commit.Author) bool { return online[a] })
 		}))
-		timer.Reset(min(time.Until(next), r.dialDue(ctx, online)))
+		timer.Reset(min(time.Until(next), dialler.dialDue(online)))
 		redial.Sleep(ctx, max(planPause, 10*time.Since(began)))
 	}
 }
 
 // noteConnection has a member compared with when it connects: news may have been lost on an earlier connection.
 func (r *Replica) noteConnection(id peer.ID, opened bool) {
-	a, err := authorOf(id)
-	if err != nil || !consult(r, func(t *mesh.Table) bool { return t.Knows(a) }) {
+	s := &r.partners
+	if a, err := authorOf(id); err != nil || !r.knows(a) {
+		if s.alone.Load() {
+			signal(s.wake)
+		}
 		return
 	}
-	s := &r.partners
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if opened {
@@ -144,7 +150,7 @@ func (r *Replica) muster() map[commit.Author]bool {
 	h, online := r.o.Host, make(map[commit.Author]bool)
 	var ids []peer.ID
 	for _, id := range h.Network().Peers() {
-		if a, err := authorOf(id); err == nil && consult(r, func(t *mesh.Table) bool { return t.Knows(a) }) && redial.Connected(h, id) {
+		if a, err := authorOf(id); err == nil && r.knows(a) && redial.Connected(h, id) {
 			online[a], ids = true, append(ids, id)
 		}
 	}
@@ -252,7 +258,7 @@ func (d *Doc) runErrand(ctx context.Context, from peer.ID, e errand) error {
 	if lacks, err := d.lacks(ctx, e.heads); err != nil || len(e.heads) > 0 && !lacks {
 		return err
 	}
-	_, err = d.pull(network.WithNoDial(ctx, "the member was connected"), from)
+	_, err = d.pull(undialled(ctx), from)
 	return err
 }
 

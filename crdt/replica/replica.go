@@ -24,7 +24,7 @@
 //	partner.go   the connected members, and the queue of pulls from each
 //	feed.go      news of commits, forwarded among neighbours
 //	compare.go   anti-entropy: one digest for all common documents
-//	locate.go    finding and dialling members
+//	locate.go    finding and dialling members, with addresses.go
 //	idle.go      eviction of idle documents, and keys that are owed
 //
 // Invariant: a commit is on disk before any peer learns of it, so a crash never makes this node
@@ -89,27 +89,28 @@ var ErrDamaged = store.ErrDamaged
 
 // Replica holds a node's documents. It is safe for concurrent use.
 type Replica struct {
-	o        Options
-	calls    *lifetime.Lifetime // of Run, Join, Import and Export, which Close interrupts
-	disk     *lifetime.Lifetime // of the gate before o.Store
-	closing  sync.Once
-	author   commit.Author
-	store    *store.Store
-	log      *slog.Logger
-	clock    atomic.Uint64 // counts uses, to know the oldest
-	size     atomic.Int64  // bytes of all documents in memory, about
-	counts   counts
-	links    links
-	pulls    chan struct{} // slots
-	serves   chan struct{}
-	surveys  chan struct{}
-	relaxing atomic.Bool
-	runs     atomic.Bool
-	change   turn // held while the list of documents is written to disk
-	catalog  catalog
-	partners partners
-	resident resident
-	keeping  keeping
+	o         Options
+	calls     *lifetime.Lifetime // of Run, Join, Import and Export, which Close interrupts
+	disk      *lifetime.Lifetime // of the gate before o.Store
+	closing   sync.Once
+	author    commit.Author
+	store     *store.Store
+	log       *slog.Logger
+	clock     atomic.Uint64 // counts uses, to know the oldest
+	size      atomic.Int64  // bytes of all documents in memory, about
+	counts    counts
+	links     links
+	pulls     chan struct{} // slots
+	serves    chan struct{}
+	surveys   chan struct{}
+	relaxing  atomic.Bool
+	runs      atomic.Bool
+	change    turn // held while the list of documents is written to disk
+	catalog   catalog
+	partners  partners
+	resident  resident
+	addresses addressBook
+	keeping   keeping
 
 	mu      sync.Mutex // guards the following
 	docs    map[commit.ID]*Doc
@@ -177,7 +178,7 @@ func (r *Replica) openDocs(ctx context.Context) error {
 	for id, name := range names {
 		r.add(id, name, private[id])
 	}
-	if err := r.openIndex(ctx); err != nil {
+	if err := errors.Join(r.openIndex(ctx), r.addresses.open(ctx, r)); err != nil {
 		return err
 	}
 	return r.openKeeping(ctx)

@@ -51,6 +51,8 @@ type Documents struct {
 	mu       sync.Mutex          // guards the following fields, and is held while a record is written
 	internet map[string][]member // the records, by topic
 	joined   map[string]*topic
+	held     map[string]commit.ID // the internet documents that have no topic: private ones, and those still to come
+	findable bool                 // this node's memberKey is provided
 }
 
 // OpenDocuments reads from o.Store which documents are internet documents. o are the options of the node's gossip.
@@ -62,7 +64,7 @@ func OpenDocuments(ctx context.Context, side *Side, own *gossip.Gossip, o gossip
 		return nil, err
 	}
 	d := &Documents{side: side, state: state, own: own, public: public, wanted: make(chan struct{}, 1),
-		internet: make(map[string][]member), joined: make(map[string]*topic)}
+		internet: make(map[string][]member), joined: make(map[string]*topic), held: make(map[string]commit.ID)}
 	for e, err := range ds.QueryIter(ctx, state, query.Query{Prefix: documentsPrefix}) {
 		if err != nil {
 			return nil, fmt.Errorf("read internet documents: %w", err)
@@ -94,16 +96,19 @@ func (d *Documents) Run(ctx context.Context) error {
 // Resume tells the border of the members of these documents, and drops the records of all others: those were
 // forgotten without a network.
 func (d *Documents) Resume(ctx context.Context, docs []*replica.Doc) (err error) {
-	kept := make(map[string]bool)
+	kept := make(map[string]*replica.Doc)
 	for _, doc := range docs {
-		kept[topicOf(doc.ID())] = true
+		kept[topicOf(doc.ID())] = doc
 	}
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	for name, members := range d.internet {
-		if !kept[name] {
+		if kept[name] == nil {
 			err = errors.Join(err, d.remove(ctx, name))
 			continue
+		}
+		if kept[name].Private() {
+			d.hold(kept[name].ID())
 		}
 		for _, m := range members {
 			if m.Outsider {
@@ -113,7 +118,7 @@ func (d *Documents) Resume(ctx context.Context, docs []*replica.Doc) (err error)
 			}
 		}
 	}
-	return err
+	return errors.Join(err, d.beFindable(ctx))
 }
 
 // Add makes a document an internet document until it is forgotten, whether it is here yet or not. undo restores the
@@ -128,6 +133,8 @@ func (d *Documents) Add(ctx context.Context, doc commit.ID) (undo func(), err er
 	err = d.write(ctx, name, nil)
 	if t := d.joined[name]; t != nil && err == nil {
 		err = d.joinPublic(t)
+	} else if err == nil {
+		d.hold(doc)
 	}
 	if err != nil {
 		return nil, fmt.Errorf("enable internet rendezvous: %w", errors.Join(err, d.remove(ctx, name)))
@@ -163,7 +170,7 @@ func (d *Documents) remove(ctx context.Context, name string) (err error) {
 	if t := d.joined[name]; t != nil {
 		err = d.leavePublic(t)
 	}
-	return errors.Join(err, d.state.Delete(ctx, recordKey(name)), d.public.Forget(ctx, name))
+	return errors.Join(err, d.release(ctx, name), d.state.Delete(ctx, recordKey(name)), d.public.Forget(ctx, name))
 }
 
 // joinPublic gives a topic its public half. mu is held.
@@ -204,8 +211,8 @@ func (d *Documents) Join(name string, judge func(context.Context, replica.Messag
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	if _, is := d.internet[name]; is {
-		if err := d.joinPublic(t); err != nil {
-			return nil, errors.Join(err, t.own.close())
+		if err := errors.Join(d.joinPublic(t), d.release(context.Background(), name)); err != nil {
+			return nil, errors.Join(err, d.leavePublic(t), t.own.close())
 		}
 	}
 	d.joined[name] = t

@@ -89,6 +89,9 @@ func (t *Table) Remove(doc commit.ID) {
 	}
 }
 
+// Len returns the number of documents.
+func (t *Table) Len() int { return len(t.docs) }
+
 // Summary returns the summary of a document, or zero.
 func (t *Table) Summary(doc commit.ID) wire.Summary {
 	if e := t.docs[doc]; e != nil {
