@@ -87,7 +87,7 @@ func (m Members) Met(ctx context.Context, doc commit.ID, p peer.ID) error {
 // Dial implements replica.Locator. A member of an internet document is an outsider unless it is known to be inside.
 func (m Members) Dial(ctx context.Context, who peer.AddrInfo, shares func(commit.ID) bool) error {
 	h := m.side.o.Host
-	if m.isPublic(shares) {
+	if len(who.Addrs) > 0 && m.isPublic(shares) {
 		outside{h, m.side.o.Border}.dialling(who.ID)
 	}
 	return redial.Dial(ctx, h, who)

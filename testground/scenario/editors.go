@@ -30,6 +30,7 @@ var editors = Scenario{
 		{"leave", "0.1", "fraction of peers that stop or crash, and return after 20 s"},
 		{"cut", "30s", "duration of the partition that ends the editing"},
 		{"within", "5s", "time to converge after the partition"},
+		{"version", "1", "of the document: 1, or 2 for a private one"},
 	},
 	Run: runEditors,
 }
@@ -46,12 +47,13 @@ const (
 
 func runEditors(ctx context.Context, r *Run) error {
 	span, pause, degree, leave, cut, within := r.Duration("time"), r.Duration("pause"), r.Int("degree"), r.Share("leave"), r.Duration("cut"), r.Duration("within")
+	version := r.Int("version")
 	if err := r.Populate(); err != nil {
 		return err
 	}
 	peers := r.Net.Peers()
-	if r.Check() != nil || pause <= 0 || cut >= span || span-cut < 2*editorsAway || len(peers) < 2 {
-		return fmt.Errorf("editors: want 2 peers, a pause, and at least %v of editing before the partition: %w", 2*editorsAway, r.Check())
+	if r.Check() != nil || pause <= 0 || cut >= span || span-cut < 2*editorsAway || len(peers) < 2 || version < 1 || version > 2 {
+		return fmt.Errorf("editors: want 2 peers, version 1 or 2, a pause, and at least %v of editing before the partition: %w", 2*editorsAway, r.Check())
 	}
 	r.Net.Warm(peers)
 	if err := r.Start(ctx, peers); err != nil {
@@ -61,7 +63,7 @@ func runEditors(ctx context.Context, r *Run) error {
 		return err
 	}
 	ctx, cancel := context.WithCancel(ctx)
-	e := &editing{r: r, stop: cancel}
+	e := &editing{r: r, private: version == 2, stop: cancel}
 	defer e.tasks.Wait()
 	defer cancel()
 	if err := e.begin(ctx, peers); err != nil {
@@ -90,10 +92,11 @@ func runEditors(ctx context.Context, r *Run) error {
 
 // editing is one run.
 type editing struct {
-	r     *Run
-	id    commit.ID
-	stop  context.CancelFunc // ends the run: something does not hold
-	tasks sync.WaitGroup
+	r       *Run
+	id      commit.ID
+	private bool
+	stop    context.CancelFunc // ends the run: something does not hold
+	tasks   sync.WaitGroup
 
 	mu    sync.Mutex // guards the following
 	err   error
@@ -127,6 +130,9 @@ func (e *editing) failed() error {
 
 // begin has one make the document, in which all may write, and the others open it.
 func (e *editing) begin(ctx context.Context, peers []*sim.Peer) error {
+	if e.private {
+		return e.beginPrivate(ctx, peers)
+	}
 	docs, err := peers[0].Node().Docs()
 	if err != nil {
 		return err
