@@ -21,7 +21,7 @@ const unseenMax = 512
 
 var (
 	errNoMember = errors.New("the peer is not a member of the document")
-	errRemoved  = fmt.Errorf("this device was removed from the document: %w", crdt.ErrRole)
+	errRemoved  = fmt.Errorf("%w: %w", crdt.ErrRole, ErrRemoved)
 )
 
 type signerKey struct{}
@@ -109,6 +109,7 @@ func (d *Doc) hearRemoval(ctx context.Context, st *stream, from peer.ID, self co
 	if !knew {
 		d.replica.log.Warn("this device was removed from a document", "doc", d.id, "by", notice.by)
 		d.replica.saveIndex(ctx)
+		d.replica.links.touch(d)
 	}
 	return errRemoved
 }
