@@ -131,7 +131,7 @@ func (d *Doc) Removed() (by commit.Author, ok bool) {
 // unseenOf returns the first unseenMax amendments that the document lacks.
 func unseenOf(s *state, amendments []block.Block) (list []block.Block) {
 	for _, b := range amendments {
-		if id, _ := commit.IDOf(b.Cid()); !s.core.Has(id) && len(list) < unseenMax {
+		if id, _ := commit.IDOf(b.Cid()); !s.core.HasAmendment(id) && len(list) < unseenMax {
 			list = append(list, b)
 		}
 	}

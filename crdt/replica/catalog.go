@@ -164,7 +164,7 @@ func (d *Doc) noteIndex(s *state) {
 		x.table.SetSummary(d.id, summary)
 		x.unsaved[d] = true
 	}
-	if n, ok := x.removals[d]; ok && s.core.Has(n.amendment) {
+	if n, ok := x.removals[d]; ok && s.core.HasAmendment(n.amendment) {
 		delete(x.removals, d)
 	}
 	after := x.table.Circle(d.id)

@@ -160,7 +160,8 @@ func (d *Doc) reach(ctx context.Context, p peer.ID) error {
 }
 
 // reachable returns the connected neighbours in a circle. If there is none, it dials until one answers.
-func (r *Replica) reachable(ctx context.Context, c *mesh.Circle) (list []peer.ID) {
+func (d *Doc) reachable(ctx context.Context, c *mesh.Circle) (list []peer.ID) {
+	r := d.replica
 	connected := func(a commit.Author) bool {
 		p, err := peerOf(a)
 		return err == nil && redial.Connected(r.o.Host, p)

@@ -53,7 +53,7 @@ func (d *Doc) sync(ctx context.Context) error {
 	case d.replica.o.Host == nil:
 		return fmt.Errorf("%w: %w", ErrUnreachable, ErrOffline)
 	}
-	peers := d.replica.reachable(ctx, circle)
+	peers := d.reachable(ctx, circle)
 	errs := make([]error, len(peers))
 	var syncs sync.WaitGroup
 	for i, p := range peers {
