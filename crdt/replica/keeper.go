@@ -63,7 +63,7 @@ type keeping struct {
 
 	mu         sync.Mutex            // guards the following, and every docKeeping
 	due        map[*Doc]struct{}     // kept documents that tendKept must look at
-	unfinished map[*Doc]struct{}     // those with incomplete attachments
+	unfinished map[*Doc]struct{}     // those with attachments to fetch or release
 	fetches    map[commit.Author]int // running, by owner
 	requests   map[peer.ID]int       // being answered
 	couriers   map[commit.Author]*courier
@@ -104,15 +104,27 @@ func (r *Replica) openKeeping(ctx context.Context) (err error) {
 		return err
 	}
 	for _, a := range k.ledger.Accounts() {
-		if t, err := r.store.Tip(ctx, a.Doc); err == nil { // a damaged document is reported when it is used
-			k.ledger.SetHistory(a.Doc, historySize(t))
-		}
+		r.measure(ctx, a.Doc)
 	}
 	return ctx.Err()
 }
 
-// historySize returns the bytes that a log is charged.
-func historySize(t store.Tip) int64 { return int64(t.Size + t.BaseSize() + keep.EntrySize*t.Len()) }
+// measure charges a new account what its document takes on disk. Damage is reported when the document is used.
+func (r *Replica) measure(ctx context.Context, id commit.ID) {
+	if t, err := r.store.Tip(ctx, id); err == nil {
+		r.keeping.ledger.SetHistory(id, historySize(t))
+		r.measureBase(ctx, id, t)
+	}
+}
+
+func (r *Replica) measureBase(ctx context.Context, id commit.ID, t store.Tip) {
+	if size, err := r.store.ExactBaseSize(ctx, id, t); err == nil { // a newer cut may have removed it
+		r.keeping.ledger.SetBase(id, size)
+	}
+}
+
+// historySize returns the bytes that the commits of a log are charged.
+func historySize(t store.Tip) int64 { return int64(t.Size + keep.EntrySize*t.Len()) }
 
 // docByID returns a document, or nil. Unlike Lookup it also answers during Close, when no document must count as gone.
 func (r *Replica) docByID(id commit.ID) *Doc {

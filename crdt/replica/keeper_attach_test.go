@@ -106,7 +106,7 @@ func TestCompactionFreesAKeepersQuota(t *testing.T) {
 		before := keeper.expectKept(1)[0]
 		l.compactAll(a)
 		l.compactAll(keeper.open(a.ID().String()))
-		time.Sleep(time.Second) // of virtual time
+		time.Sleep(2 * time.Minute) // of virtual time
 		if after := keeper.expectKept(1)[0]; before.AttachmentsSize == 0 || after.AttachmentsSize != 0 || after.HistorySize >= before.HistorySize {
 			l.t.Errorf("%+v before, %+v after", before, after)
 		}

@@ -205,7 +205,8 @@ func (r *Replica) decide(ctx context.Context, q *petition, proof *keep.Proof) (*
 // accept opens a document's account, and then adds the document. The caller holds the turn of the accounts.
 func (r *Replica) accept(ctx context.Context, id commit.ID, owner commit.Author, proof *keep.Proof) (*Doc, keep.Status) {
 	l := r.keeping.ledger
-	if a, kept := l.Account(id); !kept || a.Owner != owner || a.Proven < proof.Amendments {
+	a, kept := l.Account(id)
+	if !kept || a.Owner != owner || a.Proven < proof.Amendments {
 		if err := l.Open(ctx, id, owner, max(a.Proven, proof.Amendments)); err != nil {
 			return nil, r.failed(id, err)
 		}
@@ -214,11 +215,10 @@ func (r *Replica) accept(ctx context.Context, id commit.ID, owner commit.Author,
 	if err != nil {
 		return nil, r.failed(id, errors.Join(err, l.Close(ctx, id, false)))
 	}
-	if t, err := r.store.Tip(ctx, id); err == nil && !created {
-		l.SetHistory(id, historySize(t))
-	}
 	if created {
 		r.log.Info("keeping document", "doc", id, "owner", owner)
+	} else if !kept {
+		r.measure(ctx, id)
 	}
 	return d, keep.OK
 }

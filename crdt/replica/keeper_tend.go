@@ -14,6 +14,7 @@ import (
 	"github.com/p2pnode/p2pnode/crdt"
 	"github.com/p2pnode/p2pnode/crdt/commit"
 	"github.com/p2pnode/p2pnode/crdt/internal/keep"
+	"github.com/p2pnode/p2pnode/crdt/internal/store"
 	"github.com/p2pnode/p2pnode/internal/redial"
 )
 
@@ -50,8 +51,8 @@ func (r *Replica) resumeKeeping(ctx context.Context) {
 		}
 		if !l.Has(d.id) && len(l.Policy().Owners) > 0 {
 			_ = d.use(ctx, func(*state) error { return nil }) // noteKeeping sees the grant; damage is logged
-		} else if l.Has(d.id) {
-			if lacks, err := d.lackingAttachments(ctx); err != nil || len(lacks) > 0 {
+		} else if l.Has(d.id) && r.o.Keep.Attachments != nil {
+			if roots, err := d.releaseAttachments(ctx); err != nil || len(d.lacking(ctx, roots)) > 0 {
 				d.tendKeptSoon()
 			}
 		}
@@ -120,10 +121,7 @@ func (d *Doc) tendKept(ctx context.Context, tasks *sync.WaitGroup) error {
 	if err != nil || !kept || r.o.Keep.Attachments == nil {
 		return err
 	}
-	roots, err := d.Attachments(ctx)
-	if err == nil {
-		err = k.ledger.Release(ctx, d.id, roots)
-	}
+	roots, err := d.releaseAttachments(ctx)
 	if err != nil {
 		return err
 	}
@@ -132,6 +130,25 @@ func (d *Doc) tendKept(ctx context.Context, tasks *sync.WaitGroup) error {
 		tasks.Go(func() { d.endFetch(a.Owner, root, d.fetchKept(ctx, root)) })
 	}
 	return nil
+}
+
+// releaseAttachments refunds the attachments that the document no longer lists, and returns the others.
+func (d *Doc) releaseAttachments(ctx context.Context) ([]cid.Cid, error) {
+	r, k := d.replica, &d.replica.keeping
+	sweeping, err := r.store.Unswept(ctx)
+	if err != nil {
+		return nil, err
+	}
+	if slices.Contains(sweeping, d.id) { // a compaction releases attachments only at the end of its sweep
+		k.mu.Lock()
+		k.unfinished[d] = struct{}{}
+		k.mu.Unlock()
+	}
+	roots, err := d.Attachments(ctx)
+	if err != nil {
+		return nil, err
+	}
+	return roots, k.ledger.Release(ctx, d.id, roots)
 }
 
 func (r *Replica) isConnected(m crdt.Device) bool {
@@ -149,14 +166,15 @@ func (d *Doc) reviewAccount(ctx context.Context) ([]crdt.Device, error) {
 	defer k.accounts.release()
 	var devices []crdt.Device
 	var amendments []block.Block
-	var size int64
+	var tip store.Tip
 	err := d.use(ctx, func(s *state) error {
-		devices, amendments, size = s.core.Devices(), s.core.Amendments(), historySize(s.tip)
+		devices, amendments, tip = s.core.Devices(), s.core.Amendments(), s.tip
 		return nil
 	})
 	if err != nil || len(amendments) == 0 {
 		return nil, err
 	}
+	r.measureBase(ctx, d.id, tip)
 	a, kept := k.ledger.Account(d.id)
 	me := slices.IndexFunc(devices, func(m crdt.Device) bool { return m.Card.Device == r.author })
 	switch {
@@ -180,7 +198,9 @@ func (d *Doc) reviewAccount(ctx context.Context) ([]crdt.Device, error) {
 	if err := k.ledger.Open(ctx, d.id, owner, max(a.Proven, len(amendments))); err != nil {
 		return nil, err
 	}
-	k.ledger.SetHistory(d.id, size)
+	if !kept {
+		r.measure(ctx, d.id)
+	}
 	return devices, nil
 }
 

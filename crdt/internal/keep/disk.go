@@ -72,7 +72,7 @@ func each[T any](ctx context.Context, store ds.Datastore, prefix string, yield f
 	return ctx.Err() // a cancelled query may just end
 }
 
-// OpenLedger reads the accounts in store. Call SetHistory for each.
+// OpenLedger reads the accounts in store. Call SetHistory and SetBase for each.
 func OpenLedger(ctx context.Context, store ds.Batching, p Policy) (*Ledger, error) {
 	p.Owners = slices.Clone(p.Owners)
 	l := &Ledger{policy: p, store: store, accounts: make(map[commit.ID]*account), dropped: make(map[commit.ID]bool),

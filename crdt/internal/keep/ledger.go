@@ -55,8 +55,9 @@ type Ledger struct {
 
 type account struct {
 	owner       commit.Author
-	proven      int // see Account
-	history     int64
+	proven      int               // see Account
+	history     int64             // bytes of the commits
+	base        int64             // bytes of the state at the horizon
 	attachments map[cid.Cid]int64 // bytes charged
 	refused     map[claim]int64   // bytes that did not fit
 }
@@ -122,7 +123,8 @@ func (l *Ledger) Accounts() (list []Account) {
 }
 
 func (l *Ledger) describe(doc commit.ID, a *account) Account {
-	out := Account{Doc: doc, Owner: a.owner, Proven: a.proven, History: a.history, Attachments: a.size() - a.history}
+	out := Account{Doc: doc, Owner: a.owner, Proven: a.proven, History: a.history + a.base}
+	out.Attachments = a.size() - out.History
 	out.Status = l.room(a.owner, EntrySize, cid.Undef)
 	for c, size := range a.refused {
 		out.Status = cmp.Or(out.Status, l.room(a.owner, size, c.root))
@@ -131,7 +133,7 @@ func (l *Ledger) describe(doc commit.ID, a *account) Account {
 }
 
 func (a *account) size() int64 {
-	size := a.history
+	size := a.history + a.base
 	for _, x := range a.attachments {
 		size += x
 	}
@@ -215,6 +217,16 @@ func (l *Ledger) SetHistory(doc commit.ID, size int64) bool {
 		a.history = DocSize + size
 	}
 	return a != nil
+}
+
+// SetBase sets the bytes of the base that has replaced a document's early commits.
+func (l *Ledger) SetBase(doc commit.ID, size int64) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if a := l.accounts[doc]; a != nil {
+		l.add(a.owner, size-a.base)
+		a.base = size
+	}
 }
 
 // Lack is an attachment that a keeper does not have in full.
