@@ -60,6 +60,10 @@ func (s *server) docGrant(ctx context.Context, p *params, _ *stream) (any, error
 	if err != nil {
 		return nil, err
 	}
+	if d.Private() {
+		id, err := d.SetRole(ctx, author, role)
+		return result(Edited{Commit: commitName(id)}, err)
+	}
 	id, err := d.Update(ctx, func(tx *crdt.Tx) error { tx.Grant(author, role); return nil })
 	return result(Edited{id.String()}, err)
 }
@@ -79,9 +83,7 @@ type DocShareOptions struct {
 // ShareDocWith issues a ticket for a document.
 func (c *Client) ShareDocWith(ctx context.Context, doc string, o DocShareOptions) (Ticket, error) {
 	q := url.Values{"doc": {doc}, "role": {o.Role}, "author": {o.Author}}
-	if o.Internet {
-		q.Set("internet", "true")
-	}
+	setFlag(q, "internet", o.Internet)
 	return post[Ticket](ctx, c, "doc/share", q)
 }
 

@@ -31,7 +31,7 @@ func features() []feature {
 		{name: "doc-match", route: "doc/ls", param: "match"},
 		{name: "compact-now", route: "doc/compact", param: "now"},
 		{name: featureLongValues, probe: "transfers"},
-	}, membersFeatures(), deviceFeatures(), attachFeatures())
+	}, attachFeatures())
 }
 
 const featureLongValues = "long-values"

@@ -1,4 +1,54 @@
 package node_test
 
-// membersMethods returns the rows of methods for membership.
-func membersMethods() []method { return nil }
+import (
+	"crypto/rand"
+
+	"github.com/p2pnode/p2pnode/crdt/commit"
+	"github.com/p2pnode/p2pnode/crdt/replica"
+	"github.com/p2pnode/p2pnode/node"
+)
+
+// membersMethods returns the rows of methods for membership and linked devices.
+func membersMethods() []method {
+	// The fixture's peer stays unlinked: it would share its documents with every fixture.
+	noLink := func(f *fixture) []any { return []any{f.docTicket(), "name"} }
+	return []method{
+		{"node.Node.JoinLink", mayFail, noLink},
+		{"node.Node.Link", varies, with(node.LinkOptions{})},
+		{"node.Node.RecoverDoc", varies, ofRecovery},
+
+		{"replica.Replica.Indexes", 0, nil},
+		{"replica.Replica.JoinLink", mayFail, noLink},
+		{"replica.Replica.Link", varies, with("name")},
+		{"replica.Replica.Linked", 0, nil},
+		{"replica.Replica.ListRecoverable", 0, func(f *fixture) []any { return []any{replica.NewRecoveryKey(), f.peerInfo()} }},
+		{"replica.Replica.Recover", varies, ofRecovery},
+		{"replica.Replica.RestoreLinks", 0, func(f *fixture) []any { return []any{docs(f.t, f.peer)} }},
+		{"replica.Replica.Unlink", mayFail, func(*fixture) []any { return []any{newCard().Device} }},
+
+		{"replica.Doc.AddDevice", varies | onPrivate | mayFail, func(*fixture) []any { return []any{newCard()} }},
+		{"replica.Doc.ForkPrivate", 0, func(f *fixture) []any {
+			return []any{rand.Text(), replica.PrivateOptions{Recovery: newCard()}, []commit.ID{f.head}}
+		}},
+		{"replica.Doc.InviteCard", varies | onPrivate, func(*fixture) []any { return []any{newCard(), commit.Write} }},
+		{"replica.Doc.Remove", varies | onPrivate, func(f *fixture) []any { return []any{f.newReader(), replica.RemoveOptions{}} }},
+		{"replica.Doc.SetRole", varies | onPrivate, func(f *fixture) []any { return []any{f.newReader(), commit.Write} }},
+
+		{"replica.RecoveryKey.Card", 0, nil},
+		{"replica.RecoveryKey.LogValue", 0, nil},
+		{"replica.RecoveryKey.String", 0, nil},
+	}
+}
+
+func ofRecovery(f *fixture) []any {
+	key := replica.NewRecoveryKey()
+	d := ok(docs(f.t, f.n).CreatePrivate(f.t.Context(), "", replica.PrivateOptions{Recovery: key.Card()}))
+	return []any{key, replica.RecoverOptions{Doc: d.ID()}}
+}
+
+// newReader invites a new device to the fixture's private document.
+func (f *fixture) newReader() commit.Author {
+	card := newCard()
+	ok(f.private.InviteCard(f.t.Context(), card, commit.Read))
+	return card.Device
+}

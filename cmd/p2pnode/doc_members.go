@@ -1,9 +1,143 @@
 package main
 
-import "github.com/spf13/cobra"
+import (
+	"context"
+	"fmt"
+	"io"
+	"strings"
+
+	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
+
+	"github.com/p2pnode/p2pnode/control"
+)
 
 // docMembersCommands returns the subcommands of doc for membership.
-func docMembersCommands(*app) []*cobra.Command { return nil }
+func docMembersCommands(a *app) []*cobra.Command {
+	return []*cobra.Command{docInviteCommand(a), docRoleCommand(a), docRevokeCommand(a), docRecoveryKeyCommand(a), docRecoverCommand(a)}
+}
 
 // membersCommands returns the top-level commands for membership.
-func membersCommands(*app) []*cobra.Command { return nil }
+func membersCommands(a *app) []*cobra.Command {
+	cmd := a.docNew("card", "Print this device's contact card, for an invitation to a private document", cobra.NoArgs,
+		func(cmd *cobra.Command, b *backend, _ []string) error {
+			c, err := b.Card(cmd.Context())
+			if err != nil {
+				return err
+			}
+			return a.result(c, func() error { return a.println(c.Card) })
+		})
+	cmd.Long = "Print this device's contact card: its public keys and its person. A manager of a private document\n" +
+		"passes it to \"p2pnode doc invite\". The card holds no secret, but it must reach the manager unchanged.\n" +
+		"Linking the device to another changes its person, and so its card."
+	return []*cobra.Command{cmd}
+}
+
+// cardSizeMax is how much of standard input is read for a card or a recovery key, with any text around it.
+const cardSizeMax = 64 << 10
+
+func docInviteCommand(a *app) *cobra.Command {
+	var o control.InviteOptions
+	var route routeFlags
+	cmd := a.docAt("invite NAME CARD", "Invite a device to a private document by its contact card", cobra.MinimumNArgs(2),
+		func(cmd *cobra.Command, b *backend, args []string) error {
+			if o.SamePerson && cmd.Flags().Changed("role") {
+				return usage("--same-person gives the device its person's role, so it cannot be combined with --role")
+			}
+			card := strings.Join(args[1:], "") // a mail may have wrapped it
+			if card == "-" {
+				text, err := io.ReadAll(io.LimitReader(a.stdin, cardSizeMax))
+				if err != nil {
+					return fmt.Errorf("read contact card: %w", err)
+				}
+				card = string(text)
+			}
+			o.Internet = route.internet
+			return a.docInvite(cmd.Context(), b, args[0], card, o, &route)
+		})
+	cmd.Long = "Give a device a role in a private document, by the card that \"p2pnode card\" prints there (- reads\n" +
+		"standard input). The device need not be online, and can read the whole history. The printed ticket\n" +
+		"tells it where the document is: \"p2pnode doc open TICKET\" fetches it from this node, a keeper or\n" +
+		"another member. No other device can use that ticket.\n\n" +
+		"A card that claims to belong to an existing member is refused, since any device can claim that. Ask\n" +
+		"the member, and then add --same-person."
+	cmd.Flags().StringVar(&o.Role, "role", "read", "role to grant: read, write, manage or owner")
+	cmd.Flags().BoolVar(&o.SamePerson, "same-person", false, "add a further device of a member, with that member's role (at most manage)")
+	route.register(cmd.Flags())
+	return cmd
+}
+
+func (a *app) docInvite(ctx context.Context, b *backend, doc, card string, o control.InviteOptions, route *routeFlags) error {
+	if err := route.apply(ctx, b); err != nil {
+		return err
+	}
+	t, err := b.InviteCard(ctx, doc, card, o)
+	if err != nil {
+		return err
+	}
+	if b.online {
+		a.noteRoute(t.Route, route)
+	} else {
+		a.note("the device is invited, but no daemon is running, so the ticket has no address of this node; start p2pnode daemon and repeat this command, or send the device a file from p2pnode doc export")
+	}
+	return a.result(t, func() error { return a.println(t.Ticket) })
+}
+
+func docRoleCommand(a *app) *cobra.Command {
+	cmd := a.docAt("role NAME MEMBER ROLE", "Change a person's role in a private document: read, write, manage or owner", cobra.ExactArgs(3),
+		func(cmd *cobra.Command, b *backend, args []string) error {
+			if args[2] == "none" {
+				return usage("none is not a role; to remove a member: p2pnode doc revoke NAME MEMBER")
+			}
+			return a.edited(b.SetRole(cmd.Context(), args[0], args[1], args[2]))
+		})
+	cmd.Long = "Change the role of a person, on all their devices. MEMBER is the key of the person or of a device, as\n" +
+		"\"p2pnode doc writers\" lists it, or a device's contact card or peer ID. Only the named device becomes an\n" +
+		"owner; the others become managers. A demotion needs a higher role than the person's, and keeps their work."
+	return cmd
+}
+
+func revokeFlags(flags *pflag.FlagSet, o *control.RevokeOptions) {
+	flags.BoolVar(&o.Device, "device", false, "remove only the named device, not the other devices of its person")
+	flags.StringArrayVar(&o.Cut, "cut", nil, "void what the member did after this `COMMIT` (repeatable)")
+}
+
+func docRevokeCommand(a *app) *cobra.Command {
+	var o control.RevokeOptions
+	cmd := a.docAt("revoke NAME MEMBER", "Remove a person from a private document, and replace its key", cobra.ExactArgs(2),
+		func(cmd *cobra.Command, b *backend, args []string) error {
+			r, err := b.Revoke(cmd.Context(), args[0], args[1], o)
+			if err != nil {
+				return err
+			}
+			if !b.online {
+				a.note("no daemon is running; the other members learn of the removal when it starts: p2pnode daemon")
+			}
+			return a.result(r, func() error { return a.printRemoval(r) })
+		})
+	cmd.Long = "Remove a person from a private document, with all their devices. MEMBER is as in \"p2pnode doc role\".\n" +
+		"Only a higher role can remove a member, and only the recovery key an owner. The person keeps what\n" +
+		"they have, but cannot read what a member writes after hearing of the removal. Open tickets are cancelled.\n\n" +
+		"The command syncs first, for up to five seconds; the person's edits that this node lacks become void.\n" +
+		"It prints a line for each removed device, and for each member whom one of them had invited. Those\n" +
+		"members stay. For a stolen device, --cut also voids its edits and invitations after a commit."
+	revokeFlags(cmd.Flags(), &o)
+	return cmd
+}
+
+func (a *app) printRemoval(r control.Removal) error {
+	for _, m := range r.Removed {
+		if err := a.println("removed", m.Author, m.Role); err != nil {
+			return err
+		}
+	}
+	for _, m := range r.Invited {
+		if err := a.println("invited", m.Author, m.Role); err != nil {
+			return err
+		}
+	}
+	if len(r.Invited) > 0 {
+		a.note("a removed device had invited %s, who can still read; to remove one: p2pnode doc revoke NAME MEMBER", count(len(r.Invited), "member"))
+	}
+	return nil
+}

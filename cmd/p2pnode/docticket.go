@@ -76,6 +76,7 @@ func (a *app) docOpen(ctx context.Context, b *backend, text string, o docOpenOpt
 	}
 	a.noteTicket(d)
 	a.noteRecoverable(d)
+	a.noteLocked(cmp.Or(d.Name, d.ID), d.Locked)
 	if b.online && b.node != nil {
 		a.note("joined the document; to sync later edits, start the daemon: p2pnode daemon")
 	}
@@ -102,45 +103,54 @@ func docShareCommand(a *app) *cobra.Command {
 		Long: "Print a ticket for \"p2pnode doc open TICKET\". With --role write or manage, the first peer that\n" +
 			"opens the ticket and reaches this node within seven days gets the role. Until then that peer can\n" +
 			"read from any member. With --author, that author gets the role immediately.\n\n" +
+			"Every ticket of a private document, one for reading too, works once, within seven days, and only\n" +
+			"while this node is reachable. The removal of any member cancels it. \"p2pnode doc invite\" needs no\n" +
+			"meeting.\n\n" +
 			"A running daemon serves the document. Without a daemon, this command serves it until Ctrl-C,\n" +
 			"provided that the output is a terminal, that --internet, --via or --port-mapping is given, or\n" +
 			"that the internet setting is on.",
 		Args: cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			o.Internet = route.internet
-			share := func(ctx context.Context, b *backend) error {
-				if err := route.apply(ctx, b); err != nil {
-					return err
-				}
-				t, err := b.ShareDocWith(ctx, args[0], o)
-				if err == nil {
-					err = a.result(t, func() error { return a.println(t.Ticket) })
-				}
-				if err == nil {
-					a.noteRoute(t.Route, &route)
-				}
-				return err
-			}
-			ctx := cmd.Context()
-			if !a.servesDoc(ctx, route) {
-				return a.with(ctx, func(b *backend) error { return explainUnserved(share(ctx, b), b, args[0]) })
-			}
-			return a.servingUntil(ctx, share, func(ctx context.Context, _ *backend) error { <-ctx.Done(); return nil })
+			return a.issueTicket(cmd.Context(), &route, "share "+args[0], func(ctx context.Context, b *backend) (control.Ticket, error) {
+				return b.ShareDocWith(ctx, args[0], o)
+			})
 		},
 	}
-	cmd.Flags().StringVar(&o.Role, "role", "read", "role that the ticket grants: read, write or manage")
+	cmd.Flags().StringVar(&o.Role, "role", "read", "role that the ticket grants: read, write, manage or, in a private document, owner")
 	cmd.Flags().StringVar(&o.Author, "author", "", "public key (hex) of the author who gets the role")
 	route.register(cmd.Flags())
 	return cmd
 }
 
-// explainUnserved says what to do if doc share failed because nothing serves the document.
-func explainUnserved(err error, b *backend, doc string) error {
+// issueTicket prints a ticket that this node redeems. Without a daemon it may serve until Ctrl-C: see servesDoc.
+func (a *app) issueTicket(ctx context.Context, route *routeFlags, what string, issue func(context.Context, *backend) (control.Ticket, error)) error {
+	share := func(ctx context.Context, b *backend) error {
+		if err := route.apply(ctx, b); err != nil {
+			return err
+		}
+		t, err := issue(ctx, b)
+		if err == nil {
+			err = a.result(t, func() error { return a.println(t.Ticket) })
+		}
+		if err == nil {
+			a.noteRoute(t.Route, route)
+		}
+		return err
+	}
+	if !a.servesDoc(ctx, *route) {
+		return a.with(ctx, func(b *backend) error { return explainUnserved(share(ctx, b), b, what) })
+	}
+	return a.servingUntil(ctx, share, func(ctx context.Context, _ *backend) error { <-ctx.Done(); return nil })
+}
+
+// explainUnserved says what to do if issuing a ticket failed because nothing serves the document.
+func explainUnserved(err error, b *backend, what string) error {
 	if b.online || err == nil || control.Explain(err).Code != control.CodeUnreachable {
 		return err
 	}
 	return &control.Error{Code: control.CodeUnreachable, Retryable: true,
-		Message: fmt.Sprintf("share %s: no daemon is running to serve the document", doc),
+		Message: fmt.Sprintf("%s: no daemon is running to serve the document", what),
 		Hint:    "start the daemon first: p2pnode daemon; or run this command on a terminal, where it serves until Ctrl-C"}
 }
 

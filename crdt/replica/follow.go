@@ -38,6 +38,7 @@ type follower struct {
 
 // following follows the index until ctx ends.
 func (r *Replica) following(ctx context.Context) {
+	defer r.serveRecoveries(ctx)()
 	f := &follower{replica: r}
 	for pause := followRetryMin; ; {
 		var again <-chan time.Time
@@ -71,7 +72,7 @@ func (f *follower) pass(ctx context.Context) (err error) {
 	if err != nil || x == nil {
 		return err
 	}
-	if !x.linked().has(r.author) {
+	if !x.linked().has(r.author) || x.doc.checkRemoved() != nil {
 		r.log.Warn("this device was unlinked from its person's other devices")
 		return r.leaveLink(ctx)
 	}
@@ -98,7 +99,7 @@ func (f *follower) changes(ctx context.Context) (changed map[commit.ID]bool, due
 			delete(f.amended, id)
 			continue
 		}
-		if n, err := ask(ctx, d, func(s *state) int { return len(s.core.Amendments()) }); err == nil && n == f.amended[id] && id != index {
+		if n, err := ask(ctx, d, func(s *state) int { return s.core.AmendmentCount() }); err == nil && n == f.amended[id] && id != index {
 			delete(changed, id)
 		}
 	}
@@ -175,10 +176,13 @@ func (x *index) listing(d *Doc, members roster) (list []entry) {
 // share adds the linked devices to a document and removes the unlinked ones, as far as this device's role allows. It
 // returns the members afterwards.
 func (f *follower) share(ctx context.Context, x *index, d *Doc) (members roster, err error) {
+	if d.checkRemoved() != nil {
+		return nil, nil
+	}
 	var amended int
 	_, err = d.changeMembers(ctx, func(m *amending) error {
 		err := x.amend(m)
-		members, amended = m.core.Devices(), len(m.core.Amendments())
+		members, amended = m.core.Devices(), m.core.AmendmentCount()
 		return err
 	})
 	if errors.Is(err, crdt.ErrRole) || errors.Is(err, crdt.ErrInvalid) { // a limit of the document: a retry cannot help
@@ -271,7 +275,7 @@ func (x *index) fetch(ctx context.Context, id commit.ID, name string) (*Doc, err
 func (r *Replica) freeName(name string, id commit.ID) string {
 	text := id.String()
 	for _, name := range []string{name, name + "-" + text[len(text)-idSuffixSize:]} {
-		if _, err := r.vacancy(id, name); !errors.Is(err, ErrName) {
+		if _, err := r.vacancyFor(id, name, true); !errors.Is(err, ErrName) {
 			return name
 		}
 	}

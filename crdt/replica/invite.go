@@ -21,6 +21,7 @@ var ErrPerson = errors.New("the card claims to be a device of an existing member
 // The error is [ErrPerson] if the card claims a member's person, and [crdt.ErrRole] unless this device manages the
 // document and has at least that role.
 func (d *Doc) InviteCard(ctx context.Context, card commit.Card, role commit.Role) (Ticket, error) {
+	d.syncBeforeDemotion(ctx, card.Device, role)
 	return d.inviteWith(ctx, func(m *amending) error {
 		if err := checkRole(role); err != nil {
 			return fmt.Errorf("invite %s to %s: %w", card.Device, d.id, err)
@@ -93,10 +94,19 @@ func (d *Doc) SetRole(ctx context.Context, who commit.Author, role commit.Role) 
 	if err := checkRole(role); err != nil {
 		return commit.ID{}, fmt.Errorf("change the role of %s in %s: %w", who, d.id, err)
 	}
-	if role < commit.Owner {
-		d.syncBriefly(ctx) // a demotion voids what it has not seen
-	}
+	d.syncBeforeDemotion(ctx, who, role)
 	return d.changeMembers(ctx, func(m *amending) error { return m.setRole(who, role, false) })
+}
+
+// syncBeforeDemotion syncs if a member has more than this role: a demotion voids what it has not seen.
+func (d *Doc) syncBeforeDemotion(ctx context.Context, who commit.Author, role commit.Role) {
+	demotes, _ := ask(ctx, d, func(s *state) bool { // the caller meets the same error
+		x, err := target(s.core, who, false)
+		return err == nil && roster(s.core.Devices()).named(x).highest() > role
+	})
+	if demotes {
+		d.syncBriefly(ctx)
+	}
 }
 
 func (m *amending) setRole(who commit.Author, role commit.Role, oneDevice bool) error {

@@ -160,6 +160,9 @@ func (d *Doc) present(ctx context.Context, t Ticket) error {
 // requestRole shows a ticket's secret to its issuer.
 func (d *Doc) requestRole(ctx context.Context, t Ticket) error {
 	request := wire.Request{Kind: wire.Redeem, Secret: *t.Secret}
+	if d.private {
+		request.Card = new(d.replica.Card())
+	}
 	st, status, err := d.request(ctx, t.Peer.ID, request)
 	if err != nil {
 		return fmt.Errorf("redeem ticket for %s: %w", t.Doc, err)

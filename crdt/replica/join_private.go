@@ -24,14 +24,14 @@ const (
 )
 
 // errUnvouched means that a member has sent a compacted history that the ticket does not confirm.
-var errUnvouched = errors.New("its compacted history lacks the ticket's version, and so cannot be verified; ask for a new ticket")
+var errUnvouched = errors.New("its compacted history lacks changes of membership that the ticket names; try again when the issuer is online")
 
 // joinPrivate is join for a private document. Nothing of it is readable without a role, so no ticket is held for later.
 func (r *Replica) joinPrivate(ctx context.Context, t Ticket, name string) (*Doc, error) {
 	if err := r.dropPlaceholder(ctx, t.Doc); err != nil {
 		return nil, fmt.Errorf("join document %s: %w", t.Doc, err)
 	}
-	d, err := r.vacancy(t.Doc, name)
+	d, err := r.vacancyFor(t.Doc, name, true)
 	if err != nil && !errors.Is(err, errLeaving) {
 		return nil, fmt.Errorf("join document %s as %q: %w", t.Doc, HideTickets(name), err)
 	}
@@ -139,10 +139,10 @@ func (r *Replica) dial(ctx context.Context, p peer.AddrInfo) error {
 	return r.o.Host.Connect(ctx, p)
 }
 
-// checkHeads refuses a base that does not lead to the issuer's version. A complete history proves itself.
+// checkHeads refuses a base that was made on an older membership than the issuer's. A complete history proves itself.
 func (d *Doc) checkHeads(ctx context.Context, from peer.ID, heads []commit.ID) error {
 	return d.use(ctx, func(s *state) error {
-		if s.core.Compacted() && !slices.ContainsFunc(heads, s.core.Has) {
+		if s.core.Compacted() && slices.ContainsFunc(heads, func(id commit.ID) bool { return !s.core.HasAmendment(id) }) {
 			return fmt.Errorf("join document %s from member %s: %w", d.id, from, errUnvouched)
 		}
 		return nil
@@ -151,6 +151,9 @@ func (d *Doc) checkHeads(ctx context.Context, from peer.ID, heads []commit.ID) e
 
 // checkMember returns nil if this device has a role in the private document.
 func (d *Doc) checkMember(ctx context.Context) error {
+	if err := d.checkRemoved(); err != nil {
+		return err
+	}
 	return d.explainRole(ctx, d.use(ctx, func(s *state) error {
 		switch {
 		case s.core.Len() > 0 && !s.core.Private():

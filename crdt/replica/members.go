@@ -94,6 +94,9 @@ func (d *Doc) changeMembersInTurn(ctx context.Context, f func(*amending) error) 
 	if !d.private {
 		return commit.ID{}, fmt.Errorf("change members of %s: the document is not private: %w", d.id, crdt.ErrVersion)
 	}
+	if err := d.checkRemoved(); err != nil {
+		return commit.ID{}, err
+	}
 	var m amending
 	var refused error // the pending edits of others must still be written
 	_, err := d.step(ctx, func(c *change) error {

@@ -194,6 +194,9 @@ func (d *Doc) Redo(ctx context.Context) (commit.ID, error) {
 
 // inverse makes a commit of edits that the document itself makes.
 func (d *Doc) inverse(ctx context.Context, f func(*crdt.Doc) error) (commit.ID, error) {
+	if err := d.checkRemoved(); err != nil {
+		return commit.ID{}, err
+	}
 	if err := d.enter(ctx); err != nil {
 		return commit.ID{}, fmt.Errorf("edit %s: nothing was changed: %w", d.id, err)
 	}

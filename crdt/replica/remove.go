@@ -109,13 +109,32 @@ func (d *Doc) syncBriefly(ctx context.Context) {
 	if d.alive() != nil || !d.private || d.replica.o.Host == nil {
 		return
 	}
-	_, cancel := context.WithTimeout(ctx, syncFirstTime)
+	ctx, cancel := context.WithTimeout(ctx, syncFirstTime)
 	defer cancel()
+	if err := d.Sync(ctx); err != nil {
+		d.replica.log.Debug("sync around a change of members", "doc", d.id, "err", err)
+	}
+}
+
+// checkRemoved fails once a member has proven this device's removal. Its own copy still shows its role, but what it
+// commits reaches no member.
+func (d *Doc) checkRemoved() error {
+	if !d.private {
+		return nil
+	}
+	if _, removed := d.Removed(); removed {
+		return d.removedError(fmt.Errorf("document %s: %w", d.id, crdt.ErrRole))
+	}
+	return nil
+}
+
+func (d *Doc) removedError(err error) error {
+	return fmt.Errorf("%w: %w; ask a manager for a new invitation, or copy what is readable: p2pnode doc fork --private %s NEW", err, ErrRemoved, d.id)
 }
 
 // explainPrivate adds to an error of a private document what the user can do.
 func (d *Doc) explainPrivate(ctx context.Context, err error) error {
-	if !errors.Is(err, crdt.ErrRole) && !errors.Is(err, crdt.ErrLocked) {
+	if !errors.Is(err, crdt.ErrRole) && !errors.Is(err, crdt.ErrLocked) || errors.Is(err, ErrRemoved) {
 		return err
 	}
 	me := d.replica.author
@@ -129,7 +148,7 @@ func (d *Doc) explainPrivate(ctx context.Context, err error) error {
 		case member:
 			return err
 		case everyone(s.core).has(me):
-			return fmt.Errorf("%w: %w; ask a manager for a new invitation, or copy what is readable: p2pnode doc fork --private %s NEW", err, ErrRemoved, d.id)
+			return d.removedError(err)
 		}
 		return fmt.Errorf("%w: this device is not a member; send a manager its contact card: p2pnode card", err)
 	})

@@ -5,6 +5,7 @@ import (
 	"iter"
 	"slices"
 
+	"github.com/p2pnode/p2pnode/block"
 	"github.com/p2pnode/p2pnode/crdt"
 	"github.com/p2pnode/p2pnode/crdt/commit"
 )
@@ -46,15 +47,24 @@ func (r roster) highest() (role commit.Role) {
 func amendments(core *crdt.Doc) iter.Seq2[*commit.Commit, *commit.Amendment] {
 	return func(yield func(*commit.Commit, *commit.Amendment) bool) {
 		for _, b := range core.Amendments() {
-			c, _, err := commit.Decode(b)
-			if err != nil {
-				continue // it was decoded when it was applied
-			}
-			if control, err := commit.ParseControl(c); err == nil && !yield(c, control.Amendment) {
+			if c, a := amendmentOf(b); a != nil && !yield(c, a) {
 				return
 			}
 		}
 	}
+}
+
+// amendmentOf decodes a commit. The amendment is nil if it has none.
+func amendmentOf(b block.Block) (*commit.Commit, *commit.Amendment) {
+	c, _, err := commit.Decode(b)
+	if err != nil || c.Envelope == nil {
+		return nil, nil
+	}
+	control, err := commit.ParseControl(c)
+	if err != nil {
+		return nil, nil
+	}
+	return c, control.Amendment
 }
 
 // everyone returns the members, followed by all grants that the document has ever had.

@@ -47,6 +47,9 @@ func (d *Doc) sharePrivate(ctx context.Context, role commit.Role, life time.Dura
 	if d.replica.o.Host == nil {
 		return Ticket{}, fmt.Errorf("share %s: %w", d.id, ErrOffline)
 	}
+	if err := d.checkRemoved(); err != nil {
+		return Ticket{}, err
+	}
 	o := store.Offer{Role: role, Expires: time.Now().Add(life)}
 	rand.Read(o.Secret[:]) // it never fails
 	var mine commit.Role
@@ -80,7 +83,7 @@ func revocations(core *crdt.Doc) (n uint32) {
 	return n
 }
 
-// privateTicket returns a ticket for the current version. Offline, it has no addresses of the issuer.
+// privateTicket returns a ticket for the current membership. Offline, it has no addresses of the issuer.
 func (d *Doc) privateTicket(ctx context.Context, secret *[32]byte) (t Ticket, err error) {
 	r := d.replica
 	t = Ticket{Doc: d.id, Secret: secret, Encrypted: true, Link: d.hidden()}
@@ -90,7 +93,7 @@ func (d *Doc) privateTicket(ctx context.Context, secret *[32]byte) (t Ticket, er
 	if h := r.o.Host; h != nil {
 		t.Peer.Addrs = ticket.Choose(h.Addrs(), ticket.Preference{Default: ticket.DefaultIPs()})
 	}
-	if t.Heads, err = d.Heads(ctx); err != nil {
+	if t.Heads, err = ask(ctx, d, func(s *state) []commit.ID { return s.core.LatestAmendments() }); err != nil {
 		return Ticket{}, err
 	}
 	if t.Others, err = d.suppliers(ctx); err != nil {

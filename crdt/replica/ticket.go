@@ -44,7 +44,8 @@ type Ticket struct {
 	Encrypted bool
 	// Link means that the ticket links a device: see [Replica.JoinLink].
 	Link bool
-	// Heads is the issuer's version. It exposes a forged history from another member.
+	// Heads are the latest changes of membership that the issuer knows. They outlast compaction, and expose a base
+	// that a removed manager has forged.
 	Heads []commit.ID
 	// Others are keepers and members that supply the document to an invited device while the issuer is away.
 	Others []peer.AddrInfo

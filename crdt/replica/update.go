@@ -57,6 +57,9 @@ func (d *Doc) update(ctx context.Context, who company, f func(*crdt.Tx) error) (
 		if err := ctx.Err(); err != nil {
 			return commit.ID{}, fmt.Errorf("edit %s: nothing was changed: %w", d.id, err)
 		}
+		if err := d.checkRemoved(); err != nil {
+			return commit.ID{}, err
+		}
 		if d.replica.o.Window > 0 {
 			who = shared
 		}

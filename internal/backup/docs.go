@@ -26,7 +26,7 @@ func damagedDocs(ctx context.Context, state ds.Batching) (ids []string, err erro
 	if err != nil {
 		return nil, err
 	}
-	for _, d := range docs.Docs() {
+	for _, d := range append(docs.Docs(), docs.Indexes()...) {
 		if err := d.Export(ctx, io.Discard); err != nil && !errors.Is(err, replica.ErrEmpty) {
 			ids = append(ids, d.ID().String())
 		}
@@ -46,7 +46,7 @@ func keepDocs(ctx context.Context, fresh, old ds.Batching, ids []string) (err er
 		return err
 	}
 	defer func() { err = errors.Join(err, to.Close()) }()
-	for _, d := range from.Docs() {
+	for _, d := range append(from.Docs(), from.Indexes()...) {
 		if !slices.Contains(ids, d.ID().String()) || d.Export(ctx, io.Discard) != nil {
 			continue
 		}
@@ -59,6 +59,17 @@ func keepDocs(ctx context.Context, fresh, old ds.Batching, ids []string) (err er
 		}
 	}
 	return nil
+}
+
+// restoreLinks restores the device's person and linked devices. A fault is reported, and does not stop the restore.
+func (r *restore) restoreLinks(ctx context.Context, from *replica.Replica) error {
+	if r.Docs == nil {
+		return nil
+	}
+	if err := r.Docs.RestoreLinks(ctx, from); err != nil && ctx.Err() == nil {
+		r.skip("%v; link this device again", err)
+	}
+	return ctx.Err()
 }
 
 // freeName returns the name of d for a replica. If another document has it there, a part of the ID is appended.

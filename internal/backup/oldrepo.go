@@ -46,7 +46,7 @@ func (old *oldRepo) close() {
 func anyHasContent(repos []*oldRepo, o Options) bool {
 	return slices.ContainsFunc(repos, func(old *oldRepo) bool {
 		return slices.ContainsFunc(old.roots, func(s retain.Saved) bool { return s.Cid.Defined() }) ||
-			old.docs != nil && len(old.docs.Docs()) > 0 ||
+			old.docs != nil && len(old.docs.Docs())+len(old.docs.Indexes()) > 0 ||
 			o.Key && exists(filepath.Join(old.dir, "key")) || o.Settings && exists(filepath.Join(old.dir, "config.toml"))
 	})
 }
@@ -106,6 +106,9 @@ func (r *restore) finishRepo(ctx context.Context, old *oldRepo) error {
 			if err := r.restoreDoc(ctx, d, tickets); err != nil {
 				return err
 			}
+		}
+		if err := r.restoreLinks(ctx, old.docs); err != nil {
+			return err
 		}
 	}
 	if r.o.Settings {

@@ -22,7 +22,7 @@ type Doc struct {
 
 	Encrypted bool            // the document is private; only then are the following written
 	Link      bool            // it is the index of a person's devices
-	Heads     [][32]byte      // the issuer's version
+	Heads     [][32]byte      // the issuer's latest amendments
 	Others    []peer.AddrInfo // members that may have the document too
 }
 

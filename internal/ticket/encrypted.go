@@ -4,8 +4,8 @@ import "github.com/libp2p/go-libp2p/core/peer"
 
 // Limits of a private document's ticket, which people paste into chats.
 const (
-	// HeadsMax is the number of heads. Any one of them exposes a forged history.
-	HeadsMax = 2
+	// HeadsMax is the number of heads. There are several only after concurrent changes of membership.
+	HeadsMax = 4
 	// OthersMax is the number of members besides the issuer.
 	OthersMax = 3
 )

@@ -1,0 +1,169 @@
+package main
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"os"
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/p2pnode/p2pnode/control"
+	"github.com/p2pnode/p2pnode/crdt/replica"
+	"github.com/p2pnode/p2pnode/internal/app/config"
+	"github.com/p2pnode/p2pnode/internal/ticket"
+)
+
+// refuseKeyArgs fails if a recovery key is on the command line, where other users and the shell's history see it.
+// Other errors would quote it.
+func refuseKeyArgs(args ...string) error {
+	if slices.ContainsFunc(args, func(arg string) bool { return strings.Contains(strings.ToLower(arg), "p2precovery") && len(arg) > 40 }) {
+		return usage("a recovery key must not be an argument, which other users and the shell's history can see; put it in a file, or use - for standard input")
+	}
+	return nil
+}
+
+// readRecoveryKey reads a key from a file or, for -, from standard input.
+func (a *app) readRecoveryKey(path string) (replica.RecoveryKey, error) {
+	in := a.stdin
+	if path != "-" {
+		f, err := os.Open(path)
+		if err != nil {
+			return replica.RecoveryKey{}, fmt.Errorf("read recovery key: %w", err)
+		}
+		defer f.Close()
+		in = f
+	}
+	decoded, _ := config.FromUTF16(in) // as PowerShell writes files
+	text, err := io.ReadAll(io.LimitReader(decoded, cardSizeMax))
+	if err != nil {
+		return replica.RecoveryKey{}, fmt.Errorf("read recovery key: %w", err)
+	}
+	return replica.ParseRecoveryKey(string(text))
+}
+
+func docRecoveryKeyCommand(a *app) *cobra.Command {
+	var file string
+	cmd := &cobra.Command{
+		Use:   "recovery-key",
+		Short: "Generate a recovery key for private documents, or print the card of one",
+		Long: "Generate a recovery key and print it. No node stores it: keep it offline. It reads each document that\n" +
+			"names it, and replaces lost or stolen owners: see \"p2pnode doc recover\".\n\n" +
+			"With --card, print the public card of an existing key instead. One key serves many documents if each is\n" +
+			"made with \"p2pnode doc create --private --recovery CARD\".",
+		Args: func(cmd *cobra.Command, args []string) error {
+			if err := refuseKeyArgs(append(args, file)...); err != nil {
+				return err
+			}
+			return cobra.NoArgs(cmd, args)
+		},
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			var out struct {
+				Key  string `json:"recovery_key,omitempty"`
+				Card string `json:"card"`
+			}
+			if cmd.Flags().Changed("card") {
+				key, err := a.readRecoveryKey(file)
+				if err != nil {
+					return err
+				}
+				out.Card = key.Card().String()
+				return a.result(out, func() error { return a.println(out.Card) })
+			}
+			key := replica.NewRecoveryKey()
+			out.Key, out.Card = key.String(), key.Card().String()
+			return a.result(out, func() error {
+				a.note("store this key offline; to use it: p2pnode doc create --private NAME --recovery %s", out.Card)
+				return a.println(out.Key)
+			})
+		},
+	}
+	cmd.Flags().StringVar(&file, "card", "", "print the card of the key in this `FILE` (- for standard input)")
+	return cmd
+}
+
+func docRecoverCommand(a *app) *cobra.Command {
+	var o control.RecoverOptions
+	var file string
+	cmd := &cobra.Command{
+		Use:   "recover [DOC] --key-file FILE",
+		Short: "Replace the lost or stolen owner of a private document, with its recovery key",
+		Long: "Make this device an owner of a private document, remove the lost owner with all their devices, and\n" +
+			"replace the document's key. This device may be new: the recovery key fetches the document from the\n" +
+			"member or keeper at --from. DOC is the document's ID, any old ticket of it, or the name of a copy that\n" +
+			"is here, as after \"p2pnode doc import\". Without DOC, the command only lists the IDs of the documents\n" +
+			"at --from that have this key.\n\n" +
+			"For a stolen device, --cut voids its edits, invitations and removals after a commit. To find that\n" +
+			"commit, recover first, read \"p2pnode doc log\", and repeat the command with --lost and --cut.",
+		Args: func(cmd *cobra.Command, args []string) error {
+			if err := refuseKeyArgs(append(args, file)...); err != nil {
+				return err
+			}
+			return ticketArgs(cobra.MaximumNArgs(1))(cmd, args)
+		},
+		RunE: func(cmd *cobra.Command, args []string) error {
+			if file == "" {
+				return usage("name the file with the recovery key: --key-file FILE, or - for standard input")
+			}
+			if len(args) == 0 && len(o.From) != 1 {
+				return usage("name the document, or list the key's documents at one member or keeper with --from MULTIADDR")
+			}
+			key, err := a.readRecoveryKey(file)
+			if err != nil {
+				return err
+			}
+			return a.docRecover(cmd.Context(), strings.Join(joinTicket(args), ""), key.String(), o)
+		},
+	}
+	cmd.Flags().StringVar(&file, "key-file", "", "read the recovery key from this `FILE` (- for standard input)")
+	cmd.Flags().StringArrayVar(&o.From, "from", nil, "`MULTIADDR` of a member or keeper that has the document (repeatable)")
+	cmd.Flags().StringVar(&o.Name, "name", "", "local name for a document that is new here")
+	cmd.Flags().StringVar(&o.Lost, "lost", "", "`MEMBER` to remove (default: the only owner)")
+	revokeFlags(cmd.Flags(), &o.RevokeOptions)
+	return cmd
+}
+
+func (a *app) docRecover(ctx context.Context, doc, key string, o control.RecoverOptions) error {
+	run := func(b *backend) error {
+		if doc == "" {
+			return a.listRecoverable(ctx, b, key, o.From[0])
+		}
+		r, err := b.RecoverDoc(ctx, doc, key, o)
+		if err != nil {
+			return err
+		}
+		a.note("this device now owns %s", r.Doc.ID)
+		a.noteLocked(r.Doc.ID, r.Doc.Locked)
+		if b.node != nil {
+			a.note("to tell all members and keep the document in sync, start the daemon: p2pnode daemon")
+		}
+		return a.result(r, func() error { return a.printRemoval(r.Removal) })
+	}
+	t, notTicket := ticket.ParseDoc(doc)
+	if notTicket != nil && len(o.From) == 0 {
+		return a.with(ctx, run)
+	}
+	b, err := a.openForDoc(ctx, t)
+	if err != nil {
+		return err
+	}
+	return b.use(run)
+}
+
+func (a *app) listRecoverable(ctx context.Context, b *backend, key, from string) error {
+	r, err := b.ListRecoverable(ctx, key, from)
+	if err != nil {
+		return err
+	}
+	return a.result(r, func() error {
+		for _, id := range r.Docs {
+			if err := a.println(id); err != nil {
+				return err
+			}
+		}
+		a.note("the peer has %s with this key; to recover one, repeat the command with its ID", count(len(r.Docs), "document"))
+		return nil
+	})
+}

@@ -1,0 +1,127 @@
+package control
+
+import (
+	"context"
+	"errors"
+	"net/url"
+	"strings"
+
+	"github.com/libp2p/go-libp2p/core/peer"
+
+	"github.com/p2pnode/p2pnode/crdt/replica"
+	"github.com/p2pnode/p2pnode/internal/ticket"
+)
+
+// RecoverOptions describes a recovery.
+type RecoverOptions struct {
+	From []string // multiaddrs of members or keepers; none if the document is here, or a ticket names them
+	Name string   // for a document that is new here
+	Lost string   // the device or person to remove; default: the only owner
+	RevokeOptions
+}
+
+// Recovery is the outcome of RecoverDoc.
+type Recovery struct {
+	Doc Doc `json:"doc"`
+	Removal
+}
+
+// RecoverDoc makes the node an owner of a private document in place of a lost device. doc is a name, an ID, or any
+// ticket of the document, even a used one. The daemon receives the recovery key, and does not store it.
+func (c *Client) RecoverDoc(ctx context.Context, doc, key string, o RecoverOptions) (r Recovery, err error) {
+	form := o.query(doc, o.Lost)
+	form["from"], form["name"], form["key"] = o.From, []string{o.Name}, []string{key}
+	err = c.postForm(ctx, "doc/recover", form, &r)
+	return r, err
+}
+
+// RecoverableDocs holds the IDs of the documents that have a recovery key.
+type RecoverableDocs struct {
+	Docs []string `json:"docs"`
+}
+
+// ListRecoverable asks the member or keeper at a multiaddr which of its documents have a recovery key.
+func (c *Client) ListRecoverable(ctx context.Context, key, from string) (r RecoverableDocs, err error) {
+	err = c.postForm(ctx, "doc/recoverable", url.Values{"key": {key}, "from": {from}}, &r)
+	return r, err
+}
+
+// postForm sends parameters in the body, since errors and logs quote URLs.
+func (c *Client) postForm(ctx context.Context, route string, form url.Values, result any) error {
+	return c.upload(ctx, route, nil, readerBody(strings.NewReader(form.Encode())), typeForm, nil, result)
+}
+
+func (p *params) recoveryKey() replica.RecoveryKey {
+	key, err := replica.ParseRecoveryKey(p.text("key"))
+	if err != nil {
+		p.refuse("key", err)
+	}
+	return key
+}
+
+// sources reads the addresses of peers.
+func (p *params) sources() (list []peer.AddrInfo) {
+	for _, text := range p.query["from"] {
+		info, err := peer.AddrInfoFromString(text)
+		if err != nil {
+			p.refuse("from", errors.New("use a multiaddr such as /ip4/ADDR/tcp/PORT/p2p/ID, which p2pnode id prints on that machine"))
+			return nil
+		}
+		list = append(list, *info)
+	}
+	return list
+}
+
+func (s *server) docRecover(ctx context.Context, p *params, _ *stream) (any, error) {
+	key := p.recoveryKey()
+	o := replica.RecoverOptions{From: p.sources(), Name: p.text("name"), Lost: p.member("member"), RemoveOptions: p.removeOptions()}
+	if p.err != nil {
+		return nil, p.err
+	}
+	if err := s.locate(ctx, p, &o); err != nil {
+		return nil, err
+	}
+	d, removal, err := s.node.RecoverDoc(ctx, key, o)
+	if err != nil {
+		return nil, err
+	}
+	x, err := summaryOf(ctx, d)
+	return result(Recovery{x, removalOf(removal)}, err)
+}
+
+// locate finds the document of a recovery by a ticket, an ID or a name.
+func (s *server) locate(ctx context.Context, p *params, o *replica.RecoverOptions) (err error) {
+	text := p.text("doc")
+	if ticket.KindOf(text) != ticket.None {
+		t, err := replica.ParseTicket(text)
+		o.Doc, o.From = t.Doc, append(append(o.From, t.Others...), t.Peer)
+		return err
+	}
+	if o.Doc, err = replica.ParseID(text); err == nil {
+		return nil
+	}
+	d, err := s.doc(ctx, p)
+	if err == nil {
+		o.Doc = d.ID()
+	}
+	return err
+}
+
+func (s *server) docRecoverable(ctx context.Context, p *params, _ *stream) (any, error) {
+	key, from := p.recoveryKey(), p.sources()
+	if len(from) != 1 {
+		p.refuse("from", errors.New("name one member or keeper"))
+	}
+	if p.err != nil {
+		return nil, p.err
+	}
+	docs, err := s.node.Docs()
+	if err == nil {
+		err = s.node.Connect(ctx, p.text("from"))
+	}
+	if err != nil {
+		return nil, err
+	}
+	ids, err := docs.ListRecoverable(ctx, key, from[0])
+	return result(RecoverableDocs{commitNames(ids)}, err)
+}

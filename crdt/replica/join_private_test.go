@@ -1,0 +1,104 @@
+package replica_test
+
+import (
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/p2pnode/p2pnode/crdt"
+	"github.com/p2pnode/p2pnode/crdt/commit"
+	"github.com/p2pnode/p2pnode/crdt/replica"
+)
+
+// pastedTicket returns a ticket as its receiver has it.
+func pastedTicket(t replica.Ticket, err error) replica.Ticket {
+	return done(replica.ParseTicket(done(t, err).String()))
+}
+
+func TestPrivateTicketsAreRedeemedOnce(t *testing.T) {
+	for _, role := range []commit.Role{commit.Read, commit.Write, commit.Manage, commit.Owner} {
+		inLab(t, func(l *lab) {
+			ann, bob, cem := l.trio()
+			a := ann.found()
+			edit(l.t, a, set("title", "Trip"))
+			ticket := pastedTicket(a.Share(l.ctx, role))
+			b := done(bob.Join(l.ctx, ticket, "trip"))
+			shows(l.t, b, "map[title:Trip]")
+			done(bob.Join(l.ctx, ticket, "trip"))
+			refuses(l.t, "a second device", failure(cem.Join(l.ctx, ticket, "")), replica.ErrRedeemed)
+			ticket.Secret[0]++
+			refuses(l.t, "a wrong secret", failure(cem.Join(l.ctx, ticket, "")), replica.ErrRedeemed)
+			ticket.Secret = nil
+			refuses(l.t, "no secret", failure(cem.Join(l.ctx, ticket, "")), crdt.ErrRole)
+			if n := len(cem.Docs()); n != 0 {
+				l.t.Errorf("refused tickets left %d documents", n)
+			}
+			hasRoles(l.t, a, commit.Owner, role, commit.None)
+			if _, err := b.Share(l.ctx, commit.Read); (err == nil) != (role >= commit.Manage) {
+				l.t.Errorf("Share with role %d: %v", role, err)
+			}
+			if _, err := b.Share(l.ctx, commit.Owner); (err == nil) != (role == commit.Owner) {
+				l.t.Errorf("Share of Owner with role %d: %v", role, err)
+			}
+		})
+	}
+}
+
+func TestRemovalCancelsOpenTickets(t *testing.T) {
+	inLab(t, func(l *lab) {
+		ann, bob, cem := l.trio()
+		a := ann.found(grantTo(2, commit.Manage))
+		b := bob.copyOf(a)
+		l.connect(ann, bob)
+		used := done(b.Share(l.ctx, commit.Write))
+		done(cem.Join(l.ctx, used, ""))
+		seen := []replica.Ticket{done(a.Share(l.ctx, commit.Write)), done(b.Share(l.ctx, commit.Write)), used}
+		done(a.Remove(l.ctx, cem.Author(), replica.RemoveOptions{}))
+		within(l.t, time.Minute, a, b)
+		for _, ticket := range seen {
+			refuses(l.t, "an earlier ticket", failure(cem.Join(l.ctx, ticket, "")), replica.ErrRedeemed)
+		}
+		dee := l.person(4, replica.Options{})
+		if _, err := dee.Join(l.ctx, seen[1], ""); err == nil || !strings.Contains(err.Error(), "cancelled") {
+			l.t.Errorf("another device: %v", err)
+		}
+		done(dee.Join(l.ctx, done(b.Share(l.ctx, commit.Write)), ""))
+		hasRoles(l.t, b, commit.Owner, commit.Manage, commit.None, commit.Write)
+	})
+}
+
+func TestInvitationByCardNeedsNoMeeting(t *testing.T) {
+	inLab(t, func(l *lab) {
+		ann, bob, cem := l.trio()
+		a := ann.found()
+		b := done(bob.Join(l.ctx, done(a.Share(l.ctx, commit.Read)), ""))
+		edit(l.t, a, set("title", "Trip"))
+		byCard, bySecret := pastedTicket(a.InviteCard(l.ctx, cem.Card(), commit.Write)), pastedTicket(a.Share(l.ctx, commit.Read))
+		within(l.t, time.Minute, a, b)
+		ann.stop()
+		ann.host.Close()
+
+		dee := l.person(4, replica.Options{})
+		for _, ticket := range []replica.Ticket{byCard, bySecret} {
+			if _, err := dee.Join(l.ctx, ticket, ""); err == nil || len(dee.Docs()) > 0 {
+				l.t.Errorf("a stranger joins: %v, and has %d documents", err, len(dee.Docs()))
+			}
+		}
+		c := done(cem.Join(l.ctx, byCard, ""))
+		edit(l.t, c, set("by", "Cem"))
+		within(l.t, time.Minute, b, c)
+		shows(l.t, b, "map[by:Cem title:Trip]")
+	})
+}
+
+func TestTicketRefusesAClaimedPerson(t *testing.T) {
+	inLab(t, func(l *lab) {
+		ann, bob, phone := l.trio()
+		a := ann.found(grantTo(2, commit.Read))
+		link(l, bob, phone)
+		ticket := done(a.Share(l.ctx, commit.Write))
+		refuses(l.t, "Join", failure(phone.Join(l.ctx, ticket, "")), replica.ErrRedeemed, replica.ErrPerson)
+		done(bob.Join(l.ctx, ticket, "")) // it is still unused
+		hasRoles(l.t, a, commit.Owner, commit.Write)
+	})
+}
