@@ -4,6 +4,6 @@ package node_test
 func syncMethods() []method {
 	return []method{
 		{"replica.Doc.Removed", reports | onPrivate, nil},
-		{"replica.Doc.Sync", onPrivate, nil},
+		{"replica.Doc.Sync", onPrivate | mayFail, nil}, // other rows invite devices that are not online
 	}
 }

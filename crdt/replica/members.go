@@ -14,7 +14,12 @@ import (
 )
 
 // Card returns this device's contact card, with which a manager invites it to a private document.
-func (r *Replica) Card() commit.Card { return commit.NewCard(r.o.Key, r.person()) }
+func (r *Replica) Card() commit.Card {
+	if r.o.Key == nil { // a zero Replica
+		return commit.Card{}
+	}
+	return commit.NewCard(r.o.Key, r.person())
+}
 
 // PrivateOptions describes a new private document.
 type PrivateOptions struct {

@@ -105,7 +105,10 @@ func (d *Doc) privateTicket(ctx context.Context, secret *[32]byte) (t Ticket, er
 
 // suppliers returns the members that a ticket names besides its issuer: keepers first, then connected members.
 func (d *Doc) suppliers(ctx context.Context) ([]peer.AddrInfo, error) {
-	var list []peer.AddrInfo
+	list, err := d.Keepers(ctx)
+	if err != nil {
+		return nil, err
+	}
 	members, err := d.Devices(ctx)
 	if err != nil {
 		return nil, err
