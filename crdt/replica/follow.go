@@ -22,9 +22,12 @@ const (
 	// The pause before a failed pass is repeated doubles from the first to the second.
 	followRetryMin = 2 * time.Second
 	followRetryMax = time.Minute
+	// refusedPauseMax is the longest pause before a device is asked again for a document that it has refused. Each
+	// attempt adds and deletes an empty document.
+	refusedPauseMax = 6 * time.Hour
 )
 
-var errNoDevice = errors.New("no linked device is connected")
+var errNoDevice = errors.New("no linked device that may have the document is connected")
 
 // follower keeps a person's private documents on all linked devices. Its state only saves work: a new one looks at all
 // documents that the index does not list as complete.
@@ -33,7 +36,20 @@ type follower struct {
 	amended  map[commit.ID]int  // the number of each document's amendments when it was last shared
 	followed map[commit.ID]bool // as in the store
 	devices  string             // describes the devices and cards with which all documents were last shared
-	settled  bool               // the last pass has left nothing to do
+	refused  map[source]backoff
+	settled  bool // the last pass has left nothing to do
+}
+
+// source is a device from which a document may come.
+type source struct {
+	doc  commit.ID
+	peer peer.ID
+}
+
+// backoff is a pause that doubles.
+type backoff struct {
+	pause time.Duration
+	end   time.Time
 }
 
 // following follows the index until ctx ends.
@@ -86,7 +102,7 @@ func (f *follower) pass(ctx context.Context) (err error) {
 func (f *follower) changes(ctx context.Context) (changed map[commit.ID]bool, due bool) {
 	l := &f.replica.links
 	if f.amended == nil { // a new follower leaves the changes to the one that has seen the past
-		f.amended = make(map[commit.ID]int)
+		f.amended, f.refused = make(map[commit.ID]int), make(map[source]backoff)
 		return nil, true
 	}
 	l.mu.Lock()
@@ -241,7 +257,7 @@ func (f *follower) fetchAll(ctx context.Context, x *index) (failed error) {
 			continue
 		}
 		if d := r.byID(id); d == nil || !d.private || d.checkMember(ctx) != nil {
-			_, err = x.fetch(ctx, id, r.freeName(docs.at(key).text(keyName), id))
+			err = f.fetch(ctx, x, id, r.freeName(docs.at(key).text(keyName), id))
 		}
 		if err == nil {
 			err = r.store.SetFollowed(ctx, id)
@@ -252,23 +268,27 @@ func (f *follower) fetchAll(ctx context.Context, x *index) (failed error) {
 }
 
 // fetch gets a document from any linked device that is connected.
-func (x *index) fetch(ctx context.Context, id commit.ID, name string) (*Doc, error) {
-	r := x.doc.replica
-	peers := r.connected(x.linked())
-	if len(peers) == 0 {
-		return nil, errNoDevice
-	}
-	return r.obtain(ctx, id, name, func(d *Doc, _ bool) (err error) {
-		for _, p := range peers {
-			if err = d.fetch(ctx, peer.AddrInfo{ID: p}); err == nil {
-				err = d.checkMember(ctx)
-			}
-			if err == nil {
-				break
-			}
+func (f *follower) fetch(ctx context.Context, x *index, id commit.ID, name string) error {
+	err := errNoDevice
+	for _, p := range f.replica.connected(x.linked()) {
+		from := source{id, p}
+		if time.Now().Before(f.refused[from].end) {
+			continue
 		}
-		return err
-	})
+		_, err = f.replica.obtain(ctx, id, name, func(d *Doc, _ bool) error {
+			if err := d.fetch(ctx, peer.AddrInfo{ID: p}); err != nil {
+				return err
+			}
+			return d.checkMember(ctx)
+		})
+		if err == nil {
+			delete(f.refused, from)
+			return nil
+		}
+		pause := min(max(2*f.refused[from].pause, followRetryMin), refusedPauseMax)
+		f.refused[from] = backoff{pause, time.Now().Add(pause)}
+	}
+	return err
 }
 
 // freeName returns a name that no other document has: this one, this one with a part of the ID, or none.
@@ -292,7 +312,7 @@ func (f *follower) move(ctx context.Context, x *index, next commit.ID) error {
 		return err
 	}
 	if d := r.byID(next); d == nil || d.checkMember(ctx) != nil {
-		if _, err := x.fetch(ctx, next, ""); err != nil {
+		if err := f.fetch(ctx, x, next, ""); err != nil {
 			return err
 		}
 	}

@@ -119,8 +119,10 @@ func (d *Doc) fetchFromOthers(ctx context.Context, t Ticket, away error, isNew b
 		if err == nil {
 			err = d.fetch(ctx, p)
 		}
-		if err == nil && isNew {
-			return d.checkHeads(ctx, p.ID, t.Heads)
+		if isNew { // also after a failure: a base may have arrived
+			if err := d.checkHeads(ctx, p.ID, t.Heads); err != nil {
+				return err
+			}
 		}
 		if err == nil {
 			return nil

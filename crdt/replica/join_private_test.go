@@ -102,3 +102,26 @@ func TestTicketRefusesAClaimedPerson(t *testing.T) {
 		hasRoles(l.t, a, commit.Owner, commit.Write)
 	})
 }
+
+func TestTicketVouchesForACompactedHistory(t *testing.T) {
+	inLab(t, func(l *lab) {
+		ann, bob, cem := l.trio()
+		a := ann.found()
+		b := done(bob.Join(l.ctx, done(a.Share(l.ctx, commit.Manage)), ""))
+		early := done(a.InviteCard(l.ctx, cem.Card(), commit.Read))
+		fillPrivate(l.t, a)
+		l.compactAll(a, b)
+		done(a.Remove(l.ctx, bob.Author(), replica.RemoveOptions{})) // Bob's copy lacks this
+		late := done(a.InviteCard(l.ctx, cem.Card(), commit.Read))
+		late.Others = early.Others
+		ann.stop()
+		ann.host.Close()
+
+		if _, err := cem.Join(l.ctx, late, ""); err == nil || len(cem.Docs()) > 0 {
+			l.t.Errorf("a base from before a removal: %v, and %d documents", err, len(cem.Docs()))
+		}
+		if n := len(view(l.t, done(cem.Join(l.ctx, early, "")))); n != 20 {
+			l.t.Errorf("a ticket from before the compaction brings %d of 20 values", n)
+		}
+	})
+}

@@ -303,3 +303,25 @@ func TestArchiveStaysLockedUntilAnInvitation(t *testing.T) {
 		}
 	})
 }
+
+// Bob invites Cem while Ann replaces the key, writes, and removes another member.
+func TestEditWaitsForAKey(t *testing.T) {
+	inLab(t, func(l *lab) {
+		ann, bob, cem := l.trio()
+		a := ann.found(grantTo(2, commit.Manage), grantTo(4, commit.Read), grantTo(5, commit.Read))
+		b := bob.copyOf(a)
+		done(b.InviteCard(l.ctx, cem.Card(), commit.Write))
+		done(a.Remove(l.ctx, authorOf(4), replica.RemoveOptions{}))
+		edit(l.t, a, set("title", "Trip"))
+		done(a.Remove(l.ctx, authorOf(5), replica.RemoveOptions{}))
+		cem.copyOf(b)
+		c := cem.copyOf(a)
+		if _, err := c.Update(l.ctx, someEdit); !errors.Is(err, crdt.ErrLocked) || !strings.Contains(err.Error(), "sync with a member") {
+			l.t.Errorf("an edit without the key: %v", err)
+		}
+		l.connect(ann, cem)
+		settle()
+		done(c.Update(l.ctx, someEdit))
+		shows(l.t, c, "map[some:edit title:Trip]")
+	})
+}

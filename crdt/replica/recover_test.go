@@ -137,3 +137,32 @@ func TestRecoveryOnALinkedDevice(t *testing.T) {
 		hasRoles(l.t, d, commit.None, commit.Owner)
 	})
 }
+
+func TestRemovedManagerRecoversACompactedDocument(t *testing.T) {
+	inLab(t, func(l *lab) {
+		ann, bob, cem := l.trio()
+		key := replica.NewRecoveryKey()
+		a := ann.foundWith(key, grantTo(2, commit.Manage), grantTo(3, commit.Read))
+		b, c := bob.copyOf(a), cem.copyOf(a)
+		l.connect(ann, bob, cem)
+		fillPrivate(l.t, a)
+		l.compactAll(a, b, c)
+		done(a.Remove(l.ctx, bob.Author(), replica.RemoveOptions{})) // by a thief
+		settle()
+		refuses(l.t, "an edit", failure(b.Update(l.ctx, someEdit)), replica.ErrRemoved)
+
+		if ids := done(bob.ListRecoverable(l.ctx, key, cem.at()[0])); len(ids) != 1 {
+			l.t.Errorf("the key's documents are %v, want one", ids)
+		}
+		bob.recover(key, replica.RecoverOptions{Doc: a.ID()})
+		done(b.Update(l.ctx, someEdit))
+		within(l.t, time.Minute, b, c)
+		hasRoles(l.t, c, commit.None, commit.Owner, commit.Read)
+
+		fresh := l.person(4, replica.Options{})
+		d, _ := fresh.recover(key, replica.RecoverOptions{Doc: a.ID(), From: cem.at()})
+		if n := len(view(l.t, d)); n != 21 {
+			l.t.Errorf("the new device shows %d of 21 values", n)
+		}
+	})
+}
