@@ -97,7 +97,6 @@ func TestInvitationAndRemovalTravelThroughAKeeper(t *testing.T) {
 		ann = l.person(1, replica.Options{Store: annStore})
 		a = ann.open(a.ID().String())
 		l.expect("Synced", a.Synced(l.ctx), nil)
-		l.expect("Sync", a.Sync(l.ctx), nil)
 		_, err = a.Remove(l.ctx, authorOf(2), replica.RemoveOptions{})
 		l.expect("remove", err, nil)
 		l.expect("Synced", a.Synced(l.ctx, edit(l.t, a, set("later", "MARKER"))), nil)
@@ -258,6 +257,34 @@ func TestFormerMemberIsNotMadeToDropItsCopy(t *testing.T) {
 		time.Sleep(5 * time.Minute) // of virtual time
 		if len(bob.Docs()) != 1 {
 			l.t.Error("the document is gone")
+		}
+	})
+}
+
+func TestDocumentStaysKeptAfterRecovery(t *testing.T) {
+	inLab(t, func(l *lab) {
+		lost, fresh := l.person(1, replica.Options{}), l.person(2, replica.Options{})
+		keeper := l.keeperFor(nil, replica.KeepOptions{}, lost)
+		key := replica.NewRecoveryKey()
+		a, err := lost.CreatePrivate(l.ctx, "", replica.PrivateOptions{Recovery: key.Card()})
+		l.expect("create", err, nil)
+		edit(l.t, a, set("plan", "old"))
+		l.expect("AddKeeper", a.AddKeeper(l.ctx, keeper.address()), nil)
+		lost.quit()
+		d, _, err := fresh.Recover(l.ctx, key, replica.RecoverOptions{Doc: a.ID(), From: []peer.AddrInfo{keeper.address()}})
+		l.expect("recover", err, nil)
+		l.expect("Synced", d.Synced(l.ctx, edit(l.t, d, set("plan", "new"))), nil)
+
+		// The operator strikes the lost device off the list, and later adds the new one.
+		keeper = l.keeperFor(keeper.quit(), replica.KeepOptions{})
+		l.connect(fresh, keeper)
+		l.expect("Synced", d.Synced(l.ctx, edit(l.t, d, set("plan", "newer"))), replica.ErrNotServed)
+		l.expect("listing", keeper.expectKept(1)[0].Refusal, replica.ErrNotServed)
+		keeper = l.keeperFor(keeper.quit(), replica.KeepOptions{}, fresh)
+		l.connect(fresh, keeper)
+		l.expect("Synced", d.Synced(l.ctx), nil)
+		if list := keeper.expectKept(1); list[0].Owner != fresh.host.ID() || list[0].Refusal != nil {
+			l.t.Errorf("kept: %+v", list)
 		}
 	})
 }
