@@ -23,7 +23,7 @@ type feature struct {
 
 // features lists those of this build. Every new parameter whose loss would change the result needs a row.
 func features() []feature {
-	return slices.Concat([]feature{
+	return []feature{
 		{name: "share", route: "add", param: "share", probe: "transfers"},
 		{name: "private-tickets", route: "add", param: "private"},
 		{name: "internet-tickets", route: "add", param: "internet"},
@@ -31,7 +31,7 @@ func features() []feature {
 		{name: "doc-match", route: "doc/ls", param: "match"},
 		{name: "compact-now", route: "doc/compact", param: "now"},
 		{name: featureLongValues, probe: "transfers"},
-	}, attachFeatures())
+	}
 }
 
 const featureLongValues = "long-values"

@@ -101,12 +101,25 @@ func (r valueReader) array(path []string) (any, error) {
 		if err != nil || t == json.Delim(']') {
 			return elements, err
 		}
+		if t == json.Delim('{') {
+			if v, err := r.object(append(slices.Clip(path), strconv.Itoa(len(elements)))); err == nil && isAttachment(v) {
+				elements = append(elements, v)
+				continue
+			}
+		}
 		if _, nested := t.(json.Delim); nested {
 			return nil, fmt.Errorf("%s/%d is an object or array inside an array, but lists hold only "+
 				"strings, numbers, booleans and null: use an object with a key for each element", Pointer(path), len(elements))
 		}
 		elements = append(elements, t)
 	}
+}
+
+// isAttachment reports whether v looks like the JSON of a commit.Blob, the only object that a list can hold.
+func isAttachment(v any) bool {
+	members, _ := v.(map[string]any)
+	_, ok := members["attachment"].(string)
+	return ok
 }
 
 // number is a JSON number as an int64, or as the float64 that is written by the same decimal number.

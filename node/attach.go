@@ -182,7 +182,11 @@ func (n *Node) Attachments(ctx context.Context, doc commit.ID) (status Attachmen
 // that fails does not stop the others.
 func (n *Node) FetchAttachments(ctx context.Context, doc commit.ID) error {
 	return n.withDoc(ctx, "fetch attachments", doc, func(ctx context.Context, _ *replica.Doc) error {
-		return n.attachments.FetchAll(ctx, doc)
+		err := n.attachments.FetchAll(ctx, doc)
+		if errors.Is(err, attach.ErrMalformed) {
+			return fmt.Errorf("%w: %w", ErrAttachmentDamaged, err)
+		}
+		return err
 	})
 }
 

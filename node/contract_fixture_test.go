@@ -125,6 +125,8 @@ func (f *fixture) receiver(ctx context.Context, name string) any {
 		return f.n.Session(ctx)
 	case "node.File":
 		return ok(f.n.OpenFile(ctx, f.path("film")))
+	case "node.Attachment":
+		return ok(f.n.OpenAttachment(ctx, f.attached()))
 	case "node.Tree":
 		tree := ok(f.n.Get(ctx, f.path("film")))
 		return ok(tree, second(tree.Next()))

@@ -36,6 +36,11 @@ func rootKinds() map[string]rootKind {
 			func(t *testing.T, n *node.Node, c cid.Cid) error { return n.Unpin(t.Context(), c) }},
 		"share": {add(node.AddOptions{Share: &node.ShareOptions{}}),
 			func(t *testing.T, n *node.Node, c cid.Cid) error { return n.Unshare(t.Context(), c) }},
+		"attachment": {
+			func(t *testing.T, n *node.Node, _ cid.Cid) {
+				attachTo(t, n, newAlbum(t, n), "film", randomBytes(7, 3<<20))
+			},
+			func(t *testing.T, n *node.Node, _ cid.Cid) error { return docs(t, n).Forget(t.Context(), albumName) }},
 		"download": {interruptedGet,
 			func(t *testing.T, n *node.Node, c cid.Cid) error { return n.RemoveDownload(t.Context(), c) }},
 	}
@@ -43,14 +48,21 @@ func rootKinds() map[string]rootKind {
 
 func TestEveryKindOfRootHasARow(t *testing.T) {
 	state := dssync.MutexWrap(ds.NewMapDatastore())
-	online(t, node.Options{State: state, Offline: true})
-	var recorded struct{ Kinds []string }
-	text, err := state.Get(t.Context(), ds.NewKey("/retention"))
-	if err := errors.Join(err, json.Unmarshal(text, &recorded)); err != nil {
-		t.Fatal(err)
+	n := online(t, node.Options{State: state, Offline: true})
+	kinds := func() []string {
+		var recorded struct{ Kinds []string }
+		text, err := state.Get(t.Context(), ds.NewKey("/retention"))
+		if err := errors.Join(err, json.Unmarshal(text, &recorded)); err != nil {
+			t.Fatal(err)
+		}
+		return slices.Sorted(slices.Values(recorded.Kinds))
 	}
-	if slices.Sort(recorded.Kinds); !slices.Equal(recorded.Kinds, slices.Sorted(maps.Keys(rootKinds()))) {
-		t.Errorf("the node has the kinds %v: add a row to rootKinds", recorded.Kinds)
+	if slices.Contains(kinds(), "attachment") {
+		t.Error("a repo without attachments names their kind, so older builds collect nothing in it")
+	}
+	ok(n.Attach(t.Context(), bytes.NewReader(nil), ""))
+	if !slices.Equal(kinds(), slices.Sorted(maps.Keys(rootKinds()))) {
+		t.Errorf("the node has the kinds %v: add a row to rootKinds", kinds())
 	}
 }
 

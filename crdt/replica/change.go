@@ -20,6 +20,7 @@ type change struct {
 	own    []block.Block // commits made here
 	report crdt.Report   // on commits made elsewhere
 	heads  []crdt.Head
+	relock bool // the number of locked commits has changed
 
 	// Each of these is nil unless it must be written too.
 	offer    *store.Offer // the ticket that the commits redeem
@@ -33,10 +34,12 @@ func (c *change) run(op operation) (err error) {
 	if err := c.sealGroup(); err != nil {
 		return err
 	}
+	s := c.state
+	locked := s.core.Locked()
 	if err := op(c); err != nil {
 		return err
 	}
-	s := c.state
+	c.relock = s.core.Locked() != locked
 	if c.heads, err = s.core.Heads(); err != nil {
 		return err
 	}

@@ -156,8 +156,8 @@ func (d *Doc) tellApart(ctx context.Context, c *change) (list []Delta) {
 	for _, b := range c.report.Applied {
 		list = appendDeltas(list, c.state.core, b, Delta{})
 	}
-	if len(c.report.Restored) > 0 {
-		return []Delta{{}} // as a rule, all of a document that has just received its keys
+	if len(c.report.Restored) > 0 || c.relock {
+		return []Delta{{}} // as a rule, commits wait for their keys or have just received them
 	}
 	for _, id := range slices.Concat(c.report.Void, c.report.Outside) {
 		b, err := d.replica.store.Block(ctx, id)

@@ -43,10 +43,19 @@ func HoldsText(tx *crdt.Tx, path []string) bool {
 // scalars, or a map[string]any of any of these; for the empty path it must be a map.
 //
 // A string edits a text that is there, and is otherwise kept in a register like other scalars. Members of
-// a map whose JSON does not change are left alone, so counters, sets and bytes keep their kind.
+// a map whose JSON does not change are left alone, so counters, sets and bytes keep their kind. The JSON
+// of an attachment in old stands for that attachment.
 func Set(tx *crdt.Tx, path []string, old, v any) error {
+	v, err := revive(old, v)
+	if err != nil {
+		return err
+	}
 	if len(path) == 0 {
-		setMembers(tx.Keys, old, v.(map[string]any))
+		members, ok := v.(map[string]any)
+		if !ok {
+			return errors.New("an attachment cannot replace the whole document")
+		}
+		setMembers(tx.Keys, old, members)
 		return nil
 	}
 	m, key, err := Parent(tx, path)
@@ -70,6 +79,9 @@ func set(m crdt.Keys, key string, old, v any) {
 			setList(m.List(key), v)
 		}
 	default:
+		if b, ok := v.(commit.Blob); ok && old == any(b) {
+			return
+		}
 		text, isString := v.(string)
 		if kind, _ := m.Kind(key); isString && kind == commit.Text {
 			NewText(text).edit(m, key, math.MaxInt)
