@@ -243,3 +243,22 @@ func TestAttachmentBeforeItsCommit(t *testing.T) {
 		t.Error("another key opens the attachment")
 	}
 }
+
+// A removed attachment stays for undo, until a compaction drops its history.
+func TestAttachmentIsReleasedAtAHorizon(t *testing.T) {
+	n := online(t, node.Options{Offline: true})
+	d := newAlbum(t, n)
+	attachTo(t, n, d, "file", []byte("old"))
+	b := attachTo(t, n, d, "file", []byte("new"))
+	for i := range 20 {
+		setValue(t, d, "filler", i)
+	}
+	if got := heldBlocks(t, n); got != 2 {
+		t.Errorf("before the compaction GC keeps %d blocks", got)
+	}
+	ok(d.Compact(t.Context()))
+	if c := ok(d.CompactNow(t.Context())); heldBlocks(t, n) != 1 {
+		t.Errorf("after %+v GC keeps %d blocks", c, heldBlocks(t, n))
+	}
+	wantAttachment(t, n, b, []byte("new"))
+}

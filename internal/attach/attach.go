@@ -60,7 +60,7 @@ type Set struct {
 	mu        sync.RWMutex // guards the following fields
 	roots     map[commit.ID]map[cid.Cid]struct{}
 	listings  map[access.Scope]*listing
-	changed   chan struct{} // closed at the next change of listings or members
+	changed   chan struct{} // see announce
 	grants    map[peer.ID]map[access.Scope]grant
 	epoch     uint64          // counts changes that may end a grant
 	answering map[peer.ID]int // greetings that are being answered
@@ -123,8 +123,7 @@ func (s *Set) apply(c replica.AttachmentChange) {
 	if c.Replace || c.Members {
 		s.suspend(c.Doc)
 	}
-	close(s.changed)
-	s.changed = make(chan struct{})
+	s.announce()
 	s.mu.Unlock()
 	for _, root := range touched {
 		if err := s.settle(ctx, root); err != nil {
@@ -203,7 +202,13 @@ func (s *Set) docsOf(root cid.Cid) (docs []*replica.Doc) {
 	return docs
 }
 
-// nextChange returns a channel that is closed at the next change of listings or members.
+// announce has running sessions look for members to greet. mu is held.
+func (s *Set) announce() {
+	close(s.changed)
+	s.changed = make(chan struct{})
+}
+
+// nextChange returns a channel that the next announce closes.
 func (s *Set) nextChange() <-chan struct{} {
 	s.mu.RLock()
 	defer s.mu.RUnlock()

@@ -26,9 +26,9 @@ import (
 //	request: root (36 bytes)
 //	answer:  0, once the responder has decided
 //
-// Each side then exchanges the attachment's blocks with the other, if its own replica shows the other's peer ID as a
-// member. The answer is constant, so a stranger learns nothing from it. The exchange decides without I/O; the greeting
-// is where a document may be loaded.
+// The responder then serves the attachment's blocks, if its own replica shows the peer's ID as a member. A member that
+// has not greeted is not served: its request may be a stranger's, passed on by its gateway. The answer is constant, so
+// a stranger learns nothing from it. The exchange decides without I/O; the greeting is where a document may be loaded.
 const protocolID = "/p2pnode/attachment/1"
 
 const (
@@ -46,7 +46,16 @@ const (
 type grant struct {
 	doc   commit.ID // of which the peer is a member
 	since time.Time
+	flow  flow
 }
+
+// flow is a set of directions in which blocks may go.
+type flow uint8
+
+const (
+	inbound  flow = 1 << iota // this node has greeted the peer, and may ask it
+	outbound                  // the peer has greeted this node, and is served
+)
 
 // Serve answers greetings, and lets sessions use the network, until stop is called.
 func (s *Set) Serve(h host.Host, x *exchange.Exchange) (stop func()) {
@@ -66,14 +75,13 @@ func (s *Set) Serve(h host.Host, x *exchange.Exchange) (stop func()) {
 // otherwise reach any private block whose CID it knows.
 func (s *Set) MayServe(p peer.ID, c cid.Cid) bool {
 	scope, _ := s.o.Labels.Scope(c)
-	return s.admitted(p, scope)
+	return s.flowOf(p, scope)&outbound != 0
 }
 
-func (s *Set) admitted(p peer.ID, scope access.Scope) bool {
+func (s *Set) flowOf(p peer.ID, scope access.Scope) flow {
 	s.mu.RLock()
 	defer s.mu.RUnlock()
-	_, ok := s.grants[p][scope]
-	return ok
+	return s.grants[p][scope].flow
 }
 
 func (s *Set) connected(p peer.ID) bool {
@@ -103,7 +111,7 @@ func peerOf(a commit.Author) (peer.ID, error) {
 }
 
 // admit grants an attachment to those of the peers that are members, and returns them.
-func (s *Set) admit(ctx context.Context, root cid.Cid, peers ...peer.ID) (admitted []peer.ID) {
+func (s *Set) admit(ctx context.Context, root cid.Cid, peers map[peer.ID]flow) (admitted []peer.ID) {
 	for current := false; !current && ctx.Err() == nil; {
 		s.mu.RLock()
 		epoch := s.epoch
@@ -118,13 +126,14 @@ func (s *Set) admit(ctx context.Context, root cid.Cid, peers ...peer.ID) (admitt
 }
 
 // grant does nothing if the members may have changed since epoch.
-func (s *Set) grant(epoch uint64, root cid.Cid, peers []peer.ID, members map[peer.ID]commit.ID) (admitted []peer.ID, current bool) {
+func (s *Set) grant(epoch uint64, root cid.Cid, peers map[peer.ID]flow, members map[peer.ID]commit.ID) (admitted []peer.ID, current bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if epoch != s.epoch && len(members) > 0 {
 		return nil, false
 	}
-	for _, p := range peers {
+	scope := access.AttachmentScope(root)
+	for p, f := range peers {
 		doc, ok := members[p]
 		if !ok {
 			continue
@@ -132,7 +141,12 @@ func (s *Set) grant(epoch uint64, root cid.Cid, peers []peer.ID, members map[pee
 		if s.grants[p] == nil {
 			s.grants[p] = make(map[access.Scope]grant)
 		}
-		s.grants[p][access.AttachmentScope(root)] = grant{doc, time.Now()}
+		if before := s.grants[p][scope].flow; before == inbound && f == outbound {
+			s.announce() // the peer may have lacked the commit when it was greeted, so sessions greet it again
+		} else {
+			f |= before
+		}
+		s.grants[p][scope] = grant{doc, time.Now(), f}
 		if len(s.grants[p]) > grantsPerPeerMax {
 			delete(s.grants[p], oldest(s.grants[p]))
 		}
@@ -154,13 +168,16 @@ func oldest(grants map[access.Scope]grant) (found access.Scope) {
 // suspend ends the grants by a document at once, and renews in the background those that still hold. mu is held.
 func (s *Set) suspend(doc commit.ID) {
 	s.epoch++
-	ended := make(map[access.Scope][]peer.ID)
+	ended := make(map[access.Scope]map[peer.ID]flow)
 	for p, grants := range s.grants {
 		for scope, g := range grants {
-			if g.doc == doc {
-				delete(grants, scope)
-				ended[scope] = append(ended[scope], p)
+			if g.doc != doc {
+				continue
 			}
+			if delete(grants, scope); ended[scope] == nil {
+				ended[scope] = make(map[peer.ID]flow)
+			}
+			ended[scope][p] = g.flow
 		}
 	}
 	if len(ended) == 0 {
@@ -169,7 +186,7 @@ func (s *Set) suspend(doc commit.ID) {
 	s.spawn(context.Background(), func(ctx context.Context) {
 		defer s.exchange.Reconsider()
 		for scope, peers := range ended {
-			s.admit(ctx, s.rootOf(scope), peers...)
+			s.admit(ctx, s.rootOf(scope), peers)
 		}
 	})
 }
@@ -195,7 +212,7 @@ func (s *Set) greet(ctx context.Context, root cid.Cid, peers ...peer.ID) []peer.
 		greetings.Go(func() error {
 			if err := s.ask(ctx, p, root); err != nil {
 				s.o.Logger.Debug("cannot greet a member about an attachment", "peer", p, "err", err)
-			} else if len(s.admit(ctx, root, p)) > 0 {
+			} else if len(s.admit(ctx, root, map[peer.ID]flow{p: inbound})) > 0 {
 				answered[i] = p
 			}
 			return nil
@@ -248,7 +265,7 @@ func (s *Set) respond(stream network.Stream) error {
 		return err
 	}
 	if root, ok := commit.BlobRoot(request[:]); ok {
-		s.admit(ctx, root, p)
+		s.admit(ctx, root, map[peer.ID]flow{p: outbound})
 	}
 	_, err = stream.Write([]byte{0})
 	return err

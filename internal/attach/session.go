@@ -50,7 +50,7 @@ func (s *Set) NewSession(ctx context.Context, root cid.Cid) *Session {
 		return g
 	}
 	g.network = s.exchange.Session(ctx)
-	g.network.Restrict(func(p peer.ID) bool { return s.admitted(p, g.scope) })
+	g.network.Restrict(func(p peer.ID) bool { return s.flowOf(p, g.scope) != 0 })
 	g.network.SearchBy(cid.NewCidV1(searchCodec+root.Type(), root.Hash()))
 	g.start = sync.OnceFunc(func() {
 		g.used.Store(true)
@@ -79,7 +79,7 @@ func (g *Session) accompany(ctx context.Context, done <-chan struct{}) {
 	greeter.Go(func() {
 		for ctx.Err() == nil {
 			changed := s.nextChange()
-			s.greet(ctx, g.root, g.strangers()...)
+			s.greet(ctx, g.root, g.ungreeted()...)
 			select {
 			case <-wake:
 			case <-changed:
@@ -99,10 +99,10 @@ func (g *Session) accompany(ctx context.Context, done <-chan struct{}) {
 	}
 }
 
-// strangers returns the connected peers that are not admitted.
-func (g *Session) strangers() (peers []peer.ID) {
+// ungreeted returns the connected peers that were not greeted about the attachment.
+func (g *Session) ungreeted() (peers []peer.ID) {
 	for _, p := range g.set.host.Network().Peers() {
-		if !g.set.admitted(p, g.scope) {
+		if g.set.flowOf(p, g.scope)&inbound == 0 {
 			peers = append(peers, p)
 		}
 	}
@@ -193,17 +193,14 @@ func (g *Session) flush(ctx context.Context) error {
 	return g.network.Flush(ctx)
 }
 
-// Finish records the attachment as complete if the session has fetched its last block. The root must still be held.
+// Finish records the attachment as complete if its last block has arrived. The root must still be held.
 func (g *Session) Finish() {
-	if !g.used.Load() {
-		return
-	}
 	ctx, call, err := g.set.o.Life.Admit(context.Background())
 	if err != nil {
 		return
 	}
 	defer call.End(nil)
-	if g.flush(ctx) != nil {
+	if g.set.Status(ctx, g.root).Complete || g.flush(ctx) != nil {
 		return
 	}
 	if size, whole, err := g.set.o.Keeper.Survey(ctx, g.root); err == nil && whole {
