@@ -3,6 +3,7 @@
 //
 //	go run ./testground/versus/crdt                      all measurements
 //	go run ./testground/versus/crdt -only apply -n 9     those with "apply" in their name, nine times
+//	go run ./testground/versus/crdt -private -n 9        private documents beside version 1
 //
 // The rivals are go-ds-crdt, and Yjs, Loro and Automerge in Node.js, which npm installs from this
 // folder's lockfile. A wrong text or a missing key fails the row; package crdttest tests merging itself.
@@ -77,6 +78,7 @@ func run(ctx context.Context, args []string) (err error) {
 	flags.StringVar(&v.node, "node", "node", "Node.js, version 20 or newer")
 	only := flags.String("only", "", "run only measurements with this `text` in their names")
 	out := flags.String("out", "", "also write the table to this Markdown `file`, whose \"## \" sections are kept")
+	private := flags.Bool("private", false, "compare private documents with version 1 instead")
 	flags.IntVar(&v.n, "n", repetitionsMin, "repetitions")
 	if err := flags.Parse(args); err != nil {
 		return err
@@ -98,6 +100,9 @@ func run(ctx context.Context, args []string) (err error) {
 		return err
 	}
 	defer func() { err = errors.Join(err, os.RemoveAll(v.dir)) }()
+	if *private {
+		return v.compareVersions(ctx, *only, os.Stdout)
+	}
 	chosen := choose(v.measures(), *only)
 	if len(chosen) == 0 {
 		return fmt.Errorf("-only: no measure with %q in its name", *only)

@@ -8,7 +8,6 @@ import (
 	"io"
 	"os"
 	"path/filepath"
-	"slices"
 	"time"
 
 	"github.com/ipfs/go-datastore/query"
@@ -40,18 +39,8 @@ func (w work) save(ctx context.Context) (result, error) {
 		if err != nil {
 			return err
 		}
-		for txns := range slices.Chunk(w.tr.Txns, commitEdits) {
-			_, err := d.Update(ctx, func(tx *crdt.Tx) error {
-				for _, t := range txns {
-					if err := t.edit(tx); err != nil {
-						return err
-					}
-				}
-				return nil
-			})
-			if err != nil {
-				return err
-			}
+		if err := typeCommits(ctx, d, w.tr, commitEdits); err != nil {
+			return err
 		}
 		text, err := textIn(ctx, d)
 		if err == nil && hashOf(text) != r.Text {
@@ -81,17 +70,23 @@ func (w work) saveBundle(every int, file string) (r result, err error) {
 	return saveBlocks(file, append([]block.Block{first}, list[0].made...), heads)
 }
 
-func saveBlocks(file string, blocks []block.Block, heads []crdt.Head) (r result, err error) {
+func bundleOf(blocks []block.Block, heads []crdt.Head) ([]byte, error) {
 	var buf bytes.Buffer
 	bundle := wire.NewBundleWriter(&buf)
-	err = bundle.Heads(heads)
+	err := bundle.Heads(heads)
 	for _, b := range blocks {
 		err = errors.Join(err, bundle.Block(b))
 	}
-	if err = errors.Join(err, bundle.Close()); err != nil {
+	err = errors.Join(err, bundle.Close())
+	return buf.Bytes(), err
+}
+
+func saveBlocks(file string, blocks []block.Block, heads []crdt.Head) (r result, err error) {
+	data, err := bundleOf(blocks, heads)
+	if err != nil {
 		return r, err
 	}
-	d, err := unbundle(buf.Bytes())
+	d, err := unbundle(data)
 	if err != nil {
 		return r, err
 	}
@@ -99,7 +94,7 @@ func saveBlocks(file string, blocks []block.Block, heads []crdt.Head) (r result,
 	if err != nil {
 		return r, err
 	}
-	return result{Bytes: int64(buf.Len()), Text: hashOf(text)}, os.WriteFile(file, buf.Bytes(), 0o644)
+	return result{Bytes: int64(len(data)), Text: hashOf(text)}, os.WriteFile(file, data, 0o644)
 }
 
 // unbundle applies a bundle to an empty document, all at once.

@@ -14,19 +14,28 @@ func (w work) saveConcurrent() (result, error) {
 	if err != nil {
 		return result{}, err
 	}
-	p := play{tr: w.tr, writers: list, blocks: []block.Block{first}, commit: make([]int, len(w.tr.Txns)), seen: make([][]bool, len(list))}
-	for i := range p.seen {
-		p.seen[i] = make([]bool, len(w.tr.Txns))
+	blocks, heads, err := playTogether(w.tr, list, []block.Block{first})
+	if err != nil {
+		return result{}, err
 	}
-	ends := w.tr.ends()
-	for i, t := range w.tr.Txns {
+	return saveBlocks(w.file+".bundle", blocks, heads)
+}
+
+// playTogether returns the history of a concurrent trace. The writers have the first commits.
+func playTogether(tr *trace, list []*writer, first []block.Block) ([]block.Block, []crdt.Head, error) {
+	p := play{tr: tr, writers: list, blocks: first, heads: make([]crdt.Head, len(first)), commit: make([]int, len(tr.Txns)), seen: make([][]bool, len(list))}
+	for i := range p.seen {
+		p.seen[i] = make([]bool, len(tr.Txns))
+	}
+	ends := tr.ends()
+	for i, t := range tr.Txns {
 		me := list[t.Agent]
 		if err := p.see(t.Agent, t.Parents); err != nil {
-			return result{}, err
+			return nil, nil, err
 		}
 		p.seen[t.Agent][i] = true
 		if err := me.Update(t.edit); err != nil {
-			return result{}, err
+			return nil, nil, err
 		}
 		if !ends[i] {
 			p.commit[i] = -1
@@ -34,33 +43,30 @@ func (w work) saveConcurrent() (result, error) {
 		}
 		head, err := me.seal()
 		if err != nil {
-			return result{}, err
+			return nil, nil, err
 		}
 		p.commit[i] = len(p.blocks)
 		p.blocks, p.heads = append(p.blocks, me.made[len(me.made)-1]), append(p.heads, head)
 	}
-	all := make([]int, len(w.tr.Txns))
+	all := make([]int, len(tr.Txns))
 	for i := range all {
 		all[i] = i
 	}
 	if err := p.see(0, all); err != nil {
-		return result{}, err
+		return nil, nil, err
 	}
 	heads, err := list[0].Heads()
-	if err != nil {
-		return result{}, err
-	}
-	return saveBlocks(w.file+".bundle", p.blocks, heads)
+	return p.blocks, heads, err
 }
 
 // play is a concurrent trace that is being typed.
 type play struct {
 	tr      *trace
 	writers []*writer
-	blocks  []block.Block // the first commit, and then those of heads
-	heads   []crdt.Head
-	commit  []int    // of each transaction that ends one: which of blocks; -1 else
-	seen    [][]bool // by whom, of which transaction
+	blocks  []block.Block
+	heads   []crdt.Head // of each block but the first ones
+	commit  []int       // of each transaction that ends one: which of blocks; -1 else
+	seen    [][]bool    // by whom, of which transaction
 }
 
 // see has an agent apply all that led to some transactions.
@@ -85,7 +91,7 @@ func (p *play) see(agent int, txns []int) error {
 	var blocks []block.Block
 	var heads []crdt.Head
 	for _, c := range lacks {
-		blocks, heads = append(blocks, p.blocks[c]), append(heads, p.heads[c-1])
+		blocks, heads = append(blocks, p.blocks[c]), append(heads, p.heads[c])
 	}
 	_, err := p.writers[agent].Apply(blocks, heads)
 	return err
