@@ -8,8 +8,8 @@
 // heals, all replicas must have the same state, log and snapshot, and unchanged past versions.
 // The state must match a reference model that computes it from all commits.
 //
-// The package's tests play such schedules on private documents too, with keepers, recoveries, restored backups and
-// lying members, against a reference of the rules of membership and keys.
+// The package's tests play such schedules on private documents too, with keepers, recoveries, restored backups,
+// horizons and lying members, against a reference of the rules of membership and keys.
 //
 // Only blocks and heads are exchanged: there are no peers and no wire format.
 //

@@ -17,9 +17,9 @@ func (m *team) edits(v version) []*record {
 
 // shown returns the edits of a version that have an effect on a device.
 func (m *team) shown(d *device, v version) (shown version) {
-	rules := m.rules(v)
+	void := m.void(v)
 	for _, r := range m.edits(m.opened(d.author(), v)) {
-		if rules.counts(r) {
+		if !void.has(r) {
 			shown = shown.with(r)
 		}
 	}
@@ -46,10 +46,10 @@ func (m *team) content(d *device) map[string]any {
 	void := make(map[*node]bool)
 	for _, r := range edits {
 		n := &node{Commit: r.Commit, id: r.head.ID, before: make(map[*node]bool), void: make(map[*node]bool)}
-		then := m.rules(r.before)
+		then := m.void(r.before)
 		for i, earlier := range content.commits {
 			if r.before.has(edits[i]) {
-				n.before[earlier], n.void[earlier] = true, !then.counts(edits[i])
+				n.before[earlier], n.void[earlier] = true, then.has(edits[i])
 			}
 		}
 		if ops, err := commit.ParseEdit(r.Commit, r.ops); err == nil {
@@ -57,7 +57,7 @@ func (m *team) content(d *device) map[string]any {
 				n.ops = append(n.ops, op{Op: o, node: n, index: len(n.ops), path: pathOf(ops.Objects, o.Object)})
 			}
 		}
-		content.commits, void[n] = append(content.commits, n), !m.rules(d.has).counts(r)
+		content.commits, void[n] = append(content.commits, n), m.void(d.has).has(r)
 	}
 	return content.viewWithout(void)
 }
@@ -211,7 +211,7 @@ func (m *team) checkAccess(d *device) {
 	m.pull(d, m.all)
 	now, opened := m.rules(m.all), m.opened(d.author(), d.has)
 	for _, e := range m.edits(m.all) {
-		if now.reads(d.author()) && now.counts(e) && !opened.has(e) {
+		if now.reads(d.author()) && !m.void(m.all).has(e) && !opened.has(e) {
 			m.fail("%s cannot read edit %d", d.name, e.number)
 		}
 	}
@@ -234,6 +234,7 @@ func (m *team) checkConvergence() {
 	dumps := make(map[version][]byte)     // by the edits that are shown
 	for _, d := range m.honest() {
 		m.checkRoles(d)
+		m.checkTwin(d)
 		m.must(d.watch())
 		shown := m.shown(d, m.all)
 		if other, ok := dumps[shown]; !ok {
@@ -281,6 +282,9 @@ func (m *team) story() string {
 			fmt.Fprintf(&b, " edit under %x: %q", r.Envelope.Epoch[:2], r.ops)
 		} else if r.control.Epoch != (commit.Digest{}) {
 			fmt.Fprintf(&b, " epoch %x", r.control.Epoch[:2])
+		}
+		if at := m.horizonOf(r); at != nil {
+			fmt.Fprintf(&b, " votes for %d, %x", at.number, r.control.Horizon[motionSize-2:motionSize])
 		}
 		for _, w := range r.control.Wraps {
 			fmt.Fprintf(&b, " %x>%s%s", w.Epoch[:2], m.deviceOf(w.To).name, map[bool]string{true: "!"}[r.garbage[w]])

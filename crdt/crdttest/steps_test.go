@@ -14,14 +14,14 @@ import (
 
 // PlayPrivate plays a range of seeded schedules on private documents.
 func PlayPrivate(t *testing.T, first, count uint64) {
-	all, commits := identities(), 0
+	all, commits, compactions := identities(), 0, 0
 	for seed := first; seed < first+count; seed++ {
 		cryptotest.SetGlobalRandom(t, seed)
 		m := newTeam(t, seed, all)
 		m.play()
-		commits += len(m.records)
+		commits, compactions = commits+len(m.records), compactions+m.compactions
 	}
-	t.Logf("%d schedules with %d commits pass", count, commits)
+	t.Logf("%d schedules with %d commits and %d compactions pass", count, commits, compactions)
 }
 
 func pick[T any](rng *rand.Rand, list []T) T { return list[rng.IntN(len(list))] }
@@ -74,6 +74,8 @@ func (m *team) step() {
 		m.ask(d)
 	case x < 54:
 		m.editAtRandom(d)
+	case x < 60:
+		m.retire(d)
 	case x < 82:
 		m.amend(d, m.anyAmendment(d, d.has))
 	case x < 85:
@@ -258,5 +260,5 @@ func (m *team) backUpOrRestore(d *device) {
 	d.doc, err = crdt.Restore(b.snapshot, b.heads, d.author(), d.replica)
 	m.must(err)
 	m.must(d.doc.Unlock(d.key))
-	d.has, d.shadow = b.has, nil
+	d.has, d.shadow, d.twin = b.has, nil, nil
 }

@@ -39,6 +39,7 @@ type device struct {
 	lies   bool
 	has    version
 	backup *backup
+	twin   *twin
 	part   int // of the network
 }
 
@@ -57,11 +58,14 @@ type team struct {
 	invalid map[commit.ID]string      // commits that every replica must reject, and why
 	mail    []letter
 	now     int
+
+	voids       map[version]version
+	compactions int
 }
 
 func newTeam(t *testing.T, seed uint64, all []identity) *team {
 	m := &team{t: t, seed: seed, rng: rand.New(rand.NewPCG(seed, 2)), secrets: make(map[commit.Digest]seal.Key),
-		makers: make(map[commit.Digest]*record), invalid: make(map[commit.ID]string)}
+		makers: make(map[commit.Digest]*record), invalid: make(map[commit.ID]string), voids: make(map[version]version)}
 	m.byID, m.cache = make(map[commit.ID]*record), make(map[version]*rules)
 	stored := make(map[commit.ID]block.Block)
 	for i, who := range all {
@@ -186,6 +190,7 @@ func (m *team) receive(d *device, blocks []block.Block, heads []crdt.Head) {
 		}
 	}
 	m.checkReport(d, before, report)
+	m.checkTwin(d)
 }
 
 // parcel returns the commits of a version that a device lacks, and the version's heads.
@@ -199,7 +204,7 @@ func (m *team) parcel(to *device, v version) (blocks []block.Block, heads []crdt
 	return blocks, heads
 }
 
-// pull gives a device a version. The device then wraps the keys that readers lack.
+// pull gives a device a version. The device then wraps the keys that readers lack, and votes for a horizon.
 func (m *team) pull(d *device, v version) {
 	if !d.has.covers(v) {
 		blocks, heads := m.parcel(d, v)
@@ -208,6 +213,7 @@ func (m *team) pull(d *device, v version) {
 		}
 	}
 	m.repeat(d, d.doc.Supply)
+	m.repeat(d, d.doc.Agree)
 }
 
 // edit makes a commit of the edits of f, under a new epoch if necessary. It returns nil if the device cannot write.
@@ -217,6 +223,7 @@ func (m *team) edit(d *device, f func() error) *record {
 	switch role := m.rules(d.has).role(d.author()); {
 	case errors.Is(err, crdt.ErrRole) && role < commit.Write:
 	case errors.Is(err, crdt.ErrLocked) && !m.opened(d.author(), d.has).covers(d.has.common(m.amendments)):
+	case errors.Is(err, crdt.ErrLocked) && !slices.Equal(m.horizons(d.has), m.horizons(m.opened(d.author(), d.has))):
 	case errors.Is(err, crdt.ErrMissing): // there is nothing to undo
 	case err != nil:
 		m.fail("%s, whose role is %d, cannot edit: %v", d.name, role, err)
