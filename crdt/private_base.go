@@ -65,7 +65,7 @@ func isSealed(data []byte) bool { return bytes.HasPrefix(data, []byte(sealedMagi
 // sealBase computes the base at commit n. The error is ErrLocked if this replica lacks a key for that, and ErrEpoch
 // if an edit at n could not use the epoch.
 func (d *Doc) sealBase(n int, epoch commit.Digest, from *source) ([]byte, error) {
-	key, ok := d.keys.epochs[epoch]
+	key, ok := d.keys.key(epoch)
 	if !ok || d.history.private.isLocked(n) {
 		return nil, ErrLocked
 	}
@@ -202,7 +202,7 @@ func (d *Doc) openSealed() (*history, *object) {
 	h.gens[0] = d.base.gen
 	h.private.addCarried(s)
 	h.private.setEpoch(0, s.ownEpoch)
-	key, ok := d.keys.epochs[s.epoch]
+	key, ok := d.keys.key(s.epoch)
 	if h.private.place(0, nil, !ok) {
 		h.private.lacks[s.epoch] = true
 	} else if content, ok := key.OpenBase(d.id, s.header, s.box); ok {

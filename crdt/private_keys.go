@@ -22,32 +22,55 @@ type keyring struct {
 	signing ed25519.PrivateKey // nil until Unlock
 	wrapKey *ecdh.PrivateKey   // derived when it is first needed
 	epochs  map[commit.Digest]seal.Key
+
+	// A wrap is decrypted when its key is first needed, so that loading a document costs no X25519.
+	doc   commit.ID
+	wraps map[commit.Digest][]commit.Wrap
 }
 
-func newKeyring() *keyring { return &keyring{epochs: make(map[commit.Digest]seal.Key)} }
+func newKeyring() *keyring {
+	return &keyring{epochs: make(map[commit.Digest]seal.Key), wraps: make(map[commit.Digest][]commit.Wrap)}
+}
 
-func (k *keyring) clone() *keyring { return &keyring{k.signing, k.wrapKey, maps.Clone(k.epochs)} }
+func (k *keyring) clone() *keyring {
+	c := &keyring{k.signing, k.wrapKey, maps.Clone(k.epochs), k.doc, make(map[commit.Digest][]commit.Wrap)}
+	for epoch, wraps := range k.wraps {
+		c.wraps[epoch] = slices.Clone(wraps)
+	}
+	return c
+}
+
+// key returns the key of an epoch, if a wrap for this device holds it. It drops garbage.
+func (k *keyring) key(epoch commit.Digest) (seal.Key, bool) {
+	for _, w := range k.wraps[epoch] {
+		if k.wrapKey == nil {
+			k.wrapKey = commit.WrapKeyOf(k.signing)
+		}
+		if key, ok := seal.Unwrap(k.doc, w, k.wrapKey); ok {
+			k.epochs[epoch] = key
+			break
+		}
+	}
+	delete(k.wraps, epoch)
+	key, ok := k.epochs[epoch]
+	return key, ok
+}
 
 func (k *keyring) has(epoch commit.Digest) bool {
-	_, ok := k.epochs[epoch]
+	_, ok := k.key(epoch)
 	return ok
 }
 
-// learn takes the keys that are wrapped for this device, and ignores garbage.
+// learn takes the wraps for this device.
 func (k *keyring) learn(doc commit.ID, wraps []commit.Wrap) {
 	if k.signing == nil || len(wraps) == 0 {
 		return
 	}
+	k.doc = doc
 	me := commit.AuthorOf(k.signing)
 	for _, w := range wraps {
-		if w.To != me || k.has(w.Epoch) {
-			continue
-		}
-		if k.wrapKey == nil {
-			k.wrapKey = commit.WrapKeyOf(k.signing)
-		}
-		if key, ok := seal.Unwrap(doc, w, k.wrapKey); ok {
-			k.epochs[w.Epoch] = key
+		if _, known := k.epochs[w.Epoch]; w.To == me && !known {
+			k.wraps[w.Epoch] = append(k.wraps[w.Epoch], w)
 		}
 	}
 }
@@ -58,7 +81,7 @@ func (k *keyring) ops(doc commit.ID, c *commit.Commit) (*commit.Ops, error) {
 	if c.Envelope == nil {
 		return parseOps(c)
 	}
-	if key, ok := k.epochs[c.Envelope.Epoch]; ok {
+	if key, ok := k.key(c.Envelope.Epoch); ok {
 		if data, ok := key.Open(doc, c); ok {
 			if ops, err := commit.ParseEdit(c, data); err == nil {
 				return ops, nil
@@ -119,7 +142,7 @@ func (d *Doc) writesAtTips() bool {
 // offers reports whether a commit that is not locked starts an epoch whose key both this device and its author have. An
 // epoch's name is public, so a removed member could otherwise declare it again on a version before the removal.
 func (d *Doc) offers(k keyCommit) bool {
-	key, ok := d.keys.epochs[k.control.Epoch]
+	key, ok := d.keys.key(k.control.Epoch)
 	return ok && !d.history.private.isLocked(k.commit) && k.control.Claim == key.Claim(d.id, k.author)
 }
 
@@ -186,7 +209,8 @@ func (d *Doc) owed() (list []delivery) {
 	readers := d.readers()
 	for _, k := range p.keyCommits {
 		e := k.control.Epoch
-		if !d.offers(k) {
+		lacks := func(to commit.Card) bool { return !done[commit.Wrap{Epoch: e, To: to.Device}] }
+		if e == (commit.Digest{}) || !slices.ContainsFunc(readers, lacks) || !d.offers(k) {
 			continue
 		}
 		for _, to := range readers {
