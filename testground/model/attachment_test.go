@@ -122,7 +122,9 @@ func (w *world) checkAttachments(n *node.Node, h holdings, i invariant, who stri
 		require(err, i, "%s lacks %s", who, album)
 		status, err := n.Attachments(w.ctx(), d.ID())
 		require(err, i, "list the attachments of %s", album)
-		if !slices.Contains(slices.Collect(maps.Values(status.Complete)), true) || w.readAttachment(n, album, i) > 0 {
+		locked, err := d.Locked(w.ctx()) // a restored key takes effect at the next start
+		require(err, i, "read %s", album)
+		if !slices.Contains(slices.Collect(maps.Values(status.Complete)), true) || locked == 0 && w.readAttachment(n, album, i) > 0 {
 			violate(i, "%s lacks the attachment of %s", who, album)
 		}
 	}
