@@ -40,6 +40,7 @@ type outline struct {
 	Author string     `json:"author"` // of this node
 	Texts  [][]string `json:"texts"`
 	Values []value    `json:"values"`
+	Locked int        `json:"locked"` // commits that wait for a key
 }
 
 type value struct {
@@ -57,6 +58,9 @@ func (d documents) outline(ctx context.Context, in struct{ Doc string }) (outlin
 		return outline{}, err
 	}
 	o := outline{Author: docs.Author().String(), Texts: [][]string{}, Values: []value{}}
+	if o.Locked, err = doc.Locked(ctx); err != nil {
+		return outline{}, err
+	}
 	err = o.add(ctx, doc, nil, view)
 	return o, err
 }

@@ -106,7 +106,9 @@ func TestPage(t *testing.T) {
 	withdraw(t, phone, desk)
 	editTogether(t, desk, phone)
 	typeWithoutDaemon(desk)
+	changeMembers(t, desk, phone)
 	chooseTerms(t, desk)
+	createUnencrypted(desk)
 	cancelUpload(t, phone)
 	waitAndRetry(t, desk, phone)
 	pinAndUnpin(t, phone)
@@ -184,8 +186,9 @@ func withdraw(t *testing.T, from, to user) {
 func editTogether(t *testing.T, owner, guest user) {
 	owner.visit("documents")
 	owner.enter("#doc-name", "notes")
+	storeRecoveryKey(t, owner)
 	owner.enter("textarea", "🙂 one")
-	owner.see("#docs", "2 commits")
+	owner.see("#docs", "3 commits") // the members, a key and the edit
 	owner.eval(`document.querySelector("#role").value = "write"`)
 	owner.enter("#invite button", "")
 	guest.enter("#ticket", owner.ticket())

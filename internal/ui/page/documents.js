@@ -1,12 +1,14 @@
-// The Documents view: the list, and the members of the open document.
+// The Documents view: the list, new documents, and the state of the open one.
 import { ask, get, post } from "./api.js";
-import { at, focusOn, h, list, more, row, setText } from "./dom.js";
-import { clearErrors, errorOf, onSubmit, run } from "./feedback.js";
+import { at, focusOn, h, list, more, row, rowsMax, setText } from "./dom.js";
+import { clearErrors, copy, errorOf, onSubmit, run } from "./feedback.js";
 import { count, short } from "./format.js";
+import { atLeast, drawMembers } from "./members.js";
 import { poll } from "./poll.js";
 import { drawTexts } from "./texts.js";
-import { showTicket } from "./ticket.js";
 import { go } from "./views.js";
+
+const searchFrom = 10; // documents; a shorter list needs no search field
 
 const ticketStates = {
   pending: "The ticket's role is pending until its issuer is online. The document can be read meanwhile.",
@@ -20,13 +22,15 @@ const titleOf = (d) => d.name || short(d.id);
 
 const docRow = (d) => row(d.id, h("button", {
   type: "button", class: "link name", "aria-current": d.id === wanted ? "true" : undefined, onclick: (e) => run(e.currentTarget, () => openDocument(d.id)),
-}, titleOf(d)), h("span", { class: "note" }, count(d.commits, "commit")), d.damaged && errorOf({ message: d.damaged }));
+}, titleOf(d)), h("span", { class: d.private ? "badge ok" : "badge" }, d.private ? "private" : "unencrypted"),
+more(count(d.commits, "commit")), d.damaged && errorOf({ message: d.damaged }));
 
-function drawMembers(members, self, role) {
-  list("members", members, (m) => row(m.author, h("code", { class: "name", title: m.author }, short(m.author)),
-    h("span", { class: "badge" }, m.role), m.author === self && more("This node")));
-  for (const option of at("role").options) option.disabled = option.value !== "read" && role !== "manage";
-  if (at("role").selectedOptions[0].disabled) at("role").value = "read";
+// stateOf says why the document is incomplete or cannot be edited. self is this node as a member, if it is one.
+function stateOf(d, self, locked) {
+  if (self?.keeper) return "This node is a keeper: it stores the document, but cannot read it.";
+  if (d.private && !self) return "This device is not a member. It shows only what it could read before, and receives no more edits.";
+  if (locked) return `The content is incomplete: this device lacks the key for ${count(locked, "commit")}. A member who can write sends it at the next sync.`;
+  return ticketStates[d.ticket_state] ?? (d.recoverable ? "A member's removal has voided edits. p2pnode doc ls shows how to recover them." : "");
 }
 
 async function drawDocument(d) {
@@ -37,20 +41,26 @@ async function drawDocument(d) {
     clearErrors(at("doc"));
   }
   const [outline, { items: members }] = await Promise.all([ask("doc/outline", { doc: d.id }), get("doc/members", { doc: d.id })]);
-  const role = members.find((m) => m.author === outline.author)?.role;
+  const self = members.find((m) => m.author === outline.author);
+  const role = self?.role ?? "none";
   setText(at("doc-title"), titleOf(d));
-  setText(at("doc-state"), ticketStates[d.ticket_state] ?? (d.recoverable ? "A member's removal has voided edits. p2pnode doc ls shows how to recover them." : ""));
-  drawMembers(members, outline.author, role);
-  await drawTexts({ ...outline, id: d.id, writable: role === "write" || role === "manage" });
+  setText(at("doc-state"), stateOf(d, self, outline.locked));
+  drawMembers({ id: d.id, title: titleOf(d), private: Boolean(d.private), self: outline.author, role }, members);
+  await drawTexts({ ...outline, id: d.id, writable: atLeast(role, "write") });
   shown = d;
   at("doc").hidden = false;
 }
 
+// The daemon searches and the list is cut off, since a node may have thousands of documents.
 const refresh = poll("docs", 1, async () => {
-  const { items } = await get("doc/ls");
-  const d = items.find((x) => x.id === wanted) ?? items[0];
+  const match = at("doc-filter").value.trim();
+  const { items, more: cut } = await get("doc/ls", { match }, rowsMax);
+  const isWanted = (x) => x.id === wanted;
+  const d = items.find(isWanted) ?? (wanted && (await get("doc/ls", { match: wanted })).items.find(isWanted)) ?? items[0];
   wanted = d?.id;
-  list("docs", items, docRow, "No documents yet.");
+  at("doc-filter").hidden = !match && items.length < searchFrom;
+  at("doc-filter").placeholder = cut ? `First ${rowsMax} shown; find by name` : "Find by name";
+  list("docs", items, docRow, match ? "No match." : "No documents yet.");
   if (d) await drawDocument(d);
   else at("doc").hidden = true;
 });
@@ -64,17 +74,25 @@ export async function openDocument(id) {
   focusOn(at("doc-title"));
 }
 
+// showRecoveryKey returns once the user has confirmed that the key is stored. The page keeps no copy.
+function showRecoveryKey(title, key) {
+  const dialog = at("recovery-dialog");
+  at("recovery-title").textContent = `Recovery key of ${title}`;
+  at("recovery-key").textContent = key;
+  dialog.showModal();
+  return new Promise((done) => { dialog.onclose = () => { at("recovery-key").textContent = ""; done(); }; });
+}
+
 onSubmit("create", async () => {
-  const { id } = await post("doc/create", { name: at("doc-name").value.trim() });
+  const d = await post(at("doc-private").checked ? "doc/create-private" : "doc/create", { name: at("doc-name").value.trim() });
   at("doc-name").value = "";
-  await openDocument(id);
+  at("doc-private").checked = true;
+  if (d.recovery_key) await showRecoveryKey(titleOf(d), d.recovery_key);
+  await openDocument(d.id);
 });
 
-onSubmit("invite", async () => {
-  const [d, role] = [shown, at("role").value];
-  const { ticket, route } = await post("doc/share", { doc: d.id, role, internet: at("doc-internet").checked });
-  await showTicket({
-    ticket, route, name: titleOf(d), command: "p2pnode doc open",
-    grants: role === "read" ? "Every holder may read." : `Every holder may read. The first to open it within 7 days may ${role}.`,
-  });
-});
+at("doc-filter").oninput = refresh;
+at("copy-card").onclick = (e) => run(e.currentTarget, async () => copy((await get("card")).card, "Contact card"));
+at("copy-recovery").onclick = () => copy(at("recovery-key").textContent, "Recovery key");
+at("recovery-dialog").oncancel = (e) => e.preventDefault(); // for browsers without closedby: Escape would lose the key
+addEventListener("beforeunload", (e) => at("recovery-dialog").open && e.preventDefault());
