@@ -101,7 +101,8 @@ func ExampleNode_Docs() {
 	}
 	alice, bob := people[0], people[1]
 
-	notes, err := alice.Create(ctx, "notes")
+	recovery := replica.NewRecoveryKey() // Alice stores it offline
+	notes, err := alice.CreatePrivate(ctx, "notes", replica.PrivateOptions{Recovery: recovery.Card()})
 	must(err)
 	ticket, err := notes.Share(ctx, commit.Write)
 	must(err)

@@ -78,6 +78,7 @@ func begin(ctx context.Context, ann, bob *person) (before []commit.ID, err error
 	if err := errors.Join(ann.open(ctx, false), bob.open(ctx, false)); err != nil {
 		return nil, err
 	}
+	// Log reads the operations of raw commits, which needs version 1: a private document encrypts them.
 	if ann.account.doc, err = ann.account.docs.Create(ctx, "account"); err != nil {
 		return nil, err
 	}

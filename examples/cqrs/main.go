@@ -131,7 +131,8 @@ func open(ctx context.Context) (*warehouse, error) {
 			return w, err
 		}
 		if at.role == commit.Manage {
-			*at.doc, err = docs.Create(ctx, "warehouse")
+			recovery := replica.NewRecoveryKey() // a real program gives it to the user, to store offline
+			*at.doc, err = docs.CreatePrivate(ctx, "warehouse", replica.PrivateOptions{Recovery: recovery.Card()})
 		} else {
 			var ticket replica.Ticket
 			if ticket, err = w.dock.Share(ctx, at.role); err == nil {

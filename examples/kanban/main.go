@@ -90,7 +90,8 @@ func begin(ctx context.Context, ann, bob *person) error {
 	if err != nil {
 		return err
 	}
-	if ann.board.doc, err = hers.Create(ctx, "board"); err != nil {
+	recovery := replica.NewRecoveryKey() // a real program gives it to the user, to store offline
+	if ann.board.doc, err = hers.CreatePrivate(ctx, "board", replica.PrivateOptions{Recovery: recovery.Card()}); err != nil {
 		return err
 	}
 	if err := ann.board.Begin(ctx, "todo", "doing", "done"); err != nil {

@@ -139,7 +139,8 @@ func open(ctx context.Context, count int) (stores []Store, closeNodes func() err
 		}
 		var doc *replica.Doc
 		if len(stores) == 0 {
-			doc, err = docs.Create(ctx, "store")
+			recovery := replica.NewRecoveryKey() // a real program gives it to the user, to store offline
+			doc, err = docs.CreatePrivate(ctx, "store", replica.PrivateOptions{Recovery: recovery.Card()})
 		} else {
 			var ticket replica.Ticket
 			if ticket, err = stores[0].doc.Share(ctx, commit.Write); err == nil {

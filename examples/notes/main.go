@@ -88,7 +88,8 @@ func begin(ctx context.Context, ann, bob *person) error {
 	if err != nil {
 		return err
 	}
-	if ann.note, err = hers.Create(ctx, "picnic"); err != nil {
+	recovery := replica.NewRecoveryKey() // a real program gives it to the user, to store offline
+	if ann.note, err = hers.CreatePrivate(ctx, "picnic", replica.PrivateOptions{Recovery: recovery.Card()}); err != nil {
 		return err
 	}
 	if err := ann.edit(ctx, func(t crdt.Text) { t.Insert(0, "Picnic\n") }); err != nil {

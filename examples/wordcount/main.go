@@ -141,7 +141,8 @@ func enter(ctx context.Context, others []*person) (*person, error) {
 	p := &person{node: n}
 	docs, err := n.Docs()
 	if err == nil && len(others) == 0 {
-		p.doc, err = docs.Create(ctx, "counts")
+		recovery := replica.NewRecoveryKey() // a real program gives it to the user, to store offline
+		p.doc, err = docs.CreatePrivate(ctx, "counts", replica.PrivateOptions{Recovery: recovery.Card()})
 	} else if err == nil {
 		var ticket replica.Ticket
 		if ticket, err = others[0].doc.Share(ctx, commit.Write); err == nil {
