@@ -2,6 +2,7 @@ package control_test
 
 import (
 	"crypto/ed25519"
+	"encoding/json"
 	"net/http"
 	"net/http/httptest"
 	"strings"
@@ -116,5 +117,39 @@ func TestErrorsOfPrivateDocumentsHaveCodes(t *testing.T) {
 		if got := control.Explain(err).Code; got != want {
 			t.Errorf("%v: code %d, want %d", err, got, want)
 		}
+	}
+}
+
+// A node that imports an archive stores the commits, but has no key.
+func TestALockedDocumentIsNotShownAsEmpty(t *testing.T) {
+	owner, stranger, ctx := newClient(t), newClient(t), t.Context()
+	_, err := owner.CreatePrivateDoc(ctx, "notes", "")
+	check(t, err)
+	root, title := control.DocPath{Doc: "notes"}, control.DocPath{Doc: "notes", Path: "/title"}
+	if v, err := owner.GetDoc(ctx, root); err != nil || string(v) != "{}" {
+		t.Errorf("an empty document reads as %s, %v", v, err)
+	}
+	edit, err := owner.SetDoc(ctx, title, `"Trip"`)
+	check(t, err)
+	archive, err := owner.ExportDoc(ctx, "notes")
+	check(t, err)
+	defer archive.Close()
+	if d, err := stranger.ImportDoc(ctx, archive, "notes"); err != nil || d.Locked != 1 {
+		t.Fatalf("import: %+v, %v; want one locked commit", d, err)
+	}
+	for name, read := range map[string]func() (json.RawMessage, error){
+		"get":      func() (json.RawMessage, error) { return stranger.GetDoc(ctx, root) },
+		"get path": func() (json.RawMessage, error) { return stranger.GetDoc(ctx, title) },
+		"at":       func() (json.RawMessage, error) { return stranger.DocAt(ctx, root, edit.Commit) },
+	} {
+		if v, err := read(); codeOf(err) != control.CodeAuth || !strings.Contains(control.Explain(err).Hint, "not a member") {
+			t.Errorf("%s: %s, %+v; want a refusal for the missing key", name, v, control.Explain(err))
+		}
+	}
+	for delta, err := range stranger.WatchDoc(ctx, "notes") {
+		if err != nil || delta.Locked != 1 {
+			t.Errorf("first delta: %+v, %v; want one locked commit", delta, err)
+		}
+		break
 	}
 }
