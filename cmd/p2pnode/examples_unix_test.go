@@ -113,7 +113,7 @@ func startExampleNodes(t *testing.T) *shell {
 	})
 	sh.vars["REMOTE"] = filepath.Join(sh.vars["HOME"], "remote")
 	sh.vars["P2PNODE_REPO"] = filepath.Join(sh.vars["HOME"], "local")
-	sh.startDaemon(`p2pnode --repo "$REMOTE" daemon --relay`)
+	sh.startDaemon(`p2pnode --repo "$REMOTE" daemon --relay --keep-for "$(p2pnode init > /dev/null; p2pnode id)"`)
 	sh.run(
 		`PEER=p2pnode --repo "$REMOTE" id | sed -n 1p`,
 		`MULTIADDR=p2pnode --repo "$REMOTE" id | sed -n 2p`,
