@@ -110,6 +110,9 @@ func summaryOf(ctx context.Context, d *replica.Doc) (Doc, error) {
 	if x.TicketState = string(state); !errors.Is(unread, replica.ErrDamaged) {
 		err = errors.Join(err, unread)
 	}
+	if by, removed := d.Removed(); removed {
+		x.RemovedBy = by.String()
+	}
 	if err := d.Damage(); err != nil {
 		x.Damaged = err.Error()
 	}

@@ -16,6 +16,8 @@ type Doc struct {
 	Recoverable [][]string `json:"recoverable,omitempty"`
 	// Private marks a document of version 2.
 	Private bool `json:"private,omitempty"`
+	// RemovedBy is the device that removed this one from a private document, once a member has proven that.
+	RemovedBy string `json:"removed_by,omitempty"`
 	// Locked counts the commits that reads omit because a key is missing. A list of documents leaves it out.
 	Locked int `json:"locked,omitempty"`
 }

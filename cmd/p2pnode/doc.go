@@ -52,6 +52,14 @@ func (a *app) noteRecoverable(d control.Doc) {
 	}
 }
 
+// noteRemoved says that a document no longer syncs.
+func (a *app) noteRemoved(d control.Doc) {
+	if d.RemovedBy != "" {
+		a.note("this device was removed from %s by %s, and shows the content from before; ask a manager for a new invitation",
+			cmp.Or(d.Name, d.ID), d.RemovedBy)
+	}
+}
+
 // noteLocked says that a document's content is incomplete.
 func (a *app) noteLocked(doc string, locked int) {
 	if locked > 0 {
@@ -60,7 +68,7 @@ func (a *app) noteLocked(doc string, locked int) {
 	}
 }
 
-// checkRecoverable is noteRecoverable and noteLocked for a command whose answer lacks the document. It returns the
+// checkRecoverable prints the notes above for a command whose answer lacks the document. It returns the
 // number of locked commits. The command reports any error itself.
 func (a *app) checkRecoverable(ctx context.Context, b *backend, doc string) (locked int) {
 	if a.quiet && !a.json {
@@ -71,6 +79,7 @@ func (a *app) checkRecoverable(ctx context.Context, b *backend, doc string) (loc
 		return 0
 	}
 	a.noteRecoverable(d)
+	a.noteRemoved(d)
 	a.noteLocked(doc, d.Locked)
 	return d.Locked
 }
@@ -93,6 +102,7 @@ func docLsCommand(a *app) *cobra.Command {
 					a.note("%s", display(d.Damaged))
 				}
 				a.noteTicket(d)
+				a.noteRemoved(d)
 				a.noteRecoverable(d)
 			}
 			return a.end()

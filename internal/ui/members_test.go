@@ -36,6 +36,8 @@ func changeMembers(t *testing.T, owner, guest user) {
 	owner.enter("#yes", "")
 	owner.see("#members-state", "Removed")
 	owner.until(fmt.Sprintf("!document.querySelector(%q)", memberRow(card.Device)))
+	guest.see("#doc-state", "has removed this device")
+	guest.see("#saved", "Read only")
 	owner.enter("textarea", "secret")
 	owner.see("#saved", "Saved")
 

@@ -28,6 +28,7 @@ more(count(d.commits, "commit")), d.damaged && errorOf({ message: d.damaged }));
 // stateOf says why the document is incomplete or cannot be edited. self is this node as a member, if it is one.
 function stateOf(d, self, locked) {
   if (self?.keeper) return "This node is a keeper: it stores the document, but cannot read it.";
+  if (d.removed_by) return `${short(d.removed_by)} has removed this device. It shows the content from before, and receives no more edits.`;
   if (d.private && !self) return "This device is not a member. It shows only what it could read before, and receives no more edits.";
   if (locked) return `The content is incomplete: this device lacks the key for ${count(locked, "commit")}. A member who can write sends it at the next sync.`;
   return ticketStates[d.ticket_state] ?? (d.recoverable ? "A member's removal has voided edits. p2pnode doc ls shows how to recover them." : "");
@@ -42,7 +43,7 @@ async function drawDocument(d) {
   }
   const [outline, { items: members }] = await Promise.all([ask("doc/outline", { doc: d.id }), get("doc/members", { doc: d.id })]);
   const self = members.find((m) => m.author === outline.author);
-  const role = self?.role ?? "none";
+  const role = self && !d.removed_by ? self.role : "none";
   setText(at("doc-title"), titleOf(d));
   setText(at("doc-state"), stateOf(d, self, outline.locked));
   drawMembers({ id: d.id, title: titleOf(d), private: Boolean(d.private), self: outline.author, role }, members);

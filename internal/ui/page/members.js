@@ -67,5 +67,6 @@ onSubmit("invite", async () => {
   const terms = { doc: d.id, role, internet: at("doc-internet").checked };
   const { ticket, route } = await (card ? post("doc/invite", { ...terms, card }) : post("doc/share", terms));
   at("card").value = "";
+  setText(at("members-state"), "");
   await showTicket({ ticket, route, name: d.title, command: "p2pnode doc open", grants: grantsOf(d, role, card) });
 });
