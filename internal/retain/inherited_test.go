@@ -41,7 +41,7 @@ func (s *dyingState) Put(ctx context.Context, key ds.Key, value []byte) error {
 	return s.Datastore.Put(ctx, key, value)
 }
 
-func keeperOf(store blockstore.Store, state ds.Datastore, sets ...RootSet) *Keeper {
+func keeperOf(store blockstore.Store, state ds.Datastore, sets ...WatchedSet) *Keeper {
 	k := New(Options{Store: store, State: state})
 	for _, set := range sets {
 		k.Add(set)

@@ -22,7 +22,7 @@ type RootSet interface {
 	Saved(ctx context.Context, state ds.Batching) ([]Saved, error)
 }
 
-// A WatchedSet is a RootSet whose roots have an audience other than AsCached, which access control must follow.
+// A WatchedSet is a RootSet that reports its changes, so that access control can follow the audiences of its roots.
 type WatchedSet interface {
 	RootSet
 	// Watch has f called after a root was added, changed or removed.
