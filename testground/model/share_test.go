@@ -334,5 +334,8 @@ func interrupt(how ending) func(*member, *file) {
 		}
 		tree.Close()
 		m.owner.nic.SetLine(fabric.Line{})
+		// A frame that has begun occupies the uplink. It would delay answers to the stranger into a later step, where
+		// they would be judged by another audience.
+		time.Sleep(time.Duration(len(f.data())) * 8 * time.Second / slowUplink)
 	}
 }
