@@ -48,8 +48,8 @@ func mistakes() []mistake {
 	}
 }
 
-func (m mistake) bug() broken.Bug {
-	return broken.Bug{Name: m.name, Edits: []broken.Edit{m.edit}, Package: "testground/model", Test: "TestModel"}
+func (m mistake) bug(test string) broken.Bug {
+	return broken.Bug{Name: m.name, Edits: []broken.Edit{m.edit}, Package: "testground/model", Test: test}
 }
 
 // TestMistakes checks that each mistake can still be made. With -model.mistakes it also makes them,
@@ -57,7 +57,7 @@ func (m mistake) bug() broken.Bug {
 func TestMistakes(t *testing.T) {
 	for _, m := range mistakes() {
 		t.Run(m.name, func(t *testing.T) {
-			if _, err := m.bug().Files(moduleRoot); err != nil {
+			if _, err := m.bug("").Files(moduleRoot); err != nil {
 				t.Fatal(err)
 			}
 			if !*mistakesFlag {
@@ -67,13 +67,17 @@ func TestMistakes(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			output, err := m.bug().RunTest(t.Context(), root, t.TempDir())
-			if err != nil {
-				t.Fatal(err)
+			output := ""
+			for _, test := range []string{"TestModel", "TestStories"} { // as go test runs them
+				said, err := m.bug(test).RunTest(t.Context(), root, t.TempDir())
+				if err != nil {
+					t.Fatal(err)
+				}
+				if output += said; strings.Contains(said, "violates "+strconv.Quote(string(m.violates))) {
+					return
+				}
 			}
-			if !strings.Contains(output, "violates "+strconv.Quote(string(m.violates))) {
-				t.Errorf("want a violation of %q, got:\n%s", m.violates, output)
-			}
+			t.Errorf("want a violation of %q, got:\n%s", m.violates, output)
 		})
 	}
 }
