@@ -55,7 +55,7 @@ type Labels struct {
 
 	scanning sync.Mutex  // held while roots are walked
 	scanned  atomic.Bool // exposed is up to date
-	// unchecked means that Hide has labelled blocks since the last scan. A public root may have lost one of them.
+	// unchecked means that missing blocks were labelled since the last scan. A public root may have lost one of them.
 	unchecked atomic.Bool
 
 	shared sharedCache
@@ -146,6 +146,9 @@ func (l *Labels) Claim(ctx context.Context, s Scope, cids ...cid.Cid) (fresh boo
 		l.scopes[hash], l.unsaved[hash] = s, struct{}{}
 		l.mu.Unlock()
 	}
+	if fresh {
+		l.unchecked.Store(true)
+	}
 	return fresh
 }
 
@@ -164,9 +167,7 @@ func (l *Labels) Inherit(ctx context.Context, node cid.Cid, links []cid.Cid) {
 
 // Hide labels blocks that are about to be added here, unless they are stored. The labels are on disk when it returns.
 func (l *Labels) Hide(ctx context.Context, cids []cid.Cid) error {
-	if l.Claim(ctx, Scope{}, cids...) {
-		l.unchecked.Store(true)
-	}
+	l.Claim(ctx, Scope{}, cids...)
 	return l.Save(ctx)
 }
 

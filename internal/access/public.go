@@ -37,6 +37,14 @@ func (l *Labels) Rescan(ctx context.Context) {
 	l.Settle(ctx)
 }
 
+// Recheck is Rescan if missing blocks were labelled since the last scan. It walks all public roots, so a fetch calls it
+// at its end.
+func (l *Labels) Recheck(ctx context.Context) {
+	if l.unchecked.Load() {
+		l.Rescan(ctx)
+	}
+}
+
 // rescanIfRepaired is Rescan if one of the chosen holes is stored now, since the blocks below it are public too.
 func (l *Labels) rescanIfRepaired(ctx context.Context, chosen func(hole cid.Cid) bool) {
 	l.mu.RLock()

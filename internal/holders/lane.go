@@ -91,6 +91,7 @@ func (h *Holders) restrict(l *lane) {
 		h.mu.Lock()
 		delete(h.lanes, l)
 		h.mu.Unlock()
+		h.o.Labels.Recheck(ctx)
 		sleep(ctx, nil, lateTime)
 	})
 }

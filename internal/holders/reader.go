@@ -181,7 +181,11 @@ func (r *Reader) laneFor(ctx context.Context, c cid.Cid) (*lane, error) {
 	r.last = l
 	r.mu.Unlock()
 	if l != r.open && r.h.o.Labels.Claim(ctx, t.labelScope(), c) {
-		r.h.o.Labels.RootChanged(ctx, c) // it may be the lost root of a pin
+		if c == t.Root {
+			r.h.o.Labels.RootChanged(ctx, c) // it may be the lost root of a pin
+		} else {
+			r.h.o.Labels.Rescan(ctx) // it was stored when its parent was read, so a pin may have lost it
+		}
 	}
 	return l, nil
 }

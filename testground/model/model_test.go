@@ -76,6 +76,7 @@ func TestStories(t *testing.T) {
 		{"a cut backup hides no public file", "holder backup; owner add 2; holder interrupt 2; holder backup-cut; holder recover; holder get 2"},
 		{"a share repairs a pin", "owner share 9; owner share 3; owner add 0; owner rot-leaf 0; owner withdraw 3; owner backup; owner withdraw 9; owner gc; owner share-public 1; owner share 1; owner share-briefly 9"},
 		{"a public share ends", "owner share 0; holder interrupt-kill 0; owner share-public 9; owner withdraw 9"},
+		{"a ticket hides no lost block of a pin", "owner add 1; owner share-briefly 1; owner wait; holder pin 1; holder rot-leaf 1; holder get-dead 1; holder verify"},
 		{"a ticket opens one share", "owner share 0; owner share 2; holder get-foreign 0"},
 		{"edits stay among members", "owner edit; holder edit; owner kill; owner edit"},
 		{"a pin survives", "owner add 0; owner add 1; owner unpin 1; owner kill; owner evict; stranger fetch 0"},
