@@ -41,7 +41,7 @@ race:
 	all=$$(echo "$$list" | grep -vE "$$bubbles" | cut -d' ' -f1); \
 	[ -z "$$one" ] || $(GO) test -race -timeout 20m -cpu 1 $$one; \
 	[ -z "$$all" ] || $(GO) test -race -timeout 20m $$all
-	$(if $(filter ./...,$(RACE)),$(GO) test -race ./crdt/crdttest -converge.schedules 300)
+	$(if $(filter ./...,$(RACE)),$(GO) test -race ./crdt/crdttest -converge.schedules 300 -converge.private 20)
 
 # Every fuzz target of the module, one after the other.
 fuzz:
@@ -84,6 +84,7 @@ reach:
 # Documents compared with Yjs, Loro and Automerge, which npm installs and Node.js 20 runs, and go-ds-crdt.
 bench-crdt:
 	$(GO) run ./testground/versus/crdt -out docs/benchmarks/crdt.md
+	$(GO) run ./testground/versus/crdt -private -n 9
 
 # Real Kubo peers, built by Go from a module of their own.
 SIZE = # -short: smaller files, and fewer
@@ -122,7 +123,7 @@ converge:
 	$(GO) test -count=1 -timeout 3h -v -run '^TestScattered$$' ./crdt/sequence -scattered.first $(FIRST) -scattered.edits 10000000
 	$(GO) test -count=1 -timeout 3h -v -run '^TestAuthorsApart$$' ./crdt -authors.first $(FIRST) -authors.edits 1000000
 	$(GO) test -count=1 -timeout 3h -v -run '^TestScatteredEdits$$' ./crdt/rope -rope.first $(FIRST) -rope.edits 10000000
-	$(GO) test -count=1 -timeout 3h ./crdt/crdttest -converge.first $(FIRST) -converge.schedules 100000 -converge.broken
+	$(GO) test -count=1 -timeout 3h -v ./crdt/crdttest -converge.first $(FIRST) -converge.schedules 100000 -converge.long 100000 -converge.broken
 
 # Builds with a mistake each, which a simulation must find.
 broken:

@@ -79,6 +79,8 @@ var arrows = map[string][]string{
 	"crdt/crdttest":         {"block", "crdt", "crdt/commit"},
 	"crdt/archive":          {"internal/car", "block", "crdt", "crdt/commit"},
 	"crdt/internal/store":   {"block", "crdt", "crdt/commit"},
+	"crdt/internal/keep":    {"block", "crdt/commit", "crdt/internal/authority", "crdt/pack"},
+	"crdt/internal/mesh":    {"crdt/commit", "crdt/wire"},
 	"crdt/reconcile":        {"crdt/commit"},
 	"crdt/wire":             {"block", "crdt", "crdt/commit", "crdt/reconcile"},
 	"blockstore/storetest":  {"block", "blockstore"},
@@ -91,31 +93,33 @@ var arrows = map[string][]string{
 	"internal/otlp":         {},
 	"internal/tracing":      {},
 	"gossip":                {"internal/meeting", "internal/lifetime"},
-	"crdt/replica":          {"block", "crdt", "crdt/archive", "crdt/commit", "crdt/internal/store", "crdt/reconcile", "crdt/wire", "internal/cause", "internal/ctxio", "internal/lifetime", "internal/redial", "internal/ticket"},
+	"crdt/replica":          {"block", "crdt", "crdt/archive", "crdt/commit", "crdt/internal/authority", "crdt/internal/keep", "crdt/internal/mesh", "crdt/internal/store", "crdt/reconcile", "crdt/wire", "internal/cause", "internal/ctxio", "internal/lifetime", "internal/redial", "internal/ticket"},
 	"crdt/datastore":        {"crdt", "crdt/commit", "crdt/replica"}, // above it, and no part of a node
 
-	"internal/retain":   {"block", "blockstore", "blockstore/disk", "unixfs/codec"},
-	"internal/repo":     {"blockstore/disk/badgerdb", "blockstore/disk/volume", "internal/errno", "internal/outfile"},
-	"internal/pin":      {"internal/retain"},
-	"internal/download": {"internal/lifetime", "internal/retain"},
-	"internal/access":   {"block", "blockstore", "internal/retain", "unixfs/codec"},
-	"internal/share":    {"blockstore/disk", "internal/retain", "internal/ticket"},
-	"internal/route":    {"internal/cause", "internal/reach", "internal/ticket"},
-	"internal/holders":  {"block", "blockstore", "exchange", "internal/access", "internal/cause", "internal/lifetime", "internal/redial", "internal/retain", "internal/share", "internal/ticket", "unixfs/codec"},
-	"internal/internet": {"crdt/commit", "crdt/replica", "crdt/wire", "dht", "gossip", "internal/reach"},
-	"internal/backup":   {"block", "blockstore/disk", "blockstore/disk/badgerdb", "blockstore/disk/segment", "blockstore/disk/volume", "crdt/replica", "internal/access", "internal/car", "internal/ctxio", "internal/outfile", "internal/pin", "internal/repo", "internal/retain", "unixfs/codec"},
-	"internal/p2phost":  {"crdt/replica", "dht", "exchange", "internal/carrier", "internal/errno", "internal/handshake", "internal/proxyws", "internal/reach", "internal/standing"},
-	"internal/doctor":   {"block", "blockstore/disk", "dht", "exchange", "internal/cause", "internal/download", "internal/p2phost", "internal/reach", "internal/retain", "internal/route", "internal/standing", "internal/ticket", "unixfs"},
-	"internal/scan":     {"internal/ctxio", "internal/ignore", "internal/infile", "internal/outfile", "internal/repo"},
+	"internal/retain":         {"block", "blockstore", "blockstore/disk", "unixfs/codec"},
+	"internal/repo":           {"blockstore/disk/badgerdb", "blockstore/disk/volume", "internal/errno", "internal/outfile"},
+	"internal/pin":            {"internal/retain"},
+	"internal/download":       {"internal/lifetime", "internal/retain"},
+	"internal/access":         {"block", "blockstore", "internal/retain", "unixfs/codec"},
+	"internal/share":          {"blockstore/disk", "internal/retain", "internal/ticket"},
+	"internal/route":          {"internal/cause", "internal/reach", "internal/ticket"},
+	"internal/holders":        {"block", "blockstore", "exchange", "internal/access", "internal/cause", "internal/lifetime", "internal/redial", "internal/retain", "internal/share", "internal/ticket", "unixfs/codec"},
+	"internal/internet":       {"crdt/commit", "crdt/replica", "crdt/wire", "dht", "gossip", "internal/reach", "internal/redial"},
+	"internal/backup":         {"block", "blockstore/disk", "blockstore/disk/badgerdb", "blockstore/disk/segment", "blockstore/disk/volume", "crdt/replica", "internal/access", "internal/car", "internal/ctxio", "internal/outfile", "internal/pin", "internal/repo", "internal/retain", "unixfs/codec"},
+	"internal/p2phost":        {"crdt/replica", "dht", "exchange", "internal/carrier", "internal/errno", "internal/handshake", "internal/proxyws", "internal/reach", "internal/standing"},
+	"internal/doctor":         {"block", "blockstore/disk", "dht", "exchange", "internal/cause", "internal/download", "internal/p2phost", "internal/reach", "internal/retain", "internal/route", "internal/standing", "internal/ticket", "unixfs"},
+	"internal/attach":         {"block", "crdt/commit", "crdt/replica", "exchange", "internal/access", "internal/lifetime", "internal/redial", "internal/retain", "unixfs", "unixfs/codec"},
+	"internal/attach/agefile": {"crdt/commit"},
+	"internal/scan":           {"internal/ctxio", "internal/ignore", "internal/infile", "internal/outfile", "internal/repo"},
 
-	"node": {"block", "blockstore", "blockstore/disk", "crdt/commit", "crdt/replica", "dht", "exchange", "gossip", "internal/access", "internal/backup", "internal/car", "internal/carrier", "internal/cause", "internal/ctxio", "internal/doctor", "internal/download", "internal/handshake", "internal/holders", "internal/internet", "internal/lifetime", "internal/logs", "internal/p2phost", "internal/pin", "internal/reach", "internal/redial", "internal/repo", "internal/retain", "internal/route", "internal/share", "internal/standing", "internal/ticket", "internal/tracing", "unixfs", "unixfs/build", "unixfs/codec"},
+	"node": {"block", "blockstore", "blockstore/disk", "crdt/commit", "crdt/replica", "dht", "exchange", "gossip", "internal/access", "internal/attach", "internal/attach/agefile", "internal/backup", "internal/car", "internal/carrier", "internal/cause", "internal/ctxio", "internal/doctor", "internal/download", "internal/errno", "internal/handshake", "internal/holders", "internal/internet", "internal/lifetime", "internal/logs", "internal/p2phost", "internal/pin", "internal/reach", "internal/redial", "internal/repo", "internal/retain", "internal/route", "internal/share", "internal/standing", "internal/ticket", "internal/tracing", "unixfs", "unixfs/build", "unixfs/codec"},
 
 	"gateway":              {"internal/car", "block", "unixfs", "unixfs/codec", "internal/errno"},
 	"internal/app/metrics": {"node", "blockstore/disk", "crdt/replica", "dht", "exchange", "gossip"},
 	"control":              {"block", "blockstore/disk", "blockstore/disk/badgerdb", "crdt", "crdt/archive", "crdt/commit", "crdt/replica", "dht", "exchange", "gossip", "internal/ctxio", "internal/docedit", "internal/errno", "internal/outfile", "internal/redial", "internal/repo", "internal/retain", "internal/terminal", "internal/ticket", "internal/tracing", "node", "unixfs", "unixfs/build", "unixfs/codec"}, // names the errors of all
 	"internal/ui":          {"control", "crdt", "crdt/commit", "crdt/replica", "internal/diff", "internal/docedit", "internal/redial", "internal/ticket", "node", "unixfs"},
 	"internal/app/config":  {"node", "gateway", "internal/bitrate", "internal/outfile", "internal/suggest", "internal/quantity"},
-	"cmd/p2pnode":          {"block", "control", "dht", "gateway", "internal/app/config", "internal/app/metrics", "internal/bitrate", "internal/errno", "internal/extract", "internal/ignore", "internal/infile", "internal/logs", "internal/otlp", "internal/outfile", "internal/quantity", "internal/redial", "internal/route", "internal/scan", "internal/suggest", "internal/terminal", "internal/ticket", "internal/tracing", "internal/ui", "node", "unixfs"},
+	"cmd/p2pnode":          {"block", "control", "crdt/replica", "dht", "gateway", "internal/app/config", "internal/app/metrics", "internal/bitrate", "internal/errno", "internal/extract", "internal/ignore", "internal/infile", "internal/logs", "internal/otlp", "internal/outfile", "internal/quantity", "internal/redial", "internal/route", "internal/scan", "internal/suggest", "internal/terminal", "internal/ticket", "internal/tracing", "internal/ui", "node", "unixfs"},
 
 	"examples/bank":      {"node", "crdt", "crdt/commit", "crdt/replica"},
 	"examples/cqrs":      {"node", "crdt", "crdt/commit", "crdt/replica"},
@@ -132,6 +136,7 @@ var open = []string{"testground"}
 // doors lists the packages through which a heavy dependency enters. A path that
 // ends in "$" stands for that package alone, any other for all below it too.
 var doors = map[string][]string{
+	"filippo.io/age":                      {"internal/attach/agefile"},
 	"github.com/ipfs/boxo":                {"gateway"},
 	"github.com/dgraph-io/badger":         {"blockstore/disk/badgerdb", "blockstore/disk/index", "internal/repo"},
 	"github.com/libp2p/go-libp2p$":        {"internal/p2phost", "node"}, // libp2p.New, and the type of its options
@@ -149,7 +154,7 @@ var doors = map[string][]string{
 // so that a script or a seed decides everything they do. unixfs and its builder
 // read no clock either, but keep Gets in flight and hash on all cores.
 var (
-	noGoroutines = []string{"internal/diff", "internal/docedit", "block", "blockstore", "internal/ticket", "unixfs/codec", "unixfs/shard", "exchange/wire", "exchange/swap", "exchange/swarm", "exchange/internal/machine", "exchange/internal/source", "exchange/internal/upload", "exchange/skeleton", "exchange/alarm", "exchange/flow", "exchange/frame", "internal/meeting", "dht/keyspace", "crdt/causal", "crdt/internal/authority", "crdt/internal/horizon", "crdt/internal/seal", "crdt/sequence", "crdt/rope", "crdt/pack", "crdt/commit", "crdt", "crdt/crdttest", "crdt/archive", "crdt/reconcile", "crdt/wire"}
+	noGoroutines = []string{"internal/diff", "internal/docedit", "block", "blockstore", "internal/ticket", "unixfs/codec", "unixfs/shard", "exchange/wire", "exchange/swap", "exchange/swarm", "exchange/internal/machine", "exchange/internal/source", "exchange/internal/upload", "exchange/skeleton", "exchange/alarm", "exchange/flow", "exchange/frame", "internal/meeting", "dht/keyspace", "crdt/causal", "crdt/internal/authority", "crdt/internal/horizon", "crdt/internal/mesh", "crdt/internal/seal", "crdt/sequence", "crdt/rope", "crdt/pack", "crdt/commit", "crdt", "crdt/crdttest", "crdt/archive", "crdt/reconcile", "crdt/wire"}
 	noClock      = append([]string{"unixfs", "unixfs/build"}, noGoroutines...)
 )
 

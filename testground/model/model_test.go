@@ -77,6 +77,7 @@ func TestStories(t *testing.T) {
 		{"a share repairs a pin", "owner share 9; owner share 3; owner add 0; owner rot-leaf 0; owner withdraw 3; owner backup; owner withdraw 9; owner gc; owner share-public 1; owner share 1; owner share-briefly 9"},
 		{"a public share ends", "owner share 0; holder interrupt-kill 0; owner share-public 9; owner withdraw 9"},
 		{"a ticket hides no lost block of a pin", "owner add 1; owner share-briefly 1; owner wait; holder pin 1; holder rot-leaf 1; holder get-dead 1; holder verify"},
+		{"members and devices come and go", "owner invite-remove; owner link-unlink; owner backup; owner recover-owner; owner kill; owner link-unlink; owner restore; owner recover; owner recover-owner; owner gc; holder link-unlink"},
 		{"a ticket opens one share", "owner share 0; owner share 2; holder get-foreign 0"},
 		{"edits stay among members", "owner edit; holder edit; owner kill; owner edit"},
 		{"a pin survives", "owner add 0; owner add 1; owner unpin 1; owner kill; owner evict; stranger fetch 0"},

@@ -21,7 +21,7 @@ type operation struct {
 // operations is the table of all features.
 func operations() []operation {
 	issuer, receiver, both := []string{owner}, []string{holder}, []string{owner, holder}
-	return []operation{
+	return append([]operation{
 		{"add", 3, issuer, anyFile, add},
 		{"add-unpinned", 1, both, unshared, addUnpinned},
 		{"pin", 2, both, pinnable, pin},
@@ -65,7 +65,7 @@ func operations() []operation {
 
 		{"fetch", 1, []string{stranger}, published, fetch},
 		{"browse", 3, both, withheld, browse},
-	}
+	}, membershipOperations()...)
 }
 
 func anyFile(*member, *file) bool { return true }
