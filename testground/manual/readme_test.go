@@ -43,6 +43,7 @@ func TestReadmeCommands(t *testing.T) {
 		"go install":                {then: `"$GOBIN/p2pnode" version`, want: "p2pnode"},
 		"p2pnode daemon":            {ready: `(?s)gateway http://localhost(:\d+).*\bready\n`, placeholder: ":8080", want: readme},
 		"p2pnode share":             {ready: `(p2pget\w+)\n`, placeholder: "TICKET", elsewhere: true, then: "cat copy.md", want: readme},
+		"p2pnode doc create":        {want: `{"title":"Trip to Lisbon"}`},
 		"go run ./testground":       {want: "partition, 20 peers"},
 	}
 	bin, all := t.TempDir(), blocks(readme, "sh")

@@ -50,6 +50,9 @@ func operations() []operation {
 		{"interrupt-kill", 1, receiver, fetchable, interrupt(killed)},
 
 		{"edit", 4, both, nil, edit},
+		{"attach", 2, both, nil, attach},
+		{"get-attachment", 2, both, lacksAttachment, getAttachment},
+		{"forget-attachment", 1, both, hasAttachment, forgetAttachment},
 
 		{"backup", 4, both, nil, backUp},
 		{"backup-cut", 1, both, saved(asFolder), cutBackup},
