@@ -293,6 +293,7 @@ func (f *follower) fetch(ctx context.Context, x *index, id commit.ID, name strin
 
 // freeName returns a name that no other document has: this one, this one with a part of the ID, or none.
 func (r *Replica) freeName(name string, id commit.ID) string {
+	const idSuffixSize = 8 // characters
 	text := id.String()
 	for _, name := range []string{name, name + "-" + text[len(text)-idSuffixSize:]} {
 		if _, err := r.vacancyFor(id, name, true); !errors.Is(err, ErrName) {

@@ -22,7 +22,7 @@ var ErrPerson = errors.New("the card claims to be a device of an existing member
 // document and has at least that role.
 func (d *Doc) InviteCard(ctx context.Context, card commit.Card, role commit.Role) (Ticket, error) {
 	d.syncBeforeDemotion(ctx, card.Device, role)
-	return d.inviteWith(ctx, func(m *amending) error {
+	return d.inviteWith(ctx, card.Device, func(m *amending) error {
 		if err := checkRole(role); err != nil {
 			return fmt.Errorf("invite %s to %s: %w", card.Device, d.id, err)
 		}
@@ -41,7 +41,7 @@ func (d *Doc) InviteCard(ctx context.Context, card commit.Card, role commit.Role
 // add the devices of readers this way; all others link their own: see [Replica.Link]. The error is [crdt.ErrMember] if
 // the card names no member's person.
 func (d *Doc) AddDevice(ctx context.Context, card commit.Card) (Ticket, error) {
-	return d.inviteWith(ctx, func(m *amending) error {
+	return d.inviteWith(ctx, card.Device, func(m *amending) error {
 		own := roster(m.core.Devices()).of(card.Person).filter(isPersonal)
 		if len(own) == 0 {
 			return fmt.Errorf("add device %s to %s: its person, %s: %w", card.Device, d.id, card.Person, crdt.ErrMember)
@@ -56,11 +56,11 @@ func (d *Doc) AddDevice(ctx context.Context, card commit.Card) (Ticket, error) {
 // isPersonal reports whether a member is a person's device, unlike a keeper or the recovery key.
 func isPersonal(m crdt.Device) bool { return !m.Keeper && m.Role < commit.Recovery }
 
-func (d *Doc) inviteWith(ctx context.Context, f func(*amending) error) (Ticket, error) {
+func (d *Doc) inviteWith(ctx context.Context, device commit.Author, f func(*amending) error) (Ticket, error) {
 	if _, err := d.changeMembers(ctx, f); err != nil {
 		return Ticket{}, err
 	}
-	return d.privateTicket(context.WithoutCancel(ctx), nil) // the role is granted
+	return d.privateTicket(context.WithoutCancel(ctx), device, nil) // the role is granted
 }
 
 func checkRole(role commit.Role) error {

@@ -16,12 +16,8 @@ import (
 	"github.com/p2pnode/p2pnode/crdt/internal/store"
 )
 
-const (
-	// supplierDialTime is how long a member other than the ticket's issuer gets to accept a connection.
-	supplierDialTime = 10 * time.Second
-	// idSuffixSize is how many characters of its ID tell a document from another of the same name.
-	idSuffixSize = 8
-)
+// supplierDialTime is how long a member other than the ticket's issuer gets to accept a connection.
+const supplierDialTime = 10 * time.Second
 
 // errUnvouched means that a member has sent a compacted history that the ticket does not confirm.
 var errUnvouched = errors.New("its compacted history lacks changes of membership that the ticket names; try again when the issuer is online")

@@ -125,3 +125,17 @@ func TestTicketVouchesForACompactedHistory(t *testing.T) {
 		}
 	})
 }
+
+func TestOfflineInvitationLeadsToAConnectedMember(t *testing.T) {
+	inLab(t, func(l *lab) {
+		bob, cem := l.person(2, replica.Options{}), l.person(3, replica.Options{})
+		ann := done(replica.Open(l.ctx, replica.Options{Store: memory(), Key: keyOf(1)}))
+		defer ann.Close()
+		a := done(ann.CreatePrivate(l.ctx, "", replica.PrivateOptions{Recovery: replica.NewRecoveryKey().Card(), Members: []commit.Grant{grantTo(2, commit.Read)}}))
+		edit(l.t, a, set("title", "Trip"))
+		ticket := pastedTicket(a.InviteCard(l.ctx, cem.Card(), commit.Read))
+		bob.copyOf(a)
+		l.connect(bob, cem)
+		shows(l.t, done(cem.Join(l.ctx, ticket, "")), "map[title:Trip]")
+	})
+}

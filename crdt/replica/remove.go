@@ -23,7 +23,8 @@ type RemoveOptions struct {
 	// Device removes only the named device, not the other devices of its person.
 	Device bool
 	// Cut is the version up to which the target's edits, invitations and removals stay valid. An earlier version undoes
-	// what a stolen device has done. Default: everything that this node has.
+	// what a stolen device has done. Default: everything that this node has. Only a recovery cuts before the horizon
+	// in effect; any other cut is raised to it.
 	Cut []commit.ID
 }
 

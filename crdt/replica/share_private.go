@@ -63,7 +63,7 @@ func (d *Doc) sharePrivate(ctx context.Context, role commit.Role, life time.Dura
 	if mine < max(role, commit.Manage) {
 		return Ticket{}, d.explainRole(ctx, fmt.Errorf("share %s: only a manager invites, and only an owner invites owners: %w", d.id, crdt.ErrRole))
 	}
-	t, err := d.privateTicket(ctx, &o.Secret)
+	t, err := d.privateTicket(ctx, commit.Author{}, &o.Secret)
 	if err == nil {
 		err = d.putOffer(ctx, o)
 	}
@@ -83,8 +83,8 @@ func revocations(core *crdt.Doc) (n uint32) {
 	return n
 }
 
-// privateTicket returns a ticket for the current membership. Offline, it has no addresses of the issuer.
-func (d *Doc) privateTicket(ctx context.Context, secret *[32]byte) (t Ticket, err error) {
+// privateTicket returns a ticket for an invited device, or one with a secret. Offline, it has no addresses of the issuer.
+func (d *Doc) privateTicket(ctx context.Context, invitee commit.Author, secret *[32]byte) (t Ticket, err error) {
 	r := d.replica
 	t = Ticket{Doc: d.id, Secret: secret, Encrypted: true, Link: d.hidden()}
 	if t.Peer.ID, err = peerOf(r.author); err != nil {
@@ -96,15 +96,16 @@ func (d *Doc) privateTicket(ctx context.Context, secret *[32]byte) (t Ticket, er
 	if t.Heads, err = ask(ctx, d, func(s *state) []commit.ID { return s.core.LatestAmendments() }); err != nil {
 		return Ticket{}, err
 	}
-	if t.Others, err = d.suppliers(ctx); err != nil {
+	if t.Others, err = d.suppliers(ctx, invitee); err != nil {
 		return Ticket{}, err
 	}
 	t.Heads = t.Heads[:min(len(t.Heads), ticket.HeadsMax)]
 	return t.clone(), nil
 }
 
-// suppliers returns the members that a ticket names besides its issuer: keepers first, then connected members.
-func (d *Doc) suppliers(ctx context.Context) ([]peer.AddrInfo, error) {
+// suppliers returns the members that a ticket names besides its issuer: keepers, then connected members, and then
+// others without addresses, to which the ticket's holder may be connected.
+func (d *Doc) suppliers(ctx context.Context, invitee commit.Author) ([]peer.AddrInfo, error) {
 	list, err := d.Keepers(ctx)
 	if err != nil {
 		return nil, err
@@ -113,10 +114,19 @@ func (d *Doc) suppliers(ctx context.Context) ([]peer.AddrInfo, error) {
 	if err != nil {
 		return nil, err
 	}
+	named := func(p peer.ID) bool {
+		return slices.ContainsFunc(list, func(o peer.AddrInfo) bool { return o.ID == p })
+	}
 	for _, p := range d.replica.connected(members) {
 		addrs := ticket.Choose(d.replica.o.Host.Peerstore().Addrs(p), ticket.Preference{})
-		if len(addrs) > 0 && !slices.ContainsFunc(list, func(o peer.AddrInfo) bool { return o.ID == p }) {
+		if len(addrs) > 0 && !named(p) {
 			list = append(list, peer.AddrInfo{ID: p, Addrs: addrs})
+		}
+	}
+	for _, m := range roster(members).filter(isPersonal) {
+		p, err := peerOf(m.Card.Device)
+		if len(list) < ticket.OthersMax && err == nil && m.Card.Device != d.replica.author && m.Card.Device != invitee && !named(p) {
+			list = append(list, peer.AddrInfo{ID: p})
 		}
 	}
 	return list[:min(len(list), ticket.OthersMax)], nil
