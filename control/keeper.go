@@ -70,7 +70,7 @@ func (p *params) keeperAddrs() (info peer.AddrInfo) {
 	for _, text := range p.query["addr"] {
 		more, err := peer.AddrInfoFromString(text)
 		if err != nil {
-			p.refuse("addr", fmt.Errorf("%q is not a multiaddr such as /ip4/ADDR/tcp/PORT/p2p/ID, which p2pnode id prints on the keeper", text))
+			p.refuse("addr", fmt.Errorf("%q is not a multiaddr such as /ip4/ADDR/tcp/PORT/p2p/ID, which p2pnode id prints on that machine", text))
 			break
 		}
 		if info.ID != "" && more.ID != info.ID {

@@ -3,6 +3,7 @@ package node
 import (
 	"context"
 	"errors"
+	"fmt"
 
 	"github.com/ipfs/go-cid"
 
@@ -25,7 +26,7 @@ func (k keptAttachments) Fetch(ctx context.Context, root cid.Cid, allow func(siz
 	err := k.n.attachments.Fetch(ctx, root, allow)
 	for _, final := range []error{attach.ErrMalformed, disk.ErrFull, disk.ErrLimit, disk.ErrBroken, ErrReadOnly} {
 		if errors.Is(err, final) || errno.Is(err, errno.DiskFull) {
-			return errors.Join(replica.ErrKeeperFailed, err)
+			return fmt.Errorf("%w: %w", replica.ErrKeeperFailed, err)
 		}
 	}
 	return err

@@ -118,7 +118,7 @@ func TestKeeperGuide(t *testing.T) {
 			}
 		}
 	}
-	if !regexp.MustCompile(`Day one\nbafy\S+ 12D3\S+ [\d.]+ kB\n`).MatchString(output) {
+	if !regexp.MustCompile(`Day one\nbafy\S+ 12D3\S+ [\d.]+ KiB\n`).MatchString(output) {
 		t.Errorf("the commands printed:\n%s", output)
 	}
 }

@@ -3,6 +3,7 @@ package replica
 import (
 	"context"
 	"errors"
+	"fmt"
 	"slices"
 	"sync"
 	"time"
@@ -269,7 +270,7 @@ func (d *Doc) reserve(ctx context.Context, root cid.Cid, size int64) error {
 	}
 	s, err := k.ledger.Reserve(ctx, d.id, root, size, r.o.Keep.Attachments.Holds(ctx, root))
 	if err != nil {
-		return errors.Join(ErrKeeperFailed, err)
+		return fmt.Errorf("%w: %w", ErrKeeperFailed, err)
 	}
 	if k.countRefusal(s); s != keep.OK {
 		r.log.Warn("keeper refuses attachment", "doc", d.id, "bytes", size, "err", keeperRefusal(s))

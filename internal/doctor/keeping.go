@@ -24,15 +24,15 @@ func (d *Doctor) checkKeeping(context.Context) Finding {
 	}
 	switch {
 	case k.OverQuota > 0:
-		return problem(fmt.Sprintf("%s; a full quota refuses edits or attachments of %s", found, count(k.OverQuota, "document")),
+		return problem(fmt.Sprintf("the keeper's full quota refuses edits or attachments of %s; %s", count(k.OverQuota, "document"), found),
 			"raise keep_quota or keep_owner_quota and restart the daemon"+makeRoom)
 	case k.Unserved > 0:
-		return warning(fmt.Sprintf("%s; the owner of %s is not in keep_for, so new edits are refused", found, count(k.Unserved, "document")),
+		return warning(fmt.Sprintf("the owner of %s is not in keep_for, so new edits are refused; %s", count(k.Unserved, "kept document"), found),
 			"add the owner to keep_for and restart the daemon"+makeRoom)
 	case k.Quota > 0 && k.Size/quotaWarningPercent >= k.Quota/100:
-		return warning(found+"; the quota is nearly full", "raise keep_quota and restart the daemon"+makeRoom)
+		return warning("the keeper's quota is nearly full; "+found, "raise keep_quota and restart the daemon"+makeRoom)
 	case k.StorageMax > 0 && (k.Quota == 0 || k.Quota > k.StorageMax):
-		return warning(fmt.Sprintf("%s; storage_max allows only %s, so attachments within the quota may not fit", found, size(k.StorageMax)),
+		return warning(fmt.Sprintf("storage_max allows only %s, so attachments within the quota may not fit; %s", size(k.StorageMax), found),
 			"set keep_quota below storage_max, and restart the daemon")
 	}
 	return ok(found)

@@ -17,7 +17,7 @@ const quotaMin = 100e3
 func checkOwner(text string) (string, error) {
 	id, err := ParsePeer(text)
 	if err != nil {
-		return "", fmt.Errorf("%w; p2pnode id prints it on the owner's device", err)
+		return "", fmt.Errorf("%w; ask the owner for the first line of p2pnode id", err)
 	}
 	if key, err := id.ExtractPublicKey(); err != nil || key.Type() != crypto.Ed25519 {
 		return "", fmt.Errorf("%q has no Ed25519 key, so it cannot own documents", text)
