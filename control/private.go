@@ -74,6 +74,22 @@ func (p *params) refusePrivate(route string) {
 	}
 }
 
+// ownersIfPrivate refuses the role owner for a document of version 1 as an invalid parameter, before next runs.
+func (s *server) ownersIfPrivate(next func(context.Context, *params, *stream) (any, error)) func(context.Context, *params, *stream) (any, error) {
+	return func(ctx context.Context, p *params, out *stream) (any, error) {
+		if p.text("role") == roles()[commit.Owner] {
+			d, err := s.doc(ctx, p)
+			if err != nil {
+				return nil, err
+			}
+			if !d.Private() {
+				p.fail("role", errors.New("only a private document has owners; use read, write or manage"))
+			}
+		}
+		return next(ctx, p, out)
+	}
+}
+
 func (s *server) docCreatePrivate(ctx context.Context, p *params, _ *stream) (any, error) {
 	return s.newPrivate(ctx, p, func(docs *replica.Replica, o replica.PrivateOptions) (*replica.Doc, error) {
 		return docs.CreatePrivate(ctx, p.text("name"), o)
