@@ -36,6 +36,9 @@ func changeMembers(t *testing.T, owner, guest user) {
 	owner.enter("#yes", "")
 	owner.see("#members-state", "Removed")
 	owner.until(fmt.Sprintf("!document.querySelector(%q)", memberRow(card.Device)))
+	docs, err := guest.node.Docs()
+	must(t, err)
+	_ = docs.Docs()[0].Sync(t.Context()) // it fails, and brings the news before the next periodic sync
 	guest.see("#doc-state", "has removed this device")
 	guest.see("#saved", "Read only")
 	owner.enter("textarea", "secret")
