@@ -2,6 +2,7 @@ package crdttest
 
 import (
 	"bytes"
+	"crypto/hpke"
 	"crypto/rand"
 	"slices"
 
@@ -108,13 +109,11 @@ func (m *team) forgeKeys(d *device, at version, control commit.Control, keys []s
 			if !m.rules(at).reads(to.author()) {
 				continue
 			}
-			bad, secret := spoil(to), key
-			if bad {
-				secret = seal.NewKey() // it decrypts, to another key
+			bad := spoil(to)
+			w, err := key.Wrap(m.id, to.card)
+			if m.must(err); bad {
+				w.Box = m.falseBox(w, to)
 			}
-			w, err := secret.Wrap(m.id, to.card)
-			m.must(err)
-			w.Epoch = key.Epoch()
 			garbage[w], control.Wraps = bad, append(control.Wraps, w)
 		}
 	}
@@ -124,6 +123,19 @@ func (m *team) forgeKeys(d *device, at version, control commit.Control, keys []s
 		r.garbage = garbage
 	}
 	return r
+}
+
+// falseBox returns noise, or a box that decrypts to another key than the wrap names.
+func (m *team) falseBox(w commit.Wrap, to *device) (box [commit.WrapSize]byte) {
+	if rand.Read(box[:]); m.rng.IntN(2) == 0 {
+		return box
+	}
+	public, err := hpke.NewDHKEMPublicKey(to.wrapKey.PublicKey())
+	m.must(err)
+	info := slices.Concat([]byte("p2pnode/crdt/wrap/2\x00"), m.id[:], w.Epoch[:], w.To[:])
+	sealed, err := hpke.Seal(public, hpke.HKDFSHA256(), hpke.AES256GCM(), info, box[:len(seal.Key{})])
+	m.must(err)
+	return [commit.WrapSize]byte(sealed)
 }
 
 func (m *team) forgeEpoch(d *device, at version, spoil func(*device) bool) *record {

@@ -6,6 +6,7 @@ import (
 
 	"github.com/p2pnode/p2pnode/crdt"
 	"github.com/p2pnode/p2pnode/crdt/commit"
+	"github.com/p2pnode/p2pnode/crdt/internal/authority"
 )
 
 // script is a schedule written by hand. A owns the document, B manages and C writes; X and Y are strangers. A device
@@ -247,5 +248,21 @@ func TestLockedPromotionAllowsNoEdit(t *testing.T) {
 	s.expect(s.x, commit.Write)
 	if s.write(s.x, "early") != nil {
 		t.Error("an edit precedes its author's grant")
+	}
+}
+
+// Each device costs every rotation a wrap, so the limit counts grants and not amendments.
+func TestWriterLinksFewDevices(t *testing.T) {
+	s := newScript(t)
+	var grants []commit.Grant
+	for i := range authority.LinksMax + 1 {
+		grants = append(grants, commit.Grant{Card: commit.NewCard(keyOf(100+i), s.c.card.Person), Role: commit.Read})
+	}
+	if s.amend(s.c, crdt.Amendment{Grants: grants}) != nil {
+		t.Error("a writer has linked too many devices at once")
+	}
+	s.change(s.c, crdt.Amendment{Grants: grants[1:]})
+	if s.amend(s.c, crdt.Amendment{Grants: grants[:1]}) != nil {
+		t.Error("a writer has linked one device too many")
 	}
 }
