@@ -22,6 +22,9 @@ const (
 	neighbourTag = "private-docs"
 )
 
+// errPulling postpones a comparison, which would list the documents that wait for a pull again.
+var errPulling = errors.New("pulls from the peer are waiting")
+
 // comparison is the anti-entropy with one partner.
 type comparison struct {
 	protected bool // by neighbourTag
@@ -117,7 +120,7 @@ func (r *Replica) compare(ctx context.Context, p *partner) error {
 	defer cancel()
 	r.retryFruitless(p)
 	buckets := consult(r, func(t *mesh.Table) []wire.Digest { return t.Digests(p.author, 1) })
-	answer, clear, err := r.requestComparison(ctx, p.id, buckets)
+	answer, listed, err := r.requestComparison(ctx, p.id, buckets)
 	if err != nil {
 		return err
 	}
@@ -126,12 +129,15 @@ func (r *Replica) compare(ctx context.Context, p *partner) error {
 	}
 	all := mesh.Difference{Mine: buckets[0], Theirs: answer.All}
 	r.partners.mu.Lock()
-	skip := all == p.settled || len(p.errands) > 0 // the round after these errands finds the rest
+	settled, pulling := all == p.settled, len(p.errands) > 0
 	r.partners.mu.Unlock()
-	if all.Mine == all.Theirs || skip {
+	if all.Mine == all.Theirs || settled {
 		return nil
 	}
-	if !clear {
+	if pulling {
+		return errPulling
+	}
+	if !listed {
 		buckets = consult(r, func(t *mesh.Table) []wire.Digest { return t.Digests(p.author, t.Buckets(p.author)) })
 		if answer, _, err = r.requestComparison(ctx, p.id, buckets); err != nil {
 			return err
@@ -206,8 +212,8 @@ func (r *Replica) retryFruitless(p *partner) {
 	}
 }
 
-// requestComparison sends digests. clear is false if the peer asks for more of them.
-func (r *Replica) requestComparison(ctx context.Context, to peer.ID, buckets []wire.Digest) (c wire.Comparison, clear bool, err error) {
+// requestComparison sends digests. listed is false if the peer asks for more of them.
+func (r *Replica) requestComparison(ctx context.Context, to peer.ID, buckets []wire.Digest) (c wire.Comparison, listed bool, err error) {
 	st, status, err := r.exchange(ctx, to, wire.PrivateProtocol, wire.AppendCompare(nil, buckets))
 	if err != nil {
 		return c, false, err
@@ -235,8 +241,8 @@ func (r *Replica) answerCompare(st *stream, from peer.ID, request []byte) error 
 	a, _ := authorOf(from) // the zero key is no member
 	status, member := wire.OK, false
 	answer := consult(r, func(t *mesh.Table) wire.Comparison {
-		c, clear := t.Answer(a, buckets)
-		if member = t.Knows(a); !clear {
+		c, listed := t.Answer(a, buckets)
+		if member = t.Knows(a); !listed {
 			status = wire.Unclear
 		}
 		return c
