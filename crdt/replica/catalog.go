@@ -180,6 +180,7 @@ func (d *Doc) regroup(before, after *mesh.Circle) {
 		if a := before.Devices[i]; !after.Has(a) {
 			p, _ := peerOf(a) // it fails only for a key of another size
 			d.proven.remove(p)
+			d.poke(a)
 		}
 	}
 	signal(d.replica.partners.wake)

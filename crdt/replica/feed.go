@@ -78,6 +78,18 @@ func (d *Doc) spread(from peer.ID, commits []block.Block, heads []crdt.Head) {
 	r.counts.announced.Add(1)
 }
 
+// poke sends news without heads to a device that was just removed, if it is connected. It pulls, and the refusal proves
+// the removal to it.
+func (d *Doc) poke(a commit.Author) {
+	s := &d.replica.partners
+	s.mu.Lock()
+	p := s.all[a]
+	s.mu.Unlock()
+	if p != nil {
+		d.replica.post(p, (&wire.News{Topic: wire.Topic(d.id)}).Frame(), false)
+	}
+}
+
 // post queues a frame for a partner. With probe, a dead connection is found within seconds.
 func (r *Replica) post(p *partner, frame []byte, probe bool) {
 	s := &r.partners
@@ -202,7 +214,7 @@ func (r *Replica) serveFeed(ctx context.Context, st *stream) bool {
 		if err != nil {
 			return true
 		}
-		if d := r.privateDoc(news.Topic); d != nil && len(news.Heads) > 0 && (d.isMember(from) || d.proven.has(from)) {
+		if d := r.privateDoc(news.Topic); d != nil && (d.isMember(from) || d.proven.has(from)) {
 			r.counts.heard.Add(1)
 			d.hearNews(ctx, from, news)
 		}
@@ -228,6 +240,10 @@ func (r *Replica) adoptFeed(from peer.ID, in network.Stream) bool {
 
 // hearNews applies the commits that come with news, and pulls if that is not enough.
 func (d *Doc) hearNews(ctx context.Context, from peer.ID, news wire.News) {
+	if len(news.Heads) == 0 {
+		d.call(call{from: from})
+		return
+	}
 	ctx, cancel := context.WithTimeout(ctx, hearTimeout)
 	defer cancel()
 	heads := idsOf(news.Heads)

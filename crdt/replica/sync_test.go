@@ -107,7 +107,12 @@ func TestRemovedMemberLearnsOnlyOfItsRemoval(t *testing.T) {
 		l.connect(ann, bob)
 		edit(l.t, a, set("before", true))
 		within(l.t, time.Second, a, b)
+		time.Sleep(time.Second) // of virtual time, for the first comparisons
 		amendWith(l.t, a, removing(2))
+		time.Sleep(time.Second)
+		if _, ok := b.Removed(); !ok {
+			l.t.Error("a connected member has not learned of its removal at once")
+		}
 		later := edit(l.t, a, set("after", true))
 		if err := b.Sync(l.ctx); !errors.Is(err, crdt.ErrRole) {
 			l.t.Errorf("Sync of a removed member: %v", err)

@@ -21,7 +21,7 @@ import (
 //	feed      7, frames until the stream ends
 //	frame     type (a byte), size, up to FrameSizeMax, bytes; unknown types are skipped, and 2 is kept for presence
 //	news      the frame of type 1: topic (32); count, up to HeadsMax; for each head: ID (32), signature (64);
-//	          count, up to HeadsMax; for each commit: size, bytes; InlineMax bytes in all
+//	          count, up to HeadsMax; for each commit: size, bytes; InlineMax bytes in all; without heads it asks for a pull
 //	locate    8, count, up to LocateMax; for each: a member's key (32)
 //	          answer: status, and after OK for each: count, up to AddrsMax; for each: size, multiaddr
 //
