@@ -128,38 +128,6 @@ func (e *editing) failed() error {
 	return e.err
 }
 
-// begin has one make the document, in which all may write, and the others open it.
-func (e *editing) begin(ctx context.Context, peers []*sim.Peer) error {
-	if e.private {
-		return e.beginPrivate(ctx, peers)
-	}
-	docs, err := peers[0].Node().Docs()
-	if err != nil {
-		return err
-	}
-	var members []replica.Member
-	for _, p := range peers[1:] {
-		theirs, err := p.Node().Docs()
-		if err != nil {
-			return err
-		}
-		members = append(members, replica.Member{Author: theirs.Author(), Role: commit.Write})
-	}
-	d, err := docs.Create(ctx, "", members...)
-	if err != nil {
-		return err
-	}
-	e.id = d.ID()
-	began := time.Now()
-	err = sim.Each(ctx, peers[1:], func(ctx context.Context, p *sim.Peer) error {
-		_, err := e.doc(ctx, p)
-		e.r.Measure.Add("open_time_s", e.r.Net.Age(), p.Number(), time.Since(began).Seconds())
-		return err
-	})
-	e.r.Logf("%d peers have the document", len(peers))
-	return err
-}
-
 // doc opens the document at a peer.
 func (e *editing) doc(ctx context.Context, p *sim.Peer) (*replica.Doc, error) {
 	n := p.Node()

@@ -4,12 +4,45 @@ import (
 	"bytes"
 	"context"
 	"crypto/ed25519"
+	"time"
 
 	"github.com/p2pnode/p2pnode/crdt"
 	"github.com/p2pnode/p2pnode/crdt/commit"
 	"github.com/p2pnode/p2pnode/crdt/replica"
 	"github.com/p2pnode/p2pnode/testground/sim"
 )
+
+// begin has one make the document, in which all may write, and the others open it.
+func (e *editing) begin(ctx context.Context, peers []*sim.Peer) error {
+	if e.private {
+		return e.beginPrivate(ctx, peers)
+	}
+	docs, err := peers[0].Node().Docs()
+	if err != nil {
+		return err
+	}
+	var members []replica.Member
+	for _, p := range peers[1:] {
+		theirs, err := p.Node().Docs()
+		if err != nil {
+			return err
+		}
+		members = append(members, replica.Member{Author: theirs.Author(), Role: commit.Write})
+	}
+	d, err := docs.Create(ctx, "", members...)
+	if err != nil {
+		return err
+	}
+	e.id = d.ID()
+	began := time.Now()
+	err = sim.Each(ctx, peers[1:], func(ctx context.Context, p *sim.Peer) error {
+		_, err := e.doc(ctx, p)
+		e.r.Measure.Add("open_time_s", e.r.Net.Age(), p.Number(), time.Since(began).Seconds())
+		return err
+	})
+	e.r.Logf("%d peers have the document", len(peers))
+	return err
+}
 
 // beginPrivate has one peer make a private document in which all may write. The others import it, so they begin without
 // any member's address.
