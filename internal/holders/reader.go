@@ -18,6 +18,10 @@ import (
 	"github.com/p2pnode/p2pnode/unixfs/codec"
 )
 
+// endedTicketsMax is the number of tickets that the fetch of one block may find to have ended. Each share of the same
+// content may have left one.
+const endedTicketsMax = 8
+
 // A Reader is the network part of a fetch. It asks for each block in the way that it was reached: by the ticket of
 // the node that links to it, by its own ticket or label, or in public. It is safe for concurrent use.
 type Reader struct {
@@ -249,10 +253,11 @@ func (r *Reader) Get(ctx context.Context, c cid.Cid) (block.Block, error) {
 	}
 	spare := r.spareFor(ctx, c)
 	b, err := l.get(ctx, c)
-	if errors.As(err, new(*refusal)) && r.retire(l) {
-		if l, err = r.laneFor(ctx, c); err == nil {
-			b, err = l.get(ctx, c)
+	for i := 0; i < endedTicketsMax && errors.As(err, new(*refusal)) && r.retire(l); i++ {
+		if l, err = r.laneFor(ctx, c); err != nil {
+			return b, err
 		}
+		b, err = l.get(ctx, c)
 	}
 	if spare != nil && spare != l && errors.Is(err, block.ErrNotFound) {
 		if b, err := spare.get(ctx, c); err == nil { // it also finds holders that are not connected

@@ -79,6 +79,7 @@ func TestStories(t *testing.T) {
 		{"a ticket hides no lost block of a pin", "owner add 1; owner share-briefly 1; owner wait; holder pin 1; holder rot-leaf 1; holder get-dead 1; holder verify"},
 		{"members and devices come and go", "owner invite-remove; owner link-unlink; owner backup; owner recover-owner; owner kill; owner link-unlink; owner restore; owner recover; owner recover-owner; owner gc; holder link-unlink"},
 		{"attachments are kept and restored", "owner attach; owner kill; owner evict; holder get-attachment 0; holder gc; holder backup; holder recover; owner backup; owner forget-attachment 0; owner gc; owner get-attachment 0; owner open-backup; owner verify"},
+		{"two ended tickets hide no public file", "owner share 1; holder get 1; owner add 1; owner restart; owner withdraw 1; owner archive; owner share 0; owner share-briefly 1; holder get 1; owner recover-tar; holder get-dead 0; holder pin 1"},
 		{"a ticket opens one share", "owner share 0; owner share 2; holder get-foreign 0"},
 		{"edits stay among members", "owner edit; holder edit; owner kill; owner edit"},
 		{"a pin survives", "owner add 0; owner add 1; owner unpin 1; owner kill; owner evict; stranger fetch 0"},
