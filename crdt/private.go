@@ -172,4 +172,9 @@ func (d *Doc) RoleWith(device commit.Author, amendments []block.Block) (commit.R
 }
 
 // Ops returns the operations of an applied commit, decrypted if necessary. A commit whose key is missing has none.
-func (d *Doc) Ops(c *commit.Commit) (*commit.Ops, error) { return d.keys.ops(d.id, c) }
+func (d *Doc) Ops(c *commit.Commit) (*commit.Ops, error) {
+	if c == nil {
+		return nil, fmt.Errorf("read operations: the commit is nil: %w", commit.ErrMalformed)
+	}
+	return d.keys.ops(d.id, c)
+}

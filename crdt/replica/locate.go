@@ -146,19 +146,6 @@ func (r *Replica) informants(of commit.Author) (list []peer.ID) {
 	return list
 }
 
-// reach connects to a member now. Without a Locator it tries only known addresses.
-func (d *Doc) reach(ctx context.Context, p peer.ID) error {
-	r := d.replica
-	a, err := authorOf(p)
-	switch {
-	case err != nil:
-		return err
-	case r.o.Locator == nil:
-		return redial.Dial(ctx, r.o.Host, peer.AddrInfo{ID: p, Addrs: r.addresses.get(a)})
-	}
-	return r.locate(ctx, mesh.Dial{To: a, Search: true})
-}
-
 // reachable returns the connected neighbours in a circle. If there is none, it dials until one answers.
 func (d *Doc) reachable(ctx context.Context, c *mesh.Circle) (list []peer.ID) {
 	r := d.replica
