@@ -39,7 +39,7 @@ func checkEntry(name string) error {
 	case name == "":
 		return errors.New("empty name")
 	case name == "." || name == "..":
-		return errors.New("name is . or ..")
+		return errors.New("name is a dot or two dots")
 	case strings.ContainsAny(name, "/\x00"):
 		return errors.New("name contains a slash or a NUL byte")
 	case len(name) > nameUnitsMax && len(utf16.Encode([]rune(name))) > nameUnitsMax:

@@ -13,7 +13,7 @@ func strict(values ...string) map[string]string {
 func attackBugs() []Bug {
 	return []Bug{
 		{
-			Name: "places-lost", Doc: "known peers return to the routing table as replaceable by newcomers",
+			Name: "places-lost", Doc: "newcomers evict saved peers from the routing table",
 			Edits: []Edit{{
 				"dht/table.go",
 				"\t\tconst asked, replaceable = false, false\n",
@@ -23,7 +23,7 @@ func attackBugs() []Bug {
 			Shows: "table_kept_share",
 		},
 		{
-			Name: "crowd-unseen", Doc: "provider records go only to the closest peers, even in a Sybil cluster",
+			Name: "crowd-unseen", Doc: "provider records go only to the nearest peers, despite a Sybil cluster",
 			Edits: []Edit{{
 				"dht/region.go",
 				"\treturn r, r.crowdedBy(near)\n",
@@ -33,7 +33,7 @@ func attackBugs() []Bug {
 			Shows: "found_share",
 		},
 		{
-			Name: "region-unasked", Doc: "a lookup asks only the closest peers, even in a Sybil cluster",
+			Name: "region-unasked", Doc: "a lookup asks only the nearest peers, despite a Sybil cluster",
 			Edits: []Edit{{
 				"dht/region.go",
 				"\tif !crowded {\n\t\treturn false\n\t}\n\tm, err",
@@ -43,13 +43,13 @@ func attackBugs() []Bug {
 			Shows: "found_share",
 		},
 		{
-			Name: "contacts-unused", Doc: "a node whose routing table leads only to Sybils does not try its known peers",
+			Name: "contacts-unused", Doc: "an eclipsed node does not try its saved peers",
 			Edits:   []Edit{{"dht/survey.go", "s.dialKnown(ctx, d.contacts.list())", "s.dialKnown(ctx, nil)"}},
 			Package: "dht", Test: "TestCrowdFillsTable",
 			Shows: "no honest peer",
 		},
 		{
-			Name: "crowd-forgotten", Doc: "provider records are republished only to the closest peers, even in a Sybil cluster",
+			Name: "crowd-forgotten", Doc: "reproviding ignores a Sybil cluster",
 			Edits: []Edit{{
 				"dht/sweep_crowd.go",
 				"s.d.provideAround(ctx, s.c, r, crowd)",
@@ -85,7 +85,7 @@ func judgeBugs() []Bug {
 			Shows: "sent_until_gone",
 		},
 		{
-			Name: "answers-unbounded", Doc: "all providers and peers of an answer count, however many",
+			Name: "answers-unbounded", Doc: "a DHT response may hold any number of providers and peers",
 			Edits: []Edit{{
 				"dht/asker.go",
 				"\tbound(answer)\n",
@@ -105,7 +105,7 @@ func judgeBugs() []Bug {
 			Shows: "records are kept",
 		},
 		{
-			Name: "standing-unread", Doc: "gossip listens to peers that are banned by another protocol",
+			Name: "standing-unread", Doc: "gossip ignores bans from other protocols",
 			Edits: []Edit{{
 				"gossip/score.go",
 				"\t\tAppSpecificWeight: 1,\n",
@@ -115,7 +115,7 @@ func judgeBugs() []Bug {
 			Shows: "banned elsewhere",
 		},
 		{
-			Name: "banned-let-in", Doc: "a banned peer is disconnected, but may reconnect at once",
+			Name: "banned-let-in", Doc: "a banned peer may reconnect at once",
 			Edits: []Edit{
 				{"internal/standing/door.go", "\tif g.book.Banned(c.RemotePeer()) {\n\t\treturn false, 0\n\t}\n", ""},
 				{"internal/standing/door.go", "\t\tif b.Banned(c.RemotePeer()) {\n\t\t\tclosing.Go(func() { _ = c.Close() }) // it ends in any case\n\t\t}\n", ""},

@@ -16,7 +16,7 @@ func mixed(b Bug) Bug {
 func wantBugs() []Bug {
 	return []Bug{
 		{
-			Name: "deadline-dropped", Doc: "a peer that was asked for a block, and keeps silent, is waited for as long as it is connected",
+			Name: "deadline-dropped", Doc: "a request to a silent peer never times out",
 			Edits: []Edit{{
 				"exchange/swap/stall.go",
 				"m.now, len(r.assigned) > 0, func()",
@@ -26,7 +26,7 @@ func wantBugs() []Bug {
 			Shows: "has no deadline",
 		},
 		mixed(Bug{
-			Name: "want-not-retried", Doc: "the requests to a disconnected peer are not reassigned",
+			Name: "want-not-retried", Doc: "requests to a disconnected peer go to no other",
 			Tries: 6,
 			Edits: []Edit{{
 				"exchange/swap/remote.go",
@@ -36,7 +36,7 @@ func wantBugs() []Bug {
 			Shows: "no answer",
 		}),
 		{
-			Name: "have-for-ever", Doc: "a peer that once sent HAVE is assumed to have the block, whatever it sends later",
+			Name: "have-for-ever", Doc: "a HAVE outlives a later DONT_HAVE",
 			Edits: []Edit{{
 				"exchange/swap/receive.go",
 				"\tif a.promised {\n\t\ta.failures++\n\t\tm.breach(r)\n\t}\n\tasked :=",
@@ -46,7 +46,7 @@ func wantBugs() []Bug {
 			Shows: "asked again",
 		},
 		mixed(Bug{
-			Name: "cancel-lost", Doc: "peers are not told that a block is not wanted any more",
+			Name: "cancel-lost", Doc: "no CANCEL is sent",
 			Edits: []Edit{{
 				"exchange/swap/want.go",
 				"\t\tif a.r != from && a.keeps() {\n\t\t\tm.cancel(a.r, w.cid, a.again)\n\t\t}\n\t\tw.forget(a.r)\n",
@@ -55,7 +55,7 @@ func wantBugs() []Bug {
 			Shows: "no fetch is running",
 		}),
 		mixed(Bug{
-			Name: "old-wantlist", Doc: "a peer that comes back does not say that its wantlist is a new one",
+			Name: "old-wantlist", Doc: "a reconnecting peer does not mark its wantlist as full",
 			Seed: 8, Tries: 16,
 			Edits: []Edit{{
 				"exchange/swap/outbox.go",
@@ -65,7 +65,7 @@ func wantBugs() []Bug {
 			Shows: "no fetch is running",
 		}),
 		mixed(Bug{
-			Name: "dial-never-forgotten", Doc: "a provider that could not be dialled once is taken to be still being dialled",
+			Name: "dial-never-forgotten", Doc: "a failed dial counts as pending for ever",
 			Seed: 4, Tries: 30,
 			Edits: []Edit{{
 				"exchange/swap/providers.go",
@@ -81,7 +81,7 @@ func wantBugs() []Bug {
 func blockBugs() []Bug {
 	return []Bug{
 		mixed(Bug{
-			Name: "block-unverified", Doc: "bytes that came when one block was awaited are taken for that block",
+			Name: "block-unverified", Doc: "any bytes are accepted for the one awaited block",
 			Edits: []Edit{
 				{
 					"block/block.go",
@@ -97,7 +97,7 @@ func blockBugs() []Bug {
 			Shows: "wrong bytes|which no peer has",
 		}),
 		mixed(Bug{
-			Name: "wakeup-lost", Doc: "the block writer is not woken for new blocks",
+			Name: "wakeup-lost", Doc: "the block writer is not woken",
 			Edits: []Edit{{
 				"exchange/session.go",
 				"\tselect {\n\tcase x.saves <- struct{}{}:\n\tdefault:\n\t}\n",
@@ -115,7 +115,7 @@ func blockBugs() []Bug {
 			Shows: "blocks to store|pin .* is not complete", // what stays is found, and pinned, once the store has removed it
 		}),
 		mixed(Bug{
-			Name: "session-leaked", Doc: "a fetch that is over is never ended",
+			Name: "session-leaked", Doc: "a finished fetch keeps its session",
 			Edits: []Edit{{
 				"exchange/session.go",
 				"\tcontext.AfterFunc(ctx, s.close)\n",

@@ -6,7 +6,7 @@ import "slices"
 func All() []Bug {
 	return slices.Concat(wantBugs(), blockBugs(), attackBugs(), judgeBugs(), []Bug{
 		mixed(Bug{
-			Name: "journal-unwritten", Doc: "pending provider records are not journalled",
+			Name: "journal-unwritten", Doc: "the provider journal is not written",
 			Edits: []Edit{{
 				"dht/journal.go",
 				"\treturn j.applyDurably(ctx, len(hashes), func(b *change, i int) error {\n\t\treturn b.put(ctx, todoKey(keyspace.Of(hashes[i])), hashes[i])\n\t})\n",
@@ -15,7 +15,7 @@ func All() []Bug {
 			Shows: "it provides 0 of",
 		}),
 		{
-			Name: "slot-leaked", Doc: "the slot of a lookup is not given back when the lookup is over",
+			Name: "slot-leaked", Doc: "a finished lookup keeps its slot",
 			Edits: []Edit{{
 				"dht/gate.go",
 				"\tcancel()\n\t<-g.slots\n\tg.mu.Lock()\n",
@@ -25,7 +25,7 @@ func All() []Bug {
 			Shows: "is not found as provider",
 		},
 		mixed(Bug{
-			Name: "goroutine-leaked", Doc: "the routing table's goroutines go on when the node is closed",
+			Name: "goroutine-leaked", Doc: "the routing table's goroutines outlive Close",
 			Edits: []Edit{{
 				"dht/dht.go",
 				"\td.gate.close()\n\terr := c.Close()\n",
@@ -34,7 +34,7 @@ func All() []Bug {
 			Shows: "goroutines remain",
 		}),
 		mixed(Bug{
-			Name: "lease-ignored", Doc: "garbage collection deletes the blocks of a running add",
+			Name: "lease-ignored", Doc: "garbage collection takes the blocks of a running add",
 			Seed: 3, Tries: 4,
 			Edits: []Edit{{
 				"internal/retain/store.go",
@@ -44,7 +44,7 @@ func All() []Bug {
 			Shows: "it has lost",
 		}),
 		mixed(Bug{
-			Name: "pin-unwritten", Doc: "a pin is acknowledged and not written down",
+			Name: "pin-unwritten", Doc: "a pin is acknowledged but not written",
 			Edits: []Edit{{
 				"internal/retain/ledger.go",
 				"\tif err := b.Commit(ctx); err != nil {\n\t\treturn err\n\t}\n\tl.sum = sum\n",
@@ -53,7 +53,7 @@ func All() []Bug {
 			Shows: "pins",
 		}),
 		mixed(Bug{
-			Name: "message-unjudged", Doc: "gossip is passed on, and handed out, without asking the topic's validator",
+			Name: "message-unjudged", Doc: "gossip skips the topic's validator",
 			Edits: []Edit{{
 				"gossip/topic.go",
 				"\tswitch t.validate(ctx, Message{From: from, Via: via, Data: bytes.Clone(data)}) {\n",
@@ -62,7 +62,7 @@ func All() []Bug {
 			Shows: "no honest peer wrote",
 		}),
 		mixed(Bug{
-			Name: "range-off-by-one", Doc: "the last byte of a part that begins a block is missing",
+			Name: "range-off-by-one", Doc: "a range that starts a block loses its last byte",
 			Edits: []Edit{{
 				"unixfs/grow.go",
 				"\t\tif end >= c.p.to {",
