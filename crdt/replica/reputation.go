@@ -10,7 +10,7 @@ const (
 	FaultMalformed  = Fault("malformed message about a document")
 	FaultForged     = Fault("forged head of a document")
 	FaultInvalid    = Fault("invalid commit of a document")
-	FaultIncomplete = Fault("heads of a document without their ancestors")
+	FaultIncomplete = Fault("heads of a document without what they follow")
 	FaultForked     = Fault("two histories of a document by one author")
 )
 
