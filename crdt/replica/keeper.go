@@ -47,7 +47,7 @@ type KeepOptions struct {
 // AttachmentStore holds the blocks of attachments for keepers and their clients.
 type AttachmentStore interface {
 	// Fetch fetches an attachment from the members of its documents, and returns nil once it is durable. It calls allow with
-	// the size before it fetches more than the root. An error that no member can mend matches [ErrKeeperFailed].
+	// the size before it fetches more than the root. An error that only the operator can fix matches [ErrKeeperFailed].
 	Fetch(ctx context.Context, root cid.Cid, allow func(size int64) error) error
 	// Holds reports whether all blocks of an attachment are stored here.
 	Holds(ctx context.Context, root cid.Cid) bool

@@ -7,5 +7,5 @@ import (
 	"github.com/multiformats/go-multistream"
 )
 
-// Unsupported reports whether a stream has failed because the peer lacks its protocol, which no retry can mend.
+// Unsupported reports whether a stream has failed because the peer lacks its protocol, so a retry is pointless.
 func Unsupported(err error) bool { return errors.Is(err, multistream.ErrNotSupported[protocol.ID]{}) }
