@@ -35,8 +35,8 @@ type Removal struct {
 // Amend changes the membership of a private document. The report lists the commits whose effect has changed.
 // Afterwards call Rekey, which shuts removed members out, and then Supply, which lets new ones in.
 //
-// Edits must be sealed. The error is [ErrRole] if the author may not make the change, and [ErrVersion] in a document of
-// version 1, which has [Tx.Grant].
+// Edits must be sealed. The error is [ErrRole] if the author may not make the change, [ErrLocked] if a cut names a
+// locked commit, and [ErrVersion] in a document of version 1, which has [Tx.Grant].
 func (d *Doc) Amend(key ed25519.PrivateKey, wall uint64, change Amendment) (block.Block, Head, Report, error) {
 	if err := d.Unlock(key); err != nil {
 		return block.Block{}, Head{}, Report{}, err
@@ -69,12 +69,9 @@ func (d *Doc) draft(change Amendment) (*commit.Amendment, error) {
 		if (r.Device == commit.Author{}) == (r.Person == commit.Person{}) {
 			return nil, fmt.Errorf("a removal names either a device or a person: %w", commit.ErrMalformed)
 		}
-		cut, err := d.version(r.Cut)
+		cut, err := d.cutAt(r.Cut)
 		if err != nil {
 			return nil, fmt.Errorf("cut: %w", err)
-		}
-		if floor := h.floor(); len(cut) > 0 && floor >= 0 && d.Role(d.author) < commit.Owner {
-			cut = slices.Compact(slices.Sorted(slices.Values(append(cut, floor))))
 		}
 		a.Revocation = &commit.Revocation{Device: r.Device, Person: r.Person}
 		for _, n := range h.byID(h.graph.Reduce(cut)) {
@@ -88,6 +85,25 @@ func (d *Doc) draft(change Amendment) (*commit.Amendment, error) {
 		return nil, err
 	}
 	return a, p.checkEffect(d.author, a)
+}
+
+// cutAt returns the cut of a removal. An amendment follows no locked commit, so its cut cannot hold one: a manager's is
+// raised only to a horizon that this replica shows.
+func (d *Doc) cutAt(ids []commit.ID) ([]int, error) {
+	h, p := d.history, d.history.private
+	cut, err := d.version(ids)
+	switch {
+	case err != nil:
+		return nil, err
+	case slices.ContainsFunc(cut, p.isLocked):
+		return nil, ErrLocked
+	case len(cut) == 0 || d.Role(d.author) >= commit.Owner:
+		return cut, nil
+	}
+	if z := h.best(func(z *ballot) bool { return z.InEffect() && !p.isLocked(z.At) }); z != nil {
+		cut = append(cut, z.At)
+	}
+	return slices.Compact(slices.Sorted(slices.Values(cut))), nil
 }
 
 // checkEffect refuses an amendment that would be accepted, but not do all that it says.

@@ -43,6 +43,15 @@ func TestSchedules(t *testing.T) { play(t, *schedules, crdttest.Options{}) }
 // process for each.
 func TestPrivateSchedules(t *testing.T) { crdttest.PlayPrivate(t, *first, *private) }
 
+// These seeds have found bugs. A change of the steps gives them other schedules, so each bug has a script too.
+func TestPrivateRegressions(t *testing.T) {
+	for _, seed := range []uint64{
+		53188, // a manager's cut was raised to a locked horizon
+	} {
+		crdttest.PlayPrivate(t, seed, 1)
+	}
+}
+
 // Each kind of object alone, so that concurrent edits meet.
 func TestKinds(t *testing.T) {
 	for k := commit.Text; k <= commit.Set; k++ {

@@ -123,8 +123,13 @@ func (m *team) forgeVote(d *device, like *record) {
 	if m.rng.IntN(5) == 0 {
 		motion[motionSize-1]++
 	}
+	m.voteFor(d, like, motion)
+}
+
+// voteFor forges a vote that follows another.
+func (m *team) voteFor(d *device, like *record, motion []byte) {
 	signature := commit.SignBase(d.key, m.id, commit.ID(motion), commit.Digest(motion[64:]))
-	control := commit.Control{Horizon: append(motion, signature[:]...)}
+	control := commit.Control{Horizon: slices.Concat(motion, signature[:])}
 	m.forged(d, like.past(), m.header(d, like.past(), commit.Envelope{Control: control.Encode()}), "")
 }
 

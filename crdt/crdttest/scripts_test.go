@@ -1,6 +1,7 @@
 package crdttest
 
 import (
+	"errors"
 	"strings"
 	"testing"
 
@@ -265,4 +266,32 @@ func TestWriterLinksFewDevices(t *testing.T) {
 	if s.amend(s.c, crdt.Amendment{Grants: grants[:1]}) != nil {
 		t.Error("a writer has linked one device too many")
 	}
+}
+
+// A horizon is in effect, and locked for the manager B. Its removals still work.
+func TestCutIsNotRaisedToLockedHorizon(t *testing.T) {
+	s := newScript(t)
+	s.invite(s.a, s.x, commit.Read)
+	s.settle()
+	before := s.all
+	s.lockOut(s.c, s.b)
+	s.pull(s.a, s.all)
+	blocks, _, err := s.a.doc.Retire(s.a.key, 0)
+	s.must(err)
+	var vote *record
+	for _, b := range blocks {
+		id, _ := commit.IDOf(b.Cid())
+		vote = s.made(s.a, b, crdt.Head{ID: id, Signature: commit.Sign(s.a.key, s.id, id)})
+	}
+	s.voteFor(s.b, vote, vote.control.Horizon[:motionSize])
+	s.voteFor(s.c, vote, vote.control.Horizon[:motionSize])
+	if s.pull(s.b, s.all); len(s.horizons(s.b.has)) != 1 || s.b.doc.Locked() == 0 {
+		s.fail("B has no locked horizon")
+	}
+	locked := crdt.Amendment{Remove: &crdt.Removal{Device: s.x.author(), Cut: s.headIDs(s.all)}}
+	if _, _, _, err := s.b.doc.Amend(s.b.key, 0, locked); !errors.Is(err, crdt.ErrLocked) {
+		s.fail("a removal with a locked cut: %v", err)
+	}
+	s.remove(s.b, s.x, before)
+	s.expect(s.x, commit.None)
 }
