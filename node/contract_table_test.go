@@ -213,6 +213,8 @@ var baseMethods = []method{
 	{"replica.Replica.Forget", 0, func(f *fixture) []any { return []any{f.newDoc(f.n).Name()} }},
 	{"replica.Replica.Import", 0, func(f *fixture) []any { return []any{f.docArchive(), rand.Text()} }},
 	{"replica.Replica.Join", 0, func(f *fixture) []any { return []any{f.docTicket(), rand.Text()} }},
+	{"replica.Replica.Online", reports, nil},
+	{"replica.Replica.SetOnline", 0, with(true)},
 	{"replica.Replica.Open", 0, func(f *fixture) []any { return []any{f.doc.Name()} }},
 	{"replica.Replica.Restore", 0, func(f *fixture) []any { return []any{f.newDoc(f.peer), replica.RestoreOptions{Tickets: true}} }},
 	{"replica.Replica.Run", mayFail, nil}, // the node runs it
@@ -238,6 +240,9 @@ var baseMethods = []method{
 	{"replica.Doc.Log", 0, nil},
 	{"replica.Doc.Members", 0, nil},
 	{"replica.Doc.Name", 0, nil},
+	{"replica.Doc.Presences", waits | onPrivate, nil},
+	{"replica.Doc.SetPresence", onPrivate, with("tab", []byte("here"))},
+	{"replica.Doc.Delivered", onPrivate | takesZero, nil},
 	{"replica.Doc.Rebuild", 0, nil},
 	{"replica.Doc.Recoverable", 0, nil},
 	{"replica.Doc.Redo", varies | mayFail, nil},

@@ -44,6 +44,10 @@ func (d *Doc) announcing(ctx context.Context, topic Topic) {
 // announce says what is new.
 func (d *Doc) announce(ctx context.Context, topic Topic) {
 	data, err := d.announcement(ctx)
+	if !d.replica.Online() {
+		d.announceSoon()
+		return
+	}
 	if err == nil {
 		err = topic.Publish(ctx, data)
 	}
@@ -105,6 +109,9 @@ func (d *Doc) says(s *state) wire.Announcement {
 func (d *Doc) judge(ctx context.Context, m Message) Verdict {
 	if m.From == d.replica.o.Host.ID() {
 		return Accept
+	}
+	if !d.replica.Online() {
+		return Ignore // the topic is about to be left
 	}
 	verdict := Ignore
 	if err := d.heed(ctx, m.From, func(ctx context.Context) error { verdict = d.examine(ctx, m); return nil }); err != nil {

@@ -184,7 +184,9 @@ func (d *Doc) regroup(before, after *mesh.Circle) {
 		}
 	}
 	signal(d.replica.partners.wake)
-	for _, p := range d.replica.partners.audience(after, false) {
+	neighbours := d.replica.partners.audience(after, false)
+	d.regroupPresence(after, neighbours)
+	for _, p := range neighbours {
 		if !before.Has(p.author) {
 			d.call(call{from: p.id})
 		}

@@ -253,6 +253,7 @@ func (r *Replica) answerCompare(st *stream, from peer.ID, request []byte) error 
 			p.followed = time.Now().Add(followRounds * r.o.Interval)
 		}
 		r.partners.mu.Unlock()
+		r.rooms.greet(a) // a member compares when it starts, connects or goes online
 	}
 	_, err = st.Write(answer.Append([]byte{byte(status)}))
 	return err

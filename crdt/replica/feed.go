@@ -24,6 +24,8 @@ import (
 const (
 	// backlogMax is how many bytes of news wait for one peer. Beyond it news is dropped, and a comparison follows.
 	backlogMax = 256 << 10
+	// presenceBacklogMax is the backlog from which presence waits in its room, where newer states replace it.
+	presenceBacklogMax = 32 << 10
 	// hearTimeout is how long a document that is busy may hold up the news of others. Then it is pulled later.
 	hearTimeout = 2 * time.Second
 	// flushPoll is how often the end of Run checks whether all news is sent.
@@ -92,9 +94,9 @@ func (d *Doc) poke(a commit.Author) {
 
 // post queues a frame for a partner. With probe, a dead connection is found within seconds.
 func (r *Replica) post(p *partner, frame []byte, probe bool) {
-	s := &r.partners
+	s, online := &r.partners, r.Online()
 	s.mu.Lock()
-	if s.all[p.author] != p {
+	if !online || s.all[p.author] != p {
 		s.mu.Unlock()
 		return
 	}
@@ -176,6 +178,7 @@ func (r *Replica) writeFeed(ctx context.Context, p *partner, data []byte) (err e
 
 // flushNews waits until the last news is sent and its receivers have had lingerTime to pull, within farewellTimeout.
 func (r *Replica) flushNews() {
+	r.rooms.leave()
 	s := &r.partners
 	for end := time.Now().Add(farewellTimeout); time.Now().Before(end); time.Sleep(flushPoll) {
 		s.mu.Lock()
@@ -207,16 +210,23 @@ func (r *Replica) serveFeed(ctx context.Context, st *stream) bool {
 		return true
 	}
 	for in := bufio.NewReader(redial.Reader(r.o.Host, st.Stream)); ; {
-		news, err := wire.ReadNews(in)
+		frame, err := wire.ReadFeed(in)
 		if errors.Is(err, wire.ErrMalformed) || errors.Is(err, wire.ErrLimit) {
 			r.o.Judge.Report(from, FaultMalformed)
 		}
 		if err != nil {
 			return true
 		}
-		if d := r.privateDoc(news.Topic); d != nil && (d.isMember(from) || d.proven.has(from)) {
-			r.counts.heard.Add(1)
-			d.hearNews(ctx, from, news)
+		switch frame := frame.(type) {
+		case wire.News:
+			if d := r.privateDoc(frame.Topic); d != nil && (d.isMember(from) || d.proven.has(from)) {
+				r.counts.heard.Add(1)
+				d.hearNews(ctx, from, frame)
+			}
+		case wire.Presence:
+			if d := r.privateDoc(frame.Topic); d != nil {
+				d.hearPresence(from, frame)
+			}
 		}
 	}
 }

@@ -89,6 +89,7 @@ func (d *Doc) vanish(ctx context.Context) error {
 	}
 	close(d.gone)
 	r.catalog.remove(d)
+	r.rooms.remove(d)
 	signal(r.partners.wake)
 	r.mu.Lock()
 	delete(r.docs, d.id)

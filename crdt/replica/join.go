@@ -46,7 +46,7 @@ func (r *Replica) Join(ctx context.Context, t Ticket, name string) (_ *Doc, err 
 }
 
 func (r *Replica) join(ctx context.Context, t Ticket, name string) (*Doc, error) {
-	if r.o.Host == nil {
+	if !r.Online() {
 		return nil, fmt.Errorf("join document %s: %w", t.Doc, ErrOffline)
 	}
 	if t.Encrypted {

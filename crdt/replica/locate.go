@@ -153,6 +153,9 @@ func (d *Doc) reachable(ctx context.Context, c *mesh.Circle) (list []peer.ID) {
 		p, err := peerOf(a)
 		return err == nil && redial.Connected(r.o.Host, p)
 	}
+	if !r.Online() {
+		return nil
+	}
 	if r.o.Locator != nil && len(c.Neighbours(connected)) == 0 {
 		ctx, cancel := context.WithTimeout(ctx, syncSearchTimeout)
 		defer cancel()

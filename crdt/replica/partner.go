@@ -69,6 +69,16 @@ func (s *partners) reset() {
 	clear(s.all)
 }
 
+// restart has all partners compared with at once.
+func (s *partners) restart() {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for _, p := range s.all {
+		p.restart()
+	}
+	signal(s.wake)
+}
+
 // get returns the partner for a peer, which it adds if necessary, or nil for a key that no member can have. mu is held.
 func (s *partners) get(id peer.ID) *partner {
 	a, err := authorOf(id)
@@ -118,8 +128,12 @@ func (r *Replica) meeting(ctx context.Context) {
 		case <-r.partners.wake:
 		case <-timer.C:
 		}
+		if !r.Online() {
+			continue // SetOnline wakes it
+		}
 		began := time.Now()
 		online := r.muster()
+		r.rooms.refresh()
 		next := r.compareDue(consult(r, func(t *mesh.Table) map[commit.Author]bool {
 			return t.Neighbours(func(a commit.Author) bool { return online[a] })
 		}))

@@ -50,7 +50,7 @@ func (d *Doc) sync(ctx context.Context) error {
 	switch {
 	case err != nil || circle.Len() == 0:
 		return err
-	case d.replica.o.Host == nil:
+	case !d.replica.Online():
 		return fmt.Errorf("%w: %w", ErrUnreachable, ErrOffline)
 	}
 	peers := d.reachable(ctx, circle)

@@ -25,6 +25,7 @@
 //	feed.go      news of commits, forwarded among neighbours
 //	compare.go   anti-entropy: one digest for all common documents
 //	locate.go    finding and dialling members, with addresses.go
+//	room.go      presence, which travels in the feeds
 //	idle.go      eviction of idle documents, and keys that are owed
 //
 // Invariant: a commit is on disk before any peer learns of it, so a crash never makes this node
@@ -78,7 +79,7 @@ var (
 	ErrFull = errors.New("too many documents")
 	// ErrClosed is returned by all calls after Close.
 	ErrClosed = errors.New("documents are closed")
-	// ErrOffline means that a call needs the network and Options.Host is nil.
+	// ErrOffline means that a call needs the network while the replica is offline or Options.Host is nil.
 	ErrOffline = errors.New("documents are offline")
 	// ErrEmpty means that no commit of the document has arrived yet.
 	ErrEmpty = errors.New("no commit of the document has arrived yet")
@@ -111,6 +112,8 @@ type Replica struct {
 	resident  resident
 	addresses addressBook
 	keeping   keeping
+	rooms     rooms
+	line      line
 
 	mu      sync.Mutex // guards the following
 	docs    map[commit.ID]*Doc
@@ -153,6 +156,10 @@ func Open(ctx context.Context, o Options) (*Replica, error) {
 	}
 	r.catalog.init(r.author)
 	r.partners.init()
+	r.rooms.init()
+	if o.Host != nil {
+		r.o.Host = lineHost{o.Host, &r.line}
+	}
 	if err := r.openDocs(ctx); err != nil {
 		return nil, fmt.Errorf("open documents: %w", err)
 	}
@@ -269,7 +276,7 @@ func (r *Replica) Create(ctx context.Context, name string, members ...Member) (*
 	}
 	for _, m := range members {
 		if m.Author == (commit.Author{}) || m.Role > commit.Manage {
-			return nil, fmt.Errorf("create document: member %s with role %d: give an author's key, and Read, Write or Manage: %w", m.Author, m.Role, commit.ErrMalformed)
+			return nil, fmt.Errorf("create document: member %s with role %s: give an author's key, and Read, Write or Manage: %w", m.Author, m.Role, commit.ErrMalformed)
 		}
 	}
 	b, head, err := crdt.Create(r.o.Key, genesis(members))

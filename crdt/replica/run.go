@@ -175,6 +175,20 @@ func (r *Replica) begin(d *Doc) {
 func (d *Doc) run(ctx context.Context) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
+	var watching sync.WaitGroup
+	defer watching.Wait()
+	watching.Go(func() {
+		select {
+		case <-d.gone:
+			cancel()
+		case <-ctx.Done():
+		}
+	})
+	d.replica.line.whileOnline(ctx, d.runOnline)
+}
+
+// runOnline keeps the document in its topic until ctx ends.
+func (d *Doc) runOnline(ctx context.Context) {
 	var topic Topic = nowhere{}
 	if b := d.replica.o.Topics; b != nil {
 		t, err := b.Join(d.topic(), d.judge)
@@ -185,13 +199,6 @@ func (d *Doc) run(ctx context.Context) {
 		}
 	}
 	var tasks sync.WaitGroup
-	tasks.Go(func() {
-		select {
-		case <-d.gone:
-			cancel()
-		case <-ctx.Done():
-		}
-	})
 	tasks.Go(func() { d.announcing(ctx, topic) })
 	tasks.Go(func() { d.hearing(ctx, topic) })
 	tasks.Go(func() { d.hearingPlain(ctx) })

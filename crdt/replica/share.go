@@ -49,7 +49,7 @@ func (d *Doc) Share(ctx context.Context, role commit.Role) (Ticket, error) {
 		return d.sharePrivate(ctx, max(role, commit.Read), TicketLife)
 	}
 	if role > commit.Manage {
-		return Ticket{}, fmt.Errorf("share %s with role %d: use Read, Write or Manage: %w", d.id, role, commit.ErrMalformed)
+		return Ticket{}, fmt.Errorf("share %s with role %s: use Read, Write or Manage: %w", d.id, role, commit.ErrMalformed)
 	}
 	if role < commit.Write {
 		return d.ticket(nil)

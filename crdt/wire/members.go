@@ -19,7 +19,7 @@ import (
 //	          answer: status, the digest of all (16); count and numbers of the buckets that differ; their documents:
 //	          count, up to SummariesMax; for each: key (8), print (16); Unclear lists none, and asks for more buckets
 //	feed      7, frames until the stream ends
-//	frame     type (a byte), size, up to FrameSizeMax, bytes; unknown types are skipped, and 2 is kept for presence
+//	frame     type (a byte), size, up to FrameSizeMax, bytes; unknown types are skipped, and presence.go has type 2
 //	news      the frame of type 1: topic (32); count, up to HeadsMax; for each head: ID (32), signature (64);
 //	          count, up to HeadsMax; for each commit: size, bytes; InlineMax bytes in all; without heads it asks for a pull
 //	locate    8, count, up to LocateMax; for each: a member's key (32)
@@ -45,7 +45,8 @@ const (
 	// LocationsSizeMax is the longest answer with addresses in bytes, without the status.
 	LocationsSizeMax = LocateMax * (1 + AddrsMax*(2+AddrSizeMax))
 
-	newsFrame = 1
+	newsFrame     = 1
+	presenceFrame = 2
 )
 
 // Digest stands for the heads of one document, or of several.
@@ -137,28 +138,48 @@ func (n *News) Frame() []byte {
 // ReadNews reads the next news of a feed, and skips other frames. At the feed's end the error is io.EOF.
 func ReadNews(r *bufio.Reader) (News, error) {
 	for {
-		kind, err := r.ReadByte()
+		kind, data, err := readFrame(r)
 		if err != nil {
 			return News{}, err
-		}
-		size, err := binary.ReadUvarint(r)
-		if err == nil && size > FrameSizeMax {
-			err = ErrLimit
-		}
-		var data []byte
-		if err == nil {
-			data, err = io.ReadAll(io.LimitReader(r, int64(size)))
-		}
-		if err == io.EOF || err == nil && len(data) < int(size) {
-			err = io.ErrUnexpectedEOF
-		}
-		if err != nil {
-			return News{}, fmt.Errorf("read news: %w", err)
 		}
 		if kind == newsFrame {
 			return decodeNews(data)
 		}
 	}
+}
+
+// ReadFeed reads the next News or Presence of a feed, and skips other frames. At the feed's end the error is io.EOF.
+func ReadFeed(r *bufio.Reader) (any, error) {
+	for {
+		switch kind, data, err := readFrame(r); {
+		case err != nil:
+			return nil, err
+		case kind == newsFrame:
+			return decodeNews(data)
+		case kind == presenceFrame:
+			return decodePresence(data)
+		}
+	}
+}
+
+func readFrame(r *bufio.Reader) (kind byte, data []byte, err error) {
+	if kind, err = r.ReadByte(); err != nil {
+		return 0, nil, err
+	}
+	size, err := binary.ReadUvarint(r)
+	if err == nil && size > FrameSizeMax {
+		err = ErrLimit
+	}
+	if err == nil {
+		data, err = io.ReadAll(io.LimitReader(r, int64(size)))
+	}
+	if err == io.EOF || err == nil && len(data) < int(size) {
+		err = io.ErrUnexpectedEOF
+	}
+	if err != nil {
+		return 0, nil, fmt.Errorf("read news: %w", err)
+	}
+	return kind, data, nil
 }
 
 func decodeNews(data []byte) (n News, err error) {

@@ -76,6 +76,14 @@ func (c *Circle) Has(a commit.Author) bool {
 	return ok
 }
 
+// Reads reports whether a device is a member that gets the keys, which a keeper does not.
+func (c *Circle) Reads(a commit.Author) bool { return c.Has(a) && !slices.Contains(c.Keepers, a) }
+
+// Readers returns the members that get the keys.
+func (c *Circle) Readers() []commit.Author {
+	return slices.DeleteFunc(slices.Clone(c.Devices), func(a commit.Author) bool { return slices.Contains(c.Keepers, a) })
+}
+
 // Len returns the number of members.
 func (c *Circle) Len() int {
 	if c == nil {
