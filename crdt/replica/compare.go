@@ -5,6 +5,7 @@ import (
 	"errors"
 	"time"
 
+	"github.com/libp2p/go-libp2p/core/network"
 	"github.com/libp2p/go-libp2p/core/peer"
 
 	"github.com/p2pnode/p2pnode/crdt/commit"
@@ -30,7 +31,8 @@ type comparison struct {
 	protected bool // by neighbourTag
 	comparing bool
 	due       time.Time
-	failures  int // in a row
+	failures  int  // in a row
+	silent    bool // it is connected but has not answered, as a replica that is offline does
 	rounds    int
 	followed  time.Time // until when it gets news
 
@@ -103,6 +105,7 @@ func (r *Replica) compared(p *partner, err error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	defer signal(s.wake)
+	p.silent = errors.Is(err, network.ErrReset)
 	if p.comparing = false; err == nil {
 		p.failures = 0
 		return
@@ -251,6 +254,10 @@ func (r *Replica) answerCompare(st *stream, from peer.ID, request []byte) error 
 		r.partners.mu.Lock()
 		if p := r.partners.get(from); p != nil {
 			p.followed = time.Now().Add(followRounds * r.o.Interval)
+			if p.silent { // it is back
+				p.silent, p.due = false, time.Time{}
+				signal(r.partners.wake)
+			}
 		}
 		r.partners.mu.Unlock()
 		r.rooms.greet(a) // a member compares when it starts, connects or goes online

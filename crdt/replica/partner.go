@@ -2,6 +2,7 @@ package replica
 
 import (
 	"context"
+	"maps"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -90,12 +91,19 @@ func (s *partners) get(id peer.ID) *partner {
 }
 
 // audience returns the partners that get news of a document: this node's neighbours, and then those that have picked it
-// as theirs, or with everyone all members.
+// as theirs, or with everyone all members. Other members stand in for silent neighbours.
 func (s *partners) audience(c *mesh.Circle, everyone bool) (list []*partner) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for _, a := range c.Neighbours(func(a commit.Author) bool { return s.all[a] != nil }) {
 		list = append(list, s.all[a])
+	}
+	if slices.ContainsFunc(list, func(p *partner) bool { return p.silent }) {
+		for _, a := range c.Neighbours(func(a commit.Author) bool { return s.all[a] != nil && !s.all[a].silent }) {
+			if !slices.Contains(list, s.all[a]) {
+				list = append(list, s.all[a])
+			}
+		}
 	}
 	now, chosen := time.Now(), len(list)
 	for _, wanted := range []bool{true, false} {
@@ -134,12 +142,29 @@ func (r *Replica) meeting(ctx context.Context) {
 		began := time.Now()
 		online := r.muster()
 		r.rooms.refresh()
-		next := r.compareDue(consult(r, func(t *mesh.Table) map[commit.Author]bool {
-			return t.Neighbours(func(a commit.Author) bool { return online[a] })
-		}))
+		next := r.compareDue(r.neighbours(online))
 		timer.Reset(min(time.Until(next), dialler.dialDue(online)))
 		redial.Sleep(ctx, max(planPause, 10*time.Since(began)))
 	}
+}
+
+// neighbours picks among the connected members for all documents, with stand-ins for the silent ones.
+func (r *Replica) neighbours(online map[commit.Author]bool) map[commit.Author]bool {
+	silent := make(map[commit.Author]bool)
+	r.partners.mu.Lock()
+	for a, p := range r.partners.all {
+		if p.silent {
+			silent[a] = true
+		}
+	}
+	r.partners.mu.Unlock()
+	return consult(r, func(t *mesh.Table) map[commit.Author]bool {
+		all := t.Neighbours(func(a commit.Author) bool { return online[a] })
+		if len(silent) > 0 {
+			maps.Copy(all, t.Neighbours(func(a commit.Author) bool { return online[a] && !silent[a] }))
+		}
+		return all
+	})
 }
 
 // noteConnection has a member compared with when it connects: news may have been lost on an earlier connection.
