@@ -94,7 +94,7 @@ func (n *Node) served() blockstore.Store {
 	return shelves{n.store, n.docs}
 }
 
-// shelves are the blocks that are served: those of the store, and commits of documents.
+// shelves are the blocks that are served: those of the store, and commits of documents while those are online.
 type shelves struct {
 	blockstore.Store
 	docs *replica.Replica
@@ -102,7 +102,7 @@ type shelves struct {
 
 func (s shelves) Get(ctx context.Context, c cid.Cid) (block.Block, error) {
 	b, err := s.Store.Get(ctx, c)
-	if errors.Is(err, block.ErrNotFound) && c.Type() == cid.DagCBOR {
+	if errors.Is(err, block.ErrNotFound) && c.Type() == cid.DagCBOR && s.docs.Online() {
 		return s.docs.Block(ctx, c)
 	}
 	return b, err
@@ -110,7 +110,7 @@ func (s shelves) Get(ctx context.Context, c cid.Cid) (block.Block, error) {
 
 func (s shelves) Size(ctx context.Context, c cid.Cid) (int, error) {
 	n, err := s.Store.Size(ctx, c)
-	if errors.Is(err, block.ErrNotFound) && c.Type() == cid.DagCBOR {
+	if errors.Is(err, block.ErrNotFound) && c.Type() == cid.DagCBOR && s.docs.Online() {
 		b, err := s.docs.Block(ctx, c)
 		return b.Size(), err
 	}

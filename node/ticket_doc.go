@@ -90,7 +90,7 @@ func (n *Node) JoinDoc(ctx context.Context, t replica.Ticket, name string) (d *r
 
 // redeem calls join once the node can reach the peers of a ticket.
 func (n *Node) redeem(ctx context.Context, docs *replica.Replica, t replica.Ticket, join func() error) error {
-	if n.host == nil || t.Doc == (commit.ID{}) {
+	if !docs.Online() || t.Doc == (commit.ID{}) {
 		return join() // which refuses
 	}
 	n.relays.Name(t.Peer.ID)

@@ -56,7 +56,9 @@ func (f fruitless) covers(now mesh.Difference, circle *mesh.Circle) bool {
 func (c *comparison) follows(now time.Time) bool { return now.Before(c.followed) }
 
 // restart has the next comparison run at once, and take nothing for granted.
-func (c *comparison) restart() { c.due, c.fruitless, c.settled = time.Time{}, nil, mesh.Difference{} }
+func (c *comparison) restart() {
+	c.due, c.silent, c.fruitless, c.settled = time.Time{}, false, nil, mesh.Difference{}
+}
 
 // compareDue starts the comparisons that are due, and returns when the next one is.
 func (r *Replica) compareDue(neighbours map[commit.Author]bool) time.Time {

@@ -101,11 +101,12 @@ func TestOfflineMembersDoNotSplitTheGroup(t *testing.T) {
 			l.connect(people[0], p)
 		}
 		for i, p := range people[1:] {
+			people[0].SetOnline(false)
 			p.SetOnline(true)
 			edit(l.t, docs[0], set("k", i))
-			ctx, cancel := context.WithTimeout(l.ctx, 10*time.Second)
-			l.expect("Delivered", docs[0].Delivered(ctx), nil)
-			cancel()
+			time.Sleep(time.Minute) // of virtual time, in which the member's retries become rare
+			people[0].SetOnline(true)
+			within(l.t, 1500*time.Millisecond, docs[0], docs[i+1])
 			p.SetOnline(false)
 		}
 	})

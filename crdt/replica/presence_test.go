@@ -55,7 +55,7 @@ func (o *onlooker) last() ([]replica.Presence, int) {
 // sees waits until the states are these, in any order.
 func (o *onlooker) sees(limit time.Duration, want ...string) {
 	o.t.Helper()
-	slices.Sort(want)
+	want = slices.Sorted(slices.Values(want))
 	for began := time.Now(); ; time.Sleep(10 * time.Millisecond) { // of virtual time
 		var got []string
 		set, _ := o.last()
