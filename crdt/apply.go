@@ -48,6 +48,7 @@ func (d *Doc) Apply(blocks []block.Block, heads []Head) (Report, error) {
 	if d.broken != nil {
 		return r, d.broken
 	}
+	d.waiting.expect(len(blocks))
 	for _, b := range blocks {
 		d.receive(b, &r)
 	}
@@ -62,7 +63,9 @@ func (d *Doc) Apply(blocks []block.Block, heads []Head) (Report, error) {
 		d.authenticate(h, &r)
 	}
 	a := applying{doc: d, report: &r}
-	for _, w := range d.proven(&r) {
+	proven := d.proven(&r)
+	a.learnAhead(proven)
+	for _, w := range proven {
 		if d.waiting.commits[w.id] != w {
 			continue // it follows what was rejected
 		}
@@ -73,6 +76,7 @@ func (d *Doc) Apply(blocks []block.Block, heads []Head) (Report, error) {
 		d.waiting.remove(w)
 		a.admitted = append(a.admitted, w)
 	}
+	a.unlearn()
 	if err := a.finish(); err != nil {
 		d.broken = err
 		return r, err
@@ -133,10 +137,13 @@ func (d *Doc) reject(w *waiter, err error, r *Report) {
 
 // applying is an Apply under way.
 type applying struct {
-	doc      *Doc
-	report   *Report
-	admitted []*waiter
-	void     []commit.ID // commits that were applied and have become void
+	doc       *Doc
+	report    *Report
+	admitted  []*waiter
+	void      []commit.ID // commits that were applied and have become void
+	early     []earlyKeys
+	noControl commit.Control // that of most edits
+	plaintext []byte         // room for the operations of one edit
 	// hidden is not nil if the state of a private document must be computed again. It holds the commits that had no
 	// effect until then.
 	hidden map[commit.ID]bool
@@ -229,10 +236,7 @@ func (a *applying) grant(g grant) {
 // finish brings the state up to date.
 func (a *applying) finish() error {
 	d := a.doc
-	from := d.source(make(map[commit.ID]block.Block))
-	for _, w := range a.admitted {
-		from.fresh[w.id] = w.block
-	}
+	from := &source{doc: d, admitted: a.admitted}
 	d.waiting.tidy()
 	outside, err := d.conclude(from)
 	if err != nil {
@@ -255,6 +259,7 @@ func (a *applying) finish() error {
 	}
 	d.merge()
 	d.forget()
+	d.releaseUnopened()
 	return nil
 }
 

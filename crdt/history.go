@@ -92,6 +92,9 @@ func (h *history) fork(author commit.Author, parents []int) int {
 func (h *history) name(n int, id commit.ID) {
 	h.ids[n] = id
 	h.index[id] = n
+	if h.indexed == n {
+		h.indexed++
+	}
 }
 
 // number is that of a commit. The index of a history that was restored is made when it is

@@ -18,6 +18,7 @@ import (
 //	internal/seal       encryption of edits and wrapping of keys
 //	private_history.go  roles and void commits as of a version; commits that wait for a key
 //	private_apply.go    admits commits
+//	private_ahead.go    takes the keys of a batch before its edits
 //	private_keys.go     the keyring; new epochs, and wraps for readers that lack them
 //	private_amend.go    grants and revocations
 //	private_horizon.go  votes for horizons, and the commits that break them

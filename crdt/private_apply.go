@@ -14,6 +14,11 @@ import (
 // it. The verdict needs no key, so keepers reach the same one.
 func (a *applying) admitPrivate(w *waiter, parents []int) error {
 	d, c := a.doc, w.commit
+	if len(parents) == 1 && parents[0] > 0 && c.Parents[0].Signature == nil && len(c.Envelope.Control) == 0 {
+		// Its parent is an edit with the same author, epoch and amendments, and has passed the checks below.
+		a.applyPrivate(w, parents, &a.noControl)
+		return nil
+	}
 	control, err := commit.ParseControl(c)
 	if err != nil {
 		return errors.Join(ErrInvalid, err)
@@ -24,6 +29,9 @@ func (a *applying) admitPrivate(w *waiter, parents []int) error {
 		h.private = newPrivateHistory()
 	}
 	if err := h.checkControl(d.id, c, control, parents); err != nil {
+		return err
+	}
+	if err := h.checkUnsigned(c, parents); err != nil {
 		return err
 	}
 	d.keys.learn(d.id, control.Wraps)
@@ -95,6 +103,9 @@ func (a *applying) applyPrivate(w *waiter, parents []int, control *commit.Contro
 	if w.signature != nil {
 		d.signed[w.id] = w.signature
 	}
+	if locked {
+		d.unopened.keep(w.id, w.block)
+	}
 	switch {
 	case a.hidden != nil: // the state is computed again in the end
 	case judges && !slices.Equal(voidBefore, slices.DeleteFunc(h.Void(h.graph.Heads()), func(c int) bool { return c == n })):
@@ -102,7 +113,8 @@ func (a *applying) applyPrivate(w *waiter, parents []int, control *commit.Contro
 	case len(control.Wraps) > 0 && h.private.canOpenMore(d.keys):
 		a.hidden = h.hidden(h.Void(h.graph.Heads()))
 	case c.Envelope.IsEdit() && !locked:
-		ops, _ := d.keys.ops(d.id, c) // it fails only in version 1
+		a.plaintext = slices.Grow(a.plaintext, len(c.Envelope.Sealed))
+		ops := d.keys.open(a.plaintext, d.id, c)
 		h.undoes(n, ops)
 		d.apply(&step{history: h, commit: n, unseen: unseen, void: h.isVoid(h.graph.Heads(), n)}, ops)
 	}
@@ -178,9 +190,40 @@ func (a *applying) reportHidden() {
 	}
 }
 
-// signsOwnParent reports whether c must carry the signature of a parent by its own author. Any commit may become the
-// last one that a reader can open, and that reader needs its signature to build on it. Only a plain run of edits
-// under one key is opened as a whole.
+// signsOwnParent reports whether c must carry the signature of a parent by its own author, whatever its ancestors are.
+// Any commit may become the last one that a reader can open, and that reader needs its signature to build on it. Only
+// edits under one key are opened as a whole.
 func signsOwnParent(c *commit.Commit, parentEpoch commit.Digest) bool {
-	return c.Envelope != nil && (len(c.Parents) > 1 || !c.Envelope.IsEdit() || c.Envelope.Epoch != parentEpoch)
+	return c.Envelope != nil && (!c.Envelope.IsEdit() || c.Envelope.Epoch != parentEpoch)
+}
+
+// opensWith reports whether the key of edit n opens all edits that a version has beyond n and its ancestors. A merge of
+// that version under the same key is then locked only if n is, so it needs no signature of n.
+func (h *history) opensWith(n int, version []int) bool {
+	p := h.private
+	epoch := p.epochOf(n)
+	for _, s := range h.unseen(version, []int{n}) {
+		for i := p.runOf(s.First); i < len(p.epochRuns) && p.epochRuns[i].first < s.End; i++ {
+			if e := p.epochRuns[i].epoch; e != epoch && e != (commit.Digest{}) {
+				return false
+			}
+		}
+	}
+	return true
+}
+
+// checkUnsigned refuses a merge that lacks the signature of a parent which a reader may open without it.
+func (h *history) checkUnsigned(c *commit.Commit, parents []int) error {
+	if len(parents) < 2 {
+		return nil
+	}
+	for _, p := range c.Parents {
+		if p.Signature != nil {
+			continue
+		}
+		if n, _ := h.number(p.ID); !h.opensWith(n, parents) {
+			return fmt.Errorf("it merges another epoch, and lacks the signature of parent %s: %w", p.ID, ErrInvalid)
+		}
+	}
+	return nil
 }

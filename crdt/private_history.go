@@ -228,7 +228,12 @@ func (p *privateHistory) epochOf(n int) commit.Digest {
 	if p == nil {
 		return commit.Digest{}
 	}
-	return p.epochRuns[sort.Search(len(p.epochRuns), func(i int) bool { return p.epochRuns[i].first > n })-1].epoch
+	return p.epochRuns[p.runOf(n)].epoch
+}
+
+// runOf returns the index of the epoch run that holds a commit.
+func (p *privateHistory) runOf(n int) int {
+	return sort.Search(len(p.epochRuns), func(i int) bool { return p.epochRuns[i].first > n }) - 1
 }
 
 // canOpenMore reports whether the keyring has a key that a locked edit waits for.

@@ -19,9 +19,12 @@ const wrapsMax = 1024
 // keyring holds the epoch keys that were wrapped for this device. Keys of void epochs stay, since valid edits may
 // build on what they encrypt.
 type keyring struct {
-	signing ed25519.PrivateKey // nil until Unlock
-	wrapKey *ecdh.PrivateKey   // derived when it is first needed
-	epochs  map[commit.Digest]seal.Key
+	signing   ed25519.PrivateKey // nil until Unlock
+	wrapKey   *ecdh.PrivateKey   // derived when it is first needed
+	epochs    map[commit.Digest]seal.Key
+	edits     seal.Edits
+	recent    commit.Digest // an epoch in epochs, or zero: most edits have that of the one before
+	recentKey seal.Key
 
 	// A wrap is decrypted when its key is first needed, so that loading a document costs no X25519.
 	doc   commit.ID
@@ -33,7 +36,7 @@ func newKeyring() *keyring {
 }
 
 func (k *keyring) clone() *keyring {
-	c := &keyring{k.signing, k.wrapKey, maps.Clone(k.epochs), k.doc, make(map[commit.Digest][]commit.Wrap)}
+	c := &keyring{signing: k.signing, wrapKey: k.wrapKey, epochs: maps.Clone(k.epochs), doc: k.doc, wraps: make(map[commit.Digest][]commit.Wrap)}
 	for epoch, wraps := range k.wraps {
 		c.wraps[epoch] = slices.Clone(wraps)
 	}
@@ -42,6 +45,13 @@ func (k *keyring) clone() *keyring {
 
 // key returns the key of an epoch, if a wrap for this device holds it. It drops garbage.
 func (k *keyring) key(epoch commit.Digest) (seal.Key, bool) {
+	if epoch == k.recent {
+		return k.recentKey, epoch != commit.Digest{}
+	}
+	if key, ok := k.epochs[epoch]; ok {
+		k.recent, k.recentKey = epoch, key
+		return key, true
+	}
 	for _, w := range k.wraps[epoch] {
 		if k.wrapKey == nil {
 			k.wrapKey = commit.WrapKeyOf(k.signing)
@@ -59,6 +69,15 @@ func (k *keyring) key(epoch commit.Digest) (seal.Key, bool) {
 func (k *keyring) has(epoch commit.Digest) bool {
 	_, ok := k.key(epoch)
 	return ok
+}
+
+// forget drops the key and the wraps of an epoch, and reports whether it had the key.
+func (k *keyring) forget(epoch commit.Digest) bool {
+	_, had := k.epochs[epoch]
+	delete(k.epochs, epoch)
+	delete(k.wraps, epoch)
+	k.recent, k.recentKey = commit.Digest{}, seal.Key{}
+	return had
 }
 
 // learn takes the wraps for this device.
@@ -81,14 +100,19 @@ func (k *keyring) ops(doc commit.ID, c *commit.Commit) (*commit.Ops, error) {
 	if c.Envelope == nil {
 		return parseOps(c)
 	}
+	return k.open(nil, doc, c), nil
+}
+
+// open returns the operations of a commit of version 2. They alias buf, if it has room for them.
+func (k *keyring) open(buf []byte, doc commit.ID, c *commit.Commit) *commit.Ops {
 	if key, ok := k.key(c.Envelope.Epoch); ok {
-		if data, ok := key.Open(doc, c); ok {
+		if data, ok := k.edits.Open(buf[:0], key, doc, c); ok {
 			if ops, err := commit.ParseEdit(c, data); err == nil {
-				return ops, nil
+				return ops
 			}
 		}
 	}
-	return new(commit.Ops), nil
+	return new(commit.Ops)
 }
 
 // choice caches the result of editEpoch until more control arrives.

@@ -82,14 +82,25 @@ func parseOps(c *commit.Commit) (*commit.Ops, error) {
 
 // source finds the commits that were applied: those of this Apply, and older ones.
 type source struct {
-	fresh map[commit.ID]block.Block
-	doc   *Doc
+	fresh    map[commit.ID]block.Block
+	doc      *Doc
+	admitted []*waiter // they enter fresh when a block is first needed, which is rare
 }
 
-func (d *Doc) source(fresh map[commit.ID]block.Block) *source { return &source{fresh, d} }
+func (d *Doc) source(fresh map[commit.ID]block.Block) *source { return &source{fresh: fresh, doc: d} }
 
 func (s *source) block(id commit.ID) (block.Block, error) {
+	if s.admitted != nil {
+		s.fresh = make(map[commit.ID]block.Block, len(s.admitted))
+		for _, w := range s.admitted {
+			s.fresh[w.id] = w.block
+		}
+		s.admitted = nil
+	}
 	if b, ok := s.fresh[id]; ok {
+		return b, nil
+	}
+	if b, ok := s.doc.unopened.blocks[id]; ok {
 		return b, nil
 	}
 	return s.doc.blocks.Block(id)

@@ -127,7 +127,7 @@ func (d *Doc) header(parents []int, wall uint64, envelope *commit.Envelope) *com
 	c.Parents = make([]commit.Parent, len(parents))
 	for i, n := range h.byID(parents) {
 		c.Parents[i].ID = h.ids[n]
-		if o := d.originOf(n); o.mustSign(c) {
+		if o := d.originOf(n); o.mustSign(c) || o.maySign(c) && !h.opensWith(n, parents) {
 			c.Parents[i].Signature = o.signature
 		}
 	}
@@ -145,7 +145,7 @@ func (d *Doc) encodeOpen(wall uint64) (block.Block, error) {
 	epoch := d.history.private.epochOf(o.number)
 	control := commit.Control{Blobs: o.blobs.sorted()}
 	c := d.header(o.parents, wall, &commit.Envelope{Control: control.Encode(), Epoch: epoch})
-	d.keys.epochs[epoch].Seal(d.id, c, o.writer.Bytes())
+	d.keys.edits.Seal(d.keys.epochs[epoch], d.id, c, o.writer.Bytes())
 	return c.Encode()
 }
 

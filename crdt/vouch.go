@@ -1,6 +1,7 @@
 package crdt
 
 import (
+	"bytes"
 	"fmt"
 	"runtime"
 	"slices"
@@ -17,9 +18,8 @@ func (d *Doc) proven(r *Report) []*waiter {
 	var list []*waiter
 	complete := d.waiting.proven()
 	d.verifyEdges(complete)
-	needed := make(map[*waiter]bool)
 	for _, w := range slices.Backward(complete) {
-		if !needed[w] && w.signature == nil {
+		if !w.visit.needed && w.signature == nil {
 			continue
 		}
 		list = append(list, w)
@@ -35,60 +35,63 @@ func (d *Doc) proven(r *Report) []*waiter {
 			if parent.signature == nil {
 				parent.signature = p.Signature
 			}
-			needed[parent] = true
+			parent.visit.needed = true
 		}
 	}
 	slices.Reverse(list)
 	return list
 }
 
-// verifyFew is up to how many signatures are not worth the trouble of verifying them at once.
+// verifyFew is the number of signatures that are not worth another processor.
 const verifyFew = 16
 
-// verifyEdges looks at the signatures that proven will ask for, on all processors: of what many have
-// written in turns they are most of the work.
+// edge is a commit's link to its i-th parent, which has this author.
+type edge struct {
+	child  *waiter
+	i      int
+	author commit.Author
+}
+
+// verifyEdges verifies the signatures that proven will ask for, in batches and on all processors: they are most of the
+// work if authors have written in turns. proven examines any that fail once more.
 func (d *Doc) verifyEdges(complete []*waiter) {
-	type edge struct {
-		w  *waiter
-		i  int // parent
-		by commit.Author
-		ok bool
-	}
-	var edges []edge
-	needed, listed := make(map[*waiter]bool), make(map[*waiter]bool)
-	for _, w := range slices.Backward(complete) {
-		if !needed[w] && w.signature == nil {
-			continue
-		}
-		for i, p := range w.commit.Parents {
-			if parent, ok := d.waiting.commits[p.ID]; ok {
-				needed[parent] = true
-				// Further edges to the same parent carry the same signature, as a rule.
-				if o := parent.origin(); o.mustSign(w.commit) && !w.vouches(i) && !listed[parent] && o.signature == nil {
-					edges, listed[parent] = append(edges, edge{w, i, o.author, false}), true
-				}
-			}
-		}
-	}
+	edges := d.signedEdges(complete)
 	if len(edges) <= verifyFew {
 		return
 	}
+	slices.SortFunc(edges, func(a, b edge) int { return bytes.Compare(a.author[:], b.author[:]) })
+	authors, heads, valid := make([]commit.Author, len(edges)), make([]commit.Parent, len(edges)), make([]bool, len(edges))
+	for k, e := range edges {
+		authors[k], heads[k] = e.author, e.child.commit.Parents[e.i]
+	}
 	var tasks sync.WaitGroup
-	for part := range slices.Chunk(edges, (len(edges)-1)/runtime.GOMAXPROCS(0)+1) {
-		tasks.Go(func() {
-			for k := range part {
-				e := &part[k]
-				p := e.w.commit.Parents[e.i]
-				e.ok = commit.Verify(e.by, d.id, p.ID, p.Signature)
-			}
-		})
+	size := max(verifyFew, (len(edges)-1)/runtime.GOMAXPROCS(0)+1)
+	for first := 0; first < len(edges); first += size {
+		end := min(first+size, len(edges))
+		tasks.Go(func() { copy(valid[first:], commit.VerifyEach(authors[first:end], d.id, heads[first:end])) })
 	}
 	tasks.Wait()
-	for _, e := range edges {
-		if e.ok {
-			e.w.vouch(e.i)
+	for k, e := range edges {
+		if valid[k] {
+			e.child.vouch(e.i)
 		}
 	}
+}
+
+// signedEdges returns one link with an unverified signature to each waiting parent. Further links to a parent carry the
+// same signature, as a rule.
+func (d *Doc) signedEdges(complete []*waiter) (edges []edge) {
+	for _, w := range slices.Backward(complete) {
+		for i, p := range w.commit.Parents {
+			if p.Signature == nil || w.vouches(i) {
+				continue
+			}
+			if parent := d.waiting.commits[p.ID]; parent != nil && !parent.visit.listed && parent.signature == nil && parent.origin().maySign(w.commit) {
+				edges, parent.visit.listed = append(edges, edge{w, i, parent.commit.Author}), true
+			}
+		}
+	}
+	return edges
 }
 
 // origin is what a commit's children must know of it to vouch for it.
@@ -116,14 +119,20 @@ func (o origin) mustSign(child *commit.Commit) bool {
 	return child.Author != o.author || signsOwnParent(child, o.epoch)
 }
 
-// vouches checks that a commit has the signature of its i-th parent if it must, and none otherwise.
+// maySign reports whether a child may carry that signature. A merge in a private document always may: see opensWith.
+func (o origin) maySign(child *commit.Commit) bool {
+	return o.mustSign(child) || child.Envelope != nil && len(child.Parents) > 1
+}
+
+// vouches checks that a commit has the signature of its i-th parent if it must, and none unless it may.
 func (d *Doc) vouches(w *waiter, i int, parent origin) error {
 	if w.vouches(i) {
 		return nil
 	}
 	p := w.commit.Parents[i]
 	known := p.Signature != nil && parent.signature != nil && *p.Signature == *parent.signature
-	if must := parent.mustSign(w.commit); must != (p.Signature != nil) || must && !known && !commit.Verify(parent.author, d.id, p.ID, p.Signature) {
+	must := parent.mustSign(w.commit) || p.Signature != nil && parent.maySign(w.commit)
+	if must != (p.Signature != nil) || must && !known && !commit.Verify(parent.author, d.id, p.ID, p.Signature) {
 		return fmt.Errorf("verify parent %s: bad signature: %w", p.ID, ErrInvalid)
 	}
 	w.vouch(i)

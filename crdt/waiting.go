@@ -27,22 +27,29 @@ type waiter struct {
 	block     block.Block
 	commit    *commit.Commit
 	signature *commit.Signature // verified, or nil
-	vouched   []bool            // for which parents the signature was verified
+	vouched   uint64            // a bit for each parent whose signature was verified
 	lacks     int               // parents that are neither applied nor complete
+	visit     visit
+}
+
+// visit is the state of a waiter during the walks of one Apply.
+type visit struct {
+	walk    int  // the other fields are stale unless this is waiting.walks
+	ordered bool // it is on the list of waiting.proven
+	listed  bool // a signature of it is in the batch
+	needed  bool // an authentic commit follows it
 }
 
 // complete tells whether all ancestors are applied or here.
 func (w *waiter) complete() bool { return w.lacks == 0 }
 
 // vouches tells whether the signature of the i-th parent was verified.
-func (w *waiter) vouches(i int) bool { return w.vouched != nil && w.vouched[i] }
+func (w *waiter) vouches(i int) bool { return w.vouched>>i&1 != 0 }
 
-func (w *waiter) vouch(i int) {
-	if w.vouched == nil {
-		w.vouched = make([]bool, len(w.commit.Parents))
-	}
-	w.vouched[i] = true
-}
+func (w *waiter) vouch(i int) { w.vouched |= 1 << i }
+
+// A waiter's vouched has room for all parents.
+const _ = uint64(1 << (commit.ParentsMax - 1))
 
 func (w *waiter) size() int { return w.block.Size() + waiterSize }
 
@@ -57,6 +64,7 @@ type waiting struct {
 	ready    []*waiter               // complete and signed; some do not wait any more
 	size     int                     // bytes
 	peak     int                     // how many commits the maps have had
+	walks    int                     // calls of proven
 }
 
 func newWaiting(applied func(commit.ID) bool) waiting {
@@ -65,6 +73,13 @@ func newWaiting(applied func(commit.ID) bool) waiting {
 		commits:  make(map[commit.ID]*waiter),
 		children: make(map[commit.ID][]*waiter),
 		absent:   make(map[commit.ID]bool),
+	}
+}
+
+// expect makes room for n commits at once, if none waits.
+func (q *waiting) expect(n int) {
+	if n > max(q.peak, mapsMin) && len(q.commits)+len(q.children) == 0 {
+		q.commits, q.children, q.peak = make(map[commit.ID]*waiter, n), make(map[commit.ID][]*waiter, n), n
 	}
 }
 
@@ -140,7 +155,7 @@ func (q *waiting) sign(w *waiter, s *commit.Signature) {
 // and what they follow, parents before children, and what is in one branch together.
 func (q *waiting) proven() []*waiter {
 	var list, stack []*waiter
-	seen := make(map[*waiter]bool) // true once it is on the list
+	q.walks++
 	for _, w := range q.ready {
 		if q.commits[w.id] != w || !w.complete() {
 			continue
@@ -148,19 +163,17 @@ func (q *waiting) proven() []*waiter {
 		stack = append(stack, w)
 		for len(stack) > 0 {
 			w := stack[len(stack)-1]
-			if done, ok := seen[w]; ok {
+			if w.visit.walk == q.walks {
 				stack = stack[:len(stack)-1]
-				if seen[w] = true; !done {
-					list = append(list, w)
+				if !w.visit.ordered {
+					w.visit.ordered, list = true, append(list, w)
 				}
 				continue
 			}
-			seen[w] = false
+			w.visit = visit{walk: q.walks}
 			for _, p := range w.commit.Parents {
-				if parent := q.commits[p.ID]; parent != nil {
-					if _, ok := seen[parent]; !ok {
-						stack = append(stack, parent)
-					}
+				if parent := q.commits[p.ID]; parent != nil && parent.visit.walk != q.walks {
+					stack = append(stack, parent)
 				}
 			}
 		}

@@ -127,7 +127,7 @@ func (c *Commit) Encode() (block.Block, error) {
 	if err := c.check(); err != nil {
 		return block.Block{}, fmt.Errorf("encode commit: %w", err)
 	}
-	b := appendBytes(c.appendHeader(make([]byte, 0, c.sizeHint(true))), c.body())
+	b := appendBytes(c.AppendHeader(make([]byte, 0, c.sizeHint(true))), c.body())
 	if len(b) > SizeMax {
 		return block.Block{}, fmt.Errorf("encode commit of %d bytes: %w (%d)", len(b), ErrLimit, SizeMax)
 	}
@@ -152,7 +152,8 @@ func (c *Commit) sizeHint(withBody bool) int {
 	return size
 }
 
-func (c *Commit) appendHeader(b []byte) []byte {
+// AppendHeader appends the result of Header to b.
+func (c *Commit) AppendHeader(b []byte) []byte {
 	if c.Envelope == nil {
 		b = appendHead(appendHead(b, typeArray, fieldsPlain), typeUnsigned, versionPlain)
 	} else {
@@ -207,7 +208,8 @@ func decode(data []byte) (*Commit, error) {
 	if !private && fields != fieldsPlain {
 		p.fail("array of %d", fields)
 	}
-	c := &Commit{Gen: p.unsigned(), Wall: p.unsigned()}
+	c := newCommit(private)
+	c.Gen, c.Wall = p.unsigned(), p.unsigned()
 	copy(c.Author[:], p.bytes(len(c.Author)))
 	for range p.array(0, ParentsMax) {
 		c.Parents = append(c.Parents, p.parent())
@@ -222,7 +224,7 @@ func decode(data []byte) (*Commit, error) {
 		}
 	}
 	if private {
-		c.Envelope = p.envelope(c.Gen)
+		p.envelope(c.Envelope, c.Gen)
 	} else {
 		c.Ops = p.bytes(-1)
 	}
@@ -233,6 +235,19 @@ func decode(data []byte) (*Commit, error) {
 		return nil, p.err
 	}
 	return c, c.check()
+}
+
+// newCommit returns an empty commit, in one allocation with its envelope.
+func newCommit(private bool) *Commit {
+	if !private {
+		return new(Commit)
+	}
+	both := new(struct {
+		Commit
+		envelope Envelope
+	})
+	both.Envelope = &both.envelope
+	return &both.Commit
 }
 
 // check is what holds of every commit.

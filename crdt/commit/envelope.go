@@ -10,7 +10,7 @@ const SaltSize = 32
 //	[version 2, gen, wall, author, parents, refs, control, epoch, salt, sealed]
 //	control  bytes: see Control
 //	epoch    32 bytes in an edit, else empty
-//	salt     32 random bytes in an edit and in the first commit, else empty
+//	salt     32 bytes in an edit (session and nonce) and in the first commit (random), else empty
 //	sealed   the encrypted operations of an edit, else empty
 //
 // The first six fields are those of version 1.
@@ -50,8 +50,8 @@ func (e *Envelope) appendClear(b []byte, gen uint64) []byte {
 	return appendBytes(appendBytes(appendBytes(b, e.Control), epoch), salt)
 }
 
-func (p *parser) envelope(gen uint64) *Envelope {
-	e := &Envelope{Control: p.bytes(-1)}
+func (p *parser) envelope(e *Envelope, gen uint64) {
+	e.Control = p.bytes(-1)
 	epoch := p.bytes(-1)
 	if copy(e.Epoch[:], epoch); len(epoch) > 0 && (len(epoch) != len(e.Epoch) || !e.IsEdit()) {
 		p.fail("invalid epoch")
@@ -62,11 +62,10 @@ func (p *parser) envelope(gen uint64) *Envelope {
 	}
 	copy(e.Salt[:], p.bytes(saltSize))
 	e.Sealed = p.bytes(-1)
-	return e
 }
 
 // Header returns the encoding of a commit up to its operations. In a private document it is the associated data of
 // their encryption.
 func (c *Commit) Header() []byte {
-	return c.appendHeader(make([]byte, 0, c.sizeHint(false)))
+	return c.AppendHeader(make([]byte, 0, c.sizeHint(false)))
 }

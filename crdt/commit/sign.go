@@ -1,6 +1,10 @@
 package commit
 
-import "crypto/ed25519"
+import (
+	"crypto/ed25519"
+
+	"github.com/p2pnode/p2pnode/crdt/internal/batch"
+)
 
 // The purposes keep signatures from being taken for those of anything else.
 const (
@@ -16,6 +20,16 @@ func Sign(key ed25519.PrivateKey, doc, head ID) *Signature {
 // Verify reports whether s is author's signature of a head of doc.
 func Verify(author Author, doc, head ID, s *Signature) bool {
 	return verify(author, message(headPurpose, doc, head), s)
+}
+
+// VerifyEach returns the verdict of Verify on each head, signed by the author at the same index. It is faster for many
+// heads, if those of one author are adjacent.
+func VerifyEach(authors []Author, doc ID, heads []Parent) []bool {
+	list := make([]batch.Signed, min(len(authors), len(heads)))
+	for i := range list {
+		list[i] = batch.Signed{Key: authors[i], Message: message(headPurpose, doc, heads[i].ID), Signature: (*[ed25519.SignatureSize]byte)(heads[i].Signature)}
+	}
+	return append(batch.Verify(list), make([]bool, len(heads)-len(list))...)
 }
 
 // Digest is a SHA2-256 digest.

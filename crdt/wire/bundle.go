@@ -196,6 +196,11 @@ func (r *BundleReader) base(s *Section) error {
 
 // bytes reads n bytes into memory that grows with what arrives.
 func (r *BundleReader) bytes(n int) ([]byte, error) {
+	if arrived, _ := r.r.Peek(min(n, r.r.Buffered())); len(arrived) == n {
+		data := bytes.Clone(arrived)
+		_, err := r.r.Discard(n)
+		return data, err
+	}
 	var buf bytes.Buffer
 	_, err := io.CopyN(&buf, r.r, int64(n))
 	return buf.Bytes(), err

@@ -1,7 +1,7 @@
 // Package seal is the cryptography of private documents: it encrypts edits under an epoch's key, and wraps that key
 // for each reader. It uses only primitives of Go's standard library.
 //
-// Invariant: no encryption key is used twice, and none depends on a counter, which a restored backup would repeat.
+// Invariant: no key encrypts twice with one nonce, and neither depends on a counter, which a restored backup would repeat.
 package seal
 
 import (
@@ -51,11 +51,7 @@ func (k Key) Claim(doc commit.ID, author commit.Author) commit.Digest {
 	return commit.Digest(claim)
 }
 
-// cipher returns AES-256-GCM under the key of one commit, which is why the nonce can be zero.
-func (k Key) cipher(doc commit.ID, salt []byte) cipher.AEAD {
-	return k.cipherFor(editPurpose, doc, salt)
-}
-
+// cipherFor returns AES-256-GCM under a key that is derived from k.
 func (k Key) cipherFor(purpose string, doc commit.ID, salt []byte) cipher.AEAD {
 	key, err := hkdf.Key(sha256.New, k[:], salt, purpose+string(doc[:]), len(k))
 	if err != nil {
@@ -74,20 +70,6 @@ func (k Key) cipherFor(purpose string, doc commit.ID, salt []byte) cipher.AEAD {
 
 // nonceSize is that of GCM.
 const nonceSize = 12
-
-// Seal encrypts ops into the envelope of c, whose other fields must be final.
-func (k Key) Seal(doc commit.ID, c *commit.Commit, ops []byte) {
-	e := c.Envelope
-	e.Epoch = k.Epoch()
-	rand.Read(e.Salt[:]) // it never fails
-	e.Sealed = k.cipher(doc, e.Salt[:]).Seal(nil, make([]byte, nonceSize), ops, c.Header())
-}
-
-// Open decrypts the operations of an edit.
-func (k Key) Open(doc commit.ID, c *commit.Commit) (ops []byte, ok bool) {
-	ops, err := k.cipher(doc, c.Envelope.Salt[:]).Open(nil, make([]byte, nonceSize), c.Envelope.Sealed, c.Header())
-	return ops, err == nil
-}
 
 // Wrap encrypts the key to a device, with HPKE (RFC 9180): X25519, HKDF-SHA256 and AES-256-GCM.
 func (k Key) Wrap(doc commit.ID, to commit.Card) (commit.Wrap, error) {

@@ -85,3 +85,33 @@ func TestEveryByteOfAnEditIsAuthenticated(t *testing.T) {
 		}
 	}
 }
+
+func TestSessions(t *testing.T) {
+	const sessionSize, edits = 20, 1<<16 + 1
+	var writer, restored, reader seal.Edits
+	key, doc := seal.NewKey(), commit.ID{1}
+	sessions, salts := make(map[string]int), make(map[[commit.SaltSize]byte]bool)
+	write := func(e *seal.Edits, k seal.Key) {
+		c := &commit.Commit{Gen: 2, Envelope: new(commit.Envelope)}
+		e.Seal(k, doc, c, []byte("ops"))
+		sessions[string(c.Envelope.Salt[:sessionSize])]++
+		salts[c.Envelope.Salt] = true
+		if ops, _ := reader.Open(nil, k, doc, c); string(ops) != "ops" || c.Envelope.Epoch != k.Epoch() {
+			t.Fatalf("the edit opens as %q, under epoch %x", ops, c.Envelope.Epoch)
+		}
+		if len(salts) == 1 {
+			_, otherKey := reader.Open(nil, seal.NewKey(), doc, c)
+			if _, otherDoc := reader.Open(nil, k, commit.ID{2}, c); otherKey || otherDoc {
+				t.Error("a cached session opens the edit with another key, or in another document")
+			}
+		}
+	}
+	for range edits {
+		write(&writer, key)
+	}
+	write(&restored, key)
+	write(&writer, seal.NewKey())
+	if len(sessions) != 4 || len(salts) != edits+2 {
+		t.Errorf("%d edits have %d salts and %d sessions, want 4 sessions", edits+2, len(salts), len(sessions))
+	}
+}
