@@ -6,14 +6,15 @@ import (
 	"github.com/p2pnode/p2pnode/crdt/commit"
 )
 
-// rest is the edits of an Undo that are in no commit yet.
+// rest is the edits of an Undo or Transact that are in no commit yet.
 type rest struct {
-	undone []commit.ID // by all that is left; each commit says so of one at least
+	undone []commit.ID // by all that is left; each commit says so of one at least; nil for Transact
 	edits  []edit
 }
 
-// proceed opens a commit with as much of the rest as it can hold.
-func (d *Doc) proceed() error {
+// proceed opens a commit with as much of the rest as it can hold. previous is the commit with the
+// preceding edits, or nil.
+func (d *Doc) proceed(previous *commit.ID) error {
 	r := d.rest
 	tx := newTx(d)
 	// A value that has once filled a commit must fit beside what says that it is undone.
@@ -21,8 +22,11 @@ func (d *Doc) proceed() error {
 	for _, id := range r.undone {
 		tx.add(nil, commit.Op{Code: commit.OpUndo, Data: id[:]})
 	}
-	again := len(r.undone) == 1
-	r.undone = r.undone[:1]
+	if r.undone == nil && previous != nil {
+		tx.add(nil, commit.Op{Code: commit.OpFrom, Data: previous[:]})
+	}
+	again := len(r.undone) <= 1
+	r.undone = r.undone[:min(1, len(r.undone))]
 	left := len(r.edits)
 	for len(r.edits) > 0 {
 		target := tx.again(r.edits[0].target)

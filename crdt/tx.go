@@ -28,7 +28,10 @@ type opened struct {
 
 // Update applies the edits of f atomically: if f or an edit fails, nothing changes. Seal turns
 // them into a commit. f must not retain any part of the Tx.
-func (d *Doc) Update(f func(*Tx) error) error {
+func (d *Doc) Update(f func(*Tx) error) error { return d.update(f, d.take) }
+
+// update runs f, and passes its Tx to take if it is valid.
+func (d *Doc) update(f, take func(*Tx) error) error {
 	if f == nil {
 		return fmt.Errorf("edit %s: the function is nil: %w", d.id, commit.ErrMalformed)
 	}
@@ -36,7 +39,7 @@ func (d *Doc) Update(f func(*Tx) error) error {
 		return err
 	}
 	if d.rest != nil {
-		return fmt.Errorf("edit %s: an undo needs more commits, seal them first: %w", d.id, ErrFull)
+		return fmt.Errorf("edit %s: an undo or transaction needs more commits, seal them first: %w", d.id, ErrFull)
 	}
 	tx := newTx(d)
 	defer func() { tx.doc = nil }() // a Tx that f has kept must not read the document without its lock
@@ -46,7 +49,7 @@ func (d *Doc) Update(f func(*Tx) error) error {
 	if tx.requireManager(); tx.err != nil {
 		return fmt.Errorf("edit %s: %w", d.id, tx.err)
 	}
-	return d.take(tx)
+	return take(tx)
 }
 
 // writable tells why the author can make no edits.
@@ -96,7 +99,7 @@ func (d *Doc) take(tx *Tx) error {
 		switch e.op.Code {
 		default:
 			d.do(&o.step, o.objects[e.op.Object], e.op)
-		case commit.OpHorizon: // for Seal
+		case commit.OpHorizon, commit.OpFrom: // for Seal and Undo
 		case commit.OpUndo:
 			d.history.undo(o.number, commit.ID(e.op.Data))
 		case commit.OpRole:
@@ -169,7 +172,7 @@ func (d *Doc) index(p *path) int {
 
 // Seal closes the open commit and returns it with its head, signed with the author's key. wall
 // is the time to display, in Unix milliseconds. Without edits it returns the zero Block. After
-// an Undo that spans several commits, it opens the next one.
+// an Undo or Transact that spans several commits, it opens the next one.
 func (d *Doc) Seal(key ed25519.PrivateKey, wall uint64) (block.Block, Head, error) {
 	o := d.open
 	if o == nil {
@@ -199,7 +202,7 @@ func (d *Doc) Seal(key ed25519.PrivateKey, wall uint64) (block.Block, Head, erro
 	d.signed[id] = head.Signature
 	d.forget()
 	if d.rest != nil {
-		d.broken = d.proceed()
+		d.broken = d.proceed(&id)
 	}
 	return b, head, nil
 }

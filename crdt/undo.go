@@ -45,7 +45,8 @@ func (d *Doc) Undo() error {
 		if !edits {
 			return nil, false, err
 		}
-		return mine[i : i+1], true, nil
+		first, err := d.firstOfTransaction(mine, i)
+		return mine[first : i+1], true, err
 	})
 }
 
@@ -156,7 +157,7 @@ func (d *Doc) revert(targets []int) error {
 	for _, n := range targets {
 		d.rest.undone = append(d.rest.undone, h.ids[n])
 	}
-	if err := d.proceed(); err != nil {
+	if err := d.proceed(nil); err != nil {
 		d.rest = nil
 		return err
 	}

@@ -59,7 +59,7 @@ const (
 	OpRemove              // Data: a Set's value
 	OpRole                // no object; Data: an author; Count: the role
 	OpUndo                // no object; Data: the ID of the commit that this one undoes
-	OpFrom                // no object; Data: the ID of a fork's source, or in later ops of its heads
+	OpFrom                // no object; Data: a fork's source, then its heads; after the first commit, the parent whose transaction goes on
 	OpHorizon             // no object; Data: a commit's ID, the document's digest at it, and their signature (SignBase)
 	codes                 // at most codesMax
 )

@@ -38,6 +38,26 @@ func (s *Sequence) Parts(g *causal.Graph, judge, other Judge, version []int, fir
 	}
 }
 
+// Run is a Part without the numbers of its elements.
+type Run struct {
+	N       int
+	Is, Was bool
+}
+
+// Runs is Parts for one Judge. It takes only as long as following the commits from first on.
+func (s *Sequence) Runs(g *causal.Graph, judge Judge, version []int, first int) (runs []Run) {
+	if first >= g.Len() {
+		return []Run{{s.length, true, true}}
+	}
+	w := s.walkBack(g, judge, judge, version, first)
+	for i := w.tree.first(); i != none; i = w.tree.next(i) {
+		if it := &w.items[i]; !it.gone || it.state == present {
+			runs = append(runs, Run{int(it.n), !it.gone, it.state == present})
+		}
+	}
+	return runs
+}
+
 // Contrast is elements that follow one another in the order, as three Judges see them.
 type Contrast struct {
 	N        int

@@ -1,0 +1,222 @@
+package crdt
+
+import (
+	"fmt"
+	"slices"
+	"unicode/utf8"
+
+	"github.com/p2pnode/p2pnode/crdt/commit"
+	"github.com/p2pnode/p2pnode/crdt/sequence"
+)
+
+// Version returns the version that reads show: the heads or, while commits are locked, the latest readable commits.
+// It is sorted. Edits must be sealed.
+func (d *Doc) Version() ([]commit.ID, error) {
+	if d.open != nil {
+		return nil, fmt.Errorf("version of %s: %w", d.id, ErrOpen)
+	}
+	var ids []commit.ID
+	for _, n := range d.history.byID(d.history.tips()) {
+		ids = append(ids, d.history.ids[n])
+	}
+	return ids, nil
+}
+
+// Content returns the deltas that turn an empty document into this one, in the order of Deltas.
+func (d *Doc) Content() []Delta {
+	var deltas []Delta
+	var add func(o *object, path []string)
+	add = func(o *object, path []string) {
+		for _, child := range o.content.(*mapping).sorted() {
+			x := Delta{Path: append(slices.Clip(path), child.name.key), Kind: child.name.kind, Change: Made}
+			switch c := child.content.(type) {
+			case *mapping:
+				add(child, x.Path)
+			case *text:
+				x.Splices = []Splice{{New: c.rope.String()}}
+			case *list:
+				x.Splices = []Splice{{NewValues: c.view(d.history).([]any)}}
+			case *set:
+				x.Added = c.view(d.history).([]any)
+			default:
+				x.New = c.view(d.history)
+			}
+			deltas = append(deltas, x)
+		}
+	}
+	add(d.root, nil)
+	slices.SortFunc(deltas, Delta.compare)
+	return deltas
+}
+
+// SpliceAt applies splices that were made against an earlier version of the text. They remove only code points that
+// the version had, and insert next to the same neighbours, so later edits stay intact. Only the length of Old counts.
+//
+// It must be the text's first edit in the Tx, and earlier edits of the document must be sealed. The Tx fails with
+// [ErrMissing] if the version is unknown, compacted, or partly void by now.
+func (t Text) SpliceAt(version []commit.ID, splices ...Splice) {
+	r := t.tx.rebase(t.at, version)
+	for _, s := range splices {
+		r.splice(s.Pos, utf8.RuneCountInString(s.Old), utf8.RuneCountInString(s.New), func(pos int) { t.Insert(pos, s.New) })
+	}
+}
+
+// SpliceAt is [Text.SpliceAt] for a list.
+func (l List) SpliceAt(version []commit.ID, splices ...Splice) {
+	r := l.tx.rebase(l.at, version)
+	for _, s := range splices {
+		r.splice(s.Pos, len(s.OldValues), len(s.NewValues), func(pos int) { l.Insert(pos, s.NewValues...) })
+	}
+}
+
+// FindAt is like Find for the position in another version.
+func (d *Doc) FindAt(c Cursor, version ...commit.ID) (pos int, err error) {
+	now, err := d.Find(c)
+	if err != nil {
+		return 0, err
+	}
+	runs, err := d.runs(d.object(c.Kind, c.Path), version)
+	if err != nil {
+		return 0, fmt.Errorf("find cursor in %s: %w", d.id, err)
+	}
+	for _, r := range runs {
+		n := r.N
+		if r.Is {
+			n = min(n, now)
+		}
+		if now == 0 && (r.Is || c.Left) {
+			break
+		}
+		if r.Is {
+			now -= n
+		}
+		if r.Was {
+			pos += n
+		}
+		if n < r.N {
+			break
+		}
+	}
+	return pos, nil
+}
+
+// runs compares a text or list, which may be nil, with its state at a version.
+func (d *Doc) runs(o *object, heads []commit.ID) ([]sequence.Run, error) {
+	if d.open != nil {
+		return nil, ErrOpen
+	}
+	version, err := d.version(heads)
+	if err != nil {
+		return nil, err
+	}
+	first, ok := d.changedFrom(version)
+	if !ok || len(version) == 0 {
+		return nil, fmt.Errorf("the version is empty, or a removal has voided part of it: %w", ErrMissing)
+	}
+	if o == nil || !o.name.ordered() {
+		return nil, nil
+	}
+	return o.order().seq.Runs(&d.history.graph, d.history, version, first), nil
+}
+
+// A rebase translates the positions of an earlier version. It splits the runs at the last position, so splices in
+// ascending order take linear time together.
+type rebase struct {
+	tx      *Tx
+	at      *path
+	before  []sequence.Run
+	after   []sequence.Run // reversed
+	was, is int            // the position of the split, in the version and now
+	length  int            // in the version; like all else here, after the splices so far
+}
+
+func (tx *Tx) rebase(p *path, version []commit.ID) *rebase {
+	r := &rebase{tx: tx, at: p}
+	if tx.detached() {
+		return r
+	}
+	runs, err := tx.doc.runs(tx.find(p), version)
+	if err == nil && (p.cleared || p.length != lengthOf(runs) || slices.ContainsFunc(tx.ops(p), moves)) {
+		err = fmt.Errorf("the Tx has edited it already: %w", ErrPosition)
+	}
+	if err != nil {
+		tx.fail("edit %q at an earlier version: %w", p.name.key, err)
+	}
+	for _, run := range slices.Backward(runs) {
+		if r.after = append(r.after, run); run.Was {
+			r.length += run.N
+		}
+	}
+	return r
+}
+
+func moves(op commit.Op) bool { return op.Code != commit.OpMake }
+
+func lengthOf(runs []sequence.Run) (n int) {
+	for _, run := range runs {
+		if run.Is {
+			n += run.N
+		}
+	}
+	return n
+}
+
+// splice replaces old elements at pos by new ones, which insert inserts.
+func (r *rebase) splice(pos, old, new int, insert func(pos int)) {
+	if r.tx.detached() || r.tx.err != nil {
+		return
+	}
+	if pos < 0 || old > r.length-pos {
+		r.tx.fail("replace %d at %d (length %d) in %q: %w", old, pos, r.length, r.at.name.key, ErrPosition)
+		return
+	}
+	// The split goes directly behind the preceding element, so that a word that is being typed stays together.
+	for len(r.before) > 0 && (r.was > pos || !r.before[len(r.before)-1].Was) {
+		run := r.before[len(r.before)-1]
+		r.before, r.after = r.before[:len(r.before)-1], append(r.after, run)
+		r.count(run, -run.N)
+	}
+	for r.was < pos {
+		r.pass(r.next(pos - r.was))
+	}
+	if r.length += new - old; new > 0 {
+		insert(r.is)
+		r.pass(sequence.Run{N: new, Is: true, Was: true})
+	}
+	for old > 0 {
+		run := r.next(old)
+		if !run.Was {
+			r.pass(run)
+			continue
+		}
+		if old -= run.N; run.Is {
+			r.tx.delete(r.at, r.is, run.N)
+		}
+	}
+}
+
+// next takes the next run, with at most limit elements of the version.
+func (r *rebase) next(limit int) sequence.Run {
+	rest := &r.after[len(r.after)-1]
+	run := *rest
+	if run.Was && run.N > limit {
+		run.N, rest.N = limit, rest.N-limit
+	} else {
+		r.after = r.after[:len(r.after)-1]
+	}
+	return run
+}
+
+func (r *rebase) pass(run sequence.Run) {
+	r.before = append(r.before, run)
+	r.count(run, run.N)
+}
+
+func (r *rebase) count(run sequence.Run, n int) {
+	if run.Was {
+		r.was += n
+	}
+	if run.Is {
+		r.is += n
+	}
+}
