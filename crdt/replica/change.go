@@ -20,7 +20,8 @@ type change struct {
 	own    []block.Block // commits made here
 	report crdt.Report   // on commits made elsewhere
 	heads  []crdt.Head
-	relock bool // the number of locked commits has changed
+	steps  []Step // for followers
+	relock bool   // the number of locked commits has changed
 
 	// Each of these is nil unless it must be written too.
 	offer    *store.Offer // the ticket that the commits redeem
@@ -36,6 +37,7 @@ func (c *change) run(op operation) (err error) {
 	}
 	s := c.state
 	locked := s.core.Locked()
+	s.recordOwn("", commit.AuthorOf(c.key))
 	if err := op(c); err != nil {
 		return err
 	}
@@ -43,6 +45,7 @@ func (c *change) run(op operation) (err error) {
 	if c.heads, err = s.core.Heads(); err != nil {
 		return err
 	}
+	c.recordRest()
 	if c.base != nil || s.saved.long(s.tip.Size+store.SizeOf(c.commits())) {
 		c.snapshot, err = s.core.Snapshot()
 	}

@@ -56,8 +56,9 @@ type Doc struct {
 	fresh    []block.Block // own commits, to be announced; nil when they are too many
 	changed  chan struct{} // closed when there are more commits
 
-	watching sync.Mutex // guards the following; unlike mu, never held while a caller's function runs
-	watchers map[*watcher]struct{}
+	watching  sync.Mutex // guards the following; unlike mu, never held while a caller's function runs
+	watchers  map[*watcher]struct{}
+	followers []*func(Step) // replaced, never modified
 }
 
 // state is a document in memory.
@@ -67,6 +68,9 @@ type state struct {
 	tip   store.Tip // of the log on disk
 	saved saved     // the snapshot on disk; of who has the turn
 	group *group    // edits that are not sealed, or nil
+
+	recorded *Step  // the version of the last step for followers; nil if none has asked
+	steps    []Step // recorded, and not yet part of a change
 
 	indexed int // how many amendments the index reflects
 }
@@ -151,6 +155,9 @@ func (d *Doc) load(ctx context.Context) (*state, error) {
 	s, err := d.compute(ctx)
 	if err != nil {
 		return nil, err
+	}
+	if len(d.following()) > 0 {
+		d.publish(s.track())
 	}
 	d.mu.Lock()
 	defer d.mu.Unlock()

@@ -105,6 +105,7 @@ func (d *Doc) persist(ctx context.Context, c *change) (err error) {
 // at t.
 func (d *Doc) acknowledge(ctx context.Context, c *change, t store.Tip) {
 	s, deltas := c.state, d.deltas(ctx, c)
+	d.publish(c.steps...)
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	c.group.end(nil)

@@ -1,0 +1,124 @@
+package replica
+
+import (
+	"context"
+	"errors"
+	"fmt"
+
+	"github.com/p2pnode/p2pnode/crdt"
+	"github.com/p2pnode/p2pnode/crdt/commit"
+)
+
+// Transact is like Update for edits of up to [crdt.TransactionSizeMax]. They may take several commits, which the disk
+// and every peer get together or not at all. It returns the commits once they are on disk; ctx does not interrupt
+// the write.
+//
+// It is made for followers: see [Doc.Follow]. f edits the state after the last step that they have received and after
+// pending, which are edits of this node that are still being written. The transaction is one further step, labelled
+// with origin.
+func (d *Doc) Transact(ctx context.Context, origin string, f func(tx *crdt.Tx, pending []Step) error) ([]commit.ID, error) {
+	if f == nil {
+		return nil, fmt.Errorf("edit %s: the function is nil", d.id)
+	}
+	return d.transact(ctx, origin, func(s *state) error {
+		return s.core.Transact(func(tx *crdt.Tx) error {
+			if err := d.host(s, tx, func(tx *crdt.Tx) error { return f(tx, s.steps) }); err != nil {
+				return err
+			}
+			if err := ctx.Err(); err != nil {
+				return fmt.Errorf("edit %s: nothing was changed: %w", d.id, err)
+			}
+			return nil
+		})
+	})
+}
+
+// Revert undoes chosen commits of this node: see [crdt.Doc.Revert]. Otherwise it is like Transact.
+func (d *Doc) Revert(ctx context.Context, origin string, commits ...commit.ID) ([]commit.ID, error) {
+	return d.transact(ctx, origin, func(s *state) error { return s.core.Revert(commits...) })
+}
+
+func (d *Doc) transact(ctx context.Context, origin string, edit func(*state) error) ([]commit.ID, error) {
+	if err := d.checkRemoved(); err != nil {
+		return nil, err
+	}
+	ids, err := d.editAndWrite(ctx, origin, edit)
+	if err != nil {
+		return nil, d.explainRole(ctx, err)
+	}
+	return ids, nil
+}
+
+func (d *Doc) editAndWrite(ctx context.Context, origin string, edit func(*state) error) ([]commit.ID, error) {
+	if err := d.enter(ctx); err != nil {
+		return nil, fmt.Errorf("edit %s: nothing was changed: %w", d.id, err)
+	}
+	defer d.turn.release()
+	d.used.Store(d.replica.clock.Add(1))
+	var ids []commit.ID
+	var g *group
+	for {
+		err := d.useInTurn(ctx, func(s *state) (err error) {
+			ids, err = d.editAndSeal(s, origin, edit)
+			g = s.group
+			return err
+		})
+		if errors.Is(err, crdt.ErrHeads) || errors.Is(err, crdt.ErrEpoch) {
+			if _, err = d.step(ctx, (*change).prepareEdit); err == nil {
+				continue
+			}
+		}
+		if err != nil || len(ids) == 0 {
+			return nil, err
+		}
+		break
+	}
+	_, err := d.step(context.WithoutCancel(ctx), flush)
+	select {
+	case <-g.done:
+		err = g.err // a later part of the step does not take the edits back
+	default:
+	}
+	return ids, err
+}
+
+// editAndSeal adds the commits of edit to the group that is written next. mu is held.
+func (d *Doc) editAndSeal(s *state, origin string, edit func(*state) error) (ids []commit.ID, err error) {
+	if s.group != nil && s.group.open != nil {
+		if _, err := d.sealOpen(s); err != nil {
+			return nil, err
+		}
+	}
+	s.recordOwn("", d.replica.author)
+	if err := edit(s); err != nil {
+		return nil, err
+	}
+	for {
+		if _, err := s.core.Heads(); !errors.Is(err, crdt.ErrOpen) {
+			s.recordOwn(origin, d.replica.author)
+			return ids, nil
+		}
+		if s.group == nil {
+			s.group = &group{done: make(chan struct{})}
+		}
+		id, err := d.sealOpen(s)
+		if err != nil {
+			return nil, err
+		}
+		ids = append(ids, id)
+	}
+}
+
+// Find returns a cursor's position in a version: see [crdt.Doc.FindAt].
+func (d *Doc) Find(ctx context.Context, c crdt.Cursor, version ...commit.ID) (pos int, err error) {
+	err = d.use(ctx, func(s *state) (err error) {
+		if s.group != nil && s.group.open != nil && d.visited() == nil {
+			if _, err := d.sealOpen(s); err != nil {
+				return err
+			}
+		}
+		pos, err = s.core.FindAt(c, version...)
+		return err
+	})
+	return pos, err
+}
