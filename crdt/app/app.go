@@ -1,0 +1,228 @@
+// Package app is the one import of a collaborative app. It keeps Go values in private documents, which members edit
+// online or offline, and which merge without a server.
+//
+//	type Board struct {
+//		Cards app.List[Card]
+//		Notes app.Text
+//	}
+//
+// [Open] starts a node. [Create], [Load] and [Join] return a [Doc], and [Doc.Invite] returns the ticket for Join.
+//
+// # Versions
+//
+// [Doc.Read] returns a value with its [Version]. [Doc.Edit] takes the version that the user was looking at, so
+// positions and deletions mean what the user saw, and edits that have arrived meanwhile stay intact. [Doc.Changes]
+// yields the steps from one version to the next.
+//
+// # Values
+//
+// A document is a struct or a map, of these types, nested up to 32 levels deep:
+//
+//	Go type                              concurrent edits
+//	bool, numbers, string, []byte, Blob  one wins
+//	time.Time and other TextMarshalers   one wins
+//	Counter                              add up
+//	Text, or a string tagged ",text"     merge by character
+//	struct, pointer, any                 merge by field
+//	map, Map                             merge by key; a deletion wins over edits inside the entry
+//	slice, array, List, Tree             merge by element; see List and Tree
+//
+// A collection of non-scalar values counts as three levels. Every read and edit copies Go maps and slices, while
+// [List], [Tree] and [Map] cost only as much as the items that are used.
+//
+// A field's key is its name, unless a tag `doc:"key"`, or else `json:"key"`, gives another. `doc:"-"` skips a field.
+// The elements of a slice are recognized by their content; a field tagged `doc:",id"` identifies them exactly.
+//
+// Members may run different versions of an app. An edit keeps the fields that its type lacks. A value of the wrong
+// type reads as zero, and stays until the field is set: see [Snapshot.Check].
+package app
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+
+	"github.com/libp2p/go-libp2p/core/peer"
+
+	"github.com/p2pnode/p2pnode/crdt"
+	"github.com/p2pnode/p2pnode/crdt/commit"
+	"github.com/p2pnode/p2pnode/crdt/replica"
+	"github.com/p2pnode/p2pnode/internal/docvalue"
+	"github.com/p2pnode/p2pnode/internal/lifetime"
+	"github.com/p2pnode/p2pnode/internal/mirror"
+	"github.com/p2pnode/p2pnode/node"
+)
+
+// Errors to test for with [errors.Is].
+var (
+	// ErrType means that a document cannot hold a Go type.
+	ErrType = errors.New("unsupported type")
+	// ErrMismatch means that a stored value does not read as its field's type.
+	ErrMismatch = errors.New("wrong type")
+	// ErrValue means that a document cannot hold a value, such as NaN or a string that is not UTF-8.
+	ErrValue = docvalue.ErrValue
+	// ErrNotFound means that there is no such item or text.
+	ErrNotFound = docvalue.ErrNotFound
+	// ErrPosition means that an index or position is out of range.
+	ErrPosition = crdt.ErrPosition
+	// ErrCycle means that a move would put an item below itself.
+	ErrCycle = docvalue.ErrCycle
+	// ErrTooLarge means that an edit exceeds [EditSizeMax].
+	ErrTooLarge = crdt.ErrFull
+	// ErrVersion means that a version is malformed, has not arrived yet, was compacted away, or is partly void after a
+	// member's removal.
+	ErrVersion = mirror.ErrVersion
+	// ErrNoUndo means that there is nothing to undo or redo.
+	ErrNoUndo = mirror.ErrNoUndo
+	// ErrRole means that this device's role does not permit a call.
+	ErrRole = crdt.ErrRole
+	// ErrUnknown means that this device has no such document.
+	ErrUnknown = replica.ErrUnknown
+	// ErrName means that a document's name is taken or invalid.
+	ErrName = replica.ErrName
+	// ErrTicket means that a text is not a valid ticket.
+	ErrTicket = replica.ErrTicket
+	// ErrOffline means that a call needs the network.
+	ErrOffline = replica.ErrOffline
+	// ErrClosed means that the App or Doc is closed.
+	ErrClosed = replica.ErrClosed
+)
+
+// Limits, in bytes.
+const (
+	// EditSizeMax limits one edit. Each value that it writes counts about 40 bytes besides its key and content.
+	EditSizeMax = crdt.TransactionSizeMax
+	// ScalarSizeMax limits a string or []byte. Use a [Text] or an attachment for more.
+	ScalarSizeMax = docvalue.ScalarSizeMax
+)
+
+// Options configure an App. With the zero value, members meet on a local network or at a public address. For the other
+// settings of a node, open it yourself and call [On].
+type Options struct {
+	// Network is a name that all members must share. Default: "p2pnode".
+	Network string
+	// Listen holds the multiaddrs to listen on. Default: TCP and QUIC on all interfaces.
+	Listen []string
+	// Bootstrap holds the multiaddrs, with /p2p/ID, of the network's bootstrap peers and relays.
+	Bootstrap []string
+	// NoMDNS disables peer discovery on the local network.
+	NoMDNS bool
+	// Internet makes members behind NAT meet through the public IPFS network, which learns nothing of the content.
+	Internet bool
+	// Keepers holds the multiaddrs, with /p2p/ID, of always-on peers that store and forward each new document without
+	// reading it. [Create] needs them to be reachable; see also [Doc.AddKeeper].
+	Keepers []string
+	// Recovery is the card of the recovery key for new documents, from "p2pnode doc recovery-key". Default: a new key
+	// for each, which [Doc.RecoveryKey] returns.
+	Recovery string
+	// Logger receives the node's log. Default: discarded.
+	Logger *slog.Logger
+}
+
+// App is one device with its documents. It is safe for concurrent use.
+type App struct {
+	node     *node.Node
+	docs     *replica.Replica
+	owned    bool // Close closes the node
+	internet bool
+	keepers  []peer.AddrInfo
+	recovery *commit.Card
+}
+
+// Open starts a node that keeps its key and documents in the folder dir, or in memory for "". The App must be closed.
+func Open(ctx context.Context, dir string, o Options) (_ *App, err error) {
+	a := &App{owned: true, internet: o.Internet}
+	for _, addr := range o.Keepers {
+		keeper, err := parseKeeper(addr)
+		if err != nil {
+			return nil, err
+		}
+		a.keepers = append(a.keepers, keeper)
+	}
+	if o.Recovery != "" {
+		card, err := commit.ParseCard(o.Recovery)
+		if err != nil {
+			return nil, fmt.Errorf("read Options.Recovery: %w", err)
+		}
+		a.recovery = &card
+	}
+	a.node, err = node.Open(ctx, node.Options{
+		Repo: dir, Network: o.Network, Listen: o.Listen, Bootstrap: o.Bootstrap, NoMDNS: o.NoMDNS, Internet: o.Internet, Logger: o.Logger,
+	})
+	if err != nil {
+		return nil, err
+	}
+	if a.docs, err = a.node.Docs(); err != nil {
+		return nil, errors.Join(err, a.node.Close())
+	}
+	return a, nil
+}
+
+// On returns an App on a node that the caller has opened and will close.
+func On(n *node.Node) (*App, error) {
+	if n == nil {
+		return nil, lifetime.ErrZero
+	}
+	docs, err := n.Docs()
+	if err != nil {
+		return nil, err
+	}
+	return &App{node: n, docs: docs}, nil
+}
+
+// Close closes the node that Open has started, with all its documents. Edits that have returned are on disk.
+func (a *App) Close() error {
+	if !a.owned {
+		return nil
+	}
+	return a.node.Close()
+}
+
+// Node returns the node, for files, gossip and everything else that this package omits.
+func (a *App) Node() *node.Node { return a.node }
+
+// SetOnline stops or resumes the sync of all documents. Edits work either way.
+func (a *App) SetOnline(online bool) { a.docs.SetOnline(online) }
+
+// Online reports whether documents sync.
+func (a *App) Online() bool { return a.docs.Online() }
+
+// Card returns this device's contact card, for [Doc.InviteCard]. It holds no secret.
+func (a *App) Card() string { return a.docs.Card().String() }
+
+// Docs returns the names of this device's documents, or the ID of one without a name. [Load] takes either.
+func (a *App) Docs() (names []string) {
+	for _, d := range a.docs.Docs() {
+		switch {
+		case d.Kept():
+		case d.Name() != "":
+			names = append(names, d.Name())
+		default:
+			names = append(names, d.ID().String())
+		}
+	}
+	return names
+}
+
+// Forget deletes a document from this device, with any edits that no other has received.
+func (a *App) Forget(ctx context.Context, nameOrID string) error { return a.docs.Forget(ctx, nameOrID) }
+
+// LinkDevice returns a ticket for [App.JoinDevice] on another device of the same person. From then on, both get each
+// other's documents. The ticket is secret, and valid for 15 minutes.
+func (a *App) LinkDevice(ctx context.Context) (ticket string, err error) {
+	t, err := a.node.Link(ctx, node.LinkOptions{Internet: a.internet})
+	if err != nil {
+		return "", err
+	}
+	return t.String(), nil
+}
+
+// JoinDevice redeems a ticket from [App.LinkDevice]. The name describes this device to the others.
+func (a *App) JoinDevice(ctx context.Context, ticket, name string) error {
+	t, err := replica.ParseTicket(ticket)
+	if err != nil {
+		return err
+	}
+	return a.node.JoinLink(ctx, t, name)
+}

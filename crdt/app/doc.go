@@ -1,0 +1,250 @@
+package app
+
+import (
+	"context"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"io"
+	"reflect"
+
+	"github.com/p2pnode/p2pnode/crdt/commit"
+	"github.com/p2pnode/p2pnode/crdt/replica"
+	"github.com/p2pnode/p2pnode/internal/docvalue"
+	"github.com/p2pnode/p2pnode/internal/mirror"
+)
+
+// Version names one state of a document, on every device that has received it and across restarts. As an argument, ""
+// means the latest. Recent versions are in memory; an older one is computed from the history.
+type Version string
+
+// Doc is a document that reads as a T. It is safe for concurrent use.
+//
+// An open Doc holds the content in memory. The document syncs whether or not it is open.
+type Doc[T any] struct {
+	app      *App
+	doc      *replica.Doc
+	mirror   *mirror.Doc
+	codec    *codec
+	recovery string
+}
+
+// Create creates a private document, which this device owns. The name is local, and may be "".
+func Create[T any](ctx context.Context, a *App, name string) (*Doc[T], error) {
+	c, err := compileRoot[T](a)
+	if err != nil {
+		return nil, err
+	}
+	var o replica.PrivateOptions
+	var secret string
+	if a.recovery != nil {
+		o.Recovery = *a.recovery
+	} else {
+		key := replica.NewRecoveryKey()
+		o.Recovery, secret = key.Card(), key.String()
+	}
+	doc, err := a.docs.CreatePrivate(ctx, name, o)
+	if err != nil {
+		return nil, err
+	}
+	d, err := open[T](ctx, a, doc, c)
+	if err == nil {
+		d.recovery, err = secret, d.begin(ctx)
+	}
+	if err != nil {
+		return nil, errors.Join(err, a.docs.Forget(context.WithoutCancel(ctx), doc.ID().String()))
+	}
+	return d, nil
+}
+
+// begin writes the empty texts and collections of a new document, and adds its keepers.
+func (d *Doc[T]) begin(ctx context.Context) error {
+	_, err := d.mirror.Edit(ctx, mirror.Edit{Func: func(*docvalue.Node) (*docvalue.Node, error) {
+		return encode(d.codec, nil, reflect.Zero(d.codec.t)), nil
+	}})
+	for _, keeper := range d.app.keepers {
+		if err == nil {
+			err = d.doc.AddKeeper(ctx, keeper)
+		}
+	}
+	return err
+}
+
+// Load opens a document of this device by its name or ID. The error is [ErrUnknown] if there is none.
+func Load[T any](ctx context.Context, a *App, nameOrID string) (*Doc[T], error) {
+	c, err := compileRoot[T](a)
+	if err != nil {
+		return nil, err
+	}
+	var doc *replica.Doc
+	if id, notID := replica.ParseID(nameOrID); notID == nil {
+		doc, err = a.docs.Lookup(id) // Open would search the network for it
+	} else {
+		doc, err = a.docs.Open(ctx, nameOrID)
+	}
+	if err != nil {
+		return nil, err
+	}
+	return open[T](ctx, a, doc, c)
+}
+
+// Join redeems a ticket from [Doc.Invite] or [Doc.InviteCard], and fetches the document. The name is local, and may
+// be "".
+func Join[T any](ctx context.Context, a *App, ticket, name string) (*Doc[T], error) {
+	c, err := compileRoot[T](a)
+	if err != nil {
+		return nil, err
+	}
+	t, err := replica.ParseTicket(ticket)
+	if err != nil {
+		return nil, err
+	}
+	doc, err := a.node.JoinDoc(ctx, t, name)
+	if err != nil {
+		return nil, err
+	}
+	return open[T](ctx, a, doc, c)
+}
+
+func compileRoot[T any](a *App) (*codec, error) {
+	t, author := reflect.TypeFor[T](), a.docs.Author()
+	c, err := compile(t, docvalue.Tag(binary.BigEndian.Uint32(author[:])))
+	if err == nil && c.form != formStruct && c.form != formMap && (c.form != formHandle || c.of == docvalue.Text) {
+		err = unsupported(t, "document", "it must be a struct, a map or a collection")
+	}
+	return c, err
+}
+
+func open[T any](ctx context.Context, a *App, doc *replica.Doc, c *codec) (*Doc[T], error) {
+	m, err := mirror.Open(ctx, doc, a.docs.Author())
+	if err != nil {
+		return nil, err
+	}
+	return &Doc[T]{app: a, doc: doc, mirror: m, codec: c}, nil
+}
+
+// Close frees the Doc's memory, and ends its Changes. Closing the node does so too.
+func (d *Doc[T]) Close() { d.mirror.Close() }
+
+// ID returns the document's ID, which is the same on all devices.
+func (d *Doc[T]) ID() string { return d.doc.ID().String() }
+
+// RecoveryKey returns the secret that replaces a lost owner, with "p2pnode doc recover". It is stored nowhere: only the
+// Doc that [Create] returned has it, so have the user keep it offline. It is "" with Options.Recovery.
+func (d *Doc[T]) RecoveryKey() string { return d.recovery }
+
+// Replica returns the stored document, for history, compaction, export and everything else that this package omits.
+func (d *Doc[T]) Replica() *replica.Doc { return d.doc }
+
+// Snapshot is a document at one version. It never changes, and changing its Value does not change the document.
+type Snapshot[T any] struct {
+	Value   T       `json:"value"`
+	Version Version `json:"version"`
+
+	root  *docvalue.Node
+	codec *codec
+}
+
+func (d *Doc[T]) snapshot(s mirror.State) Snapshot[T] {
+	snapshot := Snapshot[T]{Version: Version(s.Version), root: s.Root, codec: d.codec}
+	d.codec.decode(s.Root, reflect.ValueOf(&snapshot.Value).Elem())
+	return snapshot
+}
+
+// Check reports the values that read as zero because a member has stored another type, up to 16. The errors match
+// [ErrMismatch]. It reads the whole document.
+func (s Snapshot[T]) Check() error {
+	if s.codec == nil {
+		return nil
+	}
+	return errors.Join(s.codec.check(nil, s.root, nil)...)
+}
+
+// Read returns the latest version that is on disk.
+func (d *Doc[T]) Read(ctx context.Context) (Snapshot[T], error) { return d.ReadAt(ctx, "") }
+
+// ReadAt returns a version.
+func (d *Doc[T]) ReadAt(ctx context.Context, v Version) (Snapshot[T], error) {
+	s, err := d.mirror.At(ctx, string(v))
+	if err != nil {
+		return Snapshot[T]{}, fmt.Errorf("read %s: %w", d.doc.ID(), err)
+	}
+	return d.snapshot(s), nil
+}
+
+// Edit calls f with the value at the version base, and writes what f has changed. Edits that have arrived since base
+// merge with it as concurrent ones do. It returns the first version that has the edit, once that is on disk. That
+// version includes those other edits, so show it before naming it as the next base.
+//
+// An edit is atomic: after an error nothing has changed, and no member ever sees a part of it. f runs with the
+// document locked, and may run more than once. It must not edit the document or wait for it.
+func (d *Doc[T]) Edit(ctx context.Context, base Version, f func(*T) error) (Version, error) {
+	return d.edit(ctx, mirror.Edit{Base: string(base)}, f)
+}
+
+// Update is Edit for the latest version. No other edit comes between reading and writing it on this device.
+func (d *Doc[T]) Update(ctx context.Context, f func(*T) error) (Version, error) {
+	return d.Edit(ctx, "", f)
+}
+
+func (d *Doc[T]) edit(ctx context.Context, e mirror.Edit, f func(*T) error) (Version, error) {
+	if f == nil {
+		return "", fmt.Errorf("edit %s: the function is nil", d.doc.ID())
+	}
+	e.Func = func(root *docvalue.Node) (*docvalue.Node, error) {
+		v := d.codec.value(root)
+		if err := f(v.Addr().Interface().(*T)); err != nil {
+			return nil, err
+		}
+		return encode(d.codec, root, v), nil
+	}
+	v, err := d.mirror.Edit(ctx, e)
+	return Version(v), err
+}
+
+// Wait waits until this device has received a version, such as one that another member has sent along with a message.
+func (d *Doc[T]) Wait(ctx context.Context, v Version) error {
+	heads, err := mirror.Heads(string(v))
+	if err != nil || len(heads) == 0 {
+		return err
+	}
+	return d.mirror.Wait(ctx, heads)
+}
+
+// Synced waits until another device has a version on disk, so that losing this one would not lose it. Without other
+// members or keepers it returns at once.
+func (d *Doc[T]) Synced(ctx context.Context, v Version) error {
+	heads, err := mirror.Heads(string(v))
+	if err != nil {
+		return err
+	}
+	return d.doc.Delivered(ctx, heads...)
+}
+
+// Kept is like Synced, but waits for a keeper, and for the attachments too. Members then receive them while this
+// device is away.
+func (d *Doc[T]) Kept(ctx context.Context, v Version) error {
+	heads, err := mirror.Heads(string(v))
+	if err != nil {
+		return err
+	}
+	return d.doc.Synced(ctx, heads...)
+}
+
+// Blob refers to an attachment, and has its Name and Size. The zero value is none. JSON omits its key.
+type Blob = commit.Blob
+
+// Attach encrypts and stores a file. Put the Blob into the document within a day: members can then fetch it, and it is
+// kept as long as the document refers to it.
+func (d *Doc[T]) Attach(ctx context.Context, r io.Reader, name string) (Blob, error) {
+	return d.app.node.Attach(ctx, r, name)
+}
+
+// OpenAttachment opens an attachment. It fetches the parts that are read from members and keepers.
+func (d *Doc[T]) OpenAttachment(ctx context.Context, b Blob) (io.ReadSeekCloser, error) {
+	f, err := d.app.node.OpenAttachment(ctx, b)
+	if err != nil {
+		return nil, err
+	}
+	return f, nil
+}

@@ -1,0 +1,239 @@
+package app
+
+import (
+	"encoding"
+	"fmt"
+	"math"
+	"reflect"
+	"strconv"
+
+	"github.com/p2pnode/p2pnode/internal/docvalue"
+)
+
+// zeros says which zero values are written where the document has none. Concurrent edits of different fields merge
+// because a struct's zero fields are not.
+type zeros int
+
+const (
+	omitZeros  zeros = iota
+	writeShape       // only empty texts, counters and collections, which tell other programs the type
+	writeZero        // this value, and then the shape of its members
+)
+
+// nestingMax ends the encoding of a cyclic value. A document's limit on depth is lower.
+const nestingMax = 128
+
+// An encoder turns a Go value into a node. It starts from the node that the value was decoded from, and returns that
+// node wherever the value is unchanged. So unknown fields, and values of other types, survive an edit.
+//
+// An invalid value becomes an invalid node, which fails the edit with its path.
+type encoder struct {
+	nesting int
+	failed  bool // the rest is skipped
+}
+
+func encode(c *codec, base *docvalue.Node, v reflect.Value) *docvalue.Node {
+	return new(encoder).encode(c, base, v, writeZero)
+}
+
+func (e *encoder) invalid(c *codec, err error) *docvalue.Node {
+	e.failed = true
+	return docvalue.NewInvalid(fmt.Errorf("%s: %w", c.t, err))
+}
+
+func (e *encoder) encode(c *codec, base *docvalue.Node, v reflect.Value, z zeros) *docvalue.Node {
+	if e.failed {
+		return base
+	}
+	if e.nesting++; e.nesting > nestingMax {
+		return e.invalid(c, fmt.Errorf("%w: it is cyclic, or nested too deeply", ErrValue))
+	}
+	defer func() { e.nesting-- }()
+	if !c.fits(base) {
+		hasShape := c.form == formCounter || c.form == formHandle || c.form == formStruct
+		if c.isZero(v) && (base != nil || z == omitZeros || z == writeShape && !hasShape) {
+			return base
+		}
+		base = nil
+	}
+	n := e.encodeForm(c, base, v, z)
+	if err := n.Err(); err != nil && !e.failed {
+		return e.invalid(c, err)
+	}
+	return n
+}
+
+// isZero reports whether v equals what an absent node decodes to.
+func (c *codec) isZero(v reflect.Value) bool {
+	switch c.form {
+	case formHandle:
+		return v.Interface().(handle).stored() == nil
+	case formStruct:
+		for _, f := range c.fields {
+			if !f.codec.isZero(v.FieldByIndex(f.index)) {
+				return false
+			}
+		}
+		return true
+	}
+	return v.IsZero()
+}
+
+// encodeForm encodes a value against a base that is nil or fits.
+func (e *encoder) encodeForm(c *codec, base *docvalue.Node, v reflect.Value, z zeros) *docvalue.Node {
+	switch c.form {
+	case formCounter:
+		return base.WithCount(v.Int())
+	case formHandle:
+		return encodeHandle(c, base, v.Interface().(handle).stored())
+	case formStruct:
+		return e.encodeStruct(c, base, v, z)
+	case formSlice:
+		return e.encodeSlice(c, base, v)
+	case formMap:
+		return e.encodeMap(c, base, v)
+	case formPointer, formAny:
+		return e.encodeIndirect(c, base, v, z)
+	}
+	x, err := c.scalar(v)
+	if err != nil {
+		return docvalue.NewInvalid(err)
+	}
+	if base != nil {
+		if was, _ := c.scalar(c.value(base)); reflect.DeepEqual(was, x) {
+			return base
+		}
+	}
+	if s, ok := x.(string); ok && (c.form == formText || base.Type() == docvalue.Text) {
+		return base.WithText(s)
+	}
+	if sum, ok := x.(int64); ok && base.Type() == docvalue.Counter {
+		return base.WithCount(sum)
+	}
+	if x == nil && z != writeZero {
+		return nil
+	}
+	return docvalue.NewScalar(x)
+}
+
+// scalar returns a value as package crdt stores it.
+func (c *codec) scalar(v reflect.Value) (any, error) {
+	switch {
+	case c.form == formMarshaler:
+		text, err := addressable(v).Addr().Interface().(encoding.TextMarshaler).MarshalText()
+		if err != nil {
+			return nil, fmt.Errorf("%w: %w", ErrValue, err)
+		}
+		return string(text), nil
+	case v.CanInt():
+		return v.Int(), nil
+	case v.CanUint() && v.Uint() > math.MaxInt64:
+		return nil, fmt.Errorf("%w: %d exceeds the largest integer, %d", ErrValue, v.Uint(), int64(math.MaxInt64))
+	case v.CanUint():
+		return int64(v.Uint()), nil
+	case v.CanFloat():
+		return v.Float(), nil
+	case v.Kind() == reflect.Bool:
+		return v.Bool(), nil
+	case v.Kind() == reflect.String:
+		return v.String(), nil
+	case isBytes(c.t):
+		return append([]byte{}, addressable(v).Bytes()...), nil
+	case v.IsZero(): // no attachment
+		return nil, nil
+	}
+	return v.Interface(), nil
+}
+
+func addressable(v reflect.Value) reflect.Value {
+	if v.CanAddr() {
+		return v
+	}
+	copied := reflect.New(v.Type()).Elem()
+	copied.Set(v)
+	return copied
+}
+
+func encodeHandle(c *codec, base, n *docvalue.Node) *docvalue.Node {
+	if s, ok := base.Scalar().(string); ok && s == n.String() {
+		return base // a string that was read as a Text, and not edited
+	}
+	if n == nil {
+		return docvalue.New(c.of)
+	}
+	return n
+}
+
+func (e *encoder) encodeStruct(c *codec, base *docvalue.Node, v reflect.Value, z zeros) *docvalue.Node {
+	n, members := base, omitZeros
+	if base == nil {
+		members = writeShape
+	}
+	for _, f := range c.fields {
+		n = n.With(f.key, e.encode(f.codec, base.Get(f.key), v.FieldByIndex(f.index), members))
+	}
+	if n == nil && z == writeZero {
+		return docvalue.New(docvalue.Object)
+	}
+	return n
+}
+
+func (e *encoder) encodeIndirect(c *codec, base *docvalue.Node, v reflect.Value, z zeros) *docvalue.Node {
+	switch {
+	case v.IsNil() && z == writeZero:
+		return docvalue.New(docvalue.Scalar)
+	case v.IsNil():
+		return nil
+	case c.form == formPointer:
+		return e.encode(c.elem, base, v.Elem(), writeZero)
+	case base != nil && reflect.DeepEqual(base.Plain(), v.Interface()):
+		return base
+	}
+	dynamic, err := compile(v.Elem().Type(), c.tag)
+	if err != nil {
+		return docvalue.NewInvalid(err)
+	}
+	if !dynamic.fits(base) {
+		base = nil
+	}
+	return e.encode(dynamic, base, v.Elem(), writeZero)
+}
+
+func (e *encoder) encodeMap(c *codec, base *docvalue.Node, v reflect.Value) *docvalue.Node {
+	n := base
+	if base == nil {
+		// Entries with members are items, so that a deletion takes the members that are edited concurrently.
+		if n = docvalue.New(docvalue.Map); c.elem.isScalar() || c.elem.form == formAny {
+			n = docvalue.New(docvalue.Object)
+		}
+	}
+	keys := make(map[string]bool, v.Len())
+	for k, member := range v.Seq2() {
+		key, err := c.key.formatKey(k)
+		if err != nil {
+			return docvalue.NewInvalid(err)
+		}
+		n, keys[key] = n.With(key, e.encode(c.elem, base.Get(key), member, writeZero)), true
+	}
+	for key := range base.All() {
+		if keys[key] || e.failed {
+			continue
+		}
+		if _, visible := c.key.parseKey(key); visible {
+			n = n.With(key, nil)
+		}
+	}
+	return n
+}
+
+func (c *codec) formatKey(key reflect.Value) (string, error) {
+	switch {
+	case c.form == formMarshaler || key.Kind() == reflect.String:
+		text, err := c.scalar(key)
+		s, _ := text.(string)
+		return s, err
+	case key.CanInt():
+		return strconv.FormatInt(key.Int(), 10), nil
+	}
+	return strconv.FormatUint(key.Uint(), 10), nil
+}

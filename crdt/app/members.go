@@ -1,0 +1,127 @@
+package app
+
+import (
+	"cmp"
+	"context"
+	"encoding/hex"
+	"fmt"
+	"slices"
+
+	"github.com/libp2p/go-libp2p/core/peer"
+
+	"github.com/p2pnode/p2pnode/crdt/commit"
+	"github.com/p2pnode/p2pnode/crdt/replica"
+	"github.com/p2pnode/p2pnode/node"
+)
+
+// Role is a member's permission. It prints as a word.
+type Role = commit.Role
+
+// The roles. Each includes those before it.
+const (
+	Read   = commit.Read
+	Write  = commit.Write
+	Manage = commit.Manage // invites members, and removes readers and writers
+	Owner  = commit.Owner  // removes managers too
+)
+
+// Member is a person with a role in a document.
+type Member struct {
+	ID      string   // the person's key
+	Role    Role     // the highest among the devices
+	Devices []string // their keys
+	Self    bool     // this device is among them
+}
+
+// Members returns the members, sorted by ID. Keepers and the recovery key are omitted.
+func (d *Doc[T]) Members(ctx context.Context) (members []Member, err error) {
+	devices, err := d.doc.Devices(ctx)
+	if err != nil {
+		return nil, err
+	}
+	byID := make(map[commit.Person]int)
+	for _, device := range devices {
+		if device.Keeper || device.Role == commit.Recovery {
+			continue
+		}
+		i, ok := byID[device.Card.Person]
+		if !ok {
+			i, byID[device.Card.Person] = len(members), len(members)
+			members = append(members, Member{ID: device.Card.Person.String()})
+		}
+		m := &members[i]
+		m.Role, m.Devices = max(m.Role, device.Role), append(m.Devices, device.Card.Device.String())
+		m.Self = m.Self || device.Card.Device == d.app.docs.Author()
+	}
+	slices.SortFunc(members, func(a, b Member) int { return cmp.Compare(a.ID, b.ID) })
+	return members, nil
+}
+
+// Invite returns a ticket for [Join]. It is secret: the first device to redeem it within a week gets the role. This
+// device must be online then.
+func (d *Doc[T]) Invite(ctx context.Context, role Role) (ticket string, err error) {
+	return d.share(ctx, node.DocShareOptions{Role: role})
+}
+
+// InviteCard gives a role to the device with this [App.Card] at once, even offline. Only that device can use the
+// ticket, and any member or keeper can serve it.
+func (d *Doc[T]) InviteCard(ctx context.Context, card string, role Role) (ticket string, err error) {
+	c, err := commit.ParseCard(card)
+	if err != nil {
+		return "", fmt.Errorf("invite to %s: %w", d.doc.ID(), err)
+	}
+	return d.share(ctx, node.DocShareOptions{Role: role, Card: &c})
+}
+
+func (d *Doc[T]) share(ctx context.Context, o node.DocShareOptions) (string, error) {
+	o.Internet = d.app.internet
+	t, err := d.app.node.ShareDoc(ctx, d.ID(), o)
+	if err != nil {
+		return "", err
+	}
+	return t.String(), nil
+}
+
+// SetRole changes the role of the member with this ID.
+func (d *Doc[T]) SetRole(ctx context.Context, member string, role Role) error {
+	who, err := parseMember(member)
+	if err == nil {
+		_, err = d.doc.SetRole(ctx, who, role)
+	}
+	return err
+}
+
+// Remove removes the member with this ID, with all devices. The member keeps what has arrived, and can read no later
+// edit. The member's edits that this device has not received are lost. It needs a higher role than the member's.
+func (d *Doc[T]) Remove(ctx context.Context, member string) error {
+	who, err := parseMember(member)
+	if err == nil {
+		_, err = d.doc.Remove(ctx, who, replica.RemoveOptions{})
+	}
+	return err
+}
+
+func parseMember(id string) (who commit.Author, err error) {
+	key, err := hex.DecodeString(id)
+	if err != nil || len(key) != len(who) {
+		return who, fmt.Errorf("member %.80q: %w; use an ID from Doc.Members", id, ErrNotFound)
+	}
+	return commit.Author(key), nil
+}
+
+// AddKeeper makes the peer at a multiaddr, with /p2p/ID, store and forward the document without reading it.
+func (d *Doc[T]) AddKeeper(ctx context.Context, addr string) error {
+	keeper, err := parseKeeper(addr)
+	if err != nil {
+		return err
+	}
+	return d.doc.AddKeeper(ctx, keeper)
+}
+
+func parseKeeper(addr string) (peer.AddrInfo, error) {
+	keeper, err := peer.AddrInfoFromString(addr)
+	if err != nil {
+		return peer.AddrInfo{}, fmt.Errorf("read keeper address %q, which must end in /p2p/ID: %w", addr, err)
+	}
+	return *keeper, nil
+}
