@@ -49,15 +49,16 @@ func (d *Doc) Content() []Delta {
 	return deltas
 }
 
-// SpliceAt applies splices that were made against an earlier version of the text. They remove only code points that
-// the version had, and insert next to the same neighbours, so later edits stay intact. Only the length of Old counts.
+// SpliceAt applies splices that were made against a version of the text; without heads, against the present one. They
+// remove only code points that the version had, and insert next to the same neighbours, so later edits stay intact.
+// Only the length of Old counts.
 //
-// It must be the text's first edit in the Tx, and earlier edits of the document must be sealed. The Tx fails with
-// [ErrMissing] if the version is unknown, compacted, or partly void by now.
+// With heads, it must be the text's first edit in the Tx, and earlier edits of the document must be sealed. The Tx
+// fails with [ErrMissing] if the version is unknown, compacted, or partly void by now.
 func (t Text) SpliceAt(version []commit.ID, splices ...Splice) {
 	r := t.tx.rebase(t.at, version)
 	for _, s := range splices {
-		r.splice(s.Pos, utf8.RuneCountInString(s.Old), utf8.RuneCountInString(s.New), func(pos int) { t.Insert(pos, s.New) })
+		r.replace(s.Pos, utf8.RuneCountInString(s.Old), utf8.RuneCountInString(s.New), func(pos int) { t.Insert(pos, s.New) })
 	}
 }
 
@@ -65,7 +66,7 @@ func (t Text) SpliceAt(version []commit.ID, splices ...Splice) {
 func (l List) SpliceAt(version []commit.ID, splices ...Splice) {
 	r := l.tx.rebase(l.at, version)
 	for _, s := range splices {
-		r.splice(s.Pos, len(s.OldValues), len(s.NewValues), func(pos int) { l.Insert(pos, s.NewValues...) })
+		r.replace(s.Pos, len(s.OldValues), len(s.NewValues), func(pos int) { l.Insert(pos, s.NewValues...) })
 	}
 }
 
@@ -135,8 +136,12 @@ func (tx *Tx) rebase(p *path, version []commit.ID) *rebase {
 	if tx.detached() {
 		return r
 	}
+	if len(version) == 0 {
+		r.after, r.length = []sequence.Run{{N: p.length, Is: true, Was: true}}, p.length
+		return r
+	}
 	runs, err := tx.doc.runs(tx.find(p), version)
-	if err == nil && (p.cleared || p.length != lengthOf(runs) || slices.ContainsFunc(tx.ops(p), moves)) {
+	if err == nil && (p.cleared || slices.ContainsFunc(tx.ops(p), moves)) {
 		err = fmt.Errorf("the Tx has edited it already: %w", ErrPosition)
 	}
 	if err != nil {
@@ -152,17 +157,8 @@ func (tx *Tx) rebase(p *path, version []commit.ID) *rebase {
 
 func moves(op commit.Op) bool { return op.Code != commit.OpMake }
 
-func lengthOf(runs []sequence.Run) (n int) {
-	for _, run := range runs {
-		if run.Is {
-			n += run.N
-		}
-	}
-	return n
-}
-
-// splice replaces old elements at pos by new ones, which insert inserts.
-func (r *rebase) splice(pos, old, new int, insert func(pos int)) {
+// replace replaces old elements at pos by new ones, which insert inserts.
+func (r *rebase) replace(pos, old, new int, insert func(pos int)) {
 	if r.tx.detached() || r.tx.err != nil {
 		return
 	}
@@ -170,7 +166,22 @@ func (r *rebase) splice(pos, old, new int, insert func(pos int)) {
 		r.tx.fail("replace %d at %d (length %d) in %q: %w", old, pos, r.length, r.at.name.key, ErrPosition)
 		return
 	}
-	// The split goes directly behind the preceding element, so that a word that is being typed stays together.
+	r.length += new - old
+	if new == 0 {
+		r.delete(pos, old)
+		return
+	}
+	// A replacement goes inside the replaced range, so that concurrent insertions at its ends stay on their sides.
+	first := min(old, 1)
+	r.seek(pos + first)
+	insert(r.is)
+	r.pass(sequence.Run{N: new, Is: true, Was: true})
+	r.delete(pos, first)
+	r.delete(pos+new, old-first)
+}
+
+// seek splits the runs directly behind the element before pos, so that a word that is being typed stays together.
+func (r *rebase) seek(pos int) {
 	for len(r.before) > 0 && (r.was > pos || !r.before[len(r.before)-1].Was) {
 		run := r.before[len(r.before)-1]
 		r.before, r.after = r.before[:len(r.before)-1], append(r.after, run)
@@ -179,17 +190,16 @@ func (r *rebase) splice(pos, old, new int, insert func(pos int)) {
 	for r.was < pos {
 		r.pass(r.next(pos - r.was))
 	}
-	if r.length += new - old; new > 0 {
-		insert(r.is)
-		r.pass(sequence.Run{N: new, Is: true, Was: true})
-	}
-	for old > 0 {
-		run := r.next(old)
+}
+
+func (r *rebase) delete(pos, n int) {
+	for r.seek(pos); n > 0; {
+		run := r.next(n)
 		if !run.Was {
 			r.pass(run)
 			continue
 		}
-		if old -= run.N; run.Is {
+		if n -= run.N; run.Is {
 			r.tx.delete(r.at, r.is, run.N)
 		}
 	}

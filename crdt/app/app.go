@@ -12,7 +12,7 @@
 //
 // [Doc.Read] returns a value with its [Version]. [Doc.Edit] takes the version that the user was looking at, so
 // positions and deletions mean what the user saw, and edits that have arrived meanwhile stay intact. [Doc.Changes]
-// yields the steps from one version to the next.
+// yields the steps from one version to the next, and [Doc.Watch] just the latest value.
 //
 // # Values
 //
@@ -85,6 +85,10 @@ var (
 	ErrTicket = replica.ErrTicket
 	// ErrOffline means that a call needs the network.
 	ErrOffline = replica.ErrOffline
+	// ErrNoKeeper means that a document has no keeper, or that a peer is none.
+	ErrNoKeeper = replica.ErrNoKeeper
+	// ErrPresenceLimit means that a session's state is too large, or that the device has too many sessions.
+	ErrPresenceLimit = replica.ErrPresenceLimit
 	// ErrClosed means that the App or Doc is closed.
 	ErrClosed = replica.ErrClosed
 )
@@ -187,6 +191,9 @@ func (a *App) SetOnline(online bool) { a.docs.SetOnline(online) }
 
 // Online reports whether documents sync.
 func (a *App) Online() bool { return a.docs.Online() }
+
+// Device returns this device's key, as in [Member], [Change] and [Presence].
+func (a *App) Device() string { return a.docs.Author().String() }
 
 // Card returns this device's contact card, for [Doc.InviteCard]. It holds no secret.
 func (a *App) Card() string { return a.docs.Card().String() }

@@ -81,6 +81,17 @@ func (d *Doc[T]) Changes(ctx context.Context, after Version) iter.Seq2[Change[T]
 	}
 }
 
+// Watch yields the document at once, and again after every change, until ctx ends. A slow consumer skips versions.
+func (d *Doc[T]) Watch(ctx context.Context) iter.Seq2[Snapshot[T], error] {
+	return func(yield func(Snapshot[T], error) bool) {
+		for s, err := range d.mirror.Watch(ctx) {
+			if !yield(d.snapshot(s), err) {
+				return
+			}
+		}
+	}
+}
+
 func opOf(op docvalue.Op) Op {
 	o := Op{
 		Action: Action(op.Action), Path: op.Path, Value: untyped(op.Value),

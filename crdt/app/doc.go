@@ -212,7 +212,7 @@ func (d *Doc[T]) Wait(ctx context.Context, v Version) error {
 }
 
 // Synced waits until another device has a version on disk, so that losing this one would not lose it. Without other
-// members or keepers it returns at once.
+// members or keepers it returns at once. It is [replica.Doc.Delivered].
 func (d *Doc[T]) Synced(ctx context.Context, v Version) error {
 	heads, err := mirror.Heads(string(v))
 	if err != nil {
@@ -222,7 +222,7 @@ func (d *Doc[T]) Synced(ctx context.Context, v Version) error {
 }
 
 // Kept is like Synced, but waits for a keeper, and for the attachments too. Members then receive them while this
-// device is away.
+// device is away. It is [replica.Doc.Synced].
 func (d *Doc[T]) Kept(ctx context.Context, v Version) error {
 	heads, err := mirror.Heads(string(v))
 	if err != nil {

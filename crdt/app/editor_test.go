@@ -70,16 +70,14 @@ func TestCursorsKeepTheirPlace(t *testing.T) {
 	}
 }
 
-func TestPresenceEndsWithItsContext(t *testing.T) {
+func TestPresenceFollowsASession(t *testing.T) {
 	type state struct{ Name string }
 	ctx, p := patient(t), newPair(t, func(*Board) {})
-	visit, leave := context.WithCancel(ctx)
-	defer leave()
-	s := must(app.Enter(visit, p.bob, state{"Bob"}))
+	s, left := must(app.Enter(ctx, p.bob, state{"Bob"})), false
 	for all, err := range app.Presences[state](ctx, p.ann) {
 		check(err)
 		switch {
-		case len(all) == 0 && visit.Err() != nil:
+		case len(all) == 0 && left:
 			return
 		case len(all) == 0:
 		case all[0].Session != s.ID() || all[0].Local:
@@ -87,7 +85,8 @@ func TestPresenceEndsWithItsContext(t *testing.T) {
 		case all[0].State.Name == "Bob":
 			check(s.Set(ctx, state{"Robert"}))
 		default:
-			leave()
+			s.Close()
+			left = errors.Is(s.Set(ctx, state{}), app.ErrClosed)
 		}
 	}
 	t.Fatal("the session did not end")

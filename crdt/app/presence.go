@@ -18,22 +18,31 @@ const renewal = replica.PresenceLife / 3
 // Session shows a state of type P, such as a name and a cursor, to the members who are online. The state travels as
 // JSON of up to 4 KiB, and is never stored. It is safe for concurrent use.
 type Session[P any] struct {
-	doc *replica.Doc
-	id  string
+	doc   *replica.Doc
+	id    string
+	end   context.CancelFunc
+	ended chan struct{}
 
 	mu    sync.Mutex
 	state []byte // nil once the session has ended
 }
 
-// Enter starts a session, which lasts until ctx ends. If the device falls silent instead, the session is gone for all
-// members within 15 seconds.
+// Enter starts a session, which lasts until Close or the end of ctx. If the device falls silent instead, the session is
+// gone for all members within 15 seconds.
 func Enter[P, T any](ctx context.Context, d *Doc[T], state P) (*Session[P], error) {
-	s := &Session[P]{doc: d.doc, id: docvalue.NewID(), state: []byte{}}
+	s := &Session[P]{doc: d.doc, id: docvalue.NewID(), ended: make(chan struct{}), state: []byte{}}
 	if err := s.Set(ctx, state); err != nil {
 		return nil, err
 	}
+	ctx, s.end = context.WithCancel(ctx)
 	go s.renew(ctx, d.mirror.Done())
 	return s, nil
+}
+
+// Close ends the session.
+func (s *Session[P]) Close() {
+	s.end()
+	<-s.ended
 }
 
 // ID returns the session's ID, as in [Presence].
@@ -57,6 +66,7 @@ func (s *Session[P]) Set(ctx context.Context, state P) error {
 }
 
 func (s *Session[P]) renew(ctx context.Context, closed <-chan struct{}) {
+	defer close(s.ended)
 	ticker := time.NewTicker(renewal)
 	defer ticker.Stop()
 	for present := true; present; {

@@ -42,6 +42,17 @@ func TestEditMeansWhatItsVersionShowed(t *testing.T) {
 	same(t, []any{got.Name, got.Notes, titles(got.Cards)}, []any{"meanwhile", "🙂 the the -fox!", []string{"new"}})
 }
 
+func TestAReplacementStaysBetweenConcurrentInsertions(t *testing.T) {
+	around := func(b *Board) { check(errors.Join(b.Notes.Append("er"), b.Notes.Insert(6, "very "))) }
+	replace := func(b *Board) { check(b.Notes.Splice(app.Runes, 6, 3, "new")) }
+	ctx, p := patient(t), newPair(t, func(b *Board) { b.Notes.Set("it is old") })
+	same(t, p.apart(around, replace).Notes, "it is very newer")
+	seen := update(ctx, p.ann, func(b *Board) { b.Notes.Set("it is old") })
+	update(ctx, p.ann, around)
+	must(p.ann.Edit(ctx, seen, func(b *Board) error { replace(b); return nil }))
+	same(t, p.sync().Notes, "it is very newer")
+}
+
 func TestUnavailableVersions(t *testing.T) {
 	ctx, d := create[Board](t)
 	_, other := create[Board](t)

@@ -109,9 +109,9 @@ func (w writer) write(key string, base, draft, now *Node) error {
 		}
 		return below.children(base, draft, now)
 	case commit.Text:
-		w.text(w.keys.Text(key), base, draft, now)
+		w.sequence(w.keys.Text(key), base, draft, now)
 	case commit.List:
-		w.list(w.keys.List(key), base, draft, now)
+		w.sequence(w.keys.List(key), base, draft, now)
 	case commit.Counter, commit.GrowCounter:
 		w.counter(key, base, draft)
 	case commit.Register:
@@ -120,7 +120,7 @@ func (w writer) write(key string, base, draft, now *Node) error {
 		}
 	default: // a set or multi-value register that was copied from elsewhere
 		w.keys.Remove(key)
-		w.list(w.keys.List(key), nil, New(Array).WithValues(draft.Values()), nil)
+		w.sequence(w.keys.List(key), nil, New(Array).WithValues(draft.Values()), nil)
 	}
 	return nil
 }
@@ -137,34 +137,22 @@ func (w writer) check(key string, draft *Node) error {
 	return nil
 }
 
-func (w writer) text(t crdt.Text, base, draft, now *Node) {
-	list := splices(base, draft)
-	if base != nil && len(list) == 0 {
-		return
-	}
-	if t.Make(); base != now {
-		t.SpliceAt(w.version, list...)
-		return
-	}
-	for _, s := range list {
-		t.Delete(s.Pos, utf8.RuneCountInString(s.Old))
-		t.Insert(s.Pos, s.New)
-	}
+// sequence is a text or list in a Tx.
+type sequence interface {
+	Make()
+	SpliceAt(version []commit.ID, splices ...crdt.Splice)
 }
 
-func (w writer) list(l crdt.List, base, draft, now *Node) {
-	list := splices(base, draft)
+func (w writer) sequence(s sequence, base, draft, now *Node) {
+	list, version := splices(base, draft), w.version
 	if base != nil && len(list) == 0 {
 		return
 	}
-	if l.Make(); base != now {
-		l.SpliceAt(w.version, list...)
-		return
+	if base == now {
+		version = nil // the positions hold, even if the version is compacted by now
 	}
-	for _, s := range list {
-		l.Delete(s.Pos, len(s.OldValues))
-		l.Insert(s.Pos, s.NewValues...)
-	}
+	s.Make()
+	s.SpliceAt(version, list...)
 }
 
 func (w writer) counter(key string, base, draft *Node) {

@@ -225,7 +225,7 @@ func (d *Doc) recall(version string) (s State, number int, ok bool) {
 
 // explain marks the errors that an unavailable version causes.
 func explain(err error) error {
-	if errors.Is(err, crdt.ErrMissing) {
+	if errors.Is(err, crdt.ErrMissing) || errors.Is(err, crdt.ErrBeforeHorizon) {
 		return fmt.Errorf("%w: %w", ErrVersion, err)
 	}
 	return err
@@ -256,6 +256,27 @@ func (d *Doc) Changes(ctx context.Context, version string) iter.Seq2[Change, err
 		}
 		if ctx.Err() == nil {
 			yield(Change{}, err)
+		}
+	}
+}
+
+// Watch yields the latest state, at once and after each change, until ctx ends. A slow consumer skips states.
+func (d *Doc) Watch(ctx context.Context) iter.Seq2[State, error] {
+	return func(yield func(State, error) bool) {
+		for {
+			s, number, err := d.find(ctx, "")
+			if err == nil && !yield(s, nil) {
+				return
+			}
+			if err == nil {
+				_, _, err = d.next(ctx, number)
+			}
+			if err != nil {
+				if ctx.Err() == nil {
+					yield(State{}, err)
+				}
+				return
+			}
 		}
 	}
 }
