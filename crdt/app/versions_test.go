@@ -53,6 +53,25 @@ func TestAReplacementStaysBetweenConcurrentInsertions(t *testing.T) {
 	same(t, p.sync().Notes, "it is very newer")
 }
 
+func TestARemovalTakesBackWhatItVoids(t *testing.T) {
+	ctx, p := patient(t), newPair(t, func(b *Board) { b.Notes.Set("kept") })
+	cut, members := must(p.ann.Replica().Heads(ctx)), must(p.ann.Members(ctx))
+	update(ctx, p.bob, func(b *Board) { b.Cards.Append(Card{Title: "spam"}); check(b.Notes.Insert(0, "spam ")) })
+	p.sync()
+	spammed := must(p.ann.Read(ctx)).Version
+	must(p.ann.Replica().Remove(ctx, must(p.apps[1].Node().Docs()).Author(), replica.RemoveOptions{Cut: cut}))
+	for c, err := range p.ann.Changes(ctx, spammed) {
+		if check(err); len(c.Ops) > 0 {
+			same(t, []any{len(members), c.Ops[0].Action, c.Ops[1].Len.Runes, c.Value}, []any{2, app.Delete, 5, Board{Notes: app.NewText("kept")}})
+			break
+		}
+	}
+	if _, err := p.ann.Edit(ctx, spammed, func(b *Board) error { return b.Notes.Delete(0, 4) }); !errors.Is(err, app.ErrVersion) {
+		t.Errorf("an edit of voided text: %v", err)
+	}
+	same(t, must(p.ann.Read(ctx)).Value.Notes, "kept")
+}
+
 func TestUnavailableVersions(t *testing.T) {
 	ctx, d := create[Board](t)
 	_, other := create[Board](t)
