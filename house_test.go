@@ -25,6 +25,7 @@ var arrows = map[string][]string{
 	"internal/ignore":   {},
 	"internal/lifetime": {},
 	"internal/quantity": {},
+	"internal/ranked":   {},
 	"internal/terminal": {},
 
 	"block":                  {},
@@ -65,7 +66,8 @@ var arrows = map[string][]string{
 	"exchange/internal/source":  {"exchange/alarm", "exchange/flow"},
 	"exchange/swarm":            {"block", "exchange/alarm", "exchange/flow", "exchange/frame", "exchange/internal/upload", "exchange/internal/source", "exchange/internal/machine"},
 	"crdt/causal":               {},
-	"crdt/commit":               {"block", "crdt/pack"},
+	"crdt/internal/batch":       {},
+	"crdt/commit":               {"block", "crdt/internal/batch", "crdt/pack"},
 	"crdt/rope":                 {},
 	"crdt/pack":                 {},
 	"crdt/internal/horizon":     {"crdt/causal", "crdt/commit"},
@@ -73,29 +75,32 @@ var arrows = map[string][]string{
 	"crdt/internal/seal":        {"crdt/commit"},
 	"crdt/sequence":             {"crdt/causal", "crdt/pack"},
 
-	"internal/extract":      {"directio", "internal/outfile", "unixfs"},
-	"unixfs/build":          {"block", "unixfs", "unixfs/codec", "unixfs/shard"},
-	"crdt":                  {"block", "crdt/causal", "crdt/commit", "crdt/internal/authority", "crdt/internal/horizon", "crdt/internal/seal", "crdt/pack", "crdt/rope", "crdt/sequence"},
-	"crdt/crdttest":         {"block", "crdt", "crdt/commit"},
-	"crdt/archive":          {"internal/car", "block", "crdt", "crdt/commit"},
-	"crdt/internal/store":   {"block", "crdt", "crdt/commit"},
-	"crdt/internal/keep":    {"block", "crdt/commit", "crdt/internal/authority", "crdt/pack"},
-	"crdt/internal/mesh":    {"crdt/commit", "crdt/wire"},
-	"crdt/reconcile":        {"crdt/commit"},
-	"crdt/wire":             {"block", "crdt", "crdt/commit", "crdt/reconcile"},
-	"blockstore/storetest":  {"block", "blockstore"},
-	"blockstore/disk/index": {"blockstore/disk/badgerdb"},
-	"blockstore/disk":       {"internal/car", "block", "blockstore", "blockstore/disk/index", "blockstore/disk/segment", "blockstore/disk/volume"},
-	"dht":                   {"dht/keyspace", "dht/prompt"},
-	"exchange":              {"block", "blockstore", "exchange/flow", "exchange/frame", "exchange/internal/upload", "exchange/skeleton", "exchange/swap", "exchange/swarm", "exchange/wire", "internal/cause", "internal/redial"},
-	"internal/docedit":      {"crdt", "crdt/commit", "internal/diff"},
-	"internal/logs":         {},
-	"internal/otlp":         {},
-	"internal/tracing":      {},
-	"gossip":                {"internal/meeting", "internal/lifetime"},
-	"crdt/replica":          {"block", "crdt", "crdt/archive", "crdt/commit", "crdt/internal/authority", "crdt/internal/keep", "crdt/internal/mesh", "crdt/internal/store", "crdt/reconcile", "crdt/wire", "internal/cause", "internal/ctxio", "internal/lifetime", "internal/redial", "internal/ticket"},
-	"crdt/datastore":        {"crdt", "crdt/commit", "crdt/replica"}, // above it, and no part of a node
+	"internal/extract":       {"directio", "internal/outfile", "unixfs"},
+	"unixfs/build":           {"block", "unixfs", "unixfs/codec", "unixfs/shard"},
+	"crdt":                   {"block", "crdt/causal", "crdt/commit", "crdt/internal/authority", "crdt/internal/horizon", "crdt/internal/seal", "crdt/pack", "crdt/rope", "crdt/sequence"},
+	"crdt/crdttest":          {"block", "crdt", "crdt/commit"},
+	"crdt/archive":           {"internal/car", "block", "crdt", "crdt/commit"},
+	"crdt/internal/store":    {"block", "crdt", "crdt/commit"},
+	"crdt/internal/keep":     {"block", "crdt/commit", "crdt/internal/authority", "crdt/pack"},
+	"crdt/internal/mesh":     {"crdt/commit", "crdt/wire"},
+	"crdt/reconcile":         {"crdt/commit"},
+	"crdt/wire":              {"block", "crdt", "crdt/commit", "crdt/reconcile"},
+	"blockstore/storetest":   {"block", "blockstore"},
+	"blockstore/disk/index":  {"blockstore/disk/badgerdb"},
+	"blockstore/disk":        {"internal/car", "block", "blockstore", "blockstore/disk/index", "blockstore/disk/segment", "blockstore/disk/volume"},
+	"dht":                    {"dht/keyspace", "dht/prompt"},
+	"exchange":               {"block", "blockstore", "exchange/flow", "exchange/frame", "exchange/internal/upload", "exchange/skeleton", "exchange/swap", "exchange/swarm", "exchange/wire", "internal/cause", "internal/redial"},
+	"internal/docedit":       {"crdt", "crdt/commit", "internal/diff"},
+	"internal/docvalue":      {"crdt", "crdt/commit", "internal/diff", "internal/ranked"},
+	"crdt/internal/presence": {"crdt/commit", "crdt/wire"},
+	"internal/logs":          {},
+	"internal/otlp":          {},
+	"internal/tracing":       {},
+	"gossip":                 {"internal/meeting", "internal/lifetime"},
+	"crdt/replica":           {"block", "crdt", "crdt/archive", "crdt/commit", "crdt/internal/authority", "crdt/internal/keep", "crdt/internal/mesh", "crdt/internal/presence", "crdt/internal/store", "crdt/reconcile", "crdt/wire", "internal/cause", "internal/ctxio", "internal/lifetime", "internal/redial", "internal/ticket"},
+	"crdt/datastore":         {"crdt", "crdt/commit", "crdt/replica"}, // above it, and no part of a node
 
+	"internal/mirror":         {"crdt", "crdt/commit", "crdt/replica", "internal/docvalue"},
 	"internal/retain":         {"block", "blockstore", "blockstore/disk", "unixfs/codec"},
 	"internal/repo":           {"blockstore/disk/badgerdb", "blockstore/disk/volume", "internal/errno", "internal/outfile"},
 	"internal/pin":            {"internal/retain"},
@@ -114,6 +119,7 @@ var arrows = map[string][]string{
 
 	"node": {"block", "blockstore", "blockstore/disk", "crdt/commit", "crdt/replica", "dht", "exchange", "gossip", "internal/access", "internal/attach", "internal/attach/agefile", "internal/backup", "internal/car", "internal/carrier", "internal/cause", "internal/ctxio", "internal/doctor", "internal/download", "internal/errno", "internal/handshake", "internal/holders", "internal/internet", "internal/lifetime", "internal/logs", "internal/p2phost", "internal/pin", "internal/reach", "internal/redial", "internal/repo", "internal/retain", "internal/route", "internal/share", "internal/standing", "internal/ticket", "internal/tracing", "unixfs", "unixfs/build", "unixfs/codec"},
 
+	"crdt/app":             {"crdt", "crdt/commit", "crdt/replica", "internal/docvalue", "internal/lifetime", "internal/mirror", "node"},
 	"gateway":              {"internal/car", "block", "unixfs", "unixfs/codec", "internal/errno"},
 	"internal/app/metrics": {"node", "blockstore/disk", "crdt/replica", "dht", "exchange", "gossip"},
 	"control":              {"block", "blockstore/disk", "blockstore/disk/badgerdb", "crdt", "crdt/archive", "crdt/commit", "crdt/replica", "dht", "exchange", "gossip", "internal/ctxio", "internal/docedit", "internal/errno", "internal/outfile", "internal/redial", "internal/repo", "internal/retain", "internal/terminal", "internal/ticket", "internal/tracing", "node", "unixfs", "unixfs/build", "unixfs/codec"}, // names the errors of all
@@ -137,6 +143,7 @@ var open = []string{"testground"}
 // ends in "$" stands for that package alone, any other for all below it too.
 var doors = map[string][]string{
 	"filippo.io/age":                      {"internal/attach/agefile"},
+	"filippo.io/edwards25519":             {"crdt/internal/batch"},
 	"github.com/ipfs/boxo":                {"gateway"},
 	"github.com/dgraph-io/badger":         {"blockstore/disk/badgerdb", "blockstore/disk/index", "internal/repo"},
 	"github.com/libp2p/go-libp2p$":        {"internal/p2phost", "node"}, // libp2p.New, and the type of its options
@@ -154,7 +161,7 @@ var doors = map[string][]string{
 // so that a script or a seed decides everything they do. unixfs and its builder
 // read no clock either, but keep Gets in flight and hash on all cores.
 var (
-	noGoroutines = []string{"internal/diff", "internal/docedit", "block", "blockstore", "internal/ticket", "unixfs/codec", "unixfs/shard", "exchange/wire", "exchange/swap", "exchange/swarm", "exchange/internal/machine", "exchange/internal/source", "exchange/internal/upload", "exchange/skeleton", "exchange/alarm", "exchange/flow", "exchange/frame", "internal/meeting", "dht/keyspace", "crdt/causal", "crdt/internal/authority", "crdt/internal/horizon", "crdt/internal/mesh", "crdt/internal/seal", "crdt/sequence", "crdt/rope", "crdt/pack", "crdt/commit", "crdt", "crdt/crdttest", "crdt/archive", "crdt/reconcile", "crdt/wire"}
+	noGoroutines = []string{"internal/diff", "internal/ranked", "internal/docvalue", "crdt/internal/batch", "crdt/internal/presence", "internal/docedit", "block", "blockstore", "internal/ticket", "unixfs/codec", "unixfs/shard", "exchange/wire", "exchange/swap", "exchange/swarm", "exchange/internal/machine", "exchange/internal/source", "exchange/internal/upload", "exchange/skeleton", "exchange/alarm", "exchange/flow", "exchange/frame", "internal/meeting", "dht/keyspace", "crdt/causal", "crdt/internal/authority", "crdt/internal/horizon", "crdt/internal/mesh", "crdt/internal/seal", "crdt/sequence", "crdt/rope", "crdt/pack", "crdt/commit", "crdt", "crdt/crdttest", "crdt/archive", "crdt/reconcile", "crdt/wire"}
 	noClock      = append([]string{"unixfs", "unixfs/build"}, noGoroutines...)
 )
 
