@@ -2,41 +2,57 @@ package manual
 
 import (
 	"context"
-	"io"
+	"errors"
+	"fmt"
 	"strings"
 	"testing"
 
-	"github.com/p2pnode/p2pnode/node"
-	"github.com/p2pnode/p2pnode/unixfs"
+	"github.com/p2pnode/p2pnode/crdt/app"
 )
 
-// snippet is the README's Go code, except that its node is offline.
-func snippet(ctx context.Context, dir string, file io.Reader, out io.Writer) error {
-	n, err := node.Open(ctx, node.Options{Repo: dir, Offline: true})
+// snippet is the README's Go code, except that its node stays on loopback.
+func snippet(ctx context.Context, dir string, send func(string), draw func(...any)) error {
+	type Board struct {
+		Cards app.List[string]
+		Notes app.Text
+	}
+	a, err := app.Open(ctx, dir, app.Options{Listen: []string{"/ip4/127.0.0.1/tcp/0"}, NoMDNS: true})
 	if err != nil {
 		return err
 	}
-	defer n.Close()
-	root, err := n.Add(ctx, file, node.AddOptions{Name: "holiday"}) // durable when it returns
+	defer a.Close()
+	board, err := app.Create[Board](ctx, a, "trip")
 	if err != nil {
 		return err
 	}
-	f, err := n.OpenFile(ctx, unixfs.Path{Root: root.Cid}) // an io.ReadSeekCloser, local or from peers
+	ticket, err := board.Invite(ctx, app.Write)
 	if err != nil {
 		return err
 	}
-	defer f.Close()
-	_, err = io.Copy(out, io.ReadSeekCloser(f))
-	return err
+	send(ticket) // the other device passes it to app.Join[Board]
+	if _, err := board.Update(ctx, func(b *Board) error { b.Cards.Append("Pack"); return nil }); err != nil {
+		return err
+	}
+	for s, err := range board.Watch(ctx) { // at once, and after every member's edits
+		if err != nil {
+			return err
+		}
+		draw(s.Value.Cards.Len(), s.Value.Notes)
+	}
+	return ctx.Err()
 }
 
 func TestReadmeSnippet(t *testing.T) {
-	source := strings.NewReplacer("\n\t", "\n", ", Offline: true", "").Replace(read(t, "testground/manual/snippet_test.go"))
+	const loopback = `Listen: []string{"/ip4/127.0.0.1/tcp/0"}, NoMDNS: true`
+	source := strings.NewReplacer("\n\t", "\n", loopback, "").Replace(read(t, "testground/manual/snippet_test.go"))
 	if got := blocks(read(t, "README.md"), "go"); len(got) != 1 || !strings.Contains(source, got[0]) {
 		t.Errorf("the README's Go code is not an excerpt of snippet: %q", got)
 	}
-	var out strings.Builder
-	if err := snippet(t.Context(), t.TempDir(), strings.NewReader("hello"), &out); err != nil || out.String() != "hello" {
-		t.Errorf("read %q back: %v", &out, err)
+	ctx, cancel := context.WithCancel(t.Context())
+	defer cancel()
+	var ticket, drawn string
+	err := snippet(ctx, t.TempDir(), func(s string) { ticket = s }, func(v ...any) { drawn = fmt.Sprint(v[0]); cancel() })
+	if !errors.Is(err, context.Canceled) || !strings.HasPrefix(ticket, "p2pdoc") || drawn != "1" {
+		t.Errorf("drew %q: %v", drawn, err)
 	}
 }
