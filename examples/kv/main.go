@@ -1,7 +1,7 @@
 // Command kv is a replicated key-value store on three nodes. Each serves reads and writes locally,
 // even when partitioned.
 //
-// The store is a document with one register per key. Of concurrent puts, the same one wins on all
+// The store is a document that is one map. Of concurrent puts, the same one wins on all
 // nodes, and a put wins over a concurrent delete. Writes arrive in causal order: a node that sees
 // another's second Put has seen its first.
 package main
@@ -14,14 +14,10 @@ import (
 	"io"
 	"log"
 	"os"
-	"slices"
 	"strings"
 	"time"
 
-	"github.com/p2pnode/p2pnode/crdt"
-	"github.com/p2pnode/p2pnode/crdt/commit"
-	"github.com/p2pnode/p2pnode/crdt/replica"
-	"github.com/p2pnode/p2pnode/node"
+	"github.com/p2pnode/p2pnode/crdt/app"
 )
 
 func main() {
@@ -67,85 +63,78 @@ func run(ctx context.Context, out io.Writer) (err error) {
 	return nil
 }
 
+// Entries is the shared document. Unlike a Go map, an app.Map is not copied by each read and edit.
+type Entries = app.Map[[]byte]
+
 // Store is one node's copy of the store.
-type Store struct{ doc *replica.Doc }
+type Store struct{ doc *app.Doc[Entries] }
 
 // Put sets the value of a key, which is up to 1 KiB of UTF-8. It is on this node's disk, if it has
 // one, when Put returns, and is then announced to peers.
 func (s Store) Put(ctx context.Context, key string, value []byte) error {
-	_, err := s.doc.Update(ctx, func(tx *crdt.Tx) error { tx.Set(key, value); return nil })
+	_, err := s.doc.Update(ctx, func(e *Entries) error { e.Set(key, value); return nil })
 	return err
 }
 
 // Delete removes the values of a key that this node has seen.
 func (s Store) Delete(ctx context.Context, key string) error {
-	_, err := s.doc.Update(ctx, func(tx *crdt.Tx) error { tx.Remove(key); return nil })
+	_, err := s.doc.Update(ctx, func(e *Entries) error { return e.Delete(key) })
+	if errors.Is(err, app.ErrNotFound) {
+		return nil
+	}
 	return err
 }
 
 // Get returns a key's value on this node. ok is false if there is none.
 func (s Store) Get(ctx context.Context, key string) (value []byte, ok bool, err error) {
-	v, _, err := s.doc.Get(ctx, key)
-	value, ok = v.([]byte)
-	return bytes.Clone(value), ok, err
+	now, err := s.doc.Read(ctx)
+	value, ok = now.Value.Get(key)
+	return value, ok, err
 }
 
 // List returns the keys that begin with prefix, in order.
-func (s Store) List(ctx context.Context, prefix string) ([]string, error) {
-	all, err := s.doc.View(ctx)
-	var keys []string
-	for key := range all {
+func (s Store) List(ctx context.Context, prefix string) (keys []string, err error) {
+	now, err := s.doc.Read(ctx)
+	for key := range now.Value.All() {
 		if strings.HasPrefix(key, prefix) {
 			keys = append(keys, key)
 		}
 	}
-	slices.Sort(keys)
 	return keys, err
 }
 
 // Await waits until a key has the given value or, for nil, is absent.
 func (s Store) Await(ctx context.Context, key string, value []byte) error {
-	for _, err := range s.doc.Watch(ctx) {
-		if err != nil {
-			return err
-		}
-		have, ok, err := s.Get(ctx, key)
-		if err != nil || ok == (value != nil) && bytes.Equal(have, value) {
+	for now, err := range s.doc.Watch(ctx) {
+		if have, ok := now.Value.Get(key); err != nil || ok == (value != nil) && bytes.Equal(have, value) {
 			return err
 		}
 	}
 	return fmt.Errorf("wait for %s: %w", key, ctx.Err())
 }
 
-// open starts nodes that share a store. The first creates it and issues tickets to the others. Call
-// closeNodes even after an error.
+// open starts nodes that share a store. The first creates it and invites the others. Call closeNodes
+// even after an error.
 func open(ctx context.Context, count int) (stores []Store, closeNodes func() error, err error) {
-	var nodes []*node.Node
+	var apps []*app.App
 	closeNodes = func() (err error) {
-		for _, n := range nodes {
-			err = errors.Join(err, n.Close())
+		for _, a := range apps {
+			err = errors.Join(err, a.Close())
 		}
 		return err
 	}
 	for len(stores) < count {
-		n, err := node.Open(ctx, node.Options{Network: "kv", Listen: []string{"/ip4/127.0.0.1/tcp/0"}, NoMDNS: true})
+		a, err := app.Open(ctx, "", app.Options{Network: "kv", Listen: []string{"/ip4/127.0.0.1/tcp/0"}, NoMDNS: true})
 		if err != nil {
 			return nil, closeNodes, err
 		}
-		nodes = append(nodes, n)
-		docs, err := n.Docs()
-		if err != nil {
-			return nil, closeNodes, err
-		}
-		var doc *replica.Doc
+		apps = append(apps, a)
+		var doc *app.Doc[Entries]
+		var ticket string
 		if len(stores) == 0 {
-			recovery := replica.NewRecoveryKey() // a real program gives it to the user, to store offline
-			doc, err = docs.CreatePrivate(ctx, "store", replica.PrivateOptions{Recovery: recovery.Card()})
-		} else {
-			var ticket replica.Ticket
-			if ticket, err = stores[0].doc.Share(ctx, commit.Write); err == nil {
-				doc, err = docs.Join(ctx, ticket, "store")
-			}
+			doc, err = app.Create[Entries](ctx, a, "store")
+		} else if ticket, err = stores[0].doc.Invite(ctx, app.Write); err == nil {
+			doc, err = app.Join[Entries](ctx, a, ticket, "store")
 		}
 		if err != nil {
 			return nil, closeNodes, err

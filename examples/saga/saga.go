@@ -1,0 +1,134 @@
+package main
+
+import (
+	"context"
+	"iter"
+	"slices"
+
+	"github.com/p2pnode/p2pnode/crdt/app"
+)
+
+// Log is the shared document: the trips by their IDs.
+type Log map[string]Trip
+
+// Trip is one saga.
+type Trip struct {
+	Runner  string  // the session that runs it; a peer that restarts has a new one
+	Outcome Outcome // "" until it is settled
+}
+
+// Outcome is how a saga has ended.
+type Outcome string
+
+// The outcomes.
+const (
+	Booked    Outcome = "booked"
+	Cancelled Outcome = "cancelled"
+)
+
+// Agent books trips, and settles those that other agents have abandoned.
+type Agent struct {
+	log     *app.Doc[Log]
+	session string
+	steps   []*Service // the last one cannot be undone
+}
+
+// Book runs a saga to its end. A step that fails has the earlier ones undone.
+func (a Agent) Book(ctx context.Context, trip string) (Outcome, error) {
+	if err := a.begin(ctx, trip); err != nil {
+		return "", err
+	}
+	for _, s := range a.steps {
+		if !s.Book(trip) {
+			break
+		}
+	}
+	return a.settle(ctx, trip)
+}
+
+// begin records the trip, and waits until another peer has the record. So no booking is ever known to this peer alone.
+func (a Agent) begin(ctx context.Context, trip string) error {
+	v, err := a.log.Update(ctx, func(l *Log) error {
+		(*l)[trip] = Trip{Runner: a.session}
+		return nil
+	})
+	if err != nil {
+		return err
+	}
+	return a.log.Synced(ctx, v)
+}
+
+// settle ends a saga, however far it has come. Any peer may call it at any time, even several at once: the last step
+// decides, and they all get the same answer from it.
+func (a Agent) settle(ctx context.Context, trip string) (Outcome, error) {
+	outcome := Cancelled
+	for _, s := range slices.Backward(a.steps) {
+		if !s.Cancel(trip) {
+			outcome = Booked // the last step has happened, and so have all before it
+			break
+		}
+	}
+	_, err := a.log.Update(ctx, func(l *Log) error {
+		(*l)[trip] = Trip{(*l)[trip].Runner, outcome}
+		return nil
+	})
+	return outcome, err
+}
+
+// Supervise settles abandoned trips whenever the log or the set of sessions changes, until ctx ends.
+func (a Agent) Supervise(ctx context.Context) error {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	ended := make(chan error, 2)
+	go func() { ended <- each(ctx, a.log.Watch(ctx), a.settleAbandoned) }()
+	go func() { ended <- each(ctx, app.Presences[string](ctx, a.log), a.settleAbandoned) }()
+	err := <-ended
+	cancel()
+	<-ended
+	return err
+}
+
+// settleAbandoned settles the open trips whose runner is not present.
+func (a Agent) settleAbandoned(ctx context.Context) error {
+	log, err := a.log.Read(ctx)
+	if err != nil {
+		return err
+	}
+	present, err := a.present(ctx)
+	if err != nil {
+		return err
+	}
+	for id, trip := range log.Value {
+		if trip.Outcome == "" && !present[trip.Runner] {
+			if _, err := a.settle(ctx, id); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+// present returns the sessions that are present now.
+func (a Agent) present(ctx context.Context) (map[string]bool, error) {
+	for sessions, err := range app.Presences[string](ctx, a.log) {
+		present := make(map[string]bool)
+		for _, s := range sessions {
+			present[s.Session] = true
+		}
+		return present, err
+	}
+	return nil, ctx.Err()
+}
+
+// each calls f after every event, until the events end.
+func each[E any](ctx context.Context, events iter.Seq2[E, error], f func(context.Context) error) error {
+	for _, err := range events {
+		if err == nil {
+			err = f(ctx)
+		}
+		if err != nil && ctx.Err() == nil {
+			return err
+		}
+	}
+	return nil
+}
