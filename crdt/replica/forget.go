@@ -88,8 +88,8 @@ func (d *Doc) vanish(ctx context.Context) error {
 		return err
 	}
 	close(d.gone)
-	r.catalog.remove(d)
 	r.rooms.remove(d)
+	r.catalog.remove(d)
 	signal(r.partners.wake)
 	r.mu.Lock()
 	delete(r.docs, d.id)

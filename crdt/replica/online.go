@@ -25,6 +25,16 @@ func (r *Replica) SetOnline(online bool) {
 	r.rooms.refresh()
 	if online {
 		signal(r.links.wake)
+		r.keeping.hurry()
+	}
+}
+
+// hurry ends the pauses of all couriers, which have grown while the replica was offline.
+func (k *keeping) hurry() {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	for _, c := range k.couriers {
+		signal(c.again)
 	}
 }
 

@@ -149,3 +149,18 @@ func TestDeliveredWaitsForAMember(t *testing.T) {
 		l.expect("after the last member has left", a.Delivered(l.ctx), nil)
 	})
 }
+
+func TestKeeperAddedOfflineGetsTheDocumentOnGoingOnline(t *testing.T) {
+	inLab(t, func(l *lab) {
+		ann := l.person(1, replica.Options{})
+		keeper := l.keeperFor(nil, replica.KeepOptions{}, ann)
+		ann.SetOnline(false)
+		l.expect("AddKeeperCard", ann.found().AddKeeperCard(l.ctx, keeper.Card(), keeper.address()), nil)
+		time.Sleep(30 * time.Minute) // of virtual time
+		ann.SetOnline(true)
+		time.Sleep(2 * time.Second)
+		if kept := done(keeper.Kept(l.ctx)); len(kept) != 1 {
+			l.t.Errorf("%d documents are kept", len(kept))
+		}
+	})
+}

@@ -132,6 +132,7 @@ func TestPresenceEndsWithSilence(t *testing.T) {
 		"no renewal": {15 * time.Second, func(*lab, []*person) {}},
 		"cut link":   {14 * time.Second, func(l *lab, people []*person) { l.disconnect(people...) }},
 		"offline":    {15 * time.Second, func(_ *lab, people []*person) { people[0].SetOnline(false) }},
+		"forget":     {200 * time.Millisecond, func(l *lab, people []*person) { people[0].Forget(l.ctx, people[0].Docs()[0].ID().String()) }},
 		"stop":       {200 * time.Millisecond, func(_ *lab, people []*person) { people[0].stop() }},
 	} {
 		t.Run(name, func(t *testing.T) {

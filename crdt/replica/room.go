@@ -41,7 +41,11 @@ func (s *rooms) find(d *Doc) *room {
 	return s.all[d]
 }
 
+// remove ends the sessions in a document that is being forgotten, while its members are still known.
 func (s *rooms) remove(d *Doc) {
+	if m := s.find(d); m != nil {
+		m.leave()
+	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	delete(s.active, s.all[d])
@@ -81,10 +85,7 @@ func (s *rooms) greet(a commit.Author) {
 // leave ends the sessions of this device at once, so that members need not wait for them to lapse.
 func (s *rooms) leave() {
 	for _, m := range s.listActive() {
-		m.mu.Lock()
-		m.state.Leave()
-		m.stepLocked()
-		m.mu.Unlock()
+		m.leave()
 	}
 }
 
@@ -133,6 +134,13 @@ func (m *room) schedule(at time.Time) {
 	} else {
 		m.timer.Reset(time.Until(at))
 	}
+}
+
+func (m *room) leave() {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.state.Leave()
+	m.stepLocked()
 }
 
 func (m *room) step() {
