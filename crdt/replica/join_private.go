@@ -9,6 +9,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/libp2p/go-libp2p/core/network"
 	"github.com/libp2p/go-libp2p/core/peer"
 
 	"github.com/p2pnode/p2pnode/crdt"
@@ -111,10 +112,7 @@ func (d *Doc) fetchFromOthers(ctx context.Context, t Ticket, away error, isNew b
 		if p.ID == d.replica.o.Host.ID() {
 			continue
 		}
-		err := d.replica.dial(ctx, p)
-		if err == nil {
-			err = d.fetch(ctx, p)
-		}
+		err := d.replica.withPeer(ctx, p, func() error { return d.fetch(ctx, p) })
 		if isNew { // also after a failure: a base may have arrived
 			if err := d.checkHeads(ctx, p.ID, t.Heads); err != nil {
 				return err
@@ -129,6 +127,23 @@ func (d *Doc) fetchFromOthers(ctx context.Context, t Ticket, away error, isNew b
 		return nil // it is here, and syncs when a member appears
 	}
 	return away
+}
+
+// withPeer connects to a peer and makes a request. It does both again if the request has found an earlier connection
+// dead, as after the peer's crash and restart.
+func (r *Replica) withPeer(ctx context.Context, p peer.AddrInfo, request func() error) error {
+	earlier := r.o.Host.Network().ConnsToPeer(p.ID)
+	attempt := func() error {
+		if err := r.dial(ctx, p); err != nil {
+			return err
+		}
+		return request()
+	}
+	err := attempt()
+	if err != nil && ctx.Err() == nil && slices.ContainsFunc(earlier, network.Conn.IsClosed) {
+		return attempt()
+	}
+	return err
 }
 
 func (r *Replica) dial(ctx context.Context, p peer.AddrInfo) error {

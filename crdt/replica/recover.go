@@ -66,10 +66,7 @@ func (r *Replica) fetchAs(ctx context.Context, key RecoveryKey, o RecoverOptions
 	return r.obtain(ctx, o.Doc, o.Name, func(d *Doc, _ bool) error {
 		var failures []error
 		for _, p := range o.From { // from all: a removal voids what it has not seen
-			err := r.dial(ctx, clonePeer(p))
-			if err == nil {
-				err = d.fetch(signed, clonePeer(p))
-			}
+			err := r.withPeer(ctx, clonePeer(p), func() error { return d.fetch(signed, clonePeer(p)) })
 			if isRefusal(err) {
 				err = fmt.Errorf("%w, or the peer lacks the document: %w", ErrRecoveryKey, err)
 			}

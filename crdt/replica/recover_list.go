@@ -35,8 +35,9 @@ func (r *Replica) ListRecoverable(ctx context.Context, key RecoveryKey, from pee
 	defer admitted.End(&err)
 	if r.o.Host == nil {
 		err = ErrOffline
-	} else if err = r.dial(ctx, clonePeer(from)); err == nil {
-		err = retry(ctx, idleTimeout, isBusy, func() (err error) { ids, err = r.requestRecoverable(ctx, key, from.ID); return err })
+	} else {
+		request := func() (err error) { ids, err = r.requestRecoverable(ctx, key, from.ID); return err }
+		err = r.withPeer(ctx, clonePeer(from), func() error { return retry(ctx, idleTimeout, isBusy, request) })
 	}
 	if err != nil {
 		return nil, fmt.Errorf("list the documents of a recovery key at %s: %w", from.ID, err)
