@@ -27,7 +27,7 @@ const (
 	refusedPauseMax = 6 * time.Hour
 )
 
-var errNoDevice = errors.New("no linked device that may have the document is connected")
+var errNoDevice = errors.New("no linked device or keeper that may have the document is connected")
 
 // follower keeps a person's private documents on all linked devices. Its state only saves work: a new one looks at all
 // documents that the index does not list as complete.
@@ -95,7 +95,7 @@ func (f *follower) pass(ctx context.Context) (err error) {
 	if next, err := ParseID(x.content.text(keyNext)); err == nil {
 		return f.move(ctx, x, next)
 	}
-	return errors.Join(f.shareAll(ctx, x, changed), f.fetchAll(ctx, x))
+	return errors.Join(f.shareAll(ctx, x, r.Docs(), changed), f.fetchAll(ctx, x))
 }
 
 // changes returns the documents whose membership has changed, and whether a pass is due.
@@ -123,16 +123,16 @@ func (f *follower) changes(ctx context.Context) (changed map[commit.ID]bool, due
 }
 
 // shareAll gives the linked devices their roles, and lists the documents in the index.
-func (f *follower) shareAll(ctx context.Context, x *index, changed map[commit.ID]bool) (failed error) {
+func (f *follower) shareAll(ctx context.Context, x *index, docs []*Doc, changed map[commit.ID]bool) (failed error) {
 	r := f.replica
 	devices := fmt.Sprint(x.doc.id, x.members, x.unlinked(), x.content.at(keyCards))
 	var entries []entry
 	persons := []commit.Person{x.person}
-	for _, d := range r.Docs() {
+	for _, d := range docs {
 		if !d.private || !changed[d.id] && (devices == f.devices || x.complete(d.id)) {
 			continue
 		}
-		members, err := f.share(ctx, x, d)
+		members, kept, err := f.share(ctx, x, d)
 		if err != nil && !errors.Is(err, ErrUnknown) && !errors.Is(err, ErrDamaged) {
 			failed = cmp.Or(failed, err)
 			r.links.mu.Lock()
@@ -140,7 +140,7 @@ func (f *follower) shareAll(ctx context.Context, x *index, changed map[commit.ID
 			r.links.mu.Unlock()
 		}
 		if me, ok := members.filter(isPersonal).find(r.author); ok {
-			entries = append(entries, x.listing(d, members)...)
+			entries = append(append(entries, kept...), x.listing(d, members)...)
 			if !slices.Contains(persons, me.Card.Person) {
 				persons = append(persons, me.Card.Person)
 			}
@@ -154,11 +154,15 @@ func (f *follower) shareAll(ctx context.Context, x *index, changed map[commit.ID
 		}
 	}
 	f.devices = devices
-	if err := x.write(ctx, entries); err != nil {
+	err := x.write(ctx, entries)
+	if err == nil && len(entries) > 0 {
+		x, err = readIndex(ctx, x.doc)
+	}
+	if err != nil {
 		f.devices = ""
 		return err
 	}
-	return failed
+	return cmp.Or(x.appointKeepers(ctx), failed)
 }
 
 // complete reports whether the index lists all linked devices as members of a document, and no unlinked one.
@@ -190,15 +194,15 @@ func (x *index) listing(d *Doc, members roster) (list []entry) {
 }
 
 // share adds the linked devices to a document and removes the unlinked ones, as far as this device's role allows. It
-// returns the members afterwards.
-func (f *follower) share(ctx context.Context, x *index, d *Doc) (members roster, err error) {
+// returns the members afterwards, and what the index lacks about the keepers.
+func (f *follower) share(ctx context.Context, x *index, d *Doc) (members roster, kept []entry, err error) {
 	if d.checkRemoved() != nil {
-		return nil, nil
+		return nil, nil, nil
 	}
 	var amended int
 	_, err = d.changeMembers(ctx, func(m *amending) error {
 		err := x.amend(m)
-		members, amended = m.core.Devices(), m.core.AmendmentCount()
+		members, amended, kept = m.core.Devices(), m.core.AmendmentCount(), x.keeperEntries(m.core)
 		return err
 	})
 	if errors.Is(err, crdt.ErrRole) || errors.Is(err, crdt.ErrInvalid) { // a limit of the document: a retry cannot help
@@ -206,10 +210,10 @@ func (f *follower) share(ctx context.Context, x *index, d *Doc) (members roster,
 		err = nil
 	}
 	if err != nil {
-		return nil, err
+		return nil, nil, err
 	}
 	f.amended[d.id] = amended
-	return members, nil
+	return members, kept, nil
 }
 
 // amend makes the amendments of share.
@@ -257,7 +261,7 @@ func (f *follower) fetchAll(ctx context.Context, x *index) (failed error) {
 			continue
 		}
 		if d := r.byID(id); d == nil || !d.private || d.checkMember(ctx) != nil {
-			err = f.fetch(ctx, x, id, r.freeName(docs.at(key).text(keyName), id))
+			err = f.fetch(ctx, x, x.keepersOf(id), id, r.freeName(docs.at(key).text(keyName), id))
 		}
 		if err == nil {
 			err = r.store.SetFollowed(ctx, id)
@@ -267,16 +271,21 @@ func (f *follower) fetchAll(ctx context.Context, x *index) (failed error) {
 	return failed
 }
 
-// fetch gets a document from any linked device that is connected.
-func (f *follower) fetch(ctx context.Context, x *index, id commit.ID, name string) error {
+// fetch gets a document from any linked device that is connected, or else from such a keeper.
+func (f *follower) fetch(ctx context.Context, x *index, keepers roster, id commit.ID, name string) error {
 	err := errNoDevice
-	for _, p := range f.replica.connected(x.linked()) {
+	devices := f.replica.connected(x.linked())
+	for _, p := range slices.Concat(devices, f.replica.connected(keepers)) {
 		from := source{id, p}
 		if time.Now().Before(f.refused[from].end) {
 			continue
 		}
-		_, err = f.replica.obtain(ctx, id, name, func(d *Doc, _ bool) error {
-			if err := d.fetch(ctx, peer.AddrInfo{ID: p}); err != nil {
+		_, err = f.replica.obtain(ctx, id, name, func(d *Doc, isNew bool) error {
+			err := d.fetch(ctx, peer.AddrInfo{ID: p})
+			if isNew && !slices.Contains(devices, p) { // also after a failure: a base may have arrived
+				err = cmp.Or(d.checkHeads(ctx, p, x.keptListing(id.String()).amendments), err)
+			}
+			if err != nil {
 				return err
 			}
 			return d.checkMember(ctx)
@@ -313,7 +322,7 @@ func (f *follower) move(ctx context.Context, x *index, next commit.ID) error {
 		return err
 	}
 	if d := r.byID(next); d == nil || d.checkMember(ctx) != nil {
-		if err := f.fetch(ctx, x, next, ""); err != nil {
+		if err := f.fetch(ctx, x, x.keepers, next, ""); err != nil {
 			return err
 		}
 	}

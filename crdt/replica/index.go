@@ -22,6 +22,8 @@ import (
 //	cards/PERSON/DEVICE        a contact card
 //	docs/ID/name               the name on the device that listed the document
 //	docs/ID/DEVICE             true once the device was a member; false once it has lost that by being unlinked
+//	docs/ID/kept               its keepers and latest amendments, separated by spaces
+//	keepers/DEVICE             the card and addresses of a keeper that one of the devices has added to a document
 //
 // A device keeps its former person in the documents that it had before it was linked. The others sign cards for that
 // person too, so that removing the person removes them all there as well.
@@ -34,6 +36,8 @@ const (
 	keyUnlinked = "unlinked"
 	keyCards    = "cards"
 	keyDocs     = "docs"
+	keyKept     = "kept"
+	keyKeepers  = "keepers"
 )
 
 // personsMax is the number of persons for which a device signs cards. Each linked device brings about one.
@@ -43,6 +47,7 @@ const personsMax = 64
 type index struct {
 	doc     *Doc
 	members roster
+	keepers roster
 	content tree
 	person  commit.Person
 }
@@ -73,7 +78,8 @@ func (r *Replica) index(ctx context.Context) (*index, error) {
 
 func readIndex(ctx context.Context, d *Doc) (*index, error) {
 	return ask(ctx, d, func(s *state) *index {
-		x := &index{doc: d, members: roster(s.core.Devices()).filter(isPersonal), content: s.core.View()}
+		all := roster(s.core.Devices())
+		x := &index{doc: d, members: all.filter(isPersonal), keepers: all.filter(isKeeper), content: s.core.View()}
 		x.person = parseKey(x.content.text(keyPerson))
 		return x
 	})

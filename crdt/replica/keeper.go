@@ -253,10 +253,10 @@ func (d *Doc) noteKeeping(s *state) {
 	k.mu.Lock()
 	d.keeping.keepers = keepers
 	k.mu.Unlock()
-	switch isKeeper := slices.Contains(keepers, r.author); {
-	case isKeeper && len(k.ledger.Policy().Owners) > 0:
+	switch granted := slices.Contains(keepers, r.author); {
+	case granted && len(k.ledger.Policy().Owners) > 0:
 		d.tendKeptSoon() // a restored document has no account yet
-	case !isKeeper && !kept && s.core.Role(r.author) > commit.None:
+	case !granted && !kept && s.core.Role(r.author) > commit.None:
 		r.spawn(func() { d.recordKeepers(amendments) })
 	}
 }

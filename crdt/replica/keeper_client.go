@@ -164,7 +164,8 @@ func (d *Doc) grantKeeper(ctx context.Context, card commit.Card, keeper peer.Add
 }
 
 // Synced waits until a keeper has on disk the commits, by default the current heads, and every attachment of the
-// document that this node holds. This node may then go offline, or be lost, without losing them.
+// document that this node holds. This node may then go offline, or be lost, without losing them. By default it also
+// waits until linked devices can learn of the document from that keeper.
 //
 // It dials the keepers, and retries until ctx ends. It fails at once with [ErrNoKeeper] if the document has none, and
 // with [ErrQuota], [ErrNotServed] or [ErrKeeperFailed] when every keeper has refused. The zero ID, which Update returns
@@ -180,10 +181,16 @@ func (d *Doc) Synced(ctx context.Context, heads ...commit.ID) error {
 		if len(keepers) == 0 {
 			return fmt.Errorf("the document has %w", ErrNoKeeper)
 		}
+		var index *Doc
+		if len(heads) == 0 {
+			if index, err = d.shareNow(ctx); err != nil {
+				return err
+			}
+		}
 		if heads, err = d.headsToKeep(ctx, heads); err != nil {
 			return err
 		}
-		return d.awaitAny(ctx, keepers, heads)
+		return d.awaitAny(ctx, keepers, heads, index)
 	})
 	if err != nil {
 		return fmt.Errorf("wait for a keeper: %w", err)
@@ -205,14 +212,17 @@ func (d *Doc) headsToKeep(ctx context.Context, named []commit.ID) ([]commit.ID, 
 	return named, nil
 }
 
-// awaitAny returns nil when the first keeper has the commits and attachments.
-func (d *Doc) awaitAny(ctx context.Context, keepers []peer.AddrInfo, heads []commit.ID) error {
+// awaitAny returns nil when the first keeper has the commits and attachments, and the index, which may be nil.
+func (d *Doc) awaitAny(ctx context.Context, keepers []peer.AddrInfo, heads []commit.ID, index *Doc) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	results := make(chan error)
 	for _, k := range keepers {
 		go func() {
 			err := d.awaitKeeper(ctx, k, heads)
+			if err == nil && index != nil {
+				err = index.awaitIndex(ctx, k)
+			}
 			if err != nil {
 				err = fmt.Errorf("keeper %s: %w", k.ID, err)
 			}
