@@ -22,6 +22,7 @@ const (
 	strangerHearsNone invariant = "the stranger overhears nothing private"
 	strangerGetsNone  invariant = "the stranger is served nothing private"
 	gatewayWithholds  invariant = "a public gateway serves nothing private"
+	keeperReadsNone   invariant = "a keeper reads nothing"
 	operationsSucceed invariant = "a valid operation succeeds"
 )
 

@@ -36,6 +36,8 @@ type world struct {
 
 	owner, holder *member
 	stranger      *outsider
+	devices       []*device // all that were ever started
+	keeper        *device   // nil until a step needs it
 
 	tickets  []*ticket // all that were ever issued
 	unissued pieces    // blocks of shares that were killed before they had a ticket
@@ -60,7 +62,11 @@ func (w *world) start() {
 }
 
 func (w *world) close() {
-	for _, n := range []*node.Node{w.owner.node, w.holder.node, w.stranger.asker, w.stranger.listener} {
+	nodes := []*node.Node{w.owner.node, w.holder.node, w.stranger.asker, w.stranger.listener}
+	for _, d := range w.devices {
+		nodes = append(nodes, d.Node)
+	}
+	for _, n := range nodes {
 		if n == nil {
 			continue
 		}
