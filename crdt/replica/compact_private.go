@@ -191,7 +191,7 @@ func (d *Doc) dropHistory(ctx context.Context, baseOf func(*crdt.Doc) (crdt.Base
 // dropWithMembersBase compacts without a key. The digest that the writers have voted for proves the base.
 func (d *Doc) dropWithMembersBase(ctx context.Context) (forgotten int, err error) {
 	circle, err := d.readCircle(ctx)
-	if err != nil || circle.Len() == 0 || d.replica.o.Host == nil {
+	if err != nil || circle.Len() == 0 || !d.replica.Online() {
 		return 0, err
 	}
 	for _, p := range d.reachable(ctx, circle) {

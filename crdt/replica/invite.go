@@ -65,7 +65,7 @@ func (d *Doc) inviteWith(ctx context.Context, device commit.Author, f func(*amen
 
 func checkRole(role commit.Role) error {
 	if role < commit.Read || role > commit.Owner {
-		return fmt.Errorf("role %d: use Read, Write, Manage or Owner: %w", role, commit.ErrMalformed)
+		return fmt.Errorf("role %s: use Read, Write, Manage or Owner: %w", role, commit.ErrMalformed)
 	}
 	return nil
 }

@@ -312,7 +312,7 @@ func (d *Doc) petition(ctx context.Context, keeper peer.AddrInfo, kind keep.Kind
 
 func (d *Doc) petitionOnce(ctx context.Context, keeper peer.AddrInfo, q keep.Request) (keep.Reply, error) {
 	h := d.replica.o.Host
-	if h == nil {
+	if !d.replica.Online() {
 		return keep.Reply{}, ErrOffline
 	}
 	if err := redial.Dial(ctx, h, keeper); err != nil && redial.Direct(ctx, h, keeper.ID) != nil || !redial.Connected(h, keeper.ID) {

@@ -162,7 +162,7 @@ func (r *Replica) withLinks(ctx context.Context, f func(context.Context) error) 
 // Any holder of the ticket can become that device.
 func (r *Replica) Link(ctx context.Context, name string) (t Ticket, err error) {
 	err = r.withLinks(ctx, func(ctx context.Context) error {
-		if r.o.Host == nil {
+		if !r.Online() {
 			return ErrOffline
 		}
 		x, err := r.index(ctx)
@@ -248,7 +248,7 @@ func (r *Replica) joinLink(ctx context.Context, t Ticket, name string) (*Doc, er
 	switch {
 	case !t.Link || !t.Encrypted || t.Secret == nil || t.Peer.ID == "":
 		return nil, fmt.Errorf("%w that links devices: get one from the other device (device link, Replica.Link)", ErrTicket)
-	case r.o.Host == nil:
+	case !r.Online():
 		return nil, ErrOffline
 	case t.Peer.ID == r.o.Host.ID():
 		return nil, fmt.Errorf("%w for this device, which issued it: use it on the other one", ErrTicket)

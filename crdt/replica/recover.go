@@ -60,7 +60,7 @@ func (r *Replica) fetchAs(ctx context.Context, key RecoveryKey, o RecoverOptions
 	case len(o.From) == 0:
 		d.pullBriefly(signed)
 		return d, nil
-	case r.o.Host == nil:
+	case !r.Online():
 		return nil, ErrOffline
 	}
 	return r.obtain(ctx, o.Doc, o.Name, func(d *Doc, _ bool) error {

@@ -33,7 +33,7 @@ func (r *Replica) ListRecoverable(ctx context.Context, key RecoveryKey, from pee
 		return nil, err
 	}
 	defer admitted.End(&err)
-	if r.o.Host == nil {
+	if !r.Online() {
 		err = ErrOffline
 	} else {
 		request := func() (err error) { ids, err = r.requestRecoverable(ctx, key, from.ID); return err }

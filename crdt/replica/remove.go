@@ -107,7 +107,7 @@ func compare(before, after roster, x crdt.Removal) Removal {
 
 // syncBriefly syncs with the members that answer in time. The caller goes on in any case.
 func (d *Doc) syncBriefly(ctx context.Context) {
-	if d.alive() != nil || !d.private || d.replica.o.Host == nil {
+	if d.alive() != nil || !d.private || !d.replica.Online() {
 		return
 	}
 	ctx, cancel := context.WithTimeout(ctx, syncFirstTime)
