@@ -69,6 +69,7 @@ func TestReadmeCommands(t *testing.T) {
 	for start := range uses {
 		t.Errorf("the README has no block that starts with %q", start)
 	}
+	t.Run("guide to private documents", func(t *testing.T) { runPrivateGuide(t, bin) })
 }
 
 func (u use) run(t *testing.T, bin, script string) {

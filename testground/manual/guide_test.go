@@ -1,0 +1,41 @@
+//go:build unix
+
+package manual
+
+import (
+	"os"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"syscall"
+	"testing"
+)
+
+// runPrivateGuide runs all commands of the guide in one shell, with the program in bin.
+func runPrivateGuide(t *testing.T, bin string) {
+	script := strings.Join(blocks(read(t, "docs/guides/private-documents.md"), "sh"), "")
+	script = strings.ReplaceAll(script, "--network tour --listen /ip4/127.0.0.1/tcp/0", "") // the machine has its own address
+	if regexp.MustCompile(`--(internet|port-mapping|network|bootstrap|via|listen)`).MatchString(script) {
+		t.Fatalf("the guide could leave loopback:\n%s", script)
+	}
+	const later = "p2pnode --repo bob doc cat notes /boarding" // the guide says "a moment later"
+	script = strings.Replace(script, later, "until "+later+"; do sleep 0.1; done", 1)
+
+	m := machine{bin: bin, repo: newRepo(t)}
+	m.folder = filepath.Dir(m.repo)
+	out, err := os.Create(filepath.Join(t.TempDir(), "output")) // a pipe would stay open while a daemon runs
+	must(t, err)
+	defer out.Close()
+	cmd := m.command(t, script)
+	cmd.Stdout, cmd.Stderr = out, out
+	must(t, cmd.Start())
+	if err = cmd.Wait(); err != nil {
+		syscall.Kill(-cmd.Process.Pid, syscall.SIGKILL) // the daemons that the script has left
+	}
+	said, _ := os.ReadFile(out.Name())
+	// Carol reads the same before and after her removal. The phone and the new machine see the surprise.
+	want := `(?s)(\{"days":3,"title":"Trip"\}.*){2}"surprise":"cake".*Seat 12A.*"surprise":"cake"`
+	if err != nil || !regexp.MustCompile(want).Match(said) {
+		t.Errorf("error: %v; want %s in the output:\n%s", err, want, said)
+	}
+}
