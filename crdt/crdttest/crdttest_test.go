@@ -46,7 +46,7 @@ func TestPrivateSchedules(t *testing.T) { crdttest.PlayPrivate(t, *first, *priva
 // These seeds have found bugs. A change of the steps gives them other schedules, so each bug has a script too.
 func TestPrivateRegressions(t *testing.T) {
 	for _, seed := range []uint64{
-		53188, // a manager's cut was raised to a locked horizon
+		16205, 53188, // a manager's cut was raised to a locked horizon
 	} {
 		crdttest.PlayPrivate(t, seed, 1)
 	}
