@@ -71,7 +71,7 @@ func (w *world) checkEdits(n *node.Node, edits map[string]string, i invariant, w
 	require(err, i, "%s cannot read the document", who)
 	for key, value := range edits {
 		if view[key] != value {
-			violate(i, "%s has %v for %s of the document, want %q", who, view[key], key, value)
+			violate(i, "%s has %.80v for %s of the document, want %.80q", who, view[key], key, value)
 		}
 	}
 }

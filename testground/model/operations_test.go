@@ -52,6 +52,7 @@ func operations() []operation {
 		{"interrupt-kill", 1, receiver, fetchable, interrupt(killed)},
 
 		{"edit", 4, both, nil, edit},
+		{"paste", 1, both, nil, paste},
 		{"attach", 2, both, nil, attach},
 		{"get-attachment", 2, both, lacksAttachment, getAttachment},
 		{"forget-attachment", 1, both, hasAttachment, forgetAttachment},
