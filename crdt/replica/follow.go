@@ -9,6 +9,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/libp2p/go-libp2p/core/network"
 	"github.com/libp2p/go-libp2p/core/peer"
 
 	"github.com/p2pnode/p2pnode/crdt"
@@ -295,6 +296,9 @@ func (f *follower) fetch(ctx context.Context, x *index, keepers roster, id commi
 			return nil
 		}
 		pause := min(max(2*f.refused[from].pause, followRetryMin), refusedPauseMax)
+		if errors.Is(err, ErrOffline) || errors.Is(err, network.ErrReset) { // either replica is offline, and has refused nothing
+			pause = followRetryMin
+		}
 		f.refused[from] = backoff{pause, time.Now().Add(pause)}
 	}
 	return err

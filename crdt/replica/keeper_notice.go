@@ -7,6 +7,8 @@ import (
 	"sync"
 	"time"
 
+	"github.com/libp2p/go-libp2p/core/network"
+
 	"github.com/p2pnode/p2pnode/block"
 	"github.com/p2pnode/p2pnode/crdt/commit"
 	"github.com/p2pnode/p2pnode/crdt/internal/keep"
@@ -81,7 +83,10 @@ func (r *Replica) runCourier(ctx context.Context, keeper commit.Author, c *couri
 				continue
 			}
 			r.log.Debug("notify keeper", "doc", x.Doc, "keeper", keeper, "err", err)
-			if errors.Is(err, ErrUnreachable) || ctx.Err() != nil {
+			if errors.Is(err, network.ErrReset) { // the keeper may only be switched offline
+				pause = min(pause, keeperRetryInterval)
+			}
+			if errors.Is(err, ErrUnreachable) || errors.Is(err, ErrOffline) || ctx.Err() != nil {
 				break
 			}
 		}
