@@ -127,6 +127,7 @@ var arrows = map[string][]string{
 	"internal/app/config":  {"node", "gateway", "internal/bitrate", "internal/outfile", "internal/suggest", "internal/quantity"},
 	"cmd/p2pnode":          {"block", "control", "crdt/replica", "dht", "gateway", "internal/app/config", "internal/app/metrics", "internal/bitrate", "internal/errno", "internal/extract", "internal/ignore", "internal/infile", "internal/logs", "internal/otlp", "internal/outfile", "internal/quantity", "internal/redial", "internal/route", "internal/scan", "internal/suggest", "internal/terminal", "internal/ticket", "internal/tracing", "internal/ui", "node", "unixfs"},
 
+	"examples/board":     {"crdt/app"},
 	"examples/bank":      {"node", "crdt", "crdt/commit", "crdt/replica"},
 	"examples/cqrs":      {"node", "crdt", "crdt/commit", "crdt/replica"},
 	"examples/kanban":    {"node", "crdt", "crdt/commit", "crdt/replica"},

@@ -117,6 +117,9 @@ type Options struct {
 	// Keepers holds the multiaddrs, with /p2p/ID, of always-on peers that store and forward each new document without
 	// reading it. [Create] needs them to be reachable; see also [Doc.AddKeeper].
 	Keepers []string
+	// FetchAttachments fetches every attachment in the background, so that it opens while its author is away. Default:
+	// only the parts that are read.
+	FetchAttachments bool
 	// Recovery is the card of the recovery key for new documents, from "p2pnode doc recovery-key". Default: a new key
 	// for each, which [Doc.RecoveryKey] returns.
 	Recovery string
@@ -152,7 +155,8 @@ func Open(ctx context.Context, dir string, o Options) (_ *App, err error) {
 		a.recovery = &card
 	}
 	a.node, err = node.Open(ctx, node.Options{
-		Repo: dir, Network: o.Network, Listen: o.Listen, Bootstrap: o.Bootstrap, NoMDNS: o.NoMDNS, Internet: o.Internet, Logger: o.Logger,
+		Repo: dir, Network: o.Network, Listen: o.Listen, Bootstrap: o.Bootstrap, NoMDNS: o.NoMDNS, Internet: o.Internet,
+		FetchAttachments: o.FetchAttachments, Logger: o.Logger,
 	})
 	if err != nil {
 		return nil, err

@@ -89,7 +89,7 @@ func Load[T any](ctx context.Context, a *App, nameOrID string) (*Doc[T], error) 
 }
 
 // Join redeems a ticket from [Doc.Invite] or [Doc.InviteCard], and fetches the document. The name is local, and may
-// be "".
+// be "". If this device is a member already, Join only opens the document.
 func Join[T any](ctx context.Context, a *App, ticket, name string) (*Doc[T], error) {
 	c, err := compileRoot[T](a)
 	if err != nil {
@@ -99,11 +99,20 @@ func Join[T any](ctx context.Context, a *App, ticket, name string) (*Doc[T], err
 	if err != nil {
 		return nil, err
 	}
-	doc, err := a.node.JoinDoc(ctx, t, name)
+	doc, err := a.docs.Lookup(t.Doc)
+	if err != nil || !a.isMember(ctx, doc) {
+		doc, err = a.node.JoinDoc(ctx, t, name)
+	}
 	if err != nil {
 		return nil, err
 	}
 	return open[T](ctx, a, doc, c)
+}
+
+func (a *App) isMember(ctx context.Context, doc *replica.Doc) bool {
+	role, err := doc.Role(ctx, a.docs.Author())
+	_, removed := doc.Removed()
+	return err == nil && role > commit.None && !removed
 }
 
 func compileRoot[T any](a *App) (*codec, error) {

@@ -92,6 +92,14 @@ func TestPresenceFollowsASession(t *testing.T) {
 	t.Fatal("the session did not end")
 }
 
+func TestAMemberJoinsAgainWithoutTheIssuer(t *testing.T) {
+	ctx, ann, bob := patient(t), device(t, ""), device(t, "")
+	ticket := must(must(app.Create[Board](ctx, ann, "")).Invite(ctx, app.Write))
+	first := must(app.Join[Board](ctx, bob, ticket, ""))
+	check(ann.Close())
+	same(t, must(app.Join[Board](ctx, bob, ticket, "")).ID(), first.ID())
+}
+
 func TestMembersAndAttachments(t *testing.T) {
 	ctx, p := patient(t), newPair(t, func(*Board) {})
 	blob := must(p.ann.Attach(ctx, strings.NewReader("content"), "a.txt"))
