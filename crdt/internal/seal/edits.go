@@ -56,6 +56,9 @@ func (e *Edits) Open(dst []byte, k Key, doc commit.ID, c *commit.Commit) (ops []
 	v := c.Envelope
 	e.header = c.AppendHeader(e.header[:0])
 	ops, err := e.cipher(session{k, doc, [sessionSize]byte(v.Salt[:])}).Open(dst, v.Salt[sessionSize:], v.Sealed, e.header)
+	if err != nil { // the first builds derived a key from the whole salt, and used a zero nonce
+		ops, err = k.cipherFor(editPurpose, doc, v.Salt[:]).Open(dst, make([]byte, nonceSize), v.Sealed, e.header)
+	}
 	return ops, err == nil
 }
 

@@ -58,6 +58,11 @@ func TestVectors(t *testing.T) {
 			t.Errorf("%s is %x, the specification says %x", name, got, v[name])
 		}
 	}
+	old, err := decode(v["oldedit"])
+	must(t, err)
+	if ops, _ := key.Open(doc, old); !bytes.Equal(ops, v["ops"]) {
+		t.Errorf("the edit of an early build opens as %x", ops)
+	}
 	wrap := commit.Wrap{Epoch: epoch, To: card.Device, Box: [commit.WrapSize]byte(v["wrap"])}
 	if got, ok := seal.Unwrap(doc, wrap, commit.WrapKeyOf(signing)); !ok || got != key {
 		t.Error("the wrap does not hold the key")
