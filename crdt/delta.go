@@ -253,7 +253,7 @@ func (n *note) delta(h *history, o *object) (d Delta, changed bool) {
 		d.Added, d.Gone = n.compare(c)
 	case *text:
 		for _, k := range n.text.hunks(c.seq.Len(), c.runes) {
-			d.Splices = append(d.Splices, Splice{Pos: k.pos, Old: string(k.old()), New: string(c.runes(k.pos, k.n))})
+			d.Splices = append(d.Splices, Splice{Pos: k.pos, Old: string(k.old()), New: c.rope.Part(k.pos, k.n)})
 		}
 	case *list:
 		for _, k := range n.list.hunks(c.seq.Len(), c.part) {

@@ -141,7 +141,7 @@ func (t *text) Delete(pos, n int) {
 }
 
 // runes are the n code points from pos on.
-func (t *text) runes(pos, n int) []rune { return []rune(string(t.rope.Append(nil, pos, n))) }
+func (t *text) runes(pos, n int) []rune { return []rune(t.rope.Part(pos, n)) }
 
 func (t *text) live() bool { return t.seq.Len() > 0 }
 

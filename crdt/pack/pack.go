@@ -56,12 +56,16 @@ func (r *Reader) UpTo(most int) int {
 }
 
 func (r *Reader) uvarint() uint64 {
-	if r.at < len(r.data) && r.data[r.at] < 0x80 {
-		r.at++
-		return uint64(r.data[r.at-1])
+	// Numbers of one and of two bytes alternate at random, so no branch tells them apart.
+	if next := r.data[r.at:]; len(next) >= 2 {
+		long := uint64(next[0] >> 7)
+		if high := uint64(next[1]) & -long; high-long < 0x7f {
+			r.at += 1 + int(long)
+			return uint64(next[0]&0x7f) | high<<7
+		}
 	}
 	n, size := binary.Uvarint(r.data[r.at:])
-	if size <= 0 || r.data[r.at+size-1] == 0 {
+	if size <= 0 || size > 1 && r.data[r.at+size-1] == 0 {
 		r.Fail("number")
 		return 0
 	}

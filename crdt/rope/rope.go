@@ -11,7 +11,10 @@
 package rope
 
 import (
+	"encoding/binary"
+	"math/bits"
 	"slices"
+	"strings"
 	"unicode/utf8"
 )
 
@@ -41,16 +44,25 @@ func (s *size) add(t size, sign int) {
 	}
 }
 
-// measure is the size of text.
+// measure returns the size of valid UTF-8, eight bytes at a time.
 func measure(text []byte) size {
-	runes := utf8.RuneCount(text)
-	s := size{Runes: runes, Bytes: len(text), UTF16: runes}
-	if runes < len(text) {
-		for _, b := range text {
-			if b >= 0xf0 { // it begins a code point of four bytes, which are two units of UTF-16
-				s[UTF16]++
-			}
+	const high = 0x8080808080808080
+	s := size{Runes: len(text), Bytes: len(text), UTF16: len(text)}
+	for len(text) > 0 {
+		var word uint64
+		if len(text) >= 8 {
+			word, text = binary.LittleEndian.Uint64(text), text[8:]
+		} else {
+			word, text = uint64(text[0]), text[1:]
 		}
+		if word&high == 0 {
+			continue
+		}
+		continuing := bits.OnesCount64(word &^ (word << 1) & high)
+		// A byte 1111xxxx begins a code point that has two units of UTF-16.
+		pairs := bits.OnesCount64(word & (word << 1) & (word << 2) & (word << 3) & high)
+		s[Runes] -= continuing
+		s[UTF16] += pairs - continuing
 	}
 	return s
 }
@@ -262,8 +274,22 @@ func (r *Rope) join(i int) {
 
 // Append appends the code points from pos on, n of them, to buf.
 func (r *Rope) Append(buf []byte, pos, n int) []byte {
+	r.visit(pos, n, func(text []byte) { buf = append(buf, text...) })
+	return buf
+}
+
+// Part returns n code points from pos on.
+func (r *Rope) Part(pos, n int) string {
+	var b strings.Builder
+	b.Grow(max(r.Convert(pos+n, Runes, Bytes)-r.Convert(pos, Runes, Bytes), 0))
+	r.visit(pos, n, func(text []byte) { b.Write(text) })
+	return b.String()
+}
+
+// visit passes n code points from pos on to f, in pieces.
+func (r *Rope) visit(pos, n int, f func([]byte)) {
 	if n <= 0 {
-		return buf
+		return
 	}
 	p := r.find(pos, Runes, true)
 	from := r.blocks[p.block].chunks[p.chunk].byteAt(pos-p.before[Runes], Runes)
@@ -273,22 +299,20 @@ func (r *Rope) Append(buf []byte, pos, n int) []byte {
 		for k := p.chunk; k < len(chunks); k++ {
 			c := &chunks[k]
 			if have := int(c.runes) - skip; have < n {
-				buf = append(buf, c.text[from:]...)
+				f(c.text[from:])
 				n -= have
 				from, skip = 0, 0
 				continue
 			}
-			return append(buf, c.text[from:c.byteAt(skip+n, Runes)]...)
+			f(c.text[from:c.byteAt(skip+n, Runes)])
+			return
 		}
 		p.chunk = 0
 	}
-	return buf
 }
 
 // String is the whole text.
-func (r *Rope) String() string {
-	return string(r.Append(make([]byte, 0, r.size[Bytes]), 0, r.size[Runes]))
-}
+func (r *Rope) String() string { return r.Part(0, r.size[Runes]) }
 
 // Convert tells which position in one unit is the same as pos in another. A position
 // within a code point becomes that where the code point begins; one before the text, or

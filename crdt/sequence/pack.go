@@ -74,15 +74,18 @@ func (l *log) copy(to *log, g *causal.Graph, d did) {
 }
 
 // after is the position where a run of n operations ends.
-func (r *run) after(n int) int {
-	switch r.kind {
-	case Insert:
-		return int(r.pos) + n
-	case backspace:
-		return int(r.pos) - n
-	}
-	return int(r.pos)
-}
+func (r *run) after(n int) int { return int(r.pos) + n*r.kind.direction() }
+
+// Reading a snapshot spends most of its time on runs, whose kinds no processor predicts. These functions do not branch.
+
+// direction is 1, 0 or -1: how each operation moves the position.
+func (k Kind) direction() int { return 1 - int(k) }
+
+// inserts is 1 for an insertion, else 0.
+func (k Kind) inserts() int { return (2 - int(k)) >> 1 }
+
+// reach is the number of elements from its position on that a run of n operations needs: 0, n or 1.
+func (k Kind) reach(n int) int { return n*int(k&1) + int(k>>1) }
 
 func appendCommits(b []byte, list []did) []byte {
 	var groups [][]did
@@ -155,27 +158,23 @@ func (s *Sequence) Read(r *pack.Reader, g *causal.Graph) {
 func (s *Sequence) readRuns(r *pack.Reader) {
 	l := &s.log
 	n := r.Count(2)
-	l.runs = make([]run, 0, n)
-	cursor := 0
-	for range n {
+	runs := make([]run, n)
+	cursor, ops, elements := 0, l.n, l.elements
+	for i := range runs {
 		head := r.UpTo(elementsMax * kinds)
-		run := run{at: l.n, length: unknown, element: int32(l.elements), kind: Kind(head % kinds)}
-		size, pos := head/kinds, int64(cursor)+r.Signed()
-		if pos < 0 || pos > elementsMax || size == 0 || run.kind > backspace || run.kind == backspace && int64(size) > pos+1 {
+		kind, size, pos := Kind(head%kinds), head/kinds, int64(cursor)+r.Signed()
+		end := pos + int64(size*kind.direction())
+		if pos < 0 || pos > elementsMax || size == 0 || kind > backspace || end < -1 || end > elementsMax {
 			r.Fail("run of %d at %d", size, pos)
 			return
 		}
-		run.pos = int32(pos)
-		if run.kind == Insert {
-			if l.elements += size; l.elements > elementsMax || int(pos)+size > elementsMax {
-				r.Fail("%d elements", l.elements)
-				return
-			}
+		runs[i] = run{at: ops, pos: int32(pos), length: unknown, element: int32(elements), kind: kind}
+		if cursor, ops, elements = int(end), ops+size, elements+size*kind.inserts(); elements > elementsMax {
+			r.Fail("%d elements", elements)
+			return
 		}
-		l.n += size
-		cursor = run.after(size)
-		l.runs = append(l.runs, run)
 	}
+	l.runs, l.n, l.elements = runs, ops, elements
 }
 
 // readLengths computes the lengths before all runs of critical chains.
@@ -199,13 +198,12 @@ func (s *Sequence) readLengths(r *pack.Reader, g *causal.Graph) {
 			}
 			run.length = int32(length)
 			// It is the whole run, or its beginning.
-			p := piece{kind: run.kind, at: at, pos: int(run.pos), n: min(s.log.end(i), end) - at}
-			at += p.n
-			if p = p.within(length); p.kind == Insert {
-				length += p.n
-			} else {
-				length -= p.n
+			size := min(s.log.end(i), end) - at
+			at += size
+			if int(run.pos)+run.kind.reach(size) > length {
+				size = piece{kind: run.kind, pos: int(run.pos), n: size}.within(length).n
 			}
+			length += size * (2*run.kind.inserts() - 1)
 		}
 	}
 	if n != 0 {

@@ -36,7 +36,7 @@ func partKey(doc commit.ID, count uint64, part int) string {
 	return fmt.Sprintf("%s/%010x/%03x", snapshotKey(doc), count, part)
 }
 
-// Snapshot returns a document's snapshot and the tip at which it was taken.
+// Snapshot returns a document's snapshot and the tip at which it was taken. The data must not be changed.
 func (s *Store) Snapshot(ctx context.Context, doc commit.ID) (of Tip, data []byte, err error) {
 	header, err := s.ds.Get(ctx, ds.RawKey(snapshotKey(doc)))
 	if errors.Is(err, ds.ErrNotFound) {
@@ -63,6 +63,9 @@ func (s *Store) Snapshot(ctx context.Context, doc commit.ID) (of Tip, data []byt
 		part, err := s.ds.Get(ctx, ds.RawKey(partKey(doc, of.End, i)))
 		if err != nil {
 			return of, nil, fmt.Errorf("read part %d of snapshot: %w", i, err)
+		}
+		if parts == 1 {
+			return of, part, nil
 		}
 		if i == 0 {
 			data = make([]byte, 0, parts*len(part))
