@@ -1,6 +1,10 @@
 package crdt
 
-import "slices"
+import (
+	"slices"
+
+	"github.com/p2pnode/p2pnode/crdt/commit"
+)
 
 const (
 	// atticMax is about how many bytes of what was taken away are kept for a document.
@@ -65,18 +69,40 @@ func (a *attic) after(first int) []loss {
 	return a.losses[i:]
 }
 
-// remember fills the attic of a document that was restored from a snapshot, by applying all commits
-// again, once.
-func (d *Doc) remember() error {
-	past := d.blank()
-	if err := past.rebuild(d.history.ids, d.source(nil), nil); err != nil {
+// rememberedMax is the number of objects in the commits that remember covers. Consecutive undos then read the history
+// once for that many objects.
+const rememberedMax = 1 << 14
+
+// remember extends the attic of a restored document back to commit first and some way beyond, unless the commits since
+// then are about too many objects. It reads all commits, but applies only the operations on those objects.
+func (d *Doc) remember(first int) error {
+	h := d.history
+	f := &former{doc: d, touched: new(touches), judge: h, version: h.graph.Heads(), from: d.source(nil), root: newObject(nil, name{kind: commit.Map})}
+	lost := attic{since: h.graph.Len()}
+	for objects := 0; lost.since > 1 && objects < rememberedMax; lost.since-- {
+		_, ops, err := f.from.commit(h.ids[lost.since-1])
+		if err != nil {
+			return err
+		}
+		f.touched.add(ops)
+		objects += len(ops.Objects)
+	}
+	if lost.since > first {
+		return nil
+	}
+	since := lost.since
+	if err := f.repeatAll(&lost); err != nil {
 		return err
 	}
-	d.attic = past.attic
-	for i := range d.attic.losses {
-		l := &d.attic.losses[i]
-		l.object = d.same(l.object) // or the other document would stay in memory
+	for i := range lost.losses {
+		l := &lost.losses[i]
+		l.object = d.same(l.object) // or the copies would stay in memory
 	}
+	lost.absent = lost.since == since // else it is full, and cannot reach further back
+	if lost.since < d.attic.since {
+		d.attic = lost
+	}
+	d.attic.absent = lost.absent
 	return nil
 }
 

@@ -10,9 +10,8 @@ func (o *object) fold(parent *object, h *history) *object {
 	f.made = renumber(h.first(o.made, last))
 	switch c := o.content.(type) {
 	case *mapping:
-		children := f.content.(*mapping).children
 		for _, child := range c.sorted() {
-			children[child.name] = child.fold(f, h)
+			f.content.(*mapping).add(child.fold(f, h))
 		}
 	case *sum:
 		f.content = &sum{dots: renumber(c.fold(h, last).dots)}

@@ -26,7 +26,7 @@ func (d *Doc) Diff(since ...commit.ID) ([]Delta, error) {
 	if err := f.touchedSince(); err != nil {
 		return nil, fmt.Errorf("diff of %s: %w", d.id, err)
 	}
-	if err := f.find(func() (*Doc, error) { return d.at(seen, f.from) }); err != nil {
+	if err := f.find(); err != nil {
 		return nil, fmt.Errorf("diff of %s: %w", d.id, err)
 	}
 	deltas, err := f.deltas(nil, nil, f.touched, d.root, f.root)
@@ -151,7 +151,7 @@ func (f *former) note(n *note, t *touches, is, was *object) (err error) {
 	case commit.Map:
 	default:
 		if n.live {
-			n.old = was.content.view(f.history)
+			n.old = was.content.view(f.doc.history)
 		}
 	}
 	return err

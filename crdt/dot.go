@@ -83,9 +83,17 @@ func (r *register) do(s *step, op commit.Op) {
 	r.dots = append(r.dots, dot{commit: s.commit, value: string(op.Data)})
 }
 
-func (r *register) clear(s *step) { r.dots = s.unseenDots(r.dots) }
-func (r *register) live() bool    { return len(r.dots) > 0 }
-func (r *register) spent() bool   { return !r.live() }
+// clear keeps the room of a single dot, which may be part of the object and would hold the old value for ever.
+func (r *register) clear(s *step) {
+	if len(r.dots) == 1 && s.saw(r.dots[0].commit) {
+		s.unseenDots([]dot{r.dots[0]})
+		r.dots[0], r.dots = dot{}, r.dots[:0]
+	}
+	r.dots = s.unseenDots(r.dots)
+}
+
+func (r *register) live() bool  { return len(r.dots) > 0 }
+func (r *register) spent() bool { return !r.live() }
 
 // sorted are the dots, that which wins first.
 func (r *register) sorted(h *history) []dot {

@@ -137,7 +137,7 @@ func (tx *Tx) find(p *path) *object {
 		return tx.doc.root
 	}
 	if parent := tx.find(p.parent); parent != nil {
-		return parent.content.(*mapping).children[p.name]
+		return parent.content.(*mapping).get(p.name)
 	}
 	return nil
 }

@@ -4,3 +4,17 @@ package crdt
 func (d *Doc) Room() (waits, room int) {
 	return len(d.waiting.commits), max(d.waiting.peak, cap(d.waiting.order))
 }
+
+// Probes returns the number of slots that finding each key of the root once visits.
+func (d *Doc) Probes() (n int) {
+	x := d.root.content.(*mapping).index
+	if x == nil {
+		return 0
+	}
+	for i, s := range x.slots {
+		if s.at != 0 {
+			n += int((uint32(i)-s.hash)&x.mask()) + 1
+		}
+	}
+	return n
+}

@@ -63,7 +63,8 @@ func (d *Doc) Fields(path ...string) []Field {
 }
 
 func (d *Doc) fields(list []Field, m *mapping, path []string) []Field {
-	for n, o := range m.children {
+	for _, o := range m.children {
+		n := o.name
 		switch c := o.content.(type) {
 		case *mapping:
 			list = d.fields(list, c, slices.Concat(path, []string{n.key}))

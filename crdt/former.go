@@ -20,28 +20,21 @@ type former struct {
 	turn    *turn // of an undo: what texts and lists follow instead of judge; else nil
 	err     error // the first of compare
 
-	// root has all that is touched but the elements of texts and lists, by commits of this history.
-	root    *object
-	history *history
-	parts   map[*object][]sequence.Part // of texts and lists as they are now
-	base    *object                     // the document as which the history begins, if it was needed
+	root  *object                     // has all that is touched but the elements of texts and lists
+	parts map[*object][]sequence.Part // of texts and lists as they are now
+	base  *object                     // the document as which the history begins, if it was needed
 }
 
-// find finds out. whole computes all of the document as it was, which is needed where it is too long
-// ago.
-func (f *former) find(whole func() (*Doc, error)) error {
+// find finds out. If the attic does not reach back far enough, it reads all commits.
+func (f *former) find() error {
 	d := f.doc
 	f.parts = make(map[*object][]sequence.Part)
-	f.root, f.history = newObject(nil, name{kind: commit.Map}), d.history
+	f.root = newObject(nil, name{kind: commit.Map})
 	if f.touched.onlyOrdered() {
 		return nil
 	}
 	if f.first < d.attic.since {
-		past, err := whole()
-		if err == nil {
-			f.root, f.history = past.root, past.history
-		}
-		return err
+		return f.repeatAll(nil)
 	}
 	f.keep(f.root, d.root, f.touched)
 	for _, l := range d.attic.after(f.first) {
@@ -49,7 +42,18 @@ func (f *former) find(whole func() (*Doc, error)) error {
 			f.bringBack(l)
 		}
 	}
-	return f.repeat()
+	return f.repeat(f.first, nil)
+}
+
+// repeatAll does again what all commits of the version have done to what is touched. The attic may be nil.
+func (f *former) repeatAll(lost *attic) error {
+	h, root, err := f.doc.origin()
+	if err != nil {
+		return err
+	}
+	begun := &former{first: h.graph.Len()}
+	begun.keep(f.root, root, f.touched)
+	return f.repeat(begun.first, lost)
 }
 
 // keep copies what older commits than the first have put there, and is there still.
@@ -58,7 +62,7 @@ func (f *former) keep(to, now *object, t *touches) {
 		return slices.DeleteFunc(slices.Clone(dots), func(d dot) bool { return d.commit >= f.first })
 	}
 	for _, n := range t.names(now, nil) {
-		o := now.content.(*mapping).children[n]
+		o := now.content.(*mapping).get(n)
 		if o == nil {
 			continue
 		}
@@ -109,19 +113,19 @@ func (f *former) object(o *object) *object {
 	return parent.content.(*mapping).child(parent, o.name)
 }
 
-// repeat does again what the commits of the version from the first on have done.
-func (f *former) repeat() error {
+// repeat does again what the commits of the version from first on have done. The attic may be nil.
+func (f *former) repeat(first int, lost *attic) error {
 	h := f.doc.history
 	void := f.judge.Void(f.version)
-	heads := h.graph.Prefix(f.first) // of the commits before n
-	for n := f.first; n < h.graph.Len(); n++ {
+	heads := h.graph.Prefix(first) // of the commits before n
+	for n := first; n < h.graph.Len(); n++ {
 		parents := h.graph.Parents(nil, n)
 		if _, is := slices.BinarySearch(void, n); !is && h.graph.Contains(f.version, n) {
 			_, ops, err := f.from.commit(h.ids[n])
 			if err != nil {
 				return err
 			}
-			f.do(&step{history: h, commit: n, unseen: h.unseen(heads, parents)}, ops)
+			f.do(&step{history: h, commit: n, unseen: h.unseen(heads, parents), attic: lost}, ops)
 		}
 		heads = slices.DeleteFunc(heads, func(p int) bool { return slices.Contains(parents, p) })
 		heads = append(heads, n)
@@ -142,6 +146,9 @@ func (f *former) do(s *step, ops *commit.Ops) {
 			continue
 		}
 		objects[i], touched[i] = parent.content.(*mapping).child(parent, n), t.at(n)
+	}
+	if !slices.ContainsFunc(objects, func(o *object) bool { return o != nil }) {
+		return
 	}
 	for op := range ops.All() {
 		if op.Object >= 0 && objects[op.Object] != nil && op.Code != commit.OpInsert && op.Code != commit.OpDelete {
@@ -181,8 +188,8 @@ func (f *former) live(n name, now, then *object, t *touches) bool {
 		}
 	}
 	if now != nil && !t.cleared {
-		for n, o := range now.content.(*mapping).children {
-			if t.at(n) == nil && o.live() {
+		for _, o := range now.content.(*mapping).children {
+			if t.at(o.name) == nil && o.live() {
 				return true
 			}
 		}
@@ -195,7 +202,7 @@ func (o *object) child(n name) *object {
 	if o == nil {
 		return nil
 	}
-	return o.content.(*mapping).children[n]
+	return o.content.(*mapping).get(n)
 }
 
 // compare tells how a text or list differs from what it was.

@@ -150,7 +150,7 @@ func (h *history) Void(version []int) []int {
 			}
 		}
 	}
-	if slices.Equal(version, h.graph.Heads()) {
+	if slices.Equal(version, h.graph.Heads()) || slices.Equal(version, h.tips()) {
 		void = append(void, h.skipped...) // whoever followed them has seen what they did
 	}
 	slices.Sort(void)

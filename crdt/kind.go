@@ -54,7 +54,7 @@ func (tx *Tx) onlyChild(p *path) bool {
 		return false
 	}
 	m, ok := tx.have(p.parent).(*mapping)
-	return !ok || len(m.children) == 0 || len(m.children) == 1 && m.children[p.name] != nil
+	return !ok || len(m.children) == 0 || len(m.children) == 1 && m.get(p.name) != nil
 }
 
 // holds reports whether a map has a live child after the edits so far.
@@ -63,7 +63,11 @@ func (tx *Tx) holds(parent *path, n name) bool {
 		return tx.live(p)
 	}
 	m, ok := tx.have(parent).(*mapping)
-	return ok && m.children[n] != nil && m.children[n].live()
+	if !ok {
+		return false
+	}
+	o := m.get(n)
+	return o != nil && o.live()
 }
 
 // live is object.live after the edits so far.
@@ -83,8 +87,8 @@ func (tx *Tx) live(p *path) bool {
 			}
 		}
 		if m, ok := before.(*mapping); ok {
-			for n := range m.children {
-				if tx.holds(p, n) {
+			for i := range m.children {
+				if tx.holds(p, m.children[(m.alive+i)%len(m.children)].name) {
 					return true
 				}
 			}

@@ -28,24 +28,37 @@ func (n name) compare(m name) int {
 }
 
 func newObject(parent *object, n name) *object {
+	if n.kind == commit.Register || n.kind == commit.MultiRegister {
+		return newRegister(parent, n)
+	}
 	o := &object{name: n, parent: parent}
 	switch n.kind {
 	case commit.Map:
-		o.content = &mapping{children: make(map[name]*object)}
+		o.content = new(mapping)
 	case commit.Text:
 		o.content = new(text)
 	case commit.List:
 		o.content = new(list)
 	case commit.Counter, commit.GrowCounter:
 		o.content = new(sum)
-	case commit.Register, commit.MultiRegister:
-		o.content = &register{multi: n.kind == commit.MultiRegister}
 	case commit.Set:
 		o.content = &set{elements: make(map[string][]dot)}
 	default:
 		panic("crdt: an object of no kind") // ParseOps lets none pass
 	}
 	return o
+}
+
+// newRegister allocates the most frequent object at once, with room for its first value.
+func newRegister(parent *object, n name) *object {
+	all := new(struct {
+		object   object
+		register register
+		first    [1]dot
+	})
+	all.register = register{dots: all.first[:0], multi: n.kind == commit.MultiRegister}
+	all.object = object{name: n, parent: parent, content: &all.register}
+	return &all.object
 }
 
 // path is the keys that lead to the object.
@@ -81,7 +94,9 @@ func (o *object) do(s *step, op commit.Op) {
 		o.clear(s)
 	default:
 		s.at = spot{object: o}
+		before := o.weight()
 		o.content.do(s, op)
+		o.weigh(o.weight() - before)
 	}
 }
 
@@ -94,13 +109,18 @@ func (o *object) clear(s *step) {
 		o.made = s.unseenDots(o.made)
 	}
 	s.at = spot{object: o}
+	before := o.weight()
 	o.content.clear(s)
+	o.weigh(o.weight() - before)
 }
 
 // prune forgets the object, and those it is in, if there is nothing to remember.
 func (o *object) prune() {
 	for o.parent != nil && len(o.made) == 0 && o.content.spent() {
-		delete(o.parent.content.(*mapping).children, o.name)
+		m := o.parent.content.(*mapping)
+		if at := m.position(o.name); at >= 0 {
+			m.forget(at)
+		}
 		o = o.parent
 	}
 }
@@ -111,7 +131,12 @@ func keepsPlace(k commit.Kind) bool { return k == commit.Text || k == commit.Lis
 // mapping is a Map. It has no state of its own: a child is there if anything in it is, so
 // that what somebody changes in it is there, though somebody else has removed it at the same
 // time, and nothing else of it.
-type mapping struct{ children map[name]*object }
+type mapping struct {
+	children []*object // in no order
+	index    *index    // of the children, or nil if they are few
+	alive    int       // the position at which live has last found a child
+	weight   int       // of the root: see Overhead
+}
 
 func (m *mapping) do(*step, commit.Op) {}
 
@@ -123,19 +148,28 @@ func (m *mapping) clear(s *step) {
 
 // sweep forgets the children of which nothing has to be remembered.
 func (m *mapping) sweep() {
-	for n, o := range m.children {
+	for at := len(m.children) - 1; at >= 0; at-- {
+		o := m.children[at]
 		if below, ok := o.content.(*mapping); ok {
 			below.sweep()
 		}
 		if len(o.made) == 0 && o.content.spent() {
-			delete(m.children, n)
+			m.forget(at)
 		}
 	}
 }
 
+// forget removes the child at a position, which has no children itself.
+func (m *mapping) forget(at int) {
+	o := m.children[at]
+	o.weigh(-o.weight())
+	m.remove(at)
+}
+
 func (m *mapping) live() bool {
-	for _, o := range m.children {
-		if o.live() {
+	for i := range m.children {
+		if at := (m.alive + i) % len(m.children); m.children[at].live() {
+			m.alive = at
 			return true
 		}
 	}
@@ -146,10 +180,11 @@ func (m *mapping) spent() bool { return len(m.children) == 0 }
 
 // child is the child with this name, made if it is not there.
 func (m *mapping) child(parent *object, n name) *object {
-	o, ok := m.children[n]
-	if !ok {
+	o := m.get(n)
+	if o == nil {
 		o = newObject(parent, n)
-		m.children[n] = o
+		m.add(o)
+		o.weigh(o.weight())
 	}
 	return o
 }

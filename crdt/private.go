@@ -78,7 +78,7 @@ func sortGrants(grants []commit.Grant) error {
 		case i > 0 && g.Compare(grants[i-1]) == 0:
 			return fmt.Errorf("device %s is named twice: %w", g.Card.Device, commit.ErrMalformed)
 		case g.Role == commit.None || g.Role > commit.Recovery || g.Keeper && g.Role != commit.Read:
-			return fmt.Errorf("grant role %d: use Read, Write, Manage or Owner, and Read for a keeper: %w", g.Role, commit.ErrMalformed)
+			return fmt.Errorf("grant role %s: use Read, Write, Manage or Owner, and Read for a keeper: %w", g.Role, commit.ErrMalformed)
 		}
 		if err := g.Card.Verify(); err != nil {
 			return err

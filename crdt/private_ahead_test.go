@@ -113,3 +113,23 @@ func TestMergeSignsOwnParentOnlyAcrossEpochs(t *testing.T) {
 		t.Errorf("without that signature its rejections are %v", report.Rejected)
 	}
 }
+
+func TestUndoWhileCommitsAreLocked(t *testing.T) {
+	team := newTeam(t, 4)
+	owner, writer, late := team[0], team[1], team[2]
+	owner.invite(writer)
+	writer.pull(owner)
+	owner.invite(late)
+	owner.write("a")
+	late.pull(owner)
+	writer.write("b") // under an epoch of its own, which late lacks
+	late.receive(writer.log, writer.heads())
+	late.must(late.edit(func(tx *crdt.Tx) { tx.Set("k", "old") }))
+	want := late.text()
+	late.must(late.edit(func(tx *crdt.Tx) { tx.Set("k", "new"); tx.Text("t").Insert(0, "c") }))
+	late.must(late.Undo())
+	late.keep(late.Seal(late.key, 0))
+	if k, _ := late.Get("k"); late.Locked() == 0 || k != "old" || late.text() != want {
+		t.Errorf("with %d locked commits the undo leaves %q and %q", late.Locked(), k, late.text())
+	}
+}

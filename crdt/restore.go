@@ -9,6 +9,7 @@ import (
 	"github.com/p2pnode/p2pnode/crdt/commit"
 	"github.com/p2pnode/p2pnode/crdt/internal/horizon"
 	"github.com/p2pnode/p2pnode/crdt/pack"
+	"github.com/p2pnode/p2pnode/crdt/rope"
 )
 
 // Restore returns a replica with the state of a snapshot, without replaying commits. heads are
@@ -211,21 +212,24 @@ func (r *restorer) mapping(parent *object, depth int) {
 		r.Fail("objects at depth %d", depth)
 		return
 	}
-	children := parent.content.(*mapping).children
+	m, count := parent.content.(*mapping), r.Count(4)
+	defer m.reindex()
+	m.children = make([]*object, 0, min(count, r.Len()>>depth)) // nested counts must not claim the same bytes
 	last := name{}
-	for range r.Count(4) {
+	for range count {
 		n := name{string(r.Sized()), commit.Kind(r.UpTo(int(commit.Set)))}
-		if n.kind == 0 || n.compare(last) <= 0 && len(children) > 0 || !utf8.ValidString(n.key) {
-			r.Fail("object %q of kind %d", n.key, n.kind)
+		if n.kind == 0 || n.compare(last) <= 0 || !utf8.ValidString(n.key) {
+			r.Fail("object %q of kind %s", n.key, n.kind)
 		}
 		if r.Err() != nil {
 			return
 		}
 		last = n
 		o := newObject(parent, n)
-		o.made = r.dots(func(*dot) {})
+		o.made = r.dots(nil, nil)
 		r.content(o, depth)
-		children[n] = o
+		m.children = append(m.children, o)
+		o.weigh(o.weight())
 	}
 }
 
@@ -235,14 +239,14 @@ func (r *restorer) content(o *object, depth int) {
 	case *mapping:
 		r.mapping(o, depth+1)
 	case *sum:
-		c.dots = r.dots(func(d *dot) { d.delta = r.Signed() })
+		c.dots = r.dots(nil, func(d *dot) { d.delta = r.Signed() })
 	case *register:
-		c.dots = r.dots(value)
+		c.dots = r.dots(c.dots, value)
 	case *set:
 		last := ""
 		for range r.Count(3) {
 			e := r.value()
-			dots := r.dots(func(*dot) {})
+			dots := r.dots(nil, nil)
 			if e <= last || len(dots) == 0 {
 				r.Fail("element %q", e)
 				return
@@ -252,11 +256,12 @@ func (r *restorer) content(o *object, depth int) {
 	case *text:
 		r.sequence(&c.ordered)
 		s := r.Sized()
-		if !utf8.Valid(s) || utf8.RuneCount(s) != c.seq.Len() {
-			r.Fail("text length mismatch")
-			return
+		if utf8.Valid(s) {
+			c.rope.Insert(0, s)
 		}
-		c.rope.Insert(0, s)
+		if c.rope.Len(rope.Bytes) != len(s) || c.rope.Len(rope.Runes) != c.seq.Len() {
+			r.Fail("text length mismatch")
+		}
 	case *list:
 		r.sequence(&c.ordered)
 		var values []string
@@ -281,13 +286,12 @@ func (r *restorer) value() string {
 
 func (r *restorer) sequence(o *ordered) { o.seq.Read(r.Reader, &r.history.graph) }
 
-// dots reads dots, and what else there is about each.
-func (r *restorer) dots(also func(*dot)) []dot {
-	var dots []dot
+// dots appends the dots that it reads. also, unless it is nil, reads the rest of each.
+func (r *restorer) dots(dots []dot, also func(*dot)) []dot {
 	for range r.Count(1) {
-		d := dot{commit: r.commit()}
-		also(&d)
-		dots = append(dots, d)
+		if dots = append(dots, dot{commit: r.commit()}); also != nil {
+			also(&dots[len(dots)-1])
+		}
 	}
 	return dots
 }

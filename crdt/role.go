@@ -33,7 +33,7 @@ func (tx *Tx) Grant(author commit.Author, role commit.Role) {
 // checkGrant refuses a role that no replica can decode, and a member who can never commit.
 func checkGrant(author commit.Author, role commit.Role) error {
 	if role > commit.Manage {
-		return fmt.Errorf("grant role %d: use None, Read, Write or Manage: %w", role, commit.ErrMalformed)
+		return fmt.Errorf("grant role %s: use None, Read, Write or Manage: %w", role, commit.ErrMalformed)
 	}
 	if author == (commit.Author{}) && role != commit.None {
 		return fmt.Errorf("grant a role to the zero author: name the member's public key: %w", commit.ErrMalformed)

@@ -191,35 +191,6 @@ func (w *writer) undos() {
 	}
 }
 
-// kept reports whether the object must be remembered.
-func (o *object) kept() bool {
-	if m, ok := o.content.(*mapping); ok {
-		for _, child := range m.children {
-			if child.kept() {
-				return true
-			}
-		}
-		return len(o.made) > 0
-	}
-	return len(o.made) > 0 || !o.content.spent()
-}
-
-func (w *writer) mapping(m *mapping) {
-	var list []*object
-	for _, o := range m.children {
-		if o.kept() {
-			list = append(list, o)
-		}
-	}
-	slices.SortFunc(list, func(a, b *object) int { return a.name.compare(b.name) })
-	w.uint(len(list))
-	for _, o := range list {
-		w.b = append(pack.AppendSized(w.b, o.name.key), byte(o.name.kind))
-		w.dots(o.made, nil)
-		w.content(o.content)
-	}
-}
-
 func (w *writer) content(c content) {
 	value := func(d dot) { w.b = pack.AppendSized(w.b, d.value) }
 	switch c := c.(type) {
@@ -250,8 +221,10 @@ func (w *writer) content(c content) {
 // dots writes dots, and what else, unless that is nil, there is about each.
 func (w *writer) dots(dots []dot, also func(dot)) {
 	w.uint(len(dots))
-	sorted := slices.SortedStableFunc(slices.Values(dots), func(x, y dot) int { return int(w.number[x.commit]) - int(w.number[y.commit]) })
-	for _, d := range sorted {
+	if len(dots) > 1 {
+		dots = slices.SortedStableFunc(slices.Values(dots), func(x, y dot) int { return int(w.number[x.commit]) - int(w.number[y.commit]) })
+	}
+	for _, d := range dots {
 		w.uint(int(w.number[d.commit]))
 		if also != nil {
 			also(d)

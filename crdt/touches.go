@@ -77,8 +77,8 @@ func (t *touches) names(a, b *object) []name {
 		all = make(map[name]*touches)
 		for _, o := range []*object{a, b} {
 			if o != nil {
-				for n := range o.content.(*mapping).children {
-					all[n] = nil
+				for _, child := range o.content.(*mapping).children {
+					all[child.name] = nil
 				}
 			}
 		}

@@ -26,8 +26,9 @@ import (
 // undo. If the undo exceeds one commit, call Seal until it returns the zero Block; until then
 // Update returns [ErrFull].
 //
-// Undo reads the later commits and the deleted content. It replays the whole history for an old
-// value of a counter, register, set or map, and on the first call after Restore.
+// Undo reads the later commits and the deleted content. It reads the whole history for an old
+// value of a counter, register, set or map, and on the first call after Restore, but applies only
+// the operations on the objects that it needs.
 //
 // An undo consists of ordinary edits, so concurrent undos merge like edits, and each may
 // restore what the other removes. Reinserted text is a copy, which later undos recognize by its
@@ -137,11 +138,11 @@ func (d *Doc) revert(targets []int) error {
 		return fmt.Errorf("undo in %s: %w", d.id, err)
 	}
 	if d.attic.absent && f.first < d.attic.since && !f.touched.onlyOrdered() {
-		if err := d.remember(); err != nil {
+		if err := d.remember(f.first); err != nil {
 			return fmt.Errorf("undo in %s: %w", d.id, err)
 		}
 	}
-	if err := f.find(func() (*Doc, error) { return d.skipping(wanted.skipped) }); err != nil {
+	if err := f.find(); err != nil {
 		return fmt.Errorf("undo in %s: %w", d.id, err)
 	}
 	r := reverting{former: f, targets: targets}
@@ -162,16 +163,6 @@ func (d *Doc) revert(targets []int) error {
 		return err
 	}
 	return nil
-}
-
-// skipping is the document as if some commits had no effect.
-func (d *Doc) skipping(commits []int) (*Doc, error) {
-	skip := make(map[commit.ID]bool)
-	for _, n := range commits {
-		skip[d.history.ids[n]] = true
-	}
-	then := d.blank()
-	return then, then.rebuild(d.history.ids, d.source(nil), skip)
 }
 
 // reverting is a document that becomes what it was, where something is touched.
@@ -243,9 +234,9 @@ func (r *reverting) plain(tx *Tx, p *path, t *touches, now, then *object) {
 	case *sum:
 		r.sum(tx, p, now.content.(*sum).total(), was.total(), now.live())
 	case *register:
-		if dots := was.sorted(r.history); len(dots) == 0 {
+		if dots := was.sorted(r.doc.history); len(dots) == 0 {
 			tx.clear(p)
-		} else if !reflect.DeepEqual(now.content.view(r.doc.history), was.view(r.history)) {
+		} else if !reflect.DeepEqual(now.content.view(r.doc.history), was.view(r.doc.history)) {
 			tx.add(p, commit.Op{Code: commit.OpSet, Data: []byte(dots[0].value)})
 		}
 	case *set:

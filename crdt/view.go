@@ -32,7 +32,7 @@ func (d *Doc) Get(path ...string) (v any, ok bool) {
 // first is what readers see under a key, or nil.
 func (m *mapping) first(key string) *object {
 	for k := commit.Map; k <= commit.Set; k++ {
-		if o := m.children[name{key, k}]; o != nil && o.live() {
+		if o := m.get(name{key, k}); o != nil && o.live() {
 			return o
 		}
 	}
@@ -55,7 +55,7 @@ func (d *Doc) object(kind commit.Kind, path []string) *object {
 		if i == len(path)-1 {
 			n.kind = kind
 		}
-		if o = o.content.(*mapping).children[n]; o == nil {
+		if o = o.content.(*mapping).get(n); o == nil {
 			return nil
 		}
 	}

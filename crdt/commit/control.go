@@ -238,7 +238,7 @@ func readGrant(r *pack.Reader) Grant {
 		g.Addrs = string(r.Sized())
 	}
 	if g.Role == None || g.Keeper && g.Role != Read {
-		r.Fail("grant of role %d", g.Role)
+		r.Fail("grant of role %s", g.Role)
 	}
 	if len(g.Addrs) > AddrsSizeMax || strings.ContainsFunc(g.Addrs, func(c rune) bool { return c < ' ' || c > '~' }) {
 		r.Fail("a keeper's addresses are too long, or not printable")

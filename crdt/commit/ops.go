@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"iter"
+	"slices"
 	"unicode/utf8"
 
 	"github.com/p2pnode/p2pnode/crdt/pack"
@@ -131,12 +132,21 @@ func ParseOps(data []byte) (*Ops, error) {
 	return o, err
 }
 
+// scanMax is the number of objects up to which a search finds duplicates faster than a map.
+const scanMax = 8
+
 func parseOps(data []byte) (*Ops, error) {
 	o := new(Ops)
 	r := pack.NewReader(data)
+	n := min(r.UpTo(ObjectsMax), len(data)) // that many cannot fit, so a longer list fails all the same
 	depth := make([]int, 0, 8)
-	seen := make(map[Object]bool)
-	n := r.UpTo(ObjectsMax)
+	var seen map[Object]bool
+	if n > 0 {
+		o.Objects = make([]Object, 0, n)
+	}
+	if n > scanMax {
+		seen = make(map[Object]bool, n)
+	}
 	for i := 0; i < n && r.Err() == nil; i++ {
 		obj := Object{Parent: r.UpTo(i) - 1, Kind: Kind(r.UpTo(int(kinds) - 1))}
 		obj.Key = string(r.Bytes(r.UpTo(KeyMax)))
@@ -144,13 +154,19 @@ func parseOps(data []byte) (*Ops, error) {
 		if obj.Parent >= 0 {
 			d = depth[obj.Parent] + 1
 			if o.Objects[obj.Parent].Kind != Map {
-				r.Fail("a child of kind %d", o.Objects[obj.Parent].Kind)
+				r.Fail("a child of kind %s", o.Objects[obj.Parent].Kind)
 			}
 		}
-		if obj.Kind == 0 || d > DepthMax || !utf8.ValidString(obj.Key) || seen[obj] {
-			r.Fail("object %d of kind %d at depth %d", i, obj.Kind, d)
+		var twice bool
+		if seen == nil {
+			twice = slices.Contains(o.Objects, obj)
+		} else {
+			seen[obj] = true
+			twice = len(seen) <= i
 		}
-		seen[obj] = true
+		if obj.Kind == 0 || d > DepthMax || !utf8.ValidString(obj.Key) || twice {
+			r.Fail("object %d of kind %s at depth %d", i, obj.Kind, d)
+		}
 		o.Objects, depth = append(o.Objects, obj), append(depth, d)
 	}
 	o.body = r.Bytes(r.Len())
@@ -200,7 +216,7 @@ func (r *reader) op() Op {
 		kind = r.objects[op.Object].Kind
 	}
 	if !op.Code.fits(kind, op.Object) {
-		r.Fail("operation %d on kind %d", op.Code, kind)
+		r.Fail("operation %d on kind %s", op.Code, kind)
 		return op
 	}
 	switch op.Code {

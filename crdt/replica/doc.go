@@ -206,7 +206,7 @@ func (d *Doc) drop(err error) {
 
 // note tells how large the state is, and that it has begun. mu is held.
 func (d *Doc) note(s *state) {
-	d.weigh(stateSize + 2*int64(s.tip.Size+s.tip.BaseSize()) + wire.BlockSize*int64(s.tip.Len()) + int64(s.core.Waiting()))
+	d.weigh(stateSize + 2*int64(s.tip.Size+s.tip.BaseSize()) + wire.BlockSize*int64(s.tip.Len()) + int64(s.core.Waiting()+s.core.Overhead()))
 	if d.private {
 		d.noteIndex(s)
 		d.supplySoon(s)

@@ -1,0 +1,39 @@
+package crdt
+
+// The approximate sizes in memory, in bytes, besides keys and values.
+const (
+	objectWeight   = 176 // a register with its value's dot, or an empty object, and its place in its map
+	sequenceWeight = 400 // what a text or list takes more
+	elementWeight  = 96  // of a set
+	valueWeight    = 24  // of a list
+)
+
+// Overhead returns about how many bytes the document's objects take in memory, besides their keys and values. Those
+// take no more than in the commits. It costs no time.
+func (d *Doc) Overhead() int { return d.root.content.(*mapping).weight }
+
+// weight returns the overhead of the object without its children.
+func (o *object) weight() int {
+	switch c := o.content.(type) {
+	case *set:
+		return objectWeight + elementWeight*len(c.elements)
+	case *list:
+		return objectWeight + sequenceWeight + valueWeight*c.seq.Elements()
+	case *text:
+		return objectWeight + sequenceWeight
+	}
+	return objectWeight
+}
+
+// weigh adds to the overhead of the object's document.
+func (o *object) weigh(bytes int) {
+	if bytes == 0 {
+		return
+	}
+	for o.parent != nil {
+		o = o.parent
+	}
+	if root, ok := o.content.(*mapping); ok {
+		root.weight += bytes
+	}
+}
