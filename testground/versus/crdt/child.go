@@ -27,10 +27,15 @@ func child(t *testing.T, args []string, out io.Writer) error {
 	task, about, dir := args[0], args[1], args[2]
 	var r result
 	var err error
-	switch task {
-	case "catchup":
+	count, keys := strings.CutPrefix(about, keysPrefix)
+	switch {
+	case keys:
+		r, err = keying(t.Context(), task, count, dir)
+	case task == "board":
+		r, err = editBoard(t.Context(), about, dir)
+	case task == "catchup":
 		r, err = catchUpInBubble(t, about)
-	case "put":
+	case task == "put":
 		r, err = putting(t.Context(), about, dir)
 	default:
 		r, err = texting(t.Context(), task, about, dir)
@@ -50,6 +55,7 @@ func texting(ctx context.Context, task, path, dir string) (result, error) {
 	w := work{tr: tr, dir: dir, file: filepath.Join(dir, "p2pnode-"+strings.TrimSuffix(filepath.Base(path), ".json.gz"))}
 	tasks := map[string]func(context.Context) (result, error){
 		"apply": w.apply, "persist": w.persist, "save": w.save, "load": w.load, "history": w.history, "heap": w.heap, "alone": w.alone,
+		"paste": w.paste,
 	}
 	f, ok := tasks[task]
 	if !ok {

@@ -76,7 +76,8 @@ func run(ctx context.Context, args []string) (err error) {
 	v := &versus{log: os.Stderr, saved: make(map[string]result)}
 	flags := flag.NewFlagSet("crdt", flag.ContinueOnError)
 	flags.StringVar(&v.node, "node", "node", "Node.js, version 20 or newer")
-	only := flags.String("only", "", "run only measurements with this `text` in their names")
+	only := flags.String("only", "", "run only measurements with this `text` in their names; | separates alternatives")
+	skip := flags.String("skip", "", "leave out this `rival`, such as the slow Automerge")
 	out := flags.String("out", "", "also write the table to this Markdown `file`, whose \"## \" sections are kept")
 	private := flags.Bool("private", false, "compare private documents with version 1 instead")
 	flags.IntVar(&v.n, "n", repetitionsMin, "repetitions")
@@ -107,8 +108,11 @@ func run(ctx context.Context, args []string) (err error) {
 	if len(chosen) == 0 {
 		return fmt.Errorf("-only: no measure with %q in its name", *only)
 	}
-	if *only != "" && *out != "" {
-		return errors.New("-out: with -only, it would lack the other measures")
+	if *only+*skip != "" && *out != "" {
+		return errors.New("-out: with -only or -skip, it would lack the other measures")
+	}
+	for _, m := range chosen {
+		m.ways = slices.DeleteFunc(m.ways, func(w way) bool { return w.who == *skip })
 	}
 	if err := v.install(ctx, chosen); err != nil {
 		return err
@@ -126,11 +130,16 @@ func run(ctx context.Context, args []string) (err error) {
 // choose are the measures with a text in their names.
 func choose(all []*measure, only string) (chosen []*measure) {
 	for _, m := range all {
-		if strings.Contains(m.name, only) {
+		if selects(only, m.name) {
 			chosen = append(chosen, m)
 		}
 	}
 	return chosen
+}
+
+// selects reports whether a name contains one of the alternatives of -only.
+func selects(only, name string) bool {
+	return slices.ContainsFunc(strings.Split(only, "|"), func(text string) bool { return strings.Contains(name, text) })
 }
 
 // install has npm install the rivals, unless they are there or do not take part.

@@ -56,7 +56,7 @@ type way struct {
 type goal struct {
 	label string // what is special about our way, or ""
 	ours  string
-	rival string  // the beginning of the names of its ways
+	rival string  // the beginning of the names of its ways, or "" if bound is in the measure's unit
 	bound float64 // of ours ÷ rival's
 }
 
@@ -130,7 +130,7 @@ func (r result) check(want string, value float64) error {
 // result runs a command. Tasks that read what "save" has written have it written before.
 func (v *versus) result(ctx context.Context, words []string) (result, error) {
 	task := len(words) - 3 // task, trace, folder
-	if slices.Contains([]string{"load", "history", "heap", "alone"}, words[task]) {
+	if slices.Contains([]string{"load", "history", "heap", "alone", "undo"}, words[task]) {
 		save := slices.Clone(words)
 		save[task] = "save"
 		if r, err := v.result(ctx, save); err != nil {

@@ -24,4 +24,9 @@ const notes = `- Each repetition runs in its own process, with the libraries in 
 - Puts write 64 bytes under new keys, and each writer waits for its acknowledgement. Both use go-ds-badger4 with the options of
   a node's state database, synced or not; go-ds-crdt keeps its blocks there too. p2pnode signs each commit, and groups
   waiting puts into one. go-ds-crdt's batches hold 64 puts that the caller has collected.
+- The rows about keys compare p2pnode with itself, once in each process. A version 1 document on a synced database gets keys
+  of 12 bytes in no order, with values of 12 bytes, 1,000 to a commit. Putting includes closing, which writes a snapshot.
+  Catching up includes the serving peer. The undo reverts one commit.
+- The paste and the board are private documents of package ` + "`crdt/app`" + ` on an offline node with default settings. The clock
+  stops when the edit is in the synced database. A board's edit types one character into a card's notes.
 `

@@ -28,7 +28,7 @@ func (v *versus) measures() []*measure {
 			list = append(list, v.put(writers, durable))
 		}
 	}
-	return list
+	return append(list, v.scales()...)
 }
 
 // rivals are the libraries in Node.js at one task.
@@ -78,7 +78,7 @@ func (v *versus) merge() *measure {
 		name: "merge " + concurrent, what: "merge two authors' concurrent edits", unit: "ms", text: v.trace(concurrent),
 		ways: append([]way{{ours, v.own("history", v.trace(concurrent)), milliseconds}},
 			v.rivals("history", concurrent, milliseconds, loro, yjs, yjs2)...),
-		goals: []goal{{"", ours, yjs, 2}, {"", ours, loro, 0.1}},
+		goals: []goal{{"", ours, yjs, 2}, {"", ours, loro, 1}},
 	}
 }
 

@@ -65,7 +65,7 @@ func (m *measure) best(of samples, rival string) string {
 	best := ""
 	for _, w := range m.ways {
 		s := of[w.who]
-		if !strings.HasPrefix(w.who, rival) || s == nil {
+		if rival == "" || !strings.HasPrefix(w.who, rival) || s == nil {
 			continue
 		}
 		if best == "" || s.median() != of[best].median() && (s.median() > of[best].median()) == m.more {
@@ -86,6 +86,9 @@ func (m *measure) ratio(of samples, g goal) float64 {
 
 func (m *measure) reached(g goal) string {
 	r := m.ratio(m.samples, g)
+	if mine := m.samples[g.ours]; g.rival == "" && mine != nil {
+		r = mine.median()
+	}
 	switch {
 	case m.err != nil:
 		return "**failed**"
@@ -118,8 +121,12 @@ func (m *measure) line(g goal) string {
 			others = append(others, w.who+" "+m.samples.show(w.who))
 		}
 	}
-	return fmt.Sprintf("| %s | %s | %s %g× %s | %s | %s | %s | %s | %s | %s |\n",
-		what, ratio(m.samples), sign, g.bound, g.rival, m.reached(g), m.unit, m.samples.show(g.ours),
+	bound := fmt.Sprintf("%g× %s", g.bound, g.rival)
+	if g.rival == "" {
+		bound = fmt.Sprintf("%g %s", g.bound, m.unit)
+	}
+	return fmt.Sprintf("| %s | %s | %s %s | %s | %s | %s | %s | %s | %s |\n",
+		what, ratio(m.samples), sign, bound, m.reached(g), m.unit, m.samples.show(g.ours),
 		strings.TrimSpace(rival+" "+m.samples.show(rival)), strings.Join(others, "; "), ratio(m.first))
 }
 

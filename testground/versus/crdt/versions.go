@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"io"
 	"runtime"
-	"strings"
 )
 
 // slowdownMax is the goal for private documents: their time over that of version 1.
@@ -36,13 +35,13 @@ func (v *versus) compareVersions(ctx context.Context, only string, out io.Writer
 	}
 	svelte := traces["sveltecomponent"]
 	for _, p := range append(corePairings(svelte, traces["friendsforever.concurrent"]), replicaPairings(ctx, svelte, v.dir)...) {
-		if strings.Contains(p.name, only) {
+		if selects(only, p.name) {
 			if err := errors.Join(ctx.Err(), p.compare(v.n, out)); err != nil {
 				return fmt.Errorf("%s: %w", p.name, err)
 			}
 		}
 	}
-	if !strings.Contains("bytes", only) {
+	if !selects(only, "bytes") {
 		return nil
 	}
 	fmt.Fprint(out, "\n| Size, kB | Version 1 | Private | Ratio |\n|---|--:|--:|--:|\n")
