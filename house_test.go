@@ -128,13 +128,13 @@ var arrows = map[string][]string{
 	"cmd/p2pnode":          {"block", "control", "crdt/replica", "dht", "gateway", "internal/app/config", "internal/app/metrics", "internal/bitrate", "internal/errno", "internal/extract", "internal/ignore", "internal/infile", "internal/logs", "internal/otlp", "internal/outfile", "internal/quantity", "internal/redial", "internal/route", "internal/scan", "internal/suggest", "internal/terminal", "internal/ticket", "internal/tracing", "internal/ui", "node", "unixfs"},
 
 	"examples/board":     {"crdt/app"},
+	"examples/actors":    {"crdt/app"},
+	"examples/kv":        {"crdt/app"},
+	"examples/notes":     {"crdt/app"},
+	"examples/saga":      {"crdt/app"},
 	"examples/bank":      {"node", "crdt", "crdt/commit", "crdt/replica"},
 	"examples/cqrs":      {"node", "crdt", "crdt/commit", "crdt/replica"},
-	"examples/kanban":    {"node", "crdt", "crdt/commit", "crdt/replica"},
-	"examples/kv":        {"node", "crdt", "crdt/commit", "crdt/replica"},
 	"examples/wordcount": {"node", "crdt", "crdt/commit", "crdt/replica", "unixfs"},
-	"examples/presence":  {"node", "gossip"},
-	"examples/notes":     {"node", "crdt", "crdt/commit", "crdt/replica"},
 }
 
 // open packages may import everything below them.

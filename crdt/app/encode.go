@@ -29,25 +29,26 @@ const nestingMax = 128
 // An invalid value becomes an invalid node, which fails the edit with its path.
 type encoder struct {
 	nesting int
-	failed  bool // the rest is skipped
+	cyclic  reflect.Type // where nestingMax was reached; the rest is then skipped
 }
 
 func encode(c *codec, base *docvalue.Node, v reflect.Value) *docvalue.Node {
-	return new(encoder).encode(c, base, v, writeZero)
-}
-
-func (e *encoder) invalid(c *codec, err error) *docvalue.Node {
-	e.failed = true
-	return docvalue.NewInvalid(fmt.Errorf("%s: %w", c.t, err))
+	var e encoder
+	n := e.encode(c, base, v, writeZero)
+	if e.cyclic != nil {
+		return docvalue.NewInvalid(fmt.Errorf("%s: %w: it is cyclic, or nested too deeply", e.cyclic, ErrValue))
+	}
+	return n
 }
 
 func (e *encoder) encode(c *codec, base *docvalue.Node, v reflect.Value, z zeros) *docvalue.Node {
-	if e.failed {
+	if e.nesting == nestingMax {
+		e.cyclic = c.t
+	}
+	if e.cyclic != nil {
 		return base
 	}
-	if e.nesting++; e.nesting > nestingMax {
-		return e.invalid(c, fmt.Errorf("%w: it is cyclic, or nested too deeply", ErrValue))
-	}
+	e.nesting++
 	defer func() { e.nesting-- }()
 	if !c.fits(base) {
 		hasShape := c.form == formCounter || c.form == formHandle || c.form == formStruct
@@ -57,8 +58,8 @@ func (e *encoder) encode(c *codec, base *docvalue.Node, v reflect.Value, z zeros
 		base = nil
 	}
 	n := e.encodeForm(c, base, v, z)
-	if err := n.Err(); err != nil && !e.failed {
-		return e.invalid(c, err)
+	if err := n.Err(); err != nil && c.form <= formHandle {
+		return docvalue.NewInvalid(fmt.Errorf("%s: %w", c.t, err))
 	}
 	return n
 }
@@ -216,7 +217,7 @@ func (e *encoder) encodeMap(c *codec, base *docvalue.Node, v reflect.Value) *doc
 		n, keys[key] = n.With(key, e.encode(c.elem, base.Get(key), member, writeZero)), true
 	}
 	for key := range base.All() {
-		if keys[key] || e.failed {
+		if keys[key] {
 			continue
 		}
 		if _, visible := c.key.parseKey(key); visible {

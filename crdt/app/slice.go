@@ -17,11 +17,7 @@ func (e *encoder) encodeSlice(c *codec, base *docvalue.Node, v reflect.Value) *d
 	items := make([]docvalue.Item, v.Len())
 	isArray := base.Type() != docvalue.List && (c.elem.isScalar() || c.elem.form == formAny)
 	for i := range items {
-		n := e.encode(c.elem, nil, v.Index(i), writeZero)
-		if err := n.Err(); err != nil {
-			return docvalue.NewInvalid(fmt.Errorf("element %d: %w", i, err))
-		}
-		items[i].Value, isArray = n, isArray && n.Type() == docvalue.Scalar
+		items[i].Value = e.encode(c.elem, nil, v.Index(i), writeZero)
 	}
 	old := elementsOf(base)
 	read := make([]docvalue.Item, len(old)) // as the app has seen them
@@ -32,6 +28,12 @@ func (e *encoder) encodeSlice(c *codec, base *docvalue.Node, v reflect.Value) *d
 		if j >= 0 {
 			items[i] = docvalue.Item{ID: old[j].ID, Value: e.encode(c.elem, old[j].Value, v.Index(i), writeZero)}
 		}
+	}
+	for i, it := range items {
+		if err := it.Value.Err(); err != nil {
+			return docvalue.NewInvalid(fmt.Errorf("element %d: %w", i, err))
+		}
+		isArray = isArray && it.Value.Type() == docvalue.Scalar
 	}
 	if isArray {
 		values := make([]any, len(items))

@@ -217,7 +217,7 @@ func TestInvalidValuesAreNamedAndChangeNothing(t *testing.T) {
 		Cards app.List[Card]
 	}
 	ctx, d := create[value](t)
-	before := must(d.Read(ctx)).Version
+	before := update(ctx, d, func(v *value) { v.Tasks = []Task{{Title: "a"}} })
 	for want, edit := range map[string]func(*value){
 		`"/Real": float32: invalid value: a number must not be NaN`: func(v *value) { v.Real = float32(math.NaN()) },
 		`"/Large": uint64: invalid value: 18446744073709551615`:     func(v *value) { v.Large = math.MaxUint64 },
@@ -227,9 +227,15 @@ func TestInvalidValuesAreNamedAndChangeNothing(t *testing.T) {
 		`"/name": string: invalid value: a string of 300000 bytes`:  func(v *value) { v.Name = strings.Repeat("x", 300_000) },
 		`a key must be UTF-8 of at most 1024 bytes`:                 func(v *value) { v.ByName = map[string]Task{strings.Repeat("k", 2000): {}} },
 		`the key "$list" is reserved`:                               func(v *value) { v.Loose = map[string]any{"$list": Task{}, "b": 1} },
-		`"/Loose": interface {}: chan int: unsupported type`:        func(v *value) { v.Loose = make(chan int) },
-		`nest at most 32 levels`:                                    func(v *value) { v.Next = &v.everything },
-		`cyclic`:                                                    func(v *value) { v.Loose = &v.Loose },
+		`"/Loose": chan int: unsupported type`:                      func(v *value) { v.Loose = make(chan int) },
+		`nest at most 32 levels`: func(v *value) {
+			for range 40 {
+				v.Next = &everything{Next: v.Next}
+			}
+		},
+		`/Owner": string: invalid value`: func(v *value) { v.Tasks[0].Owner = "\xff" },
+		`invalid value: it is cyclic`:    func(v *value) { v.Next = &v.everything },
+		`cyclic`:                         func(v *value) { v.Loose = &v.Loose },
 	} {
 		_, err := d.Update(ctx, func(v *value) error { v.Flag = true; edit(v); return nil })
 		if !errors.Is(err, app.ErrValue) && !errors.Is(err, app.ErrType) || !strings.Contains(err.Error(), want) {
