@@ -1,0 +1,234 @@
+package docvalue
+
+import (
+	"cmp"
+	"encoding/base64"
+	"encoding/json"
+	"fmt"
+	"iter"
+	"maps"
+	"math"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/p2pnode/p2pnode/crdt/commit"
+)
+
+// Decoder reads values and operations in the JSON form.
+type Decoder struct {
+	Tag  Tag  // of the positions of new items
+	Unit Unit // of the positions in texts
+	// Attachment returns the attachment with a root, since JSON lacks its key. version is one that holds it, or "".
+	// Nil refuses all attachments.
+	Attachment func(root, version string) (commit.Blob, error)
+}
+
+// Value reads one value. Items without an ID get a new one.
+func (d Decoder) Value(data []byte) (*Node, error) {
+	v, err := parseJSON(data)
+	if err != nil {
+		return nil, err
+	}
+	return d.node(v)
+}
+
+func (d Decoder) node(v any) (*Node, error) {
+	switch v := v.(type) {
+	case *Node: // from retype
+		return v, nil
+	case []any:
+		values, err := d.scalars(v)
+		if err != nil {
+			return nil, err
+		}
+		return New(Array).SpliceValues(0, 0, values...)
+	case members:
+		for key, content := range v {
+			if len(v) == 1 && isTag(key) {
+				return d.tagged(key, content)
+			}
+		}
+		return d.members(New(Object), v)
+	case json.Number:
+		number, err := parseNumber(string(v))
+		return NewScalar(number), err
+	}
+	n := NewScalar(v)
+	return n, n.Err()
+}
+
+func isTag(key string) bool { return strings.HasPrefix(key, "$") && !strings.HasPrefix(key, "$$") }
+
+func (d Decoder) scalars(list []any) ([]any, error) {
+	values := make([]any, len(list))
+	for i, v := range list {
+		n, err := d.node(v)
+		if err == nil && n.Type() != Scalar {
+			err = fmt.Errorf("%w: an array holds only scalars; use a %s", ErrValue, tagList)
+		}
+		if err != nil {
+			return nil, fmt.Errorf("element %d: %w", i, err)
+		}
+		values[i] = n.value
+	}
+	return values, nil
+}
+
+// members fills an empty object or map.
+func (d Decoder) members(n *Node, m members) (*Node, error) {
+	escaped := n.Type() == Object
+	for _, name := range slices.Sorted(maps.Keys(m)) {
+		key := name
+		if escaped && isTag(key) {
+			return nil, fmt.Errorf("%w: the tag %.80q must be alone in its object; as a key it needs a second $", ErrValue, key)
+		} else if escaped {
+			key = strings.TrimPrefix(key, "$")
+		}
+		v, err := d.node(m[name])
+		if err == nil {
+			n = n.With(key, v)
+			err = n.Err()
+		}
+		if err != nil {
+			return nil, fmt.Errorf("key %.80q: %w", key, err)
+		}
+	}
+	return n, nil
+}
+
+func (d Decoder) tagged(tag string, content any) (n *Node, err error) {
+	text, isString := content.(string)
+	list, isArray := content.([]any)
+	object, isObject := content.(members)
+	sum, isInteger := integerOf(content)
+	switch {
+	case tag == tagText && isString:
+		n = New(Text).WithText(text)
+	case tag == tagCounter && isInteger:
+		n = New(Counter).WithCount(sum)
+	case tag == tagInt && isInteger:
+		n = NewScalar(sum)
+	case tag == tagFloat:
+		n = floatOf(content)
+	case tag == tagBytes && isString:
+		data, err := base64.StdEncoding.DecodeString(text)
+		if err != nil {
+			return nil, fmt.Errorf("%w: %s must be base64: %w", ErrValue, tag, err)
+		}
+		n = NewScalar(data)
+	case tag == tagAttachment:
+		return d.attachment(content)
+	case tag == tagMap && isObject:
+		return d.members(New(Map), object)
+	case (tag == tagList || tag == tagTree) && isArray:
+		return d.items(New(collectionType(tag)), list)
+	default:
+		return nil, fmt.Errorf("%w: the tag %.80q is unknown, or its content has the wrong type; as a key it needs a second $", ErrValue, tag)
+	}
+	return n, n.Err()
+}
+
+// items fills an empty list or tree.
+func (d Decoder) items(n *Node, list []any) (*Node, error) {
+	for i, item := range list {
+		f := fieldsOf(item)
+		id, parent, content := f.text("id"), f.text("parent"), f.required("value")
+		v, err := d.node(content)
+		if err = cmp.Or(f.end(), err); err == nil {
+			n, err = n.Insert(cmp.Or(id, NewID()), parent, n.Count(parent), v, d.Tag)
+		}
+		if err != nil {
+			return nil, fmt.Errorf("item %d: %w", i, err)
+		}
+	}
+	return n, nil
+}
+
+// attachment finds an attachment by its root. Only its name can change.
+func (d Decoder) attachment(content any) (*Node, error) {
+	f := fieldsOf(content)
+	_, renamed := f.rest["name"]
+	root, name, version := f.text("root"), f.text("name"), f.text("version")
+	f.take("size")
+	if err := f.end(); err != nil {
+		return nil, fmt.Errorf("%s: %w", tagAttachment, err)
+	}
+	if d.Attachment == nil {
+		return nil, fmt.Errorf("attachment %.80q: %w", root, ErrNotFound)
+	}
+	b, err := d.Attachment(root, version)
+	if err != nil {
+		return nil, err
+	}
+	if renamed {
+		b.Name = name
+	}
+	n := NewScalar(b)
+	return n, n.Err()
+}
+
+// Attachments yields all attachments in a value.
+func (n *Node) Attachments() iter.Seq[commit.Blob] {
+	return func(yield func(commit.Blob) bool) { n.eachAttachment(yield) }
+}
+
+func (n *Node) eachAttachment(yield func(commit.Blob) bool) bool {
+	if b, ok := n.Scalar().(commit.Blob); ok {
+		return yield(b)
+	}
+	for _, v := range n.Values() {
+		if b, ok := v.(commit.Blob); ok && !yield(b) {
+			return false
+		}
+	}
+	for _, child := range n.All() {
+		if !child.eachAttachment(yield) {
+			return false
+		}
+	}
+	return true
+}
+
+// integerOf reads an int64 from a number or a string.
+func integerOf(v any) (int64, bool) {
+	text, _ := v.(string)
+	if number, ok := v.(json.Number); ok {
+		text = string(number)
+	}
+	n, err := strconv.ParseInt(text, 10, 64)
+	return n, err == nil
+}
+
+func floatOf(v any) *Node {
+	number, _ := v.(json.Number)
+	switch f, err := number.Float64(); {
+	case err == nil:
+		return newFloat(f)
+	case v == "Infinity":
+		return NewScalar(math.Inf(1))
+	case v == "-Infinity":
+		return NewScalar(math.Inf(-1))
+	}
+	return NewInvalid(fmt.Errorf(`%w: %s must be a number, "Infinity" or "-Infinity"`, ErrValue, tagFloat))
+}
+
+func newFloat(f float64) *Node {
+	if f == 0 {
+		f = 0 // a document has no negative zero
+	}
+	return NewScalar(f)
+}
+
+// parseNumber returns an int64 or a float64. An integer beyond int64 is a float only if that is how the float prints,
+// as in JavaScript: other digits would be lost.
+func parseNumber(text string) (any, error) {
+	if n, err := strconv.ParseInt(text, 10, 64); err == nil {
+		return n, nil
+	}
+	f, err := strconv.ParseFloat(text, 64)
+	if err != nil || !strings.ContainsAny(text, ".eE") && strconv.FormatFloat(f, 'f', -1, 64) != text {
+		return nil, fmt.Errorf("%w: the number %.80s does not fit in 64 bits; use a string", ErrValue, text)
+	}
+	return newFloat(f).value, nil
+}

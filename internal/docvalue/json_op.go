@@ -1,0 +1,190 @@
+package docvalue
+
+import (
+	"cmp"
+	"fmt"
+	"strings"
+)
+
+// assign is the action that sets a value in the plain form. Only a [Script] has it.
+const assign Action = "assign"
+
+// atEnd is the index of an operation that names none.
+const atEnd = -1
+
+// JSON returns the operation for [json.Marshal], with its positions in one unit. [Decoder.Script] reads it.
+func (op Op) JSON(u Unit) any {
+	out := struct {
+		Action Action   `json:"action"`
+		Path   []string `json:"path"`
+		Pos    *int     `json:"pos,omitempty"`
+		Len    *int     `json:"len,omitempty"`
+		Text   string   `json:"text,omitempty"`
+		Values []any    `json:"values,omitempty"`
+		Parent string   `json:"parent,omitempty"`
+		Index  *int     `json:"index,omitempty"`
+		Delta  any      `json:"delta,omitempty"`
+		Value  *any     `json:"value,omitempty"`
+	}{Action: op.Action, Path: append([]string{}, op.Path...), Text: op.Text, Values: eachScalar(op.Values, scalarJSON), Parent: op.Parent}
+	switch op.Action {
+	case Splice:
+		out.Pos, out.Len = new(op.Pos.In(u)), new(op.Len.In(u))
+	case Add:
+		out.Delta = integerJSON(op.Delta)
+	case Insert, Move:
+		out.Index = &op.Index
+	}
+	if op.Value != nil {
+		out.Value = new(op.Value.JSON())
+	}
+	return out
+}
+
+// Script is a list of operations from JSON. They may leave the ID and the index of an item open.
+type Script struct {
+	decoder Decoder
+	steps   []step
+}
+
+type step struct {
+	Op
+	plain any // the value of assign
+}
+
+// Script reads a JSON array of operations.
+func (d Decoder) Script(data []byte) (Script, error) {
+	v, err := parseJSON(data)
+	if err != nil {
+		return Script{}, err
+	}
+	list, ok := v.([]any)
+	if !ok {
+		return Script{}, fmt.Errorf("%w: the operations must be a JSON array", ErrValue)
+	}
+	s := Script{decoder: Decoder{Tag: d.Tag}, steps: make([]step, len(list))}
+	for i, v := range list {
+		if s.steps[i], err = d.step(fieldsOf(v)); err != nil {
+			return Script{}, fmt.Errorf("operation %d: %w", i, err)
+		}
+	}
+	return s, nil
+}
+
+func (d Decoder) step(f *fields) (s step, err error) {
+	s.Action, s.Path, s.Unit = Action(f.text("action")), f.path(), d.Unit
+	switch s.Action {
+	case Delete:
+	case assign:
+		s.plain = f.required("value")
+	case Set:
+		s.Value, err = d.node(f.required("value"))
+	case Add:
+		var ok bool
+		if s.Delta, ok = integerOf(f.required("delta")); !ok {
+			f.fail("delta", "must be an integer of 64 bits")
+		}
+	case Splice:
+		err = d.splice(&s.Op, f)
+	case Insert, Move:
+		s.Parent, s.Index = f.text("parent"), f.count("index", atEnd)
+		if last := len(s.Path) - 1; last < 0 {
+			f.fail("path", `must end with the item's ID, or with "" for a new one`)
+		} else if s.Action == Insert {
+			s.Path[last] = cmp.Or(s.Path[last], NewID())
+			s.Value, err = d.node(f.required("value"))
+		}
+	default:
+		f.fail("action", "must be set, assign, delete, splice, add, insert or move")
+	}
+	return s, cmp.Or(f.err, err, f.end())
+}
+
+func (d Decoder) splice(op *Op, f *fields) (err error) {
+	pos, n := f.count("pos", -1), f.count("len", 0)
+	if pos < 0 {
+		f.fail("pos", "is missing")
+	}
+	op.Pos, op.Len, op.Text = Offset{pos, pos, pos}, Offset{n, n, n}, f.text("text")
+	switch v, _ := f.take("values"); v := v.(type) {
+	case nil:
+	case []any:
+		op.Values, err = d.scalars(v)
+	default:
+		f.fail("values", "must be an array")
+	}
+	return err
+}
+
+// path reads an array of keys, or a JSON Pointer in which "/" is the root too.
+func (f *fields) path() (path []string) {
+	const rule = `must be an array of strings, or a JSON Pointer such as "/title"`
+	switch v := f.required("path").(type) {
+	case []any:
+		for _, element := range v {
+			key, ok := element.(string)
+			if path = append(path, key); !ok {
+				f.fail("path", rule)
+			}
+		}
+	case string:
+		if v == "" || v == "/" {
+			return nil
+		}
+		if v[0] != '/' {
+			f.fail("path", rule)
+		}
+		for key := range strings.SplitSeq(v[1:], "/") {
+			path = append(path, strings.ReplaceAll(strings.ReplaceAll(key, "~1", "/"), "~0", "~"))
+		}
+	default:
+		f.fail("path", rule)
+	}
+	return path
+}
+
+// IDs returns the ID of the item of each insertion.
+func (s Script) IDs() (ids []string) {
+	for _, step := range s.steps {
+		if step.Action == Insert {
+			ids = append(ids, step.Path[len(step.Path)-1])
+		}
+	}
+	return ids
+}
+
+// Apply returns a root after the operations. It may be called more than once.
+func (s Script) Apply(root *Node) (*Node, error) {
+	for i, step := range s.steps {
+		op, err := s.complete(step, root)
+		if err == nil {
+			root, err = Patch(root, []Op{op}, s.decoder.Tag)
+		}
+		if err == nil {
+			err = root.Err()
+		}
+		if err != nil {
+			return nil, fmt.Errorf("operation %d: %w", i, err)
+		}
+	}
+	return root, nil
+}
+
+// complete returns the operation that a step means for a root.
+func (s Script) complete(step step, root *Node) (op Op, err error) {
+	switch op = step.Op; {
+	case op.Action == assign:
+		old, _ := root.Find(op.Path...)
+		op.Action = Set
+		if op.Value, err = s.decoder.node(retype(old, step.plain)); err != nil {
+			return op, fmt.Errorf("%s %s: %w", assign, Describe(op.Path), err)
+		}
+	case op.Index == atEnd:
+		last := len(op.Path) - 1
+		items, _ := root.Find(op.Path[:last]...)
+		op.Index = items.Count(op.Parent)
+		if parent, _, ok := items.Place(op.Path[last]); ok && parent == op.Parent {
+			op.Index--
+		}
+	}
+	return op, nil
+}
