@@ -108,6 +108,10 @@ func (s *server) docCat(ctx context.Context, p *params, w *dataWriter) error {
 	if err != nil {
 		return err
 	}
+	return s.sendAttachment(ctx, p, w, blob, offset, length)
+}
+
+func (s *server) sendAttachment(ctx context.Context, p *params, w *dataWriter, blob commit.Blob, offset, length int64) error {
 	f, err := s.node.OpenAttachment(ctx, blob)
 	if err != nil {
 		return err
@@ -215,13 +219,16 @@ type CatOptions struct {
 
 // CatAttachment returns the plaintext of an attachment.
 func (c *Client) CatAttachment(ctx context.Context, at DocPath, o CatOptions) (*Data, error) {
-	q := withTimeout(at.query(), o.Timeout)
+	return c.data(ctx, "doc/cat", o.addTo(at.query()))
+}
+
+func (o CatOptions) addTo(q url.Values) url.Values {
 	q.Set("id", o.ID)
 	q.Set("offset", strconv.FormatInt(o.Offset, 10))
 	if o.Length != nil {
 		q.Set("length", strconv.FormatInt(*o.Length, 10))
 	}
-	return c.data(ctx, "doc/cat", q)
+	return withTimeout(q, o.Timeout)
 }
 
 // Attachments lists a document's attachments.

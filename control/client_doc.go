@@ -93,7 +93,7 @@ func (c *Client) ImportDoc(ctx context.Context, archive io.Reader, name string) 
 // do not read.
 const queryBytesMax = 8 << 10
 
-// SetDoc sets a JSON value, in one commit that records only the differences. Arrays hold only scalars.
+// SetDoc sets a JSON value atomically, and records only the differences. Arrays hold only scalars.
 func (c *Client) SetDoc(ctx context.Context, at DocPath, value string) (Edited, error) {
 	q := at.query()
 	q.Set("value", value)

@@ -32,6 +32,7 @@ import (
 
 	"go.opentelemetry.io/otel/trace"
 
+	"github.com/p2pnode/p2pnode/internal/mirrorcache"
 	"github.com/p2pnode/p2pnode/internal/tracing"
 	"github.com/p2pnode/p2pnode/node"
 )
@@ -40,8 +41,7 @@ import (
 const (
 	readHeaderTimeout = 5 * time.Second
 	headerBytesMax    = 64 << 10
-	// bodyBytesMax bounds the body of requests that stream none: parameters, of which
-	// the longest is a value of a document, with up to six bytes for each.
+	// bodyBytesMax bounds the body of requests that stream none: their parameters.
 	bodyBytesMax = 2 << 20
 	// bufferSize is what is moved at once, in bytes: the default of net/http
 	// costs a system call for every 4 KiB.
@@ -79,6 +79,7 @@ type server struct {
 	options Options
 	started time.Time
 	fetches fetches
+	mirrors mirrorcache.Cache
 }
 
 // New returns the handler of a node's control API.
@@ -140,6 +141,7 @@ func New(n *node.Node, o Options) http.Handler {
 	s.routeDevice(mux)
 	s.routeKeeper(mux)
 	s.routeAttach(mux)
+	s.routeValues(mux)
 	return &guard{token: o.Token, inner: tracing.Control(o.TracerProvider, mux)}
 }
 
@@ -153,7 +155,7 @@ func (s *server) routeDocs(mux *http.ServeMux) {
 	mux.HandleFunc("POST /api/v1/doc/open", s.events(s.docOpen))
 	mux.HandleFunc("GET /api/v1/doc/get", s.events(s.docGet))
 	mux.HandleFunc("GET /api/v1/doc/at", s.events(s.docAt))
-	mux.HandleFunc("POST /api/v1/doc/set", s.events(s.docSet))
+	mux.HandleFunc("POST /api/v1/doc/set", s.eventsUpTo(opsBytesMax, s.docSet))
 	mux.HandleFunc("POST /api/v1/doc/rm", s.events(s.docRemove))
 	mux.HandleFunc("POST /api/v1/doc/forget", s.events(s.docForget))
 	mux.HandleFunc("POST /api/v1/doc/compact", s.events(s.docCompact))

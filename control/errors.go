@@ -43,6 +43,7 @@ const (
 	CodeLocked      Code = 11  // another process owns the repo
 	CodeFull        Code = 12  // no space left
 	CodeConfig      Code = 13  // invalid configuration
+	CodeStale       Code = 14  // a version of a document that cannot be read or edited here
 	CodeInterrupted Code = 130 // cancelled by the user
 )
 
@@ -53,6 +54,7 @@ type Error struct {
 	Hint      string `json:"hint,omitempty"`      // what the user can do
 	Retryable bool   `json:"retryable,omitempty"` // the same call may work later
 	Param     string `json:"param,omitempty"`     // the invalid request parameter; Message then begins with "invalid PARAM"
+	Reason    string `json:"reason,omitempty"`    // a word for the cause, on the routes for apps: see docs/control-api.md
 
 	cause error // nil in an error from a daemon
 }
@@ -134,7 +136,9 @@ func baseClasses() []class {
 		{CodeNotFound, "to list the local commits: p2pnode doc log NAME", false, is(crdt.ErrMissing)},
 		{CodeNotFound, "compaction discarded that version; to list the remaining commits: p2pnode doc log NAME", false, is(crdt.ErrBeforeHorizon)},
 		{CodeNotFound, "to list documents: p2pnode doc ls", false, is(replica.ErrUnknown)},
-		{CodeUnreachable, "start the daemon: p2pnode daemon", true, is(node.ErrOffline, replica.ErrOffline)},
+		{CodeUnreachable, "start the daemon: p2pnode daemon", true, is(node.ErrOffline)},
+		{CodeUnreachable, "start the daemon: p2pnode daemon; if it is running, resume the sync: p2pnode doc sync on", true, is(replica.ErrOffline)},
+		{CodeUsage, "", false, is(replica.ErrPresenceLimit)},
 		{CodeGeneral, "bitswap-only peers do not accept offers; to connect to a p2pnode peer: p2pnode peers connect MULTIADDR", true, is(exchange.ErrNoSwarm)},
 		{CodeAuth, "to lift the ban: p2pnode peers allow PEER", false, is(node.ErrBanned)},
 		{CodeUsage, "", false, is(node.ErrSelf)},
@@ -142,8 +146,7 @@ func baseClasses() []class {
 		{CodeAuth, "ask a manager for a new ticket from p2pnode doc share", false, is(replica.ErrRedeemed)},
 		{CodeAuth, "to list the roles: p2pnode doc writers NAME", false, is(crdt.ErrRole)},
 		{CodeUsage, "set the whole list: only the elements that differ are changed", false, is(docedit.ErrInList)},
-		{CodeGeneral, "the edit was only partly applied: repeat the command", true, is(docedit.ErrContended)},
-		{CodeGeneral, "nothing was changed: a commit holds about 240 KiB and 4,096 keys; set the value in parts, or for a long text use: p2pnode doc edit NAME /PATH", false, is(crdt.ErrFull)},
+		{CodeGeneral, "nothing was changed: an edit holds 32 MiB, and an element of an array about 240 KiB; set the value in parts", false, is(crdt.ErrFull)},
 		{CodeGeneral, "a key has up to 1,024 bytes of UTF-8, and a path up to 32 keys", false, is(commit.ErrLimit)},
 		{CodeUsage, "", false, is(replica.ErrName)},
 		{CodeUsage, "a REF is a CID, /ipfs/CID/path or ipfs://CID/path", false, as[*unixfs.PathError]},
@@ -243,7 +246,12 @@ func Explain(err error) *Error {
 
 // status is the HTTP status for an error that is known before the first byte.
 func (e *Error) status() int {
+	if e.Reason == reasonTooLarge {
+		return http.StatusRequestEntityTooLarge
+	}
 	switch e.Code {
+	case CodeStale:
+		return http.StatusConflict
 	case CodeUsage, CodeConfig:
 		return http.StatusBadRequest
 	case CodeAuth:

@@ -94,8 +94,13 @@ func (s *stream) end(result any, err error) {
 
 // events makes a handler of a route that answers with events.
 func (s *server) events(f func(context.Context, *params, *stream) (any, error)) http.HandlerFunc {
+	return s.eventsUpTo(bodyBytesMax, f)
+}
+
+// eventsUpTo is events with another limit for the parameters in the body, in bytes.
+func (s *server) eventsUpTo(limit int64, f func(context.Context, *params, *stream) (any, error)) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
-		r.Body = http.MaxBytesReader(w, r.Body, bodyBytesMax)
+		r.Body = http.MaxBytesReader(w, r.Body, limit)
 		p := newParams(r)
 		p.addForm(r)
 		ctx, cancel := p.deadline(r.Context())

@@ -193,19 +193,26 @@ func (s *server) docGet(ctx context.Context, p *params, _ *stream) (any, error) 
 	case !ok:
 		return nil, &Error{Code: CodeNotFound, Message: fmt.Sprintf("no value at %s", Pointer(path))}
 	}
-	return Value{Value: v, Locked: locked}, nil
+	return Value{Value: marshalable(v), Locked: locked}, nil
 }
 
-// update makes one edit and returns its commit.
+// update makes one atomic edit and returns its last commit. Update comes first, since concurrent ones share a write
+// to disk.
 func update(ctx context.Context, d *replica.Doc, f func(*crdt.Tx) error) (Edited, error) {
 	id, err := d.Update(ctx, f)
+	if errors.Is(err, crdt.ErrFull) {
+		var ids []commit.ID
+		if ids, err = d.Transact(ctx, "", func(tx *crdt.Tx, _ []replica.Step) error { return f(tx) }); len(ids) > 0 {
+			id = ids[len(ids)-1]
+		}
+	}
 	if err != nil || id == (commit.ID{}) {
 		return Edited{}, err
 	}
 	return Edited{Commit: id.String()}, nil
 }
 
-// docSet makes a place hold a JSON value, in one commit; only a string over a text may take several, as in docText.
+// docSet makes a place hold a JSON value.
 // An object replaces the whole document if the path says "/": a missing path is more likely a mistake.
 func (s *server) docSet(ctx context.Context, p *params, _ *stream) (any, error) {
 	v, err := parseValue(p.text("value"))
@@ -220,19 +227,13 @@ func (s *server) docSet(ctx context.Context, p *params, _ *stream) (any, error) 
 	if err != nil {
 		return nil, err
 	}
-	text, overText := v.(string)
-	edited, err := update(ctx, d, func(tx *crdt.Tx) error {
+	return result(update(ctx, d, func(tx *crdt.Tx) error {
 		old, _, err := d.Get(ctx, path...)
 		if err != nil {
 			return err
 		}
-		overText = overText && docedit.HoldsText(tx, path)
 		return docedit.Set(tx, path, old, v)
-	})
-	if overText && errors.Is(err, crdt.ErrFull) {
-		edited, err = putText(ctx, d, path, text)
-	}
-	return result(edited, err)
+	}))
 }
 
 func (s *server) docRemove(ctx context.Context, p *params, _ *stream) (any, error) {

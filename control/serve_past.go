@@ -44,7 +44,7 @@ func (s *server) docAt(ctx context.Context, p *params, _ *stream) (any, error) {
 	if !ok {
 		return nil, &Error{Code: CodeNotFound, Message: fmt.Sprintf("no value at %s in that version", Pointer(path))}
 	}
-	return Value{Value: v}, nil
+	return Value{Value: marshalable(v)}, nil
 }
 
 // docFork makes a copy of a document, as of a version if one is given.

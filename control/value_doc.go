@@ -11,7 +11,27 @@ import (
 	"unicode/utf8"
 
 	"github.com/p2pnode/p2pnode/crdt/commit"
+	"github.com/p2pnode/p2pnode/internal/docvalue"
 )
+
+// marshalable returns a document's value with tags in place of its infinities, which JSON lacks.
+func marshalable(v any) any {
+	switch v := v.(type) {
+	case map[string]any:
+		members := make(map[string]any, len(v))
+		for key, member := range v {
+			members[key] = marshalable(member)
+		}
+		return members
+	case []any:
+		elements := make([]any, len(v))
+		for i, element := range v {
+			elements[i] = marshalable(element)
+		}
+		return elements
+	}
+	return docvalue.PlainScalar(v)
+}
 
 // parseValue reads JSON as a document holds it: scalars, arrays of scalars, and objects of any of these.
 // It refuses what would be read back as something else.

@@ -9,7 +9,6 @@ import (
 	"errors"
 	"fmt"
 	"maps"
-	"math"
 	"slices"
 
 	"github.com/p2pnode/p2pnode/crdt"
@@ -32,17 +31,10 @@ func Parent(tx *crdt.Tx, path []string) (m crdt.Keys, key string, err error) {
 	return m, path[len(path)-1], nil
 }
 
-// HoldsText reports whether readers see a text at a path, which must not be empty.
-func HoldsText(tx *crdt.Tx, path []string) bool {
-	m, key, err := Parent(tx, path)
-	kind, _ := m.Kind(key)
-	return err == nil && kind == commit.Text
-}
-
 // Set makes path hold v instead of old, which is what Doc.Get returns there. v is a scalar, a []any of
 // scalars, or a map[string]any of any of these; for the empty path it must be a map.
 //
-// A string edits a text that is there, and is otherwise kept in a register like other scalars. Members of
+// A string edits a text that is there, and is otherwise kept in a register like other scalars, if it fits. Members of
 // a map whose JSON does not change are left alone, so counters, sets and bytes keep their kind. The JSON
 // of an attachment in old stands for that attachment.
 func Set(tx *crdt.Tx, path []string, old, v any) error {
@@ -55,21 +47,23 @@ func Set(tx *crdt.Tx, path []string, old, v any) error {
 		if !ok {
 			return errors.New("an attachment cannot replace the whole document")
 		}
-		setMembers(tx.Keys, old, members)
+		setMembers(tx.Keys, nil, old, members)
 		return nil
 	}
-	m, key, err := Parent(tx, path)
+	m, _, err := Parent(tx, path)
 	if err == nil {
-		set(m, key, old, v)
+		set(m, path, old, v)
 	}
 	return err
 }
 
-func set(m crdt.Keys, key string, old, v any) {
+// set sets the last key of a path in its map.
+func set(m crdt.Keys, path []string, old, v any) {
+	key := path[len(path)-1]
 	switch v := v.(type) {
 	case map[string]any:
 		removeOtherKind(m, key, commit.Map)
-		setMembers(m.Map(key), old, v)
+		setMembers(m.Map(key), path, old, v)
 		if _, there := m.Kind(key); !there {
 			m.Map(key).Make()
 		}
@@ -83,8 +77,8 @@ func set(m crdt.Keys, key string, old, v any) {
 			return
 		}
 		text, isString := v.(string)
-		if kind, _ := m.Kind(key); isString && kind == commit.Text {
-			NewText(text).edit(m, key, math.MaxInt)
+		if kind, _ := m.Kind(key); isString && kind == commit.Text || len(text) > crdt.ValueSizeMax(path...) {
+			setText(m, key, text)
 			return
 		}
 		removeOtherKind(m, key, commit.Register)
@@ -99,7 +93,7 @@ func removeOtherKind(m crdt.Keys, key string, kind commit.Kind) {
 	}
 }
 
-func setMembers(m crdt.Keys, old any, want map[string]any) {
+func setMembers(m crdt.Keys, path []string, old any, want map[string]any) {
 	have, _ := old.(map[string]any)
 	for _, key := range slices.Sorted(maps.Keys(have)) {
 		if _, stays := want[key]; !stays {
@@ -108,7 +102,7 @@ func setMembers(m crdt.Keys, old any, want map[string]any) {
 	}
 	for _, key := range slices.Sorted(maps.Keys(want)) {
 		if was, there := have[key]; !there || encode(was) != encode(want[key]) {
-			set(m, key, was, want[key])
+			set(m, append(slices.Clip(path), key), was, want[key])
 		}
 	}
 }

@@ -60,28 +60,24 @@ func (w *writer) pull(from *writer) {
 
 func (w *writer) commit(f func(*crdt.Tx) error) {
 	w.t.Helper()
-	if err := w.Update(f); err != nil {
+	if err := w.Transact(f); err != nil {
 		w.t.Fatal(err)
 	}
-	b, head, err := w.Seal(w.key, 0)
-	if err != nil {
-		w.t.Fatal(err)
-	}
-	if b.Size() > 0 {
+	for {
+		b, head, err := w.Seal(w.key, 0)
+		if err != nil {
+			w.t.Fatal(err)
+		}
+		if b.Size() == 0 {
+			return
+		}
 		w.blocks, w.head, w.shelf[head.ID] = append(w.blocks, b), head, b
 	}
 }
 
-func (w *writer) step(text *Text) (done bool) {
-	w.t.Helper()
-	w.commit(func(tx *crdt.Tx) (err error) { done, err = text.Step(tx, []string{"body"}); return err })
-	return done
-}
-
 func (w *writer) edit(want string) {
 	w.t.Helper()
-	for text := NewText(want); !w.step(text); {
-	}
+	w.commit(func(tx *crdt.Tx) error { return SetText(tx, []string{"body"}, want) })
 	w.has(want)
 }
 
@@ -155,32 +151,18 @@ func TestSetOverATextMerges(t *testing.T) {
 	ann.has("1 2 3")
 }
 
-func TestLongTextIsComparedOnce(t *testing.T) {
+func TestAStringBeyondOneCommitBecomesAText(t *testing.T) {
 	ann, _ := newWriters(t)
-	ann.edit("start")
-	want := strings.Repeat("日", stepBytesMax)
-	text := NewText(want)
-	for !ann.step(text) {
+	for size, want := range map[int]commit.Kind{crdt.ValueSizeMax("a", "b"): commit.Register, crdt.ValueSizeMax("a", "b") + 1: commit.Text} {
+		ann.set(`{}`)
+		ann.set(`{"b":"`+strings.Repeat("x", size)+`"}`, "a")
+		ann.commit(func(tx *crdt.Tx) error {
+			if kind, _ := tx.Map("a").Kind("b"); kind != want {
+				t.Errorf("a string of %d bytes has kind %v, want %v", size, kind, want)
+			}
+			return nil
+		})
 	}
-	if ann.has(want); text.diffs != 1 {
-		t.Errorf("%d diffs", text.diffs)
-	}
-}
-
-func TestStepsSurviveOtherEditsAndDiscardedTxs(t *testing.T) {
-	ann, _ := newWriters(t)
-	want := strings.Repeat("ä word\n", stepBytesMax/3)
-	text := NewText(want)
-	ann.step(text)
-	ann.commit(func(tx *crdt.Tx) error { tx.Text("body").Insert(3, "other"); return nil })
-	ann.step(text)
-	discard := errors.New("discard")
-	if err := ann.Update(func(tx *crdt.Tx) error { text.Step(tx, []string{"body"}); return discard }); err != discard {
-		t.Fatal(err)
-	}
-	for !ann.step(text) {
-	}
-	ann.has(want)
 }
 
 func TestEveryKindReplacesEveryOther(t *testing.T) {

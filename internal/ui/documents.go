@@ -3,6 +3,7 @@ package ui
 import (
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"maps"
 	"slices"
@@ -10,9 +11,10 @@ import (
 
 	"github.com/p2pnode/p2pnode/control"
 	"github.com/p2pnode/p2pnode/crdt"
-	"github.com/p2pnode/p2pnode/crdt/commit"
 	"github.com/p2pnode/p2pnode/crdt/replica"
-	"github.com/p2pnode/p2pnode/internal/docedit"
+	"github.com/p2pnode/p2pnode/internal/docvalue"
+	"github.com/p2pnode/p2pnode/internal/mirror"
+	"github.com/p2pnode/p2pnode/internal/mirrorcache"
 	"github.com/p2pnode/p2pnode/node"
 )
 
@@ -24,7 +26,10 @@ const (
 )
 
 // documents serves the editor.
-type documents struct{ node *node.Node }
+type documents struct {
+	node    *node.Node
+	mirrors *mirrorcache.Cache
+}
 
 func (d documents) open(ctx context.Context, id string) (*replica.Replica, *replica.Doc, error) {
 	docs, err := d.node.Docs()
@@ -102,16 +107,18 @@ func preview(v any) string {
 	return text
 }
 
-// typing is the state of an editor. The document has every edit that led to Base, and Text is Base
-// with the edits since.
+// typing is the state of an editor. Version has every edit that led to Base, and Text is Base with the edits since.
+// An editor that does not know whether its last request was stored sends no version, which means the latest.
 type typing struct {
 	Doc        string
 	Path       []string
+	Version    string
 	Base, Text string
 }
 
 type synced struct {
 	Splices []splice `json:"splices"` // from the editor's text to the document's
+	Version string   `json:"version"`
 }
 
 // sync stores an editor's new edits, and returns those that it lacks.
@@ -119,40 +126,49 @@ func (d documents) sync(ctx context.Context, in typing) (synced, error) {
 	if len(in.Path) == 0 {
 		return synced{}, refusal("the text has no key", "")
 	}
-	_, doc, err := d.open(ctx, in.Doc)
-	if err == nil && in.Base != in.Text {
-		err = store(ctx, doc, in.Path, in.Base, in.Text)
+	docs, doc, err := d.open(ctx, in.Doc)
+	if err != nil {
+		return synced{}, err
+	}
+	m, release, err := d.mirrors.Open(ctx, doc, docs.Author())
+	if err != nil {
+		return synced{}, err
+	}
+	defer release()
+	if in.Base != in.Text {
+		_, err = m.Edit(ctx, mirror.Edit{Base: in.Version, Func: in.apply})
+	}
+	if errors.Is(err, mirror.ErrVersion) || errors.Is(err, crdt.ErrBeforeHorizon) {
+		_, err = m.Edit(ctx, mirror.Edit{Func: in.apply})
 	}
 	if err != nil {
 		return synced{}, err
 	}
-	v, _, err := doc.Get(ctx, in.Path...)
-	text, _ := v.(string)
-	return synced{browserSplices(in.Text, asTyped(text))}, err
+	now, err := m.At(ctx, "")
+	text, _ := now.Root.Find(valuePath(now.Root, in.Path)...)
+	return synced{browserSplices(in.Text, asTyped(text.String())), now.Version}, err
 }
 
-// store applies the change from base to typed. It merges while the document is locked, and again for each
-// commit of a long change, so no edit of a peer falls between reading and writing.
-func store(ctx context.Context, doc *replica.Doc, path []string, base, typed string) error {
-	for done := false; !done; {
-		var want, reached string
-		_, err := doc.Update(ctx, func(tx *crdt.Tx) error {
-			parent, key, err := docedit.Parent(tx, path)
-			if err != nil {
-				return err
-			}
-			if kind, ok := parent.Kind(key); ok && kind != commit.Text {
-				return refusal(control.Pointer(path)+" holds a value that is not a text", "copy what you typed into a text with another key")
-			}
-			want = mergeTyped(base, typed, parent.Text(key).String())
-			done, err = docedit.NewText(want).Step(tx, path)
-			reached = parent.Text(key).String()
-			return err
-		})
-		if err != nil {
-			return err
-		}
-		base, typed = reached, want
+// apply returns a root with the typing. The root's text is Base, unless the editor has not yet shown an edit of a peer.
+func (in typing) apply(root *docvalue.Node) (*docvalue.Node, error) {
+	path := valuePath(root, in.Path)
+	old, _ := root.Find(path...)
+	if old != nil && old.Type() != docvalue.Text {
+		return nil, refusal(control.Pointer(in.Path)+" holds a value that is not a text", "copy what you typed into a text with another key")
 	}
-	return nil
+	text := old.WithText(mergeTyped(in.Base, in.Text, old.String()))
+	return docvalue.Patch(root, []docvalue.Op{{Action: docvalue.Set, Path: path, Value: text}}, 0)
+}
+
+// valuePath returns a path of the outline without the keys that make up a collection: "$list", an ID and "value" become
+// the ID.
+func valuePath(n *docvalue.Node, keys []string) (path []string) {
+	for len(keys) > 0 {
+		key, used := keys[0], 1
+		if len(keys) >= 3 && n.Type() != docvalue.Object && key == "$"+string(n.Type()) {
+			key, used = keys[1], 3
+		}
+		path, n, keys = append(path, key), n.Get(key), keys[used:]
+	}
+	return path
 }

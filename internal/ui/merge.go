@@ -26,7 +26,7 @@ func splices(a, b string) (list []splice) {
 
 // merge combines two edits of base as a document combines concurrent commits: every insertion stays, and what
 // either side deleted is gone. Of two insertions at one place, one that begins the other is dropped, so that
-// repeating an edit that was stored in part doubles nothing.
+// repeating an edit whose answer was lost doubles nothing.
 func merge(base, mine, theirs string) string {
 	all := append(splices(base, theirs), splices(base, mine)...)
 	slices.SortStableFunc(all, func(a, b splice) int { return cmp.Or(a.From-b.From, a.To-b.To) })

@@ -14,6 +14,7 @@ import (
 	"io/fs"
 	"net/http"
 
+	"github.com/p2pnode/p2pnode/internal/mirrorcache"
 	"github.com/p2pnode/p2pnode/node"
 )
 
@@ -41,7 +42,7 @@ func New(n *node.Node, api http.Handler, token string) (*Page, error) {
 	}
 	mux := http.NewServeMux()
 	p := &Page{Handler: mux, token: token, downloads: &downloads{node: n}}
-	uploads, saves, docs := &answers{token: token}, &saves{node: n}, documents{n}
+	uploads, saves, docs := &answers{token: token}, &saves{node: n}, documents{n, new(mirrorcache.Cache)}
 	mux.Handle("/api/", uploads.record(api))
 	mux.HandleFunc("GET /answer/{id}", uploads.serve)
 	mux.HandleFunc("POST /token", p.redeem)

@@ -1,7 +1,7 @@
 // The editor of one text. It sends what was typed as a change of a base, and the daemon merges that with the
 // edits of peers.
 //
-// Invariant: the document has every edit that led to base, and the textarea is base plus the typing since.
+// Invariant: version has every edit that led to base, and the textarea is base plus the typing since.
 import { ask } from "./api.js";
 import { h } from "./dom.js";
 
@@ -15,6 +15,7 @@ export class Editor {
   #place;
   #changed;
   #base = "";
+  #version = ""; // "" is the latest
   #composing = false;
   #timer = 0;
   #last = Promise.resolve();
@@ -42,13 +43,15 @@ export class Editor {
     if (this.#composing) return; // changing the textarea would cancel the input method; its end syncs
     const text = this.area.value;
     try {
-      const { splices } = await ask("doc/sync", { ...this.#place, base: this.#base, text });
+      const { splices, version } = await ask("doc/sync", { ...this.#place, version: this.#version, base: this.#base, text });
+      this.#version = version;
       this.#base = text;
       if (this.area.value === text && !this.#composing) this.#apply(splices);
       else this.#syncIn(savePause); // the splices no longer fit, and the next answer has them again
       this.error = null;
     } catch (e) {
       this.error = e;
+      this.#version = ""; // the typing may have been stored, and must not be inserted twice
       this.#syncIn(retryPause);
     }
     this.#changed();
