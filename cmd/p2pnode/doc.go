@@ -13,7 +13,6 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/p2pnode/p2pnode/control"
-	"github.com/p2pnode/p2pnode/internal/app/config"
 	"github.com/p2pnode/p2pnode/internal/terminal"
 )
 
@@ -22,7 +21,7 @@ func docCommand(a *app) *cobra.Command {
 		docCreateCommand(a), docOpenCommand(a), docLsCommand(a), docGetCommand(a), docAtCommand(a), docSetCommand(a), docRmCommand(a), docEditCommand(a),
 		docWatchCommand(a), docLogCommand(a), docShareCommand(a), docWritersCommand(a),
 		docExportCommand(a), docImportCommand(a), docForgetCommand(a), docCompactCommand(a), docForkCommand(a), docRebuildCommand(a))
-	cmd.AddCommand(slices.Concat(docMembersCommands(a), docKeeperCommands(a), docAttachCommands(a))...)
+	cmd.AddCommand(slices.Concat(docMembersCommands(a), docKeeperCommands(a), docAttachCommands(a), docValuesCommands(a))...)
 	return cmd
 }
 
@@ -122,8 +121,12 @@ func pathOf(args []string) control.DocPath {
 }
 
 func docGetCommand(a *app) *cobra.Command {
-	return a.docAt("get NAME [/PATH]", "Print a document or a value: text verbatim, other values as JSON with sorted keys", cobra.RangeArgs(1, 2),
+	var flags readFlags
+	cmd := a.docAt("get NAME [/PATH]", "Print a document or a value: text verbatim, other values as JSON with sorted keys", cobra.RangeArgs(1, 2),
 		func(cmd *cobra.Command, b *backend, args []string) error {
+			if flags != (readFlags{}) {
+				return a.printValue(cmd.Context(), b, pathOf(args), flags)
+			}
 			v, err := b.GetDoc(cmd.Context(), pathOf(args))
 			locked := 0
 			if e := control.Explain(err); e == nil || e.Code == control.CodeNotFound && e.Hint == "" { // the path may have vanished
@@ -134,6 +137,8 @@ func docGetCommand(a *app) *cobra.Command {
 			}
 			return a.value(v, locked)
 		})
+	flags.addTo(cmd.Flags())
+	return cmd
 }
 
 // value prints what is in a document: text to the last byte, but on a terminal with a final newline, and anything
@@ -168,21 +173,16 @@ func (a *app) edited(e control.Edited, err error) error {
 }
 
 func docRmCommand(a *app) *cobra.Command {
-	return a.docAt("rm NAME /PATH", "Remove a value; concurrent edits by other authors survive", cobra.ExactArgs(2),
+	var flags editFlags
+	cmd := a.docAt("rm NAME /PATH", "Remove a value; concurrent edits by other authors survive", cobra.ExactArgs(2),
 		func(cmd *cobra.Command, b *backend, args []string) error {
+			if flags.given() {
+				return a.editValue(cmd.Context(), b, pathOf(args), flags.base, "delete", nil)
+			}
 			return a.edited(b.RemoveDoc(cmd.Context(), pathOf(args)))
 		})
-}
-
-func docEditCommand(a *app) *cobra.Command {
-	return a.docAt("edit NAME /PATH", "Replace a text with standard input, committing only the differences", cobra.ExactArgs(2),
-		func(cmd *cobra.Command, b *backend, args []string) error {
-			text, converted := config.FromUTF16(a.stdin)
-			if converted {
-				a.note("converted the text from UTF-16 to UTF-8")
-			}
-			return a.edited(b.PutText(cmd.Context(), pathOf(args), text))
-		})
+	flags.addTo(cmd.Flags())
+	return cmd
 }
 
 func docWatchCommand(a *app) *cobra.Command {

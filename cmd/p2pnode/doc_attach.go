@@ -66,6 +66,7 @@ func openAttachment(name string) (*os.File, int64, error) {
 
 func docCatCommand(a *app) *cobra.Command {
 	var timeout time.Duration
+	var values bool
 	offset, length := sizeFlag(0), sizeFlag(-1)
 	cmd := a.docAt("cat NAME /PATH", "Print an attachment or a byte range of it", cobra.ExactArgs(2),
 		func(cmd *cobra.Command, b *backend, args []string) error {
@@ -77,7 +78,11 @@ func docCatCommand(a *app) *cobra.Command {
 			if length >= 0 {
 				o.Length = new(int64(length))
 			}
-			d, err := b.CatAttachment(cmd.Context(), pathOf(args), o)
+			cat := b.CatAttachment
+			if values {
+				cat = b.catValue
+			}
+			d, err := cat(cmd.Context(), pathOf(args), o)
 			if err != nil {
 				return err
 			}
@@ -86,6 +91,7 @@ func docCatCommand(a *app) *cobra.Command {
 			return copyTo(io.MultiWriter(a.stdout, m), d)
 		})
 	f := cmd.Flags()
+	f.BoolVar(&values, "values", false, valuesUsage)
 	f.Var(&offset, "offset", "bytes to skip, such as 4096 or 1.5MB")
 	f.Var(&length, "length", "bytes to print (default: to the end)")
 	timeoutFlag(f, &timeout)

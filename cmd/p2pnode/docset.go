@@ -19,25 +19,60 @@ import (
 
 func docSetCommand(a *app) *cobra.Command {
 	var kind string
-	cmd := a.docAt("set NAME /PATH VALUE", "Set a value: text, a number, or any JSON that doc get prints", cobra.ExactArgs(3),
-		func(cmd *cobra.Command, b *backend, args []string) error {
-			value, err := a.typedValue(kind, args[2])
-			if err != nil {
-				return err
+	var flags editFlags
+	var stdin bool
+	cmd := &cobra.Command{
+		Use:   "set NAME /PATH VALUE",
+		Short: "Set a value: text, a number, or any JSON that doc get prints",
+		Args: func(cmd *cobra.Command, args []string) error {
+			if stdin {
+				return cobra.ExactArgs(2)(cmd, args)
 			}
-			return a.edited(b.SetDoc(cmd.Context(), pathOf(args), value))
-		})
+			return cobra.ExactArgs(3)(cmd, args)
+		},
+		RunE: func(cmd *cobra.Command, args []string) (err error) {
+			if stdin { // before the repo is opened: the writer of the pipe may have it open
+				if args, err = a.appendInput(args, kind); err != nil {
+					return err
+				}
+			}
+			return a.with(cmd.Context(), func(b *backend) error {
+				value, err := a.typedValue(kind, args[2])
+				if err != nil {
+					return err
+				}
+				if flags.given() {
+					return a.editValue(cmd.Context(), b, pathOf(args), flags.base, "assign", json.RawMessage(value))
+				}
+				return a.edited(b.SetDoc(cmd.Context(), pathOf(args), value))
+			})
+		},
+	}
 	cmd.Long = "Set a value: null, true, false, a number, text, a JSON object, or a JSON array without nested\n" +
-		"objects or arrays. One commit records only the differences. An object at the path / replaces the\n" +
-		"whole document.\n\n" +
+		"objects or arrays. One atomic edit records only the differences. An object at the path / replaces\n" +
+		"the whole document.\n\n" +
 		"A value in double quotes is text: '\"true\"'. A number whose digits would change, such as 1.10 or\n" +
 		"a 20-digit integer, is stored as text, with a note on standard error. --type disables type\n" +
 		"detection."
 	cmd.Flags().StringVar(&kind, "type", "", "parse VALUE as number (rounded to 64 bits if needed), text or json")
+	cmd.Flags().BoolVar(&stdin, "stdin", false, "read VALUE from standard input")
+	flags.addTo(cmd.Flags())
 	cmd.SetFlagErrorFunc(func(cmd *cobra.Command, err error) error {
+		if errors.As(err, new(*control.Error)) { // a known flag has refused its value
+			return usage("%v", err)
+		}
 		return &control.Error{Code: control.CodeUsage, Message: err.Error(), Hint: "put -- before a value that begins with a dash: p2pnode doc set NAME /PATH -- VALUE"}
 	})
 	return cmd
+}
+
+// appendInput adds standard input to the arguments. A text keeps its final newline, and JSON does not.
+func (a *app) appendInput(args []string, kind string) ([]string, error) {
+	input, err := readInput(a.asUTF8(a.stdin))
+	if kind != "text" && json.Valid([]byte(input)) {
+		input = strings.TrimSpace(input)
+	}
+	return append(args, input), err
 }
 
 // typedValue is an argument as JSON, by the flag --type.

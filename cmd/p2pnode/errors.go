@@ -17,7 +17,7 @@ import (
 
 // Exit codes: 0 ok, 1 general, 2 usage, 3 partial, 4 refused, 5 not found,
 // 6 timeout, 7 verification failed, 8 daemon unreachable, 10 no repo, 11 repo
-// locked, 12 no space, 13 invalid configuration, 130 interrupted. They are those
+// locked, 12 no space, 13 invalid configuration, 14 stale version, 130 interrupted. They are those
 // of package control, which gives the node's errors theirs; what is added here
 // are the errors of the command line itself.
 

@@ -20,6 +20,7 @@ func parsedOnly() map[string]string {
 		"p2pnode get --port-mapping TICKET":   "contacts the router",
 		"p2pnode ui":                          "opens a browser",
 		"p2pnode doc watch notes":             "never ends",
+		"p2pnode doc changes notes":           "never ends",
 		"p2pnode offers --follow":             "never ends",
 		"p2pnode demo":                        "never ends",
 	}

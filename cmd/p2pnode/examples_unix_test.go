@@ -62,6 +62,10 @@ func exampleSetup(command string) []string {
 		return []string{`TICKET=p2pnode --repo "$REMOTE" doc share "$(p2pnode --repo "$REMOTE" doc create "d$$")" --role write | tee ticket.txt`}
 	case "doc rm", "doc forget":
 		return []string{noDaemon, create, commit}
+	case "doc edit":
+		return []string{`VISUAL=echo cp draft.txt`}
+	case "doc apply":
+		return []string{`echo '[{"action":"insert","path":["cards",""],"value":{"title":"Pack"}}]' > operations.json`}
 	case "doc import":
 		return []string{`p2pnode doc export notes notes.car`, noDaemon}
 	}
