@@ -1,0 +1,93 @@
+// Board is a task board with shared notes, cursors and attachments. Each person runs it on their own machine and opens
+// it in a browser; there is no server between them.
+//
+//	go run ./examples/board               # create or reopen a board, and press Invite
+//	go run ./examples/board -join TICKET  # on the other machine
+//
+// Read board.go and tab.go for the use of package app. The rest is an ordinary local web server.
+package main
+
+import (
+	"context"
+	"errors"
+	"flag"
+	"fmt"
+	"net"
+	"net/http"
+	"os"
+	"os/signal"
+	"path/filepath"
+	"time"
+
+	"github.com/p2pnode/p2pnode/crdt/app"
+)
+
+func main() {
+	if err := run(app.Options{}); err != nil {
+		fmt.Fprintln(os.Stderr, "board:", err)
+		os.Exit(1)
+	}
+}
+
+func run(o app.Options) error {
+	config, _ := os.UserConfigDir() // or else the current folder
+	dir := flag.String("dir", filepath.Join(config, "p2pnode-board"), "`folder` for this device's key and boards")
+	port := flag.String("port", "8420", "`port` of the page, on 127.0.0.1")
+	ticket := flag.String("join", "", "join the board of this `ticket`")
+	flag.BoolVar(&o.Internet, "internet", false, "meet members behind NAT through the public IPFS network")
+	if flag.Parse(); flag.NArg() > 0 {
+		return errors.New("unexpected argument; pass a ticket with -join")
+	}
+	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt)
+	defer stop()
+
+	listener, err := net.Listen("tcp", "127.0.0.1:"+*port)
+	if err != nil {
+		return fmt.Errorf("%w; choose another -port", err)
+	}
+	defer listener.Close()
+	o.FetchAttachments = true
+	a, err := app.Open(ctx, *dir, o)
+	if err != nil {
+		return err
+	}
+	defer a.Close()
+	var id string
+	if *ticket != "" {
+		id, err = join(ctx, a, *ticket)
+	} else if len(a.Docs()) == 0 {
+		id, err = create(ctx, a)
+	}
+	if err != nil {
+		return err
+	}
+	fmt.Printf("Open http://%s/#%s\n", listener.Addr(), id)
+	web := &http.Server{Handler: (&server{app: a}).handler()}
+	context.AfterFunc(ctx, func() { web.Close() })
+	if err := web.Serve(listener); ctx.Err() == nil {
+		return err
+	}
+	return nil
+}
+
+func create(ctx context.Context, a *app.App) (id string, err error) {
+	doc, err := app.Create[Board](ctx, a, "")
+	if err != nil {
+		return "", err
+	}
+	defer doc.Close()
+	fmt.Printf("The recovery key replaces this device if it is lost. Keep it offline; it is shown only once:\n%s\n\n", doc.RecoveryKey())
+	_, err = doc.Update(ctx, (*Board).fill)
+	return doc.ID(), err
+}
+
+func join(ctx context.Context, a *app.App, ticket string) (id string, err error) {
+	ctx, cancel := context.WithTimeout(ctx, 2*time.Minute) // enough to find a relay
+	defer cancel()
+	doc, err := app.Join[Board](ctx, a, ticket, "")
+	if err != nil {
+		return "", err
+	}
+	defer doc.Close()
+	return doc.ID(), nil
+}

@@ -1,0 +1,157 @@
+package main
+
+import (
+	"bufio"
+	"encoding/json"
+	"fmt"
+	"io"
+	"net/http"
+	"net/url"
+	"os"
+	"os/exec"
+	"strings"
+	"testing"
+
+	"github.com/p2pnode/p2pnode/crdt/app"
+)
+
+// TestMain makes the test binary a board on loopback, so that a test can kill and restart one.
+func TestMain(m *testing.M) {
+	if os.Getenv("BOARD_PROCESS") == "" {
+		os.Exit(m.Run())
+	}
+	go func() {
+		io.Copy(io.Discard, os.Stdin) // until the test has ended
+		os.Exit(1)
+	}()
+	if err := run(app.Options{Listen: []string{"/ip4/127.0.0.1/tcp/0"}, NoMDNS: true}); err != nil {
+		fmt.Fprintln(os.Stderr, err)
+		os.Exit(1)
+	}
+}
+
+type process struct {
+	t       *testing.T
+	cmd     *exec.Cmd
+	dir     string
+	url     *url.URL
+	printed string // before the URL
+}
+
+func start(t *testing.T, dir string, args ...string) *process {
+	t.Helper()
+	p := &process{t: t, dir: dir, cmd: exec.Command(os.Args[0], append([]string{"-dir", dir, "-port", "0"}, args...)...)}
+	p.cmd.Env, p.cmd.Stderr = append(os.Environ(), "BOARD_PROCESS=1"), os.Stderr
+	_, err := p.cmd.StdinPipe()
+	check(t, err)
+	out, err := p.cmd.StdoutPipe()
+	check(t, err)
+	check(t, p.cmd.Start())
+	t.Cleanup(p.kill)
+	for lines := bufio.NewScanner(out); lines.Scan(); p.printed += lines.Text() {
+		if address, ok := strings.CutPrefix(lines.Text(), "Open "); ok {
+			p.url, err = url.Parse(address)
+			check(t, err)
+			return p
+		}
+	}
+	t.Fatalf("the board has printed no URL: %s", p.printed)
+	return nil
+}
+
+func (p *process) kill() {
+	p.cmd.Process.Kill()
+	p.cmd.Wait()
+}
+
+// request sends a request with headers in pairs.
+func (p *process) request(method, path, body string, headers ...string) *http.Response {
+	p.t.Helper()
+	r, err := http.NewRequestWithContext(p.t.Context(), method, "http://"+p.url.Host+path, strings.NewReader(body))
+	check(p.t, err)
+	for i := 0; i < len(headers); i += 2 {
+		r.Header.Set(headers[i], headers[i+1])
+	}
+	r.Host = r.Header.Get("Host")
+	response, err := http.DefaultClient.Do(r)
+	check(p.t, err)
+	p.t.Cleanup(func() { response.Body.Close() })
+	return response
+}
+
+type item struct {
+	ID    string
+	Value struct{ Files []struct{ ID string } }
+}
+
+// open opens a tab, and returns the path of its calls, the board's ID and its items.
+func (p *process) open(board string) (tab, id string, items []item) {
+	p.t.Helper()
+	var first struct {
+		Tab, ID  string
+		Snapshot struct{ Value struct{ Items []item } }
+	}
+	check(p.t, json.NewDecoder(p.request("POST", "/events?board="+board, "").Body).Decode(&first))
+	return "/tabs/" + first.Tab, first.ID, first.Snapshot.Value.Items
+}
+
+func TestJoinByFlagAndReopen(t *testing.T) {
+	ann := start(t, t.TempDir())
+	tab, id, _ := ann.open("")
+	var ticket string
+	check(t, json.NewDecoder(ann.request("POST", tab+"/invite", "{}").Body).Decode(&ticket))
+	bob := start(t, t.TempDir(), "-join", ticket)
+	if !strings.Contains(ann.printed, "recovery key") || bob.printed != "" || bob.url.Fragment != id {
+		t.Errorf("the creator has printed %q, and the joiner %q and %s", ann.printed, bob.printed, bob.url)
+	}
+	tab, _, _ = bob.open("")
+	if answer, _ := io.ReadAll(bob.request("POST", tab+"/invite", "{}").Body); !strings.Contains(string(answer), "creator") {
+		t.Errorf("a guest invites: %s", answer)
+	}
+	ann.kill()
+	bob.kill()
+	// The shell's history repeats a used ticket, and its issuer may be away.
+	for _, p := range []*process{start(t, bob.dir, "-join", ticket), start(t, ann.dir)} {
+		if _, got, items := p.open(""); got != id || len(items) != 3 || p.printed != "" {
+			t.Errorf("a restart shows board %s with %d items, and prints %q", got, len(items), p.printed)
+		}
+	}
+}
+
+func TestServerRefusals(t *testing.T) {
+	p := start(t, t.TempDir())
+	tab, _, items := p.open("")
+	for _, c := range []struct {
+		want               int
+		method, path, body string
+		headers            []string
+	}{
+		{200, "GET", "/", "", []string{"Host", "localhost:" + p.url.Port()}},
+		{403, "GET", "/", "", []string{"Host", "board.example:" + p.url.Port()}},
+		{403, "POST", tab + "/invite", "{}", []string{"Origin", "http://board.example"}},
+		{403, "POST", "/events", "", []string{"Sec-Fetch-Site", "same-site"}},
+		{404, "GET", "/events", "", nil},
+		{409, "POST", "/tabs/closed/invite", "{}", nil},
+		{409, "POST", tab + "/title", `{"base": "junk"}`, nil},
+		{400, "POST", tab + "/title", "junk", nil},
+		{400, "POST", tab + "/junk", "{}", nil},
+		{400, "POST", tab + "/type", `{"splices": [{"pos": 9, "text": "x"}]}`, nil},
+		{400, "POST", tab + "/join", `{"text": "junk"}`, nil},
+		{400, "GET", tab + "/files/no/such", "", nil},
+		{200, "POST", tab + "/attach?name=x.html&card=" + items[0].ID, "<script>alert(1)</script>", nil},
+	} {
+		if got := p.request(c.method, c.path, c.body, c.headers...).StatusCode; got != c.want {
+			t.Errorf("%s %s %s %v: status %d, want %d", c.method, c.path, c.body, c.headers, got, c.want)
+		}
+	}
+	_, _, items = p.open("")
+	header := p.request("GET", tab+"/files/"+items[0].ID+"/"+items[0].Value.Files[0].ID, "").Header
+	for name, want := range map[string]string{
+		"Content-Type": "application/octet-stream", "Content-Disposition": "attachment",
+		"X-Content-Type-Options": "nosniff", "Content-Security-Policy": "sandbox; default-src 'none'",
+	} {
+		if got := header.Get(name); got != want {
+			t.Errorf("an attachment has %s: %s", name, got)
+		}
+	}
+}

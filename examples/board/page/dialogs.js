@@ -1,0 +1,74 @@
+// The dialogs for the user's name, an invitation, and this device's boards.
+
+import { $, element, toast } from "./dom.js";
+
+export function enableDialogs(connection, people) {
+  for (const button of document.querySelectorAll("dialog .close")) button.onclick = () => button.closest("dialog").close();
+  enableName(people);
+  enableInvite(connection);
+  enableBoards(connection);
+}
+
+function enableName(people) {
+  $("#me").onclick = () => {
+    $("#name").value = localStorage.name ?? "";
+    $("#name-dialog").showModal();
+  };
+  $("#name-dialog form").onsubmit = () => {
+    localStorage.name = $("#name").value.trim();
+    people.refresh();
+  };
+  if (localStorage.name === undefined) $("#me").click();
+}
+
+function enableInvite(connection) {
+  $("#invite").onclick = async () => {
+    $("#invite").ariaBusy = true;
+    try {
+      $("#ticket").value = await connection.call("invite");
+      $("#copy").textContent = "Copy ticket";
+      $("#invite-dialog").showModal();
+    } catch (error) {
+      toast(`No ticket was made: ${error.message}`, true);
+    }
+    $("#invite").ariaBusy = false;
+  };
+  $("#ticket").onfocus = () => $("#ticket").select();
+  $("#copy").onclick = () =>
+    navigator.clipboard.writeText($("#ticket").value).then(
+      () => ($("#copy").textContent = "Copied"),
+      () => $("#ticket").focus(),
+    );
+}
+
+function enableBoards(connection) {
+  let boards = [];
+  connection.on("snapshot", (event) => {
+    boards = event.boards;
+    localStorage.board = event.id;
+    history.replaceState(null, "", `#${event.id}`);
+  });
+  connection.on("board", ({ title }) => localStorage.setItem(`title ${connection.board}`, title.slice(0, 100)));
+  addEventListener("hashchange", () => location.reload());
+
+  $("#boards").onclick = () => {
+    const links = boards.map((id) => {
+      const title = localStorage.getItem(`title ${id}`) || `Board ${id.slice(-6)}`;
+      return Object.assign(element("a", "", title), { href: `#${id}`, ariaCurrent: id === connection.board });
+    });
+    $("#board-list").replaceChildren(...links);
+    $("#join-error").textContent = "";
+    $("#boards-dialog").showModal();
+  };
+  $("#boards-dialog form").onsubmit = async (event) => {
+    event.preventDefault();
+    Object.assign($("#join"), { disabled: true, textContent: "Joining…" });
+    try {
+      location.hash = await connection.call("join", { text: $("#pasted").value.trim() });
+      $("#boards-dialog").close();
+    } catch (error) {
+      $("#join-error").textContent = error.message;
+    }
+    Object.assign($("#join"), { disabled: false, textContent: "Join" });
+  };
+}

@@ -1,0 +1,152 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"io"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/p2pnode/p2pnode/crdt/app"
+)
+
+type object = map[string]any
+
+// A tab is one open page, with its own undo history and presence.
+type tab struct {
+	app     *app.App
+	doc     *app.Doc[Board]
+	editor  *app.Editor[Board]
+	session *app.Session[Person]
+}
+
+// follow sends the board, and then every change and the people present, until ctx ends.
+func (t *tab) follow(ctx context.Context, send func(object)) error {
+	now, err := t.doc.Read(ctx)
+	if err != nil {
+		return err
+	}
+	send(object{"snapshot": now, "tab": t.session.ID(), "id": t.doc.ID(), "boards": t.app.Docs()})
+
+	var mu sync.Mutex // orders the events, so that cursors refer to the version sent last
+	var people []app.Presence[Person]
+	var watcher sync.WaitGroup
+	defer watcher.Wait()
+	ctx, stop := context.WithCancel(ctx)
+	defer stop()
+	watcher.Go(func() {
+		for list := range app.Presences[Person](ctx, t.doc) { // it fails only when Changes does
+			mu.Lock()
+			people = list
+			send(object{"people": t.locate(ctx, people, now.Version)})
+			mu.Unlock()
+		}
+	})
+	for change, err := range t.doc.Changes(ctx, now.Version) {
+		if err != nil {
+			return err
+		}
+		mu.Lock()
+		now.Version = change.To
+		event := object{"change": change, "people": t.locate(ctx, people, now.Version)}
+		if slices.ContainsFunc(change.Ops, func(op app.Op) bool { return !slices.Equal(op.Path, []string{"notes"}) }) {
+			event["board"] = Board{Title: change.Value.Title, Items: change.Value.Items}
+		}
+		send(event)
+		mu.Unlock()
+	}
+	return nil
+}
+
+// locate returns people with their selections in a version. A selection is nil if it has arrived before its edit.
+func (t *tab) locate(ctx context.Context, people []app.Presence[Person], v app.Version) (list []object) {
+	for _, p := range people {
+		selection := []int{}
+		for _, cursor := range p.State.Selection {
+			if at, err := t.doc.Locate(ctx, cursor, v); err == nil {
+				selection = append(selection, at.UTF16)
+			}
+		}
+		if len(selection) < len(p.State.Selection) {
+			selection = nil
+		}
+		list = append(list, object{"tab": p.Session, "member": p.Member, "name": p.State.Name, "focus": p.State.Focus, "selection": selection})
+	}
+	return list
+}
+
+// call runs one action of the page.
+func (t *tab) call(ctx context.Context, action string, q request) (any, error) {
+	switch action {
+	case "undo":
+		return t.edited(t.editor.Undo(ctx))
+	case "redo":
+		return t.edited(t.editor.Redo(ctx))
+	case "invite":
+		ticket, err := t.doc.Invite(ctx, app.Write)
+		if errors.Is(err, app.ErrRole) {
+			err = errors.New("only the board's creator can invite")
+		}
+		return ticket, err
+	case "join":
+		return join(ctx, t.app, q.Text)
+	case "online":
+		t.app.SetOnline(q.Online)
+		return q.Online, nil
+	case "status":
+		members, err := t.doc.Members(ctx)
+		ctx, cancel := context.WithTimeout(ctx, time.Second) // the page asks again
+		defer cancel()
+		return object{"members": len(members), "synced": t.app.Online() && t.doc.Synced(ctx, q.Base) == nil, "online": t.app.Online()}, err
+	case "presence":
+		me := Person{Name: q.Text, Focus: q.ID}
+		for _, pos := range q.Selection {
+			cursor, err := t.doc.Cursor(ctx, q.Base, app.UTF16, pos, "notes")
+			if err != nil {
+				return nil, err
+			}
+			cursor.Left = true // like a caret, it stays put when another member types there
+			me.Selection = append(me.Selection, cursor)
+		}
+		return nil, t.session.Set(ctx, me)
+	}
+	if action != "type" { // only typing is undone in groups
+		t.editor.EndGroup()
+		defer t.editor.EndGroup()
+	}
+	return t.edited(t.editor.Edit(ctx, q.Base, func(b *Board) error { return b.apply(action, q) }))
+}
+
+// attach stores a file and adds it to a card.
+func (t *tab) attach(ctx context.Context, card app.ID, name string, content io.Reader) (any, error) {
+	blob, err := t.doc.Attach(ctx, content, name)
+	if err != nil {
+		return nil, err
+	}
+	t.editor.EndGroup()
+	defer t.editor.EndGroup()
+	return t.edited(t.editor.Update(ctx, func(b *Board) error {
+		return b.Items.Update(card, func(item *Item) { item.Files.Append(blob) })
+	}))
+}
+
+// open opens a card's attachment.
+func (t *tab) open(ctx context.Context, card, file app.ID) (io.ReadSeekCloser, error) {
+	now, err := t.doc.Read(ctx)
+	if err != nil {
+		return nil, err
+	}
+	item, _ := now.Value.Items.Get(card)
+	blob, ok := item.Files.Get(file)
+	if !ok {
+		return nil, app.ErrNotFound
+	}
+	return t.doc.OpenAttachment(ctx, blob)
+}
+
+// edited returns the answer to an edit.
+func (t *tab) edited(v app.Version, err error) (any, error) {
+	undo, redo := t.editor.History()
+	return object{"version": v, "undo": undo, "redo": redo}, err
+}
