@@ -64,6 +64,7 @@ func (d *Doc) Apply(blocks []block.Block, heads []Head) (Report, error) {
 	}
 	a := applying{doc: d, report: &r}
 	proven := d.proven(&r)
+	a.admitted = make([]*waiter, 0, len(proven))
 	a.learnAhead(proven)
 	for _, w := range proven {
 		if d.waiting.commits[w.id] != w {

@@ -90,7 +90,7 @@ type source struct {
 func (d *Doc) source(fresh map[commit.ID]block.Block) *source { return &source{fresh: fresh, doc: d} }
 
 func (s *source) block(id commit.ID) (block.Block, error) {
-	if s.admitted != nil {
+	if len(s.admitted) > 0 {
 		s.fresh = make(map[commit.ID]block.Block, len(s.admitted))
 		for _, w := range s.admitted {
 			s.fresh[w.id] = w.block

@@ -127,7 +127,11 @@ func (g *Graph) runOf(c int) int {
 	if k := len(g.runs) - 1; k >= 0 && int(g.runs[k].first) <= c {
 		return k
 	}
-	return sort.Search(len(g.runs), func(i int) bool { return int(g.runs[i].first) > c }) - 1
+	low, high := 0, len(g.runs)
+	if near := high - 16; near > 0 && int(g.runs[near].first) <= c { // most searches are for recent commits
+		low = near
+	}
+	return low + sort.Search(high-low, func(i int) bool { return int(g.runs[low+i].first) > c }) - 1
 }
 
 // runEnd is the commit after the last of run i.

@@ -36,7 +36,9 @@ func (f *frontier) push(c int, s side) {
 		v.from |= s
 		return
 	}
-	f.list = slices.Insert(f.list, i, visit{c, s})
+	f.list = append(f.list, visit{})
+	copy(f.list[i+1:], f.list[i:])
+	f.list[i] = visit{c, s}
 	if s != both {
 		f.apart++
 	}
@@ -82,6 +84,7 @@ func (g *Graph) diff(a, b []int, visit func(Span, side) bool) {
 		return
 	}
 	var f frontier
+	f.list = slices.Grow(f.list, 8) // so that a usual walk allocates once
 	for _, c := range a {
 		f.push(c, left)
 	}

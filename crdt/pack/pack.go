@@ -56,16 +56,12 @@ func (r *Reader) UpTo(most int) int {
 }
 
 func (r *Reader) uvarint() uint64 {
-	// Numbers of one and of two bytes alternate at random, so no branch tells them apart.
-	if next := r.data[r.at:]; len(next) >= 2 {
-		long := uint64(next[0] >> 7)
-		if high := uint64(next[1]) & -long; high-long < 0x7f {
-			r.at += 1 + int(long)
-			return uint64(next[0]&0x7f) | high<<7
-		}
+	if r.at < len(r.data) && r.data[r.at] < 0x80 {
+		r.at++
+		return uint64(r.data[r.at-1])
 	}
 	n, size := binary.Uvarint(r.data[r.at:])
-	if size <= 0 || size > 1 && r.data[r.at+size-1] == 0 {
+	if size <= 0 || r.data[r.at+size-1] == 0 {
 		r.Fail("number")
 		return 0
 	}
@@ -73,11 +69,31 @@ func (r *Reader) uvarint() uint64 {
 	return n
 }
 
-// Signed is a number, positive or negative.
-func (r *Reader) Signed() int64 {
-	n := r.uvarint()
-	return int64(n>>1) ^ -int64(n&1)
+// Fill reads as many unsigned numbers as the list holds, faster than one by one.
+func (r *Reader) Fill(list []uint64) {
+	data, at := r.data, r.at
+	for i := range list {
+		if at+1 < len(data) {
+			// Numbers of one and of two bytes alternate at random, so no branch tells them apart.
+			long := uint64(data[at] >> 7)
+			if high := uint64(data[at+1]) & -long; high-long < 0x7f {
+				list[i] = uint64(data[at]&0x7f) | high<<7
+				at += 1 + int(long)
+				continue
+			}
+		}
+		r.at = at
+		list[i] = r.uvarint()
+		at = r.at
+	}
+	r.at = at
 }
+
+// Signed is a number, positive or negative.
+func (r *Reader) Signed() int64 { return Unzigzag(r.uvarint()) }
+
+// Unzigzag returns the signed number that was read as n.
+func Unzigzag(n uint64) int64 { return int64(n>>1) ^ -int64(n&1) }
 
 // Count is how many things follow, of size bytes at least.
 func (r *Reader) Count(size int) int {

@@ -160,11 +160,16 @@ func (s *Sequence) readRuns(r *pack.Reader) {
 	n := r.Count(2)
 	runs := make([]run, n)
 	cursor, ops, elements := 0, l.n, l.elements
+	var numbers [256]uint64 // two for each run
 	for i := range runs {
-		head := r.UpTo(elementsMax * kinds)
-		kind, size, pos := Kind(head%kinds), head/kinds, int64(cursor)+r.Signed()
+		at := 2 * uint(i) % uint(len(numbers))
+		if at == 0 {
+			r.Fill(numbers[:min(len(numbers), 2*(n-i))])
+		}
+		head := numbers[at]
+		kind, size, pos := Kind(head%kinds), int(head/kinds), int64(cursor)+pack.Unzigzag(numbers[at+1])
 		end := pos + int64(size*kind.direction())
-		if pos < 0 || pos > elementsMax || size == 0 || kind > backspace || end < -1 || end > elementsMax {
+		if pos < 0 || pos > elementsMax || size == 0 || head > elementsMax*kinds || kind > backspace || end < -1 || end > elementsMax {
 			r.Fail("run of %d at %d", size, pos)
 			return
 		}

@@ -21,15 +21,14 @@ import (
 	"slices"
 
 	"filippo.io/edwards25519"
-	"filippo.io/edwards25519/field"
 )
 
 const (
 	// sharedMin is the number of one key's signatures from which its multiples cost less than they save.
-	sharedMin = 8
+	sharedMin = 32
 	// scalarBits is the size of a reduced scalar, and one bit for the carry of signed digits.
 	scalarBits = 254
-	// widthMax limits a digit's bits, and so a table to 80 kB.
+	// widthMax limits a digit's bits, and so a table to 60 kB.
 	widthMax = 10
 )
 
@@ -77,7 +76,7 @@ func scalarOf(s *edwards25519.Scalar) (padded scalar) {
 type equations struct {
 	index []int // in the batch
 	s     []scalar
-	sums  []edwards25519.Point // [k](-A)
+	sums  []sum // [k](-A)
 }
 
 // add takes the signatures from list[first] on, which have one key. It leaves out malformed ones.
@@ -86,7 +85,7 @@ func (e *equations) add(list []Signed, first int) {
 	if err != nil {
 		return
 	}
-	count, identity := len(list)-first, edwards25519.NewIdentityPoint()
+	count := len(list) - first
 	e.index, e.s, e.sums = slices.Grow(e.index, count), slices.Grow(e.s, count), slices.Grow(e.sums, count)
 	challenges := make([]scalar, 0, count)
 	var hashed []byte
@@ -103,43 +102,44 @@ func (e *equations) add(list []Signed, first int) {
 		digest := sha512.Sum512(hashed)
 		k, _ := new(edwards25519.Scalar).SetUniformBytes(digest[:]) // the length is valid
 		challenges = append(challenges, scalarOf(k))
-		e.index, e.s, e.sums = append(e.index, i), append(e.s, scalarOf(s)), append(e.sums, *identity)
+		e.index, e.s, e.sums = append(e.index, i), append(e.s, scalarOf(s)), append(e.sums, identity())
 	}
 	addMultiples(e.sums[len(e.sums)-len(challenges):], key.Negate(key), challenges)
 }
 
 // addMultiples adds [scalars[i]]p to each sums[i]. For each position of a signed digit it lists the multiples of p
 // there once, so that a digit costs one addition and no doubling.
-func addMultiples(sums []edwards25519.Point, p *edwards25519.Point, scalars []scalar) {
+func addMultiples(sums []sum, p *edwards25519.Point, scalars []scalar) {
 	if len(sums) == 0 {
 		return
 	}
 	width := widthFor(len(sums))
 	half := 1 << (width - 1)
-	table, carries := make([]edwards25519.Point, half+1), make([]int, len(sums)) // table[d] is d times table[1]
-	table[1].Set(p)
+	multiples, table := make([]edwards25519.Point, half), make([]addend, half) // of 1 to half
+	carries, twiceD := make([]int, len(sums)), twiceD()
+	multiples[0].Set(p)
 	for bit := 0; bit < scalarBits; bit += width {
-		for d := 2; d <= half; d++ {
-			table[d].Add(&table[d-1], &table[1])
+		for d := 1; d < half; d++ {
+			multiples[d].Add(&multiples[d-1], &multiples[0])
 		}
+		prepare(table, multiples, twiceD)
 		for i := range sums {
 			digit := int(binary.LittleEndian.Uint32(scalars[i][bit/8:])>>(bit%8)&(1<<width-1)) + carries[i]
 			if carries[i] = 0; digit > half {
 				digit, carries[i] = digit-2*half, 1
 			}
-			if digit > 0 {
-				sums[i].Add(&sums[i], &table[digit])
-			} else if digit < 0 {
-				sums[i].Subtract(&sums[i], &table[-digit])
+			if digit != 0 {
+				sums[i].add(&table[max(digit, -digit)-1], digit < 0)
 			}
 		}
-		table[1].Add(&table[half], &table[half])
+		multiples[0].Add(&multiples[half-1], &multiples[half-1])
 	}
 }
 
 // widthFor returns the size of a digit in bits that needs the fewest additions for n scalars.
 func widthFor(n int) int {
-	additions := func(width int) int { return (scalarBits + width - 1) / width * (1<<(width-1) + n) }
+	const entry, inversion = 2, 32 // their costs, in additions
+	additions := func(width int) int { return (scalarBits + width - 1) / width * (entry<<(width-1) + inversion + n) }
 	best := 2
 	for width := 3; width <= widthMax; width++ {
 		if additions(width) < additions(best) {
@@ -147,28 +147,4 @@ func widthFor(n int) int {
 		}
 	}
 	return best
-}
-
-// encode returns the Bytes of each point, with one inversion for all (Montgomery's trick). No point's Z is zero.
-func encode(points []edwards25519.Point) [][32]byte {
-	if len(points) == 0 {
-		return nil
-	}
-	before := make([]field.Element, len(points)) // the product of the earlier points' Z
-	product := new(field.Element).One()
-	for i := range points {
-		_, _, z, _ := points[i].ExtendedCoordinates()
-		before[i].Set(product)
-		product.Multiply(product, z)
-	}
-	encoded := make([][32]byte, len(points))
-	inverse := product.Invert(product)
-	for i := len(points) - 1; i >= 0; i-- {
-		x, y, z, _ := points[i].ExtendedCoordinates()
-		zInverse := before[i].Multiply(&before[i], inverse)
-		inverse.Multiply(inverse, z)
-		copy(encoded[i][:], y.Multiply(y, zInverse).Bytes())
-		encoded[i][31] |= byte(x.Multiply(x, zInverse).IsNegative() << 7)
-	}
-	return encoded
 }

@@ -68,7 +68,7 @@ func agree(t *testing.T, list []batch.Signed) (valid int) {
 			valid++
 		}
 	}
-	for _, size := range []int{3, 17, 100, len(list)} {
+	for _, size := range []int{3, 40, 100, len(list)} {
 		var got []bool
 		for part := range slices.Chunk(list, size) {
 			got = append(got, batch.Verify(part)...)
@@ -108,7 +108,7 @@ func TestUnusualEncodings(t *testing.T) {
 	var list []batch.Signed
 	for _, key := range points {
 		l := &liar{random: rand.NewChaCha8(key), secret: zero, key: key}
-		for _, r := range points {
+		for _, r := range slices.Repeat(points, 3) { // enough for a batch
 			list = append(list, l.signWith(r, zero))
 		}
 		list = append(list, l.sign(0))
@@ -147,7 +147,7 @@ func TestExtremeScalars(t *testing.T) {
 			list = append(list, l.signWith(point(s, 0), s))
 		}
 	}
-	for n := 8; n < 8*len(list); n *= 2 {
+	for n := 32; n < 8*len(list); n *= 2 {
 		if part := slices.Repeat(list, 8); slices.Contains(batch.Verify(part[len(part)-n:]), false) {
 			t.Errorf("a batch of %d refuses a valid signature", n)
 		}
@@ -159,7 +159,7 @@ func FuzzVerify(f *testing.F) {
 	f.Add(x.Key[:], x.Message, x.Signature[:])
 	f.Fuzz(func(t *testing.T, key, message, signature []byte) {
 		if len(key) == 32 && len(signature) == 64 {
-			agree(t, slices.Repeat([]batch.Signed{{Key: [32]byte(key), Message: message, Signature: (*[64]byte)(signature)}}, 17))
+			agree(t, slices.Repeat([]batch.Signed{{Key: [32]byte(key), Message: message, Signature: (*[64]byte)(signature)}}, 40))
 		}
 	})
 }
@@ -170,7 +170,7 @@ func BenchmarkVerify(b *testing.B) {
 	for range 2000 {
 		list = append(list, l.sign(0))
 	}
-	for name, n := range map[string]int{"1": 1, "8": 8, "16": 16, "2000": 2000} {
+	for name, n := range map[string]int{"1": 1, "32": 32, "2000": 2000} {
 		b.Run(name, func(b *testing.B) {
 			for b.Loop() {
 				batch.Verify(list[:n])
