@@ -1,7 +1,7 @@
 // Package block defines Block, a byte slice together with the CID that it hashes to.
 //
-// Use [New] to hash new data, and [Verify] to check untrusted data against a CID. [Getter] and [Putter] are the
-// interfaces to stores and networks.
+// Use [New] to hash new data, and [Verify] to check untrusted data against a CID; [NewAll] and [VerifyAll]
+// are faster for many blocks on some CPUs. [Getter] and [Putter] are the interfaces to stores and networks.
 //
 // Invariant: the bytes of a non-zero Block hash to its CID. Every constructor checks this, so higher layers never
 // verify a hash. Callers must not modify a block's bytes.
@@ -63,7 +63,10 @@ type Prefix struct {
 
 // New hashes data and returns a block that owns it. It fails if data exceeds SizeMax or the hash function is not
 // allowed.
-func New(data []byte, p Prefix) (Block, error) {
+func New(data []byte, p Prefix) (Block, error) { return newHashed(data, p, nil) }
+
+// newHashed is New with the digest of data, or nil to compute it.
+func newHashed(data []byte, p Prefix, digest []byte) (_ Block, err error) {
 	code := p.Hash
 	if code == 0 {
 		code = multihash.SHA2_256
@@ -74,9 +77,10 @@ func New(data []byte, p Prefix) (Block, error) {
 	if len(data) > SizeMax {
 		return Block{}, &SizeError{Size: len(data), Max: SizeMax}
 	}
-	digest, err := sum(code, -1, data)
-	if err != nil {
-		return Block{}, fmt.Errorf("make block: %w", err)
+	if digest == nil {
+		if digest, err = sum(code, -1, data); err != nil {
+			return Block{}, fmt.Errorf("make block: %w", err)
+		}
 	}
 	mh, err := multihash.Encode(digest, code)
 	if err != nil {
@@ -89,7 +93,10 @@ func New(data []byte, p Prefix) (Block, error) {
 }
 
 // Verify returns a block that owns data if data hashes to c, and a *MismatchError if it does not.
-func Verify(c cid.Cid, data []byte) (Block, error) {
+func Verify(c cid.Cid, data []byte) (Block, error) { return verifyHashed(c, data, nil) }
+
+// verifyHashed is Verify with the digest of data, or nil to compute it.
+func verifyHashed(c cid.Cid, data, digest []byte) (Block, error) {
 	if len(data) > SizeMax {
 		return Block{}, &SizeError{Cid: c, Size: len(data), Max: SizeMax}
 	}
@@ -97,11 +104,12 @@ func Verify(c cid.Cid, data []byte) (Block, error) {
 	if err != nil {
 		return Block{}, err
 	}
-	got, err := sum(want.Code, want.Length, data)
-	if err != nil {
-		return Block{}, fmt.Errorf("verify %s: %w", c, err)
+	if digest == nil {
+		if digest, err = sum(want.Code, want.Length, data); err != nil {
+			return Block{}, fmt.Errorf("verify %s: %w", c, err)
+		}
 	}
-	if !bytes.Equal(got, want.Digest) {
+	if !bytes.Equal(digest, want.Digest) {
 		return Block{}, &MismatchError{Cid: c, Size: len(data)}
 	}
 	return Block{cid: c, data: data}, nil

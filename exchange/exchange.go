@@ -108,7 +108,8 @@ type Options struct {
 	// Logger receives events for operators. Default: discarded.
 	Logger *slog.Logger
 	// UnsavedSizeMax is the bytes of fetched blocks that may await the store before reading from
-	// peers pauses. Default 16 MiB, minimum 8 MiB.
+	// peers pauses. Default 16 MiB, plus 1 MiB for each further block that the CPU hashes at once;
+	// minimum 8 MiB.
 	UnsavedSizeMax int64
 	// ServingSizeMax limits the bytes of replies in flight. A write that has timed out counts only
 	// against peers that have lost a reply. Default 64 MiB.
@@ -130,10 +131,10 @@ type Exchange struct {
 	stopped chan struct{} // closed when the loop has ended
 	unsaved *semaphore.Weighted
 	dials   *semaphore.Weighted
-	hashes  chan hashJob
-	up      *pacer // of blocks that are sent
-	brake   *pacer // the same, while they queue up in the router
-	down    *pacer // of blocks that are received
+	hashes  chan hashJob // buffers a batch less one job
+	up      *pacer       // of blocks that are sent
+	brake   *pacer       // the same, while they queue up in the router
+	down    *pacer       // of blocks that are received
 	gate    *gate
 	kinds   kinds
 	saves   chan struct{} // a token when there may be something to save
@@ -169,7 +170,7 @@ func New(h host.Host, o Options) *Exchange {
 		o.Logger = slog.New(slog.DiscardHandler)
 	}
 	if o.UnsavedSizeMax <= 0 {
-		o.UnsavedSizeMax = 16 << 20
+		o.UnsavedSizeMax = 16<<20 + int64(block.BatchSize()-1)<<20
 	}
 	o.UnsavedSizeMax = max(o.UnsavedSizeMax, 2*wire.MessageSizeMax)
 	if o.DialsMax <= 0 {
@@ -183,7 +184,7 @@ func New(h host.Host, o Options) *Exchange {
 		stopped:    make(chan struct{}),
 		unsaved:    semaphore.NewWeighted(o.UnsavedSizeMax),
 		dials:      semaphore.NewWeighted(int64(o.DialsMax)),
-		hashes:     make(chan hashJob),
+		hashes:     make(chan hashJob, block.BatchSize()-1),
 		gate:       newGate(),
 		kinds:      newKinds(),
 		saves:      make(chan struct{}, 1),

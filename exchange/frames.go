@@ -258,13 +258,7 @@ func (x *Exchange) takeLeaf(ctx context.Context, p peer.ID, f frame.Block) error
 	if !c.Defined() {
 		return nil
 	}
-	return x.hash(ctx, len(f.Data), func() any {
-		b, err := block.Verify(c, f.Data)
-		if err != nil {
-			return swarm.Corrupt{Peer: p, Channel: f.Channel, Number: f.Number, Size: len(f.Data)}
-		}
-		return swarm.Leaf{Peer: p, Channel: f.Channel, Number: f.Number, Block: b}
-	})
+	return x.hash(ctx, hashJob{size: int64(len(f.Data)), leaf: unverified{f, p, c}})
 }
 
 // name is that of a leaf, undefined if it has none. A leaf that was faster than the nodes is

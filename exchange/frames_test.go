@@ -23,7 +23,7 @@ func TestLeafBesideIndex(t *testing.T) {
 		}
 		dag := newDAG(t, 2, true)
 		x := New(nil, Options{Links: func(block.Block) ([]cid.Cid, error) { return dag.leaves, nil }})
-		x.inputs = make(chan any) // the loop has much to do
+		x.inputs, x.hashes = make(chan any), make(chan hashJob) // the loop has much to do
 		newDriver(x).openChannel("p", frame.Open{Channel: 1, Root: root.Cid(), Nodes: true, Credit: 100})
 
 		read := func(take func(context.Context) error) {

@@ -6,40 +6,92 @@ import (
 	"time"
 
 	"github.com/ipfs/go-cid"
+	"github.com/libp2p/go-libp2p/core/peer"
 
 	"github.com/p2pnode/p2pnode/block"
+	"github.com/p2pnode/p2pnode/exchange/frame"
 	"github.com/p2pnode/p2pnode/exchange/swap"
+	"github.com/p2pnode/p2pnode/exchange/swarm"
 )
 
-// hashJob hashes size bytes of blocks, and makes an event of them.
+// hashJob makes an event of size bytes of blocks: a leaf, or what identify returns.
 type hashJob struct {
-	size  int64
-	event func() any
+	size     int64
+	leaf     unverified
+	identify func() swap.Received // nil for a leaf
 }
 
-// hash waits for room among the unsaved blocks, and for a hasher to run event.
-func (x *Exchange) hash(ctx context.Context, size int, event func() any) error {
-	if err := x.unsaved.Acquire(ctx, int64(size)); err != nil {
+// unverified is a leaf as a peer has sent it.
+type unverified struct {
+	frame.Block
+	from peer.ID
+	cid  cid.Cid
+}
+
+// hash waits for room among the unsaved blocks, and hands the job to the hashers.
+func (x *Exchange) hash(ctx context.Context, job hashJob) error {
+	if err := x.unsaved.Acquire(ctx, job.size); err != nil {
 		return err
 	}
 	select {
-	case x.hashes <- hashJob{int64(size), event}:
+	case x.hashes <- job:
 		return nil
 	case <-ctx.Done():
+		x.unsaved.Release(job.size)
 		return ctx.Err()
 	}
 }
 
-// hashing names and verifies blocks.
+// hashing names and verifies blocks. It takes the jobs that are queued, as many as the CPU hashes
+// at once, and never waits for more.
 func (x *Exchange) hashing(ctx context.Context) {
 	for {
 		select {
 		case <-ctx.Done():
 			return
 		case job := <-x.hashes:
-			x.post(ctx, arrival{job.event(), job.size})
+			for _, a := range runJobs(x.gatherJobs(job)) {
+				x.post(ctx, a)
+			}
 		}
 	}
+}
+
+// gatherJobs returns first and the queued jobs, up to a batch.
+func (x *Exchange) gatherJobs(first hashJob) []hashJob {
+	jobs := []hashJob{first}
+	for len(jobs) <= cap(x.hashes) {
+		select {
+		case job := <-x.hashes:
+			jobs = append(jobs, job)
+		default:
+			return jobs
+		}
+	}
+	return jobs
+}
+
+// runJobs verifies the leaves among jobs together.
+func runJobs(jobs []hashJob) (arrivals []arrival) {
+	var leaves []unverified
+	var cids []cid.Cid
+	var data [][]byte
+	for _, job := range jobs {
+		if job.identify != nil {
+			arrivals = append(arrivals, arrival{job.identify(), job.size})
+			continue
+		}
+		leaves, cids, data = append(leaves, job.leaf), append(cids, job.leaf.cid), append(data, job.leaf.Data)
+	}
+	blocks, errs := block.VerifyAll(cids, data)
+	for i, l := range leaves {
+		a := arrival{swarm.Leaf{Peer: l.from, Channel: l.Channel, Number: l.Number, Block: blocks[i]}, int64(len(l.Data))}
+		if errs[i] != nil {
+			a.event = swarm.Corrupt{Peer: l.from, Channel: l.Channel, Number: l.Number, Size: len(l.Data)}
+		}
+		arrivals = append(arrivals, a)
+	}
+	return arrivals
 }
 
 // kinds holds the hash functions of recent wants. A block with any other is not even hashed.

@@ -275,7 +275,7 @@ func (r *inStream) takeMessage(ctx context.Context, buf []byte) (blocks bool, er
 			size += len(payloads[i].Data)
 		}
 		blocks = true
-		return r.x.hash(ctx, size, func() any { return r.identify(payloads, size) })
+		return r.x.hash(ctx, hashJob{size: int64(size), identify: func() swap.Received { return r.identify(payloads, size) }})
 	})
 	return blocks, err
 }

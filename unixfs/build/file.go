@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io"
 	"runtime"
+	"slices"
 
 	"github.com/p2pnode/p2pnode/block"
 	"github.com/p2pnode/p2pnode/unixfs"
@@ -14,9 +15,6 @@ import (
 // firstReadSize is the first buffer for a file of unknown size, in bytes: most
 // files are small, and a full chunk for each would cost more than hashing it.
 const firstReadSize = 4 << 10
-
-// chunksPerCore bounds the chunks in flight: one being hashed, one waiting.
-const chunksPerCore = 2
 
 // File reads r to io.EOF and stores the file's blocks in p, leaves first. On success, p has stored all of them. Any
 // error of r other than io.EOF itself is returned.
@@ -46,10 +44,19 @@ func buildFile(ctx context.Context, out *batch, r io.Reader, o Options) (unixfs.
 		return unixfs.Link{}, fmt.Errorf("read file: %w", err)
 	}
 	f := fileBuilder{stopped: func() error { return context.Cause(ctx) }, o: o}
-	if len(first) < o.Profile.ChunkSize {
+	var second []byte
+	if len(first) == o.Profile.ChunkSize {
+		if err = f.stopped(); err == nil {
+			second, err = readChunk(r, o.Profile.ChunkSize)
+		}
+		if err != nil {
+			return unixfs.Link{}, fmt.Errorf("read file: %w", err)
+		}
+	}
+	if len(second) == 0 {
 		return f.small(ctx, out, first)
 	}
-	return f.large(ctx, out, r, first)
+	return f.large(ctx, out, r, first, second)
 }
 
 // readFirst reads at most size bytes, starting with a small buffer.
@@ -109,7 +116,7 @@ func (f *fileBuilder) small(ctx context.Context, out *batch, data []byte) (unixf
 	if err := f.stopped(); err != nil {
 		return unixfs.Link{}, err
 	}
-	b, err := f.leaf(data, true)
+	b, err := f.onlyLeaf(data)
 	if err != nil {
 		return unixfs.Link{}, err
 	}
@@ -118,66 +125,61 @@ func (f *fileBuilder) small(ctx context.Context, out *batch, data []byte) (unixf
 	return f.link(root), out.add(ctx, b)
 }
 
-// leaf names a chunk; only says that it is the whole file.
-func (f *fileBuilder) leaf(data []byte, only bool) (block.Block, error) {
-	stat := only && (f.o.Mode&codec.ModeMask != 0 || !f.o.ModTime.IsZero())
-	if !f.o.Profile.V0 && !stat {
+// onlyLeaf returns the leaf of a file of one chunk, which also holds the file's mode and time.
+func (f *fileBuilder) onlyLeaf(data []byte) (block.Block, error) {
+	if !f.o.Profile.V0 && f.o.Mode&codec.ModeMask == 0 && f.o.ModTime.IsZero() {
 		return block.New(data, f.o.Profile.leaf())
 	}
-	n := codec.Node{Type: codec.TypeFile, Data: data, Size: uint64(len(data)), HasSize: true}
-	if len(data) == 0 {
-		n.Data = nil
-	}
-	if stat {
+	n := leafNode(data)
+	if f.o.Mode&codec.ModeMask != 0 || !f.o.ModTime.IsZero() {
 		n.Mode, n.ModTime = f.o.Mode, f.o.ModTime
 	}
 	return block.New(n.Encode(), f.o.Profile.node())
 }
 
-// hashing is a chunk on its way through a core.
-type hashing struct {
-	size  int
-	block block.Block
-	err   error
-	done  chan struct{}
+// leaves returns the leaves for chunks of a longer file.
+func (f *fileBuilder) leaves(chunks [][]byte) ([]block.Block, error) {
+	if !f.o.Profile.V0 {
+		return block.NewAll(chunks, f.o.Profile.leaf())
+	}
+	encoded := make([][]byte, len(chunks))
+	for i, chunk := range chunks {
+		n := leafNode(chunk)
+		encoded[i] = n.Encode()
+	}
+	return block.NewAll(encoded, f.o.Profile.node())
 }
 
-// large builds a file of at least one whole chunk. Chunks are read here, hashed
-// on all cores, and taken up again in order.
-func (f *fileBuilder) large(ctx context.Context, out *batch, r io.Reader, chunk []byte) (unixfs.Link, error) {
-	flightMax := chunksPerCore * runtime.GOMAXPROCS(0)
-	flight := make([]*hashing, 0, flightMax)
-	defer func() {
-		for _, h := range flight {
-			<-h.done
+func leafNode(data []byte) codec.Node {
+	if len(data) == 0 {
+		data = nil
+	}
+	return codec.Node{Type: codec.TypeFile, Data: data, Size: uint64(len(data)), HasSize: true}
+}
+
+// large builds a file of at least two chunks. Chunks are read here, hashed on all cores, and taken
+// up again in order.
+func (f *fileBuilder) large(ctx context.Context, out *batch, r io.Reader, first, second []byte) (unixfs.Link, error) {
+	hashers := startHashers(runtime.GOMAXPROCS(0), block.BatchSize(), f.leaves)
+	defer hashers.stop()
+	flight := []*hashing{hashers.add(first), hashers.add(second)}
+	for eof := len(second) < f.o.Profile.ChunkSize; len(flight) > 0 || !eof; {
+		if err := f.stopped(); err != nil {
+			return unixfs.Link{}, fmt.Errorf("read file: %w", err)
 		}
-	}()
-	leaves := 0
-	for eof := false; ; {
-		next, err := []byte(nil), f.stopped()
-		if err == nil && !eof {
-			next, err = readChunk(r, f.o.Profile.ChunkSize)
+		if eof || len(flight) == hashers.flightMax() || len(flight) > 0 && flight[0].isDone() {
+			if err := f.take(ctx, out, flight[0]); err != nil {
+				return unixfs.Link{}, err
+			}
+			flight = slices.Delete(flight, 0, 1)
+			continue
 		}
+		chunk, err := readChunk(r, f.o.Profile.ChunkSize)
 		if err != nil {
 			return unixfs.Link{}, fmt.Errorf("read file: %w", err)
 		}
-		eof = len(next) < f.o.Profile.ChunkSize
-		if len(chunk) > 0 {
-			only := leaves == 0 && len(next) == 0
-			flight = append(flight, f.hash(chunk, only))
-			leaves++
-		}
-		chunk = next
-		for len(flight) == flightMax || len(flight) > 0 && len(chunk) == 0 {
-			h := flight[0]
-			flight = flight[1:]
-			<-h.done
-			if err := f.take(ctx, out, h); err != nil {
-				return unixfs.Link{}, err
-			}
-		}
-		if len(chunk) == 0 {
-			break
+		if eof = len(chunk) < f.o.Profile.ChunkSize; len(chunk) > 0 {
+			flight = append(flight, hashers.add(chunk))
 		}
 	}
 	root, err := f.finish(ctx, out)
@@ -193,25 +195,17 @@ func readChunk(r io.Reader, size int) ([]byte, error) {
 	return buf, err
 }
 
-func (f *fileBuilder) hash(chunk []byte, only bool) *hashing {
-	h := &hashing{size: len(chunk), done: make(chan struct{})}
-	go func() {
-		defer close(h.done)
-		h.block, h.err = f.leaf(chunk, only)
-	}()
-	return h
-}
-
-// take emits a leaf and hangs it into the tree.
+// take waits for a leaf, emits it and hangs it into the tree.
 func (f *fileBuilder) take(ctx context.Context, out *batch, h *hashing) error {
+	<-h.done
 	if h.err != nil {
 		return h.err
 	}
-	f.progress(h.size)
+	f.progress(len(h.chunk))
 	if err := out.add(ctx, h.block); err != nil {
 		return fmt.Errorf("put block of file: %w", err)
 	}
-	leaf := part{codec.Link{Cid: h.block.Cid(), Tsize: uint64(h.block.Size())}, uint64(h.size)}
+	leaf := part{codec.Link{Cid: h.block.Cid(), Tsize: uint64(h.block.Size())}, uint64(len(h.chunk))}
 	return f.push(ctx, out, 0, leaf)
 }
 
@@ -256,9 +250,6 @@ func (f *fileBuilder) close(ctx context.Context, out *batch, i int, root bool) (
 
 // finish closes the right edge of the tree from the leaves up.
 func (f *fileBuilder) finish(ctx context.Context, out *batch) (part, error) {
-	if top := f.levels[0]; len(f.levels) == 1 && len(top.links) == 1 {
-		return part{top.links[0], top.sizes[0]}, nil // a single leaf is the file
-	}
 	for i := 0; ; i++ {
 		root := i == len(f.levels)-1
 		p, err := f.close(ctx, out, i, root)

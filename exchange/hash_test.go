@@ -1,0 +1,57 @@
+package exchange
+
+import (
+	"testing"
+	"testing/synctest"
+
+	"github.com/ipfs/go-cid"
+
+	"github.com/p2pnode/p2pnode/block"
+	"github.com/p2pnode/p2pnode/exchange/frame"
+	"github.com/p2pnode/p2pnode/exchange/swap"
+	"github.com/p2pnode/p2pnode/exchange/swarm"
+)
+
+// TestHashBatch: in a batch each job gets its own verdict, and a lone job waits for no other.
+func TestHashBatch(t *testing.T) {
+	const corrupt, bitswap = 3, 5
+	job := func(i int) hashJob {
+		b, _ := block.New(make([]byte, 1+i), block.Prefix{Codec: cid.Raw})
+		j := hashJob{size: int64(b.Size()), leaf: unverified{frame.Block{Number: i, Data: b.RawData()}, "p", b.Cid()}}
+		switch i {
+		case corrupt:
+			j.leaf.Data = []byte("evil")
+		case bitswap:
+			j.identify = func() swap.Received { return swap.Received{JunkSize: i} }
+		}
+		return j
+	}
+	for _, count := range []int{1, 15} {
+		synctest.Test(t, func(t *testing.T) {
+			x := New(nil, Options{})
+			x.hashes = make(chan hashJob, 15)
+			for i := range count {
+				x.hashes <- job(i)
+			}
+			go x.hashing(t.Context())
+			synctest.Wait()
+			if len(x.inputs) != count {
+				t.Fatalf("%d events for %d jobs", len(x.inputs), count)
+			}
+			for range count {
+				a, ok := (<-x.inputs).(arrival), false
+				switch e := a.event.(type) {
+				case swarm.Leaf:
+					ok = e.Number != corrupt && e.Block.Size() == 1+e.Number && a.size == int64(1+e.Number)
+				case swarm.Corrupt:
+					ok = e.Number == corrupt
+				case swap.Received:
+					ok = e.JunkSize == bitswap
+				}
+				if !ok {
+					t.Errorf("wrong event %+v", a)
+				}
+			}
+		})
+	}
+}
