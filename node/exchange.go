@@ -19,12 +19,9 @@ func (n *Node) openExchange(ctx context.Context, o Options) error {
 	}
 	x := exchange.Options{Store: n.access.Guard(n.served()), MayServe: n.mayServe, Finder: n.attachments.Finder(n.holders), Links: n.inheritingLinks,
 		Outsider: n.border.Outsider, Judge: judge, Ban: judge.Corrupt, Limits: o.Limits, Logger: o.Logger}
-	x.Secret = n.holders.Secret
+	x.Secret, x.Copier = n.holders.Secret, n.files
 	if o.NoSwarm {
 		x.Links = nil
-	}
-	if n.disk != nil {
-		x.Copier = n.disk
 	}
 	n.exchange = exchange.New(n.host, n.traceExchange(x))
 	router := internet.Router{DHT: n.dht, Side: n.internet}

@@ -148,6 +148,9 @@ func (n *Node) pin(ctx context.Context, call *lifetime.Call, path unixfs.Path, n
 		if _, err := unixfs.Fetch(ctx, g, root, unixfs.FetchOptions{Progress: visited}); err != nil {
 			return err
 		}
+		if err := n.keeper.CopyIn(ctx, g, root); err != nil {
+			return err
+		}
 		return g.flush(ctx)
 	})
 	if err != nil {

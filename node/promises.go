@@ -94,7 +94,7 @@ func (n *Node) keepPromises(ctx context.Context) {
 // has reports whether a public block is in the store, or c is what others find this node by: in a topic, as a
 // relay, or with a ticket. It keeps nothing from being collected.
 func (n *Node) has(ctx context.Context, c cid.Cid) (bool, error) {
-	_, err := n.store.Store.Size(ctx, c)
+	_, err := n.files.Known().Size(ctx, c)
 	if !errors.Is(err, block.ErrNotFound) {
 		return err == nil && !n.access.Private(ctx, c), err
 	}

@@ -15,6 +15,7 @@ import (
 	"github.com/p2pnode/p2pnode/block"
 	"github.com/p2pnode/p2pnode/blockstore"
 	"github.com/p2pnode/p2pnode/blockstore/disk"
+	"github.com/p2pnode/p2pnode/internal/inplace"
 	"github.com/p2pnode/p2pnode/internal/repo"
 	"github.com/p2pnode/p2pnode/internal/retain"
 )
@@ -70,10 +71,11 @@ func OwnedBy(dir string, pid int) (bool, error) { return repo.OwnedBy(dir, pid) 
 
 // storage is the part of a Node that keeps blocks and state.
 type storage struct {
-	folder   *repo.Repo  // nil for none
-	dir      string      // of the repo; "" for none
-	readOnly bool        // it takes no writes: what must be kept is refused
-	disk     *disk.Store // nil when the store was injected or is memory
+	folder   *repo.Repo     // nil for none
+	dir      string         // of the repo; "" for none
+	readOnly bool           // it takes no writes: what must be kept is refused
+	disk     *disk.Store    // nil when the store was injected or is memory
+	files    *inplace.Store // the blocks of disk, and those in users' files
 	state    ds.Batching
 	keeper   *retain.Keeper
 	store    *retain.Store // the keeper's; every block goes through it
@@ -101,7 +103,11 @@ func (n *Node) openRepo(ctx context.Context, o Options) (crypto.PrivKey, error) 
 	if err := n.openState(o); err != nil {
 		return nil, err
 	}
-	n.keeper = retain.New(retain.Options{Store: store, Disk: n.disk, State: n.state, Unsaved: n.unsaved, Collected: n.collected, Logger: n.log})
+	if err := n.openFiles(ctx, store); err != nil {
+		return nil, err
+	}
+	n.keeper = retain.New(retain.Options{Store: n.files, Files: n.files, Disk: n.disk, State: n.state,
+		Unsaved: n.unsaved, Collected: n.collected, Logger: n.log})
 	n.store = n.keeper.Store()
 	return key, nil
 }

@@ -72,11 +72,11 @@ func PublicOnly(ctx context.Context) context.Context { return holders.PublicOnly
 
 // openShares reads the private blocks' labels and all tickets.
 func (n *Node) openShares(ctx context.Context) (err error) {
-	n.access, err = access.Open(ctx, access.Options{State: n.state, Store: n.store.Store, Roots: n.keeper.Roots, Changed: n.accessChanged})
+	n.access, err = access.Open(ctx, access.Options{State: n.state, Store: n.files.Known(), Roots: n.keeper.Roots, Changed: n.accessChanged})
 	if err != nil {
 		return err
 	}
-	n.holders, err = holders.Open(ctx, holders.Options{State: n.format2State(), Store: n.store.Store, Labels: n.access, Life: n.life, Logger: n.log})
+	n.holders, err = holders.Open(ctx, holders.Options{State: n.format2State(), Store: n.files.Known(), Labels: n.access, Life: n.life, Logger: n.log})
 	if err != nil {
 		return err
 	}

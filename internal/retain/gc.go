@@ -139,7 +139,9 @@ func (k *Keeper) sweep(ctx context.Context, listed iter.Seq2[cid.Cid, error], ma
 	flush := func() error {
 		sizes := make(map[cid.Cid]int, len(batch))
 		for _, c := range batch {
-			sizes[c], _ = k.store.Size(ctx, c) // only counts
+			if !k.uncopied(ctx, c) { // a user's file stays
+				sizes[c], _ = k.store.Size(ctx, c) // only counts
+			}
 		}
 		if err := marked.Partial(ctx, arrived{k}, k.store.opened()); err != nil {
 			return err

@@ -7,6 +7,7 @@ import (
 	"github.com/ipfs/go-cid"
 
 	"github.com/p2pnode/p2pnode/block"
+	"github.com/p2pnode/p2pnode/internal/inplace"
 	"github.com/p2pnode/p2pnode/unixfs/codec"
 )
 
@@ -154,9 +155,12 @@ func (k *Keeper) Survey(ctx context.Context, root cid.Cid) (bytes int64, whole b
 	return bytes, whole, nil
 }
 
-// LinksOf gets a block and returns its links.
+// LinksOf gets a block and returns its links. A leaf whose file cannot be read is known to have none.
 func LinksOf(ctx context.Context, g block.Getter, c cid.Cid) ([]codec.Link, error) {
 	b, err := g.Get(ctx, c)
+	if errors.As(err, new(*inplace.FileError)) {
+		return nil, nil
+	}
 	if err != nil {
 		return nil, err
 	}

@@ -23,13 +23,16 @@ import (
 	"github.com/p2pnode/p2pnode/block"
 	"github.com/p2pnode/p2pnode/blockstore"
 	"github.com/p2pnode/p2pnode/blockstore/disk"
+	"github.com/p2pnode/p2pnode/internal/inplace"
 )
 
 // Options says how to build a Keeper. Store is required.
 type Options struct {
 	// Store holds the blocks.
 	Store blockstore.Store
-	// Disk is Store if that is on disk. Eviction and Verify need it.
+	// Files is Store if blocks may lie in users' files. Default: none do.
+	Files *inplace.Store
+	// Disk holds the blocks that Store keeps by value, if that is on disk. Eviction and Verify need it.
 	Disk *disk.Store
 	// State records the kinds of roots and the inherited blocks. Default: memory.
 	State ds.Datastore
@@ -44,6 +47,7 @@ type Options struct {
 // Keeper removes the blocks that no root reaches. Its methods are safe for concurrent use, but for Add.
 type Keeper struct {
 	store     *Store
+	files     *inplace.Store
 	disk      *disk.Store
 	state     ds.Datastore
 	unsaved   func(cid.Cid) (block.Block, bool)
@@ -74,8 +78,12 @@ func New(o Options) *Keeper {
 	if o.Logger == nil {
 		o.Logger = slog.New(slog.DiscardHandler)
 	}
-	return &Keeper{store: newStore(o.Store), disk: o.Disk, state: o.State, unsaved: o.Unsaved, collected: o.Collected, log: o.Logger,
+	k := &Keeper{store: newStore(o.Store), files: o.Files, disk: o.Disk, state: o.State, unsaved: o.Unsaved, collected: o.Collected, log: o.Logger,
 		unrecorded: make(map[string]bool), asks: make(chan ask), ended: make(chan struct{})}
+	if k.files != nil {
+		k.AddOptional(inPlaceKind{})
+	}
+	return k
 }
 
 // Store returns the store through which all reads and writes must go.

@@ -36,6 +36,7 @@ type Root struct {
 	Name      string
 	Partial   bool // blocks may be missing, as in an unfinished download
 	OnDemand  bool // missing blocks are normal, and no sign of an unfinished download
+	InPlace   bool // leaves may lie in the user's files alone
 	Audience  Audience
 	Advertise []cid.Cid // keys of its provider records
 

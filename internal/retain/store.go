@@ -108,8 +108,10 @@ func (s *Store) PutLeased(ctx context.Context, l *Lease, blocks []block.Block) e
 	return err
 }
 
-func (s *Store) put(ctx context.Context, l *Lease, blocks []block.Block) error {
+// Protect keeps blocks that are about to be stored from a running collection, and from any until l is released.
+func (s *Store) Protect(l *Lease, blocks []block.Block) {
 	s.mu.Lock()
+	defer s.mu.Unlock()
 	for _, b := range blocks {
 		key := string(b.Cid().Hash())
 		if l != nil {
@@ -119,7 +121,10 @@ func (s *Store) put(ctx context.Context, l *Lease, blocks []block.Block) error {
 			s.round.noted[key] = struct{}{}
 		}
 	}
-	s.mu.Unlock()
+}
+
+func (s *Store) put(ctx context.Context, l *Lease, blocks []block.Block) error {
+	s.Protect(l, blocks)
 	err := s.Store.Put(ctx, blocks...)
 	if errors.Is(err, disk.ErrBroken) {
 		s.broken.Store(true)

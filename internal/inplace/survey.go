@@ -1,0 +1,112 @@
+package inplace
+
+import (
+	"context"
+	"errors"
+	"path/filepath"
+	"strings"
+
+	"github.com/ipfs/go-cid"
+
+	"github.com/p2pnode/p2pnode/block"
+	"github.com/p2pnode/p2pnode/blockstore"
+)
+
+// Empty reports whether the store has no references.
+func (s *Store) Empty() bool {
+	s.mu.RLock()
+	defer s.mu.RUnlock()
+	return len(s.refs) == 0
+}
+
+// Count returns the number of paths that hold leaves, and the bytes of the distinct leaves.
+func (s *Store) Count() (files int, bytes int64) {
+	s.mu.RLock()
+	defer s.mu.RUnlock()
+	return len(s.byPath), s.bytes
+}
+
+// Uncopied reports whether c has a reference and no copy.
+func (s *Store) Uncopied(ctx context.Context, c cid.Cid) bool {
+	if !s.Refers(c) {
+		return false
+	}
+	_, err := s.o.Copies.Size(ctx, c)
+	return errors.Is(err, block.ErrNotFound)
+}
+
+// Known returns a view whose Size counts a reference as present while its file is away. Access control needs that:
+// a private block that lost its label would be public when its disk came back.
+func (s *Store) Known() blockstore.Store { return known{s} }
+
+type known struct{ *Store }
+
+func (k known) Size(ctx context.Context, c cid.Cid) (int, error) {
+	for r := range k.refsOf(c) {
+		return r.blockSize(), ctx.Err()
+	}
+	return k.o.Copies.Size(ctx, c)
+}
+
+// Survey describes the files on which some blocks depend. The zero value is empty.
+type Survey struct {
+	Path     string       // of the one file, or of the folder that holds all
+	Bytes    int64        // of the leaves
+	Files    int          // paths
+	Problems []*FileError // one for each file that lacks a leaf
+
+	seen   map[string]bool // paths; true if among Problems
+	broken map[*File]error
+}
+
+// Inspect adds a block with a reference to v. It reads only files whose attributes have changed since they were added.
+func (s *Store) Inspect(v *Survey, c cid.Cid) {
+	if v.seen == nil {
+		v.seen, v.broken = make(map[string]bool), make(map[*File]error)
+	}
+	var best *ref
+	var problem *FileError
+	for r := range s.refsOf(c) {
+		err := v.broken[r.file]
+		if err == nil {
+			err = r.check()
+		}
+		if err == nil {
+			best, problem = r, nil
+			break
+		}
+		if v.broken[r.file] = err; best == nil {
+			best = r
+			errors.As(err, &problem)
+		}
+	}
+	if best == nil {
+		return
+	}
+	path := best.file.Path()
+	reported, seen := v.seen[path]
+	if v.Bytes += int64(best.size); !seen {
+		v.Files, v.Path = v.Files+1, commonPath(v.Path, path)
+	}
+	if v.seen[path] = reported || problem != nil; !reported && problem != nil {
+		v.Problems = append(v.Problems, problem)
+	}
+}
+
+// commonPath returns the longest path that is, or holds, both a and b. An empty a does not count.
+func commonPath(a, b string) string {
+	if a == "" {
+		return b
+	}
+	for !within(b, a) && a != filepath.Dir(a) {
+		a = filepath.Dir(a)
+	}
+	return a
+}
+
+// within reports whether path is dir, or lies below it.
+func within(path, dir string) bool {
+	const sep = string(filepath.Separator)
+	rest, ok := strings.CutPrefix(path, strings.TrimSuffix(dir, sep))
+	return ok && (rest == "" || strings.HasPrefix(rest, sep))
+}
