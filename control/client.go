@@ -21,6 +21,7 @@ type Client struct {
 	base  string
 	token string
 	http  *http.Client
+	dial  func(context.Context) (net.Conn, error)
 	stop  func() error // of the server, with Local
 
 	ticket atomic.Pointer[url.Values] // the query that opened the last one
@@ -45,7 +46,7 @@ func newClient(base, token string, dial func(context.Context) (net.Conn, error),
 		DisableCompression: true,
 		IdleConnTimeout:    time.Minute,
 	}
-	return &Client{base: base, token: token, http: &http.Client{Transport: t}}
+	return &Client{base: base, token: token, dial: dial, http: &http.Client{Transport: t}}
 }
 
 // Close closes the client's connections and, after Local, the server.

@@ -79,6 +79,7 @@ type server struct {
 	options Options
 	started time.Time
 	fetches fetches
+	loans   loans
 }
 
 // New returns the handler of a node's control API.
@@ -128,6 +129,7 @@ func New(n *node.Node, o Options) http.Handler {
 	events("POST /api/v1/offer", s.offer)
 	events("GET /api/v1/offers", s.offers)
 	events("GET /api/v1/progress", s.progress)
+	mux.HandleFunc("POST /api/v1/loan", s.loan)
 	mux.HandleFunc("POST /api/v1/add", s.upload(s.add))
 	mux.HandleFunc("POST /api/v1/car/import", s.upload(s.carImport))
 	mux.HandleFunc("POST /api/v1/car/import-parts", s.upload(s.carImportParts))

@@ -6,6 +6,8 @@ import (
 	"net"
 	"net/http"
 	"sync"
+
+	"github.com/p2pnode/p2pnode/internal/fdpass"
 )
 
 // Local returns a client that calls h in memory, for a process that has opened the repo itself. Its Close waits
@@ -65,7 +67,7 @@ type pipes struct {
 }
 
 func (p *pipes) dial(ctx context.Context) (net.Conn, error) {
-	near, far := net.Pipe()
+	near, far := fdpass.Pipe()
 	select {
 	case p.conns <- far:
 		return near, nil

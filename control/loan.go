@@ -1,0 +1,144 @@
+package control
+
+import (
+	"bufio"
+	"context"
+	"crypto/rand"
+	"errors"
+	"fmt"
+	"io"
+	"net"
+	"net/http"
+	"sync"
+	"time"
+
+	"github.com/p2pnode/p2pnode/internal/fdpass"
+)
+
+// A loan is a connection on which a client lends open files to one request. The daemon never opens a path for a
+// client, so a client cannot make it read or write a file that the client may not.
+//
+// POST /api/v1/loan answers with the loan's ID in a header, and the connection then speaks fdpass. The request that
+// takes the files names the ID in its parameter "loan".
+const (
+	routeLoan  = "loan"
+	loanHeader = "P2pnode-Loan"
+	// loansMax bounds the loans that no request has claimed, and loanTime their wait.
+	loansMax = 64
+	loanTime = time.Minute
+)
+
+// errNoLoan refuses a connection that cannot carry open files.
+func errNoLoan() *Error {
+	return &Error{Code: CodeAuth, Message: "use files in place: " + fdpass.ErrUnsupported.Error(), cause: fdpass.ErrUnsupported,
+		Hint: "use the daemon's socket instead of its TCP port; on Windows, stop the daemon first"}
+}
+
+// loans are those that wait for their request.
+type loans struct {
+	mu      sync.Mutex
+	waiting map[string]*fdpass.Conn
+}
+
+// add returns the ID of a new loan, or "" if there are too many.
+func (l *loans) add(c *fdpass.Conn) string {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if len(l.waiting) >= loansMax {
+		return ""
+	}
+	if l.waiting == nil {
+		l.waiting = make(map[string]*fdpass.Conn)
+	}
+	id := rand.Text()
+	l.waiting[id] = c
+	time.AfterFunc(loanTime, func() {
+		if c := l.take(id); c != nil {
+			c.Close()
+		}
+	})
+	return id
+}
+
+func (l *loans) take(id string) *fdpass.Conn {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	c := l.waiting[id]
+	delete(l.waiting, id)
+	return c
+}
+
+// loan turns the request's connection into a loan.
+func (s *server) loan(w http.ResponseWriter, r *http.Request) {
+	if _, tcp := r.Context().Value(http.LocalAddrContextKey).(*net.TCPAddr); tcp {
+		(&stream{w: w}).end(nil, errNoLoan())
+		return
+	}
+	conn, _, err := http.NewResponseController(w).Hijack()
+	if err != nil {
+		(&stream{w: w}).end(nil, errNoLoan())
+		return
+	}
+	id := ""
+	if files, err := fdpass.New(conn); err == nil {
+		id = s.loans.add(files)
+	}
+	if id == "" {
+		_, _ = io.WriteString(conn, "HTTP/1.1 503 Service Unavailable\r\n\r\n") // the close says as much
+		conn.Close()
+		return
+	}
+	// If the client is gone, the loan expires.
+	_, _ = fmt.Fprintf(conn, "HTTP/1.1 101 Switching Protocols\r\n%s: %s\r\n\r\n", loanHeader, id)
+}
+
+// borrow claims the loan that a request names. The caller closes it.
+func (s *server) borrow(p *params) (*fdpass.Conn, error) {
+	if c := s.loans.take(p.text("loan")); c != nil {
+		return c, nil
+	}
+	p.refuse("loan", errors.New("no such loan is waiting"))
+	return nil, p.err
+}
+
+// lend opens a loan. The caller closes it when the request that names id has ended. The error matches
+// fdpass.ErrUnsupported over TCP and on Windows, and errNoRoute for an older daemon.
+func (c *Client) lend(ctx context.Context) (files *fdpass.Conn, id string, err error) {
+	conn, err := c.dial(ctx)
+	if err != nil {
+		return nil, "", unreachable(ctx, routeLoan, err)
+	}
+	defer context.AfterFunc(ctx, func() { conn.Close() })()
+	if files, err = fdpass.New(conn); err != nil {
+		err = errNoLoan()
+	} else {
+		id, err = c.askForLoan(ctx, conn)
+	}
+	if err != nil {
+		conn.Close()
+		return nil, "", err
+	}
+	return files, id, nil
+}
+
+func (c *Client) askForLoan(ctx context.Context, conn net.Conn) (id string, _ error) {
+	req, err := http.NewRequestWithContext(ctx, http.MethodPost, c.base+"/api/v1/"+routeLoan, nil)
+	if err == nil {
+		err = req.Write(conn)
+	}
+	var resp *http.Response
+	if err == nil {
+		resp, err = http.ReadResponse(bufio.NewReader(conn), req) // the daemon sends no more until it has a file
+	}
+	if err != nil {
+		return "", unreachable(ctx, routeLoan, err)
+	}
+	defer resp.Body.Close()
+	switch {
+	case resp.StatusCode == http.StatusSwitchingProtocols:
+		return resp.Header.Get(loanHeader), nil
+	case resp.Header.Get("Content-Type") == typeEvents:
+		return "", readEvents(resp.Body, nil, nil)
+	}
+	return "", foreignAnswer(routeLoan, resp)
+}
