@@ -38,6 +38,9 @@ const (
 	Skipped   Cause = "not tried"       // this node cannot dial such an address, or has just done so
 	NoWay     Cause = "no way"          // no route to the network
 	Clock     Cause = "clock is behind" // of this machine
+
+	Stalled      Cause = "handshake timed out"
+	StalledOrKey Cause = "handshake timed out or other key" // a wrong key can make both sides wait for more bytes
 )
 
 // ErrNoHole means that only a limited relay leads to a peer, and hole punching has failed.
@@ -99,7 +102,7 @@ func Of(err error) Cause {
 
 // telling orders the causes: those first that explain a dial, whatever became of other addresses.
 func telling() []Cause {
-	return []Cause{Clock, Unrelayed, Key, Refused, Stranger, Silent, NoWay, Skipped}
+	return []Cause{Clock, Unrelayed, Key, Stalled, Refused, Stranger, Silent, NoWay, Skipped}
 }
 
 // sum is the cause that explains a dial with several addresses.
@@ -125,7 +128,7 @@ func sum(list []Miss) Cause {
 		seen = nearby
 	}
 	// Other homes have the same addresses: who refuses there, or answers under another name, says nothing.
-	if private && !public && !seen[Key] && !seen[Clock] {
+	if private && !public && !seen[Key] && !seen[Stalled] && !seen[Clock] {
 		return Router
 	}
 	for _, c := range telling() {
@@ -152,6 +155,8 @@ func ofAddr(a ma.Multiaddr, err error) Cause {
 		return Stranger
 	case errno.Is(err, errno.NetUnreachable):
 		return NoWay
+	case strings.Contains(text, "failed to negotiate security protocol") && timedOut(err):
+		return Stalled
 	case strings.Contains(text, "failed to negotiate security protocol"):
 		return Key
 	case errno.Is(err, errno.ConnRefused):
@@ -173,10 +178,18 @@ func (c Cause) From(own []ma.Multiaddr) Cause {
 	if c == Router && !slices.ContainsFunc(own, manet.IsPublicAddr) {
 		return Routers
 	}
+	if c == Stalled && !slices.ContainsFunc(own, isQUIC) { // which a node with a pre-shared key lacks
+		return StalledOrKey
+	}
 	return c
 }
 
 func isRelayed(a ma.Multiaddr) bool {
 	_, err := a.ValueForProtocol(ma.P_CIRCUIT)
+	return err == nil
+}
+
+func isQUIC(a ma.Multiaddr) bool {
+	_, err := a.ValueForProtocol(ma.P_QUIC_V1)
 	return err == nil
 }

@@ -94,7 +94,11 @@ func TestOf(t *testing.T) {
 			t.Errorf("want %s, and it was reached", c.want)
 			continue
 		}
-		if got := cause.Of(fmt.Errorf("connect: %w", err)); got != c.want {
+		got := cause.Of(fmt.Errorf("connect: %w", err))
+		if c.want == cause.Key && errors.Is(err, context.DeadlineExceeded) { // the noise looked like the start of a message
+			got, c.want = got.From(c.from.Addrs()), cause.StalledOrKey
+		}
+		if got != c.want {
 			t.Errorf("%v: got %s, want %s", err, got, c.want)
 		}
 	}
@@ -127,6 +131,15 @@ func TestSum(t *testing.T) {
 	}
 }
 
+func TestTimedOutHandshakeBlamesNoKey(t *testing.T) {
+	err := &swarm.DialError{DialErrors: []swarm.TransportError{{Address: ma.StringCast("/ip4/192.168.1.2/tcp/1"),
+		Cause: fmt.Errorf("failed to negotiate security protocol: %w", context.DeadlineExceeded)}}}
+	c := cause.Of(err).From([]ma.Multiaddr{ma.StringCast("/ip4/192.168.1.3/udp/1/quic-v1")})
+	if c != cause.Stalled || strings.Contains(c.Words()+c.Remedy(), "key") {
+		t.Errorf("%s: %s; %s", c, c.Words(), c.Remedy())
+	}
+}
+
 // TestFrom: it is told when the routers of both sides are in the way.
 func TestFrom(t *testing.T) {
 	home, open := []ma.Multiaddr{ma.StringCast("/ip4/192.168.1.2/tcp/1")}, []ma.Multiaddr{ma.StringCast("/ip4/192.0.0.129/tcp/1")}
@@ -137,7 +150,7 @@ func TestFrom(t *testing.T) {
 
 // TestWords: each cause is told, and what helps is said where something does.
 func TestWords(t *testing.T) {
-	all := []cause.Cause{cause.Refused, cause.Silent, cause.Router, cause.Routers, cause.Unrelayed, cause.Limited, cause.Key, cause.Stranger, cause.Banned, cause.Nowhere, cause.Skipped, cause.NoWay, cause.Clock}
+	all := []cause.Cause{cause.Refused, cause.Silent, cause.Router, cause.Routers, cause.Unrelayed, cause.Limited, cause.Key, cause.Stranger, cause.Banned, cause.Nowhere, cause.Skipped, cause.NoWay, cause.Clock, cause.Stalled, cause.StalledOrKey}
 	var said []string
 	for _, c := range all {
 		if c.Words() == cause.Unknown.Words() || slices.Contains(said, c.Words()) || c.Remedy() == "" || c.DialRemedy() == "" || strings.Contains(c.DialRemedy(), "sender") {

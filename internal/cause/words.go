@@ -17,6 +17,10 @@ func (c Cause) Words() string {
 		return "is reachable only through a limited relay, which carries no content, and hole punching between the NAT routers failed"
 	case Key:
 		return "fails the security handshake: it probably has a different pre-shared key"
+	case Stalled:
+		return "accepts connections, but the handshake times out: it is overloaded or suspended"
+	case StalledOrKey:
+		return Stalled.Words() + ", or in a private network has a different pre-shared key"
 	case Stranger:
 		return "is no longer at its address: a different peer ID answers there"
 	case Banned:
@@ -63,6 +67,10 @@ func (c Cause) DialRemedy() string {
 		return "run p2pnode doctor on the other machine; p2pnode id there prints its current addresses"
 	case Key:
 		return "give both nodes the same key, or none; p2pnode config get psk_file prints the key's path"
+	case Stalled:
+		return "try again, and check that p2pnode status answers on that machine"
+	case StalledOrKey:
+		return Stalled.DialRemedy() + "; in a private network, compare the psk_file of both nodes"
 	case Banned:
 		return "lift the ban with p2pnode peers allow PEER"
 	case Skipped:
