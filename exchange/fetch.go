@@ -25,7 +25,8 @@ type FetchOptions struct {
 }
 
 // FetchDAG starts fetching and storing the DAG below root for the session's lifetime. It does
-// not wait for the blocks. Only a session's first call has an effect.
+// not wait for the blocks. Only a session's first call has an effect, except that a later one without
+// Sequential and OnDemand extends an OnDemand fetch to its whole DAG.
 func (s *Session) FetchDAG(root cid.Cid, o FetchOptions) {
 	if block.Check(root) != nil || s.x.o.Links == nil {
 		return

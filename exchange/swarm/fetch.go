@@ -50,7 +50,11 @@ const (
 )
 
 func (m *Machine) fetch(e Fetch) {
-	if m.fetches[e.ID] != nil {
+	if d := m.fetches[e.ID]; d != nil {
+		if d.fetch.reads[e.ID] < 0 && e.Order == Rarest && d == m.dags[NewKey(e.Root, e.Stops)] { // from parts to all
+			delete(d.fetch.reads, e.ID)
+			m.touch(d)
+		}
 		return
 	}
 	key := NewKey(e.Root, e.Stops)
