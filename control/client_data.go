@@ -116,6 +116,12 @@ type Tree struct {
 	Data *Data
 }
 
+// Total estimates the bytes of all files from what the root claims. It is 0 if the daemon does not say.
+func (t *Tree) Total() int64 {
+	n, _ := strconv.ParseInt(t.Data.resp.Header.Get(totalHeader), 10, 64)
+	return n
+}
+
 // Get returns the file or directory at r. A non-empty id lets Watch follow it.
 func (c *Client) Get(ctx context.Context, r Ref, id string) (*Tree, error) {
 	q := r.query()

@@ -75,11 +75,12 @@ type Options struct {
 
 // server is the handler's state.
 type server struct {
-	node    *node.Node
-	options Options
-	started time.Time
-	fetches fetches
-	loans   loans
+	node       *node.Node
+	options    Options
+	started    time.Time
+	fetches    fetches
+	loans      loans
+	assemblies assemblies
 }
 
 // New returns the handler of a node's control API.
@@ -137,6 +138,7 @@ func New(n *node.Node, o Options) http.Handler {
 	mux.HandleFunc("GET /api/v1/cat", s.data(s.cat))
 	mux.HandleFunc("GET /api/v1/car/export", s.data(s.carExport))
 	mux.HandleFunc("POST /api/v1/backup", s.data(s.backup))
+	s.routeAssemble(mux)
 	s.routeDocs(mux)
 	s.routeMembers(mux)
 	s.routeDevice(mux)

@@ -21,7 +21,7 @@ const daemonPause = 250 * time.Millisecond
 // isTransfer reports whether a route takes the parameters wait and resumed, and may be repeated.
 func isTransfer(route string) bool {
 	switch route {
-	case "get", "cat", "car/export", "pin/add", "pin/update", "doc/open", "progress":
+	case "get", "cat", "car/export", "pin/add", "pin/update", "doc/open", "progress", routeAssemble:
 		return true
 	}
 	return false
@@ -50,6 +50,8 @@ type transfer struct {
 	query         url.Values
 	patience      redial.Patience
 	deadline      time.Time // of the parameter timeout; zero if there is none
+	// open, unless nil, sends the request.
+	open func(context.Context) (*http.Response, error)
 }
 
 // transferOf returns nil unless ctx has patience and the request is a transfer.
@@ -67,6 +69,9 @@ func (c *Client) transferOf(ctx context.Context, method, route string, query url
 }
 
 func (t *transfer) send(ctx context.Context) (*http.Response, error) {
+	if t.open != nil {
+		return t.open(ctx)
+	}
 	return t.c.send(ctx, t.method, t.route, t.query, nil, "")
 }
 

@@ -19,6 +19,9 @@ import (
 // will have.
 const sizeHeader = "P2pnode-Size"
 
+// totalHeader estimates the bytes of a whole tree, from what its root claims.
+const totalHeader = "P2pnode-Total"
+
 // targetSizeMax bounds the target of a symlink in bytes, as Linux does.
 const targetSizeMax = 4096
 
@@ -43,6 +46,7 @@ func (s *server) get(ctx context.Context, p *params, w *dataWriter) error {
 		return err
 	}
 	w.w.Header().Set(sizeHeader, strconv.FormatUint(e.Size, 10))
+	w.w.Header().Set(totalHeader, strconv.FormatUint(max(e.Size, e.Tsize), 10))
 	w.begin(typeTar)
 	buf := bufio.NewWriterSize(w, bufferSize)
 	out := tar.NewWriter(buf)

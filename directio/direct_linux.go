@@ -36,7 +36,9 @@ func (d *direct) close() error {
 	if d.file == nil {
 		return nil
 	}
-	return d.file.Close()
+	f := d.file
+	d.file = nil
+	return f.Close()
 }
 
 // write writes size bytes of bufs at off.

@@ -23,6 +23,13 @@ func NewWriter(f *os.File) *Writer {
 	return w
 }
 
+// Reset makes w write to f instead. It keeps its buffer, also after Close. The zero Writer may be reset.
+func (w *Writer) Reset(f *os.File) {
+	_ = w.direct.close() // direct writes leave nothing to flush
+	w.file = f
+	w.direct.open(f)
+}
+
 // Close frees what the writer holds beside the file.
 func (w *Writer) Close() error { return w.direct.close() }
 

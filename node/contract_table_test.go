@@ -66,6 +66,7 @@ var baseMethods = []method{
 	}},
 	{"node.Node.Addrs", varies, nil},
 	{"node.Node.AllowPeer", 0, func(f *fixture) []any { return []any{f.stranger} }},
+	{"node.Node.Assemble", varies, ofPath},
 	{"node.Node.Backup", 0, func(*fixture) []any { return []any{io.Discard, []node.SavedSegment{{Name: "none"}}} }},
 	{"node.Node.BanPeer", 0, func(f *fixture) []any { return []any{f.stranger} }},
 	{"node.Node.Close", closes, nil},

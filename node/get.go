@@ -14,6 +14,7 @@ import (
 	"github.com/p2pnode/p2pnode/block"
 	"github.com/p2pnode/p2pnode/exchange"
 	"github.com/p2pnode/p2pnode/internal/holders"
+	"github.com/p2pnode/p2pnode/internal/inplace"
 	"github.com/p2pnode/p2pnode/internal/lifetime"
 	"github.com/p2pnode/p2pnode/internal/retain"
 	"github.com/p2pnode/p2pnode/internal/tracing"
@@ -74,7 +75,10 @@ func (s *Session) Get(ctx context.Context, c cid.Cid) (_ block.Block, err error)
 	if errors.Is(err, block.ErrNotFound) {
 		s.trace.Missing(c)
 		s.fetchDAG(ctx)
-		b, err = s.network.Get(ctx, c)
+		file, inFile := errors.AsType[*inplace.FileError](err)
+		if b, err = s.network.Get(ctx, c); err != nil && inFile {
+			err = fmt.Errorf("%w (%w)", err, file)
+		}
 	}
 	if err == nil {
 		s.network.Read(ctx, b)
@@ -89,7 +93,8 @@ func (s *Session) local(ctx context.Context, c cid.Cid) (block.Block, error) {
 	}
 	s.begins(c)
 	b, err := s.store.Get(ctx, c)
-	if s.hides(ctx, c) { // asked last, since a block gets its label before it is stored
+	// hides is asked last, since a block gets its label before it is stored. A path must not reach a gateway's client.
+	if s.hides(ctx, c) || (s.public || holders.IsPublic(ctx)) && errors.As(err, new(*inplace.FileError)) {
 		return block.Block{}, &block.NotFoundError{Cid: c}
 	}
 	return b, err
@@ -101,7 +106,8 @@ func (s *Session) hides(ctx context.Context, c cid.Cid) bool {
 }
 
 // FetchDAG declares that Get will be called for the DAG below root. At the first missing block, the DAG is fetched as
-// a whole instead of block by block. Only a session's first DAG is fetched this way.
+// a whole instead of block by block. Only a session's first DAG is fetched this way; see
+// [exchange.Session.FetchDAG].
 func (s *Session) FetchDAG(root cid.Cid, o exchange.FetchOptions) {
 	if !root.Defined() {
 		return // Get reports it

@@ -13,6 +13,7 @@ import (
 
 	"github.com/p2pnode/p2pnode/crdt/replica"
 	"github.com/p2pnode/p2pnode/dht"
+	"github.com/p2pnode/p2pnode/internal/assemble"
 	"github.com/p2pnode/p2pnode/internal/attach"
 	"github.com/p2pnode/p2pnode/internal/download"
 	"github.com/p2pnode/p2pnode/internal/lifetime"
@@ -36,6 +37,7 @@ type Node struct {
 	sharing
 	pins        *pin.Set
 	downloads   *download.Set
+	assemblies  assemble.Jobs
 	attachments *attach.Set
 	promises    promises
 	docs        *replica.Replica // nil without an Ed25519 key

@@ -135,7 +135,7 @@ func openLocal(ctx context.Context, o node.Options) (*backend, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &backend{Client: control.Local(control.New(n, control.Options{})), node: n}, nil
+	return &backend{Client: control.Local(control.New(n, control.Options{})), node: n, repo: o.Repo}, nil
 }
 
 // backend is the node that a command works on.
@@ -143,6 +143,7 @@ type backend struct {
 	*control.Client
 	online bool       // a daemon's
 	node   *node.Node // nil with a daemon
+	repo   string     // the folder of node
 }
 
 // Close gives the repo up, if there was no daemon to keep it.

@@ -2,17 +2,28 @@ package main
 
 import (
 	"context"
+	"errors"
+	"fmt"
+	"path/filepath"
+	"slices"
 	"strconv"
+	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
+
+	"github.com/p2pnode/p2pnode/control"
+	"github.com/p2pnode/p2pnode/internal/extract"
+	"github.com/p2pnode/p2pnode/node"
 )
 
 func downloadsCommand(a *app) *cobra.Command {
 	cmd := group("downloads", "List and abandon unfinished downloads", downloadsLsCommand(a), downloadsRmCommand(a))
 	cmd.Long = "The blocks of an interrupted get or pin add are protected from gc and eviction for 7 days after\n" +
 		"the last attempt, so repeating the command fetches only the remainder. The repo tracks the\n" +
-		"latest 256 downloads."
+		"latest 256 downloads.\n\n" +
+		"An in-place get keeps its data in a folder p2pnode-unfinished-… at the destination. These commands\n" +
+		"list and delete such folders too, also without a repo."
 	return cmd
 }
 
@@ -22,14 +33,14 @@ func downloadsLsCommand(a *app) *cobra.Command {
 		Short: "List unfinished downloads: CID, bytes stored, expiry, requested path",
 		Args:  cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			return a.with(cmd.Context(), func(b *backend) error {
-				for d, err := range b.Downloads(cmd.Context()) {
-					if err != nil {
-						return err
-					}
+			return a.withDownloads(cmd.Context(), func(_ *backend, list []unfinished) error {
+				for _, d := range list {
 					fields := []string{d.Cid, strconv.FormatInt(d.Bytes, 10), "until", d.Expires.Local().Format(time.RFC3339)}
 					if refName(d.Ref) != d.Cid {
 						fields = append(fields, d.Ref)
+					}
+					for _, folder := range d.Folders {
+						fields = append(fields, "in", folder)
 					}
 					if a.quiet {
 						fields = fields[:1]
@@ -44,6 +55,47 @@ func downloadsLsCommand(a *app) *cobra.Command {
 	}
 }
 
+// unfinished is a download with the folders in which in-place gets have left its data.
+type unfinished struct {
+	control.Download
+	Folders []string `json:"folders,omitempty"`
+	stages  []stageRecord
+}
+
+// withDownloads runs f on all unfinished downloads. The backend is nil if there are some, and no repo.
+func (a *app) withDownloads(ctx context.Context, f func(*backend, []unfinished) error) error {
+	stages := a.allStages()
+	if _, err := a.existing(); errors.Is(err, node.ErrNoRepo) && len(stages) > 0 {
+		return f(nil, withStages(nil, stages))
+	}
+	return a.with(ctx, func(b *backend) error {
+		var list []unfinished
+		for d, err := range b.Downloads(ctx) {
+			if err != nil {
+				return err
+			}
+			list = append(list, unfinished{Download: d})
+		}
+		return f(b, withStages(list, stages))
+	})
+}
+
+func withStages(list []unfinished, stages []stageRecord) []unfinished {
+	for _, s := range stages {
+		i := slices.IndexFunc(list, func(d unfinished) bool { return d.Cid == s.Cid })
+		if i < 0 {
+			i, list = len(list), append(list, unfinished{Download: control.Download{Cid: s.Cid, Ref: s.Ref, Expires: s.expires}})
+		}
+		d := &list[i]
+		if len(d.stages) == 0 {
+			d.Bytes = 0 // of a running get, the node counts the same bytes
+		}
+		d.Bytes += extract.StageSize(s.Path)
+		d.Folders, d.stages = append(d.Folders, s.Path), append(d.stages, s)
+	}
+	return list
+}
+
 func downloadsRmCommand(a *app) *cobra.Command {
 	var all bool
 	cmd := &cobra.Command{
@@ -54,7 +106,9 @@ func downloadsRmCommand(a *app) *cobra.Command {
 			if all == (len(args) > 0) {
 				return usage("downloads rm: specify either CIDs or --all")
 			}
-			return a.with(cmd.Context(), func(b *backend) error { return a.removeDownloads(cmd.Context(), b, args) })
+			return a.withDownloads(cmd.Context(), func(b *backend, list []unfinished) error {
+				return a.removeDownloads(cmd.Context(), b, list, args)
+			})
 		},
 	}
 	cmd.Flags().BoolVar(&all, "all", false, "abandon every unfinished download")
@@ -62,17 +116,32 @@ func downloadsRmCommand(a *app) *cobra.Command {
 }
 
 // removeDownloads removes those of cids, or all if there are no cids.
-func (a *app) removeDownloads(ctx context.Context, b *backend, cids []string) error {
+func (a *app) removeDownloads(ctx context.Context, b *backend, list []unfinished, cids []string) error {
 	if len(cids) == 0 {
-		for d, err := range b.Downloads(ctx) {
-			if err != nil {
-				return err
-			}
+		for _, d := range list {
 			cids = append(cids, d.Cid)
 		}
 	}
 	err := a.each(ctx, cids, func(ref string) error {
-		p, err := b.RemoveDownload(ctx, ref)
+		var stages []stageRecord
+		if i := slices.IndexFunc(list, func(d unfinished) bool { return d.Cid == ref }); i >= 0 {
+			stages = list[i].stages
+		}
+		for _, s := range stages {
+			if err := s.remove(); err != nil {
+				return err
+			}
+			if filepath.Dir(s.repo) == cacheFolder() && strings.HasPrefix(filepath.Base(s.repo), keptPrefix) {
+				removeIdle(s.repo)
+			}
+		}
+		p, err := control.Pin{}, fmt.Errorf("remove download %s: %w", ref, node.ErrNoDownload)
+		if b != nil {
+			p, err = b.RemoveDownload(ctx, ref)
+		}
+		if len(stages) > 0 && err != nil && control.Explain(err).Code == control.CodeNotFound {
+			p, err = control.Pin{Cid: ref}, nil
+		}
 		if err != nil {
 			return err
 		}

@@ -51,6 +51,8 @@ func (a *app) classify(err error) *control.Error {
 		e.Hint = "use --symlinks to create the link"
 	case errors.As(err, &target):
 		e.Code, e.Hint = control.CodeUsage, "choose another destination with -o"
+	case errors.As(err, new(*extract.SpaceError)):
+		e.Hint = "free some space there, or choose another destination with -o"
 	case errors.As(err, &conf):
 		e.Code, e.Hint = control.CodeConfig, conf.Hint
 	case errors.Is(err, errSignal):

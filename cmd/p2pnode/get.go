@@ -19,13 +19,15 @@ import (
 type getOptions struct {
 	out      string
 	symlinks bool
+	inPlace  bool
 	timeout  time.Duration
 	route    routeFlags
 
-	repo    string // the folder of the repo that the blocks go to
-	foreign bool   // the target's name is from a ticket
-	several bool   // tickets are fetched, each under its own name
-	dir     string // where a target without -o goes; "" is the current folder
+	repo      string // the folder of the repo that the blocks go to
+	temporary bool   // that repo is made for this get
+	foreign   bool   // the target's name is from a ticket
+	several   bool   // tickets are fetched, each under its own name
+	dir       string // where a target without -o goes; "" is the current folder
 }
 
 func getCommand(a *app) *cobra.Command {
@@ -39,8 +41,11 @@ func getCommand(a *app) *cobra.Command {
 			"an existing directory. An OUT that ends in / is a folder, created if needed. -o - prints a file,\n" +
 			"or a directory as a tar archive. The command never writes outside OUT, and a file gets its final\n" +
 			"name only when it is complete. A name that the file system rejects is changed and reported.\n\n" +
-			"Repeating an interrupted command resumes the download: the repo keeps the received blocks for 7\n" +
-			"days (see \"p2pnode downloads\"). Files created or changed in OUT in the meantime are kept (exit\n" +
+			"An older copy at OUT supplies the blocks that it has, so only the differences travel.\n\n" +
+			"With a repo, the content is stored there and copied to OUT. With --in-place it is written once,\n" +
+			"to OUT; that is the default without a repo, and where two copies would not fit.\n\n" +
+			"Repeating an interrupted command resumes the download: the received data is kept for 7 days\n" +
+			"(see \"p2pnode downloads\"). Files created or changed in OUT in the meantime are kept (exit\n" +
 			"code 3).",
 		Args: ticketArgs(cobra.ExactArgs(1)),
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -66,6 +71,7 @@ func getCommand(a *app) *cobra.Command {
 	f := cmd.Flags()
 	f.StringVarP(&o.out, "output", "o", "", "destination: a name, a folder/, or - for standard output")
 	f.BoolVar(&o.symlinks, "symlinks", false, "create symbolic links that stay inside OUT (default: skip all links)")
+	f.BoolVar(&o.inPlace, "in-place", false, "write the content only to OUT, without a copy in the repo")
 	timeoutFlag(f, &o.timeout)
 	o.route.registerPortMapping(f)
 	return cmd
@@ -73,6 +79,9 @@ func getCommand(a *app) *cobra.Command {
 
 // get fetches what ref leads to, which is called name.
 func (a *app) get(ctx context.Context, b *backend, ref, name string, o getOptions) error {
+	if o.out == "-" && o.inPlace {
+		return usage("--in-place needs a file or folder to write to: remove it, or -o -")
+	}
 	if o.out == "-" {
 		return a.getStream(ctx, b, ref, name, o)
 	}
@@ -87,14 +96,7 @@ func (a *app) get(ctx context.Context, b *backend, ref, name string, o getOption
 	if err != nil {
 		return err
 	}
-	done, err := a.fetchTree(ctx, b, control.Ref{Ref: ref, Timeout: o.timeout}, func(tree *control.Tree, m *meter) (extract.Result, error) {
-		keep := resume.begin(out, o.foreign)
-		done, err := extract.To(out, tree, extract.Options{Name: path.Base(name), Symlinks: o.symlinks, Progress: m, Keep: keep})
-		if err == nil && len(done.Kept) == 0 || done.InPlace { // the next run must replace what is half written in place
-			resume.finish()
-		}
-		return done, err
-	})
+	done, err := a.receive(ctx, b, ref, out, path.Base(name), &resume, o)
 	if err != nil {
 		return err
 	}
@@ -106,8 +108,8 @@ func (a *app) get(ctx context.Context, b *backend, ref, name string, o getOption
 
 // getStream is get to standard output, which then carries no JSON result.
 func (a *app) getStream(ctx context.Context, b *backend, ref, name string, o getOptions) error {
-	isTar := false
-	done, err := a.fetchTree(ctx, b, control.Ref{Ref: ref, Timeout: o.timeout}, func(tree *control.Tree, m *meter) (extract.Result, error) {
+	isTar, m := false, a.meter("get")
+	done, err := fetchTree(ctx, b, control.Ref{Ref: ref, Timeout: o.timeout}, m, func(tree *control.Tree) (extract.Result, error) {
 		return extract.Stream(a.stdout, tree, extract.Options{Name: name, Symlinks: o.symlinks, Progress: m}, func() error {
 			if isTar = true; isTerminal(a.stdout) {
 				return usage("%s is a folder: refusing to write a tar archive to a terminal; pipe the output to tar x, or use -o FOLDER", name)
@@ -115,17 +117,15 @@ func (a *app) getStream(ctx context.Context, b *backend, ref, name string, o get
 			return nil
 		})
 	})
-	if err == nil && isTar {
+	if m.end(); err == nil && isTar {
 		a.noteSkipped(done, o)
 		a.note("wrote the folder %s as a tar archive: %s, %s", name, count(done.Files, "file"), size(done.Bytes))
 	}
 	return err
 }
 
-// fetchTree starts a download and passes it to write. The progress display has ended when it returns.
-func (a *app) fetchTree(ctx context.Context, b *backend, ref control.Ref, write func(*control.Tree, *meter) (extract.Result, error)) (extract.Result, error) {
-	m := a.meter("get")
-	defer m.end()
+// fetchTree starts a download, whose progress m shows, and passes it to write.
+func fetchTree(ctx context.Context, b *backend, ref control.Ref, m *meter, write func(*control.Tree) (extract.Result, error)) (extract.Result, error) {
 	id, unwatch := watch(ctx, b, m)
 	defer unwatch()
 	tree, err := b.Get(ctx, ref, id)
@@ -133,8 +133,8 @@ func (a *app) fetchTree(ctx context.Context, b *backend, ref control.Ref, write 
 		return extract.Result{}, err
 	}
 	defer tree.Close()
-	m.total.Store(max(0, tree.Data.Size))
-	return write(tree, m)
+	m.total.CompareAndSwap(0, max(0, tree.Data.Size))
+	return write(tree)
 }
 
 // noteSkipped counts the entries that a get passes over by design.

@@ -13,8 +13,8 @@ import (
 
 	"github.com/p2pnode/p2pnode/block"
 	"github.com/p2pnode/p2pnode/control"
+	"github.com/p2pnode/p2pnode/internal/extract"
 	"github.com/p2pnode/p2pnode/internal/ticket"
-	"github.com/p2pnode/p2pnode/node"
 	"github.com/p2pnode/p2pnode/unixfs"
 )
 
@@ -100,7 +100,8 @@ func (a *app) onTicket(ctx context.Context, text string, route *routeFlags, f fu
 		}
 		if b.node != nil {
 			st := b.node.Stats().Store
-			empty = st != nil && st.Blocks == 0
+			empty = st != nil && st.Blocks == 0 || errors.As(err, new(*extract.SpaceError))
+			empty = empty && len(stagesOf(b.repo)) == 0
 		}
 		return err
 	})
@@ -153,7 +154,7 @@ func (a *app) getOpened(ctx context.Context, b *backend, t ticket.Ticket, s cont
 		o.dir, o.out = o.out, ""
 	}
 	o.foreign, o.repo = o.out == "", filepath.Join(cacheFolder(), folderOf(t))
-	if node.CheckRepo(o.repo) != nil { // b is the user's own repo
+	if o.temporary = b.node != nil && b.repo == o.repo; !o.temporary {
 		if o.repo, err = a.repo(); err != nil {
 			return err
 		}

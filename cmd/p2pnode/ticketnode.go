@@ -190,8 +190,13 @@ func removeOld(cache string) {
 		if err != nil || !strings.HasPrefix(e.Name(), keptPrefix) || time.Since(info.ModTime()) < keptTime {
 			continue
 		}
-		if locked, err := node.Locked(dir); err == nil && !locked {
-			_ = os.RemoveAll(dir) // the next get tries again
-		}
+		removeIdle(dir)
+	}
+}
+
+// removeIdle removes the repo of a get, unless that runs or has unfinished files that have not expired.
+func removeIdle(dir string) {
+	if locked, err := node.Locked(dir); err == nil && !locked && len(stagesOf(dir)) == 0 {
+		_ = os.RemoveAll(dir) // the next get tries again
 	}
 }

@@ -1,7 +1,6 @@
 package extract
 
 import (
-	"io"
 	"os"
 	"path/filepath"
 	"slices"
@@ -22,10 +21,10 @@ func TestNamesAlike(t *testing.T) {
 		{what: "both", spelling: spelling{true, true}, leftOut: []string{"MAKE", two, "d", "make"}},
 	} {
 		out := filepath.Join(t.TempDir(), "out")
-		x := &extraction{progress: io.Discard, symlinks: true, tree: archiveOf(t, dirEntry("."),
+		x := newExtraction(archiveOf(t, dirEntry("."),
 			dirEntry("D"), entry{name: "D/x", text: "1"}, entry{name: "Make", text: "first"}, entry{name: "MAKE", text: "2"},
 			entry{name: one, text: "first"}, entry{name: two, text: "2"}, dirEntry("d"), dirEntry("d/e"), entry{name: "d/e/y", text: "3"},
-			entry{name: "make", link: "D"}, entry{name: "z", text: "last"})}
+			entry{name: "make", link: "D"}, entry{name: "z", text: "last"}), Options{Symlinks: true})
 		x.spellingOf = func(*os.Root) (spelling, error) { return test.spelling, nil }
 		done, err := x.run(out, "")
 		if err != nil {

@@ -1,8 +1,9 @@
-// Package extract writes a fetched file or tree to disk, safe from path traversal. Its input is tar entries. It does
-// not fsync: the content is durable in the repo and can be written again.
+// Package extract writes a fetched file or tree to disk, safe from path traversal. To takes tar entries; Assemble has
+// a node write the leaves into files that it then moves to their names.
 //
 // Invariant: no name or symbolic link, in the tree or on disk, causes a write outside the target, because every
-// folder is opened as its own os.Root. A file gets its final name only when it is complete.
+// folder is opened as its own os.Root. A file gets its final name only when it is complete and
+// synced.
 package extract
 
 import (
@@ -34,6 +35,11 @@ type Options struct {
 	// Keep, unless nil, reports whether an existing file or link must not be replaced. It does not
 	// apply to a device, pipe or link that is itself the target of a single file.
 	Keep func(fs.FileInfo) bool
+	// Ref names the content for Assemble, which resumes the download of an equal Ref.
+	Ref string
+	// Staging, unless nil, is called by Assemble with the absolute path of its folder of unfinished files,
+	// before it writes there.
+	Staging func(path string)
 }
 
 // To writes tree to out. A file replaces a file; a folder is merged into a folder. An out that
@@ -44,7 +50,9 @@ func To(out string, tree Archive, o Options) (Result, error) {
 }
 
 func newExtraction(tree Archive, o Options) *extraction {
-	return &extraction{tree: tree, progress: cmp.Or(o.Progress, io.Discard), symlinks: o.Symlinks, keep: o.Keep, spellingOf: spellingOf}
+	return &extraction{tree: tree, progress: cmp.Or(o.Progress, io.Discard), symlinks: o.Symlinks, keep: o.Keep,
+		spellingOf: spellingOf, probe: refusesSample, symlink: (*os.Root).Symlink,
+		buf: make([]byte, copySize), umask: outfile.Umask(), commits: commits{slots: make(chan struct{}, commitsMax)}}
 }
 
 // extraction is the state of one call of To.
@@ -57,13 +65,18 @@ type extraction struct {
 	folders []folder // from the root to the current one
 	umask   fs.FileMode
 	entries int
+	omitted string // the last entry that was left out, with a slash
 	// spellingOf asks a folder which names it takes for one.
 	spellingOf func(*os.Root) (spelling, error)
-	// probe replaces refusesSample, and symlink os.Root.Symlink, unless they are nil.
+	// probe is refusesSample, and symlink os.Root.Symlink, outside tests.
 	probe   func(*os.Root, string) bool
 	symlink func(dir *os.Root, target, name string) error
-	done    Result
 	buf     []byte
+	staged  *staged // the tree of Assemble; or nil
+	commits commits
+
+	// done is guarded by commits.mu as far as commits change it: Files, Bytes, Kept and Exposed.
+	done Result
 }
 
 // Archive is a tree in depth-first order, root first. Its names come from strangers.
@@ -97,13 +110,6 @@ type Result struct {
 // run extracts to out, or into out under base if that is a folder and the tree
 // is a file.
 func (x *extraction) run(out, base string) (Result, error) {
-	x.buf, x.umask = make([]byte, copySize), outfile.Umask()
-	if x.probe == nil {
-		x.probe = refusesSample
-	}
-	if x.symlink == nil {
-		x.symlink = (*os.Root).Symlink
-	}
 	h, err := x.tree.Next()
 	if err == io.EOF {
 		return x.done, errors.New("extract: no entry was received")
@@ -112,7 +118,8 @@ func (x *extraction) run(out, base string) (Result, error) {
 		return x.done, err
 	}
 	if h.Typeflag == tar.TypeDir {
-		return x.done, x.folder(h, out)
+		err = x.folder(h, out)
+		return x.done, err
 	}
 	inside, err := x.placeFile(out, base)
 	if err == nil {
@@ -154,8 +161,7 @@ func (x *extraction) alone(h *tar.Header, inside bool) error {
 		return err
 	}
 	x.push("", "", root, nil)
-	defer x.pop(0)
-	return errors.Join(x.one(h, filepath.Base(x.done.Out)), x.makeLinks(0))
+	return errors.Join(x.one(h, filepath.Base(x.done.Out)), x.makeLinks(0), x.leave())
 }
 
 // all extracts the entries below the root.
@@ -178,15 +184,16 @@ func (x *extraction) entry(h *tar.Header) error {
 	if path.IsAbs(h.Name) {
 		return &NameError{Path: h.Name, What: "absolute path"}
 	}
-	if n := len(x.done.LeftOut); n > 0 && strings.HasPrefix(h.Name, x.done.LeftOut[n-1]+"/") {
+	if x.omitted != "" && strings.HasPrefix(h.Name, x.omitted) {
 		return nil // depth first: all that is in a folder comes right behind it
 	}
 	parent, name := path.Split(strings.TrimSuffix(h.Name, "/"))
 	if err := x.enter(strings.TrimSuffix(parent, "/")); err != nil {
 		return err
 	}
-	if h.Typeflag == tar.TypeReg && outfile.IsTemp(name) {
+	if h.Typeflag == tar.TypeReg && outfile.IsTemp(name) || isStage(name) {
 		x.done.Parts++
+		x.omitted = strings.TrimSuffix(h.Name, "/") + "/"
 		return nil
 	}
 	if err := checkEntry(name); err != nil {
@@ -198,6 +205,7 @@ func (x *extraction) entry(h *tar.Header) error {
 	}
 	if name == "" {
 		x.done.LeftOut = append(x.done.LeftOut, strings.TrimSuffix(h.Name, "/"))
+		x.omitted = strings.TrimSuffix(h.Name, "/") + "/"
 		return nil
 	}
 	if h.Typeflag == tar.TypeDir {

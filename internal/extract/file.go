@@ -70,56 +70,76 @@ func (x *extraction) loneFile(h *tar.Header) error {
 	if folder := f.Folder(); folder != nil {
 		defer claim(folder).Close()
 	}
-	return x.fill(at, f, h)
+	defer f.Close()
+	if err := x.write(f, h.Size); err != nil {
+		return err
+	}
+	return x.commit(at, f, h)
 }
 
-// file writes the current entry under name in the current folder.
+// file writes the current entry under name in the current folder. It is committed in the background.
 func (x *extraction) file(h *tar.Header, name string) error {
-	at := x.folders[len(x.folders)-1].placeOf(name)
+	in := x.folders[len(x.folders)-1]
+	at := in.placeOf(name)
+	if x.staged != nil && x.staged.current.ID != 0 {
+		return x.adopt(in, at, h)
+	}
 	if old := x.kept(at); old != nil {
 		return x.spare(at, old, h, io.TeeReader(x.tree, x.progress))
 	}
-	f, err := outfile.CreateIn(at.root, name, x.options(h))
+	o := x.options(h)
+	o.NoFolderSync = true
+	f, err := outfile.CreateIn(at.root, name, o)
 	if err != nil {
 		return err
 	}
-	return x.fill(at, f, h)
+	if err := x.write(f, h.Size); err != nil {
+		return errors.Join(err, f.Close())
+	}
+	return x.commits.start(in.pending, func() error {
+		defer f.Close()
+		return x.commit(at, f, h)
+	})
 }
 
 // options are what was recorded of a file, without setuid, setgid and sticky.
 func (x *extraction) options(h *tar.Header) outfile.Options {
-	o := outfile.Options{Mode: fs.FileMode(h.Mode).Perm(), NoSync: true}
+	o := outfile.Options{Mode: fs.FileMode(h.Mode).Perm()}
 	if !noTime(h) {
 		o.ModTime = fileTime(h.ModTime)
 	}
 	return o
 }
 
-// fill writes the current entry to f and puts that at its name, or closes it.
-func (x *extraction) fill(at place, f *outfile.File, h *tar.Header) error {
-	defer f.Close()
-	n, err := x.write(f, h.Size)
-	if err != nil {
-		return err
-	}
+// commit puts the complete file f of entry h at its name. It is safe for concurrent use.
+func (x *extraction) commit(at place, f *outfile.File, h *tar.Header) error {
 	if old := x.kept(at); old != nil && !f.InPlace() {
 		return x.spareLate(at, old, h, f)
 	}
 	if err := f.Commit(); err != nil {
 		return err
 	}
-	if mode := fs.FileMode(h.Mode).Perm(); mode != 0 && mode&othersBits == 0 && f.Perm()&othersBits != 0 {
-		x.done.Exposed++
-	}
-	x.done.Files++
-	x.done.Bytes += n
+	mode := fs.FileMode(h.Mode).Perm()
+	x.count(h, mode != 0 && mode&othersBits == 0 && f.Perm()&othersBits != 0)
 	return nil
 }
 
+// count notes that the file h is at its name.
+func (x *extraction) count(h *tar.Header, exposed bool) {
+	x.commits.mu.Lock()
+	defer x.commits.mu.Unlock()
+	x.done.Files++
+	x.done.Bytes += h.Size
+	if exposed {
+		x.done.Exposed++
+	}
+}
+
 // write writes the current entry, of size bytes, to f.
-func (x *extraction) write(f *outfile.File, size int64) (int64, error) {
+func (x *extraction) write(f *outfile.File, size int64) error {
 	if size < directSizeMin || f.InPlace() {
-		return io.CopyBuffer(struct{ io.Writer }{io.MultiWriter(f, x.progress)}, x.tree, x.buf)
+		_, err := io.CopyBuffer(struct{ io.Writer }{io.MultiWriter(f, x.progress)}, x.tree, x.buf)
+		return err
 	}
 	w := directio.NewWriter(f.File)
 	defer w.Close()
@@ -127,15 +147,15 @@ func (x *extraction) write(f *outfile.File, size int64) (int64, error) {
 	for off := int64(0); off < size; {
 		n, err := io.ReadFull(x.tree, buf[:min(directBuffer, size-off)])
 		if err != nil {
-			return off, fmt.Errorf("read byte %d of %d: %w", off+int64(n), size, err)
+			return fmt.Errorf("read byte %d of %d: %w", off+int64(n), size, err)
 		}
 		if err := w.WriteAt([][]byte{buf[:n]}, off); err != nil {
-			return off, err
+			return err
 		}
 		off += int64(n)
 		x.progress.Write(buf[:n])
 	}
-	return size, nil
+	return nil
 }
 
 // fileTime is the nearest time that a file can be given: package os counts the nanoseconds since

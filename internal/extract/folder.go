@@ -11,6 +11,7 @@ import (
 	"path"
 	"path/filepath"
 	"strings"
+	"sync"
 
 	"github.com/p2pnode/p2pnode/internal/outfile"
 	"github.com/p2pnode/p2pnode/unixfs"
@@ -24,7 +25,9 @@ type folder struct {
 	lock   io.Closer         // see claim
 	names  map[string]string // see taken
 	links  []link
-	header *tar.Header // what it gets when it is complete; nil if it is the user's
+	// pending counts the commits of its entries that have not ended.
+	pending *sync.WaitGroup
+	header  *tar.Header // what it gets when it is complete; nil if it is the user's
 	// reopened: an earlier get has finished it, and it gets its header whatever happens.
 	reopened bool
 	spelling *spelling // nil until it matters
@@ -66,15 +69,22 @@ func placeFolder(out string, mode fs.FileMode) (made bool, err error) {
 }
 
 // folder extracts a directory, with h as its header, to out.
-func (x *extraction) folder(h *tar.Header, out string) (err error) {
-	made, err := placeFolder(out, fillMode(h))
-	if err != nil {
+func (x *extraction) folder(h *tar.Header, out string) error {
+	if _, err := x.enterRoot(h, out); err != nil {
 		return err
+	}
+	return x.leaveRoot(x.all())
+}
+
+// enterRoot makes out the current folder, for the directory h, and reports whether it has created it.
+func (x *extraction) enterRoot(h *tar.Header, out string) (made bool, err error) {
+	if made, err = placeFolder(out, fillMode(h)); err != nil {
+		return false, err
 	}
 	x.done.Out = filepath.Clean(out)
 	root, err := os.OpenRoot(out)
 	if err != nil {
-		return err
+		return false, err
 	}
 	reopened := !made && x.reopen(root, h)
 	if !made && !reopened {
@@ -82,15 +92,27 @@ func (x *extraction) folder(h *tar.Header, out string) (err error) {
 	}
 	x.push("", "", root, h)
 	x.folders[0].reopened = reopened
-	defer func() {
-		for i := range x.folders {
-			if f := &x.folders[i]; err != nil && !f.reopened { // it is not complete
-				f.header = nil
-			}
+	return made, nil
+}
+
+// leaveRoot ends the extraction of a folder, which has failed unless err is nil.
+func (x *extraction) leaveRoot(err error) error {
+	for i := range x.folders {
+		if f := &x.folders[i]; err != nil && !f.reopened { // it is not complete
+			f.header = nil
 		}
-		err = errors.Join(err, x.pop(0))
-	}()
-	return x.all()
+	}
+	return errors.Join(err, x.leave())
+}
+
+// leave leaves all folders, and waits for the commits.
+func (x *extraction) leave() error {
+	top := x.folders[0].pending
+	err := x.pop(1)
+	top.Wait()
+	err = errors.Join(err, x.commits.failure(), x.finish(x.folders[0]))
+	x.folders = nil
+	return err
 }
 
 // enter leaves folders until parent is the current one.
@@ -104,23 +126,29 @@ func (x *extraction) enter(parent string) error {
 }
 
 func (x *extraction) push(path, onDisk string, root *os.Root, h *tar.Header) {
-	x.folders = append(x.folders, folder{path: path, onDisk: onDisk, root: root, lock: claim(root),
+	x.folders = append(x.folders, folder{path: path, onDisk: onDisk, root: root, lock: claim(root), pending: new(sync.WaitGroup),
 		names: make(map[string]string), header: h, volume: volume{root: root, probe: x.probe}})
 }
 
-// pop leaves the folders from number i on. Their times are set last, because
-// filling a folder changes them.
-func (x *extraction) pop(i int) error {
-	var err error
+// pop leaves the folders from number i on, which is not the root. Each is finished in the background.
+func (x *extraction) pop(i int) (err error) {
 	for n := len(x.folders) - 1; n >= i; n-- {
 		f := x.folders[n]
-		if f.header != nil {
-			err = errors.Join(err, x.restore(f.root, f.header))
-		}
-		err = errors.Join(err, f.lock.Close(), f.root.Close())
+		err = errors.Join(err, x.commits.start(x.folders[n-1].pending, func() error { return x.finish(f) }))
 	}
 	x.folders = x.folders[:i]
 	return err
+}
+
+// finish syncs and closes a folder once its entries are committed. Its time is set last, because filling a
+// folder changes it.
+func (x *extraction) finish(f folder) error {
+	f.pending.Wait()
+	err := outfile.SyncFolder(f.root)
+	if f.header != nil && (f.reopened || !x.commits.failed.Load()) {
+		err = errors.Join(err, x.restore(f.root, f.header))
+	}
+	return errors.Join(err, f.lock.Close(), f.root.Close())
 }
 
 func (x *extraction) mkdir(h *tar.Header, name string) error {

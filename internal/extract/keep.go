@@ -8,7 +8,6 @@ import (
 	"io/fs"
 	"os"
 	"path"
-	"path/filepath"
 
 	"github.com/p2pnode/p2pnode/internal/outfile"
 )
@@ -38,23 +37,29 @@ func (x *extraction) kept(at place) fs.FileInfo {
 // counts as written if the two are equal, and is reported otherwise.
 func (x *extraction) spare(at place, old fs.FileInfo, h *tar.Header, content io.Reader) error {
 	if old.Mode().IsRegular() && old.Size() == h.Size {
-		want, err := x.digest(content)
+		want, err := digest(content)
 		if err != nil {
 			return err
 		}
-		if got, err := x.digestOf(at); err == nil && bytes.Equal(got, want) {
-			x.done.Files++
-			x.done.Bytes += h.Size
+		if got, err := digestOf(at); err == nil && bytes.Equal(got, want) {
+			x.count(h, false)
 			return nil
 		}
 	}
-	x.done.Kept = append(x.done.Kept, at.path)
+	x.noteKept(at)
 	return nil
+}
+
+// noteKept reports that the entry for a place was not written.
+func (x *extraction) noteKept(at place) {
+	x.commits.mu.Lock()
+	defer x.commits.mu.Unlock()
+	x.done.Kept = append(x.done.Kept, at.path)
 }
 
 // spareLate is spare for a file that has appeared while the entry was written to f.
 func (x *extraction) spareLate(at place, old fs.FileInfo, h *tar.Header, f *outfile.File) error {
-	written, err := at.root.Open(filepath.Base(f.Name()))
+	written, err := f.Written()
 	if err != nil {
 		return err
 	}
@@ -62,17 +67,17 @@ func (x *extraction) spareLate(at place, old fs.FileInfo, h *tar.Header, f *outf
 	return x.spare(at, old, h, written)
 }
 
-func (x *extraction) digestOf(at place) ([]byte, error) {
+func digestOf(at place) ([]byte, error) {
 	f, err := at.root.Open(at.name)
 	if err != nil {
 		return nil, err
 	}
 	defer f.Close()
-	return x.digest(f)
+	return digest(f)
 }
 
-func (x *extraction) digest(r io.Reader) ([]byte, error) {
+func digest(r io.Reader) ([]byte, error) {
 	sum := sha256.New()
-	_, err := io.CopyBuffer(sum, struct{ io.Reader }{r}, x.buf)
+	_, err := io.Copy(sum, r)
 	return sum.Sum(nil), err
 }

@@ -18,7 +18,7 @@ func (x *extraction) makeLinks(i int) error {
 		for _, l := range f.links {
 			if at := f.placeOf(l.name); x.kept(at) != nil {
 				if target, _ := f.root.Readlink(l.name); target != l.target {
-					x.done.Kept = append(x.done.Kept, at.path)
+					x.noteKept(at)
 				}
 			} else if err := x.makeLink(at, l.target); err != nil {
 				return err

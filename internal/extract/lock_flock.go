@@ -17,3 +17,9 @@ func lock(dir *os.File, alone bool) bool {
 	}
 	return unix.Flock(int(dir.Fd()), how|unix.LOCK_NB) == nil
 }
+
+// isHeld locks a folder for this process alone, or reports that another has it. On a file system without locks
+// none has.
+func isHeld(dir *os.File) bool {
+	return unix.Flock(int(dir.Fd()), unix.LOCK_EX|unix.LOCK_NB) == unix.EWOULDBLOCK
+}

@@ -6,3 +6,5 @@ import "os"
 
 // lock is never had: folders cannot be locked here.
 func lock(*os.File, bool) bool { return false }
+
+func isHeld(*os.File) bool { return false }

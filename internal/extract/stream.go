@@ -18,7 +18,7 @@ import (
 // the first byte of a tar, and may refuse it.
 func Stream(w io.Writer, tree Archive, o Options, onFolder func() error) (Result, error) {
 	x := newExtraction(tree, o)
-	x.done.Out, x.buf = "-", make([]byte, copySize)
+	x.done.Out = "-"
 	h, err := tree.Next()
 	switch {
 	case err == io.EOF:

@@ -13,9 +13,9 @@ const linksMax = 40
 // errLinks means links that lead in a circle.
 var errLinks = errors.New("too many levels of symbolic links")
 
-// follow returns the path at the end of all links that path leads through, whether or not
+// Follow returns the path at the end of all links that path leads through, whether or not
 // there is a file yet.
-func follow(path string) (string, error) {
+func Follow(path string) (string, error) {
 	at := path
 	for range linksMax {
 		info, err := os.Lstat(at)

@@ -45,6 +45,9 @@ type Options struct {
 	ModTime time.Time
 	// NoSync leaves it to the system when the file is on disk: for what can be had again.
 	NoSync bool
+	// NoFolderSync leaves SyncFolder to the caller, who writes many files there. Until then a crash may
+	// undo the rename.
+	NoFolderSync bool
 }
 
 // File is a file on its way to its name. Commit puts it there, Close gives up what was
@@ -54,10 +57,12 @@ type File struct {
 	o    Options
 	root *os.Root // the folder
 	mine bool     // Close closes root
-	name string
-	temp string      // the name until Commit; "" if the file is written in place
-	old  fs.FileInfo // the regular file that is replaced; or nil
-	perm fs.FileMode // see Perm
+	// adopted: the file is the caller's, and Close leaves it
+	adopted bool
+	name    string
+	temp    string      // the name until Commit; "" if the file is written in place
+	old     fs.FileInfo // the regular file that is replaced; or nil
+	perm    fs.FileMode // see Perm
 }
 
 // Create begins the file at path, as a user has named it: links are followed, and devices
@@ -70,7 +75,7 @@ func Create(path string, o Options) (*File, error) {
 	if err == nil && !info.Mode().IsRegular() {
 		return openInPlace(path, o)
 	}
-	real, err := follow(path)
+	real, err := Follow(path)
 	if err != nil {
 		return nil, err
 	}
@@ -94,21 +99,30 @@ func Create(path string, o Options) (*File, error) {
 // replaced, and whatever else is no file refused. root must stay open until Close.
 func CreateIn(root *os.Root, name string, o Options) (*File, error) {
 	f := &File{o: o, root: root, name: name, temp: TempPrefix + rand.Text()[:tempSuffixSize]}
-	old, err := root.Lstat(name)
-	switch {
-	case err != nil && !errors.Is(err, fs.ErrNotExist):
+	err := f.findOld()
+	if err != nil {
 		return nil, err
-	case err != nil || old.Mode().Type() == fs.ModeSymlink:
-	case old.Mode().IsRegular():
-		f.old = old
-	default:
-		return nil, fmt.Errorf("write %s: the name exists and is not a regular file", name)
 	}
 	// The owner may write until Commit, which takes away what is too much.
 	if f.File, err = root.OpenFile(f.temp, os.O_WRONLY|os.O_CREATE|os.O_EXCL, f.mode()|0o600); err != nil {
 		return nil, err
 	}
 	return f, nil
+}
+
+// findOld notes the file that is replaced.
+func (f *File) findOld() error {
+	old, err := f.root.Lstat(f.name)
+	switch {
+	case err != nil && !errors.Is(err, fs.ErrNotExist):
+		return err
+	case err != nil || old.Mode().Type() == fs.ModeSymlink:
+	case old.Mode().IsRegular():
+		f.old = old
+	default:
+		return fmt.Errorf("write %s: the name exists and is not a regular file", f.name)
+	}
+	return nil
 }
 
 // mode is what the file gets, less the umask.
@@ -146,6 +160,9 @@ func (f *File) Folder() *os.Root {
 // written one after the other then.
 func (f *File) InPlace() bool { return f.temp == "" }
 
+// Written opens what was written, before Commit. The file must not be written in place.
+func (f *File) Written() (*os.File, error) { return f.root.Open(f.temp) }
+
 // Commit puts the file at its name. When it returns without an error, what was written
 // outlives a crash, unless NoSync was set.
 func (f *File) Commit() error {
@@ -164,13 +181,15 @@ func (f *File) Commit() error {
 		}
 	}
 	err := f.closeAndRename()
-	if f.old != nil && refused(err) {
+	switch {
+	case f.old != nil && refused(err):
 		return f.copyInPlace(err)
-	}
-	if err != nil || f.o.NoSync {
+	case f.adopted && crossesMounts(err):
+		return f.copyAcross()
+	case err != nil || f.o.NoSync || f.o.NoFolderSync:
 		return err
 	}
-	return syncFolder(f.root)
+	return SyncFolder(f.root)
 }
 
 func (f *File) closeAndRename() error {
@@ -253,7 +272,7 @@ func (f *File) Close() error {
 	if errors.Is(err, os.ErrClosed) {
 		err = nil
 	}
-	if f.temp != "" {
+	if f.temp != "" && !f.adopted {
 		err = errors.Join(err, f.root.Remove(f.temp))
 		f.temp = ""
 	}

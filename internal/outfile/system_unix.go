@@ -17,8 +17,8 @@ func keepOwner(f *os.File, old fs.FileInfo) {
 	}
 }
 
-// syncFolder makes a rename in a folder durable, where the file system has a way to.
-func syncFolder(root *os.Root) error {
+// SyncFolder makes a rename in a folder durable, where the file system has a way to.
+func SyncFolder(root *os.Root) error {
 	dir, err := root.Open(".")
 	if err != nil {
 		return err
@@ -42,3 +42,5 @@ func Umask() fs.FileMode {
 func Unsupported(err error) bool {
 	return errors.Is(err, errors.ErrUnsupported) || errors.Is(err, syscall.EPERM)
 }
+
+func crossesMounts(err error) bool { return errors.Is(err, syscall.EXDEV) }

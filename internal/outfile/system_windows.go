@@ -10,9 +10,9 @@ import (
 // keepOwner does nothing: the folder decides who owns a file.
 func keepOwner(*os.File, fs.FileInfo) {}
 
-// syncFolder does nothing: Windows offers no way to sync a folder, and NTFS journals
+// SyncFolder does nothing: Windows offers no way to sync a folder, and NTFS journals
 // renames itself.
-func syncFolder(*os.Root) error { return nil }
+func SyncFolder(*os.Root) error { return nil }
 
 // Umask is nothing: permissions are inherited from the folder.
 func Umask() fs.FileMode { return 0 }
@@ -22,4 +22,9 @@ func Umask() fs.FileMode { return 0 }
 func Unsupported(err error) bool {
 	const invalidFunction = syscall.Errno(1) // ERROR_INVALID_FUNCTION, from FAT
 	return errors.Is(err, errors.ErrUnsupported) || errors.Is(err, invalidFunction) || errors.Is(err, syscall.ERROR_PRIVILEGE_NOT_HELD)
+}
+
+func crossesMounts(err error) bool {
+	const notSameDevice = syscall.Errno(17) // ERROR_NOT_SAME_DEVICE
+	return errors.Is(err, notSameDevice)
 }

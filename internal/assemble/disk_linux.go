@@ -1,0 +1,30 @@
+package assemble
+
+import (
+	"fmt"
+	"os"
+	"time"
+
+	"golang.org/x/sys/unix"
+
+	"github.com/p2pnode/p2pnode/internal/errno"
+)
+
+// allocate gives f its size, and takes the space where the file system can. Leaves then lie in order on the disk,
+// however they arrive.
+func allocate(f *os.File, size int64) error {
+	if err := unix.Fallocate(int(f.Fd()), 0, 0, size); errno.Is(err, errno.DiskFull) {
+		return err
+	}
+	return f.Truncate(size)
+}
+
+// startWriteback is a hint; the fsync that follows reports errors.
+func startWriteback(f *os.File) {
+	_ = unix.SyncFileRange(int(f.Fd()), 0, 0, unix.SYNC_FILE_RANGE_WRITE)
+}
+
+// setTime sets the modification time if it can.
+func setTime(f *os.File, t time.Time) {
+	_ = os.Chtimes(fmt.Sprintf("/proc/self/fd/%d", f.Fd()), t, t)
+}

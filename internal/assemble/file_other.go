@@ -1,0 +1,15 @@
+//go:build !unix
+
+package assemble
+
+import (
+	"io/fs"
+	"os"
+)
+
+const openFlags = 0
+
+// permits is true, since no other process can pass a file here.
+func permits(*os.File, bool) bool { return true }
+
+func isSame(a, b fs.FileInfo) bool { return os.SameFile(a, b) }

@@ -1,0 +1,172 @@
+package assemble
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"sync"
+
+	"github.com/ipfs/go-cid"
+
+	"github.com/p2pnode/p2pnode/block"
+	"github.com/p2pnode/p2pnode/internal/inplace"
+)
+
+// open checks the offers, and pairs them with their files.
+func (j *Job) open(offers []Offer, write bool) ([]*opened, error) {
+	list := make([]*opened, len(offers))
+	for i, o := range offers {
+		f, err := j.fileOf(o)
+		if err != nil {
+			return nil, err
+		}
+		info, err := o.File.Stat()
+		if err != nil {
+			return nil, err
+		}
+		if !info.Mode().IsRegular() || !permits(o.File, write) {
+			return nil, fmt.Errorf("assemble %s: not a regular file that is open for that access", o.Path)
+		}
+		list[i] = &opened{File: o.File, file: f, info: info, sparse: write}
+	}
+	return list, nil
+}
+
+func (j *Job) track(o Offer) (*inplace.File, error) {
+	tracked, err := j.src.Files.Track(o.File, string(o.Path))
+	if errors.Is(err, inplace.ErrUnreachable) {
+		err = fmt.Errorf("%w: the daemon cannot open %s", ErrUnsuitable, o.Path)
+	}
+	return tracked, err
+}
+
+// Reuse reads older copies of files, and takes the leaves that they hold from there. It reports which of them have
+// exactly the bytes of their entry, and need no Into. With toRepo the leaves are copied into the repo instead, for a
+// client that streams the tree afterwards, and no file is reported.
+func (j *Job) Reuse(ctx context.Context, olds []Offer, toRepo bool) (same []bool, err error) {
+	same = make([]bool, len(olds))
+	return same, j.call(ctx, func(ctx context.Context) error {
+		files, err := j.open(olds, false)
+		if err != nil {
+			return err
+		}
+		if toRepo {
+			return j.scan(ctx, files, scanning{
+				wanted: func(e *extent) bool { return !j.has(ctx, e.cid) },
+				found:  func(found []chunk) error { return j.store(ctx, found) },
+				keeps:  true,
+			})
+		}
+		for i, o := range files {
+			if o.file.old != nil {
+				return fmt.Errorf("reuse %s: the entry has an older copy already", olds[i].Path)
+			}
+			if o.file.old, err = j.track(olds[i]); err != nil {
+				return err
+			}
+		}
+		var mu sync.Mutex
+		matched := make(map[*opened]int)
+		err = j.scan(ctx, files, scanning{found: func(found []chunk) error {
+			j.refer(ctx, found, func(f *file) *inplace.File { return f.old })
+			mu.Lock()
+			defer mu.Unlock()
+			for _, c := range found {
+				if c.block.Cid() == c.at.cid {
+					matched[c.disk]++
+					j.count(c.at, len(c.data))
+				}
+			}
+			return nil
+		}})
+		for i, o := range files {
+			f := o.file
+			f.same = matched[o] == len(f.extents) && (f.extents[0].size == wholeFile || f.Size == o.info.Size())
+			if same[i] = f.same; f.same {
+				f.length.Store(o.info.Size())
+			}
+		}
+		return err
+	})
+}
+
+// store copies chunks into the repo.
+func (j *Job) store(ctx context.Context, found []chunk) error {
+	blocks, cids := make([]block.Block, len(found)), make([]cid.Cid, len(found))
+	for i, c := range found {
+		blocks[i], cids[i] = c.block, c.block.Cid()
+		j.count(c.at, len(c.data))
+	}
+	if err := j.src.Store.Put(ctx, blocks...); err != nil {
+		return err
+	}
+	j.src.Announce(ctx, cids...)
+	return nil
+}
+
+// refer has chunks served from the file that they were found in.
+func (j *Job) refer(ctx context.Context, found []chunk, in func(*file) *inplace.File) {
+	var cids []cid.Cid
+	for _, c := range found {
+		if in(c.at.file).Add(c.block, c.at.offset) == nil { // else it is empty, and as good as free
+			cids = append(cids, c.block.Cid())
+		}
+	}
+	j.src.Announce(ctx, cids...)
+}
+
+// Into names the files in which entries are assembled. They must be open for reading and writing. What they hold
+// already is kept as far as it is right.
+func (j *Job) Into(ctx context.Context, parts []Offer) error {
+	return j.call(ctx, func(ctx context.Context) error {
+		files, err := j.open(parts, true)
+		if err != nil {
+			return err
+		}
+		if len(files) > 0 && !reachable(string(parts[0].Path), files[0].info) {
+			return fmt.Errorf("%w: the daemon cannot write %s", ErrUnsuitable, parts[0].Path)
+		}
+		var begun []*opened
+		for i, o := range files {
+			if err := j.attach(o, parts[i]); err != nil {
+				return err
+			}
+			if o.info.Size() > 0 {
+				begun = append(begun, o)
+			}
+		}
+		return j.scan(ctx, begun, scanning{found: func(found []chunk) error {
+			var right []chunk
+			for _, c := range found {
+				if c.block.Cid() == c.at.cid {
+					right = append(right, c)
+					j.wrote(c.at, len(c.data))
+				}
+			}
+			j.refer(ctx, right, func(f *file) *inplace.File { return f.part.tracked })
+			return nil
+		}})
+	})
+}
+
+// attach makes o the part of its file, and gives it its size if that is known.
+func (j *Job) attach(o *opened, offer Offer) error {
+	f := o.file
+	if f.part != nil {
+		return fmt.Errorf("assemble %s: the entry has a file already", offer.Path)
+	}
+	tracked, err := j.track(offer)
+	if err != nil {
+		return err
+	}
+	p := &part{tracked: tracked, info: o.info}
+	if f.extents[0].size != wholeFile {
+		if err := allocate(o.File, f.Size); err != nil {
+			return fmt.Errorf("allocate %s: %w", offer.Path, err)
+		}
+	}
+	j.writing.Lock()
+	defer j.writing.Unlock()
+	f.part = p
+	return nil
+}

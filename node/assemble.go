@@ -1,0 +1,41 @@
+package node
+
+import (
+	"context"
+
+	"github.com/ipfs/go-cid"
+
+	"github.com/p2pnode/p2pnode/exchange"
+	"github.com/p2pnode/p2pnode/internal/assemble"
+	"github.com/p2pnode/p2pnode/internal/download"
+	"github.com/p2pnode/p2pnode/unixfs"
+)
+
+// Assemble starts a download whose leaves go to the caller's files instead of the repo. The job lives until ctx ends,
+// and must be closed. It serves package control, and its methods are not part of the promised API.
+func (n *Node) Assemble(ctx context.Context, path unixfs.Path) (*assemble.Job, error) {
+	ctx, r := n.read(ctx)
+	s := r.session
+	link, err := s.resolve(ctx, path, exchange.FetchOptions{OnDemand: true})
+	if err != nil {
+		return nil, r.abandon(err)
+	}
+	attempt := n.beginDownload(ctx, s, link.Cid, path)
+	r.onClose(func() { attempt.End(download.Interrupted) }) // before the hold ends
+	r.hold(link.Cid)
+	return n.assemblies.Open(link.Cid, assemble.Source{
+		Life: n.life, Files: n.files, Store: n.access.Guard(n.store), Session: s, Flush: s.flush, Transfer: s.Progress,
+		FetchAll: func() { s.FetchDAG(link.Cid, exchange.FetchOptions{}) },
+		Announce: func(ctx context.Context, cids ...cid.Cid) {
+			if n.exchange != nil {
+				n.exchange.AnnounceNow(ctx, cids...)
+			}
+		},
+		End: func(complete bool) {
+			if complete {
+				attempt.End(download.Complete)
+			}
+			r.close()
+		},
+	}), nil
+}
