@@ -111,6 +111,8 @@ func New(n *node.Node, o Options) http.Handler {
 	events("POST /api/v1/routes/add", s.addRoutes)
 	events("GET /api/v1/downloads/ls", s.downloads)
 	events("POST /api/v1/downloads/rm", s.removeDownload)
+	events("GET /api/v1/in-place", s.inPlace)
+	events("GET /api/v1/room", s.room)
 	events("POST /api/v1/gc", s.gc)
 	events("POST /api/v1/verify", s.verify)
 	events("GET /api/v1/stat", s.stat)

@@ -86,7 +86,7 @@ type class struct {
 
 // classes is ordered: a corrupt block, for one, is also one that is not found.
 func classes() []class {
-	return slices.Concat(membersClasses(), deviceClasses(), keeperClasses(), attachClasses(), privateClasses(), baseClasses())
+	return slices.Concat(membersClasses(), deviceClasses(), keeperClasses(), attachClasses(), privateClasses(), inPlaceClasses(), baseClasses())
 }
 
 func baseClasses() []class {

@@ -28,6 +28,8 @@ func features() []feature {
 		{name: "private-tickets", route: "add", param: "private"},
 		{name: "internet-tickets", route: "add", param: "internet"},
 		{name: "internet-tickets", route: "doc/share", param: "internet"},
+		{name: "in-place", route: "add", param: "in-place"},
+		{name: "in-place", route: "add", param: "loan"},
 		{name: "doc-match", route: "doc/ls", param: "match"},
 		{name: "compact-now", route: "doc/compact", param: "now"},
 		{name: featureLongValues, probe: "transfers"},

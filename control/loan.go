@@ -68,9 +68,14 @@ func (l *loans) take(id string) *fdpass.Conn {
 	return c
 }
 
+func overTCP(r *http.Request) bool {
+	_, tcp := r.Context().Value(http.LocalAddrContextKey).(*net.TCPAddr)
+	return tcp
+}
+
 // loan turns the request's connection into a loan.
 func (s *server) loan(w http.ResponseWriter, r *http.Request) {
-	if _, tcp := r.Context().Value(http.LocalAddrContextKey).(*net.TCPAddr); tcp {
+	if overTCP(r) {
 		(&stream{w: w}).end(nil, errNoLoan())
 		return
 	}

@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"github.com/p2pnode/p2pnode/internal/ctxio"
+	"github.com/p2pnode/p2pnode/internal/fdpass"
 	"github.com/p2pnode/p2pnode/node"
 	"github.com/p2pnode/p2pnode/unixfs"
 )
@@ -47,6 +48,7 @@ func (s *server) add(ctx context.Context, p *params, r *http.Request, out *strea
 		Name:     p.text("name"),
 		OnlyHash: p.flag("only-hash"),
 		Share:    p.share(),
+		InPlace:  p.flag("in-place"),
 	}
 	if p.err != nil {
 		return nil, p.err
@@ -55,6 +57,14 @@ func (s *server) add(ctx context.Context, p *params, r *http.Request, out *strea
 	if kind == typeMultipart {
 		return nil, &Error{Code: CodeUsage, Message: "add: the body is a form, not a file",
 			Hint: "send the file as the body: curl --data-binary @FILE"}
+	}
+	var files *fdpass.Conn
+	if o.InPlace {
+		var err error
+		if files, err = s.borrowFor(&o, p, r, out); err != nil {
+			return nil, err
+		}
+		defer files.Close()
 	}
 	out.start(http.StatusOK)
 	if err := http.NewResponseController(out.w).Flush(); err != nil {
@@ -69,7 +79,7 @@ func (s *server) add(ctx context.Context, p *params, r *http.Request, out *strea
 		}
 	} else {
 		var err error
-		if leftOut, err = s.addArchive(ctx, a, bufio.NewReaderSize(ctxio.Reader(ctx, r.Body), bufferSize), out); err != nil {
+		if leftOut, err = s.addArchive(ctx, a, files, bufio.NewReaderSize(ctxio.Reader(ctx, r.Body), bufferSize), out); err != nil {
 			return nil, err
 		}
 	}
@@ -91,20 +101,20 @@ func (s *server) add(ctx context.Context, p *params, r *http.Request, out *strea
 }
 
 // addArchive adds a tar, which may be compressed with gzip.
-func (s *server) addArchive(ctx context.Context, a *node.Adder, body *bufio.Reader, out *stream) (leftOut []string, err error) {
+func (s *server) addArchive(ctx context.Context, a *node.Adder, files *fdpass.Conn, body *bufio.Reader, out *stream) (leftOut []string, err error) {
 	const gzipMagic = "\x1f\x8b\x08"
 	start, err := body.Peek(len(gzipMagic))
 	if err != nil && err != io.EOF {
 		return nil, fmt.Errorf("read archive: %w", err)
 	}
 	if string(start) != gzipMagic {
-		return s.addTree(ctx, a, tar.NewReader(unended{body}), out)
+		return s.addTree(ctx, a, files, tar.NewReader(unended{body}), out)
 	}
 	plain, err := gzip.NewReader(body)
 	if err != nil {
 		return nil, fmt.Errorf("read archive: %w", err)
 	}
-	if leftOut, err = s.addTree(ctx, a, tar.NewReader(unended{plain}), out); err != nil {
+	if leftOut, err = s.addTree(ctx, a, files, tar.NewReader(unended{plain}), out); err != nil {
 		return nil, err
 	}
 	// The checksum follows the end of the tar. After it, BSD tar pads a pipe with zeros.
@@ -132,7 +142,7 @@ func (u unended) Read(p []byte) (int, error) {
 // addTree adds the entries of an archive, by whatever program it was written, and returns the
 // names of those that are neither file, directory nor link. Of several entries of one name the last
 // counts, as when it is extracted.
-func (s *server) addTree(ctx context.Context, a *node.Adder, t *tar.Reader, out *stream) (leftOut []string, err error) {
+func (s *server) addTree(ctx context.Context, a *node.Adder, files *fdpass.Conn, t *tar.Reader, out *stream) (leftOut []string, err error) {
 	for {
 		h, err := t.Next()
 		if err == io.EOF {
@@ -154,7 +164,7 @@ func (s *server) addTree(ctx context.Context, a *node.Adder, t *tar.Reader, out 
 		case tar.TypeDir, typeListedDir:
 			err = a.Dir(name, fs.FileMode(h.Mode).Perm(), recordedTime(h))
 		default:
-			link, err = addEntry(ctx, a, name, h, t)
+			link, err = addEntry(ctx, a, files, name, h, t)
 		}
 		if err != nil {
 			return nil, fmt.Errorf("add %s: %w", h.Name, err)
@@ -185,12 +195,21 @@ func recordedTime(h *tar.Header) time.Time {
 	return h.ModTime
 }
 
-// addEntry adds a file or link. A mode or time of zero is not recorded.
-func addEntry(ctx context.Context, a *node.Adder, name string, h *tar.Header, r io.Reader) (unixfs.Link, error) {
+// addEntry adds a file or link. A mode or time of zero is not recorded. files is nil unless the add is in place.
+func addEntry(ctx context.Context, a *node.Adder, files *fdpass.Conn, name string, h *tar.Header, r io.Reader) (unixfs.Link, error) {
 	a.Remove(name)
 	switch h.Typeflag {
 	case tar.TypeReg, tar.TypeCont, tar.TypeGNUSparse:
-		return a.File(ctx, name, ctxio.Obedient{Reader: r}, fs.FileMode(h.Mode).Perm(), recordedTime(h))
+		r = ctxio.Obedient{Reader: r}
+		if _, lent := h.PAXRecords[paxPath]; lent || files != nil {
+			f, err := borrowEntry(ctx, files, h)
+			if err != nil {
+				return unixfs.Link{}, err
+			}
+			defer f.Close()
+			r = f
+		}
+		return a.File(ctx, name, r, fs.FileMode(h.Mode).Perm(), recordedTime(h))
 	case tar.TypeLink:
 		l, err := a.Again(name, entryName(h.Linkname))
 		if err != nil {

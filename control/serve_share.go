@@ -16,8 +16,9 @@ type Share struct {
 	Folder  bool      `json:"folder,omitempty"`
 	Created time.Time `json:"created,omitzero"`
 	Expires time.Time `json:"expires,omitzero"`
-	Public  bool      `json:"public,omitempty"` // the CID is advertised, and served to any peer
-	Legacy  bool      `json:"legacy,omitempty"` // a legacy ticket exists, so any peer with the CID is served
+	Public  bool      `json:"public,omitempty"`   // the CID is advertised, and served to any peer
+	Legacy  bool      `json:"legacy,omitempty"`   // a legacy ticket exists, so any peer with the CID is served
+	InPlace bool      `json:"in_place,omitempty"` // see Client.InPlace
 
 	Tickets   []IssuedTicket `json:"tickets,omitempty"`   // the live ones, oldest first
 	Receivers []Receiver     `json:"receivers,omitempty"` // current and recent downloaders
@@ -55,7 +56,8 @@ func (r Receiver) Done() bool { return r.Peer != "" && r.PiecesHere == r.Pieces 
 func (r Receiver) Percent() int { return 100 * r.PiecesHere / max(r.Pieces, 1) }
 
 func shareOf(s node.Share) Share {
-	return Share{Cid: s.Cid.String(), Name: s.Name, Size: s.Size, Folder: s.Folder, Created: s.Created, Expires: s.Expires, Public: s.Public, Legacy: s.Legacy}
+	return Share{Cid: s.Cid.String(), Name: s.Name, Size: s.Size, Folder: s.Folder, Created: s.Created, Expires: s.Expires,
+		Public: s.Public, Legacy: s.Legacy, InPlace: s.InPlace}
 }
 
 // share reads how something is to be shared, or nil if it is not. A client that does not ask for a private ticket

@@ -23,6 +23,7 @@ type Stat struct {
 	Pins           int                  `json:"pins"`
 	Store          *disk.Stats          `json:"store,omitempty"`
 	Exchange       *ExchangeStat        `json:"exchange,omitempty"`
+	InPlace        *node.InPlaceStats   `json:"in_place,omitempty"`
 	DHT            *dht.Stats           `json:"dht,omitempty"`
 	Gossip         *gossip.Stats        `json:"gossip,omitempty"`
 	Docs           *replica.Stats       `json:"docs,omitempty"`
@@ -111,7 +112,7 @@ func (c *Client) Counters(ctx context.Context) (Stat, error) { return get[Stat](
 func statOf(s node.Stats) Stat {
 	st := Stat{
 		ID: s.ID, Peers: s.Peers, Pins: s.Pins, CollectedBytes: s.CollectedBytes,
-		Store: s.Store, DHT: s.DHT, Gossip: s.Gossip, Docs: s.Docs, Relay: s.Relay, Keeper: s.Keeper,
+		Store: s.Store, InPlace: s.InPlace, DHT: s.DHT, Gossip: s.Gossip, Docs: s.Docs, Relay: s.Relay, Keeper: s.Keeper,
 	}
 	if s.Exchange != nil {
 		st.Exchange = exchangeStatOf(s.Exchange)

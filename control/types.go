@@ -65,7 +65,8 @@ type Pin struct {
 	Cid     string    `json:"cid"`
 	Name    string    `json:"name,omitempty"`
 	Created time.Time `json:"created,omitzero"`
-	Private bool      `json:"private,omitempty"` // see node.Pin
+	Private bool      `json:"private,omitempty"`  // see node.Pin
+	InPlace bool      `json:"in_place,omitempty"` // see Client.InPlace
 }
 
 // Progress is the state of a running call. A zero field means unknown or none yet.

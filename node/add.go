@@ -35,6 +35,11 @@ type AddOptions struct {
 	// that of a later add.
 	Ticket func(text string)
 
+	// InPlace stores references to the files instead of copies, with the same CIDs. Each reader must be an *os.File of
+	// a regular file, whose name still leads to it. Blocks of a file that is later changed or moved are missing, never
+	// wrong; see Node.InPlace. Pin, or an add without InPlace, makes a copy.
+	InPlace bool
+
 	// OnlyHash computes CIDs and stores nothing.
 	OnlyHash bool
 
@@ -70,6 +75,8 @@ func (n *Node) NewAdd(o AddOptions) *Adder {
 	a := &Adder{node: n, o: o, build: build.Options{Profile: o.Profile, Progress: o.Progress}, batch: newBatch(n, o)}
 	if a.put = a.batch; o.OnlyHash {
 		a.put = discard{}
+	} else if o.InPlace {
+		a.put = a.batch.files
 	}
 	a.tree = build.NewTree(a.put, a.build)
 	a.handle = &handle{node: n.life, release: func() {
@@ -118,6 +125,9 @@ func (a *Adder) noteRoot(path string, link *unixfs.Link, err *error) {
 // DAG.
 func (a *Adder) File(ctx context.Context, path string, r io.Reader, mode fs.FileMode, mtime time.Time) (link unixfs.Link, err error) {
 	defer a.noteRoot(path, &link, &err)
+	if a.handle != nil && a.batch.files != nil {
+		return a.fileInPlace(ctx, path, r, mode, mtime)
+	}
 	var end func(*error)
 	if _, ok := r.(ctxio.Obedient); ok {
 		end, err = a.enter(ctx) // contexts and a goroutine make a small file a tenth slower
@@ -208,11 +218,11 @@ func (a *Adder) Commit(ctx context.Context, visit func(path string, l unixfs.Lin
 		return root, nil
 	}
 	if a.o.Share != nil {
-		return root, a.node.share(ctx, root, *a.o.Share, a.o.Ticket)
+		return root, a.node.share(ctx, root, *a.o.Share, a.o.InPlace, a.o.Ticket)
 	}
 	a.node.tracer.Tag(ctx, root.Cid)
 	if !a.o.NoPin {
-		if err := a.node.tracer.Do(ctx, "pin", func() error { return a.node.putPin(ctx, root.Cid, a.o.Name) }); err != nil {
+		if err := a.node.tracer.Do(ctx, "pin", func() error { return a.node.putPin(ctx, root.Cid, a.o.Name, a.o.InPlace) }); err != nil {
 			return unixfs.Link{}, fmt.Errorf("pin %s: %w", root.Cid, err)
 		}
 	}

@@ -38,7 +38,7 @@ type SavedSegment struct {
 // unpacked tar is a repo. The segments in have, which an earlier backup holds, are omitted. Compaction pauses
 // meanwhile.
 //
-// All blocks are verified, including those in have. The tar is complete even after ErrSourceDamaged.
+// Of in-place content it holds the references, not the files. All blocks are verified, including those in have. The tar is complete even after ErrSourceDamaged.
 func (n *Node) Backup(ctx context.Context, w io.Writer, have []SavedSegment) (err error) {
 	ctx, call, err := n.life.Admit(ctx)
 	if err != nil {

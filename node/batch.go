@@ -11,6 +11,7 @@ import (
 
 	"github.com/p2pnode/p2pnode/block"
 	"github.com/p2pnode/p2pnode/internal/access"
+	"github.com/p2pnode/p2pnode/internal/inplace"
 	"github.com/p2pnode/p2pnode/internal/lifetime"
 	"github.com/p2pnode/p2pnode/internal/retain"
 )
@@ -33,6 +34,7 @@ type batch struct {
 	lease *retain.Lease
 	label func(context.Context, []cid.Cid) error // records who may read blocks, before they are stored
 	done  func()                                 // lets their labels be pruned
+	files *inplace.Adder                         // nil unless the add is in place
 
 	blocks  []block.Block
 	bytes   int
@@ -49,6 +51,9 @@ func newBatch(n *Node, o AddOptions) *batch {
 		b.label, b.done = n.hide, n.access.Use(access.Scope{})
 	} else if o.NoPin {
 		b.label = n.access.Publish
+	}
+	if o.InPlace && !o.OnlyHash {
+		b.files = n.files.NewAdder(b)
 	}
 	b.storing.SetLimit(batchesInFlight)
 	b.writes.Store(new(lifetime.Lifetime))
@@ -70,6 +75,9 @@ func (b *batch) obey(ctx context.Context) (detach func()) {
 // release waits for the writes, which must not outlive the lease, and ends that.
 func (b *batch) release() {
 	_ = b.storing.Wait() // flush reports it, if it matters
+	if b.files != nil {
+		b.files.Abort()
+	}
 	b.node.store.Release(b.lease)
 	b.done()
 }
@@ -116,7 +124,7 @@ func (b *batch) store(ctx context.Context, blocks []block.Block) (err error) {
 		if err := b.label(ctx, cidsOf(blocks)); err != nil {
 			return err
 		}
-		return b.node.store.PutLeased(ctx, b.lease, blocks)
+		return b.keep(ctx, blocks)
 	})
 	if err == nil {
 		b.node.announce(blocks)
@@ -126,11 +134,25 @@ func (b *batch) store(ctx context.Context, blocks []block.Block) (err error) {
 	return err
 }
 
+// keep stores labelled blocks: the leaves of an in-place add as references, all others as copies.
+func (b *batch) keep(ctx context.Context, blocks []block.Block) (err error) {
+	if b.files != nil {
+		b.node.store.Protect(b.lease, blocks)
+		if blocks, err = b.files.Place(blocks); err != nil || len(blocks) == 0 {
+			return err
+		}
+	}
+	return b.node.store.PutLeased(ctx, b.lease, blocks)
+}
+
 // flush returns when everything is stored.
 func (b *batch) flush(ctx context.Context) error {
 	b.send(ctx)
 	if err := b.storing.Wait(); err != nil {
 		return err
+	}
+	if b.files != nil {
+		return b.files.Commit(ctx)
 	}
 	return ctx.Err()
 }

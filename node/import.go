@@ -129,7 +129,7 @@ func (im *Importer) Pin(ctx context.Context, roots []cid.Cid) (err error) {
 		if !CanBePinned(root) {
 			continue
 		}
-		if err := n.putPin(ctx, root, ""); err != nil {
+		if err := n.putPin(ctx, root, "", false); err != nil {
 			return fmt.Errorf("pin %s: %w", root, err)
 		}
 		if err := n.provide(ctx, root); err != nil {

@@ -41,6 +41,8 @@ type Pin struct {
 	// Private marks content whose audience Restore could not recover. It is neither announced nor served until it is
 	// pinned again.
 	Private bool `json:"private,omitempty"`
+	// InPlace marks content that was added with AddOptions.InPlace, and not pinned since.
+	InPlace bool `json:"in_place,omitempty"`
 }
 
 // PinProgress reports the blocks that Pin has visited, and its network transfer.
@@ -54,7 +56,7 @@ const pinProgressInterval = 200 * time.Millisecond
 
 // Pin fetches and pins the DAG below path. On success the blocks and the pin are on disk. An existing pin of that
 // root is renamed, unless name is empty. progress, if not nil, is called periodically by one goroutine, and not after
-// Pin returns. An interrupted Pin leaves a [Download].
+// Pin returns. An interrupted Pin leaves a [Download]. Blocks that lie in place are copied into the repo.
 func (n *Node) Pin(ctx context.Context, path unixfs.Path, name string, progress func(PinProgress)) (_ cid.Cid, err error) {
 	ctx, call, err := n.life.Admit(ctx)
 	if err != nil {
@@ -156,20 +158,24 @@ func (n *Node) pin(ctx context.Context, call *lifetime.Call, path unixfs.Path, n
 	if err != nil {
 		return cid.Undef, err
 	}
-	if err := n.putPin(ctx, root, name); err != nil {
+	if err := n.putPin(ctx, root, name, false); err != nil {
 		return cid.Undef, err
 	}
 	return root, n.provide(ctx, root)
 }
 
 // putPin records the pin of a DAG that is here. If name is empty, an existing pin keeps its name.
-func (n *Node) putPin(ctx context.Context, root cid.Cid, name string) (err error) {
+func (n *Node) putPin(ctx context.Context, root cid.Cid, name string, inPlace bool) (err error) {
 	ctx, call, err := n.life.Admit(ctx)
 	if err != nil {
 		return err
 	}
 	defer call.End(&err)
-	if err := n.pins.Put(ctx, root, name); err != nil {
+	put := n.pins.Put
+	if inPlace {
+		put = n.pins.PutInPlace
+	}
+	if err := put(ctx, root, name); err != nil {
 		return err
 	}
 	_ = n.downloads.Remove(ctx, root) // an add or an import has completed it; usually there is none

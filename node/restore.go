@@ -41,6 +41,8 @@ type RestoreResult struct {
 // audience. Each path is a repo or backup, a tar or tar.gz of one, a CAR file, or a folder of such files. Restore
 // does not modify them, and fails with fs.ErrNotExist for a path without content.
 //
+// In-place roots come back with their paths, and are served when the files are there.
+//
 // If old roots are unreadable, every unreferenced block gets a private pin, so that it is neither collected nor
 // revealed to peers.
 func (n *Node) Restore(ctx context.Context, paths []string, o RestoreOptions) (_ RestoreResult, err error) {

@@ -61,9 +61,10 @@ type Share struct {
 	Size    uint64    `json:"size"`           // bytes
 	Folder  bool      `json:"folder,omitempty"`
 	Created time.Time `json:"created"`
-	Expires time.Time `json:"expires,omitzero"` // of the last ticket
-	Public  bool      `json:"public,omitempty"` // has a public ticket
-	Legacy  bool      `json:"legacy,omitempty"` // has a legacy ticket
+	Expires time.Time `json:"expires,omitzero"`   // of the last ticket
+	Public  bool      `json:"public,omitempty"`   // has a public ticket
+	Legacy  bool      `json:"legacy,omitempty"`   // has a legacy ticket
+	InPlace bool      `json:"in_place,omitempty"` // was shared with AddOptions.InPlace alone
 }
 
 // PublicOnly returns a context for reads on behalf of untrusted clients, such as a public gateway's. With it, a
@@ -110,7 +111,7 @@ func (n *Node) accessChanged(ctx context.Context, hidden bool) {
 
 // share issues a ticket for what was added. When it returns nil, the ticket is on disk, and so is the order to
 // advertise its key.
-func (n *Node) share(ctx context.Context, root unixfs.Link, o ShareOptions, issued func(string)) (err error) {
+func (n *Node) share(ctx context.Context, root unixfs.Link, o ShareOptions, inPlace bool, issued func(string)) (err error) {
 	ctx, call, err := n.life.Admit(ctx)
 	if err != nil {
 		return fmt.Errorf("share %s: %w", root.Cid, err)
@@ -127,7 +128,7 @@ func (n *Node) share(ctx context.Context, root unixfs.Link, o ShareOptions, issu
 			return fmt.Errorf("share %s: %w", root.Cid, err)
 		}
 	}
-	s := share.Share{Cid: root.Cid, Size: root.Size, Folder: root.Type == unixfs.TypeDir}
+	s := share.Share{Cid: root.Cid, Size: root.Size, Folder: root.Type == unixfs.TypeDir, InPlace: inPlace}
 	if s.Folder {
 		s.Size = root.Tsize
 	}
@@ -152,7 +153,7 @@ func (n *Node) Shares(ctx context.Context) iter.Seq2[Share, error] {
 			}
 			for _, s := range list {
 				if !yield(Share{Cid: s.Cid, Name: s.Newest().Name, Size: s.Size, Folder: s.Folder, Created: s.Created,
-					Expires: s.Expires(), Public: s.Public(), Legacy: s.Legacy()}, nil) {
+					Expires: s.Expires(), Public: s.Public(), Legacy: s.Legacy(), InPlace: s.InPlace}, nil) {
 					return
 				}
 			}

@@ -17,6 +17,7 @@ type Stats struct {
 	Peers    int             `json:"peers"`
 	Pins     int             `json:"pins"`
 	Store    *disk.Stats     `json:"store,omitempty"`
+	InPlace  *InPlaceStats   `json:"in_place,omitempty"`
 	Exchange *exchange.Stats `json:"exchange,omitempty"`
 	DHT      *dht.Stats      `json:"dht,omitempty"`
 	Gossip   *gossip.Stats   `json:"gossip,omitempty"`
@@ -28,6 +29,12 @@ type Stats struct {
 
 	// CollectedBytes counts the bytes of unpinned blocks removed since Open, by GC or eviction.
 	CollectedBytes int64 `json:"collected_bytes"`
+}
+
+// InPlaceStats count the user's files that hold blocks, until those are collected.
+type InPlaceStats struct {
+	Files int   `json:"files"`
+	Bytes int64 `json:"bytes"` // of the blocks
 }
 
 // StandingStats count peer faults since Open, across all protocols.
@@ -42,6 +49,9 @@ func (n *Node) Stats() Stats {
 	if n.disk != nil {
 		st := n.disk.Stats()
 		s.Store = &st
+	}
+	if files, bytes := n.files.Count(); files > 0 {
+		s.InPlace = &InPlaceStats{Files: files, Bytes: bytes}
 	}
 	if n.docs != nil {
 		d := n.docs.Stats()

@@ -29,6 +29,8 @@ type VerifyProblem struct {
 	Error    string `json:"error"`
 	Repaired bool   `json:"repaired"`      // a good copy was fetched and stored
 	Pin      string `json:"pin,omitempty"` // the root that needs the missing block
+	// File is the in-place file that lacks the block. Its other missing blocks are only counted.
+	File string `json:"file,omitempty"`
 }
 
 // VerifyResult is the result of Verify.
@@ -39,10 +41,13 @@ type VerifyResult struct {
 	Repaired int64 `json:"repaired"`
 	Pins     int   `json:"pins"`    // pins, proven complete as a set
 	Missing  int64 `json:"missing"` // blocks that pins need and that could not be fetched again
+	// BadFiles counts the in-place files that were changed or moved, or cannot be read. Their blocks are among Missing.
+	BadFiles int `json:"bad_files,omitempty"`
 }
 
 // Verify hashes every block, proves that no pin is lost, and checks that pinned DAGs are complete. Corrupt blocks are
-// quarantined, and an online node refetches corrupt and missing ones. An error means that the check is incomplete.
+// quarantined, and an online node refetches corrupt and missing ones. It hashes in-place files too, and
+// reports those that have changed. An error means that the check is incomplete.
 func (n *Node) Verify(ctx context.Context, o VerifyOptions) (_ VerifyResult, err error) {
 	ctx, call, err := n.life.Admit(ctx)
 	if err != nil {
@@ -56,7 +61,7 @@ func (n *Node) Verify(ctx context.Context, o VerifyOptions) (_ VerifyResult, err
 		return VerifyResult{}, fmt.Errorf("verify: %w", err)
 	}
 	res, err := n.keeper.Verify(ctx, n.refetch, func(p retain.Problem) {
-		problem := VerifyProblem{Cid: p.Cid.String(), Error: p.Err.Error(), Repaired: p.Repaired}
+		problem := VerifyProblem{Cid: p.Cid.String(), Error: p.Err.Error(), Repaired: p.Repaired, File: p.File}
 		if p.Root.Defined() {
 			problem.Pin = p.Root.String()
 		}
@@ -64,7 +69,8 @@ func (n *Node) Verify(ctx context.Context, o VerifyOptions) (_ VerifyResult, err
 			call.Aside(func() { o.Problem(problem) })
 		}
 	})
-	return VerifyResult{Blocks: res.Blocks, Bytes: res.Bytes, Corrupt: res.Corrupt, Repaired: res.Repaired, Pins: n.pins.Count(), Missing: res.Missing}, err
+	return VerifyResult{Blocks: res.Blocks, Bytes: res.Bytes, Corrupt: res.Corrupt, Repaired: res.Repaired, Pins: n.pins.Count(),
+		Missing: res.Missing, BadFiles: res.Files}, err
 }
 
 // refetch asks the network for a block that the store has lost.

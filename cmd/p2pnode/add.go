@@ -45,7 +45,9 @@ func addCommand(a *app) *cobra.Command {
 			"A PATH that is a symbolic link is followed; links inside a directory are stored as links. A\n" +
 			"p2pnode repo inside a directory is skipped, because it contains a private key. A file that\n" +
 			"shrinks or is rewritten during the read fails its PATH. A file that only grows is stored at its\n" +
-			"original size.",
+			"original size.\n\n" +
+			"With --in-place the repo records where the files are instead of copying them. The CIDs are the\n" +
+			"same. A file that is later changed or moved is no longer served; \"p2pnode pin add CID\" takes a copy.",
 		Args: cobra.MinimumNArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			args, excluded, err := a.choose(args, o.ignore)
@@ -87,6 +89,9 @@ func addCommand(a *app) *cobra.Command {
 
 // add adds one path and prints its lines when all of it is durable.
 func (a *app) add(ctx context.Context, b *backend, name string, o addOptions) (root control.Item, left scan.LeftOut, err error) {
+	if name == "-" && o.inPlace {
+		return root, left, errNotInPlace("standard input")
+	}
 	if name == "-" {
 		root, err = a.addFile(ctx, b, a.stdin, name, 0, o)
 		return root, left, err
@@ -95,8 +100,17 @@ func (a *app) add(ctx context.Context, b *backend, name string, o addOptions) (r
 	if err != nil {
 		return root, left, err
 	}
+	if source.Path == "" && o.inPlace {
+		return root, left, errNotInPlace(name)
+	}
+	if source.Path != "" && !o.inPlace {
+		defer func() { err = withInPlaceHint(err) }()
+	}
 	base := shareName(name)
-	if source.Path != "" && (info.IsDir() || o.mode || o.mtime) {
+	if err := a.checkRoom(ctx, b, []scan.Source{source}, base, o); err != nil {
+		return root, left, err
+	}
+	if source.Path != "" && (info.IsDir() || o.inPlace || o.mode || o.mtime) {
 		return a.addTree(ctx, b, []scan.Source{source}, base, o, func(p *scan.Packer, t *tar.Writer) error { return p.PackSource(ctx, t, source) })
 	}
 	f, err := os.Open(name)
@@ -218,21 +232,32 @@ func (a *app) addTree(ctx context.Context, b *backend, sources []scan.Source, ba
 	}
 	m := a.meter("add " + base)
 	defer m.end()
-	p := scan.New(scan.Options{Private: private, Mode: o.mode, Mtime: o.mtime, Started: a.started,
+	options := scan.Options{Private: private, Mode: o.mode, Mtime: o.mtime, Started: a.started,
 		OnLeftOut: func(name, why string) { fmt.Fprintf(a.stderr, "p2pnode: left out %s: %s\n", display(name), why) },
-		OnRead:    func(n int) { m.bytes.Add(int64(n)) }})
+		OnRead:    func(n int) { m.bytes.Add(int64(n)) }}
+	var lend control.Lend
+	if o.inPlace {
+		options.Lend = func(h *tar.Header, f *os.File) error { return lend(h, f) }
+	}
+	p := scan.New(options)
 	if m.shown {
 		for _, s := range sources {
 			m.total.Add(p.Size(s))
 		}
 	}
 	var items []control.Item
-	root, err := b.AddTree(ctx, func(t *tar.Writer) error { return pack(p, t) }, o.AddOptions,
-		func(it control.Item) {
-			if !a.quiet {
-				items = append(items, it)
-			}
-		})
+	item := func(it control.Item) {
+		if !a.quiet {
+			items = append(items, it)
+		}
+	}
+	var root control.Item
+	if o.inPlace {
+		root, err = b.AddInPlace(ctx, func(t *tar.Writer, l control.Lend) error { lend = l; return pack(p, t) }, o.AddOptions,
+			item, func(read control.Progress) { m.bytes.Store(read.Bytes) })
+	} else {
+		root, err = b.AddTree(ctx, func(t *tar.Writer) error { return pack(p, t) }, o.AddOptions, item)
+	}
 	m.end()
 	left := p.LeftOut()
 	if err != nil {

@@ -19,8 +19,8 @@ func backupCommand(a *app) *cobra.Command {
 		Use:   "backup DIR|-",
 		Short: "Back up the repo, even while the daemon runs",
 		Long: "Copy the repo to the folder DIR, or to standard output as a tar archive. A backup contains\n" +
-			"blocks, pins, documents, settings and the private key. Later runs copy only new data, and DIR\n" +
-			"remains a complete backup if a run is interrupted.\n\n" +
+			"blocks, pins, documents, settings and the private key, but only the paths of in-place files. Later\n" +
+			"runs copy only new data, and DIR remains a complete backup if a run is interrupted.\n\n" +
 			"Each run verifies every block of the repo. If the repo is damaged, DIR keeps its good copies and\n" +
 			"the exit code is 7.\n\n" +
 			"\"p2pnode --repo DIR verify\" checks a backup, and \"p2pnode restore DIR\" restores it. Running a\n" +
@@ -38,6 +38,7 @@ func backupCommand(a *app) *cobra.Command {
 }
 
 func (a *app) backup(ctx context.Context, b *backend, to string, quick bool) error {
+	inPlace := a.noteInPlace(ctx, b)
 	m := a.meter("backup")
 	defer m.end()
 	if to == "-" {
@@ -70,7 +71,11 @@ func (a *app) backup(ctx context.Context, b *backend, to string, quick bool) err
 	if err != nil {
 		return err
 	}
-	return a.result(r, func() error {
+	result := struct {
+		node.BackupResult
+		InPlace int `json:"in_place,omitempty"` // roots whose files the backup lacks
+	}{r, inPlace}
+	return a.result(result, func() error {
 		a.note("backed up %s of blocks in %s (%d new)", size(r.Bytes), count(r.Segments, "file"), r.New)
 		return nil
 	})

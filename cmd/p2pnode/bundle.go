@@ -24,6 +24,9 @@ const (
 func (a *app) addBundle(ctx context.Context, b *backend, paths []string, o addOptions) (root control.Item, left scan.LeftOut, err error) {
 	sources, names := make([]scan.Source, len(paths)), make([]string, len(paths))
 	for i, path := range paths {
+		if path == "-" && o.inPlace {
+			return root, left, errNotInPlace("standard input")
+		}
 		if path == "-" {
 			names[i] = stdinName
 			if sources[i].Stream, err = checked(a.stdin); err != nil {
@@ -35,6 +38,9 @@ func (a *app) addBundle(ctx context.Context, b *backend, paths []string, o addOp
 			return root, left, err
 		}
 		names[i] = cmp.Or(strings.Trim(filepath.ToSlash(shareName(path)), "/"), "root")
+		if sources[i].Path == "" && o.inPlace {
+			return root, left, errNotInPlace(path)
+		}
 		if sources[i].Path == "" {
 			pipe, err := os.Open(path)
 			if err != nil {
@@ -48,6 +54,12 @@ func (a *app) addBundle(ctx context.Context, b *backend, paths []string, o addOp
 		if sources[i].Name = name; name != names[i] {
 			a.note("renamed %s to %s in the bundle: another path has the same name", paths[i], name)
 		}
+	}
+	if !o.inPlace {
+		defer func() { err = withInPlaceHint(err) }()
+	}
+	if err := a.checkRoom(ctx, b, sources, o.Name, o); err != nil {
+		return root, left, err
 	}
 	return a.addTree(ctx, b, sources, o.Name, o, func(p *scan.Packer, t *tar.Writer) error { return p.PackBundle(ctx, t, sources) })
 }

@@ -68,6 +68,11 @@ func (a *app) verify(ctx context.Context, b *backend) error {
 	if err != nil {
 		return err
 	}
+	if r.BadFiles > 0 && r.Corrupt == r.Repaired {
+		return &control.Error{Code: control.CodeCorrupt,
+			Message: fmt.Sprintf("verify repo: %s changed, moved or unreadable, %s missing", count(r.BadFiles, "in-place file"), count(r.Missing, "block")),
+			Hint:    "restore each file or mount its disk, or add it again and remove the old root (p2pnode pin rm CID, p2pnode shares rm CID)"}
+	}
 	if r.Corrupt > r.Repaired || r.Missing > 0 {
 		return &control.Error{Code: control.CodeCorrupt,
 			Message: fmt.Sprintf("verify repo: %d of %s damaged, %s missing", r.Corrupt-r.Repaired, count(r.Blocks, "block"), count(r.Missing, "pinned block")),

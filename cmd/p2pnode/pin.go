@@ -1,11 +1,13 @@
 package main
 
 import (
+	"context"
 	"time"
 
 	"github.com/spf13/cobra"
 
 	"github.com/p2pnode/p2pnode/control"
+	"github.com/p2pnode/p2pnode/node"
 )
 
 func pinCommand(a *app) *cobra.Command {
@@ -97,6 +99,22 @@ func (a *app) namedPin(p control.Pin) error {
 	return a.item(p, p.Cid, p.Name)
 }
 
+// listPin is namedPin, followed by the place of an in-place pin.
+func (a *app) listPin(ctx context.Context, b *backend, p control.Pin) error {
+	files, err := a.filesOf(ctx, b, p.Cid, p.InPlace)
+	if err != nil {
+		return err
+	}
+	if placeField(files) == nil {
+		return a.namedPin(p)
+	}
+	item := struct {
+		control.Pin
+		Files *node.InPlaceFiles `json:"files"`
+	}{p, files}
+	return a.item(item, append([]string{p.Cid, p.Name}, placeField(files)...)...)
+}
+
 func pinLsCommand(a *app) *cobra.Command {
 	return &cobra.Command{
 		Use:   "ls",
@@ -106,7 +124,7 @@ func pinLsCommand(a *app) *cobra.Command {
 			return a.with(cmd.Context(), func(b *backend) error {
 				for p, err := range b.Pins(cmd.Context()) {
 					if err == nil {
-						err = a.namedPin(p)
+						err = a.listPin(cmd.Context(), b, p)
 					}
 					if err != nil {
 						return err

@@ -30,7 +30,9 @@ func shareCommand(a *app) *cobra.Command {
 			"download the content.\n\n" +
 			"Each run issues a new ticket, valid until it expires or \"p2pnode shares rm\" withdraws it. A\n" +
 			"running daemon serves the share. Without a daemon, this command serves it until Ctrl-C, and the\n" +
-			"next daemon or share command serves it again.",
+			"next daemon or share command serves it again.\n\n" +
+			"A share is a snapshot: the repo takes a copy. With --in-place it takes none, and serves the files\n" +
+			"from where they are. A file that is then changed or moved is no longer served.",
 		Args: cobra.MinimumNArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if o.Expires < 0 {
@@ -121,6 +123,9 @@ func (a *app) share(ctx context.Context, b *backend, paths []string, o shareOpti
 	}
 	a.note("to get it on another machine: p2pnode get %s", command)
 	a.noteRoute(root.Route, &o.route)
+	if o.inPlace {
+		a.note("shared in place: receivers cannot get a file that you change or move")
+	}
 	a.noteContent(left, o.ignore)
 	if !o.Public && !o.Legacy {
 		a.noteExposed(ctx, b, root.Cid)

@@ -3,12 +3,14 @@ package main
 import (
 	"context"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/spf13/cobra"
 
 	"github.com/p2pnode/p2pnode/control"
 	"github.com/p2pnode/p2pnode/internal/ticket"
+	"github.com/p2pnode/p2pnode/node"
 )
 
 func sharesCommand(a *app) *cobra.Command {
@@ -22,7 +24,7 @@ func sharesCommand(a *app) *cobra.Command {
 			return a.with(cmd.Context(), func(b *backend) error {
 				for s, err := range b.Shares(cmd.Context()) {
 					if err == nil {
-						err = a.printShare(s)
+						err = a.printShare(cmd.Context(), b, s)
 					}
 					if err != nil {
 						return err
@@ -55,8 +57,17 @@ func sharesCommand(a *app) *cobra.Command {
 	return group("shares", "List shares and withdraw tickets", ls, rm)
 }
 
-func (a *app) printShare(s control.Share) error {
-	if err := a.item(s, append([]string{s.Cid, s.Name}, terms(s.Expires, s.Public, s.Legacy)...)...); err != nil || a.json || a.quiet {
+func (a *app) printShare(ctx context.Context, b *backend, s control.Share) error {
+	files, err := a.filesOf(ctx, b, s.Cid, s.InPlace)
+	if err != nil {
+		return err
+	}
+	item := struct {
+		control.Share
+		Files *node.InPlaceFiles `json:"files,omitempty"`
+	}{s, files}
+	fields := slices.Concat([]string{s.Cid, s.Name}, terms(s.Expires, s.Public, s.Legacy), placeField(files))
+	if err := a.item(item, fields...); err != nil || a.json || a.quiet {
 		return err
 	}
 	var lines [][]string

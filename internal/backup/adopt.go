@@ -3,6 +3,7 @@ package backup
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"time"
@@ -10,6 +11,7 @@ import (
 	"github.com/ipfs/go-cid"
 
 	"github.com/p2pnode/p2pnode/block"
+	"github.com/p2pnode/p2pnode/internal/inplace"
 	"github.com/p2pnode/p2pnode/internal/pin"
 	"github.com/p2pnode/p2pnode/internal/retain"
 )
@@ -25,11 +27,43 @@ type stored struct {
 
 func (s stored) Has(c cid.Cid) bool { return s.has(c) }
 
-func (r *restore) shelf(ctx context.Context) shelf {
-	return stored{r.store, func(c cid.Cid) bool {
+// shelf has the blocks that are stored as copies, and with inPlace also the references.
+func (r *restore) shelf(ctx context.Context, inPlace bool) shelf {
+	files := r.Keeper.Files()
+	copies := stored{r.store, func(c cid.Cid) bool {
 		_, err := r.store.Size(ctx, c)
-		return err == nil
+		return err == nil && (files == nil || !files.Uncopied(ctx, c))
 	}}
+	if inPlace {
+		return withFiles{copies, files}
+	}
+	return copies
+}
+
+// adoptFiles takes over the references of an old repo into the user's files, as private as its other blocks.
+func (r *restore) adoptFiles(ctx context.Context, old *oldRepo) error {
+	files := r.Keeper.Files()
+	if files == nil {
+		return nil
+	}
+	return files.Adopt(ctx, old.state, r.o.Key || r.hasKeyOf(old), func(cids []cid.Cid) error {
+		r.store.ProtectCids(r.lease, cids)
+		old.blocks, r.inPlace = append(old.blocks, cids...), true
+		return r.hide(ctx, slices.DeleteFunc(slices.Clone(cids), func(c cid.Cid) bool {
+			_, err := files.Known().Size(ctx, c)
+			return err == nil
+		}))
+	})
+}
+
+// noteFiles names the files of an in-place root that are not as they were.
+func (r *restore) noteFiles(ctx context.Context, s retain.Saved) error {
+	v, err := r.Keeper.FilesBelow(ctx, s.Cid)
+	if len(v.Problems) > 0 {
+		r.o.Note(fmt.Sprintf("%s %s %s is in place, and %d of its %d files cannot be served until they are restored: %v",
+			s.Kind, s.Cid, s.Name, len(v.Problems), v.Files, v.Problems[0]))
+	}
+	return err
 }
 
 // adoptRoots makes roots of what was stored: first the old ones, then pins for content that may have lost its root.
@@ -74,8 +108,16 @@ func (r *restore) adopt(ctx context.Context, s retain.Saved) error {
 	if s.Audience == retain.TicketHolders || s.MayTurnPrivate {
 		r.private = append(r.private, s.Cid)
 	}
+	if !s.Partial && !s.InPlace { // an in-place file may have a block whose copy is lost
+		if err := r.Keeper.CopyIn(ctx, r.store, s.Cid); err != nil && !errors.Is(err, block.ErrNotFound) {
+			return err
+		}
+	}
 	if !s.Partial {
-		missing, err := countMissing(ctx, r.shelf(ctx), make(retain.Marks), s.Cid)
+		missing, err := countMissing(ctx, r.shelf(ctx, s.InPlace), make(retain.Marks), s.Cid)
+		if err == nil && s.InPlace {
+			err = r.noteFiles(ctx, s)
+		}
 		if err != nil {
 			return err
 		}
@@ -107,14 +149,17 @@ func (r *restore) adopt(ctx context.Context, s retain.Saved) error {
 func (r *restore) pinRest(ctx context.Context, outdated []retain.Saved, orphans []cid.Cid) error {
 	var pins []pin.Pin
 	for _, c := range r.named {
-		if r.shelf(ctx).Has(c) {
+		if r.shelf(ctx, false).Has(c) {
 			pins = append(pins, pin.Pin{Cid: c, Name: restoredName})
 			r.public = append(r.public, c)
 			r.linked.Visit(c)
 		}
 	}
 	for _, s := range outdated {
-		if s.Cid.Defined() && !s.Partial && r.shelf(ctx).Has(s.Cid) {
+		if !s.Cid.Defined() || s.Partial {
+			continue
+		}
+		if _, ok := linksOn(ctx, r.shelf(ctx, s.InPlace), s.Cid); ok {
 			pins = append(pins, pin.Pin{Cid: s.Cid, Name: cmp.Or(s.Name, restoredName), Private: true})
 			r.linked.Visit(s.Cid)
 		}
@@ -135,7 +180,7 @@ func (r *restore) pinRest(ctx context.Context, outdated []retain.Saved, orphans 
 
 // pinParts pins a DAG if it is whole, and else all that is whole below it.
 func (r *restore) pinParts(ctx context.Context, p pin.Pin) error {
-	root, seen, from := p.Cid, make(retain.Marks), r.shelf(ctx)
+	root, seen, from := p.Cid, make(retain.Marks), r.shelf(ctx, r.inPlace)
 	for stack := []cid.Cid{root}; len(stack) > 0; {
 		p.Cid, stack = stack[len(stack)-1], stack[:len(stack)-1]
 		if !seen.Visit(p.Cid) {
@@ -143,7 +188,11 @@ func (r *restore) pinParts(ctx context.Context, p pin.Pin) error {
 		}
 		missing, err := countMissing(ctx, from, make(retain.Marks), p.Cid)
 		if err == nil && missing == 0 {
-			err = r.pin(ctx, p)
+			var v inplace.Survey
+			if v, err = r.Keeper.FilesBelow(ctx, p.Cid); err == nil {
+				p.InPlace = v.Files > 0
+				err = r.pin(ctx, p)
+			}
 		}
 		if err != nil {
 			return err

@@ -78,6 +78,7 @@ type restore struct {
 	linked          retain.Marks // blocks that others link to
 	loose           []cid.Cid    // blocks of CAR files that belong to no repo
 	named           []cid.Cid    // roots in the headers of those files
+	inPlace         bool         // references into files were restored
 	broken          error        // ErrArchive, which is returned after the rest is done
 }
 
@@ -108,6 +109,11 @@ func (t Target) Restore(ctx context.Context, paths []string, o Options) (Restore
 	}
 	if err := r.flush(ctx); err != nil {
 		return r.res, err
+	}
+	for _, old := range r.repos {
+		if err := r.adoptFiles(ctx, old); err != nil {
+			return r.res, fmt.Errorf("in-place files: %w", err)
+		}
 	}
 	if err := r.adoptRoots(ctx); err != nil {
 		return r.res, err
@@ -215,16 +221,22 @@ func (r *restore) flush(ctx context.Context) error {
 	var missing []cid.Cid
 	for _, b := range batch {
 		// Put skips a block that is here. Reading it first sets a decayed copy aside.
-		if _, err := r.store.Get(ctx, b.Cid()); err == nil {
-			continue
-		}
-		missing = append(missing, b.Cid())
-		if _, private := r.Labels.Scope(b.Cid()); !private && !r.Labels.Exposed(b.Cid()) {
-			r.hidden = append(r.hidden, b.Cid())
+		if _, err := r.store.Get(ctx, b.Cid()); err != nil {
+			missing = append(missing, b.Cid())
 		}
 	}
-	if err := r.Labels.Hide(ctx, missing); err != nil {
+	if err := r.hide(ctx, missing); err != nil {
 		return err
 	}
 	return r.store.PutLeased(ctx, r.lease, batch)
+}
+
+// hide labels blocks that are about to be restored, and remembers those that had no label.
+func (r *restore) hide(ctx context.Context, cids []cid.Cid) error {
+	for _, c := range cids {
+		if _, private := r.Labels.Scope(c); !private && !r.Labels.Exposed(c) {
+			r.hidden = append(r.hidden, c)
+		}
+	}
+	return r.Labels.Hide(ctx, cids)
 }

@@ -88,11 +88,12 @@ func removeAll(dir, pattern string) {
 // run is a Write under way.
 type run struct {
 	Source
-	out    *tar.Writer
-	state  string // folder of the copy
-	blocks *disk.Copy
-	origin origin
-	report report
+	out     *tar.Writer
+	state   string // folder of the copy
+	blocks  *disk.Copy
+	origin  origin
+	report  report
+	inPlace []cid.Cid // whole roots whose leaves stay in the user's files
 }
 
 // copyState copies the state, gives the copy a mark, and reads its roots and documents.
@@ -118,9 +119,13 @@ func (r *run) copyState(ctx context.Context) (err error) {
 	}
 	roots, rootsErr := r.Keeper.Saved(ctx, state)
 	for _, root := range roots {
-		if root.Partial && root.Cid.Defined() {
+		switch {
+		case !root.Cid.Defined():
+		case root.Partial:
 			r.report.Partial = append(r.report.Partial, root.Cid)
-		} else if root.Cid.Defined() {
+		case root.InPlace:
+			r.report.Partial, r.inPlace = append(r.report.Partial, root.Cid), append(r.inPlace, root.Cid)
+		default:
 			r.report.Whole = append(r.report.Whole, root.Cid)
 		}
 	}
@@ -200,8 +205,12 @@ type copied struct {
 // check looks for the blocks that the roots need in the copy, and completes the report.
 func (r *run) check(ctx context.Context) error {
 	seen, lacking := make(retain.Marks), make(map[cid.Cid]int)
-	for _, root := range r.report.Whole {
-		missing, err := countMissing(ctx, copied{r.Disk, r.blocks}, seen, root)
+	for i, root := range slices.Concat(r.report.Whole, r.inPlace) {
+		from := shelf(copied{r.Disk, r.blocks})
+		if i >= len(r.report.Whole) {
+			from = withFiles{from, r.Keeper.Files()}
+		}
+		missing, err := countMissing(ctx, from, seen, root)
 		if err != nil {
 			return err
 		}

@@ -6,6 +6,7 @@ import (
 	"github.com/ipfs/go-cid"
 
 	"github.com/p2pnode/p2pnode/block"
+	"github.com/p2pnode/p2pnode/internal/inplace"
 	"github.com/p2pnode/p2pnode/internal/retain"
 	"github.com/p2pnode/p2pnode/unixfs/codec"
 )
@@ -15,6 +16,12 @@ type shelf interface {
 	block.Getter
 	// Has reports whether a block is there, without reading it.
 	Has(cid.Cid) bool
+}
+
+// withFiles is a shelf for an in-place root: a leaf with a reference is there, even while its file is away.
+type withFiles struct {
+	shelf
+	files *inplace.Store
 }
 
 // countMissing walks the DAG below root, but for the blocks that were seen before, and counts those that
@@ -40,6 +47,9 @@ func linksOn(ctx context.Context, from shelf, c cid.Cid) (_ []cid.Cid, ok bool) 
 	b, inline := block.Inline(c)
 	if inline {
 		return linksOf(b), true
+	}
+	if w, ok := from.(withFiles); ok && w.files != nil && w.files.Refers(c) && !w.Has(c) {
+		return nil, true
 	}
 	if ok = from.Has(c); !ok || c.Type() == cid.Raw {
 		return nil, ok

@@ -42,6 +42,11 @@ func (d *Doctor) Content(ctx context.Context, path unixfs.Path) iter.Seq[Finding
 	return func(yield func(Finding) bool) {
 		ctx, cancel := context.WithTimeout(ctx, diagnoseTime)
 		defer cancel()
+		if slices.Contains(d.inPlaceRoots(ctx), path.Root) {
+			if f := d.checkInPlace(ctx, path.Root); !yield(f.named("in-place")) || f.State == Problem {
+				return
+			}
+		}
 		here, p := d.checkHere(ctx, path)
 		switch {
 		case !yield(here.named("here")), here.State == Problem:

@@ -26,11 +26,12 @@ import (
 	"github.com/p2pnode/p2pnode/internal/standing"
 )
 
-// Doctor holds the parts of a node that the checks read. All but Disk, Keeping and Network are required.
+// Doctor holds the parts of a node that the checks read. All but Disk, Files, Keeping and Network are required.
 type Doctor struct {
 	Blocks    block.Getter // local ones alone
 	Sizes     Sizer
 	Keeper    Keeper
+	Files     Files
 	Downloads Downloads
 	Disk      Disk // nil if the blocks are not on a disk of the node's
 	ReadOnly  bool // the repo is on a read-only file system
@@ -70,8 +71,11 @@ type check struct {
 }
 
 // checks lists the checks of the node, causes before their effects.
-func (d *Doctor) checks() []check {
+func (d *Doctor) checks(ctx context.Context) []check {
 	list := []check{{"disk", d.checkDisk}, {"files", checkFiles}, {"clock", d.checkClock}}
+	if roots := d.inPlaceRoots(ctx); len(roots) > 0 {
+		list = append(list, check{"in-place", func(ctx context.Context) Finding { return d.checkInPlace(ctx, roots...) }})
+	}
 	if d.Keeping != nil {
 		list = append(list, check{"keeper", d.checkKeeping})
 	}
@@ -90,7 +94,7 @@ func offline() Finding {
 // Node runs all checks of the node itself, and yields their findings one after the other.
 func (d *Doctor) Node(ctx context.Context) iter.Seq[Finding] {
 	return func(yield func(Finding) bool) {
-		for _, c := range d.checks() {
+		for _, c := range d.checks(ctx) {
 			if ctx.Err() != nil {
 				return
 			}

@@ -22,7 +22,8 @@ type Pin struct {
 	Cid     cid.Cid   `json:"cid"`
 	Name    string    `json:"name,omitempty"`
 	Created time.Time `json:"created"`
-	Private bool      `json:"private,omitempty"` // restored with an unknown audience: neither advertised nor served
+	Private bool      `json:"private,omitempty"`  // restored with an unknown audience: neither advertised nor served
+	InPlace bool      `json:"in_place,omitempty"` // its leaves may lie in the user's files alone
 }
 
 // RootCid implements retain.Record.
@@ -30,9 +31,9 @@ func (p Pin) RootCid() cid.Cid { return p.Cid }
 
 func (p Pin) root() retain.Root {
 	if p.Private {
-		return retain.Root{Cid: p.Cid, Name: p.Name, Audience: retain.TicketHolders} // of which it has none
+		return retain.Root{Cid: p.Cid, Name: p.Name, InPlace: p.InPlace, Audience: retain.TicketHolders} // of which it has none
 	}
-	return retain.Root{Cid: p.Cid, Name: p.Name, Audience: retain.Everyone, Advertise: []cid.Cid{p.Cid}}
+	return retain.Root{Cid: p.Cid, Name: p.Name, InPlace: p.InPlace, Audience: retain.Everyone, Advertise: []cid.Cid{p.Cid}}
 }
 
 // Set is the pins of a repo.
@@ -51,6 +52,13 @@ func Open(ctx context.Context, state ds.Batching, readOnly bool) (*Set, error) {
 func (s *Set) Put(ctx context.Context, root cid.Cid, name string) error {
 	return s.Update(ctx, root, func(old Pin) Pin {
 		return Pin{Cid: root, Name: cmp.Or(name, old.Name), Created: time.Now().UTC()}
+	})
+}
+
+// PutInPlace is Put for a DAG whose leaves are references. An existing pin with copies keeps them.
+func (s *Set) PutInPlace(ctx context.Context, root cid.Cid, name string) error {
+	return s.Update(ctx, root, func(old Pin) Pin {
+		return Pin{Cid: root, Name: cmp.Or(name, old.Name), Created: time.Now().UTC(), InPlace: old.InPlace || !old.Cid.Defined()}
 	})
 }
 
@@ -74,7 +82,10 @@ func (s *Set) Saved(ctx context.Context, state ds.Batching) (saved []retain.Save
 			if here, err := s.Get(ctx, p.Cid); err == nil && (p.Private || here.Name != "" && !here.Private) {
 				return false, nil
 			}
-			return true, s.Update(ctx, p.Cid, func(Pin) Pin { return p })
+			return true, s.Update(ctx, p.Cid, func(here Pin) Pin {
+				p.InPlace = p.InPlace && (here.InPlace || !here.Cid.Defined())
+				return p
+			})
 		}})
 	}
 	return saved, err

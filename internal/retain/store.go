@@ -110,10 +110,19 @@ func (s *Store) PutLeased(ctx context.Context, l *Lease, blocks []block.Block) e
 
 // Protect keeps blocks that are about to be stored from a running collection, and from any until l is released.
 func (s *Store) Protect(l *Lease, blocks []block.Block) {
+	cids := make([]cid.Cid, len(blocks))
+	for i, b := range blocks {
+		cids[i] = b.Cid()
+	}
+	s.ProtectCids(l, cids)
+}
+
+// ProtectCids is Protect for blocks that are not at hand.
+func (s *Store) ProtectCids(l *Lease, cids []cid.Cid) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	for _, b := range blocks {
-		key := string(b.Cid().Hash())
+	for _, c := range cids {
+		key := string(c.Hash())
 		if l != nil {
 			l.written[key] = struct{}{}
 		}

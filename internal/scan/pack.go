@@ -1,6 +1,6 @@
 // Package scan writes a folder as a tar while other programs may be changing it.
 //
-// It creates no blocks and follows no symbolic links.
+// It stores no blocks and follows no symbolic links.
 //
 // Invariant: no repo and no copy of the node's private key is packed, and each omission is recorded.
 package scan
@@ -37,6 +37,8 @@ type Options struct {
 	OnLeftOut func(name, why string)
 	// OnRead is called with each number of bytes read of files. Default: nothing.
 	OnRead func(bytes int)
+	// Lend, if not nil, writes the entry of each regular file in place of its bytes, and closes the file.
+	Lend func(*tar.Header, *os.File) error
 }
 
 // LeftOut is what a tar lacks of its folder, and what it perhaps should lack.
@@ -125,14 +127,7 @@ func IsProgram(info fs.FileInfo) bool { return info.Mode().IsRegular() && info.M
 
 // Size returns the bytes of all files of s, as far as they can be seen; 0 for a stream.
 func (p *Packer) Size(s Source) (total int64) {
-	_ = p.walk(s, func(string) {}, nil, func(_ string, d os.DirEntry, err error) error {
-		if err == nil && d.Type().IsRegular() {
-			if info, err := d.Info(); err == nil {
-				total += info.Size()
-			}
-		}
-		return nil
-	})
+	p.eachFile(s, func(_ string, info fs.FileInfo) { total += info.Size() })
 	return total
 }
 
@@ -205,6 +200,9 @@ func (p *Packer) file(t *tar.Writer, name string, h *tar.Header) error {
 	f, err := os.Open(name)
 	if err != nil {
 		return err
+	}
+	if p.o.Lend != nil {
+		return p.o.Lend(h, f)
 	}
 	defer f.Close()
 	r, err := infile.NewReader(f)

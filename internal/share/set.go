@@ -154,7 +154,7 @@ func (s *Set) merge(ctx context.Context, x Share) (changed bool, err error) {
 	old, err := s.stored(ctx, x.Cid)
 	switch {
 	case err == nil:
-		x.Created = old.Created
+		x.Created, x.InPlace = old.Created, x.InPlace && old.InPlace
 	case !errors.Is(err, ErrNotShared):
 		return false, err
 	case s.ledger.Count() >= sharesMax:

@@ -37,6 +37,7 @@ type Share struct {
 	Cid     cid.Cid   `json:"cid"`
 	Size    uint64    `json:"size"` // bytes
 	Folder  bool      `json:"folder,omitempty"`
+	InPlace bool      `json:"in_place,omitempty"` // its leaves may lie in the user's files alone
 	Created time.Time `json:"created"`
 	Tickets []Ticket  `json:"tickets,omitempty"` // oldest first
 }
@@ -80,7 +81,7 @@ func (s Share) Ticket(t Ticket) ticket.Ticket {
 
 // Root returns what the share keeps, for whom, and under which keys.
 func (s Share) Root() retain.Root {
-	r := retain.Root{Cid: s.Cid, Name: s.Newest().Name, Audience: retain.TicketHolders}
+	r := retain.Root{Cid: s.Cid, Name: s.Newest().Name, InPlace: s.InPlace, Audience: retain.TicketHolders}
 	for _, t := range s.Tickets {
 		r.Advertise = append(r.Advertise, t.Secret.Key())
 	}

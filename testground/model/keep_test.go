@@ -16,7 +16,12 @@ import (
 )
 
 func (m *member) addFile(f *file, o node.AddOptions) {
-	_, err := f.add(m.ctx(), m.node, o)
+	var err error
+	if m.inPlace {
+		_, err = m.addInPlace(f, o)
+	} else {
+		_, err = f.add(m.ctx(), m.node, o)
+	}
 	must(err, "add %s", f)
 	for _, p := range f.blocks {
 		delete(m.damaged, p) // an add repairs
@@ -108,7 +113,7 @@ func rot(choose func(*file) *piece) func(*member, *file) {
 		p := choose(f)
 		copies, err := flipBit(m.repo, p.RawData())
 		must(err, "damage %s", p)
-		if copies == 0 && m.has(p) {
+		if copies == 0 && m.has(p) && !m.refers(p) {
 			violate(operationsSucceed, "damage %s: it is in no segment", p)
 		}
 		if copies == 0 {

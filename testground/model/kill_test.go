@@ -53,7 +53,7 @@ func killRestore(m *member, _ *file) {
 	n, err := node.Open(m.ctx(), node.Options{Repo: m.repo, Offline: true})
 	must(err, "make a repo")
 	image := ""
-	_, err = n.Restore(m.ctx(), []string{m.folder.path}, node.RestoreOptions{Pinned: func(node.Pin) {
+	_, err = n.Restore(m.ctx(), []string{m.folder.path}, node.RestoreOptions{Key: true, Pinned: func(node.Pin) {
 		if image == "" {
 			image = m.image()
 		}

@@ -61,6 +61,8 @@ type member struct {
 	rotted          bool // some file of the repo was damaged, if only in garbage
 	rolledBack      bool // the repo was replaced since the last backup to the folder
 	folder, tarball *backup
+
+	inPlace bool // the running step adds in place
 }
 
 func newMember(w *world, name, addr string) *member {

@@ -1,5 +1,7 @@
 package model
 
+import "slices"
+
 // The actors.
 const (
 	owner    = "owner"  // issues tickets
@@ -21,7 +23,7 @@ type operation struct {
 // operations is the table of all features.
 func operations() []operation {
 	issuer, receiver, both := []string{owner}, []string{holder}, []string{owner, holder}
-	return append([]operation{
+	return slices.Concat([]operation{
 		{"add", 3, issuer, anyFile, add},
 		{"add-unpinned", 1, both, unshared, addUnpinned},
 		{"pin", 2, both, pinnable, pin},
@@ -68,7 +70,7 @@ func operations() []operation {
 
 		{"fetch", 1, []string{stranger}, published, fetch},
 		{"browse", 3, both, withheld, browse},
-	}, membershipOperations()...)
+	}, inPlaceOperations(), membershipOperations())
 }
 
 func anyFile(*member, *file) bool { return true }

@@ -1,0 +1,100 @@
+package main
+
+import (
+	"context"
+	"fmt"
+
+	"github.com/p2pnode/p2pnode/control"
+	"github.com/p2pnode/p2pnode/internal/scan"
+	"github.com/p2pnode/p2pnode/node"
+)
+
+// roomCheckSizeMin is in bytes: a smaller share fails within its first batch anyway.
+const roomCheckSizeMin = 8 << 20
+
+// errNotInPlace refuses a stream, which cannot be read twice.
+func errNotInPlace(name string) error {
+	err := usage("--in-place needs a file or directory, and %s is a stream", name)
+	err.Hint = "omit --in-place to store a copy"
+	return err
+}
+
+// withInPlaceHint names --in-place in the error of a copy that does not fit.
+func withInPlaceHint(err error) error {
+	e := control.Explain(err)
+	if e == nil || e.Code != control.CodeFull {
+		return err
+	}
+	e.Hint = "use --in-place to serve the files from where they are, without a copy; otherwise " + e.Hint
+	return e
+}
+
+// checkRoom refuses a share whose copy cannot fit, before anything is written.
+func (a *app) checkRoom(ctx context.Context, b *backend, sources []scan.Source, base string, o addOptions) error {
+	if o.Share == nil || o.inPlace {
+		return nil
+	}
+	private, err := a.private()
+	if err != nil {
+		return err
+	}
+	p, total := scan.New(scan.Options{Private: private, Mode: o.mode, Mtime: o.mtime}), int64(0)
+	for _, s := range sources {
+		total += p.Size(s)
+	}
+	if total < roomCheckSizeMin {
+		return nil
+	}
+	if err := b.CheckRoom(ctx, total); err == nil || control.Explain(err).Code != control.CodeFull {
+		return err
+	}
+	if err := b.CheckRoom(ctx, total, p.Sample(ctx, sources, total)...); err != nil {
+		return fmt.Errorf("share %s (%s): %w", base, size(total), err)
+	}
+	return nil
+}
+
+// filesOf returns the files of an in-place root, and warns of those that cannot be served.
+func (a *app) filesOf(ctx context.Context, b *backend, root string, inPlace bool) (*node.InPlaceFiles, error) {
+	if !inPlace || a.quiet && !a.json {
+		return nil, nil
+	}
+	files, err := b.InPlace(ctx, root)
+	for _, p := range files.Problems[:min(len(files.Problems), namesShown)] {
+		a.note("%s cannot be served in full: %s: %s", root, display(p.Path), p.Error)
+	}
+	if more := len(files.Problems) - namesShown; more > 0 {
+		a.note("%s lacks %d more; to list them: p2pnode verify", root, more)
+	}
+	return &files, err
+}
+
+// placeField is the last field of an in-place root in a listing. A root whose blocks were all copied since has none.
+func placeField(files *node.InPlaceFiles) []string {
+	switch {
+	case files == nil || files.Files == 0:
+		return nil
+	case len(files.Problems) > 0:
+		return []string{"in place, incomplete: " + files.Path}
+	}
+	return []string{"in place: " + files.Path}
+}
+
+// noteInPlace reminds the user that a backup lacks the files of in-place roots, and returns the number of those.
+func (a *app) noteInPlace(ctx context.Context, b *backend) (roots int) {
+	for p := range b.Pins(ctx) { // the backup reports damaged roots
+		if p.InPlace {
+			roots++
+		}
+	}
+	for s := range b.Shares(ctx) {
+		if s.InPlace {
+			roots++
+		}
+	}
+	if roots > 0 {
+		a.note("the backup holds the paths of %s, but not the files: back those up too, or share or add them without --in-place",
+			count(roots, "in-place root"))
+	}
+	return roots
+}

@@ -1,0 +1,156 @@
+package control
+
+import (
+	"archive/tar"
+	"bufio"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+	"net/url"
+	"os"
+	"path/filepath"
+	"strconv"
+	"time"
+
+	"github.com/ipfs/go-cid"
+
+	"github.com/p2pnode/p2pnode/internal/fdpass"
+	"github.com/p2pnode/p2pnode/internal/inplace"
+	"github.com/p2pnode/p2pnode/node"
+)
+
+const (
+	// paxPath is the PAX record of a tar entry whose content is the next file of the loan. Its value is the file's
+	// absolute path, by which the daemon finds it again.
+	paxPath = "P2PNODE.path"
+	// readProgressInterval is how often an in-place add reports the bytes that the daemon has read.
+	readProgressInterval = 100 * time.Millisecond
+	// samplesMax bounds the CIDs of a room request.
+	samplesMax = 256
+)
+
+// Lend writes the tar entry h with the open regular file f as its content, and closes f. f's name must lead to it.
+type Lend func(h *tar.Header, f *os.File) error
+
+// AddInPlace is AddTree without a copy: pack passes each regular file to lend, and the node serves it from where it
+// lies (see node.AddOptions.InPlace). The name "." makes a file the root. progress, if not nil, receives the bytes
+// read. It needs a client from Local, or from Dial on a system other than Windows.
+func (c *Client) AddInPlace(ctx context.Context, pack func(*tar.Writer, Lend) error, o AddOptions, item func(Item), progress func(Progress)) (Item, error) {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	files, id, err := c.lend(ctx)
+	if err != nil {
+		return Item{}, err
+	}
+	defer files.Close()
+	b := &body{write: func(w io.Writer) error {
+		buf := bufio.NewWriter(w)
+		t := tar.NewWriter(buf)
+		err := pack(t, func(h *tar.Header, f *os.File) error {
+			if err := lendEntry(ctx, files, t, *h, f); err != nil {
+				return err
+			}
+			return buf.Flush() // the loan stalls unless the daemon sees the entry
+		})
+		if err != nil {
+			return err
+		}
+		return errors.Join(t.Close(), buf.Flush())
+	}}
+	q := o.query()
+	q.Set("in-place", "true")
+	q.Set("loan", id)
+	onItem, onProgress := on(kindItem, item), on(kindProgress, progress)
+	var root Item
+	err = c.upload(ctx, "add", q, b, typeTar, func(kind string, line []byte) error {
+		return errors.Join(onItem(kind, line), onProgress(kind, line))
+	}, &root)
+	return root, err
+}
+
+func lendEntry(ctx context.Context, files *fdpass.Conn, t *tar.Writer, h tar.Header, f *os.File) error {
+	path, err := filepath.Abs(f.Name())
+	if err != nil {
+		return errors.Join(err, f.Close())
+	}
+	if files.Send(ctx, f) != nil {
+		// Usually the daemon has failed, and its error is on the way; an error here would cut that off. Otherwise
+		// the daemon fails now, for want of this file.
+		files.Close()
+	}
+	h.Typeflag, h.Size, h.Format, h.PAXRecords = tar.TypeReg, 0, tar.FormatPAX, map[string]string{paxPath: path}
+	return errors.Join(context.Cause(ctx), t.WriteHeader(&h))
+}
+
+// borrowFor claims the loan of an in-place add, and has the add report its progress.
+func (s *server) borrowFor(o *node.AddOptions, p *params, r *http.Request, out *stream) (*fdpass.Conn, error) {
+	if overTCP(r) {
+		return nil, errNoLoan()
+	}
+	var read int64
+	last := time.Now()
+	o.Progress = func(n int) {
+		if read += int64(n); time.Since(last) >= readProgressInterval {
+			last = time.Now()
+			_ = out.progress(Progress{Bytes: read}) // a client that is gone has cancelled ctx
+		}
+	}
+	return s.borrow(p)
+}
+
+// borrowEntry returns the lent file of a tar entry.
+func borrowEntry(ctx context.Context, files *fdpass.Conn, h *tar.Header) (*os.File, error) {
+	path := h.PAXRecords[paxPath]
+	if files == nil || !filepath.IsAbs(path) {
+		return nil, &Error{Code: CodeUsage, Message: "an in-place entry needs in-place=true, a loan, and an absolute path in " + paxPath}
+	}
+	return files.Receive(ctx, path)
+}
+
+// InPlace describes the user's files on which the DAG below a CID depends.
+func (c *Client) InPlace(ctx context.Context, ref string) (node.InPlaceFiles, error) {
+	return get[node.InPlaceFiles](ctx, c, "in-place", url.Values{"ref": {ref}})
+}
+
+func (s *server) inPlace(ctx context.Context, p *params, _ *stream) (any, error) {
+	root := p.cid()
+	if p.err != nil {
+		return nil, p.err
+	}
+	return result(s.node.InPlace(ctx, root))
+}
+
+// CheckRoom fails with CodeFull if a copy of size bytes cannot fit; see node.Node.CheckRoom. An older daemon cannot
+// tell, and the result is nil.
+func (c *Client) CheckRoom(ctx context.Context, size int64, samples ...string) error {
+	err := c.call(ctx, http.MethodGet, "room", url.Values{"size": {strconv.FormatInt(size, 10)}, "sample": samples}, nil, nil)
+	if errors.Is(err, errNoRoute) {
+		return nil
+	}
+	return err
+}
+
+func (s *server) room(ctx context.Context, p *params, _ *stream) (any, error) {
+	size := p.size("size", 0)
+	var samples []cid.Cid
+	for i, text := range p.query["sample"] {
+		c, err := cid.Decode(text)
+		if err != nil || i >= samplesMax {
+			p.refuse("sample", fmt.Errorf("use up to %d CIDs", samplesMax))
+		}
+		samples = append(samples, c)
+	}
+	if p.err != nil {
+		return nil, p.err
+	}
+	return nil, s.node.CheckRoom(ctx, size, samples...)
+}
+
+func inPlaceClasses() []class {
+	return []class{
+		{CodeNotFound, "restore the file or mount its disk, or share or add it again from where it is now", true, as[*inplace.FileError]},
+		{CodeAuth, "the daemon must see the file at the same path, and have permission to read it; otherwise omit --in-place", false, is(inplace.ErrUnreachable)},
+	}
+}

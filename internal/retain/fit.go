@@ -1,0 +1,47 @@
+package retain
+
+import (
+	"context"
+	"fmt"
+
+	"github.com/ipfs/go-cid"
+
+	"github.com/p2pnode/p2pnode/block"
+	"github.com/p2pnode/p2pnode/blockstore/disk"
+)
+
+// sizeMax is more bytes than any disk has, and far from an overflow.
+const sizeMax = 1 << 60
+
+// CheckRoom returns disk.ErrFull or disk.ErrLimit if size bytes cannot be stored even after eviction. samples are
+// blocks spread evenly over those bytes: the share of them that is stored or repeated is taken to need no space.
+func (k *Keeper) CheckRoom(ctx context.Context, size int64, samples []cid.Cid) error {
+	if k.disk == nil {
+		return nil
+	}
+	size = min(size, sizeMax)
+	if len(samples) > 0 {
+		seen, fresh := make(Marks), 0
+		for _, c := range samples {
+			if err := block.Check(c); err != nil {
+				return err
+			}
+			if _, err := k.disk.Size(ctx, c); seen.Visit(c) && err != nil {
+				fresh++
+			}
+		}
+		size = size / int64(len(samples)) * int64(fresh)
+	}
+	if size <= 0 || k.disk.Shortage(size) == 0 {
+		return nil
+	}
+	spare, _ := k.Evictable(ctx) // eviction fails in the same cases
+	st := k.disk.Stats()
+	if spare += st.DeadBytes; spare >= size || k.disk.Shortage(size-spare) == 0 {
+		return nil
+	}
+	if left := st.SizeMax - st.TakenBytes; st.SizeMax > 0 && left < st.FreeBytes {
+		return fmt.Errorf("%w: %d bytes are needed, and %d are left, which includes a reserve", disk.ErrLimit, size, max(0, left)+spare)
+	}
+	return fmt.Errorf("%w: %d bytes are needed, and %d are free, which includes a reserve", disk.ErrFull, size, st.FreeBytes+spare)
+}
