@@ -41,7 +41,7 @@ func (k *Keeper) CheckRoom(ctx context.Context, size int64, samples []cid.Cid) e
 		return nil
 	}
 	if left := st.SizeMax - st.TakenBytes; st.SizeMax > 0 && left < st.FreeBytes {
-		return fmt.Errorf("%w: %d bytes are needed, and %d are left, which includes a reserve", disk.ErrLimit, size, max(0, left)+spare)
+		return fmt.Errorf("%w: %d bytes and a reserve are needed, and %d are left", disk.ErrLimit, size, max(0, left)+spare)
 	}
-	return fmt.Errorf("%w: %d bytes are needed, and %d are free, which includes a reserve", disk.ErrFull, size, st.FreeBytes+spare)
+	return fmt.Errorf("%w: %d bytes and a reserve are needed, and %d are free", disk.ErrFull, size, st.FreeBytes+spare)
 }

@@ -10,13 +10,13 @@ import (
 	"github.com/p2pnode/p2pnode/unixfs/build"
 )
 
-// samples is how many chunks Sample hashes: enough to estimate a share of the content within a tenth.
+// samples is the most chunks that Sample hashes: enough to estimate a share of the content within a tenth.
 const samples = 64
 
 // Sample returns the CIDs, under the default profile, of chunks that are spread evenly over the total bytes of the
 // sources. It skips files that cannot be read.
 func (p *Packer) Sample(ctx context.Context, sources []Source, total int64) (cids []string) {
-	step := max(1, total/samples)
+	step := max(int64(build.V1_2025.ChunkSize), total/samples) // a chunk that is taken twice would pass for a repeat
 	next := step / 2 // from the start of the current file
 	for _, s := range sources {
 		p.eachFile(s, func(name string, info fs.FileInfo) {
