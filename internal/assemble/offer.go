@@ -52,7 +52,7 @@ func (j *Job) Reuse(ctx context.Context, olds []Offer, toRepo bool) (same []bool
 		}
 		if toRepo {
 			return j.scan(ctx, files, scanning{
-				wanted: func(e *extent) bool { return !j.has(ctx, e.cid) },
+				wanted: func(e *extent) bool { return !j.has(ctx, e.cid) || j.src.Files.Uncopied(ctx, e.cid) },
 				found:  func(found []chunk) error { return j.store(ctx, found) },
 				keeps:  true,
 			})

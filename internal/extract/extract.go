@@ -191,7 +191,7 @@ func (x *extraction) entry(h *tar.Header) error {
 	if err := x.enter(strings.TrimSuffix(parent, "/")); err != nil {
 		return err
 	}
-	if h.Typeflag == tar.TypeReg && outfile.IsTemp(name) || isStage(name) {
+	if h.Typeflag == tar.TypeReg && outfile.IsTemp(name) || outfile.IsStage(name) {
 		x.done.Parts++
 		x.omitted = strings.TrimSuffix(h.Name, "/") + "/"
 		return nil

@@ -27,7 +27,7 @@ const (
 // CheckName reports why a name that a stranger chose cannot be the target of an extraction.
 // A name that passes must still go through Fit.
 func CheckName(name string) error {
-	if outfile.IsTemp(name) || isStage(name) {
+	if outfile.IsTemp(name) || outfile.IsStage(name) {
 		return errors.New("name is reserved for temporary files")
 	}
 	return checkEntry(name)

@@ -8,19 +8,13 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
-	"strings"
 
 	"github.com/p2pnode/p2pnode/internal/assemble"
+	"github.com/p2pnode/p2pnode/internal/outfile"
 )
 
-const (
-	// stagePrefix begins the name of a stage. It is not hidden, so that the user finds what a failure leaves.
-	stagePrefix = "p2pnode-unfinished-"
-	// stageDigits follow it.
-	stageDigits = 8
-	// madeMarker is a file in the stage which says that the get has created the folder around it.
-	madeMarker = "new-folder"
-)
+// madeMarker is a file in the stage which says that the get has created the folder around it.
+const madeMarker = "new-folder"
 
 // A stage is the folder in which files are assembled. It is inside the target, or next to a single file, so a rename
 // completes them. Its name and those of its files follow from the download, so a repeated get finds them.
@@ -33,15 +27,9 @@ type stage struct {
 	resumed bool // an earlier get has made it
 }
 
-func isStage(name string) bool {
-	digits, ok := strings.CutPrefix(name, stagePrefix)
-	return ok && len(digits) == stageDigits && strings.Trim(digits, "0123456789abcdef") == ""
-}
-
 // openStage makes or resumes the stage of key in top, whose absolute path is dir.
 func openStage(top *os.Root, dir, key string) (_ *stage, err error) {
-	sum := sha256.Sum256([]byte(key))
-	s := &stage{top: top, name: fmt.Sprintf("%s%x", stagePrefix, sum[:stageDigits/2])}
+	s := &stage{top: top, name: outfile.StageName(key)}
 	s.path = filepath.Join(dir, s.name)
 	err = top.Mkdir(s.name, 0o700)
 	if s.resumed = errors.Is(err, fs.ErrExist); err == nil || s.resumed {
@@ -142,7 +130,7 @@ func (s *stage) remove() error {
 // RemoveStage removes a folder of unfinished files that Options.Staging has named, unless a get uses it.
 func RemoveStage(path string) error {
 	info, err := os.Lstat(path)
-	if err != nil || !info.IsDir() || !isStage(filepath.Base(path)) {
+	if err != nil || !info.IsDir() || !outfile.IsStage(filepath.Base(path)) {
 		return nil // it is gone
 	}
 	dir, err := os.Open(path)

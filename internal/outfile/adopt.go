@@ -1,10 +1,33 @@
 package outfile
 
 import (
+	"crypto/sha256"
+	"encoding/hex"
 	"io"
 	"os"
 	"path/filepath"
+	"strings"
 )
+
+const (
+	// StagePrefix begins the name of a stage: a folder of files that wait for Adopt. It is not hidden, so that the
+	// user finds what a failure leaves.
+	StagePrefix = "p2pnode-unfinished-"
+	// stageDigits follow it.
+	stageDigits = 8
+)
+
+// StageName returns the same name for the same key.
+func StageName(key string) string {
+	sum := sha256.Sum256([]byte(key))
+	return StagePrefix + hex.EncodeToString(sum[:])[:stageDigits]
+}
+
+// IsStage reports whether StageName may have returned name.
+func IsStage(name string) bool {
+	digits, ok := strings.CutPrefix(name, StagePrefix)
+	return ok && len(digits) == stageDigits && strings.Trim(digits, "0123456789abcdef") == ""
+}
 
 // Adopt is CreateIn for a file that is written already: Commit moves it from one path in root to another. Its
 // permissions can only be narrowed. Close leaves it where it is.

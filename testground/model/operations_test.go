@@ -46,6 +46,7 @@ func operations() []operation {
 		{"unshare", 1, issuer, shared, unshare},
 		{"wait", 2, issuer, nil, wait},
 		{"get", 5, receiver, offered, get},
+		{"get-in-place", 2, receiver, offered, getInPlace},
 		{"get-dead", 4, receiver, revoked, getDead},
 		{"get-foreign", 2, receiver, foreign, getForeign},
 		{"interrupt", 2, receiver, fetchable, interrupt(cancelled)},

@@ -1,0 +1,33 @@
+package model
+
+import (
+	"bytes"
+	"os"
+	"path/filepath"
+
+	"github.com/p2pnode/p2pnode/internal/extract"
+)
+
+// getInPlace downloads f into files, over an older copy that has its first leaf. The node then serves its leaves
+// from there, so the stranger probes them like any others.
+func getInPlace(m *member, f *file) {
+	m.prepareGet(f)
+	ctx, cancel := m.within(patience)
+	defer cancel()
+	job, err := m.node.Assemble(ctx, f.path())
+	must(err, "get %s in place", f)
+	defer job.Close()
+	round, err := job.Plan(ctx)
+	must(err, "plan the get of %s", f)
+	out := filepath.Join(m.newPath("get"), f.name())
+	must(os.MkdirAll(filepath.Dir(filepath.Join(out, f.entries[0].path)), 0o777), "make a folder")
+	must(os.WriteFile(filepath.Join(out, f.entries[0].path), f.entries[0].data[:chunkSize+1], 0o666), "write an older copy")
+	_, err = extract.Assemble(ctx, out, job, round, extract.Options{Ref: f.root.String()})
+	must(err, "get %s in place", f)
+	for _, e := range f.entries {
+		if got, err := os.ReadFile(filepath.Join(out, e.path)); !bytes.Equal(got, e.data) {
+			violate(keptIsReadable, "a get of %s in place writes other bytes: %v", f, err)
+		}
+	}
+	delete(m.downloads, f)
+}
