@@ -20,6 +20,7 @@ type AddOptions struct {
 	Name     string // of the pin
 	NoPin    bool
 	OnlyHash bool
+	InPlace  bool          // for AddFiles alone: no copy is stored; see node.AddOptions
 	Share    *ShareOptions // nil: do not share
 }
 
@@ -29,6 +30,9 @@ func (o AddOptions) query() url.Values {
 		"name":      {o.Name},
 		"no-pin":    {strconv.FormatBool(o.NoPin)},
 		"only-hash": {strconv.FormatBool(o.OnlyHash)},
+	}
+	if o.InPlace {
+		q.Set("in-place", "true")
 	}
 	o.Share.addTo(q)
 	return q

@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"io/fs"
 	"net/http"
 	"net/url"
 	"os"
@@ -16,16 +17,19 @@ import (
 
 	"github.com/ipfs/go-cid"
 
+	"github.com/p2pnode/p2pnode/internal/ctxio"
 	"github.com/p2pnode/p2pnode/internal/fdpass"
+	"github.com/p2pnode/p2pnode/internal/infile"
 	"github.com/p2pnode/p2pnode/internal/inplace"
 	"github.com/p2pnode/p2pnode/node"
+	"github.com/p2pnode/p2pnode/unixfs"
 )
 
 const (
 	// paxPath is the PAX record of a tar entry whose content is the next file of the loan. Its value is the file's
 	// absolute path, by which the daemon finds it again.
 	paxPath = "P2PNODE.path"
-	// readProgressInterval is how often an in-place add reports the bytes that the daemon has read.
+	// readProgressInterval is how often an add of lent files reports the bytes that the daemon has read.
 	readProgressInterval = 100 * time.Millisecond
 	// samplesMax bounds the CIDs of a room request.
 	samplesMax = 256
@@ -34,13 +38,18 @@ const (
 // Lend writes the tar entry h with the open regular file f as its content, and closes f. f's name must lead to it.
 type Lend func(h *tar.Header, f *os.File) error
 
-// AddInPlace is AddTree without a copy: pack passes each regular file to lend, and the node serves it from where it
-// lies (see node.AddOptions.InPlace). The name "." makes a file the root. progress, if not nil, receives the bytes
-// read. It needs a client from Local, or from Dial on a system other than Windows.
-func (c *Client) AddInPlace(ctx context.Context, pack func(*tar.Writer, Lend) error, o AddOptions, item func(Item), progress func(Progress)) (Item, error) {
+// AddFiles is AddTree for local files: pack passes each regular file to lend, and the node reads it itself. The name "."
+// makes a file the root. progress, if not nil, receives the bytes read.
+//
+// It needs a client from Local, or from Dial on a system other than Windows. With another, or an older daemon, it
+// fails before it calls pack, and the error matches errors.ErrUnsupported.
+func (c *Client) AddFiles(ctx context.Context, pack func(*tar.Writer, Lend) error, o AddOptions, item func(Item), progress func(Progress)) (Item, error) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	files, id, err := c.lend(ctx)
+	if errors.Is(err, fdpass.ErrUnsupported) || errors.Is(err, errNoRoute) {
+		err = unsupported{err}
+	}
 	if err != nil {
 		return Item{}, err
 	}
@@ -60,7 +69,6 @@ func (c *Client) AddInPlace(ctx context.Context, pack func(*tar.Writer, Lend) er
 		return errors.Join(t.Close(), buf.Flush())
 	}}
 	q := o.query()
-	q.Set("in-place", "true")
 	q.Set("loan", id)
 	onItem, onProgress := on(kindItem, item), on(kindProgress, progress)
 	var root Item
@@ -69,6 +77,11 @@ func (c *Client) AddInPlace(ctx context.Context, pack func(*tar.Writer, Lend) er
 	}, &root)
 	return root, err
 }
+
+// unsupported is an error that also matches errors.ErrUnsupported.
+type unsupported struct{ error }
+
+func (u unsupported) Unwrap() []error { return []error{u.error, errors.ErrUnsupported} }
 
 func lendEntry(ctx context.Context, files *fdpass.Conn, t *tar.Writer, h tar.Header, f *os.File) error {
 	path, err := filepath.Abs(f.Name())
@@ -84,7 +97,7 @@ func lendEntry(ctx context.Context, files *fdpass.Conn, t *tar.Writer, h tar.Hea
 	return errors.Join(context.Cause(ctx), t.WriteHeader(&h))
 }
 
-// borrowFor claims the loan of an in-place add, and has the add report its progress.
+// borrowFor claims the loan of an add, and has the add report its progress.
 func (s *server) borrowFor(o *node.AddOptions, p *params, r *http.Request, out *stream) (*fdpass.Conn, error) {
 	if overTCP(r) {
 		return nil, errNoLoan()
@@ -100,13 +113,35 @@ func (s *server) borrowFor(o *node.AddOptions, p *params, r *http.Request, out *
 	return s.borrow(p)
 }
 
-// borrowEntry returns the lent file of a tar entry.
-func borrowEntry(ctx context.Context, files *fdpass.Conn, h *tar.Header) (*os.File, error) {
+// lentFiles are those of an add. The zero value has none.
+type lentFiles struct {
+	loan    *fdpass.Conn
+	inPlace bool
+}
+
+// add adds the next file of the loan as the tar entry h.
+func (l lentFiles) add(ctx context.Context, a *node.Adder, name string, h *tar.Header) (unixfs.Link, error) {
 	path := h.PAXRecords[paxPath]
-	if files == nil || !filepath.IsAbs(path) {
-		return nil, &Error{Code: CodeUsage, Message: "an in-place entry needs in-place=true, a loan, and an absolute path in " + paxPath}
+	if l.loan == nil || !filepath.IsAbs(path) {
+		return unixfs.Link{}, &Error{Code: CodeUsage, Message: "a lent file needs a loan, and its absolute path in " + paxPath}
 	}
-	return files.Receive(ctx, path)
+	f, err := l.loan.Receive(ctx, path)
+	if err != nil {
+		return unixfs.Link{}, err
+	}
+	defer f.Close()
+	if info, err := f.Stat(); err != nil || !info.Mode().IsRegular() { // a read of a pipe may never end
+		return unixfs.Link{}, &Error{Code: CodeUsage, Message: path + " is not a regular file", cause: err}
+	}
+	var r io.Reader = f
+	if !l.inPlace {
+		checked, err := infile.NewReader(f)
+		if err != nil {
+			return unixfs.Link{}, err
+		}
+		r = ctxio.Obedient{Reader: checked}
+	}
+	return a.File(ctx, name, r, fs.FileMode(h.Mode).Perm(), recordedTime(h))
 }
 
 // InPlace describes the user's files on which the DAG below a CID depends.

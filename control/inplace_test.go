@@ -5,6 +5,7 @@ package control_test
 import (
 	"archive/tar"
 	"bytes"
+	"errors"
 	"fmt"
 	"io"
 	"net/http"
@@ -38,7 +39,7 @@ func overSocket(t *testing.T, n *node.Node) *control.Client {
 
 func lendOne(t *testing.T, c *control.Client, f *os.File) (control.Item, error) {
 	pack := func(_ *tar.Writer, lend control.Lend) error { return lend(&tar.Header{Name: "."}, f) }
-	return c.AddInPlace(t.Context(), pack, control.AddOptions{}, nil, nil)
+	return c.AddFiles(t.Context(), pack, control.AddOptions{InPlace: true}, nil, nil)
 }
 
 func writeFile(t *testing.T, text string) string {
@@ -58,7 +59,7 @@ func TestInPlaceAddOfManyFilesNeedsFewDescriptors(t *testing.T) {
 	defer syscall.Setrlimit(syscall.RLIMIT_NOFILE, &limit)
 	check(t, syscall.Setrlimit(syscall.RLIMIT_NOFILE, &syscall.Rlimit{Cur: descriptors, Max: limit.Max}))
 	for name, c := range map[string]*control.Client{"socket": overSocket(t, newNode(t)), "local": newClient(t)} {
-		root, err := c.AddInPlace(t.Context(), func(_ *tar.Writer, lend control.Lend) error {
+		root, err := c.AddFiles(t.Context(), func(_ *tar.Writer, lend control.Lend) error {
 			for i := range files {
 				f, err := os.Open(filepath.Join(dir, fmt.Sprint(i)))
 				if err == nil {
@@ -69,7 +70,7 @@ func TestInPlaceAddOfManyFilesNeedsFewDescriptors(t *testing.T) {
 				}
 			}
 			return nil
-		}, control.AddOptions{}, nil, nil)
+		}, control.AddOptions{InPlace: true}, nil, nil)
 		check(t, err)
 		if got, err := c.InPlace(t.Context(), root.Cid); err != nil || got.Files != files || len(got.Problems) > 0 {
 			t.Errorf("%s: %+v, %v", name, got, err)
@@ -101,7 +102,7 @@ func TestDaemonReadsOnlyWhatTheClientHasOpenForReading(t *testing.T) {
 func TestInPlaceAddReportsTheDaemonsError(t *testing.T) {
 	path := writeFile(t, "text")
 	for name, c := range map[string]*control.Client{"socket": overSocket(t, newNode(t)), "local": newClient(t)} {
-		_, err := c.AddInPlace(t.Context(), func(_ *tar.Writer, lend control.Lend) error {
+		_, err := c.AddFiles(t.Context(), func(_ *tar.Writer, lend control.Lend) error {
 			for {
 				f, err := os.Open(path)
 				if err == nil {
@@ -111,7 +112,7 @@ func TestInPlaceAddReportsTheDaemonsError(t *testing.T) {
 					return err
 				}
 			}
-		}, control.AddOptions{}, nil, nil)
+		}, control.AddOptions{InPlace: true}, nil, nil)
 		if err == nil || !strings.Contains(err.Error(), "../outside") {
 			t.Errorf("%s: %v", name, err)
 		}
@@ -125,7 +126,7 @@ func TestNoPathIsReadOverTCP(t *testing.T) {
 	f, err := os.Open(path)
 	check(t, err)
 	defer f.Close()
-	if _, err := lendOne(t, control.DialTCP(srv.Listener.Addr().String(), ""), f); codeOf(err) != control.CodeAuth {
+	if _, err := lendOne(t, control.DialTCP(srv.Listener.Addr().String(), ""), f); codeOf(err) != control.CodeAuth || !errors.Is(err, errors.ErrUnsupported) {
 		t.Errorf("the client: %v", err)
 	}
 	var archive bytes.Buffer
@@ -140,5 +141,27 @@ func TestNoPathIsReadOverTCP(t *testing.T) {
 		if !bytes.Contains(answer, []byte(`"type":"error"`)) || n.Stats().Pins > 0 {
 			t.Errorf("%s: %s", route, answer)
 		}
+	}
+}
+
+func TestLentFileIsCopiedUnlessInPlace(t *testing.T) {
+	n, path := newNode(t), writeFile(t, "text")
+	c := overSocket(t, n)
+	want, err := c.AddFile(t.Context(), strings.NewReader("text"), control.AddOptions{OnlyHash: true})
+	check(t, err)
+	lend := func(f *os.File) (control.Item, error) {
+		pack := func(_ *tar.Writer, lend control.Lend) error { return lend(&tar.Header{Name: "."}, f) }
+		return c.AddFiles(t.Context(), pack, control.AddOptions{}, nil, nil)
+	}
+	f, err := os.Open(path)
+	check(t, err)
+	if got, err := lend(f); err != nil || got.Cid != want.Cid || n.Stats().InPlace != nil {
+		t.Errorf("%+v, %v", got, err)
+	}
+	r, w, err := os.Pipe()
+	check(t, err)
+	defer w.Close()
+	if _, err := lend(r); codeOf(err) != control.CodeUsage {
+		t.Errorf("a pipe: %v", err)
 	}
 }

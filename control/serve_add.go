@@ -16,7 +16,6 @@ import (
 	"time"
 
 	"github.com/p2pnode/p2pnode/internal/ctxio"
-	"github.com/p2pnode/p2pnode/internal/fdpass"
 	"github.com/p2pnode/p2pnode/node"
 	"github.com/p2pnode/p2pnode/unixfs"
 )
@@ -58,13 +57,13 @@ func (s *server) add(ctx context.Context, p *params, r *http.Request, out *strea
 		return nil, &Error{Code: CodeUsage, Message: "add: the body is a form, not a file",
 			Hint: "send the file as the body: curl --data-binary @FILE"}
 	}
-	var files *fdpass.Conn
-	if o.InPlace {
+	files := lentFiles{inPlace: o.InPlace}
+	if o.InPlace || p.text("loan") != "" {
 		var err error
-		if files, err = s.borrowFor(&o, p, r, out); err != nil {
+		if files.loan, err = s.borrowFor(&o, p, r, out); err != nil {
 			return nil, err
 		}
-		defer files.Close()
+		defer files.loan.Close()
 	}
 	out.start(http.StatusOK)
 	if err := http.NewResponseController(out.w).Flush(); err != nil {
@@ -101,7 +100,7 @@ func (s *server) add(ctx context.Context, p *params, r *http.Request, out *strea
 }
 
 // addArchive adds a tar, which may be compressed with gzip.
-func (s *server) addArchive(ctx context.Context, a *node.Adder, files *fdpass.Conn, body *bufio.Reader, out *stream) (leftOut []string, err error) {
+func (s *server) addArchive(ctx context.Context, a *node.Adder, files lentFiles, body *bufio.Reader, out *stream) (leftOut []string, err error) {
 	const gzipMagic = "\x1f\x8b\x08"
 	start, err := body.Peek(len(gzipMagic))
 	if err != nil && err != io.EOF {
@@ -142,7 +141,7 @@ func (u unended) Read(p []byte) (int, error) {
 // addTree adds the entries of an archive, by whatever program it was written, and returns the
 // names of those that are neither file, directory nor link. Of several entries of one name the last
 // counts, as when it is extracted.
-func (s *server) addTree(ctx context.Context, a *node.Adder, files *fdpass.Conn, t *tar.Reader, out *stream) (leftOut []string, err error) {
+func (s *server) addTree(ctx context.Context, a *node.Adder, files lentFiles, t *tar.Reader, out *stream) (leftOut []string, err error) {
 	for {
 		h, err := t.Next()
 		if err == io.EOF {
@@ -195,21 +194,15 @@ func recordedTime(h *tar.Header) time.Time {
 	return h.ModTime
 }
 
-// addEntry adds a file or link. A mode or time of zero is not recorded. files is nil unless the add is in place.
-func addEntry(ctx context.Context, a *node.Adder, files *fdpass.Conn, name string, h *tar.Header, r io.Reader) (unixfs.Link, error) {
+// addEntry adds a file or link. A mode or time of zero is not recorded.
+func addEntry(ctx context.Context, a *node.Adder, files lentFiles, name string, h *tar.Header, r io.Reader) (unixfs.Link, error) {
 	a.Remove(name)
 	switch h.Typeflag {
 	case tar.TypeReg, tar.TypeCont, tar.TypeGNUSparse:
-		r = ctxio.Obedient{Reader: r}
-		if _, lent := h.PAXRecords[paxPath]; lent || files != nil {
-			f, err := borrowEntry(ctx, files, h)
-			if err != nil {
-				return unixfs.Link{}, err
-			}
-			defer f.Close()
-			r = f
+		if _, lent := h.PAXRecords[paxPath]; lent || files.inPlace {
+			return files.add(ctx, a, name, h)
 		}
-		return a.File(ctx, name, r, fs.FileMode(h.Mode).Perm(), recordedTime(h))
+		return a.File(ctx, name, ctxio.Obedient{Reader: r}, fs.FileMode(h.Mode).Perm(), recordedTime(h))
 	case tar.TypeLink:
 		l, err := a.Again(name, entryName(h.Linkname))
 		if err != nil {

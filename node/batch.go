@@ -22,8 +22,8 @@ const (
 	batchBytes  = 8 << 20
 	batchBlocks = 1024
 	// batchesInFlight is how many batches are being stored while the next is
-	// collected; more would only cost memory.
-	batchesInFlight = 2
+	// collected: with three, two often share a sync. More would only cost memory.
+	batchesInFlight = 3
 )
 
 // batch is the Putter of an add: it collects blocks and stores many at once,

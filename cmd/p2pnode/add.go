@@ -3,6 +3,7 @@ package main
 import (
 	"archive/tar"
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"io/fs"
@@ -23,6 +24,8 @@ import (
 type addOptions struct {
 	control.AddOptions
 	contentFlags
+
+	lend bool // the node reads the files itself, if they can be passed to it
 }
 
 // added is what an add has made, and what it has not published.
@@ -83,13 +86,14 @@ func addCommand(a *app) *cobra.Command {
 	f.BoolVar(&o.NoPin, "no-pin", false, "do not pin; the next gc may remove the content")
 	f.StringVar(&o.Name, "name", "", "name of the pin")
 	o.register(f)
+	inPlaceFlag(f, &o.InPlace)
 	f.BoolP("recursive", "r", true, "implied for directories")
 	return cmd
 }
 
 // add adds one path and prints its lines when all of it is durable.
 func (a *app) add(ctx context.Context, b *backend, name string, o addOptions) (root control.Item, left scan.LeftOut, err error) {
-	if name == "-" && o.inPlace {
+	if name == "-" && o.InPlace {
 		return root, left, errNotInPlace("standard input")
 	}
 	if name == "-" {
@@ -100,17 +104,18 @@ func (a *app) add(ctx context.Context, b *backend, name string, o addOptions) (r
 	if err != nil {
 		return root, left, err
 	}
-	if source.Path == "" && o.inPlace {
+	if source.Path == "" && o.InPlace {
 		return root, left, errNotInPlace(name)
 	}
-	if source.Path != "" && !o.inPlace {
+	if source.Path != "" && !o.InPlace {
 		defer func() { err = withInPlaceHint(err) }()
 	}
 	base := shareName(name)
 	if err := a.checkRoom(ctx, b, []scan.Source{source}, base, o); err != nil {
 		return root, left, err
 	}
-	if source.Path != "" && (info.IsDir() || o.inPlace || o.mode || o.mtime) {
+	o.lend = info.Mode().IsRegular() && info.Size() >= lendSizeMin
+	if source.Path != "" && (info.IsDir() || o.InPlace || o.lend || o.mode || o.mtime) {
 		return a.addTree(ctx, b, []scan.Source{source}, base, o, func(p *scan.Packer, t *tar.Writer) error { return p.PackSource(ctx, t, source) })
 	}
 	f, err := os.Open(name)
@@ -232,14 +237,9 @@ func (a *app) addTree(ctx context.Context, b *backend, sources []scan.Source, ba
 	}
 	m := a.meter("add " + base)
 	defer m.end()
-	options := scan.Options{Private: private, Mode: o.mode, Mtime: o.mtime, Started: a.started,
+	p := scan.New(scan.Options{Private: private, Mode: o.mode, Mtime: o.mtime, Started: a.started,
 		OnLeftOut: func(name, why string) { fmt.Fprintf(a.stderr, "p2pnode: left out %s: %s\n", display(name), why) },
-		OnRead:    func(n int) { m.bytes.Add(int64(n)) }}
-	var lend control.Lend
-	if o.inPlace {
-		options.Lend = func(h *tar.Header, f *os.File) error { return lend(h, f) }
-	}
-	p := scan.New(options)
+		OnRead:    func(n int) { m.bytes.Add(int64(n)) }})
 	if m.shown {
 		for _, s := range sources {
 			m.total.Add(p.Size(s))
@@ -252,10 +252,11 @@ func (a *app) addTree(ctx context.Context, b *backend, sources []scan.Source, ba
 		}
 	}
 	var root control.Item
-	if o.inPlace {
-		root, err = b.AddInPlace(ctx, func(t *tar.Writer, l control.Lend) error { lend = l; return pack(p, t) }, o.AddOptions,
+	if err = errors.ErrUnsupported; o.InPlace || o.lend {
+		root, err = b.AddFiles(ctx, func(t *tar.Writer, lend control.Lend) error { p.Lend = lend; return pack(p, t) }, o.AddOptions,
 			item, func(read control.Progress) { m.bytes.Store(read.Bytes) })
-	} else {
+	}
+	if !o.InPlace && errors.Is(err, errors.ErrUnsupported) {
 		root, err = b.AddTree(ctx, func(t *tar.Writer) error { return pack(p, t) }, o.AddOptions, item)
 	}
 	m.end()

@@ -24,7 +24,7 @@ const (
 func (a *app) addBundle(ctx context.Context, b *backend, paths []string, o addOptions) (root control.Item, left scan.LeftOut, err error) {
 	sources, names := make([]scan.Source, len(paths)), make([]string, len(paths))
 	for i, path := range paths {
-		if path == "-" && o.inPlace {
+		if path == "-" && o.InPlace {
 			return root, left, errNotInPlace("standard input")
 		}
 		if path == "-" {
@@ -38,7 +38,7 @@ func (a *app) addBundle(ctx context.Context, b *backend, paths []string, o addOp
 			return root, left, err
 		}
 		names[i] = cmp.Or(strings.Trim(filepath.ToSlash(shareName(path)), "/"), "root")
-		if sources[i].Path == "" && o.inPlace {
+		if sources[i].Path == "" && o.InPlace {
 			return root, left, errNotInPlace(path)
 		}
 		if sources[i].Path == "" {
@@ -55,7 +55,7 @@ func (a *app) addBundle(ctx context.Context, b *backend, paths []string, o addOp
 			a.note("renamed %s to %s in the bundle: another path has the same name", paths[i], name)
 		}
 	}
-	if !o.inPlace {
+	if !o.InPlace {
 		defer func() { err = withInPlaceHint(err) }()
 	}
 	if err := a.checkRoom(ctx, b, sources, o.Name, o); err != nil {

@@ -18,14 +18,12 @@ const namesShown = 5
 // contentFlags choose the files that add and share take, and what they record of them.
 type contentFlags struct {
 	mode, mtime bool
-	inPlace     bool
 	ignore      ignore.Options
 }
 
 func (c *contentFlags) register(f *pflag.FlagSet) {
 	f.BoolVar(&c.mode, "preserve-mode", false, "record file permissions")
 	f.BoolVar(&c.mtime, "preserve-mtime", false, "record modification times")
-	f.BoolVar(&c.inPlace, "in-place", false, "serve the files from where they are instead of copying them; they must then stay unchanged")
 	f.StringArrayVar(&c.ignore.Exclude, "exclude", nil, "skip paths that match a .gitignore-style `pattern`, such as '*.log'; repeatable")
 	f.BoolVar(&c.ignore.Git, "gitignore", false, "skip .git and paths that match .gitignore files or .git/info/exclude")
 }

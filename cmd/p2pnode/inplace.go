@@ -4,6 +4,8 @@ import (
 	"context"
 	"fmt"
 
+	"github.com/spf13/pflag"
+
 	"github.com/p2pnode/p2pnode/control"
 	"github.com/p2pnode/p2pnode/internal/scan"
 	"github.com/p2pnode/p2pnode/node"
@@ -11,6 +13,13 @@ import (
 
 // roomCheckSizeMin is in bytes: a smaller share fails within its first batch anyway.
 const roomCheckSizeMin = 8 << 20
+
+// lendSizeMin is the size in bytes from which a copy is faster if the node reads the file itself.
+const lendSizeMin = 16 << 20
+
+func inPlaceFlag(f *pflag.FlagSet, p *bool) {
+	f.BoolVar(p, "in-place", false, "serve the files from where they are instead of copying them; they must then stay unchanged")
+}
 
 // errNotInPlace refuses a stream, which cannot be read twice.
 func errNotInPlace(name string) error {
@@ -25,13 +34,13 @@ func withInPlaceHint(err error) error {
 	if e == nil || e.Code != control.CodeFull {
 		return err
 	}
-	e.Hint = "use --in-place to serve the files from where they are, without a copy; otherwise " + e.Hint
+	e.Hint += "; to serve the files from where they are, without a copy, use --in-place"
 	return e
 }
 
 // checkRoom refuses a share whose copy cannot fit, before anything is written.
 func (a *app) checkRoom(ctx context.Context, b *backend, sources []scan.Source, base string, o addOptions) error {
-	if o.Share == nil || o.inPlace {
+	if o.Share == nil || o.InPlace {
 		return nil
 	}
 	private, err := a.private()

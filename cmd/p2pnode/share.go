@@ -15,9 +15,10 @@ import (
 type shareOptions struct {
 	control.ShareOptions
 	contentFlags
-	route  routeFlags
-	name   string
-	bundle bool
+	route   routeFlags
+	name    string
+	bundle  bool
+	inPlace bool
 }
 
 func shareCommand(a *app) *cobra.Command {
@@ -53,6 +54,7 @@ func shareCommand(a *app) *cobra.Command {
 	f.BoolVar(&o.Legacy, "legacy-ticket", false, "issue a ticket for older p2pnode versions; any peer that learns the CID can then fetch it")
 	f.StringVar(&o.name, "name", "", "name shown to receivers (default: the last component of PATH)")
 	o.contentFlags.register(f)
+	inPlaceFlag(f, &o.inPlace)
 	o.route.register(f)
 	return cmd
 }
@@ -93,7 +95,7 @@ func (a *app) shareAll(ctx context.Context, args []string, o shareOptions) error
 
 // share shares one path or a bundle, and prints its ticket.
 func (a *app) share(ctx context.Context, b *backend, paths []string, o shareOptions) (left scan.LeftOut, err error) {
-	add := addOptions{AddOptions: control.AddOptions{Share: &o.ShareOptions}, contentFlags: o.contentFlags}
+	add := addOptions{AddOptions: control.AddOptions{Share: &o.ShareOptions, InPlace: o.inPlace}, contentFlags: o.contentFlags}
 	var root control.Item
 	if o.bundle {
 		add.Name = cmp.Or(o.name, bundleName(paths))

@@ -37,8 +37,6 @@ type Options struct {
 	OnLeftOut func(name, why string)
 	// OnRead is called with each number of bytes read of files. Default: nothing.
 	OnRead func(bytes int)
-	// Lend, if not nil, writes the entry of each regular file in place of its bytes, and closes the file.
-	Lend func(*tar.Header, *os.File) error
 }
 
 // LeftOut is what a tar lacks of its folder, and what it perhaps should lack.
@@ -56,6 +54,9 @@ type LeftOut struct {
 
 // Packer writes a file, a folder or a bundle of them as a tar.
 type Packer struct {
+	// Lend, if set before packing, writes the entry of each regular file without its bytes, and closes the file.
+	Lend func(*tar.Header, *os.File) error
+
 	o   Options
 	buf []byte
 
@@ -201,8 +202,8 @@ func (p *Packer) file(t *tar.Writer, name string, h *tar.Header) error {
 	if err != nil {
 		return err
 	}
-	if p.o.Lend != nil {
-		return p.o.Lend(h, f)
+	if p.Lend != nil {
+		return p.Lend(h, f)
 	}
 	defer f.Close()
 	r, err := infile.NewReader(f)

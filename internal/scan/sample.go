@@ -17,7 +17,7 @@ const samples = 64
 // sources. It skips files that cannot be read.
 func (p *Packer) Sample(ctx context.Context, sources []Source, total int64) (cids []string) {
 	step := max(int64(build.V1_2025.ChunkSize), total/samples) // a chunk that is taken twice would pass for a repeat
-	next := step / 2 // from the start of the current file
+	next := step / 2                                           // from the start of the current file
 	for _, s := range sources {
 		p.eachFile(s, func(name string, info fs.FileInfo) {
 			for ; next < info.Size() && len(cids) < samples; next += step {

@@ -28,12 +28,12 @@ func inPlaceOperations() []operation {
 func TestInPlaceStories(t *testing.T) {
 	r := newRunner(t)
 	for name, steps := range map[string]string{
-		"an absent file stays private": "owner share-in-place 9; owner unplug-file 9; owner kill; holder get 9; owner evict; owner backup; owner recover-tgz; owner unshare 9",
+		"an absent file stays private": "owner share-in-place 9; owner unplug-file 9; owner kill; holder get 9; owner evict; owner archive; owner recover-tgz; owner unshare 9",
 		"a pin takes a copy":           "owner share-in-place 0; owner pin 0; owner rewrite-file 0; owner rot-leaf 0; owner verify; owner backup; owner open-backup",
 		"a withdrawn share is gone":    "owner share-in-place 0; owner add-in-place 1; owner backup; owner withdraw 0; owner restore; holder get-dead 0; stranger fetch 1",
 	} {
 		t.Run(name, func(t *testing.T) {
-			s := mustParse(t, "owner archive; "+steps)
+			s := mustParse(t, steps)
 			if done := r.check(t, s); !t.Failed() && done != len(s) {
 				t.Errorf("%d of %d steps applied", done, len(s))
 			}
