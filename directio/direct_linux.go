@@ -16,13 +16,13 @@ const (
 	// directMin is the least that is worth a direct write, in bytes.
 	directMin = 1 << 20
 	// directBuffer is how much is gathered for one direct write, in bytes.
-	directBuffer = 4 << 20
+	directBuffer = 2 << 20
 )
 
 // direct is a second handle of a file, for direct writes.
 type direct struct {
-	file *os.File // nil where the file system has no direct writes
-	buf  []byte   // aligned; nil until it is needed
+	file *os.File  // nil where the file system has no direct writes
+	bufs [2][]byte // aligned, and nil until needed; the first is filled while the second is written
 }
 
 // open opens the file that f is, whatever its name is by now.
@@ -53,14 +53,29 @@ func (w *Writer) write(bufs [][]byte, size, off int64) error {
 		}
 		off, size = off+head, size-head
 	}
-	for size >= directAlign {
-		p := w.direct.next(&q, size&^(directAlign-1))
-		if err := w.writeDirect(p, off); err != nil {
+	whole := size &^ (directAlign - 1)
+	if err := w.writePages(&q, whole, off); err != nil {
+		return err
+	}
+	return gather(w.file, q.take(size-whole), off+whole)
+}
+
+// writePages writes size bytes of q, which are whole pages, in order. The next piece is gathered
+// while the disk takes the last.
+func (w *Writer) writePages(q *queue, size, off int64) error {
+	last := make(chan error, 1)
+	last <- nil
+	for done := int64(0); done < size; {
+		p, at := w.direct.next(q, size-done), off+done
+		if err := <-last; err != nil {
 			return err
 		}
-		off, size = off+int64(len(p)), size-int64(len(p))
+		if done += int64(len(p)); done == size {
+			return w.writeDirect(p, at)
+		}
+		go func() { last <- w.writeDirect(p, at) }()
 	}
-	return gather(w.file, q.take(size), off)
+	return nil
 }
 
 // next takes up to most bytes off the queue, for one write: from where they are, if that is
@@ -71,10 +86,11 @@ func (d *direct) next(q *queue, most int64) []byte {
 	if n >= directMin && isAligned(first) {
 		return q.take(n)[0]
 	}
-	if d.buf == nil {
-		d.buf = alignedBuffer(directBuffer)
+	d.bufs[0], d.bufs[1] = d.bufs[1], d.bufs[0]
+	if d.bufs[0] == nil {
+		d.bufs[0] = alignedBuffer(directBuffer)
 	}
-	return d.buf[:q.copyTo(d.buf[:min(most, directBuffer)])]
+	return d.bufs[0][:q.copyTo(d.bufs[0][:min(most, directBuffer)])]
 }
 
 // writeDirect falls back for good where the file system takes the flag at

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"sync"
 	"sync/atomic"
 
 	"github.com/p2pnode/p2pnode/block"
@@ -311,7 +312,15 @@ func (c *committer) fitting(blocks []block.Block) int {
 // append writes blocks behind the end of the active segment, durably, and tells
 // where they are.
 func (c *committer) append(blocks []block.Block, places []*index.Location) error {
+	sums := make([]uint32, len(blocks))
+	var summing sync.WaitGroup
+	summing.Go(func() { // while the disk is busy
+		for i, b := range blocks {
+			sums[i] = index.Checksum(b.RawData())
+		}
+	})
 	sections, err := c.active.Append(blocks)
+	summing.Wait()
 	if errors.Is(err, ErrFull) {
 		return fmt.Errorf("put blocks: %w", err)
 	}
@@ -319,7 +328,7 @@ func (c *committer) append(blocks []block.Block, places []*index.Location) error
 		return c.fail(err)
 	}
 	for i, sec := range sections {
-		*places[i] = locate(c.end.Segment, sec)
+		*places[i] = locateSummed(c.end.Segment, sec, sums[i])
 	}
 	c.end.Offset = c.active.End()
 	return nil
@@ -327,10 +336,14 @@ func (c *committer) append(blocks []block.Block, places []*index.Location) error
 
 // locate returns where a section of a segment is, for the index. Its data was verified.
 func locate(n uint32, sec segment.Section) index.Location {
+	return locateSummed(n, sec, index.Checksum(sec.Data))
+}
+
+func locateSummed(n uint32, sec segment.Section, sum uint32) index.Location {
 	p := sec.Cid.Prefix()
 	return index.Location{
 		Segment: n, Offset: sec.Offset, Header: sec.Header, Size: len(sec.Data),
-		Version: p.Version, Codec: p.Codec, Sum: index.Checksum(sec.Data),
+		Version: p.Version, Codec: p.Codec, Sum: sum,
 	}
 }
 

@@ -1,6 +1,7 @@
 package disk
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -11,6 +12,9 @@ import (
 	"github.com/p2pnode/p2pnode/blockstore/disk/index"
 	"github.com/p2pnode/p2pnode/blockstore/disk/segment"
 )
+
+// verifyBatch is how many blocks Verify hashes together. It is at least block.BatchSize on any CPU.
+const verifyBatch = 16
 
 // VerifyResult is the result of Verify.
 type VerifyResult struct {
@@ -32,31 +36,50 @@ func (s *Store) Verify(ctx context.Context, report func(cid.Cid, error)) (Verify
 		return res, fmt.Errorf("verify index: %w", err)
 	}
 	var stopped error
+	var batch []index.Entry
 	err := s.index.Each(func(e index.Entry) bool {
 		if stopped = ctx.Err(); stopped != nil {
 			return false
 		}
-		err := s.verify(e)
-		res.Blocks, res.Bytes = res.Blocks+1, res.Bytes+int64(e.Size)
-		if err == nil {
-			return true
-		}
-		if errors.Is(err, block.ErrNotFound) && !errors.As(err, new(*CorruptError)) {
-			return true // it was deleted meanwhile
-		}
-		res.Corrupt++
-		if report != nil {
-			report(e.Cid(), err)
+		if batch = append(batch, e); len(batch) == verifyBatch {
+			s.verifyAll(batch, &res, report)
+			batch = batch[:0]
 		}
 		return true
 	})
-	if err == nil {
-		err = stopped
+	if err = cmp.Or(err, stopped); stopped == nil {
+		s.verifyAll(batch, &res, report)
 	}
 	if err != nil {
 		return res, fmt.Errorf("verify store: %w", err)
 	}
 	return res, nil
+}
+
+// verifyAll hashes the blocks of entries together, and counts them. One that fails is examined alone.
+func (s *Store) verifyAll(entries []index.Entry, res *VerifyResult, report func(cid.Cid, error)) {
+	cids, data := make([]cid.Cid, len(entries)), make([][]byte, len(entries))
+	for i, e := range entries {
+		data[i] = make([]byte, e.Size)
+		if _, err := s.segs.ReadAt(e.Segment, data[i], e.Offset+int64(e.Header)); err == nil {
+			cids[i] = e.Cid() // otherwise undefined, which fails
+		}
+	}
+	_, errs := block.VerifyAll(cids, data)
+	for i, e := range entries {
+		res.Blocks, res.Bytes = res.Blocks+1, res.Bytes+int64(e.Size)
+		if errs[i] == nil {
+			continue
+		}
+		err := s.verify(e)
+		if err == nil || errors.Is(err, block.ErrNotFound) && !errors.As(err, new(*CorruptError)) {
+			continue // it was moved or deleted meanwhile
+		}
+		res.Corrupt++
+		if report != nil {
+			report(e.Cid(), err)
+		}
+	}
 }
 
 // verify reads the block of an entry, wherever it is by now.

@@ -78,7 +78,7 @@ func (r *Reader) Bytes(length int, gate Gate) ([]byte, error) {
 			return nil, fmt.Errorf("read message: %w", err)
 		}
 		if size > len(buf) {
-			grown := make([]byte, size)
+			grown := newBuffer(size)
 			copy(grown, buf)
 			buf = grown
 		}
@@ -93,4 +93,15 @@ func (r *Reader) Bytes(length int, gate Gate) ([]byte, error) {
 	}
 	r.last = length
 	return buf, nil
+}
+
+// newBuffer returns size bytes. A large buffer ends at a page boundary, so that a block of whole pages
+// at its end is aligned, and a direct write needs no copy of it.
+func newBuffer(size int) []byte {
+	const page, large = 4 << 10, 64 << 10 // Go allocates whole pages beyond 32 KiB
+	if size < large {
+		return make([]byte, size)
+	}
+	skip := -size & (page - 1)
+	return make([]byte, skip+size)[skip:]
 }
