@@ -55,9 +55,10 @@ fuzz:
 bench:
 	$(GO) test -run '^$$' -bench . -benchmem ./...
 
-# Side by side with Kubo. The rows over emulated links need root on Linux.
+# Side by side with Kubo and croc. The rows in network namespaces need root on Linux. SCALE=1 adds a file
+# of 10 GiB, which needs twice that on disk.
 versus:
-	$(GO) run ./testground/versus -out docs/benchmarks/versus.md
+	$(GO) run ./testground/versus $(if $(SCALE),-scale) -out docs/benchmarks/versus.md
 
 # The exchange against the bandwidth bound and boxo, in simulated networks.
 bench-exchange:

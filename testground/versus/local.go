@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 	"time"
 )
 
@@ -14,6 +15,7 @@ const (
 	smallTimeMax = 2.5 // seconds, for smallFiles
 
 	addRatioMax      = 0.6
+	addPlainMax      = 1.15 // times write and fsync
 	loopbackRatioMin = 5
 	streamShareMin   = 70  // percent of what a libp2p stream carries
 	busyMemoryMax    = 250 // MB
@@ -49,8 +51,13 @@ func (v *versus) add(ctx context.Context) error {
 	defer os.Remove(path)
 	took := row{what: "add " + sizeName(v.size) + ", durable", unit: "s", goal: goal{bound: addRatioMax, ratio: true}}
 	peak := row{what: "peak memory while adding it", unit: "MB", goal: goal{bound: busyMemoryMax}}
-	var synced sample
-	err := v.each(func(_ int, s side, ours bool) error {
+	against := row{what: "the same against write and fsync", unit: "times", goal: goal{bound: addPlainMax}, plain: 1}
+	data, err := os.ReadFile(path)
+	if err != nil {
+		return err
+	}
+	var synced, written sample
+	err = v.each(func(_ int, s side, ours bool) error {
 		seconds, withSync, peakMB, err := v.addOnce(ctx, s, path)
 		if err != nil {
 			return err
@@ -58,7 +65,10 @@ func (v *versus) add(ctx context.Context) error {
 		if ours {
 			took.ours.add(seconds)
 			peak.ours.add(peakMB)
-			return nil
+			plain, err := v.plainWrite(data)
+			written.add(plain)
+			against.ours.add(seconds / plain)
+			return err
 		}
 		took.usual.add(seconds)
 		synced.add(withSync)
@@ -68,12 +78,11 @@ func (v *versus) add(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	if took.plain, err = best(func() (float64, error) { return v.plainStore(path) }); err != nil {
-		return err
-	}
+	took.plain = max(slices.Min(written.values), plainHash(data))
 	v.table.add(took)
+	v.table.add(against)
 	v.table.add(peak)
-	v.table.note("`add`: p2pnode has synced the data when the CID is printed. Kubo's default does not sync: followed by a `sync` it takes %s s. Baseline: write and fsync the same bytes, or hash them on all cores, whichever is slower.", synced)
+	v.table.note("`add`: p2pnode has synced the data when the CID is printed. Kubo's default does not sync: followed by a `sync` it takes %s s. Baseline: write and fsync the same bytes, or hash them on all cores, whichever is slower. Write and fsync follows each `add`, and takes %s s.", synced, written)
 	return nil
 }
 
@@ -110,6 +119,7 @@ func (v *versus) loopback(ctx context.Context) error {
 	}
 	defer os.Remove(path)
 	rate := row{what: "get " + sizeName(v.size) + ", loopback", unit: "MB/s", more: true, goal: goal{bound: loopbackRatioMin, ratio: true, least: true}}
+	inPlace := row{what: "get " + sizeName(v.size) + ", loopback, `--in-place`", unit: "MB/s", more: true, goal: rate.goal}
 	pinned := row{what: "pin " + sizeName(v.size) + ", loopback", unit: "MB/s", more: true}
 	peak := row{what: "peak memory while fetching it", unit: "MB", goal: goal{bound: busyMemoryMax}}
 	share := row{what: "the same against a libp2p stream", unit: "% of its rate", more: true, goal: goal{bound: streamShareMin, least: true}}
@@ -130,7 +140,12 @@ func (v *versus) loopback(ctx context.Context) error {
 			if err != nil {
 				return err
 			}
-			v.logf("  loopback libp2p stream: %.0f MB/s", stream)
+			placed, err := v.fetch(ctx, s, place{}, source, cid, getInPlace, path, stepMax)
+			if err != nil {
+				return err
+			}
+			v.logf("  loopback libp2p stream: %.0f MB/s; get --in-place: %.0f MB/s", stream, mbps(placed))
+			inPlace.ours.add(mbps(placed))
 			share.ours.add(percent * mbps(got) / stream)
 			pinShare.ours.add(percent * mbps(pins) / stream)
 			rate.ours.add(mbps(got))
@@ -152,6 +167,8 @@ func (v *versus) loopback(ctx context.Context) error {
 	v.table.add(rate)
 	share.plain, pinShare.plain = percent, percent
 	v.table.add(share)
+	inPlace.usual, inPlace.plain = rate.usual, rate.plain
+	v.table.add(inPlace)
 	v.table.add(pinned)
 	v.table.add(pinShare)
 	v.table.add(peak)

@@ -1,10 +1,13 @@
-// Command versus benchmarks p2pnode against Kubo and prints a Markdown table. Both do the same work
-// in turn, with new repos each time.
+// Command versus benchmarks p2pnode against Kubo and croc, and prints Markdown tables. They do the
+// same work in turn, with new repos each time.
 //
 //	go run ./testground/versus                          all that this machine can run
 //	go run ./testground/versus -run add,gateway -n 5    two scenarios, five times
+//	go run ./testground/versus -scale                   also a file of 10 GiB
+//	go run ./testground/versus -before OLD -run add     an older p2pnode in Kubo's place
 //
-// The wide-area and swarm rows use emulated links in network namespaces, and need root on Linux.
+// The wide-area and swarm rows use emulated links in network namespaces, and croc runs in a namespace
+// without a route out. These rows need root on Linux.
 //
 // Kubo has its defaults, the profile "test" and no routing, so the daemons know only each other.
 // Without routing it asks all peers, as it does in a private network. Where Kubo has a usual and a
@@ -36,6 +39,7 @@ const stepMax = 10 * time.Minute // for any one step; a step that takes longer h
 // versus is one run of the comparison.
 type versus struct {
 	ours, kubo side
+	croc       string // binary; built on first use if empty
 	dir        string // for everything temporary
 	n          int
 	size       int64         // of the large file, bytes
@@ -56,6 +60,8 @@ var scenarios = []scenario{
 	{"add", (*versus).add},
 	{"loopback", (*versus).loopback},
 	{"small", (*versus).small},
+	{"files", (*versus).files},
+	{"changed", (*versus).changed},
 	{"wan", (*versus).overWAN},
 	{"crowd", (*versus).crowd},
 	{"gateway", (*versus).gateway},
@@ -84,12 +90,15 @@ func run(ctx context.Context, args []string) error {
 	flags := flag.NewFlagSet("versus", flag.ContinueOnError)
 	ourBinary := flags.String("p2pnode", "", "p2pnode binary (default: build it)")
 	kuboBinary := flags.String("kubo", "", "Kubo binary (default: build it)")
-	only := flags.String("run", "", "scenarios to run, of add,loopback,small,wan,crowd,gateway,memory,provide (default: all)")
+	flags.StringVar(&v.croc, "croc", "", "croc binary (default: build it)")
+	before := flags.String("before", "", "an older p2pnode `binary` that takes Kubo's place")
+	only := flags.String("run", "", "scenarios to run, of add,loopback,small,files,changed,wan,crowd,gateway,memory,provide (default: all)")
 	out := flags.String("out", "", "also write the table to this Markdown `file`, whose \"## \" sections are kept")
+	scale := flags.Bool("scale", false, "also send a file of ten times the size")
 	sizeMiB := flags.Int64("size", 1024, "size of the large file in MiB")
 	flags.IntVar(&v.n, "n", 3, "repetitions")
 	flags.IntVar(&v.cids, "cids", 100_000, "number of CIDs to provide")
-	flags.DurationVar(&v.patience, "patience", 240*time.Second, "longest wait for Kubo's usual way of fetching small files, which is tried once")
+	flags.DurationVar(&v.patience, "patience", 240*time.Second, "longest wait for small files by croc and by Kubo's usual way, which are tried once")
 	flags.DurationVar(&v.idle, "idle", 10*time.Second, "time after which a daemon counts as idle")
 	flags.DurationVar(&v.wan.rtt, "wan-rtt", 50*time.Millisecond, "round-trip time of the wide area")
 	flags.Float64Var(&v.wan.mbit, "wan-mbit", 100, "rate of the wide area in Mbit/s")
@@ -104,11 +113,14 @@ func run(ctx context.Context, args []string) error {
 	if err != nil {
 		return err
 	}
+	if *scale {
+		chosen = append(slices.Clip(chosen), scenario{"scale", (*versus).scale})
+	}
 	if v.dir, err = os.MkdirTemp("", "p2pnode-versus"); err != nil {
 		return err
 	}
 	defer os.RemoveAll(v.dir)
-	if err := v.build(ctx, *ourBinary, *kuboBinary); err != nil {
+	if err := v.build(ctx, *ourBinary, *kuboBinary, *before); err != nil {
 		return err
 	}
 	failed := v.runAll(ctx, chosen)
@@ -162,11 +174,16 @@ func (v *versus) logf(format string, args ...any) {
 }
 
 // build builds the binaries that were not given.
-func (v *versus) build(ctx context.Context, ours, kubo string) (err error) {
+func (v *versus) build(ctx context.Context, ours, kubo, before string) (err error) {
 	if ours == "" {
 		if ours, err = procs.Build(ctx, v.dir); err != nil {
 			return err
 		}
+	}
+	if before != "" {
+		v.ours, v.kubo, v.table.paired = p2pnodeSide(ours), p2pnodeSide(before), true
+		v.kubo.name = "before"
+		return nil
 	}
 	if kubo == "" {
 		if kubo, err = process.BuildKubo(ctx, v.dir); err != nil {

@@ -29,13 +29,8 @@ func best(f func() (float64, error)) (float64, error) {
 	return least, nil
 }
 
-// plainStore is the time, in seconds, that it takes to write and fsync the file at path, or to hash
-// it on all cores, whichever is longer.
-func (v *versus) plainStore(path string) (float64, error) {
-	b, err := os.ReadFile(path)
-	if err != nil {
-		return 0, err
-	}
+// plainWrite is the time, in seconds, that it takes to write and fsync b.
+func (v *versus) plainWrite(b []byte) (float64, error) {
 	start := time.Now()
 	f, err := os.CreateTemp(v.dir, "plain")
 	if err != nil {
@@ -43,18 +38,20 @@ func (v *versus) plainStore(path string) (float64, error) {
 	}
 	defer os.Remove(f.Name())
 	_, err = f.Write(b)
-	if err := errors.Join(err, f.Sync(), f.Close()); err != nil {
-		return 0, err
-	}
-	written := time.Since(start)
-	start = time.Now()
+	err = errors.Join(err, f.Sync(), f.Close())
+	return time.Since(start).Seconds(), err
+}
+
+// plainHash is the time, in seconds, that it takes to hash b on all cores.
+func plainHash(b []byte) float64 {
+	start := time.Now()
 	var all sync.WaitGroup
 	cores := runtime.NumCPU()
 	for i := range cores {
 		all.Go(func() { sha256.Sum256(b[i*len(b)/cores : (i+1)*len(b)/cores]) })
 	}
 	all.Wait()
-	return max(written, time.Since(start)).Seconds(), nil
+	return time.Since(start).Seconds()
 }
 
 // plainCopy is the rate, in MB/s, at which a bare TCP connection over loopback brings the file at

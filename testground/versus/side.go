@@ -97,6 +97,7 @@ func command(ctx context.Context, p client, words []string, more ...string) (str
 type way func(cid, out string) [][]string
 
 func get(cid, out string) [][]string        { return [][]string{{"get", cid, "-o", out}} }
+func getInPlace(cid, out string) [][]string { return [][]string{{"get", "--in-place", cid, "-o", out}} }
 func pin(cid, _ string) [][]string          { return [][]string{{"pin", "add", cid}} }
 func pinThenGet(cid, out string) [][]string { return append(pin(cid, out), get(cid, out)...) }
 

@@ -2,6 +2,7 @@ package main
 
 import (
 	"context"
+	"debug/buildinfo"
 	"flag"
 	"fmt"
 	"os"
@@ -10,6 +11,8 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"github.com/klauspost/cpuid/v2"
 )
 
 // sample is one quantity, measured repeatedly.
@@ -96,6 +99,13 @@ func (r row) ratio() float64 {
 	return 0
 }
 
+func (r row) ratioText() string {
+	if q := r.ratio(); q > 0 {
+		return fmt.Sprintf("%.2f×", q)
+	}
+	return "–"
+}
+
 func (r row) verdict() string {
 	v := r.ours.median()
 	if r.goal.ratio {
@@ -104,7 +114,7 @@ func (r row) verdict() string {
 	switch {
 	case r.goal.bound == 0:
 		return ""
-	case v == 0:
+	case len(r.ours.values) == 0 || r.goal.ratio && v == 0:
 		return "not measured"
 	case (v >= r.goal.bound) == r.goal.least || v == r.goal.bound:
 		return "pass"
@@ -114,8 +124,10 @@ func (r row) verdict() string {
 
 // table is what is printed at the end.
 type table struct {
-	rows  []row
-	notes []string
+	rows   []row
+	sends  []row // beside croc, whose figures are in usual
+	notes  []string
+	paired bool // an older p2pnode stands in for Kubo
 }
 
 func (t *table) add(r row) { t.rows = append(t.rows, r) }
@@ -127,20 +139,32 @@ func (t *table) note(format string, args ...any) {
 func (t *table) markdown(heading string) string {
 	var b strings.Builder
 	b.WriteString(heading)
-	b.WriteString("\n| Measurement | Unit | p2pnode | Kubo, usual way | Kubo, best way | p2pnode ÷ Kubo | Goal | Baseline | |\n")
-	b.WriteString("|---|---|---|---|---|---|---|---|---|\n")
+	rival := "Kubo"
+	if t.paired {
+		rival = "before"
+	}
+	if len(t.rows) > 0 {
+		fmt.Fprintf(&b, "\n| Measurement | Unit | p2pnode | %[1]s, usual way | %[1]s, best way | p2pnode ÷ %[1]s | Goal | Baseline | |\n", rival)
+		b.WriteString("|---|---|---|---|---|---|---|---|---|\n")
+	}
 	for _, r := range t.rows {
-		ratio, plain := "–", "–"
-		if q := r.ratio(); q > 0 {
-			ratio = fmt.Sprintf("%.2f×", q)
-		}
+		plain := "–"
 		if r.plain > 0 {
 			plain = number(r.plain)
 		}
+		if t.paired && r.goal.ratio {
+			r.goal = goal{}
+		}
 		fmt.Fprintf(&b, "| %s | %s | %s | %s | %s | %s | %s | %s | %s |\n",
-			r.what, r.unit, r.ours, r.usual, r.best, ratio, r.goal, plain, r.verdict())
+			r.what, r.unit, r.ours, r.usual, r.best, r.ratioText(), r.goal, plain, r.verdict())
 	}
-	b.WriteString("\nMedian (minimum–maximum). The ratio, and a goal marked ×, are against the better of Kubo's ways.\n")
+	if len(t.sends) > 0 {
+		b.WriteString("\n| Measurement | Unit | p2pnode | croc | p2pnode ÷ croc | Goal | |\n|---|---|---|---|---|---|---|\n")
+	}
+	for _, r := range t.sends {
+		fmt.Fprintf(&b, "| %s | %s | %s | %s | %s | %s | %s |\n", r.what, r.unit, r.ours, r.usual, r.ratioText(), r.goal, r.verdict())
+	}
+	b.WriteString("\nMedian (minimum–maximum). The ratio, and a goal marked ×, are against croc or the better of Kubo's ways.\n")
 	for _, n := range t.notes {
 		fmt.Fprintf(&b, "\n- %s", n)
 	}
@@ -154,7 +178,7 @@ func (t *table) markdown(heading string) string {
 func heading(ctx context.Context, v *versus, flags *flag.FlagSet) string {
 	command := "versus"
 	flags.Visit(func(f *flag.Flag) {
-		if !slices.Contains([]string{"p2pnode", "kubo", "out"}, f.Name) { // where things lie says nothing
+		if !slices.Contains([]string{"p2pnode", "kubo", "croc", "before", "out"}, f.Name) { // where things lie says nothing
 			command += fmt.Sprintf(" -%s %s", f.Name, f.Value)
 		}
 	})
@@ -173,7 +197,27 @@ func heading(ctx context.Context, v *versus, flags *flag.FlagSet) string {
 			cpu = strings.TrimSpace(value)
 		}
 	}
-	return fmt.Sprintf("# p2pnode and Kubo, side by side\n\n%s, %d × %s, %s/%s, %s. %s; %s. %d repetitions: `%s`\n",
-		time.Now().UTC().Format(time.DateOnly), runtime.NumCPU(), cpu, runtime.GOOS, runtime.GOARCH, runtime.Version(),
+	return fmt.Sprintf("# p2pnode beside Kubo and croc\n\n%s, %d × %s %s, %s/%s, %s. %s; %s. %d repetitions: `%s`\n",
+		time.Now().UTC().Format(time.DateOnly), runtime.NumCPU(), cpu, hashFeatures(), runtime.GOOS, runtime.GOARCH, runtime.Version(),
 		first(v.ours.binary, "version"), first(v.kubo.binary, "version"), v.n, command)
+}
+
+// hashFeatures names what decides the speed of SHA-256 on this CPU.
+func hashFeatures() string {
+	switch {
+	case cpuid.CPU.Has(cpuid.SHA) || cpuid.CPU.Has(cpuid.SHA2):
+		return "with SHA instructions"
+	case cpuid.CPU.Has(cpuid.AVX512F):
+		return "with AVX-512 and without SHA instructions"
+	}
+	return "without SHA instructions or AVX-512"
+}
+
+// moduleVersion returns the version of a Go program without running it.
+func moduleVersion(binary string) string {
+	info, err := buildinfo.ReadFile(binary)
+	if err != nil {
+		return "of unknown version"
+	}
+	return info.Main.Version
 }

@@ -26,6 +26,7 @@ func TestRowVerdict(t *testing.T) {
 		{"against the better of two rates", row{more: true, ours: of(40), usual: of(10), best: of(5), goal: goal{bound: 4, ratio: true, least: true}}, 4, "pass"},
 		{"never against what was given up", row{ours: of(4), usual: sample{values: []float64{1}, over: true}, best: of(8), goal: goal{bound: 0.6, ratio: true}}, 0.5, "pass"},
 		{"absolute", row{ours: of(3), usual: of(12), goal: goal{bound: 2.5}}, 0.25, "**FAIL**"},
+		{"zero is a figure", row{ours: of(0), goal: goal{bound: 2}}, 0, "pass"},
 		{"no goal", row{ours: of(1), usual: of(1)}, 1, ""},
 		{"nothing measured", row{usual: of(1), goal: goal{bound: 2.5}}, 0, "not measured"},
 	}
@@ -42,9 +43,10 @@ func TestRowVerdict(t *testing.T) {
 func TestTable(t *testing.T) {
 	var v table
 	v.add(row{what: "get", unit: "s", ours: sample{values: []float64{2, 1, 3}}, usual: sample{values: []float64{240}, over: true}, best: sample{values: []float64{8}}, goal: goal{bound: 2.5}, plain: 0.5})
+	v.sends = []row{{what: "send", unit: "s", ours: sample{values: []float64{9}}, usual: sample{values: []float64{10}}, goal: goal{bound: 0.8, ratio: true}}}
 	v.note("seen %d times", 3)
 	got := v.markdown("# head\n")
-	for _, want := range []string{"# head", "| get | s | 2.00 (1.00–3.00) | > 240 | 8.00 | 0.25× | ≤ 2.5 | 0.50 | pass |", "- seen 3 times"} {
+	for _, want := range []string{"# head", "| get | s | 2.00 (1.00–3.00) | > 240 | 8.00 | 0.25× | ≤ 2.5 | 0.50 | pass |", "| send | s | 9.00 | 10.0 | 0.90× | ≤ 0.8× | **FAIL** |", "- seen 3 times"} {
 		if !strings.Contains(got, want) {
 			t.Errorf("no %q in\n%s", want, got)
 		}

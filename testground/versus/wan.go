@@ -17,7 +17,7 @@ const (
 	wanFiles     = 1_000
 	wanFilesMax  = 1.2             // seconds, for wanFiles
 	wanSize      = 100 << 20       // bytes of the large file
-	wanShareMin  = 85              // percent of the line rate
+	wanShareMin  = 91              // percent of the line rate
 	wanPatience  = 3 * time.Minute // with either program, for any one fetch
 	bitsPerByte  = 8
 	percent      = 100
