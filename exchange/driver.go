@@ -167,7 +167,7 @@ func (d *driver) handle(ctx context.Context, in any) {
 	case swap.Receiving:
 		d.step(ctx, in)
 		if d.bitswapPeers[in.Peer] != nil {
-			d.stepSwarm(ctx, swarm.Receiving(in))
+			d.stepSwarm(ctx, swarm.Receiving{Peer: in.Peer, Size: in.Size})
 		}
 	case swap.Want:
 		if d.x.lives(in.Session) {

@@ -196,10 +196,11 @@ func (x *Exchange) endRead(s network.Stream, err error) {
 
 var errSlow = errors.New("message too slow")
 
-// receiving tells the machine of the stream's protocol that size more bytes have come.
-func (r *inStream) receiving(ctx context.Context, size int) {
+// receiving tells the machine of the stream's protocol that size more bytes of a message have come,
+// and how many are left.
+func (r *inStream) receiving(ctx context.Context, size, left int) {
 	if r.stream.Protocol() == frame.Protocol {
-		r.x.post(ctx, swarm.Receiving{Peer: r.peer, Size: size})
+		r.x.post(ctx, swarm.Receiving{Peer: r.peer, Size: size, Left: left})
 	} else {
 		r.x.post(ctx, swap.Receiving{Peer: r.peer, Size: size})
 	}
@@ -228,7 +229,7 @@ func (r *inStream) read(ctx context.Context, take func(context.Context, []byte) 
 	pay := func(have int) {
 		if x.down.get() > 0 && !near(s.Conn().RemoteMultiaddr()) {
 			// The time that passes is not the peer's, nor is it silent.
-			begun = begun.Add(x.down.pass(have-paid, ctx.Done(), func() { r.receiving(ctx, 0) }))
+			begun = begun.Add(x.down.pass(have-paid, ctx.Done(), func() { r.receiving(ctx, 0, length-have) }))
 		}
 		paid = have
 	}
@@ -244,7 +245,7 @@ func (r *inStream) read(ctx context.Context, take func(context.Context, []byte) 
 		}
 		now := time.Now()
 		if now.Sub(told) > progressEvery {
-			r.receiving(ctx, have-counted)
+			r.receiving(ctx, have-counted, length-have)
 			told, counted = now, have
 		}
 		return s.SetReadDeadline(begun.Add(timeFor(have)))

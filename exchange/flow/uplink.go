@@ -25,6 +25,9 @@ const (
 	// excessMax is how many replies more than the depth may be in the link before one is heard: all
 	// that share it are late together, and if the rate was overestimated ever more would.
 	excessMax = 2
+	// overlapMax is the most bytes by which a reply overlaps the one before, for each step of depth.
+	// Two long replies side by side would both take twice as long.
+	overlapMax = 256 << 10
 	// samplesMax is of how many samples in a row the rate is the median. Each of them may be wrong by
 	// as much as receivers are heard late.
 	samplesMax = 5
@@ -208,7 +211,7 @@ func (u *Uplink) Ready(now time.Time) time.Time {
 	}
 	// It begins beside others, be it one: a connection that had nothing to send has to find its speed
 	// again, and would leave the link half empty until then.
-	at := u.free.Add(-time.Duration(max(u.depth, 1) * float64(u.takes(u.size))))
+	at := u.free.Add(-time.Duration(max(u.depth, 1) * float64(u.takes(min(u.size, overlapMax)))))
 	if at.Before(now) {
 		return now
 	}

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/p2pnode/p2pnode/exchange/internal/source"
+	"github.com/p2pnode/p2pnode/exchange/internal/upload"
 )
 
 // This file decides which peer is asked for a leaf; rarest.go decides which leaf.
@@ -57,6 +58,7 @@ func (m *Machine) fill(d *dag) {
 	if d.fetch == nil || d.state != dagKnown {
 		return
 	}
+	m.reviewPause(d)
 	for l, leaf := m.choose(d); l != nil; l, leaf = m.choose(d) {
 		m.ask(l, leaf)
 	}
@@ -72,7 +74,7 @@ func (m *Machine) fill(d *dag) {
 func (m *Machine) choose(d *dag) (best *link, leaf int) {
 	timeLeft, limited := d.timeLeft(), m.isLimited(d)
 	for _, l := range d.links {
-		if !l.hasRoom() || limited && !l.r.src.Near || best != nil && l.cost(1) >= best.cost(1) {
+		if !l.has.overlaps(d.fetch.need) || !l.hasRoom() || limited && !l.r.src.Near || best != nil && l.cost(1) >= best.cost(1) {
 			continue
 		}
 		if i := m.nextLeaf(l); i >= 0 && (l.cost(1) <= timeLeft || !m.cheaperElsewhere(l, i)) {
@@ -112,14 +114,19 @@ func (l *link) yields() bool { return !l.d.fetch.isRead() && l.r.feedsReader() }
 
 // hasRoom reports whether the peer can be asked for another leaf now.
 func (l *link) hasRoom() bool {
-	if !l.serves() || l.yields() {
+	if !l.serves() || l.yields() || l.isPaused() {
 		return false
 	}
 	r, window, alone := l.r, l.r.src.Window, l.d.hasOnePeer()
-	window.Size = min(window.Size, r.grant.size) // of this copy
-	if !alone {                                  // with others to choose from, a peer has to earn its window
+	switch {
+	case !alone: // with others to choose from, a peer has to earn its window
 		window.Size = min(window.Size, window.Measured())
+	case !r.bitswap && window.Rate > 0:
+		// Its replies share the link and finish together. Without requests behind them, the link would
+		// then be idle for a round trip.
+		window.Size += min(2*window.Measured(), upload.DepthMax*max(upload.Quantum, l.d.fetch.leafSize))
 	}
+	window.Size = min(window.Size, r.grant.size) // of this copy
 	switch {
 	case r.bitswap:
 		return r.asked < depthBitswap || r.src.Pending < window.Size
@@ -165,7 +172,9 @@ func (m *Machine) atLimit() bool {
 func (m *Machine) steal(d *dag) {
 	usual, _ := d.usualLeafTime()
 	anyProven := usual > 0
-	for _, to := range slices.SortedStableFunc(slices.Values(d.links), func(a, b *link) int { return cmp.Compare(a.cost(1), b.cost(1)) }) {
+	heirs := slices.DeleteFunc(slices.Clone(d.links), func(l *link) bool { return !l.has.overlaps(d.fetch.busy) || !l.hasRoom() })
+	slices.SortStableFunc(heirs, func(a, b *link) int { return cmp.Compare(a.cost(1), b.cost(1)) })
+	for _, to := range heirs {
 		if !m.maySteal(to, anyProven) {
 			continue
 		}

@@ -49,7 +49,11 @@ func (s *sim) flashCrowd(n, degree int, up float64) crowd {
 	}
 	began := s.now
 	for _, o := range all {
-		s.after(time.Duration(s.rng.IntN(10))*ms, func() { o.step(swarm.Fetch{ID: 1, Root: s.root}) })
+		e := swarm.Fetch{ID: 1, Root: s.root}
+		if o.reads {
+			e.Order = swarm.Forward
+		}
+		s.after(time.Duration(s.rng.IntN(10))*ms, func() { o.step(e) })
 	}
 	left := func() bool {
 		return !slices.ContainsFunc(all, func(o *node) bool { return o.done.IsZero() })
@@ -263,6 +267,29 @@ func TestChurn(t *testing.T) {
 				t.Logf("%s: %d, silent %v, %d connections, %+v", n.id, n.got, n.silent, len(n.conns), n.m.Stats())
 			}
 			t.Fatalf("seed %d: not all are done", seed)
+		}
+	}
+}
+
+// distantReaders makes new nodes read in order, through downlinks of 10 Mbit/s, with round trips from 20 to 380 ms.
+func (s *sim) distantReaders() *sim {
+	s.down, s.reads = 10*mbit, true
+	s.latency = func(a, b *node) time.Duration {
+		steps := (a.number%8 - b.number%8 + 8) % 8
+		return 10*ms + time.Duration(min(steps, 8-steps))*45*ms
+	}
+	return s
+}
+
+// TestReadersAwaitTheSeed: readers that are not connected to the seed ask for nothing by name while
+// new leaves keep appearing.
+func TestReadersAwaitTheSeed(t *testing.T) {
+	s := newSim(t, 1, 32, 256<<10).distantReaders()
+	s.check = false
+	s.flashCrowd(16, 6, 10*mbit)
+	for _, n := range s.nodes {
+		if !n.lacked.IsZero() {
+			t.Errorf("%s asked by name %v before it was done", n.id, n.done.Sub(n.lacked))
 		}
 	}
 }

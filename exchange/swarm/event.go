@@ -72,6 +72,7 @@ type (
 	Receiving struct {
 		Peer peer.ID
 		Size int // bytes
+		Left int // bytes of the frame that are still to come; 0 if unknown
 	}
 	// Walked means that some of the nodes have come, and were what they had to be.
 	Walked struct {

@@ -9,6 +9,7 @@ import (
 	"github.com/libp2p/go-libp2p/core/peer"
 
 	"github.com/p2pnode/p2pnode/exchange/alarm"
+	"github.com/p2pnode/p2pnode/exchange/flow"
 	"github.com/p2pnode/p2pnode/exchange/internal/source"
 )
 
@@ -27,11 +28,13 @@ type fetch struct {
 	hurried  leaves // ever named in a Hurry
 	urgent   []wait // awaited by a reader now, sorted by leaf
 	leafSize int    // estimated bytes
+	downlink flow.Downlink
+	paused   bool // see pause.go
 
 	began    time.Time
 	verdict  verdict
 	settle   alarm.Alarm
-	review   alarm.Alarm // see source.ReviewTime
+	review   alarm.Alarm // see source.ReviewTime and pauseReview
 	shortage shortage
 }
 
@@ -164,13 +167,8 @@ func (m *Machine) preempt(d *dag) {
 			continue
 		}
 		for _, o := range l.r.links {
-			if o.d.fetch.isRead() {
-				continue
-			}
-			for k, a := range slices.Clone(o.asks) {
-				if k > 0 || l.r.src.Partial == 0 {
-					m.cancel(o, a)
-				}
+			if !o.d.fetch.isRead() {
+				m.cancelWaiting(o)
 			}
 		}
 	}

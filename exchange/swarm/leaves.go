@@ -35,6 +35,16 @@ func (l leaves) lacks(o leaves) bool {
 	return false
 }
 
+// overlaps reports whether l and o have a leaf in common.
+func (l leaves) overlaps(o leaves) bool {
+	for i, w := range l {
+		if w&o[i] != 0 {
+			return true
+		}
+	}
+	return false
+}
+
 // ranges returns the set as ranges.
 func (l leaves) ranges() (list []frame.Range) {
 	for w, word := range l {

@@ -13,21 +13,44 @@ const (
 	// urgentDelay is how long a leaf must be awaited, in a crowd, before it goes first. Otherwise all
 	// readers would keep asking the same peer for the same leaf.
 	urgentDelay = 500 * time.Millisecond
+	// scarceMax is how many holders a leaf may have to go before awaited ones in a crowd. Its holder
+	// should spread it, and a seed refuses to send an awaited leaf twice.
+	scarceMax = 2
 )
 
-// nextLeaf returns the free leaf to request from a peer, or -1: one that a reader awaits, or else
-// the rarest. With only one peer all are equally rare, and they go in order.
+// nextLeaf returns the free leaf to request from a peer, or -1: a scarce one, one that a reader
+// awaits, or else the rarest. With only one peer all are equally rare, and they go in order.
 func (m *Machine) nextLeaf(l *link) int {
-	f, alone := l.d.fetch, l.d.hasOnePeer()
+	if l.d.hasOnePeer() {
+		if i := m.awaitedLeaf(l, 0); i >= 0 {
+			return i
+		}
+		return m.firstLeaf(l)
+	}
+	rarest := m.rarestLeaf(l)
+	if rarest >= 0 && l.r.isShared() && l.d.stock.Holders(rarest) <= scarceMax && l.d.isCrowded() {
+		return rarest
+	}
+	if i := m.awaitedLeaf(l, urgentDelay); i >= 0 {
+		return i
+	}
+	return rarest
+}
+
+// isCrowded reports whether more peers fetch the DAG from us than hold a scarce leaf.
+func (d *dag) isCrowded() bool {
+	return count(d.links, func(l *link) bool { return l.theirs.state == channelOpen }) > scarceMax
+}
+
+// awaitedLeaf returns a free leaf of the peer that a reader has awaited for the given time, or -1.
+func (m *Machine) awaitedLeaf(l *link, delay time.Duration) int {
+	f := l.d.fetch
 	for _, w := range f.urgent[:min(len(f.urgent), urgentFirst)] {
-		if (alone || m.now.Sub(w.since) >= urgentDelay) && !f.busy.has(w.leaf) && l.offers(m.now, w.leaf) {
+		if m.now.Sub(w.since) >= delay && !f.busy.has(w.leaf) && l.offers(m.now, w.leaf) {
 			return w.leaf
 		}
 	}
-	if alone || len(l.has) == 0 {
-		return m.firstLeaf(l)
-	}
-	return m.rarestLeaf(l)
+	return -1
 }
 
 func (m *Machine) firstLeaf(l *link) int {
@@ -44,6 +67,9 @@ func (m *Machine) firstLeaf(l *link) int {
 
 // rarestLeaf samples from a random place and breaks ties at random, so that peers differ.
 func (m *Machine) rarestLeaf(l *link) int {
+	if len(l.has) == 0 {
+		return -1
+	}
 	best, fewest, seen := -1, math.MaxInt, 0
 	start, free := m.rng.IntN(len(l.has)), l.d.fetch.free()
 	for k := 0; k < len(l.has) && seen < sampleMax; k++ {

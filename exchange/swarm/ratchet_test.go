@@ -16,6 +16,9 @@ func TestRatchet(t *testing.T) {
 	crowd := func(n, degree int, up float64) func(*sim) float64 {
 		return func(s *sim) float64 { return s.flashCrowd(n, degree, up).worst }
 	}
+	distant := func(n int) func(*sim) float64 {
+		return func(s *sim) float64 { return s.distantReaders().flashCrowd(n, 0, 10*mbit).worst }
+	}
 	for _, c := range []struct {
 		name     string
 		seeds    uint64
@@ -24,9 +27,11 @@ func TestRatchet(t *testing.T) {
 		want     float64
 	}{
 		{"16 peers", 12, 256 << 10, crowd(16, 8, 10*mbit), 1.304},
-		{"16 peers, large leaves", 16, 1 << 20, crowd(16, 8, 10*mbit), 1.988},
-		{"16 slow peers, large leaves", 8, 1 << 20, crowd(16, 0, 1*mbit), 2.157},
+		{"16 peers, large leaves", 16, 1 << 20, crowd(16, 8, 10*mbit), 1.813},
+		{"16 slow peers, large leaves", 8, 1 << 20, crowd(16, 0, 1*mbit), 2.008},
 		{"64 peers", 2, 256 << 10, crowd(64, 8, 10*mbit), 1.466},
+		{"16 distant readers, large leaves", 6, 1 << 20, distant(16), 2.404},
+		{"16 distant readers", 2, 256 << 10, distant(16), 1.804},
 		{"12 peers and 4 free riders", 12, 256 << 10, (*sim).besideRiders, 1.562},
 	} {
 		got := 0.0

@@ -15,6 +15,11 @@ func (m *Machine) receiving(r *remote, e Receiving) {
 			r.timing.began, r.timing.head = m.now, e.Size
 		}
 		r.src.Receiving(m.now, e.Size)
+		r.timing.left = e.Left
+		if l := find(r.links, func(l *link) bool { return len(l.asks) > 0 }); l != nil {
+			l.d.fetch.downlink.Came(m.now, e.Size)
+			m.reviewPause(l.d)
+		}
 	}
 }
 
@@ -52,6 +57,10 @@ func (m *Machine) measure(l *link, leaf, size int) {
 	if span := m.now.Sub(t.began); src.Partial > 0 && span > 0 && size > t.head {
 		t.rate = float64(size-t.head) / span.Seconds()
 	}
+	if f := l.d.fetch; f != nil {
+		f.downlink.Came(m.now, max(0, size-src.Partial))
+	}
+	t.left = 0
 	src.Delivered(m.now, size)
 	if a := l.byNumber(leaf); a != nil {
 		if l.asks[0] == a {

@@ -49,6 +49,7 @@ func (g grant) isChoked() bool { return g.size <= 0 }
 // timing measures single leaves. The window's rate also includes our waits for a turn.
 type timing struct {
 	began   time.Time     // when the current leaf began to arrive
+	left    int           // bytes of it that are still to come
 	head    int           // bytes that arrived at that moment
 	rate    float64       // bytes/s within the last leaf; 0 if unknown
 	took    time.Duration // of the last leaf, from when it was next in line

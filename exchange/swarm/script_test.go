@@ -29,6 +29,7 @@ var rewrite = flag.Bool("rewrite", false, "rewrite the scripts in testdata; be a
 //	                        open, request, cancel, got    on its own channel
 //	                        have, nodes, leaf, corrupt    on ours
 //	                        gone, cancelled, late         a Miss on ours
+//	                        sending BYTES LEFT            a part of a leaf
 //	                        allow BYTES, idle, ping, pong CLOCK
 //
 // Round trips take 50 ms. Control frames are written, and the store answers, at once.
@@ -114,6 +115,8 @@ func (p *player) message(from peer.ID, verb string, args []string) swarm.Event {
 		return swarm.Indexed{Peer: from, Channel: ours, Leaves: p.load(swarm.Load{}).Index.Leaves, Nodes: 1}
 	case "leaf":
 		return swarm.Leaf{Peer: from, Channel: ours, Number: n, Block: p.s.leaves[n]}
+	case "sending":
+		return swarm.Receiving{Peer: from, Size: p.number(args[0]), Left: n}
 	case "corrupt":
 		return swarm.Corrupt{Peer: from, Channel: ours, Number: n}
 	}

@@ -19,6 +19,8 @@ const (
 	graceTime      = time.Second
 	graceTimeCrowd = 5 * time.Second
 	graceTimeMax   = 2 * time.Minute
+	// graceTimeReader is the longest that a reader awaits a leaf that no peer offers.
+	graceTimeReader = 15 * time.Second
 	// chokedMax is how long a peer may choke us before its leaves stop counting. An honest peer
 	// unchokes everybody now and then.
 	chokedMax = 35 * time.Second
@@ -61,11 +63,11 @@ func (m *Machine) watchShortage(d *dag) {
 }
 
 // handOver reports the unoffered leaves in a Lack: all of them when the grace is over, and those
-// that a reader awaits after graceTimeCrowd at the latest.
+// that a reader awaits when its patience is.
 func (m *Machine) handOver(d *dag) {
 	f, s := d.fetch, &d.fetch.shortage
 	all := m.graceIsOver(d)
-	if !all && m.now.Sub(s.since) < graceTimeCrowd {
+	if !all && !s.isReaderOverdue(m.now) {
 		m.alarms.Set(&s.rescan, m.now.Add(graceTime))
 		return
 	}
@@ -84,6 +86,13 @@ func (m *Machine) handOver(d *dag) {
 	if len(lack.Cids) > 0 {
 		m.do(lack)
 	}
+}
+
+// isReaderOverdue reports whether a reader has waited long enough for the crowd. While new leaves keep
+// appearing, a seed is sending them as fast as it can, and requests by name would make it send some twice.
+func (s *shortage) isReaderOverdue(now time.Time) bool {
+	lasted := now.Sub(s.since)
+	return lasted >= graceTimeReader || lasted >= graceTimeCrowd && now.Sub(s.appearedAt) >= graceTimeCrowd/2
 }
 
 // graceIsOver reports whether no peer can be expected to offer the leaves soon.

@@ -40,25 +40,34 @@ type sim struct {
 	leaves []block.Block
 	root   cid.Cid
 	check  bool
+	down   float64 // bytes/s of each new node; 0 is unlimited
+	reads  bool    // new nodes read the leaves in order
+	// latency is the one-way delay between two nodes. Default: a quarter of the sum of their rtt.
+	latency func(a, b *node) time.Duration
 }
 
 type node struct {
-	s     *sim
-	id    peer.ID
-	m     *swarm.Machine
-	rtt   time.Duration // to everybody
-	up    float64       // bytes/s
-	pace  flow.Pace
-	eager flow.Appetite
-	has   map[cid.Cid]bool
-	nodes bool // it has the nodes of the DAG
-	got   int
-	done  time.Time
-	wake  time.Time
+	s      *sim
+	id     peer.ID
+	m      *swarm.Machine
+	rtt    time.Duration // to everybody
+	up     float64       // bytes/s
+	down   float64       // bytes/s; 0 is unlimited
+	number int
+	reads  bool // the leaves in order
+	read   int  // leaves
+	pace   flow.Pace
+	eager  flow.Appetite
+	has    map[cid.Cid]bool
+	nodes  bool // it has the nodes of the DAG
+	got    int
+	done   time.Time
+	wake   time.Time
 
-	conns map[*node]*conn
-	turn  []*conn // with something to send
-	busy  bool
+	conns    map[*node]*conn
+	turn     []*conn // with something to send
+	busy     bool
+	downFree time.Time
 
 	sent        int // bytes of leaves
 	faults      []swarm.Fault
@@ -69,21 +78,6 @@ type node struct {
 	bitswapPeer bool // others take it for one that speaks another protocol
 	settled     time.Time
 	lacked      time.Time // a leaf, first
-}
-
-// conn is what a node sends to another.
-type conn struct {
-	to      *node
-	queue   []*piece
-	backlog int // bytes that are not sent yet
-	open    map[uint32]bool
-}
-
-// piece is a part of a reply; after it do is done.
-type piece struct {
-	size int
-	do   func() // when it arrives
-	gone func() // when it has seemed to be sent
 }
 
 type event struct {
@@ -132,7 +126,7 @@ func (s *sim) after(d time.Duration, f func()) {
 }
 
 func (s *sim) node(rtt time.Duration, up float64) *node {
-	n := &node{s: s, id: peer.ID(fmt.Sprint("node ", len(s.nodes))), rtt: rtt, up: up, has: make(map[cid.Cid]bool), conns: make(map[*node]*conn)}
+	n := &node{s: s, id: peer.ID(fmt.Sprint("node ", len(s.nodes))), number: len(s.nodes), rtt: rtt, up: up, down: s.down, reads: s.reads, has: make(map[cid.Cid]bool), conns: make(map[*node]*conn)}
 	n.m = swarm.New(swarm.Options{Seed: s.rng.Uint64(), Uploads: upload.New(upload.Options{Pace: &n.pace}), Appetite: &n.eager})
 	s.nodes = append(s.nodes, n)
 	return n
@@ -153,8 +147,8 @@ func (s *sim) connect(a, b *node) {
 	}
 	a.conns[b] = &conn{to: b, open: make(map[uint32]bool)}
 	b.conns[a] = &conn{to: a, open: make(map[uint32]bool)}
-	a.step(swarm.PeerUp{Peer: b.id, RTT: (a.rtt + b.rtt) / 2, Bitswap: b.bitswapPeer})
-	b.step(swarm.PeerUp{Peer: a.id, RTT: (a.rtt + b.rtt) / 2, Bitswap: a.bitswapPeer})
+	a.step(swarm.PeerUp{Peer: b.id, RTT: 2 * a.delay(b), Bitswap: b.bitswapPeer})
+	b.step(swarm.PeerUp{Peer: a.id, RTT: 2 * a.delay(b), Bitswap: a.bitswapPeer})
 }
 
 func (s *sim) disconnect(a, b *node) {
@@ -224,7 +218,7 @@ func (n *node) do(a swarm.Action) {
 				n.opens++
 			}
 		}
-		s.after((n.rtt+c.to.rtt)/4, func() {
+		n.control(c, func() {
 			if c.to.conns[n] != nil && !c.to.deaf {
 				c.to.step(swarm.Frames{Peer: n.id, Frames: a.Frames})
 			}
@@ -247,6 +241,7 @@ func (n *node) do(a swarm.Action) {
 	case swarm.Deliver:
 		n.has[a.Block.Cid()] = true
 		n.got++
+		n.readOn()
 		if n.got == len(s.leaves) {
 			n.done = s.now
 		}
@@ -255,6 +250,7 @@ func (n *node) do(a swarm.Action) {
 		})
 	case swarm.Settled:
 		n.settled = s.now
+		n.readOn()
 	case swarm.Lack:
 		if n.lacked.IsZero() {
 			n.lacked = s.now
@@ -265,6 +261,25 @@ func (n *node) do(a swarm.Action) {
 		o := n.other(a.Peer)
 		s.after(0, func() { s.disconnect(n, o) })
 	}
+}
+
+// readOn has a reader wait for the next leaves that it lacks, 2 MiB at first and then twice as far
+// ahead as it has read.
+func (n *node) readOn() {
+	leaves := n.s.leaves
+	for n.read < len(leaves) && n.has[leaves[n.read].Cid()] {
+		n.read++
+	}
+	if !n.reads {
+		return
+	}
+	e := swarm.Hurry{ID: 1}
+	for _, b := range leaves[n.read:min(len(leaves), 2*n.read+2<<20/leaves[0].Size())] {
+		if !n.has[b.Cid()] {
+			e.Cids = append(e.Cids, b.Cid())
+		}
+	}
+	n.s.after(0, func() { n.step(e) })
 }
 
 func (n *node) load(a swarm.Load) swarm.Loaded {
@@ -294,78 +309,4 @@ func (n *node) writeLeaf(to peer.ID, seq uint64, channel uint32, i int, last boo
 	n.write(to, seq, max(b.Size(), 1), func(o *node) { // the frame of an empty one takes room too
 		o.step(swarm.Leaf{Peer: n.id, Channel: channel, Number: i, Block: b})
 	}, last)
-}
-
-// write puts size bytes into the socket to a peer.
-func (n *node) write(id peer.ID, seq uint64, size int, arrive func(*node), last bool) {
-	to := n.other(id)
-	c := n.conns[to]
-	if c == nil {
-		if last {
-			n.s.after(0, func() { n.step(swarm.Served{Peer: id, Seq: seq, Failed: true}) })
-		}
-		return
-	}
-	if len(c.queue) == 0 {
-		n.turn = append(n.turn, c)
-	}
-	for left := size; left > 0; left -= pieceSize {
-		p := &piece{size: min(left, pieceSize)}
-		if left <= pieceSize {
-			p.do = func() { arrive(to) }
-			if last {
-				p.gone = func() { n.step(swarm.Served{Peer: id, Seq: seq, Size: size}) }
-			}
-		} else {
-			m := p.size
-			p.do = func() { to.step(swarm.Receiving{Peer: n.id, Size: m}) }
-		}
-		c.queue = append(c.queue, p)
-		c.backlog += p.size
-	}
-	n.seemSent(c)
-	n.pump()
-}
-
-// seemSent tells of what the socket has room for.
-func (n *node) seemSent(c *conn) {
-	room := socketSize
-	for _, p := range c.queue {
-		if room -= p.size; room < 0 {
-			return
-		}
-		if gone := p.gone; gone != nil {
-			p.gone = nil
-			n.s.after(0, gone)
-		}
-	}
-}
-
-// pump sends the next piece.
-func (n *node) pump() {
-	if n.busy || len(n.turn) == 0 {
-		return
-	}
-	n.busy = true
-	c := n.turn[0]
-	n.turn = n.turn[1:]
-	p := c.queue[0]
-	n.s.after(time.Duration(float64(p.size)/n.up*float64(time.Second)), func() {
-		n.busy = false
-		c.queue = c.queue[1:]
-		c.backlog -= p.size
-		if len(c.queue) > 0 {
-			n.turn = append(n.turn, c)
-		}
-		if p.gone != nil {
-			n.s.after(0, p.gone)
-		}
-		n.s.after((n.rtt+c.to.rtt)/4, func() {
-			if c.to.conns[n] != nil {
-				p.do()
-			}
-		})
-		n.seemSent(c)
-		n.pump()
-	})
 }

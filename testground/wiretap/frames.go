@@ -63,6 +63,12 @@ func frameType(f frame.Frame) (name string, count int64) {
 		return "ALLOW", 1
 	case frame.End:
 		return "END", 1
+	case frame.Idle:
+		return "IDLE", 1
+	case frame.Ping:
+		return "PING", 1
+	case frame.Pong:
+		return "PONG", 1
 	}
 	return "OFFER", 1
 }

@@ -11,8 +11,8 @@ const (
 	// slowTime is how long a quantum may take to write before the peer counts as slow.
 	slowTime = 100 * time.Millisecond
 
-	// depthMax is how many replies to one peer may be written at a time, each on its own stream.
-	depthMax = 4
+	// DepthMax is how many replies to one peer may be written at a time, each on its own stream.
+	DepthMax = 4
 	// A peer is quick once it has taken quickSize bytes in a row within quickTime per quantum.
 	// Fewer bytes would only measure the socket's buffer.
 	quickTime = 10 * time.Millisecond
@@ -35,7 +35,7 @@ func (p *pipeline) wrote(slow bool) {
 	if slow {
 		p.extra = (p.extra + 1) / 2
 	} else {
-		p.extra = min(p.extra+1, depthMax-1)
+		p.extra = min(p.extra+1, DepthMax-1)
 	}
 }
 

@@ -113,7 +113,11 @@ func (s *Scheduler) expire(r *Reply) {
 func (s *Scheduler) Written(r *Reply, missing []int, failed bool) {
 	p := r.queue.peer
 	s.becomeWritten(r)
-	p.pipeline.wrote(s.now.Sub(r.begun) > time.Duration(max(1, r.size/Quantum))*slowTime)
+	quanta := max(1, r.size/Quantum)
+	if p.protocol == Swarm { // a bitswap peer may time each message
+		quanta *= p.pipeline.depth() // it has shared the link with that many
+	}
+	p.pipeline.wrote(s.now.Sub(r.begun) > time.Duration(quanta)*slowTime)
 	r.unacked = slices.DeleteFunc(r.unacked, func(leaf int) bool { return slices.Contains(missing, leaf) })
 	switch {
 	case failed || len(r.unacked) == 0:
