@@ -28,3 +28,13 @@ func startWriteback(f *os.File) {
 func setTime(f *os.File, t time.Time) {
 	_ = os.Chtimes(fmt.Sprintf("/proc/self/fd/%d", f.Fd()), t, t)
 }
+
+// hasStableInodes is false on FAT and exFAT, whose drivers number a file when it enters the cache. exFAT may be
+// mounted by FUSE.
+func hasStableInodes(f *os.File) bool {
+	var st unix.Statfs_t
+	if unix.Fstatfs(int(f.Fd()), &st) != nil {
+		return true
+	}
+	return st.Type != unix.MSDOS_SUPER_MAGIC && st.Type != unix.EXFAT_SUPER_MAGIC && st.Type != unix.FUSE_SUPER_MAGIC
+}

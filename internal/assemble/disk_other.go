@@ -14,3 +14,6 @@ func startWriteback(*os.File) {}
 
 // setTime does nothing, so a resumed job fetches small files with a recorded time again.
 func setTime(*os.File, time.Time) {}
+
+// hasStableInodes is false, since it is not known: macOS numbers a file on FAT by its first cluster.
+func hasStableInodes(*os.File) bool { return false }

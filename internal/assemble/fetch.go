@@ -160,7 +160,7 @@ func (j *Job) pour(ctx context.Context, e *extent) error {
 	if size := int64(from.Link().Size); size != e.size {
 		return &codec.FormatError{Cid: e.cid, What: fmt.Sprintf("node of %d bytes where %d are declared", size, e.size)}
 	}
-	to, err := reopen(e.file.part.tracked.Path(), e.file.part.info)
+	to, err := e.file.part.open()
 	if err != nil {
 		return err
 	}

@@ -12,4 +12,4 @@ const openFlags = 0
 // permits is true, since no other process can pass a file here.
 func permits(*os.File, bool) bool { return true }
 
-func isSame(a, b fs.FileInfo) bool { return os.SameFile(a, b) }
+func sameOwner(_, _ fs.FileInfo) bool { return true }

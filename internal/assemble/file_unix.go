@@ -23,7 +23,7 @@ func permits(f *os.File, write bool) bool {
 	return err == nil && readErr == nil
 }
 
-// isSame compares the owner too, since another user's new file may get the inode number of a deleted one.
-func isSame(a, b fs.FileInfo) bool {
-	return os.SameFile(a, b) && a.Mode().IsRegular() && a.Sys().(*syscall.Stat_t).Uid == b.Sys().(*syscall.Stat_t).Uid
+// sameOwner matters since another user's new file may get the inode number of a deleted one.
+func sameOwner(a, b fs.FileInfo) bool {
+	return a.Sys().(*syscall.Stat_t).Uid == b.Sys().(*syscall.Stat_t).Uid
 }

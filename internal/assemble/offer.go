@@ -123,12 +123,9 @@ func (j *Job) Into(ctx context.Context, parts []Offer) error {
 		if err != nil {
 			return err
 		}
-		if len(files) > 0 && !reachable(string(parts[0].Path), files[0].info) {
-			return fmt.Errorf("%w: the daemon cannot write %s", ErrUnsuitable, parts[0].Path)
-		}
 		var begun []*opened
 		for i, o := range files {
-			if err := j.attach(o, parts[i]); err != nil {
+			if err := j.attach(o, parts[i], i == 0); err != nil {
 				return err
 			}
 			if o.info.Size() > 0 {
@@ -149,8 +146,9 @@ func (j *Job) Into(ctx context.Context, parts []Offer) error {
 	})
 }
 
-// attach makes o the part of its file, and gives it its size if that is known.
-func (j *Job) attach(o *opened, offer Offer) error {
+// attach makes o the part of its file, and gives it its size if that is known. With probe it checks that this
+// process may write the file, which a service's sandbox may forbid.
+func (j *Job) attach(o *opened, offer Offer, probe bool) error {
 	f := o.file
 	if f.part != nil {
 		return fmt.Errorf("assemble %s: the entry has a file already", offer.Path)
@@ -159,7 +157,10 @@ func (j *Job) attach(o *opened, offer Offer) error {
 	if err != nil {
 		return err
 	}
-	p := &part{tracked: tracked, info: o.info}
+	p := newPart(tracked, o)
+	if probe && !p.isWritable() {
+		return fmt.Errorf("%w: the daemon cannot write %s", ErrUnsuitable, offer.Path)
+	}
 	if f.extents[0].size != wholeFile {
 		if err := allocate(o.File, f.Size); err != nil {
 			return fmt.Errorf("allocate %s: %w", offer.Path, err)

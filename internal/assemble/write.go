@@ -3,8 +3,6 @@ package assemble
 import (
 	"cmp"
 	"errors"
-	"fmt"
-	"io/fs"
 	"os"
 	"slices"
 
@@ -18,35 +16,6 @@ import (
 
 // directSizeMin is the least size of a file that bypasses the page cache, as in package extract.
 const directSizeMin = 64 << 20
-
-// part is the file in which an entry is assembled. No descriptor is kept, since a tree may have more files than a
-// process can open.
-type part struct {
-	tracked *inplace.File
-	info    fs.FileInfo // when it was offered
-}
-
-// reopen opens path for writing if it is still the file that the client has offered.
-func reopen(path string, offered fs.FileInfo) (*os.File, error) {
-	if info, err := os.Lstat(path); err != nil || !isSame(info, offered) { // opening a device may have effects
-		return nil, fmt.Errorf("write %s: the file was moved or deleted", path)
-	}
-	f, err := os.OpenFile(path, os.O_WRONLY|openFlags, 0)
-	if err != nil {
-		return nil, err
-	}
-	if info, err := f.Stat(); err != nil || !isSame(info, offered) {
-		f.Close()
-		return nil, fmt.Errorf("write %s: the file was moved or deleted", path)
-	}
-	return f, nil
-}
-
-// reachable reports whether this process may write the offered file. A service's sandbox may forbid it.
-func reachable(path string, offered fs.FileInfo) bool {
-	f, err := reopen(path, offered)
-	return err == nil && f.Close() == nil
-}
 
 // A write is the bytes of a leaf on their way to an extent.
 type write struct {
@@ -111,7 +80,7 @@ func (j *Job) writeAll(writes []write) error {
 func (j *Job) writeFile(writes []write) error {
 	first := writes[0]
 	p := first.at.file.part
-	f, err := reopen(p.tracked.Path(), p.info)
+	f, err := p.open()
 	if err != nil {
 		return err
 	}

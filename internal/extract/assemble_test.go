@@ -306,8 +306,8 @@ func TestAssembleKeeps(t *testing.T) {
 
 // A job uses a file only as its client has opened it.
 func TestOffersProveAccess(t *testing.T) {
-	if runtime.GOOS == "windows" {
-		t.Skip("no other process can offer files")
+	if runtime.GOOS != "linux" {
+		t.Skip("needs stable inode numbers")
 	}
 	sender, dir := blockstore.NewMem(), t.TempDir()
 	job, _, _ := receiverOf(sender).open(t, layout{}.add(t, sender, map[string][]byte{"": noise(1, 2*chunk)}))

@@ -127,7 +127,8 @@ func (s *stage) remove() error {
 	return s.top.RemoveAll(s.name)
 }
 
-// RemoveStage removes a folder of unfinished files that Options.Staging has named, unless a get uses it.
+// RemoveStage removes a folder of unfinished files that Options.Staging has named, unless a get uses it. An empty
+// target that the get has created goes too.
 func RemoveStage(path string) error {
 	info, err := os.Lstat(path)
 	if err != nil || !info.IsDir() || !outfile.IsStage(filepath.Base(path)) {
@@ -141,5 +142,9 @@ func RemoveStage(path string) error {
 	if dir.Close(); held {
 		return fmt.Errorf("remove %s: a running get uses it; stop that first", path)
 	}
-	return os.RemoveAll(path)
+	_, notMade := os.Lstat(filepath.Join(path, madeMarker))
+	if err = os.RemoveAll(path); err == nil && notMade == nil {
+		_ = os.Remove(filepath.Dir(path)) // only if it is empty
+	}
+	return err
 }

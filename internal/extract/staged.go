@@ -4,7 +4,6 @@ import (
 	"archive/tar"
 	"io"
 	"io/fs"
-	"os"
 	"path"
 	"path/filepath"
 	"time"
@@ -61,8 +60,8 @@ func (x *extraction) adopt(in folder, at place, h *tar.Header) error {
 	e, to := s.current, filepath.FromSlash(path.Join(in.onDisk, at.name))
 	s.moved = append(s.moved, assemble.Offer{ID: e.ID, Path: []byte(filepath.Join(s.target.dir, to))})
 	if before := s.same[e.ID]; before != nil {
-		now, err := at.root.Lstat(at.name)
-		if err == nil && os.SameFile(before, now) && now.Size() == before.Size() && now.ModTime().Equal(before.ModTime()) {
+		now, err := at.root.Lstat(at.name) // its inode number may have changed, on FAT
+		if err == nil && now.Mode().IsRegular() && now.Size() == before.Size() && now.ModTime().Equal(before.ModTime()) {
 			x.count(h, false)
 		} else { // the user has changed it during the download
 			x.noteKept(at)

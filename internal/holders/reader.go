@@ -307,10 +307,9 @@ func (r *Reader) FetchDAG(ctx context.Context, root cid.Cid, o exchange.FetchOpt
 	if way := r.h.route(root); t == nil && way.unlisted && !way.private {
 		t = r.h.ticketFor(ctx, way, root)
 	}
-	if t != nil && t.over() == nil {
+	if before := l.dag.Swap(&root); t != nil && t.over() == nil && (before == nil || *before != root) {
 		r.h.meet(t, l.done)
 	}
-	l.dag.Store(&root)
 	l.FetchDAG(root, o)
 }
 

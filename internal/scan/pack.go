@@ -177,6 +177,9 @@ func (p *Packer) entry(t *tar.Writer, name, rel string, d os.DirEntry) error {
 	}
 	p.remark(name, info)
 	switch {
+	case d.IsDir() && outfile.IsStage(d.Name()) && rel != ".":
+		p.leaveOut(name, "it belongs to a running or interrupted get")
+		return fs.SkipDir
 	case d.Type().IsRegular() && outfile.IsTemp(d.Name()) && rel != ".":
 		p.leaveOut(name, "it belongs to a running or interrupted get")
 		return nil

@@ -4,12 +4,13 @@ import (
 	"bytes"
 	"os"
 	"path/filepath"
+	"testing"
 
 	"github.com/p2pnode/p2pnode/internal/extract"
 )
 
 // getInPlace downloads f into files, over an older copy that has its first leaf. The node then serves its leaves
-// from there, so the stranger probes them like any others.
+// from there, so the stranger probes them. Later steps find that the user has deleted the files.
 func getInPlace(m *member, f *file) {
 	m.prepareGet(f)
 	ctx, cancel := m.within(patience)
@@ -29,5 +30,16 @@ func getInPlace(m *member, f *file) {
 			violate(keptIsReadable, "a get of %s in place writes other bytes: %v", f, err)
 		}
 	}
+	must(job.Close(), "end the get of %s", f)
 	delete(m.downloads, f)
+	m.checkInvariants()
+	must(os.RemoveAll(out), "delete the download")
+}
+
+func TestGetInPlaceStory(t *testing.T) {
+	s := mustParse(t, "owner share 9; holder get-in-place 9; holder verify; holder backup; holder get 9; "+
+		"owner add 2; holder get-in-place 2; holder pin 2; holder verify; holder gc; holder restart")
+	if done := newRunner(t).check(t, s); !t.Failed() && done != len(s) {
+		t.Errorf("%d of %d steps applied", done, len(s))
+	}
 }
