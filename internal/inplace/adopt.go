@@ -3,6 +3,7 @@ package inplace
 import (
 	"context"
 	"crypto/rand"
+	"slices"
 
 	"github.com/ipfs/go-cid"
 	ds "github.com/ipfs/go-datastore"
@@ -15,6 +16,7 @@ const chunkSizeMin = 256 << 10
 
 // Adopt takes over the references in the state of another repo or of a backup. It calls prepare with their blocks
 // before these become readable. It reads no file, so one that is away now is served when it comes back.
+// A reference that is here already stays, since it knows the file at least as well.
 //
 // A state that is not the user's own could hold guesses at single bytes of any file, and peers would learn which were
 // right. Of such a state only whole chunks are taken, and only of a file whose exact size and time it knows.
@@ -32,7 +34,8 @@ func (s *Store) Adopt(ctx context.Context, state ds.Batching, own bool, prepare 
 				f.stamp.Device, f.stamp.Inode = 0, 0
 			}
 			for _, r := range was.refs {
-				if own || r.offset%chunkSizeMin == 0 && (r.size >= chunkSizeMin || r.offset+int64(r.size) == f.stamp.Size) {
+				chunk := r.offset%chunkSizeMin == 0 && (r.size >= chunkSizeMin || r.offset+int64(r.size) == f.stamp.Size)
+				if (own || chunk) && !s.savedAt(f.path, r.hash()) {
 					r.file, f.unsaved, cids = f, append(f.unsaved, r), append(cids, r.cid)
 				}
 			}
@@ -53,4 +56,11 @@ func (s *Store) Adopt(ctx context.Context, state ds.Batching, own bool, prepare 
 	}
 	s.mu.Unlock()
 	return s.Save(ctx, files...)
+}
+
+// savedAt reports whether a saved file at path holds a block.
+func (s *Store) savedAt(path, hash string) bool {
+	s.mu.RLock()
+	defer s.mu.RUnlock()
+	return slices.ContainsFunc(s.byPath[path], func(f *File) bool { return f.saved && f.refs[hash] != nil })
 }

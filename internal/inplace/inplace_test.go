@@ -258,6 +258,19 @@ func TestForeignStateCannotNamePartsOfAChunk(t *testing.T) {
 	}
 }
 
+func TestOlderStateReplacesNoWorkingReference(t *testing.T) {
+	leaves, older := storetest.NewBlocks(t, 2, 1000), newState()
+	old, path := open(t, older), write(t, leaves[:1])
+	must(t, old.Save(t.Context(), track(t, old, path, leaves[:1])))
+	must(t, os.Rename(write(t, leaves), path))
+	s := open(t, newState())
+	must(t, s.Save(t.Context(), track(t, s, path, leaves)))
+	must(t, s.Adopt(t.Context(), older, true, func([]cid.Cid) error { return nil }))
+	if !serves(t, s, leaves[0]) {
+		t.Error("the reference into the replaced file has prevailed")
+	}
+}
+
 func TestFailedSaveCanBeRepeated(t *testing.T) {
 	leaves, state := storetest.NewBlocks(t, 1, 10), newState()
 	s := open(t, state)
