@@ -43,12 +43,14 @@ func (v *versus) files(ctx context.Context) error {
 			}
 		}
 		croc, host := crocSender(v.croc), person{home: v.dir}
-		relay, err := process.Start(ctx, host.command(croc, on, []string{"relay", "--host", crocRelay}))
+		relay, err := process.Start(ctx, host.command(croc, on, []string{"relay"}))
 		if err != nil {
 			return err
 		}
 		defer relay.Kill()
-		if _, err := relay.Await(ctx, func(line string) bool { return strings.Contains(line, crocRelay+":9009") }); err != nil {
+		starting, cancel := context.WithTimeout(ctx, process.ReadyMax)
+		defer cancel()
+		if _, err := relay.Await(starting, func(line string) bool { return strings.Contains(line, ":9009") }); err != nil {
 			return err
 		}
 		v.table.note("Sending: on loopback, without daemons, from the sender's command until `sync` returns at the receiver. In place is `share --in-place` to a receiver without a repo; with a copy is `share` to a receiver with one. croc %s runs with `--no-compress` and its own relay. Extra disk is the peak beyond the sent and the received file.", moduleVersion(v.croc))

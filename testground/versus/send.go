@@ -36,8 +36,8 @@ type sender struct {
 	env     []string
 	prepare []string // the receiver's command before the clock starts, if any
 	send    func(path string) []string
-	isCode  func(line string) bool // finds the line after which the receiver can start
-	receive func(code, dir string) []string
+	isCode  func(line string) bool          // finds the line after which the receiver can start
+	receive func(code, out string) []string // out has the name of the sent path
 }
 
 // sharer shares in place to a receiver without a repo, or else with a copy in both repos.
@@ -46,7 +46,7 @@ func sharer(binary string, inPlace bool) sender {
 		name: "share", binary: binary, env: []string{"P2PNODE_MDNS=false"}, prepare: []string{"init"},
 		send:    func(path string) []string { return []string{"share", "-q", path} },
 		isCode:  func(line string) bool { return strings.HasPrefix(line, string(ticket.File)) },
-		receive: func(code, dir string) []string { return []string{"get", "-q", code, "-o", dir + "/"} },
+		receive: func(code, out string) []string { return []string{"get", "-q", code, "-o", out} },
 	}
 	if inPlace {
 		s.name, s.prepare = "share --in-place", nil
@@ -63,7 +63,7 @@ func crocSender(binary string) sender {
 		name: "croc", binary: binary, env: []string{"CROC_SECRET=versus-side-by-side"},
 		send:    func(path string) []string { return flags("send", "--no-local", path) },
 		isCode:  func(line string) bool { return strings.Contains(line, "Code is:") },
-		receive: func(_, dir string) []string { return flags("--out", dir) },
+		receive: func(_, out string) []string { return flags("--out", filepath.Dir(out)) },
 	}
 }
 
@@ -121,9 +121,9 @@ func (v *versus) send(ctx context.Context, on *process.Thread, s sender, path st
 	}
 	defer func() { err = errors.Join(err, empty(dir)) }()
 	from, to := &person{home: filepath.Join(dir, "a")}, &person{home: filepath.Join(dir, "b")}
-	inbox := filepath.Join(to.home, "inbox")
+	out := filepath.Join(to.home, "inbox", filepath.Base(path))
 	info, err := os.Stat(path)
-	err = errors.Join(err, os.Mkdir(from.home, 0o700), os.MkdirAll(inbox, 0o700))
+	err = errors.Join(err, os.Mkdir(from.home, 0o700), os.MkdirAll(filepath.Dir(out), 0o700))
 	if err == nil && s.prepare != nil {
 		_, err = process.Run(ctx, to.command(s, on, s.prepare))
 	}
@@ -140,7 +140,7 @@ func (v *versus) send(ctx context.Context, on *process.Thread, s sender, path st
 	if err != nil {
 		return result, err
 	}
-	if to.process, err = process.Start(ctx, to.command(s, on, s.receive(code, inbox))); err != nil {
+	if to.process, err = process.Start(ctx, to.command(s, on, s.receive(code, out))); err != nil {
 		return result, err
 	}
 	tick := time.NewTicker(watchPeriod)
@@ -159,5 +159,5 @@ func (v *versus) send(ctx context.Context, on *process.Thread, s sender, path st
 	}
 	result = sent{time.Since(start), from.usage, to.usage}
 	v.logf("  %s %s: %.2f s; %.0f and %.0f MB of memory", s.name, info.Name(), result.took.Seconds(), float64(from.usage.memory)/mb, float64(to.usage.memory)/mb)
-	return result, sameTree(filepath.Join(inbox, info.Name()), path)
+	return result, sameTree(out, path)
 }

@@ -179,7 +179,7 @@ func heading(ctx context.Context, v *versus, flags *flag.FlagSet) string {
 	command := "versus"
 	flags.Visit(func(f *flag.Flag) {
 		if !slices.Contains([]string{"p2pnode", "kubo", "croc", "before", "out"}, f.Name) { // where things lie says nothing
-			command += fmt.Sprintf(" -%s %s", f.Name, f.Value)
+			command += strings.TrimSuffix(fmt.Sprintf(" -%s %s", f.Name, f.Value), " true")
 		}
 	})
 	first := func(words ...string) string {
