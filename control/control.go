@@ -75,11 +75,13 @@ type Options struct {
 
 // server is the handler's state.
 type server struct {
-	node    *node.Node
-	options Options
-	started time.Time
-	fetches fetches
-	mirrors mirrorcache.Cache
+	node       *node.Node
+	options    Options
+	started    time.Time
+	fetches    fetches
+	loans      loans
+	assemblies assemblies
+	mirrors    mirrorcache.Cache
 }
 
 // New returns the handler of a node's control API.
@@ -110,6 +112,8 @@ func New(n *node.Node, o Options) http.Handler {
 	events("POST /api/v1/routes/add", s.addRoutes)
 	events("GET /api/v1/downloads/ls", s.downloads)
 	events("POST /api/v1/downloads/rm", s.removeDownload)
+	events("GET /api/v1/in-place", s.inPlace)
+	events("GET /api/v1/room", s.room)
 	events("POST /api/v1/gc", s.gc)
 	events("POST /api/v1/verify", s.verify)
 	events("GET /api/v1/stat", s.stat)
@@ -129,6 +133,7 @@ func New(n *node.Node, o Options) http.Handler {
 	events("POST /api/v1/offer", s.offer)
 	events("GET /api/v1/offers", s.offers)
 	events("GET /api/v1/progress", s.progress)
+	mux.HandleFunc("POST /api/v1/loan", s.loan)
 	mux.HandleFunc("POST /api/v1/add", s.upload(s.add))
 	mux.HandleFunc("POST /api/v1/car/import", s.upload(s.carImport))
 	mux.HandleFunc("POST /api/v1/car/import-parts", s.upload(s.carImportParts))
@@ -136,6 +141,7 @@ func New(n *node.Node, o Options) http.Handler {
 	mux.HandleFunc("GET /api/v1/cat", s.data(s.cat))
 	mux.HandleFunc("GET /api/v1/car/export", s.data(s.carExport))
 	mux.HandleFunc("POST /api/v1/backup", s.data(s.backup))
+	s.routeAssemble(mux)
 	s.routeDocs(mux)
 	s.routeMembers(mux)
 	s.routeDevice(mux)

@@ -47,6 +47,7 @@ func (s *server) add(ctx context.Context, p *params, r *http.Request, out *strea
 		Name:     p.text("name"),
 		OnlyHash: p.flag("only-hash"),
 		Share:    p.share(),
+		InPlace:  p.flag("in-place"),
 	}
 	if p.err != nil {
 		return nil, p.err
@@ -55,6 +56,14 @@ func (s *server) add(ctx context.Context, p *params, r *http.Request, out *strea
 	if kind == typeMultipart {
 		return nil, &Error{Code: CodeUsage, Message: "add: the body is a form, not a file",
 			Hint: "send the file as the body: curl --data-binary @FILE"}
+	}
+	files := lentFiles{inPlace: o.InPlace}
+	if o.InPlace || p.text("loan") != "" {
+		var err error
+		if files.loan, err = s.borrowFor(&o, p, r, out); err != nil {
+			return nil, err
+		}
+		defer files.loan.Close()
 	}
 	out.start(http.StatusOK)
 	if err := http.NewResponseController(out.w).Flush(); err != nil {
@@ -69,7 +78,7 @@ func (s *server) add(ctx context.Context, p *params, r *http.Request, out *strea
 		}
 	} else {
 		var err error
-		if leftOut, err = s.addArchive(ctx, a, bufio.NewReaderSize(ctxio.Reader(ctx, r.Body), bufferSize), out); err != nil {
+		if leftOut, err = s.addArchive(ctx, a, files, bufio.NewReaderSize(ctxio.Reader(ctx, r.Body), bufferSize), out); err != nil {
 			return nil, err
 		}
 	}
@@ -91,20 +100,20 @@ func (s *server) add(ctx context.Context, p *params, r *http.Request, out *strea
 }
 
 // addArchive adds a tar, which may be compressed with gzip.
-func (s *server) addArchive(ctx context.Context, a *node.Adder, body *bufio.Reader, out *stream) (leftOut []string, err error) {
+func (s *server) addArchive(ctx context.Context, a *node.Adder, files lentFiles, body *bufio.Reader, out *stream) (leftOut []string, err error) {
 	const gzipMagic = "\x1f\x8b\x08"
 	start, err := body.Peek(len(gzipMagic))
 	if err != nil && err != io.EOF {
 		return nil, fmt.Errorf("read archive: %w", err)
 	}
 	if string(start) != gzipMagic {
-		return s.addTree(ctx, a, tar.NewReader(unended{body}), out)
+		return s.addTree(ctx, a, files, tar.NewReader(unended{body}), out)
 	}
 	plain, err := gzip.NewReader(body)
 	if err != nil {
 		return nil, fmt.Errorf("read archive: %w", err)
 	}
-	if leftOut, err = s.addTree(ctx, a, tar.NewReader(unended{plain}), out); err != nil {
+	if leftOut, err = s.addTree(ctx, a, files, tar.NewReader(unended{plain}), out); err != nil {
 		return nil, err
 	}
 	// The checksum follows the end of the tar. After it, BSD tar pads a pipe with zeros.
@@ -132,7 +141,7 @@ func (u unended) Read(p []byte) (int, error) {
 // addTree adds the entries of an archive, by whatever program it was written, and returns the
 // names of those that are neither file, directory nor link. Of several entries of one name the last
 // counts, as when it is extracted.
-func (s *server) addTree(ctx context.Context, a *node.Adder, t *tar.Reader, out *stream) (leftOut []string, err error) {
+func (s *server) addTree(ctx context.Context, a *node.Adder, files lentFiles, t *tar.Reader, out *stream) (leftOut []string, err error) {
 	for {
 		h, err := t.Next()
 		if err == io.EOF {
@@ -154,7 +163,7 @@ func (s *server) addTree(ctx context.Context, a *node.Adder, t *tar.Reader, out 
 		case tar.TypeDir, typeListedDir:
 			err = a.Dir(name, fs.FileMode(h.Mode).Perm(), recordedTime(h))
 		default:
-			link, err = addEntry(ctx, a, name, h, t)
+			link, err = addEntry(ctx, a, files, name, h, t)
 		}
 		if err != nil {
 			return nil, fmt.Errorf("add %s: %w", h.Name, err)
@@ -186,10 +195,13 @@ func recordedTime(h *tar.Header) time.Time {
 }
 
 // addEntry adds a file or link. A mode or time of zero is not recorded.
-func addEntry(ctx context.Context, a *node.Adder, name string, h *tar.Header, r io.Reader) (unixfs.Link, error) {
+func addEntry(ctx context.Context, a *node.Adder, files lentFiles, name string, h *tar.Header, r io.Reader) (unixfs.Link, error) {
 	a.Remove(name)
 	switch h.Typeflag {
 	case tar.TypeReg, tar.TypeCont, tar.TypeGNUSparse:
+		if _, lent := h.PAXRecords[paxPath]; lent || files.inPlace {
+			return files.add(ctx, a, name, h)
+		}
 		return a.File(ctx, name, ctxio.Obedient{Reader: r}, fs.FileMode(h.Mode).Perm(), recordedTime(h))
 	case tar.TypeLink:
 		l, err := a.Again(name, entryName(h.Linkname))

@@ -121,12 +121,15 @@ func (im *Importer) Pin(ctx context.Context, roots []cid.Cid) (err error) {
 		if err != nil {
 			return fmt.Errorf("import: root %s is not complete: %w: %w", root, ErrCAR, err)
 		}
+		if err := n.keeper.CopyIn(ctx, n.Local(), root); err != nil {
+			return fmt.Errorf("import %s: %w", root, err)
+		}
 	}
 	for _, root := range roots {
 		if !CanBePinned(root) {
 			continue
 		}
-		if err := n.putPin(ctx, root, ""); err != nil {
+		if err := n.putPin(ctx, root, "", false); err != nil {
 			return fmt.Errorf("pin %s: %w", root, err)
 		}
 		if err := n.provide(ctx, root); err != nil {

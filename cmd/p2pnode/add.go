@@ -3,6 +3,7 @@ package main
 import (
 	"archive/tar"
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"io/fs"
@@ -23,6 +24,8 @@ import (
 type addOptions struct {
 	control.AddOptions
 	contentFlags
+
+	lend bool // the node reads the files itself, if they can be passed to it
 }
 
 // added is what an add has made, and what it has not published.
@@ -45,7 +48,9 @@ func addCommand(a *app) *cobra.Command {
 			"A PATH that is a symbolic link is followed; links inside a directory are stored as links. A\n" +
 			"p2pnode repo inside a directory is skipped, because it contains a private key. A file that\n" +
 			"shrinks or is rewritten during the read fails its PATH. A file that only grows is stored at its\n" +
-			"original size.",
+			"original size.\n\n" +
+			"With --in-place the repo records where the files are instead of copying them. The CIDs are the\n" +
+			"same. A file that is later changed or moved is no longer served; \"p2pnode pin add CID\" takes a copy.",
 		Args: cobra.MinimumNArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			args, excluded, err := a.choose(args, o.ignore)
@@ -81,12 +86,16 @@ func addCommand(a *app) *cobra.Command {
 	f.BoolVar(&o.NoPin, "no-pin", false, "do not pin; the next gc may remove the content")
 	f.StringVar(&o.Name, "name", "", "name of the pin")
 	o.register(f)
+	inPlaceFlag(f, &o.InPlace)
 	f.BoolP("recursive", "r", true, "implied for directories")
 	return cmd
 }
 
 // add adds one path and prints its lines when all of it is durable.
 func (a *app) add(ctx context.Context, b *backend, name string, o addOptions) (root control.Item, left scan.LeftOut, err error) {
+	if name == "-" && o.InPlace {
+		return root, left, errNotInPlace("standard input")
+	}
 	if name == "-" {
 		root, err = a.addFile(ctx, b, a.stdin, name, 0, o)
 		return root, left, err
@@ -95,8 +104,18 @@ func (a *app) add(ctx context.Context, b *backend, name string, o addOptions) (r
 	if err != nil {
 		return root, left, err
 	}
+	if source.Path == "" && o.InPlace {
+		return root, left, errNotInPlace(name)
+	}
+	if source.Path != "" && !o.InPlace {
+		defer func() { err = withInPlaceHint(err) }()
+	}
 	base := shareName(name)
-	if source.Path != "" && (info.IsDir() || o.mode || o.mtime) {
+	if err := a.checkRoom(ctx, b, []scan.Source{source}, base, o); err != nil {
+		return root, left, err
+	}
+	o.lend = info.Mode().IsRegular() && info.Size() >= lendSizeMin
+	if source.Path != "" && (info.IsDir() || o.InPlace || o.lend || o.mode || o.mtime) {
 		return a.addTree(ctx, b, []scan.Source{source}, base, o, func(p *scan.Packer, t *tar.Writer) error { return p.PackSource(ctx, t, source) })
 	}
 	f, err := os.Open(name)
@@ -227,12 +246,19 @@ func (a *app) addTree(ctx context.Context, b *backend, sources []scan.Source, ba
 		}
 	}
 	var items []control.Item
-	root, err := b.AddTree(ctx, func(t *tar.Writer) error { return pack(p, t) }, o.AddOptions,
-		func(it control.Item) {
-			if !a.quiet {
-				items = append(items, it)
-			}
-		})
+	item := func(it control.Item) {
+		if !a.quiet {
+			items = append(items, it)
+		}
+	}
+	var root control.Item
+	if err = errors.ErrUnsupported; o.InPlace || o.lend {
+		root, err = b.AddFiles(ctx, func(t *tar.Writer, lend control.Lend) error { p.Lend = lend; return pack(p, t) }, o.AddOptions,
+			item, func(read control.Progress) { m.bytes.Store(read.Bytes) })
+	}
+	if !o.InPlace && errors.Is(err, errors.ErrUnsupported) {
+		root, err = b.AddTree(ctx, func(t *tar.Writer) error { return pack(p, t) }, o.AddOptions, item)
+	}
 	m.end()
 	left := p.LeftOut()
 	if err != nil {

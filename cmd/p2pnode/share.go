@@ -15,9 +15,10 @@ import (
 type shareOptions struct {
 	control.ShareOptions
 	contentFlags
-	route  routeFlags
-	name   string
-	bundle bool
+	route   routeFlags
+	name    string
+	bundle  bool
+	inPlace bool
 }
 
 func shareCommand(a *app) *cobra.Command {
@@ -30,7 +31,9 @@ func shareCommand(a *app) *cobra.Command {
 			"download the content.\n\n" +
 			"Each run issues a new ticket, valid until it expires or \"p2pnode shares rm\" withdraws it. A\n" +
 			"running daemon serves the share. Without a daemon, this command serves it until Ctrl-C, and the\n" +
-			"next daemon or share command serves it again.",
+			"next daemon or share command serves it again.\n\n" +
+			"A share is a snapshot: the repo takes a copy. With --in-place it takes none, and serves the files\n" +
+			"from where they are. A file that is then changed or moved is no longer served.",
 		Args: cobra.MinimumNArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if o.Expires < 0 {
@@ -51,6 +54,7 @@ func shareCommand(a *app) *cobra.Command {
 	f.BoolVar(&o.Legacy, "legacy-ticket", false, "issue a ticket for older p2pnode versions; any peer that learns the CID can then fetch it")
 	f.StringVar(&o.name, "name", "", "name shown to receivers (default: the last component of PATH)")
 	o.contentFlags.register(f)
+	inPlaceFlag(f, &o.inPlace)
 	o.route.register(f)
 	return cmd
 }
@@ -91,7 +95,7 @@ func (a *app) shareAll(ctx context.Context, args []string, o shareOptions) error
 
 // share shares one path or a bundle, and prints its ticket.
 func (a *app) share(ctx context.Context, b *backend, paths []string, o shareOptions) (left scan.LeftOut, err error) {
-	add := addOptions{AddOptions: control.AddOptions{Share: &o.ShareOptions}, contentFlags: o.contentFlags}
+	add := addOptions{AddOptions: control.AddOptions{Share: &o.ShareOptions, InPlace: o.inPlace}, contentFlags: o.contentFlags}
 	var root control.Item
 	if o.bundle {
 		add.Name = cmp.Or(o.name, bundleName(paths))
@@ -121,6 +125,9 @@ func (a *app) share(ctx context.Context, b *backend, paths []string, o shareOpti
 	}
 	a.note("to get it on another machine: p2pnode get %s", command)
 	a.noteRoute(root.Route, &o.route)
+	if o.inPlace {
+		a.note("shared in place: receivers cannot get a file that you change or move")
+	}
 	a.noteContent(left, o.ignore)
 	if !o.Public && !o.Legacy {
 		a.noteExposed(ctx, b, root.Cid)

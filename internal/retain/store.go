@@ -108,10 +108,21 @@ func (s *Store) PutLeased(ctx context.Context, l *Lease, blocks []block.Block) e
 	return err
 }
 
-func (s *Store) put(ctx context.Context, l *Lease, blocks []block.Block) error {
+// Protect keeps blocks that are about to be stored from a running collection, and from any until l is released.
+func (s *Store) Protect(l *Lease, blocks []block.Block) {
+	cids := make([]cid.Cid, len(blocks))
+	for i, b := range blocks {
+		cids[i] = b.Cid()
+	}
+	s.ProtectCids(l, cids)
+}
+
+// ProtectCids is Protect for blocks that are not at hand.
+func (s *Store) ProtectCids(l *Lease, cids []cid.Cid) {
 	s.mu.Lock()
-	for _, b := range blocks {
-		key := string(b.Cid().Hash())
+	defer s.mu.Unlock()
+	for _, c := range cids {
+		key := string(c.Hash())
 		if l != nil {
 			l.written[key] = struct{}{}
 		}
@@ -119,7 +130,10 @@ func (s *Store) put(ctx context.Context, l *Lease, blocks []block.Block) error {
 			s.round.noted[key] = struct{}{}
 		}
 	}
-	s.mu.Unlock()
+}
+
+func (s *Store) put(ctx context.Context, l *Lease, blocks []block.Block) error {
+	s.Protect(l, blocks)
 	err := s.Store.Put(ctx, blocks...)
 	if errors.Is(err, disk.ErrBroken) {
 		s.broken.Store(true)

@@ -1,6 +1,6 @@
 // Package scan writes a folder as a tar while other programs may be changing it.
 //
-// It creates no blocks and follows no symbolic links.
+// It stores no blocks and follows no symbolic links.
 //
 // Invariant: no repo and no copy of the node's private key is packed, and each omission is recorded.
 package scan
@@ -54,6 +54,9 @@ type LeftOut struct {
 
 // Packer writes a file, a folder or a bundle of them as a tar.
 type Packer struct {
+	// Lend, if set before packing, writes the entry of each regular file without its bytes, and closes the file.
+	Lend func(*tar.Header, *os.File) error
+
 	o   Options
 	buf []byte
 
@@ -125,14 +128,7 @@ func IsProgram(info fs.FileInfo) bool { return info.Mode().IsRegular() && info.M
 
 // Size returns the bytes of all files of s, as far as they can be seen; 0 for a stream.
 func (p *Packer) Size(s Source) (total int64) {
-	_ = p.walk(s, func(string) {}, nil, func(_ string, d os.DirEntry, err error) error {
-		if err == nil && d.Type().IsRegular() {
-			if info, err := d.Info(); err == nil {
-				total += info.Size()
-			}
-		}
-		return nil
-	})
+	p.eachFile(s, func(_ string, info fs.FileInfo) { total += info.Size() })
 	return total
 }
 
@@ -181,6 +177,9 @@ func (p *Packer) entry(t *tar.Writer, name, rel string, d os.DirEntry) error {
 	}
 	p.remark(name, info)
 	switch {
+	case d.IsDir() && outfile.IsStage(d.Name()) && rel != ".":
+		p.leaveOut(name, "it belongs to a running or interrupted get")
+		return fs.SkipDir
 	case d.Type().IsRegular() && outfile.IsTemp(d.Name()) && rel != ".":
 		p.leaveOut(name, "it belongs to a running or interrupted get")
 		return nil
@@ -205,6 +204,9 @@ func (p *Packer) file(t *tar.Writer, name string, h *tar.Header) error {
 	f, err := os.Open(name)
 	if err != nil {
 		return err
+	}
+	if p.Lend != nil {
+		return p.Lend(h, f)
 	}
 	defer f.Close()
 	r, err := infile.NewReader(f)
