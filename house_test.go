@@ -18,17 +18,19 @@ const module = "github.com/p2pnode/p2pnode/"
 // Floors are set apart by blank lines; an arrow never points up or sideways,
 // but a folder may import its own children.
 var arrows = map[string][]string{
-	"internal/ctxio":    {},
-	"internal/diff":     {},
-	"internal/errno":    {},
-	"internal/infile":   {},
-	"internal/ignore":   {},
-	"internal/lifetime": {},
-	"internal/quantity": {},
-	"internal/ranked":   {},
-	"internal/terminal": {},
+	"internal/ctxio":       {},
+	"internal/diff":        {},
+	"internal/errno":       {},
+	"internal/infile":      {},
+	"internal/ignore":      {},
+	"internal/lifetime":    {},
+	"internal/quantity":    {},
+	"internal/ranked":      {},
+	"internal/terminal":    {},
+	"internal/fdpass":      {},
+	"block/internal/lanes": {},
 
-	"block":                  {},
+	"block":                  {"block/internal/lanes"},
 	"directio":               {},
 	"internal/outfile":       {"internal/errno"},
 	"blockstore/disk/volume": {},
@@ -75,7 +77,7 @@ var arrows = map[string][]string{
 	"crdt/internal/seal":        {"crdt/commit"},
 	"crdt/sequence":             {"crdt/causal", "crdt/pack"},
 
-	"internal/extract":       {"directio", "internal/outfile", "unixfs"},
+	"internal/extract":       {"block", "blockstore/disk/volume", "directio", "internal/assemble", "internal/outfile", "unixfs"},
 	"unixfs/build":           {"block", "unixfs", "unixfs/codec", "unixfs/shard"},
 	"crdt":                   {"block", "crdt/causal", "crdt/commit", "crdt/internal/authority", "crdt/internal/horizon", "crdt/internal/seal", "crdt/pack", "crdt/rope", "crdt/sequence"},
 	"crdt/crdttest":          {"block", "crdt", "crdt/commit"},
@@ -94,6 +96,8 @@ var arrows = map[string][]string{
 	"internal/docvalue":      {"crdt", "crdt/commit", "internal/diff", "internal/ranked"},
 	"crdt/internal/presence": {"crdt/commit", "crdt/wire"},
 	"internal/logs":          {},
+	"internal/inplace":       {"block", "blockstore", "internal/infile", "unixfs/codec"},
+	"internal/assemble":      {"block", "blockstore", "directio", "exchange", "internal/errno", "internal/inplace", "internal/lifetime", "unixfs", "unixfs/codec"},
 	"internal/otlp":          {},
 	"internal/tracing":       {},
 	"gossip":                 {"internal/meeting", "internal/lifetime"},
@@ -101,7 +105,8 @@ var arrows = map[string][]string{
 	"crdt/datastore":         {"crdt", "crdt/commit", "crdt/replica"}, // above it, and no part of a node
 
 	"internal/mirror":         {"crdt", "crdt/commit", "crdt/replica", "internal/docvalue"},
-	"internal/retain":         {"block", "blockstore", "blockstore/disk", "unixfs/codec"},
+	"internal/mirrorcache":    {"crdt/commit", "crdt/replica", "internal/mirror"},
+	"internal/retain":         {"block", "blockstore", "blockstore/disk", "internal/inplace", "unixfs/codec"},
 	"internal/repo":           {"blockstore/disk/badgerdb", "blockstore/disk/volume", "internal/errno", "internal/outfile"},
 	"internal/pin":            {"internal/retain"},
 	"internal/download":       {"internal/lifetime", "internal/retain"},
@@ -110,22 +115,22 @@ var arrows = map[string][]string{
 	"internal/route":          {"internal/cause", "internal/reach", "internal/ticket"},
 	"internal/holders":        {"block", "blockstore", "exchange", "internal/access", "internal/cause", "internal/lifetime", "internal/redial", "internal/retain", "internal/share", "internal/ticket", "unixfs/codec"},
 	"internal/internet":       {"crdt/commit", "crdt/replica", "crdt/wire", "dht", "gossip", "internal/reach", "internal/redial"},
-	"internal/backup":         {"block", "blockstore/disk", "blockstore/disk/badgerdb", "blockstore/disk/segment", "blockstore/disk/volume", "crdt/replica", "internal/access", "internal/car", "internal/ctxio", "internal/outfile", "internal/pin", "internal/repo", "internal/retain", "unixfs/codec"},
+	"internal/backup":         {"block", "blockstore/disk", "blockstore/disk/badgerdb", "blockstore/disk/segment", "blockstore/disk/volume", "crdt/replica", "internal/access", "internal/car", "internal/ctxio", "internal/inplace", "internal/outfile", "internal/pin", "internal/repo", "internal/retain", "unixfs/codec"},
 	"internal/p2phost":        {"crdt/replica", "dht", "exchange", "internal/carrier", "internal/errno", "internal/handshake", "internal/proxyws", "internal/reach", "internal/standing"},
-	"internal/doctor":         {"block", "blockstore/disk", "dht", "exchange", "internal/cause", "internal/download", "internal/p2phost", "internal/reach", "internal/retain", "internal/route", "internal/standing", "internal/ticket", "unixfs"},
+	"internal/doctor":         {"block", "blockstore/disk", "dht", "exchange", "internal/cause", "internal/download", "internal/inplace", "internal/p2phost", "internal/reach", "internal/retain", "internal/route", "internal/standing", "internal/ticket", "unixfs"},
 	"internal/attach":         {"block", "crdt/commit", "crdt/replica", "exchange", "internal/access", "internal/lifetime", "internal/redial", "internal/retain", "unixfs", "unixfs/codec"},
 	"internal/attach/agefile": {"crdt/commit"},
-	"internal/scan":           {"internal/ctxio", "internal/ignore", "internal/infile", "internal/outfile", "internal/repo"},
+	"internal/scan":           {"block", "internal/ctxio", "internal/ignore", "internal/infile", "internal/outfile", "internal/repo", "unixfs/build"},
 
-	"node": {"block", "blockstore", "blockstore/disk", "crdt/commit", "crdt/replica", "dht", "exchange", "gossip", "internal/access", "internal/attach", "internal/attach/agefile", "internal/backup", "internal/car", "internal/carrier", "internal/cause", "internal/ctxio", "internal/doctor", "internal/download", "internal/errno", "internal/handshake", "internal/holders", "internal/internet", "internal/lifetime", "internal/logs", "internal/p2phost", "internal/pin", "internal/reach", "internal/redial", "internal/repo", "internal/retain", "internal/route", "internal/share", "internal/standing", "internal/ticket", "internal/tracing", "unixfs", "unixfs/build", "unixfs/codec"},
+	"node": {"block", "blockstore", "blockstore/disk", "crdt/commit", "crdt/replica", "dht", "exchange", "gossip", "internal/access", "internal/assemble", "internal/attach", "internal/attach/agefile", "internal/backup", "internal/car", "internal/carrier", "internal/cause", "internal/ctxio", "internal/doctor", "internal/download", "internal/errno", "internal/handshake", "internal/holders", "internal/inplace", "internal/internet", "internal/lifetime", "internal/logs", "internal/p2phost", "internal/pin", "internal/reach", "internal/redial", "internal/repo", "internal/retain", "internal/route", "internal/share", "internal/standing", "internal/ticket", "internal/tracing", "unixfs", "unixfs/build", "unixfs/codec"},
 
 	"crdt/app":             {"crdt", "crdt/commit", "crdt/replica", "internal/docvalue", "internal/lifetime", "internal/mirror", "node"},
 	"gateway":              {"internal/car", "block", "unixfs", "unixfs/codec", "internal/errno"},
 	"internal/app/metrics": {"node", "blockstore/disk", "crdt/replica", "dht", "exchange", "gossip"},
-	"control":              {"block", "blockstore/disk", "blockstore/disk/badgerdb", "crdt", "crdt/archive", "crdt/commit", "crdt/replica", "dht", "exchange", "gossip", "internal/ctxio", "internal/docedit", "internal/errno", "internal/outfile", "internal/redial", "internal/repo", "internal/retain", "internal/terminal", "internal/ticket", "internal/tracing", "node", "unixfs", "unixfs/build", "unixfs/codec"}, // names the errors of all
-	"internal/ui":          {"control", "crdt", "crdt/commit", "crdt/replica", "internal/diff", "internal/docedit", "internal/redial", "internal/ticket", "node", "unixfs"},
+	"control":              {"block", "blockstore/disk", "blockstore/disk/badgerdb", "crdt", "crdt/archive", "crdt/commit", "crdt/replica", "dht", "exchange", "gossip", "internal/assemble", "internal/ctxio", "internal/docedit", "internal/docvalue", "internal/errno", "internal/fdpass", "internal/infile", "internal/inplace", "internal/mirror", "internal/mirrorcache", "internal/outfile", "internal/redial", "internal/repo", "internal/retain", "internal/terminal", "internal/ticket", "internal/tracing", "node", "unixfs", "unixfs/build", "unixfs/codec"}, // names the errors of all
+	"internal/ui":          {"control", "crdt", "crdt/replica", "internal/diff", "internal/docvalue", "internal/mirror", "internal/mirrorcache", "internal/redial", "internal/ticket", "node", "unixfs"},
 	"internal/app/config":  {"node", "gateway", "internal/bitrate", "internal/outfile", "internal/suggest", "internal/quantity"},
-	"cmd/p2pnode":          {"block", "control", "crdt/replica", "dht", "gateway", "internal/app/config", "internal/app/metrics", "internal/bitrate", "internal/errno", "internal/extract", "internal/ignore", "internal/infile", "internal/logs", "internal/otlp", "internal/outfile", "internal/quantity", "internal/redial", "internal/route", "internal/scan", "internal/suggest", "internal/terminal", "internal/ticket", "internal/tracing", "internal/ui", "node", "unixfs"},
+	"cmd/p2pnode":          {"block", "control", "crdt/replica", "dht", "gateway", "internal/app/config", "internal/app/metrics", "internal/assemble", "internal/bitrate", "internal/errno", "internal/extract", "internal/ignore", "internal/infile", "internal/logs", "internal/otlp", "internal/outfile", "internal/quantity", "internal/redial", "internal/route", "internal/scan", "internal/suggest", "internal/terminal", "internal/ticket", "internal/tracing", "internal/ui", "node", "unixfs"},
 
 	"examples/board":     {"crdt/app"},
 	"examples/actors":    {"crdt/app"},
@@ -145,6 +150,7 @@ var open = []string{"testground"}
 var doors = map[string][]string{
 	"filippo.io/age":                      {"internal/attach/agefile"},
 	"filippo.io/edwards25519":             {"crdt/internal/batch"},
+	"github.com/minio/sha256-simd":        {"block/internal/lanes"},
 	"github.com/ipfs/boxo":                {"gateway"},
 	"github.com/dgraph-io/badger":         {"blockstore/disk/badgerdb", "blockstore/disk/index", "internal/repo"},
 	"github.com/libp2p/go-libp2p$":        {"internal/p2phost", "node"}, // libp2p.New, and the type of its options
@@ -162,7 +168,7 @@ var doors = map[string][]string{
 // so that a script or a seed decides everything they do. unixfs and its builder
 // read no clock either, but keep Gets in flight and hash on all cores.
 var (
-	noGoroutines = []string{"internal/diff", "internal/ranked", "internal/docvalue", "crdt/internal/batch", "crdt/internal/presence", "internal/docedit", "block", "blockstore", "internal/ticket", "unixfs/codec", "unixfs/shard", "exchange/wire", "exchange/swap", "exchange/swarm", "exchange/internal/machine", "exchange/internal/source", "exchange/internal/upload", "exchange/skeleton", "exchange/alarm", "exchange/flow", "exchange/frame", "internal/meeting", "dht/keyspace", "crdt/causal", "crdt/internal/authority", "crdt/internal/horizon", "crdt/internal/mesh", "crdt/internal/seal", "crdt/sequence", "crdt/rope", "crdt/pack", "crdt/commit", "crdt", "crdt/crdttest", "crdt/archive", "crdt/reconcile", "crdt/wire"}
+	noGoroutines = []string{"block/internal/lanes", "internal/diff", "internal/ranked", "internal/docvalue", "crdt/internal/batch", "crdt/internal/presence", "internal/docedit", "block", "blockstore", "internal/ticket", "unixfs/codec", "unixfs/shard", "exchange/wire", "exchange/swap", "exchange/swarm", "exchange/internal/machine", "exchange/internal/source", "exchange/internal/upload", "exchange/skeleton", "exchange/alarm", "exchange/flow", "exchange/frame", "internal/meeting", "dht/keyspace", "crdt/causal", "crdt/internal/authority", "crdt/internal/horizon", "crdt/internal/mesh", "crdt/internal/seal", "crdt/sequence", "crdt/rope", "crdt/pack", "crdt/commit", "crdt", "crdt/crdttest", "crdt/archive", "crdt/reconcile", "crdt/wire"}
 	noClock      = append([]string{"unixfs", "unixfs/build"}, noGoroutines...)
 )
 

@@ -5,6 +5,7 @@
 //	collection.go  lists, trees and maps of items; index.go orders them, by the keys of position.go
 //	write.go       turns the difference between a version and its edited copy into edits of the document
 //	op.go          the same difference as operations for apps; patch.go applies them
+//	json.go        the JSON form of values and operations, for the control API
 //
 // Collections are ordinary maps and registers of package crdt (docs/document-protocol.md), so they need no new format,
 // and undo, history and compaction work on them unchanged.
