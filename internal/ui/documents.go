@@ -141,6 +141,9 @@ func (d documents) sync(ctx context.Context, in typing) (synced, error) {
 	if errors.Is(err, mirror.ErrVersion) || errors.Is(err, crdt.ErrBeforeHorizon) {
 		_, err = m.Edit(ctx, mirror.Edit{Func: in.apply})
 	}
+	if err == nil {
+		err = doc.Flush(ctx) // the page may have seen heads that the mirror gets only once they are on disk
+	}
 	if err != nil {
 		return synced{}, err
 	}
