@@ -184,10 +184,10 @@ func (s *Store) refsOf(c cid.Cid) iter.Seq[*ref] {
 		if !c.Defined() {
 			return
 		}
-		hash := string(c.Hash())
+		hash := c.Hash()
 		s.mu.RLock()
-		for i := len(s.refs[hash]) - 1; i >= 0; i = min(i, len(s.refs[hash])) - 1 {
-			r := s.refs[hash][i]
+		for i := len(s.refs[string(hash)]) - 1; i >= 0; i = min(i, len(s.refs[string(hash)])) - 1 {
+			r := s.refs[string(hash)][i]
 			s.mu.RUnlock()
 			if !yield(r) {
 				return
