@@ -1,6 +1,8 @@
 package docvalue
 
 import (
+	"encoding/binary"
+	"math/bits"
 	"slices"
 	"strings"
 	"unicode/utf16"
@@ -37,11 +39,18 @@ func (o Offset) plus(p Offset) Offset {
 
 func sizeOfRune(r rune) Offset { return Offset{1, utf16.RuneLen(r), utf8.RuneLen(r)} }
 
+// sizeOf measures valid UTF-8, eight bytes at a time.
 func sizeOf(s string) Offset {
-	size := Offset{Bytes: len(s)}
-	for _, r := range s {
-		size.Runes++
-		size.UTF16 += utf16.RuneLen(r)
+	const highBits = 0x8080808080808080
+	size := Offset{len(s), len(s), len(s)}
+	for len(s) > 0 {
+		var word [8]byte
+		s = s[copy(word[:], s):]
+		if w := binary.LittleEndian.Uint64(word[:]); w&highBits != 0 {
+			continuations := bits.OnesCount64(w &^ (w << 1) & highBits)              // 10xxxxxx
+			pairs := bits.OnesCount64(w & (w << 1) & (w << 2) & (w << 3) & highBits) // 11110xxx needs two UTF-16 units
+			size.Runes, size.UTF16 = size.Runes-continuations, size.UTF16-continuations+pairs
+		}
 	}
 	return size
 }
@@ -106,8 +115,7 @@ func (r rope) splice(start, end int, s string) (_ rope, old string) {
 		for size < len(s) && !utf8.RuneStart(s[size]) {
 			size++
 		}
-		// A copy, so that one chunk does not keep a whole paste in memory.
-		chunks, s = append(chunks, &chunk{strings.Clone(s[:size]), sizeOf(s[:size])}), s[size:]
+		chunks, s = append(chunks, &chunk{s[:size], sizeOf(s[:size])}), s[size:]
 	}
 	return slices.Concat(r[:first], chunks, r[last:]), old
 }
