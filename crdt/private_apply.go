@@ -99,7 +99,7 @@ func (a *applying) applyPrivate(w *waiter, parents []int, control *commit.Contro
 		voidBefore = h.Void(h.graph.Heads())
 	}
 	unseen := h.unseen(h.graph.Heads(), parents)
-	n, locked := h.addPrivate(w.id, w.block, c, control, parents, d.keys)
+	n, locked := d.addPrivate(h, w.id, w.block, c, control, parents)
 	if w.signature != nil {
 		d.signed[w.id] = w.signature
 	}
@@ -120,8 +120,8 @@ func (a *applying) applyPrivate(w *waiter, parents []int, control *commit.Contro
 	}
 }
 
-// addPrivate adds a commit of version 2 to the history.
-func (h *history) addPrivate(id commit.ID, b block.Block, c *commit.Commit, control *commit.Control, parents []int, keys *keyring) (n int, locked bool) {
+// addPrivate adds a commit of version 2 to a history.
+func (d *Doc) addPrivate(h *history, id commit.ID, b block.Block, c *commit.Commit, control *commit.Control, parents []int) (n int, locked bool) {
 	if h.private == nil {
 		h.private = newPrivateHistory()
 	}
@@ -129,12 +129,26 @@ func (h *history) addPrivate(id commit.ID, b block.Block, c *commit.Commit, cont
 	h.name(n, id)
 	h.addControl(n, b, control)
 	e := c.Envelope
-	lacksKey := e.IsEdit() && !keys.has(e.Epoch)
+	lacksKey := e.IsEdit() && !d.keys.has(e.Epoch)
 	if lacksKey {
 		h.private.lacks[e.Epoch] = true
 	}
+	unreadable := lacksKey || e.IsEdit() && !d.claimedIn(h, parents, e.Epoch)
 	h.private.setEpoch(n, e.Epoch)
-	return n, h.private.place(n, parents, lacksKey)
+	return n, h.private.place(n, parents, unreadable)
+}
+
+// claimedIn reports whether a version declares an epoch, whose key is known, with the right claim. Otherwise no writer
+// would pass the key on, and a new member could read nothing that is built on an edit under it.
+func (d *Doc) claimedIn(h *history, version []int, epoch commit.Digest) bool {
+	p := h.private
+	if slices.ContainsFunc(version, func(n int) bool { return p.epochOf(n) == epoch }) {
+		return true // that edit was checked: if it failed, its children are locked anyway
+	}
+	key, _ := d.keys.key(epoch)
+	return slices.ContainsFunc(p.keyCommits, func(k keyCommit) bool {
+		return k.control.Epoch == epoch && h.graph.Contains(version, k.commit) && k.control.Claim == key.Claim(d.id, k.author)
+	})
 }
 
 // readdPrivate is readd for a commit of version 2.
@@ -143,7 +157,7 @@ func (d *Doc) readdPrivate(h *history, id commit.ID, b block.Block, c *commit.Co
 	if err != nil {
 		return err
 	}
-	n, locked := h.addPrivate(id, b, c, control, parents, d.keys)
+	n, locked := d.addPrivate(h, id, b, c, control, parents)
 	switch {
 	case locked:
 		for _, p := range c.Parents { // they may be the frontier

@@ -47,6 +47,7 @@ func TestPrivateSchedules(t *testing.T) { crdttest.PlayPrivate(t, *first, *priva
 func TestPrivateRegressions(t *testing.T) {
 	for _, seed := range []uint64{
 		16205, 53188, // a manager's cut was raised to a locked horizon
+		45350, // a writer built on an edit whose key it would not pass on
 	} {
 		crdttest.PlayPrivate(t, seed, 1)
 	}

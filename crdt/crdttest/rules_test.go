@@ -50,6 +50,7 @@ type record struct {
 	garbage map[commit.Wrap]bool
 	ops     []byte // of an edit, decrypted
 	honest  bool
+	claimed bool // an edit follows a declaration of its epoch with the right claim
 }
 
 func (r *record) past() version { return r.before.with(r) }
@@ -102,7 +103,7 @@ func (l *ledger) keys(device commit.Author, v version) map[commit.Digest]bool {
 func (l *ledger) opened(device commit.Author, v version) (opened version) {
 	keys := l.keys(device, v)
 	for _, r := range l.of(v) {
-		if opened.covers(r.before) && (!r.Envelope.IsEdit() || keys[r.Envelope.Epoch]) {
+		if opened.covers(r.before) && (!r.Envelope.IsEdit() || keys[r.Envelope.Epoch] && r.claimed) {
 			opened = opened.with(r)
 		}
 	}

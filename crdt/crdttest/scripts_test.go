@@ -8,6 +8,7 @@ import (
 	"github.com/p2pnode/p2pnode/crdt"
 	"github.com/p2pnode/p2pnode/crdt/commit"
 	"github.com/p2pnode/p2pnode/crdt/internal/authority"
+	"github.com/p2pnode/p2pnode/crdt/internal/seal"
 )
 
 // script is a schedule written by hand. A owns the document, B manages and C writes; X and Y are strangers. A device
@@ -236,6 +237,26 @@ func TestEpochDeclaredAgainDoesNotLeak(t *testing.T) {
 	s.invite(s.b, s.y, commit.Write)
 	s.pull(s.y, s.records[len(s.records)-1].past())
 	s.expect(s.x, commit.None)
+}
+
+// X declares its own epoch with a false claim, so no writer passes that key on. A must not build on X's edit.
+func TestFalseClaimLocksNoNewMemberOut(t *testing.T) {
+	s := newScript(t)
+	s.invite(s.a, s.x, commit.Write)
+	key := seal.NewKey()
+	s.secrets[key.Epoch()] = key
+	s.makers[key.Epoch()] = s.forgeKeys(s.x, s.all, commit.Control{Epoch: key.Epoch()}, []seal.Key{key}, s.devices, func(*device) bool { return false })
+	c := s.header(s.x, s.all, commit.Envelope{})
+	key.Seal(s.id, c, []byte{0})
+	s.forged(s.x, s.all, c, "")
+	s.pull(s.a, s.all)
+	s.remove(s.a, s.x, version{})
+	s.invite(s.a, s.y, commit.Read)
+	last := s.write(s.a, "welcome")
+	s.pull(s.y, s.all)
+	if text, _ := s.y.doc.Get("t"); last == nil || text != "welcome" {
+		t.Errorf("the new member reads %q", text)
+	}
 }
 
 // An edit follows only commits that are not locked, and as of those its author would be a reader.

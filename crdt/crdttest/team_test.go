@@ -135,6 +135,9 @@ func (m *team) add(b block.Block, head crdt.Head, seen version) *record {
 		}
 	}
 	if c.Envelope.IsEdit() {
+		r.claimed = slices.ContainsFunc(m.of(r.before), func(k *record) bool {
+			return k.control.Epoch == c.Envelope.Epoch && k.control.Claim == m.secrets[k.control.Epoch].Claim(m.id, k.Author)
+		})
 		r.ops, _ = m.secrets[c.Envelope.Epoch].Open(m.id, c)
 	}
 	return r
