@@ -99,15 +99,15 @@ func (e *NotFoundError) unreached() string {
 func (e *NotFoundError) Remedy() string {
 	switch {
 	case e.namesProvider():
-		return e.cause().Remedy()
+		return e.cause().From(e.Own).Remedy()
 	case e.Alone && cause.Of(e.Search).DialRemedy() != "":
-		return cause.Of(e.Search).DialRemedy()
+		return cause.Of(e.Search).From(e.Own).DialRemedy()
 	case e.Alone:
 		return "join a network with p2pnode peers connect MULTIADDR, or run p2pnode doctor"
 	case e.Reason.Phase == PhaseNoProviders:
 		return "check that a provider is online and in the same network (p2pnode status on both nodes), or dial it with p2pnode peers connect MULTIADDR"
 	case e.Reason.DialErr != nil:
-		return e.cause().Remedy()
+		return e.cause().From(e.Own).Remedy()
 	}
 	return ""
 }
