@@ -235,3 +235,8 @@ func TestCheckRoomCountsWhatIsStoredOrEvictable(t *testing.T) {
 	ok(n.Add(t.Context(), bytes.NewReader(randomBytes(9, 8<<20)), node.AddOptions{NoPin: true}))
 	noError(t, n.CheckRoom(t.Context(), most-2<<20))
 }
+
+func isWhole(t *testing.T, n *node.Node, root cid.Cid) bool {
+	_, err := unixfs.Fetch(t.Context(), n.Local(), root, unixfs.FetchOptions{})
+	return err == nil
+}

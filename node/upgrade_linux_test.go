@@ -16,7 +16,6 @@ import (
 	"github.com/p2pnode/p2pnode/internal/repo"
 	"github.com/p2pnode/p2pnode/internal/retain"
 	"github.com/p2pnode/p2pnode/node"
-	"github.com/p2pnode/p2pnode/unixfs"
 )
 
 // The files version and blocks/VERSION. Builds of format 1 open a repo only with those of format1.
@@ -58,11 +57,6 @@ func unmigrated(t *testing.T, dir string, texts [2]string) (unpinned cid.Cid) {
 		t.Fatal(err)
 	}
 	return link.Cid
-}
-
-func isWhole(t *testing.T, n *node.Node, root cid.Cid) bool {
-	_, err := unixfs.Fetch(t.Context(), n.Local(), root, unixfs.FetchOptions{})
-	return err == nil
 }
 
 func sharePrivately(t *testing.T, n *node.Node) {
