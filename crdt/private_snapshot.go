@@ -15,7 +15,7 @@ import (
 //
 //	base        only if there is one: 1 if its key is missing, else 0
 //	controls    how many later commits have an amendment, keys or a vote; of each: commits since the one before it, length, block
-//	epochs      runs of commits: how many commits; 0 if they are no edits, else 1 or, if the key is missing, 2, and the epoch
+//	epochs      runs of commits: how many commits; 0 if they are no edits, else their state and the epoch
 //	signatures  how many commits that are not locked have only locked children; of each: commit, 64 bytes
 const privateMagic = "crdt\x03"
 
@@ -23,7 +23,8 @@ const privateMagic = "crdt\x03"
 const (
 	epochNone = iota
 	epochOpen
-	epochLocked
+	epochLocked // the key is missing
+	epochHeld   // the key is here, but the edits are locked: by an ancestor, or for lack of a right claim
 )
 
 func (w *writer) private(d *Doc) {
@@ -60,20 +61,28 @@ func (w *writer) private(d *Doc) {
 
 func (w *writer) epochs(p *privateHistory) {
 	for i := 0; i < len(w.order); {
-		epoch, first := p.epochOf(w.order[i]), i
-		for i < len(w.order) && p.epochOf(w.order[i]) == epoch {
+		epoch, state, first := p.epochOf(w.order[i]), p.epochState(w.order[i]), i
+		for i < len(w.order) && p.epochOf(w.order[i]) == epoch && p.epochState(w.order[i]) == state {
 			i++
 		}
 		w.uint(i - first)
-		switch {
-		case epoch == commit.Digest{}:
-			w.uint(epochNone)
-		case p.lacks[epoch]:
-			w.b = append(append(w.b, epochLocked), epoch[:]...)
-		default:
-			w.b = append(append(w.b, epochOpen), epoch[:]...)
+		if w.uint(state); state != epochNone {
+			w.b = append(w.b, epoch[:]...)
 		}
 	}
+}
+
+func (p *privateHistory) epochState(n int) int {
+	switch epoch := p.epochOf(n); {
+	case epoch == commit.Digest{}:
+		return epochNone
+	case p.lockedCount == 0 && len(p.lacks) == 0:
+	case p.lacks[epoch]:
+		return epochLocked
+	case p.isLocked(n):
+		return epochHeld
+	}
+	return epochOpen
 }
 
 func (r *restorer) private(d *Doc) {
@@ -122,9 +131,10 @@ func (r *restorer) control(n int, b block.Block) bool {
 
 func (r *restorer) epochs() {
 	g, p := &r.history.graph, r.history.private
+	held := make(map[int]bool)
 	for n := 0; n < g.Len() && r.Err() == nil; {
 		var epoch commit.Digest
-		count, state := r.UpTo(g.Len()-n), r.UpTo(epochLocked)
+		count, state := r.UpTo(g.Len()-n), r.UpTo(epochHeld)
 		if count == 0 {
 			r.Fail("an epoch without commits")
 		}
@@ -134,10 +144,13 @@ func (r *restorer) epochs() {
 		if state == epochLocked {
 			p.lacks[epoch] = true
 		}
+		for i := n; state == epochHeld && i < n+count; i++ {
+			held[i] = true
+		}
 		p.setEpoch(n, epoch)
 		n += count
 	}
-	if len(p.lacks) == 0 || r.Err() != nil {
+	if len(p.lacks)+len(held) == 0 || r.Err() != nil {
 		p.frontier = slices.Clone(g.Heads())
 		return
 	}
@@ -148,6 +161,6 @@ func (r *restorer) epochs() {
 		if b := r.history.base; n == 0 && b != nil {
 			epoch = b.sealed.epoch
 		}
-		p.place(n, parents, p.lacks[epoch])
+		p.place(n, parents, p.lacks[epoch] || held[n])
 	}
 }

@@ -47,7 +47,8 @@ func TestPrivateSchedules(t *testing.T) { crdttest.PlayPrivate(t, *first, *priva
 func TestPrivateRegressions(t *testing.T) {
 	for _, seed := range []uint64{
 		16205, 53188, // a manager's cut was raised to a locked horizon
-		45350, // a writer built on an edit whose key it would not pass on
+		45350,  // a writer built on an edit whose key it would not pass on
+		103469, // a snapshot forgot that such an edit is locked
 	} {
 		crdttest.PlayPrivate(t, seed, 1)
 	}
