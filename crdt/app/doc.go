@@ -2,7 +2,6 @@ package app
 
 import (
 	"context"
-	"encoding/binary"
 	"errors"
 	"fmt"
 	"io"
@@ -117,7 +116,7 @@ func (a *App) isMember(ctx context.Context, doc *replica.Doc) bool {
 
 func compileRoot[T any](a *App) (*codec, error) {
 	t, author := reflect.TypeFor[T](), a.docs.Author()
-	c, err := compile(t, docvalue.Tag(binary.BigEndian.Uint32(author[:])))
+	c, err := compile(t, docvalue.TagOf(author))
 	if err == nil && c.form != formStruct && c.form != formMap && (c.form != formHandle || c.of == docvalue.Text) {
 		err = unsupported(t, "document", "it must be a struct, a map or a collection")
 	}

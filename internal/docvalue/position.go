@@ -4,6 +4,8 @@ import (
 	"encoding/binary"
 	"hash/fnv"
 	"slices"
+
+	"github.com/p2pnode/p2pnode/crdt/commit"
 )
 
 // A position orders siblings, by comparing digit by digit. There is always another position between two, so an item
@@ -15,6 +17,9 @@ type position []int64
 
 // Tag identifies a writer in the positions that it makes. Tags should differ, but equal ones do no harm.
 type Tag uint32
+
+// TagOf returns a device's tag.
+func TagOf(device commit.Author) Tag { return Tag(binary.BigEndian.Uint32(device[:])) }
 
 const (
 	// stride is the gap between new digits. Ten insertions fit into it before a position needs more digits.

@@ -6,7 +6,6 @@ package mirror
 
 import (
 	"context"
-	"encoding/binary"
 	"errors"
 	"fmt"
 	"iter"
@@ -99,7 +98,7 @@ type Doc struct {
 func Open(ctx context.Context, doc *replica.Doc, author commit.Author) (*Doc, error) {
 	following, stop := context.WithCancel(context.WithoutCancel(ctx))
 	first := make(chan struct{})
-	d := &Doc{doc: doc, tag: docvalue.Tag(binary.BigEndian.Uint32(author[:])), stop: stop, done: make(chan struct{}), changed: first}
+	d := &Doc{doc: doc, tag: docvalue.TagOf(author), stop: stop, done: make(chan struct{}), changed: first}
 	go func() {
 		defer close(d.done)
 		if d.err = doc.Follow(following, d.add); following.Err() != nil {
