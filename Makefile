@@ -58,7 +58,7 @@ bench:
 # Side by side with Kubo and croc. The rows in network namespaces need root on Linux. SCALE=1 adds a file
 # of 10 GiB, which needs twice that on disk.
 versus:
-	$(GO) run ./testground/versus $(if $(SCALE),-scale) -out docs/benchmarks/versus.md
+	$(GO) run ./testground/internal/bench/versus $(if $(SCALE),-scale) -out docs/benchmarks/versus.md
 
 # The exchange against the bandwidth bound and boxo, in simulated networks.
 bench-exchange:
@@ -84,31 +84,31 @@ reach:
 
 # Documents compared with Yjs, Loro and Automerge, which npm installs and Node.js 20 runs, and go-ds-crdt.
 bench-crdt:
-	$(GO) run ./testground/versus/crdt -out docs/benchmarks/crdt.md
-	$(GO) run ./testground/versus/crdt -private -n 9
+	$(GO) run ./testground/internal/bench/crdt -out docs/benchmarks/crdt.md
+	$(GO) run ./testground/internal/bench/crdt -private -n 9
 
 # Real Kubo peers, built by Go from a module of their own.
 SIZE = # -short: smaller files, and fewer
 interop:
-	cd testground/interop && $(GO) test -count=1 -timeout 15m $(SIZE) .
+	cd testground/internal/campaign/interop && $(GO) test -count=1 -timeout 15m $(SIZE) .
 
 # Crashes, power cuts, flipped bits, full disks: the full counts.
 durability:
-	$(GO) test -count=1 -timeout 1h ./testground/durability -durability.full
+	$(GO) test -count=1 -timeout 1h ./testground/internal/campaign/durability -durability.full
 	$(GO) test -count=1 -timeout 30m ./blockstore/disk -run '^(TestPowerLoss|TestKill|TestBitFlips)$$' -args -times 40
 	$(GO) test -count=1 -timeout 30m ./blockstore/disk -run '^TestModel$$' -rapid.checks 200
 
 # The features against each other, from a new seed each night; then with each seeded mistake.
 MODEL_STEPS = 100000
 model:
-	TMPDIR=$(or $(wildcard /dev/shm),$(TMPDIR)) $(GO) test ./testground/model -timeout 6h -v -run TestModel -model.steps $(MODEL_STEPS) -model.seed $(shell date +%s)
-	$(GO) test ./testground/model -timeout 1h -run TestMistakes -model.mistakes
+	TMPDIR=$(or $(wildcard /dev/shm),$(TMPDIR)) $(GO) test ./testground/internal/campaign/model -timeout 6h -v -run TestModel -model.steps $(MODEL_STEPS) -model.seed $(shell date +%s)
+	$(GO) test ./testground/internal/campaign/model -timeout 1h -run TestMistakes -model.mistakes
 
 # Operations, as root on Linux: packages, the manifests, and an hour against a storage limit.
 operate:
 	$(GO) -C deploy/release test -count=1 -timeout 1h
 	$(GO) test -count=1 -timeout 30m ./deploy -run TestCluster -deploy.cluster
-	$(GO) test -count=1 -timeout 2h ./testground/durability -run TestStorageLimit -v -durability.load 1h
+	$(GO) test -count=1 -timeout 2h ./testground/internal/campaign/durability -run TestStorageLimit -v -durability.load 1h
 
 # Random simulations, most of them with faults of all kinds, until one fails:
 # make soak MINUTES=60 JOBS=2
@@ -134,8 +134,8 @@ broken:
 # the measurements must be similar. A quarter of an hour on one processor.
 CHURN = churn -set minutes=2 -set loss=0.02
 exact:
-	$(GO) test -count=1 -run '^(TestSameSeed|TestOnlookers)$$' ./testground/machine
-	$(GO) test -count=1 -timeout 30m ./testground/det -det.full
+	$(GO) test -count=1 -run '^(TestSameSeed|TestOnlookers)$$' ./testground/internal/machine
+	$(GO) test -count=1 -timeout 30m ./testground/internal/det -det.full
 	$(GO) run ./testground run $(CHURN) -peers 100 -det -times 10
 	$(GO) run ./testground run $(CHURN) -peers 300 -det -times 3
 	$(GO) run ./testground run mixed-faults -peers 20 -det -times 3

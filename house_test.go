@@ -143,7 +143,7 @@ var arrows = map[string][]string{
 }
 
 // open packages may import everything below them.
-var open = []string{"testground"}
+var open = []string{"testground", "internal/testbed"}
 
 // doors lists the packages through which a heavy dependency enters. A path that
 // ends in "$" stands for that package alone, any other for all below it too.

@@ -13,7 +13,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/p2pnode/p2pnode/testground/netns"
+	"github.com/p2pnode/p2pnode/internal/testbed/netns"
 )
 
 var clusterFlag = flag.Bool("deploy.cluster", false, "build the image's root and run the manifests in chroots; needs root")

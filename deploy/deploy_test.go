@@ -13,8 +13,7 @@ import (
 
 	"go.yaml.in/yaml/v3"
 
-	"github.com/p2pnode/p2pnode/testground/process"
-	"github.com/p2pnode/p2pnode/testground/procs"
+	"github.com/p2pnode/p2pnode/internal/testbed/process"
 )
 
 const (
@@ -40,7 +39,7 @@ func run(m *testing.M) (code int, err error) {
 		return 1, err
 	}
 	defer os.RemoveAll(dir)
-	if binary, err = procs.Build(context.Background(), dir); err != nil {
+	if binary, err = process.Build(context.Background(), dir); err != nil {
 		return 1, err
 	}
 	return m.Run(), nil

@@ -17,8 +17,8 @@ import (
 	"github.com/dustin/go-humanize"
 	"golang.org/x/sys/unix"
 
-	"github.com/p2pnode/p2pnode/testground/netns"
-	"github.com/p2pnode/p2pnode/testground/process"
+	"github.com/p2pnode/p2pnode/internal/testbed/netns"
+	"github.com/p2pnode/p2pnode/internal/testbed/process"
 )
 
 func shell(t *testing.T, dir, script string, args ...string) string {

@@ -10,7 +10,7 @@ import (
 
 	"github.com/libp2p/go-libp2p/core/peer"
 
-	"github.com/p2pnode/p2pnode/testground/process"
+	"github.com/p2pnode/p2pnode/internal/testbed/process"
 )
 
 // engine stands in for a container engine: its docker and kubectl run p2pnode on repos of

@@ -9,9 +9,9 @@ import (
 	"maps"
 	"strings"
 
-	"github.com/p2pnode/p2pnode/testground/measure"
-	"github.com/p2pnode/p2pnode/testground/report"
-	"github.com/p2pnode/p2pnode/testground/scenario"
+	"github.com/p2pnode/p2pnode/testground/internal/measure"
+	"github.com/p2pnode/p2pnode/testground/internal/report"
+	"github.com/p2pnode/p2pnode/testground/internal/scenario"
 )
 
 // bench runs the trials: ours and its rivals, with every seed, and shows all in one table.

@@ -6,8 +6,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/p2pnode/p2pnode/testground/measure"
-	"github.com/p2pnode/p2pnode/testground/scenario"
+	"github.com/p2pnode/p2pnode/testground/internal/measure"
+	"github.com/p2pnode/p2pnode/testground/internal/scenario"
 )
 
 func TestBench(t *testing.T) {

@@ -5,8 +5,8 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/p2pnode/p2pnode/testground/measure"
-	"github.com/p2pnode/p2pnode/testground/scenario"
+	"github.com/p2pnode/p2pnode/testground/internal/measure"
+	"github.com/p2pnode/p2pnode/testground/internal/scenario"
 )
 
 // reference is where the runs are that a trial is compared with, beside those of clients.

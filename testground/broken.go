@@ -10,10 +10,10 @@ import (
 	"regexp"
 	"strings"
 
-	bugs "github.com/p2pnode/p2pnode/testground/broken"
-	"github.com/p2pnode/p2pnode/testground/measure"
-	"github.com/p2pnode/p2pnode/testground/report"
-	"github.com/p2pnode/p2pnode/testground/scenario"
+	bugs "github.com/p2pnode/p2pnode/internal/testbed/broken"
+	"github.com/p2pnode/p2pnode/testground/internal/measure"
+	"github.com/p2pnode/p2pnode/testground/internal/report"
+	"github.com/p2pnode/p2pnode/testground/internal/scenario"
 )
 
 // broken builds the simulations with one mistake after the other, and shows that each

@@ -12,8 +12,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/p2pnode/p2pnode/testground/measure"
-	"github.com/p2pnode/p2pnode/testground/scenario"
+	"github.com/p2pnode/p2pnode/testground/internal/measure"
+	"github.com/p2pnode/p2pnode/testground/internal/scenario"
 )
 
 // TestRun: a run is kept, replayed and compared.

@@ -3,7 +3,7 @@ package main
 import (
 	"fmt"
 
-	"github.com/p2pnode/p2pnode/testground/scenario"
+	"github.com/p2pnode/p2pnode/testground/internal/scenario"
 )
 
 // attack is a script in which somebody attacks, or seems to, and what must hold then. The goals

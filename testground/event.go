@@ -10,8 +10,8 @@ import (
 	"sync"
 	"time"
 
-	"github.com/p2pnode/p2pnode/testground/measure"
-	"github.com/p2pnode/p2pnode/testground/wiretap"
+	"github.com/p2pnode/p2pnode/testground/internal/measure"
+	"github.com/p2pnode/p2pnode/testground/internal/wiretap"
 )
 
 // A run tells its parent what happens, line by line, as it happens:

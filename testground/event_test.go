@@ -7,7 +7,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/p2pnode/p2pnode/testground/measure"
+	"github.com/p2pnode/p2pnode/testground/internal/measure"
 )
 
 // TestEvents: what is told is heard, and what is not is passed on.

@@ -7,7 +7,7 @@ import (
 	"os"
 	"path/filepath"
 
-	"github.com/p2pnode/p2pnode/testground/det"
+	"github.com/p2pnode/p2pnode/testground/internal/det"
 )
 
 // exactProgram is this program with a runtime that the seed decides, or why there is

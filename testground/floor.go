@@ -11,10 +11,10 @@ import (
 	"strings"
 	"time"
 
-	"github.com/p2pnode/p2pnode/testground/machine"
-	"github.com/p2pnode/p2pnode/testground/measure"
-	"github.com/p2pnode/p2pnode/testground/scenario"
-	"github.com/p2pnode/p2pnode/testground/sim"
+	"github.com/p2pnode/p2pnode/testground/internal/machine"
+	"github.com/p2pnode/p2pnode/testground/internal/measure"
+	"github.com/p2pnode/p2pnode/testground/internal/scenario"
+	"github.com/p2pnode/p2pnode/testground/internal/sim"
 )
 
 // Floors: networks of whole nodes, and the pure machines alone, of which there can be

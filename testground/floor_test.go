@@ -6,8 +6,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/p2pnode/p2pnode/testground/machine"
-	"github.com/p2pnode/p2pnode/testground/measure"
+	"github.com/p2pnode/p2pnode/testground/internal/machine"
+	"github.com/p2pnode/p2pnode/testground/internal/measure"
 )
 
 // TestMachines: the machines' floor has the commands that the other has.

@@ -12,10 +12,10 @@ import (
 	"strings"
 	"time"
 
-	"github.com/p2pnode/p2pnode/testground/machine"
-	"github.com/p2pnode/p2pnode/testground/measure"
-	"github.com/p2pnode/p2pnode/testground/scenario"
-	"github.com/p2pnode/p2pnode/testground/sim"
+	"github.com/p2pnode/p2pnode/testground/internal/machine"
+	"github.com/p2pnode/p2pnode/testground/internal/measure"
+	"github.com/p2pnode/p2pnode/testground/internal/scenario"
+	"github.com/p2pnode/p2pnode/testground/internal/sim"
 )
 
 // job is one run as it was ordered.

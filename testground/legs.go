@@ -5,7 +5,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/p2pnode/p2pnode/testground/reach"
+	"github.com/p2pnode/p2pnode/testground/internal/bench/reach"
 )
 
 // leg is a row of the table: something that is measured, and what is wanted of it. Of goals that are 0

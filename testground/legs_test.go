@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/p2pnode/p2pnode/testground/reach"
+	"github.com/p2pnode/p2pnode/testground/internal/bench/reach"
 )
 
 // TestReach: what is kept is told, and not made again.

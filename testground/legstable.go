@@ -6,7 +6,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/p2pnode/p2pnode/testground/reach"
+	"github.com/p2pnode/p2pnode/testground/internal/bench/reach"
 )
 
 const reachTitle = "## From one home to another"

@@ -25,7 +25,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/p2pnode/p2pnode/testground/scenario"
+	"github.com/p2pnode/p2pnode/testground/internal/scenario"
 )
 
 // Exit codes.

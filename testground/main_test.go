@@ -14,9 +14,9 @@ import (
 	"time"
 
 	"github.com/p2pnode/p2pnode/gossip"
-	"github.com/p2pnode/p2pnode/testground/measure"
-	"github.com/p2pnode/p2pnode/testground/scenario"
-	"github.com/p2pnode/p2pnode/testground/sim"
+	"github.com/p2pnode/p2pnode/testground/internal/measure"
+	"github.com/p2pnode/p2pnode/testground/internal/scenario"
+	"github.com/p2pnode/p2pnode/testground/internal/sim"
 )
 
 // brokenCommand is childCommand with the scenarios of this file.

@@ -10,8 +10,9 @@ import (
 	"strings"
 	"syscall"
 
-	"github.com/p2pnode/p2pnode/testground/procs"
-	"github.com/p2pnode/p2pnode/testground/scenario"
+	"github.com/p2pnode/p2pnode/internal/testbed/process"
+	"github.com/p2pnode/p2pnode/testground/internal/procs"
+	"github.com/p2pnode/p2pnode/testground/internal/scenario"
 )
 
 const (
@@ -73,7 +74,7 @@ func (j job) provision(ctx context.Context) (args []string, remove func() error,
 	remove = func() error { return os.RemoveAll(dir) }
 	args = []string{"-dir", dir}
 	if j.daemon == "" {
-		binary, err := procs.Build(ctx, dir)
+		binary, err := process.Build(ctx, dir)
 		if err != nil {
 			return nil, remove, fmt.Errorf("build p2pnode: %w", err)
 		}

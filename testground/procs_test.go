@@ -8,15 +8,15 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/p2pnode/p2pnode/testground/measure"
-	"github.com/p2pnode/p2pnode/testground/procs"
-	"github.com/p2pnode/p2pnode/testground/scenario"
+	"github.com/p2pnode/p2pnode/internal/testbed/process"
+	"github.com/p2pnode/p2pnode/testground/internal/measure"
+	"github.com/p2pnode/p2pnode/testground/internal/scenario"
 )
 
 // TestProcs: a scenario runs with daemons, on whatever ground this machine has, and
 // nothing of them stays.
 func TestProcs(t *testing.T) {
-	binary, err := procs.Build(t.Context(), t.TempDir())
+	binary, err := process.Build(t.Context(), t.TempDir())
 	if err != nil {
 		t.Fatal(err)
 	}

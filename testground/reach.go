@@ -19,11 +19,10 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
-	"github.com/p2pnode/p2pnode/testground/measure"
-	"github.com/p2pnode/p2pnode/testground/process"
-	"github.com/p2pnode/p2pnode/testground/procs"
-	"github.com/p2pnode/p2pnode/testground/reach"
-	"github.com/p2pnode/p2pnode/testground/report"
+	"github.com/p2pnode/p2pnode/internal/testbed/process"
+	"github.com/p2pnode/p2pnode/testground/internal/bench/reach"
+	"github.com/p2pnode/p2pnode/testground/internal/measure"
+	"github.com/p2pnode/p2pnode/testground/internal/report"
 )
 
 // reach has files go from one home to another, through routers of all kinds, and shows how long people
@@ -264,7 +263,7 @@ func buildProgram(ctx context.Context, dir, program string) (binary string, err 
 	case reach.StandIn:
 		return reach.BuildStandIn(ctx, dir)
 	}
-	return procs.Build(ctx, dir)
+	return process.Build(ctx, dir)
 }
 
 // end shows the table, and fails if a run of ours could not be made.

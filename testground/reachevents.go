@@ -6,7 +6,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/p2pnode/p2pnode/testground/reach"
+	"github.com/p2pnode/p2pnode/testground/internal/bench/reach"
 )
 
 const (

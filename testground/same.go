@@ -7,8 +7,8 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/p2pnode/p2pnode/testground/measure"
-	"github.com/p2pnode/p2pnode/testground/report"
+	"github.com/p2pnode/p2pnode/testground/internal/measure"
+	"github.com/p2pnode/p2pnode/testground/internal/report"
 )
 
 // Tolerance of runs that are of one seed and are not exact. The order in which

@@ -5,8 +5,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/p2pnode/p2pnode/testground/measure"
-	"github.com/p2pnode/p2pnode/testground/report"
+	"github.com/p2pnode/p2pnode/testground/internal/measure"
+	"github.com/p2pnode/p2pnode/testground/internal/report"
 )
 
 func TestSame(t *testing.T) {

@@ -4,8 +4,8 @@ import (
 	"runtime/metrics"
 	"time"
 
-	"github.com/p2pnode/p2pnode/testground/det"
-	"github.com/p2pnode/p2pnode/testground/sim"
+	"github.com/p2pnode/p2pnode/testground/internal/det"
+	"github.com/p2pnode/p2pnode/testground/internal/sim"
 )
 
 const (

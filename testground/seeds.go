@@ -11,8 +11,8 @@ import (
 	"strings"
 	"sync"
 
-	"github.com/p2pnode/p2pnode/testground/measure"
-	"github.com/p2pnode/p2pnode/testground/report"
+	"github.com/p2pnode/p2pnode/testground/internal/measure"
+	"github.com/p2pnode/p2pnode/testground/internal/report"
 )
 
 // many says which runs of one job are made.

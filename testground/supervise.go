@@ -14,9 +14,9 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/p2pnode/p2pnode/testground/det"
-	"github.com/p2pnode/p2pnode/testground/measure"
-	"github.com/p2pnode/p2pnode/testground/report"
+	"github.com/p2pnode/p2pnode/testground/internal/det"
+	"github.com/p2pnode/p2pnode/testground/internal/measure"
+	"github.com/p2pnode/p2pnode/testground/internal/report"
 )
 
 var errStalled = errors.New("simulated time stands still")

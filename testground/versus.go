@@ -10,9 +10,9 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/p2pnode/p2pnode/testground/measure"
-	"github.com/p2pnode/p2pnode/testground/report"
-	"github.com/p2pnode/p2pnode/testground/scenario"
+	"github.com/p2pnode/p2pnode/testground/internal/measure"
+	"github.com/p2pnode/p2pnode/testground/internal/report"
+	"github.com/p2pnode/p2pnode/testground/internal/scenario"
 )
 
 // unknownError is a name that there is none of.

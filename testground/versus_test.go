@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/p2pnode/p2pnode/testground/measure"
+	"github.com/p2pnode/p2pnode/testground/internal/measure"
 )
 
 // TestVersus: each contest is run by ours and by others, and shown as one table, in

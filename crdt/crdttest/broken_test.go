@@ -9,7 +9,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/p2pnode/p2pnode/testground/broken"
+	"github.com/p2pnode/p2pnode/internal/testbed/broken"
 )
 
 var all = flag.Bool("converge.broken", false, "build with every mistake, and not with the first two alone")

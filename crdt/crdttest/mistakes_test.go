@@ -8,7 +8,7 @@ import (
 	"sync"
 	"testing"
 
-	"github.com/p2pnode/p2pnode/testground/broken"
+	"github.com/p2pnode/p2pnode/internal/testbed/broken"
 )
 
 var long = flag.Uint64("converge.long", 0, "how many seeds for private documents, on all processors and with cached signatures")

@@ -1,0 +1,127 @@
+// Package netns connects unmodified processes on one machine by emulated links. Each host is a Linux
+// network namespace whose only exit is a TUN device, and this process forwards the packets as package
+// link decides. It needs root, but no queueing discipline, other program or file.
+//
+// Hosts share everything but the network with the machine. Time is real, so a busy machine delivers
+// late; Lateness reports by how much.
+//
+// Invariant: nothing outlives the process. A thread holds each namespace and a descriptor each device,
+// so the kernel removes them on any exit, together with the programs that package process has tied to it.
+package netns
+
+import (
+	"fmt"
+	"net/netip"
+	"sync/atomic"
+	"time"
+
+	"github.com/p2pnode/p2pnode/internal/testbed/netns/link"
+	"github.com/p2pnode/p2pnode/internal/testbed/netns/nat"
+	"github.com/p2pnode/p2pnode/internal/testbed/process"
+	"github.com/p2pnode/p2pnode/testground/fabric"
+)
+
+// HostsMax is how many hosts a lab may have: each has a thread, and a program at least.
+const HostsMax = 250
+
+// Options say what a lab is like. The zero value is a lab without hosts.
+type Options struct {
+	Hosts int
+	// Latency is how long a packet takes between two hosts, one way. Nil: none.
+	Latency func(from, to int) time.Duration
+	// Queue is how long a packet may wait before a line that is busy. 0: link.DefaultQueue.
+	Queue time.Duration
+	// Seed decides jitter and loss.
+	Seed uint64
+	// MTU of the hosts' devices, in bytes. 0: 1500.
+	MTU int
+	// Routers are those between a host and its line, the nearest first. Nil, or none: the host has
+	// its public address itself.
+	Routers func(host int) []nat.Options
+	// Parallel must be set if the process has several labs at a time. A lab then does not raise the
+	// priority of the process, which would raise that of the other labs' programs too.
+	Parallel bool
+}
+
+// UnavailableError says why there can be no lab on this machine.
+type UnavailableError struct{ Cause error }
+
+func (e *UnavailableError) Error() string {
+	return fmt.Sprintf("no network namespaces here: %v", e.Cause)
+}
+
+// Unwrap returns the cause.
+func (e *UnavailableError) Unwrap() error { return e.Cause }
+
+// hostAddr is the address of a host. Each has a /16 of its own, as package sim has it, so
+// that nobody takes them for one operator; to the hosts, all of them are neighbours.
+func hostAddr(i int) netip.Addr { return netip.AddrFrom4([4]byte{20, byte(i), 0, 7}) }
+
+// homeAddr is the one that a host has behind its router.
+func homeAddr(i int) netip.Addr { return netip.AddrFrom4([4]byte{192, 168, byte(i), 2}) }
+
+const (
+	hostBits = 8  // of the prefix of hostAddr
+	homeBits = 24 // and of homeAddr
+)
+
+// Host is one host of a lab. Its methods are safe for concurrent use.
+type Host struct {
+	lab    *Lab
+	number int
+	thread *process.Thread
+	moved  atomic.Pointer[netip.Addr] // see Renumber; not under the lab's lock, since Options.Latency may call Addr
+}
+
+// Addr is the address that others see the host at: its own, or its router's.
+func (h *Host) Addr() netip.Addr {
+	if addr := h.moved.Load(); addr != nil {
+		return *addr
+	}
+	return hostAddr(h.number)
+}
+
+// Reboot makes the host's routers forget their connections.
+func (h *Host) Reboot() { h.lab.with(func(n *link.Net) { n.Reboot(h.number, n.Addr(h.number)) }) }
+
+// Renumber is Reboot with a new public address, in the same /16. The host must have a router.
+func (h *Host) Renumber() {
+	h.lab.with(func(n *link.Net) {
+		addr := n.Addr(h.number).As4()
+		addr[2]++
+		n.Reboot(h.number, netip.AddrFrom4(addr))
+		h.moved.Store(new(n.Addr(h.number)))
+	})
+}
+
+// SetRouters replaces the routers of a host that was opened with at least one.
+func (h *Host) SetRouters(routers ...nat.Options) {
+	h.lab.with(func(n *link.Net) { n.SetRouters(h.number, routers...) })
+}
+
+// Do runs f on a thread inside the host: sockets that f makes and programs that it starts
+// are the host's, and stay so when f has returned. One f runs at a time.
+func (h *Host) Do(f func() error) error { return h.thread.Do(f) }
+
+// SetLine changes the host's line from now on.
+func (h *Host) SetLine(l fabric.Line) { h.lab.with(func(n *link.Net) { n.SetLine(h.number, l) }) }
+
+// SetGroup puts the host into a group; all begin in group 0.
+func (h *Host) SetGroup(group int) { h.lab.with(func(n *link.Net) { n.SetGroup(h.number, group) }) }
+
+// SetSilent loses everything from and to the host, as if its power were gone.
+func (h *Host) SetSilent(silent bool) {
+	h.lab.with(func(n *link.Net) { n.SetSilent(h.number, silent) })
+}
+
+// Count returns how many connections the host's router knows; none if it has no router.
+func (h *Host) Count() (c nat.Count) {
+	h.lab.with(func(n *link.Net) { c = n.Count(time.Now(), h.number) })
+	return c
+}
+
+// Traffic returns what went over the host's line so far.
+func (h *Host) Traffic() (t link.Traffic) {
+	h.lab.with(func(n *link.Net) { t = n.Traffic(h.number) })
+	return t
+}

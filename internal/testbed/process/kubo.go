@@ -1,0 +1,162 @@
+package process
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"path/filepath"
+	"strings"
+)
+
+// Kubo is one Kubo daemon and its repo: profile test, no routing, so that it talks to whom it is
+// told and to nobody else, unless Config says otherwise. Wherever these are, it asks them all for
+// what it wants.
+type Kubo struct {
+	Binary string
+	Repo   string
+	On     func(start func() error) error // see Command
+	Listen string                         // multiaddr; default: a free TCP port on loopback
+	Config map[string]any                 // further configuration: "Routing.Type": "dht"
+	Tied   bool                           // see Command
+
+	*Process // of the daemon, nil until Start
+	addr     string
+	gateway  string
+}
+
+// BuildKubo builds Kubo into a folder, and returns its path. The current folder must be in this module.
+// Kubo is built in a module of its own, with the dependencies that it was released with.
+func BuildKubo(ctx context.Context, dir string) (binary string, err error) {
+	root, err := Run(ctx, Command{Path: "go", Args: []string{"list", "-m", "-f", "{{.Dir}}"}})
+	if err != nil {
+		return "", fmt.Errorf("find the module of Kubo: %w", err)
+	}
+	binary = filepath.Join(dir, "ipfs")
+	_, err = Run(ctx, Command{
+		Path: "go", Args: []string{"build", "-o", binary, "github.com/ipfs/kubo/cmd/ipfs"},
+		Dir: filepath.Join(strings.TrimSpace(root), "testground", "internal", "campaign", "interop"),
+	})
+	return binary, err
+}
+
+// Start makes the repo where there is none, starts the daemon, and returns when it serves.
+func (n *Kubo) Start(ctx context.Context) error {
+	if _, err := os.Stat(filepath.Join(n.Repo, "config")); errors.Is(err, os.ErrNotExist) {
+		if err := n.init(ctx); err != nil {
+			return err
+		}
+	}
+	c := n.client([]string{"daemon"})
+	c.Tied = n.Tied
+	p, err := Start(ctx, c)
+	if err != nil {
+		return err
+	}
+	n.Process = p
+	if err := n.await(ctx); err != nil {
+		p.Kill()
+		return err
+	}
+	return nil
+}
+
+func (n *Kubo) init(ctx context.Context) error {
+	if _, err := n.Command(ctx, "init", "--profile", "test"); err != nil {
+		return err
+	}
+	path := filepath.Join(n.Repo, "config")
+	text, err := os.ReadFile(path)
+	if err != nil {
+		return fmt.Errorf("read Kubo's configuration: %w", err)
+	}
+	var config map[string]any
+	if err := json.Unmarshal(text, &config); err != nil {
+		return fmt.Errorf("read Kubo's configuration: %w", err)
+	}
+	set(config, "Routing.Type", "none")
+	// By default it asks peers at private addresses, and leaves the others to routing, of which
+	// there is none here: it would ask nobody, and wait for ever.
+	set(config, "Internal.Bitswap.BroadcastControl.Enable", false)
+	if n.Listen != "" {
+		set(config, "Addresses.Swarm", []string{n.Listen})
+	}
+	for key, value := range n.Config {
+		set(config, key, value)
+	}
+	if text, err = json.MarshalIndent(config, "", "  "); err == nil {
+		err = os.WriteFile(path, text, 0o600)
+	}
+	if err != nil {
+		return fmt.Errorf("write Kubo's configuration: %w", err)
+	}
+	return nil
+}
+
+// set puts a value where a key such as Routing.Type says.
+func set(config map[string]any, key string, value any) {
+	for {
+		first, rest, more := strings.Cut(key, ".")
+		if !more {
+			config[first] = value
+			return
+		}
+		next, ok := config[first].(map[string]any)
+		if !ok {
+			next = make(map[string]any)
+			config[first] = next
+		}
+		config, key = next, rest
+	}
+}
+
+func (n *Kubo) await(ctx context.Context) error {
+	ctx, cancel := context.WithTimeoutCause(ctx, ReadyMax, errors.New("not ready in time"))
+	defer cancel()
+	if _, err := n.Await(ctx, func(s string) bool { return s == "Daemon is ready" }); err != nil {
+		return err
+	}
+	gateway, err := os.ReadFile(filepath.Join(n.Repo, "gateway"))
+	if err != nil {
+		return fmt.Errorf("read the gateway's address: %w", err)
+	}
+	n.gateway = strings.TrimSpace(string(gateway))
+	id, err := n.Command(ctx, "id", "-f", "<addrs>")
+	if err != nil {
+		return err
+	}
+	n.addr = strings.Fields(id)[0]
+	return nil
+}
+
+// Addr is a multiaddr, with the peer's ID, that others can dial.
+func (n *Kubo) Addr() string { return n.addr }
+
+// Gateway is the URL of the HTTP gateway.
+func (n *Kubo) Gateway() string { return n.gateway }
+
+// Command runs the client with args and returns what it prints.
+func (n *Kubo) Command(ctx context.Context, args ...string) (string, error) {
+	return Run(ctx, n.client(args))
+}
+
+// CommandTo runs the client with args; what it prints goes to w.
+func (n *Kubo) CommandTo(ctx context.Context, w io.Writer, args ...string) error {
+	c := n.client(args)
+	c.Stdout = w
+	_, err := Run(ctx, c)
+	return err
+}
+
+func (n *Kubo) client(args []string) Command {
+	env := []string{"IPFS_PATH=" + n.Repo, "IPFS_TELEMETRY=off"}
+	return Command{Path: n.Binary, Args: args, Env: env, On: n.On}
+}
+
+// Connect dials the peer at addr.
+func (n *Kubo) Connect(ctx context.Context, addr string) error {
+	_, err := n.Command(ctx, "swarm", "connect", addr)
+	return err
+}

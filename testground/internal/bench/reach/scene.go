@@ -1,0 +1,143 @@
+package reach
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"strings"
+	"time"
+
+	"github.com/p2pnode/p2pnode/internal/testbed/netns"
+	"github.com/p2pnode/p2pnode/internal/testbed/netns/nat"
+	"github.com/p2pnode/p2pnode/testground/fabric"
+)
+
+// cast says which programs run where.
+type cast struct {
+	street   string // the program at the public address
+	relay    bool   // whether it is a relay
+	homes    []Home
+	programs []string // of the first homes; the others run no daemon
+}
+
+// member is a running daemon of either program.
+type member struct {
+	daemon
+	software
+}
+
+// scene is a lab with a daemon at a public address, and some at home that have joined by it.
+type scene struct {
+	lab   *netns.Lab
+	dir   string
+	all   []daemon
+	homes []member
+	began time.Time // when the first at home was started
+}
+
+// After the first joinBurst daemons, one starts every joinGap: the handshakes of a hundred at once
+// would time out on two cores.
+const (
+	joinBurst = 10
+	joinGap   = 1500 * time.Millisecond
+)
+
+// settle makes a scene.
+func (b Bench) settle(ctx context.Context, c cast) (s *scene, err error) {
+	s = new(scene)
+	defer func() {
+		if err != nil {
+			err = errors.Join(err, s.Close())
+		}
+	}()
+	if s.dir, err = os.MkdirTemp(b.Dir, "scene-"); err != nil {
+		return s, err
+	}
+	if s.lab, err = b.open(c.homes); err != nil {
+		return s, err
+	}
+	hosts := s.lab.Hosts()
+	soft, err := b.software(c.street, c.street, s.dir)
+	if err != nil {
+		return s, err
+	}
+	street := soft.atStreet(hosts[0], c.relay)
+	if err := street.Start(ctx); err != nil {
+		return s, err
+	}
+	s.all = append(s.all, street)
+	known := addrs(hosts[0], street)
+	s.began = time.Now()
+	for i, program := range c.programs {
+		if soft, err = b.software(program, c.street, s.dir); err != nil {
+			return s, err
+		}
+		if i >= joinBurst {
+			if err := wait(ctx, joinGap); err != nil {
+				return s, err
+			}
+		}
+		d := soft.atHome(hosts[1+i], known)
+		if err := d.Start(ctx); err != nil {
+			return s, err
+		}
+		s.all, s.homes = append(s.all, d), append(s.homes, member{d, soft})
+		if err := soft.join(ctx, d, known); err != nil {
+			return s, err
+		}
+	}
+	return s, nil
+}
+
+// open makes a lab of a host at a public address, and homes.
+func (b Bench) open(homes []Home) (*netns.Lab, error) {
+	routers := make([][]nat.Options, 1+len(homes))
+	for i, h := range homes {
+		var err error
+		if routers[1+i], err = h.routers(); err != nil {
+			return nil, err
+		}
+	}
+	lab, err := netns.Open(netns.Options{
+		Hosts:    len(routers),
+		Parallel: b.Parallel,
+		Latency:  func(_, _ int) time.Duration { return b.RTT / 2 },
+		Routers:  func(i int) []nat.Options { return routers[i] },
+	})
+	if err != nil {
+		return nil, err
+	}
+	for _, h := range lab.Hosts()[1:] {
+		h.SetLine(fabric.Line{Up: b.Up, Down: b.Down})
+	}
+	return lab, nil
+}
+
+// Close ends all at once, and removes what they have kept.
+func (s *scene) Close() error {
+	for _, d := range s.all {
+		d.Kill()
+	}
+	var err error
+	if s.lab != nil {
+		err = s.lab.Close() // and with it whoever else runs there
+	}
+	return errors.Join(err, os.RemoveAll(s.dir))
+}
+
+// look notes what routers have seen, how well the machine has kept up, and what was said.
+func (s *scene) look(r *Result) {
+	for _, h := range s.lab.Hosts() {
+		r.Most = max(r.Most, h.Count().Most)
+		r.Sent = append(r.Sent, h.Traffic().BytesOut)
+	}
+	r.Late = s.lab.Lateness().Mean().Seconds()
+	var log strings.Builder
+	for i, d := range s.homes[:min(len(s.homes), logsMax)] {
+		fmt.Fprintf(&log, "home %d:\n%s\n", i+1, d.Tail())
+	}
+	r.Log = log.String()
+}
+
+const logsMax = 6 // daemons whose last words are kept

@@ -1,0 +1,204 @@
+package reach
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"io"
+	"path/filepath"
+	"strings"
+
+	"github.com/p2pnode/p2pnode/internal/testbed/netns"
+	"github.com/p2pnode/p2pnode/internal/testbed/process"
+)
+
+// Ways of reaching a peer.
+const (
+	Direct  = "direct"
+	Punched = "punched"
+	Relayed = "relayed"
+)
+
+// daemon is one run of a program.
+type daemon interface {
+	Start(ctx context.Context) error
+	Stop() error
+	Kill()
+	Pid() int
+	Addr() string
+	Tail() string
+	Command(ctx context.Context, args ...string) (string, error)
+	CommandTo(ctx context.Context, w io.Writer, args ...string) error
+}
+
+// software is one of the programs that are compared.
+type software interface {
+	// atStreet makes a daemon for a public address.
+	atStreet(h *netns.Host, relay bool) daemon
+	// atHome makes one that joins by those addresses of the peer on the street.
+	atHome(h *netns.Host, street []string) daemon
+	// join does what is to be done by hand after the start of one at home.
+	join(ctx context.Context, d daemon, street []string) error
+	// add adds a file, and returns when others can find it.
+	add(ctx context.Context, d daemon, path string) (cid string, err error)
+	// how says how d is connected to a peer.
+	how(ctx context.Context, d daemon, id string) (string, error)
+}
+
+// software returns a program, set up for the network of the one that runs on the street.
+func (b Bench) software(program, street, dir string) (software, error) {
+	switch binary := b.Binaries[program]; {
+	case program == Ours && street == Kubo:
+		return ours{binary, dir, "ipfs"}, nil
+	case program == Ours:
+		return ours{binary, dir, "testground"}, nil
+	case program == Kubo:
+		return kubo{binary, dir}, nil
+	}
+	return nil, fmt.Errorf("program %q, want %s or %s", program, Ours, Kubo)
+}
+
+const port = 4101
+
+// listen are the addresses of a daemon on an IP address.
+func listen(ip string) []string {
+	return []string{fmt.Sprintf("/ip4/%s/tcp/%d", ip, port), fmt.Sprintf("/ip4/%s/udp/%d/quic-v1", ip, port)}
+}
+
+const anyIP = "0.0.0.0"
+
+// addrs are those of a daemon at a public address, each with its ID.
+func addrs(h *netns.Host, d daemon) []string {
+	list := listen(h.Addr().String())
+	for i := range list {
+		list[i] += "/p2p/" + idOf(d)
+	}
+	return list
+}
+
+// idOf is the peer ID of a daemon.
+func idOf(d daemon) string { return d.Addr()[strings.LastIndexByte(d.Addr(), '/')+1:] }
+
+func repo(dir string, h *netns.Host) string { return filepath.Join(dir, "repo-"+h.Addr().String()) }
+
+// lastLine is the last line of what a command has printed.
+func lastLine(s string) string {
+	s = strings.TrimSpace(s)
+	return s[strings.LastIndexByte(s, '\n')+1:]
+}
+
+// ours is p2pnode.
+type ours struct{ binary, dir, network string }
+
+func (o ours) daemon(h *netns.Host, ip string, args ...string) daemon {
+	at := listen(ip)
+	return &process.P2PNode{Binary: o.binary, Repo: repo(o.dir, h), On: h.Do, Tied: true, Listen: at[0], Args: append([]string{"--listen", at[1], "--network", o.network}, args...)}
+}
+
+func (o ours) atStreet(h *netns.Host, relay bool) daemon {
+	return o.daemon(h, h.Addr().String(), fmt.Sprintf("--relay=%t", relay))
+}
+
+func (o ours) atHome(h *netns.Host, street []string) daemon {
+	var args []string
+	for _, a := range street {
+		args = append(args, "--bootstrap", a)
+	}
+	return o.daemon(h, anyIP, args...)
+}
+
+func (o ours) join(context.Context, daemon, []string) error { return nil }
+
+func (o ours) add(ctx context.Context, d daemon, path string) (string, error) {
+	out, err := d.Command(ctx, "add", "-q", path)
+	if err != nil {
+		return "", err
+	}
+	cid := lastLine(out)
+	_, err = d.Command(ctx, "provide", cid)
+	return cid, err
+}
+
+func (o ours) how(ctx context.Context, d daemon, id string) (string, error) {
+	out, err := d.Command(ctx, "peers", "ls", "--json")
+	if err != nil {
+		return "", err
+	}
+	var list struct {
+		Peers []struct{ ID, Path string }
+	}
+	if err := json.Unmarshal([]byte(out), &list); err != nil {
+		return "", fmt.Errorf("read peers: %w", err)
+	}
+	for _, p := range list.Peers {
+		if p.ID == id {
+			return p.Path, nil
+		}
+	}
+	return "", nil
+}
+
+// kubo is Kubo as it has to be set up to get from one home to another: with a relay that it is told of.
+type kubo struct{ binary, dir string }
+
+func (k kubo) daemon(h *netns.Host, ip string, config map[string]any) daemon {
+	for key, value := range map[string]any{
+		"Addresses.Swarm": listen(ip), "Internal.Bitswap.BroadcastControl.Enable": true,
+		"AutoConf.Enabled": false, "DNS.Resolvers": map[string]string{}, "Ipns.DelegatedPublishers": []string{},
+		"Routing.DelegatedRouters": []string{}, "Swarm.DisableNatPortMap": true,
+	} {
+		config[key] = value
+	}
+	return &process.Kubo{Binary: k.binary, Repo: repo(k.dir, h), On: h.Do, Tied: true, Config: config}
+}
+
+func (k kubo) atStreet(h *netns.Host, relay bool) daemon {
+	return k.daemon(h, h.Addr().String(), map[string]any{
+		"Routing.Type": "dhtserver", "Swarm.RelayService.Enabled": relay, "AutoNAT.ServiceMode": "enabled",
+		"Internal.Libp2pForceReachability": "public",
+	})
+}
+
+func (k kubo) atHome(h *netns.Host, street []string) daemon {
+	return k.daemon(h, anyIP, map[string]any{
+		"Routing.Type": "dht", "Swarm.RelayClient.Enabled": true, "Swarm.RelayClient.StaticRelays": street[:1], "Swarm.EnableHolePunching": true,
+	})
+}
+
+// join connects by hand: a Kubo that is to join at its start dials before it listens in half of its
+// starts, and never punches a hole then.
+func (k kubo) join(ctx context.Context, d daemon, street []string) error {
+	_, err := d.Command(ctx, "swarm", "connect", street[len(street)-1])
+	if err != nil { // where there is no UDP
+		_, err = d.Command(ctx, "swarm", "connect", street[0])
+	}
+	return err
+}
+
+func (k kubo) add(ctx context.Context, d daemon, path string) (string, error) {
+	out, err := d.Command(ctx, "add", "-Q", "--cid-version", "1", path)
+	if err != nil {
+		return "", err
+	}
+	cid := lastLine(out)
+	_, err = d.Command(ctx, "routing", "provide", cid)
+	return cid, err
+}
+
+func (k kubo) how(ctx context.Context, d daemon, id string) (string, error) {
+	out, err := d.Command(ctx, "swarm", "peers")
+	if err != nil {
+		return "", err
+	}
+	how := ""
+	for line := range strings.Lines(out) {
+		switch {
+		case !strings.Contains(line, id):
+		case !strings.Contains(line, "/p2p-circuit"):
+			return Direct, nil // through which routers, it does not know
+		default:
+			how = Relayed
+		}
+	}
+	return how, nil
+}

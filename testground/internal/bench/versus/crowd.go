@@ -1,0 +1,139 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/p2pnode/p2pnode/internal/testbed/netns"
+	"github.com/p2pnode/p2pnode/testground/fabric"
+)
+
+const (
+	crowdSize    = 50 << 20 // bytes of the file
+	crowdPeers   = 8        // that want it
+	crowdRTT     = 50 * time.Millisecond
+	crowdUp      = 20e6  // bits/s of each, the one that has it included
+	crowdDown    = 100e6 // bits/s
+	crowdTimeMax = 1.3   // times what the seed needs to send it once
+	crowdPingMax = 100   // ms more than on an idle line
+)
+
+// crowdQueues are the lengths of the routers' queues. Kubo, which needs minutes, gets the first only.
+func crowdQueues() []time.Duration {
+	return []time.Duration{100 * time.Millisecond, 50 * time.Millisecond, 300 * time.Millisecond, 500 * time.Millisecond}
+}
+
+// crowd has peers fetch a file at the same time that one of them has, each in a network of its own.
+func (v *versus) crowd(ctx context.Context) error {
+	path := filepath.Join(v.dir, "crowd")
+	if err := writeFile(path, crowdSize, 4); err != nil {
+		return err
+	}
+	defer os.Remove(path)
+	for i, queue := range crowdQueues() {
+		err := v.crowdBehind(ctx, queue, path, i == 0)
+		if _, none := errors.AsType[*netns.UnavailableError](err); none {
+			v.table.note("The swarm rows are missing: %v.", err)
+			return nil
+		}
+		if err != nil {
+			return err
+		}
+	}
+	v.table.note("Swarm: chunks of 256 KiB; every peer is connected to every other by TCP, in network namespaces, with %s round trip, %g Mbit/s up and %g down. The ping goes from the seed to an idle host; the figure is its 95th percentile less the round trip. Kubo's usual way is `cat`, its best `pin add`, each tried once. Baseline: the seed's time to send one copy (computed).",
+		crowdRTT, crowdUp/1e6, crowdDown/1e6)
+	return nil
+}
+
+// crowdBehind adds the rows for one length of queue.
+func (v *versus) crowdBehind(ctx context.Context, queue time.Duration, path string, withKubo bool) (err error) {
+	lab, err := netns.Open(netns.Options{Hosts: crowdPeers + 2, Queue: queue, Latency: func(_, _ int) time.Duration { return crowdRTT / 2 }})
+	if err != nil {
+		return err
+	}
+	defer func() { err = errors.Join(err, lab.Close()) }()
+	for _, h := range lab.Hosts() {
+		h.SetLine(fabric.Line{Up: crowdUp, Down: crowdDown})
+	}
+	bound := crowdSize * bitsPerByte / crowdUp
+	r := row{what: fmt.Sprintf("swarm of %d, %s from one seed, last peer, queues of %s", crowdPeers, sizeName(crowdSize), queue), unit: "s", goal: goal{bound: crowdTimeMax * bound}, plain: bound}
+	ping := row{what: "added ping delay meanwhile", unit: "ms", goal: goal{bound: crowdPingMax}}
+	for range v.n {
+		if err := v.crowdOnce(ctx, lab, v.ours, get, path, &r.ours, &ping.ours); err != nil {
+			return err
+		}
+	}
+	if withKubo {
+		err = errors.Join(v.crowdOnce(ctx, lab, v.kubo, cat, path, &r.usual, &ping.usual), v.crowdOnce(ctx, lab, v.kubo, pin, path, &r.best, &ping.best))
+	}
+	v.table.add(r)
+	v.table.add(ping)
+	return err
+}
+
+// crowdOnce starts a crowd, and adds to took what the last of it needed, and to delay what it cost
+// a ping.
+func (v *versus) crowdOnce(ctx context.Context, lab *netns.Lab, s side, w way, path string, took, delay *sample) (err error) {
+	peers := make([]peer, 0, crowdPeers+1)
+	for _, h := range lab.Hosts()[:crowdPeers+1] {
+		p, done, err2 := v.start(ctx, s, place{on: h.Do, listen: fmt.Sprintf("/ip4/%s/tcp/4001", h.Addr())})
+		if err2 != nil {
+			return err2
+		}
+		defer func() { err = errors.Join(err, done()) }()
+		for _, o := range peers {
+			if err := p.Connect(ctx, o.Addr()); err != nil {
+				return err
+			}
+		}
+		peers = append(peers, p)
+	}
+	cid, err := command(ctx, peers[0], s.add256KiB, path)
+	if err != nil {
+		return err
+	}
+	if err := settle(ctx); err != nil {
+		return err
+	}
+	dir, err := os.MkdirTemp(v.dir, "crowd-out")
+	if err != nil {
+		return err
+	}
+	defer func() { err = errors.Join(err, empty(dir)) }()
+	times, errs := make([]float64, crowdPeers), make([]error, crowdPeers)
+	stopPing, err := startPing(lab.Hosts()[0], lab.Hosts()[crowdPeers+1])
+	if err != nil {
+		return err
+	}
+	began := time.Now()
+	var all sync.WaitGroup
+	for i, p := range peers[1:] {
+		all.Go(func() {
+			out := filepath.Join(dir, fmt.Sprint(i))
+			for _, words := range w(lastLine(cid), out) {
+				if _, errs[i] = command(ctx, p, words); errs[i] != nil {
+					return
+				}
+			}
+			times[i] = time.Since(began).Seconds()
+			if _, err := os.Stat(out); err == nil {
+				errs[i] = sameTree(out, path)
+			}
+		})
+	}
+	all.Wait()
+	rtt, err := stopPing()
+	if err := errors.Join(append(errs, err)...); err != nil {
+		return err
+	}
+	delay.add(float64((rtt - crowdRTT).Milliseconds()))
+	took.add(slices.Max(times))
+	v.logf("  swarm %s %s: %.1f s, the first after %.1f s, ping %s", s.name, w("", "")[0][0], slices.Max(times), slices.Min(times), rtt.Round(time.Millisecond))
+	return nil
+}

@@ -1,0 +1,207 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"strconv"
+	"strings"
+
+	"github.com/p2pnode/p2pnode/internal/testbed/process"
+)
+
+const (
+	inPlaceRatioMax = 0.8 // of croc's time
+	copyRatioMax    = 1
+	extraDiskMax    = 2 // percent of the file
+	scaleFactor     = 10
+	scaleMemoryMax  = 200 // MB
+	folderFiles     = 64
+	changedShareMax = 110 // percent of the changed file
+)
+
+// isolated runs f with a thread whose children have loopback and no route out. Without namespaces
+// it leaves a note instead: croc looks up its public relay whenever it starts.
+func (v *versus) isolated(rows string, f func(*process.Thread) error) error {
+	on := process.NewThread()
+	defer on.End()
+	if err := on.Do(isolate); err != nil {
+		v.table.note("The rows of %s are missing: %v.", rows, err)
+		return nil
+	}
+	return f(on)
+}
+
+// files sends a large file and many small ones, beside croc.
+func (v *versus) files(ctx context.Context) error {
+	return v.isolated("croc", func(on *process.Thread) (err error) {
+		if v.croc == "" {
+			if v.croc, err = buildCroc(ctx, v.dir); err != nil {
+				return err
+			}
+		}
+		croc, host := crocSender(v.croc), person{home: v.dir}
+		relay, err := process.Start(ctx, host.command(croc, on, []string{"relay"}))
+		if err != nil {
+			return err
+		}
+		defer relay.Kill()
+		starting, cancel := context.WithTimeout(ctx, process.ReadyMax)
+		defer cancel()
+		if _, err := relay.Await(starting, func(line string) bool { return strings.Contains(line, ":9009") }); err != nil {
+			return err
+		}
+		v.table.note("Sending: on loopback, without daemons, from the sender's command until `sync` returns at the receiver. In place is `share --in-place` to a receiver without a repo; with a copy is `share` to a receiver with one. croc %s runs with `--no-compress` and its own relay. Extra disk is the peak beyond the sent and the received file.", moduleVersion(v.croc))
+		return errors.Join(v.sendLarge(ctx, on, croc), v.sendSmall(ctx, on, croc))
+	})
+}
+
+func (v *versus) sendLarge(ctx context.Context, on *process.Thread, croc sender) error {
+	path := filepath.Join(v.dir, "large")
+	if err := writeFile(path, v.size, 5); err != nil {
+		return err
+	}
+	defer os.Remove(path)
+	type samples struct{ took, sender, receiver sample }
+	var inPlace, copied, rival samples
+	for range v.n {
+		for _, c := range []struct {
+			sender
+			to *samples
+		}{{sharer(v.ours.binary, true), &inPlace}, {sharer(v.ours.binary, false), &copied}, {croc, &rival}} {
+			s, err := v.send(ctx, on, c.sender, path)
+			if err != nil {
+				return err
+			}
+			c.to.took.add(s.took.Seconds())
+			c.to.sender.add(percent * float64(s.from.disk) / float64(v.size))
+			c.to.receiver.add(percent * float64(s.to.disk-v.size) / float64(v.size))
+		}
+	}
+	add := func(what string, ours samples, time, disk goal) {
+		v.table.sends = append(v.table.sends,
+			row{what: what, unit: "s", ours: ours.took, usual: rival.took, goal: time},
+			row{what: "extra disk, sender", unit: "% of the file", ours: ours.sender, goal: disk},
+			row{what: "extra disk, receiver", unit: "% of the file", ours: ours.receiver, goal: disk})
+	}
+	add("send "+sizeName(v.size)+", `--in-place`", inPlace, goal{bound: inPlaceRatioMax, ratio: true}, goal{bound: extraDiskMax})
+	add("send "+sizeName(v.size)+", with a copy", copied, goal{bound: copyRatioMax, ratio: true}, goal{})
+	return nil
+}
+
+func (v *versus) sendSmall(ctx context.Context, on *process.Thread, croc sender) error {
+	dir := filepath.Join(v.dir, "many")
+	if _, err := writeSmall(dir, smallFiles); err != nil {
+		return err
+	}
+	r := row{what: fmt.Sprintf("send %d small files, with a copy", smallFiles), unit: "s"}
+	for range v.n {
+		s, err := v.send(ctx, on, sharer(v.ours.binary, false), dir)
+		if err != nil {
+			return err
+		}
+		r.ours.add(s.took.Seconds())
+	}
+	patient, cancel := context.WithTimeout(ctx, v.patience)
+	defer cancel()
+	s, err := v.send(patient, on, croc, dir)
+	if err != nil && patient.Err() != nil && ctx.Err() == nil {
+		s.took, r.usual.over, err = v.patience, true, nil
+	}
+	if err != nil {
+		return err
+	}
+	r.usual.add(s.took.Seconds())
+	v.table.sends = append(v.table.sends, r)
+	return nil
+}
+
+// scale sends a file in place, and one that is ten times as large.
+func (v *versus) scale(ctx context.Context) error {
+	return v.isolated("the largest file", func(on *process.Thread) error {
+		path := filepath.Join(v.dir, "large")
+		defer os.Remove(path)
+		var results []sent
+		for _, size := range []int64{v.size, scaleFactor * v.size} {
+			if err := writeFile(path, size, 6); err != nil {
+				return err
+			}
+			s, err := v.send(ctx, on, sharer(v.ours.binary, true), path)
+			if err != nil {
+				return err
+			}
+			results = append(results, s)
+		}
+		once := func(value float64) sample { return sample{values: []float64{value}} }
+		large := results[1]
+		v.table.sends = append(v.table.sends,
+			row{what: "send " + sizeName(scaleFactor*v.size) + ", `--in-place`", unit: "times " + sizeName(v.size),
+				ours: once(large.took.Seconds() / results[0].took.Seconds()), goal: goal{bound: scaleFactor}},
+			row{what: "peak memory, sender", unit: "MB", ours: once(float64(large.from.memory) / mb), goal: goal{bound: scaleMemoryMax}},
+			row{what: "peak memory, receiver", unit: "MB", ours: once(float64(large.to.memory) / mb), goal: goal{bound: scaleMemoryMax}})
+		return nil
+	})
+}
+
+// changed fetches a folder onto an older copy, with an empty repo, and counts the bytes that travel.
+func (v *versus) changed(ctx context.Context) error {
+	return v.isolated("the changed folder", func(on *process.Thread) (err error) {
+		newer, older := filepath.Join(v.dir, "newer"), filepath.Join(v.dir, "older")
+		defer func() { err = errors.Join(err, os.RemoveAll(newer), os.RemoveAll(older)) }()
+		size := v.size / folderFiles
+		if err := errors.Join(writeFolder(newer, size), writeFolder(older, size), writeFile(filepath.Join(newer, "7"), size, folderFiles)); err != nil {
+			return err
+		}
+		var peers [2]peer
+		for i := range peers {
+			p, done, err2 := v.start(ctx, v.ours, place{on: on.Do})
+			if err2 != nil {
+				return err2
+			}
+			defer func() { err = errors.Join(err, done()) }()
+			peers[i] = p
+		}
+		cid, err := command(ctx, peers[0], v.ours.add, newer)
+		if err != nil {
+			return err
+		}
+		if err := peers[1].Connect(ctx, peers[0].Addr()); err != nil {
+			return err
+		}
+		if _, err := command(ctx, peers[1], []string{"get", lastLine(cid), "-o", older}); err != nil {
+			return err
+		}
+		moved, err := loopbackBytes(on)
+		if err != nil {
+			return err
+		}
+		r := row{what: fmt.Sprintf("get %s onto an older copy, 1 of %d files changed", sizeName(v.size), folderFiles), unit: "% of that file on the wire", goal: goal{bound: changedShareMax}}
+		r.ours.add(percent * float64(moved) / float64(size))
+		v.table.sends = append(v.table.sends, r)
+		return sameTree(older, newer)
+	})
+}
+
+func writeFolder(dir string, fileSize int64) error {
+	err := os.Mkdir(dir, 0o755)
+	for i := 0; i < folderFiles && err == nil; i++ {
+		err = writeFile(filepath.Join(dir, strconv.Itoa(i)), fileSize, byte(i))
+	}
+	return err
+}
+
+// loopbackBytes returns how many bytes have passed loopback in a thread's namespace, headers included.
+func loopbackBytes(on *process.Thread) (int64, error) {
+	var text []byte
+	if err := on.Do(func() (err error) { text, err = os.ReadFile("/proc/thread-self/net/dev"); return err }); err != nil {
+		return 0, fmt.Errorf("count loopback traffic: %w", err)
+	}
+	var size int64
+	_, counts, _ := strings.Cut(string(text), " lo:")
+	if _, err := fmt.Sscan(counts, &size); err != nil {
+		return 0, fmt.Errorf("count loopback traffic: %w", err)
+	}
+	return size, nil
+}

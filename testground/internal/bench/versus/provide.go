@@ -1,0 +1,143 @@
+package main
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"time"
+
+	"github.com/ipfs/go-cid"
+
+	"github.com/p2pnode/p2pnode/block"
+	"github.com/p2pnode/p2pnode/internal/car"
+	"github.com/p2pnode/p2pnode/internal/testbed/process"
+)
+
+const (
+	provideServers = 200
+	// cidsPerCommand stays below the 10,000 parameters that Kubo takes in a request.
+	cidsPerCommand = 5000
+)
+
+// provider is a daemon with the commands that load an archive and provide CIDs.
+type provider struct {
+	peer
+	load, provide []string
+}
+
+// catalogue is many small blocks in an archive.
+type catalogue struct {
+	path         string
+	cids, hashes []string
+}
+
+// provideCosts are what providing has cost one program. Times and messages are per CID.
+type provideCosts struct{ micros, records, requests, before, peak sample }
+
+// provide has each program announce many CIDs to a DHT.
+func (v *versus) provide(ctx context.Context) error {
+	c, err := writeCatalogue(filepath.Join(v.dir, "catalogue.car"), v.cids)
+	if err != nil {
+		return err
+	}
+	var ours, kubo provideCosts
+	for i := range v.n {
+		dir := filepath.Join(v.dir, fmt.Sprint("provide", i))
+		p := provider{v.ours.new(dir+"-ours", place{}), []string{"car", "import"}, []string{"provide"}}
+		if err := v.provideOnce(ctx, p, c, &ours); err != nil {
+			return fmt.Errorf("p2pnode: %w", err)
+		}
+		config := map[string]any{"Routing.Type": "dht", "Provide.Strategy": "roots"}
+		p = provider{&process.Kubo{Binary: v.kubo.binary, Repo: dir + "-kubo", Config: config}, []string{"dag", "import"}, []string{"provide", "once"}}
+		if err := v.provideOnce(ctx, p, c, &kubo); err != nil {
+			return fmt.Errorf("kubo: %w", err)
+		}
+	}
+	v.table.add(row{what: fmt.Sprintf("provide %d CIDs: time per CID", v.cids), unit: "µs", ours: ours.micros, usual: kubo.micros})
+	v.table.add(row{what: "records sent per CID (20 are needed)", unit: "messages", ours: ours.records, usual: kubo.records})
+	v.table.add(row{what: "lookups and confirmations per CID", unit: "messages", ours: ours.requests, usual: kubo.requests})
+	v.table.add(row{what: "memory before providing", unit: "MB", ours: ours.before, usual: kubo.before})
+	v.table.add(row{what: "memory while providing, peak", unit: "MB", ours: ours.peak, usual: kubo.peak})
+	v.table.note("Providing: %d DHT servers on loopback, which count records and store none. The clock stops when %d servers have each CID. "+
+		"Kubo uses its sweeping provider (`ipfs provide once`).", provideServers, quorum)
+	return nil
+}
+
+func (v *versus) provideOnce(ctx context.Context, p provider, c catalogue, costs *provideCosts) (err error) {
+	servers, err := openDHTServers(provideServers, c.hashes)
+	if err != nil {
+		return err
+	}
+	defer func() { err = errors.Join(err, servers.close()) }()
+	if err := p.startWith(ctx, c); err != nil {
+		return err
+	}
+	defer func() { err = errors.Join(err, p.Stop()) }()
+	if err := p.Connect(ctx, servers.addr()); err != nil {
+		return err
+	}
+	time.Sleep(v.idle) // for joining, whose end neither program reports
+	before, err := p.Memory()
+	if err != nil {
+		return err
+	}
+	servers.requests.Store(0)
+	began := time.Now()
+	for cids := range slices.Chunk(c.cids, cidsPerCommand) {
+		if _, err := command(ctx, p, p.provide, cids...); err != nil {
+			return err
+		}
+	}
+	v.logf("all CIDs are queued after %s", time.Since(began).Round(time.Millisecond))
+	limited, cancel := context.WithTimeout(ctx, stepMax)
+	defer cancel()
+	select {
+	case <-servers.provided:
+	case <-limited.Done():
+		return fmt.Errorf("%d CIDs are not provided: %w", servers.missing(), limited.Err())
+	}
+	count := float64(len(c.cids))
+	costs.micros.add(float64(time.Since(began).Microseconds()) / count)
+	time.Sleep(v.idle) // the records beyond the quorum count too
+	after, err := p.Memory()
+	costs.records.add(float64(servers.records.Load()) / count)
+	costs.requests.add(float64(servers.requests.Load()) / count)
+	costs.before.add(float64(before.RSS) / 1e6)
+	costs.peak.add(float64(after.Peak) / 1e6)
+	return err
+}
+
+// startWith imports the catalogue and restarts the daemon, so that its peak memory is not that of the import.
+func (p provider) startWith(ctx context.Context, c catalogue) error {
+	if err := p.Start(ctx); err != nil {
+		return err
+	}
+	_, err := command(ctx, p, p.load, c.path)
+	if err := errors.Join(err, p.Stop()); err != nil {
+		return err
+	}
+	return p.Start(ctx)
+}
+
+func writeCatalogue(path string, count int) (catalogue, error) {
+	c := catalogue{path: path}
+	var archive bytes.Buffer
+	for i := range count {
+		b, err := block.New(fmt.Append(nil, "block ", i), block.Prefix{Codec: cid.Raw})
+		if err == nil && i == 0 {
+			err = car.WriteHeader(&archive, b.Cid())
+		}
+		if err == nil {
+			err = car.WriteBlock(&archive, b)
+		}
+		if err != nil {
+			return c, err
+		}
+		c.cids, c.hashes = append(c.cids, b.Cid().String()), append(c.hashes, string(b.Cid().Hash()))
+	}
+	return c, os.WriteFile(path, archive.Bytes(), 0o644)
+}

@@ -1,0 +1,83 @@
+package model
+
+import (
+	"flag"
+	"strconv"
+	"strings"
+	"testing"
+
+	"github.com/p2pnode/p2pnode/internal/testbed/broken"
+)
+
+var mistakesFlag = flag.Bool("model.mistakes", false, "build the product with each seeded mistake, and expect TestModel to catch it")
+
+const moduleRoot = "../../../.."
+
+// mistake is an edit of the product that violates one invariant.
+type mistake struct {
+	name     string
+	violates invariant
+	edit     broken.Edit
+}
+
+func mistakes() []mistake {
+	edit := func(file, anchor, with string) broken.Edit {
+		return broken.Edit{File: file, Anchor: anchor, With: with}
+	}
+	return []mistake{
+		{"shares-are-no-roots", keptIsReadable, edit("internal/share/share.go",
+			"r := retain.Root{Cid: s.Cid, Name:", "r := retain.Root{Cid: s.Newest().Secret.Key(), Partial: true, Name:")},
+		{"loss-goes-unreported", damageIsReported, edit("internal/backup/update.go",
+			"\treturn res, u.verdict(res)\n", "\treturn res, nil\n")},
+		{"good-copies-are-pruned", backupIsComplete, edit("internal/backup/prune.go",
+			"{ return needed[name] }", "{ return needed[name] && false }")},
+		{"downloads-expire-at-once", downloadIsKept, edit("internal/download/download.go",
+			"KeptTime = 7 * 24 * time.Hour", "KeptTime = time.Millisecond")},
+		{"withdrawals-are-not-enforced", deadTicketFails, edit("internal/share/set.go",
+			"t.expired(now) || s.Withdrawn(t.Secret)", "t.expired(now)")},
+		{"any-proof-opens-everything", ticketIsConfined, edit("internal/holders/grants.go",
+			"t.scope == label || t.issued && t.dag.has(c)", "t.scope == label || t.issued")},
+		{"announcements-are-plain", strangerHearsNone, edit("crdt/replica/announce.go",
+			"return a.Seal(d.id, d.replica.o.Host.ID())", "return a.Append(nil), nil")},
+		{"received-blocks-are-public", strangerGetsNone, edit("internal/holders/grants.go",
+			"label, private := h.o.Labels.Scope(c)\n", "label, private := h.o.Labels.Scope(c)\nprivate = private && label == access.Scope{}\n")},
+		{"gateway-reads-the-store", gatewayWithholds, edit("node/get.go",
+			"(s.public || s.network == nil && holders.IsPublic(ctx))", "s.public")},
+		{"tickets-open-nothing", operationsSucceed, edit("internal/holders/grants.go",
+			"h.grants[p][t.scope] = struct{}{}", "delete(h.grants[p], t.scope)")},
+	}
+}
+
+func (m mistake) bug(test string) broken.Bug {
+	return broken.Bug{Name: m.name, Edits: []broken.Edit{m.edit}, Package: "testground/internal/campaign/model", Test: test}
+}
+
+// TestMistakes checks that each mistake can still be made. With -model.mistakes it also makes them,
+// which takes a build each.
+func TestMistakes(t *testing.T) {
+	for _, m := range mistakes() {
+		t.Run(m.name, func(t *testing.T) {
+			if _, err := m.bug("").Files(moduleRoot); err != nil {
+				t.Fatal(err)
+			}
+			if !*mistakesFlag {
+				return
+			}
+			root, err := broken.Root(t.Context())
+			if err != nil {
+				t.Fatal(err)
+			}
+			output := ""
+			for _, test := range []string{"TestModel", "TestStories"} { // as go test runs them
+				said, err := m.bug(test).RunTest(t.Context(), root, t.TempDir())
+				if err != nil {
+					t.Fatal(err)
+				}
+				if output += said; strings.Contains(said, "violates "+strconv.Quote(string(m.violates))) {
+					return
+				}
+			}
+			t.Errorf("want a violation of %q, got:\n%s", m.violates, output)
+		})
+	}
+}

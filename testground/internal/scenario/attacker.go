@@ -1,0 +1,116 @@
+package scenario
+
+import (
+	"context"
+	"errors"
+	"io"
+	"slices"
+	"sync"
+
+	"github.com/libp2p/go-libp2p"
+	pb "github.com/libp2p/go-libp2p-kad-dht/pb"
+	"github.com/libp2p/go-libp2p/core/host"
+	"github.com/libp2p/go-libp2p/core/network"
+	"github.com/libp2p/go-libp2p/core/protocol"
+	"github.com/libp2p/go-msgio/pbio"
+
+	"github.com/p2pnode/p2pnode/dht/keyspace"
+	"github.com/p2pnode/p2pnode/testground/internal/sim"
+)
+
+// attacker is a guest that is one identity of a crew.
+type attacker struct {
+	crew  *crew
+	lies  falsehoods
+	host  host.Host
+	dht   protocol.ID
+	stop  context.CancelFunc
+	tasks sync.WaitGroup
+}
+
+func (a *attacker) Host() host.Host { return a.host }
+
+func (a *attacker) Close() error {
+	a.stop()
+	err := a.host.Close()
+	a.tasks.Wait()
+	return err
+}
+
+// deed is what an attacker does besides, until ctx ends.
+type deed func(ctx context.Context, a *attacker) error
+
+// open seats the attacker. A deed may be nil.
+func (a *attacker) open(also deed) func(context.Context, sim.Seat) (sim.Guest, error) {
+	return func(ctx context.Context, s sim.Seat) (sim.Guest, error) {
+		h, err := libp2p.New(append(s.Options, libp2p.DisableMetrics(), libp2p.DisableRelay())...)
+		if err != nil {
+			return nil, err
+		}
+		a.host, a.dht = h, s.DHT+"/kad/1.0.0"
+		ctx, a.stop = context.WithCancel(context.WithoutCancel(ctx))
+		a.serve(ctx, a.dht, a.answerAll)
+		if also != nil {
+			if err := also(ctx, a); err != nil {
+				return nil, errors.Join(err, a.Close())
+			}
+		}
+		return a, nil
+	}
+}
+
+// serve has f read and write each stream of a protocol, which ends with ctx.
+func (a *attacker) serve(ctx context.Context, id protocol.ID, f func(network.Stream)) {
+	a.host.SetStreamHandler(id, func(s network.Stream) {
+		a.tasks.Go(func() {
+			defer s.Reset()
+			defer context.AfterFunc(ctx, func() { s.Reset() })()
+			f(s)
+		})
+	})
+}
+
+// discard reads what comes, for nothing.
+func discard(s network.Stream) { _, _ = io.Copy(io.Discard, s) }
+
+func (a *attacker) answerAll(s network.Stream) {
+	from, to := pbio.NewDelimitedReader(s, network.MessageSizeMax), pbio.NewDelimitedWriter(s)
+	for {
+		m := new(pb.Message)
+		if from.ReadMsg(m) != nil {
+			return
+		}
+		if answer := a.answer(m); answer != nil && to.WriteMsg(answer) != nil {
+			return
+		}
+	}
+}
+
+// answer is what it says in the DHT; nil to a record, which it does not keep.
+func (a *attacker) answer(m *pb.Message) *pb.Message {
+	c, answer := a.crew, pb.NewMessage(m.GetType(), m.GetKey(), m.GetClusterLevel())
+	hides := c.target != nil && string(m.GetKey()) == string(c.target)
+	switch m.GetType() {
+	case pb.Message_ADD_PROVIDER:
+		return nil
+	case pb.Message_PING:
+		return answer
+	case pb.Message_GET_PROVIDERS:
+		if hides {
+			answer.ProviderPeers = a.lies.providers
+		}
+	}
+	if hides && c.nearer > 0 {
+		answer.CloserPeers = a.lies.nearer
+		return answer
+	}
+	from := c.members
+	if !hides && !c.aloof {
+		from = slices.Concat(c.honest, c.members)
+	}
+	answer.CloserPeers = pb.RawPeerInfosToPBPeers(nearest(from, keyspace.Of(m.GetKey()), bucketSize))
+	return answer
+}
+
+// bucketSize is how many peers an answer names.
+const bucketSize = 20

@@ -1,0 +1,170 @@
+package scenario
+
+import (
+	"context"
+	"math/rand/v2"
+	"slices"
+
+	pb "github.com/libp2p/go-libp2p-kad-dht/pb"
+	"github.com/libp2p/go-libp2p/core/crypto"
+	"github.com/libp2p/go-libp2p/core/peer"
+	ma "github.com/multiformats/go-multiaddr"
+	mh "github.com/multiformats/go-multihash"
+
+	"github.com/p2pnode/p2pnode/dht/keyspace"
+	"github.com/p2pnode/p2pnode/testground/internal/sim"
+)
+
+// crew are the identities of one attacker. Each is a server of the DHT that knows everybody,
+// and answers as it should but for what is said here.
+type crew struct {
+	target    mh.Multihash // of which they hide who has it; nil: of nothing
+	providers int          // false ones that each names for it
+	nearer    int          // false peers that each names as nearer to it, instead of the others of the crew
+	aloof     bool         // whatever they are asked for, they name each other alone
+
+	peers           []*sim.Peer
+	honest, members []contact
+	silent          []ma.Multiaddr // where nobody answers
+}
+
+// contact is a peer as others name it, and where it is in the key space.
+type contact struct {
+	info peer.AddrInfo
+	key  keyspace.Key
+}
+
+func contactOf(p *sim.Peer) contact {
+	info, err := peer.AddrInfoFromString(p.Addr())
+	if err != nil {
+		panic(err) // the simulator has made it
+	}
+	return contact{*info, keyspace.Of([]byte(info.ID))}
+}
+
+// nearest are so many of some contacts, the nearest to a key first.
+func nearest(of []contact, to keyspace.Key, count int) []peer.AddrInfo {
+	of = slices.Clone(of)
+	slices.SortFunc(of, func(a, b contact) int { return keyspace.CompareDistance(to, a.key, b.key) })
+	var infos []peer.AddrInfo
+	for _, c := range of[:min(count, len(of))] {
+		infos = append(infos, c.info)
+	}
+	return infos
+}
+
+// add makes so many identities that share some bits with a key. Who wants to be near takes
+// what keys come, until enough are.
+func (c *crew) add(r *Run, count int, near keyspace.Key, bits int) error {
+	for _, p := range r.Net.Peers()[:r.Peers] {
+		c.honest = append(c.honest, contactOf(p))
+	}
+	src := r.source()
+	for len(c.peers) < count {
+		key, pub, err := crypto.GenerateEd25519Key(src)
+		if err != nil {
+			return err
+		}
+		id, err := peer.IDFromPublicKey(pub)
+		if err != nil {
+			return err
+		}
+		if keyspace.CommonPrefixLen(near, keyspace.Of([]byte(id))) < bits {
+			continue
+		}
+		p, err := r.Net.Add(sim.PeerOptions{Line: r.Line(), Region: len(c.peers) % sim.RegionCount, Key: key})
+		if err != nil {
+			return err
+		}
+		c.peers, c.members = append(c.peers, p), append(c.members, contactOf(p))
+	}
+	return nil
+}
+
+// source is random bytes that follow from the seed.
+func (r *Run) source() *rand.ChaCha8 {
+	var seed [32]byte
+	for i := range seed {
+		seed[i] = byte(r.Net.Rand().Uint64())
+	}
+	return rand.NewChaCha8(seed)
+}
+
+// start starts all identities. A deed may be nil.
+func (c *crew) start(ctx context.Context, r *Run, also deed) error {
+	if c.providers+c.nearer > 0 {
+		if err := c.findSilence(ctx, r); err != nil {
+			return err
+		}
+	}
+	attackers := make(map[*sim.Peer]*attacker)
+	for _, p := range c.peers {
+		attackers[p] = &attacker{crew: c, lies: c.invent(r.source())}
+	}
+	return sim.Each(ctx, c.peers, func(ctx context.Context, p *sim.Peer) error {
+		return p.StartGuest(ctx, attackers[p].open(also))
+	})
+}
+
+// findSilence makes an address at which nobody answers any more.
+func (c *crew) findSilence(ctx context.Context, r *Run) error {
+	p, err := r.Net.Add(sim.PeerOptions{Line: r.Line()})
+	if err != nil {
+		return err
+	}
+	if err := p.StartGuest(ctx, (&attacker{crew: c}).open(nil)); err != nil {
+		return err
+	}
+	c.silent = contactOf(p).info.Addrs
+	return p.Crash(true)
+}
+
+// reach is to how many honest peers next to a key an identity connects, and to how many others.
+const reach = 30
+
+// approach has each identity connect to the honest peers next to a key, and to some others, so
+// that it comes into their tables.
+func (c *crew) approach(ctx context.Context, key keyspace.Key) error {
+	order := nearest(c.honest, key, len(c.honest))
+	return sim.Each(ctx, c.peers, func(ctx context.Context, p *sim.Peer) error {
+		for i, o := range order {
+			if i < reach || (i+p.Number())%max(1, len(order)/reach) == 0 {
+				_ = p.Guest().(*attacker).host.Connect(ctx, o) // who takes no connection is left alone
+			}
+		}
+		return nil
+	})
+}
+
+// falsehoods are peers that are not there, as answers name them.
+type falsehoods struct{ providers, nearer []*pb.Message_Peer }
+
+// nearBits are those that false peers share with the target: more than any peer that is there.
+const nearBits = 14
+
+// invent makes what one identity says of the target. Half of those that it names are said to be
+// where others are, and half where nobody answers.
+func (c *crew) invent(src *rand.ChaCha8) falsehoods {
+	target := keyspace.Of(c.target)
+	named := func(count, bits int) []*pb.Message_Peer {
+		var infos []peer.AddrInfo
+		for len(infos) < count {
+			var digest [32]byte
+			src.Read(digest[:])
+			hash, err := mh.Encode(digest[:], mh.SHA2_256)
+			if err != nil {
+				panic(err) // it is known
+			}
+			if keyspace.CommonPrefixLen(target, keyspace.Of(hash)) < bits {
+				continue
+			}
+			at := c.silent
+			if len(infos)%2 == 0 {
+				at = c.members[len(infos)%len(c.members)].info.Addrs
+			}
+			infos = append(infos, peer.AddrInfo{ID: peer.ID(hash), Addrs: at})
+		}
+		return pb.RawPeerInfosToPBPeers(infos)
+	}
+	return falsehoods{named(c.providers, 0), named(c.nearer, nearBits)}
+}

@@ -1,0 +1,79 @@
+package scenario
+
+import (
+	"bytes"
+	"context"
+	"crypto/ed25519"
+	"time"
+
+	"github.com/p2pnode/p2pnode/crdt"
+	"github.com/p2pnode/p2pnode/crdt/commit"
+	"github.com/p2pnode/p2pnode/crdt/replica"
+	"github.com/p2pnode/p2pnode/testground/internal/sim"
+)
+
+// begin has one make the document, in which all may write, and the others open it.
+func (e *editing) begin(ctx context.Context, peers []*sim.Peer) error {
+	if e.private {
+		return e.beginPrivate(ctx, peers)
+	}
+	docs, err := peers[0].Node().Docs()
+	if err != nil {
+		return err
+	}
+	var members []replica.Member
+	for _, p := range peers[1:] {
+		theirs, err := p.Node().Docs()
+		if err != nil {
+			return err
+		}
+		members = append(members, replica.Member{Author: theirs.Author(), Role: commit.Write})
+	}
+	d, err := docs.Create(ctx, "", members...)
+	if err != nil {
+		return err
+	}
+	e.id = d.ID()
+	began := time.Now()
+	err = sim.Each(ctx, peers[1:], func(ctx context.Context, p *sim.Peer) error {
+		_, err := e.doc(ctx, p)
+		e.r.Measure.Add("open_time_s", e.r.Net.Age(), p.Number(), time.Since(began).Seconds())
+		return err
+	})
+	e.r.Logf("%d peers have the document", len(peers))
+	return err
+}
+
+// beginPrivate has one peer make a private document in which all may write. The others import it, so they begin without
+// any member's address.
+func (e *editing) beginPrivate(ctx context.Context, peers []*sim.Peer) error {
+	o := replica.PrivateOptions{Recovery: commit.NewCard(ed25519.NewKeyFromSeed(make([]byte, ed25519.SeedSize)), commit.Person{})}
+	all := make([]*replica.Replica, len(peers))
+	for i, p := range peers {
+		var err error
+		if all[i], err = p.Node().Docs(); err != nil {
+			return err
+		}
+		o.Members = append(o.Members, commit.Grant{Card: all[i].Card(), Role: commit.Write})
+	}
+	o.Members = o.Members[1:]
+	d, err := all[0].CreatePrivate(ctx, "", o)
+	if err != nil {
+		return err
+	}
+	e.id = d.ID()
+	if _, err := d.Update(ctx, func(tx *crdt.Tx) error { tx.Set("title", "editors"); return nil }); err != nil {
+		return err
+	}
+	var archive bytes.Buffer
+	if err := d.Export(ctx, &archive); err != nil {
+		return err
+	}
+	for _, docs := range all[1:] {
+		if _, err := docs.Import(ctx, bytes.NewReader(archive.Bytes()), ""); err != nil {
+			return err
+		}
+	}
+	e.r.Logf("%d peers have the document", len(peers))
+	return nil
+}

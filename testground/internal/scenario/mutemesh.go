@@ -1,0 +1,139 @@
+package scenario
+
+import (
+	"context"
+	"fmt"
+	"time"
+
+	pubsub "github.com/libp2p/go-libp2p-pubsub"
+	gpb "github.com/libp2p/go-libp2p-pubsub/pb"
+	"github.com/libp2p/go-libp2p/core/network"
+	"github.com/libp2p/go-libp2p/core/peer"
+	"github.com/libp2p/go-libp2p/core/protocol"
+	"github.com/libp2p/go-msgio/pbio"
+
+	"github.com/p2pnode/p2pnode/dht/keyspace"
+	"github.com/p2pnode/p2pnode/testground/internal/sim"
+)
+
+// muteMesh: attackers are in everybody's mesh, and pass nothing on.
+var muteMesh = Scenario{
+	Name: "mute-mesh", Doc: "Sybils join a topic's meshes and forward nothing", Peers: 150,
+	TimeMax: 2 * time.Hour, Clients: speakers,
+	Params: []Param{
+		{"ratio", "4", "Sybils per honest peer"},
+		{"dials", "100", "Sybils that connect to each honest peer before the first subscription"},
+		{"degree", "10", "minimum honest connections per peer"},
+		{"settle", "75s", "time from the last subscription to the first message"},
+		{"messages", "60", "messages that random peers publish, one per second"},
+		{"size", "1024", "message size, bytes"},
+		strictParam, connsParam,
+	},
+	Run: runMuteMesh,
+}
+
+// muteLateMax is within how many seconds 99 % of the messages must be there.
+const muteLateMax = 1
+
+func runMuteMesh(ctx context.Context, r *Run) error {
+	messages, size, settle := r.Int("messages"), r.Int("size"), r.Duration("settle")
+	if err := r.Populate(); err != nil {
+		return err
+	}
+	honest := r.Net.Peers()
+	r.Net.Warm(honest)
+	if err := r.Start(ctx, honest); err != nil {
+		return err
+	}
+	if err := r.attackMeshes(ctx, honest); err != nil {
+		return err
+	}
+	g := &spread{r: r, sent: make(map[int]time.Time), hops: make(map[int]map[peer.ID]int)}
+	publish, err := r.listen(ctx, honest, r.Int("degree"), g.heard)
+	if err != nil {
+		return err
+	}
+	time.Sleep(settle)
+	for m := range messages {
+		from := r.Net.Rand().IntN(len(honest))
+		if err := publish[from](ctx, g.message(m, size, honest[from])); err != nil {
+			return fmt.Errorf("publish message %d: %w", m, err)
+		}
+		time.Sleep(time.Second)
+	}
+	time.Sleep(spreadTimeMax)
+	missing, all := g.missing(messages, len(honest))
+	goals := goals{r: r}
+	goals.atLeast("delivered_share", share(all-missing, all), 1)
+	goals.atMost("delivery_p99_s", r.Measure.Summarize("delivery_time_s").P99, muteLateMax)
+	return goals.err()
+}
+
+// attackMeshes has attackers connect to all honest peers.
+func (r *Run) attackMeshes(ctx context.Context, honest []*sim.Peer) error {
+	ratio, dials := r.Int("ratio"), r.Int("dials")
+	if ratio == 0 {
+		return nil
+	}
+	topic := newsName
+	if r.Text("client") == Ours {
+		topic = "/p2pnode/sim/" + newsName
+	}
+	c := new(crew)
+	if err := c.add(r, ratio*len(honest), keyspace.Key{}, 0); err != nil {
+		return err
+	}
+	if err := c.start(ctx, r, func(ctx context.Context, a *attacker) error { return a.mute(ctx, topic) }); err != nil {
+		return err
+	}
+	each := min(dials/ratio, len(honest))
+	return sim.Each(ctx, c.peers, func(ctx context.Context, p *sim.Peer) error {
+		for k := range each {
+			_ = p.Connect(ctx, honest[(p.Number()+k*(len(honest)/each))%len(honest)]) // who takes no connection is left alone
+		}
+		return nil
+	})
+}
+
+const (
+	// subscribeTime is between a subscription and the first GRAFT.
+	subscribeTime = 2 * time.Second
+	// graftEvery is longer than the backoff after a PRUNE: to come back sooner is punished.
+	graftEvery = 65 * time.Second
+)
+
+// mute has an attacker be in the mesh of whomever it is connected to.
+func (a *attacker) mute(ctx context.Context, topic string) error {
+	protocols := []protocol.ID{pubsub.GossipSubID_v12, pubsub.GossipSubID_v11}
+	for _, id := range protocols {
+		a.serve(ctx, id, discard)
+	}
+	a.host.Network().Notify(&network.NotifyBundle{ConnectedF: func(_ network.Network, c network.Conn) {
+		a.tasks.Go(func() {
+			if s := a.whenSpoken(ctx, c.RemotePeer(), protocols); s != nil {
+				defer s.Reset()
+				graft(ctx, s, topic)
+			}
+		})
+	}})
+	return nil
+}
+
+// whenSpoken opens a stream as soon as a peer speaks a protocol; nil if it goes away.
+func (a *attacker) whenSpoken(ctx context.Context, to peer.ID, protocols []protocol.ID) network.Stream {
+	for pauseFor(ctx, time.Second) && a.host.Network().Connectedness(to) == network.Connected {
+		if s, err := a.host.NewStream(network.WithNoDial(ctx, "mute"), to, protocols...); err == nil {
+			return s
+		}
+	}
+	return nil
+}
+
+// graft takes a place in a mesh, again and again.
+func graft(ctx context.Context, s network.Stream, topic string) {
+	to, yes := pbio.NewDelimitedWriter(s), true
+	m := &gpb.RPC{Subscriptions: []*gpb.RPC_SubOpts{{Subscribe: &yes, Topicid: &topic}}}
+	for wait := subscribeTime; to.WriteMsg(m) == nil && pauseFor(ctx, wait); wait = graftEvery {
+		m = &gpb.RPC{Control: &gpb.ControlMessage{Graft: []*gpb.ControlGraft{{TopicID: &topic}}}}
+	}
+}

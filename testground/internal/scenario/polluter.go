@@ -1,0 +1,183 @@
+package scenario
+
+import (
+	"context"
+	"encoding/binary"
+	"encoding/hex"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/ipfs/go-cid"
+	"github.com/libp2p/go-libp2p/core/network"
+	"github.com/libp2p/go-libp2p/core/peer"
+	"github.com/libp2p/go-libp2p/core/protocol"
+	mh "github.com/multiformats/go-multihash"
+
+	"github.com/p2pnode/p2pnode/crdt/commit"
+	docwire "github.com/p2pnode/p2pnode/crdt/wire"
+	"github.com/p2pnode/p2pnode/exchange/frame"
+	"github.com/p2pnode/p2pnode/exchange/wire"
+	nodegossip "github.com/p2pnode/p2pnode/gossip"
+	"github.com/p2pnode/p2pnode/testground/internal/sim"
+)
+
+// polluter sends garbage of one kind.
+type polluter struct {
+	kind   string
+	topic  string        // in which it is said, of kinds that are gossiped
+	author commit.Author // under whose name commits are forged
+	host   *attacker
+	joined *nodegossip.Topic
+}
+
+// newPolluter has honest peers be where the garbage goes.
+func newPolluter(ctx context.Context, kind string, honest []*sim.Peer) (*polluter, error) {
+	p := &polluter{kind: kind}
+	switch kind {
+	case garbageGossip:
+		p.topic = newsName
+		for _, o := range honest {
+			if err := listenToNews(o); err != nil {
+				return nil, err
+			}
+		}
+	case garbageCommit:
+		docs, err := honest[0].Node().Docs()
+		if err != nil {
+			return nil, err
+		}
+		doc, err := docs.Create(ctx, "what others forge")
+		if err != nil {
+			return nil, err
+		}
+		tag := docwire.Topic(doc.ID())
+		p.topic = "crdt/" + hex.EncodeToString(tag[:])
+		key, err := honest[0].ID().ExtractPublicKey()
+		if err != nil {
+			return nil, err
+		}
+		raw, err := key.Raw()
+		if err != nil {
+			return nil, err
+		}
+		copy(p.author[:], raw)
+	}
+	return p, nil
+}
+
+// listenToNews has a node take part in a topic, and pass on what is valid.
+func listenToNews(p *sim.Peer) error {
+	t, err := p.Node().Gossip().Join(newsName, judgeNews)
+	if err != nil {
+		return err
+	}
+	s, err := t.Subscribe()
+	if err != nil {
+		return err
+	}
+	go func() {
+		for err == nil { // until the node ends
+			_, err = s.Next(context.Background())
+		}
+	}()
+	return nil
+}
+
+// prepare has the attacker speak what it needs.
+func (p *polluter) prepare(ctx context.Context, a *attacker) error {
+	p.host = a
+	for _, id := range []protocol.ID{wire.Protocol120, frame.Protocol} {
+		a.serve(ctx, id, discard)
+	}
+	if p.topic == "" {
+		return nil
+	}
+	g, err := nodegossip.New(a.host, nodegossip.Options{Network: "sim"})
+	if err != nil {
+		return err
+	}
+	if p.joined, err = g.Join(p.topic, nil); err != nil {
+		return err
+	}
+	if _, err := p.joined.Subscribe(); err != nil {
+		return err
+	}
+	a.tasks.Go(func() { _ = g.Run(ctx) }) // whatever becomes of it
+	return nil
+}
+
+// pollute sends garbage now and then, and dials again when it was thrown out. It tells after how
+// many pieces it was gone for the first time, after how many more it was there again, and how many
+// there were.
+func (p *polluter) pollute(ctx context.Context, from, to *sim.Peer, every, last time.Duration) (gone, back, all int) {
+	here := func() bool { return slices.Contains(to.Connected(), from.ID().String()) }
+	for end := time.Now().Add(last); time.Now().Before(end); {
+		limited, cancel := context.WithTimeout(ctx, sayTimeMax)
+		if from.Connect(limited, to) == nil {
+			_ = p.send(limited, to.ID(), uint64(all)) // it may not be taken any more
+		}
+		cancel()
+		time.Sleep(every)
+		all++
+		switch {
+		case gone == 0 && !here():
+			gone = all
+		case gone > 0 && here():
+			back++
+		}
+	}
+	if gone == 0 {
+		gone = all
+	}
+	return gone, back, all
+}
+
+// junkSize is of a block that nobody has asked for.
+const junkSize = 64 << 10
+
+// send sends a piece.
+func (p *polluter) send(ctx context.Context, to peer.ID, number uint64) error {
+	junk := binary.LittleEndian.AppendUint64([]byte("\xff\xff\xff\xffgarbage "), number)
+	switch p.kind {
+	case garbageBlock:
+		raw := cid.Prefix{Version: 1, Codec: cid.Raw, MhType: mh.SHA2_256, MhLength: 32}
+		m := &wire.Message{Payloads: []wire.Payload{{Prefix: raw, Data: append(make([]byte, junkSize), junk...)}}}
+		return p.write(ctx, to, wire.Protocol120, func(s network.Stream) error { return wire.NewWriter(s, wire.Protocol120).Write(m) })
+	case garbageBitswap:
+		return p.write(ctx, to, wire.Protocol120, prefixed(junk))
+	case garbageSwarm:
+		junk[0] = 0x10 // a kind that is known: others are passed over
+		return p.write(ctx, to, frame.Protocol, prefixed(junk))
+	case garbageDHT:
+		return p.write(ctx, to, p.host.dht, prefixed(junk))
+	case garbageGossip:
+		return p.joined.Publish(ctx, junk)
+	case garbageCommit:
+		forged := docwire.Announcement{Commits: 2, Heads: []docwire.Head{{ID: commit.ID(append(junk, make([]byte, 12)...)), Author: p.author}}}
+		return p.joined.Publish(ctx, forged.Append(nil))
+	}
+	return fmt.Errorf("send garbage of kind %q: %w", p.kind, errors.ErrUnsupported)
+}
+
+// write writes by a protocol, on a stream of its own.
+func (p *polluter) write(ctx context.Context, to peer.ID, id protocol.ID, f func(network.Stream) error) error {
+	s, err := p.host.host.NewStream(network.WithNoDial(ctx, "garbage"), to, id)
+	if err != nil {
+		return err
+	}
+	if err := errors.Join(s.SetDeadline(time.Now().Add(sayTimeMax)), f(s)); err != nil {
+		s.Reset()
+		return err
+	}
+	return s.CloseWrite()
+}
+
+// prefixed is written as a message that is as long as it says.
+func prefixed(b []byte) func(network.Stream) error {
+	return func(s network.Stream) error {
+		_, err := s.Write(append(binary.AppendUvarint(nil, uint64(len(b))), b...))
+		return err
+	}
+}
