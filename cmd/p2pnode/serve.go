@@ -31,6 +31,7 @@ type daemon struct {
 	gatewayURL string // for programs
 	browseURL  string // the same for browsers
 	apiURL     string
+	kuboURL    string
 	metricsURL string
 	metrics    *metrics.Metrics // nil: nobody wants them
 	traces     *otlp.Exporter   // nil when off
@@ -51,6 +52,9 @@ func (d *daemon) open() error {
 		if err := d.openGateway(); err != nil {
 			return err
 		}
+	}
+	if err := d.openKuboAPI(); err != nil {
+		return err
 	}
 	if err := d.openMetrics(); err != nil {
 		return err
@@ -108,6 +112,9 @@ func (d *daemon) announce(w io.Writer) {
 	}
 	if d.apiURL != "" {
 		fmt.Fprintf(w, "api %s\n", d.apiURL)
+	}
+	if d.kuboURL != "" {
+		fmt.Fprintf(w, "kubo-api %s\n", d.kuboURL)
 	}
 	if d.metricsURL != "" {
 		fmt.Fprintf(w, "metrics %s\n", d.metricsURL)

@@ -45,7 +45,7 @@ func (a *app) servingUntil(ctx context.Context, f, wait func(context.Context, *b
 	if err != nil {
 		return err
 	}
-	c.Gateway, c.API, c.Metrics = config.Off, config.Off, config.Off
+	c.Gateway, c.API, c.KuboAPI, c.Metrics = config.Off, config.Off, config.Off, config.Off
 	ctx, stop := context.WithCancel(ctx)
 	defer stop()
 	d, err := a.daemonOpen(ctx, stop, dir, c)

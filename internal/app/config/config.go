@@ -52,6 +52,10 @@ type Config struct {
 	GatewaySites      []string
 	API               string
 
+	KuboAPI        string
+	KuboAPIAuth    string
+	KuboAPIOrigins []string
+
 	LimitUp    string
 	LimitDown  string
 	StorageMax string
@@ -97,6 +101,9 @@ func (c *Config) Settings() []Setting {
 		{"gateway_subdomains", &c.GatewaySubdomains, []string(nil), "domains with wildcard DNS for a subdomain gateway, which gives each site its own origin: CID.ipfs.example.org", checkGatewayDomain},
 		{"gateway_sites", &c.GatewaySites, []string(nil), "domains whose DNSLink the gateway serves as a website; * for all", checkGatewayHost},
 		{"api", &c.API, Off, "loopback host:port for the control API, in addition to its socket, or off", checkAPI},
+		{"kubo_api", &c.KuboAPI, Off, "host:port or unix:PATH for Kubo's RPC API (/api/v0), such as 127.0.0.1:5001, or off", checkKuboAPI},
+		{"kubo_api_auth", &c.KuboAPIAuth, "", "credential for Kubo's RPC API: bearer:TOKEN, basic:USER:PASSWORD, or file:PATH with one per line; required beyond loopback unless it is none", checkKuboAuth},
+		{"kubo_api_origins", &c.KuboAPIOrigins, []string(nil), "origins of web pages that may call Kubo's RPC API, such as https://app.example.org; * allows all", checkOrigin},
 		{"metrics", &c.Metrics, Off, "host:port for Prometheus /metrics, /healthz and /readyz, or off", checkListen},
 		{"limit_up", &c.LimitUp, "0", "upload limit outside the local network, including relayed traffic, such as 2mbit or 1MB; 0 is unlimited", checkLimit},
 		{"limit_down", &c.LimitDown, "0", "download limit outside the local network, including relayed traffic; 0 is unlimited", checkLimit},

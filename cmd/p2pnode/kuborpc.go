@@ -1,0 +1,48 @@
+package main
+
+import (
+	"errors"
+
+	"github.com/p2pnode/p2pnode/internal/app/config"
+	"github.com/p2pnode/p2pnode/internal/kuborpc"
+	"github.com/p2pnode/p2pnode/internal/logs"
+)
+
+// openKuboAPI serves Kubo's RPC API, if the configuration asks for it.
+func (d *daemon) openKuboAPI() error {
+	c := d.config
+	if c.KuboAPI == config.Off {
+		return nil
+	}
+	credentials, err := c.KuboCredentials()
+	if err != nil {
+		return err
+	}
+	l, err := kuborpc.Listen(c.KuboAPI)
+	if err != nil {
+		return invalid("choose another address with --kubo-api HOST:PORT, or stop the program that uses it", "open the Kubo RPC API: %v", err)
+	}
+	if c.KuboAPIAuth == "" && !kuborpc.IsLocal(l.Addr()) {
+		return errors.Join(invalid("set --kubo-api-auth bearer:TOKEN, or --kubo-api-auth none if only trusted programs can reach the address",
+			"open the Kubo RPC API on %s: other machines could call it without authentication", c.KuboAPI), l.Close())
+	}
+	o := kuborpc.Options{
+		Credentials: credentials,
+		Origins:     c.KuboAPIOrigins,
+		Version:     thisBuild().Version,
+		Repo:        d.dir,
+		StorageMax:  c.StorageBytes(),
+		Bootstrap:   c.Bootstrap,
+		Logger:      d.log,
+	}
+	if d.gatewayURL != "" {
+		o.Gateway = d.faces[0].listener.Addr() // the gateway opens first
+	}
+	server := kuborpc.NewServer(d.node, l.Addr(), o)
+	server.Handler = logs.Refusals(d.log, "Kubo RPC API", server.Handler)
+	d.faces = append(d.faces, face{server, l})
+	if d.kuboURL = c.KuboAPI; l.Addr().Network() == "tcp" {
+		d.kuboURL = "http://" + l.Addr().String()
+	}
+	return nil
+}

@@ -1,0 +1,95 @@
+package config
+
+import (
+	"errors"
+	"fmt"
+	"io"
+	"net/url"
+	"os"
+	"strings"
+
+	"github.com/p2pnode/p2pnode/internal/kuborpc"
+)
+
+const (
+	// noAuth is the KuboAPIAuth that waives authentication beyond loopback.
+	noAuth = "none"
+	// credentialsSizeMax bounds a file of credentials, in bytes.
+	credentialsSizeMax = 64 << 10
+)
+
+func checkKuboAPI(text string) (string, error) {
+	if path, ok := strings.CutPrefix(text, "unix:"); ok && path != "" {
+		return checkPath(text)
+	}
+	addr, err := checkListen(text)
+	if err != nil {
+		return "", fmt.Errorf("%q is not host:port, unix:PATH or off", text)
+	}
+	return addr, nil
+}
+
+// checkKuboAuth does not quote the text, which is a secret.
+func checkKuboAuth(text string) (string, error) {
+	if path, ok := strings.CutPrefix(text, "file:"); ok && path != "" || text == "" || text == noAuth {
+		return checkPath(text)
+	}
+	if _, err := kuborpc.ParseCredential(text); err != nil {
+		return "", errors.New("use bearer:TOKEN, basic:USER:PASSWORD, file:PATH or none")
+	}
+	return text, nil
+}
+
+// checkOrigin returns an origin as browsers send it.
+func checkOrigin(text string) (string, error) {
+	if text == "*" {
+		return text, nil
+	}
+	u, err := url.Parse(strings.ToLower(text))
+	if err != nil || u.Scheme == "" || u.Host == "" || u.Path != "" && u.Path != "/" || strings.Contains(u.Host, "*") {
+		return "", fmt.Errorf("%q is not an origin such as https://app.example.org, or *", text)
+	}
+	return u.Scheme + "://" + u.Host, nil
+}
+
+// KuboCredentials returns the credentials that KuboAPIAuth gives or names. A file must hold at least one.
+func (c *Config) KuboCredentials() (list []kuborpc.Credential, _ error) {
+	if c.KuboAPIAuth == "" || c.KuboAPIAuth == noAuth {
+		return nil, nil
+	}
+	const hint = "write one bearer:TOKEN or basic:USER:PASSWORD on each line of the file"
+	text := c.KuboAPIAuth
+	if path, ok := strings.CutPrefix(text, "file:"); ok {
+		var err error
+		if text, err = readCredentials(path); err != nil {
+			return nil, invalid(hint, "read kubo_api_auth: %v", err)
+		}
+	}
+	for i, line := range strings.Split(text, "\n") {
+		if line = strings.TrimSpace(line); line == "" || line[0] == '#' {
+			continue
+		}
+		credential, err := kuborpc.ParseCredential(line)
+		if err != nil {
+			return nil, invalid(hint, "read kubo_api_auth: line %d: %v", i+1, err)
+		}
+		list = append(list, credential)
+	}
+	if len(list) == 0 {
+		return nil, invalid(hint, "read kubo_api_auth: the file has no credential")
+	}
+	return list, nil
+}
+
+func readCredentials(path string) (string, error) {
+	f, err := os.Open(path)
+	if err != nil {
+		return "", err
+	}
+	defer f.Close()
+	data, err := io.ReadAll(io.LimitReader(f, credentialsSizeMax+1))
+	if err == nil && len(data) > credentialsSizeMax {
+		err = fmt.Errorf("%s has more than %d bytes", path, credentialsSizeMax)
+	}
+	return strings.TrimPrefix(string(data), "\ufeff"), err
+}

@@ -1,0 +1,3 @@
+package kuborpc
+
+func (s *server) filesCommands() map[string]command { return nil }

@@ -1,0 +1,3 @@
+package kuborpc
+
+func (s *server) pubsubCommands() map[string]command { return nil }
