@@ -1,0 +1,189 @@
+package bench
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"flag"
+	"fmt"
+	"io"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"sync"
+
+	"github.com/p2pnode/p2pnode/testground/internal/measure"
+	"github.com/p2pnode/p2pnode/testground/internal/report"
+	"github.com/p2pnode/p2pnode/testground/internal/runner"
+	"github.com/p2pnode/p2pnode/testground/internal/scenario"
+)
+
+// attacks runs all attacks, and tells of each criterion whether it holds. A short run has one seed,
+// smaller networks, and nothing of other software.
+func attacks(ctx context.Context, c runner.CLI, args []string) error {
+	s, err := parseSiege(c, args)
+	if err != nil {
+		return err
+	}
+	plan, err := s.plan()
+	if err != nil {
+		return err
+	}
+	largest := slices.MaxFunc(plan, func(a, b runner.Job) int { return cmp.Compare(a.EstimateMB(), b.EstimateMB()) })
+	if err := c.Admit(largest, runner.Outputs{Force: s.force}, s.jobs); err != nil {
+		return err
+	}
+	jobs := make(chan runner.Job)
+	var tasks sync.WaitGroup
+	for range max(1, s.jobs) {
+		tasks.Go(func() {
+			for j := range jobs {
+				s.one(ctx, c, j, len(plan))
+			}
+		})
+	}
+	for _, j := range plan {
+		if ctx.Err() == nil {
+			jobs <- j
+		}
+	}
+	close(jobs)
+	tasks.Wait()
+	return s.end(c.Out)
+}
+
+// siege is the attacks as they were ordered, and what came of them.
+type siege struct {
+	list            []attack
+	from, to        uint64 // of the seeds
+	short, force    bool
+	jobs            int
+	seeds, out, dir string // dir keeps runs; empty: none
+
+	mu     sync.Mutex             // guards the following
+	ran    map[string]measure.Run // by their commands, those that have passed
+	failed []error
+	done   int
+}
+
+func parseSiege(c runner.CLI, args []string) (*siege, error) {
+	s := &siege{ran: make(map[string]measure.Run)}
+	var only string
+	flags := flag.NewFlagSet("attacks", flag.ContinueOnError)
+	flags.StringVar(&s.seeds, "seeds", "", "`range` of seeds; each client runs once per seed (default 1..5, or 1 if short)")
+	flags.StringVar(&only, "only", "", "run only attacks with this `text` in their names")
+	flags.StringVar(&s.out, "out", "", "write the section into this Markdown `file`")
+	flags.StringVar(&s.dir, "keep", "", "`folder` that caches runs; cached runs are not repeated")
+	flags.IntVar(&s.jobs, "jobs", 1, "parallel runs; 0 only shows the cached ones")
+	flags.BoolVar(&s.short, "short", false, "one seed, smaller networks, and only p2pnode")
+	flags.BoolVar(&s.force, "force", false, "run even if memory may run out")
+	rest, err := c.Parse(flags, args)
+	if err != nil {
+		return nil, err
+	}
+	s.seeds = cmp.Or(s.seeds, map[bool]string{true: "1", false: "1..5"}[s.short])
+	s.from, s.to, err = runner.ParseRange("seeds", s.seeds)
+	for _, a := range attackList() {
+		if strings.Contains(a.name, only) && !(s.short && a.long) {
+			s.list = append(s.list, a)
+		}
+	}
+	switch {
+	case err != nil:
+		return nil, err
+	case len(rest) > 0:
+		return nil, runner.Usagef("attacks: unexpected %q", rest[0])
+	case len(s.list) == 0:
+		return nil, runner.Usagef("attacks: no attack has %q in its name", only)
+	case s.jobs < 0 || s.jobs == 0 && s.dir == "":
+		return nil, runner.Usagef("-jobs: %d, want at least 1, or 0 with -keep", s.jobs)
+	case s.dir != "":
+		if err := os.MkdirAll(s.dir, 0o777); err != nil {
+			return nil, runner.Usagef("-keep: %w", err)
+		}
+	}
+	return s, nil
+}
+
+// clients are what an attack is run with, ours first.
+func (s *siege) clients(a attack) []string {
+	if a.rival == "" || s.short {
+		return []string{scenario.Ours}
+	}
+	return []string{scenario.Ours, a.rival}
+}
+
+// plan is all runs, those of the first seed first, so that a part of them tells something of all.
+func (s *siege) plan() (list []runner.Job, err error) {
+	known := make(map[string]bool)
+	for seed := s.from; seed <= s.to; seed++ {
+		for _, a := range s.list {
+			for _, client := range s.clients(a) {
+				j, err := a.job(client, seed, s.short)
+				if err := errors.Join(err, j.Check()); err != nil {
+					return nil, err
+				}
+				if !known[j.String()] {
+					known[j.String()] = true
+					list = append(list, j)
+				}
+			}
+		}
+	}
+	return list, nil
+}
+
+// one makes a run, unless it is kept.
+func (s *siege) one(ctx context.Context, c runner.CLI, j runner.Job, all int) {
+	file := filepath.Join(s.dir, strings.Join(j.Args(), " ")+".json")
+	var run report.Run
+	kept := false
+	if s.dir != "" {
+		one, _, err := measure.LoadRun(file)
+		run.Run, kept = one, err == nil
+	}
+	switch {
+	case kept:
+	case s.jobs == 0:
+		return
+	default:
+		run, _ = c.Supervised(ctx, j, &runner.Progress{})
+	}
+	err := runner.Failure(run)
+	if s.dir != "" && !kept && err == nil {
+		err = measure.WriteFile(file, func(w io.Writer) error { return measure.WriteJSON(w, run.Run) })
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.done++
+	fmt.Fprintf(c.Errs, "%3d of %d  %s\n", s.done, all, runner.Line(run))
+	switch {
+	case ctx.Err() != nil:
+	case err != nil:
+		s.failed = append(s.failed, err)
+	default:
+		s.ran[j.String()] = run.Run
+	}
+}
+
+// end tells what came of all, and fails if something does not hold, or was not run.
+func (s *siege) end(out io.Writer) error {
+	results := s.results()
+	held := 0
+	for _, r := range results {
+		if r.holds() {
+			held++
+		}
+		fmt.Fprintln(out, r)
+	}
+	errs := s.failed
+	if s.out != "" {
+		errs = append(errs, report.ReplaceSection(s.out, s.title(), s.section(results)))
+	}
+	fmt.Fprintf(out, "%d of %d criteria hold\n", held, len(results))
+	if held < len(results) {
+		errs = append(errs, fmt.Errorf("attacks: %d of %d criteria do not hold, or were not run", len(results)-held, len(results)))
+	}
+	return errors.Join(errs...)
+}

@@ -1,0 +1,165 @@
+package bench
+
+import (
+	"context"
+	"errors"
+	"flag"
+	"fmt"
+	"io"
+	"path/filepath"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/p2pnode/p2pnode/testground/internal/measure"
+	"github.com/p2pnode/p2pnode/testground/internal/report"
+	"github.com/p2pnode/p2pnode/testground/internal/runner"
+	"github.com/p2pnode/p2pnode/testground/internal/scenario"
+)
+
+// load is what a network has to do that is measured.
+type load struct {
+	label    string
+	messages int // a minute, to all
+	minutes  int // for which it is measured, in the network's time
+}
+
+var loads = []load{{"idle", 0, 12}, {"one broadcast per second", 60, 1}}
+
+// measureCost is what a run has taken.
+type cost struct {
+	peers    int
+	wallS    float64 // for a second of the network, once it has settled
+	cpuS     float64 // the same
+	startS   float64 // of the clock until then
+	peakMB   float64
+	messages float64 // sent by a peer in a minute
+	bytes    float64 // sent by a peer in a second
+}
+
+// costs shows what networks of several sizes take of the machine, as a table and as
+// curves.
+func costs(ctx context.Context, c runner.CLI, args []string) error {
+	var sizes, out string
+	var force bool
+	flags := flag.NewFlagSet("costs", flag.ContinueOnError)
+	flags.StringVar(&sizes, "peers", "50,100,200,500,1000,2000", "`sizes` of the networks")
+	flags.StringVar(&out, "out", "", "write the section into this Markdown `file`, and an SVG chart next to it")
+	flags.BoolVar(&force, "force", false, "run even if memory may run out")
+	rest, err := c.Parse(flags, args)
+	switch {
+	case err != nil:
+		return err
+	case len(rest) > 0:
+		return runner.Usagef("costs: unexpected %q", rest[0])
+	}
+	table := make([][]cost, len(loads))
+	for text := range strings.SplitSeq(sizes, ",") {
+		peers, err := strconv.Atoi(strings.TrimSpace(text))
+		if err != nil || peers < 1 {
+			return runner.Usagef("costs: -peers %q: want sizes such as 50,100", sizes)
+		}
+		for i, l := range loads {
+			one, err := measureCost(ctx, c, peers, l, force)
+			if err != nil {
+				return fmt.Errorf("costs of %d peers, %s: %w", peers, l.label, err)
+			}
+			fmt.Fprintf(c.Errs, "%d peers, %s: %s\n", peers, l.label, one)
+			table[i] = append(table[i], one)
+		}
+	}
+	text := costSection(sizes, table)
+	if out == "" {
+		_, err := io.WriteString(c.Out, text)
+		return err
+	}
+	picture := strings.TrimSuffix(out, filepath.Ext(out)) + ".svg"
+	text += fmt.Sprintf("\n![The table as a chart](%s)\n", filepath.Base(picture))
+	return errors.Join(
+		report.ReplaceSection(out, costTitle, text),
+		measure.WriteFile(picture, func(w io.Writer) error { return report.WriteCurves(w, costCurves(table)) }))
+}
+
+func measureCost(ctx context.Context, c runner.CLI, peers int, l load, force bool) (cost, error) {
+	s, err := scenario.Find("idle")
+	if err != nil {
+		return cost{}, err
+	}
+	j := runner.Job{Scenario: s, Peers: peers, Seed: 1, Values: map[string]string{
+		"minutes": strconv.Itoa(l.minutes), "messages": strconv.Itoa(l.messages),
+	}}
+	if err := errors.Join(j.Check(), c.Admit(j, runner.Outputs{Force: force}, 1)); err != nil {
+		return cost{}, err
+	}
+	run, _ := c.Supervised(ctx, j, &runner.Progress{})
+	if err := errors.Join(ctx.Err(), runner.Failure(run)); err != nil {
+		return cost{}, err
+	}
+	return costOf(run, l), nil
+}
+
+func costOf(run report.Run, l load) cost {
+	span := time.Duration(l.minutes) * time.Minute
+	settled := time.Duration(run.TimeS*float64(time.Second)) - span
+	mean := func(name string, after time.Duration) float64 {
+		sum, n := 0.0, 0
+		for _, p := range run.Values.Points(name) {
+			if p.At > after {
+				sum += p.Value
+				n++
+			}
+		}
+		return sum / float64(max(n, 1))
+	}
+	o := cost{
+		peers: run.Peers, peakMB: run.PeakMB,
+		wallS: mean("process_wall_s_per_s", settled), cpuS: mean("process_cpu_s_per_s", settled),
+		messages: mean("messages_per_peer_minute", 0), bytes: mean("sent_bytes_per_peer_s", 0),
+	}
+	o.startS = run.WallS - o.wallS*span.Seconds()
+	return o
+}
+
+func (o cost) String() string {
+	return fmt.Sprintf("%.3f s per simulated second, %.1f s to start, %.0f MB, %.0f messages and %.1f kB per peer and minute",
+		o.wallS, o.startS, o.peakMB, o.messages, o.bytes*60/1000)
+}
+
+const costTitle = "## Cost by network size"
+
+func costSection(sizes string, table [][]cost) string {
+	var b strings.Builder
+	v := runner.Versions()
+	fmt.Fprintf(&b, "%s\n\n`go run ./testground costs -peers %s` on %s processors, %s, %s.\n", costTitle, sizes, v["processors"], v["system"], v["go"])
+	b.WriteString("Rates are measured after the network has settled; startup is the time until then.\n\n")
+	b.WriteString("| load | peers | s per simulated second | speed ÷ real time | CPU s per simulated second | startup, s | MB | MB per peer | messages per peer and minute | bytes per peer and second |\n")
+	b.WriteString("|---|--:|--:|--:|--:|--:|--:|--:|--:|--:|\n")
+	for i, l := range loads {
+		for _, o := range table[i] {
+			fmt.Fprintf(&b, "| %s | %d | %.3g | %s | %.3g | %s | %.0f | %s | %.0f | %.0f |\n", l.label, o.peers,
+				o.wallS, short3(1/o.wallS), o.cpuS, short3(o.startS), o.peakMB, short3(o.peakMB/float64(o.peers)), o.messages, o.bytes)
+		}
+	}
+	return b.String()
+}
+
+func costCurves(table [][]cost) report.Curves {
+	all := report.Curves{X: "peers", Panels: []report.Panel{
+		{Title: "seconds per simulated second"}, {Title: "memory, MB"}, {Title: "messages per peer and minute"},
+	}}
+	for i, l := range loads {
+		all.Labels = append(all.Labels, l.label)
+		for k, figure := range []func(cost) float64{
+			func(o cost) float64 { return o.wallS }, func(o cost) float64 { return o.peakMB }, func(o cost) float64 { return o.messages },
+		} {
+			var line []report.Point
+			for _, o := range table[i] {
+				if v := figure(o); v > 0 {
+					line = append(line, report.Point{X: float64(o.peers), Y: v})
+				}
+			}
+			all.Panels[k].Lines = append(all.Panels[k].Lines, line)
+		}
+	}
+	return all
+}

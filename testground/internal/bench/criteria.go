@@ -1,0 +1,125 @@
+package bench
+
+import (
+	"fmt"
+
+	"github.com/p2pnode/p2pnode/testground/internal/runner"
+	"github.com/p2pnode/p2pnode/testground/internal/scenario"
+)
+
+// attack is a script in which somebody attacks, or seems to, and what must hold then. The goals
+// are those that its runs tell.
+type attack struct {
+	name     string
+	scenario string
+	peers    int
+	values   map[string]string
+	goals    []row
+	rival    string // other software that is run too, for comparison
+	// median tells that it is the median of the seeds that must reach the goals, not the worst.
+	median bool
+	small  *smaller // nil: a short run is like any other
+	long   bool     // a short run leaves it out
+}
+
+// smaller is what is different in a short run.
+type smaller struct {
+	peers  int
+	values map[string]string
+}
+
+// What must hold; the unit is last.
+var (
+	findIt     = row{"successful lookups, %", "found_share", most, 100, true}
+	fetchIt    = row{"successful fetches, %", "got_share", most, 100, true}
+	records    = row{"provider records sent", "records_sent", most, 1, true}
+	keepPlaces = row{"honest peers left in the routing table, %", "table_kept_share", most, 100, true}
+	areGone    = row{"invalid items until the ban", "sent_until_gone", most, 1, true}
+	stayAway   = row{"later reconnections that succeed, %", "back_share", most, 100, true}
+	delivered  = row{"delivered, %", "delivered_share", most, 100, true}
+	inTime     = row{"delivery, p99, s", "delivery_p99_s", most, 1, true}
+	nobodyElse = row{"honest peers banned", "honest_banned", most, 1, true}
+)
+
+// Other software.
+const (
+	stockDHT    = "kad-dht"
+	stockGossip = "gossipsub"
+)
+
+// attackList is all that `make attacks` shows.
+func attackList() []attack {
+	list := censors()
+	list = append(list, attack{
+		name: "restart among 200 attackers", scenario: "crowd-out", peers: 60, goals: []row{keepPlaces, findIt}, rival: stockDHT,
+		small: &smaller{peers: 40, values: map[string]string{"back": "5m"}},
+	})
+	for _, kind := range []string{"block", "bitswap", "swarm", "dht", "gossip", "commit"} {
+		list = append(list, attack{
+			name: "garbage each second: " + kind, scenario: "garbage", peers: 20, values: map[string]string{"kind": kind}, goals: []row{areGone, stayAway},
+		})
+	}
+	list = append(list, attack{
+		name: "4 attackers to 1 in a topic", scenario: "mute-mesh", peers: 150, goals: []row{delivered, inTime}, rival: stockGossip, median: true,
+		small: &smaller{peers: 40, values: map[string]string{"dials": "40", "messages": "20"}},
+	})
+	return append(list, honest()...)
+}
+
+// censors hide who has a CID.
+func censors() (list []attack) {
+	add := func(name string, peers int, goals []row, values map[string]string, s *smaller) *attack {
+		list = append(list, attack{name: name, scenario: "censor", peers: peers, values: values, goals: goals, small: s})
+		return &list[len(list)-1]
+	}
+	found, all := []row{findIt}, []row{findIt, fetchIt, records}
+	before := map[string]string{"when": "before"}
+	add("45 Sybils next to a CID, provided before the attack", 150, found, before, nil).rival = stockDHT
+	add("the same, provided during the attack", 150, all, nil, nil).rival = stockDHT
+	for _, n := range []string{"20", "1000"} {
+		add(fmt.Sprintf("the same, with %s false providers per answer", n), 150, found, map[string]string{"providers": n}, nil).rival = stockDHT
+	}
+	add("the same, with 20 false closer peers per answer", 150, found, map[string]string{"nearer": "20"}, nil)
+	add("45 Sybils spread over the region", 150, found, map[string]string{"bits": "6"}, nil)
+	for _, n := range []string{"10", "100"} {
+		add(n+" Sybils, provided before the attack", 150, found, with(before, map[string]string{"attackers": n}), nil)
+		add(n+" Sybils, provided during the attack", 150, found, map[string]string{"attackers": n}, nil)
+	}
+	near, few := map[string]string{"bits": "13"}, &smaller{300, map[string]string{"finds": "50"}} // the more peers, the nearer
+	add("600 peers, provided before the attack", 600, found, with(before, near), few)
+	add("600 peers, provided during the attack", 600, found, near, few)
+	add("lookup after 50 hours, 40 peers offline meanwhile", 40, found, map[string]string{"attackers": "25", "hours": "50", "off": "true"}, nil).long = true
+	return list
+}
+
+// honest are scripts without attackers, or with some whose victims are not to be blamed.
+func honest() (list []attack) {
+	for _, s := range []struct {
+		name  string
+		peers int
+		small *smaller
+	}{
+		{"churn", 60, nil}, {"slow-peers", 12, nil}, {"liars", 4, nil}, {"mixed-faults", 30, &smaller{peers: 14}},
+		{"idle", 100, &smaller{peers: 20}},
+	} {
+		a := attack{name: "no attack: " + s.name, scenario: s.name, peers: s.peers, goals: []row{nobodyElse}, small: s.small}
+		if s.name == "idle" {
+			a.name, a.values = "no attack: an idle hour", map[string]string{"minutes": "60"}
+		}
+		list = append(list, a)
+	}
+	return list
+}
+
+// job is a run of the attack.
+func (a attack) job(client string, seed uint64, quick bool) (runner.Job, error) {
+	scene, err := scenario.Find(a.scenario)
+	j := runner.Job{Scenario: scene, Peers: a.peers, Seed: seed, Values: with(a.values)}
+	if quick && a.small != nil {
+		j.Peers, j.Values = a.small.peers, with(a.values, a.small.values)
+	}
+	if client != scenario.Ours {
+		j.Values["client"] = client
+	}
+	return j, err
+}

@@ -1,0 +1,136 @@
+package bench
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/p2pnode/p2pnode/testground/internal/measure"
+	"github.com/p2pnode/p2pnode/testground/internal/scenario"
+)
+
+const attacksTitle = "## All attacks"
+
+// title tells short runs from others in a file.
+func (s *siege) title() string {
+	if s.short {
+		return "## Smaller networks"
+	}
+	return attacksTitle
+}
+
+// result is what came of one criterion.
+type result struct {
+	attack attack
+	goal   row
+	runs   int // that there should be
+	least  bool
+	bound  float64
+	ours   []float64 // the worst last
+	theirs []float64 // the same of the rival, none if there is none
+}
+
+// results are those of all criteria, also of those that were not run.
+func (s *siege) results() (list []result) {
+	for _, a := range s.list {
+		runs := make(map[string][]measure.Run)
+		for _, client := range s.clients(a) {
+			for seed := s.from; seed <= s.to; seed++ {
+				j, _ := a.job(client, seed, s.short) // plan has checked it
+				if run, ok := s.ran[j.String()]; ok {
+					runs[client] = append(runs[client], run)
+				}
+			}
+		}
+		for _, goal := range a.goals {
+			r := result{attack: a, goal: goal, runs: int(s.to - s.from + 1), ours: figures(runs[scenario.Ours], goal), theirs: figures(runs[a.rival], goal)}
+			for _, run := range runs[scenario.Ours] {
+				for _, b := range run.Bounds {
+					if b.Series == goal.series {
+						r.least, r.bound = b.Label == scenario.AtLeast, b.Value*goal.scale
+					}
+				}
+			}
+			if r.least {
+				slices.Reverse(r.ours)
+				slices.Reverse(r.theirs)
+			}
+			list = append(list, r)
+		}
+	}
+	return list
+}
+
+// reached tells whether the runs that were made say that it holds.
+func (r result) reached() bool {
+	if len(r.ours) == 0 {
+		return false
+	}
+	v := r.ours[len(r.ours)-1]
+	if r.attack.median {
+		v = median(r.ours)
+	}
+	return r.least && v >= r.bound || !r.least && v <= r.bound
+}
+
+// holds tells whether it was run with every seed, and holds.
+func (r result) holds() bool { return len(r.ours) == r.runs && r.reached() }
+
+// verdict is what people are told.
+func (r result) verdict() string {
+	text := "missed"
+	switch {
+	case len(r.ours) == 0:
+		return "no result"
+	case r.reached():
+		text = "holds"
+	}
+	if len(r.ours) < r.runs {
+		text += fmt.Sprintf(", in %d of %d runs", len(r.ours), r.runs)
+	}
+	return text
+}
+
+func (r result) want() string {
+	if len(r.ours) == 0 {
+		return "–" // which the runs tell
+	}
+	if r.least {
+		return "≥ " + short3(r.bound)
+	}
+	return "≤ " + short3(r.bound)
+}
+
+func (r result) String() string {
+	return fmt.Sprintf("%-8s %s: %s, %s, want %s", r.verdict(), r.attack.name, r.goal.title, spread(r.ours), r.want())
+}
+
+// section is the table in Markdown.
+func (s *siege) section(results []result) string {
+	var b strings.Builder
+	command := "go run ./testground attacks -seeds " + s.seeds
+	if s.short {
+		command += " -short"
+	}
+	fmt.Fprintf(&b, "%s\n\nMedians of the seeds, and the worst in brackets: `%s`\n\n", s.title(), command)
+	b.WriteString("| attack | measurement | goal | p2pnode | | other software |\n|---|---|--:|--:|---|--:|\n")
+	last := ""
+	for _, r := range results {
+		name := r.attack.name
+		if name == last {
+			name = ""
+		} else {
+			last = name
+		}
+		theirs := "–"
+		if len(r.theirs) > 0 {
+			theirs = r.attack.rival + " " + spread(r.theirs)
+		}
+		fmt.Fprintf(&b, "| %s | %s | %s | %s | %s | %s |\n", name, r.goal.title, r.want(), spread(r.ours), r.verdict(), theirs)
+	}
+	for _, err := range s.failed {
+		first, _, _ := strings.Cut(err.Error(), "\n")
+		fmt.Fprintf(&b, "\nFailed: %s\n", first)
+	}
+	return b.String()
+}

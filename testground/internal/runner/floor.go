@@ -1,0 +1,195 @@
+package runner
+
+import (
+	"cmp"
+	"context"
+	"flag"
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/p2pnode/p2pnode/testground/internal/machine"
+	"github.com/p2pnode/p2pnode/testground/internal/measure"
+	"github.com/p2pnode/p2pnode/testground/internal/scenario"
+	"github.com/p2pnode/p2pnode/testground/internal/sim"
+)
+
+// Floors: networks of whole nodes, and the pure machines alone, of which there can be
+// very many.
+const (
+	floorNode    = "node"
+	floorMachine = "machine"
+
+	floorDoc = "`level` to simulate: node for complete nodes, or machine for only the state machines"
+)
+
+// machineMB is what a machine takes with its connections, machineBlockB what it takes
+// to have or want a block: its bytes are there once for all.
+const (
+	machineMB     = 0.06
+	machineBlockB = 3000
+)
+
+// onMachines tells whether the job is for the machines' floor.
+func (j Job) onMachines() bool { return j.floor == floorMachine }
+
+// floorOf finds -floor among arguments that have not been parsed: it decides what
+// scenarios there are, and so what all other flags mean.
+func floorOf(args []string) string {
+	floor := floorNode
+	for i, a := range args {
+		name, value, set := strings.Cut(strings.TrimLeft(a, "-"), "=")
+		switch {
+		case name != "floor" || !strings.HasPrefix(a, "-"):
+		case set:
+			floor = value
+		case i+1 < len(args):
+			floor = args[i+1]
+		}
+	}
+	return floor
+}
+
+// findOn finds a scenario on a floor.
+func findOn(floor, name string) (Job, error) {
+	j := Job{floor: floor, Values: make(map[string]string)}
+	switch floor {
+	case floorNode:
+		s, err := scenario.Find(name)
+		if err != nil {
+			return Job{}, usageError{err}
+		}
+		j.Scenario = s
+	case floorMachine:
+		m, found := machine.Find(name)
+		if !found {
+			var names []string
+			for _, s := range machine.Scenarios() {
+				names = append(names, s.Name)
+			}
+			err := fmt.Errorf("no scenario %q for -floor machine; did you mean %s? See testground list -floor machine", name, scenario.Nearest(name, names))
+			return Job{}, usageError{err}
+		}
+		j.machine, j.Scenario = m, story(m)
+	default:
+		floors := []string{floorNode, floorMachine}
+		return Job{}, Usagef("-floor: no level %q; did you mean %s?", floor, scenario.Nearest(floor, floors))
+	}
+	return j, nil
+}
+
+// story is what a machines' scenario has in common with others.
+func story(m machine.Scenario) scenario.Scenario {
+	s := scenario.Scenario{Name: m.Name, Doc: m.Doc, Peers: m.Peers, TimeMax: m.TimeMax}
+	for _, p := range m.AllParams() {
+		s.Params = append(s.Params, scenario.Param(p))
+	}
+	return s
+}
+
+// checkMachines refuses what the machines' floor does not have.
+func (j Job) checkMachines() error {
+	switch {
+	case j.Exact:
+		return Usagef("-det needs complete nodes: -floor machine is always deterministic")
+	case j.medium() != sim.MediumNames()[0] || j.real || j.procs:
+		return Usagef("-net, -real and -procs need complete nodes: -floor machine has its own network model")
+	}
+	if _, err := j.machine.Values(j.Values); err != nil {
+		return usageError{err}
+	}
+	return nil
+}
+
+// recordMachines completes the record of a run of machines.
+func (j Job) recordMachines(run *measure.Run) {
+	run.Floor, run.Net, run.Exact = j.floor, "", true
+	if params, err := j.machine.Values(j.Values); err == nil {
+		run.Params = params
+	}
+}
+
+// runMachines is the job on the machines' floor.
+func (j Job) runMachines(tell *teller) {
+	told := time.Duration(0)
+	res, err := j.machine.RunWith(machine.RunOptions{
+		Seed: j.Seed, Peers: j.Peers, Params: j.Values, TimeMax: j.limit, Follow: tell,
+		Tick: func(w *machine.World) {
+			if now := wallTime(); now-told >= tellTime {
+				told = now
+				tell.event(event{At: w.Now(), Up: len(w.Up())})
+			}
+		},
+	})
+	tell.event(event{At: res.Time, Text: fmt.Sprintf("%d events, %d state machine steps, %d blocks delivered", res.Events, res.Tally.Steps, res.Tally.Delivered)})
+	end := event{At: res.Time, End: true, Hash: res.Trace}
+	if err != nil {
+		end.Error = err.Error()
+	}
+	tell.event(end)
+}
+
+// list shows the scenarios of a floor.
+func (c CLI) list(_ context.Context, args []string) error {
+	set := flag.NewFlagSet("list", flag.ContinueOnError)
+	floor := set.String("floor", floorNode, floorDoc)
+	rest, err := c.Parse(set, args)
+	switch {
+	case err != nil:
+		return err
+	case len(rest) > 0:
+		return Usagef("list: unexpected %q", rest[0])
+	}
+	if *floor == floorMachine {
+		for _, m := range machine.Scenarios() {
+			c.listOne(story(m), story(m).Params, "")
+		}
+		return nil
+	}
+	if _, err := findOn(*floor, scenario.All()[0].Name); err != nil {
+		return err
+	}
+	for _, s := range scenario.All() {
+		note := ""
+		if _, found := machine.Find(s.Name); found {
+			note = "; also -floor machine"
+		}
+		c.listOne(s, s.AllParams(), note)
+	}
+	var others []string
+	for _, m := range machine.Scenarios() {
+		if _, err := scenario.Find(m.Name); err != nil {
+			others = append(others, m.Name)
+		}
+	}
+	fmt.Fprintln(c.Out, "Only with -floor machine:", strings.Join(slices.Sorted(slices.Values(others)), ", "))
+	return nil
+}
+
+// listOne shows a scenario.
+func (c CLI) listOne(s scenario.Scenario, params []scenario.Param, note string) {
+	fmt.Fprintf(c.Out, "%-16s %s (%d peers%s)\n", s.Name, s.Doc, s.Peers, note)
+	for _, p := range params {
+		fmt.Fprintf(c.Out, "    %-12s %-8s %s\n", p.Name, p.Default, p.Doc)
+	}
+}
+
+// floorName is the floor as flags have it.
+func (j Job) floorName() string { return cmp.Or(j.floor, floorNode) }
+
+// estimateMachinesMB is how much memory the machines take, roughly.
+func (j Job) estimateMachinesMB() float64 {
+	params, err := j.machine.Values(j.Values)
+	if err != nil {
+		return 0 // check tells
+	}
+	size, errSize := strconv.ParseFloat(params["size"], 64)
+	block, errBlock := strconv.ParseFloat(params["block"], 64)
+	blocks := 0.0
+	if errSize == nil && errBlock == nil && block > 0 {
+		blocks = size / block
+	}
+	return baseMB + float64(j.Peers)*(machineMB+blocks*machineBlockB/megabyte) + size/megabyte
+}

@@ -1,0 +1,204 @@
+package runner
+
+import (
+	"cmp"
+	"errors"
+	"flag"
+	"io"
+	"maps"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/p2pnode/p2pnode/testground/internal/machine"
+	"github.com/p2pnode/p2pnode/testground/internal/measure"
+	"github.com/p2pnode/p2pnode/testground/internal/scenario"
+	"github.com/p2pnode/p2pnode/testground/internal/sim"
+)
+
+// Job is one run as it was ordered.
+type Job struct {
+	Scenario scenario.Scenario
+	floor    string           // node if empty
+	machine  machine.Scenario // on that floor
+	Peers    int
+	Seed     uint64
+	Values   map[string]string
+	limit    time.Duration // of the network's time; 0: the scenario's own
+	Net      string        // one of sim.MediumNames, the first if empty
+	real     bool          // time
+	procs    bool          // peers are daemons
+	daemon   string        // what they run; p2pnode of this module if empty
+	dir      string        // for what they keep; of a run's process only
+	profile  string        // file for a CPU profile of the run's process; none if empty
+
+	Exact    bool   // with a runtime that the seed decides
+	schedule uint64 // of goroutines, if not 0: needs exact
+}
+
+// Args is the command line of the job, without the command.
+func (j Job) Args() []string {
+	a := []string{j.Scenario.Name, "-peers", strconv.Itoa(j.Peers), "-seed", strconv.FormatUint(j.Seed, 10)}
+	for _, name := range slices.Sorted(maps.Keys(j.Values)) {
+		a = append(a, "-set", name+"="+j.Values[name])
+	}
+	if j.limit > 0 {
+		a = append(a, "-limit", j.limit.String())
+	}
+	if j.onMachines() {
+		a = append(a, "-floor", j.floor)
+	}
+	if j.medium() != sim.MediumNames()[0] {
+		a = append(a, "-net", j.Net)
+	}
+	if j.real {
+		a = append(a, "-real")
+	}
+	if j.procs {
+		a = append(a, "-procs")
+	}
+	if j.daemon != "" {
+		a = append(a, "-daemon", j.daemon)
+	}
+	if j.profile != "" {
+		a = append(a, "-cpuprofile", j.profile)
+	}
+	if j.Exact {
+		a = append(a, "-det")
+	}
+	if j.schedule != 0 {
+		a = append(a, "-schedule", strconv.FormatUint(j.schedule, 10))
+	}
+	return a
+}
+
+// String is a command that runs the job.
+func (j Job) String() string {
+	text := "go run ./testground run"
+	for _, a := range j.Args() {
+		if strings.ContainsAny(a, " \t\n'\"\\$`*?&|;<>()[]{}~#!") || a == "" {
+			a = "'" + strings.ReplaceAll(a, "'", `'\''`) + "'"
+		}
+		text += " " + a
+	}
+	return text
+}
+
+// medium names what the peers talk over.
+func (j Job) medium() string { return cmp.Or(j.Net, sim.MediumNames()[0]) }
+
+// flags are those that say what is run.
+func (j *Job) flags(set *flag.FlagSet) {
+	set.IntVar(&j.Peers, "peers", j.Scenario.Peers, "number of `peers`")
+	set.Uint64Var(&j.Seed, "seed", 1, "seed of all random choices")
+	set.DurationVar(&j.limit, "limit", 0, "limit of simulated `time` (default: the scenario's, "+j.Scenario.TimeMax.String()+")")
+	set.StringVar(&j.floor, "floor", j.floorName(), floorDoc)
+	set.StringVar(&j.Net, "net", j.medium(), "simulated `network`: mem (modelled connections) or quic (QUIC over simulated packets)")
+	set.BoolVar(&j.real, "real", false, "use the real clock, for a debugger; latencies then include this machine's")
+	set.BoolVar(&j.procs, "procs", false, "run one p2pnode daemon per peer: in network namespaces as root on Linux, otherwise on loopback")
+	set.StringVar(&j.daemon, "daemon", "", "with -procs: the daemon's executable `file` (default: built from this module)")
+	set.StringVar(&j.profile, "cpuprofile", "", "write a CPU profile, labelled by peer, to this `file`")
+	set.BoolVar(&j.Exact, "det", false, "make the run deterministic, with a patched Go runtime")
+	set.Uint64Var(&j.schedule, "schedule", 0, "with -det: `seed` of the goroutine schedule")
+	set.Func("set", "parameter as `name=value`; may be repeated", func(text string) error {
+		name, value, ok := strings.Cut(text, "=")
+		if !ok {
+			return errors.New("want name=value")
+		}
+		j.Values[name] = value
+		return nil
+	})
+}
+
+// findJob begins a job by the name of its scenario.
+func findJob(command string, args []string) (Job, error) {
+	if len(args) == 0 || strings.HasPrefix(args[0], "-") && args[0] != "-h" && args[0] != "-help" && args[0] != "--help" {
+		return Job{}, Usagef("%s: name a scenario; see testground list", command)
+	}
+	name := args[0]
+	if strings.HasPrefix(name, "-") { // help, which is of any
+		name = machine.Scenarios()[0].Name
+	}
+	return findOn(floorOf(args), name)
+}
+
+// Check refuses a job that cannot be run.
+func (j Job) Check() error {
+	switch {
+	case j.Peers < 2:
+		return Usagef("%s: %d peers, want at least 2", j.Scenario.Name, j.Peers)
+	case j.Peers > peersMax:
+		return Usagef("%s: %d peers, want at most %d", j.Scenario.Name, j.Peers, peersMax)
+	case j.limit < 0:
+		return Usagef("%s: a limit of %v, want more than 0", j.Scenario.Name, j.limit)
+	case j.schedule != 0 && !j.Exact:
+		return Usagef("-schedule needs -det")
+	case j.real && j.Exact:
+		return Usagef("-real and -det: a run in real time cannot be deterministic")
+	}
+	if j.onMachines() {
+		return j.checkMachines()
+	}
+	if _, err := sim.MediumOf(j.medium()); err != nil {
+		return Usagef("-net: %w", err)
+	}
+	if err := j.checkProcs(); err != nil {
+		return usageError{err}
+	}
+	if _, err := scenario.NewRun(j.Scenario, nil, j.Peers, j.Values); err != nil {
+		return usageError{err}
+	}
+	return nil
+}
+
+// peersMax is how many addresses there are for peers.
+const peersMax = 50_000
+
+// jobOf is the job that a saved run was.
+func jobOf(run measure.Run) (Job, error) {
+	on, err := findOn(cmp.Or(run.Floor, floorNode), run.Scenario)
+	if err != nil {
+		return Job{}, err
+	}
+	s := on.Scenario
+	j := Job{
+		Scenario: s, Peers: run.Peers, Seed: run.Seed, Values: make(map[string]string),
+		limit: time.Duration(run.LimitS * float64(time.Second)), Exact: run.Exact, schedule: run.Schedule,
+		Net: run.Net, real: run.Real, procs: run.Procs,
+	}
+	j.floor, j.machine, j.Exact = on.floor, on.machine, j.Exact && !on.onMachines()
+	maps.Copy(j.Values, run.Set)
+	return j, j.Check()
+}
+
+// Record is the job as run.json has it, before it has run.
+func (j Job) Record() measure.Run {
+	run := measure.Run{
+		Scenario: j.Scenario.Name, Peers: j.Peers, Seed: j.Seed, Set: j.Values, LimitS: j.limit.Seconds(),
+		Net: j.medium(), Real: j.real, Procs: j.procs, Exact: j.Exact, Schedule: j.schedule, Command: j.String(), Versions: Versions(),
+	}
+	if r, err := scenario.NewRun(j.Scenario, nil, j.Peers, j.Values); err == nil {
+		run.Params = r.Values()
+	}
+	if j.onMachines() {
+		j.recordMachines(&run)
+	}
+	return run
+}
+
+// parseJob reads a whole job and nothing else.
+func parseJob(args []string, errs io.Writer) (Job, error) {
+	j, err := findJob(ChildCommand, args)
+	if err != nil {
+		return Job{}, err
+	}
+	set := flag.NewFlagSet(ChildCommand, flag.ContinueOnError)
+	set.SetOutput(errs)
+	j.flags(set)
+	set.StringVar(&j.dir, "dir", "", "`folder` for the daemons' repos")
+	if err := set.Parse(args[1:]); err != nil {
+		return Job{}, err
+	}
+	return j, j.Check()
+}

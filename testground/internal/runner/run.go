@@ -1,0 +1,182 @@
+package runner
+
+import (
+	"context"
+	"errors"
+	"flag"
+	"fmt"
+	"io"
+	"os"
+	"path/filepath"
+	"strconv"
+	"strings"
+
+	"github.com/p2pnode/p2pnode/testground/internal/measure"
+	"github.com/p2pnode/p2pnode/testground/internal/report"
+	"github.com/p2pnode/p2pnode/testground/internal/wiretap"
+)
+
+// Outputs say where a run is kept.
+type Outputs struct {
+	Dir    string // run.json, series.csv and trace.txt; none if empty
+	report string // HTML; none if empty
+	Force  bool   // without an estimate of memory
+}
+
+func (o *Outputs) Flags(set *flag.FlagSet) {
+	set.StringVar(&o.Dir, "out", "", "save run.json and series.csv in this `folder`")
+	set.StringVar(&o.report, "report", "", "write an HTML report to this `file`")
+	set.BoolVar(&o.Force, "force", false, "run even if memory may run out")
+}
+
+// Check finds out before a run, not after it, that there is nowhere to write to.
+func (o Outputs) Check() error {
+	if o.Dir != "" {
+		if err := os.MkdirAll(o.Dir, 0o777); err != nil {
+			return Usagef("-out: %w", err)
+		}
+	}
+	if o.report != "" {
+		if err := measure.WriteFile(o.report, func(io.Writer) error { return nil }); err != nil {
+			return Usagef("-report: %w", err)
+		}
+	}
+	return nil
+}
+
+func (c CLI) run(ctx context.Context, args []string) error {
+	j, err := findJob("run", args)
+	if err != nil {
+		return err
+	}
+	var o Outputs
+	var m many
+	set := flag.NewFlagSet("run", flag.ContinueOnError)
+	j.flags(set)
+	o.Flags(set)
+	m.flags(set)
+	if strings.HasPrefix(args[0], "-") {
+		_, err := c.Parse(set, args)
+		return err
+	}
+	rest, err := c.Parse(set, args[1:])
+	if err != nil {
+		return err
+	}
+	if len(rest) > 0 {
+		return Usagef("run: unexpected %q", rest[0])
+	}
+	j.fewDaemons(set)
+	all, err := m.variants(j)
+	switch {
+	case err != nil:
+		return err
+	case len(all) == 0:
+		return c.runOne(ctx, j, o)
+	case m.times > 0:
+		return c.runMany(ctx, all, o, m.jobs, c.same)
+	default:
+		return c.runMany(ctx, all, o, m.jobs, nil)
+	}
+}
+
+// runOne runs a job and keeps it.
+func (c CLI) runOne(ctx context.Context, j Job, o Outputs) error {
+	if err := errors.Join(j.Check(), o.Check()); err != nil {
+		return err
+	}
+	if err := c.Admit(j, o, 1); err != nil {
+		return err
+	}
+	if j.real {
+		fmt.Fprintln(c.Errs, "running in real time: latencies include this machine's, and grow with its load")
+	}
+	run, trace := c.Supervised(ctx, j, c.progress(j))
+	// First of all, for to print may end this process: nobody may be reading.
+	kept := o.Keep(run, trace)
+	fmt.Fprintf(c.Out, "%s, %d peers, seed %d: %.0f s simulated in %.1f s (%.1f×), %.1f CPU s, %.0f MB\n\n",
+		run.Scenario, run.Peers, run.Seed, run.TimeS, run.WallS, run.TimeS/max(run.WallS, 0.001), run.CPUS, run.PeakMB)
+	err := measure.WriteTable(c.Out, run.Measures)
+	fmt.Fprintln(c.Out)
+	err = errors.Join(err, run.Values.WriteBounds(c.Out))
+	c.messages(run.Messages)
+	if run.Exact && run.Hash != "" {
+		fmt.Fprintln(c.Out, "\nhash", run.Hash)
+	}
+	return errors.Join(Failure(run), err, kept)
+}
+
+// messages prints what was sent, a line for each protocol.
+func (c CLI) messages(all []wiretap.Count) {
+	for i, m := range all {
+		if i == 0 || m.Protocol != all[i-1].Protocol {
+			fmt.Fprintf(c.Out, "\n%s:", m.Protocol)
+		} else {
+			fmt.Fprint(c.Out, ",")
+		}
+		fmt.Fprintf(c.Out, " %s %d", m.Type, m.Count)
+	}
+	if len(all) > 0 {
+		fmt.Fprintln(c.Out)
+	}
+}
+
+// Failure is what a run has found, and how it is found once more.
+func Failure(run report.Run) error {
+	switch run.Result {
+	case measure.Passed:
+		return nil
+	case measure.Interrupted:
+		return errors.New("interrupted; the measurements so far are kept")
+	case measure.Panicked:
+		who := "a goroutine that belongs to no peer"
+		if run.Peer != "" {
+			who = run.Peer
+		}
+		return fmt.Errorf("%s, after %.0f s of simulated time: %s\n%s\nto repeat: %s", who, run.TimeS, run.Error, run.Trace, run.Command)
+	default:
+		return fmt.Errorf("%s\nto repeat: %s", run.Error, run.Command)
+	}
+}
+
+// Keep writes a run, whatever came of it.
+func (o Outputs) Keep(run report.Run, trace string) error {
+	var errs []error
+	if o.Dir != "" {
+		errs = append(errs, measure.Save(o.Dir, run.Run, run.Values))
+		name := filepath.Join(o.Dir, "trace.txt")
+		if run.Trace != "" {
+			errs = append(errs, os.WriteFile(name, []byte(trace), 0o666))
+		} else if err := os.Remove(name); err != nil && !errors.Is(err, os.ErrNotExist) {
+			errs = append(errs, err) // of a run before this one
+		}
+	}
+	if o.report != "" {
+		errs = append(errs, draw(o.report, run))
+	}
+	return errors.Join(errs...)
+}
+
+func draw(name string, runs ...report.Run) error {
+	return measure.WriteFile(name, func(w io.Writer) error { return report.Write(w, runs...) })
+}
+
+// ParseRange reads 1..20, or one number, of a flag.
+func ParseRange(flag, text string) (from, to uint64, err error) {
+	first, last, isRange := strings.Cut(text, "..")
+	if !isRange {
+		last = first
+	}
+	from, errFrom := strconv.ParseUint(first, 10, 64)
+	to, errTo := strconv.ParseUint(last, 10, 64)
+	switch {
+	case errFrom != nil || errTo != nil:
+		return 0, 0, Usagef("-%s: %q is not a range such as 1..20", flag, text)
+	case to < from || to-from >= seedsMax:
+		return 0, 0, Usagef("-%s: %s has %d of them, want 1 to %d", flag, text, int64(to-from)+1, seedsMax)
+	}
+	return from, to, nil
+}
+
+// seedsMax is how many runs one command makes.
+const seedsMax = 10_000

@@ -1,0 +1,92 @@
+package runner
+
+import (
+	"context"
+	"flag"
+	"fmt"
+	"path/filepath"
+	"strings"
+
+	"github.com/p2pnode/p2pnode/testground/internal/measure"
+	"github.com/p2pnode/p2pnode/testground/internal/report"
+)
+
+// replay runs once more what was saved.
+func (c CLI) replay(ctx context.Context, args []string) error {
+	var o Outputs
+	set := flag.NewFlagSet("replay", flag.ContinueOnError)
+	o.Flags(set)
+	rest, err := c.Parse(set, args)
+	switch {
+	case err != nil:
+		return err
+	case len(rest) != 1:
+		return Usagef("replay: want one run: its folder, or its run.json")
+	}
+	run, _, err := measure.LoadRun(rest[0])
+	if err != nil {
+		return usageError{err}
+	}
+	j, err := jobOf(run)
+	if err != nil {
+		return Usagef("replay %s: %w", rest[0], err)
+	}
+	fmt.Fprintln(c.Errs, j)
+	for name, was := range run.Versions {
+		if now := Versions()[name]; now != was {
+			fmt.Fprintf(c.Errs, "%s was %s and is now %s\n", name, was, now)
+		}
+	}
+	return c.runOne(ctx, j, o)
+}
+
+// compare shows saved runs side by side.
+func (c CLI) compare(_ context.Context, args []string) error {
+	var page string
+	set := flag.NewFlagSet("compare", flag.ContinueOnError)
+	set.StringVar(&page, "report", "", "write an HTML report to this `file`")
+	paths, err := c.Parse(set, args)
+	switch {
+	case err != nil:
+		return err
+	case len(paths) < 2 || len(paths) > report.RunsMax:
+		return Usagef("compare: %d runs, want 2 to %d: folders, or their run.json", len(paths), report.RunsMax)
+	}
+	var runs []report.Run
+	labels := labelsOf(paths)
+	for i, path := range paths {
+		run, values, err := measure.Load(path)
+		if err != nil {
+			return usageError{err}
+		}
+		runs = append(runs, report.Run{Run: run, Label: labels[i], Values: values})
+		fmt.Fprintf(c.Out, "%s: %s, %d peers, seed %d, %s: %.0f s simulated in %.1f s, %.1f CPU s, %.0f MB\n",
+			labels[i], run.Scenario, run.Peers, run.Seed, run.Result, run.TimeS, run.WallS, run.CPUS, run.PeakMB)
+	}
+	fmt.Fprintln(c.Out)
+	if err := report.WriteComparison(c.Out, runs...); err != nil {
+		return err
+	}
+	if page != "" {
+		return draw(page, runs...)
+	}
+	return nil
+}
+
+// labelsOf names runs by their folders, or by letters if these are alike.
+func labelsOf(paths []string) []string {
+	labels := make([]string, len(paths))
+	seen := make(map[string]bool)
+	for i, path := range paths {
+		path = strings.TrimSuffix(filepath.Clean(path), string(filepath.Separator)+measure.RunFile)
+		labels[i] = filepath.Base(path)
+		if base := labels[i]; seen[base] || base == "." || base == measure.RunFile {
+			for k := range labels {
+				labels[k] = string(rune('A' + k))
+			}
+			return labels
+		}
+		seen[labels[i]] = true
+	}
+	return labels
+}

@@ -1,0 +1,31 @@
+//go:build !windows
+
+package runner
+
+import (
+	"os"
+	"runtime"
+	"syscall"
+	"time"
+)
+
+// cpuSeconds is the processor time that this process has used.
+func cpuSeconds() float64 {
+	var u syscall.Rusage
+	if syscall.Getrusage(syscall.RUSAGE_SELF, &u) != nil {
+		return 0 // it has no way to fail
+	}
+	return (time.Duration(u.Utime.Nano()) + time.Duration(u.Stime.Nano())).Seconds()
+}
+
+// peakMB is the most memory that a process had.
+func peakMB(p *os.ProcessState) float64 {
+	u, ok := p.SysUsage().(*syscall.Rusage)
+	switch {
+	case !ok:
+		return 0
+	case runtime.GOOS == "darwin":
+		return float64(u.Maxrss) / 1e6
+	}
+	return float64(u.Maxrss) / 1e3
+}
