@@ -72,7 +72,7 @@ var (
 func All() []Scenario {
 	return []Scenario{
 		bootstrap, churn, editors, fetchDAG, flashCrowd, flood, freeRide, gossip, idle, joiners, liars, mixedFaults, nat, pairs, partition, region, restart, slow,
-		censor, crowdOut, garbage, muteMesh,
+		censor, crowdOut, garbage, muteMesh, sybil,
 	}
 }
 

@@ -47,6 +47,8 @@ type PeerOptions struct {
 	Skew time.Duration
 	// Key is who it is; nil: somebody who follows from the seed.
 	Key crypto.PrivKey
+	// Addr is its IP address, which no other peer may have. The zero value is one in a /16 of its own.
+	Addr netip.Addr
 }
 
 // Peer is a peer of a network: an identity, an address, and what it keeps, whether
@@ -91,6 +93,9 @@ func (n *Network) Add(o PeerOptions) (*Peer, error) {
 		net: n, number: number, key: key, region: o.Region, o: o,
 		// Each has a /16 of its own, so that nobody takes them for one operator.
 		addr: netip.AddrFrom4([4]byte{byte(20 + number>>8), byte(number), 0, 7}),
+	}
+	if o.Addr.IsValid() {
+		p.addr = o.Addr
 	}
 	if p.id, err = peer.IDFromPrivateKey(key); err != nil {
 		return nil, fmt.Errorf("add peer: %w", err)
