@@ -1,0 +1,39 @@
+package node_test
+
+import (
+	"crypto/rand"
+
+	"github.com/p2pnode/p2pnode/node"
+)
+
+// namesMethods returns the rows of methods for keys and names.
+func namesMethods() []method {
+	ofRecord := func(f *fixture) []any { r := f.published(); return []any{r.Name, r.Data} }
+	ofName := func(f *fixture) []any { return []any{f.published().Name, node.ResolveOptions{}} }
+	return []method{
+		{"node.Node.ExportKey", varies, func(f *fixture) []any { return []any{f.newKey(), node.ExportOptions{}} }},
+		{"node.Node.GenerateKey", varies, func(*fixture) []any { return []any{rand.Text(), node.KeyOptions{}} }},
+		{"node.Node.ImportKey", varies, func(f *fixture) []any {
+			return []any{rand.Text(), ok(f.n.ExportKey(f.t.Context(), f.newKey(), node.ExportOptions{}))}
+		}},
+		{"node.Node.ImportNameRecord", varies, ofRecord},
+		{"node.Node.Keys", 0, nil},
+		{"node.Node.LookupName", varies, ofName},
+		{"node.Node.Names", 0, nil},
+		{"node.Node.PublishName", varies, func(f *fixture) []any { return []any{f.dir.String(), node.PublishOptions{}} }},
+		{"node.Node.PutNameRecord", varies, ofRecord},
+		{"node.Node.RemoveKey", varies, func(f *fixture) []any { return []any{f.newKey()} }},
+		{"node.Node.RenameKey", varies, func(f *fixture) []any { return []any{f.newKey(), rand.Text(), false} }},
+		{"node.Node.ResolveName", 0, ofName},
+		{"node.Node.ResolvePath", 0, func(f *fixture) []any { return []any{"/ipns/" + f.published().Name + "/film"} }},
+		{"node.Node.SignMessage", 0, func(*fixture) []any { return []any{node.SelfKey, []byte("message")} }},
+	}
+}
+
+func (f *fixture) newKey() string {
+	return ok(f.n.GenerateKey(f.t.Context(), rand.Text(), node.KeyOptions{})).Label
+}
+
+func (f *fixture) published() node.NameRecord {
+	return ok(f.n.PublishName(f.t.Context(), f.dir.String(), node.PublishOptions{Key: f.newKey(), Local: true}))
+}
