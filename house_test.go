@@ -115,14 +115,15 @@ var arrows = map[string][]string{
 	"internal/route":          {"internal/cause", "internal/reach", "internal/ticket"},
 	"internal/holders":        {"block", "blockstore", "exchange", "internal/access", "internal/cause", "internal/lifetime", "internal/redial", "internal/retain", "internal/share", "internal/ticket", "unixfs/codec"},
 	"internal/internet":       {"crdt/commit", "crdt/replica", "crdt/wire", "dht", "gossip", "internal/reach", "internal/redial"},
-	"internal/backup":         {"block", "blockstore/disk", "blockstore/disk/badgerdb", "blockstore/disk/segment", "blockstore/disk/volume", "crdt/replica", "internal/access", "internal/car", "internal/ctxio", "internal/inplace", "internal/outfile", "internal/pin", "internal/repo", "internal/retain", "unixfs/codec"},
+	"internal/backup":         {"block", "blockstore/disk", "blockstore/disk/badgerdb", "blockstore/disk/segment", "blockstore/disk/volume", "crdt/replica", "internal/access", "internal/car", "internal/ctxio", "internal/inplace", "internal/names", "internal/outfile", "internal/pin", "internal/repo", "internal/retain", "unixfs/codec"},
 	"internal/p2phost":        {"crdt/replica", "dht", "exchange", "internal/carrier", "internal/errno", "internal/handshake", "internal/proxyws", "internal/reach", "internal/standing"},
 	"internal/doctor":         {"block", "blockstore/disk", "dht", "exchange", "internal/cause", "internal/download", "internal/inplace", "internal/p2phost", "internal/reach", "internal/retain", "internal/route", "internal/standing", "internal/ticket", "unixfs"},
 	"internal/attach":         {"block", "crdt/commit", "crdt/replica", "exchange", "internal/access", "internal/lifetime", "internal/redial", "internal/retain", "unixfs", "unixfs/codec"},
 	"internal/attach/agefile": {"crdt/commit"},
+	"internal/names":          {},
 	"internal/scan":           {"block", "internal/ctxio", "internal/ignore", "internal/infile", "internal/outfile", "internal/repo", "unixfs/build"},
 
-	"node": {"block", "blockstore", "blockstore/disk", "crdt/commit", "crdt/replica", "dht", "exchange", "gossip", "internal/access", "internal/assemble", "internal/attach", "internal/attach/agefile", "internal/backup", "internal/car", "internal/carrier", "internal/cause", "internal/ctxio", "internal/doctor", "internal/download", "internal/errno", "internal/handshake", "internal/holders", "internal/inplace", "internal/internet", "internal/lifetime", "internal/logs", "internal/p2phost", "internal/pin", "internal/reach", "internal/redial", "internal/repo", "internal/retain", "internal/route", "internal/share", "internal/standing", "internal/ticket", "internal/tracing", "unixfs", "unixfs/build", "unixfs/codec"},
+	"node": {"block", "blockstore", "blockstore/disk", "crdt/commit", "crdt/replica", "dht", "exchange", "gossip", "internal/access", "internal/assemble", "internal/attach", "internal/attach/agefile", "internal/backup", "internal/car", "internal/carrier", "internal/cause", "internal/ctxio", "internal/doctor", "internal/download", "internal/errno", "internal/handshake", "internal/holders", "internal/inplace", "internal/internet", "internal/lifetime", "internal/logs", "internal/names", "internal/p2phost", "internal/pin", "internal/reach", "internal/redial", "internal/repo", "internal/retain", "internal/route", "internal/share", "internal/standing", "internal/ticket", "internal/tracing", "unixfs", "unixfs/build", "unixfs/codec"},
 
 	"crdt/app":             {"crdt", "crdt/commit", "crdt/replica", "internal/docvalue", "internal/lifetime", "internal/mirror", "node"},
 	"gateway":              {"internal/car", "block", "unixfs", "unixfs/codec", "internal/errno"},
@@ -152,7 +153,7 @@ var doors = map[string][]string{
 	"filippo.io/age":                      {"internal/attach/agefile"},
 	"filippo.io/edwards25519":             {"crdt/internal/batch"},
 	"github.com/minio/sha256-simd":        {"block/internal/lanes"},
-	"github.com/ipfs/boxo":                {"gateway"},
+	"github.com/ipfs/boxo":                {"gateway", "internal/names"},
 	"github.com/dgraph-io/badger":         {"blockstore/disk/badgerdb", "blockstore/disk/index", "internal/repo"},
 	"github.com/libp2p/go-libp2p$":        {"internal/p2phost", "node"}, // libp2p.New, and the type of its options
 	"github.com/libp2p/go-libp2p-kad-dht": {"dht"},

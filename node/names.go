@@ -63,16 +63,13 @@ type ResolveOptions struct {
 	Once bool
 }
 
-// openNames follows the network, if the node has one. wasBackup says that opening has turned a backup into this repo.
-func (n *Node) openNames(ctx context.Context, key crypto.PrivKey, o Options, wasBackup bool) error {
+// openNames follows the network, if the node has one.
+func (n *Node) openNames(ctx context.Context, key crypto.PrivKey, o Options) error {
 	options := names.Options{State: n.state, Self: key, Offline: ErrOffline, Logger: n.log}
 	if state, ok := n.state.(*repo.State); ok {
 		options.Erase = state.Erase
 	}
 	if n.host != nil {
-		if own := n.host.Peerstore().PrivKey(n.id); own != nil {
-			options.Self = own
-		}
 		options.Routers = []names.Router{n.dht}
 		options.LookupTXT = net.DefaultResolver.LookupTXT
 	}
@@ -81,13 +78,13 @@ func (n *Node) openNames(ctx context.Context, key crypto.PrivKey, o Options, was
 	}
 	n.names = names.New(options)
 	n.background("names", n.names.Run)
-	if !wasBackup || !n.takesWrites() {
+	if n.folder == nil || !n.folder.WasBackup() || !n.takesWrites() {
 		return nil
 	}
 	if err := n.names.Resume(ctx); err != nil {
 		return fmt.Errorf("open names: %w", err)
 	}
-	return nil
+	return n.folder.ForgetBackup()
 }
 
 // PublishName points the IPNS name of a key at ref: a CID with an optional path, or another name as /ipns/NAME. It

@@ -113,7 +113,7 @@ func (n *Node) openNetwork(ctx context.Context, key crypto.PrivKey, o Options) e
 		return err
 	}
 	n.resumeInternet(ctx)
-	return nil
+	return n.openNames(ctx, key, o)
 }
 
 // openGossip makes the gossip of the node's network, and the public side with its own.

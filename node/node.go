@@ -17,6 +17,7 @@ import (
 	"github.com/p2pnode/p2pnode/internal/attach"
 	"github.com/p2pnode/p2pnode/internal/download"
 	"github.com/p2pnode/p2pnode/internal/lifetime"
+	"github.com/p2pnode/p2pnode/internal/names"
 	"github.com/p2pnode/p2pnode/internal/pin"
 	"github.com/p2pnode/p2pnode/internal/tracing"
 )
@@ -40,6 +41,7 @@ type Node struct {
 	assemblies  assemble.Jobs
 	attachments *attach.Set
 	promises    promises
+	names       *names.System
 	docs        *replica.Replica // nil without an Ed25519 key
 
 	tasks    []task // until start
@@ -101,7 +103,7 @@ func Open(ctx context.Context, o Options) (_ *Node, err error) {
 	}
 	if o.Offline {
 		n.promises = dht.NewPromises(n.state)
-		err := n.openDocs(ctx, key, o)
+		err := errors.Join(n.openDocs(ctx, key, o), n.openNames(ctx, key, o))
 		n.connectAttachments()
 		return n, err
 	}

@@ -125,6 +125,9 @@ type Options struct {
 	// 0 means no limit.
 	KeepQuota, KeepOwnerQuota int64
 
+	// DNS resolves DNSLink domains. Nil means the system's resolver, or none on an offline node.
+	DNS DNSResolver
+
 	// Logger receives the node's log; nil discards it.
 	Logger *slog.Logger
 

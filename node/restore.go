@@ -34,11 +34,14 @@ type RestoreResult struct {
 	Roots      int   `json:"roots"`      // roots other than pins, such as shares
 	Docs       int   `json:"docs"`       // documents added or merged
 	Private    int   `json:"private"`    // private pins, neither announced nor served
-	Skipped    int   `json:"skipped"`    // documents or kinds of roots not restored
+	Skipped    int   `json:"skipped"`    // documents, keys or kinds of roots not restored
+	Keys       int   `json:"keys"`       // keys of IPNS names added
 }
 
-// Restore imports the content of other repos, even damaged ones: blocks, documents, and every root with its name and
-// audience. Each path is a repo or backup, a tar or tar.gz of one, a CAR file, or a folder of such files. Restore
+// Restore imports the content of other repos, even damaged ones: blocks, documents, the keys of IPNS names, and every
+// root with its name and audience.
+//
+// Each path is a repo or backup, a tar or tar.gz of one, a CAR file, or a folder of such files. Restore
 // does not modify them, and fails with fs.ErrNotExist for a path without content.
 //
 // In-place roots come back with their paths, and are served when the files are there.
@@ -57,7 +60,7 @@ func (n *Node) Restore(ctx context.Context, paths []string, o RestoreOptions) (_
 	if err := n.upgrade(); err != nil { // the blocks are private until a public root reaches them
 		return RestoreResult{}, fmt.Errorf("restore: %w", err)
 	}
-	target := backup.Target{Dir: n.dir, State: n.state, Keeper: n.keeper, Labels: n.access, Pins: n.pins, Docs: n.docs,
+	target := backup.Target{Dir: n.dir, State: n.state, Keeper: n.keeper, Labels: n.access, Pins: n.pins, Docs: n.docs, Names: n.names,
 		Provide: n.provide, Receive: n.holders.Restore}
 	res, err := target.Restore(ctx, paths, backup.Options{
 		Key: o.Key, Settings: o.Settings,

@@ -18,7 +18,7 @@ func restoreCommand(a *app) *cobra.Command {
 		Short: "Restore content from a backup, another repo or CAR files",
 		Long: "Restore from the folder of a backup or repo (even a damaged one), from its tar or tar.gz\n" +
 			"archive, or from CAR files. The command recovers every intact block, pins and shares with their\n" +
-			"names and audiences, and documents, which merge with the local ones.\n\n" +
+			"names and audiences, the keys of IPNS names, and documents, which merge with the local ones.\n\n" +
 			"If the old roots are unreadable, private pins keep the content; these are neither advertised nor\n" +
 			"served. PATH is never modified. The daemon must be stopped.",
 		Args: cobra.MinimumNArgs(1),
@@ -68,6 +68,9 @@ func (a *app) noteRestored(r node.RestoreResult, o node.RestoreOptions) {
 	}
 	if r.Docs > 0 {
 		a.note("restored %s", count(r.Docs, "document"))
+	}
+	if r.Keys > 0 {
+		a.note("restored %s of IPNS names", count(r.Keys, "key"))
 	}
 	if !r.PinsKnown {
 		a.note("the old pin list is incomplete, so every root found is pinned as \"restored\"; to remove an unwanted one: p2pnode pin rm CID")

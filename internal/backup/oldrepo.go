@@ -43,10 +43,10 @@ func (old *oldRepo) close() {
 	}
 }
 
-func anyHasContent(repos []*oldRepo, o Options) bool {
+func anyHasContent(ctx context.Context, repos []*oldRepo, o Options) bool {
 	return slices.ContainsFunc(repos, func(old *oldRepo) bool {
 		return slices.ContainsFunc(old.roots, func(s retain.Saved) bool { return s.Cid.Defined() }) ||
-			old.docs != nil && len(old.docs.Docs())+len(old.docs.Indexes()) > 0 ||
+			old.docs != nil && len(old.docs.Docs())+len(old.docs.Indexes()) > 0 || hasKeys(ctx, old.state) ||
 			o.Key && exists(filepath.Join(old.dir, "key")) || o.Settings && exists(filepath.Join(old.dir, "config.toml"))
 	})
 }
@@ -110,6 +110,9 @@ func (r *restore) finishRepo(ctx context.Context, old *oldRepo) error {
 		if err := r.restoreLinks(ctx, old.docs); err != nil {
 			return err
 		}
+	}
+	if err := r.restoreNames(ctx, old); err != nil {
+		return fmt.Errorf("names: %w", err)
 	}
 	if r.o.Settings {
 		if err := r.restoreSettings(ctx, old); err != nil {

@@ -16,6 +16,7 @@ import (
 	"github.com/p2pnode/p2pnode/crdt/replica"
 	"github.com/p2pnode/p2pnode/internal/access"
 	"github.com/p2pnode/p2pnode/internal/car"
+	"github.com/p2pnode/p2pnode/internal/names"
 	"github.com/p2pnode/p2pnode/internal/pin"
 	"github.com/p2pnode/p2pnode/internal/repo"
 	"github.com/p2pnode/p2pnode/internal/retain"
@@ -35,6 +36,7 @@ type Target struct {
 	Labels  *access.Labels
 	Pins    *pin.Set
 	Docs    *replica.Replica // nil if it can have none
+	Names   *names.System
 	Provide func(context.Context, ...cid.Cid) error
 	// Receive adds the received tickets of another state.
 	Receive func(context.Context, ds.Read) error
@@ -55,6 +57,7 @@ type Restored struct {
 	PinsKnown                     bool
 	Incomplete                    int
 	Roots, Docs, Private, Skipped int
+	Keys                          int
 }
 
 // ErrArchive means a tar that is cut off or damaged.
@@ -97,7 +100,7 @@ func (t Target) Restore(ctx context.Context, paths []string, o Options) (Restore
 	for _, path := range paths {
 		blocks, repos := r.res.Blocks, len(r.repos)
 		err := r.read(ctx, path)
-		if err == nil && r.res.Blocks == blocks && !anyHasContent(r.repos[repos:], o) {
+		if err == nil && r.res.Blocks == blocks && !anyHasContent(ctx, r.repos[repos:], o) {
 			err = fmt.Errorf("found no block, root or document: give a repo, a backup, its tar or tar.gz, or a CAR file: %w", fs.ErrNotExist)
 		}
 		if err != nil {

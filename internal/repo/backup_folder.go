@@ -85,7 +85,7 @@ func leaveBackup(dir string) error {
 	}
 	err := SettleBackup(dir)
 	if err == nil {
-		err = os.Remove(filepath.Join(dir, BackupName))
+		err = os.Rename(filepath.Join(dir, BackupName), filepath.Join(dir, backupLeft))
 	}
 	if err != nil {
 		return fmt.Errorf("open backup %s: %w", dir, err)
@@ -95,6 +95,15 @@ func leaveBackup(dir string) error {
 	}
 	return nil
 }
+
+// backupLeft is the file that marks a repo from the moment it stops being a backup until ForgetBackup.
+const backupLeft = "backup.left"
+
+// WasBackup reports whether the repo was a backup, whose original may have gone on after it.
+func (r *Repo) WasBackup() bool { return exists(filepath.Join(r.dir, backupLeft)) }
+
+// ForgetBackup ends WasBackup, once the node has durably drawn its conclusions.
+func (r *Repo) ForgetBackup() error { return os.Remove(filepath.Join(r.dir, backupLeft)) }
 
 // Lock takes the lock of dir as Open does, and does nothing else.
 func Lock(dir string) (*Repo, error) {
