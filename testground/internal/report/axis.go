@@ -10,6 +10,7 @@ type axis struct {
 	low, high   float64
 	logarithmic bool     // then low must be positive
 	categories  []string // if set, the labels of 0, 1, 2, …
+	marks       []Tick   // if set, the ticks
 }
 
 // newAxis returns an axis whose range is empty.
@@ -29,37 +30,57 @@ func (a *axis) fraction(v float64) float64 {
 	return (v - a.low) / (a.high - a.low)
 }
 
-type tick struct {
-	value float64
-	label string
+// Tick is a labelled value on an axis.
+type Tick struct {
+	Value float64
+	Label string
 }
 
-func (a *axis) ticks() (all []tick) {
+// mark gives the axis these ticks, with a margin at both ends.
+func (a *axis) mark(ticks []Tick) {
+	const margin = 0.06
+	for _, t := range ticks {
+		a.include(t.Value)
+	}
+	a.marks, a.logarithmic = ticks, a.low > 0 && a.high > spanLinear*a.low
+	if a.logarithmic {
+		by := math.Pow(a.high/a.low, margin)
+		a.low, a.high = a.low/by, a.high*by
+		a.label += ", logarithmic"
+		return
+	}
+	by := (a.high - a.low) * margin
+	a.low, a.high = a.low-by, a.high+by
+}
+
+func (a *axis) ticks() (all []Tick) {
 	switch {
+	case a.marks != nil:
+		return a.marks
 	case a.low > a.high:
 		return nil
 	case a.low == a.high:
-		return []tick{{a.low, number(a.low)}}
+		return []Tick{{a.low, number(a.low)}}
 	case a.logarithmic:
 		return logTicks(a.low, a.high)
 	case a.categories == nil:
 		return linearTicks(a.low, a.high)
 	}
 	for i, label := range a.categories {
-		all = append(all, tick{float64(i), label})
+		all = append(all, Tick{float64(i), label})
 	}
 	return all
 }
 
 // linearTicks returns ticks at round numbers.
-func linearTicks(low, high float64) []tick {
+func linearTicks(low, high float64) []Tick {
 	step := stepOf(high - low)
 	if step == 0 {
-		return []tick{{low, number(low)}}
+		return []Tick{{low, number(low)}}
 	}
-	var all []tick
+	var all []Tick
 	for k := math.Ceil(low/step - 1e-9); k*step <= high+step*1e-9 && len(all) <= ticksMax; k++ {
-		all = append(all, tick{k * step, number(roundTo(k*step, step))})
+		all = append(all, Tick{k * step, number(roundTo(k*step, step))})
 	}
 	return all
 }
@@ -82,8 +103,8 @@ func stepOf(span float64) float64 {
 func roundTo(v, step float64) float64 { return math.Round(v/step)*step + 0 } // no −0
 
 // logTicks returns ticks at 1, 2 and 5 times each power of ten.
-func logTicks(low, high float64) []tick {
-	var all []tick
+func logTicks(low, high float64) []Tick {
+	var all []Tick
 	for decade := 1e-9; decade <= 1e15; decade *= 10 {
 		for _, m := range []float64{1, 2, 5} {
 			v := decade * m
@@ -94,7 +115,7 @@ func logTicks(low, high float64) []tick {
 			if m != 1 && high/low > 1000 {
 				label = ""
 			}
-			all = append(all, tick{v, label})
+			all = append(all, Tick{v, label})
 		}
 	}
 	return all

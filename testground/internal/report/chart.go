@@ -63,14 +63,14 @@ func (p *chart) draw(c *canvas) {
 	line := grid.stroke(thin)
 	c.path(line, Point{left, top}, Point{left, bottom}, Point{right, bottom})
 	for _, t := range p.x.ticks() {
-		x := p.placeX(t.value)
+		x := p.placeX(t.Value)
 		c.path(line, Point{x, bottom}, Point{x, bottom + tickLength})
-		c.text(muted, Point{x, bottom + fontSize}, "middle", t.label)
+		c.text(muted, Point{x, bottom + fontSize}, "middle", t.Label)
 	}
 	for _, t := range p.y.ticks() {
-		y := p.placeY(t.value)
+		y := p.placeY(t.Value)
 		c.path(line, Point{left - tickLength, y}, Point{right, y})
-		c.text(muted, Point{left - 2*tickLength, y}, "end", t.label)
+		c.text(muted, Point{left - 2*tickLength, y}, "end", t.Label)
 	}
 	c.text(muted, Point{(left + right) / 2, bottom + 2.5*fontSize}, "middle", p.x.label)
 	c.text(muted, Point{left, top / 2}, "start", p.y.label)

@@ -1,8 +1,10 @@
 package report
 
 import (
+	"cmp"
 	"fmt"
 	"math"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -18,12 +20,23 @@ func titleOf(name string) (title, unit string) {
 		if unit = units[words[last]]; unit != "" {
 			words = words[:last]
 		}
+		if last > 2 && words[last-1] == "per" && units[words[last-2]] != "" && unit != "" {
+			words, unit = words[:last-2], units[words[last-2]]+"/"+unit
+		} else if slices.Contains(words, "per") && unit != "" && (words[last-1] == "per" || words[last-1] == "peer") {
+			words, unit = append(words, unit), "" // a rate, whose name says all
+		}
 	}
 	title = strings.Join(words, " ")
 	if title != "" {
 		title = strings.ToUpper(title[:1]) + title[1:]
 	}
 	return title, unit
+}
+
+// Quantity returns what a series measures, and its unit: "number" if its name has none.
+func Quantity(series string) (title, unit string) {
+	title, unit = titleOf(series)
+	return title, cmp.Or(unit, "number")
 }
 
 // number writes a value in few characters: 1.25k, 3.4M.

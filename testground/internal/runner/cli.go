@@ -81,6 +81,7 @@ func (c CLI) commands() []Command {
 	return append([]Command{
 		{"list", "list the scenarios and their parameters", method(CLI.list)},
 		{"run", "run SCENARIO, with -peers, -seed, -set name=value, -out DIR, -report FILE.html", method(CLI.run)},
+		{"sweep", "run SCENARIO for all combinations of -vary name=a,b and -seeds; show medians", method(CLI.sweep)},
 		{"replay", "repeat a run that -out saved, given its folder or run.json", method(CLI.replay)},
 		{"compare", "show two or more saved runs side by side", method(CLI.compare)},
 	}, c.More...)

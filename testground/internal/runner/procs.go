@@ -53,9 +53,7 @@ func (j Job) checkProcs() error {
 // fewDaemons makes a run of daemons smaller than one of nodes, if nobody has said how
 // large it is to be.
 func (j *Job) fewDaemons(set *flag.FlagSet) {
-	said := false
-	set.Visit(func(f *flag.Flag) { said = said || f.Name == "peers" })
-	if j.procs && !said {
+	if j.procs && !given(set, "peers") {
 		j.Peers = min(j.Peers, daemonsFew)
 	}
 }

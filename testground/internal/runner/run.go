@@ -13,6 +13,7 @@ import (
 
 	"github.com/p2pnode/p2pnode/testground/internal/measure"
 	"github.com/p2pnode/p2pnode/testground/internal/report"
+	"github.com/p2pnode/p2pnode/testground/internal/scenario"
 	"github.com/p2pnode/p2pnode/testground/internal/wiretap"
 )
 
@@ -45,28 +46,15 @@ func (o Outputs) Check() error {
 }
 
 func (c CLI) run(ctx context.Context, args []string) error {
-	j, err := findJob("run", args)
-	if err != nil {
-		return err
-	}
+	var j Job
 	var o Outputs
 	var m many
 	set := flag.NewFlagSet("run", flag.ContinueOnError)
-	j.flags(set)
 	o.Flags(set)
 	m.flags(set)
-	if strings.HasPrefix(args[0], "-") {
-		_, err := c.Parse(set, args)
+	if err := c.parseJob(set, args, &j); err != nil {
 		return err
 	}
-	rest, err := c.Parse(set, args[1:])
-	if err != nil {
-		return err
-	}
-	if len(rest) > 0 {
-		return Usagef("run: unexpected %q", rest[0])
-	}
-	j.fewDaemons(set)
 	all, err := m.variants(j)
 	switch {
 	case err != nil:
@@ -78,6 +66,36 @@ func (c CLI) run(ctx context.Context, args []string) error {
 	default:
 		return c.runMany(ctx, all, o, m.jobs, nil)
 	}
+}
+
+// parseJob reads a scenario's name and the flags of a job, beside those that set has.
+func (c CLI) parseJob(set *flag.FlagSet, args []string, j *Job) (err error) {
+	if *j, err = findJob(set.Name(), args); err != nil {
+		return err
+	}
+	j.flags(set)
+	rest, err := c.Parse(set, args)
+	switch {
+	case errors.Is(err, flag.ErrHelp) && args[0] == j.Scenario.Name:
+		fmt.Fprintf(c.Errs, "\nParameters of %s, for -set name=value:\n", j.Scenario.Name)
+		writeParams(c.Errs, j.Scenario.AllParams())
+	case err == nil && len(rest) > 1:
+		err = Usagef("%s: unexpected %q", set.Name(), rest[1])
+	}
+	j.fewDaemons(set)
+	return err
+}
+
+func writeParams(w io.Writer, params []scenario.Param) {
+	for _, p := range params {
+		fmt.Fprintf(w, "    %-12s %-8s %s\n", p.Name, p.Default, p.Doc)
+	}
+}
+
+// given tells whether the command line has a flag.
+func given(set *flag.FlagSet, name string) (is bool) {
+	set.Visit(func(f *flag.Flag) { is = is || f.Name == name })
+	return is
 }
 
 // runOne runs a job and keeps it.

@@ -17,6 +17,8 @@ const (
 	// of a run of days there is less to see in each minute.
 	sampleMost = 720
 
+	// ofPeer begins the names of series that are sampled of every peer.
+	ofPeer = "peer_"
 	// ofProcess begins the names of series about the process, not the network.
 	ofProcess = "process_"
 )
@@ -54,10 +56,10 @@ func (s *sampler) look(at time.Duration) {
 		s.bytes[p] = [2]int64{now.BytesOut, now.BytesIn}
 		// A crash takes the interface and its counts with it.
 		if out, in := now.BytesOut-before[0], now.BytesIn-before[1]; out >= 0 && in >= 0 {
-			add("peer_out_bytes_per_s", at, p.Number(), float64(out)/span)
-			add("peer_in_bytes_per_s", at, p.Number(), float64(in)/span)
+			add(ofPeer+"out_bytes_per_s", at, p.Number(), float64(out)/span)
+			add(ofPeer+"in_bytes_per_s", at, p.Number(), float64(in)/span)
 		}
-		add("peer_connections", at, p.Number(), float64(connections(p)))
+		add(ofPeer+"connections", at, p.Number(), float64(connections(p)))
 	}
 	if det.Exact {
 		return // the process is another each time

@@ -9,7 +9,6 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
-	"sync"
 
 	"github.com/p2pnode/p2pnode/testground/internal/measure"
 	"github.com/p2pnode/p2pnode/testground/internal/report"
@@ -82,104 +81,55 @@ func (m many) variants(j Job) ([]variant, error) {
 
 // runMany makes several runs, jobs at once, and tells each in one line. The others go
 // on when one fails.
-func (c CLI) runMany(ctx context.Context, all []variant, o Outputs, jobs int, judge func([]report.Run) error) error {
-	if err := errors.Join(all[0].Check(), o.Check()); err != nil {
+func (c CLI) runMany(ctx context.Context, all []variant, o Outputs, atOnce int, judge func([]report.Run) error) error {
+	if err := o.Check(); err != nil {
 		return err
 	}
-	jobs = min(jobs, len(all))
-	if err := c.Admit(all[0].Job, o, jobs); err != nil {
-		return err
+	jobs := make([]Job, len(all))
+	for i, v := range all {
+		jobs[i] = v.Job
 	}
-	c, remove, err := c.Prepared(ctx, all[0].Exact)
-	if err != nil {
-		c.notExact(err)
-	}
-	defer remove()
-	b := batch{variants: make(chan variant)}
-	var tasks sync.WaitGroup
-	for range jobs {
-		tasks.Go(func() {
-			for v := range b.variants {
-				b.one(ctx, c, v, o)
-			}
+	runs := make([]report.Run, len(all)) // without their values: there may be very many
+	var shown []report.Run
+	var failed []error
+	err := c.RunAll(ctx, jobs, Batch{AtOnce: atOnce, Force: o.Force}, func(i int, run report.Run, trace string) {
+		run.Label = all[i].label
+		one := Outputs{}
+		if o.Dir != "" {
+			one.Dir = filepath.Join(o.Dir, strings.ReplaceAll(run.Label, " ", "-"))
+		}
+		if err := errors.Join(Failure(run), one.Keep(run, trace)); err != nil {
+			failed = append(failed, fmt.Errorf("%s: %w", run.Label, err))
+		}
+		fmt.Fprintln(c.Out, Line(run))
+		if o.report != "" {
+			shown = choose(shown, run)
+		}
+		run.Values, run.Graphs = nil, nil
+		runs[i] = run
+	})
+	if len(shown) > 0 {
+		slices.SortFunc(shown, func(x, y report.Run) int {
+			return cmp.Or(cmp.Compare(len(x.Label), len(y.Label)), strings.Compare(x.Label, y.Label))
 		})
+		err = errors.Join(err, draw(o.report, shown...))
 	}
-	for _, v := range all {
-		if ctx.Err() != nil {
-			break
-		}
-		select {
-		case b.variants <- v:
-		case <-ctx.Done():
-		}
+	if err = errors.Join(append(failed, err)...); err == nil && judge != nil {
+		return judge(runs)
 	}
-	close(b.variants)
-	tasks.Wait()
-	return b.end(o, len(all), judge)
+	return err
 }
 
-// batch is what several runs have in common.
-type batch struct {
-	variants chan variant
-
-	mu     sync.Mutex   // guards the following
-	runs   []report.Run // for the page
-	done   []report.Run // all, in short
-	failed []error
-}
-
-func (b *batch) one(ctx context.Context, c CLI, v variant, o Outputs) {
-	run, trace := c.Supervised(ctx, v.Job, &Progress{})
-	run.Label = v.label
-	one := Outputs{}
-	if o.Dir != "" {
-		one.Dir = filepath.Join(o.Dir, strings.ReplaceAll(v.label, " ", "-"))
+// choose adds a run to those for the page. There is not room for all; those that did not pass go first.
+func choose(shown []report.Run, run report.Run) []report.Run {
+	if len(shown) < report.RunsMax {
+		return append(shown, run)
 	}
-	err := errors.Join(Failure(run), one.Keep(run, trace))
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	fmt.Fprintln(c.Out, Line(run))
-	if err != nil {
-		b.failed = append(b.failed, fmt.Errorf("%s: %w", v.label, err))
-	}
-	if o.report != "" {
-		b.show(run)
-	}
-	run.Values, run.Graphs = nil, nil // there may be very many runs
-	b.done = append(b.done, run)
-}
-
-// show takes a run for the page. There is not room for all; those that did not pass
-// go first.
-func (b *batch) show(run report.Run) {
-	if len(b.runs) < report.RunsMax {
-		b.runs = append(b.runs, run)
-		return
-	}
-	dull := slices.IndexFunc(b.runs, func(r report.Run) bool { return r.Result == measure.Passed })
+	dull := slices.IndexFunc(shown, func(r report.Run) bool { return r.Result == measure.Passed })
 	if dull >= 0 && run.Result != measure.Passed {
-		b.runs[dull] = run
+		shown[dull] = run
 	}
-}
-
-// end draws the page, has the runs judged if all have passed, and sums up.
-func (b *batch) end(o Outputs, all int, judge func([]report.Run) error) error {
-	errs := b.failed
-	order := func(x, y report.Run) int {
-		return cmp.Or(cmp.Compare(x.Seed, y.Seed), cmp.Compare(x.Schedule, y.Schedule), cmp.Compare(len(x.Label), len(y.Label)), strings.Compare(x.Label, y.Label))
-	}
-	slices.SortFunc(b.runs, order)
-	slices.SortFunc(b.done, order)
-	if o.report != "" && len(b.runs) > 0 {
-		errs = append(errs, draw(o.report, b.runs...))
-	}
-	switch {
-	case len(b.done) < all:
-		errs = append(errs, fmt.Errorf("%d of %d runs finished", len(b.done), all))
-	case len(b.failed) == 0 && judge != nil:
-		errs = append(errs, judge(b.done))
-	}
-	return errors.Join(errs...)
+	return shown
 }
 
 // Line is a run in one line.
