@@ -64,7 +64,7 @@ func (s *server) pins(ctx context.Context, _ *params, out *stream) (any, error) 
 		if err != nil {
 			return nil, err
 		}
-		if err := out.item(Pin{Cid: p.Cid.String(), Name: p.Name, Created: p.Created, Private: p.Private, InPlace: p.InPlace}); err != nil {
+		if err := out.item(Pin{Cid: p.Cid.String(), Name: p.Name, Created: p.Created, Private: p.Private, InPlace: p.InPlace, Direct: p.Direct}); err != nil {
 			return nil, err
 		}
 	}

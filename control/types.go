@@ -67,6 +67,7 @@ type Pin struct {
 	Created time.Time `json:"created,omitzero"`
 	Private bool      `json:"private,omitempty"`  // see node.Pin
 	InPlace bool      `json:"in_place,omitempty"` // see Client.InPlace
+	Direct  bool      `json:"direct,omitempty"`   // see node.Pin
 }
 
 // Progress is the state of a running call. A zero field means unknown or none yet.

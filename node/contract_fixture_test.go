@@ -119,6 +119,10 @@ func (f *fixture) receiver(ctx context.Context, name string) any {
 	case "node.Adder":
 		a := f.n.NewAdd(node.AddOptions{Progress: func(int) {}})
 		return ok(a, second(a.File(f.t.Context(), "sub/first", strings.NewReader("first"), 0, time.Time{})))
+	case "node.BlockWriter":
+		w := f.n.NewBlockWriter()
+		f.t.Cleanup(func() { w.Close() })
+		return w
 	case "node.Importer":
 		return f.n.NewImport()
 	case "node.Session":

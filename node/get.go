@@ -48,7 +48,7 @@ var (
 // Session starts a fetch that lives until ctx ends.
 func (n *Node) Session(ctx context.Context) *Session {
 	s := &Session{life: n.life, store: n.store, holders: n.holders, public: holders.IsPublic(ctx), trace: n.tracer.NewFetch(ctx)}
-	if n.exchange != nil {
+	if n.exchange != nil && !isLocalOnly(ctx) {
 		var observe func(peer.ID, cid.Cid, int)
 		if s.trace != nil {
 			observe = s.trace.Received
@@ -100,9 +100,9 @@ func (s *Session) local(ctx context.Context, c cid.Cid) (block.Block, error) {
 	return b, err
 }
 
-// hides reports whether a block is kept from this reader: see PublicOnly.
+// hides reports whether a block is kept from this reader: see PublicOnly, and BlockWriter.Flush for the exception.
 func (s *Session) hides(ctx context.Context, c cid.Cid) bool {
-	return (s.public || s.network == nil && holders.IsPublic(ctx)) && s.holders.Hides(ctx, c)
+	return (s.public || s.network == nil && holders.IsPublic(ctx)) && s.holders.Hides(ctx, c) && !s.store.InGrace(c)
 }
 
 // FetchDAG declares that Get will be called for the DAG below root. At the first missing block, the DAG is fetched as

@@ -37,6 +37,7 @@ type Node struct {
 	networking
 	sharing
 	pins        *pin.Set
+	directPins  *pin.DirectSet
 	downloads   *download.Set
 	assemblies  assemble.Jobs
 	attachments *attach.Set
@@ -76,10 +77,9 @@ func Open(ctx context.Context, o Options) (_ *Node, err error) {
 	if n.id, err = peer.IDFromPrivateKey(key); err != nil {
 		return nil, fmt.Errorf("derive peer ID: %w", err)
 	}
-	if n.pins, err = pin.Open(ctx, n.state, n.readOnly); err != nil {
+	if err := n.openPins(ctx); err != nil {
 		return nil, err
 	}
-	n.keeper.Add(n.pins)
 	if err := n.openShares(ctx); err != nil {
 		return nil, err
 	}

@@ -33,7 +33,7 @@ var (
 	ErrPinsDamaged = retain.ErrDamaged
 )
 
-// Pin protects a whole DAG from garbage collection.
+// Pin protects a whole DAG from garbage collection, or one block if it is direct.
 type Pin struct {
 	Cid     cid.Cid   `json:"cid"`
 	Name    string    `json:"name,omitempty"`
@@ -43,6 +43,17 @@ type Pin struct {
 	Private bool `json:"private,omitempty"`
 	// InPlace marks content that was added with AddOptions.InPlace, and not pinned since.
 	InPlace bool `json:"in_place,omitempty"`
+	// Direct marks a pin of PinDirect, which keeps none of the block's links.
+	Direct bool `json:"direct,omitempty"`
+}
+
+func (n *Node) openPins(ctx context.Context) (err error) {
+	if n.pins, err = pin.Open(ctx, n.state, n.readOnly); err != nil {
+		return err
+	}
+	n.keeper.Add(n.pins)
+	n.directPins, err = pin.OpenDirect(ctx, n.keeper, n.format2State(), n.readOnly)
+	return err
 }
 
 // PinProgress reports the blocks that Pin has visited, and its network transfer.
@@ -91,7 +102,7 @@ func (n *Node) UpdatePin(ctx context.Context, old cid.Cid, path unixfs.Path, pro
 	}
 	root, err := n.pin(ctx, call, path, p.Name, stops, progress)
 	if err == nil && !root.Equals(old) {
-		err = n.pins.Remove(ctx, old)
+		err = n.unpin(ctx, old)
 	}
 	if err != nil {
 		return fail(err)
@@ -122,8 +133,8 @@ func (n *Node) firstNodes(ctx context.Context, root cid.Cid, most int) ([]cid.Ci
 
 // pin fetches and keeps what is below path. Some blocks below which all is here may be told.
 func (n *Node) pin(ctx context.Context, call *lifetime.Call, path unixfs.Path, name string, here []cid.Cid, progress func(PinProgress)) (_ cid.Cid, err error) {
-	if len(name) > pinNameSizeMax {
-		return cid.Undef, fmt.Errorf("name of %d bytes exceeds the limit of %d", len(name), pinNameSizeMax)
+	if err := checkPinName(name); err != nil {
+		return cid.Undef, err
 	}
 	var root cid.Cid
 	end := func() {}
@@ -178,7 +189,7 @@ func (n *Node) putPin(ctx context.Context, root cid.Cid, name string, inPlace bo
 	if err := put(ctx, root, name); err != nil {
 		return err
 	}
-	_ = n.downloads.Remove(ctx, root) // an add or an import has completed it; usually there is none
+	n.pinned(ctx, root)
 	return nil
 }
 
@@ -223,14 +234,22 @@ func (n *Node) Unpin(ctx context.Context, root cid.Cid) (err error) {
 		return fmt.Errorf("unpin %s: %w", root, err)
 	}
 	defer call.End(&err)
-	return n.pins.Remove(ctx, root)
+	return n.unpin(ctx, root)
 }
 
 // Pins yields every pin, or an error matching ErrPinsDamaged if some are lost.
 func (n *Node) Pins(ctx context.Context) iter.Seq2[Pin, error] {
 	return admitted(ctx, n, func(ctx context.Context) iter.Seq2[Pin, error] {
 		return func(yield func(Pin, error) bool) {
-			n.pins.All(ctx)(func(p pin.Pin, err error) bool { return yield(Pin(p), err) })
+			list, err := n.listPins(ctx)
+			if err != nil {
+				yield(Pin{}, err)
+			}
+			for _, p := range list {
+				if !yield(Pin(p), nil) {
+					return
+				}
+			}
 		}
 	})
 }

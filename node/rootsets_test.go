@@ -34,6 +34,13 @@ func rootKinds() map[string]rootKind {
 	return map[string]rootKind{
 		"pin": {add(node.AddOptions{}),
 			func(t *testing.T, n *node.Node, c cid.Cid) error { return n.Unpin(t.Context(), c) }},
+		"direct pin": {
+			func(t *testing.T, n *node.Node, c cid.Cid) {
+				if err := n.PinDirect(t.Context(), c, ""); err != nil {
+					t.Fatal(err)
+				}
+			},
+			func(t *testing.T, n *node.Node, c cid.Cid) error { return n.Unpin(t.Context(), c) }},
 		"share": {add(node.AddOptions{Share: &node.ShareOptions{}}),
 			func(t *testing.T, n *node.Node, c cid.Cid) error { return n.Unshare(t.Context(), c) }},
 		"attachment": {
@@ -60,6 +67,10 @@ func TestEveryKindOfRootHasARow(t *testing.T) {
 	if slices.Contains(kinds(), "attachment") {
 		t.Error("a repo without attachments names their kind, so older builds collect nothing in it")
 	}
+	if slices.Contains(kinds(), "direct pin") {
+		t.Error("a repo without direct pins names their kind, so older builds collect nothing in it")
+	}
+	rootKinds()["direct pin"].make(t, n, ok(n.Add(t.Context(), bytes.NewReader(nil), node.AddOptions{NoPin: true})).Cid)
 	ok(n.Attach(t.Context(), bytes.NewReader(nil), ""))
 	if !slices.Equal(kinds(), slices.Sorted(maps.Keys(rootKinds()))) {
 		t.Errorf("the node has the kinds %v: add a row to rootKinds", kinds())

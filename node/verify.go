@@ -69,7 +69,7 @@ func (n *Node) Verify(ctx context.Context, o VerifyOptions) (_ VerifyResult, err
 			call.Aside(func() { o.Problem(problem) })
 		}
 	})
-	return VerifyResult{Blocks: res.Blocks, Bytes: res.Bytes, Corrupt: res.Corrupt, Repaired: res.Repaired, Pins: n.pins.Count(),
+	return VerifyResult{Blocks: res.Blocks, Bytes: res.Bytes, Corrupt: res.Corrupt, Repaired: res.Repaired, Pins: n.pins.Count() + n.directPins.Count(),
 		Missing: res.Missing, BadFiles: res.Files}, err
 }
 

@@ -99,8 +99,11 @@ func (a *app) namedPin(p control.Pin) error {
 	return a.item(p, p.Cid, p.Name)
 }
 
-// listPin is namedPin, followed by the place of an in-place pin.
+// listPin is namedPin, followed by the place of an in-place pin, or by "direct".
 func (a *app) listPin(ctx context.Context, b *backend, p control.Pin) error {
+	if p.Direct && !a.quiet {
+		return a.item(p, p.Cid, p.Name, "direct")
+	}
 	files, err := a.filesOf(ctx, b, p.Cid, p.InPlace)
 	if err != nil {
 		return err

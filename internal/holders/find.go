@@ -82,7 +82,14 @@ func (h *Holders) Unlisted(c cid.Cid) (key cid.Cid, ok bool) {
 // Providers yields the peers that may have c. For an unlisted block these are the holders of its ticket.
 func (h *Holders) Providers(ctx context.Context, c cid.Cid) iter.Seq2[peer.AddrInfo, error] {
 	h.o.Labels.Private(ctx, c) // settles whether it is pinned
-	if key, unlisted := h.Unlisted(c); unlisted {
+	key, unlisted := h.Unlisted(c)
+	if IsPublic(ctx) { // a stranger learns of no holder, and not that there is a ticket
+		if unlisted {
+			c = h.decoy(c)
+		}
+		return h.net.Router.FindProviders(ctx, c)
+	}
+	if unlisted {
 		c = key
 	}
 	return h.find(ctx, c, func(*held, peer.AddrInfo) {})

@@ -1,7 +1,8 @@
 // Package pin is the root set of pins: complete DAGs that are kept until they are unpinned, advertised by a provider
 // record for their CID, and served to every peer.
 //
-// It fetches nothing. It is the smallest retain.RootSet, and the model for a new kind of root.
+// It fetches nothing. Set is the smallest retain.RootSet, and the model for a new kind of root. DirectSet pins single
+// blocks.
 //
 // Invariant: a pin is on disk when Put returns.
 package pin
@@ -24,6 +25,7 @@ type Pin struct {
 	Created time.Time `json:"created"`
 	Private bool      `json:"private,omitempty"`  // restored with an unknown audience: neither advertised nor served
 	InPlace bool      `json:"in_place,omitempty"` // its leaves may lie in the user's files alone
+	Direct  bool      `json:"direct,omitempty"`   // a record of the DirectSet
 }
 
 // RootCid implements retain.Record.
@@ -50,7 +52,12 @@ func Open(ctx context.Context, state ds.Batching, readOnly bool) (*Set, error) {
 
 // Put pins a DAG whose blocks are stored. If name is empty, an existing pin keeps its name.
 func (s *Set) Put(ctx context.Context, root cid.Cid, name string) error {
-	return s.Update(ctx, root, func(old Pin) Pin {
+	return s.PutAll(ctx, []cid.Cid{root}, name)
+}
+
+// PutAll is Put for many roots, with few syncs.
+func (s *Set) PutAll(ctx context.Context, roots []cid.Cid, name string) error {
+	return s.UpdateAll(ctx, roots, func(root cid.Cid, old Pin) Pin {
 		return Pin{Cid: root, Name: cmp.Or(name, old.Name), Created: time.Now().UTC()}
 	})
 }

@@ -85,7 +85,7 @@ func (k *Keeper) evict(ctx context.Context, want func(Marks) (int64, error)) (in
 		return 0, err
 	}
 	old := k.disk.Oldest(ctx, bytes, func(c cid.Cid) bool { return !marked.Has(c) && !k.store.uses(c) })
-	res, err := k.sweep(ctx, old, marked, false)
+	res, err := k.sweep(ctx, old, marked, false, nil)
 	if err != nil {
 		return res.Freed, err
 	}

@@ -29,6 +29,11 @@ type Collected struct {
 // counts them. It removes nothing if a kind of root is unknown, or if a root set or an inner block of a complete
 // root cannot be read.
 func (k *Keeper) GC(ctx context.Context, dry bool) (Collected, error) {
+	return k.GCEach(ctx, dry, nil)
+}
+
+// GCEach is GC, and passes each removed block to removed, unless that is nil.
+func (k *Keeper) GCEach(ctx context.Context, dry bool, removed func(cid.Cid)) (Collected, error) {
 	held, err := k.beginGC(ctx)
 	if err != nil {
 		return Collected{}, err
@@ -38,7 +43,7 @@ func (k *Keeper) GC(ctx context.Context, dry bool) (Collected, error) {
 	if err != nil {
 		return Collected{}, fmt.Errorf("collect garbage: %w", err)
 	}
-	res, err := k.sweep(ctx, k.store.All(ctx), marked, dry)
+	res, err := k.sweep(ctx, k.store.All(ctx), marked, dry, removed)
 	if err != nil {
 		return res, fmt.Errorf("collect garbage: %w", err)
 	}
@@ -77,13 +82,9 @@ func (k *Keeper) beginGC(ctx context.Context) (held []cid.Cid, err error) {
 
 // Remove removes the blocks below root that no other root reaches, no running call uses, and that are not inherited.
 func (k *Keeper) Remove(ctx context.Context, root cid.Cid) error {
-	held, running := k.store.begin(ofAll)
-	for ; running != nil; held, running = k.store.begin(ofAll) {
-		select {
-		case <-running.ended:
-		case <-ctx.Done():
-			return ctx.Err()
-		}
+	held, err := k.await(ctx, ofRoot)
+	if err != nil {
+		return err
 	}
 	defer k.store.end()
 	marked, err := k.mark(ctx, held)
@@ -103,7 +104,7 @@ func (k *Keeper) Remove(ctx context.Context, root cid.Cid) error {
 				return
 			}
 		}
-	}, marked, false)
+	}, marked, false, nil)
 	return err
 }
 
@@ -127,8 +128,8 @@ func (k *Keeper) mark(ctx context.Context, held []cid.Cid) (Marks, error) {
 	return marked, marked.Partial(ctx, arrived{k}, held)
 }
 
-// sweep deletes those of the listed blocks that are not marked, a few at a time.
-func (k *Keeper) sweep(ctx context.Context, listed iter.Seq2[cid.Cid, error], marked Marks, dry bool) (Collected, error) {
+// sweep deletes those of the listed blocks that are not marked, a few at a time. removed may be nil.
+func (k *Keeper) sweep(ctx context.Context, listed iter.Seq2[cid.Cid, error], marked Marks, dry bool, removed func(cid.Cid)) (Collected, error) {
 	var (
 		res   Collected
 		batch []cid.Cid
@@ -152,6 +153,9 @@ func (k *Keeper) sweep(ctx context.Context, listed iter.Seq2[cid.Cid, error], ma
 		}
 		for _, c := range garbage {
 			res.Freed += int64(sizes[c])
+			if removed != nil {
+				removed(c)
+			}
 		}
 		res.Removed += len(garbage)
 		res.Kept += len(batch) - len(garbage)

@@ -145,15 +145,10 @@ func (l *Ledger[T]) commit(ctx context.Context, c cid.Cid, next func(old []byte)
 	} else {
 		err = b.Delete(ctx, key)
 	}
-	text, jsonErr := json.Marshal(sum)
-	if err := errors.Join(err, jsonErr, b.Put(ctx, l.sumKey, text)); err != nil {
+	if err != nil {
 		return err
 	}
-	if err := b.Commit(ctx); err != nil {
-		return err
-	}
-	l.sum = sum
-	return nil
+	return l.finish(ctx, b, sum)
 }
 
 // Get returns the record of a root, or ErrNotKept.

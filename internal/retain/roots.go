@@ -82,6 +82,13 @@ func (k *Keeper) AddOptional(set RootSet) {
 	k.unrecorded[set.Kind()] = true
 }
 
+// AddOptionalPublic is AddOptional for roots with the audience Everyone. A build that lacks their kind merely keeps
+// their labelled blocks private.
+func (k *Keeper) AddOptionalPublic(set WatchedSet) {
+	k.Add(set)
+	k.unrecorded[set.Kind()] = true
+}
+
 // Watch has f called after a root of any set was added, changed or removed. It must be set before the Keeper is used.
 func (k *Keeper) Watch(f func(context.Context, cid.Cid)) { k.watch = f }
 

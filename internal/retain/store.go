@@ -8,6 +8,7 @@ import (
 	"slices"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"github.com/ipfs/go-cid"
 
@@ -38,14 +39,19 @@ type Store struct {
 	leases map[*Lease]struct{} // of running adds and imports
 	roots  map[cid.Cid]int     // of running reads and pins, counted
 	round  *round              // nil when no collection runs
+
+	grace       map[string]time.Time // its end, by multihash: see Grace
+	gracePruned time.Time
 }
 
 // collection says why blocks go.
 type collection int
 
 const (
-	ofAll   collection = iota // GC
-	forRoom                   // on a full disk: it takes no longer than it must
+	ofAll    collection = iota // GC
+	forRoom                    // on a full disk: it takes no longer than it must
+	ofRoot                     // Remove
+	ofBlocks                   // RemoveBlocks
 )
 
 // round is what happened since the running collection began.
@@ -62,7 +68,7 @@ type Lease struct {
 }
 
 func newStore(inner blockstore.Store) *Store {
-	return &Store{Store: inner, leases: make(map[*Lease]struct{}), roots: make(map[cid.Cid]int)}
+	return &Store{Store: inner, leases: make(map[*Lease]struct{}), roots: make(map[cid.Cid]int), grace: make(map[string]time.Time)}
 }
 
 // Get reads a block, protected from a collection that is running now.
@@ -244,6 +250,9 @@ func (s *Store) collect(ctx context.Context, cids []cid.Cid, marked Marks, from 
 	if dry || len(garbage) == 0 {
 		return garbage, nil
 	}
+	for _, c := range garbage {
+		delete(s.grace, string(c.Hash()))
+	}
 	return garbage, s.Store.Delete(ctx, garbage...)
 }
 
@@ -257,6 +266,9 @@ func (s *Store) uses(c cid.Cid) bool {
 // inUse is called with mu held.
 func (s *Store) inUse(key string) bool {
 	if _, ok := s.round.noted[key]; ok {
+		return true
+	}
+	if (s.round.why == forRoom || s.round.why == ofRoot) && s.inGrace(key) { // the others were asked for this block
 		return true
 	}
 	for l := range s.leases {

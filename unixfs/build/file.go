@@ -127,7 +127,7 @@ func (f *fileBuilder) small(ctx context.Context, out *batch, data []byte) (unixf
 
 // onlyLeaf returns the leaf of a file of one chunk, which also holds the file's mode and time.
 func (f *fileBuilder) onlyLeaf(data []byte) (block.Block, error) {
-	if !f.o.Profile.V0 && f.o.Mode&codec.ModeMask == 0 && f.o.ModTime.IsZero() {
+	if f.o.Profile.hasRawLeaves() && f.o.Mode&codec.ModeMask == 0 && f.o.ModTime.IsZero() {
 		return block.New(data, f.o.Profile.leaf())
 	}
 	n := leafNode(data)
@@ -139,7 +139,7 @@ func (f *fileBuilder) onlyLeaf(data []byte) (block.Block, error) {
 
 // leaves returns the leaves for chunks of a longer file.
 func (f *fileBuilder) leaves(chunks [][]byte) ([]block.Block, error) {
-	if !f.o.Profile.V0 {
+	if f.o.Profile.hasRawLeaves() {
 		return block.NewAll(chunks, f.o.Profile.leaf())
 	}
 	encoded := make([][]byte, len(chunks))

@@ -13,7 +13,7 @@ import (
 // Profile means V1_2025.
 type Profile struct {
 	Name        string
-	V0          bool // CIDv0 and leaves wrapped in dag-pb; else CIDv1 and raw leaves
+	V0          bool // CIDv0 for nodes; else CIDv1
 	ChunkSize   int  // bytes of file in a leaf
 	LinksMax    int  // children of a file node
 	ShardSize   int  // a directory estimated at more bytes than this is sharded
@@ -21,6 +21,22 @@ type Profile struct {
 	// ShardByLinks estimates a directory's size from its names and CIDs, as Kubo did until 0.39. Otherwise the
 	// encoded block's size is used.
 	ShardByLinks bool
+	Leaves       Leaves // default: wrapped with V0, else raw
+	Hash         uint64 // multihash code; default 0, sha2-256, the only one that V0 allows
+}
+
+// Leaves says how the chunks of a file are stored.
+type Leaves int
+
+// The kinds of leaves.
+const (
+	LeavesByVersion Leaves = iota // wrapped with CIDv0, raw with CIDv1
+	RawLeaves                     // as they are, always under CIDv1
+	WrappedLeaves                 // in dag-pb nodes
+)
+
+func (p Profile) hasRawLeaves() bool {
+	return p.Leaves == RawLeaves || p.Leaves == LeavesByVersion && !p.V0
 }
 
 // The profiles of IPIP-499.
@@ -65,5 +81,7 @@ func (p Profile) check() error {
 }
 
 // node is the prefix of nodes, leaf that of raw chunks.
-func (p Profile) node() block.Prefix { return block.Prefix{Codec: cid.DagProtobuf, V0: p.V0} }
-func (p Profile) leaf() block.Prefix { return block.Prefix{Codec: cid.Raw} }
+func (p Profile) node() block.Prefix {
+	return block.Prefix{Codec: cid.DagProtobuf, Hash: p.Hash, V0: p.V0}
+}
+func (p Profile) leaf() block.Prefix { return block.Prefix{Codec: cid.Raw, Hash: p.Hash} }

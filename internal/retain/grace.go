@@ -1,0 +1,76 @@
+package retain
+
+import (
+	"context"
+	"maps"
+	"time"
+
+	"github.com/ipfs/go-cid"
+)
+
+// Some clients store blocks in one call and pin them in a later one. In between, the blocks have a grace period:
+// eviction spares them. It ends with the pin, with GC, and with the process.
+const (
+	// GraceTime is how long a pin may take to follow its blocks. A busy ipfs-cluster queues pins for minutes.
+	GraceTime = time.Hour
+	// graceMax bounds the blocks in their grace period: about 100 MB of memory, for 256 GiB in Kubo's chunks. Further
+	// blocks are cached like any others.
+	graceMax = 1 << 20
+)
+
+// Grace begins the grace period of the blocks that were written under l.
+func (s *Store) Grace(l *Lease) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	now := time.Now()
+	if now.Sub(s.gracePruned) > GraceTime/60 {
+		maps.DeleteFunc(s.grace, func(_ string, end time.Time) bool { return now.After(end) })
+		s.gracePruned = now
+	}
+	for key := range l.written {
+		if _, renewed := s.grace[key]; renewed || len(s.grace) < graceMax {
+			s.grace[key] = now.Add(GraceTime)
+		}
+	}
+}
+
+// InGrace reports whether a block is in its grace period.
+func (s *Store) InGrace(c cid.Cid) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.inGrace(string(c.Hash()))
+}
+
+// inGrace is called with mu held.
+func (s *Store) inGrace(key string) bool {
+	end, found := s.grace[key]
+	return found && time.Now().Before(end)
+}
+
+// EndGrace ends the grace period of the DAG below a root that is now pinned, so that its space is free as soon as the
+// pin ends. It follows only blocks that are in their grace period.
+func (s *Store) EndGrace(ctx context.Context, root cid.Cid) {
+	for stack := []cid.Cid{root}; len(stack) > 0; {
+		c := stack[len(stack)-1]
+		stack = stack[:len(stack)-1]
+		if !s.takeGrace(string(c.Hash())) || c.Type() == cid.Raw {
+			continue
+		}
+		links, _ := LinksOf(ctx, s.Store, c) // then their time runs out
+		for _, l := range links {
+			stack = append(stack, l.Cid)
+		}
+	}
+}
+
+// takeGrace ends the grace period of one block, and reports whether it had one. A running collection may have marked
+// before the pin was there, so it keeps the block.
+func (s *Store) takeGrace(key string) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	_, found := s.grace[key]
+	if delete(s.grace, key); found && s.round != nil {
+		s.round.noted[key] = struct{}{}
+	}
+	return found
+}

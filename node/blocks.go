@@ -1,0 +1,107 @@
+package node
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"iter"
+	"slices"
+
+	"github.com/ipfs/go-cid"
+
+	"github.com/p2pnode/p2pnode/block"
+	"github.com/p2pnode/p2pnode/internal/holders"
+)
+
+type localOnlyKey struct{}
+
+// LocalOnly returns a context under which a Session, and every call that reads content, asks no peer.
+func LocalOnly(ctx context.Context) context.Context {
+	return context.WithValue(ctx, localOnlyKey{}, true)
+}
+
+func isLocalOnly(ctx context.Context) bool { return ctx.Value(localOnlyKey{}) != nil }
+
+// secrets returns the test for blocks that must not be named to the caller.
+func (n *Node) secrets(ctx context.Context) func(cid.Cid) bool {
+	if !holders.IsPublic(ctx) {
+		return func(cid.Cid) bool { return false }
+	}
+	return n.holders.Secrets(ctx)
+}
+
+// Blocks yields the stored blocks, in no order and under any codec. With PublicOnly it omits the blocks of tickets.
+func (n *Node) Blocks(ctx context.Context) iter.Seq2[cid.Cid, error] {
+	return admitted(ctx, n, func(ctx context.Context) iter.Seq2[cid.Cid, error] {
+		return func(yield func(cid.Cid, error) bool) {
+			secret := n.secrets(ctx)
+			for c, err := range n.store.All(ctx) {
+				if (err != nil || !secret(c)) && !yield(c, err) {
+					return
+				}
+			}
+		}
+	})
+}
+
+// GCEach is GC, and calls removed with each removed block that Blocks would have yielded.
+func (n *Node) GCEach(ctx context.Context, removed func(cid.Cid)) (_ GCResult, err error) {
+	ctx, call, err := n.life.Admit(ctx)
+	if err != nil {
+		return GCResult{}, fmt.Errorf("collect garbage: %w", err)
+	}
+	defer call.End(&err)
+	if removed == nil {
+		return GCResult{}, errors.New("collect garbage: the function is nil")
+	}
+	secret := n.secrets(ctx)
+	res, err := n.keeper.GCEach(ctx, false, func(c cid.Cid) {
+		if !secret(c) {
+			call.Aside(func() { removed(c) })
+		}
+	})
+	return GCResult(res), err
+}
+
+// ErrBlockKept means that a block stays, because a root reaches it or a running call uses it.
+var ErrBlockKept = errors.New("pinned or in use")
+
+// RemoveBlocks removes single blocks, and returns for each nil, block.ErrNotFound or ErrBlockKept. Like GC it follows
+// all roots, so one call for many blocks is far cheaper than many calls.
+func (n *Node) RemoveBlocks(ctx context.Context, cids []cid.Cid) (results []error, err error) {
+	ctx, call, err := n.life.Admit(ctx)
+	if err != nil {
+		return nil, fmt.Errorf("remove blocks: %w", err)
+	}
+	defer call.End(&err)
+	if slices.Contains(cids, cid.Undef) {
+		return nil, fmt.Errorf("remove blocks: %w", block.ErrUndefined)
+	}
+	if err := n.flush(ctx); err != nil {
+		return nil, fmt.Errorf("remove blocks: %w", err)
+	}
+	var stored []cid.Cid
+	outcome, local := make(map[string]error), n.Local().(*Session)
+	for _, c := range cids {
+		_, err := n.store.Size(ctx, c)
+		if _, inline := block.Inline(c); err == nil && (inline || local.hides(ctx, c)) {
+			err = block.ErrNotFound
+		}
+		if errors.Is(err, block.ErrNotFound) {
+			err = &block.NotFoundError{Cid: c}
+		}
+		if outcome[string(c.Hash())] = err; err == nil {
+			outcome[string(c.Hash())], stored = ErrBlockKept, append(stored, c)
+		}
+	}
+	if len(stored) > 0 {
+		if err := n.keeper.RemoveBlocks(ctx, stored, func(c cid.Cid) { outcome[string(c.Hash())] = nil }); err != nil {
+			return nil, fmt.Errorf("remove blocks: %w", err)
+		}
+		n.keepPromises(ctx)
+	}
+	for _, c := range cids {
+		results = append(results, outcome[string(c.Hash())])
+	}
+	return results, nil
+}
