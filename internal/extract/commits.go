@@ -3,14 +3,13 @@ package extract
 import (
 	"sync"
 	"sync/atomic"
-)
 
-// commitsMax is how many files are synced at a time, each with a thread and a descriptor. A file system joins
-// concurrent fsyncs into one journal commit, and one after another they would take minutes for 10,000 files.
-const commitsMax = 64
+	"github.com/p2pnode/p2pnode/internal/outfile"
+)
 
 // commits sync files and folders in the background, while later ones are received.
 type commits struct {
+	group  *outfile.Group
 	slots  chan struct{}
 	failed atomic.Bool
 
@@ -18,10 +17,14 @@ type commits struct {
 	err error      // the first, until it is reported
 }
 
-// start runs f as a member of group, and returns the error of an earlier commit. f may wait for earlier commits.
-func (c *commits) start(group *sync.WaitGroup, f func() error) error {
+func newCommits() commits {
+	return commits{group: outfile.NewGroup(), slots: make(chan struct{}, outfile.GroupSize())}
+}
+
+// start runs f as a member of pending, and returns the error of an earlier commit. f may wait for earlier commits.
+func (c *commits) start(pending *sync.WaitGroup, f func() error) error {
 	c.slots <- struct{}{}
-	group.Go(func() {
+	pending.Go(func() {
 		defer func() { <-c.slots }()
 		if err := f(); err != nil && !c.failed.Swap(true) {
 			c.mu.Lock()

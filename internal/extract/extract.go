@@ -52,7 +52,7 @@ func To(out string, tree Archive, o Options) (Result, error) {
 func newExtraction(tree Archive, o Options) *extraction {
 	return &extraction{tree: tree, progress: cmp.Or(o.Progress, io.Discard), symlinks: o.Symlinks, keep: o.Keep,
 		spellingOf: spellingOf, probe: refusesSample, symlink: (*os.Root).Symlink,
-		buf: make([]byte, copySize), umask: outfile.Umask(), commits: commits{slots: make(chan struct{}, commitsMax)}}
+		buf: make([]byte, copySize), umask: outfile.Umask(), commits: newCommits()}
 }
 
 // extraction is the state of one call of To.

@@ -88,7 +88,7 @@ func (x *extraction) file(h *tar.Header, name string) error {
 		return x.spare(at, old, h, io.TeeReader(x.tree, x.progress))
 	}
 	o := x.options(h)
-	o.NoFolderSync = true
+	o.NoFolderSync, o.Group = true, x.commits.group
 	f, err := outfile.CreateIn(at.root, name, o)
 	if err != nil {
 		return err

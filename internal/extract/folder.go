@@ -144,7 +144,7 @@ func (x *extraction) pop(i int) (err error) {
 // folder changes it.
 func (x *extraction) finish(f folder) error {
 	f.pending.Wait()
-	err := outfile.SyncFolder(f.root)
+	err := outfile.SyncFolder(f.root, x.commits.group)
 	if f.header != nil && (f.reopened || !x.commits.failed.Load()) {
 		err = errors.Join(err, x.restore(f.root, f.header))
 	}

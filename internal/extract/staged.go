@@ -69,7 +69,7 @@ func (x *extraction) adopt(in folder, at place, h *tar.Header) error {
 		return nil
 	}
 	o := x.options(h)
-	o.NoFolderSync = true
+	o.NoFolderSync, o.Group = true, x.commits.group
 	return x.commits.start(in.pending, func() error {
 		f, err := outfile.Adopt(s.target.root, filepath.Join(s.stage.name, partOf(e)), to, o)
 		if err != nil {

@@ -48,6 +48,8 @@ type Options struct {
 	// NoFolderSync leaves SyncFolder to the caller, who writes many files there. Until then a crash may
 	// undo the rename.
 	NoFolderSync bool
+	// Group, unless nil, syncs the file together with others.
+	Group *Group
 }
 
 // File is a file on its way to its name. Commit puts it there, Close gives up what was
@@ -189,7 +191,7 @@ func (f *File) Commit() error {
 	case err != nil || f.o.NoSync || f.o.NoFolderSync:
 		return err
 	}
-	return SyncFolder(f.root)
+	return SyncFolder(f.root, f.o.Group)
 }
 
 func (f *File) closeAndRename() error {
@@ -263,7 +265,7 @@ func (f *File) sync() error {
 	if info, err := f.Stat(); err != nil || !info.Mode().IsRegular() {
 		return err
 	}
-	return f.Sync()
+	return f.o.Group.Sync(f.File)
 }
 
 // Close gives up what was not committed. After Commit it only frees what is held.

@@ -17,13 +17,13 @@ func keepOwner(f *os.File, old fs.FileInfo) {
 	}
 }
 
-// SyncFolder makes a rename in a folder durable, where the file system has a way to.
-func SyncFolder(root *os.Root) error {
+// SyncFolder makes a rename in a folder durable, where the file system has a way to. g may be nil.
+func SyncFolder(root *os.Root, g *Group) error {
 	dir, err := root.Open(".")
 	if err != nil {
 		return err
 	}
-	err = dir.Sync()
+	err = g.Sync(dir)
 	if errors.Is(err, syscall.EINVAL) || errors.Is(err, errors.ErrUnsupported) {
 		err = nil
 	}

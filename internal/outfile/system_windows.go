@@ -12,7 +12,7 @@ func keepOwner(*os.File, fs.FileInfo) {}
 
 // SyncFolder does nothing: Windows offers no way to sync a folder, and NTFS journals
 // renames itself.
-func SyncFolder(*os.Root) error { return nil }
+func SyncFolder(*os.Root, *Group) error { return nil }
 
 // Umask is nothing: permissions are inherited from the folder.
 func Umask() fs.FileMode { return 0 }

@@ -20,12 +20,13 @@ import (
 func folderVersion(version int) map[string][]byte {
 	noise := func(seed, size int) []byte {
 		b := make([]byte, size)
-		rand.NewChaCha8([32]byte{byte(seed), byte(seed >> 8)}).Read(b)
+		rand.NewChaCha8([32]byte{byte(seed), byte(seed >> 8), byte(seed >> 16)}).Read(b)
 		return b
 	}
 	files := map[string][]byte{"large": append(noise(0, 6<<20), noise(version+1, 1<<20)...)}
-	for i := range 100 {
-		files[fmt.Sprintf("%d/%d", i%4, i)] = noise(100*version+i, 5000)
+	const small = 600 // most of them are synced in groups
+	for i := range small {
+		files[fmt.Sprintf("%d/%d", i%4, i)] = noise(small*version+i, 5000)
 	}
 	return files
 }

@@ -1,0 +1,57 @@
+package outfile
+
+import (
+	"io/fs"
+	"os"
+
+	"golang.org/x/sys/unix"
+)
+
+// GroupSize returns how many open files may wait for a Group. More make a round cheaper for each.
+func GroupSize() int {
+	const (
+		enough = 2048
+		// share leaves descriptors for folders, which take two, and for the rest of the process.
+		share = 8
+	)
+	var limit unix.Rlimit
+	if unix.Getrlimit(unix.RLIMIT_NOFILE, &limit) != nil {
+		return fsyncsMax
+	}
+	return int(max(fsyncsMax, min(limit.Cur/share, enough)))
+}
+
+// syncableDevice returns the device of f, if syncfs is known to reach the disk there. FUSE, for one, ignores it.
+func syncableDevice(f *os.File) (device uint64, ok bool) {
+	var volume unix.Statfs_t
+	var file unix.Stat_t
+	if unix.Fstatfs(int(f.Fd()), &volume) != nil || unix.Fstat(int(f.Fd()), &file) != nil {
+		return 0, false
+	}
+	switch uint32(volume.Type) {
+	case unix.EXT4_SUPER_MAGIC, unix.XFS_SUPER_MAGIC, unix.BTRFS_SUPER_MAGIC:
+		return uint64(file.Dev), true
+	}
+	return 0, false
+}
+
+// syncFileSystem syncs the file system of f. Without a journal, ext4 writes its last metadata after it has flushed the
+// disk's cache, so an fsync follows.
+func syncFileSystem(f *os.File) error {
+	if err := unix.Syncfs(int(f.Fd())); err != nil {
+		return err
+	}
+	return f.Sync()
+}
+
+// writebackError returns the error of writing f to the disk. syncfs reports none before Linux 5.8, and later only once.
+func writebackError(f *os.File) error {
+	switch err := unix.SyncFileRange(int(f.Fd()), 0, 0, unix.SYNC_FILE_RANGE_WAIT_BEFORE); err {
+	case nil:
+		return nil
+	case unix.ENOSYS, unix.EPERM: // a sandbox
+		return f.Sync()
+	default:
+		return &fs.PathError{Op: "sync", Path: f.Name(), Err: err}
+	}
+}

@@ -1,0 +1,18 @@
+//go:build !linux
+
+package outfile
+
+import (
+	"errors"
+	"os"
+)
+
+// GroupSize returns how many open files may wait for a Group.
+func GroupSize() int { return fsyncsMax }
+
+// syncableDevice is never ok: this system cannot wait for the sync of one file system.
+func syncableDevice(*os.File) (device uint64, ok bool) { return 0, false }
+
+func syncFileSystem(*os.File) error { return errors.ErrUnsupported }
+
+func writebackError(f *os.File) error { return f.Sync() }
