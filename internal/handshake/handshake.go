@@ -19,6 +19,7 @@ import (
 	"net"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/libp2p/go-libp2p/core/crypto"
@@ -58,6 +59,7 @@ type Transport struct {
 	self     peer.ID
 	muxers   []string
 	identity *libp2ptls.Identity
+	buffers  sync.Pool // see corked
 }
 
 var _ sec.SecureTransport = (*Transport)(nil)
@@ -96,14 +98,16 @@ func (t *Transport) SecureInbound(ctx context.Context, c net.Conn, p peer.ID) (s
 		}
 		return config, nil
 	}
-	return t.shake(ctx, c, tls.Server(c, config), &remote)
+	below := &corked{Conn: c, buffers: &t.buffers}
+	return t.shake(ctx, below, tls.Server(below, config), &remote)
 }
 
 // SecureOutbound is the handshake of who has dialled p. That the other side refuses is heard of
 // when the connection is first read.
 func (t *Transport) SecureOutbound(ctx context.Context, c net.Conn, p peer.ID) (sec.SecureConn, error) {
 	var remote crypto.PubKey
-	return t.shake(ctx, c, tls.Client(c, t.config(p, &remote)), &remote)
+	below := &corked{Conn: c, buffers: &t.buffers}
+	return t.shake(ctx, below, tls.Client(below, t.config(p, &remote)), &remote)
 }
 
 // config is that of libp2p for one connection, with another judge. The judge leaves the key that
@@ -148,7 +152,7 @@ func judge(raw [][]byte) (_ crypto.PubKey, err error) {
 	return libp2ptls.PubKeyFromCertChain(chain)
 }
 
-func (t *Transport) shake(ctx context.Context, raw net.Conn, c *tls.Conn, remote *crypto.PubKey) (sec.SecureConn, error) {
+func (t *Transport) shake(ctx context.Context, raw *corked, c *tls.Conn, remote *crypto.PubKey) (sec.SecureConn, error) {
 	if err := c.HandshakeContext(ctx); err != nil {
 		raw.Close() // what it says adds nothing
 		return nil, err
@@ -158,7 +162,7 @@ func (t *Transport) shake(ctx context.Context, raw net.Conn, c *tls.Conn, remote
 		raw.Close()
 		return nil, fmt.Errorf("derive peer ID: %w", err)
 	}
-	s := &conn{Conn: c, local: t.self, remote: id, key: *remote}
+	s := &conn{Conn: c, below: raw, local: t.self, remote: id, key: *remote}
 	// One that knows no muxers here names "libp2p"; then they are agreed on afterwards.
 	if name := c.ConnectionState().NegotiatedProtocol; slices.Contains(t.muxers, name) {
 		s.state = network.ConnectionState{StreamMultiplexer: protocol.ID(name), UsedEarlyMuxerNegotiation: true}
@@ -176,6 +180,8 @@ func IsClock(err error) bool {
 // conn is a connection with a peer that is known.
 type conn struct {
 	*tls.Conn
+	below         *corked
+	writing       sync.Mutex // held by Write
 	local, remote peer.ID
 	key           crypto.PubKey
 	state         network.ConnectionState
