@@ -98,6 +98,9 @@ type Options struct {
 	// Links returns a block's links in order, or an error if it is not a DAG node. Default: none,
 	// and DAGs are fetched block by block.
 	Links func(block.Block) ([]cid.Cid, error)
+	// IsLeaf reports whether a stored block is known to have no links. It saves reading a whole file before its first
+	// leaf is served. Default: every block that is not raw is read.
+	IsLeaf func(cid.Cid) bool
 	// Judge receives faults. Default: none.
 	Judge Judge
 	// Ban is called for a peer that sent what no honest peer does, and decides whether to

@@ -17,18 +17,7 @@ import (
 // Block for a leaf. If a block is missing, w stands before it.
 func (x *Exchange) walk(ctx context.Context, w *skeleton.Walk, visit func(cid.Cid, block.Block) error) error {
 	for c, more := w.Next(); more; c, more = w.Next() {
-		b, err := x.o.Store.Get(ctx, c)
-		if err != nil {
-			return fmt.Errorf("walk %s: %w", c, err)
-		}
-		links, err := x.o.Links(b)
-		switch {
-		case err != nil:
-		case len(links) > 0:
-			err = w.Node(b.Size(), links)
-		default:
-			b, err = block.Block{}, w.Leaf()
-		}
+		b, err := x.step(ctx, w, c)
 		if err == nil {
 			err = visit(c, b)
 		}
@@ -37,6 +26,25 @@ func (x *Exchange) walk(ctx context.Context, w *skeleton.Walk, visit func(cid.Ci
 		}
 	}
 	return nil
+}
+
+// step takes w past c, and returns the block if it is a node.
+func (x *Exchange) step(ctx context.Context, w *skeleton.Walk, c cid.Cid) (block.Block, error) {
+	if ctx.Err() == nil && x.o.IsLeaf != nil && x.o.IsLeaf(c) {
+		return block.Block{}, w.Leaf()
+	}
+	b, err := x.o.Store.Get(ctx, c)
+	if err != nil {
+		return block.Block{}, err
+	}
+	links, err := x.o.Links(b)
+	switch {
+	case err != nil:
+		return block.Block{}, err
+	case len(links) == 0:
+		return block.Block{}, w.Leaf()
+	}
+	return b, w.Node(b.Size(), links)
 }
 
 // load finds out what the store has of a DAG.

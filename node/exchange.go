@@ -19,7 +19,7 @@ func (n *Node) openExchange(ctx context.Context, o Options) error {
 	}
 	x := exchange.Options{Store: n.access.Guard(n.assemblies.Divert(n.served())), MayServe: n.mayServe, Finder: n.attachments.Finder(n.holders), Links: n.inheritingLinks,
 		Outsider: n.border.Outsider, Judge: judge, Ban: judge.Corrupt, Limits: o.Limits, Logger: o.Logger}
-	x.Secret, x.Copier = n.holders.Secret, n.files
+	x.Secret, x.Copier, x.IsLeaf = n.holders.Secret, n.files, n.files.IsLeaf
 	if o.NoSwarm {
 		x.Links = nil
 	}

@@ -84,6 +84,21 @@ func (s *Store) Copy(dst []byte, c cid.Cid) (_ []byte, ok bool) {
 	return out, true
 }
 
+// Peek fills head with the first bytes of a block, which are not verified, and returns the block's size. ok is false
+// if the block is missing, unreadable or shorter than head.
+func (s *Store) Peek(head []byte, c cid.Cid) (size int, ok bool) {
+	if block.Check(c) != nil || s.enter(context.Background()) != nil {
+		return 0, false
+	}
+	defer s.leave()
+	l, held, err := s.index.Lookup(string(c.Hash()))
+	if err != nil || !held || l.Size < len(head) {
+		return 0, false
+	}
+	_, err = s.segs.ReadAt(l.Segment, head, l.Offset+int64(l.Header))
+	return l.Size, err == nil
+}
+
 // Size implements blockstore.Store.
 func (s *Store) Size(ctx context.Context, c cid.Cid) (int, error) {
 	if b, ok := block.Inline(c); ok {
