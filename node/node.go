@@ -17,6 +17,7 @@ import (
 	"github.com/p2pnode/p2pnode/internal/attach"
 	"github.com/p2pnode/p2pnode/internal/download"
 	"github.com/p2pnode/p2pnode/internal/lifetime"
+	"github.com/p2pnode/p2pnode/internal/mfsroot"
 	"github.com/p2pnode/p2pnode/internal/names"
 	"github.com/p2pnode/p2pnode/internal/pin"
 	"github.com/p2pnode/p2pnode/internal/tracing"
@@ -41,6 +42,7 @@ type Node struct {
 	downloads   *download.Set
 	assemblies  assemble.Jobs
 	attachments *attach.Set
+	mfs         *mfsroot.Set
 	promises    promises
 	names       *names.System
 	docs        *replica.Replica // nil without an Ed25519 key
@@ -87,6 +89,9 @@ func Open(ctx context.Context, o Options) (_ *Node, err error) {
 		return nil, err
 	}
 	if err := n.openAttachments(ctx, o.FetchAttachments); err != nil {
+		return nil, err
+	}
+	if n.mfs, err = mfsroot.Open(ctx, n.keeper, n.format2State(), n.readOnly); err != nil {
 		return nil, err
 	}
 	if err := n.openTracer(o); err != nil {

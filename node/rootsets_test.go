@@ -48,6 +48,16 @@ func rootKinds() map[string]rootKind {
 				attachTo(t, n, newAlbum(t, n), "film", randomBytes(7, 3<<20))
 			},
 			func(t *testing.T, n *node.Node, _ cid.Cid) error { return docs(t, n).Forget(t.Context(), albumName) }},
+		"MFS root": {
+			func(t *testing.T, n *node.Node, _ cid.Cid) {
+				link := ok(n.Add(t.Context(), bytes.NewReader(randomBytes(7, 3<<20)), node.AddOptions{NoPin: true}))
+				if err := n.SetMFSRoot(t.Context(), node.MFSRoot{}, node.MFSRoot{Cid: link.Cid, Complete: true}); err != nil {
+					t.Fatal(err)
+				}
+			},
+			func(t *testing.T, n *node.Node, c cid.Cid) error {
+				return n.SetMFSRoot(t.Context(), ok(n.MFSRoot(t.Context())), node.MFSRoot{})
+			}},
 		"download": {interruptedGet,
 			func(t *testing.T, n *node.Node, c cid.Cid) error { return n.RemoveDownload(t.Context(), c) }},
 	}
@@ -67,11 +77,15 @@ func TestEveryKindOfRootHasARow(t *testing.T) {
 	if slices.Contains(kinds(), "attachment") {
 		t.Error("a repo without attachments names their kind, so older builds collect nothing in it")
 	}
+	if slices.Contains(kinds(), "MFS root") {
+		t.Error("a repo without MFS names its kind, so older builds collect nothing in it")
+	}
 	if slices.Contains(kinds(), "direct pin") {
 		t.Error("a repo without direct pins names their kind, so older builds collect nothing in it")
 	}
 	rootKinds()["direct pin"].make(t, n, ok(n.Add(t.Context(), bytes.NewReader(nil), node.AddOptions{NoPin: true})).Cid)
 	ok(n.Attach(t.Context(), bytes.NewReader(nil), ""))
+	rootKinds()["MFS root"].make(t, n, cid.Undef)
 	if !slices.Equal(kinds(), slices.Sorted(maps.Keys(rootKinds()))) {
 		t.Errorf("the node has the kinds %v: add a row to rootKinds", kinds())
 	}

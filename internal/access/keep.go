@@ -48,6 +48,12 @@ func ReadSaved(ctx context.Context, state ds.Batching) (Saved, error) {
 	return Saved{l.scopes}, nil
 }
 
+// Has reports whether a block had a label in the other repo.
+func (s Saved) Has(c cid.Cid) bool {
+	_, labelled := s.scopes[string(c.Hash())]
+	return labelled
+}
+
 // Secret reports whether the other repo kept the CID of a block from strangers.
 func (s Saved) Secret(c cid.Cid) bool {
 	scope, labelled := s.scopes[string(c.Hash())]

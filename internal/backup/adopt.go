@@ -108,6 +108,9 @@ func (r *restore) adopt(ctx context.Context, s retain.Saved) error {
 	if s.Audience == retain.TicketHolders || s.MayTurnPrivate {
 		r.private = append(r.private, s.Cid)
 	}
+	if s.Mutable {
+		r.mutable = append(r.mutable, s.Cid)
+	}
 	if !s.Partial && !s.InPlace { // an in-place file may have a block whose copy is lost
 		if err := r.Keeper.CopyIn(ctx, r.store, s.Cid); err != nil && !errors.Is(err, block.ErrNotFound) {
 			return err
@@ -123,7 +126,10 @@ func (r *restore) adopt(ctx context.Context, s retain.Saved) error {
 		}
 		if missing > 0 {
 			r.o.Note(fmt.Sprintf("%s %s %s is incomplete (missing blocks: %d)", s.Kind, s.Cid, s.Name, missing))
-			return r.pinParts(ctx, pin.Pin{Cid: s.Cid, Name: cmp.Or(s.Name, restoredName), Private: s.Audience != retain.Everyone})
+			if !s.Mutable {
+				return r.pinParts(ctx, pin.Pin{Cid: s.Cid, Name: cmp.Or(s.Name, restoredName), Private: s.Audience != retain.Everyone})
+			}
+			r.res.Incomplete++
 		}
 	}
 	changed, err := s.Adopt(ctx)

@@ -42,6 +42,8 @@ type Root struct {
 
 	// MayTurnPrivate means that the audience can narrow to TicketHolders, as when the public one of two tickets ends.
 	MayTurnPrivate bool
+	// Mutable marks a folder of MFS. A restore takes it even if blocks are lost, and its public blocks stay public.
+	Mutable bool
 }
 
 // Audience says which peers a root lets read its blocks.

@@ -1,0 +1,143 @@
+package mfs
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"path"
+	"slices"
+
+	boxo "github.com/ipfs/boxo/mfs"
+	"github.com/ipfs/go-cid"
+	ipld "github.com/ipfs/go-ipld-format"
+
+	"github.com/p2pnode/p2pnode/block"
+	"github.com/p2pnode/p2pnode/node"
+)
+
+// CopyOptions configure Copy and Link.
+type CopyOptions struct {
+	Parents bool // makes the missing folders above the destination
+	Force   bool // replaces a file
+}
+
+func (t *tree) copy(dst string, nd ipld.Node, o CopyOptions) error {
+	if o.Parents {
+		if err := t.mkdir(path.Dir(dst), true, nil); err != nil {
+			return err
+		}
+	}
+	if err := t.put(dst, nd, o.Force); err != nil {
+		return fmt.Errorf("cannot put node in path %s: %w", dst, err)
+	}
+	return nil
+}
+
+// Copy copies an entry. A destination that ends in a slash gets the name of the source.
+func (f *FS) Copy(ctx context.Context, src, dst string, o CopyOptions) error {
+	return f.editPath(ctx, src, func(t *tree, src string) error {
+		dst, err := target(dst, path.Base(src))
+		if err != nil {
+			return err
+		}
+		entry, err := boxo.Lookup(t.Root, src)
+		if err != nil {
+			return fmt.Errorf("cannot get node from path %s: %w", src, err)
+		}
+		nd, err := entry.GetNode()
+		if err != nil {
+			return err
+		}
+		return t.copy(dst, nd, o)
+	})
+}
+
+// Link gives the file or folder c the path dst, or the given name in a dst that ends in a slash. It fetches the
+// root block alone. The others are kept if they are here, or once they are read.
+func (f *FS) Link(ctx context.Context, c cid.Cid, name, dst string, o CopyOptions) error {
+	dst, err := target(dst, name)
+	if err != nil {
+		return err
+	}
+	return f.bring(ctx, f.network, c, func(t *tree, nd ipld.Node) error { return t.copy(dst, nd, o) })
+}
+
+// bring is edit for a change that takes the DAG below c into the tree.
+func (f *FS) bring(ctx context.Context, from func(context.Context) block.Getter, c cid.Cid, place func(*tree, ipld.Node) error) error {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	defer f.hold(c)()
+	b, err := from(ctx).Get(ctx, c)
+	if err != nil {
+		return err
+	}
+	nd, err := decode(b)
+	if err != nil {
+		return err
+	}
+	return f.node.Stage(func(to block.Putter) error {
+		if _, err := f.node.Local().Get(ctx, c); err != nil { // a fetched block is stored later, or never on a full disk
+			if err := to.Put(ctx, b); err != nil {
+				return err
+			}
+		}
+		complete, err := f.node.CopyIn(ctx, c)
+		if err != nil {
+			return err
+		}
+		return f.editTo(ctx, to, func(_ context.Context, t *tree) error {
+			t.state.Complete = t.state.Complete && complete
+			return place(t, nd)
+		})
+	})
+}
+
+// Adopt takes over the stored MFS folder c of another repo, and returns its path: the root if MFS is empty, and
+// otherwise /PREFIX-CID. It changes nothing if the folder is at one of these paths already.
+func (f *FS) Adopt(ctx context.Context, c cid.Cid, prefix string) (p string, err error) {
+	local := func(context.Context) block.Getter { return f.local() }
+	err = f.bring(ctx, local, c, func(t *tree, nd ipld.Node) error {
+		t.state.Restored = slices.DeleteFunc(slices.Clone(t.state.Restored), c.Equals)
+		if p = "/"; t.state.Cid == c || !t.state.Cid.Defined() {
+			return t.load(ctx, c)
+		}
+		p = "/" + prefix + "-" + c.String()
+		if _, err := boxo.Lookup(t.Root, p); !errors.Is(err, fs.ErrNotExist) {
+			return err
+		}
+		return t.put(p, nd, false)
+	})
+	return p, err
+}
+
+// adoptRestored gives paths to the folders that a restore has brought. One that fails, as in a read-only repo, stays
+// kept for the next try.
+func (f *FS) adoptRestored(ctx context.Context) {
+	state, _ := f.node.MFSRoot(ctx) // the caller reads it next
+	for _, c := range state.Restored {
+		_, _ = f.Adopt(ctx, c, "restored")
+	}
+}
+
+// Chroot replaces all of MFS by the folder c, or by an empty one if c is undefined. It reads nothing of the old
+// folder, so it is the remedy for a lost root block. It returns the old root.
+func (f *FS) Chroot(ctx context.Context, c cid.Cid) (cid.Cid, error) {
+	next := node.MFSRoot{Cid: c}
+	if c.Defined() {
+		defer f.hold(c)()
+		err := (&tree{dag: newDAG(f.local())}).load(ctx, c)
+		if err == nil {
+			next.Complete, err = f.node.CopyIn(ctx, c)
+		}
+		if err != nil {
+			return cid.Undef, fmt.Errorf("read the new root: %w", err)
+		}
+	}
+	old, err := f.node.MFSRoot(ctx)
+	if err != nil {
+		return cid.Undef, err
+	}
+	next.Restored = old.Restored
+	return rootOf(old), f.node.SetMFSRoot(ctx, old, next)
+}

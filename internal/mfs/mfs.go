@@ -1,0 +1,111 @@
+// Package mfs implements MFS, the mutable folder of Kubo's files API, over a node. It builds folders and files with
+// boxo, as Kubo does, so the same calls give the same CIDs.
+//
+// No tree stays in memory. A reader works on the root that it found, and takes no lock. An edit loads the folders on
+// its path, stores the new ones and swaps the root. Edits take turns, but none waits for a client or a peer in its turn.
+//
+// Invariant: a change is on disk when its call returns, and a call that fails changes nothing. No private block is read.
+package mfs
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"path"
+	"strings"
+	"sync"
+
+	"github.com/ipfs/go-cid"
+
+	"github.com/p2pnode/p2pnode/node"
+)
+
+// pathSizeMax bounds a path in bytes, as Linux does, and with it the depth of an edit.
+const pathSizeMax = 4096
+
+// FS is the MFS of a node. Its methods are safe for concurrent use. Paths begin with a slash. Errors have Kubo's words
+// where clients compare them; a missing path is fs.ErrNotExist.
+type FS struct {
+	node *node.Node
+	turn chan struct{} // full while an edit runs
+
+	mu      sync.Mutex               // guards the following field
+	writing map[string]chan struct{} // by path; closed when the running Write ends
+}
+
+// New returns the MFS of n.
+func New(n *node.Node) *FS {
+	return &FS{node: n, turn: make(chan struct{}, 1), writing: make(map[string]chan struct{})}
+}
+
+// clean returns the shortest form of a path, without a slash at its end.
+func clean(p string) (string, error) {
+	switch {
+	case p == "":
+		return "", errors.New("paths must not be empty")
+	case p[0] != '/':
+		return "", errors.New("paths must start with a leading slash")
+	case len(p) > pathSizeMax:
+		return "", fmt.Errorf("path of %d bytes exceeds the limit of %d", len(p), pathSizeMax)
+	}
+	return path.Clean(p), nil
+}
+
+// target cleans a destination. One that ends in a slash is a folder, and gets the name of the source.
+func target(dst, name string) (string, error) {
+	if strings.HasSuffix(dst, "/") {
+		dst += name
+	}
+	return clean(dst)
+}
+
+// hold protects the stored blocks below c from collection until release is called.
+func (f *FS) hold(c cid.Cid) (release func()) { return f.node.Local().(*node.Session).Hold(c) }
+
+// snapshot returns the current state, whose blocks stay until release is called.
+func (f *FS) snapshot(ctx context.Context) (_ node.MFSRoot, release func(), _ error) {
+	root, err := f.node.MFSRoot(ctx)
+	for err == nil {
+		// A collection may have passed between the reading and the holding.
+		held := root.Cid
+		release = f.hold(held)
+		if root, err = f.node.MFSRoot(ctx); err == nil && root.Cid == held {
+			return root, release, nil
+		}
+		release()
+	}
+	return root, nil, err
+}
+
+// lockPath waits for the running Write of a path.
+func (f *FS) lockPath(ctx context.Context, p string) (unlock func(), _ error) {
+	for {
+		f.mu.Lock()
+		ended, running := f.writing[p]
+		if !running {
+			ended = make(chan struct{})
+			f.writing[p] = ended
+		}
+		f.mu.Unlock()
+		if !running {
+			return func() {
+				f.mu.Lock()
+				defer f.mu.Unlock()
+				delete(f.writing, p)
+				close(ended)
+			}, nil
+		}
+		select {
+		case <-ended:
+		case <-ctx.Done():
+			return nil, context.Cause(ctx)
+		}
+	}
+}
+
+// contain turns a panic into an error. boxo trusts the sizes in a node, and a stranger may have made the node.
+func contain(err *error) {
+	if cause := recover(); cause != nil {
+		*err = fmt.Errorf("malformed UnixFS node: %v", cause)
+	}
+}
