@@ -108,9 +108,6 @@ func (r *restore) adopt(ctx context.Context, s retain.Saved) error {
 	if s.Audience == retain.TicketHolders || s.MayTurnPrivate {
 		r.private = append(r.private, s.Cid)
 	}
-	if s.Mutable {
-		r.mutable = append(r.mutable, s.Cid)
-	}
 	if !s.Partial && !s.InPlace { // an in-place file may have a block whose copy is lost
 		if err := r.Keeper.CopyIn(ctx, r.store, s.Cid); err != nil && !errors.Is(err, block.ErrNotFound) {
 			return err

@@ -5,6 +5,9 @@ import (
 	"errors"
 	"fmt"
 	"path/filepath"
+	"slices"
+
+	"github.com/ipfs/go-cid"
 
 	"github.com/p2pnode/p2pnode/internal/access"
 	"github.com/p2pnode/p2pnode/internal/retain"
@@ -13,24 +16,27 @@ import (
 // relabel corrects the labels of the restored blocks, which all count as private and added here so far. A block that
 // only public roots reach loses its label, which saves memory. The others get back what the old states say of them.
 func (r *restore) relabel(ctx context.Context) error {
-	public, private, mutable := make(retain.Marks), make(retain.Marks), make(retain.Marks)
-	err := errors.Join(public.Partial(ctx, r.store, r.public), private.Partial(ctx, r.store, r.private), mutable.Partial(ctx, r.store, r.mutable))
+	public, private := make(retain.Marks), make(retain.Marks)
+	if err := errors.Join(public.Partial(ctx, r.store, r.public), private.Partial(ctx, r.store, r.private)); err != nil {
+		return err
+	}
+	served, err := r.servedByMFS(ctx)
 	if err != nil {
 		return err
 	}
-	secret, withheld := make(retain.Marks), make(retain.Marks)
+	secret := make(retain.Marks)
 	for _, c := range r.loose {
 		secret.Visit(c)
 	}
 	for _, old := range r.repos {
-		if err := r.adoptTickets(ctx, old, secret, withheld); err != nil {
+		if err := r.adoptTickets(ctx, old, secret); err != nil {
 			return fmt.Errorf("received tickets: %w", err)
 		}
 	}
 	for _, c := range r.hidden {
 		switch {
 		case private.Has(c):
-		case public.Has(c), mutable.Has(c) && !secret.Has(c) && !withheld.Has(c):
+		case public.Has(c), served.Has(c):
 			r.Labels.Reveal(c)
 		case !secret.Has(c):
 			r.Labels.Withhold(c)
@@ -40,9 +46,39 @@ func (r *restore) relabel(ctx context.Context) error {
 	return r.Labels.Save(ctx)
 }
 
+// servedByMFS returns the blocks of restored MFS folders that were public in their old repos. The state of a mixed
+// backup can tell that only for a complete folder: an incomplete one may link to private blocks that arrived later.
+func (r *restore) servedByMFS(ctx context.Context) (retain.Marks, error) {
+	served := make(retain.Marks)
+	var labelled []access.Saved
+	var candidates []cid.Cid
+	for _, old := range r.repos {
+		labels, err := access.ReadSaved(ctx, old.state)
+		if err != nil || old.doubtful {
+			return served, nil // any block may have been private
+		}
+		reached, mixed := make(retain.Marks), exists(filepath.Join(old.dir, mixedName))
+		for _, s := range old.roots {
+			if s.Mutable && !(mixed && s.Partial) {
+				if err := reached.Partial(ctx, r.store, []cid.Cid{s.Cid}); err != nil {
+					return nil, err
+				}
+			}
+		}
+		labelled = append(labelled, labels)
+		candidates = append(candidates, slices.DeleteFunc(slices.Clone(old.blocks), func(c cid.Cid) bool { return !reached.Has(c) })...)
+	}
+	for _, c := range candidates {
+		if !slices.ContainsFunc(labelled, func(labels access.Saved) bool { return labels.Has(c) }) {
+			served.Visit(c)
+		}
+	}
+	return served, nil
+}
+
 // adoptTickets restores the tickets that an old repo has received, and which blocks came by each. It adds the blocks
-// to secret whose CIDs that repo may have kept from strangers, and to withheld the others that it did not serve.
-func (r *restore) adoptTickets(ctx context.Context, old *oldRepo, secret, withheld retain.Marks) error {
+// to secret whose CIDs that repo may have kept from strangers.
+func (r *restore) adoptTickets(ctx context.Context, old *oldRepo, secret retain.Marks) error {
 	labels, err := access.ReadSaved(ctx, old.state)
 	if err != nil {
 		r.o.Note(fmt.Sprintf("the tickets of unfinished downloads were not restored; repeat those downloads with their tickets: %v", err))
@@ -51,8 +87,6 @@ func (r *restore) adoptTickets(ctx context.Context, old *oldRepo, secret, withhe
 	for _, c := range old.blocks {
 		if unknown || labels.Secret(c) {
 			secret.Visit(c)
-		} else if labels.Has(c) {
-			withheld.Visit(c)
 		}
 	}
 	if old.outdated {

@@ -77,7 +77,6 @@ type restore struct {
 
 	hidden          []cid.Cid // blocks that had no label until this restore
 	public, private []cid.Cid // roots that were restored, by audience
-	mutable         []cid.Cid // folders of MFS that were restored
 	repos           []*oldRepo
 	linked          retain.Marks // blocks that others link to
 	loose           []cid.Cid    // blocks of CAR files that belong to no repo

@@ -49,22 +49,25 @@ func empty(c cid.Cid) (block.Block, bool) {
 }
 
 // public reads no private block.
-type public struct{ block.Getter }
+type public struct{ session *node.Session }
 
 func (p public) Get(ctx context.Context, c cid.Cid) (block.Block, error) {
 	if b, ok := empty(c); ok {
 		return b, nil
 	}
-	return p.Getter.Get(node.PublicOnly(ctx), c)
+	return p.session.Get(node.PublicOnly(ctx), c)
+}
+
+// Prefetch implements block.Prefetcher.
+func (p public) Prefetch(ctx context.Context, cids ...cid.Cid) {
+	p.session.Prefetch(node.PublicOnly(ctx), cids...)
 }
 
 // local returns the stored public blocks.
-func (f *FS) local() block.Getter { return public{f.node.Local()} }
+func (f *FS) local() block.Getter { return public{f.node.Local().(*node.Session)} }
 
 // network returns the public blocks, here or at peers, until ctx ends.
-func (f *FS) network(ctx context.Context) block.Getter {
-	return public{f.node.Session(node.PublicOnly(ctx))}
-}
+func (f *FS) network(ctx context.Context) block.Getter { return public{f.session(ctx)} }
 
 func (d *dag) Get(ctx context.Context, c cid.Cid) (_ ipld.Node, err error) {
 	d.mu.Lock()

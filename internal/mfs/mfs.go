@@ -26,7 +26,12 @@ const pathSizeMax = 4096
 // FS is the MFS of a node. Its methods are safe for concurrent use. Paths begin with a slash. Errors have Kubo's words
 // where clients compare them; a missing path is fs.ErrNotExist.
 type FS struct {
-	node *node.Node
+	node    *node.Node
+	offline bool
+	*locks
+}
+
+type locks struct {
 	turn chan struct{} // full while an edit runs
 
 	mu      sync.Mutex               // guards the following field
@@ -35,7 +40,18 @@ type FS struct {
 
 // New returns the MFS of n.
 func New(n *node.Node) *FS {
-	return &FS{node: n, turn: make(chan struct{}, 1), writing: make(map[string]chan struct{})}
+	return &FS{node: n, locks: &locks{turn: make(chan struct{}, 1), writing: make(map[string]chan struct{})}}
+}
+
+// Offline returns the same MFS for calls that ask no peer.
+func (f *FS) Offline() *FS { return &FS{node: f.node, offline: true, locks: f.locks} }
+
+// session returns the reader of a call. It is used with node.PublicOnly.
+func (f *FS) session(ctx context.Context) *node.Session {
+	if f.offline {
+		return f.node.Local().(*node.Session)
+	}
+	return f.node.Session(node.PublicOnly(ctx))
 }
 
 // clean returns the shortest form of a path, without a slash at its end.
@@ -78,20 +94,20 @@ func (f *FS) snapshot(ctx context.Context) (_ node.MFSRoot, release func(), _ er
 }
 
 // lockPath waits for the running Write of a path.
-func (f *FS) lockPath(ctx context.Context, p string) (unlock func(), _ error) {
+func (l *locks) lockPath(ctx context.Context, p string) (unlock func(), _ error) {
 	for {
-		f.mu.Lock()
-		ended, running := f.writing[p]
+		l.mu.Lock()
+		ended, running := l.writing[p]
 		if !running {
 			ended = make(chan struct{})
-			f.writing[p] = ended
+			l.writing[p] = ended
 		}
-		f.mu.Unlock()
+		l.mu.Unlock()
 		if !running {
 			return func() {
-				f.mu.Lock()
-				defer f.mu.Unlock()
-				delete(f.writing, p)
+				l.mu.Lock()
+				defer l.mu.Unlock()
+				delete(l.writing, p)
 				close(ended)
 			}, nil
 		}

@@ -17,7 +17,6 @@ import (
 
 	"github.com/p2pnode/p2pnode/block"
 	"github.com/p2pnode/p2pnode/internal/retain"
-	"github.com/p2pnode/p2pnode/node"
 	"github.com/p2pnode/p2pnode/unixfs"
 	"github.com/p2pnode/p2pnode/unixfs/codec"
 )
@@ -228,20 +227,19 @@ func (f *FS) Read(ctx context.Context, p string, offset, count int64, use func(r
 		if uint64(offset) > e.Size {
 			return fmt.Errorf("offset was past end of file (%d > %d)", offset, e.Size)
 		}
-		open, size := f.node.OpenFile, int64(e.Size)-offset
-		if count >= 0 && count < size {
-			open, size = f.node.OpenParts, count
-		}
-		if size == 0 {
-			return use(strings.NewReader(""), 0)
-		}
-		file, err := open(node.PublicOnly(ctx), unixfs.Path{Root: e.Cid})
+		s := f.session(ctx)
+		s.Stream(e.Cid, offset == 0 && count < 0)
+		file, err := unixfs.Open(ctx, public{s}, e.Cid)
 		if err != nil {
 			return err
 		}
 		defer file.Close()
 		if _, err := file.Seek(offset, io.SeekStart); err != nil {
 			return err
+		}
+		size := int64(e.Size) - offset
+		if count >= 0 {
+			size = min(size, count)
 		}
 		return use(io.LimitReader(file, size), size)
 	})
