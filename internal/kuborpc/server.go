@@ -22,6 +22,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/p2pnode/p2pnode/internal/mfs"
 	"github.com/p2pnode/p2pnode/node"
 )
 
@@ -51,6 +52,7 @@ type Options struct {
 
 type server struct {
 	node     *node.Node
+	files    *mfs.FS
 	options  Options
 	addr     net.Addr
 	guard    guard
@@ -63,7 +65,7 @@ func NewServer(n *node.Node, addr net.Addr, o Options) *http.Server {
 	if o.Logger == nil {
 		o.Logger = slog.New(slog.DiscardHandler)
 	}
-	s := &server{node: n, options: o, addr: addr, guard: newGuard(addr, o), stopping: make(chan struct{})}
+	s := &server{node: n, files: mfs.New(n), options: o, addr: addr, guard: newGuard(addr, o), stopping: make(chan struct{})}
 	s.commands = make(map[string]command)
 	for _, family := range []map[string]command{
 		s.nodeCommands(),

@@ -87,6 +87,7 @@ func (w *world) checkHoldings(n *node.Node, h holdings, i invariant, who string)
 	w.checkBlocks(n, h.kept(), h.damaged, i, who)
 	w.checkEdits(n, h.edits, i, who)
 	w.checkAttachments(n, h, i, who)
+	w.checkMFS(n, h, i, who)
 }
 
 // checkBlocks reads the wanted blocks, except for the damaged ones.
