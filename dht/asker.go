@@ -1,8 +1,8 @@
 package dht
 
 import (
-	"bufio"
 	"context"
+	"encoding/binary"
 	"errors"
 	"math/rand/v2"
 	"sync"
@@ -12,7 +12,7 @@ import (
 	"github.com/libp2p/go-libp2p/core/network"
 	"github.com/libp2p/go-libp2p/core/peer"
 	"github.com/libp2p/go-libp2p/core/protocol"
-	"github.com/libp2p/go-msgio/pbio"
+	"golang.org/x/sync/singleflight"
 	"google.golang.org/protobuf/proto"
 )
 
@@ -53,8 +53,9 @@ func passOver(ctx context.Context, whom func(peer.ID) bool) context.Context {
 type asker struct {
 	host      *pacer
 	protocols []protocol.ID
-	ready     <-chan struct{} // closed when questions may be asked
-	fault     func(peer.ID)   // hears of malformed answers
+	ready     <-chan struct{}    // closed when questions may be asked
+	fault     func(peer.ID)      // hears of malformed answers
+	checks    singleflight.Group // by peer
 
 	mu    sync.Mutex // guards peers, and what is in them
 	peers map[peer.ID]*asked
@@ -101,8 +102,8 @@ func (a *asker) SendMessage(ctx context.Context, p peer.ID, m *pb.Message) error
 	})
 }
 
-// SendRequest implements pb.MessageSender.
-func (a *asker) SendRequest(ctx context.Context, p peer.ID, m *pb.Message) (*pb.Message, error) {
+// ask sends a request, and returns what counts of its answer.
+func (a *asker) ask(ctx context.Context, p peer.ID, m *pb.Message) (*pb.Message, error) {
 	var answer *pb.Message
 	var began time.Time
 	err := a.use(ctx, p, func(s *askStream) (err error) {
@@ -123,11 +124,12 @@ func (a *asker) SendRequest(ctx context.Context, p peer.ID, m *pb.Message) (*pb.
 
 // write writes a message at once: its length would else be a packet of its own.
 func write(s network.Stream, m *pb.Message) error {
-	w := bufio.NewWriter(s)
-	if err := pbio.NewDelimitedWriter(w).WriteMsg(m); err != nil {
-		return err
+	size := proto.Size(m)
+	b, err := proto.MarshalOptions{}.MarshalAppend(binary.AppendUvarint(make([]byte, 0, binary.MaxVarintLen32+size), uint64(size)), m)
+	if err == nil {
+		_, err = s.Write(b)
 	}
-	return w.Flush()
+	return err
 }
 
 // use lets f use a stream to a peer when it is its turn, and another if that was an old one that

@@ -5,7 +5,8 @@ import (
 
 	pb "github.com/libp2p/go-libp2p-kad-dht/pb"
 	"github.com/libp2p/go-libp2p/core/network"
-	"github.com/libp2p/go-msgio/pbio"
+	"github.com/libp2p/go-msgio"
+	"google.golang.org/protobuf/proto"
 )
 
 // The IPFS DHT specification has a server echo each ADD_PROVIDER
@@ -19,9 +20,13 @@ const echoesMax = finishedMax
 
 // readAnswer reads the answer to a request that was written after so many records.
 func readAnswer(r io.Reader, records int) (*pb.Message, error) {
-	for in := pbio.NewDelimitedReader(r, network.MessageSizeMax); ; records-- {
+	for in := msgio.NewVarintReaderSize(r, network.MessageSizeMax); ; records-- {
+		b, err := in.ReadMsg()
 		answer := new(pb.Message)
-		if err := in.ReadMsg(answer); err != nil {
+		if err == nil {
+			err = proto.Unmarshal(b, answer)
+		}
+		if in.ReleaseMsg(b); err != nil {
 			return nil, err
 		}
 		if answer.GetType() != pb.Message_ADD_PROVIDER || records == 0 {

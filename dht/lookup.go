@@ -151,6 +151,10 @@ func (d *DHT) noPeers() error {
 // there, those that others of its region know. Whoever has found what he looks for stops.
 func (d *DHT) providers(ctx context.Context, k *core, c cid.Cid) iter.Seq[peer.AddrInfo] {
 	return func(yield func(peer.AddrInfo) bool) {
+		ctx := askOnce(ctx)
+		if !d.headStart(ctx, k, c.Hash(), yield) {
+			return
+		}
 		lookup, heard := listen(ctx, keyspace.Of(c.Hash()))
 		ended := make(chan struct{})
 		near, region := k.FindProvidersAsync(lookup, c, 0), d.regionProviders(ctx, k, c.Hash(), heard, ended)

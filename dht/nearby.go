@@ -23,7 +23,7 @@ type nearby struct {
 }
 
 func (d *DHT) lookupNearby(ctx context.Context, c *core, it item) (nearby, error) {
-	ctx, cancel := context.WithTimeout(ctx, provideTimeout)
+	ctx, cancel := context.WithTimeout(askOnce(ctx), provideTimeout)
 	defer cancel()
 	peers, wide, err := d.neighbours(ctx, c, it.hash)
 	if err != nil {

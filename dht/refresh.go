@@ -9,11 +9,11 @@ import (
 	"time"
 
 	"github.com/libp2p/go-libp2p-kad-dht/amino"
-	pb "github.com/libp2p/go-libp2p-kad-dht/pb"
 	kbucket "github.com/libp2p/go-libp2p-kbucket"
 	"github.com/libp2p/go-libp2p/core/event"
 	"github.com/libp2p/go-libp2p/core/network"
 	"github.com/libp2p/go-libp2p/core/peer"
+	"golang.org/x/sync/errgroup"
 
 	"github.com/p2pnode/p2pnode/dht/keyspace"
 )
@@ -33,7 +33,7 @@ const (
 	// who may know others: not before he is in the table himself. And how soon those
 	// that are known are dialled when everybody was lost.
 	soonDelay = 500 * time.Millisecond
-	// bucketPause lies between the lookups of a refresh. Each connects to some
+	// bucketPause lies between the lookups of a refresh. Each connects to up to
 	// twenty peers, and all of them at once to hundreds.
 	bucketPause = 20 * time.Second
 	// askerPause is that of a node which others cannot dial. A home's router remembers for minutes whom it
@@ -95,74 +95,80 @@ func await(ctx context.Context, wait time.Duration, wanted <-chan struct{}) bool
 	return true
 }
 
-// refreshTable looks up the node's neighbours, then something in each bucket that has
-// room and that no lookup has touched of late.
+// refreshTable meets the node's neighbours, fills each bucket that has room and that no lookup has
+// touched of late, and drops the peers that are gone.
 func (d *DHT) refreshTable(ctx context.Context, c *core) error {
 	if err := d.refreshNeighbours(ctx, c); err != nil {
 		return err
 	}
-	table := c.RoutingTable()
+	table, began := c.RoutingTable(), time.Now()
 	for cpl := range table.GetTrackedCplsForRefresh() {
 		if at := table.GetTrackedCplsForRefresh(); cpl >= len(at) || time.Since(at[cpl]) < refreshInterval {
 			continue
 		}
-		key, err := table.GenRandPeerID(uint(cpl))
-		if err != nil {
+		if err := d.refreshBucket(ctx, c, uint(cpl)); err != nil {
 			return fmt.Errorf("refresh bucket %d: %w", cpl, err)
 		}
-		if table.NPeersForCpl(uint(cpl)) >= amino.DefaultBucketSize { // no room for whom a lookup would meet
-			table.ResetCplRefreshedAtForID(kbucket.ConvertPeerID(key), time.Now())
-			continue
+	}
+	if d.census.old() {
+		d.count(Unhurried(ctx), c, rand.N[uint](randomBits+1))
+	}
+	if time.Since(began) >= bucketPause/2 { // neighbours that joined with this node were unknown at first
+		if err := d.refreshNeighbours(ctx, c); err != nil {
+			return err
 		}
+	}
+	return d.askSilent(Unhurried(ctx), c)
+}
+
+// refreshBucket fills a bucket after a pause, unless it is full.
+func (d *DHT) refreshBucket(ctx context.Context, c *core, bucket uint) error {
+	table := c.RoutingTable()
+	key, err := table.GenRandPeerID(bucket)
+	if err != nil {
+		return err
+	}
+	if table.NPeersForCpl(bucket) < amino.DefaultBucketSize {
 		// If a peer is met while there are few, neighbours are of more use.
 		for await(ctx, jitter(d.pause()), d.refreshing) {
 			if err := d.refreshNeighbours(ctx, c); err != nil {
 				return err
 			}
 		}
-		near, err := d.refreshLookup(Unhurried(ctx), c, key)
+		near, err := d.walkTo(Unhurried(ctx), c, key)
 		if err != nil {
-			return fmt.Errorf("refresh bucket %d: %w", cpl, err)
+			return err
 		}
-		if cpl <= randomBits {
-			d.census.note(keyspace.Of([]byte(key)), near)
+		if bucket <= randomBits {
+			d.census.note(keyspace.Of([]byte(key)), peer.AddrInfosToIDs(near))
 		}
+		d.fill(Unhurried(ctx), c, bucket, near)
 	}
-	if d.census.old() {
-		d.count(Unhurried(ctx), c, rand.N[uint](randomBits+1))
-	}
-	if d.o.BehindRouter() {
-		return d.askSilent(Unhurried(ctx), c)
-	}
-	// What is left of kad-dht's own refresh are the questions to those not heard of.
-	select {
-	case <-ctx.Done():
-		return ctx.Err()
-	case err := <-c.RefreshRoutingTable():
-		return err
-	}
+	table.ResetCplRefreshedAtForID(kbucket.ConvertPeerID(key), time.Now())
+	return ctx.Err()
 }
 
-// askSilent ends a refresh as kad-dht does, but dials the silent peers one by one instead of all at
-// once. Those who do not answer leave the table; the others no longer give way to newcomers.
+// askSilent asks the peers in the table that were not heard for long, and drops those that do not
+// answer. kad-dht's own refresh would dial them all at once, and repeat the lookup of the neighbours.
 func (d *DHT) askSilent(ctx context.Context, c *core) error {
 	table := c.RoutingTable()
 	table.MarkAllPeersIrreplaceable()
+	var tasks errgroup.Group
+	tasks.SetLimit(dialsRunning)
 	for _, p := range table.GetPeerInfos() {
-		if time.Since(p.LastSuccessfulOutboundQueryAt) <= silenceMax {
+		if time.Since(p.LastSuccessfulOutboundQueryAt) <= silenceMax || ctx.Err() != nil {
 			continue
 		}
-		answer, err := c.MessageSender().SendRequest(ctx, p.Id, pb.NewMessage(pb.Message_FIND_NODE, []byte(p.Id), 0))
-		switch {
-		case ctx.Err() != nil:
-			return ctx.Err()
-		case err != nil, len(answer.CloserPeers) == 0 && table.Size() >= amino.DefaultBucketSize:
-			table.RemovePeer(p.Id)
-		default:
-			table.UpdateLastSuccessfulOutboundQueryAt(p.Id, time.Now())
-		}
+		tasks.Go(func() error {
+			named, err := d.askNearest(ctx, c, peer.AddrInfo{ID: p.Id}, p.Id)
+			if err == nil && len(named) == 0 && table.Size() >= amino.DefaultBucketSize {
+				table.RemovePeer(p.Id)
+			}
+			return nil
+		})
 	}
-	return nil
+	_ = tasks.Wait() // the tasks return nil
+	return ctx.Err()
 }
 
 // pause is how long to wait before the lookup of another bucket.
@@ -173,22 +179,23 @@ func (d *DHT) pause() time.Duration {
 	return askerPause
 }
 
-// refreshNeighbours looks up the peers that are nearest to the node. Buckets that can
+// refreshNeighbours connects to the peers that are nearest to the node. Buckets that can
 // hold nobody else need no lookup of their own.
 func (d *DHT) refreshNeighbours(ctx context.Context, c *core) error {
 	if c.RoutingTable().Size() >= tableLow { // else the node is still joining
 		ctx = Unhurried(ctx)
 	}
-	near, err := d.refreshLookup(ctx, c, d.host.ID())
+	near, err := d.walkTo(ctx, c, d.host.ID())
 	if err != nil {
 		return fmt.Errorf("refresh neighbours: %w", err)
 	}
+	d.meet(ctx, c, near)
 	known := 0 // the first bucket all of whose peers are among near
 	if len(near) >= amino.DefaultBucketSize {
 		self := kbucket.ConvertPeerID(d.host.ID())
 		known = len(self) * 8
 		for _, p := range near {
-			known = min(known, 1+kbucket.CommonPrefixLen(self, kbucket.ConvertPeerID(p)))
+			known = min(known, 1+kbucket.CommonPrefixLen(self, kbucket.ConvertPeerID(p.ID)))
 		}
 	}
 	table := c.RoutingTable()
@@ -205,17 +212,21 @@ func (d *DHT) refreshNeighbours(ctx context.Context, c *core) error {
 // refreshLookup fills the table with peers around key, and returns the nearest. That
 // the time for it is over is no error: who has answered is in the table.
 func (d *DHT) refreshLookup(ctx context.Context, c *core, key peer.ID) ([]peer.ID, error) {
-	limit := refreshLookupTimeMax
-	if d.pacer.paces(ctx) {
-		limit = pacedTimeMax
-	}
-	ctx, cancel := context.WithTimeout(ctx, limit)
+	ctx, cancel := context.WithTimeout(askOnce(ctx), d.lookupTime(ctx))
 	defer cancel()
 	near, err := c.GetClosestPeers(ctx, string(key))
 	if c.RoutingTable().Size() > 0 && errors.Is(err, context.DeadlineExceeded) {
 		return near, nil
 	}
 	return near, err
+}
+
+// lookupTime is how long a lookup of a refresh may take.
+func (d *DHT) lookupTime(ctx context.Context) time.Duration {
+	if d.pacer.paces(ctx) {
+		return pacedTimeMax
+	}
+	return refreshLookupTimeMax
 }
 
 // watchPeers has a table with few peers refreshed when one more was met, and the network
@@ -236,6 +247,11 @@ func (d *DHT) watchPeers(ctx context.Context, c *core) {
 			case event.EvtPeerIdentificationCompleted:
 				if c.RoutingTable().Size() < tableLow {
 					d.refreshSoon()
+				}
+				// kad-dht lets a newcomer displace any peer until it has run two refreshes of its
+				// own. The first refresh is time enough for bootstrap peers to give way.
+				if d.refreshed.Load() != 0 {
+					c.RoutingTable().MarkAllPeersIrreplaceable()
 				}
 			case event.EvtPeerConnectednessChanged:
 				if e.Connectedness != network.Connected && d.alone() {

@@ -1,0 +1,75 @@
+package dht
+
+import (
+	"context"
+	"sync"
+
+	pb "github.com/libp2p/go-libp2p-kad-dht/pb"
+	"github.com/libp2p/go-libp2p/core/peer"
+)
+
+// kad-dht repeats requests in two places. A lookup ends by asking again each peer whose answer was still on its
+// way. And while the table is small, every peer that enters it has all connected candidates checked once more.
+// The asker sends neither repetition.
+
+// answersMax is how many answers one search or provide remembers, a few lookups' worth.
+const answersMax = 256
+
+// request identifies a request to a peer.
+type request struct {
+	to   peer.ID
+	kind pb.Message_MessageType
+	key  string
+}
+
+// answers are those that the lookups of one context have had.
+type answers struct {
+	mu sync.Mutex // guards by
+	by map[request]*pb.Message
+}
+
+type answersKey struct{}
+
+// askOnce returns a context under which a peer is asked nothing that it has answered.
+func askOnce(ctx context.Context) context.Context {
+	return context.WithValue(ctx, answersKey{}, &answers{by: make(map[request]*pb.Message)})
+}
+
+// SendRequest implements pb.MessageSender. Callers may share an answer, and must not change it.
+func (a *asker) SendRequest(ctx context.Context, p peer.ID, m *pb.Message) (*pb.Message, error) {
+	r := request{p, m.GetType(), string(m.GetKey())}
+	known, ok := ctx.Value(answersKey{}).(*answers)
+	switch {
+	case r.kind == pb.Message_FIND_NODE && r.key == string(p) && a.host.connected(p):
+		return a.check(ctx, p, m)
+	case !ok:
+		return a.ask(ctx, p, m)
+	}
+	known.mu.Lock()
+	answer := known.by[r]
+	known.mu.Unlock()
+	if answer != nil {
+		return answer, nil
+	}
+	answer, err := a.ask(ctx, p, m)
+	known.mu.Lock()
+	defer known.mu.Unlock()
+	if err == nil && len(known.by) < answersMax {
+		known.by[r] = answer
+	}
+	return answer, err
+}
+
+// check asks a peer for its own neighbours, together with all who ask that meanwhile.
+func (a *asker) check(ctx context.Context, p peer.ID, m *pb.Message) (*pb.Message, error) {
+	own := false // read only after the result has come
+	select {
+	case r := <-a.checks.DoChan(string(p), func() (any, error) { own = true; return a.ask(ctx, p, m) }):
+		if r.Err != nil && !own { // the first caller may merely have given up
+			return a.ask(ctx, p, m)
+		}
+		return r.Val.(*pb.Message), r.Err
+	case <-ctx.Done():
+		return nil, ctx.Err()
+	}
+}
