@@ -50,6 +50,9 @@ type book struct {
 	store ds.Batching
 	// change is held across the store's I/O on purpose: pages have one writer at a time.
 	change sync.Mutex
+	// noted is the members of up to TopicsMax topics as they are in the store, guarded by change. Every
+	// peer that connects is noted, and in a large topic hardly any of them changes the page.
+	noted map[topicKey][]member
 }
 
 // page is what the book has of a topic.
@@ -139,6 +142,23 @@ func (b *book) members(ctx context.Context, topic string) ([]member, error) {
 	return members, nil
 }
 
+// recall is members, from memory if the page has not changed since it was read. change is held.
+func (b *book) recall(ctx context.Context, topic string) ([]member, error) {
+	key := keyOf(topic)
+	if members, ok := b.noted[key]; ok {
+		return members, nil
+	}
+	members, err := b.members(ctx, topic)
+	if err != nil {
+		return nil, err
+	}
+	if b.noted == nil || len(b.noted) >= TopicsMax {
+		b.noted = make(map[topicKey][]member)
+	}
+	b.noted[key] = members
+	return members, nil
+}
+
 // note remembers somebody as a member of topics. When it returns, that is on disk. here tells who is
 // connected.
 func (b *book) note(ctx context.Context, topics []string, m member, here func(peer.ID) bool) error {
@@ -150,7 +170,7 @@ func (b *book) note(ctx context.Context, topics []string, m member, here func(pe
 	defer b.change.Unlock()
 	var batch ds.Batch
 	for _, topic := range topics {
-		before, err := b.members(ctx, topic)
+		before, err := b.recall(ctx, topic)
 		if err != nil {
 			return err
 		}
@@ -158,6 +178,7 @@ func (b *book) note(ctx context.Context, topics []string, m member, here func(pe
 		if !changed {
 			continue
 		}
+		delete(b.noted, keyOf(topic))
 		data, err := encodePage(after)
 		if err == nil && batch == nil {
 			batch, err = b.store.Batch(ctx)
@@ -225,6 +246,7 @@ func (b *book) keys(ctx context.Context) (keys []topicKey, err error) {
 func (b *book) drop(ctx context.Context, key topicKey) error {
 	b.change.Lock()
 	defer b.change.Unlock()
+	delete(b.noted, key)
 	return b.store.Delete(ctx, key.page())
 }
 
