@@ -5,6 +5,7 @@ import (
 	"errors"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/libp2p/go-libp2p/core/crypto"
@@ -57,6 +58,7 @@ type conn struct {
 	streams map[uint64]*stream
 	next    uint64 // ID of the next stream; odd ones are the dialer's
 	ended   error
+	closed  atomic.Bool // ended is set; a DHT server asks twenty times for each answer
 }
 
 // frame is what travels on a connection.
@@ -151,6 +153,7 @@ func (c *conn) end(cause error) {
 		return
 	}
 	c.ended = cause
+	c.closed.Store(true)
 	c.scope.Done()
 	c.queue, c.held, c.early = nil, nil, nil
 	delete(c.nic.conns, c)
@@ -161,15 +164,16 @@ func (c *conn) end(cause error) {
 	c.ready.Broadcast()
 }
 
-func (c *conn) lock() func() {
+// lock locks the fabric, and returns what to unlock.
+func (c *conn) lock() *sync.Mutex {
 	c.nic.f.mu.Lock()
-	return c.nic.f.mu.Unlock
+	return &c.nic.f.mu
 }
 
 func (c *conn) Close() error { return c.CloseWithError(network.ConnNoError) }
 
 func (c *conn) CloseWithError(code network.ConnErrorCode) error {
-	defer c.lock()()
+	defer c.lock().Unlock()
 	if c.ended != nil {
 		return nil
 	}
@@ -184,13 +188,10 @@ func (c *conn) CloseWithError(code network.ConnErrorCode) error {
 	return nil
 }
 
-func (c *conn) IsClosed() bool {
-	defer c.lock()()
-	return c.ended != nil
-}
+func (c *conn) IsClosed() bool { return c.closed.Load() }
 
 func (c *conn) OpenStream(ctx context.Context) (network.MuxedStream, error) {
-	defer c.lock()()
+	defer c.lock().Unlock()
 	if c.ended != nil {
 		return nil, c.ended
 	}
@@ -201,7 +202,7 @@ func (c *conn) OpenStream(ctx context.Context) (network.MuxedStream, error) {
 }
 
 func (c *conn) AcceptStream() (network.MuxedStream, error) {
-	defer c.lock()()
+	defer c.lock().Unlock()
 	for len(c.accepted) == 0 {
 		if c.ended != nil {
 			return nil, c.ended

@@ -11,7 +11,6 @@
 package fabric
 
 import (
-	"container/heap"
 	"crypto/sha256"
 	"hash"
 	"io"
@@ -40,13 +39,14 @@ type Options struct {
 
 // Fabric is a network. Make it, and all hosts on it, in one bubble, or in none.
 type Fabric struct {
-	o    Options
-	wake chan struct{}
-	done chan struct{}
-	over chan struct{}
+	o     Options
+	began time.Time
+	wake  chan struct{}
+	done  chan struct{}
+	over  chan struct{}
 
 	mu     sync.Mutex // guards all of the network: NICs, connections, streams
-	events eventHeap
+	events events
 	seq    uint64
 	conns  uint64 // made so far
 	rng    *rand.Rand
@@ -65,7 +65,7 @@ func New(o Options) *Fabric {
 		o.KeepAlive = 30 * time.Second
 	}
 	f := &Fabric{
-		o: o, wake: make(chan struct{}, 1), done: make(chan struct{}), over: make(chan struct{}),
+		o: o, began: time.Now(), wake: make(chan struct{}, 1), done: make(chan struct{}), over: make(chan struct{}),
 		rng:  rand.New(rand.NewPCG(o.Seed, 0)),
 		nics: make(map[netip.Addr]*NIC), cuts: make(map[[2]int]Cut),
 		trace: sha256.New(),
@@ -87,36 +87,10 @@ func (f *Fabric) Close() {
 	<-f.over
 }
 
-// event is something that will happen.
-type event struct {
-	at  time.Time
-	seq uint64
-	do  func(now time.Time) // with mu held
-}
-
-type eventHeap []event
-
-func (h eventHeap) Len() int { return len(h) }
-func (h eventHeap) Less(i, j int) bool {
-	if !h[i].at.Equal(h[j].at) {
-		return h[i].at.Before(h[j].at)
-	}
-	return h[i].seq < h[j].seq
-}
-func (h eventHeap) Swap(i, j int) { h[i], h[j] = h[j], h[i] }
-func (h *eventHeap) Push(x any)   { *h = append(*h, x.(event)) }
-func (h *eventHeap) Pop() any {
-	old := *h
-	e := old[len(old)-1]
-	old[len(old)-1] = event{}
-	*h = old[:len(old)-1]
-	return e
-}
-
 // at has do called at a time, with mu held. The caller holds mu.
 func (f *Fabric) at(t time.Time, do func(now time.Time)) {
 	f.seq++
-	heap.Push(&f.events, event{at: t, seq: f.seq, do: do})
+	f.events.push(event{at: t.Sub(f.began), seq: f.seq, do: do})
 	if f.events[0].seq == f.seq {
 		f.look()
 	}
@@ -160,11 +134,11 @@ func (f *Fabric) catchUp() (next time.Time, any bool) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	now := time.Now()
-	for len(f.events) > 0 {
-		if f.events[0].at.After(now) {
-			return f.events[0].at, true
+	for age := now.Sub(f.began); len(f.events) > 0; {
+		if f.events[0].at > age {
+			return f.began.Add(f.events[0].at), true
 		}
-		heap.Pop(&f.events).(event).do(now)
+		f.events.pop().do(now)
 	}
 	return next, false
 }

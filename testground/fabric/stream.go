@@ -154,7 +154,7 @@ func (h *half) wait() error {
 }
 
 func (s *stream) Read(p []byte) (int, error) {
-	defer s.c.lock()()
+	defer s.c.lock().Unlock()
 	h := &s.in
 	for len(h.data) == 0 {
 		if h.ended != nil {
@@ -179,7 +179,7 @@ func (s *stream) Read(p []byte) (int, error) {
 }
 
 func (s *stream) Write(p []byte) (int, error) {
-	defer s.c.lock()()
+	defer s.c.lock().Unlock()
 	h := &s.out
 	written := 0
 	for written < len(p) {
@@ -219,7 +219,7 @@ func (s *stream) Close() error {
 }
 
 func (s *stream) CloseWrite() error {
-	defer s.c.lock()()
+	defer s.c.lock().Unlock()
 	if s.out.ended == nil {
 		s.c.push(frame{kind: frameFin, stream: s.id})
 		s.out.ended = io.EOF
@@ -230,7 +230,7 @@ func (s *stream) CloseWrite() error {
 }
 
 func (s *stream) CloseRead() error {
-	defer s.c.lock()()
+	defer s.c.lock().Unlock()
 	h := &s.in
 	if h.ended == nil {
 		s.c.push(frame{kind: frameStop, stream: s.id})
@@ -242,26 +242,26 @@ func (s *stream) CloseRead() error {
 func (s *stream) Reset() error { return s.ResetWithError(network.StreamNoError) }
 
 func (s *stream) ResetWithError(code network.StreamErrorCode) error {
-	defer s.c.lock()()
+	defer s.c.lock().Unlock()
 	s.abort(code)
 	return nil
 }
 
 func (s *stream) SetDeadline(t time.Time) error {
-	defer s.c.lock()()
+	defer s.c.lock().Unlock()
 	s.in.setDeadline(t)
 	s.out.setDeadline(t)
 	return nil
 }
 
 func (s *stream) SetReadDeadline(t time.Time) error {
-	defer s.c.lock()()
+	defer s.c.lock().Unlock()
 	s.in.setDeadline(t)
 	return nil
 }
 
 func (s *stream) SetWriteDeadline(t time.Time) error {
-	defer s.c.lock()()
+	defer s.c.lock().Unlock()
 	s.out.setDeadline(t)
 	return nil
 }

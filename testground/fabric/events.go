@@ -1,0 +1,43 @@
+package fabric
+
+import "time"
+
+// event is something that will happen.
+type event struct {
+	at  time.Duration // since the fabric was made
+	seq uint64
+	do  func(now time.Time) // with mu held
+}
+
+func (e event) before(o event) bool { return e.at < o.at || e.at == o.at && e.seq < o.seq }
+
+// events is a binary heap, the next event first. Every frame is three events, and container/heap
+// would allocate twice for each.
+type events []event
+
+func (h *events) push(e event) {
+	s := append(*h, e)
+	i := len(s) - 1
+	for ; i > 0 && e.before(s[(i-1)/2]); i = (i - 1) / 2 {
+		s[i] = s[(i-1)/2]
+	}
+	s[i], *h = e, s
+}
+
+func (h *events) pop() event {
+	s, n := *h, len(*h)-1
+	first, last := s[0], s[n]
+	i := 0
+	for child := 1; child < n; child = 2*i + 1 {
+		if child+1 < n && s[child+1].before(s[child]) {
+			child++
+		}
+		if !s[child].before(last) {
+			break
+		}
+		s[i], i = s[child], child
+	}
+	s[i] = last
+	s[n], *h = event{}, s[:n]
+	return first
+}
