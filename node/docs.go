@@ -42,6 +42,8 @@ func (n *Node) openDocs(ctx context.Context, k crypto.PrivKey, o Options) error 
 		return fmt.Errorf("open documents: %w", err)
 	}
 	r := replica.Options{Store: n.state, Key: ed25519.PrivateKey(raw), Window: o.DocWindow, Host: n.host, Judge: p2phost.DocsJudge{Book: n.standing}, BeforePrivate: n.upgrade, Keep: n.keepOptions(o), Logger: o.Logger}
+	n.docsServing = make(chan struct{})
+	r.OnServing = sync.OnceFunc(func() { close(n.docsServing) })
 	if n.readOnly {
 		r.Store = unwritable{n.state}
 	}
@@ -63,20 +65,27 @@ func (n *Node) closeDocs() error {
 	return <-closed
 }
 
-// startDocs has documents kept the same as everybody else's, until stop is called, which waits
-// for that.
+// startDocs syncs documents until stop is called, which waits for the end. It returns once peers are answered, since
+// a ticket may be redeemed as soon as Open has returned.
 func (n *Node) startDocs() (stop func()) {
 	if n.docs == nil {
 		return func() {}
 	}
 	ctx, cancel := context.WithCancel(context.Background())
-	var running sync.WaitGroup
-	running.Go(func() {
+	ended := make(chan struct{})
+	go func() {
+		defer close(ended)
 		if err := n.docs.Run(ctx); err != nil {
 			n.log.Error("protocol stopped with an error", "protocol", "documents", "err", err)
 		}
-	})
-	return func() { cancel(); running.Wait() }
+	}()
+	if n.host != nil {
+		select {
+		case <-n.docsServing:
+		case <-ended:
+		}
+	}
+	return func() { cancel(); <-ended }
 }
 
 // unwritable is a state that takes no documents: it is a copy that is thrown away.

@@ -46,6 +46,7 @@ type Node struct {
 	promises    promises
 	names       *names.System
 	docs        *replica.Replica // nil without an Ed25519 key
+	docsServing chan struct{}    // closed when docs answers peers
 
 	tasks    []task // until start
 	stop     context.CancelFunc

@@ -43,6 +43,8 @@ type Options struct {
 	// BeforePrivate, if not nil, is called before a private document is stored, and may refuse that. Older builds cannot
 	// open one.
 	BeforePrivate func() error
+	// OnServing, if not nil, is called when Run has begun to answer peers.
+	OnServing func()
 	// Logger receives events for operators. Default: discarded.
 	Logger *slog.Logger
 }

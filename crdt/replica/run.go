@@ -123,6 +123,9 @@ func (r *Replica) run(ctx context.Context) {
 		r.begin(d)
 	}
 	r.mu.Unlock()
+	if r.o.OnServing != nil {
+		r.o.OnServing()
+	}
 	docs.Go(func() { r.meeting(ctx) })
 	docs.Go(func() { r.indexing(ctx) })
 	docs.Go(func() { r.following(ctx) })
