@@ -2,8 +2,9 @@ package main
 
 import (
 	"context"
-	"iter"
 	"slices"
+
+	"golang.org/x/sync/errgroup"
 
 	"github.com/p2pnode/p2pnode/crdt/app"
 )
@@ -77,57 +78,48 @@ func (a Agent) settle(ctx context.Context, trip string) (Outcome, error) {
 
 // Supervise settles abandoned trips whenever the log or the set of sessions changes, until ctx ends.
 func (a Agent) Supervise(ctx context.Context) error {
-	ctx, cancel := context.WithCancel(ctx)
-	defer cancel()
-	ended := make(chan error, 2)
-	go func() { ended <- each(ctx, a.log.Watch(ctx), a.settleAbandoned) }()
-	go func() { ended <- each(ctx, app.Presences[string](ctx, a.log), a.settleAbandoned) }()
-	err := <-ended
-	cancel()
-	<-ended
-	return err
-}
-
-// settleAbandoned settles the open trips whose runner is not present.
-func (a Agent) settleAbandoned(ctx context.Context) error {
-	log, err := a.log.Read(ctx)
-	if err != nil {
-		return err
-	}
-	present, err := a.present(ctx)
-	if err != nil {
-		return err
-	}
-	for id, trip := range log.Value {
-		if trip.Outcome == "" && !present[trip.Runner] {
-			if _, err := a.settle(ctx, id); err != nil {
+	checks, running := errgroup.WithContext(ctx)
+	checks.Go(func() error {
+		stop := func() {}
+		defer func() { stop() }()
+		for log, err := range a.log.Watch(running) {
+			if stop(); err != nil {
 				return err
 			}
+			current, cancel := context.WithCancel(running)
+			stop = cancel
+			checks.Go(func() error {
+				if err := a.settleAbandoned(current, log.Value); current.Err() == nil {
+					return err
+				}
+				return nil // a newer log has taken over
+			})
 		}
+		return nil
+	})
+	if err := checks.Wait(); ctx.Err() == nil {
+		return err
 	}
 	return nil
 }
 
-// present returns the sessions that are present now.
-func (a Agent) present(ctx context.Context) (map[string]bool, error) {
+// settleAbandoned settles the open trips of log whose runner is absent, now or before ctx ends. It judges the sets of
+// one watch: a second look at the sessions could see a runner whose short visit that watch never reports.
+func (a Agent) settleAbandoned(ctx context.Context, log Log) error {
 	for sessions, err := range app.Presences[string](ctx, a.log) {
+		if err != nil {
+			return err
+		}
 		present := make(map[string]bool)
 		for _, s := range sessions {
 			present[s.Session] = true
 		}
-		return present, err
-	}
-	return nil, ctx.Err()
-}
-
-// each calls f after every event, until the events end.
-func each[E any](ctx context.Context, events iter.Seq2[E, error], f func(context.Context) error) error {
-	for _, err := range events {
-		if err == nil {
-			err = f(ctx)
-		}
-		if err != nil && ctx.Err() == nil {
-			return err
+		for id, trip := range log {
+			if trip.Outcome == "" && !present[trip.Runner] {
+				if _, err := a.settle(ctx, id); err != nil {
+					return err
+				}
+			}
 		}
 	}
 	return nil
