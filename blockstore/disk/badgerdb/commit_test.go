@@ -39,14 +39,10 @@ func unwritable(t *testing.T) *badger.DB {
 	if err := commit(db, 0); err != nil {
 		t.Fatal(err)
 	}
+	// The folder never returns: badger goes on trying, and would write while the test's files are removed.
 	if err := os.Rename(dir, dir+" elsewhere"); err != nil {
 		t.Fatal(err)
 	}
-	t.Cleanup(func() { // badger goes on trying, and ends when it can
-		if err := os.Rename(dir+" elsewhere", dir); err != nil {
-			t.Error(err)
-		}
-	})
 	return db
 }
 
