@@ -2,6 +2,7 @@
 package testbed
 
 import (
+	"flag"
 	"os"
 	"testing"
 )
@@ -16,10 +17,14 @@ func IsLong() bool {
 	return value != "" && value != "0"
 }
 
-// Long skips t unless the long tests are on.
+// IsWanted reports whether long tests run: they are on, or -run has selected tests, as a failure's replay command does.
+// Flags must have been parsed.
+func IsWanted() bool { return IsLong() || flag.Lookup("test.run").Value.String() != "" }
+
+// Long skips t unless long tests are wanted.
 func Long(t testing.TB) {
 	t.Helper()
-	if !IsLong() {
+	if !IsWanted() {
 		t.Skipf("a long test; set %s=1 to run it", longVariable)
 	}
 }
