@@ -10,13 +10,17 @@ import (
 type Line struct {
 	Up, Down int           // bits/s; 0 is unlimited
 	Jitter   time.Duration // added to the latency of a packet, at most
-	Loss     float64       // share of packets, 0 to 1
+	Loss     float64       // share of packets, 0 to 1; see LossTo
 	// NoInbound drops what tries to connect, as a NAT does.
 	NoInbound bool
 	// Queue puts one first-in, first-out queue of that length before the uplink, as most home
 	// routers have. 0 is a fair queue for each connection. Only package quicnet has packets to queue.
 	Queue time.Duration
 }
+
+// LossTo returns the share of packets lost between two lines, in either direction. It is that of the worse
+// line, so that a network whose lines all say 2 % loses 2 %.
+func (l Line) LossTo(other Line) float64 { return max(l.Loss, other.Loss) }
 
 const (
 	packetSize = 1400 // bytes of a packet that carry data
@@ -186,7 +190,7 @@ func (c *conn) travel(fr frame, left time.Time) {
 
 // lost draws how many packets of a frame get lost.
 func (c *conn) lost(size int) int {
-	p := 1 - (1-c.nic.line.Loss)*(1-c.remote.nic.line.Loss)
+	p := c.nic.line.LossTo(c.remote.nic.line)
 	if p <= 0 {
 		return 0
 	}

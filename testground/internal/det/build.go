@@ -11,9 +11,6 @@ import (
 	"strings"
 )
 
-// Program is what there is to build.
-const Program = "github.com/p2pnode/p2pnode/testground"
-
 // Environ is the environment in which a patched program repeats itself, made from
 // another: one processor, and garbage collected while the world stands still. Of the
 // other it has GODEBUG alone: what the environment holds is in the heap before
@@ -29,11 +26,21 @@ func Environ(from []string) []string {
 	return []string{"GOMAXPROCS=1", "GODEBUG=" + debug}
 }
 
-// Build builds a command of this module with the patched runtime, in the user's
+// Build builds the main package in a folder with the patched runtime, into the user's
 // cache folder, and returns its path. Only the first time it takes long: all of
 // the standard library is built.
-func Build(ctx context.Context, command string) (binary string, err error) {
-	env, err := installed(ctx)
+func Build(ctx context.Context, source string) (binary string, err error) {
+	// Package cryptotest works in tests only.
+	return build(ctx, source, "", "build", "-ldflags", "-X=testing.testBinary=1")
+}
+
+// BuildTest is Build for a package's tests.
+func BuildTest(ctx context.Context, source string) (binary string, err error) {
+	return build(ctx, source, ".test", "test", "-c", "-vet=off")
+}
+
+func build(ctx context.Context, source, suffix string, args ...string) (binary string, err error) {
+	env, err := installed(ctx, source)
 	if err != nil {
 		return "", err
 	}
@@ -47,26 +54,27 @@ func Build(ctx context.Context, command string) (binary string, err error) {
 		return "", err
 	}
 	// Each checkout has its own program; what Go's library is built to is for all.
-	binary = filepath.Join(dir, shortHash(env.GOMOD), filepath.Base(command))
+	binary = filepath.Join(dir, shortHash(source), filepath.Base(source)+suffix+env.GOEXE)
 	// The same sources are the same program wherever they are, so what fails in one
 	// checkout fails in another.
-	cmd := exec.CommandContext(ctx, "go", "build", "-trimpath", "-buildvcs=false", "-overlay", overlay, "-tags", "simdet",
-		// Package cryptotest works in tests only.
-		"-ldflags", "-X=testing.testBinary=1", "-o", binary, command)
-	cmd.Env = append(os.Environ(), "CGO_ENABLED=0")
+	cmd := exec.CommandContext(ctx, "go", append(args, "-trimpath", "-buildvcs=false", "-overlay", overlay, "-tags", "simdet", "-o", binary, ".")...)
+	cmd.Dir = source
+	cmd.Env = append(cmd.Environ(), "CGO_ENABLED=0")
 	cmd.Stderr = os.Stderr
 	if err := cmd.Run(); err != nil {
-		return "", fmt.Errorf("build %s with the patched runtime: %w", command, err)
+		return "", fmt.Errorf("build %s with the patched runtime: %w", source, err)
 	}
 	return binary, nil
 }
 
 // environment is what the go command says of itself and of the module.
-type environment struct{ GOROOT, GOVERSION, GOMOD string }
+type environment struct{ GOROOT, GOVERSION, GOEXE string }
 
 // installed asks the go command, which knows of toolchains that go.mod wants.
-func installed(ctx context.Context) (env environment, err error) {
-	out, err := exec.CommandContext(ctx, "go", "env", "-json", "GOROOT", "GOVERSION", "GOMOD").Output()
+func installed(ctx context.Context, source string) (env environment, err error) {
+	cmd := exec.CommandContext(ctx, "go", "env", "-json", "GOROOT", "GOVERSION", "GOEXE")
+	cmd.Dir = source
+	out, err := cmd.Output()
 	if err == nil {
 		err = json.Unmarshal(out, &env)
 	}

@@ -3,23 +3,23 @@ package det_test
 import (
 	"bytes"
 	"context"
-	"debug/buildinfo"
 	"encoding/json"
 	"errors"
 	"flag"
 	"os"
 	"os/exec"
 	"path/filepath"
-	"runtime"
 	"slices"
 	"strings"
 	"testing"
+	"testing/fstest"
 	"time"
 
+	"github.com/p2pnode/p2pnode/internal/testbed"
 	"github.com/p2pnode/p2pnode/testground/internal/det"
 )
 
-var full = flag.Bool("det.full", false, "build simulations with the patched runtime, and repeat them: minutes")
+var full = flag.Bool("det.full", false, "run tests with the patched runtime: minutes")
 
 // goroot is that of the go command.
 func goroot(t *testing.T) string {
@@ -169,59 +169,11 @@ func TestPlain(t *testing.T) {
 	}
 }
 
-// TestRepeats: the same seed gives the same run, to the bit, and another schedule
-// another. Only with -det.full, for all of Go's library is built anew.
-func TestRepeats(t *testing.T) {
-	if !*full {
-		return
-	}
-	ctx, cancel := context.WithTimeout(t.Context(), 20*time.Minute)
-	defer cancel()
-	probe, err := det.Build(ctx, det.Program+"/det/probe")
-	if err != nil {
-		t.Fatal(err)
-	}
-	run := func(args ...string) string {
-		t.Helper()
-		cmd := exec.CommandContext(ctx, probe, args...)
-		cmd.Env = det.Environ(nil)
-		out, err := cmd.Output()
-		if err != nil || !bytes.Contains(out, []byte("outcome <nil> closed <nil>")) {
-			t.Fatalf("%v: %v: %s", args, err, out[max(0, len(out)-500):])
-		}
-		// How peers end is not part of the run: what was measured, and the network.
-		what, _, _ := bytes.Cut(out, []byte("\nstate "))
-		return string(what)
-	}
-	for _, args := range [][]string{
-		{"-scenario", "gossip", "-peers", "30"},
-		{"-scenario", "bootstrap", "-peers", "30"},
-		{"-scenario", "churn", "-peers", "60", "-set", "loss=0.02", "-set", "minutes=3"},
-	} {
-		first := run(args...)
-		for range 4 {
-			if again := run(args...); again != first {
-				t.Errorf("%v: %s, then %s", args, last(first), last(again))
-			}
-		}
-		for _, other := range []string{"-schedule", "-seed"} {
-			a, b := run(append(args, other, "12345")...), run(append(args, other, "12345")...)
-			if a != b {
-				t.Errorf("%v %s: %s, then %s", args, other, last(a), last(b))
-			}
-			if a == first {
-				t.Errorf("%v: %s changes nothing", args, other)
-			}
-		}
-		t.Logf("%s %v: %s", runtime.Version(), args, last(first))
-	}
-}
-
 // TestClocks has the tests of sim run in which clocks are wrong, which they can be with
 // the patched runtime only. Only with -det.full.
 func TestClocks(t *testing.T) {
 	if !*full {
-		return
+		t.Skip("needs -det.full")
 	}
 	overlay, err := det.Generate(goroot(t), t.TempDir())
 	if err != nil {
@@ -229,7 +181,7 @@ func TestClocks(t *testing.T) {
 	}
 	ctx, cancel := context.WithTimeout(t.Context(), 20*time.Minute)
 	defer cancel()
-	cmd := exec.CommandContext(ctx, "go", "test", "-count=1", "-overlay", overlay, "-tags", "simdet", "-run", "^(TestClock|TestSkewed)", "-v", det.Program+"/sim")
+	cmd := exec.CommandContext(ctx, "go", "test", "-count=1", "-overlay", overlay, "-tags", "simdet", "-run", "^(TestClock|TestSkewed)", "-v", "../sim")
 	cmd.Env = append(os.Environ(), "CGO_ENABLED=0", "GOMAXPROCS=1")
 	out, err := cmd.CombinedOutput()
 	if n := bytes.Count(out, []byte("--- PASS: Test")); err != nil || n != 5 {
@@ -237,36 +189,27 @@ func TestClocks(t *testing.T) {
 	}
 }
 
-// last is the last line.
-func last(text string) string { return text[strings.LastIndexByte(text, '\n')+1:] }
-
 // TestAnywhere: what is built does not depend on where the module is, so a run repeats
 // in another checkout of the same sources.
 func TestAnywhere(t *testing.T) {
-	binary, err := det.Build(t.Context(), "github.com/p2pnode/p2pnode/testground/internal/det/probe")
-	if err != nil {
-		t.Fatal(err)
-	}
-	text, err := os.ReadFile(binary)
-	if err != nil {
-		t.Fatal(err)
-	}
-	here, err := filepath.Abs("../../..")
-	if err != nil {
-		t.Fatal(err)
-	}
-	for _, path := range []string{here, filepath.Dir(binary)} {
-		if bytes.Contains(text, []byte(path)) {
-			t.Errorf("the program holds %s", path)
+	testbed.Long(t)
+	var built [2][]byte
+	for i := range built {
+		dir := filepath.Join(t.TempDir(), "empty")
+		err := os.CopyFS(dir, fstest.MapFS{"go.mod": {Data: []byte("module empty\n")}, "main.go": {Data: []byte("package main\nfunc main() {}\n")}})
+		if err != nil {
+			t.Fatal(err)
+		}
+		binary, err := det.Build(t.Context(), dir)
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer os.RemoveAll(filepath.Dir(binary))
+		if built[i], err = os.ReadFile(binary); err != nil {
+			t.Fatal(err)
 		}
 	}
-	info, err := buildinfo.ReadFile(binary)
-	if err != nil {
-		t.Fatal(err)
-	}
-	for _, s := range info.Settings {
-		if strings.HasPrefix(s.Key, "vcs") {
-			t.Errorf("the program holds %s=%s", s.Key, s.Value)
-		}
+	if !bytes.Equal(built[0], built[1]) {
+		t.Error("the programs differ")
 	}
 }

@@ -135,7 +135,7 @@ func (c *NIC) sends(to netip.AddrPort, size int) bool {
 	c.sent[to] = time.Now()
 	c.traffic.PacketsOut++
 	c.traffic.BytesOut += int64(size + headerSize)
-	return c.enqueue(size) && !c.loses()
+	return c.enqueue(size) && !c.loses(to.Addr())
 }
 
 // receives notes a packet, and tells whether it gets through.
@@ -144,7 +144,7 @@ func (c *NIC) receives(from netip.AddrPort, data []byte) bool {
 	defer c.n.mu.Unlock()
 	sender := c.n.nics[from.Addr()]
 	switch {
-	case c.dead, sender == nil, c.n.cut(sender, c) != fabric.Open, !c.lets(from), c.loses():
+	case c.dead, sender == nil, c.n.cut(sender, c) != fabric.Open, !c.lets(from):
 		return false
 	}
 	c.n.note(from.Addr(), c.addr, data)
@@ -162,9 +162,13 @@ func (c *NIC) lets(from netip.AddrPort) bool {
 	return ever && time.Since(last) < natTime
 }
 
-// loses draws whether the line loses a packet.
-func (c *NIC) loses() bool {
-	if c.line.Loss <= 0 || c.rng.Float64() >= c.line.Loss {
+// loses draws whether a packet to an address is lost.
+func (c *NIC) loses(to netip.Addr) bool {
+	share := c.line.Loss
+	if far := c.n.nics[to]; far != nil {
+		share = c.line.LossTo(far.line)
+	}
+	if share <= 0 || c.rng.Float64() >= share {
 		return false
 	}
 	c.traffic.Lost++

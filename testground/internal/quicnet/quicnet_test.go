@@ -94,14 +94,14 @@ func TestOrder(t *testing.T) {
 	})
 }
 
-// TestLoss: as much is lost as both lines lose, and counted.
+// TestLoss: as much is lost as the worse line loses, and counted.
 func TestLoss(t *testing.T) {
 	inNetwork(t, func(t *testing.T, n *quicnet.Network) {
 		a, near := socket(t, n, 1, fabric.Line{Loss: 0.1})
 		b, far := socket(t, n, 2, fabric.Line{Loss: 0.2})
 		go send(t, a, 2, 2000)
 		got := len(receive(t, b))
-		if got < 1350 || got > 1530 { // of 1440
+		if got < 1530 || got > 1670 { // of 1600
 			t.Errorf("%d of 2000 packets arrived", got)
 		}
 		out, in := near.Traffic(), far.Traffic()

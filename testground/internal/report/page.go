@@ -13,6 +13,7 @@ import (
 // page is what the template draws.
 type page struct {
 	Title, Doc string
+	Omitted    string
 	Style      template.CSS
 	Runs       []runView
 	Figures    []figure

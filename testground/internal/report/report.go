@@ -40,7 +40,21 @@ var (
 )
 
 // Write draws a page: of one run, or of several side by side.
-func Write(w io.Writer, runs ...Run) error {
+func Write(w io.Writer, runs ...Run) error { return WriteSome(w, len(runs), runs...) }
+
+// Omitted says what a page of so many runs leaves out, if anything.
+func Omitted(runs int) (text string) {
+	if runs > RunsMax {
+		text = fmt.Sprintf("The report shows %d of %d runs, failed ones first; sweep sums up any number. ", RunsMax, runs)
+	}
+	if runs > picturesMax {
+		text += fmt.Sprintf("Heat maps and topologies are drawn for at most %d runs.", picturesMax)
+	}
+	return text
+}
+
+// WriteSome is Write for a choice from more runs.
+func WriteSome(w io.Writer, of int, runs ...Run) error {
 	if len(runs) == 0 || len(runs) > RunsMax {
 		return fmt.Errorf("draw report: %d runs, want 1 to %d", len(runs), RunsMax)
 	}
@@ -52,6 +66,7 @@ func Write(w io.Writer, runs ...Run) error {
 	if err != nil {
 		return fmt.Errorf("draw report: %w", err)
 	}
+	p.Omitted = Omitted(of)
 	if err := t.Execute(w, p); err != nil {
 		return fmt.Errorf("draw report: %w", err)
 	}

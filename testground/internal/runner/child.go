@@ -1,6 +1,7 @@
 package runner
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -37,13 +38,16 @@ const (
 	settledTime = 15 * time.Second
 )
 
+var errOverdue = fmt.Errorf("the scenario is still running %v after it was stopped", graceTime)
+
 // child is a run's process: it runs a job, in a bubble unless in real time, and tells
 // its parent.
-func child(t *testing.T, args []string, out, errs io.Writer) int {
+func (c CLI) child(t *testing.T, args []string) int {
+	out, errs := c.Out, c.Errs
 	// An interrupt is for the parent, which ends this process.
 	signal.Ignore(os.Interrupt)
 	defer dumpOnQuit(errs)()
-	j, err := parseJob(args, errs)
+	j, err := c.childJob(args)
 	if err != nil {
 		fmt.Fprintln(errs, "testground:", err)
 		return ExitUsage
@@ -123,25 +127,12 @@ func (j Job) run(ctx context.Context, tell *teller) {
 	r.Logf = func(format string, args ...any) {
 		tell.event(event{At: net.Age(), Text: fmt.Sprintf(format, args...)})
 	}
-	limit := j.Scenario.TimeMax
-	if j.limit > 0 {
-		limit = j.limit
-	}
 	watching, stop := context.WithCancel(ctx)
 	var tasks sync.WaitGroup
-	w := watch{net: net, run: r, tell: tell, limit: limit + graceTime}
+	w := watch{net: net, run: r, tell: tell, limit: j.timeMax() + graceTime}
 	tasks.Go(func() { w.loop(watching) })
 
-	over := fmt.Errorf("%s has not ended after %v of simulated time", j.Scenario.Name, limit)
-	ctx, cancel := context.WithTimeoutCause(ctx, limit, over)
-	err = j.Scenario.Run(ctx, r)
-	if ctx.Err() != nil && err != nil {
-		err = fmt.Errorf("%w: %w", over, err)
-	}
-	cancel()
-	if err == nil {
-		err = r.Check()
-	}
+	err = j.play(ctx, r)
 	at := net.Age()
 	if len(r.Measure.Graphs()) < 2 {
 		r.Measure.AddGraph(graphOf(net, "at the end"))
@@ -149,12 +140,37 @@ func (j Job) run(ctx context.Context, tell *teller) {
 	err = errors.Join(err, closeNet())
 	stop()
 	tasks.Wait()
-	end := event{At: at, End: true, Messages: net.Messages(), Hash: fmt.Sprintf("%x-%x", net.Fabric().Trace(), det.State())}
+	j.linger()
+	end := event{At: at, End: true, Messages: net.Messages(), Hash: hashOf(net)}
 	if err != nil {
 		end.Error = err.Error()
 	}
 	tell.event(end)
 }
+
+func (j Job) timeMax() time.Duration { return cmp.Or(j.limit, j.Scenario.TimeMax) }
+
+// play runs the script within its time.
+func (j Job) play(ctx context.Context, r *scenario.Run) error {
+	over := fmt.Errorf("%s has not ended after %v of simulated time", j.Scenario.Name, j.timeMax())
+	ctx, cancel := context.WithTimeoutCause(ctx, j.timeMax(), over)
+	defer cancel()
+	err := j.Scenario.Run(ctx, r)
+	if ctx.Err() != nil && err != nil {
+		err = fmt.Errorf("%w: %w", over, err)
+	}
+	return cmp.Or(r.Check(), err) // a bad parameter explains what follows
+}
+
+// linger lets the goroutines of a user's app wake up and see that their context has ended. A bubble's
+// clock stops when its first goroutine returns.
+func (j Job) linger() {
+	if j.program != "" && !j.real {
+		time.Sleep(graceTime)
+	}
+}
+
+func hashOf(net *sim.Network) string { return fmt.Sprintf("%x-%x", net.Fabric().Trace(), det.State()) }
 
 // stage makes the network of the job, and what is about to happen in it.
 func (j Job) stage(tell *teller) (r *scenario.Run, closeNet func() error, err error) {
@@ -205,7 +221,7 @@ func (w watch) loop(ctx context.Context) {
 		}
 		at, up := w.net.Age(), len(w.net.Up())
 		if at > w.limit {
-			w.tell.event(event{At: at, End: true, Error: fmt.Sprintf("the scenario is still running %v after it was stopped", graceTime)})
+			w.tell.event(event{At: at, End: true, Error: errOverdue.Error()})
 			os.Exit(ExitFailed)
 		}
 		// Most run, for some may never: those that are down from the start.

@@ -10,6 +10,7 @@ import (
 	"io"
 	"os"
 	"os/signal"
+	"path/filepath"
 	"strings"
 	"syscall"
 	"testing"
@@ -29,31 +30,52 @@ const (
 
 const stallTime = 15 * time.Minute
 
-// Main is a program with the simulator's commands, and more. It runs everything as a test,
-// because only a test may enter a synctest bubble. Package testing must not see the arguments.
-func Main(more ...Command) {
+// Main is testground: the built-in scenarios, the simulator's commands, and more.
+func Main(more ...Command) { CLI{More: more}.main() }
+
+// MainOf is a program with scenarios of its own.
+func MainOf(own []scenario.Scenario) {
+	if len(own) == 0 {
+		fmt.Fprintln(os.Stderr, "lab.Main: no scenario")
+		os.Exit(ExitUsage)
+	}
+	CLI{own: own}.main()
+}
+
+// main makes a run's process a test, because only a test may enter a synctest bubble.
+// Package testing must not see the arguments.
+func (c CLI) main() {
 	args := os.Args[1:]
 	os.Args = os.Args[:1]
+	c.Out, c.Errs = os.Stdout, os.Stderr
+	if len(args) == 0 || args[0] != ChildCommand {
+		os.Exit(c.parent(args))
+	}
 	testing.Init()
 	testing.Main(func(_, _ string) (bool, error) { return true, nil }, []testing.InternalTest{{
-		Name: "testground", F: func(t *testing.T) { os.Exit(program(t, more, args)) },
+		Name: "testground", F: func(t *testing.T) { os.Exit(c.child(t, args[1:])) },
 	}}, nil, nil)
 }
 
-// program is a run in its own process, or whatever the user wants.
-func program(t *testing.T, more []Command, args []string) int {
-	if len(args) > 0 && args[0] == ChildCommand {
-		return child(t, args[1:], os.Stdout, os.Stderr)
-	}
+// parent is the process that the user has started.
+func (c CLI) parent(args []string) int {
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
 	self, err := os.Executable()
 	if err != nil {
-		fmt.Fprintln(os.Stderr, "testground:", err)
-		return ExitFailed
+		return c.exit(ctx, err)
 	}
-	c := CLI{Out: os.Stdout, Errs: os.Stderr, Child: []string{self, ChildCommand}, terminal: isTerminal(os.Stderr), Stall: stallTime, More: more}
+	c.Child, c.terminal, c.Stall, c.source = []string{self, ChildCommand}, isTerminal(os.Stderr), stallTime, findSource()
+	c.revision = c.source.revision()
 	return c.Do(ctx, args)
+}
+
+// name is what messages call the program.
+func (c CLI) name() string {
+	if c.own == nil {
+		return "testground"
+	}
+	return filepath.Base(os.Args[0])
 }
 
 // CLI is what commands need of the world.
@@ -64,8 +86,12 @@ type CLI struct {
 	// stall is how long the clock may go on while a network's time stands still:
 	// then something runs in circles, or waits for what the bubble does not see.
 	Stall time.Duration
-	More  []Command     // beside the simulator's own
-	built *exactProgram // for exact runs; nil: is built for each
+	More  []Command // beside the simulator's own
+
+	own      []scenario.Scenario // instead of the built-in ones
+	source   source
+	revision map[string]string // of the source
+	exact    string            // this program with the patched runtime, once Prepared
 }
 
 // Command is a word of the command line.
@@ -104,12 +130,12 @@ func (c CLI) Do(ctx context.Context, args []string) int {
 }
 
 func (c CLI) usage() {
-	fmt.Fprintln(c.Errs, "testground simulates networks of p2pnode nodes in virtual time.")
+	fmt.Fprintln(c.Errs, c.name(), "simulates networks of peers in virtual time.")
 	fmt.Fprintln(c.Errs)
 	for _, a := range c.commands() {
 		fmt.Fprintf(c.Errs, "    %-8s %s\n", a.Name, a.Doc)
 	}
-	fmt.Fprintln(c.Errs, "\nRun testground COMMAND -h for its flags. docs/simulation.md is the guide.")
+	fmt.Fprintf(c.Errs, "\nRun %s COMMAND -h for its flags. p2pnode's docs/simulation.md is the guide.\n", c.name())
 }
 
 func (c CLI) exit(ctx context.Context, err error) int {
@@ -120,7 +146,7 @@ func (c CLI) exit(ctx context.Context, err error) int {
 	case errors.Is(err, flag.ErrHelp): // package flag has told
 		return ExitUsage
 	}
-	fmt.Fprintln(c.Errs, "testground:", err)
+	fmt.Fprintln(c.Errs, c.name()+":", err)
 	switch {
 	case errors.As(err, &usage):
 		return ExitUsage
@@ -147,7 +173,7 @@ func (c CLI) Parse(flags *flag.FlagSet, args []string) ([]string, error) {
 	for {
 		switch err := flags.Parse(args); {
 		case errors.Is(err, flag.ErrHelp):
-			fmt.Fprintf(c.Errs, "Flags of testground %s:\n", flags.Name())
+			fmt.Fprintf(c.Errs, "Flags of %s %s:\n", c.name(), flags.Name())
 			flags.SetOutput(c.Errs)
 			flags.PrintDefaults()
 			return nil, err

@@ -101,6 +101,32 @@ func TestSeeds(t *testing.T) {
 	c.says(t, "seed 2: ", "-seed 2 -limit 1s")
 }
 
+func TestPercent(t *testing.T) {
+	newConsole(t, ChildCommand).do(t, ExitOK, strings.Fields("run gossip -peers 3 -set messages=1 -set loss=2%")...)
+}
+
+// TestReportOfMany: a report says which runs it leaves out.
+func TestReportOfMany(t *testing.T) {
+	c, page := newConsole(t, ChildCommand), filepath.Join(t.TempDir(), "page.html")
+	c.do(t, ExitOK, "run", "gossip", "-peers", "2", "-set", "messages=1", "-seeds", "1..9", "-jobs", "3", "-report", page)
+	c.says(t, "8 of 9 runs")
+	if text, _ := os.ReadFile(page); !bytes.Contains(text, []byte("8 of 9 runs")) {
+		t.Error("the page does not say that a run is missing")
+	}
+}
+
+// TestDetWithoutSource: a run that cannot be deterministic is not made.
+func TestDetWithoutSource(t *testing.T) {
+	c := newConsole(t, ChildCommand)
+	c.source.dir = t.TempDir()
+	for _, args := range []string{"run gossip -peers 2 -det", "run gossip -peers 2 -det -times 2"} {
+		c.do(t, ExitFailed, strings.Fields(args)...)
+		if c.says(t, "-det: "); c.out.Len() > 0 {
+			t.Errorf("it ran: %s", &c.out)
+		}
+	}
+}
+
 func TestMistakes(t *testing.T) {
 	dir := t.TempDir()
 	file := filepath.Join(dir, "file")
@@ -117,6 +143,10 @@ func TestMistakes(t *testing.T) {
 		{"run", "name a scenario"},
 		{"run -peers 5", "name a scenario"},
 		{"run -h", "-peers"},
+		{"run gossip -h", "minimum connections per peer"},
+		{"run gossip -set loss=2", "parameter loss: \"2\" is not a share such as 0.02 or 2%"},
+		{"run gossip -set jitter=5", "such as 50ms"},
+		{"run gossip -set latency=" + file, "at least two regions"},
 		{"run gosip", "did you mean gossip?"},
 		{"run gossip -pers 5", "did you mean -peers?"},
 		{"run gossip -peers many", "many"},
@@ -148,7 +178,7 @@ func TestMistakes(t *testing.T) {
 	}
 	// A value is read only when the scenario runs.
 	c.do(t, ExitFailed, "run", "gossip", "-peers", "5", "-set", "degree=many")
-	c.says(t, "parameter degree")
+	c.says(t, `parameter degree: "many" is not a whole number`)
 }
 
 // checkXML fails unless a file is a well-formed page.
@@ -300,7 +330,7 @@ func TestCommandLine(t *testing.T) {
 	if got, want := j.String(), `go run ./testground run gossip -peers 5 -seed 9223372036854775808 -set 'size=it'\''s 3' -limit 1m0s -det -schedule 4`; got != want {
 		t.Errorf("got %s", got)
 	}
-	again, err := parseJob(j.Args(), io.Discard)
+	again, err := CLI{}.childJob(j.Args())
 	if err != nil || again.String() != j.String() {
 		t.Errorf("got %s, %v", again, err)
 	}
@@ -308,7 +338,7 @@ func TestCommandLine(t *testing.T) {
 	if got, want := j.String(), `go run ./testground run gossip -peers 5 -seed 1 -net quic -real`; got != want {
 		t.Errorf("got %s", got)
 	}
-	if again, err = parseJob(j.Args(), io.Discard); err != nil || again.String() != j.String() {
+	if again, err = (CLI{}).childJob(j.Args()); err != nil || again.String() != j.String() {
 		t.Errorf("got %s, %v", again, err)
 	}
 }

@@ -2,6 +2,7 @@ package runner
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"os"
@@ -10,44 +11,30 @@ import (
 	"github.com/p2pnode/p2pnode/testground/internal/det"
 )
 
-// exactProgram is this program with a runtime that the seed decides, or why there is
-// none.
-type exactProgram struct {
-	path string
-	err  error
-}
-
-// build builds it.
-func build(ctx context.Context) *exactProgram {
-	path, err := det.Build(ctx, det.Program)
-	return &exactProgram{path, err}
-}
-
-// Prepared builds what several exact runs need, and keeps it aside: whoever changes
-// the source while they run does not change the program. Call remove after the last.
-// Where there is an error, runs are not exact.
+// Prepared builds this program with the patched runtime if exact is set, and keeps it aside: whoever
+// changes the source during the runs does not change the program. Call remove after the last.
 func (c CLI) Prepared(ctx context.Context, exact bool) (with CLI, remove func(), err error) {
-	if !exact || c.built != nil {
-		return c, func() {}, nil
+	remove = func() {}
+	if !exact || c.exact != "" {
+		return c, remove, nil
 	}
-	c.built = build(ctx)
-	if c.built.err != nil {
-		return c, func() {}, c.built.err
+	if c.source.dir == "" {
+		return c, remove, errors.New("-det: the program's source is not on this machine, and it must be built again; start it with go run")
+	}
+	built, err := det.Build(ctx, c.source.dir)
+	if err != nil {
+		return c, remove, fmt.Errorf("-det: %w", err)
 	}
 	dir, err := os.MkdirTemp("", "testground-*")
 	if err == nil {
-		to := filepath.Join(dir, filepath.Base(c.built.path))
-		err = copyFile(to, c.built.path)
-		c.built.path = to
+		c.exact, remove = filepath.Join(dir, filepath.Base(built)), func() { os.RemoveAll(dir) }
+		err = copyFile(c.exact, built)
 	}
 	if err != nil {
-		c.built.err = fmt.Errorf("copy the executable: %w", err)
+		return c, remove, fmt.Errorf("-det: copy the executable: %w", err)
 	}
-	return c, func() { os.RemoveAll(dir) }, c.built.err
+	return c, remove, nil
 }
-
-// notExact tells why runs are not exact that were to be.
-func (c CLI) notExact(err error) { fmt.Fprintln(c.Errs, "testground: not deterministic:", err) }
 
 func copyFile(to, from string) error {
 	in, err := os.Open(from)

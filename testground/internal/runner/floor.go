@@ -134,13 +134,22 @@ func (j Job) runMachines(tell *teller) {
 // list shows the scenarios of a floor.
 func (c CLI) list(_ context.Context, args []string) error {
 	set := flag.NewFlagSet("list", flag.ContinueOnError)
-	floor := set.String("floor", floorNode, floorDoc)
+	floor := new(floorNode)
+	if c.own == nil {
+		set.StringVar(floor, "floor", floorNode, floorDoc)
+	}
 	rest, err := c.Parse(set, args)
 	switch {
 	case err != nil:
 		return err
 	case len(rest) > 0:
 		return Usagef("list: unexpected %q", rest[0])
+	}
+	if c.own != nil {
+		for _, s := range c.own {
+			c.listOne(s, s.AllParams(), "")
+		}
+		return nil
 	}
 	if *floor == floorMachine {
 		for _, m := range machine.Scenarios() {
@@ -171,9 +180,7 @@ func (c CLI) list(_ context.Context, args []string) error {
 // listOne shows a scenario.
 func (c CLI) listOne(s scenario.Scenario, params []scenario.Param, note string) {
 	fmt.Fprintf(c.Out, "%-16s %s (%d peers%s)\n", s.Name, s.Doc, s.Peers, note)
-	for _, p := range params {
-		fmt.Fprintf(c.Out, "    %-12s %-8s %s\n", p.Name, p.Default, p.Doc)
-	}
+	writeParams(c.Out, params)
 }
 
 // floorName is the floor as flags have it.

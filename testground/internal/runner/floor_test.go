@@ -1,7 +1,6 @@
 package runner
 
 import (
-	"io"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -76,7 +75,7 @@ func TestMachineCommandLine(t *testing.T) {
 			t.Fatal(err)
 		}
 		j.Peers, j.Seed = 10_000, 1
-		again, err := parseJob(j.Args(), io.Discard)
+		again, err := (CLI{}).childJob(j.Args())
 		if err != nil || again.String() != j.String() || !again.onMachines() {
 			t.Errorf("%s became %s, %v", j, again, err)
 		}

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"errors"
 	"flag"
-	"io"
 	"maps"
 	"slices"
 	"strconv"
@@ -20,6 +19,7 @@ import (
 // Job is one run as it was ordered.
 type Job struct {
 	Scenario scenario.Scenario
+	program  string           // starts the program that has the scenario, if that is not testground
 	floor    string           // node if empty
 	machine  machine.Scenario // on that floor
 	Peers    int
@@ -75,14 +75,19 @@ func (j Job) Args() []string {
 
 // String is a command that runs the job.
 func (j Job) String() string {
-	text := "go run ./testground run"
+	text := cmp.Or(j.program, "go run ./testground") + " run"
 	for _, a := range j.Args() {
-		if strings.ContainsAny(a, " \t\n'\"\\$`*?&|;<>()[]{}~#!") || a == "" {
-			a = "'" + strings.ReplaceAll(a, "'", `'\''`) + "'"
-		}
-		text += " " + a
+		text += " " + quote(a)
 	}
 	return text
+}
+
+// quote makes one word for a shell.
+func quote(a string) string {
+	if strings.ContainsAny(a, " \t\n'\"\\$`*?&|;<>()[]{}~#!") || a == "" {
+		return "'" + strings.ReplaceAll(a, "'", `'\''`) + "'"
+	}
+	return a
 }
 
 // medium names what the peers talk over.
@@ -93,11 +98,13 @@ func (j *Job) flags(set *flag.FlagSet) {
 	set.IntVar(&j.Peers, "peers", j.Scenario.Peers, "number of `peers`")
 	set.Uint64Var(&j.Seed, "seed", 1, "seed of all random choices")
 	set.DurationVar(&j.limit, "limit", 0, "limit of simulated `time` (default: the scenario's, "+j.Scenario.TimeMax.String()+")")
-	set.StringVar(&j.floor, "floor", j.floorName(), floorDoc)
 	set.StringVar(&j.Net, "net", j.medium(), "simulated `network`: mem (modelled connections) or quic (QUIC over simulated packets)")
 	set.BoolVar(&j.real, "real", false, "use the real clock, for a debugger; latencies then include this machine's")
-	set.BoolVar(&j.procs, "procs", false, "run one p2pnode daemon per peer: in network namespaces as root on Linux, otherwise on loopback")
-	set.StringVar(&j.daemon, "daemon", "", "with -procs: the daemon's executable `file` (default: built from this module)")
+	if j.program == "" { // a program's own scenario is Go code, which runs in neither
+		set.StringVar(&j.floor, "floor", j.floorName(), floorDoc)
+		set.BoolVar(&j.procs, "procs", false, "run one p2pnode daemon per peer: in network namespaces as root on Linux, otherwise on loopback")
+		set.StringVar(&j.daemon, "daemon", "", "with -procs: the daemon's executable `file` (default: built from this module)")
+	}
 	set.StringVar(&j.profile, "cpuprofile", "", "write a CPU profile, labelled by peer, to this `file`")
 	set.BoolVar(&j.Exact, "det", false, "make the run deterministic, with a patched Go runtime")
 	set.Uint64Var(&j.schedule, "schedule", 0, "with -det: `seed` of the goroutine schedule")
@@ -112,15 +119,32 @@ func (j *Job) flags(set *flag.FlagSet) {
 }
 
 // findJob begins a job by the name of its scenario.
-func findJob(command string, args []string) (Job, error) {
+func (c CLI) findJob(command string, args []string) (Job, error) {
 	if len(args) == 0 || strings.HasPrefix(args[0], "-") && args[0] != "-h" && args[0] != "-help" && args[0] != "--help" {
-		return Job{}, Usagef("%s: name a scenario; see testground list", command)
+		return Job{}, Usagef("%s: name a scenario; see %s list", command, c.name())
 	}
 	name := args[0]
 	if strings.HasPrefix(name, "-") { // help, which is of any
 		name = machine.Scenarios()[0].Name
+		if c.own != nil {
+			name = c.own[0].Name
+		}
 	}
-	return findOn(floorOf(args), name)
+	return c.find(floorOf(args), name)
+}
+
+// find begins a job of one of this program's scenarios.
+func (c CLI) find(floor, name string) (Job, error) {
+	if c.own == nil {
+		return findOn(floor, name)
+	}
+	var names []string
+	for _, s := range c.own {
+		if names = append(names, s.Name); s.Name == name {
+			return Job{Scenario: s, program: "go run " + quote(c.source.path), Values: make(map[string]string)}, nil
+		}
+	}
+	return Job{}, Usagef("no scenario %q; did you mean %s?", name, scenario.Nearest(name, names))
 }
 
 // Check refuses a job that cannot be run.
@@ -156,14 +180,14 @@ func (j Job) Check() error {
 const peersMax = 50_000
 
 // jobOf is the job that a saved run was.
-func jobOf(run measure.Run) (Job, error) {
-	on, err := findOn(cmp.Or(run.Floor, floorNode), run.Scenario)
+func (c CLI) jobOf(run measure.Run) (Job, error) {
+	on, err := c.find(cmp.Or(run.Floor, floorNode), run.Scenario)
 	if err != nil {
 		return Job{}, err
 	}
 	s := on.Scenario
 	j := Job{
-		Scenario: s, Peers: run.Peers, Seed: run.Seed, Values: make(map[string]string),
+		Scenario: s, program: on.program, Peers: run.Peers, Seed: run.Seed, Values: make(map[string]string),
 		limit: time.Duration(run.LimitS * float64(time.Second)), Exact: run.Exact, schedule: run.Schedule,
 		Net: run.Net, real: run.Real, procs: run.Procs,
 	}
@@ -176,7 +200,7 @@ func jobOf(run measure.Run) (Job, error) {
 func (j Job) Record() measure.Run {
 	run := measure.Run{
 		Scenario: j.Scenario.Name, Peers: j.Peers, Seed: j.Seed, Set: j.Values, LimitS: j.limit.Seconds(),
-		Net: j.medium(), Real: j.real, Procs: j.procs, Exact: j.Exact, Schedule: j.schedule, Command: j.String(), Versions: Versions(),
+		Net: j.medium(), Real: j.real, Procs: j.procs, Exact: j.Exact, Schedule: j.schedule, Command: j.String(),
 	}
 	if r, err := scenario.NewRun(j.Scenario, nil, j.Peers, j.Values); err == nil {
 		run.Params = r.Values()
@@ -187,14 +211,14 @@ func (j Job) Record() measure.Run {
 	return run
 }
 
-// parseJob reads a whole job and nothing else.
-func parseJob(args []string, errs io.Writer) (Job, error) {
-	j, err := findJob(ChildCommand, args)
+// childJob reads a whole job and nothing else.
+func (c CLI) childJob(args []string) (Job, error) {
+	j, err := c.findJob(ChildCommand, args)
 	if err != nil {
 		return Job{}, err
 	}
 	set := flag.NewFlagSet(ChildCommand, flag.ContinueOnError)
-	set.SetOutput(errs)
+	set.SetOutput(c.Errs)
 	j.flags(set)
 	set.StringVar(&j.dir, "dir", "", "`folder` for the daemons' repos")
 	if err := set.Parse(args[1:]); err != nil {

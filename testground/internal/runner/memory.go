@@ -98,8 +98,8 @@ const (
 
 // checkMemory fails a run whose peers have taken too much.
 func (j Job) checkMemory(peakMB float64) error {
-	if j.procs || Versions()["race detector"] != "" {
-		return nil // of which the memory is elsewhere, or the detector's
+	if j.procs || j.program != "" || Versions()[raceVersion] != "" {
+		return nil // of which the memory is elsewhere, or an unknown app's, or the detector's
 	}
 	if most := memoryTimes*j.EstimateMB() + memoryMore; peakMB > most {
 		return fmt.Errorf("%d peers took %.0f MB, %.1f MB each; the limit is %.0f MB", j.Peers, peakMB, peakMB/float64(j.Peers), most)

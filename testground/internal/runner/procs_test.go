@@ -35,7 +35,7 @@ func TestProcs(t *testing.T) {
 	}
 	gone(t, scratch)
 
-	j, err := findJob("run", []string{"bootstrap"})
+	j, err := c.findJob("run", []string{"bootstrap"})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -70,7 +70,7 @@ func (c CLI) run(ctx context.Context, args []string) error {
 
 // parseJob reads a scenario's name and the flags of a job, beside those that set has.
 func (c CLI) parseJob(set *flag.FlagSet, args []string, j *Job) (err error) {
-	if *j, err = findJob(set.Name(), args); err != nil {
+	if *j, err = c.findJob(set.Name(), args); err != nil {
 		return err
 	}
 	j.flags(set)
@@ -106,6 +106,11 @@ func (c CLI) runOne(ctx context.Context, j Job, o Outputs) error {
 	if err := c.Admit(j, o, 1); err != nil {
 		return err
 	}
+	c, remove, err := c.Prepared(ctx, j.Exact)
+	defer remove()
+	if err != nil {
+		return err
+	}
 	if j.real {
 		fmt.Fprintln(c.Errs, "running in real time: latencies include this machine's, and grow with its load")
 	}
@@ -114,7 +119,7 @@ func (c CLI) runOne(ctx context.Context, j Job, o Outputs) error {
 	kept := o.Keep(run, trace)
 	fmt.Fprintf(c.Out, "%s, %d peers, seed %d: %.0f s simulated in %.1f s (%.1f×), %.1f CPU s, %.0f MB\n\n",
 		run.Scenario, run.Peers, run.Seed, run.TimeS, run.WallS, run.TimeS/max(run.WallS, 0.001), run.CPUS, run.PeakMB)
-	err := measure.WriteTable(c.Out, run.Measures)
+	err = measure.WriteTable(c.Out, run.Measures)
 	fmt.Fprintln(c.Out)
 	err = errors.Join(err, run.Values.WriteBounds(c.Out))
 	c.messages(run.Messages)

@@ -27,14 +27,15 @@ func (c CLI) replay(ctx context.Context, args []string) error {
 	if err != nil {
 		return usageError{err}
 	}
-	j, err := jobOf(run)
+	j, err := c.jobOf(run)
 	if err != nil {
 		return Usagef("replay %s: %w", rest[0], err)
 	}
 	fmt.Fprintln(c.Errs, j)
+	now := c.versions(j)
 	for name, was := range run.Versions {
-		if now := Versions()[name]; now != was {
-			fmt.Fprintf(c.Errs, "%s was %s and is now %s\n", name, was, now)
+		if now[name] != was && name != buildVersion {
+			fmt.Fprintf(c.Errs, "%s was %q and is now %q\n", name, was, now[name])
 		}
 	}
 	return c.runOne(ctx, j, o)

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"flag"
 	"fmt"
+	"io"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -92,7 +93,9 @@ func (c CLI) runMany(ctx context.Context, all []variant, o Outputs, atOnce int, 
 	runs := make([]report.Run, len(all)) // without their values: there may be very many
 	var shown []report.Run
 	var failed []error
+	made := 0
 	err := c.RunAll(ctx, jobs, Batch{AtOnce: atOnce, Force: o.Force}, func(i int, run report.Run, trace string) {
+		made++
 		run.Label = all[i].label
 		one := Outputs{}
 		if o.Dir != "" {
@@ -112,7 +115,10 @@ func (c CLI) runMany(ctx context.Context, all []variant, o Outputs, atOnce int, 
 		slices.SortFunc(shown, func(x, y report.Run) int {
 			return cmp.Or(cmp.Compare(len(x.Label), len(y.Label)), strings.Compare(x.Label, y.Label))
 		})
-		err = errors.Join(err, draw(o.report, shown...))
+		err = errors.Join(err, measure.WriteFile(o.report, func(w io.Writer) error { return report.WriteSome(w, made, shown...) }))
+		if made > report.RunsMax {
+			fmt.Fprintln(c.Errs, report.Omitted(made))
+		}
 	}
 	if err = errors.Join(append(failed, err)...); err == nil && judge != nil {
 		return judge(runs)

@@ -22,17 +22,20 @@ import (
 var errStalled = errors.New("simulated time stands still")
 
 // Supervised runs a job in a process of its own. Whatever becomes of it, the run has
-// what was measured until then.
+// what was measured until then. A deterministic job needs a CLI that is Prepared.
 func (c CLI) Supervised(ctx context.Context, j Job, show *Progress) (run report.Run, trace string) {
 	run = report.Run{Run: j.Record(), Doc: j.Scenario.Doc, Values: measure.New()}
-	args, exact := c.childArgs(ctx, j) // may have to be built first
-	run.Exact = exact || j.onMachines()
+	run.Versions = c.versions(j)
+	args := slices.Concat(c.Child, j.Args())
+	if j.Exact {
+		args[0] = c.exact
+	}
 	s := supervisor{run: &run, show: show, stall: c.Stall}
 	more, remove, err := j.provision(ctx)
 	run.Began = time.Now()
 	show.began = run.Began
 	if err == nil {
-		trace, err = s.watch(ctx, append(args, more...), exact)
+		trace, err = s.watch(ctx, append(args, more...), j.Exact)
 	}
 	err = errors.Join(err, remove())
 	show.done()
@@ -54,24 +57,6 @@ func (c CLI) Supervised(ctx context.Context, j Job, show *Progress) (run report.
 		}
 	}
 	return run, trace
-}
-
-// childArgs is the command line of a job's process. A runtime that the seed decides
-// is another program; where that cannot be had, exact is false.
-func (c CLI) childArgs(ctx context.Context, j Job) (args []string, exact bool) {
-	args = slices.Clone(c.Child)
-	if j.Exact {
-		built := c.built
-		if built == nil {
-			if built = build(ctx); built.err != nil {
-				c.notExact(built.err)
-			}
-		}
-		if exact = built.err == nil; exact {
-			args = []string{built.path, ChildCommand}
-		}
-	}
-	return append(args, j.Args()...), exact
 }
 
 // supervisor follows one process.

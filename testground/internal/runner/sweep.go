@@ -77,7 +77,7 @@ func (e *experiment) vary(text string) error {
 	if slices.ContainsFunc(e.Factors, func(f sweep.Factor) bool { return f.Name == name }) {
 		return fmt.Errorf("%s is varied twice", name)
 	}
-	params := append(e.base.Scenario.AllParams(), scenario.Param{Name: "peers", Doc: "number of peers"}, scenario.Param{Name: "net", Doc: "simulated network"})
+	params := append(e.base.Scenario.AllParams(), scenario.Param{Name: "peers", Doc: "size of the network (number)"}, scenario.Param{Name: "net", Doc: "simulated network"})
 	var names []string
 	for _, p := range params {
 		if names = append(names, p.Name); p.Name == name {

@@ -1,11 +1,32 @@
 package runner
 
 import (
+	"maps"
 	"runtime"
 	"runtime/debug"
 	"slices"
 	"strconv"
 )
+
+// Names in Versions.
+const (
+	revisionVersion = "revision"
+	changedVersion  = "changed since the revision"
+	raceVersion     = "race detector"
+)
+
+// versions are those of a run of j.
+func (c CLI) versions(j Job) map[string]string {
+	v := Versions()
+	if v[revisionVersion] == "" || j.Exact { // which is built from the source as it is now
+		delete(v, changedVersion)
+		maps.Copy(v, c.revision)
+	}
+	if sum := checksum(j.Values["latency"]); sum != "" {
+		v["latency matrix"] = sum
+	}
+	return v
+}
 
 // Versions are those of what is simulated, and on what.
 func Versions() map[string]string {
@@ -16,20 +37,20 @@ func Versions() map[string]string {
 	if !ok {
 		return v
 	}
-	shown := []string{"github.com/ipfs/boxo", "github.com/libp2p/go-libp2p", "github.com/libp2p/go-libp2p-kad-dht", "github.com/libp2p/go-libp2p-pubsub"}
-	for _, m := range info.Deps {
-		if slices.Contains(shown, m.Path) {
+	shown := []string{"github.com/p2pnode/p2pnode", "github.com/ipfs/boxo", "github.com/libp2p/go-libp2p", "github.com/libp2p/go-libp2p-kad-dht", "github.com/libp2p/go-libp2p-pubsub"}
+	for _, m := range append(info.Deps, &info.Main) {
+		if slices.Contains(shown, m.Path) && m.Version != "(devel)" && m.Version != "" {
 			v[m.Path] = m.Version
 		}
 	}
 	for _, s := range info.Settings {
 		switch {
 		case s.Key == "vcs.revision":
-			v["revision"] = s.Value
+			v[revisionVersion] = s.Value
 		case s.Key == "vcs.modified" && s.Value == "true":
-			v["changed since the revision"] = "yes"
+			v[changedVersion] = "yes"
 		case s.Key == "-race" && s.Value == "true":
-			v["race detector"] = "on"
+			v[raceVersion] = "on"
 		}
 	}
 	return v

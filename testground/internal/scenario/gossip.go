@@ -157,7 +157,7 @@ func (g *spread) theory() {
 	var way time.Duration
 	for i, p := range peers {
 		for k := range fanout {
-			way += sim.Regions(p, peers[(i+k*k+1)%len(peers)]) / time.Duration(fanout*len(peers))
+			way += g.r.Net.Latency(p, peers[(i+k*k+1)%len(peers)]) / time.Duration(fanout*len(peers))
 		}
 	}
 	way += g.r.Duration("jitter")

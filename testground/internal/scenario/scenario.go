@@ -9,9 +9,14 @@ package scenario
 
 import (
 	"context"
+	"errors"
 	"fmt"
+	"maps"
+	"math"
 	"slices"
 	"strconv"
+	"strings"
+	"sync/atomic"
 	"time"
 
 	"github.com/p2pnode/p2pnode/internal/bitrate"
@@ -58,8 +63,9 @@ type Param struct {
 var lineParams = []Param{
 	{"uplink", "50mbit", "bandwidth per peer; 0 is unlimited"},
 	{"downlink", "50mbit", "bandwidth per peer; 0 is unlimited"},
-	{"jitter", "5ms", "maximum random delay of a packet"},
-	{"loss", "0", "fraction of packets lost"},
+	{"jitter", "5ms", "maximum random delay of a packet, at each end"},
+	{"loss", "0", "share of packets lost between two peers"},
+	{"latency", "", "CSV file of one-way latencies between regions, ms (default: 8 cloud regions)"},
 }
 
 // What keeps a network of thousands within a machine: it is connections that fill it.
@@ -102,19 +108,21 @@ type Run struct {
 	// parameter client says what.
 	Daemon func(context.Context, sim.Seat) (sim.Guest, error)
 
-	values map[string]string
-	err    error // of a parameter that was read
+	values, defaults map[string]string
+	regions, added   int
+	err              atomic.Pointer[error] // of a parameter that was read
 }
 
 // NewRun prepares a run. Values that are not given have their defaults; an unknown
 // one is an error.
 func NewRun(s Scenario, n *sim.Network, peers int, values map[string]string) (*Run, error) {
-	r := &Run{Net: n, Peers: peers, Measure: measure.New(), Logf: func(string, ...any) {}, values: make(map[string]string)}
+	r := &Run{Net: n, Peers: peers, Measure: measure.New(), Logf: func(string, ...any) {}, values: make(map[string]string), regions: sim.RegionCount}
 	var names []string
 	for _, p := range s.AllParams() {
 		r.values[p.Name] = p.Default
 		names = append(names, p.Name)
 	}
+	r.defaults = maps.Clone(r.values)
 	for name, v := range values {
 		if _, known := r.values[name]; !known {
 			return nil, fmt.Errorf("scenario %s has no parameter %q; did you mean %s?", s.Name, name, Nearest(name, names))
@@ -124,47 +132,114 @@ func NewRun(s Scenario, n *sim.Network, peers int, values map[string]string) (*R
 	if err := s.checkClient(r.values["client"]); err != nil {
 		return nil, err
 	}
+	r.Line()
+	if err := r.Check(); err != nil {
+		return nil, err
+	}
+	if err := r.loadLatencies(); err != nil {
+		return nil, fmt.Errorf("parameter latency: %w", err)
+	}
 	return r, nil
+}
+
+func (r *Run) loadLatencies() error {
+	if r.values["latency"] == "" {
+		return nil
+	}
+	if rtt, _ := time.ParseDuration(r.values[rttParam.Name]); rtt > 0 {
+		return errors.New("the parameter rtt would override it; add -set rtt=0s")
+	}
+	m, err := sim.LoadMatrix(r.values["latency"])
+	if r.regions = len(m); err == nil && r.Net != nil {
+		r.Net.SetLatency(m.Latency)
+	}
+	return err
 }
 
 // Values are the parameters of the run.
 func (r *Run) Values() map[string]string { return r.values }
 
-// parse reads a parameter; its error is kept for Check.
+// parse reads a parameter. Its error is kept for Check, and the script goes on with the default.
 func parse[T any](r *Run, name string, f func(string) (T, error)) T {
-	v, err := f(r.values[name])
-	if err != nil && r.err == nil {
-		r.err = fmt.Errorf("parameter %s: %w", name, err)
+	text, known := r.values[name]
+	v, err := f(text)
+	if !known {
+		err = errors.New("the scenario does not declare it")
+	}
+	if err != nil {
+		err = fmt.Errorf("parameter %s: %w", name, err)
+		r.err.CompareAndSwap(nil, &err)
+		v, _ = f(r.defaults[name])
 	}
 	return v
 }
 
-// Text, Int, Share, Duration and Rate read parameters. Check tells whether all were
-// well-formed.
-func (r *Run) Text(name string) string { return r.values[name] }
-
-// Int reads a number.
-func (r *Run) Int(name string) int { return parse(r, name, strconv.Atoi) }
-
-// Share reads a number from 0 to 1.
-func (r *Run) Share(name string) float64 {
-	return parse(r, name, func(s string) (float64, error) {
-		v, err := strconv.ParseFloat(s, 64)
-		if err == nil && (v < 0 || v > 1) {
-			err = fmt.Errorf("%v is not between 0 and 1", v)
+// parseAs is parse with an error that says what is wanted.
+func parseAs[T any](r *Run, name, want string, f func(string) (T, error)) T {
+	return parse(r, name, func(text string) (T, error) {
+		v, err := f(strings.TrimSpace(text))
+		if err != nil {
+			err = fmt.Errorf("%q is not %s", text, want)
 		}
 		return v, err
 	})
 }
 
-// Duration reads a duration, such as 50ms.
-func (r *Run) Duration(name string) time.Duration { return parse(r, name, time.ParseDuration) }
+// Text, Int, Float, Share, Duration and Rate read parameters. Check tells whether all were
+// well-formed.
+func (r *Run) Text(name string) string { return r.values[name] }
+
+// Declared is Text for a parameter that the scenario must have.
+func (r *Run) Declared(name string) string {
+	return parse(r, name, func(s string) (string, error) { return s, nil })
+}
+
+// Int reads a whole number.
+func (r *Run) Int(name string) int { return parseAs(r, name, "a whole number", strconv.Atoi) }
+
+// Float reads a number.
+func (r *Run) Float(name string) float64 {
+	return parseAs(r, name, "a number", func(s string) (float64, error) { return within(s, -math.MaxFloat64, math.MaxFloat64) })
+}
+
+// Share reads a number from 0 to 1, or a percentage.
+func (r *Run) Share(name string) float64 {
+	return parseAs(r, name, "a share such as 0.02 or 2%, between 0 and 1", func(s string) (float64, error) {
+		if number, is := strings.CutSuffix(s, "%"); is {
+			s = strings.TrimSpace(number) + "e-2"
+		}
+		return within(s, 0, 1)
+	})
+}
+
+func within(text string, low, high float64) (float64, error) {
+	v, err := strconv.ParseFloat(text, 64)
+	if !(v >= low && v <= high) {
+		return 0, strconv.ErrRange
+	}
+	return v, err
+}
+
+// Duration reads a duration that is not negative.
+func (r *Run) Duration(name string) time.Duration {
+	return parseAs(r, name, "a duration such as 50ms or 2m", func(s string) (time.Duration, error) {
+		if strings.HasPrefix(s, "-") {
+			return 0, strconv.ErrRange
+		}
+		return time.ParseDuration(s)
+	})
+}
 
 // Rate reads bits per second, such as 20mbit.
 func (r *Run) Rate(name string) int { return parse(r, name, ParseRate) }
 
 // Check returns what was wrong with a parameter that was read.
-func (r *Run) Check() error { return r.err }
+func (r *Run) Check() error {
+	if err := r.err.Load(); err != nil {
+		return *err
+	}
+	return nil
+}
 
 // ParseRate reads bits per second: a number with kbit, mbit, gbit or nothing.
 func ParseRate(s string) (int, error) { return bitrate.ParseBits(s) }
@@ -176,19 +251,25 @@ func (r *Run) Line() fabric.Line {
 
 // Populate adds the run's peers, spread over the regions.
 func (r *Run) Populate() error {
-	line, conns := r.Line(), 0
-	if _, known := r.values[connsParam.Name]; known {
-		conns = r.Int(connsParam.Name)
-	}
-	if r.err != nil {
-		return r.err
-	}
-	for i := range r.Peers {
-		if _, err := r.Net.Add(sim.PeerOptions{Line: line, Region: i % sim.RegionCount, Conns: conns}); err != nil {
+	for range r.Peers {
+		if _, err := r.Add(); err != nil {
 			return err
 		}
 	}
 	return nil
+}
+
+// Add adds one peer, in the next region.
+func (r *Run) Add() (*sim.Peer, error) {
+	o := sim.PeerOptions{Line: r.Line(), Region: r.added % r.regions}
+	if _, known := r.values[connsParam.Name]; known {
+		o.Conns = r.Int(connsParam.Name)
+	}
+	if err := r.Check(); err != nil {
+		return nil, err
+	}
+	r.added++
+	return r.Net.Add(o)
 }
 
 // Start starts peers, whatever they are.

@@ -127,11 +127,7 @@ func TestMistakes(t *testing.T) {
 	if _, err := scenario.NewRun(s, nil, 5, map[string]string{"uplnk": "1"}); err == nil || !strings.Contains(err.Error(), "uplink") {
 		t.Errorf("got %v", err)
 	}
-	r, err := scenario.NewRun(s, nil, 5, map[string]string{"uplink": "much", "loss": "2"})
-	if err != nil {
-		t.Fatal(err)
-	}
-	if r.Line(); r.Check() == nil {
+	if _, err := scenario.NewRun(s, nil, 5, map[string]string{"uplink": "much"}); err == nil {
 		t.Error("took a rate of much")
 	}
 }

@@ -196,19 +196,22 @@ func TestRate(t *testing.T) {
 	})
 }
 
-// TestLoss: what is lost is sent again. With QUIC, it also goes slower.
+// TestLoss: 2 % on both lines loses 2 %, which is sent again. With QUIC, it also goes slower.
 func TestLoss(t *testing.T) {
 	eachMedium(t, func(b *bench) {
 		const size = 4 << 20
 		x, nic := b.host(fabric.Line{Up: 50 * mbit, Down: 50 * mbit})
-		y, _ := b.host(fabric.Line{})
+		y, far := b.host(fabric.Line{})
 		b.connect(x, y)
 		clean := b.transfer(x, y, size)
 		nic.SetLine(fabric.Line{Up: 50 * mbit, Down: 50 * mbit, Loss: 0.02})
+		far.SetLine(fabric.Line{Loss: 0.02})
+		packets := func() int64 { return nic.Traffic().PacketsOut + far.Traffic().PacketsOut }
+		before := packets()
 		lossy := b.transfer(x, y, size)
 		b.t.Logf("clean %v, with loss %v", clean, lossy)
-		if n := nic.Traffic().Lost; n < size/1500/100 {
-			b.t.Errorf("%d packets were lost", n)
+		if share := float64(nic.Traffic().Lost+far.Traffic().Lost) / float64(packets()-before); share < 0.01 || share > 0.03 {
+			b.t.Errorf("%.3f of the packets were lost", share)
 		}
 		if b.name == "quic" && lossy < 2*clean {
 			b.t.Errorf("loss costs nothing: %v, and %v without", lossy, clean)

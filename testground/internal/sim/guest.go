@@ -132,12 +132,13 @@ func noLimits(c *libp2p.Config) error {
 func infos(peers []*Peer) []peer.AddrInfo {
 	var list []peer.AddrInfo
 	for _, p := range peers {
-		list = append(list, p.info())
+		list = append(list, p.Info())
 	}
 	return list
 }
 
-func (p *Peer) info() peer.AddrInfo {
+// Info is the peer as libp2p names it.
+func (p *Peer) Info() peer.AddrInfo {
 	return peer.AddrInfo{ID: p.id, Addrs: []ma.Multiaddr{ma.StringCast(p.listen())}}
 }
 
@@ -159,9 +160,9 @@ func (p *Peer) Connect(ctx context.Context, to *Peer) error {
 	}
 	switch g := p.Guest().(type) {
 	case Hosted:
-		return g.Host().Connect(ctx, to.info())
+		return g.Host().Connect(ctx, to.Info())
 	case Remote:
-		return g.Connect(ctx, to.info())
+		return g.Connect(ctx, to.Info())
 	}
 	return errors.New("peer does not run")
 }

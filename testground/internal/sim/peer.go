@@ -72,6 +72,7 @@ type Peer struct {
 	store   *blockstore.Mem
 	state   ds.Batching
 	traffic *Traffic
+	change  func(*node.Options)
 }
 
 // Add makes a peer that does not run yet.
@@ -168,6 +169,9 @@ func (p *Peer) Start(ctx context.Context) error {
 	for _, b := range p.o.Bootstrap {
 		o.Bootstrap = append(o.Bootstrap, b.Addr())
 	}
+	if p.change != nil {
+		p.change(&o)
+	}
 	var n *node.Node
 	var err error
 	labelled(ctx, p, func(ctx context.Context) {
@@ -236,6 +240,23 @@ func (p *Peer) SetNoSwarm(alone bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.o.NoSwarm = alone
+}
+
+// Configure has change edit the node's options before each start.
+func (p *Peer) Configure(change func(*node.Options)) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.change = change
+}
+
+// SetGroup puts the peer into a group for cuts, whether it runs or not.
+func (p *Peer) SetGroup(group int) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.nic == nil {
+		p.nic = p.net.fabric.NIC(p.addr, p.o.Line)
+	}
+	p.nic.SetGroup(group)
 }
 
 // SetLine changes the peer's line from now on.

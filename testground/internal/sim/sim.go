@@ -88,6 +88,9 @@ func (n *Network) latency(a, b netip.Addr) time.Duration {
 // first peer starts.
 func (n *Network) SetLatency(f func(a, b *Peer) time.Duration) { n.config.Latency = f }
 
+// Latency is how long a packet takes between two peers, one way.
+func (n *Network) Latency(a, b *Peer) time.Duration { return n.config.Latency(a, b) }
+
 // SetLogger has nodes log there that start from now on; see Config.
 func (n *Network) SetLogger(l *slog.Logger) { n.config.Logger = l }
 

@@ -217,7 +217,7 @@ func airtime(size, bits int) time.Duration {
 }
 
 func (n *Net) lost(a, b *host) bool {
-	p := 1 - (1-a.line.Loss)*(1-b.line.Loss)
+	p := a.line.LossTo(b.line)
 	return p > 0 && n.rng.Float64() < p
 }
 

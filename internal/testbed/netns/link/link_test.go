@@ -166,8 +166,8 @@ func TestLossAndJitter(t *testing.T) {
 			w.out = append(w.out, w.Step(w.now)...)
 		}
 		w.run()
-		if share := float64(len(w.out)) / packets; math.Abs(share-0.81) > 0.02 {
-			t.Errorf("seed %d: %.3f of the packets arrive, want 0.81", seed, share)
+		if share := float64(len(w.out)) / packets; math.Abs(share-0.9) > 0.02 {
+			t.Errorf("seed %d: %.3f of the packets arrive, want 0.9", seed, share)
 		}
 		last := -1
 		var most time.Duration

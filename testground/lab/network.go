@@ -1,0 +1,179 @@
+package lab
+
+import (
+	"context"
+	"errors"
+	"math/rand/v2"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/p2pnode/p2pnode/testground/fabric"
+	"github.com/p2pnode/p2pnode/testground/internal/scenario"
+	"github.com/p2pnode/p2pnode/testground/internal/sim"
+)
+
+// Network is the peers of a run and the links between them. Add, StartNodes, StartHosts, Connect, Partition
+// and Heal are for one goroutine at a time. The other methods are safe for concurrent use.
+type Network struct {
+	run   *scenario.Run
+	rand  *rand.Rand
+	sides int // that are cut off from each other, and from side 0
+
+	mu    sync.Mutex // guards peers
+	peers []*Peer
+}
+
+func newNetwork(r *scenario.Run) *Network { return &Network{run: r, rand: newRand(r.Net.Rand())} }
+
+// lockedSource makes a rand.Rand safe for concurrent use.
+type lockedSource struct {
+	mu  sync.Mutex
+	pcg *rand.PCG
+}
+
+func (s *lockedSource) Uint64() uint64 {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.pcg.Uint64()
+}
+
+func newRand(from *rand.Rand) *rand.Rand {
+	return rand.New(&lockedSource{pcg: rand.NewPCG(from.Uint64(), from.Uint64())})
+}
+
+// Add adds peers that have not started yet, for late joiners or for a mix of nodes and hosts.
+func (n *Network) Add(count int) (added []*Peer, err error) {
+	for range count {
+		p, err := n.run.Add()
+		if err != nil {
+			return nil, err
+		}
+		added = append(added, &Peer{net: n, sim: p, rand: newRand(n.run.Net.Rand()), line: n.run.Line()})
+	}
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	n.peers = append(n.peers, added...)
+	return added, nil
+}
+
+// Peers returns all peers, running or not, by their numbers.
+func (n *Network) Peers() []*Peer {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	return slices.Clone(n.peers)
+}
+
+// Running returns the peers that are running.
+func (n *Network) Running() []*Peer {
+	return slices.DeleteFunc(n.Peers(), func(p *Peer) bool { return !p.Running() })
+}
+
+// App sets up your code on a peer each time that it starts, and returns. Its context ends when the peer
+// stops or crashes. It is called for many peers at once, and may be nil.
+type App func(ctx context.Context, p *Peer) error
+
+// bootstrapPeers is through how many running nodes a late one joins.
+const bootstrapPeers = 3
+
+// StartNodes starts each peer that has never started as a complete node; see [Peer.Node]. The first nodes
+// have the routing tables of a settled network. Later ones join through three that are running.
+func (n *Network) StartNodes(ctx context.Context, app App) error {
+	fresh, nodes := n.fresh(), slices.DeleteFunc(n.Peers(), func(p *Peer) bool { return p.Node() == nil })
+	if len(nodes) == 0 {
+		n.run.Net.Warm(inner(fresh))
+	}
+	for _, p := range fresh {
+		n.rand.Shuffle(len(nodes), func(i, k int) { nodes[i], nodes[k] = nodes[k], nodes[i] })
+		p.sim.SetBootstrap(inner(nodes[:min(bootstrapPeers, len(nodes))]))
+		p.open, p.app = p.sim.Start, app
+	}
+	return Each(ctx, fresh, func(ctx context.Context, p *Peer) error { return p.Restart(ctx) })
+}
+
+// StartHosts starts each peer that has never started as a plain libp2p host; see [Peer.Host]. A host knows
+// no other peer, and has no limit on its connections.
+func (n *Network) StartHosts(ctx context.Context, app App) error {
+	return Each(ctx, n.fresh(), func(ctx context.Context, p *Peer) error {
+		p.open, p.app = func(ctx context.Context) error { return p.sim.StartGuest(ctx, openHost) }, app
+		return p.Restart(ctx)
+	})
+}
+
+func (n *Network) fresh() []*Peer {
+	return slices.DeleteFunc(n.Peers(), func(p *Peer) bool { return p.open != nil })
+}
+
+func inner(peers []*Peer) (all []*sim.Peer) {
+	for _, p := range peers {
+		all = append(all, p.sim)
+	}
+	return all
+}
+
+// Connect connects the running peers in a random connected graph, each to about degree others.
+func (n *Network) Connect(ctx context.Context, degree int) error {
+	if degree < 1 {
+		return errors.New("connect peers: the degree must be at least 1")
+	}
+	return n.run.Net.Connect(ctx, n.run.Net.Regular(inner(n.Running()), degree))
+}
+
+// Partition cuts each side off from the other sides, and from the remaining peers. It replaces an earlier
+// partition, and outlasts restarts. Packets vanish silently, so connections break only after about 30 s.
+func (n *Network) Partition(sides ...[]*Peer) {
+	for ; n.sides < len(sides); n.sides++ {
+		for other := range n.sides + 1 {
+			n.run.Net.Fabric().SetCut(other, n.sides+1, fabric.Hold)
+		}
+	}
+	sideOf := make(map[*Peer]int)
+	for i, side := range sides {
+		for _, p := range side {
+			sideOf[p] = i + 1
+		}
+	}
+	for _, p := range n.Peers() {
+		p.sim.SetGroup(sideOf[p])
+	}
+}
+
+// Heal ends a partition. It is up to the peers to connect again.
+func (n *Network) Heal() { n.Partition() }
+
+// Rand returns the script's random numbers, which follow from the seed.
+func (n *Network) Rand() *rand.Rand { return n.rand }
+
+// Elapsed returns the simulated time since the run began.
+func (n *Network) Elapsed() time.Duration { return n.run.Net.Age() }
+
+// Logf prints a line with the simulated time.
+func (n *Network) Logf(format string, args ...any) { n.run.Logf(format, args...) }
+
+// Record adds a value about the whole network to a series, for summaries, reports and sweeps. The last word
+// of the name is the unit, if it is s, ms, bytes, mb, peers or share: "delivery_time_s".
+func (n *Network) Record(series string, value float64) {
+	n.run.Measure.Add(series, n.Elapsed(), -1, value)
+}
+
+// Text returns a parameter. Reading an undeclared or malformed parameter, with this method or the next four,
+// fails the run; a malformed one reads as its default.
+func (n *Network) Text(name string) string { return n.run.Declared(name) }
+
+// Int returns a parameter that is a whole number.
+func (n *Network) Int(name string) int { return n.run.Int(name) }
+
+// Float returns a parameter that is a number.
+func (n *Network) Float(name string) float64 { return n.run.Float(name) }
+
+// Share returns a parameter from 0 to 1, written as 0.02 or 2%.
+func (n *Network) Share(name string) float64 { return n.run.Share(name) }
+
+// Duration returns a parameter such as 50ms.
+func (n *Network) Duration(name string) time.Duration { return n.run.Duration(name) }
+
+func (n *Network) endApps() {
+	for _, p := range n.Peers() {
+		p.endApp()
+	}
+}
