@@ -4,6 +4,9 @@ FUZZTIME ?= 20s
 
 .PHONY: check test release race fuzz bench bench-exchange bench-crdt attacks attacks-smoke reach versus interop durability soak broken exact converge systems operate model nightly
 
+# Targets that explore run the long tests too.
+durability model operate broken exact converge interop: export P2PNODE_LONG = 1
+
 check: ## required for every commit
 	$(GO) vet ./...
 	$(GO) tool staticcheck ./...

@@ -15,6 +15,7 @@ import (
 
 	"github.com/p2pnode/p2pnode/control"
 	"github.com/p2pnode/p2pnode/internal/redial"
+	"github.com/p2pnode/p2pnode/internal/testbed"
 	"github.com/p2pnode/p2pnode/node"
 )
 
@@ -49,6 +50,7 @@ func lives(t *testing.T, handlers ...http.HandlerFunc) *control.Client {
 func dead(http.ResponseWriter, *http.Request) { panic(http.ErrAbortHandler) }
 
 func TestStreamSpansRestarts(t *testing.T) {
+	testbed.Long(t)
 	n, data := newNode(t), make([]byte, 3<<20)
 	rand.NewChaCha8([32]byte{}).Read(data)
 	root, err := n.Add(t.Context(), bytes.NewReader(data), node.AddOptions{})

@@ -13,6 +13,7 @@ import (
 
 	"github.com/p2pnode/p2pnode/blockstore"
 	"github.com/p2pnode/p2pnode/control"
+	"github.com/p2pnode/p2pnode/internal/testbed"
 	"github.com/p2pnode/p2pnode/node"
 	"github.com/p2pnode/p2pnode/unixfs/build"
 )
@@ -20,6 +21,7 @@ import (
 // TestTimeoutInTheMiddle: the error of a fetch whose time is over when some of
 // it has arrived says what it was waiting for.
 func TestTimeoutInTheMiddle(t *testing.T) {
+	testbed.Long(t)
 	store, ctx := blockstore.NewMem(), t.Context()
 	data := make([]byte, 5<<20)
 	for i := range data {

@@ -11,12 +11,14 @@ import (
 	"github.com/p2pnode/p2pnode/blockstore"
 	"github.com/p2pnode/p2pnode/control"
 	"github.com/p2pnode/p2pnode/internal/redial"
+	"github.com/p2pnode/p2pnode/internal/testbed"
 	"github.com/p2pnode/p2pnode/node"
 	"github.com/p2pnode/p2pnode/unixfs/build"
 )
 
 // A download that has lost its sources has the same phase in the list as in its progress events.
 func TestTransfersReportWaiting(t *testing.T) {
+	testbed.Long(t)
 	store := blockstore.NewMem()
 	root, err := build.File(t.Context(), store, bytes.NewReader(make([]byte, 2<<20)), build.Options{Profile: build.V1_2025})
 	if err != nil {

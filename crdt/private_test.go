@@ -13,6 +13,7 @@ import (
 	"github.com/p2pnode/p2pnode/block"
 	"github.com/p2pnode/p2pnode/crdt"
 	"github.com/p2pnode/p2pnode/crdt/commit"
+	"github.com/p2pnode/p2pnode/internal/testbed"
 )
 
 // device is a replica of a private document, and its store.
@@ -164,6 +165,7 @@ func (d *device) step(rng *rand.Rand, team []*device) (err error) {
 
 // Readers converge through invitations, removals with any cut, and restarts; snapshots too.
 func TestPrivateConverges(t *testing.T) {
+	testbed.Long(t)
 	for seed := range uint64(60) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			rng, team := rand.New(rand.NewPCG(seed, 0)), newTeam(t, 6)

@@ -11,6 +11,7 @@ import (
 
 	"github.com/p2pnode/p2pnode/crdt"
 	"github.com/p2pnode/p2pnode/crdt/commit"
+	"github.com/p2pnode/p2pnode/internal/testbed"
 )
 
 // undoAll undoes, or redoes, in as many commits as that takes.
@@ -34,6 +35,7 @@ func undoAll(t testing.TB, r *replica, f func() error) (commits int) {
 
 // What was deleted at once comes back, though no commit can hold it, and is deleted again by one Redo.
 func TestUndoBigDelete(t *testing.T) {
+	testbed.Long(t)
 	for _, c := range []struct {
 		name      string
 		fill, rid func(*crdt.Tx)
@@ -168,6 +170,7 @@ func revise(rng *rand.Rand, tx *crdt.Tx) {
 // Undo and Redo go back and forth through thousands of edits, also after a restart, and as far as the
 // history goes where it was forgotten.
 func TestUndoLongHistory(t *testing.T) {
+	testbed.Long(t)
 	for seed := range uint64(4) {
 		rng := rand.New(rand.NewPCG(seed, 7))
 		r := group(t, 1)[0]

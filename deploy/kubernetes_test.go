@@ -8,6 +8,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/p2pnode/p2pnode/internal/testbed"
 )
 
 type labels map[string]string
@@ -150,6 +152,7 @@ func TestKustomization(t *testing.T) {
 }
 
 func TestStatefulSets(t *testing.T) {
+	testbed.Long(t)
 	all := manifests(t)
 	if got := slices.Sorted(maps.Keys(all["StatefulSet"])); !slices.Equal(got, []string{"bootstrap", "peers"}) {
 		t.Errorf("StatefulSets are %v", got)

@@ -10,6 +10,7 @@ import (
 
 	"github.com/libp2p/go-libp2p/core/peer"
 
+	"github.com/p2pnode/p2pnode/internal/testbed"
 	"github.com/p2pnode/p2pnode/internal/testbed/process"
 )
 
@@ -73,6 +74,7 @@ func script(t *testing.T, e engine, name string, args ...string) string {
 
 // The addresses that the script prints are those of the first three, and a daemon takes them.
 func TestAddresses(t *testing.T) {
+	testbed.Long(t)
 	for _, kind := range []struct {
 		name, host string
 		find       func(out string) string
@@ -112,6 +114,7 @@ func TestAddresses(t *testing.T) {
 
 // The scenario runs on real daemons, which join by a name as in the addresses.
 func TestFlashCrowd(t *testing.T) {
+	testbed.Long(t)
 	const peers = 3
 	e := newEngine(t, 0)
 	first := &process.P2PNode{Binary: binary, Repo: e.repo("bootstrap", 0)}

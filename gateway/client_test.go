@@ -14,6 +14,7 @@ import (
 	ipld "github.com/ipfs/go-ipld-format"
 
 	"github.com/p2pnode/p2pnode/gateway"
+	"github.com/p2pnode/p2pnode/internal/testbed"
 )
 
 // ask sends a request over a connection of its own, of which nothing more is read than the headers.
@@ -44,6 +45,7 @@ func (d *dag) big() (n ipld.Node, size int64) {
 // TestPause has a client that takes nothing for longer than content may take to come, and others
 // that are served meanwhile though there is one slot. Then it gets the rest.
 func TestPause(t *testing.T) {
+	testbed.Long(t)
 	d := newDAG(t)
 	n, size := d.big()
 	s := newSite(t, always(missing("no peers")), d.memory(), gateway.Options{ConcurrencyMax: 1, RetrievalTimeout: time.Second, PauseMax: time.Minute})

@@ -17,6 +17,7 @@ import (
 	"google.golang.org/protobuf/encoding/protowire"
 
 	"github.com/p2pnode/p2pnode/gateway"
+	"github.com/p2pnode/p2pnode/internal/testbed"
 )
 
 // node makes a node of UnixFS data and links that need not fit it.
@@ -50,6 +51,7 @@ const tooDeep = "exceeds this gateway's nesting limit"
 // TestDeepFile asks for files whose nodes lie deeper inside each other than any
 // builder makes them.
 func TestDeepFile(t *testing.T) {
+	testbed.Long(t)
 	d := newDAG(t)
 	leaf := d.file([]byte("x"), 100, true)
 	deep := d.chain(leaf, 1, 100_000)

@@ -18,6 +18,7 @@ import (
 
 	"github.com/p2pnode/p2pnode/block"
 	"github.com/p2pnode/p2pnode/gateway"
+	"github.com/p2pnode/p2pnode/internal/testbed"
 )
 
 // TestSlowClient asks for much and takes nothing. The request must not hold its
@@ -94,6 +95,7 @@ func TestMetrics(t *testing.T) {
 // TestListingsLimit lists large directories at once. Some are turned away; when
 // the others are done, all works again.
 func TestListingsLimit(t *testing.T) {
+	testbed.Long(t)
 	d := newDAG(t)
 	page := d.file([]byte("page"), 100, true)
 	entries := map[string]ipld.Node{}

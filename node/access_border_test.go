@@ -8,12 +8,14 @@ import (
 	"time"
 
 	"github.com/p2pnode/p2pnode/block"
+	"github.com/p2pnode/p2pnode/internal/testbed"
 	"github.com/p2pnode/p2pnode/node"
 	"github.com/p2pnode/p2pnode/unixfs"
 )
 
 // A public folder links to a private file of which a receiver has only the root. Only holders hear of the leaves.
 func TestPublicLinkNamesNothingPrivate(t *testing.T) {
+	testbed.Long(t)
 	t.Parallel()
 	ctx, data, watcher := t.Context(), randomBytes(1, 3<<20), newBystander(t)
 	issuer, receiver, linker := online(t, node.Options{}), online(t, node.Options{}), online(t, node.Options{})

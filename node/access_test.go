@@ -14,6 +14,7 @@ import (
 
 	"github.com/p2pnode/p2pnode/block"
 	"github.com/p2pnode/p2pnode/exchange"
+	"github.com/p2pnode/p2pnode/internal/testbed"
 	"github.com/p2pnode/p2pnode/internal/ticket"
 	"github.com/p2pnode/p2pnode/node"
 	"github.com/p2pnode/p2pnode/unixfs"
@@ -226,6 +227,7 @@ func TestOrphansStayPrivate(t *testing.T) {
 
 // A ticket ends alone and at once, also at the receivers that pass it on, and sharing anew does not revive it.
 func TestWithdrawnTicketStaysDead(t *testing.T) {
+	testbed.Long(t)
 	t.Parallel()
 	o, data := node.Options{Repo: t.TempDir()}, randomBytes(1, 2<<20)
 	issuer, early, late := online(t, o), online(t, node.Options{}), online(t, node.Options{})
@@ -272,6 +274,7 @@ func TestTicketExpiresAlone(t *testing.T) {
 
 // The holder of one ticket gets no block of another, from the issuer or from a receiver that holds both.
 func TestProofGivesOnlyItsDAG(t *testing.T) {
+	testbed.Long(t)
 	t.Parallel()
 	issuer, both, one := online(t, node.Options{}), online(t, node.Options{}), online(t, node.Options{})
 	mine, theirs := randomBytes(1, 100), randomBytes(2, 100)

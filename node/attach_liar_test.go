@@ -8,6 +8,7 @@ import (
 	"github.com/p2pnode/p2pnode/block"
 	"github.com/p2pnode/p2pnode/blockstore"
 	"github.com/p2pnode/p2pnode/crdt/commit"
+	"github.com/p2pnode/p2pnode/internal/testbed"
 	"github.com/p2pnode/p2pnode/node"
 )
 
@@ -35,6 +36,7 @@ func TestAttachmentLargerThanDeclared(t *testing.T) {
 
 // A writer who lists the root of another member's private share is not served that share.
 func TestAttachmentReachesNoShare(t *testing.T) {
+	testbed.Long(t)
 	ann, liar := online(t, node.Options{}), online(t, node.Options{})
 	lie := commit.Blob{Root: addText(t, ann, "secret", node.AddOptions{Share: &node.ShareOptions{}})}
 	d := newAlbum(t, liar, ann)

@@ -13,6 +13,7 @@ import (
 	"github.com/p2pnode/p2pnode/crdt"
 	"github.com/p2pnode/p2pnode/crdt/commit"
 	"github.com/p2pnode/p2pnode/crdt/replica"
+	"github.com/p2pnode/p2pnode/internal/testbed"
 	"github.com/p2pnode/p2pnode/node"
 )
 
@@ -175,6 +176,7 @@ func TestAttachmentSwarm(t *testing.T) {
 
 // Strangers and removed members get no block, and the DHT has no record.
 func TestAttachmentIsForMembers(t *testing.T) {
+	testbed.Long(t)
 	ann := online(t, node.Options{})
 	bob, eve := online(t, node.Options{Bootstrap: ann.Addrs()}), online(t, node.Options{Bootstrap: ann.Addrs()})
 	d := newAlbum(t, ann, bob)
@@ -204,6 +206,7 @@ func TestAttachmentIsForMembers(t *testing.T) {
 
 // The gateway of a member that has not fetched an attachment cannot get it for a stranger.
 func TestAttachmentStaysOffGateways(t *testing.T) {
+	testbed.Long(t)
 	ann, bob, cat := online(t, node.Options{}), online(t, node.Options{}), online(t, node.Options{})
 	d := newAlbum(t, ann, bob, cat)
 	b := attachTo(t, ann, d, "note", []byte("note"))

@@ -25,12 +25,14 @@ import (
 	"github.com/p2pnode/p2pnode/blockstore"
 	"github.com/p2pnode/p2pnode/crdt/commit"
 	"github.com/p2pnode/p2pnode/crdt/replica"
+	"github.com/p2pnode/p2pnode/internal/testbed"
 	"github.com/p2pnode/p2pnode/node"
 	"github.com/p2pnode/p2pnode/unixfs"
 )
 
 // TestContracts holds every method in the table to the contracts in the package comment.
 func TestContracts(t *testing.T) {
+	testbed.Long(t)
 	for _, contract := range []struct {
 		name string
 		test func(*fixture)

@@ -12,6 +12,7 @@ import (
 	"github.com/libp2p/go-libp2p"
 
 	"github.com/p2pnode/p2pnode/gossip"
+	"github.com/p2pnode/p2pnode/internal/testbed"
 	"github.com/p2pnode/p2pnode/node"
 	"github.com/p2pnode/p2pnode/testground/fabric"
 )
@@ -74,6 +75,7 @@ func TestOffice(t *testing.T) {
 
 // What the peers of an office publish is heard elsewhere.
 func TestOfficeTopic(t *testing.T) {
+	testbed.Long(t)
 	synctest.Test(t, func(t *testing.T) {
 		f := fabric.New(fabric.Options{Latency: func(a, b netip.Addr) time.Duration { return 10 * time.Millisecond }, Seed: 1})
 		defer f.Close()

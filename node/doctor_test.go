@@ -11,6 +11,7 @@ import (
 
 	"github.com/p2pnode/p2pnode/exchange"
 	"github.com/p2pnode/p2pnode/exchange/wire"
+	"github.com/p2pnode/p2pnode/internal/testbed"
 	"github.com/p2pnode/p2pnode/node"
 	"github.com/p2pnode/p2pnode/unixfs"
 )
@@ -112,6 +113,7 @@ func TestDoctorClock(t *testing.T) {
 
 // TestGetAlone: the error of a fetch says why there is nobody to ask.
 func TestGetAlone(t *testing.T) {
+	testbed.Long(t)
 	other := online(t, node.Options{PSK: bytes.Repeat([]byte{1}, 32)})
 	n := online(t, node.Options{PSK: bytes.Repeat([]byte{2}, 32), Bootstrap: other.Addrs()})
 	path, err := unixfs.ParsePath("bafkreigh2akiscaildcqabsyg3dfr6chu3fgpregiymsck7e7aqa4s52zy")

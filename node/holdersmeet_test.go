@@ -15,6 +15,7 @@ import (
 
 	"github.com/p2pnode/p2pnode/block"
 	"github.com/p2pnode/p2pnode/blockstore"
+	"github.com/p2pnode/p2pnode/internal/testbed"
 	"github.com/p2pnode/p2pnode/internal/ticket"
 	"github.com/p2pnode/p2pnode/node"
 )
@@ -69,6 +70,7 @@ func TestSlowStartBecomesHolder(t *testing.T) {
 
 // A ticket keeps working when none of the addresses in it does.
 func TestTicketAfterMove(t *testing.T) {
+	testbed.Long(t)
 	t.Parallel()
 	hub := online(t, node.Options{})
 	// As at home, neither end is a DHT server, so no lookup connects them in passing.

@@ -16,6 +16,7 @@ import (
 	"github.com/p2pnode/p2pnode/crdt"
 	"github.com/p2pnode/p2pnode/crdt/commit"
 	"github.com/p2pnode/p2pnode/crdt/replica"
+	"github.com/p2pnode/p2pnode/internal/testbed"
 	"github.com/p2pnode/p2pnode/node"
 	"github.com/p2pnode/p2pnode/unixfs"
 )
@@ -126,6 +127,7 @@ func TestInternetTicketOutlivesRestartUntilItExpires(t *testing.T) {
 }
 
 func TestInternetDocumentSyncsAfterRestarts(t *testing.T) {
+	testbed.Long(t)
 	public := standIn(t)
 	ownerOptions, guestOptions := node.Options{Repo: t.TempDir()}, node.Options{Repo: t.TempDir(), Network: "other"}
 	owner, guest := unrelayed(t, ownerOptions), unrelayed(t, guestOptions)

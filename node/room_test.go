@@ -11,11 +11,13 @@ import (
 	"github.com/ipfs/go-cid"
 
 	"github.com/p2pnode/p2pnode/blockstore/disk"
+	"github.com/p2pnode/p2pnode/internal/testbed"
 	"github.com/p2pnode/p2pnode/node"
 )
 
 // TestRoomThatCanBeFreed fills a node with pins, frees space in several ways, and adds again at once.
 func TestRoomThatCanBeFreed(t *testing.T) {
+	testbed.Long(t)
 	n, err := node.Open(t.Context(), node.Options{Repo: t.TempDir(), Offline: true, StorageMax: node.StorageMaxMin})
 	if err != nil {
 		t.Fatal(err)

@@ -13,6 +13,7 @@ import (
 	"github.com/p2pnode/p2pnode/blockstore/disk/badgerdb"
 	"github.com/p2pnode/p2pnode/crdt"
 	"github.com/p2pnode/p2pnode/crdt/replica"
+	"github.com/p2pnode/p2pnode/internal/testbed"
 	"github.com/p2pnode/p2pnode/node"
 )
 
@@ -109,6 +110,7 @@ func TestForgetErasesBytes(t *testing.T) {
 
 // The work is counted in allocations, which the load of the machine does not change.
 func TestForgetIsLinear(t *testing.T) {
+	testbed.Long(t)
 	allocations := func(edits int) uint64 {
 		n := mustOpen(t, t.TempDir())
 		defer n.Close()

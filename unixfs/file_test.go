@@ -16,12 +16,14 @@ import (
 	"github.com/ipfs/go-cid"
 
 	"github.com/p2pnode/p2pnode/block"
+	"github.com/p2pnode/p2pnode/internal/testbed"
 	"github.com/p2pnode/p2pnode/unixfs"
 	"github.com/p2pnode/p2pnode/unixfs/build"
 	"github.com/p2pnode/p2pnode/unixfs/codec"
 )
 
 func TestFile(t *testing.T) {
+	testbed.Long(t)
 	ctx := context.Background()
 	for _, p := range []build.Profile{tiny(), build.V0_2015} {
 		for _, size := range []int{0, 1, 100, 101, 5000, 600_000} {

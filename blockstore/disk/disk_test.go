@@ -6,6 +6,7 @@ import (
 	"github.com/p2pnode/p2pnode/blockstore"
 	"github.com/p2pnode/p2pnode/blockstore/disk"
 	"github.com/p2pnode/p2pnode/blockstore/storetest"
+	"github.com/p2pnode/p2pnode/internal/testbed"
 )
 
 // open opens a store that is closed when the test ends.
@@ -24,6 +25,7 @@ func open(t testing.TB, dir string, o disk.Options) *disk.Store {
 }
 
 func TestStore(t *testing.T) {
+	testbed.Long(t)
 	for name, o := range map[string]disk.Options{
 		"defaults":        {},
 		"small segments":  {SegmentSizeMax: 10_000},

@@ -15,6 +15,8 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"github.com/p2pnode/p2pnode/internal/testbed"
 )
 
 // exampleFiles creates the files that the examples name, in the current folder.
@@ -75,6 +77,7 @@ func exampleSetup(command string) []string {
 // TestExamplesRun executes the examples of the help in a shell, each in a new folder. Two daemons on
 // loopback play the user's node and a remote peer.
 func TestExamplesRun(t *testing.T) {
+	testbed.Long(t)
 	if _, err := exec.LookPath("bash"); err != nil {
 		t.Skip("the examples need bash")
 	}

@@ -14,6 +14,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/p2pnode/p2pnode/internal/testbed"
 )
 
 var keeperAttachmentSize = flag.Int("keeper.size", 2e6, "bytes of the attachment in TestMembersConvergeThroughAKeeper")
@@ -59,6 +61,7 @@ func (sh *shell) startKeeper(port string) (kill func()) {
 
 // Ann and Bob are never online together, and the keeper is killed after each acknowledgement.
 func TestMembersConvergeThroughAKeeper(t *testing.T) {
+	testbed.Long(t)
 	const marker = "xylophone-marker"
 	sh, port := loopbackShell(t), unusedPort(t)
 	sh.run(`p2pnode init --repo ann; p2pnode init --repo bob; p2pnode init --repo keeper`, `ANN=p2pnode --repo ann id`,

@@ -18,6 +18,8 @@ import (
 	commonpb "go.opentelemetry.io/proto/otlp/common/v1"
 	tracepb "go.opentelemetry.io/proto/otlp/trace/v1"
 	"google.golang.org/protobuf/proto"
+
+	"github.com/p2pnode/p2pnode/internal/testbed"
 )
 
 // A logLine is what the tests read of a JSON log.
@@ -104,6 +106,7 @@ func (d *observed) browse(host, path string, want int) {
 }
 
 func TestLogSaysEachThingOnce(t *testing.T) {
+	testbed.Long(t)
 	first := startObserved(t)
 	d := startObserved(t, "--bootstrap", first.ready.Addrs[0], "--announce", "/ip4/127.0.0.1/tcp/0")
 	d.await("joined")
@@ -196,6 +199,7 @@ func (c *collector) await(parent span, d *observed, name string) span {
 }
 
 func TestTracesSpanPeers(t *testing.T) {
+	testbed.Long(t)
 	c := startCollector(t)
 	server := startObserved(t, "--traces", c.url, "--trace-peers", "*")
 	client := startObserved(t, "--traces", c.url, "--trace-peers", server.ready.Peer, "--bootstrap", server.ready.Addrs[0])

@@ -17,6 +17,8 @@ import (
 	"time"
 
 	"github.com/rogpeppe/go-internal/testscript"
+
+	"github.com/p2pnode/p2pnode/internal/testbed"
 )
 
 func TestMain(m *testing.M) {
@@ -50,8 +52,11 @@ func TestScript(t *testing.T) {
 			"exits": exits, "daemon": startDaemon, "signal": signalDaemon, "random": random, "tmpfs": tmpfs, "bind": bind, "empty": empty,
 		},
 		Condition: func(cond string) (bool, error) {
-			if cond == "root" {
+			switch cond {
+			case "root":
 				return os.Geteuid() == 0, nil
+			case "long":
+				return testbed.IsWanted(), nil
 			}
 			return false, fmt.Errorf("unknown condition %s", cond)
 		},

@@ -9,11 +9,13 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/p2pnode/p2pnode/internal/testbed"
 	"github.com/p2pnode/p2pnode/node"
 )
 
 // TestSessionPhase: the gateway can ask the sessions it is given what they do.
 func TestSessionPhase(t *testing.T) {
+	testbed.Long(t)
 	n, err := node.Open(t.Context(), node.Options{Listen: []string{"/ip4/127.0.0.1/tcp/0"}, NoMDNS: true, Network: "phase"})
 	if err != nil {
 		t.Fatal(err)

@@ -11,6 +11,7 @@ import (
 	"github.com/p2pnode/p2pnode/crdt"
 	"github.com/p2pnode/p2pnode/crdt/app"
 	"github.com/p2pnode/p2pnode/crdt/replica"
+	"github.com/p2pnode/p2pnode/internal/testbed"
 )
 
 func TestEditMeansWhatItsVersionShowed(t *testing.T) {
@@ -139,6 +140,7 @@ func TestASlowConsumerGetsOneChange(t *testing.T) {
 }
 
 func TestLargeEditsAreAtomic(t *testing.T) {
+	testbed.Long(t)
 	ctx, p := patient(t), newPair(t, func(*Board) {})
 	start, paste := must(p.bob.Read(ctx)).Version, strings.Repeat("twenty bytes: é🙂", 100_000)
 	update(ctx, p.ann, func(b *Board) {

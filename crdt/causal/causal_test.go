@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/p2pnode/p2pnode/crdt/causal"
+	"github.com/p2pnode/p2pnode/internal/testbed"
 )
 
 // naive is the same graph, with the ancestors of each commit as a set that holds itself.
@@ -117,6 +118,7 @@ func someVersion(rng *rand.Rand, g *causal.Graph) []int {
 }
 
 func TestGraphAgreesWithSets(t *testing.T) {
+	testbed.Long(t)
 	for seed := range uint64(3000) {
 		rng := rand.New(rand.NewPCG(seed, 1))
 		size := 40

@@ -9,6 +9,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/p2pnode/p2pnode/internal/testbed"
 	"github.com/p2pnode/p2pnode/internal/testbed/broken"
 )
 
@@ -79,6 +80,7 @@ var mistakes = []broken.Bug{{
 
 // Each mistake is found by schedules that pass without it.
 func TestBroken(t *testing.T) {
+	testbed.Long(t)
 	for i, bug := range mistakes {
 		t.Run(bug.Name, func(t *testing.T) {
 			files := filesOf(t, bug)

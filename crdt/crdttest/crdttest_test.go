@@ -10,12 +10,13 @@ import (
 
 	"github.com/p2pnode/p2pnode/crdt/commit"
 	"github.com/p2pnode/p2pnode/crdt/crdttest"
+	"github.com/p2pnode/p2pnode/internal/testbed"
 )
 
 var (
 	first     = flag.Uint64("converge.first", 0, "the first seed")
-	schedules = flag.Uint64("converge.schedules", 1000, "how many seeds")
-	private   = flag.Uint64("converge.private", 100, "how many seeds for private documents")
+	schedules = flag.Uint64("converge.schedules", testbed.Size[uint64](50, 1000), "how many seeds")
+	private   = flag.Uint64("converge.private", testbed.Size[uint64](10, 100), "how many seeds for private documents")
 )
 
 // play runs a number of schedules on all processors, until one fails.
@@ -56,6 +57,7 @@ func TestPrivateRegressions(t *testing.T) {
 
 // Each kind of object alone, so that concurrent edits meet.
 func TestKinds(t *testing.T) {
+	testbed.Long(t)
 	for k := commit.Text; k <= commit.Set; k++ {
 		t.Run(fmt.Sprint(k), func(t *testing.T) {
 			play(t, *schedules/50, crdttest.Options{Kinds: []commit.Kind{k}, Honest: k%2 == 0})

@@ -8,6 +8,7 @@ import (
 	"sync"
 	"testing"
 
+	"github.com/p2pnode/p2pnode/internal/testbed"
 	"github.com/p2pnode/p2pnode/internal/testbed/broken"
 )
 
@@ -69,6 +70,7 @@ var signed = make(map[string]bool)`,
 
 // Each mistake is found by schedules that pass without it.
 func TestPrivateBroken(t *testing.T) {
+	testbed.Long(t)
 	for i, bug := range privateMistakes() {
 		t.Run(bug.Name, func(t *testing.T) {
 			bug.Edits = append(bug.Edits, cachedSignatures...)

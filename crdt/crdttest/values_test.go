@@ -11,6 +11,7 @@ import (
 	"github.com/p2pnode/p2pnode/crdt"
 	"github.com/p2pnode/p2pnode/crdt/commit"
 	"github.com/p2pnode/p2pnode/internal/docvalue"
+	"github.com/p2pnode/p2pnode/internal/testbed"
 )
 
 var valueSchedules = flag.Uint64("converge.values", 60, "the number of schedules with lists, trees and maps of items")
@@ -18,6 +19,7 @@ var valueSchedules = flag.Uint64("converge.values", 60, "the number of schedules
 // TestValueSchedules plays the types of package crdt/app. Every other schedule has removals, forks, forged commits, and
 // members who write nonsense into the collections.
 func TestValueSchedules(t *testing.T) {
+	testbed.Long(t)
 	for seed := range *valueSchedules {
 		n, err := newNetwork(seed, Options{Honest: seed%2 == 0})
 		if err == nil {

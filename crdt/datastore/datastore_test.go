@@ -18,6 +18,7 @@ import (
 	"github.com/p2pnode/p2pnode/crdt/commit"
 	"github.com/p2pnode/p2pnode/crdt/datastore"
 	"github.com/p2pnode/p2pnode/crdt/replica"
+	"github.com/p2pnode/p2pnode/internal/testbed"
 )
 
 // person opens the documents of the n-th person.
@@ -72,6 +73,7 @@ func open(t *testing.T, d *replica.Doc, o datastore.Options) *datastore.Datastor
 // The suite of go-datastore finds nothing. Two of its tests put values of 256 KiB, which are too
 // large here: see TestBatch and TestSizeError.
 func TestSuite(t *testing.T) {
+	testbed.Long(t)
 	dstest.ElemCount = 20
 	for i, f := range dstest.BasicSubtests {
 		t.Run(fmt.Sprint(i), func(t *testing.T) {

@@ -17,11 +17,13 @@ import (
 	"github.com/p2pnode/p2pnode/crdt/commit"
 	"github.com/p2pnode/p2pnode/crdt/replica"
 	"github.com/p2pnode/p2pnode/crdt/wire"
+	"github.com/p2pnode/p2pnode/internal/testbed"
 )
 
 // Wherever the process dies while it begins anew, the document is the one or the other, and becomes
 // the same as everybody's.
 func TestBeginCrash(t *testing.T) {
+	testbed.Long(t)
 	for writes := 0; ; writes++ {
 		over := false
 		inLab(t, func(l *lab) {

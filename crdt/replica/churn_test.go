@@ -10,11 +10,13 @@ import (
 	"github.com/p2pnode/p2pnode/crdt"
 	"github.com/p2pnode/p2pnode/crdt/commit"
 	"github.com/p2pnode/p2pnode/crdt/replica"
+	"github.com/p2pnode/p2pnode/internal/testbed"
 )
 
 // Readers join and forget a document again and again, while two writers on slow disks edit and
 // compact it. Every Join succeeds, nobody is blamed, and all converge.
 func TestJoinWhileOthersCompact(t *testing.T) {
+	testbed.Long(t)
 	for seed := range uint64(2) {
 		inLab(t, func(l *lab) {
 			t.Log("seed", seed)

@@ -15,6 +15,7 @@ import (
 	"github.com/p2pnode/p2pnode/crdt"
 	"github.com/p2pnode/p2pnode/crdt/commit"
 	"github.com/p2pnode/p2pnode/crdt/replica"
+	"github.com/p2pnode/p2pnode/internal/testbed"
 )
 
 func compact(t *testing.T, d *replica.Doc) replica.Compaction {
@@ -211,6 +212,7 @@ func TestCompactOutside(t *testing.T) {
 // Wherever the process dies while it forgets, the document is the same, and soon after the next start
 // all that is to be forgotten is there, or nothing of it.
 func TestCompactCrash(t *testing.T) {
+	testbed.Long(t)
 	const size = 60 << 10
 	whole, cut := 0, 0
 	for writes := 0; ; writes++ {

@@ -10,6 +10,7 @@ import (
 
 	"github.com/p2pnode/p2pnode/crdt/commit"
 	"github.com/p2pnode/p2pnode/crdt/replica"
+	"github.com/p2pnode/p2pnode/internal/testbed"
 )
 
 // fuse is a store whose process dies at a chosen write: that write and all later ones fail, and the host closes.
@@ -107,6 +108,7 @@ func (c *crash) during(victim *person, f func(ctx context.Context)) *person {
 
 // Wherever either device dies, the link is complete after its restart, or a second attempt completes it.
 func TestCrashDuringLinking(t *testing.T) {
+	testbed.Long(t)
 	for name, victim := range map[string]byte{"issuer": 1, "joiner": 2} {
 		t.Run(name, func(t *testing.T) { atEveryWrite(t, victim, crashDuringLinking) })
 	}

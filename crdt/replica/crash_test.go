@@ -17,6 +17,7 @@ import (
 	"github.com/p2pnode/p2pnode/crdt"
 	"github.com/p2pnode/p2pnode/crdt/commit"
 	"github.com/p2pnode/p2pnode/crdt/replica"
+	"github.com/p2pnode/p2pnode/internal/testbed"
 )
 
 var everything = query.Query{}
@@ -71,6 +72,7 @@ func noise(size int) string {
 // Wherever the process dies, what was acknowledged is there, the log is what its tip says, and
 // the documents become the same.
 func TestCrash(t *testing.T) {
+	testbed.Long(t)
 	for left := 0; ; left++ {
 		over := false
 		inLab(t, func(l *lab) { over = crashAfter(t, l, left) })
@@ -283,6 +285,7 @@ func TestRestoredBackup(t *testing.T) {
 
 // A document that is larger than what is between two marks is read, and sent, part by part.
 func TestMarks(t *testing.T) {
+	testbed.Long(t)
 	inLab(t, func(l *lab) {
 		a, b := l.person(1, replica.Options{}), l.person(2, replica.Options{})
 		da := a.create("notes", writer(2))

@@ -22,6 +22,7 @@ import (
 	"github.com/p2pnode/p2pnode/crdt"
 	"github.com/p2pnode/p2pnode/crdt/commit"
 	"github.com/p2pnode/p2pnode/crdt/replica"
+	"github.com/p2pnode/p2pnode/internal/testbed"
 )
 
 // ways are the ways into a document that do not read its past.
@@ -184,6 +185,7 @@ func TestCrashAtStart(t *testing.T) {
 // A snapshot that says anything at all, with the right checksum, takes nothing down, and Rebuild makes the
 // document what its commits say.
 func TestWrongSnapshot(t *testing.T) {
+	testbed.Long(t)
 	inLab(t, func(l *lab) {
 		a := l.person(1, replica.Options{})
 		d := a.create("notes")

@@ -19,6 +19,7 @@ import (
 	"github.com/p2pnode/p2pnode/crdt/commit"
 	"github.com/p2pnode/p2pnode/crdt/replica"
 	"github.com/p2pnode/p2pnode/internal/car"
+	"github.com/p2pnode/p2pnode/internal/testbed"
 )
 
 // alone opens the replica of the n-th person without a network.
@@ -62,6 +63,7 @@ func imported(t *testing.T, r *replica.Replica, file []byte) *replica.Doc {
 // Two writers and a reader edit, compact and exchange archives, new and old, in a seeded order. Every
 // edit has a key of its own, so after an Import the document holds the union of both sides' keys.
 func TestImportAcrossHorizons(t *testing.T) {
+	testbed.Long(t)
 	type file struct {
 		data []byte
 		keys map[string]any

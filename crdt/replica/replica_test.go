@@ -13,6 +13,7 @@ import (
 	"github.com/p2pnode/p2pnode/crdt"
 	"github.com/p2pnode/p2pnode/crdt/commit"
 	"github.com/p2pnode/p2pnode/crdt/replica"
+	"github.com/p2pnode/p2pnode/internal/testbed"
 )
 
 // What one edits, the others see; and what they edit while they are apart merges.
@@ -156,6 +157,7 @@ func chain(t *testing.T, n byte, doc commit.ID, begin []block.Block, heads []crd
 // of some of it only, compare what they have, and send each other not much more than what is
 // missing.
 func TestSurvey(t *testing.T) {
+	testbed.Long(t)
 	const writers, length, step = 150, 40, 5
 	inLab(t, func(l *lab) {
 		a, b := l.person(1, replica.Options{}), l.person(2, replica.Options{})

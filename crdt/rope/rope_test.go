@@ -10,6 +10,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/p2pnode/p2pnode/crdt/rope"
+	"github.com/p2pnode/p2pnode/internal/testbed"
 )
 
 var alphabet = []rune("abcdefghijklmnopqrstuvwxyz \n01234äöü中文字🙂𝄞\u0301")
@@ -54,6 +55,7 @@ func check(t *testing.T, rng *rand.Rand, r *rope.Rope, want []rune) {
 
 // A rope is what a slice of code points is.
 func TestRopeAgreesWithSlice(t *testing.T) {
+	testbed.Long(t)
 	for seed := range uint64(60) {
 		rng := rand.New(rand.NewPCG(seed, 1))
 		var r rope.Rope

@@ -20,6 +20,7 @@ import (
 	"github.com/p2pnode/p2pnode/crdt/commit"
 	"github.com/p2pnode/p2pnode/crdt/reconcile"
 	"github.com/p2pnode/p2pnode/crdt/wire"
+	"github.com/p2pnode/p2pnode/internal/testbed"
 )
 
 func random32(rng *rand.Rand) (b [32]byte) {
@@ -106,7 +107,7 @@ func TestRequest(t *testing.T) {
 		if len(data) > wire.RequestSizeMax {
 			t.Errorf("%d bytes, over %d", len(data), wire.RequestSizeMax)
 		}
-		for n := range data {
+		for n := 0; n < len(data); n += testbed.Size(1+n/200, 1) {
 			if _, err := wire.DecodeRequest(data[:n]); n > 0 && !errors.Is(err, wire.ErrMalformed) {
 				t.Fatalf("first %d of %d bytes: got %v", n, len(data), err)
 			}

@@ -9,6 +9,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/p2pnode/p2pnode/internal/testbed"
 )
 
 // A user is a window on the page of a process.
@@ -75,6 +77,7 @@ func (p pair) reset(text string) {
 
 // TestTwoPeople is one story, since a browser is slow to start.
 func TestTwoPeople(t *testing.T) {
+	testbed.Long(t)
 	b := newBrowser(t)
 	p := pair{t, newUser(b, "Ann", "light"), newUser(b, "Bob", "dark")}
 	for _, step := range []struct {

@@ -11,6 +11,9 @@ import (
 // that does not define a flag.
 const longVariable = "P2PNODE_LONG"
 
+// Skipped explains a skipped test.
+const Skipped = "a long test; set " + longVariable + "=1 to run it"
+
 // IsLong reports whether the long tests are on.
 func IsLong() bool {
 	value := os.Getenv(longVariable)
@@ -25,7 +28,7 @@ func IsWanted() bool { return IsLong() || flag.Lookup("test.run").Value.String()
 func Long(t testing.TB) {
 	t.Helper()
 	if !IsWanted() {
-		t.Skipf("a long test; set %s=1 to run it", longVariable)
+		t.Skip(Skipped)
 	}
 }
 

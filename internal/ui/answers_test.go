@@ -13,6 +13,7 @@ import (
 	"github.com/p2pnode/p2pnode/blockstore"
 	"github.com/p2pnode/p2pnode/blockstore/disk"
 	"github.com/p2pnode/p2pnode/control"
+	"github.com/p2pnode/p2pnode/internal/testbed"
 	"github.com/p2pnode/p2pnode/internal/ui"
 	"github.com/p2pnode/p2pnode/node"
 )
@@ -33,6 +34,7 @@ func fullPage(t *testing.T) *ui.Page {
 
 // The page names the cause of a refusal while the browser has most of the file still to send.
 func TestPageNamesRefusalWhileSending(t *testing.T) {
+	testbed.Long(t)
 	b, page := newBrowser(t), fullPage(t)
 	server := httptest.NewServer(page)
 	defer server.Close()

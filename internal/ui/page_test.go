@@ -13,6 +13,7 @@ import (
 
 	"github.com/p2pnode/p2pnode/control"
 	"github.com/p2pnode/p2pnode/crdt"
+	"github.com/p2pnode/p2pnode/internal/testbed"
 	"github.com/p2pnode/p2pnode/internal/ui"
 	"github.com/p2pnode/p2pnode/node"
 )
@@ -101,6 +102,7 @@ func file(t *testing.T, name string, data []byte) string {
 
 // TestPage has a desktop and a phone-sized page work together, mostly by keyboard.
 func TestPage(t *testing.T) {
+	testbed.Long(t)
 	desk, phone := newUser(t, 1280, "light"), newUser(t, 360, "dark")
 	sendFolder(t, desk, phone)
 	withdraw(t, phone, desk)

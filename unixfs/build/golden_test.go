@@ -15,6 +15,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/p2pnode/p2pnode/internal/testbed"
 	"github.com/p2pnode/p2pnode/unixfs"
 	"github.com/p2pnode/p2pnode/unixfs/build"
 )
@@ -131,6 +132,7 @@ func (r *randomReader) Read(p []byte) (int, error) {
 }
 
 func TestGolden(t *testing.T) {
+	testbed.Long(t)
 	if *kubo != "" {
 		rewriteGolden(t)
 	}

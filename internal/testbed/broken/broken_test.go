@@ -10,6 +10,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/p2pnode/p2pnode/internal/testbed"
 	"github.com/p2pnode/p2pnode/internal/testbed/broken"
 )
 
@@ -56,6 +57,7 @@ func TestAnchorError(t *testing.T) {
 
 // TestCompile: every mistake is one that a compiler does not find.
 func TestCompile(t *testing.T) {
+	testbed.Long(t)
 	dir := t.TempDir()
 	for _, b := range broken.All() {
 		t.Run(b.Name, func(t *testing.T) {

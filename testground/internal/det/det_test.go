@@ -48,6 +48,7 @@ func replaced(t *testing.T, overlay string) map[string]string {
 // TestAnchors: the patches are for the Go that is installed, which is what go.mod
 // asks for, and what comes of them compiles.
 func TestAnchors(t *testing.T) {
+	testbed.Long(t)
 	overlay, err := det.Generate(goroot(t), t.TempDir())
 	if err != nil {
 		t.Fatal(err)
@@ -172,6 +173,7 @@ func TestPlain(t *testing.T) {
 // TestClocks has the tests of sim run in which clocks are wrong, which they can be with
 // the patched runtime only. Only with -det.full.
 func TestClocks(t *testing.T) {
+	testbed.Long(t)
 	if !*full {
 		t.Skip("needs -det.full")
 	}

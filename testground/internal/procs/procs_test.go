@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"errors"
+	"flag"
 	"fmt"
 	"io"
 	"os"
@@ -15,6 +16,7 @@ import (
 
 	"github.com/ipfs/go-cid"
 
+	"github.com/p2pnode/p2pnode/internal/testbed"
 	"github.com/p2pnode/p2pnode/internal/testbed/process"
 	"github.com/p2pnode/p2pnode/testground/fabric"
 	"github.com/p2pnode/p2pnode/testground/internal/procs"
@@ -39,6 +41,10 @@ func TestMain(m *testing.M) {
 }
 
 func run(m *testing.M) (code int, err error) {
+	if flag.Parse(); !testbed.IsWanted() {
+		fmt.Println(testbed.Skipped)
+		return 0, nil
+	}
 	dir, err := os.MkdirTemp("", "procs-test-")
 	if err != nil {
 		return 1, err

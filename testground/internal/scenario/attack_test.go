@@ -1,9 +1,14 @@
 package scenario_test
 
-import "testing"
+import (
+	"testing"
+
+	"github.com/p2pnode/p2pnode/internal/testbed"
+)
 
 // TestHarmless: the goals of attacks are reached where nobody attacks.
 func TestHarmless(t *testing.T) {
+	testbed.Long(t)
 	for name, values := range map[string]map[string]string{
 		"censor":    {"attackers": "0"},
 		"crowd-out": {"attackers": "0"},
@@ -18,6 +23,7 @@ func TestHarmless(t *testing.T) {
 
 // TestStrict: what a goal demands is demanded.
 func TestStrict(t *testing.T) {
+	testbed.Long(t)
 	if _, err := play(t, "mute-mesh", 12, map[string]string{"ratio": "0", "uplink": "20kbit", "strict": "true"}); err == nil {
 		t.Error("messages take seconds, and all is well")
 	}
@@ -25,6 +31,7 @@ func TestStrict(t *testing.T) {
 
 // TestGarbage: all kinds can be sent.
 func TestGarbage(t *testing.T) {
+	testbed.Long(t)
 	for _, kind := range []string{"block", "bitswap", "swarm", "gossip", "commit"} {
 		r, err := play(t, "garbage", 4, map[string]string{"kind": kind, "minutes": "1"})
 		if err != nil {

@@ -5,12 +5,14 @@ import (
 	"testing"
 	"testing/synctest"
 
+	"github.com/p2pnode/p2pnode/internal/testbed"
 	"github.com/p2pnode/p2pnode/testground/internal/scenario"
 	"github.com/p2pnode/p2pnode/testground/internal/sim"
 )
 
 // TestClients runs every scenario that other software can run with each of them.
 func TestClients(t *testing.T) {
+	testbed.Long(t)
 	ran := 0
 	for _, s := range scenario.All() {
 		for _, client := range s.Clients {
@@ -48,6 +50,7 @@ func TestClients(t *testing.T) {
 // TestConns: with conns peers keep fewer connections, whatever they are, and nothing is
 // left of the connection manager that would have kept more.
 func TestConns(t *testing.T) {
+	testbed.Long(t)
 	for _, client := range []string{"p2pnode", "gossipsub"} {
 		sum := func(conns string) (sum int) {
 			s, err := scenario.Find("gossip")

@@ -4,6 +4,7 @@ import (
 	"testing"
 	"testing/synctest"
 
+	"github.com/p2pnode/p2pnode/internal/testbed"
 	"github.com/p2pnode/p2pnode/testground/internal/measure"
 	"github.com/p2pnode/p2pnode/testground/internal/scenario"
 	"github.com/p2pnode/p2pnode/testground/internal/sim"
@@ -11,6 +12,7 @@ import (
 
 // TestQUIC runs scenarios with few peers that talk real QUIC, some over bad lines.
 func TestQUIC(t *testing.T) {
+	testbed.Long(t)
 	for _, c := range []struct {
 		name   string
 		peers  int
@@ -59,6 +61,7 @@ func over(t *testing.T, medium sim.Medium, name string, peers int, values map[st
 // TestAgreement: where lines are good and not full, the model of connections and the
 // real thing say the same.
 func TestAgreement(t *testing.T) {
+	testbed.Long(t)
 	values := map[string]string{"degree": "6", "messages": "10"}
 	a := over(t, sim.Mem, "gossip", 16, values).Summarize("delivery_time_s")
 	b := over(t, sim.QUIC, "gossip", 16, values).Summarize("delivery_time_s")

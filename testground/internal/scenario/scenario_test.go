@@ -6,6 +6,7 @@ import (
 	"testing"
 	"testing/synctest"
 
+	"github.com/p2pnode/p2pnode/internal/testbed"
 	"github.com/p2pnode/p2pnode/testground/internal/scenario"
 	"github.com/p2pnode/p2pnode/testground/internal/sim"
 )
@@ -17,6 +18,7 @@ var fewAttackers = map[string]map[string]string{
 
 // TestSmall runs every scenario with few peers.
 func TestSmall(t *testing.T) {
+	testbed.Long(t)
 	for _, s := range scenario.All() {
 		t.Run(s.Name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
@@ -41,6 +43,7 @@ func TestSmall(t *testing.T) {
 
 // TestVariants runs scenarios with parameters that change what happens in them.
 func TestVariants(t *testing.T) {
+	testbed.Long(t)
 	for _, v := range []struct {
 		scenario string
 		peers    int
@@ -82,6 +85,7 @@ func TestVariants(t *testing.T) {
 // out, and nobody else is taken for a liar. The file is larger than what may come with the nodes, so
 // that more than the first peer is asked for leaves.
 func TestLiars(t *testing.T) {
+	testbed.Long(t)
 	for _, kind := range []string{"silent", "busy", "corrupt", "mute", "drip", "bomb"} {
 		for _, wire := range []string{"both", "bitswap"} {
 			r, err := play(t, "liars", 7, map[string]string{"liars": "4", "kind": kind, "wire": wire, "size": "12000000"})

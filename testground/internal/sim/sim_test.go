@@ -9,6 +9,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/p2pnode/p2pnode/internal/testbed"
 	"github.com/p2pnode/p2pnode/node"
 	"github.com/p2pnode/p2pnode/testground/fabric"
 	"github.com/p2pnode/p2pnode/testground/internal/sim"
@@ -68,6 +69,7 @@ func TestFind(t *testing.T) {
 // TestProvideOnce: a record is sent to those who are to keep it, and then not again for
 // a long time.
 func TestProvideOnce(t *testing.T) {
+	testbed.Long(t)
 	inNetwork(t, 30, func(t *testing.T, n *sim.Network) {
 		start(t, n)
 		time.Sleep(10 * time.Second)
@@ -84,6 +86,7 @@ func TestProvideOnce(t *testing.T) {
 // TestProvideInACut: a record that only a few could be sent goes to the others when they
 // can be reached again.
 func TestProvideInACut(t *testing.T) {
+	testbed.Long(t)
 	inNetwork(t, 30, func(t *testing.T, n *sim.Network) {
 		start(t, n)
 		time.Sleep(time.Minute)

@@ -14,6 +14,7 @@ import (
 	"github.com/ipfs/go-cid"
 
 	"github.com/p2pnode/p2pnode/block"
+	"github.com/p2pnode/p2pnode/internal/testbed"
 	"github.com/p2pnode/p2pnode/node"
 	"github.com/p2pnode/p2pnode/testground/fabric"
 	"github.com/p2pnode/p2pnode/testground/internal/sim"
@@ -129,6 +130,7 @@ func (p pair) ends(done <-chan error, limit time.Duration) error {
 }
 
 func TestFetchOutlastsOutage(t *testing.T) {
+	testbed.Long(t)
 	for name, away := range outages() {
 		for by, share := range map[string]*node.ShareOptions{"ticket": {}, "CID": nil} {
 			for _, length := range []time.Duration{12 * time.Second, 3 * time.Minute} {
@@ -151,6 +153,7 @@ func TestFetchOutlastsOutage(t *testing.T) {
 }
 
 func TestWaitEnds(t *testing.T) {
+	testbed.Long(t)
 	want := func(p pair, err, is error, text string) {
 		p.Helper()
 		if !errors.Is(err, is) || !strings.Contains(err.Error(), text) {

@@ -6,12 +6,14 @@ import (
 	"testing"
 	"time"
 
+	"github.com/p2pnode/p2pnode/internal/testbed"
 	"github.com/p2pnode/p2pnode/internal/testbed/netns"
 	"github.com/p2pnode/p2pnode/internal/testbed/process"
 )
 
 // Two members of a document, between whom only a relay leads, find each other after a restart.
 func TestMembersMeetByRelay(t *testing.T) {
+	testbed.Long(t)
 	binary, err := process.Build(t.Context(), t.TempDir())
 	if err != nil {
 		t.Fatal(err)

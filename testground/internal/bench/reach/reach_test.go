@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/p2pnode/p2pnode/internal/testbed"
 	"github.com/p2pnode/p2pnode/internal/testbed/netns"
 	"github.com/p2pnode/p2pnode/internal/testbed/process"
 	"github.com/p2pnode/p2pnode/testground/internal/bench/reach"
@@ -13,6 +14,7 @@ import (
 
 // Somebody at home has a file, and somebody in another home gets it.
 func TestHomeToHome(t *testing.T) {
+	testbed.Long(t)
 	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
 	defer cancel()
 	binary, err := process.Build(ctx, t.TempDir())

@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/p2pnode/p2pnode/internal/testbed"
 	"github.com/p2pnode/p2pnode/internal/testbed/process"
 	"github.com/p2pnode/p2pnode/testground/internal/campaign/durability"
 )
@@ -36,7 +37,10 @@ func testMain(m *testing.M) int {
 		fmt.Fprintln(os.Stderr, editDoc(repo))
 		return 1
 	}
-	flag.Parse()
+	if flag.Parse(); !testbed.IsWanted() && !*fullFlag && *cyclesFlag == 0 {
+		fmt.Println(testbed.Skipped)
+		return 0
+	}
 	if *seedFlag == 0 {
 		*seedFlag = uint64(time.Now().UnixNano())
 	}

@@ -16,6 +16,8 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"github.com/p2pnode/p2pnode/internal/testbed"
 )
 
 // commandTimeout bounds one command, including its compilation on a busy machine.
@@ -34,6 +36,7 @@ type use struct {
 }
 
 func TestReadmeCommands(t *testing.T) {
+	testbed.Long(t)
 	if _, err := exec.LookPath("curl"); err != nil {
 		t.Skip("needs curl on the PATH")
 	}

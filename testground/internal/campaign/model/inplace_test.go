@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/p2pnode/p2pnode/internal/testbed"
 	"github.com/p2pnode/p2pnode/node"
 	"github.com/p2pnode/p2pnode/unixfs"
 )
@@ -26,6 +27,7 @@ func inPlaceOperations() []operation {
 }
 
 func TestInPlaceStories(t *testing.T) {
+	testbed.Long(t)
 	r := newRunner(t)
 	for name, steps := range map[string]string{
 		"an absent file stays private": "owner share-in-place 9; owner unplug-file 9; owner kill; holder get 9; owner evict; owner archive; owner recover-tgz; owner unshare 9",

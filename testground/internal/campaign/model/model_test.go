@@ -8,6 +8,8 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/p2pnode/p2pnode/internal/testbed"
 )
 
 var (
@@ -27,6 +29,7 @@ func TestMain(m *testing.M) {
 
 // TestModel runs generated scripts, each on new repos.
 func TestModel(t *testing.T) {
+	testbed.Long(t)
 	r := newRunner(t)
 	if *scriptFlag != "" {
 		r.check(t, mustParse(t, *scriptFlag))
@@ -47,6 +50,7 @@ func TestModel(t *testing.T) {
 
 // TestStories runs the shortest steps of past failures, which no change of the table can shuffle away.
 func TestStories(t *testing.T) {
+	testbed.Long(t)
 	r := newRunner(t)
 	stories := []struct{ name, steps string }{
 		{"second backup of a decayed repo", "owner add 0; owner backup; owner rot-leaf 0; owner add 2; owner backup"},
