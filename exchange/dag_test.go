@@ -18,6 +18,7 @@ import (
 	"github.com/p2pnode/p2pnode/block"
 	"github.com/p2pnode/p2pnode/blockstore"
 	"github.com/p2pnode/p2pnode/exchange"
+	"github.com/p2pnode/p2pnode/internal/testbed"
 	"github.com/p2pnode/p2pnode/unixfs/build"
 	"github.com/p2pnode/p2pnode/unixfs/codec"
 )
@@ -212,7 +213,7 @@ func leavesOf(t *testing.T, s blockstore.Store, root cid.Cid) []cid.Cid {
 
 // TestSimSwarm: many want the same at the same time, and have it from each other.
 func TestSimSwarm(t *testing.T) {
-	for _, n := range []int{4, 16} {
+	for _, n := range testbed.Size([]int{4}, []int{4, 16}) {
 		t.Run(fmt.Sprint(n), func(t *testing.T) { swarmOf(t, n, 8<<20, 256<<10) })
 	}
 }

@@ -14,6 +14,7 @@ import (
 
 	"github.com/p2pnode/p2pnode/blockstore"
 	"github.com/p2pnode/p2pnode/exchange"
+	"github.com/p2pnode/p2pnode/internal/testbed"
 )
 
 // crowd is some seeds, and leechers that are connected to all. Their lines carry 100 Mbit/s.
@@ -109,6 +110,9 @@ func TestSimLimits(t *testing.T) {
 			{20, 1, 4 * mib, mib / 4, 0, limit, swarm},
 		} {
 			t.Run(c.String(), func(t *testing.T) {
+				if c.seeds > 1 || c.chunk != mib/4 {
+					testbed.Long(t)
+				}
 				r := c.run(t)
 				if r.took < c.bound()*95/100 || r.took > c.bound()*105/100 || r.dup > r.in/100 || len(r.judge.faults) > 0 {
 					t.Errorf("took %v, bound %v; %d bytes twice; faults %v", r.took, c.bound(), r.dup, r.judge.faults)
@@ -125,6 +129,7 @@ func TestSimLimits(t *testing.T) {
 // time that a peer may send nothing, one crowd in ten has some who wait too long. Of crowds that swap small blocks by bitswap
 // one in thirty takes long, as all who count as silent are left alone at the same time.
 func TestSimLimitsCrowd(t *testing.T) {
+	testbed.Long(t)
 	const mib, limit = 1 << 20, 125_000
 	for _, swarm := range []bool{true, false} {
 		for _, c := range []crowd{

@@ -21,6 +21,7 @@ import (
 	"github.com/p2pnode/p2pnode/block"
 	"github.com/p2pnode/p2pnode/blockstore"
 	"github.com/p2pnode/p2pnode/exchange"
+	"github.com/p2pnode/p2pnode/internal/testbed"
 )
 
 const mbit = 1_000_000
@@ -136,6 +137,9 @@ func TestSimOneSeed(t *testing.T) {
 		n, size int
 	}{{50 * time.Millisecond, 64, 256 << 10}, {100 * time.Millisecond, 16, 1 << 20}, {50 * time.Millisecond, 10000, 4 << 10}} {
 		t.Run(fmt.Sprintf("%dx%d@%v", c.n, c.size, c.rtt), func(t *testing.T) {
+			if c.n != 64 {
+				testbed.Long(t)
+			}
 			inWorld(t, c.rtt, func(w *world) {
 				store := blockstore.NewMem()
 				cids := fill(t, store, c.n, c.size)
@@ -157,6 +161,7 @@ func TestSimOneSeed(t *testing.T) {
 }
 
 func TestSimFourSeeds(t *testing.T) {
+	testbed.Long(t)
 	inWorld(t, 50*time.Millisecond, func(w *world) {
 		store := blockstore.NewMem()
 		cids := append(fill(t, store, 1, 1000), fill(t, store, 64, 256<<10)...)

@@ -9,6 +9,7 @@ import (
 
 	"github.com/p2pnode/p2pnode/blockstore"
 	"github.com/p2pnode/p2pnode/exchange"
+	"github.com/p2pnode/p2pnode/internal/testbed"
 )
 
 // TestSimFlashCrowd: one seed, all others want the same at the same time, and
@@ -17,6 +18,7 @@ import (
 // give one up. Who gets the first blocks decides about the rest, so that single runs
 // differ much: at 10 Mbit/s 5 to 16 % came twice in 22 of them.
 func TestSimFlashCrowd(t *testing.T) {
+	testbed.Long(t)
 	t.Run("10 Mbit/s", func(t *testing.T) { flashCrowd(t, 10*mbit, 0.2) })
 	t.Run("2 Mbit/s", func(t *testing.T) { flashCrowd(t, 2*mbit, 0.5) })
 }

@@ -21,8 +21,8 @@ func TestBacklogIsBounded(t *testing.T) {
 	}
 	for i := range 5 {
 		p := peer.ID(fmt.Sprint(i))
-		m.Step(s.now, swap.PeerUp{Peer: p})
-		m.Step(s.now, swap.Received{Peer: p, Entries: entries})
+		m.Step(s.Now(), swap.PeerUp{Peer: p})
+		m.Step(s.Now(), swap.Received{Peer: p, Entries: entries})
 	}
 	var kept []int
 	for _, row := range m.Table() {
@@ -38,7 +38,7 @@ func TestBacklogIsBounded(t *testing.T) {
 
 // TestLateBlockInAFastFetch has a slow peer answer after more blocks than are remembered.
 func TestLateBlockInAFastFetch(t *testing.T) {
-	m, now := swap.New(swap.Options{}), newSim(t, 13).now
+	m, now := swap.New(swap.Options{}), newSim(t, 13).Now()
 	fetch := func(i int) block.Block {
 		b, err := block.New(fmt.Append(nil, i), block.Prefix{Codec: cid.Raw})
 		if err != nil {

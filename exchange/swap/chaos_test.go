@@ -10,6 +10,7 @@ import (
 
 	"github.com/p2pnode/p2pnode/block"
 	"github.com/p2pnode/p2pnode/exchange/swap"
+	"github.com/p2pnode/p2pnode/internal/testbed"
 )
 
 const chaosSessions = 3
@@ -18,15 +19,15 @@ const chaosSessions = 3
 // overlapping wants begin and end. The invariants must hold after every event, and the machine must
 // fall quiet once all peers and sessions are gone.
 func TestChaos(t *testing.T) {
-	for seed := range uint64(100) {
+	for seed := range testbed.Size[uint64](20, 100) {
 		s := newSim(t, seed)
-		c := &chaos{sim: s, n: s.node(0, 0, seed%5 > 0), peers: 1 + s.rng.IntN(12)}
+		c := newChaos(s, seed%5 > 0, 1+s.Rand.IntN(12))
 		c.cids = s.blocks(48, 2000, c.n)
 		if c.oneIn(3) {
-			c.n.eager.Set(100 << 10)
+			c.n.Appetite.Set(100 << 10)
 		}
 		for range 100 {
-			c.after(time.Duration(c.rng.Int64N(int64(5*time.Second)<<(seed%4))), c.disturb)
+			c.After(time.Duration(c.Rand.Int64N(int64(5*time.Second)<<(seed%4))), c.disturb)
 		}
 		c.runToEnd(seed)
 	}
@@ -43,33 +44,39 @@ type chaos struct {
 	watch  func(swap.Action)     // may be nil
 }
 
+func newChaos(s *sim, search bool, peers int) *chaos {
+	c := &chaos{sim: s, n: s.node(0, 0, search), peers: peers}
+	c.n.Do = c.do
+	return c
+}
+
 // runToEnd runs for a minute, and checks that nothing is left once all peers and sessions are gone.
 func (c *chaos) runToEnd(seed uint64) {
-	c.run(time.Minute, func() bool { return false })
+	c.Run(time.Minute, nil)
 	for id := range uint64(chaosSessions) {
 		c.step(swap.CloseSession{Session: id})
 	}
 	for i := range c.peers {
 		c.step(swap.PeerDown{Peer: peer.ID(fmt.Sprint(i))})
 	}
-	if left := c.n.m.Stats(); left.Peers+left.Wants+left.Sessions > 0 || !c.n.m.Next().IsZero() {
-		c.t.Errorf("seed %d: %+v are left, and an alarm at %v", seed, left, c.n.m.Next())
+	if left := c.n.Swap.Stats(); left.Peers+left.Wants+left.Sessions > 0 || !c.n.Swap.Next().IsZero() {
+		c.t.Errorf("seed %d: %+v are left, and an alarm at %v", seed, left, c.n.Swap.Next())
 	}
 }
 
-func (c *chaos) oneIn(n int) bool { return c.rng.IntN(n) == 0 }
+func (c *chaos) oneIn(n int) bool { return c.Rand.IntN(n) == 0 }
 
-func (c *chaos) somePeer() peer.ID { return peer.ID(fmt.Sprint(c.rng.IntN(c.peers))) }
+func (c *chaos) somePeer() peer.ID { return peer.ID(fmt.Sprint(c.Rand.IntN(c.peers))) }
 
 // later usually takes some milliseconds, and now and then seconds.
 func (c *chaos) later(e swap.Event) {
-	c.after(time.Duration(c.rng.Int64N(int64(8*ms)<<c.rng.IntN(10))), func() { c.step(e) })
+	c.After(time.Duration(c.Rand.Int64N(int64(8*ms)<<c.Rand.IntN(10))), func() { c.step(e) })
 }
 
 // disturb does something that the machine did not ask for.
 func (c *chaos) disturb() {
-	p, id, cids := c.somePeer(), c.rng.Uint64N(chaosSessions), c.cids[c.rng.IntN(len(c.cids)):]
-	cids = cids[:1+c.rng.IntN(len(cids))]
+	p, id, cids := c.somePeer(), c.Rand.Uint64N(chaosSessions), c.cids[c.Rand.IntN(len(c.cids)):]
+	cids = cids[:1+c.Rand.IntN(len(cids))]
 	var entries []swap.Entry
 	for _, name := range cids {
 		entries = append(entries, swap.Entry{Cid: name, Cancel: c.oneIn(4), Have: c.oneIn(2), SendDontHave: c.oneIn(2)})
@@ -82,28 +89,21 @@ func (c *chaos) disturb() {
 		swap.Tell{Peer: p, Entries: entries, Haves: cids[:1]},
 		swap.Held{Blocks: []swap.Sized{{Cid: cids[0], Size: 2000}}},
 		swap.Receiving{Peer: p, Size: 500},
-		swap.Received{Peer: p, Entries: entries, Full: c.oneIn(4), JunkSize: c.rng.IntN(2)},
+		swap.Received{Peer: p, Entries: entries, Full: c.oneIn(4), JunkSize: c.Rand.IntN(2)},
 	}
-	c.step(events[c.rng.IntN(len(events))])
+	c.step(events[c.Rand.IntN(len(events))])
 }
 
 func (c *chaos) step(e swap.Event) {
-	if c.filter != nil && !c.filter(e) {
-		return
-	}
-	for _, a := range feed[swap.Action](c.n, e) {
-		if c.watch != nil {
-			c.watch(a)
-		}
-		c.do(a)
-	}
-	if next := c.n.m.Next(); !next.IsZero() && (next.Before(c.n.wake) || !c.n.wake.After(c.now)) {
-		c.n.wake = next
-		c.after(next.Sub(c.now), func() { c.step(swap.Wake{}) })
+	if c.filter == nil || c.filter(e) {
+		c.n.Step(e)
 	}
 }
 
-func (c *chaos) do(a swap.Action) {
+func (c *chaos) do(a any) {
+	if c.watch != nil {
+		c.watch(a.(swap.Action))
+	}
 	switch a := a.(type) {
 	case swap.Send:
 		c.later(swap.Sent{Peer: a.Peer, Failed: c.oneIn(30), Broken: c.oneIn(30)})
@@ -113,11 +113,11 @@ func (c *chaos) do(a swap.Action) {
 	case swap.Look:
 		e := swap.Looked{Peer: a.Peer}
 		for _, name := range a.Cids {
-			e.Blocks = append(e.Blocks, swap.Sized{Cid: name, Size: []int{-1, 2000}[c.rng.IntN(2)]})
+			e.Blocks = append(e.Blocks, swap.Sized{Cid: name, Size: []int{-1, 2000}[c.Rand.IntN(2)]})
 		}
 		c.later(e)
 	case swap.Serve:
-		c.later(swap.Served{Peer: a.Peer, Seq: a.Seq, Size: 1, Failed: c.oneIn(10), Missing: a.Cids[:c.rng.IntN(2)]})
+		c.later(swap.Served{Peer: a.Peer, Seq: a.Seq, Size: 1, Failed: c.oneIn(10), Missing: a.Cids[:c.Rand.IntN(2)]})
 	case swap.Find:
 		c.later(swap.Provider{Cid: a.Cid, Peer: c.somePeer()})
 		c.later(swap.Found{Cid: a.Cid})
@@ -137,6 +137,6 @@ func (c *chaos) answer(p peer.ID, e swap.Entry) {
 	case e.Have || c.oneIn(10):
 		c.later(swap.Received{Peer: p, Haves: []cid.Cid{e.Cid}})
 	default:
-		c.later(swap.Received{Peer: p, Blocks: []block.Block{c.n.has[e.Cid]}})
+		c.later(swap.Received{Peer: p, Blocks: []block.Block{c.n.Store[e.Cid]}})
 	}
 }

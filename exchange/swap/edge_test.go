@@ -17,12 +17,12 @@ import (
 func feed[A swap.Action](n *node, events ...swap.Event) (list []A) {
 	n.s.t.Helper()
 	for _, e := range events {
-		for _, a := range n.m.Step(n.s.now, e) {
+		for _, a := range n.Swap.Step(n.s.Now(), e) {
 			if a, ok := a.(A); ok {
 				list = append(list, a)
 			}
 		}
-		if err := n.m.Invariants(); err != nil {
+		if err := n.Swap.Invariants(); err != nil {
 			n.s.t.Fatalf("after %T: %v", e, err)
 		}
 	}
@@ -33,7 +33,7 @@ func feed[A swap.Action](n *node, events ...swap.Event) (list []A) {
 func TestRepeatedWant(t *testing.T) {
 	s := newSim(t, 1)
 	n, c := s.node(0, 0, false), s.blocks(1, 8)[0]
-	n.step(swap.PeerUp{Peer: "p"})
+	n.Step(swap.PeerUp{Peer: "p"})
 	for range 3000 {
 		sends := feed[swap.Send](n,
 			swap.Received{Peer: "p", Entries: []swap.Entry{{Cid: c, SendDontHave: true}}},
@@ -55,9 +55,9 @@ func TestBannedMidMessage(t *testing.T) {
 		swap.Want{Session: 1, Cids: cids[:1]},
 		swap.Received{Peer: "p", JunkSize: 1},
 		swap.Received{Peer: "p", JunkSize: 1},
-		swap.Received{Peer: "p", JunkSize: 1, Blocks: []block.Block{n.has[cids[0]]}},
+		swap.Received{Peer: "p", JunkSize: 1, Blocks: []block.Block{n.Store[cids[0]]}},
 		swap.Want{Session: 1, Cids: cids[1:]})
-	if peers := n.m.SessionPeers(1); len(bans) != 1 || len(peers) > 0 {
+	if peers := n.Swap.SessionPeers(1); len(bans) != 1 || len(peers) > 0 {
 		t.Errorf("after %d bans the session has the peers %v", len(bans), peers)
 	}
 }
@@ -85,7 +85,7 @@ func TestWantedAgainDuringDial(t *testing.T) {
 		want, swap.Provider{Cid: c, Peer: "p"}, swap.Drop(want),
 		want, swap.Provider{Cid: c, Peer: "q"}, swap.DialFailed{Peer: "p"})
 	for range 5 {
-		s.now = s.now.Add(2 * time.Second)
+		s.Run(2*time.Second, nil)
 		fails = append(fails, feed[swap.Fail](n, swap.Found{Cid: c})...)
 	}
 	if len(fails) > 0 {

@@ -2,12 +2,15 @@ package swap_test
 
 import (
 	"fmt"
+	"slices"
 	"testing"
 	"time"
 
 	"github.com/ipfs/go-cid"
 
+	"github.com/p2pnode/p2pnode/exchange/exchangetest"
 	"github.com/p2pnode/p2pnode/exchange/swap"
+	"github.com/p2pnode/p2pnode/internal/testbed"
 )
 
 // TestLoss: blocks that a peer has sent get lost on the way, while others of the
@@ -19,19 +22,22 @@ func TestLoss(t *testing.T) {
 		most time.Duration // without loss it takes 10 s and 2.5 s
 	}{{6000, 0.04, 30 * time.Second}, {1500, 0.3, 45 * time.Second}} {
 		t.Run(fmt.Sprint(c.loss), func(t *testing.T) {
-			for seed := range uint64(4) {
+			for seed := range testbed.Size[uint64](1, 4) {
 				s := newSim(t, seed)
-				s.check = seed == 0 && c.n < 2000
+				s.CheckEvery = testbed.Size(16, 1)
+				if seed > 0 || c.n >= 2000 {
+					s.CheckEvery = 0
+				}
 				get, lossy, other := s.node(50*ms, 100*mbps, false), s.node(50*ms, 20*mbps, false), s.node(20*ms, 100*mbps, false)
-				lossy.loss = c.loss
+				lossy.loseShare(c.loss)
 				cids := s.blocks(c.n, 4<<10, lossy)
 				s.connect(other, get)
 				s.connect(lossy, get)
-				began := s.now
+				began := s.Now()
 				get.want(1, cids...)
-				s.run(2*time.Minute, get.done)
+				s.Run(2*time.Minute, get.done)
 				took := s.took(get, began)
-				st := get.m.Stats()
+				st := get.Swap.Stats()
 				t.Logf("seed %d: %v, %d wants out for %d blocks, %d dups", seed, took, st.WantsOut, c.n, st.DupBlocks)
 				if took > c.most {
 					t.Errorf("seed %d: %d blocks took %v", seed, c.n, took)
@@ -45,18 +51,21 @@ func TestLoss(t *testing.T) {
 // resets streams, while others go on to arrive.
 func TestBurstLoss(t *testing.T) {
 	s := newSim(t, 1)
+	s.CheckEvery = testbed.Size(64, 1)
 	get, lossy, other := s.node(time.Millisecond, 100*mbps, false), s.node(time.Millisecond, 20*mbps, false), s.node(20*ms, 100*mbps, false)
 	cids := s.blocks(3000, 4<<10, lossy)
+	lost := make(map[cid.Cid]int)
 	for i, c := range cids[500:1300] {
-		lossy.lost[c] = i % 2 // of each second block, the first copy
+		lost[c] = i % 2 // of each second block, the first copy
 	}
+	lossy.Loses = func(c cid.Cid) bool { lost[c]--; return lost[c] >= 0 }
 	s.connect(other, get)
 	s.connect(lossy, get)
-	began := s.now
+	began := s.Now()
 	get.want(1, cids...)
-	s.run(2*time.Minute, get.done)
+	s.Run(2*time.Minute, get.done)
 	took := s.took(get, began)
-	st := get.m.Stats()
+	st := get.Swap.Stats()
 	t.Logf("%v, %d wants out, %d dups", took, st.WantsOut, st.DupBlocks)
 	if took > 12*time.Second { // 5 s without loss
 		t.Errorf("took %v", took)
@@ -67,13 +76,13 @@ func TestBurstLoss(t *testing.T) {
 func TestLossBesideSeed(t *testing.T) {
 	s := newSim(t, 1)
 	get, lossy, seed := s.node(50*ms, 100*mbps, false), s.node(20*ms, 100*mbps, false), s.node(50*ms, 10*mbps, false)
-	lossy.loss = 0.04
+	lossy.loseShare(0.04)
 	cids := s.blocks(1000, 4<<10, lossy, seed)
 	s.connect(lossy, get)
 	s.connect(seed, get)
-	began := s.now
+	began := s.Now()
 	get.want(1, cids...)
-	s.run(time.Minute, get.done)
+	s.Run(time.Minute, get.done)
 	if took := s.took(get, began); took > 4*time.Second {
 		t.Errorf("took %v", took)
 	}
@@ -88,12 +97,10 @@ func TestNeverSent(t *testing.T) {
 			get, peer := s.node(50*ms, 100*mbps, false), s.node(50*ms, 100*mbps, false)
 			s.connect(get, peer)
 			missing := s.blocks(40, 4<<10, peer)
-			for _, c := range missing {
-				peer.lost[c] = 1000
-			}
-			began := s.now
+			peer.Loses = func(c cid.Cid) bool { return slices.Contains(missing, c) }
+			began := s.Now()
 			get.want(1, append(s.blocks(n, 4<<10, peer), missing...)...)
-			s.run(5*time.Minute, get.done)
+			s.Run(5*time.Minute, get.done)
 			if len(get.got) != n || len(get.failed) != len(missing) {
 				t.Errorf("got %d, failed %d", len(get.got), len(get.failed))
 			}
@@ -102,8 +109,8 @@ func TestNeverSent(t *testing.T) {
 					t.Errorf("failed as %q", p)
 				}
 			}
-			t.Logf("%v, %d wants out", s.now.Sub(began), get.m.Stats().WantsOut)
-			if took := s.now.Sub(began); took > 3*time.Minute {
+			t.Logf("%v, %d wants out", s.Now().Sub(began), get.Swap.Stats().WantsOut)
+			if took := s.Now().Sub(began); took > 3*time.Minute {
 				t.Errorf("took %v", took)
 			}
 		})
@@ -113,16 +120,16 @@ func TestNeverSent(t *testing.T) {
 // TestMutePeer: the only peer answers nothing at all. That is known soon, and
 // later than a peer that comes back after a long silence is given up.
 func TestMutePeer(t *testing.T) {
-	for seed := range uint64(8) {
+	for seed := range testbed.Size[uint64](2, 8) {
 		for _, n := range []int{1, 32} {
 			s := newSim(t, seed)
 			get, peer := s.node(50*ms, 100*mbps, n == 1), s.node(50*ms, 100*mbps, false)
-			peer.lie = mute
+			peer.Manner = exchangetest.Mute
 			s.connect(get, peer)
-			began := s.now
+			began := s.Now()
 			get.want(1, s.blocks(n, 4<<10)...)
-			s.run(5*time.Minute, get.done)
-			if took := s.now.Sub(began); took > 40*time.Second || len(get.failed) != n {
+			s.Run(5*time.Minute, get.done)
+			if took := s.Now().Sub(began); took > 40*time.Second || len(get.failed) != n {
 				t.Errorf("seed %d: %d of %d wants failed after %v", seed, len(get.failed), n, took)
 			}
 		}
@@ -130,13 +137,13 @@ func TestMutePeer(t *testing.T) {
 		get, peer := s.node(50*ms, 100*mbps, false), s.node(50*ms, 100*mbps, false)
 		s.connect(get, peer)
 		cids := s.blocks(100, 4<<10, peer)
-		began := s.now
+		began := s.Now()
 		get.want(1, cids...)
-		peer.lie = mute
-		s.after(22*time.Second, func() { peer.lie = honest })
-		s.run(5*time.Minute, get.done)
+		peer.Manner = exchangetest.Mute
+		s.After(22*time.Second, func() { peer.Manner = exchangetest.Honest })
+		s.Run(5*time.Minute, get.done)
 		if len(get.got) != len(cids) {
-			t.Errorf("seed %d: got %d of %d after %v from a peer that was silent for 22 s", seed, len(get.got), len(cids), s.now.Sub(began))
+			t.Errorf("seed %d: got %d of %d after %v from a peer that was silent for 22 s", seed, len(get.got), len(cids), s.Now().Sub(began))
 		}
 	}
 }
@@ -146,13 +153,13 @@ func TestMutePeer(t *testing.T) {
 func TestManyBehindOneMutePeer(t *testing.T) {
 	s := newSim(t, 1)
 	get, seed := s.node(50*ms, 100*mbps, false), s.node(50*ms, 100*mbps, false)
-	seed.lie = mute
+	seed.Manner = exchangetest.Mute
 	cids := s.blocks(900, 400, seed)
 	s.connect(seed, get)
-	began := s.now
+	began := s.Now()
 	get.want(1, cids...)
-	s.run(30*time.Minute, func() bool { return len(get.failed) == len(cids) })
-	if took := s.now.Sub(began); len(get.failed) < len(cids) || took > 3*time.Minute {
+	s.Run(30*time.Minute, func() bool { return len(get.failed) == len(cids) })
+	if took := s.Now().Sub(began); len(get.failed) < len(cids) || took > 3*time.Minute {
 		t.Errorf("%d of %d are given up after %v", len(get.failed), len(cids), took)
 	}
 }
@@ -162,18 +169,18 @@ func TestManyBehindOneMutePeer(t *testing.T) {
 func TestComingBackIsNoHope(t *testing.T) {
 	s := newSim(t, 1)
 	get, stays, returns := s.node(50*ms, 100*mbps, false), s.node(50*ms, 100*mbps, false), s.node(50*ms, 100*mbps, false)
-	stays.lie, returns.lie = haveSilent, haveSilent
+	stays.Manner, returns.Manner = exchangetest.Boaster, exchangetest.Boaster
 	cids := s.blocks(1, 400, stays, returns)
 	s.connect(stays, get)
 	s.connect(returns, get)
-	began := s.now
+	began := s.Now()
 	get.want(1, cids...)
 	for i := range 60 {
-		s.after(time.Duration(10*i+8)*time.Second, func() { s.disconnect(returns, get) })
-		s.after(time.Duration(10*i+9)*time.Second, func() { s.connect(returns, get) })
+		s.After(time.Duration(10*i+8)*time.Second, func() { s.disconnect(returns, get) })
+		s.After(time.Duration(10*i+9)*time.Second, func() { s.connect(returns, get) })
 	}
-	s.run(10*time.Minute, func() bool { return len(get.failed) == 1 })
-	if took := s.now.Sub(began); len(get.failed) != 1 || took > 100*time.Second {
+	s.Run(10*time.Minute, func() bool { return len(get.failed) == 1 })
+	if took := s.Now().Sub(began); len(get.failed) != 1 || took > 100*time.Second {
 		t.Errorf("%d of 1 is given up after %v", len(get.failed), took)
 	}
 }
@@ -183,20 +190,20 @@ func TestComingBackIsNoHope(t *testing.T) {
 func TestSlowSearches(t *testing.T) {
 	for _, promised := range []bool{false, true} {
 		s := newSim(t, 1)
-		s.searchTime = 40 * time.Second
+		s.SearchTime = 40 * time.Second
 		get, peer := s.node(50*ms, 100*mbps, true), s.node(50*ms, 100*mbps, false)
 		var cids []cid.Cid
 		if promised {
-			peer.lie = haveSilent
+			peer.Manner = exchangetest.Boaster
 			cids = s.blocks(1, 400, peer)
 		} else {
 			cids = s.blocks(1, 400)
 		}
 		s.connect(peer, get)
-		began := s.now
+		began := s.Now()
 		get.want(1, cids...)
-		s.run(10*time.Minute, func() bool { return len(get.failed) == 1 })
-		if took := s.now.Sub(began); len(get.failed) != 1 || took > 90*time.Second || took < 2*s.searchTime {
+		s.Run(10*time.Minute, func() bool { return len(get.failed) == 1 })
+		if took := s.Now().Sub(began); len(get.failed) != 1 || took > 90*time.Second || took < 2*s.SearchTime {
 			t.Errorf("promised %v: %d of 1 is refused after %v", promised, len(get.failed), took)
 		}
 	}

@@ -9,18 +9,19 @@ import (
 	"github.com/libp2p/go-libp2p/core/peer"
 
 	"github.com/p2pnode/p2pnode/exchange/swap"
+	"github.com/p2pnode/p2pnode/internal/testbed"
 )
 
 // TestChaosWithPermissions is TestChaos while permissions come and go. A want must never be sent
 // to, nor a block served to, a peer that is not permitted at that moment.
 func TestChaosWithPermissions(t *testing.T) {
-	for seed := range uint64(60) {
+	for seed := range testbed.Size[uint64](15, 60) {
 		s := newSim(t, seed)
-		c := &chaos{sim: s, n: s.node(0, 0, true), peers: 1 + s.rng.IntN(8)}
+		c := newChaos(s, true, 1+s.Rand.IntN(8))
 		c.cids = s.blocks(24, 2000, c.n)
 		permitted := make(map[peer.ID]bool)
 		may := func(p peer.ID) bool { return permitted[p] }
-		c.n.m = swap.New(swap.Options{Seed: seed, Search: true, MayServe: func(p peer.ID, _ cid.Cid) bool { return may(p) }})
+		c.n.Swap = swap.New(swap.Options{Seed: seed, Search: true, MayServe: func(p peer.ID, _ cid.Cid) bool { return may(p) }})
 		c.watch = func(a swap.Action) {
 			switch a := a.(type) {
 			case swap.Send:
@@ -41,12 +42,12 @@ func TestChaosWithPermissions(t *testing.T) {
 			return !tell
 		}
 		for range 100 {
-			c.after(time.Duration(c.rng.Int64N(int64(10*time.Second))), c.disturb)
-			c.after(time.Duration(c.rng.Int64N(int64(20*time.Second))), func() {
+			c.After(time.Duration(c.Rand.Int64N(int64(10*time.Second))), c.disturb)
+			c.After(time.Duration(c.Rand.Int64N(int64(20*time.Second))), func() {
 				c.step(swap.Wake{})
 				p := c.somePeer()
 				permitted[p] = !c.oneIn(3)
-				c.step(swap.Reconsider{Peers: []peer.ID{p}[:c.rng.IntN(2)]})
+				c.step(swap.Reconsider{Peers: []peer.ID{p}[:c.Rand.IntN(2)]})
 			})
 		}
 		c.runToEnd(seed)

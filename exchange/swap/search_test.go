@@ -5,9 +5,10 @@ import (
 	"time"
 
 	"github.com/ipfs/go-cid"
-	"github.com/libp2p/go-libp2p/core/peer"
 
+	"github.com/p2pnode/p2pnode/exchange/exchangetest"
 	"github.com/p2pnode/p2pnode/exchange/swap"
+	"github.com/p2pnode/p2pnode/internal/testbed"
 )
 
 func TestMissingFails(t *testing.T) {
@@ -31,16 +32,16 @@ func TestMissingFails(t *testing.T) {
 			}
 			for i := range c.providers {
 				p := s.node(50*ms, 100*mbps, false)
-				p.offline = i < c.offline
-				s.providers[cids[0]] = append(s.providers[cids[0]], p.id)
+				p.Hidden = i < c.offline
+				s.Providers[cids[0]] = append(s.Providers[cids[0]], p.Node)
 			}
-			began := s.now
+			began := s.Now()
 			get.want(1, cids...)
-			s.run(time.Minute, get.done)
+			s.Run(time.Minute, get.done)
 			if r, ok := get.failed[cids[0]]; !ok || r.Phase != c.phase || r.Providers != c.providers || r.Undialable != c.offline {
 				t.Errorf("failed with %+v", get.failed)
 			}
-			if d := s.now.Sub(began); d > 10*time.Second {
+			if d := s.Now().Sub(began); d > 10*time.Second {
 				t.Errorf("took %v to fail", d)
 			}
 		})
@@ -51,17 +52,18 @@ func TestMissingFails(t *testing.T) {
 // wants from being given up by answering now and then.
 func TestLiarGivesNoHope(t *testing.T) {
 	s := newSim(t, 9)
+	s.CheckEvery = testbed.Size(64, 1)
 	get, liar := s.node(50*ms, 100*mbps, true), s.node(40*ms, 100*mbps, false)
-	liar.lie = fickle
+	liar.Manner = exchangetest.Fickle
 	cids := s.blocks(800, 1000)
 	for range 3 {
 		s.connect(get, s.node(50*ms, 100*mbps, false))
 	}
 	s.connect(get, liar)
-	began := s.now
+	began := s.Now()
 	get.want(1, cids...)
-	s.run(30*time.Minute, get.done)
-	took := s.now.Sub(began)
+	s.Run(30*time.Minute, get.done)
+	took := s.Now().Sub(began)
 	t.Logf("%v, faults %v", took, get.faults)
 	if len(get.failed) != len(cids) || took > 5*time.Minute {
 		t.Errorf("%d of %d that nobody has were given up after %v", len(get.failed), len(cids), took)
@@ -114,12 +116,12 @@ func TestProvidersAreDialed(t *testing.T) {
 	s := newSim(t, 4)
 	get := s.node(50*ms, 100*mbps, true)
 	seed, dead := s.node(50*ms, 100*mbps, false), s.node(50*ms, 100*mbps, false)
-	dead.offline = true
+	dead.Hidden = true
 	cids := s.blocks(50, 100<<10, seed)
-	s.providers[cids[0]] = []peer.ID{dead.id, seed.id}
+	s.Providers[cids[0]] = []*exchangetest.Node{dead.Node, seed.Node}
 	get.want(1, cids...)
-	s.run(time.Minute, get.done)
-	s.took(get, s.now)
+	s.Run(time.Minute, get.done)
+	s.took(get, s.Now())
 }
 
 // TestLateSeed: a peer that connects while a want is searching is asked.
@@ -128,9 +130,9 @@ func TestLateSeed(t *testing.T) {
 	get, seed := s.node(50*ms, 100*mbps, false), s.node(50*ms, 100*mbps, false)
 	cids := s.blocks(10, 1000, seed)
 	get.want(1, cids...)
-	s.after(1500*ms, func() { s.connect(get, seed) })
-	s.run(time.Minute, get.done)
-	s.took(get, s.now)
+	s.After(1500*ms, func() { s.connect(get, seed) })
+	s.Run(time.Minute, get.done)
+	s.took(get, s.Now())
 }
 
 // TestOnlyRootProvided: the providers of a file's root have the leaves too, though
@@ -140,13 +142,13 @@ func TestOnlyRootProvided(t *testing.T) {
 		s := newSim(t, seed)
 		get, partial, full := s.node(50*ms, 100*mbps, true), s.node(5*ms, 100*mbps, false), s.node(50*ms, 100*mbps, false)
 		root, leaves := s.blocks(1, 1000, partial, full), s.blocks(64, 4<<10, full)
-		s.providers[root[0]] = []peer.ID{full.id}
+		s.Providers[root[0]] = []*exchangetest.Node{full.Node}
 		s.connect(get, partial)
 		get.want(1, root...)
-		s.run(time.Minute, get.done)
-		began := s.now
+		s.Run(time.Minute, get.done)
+		began := s.Now()
 		get.want(1, leaves...)
-		s.run(time.Minute, get.done)
+		s.Run(time.Minute, get.done)
 		if took := s.took(get, began); took > 5*time.Second {
 			t.Errorf("seed %d: took %v", seed, took)
 		}

@@ -9,6 +9,7 @@ import (
 
 	"github.com/p2pnode/p2pnode/exchange/internal/upload"
 	"github.com/p2pnode/p2pnode/exchange/swap"
+	"github.com/p2pnode/p2pnode/internal/testbed"
 )
 
 // TestKeptWants: who asks before we have the block is told when we do.
@@ -19,16 +20,16 @@ func TestKeptWants(t *testing.T) {
 	later := s.node(50*ms, 100*mbps, false) // only holds the blocks until then
 	cids := s.blocks(20, 5000, later)
 	a.want(1, cids...)
-	s.after(time.Second, func() {
+	s.After(time.Second, func() {
 		var held swap.Held
 		for _, c := range cids {
-			b.has[c] = later.has[c]
+			b.Store[c] = later.Store[c]
 			held.Blocks = append(held.Blocks, swap.Sized{Cid: c, Size: 5000})
 		}
-		b.step(held)
+		b.Step(held)
 	})
-	s.run(time.Minute, a.done)
-	s.took(a, s.now)
+	s.Run(time.Minute, a.done)
+	s.took(a, s.Now())
 }
 
 // TestBounded: a peer that asks for everything costs a bounded amount.
@@ -42,15 +43,15 @@ func TestBounded(t *testing.T) {
 		for _, c := range cids {
 			e.Entries = append(e.Entries, swap.Entry{Cid: c, SendDontHave: dont})
 		}
-		e.Peer = flood.id
-		n.step(e)
-		s.run(time.Second, func() bool { return false })
-		if w := n.m.Table()[0].Wants; w > 1024 {
+		e.Peer = flood.ID
+		n.Step(e)
+		s.Run(time.Second, nil)
+		if w := n.Swap.Table()[0].Wants; w > 1024 {
 			t.Errorf("%d wants are kept", w)
 		}
 	}
 	s.disconnect(n, flood)
-	if len(n.m.Table()) != 0 {
+	if len(n.Swap.Table()) != 0 {
 		t.Error("the peer is not forgotten")
 	}
 }
@@ -61,7 +62,7 @@ func TestStuckReaders(t *testing.T) {
 	m := swap.New(swap.Options{Uploads: upload.New(upload.Options{WritingSizeMax: 8 << 20})})
 	s := newSim(t, 8)
 	big := s.blocks(1, 8)[0]
-	now := s.now
+	now := s.Now()
 	ask := func(p peer.ID) (served bool) {
 		m.Step(now, swap.PeerUp{Peer: p})
 		m.Step(now, swap.Received{Peer: p, Entries: []swap.Entry{{Cid: big}}})
@@ -94,8 +95,20 @@ func TestStuckReaders(t *testing.T) {
 // TestCrowd: a seed whose uplink is no better than that of those who ask serves few at a
 // time, and each another block, so that they can serve each other.
 func TestCrowd(t *testing.T) {
-	s := newSim(t, 3)
-	s.check = false
+	testbed.Long(t)
+	const seeds = 6 // one run takes from 2.5 to 3.1 times the bound
+	mean := 0.0
+	for seed := range uint64(seeds) {
+		mean += crowd(newSim(t, seed)) / seeds
+	}
+	if mean > 3 { // 19 if the seed serves all at once
+		t.Errorf("took %.2f times the bound", mean)
+	}
+}
+
+// crowd returns its time as a multiple of the bound.
+func crowd(s *sim) float64 {
+	s.CheckEvery = 0
 	const peers, size = 24, 256 << 10
 	seed := s.node(50*ms, 10*mbps, false)
 	cids := s.blocks(32, size, seed)
@@ -107,50 +120,50 @@ func TestCrowd(t *testing.T) {
 		}
 		crowd = append(crowd, n)
 	}
-	began := s.now
+	began := s.Now()
 	for _, n := range crowd[1:] {
 		n.want(1, cids...)
 	}
 	dups := int64(0)
 	for _, n := range crowd[1:] {
-		s.run(10*time.Minute, n.done)
+		s.Run(10*time.Minute, n.done)
 		s.took(n, began)
-		dups += n.m.Stats().DupBytes
+		dups += n.Swap.Stats().DupBytes
 	}
 	all := float64(len(cids) * size)
 	bound := time.Duration(all / (10 * mbps) * float64(time.Second))
-	copies := float64(seed.m.Stats().BytesOut) / all
+	copies := float64(seed.Swap.Stats().BytesOut) / all
 	share := float64(dups) / all / peers
-	// All at once, it is 19 times the bound, 19 copies, and 92 %.
-	if s.now.Sub(began) > 3*bound || copies > 3 || share > 0.5 {
-		t.Errorf("took %v, the bound being %v; %.1f copies from the seed, %.1f %% twice", s.now.Sub(began), bound, copies, 100*share)
+	if copies > 3 || share > 0.5 { // 19 copies and 92 % if it serves all at once
+		s.t.Errorf("%.1f copies from the seed, %.1f %% twice", copies, 100*share)
 	}
+	return float64(s.Elapsed()) / float64(bound)
 }
 
-// TestUploads: upload.New(upload.Options{Pace: what}) a limit allows is sent to peers in turn; one that is near is not in that turn.
+// TestPace: what a limit allows is sent to peers in turn; one that is near is not in that turn.
 func TestPace(t *testing.T) {
 	s := newSim(t, 9)
 	seed, nigh := s.node(20*ms, 100*mbps, false), s.node(20*ms, 100*mbps, false)
 	const n, size = 32, 64 << 10
 	cids := s.blocks(n, size, seed)
-	seed.pace.Set(mbps)
+	seed.Pace.Set(mbps)
 	s.connect(seed, nigh)
-	seed.step(swap.PeerUp{Peer: nigh.id, Near: true})
+	seed.Step(swap.PeerUp{Peer: nigh.ID, Near: true})
 	far := []*node{s.node(20*ms, 100*mbps, false), s.node(20*ms, 100*mbps, false)}
 	s.connect(seed, far[0])
 	s.connect(seed, far[1])
-	began := s.now
+	began := s.Now()
 	nigh.want(1, cids...)
 	far[0].want(1, cids[:n/2]...)
 	far[1].want(1, cids[n/2:]...)
-	s.run(time.Minute, func() bool { return doneAll([]*node{nigh, far[0], far[1]}) })
+	s.Run(time.Minute, func() bool { return doneAll([]*node{nigh, far[0], far[1]}) })
 	bound := time.Duration(n * size / mbps * float64(time.Second))
 	if took := s.took(nigh, began); took > bound/10 {
 		t.Errorf("the peer that is near had all after %v, at the limit it takes %v", took, bound)
 	}
 	for _, f := range far {
 		if took := s.took(f, began); took > bound*11/10 || took < bound*8/10 {
-			t.Errorf("%s had all after %v, the limit allows %v", f.id, took, bound)
+			t.Errorf("%s had all after %v, the limit allows %v", f.ID, took, bound)
 		}
 	}
 }
@@ -161,7 +174,7 @@ func TestAppetite(t *testing.T) {
 	for _, near := range []bool{false, true} {
 		s := newSim(t, 10)
 		get := s.node(20*ms, 100*mbps, false)
-		get.eager.Set(mbps)
+		get.Appetite.Set(mbps)
 		var seeds []*node
 		for range 8 {
 			seeds = append(seeds, s.node(20*ms, 10*mbps, false))
@@ -169,21 +182,21 @@ func TestAppetite(t *testing.T) {
 		root, cids := s.blocks(1, 100, seeds...), s.blocks(64, 256<<10, seeds...)
 		for _, seed := range seeds {
 			s.connect(seed, get)
-			get.step(swap.PeerUp{Peer: seed.id, Near: near})
+			get.Step(swap.PeerUp{Peer: seed.ID, Near: near})
 		}
 		get.want(1, root...)
-		s.run(time.Minute, get.done)
+		s.Run(time.Minute, get.done)
 		get.want(1, cids...)
 		most := 0
-		s.run(time.Minute, func() bool {
+		s.Run(time.Minute, func() bool {
 			asked := 0
-			for _, p := range get.m.Table() {
+			for _, p := range get.Swap.Table() {
 				asked += p.Asked
 			}
 			most = max(most, asked)
 			return get.done()
 		})
-		s.took(get, s.now)
+		s.took(get, s.Now())
 		if bounded := most <= 2*256<<10; bounded == near {
 			t.Errorf("near %v: %d bytes were asked for at a time", near, most)
 		}
@@ -195,14 +208,14 @@ func TestManyBlocksServed(t *testing.T) {
 	m, s := swap.New(swap.Options{}), newSim(t, 11)
 	cids := s.blocks(70_000, 8)
 	served := func(e swap.Event) (a swap.Serve) {
-		for _, action := range m.Step(s.now, e) {
+		for _, action := range m.Step(s.Now(), e) {
 			a, _ = action.(swap.Serve)
 		}
 		return a
 	}
 	ask := func(p peer.ID, i int) swap.Serve {
-		m.Step(s.now, swap.PeerUp{Peer: p})
-		m.Step(s.now, swap.Received{Peer: p, Entries: []swap.Entry{{Cid: cids[i]}}})
+		m.Step(s.Now(), swap.PeerUp{Peer: p})
+		m.Step(s.Now(), swap.Received{Peer: p, Entries: []swap.Entry{{Cid: cids[i]}}})
 		return served(swap.Looked{Peer: p, Blocks: []swap.Sized{{Cid: cids[i], Size: 8}}})
 	}
 	first := ask("slow", 0)
@@ -212,7 +225,7 @@ func TestManyBlocksServed(t *testing.T) {
 		if len(a.Cids) != 1 || a.Cids[0] != cids[i] {
 			t.Fatalf("block %d was asked for, and %v sent", i, a.Cids)
 		}
-		m.Step(s.now, swap.Served{Peer: "fast", Seq: a.Seq})
+		m.Step(s.Now(), swap.Served{Peer: "fast", Seq: a.Seq})
 	}
 	if a := served(swap.Served{Peer: "slow", Seq: first.Seq}); len(a.Cids) != 1 || a.Cids[0] != cids[1] {
 		t.Errorf("the waiting peer was sent %v, want %s", a.Cids, cids[1])

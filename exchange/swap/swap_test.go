@@ -1,6 +1,7 @@
 package swap_test
 
 import (
+	"crypto/sha256"
 	"fmt"
 	"slices"
 	"testing"
@@ -10,7 +11,9 @@ import (
 	"github.com/libp2p/go-libp2p/core/peer"
 
 	"github.com/p2pnode/p2pnode/block"
+	"github.com/p2pnode/p2pnode/exchange/exchangetest"
 	"github.com/p2pnode/p2pnode/exchange/swap"
+	"github.com/p2pnode/p2pnode/internal/testbed"
 )
 
 const (
@@ -22,7 +25,7 @@ const (
 func (s *sim) took(n *node, began time.Time) time.Duration {
 	s.t.Helper()
 	if len(n.got) != n.need {
-		s.t.Fatalf("%s got %d of %d blocks; failed: %v; faults %v", n.id, len(n.got), n.need, n.failed, n.faults)
+		s.t.Fatalf("%s got %d of %d blocks; failed: %v; faults %v", n.ID, len(n.got), n.need, n.failed, n.faults)
 	}
 	return n.doneAt.Sub(began)
 }
@@ -30,18 +33,20 @@ func (s *sim) took(n *node, began time.Time) time.Duration {
 func TestOneSeed(t *testing.T) {
 	for _, c := range []struct{ n, size int }{{64, 256 << 10}, {16, 1 << 20}, {3000, 4 << 10}} {
 		s := newSim(t, 1)
-		s.check = c.n < 1000
+		if c.n >= 1000 {
+			s.CheckEvery = 0
+		}
 		seed, get := s.node(50*ms, 100*mbps, false), s.node(50*ms, 100*mbps, false)
 		cids := s.blocks(c.n, c.size, seed)
 		s.connect(seed, get)
-		began := s.now
+		began := s.Now()
 		get.want(1, cids...)
-		s.run(time.Minute, get.done)
+		s.Run(time.Minute, get.done)
 		limit := 50*ms + time.Duration(float64(c.n*c.size)/(100*mbps)*float64(time.Second))
 		if took := s.took(get, began); took > limit*5/4 {
 			t.Errorf("%d blocks of %d bytes took %v, limit %v", c.n, c.size, took, limit)
 		}
-		if d := get.m.Stats().DupBlocks; d > 0 {
+		if d := get.Swap.Stats().DupBlocks; d > 0 {
 			t.Errorf("%d duplicates from one seed", d)
 		}
 	}
@@ -58,14 +63,14 @@ func TestFourSeedsShareTheWork(t *testing.T) {
 	for _, n := range seeds {
 		s.connect(n, get)
 	}
-	began := s.now
+	began := s.Now()
 	get.want(1, root...)
-	s.run(time.Minute, get.done)
+	s.Run(time.Minute, get.done)
 	get.want(1, cids...)
-	s.run(time.Minute, get.done)
+	s.Run(time.Minute, get.done)
 	limit := 100*ms + time.Duration(float64(128*256<<10)/(100*mbps)*float64(time.Second))
 	took := s.took(get, began)
-	st := get.m.Stats()
+	st := get.Swap.Stats()
 	t.Logf("%v, limit %v: %.2f×; dups %d", took, limit, float64(took)/float64(limit), st.DupBlocks)
 	if took > limit*13/10 || st.DupBlocks > 1 {
 		t.Errorf("%v, limit %v; %d duplicates", took, limit, st.DupBlocks)
@@ -77,7 +82,6 @@ func TestFourSeedsShareTheWork(t *testing.T) {
 func TestSlowHolders(t *testing.T) {
 	for _, n := range []int{4, 12} {
 		s := newSim(t, uint64(n))
-		s.progress = true
 		get, fast := s.node(50*ms, 50*mbps, false), s.node(90*ms, 50*mbps, false)
 		holders := []*node{fast}
 		for range n {
@@ -85,15 +89,16 @@ func TestSlowHolders(t *testing.T) {
 		}
 		root, leaves := s.blocks(1, 200, holders...), s.blocks(32, 256<<10, holders...)
 		for _, n := range slices.Backward(holders) {
+			n.PieceSize = int(n.Up / 50) // so that progress shows every 20 ms
 			s.connect(n, get)
 		}
-		began := s.now
+		began := s.Now()
 		get.want(1, root...)
-		s.run(time.Minute, get.done)
+		s.Run(time.Minute, get.done)
 		get.want(1, leaves...)
-		s.run(2*time.Minute, get.done)
+		s.Run(2*time.Minute, get.done)
 		took := s.took(get, began)
-		t.Logf("%d slow: %v, dups %d", n, took, get.m.Stats().DupBlocks)
+		t.Logf("%d slow: %v, dups %d", n, took, get.Swap.Stats().DupBlocks)
 		if took > 5*time.Second { // the fast one alone takes 1.4 s
 			t.Errorf("%d slow ones: took %v", n, took)
 		}
@@ -102,7 +107,7 @@ func TestSlowHolders(t *testing.T) {
 
 // TestLiars: peers that break their word cost time, never the fetch.
 func TestLiars(t *testing.T) {
-	for name, l := range map[string]lie{"have then silent": haveSilent, "corrupt": corrupt, "mute": mute, "have then don't": haveThenDont} {
+	for name, l := range map[string]exchangetest.Manner{"have then silent": exchangetest.Boaster, "corrupt": exchangetest.Corrupt, "mute": exchangetest.Mute, "have then don't": exchangetest.Denier} {
 		for _, n := range []int{1, 4, 8} {
 			t.Run(fmt.Sprintf("%d %s", n, name), func(t *testing.T) {
 				s := newSim(t, uint64(n))
@@ -110,15 +115,15 @@ func TestLiars(t *testing.T) {
 				cids := s.blocks(64, 256<<10, seed)
 				for range n {
 					x := s.node(40*ms, 100*mbps, false)
-					x.lie = l
+					x.Manner = l
 					s.connect(x, get)
 				}
 				s.connect(seed, get)
-				began := s.now
+				began := s.Now()
 				get.want(1, cids...)
-				s.run(time.Minute, get.done)
+				s.Run(time.Minute, get.done)
 				took := s.took(get, began)
-				st := get.m.Stats()
+				st := get.Swap.Stats()
 				t.Logf("%v (clean 1.4s), dups %d, faults %v", took, st.DupBlocks, get.faults)
 				if took > 5*time.Second {
 					t.Errorf("took %v", took)
@@ -137,10 +142,10 @@ func TestHurry(t *testing.T) {
 	cids := s.blocks(800, 1000)
 	last := cids[len(cids)-1]
 	get.want(1, cids...)
-	began := s.now
-	s.after(time.Second, func() { get.step(swap.Want{Session: 1, Cids: []cid.Cid{last}}) })
-	s.run(10*time.Minute, func() bool { _, failed := get.failed[last]; return failed })
-	if took := s.now.Sub(began); took > 10*time.Second {
+	began := s.Now()
+	s.After(time.Second, func() { get.Step(swap.Want{Session: 1, Cids: []cid.Cid{last}}) })
+	s.Run(10*time.Minute, func() bool { _, failed := get.failed[last]; return failed })
+	if took := s.Now().Sub(began); took > 10*time.Second {
 		t.Errorf("it was given up after %v, %d before it", took, len(get.failed))
 	}
 }
@@ -170,18 +175,18 @@ func TestOldestFirst(t *testing.T) {
 			}
 		}
 	}
-	step(swap.PeerUp{Peer: part.id})
+	step(swap.PeerUp{Peer: part.ID})
 	step(swap.Want{Session: 1, Cids: has})
 	for _, c := range has {
 		now = now.Add(ms)
-		step(swap.Received{Peer: part.id, Blocks: []block.Block{part.has[c]}})
+		step(swap.Received{Peer: part.ID, Blocks: []block.Block{part.Store[c]}})
 	}
 	step(swap.Want{Session: 1, Cids: lacks})
 	for half := range slices.Chunk(lacks, 200) {
 		now = now.Add(50 * ms)
 		no := slices.Clone(half)
 		slices.Reverse(no)
-		step(swap.Received{Peer: part.id, DontHaves: no})
+		step(swap.Received{Peer: part.ID, DontHaves: no})
 	}
 	for end := now.Add(10 * time.Minute); len(gone) < len(lacks) && now.Before(end); {
 		now = now.Add(100 * ms)
@@ -199,7 +204,7 @@ func TestOldestFirst(t *testing.T) {
 
 // TestRandom runs swarms with churn and liars under all invariants.
 func TestRandom(t *testing.T) {
-	for seed := range uint64(60) {
+	for seed := range testbed.Size[uint64](8, 60) {
 		a, b := swarm(t, seed), swarm(t, seed)
 		if a != b {
 			t.Fatalf("seed %d: two runs differ", seed)
@@ -210,52 +215,53 @@ func TestRandom(t *testing.T) {
 // swarm returns a digest of all that happened.
 func swarm(t *testing.T, seed uint64) string {
 	s := newSim(t, seed)
+	s.Trace = sha256.New()
 	var all, getters []*node
-	for i := range 4 + s.rng.IntN(8) {
-		n := s.node(time.Duration(1+s.rng.IntN(200))*ms, float64(1+s.rng.IntN(100))*mbps, s.rng.IntN(2) == 0)
+	for i := range 4 + s.Rand.IntN(8) {
+		n := s.node(time.Duration(1+s.Rand.IntN(200))*ms, float64(1+s.Rand.IntN(100))*mbps, s.Rand.IntN(2) == 0)
 		all = append(all, n)
 		if i > 1 {
-			n.lie = []lie{honest, honest, honest, haveSilent, corrupt, mute, haveThenDont}[s.rng.IntN(7)]
+			n.Manner = []exchangetest.Manner{exchangetest.Honest, exchangetest.Honest, exchangetest.Honest, exchangetest.Boaster, exchangetest.Corrupt, exchangetest.Mute, exchangetest.Denier}[s.Rand.IntN(7)]
 		}
 	}
 	root := all[0]
-	cids := s.blocks(1+s.rng.IntN(60), 1<<s.rng.IntN(18), root)
+	cids := s.blocks(1+s.Rand.IntN(60), 1<<s.Rand.IntN(18), root)
 	for _, c := range cids {
-		s.providers[c] = []peer.ID{root.id}
+		s.Providers[c] = []*exchangetest.Node{root.Node}
 	}
 	for i, n := range all {
 		for _, o := range all[:i] {
-			if s.rng.IntN(3) > 0 || o == root {
+			if s.Rand.IntN(3) > 0 || o == root {
 				s.connect(n, o)
 			}
 		}
-		if i > 0 && n.lie == honest {
+		if i > 0 && n.Manner == exchangetest.Honest {
 			getters = append(getters, n)
-			s.after(time.Duration(s.rng.IntN(2000))*ms, func() {
+			s.After(time.Duration(s.Rand.IntN(2000))*ms, func() {
 				n.want(1, cids...)
-				if s.rng.IntN(2) == 0 {
-					n.step(swap.Want{Session: 2, Cids: cids[:1]})
-					n.step(swap.CloseSession{Session: 2})
+				if s.Rand.IntN(2) == 0 {
+					n.Step(swap.Want{Session: 2, Cids: cids[:1]})
+					n.Step(swap.CloseSession{Session: 2})
 				}
 			})
 		}
 	}
-	for range s.rng.IntN(10) { // churn that never takes the seed away for good
-		s.after(time.Duration(s.rng.IntN(4000))*ms, func() {
-			a, b := all[s.rng.IntN(len(all))], all[s.rng.IntN(len(all))]
-			if a != b && a.links[b.id] {
+	for range s.Rand.IntN(10) { // churn that never takes the seed away for good
+		s.After(time.Duration(s.Rand.IntN(4000))*ms, func() {
+			a, b := all[s.Rand.IntN(len(all))], all[s.Rand.IntN(len(all))]
+			if a.Connected(b.Node) {
 				s.disconnect(a, b)
-				s.after(500*ms, func() { s.connect(a, b) })
+				s.After(500*ms, func() { s.connect(a, b) })
 			}
 		})
 	}
-	s.run(3*time.Minute, func() bool { return s.now.Sub(time.Unix(1e9, 0)) > 5*time.Second && doneAll(getters) })
+	s.Run(3*time.Minute, func() bool { return s.Elapsed() > 5*time.Second && doneAll(getters) })
 	for _, n := range getters {
-		if len(n.got) != n.need && !n.banned[root.id] {
-			t.Errorf("seed %d: %s got %d of %d blocks by %v; failed %v; %+v", seed, n.id, len(n.got), n.need, s.now.Sub(time.Unix(1e9, 0)), len(n.failed), n.m.Table())
+		if len(n.got) != n.need && !n.Bans(root.Node) {
+			t.Errorf("seed %d: %s got %d of %d blocks by %v; failed %v; %+v", seed, n.ID, len(n.got), n.need, s.Elapsed(), len(n.failed), n.Swap.Table())
 		}
 	}
-	return fmt.Sprintf("%x", s.trace.Sum(nil))
+	return fmt.Sprintf("%x", s.Trace.Sum(nil))
 }
 
 func doneAll(nodes []*node) bool {
@@ -271,21 +277,21 @@ func doneAll(nodes []*node) bool {
 // thousand peers connected.
 func BenchmarkStep(b *testing.B) {
 	s := newSim(b, 9)
-	s.check = false
+	s.CheckEvery = 0
 	n := s.node(0, 1e12, false)
 	for i := range 1000 {
-		n.m.Step(s.now, swap.PeerUp{Peer: peer.ID(fmt.Sprint(i))})
+		n.Swap.Step(s.Now(), swap.PeerUp{Peer: peer.ID(fmt.Sprint(i))})
 	}
 	cids := s.blocks(10000, 100, n)
 	b.ReportAllocs()
 	i := 0
 	for b.Loop() {
 		if i%len(cids) == 0 {
-			n.m.Step(s.now, swap.CloseSession{Session: uint64(i / len(cids))})
+			n.Swap.Step(s.Now(), swap.CloseSession{Session: uint64(i / len(cids))})
 		}
 		c := cids[i%len(cids)]
-		n.m.Step(s.now, swap.Want{Session: uint64(i/len(cids)) + 1, Cids: []cid.Cid{c}})
-		n.m.Step(s.now, swap.Received{Peer: "7", Blocks: []block.Block{n.has[c]}})
+		n.Swap.Step(s.Now(), swap.Want{Session: uint64(i/len(cids)) + 1, Cids: []cid.Cid{c}})
+		n.Swap.Step(s.Now(), swap.Received{Peer: "7", Blocks: []block.Block{n.Store[c]}})
 		i++
 	}
 }
@@ -294,6 +300,7 @@ func BenchmarkStep(b *testing.B) {
 // another was asked for all the same.
 func TestSlowSeedIsNotBanned(t *testing.T) {
 	s := newSim(t, 7)
+	s.CheckEvery = testbed.Size(16, 1)
 	seed := s.node(50*ms, mbps, false)
 	cids := s.blocks(32, 256<<10, seed)
 	crowd := []*node{seed}
@@ -308,8 +315,8 @@ func TestSlowSeedIsNotBanned(t *testing.T) {
 		n.want(1, cids...)
 	}
 	for _, n := range crowd[1:] {
-		s.run(10*time.Minute, n.done)
-		s.took(n, s.now)
+		s.Run(10*time.Minute, n.done)
+		s.took(n, s.Now())
 		if n.faults[swap.FaultJunk] > 0 {
 			t.Errorf("honest peers are charged with %v", n.faults)
 		}

@@ -6,8 +6,10 @@ import (
 	"testing"
 	"time"
 
+	"github.com/p2pnode/p2pnode/exchange/exchangetest"
 	"github.com/p2pnode/p2pnode/exchange/frame"
 	"github.com/p2pnode/p2pnode/exchange/swarm"
+	"github.com/p2pnode/p2pnode/internal/testbed"
 )
 
 // TestSimBitswapPeers: peers that have all leaves and speak another protocol are sources as good as
@@ -18,7 +20,7 @@ func TestSimBitswapPeers(t *testing.T) {
 		nodes := []*node{s.node(50*ms, 10*mbit).fillUp()}
 		for range bitswapPeers {
 			g := s.node(50*ms, 10*mbit).fillUp()
-			g.bitswapPeer = true
+			g.Translated = true
 			nodes = append(nodes, g)
 		}
 		fetchers := []*node{s.node(50*ms, 10*mbit), s.node(50*ms, 10*mbit), s.node(50*ms, 10*mbit), s.node(50*ms, 10*mbit)}
@@ -27,24 +29,24 @@ func TestSimBitswapPeers(t *testing.T) {
 				s.connect(f, o)
 			}
 		}
-		began := s.now
+		began := s.Now()
 		for _, f := range fetchers {
-			f.step(swarm.Fetch{ID: 1, Root: s.root})
+			f.Step(swarm.Fetch{ID: 1, Root: s.root})
 		}
 		done := func() bool { return !slices.ContainsFunc(fetchers, func(n *node) bool { return n.done.IsZero() }) }
-		if !s.run(time.Minute, done) {
+		if !s.Run(time.Minute, done) {
 			t.Fatalf("seed %d, %d bitswap peers: not all is there after a minute", seed, bitswapPeers)
 		}
 		for _, f := range fetchers {
 			took = max(took, f.done.Sub(began))
-			dups += int(f.m.Stats().DupLeaves)
+			dups += int(f.Swarm.Stats().DupLeaves)
 		}
 		for _, g := range nodes[1:] {
-			fromBitswapPeers += g.sent / (256 << 10)
+			fromBitswapPeers += g.Sent / (256 << 10)
 		}
 		return took, fromBitswapPeers, dups
 	}
-	for seed := range uint64(5) {
+	for seed := range testbed.Size[uint64](1, 5) {
 		alone, _, _ := crowd(seed, 0)
 		took, sent, dups := crowd(seed, 4)
 		t.Logf("seed %d: %v, %v with four bitswap peers, who sent %d; %d came twice", seed, alone, took, sent, dups)
@@ -58,11 +60,12 @@ func TestSimBitswapPeers(t *testing.T) {
 func besideSilent(t *testing.T, leaves, bitswapPeers int) (*sim, *node) {
 	s := newSim(t, 1, leaves, 1000)
 	get, near := s.node(50*ms, 10*mbit), s.node(0, 10*mbit) // near has no leaf, but bitswap peers are asked where there is a swarm
-	get.nodes, near.nodes = true, true                      // so that no leaf is sent unasked
+	get.Keep(s.Root)                                        // so that no leaf is sent unasked
+	near.Keep(s.Root)
 	s.connect(get, near)
 	for range bitswapPeers {
 		o := s.node(0, 10*mbit).fillUp()
-		o.silent, o.bitswapPeer = true, true
+		o.Manner, o.Translated = exchangetest.Boaster, true
 		s.connect(get, o)
 	}
 	return s, get
@@ -75,9 +78,9 @@ func TestSilentBitswapPeers(t *testing.T) {
 		for _, leaves := range []int{1, 40} {
 			s, get := besideSilent(t, leaves, silent)
 			s.connect(get, s.node(600*ms, 10*mbit).fillUp())
-			began := s.now
-			get.step(swarm.Fetch{ID: 1, Root: s.root})
-			if !s.run(5*time.Minute, func() bool { return !get.done.IsZero() }) {
+			began := s.Now()
+			get.Step(swarm.Fetch{ID: 1, Root: s.root})
+			if !s.Run(5*time.Minute, func() bool { return !get.done.IsZero() }) {
 				t.Fatalf("%d silent bitswap peers: %d of %d leaves", silent, get.got, leaves)
 			}
 			took := get.done.Sub(began)
@@ -93,9 +96,9 @@ func TestSilentBitswapPeers(t *testing.T) {
 func TestOnlySilentBitswapPeers(t *testing.T) {
 	for _, silent := range []int{1, 2, 8} {
 		s, get := besideSilent(t, 1, silent)
-		began := s.now
-		get.step(swarm.Fetch{ID: 1, Root: s.root})
-		if !s.run(5*time.Minute, func() bool { return !get.lacked.IsZero() }) {
+		began := s.Now()
+		get.Step(swarm.Fetch{ID: 1, Root: s.root})
+		if !s.Run(5*time.Minute, func() bool { return !get.lacked.IsZero() }) {
 			t.Fatalf("%d silent bitswap peers: the leaf is never said to be lacking", silent)
 		}
 		took := get.lacked.Sub(began)
@@ -110,11 +113,11 @@ func TestOnlySilentBitswapPeers(t *testing.T) {
 func TestBitswapPeerAlone(t *testing.T) {
 	s := newSim(t, 1, 8, 1000)
 	get, g := s.node(50*ms, 10*mbit), s.node(50*ms, 10*mbit).fillUp()
-	g.bitswapPeer = true
+	g.Translated = true
 	s.connect(get, g)
-	get.step(swarm.Fetch{ID: 1, Root: s.root})
-	s.run(5*time.Second, func() bool { return false })
-	if c := get.m.Claim(1, s.root); c != swarm.Unclaimed || get.got > 0 {
+	get.Step(swarm.Fetch{ID: 1, Root: s.root})
+	s.Run(5*time.Second, nil)
+	if c := get.Swarm.Claim(1, s.root); c != swarm.Unclaimed || get.got > 0 {
 		t.Errorf("the root is claimed: %d, %d leaves have come", c, get.got)
 	}
 }
@@ -133,7 +136,7 @@ func opened(sent []frame.Frame) (channel uint32) {
 // nodes, exchange it as soon as one has got them by another protocol.
 func TestNodesFromElsewhere(t *testing.T) {
 	s := newSim(t, 1, 4, 1000)
-	m, now := swarm.New(swarm.Options{}), s.now
+	m, now := swarm.New(swarm.Options{}), s.Now()
 	var sent []frame.Frame
 	var loads, settled int
 	step := func(e swarm.Event) {
@@ -161,7 +164,7 @@ func TestNodesFromElsewhere(t *testing.T) {
 	if !slices.ContainsFunc(sent, func(f frame.Frame) bool { h, ok := f.(frame.Have); return ok && h.Channel == 9 && len(h.Ranges) == 0 }) {
 		t.Fatalf("who fetches it too was told %v, want that nodes may follow", sent)
 	}
-	step(swarm.Held{Blocks: []swarm.Sized{{Cid: s.leaves[0].Cid(), Size: 1000}}})
+	step(swarm.Held{Blocks: []swarm.Sized{{Cid: s.Leaves[0].Cid(), Size: 1000}}})
 	step(swarm.Frames{Peer: "other", Frames: []frame.Frame{frame.Have{Channel: opened(sent)}}})
 	if loads != 1 {
 		t.Errorf("%d loads after another block has come", loads)
@@ -173,12 +176,12 @@ func TestNodesFromElsewhere(t *testing.T) {
 	step(missing) // another node that is not there either
 	step(swarm.Held{Blocks: []swarm.Sized{{Cid: s.root, Size: 10}}})
 	x := swarm.Index{Nodes: 1, Sizes: []int{1000, -1, -1, -1}}
-	for _, b := range s.leaves {
+	for _, b := range s.Leaves {
 		x.Leaves = append(x.Leaves, b.Cid())
 	}
 	sent = nil
 	step(swarm.Loaded{Key: swarm.Key{Root: s.root}, Index: x})
-	if c := m.Claim(1, s.leaves[1].Cid()); loads != 3 || c != swarm.Claimed || settled == 0 {
+	if c := m.Claim(1, s.Leaves[1].Cid()); loads != 3 || c != swarm.Claimed || settled == 0 {
 		t.Errorf("%d loads, settled %d times, claim %d of a leaf that has not come", loads, settled, c)
 	}
 	if !slices.ContainsFunc(sent, func(f frame.Frame) bool {

@@ -20,7 +20,7 @@ type bigDAG struct {
 func newBigDAG(t *testing.T, size int, first func(*sim) swarm.Event) (bigDAG, []frame.Frame) {
 	b := bigDAG{newSim(t, 1, 1<<17, 8), swarm.New(swarm.Options{})}
 	x := swarm.Index{Nodes: 1}
-	for _, l := range b.leaves {
+	for _, l := range b.Leaves {
 		x.Leaves, x.Sizes = append(x.Leaves, l.Cid()), append(x.Sizes, size)
 	}
 	return b, b.feed(swarm.PeerUp{Peer: "p"}, first(b.sim), swarm.Loaded{Key: swarm.Key{Root: b.root}, Index: x})
@@ -28,7 +28,7 @@ func newBigDAG(t *testing.T, size int, first func(*sim) swarm.Event) (bigDAG, []
 
 func (b bigDAG) feed(events ...swarm.Event) (sent []frame.Frame) {
 	for k := 0; k < len(events); k++ {
-		for _, a := range b.m.Step(b.now, events[k]) {
+		for _, a := range b.m.Step(b.Now(), events[k]) {
 			if s, ok := a.(swarm.Send); ok {
 				sent, events = append(sent, s.Frames...), append(events, swarm.Sent{Peer: "p"})
 			}
@@ -58,7 +58,7 @@ func opening(s *sim) swarm.Event             { return says(frame.Open{Channel: 1
 func TestCostOfVastMiss(t *testing.T) {
 	b, sent := newBigDAG(t, -1, reading)
 	channel := sent[0].(frame.Open).Channel
-	b.feed(says(frame.Have{Channel: channel, Ranges: span(0, len(b.leaves))}))
+	b.feed(says(frame.Have{Channel: channel, Ranges: span(0, len(b.Leaves))}))
 	b.cheaply(10, frame.Miss{Channel: channel, Reason: frame.MissChoked, Ranges: span(0, 1<<30)})
 }
 
@@ -77,7 +77,7 @@ func TestUnreadNodesAreBounded(t *testing.T) {
 	b, _ := newBigDAG(t, 1<<20, opening)
 	writes := 0
 	for range 2000 {
-		for _, a := range b.m.Step(b.now, says(frame.Close{Channel: 1}, frame.Open{Channel: 1, Root: b.root, Nodes: true})) {
+		for _, a := range b.m.Step(b.Now(), says(frame.Close{Channel: 1}, frame.Open{Channel: 1, Root: b.root, Nodes: true})) {
 			if _, ok := a.(swarm.ServeNodes); ok {
 				writes++
 			}
@@ -92,7 +92,7 @@ func TestUnreadNodesAreBounded(t *testing.T) {
 func TestUnacknowledgedRepliesAreBounded(t *testing.T) {
 	b, _ := newBigDAG(t, 100, opening)
 	for k := range 4000 {
-		for _, a := range slices.Clone(b.m.Step(b.now, says(frame.Request{Channel: 1, Ranges: span(k/2, 1)}))) {
+		for _, a := range slices.Clone(b.m.Step(b.Now(), says(frame.Request{Channel: 1, Ranges: span(k/2, 1)}))) {
 			if s, ok := a.(swarm.Serve); ok {
 				b.feed(swarm.Served{Peer: "p", Seq: s.Seq})
 			}
@@ -114,7 +114,7 @@ func TestUnacknowledgedRepliesAreBounded(t *testing.T) {
 // The leaves beyond a reader's reach must not be visited at each event.
 func TestCostOfLeavesOutOfReach(t *testing.T) {
 	b, sent := newBigDAG(t, -1, reading)
-	b.feed(says(frame.Have{Channel: sent[0].(frame.Open).Channel, Ranges: span(1000, len(b.leaves)-1000)}))
+	b.feed(says(frame.Have{Channel: sent[0].(frame.Open).Channel, Ranges: span(1000, len(b.Leaves)-1000)}))
 	b.cheaply(2000, frame.Idle{})
 }
 
@@ -123,7 +123,7 @@ func TestScatteredLeavesAreAnnouncedInParts(t *testing.T) {
 	b, _ := newBigDAG(t, -1, opening)
 	var held swarm.Held
 	for i := range frame.RangesMax + 1 {
-		held.Blocks = append(held.Blocks, swarm.Sized{Cid: b.leaves[2*i].Cid(), Size: 8})
+		held.Blocks = append(held.Blocks, swarm.Sized{Cid: b.Leaves[2*i].Cid(), Size: 8})
 	}
 	announced := 0
 	for _, f := range b.feed(held) {

@@ -10,7 +10,9 @@ import (
 	"github.com/ipfs/go-cid"
 	"github.com/libp2p/go-libp2p/core/peer"
 
+	"github.com/p2pnode/p2pnode/exchange/exchangetest"
 	"github.com/p2pnode/p2pnode/exchange/swarm"
+	"github.com/p2pnode/p2pnode/internal/testbed"
 )
 
 // crowd is what a flash crowd has taken.
@@ -27,7 +29,7 @@ func flashCrowd(t testing.TB, seed uint64, n, leaves, size, degree int, up float
 }
 
 func (s *sim) flashCrowd(n, degree int, up float64) crowd {
-	t, leaves, size := s.t, len(s.leaves), s.leaves[0].Size()
+	t, leaves, size := s.t, len(s.Leaves), s.Leaves[0].Size()
 	origin := s.node(50*ms, up).fillUp()
 	var all []*node
 	for range n {
@@ -41,42 +43,42 @@ func (s *sim) flashCrowd(n, degree int, up float64) crowd {
 		}
 	} else {
 		for range degree / 2 {
-			order := s.rng.Perm(len(everyone))
+			order := s.Rand.Perm(len(everyone))
 			for i, k := range order {
 				s.connect(everyone[k], everyone[order[(i+1)%len(order)]])
 			}
 		}
 	}
-	began := s.now
+	began := s.Now()
 	for _, o := range all {
 		e := swarm.Fetch{ID: 1, Root: s.root}
 		if o.reads {
 			e.Order = swarm.Forward
 		}
-		s.after(time.Duration(s.rng.IntN(10))*ms, func() { o.step(e) })
+		s.After(time.Duration(s.Rand.IntN(10))*ms, func() { o.Step(e) })
 	}
 	left := func() bool {
 		return !slices.ContainsFunc(all, func(o *node) bool { return o.done.IsZero() })
 	}
-	if !s.run(time.Hour, left) {
+	if !s.Run(time.Hour, left) {
 		for _, o := range all {
-			t.Logf("%s has %d of %d; %+v", o.id, o.got, leaves, o.m.Stats())
+			t.Logf("%s has %d of %d; %+v", o.ID, o.got, leaves, o.Swarm.Stats())
 		}
-		t.Fatalf("not all are done after %v", s.now.Sub(began))
+		t.Fatalf("not all are done after %v", s.Now().Sub(began))
 	}
 	var c crowd
 	var times []float64
 	dups, frames := int64(0), 0
 	for _, o := range all {
 		times = append(times, o.done.Sub(began).Seconds())
-		dups += o.m.Stats().DupLeaves
+		dups += o.Swarm.Stats().DupLeaves
 		frames += o.frames
 	}
 	slices.Sort(times)
 	file := float64(leaves * size)
 	bound := math.Max(file/up, float64(n)*file/(up*float64(n+1)))
 	c.worst, c.median = times[n-1]/bound, times[n/2]/bound
-	c.dup, c.copies = float64(dups)/float64(n*leaves), float64(origin.sent)/file
+	c.dup, c.copies = float64(dups)/float64(n*leaves), float64(origin.Sent)/file
 	c.frames = float64(frames) / float64(n*leaves)
 	return c
 }
@@ -91,6 +93,9 @@ func TestFlashCrowd(t *testing.T) {
 		{4, 32, 256 << 10, 0, 1.3}, {16, 32, 256 << 10, 8, 1.5}, {16, 32, 256 << 10, 0, 1.5}, {64, 32, 256 << 10, 8, 1.7},
 		{64, 32, 256 << 10, 0, 1.7}, {16, 256, 256 << 10, 8, 1.2}, {16, 128, 64 << 10, 0, 1.3}, {16, 1024, 8 << 10, 0, 1.3},
 	} {
+		if c.n*c.leaves > 512 && !testbed.IsLong() {
+			continue
+		}
 		got := flashCrowd(t, 1, c.n, c.leaves, c.size, c.degree, 10*mbit)
 		t.Logf("%+v: %+v", c, got)
 		if got.worst > c.most || got.dup > 0.02 || got.copies > 1.5 {
@@ -102,6 +107,7 @@ func TestFlashCrowd(t *testing.T) {
 // TestLargeBlocks: a line that needs longer for a block than newcomers are usually given is not shared by
 // ever more of them, and what comes slowly is not asked of others.
 func TestLargeBlocks(t *testing.T) {
+	testbed.Long(t)
 	const seeds = 8 // at 1 Mbit/s one seed alone has from 6 to 20 % of duplicates
 	for _, c := range []struct{ up, most, dup float64 }{{10, 2.2, 0.05}, {4, 2.2, 0.05}, {1, 2.3, 0.13}} {
 		var worst, dup float64
@@ -140,6 +146,7 @@ func TestPartners(t *testing.T) {
 
 // TestRiders: peers that hardly pass on what they get do not hold up those that do.
 func TestRiders(t *testing.T) {
+	testbed.Long(t)
 	last := func(seed uint64, riders int) (worst time.Duration) {
 		s := newSim(t, seed, 32, 256<<10)
 		s.node(50*ms, 10*mbit).fillUp()
@@ -159,11 +166,11 @@ func TestRiders(t *testing.T) {
 				s.connect(a, b)
 			}
 		}
-		began := s.now
+		began := s.Now()
 		for _, o := range s.nodes[1:] {
-			o.step(swarm.Fetch{ID: 1, Root: s.root})
+			o.Step(swarm.Fetch{ID: 1, Root: s.root})
 		}
-		if !s.run(time.Hour, func() bool { return !slices.ContainsFunc(givers, func(o *node) bool { return o.done.IsZero() }) }) {
+		if !s.Run(time.Hour, func() bool { return !slices.ContainsFunc(givers, func(o *node) bool { return o.done.IsZero() }) }) {
 			t.Fatal("not all are done who give")
 		}
 		for _, o := range givers {
@@ -193,11 +200,11 @@ func TestSpreaders(t *testing.T) {
 		s.connect(a, b)
 		s.connect(a, c)
 		s.connect(b, c)
-		began := s.now
+		began := s.Now()
 		for _, n := range []*node{b, c} {
-			n.step(swarm.Fetch{ID: 1, Root: s.root})
+			n.Step(swarm.Fetch{ID: 1, Root: s.root})
 		}
-		if !s.run(time.Minute, func() bool { return !b.done.IsZero() && !c.done.IsZero() }) {
+		if !s.Run(time.Minute, func() bool { return !b.done.IsZero() && !c.done.IsZero() }) {
 			t.Fatal("not all are done")
 		}
 		strong, weak = strong+b.done.Sub(began), weak+c.done.Sub(began)
@@ -214,9 +221,9 @@ func TestSparse(t *testing.T) {
 	a, b, c := s.node(50*ms, 10*mbit).fillUp(), s.node(50*ms, 10*mbit), s.node(50*ms, 10*mbit)
 	s.connect(a, b)
 	s.connect(b, c)
-	b.step(swarm.Fetch{ID: 1, Root: s.root})
-	c.step(swarm.Fetch{ID: 1, Root: s.root})
-	if !s.run(time.Minute, func() bool { return !b.done.IsZero() && !c.done.IsZero() }) {
+	b.Step(swarm.Fetch{ID: 1, Root: s.root})
+	c.Step(swarm.Fetch{ID: 1, Root: s.root})
+	if !s.Run(time.Minute, func() bool { return !b.done.IsZero() && !c.done.IsZero() }) {
 		t.Fatalf("got %d, %d", b.got, c.got)
 	}
 	if late := c.done.Sub(b.done); late > 500*ms {
@@ -226,18 +233,20 @@ func TestSparse(t *testing.T) {
 
 // TestChurn: peers come and go, some for good, and all who stay have all in the end.
 func TestChurn(t *testing.T) {
-	for seed := range uint64(30) {
+	for seed := range testbed.Size[uint64](6, 30) {
 		s := newSim(t, seed, 40, 64<<10)
 		origin := s.node(50*ms, 10*mbit).fillUp()
 		nodes := []*node{origin}
 		for range 10 {
-			n := s.node(time.Duration(10+s.rng.IntN(200))*ms, float64(1+s.rng.IntN(50))*mbit)
-			n.silent = s.rng.IntN(10) == 0
+			n := s.node(time.Duration(10+s.Rand.IntN(200))*ms, float64(1+s.Rand.IntN(50))*mbit)
+			if s.Rand.IntN(10) == 0 {
+				n.Manner = exchangetest.Boaster
+			}
 			nodes = append(nodes, n)
 		}
 		cut := func() {
-			a, b := nodes[s.rng.IntN(len(nodes))], nodes[s.rng.IntN(len(nodes))]
-			if a.conns[b] != nil {
+			a, b := nodes[s.Rand.IntN(len(nodes))], nodes[s.Rand.IntN(len(nodes))]
+			if a.Connected(b.Node) {
 				s.disconnect(a, b)
 			} else {
 				s.connect(a, b)
@@ -245,14 +254,14 @@ func TestChurn(t *testing.T) {
 		}
 		for i, n := range nodes {
 			s.connect(origin, n)
-			s.connect(n, nodes[s.rng.IntN(len(nodes))])
-			s.after(time.Duration(s.rng.IntN(3000))*ms, func() { n.step(swarm.Fetch{ID: uint64(i), Root: s.root}) })
+			s.connect(n, nodes[s.Rand.IntN(len(nodes))])
+			s.After(time.Duration(s.Rand.IntN(3000))*ms, func() { n.Step(swarm.Fetch{ID: uint64(i), Root: s.root}) })
 		}
 		for range 60 {
-			s.after(time.Duration(s.rng.IntN(20_000))*ms, cut)
+			s.After(time.Duration(s.Rand.IntN(20_000))*ms, cut)
 		}
 		for _, n := range nodes[1:] { // in the end all reach the origin
-			s.after(21*time.Second, func() { s.connect(origin, n) })
+			s.After(21*time.Second, func() { s.connect(origin, n) })
 		}
 		done := func() bool {
 			for _, n := range nodes[1:] {
@@ -262,9 +271,9 @@ func TestChurn(t *testing.T) {
 			}
 			return true
 		}
-		if !s.run(10*time.Minute, done) {
+		if !s.Run(10*time.Minute, done) {
 			for _, n := range nodes {
-				t.Logf("%s: %d, silent %v, %d connections, %+v", n.id, n.got, n.silent, len(n.conns), n.m.Stats())
+				t.Logf("%s: %d, manner %d, %+v", n, n.got, n.Manner, n.Swarm.Stats())
 			}
 			t.Fatalf("seed %d: not all are done", seed)
 		}
@@ -274,8 +283,8 @@ func TestChurn(t *testing.T) {
 // distantReaders makes new nodes read in order, through downlinks of 10 Mbit/s, with round trips from 20 to 380 ms.
 func (s *sim) distantReaders() *sim {
 	s.down, s.reads = 10*mbit, true
-	s.latency = func(a, b *node) time.Duration {
-		steps := (a.number%8 - b.number%8 + 8) % 8
+	s.Latency = func(a, b *exchangetest.Node) time.Duration {
+		steps := (a.Number%8 - b.Number%8 + 8) % 8
 		return 10*ms + time.Duration(min(steps, 8-steps))*45*ms
 	}
 	return s
@@ -285,11 +294,11 @@ func (s *sim) distantReaders() *sim {
 // new leaves keep appearing.
 func TestReadersAwaitTheSeed(t *testing.T) {
 	s := newSim(t, 1, 32, 256<<10).distantReaders()
-	s.check = false
+	s.CheckEvery = 0
 	s.flashCrowd(16, 6, 10*mbit)
 	for _, n := range s.nodes {
 		if !n.lacked.IsZero() {
-			t.Errorf("%s asked by name %v before it was done", n.id, n.done.Sub(n.lacked))
+			t.Errorf("%s asked by name %v before it was done", n.ID, n.done.Sub(n.lacked))
 		}
 	}
 }

@@ -15,15 +15,15 @@ import (
 	"github.com/p2pnode/p2pnode/exchange/swarm"
 )
 
-// TestUploads: upload.New(upload.Options{Pace: what}) a limit allows is sent to peers in turn, so that each can pass on what it
+// TestPace: what a limit allows is sent to peers in turn, so that each can pass on what it
 // has; a peer that is near is not in that turn.
 func TestPace(t *testing.T) {
 	const limit, size = mbit, 64 << 10
 	s := newSim(t, 1, 32, size)
 	origin, nigh := s.node(20*ms, 100*mbit).fillUp(), s.node(20*ms, 100*mbit)
-	origin.pace.Set(limit)
+	origin.Pace.Set(limit)
 	s.connect(origin, nigh)
-	origin.step(swarm.PeerUp{Peer: nigh.id, Near: true})
+	origin.Step(swarm.PeerUp{Peer: nigh.ID, Near: true})
 	nodes := []*node{origin}
 	for range 8 {
 		n := s.node(20*ms, 100*mbit)
@@ -32,11 +32,11 @@ func TestPace(t *testing.T) {
 		}
 		nodes = append(nodes, n)
 	}
-	began := s.now
+	began := s.Now()
 	for _, n := range append(nodes[1:], nigh) {
-		n.step(swarm.Fetch{ID: 1, Root: s.root})
+		n.Step(swarm.Fetch{ID: 1, Root: s.root})
 	}
-	s.run(time.Hour, func() bool {
+	s.Run(time.Hour, func() bool {
 		return !slices.ContainsFunc(append(nodes[1:], nigh), func(n *node) bool { return n.done.IsZero() })
 	})
 	bound := time.Duration(32 * size / float64(limit) * float64(time.Second))
@@ -45,10 +45,10 @@ func TestPace(t *testing.T) {
 	}
 	for _, n := range nodes[1:] {
 		if took := n.done.Sub(began); took > bound*14/10 || took < bound*9/10 {
-			t.Errorf("%s had all after %v, the limit allows %v", n.id, took, bound)
+			t.Errorf("%s had all after %v, the limit allows %v", n.ID, took, bound)
 		}
-		if len(n.faults) > 0 || n.m.Stats().DupLeaves > 1 {
-			t.Errorf("%s: faults %v, %d leaves twice", n.id, n.faults, n.m.Stats().DupLeaves)
+		if len(n.faults) > 0 || n.Swarm.Stats().DupLeaves > 1 {
+			t.Errorf("%s: faults %v, %d leaves twice", n.ID, n.faults, n.Swarm.Stats().DupLeaves)
 		}
 	}
 }
@@ -59,17 +59,17 @@ func TestAppetite(t *testing.T) {
 	for _, near := range []bool{false, true} {
 		s := newSim(t, 1, 64, 256<<10)
 		get := s.node(20*ms, 100*mbit)
-		get.eager.Set(mbit)
+		get.Appetite.Set(mbit)
 		for range 8 {
 			seed := s.node(20*ms, 10*mbit).fillUp()
 			s.connect(seed, get)
-			get.step(swarm.PeerUp{Peer: seed.id, Near: near})
+			get.Step(swarm.PeerUp{Peer: seed.ID, Near: near})
 		}
-		get.step(swarm.Fetch{ID: 1, Root: s.root})
+		get.Step(swarm.Fetch{ID: 1, Root: s.root})
 		most := 0
-		if !s.run(time.Hour, func() bool {
+		if !s.Run(time.Hour, func() bool {
 			asked := 0
-			for _, p := range get.m.Table() {
+			for _, p := range get.Swarm.Table() {
 				asked += p.Asked
 			}
 			most = max(most, asked)

@@ -34,7 +34,7 @@
 // The states of a peer that we ask are in exchange/internal/source, and those of a peer that we
 // serve in exchange/internal/upload.
 //
-// Invariants (check_test.go asserts them):
+// Invariants (Machine.Invariants checks them):
 //  1. A leaf is asked of at most one peer, unless one has let its deadline pass.
 //  2. Every peer with open requests has a running deadline.
 //  3. Requests to a peer fit its window and its allowance, except for a few leaves.

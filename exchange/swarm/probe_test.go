@@ -18,7 +18,7 @@ func TestPongsEngageBrake(t *testing.T) {
 		say := func(verb string, args ...string) { p.command(verb, args) }
 		say("store", "all", "4")
 		uploads := upload.New(upload.Options{})
-		p.m = swarm.New(swarm.Options{Uploads: uploads})
+		p.Swarm = swarm.New(swarm.Options{Uploads: uploads})
 		say("up", "ann", "bob")
 		say("ann", "open")
 		say("bob", "open")

@@ -14,6 +14,7 @@ import (
 	"github.com/p2pnode/p2pnode/exchange/frame"
 	"github.com/p2pnode/p2pnode/exchange/internal/upload"
 	"github.com/p2pnode/p2pnode/exchange/swarm"
+	"github.com/p2pnode/p2pnode/internal/testbed"
 )
 
 // TestRandom surrounds a machine with peers that answer late, wrongly or never, while fetches of
@@ -21,25 +22,25 @@ import (
 // hold after every event, and the machine must fall quiet once all peers and fetches are gone.
 func TestRandom(t *testing.T) {
 	base := newSim(t, 1, 1, 200<<10)
-	for seed := range uint64(150) {
-		c := newChaos(t, seed, base.leaves[0])
+	for seed := range testbed.Size[uint64](24, 150) {
+		c := newChaos(t, seed, base.Leaves[0])
 		for range 150 {
-			c.after(time.Duration(c.rng.Int64N(int64(10*time.Second)<<(seed%4))), c.disturb)
+			c.After(time.Duration(c.Rand.Int64N(int64(10*time.Second)<<(seed%4))), c.disturb)
 			if c.may != nil {
-				c.after(time.Duration(c.rng.Int64N(int64(10*time.Second)<<(seed%4))), c.changePermission)
+				c.After(time.Duration(c.Rand.Int64N(int64(10*time.Second)<<(seed%4))), c.changePermission)
 			}
 		}
-		c.after(2*time.Minute, func() {
+		c.After(2*time.Minute, func() {
 			for i := range c.peers {
-				c.step(swarm.PeerDown{Peer: peer.ID(fmt.Sprint(i))})
+				c.n.Step(swarm.PeerDown{Peer: peer.ID(fmt.Sprint(i))})
 			}
 			for id := range uint64(chaosFetches) {
-				c.step(swarm.Leave{ID: id})
+				c.n.Step(swarm.Leave{ID: id})
 			}
 		})
-		c.run(time.Hour, func() bool { return false })
-		if s := c.m.Stats(); s.Peers != 0 || s.Fetches != 0 || !c.m.Next().IsZero() {
-			t.Errorf("seed %d: %+v are left, and an alarm at %v", seed, s, c.m.Next())
+		c.Run(time.Hour, nil)
+		if s := c.n.Swarm.Stats(); s.Peers != 0 || s.Fetches != 0 || !c.n.Swarm.Next().IsZero() {
+			t.Errorf("seed %d: %+v are left, and an alarm at %v", seed, s, c.n.Swarm.Next())
 		}
 	}
 }
@@ -54,13 +55,12 @@ const (
 type chaos struct {
 	*sim
 	seed  uint64
-	m     *swarm.Machine
+	n     *node
 	peers int
 	leaf  block.Block // stands for every leaf: the machine reads only its size
 	roots []cid.Cid
 	names [][]cid.Cid    // the leaves of each DAG
 	dagOf map[uint32]int // by a channel that the machine opened
-	wake  time.Time
 
 	may      func(peer.ID) bool // nil in a run without permissions
 	excluded map[peer.ID]bool
@@ -69,10 +69,11 @@ type chaos struct {
 
 func newChaos(t *testing.T, seed uint64, leaf block.Block) *chaos {
 	c := &chaos{sim: newSim(t, seed, 0, 0), seed: seed, leaf: leaf, dagOf: make(map[uint32]int)}
+	c.CheckEvery = 1
 	pace := new(flow.Pace)
 	o := swarm.Options{Seed: seed, Uploads: upload.New(upload.Options{Pace: pace}), Appetite: new(flow.Appetite)}
 	if c.oneIn(3) {
-		pace.Set(50 << 10 << c.rng.IntN(5))
+		pace.Set(50 << 10 << c.Rand.IntN(5))
 		o.Appetite.Set(200 << 10)
 	}
 	if seed%3 == 2 {
@@ -80,7 +81,8 @@ func newChaos(t *testing.T, seed uint64, leaf block.Block) *chaos {
 		c.may = func(p peer.ID) bool { return !c.excluded[p] }
 		o.MayServe = c.mayServe
 	}
-	c.m, c.peers = swarm.New(o), 1+c.rng.IntN(14)
+	c.n, c.peers = c.node(0, 0), 1+c.Rand.IntN(14)
+	c.n.Swarm, c.n.Do = swarm.New(o), c.do
 	for d := range chaosDAGs {
 		c.roots, c.names = append(c.roots, cidOf(d)), append(c.names, nil)
 		for i := range chaosLeaves {
@@ -93,58 +95,58 @@ func newChaos(t *testing.T, seed uint64, leaf block.Block) *chaos {
 	return c
 }
 
-func (c *chaos) oneIn(n int) bool { return c.rng.IntN(n) == 0 }
+func (c *chaos) oneIn(n int) bool { return c.Rand.IntN(n) == 0 }
 
 // delay is usually some milliseconds, and now and then seconds.
 func (c *chaos) delay() time.Duration {
-	return time.Duration(c.rng.Int64N(int64(8*ms) << c.rng.IntN(11)))
+	return time.Duration(c.Rand.Int64N(int64(8*ms) << c.Rand.IntN(11)))
 }
 
-func (c *chaos) later(e swarm.Event) { c.after(c.delay(), func() { c.step(e) }) }
+func (c *chaos) later(e swarm.Event) { c.After(c.delay(), func() { c.n.Step(e) }) }
 
 func (c *chaos) say(p peer.ID, f ...frame.Frame) { c.later(swarm.Frames{Peer: p, Frames: f}) }
 
 func (c *chaos) someLeaves() []frame.Range {
-	first := c.rng.IntN(chaosLeaves)
-	return []frame.Range{{First: first, Count: 1 + c.rng.IntN(chaosLeaves-first)}}
+	first := c.Rand.IntN(chaosLeaves)
+	return []frame.Range{{First: first, Count: 1 + c.Rand.IntN(chaosLeaves-first)}}
 }
 
 func (c *chaos) connect(i int) {
-	c.step(swarm.PeerUp{Peer: peer.ID(fmt.Sprint(i)), RTT: c.delay() / 20, Near: c.oneIn(5), Bitswap: i%5 == 3})
+	c.n.Step(swarm.PeerUp{Peer: peer.ID(fmt.Sprint(i)), RTT: c.delay() / 20, Near: c.oneIn(5), Bitswap: i%5 == 3})
 }
 
 func (c *chaos) mayServe(p peer.ID, name cid.Cid) bool { return c.secret[p] != name }
 
 func (c *chaos) changePermission() {
-	c.step(swarm.Wake{})
-	p, d := peer.ID(fmt.Sprint(c.rng.IntN(c.peers))), c.rng.IntN(chaosDAGs)
-	c.excluded[p], c.secret[p] = c.oneIn(3), []cid.Cid{cid.Undef, c.roots[d], c.names[d][0]}[c.rng.IntN(3)]
-	c.step(swarm.Reconsider{Peers: []peer.ID{p}[:c.rng.IntN(2)]})
+	c.n.Step(swarm.Wake{})
+	p, d := peer.ID(fmt.Sprint(c.Rand.IntN(c.peers))), c.Rand.IntN(chaosDAGs)
+	c.excluded[p], c.secret[p] = c.oneIn(3), []cid.Cid{cid.Undef, c.roots[d], c.names[d][0]}[c.Rand.IntN(3)]
+	c.n.Step(swarm.Reconsider{Peers: []peer.ID{p}[:c.Rand.IntN(2)]})
 }
 
 // disturb does something that the machine did not ask for.
 func (c *chaos) disturb() {
-	i, d, id := c.rng.IntN(c.peers), c.rng.IntN(chaosDAGs), c.rng.Uint64N(chaosFetches)
+	i, d, id := c.Rand.IntN(c.peers), c.Rand.IntN(chaosDAGs), c.Rand.Uint64N(chaosFetches)
 	p, channel := peer.ID(fmt.Sprint(i)), uint32(1+d)
-	switch c.rng.IntN(20) {
+	switch c.Rand.IntN(20) {
 	case 0:
-		c.step(swarm.PeerDown{Peer: p})
+		c.n.Step(swarm.PeerDown{Peer: p})
 		c.connect(i)
 	case 1, 2:
-		c.step(swarm.Fetch{ID: id, Root: c.roots[d], Order: swarm.Order(c.rng.IntN(3)), May: []func(peer.ID) bool{c.may, nil}[id/2]})
+		c.n.Step(swarm.Fetch{ID: id, Root: c.roots[d], Order: swarm.Order(c.Rand.IntN(3)), May: []func(peer.ID) bool{c.may, nil}[id/2]})
 	case 3:
-		c.step(swarm.Leave{ID: id})
+		c.n.Step(swarm.Leave{ID: id})
 	case 4, 5:
-		c.step(swarm.Hurry{ID: id, Cids: c.names[d][c.rng.IntN(chaosLeaves):], Soon: c.oneIn(3)})
+		c.n.Step(swarm.Hurry{ID: id, Cids: c.names[d][c.Rand.IntN(chaosLeaves):], Soon: c.oneIn(3)})
 	case 6:
-		c.step(swarm.Provider{Peer: p, Root: c.roots[d]})
+		c.n.Step(swarm.Provider{Peer: p, Root: c.roots[d]})
 	case 7:
-		c.step(swarm.Held{Blocks: []swarm.Sized{{Cid: c.roots[d], Size: 100}}})
+		c.n.Step(swarm.Held{Blocks: []swarm.Sized{{Cid: c.roots[d], Size: 100}}})
 	case 8:
-		c.say(p, frame.Allow{Size: c.rng.IntN(3) << 19})
+		c.say(p, frame.Allow{Size: c.Rand.IntN(3) << 19})
 	case 9:
 		c.say(p, frame.Idle{})
-		c.say(p, frame.Pong{Clock: c.rng.Int64N(1 << 40)})
+		c.say(p, frame.Pong{Clock: c.Rand.Int64N(1 << 40)})
 	case 10:
 		c.say(p, frame.Close{Channel: channel})
 	case 11:
@@ -156,23 +158,10 @@ func (c *chaos) disturb() {
 	}
 }
 
-func (c *chaos) step(e swarm.Event) {
-	for _, a := range c.m.Step(c.now, e) {
-		c.do(a)
-	}
-	if err := c.m.Invariants(); err != nil {
-		c.t.Fatalf("seed %d, after %T: %v", c.seed, e, err)
-	}
-	if next := c.m.Next(); !next.IsZero() && (next.Before(c.wake) || !c.wake.After(c.now)) {
-		c.wake = next
-		c.after(next.Sub(c.now), func() { c.step(swarm.Wake{}) })
-	}
-}
-
-func (c *chaos) do(a swarm.Action) {
+func (c *chaos) do(a any) {
 	switch a := a.(type) {
 	case swarm.Send:
-		c.after(c.delay()/50, func() { c.step(swarm.Sent{Peer: a.Peer}) })
+		c.After(c.delay()/50, func() { c.n.Step(swarm.Sent{Peer: a.Peer}) })
 		for _, f := range a.Frames {
 			if !c.oneIn(8) {
 				c.answer(a.Peer, f)
@@ -194,8 +183,8 @@ func (c *chaos) do(a swarm.Action) {
 		if slices.Contains(a.Cids, c.secret[a.Peer]) {
 			c.t.Fatalf("seed %d: %+v has a forbidden leaf", c.seed, a)
 		}
-		c.later(swarm.Served{Peer: a.Peer, Seq: a.Seq, Size: 1, Failed: c.oneIn(20), Missing: a.Numbers[:c.rng.IntN(20)/19]})
-		for _, i := range a.Numbers[c.rng.IntN(10)/9:] {
+		c.later(swarm.Served{Peer: a.Peer, Seq: a.Seq, Size: 1, Failed: c.oneIn(20), Missing: a.Numbers[:c.Rand.IntN(20)/19]})
+		for _, i := range a.Numbers[c.Rand.IntN(10)/9:] {
 			c.say(a.Peer, frame.Got{Channel: a.Channel, Ranges: []frame.Range{{First: i, Count: 1}}})
 		}
 	case swarm.Lack:
@@ -208,13 +197,13 @@ func (c *chaos) answer(p peer.ID, f frame.Frame) {
 	case frame.Open:
 		d := slices.Index(c.roots, f.Root)
 		c.dagOf[f.Channel] = d
-		c.say(p, frame.Have{Channel: f.Channel, Ranges: c.someLeaves()[:c.rng.IntN(2)]})
+		c.say(p, frame.Have{Channel: f.Channel, Ranges: c.someLeaves()[:c.Rand.IntN(2)]})
 		c.say(p, frame.Have{Channel: f.Channel, Ranges: c.someLeaves()})
 		if c.oneIn(6) {
 			c.say(p, frame.End{Channel: f.Channel, Reason: []frame.EndReason{frame.EndWrong, frame.EndUnknown}[f.Channel%2]})
 		}
 		if f.Nodes {
-			e := swarm.Indexed{Peer: p, Channel: f.Channel, Leaves: c.names[d], Nodes: 1, Pushed: c.rng.IntN(3)}
+			e := swarm.Indexed{Peer: p, Channel: f.Channel, Leaves: c.names[d], Nodes: 1, Pushed: c.Rand.IntN(3)}
 			if c.oneIn(4) {
 				e.Err = frame.ErrMalformed
 			}
@@ -229,10 +218,10 @@ func (c *chaos) answer(p peer.ID, f frame.Frame) {
 			return
 		}
 		for _, i := range numbersOf(f.Ranges) {
-			c.after(c.delay(), func() {
-				c.step(swarm.Receiving{Peer: p, Size: c.rng.IntN(50 << 10)})
-				c.after(c.delay(), func() {
-					c.step(swarm.Leaf{Peer: p, Channel: f.Channel, Number: i, Block: c.leaf})
+			c.After(c.delay(), func() {
+				c.n.Step(swarm.Receiving{Peer: p, Size: c.Rand.IntN(50 << 10)})
+				c.After(c.delay(), func() {
+					c.n.Step(swarm.Leaf{Peer: p, Channel: f.Channel, Number: i, Block: c.leaf})
 					c.later(swarm.Held{Blocks: []swarm.Sized{{Cid: c.names[c.dagOf[f.Channel]][i], Size: c.leaf.Size()}}})
 				})
 			})
@@ -241,5 +230,5 @@ func (c *chaos) answer(p peer.ID, f frame.Frame) {
 }
 
 func (c *chaos) miss(p peer.ID, channel uint32, list []frame.Range, reasons ...frame.MissReason) {
-	c.say(p, frame.Miss{Channel: channel, Reason: reasons[c.rng.IntN(len(reasons))], Ranges: list})
+	c.say(p, frame.Miss{Channel: channel, Reason: reasons[c.Rand.IntN(len(reasons))], Ranges: list})
 }

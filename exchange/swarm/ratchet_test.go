@@ -7,12 +7,14 @@ import (
 	"time"
 
 	"github.com/p2pnode/p2pnode/exchange/swarm"
+	"github.com/p2pnode/p2pnode/internal/testbed"
 )
 
 // TestRatchet holds the speed of crowds within 3 % of the recorded figures. A figure is the time
 // of the last peer as a multiple of what the uplinks allow, averaged over seeds. A change that
 // improves one records the new figure here, so that the gain cannot be lost again.
 func TestRatchet(t *testing.T) {
+	testbed.Long(t)
 	crowd := func(n, degree int, up float64) func(*sim) float64 {
 		return func(s *sim) float64 { return s.flashCrowd(n, degree, up).worst }
 	}
@@ -37,7 +39,7 @@ func TestRatchet(t *testing.T) {
 		got := 0.0
 		for seed := range c.seeds {
 			s := newSim(t, seed+1, ratchetSize/c.leafSize, c.leafSize)
-			s.check = false // other tests check the invariants, which costs more than the run
+			s.CheckEvery = 0 // other tests check the invariants, which costs more than the run
 			got += c.run(s) / float64(c.seeds)
 		}
 		t.Logf("%s: %.3f", c.name, got)
@@ -65,12 +67,12 @@ func (s *sim) besideRiders() float64 {
 			s.connect(a, b)
 		}
 	}
-	began := s.now
+	began := s.Now()
 	for _, o := range s.nodes[1:] {
-		o.step(swarm.Fetch{ID: 1, Root: s.root})
+		o.Step(swarm.Fetch{ID: 1, Root: s.root})
 	}
-	if !s.run(time.Hour, func() bool { return !slices.ContainsFunc(givers, func(o *node) bool { return o.done.IsZero() }) }) {
+	if !s.Run(time.Hour, func() bool { return !slices.ContainsFunc(givers, func(o *node) bool { return o.done.IsZero() }) }) {
 		s.t.Fatal("the crowd did not finish in an hour")
 	}
-	return s.now.Sub(began).Seconds() / (ratchetSize / up)
+	return s.Now().Sub(began).Seconds() / (ratchetSize / up)
 }

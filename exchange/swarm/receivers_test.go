@@ -12,29 +12,29 @@ func TestReceivers(t *testing.T) {
 	s := newSim(t, 1, 40, 64<<10)
 	seed, get := s.node(50*ms, 10*mbit).fillUp(), s.node(50*ms, 10*mbit)
 	s.connect(seed, get)
-	get.step(swarm.Fetch{ID: 1, Root: s.root})
+	get.Step(swarm.Fetch{ID: 1, Root: s.root})
 	half := func() bool { return get.got >= 20 }
-	if !s.run(time.Minute, half) {
+	if !s.Run(time.Minute, half) {
 		t.Fatalf("got %d", get.got)
 	}
-	list := seed.m.Receivers(s.root)
-	if len(list) != 1 || list[0].Peer != get.id || list[0].Of != 40 || list[0].Leaves < 15 || list[0].Leaves >= 40 {
+	list := seed.Swarm.Receivers(s.root)
+	if len(list) != 1 || list[0].Peer != get.ID || list[0].Of != 40 || list[0].Leaves < 15 || list[0].Leaves >= 40 {
 		t.Errorf("half way: %+v", list)
 	}
-	if have, of := seed.m.Elsewhere(s.root); have < 15 || have > get.got || of != 40 {
+	if have, of := seed.Swarm.Elsewhere(s.root); have < 15 || have > get.got || of != 40 {
 		t.Errorf("half way %d of %d leaves are elsewhere, and %d have arrived", have, of, get.got)
 	}
-	s.run(time.Minute, func() bool { return !get.done.IsZero() })
-	get.step(swarm.Leave{ID: 1})
-	s.run(time.Second, func() bool { return false })
-	if have, _ := seed.m.Elsewhere(s.root); have != 40 {
+	s.Run(time.Minute, func() bool { return !get.done.IsZero() })
+	get.Step(swarm.Leave{ID: 1})
+	s.Run(time.Second, nil)
+	if have, _ := seed.Swarm.Elsewhere(s.root); have != 40 {
 		t.Errorf("%d leaves are elsewhere, and a connected peer has all", have)
 	}
-	seed.step(swarm.PeerDown{Peer: get.id})
-	if list = seed.m.Receivers(s.root); len(list) != 1 || list[0].Leaves != 40 {
+	seed.Step(swarm.PeerDown{Peer: get.ID})
+	if list = seed.Swarm.Receivers(s.root); len(list) != 1 || list[0].Leaves != 40 {
 		t.Errorf("at the end: %+v", list)
 	}
-	if have, _ := seed.m.Elsewhere(s.root); have != 0 {
+	if have, _ := seed.Swarm.Elsewhere(s.root); have != 0 {
 		t.Errorf("%d leaves are elsewhere, and nobody is connected", have)
 	}
 }

@@ -66,7 +66,7 @@ func (p *player) command(verb string, args []string) {
 			p.fillUp()
 		}
 	case "limit":
-		p.pace.Set(int64(p.number(args[0])))
+		p.Pace.Set(int64(p.number(args[0])))
 	case "up":
 		for _, id := range args {
 			p.step(swarm.PeerUp{Peer: peer.ID(id), RTT: 50 * ms})
@@ -85,8 +85,8 @@ func (p *player) command(verb string, args []string) {
 			p.t.Fatal(err)
 		}
 		end := p.elapsed + d
-		for next := p.m.Next(); !next.IsZero() && next.Sub(p.s.now) <= end; next = p.m.Next() {
-			p.elapsed = next.Sub(p.s.now)
+		for next := p.Swarm.Next(); !next.IsZero() && next.Sub(p.s.Now()) <= end; next = p.Swarm.Next() {
+			p.elapsed = next.Sub(p.s.Now())
 			p.step(swarm.Wake{})
 		}
 		p.elapsed = end
@@ -111,10 +111,10 @@ func (p *player) message(from peer.ID, verb string, args []string) swarm.Event {
 	}
 	switch verb {
 	case "nodes":
-		p.nodes = true
-		return swarm.Indexed{Peer: from, Channel: ours, Leaves: p.load(swarm.Load{}).Index.Leaves, Nodes: 1}
+		p.Keep(p.s.Root)
+		return swarm.Indexed{Peer: from, Channel: ours, Leaves: p.s.Cids()[1:], Nodes: 1}
 	case "leaf":
-		return swarm.Leaf{Peer: from, Channel: ours, Number: n, Block: p.s.leaves[n]}
+		return swarm.Leaf{Peer: from, Channel: ours, Number: n, Block: p.s.Leaves[n]}
 	case "sending":
 		return swarm.Receiving{Peer: from, Size: p.number(args[0]), Left: n}
 	case "corrupt":
@@ -146,7 +146,7 @@ func (p *player) printf(format string, args ...any) {
 
 func (p *player) step(e swarm.Event) {
 	var next []swarm.Event
-	for _, a := range p.m.Step(p.s.now.Add(p.elapsed), e) {
+	for _, a := range p.Swarm.Step(p.s.Now().Add(p.elapsed), e) {
 		switch a := a.(type) {
 		case swarm.Send:
 			for _, f := range a.Frames {
@@ -154,7 +154,7 @@ func (p *player) step(e swarm.Event) {
 			}
 			next = append(next, swarm.Sent{Peer: a.Peer})
 		case swarm.Load:
-			next = append(next, p.load(a))
+			next = append(next, p.Load(a))
 		case swarm.Serve:
 			p.printf("to %s: leaves %v", string(a.Peer), a.Numbers)
 			p.writes[a.Peer] = append(p.writes[a.Peer], a.Seq)
@@ -171,7 +171,7 @@ func (p *player) step(e swarm.Event) {
 			p.printf("%s", typeName(a))
 		}
 	}
-	if err := p.m.Invariants(); err != nil {
+	if err := p.Swarm.Invariants(); err != nil {
 		p.t.Fatalf("after %T: %v", e, err)
 	}
 	for _, e := range next {

@@ -10,6 +10,7 @@ import (
 	"github.com/ipfs/go-cid"
 	"github.com/libp2p/go-libp2p/core/peer"
 
+	"github.com/p2pnode/p2pnode/exchange/exchangetest"
 	"github.com/p2pnode/p2pnode/exchange/frame"
 	"github.com/p2pnode/p2pnode/exchange/swarm"
 )
@@ -20,14 +21,14 @@ func TestNobodyKnows(t *testing.T) {
 	s := newSim(t, 1, 8, 1000)
 	a, b := s.node(50*ms, 10*mbit), s.node(50*ms, 10*mbit)
 	mute, refuses := s.node(50*ms, 10*mbit), s.node(50*ms, 10*mbit)
-	mute.deaf = true
+	mute.Manner = exchangetest.Mute
 	s.connect(a, b)
 	s.connect(a, mute)
 	s.connect(b, refuses)
-	began := s.now
-	a.step(swarm.Fetch{ID: 1, Root: s.root})
-	b.step(swarm.Fetch{ID: 1, Root: s.root})
-	s.run(20*time.Second, func() bool { return !a.settled.IsZero() && !b.settled.IsZero() })
+	began := s.Now()
+	a.Step(swarm.Fetch{ID: 1, Root: s.root})
+	b.Step(swarm.Fetch{ID: 1, Root: s.root})
+	s.Run(20*time.Second, func() bool { return !a.settled.IsZero() && !b.settled.IsZero() })
 	if a.settled.IsZero() || b.settled.IsZero() {
 		t.Fatalf("settled %v, %v", a.settled, b.settled)
 	}
@@ -46,14 +47,14 @@ func TestGuesses(t *testing.T) {
 	for range peers {
 		s.connect(get, s.node(50*ms, 10*mbit))
 	}
-	began := s.now
-	get.step(swarm.Fetch{ID: 1, Root: s.root})
-	s.run(2*time.Second, func() bool { return !get.settled.IsZero() })
+	began := s.Now()
+	get.Step(swarm.Fetch{ID: 1, Root: s.root})
+	s.Run(2*time.Second, func() bool { return !get.settled.IsZero() })
 	if get.settled.IsZero() || get.opens != guesses {
-		t.Fatalf("asked %d after %v, settled: %t", get.opens, s.now.Sub(began), !get.settled.IsZero())
+		t.Fatalf("asked %d after %v, settled: %t", get.opens, s.Now().Sub(began), !get.settled.IsZero())
 	}
-	get.step(swarm.Provider{Peer: seed.id, Root: s.root})
-	s.run(time.Second, func() bool { return !get.done.IsZero() })
+	get.Step(swarm.Provider{Peer: seed.ID, Root: s.root})
+	s.Run(time.Second, func() bool { return !get.done.IsZero() })
 	if get.done.IsZero() || get.opens != guesses+1 {
 		t.Errorf("got %d leaves, asked %d", get.got, get.opens)
 	}
@@ -107,16 +108,16 @@ func TestSeekersAreFew(t *testing.T) {
 func TestLastOneGoes(t *testing.T) {
 	s := newSim(t, 1, 8, 1000)
 	get, refuses, mute := s.node(50*ms, 10*mbit), s.node(20*ms, 10*mbit), s.node(100*ms, 10*mbit)
-	mute.deaf = true
+	mute.Manner = exchangetest.Mute
 	s.connect(get, refuses)
 	s.connect(get, mute)
-	get.step(swarm.Fetch{ID: 1, Root: s.root})
-	s.run(500*ms, func() bool { return false })
+	get.Step(swarm.Fetch{ID: 1, Root: s.root})
+	s.Run(500*ms, nil)
 	if !get.settled.IsZero() {
 		t.Fatal("settled before the peer has gone")
 	}
 	s.disconnect(get, mute)
-	if s.run(time.Second, func() bool { return !get.settled.IsZero() }); get.settled.IsZero() {
+	if s.Run(time.Second, func() bool { return !get.settled.IsZero() }); get.settled.IsZero() {
 		t.Error("not settled after the peer has gone")
 	}
 }
@@ -238,16 +239,16 @@ func sourcesOf(walks bool) []int {
 func TestNodesFromTwo(t *testing.T) {
 	s := newSim(t, 1, 32, 64<<10)
 	get, mute := s.node(50*ms, 10*mbit), s.node(10*ms, 10*mbit).fillUp()
-	mute.deaf = true
+	mute.Manner = exchangetest.Mute
 	s.connect(get, mute)
 	for range 2 {
 		s.connect(get, s.node(50*ms, 10*mbit).fillUp())
 	}
-	get.step(swarm.Fetch{ID: 1, Root: s.root})
-	if !s.run(time.Minute, func() bool { return !get.done.IsZero() }) {
+	get.Step(swarm.Fetch{ID: 1, Root: s.root})
+	if !s.Run(time.Minute, func() bool { return !get.done.IsZero() }) {
 		t.Fatalf("%d leaves have come", get.got)
 	}
-	if st := get.m.Stats(); st.DupLeaves > 1 || get.opens < 4 {
+	if st := get.Swarm.Stats(); st.DupLeaves > 1 || get.opens < 4 {
 		t.Errorf("%d leaves came twice, after %d Opens", st.DupLeaves, get.opens)
 	}
 }
@@ -309,4 +310,24 @@ func TestAliveAndMute(t *testing.T) {
 		}
 	}
 	t.Error("never left alone")
+}
+
+// A peer closes its channel while we still seek the DAG ourselves. Nothing of the channel may remain.
+func TestCloseOfPendingChannel(t *testing.T) {
+	s := newSim(t, 1, 8, 1000)
+	stays, leaves := s.node(50*ms, 10*mbit), s.node(50*ms, 10*mbit)
+	s.connect(stays, leaves)
+	stays.Step(swarm.Fetch{ID: 1, Root: s.root})
+	leaves.Step(swarm.Fetch{ID: 1, Root: s.root})
+	s.Run(200*ms, nil)
+	leaves.Step(swarm.Leave{ID: 1})
+	s.Run(200*ms, nil)
+	s.connect(stays, s.node(50*ms, 10*mbit).fillUp())
+	if !s.Run(time.Minute, func() bool { return !stays.done.IsZero() }) {
+		t.Fatalf("got %d leaves", stays.got)
+	}
+	stays.Step(swarm.Leave{ID: 1})
+	if err := s.Settle(time.Hour); err != nil {
+		t.Error(err)
+	}
 }

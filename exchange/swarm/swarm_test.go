@@ -12,6 +12,7 @@ import (
 	"github.com/libp2p/go-libp2p/core/peer"
 
 	"github.com/p2pnode/p2pnode/block"
+	"github.com/p2pnode/p2pnode/exchange/exchangetest"
 	"github.com/p2pnode/p2pnode/exchange/frame"
 	"github.com/p2pnode/p2pnode/exchange/swarm"
 )
@@ -22,9 +23,9 @@ func TestOneSeed(t *testing.T) {
 		s := newSim(t, 1, c.n, c.size)
 		seed, get := s.node(50*ms, 100*mbit).fillUp(), s.node(50*ms, 100*mbit)
 		s.connect(seed, get)
-		began := s.now
-		get.step(swarm.Fetch{ID: 1, Root: s.root})
-		if !s.run(time.Minute, func() bool { return !get.done.IsZero() }) {
+		began := s.Now()
+		get.Step(swarm.Fetch{ID: 1, Root: s.root})
+		if !s.Run(time.Minute, func() bool { return !get.done.IsZero() }) {
 			t.Fatalf("%d leaves of %d bytes: got %d", c.n, c.size, get.got)
 		}
 		limit := 50*ms + time.Duration(float64(c.n*c.size)/(100*mbit)*float64(time.Second))
@@ -33,7 +34,7 @@ func TestOneSeed(t *testing.T) {
 		if took > limit*11/10+5*ms {
 			t.Errorf("%d leaves of %d bytes took %v, limit %v", c.n, c.size, took, limit)
 		}
-		if d := get.m.Stats().DupLeaves; d > 0 {
+		if d := get.Swarm.Stats().DupLeaves; d > 0 {
 			t.Errorf("%d duplicates from one seed", d)
 		}
 	}
@@ -237,13 +238,13 @@ func TestSeeds(t *testing.T) {
 			s.connect(get, s.node(50*ms, up*mbit).fillUp())
 			sum += up
 		}
-		began := s.now
-		get.step(swarm.Fetch{ID: 1, Root: s.root})
-		if !s.run(time.Minute, func() bool { return !get.done.IsZero() }) {
+		began := s.Now()
+		get.Step(swarm.Fetch{ID: 1, Root: s.root})
+		if !s.Run(time.Minute, func() bool { return !get.done.IsZero() }) {
 			t.Fatalf("%v: got %d", ups, get.got)
 		}
 		limit := 50*ms + time.Duration(128*128*1024/(sum*mbit)*float64(time.Second))
-		took, dup := get.done.Sub(began), get.m.Stats().DupLeaves
+		took, dup := get.done.Sub(began), get.Swarm.Stats().DupLeaves
 		t.Logf("%v: %v, limit %v, %d duplicates", ups, took, limit, dup)
 		if took > limit*13/10 || dup > 1 {
 			t.Errorf("%v: took %v, limit %v, %d duplicates", ups, took, limit, dup)
@@ -258,13 +259,13 @@ func TestSilent(t *testing.T) {
 		get := s.node(50*ms, 100*mbit)
 		for range silent {
 			o := s.node(20*ms, 100*mbit).fillUp()
-			o.silent = true
+			o.Manner = exchangetest.Boaster
 			s.connect(get, o)
 		}
 		s.connect(get, s.node(50*ms, 100*mbit).fillUp())
-		began := s.now
-		get.step(swarm.Fetch{ID: 1, Root: s.root})
-		if !s.run(10*time.Minute, func() bool { return !get.done.IsZero() }) {
+		began := s.Now()
+		get.Step(swarm.Fetch{ID: 1, Root: s.root})
+		if !s.Run(10*time.Minute, func() bool { return !get.done.IsZero() }) {
 			t.Fatalf("%d silent: got %d", silent, get.got)
 		}
 		took := get.done.Sub(began)
@@ -296,11 +297,11 @@ func TestTableCounts(t *testing.T) {
 	s := newSim(t, 1, 8, 16<<10)
 	get, seed := s.node(20*ms, 1000*mbit), s.node(20*ms, 1000*mbit).fillUp()
 	s.connect(seed, get)
-	get.step(swarm.Fetch{ID: 1, Root: s.root})
-	if !s.run(time.Minute, func() bool { return !get.done.IsZero() }) {
+	get.Step(swarm.Fetch{ID: 1, Root: s.root})
+	if !s.Run(time.Minute, func() bool { return !get.done.IsZero() }) {
 		t.Fatalf("got %d", get.got)
 	}
-	if in := get.m.Table()[0].BytesIn; in != 8*16<<10 {
+	if in := get.Swarm.Table()[0].BytesIn; in != 8*16<<10 {
 		t.Errorf("the table has %d bytes, want %d", in, 8*16<<10)
 	}
 }
@@ -309,14 +310,14 @@ func TestTableCounts(t *testing.T) {
 func TestEmptyLeaf(t *testing.T) {
 	s := newSim(t, 1, 1, 8)
 	var err error
-	if s.leaves[0], err = block.New(nil, block.Prefix{Codec: cid.Raw}); err != nil {
+	if s.Leaves[0], err = block.New(nil, block.Prefix{Codec: cid.Raw}); err != nil {
 		t.Fatal(err)
 	}
 	get, seed := s.node(20*ms, mbit), s.node(20*ms, mbit).fillUp()
 	s.connect(seed, get)
-	began := s.now
-	get.step(swarm.Fetch{ID: 1, Root: s.root})
-	if !s.run(time.Minute, func() bool { return !get.done.IsZero() }) || get.done.Sub(began) > 200*ms || len(get.faults) > 0 {
+	began := s.Now()
+	get.Step(swarm.Fetch{ID: 1, Root: s.root})
+	if !s.Run(time.Minute, func() bool { return !get.done.IsZero() }) || get.done.Sub(began) > 200*ms || len(get.faults) > 0 {
 		t.Errorf("it came after %v, with faults %v", get.done.Sub(began), get.faults)
 	}
 }

@@ -132,7 +132,7 @@ func (b Bug) RunTest(ctx context.Context, root, dir string) (said string, err er
 		args = append(args, "-overlay", overlay)
 	}
 	cmd := exec.CommandContext(ctx, "go", append(args, "-run", "^"+b.Test+"$", "./"+b.Package)...)
-	cmd.Dir = root
+	cmd.Dir, cmd.Env = root, append(os.Environ(), "P2PNODE_LONG=1") // a skipped test would pass
 	out, err := cmd.CombinedOutput()
 	switch {
 	case err == nil:

@@ -45,6 +45,16 @@ func wantBugs() []Bug {
 			Package: "exchange/swap", Test: "TestHaveTakenBack",
 			Shows: "asked again",
 		},
+		{
+			Name: "close-ignored", Doc: "a channel that is closed before it was answered stays open",
+			Edits: []Edit{{
+				"exchange/swarm/frames.go",
+				"l := r.byTheirs(f.Channel); l != nil {",
+				"l := r.byTheirs(f.Channel); l != nil && l.theirs.state == channelOpen {",
+			}},
+			Package: "exchange/swarm", Test: "TestCloseOfPendingChannel",
+			Shows: "still pending",
+		},
 		mixed(Bug{
 			Name: "cancel-lost", Doc: "no CANCEL is sent",
 			Edits: []Edit{{

@@ -1,10 +1,13 @@
 package machine
 
 import (
+	"cmp"
 	"fmt"
 	"time"
 
 	"github.com/ipfs/go-cid"
+
+	"github.com/p2pnode/p2pnode/exchange/exchangetest"
 )
 
 // churn: peers come and go, with clocks that are wrong, while others add and fetch.
@@ -26,7 +29,7 @@ var churn = Scenario{
 // churning is what a run knows of who has what.
 type churning struct {
 	r             *Run
-	fetches       []*Fetch
+	fetches       []*exchangetest.Fetch
 	came, refused int
 	away          time.Duration
 }
@@ -34,11 +37,11 @@ type churning struct {
 func playChurn(r *Run) error {
 	c := &churning{r: r, away: r.duration("away")}
 	leave, adds, size := r.share("leave"), r.int("adds"), r.int("size")
-	r.populate(nil)
+	r.populate()
 	if err := r.connect(r.int("degree")); err != nil || r.err != nil {
 		return err
 	}
-	w := r.World
+	w := r.Net
 	for range r.int("minutes") {
 		for range int(leave*float64(r.Peers) + 0.5) {
 			w.After(c.moment(), c.leave)
@@ -53,7 +56,7 @@ func playChurn(r *Run) error {
 	if err := r.until("all fetches to end", 30*time.Minute, c.over); err != nil {
 		return err
 	}
-	at := w.Now()
+	at := w.Elapsed()
 	r.Measure.Add("came", at, -1, float64(c.came))
 	r.Measure.Add("refused", at, -1, float64(c.refused))
 	if c.came < 4*c.refused {
@@ -64,15 +67,15 @@ func playChurn(r *Run) error {
 
 // moment is some time of the next minute.
 func (c *churning) moment() time.Duration {
-	return time.Duration(c.r.World.rng.Int64N(int64(time.Minute)))
+	return time.Duration(c.r.Net.Rand.Int64N(int64(time.Minute)))
 }
 
 // leave takes a peer away: in order, by a crash, or by one that costs its disk. It
 // comes back, perhaps before others have noticed, and connects to those it knew.
 func (c *churning) leave() {
-	w := c.r.World
-	p, way := w.peers[w.rng.IntN(len(w.peers))], w.rng.IntN(4)
-	if !p.up {
+	w := c.r.Net
+	p, way := w.Nodes[w.Rand.IntN(len(w.Nodes))], w.Rand.IntN(4)
+	if !p.Running() {
 		return
 	}
 	if way < 2 {
@@ -80,41 +83,47 @@ func (c *churning) leave() {
 	} else {
 		p.Crash()
 	}
-	w.After(time.Duration(w.rng.ExpFloat64()*float64(c.away)), func() {
-		p.Start(way != 3)
+	w.After(time.Duration(w.Rand.ExpFloat64()*float64(c.away)), func() {
+		if way == 3 {
+			clear(p.Store)
+		}
+		p.Start()
 		c.r.reconnect(p)
 	})
 }
 
 // add has one peer add a file, and three others fetch it.
 func (c *churning) add(size int) {
-	w := c.r.World
-	up := w.Up()
-	owner := up[w.rng.IntN(len(up))]
+	w := c.r.Net
+	up := c.r.running()
+	if len(up) == 0 {
+		return
+	}
+	owner := up[w.Rand.IntN(len(up))]
 	file, err := c.r.add(owner, size)
 	if err != nil {
-		w.Fail(err)
+		c.r.err = cmp.Or(c.r.err, err)
 		return
 	}
 	cids := file.Cids()
 	for range 3 {
-		p := up[w.rng.IntN(len(up))]
+		p := up[w.Rand.IntN(len(up))]
 		if p != owner {
-			c.fetch(p, owner, cids)
+			c.fetch(p, cids)
 		}
 	}
 }
 
-func (c *churning) fetch(p, owner *Peer, cids []cid.Cid) {
-	f := ExchangeOf(p).Fetch(cids, 10*time.Minute, func(f *Fetch) {
+func (c *churning) fetch(p *exchangetest.Node, cids []cid.Cid) {
+	f := p.Fetch(cids, 10*time.Minute, func(f *exchangetest.Fetch) {
 		if f.OK() {
 			c.came++
-			c.r.measured("fetch_time_s", f)
-			c.r.World.Provide(p, cids[0])
+			c.r.measured("fetch_time_s", p, f)
+			c.r.provide(p, cids[0])
 			return
 		}
 		c.refused++
-		c.r.measured("refusal_time_s", f)
+		c.r.measured("refusal_time_s", p, f)
 	})
 	c.fetches = append(c.fetches, f)
 }

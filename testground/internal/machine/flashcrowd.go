@@ -4,6 +4,9 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/ipfs/go-cid"
+
+	"github.com/p2pnode/p2pnode/exchange/exchangetest"
 	"github.com/p2pnode/p2pnode/testground/internal/measure"
 )
 
@@ -26,7 +29,7 @@ var flashCrowd = Scenario{
 
 func playFlashCrowd(r *Run) error {
 	size, active := r.int("size"), r.int("active")
-	peers := r.populate(nil)
+	peers := r.populate()
 	if err := r.connect(r.int("degree")); err != nil || r.err != nil {
 		return err
 	}
@@ -38,14 +41,14 @@ func playFlashCrowd(r *Run) error {
 	if active > 0 && active < len(crowd) {
 		crowd = crowd[:active]
 	}
-	began := r.World.Now()
-	bound := crowdBound(size, len(crowd), r.rate("uplink"), r.rate("downlink"))
+	began := r.Net.Elapsed()
+	bound := crowdBound(size, r.rate("uplink"), r.rate("downlink"))
 	within := 10*time.Minute + 20*bound
-	if err := r.fetchAll(crowd, c, within, func(*Peer) string { return "completion_time_s" }); err != nil {
+	if err := r.fetchAll(crowd, c, within, func(*exchangetest.Node) string { return "completion_time_s" }); err != nil {
 		return err
 	}
-	took, at := r.World.Now()-began, r.World.Now()
-	r.Measure.Add("seed_copies", at, -1, float64(ExchangeOf(peers[0]).Stats().BytesOut)/float64(size))
+	took, at := r.Net.Elapsed()-began, r.Net.Elapsed()
+	r.Measure.Add("seed_copies", at, -1, float64(peers[0].Sent)/float64(max(size, 1)))
 	if bound > 0 {
 		r.Measure.AddBound(measure.Bound{Series: "completion_time_s", Label: "bandwidth bound", Value: bound.Seconds()})
 		r.Measure.Add("times_the_bound", at, -1, took.Seconds()/bound.Seconds())
@@ -53,32 +56,46 @@ func playFlashCrowd(r *Run) error {
 	return nil
 }
 
-// add puts a file of that size on a peer's disk, and provides its root.
-func (r *Run) add(p *Peer, size int) (Content, error) {
+// linkSize is the bytes that a leaf takes in the root of its file.
+const linkSize = 50
+
+// file makes a file with the parameter's block size.
+func (r *Run) file(size int) (*exchangetest.File, error) {
 	block := r.int("block")
 	if r.err != nil || block < 16 || block > 2<<20 {
 		return nil, fmt.Errorf("add content: blocks of %d bytes; want 16 to 2 MiB", block)
 	}
-	c := NewContent(r.World.rng, size, block)
-	ExchangeOf(p).Keep(c...)
-	r.World.Provide(p, c[0].Cid())
-	return c, nil
+	return r.Net.File(min(linkSize*(1+size/block), block), max(size, 1), block), nil
+}
+
+// add stores a new file at a peer, which provides its root.
+func (r *Run) add(p *exchangetest.Node, size int) (*exchangetest.File, error) {
+	f, err := r.file(size)
+	if err == nil {
+		p.KeepFile(f)
+		r.provide(p, f.Root.Cid())
+	}
+	return f, err
+}
+
+func (r *Run) provide(p *exchangetest.Node, c cid.Cid) {
+	r.Net.Providers[c] = append(r.Net.Providers[c], p)
 }
 
 // fetchAll has peers fetch content, all at once, and waits until each has all of
 // it. Who has it provides it.
-func (r *Run) fetchAll(peers []*Peer, c Content, within time.Duration, series func(*Peer) string) error {
+func (r *Run) fetchAll(peers []*exchangetest.Node, c *exchangetest.File, within time.Duration, series func(*exchangetest.Node) string) error {
 	cids := c.Cids()
 	left := len(peers)
 	var bad error
 	for _, p := range peers {
-		ExchangeOf(p).Fetch(cids, within, func(f *Fetch) {
+		p.Fetch(cids, within, func(f *exchangetest.Fetch) {
 			left--
 			if !f.OK() && bad == nil {
-				bad = fmt.Errorf("%s: %d of %d blocks failed: %v", p, f.Failed, len(cids), f.Phases)
+				bad = fmt.Errorf("%s: of %d blocks, these failed: %v", p, len(cids), f.Failed)
 			}
-			r.measured(series(p), f)
-			r.World.Provide(p, cids[0])
+			r.measured(series(p), p, f)
+			r.provide(p, cids[0])
 		})
 	}
 	err := r.until("fetch by all", within, func() bool { return left == 0 || bad != nil })
@@ -88,13 +105,7 @@ func (r *Run) fetchAll(peers []*Peer, c Content, within time.Duration, series fu
 	return err
 }
 
-// crowdBound is what the lines allow: the seed must send all of it once, and all
-// uplinks together must send it to everyone.
-func crowdBound(size, crowd, up, down int) time.Duration {
-	bound := max(duration(size, up), duration(size, down))
-	if up > 0 {
-		all := float64(crowd) * float64(size) * 8 / (float64(crowd+1) * float64(up))
-		bound = max(bound, time.Duration(all*float64(time.Second)))
-	}
-	return bound
+// crowdBound is what the lines allow: the seed must send the file once, and each peer receive it.
+func crowdBound(size int, up, down float64) time.Duration {
+	return max(exchangetest.Airtime(size, up), exchangetest.Airtime(size, down))
 }

@@ -1,8 +1,9 @@
 package machine
 
 import (
-	"fmt"
 	"time"
+
+	"github.com/p2pnode/p2pnode/exchange/exchangetest"
 )
 
 // freeRide: some take and hardly give, or worse.
@@ -19,21 +20,13 @@ var freeRide = Scenario{
 
 func playFreeRide(r *Run) error {
 	size, gives := r.int("size"), r.rate("gives")
-	m, known := map[string]Manner{"honest": Honest, "greedy": Greedy, "boaster": Boaster, "corrupt": Corrupt}[r.text("manner")]
-	if !known {
-		return fmt.Errorf("parameter manner: %q is not honest, greedy, boaster or corrupt", r.text("manner"))
-	}
-	first := r.Peers - int(r.share("riders")*float64(r.Peers))
-	peers := r.populate(func(number int) Manner {
-		if number >= first {
-			return m
-		}
-		return Honest
+	manner := choice(r, "manner", map[string]exchangetest.Manner{
+		"honest": exchangetest.Honest, "greedy": exchangetest.Mute, "boaster": exchangetest.Boaster, "corrupt": exchangetest.Corrupt,
 	})
+	peers, first := r.populate(), r.Peers-int(r.share("riders")*float64(r.Peers))
 	for _, p := range peers[first:] {
-		l := p.Line()
-		l.Up = gives
-		p.SetLine(l)
+		p.Manner = manner
+		setUplink(p, gives)
 	}
 	if err := r.connect(r.int("degree")); err != nil || r.err != nil {
 		return err
@@ -42,9 +35,9 @@ func playFreeRide(r *Run) error {
 	if err != nil {
 		return err
 	}
-	within := 20*time.Minute + 20*crowdBound(size, len(peers), r.rate("uplink"), r.rate("downlink"))
-	return r.fetchAll(peers[1:], c, within, func(p *Peer) string {
-		if p.number >= first {
+	within := 20*time.Minute + 20*crowdBound(size, r.rate("uplink"), r.rate("downlink"))
+	return r.fetchAll(peers[1:], c, within, func(p *exchangetest.Node) string {
+		if p.Number >= first {
 			return "rider_completion_time_s"
 		}
 		return "completion_time_s"

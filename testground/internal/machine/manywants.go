@@ -1,6 +1,11 @@
 package machine
 
-import "time"
+import (
+	"time"
+
+	"github.com/p2pnode/p2pnode/block"
+	"github.com/p2pnode/p2pnode/exchange/exchangetest"
+)
 
 // manyWants: small blocks by the thousand, in no order, from several holders.
 var manyWants = Scenario{
@@ -11,7 +16,7 @@ var manyWants = Scenario{
 		{"block", "4096", "block size, bytes"},
 		{"copies", "3", "providers per block"},
 		{"readers", "2", "peers that want all blocks"},
-		{"loss", "0.001", "fraction of packets lost; each costs a round trip"},
+		{"loss", "0.002", "fraction of packets lost; each costs a round trip"},
 	},
 	Play: playManyWants,
 }
@@ -19,28 +24,28 @@ var manyWants = Scenario{
 func playManyWants(r *Run) error {
 	wants, copies, readers := r.int("wants"), r.int("copies"), r.int("readers")
 	readers = min(max(readers, 1), r.Peers-1)
-	peers := r.populate(nil)
-	if r.err != nil {
-		return nil
+	peers := r.populate()
+	c, err := r.file(wants * r.int("block"))
+	if err != nil {
+		return err
 	}
 	holders := peers[readers:]
-	c := NewContent(r.World.rng, wants*r.int("block"), max(r.int("block"), 16))
-	for i, b := range c {
+	for i, b := range append([]block.Block{c.Root}, c.Leaves...) {
 		for range max(copies, 1) {
-			o := holders[r.World.rng.IntN(len(holders))]
-			ExchangeOf(o).Keep(b)
+			o := holders[r.Net.Rand.IntN(len(holders))]
+			o.Keep(b)
 			if i == 0 {
-				r.World.Provide(o, b.Cid())
+				r.provide(o, b.Cid())
 			}
 		}
 	}
 	for _, reader := range peers[:readers] {
 		for _, o := range holders {
-			r.World.Connect(reader, o)
+			r.Net.Connect(reader, o)
 		}
 	}
 	if err := r.wait(time.Second); err != nil {
 		return err
 	}
-	return r.fetchAll(peers[:readers], c, 30*time.Minute, func(*Peer) string { return "fetch_time_s" })
+	return r.fetchAll(peers[:readers], c, 30*time.Minute, func(*exchangetest.Node) string { return "fetch_time_s" })
 }

@@ -2,6 +2,7 @@ package machine
 
 import (
 	"fmt"
+	"maps"
 	"slices"
 	"strconv"
 	"strings"
@@ -19,6 +20,7 @@ type Param struct {
 
 // commonParams are those of every scenario.
 var commonParams = []Param{
+	{"protocol", "swarm", "swarm: with bitswap for what the swarm lacks, as in a node; bitswap: that alone"},
 	{"uplink", "50mbit", "bandwidth per peer; 0 is unlimited"},
 	{"downlink", "50mbit", "bandwidth per peer; 0 is unlimited"},
 	{"jitter", "5ms", "maximum random delay of a packet"},
@@ -67,7 +69,16 @@ func read[T any](r *Run, name string, parse func(string) (T, error)) T {
 	return v
 }
 
-func (r *Run) text(name string) string { return r.values[name] }
+// choice reads one of some words.
+func choice[T any](r *Run, name string, words map[string]T) T {
+	return read(r, name, func(s string) (T, error) {
+		v, known := words[s]
+		if !known {
+			return v, fmt.Errorf("%q is none of %s", s, strings.Join(slices.Sorted(maps.Keys(words)), ", "))
+		}
+		return v, nil
+	})
+}
 
 func (r *Run) int(name string) int {
 	return read(r, name, func(s string) (int, error) {
@@ -99,5 +110,5 @@ func (r *Run) duration(name string) time.Duration {
 	})
 }
 
-// rate reads bits per second: a number with kbit, mbit, gbit or nothing.
-func (r *Run) rate(name string) int { return read(r, name, bitrate.ParseBits) }
+// rate reads a rate such as 20mbit, and returns bytes/s.
+func (r *Run) rate(name string) float64 { return float64(read(r, name, bitrate.ParseBits)) / 8 }

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/p2pnode/p2pnode/exchange/exchangetest"
 	"github.com/p2pnode/p2pnode/exchange/swap"
 )
 
@@ -23,16 +24,10 @@ var partition = Scenario{
 const answerTime = 2 * time.Minute
 
 func playPartition(r *Run) error {
-	w, cut, size := r.World, r.duration("cut"), r.int("size")
-	way, known := map[string]Cut{"hold": Hold, "drop": Drop}[r.text("way")]
-	if !known {
-		return fmt.Errorf("parameter way: %q is not hold or drop", r.text("way"))
-	}
-	peers := r.populate(nil)
+	w, cut, size := r.Net, r.duration("cut"), r.int("size")
+	holds := choice(r, "way", map[string]bool{"hold": true, "drop": false})
+	peers := r.populate()
 	here, there := peers[:len(peers)/2], peers[len(peers)/2:]
-	for _, p := range there {
-		p.SetGroup(1)
-	}
 	if err := r.connect(r.int("degree")); err != nil || r.err != nil {
 		return err
 	}
@@ -40,35 +35,36 @@ func playPartition(r *Run) error {
 	if err != nil {
 		return err
 	}
-	began := w.Now()
-	w.SetCut(0, 1, way)
+	began := w.Elapsed()
+	w.Split(len(here), holds)
 	during, err := r.add(here[0], size)
 	if err != nil {
 		return err
 	}
 	// On one's own side all goes on; across there is an answer, be it no.
-	across := ExchangeOf(here[len(here)-1]).Fetch(before.Cids()[:1], answerTime+cut, nil)
-	if err := r.fetchAll(here[1:len(here)-1], during, 30*time.Minute, func(*Peer) string { return "fetch_in_cut_s" }); err != nil {
+	last := here[len(here)-1]
+	across := last.Fetch(before.Cids()[:1], answerTime+cut, nil)
+	if err := r.fetchAll(here[1:max(1, len(here)-1)], during, 30*time.Minute, func(*exchangetest.Node) string { return "fetch_in_cut_s" }); err != nil {
 		return err
 	}
-	if err := r.wait(cut - min(cut, w.Now()-began)); err != nil {
+	if err := r.wait(cut - min(cut, w.Elapsed()-began)); err != nil {
 		return err
 	}
-	w.SetCut(0, 1, Open)
+	w.Heal()
 	if err := r.until("an answer across the partition", answerTime, across.Over); err != nil {
 		return err
 	}
-	if across.Failed > 0 && across.Phases[swap.PhaseNoPeers] > 0 {
-		return fmt.Errorf("partition: the answer across is %v, with peers connected", across.Phases)
+	if across.Failed[swap.PhaseNoPeers] > 0 {
+		return fmt.Errorf("partition: the answer across is %v, with peers connected", across.Failed)
 	}
-	r.measured("answer_across_s", across)
+	r.measured("answer_across_s", last, across)
 	for _, p := range here {
 		r.reconnect(p)
 	}
 	if err := r.wait(time.Second); err != nil {
 		return err
 	}
-	series := func(*Peer) string { return "fetch_after_s" }
+	series := func(*exchangetest.Node) string { return "fetch_after_s" }
 	if err := r.fetchAll(there, during, 30*time.Minute, series); err != nil {
 		return err
 	}

@@ -1,21 +1,28 @@
+// Package machine has the scenarios of -floor machine, the fast level of the simulation: thousands of
+// the exchange's state machines on an exchangetest.Network. Package scenario has those of complete nodes.
 package machine
 
 import (
+	"cmp"
+	"crypto/sha256"
+	"encoding/hex"
 	"errors"
 	"fmt"
+	"math/rand/v2"
+	"slices"
 	"time"
 
-	"github.com/p2pnode/p2pnode/exchange/swap"
+	"github.com/p2pnode/p2pnode/exchange/exchangetest"
 	"github.com/p2pnode/p2pnode/testground/internal/measure"
 )
 
-// Scenario is what happens in a world, and what must hold.
+// Scenario is what happens in a network, and what must hold.
 type Scenario struct {
 	Name   string
 	Doc    string // one line
 	Peers  int    // unless told otherwise
 	Params []Param
-	// TimeMax ends a run that does not end itself, in the world's time.
+	// TimeMax ends a run that does not end itself, in virtual time.
 	TimeMax time.Duration
 	Play    func(*Run) error
 }
@@ -38,17 +45,10 @@ func Find(name string) (s Scenario, found bool) {
 
 // Result is what came of a run. The same seed, peers and parameters give the same.
 type Result struct {
-	Scenario string            `json:"scenario"`
-	Seed     uint64            `json:"seed"`
-	Peers    int               `json:"peers"`
-	Params   map[string]string `json:"params"`
-	Time     time.Duration     `json:"time_ns"` // of the world
-	Events   int64             `json:"events"`
-	Tally    Tally             `json:"tally"`
-	Stats    swap.Stats        `json:"stats"`
-	Trace    string            `json:"trace"` // SHA-256 of all that was decided
-	Measures []measure.Summary `json:"measures"`
-	Recorder *measure.Recorder `json:"-"`
+	Time     time.Duration // virtual
+	Tally    exchangetest.Tally
+	Trace    string // SHA-256 of all that was decided
+	Measures []measure.Summary
 }
 
 // RunOptions say what is run. Peers and parameters that are not given are the
@@ -57,22 +57,16 @@ type RunOptions struct {
 	Seed   uint64
 	Peers  int
 	Params map[string]string
-	// TimeMax ends the run, in the world's time. Default the scenario's.
+	// TimeMax ends the run, in virtual time. Default the scenario's.
 	TimeMax time.Duration
 	// Follow gets whatever is measured, as it is measured. Nil: nobody does.
 	Follow measure.Follower
-	// Tick is called about once a second of the world. It must not change it.
-	Tick func(*World)
+	// Tick, if set, is told about once a virtual second how many peers are up.
+	Tick func(at time.Duration, up int)
 }
 
-// Run plays the scenario. The Result holds whatever was measured, even if there is
-// an error.
-func (s Scenario) Run(seed uint64, peers int, params map[string]string) (Result, error) {
-	return s.RunWith(RunOptions{Seed: seed, Peers: peers, Params: params})
-}
-
-// RunWith plays the scenario while others look on. That they do changes nothing.
-func (s Scenario) RunWith(o RunOptions) (Result, error) {
+// Run plays the scenario. The Result holds whatever was measured, even if there is an error.
+func (s Scenario) Run(o RunOptions) (Result, error) {
 	if o.Peers == 0 {
 		o.Peers = s.Peers
 	}
@@ -83,12 +77,11 @@ func (s Scenario) RunWith(o RunOptions) (Result, error) {
 	if err != nil {
 		return Result{}, err
 	}
-	r := &Run{World: New(Options{Seed: o.Seed, Tick: o.Tick}), Peers: o.Peers, Measure: measure.New(), values: values, max: s.TimeMax}
+	w := exchangetest.New(o.Seed)
+	w.Latency, w.SearchTime, w.CheckEvery, w.Trace = ring, searchTime, checkEvery, sha256.New()
+	r := &Run{Net: w, Peers: o.Peers, Measure: measure.New(), values: values, max: cmp.Or(o.TimeMax, s.TimeMax), tick: o.Tick}
 	if o.Follow != nil {
 		r.Measure.Follow(o.Follow)
-	}
-	if o.TimeMax > 0 {
-		r.max = o.TimeMax
 	}
 	err = s.Play(r)
 	if r.err != nil {
@@ -97,14 +90,10 @@ func (s Scenario) RunWith(o RunOptions) (Result, error) {
 	if err == nil {
 		err = r.finish()
 	}
-	tally, stats := r.World.Sums()
 	if err != nil {
 		err = fmt.Errorf("%s, %d peers, seed %d: %w", s.Name, o.Peers, o.Seed, err)
 	}
-	return Result{
-		Scenario: s.Name, Seed: o.Seed, Peers: o.Peers, Params: values, Time: r.World.Now(), Events: r.World.Events(),
-		Tally: tally, Stats: stats, Trace: r.World.Trace(), Measures: r.Measure.Summaries(), Recorder: r.Measure,
-	}, err
+	return Result{Time: w.Elapsed(), Tally: w.Tally, Trace: hex.EncodeToString(w.Trace.Sum(nil)), Measures: r.Measure.Summaries()}, err
 }
 
 // OverError tells that a run has not ended when its time was over.
@@ -116,20 +105,25 @@ func (e *OverError) Error() string {
 
 // Run is one run of a scenario.
 type Run struct {
-	World   *World
+	Net     *exchangetest.Network
 	Peers   int
 	Measure *measure.Recorder
 
 	values map[string]string
 	err    error // of a parameter that was read
 	max    time.Duration
-	edges  [][2]*Peer // who knows whom
+	tick   func(time.Duration, int)
+	ticked time.Duration
+	edges  [][2]*exchangetest.Node // who knows whom
 }
 
 const (
+	searchTime = 800 * time.Millisecond
+	checkEvery = 256 // steps of a peer; invariants are slow to check
+	regions    = 8
 	// settleTime is how long it may take until nothing happens any more.
 	settleTime = 15 * time.Minute
-	// A run in which machines do more than this is busy with itself: steps for each
+	// A run in which the machines of either protocol do more than this is busy with itself: steps for each
 	// block that was answered, for each peer that came or went, and for each second
 	// and peer that waits. Wants that hunt look around ten times a second, each for
 	// itself; that is most of it.
@@ -138,95 +132,109 @@ const (
 	stepsPerSecondMax  = 64
 )
 
-// finish lets the world fall silent, and looks whether all that must hold does.
+// finish lets the network fall silent, and checks that the machines did no more than was needed.
 func (r *Run) finish() error {
-	w := r.World
-	if err := w.Settle(settleTime); err != nil {
+	if err := r.Net.Settle(settleTime); err != nil {
 		return err
 	}
-	return r.busy()
-}
-
-// busy tells whether machines did more than what had to be done.
-func (r *Run) busy() error {
-	t, s := r.World.Sums()
-	waited := 0.0
-	for _, p := range r.World.peers {
-		waited += ExchangeOf(p).Waited().Seconds()
-	}
-	blocks := t.Delivered + t.Failed + s.DupBlocks
-	most := stepsPerBlockMax*blocks + stepsPerMeetingMax*t.Meetings + int64(stepsPerSecondMax*waited)
-	at := r.World.Now()
-	r.Measure.Add("steps_per_block", at, -1, float64(t.Steps-t.Arriving)/float64(max(blocks, 1)))
-	r.Measure.Add("duplicate_share", at, -1, float64(s.DupBytes)/float64(max(s.BytesIn, 1)))
-	if t.Steps-t.Arriving > most {
-		return fmt.Errorf("busy: %d steps for %d blocks, %d meetings and %.0f s of waiting; want at most %d", t.Steps, blocks, t.Meetings, waited, most)
+	t, at := r.Net.Tally, r.Net.Elapsed()
+	blocks := t.Delivered + t.Failed + t.Duplicates
+	most := stepsPerBlockMax*blocks + stepsPerMeetingMax*t.Meetings + int64(stepsPerSecondMax*t.Waited.Seconds())
+	r.Measure.Add("steps_per_block", at, -1, float64(t.SwapSteps+t.SwarmSteps)/float64(max(blocks, 1)))
+	r.Measure.Add("duplicate_share", at, -1, float64(t.DupBytes)/float64(max(t.BytesIn, 1)))
+	if steps := max(t.SwapSteps, t.SwarmSteps); steps > most {
+		return fmt.Errorf("busy: %d steps for %d blocks, %d meetings and %v of waiting; want at most %d", steps, blocks, t.Meetings, t.Waited, most)
 	}
 	return nil
 }
 
+// pass lets time pass until done, for at most d, and reports whether done ended it.
+func (r *Run) pass(d time.Duration, done func() bool) (bool, error) {
+	w := r.Net
+	left := r.max - w.Elapsed()
+	ended := w.Run(min(d, left), func() bool {
+		if r.tick != nil && w.Elapsed()-r.ticked >= time.Second {
+			r.ticked = w.Elapsed()
+			r.tick(r.ticked, len(r.running()))
+		}
+		return done()
+	})
+	if !ended && w.Err() == nil && d > left {
+		return false, &OverError{r.max}
+	}
+	return ended, w.Err()
+}
+
 // until lets time pass until done, and fails if that takes more than d.
 func (r *Run) until(what string, d time.Duration, done func() bool) error {
-	d = min(d, r.max-r.World.now)
-	if err := r.World.Run(d, done); err != nil {
-		return err
-	}
-	switch {
-	case done():
-		return nil
-	case r.World.now >= r.max:
-		return fmt.Errorf("%s: %w", what, &OverError{r.max})
-	default:
+	ended, err := r.pass(d, done)
+	if err == nil && !ended {
 		return fmt.Errorf("%s: not after %v", what, d)
 	}
+	return err
 }
 
-// wait lets time pass.
 func (r *Run) wait(d time.Duration) error {
-	if left := r.max - r.World.now; d > left {
-		return errors.Join(r.World.Run(left, nil), &OverError{r.max})
+	_, err := r.pass(d, func() bool { return false })
+	return err
+}
+
+func (r *Run) running() []*exchangetest.Node {
+	return slices.DeleteFunc(slices.Clone(r.Net.Nodes), func(p *exchangetest.Node) bool { return !p.Running() })
+}
+
+// ring is the latency: regions lie on a ring, 25 ms apart, and each pair of peers has up to 20 ms of its own.
+func ring(from, to *exchangetest.Node) time.Duration {
+	a, b := min(from.Number, to.Number), max(from.Number, to.Number)
+	steps := min((b-a)%regions, regions-(b-a)%regions)
+	own := rand.NewPCG(uint64(a), uint64(b)).Uint64() % 20_000
+	return 5*time.Millisecond + time.Duration(steps)*25*time.Millisecond + time.Duration(own)*time.Microsecond
+}
+
+// setUplink gives a peer an uplink in bytes/s. A connection's turn on it lasts about 10 ms.
+func setUplink(p *exchangetest.Node, rate float64) {
+	const packet, most = 1400, 64 << 10 // bytes
+	p.Up, p.PieceSize = rate, most
+	if rate > 0 {
+		p.PieceSize = int(min(max(rate/100, packet), most))
 	}
-	return r.World.Run(d, nil)
 }
 
-// line is what the parameters say of every peer's line.
-func (r *Run) line() Line {
-	return Line{Up: r.rate("uplink"), Down: r.rate("downlink"), Jitter: r.duration("jitter"), Loss: r.share("loss"), Drop: r.share("drop")}
-}
-
-// populate adds the peers, over all regions, with clocks that are as wrong as skew
-// allows.
-func (r *Run) populate(manner func(number int) Manner) []*Peer {
-	w, line, skew, drift := r.World, r.line(), r.duration("skew"), r.int("drift")
-	for i := range r.Peers {
-		o := PeerOptions{Line: line, Region: i % Regions}
+// populate adds the peers, with clocks that are as wrong as the parameters allow.
+func (r *Run) populate() []*exchangetest.Node {
+	w, skew, drift, up := r.Net, r.duration("skew"), int64(r.int("drift")), r.rate("uplink")
+	o := exchangetest.Options{
+		Line:      exchangetest.Line{Down: r.rate("downlink"), Jitter: r.duration("jitter"), Loss: r.share("loss"), Drop: r.share("drop")},
+		Protocols: choice(r, "protocol", map[string]exchangetest.Protocols{"swarm": exchangetest.Both, "bitswap": exchangetest.BitswapOnly}),
+		Search:    true,
+	}
+	if drift >= 1e6 {
+		drift, r.err = 0, errors.New("parameter drift: a clock would stand still; want less than 1000000")
+	}
+	for range r.Peers {
 		if skew > 0 {
-			o.Clock.Offset = time.Duration(w.rng.Int64N(int64(2*skew))) - skew
+			o.Clock.Offset = time.Duration(w.Rand.Uint64N(2*uint64(skew))) - skew
 		}
 		if drift > 0 {
-			o.Clock.Drift = w.rng.Int64N(int64(2*drift)) - int64(drift)
+			o.Clock.Drift = w.Rand.Int64N(2*drift) - drift
 		}
-		m := Honest
-		if manner != nil {
-			m = manner(i)
-		}
-		w.Add(o, NewExchange(m))
+		setUplink(w.Add(o), up)
 	}
-	return w.Peers()
+	return w.Nodes
 }
 
 // connect connects each peer to degree others, at least, and lets them settle.
 func (r *Run) connect(degree int) error {
-	w := r.World
-	n := len(w.peers)
-	for i, p := range w.peers {
+	w := r.Net
+	n := len(w.Nodes)
+	for i, p := range w.Nodes {
 		for k := range (degree + 1) / 2 {
-			o := w.peers[(i+1)%n] // a ring, so that nobody is cut off
+			o := w.Nodes[(i+1)%n] // a ring, so that nobody is cut off
 			if k > 0 {
-				o = w.peers[w.rng.IntN(n)]
+				o = w.Nodes[w.Rand.IntN(n)]
 			}
 			if o != p && w.Connect(p, o) {
-				r.edges = append(r.edges, [2]*Peer{p, o})
+				r.edges = append(r.edges, [2]*exchangetest.Node{p, o})
 			}
 		}
 	}
@@ -234,17 +242,15 @@ func (r *Run) connect(degree int) error {
 }
 
 // reconnect connects a peer to those that it knew, if they are there.
-func (r *Run) reconnect(p *Peer) {
+func (r *Run) reconnect(p *exchangetest.Node) {
 	for _, e := range r.edges {
 		if e[0] == p || e[1] == p {
-			r.World.Connect(e[0], e[1])
+			r.Net.Connect(e[0], e[1])
 		}
 	}
 }
 
 // measured notes how long a fetch took.
-func (r *Run) measured(series string, f *Fetch) {
-	if f.Ended {
-		r.Measure.Add(series, r.World.now, f.x.p.number, f.Took.Seconds())
-	}
+func (r *Run) measured(series string, p *exchangetest.Node, f *exchangetest.Fetch) {
+	r.Measure.Add(series, r.Net.Elapsed(), p.Number, f.Took.Seconds())
 }

@@ -2,10 +2,12 @@ package machine_test
 
 import (
 	"errors"
+	"maps"
 	"strings"
 	"testing"
 	"time"
 
+	"github.com/p2pnode/p2pnode/internal/testbed"
 	"github.com/p2pnode/p2pnode/testground/internal/machine"
 	"github.com/p2pnode/p2pnode/testground/internal/measure"
 )
@@ -31,18 +33,30 @@ func find(t testing.TB, name string) machine.Scenario {
 	return s
 }
 
-// TestScenarios plays each as it comes, with three seeds.
+// play runs a scenario with the swarm, and with bitswap alone.
+func play(t *testing.T, s machine.Scenario, seed uint64, peers int, params map[string]string) (results [2]machine.Result) {
+	t.Helper()
+	for i, protocol := range []string{"swarm", "bitswap"} {
+		o := machine.RunOptions{Seed: seed, Peers: peers, Params: map[string]string{"protocol": protocol}}
+		maps.Copy(o.Params, params)
+		res, err := s.Run(o)
+		if err != nil {
+			t.Errorf("%v: %v", o.Params, err)
+		}
+		if res.Tally.Delivered == 0 || len(res.Measures) == 0 || (res.Tally.SwarmSteps > 0) != (protocol == "swarm") {
+			t.Errorf("%s, seed %d, %v: %+v, %d measures", s.Name, seed, o.Params, res.Tally, len(res.Measures))
+		}
+		results[i] = res
+	}
+	return results
+}
+
+// TestScenarios plays each with its defaults.
 func TestScenarios(t *testing.T) {
 	for _, s := range machine.Scenarios() {
 		t.Run(s.Name, func(t *testing.T) {
-			for seed := range uint64(3) {
-				res, err := s.Run(seed, s.Peers, nil)
-				if err != nil {
-					t.Error(err)
-				}
-				if res.Tally.Delivered == 0 || len(res.Measures) == 0 {
-					t.Errorf("seed %d: %d blocks delivered, %d measures", seed, res.Tally.Delivered, len(res.Measures))
-				}
+			for seed := range testbed.Size[uint64](1, 3) {
+				play(t, s, seed, s.Peers, nil)
 			}
 		})
 	}
@@ -59,47 +73,49 @@ func TestVariants(t *testing.T) {
 		{"free-riders", map[string]string{"manner": "greedy"}},
 		{"free-riders", map[string]string{"manner": "boaster"}},
 		{"free-riders", map[string]string{"manner": "corrupt"}},
-		{"flash-crowd", map[string]string{"loss": "0.01", "drop": "0.01", "jitter": "50ms"}},
-		{"many-wants", map[string]string{"drop": "0.02"}},
+		{"flash-crowd", map[string]string{"loss": "0.02", "drop": "0.02", "jitter": "50ms"}},
+		{"many-wants", map[string]string{"drop": "0.04"}},
 		{"flash-crowd", map[string]string{"skew": "24h", "drift": "50000"}},
 		{"flash-crowd", map[string]string{"uplink": "0", "downlink": "0"}},
-		{"churn", map[string]string{"leave": "1", "away": "5s", "drop": "0.005"}},
+		{"churn", map[string]string{"leave": "1", "away": "5s", "drop": "0.01"}},
 	} {
-		var words []string
-		for name, v := range c.params {
-			words = append(words, name+"="+v)
+		for seed := range testbed.Size[uint64](1, 2) {
+			play(t, find(t, c.name), seed, 24, c.params)
 		}
-		t.Run(c.name+" "+strings.Join(words, " "), func(t *testing.T) {
-			for seed := range uint64(2) {
-				if _, err := find(t, c.name).Run(seed, 24, c.params); err != nil {
-					t.Error(err)
-				}
-			}
-		})
 	}
 }
 
 // TestSameSeed: a run follows from its seed.
 func TestSameSeed(t *testing.T) {
 	seen := make(map[string]uint64)
-	for seed := range uint64(100) {
+	for seed := range testbed.Size[uint64](3, 100) {
 		for _, s := range machine.Scenarios() {
-			a, err := s.Run(seed, smallPeers, small[s.Name])
-			if err != nil {
-				t.Fatal(err)
+			again := play(t, s, seed, smallPeers, small[s.Name])
+			for i, a := range play(t, s, seed, smallPeers, small[s.Name]) {
+				if b := again[i]; a.Trace != b.Trace || a.Time != b.Time || a.Tally != b.Tally {
+					t.Fatalf("%s, seed %d: two runs differ:\n%+v\n%+v", s.Name, seed, a, b)
+				}
+				if other, twice := seen[a.Trace]; twice {
+					t.Errorf("%s: seeds %d and %d give the same trace", s.Name, seed, other)
+				}
+				seen[a.Trace] = seed
 			}
-			b, err := s.Run(seed, smallPeers, small[s.Name])
-			if err != nil {
-				t.Fatal(err)
-			}
-			if a.Trace != b.Trace || a.Events != b.Events || a.Time != b.Time || a.Stats != b.Stats {
-				t.Fatalf("%s, seed %d: two runs differ:\n%+v\n%+v", s.Name, seed, a, b)
-			}
-			if other, twice := seen[a.Trace]; twice {
-				t.Errorf("%s: seeds %d and %d give the same trace", s.Name, seed, other)
-			}
-			seen[a.Trace] = seed
 		}
+	}
+}
+
+// TestThousands: ten thousand peers, of which some hundreds fetch, cost less than a minute.
+func TestThousands(t *testing.T) {
+	const active = 300
+	began := time.Now()
+	both := play(t, find(t, "flash-crowd"), 1, testbed.Size(1000, 10_000), map[string]string{"active": "300", "size": "2097152"})
+	for _, res := range both {
+		if res.Tally.Delivered != active*9 {
+			t.Errorf("%d blocks delivered, want %d", res.Tally.Delivered, active*9)
+		}
+	}
+	if took := time.Since(began); took > time.Minute {
+		t.Errorf("took %v", took)
 	}
 }
 
@@ -113,19 +129,19 @@ func (f *follower) Bound(measure.Bound)         { f.bounds++ }
 // TestOnlookers: whoever looks on sees all, and changes nothing.
 func TestOnlookers(t *testing.T) {
 	s := find(t, "flash-crowd")
-	alone, err := s.Run(3, 20, small[s.Name])
+	alone, err := s.Run(machine.RunOptions{Seed: 3, Peers: 20, Params: small[s.Name]})
 	if err != nil {
 		t.Fatal(err)
 	}
 	var f follower
 	ticks, last := 0, time.Duration(-1)
-	seen, err := s.RunWith(machine.RunOptions{Seed: 3, Peers: 20, Params: small[s.Name], Follow: &f, Tick: func(w *machine.World) {
-		if ticks++; w.Now() <= last || len(w.Up()) != 20 {
-			t.Errorf("at %v, after %v, %d are up", w.Now(), last, len(w.Up()))
+	seen, err := s.Run(machine.RunOptions{Seed: 3, Peers: 20, Params: small[s.Name], Follow: &f, Tick: func(at time.Duration, up int) {
+		if ticks++; at <= last || up != 20 {
+			t.Errorf("at %v, after %v, %d are up", at, last, up)
 		}
-		last = w.Now()
+		last = at
 	}})
-	if err != nil || seen.Trace != alone.Trace || seen.Events != alone.Events {
+	if err != nil || seen.Trace != alone.Trace || seen.Tally != alone.Tally {
 		t.Errorf("alone %.16s, seen %.16s, %v", alone.Trace, seen.Trace, err)
 	}
 	values := 0
@@ -140,7 +156,7 @@ func TestOnlookers(t *testing.T) {
 // TestOver: a run whose time is over ends, whatever it does at that moment.
 func TestOver(t *testing.T) {
 	for _, s := range machine.Scenarios() {
-		res, err := s.RunWith(machine.RunOptions{Seed: 1, TimeMax: 1500 * time.Millisecond})
+		res, err := s.Run(machine.RunOptions{Seed: 1, TimeMax: 1500 * time.Millisecond})
 		var over *machine.OverError
 		if !errors.As(err, &over) || over.Max != 1500*time.Millisecond || res.Time < time.Second || res.Time > over.Max {
 			t.Errorf("%s ends at %v: %v", s.Name, res.Time, err)
@@ -167,9 +183,11 @@ func TestBadInput(t *testing.T) {
 		{4, map[string]string{"loss": "NaN"}, "between 0 and 1"},
 		{4, map[string]string{"jitter": "-1s"}, "negative"},
 		{4, map[string]string{"size": "many"}, "invalid syntax"},
+		{4, map[string]string{"protocol": "ftp"}, "none of bitswap, swarm"},
+		{4, map[string]string{"drift": "1000000"}, "stand still"},
 		{4, map[string]string{"block": "0"}, "blocks of 0 bytes"},
 	} {
-		if _, err := s.Run(1, c.peers, c.params); err == nil || !strings.Contains(err.Error(), c.says) {
+		if _, err := s.Run(machine.RunOptions{Peers: c.peers, Params: c.params}); err == nil || !strings.Contains(err.Error(), c.says) {
 			t.Errorf("%d peers, %v: got %v, want %q", c.peers, c.params, err, c.says)
 		}
 	}

@@ -3,6 +3,8 @@ package machine
 import (
 	"fmt"
 	"time"
+
+	"github.com/p2pnode/p2pnode/exchange/exchangetest"
 )
 
 // slow: most of those who have a file are slow.
@@ -19,30 +21,28 @@ var slow = Scenario{
 
 func playSlow(r *Run) error {
 	up, size := r.rate("slow"), r.int("size")
-	peers := r.populate(nil)
+	peers := r.populate()
 	c, err := r.add(peers[0], size)
 	if err != nil || r.err != nil {
 		return err
 	}
-	reader, line := peers[len(peers)-1], r.line()
+	reader := peers[len(peers)-1]
 	for _, p := range peers[:len(peers)-1] {
-		ExchangeOf(p).Keep(c...)
+		p.KeepFile(c)
 		if p != peers[0] {
-			l := line
-			l.Up = up
-			p.SetLine(l)
+			setUplink(p, up)
 		}
-		r.World.Connect(p, reader)
+		r.Net.Connect(p, reader)
 	}
 	if err := r.wait(time.Second); err != nil {
 		return err
 	}
-	alone := duration(size, line.Up)
-	if err := r.fetchAll([]*Peer{reader}, c, 10*time.Minute+20*alone, func(*Peer) string { return "fetch_time_s" }); err != nil {
+	alone := exchangetest.Airtime(size, peers[0].Up)
+	if err := r.fetchAll([]*exchangetest.Node{reader}, c, 10*time.Minute+20*alone, func(*exchangetest.Node) string { return "fetch_time_s" }); err != nil {
 		return err
 	}
 	took := r.Measure.Summarize("fetch_time_s").Max
-	if line.Up > 0 && took > 3*alone.Seconds()+5 {
+	if peers[0].Up > 0 && took > 3*alone.Seconds()+5 {
 		return fmt.Errorf("slow-peers: %.1f s, where the fast provider alone takes %v", took, alone)
 	}
 	return nil

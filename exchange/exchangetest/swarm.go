@@ -1,0 +1,100 @@
+package exchangetest
+
+import (
+	"slices"
+
+	"github.com/ipfs/go-cid"
+
+	"github.com/p2pnode/p2pnode/exchange/frame"
+	"github.com/p2pnode/p2pnode/exchange/swarm"
+)
+
+func (n *Node) carrySwarm(action swarm.Action) {
+	switch a := action.(type) {
+	case swarm.Send:
+		c := n.life.conns[n.w.byID[a.Peer]]
+		c.soon(func() { n.Step(swarm.Sent{Peer: a.Peer}) })
+		c.control(func() { c.to.hear(n, a.Frames) })
+	case swarm.Load:
+		n.after(storeTime, func() { n.Step(n.Load(a)) })
+	case swarm.ServeNodes:
+		n.serveNodes(a)
+	case swarm.Serve:
+		n.serveLeaves(a)
+	case swarm.Deliver:
+		n.arrived(a.Block)
+	case swarm.Settled:
+		for _, f := range n.fetchesOf(a.IDs) {
+			n.after(0, f.settled)
+		}
+	case swarm.Lack:
+		for _, f := range n.fetchesOf(a.IDs) {
+			f.name(a.Cids)
+			f.name([]cid.Cid{a.First}) // a second want puts it before the others
+		}
+	case swarm.Ban:
+		n.ban(n.w.byID[a.Peer], a.For)
+	}
+}
+
+// hear takes control frames. A Mute node hears only answers.
+func (n *Node) hear(from *Node, frames []frame.Frame) {
+	if n.Manner == Mute {
+		frames = slices.DeleteFunc(slices.Clone(frames), func(f frame.Frame) bool {
+			switch f.(type) {
+			case frame.Open, frame.Request, frame.Cancel, frame.Got, frame.Close, frame.Ping:
+				return true
+			}
+			return false
+		})
+	}
+	n.Step(swarm.Frames{Peer: from.ID, Frames: frames})
+}
+
+// reply writes size bytes of a swarm's data. served, if not nil, is the event that ends the write.
+func (c *conn) reply(size int, served *swarm.Served, arrive func()) {
+	m := message{size: size, arrive: arrive, partly: func(size, left int) {
+		c.to.Step(swarm.Receiving{Peer: c.from.ID, Size: size, Left: left})
+	}}
+	if served != nil {
+		m.sent = func(ok bool) {
+			served.Failed = !ok
+			c.from.Step(*served)
+		}
+	}
+	c.write(m)
+}
+
+func (n *Node) serveNodes(a swarm.ServeNodes) {
+	to, f := n.w.byID[a.Peer], n.w.files[a.Key.Root]
+	n.life.conns[to].reply(f.Root.Size(), &swarm.Served{Peer: a.Peer, Seq: a.Seq, Size: f.Root.Size()}, func() {
+		if len(to.waitersOf(a.Key.Root)) > 0 {
+			to.arrived(f.Root)
+		}
+		to.Keep(f.Root)
+		to.Step(swarm.Indexed{Peer: n.ID, Channel: a.Channel, Leaves: f.Cids()[1:], Nodes: 1, Pushed: a.Pushed})
+	})
+}
+
+func (n *Node) serveLeaves(a swarm.Serve) {
+	if n.Manner == Boaster {
+		return
+	}
+	to := n.w.byID[a.Peer]
+	for k, number := range a.Numbers {
+		b := n.Store[a.Cids[k]]
+		n.Sent += b.Size()
+		var served *swarm.Served
+		if k == len(a.Numbers)-1 {
+			served = &swarm.Served{Peer: a.Peer, Seq: a.Seq, Size: b.Size()}
+		}
+		n.life.conns[to].reply(b.Size(), served, func() {
+			if n.Manner == Corrupt {
+				to.Step(swarm.Corrupt{Peer: n.ID, Channel: a.Channel, Number: number, Size: b.Size()})
+				return
+			}
+			to.count(b)
+			to.Step(swarm.Leaf{Peer: n.ID, Channel: a.Channel, Number: number, Block: b})
+		})
+	}
+}
