@@ -33,7 +33,9 @@ func (m *Machine) frame(r *remote, f frame.Frame) bool {
 	case frame.Got:
 		return r.onTheirs(f.Channel, func(l *link) bool { return m.announced(l, f.Ranges) })
 	case frame.Close:
-		return r.onTheirs(f.Channel, func(l *link) bool { m.closed(l); return true })
+		if l := r.byTheirs(f.Channel); l != nil { // also one that we have not answered yet
+			m.closed(l)
+		}
 	case frame.Have:
 		m.recalled(r, f.Channel)
 		return r.onMine(f.Channel, func(l *link) bool { return m.having(l, f.Ranges) })
