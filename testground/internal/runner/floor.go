@@ -114,16 +114,17 @@ func (j Job) recordMachines(run *measure.Run) {
 // runMachines is the job on the machines' floor.
 func (j Job) runMachines(tell *teller) {
 	told := time.Duration(0)
-	res, err := j.machine.RunWith(machine.RunOptions{
+	res, err := j.machine.Run(machine.RunOptions{
 		Seed: j.Seed, Peers: j.Peers, Params: j.Values, TimeMax: j.limit, Follow: tell,
-		Tick: func(w *machine.World) {
+		Tick: func(at time.Duration, up int) {
 			if now := wallTime(); now-told >= tellTime {
 				told = now
-				tell.event(event{At: w.Now(), Up: len(w.Up())})
+				tell.event(event{At: at, Up: up})
 			}
 		},
 	})
-	tell.event(event{At: res.Time, Text: fmt.Sprintf("%d events, %d state machine steps, %d blocks delivered", res.Events, res.Tally.Steps, res.Tally.Delivered)})
+	t := res.Tally
+	tell.event(event{At: res.Time, Text: fmt.Sprintf("%d events, %d steps of the swarm and %d of bitswap, %d blocks delivered", t.Events, t.SwarmSteps, t.SwapSteps, t.Delivered)})
 	end := event{At: res.Time, End: true, Hash: res.Trace}
 	if err != nil {
 		end.Error = err.Error()
