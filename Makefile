@@ -137,7 +137,7 @@ broken:
 # the measurements must be similar. A quarter of an hour on one processor.
 CHURN = churn -set minutes=2 -set loss=0.02
 exact:
-	$(GO) test -count=1 -run '^(TestSameSeed|TestOnlookers)$$' ./testground/internal/machine
+	P2PNODE_LONG=1 $(GO) test -count=1 -run '^(TestSameSeed|TestOnlookers)$$' ./testground/internal/machine
 	$(GO) test -count=1 -timeout 30m ./testground/internal/det -det.full
 	$(GO) run ./testground run $(CHURN) -peers 100 -det -times 10
 	$(GO) run ./testground run $(CHURN) -peers 300 -det -times 3

@@ -8,6 +8,7 @@ import (
 	"maps"
 	"os"
 	"regexp"
+	"slices"
 	"strings"
 
 	bugs "github.com/p2pnode/p2pnode/internal/testbed/broken"
@@ -22,7 +23,7 @@ import (
 func broken(ctx context.Context, c runner.CLI, args []string) error {
 	var only string
 	set := flag.NewFlagSet("broken", flag.ContinueOnError)
-	set.StringVar(&only, "only", "", "check only the mistake with this `name`")
+	set.StringVar(&only, "only", "", "check only the mistakes with these comma-separated `names`")
 	rest, err := c.Parse(set, args)
 	switch {
 	case err != nil:
@@ -69,12 +70,17 @@ func chooseBugs(only string) ([]bugs.Bug, error) {
 	}
 	var names []string
 	for _, b := range all {
-		if b.Name == only {
-			return []bugs.Bug{b}, nil
-		}
 		names = append(names, b.Name)
 	}
-	return nil, runner.Usagef("broken: no mistake %q; did you mean %s?", only, scenario.Nearest(only, names))
+	var chosen []bugs.Bug
+	for name := range strings.SplitSeq(only, ",") {
+		i := slices.Index(names, name)
+		if i < 0 {
+			return nil, runner.Usagef("broken: no mistake %q; did you mean %s?", name, scenario.Nearest(name, names))
+		}
+		chosen = append(chosen, all[i])
+	}
+	return chosen, nil
 }
 
 // breakOnce builds a mistake and runs it until it is found.
