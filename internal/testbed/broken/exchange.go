@@ -45,16 +45,6 @@ func wantBugs() []Bug {
 			Package: "exchange/swap", Test: "TestHaveTakenBack",
 			Shows: "asked again",
 		},
-		{
-			Name: "close-ignored", Doc: "a channel that is closed before it was answered stays open",
-			Edits: []Edit{{
-				"exchange/swarm/frames.go",
-				"l := r.byTheirs(f.Channel); l != nil {",
-				"l := r.byTheirs(f.Channel); l != nil && l.theirs.state == channelOpen {",
-			}},
-			Package: "exchange/swarm", Test: "TestCloseOfPendingChannel",
-			Shows: "still pending",
-		},
 		mixed(Bug{
 			Name: "cancel-lost", Doc: "no CANCEL is sent",
 			Edits: []Edit{{
@@ -138,5 +128,15 @@ func blockBugs() []Bug {
 			Edits: []Edit{{"exchange/stream.go", "\tif s.stream != nil {", "\tif s.stream != nil && s.pool.ordered {"}}, // a new control stream would restart the peer
 			Shows: "streams|was unavailable",                                                                            // or more than a peer accepts
 		}),
+		{
+			Name: "close-ignored", Doc: "a channel that is closed before it was answered stays open",
+			Edits: []Edit{{
+				"exchange/swarm/frames.go",
+				"l := r.byTheirs(f.Channel); l != nil {",
+				"l := r.byTheirs(f.Channel); l != nil && l.theirs.state == channelOpen {",
+			}},
+			Package: "exchange/swarm", Test: "TestCloseOfPendingChannel",
+			Shows: "still pending",
+		},
 	}
 }
