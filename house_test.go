@@ -122,6 +122,7 @@ var arrows = map[string][]string{
 	"internal/attach/agefile": {"crdt/commit"},
 	"internal/names":          {},
 	"internal/mfsroot":        {"internal/retain"},
+	"exchange/exchangetest":   {"block", "exchange/flow", "exchange/frame", "exchange/internal/upload", "exchange/swap", "exchange/swarm"},
 	"internal/scan":           {"block", "internal/ctxio", "internal/ignore", "internal/infile", "internal/outfile", "internal/repo", "unixfs/build"},
 
 	"node": {"block", "blockstore", "blockstore/disk", "crdt/commit", "crdt/replica", "dht", "exchange", "gossip", "internal/access", "internal/assemble", "internal/attach", "internal/attach/agefile", "internal/backup", "internal/car", "internal/carrier", "internal/cause", "internal/ctxio", "internal/doctor", "internal/download", "internal/errno", "internal/handshake", "internal/holders", "internal/inplace", "internal/internet", "internal/lifetime", "internal/logs", "internal/mfsroot", "internal/names", "internal/p2phost", "internal/pin", "internal/reach", "internal/redial", "internal/repo", "internal/retain", "internal/route", "internal/share", "internal/standing", "internal/ticket", "internal/tracing", "unixfs", "unixfs/build", "unixfs/codec"},

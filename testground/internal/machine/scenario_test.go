@@ -51,12 +51,12 @@ func play(t *testing.T, s machine.Scenario, seed uint64, peers int, params map[s
 	return results
 }
 
-// TestScenarios plays each with its defaults.
+// TestScenarios plays each, in the long tests with its defaults.
 func TestScenarios(t *testing.T) {
 	for _, s := range machine.Scenarios() {
 		t.Run(s.Name, func(t *testing.T) {
 			for seed := range testbed.Size[uint64](1, 3) {
-				play(t, s, seed, s.Peers, nil)
+				play(t, s, seed, testbed.Size(smallPeers, s.Peers), testbed.Size(small[s.Name], nil))
 			}
 		})
 	}
@@ -64,6 +64,7 @@ func TestScenarios(t *testing.T) {
 
 // TestVariants plays stories that parameters tell.
 func TestVariants(t *testing.T) {
+	testbed.Long(t)
 	for _, c := range []struct {
 		name   string
 		params map[string]string
@@ -79,7 +80,7 @@ func TestVariants(t *testing.T) {
 		{"flash-crowd", map[string]string{"uplink": "0", "downlink": "0"}},
 		{"churn", map[string]string{"leave": "1", "away": "5s", "drop": "0.01"}},
 	} {
-		for seed := range testbed.Size[uint64](1, 2) {
+		for seed := range uint64(2) {
 			play(t, find(t, c.name), seed, 24, c.params)
 		}
 	}
@@ -106,9 +107,10 @@ func TestSameSeed(t *testing.T) {
 
 // TestThousands: ten thousand peers, of which some hundreds fetch, cost less than a minute.
 func TestThousands(t *testing.T) {
+	testbed.Long(t)
 	const active = 300
 	began := time.Now()
-	both := play(t, find(t, "flash-crowd"), 1, testbed.Size(1000, 10_000), map[string]string{"active": "300", "size": "2097152"})
+	both := play(t, find(t, "flash-crowd"), 1, 10_000, map[string]string{"active": "300", "size": "2097152"})
 	for _, res := range both {
 		if res.Tally.Delivered != active*9 {
 			t.Errorf("%d blocks delivered, want %d", res.Tally.Delivered, active*9)
