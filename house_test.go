@@ -123,6 +123,7 @@ var arrows = map[string][]string{
 	"internal/names":          {},
 	"internal/mfsroot":        {"internal/retain"},
 	"exchange/exchangetest":   {"block", "exchange/flow", "exchange/frame", "exchange/internal/upload", "exchange/swap", "exchange/swarm"},
+	"internal/kuborepo":       {"block"},
 	"internal/scan":           {"block", "internal/ctxio", "internal/ignore", "internal/infile", "internal/outfile", "internal/repo", "unixfs/build"},
 
 	"node": {"block", "blockstore", "blockstore/disk", "crdt/commit", "crdt/replica", "dht", "exchange", "gossip", "internal/access", "internal/assemble", "internal/attach", "internal/attach/agefile", "internal/backup", "internal/car", "internal/carrier", "internal/cause", "internal/ctxio", "internal/doctor", "internal/download", "internal/errno", "internal/handshake", "internal/holders", "internal/inplace", "internal/internet", "internal/lifetime", "internal/logs", "internal/mfsroot", "internal/names", "internal/p2phost", "internal/pin", "internal/reach", "internal/redial", "internal/repo", "internal/retain", "internal/route", "internal/share", "internal/standing", "internal/ticket", "internal/tracing", "unixfs", "unixfs/build", "unixfs/codec"},
@@ -133,9 +134,10 @@ var arrows = map[string][]string{
 	"control":              {"block", "blockstore/disk", "blockstore/disk/badgerdb", "crdt", "crdt/archive", "crdt/commit", "crdt/replica", "dht", "exchange", "gossip", "internal/assemble", "internal/ctxio", "internal/docedit", "internal/docvalue", "internal/errno", "internal/fdpass", "internal/infile", "internal/inplace", "internal/mirror", "internal/mirrorcache", "internal/outfile", "internal/redial", "internal/repo", "internal/retain", "internal/terminal", "internal/ticket", "internal/tracing", "node", "unixfs", "unixfs/build", "unixfs/codec"}, // names the errors of all
 	"internal/kuborpc":     {"block", "internal/mfs", "node", "unixfs"},
 	"internal/mfs":         {"block", "internal/retain", "node", "unixfs", "unixfs/codec"},
+	"internal/kuboimport":  {"block", "blockstore/disk", "internal/kuborepo", "internal/mfs", "node", "unixfs", "unixfs/build", "unixfs/codec"},
 	"internal/ui":          {"control", "crdt", "crdt/replica", "internal/diff", "internal/docvalue", "internal/mirror", "internal/mirrorcache", "internal/redial", "internal/ticket", "node", "unixfs"},
-	"internal/app/config":  {"gateway", "internal/bitrate", "internal/kuborpc", "internal/outfile", "internal/quantity", "internal/suggest", "node"},
-	"cmd/p2pnode":          {"block", "control", "crdt/replica", "dht", "gateway", "internal/app/config", "internal/app/metrics", "internal/assemble", "internal/bitrate", "internal/errno", "internal/extract", "internal/ignore", "internal/infile", "internal/kuborpc", "internal/logs", "internal/otlp", "internal/outfile", "internal/quantity", "internal/redial", "internal/route", "internal/scan", "internal/suggest", "internal/terminal", "internal/ticket", "internal/tracing", "internal/ui", "node", "unixfs"},
+	"internal/app/config":  {"gateway", "internal/bitrate", "internal/kuborpc", "internal/outfile", "internal/quantity", "internal/suggest", "node", "unixfs/build"},
+	"cmd/p2pnode":          {"block", "control", "crdt/replica", "dht", "gateway", "internal/app/config", "internal/app/metrics", "internal/assemble", "internal/bitrate", "internal/errno", "internal/extract", "internal/ignore", "internal/infile", "internal/kuboimport", "internal/kuborepo", "internal/kuborpc", "internal/logs", "internal/otlp", "internal/outfile", "internal/quantity", "internal/redial", "internal/repo", "internal/route", "internal/scan", "internal/suggest", "internal/terminal", "internal/ticket", "internal/tracing", "internal/ui", "node", "unixfs"},
 
 	"examples/board":     {"crdt/app"},
 	"examples/actors":    {"crdt/app"},
@@ -166,6 +168,7 @@ var doors = map[string][]string{
 	"github.com/aymanbagabas/go-udiff":    {"internal/diff"},
 	"github.com/huin/goupnp":              {"internal/reach/portmap"},
 	"github.com/jackpal/go-nat-pmp":       {"internal/reach/portmap"},
+	"github.com/syndtr/goleveldb":         {"internal/kuborepo"},
 	"github.com/spf13/cobra":              {"cmd/p2pnode"},
 }
 

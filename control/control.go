@@ -35,6 +35,7 @@ import (
 	"github.com/p2pnode/p2pnode/internal/mirrorcache"
 	"github.com/p2pnode/p2pnode/internal/tracing"
 	"github.com/p2pnode/p2pnode/node"
+	"github.com/p2pnode/p2pnode/unixfs/build"
 )
 
 // Limits of the server.
@@ -65,6 +66,9 @@ type Options struct {
 	// Token, if not empty, must be in the Authorization header of every request,
 	// as "Bearer TOKEN".
 	Token string
+
+	// Profile is that of an add that names none. Zero: build.V1_2025.
+	Profile build.Profile
 
 	// Logger receives failed requests. Nil: no logging.
 	Logger *slog.Logger

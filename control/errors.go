@@ -97,7 +97,7 @@ func baseClasses() []class {
 		{CodeUnreachable, "the daemon is stopping", true, is(node.ErrClosed)},
 		{CodeLocked, "wait for that process to finish; if it is the daemon, stop it: p2pnode stop", true, as[*node.LockedError]},
 		{CodeNoRepo, "run p2pnode init, or choose another repo with --repo", false, is(node.ErrNoRepo)},
-		{CodeGeneral, "choose another folder with --repo; to copy content from Kubo: ipfs dag export CID | p2pnode car import --repo FOLDER -", false, is(node.ErrKubo)},
+		{CodeGeneral, "choose another folder with --repo; to copy Kubo's content there: p2pnode import-kubo --repo FOLDER KUBO_FOLDER", false, is(node.ErrKubo)},
 		{CodeGeneral, "use the newer p2pnode version that last opened this repo", false, is(node.ErrRepoVersion)},
 		{CodeFull, "free some space, raise storage_max, or finish the unfinished downloads (p2pnode downloads ls); to abandon them: p2pnode downloads rm --all", true, is(retain.ErrPartialRoots)},
 		{CodeFull, "raise storage_max, or remove pins (p2pnode pin rm CID) or shares (p2pnode shares rm CID)", true, is(disk.ErrLimit)},

@@ -128,10 +128,10 @@ func (p *params) peer() peer.ID {
 	return id
 }
 
-func (p *params) profile() build.Profile {
+func (p *params) profile(absent build.Profile) build.Profile {
 	name := p.query.Get("profile")
 	if name == "" {
-		return build.V1_2025
+		return absent
 	}
 	v, err := build.ProfileByName(name)
 	if err != nil {

@@ -42,7 +42,7 @@ func (s *server) add(ctx context.Context, p *params, r *http.Request, out *strea
 	ticket := ""
 	o := node.AddOptions{
 		Ticket:   func(text string) { ticket = text },
-		Profile:  p.profile(),
+		Profile:  p.profile(s.options.Profile),
 		NoPin:    p.flag("no-pin"),
 		Name:     p.text("name"),
 		OnlyHash: p.flag("only-hash"),

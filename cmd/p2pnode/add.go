@@ -81,7 +81,7 @@ func addCommand(a *app) *cobra.Command {
 		},
 	}
 	f := cmd.Flags()
-	f.StringVar(&o.Profile, "profile", "", "chunking and CID profile: unixfs-v1-2025 (default) or unixfs-v0-2015")
+	f.StringVar(&o.Profile, "profile", "", "chunking and CID profile: unixfs-v1-2025 or unixfs-v0-2015 (default: the setting profile)")
 	f.BoolVar(&o.OnlyHash, "only-hash", false, "print CIDs without storing any blocks")
 	f.BoolVar(&o.NoPin, "no-pin", false, "do not pin; the next gc may remove the content")
 	f.StringVar(&o.Name, "name", "", "name of the pin")

@@ -135,7 +135,11 @@ func openLocal(ctx context.Context, o node.Options) (*backend, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &backend{Client: control.Local(control.New(n, control.Options{})), node: n, repo: o.Repo}, nil
+	var api control.Options
+	if c, err := config.Load(o.Repo); err == nil && o.Repo != "" { // storageMax warns of an invalid configuration
+		api.Profile = c.AddProfile()
+	}
+	return &backend{Client: control.Local(control.New(n, api)), node: n, repo: o.Repo}, nil
 }
 
 // backend is the node that a command works on.

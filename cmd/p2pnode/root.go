@@ -81,7 +81,7 @@ func addCommands(root *cobra.Command, a *app) {
 	section("node", "Run a node:",
 		initCommand(a), daemonCommand(a), stopCommand(a), statusCommand(a), idCommand(a), configCommand(a), relayCommand(a))
 	section("network", "Find peers and content:", peersCommand(a), findCommand(a), provideCommand(a), offerCommand(a), offersCommand(a))
-	section("repo", "Maintain the repo:", gcCommand(a), verifyCommand(a), backupCommand(a), restoreCommand(a))
+	section("repo", "Maintain the repo:", gcCommand(a), verifyCommand(a), backupCommand(a), restoreCommand(a), importKuboCommand(a))
 	section("diagnose", "Troubleshoot:", doctorCommand(a), statCommand(a))
 	root.AddCommand(demoCommand(a), versionCommand(a), manCommand())
 }

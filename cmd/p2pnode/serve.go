@@ -60,6 +60,7 @@ func (d *daemon) open() error {
 		return err
 	}
 	o := control.Options{
+		Profile:        d.config.AddProfile(),
 		Stop:           d.stop,
 		Logger:         d.log,
 		TracerProvider: d.traces.Provider(),

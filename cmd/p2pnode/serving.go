@@ -54,7 +54,7 @@ func (a *app) servingUntil(ctx context.Context, f, wait func(context.Context, *b
 	}
 	served := make(chan error, 1)
 	go func() { served <- d.run(ctx, func() {}) }()
-	b := &backend{Client: control.Local(control.New(d.node, control.Options{})), online: true}
+	b := &backend{Client: control.Local(control.New(d.node, control.Options{Profile: d.config.AddProfile()})), online: true}
 	err = f(ctx, b)
 	if err == nil {
 		a.note("serving until Ctrl-C")

@@ -59,6 +59,7 @@ type Config struct {
 	LimitUp    string
 	LimitDown  string
 	StorageMax string
+	Profile    string
 
 	Metrics    string
 	Traces     string
@@ -108,6 +109,7 @@ func (c *Config) Settings() []Setting {
 		{"limit_up", &c.LimitUp, "0", "upload limit outside the local network, including relayed traffic, such as 2mbit or 1MB; 0 is unlimited", checkLimit},
 		{"limit_down", &c.LimitDown, "0", "download limit outside the local network, including relayed traffic; 0 is unlimited", checkLimit},
 		{"storage_max", &c.StorageMax, "", "disk space limit for blocks, such as 50GB; unpinned blocks are evicted to stay below it; if empty, unpinned blocks may use a tenth of the disk and pins are unlimited", checkStorage},
+		{"profile", &c.Profile, "unixfs-v1-2025", "chunking and CID profile of add and share: unixfs-v1-2025, or unixfs-v0-2015 for the CIDs of Kubo's defaults", checkProfile},
 		{"fetch_attachments", &c.FetchAttachments, false, "fetch all attachments of documents in the background, instead of on demand", nil},
 		{"keep_for", &c.KeepFor, []string(nil), "peer IDs of the owners whose private documents this node stores and forwards as a keeper; empty turns the keeper off", checkOwner},
 		{"keep_quota", &c.KeepQuota, "10GB", "size limit for all kept documents and their attachments; 0 is unlimited", checkQuota},

@@ -33,9 +33,18 @@ func readPSK(path string) ([]byte, error) {
 	if err != nil {
 		return nil, invalid(missingHint(path, err), "read psk_file: %v", err)
 	}
+	key, err := DecodePSK(data)
+	if err != nil {
+		return nil, invalid("to generate a key: openssl rand -hex 32", "read psk_file %s: %v", path, err)
+	}
+	return key, nil
+}
+
+// DecodePSK returns the key in the content of a psk_file.
+func DecodePSK(data []byte) ([]byte, error) {
 	key := decodePSK(data)
 	if len(key) != pskSize {
-		return nil, invalid("to generate a key: openssl rand -hex 32", "read psk_file %s: not a key of %d bytes in hex: %s", path, pskSize, keyDefect(string(data)))
+		return nil, fmt.Errorf("not a key of %d bytes in hex: %s", pskSize, keyDefect(string(data)))
 	}
 	return key, nil
 }

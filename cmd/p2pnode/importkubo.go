@@ -1,0 +1,194 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/p2pnode/p2pnode/control"
+	"github.com/p2pnode/p2pnode/internal/kuboimport"
+	"github.com/p2pnode/p2pnode/internal/kuborepo"
+	"github.com/p2pnode/p2pnode/node"
+)
+
+// progressEventInterval is how often import-kubo --json reports its progress, besides at each tenth of the pins.
+const progressEventInterval = 500 * time.Millisecond
+
+// kuboImport is a run of import-kubo.
+type kuboImport struct {
+	*app
+	identity, settings, skipUnpinned, noContent bool
+
+	from *kuborepo.Repo
+	dir  string // of the node's repo
+	done struct {
+		kuboimport.Result
+		ID       string               `json:"id"`
+		Settings []kuboimport.Setting `json:"settings"` // changed by this run
+	}
+}
+
+func importKuboCommand(a *app) *cobra.Command {
+	k := &kuboImport{app: a}
+	k.done.Settings = []kuboimport.Setting{}
+	cmd := &cobra.Command{
+		Use:   "import-kubo DIR",
+		Short: "Copy the content, keys and settings of a Kubo repo",
+		Long: "Copy the blocks, pins, MFS, keys and IPNS records of the Kubo repo in DIR, usually ~/.ipfs. Kubo and\n" +
+			"the p2pnode daemon must be stopped. DIR is never modified, and every block is verified. After an\n" +
+			"interruption, the same command continues.\n\n" +
+			"A repo without content also takes Kubo's network, private swarm key and CID profile. In any other\n" +
+			"repo the content is merged, and the settings stay. Damaged blocks and incomplete pins are named,\n" +
+			"and the exit code is then 3.",
+		Args: cobra.ExactArgs(1),
+		RunE: func(cmd *cobra.Command, args []string) error { return explainKubo(k.run(cmd.Context(), args[0])) },
+	}
+	f := cmd.Flags()
+	f.BoolVar(&k.identity, "identity", false, "also take Kubo's peer ID, its own IPNS name and its ports; never run both nodes afterwards")
+	f.BoolVar(&k.settings, "settings", false, "take Kubo's settings even if the repo has content or other settings")
+	f.BoolVar(&k.skipUnpinned, "skip-unpinned", false, "leave out the blocks that neither a pin nor MFS reaches")
+	f.BoolVar(&k.noContent, "no-content", false, "leave out blocks, pins and MFS; this works with every kind of datastore")
+	return cmd
+}
+
+func (k *kuboImport) run(ctx context.Context, source string) (err error) {
+	if k.dir, err = k.repo(); err != nil {
+		return err
+	}
+	if k.from, err = kuborepo.Open(source); err != nil {
+		return err
+	}
+	defer k.from.Close()
+	if isWithin(k.dir, source) {
+		return &control.Error{Code: control.CodeUsage, Message: "import " + source + ": the p2pnode repo lies inside it", Hint: "choose another folder with --repo"}
+	}
+	o := kuboimport.Options{Problem: k.problem}
+	if k.noContent {
+		o.Scope = kuboimport.NoBlocks
+	} else if err := k.from.CheckStores(); err != nil { // before a repo is made
+		return err
+	} else if k.skipUnpinned {
+		o.Scope = kuboimport.RootedBlocks
+	}
+	m := k.meter("import")
+	defer m.end()
+	o.Progress = k.showProgress(m)
+	var plan *kuboimport.Plan
+	err = k.withNode(ctx, func(n *node.Node) (err error) {
+		if plan, err = kuboimport.Prepare(ctx, k.from, n, o); err != nil {
+			return err
+		}
+		return k.configure(n)
+	})
+	if err != nil {
+		return err
+	}
+	err = k.withNode(ctx, func(n *node.Node) (err error) { // anew, since it may have another identity
+		k.done.ID = n.ID().String()
+		k.done.Result, err = plan.Run(ctx, n)
+		return err
+	})
+	if m.end(); err != nil {
+		return err
+	}
+	return k.finish()
+}
+
+func (k *kuboImport) withNode(ctx context.Context, f func(*node.Node) error) error {
+	b, err := openLocal(ctx, node.Options{Repo: k.dir, Offline: true, StorageMax: k.storageMax(k.dir)})
+	if err != nil {
+		return err
+	}
+	return b.use(func(b *backend) error { return f(b.node) })
+}
+
+// isWithin reports whether path, which need not exist, is the folder dir or lies below it.
+func isWithin(path, dir string) bool {
+	folder, err := os.Stat(dir)
+	for path, _ = filepath.Abs(path); err == nil && path != filepath.Dir(path); path = filepath.Dir(path) {
+		if info, err := os.Stat(path); err == nil && os.SameFile(info, folder) {
+			return true
+		}
+	}
+	return false
+}
+
+func (k *kuboImport) showProgress(m *meter) func(kuboimport.Progress) {
+	last, pins := time.Time{}, 0
+	return func(p kuboimport.Progress) {
+		m.total.Store(p.TotalBytes)
+		m.bytes.Store(p.Bytes)
+		if k.json && (time.Since(last) >= progressEventInterval || p.Pins > pins+p.TotalPins/10) {
+			pins = p.Pins
+			last = time.Now()
+			_ = k.emit("progress", p) // the result fails as well
+		}
+	}
+}
+
+func (k *kuboImport) problem(p kuboimport.Problem) {
+	if k.json {
+		_ = k.emit("problem", p) // the result fails as well
+		return
+	}
+	k.warn("%s: %s", display(strings.Join(strings.Fields(p.Kind+" "+p.Cid+" "+p.Name), " ")), display(p.Cause))
+}
+
+func (k *kuboImport) finish() error {
+	r := k.done.Result
+	err := k.result(k.done, func() error {
+		k.note("copied %s (%s), made %s (%d were here already), and took %s and %s", count(r.Blocks, "block"), size(r.Bytes),
+			count(r.Pins, "pin"), r.PinsPresent, count(r.Keys, "key"), count(r.Names, "IPNS record"))
+		if r.MFS != nil {
+			k.note("Kubo's MFS is at %s in this node's MFS", r.MFS.Path)
+		}
+		if r.MFS != nil && r.MFS.Missing > 0 {
+			k.note("MFS lacks %s, which will be fetched when read", count(r.MFS.Missing, "block"))
+		}
+		if r.Unpinned > 0 {
+			k.note("neither a pin nor MFS keeps %s; such blocks are a cache here, which is evicted when it outgrows its limit", count(r.Unpinned, "block"))
+		}
+		if !k.from.HasState() {
+			k.note("not imported: IPNS records, which are in Kubo's datastore; publish each name again while its record is on the network")
+		}
+		if k.done.ID != k.from.Config.Identity.PeerID {
+			k.note("not imported: Kubo's peer ID, and with it the IPNS name of its key \"self\" (use --identity)")
+		}
+		return nil
+	})
+	if err != nil || r.Problems == 0 {
+		return err
+	}
+	return &control.Error{Code: control.CodePartial, Message: fmt.Sprintf("the import is incomplete: %s", count(r.Problems, "problem")),
+		Hint: "keep the Kubo repo; to fetch the rest of an incomplete pin, with the daemon running: p2pnode pin add --name NAME CID"}
+}
+
+// explainKubo adds the remedy to an error of an import.
+func explainKubo(err error) error {
+	if err == nil {
+		return nil
+	}
+	e := *control.Explain(err)
+	switch {
+	case errors.Is(err, kuborepo.ErrRunning):
+		e.Code, e.Retryable, e.Hint = control.CodeLocked, true, "stop Kubo first: ipfs shutdown"
+	case errors.Is(err, kuborepo.ErrNoRepo):
+		e.Code, e.Hint = control.CodeUsage, "give the folder that holds config and datastore_spec: $IPFS_PATH, or else ~/.ipfs"
+	case errors.Is(err, kuborepo.ErrVersion):
+		e.Hint = "bring an older repo up to date with Kubo: ipfs repo migrate"
+	case errors.Is(err, kuborepo.ErrStore):
+		e.Hint = "take keys and settings with --no-content, then copy each pin with: ipfs dag export CID | p2pnode car import -\n" +
+			"\"Coming from Kubo\" in the documentation has a script for all pins, their names and MFS"
+	case e.Code == control.CodeFull:
+		e.Hint = "free space, raise storage_max, choose another disk with --repo, or use --skip-unpinned; the same command then continues"
+	default:
+		return err
+	}
+	return &e
+}

@@ -1,0 +1,252 @@
+package kuboimport_test
+
+import (
+	"context"
+	"encoding/base32"
+	"errors"
+	"maps"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/gofrs/flock"
+	"github.com/ipfs/go-cid"
+
+	"github.com/p2pnode/p2pnode/blockstore/disk"
+	"github.com/p2pnode/p2pnode/internal/kuboimport"
+	"github.com/p2pnode/p2pnode/internal/kuborepo"
+	"github.com/p2pnode/p2pnode/internal/mfs"
+	"github.com/p2pnode/p2pnode/node"
+	"github.com/p2pnode/p2pnode/unixfs/build"
+)
+
+// Kubo 0.43 made testdata/kubo. Its keys were never used elsewhere.
+const (
+	site    = "QmSSqQDRxzV6K2GYEnMSP1sgmhzznBqNaqPwivwPJvTDYj"                 // pinned as "site"
+	index   = "QmUaJdzFEkWcUUrxRV691wBHMf1pLePixoHvcRe9CWqL6k"                 // a file in it: "<p>hello\n"
+	linker  = "bafyreibweyr6yqo4dtvbtricxmknhxr2dd2utngqugslnjtwfhytx4sbfq"    // dag-cbor that links to site
+	direct  = "bafyreiaen3ojuh4vjll7tvrcrlftjgcy2pjo7y5str7kyjjetkwrdgayv4"    // pinned directly; its link leads nowhere
+	outside = "QmVERKoFbc4ciRZwFYzZCd9sQtxJUpk48zPRBeQq3CfE99"                 // outside.txt, added with --nocopy
+	empty   = "QmUNLLsPACCz1vLxQVkXqqLX5R1X345qqfHbsf67hvA3Nn"                 // the empty folder, which ipfs init pins
+	loose   = "QmcvtY8o9saU9JuX5q2vKwxBMwV2ebPK25UwfZBuohBtyS"                 // not pinned
+	mfsRoot = "QmeAUiYHK6qsC8M2KS7QrQ4QFDntJpSibs5b9mP1HE6h1d"                 // holds /notes/today
+	blog    = "k51qzi5uqu5dg6w8rnreaukqoxlqy6zrfub5xgi1ccloa40d8cavjn5zh18emv" // the key "blog", published twice
+)
+
+// move is a copy of the Kubo repo, and an empty node.
+type move struct {
+	t        *testing.T
+	kubo     string
+	node     *node.Node
+	problems []string
+	progress func(kuboimport.Progress)
+}
+
+func newMove(t *testing.T) *move {
+	home := t.TempDir()
+	m := &move{t: t, kubo: filepath.Join(home, "kubo"), progress: func(kuboimport.Progress) {}}
+	m.must(os.CopyFS(home, os.DirFS("testdata")))
+	var err error
+	m.node, err = node.Open(t.Context(), node.Options{Offline: true})
+	m.must(err)
+	t.Cleanup(func() { m.node.Close() })
+	return m
+}
+
+func (m *move) must(err error) {
+	m.t.Helper()
+	if err != nil {
+		m.t.Fatal(err)
+	}
+}
+
+func (m *move) try(ctx context.Context, scope kuboimport.Scope) (kuboimport.Result, error) {
+	from, err := kuborepo.Open(m.kubo)
+	if err != nil {
+		return kuboimport.Result{}, err
+	}
+	defer from.Close()
+	m.problems = nil
+	plan, err := kuboimport.Prepare(ctx, from, m.node, kuboimport.Options{Scope: scope, Progress: m.progress,
+		Problem: func(p kuboimport.Problem) { m.problems = append(m.problems, p.Kind+" "+p.Cid+p.Name+": "+p.Cause) }})
+	if err != nil {
+		return kuboimport.Result{}, err
+	}
+	return plan.Run(ctx, m.node)
+}
+
+// run imports, and checks that the problems begin with the given texts.
+func (m *move) run(scope kuboimport.Scope, problems ...string) kuboimport.Result {
+	m.t.Helper()
+	r, err := m.try(m.t.Context(), scope)
+	m.must(err)
+	slices.Sort(m.problems)
+	if !slices.EqualFunc(m.problems, problems, strings.HasPrefix) || r.Problems != len(problems) {
+		m.t.Fatalf("the problems are\n%s\nwant %q", strings.Join(m.problems, "\n"), problems)
+	}
+	return r
+}
+
+func (m *move) pins() map[string]string {
+	pins := make(map[string]string)
+	for p, err := range m.node.Pins(m.t.Context()) {
+		m.must(err)
+		if pins[p.Cid.String()] = p.Name; p.Direct {
+			pins[p.Cid.String()] += " only"
+		}
+	}
+	return pins
+}
+
+func (m *move) hasAllPins() {
+	m.t.Helper()
+	if got, want := m.pins(), map[string]string{site: "site", linker: "ünï cbor", direct: "direct only", outside: "", empty: ""}; !maps.Equal(got, want) {
+		m.t.Errorf("the pins are %v, want %v", got, want)
+	}
+}
+
+func (m *move) has(c string) bool {
+	_, err := m.node.Local().Get(m.t.Context(), cid.MustParse(c))
+	return err == nil
+}
+
+func (m *move) fileOf(c string) string {
+	name := base32.StdEncoding.WithPadding(base32.NoPadding).EncodeToString(cid.MustParse(c).Hash())
+	return filepath.Join(m.kubo, "blocks", name[len(name)-3:len(name)-1], name+".data")
+}
+
+func (m *move) write(name, text string) {
+	m.must(os.WriteFile(filepath.Join(m.kubo, name), []byte(text), 0o600))
+}
+
+func TestEverythingArrivesOnce(t *testing.T) {
+	m := newMove(t)
+	r := m.run(kuboimport.AllBlocks)
+	if r.Blocks != 20 || r.Pins != 5 || r.Keys != 1 || r.Names != 2 || !m.has(loose) || *r.MFS != (kuboimport.MFS{Cid: mfsRoot, Path: "/"}) {
+		t.Errorf("the result is %+v with %+v", r, r.MFS)
+	}
+	m.hasAllPins()
+	if r = m.run(kuboimport.AllBlocks); r.Blocks != 0 || r.Pins != 0 || r.PinsPresent != 5 || r.MFS.Path != "/" {
+		t.Errorf("the second result is %+v with %+v", r, r.MFS)
+	}
+	_, err := m.node.GC(t.Context(), node.GCOptions{})
+	m.must(err)
+	if e, err := mfs.New(m.node).Stat(t.Context(), "/notes/today"); err != nil || e.Size != 5 {
+		t.Errorf("the file in MFS is %+v, %v", e, err)
+	}
+	record, err := m.node.PublishName(t.Context(), "/ipfs/"+index, node.PublishOptions{Key: "blog"})
+	if err != nil || record.Name != blog || record.Sequence != 2 {
+		t.Errorf("the next record is %+v, %v; want the sequence number 2", record, err)
+	}
+}
+
+func TestScopes(t *testing.T) {
+	m := newMove(t)
+	if r := m.run(kuboimport.NoBlocks); r.Blocks != 0 || r.Keys != 1 || len(m.pins()) != 0 {
+		t.Errorf("without content the result is %+v", r)
+	}
+	var last kuboimport.Progress
+	m.progress = func(p kuboimport.Progress) { last = p }
+	if r := m.run(kuboimport.RootedBlocks); m.has(loose) || last != (kuboimport.Progress{Bytes: r.Bytes, TotalBytes: r.Bytes, Pins: 5, TotalPins: 5}) {
+		t.Errorf("without unpinned blocks the result is %+v after %+v", r, last)
+	}
+	m.hasAllPins()
+}
+
+func TestAnInterruptedImportContinues(t *testing.T) {
+	m := newMove(t)
+	ctx, cancel := context.WithCancel(t.Context())
+	defer cancel()
+	m.progress = func(p kuboimport.Progress) {
+		if p.Pins == 2 {
+			cancel()
+		}
+	}
+	if _, err := m.try(ctx, kuboimport.AllBlocks); !errors.Is(err, context.Canceled) || len(m.problems) > 0 {
+		t.Fatalf("the interruption gave %v and %q", err, m.problems)
+	}
+	if r := m.run(kuboimport.AllBlocks); r.Pins != 3 || r.PinsPresent != 2 {
+		t.Errorf("the result is %+v", r)
+	}
+	m.hasAllPins()
+}
+
+func TestDamageIsNamedAndNoPrivateBlockRepairsIt(t *testing.T) {
+	m := newMove(t)
+	m.must(errors.Join(os.WriteFile(m.fileOf(index), []byte("rot"), 0o600), os.Remove(filepath.Join(m.kubo, "..", "outside.txt"))))
+	add := func(o node.AddOptions) {
+		o.Profile = build.V0_2015
+		_, err := m.node.Add(t.Context(), strings.NewReader("<p>hello\n"), o)
+		m.must(err)
+	}
+	add(node.AddOptions{Share: new(node.ShareOptions)})
+	m.run(kuboimport.AllBlocks, "block "+index+": "+m.fileOf(index), "block bafk", "block bafk",
+		"pin "+site+"site: incomplete", "pin "+outside+": incomplete, so not pinned; missing or damaged blocks: 2; the first: added with --nocopy", "pin "+linker)
+	if pins := m.pins(); len(pins) != 2 || !m.has(site) {
+		t.Errorf("the pins are %v, and the rest of the site is here: %t", pins, m.has(site))
+	}
+	add(node.AddOptions{})
+	if m.run(kuboimport.AllBlocks, "block", "block", "pin "+outside); m.pins()[site] != "site" {
+		t.Error("a public copy did not complete the pin")
+	}
+}
+
+func TestNothingOfTheNodeIsReplaced(t *testing.T) {
+	m := newMove(t)
+	files := mfs.New(m.node)
+	_, keyErr := m.node.GenerateKey(t.Context(), "blog", node.KeyOptions{})
+	m.must(errors.Join(keyErr, files.Mkdir(t.Context(), "/notes", false, nil)))
+	for range 2 {
+		if r := m.run(kuboimport.AllBlocks, "key blog"); r.MFS.Path != "/kubo-"+mfsRoot {
+			t.Errorf("MFS is at %s", r.MFS.Path)
+		}
+	}
+	if entries, err := files.List(t.Context(), "/", false); err != nil || len(entries) != 2 {
+		t.Errorf("MFS has %v, %v", entries, err)
+	}
+}
+
+func TestRefusals(t *testing.T) {
+	for name, c := range map[string]struct {
+		prepare func(*move)
+		want    error
+	}{
+		"no repo":   {func(m *move) { m.kubo = filepath.Join(m.kubo, "config") }, kuborepo.ErrNoRepo},
+		"too new":   {func(m *move) { m.write("version", "19\n") }, kuborepo.ErrVersion},
+		"too old":   {func(m *move) { m.write("version", "11\n") }, kuborepo.ErrVersion},
+		"in pebble": {func(m *move) { m.write("datastore_spec", `{"path":"pebbleds","type":"pebbleds"}`) }, kuborepo.ErrStore},
+		"running": {func(m *move) {
+			lock := flock.New(filepath.Join(m.kubo, "datastore", "LOCK"))
+			m.must(lock.Lock())
+			m.t.Cleanup(func() { lock.Close() })
+		}, kuborepo.ErrRunning},
+		"too large": {func(m *move) {
+			m.node.Close()
+			var err error
+			m.node, err = node.Open(m.t.Context(), node.Options{Repo: filepath.Join(m.kubo, "..", "ours"), Offline: true, StorageMax: node.StorageMaxMin})
+			m.must(err)
+			for i := range 200 { // sparse files: the check reads none
+				c, _ := cid.MustParse(index).Prefix().Sum([]byte{byte(i)})
+				name := m.fileOf(c.String())
+				m.must(errors.Join(os.MkdirAll(filepath.Dir(name), 0o700), os.WriteFile(name, nil, 0o600), os.Truncate(name, 2<<20)))
+			}
+		}, disk.ErrLimit},
+	} {
+		t.Run(name, func(t *testing.T) {
+			m := newMove(t)
+			c.prepare(m)
+			if _, err := m.try(t.Context(), kuboimport.AllBlocks); !errors.Is(err, c.want) || m.has(site) {
+				t.Errorf("got %v, want %v before a block is copied", err, c.want)
+			}
+		})
+	}
+}
+
+func TestATornLogIsReported(t *testing.T) {
+	m := newMove(t)
+	m.write("datastore/000045.log", "\x01\x02\x03\x04\x20\x00\x01half a record")
+	m.run(kuboimport.AllBlocks, "state")
+	m.hasAllPins()
+}

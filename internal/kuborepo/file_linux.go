@@ -1,0 +1,5 @@
+package kuborepo
+
+import "syscall"
+
+const noAccessTime = syscall.O_NOATIME
