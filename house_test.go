@@ -124,9 +124,12 @@ var arrows = map[string][]string{
 	"internal/mfsroot":        {"internal/retain"},
 	"exchange/exchangetest":   {"block", "exchange/flow", "exchange/frame", "exchange/internal/upload", "exchange/swap", "exchange/swarm"},
 	"internal/kuborepo":       {"block"},
+	"internal/delegated":      {"block"},
+	"internal/denylist":       {},
+	"internal/published":      {"block", "internal/lifetime", "internal/retain", "unixfs/codec"},
 	"internal/scan":           {"block", "internal/ctxio", "internal/ignore", "internal/infile", "internal/outfile", "internal/repo", "unixfs/build"},
 
-	"node": {"block", "blockstore", "blockstore/disk", "crdt/commit", "crdt/replica", "dht", "exchange", "gossip", "internal/access", "internal/assemble", "internal/attach", "internal/attach/agefile", "internal/backup", "internal/car", "internal/carrier", "internal/cause", "internal/ctxio", "internal/doctor", "internal/download", "internal/errno", "internal/handshake", "internal/holders", "internal/inplace", "internal/internet", "internal/lifetime", "internal/logs", "internal/mfsroot", "internal/names", "internal/p2phost", "internal/pin", "internal/reach", "internal/redial", "internal/repo", "internal/retain", "internal/route", "internal/share", "internal/standing", "internal/ticket", "internal/tracing", "unixfs", "unixfs/build", "unixfs/codec"},
+	"node": {"block", "blockstore", "blockstore/disk", "crdt/commit", "crdt/replica", "dht", "exchange", "gossip", "internal/access", "internal/assemble", "internal/attach", "internal/attach/agefile", "internal/backup", "internal/car", "internal/carrier", "internal/cause", "internal/ctxio", "internal/delegated", "internal/denylist", "internal/doctor", "internal/download", "internal/errno", "internal/handshake", "internal/holders", "internal/inplace", "internal/internet", "internal/lifetime", "internal/logs", "internal/mfsroot", "internal/names", "internal/p2phost", "internal/pin", "internal/published", "internal/reach", "internal/redial", "internal/repo", "internal/retain", "internal/route", "internal/share", "internal/standing", "internal/ticket", "internal/tracing", "unixfs", "unixfs/build", "unixfs/codec"},
 
 	"crdt/app":             {"crdt", "crdt/commit", "crdt/replica", "internal/docvalue", "internal/lifetime", "internal/mirror", "node"},
 	"gateway":              {"internal/car", "block", "unixfs", "unixfs/codec", "internal/errno"},
@@ -135,9 +138,10 @@ var arrows = map[string][]string{
 	"internal/kuborpc":     {"block", "internal/mfs", "node", "unixfs"},
 	"internal/mfs":         {"block", "internal/retain", "node", "unixfs", "unixfs/codec"},
 	"internal/kuboimport":  {"block", "blockstore/disk", "internal/kuborepo", "internal/mfs", "node", "unixfs", "unixfs/build", "unixfs/codec"},
+	"internal/routingapi":  {"node", "unixfs"},
 	"internal/ui":          {"control", "crdt", "crdt/replica", "internal/diff", "internal/docvalue", "internal/mirror", "internal/mirrorcache", "internal/redial", "internal/ticket", "node", "unixfs"},
-	"internal/app/config":  {"gateway", "internal/bitrate", "internal/kuborpc", "internal/outfile", "internal/quantity", "internal/suggest", "node", "unixfs/build"},
-	"cmd/p2pnode":          {"block", "control", "crdt/replica", "dht", "gateway", "internal/app/config", "internal/app/metrics", "internal/assemble", "internal/bitrate", "internal/errno", "internal/extract", "internal/ignore", "internal/infile", "internal/kuboimport", "internal/kuborepo", "internal/kuborpc", "internal/logs", "internal/otlp", "internal/outfile", "internal/quantity", "internal/redial", "internal/repo", "internal/route", "internal/scan", "internal/suggest", "internal/terminal", "internal/ticket", "internal/tracing", "internal/ui", "node", "unixfs"},
+	"internal/app/config":  {"gateway", "internal/bitrate", "internal/delegated", "internal/kuborpc", "internal/outfile", "internal/quantity", "internal/suggest", "node", "unixfs/build"},
+	"cmd/p2pnode":          {"block", "control", "crdt/replica", "dht", "gateway", "internal/app/config", "internal/app/metrics", "internal/assemble", "internal/bitrate", "internal/delegated", "internal/errno", "internal/extract", "internal/ignore", "internal/infile", "internal/kuboimport", "internal/kuborepo", "internal/kuborpc", "internal/logs", "internal/otlp", "internal/outfile", "internal/quantity", "internal/redial", "internal/repo", "internal/route", "internal/routingapi", "internal/scan", "internal/suggest", "internal/terminal", "internal/ticket", "internal/tracing", "internal/ui", "node", "unixfs"},
 
 	"examples/board":     {"crdt/app"},
 	"examples/actors":    {"crdt/app"},
@@ -158,7 +162,7 @@ var doors = map[string][]string{
 	"filippo.io/age":                      {"internal/attach/agefile"},
 	"filippo.io/edwards25519":             {"crdt/internal/batch"},
 	"github.com/minio/sha256-simd":        {"block/internal/lanes"},
-	"github.com/ipfs/boxo":                {"gateway", "internal/mfs", "internal/names"},
+	"github.com/ipfs/boxo":                {"gateway", "internal/mfs", "internal/names", "internal/routingapi"},
 	"github.com/dgraph-io/badger":         {"blockstore/disk/badgerdb", "blockstore/disk/index", "internal/repo"},
 	"github.com/libp2p/go-libp2p$":        {"internal/p2phost", "node"}, // libp2p.New, and the type of its options
 	"github.com/libp2p/go-libp2p-kad-dht": {"dht"},

@@ -30,6 +30,8 @@ type Stat struct {
 	Standing       *StandingStat        `json:"standing,omitempty"`
 	Relay          *node.RelayStats     `json:"relay,omitempty"`
 	Keeper         *replica.KeeperStats `json:"keeper,omitempty"`
+	Denylists      *node.DenylistStats  `json:"denylists,omitempty"`
+	Delegated      *node.DelegatedStats `json:"delegated,omitempty"`
 	CollectedBytes int64                `json:"collected_bytes"` // of unpinned blocks removed
 }
 
@@ -113,6 +115,7 @@ func statOf(s node.Stats) Stat {
 	st := Stat{
 		ID: s.ID, Peers: s.Peers, Pins: s.Pins, CollectedBytes: s.CollectedBytes,
 		Store: s.Store, InPlace: s.InPlace, DHT: s.DHT, Gossip: s.Gossip, Docs: s.Docs, Relay: s.Relay, Keeper: s.Keeper,
+		Denylists: s.Denylists, Delegated: s.Delegated,
 	}
 	if s.Exchange != nil {
 		st.Exchange = exchangeStatOf(s.Exchange)

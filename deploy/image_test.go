@@ -71,6 +71,10 @@ func TestContainerfile(t *testing.T) {
 	if uid, err := strconv.Atoi(strings.Split(last(t, "USER"), ":")[0]); err != nil || uid == 0 {
 		t.Errorf("USER %s: want a number, for there are no names, and not root", last(t, "USER"))
 	}
+	const roots = "/etc/ssl/certs/ca-certificates.crt" // where Go looks first
+	if !slices.Contains(instructions(t), instruction{"COPY", "--from=build " + roots + " " + roots}) {
+		t.Error("the image has no CA roots")
+	}
 	if from := last(t, "FROM"); from != "scratch" {
 		t.Errorf("the last stage is from %s", from)
 	}

@@ -14,6 +14,9 @@ import (
 
 // deliver hands a block on, and tags its sender so that the connection manager trims others first.
 func (d *driver) deliver(b block.Block, from peer.ID, sessions []uint64) {
+	if d.x.refuse(b.Cid()) {
+		return
+	}
 	d.kept += d.x.deliver(b, from, sessions)
 	if r := d.remotes[from]; r != nil && !r.tagged {
 		r.tagged = true
@@ -81,9 +84,7 @@ func (d *driver) want(ctx context.Context, e swap.Want) {
 	if len(soon) > 0 {
 		d.stepSwarm(ctx, swarm.Hurry{ID: e.Session, Cids: soon, Soon: true})
 	}
-	if len(named) > 0 {
-		d.step(ctx, swap.Want{Session: e.Session, Cids: named})
-	}
+	d.wantByCID(ctx, e.Session, named)
 }
 
 // settled routes the sessions' wants again, after the swarm machine has changed its claims.
@@ -106,20 +107,27 @@ func (d *driver) settled(ctx context.Context, sessions []uint64) {
 func (d *driver) lacked(ctx context.Context, a swarm.Lack) {
 	for _, id := range a.IDs {
 		if cids := d.x.stillWaited(slices.Clone(a.Cids)); len(cids) > 0 {
-			d.step(ctx, swap.Want{Session: id, Cids: cids})
+			d.wantByCID(ctx, id, cids)
 			if slices.Contains(cids, a.First) {
-				d.step(ctx, swap.Want{Session: id, Cids: []cid.Cid{a.First}}) // once more: before all others
+				d.wantByCID(ctx, id, []cid.Cid{a.First}) // once more: before all others
 			}
 		}
 	}
 }
 
-// failed gives up a block that nobody has, except for sessions whose swarm may soon have it.
+// failed gives up a block that nobody has, except for sessions whose swarm or HTTP providers may soon have it.
 func (d *driver) failed(ctx context.Context, a swap.Fail) {
+	var hopeful []uint64
 	for _, id := range d.x.sessionsFor(a.Cid) {
-		d.stepSwarm(ctx, swarm.Missing{ID: id, Cid: a.Cid})
+		if d.webHopes(ctx, id, a.Cid) {
+			hopeful = append(hopeful, id)
+		} else {
+			d.stepSwarm(ctx, swarm.Missing{ID: id, Cid: a.Cid})
+		}
 	}
-	d.x.fail(a, func(id uint64) bool { return d.swarm.Claim(id, a.Cid) != swarm.Unclaimed })
+	d.x.fail(a, func(id uint64) bool {
+		return slices.Contains(hopeful, id) || d.swarm.Claim(id, a.Cid) != swarm.Unclaimed
+	})
 }
 
 // lives reports whether a session is open, so that its CloseSession is still to come.

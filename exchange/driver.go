@@ -51,6 +51,7 @@ type driver struct {
 	parked       map[uint64][]cid.Cid // by session, what waits until swarm has settled who fetches it
 	orders       map[uint64]swarm.Order
 	restrictions map[uint64]func(peer.ID) bool // by session
+	webs         map[uint64]*webFetch          // by session
 	remotes      map[peer.ID]*remote           // peers that speak bitswap
 	members      map[peer.ID]*member
 	bitswapPeers map[peer.ID]*bitswapPeer
@@ -78,6 +79,7 @@ func newDriver(x *Exchange) *driver {
 		parked:       make(map[uint64][]cid.Cid),
 		orders:       make(map[uint64]swarm.Order),
 		restrictions: make(map[uint64]func(peer.ID) bool),
+		webs:         make(map[uint64]*webFetch),
 		remotes:      make(map[peer.ID]*remote),
 		members:      make(map[peer.ID]*member),
 		inquiries:    make(map[*inquiry]chan<- bool),
@@ -177,6 +179,7 @@ func (d *driver) handle(ctx context.Context, in any) {
 		delete(d.parked, in.Session)
 		delete(d.orders, in.Session)
 		delete(d.restrictions, in.Session)
+		delete(d.webs, in.Session)
 		d.stepSwarm(ctx, swarm.Leave{ID: in.Session})
 		d.step(ctx, in)
 	case swap.Held:

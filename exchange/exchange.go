@@ -95,6 +95,14 @@ type Options struct {
 	Secret func(cid.Cid) bool
 	// Finder searches for providers. Default: none.
 	Finder Finder
+	// Public replaces Finder for sessions without Restrict or SearchBy, and finds their providers again if the recorded
+	// addresses are stale. It needs Finder. Default: Finder alone.
+	Public PublicRouter
+	// Web fetches those sessions' blocks from the providers with an HTTP address that Public finds. Default: none.
+	Web Web
+	// Deny returns an error for a block that must not be stored, and keeps a DAG that has one out of swarms. The caller
+	// must not request such a block, nor MayServe permit it. It must not block. Default: always nil.
+	Deny func(cid.Cid) error
 	// Links returns a block's links in order, or an error if it is not a DAG node. Default: none,
 	// and DAGs are fetched block by block.
 	Links func(block.Block) ([]cid.Cid, error)
@@ -142,6 +150,7 @@ type Exchange struct {
 	kinds   kinds
 	saves   chan struct{} // a token when there may be something to save
 	offers  offers
+	listed  listed
 	changed changed
 	idle    sync.Pool // of *outgoing
 	nextID  atomic.Uint64

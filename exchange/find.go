@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/ipfs/go-cid"
@@ -20,10 +21,11 @@ func (d *driver) find(ctx context.Context, a swap.Find) {
 	search, cancel := context.WithTimeout(ctx, findTime)
 	d.finds[a.Cid] = cancel
 	by := d.x.searchName(a)
+	public := by == a.Cid && d.x.o.Public != nil && slices.ContainsFunc(a.Sessions, func(id uint64) bool { return d.x.publicSession(id) != nil })
 	d.async(ctx, func() any {
 		defer cancel()
 		// The search may be stopped, but the machine still waits for its end.
-		return d.x.find(search, a.Cid, by)
+		return d.x.find(search, a, by, public)
 	})
 }
 
@@ -44,13 +46,17 @@ func (x *Exchange) searchName(a swap.Find) (name cid.Cid) {
 	return name
 }
 
-// find searches for providers of c by a name.
-func (x *Exchange) find(ctx context.Context, c, by cid.Cid) swap.Found {
+// find searches for providers of a block by a name. A public search is one for Options.Public.
+func (x *Exchange) find(ctx context.Context, a swap.Find, by cid.Cid, public bool) swap.Found {
+	c, finder := a.Cid, x.o.Finder
+	if public {
+		finder = x.o.Public
+	}
 	e := swap.Found{Cid: c}
 	if !by.Defined() {
 		return e
 	}
-	for info, err := range x.o.Finder.FindProviders(ctx, by) {
+	for info, err := range finder.FindProviders(ctx, by) {
 		if err != nil {
 			e.Err = err
 			x.findErr.Store(&err)
@@ -58,6 +64,9 @@ func (x *Exchange) find(ctx context.Context, c, by cid.Cid) swap.Found {
 			break
 		}
 		if info.ID == x.host.ID() || info.ID == "" || x.isBanned(info.ID) {
+			continue
+		}
+		if public && !x.list(ctx, a, &info) {
 			continue
 		}
 		if len(info.Addrs) > 0 {
@@ -70,10 +79,35 @@ func (x *Exchange) find(ctx context.Context, c, by cid.Cid) swap.Found {
 	return e
 }
 
-// dial connects to a provider.
+// list takes the URLs out of a public search's provider, and reports whether it is also a peer to dial.
+func (x *Exchange) list(ctx context.Context, a swap.Find, info *peer.AddrInfo) bool {
+	if x.o.Web != nil && len(info.Addrs) > 0 {
+		var urls []string
+		if urls, info.Addrs = x.o.Web.Split(info.Addrs); len(urls) > 0 {
+			x.post(ctx, func(ctx context.Context, d *driver) { d.foundURLs(ctx, a, urls) })
+		}
+		if len(info.Addrs) == 0 {
+			return false
+		}
+	}
+	x.listed.add(info.ID)
+	return true
+}
+
+// dial connects to a provider, if need be at addresses newer than those of its record.
 func (x *Exchange) dial(ctx context.Context, p peer.ID) swap.DialFailed {
+	err := x.dialKnown(ctx, p)
+	if err != nil && !x.relook(ctx, p) {
+		x.log.Debug("dial provider", "peer", p, "err", err)
+	}
+	x.post(ctx, refresh{p})
+	return swap.DialFailed{Peer: p, Err: err} // of no effect if refresh found it up
+}
+
+// dialKnown connects to a provider at the addresses in the peerstore.
+func (x *Exchange) dialKnown(ctx context.Context, p peer.ID) error {
 	if err := x.dials.Acquire(ctx, 1); err != nil {
-		return swap.DialFailed{Peer: p, Err: err}
+		return err
 	}
 	defer x.dials.Release(1)
 	began := time.Now()
@@ -90,11 +124,7 @@ func (x *Exchange) dial(ctx context.Context, p peer.ID) swap.DialFailed {
 			err = errors.Join(first, err) // either may say why
 		}
 	}
-	if err != nil {
-		x.log.Debug("dial provider", "peer", p, "err", err)
-	}
-	x.post(ctx, refresh{p})
-	return swap.DialFailed{Peer: p, Err: err} // of no effect if refresh found it up
+	return err
 }
 
 // connect connects to a peer and finds out which version of bitswap it speaks.

@@ -133,6 +133,8 @@ func (x *Exchange) takeNodes(ctx context.Context, p peer.ID, f frame.Nodes) erro
 	}
 	nodes, err := x.verify(r, f.Items)
 	switch {
+	case errors.Is(err, errDeniedPart):
+		return x.leaveSwarm(ctx, r.key)
 	case err != nil:
 		return x.post(ctx, swarm.Indexed{Peer: p, Channel: f.Channel, Err: err})
 	case len(nodes) == 0:
@@ -187,7 +189,7 @@ func (x *Exchange) takeItem(r *reception, item frame.Item) (block.Block, error) 
 	if err != nil {
 		return block.Block{}, err
 	}
-	links, err := x.o.Links(b)
+	links, err := x.links(b)
 	if err != nil {
 		return block.Block{}, err
 	}

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"slices"
 	"sync/atomic"
+	"time"
 
 	"github.com/ipfs/go-cid"
 	"github.com/libp2p/go-libp2p/core/peer"
@@ -24,6 +25,8 @@ type Session struct {
 	last   string        // phase that it ended in; set before done is closed
 	bytes  atomic.Int64
 	blocks atomic.Int64
+
+	peersFed atomic.Int64 // when a peer last sent it a block, in Unix nanoseconds
 
 	root     atomic.Pointer[cid.Cid] // of the DAG that it fetches, if any
 	unstored atomic.Pointer[error]   // why a block could not be stored
@@ -277,6 +280,10 @@ func (s *Session) count(b block.Block, from peer.ID) {
 	}
 	s.blocks.Add(1)
 	s.bytes.Add(int64(b.Size()))
+	if from == "" { // an HTTP provider
+		return
+	}
+	s.peersFed.Store(time.Now().UnixNano())
 	if _, known := s.from[from]; known || len(s.from) < sourcesMax {
 		s.from[from] += int64(b.Size())
 	}

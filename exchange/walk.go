@@ -37,7 +37,7 @@ func (x *Exchange) step(ctx context.Context, w *skeleton.Walk, c cid.Cid) (block
 	if err != nil {
 		return block.Block{}, err
 	}
-	links, err := x.o.Links(b)
+	links, err := x.links(b)
 	switch {
 	case err != nil:
 		return block.Block{}, err

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"net/http"
 	"time"
 
@@ -13,6 +12,7 @@ import (
 	"github.com/ipfs/boxo/files"
 	"github.com/ipfs/boxo/gateway"
 	ft "github.com/ipfs/boxo/ipld/unixfs"
+	"github.com/ipfs/boxo/namesys"
 	"github.com/ipfs/boxo/path"
 	"github.com/ipfs/boxo/path/resolver"
 	"github.com/ipfs/boxo/verifcid"
@@ -32,14 +32,15 @@ type backend struct {
 	reader  *reader
 	cache   *gateway.BlocksBackend // has no network
 	service blockservice.BlockService
-	local   block.Getter
+	screen  *screen
+	names   namesys.NameSystem
 	// over makes a backend that reads from a store alone.
 	over func(blockstore.Blockstore) (*gateway.BlocksBackend, error)
 }
 
 var _ gateway.IPFSBackend = (*backend)(nil)
 
-func newBackend(source func(ctx context.Context) block.Getter, local block.Getter, o Options) (*backend, error) {
+func newBackend(source func(ctx context.Context) block.Getter, local *screen, o Options) (*backend, error) {
 	values := records{names: o.Names}
 	names, err := newNames(values, o.DNS)
 	if err != nil {
@@ -55,7 +56,7 @@ func newBackend(source func(ctx context.Context) block.Getter, local block.Gette
 	hashes := blockservice.WithAllowlist(verifcid.NewOverridingAllowlist(verifcid.DefaultAllowlist, map[uint64]bool{
 		mh.SHA2_224: true, mh.SHA2_384: true, mh.SHA2_512_224: true, mh.SHA2_512_256: true, mh.SHAKE_128: true,
 	}))
-	service := blockservice.New(s, network{source: source}, hashes)
+	service := blockservice.New(s, network{source: source, screen: local}, hashes)
 	online, err := gateway.NewBlocksBackend(service, options...)
 	if err != nil {
 		return nil, err
@@ -67,7 +68,7 @@ func newBackend(source func(ctx context.Context) block.Getter, local block.Gette
 	if err != nil {
 		return nil, err
 	}
-	return &backend{BlocksBackend: online, reader: newReader(service), cache: cache, service: service, local: local, over: over}, nil
+	return &backend{BlocksBackend: online, reader: newReader(service, local), cache: cache, service: service, screen: local, names: names, over: over}, nil
 }
 
 // holder is a getter that can keep a DAG from being collected.
@@ -77,7 +78,7 @@ type holder interface {
 
 // hold keeps the DAG below c in the local store until the request ends.
 func (b *backend) hold(ctx context.Context, c cid.Cid) {
-	if h, ok := b.local.(holder); ok {
+	if h, ok := b.screen.local.(holder); ok {
 		context.AfterFunc(ctx, h.Hold(c))
 	}
 }
@@ -85,7 +86,8 @@ func (b *backend) hold(ctx context.Context, c cid.Cid) {
 // IsCached answers only-if-cached. What a mutable path leads to is not known
 // without asking the network, so nothing under one counts as cached.
 func (b *backend) IsCached(ctx context.Context, p path.Path) bool {
-	return !p.Mutable() && b.cache.IsCached(ctx, p)
+	fixed, err := path.NewImmutablePath(p)
+	return err == nil && b.screen.denial(ctx, pathOf(fixed)) == nil && b.cache.IsCached(ctx, p)
 }
 
 // Get resolves the path before it reads what the path leads to, so that only
@@ -104,7 +106,7 @@ func (b *backend) Get(ctx context.Context, p path.ImmutablePath, ranges ...gatew
 	switch n := n.(type) {
 	case files.Directory:
 		if f := fetchOf(ctx); f != nil {
-			f.list(ctx, md.LastSegment.RootCid())
+			f.list(ctx, md.LastSegment.RootCid(), pathOf(p))
 		}
 		none := make(chan ft.LinkResult)
 		close(none)
@@ -141,7 +143,7 @@ func firstByte(r gateway.ByteRange, size int64) int64 {
 // find returns the UnixFS node that p leads to, or nil where it leads to other data, which is left
 // to boxo. It may be read to its end, or be listed.
 func (b *backend) find(ctx context.Context, p path.ImmutablePath, read bool) (gateway.ContentPathMetadata, files.Node, error) {
-	md, err := b.BlocksBackend.ResolvePath(ctx, p)
+	md, err := b.resolve(ctx, p)
 	if err != nil {
 		return md, nil, err
 	}
@@ -155,12 +157,12 @@ func (b *backend) find(ctx context.Context, p path.ImmutablePath, read bool) (ga
 	if len(md.LastSegmentRemainder) > 0 || c.Type() != cid.DagProtobuf && c.Type() != cid.Raw {
 		return md, nil, nil
 	}
-	n, err := b.reader.node(ctx, c)
+	n, err := b.reader.node(ctx, c, pathOf(p))
 	return md, n, err
 }
 
 func (b *backend) GetAll(ctx context.Context, p path.ImmutablePath) (gateway.ContentPathMetadata, files.Node, error) {
-	md, err := b.BlocksBackend.ResolvePath(ctx, p)
+	md, err := b.resolve(ctx, p)
 	if err != nil {
 		return md, nil, blame(err)
 	}
@@ -171,11 +173,14 @@ func (b *backend) GetAll(ctx context.Context, p path.ImmutablePath) (gateway.Con
 		return md, nil, blame(fmt.Errorf("archive %s: neither a file nor a directory", p))
 	}
 	b.hold(ctx, md.LastSegment.RootCid())
-	n, err := b.reader.node(ctx, md.LastSegment.RootCid())
+	n, err := b.reader.node(ctx, md.LastSegment.RootCid(), pathOf(p))
 	return md, n, blame(err)
 }
 
 func (b *backend) GetBlock(ctx context.Context, p path.ImmutablePath) (gateway.ContentPathMetadata, files.File, error) {
+	if err := b.screen.checkPath(ctx, pathOf(p)); err != nil {
+		return gateway.ContentPathMetadata{}, nil, blame(err)
+	}
 	md, f, err := b.BlocksBackend.GetBlock(ctx, p)
 	return md, f, blame(err)
 }
@@ -196,37 +201,30 @@ func (b *backend) Head(ctx context.Context, p path.ImmutablePath) (gateway.Conte
 }
 
 func (b *backend) ResolvePath(ctx context.Context, p path.ImmutablePath) (gateway.ContentPathMetadata, error) {
-	md, err := b.BlocksBackend.ResolvePath(ctx, p)
+	md, err := b.resolve(ctx, p)
 	return md, blame(err)
 }
 
-// GetCAR makes sure of the block that the path leads to, while its absence can
-// still be told by the status.
-func (b *backend) GetCAR(ctx context.Context, p path.ImmutablePath, params gateway.CarParams) (gateway.ContentPathMetadata, io.ReadCloser, error) {
-	md, _, err := b.BlocksBackend.GetBlock(ctx, p)
-	if err != nil && !missing(err) {
-		return gateway.ContentPathMetadata{}, nil, blame(err)
+// resolve follows a path that is not denied, to a block that is not.
+func (b *backend) resolve(ctx context.Context, p path.ImmutablePath) (md gateway.ContentPathMetadata, err error) {
+	if err := b.screen.checkPath(ctx, pathOf(p)); err != nil {
+		return md, err
 	}
-	if f := fetchOf(ctx); f != nil {
-		f.limitStream(true)
+	if md, err = b.BlocksBackend.ResolvePath(ctx, p); err != nil {
+		return md, err
 	}
-	if err == nil {
-		b.hold(ctx, md.LastSegment.RootCid())
-	}
-	if root := md.LastSegment.RootCid(); err == nil && (root.Type() == cid.DagCBOR || root.Type() == cid.DagJSON) {
-		r, err := b.linkedCAR(ctx, p, root, params)
-		return md, r, blame(err)
-	}
-	md, r, err := b.BlocksBackend.GetCAR(ctx, p, params)
-	return md, r, blame(err)
+	return md, b.screen.checkBlock(ctx, md.LastSegment.RootCid())
 }
 
 func (b *backend) ResolveMutable(ctx context.Context, p path.Path) (path.ImmutablePath, time.Duration, time.Time, error) {
-	ip, ttl, modified, err := b.BlocksBackend.ResolveMutable(ctx, p)
+	ip, ttl, modified, err := b.resolveName(ctx, p)
 	return ip, ttl, modified, blameName(ctx, err)
 }
 
 func (b *backend) GetIPNSRecord(ctx context.Context, c cid.Cid) ([]byte, error) {
+	if err := deny(ctx, b.screen.lists.CheckName(c.String(), "")); err != nil {
+		return nil, blame(err)
+	}
 	record, err := b.BlocksBackend.GetIPNSRecord(ctx, c)
 	return record, blameName(ctx, err)
 }

@@ -18,8 +18,7 @@ const getsMax = 16
 
 var errReadOnly = errors.New("the gateway is read-only")
 
-// store is the local getter as boxo's blockstore. It has every block that an
-// identity CID carries.
+// store is the local getter as boxo's blockstore.
 type store struct{ local block.Getter }
 
 func (s store) Get(ctx context.Context, c cid.Cid) (blocks.Block, error) {
@@ -36,15 +35,12 @@ func (s store) Get(ctx context.Context, c cid.Cid) (blocks.Block, error) {
 }
 
 func (s store) find(ctx context.Context, c cid.Cid) (block.Block, error) {
-	b, inline := block.Inline(c)
-	if !inline {
-		var err error
-		if b, err = s.local.Get(ctx, c); errors.Is(err, block.ErrNotFound) {
-			// The one error that boxo takes as "ask the exchange".
-			return block.Block{}, ipld.ErrNotFound{Cid: c}
-		} else if err != nil {
-			return block.Block{}, err
-		}
+	b, err := s.local.Get(ctx, c)
+	if errors.Is(err, block.ErrNotFound) {
+		// The one error that boxo takes as "ask the exchange".
+		return block.Block{}, ipld.ErrNotFound{Cid: c}
+	} else if err != nil {
+		return block.Block{}, err
 	}
 	if f := fetchOf(ctx); f != nil {
 		if err := f.spend(b); err != nil {
@@ -82,19 +78,23 @@ func (s store) AllKeysChan(context.Context) (<-chan cid.Cid, error) { return nil
 // network is the source as boxo's exchange. boxo opens one session for each
 // request, when the first block is not local.
 type network struct {
-	source func(ctx context.Context) block.Getter
+	source func(ctx context.Context) block.Getter // nil if the gateway does not fetch
+	screen *screen
 }
 
 func (n network) NewSession(ctx context.Context) exchange.Fetcher {
 	f := fetchOf(ctx)
+	if n.source == nil {
+		return session{fetch: f, screen: n.screen}
+	}
 	if f != nil && f.offline {
-		return session{get: nothing{}, fetch: f}
+		return session{get: nothing{}, fetch: f, screen: n.screen}
 	}
 	get := n.source(ctx)
 	if f != nil {
 		f.watch(get)
 	}
-	return session{get: get, fetch: f}
+	return session{get: get, fetch: f, screen: n.screen}
 }
 
 func (n network) GetBlock(ctx context.Context, c cid.Cid) (blocks.Block, error) {
@@ -110,11 +110,18 @@ func (n network) Close() error                                           { retur
 
 // session is one request's way to the network.
 type session struct {
-	get   block.Getter
-	fetch *fetch
+	get    block.Getter // nil if the gateway does not fetch
+	fetch  *fetch
+	screen *screen
 }
 
 func (s session) GetBlock(ctx context.Context, c cid.Cid) (blocks.Block, error) {
+	if err := s.screen.checkBlock(ctx, c); err != nil { // in a batch, boxo takes any error of the store for a miss
+		return nil, err
+	}
+	if s.get == nil {
+		return nil, s.fetch.refuse(notHosted(c))
+	}
 	if s.fetch != nil {
 		defer s.fetch.ask(c)()
 	}

@@ -2,7 +2,9 @@ package gateway
 
 import (
 	"context"
+	"fmt"
 	"io"
+	"slices"
 
 	"github.com/ipfs/boxo/blockservice"
 	"github.com/ipfs/boxo/gateway"
@@ -12,45 +14,100 @@ import (
 
 	"github.com/p2pnode/p2pnode/block"
 	"github.com/p2pnode/p2pnode/internal/car"
+	"github.com/p2pnode/p2pnode/unixfs"
 	"github.com/p2pnode/p2pnode/unixfs/codec"
 )
 
-// carWriter writes a DAG by its links alone. boxo decodes every block into the IPLD data model,
-// which has no place for some CBOR that exists, such as maps with integer keys.
+// carPrefetchMax is how many of the blocks that come next in a CAR are requested ahead.
+const carPrefetchMax = 32
+
+// GetCAR makes sure of the block that the path leads to, while its absence can still be told by the status. boxo
+// writes only the parts of UnixFS entities, and the proof that a path does not exist.
+func (b *backend) GetCAR(ctx context.Context, p path.ImmutablePath, params gateway.CarParams) (gateway.ContentPathMetadata, io.ReadCloser, error) {
+	f := fetchOf(ctx)
+	if err := b.screen.checkPath(ctx, pathOf(p)); err != nil {
+		return gateway.ContentPathMetadata{}, nil, blame(err)
+	}
+	md, _, err := b.BlocksBackend.GetBlock(ctx, p)
+	follow := b.followByBoxo
+	if err != nil && f.failure() == nil {
+		if end, ok := b.followByLinks(ctx, p); ok && (params.Scope != gateway.DagScopeEntity || end.Type() != cid.DagProtobuf) {
+			md, follow, err = gateway.ContentPathMetadata{LastSegment: path.FromCid(end)}, writePath, nil
+		}
+	}
+	if err != nil && !missing(err) {
+		return gateway.ContentPathMetadata{}, nil, blame(err)
+	}
+	f.limitStream(true)
+	root := md.LastSegment.RootCid()
+	if err == nil {
+		b.hold(ctx, root)
+	}
+	if err != nil || params.Scope == gateway.DagScopeEntity && root.Type() == cid.DagProtobuf {
+		md, r, err := b.BlocksBackend.GetCAR(ctx, p, params)
+		return md, r, blame(err)
+	}
+	r, out := io.Pipe()
+	w := &carWriter{store: store{local: nothing{}}, source: blockservice.NewSession(ctx, b.service), screen: b.screen,
+		params: params, out: out, onPath: cid.NewSet(), walked: cid.NewSet()}
+	go func() {
+		err := car.WriteHeader(out, root)
+		if err == nil {
+			err = follow(ctx, w, p)
+		}
+		if err == nil {
+			err = w.walk(ctx, root, pathOf(p))
+		}
+		out.CloseWithError(err)
+	}()
+	return md, r, nil
+}
+
+// followByLinks resolves a path through blocks that boxo cannot decode, and makes sure of the block at its end.
+func (b *backend) followByLinks(ctx context.Context, p path.ImmutablePath) (cid.Cid, bool) {
+	end, err := unixfs.Follow(ctx, b.reader, pathOf(p))
+	if err == nil {
+		_, err = b.reader.Get(ctx, end)
+	}
+	return end, err == nil
+}
+
+// followByBoxo writes the blocks on the way of p.
+func (b *backend) followByBoxo(ctx context.Context, w *carWriter, p path.ImmutablePath) error {
+	resolver, err := b.over(w)
+	if err == nil {
+		_, err = resolver.ResolvePath(ctx, p)
+	}
+	return err
+}
+
+// writePath is followByBoxo for a path that only followByLinks resolves.
+func writePath(ctx context.Context, w *carWriter, p path.ImmutablePath) error {
+	_, err := unixfs.Follow(ctx, pathGetter{w}, pathOf(p))
+	return err
+}
+
+// carWriter writes a DAG by its links alone, as `p2pnode car export` does. boxo decodes every block into the IPLD
+// data model, which has no place for some CBOR that exists, lacks some codecs, and limits the depth.
 type carWriter struct {
 	store  // for the rest of boxo's blockstore
 	source blockservice.BlockGetter
+	screen *screen
 	params gateway.CarParams
 	out    io.Writer
 	onPath *cid.Set
 	walked *cid.Set
 }
 
-// linkedCAR returns the blocks on the way of p, and then the DAG at its end, which is root.
-func (b *backend) linkedCAR(ctx context.Context, p path.ImmutablePath, root cid.Cid, params gateway.CarParams) (io.ReadCloser, error) {
-	r, out := io.Pipe()
-	w := &carWriter{store: store{local: nothing{}}, source: blockservice.NewSession(ctx, b.service),
-		params: params, out: out, onPath: cid.NewSet(), walked: cid.NewSet()}
-	resolver, err := b.over(w)
-	if err != nil {
-		return nil, err
-	}
-	go func() {
-		err := car.WriteHeader(out, root)
-		if err == nil {
-			_, err = resolver.ResolvePath(ctx, p)
-		}
-		if err == nil {
-			err = w.walk(ctx, root, 0)
-		}
-		out.CloseWithError(err)
-	}()
-	return r, nil
-}
-
 // Get is what resolving a path reads by, so that each block on the way is written.
 func (w *carWriter) Get(ctx context.Context, c cid.Cid) (blocks.Block, error) {
-	return w.send(ctx, c, w.onPath.Visit(c))
+	return pathGetter{w}.Get(ctx, c)
+}
+
+type pathGetter struct{ w *carWriter }
+
+func (g pathGetter) Get(ctx context.Context, c cid.Cid) (block.Block, error) {
+	return g.w.send(ctx, c, g.w.onPath.Visit(c))
 }
 
 // send reads a block, and writes it if it is wanted and not part of its CID.
@@ -69,26 +126,73 @@ func (w *carWriter) send(ctx context.Context, c cid.Cid, wanted bool) (block.Blo
 	return b, car.WriteBlock(w.out, b)
 }
 
-// walk writes a block and what is below it, depth first.
-func (w *carWriter) walk(ctx context.Context, c cid.Cid, depth int) error {
-	if !w.params.Duplicates.Bool() && !w.walked.Visit(c) {
-		return nil
-	}
-	if depth > traversalDepthMax {
-		return errTooDeep
-	}
-	b, err := w.send(ctx, c, !w.onPath.Has(c))
-	if err != nil || w.params.Scope != gateway.DagScopeAll {
-		return err
-	}
-	links, err := codec.Links(b)
-	if err != nil {
-		return err
-	}
-	for _, l := range links {
-		if err := w.walk(ctx, l.Cid, depth+1); err != nil {
+// A pending block is one that a CAR has yet to carry.
+type pending struct {
+	cid   cid.Cid
+	dir   *unixfs.Path // nil unless the block is the CAR's root, or a shard or an entry of a directory
+	name  string       // of an entry
+	ahead bool         // it was prefetched
+}
+
+// walk writes the DAG at a path, depth first. Its stack is a slice, since the depth is a stranger's choice.
+func (w *carWriter) walk(ctx context.Context, root cid.Cid, at unixfs.Path) error {
+	f := fetchOf(ctx)
+	for stack := []pending{{cid: root, dir: &at}}; len(stack) > 0; {
+		next := stack[len(stack)-1]
+		stack = stack[:len(stack)-1]
+		if !w.params.Duplicates.Bool() && !w.walked.Visit(next.cid) {
+			continue
+		}
+		b, err := w.send(ctx, next.cid, !w.onPath.Has(next.cid))
+		if err != nil || w.params.Scope != gateway.DagScopeAll {
 			return err
 		}
+		links, err := w.linksOf(ctx, b, next)
+		if err != nil {
+			return err
+		}
+		if slices.Reverse(links); len(stack)+len(links) > max(f.blocksMax, codec.LinksMax) {
+			return errTooLarge
+		}
+		stack = append(stack, links...)
+		var ahead []cid.Cid
+		for i := len(stack) - 1; i >= max(0, len(stack)-carPrefetchMax); i-- {
+			if !stack[i].ahead {
+				stack[i].ahead, ahead = true, append(ahead, stack[i].cid)
+			}
+		}
+		f.prefetch(ctx, ahead)
 	}
 	return nil
+}
+
+// linksOf returns the links of a block that need writing, and fails if one of them is a denied entry of a directory.
+func (w *carWriter) linksOf(ctx context.Context, b block.Block, at pending) (list []pending, err error) {
+	links, err := codec.Links(b)
+	if err != nil {
+		return nil, err
+	}
+	var dir *unixfs.Path
+	slot := 0 // bytes before the names of a shard
+	// No request can name a longer path.
+	if at.dir != nil && len(at.dir.Segments) < segmentsMax && mayList(b) {
+		if dir = at.dir; at.name != "" {
+			dir = new(below(*at.dir, at.name))
+		}
+		if n, err := codec.Decode(b); err == nil && n.Type == codec.TypeShard {
+			slot = len(fmt.Sprintf("%X", n.Fanout-1))
+		}
+	}
+	for _, l := range links {
+		p := pending{cid: l.Cid, dir: dir, name: l.Name[min(slot, len(l.Name)):]}
+		if dir != nil && p.name != "" {
+			if err := w.screen.checkPath(ctx, below(*dir, p.name)); err != nil {
+				return nil, err
+			}
+		}
+		if w.params.Duplicates.Bool() || !w.walked.Has(l.Cid) {
+			list = append(list, p)
+		}
+	}
+	return list, nil
 }

@@ -4,7 +4,9 @@ import (
 	"slices"
 	"testing"
 
+	ft "github.com/ipfs/boxo/ipld/unixfs"
 	"github.com/ipfs/go-cid"
+	ipld "github.com/ipfs/go-ipld-format"
 
 	"github.com/p2pnode/p2pnode/gateway"
 )
@@ -21,6 +23,12 @@ func (d *dag) cborMap(key string, links ...cid.Cid) cid.Cid {
 	return d.block(data, cid.DagCBOR)
 }
 
+func (d *dag) bytesOf(c cid.Cid) []byte {
+	b, err := d.store.Get(d.t.Context(), c)
+	d.must(err)
+	return b.RawData()
+}
+
 const keyOne, keyA = "\x01", "\x61a"
 
 func TestCARWithIntegerKeys(t *testing.T) {
@@ -30,6 +38,10 @@ func TestCARWithIntegerKeys(t *testing.T) {
 	odd := d.cborMap(keyOne, inner, last, inner)
 	mid := d.cborMap(keyA, odd)
 	top := d.cborMap(keyA, mid)
+	mixed := d.block(slices.Concat([]byte("\xa2\x01\x01"), d.bytesOf(mid)[1:]), cid.DagCBOR)
+	folder := d.node(ft.FolderPBData(), &ipld.Link{Name: "odd", Cid: odd}).Cid()
+	blob := d.block([]byte("blob 4\x00text"), cid.GitRaw)
+	archive := d.node(ft.FolderPBData(), &ipld.Link{Name: "git", Cid: blob}).Cid()
 	local := d.memory()
 	s := newSite(t, always(local.move(mid, inner)), local, gateway.Options{})
 	for _, c := range []struct {
@@ -42,6 +54,11 @@ func TestCARWithIntegerKeys(t *testing.T) {
 		{"?format=car&dag-scope=block", odd, []cid.Cid{odd}},
 		{"?format=car&dag-scope=entity", odd, []cid.Cid{odd}},
 		{"?format=car", top, []cid.Cid{top, mid, odd, inner, leaf, last}},
+		{"?format=car", folder, []cid.Cid{folder, odd, inner, leaf, last}},
+		{"/a?format=car", odd, []cid.Cid{mixed, odd, inner, leaf, last}},
+		{"?format=car", blob, []cid.Cid{blob}},
+		{"?format=car", archive, []cid.Cid{archive, blob}},
+		{"/git?format=car", blob, []cid.Cid{archive, blob}},
 		{"/a/a?format=car", odd, []cid.Cid{top, mid, odd, inner, leaf, last}},
 		{"/a/a?format=car&dag-scope=block&car-dups=y", odd, []cid.Cid{top, mid, odd}},
 	} {
@@ -58,7 +75,7 @@ func TestCAROfCBORBreaksOff(t *testing.T) {
 	d := newDAG(t)
 	gone := d.block([]byte("gone"), cid.Raw)
 	deep, wide := d.cborMap(keyOne), d.cborMap(keyOne)
-	for range 300 {
+	for range 1001 {
 		deep = d.cborMap(keyOne, deep)
 	}
 	for range 40 {

@@ -74,7 +74,6 @@ func TestDeepFile(t *testing.T) {
 		s.get(target, "Cache-Control: only-if-cached").want(t, 502).wantText(t, tooDeep)
 		s.do(http.MethodHead, target).want(t, 502)
 		s.get(target+"?format=tar").want(t, 200).wantBroken(t)
-		s.get(target+"?format=car").want(t, 200).wantBroken(t)
 		s.get(target+"?format=raw").want(t, 200)
 	}
 	s.get("/ipfs/"+dir.Cid().String()+"/f.bin").want(t, 200).wantBroken(t)
@@ -149,7 +148,9 @@ func TestDeepDirectory(t *testing.T) {
 	if a := s.get("/ipfs/"+ends[1].Cid().String()+"?format=tar").want(t, 200).wantBroken(t); len(a.body) > 8<<20 {
 		t.Errorf("%d bytes were sent", len(a.body))
 	}
-	s.get("/ipfs/"+ends[1].Cid().String()+"?format=car").want(t, 200).wantBroken(t)
+	if _, blocks, err := readCAR(t, s.get("/ipfs/"+ends[0].Cid().String()+"?format=car").want(t, 200).body); err != nil || len(blocks) != 1002 {
+		t.Errorf("the CAR has %d blocks: %v", len(blocks), err)
+	}
 	s.get("/ipfs/"+ends[1].Cid().String()+"/").want(t, 200).wantText(t, "?filename=d")
 	if took := time.Since(began); took > 10*time.Second {
 		t.Errorf("took %v", took)

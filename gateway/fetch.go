@@ -51,6 +51,7 @@ type fetch struct {
 	folder  folder           // the directory that it may have listed
 	asked   []cid.Cid        // of source, and not answered yet
 	streams streamer         // the source, until it was told of a file
+	aliases []alias          // the names that it has resolved
 	listed  int64            // bytes, this request's part of listings
 	ended   bool
 }
@@ -141,7 +142,7 @@ func (f *fetch) prefetch(ctx context.Context, cids []cid.Cid) {
 	f.mu.Lock()
 	source := f.ahead
 	f.mu.Unlock()
-	if source != nil {
+	if source != nil && len(cids) > 0 {
 		source.Prefetch(ctx, cids...)
 	}
 }

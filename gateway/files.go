@@ -30,11 +30,12 @@ const readAheadSum = 32 << 20
 type reader struct {
 	service blockservice.BlockService
 	dag     ipld.DAGService
+	screen  *screen
 	open    atomic.Int64 // downloads that share readAheadSum
 }
 
-func newReader(service blockservice.BlockService) *reader {
-	return &reader{service: service, dag: merkledag.NewDAGService(service)}
+func newReader(service blockservice.BlockService, s *screen) *reader {
+	return &reader{service: service, dag: merkledag.NewDAGService(service), screen: s}
 }
 
 // Get implements block.Getter: from here, or over the session of the request.
@@ -56,8 +57,8 @@ func (r *reader) Prefetch(ctx context.Context, cids ...cid.Cid) {
 	}
 }
 
-// node returns the file, directory or symlink at c.
-func (r *reader) node(ctx context.Context, c cid.Cid) (files.Node, error) {
+// node returns the file, directory or symlink c, which is at a path.
+func (r *reader) node(ctx context.Context, c cid.Cid, at unixfs.Path) (files.Node, error) {
 	b, err := r.Get(ctx, c)
 	if err != nil {
 		return nil, err
@@ -81,7 +82,7 @@ func (r *reader) node(ctx context.Context, c cid.Cid) (files.Node, error) {
 		if err != nil {
 			return nil, err
 		}
-		return &directory{Directory: found, entries: func() files.DirIterator { return r.entries(ctx, list) }}, nil
+		return &directory{Directory: found, entries: func() files.DirIterator { return r.entries(ctx, list, at) }}, nil
 	case *files.Symlink:
 		return found, nil
 	case files.File:
@@ -102,7 +103,7 @@ type directory struct {
 func (d *directory) Entries() files.DirIterator { return d.entries() }
 
 // entries lists a directory, and opens what it comes to.
-func (r *reader) entries(ctx context.Context, list uio.Directory) files.DirIterator {
+func (r *reader) entries(ctx context.Context, list uio.Directory, dir unixfs.Path) files.DirIterator {
 	links, failed := make(chan *ipld.Link), make(chan error, 1)
 	go func() { // ends with the list, or with ctx
 		defer close(links)
@@ -120,7 +121,11 @@ func (r *reader) entries(ctx context.Context, list uio.Directory) files.DirItera
 		if !ok {
 			return "", nil, <-failed
 		}
-		n, err := r.node(ctx, l.Cid)
+		at := below(dir, l.Name)
+		if err := r.screen.checkPath(ctx, at); err != nil {
+			return "", nil, err
+		}
+		n, err := r.node(ctx, l.Cid, at)
 		return l.Name, n, err
 	}}
 }

@@ -10,6 +10,7 @@
 // The HTTP semantics are those of boxo's gateway, tested with the public conformance suite. This package adds
 // protection from DNS rebinding and forged requests (hosts.go, origin.go), time and block limits per request
 // (fetch.go), bounded read-ahead (files.go), idle timeouts for slow clients (client.go), RFC 9110 ranges (ranges.go),
+// denylists and restricted modes (screen.go), CARs of any DAG (car.go),
 // HTML pages (pages.go, listing.go), and a fast path for the most common request (quick.go).
 //
 // Sources: https://specs.ipfs.tech/http-gateways/ (path, subdomain, trustless, DNSLink, web-_redirects-file),
@@ -19,26 +20,22 @@ package gateway
 import (
 	"context"
 	"fmt"
-	"log/slog"
 	"maps"
 	"net/http"
 	"strings"
 	"sync/atomic"
-	"time"
 
 	"github.com/ipfs/boxo/gateway"
 	"github.com/ipfs/boxo/gateway/assets"
 	boxopath "github.com/ipfs/boxo/path"
-	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/p2pnode/p2pnode/block"
 )
 
 // Limits that hold whatever the options say.
 const (
-	// traversalDepthMax is the longest way from the root of a CAR to a block, in
-	// IPLD path segments. A level of dag-pb takes three, so it allows some 85
-	// levels; files of terabytes need four. Below dag-cbor and dag-json, each link counts as one.
+	// traversalDepthMax limits boxo's traversals, in IPLD path segments. A level of
+	// dag-pb takes three, so it allows some 85 levels; files of terabytes need four.
 	traversalDepthMax = 256
 	// segmentsMax is the most segments of a path: each is resolved from the root.
 	segmentsMax = 128
@@ -57,102 +54,6 @@ const (
 	sandbox = "sandbox allow-downloads allow-forms allow-modals allow-popups allow-scripts"
 )
 
-// Names looks up IPNS records. *dht.DHT implements it.
-type Names interface {
-	// GetValue returns the record under key, which is "/ipns/" and the binary name. The gateway validates the record.
-	GetValue(ctx context.Context, key string) ([]byte, error)
-}
-
-// Resolver looks up DNS TXT records for DNSLink. *net.Resolver implements it.
-type Resolver interface {
-	LookupTXT(ctx context.Context, name string) ([]string, error)
-}
-
-// Options configure a gateway. The zero value serves localhost and loopback addresses, and resolves no IPNS names.
-type Options struct {
-	// Hosts lists the gateway's additional host names, without port. A domain serves {cid}.ipfs.HOST and redirects
-	// paths there; an IP address serves paths. Requests for any other Host are refused.
-	Hosts []string
-
-	// PathHosts lists additional names that serve only paths, for domains without wildcard DNS. "*" matches every
-	// name, which disables the DNS rebinding protection.
-	PathHosts []string
-
-	// LocalNetwork is for a gateway that LAN clients reach. It also serves paths under every IP address and under
-	// LAN-only names: those without a dot, or in .local, .internal and .home.arpa.
-	LocalNetwork bool
-
-	// LocalhostInPlace makes localhost serve files without a redirect. Only web pages, which need their own origin,
-	// are redirected to {cid}.ipfs.localhost. Default: every path is, as under Hosts.
-	LocalhostInPlace bool
-
-	// Sites lists domains whose DNSLink is served when they are the Host, as for a website whose A record points
-	// here. "*" serves every DNSLink domain, which disables the DNS rebinding protection.
-	Sites []string
-
-	// Names finds IPNS records. Nil: none are found.
-	Names Names
-
-	// DNS resolves DNSLink. Nil: the system's resolver.
-	DNS Resolver
-
-	// RetrievalTimeout is how long a request may wait for content while its client is ready to read. Default 30 s.
-	RetrievalTimeout time.Duration
-
-	// PauseMax is how long a client may stop reading. Default: RetrievalTimeout if set, else RequestDurationMax, so
-	// that a paused video can resume.
-	PauseMax time.Duration
-
-	// RequestDurationMax limits a request's total duration. Default 12 h.
-	RequestDurationMax time.Duration
-
-	// ConcurrencyMax limits concurrent requests; further ones get status 429. Requests of paused clients do not
-	// count. Default 128.
-	ConcurrencyMax int
-
-	// StreamBlocksMax and StreamSizeMax limit the blocks and bytes of one CAR or TAR response, counting repeated
-	// blocks each time. Default 262,144 and 64 GiB. A stream over the limit is aborted.
-	StreamBlocksMax int
-	StreamSizeMax   int64
-
-	// Metrics registers the boxo gateway's metrics. Nil disables them.
-	Metrics prometheus.Registerer
-
-	// Logger receives failed requests. Nil discards them.
-	Logger *slog.Logger
-}
-
-func (o Options) withDefaults() Options {
-	if o.RequestDurationMax <= 0 {
-		o.RequestDurationMax = 12 * time.Hour
-	}
-	if o.PauseMax <= 0 {
-		o.PauseMax = o.RetrievalTimeout
-	}
-	if o.PauseMax <= 0 {
-		o.PauseMax = o.RequestDurationMax
-	}
-	if o.RetrievalTimeout <= 0 {
-		o.RetrievalTimeout = 30 * time.Second
-	}
-	if o.ConcurrencyMax <= 0 {
-		o.ConcurrencyMax = 128
-	}
-	if o.StreamBlocksMax <= 0 {
-		o.StreamBlocksMax = 1 << 18
-	}
-	if o.StreamSizeMax <= 0 {
-		o.StreamSizeMax = 64 << 30
-	}
-	if o.Metrics == nil {
-		o.Metrics = prometheus.NewRegistry()
-	}
-	if o.Logger == nil {
-		o.Logger = slog.New(slog.DiscardHandler)
-	}
-	return o
-}
-
 // New returns the gateway's handler.
 //
 // source is called once for each request that needs a session, which may use the network and lives until ctx ends.
@@ -168,7 +69,11 @@ func New(source func(ctx context.Context) block.Getter, local block.Getter, o Op
 	if err != nil {
 		return nil, err
 	}
-	b, err := newBackend(source, local, o)
+	if o.NoFetch || o.Serves != nil {
+		source = nil
+	}
+	screened := &screen{local: local, lists: o.Denylist, serves: o.Serves}
+	b, err := newBackend(source, screened, o)
 	if err != nil {
 		return nil, fmt.Errorf("make gateway: %w", err)
 	}
@@ -186,7 +91,7 @@ func New(source func(ctx context.Context) block.Getter, local block.Getter, o Op
 		MetricsRegistry:       o.Metrics,
 	}
 	paths := gateway.NewHandler(c, b) // registers the metrics that quick shares
-	q, err := newQuick(local, o.Metrics)
+	q, err := newQuick(screened, o.Metrics)
 	if err != nil {
 		return nil, fmt.Errorf("make gateway: register metrics: %w", err)
 	}
@@ -196,7 +101,7 @@ func New(source func(ctx context.Context) block.Getter, local block.Getter, o Op
 		quick:   q,
 		pages:   pages,
 		backend: b,
-		local:   local,
+		local:   screened,
 		paths:   paths,
 		names:   gateway.NewHostnameHandler(c, b, paths),
 		rooted:  gateway.NewHostnameHandler(c, b, belowRoot(paths)),
@@ -232,6 +137,10 @@ func (h *handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		h.fail(w, r, trouble{status: http.StatusForbidden, message: "this gateway does not serve the requested host", host: askedHost(r)})
 		return
 	}
+	if h.options.Routing != nil && from.shared && strings.HasPrefix(r.URL.Path, "/routing/v1/") {
+		h.options.Routing.ServeHTTP(w, r)
+		return
+	}
 	switch r.Method {
 	case http.MethodGet, http.MethodHead, http.MethodOptions:
 	case http.MethodConnect:
@@ -259,6 +168,10 @@ func (h *handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		header.Set("Content-Security-Policy", sandbox)
 	}
 	if h.open(w, r, from) {
+		return
+	}
+	if err := h.backend.screen.checkRequest(r, from); err != nil {
+		h.fail(w, r, trouble{status: http.StatusGone, message: err.Error()})
 		return
 	}
 	c, ok := h.enter(w, r)

@@ -32,14 +32,15 @@ const (
 // folder is a directory that is to be listed, as boxo has found it.
 type folder struct {
 	root    cid.Cid
-	content string // its path, "/ipfs/{cid}/a/"
-	gateway string // "//host" where other content is; empty for this origin
-	site    bool   // the origin is that of a DNSLink, and has no other content
+	path    unixfs.Path // by which the request has reached it
+	content string      // its path, "/ipfs/{cid}/a/"
+	gateway string      // "//host" where other content is; empty for this origin
+	site    bool        // the origin is that of a DNSLink, and has no other content
 }
 
 // list notes which directory the request leads to.
-func (f *fetch) list(ctx context.Context, root cid.Cid) {
-	at := folder{root: root}
+func (f *fetch) list(ctx context.Context, root cid.Cid, p unixfs.Path) {
+	at := folder{root: root, path: p}
 	if p, ok := ctx.Value(gateway.ContentPathKey).(boxopath.Path); ok {
 		at.content = p.String()
 	}
@@ -94,6 +95,9 @@ func (h *handler) list(w *response, r *http.Request, at string) {
 			}
 			h.fail(w.client, r, trouble{status: blamed(err), message: err.Error(), cause: err})
 			return
+		}
+		if h.backend.screen.hides(r.Context(), f.path, l) {
+			continue
 		}
 		links = append(links, l)
 		size += l.Tsize

@@ -67,7 +67,7 @@ type errorPage struct {
 // fail says why there is no content: on a page to browsers, in a line to programs.
 func (h *handler) fail(w http.ResponseWriter, r *http.Request, t trouble) {
 	header := w.Header()
-	if t.status >= http.StatusInternalServerError {
+	if t.status >= http.StatusInternalServerError || t.status == http.StatusGone || t.notHosted() {
 		for _, name := range []string{streamError, "Accept-Ranges", "Content-Disposition", "Content-Range", "Etag", "Last-Modified", "X-Ipfs-Roots"} {
 			header.Del(name)
 		}
@@ -94,6 +94,11 @@ func (h *handler) fail(w http.ResponseWriter, r *http.Request, t trouble) {
 	h.write(w, t.status, "error", p)
 }
 
+// notHosted reports whether a 404 means content that this gateway does not fetch, and not a wrong path.
+func (t trouble) notHosted() bool {
+	return t.status == http.StatusNotFound && errors.As(t.cause, new(*refusal))
+}
+
 func hostCommand(host string) string { return "p2pnode config set gateway_hosts " + host }
 
 // page finds the words.
@@ -109,7 +114,12 @@ func (t trouble) page(r *http.Request) errorPage {
 		return errorPage{Title: "This gateway does not know the name " + t.host,
 			Text:    "If the name is yours, run this command on the gateway's machine and restart the daemon. Separate several names with commas.",
 			Command: hostCommand(t.host)}
+	case http.StatusGone:
+		return errorPage{Title: "Content blocked", Text: "The operator of this gateway has blocked this content."}
 	case http.StatusNotFound:
+		if t.notHosted() {
+			return errorPage{Title: "Content not hosted here", Text: "This gateway serves only its own content. Try another gateway, or your own node."}
+		}
 		up := ""
 		if dir := path.Dir(strings.TrimSuffix(r.URL.Path, "/")); strings.Count(dir, "/") > 1 || !strings.HasPrefix(r.URL.Path, "/ip") {
 			up = (&url.URL{Path: strings.TrimSuffix(dir, "/") + "/"}).String()

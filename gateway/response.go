@@ -155,6 +155,9 @@ func (w *response) reason() (status int, message string) {
 
 // blamed is the status for a request that failed by err.
 func blamed(err error) int {
+	if r, ok := errors.AsType[*refusal](err); ok {
+		return r.status
+	}
 	switch {
 	case errors.Is(err, errBusy):
 		return http.StatusServiceUnavailable

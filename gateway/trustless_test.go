@@ -149,14 +149,18 @@ func TestStreamLimit(t *testing.T) {
 	}
 }
 
-// TestDepthLimit serves a chain that is longer than any file is deep.
-func TestDepthLimit(t *testing.T) {
+// TestDeepCAR serves a chain that is longer than any file is deep. Only its size limits a CAR.
+func TestDeepCAR(t *testing.T) {
 	d := newDAG(t)
 	n := d.directory(nil)
 	for range 300 {
 		n = d.directory(map[string]ipld.Node{"a": n})
 	}
 	s := newSite(t, always(missing("no providers")), d.memory(), gateway.Options{})
+	if _, blocks, err := readCAR(t, s.get("/ipfs/"+n.Cid().String()+"?format=car").want(t, 200).body); err != nil || len(blocks) != 301 {
+		t.Errorf("the CAR has %d blocks: %v", len(blocks), err)
+	}
+	s = newSite(t, always(missing("no providers")), d.memory(), gateway.Options{StreamBlocksMax: 300})
 	s.get("/ipfs/"+n.Cid().String()+"?format=car").want(t, 200).wantBroken(t)
 }
 

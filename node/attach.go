@@ -50,7 +50,7 @@ func (n *Node) connectAttachments() {
 
 // mayServe reports whether a peer may have a block.
 func (n *Node) mayServe(p peer.ID, c cid.Cid) bool {
-	return n.holders.MayServe(p, c) || n.attachments.MayServe(p, c)
+	return (n.holders.MayServe(p, c) || n.attachments.MayServe(p, c)) && !n.denylists.Denies(c)
 }
 
 // Attach encrypts the content of r under a new key, and stores it. Set the result as a value in a private document:

@@ -83,6 +83,9 @@ func (b *batch) release() {
 }
 
 func (b *batch) Put(ctx context.Context, blocks ...block.Block) error {
+	if err := b.node.checkBlocks(blocks); err != nil {
+		return err
+	}
 	for _, x := range blocks {
 		b.blocks = append(b.blocks, x)
 		b.bytes += x.Size()

@@ -20,6 +20,14 @@ func (n *Node) openExchange(ctx context.Context, o Options) error {
 	x := exchange.Options{Store: n.access.Guard(n.assemblies.Divert(n.served())), MayServe: n.mayServe, Finder: n.attachments.Finder(n.holders), Links: n.inheritingLinks,
 		Outsider: n.border.Outsider, Judge: judge, Ban: judge.Corrupt, Limits: o.Limits, Logger: o.Logger}
 	x.Secret, x.Copier, x.IsLeaf = n.holders.Secret, n.files, n.files.IsLeaf
+	if err := n.openDelegated(o); err != nil {
+		return err
+	}
+	x.Public = publicRouter{n, x.Finder, n.routers()}
+	x.Deny = func(c cid.Cid) error { return n.denylists.CheckPath(c, "") }
+	if o.HTTPRetrieval {
+		x.Web = n.delegated
+	}
 	if o.NoSwarm {
 		x.Links = nil
 	}

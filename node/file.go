@@ -68,6 +68,7 @@ func (r reading) writeTo(src io.WriterTo, w io.Writer) (int64, error) {
 type Tree struct {
 	*unixfs.Walker
 	r       reading
+	path    unixfs.Path
 	attempt *download.Attempt
 	single  bool // the root is no directory, so the end of its bytes is the end of the walk
 }
@@ -85,12 +86,17 @@ func (n *Node) Get(ctx context.Context, path unixfs.Path) (*Tree, error) {
 	r.hold(link.Cid)
 	w := unixfs.NewWalker(ctx, r.session, link.Cid, unixfs.WalkOptions{})
 	r.onClose(func() { _ = w.Close() }) // it never fails
-	return &Tree{Walker: w, r: r, attempt: attempt}, nil
+	return &Tree{Walker: w, r: r, path: path, attempt: attempt}, nil
 }
 
 // Next advances to the next entry, and returns io.EOF after the last.
 func (t *Tree) Next() (*unixfs.Entry, error) {
 	e, err := use(t.r, t.Walker.Next)
+	if err == nil {
+		if err := checkEntry(t.r.session.denied, t.path, e.Path, e.Cid); err != nil {
+			return nil, err
+		}
+	}
 	switch err {
 	case nil:
 		t.single = e.Path == "" && e.Type != unixfs.TypeDir

@@ -13,6 +13,7 @@ import (
 
 	"github.com/p2pnode/p2pnode/block"
 	"github.com/p2pnode/p2pnode/exchange"
+	"github.com/p2pnode/p2pnode/internal/denylist"
 	"github.com/p2pnode/p2pnode/internal/holders"
 	"github.com/p2pnode/p2pnode/internal/inplace"
 	"github.com/p2pnode/p2pnode/internal/lifetime"
@@ -28,6 +29,7 @@ type Session struct {
 	life    *lifetime.Lifetime // of the node
 	store   *retain.Store
 	holders *holders.Holders
+	denied  *denylist.Lists
 	network *holders.Reader     // nil when offline
 	public  bool                // see PublicOnly
 	dag     atomic.Pointer[dag] // to be fetched as such once a block is missing
@@ -47,7 +49,7 @@ var (
 
 // Session starts a fetch that lives until ctx ends.
 func (n *Node) Session(ctx context.Context) *Session {
-	s := &Session{life: n.life, store: n.store, holders: n.holders, public: holders.IsPublic(ctx), trace: n.tracer.NewFetch(ctx)}
+	s := &Session{life: n.life, store: n.store, holders: n.holders, denied: n.denylists, public: holders.IsPublic(ctx), trace: n.tracer.NewFetch(ctx)}
 	if n.exchange != nil && !isLocalOnly(ctx) {
 		var observe func(peer.ID, cid.Cid, int)
 		if s.trace != nil {
@@ -68,7 +70,13 @@ func (s *Session) Get(ctx context.Context, c cid.Cid) (_ block.Block, err error)
 		return block.Block{}, err
 	}
 	defer call.End(&err)
+	if err := s.denied.CheckPath(c, ""); err != nil {
+		return block.Block{}, err
+	}
 	b, err := s.local(ctx, c)
+	if empty, ok := unixfs.EmptyDir(c); ok && errors.Is(err, block.ErrNotFound) {
+		return s.emptyDir(ctx, empty)
+	}
 	if s.network == nil {
 		return b, err
 	}
@@ -100,6 +108,17 @@ func (s *Session) local(ctx context.Context, c cid.Cid) (block.Block, error) {
 	return b, err
 }
 
+// emptyDir returns the empty directory, and stores it first: a root that reaches it needs it in the store.
+func (s *Session) emptyDir(ctx context.Context, b block.Block) (block.Block, error) {
+	if s.public || holders.IsPublic(ctx) { // a stranger makes no root
+		return b, nil
+	}
+	if err := s.store.Put(ctx, b); err != nil && !errors.Is(err, ErrReadOnly) {
+		return block.Block{}, fmt.Errorf("store the empty directory: %w", err)
+	}
+	return b, nil
+}
+
 // hides reports whether a block is kept from this reader: see PublicOnly, and BlockWriter.Flush for the exception.
 func (s *Session) hides(ctx context.Context, c cid.Cid) bool {
 	return (s.public || s.network == nil && holders.IsPublic(ctx)) && s.holders.Hides(ctx, c) && !s.store.InGrace(c)
@@ -109,7 +128,7 @@ func (s *Session) hides(ctx context.Context, c cid.Cid) bool {
 // a whole instead of block by block. Only a session's first DAG is fetched this way; see
 // [exchange.Session.FetchDAG].
 func (s *Session) FetchDAG(root cid.Cid, o exchange.FetchOptions) {
-	if !root.Defined() {
+	if !root.Defined() || s.denied.Denies(root) {
 		return // Get reports it
 	}
 	o.Stops = slices.Clone(o.Stops)
@@ -165,7 +184,7 @@ func (s *Session) Prefetch(ctx context.Context, cids ...cid.Cid) {
 	defer call.End(nil)
 	var missing []cid.Cid
 	for _, c := range cids {
-		if _, err := s.store.Size(ctx, c); errors.Is(err, block.ErrNotFound) || s.hides(ctx, c) {
+		if _, err := s.store.Size(ctx, c); (errors.Is(err, block.ErrNotFound) || s.hides(ctx, c)) && !s.denied.Denies(c) {
 			missing = append(missing, c)
 		}
 	}
@@ -194,11 +213,14 @@ func (s *Session) flush(ctx context.Context) error {
 
 // Local returns a Getter that never uses the network. It is a *Session.
 func (n *Node) Local() block.Getter {
-	return &Session{life: n.life, store: n.store, holders: n.holders}
+	return &Session{life: n.life, store: n.store, holders: n.holders, denied: n.denylists}
 }
 
 // resolve resolves a path and has what it leads to fetched in that order.
 func (s *Session) resolve(ctx context.Context, path unixfs.Path, o exchange.FetchOptions) (unixfs.Link, error) {
+	if err := checkPath(s.denied, path); err != nil {
+		return unixfs.Link{}, err
+	}
 	if len(path.Segments) == 0 {
 		s.FetchDAG(path.Root, o)
 	}
@@ -209,20 +231,23 @@ func (s *Session) resolve(ctx context.Context, path unixfs.Path, o exchange.Fetc
 	return link, err
 }
 
-// List yields the entries of the directory at path, or the one entry of a file. The directory is
-// safe from collection while the loop runs.
+// List yields the entries of the directory at path, or the one entry of a file, but none that is denied. The
+// directory is safe from collection while the loop runs.
 func (n *Node) List(ctx context.Context, path unixfs.Path) iter.Seq2[unixfs.Link, error] {
 	path.Segments = slices.Clone(path.Segments)
 	return admitted(ctx, n, func(ctx context.Context) iter.Seq2[unixfs.Link, error] {
 		return func(yield func(unixfs.Link, error) bool) {
 			s := n.Session(ctx)
-			link, err := unixfs.Resolve(ctx, s, path)
+			link, err := unixfs.Link{}, n.CheckPath(path)
+			if err == nil {
+				link, err = unixfs.Resolve(ctx, s, path)
+			}
 			if err != nil {
 				yield(unixfs.Link{}, err)
 				return
 			}
 			defer s.Hold(link.Cid)()
-			unixfs.List(ctx, s, link.Cid)(yield)
+			n.permitted(path, unixfs.List(ctx, s, link.Cid))(yield)
 		}
 	})
 }

@@ -65,12 +65,15 @@ type ResolveOptions struct {
 
 // openNames follows the network, if the node has one.
 func (n *Node) openNames(ctx context.Context, key crypto.PrivKey, o Options) error {
-	options := names.Options{State: n.state, Self: key, Offline: ErrOffline, Logger: n.log}
+	options := names.Options{State: n.state, Self: key, Offline: ErrOffline, Refuse: n.refuseName, Logger: n.log}
 	if state, ok := n.state.(*repo.State); ok {
 		options.Erase = state.Erase
 	}
 	if n.host != nil {
 		options.Routers = []names.Router{n.dht}
+		for _, r := range n.routers() {
+			options.Routers = append(options.Routers, r)
+		}
 		options.LookupTXT = net.DefaultResolver.LookupTXT
 	}
 	if o.DNS != nil {

@@ -13,6 +13,7 @@ import (
 	"github.com/p2pnode/p2pnode/exchange"
 	"github.com/p2pnode/p2pnode/gossip"
 	"github.com/p2pnode/p2pnode/internal/carrier"
+	"github.com/p2pnode/p2pnode/internal/delegated"
 	"github.com/p2pnode/p2pnode/internal/internet"
 	"github.com/p2pnode/p2pnode/internal/p2phost"
 	"github.com/p2pnode/p2pnode/internal/reach"
@@ -37,6 +38,7 @@ type networking struct {
 	carrier   *carrier.Carrier // nil if it is no relay
 	exchange  *exchange.Exchange
 	dht       *dht.DHT
+	delegated *delegated.Client // nil without routers and HTTP retrieval
 	gossip    *gossip.Gossip
 	publicSide
 

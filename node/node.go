@@ -15,11 +15,13 @@ import (
 	"github.com/p2pnode/p2pnode/dht"
 	"github.com/p2pnode/p2pnode/internal/assemble"
 	"github.com/p2pnode/p2pnode/internal/attach"
+	"github.com/p2pnode/p2pnode/internal/denylist"
 	"github.com/p2pnode/p2pnode/internal/download"
 	"github.com/p2pnode/p2pnode/internal/lifetime"
 	"github.com/p2pnode/p2pnode/internal/mfsroot"
 	"github.com/p2pnode/p2pnode/internal/names"
 	"github.com/p2pnode/p2pnode/internal/pin"
+	"github.com/p2pnode/p2pnode/internal/published"
 	"github.com/p2pnode/p2pnode/internal/tracing"
 )
 
@@ -43,6 +45,8 @@ type Node struct {
 	assemblies  assemble.Jobs
 	attachments *attach.Set
 	mfs         *mfsroot.Set
+	denylists   *denylist.Lists
+	published   *published.Set
 	promises    promises
 	names       *names.System
 	docs        *replica.Replica // nil without an Ed25519 key

@@ -2,6 +2,7 @@ package node
 
 import (
 	"log/slog"
+	"net/netip"
 	"slices"
 	"time"
 
@@ -87,6 +88,23 @@ type Options struct {
 	// zero value is unlimited. SetLimits changes them.
 	Limits Limits
 
+	// Denylists are files in the compact denylist format (IPIP-383), or folders of *.deny files. They follow those in
+	// the repo's folder denylists, and the last matching rule decides. Reads and adds of denied content fail with
+	// ErrDenied, and it is neither served, fetched nor advertised. A running node reloads changed files.
+	Denylists []string
+
+	// Routers holds the URLs of delegated routers (/routing/v1), which are asked besides the DHT for providers, peers and
+	// IPNS records. They learn the public CIDs that are searched for. It cannot be combined with PSK.
+	Routers []string
+
+	// HTTPRetrieval also fetches public blocks from providers that have an HTTPS address, and verifies them. It cannot be
+	// combined with PSK.
+	HTTPRetrieval bool
+
+	// ProviderSubnets are private subnets in which HTTP providers, with or without TLS, and the peers that Routers name
+	// may be dialled. Otherwise only public addresses are.
+	ProviderSubnets []netip.Prefix
+
 	// Host replaces the host that Open would create; Close leaves it open. Listen, PSK and Libp2p are then ignored.
 	Host host.Host
 
@@ -143,6 +161,7 @@ type Options struct {
 func (o Options) withDefaults() Options {
 	o.Listen, o.Bootstrap, o.Announce = slices.Clone(o.Listen), slices.Clone(o.Bootstrap), slices.Clone(o.Announce)
 	o.PSK, o.Libp2p, o.TracePeers = slices.Clone(o.PSK), slices.Clone(o.Libp2p), slices.Clone(o.TracePeers)
+	o.Denylists, o.ProviderSubnets = slices.Clone(o.Denylists), slices.Clone(o.ProviderSubnets)
 	if o.Network == "" {
 		o.Network = DefaultNetwork
 	}

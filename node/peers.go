@@ -165,7 +165,9 @@ func (n *Node) Relays() []string {
 	return ids
 }
 
-// FindProviders yields the peers with a provider record for c, as they are found.
+// FindProviders yields the peers with a provider record for c, as the DHT and the delegated routers find them; a peer
+// comes again if more addresses turn up. With PublicOnly it yields what a stranger may learn: the DHT's providers and
+// this node, and none for a private CID.
 func (n *Node) FindProviders(ctx context.Context, c cid.Cid) iter.Seq2[peer.AddrInfo, error] {
 	return admitted(ctx, n, func(ctx context.Context) iter.Seq2[peer.AddrInfo, error] {
 		return func(yield func(peer.AddrInfo, error) bool) {
@@ -177,7 +179,7 @@ func (n *Node) FindProviders(ctx context.Context, c cid.Cid) iter.Seq2[peer.Addr
 				yield(peer.AddrInfo{}, fmt.Errorf("find providers: %w", block.ErrUndefined))
 				return
 			}
-			n.holders.Providers(ctx, c)(func(ai peer.AddrInfo, err error) bool { return yield(cloneAddrs(ai), err) })
+			n.providersOf(ctx, c)(func(ai peer.AddrInfo, err error) bool { return yield(cloneAddrs(ai), err) })
 		}
 	})
 }

@@ -198,6 +198,9 @@ func (s *Session) find(ctx context.Context, path unixfs.Path, here ...cid.Cid) (
 	if !path.Root.Defined() {
 		return cid.Undef, block.ErrUndefined
 	}
+	if err := checkPath(s.denied, path); err != nil {
+		return cid.Undef, err
+	}
 	root, err := unixfs.Follow(ctx, s, path)
 	if err == nil {
 		s.FetchDAG(root, exchange.FetchOptions{Stops: here})

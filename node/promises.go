@@ -42,6 +42,9 @@ func (n *Node) ProvideAll(ctx context.Context, cids []cid.Cid) (err error) {
 		if n.access.Private(ctx, c) {
 			return fmt.Errorf("provide %s: %w", c, ErrPrivate)
 		}
+		if err := n.denylists.CheckPath(c, ""); err != nil {
+			return fmt.Errorf("provide: %w", err)
+		}
 	}
 	return n.provide(ctx, cids...)
 }
@@ -84,6 +87,7 @@ func (n *Node) keepPromises(ctx context.Context) {
 		for _, r := range roots {
 			keys = append(keys, r.Advertise...)
 		}
+		keys = slices.DeleteFunc(keys, n.denylists.Denies)
 		err = n.promises.Reconcile(ctx, keys, n.has)
 	}
 	if err != nil && ctx.Err() == nil {
@@ -96,7 +100,7 @@ func (n *Node) keepPromises(ctx context.Context) {
 func (n *Node) has(ctx context.Context, c cid.Cid) (bool, error) {
 	_, err := n.files.Known().Size(ctx, c)
 	if !errors.Is(err, block.ErrNotFound) {
-		return err == nil && !n.access.Private(ctx, c), err
+		return err == nil && !n.access.Private(ctx, c) && !n.denylists.Denies(c), err
 	}
 	if n.relayKey.Defined() && bytes.Equal(c.Hash(), n.relayKey.Hash()) {
 		return true, nil

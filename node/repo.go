@@ -88,6 +88,9 @@ func (n *Node) openRepo(ctx context.Context, o Options) (crypto.PrivKey, error) 
 	if err != nil {
 		return nil, err
 	}
+	if err := n.openDenylists(o); err != nil {
+		return nil, err
+	}
 	var store blockstore.Store
 	switch {
 	case o.Store != nil:

@@ -68,7 +68,7 @@ type Share struct {
 }
 
 // PublicOnly returns a context for reads on behalf of untrusted clients, such as a public gateway's. With it, a
-// Session and Local's Get treat private blocks as if no peer had them.
+// Session and Local's Get treat private blocks as if no peer had them, and so does FindProviders.
 func PublicOnly(ctx context.Context) context.Context { return holders.PublicOnly(ctx) }
 
 // openShares reads the private blocks' labels and all tickets.
@@ -95,7 +95,7 @@ func (n *Node) openShares(ctx context.Context) (err error) {
 		return err
 	}
 	n.keeper.Add(n.shares)
-	n.keeper.Watch(n.access.RootChanged)
+	n.watchRoots()
 	n.background("shares", n.shares.Run)
 	n.background("access", func(ctx context.Context) error { n.access.Settle(ctx); return nil })
 	return nil

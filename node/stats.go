@@ -24,6 +24,9 @@ type Stats struct {
 	Docs     *replica.Stats  `json:"docs,omitempty"`
 	Standing *StandingStats  `json:"standing,omitempty"`
 	Relay    *RelayStats     `json:"relay,omitempty"`
+	// Denylists is nil without a list, and Delegated without routers and HTTP retrieval.
+	Denylists *DenylistStats  `json:"denylists,omitempty"`
+	Delegated *DelegatedStats `json:"delegated,omitempty"`
 	// Keeper is nil unless the node serves owners or still keeps documents.
 	Keeper *replica.KeeperStats `json:"keeper,omitempty"`
 
@@ -63,6 +66,12 @@ func (n *Node) Stats() Stats {
 		s.Exchange, s.DHT, s.Gossip = &x, &d, &g
 		c := n.standing.Counts()
 		s.Standing = &c
+	}
+	if lists := n.denylists.Stats(); lists != (DenylistStats{}) {
+		s.Denylists = &lists
+	}
+	if n.delegated != nil {
+		s.Delegated = new(n.delegated.Stats())
 	}
 	if n.carrier != nil {
 		r := RelayStats(n.carrier.Stats())

@@ -8,11 +8,15 @@ import (
 	"strconv"
 
 	"github.com/ipfs/go-cid"
+	ma "github.com/multiformats/go-multiaddr"
 
 	"github.com/p2pnode/p2pnode/block"
 	"github.com/p2pnode/p2pnode/gateway"
+	"github.com/p2pnode/p2pnode/internal/app/config"
+	"github.com/p2pnode/p2pnode/internal/delegated"
 	"github.com/p2pnode/p2pnode/internal/errno"
 	"github.com/p2pnode/p2pnode/internal/logs"
+	"github.com/p2pnode/p2pnode/internal/routingapi"
 	"github.com/p2pnode/p2pnode/internal/tracing"
 	"github.com/p2pnode/p2pnode/node"
 )
@@ -28,6 +32,7 @@ func openGateway(n *node.Node, addr string, log *slog.Logger) (face, error) {
 
 func newGateway(n *node.Node, l net.Listener, o gateway.Options) (face, error) {
 	o.Names = n
+	o.Denylist = n
 	o.LocalNetwork = !l.Addr().(*net.TCPAddr).IP.IsLoopback()
 	source := func(ctx context.Context) block.Getter { return session{n.Session(audience(ctx))} }
 	h, err := gateway.New(source, stored{n.Local().(*node.Session)}, o)
@@ -44,7 +49,7 @@ func (d *daemon) openGateway() error {
 		return err
 	}
 	domains := d.config.GatewaySubdomains
-	f, err := newGateway(d.node, l, gateway.Options{
+	f, err := newGateway(d.node, l, d.withPolicy(gateway.Options{
 		Hosts:     domains,
 		PathHosts: d.config.GatewayHosts,
 		Sites:     d.config.GatewaySites,
@@ -52,7 +57,7 @@ func (d *daemon) openGateway() error {
 		// Who has domains for it wants the redirects that the specification of subdomain
 		// gateways asks for, on localhost as well.
 		LocalhostInPlace: len(domains) == 0,
-	})
+	}))
 	if err != nil {
 		return err
 	}
@@ -71,6 +76,21 @@ func (d *daemon) openGateway() error {
 		}
 	}
 	return nil
+}
+
+// withPolicy adds the settings that say what a gateway serves.
+func (d *daemon) withPolicy(o gateway.Options) gateway.Options {
+	switch d.config.GatewayMode {
+	case config.GatewayNoFetch:
+		o.NoFetch = true
+	case config.GatewayPinned:
+		o.Serves = d.node.IsPublished
+	}
+	if d.config.GatewayRouting {
+		rules := delegated.Rules{Subnets: d.config.Subnets()}
+		o.Routing = routingapi.New(d.node, func(ctx context.Context, a ma.Multiaddr) bool { return gateway.FromOwner(ctx) || rules.Permits(a) })
+	}
+	return o
 }
 
 // listenGateway listens where it is told to, or says that it does not.

@@ -50,11 +50,18 @@ type Config struct {
 	GatewayHosts      []string
 	GatewaySubdomains []string
 	GatewaySites      []string
+	GatewayMode       string
+	GatewayRouting    bool
 	API               string
 
 	KuboAPI        string
 	KuboAPIAuth    string
 	KuboAPIOrigins []string
+
+	Denylists       []string
+	Routers         []string
+	HTTPRetrieval   bool
+	ProviderSubnets []string
 
 	LimitUp    string
 	LimitDown  string
@@ -101,6 +108,12 @@ func (c *Config) Settings() []Setting {
 		{"gateway_hosts", &c.GatewayHosts, []string(nil), "host names that the gateway accepts, such as files.example.org behind a reverse proxy; * accepts all", checkGatewayHost},
 		{"gateway_subdomains", &c.GatewaySubdomains, []string(nil), "domains with wildcard DNS for a subdomain gateway, which gives each site its own origin: CID.ipfs.example.org", checkGatewayDomain},
 		{"gateway_sites", &c.GatewaySites, []string(nil), "domains whose DNSLink the gateway serves as a website; * for all", checkGatewayHost},
+		{"gateway_mode", &c.GatewayMode, GatewayFetch, "what the gateway serves: fetch for any content, no-fetch for blocks in the repo, pinned for pins and public shares", checkGatewayMode},
+		{"gateway_routing", &c.GatewayRouting, false, "serve delegated routing (/routing/v1) on the gateway's port", nil},
+		{"denylists", &c.Denylists, []string(nil), "denylists (IPIP-383), or folders of them, in addition to denylists/*.deny in the repo; changes apply without a restart", checkDenylist},
+		{"routers", &c.Routers, []string(nil), "URLs of delegated routers to ask besides the DHT; they learn the public CIDs that are searched for", checkRouter},
+		{"http_retrieval", &c.HTTPRetrieval, false, "also fetch public blocks from providers with an HTTPS address", nil},
+		{"provider_subnets", &c.ProviderSubnets, []string(nil), "private subnets, such as 10.0.0.0/8, in which HTTP providers and the peers from routers may be dialled", checkSubnet},
 		{"api", &c.API, Off, "loopback host:port for the control API, in addition to its socket, or off", checkAPI},
 		{"kubo_api", &c.KuboAPI, Off, "host:port or unix:PATH for Kubo's RPC API (/api/v0), such as 127.0.0.1:5001, or off", checkKuboAPI},
 		{"kubo_api_auth", &c.KuboAPIAuth, "", "credential for Kubo's RPC API: bearer:TOKEN, basic:USER:PASSWORD, or file:PATH with one per line; required beyond loopback unless it is none", checkKuboAuth},
@@ -194,7 +207,8 @@ func (c *Config) NodeOptions(dir string, log *slog.Logger) (node.Options, error)
 		TracePeers:     c.TracePeers,
 		Logger:         log,
 	}
-	o.FetchAttachments = c.FetchAttachments
+	o.FetchAttachments, o.Denylists = c.FetchAttachments, c.Denylists
+	err = cmp.Or(err, c.setRouters(&o))
 	c.SetKeeper(&o)
 	if len(c.Listen) > 0 { // to a node, an empty list means listening on nothing
 		o.Listen = c.Listen

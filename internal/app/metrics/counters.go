@@ -47,6 +47,8 @@ func whole(s node.Stats) node.Stats {
 	fill(&s.Gossip, gossip.Stats{})
 	fill(&s.Docs, replica.Stats{})
 	fill(&s.Standing, node.StandingStats{})
+	fill(&s.Denylists, node.DenylistStats{})
+	fill(&s.Delegated, node.DelegatedStats{})
 	fill(&s.Relay, node.RelayStats{})
 	fill(&s.Keeper, replica.KeeperStats{})
 	return s

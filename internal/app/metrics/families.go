@@ -15,7 +15,7 @@ const (
 
 // families are all metrics that the node counts.
 func families() []family {
-	return slices.Concat(ofNode(), ofStore(), ofExchange(), ofDHT(), ofGossip(), ofDocuments(), ofRelay(), ofKeeper())
+	return slices.Concat(ofNode(), ofStore(), ofExchange(), ofDHT(), ofGossip(), ofDocuments(), ofRelay(), ofKeeper(), ofDenylists(), ofDelegated())
 }
 
 func ofNode() []family {
@@ -116,5 +116,25 @@ func ofKeeper() []family {
 			each([]string{"quota", "unserved"}, func(s node.Stats) []int { return []int{s.Keeper.OverQuota, s.Keeper.Unserved} })},
 		{"keeper_refusals_total", "Offers, commits and attachments that the keeper refused.", counter, "reason",
 			each([]string{"quota", "unserved"}, func(s node.Stats) []uint64 { return []uint64{s.Keeper.RefusedQuota, s.Keeper.RefusedPeer} })},
+	}
+}
+
+func ofDenylists() []family {
+	return []family{
+		{"denylist_rules", "Rules in the loaded denylists.", gauge, "", one(func(s node.Stats) int { return s.Denylists.Rules })},
+		{"denylist_invalid_lines", "Lines of denylists that were skipped.", gauge, "", one(func(s node.Stats) int { return s.Denylists.Invalid })},
+		{"denylist_stale_files", "Denylists that cannot be read, and keep their earlier rules.", gauge, "", one(func(s node.Stats) int { return s.Denylists.Stale })},
+		{"denylist_matches_total", "Checks that ended in a denial.", counter, "", one(func(s node.Stats) uint64 { return s.Denylists.Matches })},
+	}
+}
+
+func ofDelegated() []family {
+	return []family{
+		{"router_requests_total", "Requests to delegated routers.", counter, "", one(func(s node.Stats) uint64 { return s.Delegated.Lookups })},
+		{"router_failures_total", "Requests to delegated routers that failed.", counter, "", one(func(s node.Stats) uint64 { return s.Delegated.LookupsFailed })},
+		{"http_received_bytes_total", "Verified block bytes from HTTP providers.", counter, "", one(func(s node.Stats) uint64 { return s.Delegated.Bytes })},
+		{"http_failures_total", "Block requests that failed by an HTTP provider's fault.", counter, "", one(func(s node.Stats) uint64 { return s.Delegated.BlocksFailed })},
+		{"http_corrupt_blocks_total", "Responses of HTTP providers that did not match their CID.", counter, "", one(func(s node.Stats) uint64 { return s.Delegated.BlocksCorrupt })},
+		{"provider_refused_addresses_total", "Addresses of providers that were not dialled.", counter, "", one(func(s node.Stats) uint64 { return s.Delegated.RefusedAddress })},
 	}
 }

@@ -1,0 +1,60 @@
+package exchange
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/ipfs/go-cid"
+
+	"github.com/p2pnode/p2pnode/block"
+	"github.com/p2pnode/p2pnode/exchange/swap"
+	"github.com/p2pnode/p2pnode/exchange/swarm"
+)
+
+// A swarm fetches every leaf of its DAG. So a DAG with a denied block is fetched and served by CID, where the reader
+// and Options.MayServe decide about each block.
+
+var errDeniedPart = errors.New("the DAG contains a denied block")
+
+func (x *Exchange) denial(c cid.Cid) error {
+	if x.o.Deny == nil {
+		return nil
+	}
+	return x.o.Deny(c)
+}
+
+// links returns the links of a node for a swarm, or errDeniedPart.
+func (x *Exchange) links(b block.Block) ([]cid.Cid, error) {
+	links, err := x.o.Links(b)
+	if x.denial(b.Cid()) != nil || slices.ContainsFunc(links, func(c cid.Cid) bool { return x.denial(c) != nil }) {
+		return nil, errDeniedPart
+	}
+	return links, err
+}
+
+// leaveSwarm has the sessions that fetch a DAG ask for its blocks by CID. The peer that sent the nodes is not at fault.
+func (x *Exchange) leaveSwarm(ctx context.Context, key swarm.Key) error {
+	return x.post(ctx, func(ctx context.Context, d *driver) {
+		ids := d.swarm.Fetches(key)
+		for _, id := range ids {
+			d.stepSwarm(ctx, swarm.Leave{ID: id})
+		}
+		for _, id := range ids {
+			delete(d.parked, id)
+			d.want(ctx, swap.Want{Session: id, Cids: x.waitedBy(id)})
+		}
+	})
+}
+
+// refuse fails the waits for a block that was denied after it was requested, and reports whether it is denied.
+func (x *Exchange) refuse(c cid.Cid) bool {
+	err := x.denial(c)
+	if err != nil {
+		for _, w := range x.takeWaiting(c) {
+			w.wake(result{err: fmt.Errorf("fetch: %w", err)})
+		}
+	}
+	return err != nil
+}

@@ -1,0 +1,94 @@
+package exchange
+
+import (
+	"context"
+	"iter"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/ipfs/go-cid"
+	"github.com/libp2p/go-libp2p/core/peer"
+	ma "github.com/multiformats/go-multiaddr"
+)
+
+// A provider record outlives its provider's addresses by a day or two. So a provider that cannot be dialled is looked
+// up by its ID. The holders of a ticket are not: a router must not learn of them.
+
+const (
+	// relookTime is as long as swap waits for another provider.
+	relookTime = 7 * time.Second
+	// relookPause is the least time between two lookups of one provider.
+	relookPause = time.Minute
+	// relooksMax is how many providers are looked up at a time, and listedMax how many are remembered.
+	relooksMax = 8
+	listedMax  = 4096
+)
+
+// PublicRouter answers the searches that reveal nothing private. Its sequences end with the search; an error comes last.
+type PublicRouter interface {
+	FindProviders(ctx context.Context, c cid.Cid) iter.Seq2[peer.AddrInfo, error]
+	// FindPeer yields a peer each time that addresses of it are found.
+	FindPeer(ctx context.Context, id peer.ID) iter.Seq2[peer.AddrInfo, error]
+}
+
+// listed are the providers that public searches have found.
+type listed struct {
+	mu       sync.Mutex            // guards the following fields
+	lookedUp map[peer.ID]time.Time // zero if never
+	running  int
+}
+
+func (l *listed) add(p peer.ID) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if _, known := l.lookedUp[p]; known {
+		return
+	}
+	if l.lookedUp == nil || len(l.lookedUp) == listedMax {
+		l.lookedUp = make(map[peer.ID]time.Time)
+	}
+	l.lookedUp[p] = time.Time{}
+}
+
+// begin reports whether a provider may be looked up now. If so, end must follow.
+func (l *listed) begin(p peer.ID) bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	last, known := l.lookedUp[p]
+	if !known || time.Since(last) < relookPause || l.running == relooksMax {
+		return false
+	}
+	l.lookedUp[p] = time.Now()
+	l.running++
+	return true
+}
+
+func (l *listed) end() {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.running--
+}
+
+// relook looks up a provider whose dial has failed, and reports whether it is connected at a new address.
+func (x *Exchange) relook(ctx context.Context, p peer.ID) bool {
+	if x.connected(p) || !x.listed.begin(p) {
+		return false
+	}
+	defer x.listed.end()
+	tried := x.host.Peerstore().Addrs(p)
+	lookup, cancel := context.WithTimeout(ctx, relookTime)
+	defer cancel()
+	for info, err := range x.o.Public.FindPeer(lookup, p) {
+		fresh := slices.DeleteFunc(slices.Clone(info.Addrs), func(a ma.Multiaddr) bool { return ma.Contains(tried, a) })
+		if err != nil || len(fresh) == 0 && !x.connected(p) { // a DHT lookup ends by dialling the peer
+			continue
+		}
+		tried = append(tried, fresh...)
+		x.host.Peerstore().AddAddrs(p, fresh, addrTime)
+		if x.connect(ctx, p) == nil {
+			return true
+		}
+	}
+	return false
+}

@@ -1,0 +1,33 @@
+package config
+
+import (
+	"fmt"
+	"path/filepath"
+	"strings"
+)
+
+// The values of GatewayMode.
+const (
+	GatewayFetch   = "fetch"    // any content, from the network if need be
+	GatewayNoFetch = "no-fetch" // the public blocks in the repo
+	GatewayPinned  = "pinned"   // pins and public shares
+)
+
+func checkGatewayMode(text string) (string, error) {
+	switch mode := strings.ReplaceAll(strings.ToLower(text), "_", "-"); mode {
+	case GatewayFetch, GatewayNoFetch, GatewayPinned:
+		return mode, nil
+	}
+	return "", fmt.Errorf("%q is not fetch, no-fetch or pinned", text)
+}
+
+// checkDenylist makes the path absolute, since the daemon may start in another folder.
+func checkDenylist(text string) (string, error) {
+	if strings.Contains(text, "://") {
+		return "", fmt.Errorf("%q is a URL: download the list, and give the path of the file", text)
+	}
+	if _, err := checkPath(text); err != nil {
+		return "", err
+	}
+	return filepath.Abs(text)
+}

@@ -1,0 +1,11 @@
+package node_test
+
+// denyMethods returns the rows of methods for public gateways and routers.
+func denyMethods() []method {
+	return []method{
+		{"node.Node.CheckName", reports | takesZero, with("example.org", "path")},
+		{"node.Node.CheckPath", reports | takesZero, ofPath},
+		{"node.Node.LocatePeer", varies, func(f *fixture) []any { return []any{f.n.ID()} }},
+		{"node.Node.IsPublished", 0, ofDir},
+	}
+}
