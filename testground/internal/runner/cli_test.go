@@ -11,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/p2pnode/p2pnode/internal/testbed"
 	"github.com/p2pnode/p2pnode/testground/internal/measure"
 	"github.com/p2pnode/p2pnode/testground/internal/scenario"
 )
@@ -51,6 +52,7 @@ func TestRun(t *testing.T) {
 // TestNets: a run is kept with the network that its peers talked over, and replayed on
 // the same; real time is as long as it says.
 func TestNets(t *testing.T) {
+	testbed.Long(t)
 	c := newConsole(t, ChildCommand)
 	dir := t.TempDir()
 	a, b := filepath.Join(dir, "a"), filepath.Join(dir, "b")
@@ -84,6 +86,7 @@ func TestLimit(t *testing.T) {
 }
 
 func TestSeeds(t *testing.T) {
+	testbed.Long(t)
 	c := newConsole(t, ChildCommand)
 	dir := t.TempDir()
 	page := filepath.Join(dir, "page.html")
@@ -107,6 +110,7 @@ func TestPercent(t *testing.T) {
 
 // TestReportOfMany: a report says which runs it leaves out.
 func TestReportOfMany(t *testing.T) {
+	testbed.Long(t)
 	c, page := newConsole(t, ChildCommand), filepath.Join(t.TempDir(), "page.html")
 	c.do(t, ExitOK, "run", "gossip", "-peers", "2", "-set", "messages=1", "-seeds", "1..9", "-jobs", "3", "-report", page)
 	c.says(t, "8 of 9 runs")

@@ -200,7 +200,7 @@ func (c CLI) jobOf(run measure.Run) (Job, error) {
 func (j Job) Record() measure.Run {
 	run := measure.Run{
 		Scenario: j.Scenario.Name, Peers: j.Peers, Seed: j.Seed, Set: j.Values, LimitS: j.limit.Seconds(),
-		Net: j.medium(), Real: j.real, Procs: j.procs, Exact: j.Exact, Schedule: j.schedule, Command: j.String(),
+		Net: j.medium(), Real: j.real, Procs: j.procs, Exact: j.Exact, Schedule: j.schedule, Command: j.String(), Versions: Versions(),
 	}
 	if r, err := scenario.NewRun(j.Scenario, nil, j.Peers, j.Values); err == nil {
 		run.Params = r.Values()

@@ -8,6 +8,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/p2pnode/p2pnode/internal/testbed"
 	"github.com/p2pnode/p2pnode/internal/testbed/process"
 	"github.com/p2pnode/p2pnode/testground/internal/measure"
 	"github.com/p2pnode/p2pnode/testground/internal/scenario"
@@ -16,6 +17,7 @@ import (
 // TestProcs: a scenario runs with daemons, on whatever ground this machine has, and
 // nothing of them stays.
 func TestProcs(t *testing.T) {
+	testbed.Long(t)
 	binary, err := process.Build(t.Context(), t.TempDir())
 	if err != nil {
 		t.Fatal(err)

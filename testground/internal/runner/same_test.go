@@ -5,6 +5,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/p2pnode/p2pnode/internal/testbed"
 	"github.com/p2pnode/p2pnode/testground/internal/measure"
 	"github.com/p2pnode/p2pnode/testground/internal/report"
 )
@@ -41,6 +42,7 @@ func TestSame(t *testing.T) {
 
 // TestTimes: one seed runs several times, and is compared.
 func TestTimes(t *testing.T) {
+	testbed.Long(t)
 	c := newConsole(t, ChildCommand)
 	c.do(t, ExitOK, strings.Fields("run flash-crowd -floor machine -peers 10 -set size=100000 -times 3 -jobs 2")...)
 	c.says(t, "3 runs, all identical: hash ")
