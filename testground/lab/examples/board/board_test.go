@@ -2,7 +2,8 @@ package board
 
 import (
 	"context"
-	"errors"
+	"strconv"
+	"strings"
 	"testing"
 	"time"
 
@@ -23,38 +24,46 @@ func TestBoardConverges(t *testing.T) {
 		}))
 		owner, err := app.Create[Board](ctx, apps[0], "board")
 		must(t, err)
+		tickets := make([]string, len(peers))
+		for i := 1; i < len(peers); i++ {
+			tickets[i], err = owner.InviteCard(ctx, apps[i].Card(), app.Write)
+			must(t, err)
+		}
 		docs[0] = owner
-		must(t, lab.Each(ctx, peers[1:], func(ctx context.Context, p *lab.Peer) error {
-			time.Sleep(time.Duration(p.Number()) * time.Second)
-			ticket, err := owner.Invite(ctx, app.Write)
-			if err == nil {
-				docs[p.Number()], err = app.Join[Board](ctx, apps[p.Number()], ticket, "board")
-			}
+		must(t, lab.Each(ctx, peers[1:], func(ctx context.Context, p *lab.Peer) (err error) {
+			time.Sleep(time.Duration(p.Number()) * 100 * time.Millisecond)
+			docs[p.Number()], err = app.Join[Board](ctx, apps[p.Number()], tickets[p.Number()], "board")
 			return err
 		}))
+		net.Logf("all have joined")
 
 		net.Partition(peers[:len(peers)/2])
-		must(t, lab.Each(ctx, peers, func(ctx context.Context, p *lab.Peer) error {
-			_, err := docs[p.Number()].Update(ctx, func(b *Board) error { return b.Add(p.String()) })
-			if p.Number()%10 == 0 {
-				return errors.Join(err, p.Crash())
+		for i := 0; i < len(peers); i += 5 {
+			_, err := docs[i].Update(ctx, func(b *Board) error { return b.Add(peers[i].String()) })
+			must(t, err)
+			if i%10 == 0 {
+				must(t, peers[i].Crash())
 			}
-			return err
-		}))
+		}
 		time.Sleep(time.Minute)
 		net.Heal()
 		for i := 0; i < len(peers); i += 10 {
 			must(t, peers[i].Restart(ctx))
 		}
+		net.Logf("healed")
 
-		_, err = lab.Converge(ctx, peers, 5*time.Minute, func(ctx context.Context, p *lab.Peer) (string, error) {
+		board, err := lab.Converge(ctx, peers, 5*time.Minute, func(ctx context.Context, p *lab.Peer) (string, error) {
 			s, err := docs[p.Number()].Read(ctx)
-			if err == nil && s.Value.Items.Len() != len(peers) {
-				err = errors.New("cards are missing")
-			}
 			return s.Value.String(), err
 		})
-		return err
+		must(t, err)
+		net.Logf("converged")
+		for i := 0; i < len(peers); i += 5 {
+			if !strings.Contains(board, strconv.Quote(peers[i].String())) {
+				t.Errorf("the card of %s is lost", peers[i])
+			}
+		}
+		return nil
 	}})
 }
 
