@@ -29,10 +29,13 @@ func (m Matrix) Latency(a, b *Peer) time.Duration {
 }
 
 const (
-	matrixBytesMax = 32 << 20 // about 2,000 regions
+	regionsMax     = 2000
+	matrixBytesMax = 8 * regionsMax * regionsMax
 	latencyMax     = time.Hour
 	absent         = time.Duration(-1)
 )
+
+var errFewRegions = errors.New("want a table of latencies between at least two regions")
 
 // LoadMatrix reads a square table of one-way latencies from a CSV file. The first row and column name the
 // regions, unless all cells are numbers. A number is milliseconds unless it has a unit. An empty cell has
@@ -48,7 +51,7 @@ func LoadMatrix(name string) (Matrix, error) {
 		return nil, err
 	}
 	if len(text) > matrixBytesMax {
-		return nil, fmt.Errorf("%s is larger than %d MiB", name, matrixBytesMax>>20)
+		return nil, fmt.Errorf("%s is larger than %d MB", name, matrixBytesMax/1_000_000)
 	}
 	rows, err := readRows(text)
 	if err != nil {
@@ -91,6 +94,9 @@ func readRows(text []byte) (rows []row, err error) {
 			cells = cells[:len(cells)-1]
 		}
 		line, _ := r.FieldPos(0)
+		if len(cells) > regionsMax+1 || len(rows) > regionsMax+1 {
+			return nil, fmt.Errorf("line %d: more than %d regions", line, regionsMax)
+		}
 		note := len(cells) == 1 && (len(rows) == 0 || !slices.Contains(rows[0].cells, cells[0]))
 		if len(cells) > 0 && !note && !strings.HasPrefix(cells[0], "sep=") {
 			rows = append(rows, row{line, cells})
@@ -123,14 +129,14 @@ func named(rows []row) (names []string, body []row, err error) {
 
 func matrixOf(rows []row) (Matrix, error) {
 	if len(rows) < 2 {
-		return nil, errors.New("want a table of latencies between at least two regions")
+		return nil, errFewRegions
 	}
 	names, body, err := named(rows)
 	if err != nil {
 		return nil, err
 	}
-	if len(names) < 2 || len(names)*len(names) > matrixBytesMax/2 {
-		return nil, fmt.Errorf("%d regions, want 2 to 4096", len(names))
+	if len(names) < 2 {
+		return nil, errFewRegions
 	}
 	m := make(Matrix, len(names))
 	for i, r := range body {
