@@ -21,7 +21,7 @@ import (
 const (
 	soakPeersMin  = 20
 	soakPeersMax  = 50
-	soakLossMax   = 0.02
+	soakLossMax   = 0.04
 	soakJitterMax = 50 // milliseconds
 	soakLiarsMax  = 2
 	soakMinutes   = 3 // of mixed faults, at most

@@ -19,7 +19,7 @@ func TestQUIC(t *testing.T) {
 		values map[string]string
 	}{
 		{"bootstrap", 10, nil},
-		{"gossip", 10, map[string]string{"degree": "4", "messages": "5", "loss": "0.01"}},
+		{"gossip", 10, map[string]string{"degree": "4", "messages": "5", "loss": "0.02"}},
 		{"flash-crowd", 6, map[string]string{"size": "1000000"}},
 		{"partition", 10, nil},
 		{"partition", 8, map[string]string{"way": "drop"}},
