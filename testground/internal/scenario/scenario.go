@@ -78,7 +78,7 @@ var (
 func All() []Scenario {
 	return []Scenario{
 		bootstrap, churn, editors, fetchDAG, flashCrowd, flood, freeRide, gossip, idle, joiners, liars, mixedFaults, nat, pairs, partition, region, restart, slow,
-		censor, crowdOut, garbage, muteMesh, sybil,
+		censor, comebackExchange, comebackGossip, crowdOut, garbage, muteMesh, sybil,
 	}
 }
 
