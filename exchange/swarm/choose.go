@@ -74,7 +74,7 @@ func (m *Machine) fill(d *dag) {
 func (m *Machine) choose(d *dag) (best *link, leaf int) {
 	timeLeft, limited := d.timeLeft(), m.isLimited(d)
 	for _, l := range d.links {
-		if !l.has.overlaps(d.fetch.need) || !l.hasRoom() || limited && !l.r.src.Near || best != nil && l.cost(1) >= best.cost(1) {
+		if !l.has.overlaps(d.fetch.need) || !l.hasRoom() || limited && !l.r.src.Near || best != nil && l.cost(1) >= best.cost(1) || m.awaitsTrial(l) {
 			continue
 		}
 		if i := m.nextLeaf(l); i >= 0 && (l.cost(1) <= timeLeft || !m.cheaperElsewhere(l, i)) {
@@ -198,7 +198,7 @@ func (m *Machine) steal(d *dag) {
 // maySteal reports whether the peer may take over a request. Among proven peers a new one may only
 // if it is idle and most leaves are still to come, which leaves time to recover.
 func (m *Machine) maySteal(l *link, anyProven bool) bool {
-	if l.inherits == stealsMax || !l.hasRoom() || !l.r.src.Near && m.atLimit() {
+	if l.inherits == stealsMax || !l.hasRoom() || m.awaitsTrial(l) || !l.r.src.Near && m.atLimit() {
 		return false
 	}
 	return l.r.src.State() == source.Proven || !anyProven || m.isIdle(l.r) && 2*l.d.have.count() < len(l.d.leaves)

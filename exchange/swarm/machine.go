@@ -105,7 +105,8 @@ type Machine struct {
 	dirtyDAGs   []*dag // to fill before the Step ends
 	outboxes    machine.Outboxes
 	alarms      alarm.Alarms
-	turns       uint64 // leaves that were asked for, ever
+	bannedAt    time.Time // when a peer was last banned; see trial.go
+	turns       uint64    // leaves that were asked for, ever
 	cancelDelay source.CancelDelay
 	seq         uint64
 	uploads     *upload.Scheduler

@@ -95,6 +95,7 @@ func (m *Machine) deliver(l *link, e Leaf) {
 func (m *Machine) corrupt(r *remote, _ Corrupt) {
 	m.do(Report{Peer: r.id, Fault: FaultCorrupt})
 	m.do(Ban{Peer: r.id, For: source.BanTime})
+	m.bannedAt = m.now
 	m.peerDown(r.id)
 }
 
