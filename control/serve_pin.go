@@ -42,6 +42,9 @@ func (s *server) updatePin(ctx context.Context, p *params, out *stream) (any, er
 // tellPin sends progress.
 func tellPin(out *stream) func(node.PinProgress) {
 	return func(t node.PinProgress) {
+		if t.Last {
+			return // the answer follows
+		}
 		told := progressOf(t.Network)
 		told.Bytes, told.Blocks = t.Bytes, t.Blocks
 		_ = out.progress(told) // a client that is gone has cancelled ctx

@@ -60,6 +60,8 @@ func (n *Node) openPins(ctx context.Context) (err error) {
 type PinProgress struct {
 	unixfs.Totals
 	Network exchange.Progress
+	// Last marks the report at the end of a fetch, whether that has succeeded or not.
+	Last bool
 }
 
 // pinProgressInterval is how often a Pin tells how far it is.
@@ -220,8 +222,9 @@ func (s *Session) tell(progress func(PinProgress)) (visited func(unixfs.Totals),
 		for {
 			select {
 			case <-tick.C:
-				progress(PinProgress{*last.Load(), s.Progress()})
+				progress(PinProgress{*last.Load(), s.Progress(), false})
 			case <-end:
+				progress(PinProgress{*last.Load(), s.Progress(), true})
 				return
 			}
 		}

@@ -31,7 +31,6 @@ func (d *daemon) openKuboAPI() error {
 		Origins:     c.KuboAPIOrigins,
 		Version:     thisBuild().Version,
 		Repo:        d.dir,
-		StorageMax:  c.StorageBytes(),
 		Bootstrap:   c.Bootstrap,
 		Logger:      d.log,
 	}

@@ -13,6 +13,8 @@ import (
 
 	"github.com/ipfs/go-cid"
 	"github.com/multiformats/go-multibase"
+
+	"github.com/p2pnode/p2pnode/block"
 )
 
 // call is one request and its answer. A command answers with reply, with emit, or with stream, and then returns.
@@ -197,7 +199,7 @@ func (c *call) end(err error) {
 		writeError(c.w, http.StatusInternalServerError, err)
 	default:
 		if !c.bytes {
-			_ = c.emit(errorObject{Message: err.Error(), Type: "error"}) // the ipfs command prints it
+			_ = c.emit(errorObject{Message: explain(err), Type: "error"}) // the ipfs command prints it
 		}
 		_ = c.flush() // the client may be gone
 		panic(http.ErrAbortHandler)
@@ -210,8 +212,16 @@ type errorObject struct {
 	Type    string
 }
 
+// explain returns an error's text. For a missing block these are the words by which Kubo's Go client recognises one.
+func explain(err error) string {
+	if missing, ok := errors.AsType[*block.NotFoundError](err); ok {
+		return "block was not found locally (offline): ipld: could not find " + missing.Cid.String()
+	}
+	return err.Error()
+}
+
 func writeError(w http.ResponseWriter, status int, err error) {
 	w.Header().Set("Content-Type", "application/json")
 	w.WriteHeader(status)
-	_ = json.NewEncoder(w).Encode(errorObject{Message: err.Error(), Type: "error"}) // the client may be gone
+	_ = json.NewEncoder(w).Encode(errorObject{Message: explain(err), Type: "error"}) // the client may be gone
 }

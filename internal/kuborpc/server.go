@@ -39,8 +39,6 @@ type Options struct {
 	Version string
 	// Repo is the repo's folder, for repo/stat.
 	Repo string
-	// StorageMax is the node's limit for blocks in bytes; 0 is none.
-	StorageMax int64
 	// Bootstrap lists the configured bootstrap peers, for config/show.
 	Bootstrap []string
 	// Gateway is the gateway's address, for config/show; nil if it is off.
@@ -57,6 +55,7 @@ type server struct {
 	addr     net.Addr
 	guard    guard
 	commands map[string]command
+	rates    rateMeter
 	stopping chan struct{} // closed when shutdown begins
 }
 
@@ -66,9 +65,16 @@ func NewServer(n *node.Node, addr net.Addr, o Options) *http.Server {
 		o.Logger = slog.New(slog.DiscardHandler)
 	}
 	s := &server{node: n, files: mfs.New(n), options: o, addr: addr, guard: newGuard(addr, o), stopping: make(chan struct{})}
-	s.commands = make(map[string]command)
+	s.commands, s.rates.at = make(map[string]command), time.Now()
 	for _, family := range []map[string]command{
+		s.addCommands(),
+		s.readCommands(),
+		s.blockCommands(),
+		s.dagCommands(),
+		s.pinCommands(),
 		s.nodeCommands(),
+		s.swarmCommands(),
+		s.routingCommands(),
 		s.filesCommands(),
 		s.nameCommands(),
 		s.pubsubCommands(),
@@ -99,7 +105,7 @@ func (s *server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		http.Error(w, err.Error(), http.StatusBadRequest)
 		return
 	}
-	ctx, cancel := s.context(r, cmd, c.timeout)
+	ctx, cancel := s.context(r, cmd, c)
 	defer cancel()
 	defer c.obey(ctx)()
 	if err = c.checkArgs(cmd); err == nil {
@@ -112,8 +118,11 @@ func (s *server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 }
 
 // context returns the context that a command runs under.
-func (s *server) context(r *http.Request, cmd command, timeout time.Duration) (context.Context, context.CancelFunc) {
+func (s *server) context(r *http.Request, cmd command, c *call) (context.Context, context.CancelFunc) {
 	ctx, cancel := context.WithCancel(node.PublicOnly(r.Context()))
+	if c.bool("offline", false) {
+		ctx = node.LocalOnly(ctx)
+	}
 	if cmd.endless {
 		go func() {
 			select {
@@ -123,10 +132,10 @@ func (s *server) context(r *http.Request, cmd command, timeout time.Duration) (c
 			}
 		}()
 	}
-	if timeout == 0 {
+	if c.timeout == 0 {
 		return ctx, cancel
 	}
-	limited, stop := context.WithTimeout(ctx, timeout)
+	limited, stop := context.WithTimeout(ctx, c.timeout)
 	return limited, func() { stop(); cancel() }
 }
 

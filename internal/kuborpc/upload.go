@@ -166,13 +166,40 @@ func (u *upload) lines() (lines []string, _ error) {
 		if err != nil {
 			return nil, err
 		}
-		text, err := io.ReadAll(io.LimitReader(p, left+1))
+		text, err := readAtMost(p, left)
 		if err != nil {
-			return nil, fmt.Errorf("read arguments: %w", err)
+			return nil, fmt.Errorf("read the list of arguments: %w", err)
 		}
-		if left -= int64(len(text)); left < 0 {
-			return nil, fmt.Errorf("read arguments: more than %d bytes; split the call", bodyArgsSizeMax)
-		}
+		left -= int64(len(text))
 		lines = append(lines, strings.FieldsFunc(string(text), func(r rune) bool { return r == '\n' || r == '\r' })...)
+	}
+}
+
+// readAtMost reads all of r, and fails if that is more than limit bytes.
+func readAtMost(r io.Reader, limit int64) ([]byte, error) {
+	data, err := io.ReadAll(io.LimitReader(r, limit+1))
+	if err == nil && int64(len(data)) > limit {
+		err = fmt.Errorf("it exceeds the limit of %d bytes", limit)
+	}
+	return data, err
+}
+
+// eachFile calls f with the content of every part, which must all be files.
+func (c *call) eachFile(f func(io.Reader) error) error {
+	for count := 1; ; count++ {
+		p, err := c.nextPart()
+		switch {
+		case err == io.EOF:
+			return nil
+		case err != nil:
+			return err
+		case p.kind != unixfs.TypeFile:
+			return errors.New("expected a file")
+		case count > resultsMax:
+			return errTooManyResults
+		}
+		if err := f(p); err != nil {
+			return err
+		}
 	}
 }

@@ -3,7 +3,6 @@ package config
 import (
 	"errors"
 	"fmt"
-	"io"
 	"net/url"
 	"os"
 	"strings"
@@ -60,10 +59,11 @@ func (c *Config) KuboCredentials() (list []kuborpc.Credential, _ error) {
 	const hint = "write one bearer:TOKEN or basic:USER:PASSWORD on each line of the file"
 	text := c.KuboAPIAuth
 	if path, ok := strings.CutPrefix(text, "file:"); ok {
-		var err error
-		if text, err = readCredentials(path); err != nil {
+		data, err := readCredentials(path)
+		if err != nil {
 			return nil, invalid(hint, "read kubo_api_auth: %v", err)
 		}
+		text = string(data)
 	}
 	for i, line := range strings.Split(text, "\n") {
 		if line = strings.TrimSpace(line); line == "" || line[0] == '#' {
@@ -81,15 +81,10 @@ func (c *Config) KuboCredentials() (list []kuborpc.Credential, _ error) {
 	return list, nil
 }
 
-func readCredentials(path string) (string, error) {
-	f, err := os.Open(path)
-	if err != nil {
-		return "", err
+// readCredentials refuses a pipe or a device, which might never end.
+func readCredentials(path string) ([]byte, error) {
+	if info, err := os.Stat(path); err == nil && (!info.Mode().IsRegular() || info.Size() > credentialsSizeMax) {
+		return nil, fmt.Errorf("%s is not a file of at most %d bytes", path, credentialsSizeMax)
 	}
-	defer f.Close()
-	data, err := io.ReadAll(io.LimitReader(f, credentialsSizeMax+1))
-	if err == nil && len(data) > credentialsSizeMax {
-		err = fmt.Errorf("%s has more than %d bytes", path, credentialsSizeMax)
-	}
-	return strings.TrimPrefix(string(data), "\ufeff"), err
+	return readText(path)
 }
