@@ -28,7 +28,7 @@ func (s *server) parsePath(ctx context.Context, text string) (p unixfs.Path, err
 		return p, err
 	}
 	s.storeIfEmptyDir(ctx, p.Root)
-	return p, nil
+	return p, s.node.CheckPath(p)
 }
 
 // storeIfEmptyDir stores the empty folder when it is named. Every Kubo has it, and clients rely on that.

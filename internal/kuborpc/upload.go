@@ -126,6 +126,9 @@ func (u *upload) next() (part, error) {
 	if plain, err := url.QueryUnescape(name); err == nil {
 		name = plain
 	}
+	if len(name) > unixfs.PathSizeMax {
+		return part{}, fmt.Errorf("read the file name %.64q…: it is longer than %d bytes", name, unixfs.PathSizeMax)
+	}
 	p.path = path.Clean("/" + name)[1:]
 	if p.mode, p.mtime, err = parseMetadata(params["name"]); err != nil {
 		return part{}, fmt.Errorf("read the mode and mtime of %q: %w", p.path, err)
