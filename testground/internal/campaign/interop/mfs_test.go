@@ -68,25 +68,32 @@ ls?arg=/a ls?arg=/v1&long=true ls?long=true flush?arg=/a flush flush?arg=/none s
 rm?arg=/a rm?arg=/a/f rm?arg=/none rm?arg=/none/x&force=true rm?arg=/n&arg=/x/&recursive=true rm?arg=/`
 
 func TestMFSAnswersAsKuboDoes(t *testing.T) {
-	kubo := startKubo(t, "kubo", profileOld)
+	kubo := startKubo(t, "kubo", "test") // no Import setting, which would override the options
 	api, err := os.ReadFile(filepath.Join(strings.TrimPrefix(kubo.env[0], "IPFS_PATH="), "api"))
 	if err != nil {
 		t.Fatal(err)
 	}
 	ours := filesClient(t, &peer{name: "p2pnode", binary: *ourBinary, args: []string{"--repo", filepath.Join(t.TempDir(), "repo")}})
 	calls := strings.Fields(mfsCalls)
-	for _, verb := range []string{"mkdir?parents=true", "rm?recursive=true"} { // long names shard a folder after 65 entries
-		for i := range 70 {
-			calls = append(calls, fmt.Sprintf("%s&arg=/wide/%04000d", verb, i))
-		}
-		calls = append(calls, "ls?arg=/wide&long=true", "stat?arg=/wide")
+	// Long names shard a folder at 65 entries. Within one entry of that size Kubo shards it or not, depending on which
+	// entries it has in memory, so the calls that pass it have the mark "~" and their roots are not compared.
+	for i := range 70 {
+		calls = append(calls, fmt.Sprintf("%smkdir?parents=true&arg=/wide/%04000d", map[int]string{64: "~"}[i], i))
+	}
+	calls = append(calls, "ls?arg=/wide", "stat?arg=/wide")
+	for i := range 10 {
+		calls = append(calls, fmt.Sprintf("%srm?recursive=true&arg=/wide/%04000d", map[int]string{4: "~", 5: "~"}[i], i))
 	}
 	for i, call := range calls {
 		call, digits, _ := strings.Cut(call, "#")
 		size := 0
 		fmt.Sscan(digits, &size)
 		data := bytes.Repeat(fmt.Append(nil, i, " is the step"), size)[:size]
-		for _, c := range []string{call, "stat?arg=/"} {
+		compared := []string{call, "stat?arg=/"}
+		if call, marked := strings.CutPrefix(call, "~"); marked {
+			compared = []string{call}
+		}
+		for _, c := range compared {
 			if got, want := callFiles(t, ours.addr, c, data), callFiles(t, strings.TrimSpace(string(api)), c, data); got != want {
 				t.Fatalf("%.80s, at step %d, %.80s:\n got %.600s\nwant %.600s", c, i, call, got, want)
 			}
