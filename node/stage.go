@@ -8,10 +8,12 @@ import (
 	"github.com/ipfs/go-cid"
 
 	"github.com/p2pnode/p2pnode/block"
+	"github.com/p2pnode/p2pnode/internal/access"
 )
 
 // Stage calls f with a Putter for blocks that a root is about to reach. They are on disk when Put returns, and safe
-// from garbage collection and eviction until f returns. Private blocks stay private. Put may be called concurrently.
+// from garbage collection and eviction until f returns. A private block stays private if a root or a running call
+// needs it; any other is replaced, as if it had been collected first. Put may be called concurrently.
 func (n *Node) Stage(f func(block.Putter) error) error {
 	if err := n.life.Err(); err != nil {
 		return fmt.Errorf("stage blocks: %w", err)
@@ -30,7 +32,36 @@ func (s stage) Put(ctx context.Context, blocks ...block.Block) error {
 	if len(blocks) == 0 {
 		return nil
 	}
+	if err := s.batch.node.dropPrivateGarbage(ctx, blocks); err != nil {
+		return err
+	}
 	return s.batch.store(ctx, blocks)
+}
+
+// emptyNodeSizeMax is the size in bytes of an empty UnixFS file; an empty folder is smaller.
+const emptyNodeSizeMax = 6
+
+// dropPrivateGarbage keeps private leftovers from hiding the same bytes when they are written again. A restore leaves
+// many, such as the earlier versions of a folder in MFS.
+func (n *Node) dropPrivateGarbage(ctx context.Context, blocks []block.Block) (err error) {
+	ctx, call, err := n.life.Admit(ctx)
+	if err != nil {
+		return err
+	}
+	defer call.End(&err)
+	needed := false // each removal walks all roots, so the first futile one is the last
+	for _, b := range blocks {
+		switch scope, private := n.access.Scope(b.Cid()); {
+		case !private:
+		case scope == access.Withheld(): // public in the repo that it came from
+			n.access.Reveal(b.Cid())
+		case !needed && b.Size() > emptyNodeSizeMax: // many shares have empty nodes, which readers know by heart
+			_ = n.keeper.Remove(ctx, b.Cid()) // then it stays private
+			_, lookErr := n.store.Size(ctx, b.Cid())
+			needed = lookErr == nil
+		}
+	}
+	return nil
 }
 
 // CheckPublic fails with ErrPrivate if one of the blocks is hidden from readers with PublicOnly.

@@ -5,9 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"path/filepath"
-	"slices"
-
-	"github.com/ipfs/go-cid"
 
 	"github.com/p2pnode/p2pnode/internal/access"
 	"github.com/p2pnode/p2pnode/internal/retain"
@@ -18,10 +15,6 @@ import (
 func (r *restore) relabel(ctx context.Context) error {
 	public, private := make(retain.Marks), make(retain.Marks)
 	if err := errors.Join(public.Partial(ctx, r.store, r.public), private.Partial(ctx, r.store, r.private)); err != nil {
-		return err
-	}
-	served, err := r.servedByMFS(ctx)
-	if err != nil {
 		return err
 	}
 	secret := make(retain.Marks)
@@ -36,44 +29,17 @@ func (r *restore) relabel(ctx context.Context) error {
 	for _, c := range r.hidden {
 		switch {
 		case private.Has(c):
-		case public.Has(c), served.Has(c):
+		case public.Has(c):
 			r.Labels.Reveal(c)
 		case !secret.Has(c):
 			r.Labels.Withhold(c)
 		}
 	}
+	if err := r.revealMFS(ctx); err != nil {
+		return fmt.Errorf("MFS: %w", err)
+	}
 	defer r.Labels.Rescan(ctx) // for the roots that were here, and lacked blocks
 	return r.Labels.Save(ctx)
-}
-
-// servedByMFS returns the blocks of restored MFS folders that were public in their old repos. The state of a mixed
-// backup can tell that only for a complete folder: an incomplete one may link to private blocks that arrived later.
-func (r *restore) servedByMFS(ctx context.Context) (retain.Marks, error) {
-	served := make(retain.Marks)
-	var labelled []access.Saved
-	var candidates []cid.Cid
-	for _, old := range r.repos {
-		labels, err := access.ReadSaved(ctx, old.state)
-		if err != nil || old.doubtful {
-			return served, nil // any block may have been private
-		}
-		reached, mixed := make(retain.Marks), exists(filepath.Join(old.dir, mixedName))
-		for _, s := range old.roots {
-			if s.Mutable && !(mixed && s.Partial) {
-				if err := reached.Partial(ctx, r.store, []cid.Cid{s.Cid}); err != nil {
-					return nil, err
-				}
-			}
-		}
-		labelled = append(labelled, labels)
-		candidates = append(candidates, slices.DeleteFunc(slices.Clone(old.blocks), func(c cid.Cid) bool { return !reached.Has(c) })...)
-	}
-	for _, c := range candidates {
-		if !slices.ContainsFunc(labelled, func(labels access.Saved) bool { return labels.Has(c) }) {
-			served.Visit(c)
-		}
-	}
-	return served, nil
 }
 
 // adoptTickets restores the tickets that an old repo has received, and which blocks came by each. It adds the blocks

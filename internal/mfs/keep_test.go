@@ -165,6 +165,20 @@ func TestRestoreReplacesNoFolder(t *testing.T) {
 	}
 }
 
+// A restore hides the garbage that it brings, and an edit can make the same folder again.
+func TestAnEarlierFolderReturnsAfterARestore(t *testing.T) {
+	for _, marker := range []string{"unused", "backup.mixed"} { // the second makes the garbage secret
+		old := t.TempDir()
+		f := open(t, node.Options{Repo: old})
+		f.must(errors.Join(f.put("/first", []byte("1")), f.put("/second", []byte("2")), f.node.Close()))
+		f.must(os.WriteFile(filepath.Join(old, marker), nil, 0o600))
+		f = open(t, node.Options{Repo: t.TempDir()})
+		_, err := f.node.Restore(t.Context(), []string{old}, node.RestoreOptions{})
+		f.must(errors.Join(err, f.Remove(t.Context(), "/second", mfs.FileOnly)))
+		f.has("/first", []byte("1"))
+	}
+}
+
 func TestAFullStoreLosesNothingAndCanBeEmptied(t *testing.T) {
 	testbed.Long(t)
 	f := open(t, node.Options{Repo: t.TempDir(), StorageMax: 256_000_000})
