@@ -24,7 +24,7 @@ func TestCluster(t *testing.T) {
 		t.Skip("needs root and a static build: run with -deploy.cluster")
 	}
 	k := &kubelet{t: t, root: buildImage(t), objects: manifests(t)}
-	lab, err := netns.Open(netns.Options{Hosts: 12, MTU: 9000}) // a client, and one for each start of a pod
+	lab, err := netns.Open(netns.Options{Hosts: 14, MTU: 9000}) // a client, and one for each start of a pod
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -33,12 +33,36 @@ func TestCluster(t *testing.T) {
 	k.unused = lab.Hosts()[1:]
 	config := k.objects["ConfigMap"]["bootstrap-addresses"].Data
 	addrs := strings.Split(config["P2PNODE_BOOTSTRAP"], ",")
-	for i := range k.objects["StatefulSet"]["bootstrap"].Spec.Replicas {
+	clear(config)
+	for i := range *k.objects["StatefulSet"]["bootstrap"].Spec.Replicas {
 		addr, _, _ := strings.Cut(addrs[i], "/p2p/")
 		addrs[i] = addr + "/p2p/" + k.create("bootstrap", i).id()
 	}
 	config["P2PNODE_BOOTSTRAP"] = strings.Join(addrs, ",")
+	for _, p := range k.pods {
+		if c := p.spec.Containers[0]; p.probe(c.ReadinessProbe) == nil || p.probe(c.LivenessProbe) != nil {
+			t.Errorf("%s is alone, and must be alive but not ready", p.name)
+		}
+	}
+	for _, p := range k.pods { // kubectl rollout restart
+		p.end(syscall.SIGTERM)
+		p.start()
+		p.mustBeHealthy()
+	}
+	for _, p := range k.pods {
+		eventually(t, p.name+" knows both other bootstrap peers", func() error {
+			_, err := p.exec(time.Minute, nil, "p2pnode", "status", "--min-peers", "2")
+			return err
+		})
+	}
 	a, b := k.create("peers", 0), k.create("peers", 1)
+	for _, p := range k.pods {
+		p.mustBeHealthy()
+		endpoint := fmt.Sprint(p.host.Addr(), ":", listensOn(p.spec.Containers[0].Args, "--metrics"))
+		if got, err := fetch(client, endpoint, "http://"+endpoint+"/metrics"); !strings.Contains(got, "p2pnode_build_info") {
+			t.Errorf("%s serves no metrics: %v", p.name, err)
+		}
+	}
 
 	if v := a.p2pnode(nil, "version"); !strings.HasPrefix(v, "p2pnode v") || strings.Contains(v, "+") {
 		t.Errorf("the image is not stamped with its commit: %s", v)
@@ -63,6 +87,7 @@ func TestCluster(t *testing.T) {
 		id, pins := p.id(), p.p2pnode(nil, "pin", "ls", "-q")
 		p.end([]syscall.Signal{syscall.SIGTERM, syscall.SIGKILL}[i%2])
 		p.start()
+		p.mustBeHealthy()
 		if p.id() != id || p.p2pnode(nil, "pin", "ls", "-q") != pins {
 			t.Errorf("%s came back with another identity or other pins", p.name)
 		}

@@ -8,40 +8,74 @@ import (
 )
 
 type composeFile struct {
-	Services map[string]struct {
-		Image string
-		Build struct{ Context, Dockerfile string }
-
-		Command  []string
-		Volumes  []string
-		Networks []string
-		Ports    []string
-		Profiles []string
-		EnvFile  []string `yaml:"env_file"`
-		ReadOnly bool     `yaml:"read_only"`
-		CapDrop  []string `yaml:"cap_drop"`
-		MemLimit string   `yaml:"mem_limit"`
-
-		Environment map[string]string
-	}
+	Services          map[string]composeService
 	Volumes, Networks map[string]any
+}
+
+type composeService struct {
+	Image string
+	Build struct{ Context, Dockerfile string }
+
+	Command     []string
+	Volumes     []string
+	Networks    []string
+	NetworkMode string `yaml:"network_mode"`
+	Ports       []string
+	Profiles    []string
+	EnvFile     []struct {
+		Path     string
+		Required *bool // true if absent
+	} `yaml:"env_file"`
+	ReadOnly bool     `yaml:"read_only"`
+	CapDrop  []string `yaml:"cap_drop"`
+	MemLimit string   `yaml:"mem_limit"`
+
+	Environment map[string]string
+}
+
+// checkMember wants a member of ipfs-cluster beside its own peer, whose RPC nobody else reaches.
+func checkMember(t *testing.T, file composeFile, name string) {
+	t.Helper()
+	s, storeName := file.Services[name], strings.Replace(name, "member", "store", 1)
+	store := file.Services[storeName]
+	if s.NetworkMode != "service:"+storeName || !slices.Equal(s.Profiles, store.Profiles) || len(s.Ports)+len(store.Ports) > 0 {
+		t.Errorf("%s is not alone with %s: %+v", name, storeName, s)
+	}
+	if !strings.Contains(strings.Join(store.Command, " "), "--kubo-api "+privateRPC) {
+		t.Errorf("%s has no RPC at %s: %v", storeName, privateRPC, store.Command)
+	}
+	if _, declared := file.Volumes[name]; !declared || !slices.Equal(s.Volumes, []string{name + ":/data/ipfs-cluster"}) {
+		t.Errorf("%s: volumes %v", name, s.Volumes)
+	}
+	if len(s.EnvFile) != 1 || s.EnvFile[0].Required != nil || !slices.Contains(strings.Fields(read(t, ".gitignore")), s.EnvFile[0].Path) {
+		t.Errorf("%s: its secret must be required, and ignored by git: %+v", name, s.EnvFile)
+	}
 }
 
 func TestCompose(t *testing.T) {
 	file := decode[composeFile](t, "compose.yaml", read(t, "compose.yaml"))[0]
-	if len(file.Services) != 5 {
-		t.Errorf("%d services, want 3 to join by, peers, and a gateway", len(file.Services))
+	if len(file.Services) != 11 {
+		t.Errorf("%d services, want 3 to join by, peers, a gateway, and 3 pairs for ipfs-cluster", len(file.Services))
 	}
 	used := make(map[string]bool)
+	checked := make(map[string]bool) // a check starts the program several times
 	for name, s := range file.Services {
-		checkArgs(t, name, s.Command)
-		if s.Image != image || s.Build.Context != ".." || s.Build.Dockerfile != "deploy/Containerfile" {
-			t.Errorf("%s: image %q, built by %+v", name, s.Image, s.Build)
-		}
 		if !s.ReadOnly || !slices.Contains(s.CapDrop, "ALL") {
 			t.Errorf("%s may do more than it needs", name)
 		}
 		checkMemory(t, name, s.Environment["GOMEMLIMIT"], s.MemLimit)
+		if strings.HasPrefix(name, "member-") {
+			checkMember(t, file, name)
+			used[name] = true
+			continue
+		}
+		if command := strings.Join(s.Command, " "); !checked[command] {
+			checked[command] = true
+			checkArgs(t, name, s.Command)
+		}
+		if s.Image != image || s.Build.Context != ".." || s.Build.Dockerfile != "deploy/Containerfile" {
+			t.Errorf("%s: image %q, built by %+v", name, s.Image, s.Build)
+		}
 		for _, v := range s.Volumes {
 			volume, at, named := strings.Cut(v, ":")
 			if !named {
@@ -71,7 +105,7 @@ func TestCompose(t *testing.T) {
 		}
 		// Peers wait for addresses; those whose addresses they are do not.
 		joins := !strings.HasPrefix(name, "bootstrap-")
-		if joins != slices.Equal(s.EnvFile, []string{"bootstrap.env"}) || joins != slices.Equal(s.Profiles, []string{"peers"}) {
+		if len(s.EnvFile) != 1 || s.EnvFile[0].Path != "bootstrap.env" || joins != (s.EnvFile[0].Required == nil) || joins != (len(s.Profiles) == 1) {
 			t.Errorf("%s: env_file %v, profiles %v", name, s.EnvFile, s.Profiles)
 		}
 	}

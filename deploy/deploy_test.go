@@ -19,6 +19,8 @@ import (
 const (
 	image    = "p2pnode:dev"
 	peerPort = 4101
+	// privateRPC is where ipfs-cluster looks for its daemon unless told otherwise.
+	privateRPC = "127.0.0.1:5001"
 )
 
 // binary is p2pnode, built once for all tests.
@@ -62,7 +64,7 @@ func checkArgs(t *testing.T, where string, args []string) {
 		t.Errorf("%s: %v", where, err)
 	}
 	for i, a := range args {
-		if strings.HasPrefix(a, "--") && a != "--quiet" && a != "--no-mdns" {
+		if strings.HasPrefix(a, "--") && a != "--quiet" && a != "--no-mdns" && a != "--min-peers" {
 			checkSetting(t, where, strings.TrimPrefix(a, "--"), args[i+1])
 		}
 	}

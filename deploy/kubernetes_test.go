@@ -25,8 +25,9 @@ type object struct {
 	Data map[string]string
 	Spec struct {
 		// Service
-		ClusterIP string `yaml:"clusterIP"`
-		Ports     []struct {
+		ClusterIP       string `yaml:"clusterIP"`
+		PublishNotReady bool   `yaml:"publishNotReadyAddresses"`
+		Ports           []struct {
 			Name, Protocol string
 			TargetPort     string `yaml:"targetPort"`
 			Port           int
@@ -34,7 +35,7 @@ type object struct {
 		// StatefulSet; its selector is deeper than a Service's
 		Selector    map[string]any
 		ServiceName string `yaml:"serviceName"`
-		Replicas    int
+		Replicas    *int
 		Template    struct {
 			Metadata struct{ Labels labels }
 			Spec     pod
@@ -68,7 +69,10 @@ type container struct {
 	Name, Image string
 	Args        []string
 	EnvFrom     []struct {
-		ConfigMapRef struct{ Name string } `yaml:"configMapRef"`
+		ConfigMapRef struct {
+			Name     string
+			Optional bool
+		} `yaml:"configMapRef"`
 	} `yaml:"envFrom"`
 	Env   []struct{ Name, Value string }
 	Ports []struct {
@@ -172,8 +176,11 @@ func TestStatefulSets(t *testing.T) {
 		for _, c := range o.Spec.VolumeClaimTemplates {
 			claims = append(claims, c.Metadata.Name)
 		}
-		if len(p.Containers) != 1 || o.Spec.Replicas < 1 {
-			t.Fatalf("%s: %d containers, %d replicas", name, len(p.Containers), o.Spec.Replicas)
+		if len(p.Containers) != 1 {
+			t.Fatalf("%s: %d containers", name, len(p.Containers))
+		}
+		if fixed := o.Spec.Replicas != nil; fixed != (name == "bootstrap") {
+			t.Errorf("%s: only the bootstrap peers have a fixed number; apply would undo the scaling of others", name)
 		}
 		checkContainer(t, name, p.Containers[0], claims, all)
 	}
@@ -201,10 +208,10 @@ func checkContainer(t *testing.T, name string, c container, claims []string, all
 			t.Errorf("%s: no ConfigMap %q", name, e.ConfigMapRef.Name)
 		}
 	}
-	if joins := len(c.EnvFrom) == 1; joins != (name == "peers") {
+	if len(c.EnvFrom) != 1 || c.EnvFrom[0].ConfigMapRef.Optional != (name == "bootstrap") {
 		t.Errorf("%s: takes settings from %+v", name, c.EnvFrom)
 	}
-	open := []int{peerPort}
+	open := []int{peerPort, listensOn(c.Args, "--metrics")}
 	if gateway := listensOn(c.Args, "--gateway"); gateway > 0 {
 		open = append(open, gateway)
 	}
@@ -297,6 +304,26 @@ func TestNetworkPolicy(t *testing.T) {
 			t.Errorf("peers do not reach each other: %+v", way)
 		}
 	}
+}
+
+// Prometheus finds every pod by the shipped configuration, ready or not, and may reach its metrics.
+func TestMetricsAreExposed(t *testing.T) {
+	all, scrape := manifests(t), read(t, "prometheus.yaml")
+	policy := all["NetworkPolicy"]["metrics"].Spec
+	for name, set := range all["StatefulSet"] {
+		port := listensOn(set.Spec.Template.Spec.Containers[0].Args, "--metrics")
+		service, named := all["Service"][set.Spec.ServiceName].Spec, false
+		for _, p := range service.Ports {
+			named = named || p.Name == "metrics" && p.Port == port
+		}
+		if !named || !service.PublishNotReady || !strings.Contains(scrape, "_metrics._tcp."+set.Spec.ServiceName+"."+kustomization(t).Namespace+".svc") {
+			t.Errorf("%s: prometheus.yaml finds no SRV record of port %d in %+v", name, port, service.Ports)
+		}
+		if len(policy.Ingress) != 1 || policy.Ingress[0].Ports[0].Port != port || policy.PodSelector.MatchLabels["app"] != set.Spec.Template.Metadata.Labels["app"] {
+			t.Errorf("%s: no policy lets in port %d", name, port)
+		}
+	}
+	promtool(t, "check", "config", "prometheus.yaml")
 }
 
 // TestGatewayPolicy: what the Service of the gateways leads to, its callers may reach.

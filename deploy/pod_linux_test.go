@@ -90,7 +90,7 @@ func (k *kubelet) create(set string, i int) *instance {
 	return p
 }
 
-// start starts the pod at a new address, with the daemon as process 1, and waits for its probes.
+// start starts the pod at a new address, with the daemon as process 1, and waits for its startup probe.
 func (p *instance) start() {
 	p.host, p.unused = p.unused[0], p.unused[1:]
 	hosts := "127.0.0.1 localhost\n"
@@ -115,7 +115,6 @@ func (p *instance) start() {
 		}
 		<-period
 	}
-	p.mustBeHealthy()
 }
 
 // confine sets up the calling thread, whose children inherit the result.
@@ -189,10 +188,13 @@ func (p *instance) probe(b probe) error {
 	return err
 }
 
+// mustBeHealthy waits for the pod to be ready, for longer than a peer waits between dials.
 func (p *instance) mustBeHealthy() {
 	p.t.Helper()
-	if c := p.spec.Containers[0]; p.probe(c.ReadinessProbe) != nil || p.probe(c.LivenessProbe) != nil {
-		p.t.Errorf("%s fails its probes", p.name)
+	c := p.spec.Containers[0]
+	eventually(p.t, p.name+" is ready", func() error { return p.probe(c.ReadinessProbe) })
+	if err := p.probe(c.LivenessProbe); err != nil {
+		p.t.Error(err)
 	}
 }
 

@@ -23,12 +23,16 @@ type engine struct{ dir string }
 const standIn = `#!/bin/sh
 set -eu
 echo "$0 $*" >>"$ENGINE/calls"
+case " $* " in
+*" wait "*) exit ;;
+*" ipfs-cluster-ctl id "*) echo "ID-OF-$4 | $4 | Sees 0 other peers"; exit ;;
+esac
 name=
 index=0
 while [ "$1" != p2pnode ]; do
 	case "$1" in
 	--index) index=$2; shift ;;
-	-f | -n) shift ;;
+	-f | -n | -c) shift ;;
 	-*) ;;
 	*) name=$1 ;;
 	esac

@@ -12,6 +12,7 @@ spec:
   ports:
     - {name: tcp, port: 4101, protocol: TCP, targetPort: tcp}
     - {name: quic, port: 4101, protocol: UDP, targetPort: quic}
+    - {name: metrics, port: 9100, protocol: TCP, targetPort: metrics}
 ---
 apiVersion: apps/v1
 kind: StatefulSet
@@ -27,6 +28,7 @@ spec:
   template:
     metadata:
       labels: {app: p2pnode, role: bootstrap}
+      annotations: {prometheus.io/scrape: "true", prometheus.io/port: "9100"}
     spec:
       automountServiceAccountToken: false
       terminationGracePeriodSeconds: 60 # for requests that run, then for what is being written
@@ -47,20 +49,24 @@ spec:
         - name: p2pnode
           image: p2pnode
           imagePullPolicy: IfNotPresent
-          args: [daemon, --network, lab, --no-mdns, --gateway, "off", --storage-max, 9GB] # of the volume below
+          args: [daemon, --network, lab, --no-mdns, --gateway, "off", --metrics, "0.0.0.0:9100", --storage-max, 9GB] # of the volume below
+          envFrom: # absent at the first start, which makes the peer IDs that it lists
+            - configMapRef: {name: bootstrap-addresses, optional: true}
           env: # what Go may take of the limit below: beyond it, it frees more instead of being killed
             - {name: GOMEMLIMIT, value: 400MiB}
           ports:
             - {name: tcp, containerPort: 4101, protocol: TCP}
             - {name: quic, containerPort: 4101, protocol: UDP}
+            - {name: metrics, containerPort: 9100, protocol: TCP}
           # Asked over the socket in the repo, as an operator would.
           startupProbe:
             exec: {command: [p2pnode, status, --quiet]}
             periodSeconds: 5
             timeoutSeconds: 10
             failureThreshold: 60 # to look through what it keeps
+          # Not /readyz: that fails on a full volume, and a full peer still serves what it has.
           readinessProbe:
-            exec: {command: [p2pnode, status, --quiet]}
+            exec: {command: [p2pnode, status, --quiet, --min-peers, "1"]}
             timeoutSeconds: 10
             periodSeconds: 15
             failureThreshold: 2

@@ -6,6 +6,7 @@ resources:
   - peers.yaml
   - gateway.yaml
   - policy.yaml
+  - budget.yaml
 # Set newName and newTag to the image in your registry.
 images:
   - name: p2pnode

@@ -13,6 +13,7 @@ spec:
   ports:
     - {name: tcp, port: 4101, protocol: TCP, targetPort: tcp}
     - {name: quic, port: 4101, protocol: UDP, targetPort: quic}
+    - {name: metrics, port: 9100, protocol: TCP, targetPort: metrics}
 ---
 apiVersion: apps/v1
 kind: StatefulSet
@@ -21,13 +22,14 @@ metadata:
   labels: {app: p2pnode}
 spec:
   serviceName: peers
-  replicas: 20
+  # No replicas: a number here would undo kubectl scale at every apply. A new set has one pod.
   podManagementPolicy: Parallel # nobody waits for anybody
   selector:
     matchLabels: {app: p2pnode, role: peers}
   template:
     metadata:
       labels: {app: p2pnode, role: peers}
+      annotations: {prometheus.io/scrape: "true", prometheus.io/port: "9100"}
     spec:
       automountServiceAccountToken: false
       terminationGracePeriodSeconds: 60 # for requests that run, then for what is being written
@@ -48,7 +50,7 @@ spec:
         - name: p2pnode
           image: p2pnode
           imagePullPolicy: IfNotPresent
-          args: [daemon, --network, lab, --no-mdns, --gateway, "0.0.0.0:8080", --storage-max, 9GB] # of the volume below
+          args: [daemon, --network, lab, --no-mdns, --gateway, "0.0.0.0:8080", --metrics, "0.0.0.0:9100", --storage-max, 9GB] # of the volume below
           envFrom:
             - configMapRef: {name: bootstrap-addresses}
           env:
@@ -60,6 +62,7 @@ spec:
           ports:
             - {name: tcp, containerPort: 4101, protocol: TCP}
             - {name: quic, containerPort: 4101, protocol: UDP}
+            - {name: metrics, containerPort: 9100, protocol: TCP}
             - {name: gateway, containerPort: 8080, protocol: TCP}
           # Asked over the socket in the repo, as an operator would.
           startupProbe:
@@ -67,8 +70,9 @@ spec:
             periodSeconds: 5
             timeoutSeconds: 10
             failureThreshold: 60 # to look through what it keeps
+          # Not /readyz: that fails on a full volume, and a full peer still serves what it has.
           readinessProbe:
-            exec: {command: [p2pnode, status, --quiet]}
+            exec: {command: [p2pnode, status, --quiet, --min-peers, "1"]}
             timeoutSeconds: 10
             periodSeconds: 15
             failureThreshold: 2

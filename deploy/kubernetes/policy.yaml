@@ -46,3 +46,19 @@ spec:
         - namespaceSelector: {}
       ports:
         - {port: 8080, protocol: TCP}
+---
+# Prometheus may run in any namespace. The metrics name no peer and no CID.
+apiVersion: networking.k8s.io/v1
+kind: NetworkPolicy
+metadata:
+  name: metrics
+  labels: {app: p2pnode}
+spec:
+  podSelector:
+    matchLabels: {app: p2pnode}
+  policyTypes: [Ingress]
+  ingress:
+    - from:
+        - namespaceSelector: {}
+      ports:
+        - {port: 9100, protocol: TCP}
