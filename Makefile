@@ -108,9 +108,11 @@ model:
 	$(GO) test ./testground/internal/campaign/model -timeout 1h -run TestMistakes -model.mistakes
 
 # Operations, as root on Linux: packages, the manifests, and an hour against a storage limit.
+# It needs etcd, kube-apiserver, kube-controller-manager and kubectl on PATH.
 operate:
 	$(GO) -C deploy/release test -count=1 -timeout 1h
 	$(GO) test -count=1 -timeout 30m ./deploy -run TestCluster -deploy.cluster
+	$(GO) test -count=1 -timeout 30m ./deploy -run TestApply -deploy.kubernetes
 	$(GO) test -count=1 -timeout 2h ./testground/internal/campaign/durability -run TestStorageLimit -v -durability.load 1h
 
 # Random simulations, most of them with faults of all kinds, until one fails:

@@ -116,6 +116,36 @@ func TestAddresses(t *testing.T) {
 	}
 }
 
+// The readiness probe fails while a daemon is alone, and the liveness probe does not.
+func TestProbesOfALonePeer(t *testing.T) {
+	testbed.Long(t)
+	start := func() *process.P2PNode {
+		n := &process.P2PNode{Binary: binary, Repo: filepath.Join(t.TempDir(), "repo")}
+		if err := n.Start(t.Context()); err != nil {
+			t.Fatal(err)
+		}
+		t.Cleanup(func() { n.Stop() })
+		return n
+	}
+	sets, first := manifests(t)["StatefulSet"], start()
+	check := func(readiness int) {
+		for name, set := range sets {
+			c := set.Spec.Template.Spec.Containers[0]
+			if _, err := first.Command(t.Context(), c.ReadinessProbe.Exec.Command[1:]...); process.Code(err) != readiness {
+				t.Errorf("%s: readiness: %v; want exit code %d", name, err, readiness)
+			}
+			if _, err := first.Command(t.Context(), c.LivenessProbe.Exec.Command[1:]...); err != nil {
+				t.Errorf("%s: liveness: %v", name, err)
+			}
+		}
+	}
+	check(1)
+	if err := first.Connect(t.Context(), start().Addr()); err != nil {
+		t.Fatal(err)
+	}
+	check(0)
+}
+
 // The scenario runs on real daemons, which join by a name as in the addresses.
 func TestFlashCrowd(t *testing.T) {
 	testbed.Long(t)

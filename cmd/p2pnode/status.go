@@ -18,7 +18,8 @@ import (
 )
 
 func statusCommand(a *app) *cobra.Command {
-	return &cobra.Command{
+	var peersMin uint
+	status := &cobra.Command{
 		Use:   "status",
 		Short: "Show the daemon's status",
 		Args:  cobra.NoArgs,
@@ -32,9 +33,14 @@ func statusCommand(a *app) *cobra.Command {
 			if err != nil {
 				return err
 			}
+			if uint(st.Peers) < peersMin {
+				return fmt.Errorf("check --min-peers %d: connected peers: %d; run p2pnode doctor for the cause", peersMin, st.Peers)
+			}
 			return a.result(st, func() error { return a.printStatus(st) })
 		},
 	}
+	status.Flags().UintVar(&peersMin, "min-peers", 0, "fail if fewer peers are connected; for a readiness probe")
+	return status
 }
 
 func (a *app) printStatus(st control.Status) error {
