@@ -4,7 +4,7 @@ package node_test
 func denyMethods() []method {
 	return []method{
 		{"node.Node.CheckName", reports | takesZero, with("example.org", "path")},
-		{"node.Node.CheckPath", reports | takesZero, ofPath},
+		{"node.Node.CheckPath", reports, ofPath},
 		{"node.Node.LocatePeer", varies, func(f *fixture) []any { return []any{f.n.ID()} }},
 		{"node.Node.IsPublished", 0, ofDir},
 	}

@@ -41,7 +41,12 @@ func (n *Node) openDenylists(o Options) (err error) {
 
 // CheckPath returns an error matching ErrDenied if a denylist refuses the path; one without segments stands for a
 // block. The node's own methods call it. A caller that resolves paths through a Session must do so too.
-func (n *Node) CheckPath(path unixfs.Path) error { return checkPath(n.denylists, path) }
+func (n *Node) CheckPath(path unixfs.Path) error {
+	if !path.Root.Defined() {
+		return fmt.Errorf("check path: %w", block.ErrUndefined)
+	}
+	return checkPath(n.denylists, path)
+}
 
 // CheckName is CheckPath for an IPNS name or a DNSLink domain, and a path below it, which may be empty.
 func (n *Node) CheckName(name, path string) error { return n.denylists.CheckName(name, path) }

@@ -34,7 +34,7 @@ func (m *member) request(p *piece, cacheControl string, limit time.Duration) *ht
 	if m.gateway == nil {
 		n := m.node
 		source := func(ctx context.Context) block.Getter { return n.Session(audience(ctx)) }
-		h, err := gateway.New(source, localBlocks{n}, gateway.Options{LocalNetwork: true})
+		h, err := gateway.New(source, localBlocks{n}, gateway.Options{LocalNetwork: true, Denylist: n})
 		must(err, "make a gateway")
 		m.gateway = h
 	}
