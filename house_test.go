@@ -162,7 +162,7 @@ var doors = map[string][]string{
 	"filippo.io/age":                      {"internal/attach/agefile"},
 	"filippo.io/edwards25519":             {"crdt/internal/batch"},
 	"github.com/minio/sha256-simd":        {"block/internal/lanes"},
-	"github.com/ipfs/boxo":                {"gateway", "internal/mfs", "internal/names", "internal/routingapi"},
+	"github.com/ipfs/boxo":                {"gateway", "internal/mfs", "internal/names", "internal/kuborpc", "internal/routingapi"},
 	"github.com/dgraph-io/badger":         {"blockstore/disk/badgerdb", "blockstore/disk/index", "internal/repo"},
 	"github.com/libp2p/go-libp2p$":        {"internal/p2phost", "node"}, // libp2p.New, and the type of its options
 	"github.com/libp2p/go-libp2p-kad-dht": {"dht"},

@@ -152,6 +152,8 @@ func New(n *node.Node, o Options) http.Handler {
 	s.routeKeeper(mux)
 	s.routeAttach(mux)
 	s.routeValues(mux)
+	s.routeNames(mux)
+	s.routePubsub(mux)
 	return &guard{token: o.Token, inner: tracing.Control(o.TracerProvider, mux)}
 }
 

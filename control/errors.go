@@ -88,7 +88,7 @@ type class struct {
 
 // classes is ordered: a corrupt block, for one, is also one that is not found.
 func classes() []class {
-	return slices.Concat(membersClasses(), deviceClasses(), keeperClasses(), attachClasses(), privateClasses(), inPlaceClasses(), baseClasses())
+	return slices.Concat(membersClasses(), deviceClasses(), keeperClasses(), attachClasses(), privateClasses(), inPlaceClasses(), namesClasses(), pubsubClasses(), baseClasses())
 }
 
 func baseClasses() []class {
@@ -150,7 +150,7 @@ func baseClasses() []class {
 		{CodeGeneral, "nothing was changed: an edit holds 32 MiB, and an element of an array about 240 KiB; set the value in parts", false, is(crdt.ErrFull)},
 		{CodeGeneral, "a key has up to 1,024 bytes of UTF-8, and a path up to 32 keys", false, is(commit.ErrLimit)},
 		{CodeUsage, "", false, is(replica.ErrName)},
-		{CodeUsage, "a REF is a CID, /ipfs/CID/path or ipfs://CID/path", false, as[*unixfs.PathError]},
+		{CodeUsage, "a REF is a CID, /ipfs/CID/path, ipfs://CID/path or /ipns/NAME/path", false, as[*unixfs.PathError]},
 		{CodeGeneral, "to list a directory: p2pnode ls REF; to download it: p2pnode get REF", false, as[*unixfs.NotFileError]},
 		{CodeUsage, "0 is unlimited", false, is(exchange.ErrLimits)},
 		{CodeUsage, "use a multiaddr such as /ip4/ADDR/tcp/PORT/p2p/ID, which p2pnode id prints on that machine", false, is(node.ErrAddress)},

@@ -108,6 +108,7 @@ func (s *server) eventsUpTo(limit int64, f func(context.Context, *params, *strea
 		out := &stream{w: w}
 		// Only the Join of a document notifies, from the handler's goroutine. A client that is gone has cancelled ctx.
 		ctx = p.patience(ctx, func(s redial.State) { _ = out.progress(Progress{Phase: string(s)}) })
+		s.resolveRef(ctx, p)
 		result, err := f(ctx, p, out)
 		err = s.judge(ctx, r, p, err)
 		out.end(result, err)
@@ -160,6 +161,7 @@ func (s *server) data(f func(ctx context.Context, p *params, w *dataWriter) erro
 		ctx, cancel := p.deadline(r.Context())
 		defer cancel()
 		ctx = p.patience(ctx, nil)
+		s.resolveRef(ctx, p)
 		out := &dataWriter{w: w}
 		err := s.judge(ctx, r, p, f(ctx, p, out))
 		out.end()

@@ -72,6 +72,9 @@ func (t *transfer) send(ctx context.Context) (*http.Response, error) {
 	if t.open != nil {
 		return t.open(ctx)
 	}
+	if err := t.settleRef(ctx); err != nil {
+		return nil, err
+	}
 	return t.c.send(ctx, t.method, t.route, t.query, nil, "")
 }
 

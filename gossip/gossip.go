@@ -31,6 +31,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	ds "github.com/ipfs/go-datastore"
@@ -45,9 +46,9 @@ import (
 
 // Limits of every topic.
 const (
-	// DataSizeMax is the largest message in bytes.
+	// DataSizeMax is the largest message in bytes, except in a plain topic.
 	DataSizeMax = 64 << 10
-	// TopicsMax limits the topics of any peer, including this one.
+	// TopicsMax limits the topics of any peer, including this one, and separately its plain topics.
 	TopicsMax = 256
 	// TopicSizeMax is the longest topic name in bytes.
 	TopicSizeMax = 128
@@ -108,11 +109,12 @@ type Options struct {
 //
 // The methods of a nil or zero Gossip, Topic or Subscription return errors.
 type Gossip struct {
-	host     host.Host
-	o        Options
-	prefix   string
-	tally    *tally
-	meetings *meetings
+	host        host.Host
+	o           Options
+	prefix      string
+	tally       *tally
+	meetings    *meetings
+	largeFrames atomic.Bool // a plain topic was joined: see frames.go
 
 	started, ended chan struct{}
 	calls          lifetime.Lifetime // closed with ErrStopped when Run ends
@@ -120,7 +122,7 @@ type Gossip struct {
 	// life is held while topics come and go, calls into pubsub included: pubsub
 	// never calls back into what takes it.
 	life   sync.Mutex
-	topics map[string]*Topic
+	topics map[string]*Topic // by wire name
 	ran    bool
 	spawn  func(func(context.Context)) // starts what must end with Run; nil unless running
 	begin  func() (*pubsub.PubSub, error)
@@ -272,10 +274,11 @@ func (g *Gossip) starter(ctx context.Context, tasks *sync.WaitGroup) func() (*pu
 }
 
 func (g *Gossip) newPubSub(ctx context.Context) (*pubsub.PubSub, error) {
-	return pubsub.NewGossipSub(ctx, g.host,
+	return pubsub.NewGossipSub(ctx, framing{g.host, &g.largeFrames},
 		pubsub.WithGossipSubProtocols(g.protocols(), g.supports),
 		pubsub.WithMessageSignaturePolicy(pubsub.StrictSign),
-		pubsub.WithMaxMessageSize(DataSizeMax+envelopeSizeMax),
+		pubsub.WithMaxMessageSize(PlainSizeMax+envelopeSizeMax),
+		pubsub.WithMaxControlMessageSize(frameSizeMax),
 		pubsub.WithSubscriptionFilter(g.tally),
 		pubsub.WithRawTracer(g.tally),
 		pubsub.WithGossipSubParams(meshParams()),

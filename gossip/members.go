@@ -72,6 +72,9 @@ type memberJSON struct {
 type topicKey [sha256.Size]byte
 
 func keyOf(topic string) topicKey {
+	if isPlain(topic) {
+		return sha256.Sum256([]byte("floodsub:" + topic)) // where Kubo's subscribers meet
+	}
 	return sha256.Sum256([]byte("p2pnode/gossip/members/1\x00" + topic))
 }
 

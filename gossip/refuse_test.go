@@ -164,7 +164,8 @@ func TestSubscriptionsOfAPeerAreBounded(t *testing.T) {
 		{true, topics(500, 1), 0},
 		{false, topics(0, 10), 10},
 		{true, topics(500, 20), 10},
-		{true, []string{"/p2pnode/other/1", "foreign", "/p2pnode/p2pnode/" + string(make([]byte, 200))}, 0},
+		{true, []string{"/p2pnode/other/1", string(make([]byte, 200)), "/p2pnode/p2pnode/" + string(make([]byte, 200))}, 0},
+		{true, []string{"plain"}, 1}, // these have their own limit
 	} {
 		kept, err := g.Filter("peer", step.subscribe, step.topics...)
 		if kept != step.kept || err != nil {

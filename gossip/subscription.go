@@ -14,10 +14,15 @@ import (
 // Subscription is a queue of a topic's messages.
 type Subscription struct {
 	topic    *Topic
-	messages chan Message
+	messages chan numbered
 	done     chan struct{} // closed by detach
 	once     sync.Once
 	inner    *pubsub.Subscription // guarded by gossip.life; nil until gossip runs
+}
+
+type numbered struct {
+	Message
+	seqno uint64
 }
 
 // Subscribe returns a subscription to all of the topic's future messages.
@@ -34,7 +39,7 @@ func (t *Topic) Subscribe() (*Subscription, error) {
 	case g.stopped():
 		return nil, fmt.Errorf("subscribe to topic %q: %w", t.name, ErrStopped)
 	}
-	s := &Subscription{topic: t, messages: make(chan Message), done: make(chan struct{})}
+	s := &Subscription{topic: t, messages: make(chan numbered), done: make(chan struct{})}
 	if g.spawn != nil {
 		if err := s.attach(); err != nil {
 			return nil, fmt.Errorf("subscribe to topic %q: %w", t.name, stopped(err))
@@ -60,7 +65,7 @@ func (s *Subscription) attach() error {
 				return // cancelled, or gossip has stopped
 			}
 			select {
-			case s.messages <- Message{From: m.GetFrom(), Via: m.ReceivedFrom, Data: bytes.Clone(m.Data)}:
+			case s.messages <- numbered{Message{From: m.GetFrom(), Via: m.ReceivedFrom, Data: bytes.Clone(m.Data)}, seqnoOf(m)}:
 			case <-s.done:
 				return
 			case <-ctx.Done():
@@ -74,23 +79,29 @@ func (s *Subscription) attach() error {
 // Next waits for the next message. Its errors are ErrClosed, ErrStopped and the
 // context's.
 func (s *Subscription) Next(ctx context.Context) (Message, error) {
+	m, _, err := s.NextNumbered(ctx)
+	return m, err
+}
+
+// NextNumbered is Next with the sequence number that identifies the message among its author's.
+func (s *Subscription) NextNumbered(ctx context.Context) (_ Message, seqno uint64, _ error) {
 	if s == nil || s.topic == nil {
-		return Message{}, lifetime.ErrZero
+		return Message{}, 0, lifetime.ErrZero
 	}
 	select {
 	case <-s.done: // a message that was waiting must not win against it
-		return Message{}, ErrClosed
+		return Message{}, 0, ErrClosed
 	default:
 	}
 	select {
 	case m := <-s.messages:
-		return m, nil
+		return m.Message, m.seqno, nil
 	case <-s.done:
-		return Message{}, ErrClosed
+		return Message{}, 0, ErrClosed
 	case <-s.topic.gossip.ended:
-		return Message{}, ErrStopped
+		return Message{}, 0, ErrStopped
 	case <-ctx.Done():
-		return Message{}, ctx.Err()
+		return Message{}, 0, ctx.Err()
 	}
 }
 

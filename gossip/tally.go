@@ -21,7 +21,7 @@ const peersMax = 8192
 // peer can make this one remember. pubsub's own filter bounds only how many one
 // RPC can name.
 type tally struct {
-	prefix  string        // of this network's topics; others are none of our business
+	prefix  string        // of this network's topics; those of other networks are ignored
 	invalid func(peer.ID) // nil: nobody hears
 
 	delivered, duplicate, rejected, undelivered, unsent atomic.Uint64
@@ -60,12 +60,21 @@ func newTally(prefix string, invalid func(peer.ID)) *tally {
 
 // CanSubscribe holds for this peer and for others.
 func (y *tally) CanSubscribe(topic string) bool {
+	if isPlain(topic) {
+		return checkName(topic) == nil
+	}
 	return strings.HasPrefix(topic, y.prefix) && len(topic) <= len(y.prefix)+TopicSizeMax
 }
 
 // FilterIncomingSubscriptions drops what goes beyond TopicsMax for one peer.
 func (y *tally) FilterIncomingSubscriptions(from peer.ID, subs []*pb.RPC_SubOpts) ([]*pb.RPC_SubOpts, error) {
-	if len(subs) > TopicsMax {
+	own := 0
+	for _, s := range subs {
+		if !isPlain(s.GetTopicid()) {
+			own++
+		}
+	}
+	if own > TopicsMax || len(subs) > 2*TopicsMax {
 		return nil, fmt.Errorf("%w: %d at once", pubsub.ErrTooManySubscriptions, len(subs))
 	}
 	y.mu.Lock()
@@ -85,7 +94,7 @@ func (y *tally) FilterIncomingSubscriptions(from peer.ID, subs []*pb.RPC_SubOpts
 		if !s.GetSubscribe() {
 			y.part(a, topic)
 		} else if _, in := a.topics[topic]; !in {
-			if len(a.topics) >= TopicsMax {
+			if len(a.topics) >= TopicsMax && countLike(a.topics, topic) >= TopicsMax {
 				continue
 			}
 			a.topics[topic] = struct{}{}

@@ -67,6 +67,7 @@ func (e *SizeError) Error() string {
 type Topic struct {
 	gossip   *Gossip
 	name     string
+	wire     string // the name that peers know
 	validate Validator
 	calls    lifetime.Lifetime // closed with ErrClosed
 
@@ -86,23 +87,27 @@ func (g *Gossip) Join(name string, validate Validator) (*Topic, error) {
 	if err := checkName(name); err != nil {
 		return nil, err
 	}
+	return g.join(name, g.prefix+name, validate)
+}
+
+func (g *Gossip) join(name, wire string, validate Validator) (*Topic, error) {
 	g.life.Lock()
 	defer g.life.Unlock()
 	switch {
 	case g.stopped():
 		return nil, fmt.Errorf("join topic %q: %w", name, ErrStopped)
-	case g.topics[name] != nil:
+	case g.topics[wire] != nil:
 		return nil, &TopicError{name, "already joined"}
-	case len(g.topics) == TopicsMax:
+	case countLike(g.topics, wire) == TopicsMax:
 		return nil, &TopicError{name, fmt.Sprintf("the limit of %d topics is reached; close one first", TopicsMax)}
 	}
-	t := &Topic{gossip: g, name: name, validate: validate, subs: make(map[*Subscription]struct{})}
+	t := &Topic{gossip: g, name: name, wire: wire, validate: validate, subs: make(map[*Subscription]struct{})}
 	if g.spawn != nil {
 		if err := t.attach(); err != nil {
 			return nil, fmt.Errorf("join topic %q: %w", name, stopped(err))
 		}
 	}
-	g.topics[name] = t
+	g.topics[wire] = t
 	return t, nil
 }
 
@@ -163,32 +168,34 @@ func (t *Topic) attach() error {
 	if err := g.wake(); err != nil {
 		return err
 	}
-	wire := g.prefix + t.name
-	err := g.pubsub.RegisterTopicValidator(wire, t.judge,
+	err := g.pubsub.RegisterTopicValidator(t.wire, t.judge,
 		pubsub.WithValidatorTimeout(validationTimeout),
+		pubsub.WithValidatorInline(isPlain(t.wire)), // it is instant, and must not take the others' slots
 		pubsub.WithValidatorConcurrency(validationsRunning))
 	if err != nil {
 		return err
 	}
-	if t.inner, err = g.pubsub.Join(wire); err != nil {
+	if t.inner, err = g.pubsub.Join(t.wire); err != nil {
 		return err
 	}
-	if err := t.inner.SetScoreParams(topicScore()); err != nil {
-		return err
+	if !isPlain(t.wire) {
+		if err := t.inner.SetScoreParams(topicScore()); err != nil {
+			return err
+		}
 	}
 	for s := range t.subs {
 		if err := s.attach(); err != nil {
 			return err
 		}
 	}
-	g.meetings.enter(wire)
+	g.meetings.enter(t.wire)
 	return nil
 }
 
 // judge is cheap first: the size, then what the application thinks. pubsub has
 // verified the signature before.
 func (t *Topic) judge(ctx context.Context, _ peer.ID, m *pubsub.Message) pubsub.ValidationResult {
-	if len(m.Data) > DataSizeMax {
+	if len(m.Data) > DataSizeMax && !isPlain(t.wire) {
 		return pubsub.ValidationReject
 	}
 	if own, ok := m.ValidatorData.(pubsub.ValidationResult); ok {
@@ -216,7 +223,10 @@ func (t *Topic) verdict(ctx context.Context, from, via peer.ID, data []byte) pub
 // Success does not mean that any peer received it. Publish waits for Run, and for up to two
 // seconds if the topic has no known peers while peers are connecting.
 func (t *Topic) Publish(ctx context.Context, data []byte) error {
-	if len(data) > DataSizeMax {
+	switch plain := t.usable() && isPlain(t.wire); {
+	case plain && len(data) > PlainSizeMax:
+		return &TopicError{t.name, fmt.Sprintf("a message has at most %d bytes", PlainSizeMax)}
+	case !plain && len(data) > DataSizeMax:
 		return &SizeError{len(data)}
 	}
 	if !t.usable() {
@@ -329,7 +339,7 @@ func (t *Topic) Close() error {
 		return nil
 	}
 	t.closed = true
-	delete(g.topics, t.name)
+	delete(g.topics, t.wire)
 	for s := range t.subs {
 		s.detach()
 	}
@@ -339,8 +349,8 @@ func (t *Topic) Close() error {
 	if t.inner == nil || g.stopped() {
 		return nil
 	}
-	g.meetings.leave(g.prefix + t.name)
-	err := errors.Join(g.pubsub.UnregisterTopicValidator(g.prefix+t.name), t.inner.Close())
+	g.meetings.leave(t.wire)
+	err := errors.Join(g.pubsub.UnregisterTopicValidator(t.wire), t.inner.Close())
 	if err != nil && !g.stopped() {
 		return fmt.Errorf("leave topic %q: %w", t.name, err)
 	}

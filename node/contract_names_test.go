@@ -6,7 +6,7 @@ import (
 	"github.com/p2pnode/p2pnode/node"
 )
 
-// namesMethods returns the rows of methods for keys and names.
+// namesMethods returns the rows of methods for keys, names and pubsub.
 func namesMethods() []method {
 	ofRecord := func(f *fixture) []any { r := f.published(); return []any{r.Name, r.Data} }
 	ofName := func(f *fixture) []any { return []any{f.published().Name, node.ResolveOptions{}} }
@@ -27,6 +27,14 @@ func namesMethods() []method {
 		{"node.Node.ResolveName", 0, ofName},
 		{"node.Node.ResolvePath", 0, func(f *fixture) []any { return []any{"/ipns/" + f.published().Name + "/film"} }},
 		{"node.Node.SignMessage", 0, func(*fixture) []any { return []any{node.SelfKey, []byte("message")} }},
+
+		{"node.Node.PublishMessage", varies, func(*fixture) []any { return []any{"news", []byte("message")} }},
+		{"node.Node.Subscribe", waits | takesZero, with("news", func() {})},
+		{"node.Node.TopicPeers", varies, with("news")},
+		{"node.Node.Topics", varies, nil},
+		{"gossip.Subscription.NextNumbered", waits, nil},
+		{"gossip.Gossip.JoinPlain", 0, func(*fixture) []any { return []any{rand.Text()} }},
+		{"gossip.Gossip.PlainPeers", varies, with("news")},
 	}
 }
 

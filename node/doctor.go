@@ -86,7 +86,7 @@ func (n *Node) DoctorOf(ctx context.Context, about string) (iter.Seq[Finding], e
 		}
 		return n.findings(ctx, func(d *doctor.Doctor, ctx context.Context) iter.Seq[doctor.Finding] { return d.Ticket(ctx, t) }), nil
 	}
-	if strings.HasPrefix(about, "/") && !strings.HasPrefix(about, "/ipfs/") {
+	if strings.HasPrefix(about, "/") && !strings.HasPrefix(about, "/ipfs/") && !IsName(about) {
 		ai, err := p2phost.ParseAddr(about)
 		if err != nil {
 			return nil, err
@@ -97,7 +97,7 @@ func (n *Node) DoctorOf(ctx context.Context, about string) (iter.Seq[Finding], e
 	if id, err := peer.Decode(about); err == nil && !strings.HasPrefix(about, "Qm") {
 		return n.DoctorPeer(ctx, peer.AddrInfo{ID: id}), nil
 	}
-	path, err := unixfs.ParsePath(about)
+	path, err := n.ResolvePath(ctx, about)
 	if err != nil {
 		return nil, err
 	}

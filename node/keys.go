@@ -44,8 +44,8 @@ type ExportOptions struct {
 	PEM bool // unencrypted PKCS #8 in PEM, as OpenSSL reads it
 }
 
-// namesCall runs f as a call of the node, and puts what before its error.
-func namesCall[T any](ctx context.Context, n *Node, what string, f func(context.Context) (T, error)) (v T, err error) {
+// admitCall runs f as a call of the node, and puts what before its error.
+func admitCall[T any](ctx context.Context, n *Node, what string, f func(context.Context) (T, error)) (v T, err error) {
 	ctx, call, err := n.life.Admit(ctx)
 	if err != nil {
 		return v, fmt.Errorf("%s: %w", what, err)
@@ -58,9 +58,9 @@ func namesCall[T any](ctx context.Context, n *Node, what string, f func(context.
 	return result, nil
 }
 
-// changeKey is namesCall for a call that writes a key.
+// changeKey is admitCall for a call that writes a key.
 func (n *Node) changeKey(ctx context.Context, verb, label string, f func(context.Context) (names.Key, error)) (Key, error) {
-	return namesCall(ctx, n, fmt.Sprintf("%s key %.80q", verb, label), func(ctx context.Context) (Key, error) {
+	return admitCall(ctx, n, fmt.Sprintf("%s key %.80q", verb, label), func(ctx context.Context) (Key, error) {
 		if n.readOnly {
 			return Key{}, ErrReadOnly
 		}
@@ -71,7 +71,7 @@ func (n *Node) changeKey(ctx context.Context, verb, label string, f func(context
 
 // Keys lists SelfKey, then the other keys by label.
 func (n *Node) Keys(ctx context.Context) ([]Key, error) {
-	return namesCall(ctx, n, "list keys", func(ctx context.Context) (keys []Key, _ error) {
+	return admitCall(ctx, n, "list keys", func(ctx context.Context) (keys []Key, _ error) {
 		all, err := n.names.Keys(ctx)
 		for _, k := range all {
 			keys = append(keys, Key(k))
@@ -105,7 +105,7 @@ func (n *Node) ImportKey(ctx context.Context, label string, encoded []byte) (Key
 
 // ExportKey returns a private key, unencrypted.
 func (n *Node) ExportKey(ctx context.Context, label string, o ExportOptions) ([]byte, error) {
-	return namesCall(ctx, n, fmt.Sprintf("export key %.80q", label), func(ctx context.Context) ([]byte, error) {
+	return admitCall(ctx, n, fmt.Sprintf("export key %.80q", label), func(ctx context.Context) ([]byte, error) {
 		return n.names.Export(ctx, label, o.PEM)
 	})
 }
@@ -125,7 +125,7 @@ func (n *Node) RemoveKey(ctx context.Context, label string) (Key, error) {
 // SignMessage signs a message with the key that has a label or an IPNS name, as Kubo's key sign does. A prefix keeps
 // the signature from being valid for anything but VerifyMessage.
 func (n *Node) SignMessage(ctx context.Context, label string, message []byte) (key Key, signature []byte, err error) {
-	signature, err = namesCall(ctx, n, fmt.Sprintf("sign with key %.80q", label), func(ctx context.Context) ([]byte, error) {
+	signature, err = admitCall(ctx, n, fmt.Sprintf("sign with key %.80q", label), func(ctx context.Context) ([]byte, error) {
 		k, signature, err := n.names.Sign(ctx, label, message)
 		key = Key(k)
 		return signature, err

@@ -97,7 +97,7 @@ func (n *Node) openNames(ctx context.Context, key crypto.PrivKey, o Options) err
 // that the repo comes from. Without peers it is Pending, and is sent when the node has some. The node renews it,
 // across restarts, until the key is removed.
 func (n *Node) PublishName(ctx context.Context, ref string, o PublishOptions) (NameRecord, error) {
-	return namesCall(ctx, n, "publish name", func(ctx context.Context) (NameRecord, error) {
+	return admitCall(ctx, n, "publish name", func(ctx context.Context) (NameRecord, error) {
 		if n.readOnly {
 			return NameRecord{}, ErrReadOnly
 		}
@@ -125,7 +125,7 @@ func (n *Node) publicValue(ctx context.Context, ref string) (string, error) {
 
 // Names lists the last record of each key that has published.
 func (n *Node) Names(ctx context.Context) ([]NameRecord, error) {
-	return namesCall(ctx, n, "list names", func(ctx context.Context) (records []NameRecord, _ error) {
+	return admitCall(ctx, n, "list names", func(ctx context.Context) (records []NameRecord, _ error) {
 		all, err := n.names.Published(ctx)
 		for _, r := range all {
 			records = append(records, NameRecord(r))
@@ -137,7 +137,7 @@ func (n *Node) Names(ctx context.Context) ([]NameRecord, error) {
 // ResolveName returns the path, /ipfs/CID/…, that an IPNS name or a DNSLink domain leads to. The name may begin with
 // /ipns/ or ipns://, and be followed by a path. An offline node resolves only its own names.
 func (n *Node) ResolveName(ctx context.Context, name string, o ResolveOptions) (string, error) {
-	return namesCall(ctx, n, "resolve name", func(ctx context.Context) (string, error) {
+	return admitCall(ctx, n, "resolve name", func(ctx context.Context) (string, error) {
 		return n.names.Resolve(ctx, name, names.ResolveOptions(o))
 	})
 }
@@ -157,7 +157,7 @@ func (n *Node) ResolvePath(ctx context.Context, ref string) (_ unixfs.Path, err 
 
 // LookupName returns the latest valid record of an IPNS name. Of the options only Fresh matters.
 func (n *Node) LookupName(ctx context.Context, name string, o ResolveOptions) (NameRecord, error) {
-	return namesCall(ctx, n, "look up name", func(ctx context.Context) (NameRecord, error) {
+	return admitCall(ctx, n, "look up name", func(ctx context.Context) (NameRecord, error) {
 		r, err := n.names.Lookup(ctx, name, o.Fresh)
 		return NameRecord(r), err
 	})
@@ -167,7 +167,7 @@ func (n *Node) LookupName(ctx context.Context, name string, o ResolveOptions) (N
 // later one. It returns the one that counts. Sequence numbers continue from it, and it is renewed whenever the node has
 // the key, which may come later.
 func (n *Node) ImportNameRecord(ctx context.Context, name string, record []byte) (NameRecord, error) {
-	return namesCall(ctx, n, "import name record", func(ctx context.Context) (NameRecord, error) {
+	return admitCall(ctx, n, "import name record", func(ctx context.Context) (NameRecord, error) {
 		if n.readOnly {
 			return NameRecord{}, ErrReadOnly
 		}
@@ -179,7 +179,7 @@ func (n *Node) ImportNameRecord(ctx context.Context, name string, record []byte)
 // PutNameRecord sends a valid record that was signed elsewhere to the network, once. It fails with ErrSequence if the
 // name has a later one. If the result is Pending, no peer took it, and only this node knows it until it closes.
 func (n *Node) PutNameRecord(ctx context.Context, name string, record []byte) (NameRecord, error) {
-	return namesCall(ctx, n, "put name record", func(ctx context.Context) (NameRecord, error) {
+	return admitCall(ctx, n, "put name record", func(ctx context.Context) (NameRecord, error) {
 		r, err := n.names.Put(ctx, name, record)
 		return NameRecord(r), err
 	})

@@ -19,6 +19,7 @@ import (
 	"github.com/p2pnode/p2pnode/internal/reach"
 	"github.com/p2pnode/p2pnode/internal/redial"
 	"github.com/p2pnode/p2pnode/internal/standing"
+	"github.com/p2pnode/p2pnode/internal/topics"
 )
 
 // networking is the part of a Node that talks to peers. The host and the protocols are nil when it is offline.
@@ -40,6 +41,7 @@ type networking struct {
 	dht       *dht.DHT
 	delegated *delegated.Client // nil without routers and HTTP retrieval
 	gossip    *gossip.Gossip
+	pubsub    *topics.Hub
 	publicSide
 
 	internetDefault bool // Options.Internet
@@ -133,6 +135,7 @@ func (n *Node) openGossip(ctx context.Context, o Options) (err error) {
 	if n.gossip, err = gossip.New(n.border.Inside(n.host), g); err != nil {
 		return fmt.Errorf("open gossip: %w", err)
 	}
+	n.openTopics()
 	return n.openInternet(ctx, g)
 }
 

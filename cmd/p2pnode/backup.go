@@ -92,7 +92,8 @@ func (a *app) readsBackup(dir string) bool {
 	case "doc writers":
 		return !a.command.Flags().Changed("grant")
 	case "backup", "car export", "cat", "doc at", "doc export", "doc get", "doc log", "doc ls", "doc watch",
-		"doctor", "get", "id", "ls", "peers score", "pin ls", "shares ls", "stat", "stat exchange", "verify":
+		"doctor", "get", "id", "key export", "key ls", "ls", "name ls", "name resolve",
+		"peers score", "pin ls", "shares ls", "stat", "stat exchange", "verify":
 		return true
 	}
 	return false

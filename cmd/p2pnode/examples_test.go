@@ -22,6 +22,8 @@ func parsedOnly() map[string]string {
 		"p2pnode doc watch notes":             "never ends",
 		"p2pnode doc changes notes":           "never ends",
 		"p2pnode offers --follow":             "never ends",
+		"p2pnode pubsub sub news":             "never ends",
+		"p2pnode name resolve example.org":    "asks the DNS",
 		"p2pnode demo":                        "never ends",
 	}
 }

@@ -12,6 +12,7 @@ import (
 
 	"github.com/p2pnode/p2pnode/control"
 	"github.com/p2pnode/p2pnode/internal/extract"
+	"github.com/p2pnode/p2pnode/node"
 	"github.com/p2pnode/p2pnode/unixfs"
 )
 
@@ -36,7 +37,7 @@ func getCommand(a *app) *cobra.Command {
 		Use:   "get REF [-o OUT]",
 		Short: "Download a file or directory by ticket or CID",
 		Long: "Download a file or directory to OUT, by default the last component of REF in the current folder.\n" +
-			"REF is a ticket, a CID or CID/path; - reads tickets from standard input.\n\n" +
+			"REF is a ticket, a CID, CID/path or /ipns/NAME/path; - reads tickets from standard input.\n\n" +
 			"A file replaces an existing file, or is written to a device or pipe. A directory is merged into\n" +
 			"an existing directory. An OUT that ends in / is a folder, created if needed. -o - prints a file,\n" +
 			"or a directory as a tar archive. The command never writes outside OUT, and a file gets its final\n" +
@@ -53,9 +54,9 @@ func getCommand(a *app) *cobra.Command {
 				return a.getTickets(cmd.Context(), args[0], o)
 			}
 			_, err := unixfs.ParsePath(args[0])
-			if err != nil { // reported even without a repo
+			if err != nil && !node.IsName(args[0]) { // reported even without a repo
 				return &control.Error{Code: control.CodeUsage, Message: err.Error(),
-					Hint: "a REF is a CID, CID/path, or a ticket that begins with p2pget"}
+					Hint: "a REF is a CID, CID/path, /ipns/NAME/path, or a ticket that begins with p2pget"}
 			}
 			if o.repo, err = a.repo(); err != nil {
 				return err
@@ -63,6 +64,9 @@ func getCommand(a *app) *cobra.Command {
 			return a.with(cmd.Context(), func(b *backend) error {
 				if err := a.mapPort(cmd.Context(), b, o.route); err != nil {
 					return err
+				}
+				if node.IsName(args[0]) {
+					return a.getByName(cmd.Context(), b, args[0], o)
 				}
 				return a.get(cmd.Context(), b, args[0], refName(args[0]), o)
 			})

@@ -15,13 +15,14 @@ import (
 	"github.com/p2pnode/p2pnode/control"
 	"github.com/p2pnode/p2pnode/internal/extract"
 	"github.com/p2pnode/p2pnode/internal/ticket"
+	"github.com/p2pnode/p2pnode/node"
 	"github.com/p2pnode/p2pnode/unixfs"
 )
 
 // isTicket reports whether an argument stands for a ticket. A path may have one in a name, and stays a path.
 func isTicket(arg string) bool {
 	_, err := unixfs.ParsePath(arg)
-	return err != nil && (arg == "-" || ticket.Is(arg))
+	return err != nil && !node.IsName(arg) && (arg == "-" || ticket.Is(arg))
 }
 
 // tickets is ticket for commands that take all that share has printed: a text with a ticket on every line

@@ -75,12 +75,12 @@ func addCommands(root *cobra.Command, a *app) {
 	}
 	section("send", "Send and receive files:", shareCommand(a), getCommand(a))
 	section("transfers", "Manage transfers:", sharesCommand(a), downloadsCommand(a), limitCommand(a), uiCommand(a))
-	section("content", "Publish and read content:", addCommand(a), catCommand(a), lsCommand(a), pinCommand(a), carCommand(a))
+	section("content", "Publish and read content:", addCommand(a), catCommand(a), lsCommand(a), pinCommand(a), carCommand(a), nameCommand(a), keyCommand(a))
 	section("documents", "Edit documents together:",
 		slices.Concat([]*cobra.Command{docCommand(a)}, membersCommands(a), deviceCommands(a), keeperCommands(a))...)
 	section("node", "Run a node:",
 		initCommand(a), daemonCommand(a), stopCommand(a), statusCommand(a), idCommand(a), configCommand(a), relayCommand(a))
-	section("network", "Find peers and content:", peersCommand(a), findCommand(a), provideCommand(a), offerCommand(a), offersCommand(a))
+	section("network", "Find peers and content:", peersCommand(a), findCommand(a), provideCommand(a), offerCommand(a), offersCommand(a), pubsubCommand(a))
 	section("repo", "Maintain the repo:", gcCommand(a), verifyCommand(a), backupCommand(a), restoreCommand(a), importKuboCommand(a))
 	section("diagnose", "Troubleshoot:", doctorCommand(a), statCommand(a))
 	root.AddCommand(demoCommand(a), versionCommand(a), manCommand())

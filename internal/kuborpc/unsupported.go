@@ -14,7 +14,7 @@ func unsupported(what string) error {
 // kuboCommands are the calls of Kubo 0.43. A name that ends in a slash stands for all below it.
 const kuboCommands = `add bitswap/ block/get block/put block/rm block/stat bootstrap bootstrap/ cat cid/ commands
 config config/profile/ config/replace config/show dag/export dag/get dag/import dag/put dag/resolve dag/stat dht/ diag/
-dns file/ files/ filestore/ get id key/ log/ ls mount multibase/ name/ object/ p2p/ pin/add pin/ls pin/remote/ pin/rm
+dns file/ files/ filestore/ get id log/ ls mount multibase/ name/ object/ p2p/ pin/add pin/ls pin/remote/ pin/rm
 pin/update pin/verify ping provide/ pubsub/ refs refs/local repo/ resolve routing/ shutdown stats/ swarm/ tar/ update
 version version/check version/deps`
 

@@ -67,8 +67,12 @@ func (d *downloads) add(ctx context.Context, in struct{ Text string }) (added, e
 	text := strings.TrimSpace(in.Text)
 	s := status{Ref: text}
 	patience := redial.Patience{Limit: senderWait}
-	p, err := unixfs.ParsePath(text)
+	p, err := d.node.ResolvePath(ctx, text)
 	switch {
+	case node.IsName(text) && err != nil:
+		return added{}, err
+	case node.IsName(text):
+		s.Ref, s.Name = p.String(), path.Base(text) // a later save must get the same content
 	case err == nil:
 		s.Name = path.Base(p.String())
 	case ticket.KindOf(text) == ticket.Document:

@@ -1,0 +1,163 @@
+package main
+
+import (
+	"cmp"
+	"io"
+	"os"
+
+	"github.com/spf13/cobra"
+
+	"github.com/p2pnode/p2pnode/internal/app/config"
+	"github.com/p2pnode/p2pnode/internal/outfile"
+	"github.com/p2pnode/p2pnode/node"
+)
+
+func keyCommand(a *app) *cobra.Command {
+	return group("key", "Manage the private keys of IPNS names",
+		keyGenCommand(a), keyLsCommand(a), keyRenameCommand(a), keyRmCommand(a), keyExportCommand(a), keyImportCommand(a))
+}
+
+// printKey prints the IPNS name of a key that a command has made or changed.
+func (a *app) printKey(k node.Key, err error) error {
+	if err != nil {
+		return err
+	}
+	return a.result(k, func() error { return a.println(k.Name) })
+}
+
+func keyGenCommand(a *app) *cobra.Command {
+	var o node.KeyOptions
+	cmd := &cobra.Command{
+		Use:   "gen LABEL",
+		Short: "Make a key, and print its IPNS name",
+		Long: "Make a private key, and print the IPNS name that it publishes. LABEL is known only to this repo.\n" +
+			"Backups include the key. Without it, the name can never be updated again.",
+		Args: cobra.ExactArgs(1),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			return a.with(cmd.Context(), func(b *backend) error { return a.printKey(b.GenerateKey(cmd.Context(), args[0], o)) })
+		},
+	}
+	cmd.Flags().StringVar(&o.Type, "type", "ed25519", "ed25519, rsa or secp256k1")
+	cmd.Flags().IntVar(&o.Bits, "bits", 0, "size of an RSA key, up to 8192 (default 2048)")
+	return cmd
+}
+
+func keyLsCommand(a *app) *cobra.Command {
+	return &cobra.Command{
+		Use:   "ls",
+		Short: "List keys: IPNS name, type, label",
+		Args:  cobra.NoArgs,
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			return a.with(cmd.Context(), func(b *backend) error {
+				return printAll(a, b.Keys(cmd.Context()), func(k node.Key) []string {
+					return []string{k.Name, cmp.Or(k.Type, "damaged"), k.Label}
+				})
+			})
+		},
+	}
+}
+
+func keyRenameCommand(a *app) *cobra.Command {
+	var replace bool
+	cmd := &cobra.Command{
+		Use:   "rename LABEL NEW",
+		Short: "Change a key's label; its IPNS name stays",
+		Args:  cobra.ExactArgs(2),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			return a.with(cmd.Context(), func(b *backend) error {
+				return a.printKey(b.RenameKey(cmd.Context(), args[0], args[1], replace))
+			})
+		},
+	}
+	cmd.Flags().BoolVar(&replace, "replace", false, "erase a key that has the label NEW")
+	return cmd
+}
+
+func keyRmCommand(a *app) *cobra.Command {
+	return &cobra.Command{
+		Use:   "rm LABEL…",
+		Short: "Erase keys, and stop renewing their names",
+		Long: "Erase keys. Their names stop resolving when the last records expire, by default within 48 hours.\n" +
+			"Only an export or a backup can bring a key back.",
+		Args: cobra.MinimumNArgs(1),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			return a.with(cmd.Context(), func(b *backend) error {
+				err := a.each(cmd.Context(), args, func(label string) error {
+					k, err := b.RemoveKey(cmd.Context(), label)
+					if err != nil {
+						return err
+					}
+					return a.item(k, k.Name)
+				})
+				if err != nil {
+					return err
+				}
+				return a.end()
+			})
+		},
+	}
+}
+
+func keyExportCommand(a *app) *cobra.Command {
+	var o node.ExportOptions
+	cmd := &cobra.Command{
+		Use:   "export LABEL FILE",
+		Short: "Write a private key to a file, unencrypted",
+		Long: "Write a private key to FILE, which only you can read; - is standard output. Whoever has the file can\n" +
+			"publish under its name. Both p2pnode key import and ipfs key import read it.",
+		Args: cobra.ExactArgs(2),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			if args[1] == "-" && isTerminal(a.stdout) && !o.PEM {
+				return usage("refusing to write a binary key to a terminal: name a file, or use --pem")
+			}
+			return a.with(cmd.Context(), func(b *backend) error {
+				data, err := b.ExportKey(cmd.Context(), args[0], o)
+				if err != nil {
+					return err
+				}
+				if args[1] == "-" {
+					_, err = a.stdout.Write(data)
+					return err
+				}
+				if err := outfile.Write(config.ExpandHome(args[1]), data, outfile.Options{Mode: 0o600}); err != nil {
+					return err
+				}
+				return a.end()
+			})
+		},
+	}
+	cmd.Flags().BoolVar(&o.PEM, "pem", false, "write PKCS #8 in PEM, as OpenSSL reads it, instead of libp2p's encoding")
+	return cmd
+}
+
+func keyImportCommand(a *app) *cobra.Command {
+	return &cobra.Command{
+		Use:   "import LABEL FILE",
+		Short: "Read a private key from a file, and print its IPNS name",
+		Long: "Read a private key from FILE; - is standard input. It may come from p2pnode key export, from ipfs key\n" +
+			"export, or from OpenSSL as unencrypted PKCS #8. The name's sequence numbers continue from the record\n" +
+			"that the network has.",
+		Args: cobra.ExactArgs(2),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			data, err := a.readSmall(args[1], node.KeySizeMax)
+			if err != nil {
+				return err
+			}
+			return a.with(cmd.Context(), func(b *backend) error { return a.printKey(b.ImportKey(cmd.Context(), args[0], data)) })
+		},
+	}
+}
+
+// readSmall reads a file, or standard input for -, and stops one byte past the limit, which the node then reports.
+func (a *app) readSmall(name string, limit int64) ([]byte, error) {
+	in := a.stdin
+	if name != "-" {
+		f, err := os.Open(config.ExpandHome(name))
+		if err != nil {
+			return nil, err
+		}
+		defer f.Close()
+		in = f
+	}
+	return io.ReadAll(io.LimitReader(in, limit+1))
+}

@@ -1,0 +1,136 @@
+package main
+
+import (
+	"context"
+	"errors"
+
+	"github.com/spf13/cobra"
+
+	"github.com/p2pnode/p2pnode/control"
+	"github.com/p2pnode/p2pnode/node"
+)
+
+func pubsubCommand(a *app) *cobra.Command {
+	cmd := group("pubsub", "Send and receive messages on public topics",
+		pubsubPubCommand(a), pubsubSubCommand(a), pubsubLsCommand(a), pubsubPeersCommand(a))
+	cmd.Long = "Send and receive messages on topics, which are the same as those of ipfs pubsub. Messages are signed but\n" +
+		"not encrypted, any peer can read and write a topic, and only current subscribers get a message.\n" +
+		"The daemon must be running."
+	return cmd
+}
+
+// withDaemon runs f with a client of the running daemon.
+func (a *app) withDaemon(ctx context.Context, f func(*control.Client) error) error {
+	c, err := a.daemon(ctx)
+	if err != nil {
+		return err
+	}
+	defer c.Close()
+	return f(c)
+}
+
+func pubsubPubCommand(a *app) *cobra.Command {
+	var text string
+	cmd := &cobra.Command{
+		Use:   "pub TOPIC [FILE]",
+		Short: "Publish a file, standard input or a text as one message, of up to 1 MB",
+		Args:  cobra.RangeArgs(1, 2),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			if len(args) == 2 && cmd.Flags().Changed("message") {
+				return usage("use either FILE or --message")
+			}
+			return a.withDaemon(cmd.Context(), func(c *control.Client) (err error) {
+				data := []byte(text)
+				if !cmd.Flags().Changed("message") {
+					if data, err = a.readSmall(append(args, "-")[1], node.MessageSizeMax); err != nil {
+						return err
+					}
+				}
+				sent, err := c.PublishMessage(cmd.Context(), args[0], data)
+				if err != nil {
+					return err
+				}
+				if sent.Peers == 0 {
+					a.note("no peer subscribes to the topic, so only this node's subscribers got the message")
+				}
+				return a.result(sent, func() error { return nil })
+			})
+		},
+	}
+	cmd.Flags().StringVarP(&text, "message", "m", "", "the message, in place of FILE")
+	return cmd
+}
+
+// errCounted ends a subscription that has printed enough messages.
+var errCounted = errors.New("enough messages")
+
+func pubsubSubCommand(a *app) *cobra.Command {
+	var left uint
+	cmd := &cobra.Command{
+		Use:   "sub TOPIC",
+		Short: "Print the messages of a topic as they arrive",
+		Long: "Print the messages of a topic until interrupted. A line end is added to a message that has none.\n" +
+			"--json gives the exact bytes, in base64, and the author. A reader that falls 4 MiB behind loses messages.",
+		Args: cobra.ExactArgs(1),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			return a.withDaemon(cmd.Context(), func(c *control.Client) error {
+				ready := func() { a.note("subscribed to %s", args[0]) }
+				err := c.Subscribe(cmd.Context(), args[0], ready, func(m node.TopicMessage) error {
+					if err := a.printMessage(m); err != nil || left == 0 {
+						return err
+					}
+					if left--; left == 0 {
+						return errCounted
+					}
+					return nil
+				})
+				if errors.Is(err, errCounted) {
+					return a.end()
+				}
+				return err
+			})
+		},
+	}
+	cmd.Flags().UintVarP(&left, "count", "n", 0, "exit after this many messages")
+	return cmd
+}
+
+func (a *app) printMessage(m node.TopicMessage) error {
+	if m.Dropped > 0 {
+		a.warn("lost %s because the output was read too slowly", count(int64(m.Dropped), "message"))
+	}
+	if a.json {
+		return a.emit("item", m)
+	}
+	if n := len(m.Data); n == 0 || m.Data[n-1] != '\n' {
+		m.Data = append(m.Data, '\n')
+	}
+	_, err := a.stdout.Write(m.Data)
+	return err
+}
+
+func pubsubLsCommand(a *app) *cobra.Command {
+	return &cobra.Command{
+		Use:   "ls",
+		Short: "List the topics that this node subscribes to",
+		Args:  cobra.NoArgs,
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			return a.withDaemon(cmd.Context(), func(c *control.Client) error {
+				return printAll(a, c.Topics(cmd.Context()), func(t control.Topic) []string { return []string{t.Topic} })
+			})
+		},
+	}
+}
+
+func pubsubPeersCommand(a *app) *cobra.Command {
+	return &cobra.Command{
+		Use:   "peers [TOPIC]",
+		Short: "List the connected peers that subscribe to a topic, or to any",
+		Args:  cobra.MaximumNArgs(1),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			return a.withDaemon(cmd.Context(), func(c *control.Client) error {
+				return printAll(a, c.TopicPeers(cmd.Context(), append(args, "")[0]), func(p control.TopicPeer) []string { return []string{p.Peer} })
+			})
+		},
+	}
+}
