@@ -127,9 +127,10 @@ var arrows = map[string][]string{
 	"internal/delegated":      {"block"},
 	"internal/denylist":       {},
 	"internal/published":      {"block", "internal/lifetime", "internal/retain", "unixfs/codec"},
+	"internal/topics":         {"gossip"},
 	"internal/scan":           {"block", "internal/ctxio", "internal/ignore", "internal/infile", "internal/outfile", "internal/repo", "unixfs/build"},
 
-	"node": {"block", "blockstore", "blockstore/disk", "crdt/commit", "crdt/replica", "dht", "exchange", "gossip", "internal/access", "internal/assemble", "internal/attach", "internal/attach/agefile", "internal/backup", "internal/car", "internal/carrier", "internal/cause", "internal/ctxio", "internal/delegated", "internal/denylist", "internal/doctor", "internal/download", "internal/errno", "internal/handshake", "internal/holders", "internal/inplace", "internal/internet", "internal/lifetime", "internal/logs", "internal/mfsroot", "internal/names", "internal/p2phost", "internal/pin", "internal/published", "internal/reach", "internal/redial", "internal/repo", "internal/retain", "internal/route", "internal/share", "internal/standing", "internal/ticket", "internal/tracing", "unixfs", "unixfs/build", "unixfs/codec"},
+	"node": {"block", "blockstore", "blockstore/disk", "crdt/commit", "crdt/replica", "dht", "exchange", "gossip", "internal/access", "internal/assemble", "internal/attach", "internal/attach/agefile", "internal/backup", "internal/car", "internal/carrier", "internal/cause", "internal/ctxio", "internal/delegated", "internal/denylist", "internal/doctor", "internal/download", "internal/errno", "internal/handshake", "internal/holders", "internal/inplace", "internal/internet", "internal/lifetime", "internal/logs", "internal/mfsroot", "internal/names", "internal/p2phost", "internal/pin", "internal/published", "internal/reach", "internal/redial", "internal/repo", "internal/retain", "internal/route", "internal/share", "internal/standing", "internal/ticket", "internal/topics", "internal/tracing", "unixfs", "unixfs/build", "unixfs/codec"},
 
 	"crdt/app":             {"crdt", "crdt/commit", "crdt/replica", "internal/docvalue", "internal/lifetime", "internal/mirror", "node"},
 	"gateway":              {"internal/car", "block", "unixfs", "unixfs/codec", "internal/errno"},

@@ -7,6 +7,7 @@ import (
 
 	"github.com/ipfs/boxo/ipns"
 	"github.com/ipfs/boxo/namesys"
+	"github.com/ipfs/boxo/path"
 	"github.com/libp2p/go-libp2p/core/routing"
 )
 
@@ -18,17 +19,43 @@ const (
 )
 
 // newNames makes the system that resolves IPNS names and DNSLink.
-func newNames(values routing.ValueStore, dns Resolver) (namesys.NameSystem, error) {
+func newNames(values records, dns Resolver) (namesys.NameSystem, error) {
 	if dns == nil {
 		dns = net.DefaultResolver
 	}
-	return namesys.NewNameSystem(values,
+	cached, err := namesys.NewNameSystem(values,
 		namesys.WithCache(namesCacheMax),
 		namesys.WithMaxCacheTTL(namesCacheTTLMax),
 		namesys.WithDNSResolverWithTTL(func(ctx context.Context, name string) ([]string, time.Duration, error) {
 			txt, err := dns.LookupTXT(ctx, name)
 			return txt, 0, err // the system's resolver does not tell the TTL
 		}))
+	if _, caches := values.names.(CachingNames); err != nil || !caches {
+		return cached, err
+	}
+	keys, err := namesys.NewNameSystem(values, namesys.WithMaxCacheTTL(namesCacheTTLMax))
+	return splitNames{cached, keys}, err
+}
+
+// CachingNames is Names with a cache of its own, which knows when its node publishes. The gateway then caches no
+// record, so a publication shows at once. *node.Node implements it.
+type CachingNames interface {
+	Names
+	// GetCachedValue is GetValue, but may answer from the cache.
+	GetCachedValue(ctx context.Context, key string) ([]byte, error)
+}
+
+// splitNames caches domains, but not the names of keys.
+type splitNames struct {
+	namesys.NameSystem
+	keys namesys.Resolver
+}
+
+func (s splitNames) Resolve(ctx context.Context, p path.Path, o ...namesys.ResolveOption) (namesys.Result, error) {
+	if _, err := ipns.NameFromString(p.Segments()[1]); err == nil {
+		return s.keys.Resolve(ctx, p, o...)
+	}
+	return s.NameSystem.Resolve(ctx, p, o...)
 }
 
 // records is Names as libp2p's value store. It lets only records through that
@@ -43,7 +70,11 @@ func (r records) GetValue(ctx context.Context, key string, _ ...routing.Option) 
 	if r.names == nil {
 		return nil, routing.ErrNotFound
 	}
-	value, err := r.names.GetValue(ctx, key)
+	get := r.names.GetValue
+	if caching, ok := r.names.(CachingNames); ok {
+		get = caching.GetCachedValue
+	}
+	value, err := get(ctx, key)
 	if err != nil {
 		return nil, err
 	}

@@ -3,6 +3,8 @@ package node_test
 import (
 	"crypto/rand"
 
+	"github.com/libp2p/go-libp2p/core/peer"
+
 	"github.com/p2pnode/p2pnode/node"
 )
 
@@ -13,6 +15,7 @@ func namesMethods() []method {
 	return []method{
 		{"node.Node.ExportKey", varies, func(f *fixture) []any { return []any{f.newKey(), node.ExportOptions{}} }},
 		{"node.Node.GenerateKey", varies, func(*fixture) []any { return []any{rand.Text(), node.KeyOptions{}} }},
+		{"node.Node.GetCachedValue", varies, func(f *fixture) []any { return []any{"/ipns/" + string(ok(peer.Decode(f.published().Name)))} }},
 		{"node.Node.ImportKey", varies, func(f *fixture) []any {
 			return []any{rand.Text(), ok(f.n.ExportKey(f.t.Context(), f.newKey(), node.ExportOptions{}))}
 		}},
