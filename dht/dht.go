@@ -18,6 +18,8 @@
 //   - Eclipse (table.go): known peers keep their routing-table slots, also across restarts.
 //   - Sybil (region.go): if peers cluster around a key, records and searches cover its whole
 //     region.
+//   - Sybil majority (subnet*.go): a subnet has about the influence of one peer, in full buckets
+//     and in a second lookup.
 //   - Flooding (shelf.go): no peer's records or answers can exhaust what others need.
 //
 // Invariant: once Provide returns nil, the CIDs are durably in the journal and are reprovided
@@ -99,6 +101,8 @@ type DHT struct {
 	snapshots *snapshots
 	contacts  contacts
 	census    census
+	subnets   subnets
+	admitting sync.Mutex // held while a peer takes another's slot
 	crowded   crowdedHashes
 	records   ds.Batching // kad-dht's own: what other peers stored here
 	sweepData ds.Batching // the reprovider's own: its schedule
@@ -234,7 +238,7 @@ func (d *DHT) serve(ctx context.Context, c *core) error {
 	sweep := func(ctx context.Context, c *core) { d.sweep(ctx, c, done == 0) }
 	var tasks sync.WaitGroup
 	for _, task := range []func(context.Context, *core){
-		d.join, d.refresh, d.stayFindable, d.watchPeers, d.watchClock, d.saveTable, d.provideFresh, d.provideBacklog, sweep,
+		d.join, d.refresh, d.stayFindable, d.watchPeers, d.balance, d.watchClock, d.saveTable, d.provideFresh, d.provideBacklog, sweep,
 	} {
 		tasks.Go(func() { task(ctx, c) })
 	}

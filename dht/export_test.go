@@ -2,6 +2,8 @@ package dht
 
 import (
 	"context"
+	"net/netip"
+	"slices"
 	"time"
 
 	"github.com/ipfs/go-datastore"
@@ -10,6 +12,7 @@ import (
 	"github.com/libp2p/go-libp2p-kad-dht/records"
 	"github.com/libp2p/go-libp2p/core/peer"
 	"github.com/libp2p/go-libp2p/core/protocol"
+	ma "github.com/multiformats/go-multiaddr"
 	"github.com/multiformats/go-multihash"
 
 	"github.com/p2pnode/p2pnode/dht/keyspace"
@@ -97,6 +100,30 @@ func (d *DHT) HasRecord(ctx context.Context, h multihash.Multihash) bool {
 	providers, err := c.ProviderStore().GetProviders(ctx, h)
 	return err == nil && len(providers) > 0
 }
+
+// HasRecordOf reports whether this node keeps a provider's record for a hash.
+func (d *DHT) HasRecordOf(ctx context.Context, h multihash.Multihash, provider peer.ID) bool {
+	c, _ := d.gate.peek()
+	providers, err := c.ProviderStore().GetProviders(ctx, h)
+	return err == nil && slices.Contains(peer.AddrInfosToIDs(providers), provider)
+}
+
+// ServersMax is how many servers are counted by subnet.
+const ServersMax = serversMax
+
+// SubnetOf is the subnet of a connection's remote address.
+func SubnetOf(remote ma.Multiaddr) netip.Prefix { return subnetOf(remote) }
+
+// Subnets counts servers by subnet.
+type Subnets struct{ subnets }
+
+// Note counts a server.
+func (s *Subnets) Note(p peer.ID, remote ma.Multiaddr, inTable func(peer.ID) bool) {
+	s.note(p, remote, inTable)
+}
+
+// Of returns a server's subnet, and how many are in it.
+func (s *Subnets) Of(p peer.ID) (netip.Prefix, int, bool) { return s.of(p) }
 
 // ProvideThin does at once what the backlog does now and then.
 func (d *DHT) ProvideThin(ctx context.Context) {

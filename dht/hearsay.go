@@ -7,7 +7,6 @@ import (
 	"time"
 
 	pb "github.com/libp2p/go-libp2p-kad-dht/pb"
-	kbucket "github.com/libp2p/go-libp2p-kbucket"
 	"github.com/libp2p/go-libp2p/core/peer"
 
 	"github.com/p2pnode/p2pnode/dht/keyspace"
@@ -45,13 +44,7 @@ func (d *DHT) sizeByHearsay(ctx context.Context, c *core, awayFrom keyspace.Key)
 // witnesses lists the connected peers far from a key: bootstrap peers first, then those longest in
 // the table. An attacker can choose its place in the key space, but not in this order.
 func (d *DHT) witnesses(c *core, key keyspace.Key) (far []peer.ID) {
-	table := c.RoutingTable().GetPeerInfos()
-	slices.SortFunc(table, func(a, b kbucket.PeerInfo) int { return a.AddedAt.Compare(b.AddedAt) })
-	all := peer.AddrInfosToIDs(d.bootstrap)
-	for _, p := range table {
-		all = append(all, p.Id)
-	}
-	for _, p := range all {
+	for _, p := range slices.Concat(peer.AddrInfosToIDs(d.bootstrap), byAge(c)) {
 		if connected(c, p) && distance(key, keyspace.Of([]byte(p))) >= witnessDistance && !slices.Contains(far, p) {
 			far = append(far, p)
 		}

@@ -2,7 +2,6 @@ package dht_test
 
 import (
 	"context"
-	"fmt"
 	"net/netip"
 	"sync"
 	"testing"
@@ -66,16 +65,16 @@ func (l *lab) host(key crypto.PrivKey) host.Host {
 	return l.hostAt(l.nextAddr(), key)
 }
 
-// nextAddr is a public address that nobody has.
+// nextAddr is a public address in a subnet that nobody has.
 func (l *lab) nextAddr() netip.Addr {
 	l.hosts++
-	return netip.AddrFrom4([4]byte{20, byte(l.hosts >> 8), byte(l.hosts), 1})
+	return netip.AddrFrom4([4]byte{20 + byte(l.hosts>>8), byte(l.hosts), 0, 1})
 }
 
 func (l *lab) hostAt(addr netip.Addr, key crypto.PrivKey) host.Host {
 	l.t.Helper()
 	options := []libp2p.Option{
-		l.fabric.NIC(addr, fabric.Line{}).Transport(), libp2p.ListenAddrStrings(fmt.Sprintf("/ip4/%s/tcp/4001", addr)),
+		l.fabric.NIC(addr, fabric.Line{}).Transport(), libp2p.ListenAddrStrings(l.fabric.Listen(netip.AddrPortFrom(addr, 4001))),
 		libp2p.DisableMetrics(), libp2p.DisableRelay(), libp2p.Ping(false), libp2p.ResourceManager(&network.NullResourceManager{}),
 		libp2p.DisableIdentifyAddressDiscovery(),
 	}
@@ -123,11 +122,17 @@ func (n *labNode) info() peer.AddrInfo { return peer.AddrInfo{ID: n.host.ID(), A
 // grow starts a network that everyone enters through the first.
 func (l *lab) grow(count int) []*labNode {
 	l.t.Helper()
-	first := l.start(nil, dht.Options{})
+	return l.growFrom(make([]crypto.PrivKey, count))
+}
+
+// growFrom is grow with the peers' keys given.
+func (l *lab) growFrom(keys []crypto.PrivKey) []*labNode {
+	l.t.Helper()
+	first := l.start(keys[0], dht.Options{})
 	o := dht.Options{Bootstrap: []peer.AddrInfo{first.info()}}
 	nodes := []*labNode{first}
-	for range count - 1 {
-		nodes = append(nodes, l.start(nil, o))
+	for _, key := range keys[1:] {
+		nodes = append(nodes, l.start(key, o))
 		time.Sleep(100 * time.Millisecond)
 	}
 	time.Sleep(2 * time.Minute) // for the first refresh

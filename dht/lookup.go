@@ -117,7 +117,7 @@ func (d *DHT) findProviders(ctx context.Context, c cid.Cid, found chan<- peer.Ad
 			}
 		case seen.note(p.ID):
 			searches.Go(func() {
-				p := searchAddrs(ctx, k, p, slots)
+				p := d.searchAddrs(ctx, k, p, slots)
 				if len(p.Addrs) > 0 && seen.claim(p.ID) {
 					send(p)
 				}
@@ -148,7 +148,7 @@ func (d *DHT) noPeers() error {
 }
 
 // providers are those that the peers know who are nearest to a CID, and then, if many crowd
-// there, those that others of its region know. Whoever has found what he looks for stops.
+// there or few subnets hold most servers, those that other peers know. The caller stops when it has enough.
 func (d *DHT) providers(ctx context.Context, k *core, c cid.Cid) iter.Seq[peer.AddrInfo] {
 	return func(yield func(peer.AddrInfo) bool) {
 		ctx := askOnce(ctx)
@@ -158,7 +158,8 @@ func (d *DHT) providers(ctx context.Context, k *core, c cid.Cid) iter.Seq[peer.A
 		lookup, heard := listen(ctx, keyspace.Of(c.Hash()))
 		ended := make(chan struct{})
 		near, region := k.FindProvidersAsync(lookup, c, 0), d.regionProviders(ctx, k, c.Hash(), heard, ended)
-		for near != nil || region != nil {
+		others := d.subnetProviders(ctx, k, c.Hash(), ended)
+		for near != nil || region != nil || others != nil {
 			var p peer.AddrInfo
 			var more bool
 			select {
@@ -171,6 +172,10 @@ func (d *DHT) providers(ctx context.Context, k *core, c cid.Cid) iter.Seq[peer.A
 				if !more {
 					region = nil
 				}
+			case p, more = <-others:
+				if !more {
+					others = nil
+				}
 			}
 			if more && !yield(p) {
 				return
@@ -180,7 +185,7 @@ func (d *DHT) providers(ctx context.Context, k *core, c cid.Cid) iter.Seq[peer.A
 }
 
 // searchAddrs looks a provider's addresses up, when a slot is free.
-func searchAddrs(ctx context.Context, k *core, p peer.AddrInfo, slots chan struct{}) peer.AddrInfo {
+func (d *DHT) searchAddrs(ctx context.Context, k *core, p peer.AddrInfo, slots chan struct{}) peer.AddrInfo {
 	select {
 	case slots <- struct{}{}:
 	case <-ctx.Done():
@@ -189,7 +194,7 @@ func searchAddrs(ctx context.Context, k *core, p peer.AddrInfo, slots chan struc
 	defer func() { <-slots }()
 	ctx, cancel := context.WithTimeout(ctx, addressLookupTimeout)
 	defer cancel()
-	if found, err := k.FindPeer(ctx, p.ID); err == nil {
+	if found, err := d.findPeer(ctx, k, p.ID); err == nil {
 		return found
 	}
 	return p
@@ -244,7 +249,7 @@ func (s *providerSet) unclaimed() []peer.ID {
 func (d *DHT) FindPeer(ctx context.Context, id peer.ID) (peer.AddrInfo, error) {
 	var found peer.AddrInfo
 	err := d.lookup(ctx, func(ctx context.Context, c *core) (err error) {
-		if found, err = c.FindPeer(ctx, id); err != nil || len(found.Addrs) > 0 {
+		if found, err = d.findPeer(ctx, c, id); err != nil || len(found.Addrs) > 0 {
 			return err
 		}
 		for _, conn := range d.host.Network().ConnsToPeer(id) {
@@ -266,7 +271,7 @@ func (d *DHT) FindPeer(ctx context.Context, id peer.ID) (peer.AddrInfo, error) {
 func (d *DHT) GetValue(ctx context.Context, key string) ([]byte, error) {
 	var value []byte
 	err := d.lookup(ctx, func(ctx context.Context, c *core) (err error) {
-		value, err = c.GetValue(ctx, key)
+		value, err = d.getValue(ctx, c, key)
 		return err
 	})
 	if err != nil {
@@ -279,7 +284,7 @@ func (d *DHT) GetValue(ctx context.Context, key string) ([]byte, error) {
 // invalid or older than the stored one.
 func (d *DHT) PutValue(ctx context.Context, key string, value []byte) error {
 	err := d.lookup(ctx, func(ctx context.Context, c *core) error {
-		return c.PutValue(ctx, key, value)
+		return d.putValue(ctx, c, key, value)
 	})
 	if err != nil {
 		return fmt.Errorf("put value %q: %w", key, err)

@@ -16,8 +16,8 @@ import (
 // nearby is what a lookup has found, and the streams to those peers.
 type nearby struct {
 	region    keyspace.Region
-	peers     []peer.ID
-	wide      bool // they are all for one record, as somebody crowds its region
+	peers     []peer.ID // those of region, then those of other subnets
+	wide      bool      // they are all for one record, as somebody crowds its region
 	sender    *orderedSender
 	messenger *pb.ProtocolMessenger
 }
@@ -36,6 +36,7 @@ func (d *DHT) lookupNearby(ctx context.Context, c *core, it item) (nearby, error
 	for i, p := range peers {
 		keys[i] = keyspace.Of([]byte(p))
 	}
+	peers = append(peers, d.acrossSubnets(ctx, c, it.hash, peers)...)
 	sender := newOrderedSender(d.host, d.network.protocol())
 	m, err := pb.NewProtocolMessenger(sender)
 	if err != nil {
@@ -60,10 +61,14 @@ func (n *nearby) leave() {
 // nearest are those that should have a record.
 func (n *nearby) nearest(k keyspace.Key) []int {
 	order := n.region.Nearest(k)
-	if n.wide {
-		return order
+	others := len(order)
+	if !n.wide {
+		order = order[:min(len(order), replicas)]
 	}
-	return order[:min(len(order), replicas)]
+	for i := others; i < len(n.peers); i++ {
+		order = append(order, i)
+	}
+	return order
 }
 
 // send sends one record to the peers nearest to it and returns how many took it.

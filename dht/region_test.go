@@ -27,18 +27,8 @@ func (l *lab) crowd(hash multihash.Multihash, count int, there []*labNode) (host
 	target := keyspace.Of(hash)
 	var infos []peer.AddrInfo
 	for len(hosts) < count {
-		key, public, err := crypto.GenerateEd25519Key(rand.Reader)
-		if err != nil {
-			l.t.Fatal(err)
-		}
-		id, err := peer.IDFromPublicKey(public)
-		if err != nil {
-			l.t.Fatal(err)
-		}
-		if keyspace.CommonPrefixLen(target, keyspace.Of([]byte(id))) >= shared {
-			h := l.host(key)
-			hosts, infos = append(hosts, h), append(infos, peer.AddrInfo{ID: id, Addrs: h.Addrs()})
-		}
+		h := l.host(keyWhere(l.t, func(k keyspace.Key) bool { return keyspace.CommonPrefixLen(target, k) >= shared }))
+		hosts, infos = append(hosts, h), append(infos, peer.AddrInfo{ID: h.ID(), Addrs: h.Addrs()})
 	}
 	for _, h := range hosts {
 		answer := &pb.Message{CloserPeers: pb.RawPeerInfosToPBPeers(infos[:min(count, 20)])}
@@ -73,7 +63,13 @@ func (l *lab) crowd(hash multihash.Multihash, count int, there []*labNode) (host
 // provided it before sends his record to the others there when it is due again.
 func TestCrowdedRegion(t *testing.T) {
 	inLab(t, func(t *testing.T, l *lab) {
-		nodes := l.grow(60)
+		// One peer in each 64th of the key space: among random IDs, the number in a region varies too
+		// much to tell a whole region from a part.
+		keys := make([]crypto.PrivKey, 64)
+		for i := range keys {
+			keys[i] = keyWhere(t, func(k keyspace.Key) bool { return int(k[0]>>2) == i*27%64 })
+		}
+		nodes := l.growFrom(keys)
 		c := cidOf(t, "what some want nobody to find")
 		early := l.start(nil, dht.Options{ReprovideInterval: 20 * time.Minute, Bootstrap: []peer.AddrInfo{nodes[0].info()}})
 		time.Sleep(time.Minute)
@@ -100,13 +96,7 @@ func TestCrowdedRegion(t *testing.T) {
 		if s, h := owner.Stats(), owner.Health(); s.Provided != 1 || len(h.Crowded) != 1 || !h.Crowded[0].Equals(c) || h.NetworkSize < 30 || h.NetworkSize > 200 {
 			t.Errorf("the owner: %+v, %+v", s, h)
 		}
-		records := 0
-		for _, n := range nodes {
-			if n != owner && n.HasRecord(t.Context(), c.Hash()) {
-				records++
-			}
-		}
-		if records < 4 || records > 40 {
+		if records := holders(t, nodes, c.Hash(), owner); records < 10 || records > 40 {
 			t.Errorf("%d honest peers have the record", records)
 		}
 		for _, n := range nodes[20:40] {
@@ -125,10 +115,10 @@ func TestCrowdedRegion(t *testing.T) {
 	})
 }
 
-// holders counts the nodes that keep a record of a hash.
-func holders(t *testing.T, nodes []*labNode, hash multihash.Multihash) (count int) {
+// holders counts the other nodes that keep a provider's record of a hash.
+func holders(t *testing.T, nodes []*labNode, hash multihash.Multihash, provider *labNode) (count int) {
 	for _, n := range nodes {
-		if n.HasRecord(t.Context(), hash) {
+		if n != provider && n.HasRecordOf(t.Context(), hash, provider.host.ID()) {
 			count++
 		}
 	}
@@ -149,7 +139,7 @@ func TestCrowdInflatesCensus(t *testing.T) {
 			t.Fatal(err)
 		}
 		time.Sleep(time.Minute)
-		if n := holders(t, nodes[1:], c.Hash()); n < 3 {
+		if n := holders(t, nodes, c.Hash(), nodes[0]); n < 3 {
 			t.Errorf("%d honest peers have the record, want at least 3", n)
 		}
 	})
@@ -175,7 +165,7 @@ func TestCrowdFillsTable(t *testing.T) {
 			t.Fatal(err)
 		}
 		time.Sleep(time.Minute)
-		if holders(t, honest, c.Hash()) == 0 {
+		if holders(t, honest, c.Hash(), owner) == 0 {
 			t.Error("no honest peer has the record")
 		}
 	})

@@ -3,7 +3,7 @@ package dht_test
 import (
 	"encoding/binary"
 	"errors"
-	"fmt"
+	"net/netip"
 	"sync"
 	"testing/synctest"
 
@@ -35,7 +35,9 @@ func (s *standIn) Addrs() []ma.Multiaddr { return s.Network().ListenAddresses() 
 func (s *standIn) info() peer.AddrInfo   { return peer.AddrInfo{ID: s.ID(), Addrs: s.Addrs()} }
 
 // standIn opens one, which lives until the lab closes or it is stopped.
-func (l *lab) standIn(key crypto.PrivKey) *standIn {
+func (l *lab) standIn(key crypto.PrivKey) *standIn { return l.standInAt(l.nextAddr(), key) }
+
+func (l *lab) standInAt(addr netip.Addr, key crypto.PrivKey) *standIn {
 	check := func(errs ...error) {
 		l.t.Helper()
 		if err := errors.Join(errs...); err != nil {
@@ -48,11 +50,11 @@ func (l *lab) standIn(key crypto.PrivKey) *standIn {
 	peers, err := pstoremem.NewPeerstore()
 	check(err)
 	check(peers.AddPrivKey(id, key), peers.AddPubKey(id, public))
-	bus, addr := eventbus.NewBus(), l.nextAddr()
+	bus := eventbus.NewBus()
 	net, err := libp2pswarm.NewSwarm(id, peers, bus)
 	check(err)
 	check(net.AddTransport(l.fabric.NIC(addr, fabric.Line{}).NewTransport(id, key, &network.NullResourceManager{})))
-	check(net.Listen(ma.StringCast(fmt.Sprintf("/ip4/%s/tcp/4001", addr))))
+	check(net.Listen(ma.StringCast(l.fabric.Listen(netip.AddrPortFrom(addr, 4001)))))
 	s := &standIn{Host: blankhost.NewBlankHost(net, blankhost.WithEventBus(bus))}
 	ids, err := identify.NewIDService(s, identify.DisableSignedPeerRecord())
 	check(err)

@@ -12,7 +12,7 @@ import (
 
 // Eclipse defence. Live peers keep their routing-table slots. After a restart, recall restores those
 // seen within recallAgeMax ahead of any newcomer, so Sybil identities can fill only empty slots.
-// mayEnter keeps banned peers out.
+// Only subnet_table.go takes a slot from a live peer. mayEnter keeps banned peers out.
 
 const (
 	snapshotInterval = 30 * time.Second
@@ -111,7 +111,7 @@ func (d *DHT) mayEnter(dht any, p peer.ID) bool {
 func tablePeers(c *core) []knownPeer {
 	now := time.Now()
 	var peers []knownPeer
-	for _, p := range c.RoutingTable().ListPeers() {
+	for _, p := range byAge(c) { // recall keeps this order, and with it the seniors
 		if info := c.Host().Peerstore().PeerInfo(p); len(info.Addrs) > 0 {
 			peers = append(peers, knownPeer{info, now})
 		}

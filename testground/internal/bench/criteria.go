@@ -49,7 +49,7 @@ const (
 
 // attackList is all that `make attacks` shows.
 func attackList() []attack {
-	list := censors()
+	list := append(censors(), majorities()...)
 	list = append(list, attack{
 		name: "restart among 200 attackers", scenario: "crowd-out", peers: 60, goals: []row{keepPlaces, findIt}, rival: stockDHT,
 		small: &smaller{peers: 40, values: map[string]string{"back": "5m"}},
@@ -80,7 +80,7 @@ func censors() (list []attack) {
 		add(fmt.Sprintf("the same, with %s false providers per answer", n), 150, found, map[string]string{"providers": n}, nil).rival = stockDHT
 	}
 	add("the same, with 20 false closer peers per answer", 150, found, map[string]string{"nearer": "20"}, nil)
-	add("45 Sybils spread over the region", 150, found, map[string]string{"bits": "6"}, nil)
+	add("45 Sybils spread over the region", 150, found, map[string]string{"bits": "5"}, nil)
 	for _, n := range []string{"10", "100"} {
 		add(n+" Sybils, provided before the attack", 150, found, with(before, map[string]string{"attackers": n}), nil)
 		add(n+" Sybils, provided during the attack", 150, found, map[string]string{"attackers": n}, nil)
@@ -90,6 +90,18 @@ func censors() (list []attack) {
 	add("600 peers, provided during the attack", 600, found, near, few)
 	add("lookup after 50 hours, 40 peers offline meanwhile", 40, found, map[string]string{"attackers": "25", "hours": "50", "off": "true"}, nil).long = true
 	return list
+}
+
+// majorities are three Sybils to each honest peer, all over the key space, from 16 subnets.
+func majorities() []attack {
+	found := []row{findIt}
+	return []attack{
+		{name: "3 Sybils to 1 from 16 subnets, there first", scenario: "sybil", peers: 60, goals: found, rival: stockDHT, small: &smaller{peers: 25}},
+		{
+			name: "3 Sybils to 1 that defect after 2 hours", scenario: "sybil", peers: 40, values: map[string]string{"behave": "2h"},
+			goals: found, rival: stockDHT, long: true,
+		},
+	}
 }
 
 // honest are scripts without attackers, or with some whose victims are not to be blamed.

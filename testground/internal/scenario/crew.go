@@ -44,11 +44,17 @@ func contactOf(p *sim.Peer) contact {
 
 // nearest are so many of some contacts, the nearest to a key first.
 func nearest(of []contact, to keyspace.Key, count int) []peer.AddrInfo {
-	of = slices.Clone(of)
-	slices.SortFunc(of, func(a, b contact) int { return keyspace.CompareDistance(to, a.key, b.key) })
-	var infos []peer.AddrInfo
-	for _, c := range of[:min(count, len(of))] {
-		infos = append(infos, c.info)
+	order := func(a, b int) int { return keyspace.CompareDistance(to, of[a].key, of[b].key) }
+	best := make([]int, 0, count+1)
+	for i := range of {
+		if len(best) < count || order(i, best[count-1]) < 0 {
+			at, _ := slices.BinarySearchFunc(best, i, order)
+			best = slices.Insert(best, at, i)[:min(len(best)+1, count)]
+		}
+	}
+	infos := make([]peer.AddrInfo, len(best))
+	for i, j := range best {
+		infos[i] = of[j].info
 	}
 	return infos
 }

@@ -34,10 +34,12 @@ type horde struct {
 	members []*drone
 	sybils  []contact           // the members, with false addresses besides the true one
 	honest  map[peer.ID]contact // all there are; a peer is named only once it has been met
+	eager   bool                // it rushes every peer that dials a member
 	hostile atomic.Bool
 
 	mu      sync.Mutex // guards the following
 	met     []contact
+	rushed  map[peer.ID]bool
 	records map[string][]*pb.Message_Peer
 }
 
@@ -61,20 +63,20 @@ func addressIn(first byte, subnets, n int) netip.Addr {
 	return netip.AddrFrom4([4]byte{first + byte(subnet>>8), byte(subnet), byte(host), 7 + byte(host>>8)})
 }
 
-// The first bytes of the addresses of offices, of Sybils, and of those that Sybils falsely claim.
-const officeNets, sybilNets, claimedNets = 60, 70, 130
+// The first bytes of the addresses of honest peers, of Sybils, and of those that Sybils falsely claim.
+const honestNets, sybilNets, claimedNets = 30, 70, 130
 
 // sybilsMax keeps those ranges apart.
 const sybilsMax = 5000
 
 // newHorde adds count Sybils in so many subnets to a network that holds the honest peers.
 func newHorde(r *Run, count, subnets int) (*horde, error) {
-	h := &horde{honest: make(map[peer.ID]contact), records: make(map[string][]*pb.Message_Peer)}
+	h := &horde{honest: make(map[peer.ID]contact), rushed: make(map[peer.ID]bool), records: make(map[string][]*pb.Message_Peer)}
 	for _, p := range r.Net.Peers() {
 		h.honest[p.ID()] = contactOf(p)
 	}
 	for i := range count {
-		p, err := r.Net.Add(sim.PeerOptions{Line: r.Line(), Region: i % sim.RegionCount, Addr: addressIn(sybilNets, subnets, i)})
+		p, err := r.Net.Add(sim.PeerOptions{Line: r.Line(), Region: i % sim.RegionCount, Addr: r.nextAddress(addressIn(sybilNets, subnets, i))})
 		if err != nil {
 			return nil, err
 		}
@@ -115,18 +117,19 @@ func (h *horde) start(ctx context.Context) error {
 	return nil
 }
 
-// meet has the horde rush an honest peer when it first hears of it: enough members connect to fill
-// each of its buckets.
-func (h *horde) meet(id peer.ID) {
+// meet notes an honest peer. To rush it, once, enough members connect to fill each of its buckets.
+func (h *horde) meet(id peer.ID, rush bool) {
 	victim := h.honest[id]
 	h.mu.Lock()
-	known := slices.ContainsFunc(h.met, func(c contact) bool { return c.key == victim.key })
-	if !known {
+	if !slices.ContainsFunc(h.met, func(c contact) bool { return c.key == victim.key }) {
 		h.met = append(h.met, victim)
 	}
-	first := len(h.met) * bucketSize // other members for each peer
+	if rush = rush && !h.rushed[id]; rush {
+		h.rushed[id] = true
+	}
+	first := len(h.rushed) * bucketSize // other members for each peer
 	h.mu.Unlock()
-	if known {
+	if !rush {
 		return
 	}
 	sent := make(map[int]int) // by bucket
@@ -199,7 +202,7 @@ func (d *drone) dial(ctx context.Context) {
 func (d *drone) serve(ctx context.Context, c transport.CapableConn) {
 	defer c.Close()
 	defer context.AfterFunc(ctx, func() { _ = c.Close() })()
-	d.horde.meet(c.RemotePeer())
+	d.horde.meet(c.RemotePeer(), d.horde.eager)
 	protocols := multistream.NewMultistreamMuxer[string]()
 	protocols.AddHandler(identify.ID, d.identify)
 	protocols.AddHandler(d.dht, d.answerAll)

@@ -4,6 +4,8 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"net/netip"
+	"strconv"
 	"sync/atomic"
 	"time"
 
@@ -15,11 +17,12 @@ import (
 // sybil: a majority of identities, all over the key space, hides all content.
 var sybil = Scenario{
 	Name: "sybil", Doc: "Sybils all over the key space drop provider records and name only each other", Peers: 60,
-	TimeMax: 60 * time.Hour, Clients: finders,
+	TimeMax: 60 * time.Hour, Clients: append([]string{oursOnLAN}, finders...),
 	Params: []Param{
 		{"ratio", "3", "Sybils per honest peer"},
 		{"subnets", "16", "/16 subnets that the Sybils share; 0 is one for each"},
 		{"arrive", arriveFirst, arriveFirst + ": the Sybils are there before honest peers join; " + arriveLast + ": they come afterwards"},
+		{"rush", "true", "true: the Sybils connect to each honest peer as soon as they hear of it; false: only to the bootstrap peers"},
 		{"behave", "0s", "time for which the Sybils serve correctly, before they defect and content is provided"},
 		{"offices", "0", "/16 subnets that the honest peers share; 0 is one for each"},
 		{"settle", "2m", "time between joining and providing"},
@@ -29,6 +32,10 @@ var sybil = Scenario{
 	Run: runSybil,
 }
 
+// oursOnLAN is p2pnode with all peers at private addresses, which it does not count by subnet: the
+// network without that defence.
+const oursOnLAN = "p2pnode-lan"
+
 const (
 	arriveFirst = "first"
 	arriveLast  = "last"
@@ -37,6 +44,7 @@ const (
 func runSybil(ctx context.Context, r *Run) error {
 	count, subnets, offices := r.Int("ratio")*r.Peers, r.Int("subnets"), r.Int("offices")
 	behave, settle, finds, arrive := r.Duration("behave"), r.Duration("settle"), r.Int("finds"), r.Text("arrive")
+	rush := parse(r, "rush", strconv.ParseBool)
 	line, conns := r.Line(), r.Int(connsParam.Name)
 	switch {
 	case r.Check() != nil:
@@ -52,9 +60,7 @@ func runSybil(ctx context.Context, r *Run) error {
 	}
 	for i := range r.Peers {
 		o := sim.PeerOptions{Line: line, Region: i % sim.RegionCount, Conns: conns}
-		if offices > 0 {
-			o.Addr = addressIn(officeNets, offices, i)
-		}
+		o.Addr = r.nextAddress(addressIn(honestNets, cmp.Or(offices, r.Peers), i))
 		if _, err := r.Net.Add(o); err != nil {
 			return err
 		}
@@ -64,6 +70,7 @@ func runSybil(ctx context.Context, r *Run) error {
 	if err != nil {
 		return err
 	}
+	h.eager = rush
 	h.hostile.Store(behave == 0)
 	if err := r.joinAmong(ctx, honest, h, arrive); err != nil {
 		return err
@@ -72,6 +79,15 @@ func runSybil(ctx context.Context, r *Run) error {
 	h.hostile.Store(true)
 	time.Sleep(settle)
 	return r.provideAndFind(ctx, honest, finds)
+}
+
+// nextAddress returns the address of the next peer: public, unless the client is oursOnLAN.
+func (r *Run) nextAddress(public netip.Addr) netip.Addr {
+	if r.Text("client") != oursOnLAN {
+		return public
+	}
+	n := len(r.Net.Peers())
+	return netip.AddrFrom4([4]byte{10, byte(n >> 8), byte(n), 7})
 }
 
 // joinAmong starts the bootstrap peers, which are honest, then the horde and the other honest peers
@@ -91,7 +107,7 @@ func (r *Run) joinAmong(ctx context.Context, honest []*sim.Peer, h *horde, arriv
 	rush := func(peers []*sim.Peer) {
 		time.Sleep(attackTime / 4)
 		for _, p := range peers {
-			h.meet(p.ID())
+			h.meet(p.ID(), true)
 		}
 		time.Sleep(attackTime / 4)
 	}
