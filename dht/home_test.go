@@ -18,6 +18,7 @@ import (
 	"github.com/p2pnode/p2pnode/dht/keyspace"
 	"github.com/p2pnode/p2pnode/gossip"
 	"github.com/p2pnode/p2pnode/internal/reach"
+	"github.com/p2pnode/p2pnode/internal/testbed"
 )
 
 // router counts the connections of a host. As Linux does for UDP, it remembers a closed one for two
@@ -93,6 +94,7 @@ func (l *lab) home(ctx context.Context, by *standIn) (*labNode, *router) {
 // TestStartSparesTheRouter has new homes join 1,000 peers and provide a CID, at once or a little
 // later. It judges the median and the worst quarter: a few keys are crowded by chance.
 func TestStartSparesTheRouter(t *testing.T) {
+	testbed.Long(t)
 	inLab(t, func(t *testing.T, l *lab) {
 		others := l.standIns(l.keys(1000, keyspace.Key{}, 0), func(peer.ID) {})
 		peaks := make([]int, 40)
@@ -119,6 +121,7 @@ func TestStartSparesTheRouter(t *testing.T) {
 // TestHomeSparesItsRouter has a node behind a router join 400 peers, provide a CID and then idle
 // through refreshes and reprovides.
 func TestHomeSparesItsRouter(t *testing.T) {
+	testbed.Long(t)
 	t.Run("even keys", func(t *testing.T) { idleAtHome(t, 0, 20) })
 	t.Run("crowded region", func(t *testing.T) { idleAtHome(t, 25, 10) })
 }
@@ -177,6 +180,7 @@ func idleAtHome(t *testing.T, crowd, keepers int) {
 
 // TestLonelyTopicsSpareTheRouter has a home search for hours for the members of five topics.
 func TestLonelyTopicsSpareTheRouter(t *testing.T) {
+	testbed.Long(t)
 	inLab(t, func(t *testing.T, l *lab) {
 		others := l.standIns(l.keys(400, keyspace.Key{}, 0), func(peer.ID) {})
 		ctx, stop := context.WithCancel(t.Context())
@@ -209,6 +213,7 @@ func TestLonelyTopicsSpareTheRouter(t *testing.T) {
 
 // TestUserOvertakesPacedLookup: a lookup that somebody waits for does not queue behind paced dials.
 func TestUserOvertakesPacedLookup(t *testing.T) {
+	testbed.Long(t)
 	inLab(t, func(t *testing.T, l *lab) {
 		others := l.standIns(l.keys(400, keyspace.Key{}, 0), func(peer.ID) {})
 		n := l.start(nil, dht.Options{Bootstrap: []peer.AddrInfo{others[0].info()}, BehindRouter: func() bool { return true }})

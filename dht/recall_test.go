@@ -10,11 +10,13 @@ import (
 
 	"github.com/p2pnode/p2pnode/dht"
 	"github.com/p2pnode/p2pnode/dht/keyspace"
+	"github.com/p2pnode/p2pnode/internal/testbed"
 )
 
 // TestTableOutlivesRestart restarts a node that 200 newcomers connect to before anybody else
 // does: whoever was in its table and lives keeps its place, and whoever is gone leaves it.
 func TestTableOutlivesRestart(t *testing.T) {
+	testbed.Long(t)
 	inLab(t, func(t *testing.T, l *lab) {
 		others := l.standIns(l.keys(60, keyspace.Key{}, 0), func(peer.ID) {})
 		store := newStore()

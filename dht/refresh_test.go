@@ -9,11 +9,13 @@ import (
 	"github.com/libp2p/go-libp2p/core/peer"
 
 	"github.com/p2pnode/p2pnode/dht"
+	"github.com/p2pnode/p2pnode/internal/testbed"
 )
 
 // TestQuietNetwork: where nobody comes and nobody goes, a node asks less than at first, and never
 // stops to ask. Jitter decides how many refreshes fall into an hour, so several nodes are summed.
 func TestQuietNetwork(t *testing.T) {
+	testbed.Long(t)
 	var first, quiet int64
 	for range 8 {
 		inLab(t, func(t *testing.T, l *lab) {

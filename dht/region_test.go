@@ -17,6 +17,7 @@ import (
 
 	"github.com/p2pnode/p2pnode/dht"
 	"github.com/p2pnode/p2pnode/dht/keyspace"
+	"github.com/p2pnode/p2pnode/internal/testbed"
 )
 
 // crowd has hosts take the places next to a hash. They name each other, and whoever they like as
@@ -62,6 +63,7 @@ func (l *lab) crowd(hash multihash.Multihash, count int, there []*labNode) (host
 // who has it nevertheless, and the record goes to no more peers than it should. Whoever has
 // provided it before sends his record to the others there when it is due again.
 func TestCrowdedRegion(t *testing.T) {
+	testbed.Long(t)
 	inLab(t, func(t *testing.T, l *lab) {
 		// One peer in each 64th of the key space: among random IDs, the number in a region varies too
 		// much to tell a whole region from a part.
@@ -127,6 +129,7 @@ func holders(t *testing.T, nodes []*labNode, hash multihash.Multihash, provider 
 
 // A census whose lookups ended in the crowd must not shrink the region until only attackers are in it.
 func TestCrowdInflatesCensus(t *testing.T) {
+	testbed.Long(t)
 	inLab(t, func(t *testing.T, l *lab) {
 		nodes := l.grow(40)
 		c := cidOf(t, "what some want nobody to find")
@@ -173,6 +176,7 @@ func TestCrowdFillsTable(t *testing.T) {
 
 // With many CIDs the reprovider looks up prefixes, not the CIDs themselves. It must still notice a crowd.
 func TestCrowdAmongManyRecords(t *testing.T) {
+	testbed.Long(t)
 	inLab(t, func(t *testing.T, l *lab) {
 		const interval = 10 * time.Minute
 		nodes := l.grow(50)
