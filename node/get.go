@@ -109,10 +109,8 @@ func (s *Session) local(ctx context.Context, c cid.Cid) (block.Block, error) {
 }
 
 // emptyDir returns the empty directory, and stores it first: a root that reaches it needs it in the store.
+// That holds under PublicOnly too, since clients of Kubo's RPC pin.
 func (s *Session) emptyDir(ctx context.Context, b block.Block) (block.Block, error) {
-	if s.public || holders.IsPublic(ctx) { // a stranger makes no root
-		return b, nil
-	}
 	if err := s.store.Put(ctx, b); err != nil && !errors.Is(err, ErrReadOnly) {
 		return block.Block{}, fmt.Errorf("store the empty directory: %w", err)
 	}

@@ -18,9 +18,11 @@ import (
 type BlockWriter struct {
 	add Adder
 
-	mu sync.Mutex // held during each call; guards add and the following field
+	mu sync.Mutex // held during each call; guards add and the following fields
 	// whole holds the blocks that were put after all their links, as a builder emits them. Pin need not read those DAGs.
 	whole map[cid.Cid]struct{}
+	// flushed means that no block was put since the last Flush.
+	flushed bool
 }
 
 // NewBlockWriter starts a write.
@@ -46,6 +48,7 @@ func (w *BlockWriter) do(ctx context.Context, verb string, f func(context.Contex
 // Put queues blocks. They are on disk after Flush or Pin. The error may be that of earlier blocks.
 func (w *BlockWriter) Put(ctx context.Context, blocks ...block.Block) error {
 	return w.do(ctx, "store blocks", func(ctx context.Context) error {
+		w.flushed = false
 		for _, b := range blocks {
 			if !b.Cid().Defined() {
 				return block.ErrUndefined
@@ -75,10 +78,11 @@ func (w *BlockWriter) isWhole(c cid.Cid) bool {
 func (w *BlockWriter) Flush(ctx context.Context) error { return w.do(ctx, "store blocks", w.flush) }
 
 func (w *BlockWriter) flush(ctx context.Context) error {
-	if err := w.add.batch.flush(ctx); err != nil {
+	if err := w.add.batch.flush(ctx); err != nil || w.flushed {
 		return err
 	}
 	w.add.node.store.Grace(w.add.batch.lease)
+	w.flushed = true
 	return nil
 }
 

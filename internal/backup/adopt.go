@@ -93,7 +93,37 @@ func (r *restore) adoptRoots(ctx context.Context) error {
 			return fmt.Errorf("%s %s: %w", s.Kind, s.Cid, err)
 		}
 	}
-	return r.pinRest(ctx, outdated, orphans)
+	if err := r.pinRest(ctx, outdated, orphans); err != nil {
+		return err
+	}
+	return r.pinBelowDirect(ctx, slices.Concat(trusted, outdated), orphans)
+}
+
+// pinBelowDirect pins what directly pinned blocks link to, if the roots of their repo are in doubt. Such a link keeps
+// nothing, yet makes pinRest pass over its target, whose own pin may be lost.
+func (r *restore) pinBelowDirect(ctx context.Context, roots []retain.Saved, orphans []cid.Cid) error {
+	direct := make(retain.Marks)
+	for _, s := range roots {
+		if s.Kind == pin.DirectKind {
+			direct.Visit(s.Cid)
+		}
+	}
+	from := r.shelf(ctx, r.inPlace)
+	for _, c := range orphans {
+		if !direct.Has(c) {
+			continue
+		}
+		links, _ := linksOn(ctx, from, c)
+		for _, l := range links {
+			if !from.Has(l) {
+				continue
+			}
+			if err := r.pinParts(ctx, pin.Pin{Cid: l, Name: restoredName, Private: true}); err != nil {
+				return fmt.Errorf("pin %s: %w", l, err)
+			}
+		}
+	}
+	return nil
 }
 
 // adopt makes an old root a root here. If it lacks blocks, its whole parts are pinned instead.

@@ -27,24 +27,7 @@ func (s *server) parsePath(ctx context.Context, text string) (p unixfs.Path, err
 	if err != nil {
 		return p, err
 	}
-	s.storeIfEmptyDir(ctx, p.Root)
 	return p, s.node.CheckPath(p)
-}
-
-// storeIfEmptyDir stores the empty folder when it is named. Every Kubo has it, and clients rely on that.
-func (s *server) storeIfEmptyDir(ctx context.Context, root cid.Cid) {
-	b, is := unixfs.EmptyDir(root)
-	if !is {
-		return
-	}
-	if _, err := s.node.Local().Get(ctx, root); err == nil {
-		return
-	}
-	w := s.node.NewBlockWriter()
-	defer w.Close()
-	if w.Put(ctx, b) == nil {
-		_ = w.Flush(ctx) // on a full disk it is fetched like any block
-	}
 }
 
 // target is where a path ends: at a block, or at a field inside it.

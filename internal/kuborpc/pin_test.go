@@ -74,3 +74,15 @@ func TestPinAddFetchesUnlessOffline(t *testing.T) {
 func openOnline(t *testing.T) *node.Node {
 	return openNode(t, node.Options{Repo: t.TempDir(), Listen: []string{"/ip4/127.0.0.1/tcp/0"}, Network: "test", NoMDNS: true, NoNATTraversal: true})
 }
+
+// Every node answers for the empty folder. A pin that reaches it must also store it, or no collection could run.
+func TestPinStoresTheEmptyFolder(t *testing.T) {
+	const empty = "QmUNLLsPACCz1vLxQVkXqqLX5R1X345qqfHbsf67hvA3Nn"
+	alone, below := newFixture(t), newFixture(t)
+	alone.must("pin/add?arg=" + empty)
+	below.must("dag/put?pin", sent{data: `[{"/":"` + empty + `"}]`})
+	for _, f := range []*fixture{alone, below} {
+		f.must("repo/gc")
+		f.must("repo/verify")
+	}
+}

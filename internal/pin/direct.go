@@ -12,6 +12,9 @@ import (
 	"github.com/p2pnode/p2pnode/internal/retain"
 )
 
+// DirectKind is the kind of the roots of a DirectSet.
+const DirectKind = "direct pin"
+
 // DirectSet is the pins that keep one block and none of its links. They have a ledger and a kind of their own, since
 // an earlier build would take one in the ledger of pins for a damaged DAG.
 //
@@ -48,7 +51,7 @@ func (p Pin) directRoot() retain.Root {
 }
 
 // Kind implements retain.RootSet.
-func (s *DirectSet) Kind() string { return "direct pin" }
+func (s *DirectSet) Kind() string { return DirectKind }
 
 // Roots implements retain.RootSet.
 func (s *DirectSet) Roots(ctx context.Context) (roots []retain.Root, err error) {

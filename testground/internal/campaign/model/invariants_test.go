@@ -88,6 +88,7 @@ func (w *world) checkHoldings(n *node.Node, h holdings, i invariant, who string)
 	w.checkEdits(n, h.edits, i, who)
 	w.checkAttachments(n, h, i, who)
 	w.checkMFS(n, h, i, who)
+	w.checkDirectPins(n, h, i, who)
 }
 
 // checkBlocks reads the wanted blocks, except for the damaged ones.

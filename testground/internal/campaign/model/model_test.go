@@ -76,6 +76,8 @@ func TestStories(t *testing.T) {
 		{"MFS outlasts a kill and merges at a restore", "owner mfs-write; owner kill; owner evict; owner backup; owner mfs-remove; owner mfs-write; owner restore; owner mfs-move; owner gc; owner share 0; owner mfs-link-private 0"},
 		{"MFS is readable from a cut backup", "owner mfs-write; owner backup; owner mfs-write; owner backup-cut; owner open-backup; owner verify"},
 		{"MFS is readable after a killed restore", "owner add 0; owner mfs-write; owner mfs-write; owner backup; owner recover-kill; owner mfs-remove"},
+		{"the RPC's writes outlast a kill and an eviction", "owner rpc-add 9; owner kill; owner share 2; owner rpc-put-evict-pin 3; owner gc; owner unpin 3; owner rpc-probe 2"},
+		{"a direct pin keeps one block, and publishes no other", "owner share 0; owner rpc-pin-direct 0; owner rpc-pin-direct 4; owner kill; owner gc; owner verify; owner backup; owner rpc-unpin-direct; owner restore; owner evict; owner archive; owner recover-tar; owner gc"},
 		{"a folder is shared", "owner share 9; holder interrupt 9; holder gc; holder get 9; owner add 0; stranger fetch 0"},
 		{"content that became public stays so", "owner share 0; owner withdraw 0; holder get-dead 0; owner add 0; holder evict; holder interrupt 0; holder restart; holder get 0"},
 		{"a download by two routes is kept", "owner share 0; holder get 0; owner add 9; holder evict; holder interrupt 9; holder gc"},

@@ -1,0 +1,38 @@
+package node_test
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/ipfs/go-cid"
+	ds "github.com/ipfs/go-datastore"
+
+	"github.com/p2pnode/p2pnode/block"
+	"github.com/p2pnode/p2pnode/internal/repo"
+	"github.com/p2pnode/p2pnode/node"
+)
+
+// A block whose own root is unreadable is kept, although a directly pinned block links to it.
+func TestDoubtfulRestoreKeepsWhatADirectPinLinksTo(t *testing.T) {
+	b := newBackedUp(t)
+	var child cid.Cid
+	var parent block.Block
+	b.with(t, func(n *node.Node) {
+		child = ok(n.Add(t.Context(), strings.NewReader("under a root of a later release"), node.AddOptions{NoPin: true})).Cid
+		parent = ok(block.New([]byte(`{"/":"`+child.String()+`"}`), block.Prefix{Codec: cid.DagJSON}))
+		w := n.NewBlockWriter()
+		defer w.Close()
+		noError(t, w.Put(t.Context(), parent))
+		noError(t, w.Flush(t.Context()))
+		noError(t, n.PinDirect(t.Context(), parent.Cid(), "alone"))
+	})
+	editState(t, b.repo, func(s *repo.State) {
+		noError(t, s.Put(t.Context(), ds.NewKey("/retention"), []byte(`{"kinds":["pin","direct pin","folder"]}`)))
+	})
+	b.run(t, nil)
+	n := offline(t)
+	ok(n.Restore(t.Context(), []string{b.backup}, node.RestoreOptions{Note: func(string) {}}))
+	if pins := pinsOf(t, n); !pins[child].Private || !pins[parent.Cid()].Direct || pins[parent.Cid()].Name != "alone" {
+		t.Errorf("pins: %+v", pins)
+	}
+}
