@@ -14,6 +14,9 @@ import (
 func TestGraceEndsWithItsTimeOrWithGC(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		k := New(Options{Store: blockstore.NewMem()})
+		if err := k.Register(t.Context()); err != nil { // or the block would count as inherited
+			t.Fatal(err)
+		}
 		b, err := block.New([]byte("put before its pin"), block.Prefix{Codec: cid.Raw})
 		put := func() {
 			lease := k.store.Lease()
