@@ -92,6 +92,9 @@ func (r *Run) int(name string) int {
 
 func (r *Run) share(name string) float64 {
 	return read(r, name, func(s string) (float64, error) {
+		if number, is := strings.CutSuffix(s, "%"); is {
+			s = strings.TrimSpace(number) + "e-2"
+		}
 		v, err := strconv.ParseFloat(s, 64)
 		if err == nil && !(v >= 0 && v <= 1) {
 			err = fmt.Errorf("%v is not between 0 and 1", v)
