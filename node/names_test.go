@@ -12,8 +12,8 @@ import (
 	"github.com/p2pnode/p2pnode/node"
 )
 
-// filesWith returns the files below dir that contain secret.
-func filesWith(dir string, secret []byte) (paths []string) {
+// filesHolding returns the files below dir that contain secret.
+func filesHolding(dir string, secret []byte) (paths []string) {
 	ok(0, filepath.WalkDir(dir, func(path string, d fs.DirEntry, err error) error {
 		if err == nil && d.Type().IsRegular() && bytes.Contains(ok(os.ReadFile(path)), secret) {
 			paths = append(paths, path)
@@ -34,7 +34,7 @@ func TestKeysAreBackedUpPrivatelyAndErased(t *testing.T) {
 	ok(ok(node.OpenBackup(saved)).Take(&stream))
 	last := ok(n.PublishName(ctx, "bafkqaaa", node.PublishOptions{Key: "site", Sequence: 1000}))
 
-	holders := append(filesWith(dir, secret), filesWith(saved, secret)...)
+	holders := append(filesHolding(dir, secret), filesHolding(saved, secret)...)
 	if len(holders) < 2 {
 		t.Fatalf("the key is only in %v", holders)
 	}
@@ -44,7 +44,7 @@ func TestKeysAreBackedUpPrivatelyAndErased(t *testing.T) {
 		}
 	}
 	ok(n.RemoveKey(ctx, "site"))
-	if left := filesWith(dir, secret); len(left) > 0 {
+	if left := filesHolding(dir, secret); len(left) > 0 {
 		t.Errorf("a removed key is still in %v", left)
 	}
 
