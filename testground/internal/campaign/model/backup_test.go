@@ -168,6 +168,7 @@ func restore(how form) func(*member, *file) {
 		require(err, backupIsComplete, "restore into the %s", m.name)
 		maps.Copy(m.pins, b.pins)
 		maps.Copy(m.edits, b.edits)
+		maps.Copy(m.keys, b.keys)
 		maps.Copy(m.salvaged, b.salvaged)
 		for t, g := range b.grants {
 			if m.grants[t] == 0 || g == withdrawn {

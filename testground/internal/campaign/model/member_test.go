@@ -16,6 +16,7 @@ type holdings struct {
 	grants    map[*ticket]grant // a ticket that is absent was never known here
 	downloads map[*file]pieces  // unfinished, with the blocks that had arrived
 	edits     map[string]string // of the document, by key
+	keys      map[string]string // IPNS names, by label
 
 	damaged pieces // rotted or lost, and not seen intact since
 	open    pieces // may be served to anyone
@@ -24,11 +25,11 @@ type holdings struct {
 }
 
 func newHoldings() holdings {
-	return holdings{map[*file]bool{}, map[*ticket]grant{}, map[*file]pieces{}, map[string]string{}, pieces{}, pieces{}, pieces{}}
+	return holdings{map[*file]bool{}, map[*ticket]grant{}, map[*file]pieces{}, map[string]string{}, map[string]string{}, pieces{}, pieces{}, pieces{}}
 }
 
 func (h holdings) clone() holdings {
-	return holdings{maps.Clone(h.pins), maps.Clone(h.grants), maps.Clone(h.downloads), maps.Clone(h.edits),
+	return holdings{maps.Clone(h.pins), maps.Clone(h.grants), maps.Clone(h.downloads), maps.Clone(h.edits), maps.Clone(h.keys),
 		maps.Clone(h.damaged), maps.Clone(h.open), maps.Clone(h.salvaged)}
 }
 

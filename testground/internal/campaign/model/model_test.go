@@ -97,6 +97,7 @@ func TestStories(t *testing.T) {
 		{"two ended tickets hide no public file", "owner share 1; holder get 1; owner add 1; owner restart; owner withdraw 1; owner archive; owner share 0; owner share-briefly 1; holder get 1; owner recover-tar; holder get-dead 0; holder pin 1"},
 		{"a ticket opens one share", "owner share 0; owner share 2; holder get-foreign 0"},
 		{"edits stay among members", "owner edit; holder edit; owner kill; owner edit"},
+		{"a name outlives its repo", "owner gen-key; owner backup; owner publish-name 0; owner publish-name 1; owner publish-name 1; owner recover; owner publish-name-kill 1; owner publish-name-kill 0; owner open-backup; owner publish-name-kill 1; owner remove-key; owner restore; owner publish-name 1"},
 		{"a pin survives", "owner add 0; owner add 1; owner unpin 1; owner kill; owner evict; stranger fetch 0"},
 	}
 	ran := 0

@@ -39,16 +39,17 @@ type world struct {
 	devices       []*device // all that were ever started
 	keeper        *device   // nil until a step needs it
 
-	tickets  []*ticket // all that were ever issued
-	unissued pieces    // blocks of shares that were killed before they had a ticket
-	known    pieces    // blocks whose CIDs the stranger may have heard
-	secrets  []secret  // what the stranger must never receive, besides blocks
-	serial   int       // numbers folders and edits
+	tickets   []*ticket         // all that were ever issued
+	unissued  pieces            // blocks of shares that were killed before they had a ticket
+	known     pieces            // blocks whose CIDs the stranger may have heard
+	secrets   []secret          // what the stranger must never receive, besides blocks
+	sequences map[string]uint64 // the last of each IPNS name
+	serial    int               // numbers folders and edits
 }
 
 func newWorld(t *testing.T, r *runner) *world {
 	f := fabric.New(fabric.Options{Seed: 1, Latency: func(_, _ netip.Addr) time.Duration { return latency }})
-	w := &world{runner: r, t: t, dir: t.TempDir(), fabric: f, unissued: make(pieces), known: make(pieces)}
+	w := &world{runner: r, t: t, dir: t.TempDir(), fabric: f, unissued: make(pieces), known: make(pieces), sequences: make(map[string]uint64)}
 	w.owner, w.holder = newMember(w, owner, "20.1.0.1"), newMember(w, holder, "20.2.0.1")
 	w.stranger = &outsider{world: w}
 	return w
