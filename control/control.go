@@ -184,10 +184,10 @@ func (s *server) routeDocs(mux *http.ServeMux) {
 
 // Server returns an HTTP server for h, with a header timeout and size limit.
 func Server(h http.Handler) *http.Server {
-	return &http.Server{
+	return announceShutdown(&http.Server{
 		Handler:           h,
 		ReadHeaderTimeout: readHeaderTimeout,
 		MaxHeaderBytes:    headerBytesMax,
 		ErrorLog:          slog.NewLogLogger(slog.DiscardHandler, slog.LevelError),
-	}
+	})
 }

@@ -57,11 +57,16 @@ func (s *server) subscribe(ctx context.Context, p *params, out *stream) (any, er
 	if p.err != nil {
 		return nil, p.err
 	}
+	ctx, cancel := untilShutdown(ctx)
+	defer cancel()
 	topic := Topic{p.text("topic")}
 	ready := func() { _ = out.progress(topic) } // a client that is gone has cancelled ctx
 	for m, err := range s.node.Subscribe(ctx, topic.Topic, ready) {
 		if err == nil {
 			err = out.item(m)
+		}
+		if err != nil && context.Cause(ctx) == node.ErrClosed {
+			return nil, node.ErrClosed
 		}
 		if err != nil {
 			return nil, err
