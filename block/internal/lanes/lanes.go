@@ -1,7 +1,8 @@
 // Package lanes computes SHA-256 of 16 messages at once, one in each lane of the AVX-512 registers.
 //
-// That is several times as fast as crypto/sha256, even with SHA instructions. The compression function is
-// that of github.com/minio/sha256-simd; padding and lane assignment are done here, on the caller's goroutine.
+// That is several times as fast as crypto/sha256 on a CPU without SHA instructions. With them hashing keeps up with
+// disk and network, so batches would only cost memory. The compression function is that of
+// github.com/minio/sha256-simd; padding and lane assignment are done here, on the caller's goroutine.
 //
 // Invariant: no digest comes from a kernel that has not just passed a known-answer test.
 //
@@ -13,17 +14,14 @@ import (
 	"crypto/sha256"
 	"encoding/binary"
 	"slices"
-
-	"github.com/klauspost/cpuid/v2"
 )
 
 const (
 	// Count is how many messages a kernel hashes at once.
 	Count = 16
-	// busyMin is how many lanes must be busy on average. A lane runs at a quarter to a half of the speed of
-	// crypto/sha256, however few are in use, and at a tenth to a sixth if that has SHA instructions.
-	busyMin    = 5
-	busyMinSHA = 10
+	// busyMin is how many lanes must be busy on average. A lane runs at about a quarter of the speed of
+	// crypto/sha256, however few are in use.
+	busyMin = 5
 	// stepMax is the most bytes per lane in one call of a kernel, which the scheduler cannot preempt.
 	stepMax = 32 << 10
 	// sizeMin is the least length in bytes at which a group repays the self-test.
@@ -76,15 +74,7 @@ func fillsLanes(group [][]byte) bool {
 	for _, m := range group {
 		total += len(m)
 	}
-	return len(group[0]) >= sizeMin && total >= breakEven()*len(group[0])
-}
-
-// breakEven returns how many busy lanes are as fast as crypto/sha256 on this CPU.
-func breakEven() int {
-	if cpuid.CPU.Has(cpuid.SHA) {
-		return busyMinSHA
-	}
-	return busyMin
+	return len(group[0]) >= sizeMin && total >= busyMin*len(group[0])
 }
 
 // isCorrect is a known-answer test with a different message in each lane. A wrong digest would give

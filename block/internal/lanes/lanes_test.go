@@ -106,8 +106,8 @@ func TestKernelOnlyWhereFaster(t *testing.T) {
 		used  bool
 	}{
 		{"one message", []int{1 << 20}, false},
-		{"too few", slices.Repeat([]int{sizeMin}, breakEven()-1), false},
-		{"enough", slices.Repeat([]int{sizeMin}, breakEven()), true},
+		{"too few", slices.Repeat([]int{sizeMin}, busyMin-1), false},
+		{"enough", slices.Repeat([]int{sizeMin}, busyMin), true},
 		{"too short", slices.Repeat([]int{sizeMin - 1}, Count), false},
 		{"one long among short", append(slices.Repeat([]int{100}, Count), 1<<20), false},
 		{"one long among enough", append(slices.Repeat([]int{sizeMin}, Count), 1<<20), true},

@@ -10,8 +10,16 @@ import (
 	_ "github.com/minio/sha256-simd" // defines blockAvx512
 )
 
-// Native returns the AVX-512 kernel, or nil unless both the CPU and the operating system support AVX-512.
+// Native returns the AVX-512 kernel, or nil if the CPU cannot run it or has SHA instructions.
 func Native() Kernel {
+	if cpuid.CPU.Has(cpuid.SHA) {
+		return nil
+	}
+	return avx512Kernel()
+}
+
+// avx512Kernel returns nil unless both the CPU and the operating system support AVX-512.
+func avx512Kernel() Kernel {
 	if !cpuid.CPU.Supports(cpuid.AVX512F, cpuid.AVX512DQ, cpuid.AVX512BW, cpuid.AVX512VL) {
 		return nil
 	}

@@ -9,7 +9,7 @@ import (
 )
 
 func TestAVX512(t *testing.T) {
-	k := Native()
+	k := avx512Kernel()
 	if k == nil {
 		t.Skip("the CPU has no AVX-512")
 	}
@@ -43,7 +43,7 @@ func TestLibraryVersion(t *testing.T) {
 }
 
 func BenchmarkAVX512(b *testing.B) {
-	k := Native()
+	k := avx512Kernel()
 	if k == nil {
 		b.Skip("the CPU has no AVX-512")
 	}
