@@ -55,7 +55,8 @@ func TestVersusMistakes(t *testing.T) {
 	c.Says(t, "did you mean size?")
 	c.Do(t, runner.ExitUsage, "versus", "gossip", "-seeds", "5..1")
 	c.Do(t, runner.ExitUsage, "versus", "gossip", "more")
-	c.Do(t, runner.ExitFailed, "versus", "flash-crowd", "-peers", "4", "-seeds", "1", "-set", "uplink=much")
+	c.Do(t, runner.ExitUsage, "versus", "flash-crowd", "-set", "uplink=much")
+	c.Do(t, runner.ExitFailed, "versus", "flash-crowd", "-peers", "4", "-seeds", "1", "-set", "queue=300ms") // needs QUIC
 	c.Says(t, "Failed: p2pnode, seed 1", "| failed runs | 1 of 1 | 1 of 1 | 1 of 1 | | | |", "– |")
 }
 

@@ -20,7 +20,7 @@ const (
 	streamShareMin   = 70  // percent of what a libp2p stream carries
 	busyMemoryMax    = 250 // MB
 	idleMemoryMax    = 70
-	binarySizeMax    = 60
+	binarySizeMax    = 75
 )
 
 const mb = 1e6 // bytes

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"os"
 	"path/filepath"
 	"time"
@@ -14,6 +15,7 @@ import (
 // client is what a user types.
 type client interface {
 	Command(ctx context.Context, args ...string) (string, error)
+	CommandTo(ctx context.Context, w io.Writer, args ...string) error
 	Connect(ctx context.Context, addr string) error
 }
 
@@ -132,7 +134,7 @@ func (v *versus) fetch(ctx context.Context, s side, at place, source peer, cid s
 	defer cancel()
 	start := time.Now()
 	for _, args := range w(cid, out) {
-		if _, err = p.Command(patient, args...); err != nil {
+		if err = p.CommandTo(patient, io.Discard, args...); err != nil { // keeping the output of cat would be timed too
 			break
 		}
 	}
