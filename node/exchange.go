@@ -23,6 +23,7 @@ func (n *Node) openExchange(ctx context.Context, o Options) error {
 	if err := n.openDelegated(o); err != nil {
 		return err
 	}
+	x = n.traceExchange(x)
 	x.Public = publicRouter{n, x.Finder, n.routers()}
 	x.Deny = func(c cid.Cid) error { return n.denylists.CheckPath(c, "") }
 	if o.HTTPRetrieval {
@@ -31,7 +32,7 @@ func (n *Node) openExchange(ctx context.Context, o Options) error {
 	if o.NoSwarm {
 		x.Links = nil
 	}
-	n.exchange = exchange.New(n.host, n.traceExchange(x))
+	n.exchange = exchange.New(n.host, x)
 	router := internet.Router{DHT: n.dht, Side: n.internet}
 	detach := n.holders.Attach(holders.Network{Host: n.host, Router: router, Exchange: n.exchange, Internet: n.internet})
 	n.closers = append(n.closers, func() error { detach(); return nil })
