@@ -44,6 +44,7 @@ func TestDoctorContent(t *testing.T) {
 	if err := fetcher.Connect(t.Context(), holder.Addrs()[0]); err != nil {
 		t.Fatal(err)
 	}
+	until(t, "peer in the table", func() bool { return fetcher.Stats().DHT.TableSize > 0 })
 	all = about(t, fetcher, c.String()+"/a/path")
 	state(t, all, "provider", node.FindingOK, holder.ID().String())
 	if p := all["provider"]; p.Path != "direct" || p.Peer != holder.ID().String() || !strings.Contains(p.Found, "has the content") {

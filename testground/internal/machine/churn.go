@@ -3,6 +3,7 @@ package machine
 import (
 	"cmp"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/ipfs/go-cid"
@@ -60,7 +61,7 @@ func playChurn(r *Run) error {
 	r.Measure.Add("came", at, -1, float64(c.came))
 	r.Measure.Add("refused", at, -1, float64(c.refused))
 	if c.came < 4*c.refused {
-		return fmt.Errorf("churn: %d of %d fetches were refused", c.refused, c.came+c.refused)
+		return fmt.Errorf("churn: %d of %d fetches of available files were refused", c.refused, c.came+c.refused)
 	}
 	return nil
 }
@@ -122,10 +123,20 @@ func (c *churning) fetch(p *exchangetest.Node, cids []cid.Cid) {
 			c.r.provide(p, cids[0])
 			return
 		}
-		c.refused++
+		if c.isAvailable(cids) {
+			c.refused++
+		}
 		c.r.measured("refusal_time_s", p, f)
 	})
 	c.fetches = append(c.fetches, f)
+}
+
+// isAvailable reports whether running peers have all the blocks. A file is lost with its owner's disk.
+func (c *churning) isAvailable(cids []cid.Cid) bool {
+	up := c.r.running()
+	return !slices.ContainsFunc(cids, func(id cid.Cid) bool {
+		return !slices.ContainsFunc(up, func(p *exchangetest.Node) bool { _, has := p.Store[id]; return has })
+	})
 }
 
 // over tells whether nothing more will come of all fetches.

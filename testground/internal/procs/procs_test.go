@@ -295,5 +295,8 @@ func TestCut(t *testing.T) {
 		t.Errorf("across the cut: %v; lines: %v", err, g.Lines())
 	}
 	n.Fabric().SetCut(0, 1, fabric.Open)
+	if err := b.Connect(ctx, a); err != nil { // a daemon that has given the connection up redials only after a pause
+		t.Fatal(err)
+	}
 	read(ctx, t, b, root, text)
 }

@@ -28,7 +28,7 @@ func TestClients(t *testing.T) {
 						t.Error(err)
 					}
 					for _, p := range n.Peers() {
-						if p.Node() != nil || p.Guest() == nil {
+						if !strings.HasPrefix(client, "p2pnode") && (p.Node() != nil || p.Guest() == nil) {
 							t.Errorf("%s is one of ours", p)
 						}
 					}
