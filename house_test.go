@@ -123,7 +123,7 @@ var arrows = map[string][]string{
 	"internal/names":          {},
 	"internal/mfsroot":        {"internal/retain"},
 	"exchange/exchangetest":   {"block", "exchange/flow", "exchange/frame", "exchange/internal/upload", "exchange/swap", "exchange/swarm"},
-	"internal/kuborepo":       {"block"},
+	"internal/kuborepo":       {"block", "internal/errno"},
 	"internal/delegated":      {"block"},
 	"internal/denylist":       {},
 	"internal/published":      {"block", "internal/lifetime", "internal/retain", "unixfs/codec"},

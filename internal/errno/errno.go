@@ -30,6 +30,7 @@ const (
 	DiskFull                        // the volume or the user's quota is exhausted
 	ReadOnly                        // the volume takes no writes
 	Busy                            // the file is a mount point, or another program holds it
+	NotFolder                       // a part of the path is a file
 )
 
 // Is reports whether err, or an error that it wraps, is of kind k. Winsock's numbers are beyond those
@@ -96,6 +97,9 @@ func numbersOf(k Kind) numbers {
 	case Busy:
 		return numbers{linux: list{16}, darwin: list{16}, other: list{syscall.EBUSY},
 			win32: list{32, 170}} // ERROR_SHARING_VIOLATION, ERROR_BUSY
+	case NotFolder:
+		return numbers{linux: list{20}, darwin: list{20}, other: list{syscall.ENOTDIR},
+			win32: list{267}} // ERROR_DIRECTORY
 	}
 	return numbers{}
 }

@@ -6,7 +6,8 @@ import (
 	"io"
 	"io/fs"
 	"os"
-	"syscall"
+
+	"github.com/p2pnode/p2pnode/internal/errno"
 )
 
 // open opens a regular file or a folder for reading. Anything else is refused: a pipe would block for ever.
@@ -50,5 +51,5 @@ func readDir(path string) ([]fs.DirEntry, error) {
 
 // isAbsent reports whether a path leads to nothing, also because a part of it is a file.
 func isAbsent(err error) bool {
-	return errors.Is(err, fs.ErrNotExist) || errors.Is(err, syscall.ENOTDIR)
+	return errors.Is(err, fs.ErrNotExist) || errno.Is(err, errno.NotFolder)
 }
