@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 
@@ -74,11 +75,11 @@ func (n *network) PutValue(_ context.Context, key string, record []byte) error {
 // disk is a state whose writes can be made to fail.
 type disk struct {
 	ds.Batching
-	full bool
+	full atomic.Bool
 }
 
 func (d *disk) Batch(ctx context.Context) (ds.Batch, error) {
-	if d.full {
+	if d.full.Load() {
 		return nil, errors.New("disk is full")
 	}
 	return d.Batching.Batch(ctx)

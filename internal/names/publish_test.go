@@ -37,7 +37,7 @@ func TestSequenceNumbersRise(t *testing.T) {
 func TestARecordIsDurableBeforeItIsSent(t *testing.T) {
 	n := newNetwork()
 	s := newSystem(n)
-	s.o.State.(*disk).full = true
+	s.o.State.(*disk).full.Store(true)
 	if _, err := s.Publish(t.Context(), one, PublishOptions{}); err == nil || len(n.records) > 0 {
 		t.Errorf("on a full disk: error %v, and %d records were sent", err, len(n.records))
 	}
@@ -51,7 +51,7 @@ func TestNamesAreRenewedUntilTheKeyIsRemoved(t *testing.T) {
 		ok(s.Add(ctx, "site", newKey()))
 		long := ok(s.Publish(ctx, one, PublishOptions{Key: "site"}))
 		brief := ok(s.Publish(ctx, two, PublishOptions{Lifetime: 10 * time.Minute}))
-		s.o.State.(*disk).full = true
+		s.o.State.(*disk).full.Store(true)
 		for range 50 {
 			time.Sleep(61 * time.Minute)
 			synctest.Wait()
@@ -59,7 +59,7 @@ func TestNamesAreRenewedUntilTheKeyIsRemoved(t *testing.T) {
 			want(t, seen(t, n, brief.Name), two, 0)
 		}
 		stop()
-		s.o.State.(*disk).full = false
+		s.o.State.(*disk).full.Store(false)
 		time.Sleep(2 * LifetimeDefault)
 		wantErr(t, "while nobody renews", second(newSystem(n).Lookup(ctx, long.Name, false)), ErrNotFound)
 		if r := ok(s.Lookup(ctx, long.Name, false)); r.expired() {
