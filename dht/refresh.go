@@ -113,7 +113,7 @@ func (d *DHT) refreshTable(ctx context.Context, c *core) error {
 	if d.census.old() {
 		d.count(Unhurried(ctx), c, rand.N[uint](randomBits+1))
 	}
-	if time.Since(began) >= bucketPause/2 { // neighbours that joined with this node were unknown at first
+	if time.Since(began) >= bucketPause/2 || table.Size() < tableLow { // neighbours that joined with this node were unknown at first
 		if err := d.refreshNeighbours(ctx, c); err != nil {
 			return err
 		}
