@@ -71,6 +71,9 @@ func (d *DHT) refresh(ctx context.Context, c *core) {
 			interval = min(2*interval, refreshIntervalMax)
 			if now := slices.Sorted(slices.Values(c.RoutingTable().ListPeers())); !slices.Equal(now, table) {
 				interval, table = refreshInterval, now
+				if len(now) < tableLow { // the peers that were asked may have been joining too
+					d.refreshSoon()
+				}
 			}
 		}
 	}
