@@ -17,7 +17,7 @@ import (
 type nearby struct {
 	region    keyspace.Region
 	peers     []peer.ID // those of region, then those of other subnets
-	wide      bool      // they are all for one record, as somebody crowds its region
+	wide      bool      // they are all for one record, whose region Sybils crowd
 	sender    *orderedSender
 	messenger *pb.ProtocolMessenger
 }

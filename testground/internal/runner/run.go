@@ -92,7 +92,7 @@ func writeParams(w io.Writer, params []scenario.Param) {
 	}
 }
 
-// given tells whether the command line has a flag.
+// given reports whether the command line has a flag.
 func given(set *flag.FlagSet, name string) (is bool) {
 	set.Visit(func(f *flag.Flag) { is = is || f.Name == name })
 	return is

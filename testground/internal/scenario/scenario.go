@@ -185,7 +185,7 @@ func parseAs[T any](r *Run, name, want string, f func(string) (T, error)) T {
 	})
 }
 
-// Text, Int, Float, Share, Duration and Rate read parameters. Check tells whether all were
+// Text, Int, Float, Share, Duration and Rate read parameters. Check reports whether all were
 // well-formed.
 func (r *Run) Text(name string) string { return r.values[name] }
 
