@@ -32,7 +32,7 @@ func namesMethods() []method {
 		{"node.Node.SignMessage", 0, func(*fixture) []any { return []any{node.SelfKey, []byte("message")} }},
 
 		{"node.Node.PublishMessage", varies, func(*fixture) []any { return []any{"news", []byte("message")} }},
-		{"node.Node.Subscribe", waits | takesZero, with("news", func() {})},
+		{"node.Node.Subscribe", waits | takesZero, with("quiet", func() {})}, // a message to "news" may still be on its way
 		{"node.Node.TopicPeers", varies, with("news")},
 		{"node.Node.Topics", varies, nil},
 		{"gossip.Subscription.NextNumbered", waits, nil},
