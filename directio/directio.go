@@ -1,5 +1,5 @@
-// Package directio (inner: its API is not promised) bypasses the page cache for large writes, on Linux file systems
-// with O_DIRECT. Elsewhere it writes normally.
+// Package directio (inner: its API is not promised) bypasses the page cache for large writes and for reads of huge
+// files, on Linux file systems with O_DIRECT. Elsewhere it reads and writes normally.
 //
 // Caching data that will not be read soon costs up to a CPU second per GiB and evicts other programs' pages. Direct
 // writes still need an fsync to be durable.

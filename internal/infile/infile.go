@@ -16,6 +16,8 @@ import (
 	"io/fs"
 	"os"
 	"time"
+
+	"github.com/p2pnode/p2pnode/directio"
 )
 
 const (
@@ -38,6 +40,7 @@ var ErrChanged = errors.New("the file changed while it was read; try again when 
 // Reader reads a regular file. Of a file that grows it reads the bytes that were there at the start.
 type Reader struct {
 	f      *os.File
+	direct directio.Reader
 	opened fs.FileInfo
 	recent bool   // it was written so shortly before that its times prove nothing
 	tail   uint32 // the checksum of its last bytes at the start
@@ -85,7 +88,7 @@ func (r *Reader) Read(p []byte) (int, error) {
 	if left <= 0 || r.Size() <= smallSize {
 		limit = smallSize
 	}
-	n, err := r.f.Read(p[:min(int64(len(p)), limit)])
+	n, err := r.read(p[:min(int64(len(p)), limit)])
 	if n > 0 && left <= 0 && r.hasGrown() {
 		n, err = 0, io.EOF
 	}
@@ -97,6 +100,18 @@ func (r *Reader) Read(p []byte) (int, error) {
 		}
 	}
 	r.end = err
+	return n, err
+}
+
+// read has the effect of f.Read.
+func (r *Reader) read(p []byte) (int, error) {
+	if !directio.Bypasses(len(p), r.Size()) {
+		return r.f.Read(p)
+	}
+	n, err := r.direct.ReadAt(r.f, r.Size(), p, r.offset)
+	if _, seekErr := r.f.Seek(int64(n), io.SeekCurrent); err == nil {
+		err = seekErr
+	}
 	return n, err
 }
 

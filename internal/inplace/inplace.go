@@ -22,6 +22,7 @@ import (
 
 	"github.com/p2pnode/p2pnode/block"
 	"github.com/p2pnode/p2pnode/blockstore"
+	"github.com/p2pnode/p2pnode/directio"
 )
 
 // Options configure a Store. Copies and State are required.
@@ -39,7 +40,8 @@ type Options struct {
 // Store is a blockstore.Store of copies and references. Reads prefer the copy, Put makes a copy, and Delete removes
 // both.
 type Store struct {
-	o Options
+	o      Options
+	reader directio.Reader
 
 	writing sync.Mutex // held while the state is written, and until memory agrees with it
 

@@ -110,7 +110,7 @@ func (r *ref) read(dst []byte) ([]byte, error) {
 	defer f.Close()
 	dst = append(slices.Grow(dst, r.blockSize()), r.head...)
 	data := dst[len(dst) : len(dst)+r.size]
-	n, err := f.ReadAt(data, r.offset)
+	n, err := r.file.store.reader.ReadAt(f, info.Size(), data, r.offset)
 	if err != nil && err != io.EOF {
 		return nil, r.file.fail(causeOf(err))
 	}
