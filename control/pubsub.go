@@ -30,7 +30,7 @@ type Published struct {
 // routePubsub adds the routes for pubsub.
 func (s *server) routePubsub(mux *http.ServeMux) {
 	mux.HandleFunc("POST /api/v1/pubsub/pub", s.upload(s.publishMessage))
-	mux.HandleFunc("POST /api/v1/pubsub/sub", s.events(s.subscribe))
+	mux.HandleFunc("POST /api/v1/pubsub/sub", s.events(endless(s.subscribe)))
 	mux.HandleFunc("GET /api/v1/pubsub/ls", s.events(s.topics))
 	mux.HandleFunc("GET /api/v1/pubsub/peers", s.events(s.topicPeers))
 }
@@ -57,16 +57,11 @@ func (s *server) subscribe(ctx context.Context, p *params, out *stream) (any, er
 	if p.err != nil {
 		return nil, p.err
 	}
-	ctx, cancel := untilShutdown(ctx)
-	defer cancel()
 	topic := Topic{p.text("topic")}
 	ready := func() { _ = out.progress(topic) } // a client that is gone has cancelled ctx
 	for m, err := range s.node.Subscribe(ctx, topic.Topic, ready) {
 		if err == nil {
 			err = out.item(m)
-		}
-		if err != nil && context.Cause(ctx) == node.ErrClosed {
-			return nil, node.ErrClosed
 		}
 		if err != nil {
 			return nil, err

@@ -10,7 +10,7 @@ import (
 
 type shutdownKey struct{}
 
-// announceShutdown lets the requests of a server use untilShutdown.
+// announceShutdown tells the endless requests of a server when it shuts down.
 func announceShutdown(s *http.Server) *http.Server {
 	stopping, stop := context.WithCancel(context.Background())
 	s.RegisterOnShutdown(stop)
@@ -20,14 +20,19 @@ func announceShutdown(s *http.Server) *http.Server {
 	return s
 }
 
-// untilShutdown ends a request's context with node.ErrClosed when its server begins to shut down. It is for a
-// request that never finishes, and would hold up the shutdown.
-func untilShutdown(ctx context.Context) (context.Context, context.CancelFunc) {
-	stopping, ok := ctx.Value(shutdownKey{}).(context.Context)
-	if !ok {
-		return ctx, func() {}
+// endless marks a route that streams until its client leaves. It ends with node.ErrClosed when the server begins to
+// shut down, which would otherwise wait for it.
+func endless(f func(context.Context, *params, *stream) (any, error)) func(context.Context, *params, *stream) (any, error) {
+	return func(ctx context.Context, p *params, out *stream) (any, error) {
+		ctx, cancel := context.WithCancelCause(ctx)
+		defer cancel(nil)
+		if stopping, ok := ctx.Value(shutdownKey{}).(context.Context); ok {
+			defer context.AfterFunc(stopping, func() { cancel(node.ErrClosed) })()
+		}
+		result, err := f(ctx, p, out)
+		if context.Cause(ctx) == node.ErrClosed {
+			return nil, node.ErrClosed
+		}
+		return result, err
 	}
-	ctx, cancel := context.WithCancelCause(ctx)
-	detach := context.AfterFunc(stopping, func() { cancel(node.ErrClosed) })
-	return ctx, func() { detach(); cancel(nil) }
 }

@@ -26,7 +26,7 @@ const (
 // routeValues adds the routes for apps.
 func (s *server) routeValues(mux *http.ServeMux) {
 	mux.HandleFunc("GET /api/v1/doc/read", s.events(s.mirrored(s.docRead)))
-	mux.HandleFunc("GET /api/v1/doc/changes", s.events(s.mirrored(docChanges)))
+	mux.HandleFunc("GET /api/v1/doc/changes", s.events(endless(s.mirrored(docChanges))))
 	mux.HandleFunc("POST /api/v1/doc/undo", s.events(s.mirrored(revert((*mirror.Undoer).Undo))))
 	mux.HandleFunc("POST /api/v1/doc/redo", s.events(s.mirrored(revert((*mirror.Undoer).Redo))))
 	mux.HandleFunc("GET /api/v1/doc/cursor", s.events(s.mirrored(docCursor)))
@@ -36,7 +36,7 @@ func (s *server) routeValues(mux *http.ServeMux) {
 	mux.HandleFunc("POST /api/v1/doc/upload", s.upload(s.mirroredUpload(s.docUpload)))
 	mux.HandleFunc("GET /api/v1/doc/download", s.data(s.docDownload))
 	mux.HandleFunc("POST /api/v1/doc/presence", s.events(s.docSetPresence))
-	mux.HandleFunc("GET /api/v1/doc/presences", s.events(s.docPresences))
+	mux.HandleFunc("GET /api/v1/doc/presences", s.events(endless(s.docPresences)))
 	mux.HandleFunc("GET /api/v1/doc/online", s.events(s.docOnline))
 	mux.HandleFunc("POST /api/v1/doc/online", s.events(s.docSetOnline))
 }
