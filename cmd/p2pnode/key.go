@@ -103,7 +103,7 @@ func keyExportCommand(a *app) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "export LABEL FILE",
 		Short: "Write a private key to a file, unencrypted",
-		Long: "Write a private key to FILE, which only you can read; - is standard output. Whoever has the file can\n" +
+		Long: "Write a private key to FILE, which only you can read; - is standard output. Anyone with the file can\n" +
 			"publish under its name. Both p2pnode key import and ipfs key import read it.",
 		Args: cobra.ExactArgs(2),
 		RunE: func(cmd *cobra.Command, args []string) error {

@@ -11,8 +11,8 @@ import (
 	"github.com/p2pnode/p2pnode/testground/internal/det"
 )
 
-// Prepared builds this program with the patched runtime if exact is set, and keeps it aside: whoever
-// changes the source during the runs does not change the program. Call remove after the last.
+// Prepared builds this program with the patched runtime if exact is set, and keeps it aside, so that
+// edits to the source during the runs do not change it. Call remove after the last.
 func (c CLI) Prepared(ctx context.Context, exact bool) (with CLI, remove func(), err error) {
 	remove = func() {}
 	if !exact || c.exact != "" {
