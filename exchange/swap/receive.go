@@ -12,10 +12,14 @@ func (m *Machine) received(r *remote, e Received) {
 	if e.JunkSize > 0 {
 		m.junk(r, e.JunkSize)
 	}
+	before := m.stats.BytesIn
 	for _, b := range e.Blocks {
 		if m.isConnected(r) {
 			m.block(r, b)
 		}
+	}
+	if len(e.Blocks) > 1 {
+		r.batch = int(m.stats.BytesIn - before)
 	}
 	if !m.isConnected(r) {
 		return // banned for junk

@@ -7,6 +7,7 @@ import (
 	"github.com/libp2p/go-libp2p/core/peer"
 
 	"github.com/p2pnode/p2pnode/exchange/internal/source"
+	"github.com/p2pnode/p2pnode/exchange/internal/upload"
 )
 
 // Limits on what is asked of one peer.
@@ -40,6 +41,7 @@ type remote struct {
 	assigned []*want // oldest first
 	asked    map[*want]struct{}
 	open     int // unanswered entries, WANT_HAVEs included
+	batch    int // bytes of its last message with several blocks
 	memberOf []*session
 	record   record
 
@@ -115,7 +117,11 @@ func (r *remote) hasRoom(proven bool) bool {
 	case r.src.OnProbation(), r.src.Blocks() == 0 && proven:
 		return len(r.assigned) == 0 // one want, as a probe
 	}
-	return r.src.Window.Fits(len(r.assigned), r.src.Pending)
+	// The blocks of a message arrive together. Without wants for the next message, the link would
+	// then be idle for a round trip.
+	window := r.src.Window
+	window.Size += 2 * min(r.batch, window.Measured(), upload.Quantum)
+	return window.Fits(len(r.assigned), r.src.Pending)
 }
 
 // doubtful reports whether the peer is to be asked only if nobody else can be.
