@@ -5,7 +5,7 @@ FUZZTIME ?= 20s
 .PHONY: check test release race fuzz bench bench-exchange bench-crdt attacks attacks-smoke reach versus interop durability soak broken exact converge systems operate model nightly
 
 # Targets that explore run the long tests too.
-durability model operate broken exact converge interop: export P2PNODE_LONG = 1
+durability model operate broken exact converge interop nightly: export P2PNODE_LONG = 1
 
 check: ## required for every commit
 	$(GO) vet ./...
@@ -15,7 +15,7 @@ check: ## required for every commit
 test:
 	$(GO) test ./...
 
-# make release VERSION=0.1.0 puts archives, packages for Linux and checksums into dist/.
+# make release VERSION=0.2.0 puts archives, packages for Linux and checksums into dist/.
 release:
 	cd deploy/release && $(GO) run . -version "$(VERSION)" -out ../../dist
 
@@ -25,25 +25,26 @@ nightly: FIRST = $(shell date +%s)000
 nightly: systems race model durability operate interop broken exact converge fuzz
 	$(MAKE) soak MINUTES=60 JOBS=2
 
-# Cross-compile the command for each supported system.
+# Cross-compile the command, and vet everything, for each supported system.
 SYSTEMS = darwin/amd64 darwin/arm64 windows/amd64 windows/arm64 linux/arm64
 systems:
 	@set -e; for system in $(SYSTEMS); do \
 		echo "build for $$system"; \
 		GOOS=$${system%/*} GOARCH=$${system#*/} $(GO) build -o /dev/null ./cmd/p2pnode; \
+		GOOS=$${system%/*} GOARCH=$${system#*/} $(GO) vet ./...; \
 	done
 
 # Timers of a synctest bubble that fire on two processors at once crash the race detector
 # (golang/go#78156), so packages with bubbles get one processor each, which still finds
-# unsynchronised accesses. The CRDT has no goroutines, so a few of its schedules suffice.
+# unsynchronised accesses. The schedules of the CRDT start hardly any goroutines, so a few suffice.
 RACE = ./...
 race:
 	@set -e; list=$$($(GO) list -f '{{.ImportPath}} {{.TestImports}} {{.XTestImports}}' $(RACE) | grep -v '/crdttest '); \
 	bubbles='/testground| testing/synctest|[[]testing/synctest'; \
 	one=$$(echo "$$list" | grep -E "$$bubbles" | cut -d' ' -f1); \
 	all=$$(echo "$$list" | grep -vE "$$bubbles" | cut -d' ' -f1); \
-	[ -z "$$one" ] || $(GO) test -race -timeout 20m -cpu 1 $$one; \
-	[ -z "$$all" ] || $(GO) test -race -timeout 20m $$all
+	[ -z "$$one" ] || $(GO) test -race -timeout 40m -cpu 1 $$one; \
+	[ -z "$$all" ] || $(GO) test -race -timeout 40m $$all
 	$(if $(filter ./...,$(RACE)),$(GO) test -race ./crdt/crdttest -converge.schedules 300 -converge.private 20)
 
 # Every fuzz target of the module, one after the other.
