@@ -9,7 +9,7 @@ import (
 
 // release is the newest version in CHANGELOG.md. It names builds to which Go gives no version:
 // those of go run, of -buildvcs=false, and of a source archive.
-const release = "0.1.0"
+const release = "0.2.0"
 
 // build is what the program knows of its own making.
 type build struct {
