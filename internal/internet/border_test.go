@@ -103,7 +103,7 @@ func TestRouteCountsBeforeMembership(t *testing.T) {
 		must(t, p.Network().ClosePeer(h.ID()))
 		p.Peerstore().ClearAddrs(h.ID())
 		p.Peerstore().AddAddrs(h.ID(), h.Addrs(), time.Hour) // identify may yet see the disconnect, and drop temporary ones
-		must(t, p.Connect(t.Context(), infoOf(h))) // as after a hole punch
+		must(t, p.Connect(t.Context(), infoOf(h)))           // as after a hole punch
 		if got := isAnswered(t, p, h); got != c.inside {
 			t.Errorf("%s, then direct: answered is %t", c.name, got)
 		}
