@@ -17,6 +17,7 @@ import (
 	"strings"
 	"testing"
 	"time"
+	_ "time/tzdata" // for TestFarTimes, on a machine without zone files
 
 	"github.com/p2pnode/p2pnode/control"
 )
@@ -146,9 +147,15 @@ func TestAddRefusesForms(t *testing.T) {
 
 // A file of the year 12024 is added with the last time that there is a place for, east of Greenwich too.
 func TestFarTimes(t *testing.T) {
-	local := time.Local
-	time.Local = time.FixedZone("Kiritimati", 14*3600)
-	defer func() { time.Local = local }()
+	// The zone is a process's: setting time.Local here would race with every reader of the clock.
+	if zone := "Pacific/Kiritimati"; os.Getenv("TZ") != zone {
+		cmd := exec.CommandContext(t.Context(), os.Args[0], "-test.run=^TestFarTimes$")
+		cmd.Env = append(os.Environ(), "TZ="+zone)
+		if out, err := cmd.CombinedOutput(); err != nil {
+			t.Fatalf("%v\n%s", err, out)
+		}
+		return
+	}
 	c := newClient(t)
 	late := time.Date(12024, 1, 1, 0, 0, 0, 0, time.UTC)
 	var items []control.Item
