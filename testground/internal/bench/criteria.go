@@ -82,11 +82,11 @@ func censors() (list []attack) {
 	add("the same, with 20 false closer peers per answer", 150, found, map[string]string{"nearer": "20"}, nil)
 	add("45 Sybils spread over the region", 150, found, map[string]string{"bits": "5"}, nil)
 	for _, n := range []string{"10", "100"} {
-		add(n+" Sybils, provided before the attack", 150, found, with(before, map[string]string{"attackers": n}), nil)
+		add(n+" Sybils, provided before the attack", 150, found, with(before, map[string]string{"attackers": n}), nil).long = true
 		add(n+" Sybils, provided during the attack", 150, found, map[string]string{"attackers": n}, nil)
 	}
 	near, few := map[string]string{"bits": "13"}, &smaller{300, map[string]string{"finds": "50"}} // the more peers, the nearer
-	add("600 peers, provided before the attack", 600, found, with(before, near), few)
+	add("600 peers, provided before the attack", 600, found, with(before, near), nil).long = true
 	add("600 peers, provided during the attack", 600, found, near, few)
 	add("lookup after 50 hours, 40 peers offline meanwhile", 40, found, map[string]string{"attackers": "25", "hours": "50", "off": "true"}, nil).long = true
 	return list
