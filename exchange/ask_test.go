@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/libp2p/go-libp2p/core/event"
 	"github.com/libp2p/go-libp2p/p2p/protocol/identify"
 
 	"github.com/p2pnode/p2pnode/blockstore"
@@ -68,5 +69,32 @@ func TestAskUnidentified(t *testing.T) {
 	connect(t, h, silent)
 	if _, err := x.Ask(ctx, silent.ID(), c); !errors.Is(err, exchange.ErrNotHeard) {
 		t.Errorf("asked one who exchanges no blocks: %v", err)
+	}
+}
+
+// Identify may deliver an old list of a starting peer's protocols after its wants. They are still answered.
+func TestAskDespiteStaleIdentify(t *testing.T) {
+	ctx, cancel := context.WithTimeout(t.Context(), 20*time.Second)
+	defer cancel()
+	store := blockstore.NewMem()
+	cids := fill(t, store, 10, 100)
+	seed, h := loopback(t), loopback(t)
+	seed.RemoveStreamHandler(identify.IDPush)
+	run(t, seed, exchange.Options{Store: store})
+	x := run(t, h, exchange.Options{Store: blockstore.NewMem()})
+	connect(t, h, seed)
+	identified, err := seed.EventBus().Emitter(new(event.EvtPeerIdentificationCompleted))
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer identified.Close()
+	for _, c := range cids {
+		if has, err := x.Ask(ctx, seed.ID(), c); !has || err != nil {
+			t.Fatalf("got %t, %v", has, err)
+		}
+		err := errors.Join(seed.Peerstore().SetProtocols(h.ID(), identify.ID), identified.Emit(event.EvtPeerIdentificationCompleted{Peer: h.ID()}))
+		if err != nil {
+			t.Fatal(err)
+		}
 	}
 }

@@ -166,6 +166,9 @@ func (x *Exchange) receive(ctx context.Context, s network.Stream) {
 		x.post(ctx, func(ctx context.Context, d *driver) { d.silenced(ctx, p, s) })
 	}
 	x.endRead(s, err)
+	if listed, _ := x.host.Peerstore().FirstSupportedProtocol(p, s.Protocol()); listed == "" {
+		x.post(ctx, refresh{p}) // only the stream showed that it speaks the protocol
+	}
 }
 
 // inStream reads length-prefixed messages of either protocol.

@@ -2,6 +2,7 @@ package exchange
 
 import (
 	"context"
+	"slices"
 
 	"github.com/libp2p/go-libp2p/core/network"
 	"github.com/libp2p/go-libp2p/core/peer"
@@ -41,8 +42,18 @@ func (x *Exchange) speaks(p peer.ID, protocols []protocol.ID) protocol.ID {
 	if !x.connected(p) {
 		return ""
 	}
-	first, _ := x.host.Peerstore().FirstSupportedProtocol(p, protocols...) // "" on an error
-	return first
+	if first, _ := x.host.Peerstore().FirstSupportedProtocol(p, protocols...); first != "" { // "" on an error
+		return first
+	}
+	// Identify overwrites that list, possibly with one from before the peer's exchange started.
+	for _, c := range x.host.Network().ConnsToPeer(p) {
+		for _, s := range c.GetStreams() {
+			if s.Stat().Direction == network.DirInbound && slices.Contains(protocols, s.Protocol()) {
+				return s.Protocol()
+			}
+		}
+	}
+	return ""
 }
 
 // refresh tells the machines whether the peer can be talked to now. It looks that up itself, so a
