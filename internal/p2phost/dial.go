@@ -13,6 +13,7 @@ import (
 	"github.com/libp2p/go-libp2p/p2p/net/swarm"
 	ma "github.com/multiformats/go-multiaddr"
 
+	"github.com/p2pnode/p2pnode/internal/cause"
 	"github.com/p2pnode/p2pnode/internal/reach"
 )
 
@@ -24,6 +25,8 @@ const (
 	connectAgainMax = time.Second
 	// connectPause is about how long later.
 	connectPause = 300 * time.Millisecond
+	// refusedAgainTime bounds the second try after a slow refusal: QUIC's head start, the pause and a handshake.
+	refusedAgainTime = tcpDelay + 2*time.Second
 )
 
 // Dial dials a peer now, whatever its dial backoff and that of its relays.
@@ -41,20 +44,45 @@ func Dial(ctx context.Context, h host.Host, ai peer.AddrInfo) error {
 	return h.Connect(ctx, ai)
 }
 
-// Connect is Dial, once more after a pause if it fails at once.
-func Connect(ctx context.Context, h host.Host, ai peer.AddrInfo) (err error) {
+// Connect is Dial, once more after a pause if it fails at once, or if a recently connected peer refuses.
+func Connect(ctx context.Context, h host.Host, ai peer.AddrInfo) error {
 	began := time.Now()
-	if err = Dial(ctx, h, ai); err != nil && time.Since(began) < connectAgainMax {
+	err := Dial(ctx, h, ai)
+	switch {
+	case err == nil:
+		return nil
+	case time.Since(began) < connectAgainMax:
 		// It may have met a dial from there, which neither side survives over TCP.
-		pause := time.NewTimer(connectPause/2 + rand.N(connectPause))
-		defer pause.Stop()
-		select {
-		case <-pause.C:
-			err = Dial(ctx, h, ai)
-		case <-ctx.Done():
+		if pause(ctx) {
+			return Dial(ctx, h, ai)
+		}
+	case cause.Of(err) == cause.Refused && metLately(h, ai.ID):
+		// It may have joined a dial that was refused during an outage and still waited for other
+		// addresses. libp2p tries no address twice while a dial runs.
+		ctx, cancel := context.WithTimeout(ctx, refusedAgainTime)
+		defer cancel()
+		if pause(ctx) && Dial(ctx, h, ai) == nil {
+			return nil
 		}
 	}
 	return err
+}
+
+// pause waits about connectPause, and reports whether ctx has lasted.
+func pause(ctx context.Context) bool {
+	select {
+	case <-time.After(connectPause/2 + rand.N(connectPause)):
+		return true
+	case <-ctx.Done():
+		return false
+	}
+}
+
+// metLately reports whether the host still knows a peer's protocols, as it does for a minute or
+// two after the last connection.
+func metLately(h host.Host, p peer.ID) bool {
+	protocols, _ := h.Peerstore().GetProtocols(p) // none on an error
+	return len(protocols) > 0
 }
 
 // ParseAddr reads a multiaddr with /p2p/ID. The error is ErrAddress.
