@@ -22,7 +22,7 @@ func namesMethods() []method {
 		{"node.Node.ImportNameRecord", varies, ofRecord},
 		{"node.Node.Keys", 0, nil},
 		{"node.Node.LookupName", varies, ofName},
-		{"node.Node.Names", 0, nil},
+		{"node.Node.Names", varies, nil}, // Pending ends in the background
 		{"node.Node.PublishName", varies, func(f *fixture) []any { return []any{f.dir.String(), node.PublishOptions{}} }},
 		{"node.Node.PutNameRecord", varies, ofRecord},
 		{"node.Node.RemoveKey", varies, func(f *fixture) []any { return []any{f.newKey()} }},
