@@ -173,6 +173,7 @@ func (d *Doc) RoleWith(device commit.Author, amendments []block.Block) (commit.R
 }
 
 // Ops returns the operations of an applied commit, decrypted if necessary. A commit whose key is missing has none.
+// It updates caches, so it must not run beside any other call of d.
 func (d *Doc) Ops(c *commit.Commit) (*commit.Ops, error) {
 	if c == nil {
 		return nil, fmt.Errorf("read operations: the commit is nil: %w", commit.ErrMalformed)

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -294,6 +295,54 @@ func TestGather(t *testing.T) {
 		}
 		if v := view(t, d); v["n"] != int64(22) {
 			t.Errorf("got %v", v)
+		}
+	})
+}
+
+// gated is a store whose next write, once it is armed, waits for the gate to open.
+type gated struct {
+	ds.Batching
+	gate atomic.Pointer[chan struct{}]
+}
+
+func (g *gated) Batch(ctx context.Context) (ds.Batch, error) {
+	b, err := g.Batching.Batch(ctx)
+	if gate := g.gate.Swap(nil); gate != nil {
+		<-*gate
+	}
+	return b, err
+}
+
+// A watcher's deltas are decrypted while the next editor encrypts. An edit that is sealed with another
+// commit's header reads as empty ever after. That is rare; the race detector sees its cause in each round.
+func TestWatchedPrivateDocumentKeepsEveryEdit(t *testing.T) {
+	const rounds = 200
+	inLab(t, func(l *lab) {
+		store := &gated{Batching: memory()}
+		ann := l.person(1, replica.Options{Store: store})
+		d := done(ann.CreatePrivate(l.ctx, "", replica.PrivateOptions{Recovery: replica.NewRecoveryKey().Card()}))
+		ctx, cancel := context.WithCancel(l.ctx)
+		var watcher, first sync.WaitGroup
+		watcher.Go(func() {
+			for range d.Watch(ctx) {
+			}
+		})
+		synctest.Wait()
+		for i := range rounds {
+			gate := make(chan struct{})
+			store.gate.Store(&gate)
+			first.Go(func() { edit(t, d, set(fmt.Sprint("first", i), i)) })
+			synctest.Wait()
+			edit(t, d, func(tx *crdt.Tx) { tx.Set(fmt.Sprint("second", i), i); close(gate) })
+			first.Wait()
+		}
+		cancel()
+		watcher.Wait()
+		if err := d.Rebuild(l.ctx); err != nil {
+			t.Fatal(err)
+		}
+		if got := len(view(t, d)); got != 2*rounds {
+			t.Errorf("%d of %d edits are on disk", got, 2*rounds)
 		}
 	})
 }

@@ -151,10 +151,10 @@ func (d *Doc) deltas(ctx context.Context, c *change) []Delta {
 // tellApart is a delta for each object that each commit of a change is about.
 func (d *Doc) tellApart(ctx context.Context, c *change) (list []Delta) {
 	for _, b := range c.own {
-		list = appendDeltas(list, c.state.core, b, Delta{Local: true})
+		list = d.appendDeltas(list, c.state.core, b, Delta{Local: true})
 	}
 	for _, b := range c.report.Applied {
-		list = appendDeltas(list, c.state.core, b, Delta{})
+		list = d.appendDeltas(list, c.state.core, b, Delta{})
 	}
 	if len(c.report.Restored) > 0 || c.relock {
 		return []Delta{{}} // as a rule, commits wait for their keys or have just received them
@@ -164,19 +164,27 @@ func (d *Doc) tellApart(ctx context.Context, c *change) (list []Delta) {
 		if err != nil {
 			return []Delta{{}} // look at everything
 		}
-		list = appendDeltas(list, c.state.core, b, Delta{Voided: true})
+		list = d.appendDeltas(list, c.state.core, b, Delta{Voided: true})
 	}
 	return list
 }
 
+// opsOf returns the operations of a commit. It takes mu, since decryption shares its buffers and
+// ciphers with the editors' encryption.
+func (d *Doc) opsOf(core *crdt.Doc, c *commit.Commit) (*commit.Ops, error) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	return core.Ops(c)
+}
+
 // appendDeltas adds those of a commit, one for each object that it changes.
-func appendDeltas(list []Delta, core *crdt.Doc, b block.Block, like Delta) []Delta {
+func (d *Doc) appendDeltas(list []Delta, core *crdt.Doc, b block.Block, like Delta) []Delta {
 	c, _, err := commit.Decode(b)
 	if err != nil {
 		return list // it could not have been applied
 	}
 	like.Author = c.Author
-	ops, err := core.Ops(c)
+	ops, err := d.opsOf(core, c)
 	if err != nil {
 		return list
 	}
