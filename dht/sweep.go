@@ -79,7 +79,7 @@ func (d *DHT) sweep(ctx context.Context, c *core, fresh bool) {
 func (d *DHT) startSweeper(c *core, fresh, resume bool) (stop func(), err error) {
 	paced := d.newPacedSweep(c, fresh)
 	router := prompt.New(paced)
-	s, err := d.newSweeper(c, router, paced, fresh, resume)
+	s, err := newSweeper(d, c, router, paced, fresh, resume)
 	if err != nil {
 		return nil, err
 	}
@@ -93,7 +93,9 @@ func (d *DHT) startSweeper(c *core, fresh, resume bool) (stop func(), err error)
 	}, nil
 }
 
-func (d *DHT) newSweeper(c *core, r *prompt.Router, sender pacedSweep, fresh, resume bool) (*provider.SweepingProvider, error) {
+// newSweeper is not a method of DHT, or every package that imports this one would compile the generic
+// types inside its result again, which takes a second each.
+func newSweeper(d *DHT, c *core, r *prompt.Router, sender pacedSweep, fresh, resume bool) (*provider.SweepingProvider, error) {
 	return provider.New(
 		provider.WithHost(d.host),
 		provider.WithRouter(r),
