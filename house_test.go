@@ -116,7 +116,7 @@ var arrows = map[string][]string{
 	"internal/holders":        {"block", "blockstore", "exchange", "internal/access", "internal/cause", "internal/lifetime", "internal/redial", "internal/retain", "internal/share", "internal/ticket", "unixfs/codec"},
 	"internal/internet":       {"crdt/commit", "crdt/replica", "crdt/wire", "dht", "gossip", "internal/reach", "internal/redial"},
 	"internal/backup":         {"block", "blockstore/disk", "blockstore/disk/badgerdb", "blockstore/disk/segment", "blockstore/disk/volume", "crdt/replica", "internal/access", "internal/car", "internal/ctxio", "internal/inplace", "internal/names", "internal/outfile", "internal/pin", "internal/repo", "internal/retain", "unixfs/codec"},
-	"internal/p2phost":        {"crdt/replica", "dht", "exchange", "internal/carrier", "internal/cause", "internal/errno", "internal/handshake", "internal/proxyws", "internal/reach", "internal/standing"},
+	"internal/p2phost":        {"crdt/replica", "dht", "exchange", "internal/carrier", "internal/cause", "internal/errno", "internal/handshake", "internal/proxyws", "internal/reach", "internal/redial", "internal/standing"},
 	"internal/doctor":         {"block", "blockstore/disk", "dht", "exchange", "internal/cause", "internal/download", "internal/inplace", "internal/p2phost", "internal/reach", "internal/retain", "internal/route", "internal/standing", "internal/ticket", "unixfs"},
 	"internal/attach":         {"block", "crdt/commit", "crdt/replica", "exchange", "internal/access", "internal/lifetime", "internal/redial", "internal/retain", "unixfs", "unixfs/codec"},
 	"internal/attach/agefile": {"crdt/commit"},

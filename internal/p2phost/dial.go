@@ -15,6 +15,7 @@ import (
 
 	"github.com/p2pnode/p2pnode/internal/cause"
 	"github.com/p2pnode/p2pnode/internal/reach"
+	"github.com/p2pnode/p2pnode/internal/redial"
 )
 
 // ErrAddress means an address without a peer ID, or one that is no multiaddr.
@@ -70,12 +71,7 @@ func Connect(ctx context.Context, h host.Host, ai peer.AddrInfo) error {
 
 // pause waits about connectPause, and reports whether ctx has lasted.
 func pause(ctx context.Context) bool {
-	select {
-	case <-time.After(connectPause/2 + rand.N(connectPause)):
-		return true
-	case <-ctx.Done():
-		return false
-	}
+	return redial.Sleep(ctx, connectPause/2+rand.N(connectPause))
 }
 
 // metLately reports whether the host still knows a peer's protocols, as it does for a minute or
