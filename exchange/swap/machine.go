@@ -36,6 +36,7 @@
 //  6. A HAVE is dated evidence: a failed delivery erases it and costs credit.
 //  7. Per-peer state is bounded, and freed when it disconnects.
 //  8. A want is revealed only to peers that one of its sessions permits.
+//  9. A want that has ended is cancelled at every connected peer that keeps it.
 //
 // Sources: the bitswap specification; anacrolix/torrent (rate-based windows,
 // stealing instead of endgame).

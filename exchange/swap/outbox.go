@@ -24,6 +24,7 @@ type outbox struct {
 	unsure           bool // it needs a full wantlist now
 	lastFlush        time.Time
 	flushAt          alarm.Alarm
+	resendAt         alarm.Alarm // after a failed Send
 }
 
 // isDue reports whether there is anything to send.
@@ -40,11 +41,9 @@ func (m *Machine) ask(r *remote, e Entry) {
 // cancel tells r to forget what it was asked. An entry that was not sent yet needs no
 // cancel, unless there was one before it.
 func (m *Machine) cancel(r *remote, c cid.Cid, again bool) {
-	i := slices.IndexFunc(r.outbox.entries, func(e Entry) bool { return e.Cid == c && !e.Cancel })
-	if i >= 0 {
-		r.outbox.entries = slices.Delete(r.outbox.entries, i, i+1)
-	}
-	if i < 0 || again {
+	queued := len(r.outbox.entries)
+	r.outbox.entries = slices.DeleteFunc(r.outbox.entries, func(e Entry) bool { return e.Cid == c && !e.Cancel })
+	if len(r.outbox.entries) == queued || again {
 		m.ask(r, Entry{Cid: c, Cancel: true})
 	}
 }
@@ -124,6 +123,14 @@ func (m *Machine) sent(r *remote, e Sent) {
 	// What was in the message may or may not have arrived: ask again, later.
 	r.outbox.greeted = false
 	m.becomeStalled(r)
+	m.alarms.Set(&r.outbox.resendAt, r.src.RetryAt()) // the stall's own timer stops if the peer sends anything
+}
+
+// resend replaces the peer's wantlist, unless a Send has done so since one failed.
+func (m *Machine) resend(r *remote) {
+	if !r.outbox.greeted {
+		m.replaceWantlist(r)
+	}
 }
 
 // A peer keeps one wantlist for us, so the driver's entries go through the machine's outbox too.
@@ -150,5 +157,5 @@ func (m *Machine) tell(r *remote, e Tell) {
 
 // keeps reports whether the peer has the entry on our wantlist. a is nil if it was not asked.
 func (a *ask) keeps() bool {
-	return a != nil && a.state != provider && a.state != saidHave && !a.cancelled
+	return a != nil && a.listed && a.state != saidHave
 }

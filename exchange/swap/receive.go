@@ -82,6 +82,9 @@ func (m *Machine) revive(r *remote) {
 	if r.src.OnProbation() {
 		for _, w := range inOrder(r.asked) {
 			if a := w.ask(r); a.state == silent && a.failures == 0 {
+				if a.keeps() {
+					m.cancel(r, w.cid, a.again)
+				}
 				w.forget(r)
 			}
 		}

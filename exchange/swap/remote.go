@@ -70,6 +70,7 @@ func (m *Machine) peerUp(e PeerUp) {
 	r.src.Near, r.ledger.up.Near, r.src.Window.RTT = e.Near, e.Near, e.RTT
 	r.src.Timer.Fire = func() { m.checkDeadlines(r) }
 	r.outbox.flushAt.Fire = func() { m.outboxes.Touch(&r.outbox.Outbox) }
+	r.outbox.resendAt.Fire = func() { m.resend(r) }
 	r.outbox.Send = func() bool { return m.flush(r) }
 	m.peers[e.Peer] = r
 	m.order = append(m.order, r)
@@ -86,6 +87,7 @@ func (m *Machine) peerDown(id peer.ID) {
 	m.order = slices.DeleteFunc(m.order, func(o *remote) bool { return o == r })
 	m.alarms.Stop(&r.src.Timer)
 	m.alarms.Stop(&r.outbox.flushAt)
+	m.alarms.Stop(&r.outbox.resendAt)
 	m.forgetLedger(r)
 	for _, s := range r.memberOf {
 		s.members = slices.DeleteFunc(s.members, func(b *member) bool { return b.r == r })

@@ -96,9 +96,6 @@ func (m *Machine) becomeStalled(r *remote) {
 // nobody else has taken, each time others.
 func (m *Machine) tryAgain(r *remote) {
 	r.src.BecomeActive(m.now)
-	if !r.outbox.greeted { // a message could not be sent
-		m.replaceWantlist(r)
-	}
 	probe := slices.DeleteFunc(inOrder(r.asked), func(w *want) bool {
 		a := w.ask(r)
 		return w.holder != nil || a.state != silent && a.state != saidHave && a.state != provider

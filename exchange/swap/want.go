@@ -52,8 +52,7 @@ type ask struct {
 	promised bool // it said that it has the block, and did not send it yet
 	again    bool // asked more than once: the answer may be to the first time
 	failures int  // times that the block was asked for and did not come in time
-	// cancelled says that the peer was told to forget it.
-	cancelled bool
+	listed   bool // the peer was sent an entry, and no cancel since
 }
 
 // answer is dated by ask.at.
@@ -92,7 +91,7 @@ func (w *want) note(r *remote, now time.Time, state answer) {
 	if state.open() {
 		r.open++
 		a.again = !a.at.IsZero()
-		a.cancelled = false
+		a.listed = true
 	}
 	a.state, a.at = state, now
 	a.promised = a.promised && state != silent && state != saidDont
@@ -178,8 +177,8 @@ func (m *Machine) becomeAssigned(w *want, r *remote) {
 	}
 	for i := range w.asks {
 		// Whoever was too slow is not to send it as well.
-		if a := &w.asks[i]; a.r != r && a.state == silent && !a.cancelled {
-			a.cancelled = true
+		if a := &w.asks[i]; a.r != r && a.state == silent && a.listed {
+			a.listed = false
 			m.cancel(a.r, w.cid, a.again)
 		}
 	}
