@@ -56,8 +56,9 @@ func build(ctx context.Context, source, suffix string, args ...string) (binary s
 	// Each checkout has its own program; what Go's library is built to is for all.
 	binary = filepath.Join(dir, shortHash(source), filepath.Base(source)+suffix+env.GOEXE)
 	// The same sources are the same program wherever they are, so what fails in one
-	// checkout fails in another.
-	cmd := exec.CommandContext(ctx, "go", append(args, "-trimpath", "-buildvcs=false", "-overlay", overlay, "-tags", "simdet", "-o", binary, ".")...)
+	// checkout fails in another. Compiler flags change a run too, so ours override those of GOFLAGS.
+	args = append(args, "-trimpath", "-buildvcs=false", "-gcflags=all=-dwarf=false", "-overlay", overlay, "-tags", "simdet", "-o", binary, ".")
+	cmd := exec.CommandContext(ctx, "go", args...)
 	cmd.Dir = source
 	cmd.Env = append(cmd.Environ(), "CGO_ENABLED=0")
 	cmd.Stderr = os.Stderr

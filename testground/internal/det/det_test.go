@@ -191,12 +191,13 @@ func TestClocks(t *testing.T) {
 	}
 }
 
-// TestAnywhere: what is built does not depend on where the module is, so a run repeats
-// in another checkout of the same sources.
+// TestAnywhere: what is built does not depend on where the module is, nor on the compiler
+// flags of the environment, so a run repeats in another checkout of the same sources.
 func TestAnywhere(t *testing.T) {
 	testbed.Long(t)
 	var built [2][]byte
-	for i := range built {
+	for i, flags := range []string{"", "-gcflags=-l"} {
+		t.Setenv("GOFLAGS", flags)
 		dir := filepath.Join(t.TempDir(), "empty")
 		err := os.CopyFS(dir, fstest.MapFS{"go.mod": {Data: []byte("module empty\n")}, "main.go": {Data: []byte("package main\nfunc main() {}\n")}})
 		if err != nil {
