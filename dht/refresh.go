@@ -124,14 +124,14 @@ func (d *DHT) refreshTable(ctx context.Context, c *core) error {
 	return d.askSilent(Unhurried(ctx), c)
 }
 
-// refreshBucket fills a bucket after a pause, unless it is full.
+// refreshBucket fills a bucket after a pause, if it has room.
 func (d *DHT) refreshBucket(ctx context.Context, c *core, bucket uint) error {
 	table := c.RoutingTable()
 	key, err := table.GenRandPeerID(bucket)
 	if err != nil {
 		return err
 	}
-	if table.NPeersForCpl(bucket) < amino.DefaultBucketSize {
+	if d.room(c, bucket) > 0 {
 		// If a peer is met while there are few, neighbours are of more use.
 		for await(ctx, jitter(d.pause()), d.refreshing) {
 			if err := d.refreshNeighbours(ctx, c); err != nil {

@@ -11,8 +11,6 @@ import (
 	"github.com/libp2p/go-libp2p/core/event"
 	"github.com/libp2p/go-libp2p/core/peer"
 	"golang.org/x/sync/errgroup"
-
-	"github.com/p2pnode/p2pnode/dht/keyspace"
 )
 
 // A full bucket stays open to other subnets, or Sybils that came first would keep honest peers from
@@ -97,11 +95,10 @@ func (d *DHT) admit(c *core, p peer.ID) {
 // givesWayTo returns the peer whose slot p may take, if any. That peer's subnet must have more than
 // twice the servers of p's, so that peers of similar subnets never take turns.
 func (d *DHT) givesWayTo(c *core, p peer.ID) peer.ID {
-	bucket := keyspace.CommonPrefixLen(keyspace.Of([]byte(d.host.ID())), keyspace.Of([]byte(p)))
 	if c.RoutingTable().Find(p) != "" {
 		return ""
 	}
-	other, its := d.mostRedundant(c, bucket)
+	other, its := d.mostRedundant(c, d.bucketOf(p))
 	if _, own, _ := d.subnets.of(p); its <= 2*own {
 		return ""
 	}
@@ -114,8 +111,7 @@ func (d *DHT) mostRedundant(c *core, bucket int) (p peer.ID, servers int) {
 	if c.RoutingTable().NPeersForCpl(uint(bucket)) < replicas {
 		return "", 0
 	}
-	self := keyspace.Of([]byte(d.host.ID()))
-	peers := slices.DeleteFunc(byAge(c), func(o peer.ID) bool { return keyspace.CommonPrefixLen(self, keyspace.Of([]byte(o))) != bucket })
+	peers := slices.DeleteFunc(byAge(c), func(o peer.ID) bool { return d.bucketOf(o) != bucket })
 	for _, o := range peers[min(seniors, len(peers)):] {
 		if _, n, _ := d.subnets.of(o); n >= servers {
 			p, servers = o, n

@@ -8,7 +8,6 @@ import (
 
 	"github.com/libp2p/go-libp2p-kad-dht/amino"
 	pb "github.com/libp2p/go-libp2p-kad-dht/pb"
-	kbucket "github.com/libp2p/go-libp2p-kbucket"
 	"github.com/libp2p/go-libp2p/core/peer"
 	"github.com/libp2p/go-libp2p/core/peerstore"
 	ma "github.com/multiformats/go-multiaddr"
@@ -181,11 +180,10 @@ func (d *DHT) askNearest(ctx context.Context, c *core, p peer.AddrInfo, key peer
 
 // fill brings peers into a bucket until it is full, and dials no more than that takes.
 func (d *DHT) fill(ctx context.Context, c *core, bucket uint, peers []peer.AddrInfo) {
-	table, self := c.RoutingTable(), kbucket.ConvertPeerID(d.host.ID())
 	peers = slices.DeleteFunc(slices.Clone(peers), func(p peer.AddrInfo) bool {
-		return kbucket.CommonPrefixLen(self, kbucket.ConvertPeerID(p.ID)) != int(bucket) || table.Find(p.ID) != ""
+		return d.bucketOf(p.ID) != int(bucket) || c.RoutingTable().Find(p.ID) != ""
 	})
-	for room := replicas - table.NPeersForCpl(bucket); room > 0 && len(peers) > 0 && ctx.Err() == nil; {
+	for room := d.room(c, bucket); room > 0 && len(peers) > 0 && ctx.Err() == nil; {
 		some := peers[:min(len(peers), room)]
 		peers = peers[len(some):]
 		room -= d.meet(ctx, c, some)
