@@ -3,7 +3,9 @@ package exchange_test
 import (
 	"context"
 	"errors"
+	"net"
 	"sync/atomic"
+	"syscall"
 	"testing"
 	"time"
 
@@ -14,6 +16,7 @@ import (
 	"github.com/libp2p/go-libp2p/core/network"
 	"github.com/libp2p/go-libp2p/core/peer"
 	"github.com/libp2p/go-libp2p/core/protocol"
+	"github.com/libp2p/go-libp2p/p2p/net/swarm"
 	"github.com/libp2p/go-libp2p/p2p/protocol/identify"
 	ma "github.com/multiformats/go-multiaddr"
 
@@ -102,4 +105,32 @@ func TestUnidentified(t *testing.T) {
 	h := loopback(t)
 	x := run(t, h, exchange.Options{Store: blockstore.NewMem(), Finder: finder{{ID: seed.ID(), Addrs: seed.Addrs()}}})
 	getAll(ctx, t, x.Session(ctx), cids)
+}
+
+// refusedOnce is a host whose first dial joins one that was refused during an outage.
+type refusedOnce struct {
+	host.Host
+	dials atomic.Int64
+}
+
+func (h *refusedOnce) Connect(ctx context.Context, p peer.AddrInfo) error {
+	if h.dials.Add(1) > 1 {
+		return h.Host.Connect(ctx, p)
+	}
+	time.Sleep(4 * time.Second) // virtual
+	refused := &net.OpError{Op: "dial", Net: "tcp", Err: syscall.ECONNREFUSED}
+	return &swarm.DialError{DialErrors: []swarm.TransportError{{Address: ma.StringCast("/ip4/20.1.0.7/tcp/4001"), Cause: refused}}}
+}
+
+// TestDialAgainAfterAnOutage: a slow refusal by a provider that was connected a moment ago may be stale.
+func TestDialAgainAfterAnOutage(t *testing.T) {
+	inWorld(t, 20*time.Millisecond, func(w *world) {
+		store := blockstore.NewMem()
+		cids := fill(w.t, store, 1, 1000)
+		seed, h := w.seed(mbit, mbit, store), &refusedOnce{Host: w.host(mbit, mbit)}
+		connect(w.t, h.Host, seed)
+		must(w.t, h.Network().ClosePeer(seed.ID()))
+		x := w.run(h, exchange.Options{Finder: finder{{ID: seed.ID(), Addrs: seed.Addrs()}}})
+		getAll(w.ctx, w.t, x.Session(w.ctx), cids)
+	})
 }

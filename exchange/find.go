@@ -14,6 +14,7 @@ import (
 
 	"github.com/p2pnode/p2pnode/exchange/swap"
 	"github.com/p2pnode/p2pnode/internal/cause"
+	"github.com/p2pnode/p2pnode/internal/redial"
 )
 
 // find begins a search for providers.
@@ -115,6 +116,12 @@ func (x *Exchange) dialKnown(ctx context.Context, p peer.ID) error {
 	// Retry a dial that failed at once. The peer may have dialled too, and closed one connection or
 	// given its dial up; or libp2p is backing off after somebody else's attempt.
 	retry := err != nil && time.Since(began) <= dialAgainDelay && len(x.host.Peerstore().Addrs(p)) > 0
+	if !retry && redial.MayBeStale(x.host, p, err) {
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithTimeout(ctx, redial.StaleRetryTime)
+		defer cancel()
+		retry = true
+	}
 	if retry && sleep(dialAgainDelay, ctx.Done()) {
 		first := err
 		if s, ok := x.host.Network().(*libp2pswarm.Swarm); ok {

@@ -13,7 +13,6 @@ import (
 	"github.com/libp2p/go-libp2p/p2p/net/swarm"
 	ma "github.com/multiformats/go-multiaddr"
 
-	"github.com/p2pnode/p2pnode/internal/cause"
 	"github.com/p2pnode/p2pnode/internal/reach"
 	"github.com/p2pnode/p2pnode/internal/redial"
 )
@@ -26,8 +25,6 @@ const (
 	connectAgainMax = time.Second
 	// connectPause is about how long later.
 	connectPause = 300 * time.Millisecond
-	// refusedAgainTime bounds the second try after a slow refusal: QUIC's head start, the pause and a handshake.
-	refusedAgainTime = tcpDelay + 2*time.Second
 )
 
 // Dial dials a peer now, whatever its dial backoff and that of its relays.
@@ -57,10 +54,8 @@ func Connect(ctx context.Context, h host.Host, ai peer.AddrInfo) error {
 		if pause(ctx) {
 			return Dial(ctx, h, ai)
 		}
-	case cause.Of(err) == cause.Refused && metLately(h, ai.ID):
-		// It may have joined a dial that was refused during an outage and still waited for other
-		// addresses. libp2p tries no address twice while a dial runs.
-		ctx, cancel := context.WithTimeout(ctx, refusedAgainTime)
+	case redial.MayBeStale(h, ai.ID, err):
+		ctx, cancel := context.WithTimeout(ctx, redial.StaleRetryTime)
 		defer cancel()
 		if pause(ctx) && Dial(ctx, h, ai) == nil {
 			return nil
@@ -72,13 +67,6 @@ func Connect(ctx context.Context, h host.Host, ai peer.AddrInfo) error {
 // pause waits about connectPause, and reports whether ctx has lasted.
 func pause(ctx context.Context) bool {
 	return redial.Sleep(ctx, connectPause/2+rand.N(connectPause))
-}
-
-// metLately reports whether the host still knows a peer's protocols, as it does for a minute or
-// two after the last connection.
-func metLately(h host.Host, p peer.ID) bool {
-	protocols, _ := h.Peerstore().GetProtocols(p) // none on an error
-	return len(protocols) > 0
 }
 
 // ParseAddr reads a multiaddr with /p2p/ID. The error is ErrAddress.
