@@ -54,10 +54,11 @@ func (n *Node) carrySwap(action swap.Action) {
 func (c *conn) bitswap(e swap.Received, size int, sent func(ok bool)) {
 	e.Peer = c.from.ID
 	c.write(message{
-		size:   size + entrySize*(len(e.Entries)+len(e.Haves)+len(e.DontHaves)),
-		partly: func(size, _ int) { c.to.Step(swap.Receiving{Peer: e.Peer, Size: size}) },
-		arrive: func() { c.to.receive(c.from, e) },
-		sent:   sent,
+		size:    size + entrySize*(len(e.Entries)+len(e.Haves)+len(e.DontHaves)),
+		control: size == 0,
+		partly:  func(size, _ int) { c.to.Step(swap.Receiving{Peer: e.Peer, Size: size}) },
+		arrive:  func() { c.to.receive(c.from, e) },
+		sent:    sent,
 	})
 }
 

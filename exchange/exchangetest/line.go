@@ -11,7 +11,8 @@ import (
 //
 // Connections take turns on the uplink. Towards a node with a limited downlink they follow
 // testground/fabric: each has a congestion window, and the swarm's control frames queue behind its
-// data. Towards any other node those frames are in nobody's way.
+// data. Towards any other node those frames are in nobody's way. Bitswap's wants and presences
+// always take their turn, but on a stream of their own.
 type Line struct {
 	Up, Down float64       // bytes/s
 	RTT      time.Duration // see Network.Latency
@@ -47,17 +48,19 @@ type conn struct {
 
 // piece is a part of a message.
 type piece struct {
-	size   int
-	arrive func()
-	sent   func(ok bool) // nil once it was called, and for all but a last piece
+	size    int
+	control bool // on a stream without blocks
+	arrive  func()
+	sent    func(ok bool) // nil once it was called, and for all but a last piece
 }
 
 // message is something to write. partly is called for each piece but the last; it and sent may be nil.
 type message struct {
-	size   int
-	partly func(size, left int)
-	arrive func()
-	sent   func(ok bool)
+	size    int
+	control bool // on a stream without blocks
+	partly  func(size, left int)
+	arrive  func()
+	sent    func(ok bool)
 }
 
 // Airtime returns how long size bytes take at a rate in bytes/s, of which 0 is unlimited.
@@ -74,31 +77,40 @@ func (c *conn) write(m message) {
 	if n.Drop > 0 && n.w.Rand.Float64() < n.Drop {
 		m.partly, m.arrive = nil, func() {}
 	}
+	var pieces []*piece
 	for size := n.PieceSize; size > 0 && left > size; left -= size {
 		rest := left - size
-		c.queue = append(c.queue, &piece{size: size, arrive: func() {
+		pieces = append(pieces, &piece{size: size, control: m.control, arrive: func() {
 			if m.partly != nil {
 				m.partly(size, rest)
 			}
 		}})
 	}
-	c.queue = append(c.queue, &piece{size: left, arrive: m.arrive, sent: m.sent})
+	c.enqueue(append(pieces, &piece{size: left, control: m.control, arrive: m.arrive, sent: m.sent})...)
 	c.offer()
 	c.buffer()
 	n.pump()
 }
 
-// control sends frames of the swarm. They overtake the data that is not yet in the socket.
+// enqueue queues the pieces of one message. Control pieces overtake the data that is not yet in the socket.
+func (c *conn) enqueue(pieces ...*piece) {
+	at, ahead := 0, 0
+	if !pieces[0].control {
+		at = len(c.queue)
+	}
+	for at < len(c.queue) && (at == 0 || ahead < c.from.SocketSize || c.queue[at].control) {
+		at, ahead = at+1, ahead+c.queue[at].size
+	}
+	c.queue = slices.Insert(c.queue, at, pieces...)
+}
+
+// control sends frames of the swarm.
 func (c *conn) control(arrive func()) {
 	if c.to.Down == 0 {
 		c.travel(controlSize, arrive)
 		return
 	}
-	at, ahead := 0, 0
-	for at < len(c.queue) && (at == 0 || ahead < c.from.SocketSize || c.queue[at].size == controlSize) {
-		at, ahead = at+1, ahead+c.queue[at].size
-	}
-	c.queue = slices.Insert(c.queue, at, &piece{size: controlSize, arrive: arrive})
+	c.enqueue(&piece{size: controlSize, control: true, arrive: arrive})
 	c.offer()
 	c.from.pump()
 }
