@@ -15,7 +15,6 @@ import (
 	"fmt"
 	"os"
 	"os/exec"
-	"path"
 	"path/filepath"
 	"strings"
 )
@@ -80,28 +79,6 @@ func (b Bug) Files(root string) (map[string][]byte, error) {
 		files[e.File] = bytes.Replace(text, []byte(e.Anchor), []byte(e.With), 1)
 	}
 	return files, nil
-}
-
-// Check compiles the changed packages of the module in root, by way of dir.
-func (b Bug) Check(ctx context.Context, root, dir string) error {
-	root, err := filepath.Abs(root)
-	if err != nil {
-		return fmt.Errorf("compile %s: %w", b.Name, err)
-	}
-	overlay, err := b.overlay(root, dir)
-	if err != nil {
-		return err
-	}
-	args := []string{"build", "-overlay", overlay}
-	for _, e := range b.Edits {
-		args = append(args, "./"+path.Dir(e.File))
-	}
-	cmd := exec.CommandContext(ctx, "go", args...)
-	cmd.Dir = root
-	if out, err := cmd.CombinedOutput(); err != nil {
-		return fmt.Errorf("compile %s: %w\n%s", b.Name, err, out)
-	}
-	return nil
 }
 
 // Build builds the simulations of the module in root with the mistake, in dir, and

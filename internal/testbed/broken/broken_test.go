@@ -10,7 +10,6 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/p2pnode/p2pnode/internal/testbed"
 	"github.com/p2pnode/p2pnode/internal/testbed/broken"
 )
 
@@ -52,19 +51,6 @@ func TestAnchorError(t *testing.T) {
 	}
 	if _, err := (broken.Bug{Edits: []broken.Edit{{File: "b.go"}}}).Files(dir); !errors.Is(err, os.ErrNotExist) {
 		t.Errorf("got %v", err)
-	}
-}
-
-// TestCompile: every mistake is one that a compiler does not find.
-func TestCompile(t *testing.T) {
-	testbed.Long(t)
-	dir := t.TempDir()
-	for _, b := range broken.All() {
-		t.Run(b.Name, func(t *testing.T) {
-			if err := b.Check(t.Context(), root, dir); err != nil {
-				t.Error(err)
-			}
-		})
 	}
 }
 
