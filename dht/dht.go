@@ -16,6 +16,7 @@
 // Identities are free, so no decision depends on how many peers agree.
 //
 //   - Eclipse (table.go): known peers keep their routing-table slots, also across restarts.
+//     Peers that rush a new node do not (rush.go).
 //   - Sybil (region.go): if peers cluster around a key, records and searches cover its whole
 //     region.
 //   - Sybil majority (subnet*.go): a subnet has about the influence of one peer, in full buckets

@@ -12,7 +12,8 @@ import (
 
 // Eclipse defence. Live peers keep their routing-table slots. After a restart, recall restores those
 // seen within recallAgeMax ahead of any newcomer, so Sybil identities can fill only empty slots.
-// Only subnet_table.go takes a slot from a live peer. mayEnter keeps banned peers out.
+// After the first refresh (rush.go), only subnet_table.go takes a slot from a live peer. mayEnter keeps
+// banned peers out.
 
 const (
 	snapshotInterval = 30 * time.Second
