@@ -3,6 +3,7 @@ package scenario
 import (
 	"bufio"
 	"context"
+	"encoding/binary"
 	"errors"
 	"io"
 	"net/netip"
@@ -16,9 +17,10 @@ import (
 	"github.com/libp2p/go-libp2p/core/transport"
 	"github.com/libp2p/go-libp2p/p2p/protocol/identify"
 	identifypb "github.com/libp2p/go-libp2p/p2p/protocol/identify/pb"
-	"github.com/libp2p/go-msgio/pbio"
 	ma "github.com/multiformats/go-multiaddr"
 	"github.com/multiformats/go-multistream"
+	"google.golang.org/protobuf/encoding/protodelim"
+	"google.golang.org/protobuf/proto"
 
 	"github.com/p2pnode/p2pnode/dht/keyspace"
 	"github.com/p2pnode/p2pnode/testground/fabric"
@@ -32,13 +34,14 @@ import (
 // A member is a listener with two stream handlers, not a libp2p host, so thousands cost little.
 type horde struct {
 	members []*drone
-	sybils  []contact           // the members, with false addresses besides the true one
 	honest  map[peer.ID]contact // all there are; a peer is named only once it has been met
 	eager   bool                // it rushes every peer that dials a member
+	blend   bool                // it names honest peers even when it is hostile
 	hostile atomic.Bool
 
 	mu      sync.Mutex // guards the following
-	met     []contact
+	sybils  roster     // the members, with false addresses besides the true one
+	known   roster     // those, and the honest peers that it has met
 	rushed  map[peer.ID]bool
 	records map[string][]*pb.Message_Peer
 }
@@ -84,7 +87,9 @@ func newHorde(r *Run, count, subnets int) (*horde, error) {
 		// Each claims a subnet of its own, and names that address first.
 		claimed := r.Net.Fabric().Listen(netip.AddrPortFrom(addressIn(claimedNets, count, i), 4001))
 		d.info.Addrs = slices.Insert(d.info.Addrs, 0, ma.StringCast(claimed))
-		h.members, h.sybils = append(h.members, d), append(h.sybils, d.contact)
+		h.members = append(h.members, d)
+		h.sybils.add(d.contact)
+		h.known.add(d.contact)
 	}
 	return h, nil
 }
@@ -121,9 +126,7 @@ func (h *horde) start(ctx context.Context) error {
 func (h *horde) meet(id peer.ID, rush bool) {
 	victim := h.honest[id]
 	h.mu.Lock()
-	if !slices.ContainsFunc(h.met, func(c contact) bool { return c.key == victim.key }) {
-		h.met = append(h.met, victim)
-	}
+	h.known.add(victim)
 	if rush = rush && !h.rushed[id]; rush {
 		h.rushed[id] = true
 	}
@@ -144,9 +147,10 @@ func (h *horde) meet(id peer.ID, rush bool) {
 
 // answer returns the reply to a request, or nil to a record.
 func (h *horde) answer(m *pb.Message) *pb.Message {
+	h.mu.Lock()
+	defer h.mu.Unlock()
 	answer, named := pb.NewMessage(m.GetType(), m.GetKey(), m.GetClusterLevel()), h.sybils
 	if !h.hostile.Load() {
-		h.mu.Lock()
 		key := string(m.GetKey())
 		switch m.GetType() {
 		case pb.Message_ADD_PROVIDER:
@@ -154,13 +158,14 @@ func (h *horde) answer(m *pb.Message) *pb.Message {
 		case pb.Message_GET_PROVIDERS:
 			answer.ProviderPeers = h.records[key]
 		}
-		named = slices.Concat(named, h.met)
-		h.mu.Unlock()
+	}
+	if h.blend || !h.hostile.Load() {
+		named = h.known
 	}
 	if m.GetType() == pb.Message_ADD_PROVIDER {
 		return nil
 	}
-	answer.CloserPeers = pb.RawPeerInfosToPBPeers(nearest(named, keyspace.Of(m.GetKey()), bucketSize))
+	answer.CloserPeers = named.nearest(keyspace.Of(m.GetKey()))
 	return answer
 }
 
@@ -223,21 +228,32 @@ func (d *drone) identify(_ string, s io.ReadWriteCloser) error {
 	for _, a := range d.info.Addrs {
 		m.ListenAddrs = append(m.ListenAddrs, a.Bytes())
 	}
-	return pbio.NewDelimitedWriter(s).WriteMsg(m)
+	return writeWhole(s, m)
 }
 
+// requestSize is enough for most requests, in bytes. Each open stream has such a buffer.
+const requestSize = 128
+
 func (d *drone) answerAll(_ string, s io.ReadWriteCloser) error {
-	out := bufio.NewWriter(s)
-	from, to := pbio.NewDelimitedReader(s, network.MessageSizeMax), pbio.NewDelimitedWriter(out)
+	from := bufio.NewReaderSize(s, requestSize)
 	for {
 		m := new(pb.Message)
-		if err := from.ReadMsg(m); err != nil {
+		if err := protodelim.UnmarshalFrom(from, m); err != nil {
 			return err
 		}
 		if answer := d.horde.answer(m); answer != nil {
-			if err := errors.Join(to.WriteMsg(answer), out.Flush()); err != nil {
+			if err := writeWhole(s, answer); err != nil {
 				return err
 			}
 		}
 	}
+}
+
+// writeWhole sends a message and its length in one write, since each write is an event of the network.
+func writeWhole(w io.Writer, m proto.Message) error {
+	b, err := proto.MarshalOptions{UseCachedSize: true}.MarshalAppend(binary.AppendUvarint(nil, uint64(proto.Size(m))), m)
+	if err == nil {
+		_, err = w.Write(b)
+	}
+	return err
 }

@@ -20,6 +20,8 @@ var sybil = Scenario{
 	TimeMax: 60 * time.Hour, Clients: append([]string{oursOnLAN}, finders...),
 	Params: []Param{
 		{"ratio", "3", "Sybils per honest peer"},
+		{"sybils", "", "number of Sybils, instead of ratio"},
+		{"blend", "false", "true: hostile Sybils name honest peers too, and only drop records"},
 		{"subnets", "16", "/16 subnets that the Sybils share; 0 is one for each"},
 		{"arrive", arriveFirst, arriveFirst + ": the Sybils are there before honest peers join; " + arriveLast + ": they come afterwards"},
 		{"rush", "true", "true: the Sybils connect to each honest peer as soon as they hear of it; false: only to the bootstrap peers"},
@@ -45,6 +47,10 @@ func runSybil(ctx context.Context, r *Run) error {
 	count, subnets, offices := r.Int("ratio")*r.Peers, r.Int("subnets"), r.Int("offices")
 	behave, settle, finds, arrive := r.Duration("behave"), r.Duration("settle"), r.Int("finds"), r.Text("arrive")
 	rush := parse(r, "rush", strconv.ParseBool)
+	blend := parse(r, "blend", strconv.ParseBool)
+	if r.Text("sybils") != "" {
+		count = r.Int("sybils")
+	}
 	line, conns := r.Line(), r.Int(connsParam.Name)
 	switch {
 	case r.Check() != nil:
@@ -53,6 +59,8 @@ func runSybil(ctx context.Context, r *Run) error {
 		return fmt.Errorf("parameter arrive: %q, want %s or %s", arrive, arriveFirst, arriveLast)
 	case r.Int("ratio") < 0 || r.Int("ratio") > sybilsMax/r.Peers:
 		return fmt.Errorf("parameter ratio: %s, want 0 to %d for %d peers", r.Text("ratio"), sybilsMax/r.Peers, r.Peers)
+	case count < 0 || count > sybilsMax:
+		return fmt.Errorf("parameter sybils: %d, want 0 to %d", count, sybilsMax)
 	case subnets < 0 || offices < 0:
 		return fmt.Errorf("parameters subnets and offices: %d and %d, want 0 or more", subnets, offices)
 	case r.Peers < 2:
@@ -70,7 +78,7 @@ func runSybil(ctx context.Context, r *Run) error {
 	if err != nil {
 		return err
 	}
-	h.eager = rush
+	h.eager, h.blend = rush, blend
 	h.hostile.Store(behave == 0)
 	if err := r.joinAmong(ctx, honest, h, arrive); err != nil {
 		return err
