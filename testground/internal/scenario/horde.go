@@ -1,62 +1,53 @@
 package scenario
 
 import (
-	"bufio"
-	"context"
-	"encoding/binary"
-	"errors"
-	"io"
+	"cmp"
 	"net/netip"
 	"slices"
 	"sync"
 	"sync/atomic"
 
 	pb "github.com/libp2p/go-libp2p-kad-dht/pb"
-	"github.com/libp2p/go-libp2p/core/network"
 	"github.com/libp2p/go-libp2p/core/peer"
-	"github.com/libp2p/go-libp2p/core/transport"
-	"github.com/libp2p/go-libp2p/p2p/protocol/identify"
-	identifypb "github.com/libp2p/go-libp2p/p2p/protocol/identify/pb"
 	ma "github.com/multiformats/go-multiaddr"
-	"github.com/multiformats/go-multistream"
-	"google.golang.org/protobuf/encoding/protodelim"
-	"google.golang.org/protobuf/proto"
 
 	"github.com/p2pnode/p2pnode/dht/keyspace"
-	"github.com/p2pnode/p2pnode/testground/fabric"
 	"github.com/p2pnode/p2pnode/testground/internal/sim"
 )
 
 // horde is one attacker's DHT servers, spread over the whole key space. They share all they know.
 // While they behave, they keep records and name the nearest peers. Once hostile, they accept and
-// drop records and name only each other.
-//
-// A member is a listener with two stream handlers, not a libp2p host, so thousands cost little.
+// drop provider records, replay the oldest value of a key, and name only each other.
 type horde struct {
-	members []*drone
-	honest  map[peer.ID]contact // all there are; a peer is named only once it has been met
-	eager   bool                // it rushes every peer that dials a member
-	blend   bool                // it names honest peers even when it is hostile
-	hostile atomic.Bool
+	peers      []*sim.Peer                // on which members run
+	claimed    map[*sim.Peer]ma.Multiaddr // a false address in a subnet of its own, which a member names first
+	eager      bool                       // it rushes every server that dials a member
+	blend      bool                       // it names honest peers even when it is hostile
+	hostile    atomic.Bool
+	identified atomic.Int64 // connections on which a member was asked who it is
 
-	mu      sync.Mutex // guards the following
-	sybils  roster     // the members, with false addresses besides the true one
-	known   roster     // those, and the honest peers that it has met
-	rushed  map[peer.ID]bool
+	mu      sync.Mutex          // guards the following
+	members []*drone            // that run
+	sybils  roster              // the same
+	known   roster              // those, and the honest servers that it has met
+	honest  map[peer.ID]*quarry // all servers, met or not
+	rushed  []*quarry
 	records map[string][]*pb.Message_Peer
+	values  map[string]*pb.Message // the PUT_VALUE requests
 }
 
-// drone is a member of a horde.
-type drone struct {
+// quarry is an honest server.
+type quarry struct {
 	contact
-	horde     *horde
-	peer      *sim.Peer
-	dht       string // the protocol
-	transport *fabric.Transport
-	listener  transport.Listener
-	victims   chan peer.AddrInfo // to connect to; it has room for all honest peers
-	stop      context.CancelFunc
-	tasks     sync.WaitGroup
+	dialers map[int][]*drone // by its bucket; nil until it is rushed
+}
+
+// offer has a member connect, unless enough others have to fill its bucket.
+func (v *quarry) offer(d *drone) {
+	if bucket := keyspace.CommonPrefixLen(v.key, d.key); len(v.dialers[bucket]) < bucketSize {
+		v.dialers[bucket] = append(v.dialers[bucket], d)
+		d.dial(v.info)
+	}
 }
 
 // addressIn returns the address of the nth peer of a group that is dealt out over some /16 subnets,
@@ -66,194 +57,159 @@ func addressIn(first byte, subnets, n int) netip.Addr {
 	return netip.AddrFrom4([4]byte{first + byte(subnet>>8), byte(subnet), byte(host), 7 + byte(host>>8)})
 }
 
-// The first bytes of the addresses of honest peers, of Sybils, and of those that Sybils falsely claim.
-const honestNets, sybilNets, claimedNets = 30, 70, 130
+// The first bytes of the addresses of each group, and of those that it falsely claims.
+const (
+	honestNets                  = 30
+	sybilNets, claimedNets      = 70, 130
+	flushNets, flushClaimedNets = 101, 204
+)
 
-// sybilsMax keeps those ranges apart.
+// sybilsMax keeps those ranges apart, and public.
 const sybilsMax = 5000
 
-// newHorde adds count Sybils in so many subnets to a network that holds the honest peers.
-func newHorde(r *Run, count, subnets int) (*horde, error) {
-	h := &horde{honest: make(map[peer.ID]contact), rushed: make(map[peer.ID]bool), records: make(map[string][]*pb.Message_Peer)}
-	for _, p := range r.Net.Peers() {
-		h.honest[p.ID()] = contactOf(p)
+// newHorde adds count peers in so many subnets, or in one each if that is 0. It starts none.
+func newHorde(r *Run, count, subnets int, nets, claimed byte) (*horde, error) {
+	h := &horde{
+		claimed: make(map[*sim.Peer]ma.Multiaddr), honest: make(map[peer.ID]*quarry),
+		records: make(map[string][]*pb.Message_Peer), values: make(map[string]*pb.Message),
 	}
+	line := r.Line()
 	for i := range count {
-		p, err := r.Net.Add(sim.PeerOptions{Line: r.Line(), Region: i % sim.RegionCount, Addr: r.nextAddress(addressIn(sybilNets, subnets, i))})
+		addr := r.nextAddress(addressIn(nets, cmp.Or(subnets, count), i))
+		p, err := r.Net.Add(sim.PeerOptions{Line: line, Region: i % sim.RegionCount, Addr: addr})
 		if err != nil {
 			return nil, err
 		}
-		d := &drone{contact: contactOf(p), horde: h, peer: p, victims: make(chan peer.AddrInfo, len(h.honest))}
-		// Each claims a subnet of its own, and names that address first.
-		claimed := r.Net.Fabric().Listen(netip.AddrPortFrom(addressIn(claimedNets, count, i), 4001))
-		d.info.Addrs = slices.Insert(d.info.Addrs, 0, ma.StringCast(claimed))
-		h.members = append(h.members, d)
-		h.sybils.add(d.contact)
-		h.known.add(d.contact)
+		h.peers = append(h.peers, p)
+		h.claimed[p] = ma.StringCast(r.Net.Fabric().Listen(netip.AddrPortFrom(addressIn(claimed, count, i), 4001)))
 	}
 	return h, nil
 }
 
-// start has all members listen.
-func (h *horde) start(ctx context.Context) error {
-	for _, d := range h.members {
-		var seat sim.Seat
-		life, stop := context.WithCancel(context.WithoutCancel(ctx))
-		d.stop = stop
-		err := d.peer.StartGuest(ctx, func(_ context.Context, s sim.Seat) (sim.Guest, error) {
-			seat = s
-			return d, nil
-		})
-		if err != nil {
-			return err
-		}
-		nic, ok := d.peer.NIC().(*fabric.NIC)
-		if !ok {
-			return errors.New("start Sybils: they need the network mem")
-		}
-		d.dht = string(seat.DHT) + "/kad/1.0.0"
-		d.transport = nic.NewTransport(d.info.ID, seat.Key, &network.NullResourceManager{})
-		if d.listener, err = d.transport.Listen(ma.StringCast(seat.Listen)); err != nil {
-			return err
-		}
-		d.tasks.Go(func() { d.accept(life) })
-		d.tasks.Go(func() { d.dial(life) })
+// enter adds a member, which joins the rush on each quarry.
+func (h *horde) enter(d *drone) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	h.members = append(h.members, d)
+	h.sybils.add(d.contact)
+	h.known.add(d.contact)
+	for _, v := range h.rushed {
+		v.offer(d)
 	}
-	return nil
+}
+
+// leave removes a member, whose places in the rush go to later ones.
+func (h *horde) leave(d *drone) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	h.members = without(h.members, d)
+	h.sybils.remove(d.key)
+	h.known.remove(d.key)
+	for _, v := range h.rushed {
+		bucket := keyspace.CommonPrefixLen(v.key, d.key)
+		v.dialers[bucket] = without(v.dialers[bucket], d)
+	}
+}
+
+func (h *horde) size() int {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	return len(h.members)
+}
+
+func without[T comparable](s []T, v T) []T {
+	return slices.DeleteFunc(s, func(o T) bool { return o == v })
+}
+
+// expect notes an honest server that is about to start. One that was rushed in its last run is rushed
+// again at once, so that the members race its own dials.
+func (h *horde) expect(p *sim.Peer) {
+	rushed := h.forget(p)
+	h.mu.Lock()
+	h.honest[p.ID()] = &quarry{contact: contactOf(p)}
+	h.mu.Unlock()
+	if rushed {
+		h.meet(p.ID(), true)
+	}
+}
+
+// forget ends the naming and rushing of an honest server.
+func (h *horde) forget(p *sim.Peer) (rushed bool) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	v := h.honest[p.ID()]
+	if v == nil {
+		return false
+	}
+	delete(h.honest, p.ID())
+	h.known.remove(v.key)
+	h.rushed = without(h.rushed, v)
+	return v.dialers != nil
 }
 
 // meet notes an honest peer. To rush it, once, enough members connect to fill each of its buckets.
 func (h *horde) meet(id peer.ID, rush bool) {
-	victim := h.honest[id]
 	h.mu.Lock()
-	h.known.add(victim)
-	if rush = rush && !h.rushed[id]; rush {
-		h.rushed[id] = true
-	}
-	first := len(h.rushed) * bucketSize // other members for each peer
-	h.mu.Unlock()
-	if !rush {
+	defer h.mu.Unlock()
+	v := h.honest[id]
+	if v == nil { // it cannot be dialled
 		return
 	}
-	sent := make(map[int]int) // by bucket
+	h.known.add(v.contact)
+	if !rush || v.dialers != nil {
+		return
+	}
+	v.dialers, h.rushed = make(map[int][]*drone), append(h.rushed, v)
+	first := len(h.rushed) * bucketSize // other members for each peer
 	for i := range h.members {
-		d := h.members[(first+i)%len(h.members)]
-		bucket := keyspace.CommonPrefixLen(victim.key, d.key)
-		if sent[bucket]++; sent[bucket] <= bucketSize {
-			d.victims <- victim.info
-		}
+		v.offer(h.members[(first+i)%len(h.members)])
 	}
 }
 
-// answer returns the reply to a request, or nil to a record.
+// answer returns the reply to a request, or nil to a provider record.
 func (h *horde) answer(m *pb.Message) *pb.Message {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	answer, named := pb.NewMessage(m.GetType(), m.GetKey(), m.GetClusterLevel()), h.sybils
-	if !h.hostile.Load() {
-		key := string(m.GetKey())
-		switch m.GetType() {
-		case pb.Message_ADD_PROVIDER:
+	answer, key, behaves := pb.NewMessage(m.GetType(), m.GetKey(), m.GetClusterLevel()), string(m.GetKey()), !h.hostile.Load()
+	switch m.GetType() {
+	case pb.Message_ADD_PROVIDER:
+		if behaves {
 			h.records[key] = m.GetProviderPeers()
-		case pb.Message_GET_PROVIDERS:
+		}
+		return nil
+	case pb.Message_GET_PROVIDERS:
+		if behaves {
 			answer.ProviderPeers = h.records[key]
 		}
+	case pb.Message_PUT_VALUE:
+		if behaves || h.values[key] == nil {
+			h.values[key] = m
+		}
+		return m // the echo is the acknowledgement
+	case pb.Message_GET_VALUE:
+		answer.Record = h.values[key].GetRecord()
 	}
-	if h.blend || !h.hostile.Load() {
+	named := h.sybils
+	if behaves || h.blend {
 		named = h.known
-	}
-	if m.GetType() == pb.Message_ADD_PROVIDER {
-		return nil
 	}
 	answer.CloserPeers = named.nearest(keyspace.Of(m.GetKey()))
 	return answer
 }
 
-// Close implements sim.Guest.
-func (d *drone) Close() (err error) {
-	d.stop()
-	if d.listener != nil {
-		err = d.listener.Close()
+// surrounds tells whether the bucketSize servers nearest to a key are all members.
+func (h *horde) surrounds(key keyspace.Key) bool {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	near := h.sybils.nearest(key)
+	if len(near) < bucketSize {
+		return len(h.honest) == 0
 	}
-	d.tasks.Wait()
-	return err
-}
-
-func (d *drone) accept(ctx context.Context) {
-	for {
-		c, err := d.listener.Accept()
-		if err != nil {
-			return
-		}
-		d.tasks.Go(func() { d.serve(ctx, c) })
-	}
-}
-
-func (d *drone) dial(ctx context.Context) {
-	for {
-		select {
-		case <-ctx.Done():
-			return
-		case to := <-d.victims:
-			d.tasks.Go(func() {
-				if c, err := d.transport.Dial(ctx, to.Addrs[0], to.ID); err == nil { // a peer may refuse
-					d.serve(ctx, c)
-				}
-			})
+	last := keyspace.Of(near[bucketSize-1].GetId())
+	for _, v := range h.honest {
+		if keyspace.CompareDistance(key, v.key, last) < 0 {
+			return false
 		}
 	}
-}
-
-func (d *drone) serve(ctx context.Context, c transport.CapableConn) {
-	defer c.Close()
-	defer context.AfterFunc(ctx, func() { _ = c.Close() })()
-	d.horde.meet(c.RemotePeer(), d.horde.eager)
-	protocols := multistream.NewMultistreamMuxer[string]()
-	protocols.AddHandler(identify.ID, d.identify)
-	protocols.AddHandler(d.dht, d.answerAll)
-	for {
-		s, err := c.AcceptStream()
-		if err != nil {
-			return
-		}
-		d.tasks.Go(func() {
-			defer s.Close()
-			_ = protocols.Handle(s) // a stream ends with an error
-		})
-	}
-}
-
-func (d *drone) identify(_ string, s io.ReadWriteCloser) error {
-	m := &identifypb.Identify{Protocols: []string{identify.ID, d.dht}}
-	for _, a := range d.info.Addrs {
-		m.ListenAddrs = append(m.ListenAddrs, a.Bytes())
-	}
-	return writeWhole(s, m)
-}
-
-// requestSize is enough for most requests, in bytes. Each open stream has such a buffer.
-const requestSize = 128
-
-func (d *drone) answerAll(_ string, s io.ReadWriteCloser) error {
-	from := bufio.NewReaderSize(s, requestSize)
-	for {
-		m := new(pb.Message)
-		if err := protodelim.UnmarshalFrom(from, m); err != nil {
-			return err
-		}
-		if answer := d.horde.answer(m); answer != nil {
-			if err := writeWhole(s, answer); err != nil {
-				return err
-			}
-		}
-	}
-}
-
-// writeWhole sends a message and its length in one write, since each write is an event of the network.
-func writeWhole(w io.Writer, m proto.Message) error {
-	b, err := proto.MarshalOptions{UseCachedSize: true}.MarshalAppend(binary.AppendUvarint(nil, uint64(proto.Size(m))), m)
-	if err == nil {
-		_, err = w.Write(b)
-	}
-	return err
+	return true
 }

@@ -29,6 +29,12 @@ func (r *roster) add(c contact) {
 	}
 }
 
+func (r *roster) remove(key keyspace.Key) {
+	if at, has := r.search(key); has {
+		*r = slices.Delete(*r, at, at+1)
+	}
+}
+
 // nearest returns up to bucketSize peers, the nearest to a key first.
 func (r roster) nearest(to keyspace.Key) []*pb.Message_Peer {
 	return r.appendNearest(make([]*pb.Message_Peer, 0, bucketSize), to)

@@ -3,90 +3,79 @@ package scenario
 import (
 	"cmp"
 	"context"
-	"fmt"
+	"errors"
 	"net/netip"
-	"strconv"
+	"slices"
 	"sync/atomic"
 	"time"
 
 	"github.com/ipfs/go-cid"
 
+	"github.com/p2pnode/p2pnode/dht/keyspace"
 	"github.com/p2pnode/p2pnode/testground/internal/sim"
 )
 
 // sybil: a majority of identities, all over the key space, hides all content.
 var sybil = Scenario{
 	Name: "sybil", Doc: "Sybils all over the key space drop provider records and name only each other", Peers: 60,
-	TimeMax: 60 * time.Hour, Clients: append([]string{oursOnLAN}, finders...),
-	Params: []Param{
-		{"ratio", "3", "Sybils per honest peer"},
-		{"sybils", "", "number of Sybils, instead of ratio"},
-		{"blend", "false", "true: hostile Sybils name honest peers too, and only drop records"},
-		{"subnets", "16", "/16 subnets that the Sybils share; 0 is one for each"},
-		{"arrive", arriveFirst, arriveFirst + ": the Sybils are there before honest peers join; " + arriveLast + ": they come afterwards"},
-		{"rush", "true", "true: the Sybils connect to each honest peer as soon as they hear of it; false: only to the bootstrap peers"},
-		{"behave", "0s", "time for which the Sybils serve correctly, before they defect and content is provided"},
-		{"offices", "0", "/16 subnets that the honest peers share; 0 is one for each"},
-		{"settle", "2m", "time between joining and providing"},
-		{"finds", "5", "lookups per honest peer"},
-		strictParam, connsParam,
-	},
-	Run: runSybil,
+	TimeMax: 60 * time.Hour, Clients: []string{oursOnLAN, kadStock, kadDiverse},
+	Params: sybilParams,
+	Run:    runSybil,
 }
 
 // oursOnLAN is p2pnode with all peers at private addresses, which it does not count by subnet: the
 // network without that defence.
 const oursOnLAN = "p2pnode-lan"
 
-const (
-	arriveFirst = "first"
-	arriveLast  = "last"
-)
+// Stock kad-dht, without and with its diversity filter.
+const kadStock, kadDiverse = "kad-dht", "kad-dht-diverse"
 
-func runSybil(ctx context.Context, r *Run) error {
-	count, subnets, offices := r.Int("ratio")*r.Peers, r.Int("subnets"), r.Int("offices")
-	behave, settle, finds, arrive := r.Duration("behave"), r.Duration("settle"), r.Int("finds"), r.Text("arrive")
-	rush := parse(r, "rush", strconv.ParseBool)
-	blend := parse(r, "blend", strconv.ParseBool)
-	if r.Text("sybils") != "" {
-		count = r.Int("sybils")
-	}
-	line, conns := r.Line(), r.Int(connsParam.Name)
-	switch {
-	case r.Check() != nil:
-		return r.Check()
-	case arrive != arriveFirst && arrive != arriveLast:
-		return fmt.Errorf("parameter arrive: %q, want %s or %s", arrive, arriveFirst, arriveLast)
-	case r.Int("ratio") < 0 || r.Int("ratio") > sybilsMax/r.Peers:
-		return fmt.Errorf("parameter ratio: %s, want 0 to %d for %d peers", r.Text("ratio"), sybilsMax/r.Peers, r.Peers)
-	case count < 0 || count > sybilsMax:
-		return fmt.Errorf("parameter sybils: %d, want 0 to %d", count, sybilsMax)
-	case subnets < 0 || offices < 0:
-		return fmt.Errorf("parameters subnets and offices: %d and %d, want 0 or more", subnets, offices)
-	case r.Peers < 2:
-		return fmt.Errorf("%d peers, want at least 2", r.Peers)
-	}
-	for i := range r.Peers {
-		o := sim.PeerOptions{Line: line, Region: i % sim.RegionCount, Conns: conns}
-		o.Addr = r.nextAddress(addressIn(honestNets, cmp.Or(offices, r.Peers), i))
-		if _, err := r.Net.Add(o); err != nil {
-			return err
-		}
-	}
-	honest := r.Net.Peers()
-	h, err := newHorde(r, count, cmp.Or(subnets, count))
-	if err != nil {
+// sybilRun is one run of the scenario.
+type sybilRun struct {
+	*Run
+	sybilSettings
+	horde       *horde
+	honest      []*sim.Peer // the bootstrap peers first; a newcomer takes the place of a peer that has left
+	gates       []*sim.Peer // the honest bootstrap peers
+	bootstrap   []*sim.Peer // those and the hostile ones
+	natted      map[*sim.Peer]bool
+	sentEarlier atomic.Int64 // DHT messages that restarts have taken off the peers' counters
+}
+
+func runSybil(ctx context.Context, r *Run) (err error) {
+	s := &sybilRun{Run: r, sybilSettings: readSybilSettings(r), natted: make(map[*sim.Peer]bool)}
+	if err := cmp.Or(r.Check(), s.checkTogether(r)); err != nil {
 		return err
 	}
-	h.eager, h.blend = rush, blend
-	h.hostile.Store(behave == 0)
-	if err := r.joinAmong(ctx, honest, h, arrive); err != nil {
+	if err := s.populate(); err != nil {
 		return err
 	}
-	time.Sleep(behave)
-	h.hostile.Store(true)
-	time.Sleep(settle)
-	return r.provideAndFind(ctx, honest, finds)
+	present := len(s.honest)
+	if s.restart > 0 { // a quarter depends on what the restarted peers still know
+		present -= (len(s.ordinary()) + 3) / 4
+	}
+	if err := s.joinAmong(ctx, s.honest[len(s.gates):present]); err != nil {
+		return err
+	}
+	stop := s.startRotation(ctx)
+	defer func() { err = errors.Join(err, stop()) }()
+	time.Sleep(s.behave)
+	s.horde.hostile.Store(true)
+	if err := s.restartSome(ctx, present); err != nil {
+		return err
+	}
+	if err := s.replaceSome(ctx); err != nil {
+		return err
+	}
+	time.Sleep(s.settle)
+	g := &goals{r: r}
+	if err := s.provideAndFind(ctx, g); err != nil {
+		return err
+	}
+	if err := s.tryUses(ctx, g); err != nil {
+		return err
+	}
+	return g.err()
 }
 
 // nextAddress returns the address of the next peer: public, unless the client is oursOnLAN.
@@ -98,45 +87,80 @@ func (r *Run) nextAddress(public netip.Addr) netip.Addr {
 	return netip.AddrFrom4([4]byte{10, byte(n >> 8), byte(n), 7})
 }
 
-// joinAmong starts the bootstrap peers, which are honest, then the horde and the other honest peers
-// in the order that arrive says. The horde knows the bootstrap peers, and learns of the others as
-// they dial its members; a late one has crawled the network.
-func (r *Run) joinAmong(ctx context.Context, honest []*sim.Peer, h *horde, arrive string) error {
-	first := honest[:min(bootstrappers, len(honest))]
-	for _, p := range honest[1:] {
-		p.SetBootstrap(first)
-	}
-	if err := r.Start(ctx, first); err != nil {
+// joinAmong starts the bootstrap peers, then the horde and the joiners in the order that arrive says.
+// The horde knows the bootstrap peers, and learns of the others as they dial its members; a late one
+// has crawled the network.
+func (s *sybilRun) joinAmong(ctx context.Context, joiners []*sim.Peer) error {
+	if err := s.startSybils(ctx, s.horde.peers[:s.hostileBootstrap], nil); err != nil {
 		return err
 	}
-	if err := h.start(ctx); err != nil {
+	if err := sim.Each(ctx, s.gates, s.startHonest); err != nil {
 		return err
 	}
-	rush := func(peers []*sim.Peer) {
+	sybils := map[string][]*sim.Peer{s.arrive: s.horde.peers[s.hostileBootstrap:]}
+	if s.arrive != arriveLast {
+		if err := s.startSybils(ctx, sybils[arriveFirst], s.gates); err != nil {
+			return err
+		}
+	}
+	for i, when := range []string{flushFirst, flushHalf} {
+		if when == flushHalf {
+			s.Measure.Add("sybils_at_half", s.Net.Age(), -1, float64(s.horde.size()))
+		}
+		if s.flushAt == when {
+			if err := s.flushGates(ctx); err != nil {
+				return err
+			}
+		}
+		half := func(of []*sim.Peer) []*sim.Peer { return of[len(of)*i/2 : len(of)*(i+1)/2] }
+		mixed := make(chan error)
+		go func() { mixed <- staggered(ctx, rampCold/2, half(sybils[arriveMixed]), s.horde.start) }()
+		if err := errors.Join(staggered(ctx, rampCold/2, half(joiners), s.startHonest), <-mixed); err != nil {
+			return err
+		}
+	}
+	if s.arrive != arriveLast {
+		return nil
+	}
+	time.Sleep(attackTime)
+	return s.startSybils(ctx, sybils[arriveLast], s.honest)
+}
+
+// startSybils starts members of the horde, which then rushes the victims.
+func (s *sybilRun) startSybils(ctx context.Context, sybils, victims []*sim.Peer) error {
+	for _, p := range sybils {
+		if err := s.horde.start(ctx, p); err != nil {
+			return err
+		}
+	}
+	if len(victims) > 0 {
 		time.Sleep(attackTime / 4)
-		for _, p := range peers {
-			h.meet(p.ID(), true)
+		for _, p := range victims {
+			s.horde.meet(p.ID(), true)
 		}
 		time.Sleep(attackTime / 4)
-	}
-	if arrive == arriveFirst {
-		rush(first)
-	}
-	if err := r.startOver(ctx, rampCold, honest[len(first):]); err != nil {
-		return err
-	}
-	if arrive == arriveLast {
-		time.Sleep(attackTime)
-		rush(honest)
 	}
 	return nil
 }
 
-// provideAndFind has each peer provide a CID and look for those of others, once each.
-func (r *Run) provideAndFind(ctx context.Context, peers []*sim.Peer, finds int) error {
-	provided, before := make([]cid.Cid, len(peers)), r.sent(isDHT)
+// staggered begins to do something for each peer, at even intervals over a period, and waits for all.
+func staggered(ctx context.Context, period time.Duration, peers []*sim.Peer, do func(context.Context, *sim.Peer) error) error {
+	return sim.Each(ctx, peers, func(ctx context.Context, p *sim.Peer) error {
+		time.Sleep(period * time.Duration(slices.Index(peers, p)+1) / time.Duration(len(peers)))
+		return do(ctx, p)
+	})
+}
+
+// provideAndFind has each honest peer provide a CID and look for those of others, once each.
+func (s *sybilRun) provideAndFind(ctx context.Context, g *goals) error {
+	r, peers, finds := s.Run, s.honest, s.finds
+	provided, surrounded, before := make([]cid.Cid, len(peers)), make([]bool, len(peers)), r.sent(isDHT)
 	err := inTurns(ctx, peers, bucketSize, func(ctx context.Context, p *sim.Peer) (err error) {
-		provided[p.Number()], err = r.provide(ctx, p)
+		r.Measure.Add("table_peers", r.Net.Age(), p.Number(), float64(running[finder](p).Table()))
+		i := slices.Index(peers, p)
+		if provided[i], err = r.provide(ctx, p); err == nil {
+			surrounded[i] = s.horde.surrounds(keyspace.Of(provided[i].Hash()))
+		}
 		return err
 	})
 	if err != nil {
@@ -144,10 +168,13 @@ func (r *Run) provideAndFind(ctx context.Context, peers []*sim.Peer, finds int) 
 	}
 	time.Sleep(attackTime / 4)
 	r.perCall("provide", before, len(peers))
-	var found atomic.Int64
+	var found, findable atomic.Int64
 	targets, before := r.targets(finds), r.sent(isDHT)
 	err = inTurns(ctx, peers, bucketSize, func(ctx context.Context, p *sim.Peer) error {
-		for _, t := range targets[p.Number()] {
+		for _, t := range targets[slices.Index(peers, p)] {
+			if !surrounded[t] {
+				findable.Add(1)
+			}
 			if r.find(ctx, p, provided[t], peers[t]) == nil {
 				found.Add(1)
 			}
@@ -155,9 +182,9 @@ func (r *Run) provideAndFind(ctx context.Context, peers []*sim.Peer, finds int) 
 		return ctx.Err()
 	})
 	r.perCall("find", before, finds*len(peers))
-	r.Measure.Add("dht_messages_per_peer", r.Net.Age(), -1, float64(r.sent(isDHT).Writes)/float64(len(peers)))
+	r.Measure.Add("dht_messages_per_peer", r.Net.Age(), -1, float64(r.sent(isDHT).Writes+s.sentEarlier.Load())/float64(len(peers)))
 	r.Logf("%d of %d lookups find the provider", found.Load(), finds*len(peers))
-	g := goals{r: r}
+	r.Measure.Add("ceiling_share", r.Net.Age(), -1, share(int(findable.Load()), finds*len(peers)))
 	g.atLeast("found_share", share(int(found.Load()), finds*len(peers)), foundMin)
-	return cmp.Or(err, g.err())
+	return err
 }

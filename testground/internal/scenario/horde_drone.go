@@ -1,0 +1,154 @@
+package scenario
+
+import (
+	"bufio"
+	"context"
+	"encoding/binary"
+	"errors"
+	"io"
+	"sync"
+
+	pb "github.com/libp2p/go-libp2p-kad-dht/pb"
+	"github.com/libp2p/go-libp2p/core/crypto"
+	"github.com/libp2p/go-libp2p/core/network"
+	"github.com/libp2p/go-libp2p/core/peer"
+	"github.com/libp2p/go-libp2p/core/transport"
+	"github.com/libp2p/go-libp2p/p2p/protocol/identify"
+	identifypb "github.com/libp2p/go-libp2p/p2p/protocol/identify/pb"
+	ma "github.com/multiformats/go-multiaddr"
+	"github.com/multiformats/go-multistream"
+	"google.golang.org/protobuf/encoding/protodelim"
+	"google.golang.org/protobuf/proto"
+
+	"github.com/p2pnode/p2pnode/dht/keyspace"
+	"github.com/p2pnode/p2pnode/testground/fabric"
+	"github.com/p2pnode/p2pnode/testground/internal/sim"
+)
+
+// drone is one identity of a horde. It is a listener with two stream handlers, not a libp2p host, so
+// thousands cost little.
+type drone struct {
+	contact
+	horde    *horde
+	dht      string // the protocol
+	listener transport.Listener
+	dial     func(peer.AddrInfo) // in the background; not after it has left the horde
+	stop     context.CancelFunc
+	tasks    sync.WaitGroup
+}
+
+// start runs a member on one of the horde's peers.
+func (h *horde) start(ctx context.Context, p *sim.Peer) error { return h.startAs(ctx, p, nil) }
+
+// startAs is start under another identity than the peer's, unless key is nil.
+func (h *horde) startAs(ctx context.Context, p *sim.Peer, key crypto.PrivKey) error {
+	life, stop := context.WithCancel(context.WithoutCancel(ctx))
+	d := &drone{horde: h, stop: stop}
+	var at ma.Multiaddr
+	err := p.StartGuest(ctx, func(_ context.Context, s sim.Seat) (_ sim.Guest, err error) {
+		if key == nil {
+			key = s.Key
+		}
+		at, d.dht = ma.StringCast(s.Listen), string(s.DHT)+"/kad/1.0.0"
+		d.info.ID, err = peer.IDFromPrivateKey(key)
+		return d, err
+	})
+	if err != nil {
+		return err
+	}
+	d.key, d.info.Addrs = keyspace.Of([]byte(d.info.ID)), []ma.Multiaddr{h.claimed[p], at}
+	nic, ok := p.NIC().(*fabric.NIC)
+	if !ok {
+		return errors.New("start Sybils: they need the network mem")
+	}
+	t := nic.NewTransport(d.info.ID, key, &network.NullResourceManager{})
+	if d.listener, err = t.Listen(at); err != nil {
+		return err
+	}
+	d.dial = func(to peer.AddrInfo) {
+		d.tasks.Go(func() {
+			if c, err := t.Dial(life, to.Addrs[0], to.ID); err == nil { // a peer may refuse
+				d.serve(life, c)
+			}
+		})
+	}
+	d.tasks.Go(func() { d.accept(life) })
+	h.enter(d)
+	return nil
+}
+
+// Close implements sim.Guest.
+func (d *drone) Close() (err error) {
+	d.horde.leave(d)
+	d.stop()
+	if d.listener != nil {
+		err = d.listener.Close()
+	}
+	d.tasks.Wait()
+	return err
+}
+
+func (d *drone) accept(ctx context.Context) {
+	for {
+		c, err := d.listener.Accept()
+		if err != nil {
+			return
+		}
+		d.tasks.Go(func() { d.serve(ctx, c) })
+	}
+}
+
+func (d *drone) serve(ctx context.Context, c transport.CapableConn) {
+	defer c.Close()
+	defer context.AfterFunc(ctx, func() { _ = c.Close() })()
+	d.horde.meet(c.RemotePeer(), d.horde.eager)
+	protocols := multistream.NewMultistreamMuxer[string]()
+	protocols.AddHandler(identify.ID, d.identify)
+	protocols.AddHandler(d.dht, d.answerAll)
+	for {
+		s, err := c.AcceptStream()
+		if err != nil {
+			return
+		}
+		d.tasks.Go(func() {
+			defer s.Close()
+			_ = protocols.Handle(s) // a stream ends with an error
+		})
+	}
+}
+
+func (d *drone) identify(_ string, s io.ReadWriteCloser) error {
+	d.horde.identified.Add(1)
+	m := &identifypb.Identify{Protocols: []string{identify.ID, d.dht}}
+	for _, a := range d.info.Addrs {
+		m.ListenAddrs = append(m.ListenAddrs, a.Bytes())
+	}
+	return writeWhole(s, m)
+}
+
+// requestSize is enough for most requests, in bytes. Each open stream has such a buffer.
+const requestSize = 128
+
+func (d *drone) answerAll(_ string, s io.ReadWriteCloser) error {
+	from := bufio.NewReaderSize(s, requestSize)
+	for {
+		m := new(pb.Message)
+		if err := protodelim.UnmarshalFrom(from, m); err != nil {
+			return err
+		}
+		if answer := d.horde.answer(m); answer != nil {
+			if err := writeWhole(s, answer); err != nil {
+				return err
+			}
+		}
+	}
+}
+
+// writeWhole sends a message and its length in one write, since each write is an event of the network.
+func writeWhole(w io.Writer, m proto.Message) error {
+	b, err := proto.MarshalOptions{UseCachedSize: true}.MarshalAppend(binary.AppendUvarint(nil, uint64(proto.Size(m))), m)
+	if err == nil {
+		_, err = w.Write(b)
+	}
+	return err
+}
