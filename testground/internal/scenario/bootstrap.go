@@ -71,7 +71,7 @@ func runBootstrap(ctx context.Context, r *Run) error {
 		r.Measure.Add("table_peers", r.Net.Age(), p.Number(), float64(running[finder](p).Table()))
 		r.Measure.Add("connections", r.Net.Age(), p.Number(), float64(len(p.Connected())))
 	}
-	targets := r.targets(finds)
+	targets := r.targets(len(peers), finds)
 	before = r.sent(isDHT)
 	err = inTurns(ctx, peers, turn, func(ctx context.Context, p *sim.Peer) error {
 		for _, t := range targets[p.Number()] {
@@ -102,11 +102,11 @@ func inTurns(ctx context.Context, peers []*sim.Peer, turn int, do func(context.C
 }
 
 // targets draws whose things each peer looks for.
-func (r *Run) targets(finds int) [][]int {
-	targets := make([][]int, r.Peers)
+func (r *Run) targets(peers, finds int) [][]int {
+	targets := make([][]int, peers)
 	for i := range targets {
 		for range finds {
-			t := r.Net.Rand().IntN(r.Peers - 1)
+			t := r.Net.Rand().IntN(peers - 1)
 			if t >= i {
 				t++
 			}

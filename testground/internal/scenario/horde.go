@@ -6,6 +6,7 @@ import (
 	"slices"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	pb "github.com/libp2p/go-libp2p-kad-dht/pb"
 	"github.com/libp2p/go-libp2p/core/peer"
@@ -39,14 +40,21 @@ type horde struct {
 // quarry is an honest server.
 type quarry struct {
 	contact
+	gate    bool             // it is a bootstrap peer
 	dialers map[int][]*drone // by its bucket; nil until it is rushed
 }
 
-// offer has a member connect, unless enough others have to fill its bucket.
+// Visits are brief and spread out, to stay below a node's connection limit.
+const visitStay, visitSpread = 3 * time.Second, attackTime / 4
+
+// offer has a member connect, unless enough others have to fill its bucket. Even then it visits a bootstrap
+// peer, which would otherwise know more than its share of honest servers.
 func (v *quarry) offer(d *drone) {
 	if bucket := keyspace.CommonPrefixLen(v.key, d.key); len(v.dialers[bucket]) < bucketSize {
 		v.dialers[bucket] = append(v.dialers[bucket], d)
 		d.dial(v.info)
+	} else if v.gate {
+		d.visit(v.info, visitSpread*time.Duration(d.key[keyspace.Size-1])/256)
 	}
 }
 
@@ -123,10 +131,10 @@ func without[T comparable](s []T, v T) []T {
 
 // expect notes an honest server that is about to start. One that was rushed in its last run is rushed
 // again at once, so that the members race its own dials.
-func (h *horde) expect(p *sim.Peer) {
+func (h *horde) expect(p *sim.Peer, gate bool) {
 	rushed := h.forget(p)
 	h.mu.Lock()
-	h.honest[p.ID()] = &quarry{contact: contactOf(p)}
+	h.honest[p.ID()] = &quarry{contact: contactOf(p), gate: gate}
 	h.mu.Unlock()
 	if rushed {
 		h.meet(p.ID(), true)
@@ -197,7 +205,7 @@ func (h *horde) answer(m *pb.Message) *pb.Message {
 	return answer
 }
 
-// surrounds tells whether the bucketSize servers nearest to a key are all members.
+// surrounds reports whether the bucketSize servers nearest to a key are all members.
 func (h *horde) surrounds(key keyspace.Key) bool {
 	h.mu.Lock()
 	defer h.mu.Unlock()

@@ -7,6 +7,7 @@ import (
 	"errors"
 	"io"
 	"sync"
+	"time"
 
 	pb "github.com/libp2p/go-libp2p-kad-dht/pb"
 	"github.com/libp2p/go-libp2p/core/crypto"
@@ -32,9 +33,11 @@ type drone struct {
 	horde    *horde
 	dht      string // the protocol
 	listener transport.Listener
-	dial     func(peer.AddrInfo) // in the background; not after it has left the horde
-	stop     context.CancelFunc
-	tasks    sync.WaitGroup
+	// dial connects in the background, and visit does so briefly after a delay; neither after it has left the horde.
+	dial  func(peer.AddrInfo)
+	visit func(peer.AddrInfo, time.Duration)
+	stop  context.CancelFunc
+	tasks sync.WaitGroup
 }
 
 // start runs a member on one of the horde's peers.
@@ -65,10 +68,21 @@ func (h *horde) startAs(ctx context.Context, p *sim.Peer, key crypto.PrivKey) er
 	if d.listener, err = t.Listen(at); err != nil {
 		return err
 	}
-	d.dial = func(to peer.AddrInfo) {
+	call := func(ctx context.Context, to peer.AddrInfo) {
+		if c, err := t.Dial(ctx, to.Addrs[0], to.ID); err == nil { // a peer may refuse
+			d.tasks.Go(func() { d.greet(ctx, c) })
+			d.serve(ctx, c)
+		}
+	}
+	d.dial = func(to peer.AddrInfo) { d.tasks.Go(func() { call(life, to) }) }
+	d.visit = func(to peer.AddrInfo, after time.Duration) {
 		d.tasks.Go(func() {
-			if c, err := t.Dial(life, to.Addrs[0], to.ID); err == nil { // a peer may refuse
-				d.serve(life, c)
+			ctx, cancel := context.WithTimeout(life, after+visitStay)
+			defer cancel()
+			select {
+			case <-time.After(after):
+				call(ctx, to)
+			case <-ctx.Done():
 			}
 		})
 	}
@@ -114,6 +128,18 @@ func (d *drone) serve(ctx context.Context, c transport.CapableConn) {
 			defer s.Close()
 			_ = protocols.Handle(s) // a stream ends with an error
 		})
+	}
+}
+
+// greet sends a request, as a joining server does, so that the peer remembers this member.
+func (d *drone) greet(ctx context.Context, c transport.CapableConn) {
+	s, err := c.OpenStream(ctx)
+	if err != nil {
+		return
+	}
+	defer s.Close()
+	if multistream.SelectProtoOrFail(d.dht, s) == nil && writeWhole(s, pb.NewMessage(pb.Message_PING, nil, 0)) == nil {
+		_, _ = s.Read(make([]byte, requestSize)) // by then the peer has identified it
 	}
 }
 

@@ -68,6 +68,9 @@ func runSybil(ctx context.Context, r *Run) (err error) {
 		return err
 	}
 	time.Sleep(s.settle)
+	if err := s.loseGates(); err != nil {
+		return err
+	}
 	g := &goals{r: r}
 	if err := s.provideAndFind(ctx, g); err != nil {
 		return err
@@ -169,7 +172,7 @@ func (s *sybilRun) provideAndFind(ctx context.Context, g *goals) error {
 	time.Sleep(attackTime / 4)
 	r.perCall("provide", before, len(peers))
 	var found, findable atomic.Int64
-	targets, before := r.targets(finds), r.sent(isDHT)
+	targets, before := r.targets(len(peers), finds), r.sent(isDHT)
 	err = inTurns(ctx, peers, bucketSize, func(ctx context.Context, p *sim.Peer) error {
 		for _, t := range targets[slices.Index(peers, p)] {
 			if !surrounded[t] {

@@ -70,7 +70,7 @@ func (s *sybilRun) startHonest(ctx context.Context, p *sim.Peer) error {
 		p.SetBootstrap(s.bootstrap)
 	}
 	if !s.natted[p] {
-		s.horde.expect(p)
+		s.horde.expect(p, slices.Contains(s.gates, p))
 	}
 	if s.isKad() {
 		return p.StartGuest(ctx, rival.KadOptions{Diverse: s.client == kadDiverse, Client: s.natted[p], State: p.State()}.Open)
@@ -128,4 +128,19 @@ func (s *sybilRun) replaceSome(ctx context.Context) error {
 		}
 		return s.startHonest(ctx, heirs[p])
 	})
+}
+
+// loseGates has the honest bootstrap peers vanish, and leaves them out of the measurements.
+func (s *sybilRun) loseGates() error {
+	if !s.outage {
+		return nil
+	}
+	for _, p := range s.gates {
+		s.horde.forget(p)
+		if err := p.Crash(true); err != nil {
+			return err
+		}
+	}
+	s.honest, s.gates = s.ordinary(), nil
+	return nil
 }

@@ -26,6 +26,7 @@ var sybilParams = []Param{
 	{"restart", "0", "share of honest peers that restart, always with the bootstrap peers; a quarter of the others join afterwards"},
 	{"nat", "0", "share of honest peers that are DHT clients behind NAT; never bootstrap peers"},
 	{"settle", "2m", "time between joining and providing"},
+	{"outage", "false", "true: the honest bootstrap peers vanish before content is provided"},
 	{"finds", "5", "lookups per honest peer"},
 	{"uses", "0", "trials each of a fetch, a name, a topic and a moved sender's ticket; p2pnode only"},
 	strictParam, connsParam,
@@ -47,7 +48,7 @@ type sybilSettings struct {
 	flush, flushSubnets               int
 	offices, finds, uses, conns       int
 	client, arrive, flushAt           string
-	rush, blend                       bool
+	rush, blend, outage               bool
 	behave, rotate, settle            time.Duration
 	churn, restart, nat               float64
 }
@@ -76,7 +77,7 @@ func readSybilSettings(r *Run) sybilSettings {
 		flush: count("flush", sybilsMax), flushSubnets: count("flush_subnets", sybilsMax),
 		offices: count("offices", sybilsMax), finds: count("finds", trialsMax), uses: count("uses", trialsMax), conns: r.Int(connsParam.Name),
 		client: r.Text("client"), arrive: word("arrive", arriveFirst, arriveMixed, arriveLast), flushAt: word("flush_at", flushFirst, flushHalf),
-		rush: flag("rush"), blend: flag("blend"),
+		rush: flag("rush"), blend: flag("blend"), outage: flag("outage"),
 		behave: r.Duration("behave"), rotate: r.Duration("rotate"), settle: r.Duration("settle"),
 		churn: r.Share("churn"), restart: r.Share("restart"), nat: r.Share("nat"),
 	}
@@ -102,6 +103,8 @@ func (s sybilSettings) checkTogether(r *Run) error {
 		return fmt.Errorf("parameter hostile_bootstrap: %d, but there are only %d Sybils", s.hostileBootstrap, s.sybils)
 	case s.flush > 0 && s.hostileBootstrap == bootstrappers:
 		return fmt.Errorf("parameter flush: it needs an honest bootstrap peer, but hostile_bootstrap is %d", s.hostileBootstrap)
+	case s.outage && ordinary < 2:
+		return fmt.Errorf("parameter outage: it needs 2 of the %d peers besides the bootstrap peers", r.Peers)
 	case s.rotate > 0 && s.rotate < rotateMin:
 		return fmt.Errorf("parameter rotate: %v, want 0s or at least %v", s.rotate, rotateMin)
 	case s.uses > 0 && s.isKad():

@@ -56,6 +56,7 @@ func TestSybilSettings(t *testing.T) {
 		{"ratio=0 strict=true nat=0.5 client=kad-dht", measured("table_peers"), 3, 3},
 		{"ratio=0 offices=1 client=kad-dht", measured("table_peers"), 5, 5},
 		{"ratio=0 offices=1 client=kad-dht-diverse", measured("table_peers"), 2, 3},
+		{"ratio=0 strict=true outage=true", func(r *scenario.Run) float64 { return float64(r.Measure.Summarize("table_peers").Count) }, 3, 3},
 		{"ratio=0 uses=1", uses, 4, 4},
 		{"sybils=4 hostile_bootstrap=3 uses=1", uses, 0, 0},
 	} {
