@@ -90,7 +90,8 @@ var arrows = map[string][]string{
 	"blockstore/storetest":   {"block", "blockstore"},
 	"blockstore/disk/index":  {"blockstore/disk/badgerdb"},
 	"blockstore/disk":        {"internal/car", "block", "blockstore", "blockstore/disk/index", "blockstore/disk/segment", "blockstore/disk/volume"},
-	"dht":                    {"dht/keyspace", "dht/prompt"},
+	"dht/internal/addrbook":  {"dht/keyspace"},
+	"dht":                    {"dht/internal/addrbook", "dht/keyspace", "dht/prompt"},
 	"exchange":               {"block", "blockstore", "exchange/flow", "exchange/frame", "exchange/internal/upload", "exchange/skeleton", "exchange/swap", "exchange/swarm", "exchange/wire", "internal/cause", "internal/redial"},
 	"internal/docedit":       {"crdt", "crdt/commit", "internal/diff"},
 	"internal/docvalue":      {"crdt", "crdt/commit", "internal/diff", "internal/ranked"},
@@ -181,7 +182,7 @@ var doors = map[string][]string{
 // so that a script or a seed decides everything they do. unixfs and its builder
 // read no clock either, but keep Gets in flight and hash on all cores.
 var (
-	noGoroutines = []string{"block/internal/lanes", "internal/diff", "internal/ranked", "internal/docvalue", "crdt/internal/batch", "crdt/internal/presence", "internal/docedit", "block", "blockstore", "internal/ticket", "unixfs/codec", "unixfs/shard", "exchange/wire", "exchange/swap", "exchange/swarm", "exchange/exchangetest", "exchange/internal/machine", "exchange/internal/source", "exchange/internal/upload", "exchange/skeleton", "exchange/alarm", "exchange/flow", "exchange/frame", "internal/meeting", "dht/keyspace", "crdt/causal", "crdt/internal/authority", "crdt/internal/horizon", "crdt/internal/mesh", "crdt/internal/seal", "crdt/sequence", "crdt/rope", "crdt/pack", "crdt/commit", "crdt", "crdt/crdttest", "crdt/archive", "crdt/reconcile", "crdt/wire"}
+	noGoroutines = []string{"block/internal/lanes", "internal/diff", "internal/ranked", "internal/docvalue", "crdt/internal/batch", "crdt/internal/presence", "internal/docedit", "block", "blockstore", "internal/ticket", "unixfs/codec", "unixfs/shard", "exchange/wire", "exchange/swap", "exchange/swarm", "exchange/exchangetest", "exchange/internal/machine", "exchange/internal/source", "exchange/internal/upload", "exchange/skeleton", "exchange/alarm", "exchange/flow", "exchange/frame", "internal/meeting", "dht/keyspace", "dht/internal/addrbook", "crdt/causal", "crdt/internal/authority", "crdt/internal/horizon", "crdt/internal/mesh", "crdt/internal/seal", "crdt/sequence", "crdt/rope", "crdt/pack", "crdt/commit", "crdt", "crdt/crdttest", "crdt/archive", "crdt/reconcile", "crdt/wire"}
 	noClock      = append([]string{"unixfs", "unixfs/build"}, noGoroutines...)
 )
 

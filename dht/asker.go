@@ -22,8 +22,12 @@ const (
 	answerProvidersMax = 32
 	// answerTime is for one message, and its answer.
 	answerTime = 10 * time.Second
-	// idleTime is for how long a stream is used again: peers end one after a minute.
-	idleTime = 45 * time.Second
+	// idleTime is for how long a stream is kept for the next question. It costs the server a goroutine,
+	// and a new one costs no round trip.
+	idleTime = 2 * time.Second
+	// recordsIdleTime replaces it after records, which a slow peer may still be reading and echoing. Peers
+	// end a stream after a minute.
+	recordsIdleTime = 45 * time.Second
 	// turnsMax is how many questions to a peer run at once. Of too many streams it would refuse
 	// some, and whoever refuses leaves the routing table.
 	turnsMax = 8
@@ -38,23 +42,14 @@ func bound(answer *pb.Message) {
 	answer.CloserPeers = answer.CloserPeers[:min(len(answer.CloserPeers), replicas)]
 }
 
-// errPassedOver takes a peer out of a lookup.
-var errPassedOver = errors.New("peer skipped")
-
-type passOverKey struct{}
-
-// passOver returns a context for lookups that ask none of some peers.
-func passOver(ctx context.Context, whom func(peer.ID) bool) context.Context {
-	return context.WithValue(ctx, passOverKey{}, whom)
-}
-
 // asker asks other peers what the DHT wants to know, and keeps a stream to each for the next
 // question. One that has broken is opened again: see orderedSender for those that are not.
 type asker struct {
 	host      *pacer
 	protocols []protocol.ID
-	ready     <-chan struct{}    // closed when questions may be asked
-	fault     func(peer.ID)      // hears of malformed answers
+	ready     <-chan struct{} // closed when questions may be asked
+	fault     func(peer.ID)   // hears of malformed answers
+	heard     func(from peer.ID, request, answer *pb.Message)
 	checks    singleflight.Group // by peer
 
 	mu    sync.Mutex // guards peers, and what is in them
@@ -66,13 +61,20 @@ type asked struct {
 	turns  chan struct{} // holds a token for each question that runs
 	asking int           // those that run, or wait for a turn
 	idle   *askStream
-	since  time.Time // it is idle
+	expiry *time.Timer // of idle
 }
 
 // askStream is a stream on which a peer is asked.
 type askStream struct {
 	network.Stream
 	unread int // records since the last answer, which the peer may have echoed
+}
+
+func (s *askStream) idleTime() time.Duration {
+	if s.unread > 0 {
+		return recordsIdleTime
+	}
+	return idleTime
 }
 
 // request sends a message and reads its answer.
@@ -85,15 +87,15 @@ func (s *askStream) request(m *pb.Message) (*pb.Message, error) {
 	return readAnswer(s, records)
 }
 
-func newAsker(h *pacer, protocols []protocol.ID, ready <-chan struct{}, fault func(peer.ID)) *asker {
-	return &asker{host: h, protocols: protocols, ready: ready, fault: fault, peers: make(map[peer.ID]*asked)}
+func (d *DHT) newAsker(protocols []protocol.ID, ready <-chan struct{}) *asker {
+	return &asker{host: d.pacer, protocols: protocols, ready: ready, fault: d.o.Fault, heard: d.noteAnswer, peers: make(map[peer.ID]*asked)}
 }
 
 // SendMessage implements pb.MessageSender.
 func (a *asker) SendMessage(ctx context.Context, p peer.ID, m *pb.Message) error {
 	return a.use(ctx, p, func(s *askStream) error {
 		if s.unread == echoesMax { // any answer comes after the last echo
-			if _, err := s.request(pb.NewMessage(pb.Message_FIND_NODE, []byte(p), 0)); err != nil {
+			if _, err := s.request(findNode(p)); err != nil {
 				return err
 			}
 		}
@@ -119,6 +121,7 @@ func (a *asker) ask(ctx context.Context, p peer.ID, m *pb.Message) (*pb.Message,
 	}
 	a.host.Peerstore().RecordLatency(p, time.Since(began))
 	bound(answer)
+	a.heard(p, m, answer)
 	return answer, nil
 }
 
@@ -135,9 +138,6 @@ func write(s network.Stream, m *pb.Message) error {
 // use lets f use a stream to a peer when it is its turn, and another if that was an old one that
 // has broken.
 func (a *asker) use(ctx context.Context, p peer.ID, f func(*askStream) error) error {
-	if whom, some := ctx.Value(passOverKey{}).(func(peer.ID) bool); some && whom(p) {
-		return errPassedOver
-	}
 	select {
 	case <-a.ready:
 	case <-ctx.Done():
@@ -206,15 +206,13 @@ func (a *asker) leave(p peer.ID, to *asked) {
 	}
 }
 
-// take returns the stream that is kept, nil if there is none that is still good.
+// take returns the stream that is kept, or nil.
 func (a *asker) take(to *asked) *askStream {
 	a.mu.Lock()
-	s, since := to.idle, to.since
-	to.idle = nil
-	a.mu.Unlock()
-	if s != nil && time.Since(since) > idleTime {
-		_ = s.Reset()
-		return nil
+	defer a.mu.Unlock()
+	s := to.idle
+	if to.idle = nil; s != nil {
+		to.expiry.Stop()
 	}
 	return s
 }
@@ -224,7 +222,7 @@ func (a *asker) keep(to *asked, s *askStream) {
 	a.mu.Lock()
 	kept := to.idle == nil && !s.Conn().IsClosed()
 	if kept {
-		to.idle, to.since = s, time.Now()
+		to.idle, to.expiry = s, time.AfterFunc(s.idleTime(), func() { a.closeIdle(s.Conn().RemotePeer()) })
 	}
 	a.mu.Unlock()
 	if !kept {
@@ -232,18 +230,15 @@ func (a *asker) keep(to *asked, s *askStream) {
 	}
 }
 
-// OnDisconnect implements pb.MessageSenderWithDisconnect.
-func (a *asker) OnDisconnect(_ context.Context, p peer.ID) {
-	var s *askStream
-	a.mu.Lock()
-	if to := a.peers[p]; to != nil {
-		s, to.idle = to.idle, nil
-		if to.asking == 0 {
-			delete(a.peers, p)
-		}
-	}
-	a.mu.Unlock()
+// closeIdle closes the stream that is kept to a peer.
+func (a *asker) closeIdle(p peer.ID) {
+	to := a.enter(p)
+	s := a.take(to)
+	a.leave(p, to)
 	if s != nil {
-		_ = s.Reset()
+		_ = s.Close()
 	}
 }
+
+// OnDisconnect implements pb.MessageSenderWithDisconnect.
+func (a *asker) OnDisconnect(_ context.Context, p peer.ID) { a.closeIdle(p) }

@@ -2,7 +2,6 @@ package dht
 
 import (
 	"context"
-	"encoding/binary"
 	"math"
 	"slices"
 	"sync"
@@ -97,13 +96,9 @@ func sizeBy(key keyspace.Key, near []peer.ID) int {
 // farthest is how far the last of some peers is from a key, as a share of the key space.
 func farthest(key keyspace.Key, peers []peer.ID) (far float64) {
 	for _, p := range peers {
-		far = max(far, distance(key, keyspace.Of([]byte(p))))
+		far = max(far, keyspace.Distance(key, keyspace.Of([]byte(p))))
 	}
 	return far
-}
-
-func distance(a, b keyspace.Key) float64 {
-	return float64(binary.BigEndian.Uint64(a[:8])^binary.BigEndian.Uint64(b[:8])) / math.MaxUint64
 }
 
 // networkSize is about how many peers there are: no fewer than are in the table, which is all that

@@ -16,11 +16,10 @@
 // Identities are free, so no decision depends on how many peers agree.
 //
 //   - Eclipse (table.go): known peers keep their routing-table slots, also across restarts.
-//     Peers that rush a new node do not (rush.go).
-//   - Sybil (region.go): if peers cluster around a key, records and searches cover its whole
-//     region.
-//   - Sybil majority (subnet*.go): a subnet has about the influence of one peer, in full buckets
-//     and in a second lookup.
+//   - Sybils next to a key (region.go): records and searches cover its whole region.
+//   - Sybils all over the key space: an address book holds the servers that the table has no room
+//     for (servers.go), refreshes ask peers that an attacker cannot choose (anchor.go), and lookups
+//     take a second path from both (crosscheck.go).
 //   - Flooding (shelf.go): no peer's records or answers can exhaust what others need.
 //
 // Invariant: once Provide returns nil, the CIDs are durably in the journal and are reprovided
@@ -49,6 +48,8 @@ import (
 	"github.com/libp2p/go-libp2p/core/peer"
 	"github.com/libp2p/go-libp2p/core/protocol"
 	"golang.org/x/sync/errgroup"
+
+	"github.com/p2pnode/p2pnode/dht/internal/addrbook"
 )
 
 // ErrNoPeers means that a lookup had no peer to ask: the routing table is empty, or the DHT is
@@ -67,8 +68,8 @@ type Options struct {
 	// Bootstrap lists the bootstrap peers. nil means the public bootstrappers for "ipfs", and none
 	// for other networks.
 	Bootstrap []peer.AddrInfo
-	// Store holds the journal, other peers' records and the routing-table snapshot. Its Sync must
-	// make writes durable. nil means memory.
+	// Store holds the journal, other peers' records, the routing table and the address book. Its
+	// Sync must make writes durable. nil means memory.
 	Store ds.Batching
 	// ReprovideInterval is how often provider records are republished. Zero means 22 h; records
 	// expire after 48 h.
@@ -102,8 +103,9 @@ type DHT struct {
 	snapshots *snapshots
 	contacts  contacts
 	census    census
-	subnets   subnets
-	admitting sync.Mutex // held while a peer takes another's slot
+	book      *addrbook.Book
+	suspicion suspicion
+	created   time.Time
 	crowded   crowdedHashes
 	records   ds.Batching // kad-dht's own: what other peers stored here
 	sweepData ds.Batching // the reprovider's own: its schedule
@@ -113,6 +115,8 @@ type DHT struct {
 	thin       atomic.Bool           // a record was taken by fewer peers than the table would have
 	refreshing chan struct{}         // holds a token while a refresh is wanted
 	rejoining  chan struct{}         // holds a token while dials are wanted because nobody is left
+	probing    chan struct{}         // holds a token while probes of the address book are wanted
+	namings    atomic.Uint64         // of disconnected servers, in answers
 	refreshed  atomic.Int64          // Unix seconds
 	joinEnd    atomic.Int64          // Unix nanoseconds; until then a first peer is expected; 0 if nobody is known
 	joinErr    atomic.Pointer[error] // of the last dial to join, nil if that went well
@@ -166,9 +170,12 @@ func New(h host.Host, o Options) (*DHT, error) {
 
 // newDHT is New for options that are complete.
 func newDHT(h host.Host, n networkName, o Options) *DHT {
+	book := new(addrbook.Book)
 	return &DHT{
 		host:       h,
-		pacer:      newPacer(h, o.BehindRouter),
+		pacer:      newPacer(bookDialer{h, book}, o.BehindRouter),
+		book:       book,
+		created:    time.Now(),
 		network:    n,
 		bootstrap:  o.Bootstrap,
 		o:          o,
@@ -180,6 +187,7 @@ func newDHT(h host.Host, n networkName, o Options) *DHT {
 		gate:       newGate(),
 		fresh:      newFresh(),
 		refreshing: make(chan struct{}, 1),
+		probing:    make(chan struct{}, 1),
 		rejoining:  make(chan struct{}, 1),
 	}
 }
@@ -218,6 +226,9 @@ func (d *DHT) open(ctx context.Context) (*core, error) {
 	if err != nil {
 		d.log.Warn("start without routing-table snapshot", "error", err)
 	}
+	if err := d.loadBook(ctx); err != nil {
+		d.log.Warn("load address book", "error", err)
+	}
 	d.contacts.set(snap.Peers)
 	d.refreshed.Store(snap.Refreshed)
 	d.census.set(snap.Sizes)
@@ -239,7 +250,8 @@ func (d *DHT) serve(ctx context.Context, c *core) error {
 	sweep := func(ctx context.Context, c *core) { d.sweep(ctx, c, done == 0) }
 	var tasks sync.WaitGroup
 	for _, task := range []func(context.Context, *core){
-		d.join, d.refresh, d.stayFindable, d.watchPeers, d.balance, d.watchClock, d.saveTable, d.provideFresh, d.provideBacklog, sweep,
+		d.join, d.refresh, d.stayFindable, d.watchPeers, d.watchClock, d.saveTable, d.provideFresh, d.provideBacklog, sweep,
+		d.keepBook, d.probeServers, d.reprovideCrossChecked,
 	} {
 		tasks.Go(func() { task(ctx, c) })
 	}
@@ -257,7 +269,7 @@ func (d *DHT) start(known []knownPeer) (*core, error) {
 	recalled := make(chan struct{})
 	defer close(recalled)
 	sender := func(_ host.Host, protocols []protocol.ID) pb.MessageSenderWithDisconnect {
-		return newAsker(d.pacer, protocols, recalled, d.o.Fault)
+		return d.newAsker(protocols, recalled)
 	}
 	others := newShelf(d.records, d.host.ID())
 	opts := append(d.network.rules(d.host), kad.QueryFilter(d.mayAsk), kad.RoutingTableFilter(d.mayEnter),
@@ -265,7 +277,7 @@ func (d *DHT) start(known []knownPeer) (*core, error) {
 		kad.ProviderDatastore(others), kad.ProviderManagerOpts(others.sweepEvery()),
 		kad.RoutingTablePersistence(0), // saveTable and recall do that
 		kad.OnRequestHook(understood))
-	c, err := kad.New(judging{d.pacer, d.o.Fault}, opts...)
+	c, err := kad.New(serving{d.pacer, d}, opts...)
 	if err == nil {
 		d.recall(c, known)
 	}

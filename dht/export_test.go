@@ -2,8 +2,8 @@ package dht
 
 import (
 	"context"
-	"net/netip"
 	"slices"
+	"sync"
 	"time"
 
 	"github.com/ipfs/go-datastore"
@@ -12,7 +12,6 @@ import (
 	"github.com/libp2p/go-libp2p-kad-dht/records"
 	"github.com/libp2p/go-libp2p/core/peer"
 	"github.com/libp2p/go-libp2p/core/protocol"
-	ma "github.com/multiformats/go-multiaddr"
 	"github.com/multiformats/go-multihash"
 
 	"github.com/p2pnode/p2pnode/dht/keyspace"
@@ -108,22 +107,20 @@ func (d *DHT) HasRecordOf(ctx context.Context, h multihash.Multihash, provider p
 	return err == nil && slices.Contains(peer.AddrInfosToIDs(providers), provider)
 }
 
-// ServersMax is how many servers are counted by subnet.
-const ServersMax = serversMax
+// Attacked reports whether the node sees signs of Sybils all over the key space.
+func (d *DHT) Attacked() bool { return d.attacked() }
 
-// SubnetOf is the subnet of a connection's remote address.
-func SubnetOf(remote ma.Multiaddr) netip.Prefix { return subnetOf(remote) }
-
-// Subnets counts servers by subnet.
-type Subnets struct{ subnets }
-
-// Note counts a server.
-func (s *Subnets) Note(p peer.ID, remote ma.Multiaddr, inTable func(peer.ID) bool) {
-	s.note(p, remote, inTable)
+// Survey returns the peers that a survey of a key's region finds besides the crowd.
+func (d *DHT) Survey(ctx context.Context, key keyspace.Key, size int, crowd []peer.ID) (found []peer.ID) {
+	c, _ := d.gate.peek()
+	var mu sync.Mutex
+	d.survey(ctx, c, region{key, size}, crowd, func(p peer.ID) {
+		mu.Lock()
+		defer mu.Unlock()
+		found = append(found, p)
+	})
+	return found
 }
-
-// Of returns a server's subnet, and how many are in it.
-func (s *Subnets) Of(p peer.ID) (netip.Prefix, int, bool) { return s.of(p) }
 
 // ProvideThin does at once what the backlog does now and then.
 func (d *DHT) ProvideThin(ctx context.Context) {

@@ -70,7 +70,7 @@ func (d *DHT) likelyHolder(c *core, key keyspace.Key) (holder peer.ID, rtt time.
 	radius := headStartShare * replicas / float64(size)
 	rtt = headStartMax
 	for _, p := range d.host.Network().Peers() {
-		if distance(key, keyspace.Of([]byte(p))) > radius {
+		if keyspace.Distance(key, keyspace.Of([]byte(p))) > radius {
 			continue
 		}
 		its := cmp.Or(known.LatencyEWMA(p), headStartMax/2) // one that was never asked may be anywhere

@@ -6,7 +6,6 @@ import (
 	"sync"
 	"time"
 
-	pb "github.com/libp2p/go-libp2p-kad-dht/pb"
 	"github.com/libp2p/go-libp2p/core/peer"
 
 	"github.com/p2pnode/p2pnode/dht/keyspace"
@@ -45,7 +44,7 @@ func (d *DHT) sizeByHearsay(ctx context.Context, c *core, awayFrom keyspace.Key)
 // the table. An attacker can choose its place in the key space, but not in this order.
 func (d *DHT) witnesses(c *core, key keyspace.Key) (far []peer.ID) {
 	for _, p := range slices.Concat(peer.AddrInfosToIDs(d.bootstrap), byAge(c)) {
-		if connected(c, p) && distance(key, keyspace.Of([]byte(p))) >= witnessDistance && !slices.Contains(far, p) {
+		if connected(c, p) && keyspace.Distance(key, keyspace.Of([]byte(p))) >= witnessDistance && !slices.Contains(far, p) {
 			far = append(far, p)
 		}
 	}
@@ -54,7 +53,7 @@ func (d *DHT) witnesses(c *core, key keyspace.Key) (far []peer.ID) {
 
 // sizeAround is the size of the network by the neighbours that p names, or 0 if it does not answer.
 func sizeAround(ctx context.Context, c *core, p peer.ID) int {
-	answer, err := c.MessageSender().SendRequest(ctx, p, pb.NewMessage(pb.Message_FIND_NODE, []byte(p), 0))
+	answer, err := c.MessageSender().SendRequest(ctx, p, findNode(p))
 	if err != nil {
 		return 0
 	}

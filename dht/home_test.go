@@ -157,9 +157,6 @@ func idleAtHome(t *testing.T, crowd, keepers int) {
 		time.Sleep(6 * time.Hour)
 		for _, o := range known {
 			shared := keyspace.CommonPrefixLen(key, keyspace.Of([]byte(o.ID())))
-			if crowd > 0 && shared > 5 { // a survey passes over the crowd's midst, which then leaves the table
-				continue
-			}
 			if n.Knows(o.ID()) == (o == gone) {
 				t.Errorf("%s, %d bits from the CID: in the table and gone are both %t", o.ID(), shared, o == gone)
 			}

@@ -2,8 +2,6 @@ package dht
 
 import (
 	"context"
-	"math/rand/v2"
-	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -124,8 +122,7 @@ func (d *DHT) keepJoined(ctx context.Context, c *core) {
 // entrances are the bootstrap peers in random order, so that not everyone leans on the
 // first, and for one who is alone those whom the table had last.
 func (d *DHT) entrances(alone bool) []peer.AddrInfo {
-	peers := slices.Clone(d.bootstrap)
-	rand.Shuffle(len(peers), func(i, j int) { peers[i], peers[j] = peers[j], peers[i] })
+	peers := shuffled(d.bootstrap)
 	if !alone {
 		return peers
 	}

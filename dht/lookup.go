@@ -148,7 +148,7 @@ func (d *DHT) noPeers() error {
 }
 
 // providers are those that the peers know who are nearest to a CID, and then, if many crowd
-// there or few subnets hold most servers, those that other peers know. The caller stops when it has enough.
+// there or the node cross-checks, those that other peers know. The caller stops when it has enough.
 func (d *DHT) providers(ctx context.Context, k *core, c cid.Cid) iter.Seq[peer.AddrInfo] {
 	return func(yield func(peer.AddrInfo) bool) {
 		ctx := askOnce(ctx)
@@ -158,7 +158,7 @@ func (d *DHT) providers(ctx context.Context, k *core, c cid.Cid) iter.Seq[peer.A
 		lookup, heard := listen(ctx, keyspace.Of(c.Hash()))
 		ended := make(chan struct{})
 		near, region := k.FindProvidersAsync(lookup, c, 0), d.regionProviders(ctx, k, c.Hash(), heard, ended)
-		others := d.subnetProviders(ctx, k, c.Hash(), ended)
+		others := d.crossCheckProviders(ctx, k, c.Hash(), ended)
 		for near != nil || region != nil || others != nil {
 			var p peer.AddrInfo
 			var more bool

@@ -3,6 +3,7 @@ package dht
 import (
 	"context"
 	"fmt"
+	"slices"
 	"sync"
 	"sync/atomic"
 
@@ -16,7 +17,7 @@ import (
 // nearby is what a lookup has found, and the streams to those peers.
 type nearby struct {
 	region    keyspace.Region
-	peers     []peer.ID // those of region, then those of other subnets
+	peers     []peer.ID // those of region, then those that only a cross-check has found
 	wide      bool      // they are all for one record, whose region Sybils crowd
 	sender    *orderedSender
 	messenger *pb.ProtocolMessenger
@@ -36,7 +37,11 @@ func (d *DHT) lookupNearby(ctx context.Context, c *core, it item) (nearby, error
 	for i, p := range peers {
 		keys[i] = keyspace.Of([]byte(p))
 	}
-	peers = append(peers, d.acrossSubnets(ctx, c, it.hash, peers)...)
+	for _, p := range d.crossCheck(ctx, c, findNode(it.hash), nil) {
+		if !slices.Contains(peers, p) {
+			peers = append(peers, p)
+		}
+	}
 	sender := newOrderedSender(d.host, d.network.protocol())
 	m, err := pb.NewProtocolMessenger(sender)
 	if err != nil {

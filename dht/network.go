@@ -64,6 +64,9 @@ func parseNetwork(name string) (networkName, error) {
 
 func (n networkName) public() bool { return n == NetworkPublic }
 
+// ipfs reports whether n is one of the IPFS network's two DHTs, in which a node behaves as Kubo does.
+func (n networkName) ipfs() bool { return n.public() || n == networkLAN }
+
 // prefix goes before every protocol of the network's DHT, so that peers of
 // different networks never enter each other's routing tables.
 func (n networkName) prefix() protocol.ID {

@@ -71,6 +71,14 @@ func (h *pacer) paces(ctx context.Context) bool {
 	return ctx.Value(unhurriedKey{}) != nil && h.behindRouter()
 }
 
+// within limits the time of some work, unless its dials have to wait for their turn.
+func (h *pacer) within(ctx context.Context, limit time.Duration) (context.Context, context.CancelFunc) {
+	if h.paces(ctx) {
+		limit = pacedTimeMax
+	}
+	return context.WithTimeout(ctx, limit)
+}
+
 // Connect implements host.Host.
 func (h *pacer) Connect(ctx context.Context, p peer.AddrInfo) error {
 	if err := h.dialInTurn(ctx, p); err != nil {

@@ -7,24 +7,26 @@ import (
 	pb "github.com/libp2p/go-libp2p-kad-dht/pb"
 	"github.com/libp2p/go-libp2p/core/host"
 	"github.com/libp2p/go-libp2p/core/network"
-	"github.com/libp2p/go-libp2p/core/peer"
 	"github.com/libp2p/go-libp2p/core/protocol"
+	"google.golang.org/protobuf/proto"
+
+	"github.com/p2pnode/p2pnode/dht/keyspace"
 )
 
-// judging is a host that tells of peers whose questions are malformed. kad-dht ends their streams,
-// and tells nobody.
-type judging struct {
+// serving is the host of kad-dht's server, which has no hooks for malformed questions or for answers.
+type serving struct {
 	host.Host
-	fault func(peer.ID)
+	dht *DHT
 }
 
-func (h judging) SetStreamHandler(id protocol.ID, handle network.StreamHandler) {
+func (h serving) SetStreamHandler(id protocol.ID, handle network.StreamHandler) {
 	h.Host.SetStreamHandler(id, func(s network.Stream) {
-		q := &questions{Stream: s}
+		q := &questions{Stream: s, dht: h.dht}
 		handle(q)
 		if q.unread {
-			h.fault(s.Conn().RemotePeer())
+			h.dht.o.Fault(s.Conn().RemotePeer())
 		}
+		h.dht.noteServer(s.Conn().RemotePeer()) // its questions may have overtaken identify
 	})
 }
 
@@ -32,9 +34,14 @@ func (h judging) SetStreamHandler(id protocol.ID, handle network.StreamHandler) 
 // question that a bad line has cut off is no fault.
 type questions struct {
 	network.Stream
+	dht *DHT
+
 	length []byte // of the frame that comes, as far as it is known
 	left   uint64 // bytes that it lacks
 	unread bool   // it is whole, and not understood so far
+
+	lookup *keyspace.Key // of the last question, if the address book may add to its answer
+	answer []byte        // as far as kad-dht has written it
 }
 
 // Read implements io.Reader.
@@ -57,9 +64,37 @@ func (q *questions) Read(b []byte) (int, error) {
 	return n, err
 }
 
+// Write implements io.Writer. It gathers the answer to a lookup, and chooses its closer peers anew.
+func (q *questions) Write(b []byte) (int, error) {
+	if q.lookup == nil {
+		return q.Stream.Write(b)
+	}
+	q.answer = append(q.answer, b...)
+	size, header := binary.Uvarint(q.answer)
+	if header <= 0 || uint64(len(q.answer)-header) < size {
+		return len(b), nil
+	}
+	frame, m := q.answer, new(pb.Message)
+	q.answer = nil
+	if err := proto.Unmarshal(frame[header:], m); err != nil {
+		return 0, err
+	}
+	fromTable := m.CloserPeers
+	if m.CloserPeers = q.dht.closerPeers(*q.lookup, fromTable, q.Conn().RemotePeer()); proto.Size(m) > network.MessageSizeMax {
+		m.CloserPeers = fromTable // kad-dht has filled the rest with providers
+	}
+	return len(b), write(q.Stream, m)
+}
+
 // understood is called by kad-dht with each question that it can read.
-func understood(_ context.Context, s network.Stream, _ *pb.Message) {
-	if q, ok := s.(*questions); ok {
-		q.unread = false
+func understood(_ context.Context, s network.Stream, m *pb.Message) {
+	q, ok := s.(*questions)
+	if !ok {
+		return
+	}
+	q.unread, q.lookup = false, nil
+	q.dht.noteServer(s.Conn().RemotePeer())
+	if isLookup(m) && q.dht.book.Len() > replicas { // fewer fit into any bucket
+		q.lookup = new(keyspace.Of(m.GetKey()))
 	}
 }

@@ -15,6 +15,7 @@ import (
 	"github.com/libp2p/go-libp2p/core/peer"
 	"golang.org/x/sync/errgroup"
 
+	"github.com/p2pnode/p2pnode/dht/internal/addrbook"
 	"github.com/p2pnode/p2pnode/dht/keyspace"
 )
 
@@ -98,17 +99,13 @@ func await(ctx context.Context, wait time.Duration, wanted <-chan struct{}) bool
 	return true
 }
 
-// refreshTable meets the node's neighbours, fills each bucket that has room and that no lookup has
-// touched of late, and drops the peers that are gone.
+// refreshTable meets the node's neighbours, refreshes each bucket, and drops the peers that are gone.
 func (d *DHT) refreshTable(ctx context.Context, c *core) error {
 	if err := d.refreshNeighbours(ctx, c); err != nil {
 		return err
 	}
 	table, began := c.RoutingTable(), time.Now()
 	for cpl := range table.GetTrackedCplsForRefresh() {
-		if at := table.GetTrackedCplsForRefresh(); cpl >= len(at) || time.Since(at[cpl]) < refreshInterval {
-			continue
-		}
 		if err := d.refreshBucket(ctx, c, uint(cpl)); err != nil {
 			return fmt.Errorf("refresh bucket %d: %w", cpl, err)
 		}
@@ -121,24 +118,32 @@ func (d *DHT) refreshTable(ctx context.Context, c *core) error {
 			return err
 		}
 	}
+	d.retryAnchors(Unhurried(ctx), c)
 	return d.askSilent(Unhurried(ctx), c)
 }
 
-// refreshBucket fills a bucket after a pause, if it has room.
+// refreshBucket asks the anchors about a bucket. It then fills the bucket after a pause, if that has room
+// and no lookup has touched it of late.
 func (d *DHT) refreshBucket(ctx context.Context, c *core, bucket uint) error {
 	table := c.RoutingTable()
 	key, err := table.GenRandPeerID(bucket)
 	if err != nil {
 		return err
 	}
-	if d.room(c, bucket) > 0 {
+	if d.beyondNeighbours(bucket) {
+		d.meetThroughAnchors(Unhurried(ctx), c, key)
+	}
+	if at := table.GetTrackedCplsForRefresh(); int(bucket) >= len(at) || time.Since(at[bucket]) < refreshInterval {
+		return ctx.Err()
+	}
+	if room(c, bucket) > 0 {
 		// If a peer is met while there are few, neighbours are of more use.
 		for await(ctx, jitter(d.pause()), d.refreshing) {
 			if err := d.refreshNeighbours(ctx, c); err != nil {
 				return err
 			}
 		}
-		near, err := d.walkTo(Unhurried(ctx), c, key)
+		near, err := d.walkTo(Unhurried(ctx), c, key, nil)
 		if err != nil {
 			return err
 		}
@@ -149,6 +154,13 @@ func (d *DHT) refreshBucket(ctx context.Context, c *core, bucket uint) error {
 	}
 	table.ResetCplRefreshedAtForID(kbucket.ConvertPeerID(key), time.Now())
 	return ctx.Err()
+}
+
+// beyondNeighbours reports whether a bucket can hold servers of the address book that are not among the
+// node's neighbours. For the other buckets, refreshNeighbours asks the anchors.
+func (d *DHT) beyondNeighbours(bucket uint) bool {
+	near := d.book.Nearest(keyspace.Of([]byte(d.host.ID())), replicas+1, addrbook.XOR)
+	return len(near) > replicas && int(bucket) <= d.bucketOf(near[replicas].ID)
 }
 
 // askSilent asks the peers in the table that were not heard for long, and drops those that do not
@@ -188,7 +200,7 @@ func (d *DHT) refreshNeighbours(ctx context.Context, c *core) error {
 	if c.RoutingTable().Size() >= tableLow { // else the node is still joining
 		ctx = Unhurried(ctx)
 	}
-	near, err := d.walkTo(ctx, c, d.host.ID())
+	near, err := d.walkTo(ctx, c, d.host.ID(), d.anchors(anchorsMax))
 	if err != nil {
 		return fmt.Errorf("refresh neighbours: %w", err)
 	}
@@ -215,7 +227,7 @@ func (d *DHT) refreshNeighbours(ctx context.Context, c *core) error {
 // refreshLookup fills the table with peers around key, and returns the nearest. That
 // the time for it is over is no error: who has answered is in the table.
 func (d *DHT) refreshLookup(ctx context.Context, c *core, key peer.ID) ([]peer.ID, error) {
-	ctx, cancel := context.WithTimeout(askOnce(ctx), d.lookupTime(ctx))
+	ctx, cancel := d.pacer.within(askOnce(ctx), refreshLookupTimeMax)
 	defer cancel()
 	near, err := c.GetClosestPeers(ctx, string(key))
 	if c.RoutingTable().Size() > 0 && errors.Is(err, context.DeadlineExceeded) {
@@ -224,16 +236,8 @@ func (d *DHT) refreshLookup(ctx context.Context, c *core, key peer.ID) ([]peer.I
 	return near, err
 }
 
-// lookupTime is how long a lookup of a refresh may take.
-func (d *DHT) lookupTime(ctx context.Context) time.Duration {
-	if d.pacer.paces(ctx) {
-		return pacedTimeMax
-	}
-	return refreshLookupTimeMax
-}
-
 // watchPeers has a table with few peers refreshed when one more was met, and the network
-// joined again when all were lost.
+// joined again when all were lost. It keeps the address book current.
 func (d *DHT) watchPeers(ctx context.Context, c *core) {
 	events, err := d.host.EventBus().Subscribe([]any{new(event.EvtPeerIdentificationCompleted), new(event.EvtPeerConnectednessChanged)})
 	if err != nil {
@@ -248,6 +252,7 @@ func (d *DHT) watchPeers(ctx context.Context, c *core) {
 		case e := <-events.Out():
 			switch e := e.(type) {
 			case event.EvtPeerIdentificationCompleted:
+				d.updateServer(e.Peer)
 				if c.RoutingTable().Size() < tableLow {
 					d.refreshSoon()
 				}
@@ -257,6 +262,9 @@ func (d *DHT) watchPeers(ctx context.Context, c *core) {
 					c.RoutingTable().MarkAllPeersIrreplaceable()
 				}
 			case event.EvtPeerConnectednessChanged:
+				if e.Connectedness != network.Connected {
+					d.updateServer(e.Peer)
+				}
 				if e.Connectedness != network.Connected && d.alone() {
 					d.expectPeers()
 					d.rejoin()

@@ -35,6 +35,17 @@ func askOnce(ctx context.Context) context.Context {
 	return context.WithValue(ctx, answersKey{}, &answers{by: make(map[request]*pb.Message)})
 }
 
+// answered returns a peer's earlier answer to a request under askOnce, or nil.
+func answered(ctx context.Context, p peer.ID, m *pb.Message) *pb.Message {
+	known, ok := ctx.Value(answersKey{}).(*answers)
+	if !ok {
+		return nil
+	}
+	known.mu.Lock()
+	defer known.mu.Unlock()
+	return known.by[request{p, m.GetType(), string(m.GetKey())}]
+}
+
 // SendRequest implements pb.MessageSender. Callers may share an answer, and must not change it.
 func (a *asker) SendRequest(ctx context.Context, p peer.ID, m *pb.Message) (*pb.Message, error) {
 	r := request{p, m.GetType(), string(m.GetKey())}
@@ -45,10 +56,7 @@ func (a *asker) SendRequest(ctx context.Context, p peer.ID, m *pb.Message) (*pb.
 	case !ok:
 		return a.ask(ctx, p, m)
 	}
-	known.mu.Lock()
-	answer := known.by[r]
-	known.mu.Unlock()
-	if answer != nil {
+	if answer := answered(ctx, p, m); answer != nil {
 		return answer, nil
 	}
 	answer, err := a.ask(ctx, p, m)

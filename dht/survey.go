@@ -16,16 +16,13 @@ import (
 // survey looks for the peers of the region of a key, besides its nearest, and tells of each.
 func (d *DHT) survey(ctx context.Context, c *core, r region, near []peer.ID, tell func(peer.ID)) {
 	s := survey{
-		core: c, pacer: d.pacer, region: r, tell: tell, told: make(map[peer.ID]bool),
+		dht: d, core: c, region: r, tell: tell, told: make(map[peer.ID]bool),
 		deepest: min(bits.Len(uint(r.size))-2, int(kbucket.PeerIDPreimageMaxCpl)),
 	}
 	for _, p := range near {
 		s.told[p] = true
 	}
-	// Those in the midst of the crowd name each other alone. Whoever asks them first asks nobody else.
-	s.beside(passOver(ctx, func(p peer.ID) bool {
-		return keyspace.CommonPrefixLen(r.key, keyspace.Of([]byte(p))) > s.deepest
-	}), r.key, r.bits(), near)
+	s.beside(ctx, r.key, r.bits(), near)
 	if len(s.told) == len(near) {
 		s.dialKnown(ctx, d.contacts.list())
 	}
@@ -35,7 +32,7 @@ func (d *DHT) survey(ctx context.Context, c *core, r region, near []peer.ID, tel
 type survey struct {
 	region
 	core    *core
-	pacer   *pacer
+	dht     *DHT
 	deepest int // more shared bits leave subtrees that have less than a peer each
 	tell    func(peer.ID)
 
@@ -63,29 +60,32 @@ func (s *survey) beside(ctx context.Context, at keyspace.Key, shared int, near [
 			near := s.lookup(ctx, id)
 			next := keyspace.Of([]byte(id))
 			for _, p := range near {
-				if k := keyspace.Of([]byte(p)); keyspace.CommonPrefixLen(next, k) > shared && distance(s.key, k) <= s.radius() {
+				if k := keyspace.Of([]byte(p)); keyspace.CommonPrefixLen(next, k) > shared && keyspace.Distance(s.key, k) <= s.radius() {
 					s.found(ctx, p)
 				}
 			}
 			s.beside(ctx, next, shared+1, near)
 		})
-		if s.pacer.paces(ctx) { // side by side, lookups would outlast the addresses they hear of
+		if s.dht.pacer.paces(ctx) { // side by side, lookups would outlast the addresses they hear of
 			tasks.Wait()
 		}
 	}
 	tasks.Wait()
 }
 
-// lookup returns the nearest peers of a key that are found in time.
+// lookup returns the nearest peers of a key that are found in time. It asks no peer in the midst of the
+// crowd, as these name only each other.
 func (s *survey) lookup(ctx context.Context, key peer.ID) []peer.ID {
-	if s.pacer.paces(ctx) {
-		near, _ := s.core.GetClosestPeers(ctx, string(key))
-		s.pacer.keep(near)
-		return near
-	}
-	ctx, cancel := context.WithTimeout(ctx, patience)
+	ctx, cancel := s.dht.pacer.within(ctx, patience)
 	defer cancel()
-	near, _ := s.core.GetClosestPeers(ctx, string(key))
+	w := walk{dht: s.dht, core: s.core, request: findNode(key), width: replicas, avoid: func(k keyspace.Key) bool {
+		return keyspace.CommonPrefixLen(s.key, k) > s.deepest
+	}}
+	w.run(ctx)
+	near := peer.AddrInfosToIDs(w.nearest())
+	if s.dht.pacer.paces(ctx) {
+		s.dht.pacer.keep(near)
+	}
 	return near
 }
 
@@ -95,7 +95,7 @@ func (s *survey) dialKnown(ctx context.Context, known []knownPeer) {
 	ctx, cancel := context.WithTimeout(ctx, patience)
 	defer cancel()
 	known = slices.DeleteFunc(known, func(p knownPeer) bool {
-		return s.told[p.ID] || distance(s.key, keyspace.Of([]byte(p.ID))) > s.radius()
+		return s.told[p.ID] || keyspace.Distance(s.key, keyspace.Of([]byte(p.ID))) > s.radius()
 	})
 	var tasks sync.WaitGroup
 	for _, p := range known[:min(len(known), regionMax)] {
@@ -117,7 +117,7 @@ func (s *survey) full() bool {
 // found tells of a peer that is there, once.
 func (s *survey) found(ctx context.Context, p peer.ID) {
 	// A paced lookup outlasts its connections.
-	if s.pacer.dialInTurn(ctx, peer.AddrInfo{ID: p}) != nil || !connected(s.core, p) {
+	if s.dht.pacer.dialInTurn(ctx, peer.AddrInfo{ID: p}) != nil || !connected(s.core, p) {
 		return
 	}
 	s.mu.Lock()

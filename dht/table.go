@@ -6,14 +6,16 @@ import (
 	"time"
 
 	kad "github.com/libp2p/go-libp2p-kad-dht"
+	kbucket "github.com/libp2p/go-libp2p-kbucket"
 	"github.com/libp2p/go-libp2p/core/peer"
 	"github.com/libp2p/go-libp2p/core/peerstore"
+
+	"github.com/p2pnode/p2pnode/dht/keyspace"
 )
 
 // Eclipse defence. Live peers keep their routing-table slots. After a restart, recall restores those
 // seen within recallAgeMax ahead of any newcomer, so Sybil identities can fill only empty slots.
-// After the first refresh (rush.go), only subnet_table.go takes a slot from a live peer. mayEnter keeps
-// banned peers out.
+// mayEnter keeps banned peers out.
 
 const (
 	snapshotInterval = 30 * time.Second
@@ -82,11 +84,12 @@ func (d *DHT) recall(c *core, known []knownPeer) {
 	}
 }
 
-// Drop removes a peer from the routing table and its snapshot. The peer may return unless
-// Options.Refuse bans it.
+// Drop removes a peer from the routing table, its snapshot and the address book. The peer may return
+// unless Options.Refuse bans it.
 func (d *DHT) Drop(p peer.ID) {
 	for _, d := range d.all() {
 		d.contacts.forget(p)
+		d.book.Remove(p)
 		if c, _ := d.gate.peek(); c != nil {
 			c.RoutingTable().RemovePeer(p)
 		}
@@ -112,10 +115,30 @@ func (d *DHT) mayEnter(dht any, p peer.ID) bool {
 func tablePeers(c *core) []knownPeer {
 	now := time.Now()
 	var peers []knownPeer
-	for _, p := range byAge(c) { // recall keeps this order, and with it the seniors
+	for _, p := range byAge(c) { // recall keeps this order
 		if info := c.Host().Peerstore().PeerInfo(p); len(info.Addrs) > 0 {
 			peers = append(peers, knownPeer{info, now})
 		}
 	}
 	return peers
 }
+
+// byAge lists the peers of the table, the longest there first.
+func byAge(c *core) []peer.ID {
+	table := c.RoutingTable().GetPeerInfos()
+	slices.Reverse(table) // for ties: a bucket lists its newest peer first
+	slices.SortStableFunc(table, func(a, b kbucket.PeerInfo) int { return a.AddedAt.Compare(b.AddedAt) })
+	ids := make([]peer.ID, len(table))
+	for i, p := range table {
+		ids[i] = p.Id
+	}
+	return ids
+}
+
+// bucketOf returns the number of the bucket in which a peer belongs.
+func (d *DHT) bucketOf(p peer.ID) int {
+	return keyspace.CommonPrefixLen(keyspace.Of([]byte(d.host.ID())), keyspace.Of([]byte(p)))
+}
+
+// room returns the number of free slots in a bucket.
+func room(c *core, bucket uint) int { return replicas - c.RoutingTable().NPeersForCpl(bucket) }

@@ -59,6 +59,9 @@ func (d *DHT) visitWhenDue(ctx context.Context, c *core, moved <-chan struct{}) 
 		await(ctx, time.Until(began.Add(jitter(visitInterval))), moved)
 		if began = time.Now(); !d.serves() {
 			d.visitNeighbours(Unhurried(ctx), c)
+			if d.crossChecks() { // those few may all be Sybils
+				d.askAll(Unhurried(ctx), c, d.anchors(anchorsMax), d.host.ID())
+			}
 		}
 	}
 }
@@ -78,7 +81,7 @@ func (d *DHT) visitNeighbours(ctx context.Context, c *core) {
 		p := kbucket.SortClosestPeers(near, self)[0]
 		asked[p] = true
 		d.host.Peerstore().AddAddrs(p, named[p], peerstore.TempAddrTTL)
-		answer, err := c.MessageSender().SendRequest(ctx, p, pb.NewMessage(pb.Message_FIND_NODE, []byte(d.host.ID()), 0))
+		answer, err := c.MessageSender().SendRequest(ctx, p, findNode(d.host.ID()))
 		if err != nil {
 			continue // a refresh takes it out of the table
 		}

@@ -1,6 +1,7 @@
 package dht
 
 import (
+	"cmp"
 	"context"
 	"slices"
 	"sync"
@@ -9,211 +10,238 @@ import (
 	"github.com/libp2p/go-libp2p-kad-dht/amino"
 	pb "github.com/libp2p/go-libp2p-kad-dht/pb"
 	"github.com/libp2p/go-libp2p/core/peer"
-	"github.com/libp2p/go-libp2p/core/peerstore"
 	ma "github.com/multiformats/go-multiaddr"
-	manet "github.com/multiformats/go-multiaddr/net"
 
+	"github.com/p2pnode/p2pnode/dht/internal/addrbook"
 	"github.com/p2pnode/p2pnode/dht/keyspace"
 )
 
-// A walk is the lookup of a routing-table refresh, for which nobody waits. It ends as kad-dht's
-// lookups do, when the nearest three peers have answered, but asks no others on the way. kad-dht
-// asks ten at a time and finally all twenty: four times the requests and dials, for the same result.
-
 const (
-	// walkWidth is how many of the nearest peers must answer, and so how many are asked at once.
-	walkWidth = amino.DefaultResiliency
-	// walkSlow is after how long without an answer a further peer is asked: a dial to one that is
+	// refreshWidth is the width of a refresh's walks. kad-dht's lookup ends at the same width, but asks
+	// ten peers at a time and finally all twenty: four times the requests and dials.
+	refreshWidth = amino.DefaultResiliency
+	// walkRunning is how many requests run at once, besides stalled ones.
+	walkRunning = amino.DefaultConcurrency
+	// stallTime is after how long without an answer a further peer is asked: a dial to one that is
 	// gone takes seconds to fail.
-	walkSlow = time.Second
-	// walkRequestsMax ends a walk among peers that keep naming nearer ones.
-	walkRequestsMax = 3 * replicas
+	stallTime = time.Second
+	// requestsPerWidth ends a walk among peers that keep naming nearer ones.
+	requestsPerWidth = 20
+	// missesMax is how many of a peer's referrals may fail before its others come last.
+	missesMax = 4
+	// candidateAddrsMax bounds the addresses that answers can pile on one candidate.
+	candidateAddrsMax = 4 * snapshotAddrsMax
 )
 
-// step is how far a walk has come with a peer.
-type step int
+// walk is a Kademlia lookup for refreshes, cross-checks and surveys. Unlike kad-dht's it does not depend
+// on the routing table's nearest peers, which may all be Sybils. The caller sets the first group of fields.
+type walk struct {
+	dht      *DHT
+	core     *core
+	request  *pb.Message
+	width    int                     // so many of the nearest peers must answer
+	bySubnet bool                    // and as many of different subnets, by addrbook.BySubnet
+	anchors  []peer.AddrInfo         // and these
+	avoid    func(keyspace.Key) bool // if not nil, reports the peers that must not be asked
+	hear     func(*pb.Message)       // if not nil, gets each answer
 
-const (
-	stepNamed step = iota
-	stepAsked
-	stepAnswered
-)
+	key  keyspace.Key
+	near []*candidate // the nearest first
+	byID map[peer.ID]*candidate
+}
 
 // candidate is a peer that a walk has heard of.
 type candidate struct {
 	peer.AddrInfo
-	key  keyspace.Key
-	step step
+	distance float64
+	step     step
+	asked    time.Time
+	moved    bool            // it was named with new addresses since
+	namedBy  *candidate      // nil if this node knew it
+	misses   int             // peers that it named, and that stalled or failed
+	subnet   addrbook.Subnet // that of a connection, if there was one
+	claimed  int             // until then its weight, by the most favourable answer that named it
 }
 
-// walk is the state of one.
-type walk struct {
-	key      keyspace.Key
-	near     []*candidate     // the nearest first, without those that failed
-	seen     map[peer.ID]bool // with them
-	requests int
-}
+// step is how far a walk has come with a candidate, from the best to the worst.
+type step int
 
-// reply is the outcome of one request.
+const (
+	stepAnswered step = iota
+	stepAsked
+	stepNamed
+	stepStalled
+	stepFailed
+)
+
+// reply is the outcome of one request. The answer is nil if that failed.
 type reply struct {
-	from  *candidate
-	named []peer.AddrInfo
-	err   error
+	from   *candidate
+	answer *pb.Message
 }
 
-// walkTo returns the peers nearest to key, as far as they are known when the walk or its time ends.
-func (d *DHT) walkTo(ctx context.Context, c *core, key peer.ID) ([]peer.AddrInfo, error) {
-	w := walk{key: keyspace.Of([]byte(key)), seen: map[peer.ID]bool{d.host.ID(): true}}
-	for _, p := range c.RoutingTable().NearestPeers(w.key[:], replicas) {
-		w.add(peer.AddrInfo{ID: p})
+// walkTo returns the peers nearest to key for a refresh, as far as they are known when the walk ends.
+func (d *DHT) walkTo(ctx context.Context, c *core, key peer.ID, anchors []peer.AddrInfo) ([]peer.AddrInfo, error) {
+	limited, cancel := d.pacer.within(ctx, refreshLookupTimeMax)
+	defer cancel()
+	w := walk{dht: d, core: c, request: findNode(key), width: refreshWidth, anchors: anchors}
+	w.run(limited)
+	near := w.nearest()
+	if len(near) == 0 {
+		return nil, ErrNoPeers
 	}
-	limited, cancel := context.WithTimeout(ctx, d.lookupTime(ctx))
+	return near, ctx.Err()
+}
+
+// run asks peers until the walk or ctx ends.
+func (w *walk) run(ctx context.Context) {
+	ctx, cancel := context.WithCancel(ctx)
 	var tasks sync.WaitGroup
 	defer tasks.Wait()
 	defer cancel()
-	replies := make(chan reply, walkRequestsMax)
-	for width, running := walkWidth, 0; !w.done() && limited.Err() == nil; {
-		for _, to := range w.next(width) {
-			running++
-			tasks.Go(func() {
-				named, err := d.askNearest(limited, c, to.AddrInfo, key)
-				replies <- reply{to, named, err}
-			})
+	tick := time.NewTicker(stallTime / 2)
+	defer tick.Stop()
+	if w.dht.pacer.paces(ctx) { // its dials are slow on purpose
+		tick.Stop()
+	}
+	anchors, left := w.seed(), requestsPerWidth*w.width
+	replies := make(chan reply, left)
+	for ctx.Err() == nil {
+		wanted, running := slices.Concat(anchors, w.front(stepStalled)), w.count(stepAsked)
+		for _, to := range wanted {
+			if (to.step == stepNamed || to.step == stepStalled && to.moved) && left > 0 && running < walkRunning {
+				left, running = left-1, running+1
+				to.step, to.asked, to.moved = stepAsked, time.Now(), false
+				info := to.AddrInfo
+				tasks.Go(func() {
+					answer, _ := w.dht.ask(ctx, w.core, info, w.request) // other peers take its place
+					replies <- reply{to, answer}
+				})
+			}
 		}
-		if running == 0 {
-			break
+		if !slices.ContainsFunc(wanted, func(p *candidate) bool { return p.step == stepNamed && left > 0 || w.awaits(p) }) {
+			return
 		}
 		select {
 		case r := <-replies:
-			running--
 			w.take(r)
-		case <-time.After(walkSlow):
-			if !d.pacer.paces(ctx) { // a paced dial is slow on purpose
-				width = min(width+walkWidth, replicas)
-			}
+		case <-tick.C:
+			w.noteStalls()
+		case <-ctx.Done():
 		}
 	}
-	if len(w.near) == 0 {
-		return nil, ErrNoPeers
-	}
-	return w.nearest(), ctx.Err()
 }
 
-// add notes a peer that is new to the walk.
-func (w *walk) add(p peer.AddrInfo) {
-	if w.seen[p.ID] {
-		return
-	}
-	w.seen[p.ID] = true
-	key := keyspace.Of([]byte(p.ID))
-	i, _ := slices.BinarySearchFunc(w.near, key, func(o *candidate, k keyspace.Key) int {
-		return keyspace.CompareDistance(w.key, o.key, k)
-	})
-	w.near = slices.Insert(w.near, i, &candidate{AddrInfo: p, key: key})
-}
-
-// next returns those of the nearest width peers that are to be asked now.
-func (w *walk) next(width int) (ask []*candidate) {
-	for _, p := range w.near[:min(len(w.near), width)] {
-		if p.step == stepNamed && w.requests < walkRequestsMax {
-			p.step = stepAsked
-			w.requests++
-			ask = append(ask, p)
+// seed adds the peers that the node knows, and returns the anchors among them.
+func (w *walk) seed() (anchors []*candidate) {
+	w.key, w.byID = keyspace.Of(w.request.GetKey()), make(map[peer.ID]*candidate)
+	table := w.core.RoutingTable()
+	for _, p := range table.NearestPeers(w.key[:], max(1, table.Size())) { // the nearest may all be avoided
+		if len(w.near) < replicas {
+			w.add(peer.AddrInfo{ID: p}, nil)
 		}
 	}
-	return ask
+	known := w.dht.book.Nearest(w.key, replicas, addrbook.XOR)
+	if w.bySubnet {
+		known = append(known, w.dht.book.Nearest(w.key, 2*replicas, addrbook.BySubnet)...) // some share a subnet
+	}
+	for _, s := range known {
+		w.add(infoOf(s), nil)
+	}
+	for _, p := range w.anchors {
+		if anchor := w.add(p, nil); anchor != nil {
+			anchors, anchor.misses = append(anchors, anchor), -replicas // all that these few name are tried
+		}
+	}
+	return anchors
+}
+
+// add notes a peer, and returns nil if it must not be asked.
+func (w *walk) add(p peer.AddrInfo, namedBy *candidate) *candidate {
+	c := w.byID[p.ID]
+	if c == nil {
+		key := keyspace.Of([]byte(p.ID))
+		if p.ID == w.dht.host.ID() || w.dht.o.Refuse(p.ID) || w.avoid != nil && w.avoid(key) {
+			return nil
+		}
+		s, _ := w.dht.book.Get(p.ID)
+		c = &candidate{AddrInfo: peer.AddrInfo{ID: p.ID}, distance: keyspace.Distance(w.key, key), step: stepNamed, namedBy: namedBy, subnet: s.Subnet}
+		i, _ := slices.BinarySearchFunc(w.near, c, func(a, b *candidate) int { return cmp.Compare(a.distance, b.distance) })
+		w.near, w.byID[p.ID] = slices.Insert(w.near, i, c), c
+	}
+	if c.step == stepAnswered {
+		return c
+	}
+	if c.namedBy != nil && namedBy != nil && namedBy.misses < c.namedBy.misses {
+		c.namedBy = namedBy
+	}
+	p.Addrs = p.Addrs[:min(len(p.Addrs), candidateAddrsMax)]
+	if w.bySubnet && c.claimed != 1 {
+		weight := w.dht.book.ClaimedWeight(p.Addrs)
+		c.claimed = min(weight, cmp.Or(c.claimed, weight))
+	}
+	for _, a := range p.Addrs {
+		if !ma.Contains(c.Addrs, a) { // the earlier ones may be stale, or a Sybil's lies
+			c.Addrs, c.moved = append(c.Addrs, a), true
+		}
+	}
+	c.Addrs = c.Addrs[max(0, len(c.Addrs)-candidateAddrsMax):]
+	if c.step == stepFailed && c.moved {
+		c.step, c.namedBy = stepNamed, namedBy
+	}
+	return c
 }
 
 func (w *walk) take(r reply) {
-	if r.err != nil {
-		w.near = slices.DeleteFunc(w.near, func(p *candidate) bool { return p == r.from })
-		return
-	}
-	r.from.step = stepAnswered
-	for _, p := range r.named {
-		w.add(p)
-	}
-}
-
-// done reports whether the nearest peers have answered.
-func (w *walk) done() bool {
-	return !slices.ContainsFunc(w.near[:min(len(w.near), walkWidth)], func(p *candidate) bool { return p.step != stepAnswered })
-}
-
-func (w *walk) nearest() []peer.AddrInfo {
-	near := make([]peer.AddrInfo, min(len(w.near), replicas))
-	for i := range near {
-		near[i] = w.near[i].AddrInfo
-	}
-	return near
-}
-
-// askNearest asks a peer for those nearest to key. One that answers enters the table if there is
-// room, and one that does not leaves it.
-func (d *DHT) askNearest(ctx context.Context, c *core, p peer.AddrInfo, key peer.ID) ([]peer.AddrInfo, error) {
-	if !connected(c, p.ID) {
-		d.host.Peerstore().AddAddrs(p.ID, p.Addrs, peerstore.TempAddrTTL)
-	}
-	table := c.RoutingTable()
-	answer, err := c.MessageSender().SendRequest(ctx, p.ID, pb.NewMessage(pb.Message_FIND_NODE, []byte(key), 0))
-	if err != nil {
-		if ctx.Err() == nil {
-			table.RemovePeer(p.ID)
+	switch p := r.from; {
+	case p.step == stepAnswered: // it was asked twice
+	case r.answer == nil && p.moved:
+		p.miss(stepNamed)
+	case r.answer == nil:
+		p.miss(stepFailed)
+	default:
+		if p.step == stepStalled && p.namedBy != nil { // it was only slow
+			p.namedBy.misses--
 		}
-		return nil, err
-	}
-	if !table.UpdateLastSuccessfulOutboundQueryAt(p.ID, time.Now()) && len(answer.CloserPeers) > 0 && d.mayEnter(c, p.ID) {
-		const asked, replaceable = true, false
-		_, _ = table.TryAddPeer(p.ID, asked, replaceable) // its bucket may be full
-	}
-	var named []peer.AddrInfo
-	for _, o := range pb.PBPeersToPeerInfos(answer.CloserPeers) {
-		if d.network.public() {
-			o.Addrs = ma.FilterAddrs(o.Addrs, manet.IsPublicAddr)
+		p.step, p.claimed = stepAnswered, 1
+		if remote := w.dht.remoteAddr(p.ID); remote != nil {
+			p.subnet = addrbook.SubnetOf(remote)
 		}
-		if o.ID.Validate() == nil && d.mayAsk(c, *o) {
-			named = append(named, *o)
+		for _, o := range w.dht.namedIn(w.core, r.answer) {
+			w.add(o, p)
+		}
+		if w.hear != nil {
+			w.hear(r.answer)
 		}
 	}
-	return named, nil
 }
 
-// fill brings peers into a bucket until it is full, and dials no more than that takes.
-func (d *DHT) fill(ctx context.Context, c *core, bucket uint, peers []peer.AddrInfo) {
-	peers = slices.DeleteFunc(slices.Clone(peers), func(p peer.AddrInfo) bool {
-		return d.bucketOf(p.ID) != int(bucket) || c.RoutingTable().Find(p.ID) != ""
-	})
-	for room := d.room(c, bucket); room > 0 && len(peers) > 0 && ctx.Err() == nil; {
-		some := peers[:min(len(peers), room)]
-		peers = peers[len(some):]
-		room -= d.meet(ctx, c, some)
-	}
-}
-
-// meet connects to peers, so that each side can take the other into its table, and returns how many
-// are there. kad-dht asks a peer that was just identified by itself, and admits it if it answers.
-func (d *DHT) meet(ctx context.Context, c *core, peers []peer.AddrInfo) (met int) {
-	ctx, cancel := context.WithTimeout(ctx, d.lookupTime(ctx))
-	defer cancel()
-	table, results := c.RoutingTable(), make(chan error)
-	for _, p := range peers {
-		go func() {
-			var err error
-			switch {
-			case !connected(c, p.ID):
-				if err = d.pacer.Connect(ctx, p); err != nil && ctx.Err() == nil {
-					table.RemovePeer(p.ID)
-				}
-			case table.UsefulNewPeer(p.ID): // there was no room when it connected
-				_, err = d.askNearest(ctx, c, p, p.ID)
-			}
-			results <- err
-		}()
-	}
-	for range peers {
-		if <-results == nil {
-			met++
+func (w *walk) noteStalls() {
+	for _, p := range w.near {
+		if p.step == stepAsked && time.Since(p.asked) >= stallTime {
+			p.miss(stepStalled)
 		}
 	}
-	return met
+}
+
+// miss notes that a request got no timely answer.
+func (p *candidate) miss(next step) {
+	if p.step == stepAsked && p.namedBy != nil {
+		p.namedBy.misses++
+	}
+	p.step = next
+}
+
+// awaits reports whether a peer's answer is worth waiting for. On a slow link all requests stall.
+func (w *walk) awaits(p *candidate) bool {
+	return p.step == stepAsked || p.step == stepStalled && (time.Since(p.asked) < patience || w.count(stepAnswered) < w.width)
+}
+
+func (w *walk) count(s step) (n int) {
+	for _, p := range w.near {
+		if p.step == s {
+			n++
+		}
+	}
+	return n
 }

@@ -12,6 +12,8 @@ package keyspace
 import (
 	"bytes"
 	"crypto/sha256"
+	"encoding/binary"
+	"math"
 	"math/bits"
 	"slices"
 )
@@ -43,6 +45,11 @@ func CompareDistance(target, a, b Key) int {
 		}
 	}
 	return 0
+}
+
+// Distance is the XOR distance of two keys as a share of the key space.
+func Distance(a, b Key) float64 {
+	return float64(binary.BigEndian.Uint64(a[:8])^binary.BigEndian.Uint64(b[:8])) / math.MaxUint64
 }
 
 // Compare orders keys as numbers, so that neighbours share long prefixes.

@@ -1,6 +1,7 @@
 package dht
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"sync"
@@ -11,22 +12,36 @@ import (
 	"github.com/libp2p/go-libp2p/core/routing"
 )
 
-// These are kad-dht's operations on peers and values, each followed by a subnet lookup while servers
-// are concentrated.
+// These are kad-dht's operations on peers and values, each followed by a cross-check.
 
+// findPeer does not wait long for kad-dht, which stalls on the old address of a peer that has moved.
 func (d *DHT) findPeer(ctx context.Context, c *core, id peer.ID) (peer.AddrInfo, error) {
+	ctx, cancel := context.WithCancel(askOnce(ctx))
+	defer cancel()
+	reached := func() bool { return c.FindLocal(ctx, id).ID != "" }
+	endIfReached := func() {
+		if reached() {
+			cancel()
+		}
+	}
+	slow, ended := d.pacer.within(ctx, stallTime)
+	var second sync.WaitGroup
+	second.Go(func() {
+		<-slow.Done()
+		d.crossCheck(ctx, c, findNode(id), func(*pb.Message) { endIfReached() }) // it dials the peer if that is named
+		endIfReached()
+	})
 	found, err := c.FindPeer(ctx, id)
-	if !errors.Is(err, routing.ErrNotFound) || !d.subnets.concentrated() {
-		return found, err
+	endIfReached()
+	ended()
+	if second.Wait(); reached() {
+		return d.host.Peerstore().PeerInfo(id), nil
 	}
-	d.lookupBySubnet(ctx, c, []byte(id), findNode([]byte(id))) // dials the peer if it is named
-	if found = c.FindLocal(ctx, id); found.ID == "" {
-		return found, err
-	}
-	return found, nil
+	return found, err
 }
 
 func (d *DHT) putValue(ctx context.Context, c *core, key string, value []byte) error {
+	ctx = askOnce(ctx)
 	if err := c.PutValue(ctx, key, value); err != nil {
 		return err
 	}
@@ -35,7 +50,7 @@ func (d *DHT) putValue(ctx context.Context, c *core, key string, value []byte) e
 		return err
 	}
 	var tasks sync.WaitGroup
-	for _, p := range d.acrossSubnets(ctx, c, []byte(key), nil) {
+	for _, p := range d.crossCheck(ctx, c, findNode(key), nil) {
 		tasks.Go(func() { _ = m.PutValue(ctx, p, record.MakePutRecord(key, value)) }) // as in kad-dht, any may fail
 	}
 	tasks.Wait()
@@ -44,23 +59,19 @@ func (d *DHT) putValue(ctx context.Context, c *core, key string, value []byte) e
 
 // getValue looks further even if it has a value: Sybils can replay an old one.
 func (d *DHT) getValue(ctx context.Context, c *core, key string) ([]byte, error) {
+	ctx = askOnce(ctx)
 	value, err := c.GetValue(ctx, key)
-	if err != nil && !errors.Is(err, routing.ErrNotFound) || !d.subnets.concentrated() {
+	if err != nil && !errors.Is(err, routing.ErrNotFound) {
 		return value, err
 	}
-	var mu sync.Mutex // guards values
 	var values [][]byte
 	if err == nil {
 		values = append(values, value)
 	}
-	d.lookupBySubnet(ctx, c, []byte(key), func(ctx context.Context, m *pb.ProtocolMessenger, p peer.ID) ([]*peer.AddrInfo, error) {
-		found, closer, err := m.GetValue(ctx, p, key)
-		if v := found.GetValue(); v != nil && c.Validator.Validate(key, v) == nil {
-			mu.Lock()
-			defer mu.Unlock()
+	d.crossCheck(ctx, c, pb.NewMessage(pb.Message_GET_VALUE, []byte(key), 0), func(answer *pb.Message) {
+		if v := answer.GetRecord().GetValue(); v != nil && !bytes.Equal(v, value) && c.Validator.Validate(key, v) == nil {
 			values = append(values, v)
 		}
-		return closer, err
 	})
 	if len(values) == 0 {
 		return nil, err

@@ -3,7 +3,6 @@ package dht
 import (
 	"context"
 	"fmt"
-	"slices"
 	"sync"
 	"time"
 
@@ -13,67 +12,49 @@ import (
 	"github.com/multiformats/go-multihash"
 )
 
-// While servers are concentrated in few subnets, records also go to the peers that a subnet lookup finds, and
-// searches ask them after the ordinary lookup.
-
-// spreadBitsMax bounds the subnet lookups of one round of reproviding, whatever size the network seems to have.
+// spreadBitsMax bounds the cross-checks of one round of reproviding, whatever size the network seems to have.
 const spreadBitsMax = 12
 
-// acrossSubnets returns the peers that should have the records of a key besides the nearest.
-func (d *DHT) acrossSubnets(ctx context.Context, c *core, key []byte, nearest []peer.ID) []peer.ID {
-	if !d.subnets.concentrated() {
-		return nil
-	}
-	return slices.DeleteFunc(d.lookupBySubnet(ctx, c, key, findNode(key)), func(p peer.ID) bool { return slices.Contains(nearest, p) })
-}
-
-// subnetProviders are those that a subnet lookup finds. It begins when the ordinary lookup has ended, or has
-// gone on for long.
-func (d *DHT) subnetProviders(ctx context.Context, c *core, hash multihash.Multihash, ended <-chan struct{}) <-chan peer.AddrInfo {
+// crossCheckProviders are those that a cross-check finds. It begins when the ordinary lookup has ended, or
+// has gone on for long.
+func (d *DHT) crossCheckProviders(ctx context.Context, c *core, hash multihash.Multihash, ended <-chan struct{}) <-chan peer.AddrInfo {
 	providers := make(chan peer.AddrInfo)
-	ask := func(step context.Context, m *pb.ProtocolMessenger, p peer.ID) ([]*peer.AddrInfo, error) {
-		found, closer, err := m.GetProviders(step, p, hash)
-		for _, o := range found {
+	hear := func(answer *pb.Message) {
+		for _, p := range pb.PBPeersToPeerInfos(answer.ProviderPeers) {
 			select {
-			case providers <- *o:
+			case providers <- *p:
 			case <-ctx.Done():
 			}
 		}
-		return closer, err
 	}
 	go func() {
 		defer close(providers)
-		slow := time.NewTimer(patience)
-		defer slow.Stop()
+		slow, cancel := d.pacer.within(ctx, patience)
+		defer cancel()
 		select {
 		case <-ended:
-		case <-slow.C:
-		case <-ctx.Done():
-			return
+		case <-slow.Done():
 		}
-		if d.subnets.concentrated() {
-			d.lookupBySubnet(ctx, c, hash, ask)
-		}
+		d.crossCheck(ctx, c, pb.NewMessage(pb.Message_GET_PROVIDERS, hash, 0), hear)
 	}()
 	return providers
 }
 
-// reprovideAcrossSubnets renews, once in each interval, the records on the peers that subnet lookups find.
+// reprovideCrossChecked renews, once in each interval of an attack, the records on the peers that cross-checks find.
 // The reprovider knows only the nearest.
-func (d *DHT) reprovideAcrossSubnets(ctx context.Context, c *core, started time.Time) {
+func (d *DHT) reprovideCrossChecked(ctx context.Context, c *core) {
 	var last time.Time
 	for failures := 0; ctx.Err() == nil; {
 		await(ctx, backoff(failures+1, sweepDelay, retryMax), nil)
 		now := time.Now().Round(0) // the wall clock goes on while the machine sleeps
-		if !d.subnets.concentrated() || now.Sub(last).Abs() < d.o.ReprovideInterval {
+		if !d.attacked() || now.Sub(last).Abs() < d.o.ReprovideInterval {
 			continue
 		}
-		since := d.subnets.concentratedSince()
-		due := func(e entry) bool { // old, or published before the concentration was noticed
-			return now.Sub(e.at) > d.o.ReprovideInterval/2 || e.at.Before(since) && e.at.Unix() >= started.Unix()
+		due := func(e entry) bool { // old, or published in this run before the attack was noticed
+			return now.Sub(e.at) > d.o.ReprovideInterval/2 || last.IsZero() && e.at.Unix() >= d.created.Unix()
 		}
 		if err := d.spreadAll(d.newPacedSweep(c, true).pace(ctx), c, due); err != nil {
-			d.log.Debug("reprovide across subnets", "error", err)
+			d.log.Debug("reprovide past possible Sybils", "error", err)
 			failures++
 			continue
 		}
@@ -81,7 +62,7 @@ func (d *DHT) reprovideAcrossSubnets(ctx context.Context, c *core, started time.
 	}
 }
 
-// spreadAll sends the records that are due, with one subnet lookup for each subtree of about ten peers. A
+// spreadAll sends the records that are due, with one cross-check for each subtree of about ten peers. A
 // subtree that fails does not hold up the others.
 func (d *DHT) spreadAll(ctx context.Context, c *core, due func(entry) bool) (failed error) {
 	bits := min(region{size: d.networkSize(c)}.bits()+1, spreadBitsMax)
@@ -103,13 +84,13 @@ func (d *DHT) spreadAll(ctx context.Context, c *core, due func(entry) bool) (fai
 	return failed
 }
 
-// spread sends the records of neighbouring keys to the peers that a subnet lookup finds for the first.
+// spread sends the records of neighbouring keys to the peers that a cross-check finds for the first.
 func (d *DHT) spread(ctx context.Context, c *core, hashes []multihash.Multihash) error {
 	m, err := pb.NewProtocolMessenger(c.MessageSender())
 	if err != nil {
 		return err
 	}
-	peers := d.lookupBySubnet(ctx, c, hashes[0], findNode(hashes[0]))
+	peers := d.crossCheck(ctx, c, findNode(hashes[0]), nil)
 	if len(peers) == 0 {
 		return ErrNoPeers
 	}

@@ -1,0 +1,105 @@
+package dht
+
+import (
+	"context"
+	"slices"
+	"sync"
+	"time"
+
+	pb "github.com/libp2p/go-libp2p-kad-dht/pb"
+	"github.com/libp2p/go-libp2p/core/peer"
+
+	"github.com/p2pnode/p2pnode/dht/internal/addrbook"
+	"github.com/p2pnode/p2pnode/dht/keyspace"
+)
+
+// kad-dht's lookup starts from the routing table, and the first Sybil on its path can capture it. A
+// cross-check is a second path, which starts from the anchors and the address book. It reuses the first
+// path's answers (askOnce), so without an attack it costs only the requests to the anchors. To spare
+// those, an established node cross-checks only while it sees signs of an attack.
+
+const (
+	// newNodeTime is for how long a node cross-checks after its start. It may know too few honest peers to miss any.
+	newNodeTime = time.Hour
+	// suspicionTime is for how long an omission counts: over more than two of the slowest refreshes.
+	suspicionTime = 3 * refreshIntervalMax
+	// omissionsMin is how many omissions are no accident.
+	omissionsMin = 5
+	// joinTime is how long a new server may take to meet its neighbours.
+	joinTime = time.Minute
+	// crossCheckTime is for a whole cross-check.
+	crossCheckTime = 20 * time.Second
+)
+
+// suspicion counts answers that omit a live neighbour. It blames no peer: honest ones do so now and then.
+type suspicion struct {
+	mu        sync.Mutex              // guards omissions
+	omissions [omissionsMin]time.Time // the latest, the newest first
+}
+
+func (s *suspicion) note() {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	copy(s.omissions[1:], s.omissions[:])
+	s.omissions[0] = time.Now()
+}
+
+func (s *suspicion) aroused() bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return time.Since(s.omissions[omissionsMin-1]) < suspicionTime
+}
+
+// noteAnswer learns from a server's answer to a request.
+func (d *DHT) noteAnswer(from peer.ID, request, answer *pb.Message) {
+	d.noteServer(from)
+	if isLookup(request) && d.omitsNeighbour(from, keyspace.Of(request.GetKey()), answer.GetCloserPeers()) {
+		d.suspicion.note()
+	}
+}
+
+// omitsNeighbour reports whether an answer lacks a connected server that its author must know, as both
+// would be in the answer's nearer half.
+func (d *DHT) omitsNeighbour(from peer.ID, key keyspace.Key, named []*pb.Message_Peer) bool {
+	if len(named) < replicas {
+		return false
+	}
+	distances := make([]float64, len(named))
+	for i, p := range named {
+		distances[i] = keyspace.Distance(key, keyspace.Of(p.GetId()))
+	}
+	slices.Sort(distances)
+	near := func(p peer.ID) bool { return keyspace.Distance(key, keyspace.Of([]byte(p))) < distances[replicas/2] }
+	return near(from) && slices.ContainsFunc(d.book.Nearest(key, replicas/2, addrbook.XOR), func(s addrbook.Server) bool {
+		return s.ID != from && s.State == addrbook.Connected && time.Since(s.Since) > joinTime &&
+			!slices.ContainsFunc(named, func(p *pb.Message_Peer) bool { return string(p.GetId()) == string(s.ID) }) && near(s.ID)
+	})
+}
+
+// concentrated reports whether a few subnets hold most servers, and these do not fit into one answer.
+func (d *DHT) concentrated() bool { return d.book.Len() > replicas && d.book.Concentrated() }
+
+// attacked reports whether there are signs of Sybils all over the key space.
+func (d *DHT) attacked() bool { return d.suspicion.aroused() || d.concentrated() }
+
+// crossChecks reports whether lookups take a second path at present.
+func (d *DHT) crossChecks() bool {
+	return d.attacked() || d.book.Len() > replicas && time.Since(d.created) < newNodeTime
+}
+
+// crossCheck sends a request to the servers nearest to its key and, while servers are concentrated, to
+// the nearest of each subnet. It passes each answer to hear, if not nil, and returns those servers. It
+// does nothing unless the node cross-checks.
+func (d *DHT) crossCheck(ctx context.Context, c *core, request *pb.Message, hear func(*pb.Message)) (found []peer.ID) {
+	if !d.crossChecks() || ctx.Err() != nil {
+		return nil
+	}
+	ctx, cancel := d.pacer.within(ctx, crossCheckTime)
+	defer cancel()
+	w := walk{dht: d, core: c, request: request, hear: hear, width: replicas, anchors: d.anchors(anchorsMax), bySubnet: d.concentrated()}
+	w.run(ctx)
+	for _, p := range w.front(stepAnswered) {
+		found = append(found, p.ID)
+	}
+	return found
+}

@@ -1,0 +1,105 @@
+package dht
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	pb "github.com/libp2p/go-libp2p-kad-dht/pb"
+	"github.com/libp2p/go-libp2p/core/network"
+	"github.com/libp2p/go-libp2p/core/peer"
+	ma "github.com/multiformats/go-multiaddr"
+	manet "github.com/multiformats/go-multiaddr/net"
+)
+
+// findNode returns a request for the peers nearest to a key.
+func findNode[K ~string | ~[]byte](key K) *pb.Message {
+	return pb.NewMessage(pb.Message_FIND_NODE, []byte(key), 0)
+}
+
+// askNearest asks a peer for those nearest to key.
+func (d *DHT) askNearest(ctx context.Context, c *core, p peer.AddrInfo, key peer.ID) ([]peer.AddrInfo, error) {
+	answer, err := d.ask(ctx, c, p, findNode(key))
+	return d.namedIn(c, answer), err
+}
+
+// ask sends a peer a request. One that answers enters the table if there is room, and one that does
+// not leaves it.
+func (d *DHT) ask(ctx context.Context, c *core, p peer.AddrInfo, request *pb.Message) (answer *pb.Message, err error) {
+	if answer = answered(ctx, p.ID, request); answer != nil {
+		return answer, nil
+	}
+	if !connected(c, p.ID) {
+		err = d.pacer.Connect(network.WithDialPeerTimeout(ctx, dialTimeout), p)
+	}
+	if err == nil {
+		answer, err = c.MessageSender().SendRequest(ctx, p.ID, request)
+	}
+	table := c.RoutingTable()
+	if err != nil {
+		if ctx.Err() == nil {
+			table.RemovePeer(p.ID)
+		}
+		return nil, err
+	}
+	if !table.UpdateLastSuccessfulOutboundQueryAt(p.ID, time.Now()) && len(answer.CloserPeers) > 0 && d.mayEnter(c, p.ID) {
+		const asked, replaceable = true, false
+		_, _ = table.TryAddPeer(p.ID, asked, replaceable) // its bucket may be full
+	}
+	return answer, nil
+}
+
+// namedIn returns the closer peers of an answer that a lookup may ask.
+func (d *DHT) namedIn(c *core, answer *pb.Message) (named []peer.AddrInfo) {
+	for _, o := range pb.PBPeersToPeerInfos(answer.GetCloserPeers()) {
+		if d.network.public() {
+			o.Addrs = ma.FilterAddrs(o.Addrs, manet.IsPublicAddr)
+		}
+		if o.ID.Validate() == nil && d.mayAsk(c, *o) {
+			named = append(named, *o)
+		}
+	}
+	return named
+}
+
+// fill brings peers into a bucket until it is full, and dials no more than that takes.
+func (d *DHT) fill(ctx context.Context, c *core, bucket uint, peers []peer.AddrInfo) {
+	peers = slices.DeleteFunc(slices.Clone(peers), func(p peer.AddrInfo) bool {
+		return d.bucketOf(p.ID) != int(bucket) || c.RoutingTable().Find(p.ID) != ""
+	})
+	for free := room(c, bucket); free > 0 && len(peers) > 0 && ctx.Err() == nil; {
+		some := peers[:min(len(peers), free)]
+		peers = peers[len(some):]
+		free -= d.meet(ctx, c, some)
+	}
+}
+
+// meet connects to peers, so that each side can take the other into its table, and returns how many
+// are there. kad-dht asks a peer that was just identified by itself, and admits it if it answers.
+func (d *DHT) meet(ctx context.Context, c *core, peers []peer.AddrInfo) (met int) {
+	ctx, cancel := d.pacer.within(ctx, refreshLookupTimeMax)
+	defer cancel()
+	table, results := c.RoutingTable(), make(chan error)
+	for _, p := range peers {
+		go func() {
+			var err error
+			switch _, known := d.book.Get(p.ID); {
+			case !known && !d.network.ipfs(): // a message puts each into the other's address book
+				_, err = d.ask(ctx, c, p, findNode(p.ID))
+			case !connected(c, p.ID):
+				if err = d.pacer.Connect(ctx, p); err != nil && ctx.Err() == nil {
+					table.RemovePeer(p.ID)
+				}
+			case table.UsefulNewPeer(p.ID): // there was no room when it connected
+				_, err = d.ask(ctx, c, p, findNode(p.ID))
+			}
+			results <- err
+		}()
+	}
+	for range peers {
+		if <-results == nil {
+			met++
+		}
+	}
+	return met
+}

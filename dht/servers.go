@@ -1,0 +1,108 @@
+package dht
+
+import (
+	"cmp"
+	"context"
+	"slices"
+	"time"
+
+	pb "github.com/libp2p/go-libp2p-kad-dht/pb"
+	"github.com/libp2p/go-libp2p/core/host"
+	"github.com/libp2p/go-libp2p/core/network"
+	"github.com/libp2p/go-libp2p/core/peer"
+	ma "github.com/multiformats/go-multiaddr"
+	manet "github.com/multiformats/go-multiaddr/net"
+
+	"github.com/p2pnode/p2pnode/dht/internal/addrbook"
+)
+
+// Sybils that arrive first fill the buckets of the bootstrap peers, which then could not name one honest
+// joiner to the next. So a node keeps every server that it talks to in an address book, and answers
+// from that too (answer.go). The DHTs of the IPFS network leave the book empty.
+
+// noteServer puts a peer that has sent a DHT message into the address book, if it is a server. A
+// connection is not enough: the host may also be connected to peers that it bars from this network.
+func (d *DHT) noteServer(p peer.ID) {
+	if s, _ := d.book.Get(p); s.State != addrbook.Connected && !d.network.ipfs() {
+		d.syncServer(p)
+	}
+}
+
+// updateServer follows a change of a peer's connections, addresses or protocols.
+func (d *DHT) updateServer(p peer.ID) {
+	if _, known := d.book.Get(p); known {
+		d.syncServer(p)
+	}
+}
+
+// syncServer copies the host's view of a peer into the address book.
+func (d *DHT) syncServer(p peer.ID) {
+	now := time.Now()
+	if remote := d.remoteAddr(p); remote != nil {
+		switch spoken, _ := d.host.Peerstore().GetProtocols(p); {
+		case len(spoken) == 0: // not yet identified
+		case d.o.Refuse(p) || !slices.Contains(spoken, d.network.protocol()):
+			d.book.Remove(p)
+		default:
+			d.book.Put(addrbook.Server{
+				ID: p, Addrs: likeliestFirst(d.host.Peerstore().Addrs(p), remote), Subnet: addrbook.SubnetOf(remote),
+				Since: now, Seen: now, State: addrbook.Connected,
+			})
+		}
+	}
+	if d.host.Network().Connectedness(p) != network.Connected { // possibly since the check above
+		d.book.Disconnect(p, now)
+	}
+}
+
+// remoteAddr returns the address of the newest connection to a peer, or nil.
+func (d *DHT) remoteAddr(p peer.ID) ma.Multiaddr {
+	conns := d.host.Network().ConnsToPeer(p)
+	if len(conns) == 0 {
+		return nil
+	}
+	return conns[len(conns)-1].RemoteMultiaddr()
+}
+
+// likeliestFirst encodes a peer's addresses, of which the book keeps the first few: those on the IP
+// address of its connection, then public ones.
+func likeliestFirst(addrs []ma.Multiaddr, remote ma.Multiaddr) [][]byte {
+	rank := func(a ma.Multiaddr) int {
+		switch {
+		case len(a) > 0 && a[0].Equal(&remote[0]):
+			return 0
+		case manet.IsPublicAddr(a):
+			return 1
+		}
+		return 2
+	}
+	slices.SortStableFunc(addrs, func(a, b ma.Multiaddr) int { return cmp.Compare(rank(a), rank(b)) })
+	encoded := make([][]byte, len(addrs))
+	for i, a := range addrs {
+		encoded[i] = a.Bytes()
+	}
+	return encoded
+}
+
+func infoOf(s addrbook.Server) peer.AddrInfo {
+	return peer.AddrInfo{ID: s.ID, Addrs: (&pb.Message_Peer{Addrs: s.Addrs}).Addresses()}
+}
+
+// bookDialer is a host that dials a server at its addresses in the book too, and notes a failure there.
+// A peer that names a server with false addresses thus cannot make it look unreachable.
+type bookDialer struct {
+	host.Host
+	book *addrbook.Book
+}
+
+// Connect implements host.Host.
+func (h bookDialer) Connect(ctx context.Context, p peer.AddrInfo) error {
+	if s, known := h.book.Get(p.ID); known && s.State != addrbook.Connected {
+		p.Addrs = slices.Concat(p.Addrs, infoOf(s).Addrs)
+	}
+	err := h.Host.Connect(ctx, p)
+	if err != nil && ctx.Err() == nil {
+		h.book.Fail(p.ID)
+	}
+	return err
+}
