@@ -102,8 +102,15 @@ func (h *Holders) FindProviders(ctx context.Context, key cid.Cid) iter.Seq2[peer
 		var greetings errgroup.Group
 		greetings.SetLimit(proofsMax)
 		defer greetings.Wait()
+		greeted := make(map[*held]bool) // tickets whose issuer was greeted at the ticket's addresses
 		h.find(ctx, key, func(t *held, p peer.AddrInfo) {
 			greetings.Go(func() error { h.greet(ctx, p, t); return nil })
+			if p.ID == t.Peer.ID {
+				if greeted[t] {
+					greetings.Go(func() error { h.followIssuer(ctx, t); return nil })
+				}
+				greeted[t] = true
+			}
 		})(yield)
 	}
 }
@@ -159,6 +166,19 @@ func (h *Holders) greet(ctx context.Context, p peer.AddrInfo, t *held) {
 	}
 	if err != nil {
 		h.o.Logger.Debug("cannot greet a ticket holder", "peer", p.ID, "err", err)
+	}
+}
+
+// followIssuer looks up an issuer by its ID, since its provider record may be older than its last move. The
+// issuer of an internet ticket is left out: a lookup would dial it, and so admit it to this node's network.
+func (h *Holders) followIssuer(ctx context.Context, t *held) {
+	if t.Internet || h.connected(t.Peer.ID) {
+		return
+	}
+	lookup, cancel := context.WithTimeout(ctx, searchTime)
+	defer cancel()
+	if p, err := h.net.Router.FindPeer(lookup, t.Peer.ID); err == nil && h.connected(p.ID) {
+		h.greet(ctx, p, t)
 	}
 }
 

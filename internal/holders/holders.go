@@ -41,6 +41,7 @@ type Options struct {
 // Router is the DHT.
 type Router interface {
 	FindProviders(ctx context.Context, key cid.Cid) iter.Seq2[peer.AddrInfo, error]
+	FindPeer(ctx context.Context, id peer.ID) (peer.AddrInfo, error)
 	ProvideNew(ctx context.Context, keys ...cid.Cid) error
 }
 

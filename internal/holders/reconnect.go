@@ -131,6 +131,9 @@ func (w *wait) search(ctx context.Context) {
 	defer dials.Wait()
 	search, cancel := context.WithTimeout(ctx, searchTime)
 	defer cancel()
+	if w.issuer().ID != "" {
+		dials.Go(func() { w.h.followIssuer(ctx, w.lane.ticket) })
+	}
 	host, found := w.h.net.Host, 0
 	for p, err := range w.h.Providers(search, key) {
 		if found++; err != nil || found > companyMax {
