@@ -98,6 +98,10 @@ func majorities() []attack {
 	return []attack{
 		{name: "3 Sybils to 1 from 16 subnets, there first", scenario: "sybil", peers: 60, goals: found, rival: stockDHT, small: &smaller{peers: 25}},
 		{
+			name: "1 Sybil to 1 among 100, a subnet each, there first", scenario: "sybil", peers: 100, values: map[string]string{"ratio": "1", "subnets": "0"},
+			goals: found, rival: stockDHT,
+		},
+		{
 			name: "3 Sybils to 1 that defect after 2 hours", scenario: "sybil", peers: 40, values: map[string]string{"behave": "2h"},
 			goals: found, rival: stockDHT, long: true,
 		},
