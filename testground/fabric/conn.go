@@ -47,6 +47,7 @@ type conn struct {
 	lastArrival time.Time
 	seq         uint64
 	held        []frame // stopped by a cut
+	unacked     int     // bytes that have arrived, whose acknowledgement a cut has stopped
 	silentSince time.Time
 
 	// The way in.

@@ -13,7 +13,29 @@ const (
 	Hold
 	// Drop ends the connections at once, on both sides.
 	Drop
+	// OneWay is Hold for what the first group sends to the second. The other direction delivers, but
+	// gets no acknowledgements: its window fills, connections time out, and no dial succeeds.
+	OneWay
 )
+
+// Cuts holds the cut from each group to each other.
+type Cuts map[[2]int]Cut
+
+// Set replaces the cut between the groups a and b, in both directions.
+func (cs Cuts) Set(a, b int, c Cut) {
+	cs[[2]int{a, b}], cs[[2]int{b, a}] = c, c
+	if c == OneWay {
+		cs[[2]int{b, a}] = Open
+	}
+}
+
+// Between returns the cut that a packet meets.
+func (cs Cuts) Between(from, to int) Cut {
+	if from == to {
+		return Open
+	}
+	return cs[[2]int{from, to}]
+}
 
 // SetGroup puts a peer into a group; all begin in group 0.
 func (n *NIC) SetGroup(group int) {
@@ -28,33 +50,36 @@ func (n *NIC) SetGroup(group int) {
 func (f *Fabric) SetCut(a, b int, c Cut) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	f.cuts[[2]int{min(a, b), max(a, b)}] = c
+	f.cuts.Set(a, b, c)
 	for _, n := range f.inOrder() {
 		f.recheck(n)
 	}
 }
 
+// cut is what stops packets from a to b. A path that loses them all is cut in each direction.
 func (f *Fabric) cut(a, b *NIC) Cut {
-	if a.group == b.group {
-		return Open
+	c := f.cuts.Between(a.group, b.group)
+	if c == Open && a.line.LossTo(b.line) >= 1 {
+		return OneWay
 	}
-	return f.cuts[[2]int{min(a.group, b.group), max(a.group, b.group)}]
+	return c
 }
+
+// joined reports whether packets pass in both directions.
+func (f *Fabric) joined(a, b *NIC) bool { return f.cut(a, b) == Open && f.cut(b, a) == Open }
 
 // recheck does to the connections of n what a changed cut means for them.
 func (f *Fabric) recheck(n *NIC) {
 	now := time.Now()
 	for _, c := range n.inOrder() {
-		switch f.cut(c.nic, c.remote.nic) {
-		case Drop:
-			remote := c.remote
+		remote := c.remote
+		switch {
+		case f.cut(n, remote.nic) == Drop:
 			c.end(errRemoteReset)
 			remote.end(errRemoteReset)
-		case Hold:
-			if !c.silentSince.IsZero() {
-				break
-			}
-			remote := c.remote
+		case f.joined(n, remote.nic):
+			c.silentSince, remote.silentSince = time.Time{}, time.Time{}
+		case c.silentSince.IsZero():
 			c.silentSince, remote.silentSince = now, now
 			f.at(now.Add(f.o.KeepAlive), func(time.Time) {
 				if c.silentSince.Equal(now) {
@@ -62,15 +87,24 @@ func (f *Fabric) recheck(n *NIC) {
 					remote.end(errTimeout)
 				}
 			})
-		case Open:
-			for _, c := range []*conn{c, c.remote} {
-				c.silentSince = time.Time{}
-				held := c.held
-				c.held = nil
-				for _, fr := range held {
-					c.travel(fr, now)
-				}
-			}
 		}
+		c.resume(now)
+		remote.resume(now)
+	}
+}
+
+// resume sends the frames and acknowledgements that a cut has held, if their way is open.
+func (c *conn) resume(now time.Time) {
+	if c.nic.f.cut(c.nic, c.remote.nic) != Open {
+		return
+	}
+	held := c.held
+	c.held = nil
+	for _, fr := range held {
+		c.travel(fr, now)
+	}
+	if r := c.remote; r.unacked > 0 {
+		r.unacked = 0
+		r.nic.offer(r, now)
 	}
 }

@@ -3,7 +3,7 @@
 // into one process. In a synctest bubble its time is virtual.
 //
 // It models TCP with good congestion control: a connection's bytes arrive in order, a loss costs a
-// round trip, connections share an uplink fairly, and data in flight is bounded by the
+// round trip (heavy loss more), connections share an uplink fairly, and data in flight is bounded by the
 // bandwidth-delay product. For slow start and router queues, use package quicnet.
 //
 // Invariant: events happen one at a time, ordered by (time, sequence number), so the network's
@@ -51,7 +51,7 @@ type Fabric struct {
 	conns  uint64 // made so far
 	rng    *rand.Rand
 	nics   map[netip.Addr]*NIC
-	cuts   map[[2]int]Cut
+	cuts   Cuts
 	closed bool
 	trace  hash.Hash
 }
@@ -67,7 +67,7 @@ func New(o Options) *Fabric {
 	f := &Fabric{
 		o: o, began: time.Now(), wake: make(chan struct{}, 1), done: make(chan struct{}), over: make(chan struct{}),
 		rng:  rand.New(rand.NewPCG(o.Seed, 0)),
-		nics: make(map[netip.Addr]*NIC), cuts: make(map[[2]int]Cut),
+		nics: make(map[netip.Addr]*NIC), cuts: make(Cuts),
 		trace: sha256.New(),
 	}
 	go f.run()

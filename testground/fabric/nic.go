@@ -1,6 +1,7 @@
 package fabric
 
 import (
+	"fmt"
 	"math"
 	"net/netip"
 	"time"
@@ -18,6 +19,24 @@ type Line struct {
 	Queue time.Duration
 }
 
+// DelayMax bounds a link's delays, so that their sums cannot overflow.
+const DelayMax = time.Hour
+
+// Check returns an error that names a setting which no network can honour.
+func (l Line) Check() error {
+	switch {
+	case l.Up < 0:
+		return fmt.Errorf("uplink: %d bit/s is negative", l.Up)
+	case l.Down < 0:
+		return fmt.Errorf("downlink: %d bit/s is negative", l.Down)
+	case l.Jitter < 0 || l.Jitter > DelayMax:
+		return fmt.Errorf("jitter: %v is not between 0 and %v", l.Jitter, DelayMax)
+	case !(l.Loss >= 0 && l.Loss <= 1):
+		return fmt.Errorf("loss: %v is not between 0 and 1", l.Loss)
+	}
+	return nil
+}
+
 // LossTo returns the share of packets lost between two lines, in either direction. It is that of the worse
 // line, so that a network whose lines all say 2 % loses 2 %.
 func (l Line) LossTo(other Line) float64 { return max(l.Loss, other.Loss) }
@@ -30,6 +49,11 @@ const (
 	queueTime = 20 * time.Millisecond
 	// flightMin is the least that may be on the way, in bytes.
 	flightMin = 64 << 10
+	// lossLight is the most loss at which dials and retransmissions are taken to arrive. At most one
+	// packet in a hundred would be lost twice.
+	lossLight = 0.1
+	// timeoutMin is the least retransmission timeout, as in Linux.
+	timeoutMin = 200 * time.Millisecond
 )
 
 // Traffic counts what went over a line, in bytes and packets.
@@ -77,7 +101,11 @@ func (f *Fabric) NIC(addr netip.Addr, line Line) *NIC {
 func (n *NIC) SetLine(l Line) {
 	n.f.mu.Lock()
 	defer n.f.mu.Unlock()
+	total := n.line.LossTo(l) >= 1 // before, or from now on
 	n.line = l
+	if total {
+		n.f.recheck(n)
+	}
 }
 
 // Traffic returns what went over the line so far.
@@ -134,7 +162,7 @@ func (n *NIC) flightMax(o *NIC) int {
 
 // offer puts a connection in line for the uplink, if it may send.
 func (n *NIC) offer(c *conn, now time.Time) {
-	if c.waiting || n.dead || len(c.queue) == 0 || c.flight >= n.flightMax(c.remote.nic) {
+	if c.waiting || n.dead || len(c.queue) == 0 || c.flight+c.unacked >= n.flightMax(c.remote.nic) {
 		return
 	}
 	c.waiting = true
@@ -177,9 +205,8 @@ func (n *NIC) send(now time.Time) {
 func (c *conn) travel(fr frame, left time.Time) {
 	f := c.nic.f
 	at := left.Add(f.delay(c.nic, c.remote.nic))
-	if lost := c.lost(len(fr.data)); lost > 0 {
-		c.nic.traffic.Lost += int64(lost)
-		at = at.Add(f.delay(c.nic, c.remote.nic) + f.delay(c.remote.nic, c.nic)) // noticed, and sent again
+	if p := c.nic.line.LossTo(c.remote.nic.line); p > 0 && p < 1 { // total loss is a cut
+		at = c.retransmit(packets(len(fr.data)), p, at)
 	}
 	if at.Before(c.lastArrival) {
 		at = c.lastArrival
@@ -188,19 +215,41 @@ func (c *conn) travel(fr frame, left time.Time) {
 	f.at(at, func(now time.Time) { c.arrive(fr, now) })
 }
 
-// lost draws how many packets of a frame get lost.
-func (c *conn) lost(size int) int {
-	p := c.nic.line.LossTo(c.remote.nic.line)
-	if p <= 0 {
-		return 0
+// retransmit returns when the last of n packets arrives, which were due at a time and are each lost with
+// probability p. A connection that gets nothing through for KeepAlive ends.
+func (c *conn) retransmit(n int, p float64, due time.Time) time.Time {
+	f, to := c.nic.f, c.remote.nic
+	if n = f.lost(n, p); n == 0 {
+		return due
 	}
-	n := 0
-	for range packets(size) {
-		if c.nic.f.rng.Float64() < p {
-			n++
+	c.nic.traffic.Lost += int64(n)
+	wait := f.delay(c.nic, to) + f.delay(to, c.nic) // noticed, and sent again
+	for timeout := max(wait, timeoutMin); p > lossLight; timeout *= 2 {
+		if n = f.lost(n, p); n == 0 {
+			break
+		}
+		c.nic.traffic.Lost += int64(n)
+		if wait += timeout; wait > f.o.KeepAlive {
+			f.at(due.Add(f.o.KeepAlive), func(time.Time) {
+				if c.nic.line.LossTo(to.line) > lossLight {
+					c.end(errTimeout)
+					c.remote.end(errTimeout)
+				}
+			})
+			return due.Add(f.o.KeepAlive) // if the link has recovered
 		}
 	}
-	return n
+	return due.Add(wait)
+}
+
+// lost draws how many of n packets are lost, each with probability p.
+func (f *Fabric) lost(n int, p float64) (lost int) {
+	for range n {
+		if f.rng.Float64() < p {
+			lost++
+		}
+	}
+	return lost
 }
 
 // arrive takes a frame through the downlink of the other end.
@@ -209,12 +258,18 @@ func (c *conn) arrive(fr frame, now time.Time) {
 	switch {
 	case to.dead && c.nic.f.nics[to.addr] == to:
 		return // silence
+	case c.remote.ended != nil && (c.nic.f.cut(c.nic, to) == OneWay || c.nic.f.cut(to, c.nic) == OneWay):
+		c.held = append(c.held, fr) // no reset comes back
+		return
 	case c.remote.ended != nil:
 		c.refuse(now)
 		return
 	case c.nic.f.cut(c.nic, to) != Open:
 		c.held = append(c.held, fr)
 		return
+	}
+	if !c.silentSince.IsZero() {
+		c.unacked += len(fr.data)
 	}
 	c.nic.f.note(now, c.nic.addr, to.addr, fr)
 	size := wireSize(len(fr.data))

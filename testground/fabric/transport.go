@@ -192,7 +192,10 @@ func (d *dial) begin(now time.Time) {
 // knock is the first packet at the other end.
 func (d *dial) knock(now time.Time, to *NIC) {
 	f, from := d.t.nic.f, d.t.nic
-	if to.dead || to.line.NoInbound || f.cut(from, to) != Open || d.answered {
+	if to.dead || to.line.NoInbound || !f.joined(from, to) || d.answered {
+		return
+	}
+	if p := from.line.LossTo(to.line); p > lossLight && f.lost(2, p) > 0 { // this packet, or its answer
 		return
 	}
 	d.answered = true
@@ -209,7 +212,7 @@ func (d *dial) knock(now time.Time, to *NIC) {
 func (d *dial) accept(now time.Time, to *NIC) {
 	f, from := d.t.nic.f, d.t.nic
 	l := to.listeners[d.to.Port()]
-	if d.given || from.dead || to.dead || l == nil || f.cut(from, to) != Open {
+	if d.given || from.dead || to.dead || l == nil || !f.joined(from, to) {
 		return
 	}
 	back := now.Add(f.delay(to, from))

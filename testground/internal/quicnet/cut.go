@@ -31,18 +31,13 @@ func (c *NIC) SetGroup(group int) {
 // With fabric.Drop the connections end at once, on both sides.
 func (n *Network) SetCut(a, b int, c fabric.Cut) {
 	n.mu.Lock()
-	n.cuts[[2]int{min(a, b), max(a, b)}] = c
+	n.cuts.Set(a, b, c)
 	doomed := n.dropped()
 	n.mu.Unlock()
 	end(doomed)
 }
 
-func (n *Network) cut(a, b *NIC) fabric.Cut {
-	if a.group == b.group {
-		return fabric.Open
-	}
-	return n.cuts[[2]int{min(a.group, b.group), max(a.group, b.group)}]
-}
+func (n *Network) cut(a, b *NIC) fabric.Cut { return n.cuts.Between(a.group, b.group) }
 
 // dropped lists the connections that a cut ends, in the order of addresses and of
 // their making.

@@ -44,7 +44,7 @@ type Network struct {
 	mu       sync.Mutex // guards the following, and all of the NICs and their sockets
 	nics     map[netip.Addr]*NIC
 	made     uint64 // NICs so far
-	cuts     map[[2]int]fabric.Cut
+	cuts     fabric.Cuts
 	arrivals map[[2]netip.Addr]time.Time // of the last packet from one to the other
 	trace    hash.Hash
 }
@@ -55,7 +55,7 @@ func New(o Options) *Network {
 		o.Latency = func(a, b netip.Addr) time.Duration { return 0 }
 	}
 	n := &Network{
-		o: o, nics: make(map[netip.Addr]*NIC), cuts: make(map[[2]int]fabric.Cut),
+		o: o, nics: make(map[netip.Addr]*NIC), cuts: make(fabric.Cuts),
 		arrivals: make(map[[2]netip.Addr]time.Time), trace: sha256.New(),
 	}
 	// Whoever is not there gets no packets; that is no news.

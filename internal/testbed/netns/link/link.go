@@ -62,7 +62,7 @@ type Net struct {
 	rng    *rand.Rand
 	hosts  []*host
 	byAddr map[netip.Addr]int
-	cuts   map[[2]int]fabric.Cut
+	cuts   fabric.Cuts
 	order  map[[2]int]time.Time // of the last arrival, by pair
 	events queue
 	seq    uint64
@@ -85,7 +85,7 @@ func New(o Options) *Net {
 	}
 	return &Net{
 		o: o, rng: rand.New(rand.NewPCG(o.Seed, 2)),
-		byAddr: make(map[netip.Addr]int), cuts: make(map[[2]int]fabric.Cut), order: make(map[[2]int]time.Time),
+		byAddr: make(map[netip.Addr]int), cuts: make(fabric.Cuts), order: make(map[[2]int]time.Time),
 	}
 }
 
@@ -146,17 +146,12 @@ func (n *Net) SetSilent(host int, silent bool) { n.hosts[host].silent = silent }
 
 // SetCut separates the groups a and b, or joins them again. Hold loses what is sent
 // across, so that TCP sends it again and again; Drop does so too, and answers TCP with a reset.
-func (n *Net) SetCut(a, b int, c fabric.Cut) { n.cuts[[2]int{min(a, b), max(a, b)}] = c }
+func (n *Net) SetCut(a, b int, c fabric.Cut) { n.cuts.Set(a, b, c) }
 
 // Traffic returns what went over a host's line so far.
 func (n *Net) Traffic(host int) Traffic { return n.hosts[host].traffic }
 
-func (n *Net) cut(a, b *host) fabric.Cut {
-	if a.group == b.group {
-		return fabric.Open
-	}
-	return n.cuts[[2]int{min(a.group, b.group), max(a.group, b.group)}]
-}
+func (n *Net) cut(a, b *host) fabric.Cut { return n.cuts.Between(a.group, b.group) }
 
 // Send takes a packet, which it keeps, from a host. What is not IPv4, or to nobody here, is ignored.
 func (n *Net) Send(now time.Time, from int, packet []byte) {

@@ -224,6 +224,10 @@ func TestCutsAndSilence(t *testing.T) {
 	if n := arrived(); n != 2 {
 		t.Errorf("%d of 2 arrive before the cut", n)
 	}
+	w.SetCut(1, 0, fabric.OneWay)
+	if n := arrived(); n != 2 {
+		t.Errorf("%d of 2 arrive in the open direction", n)
+	}
 	w.SetCut(1, 0, fabric.Hold)
 	if n := arrived(); n != 1 {
 		t.Errorf("%d arrive, want the one on this side of the cut", n)
