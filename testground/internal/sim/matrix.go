@@ -2,11 +2,13 @@ package sim
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/csv"
 	"errors"
 	"fmt"
 	"io"
 	"os"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -37,7 +39,7 @@ const (
 
 var errFewRegions = errors.New("want a table of latencies between at least two regions")
 
-// LoadMatrix reads a square table of one-way latencies from a CSV file. The first row and column name the
+// LoadMatrix reads a square table of one-way latencies from a CSV file. The first row and one column name the
 // regions, unless all cells are numbers. A number is milliseconds unless it has a unit. An empty cell has
 // the latency of the other direction.
 func LoadMatrix(name string) (Matrix, error) {
@@ -68,6 +70,23 @@ func LoadMatrix(name string) (Matrix, error) {
 type row struct {
 	line  int
 	cells []string
+}
+
+func (r row) cell(i int) string {
+	if i >= len(r.cells) {
+		return ""
+	}
+	return r.cells[i]
+}
+
+// find returns the first column with a name, other than the column except, or -1.
+func (r row) find(name string, except int) int {
+	for i, cell := range r.cells {
+		if i != except && name != "" && strings.EqualFold(cell, name) {
+			return i
+		}
+	}
+	return -1
 }
 
 // readRows returns the table in a text, without titles, notes and empty rows.
@@ -104,7 +123,7 @@ func readRows(text []byte) (rows []row, err error) {
 	}
 }
 
-// named returns the regions' names, and the rows in their order without the names.
+// named returns the regions' names, and the rows in their order with only the regions' columns.
 func named(rows []row) (names []string, body []row, err error) {
 	if d, err := parseLatency(rows[0].cells[0]); err == nil && d != absent {
 		for i := range rows {
@@ -112,19 +131,91 @@ func named(rows []row) (names []string, body []row, err error) {
 		}
 		return names, rows, nil
 	}
-	names = rows[0].cells[1:]
-	body = make([]row, len(names))
-	for _, r := range rows[1:] {
-		i := slices.IndexFunc(names, func(name string) bool { return strings.EqualFold(name, r.cells[0]) })
-		if i < 0 || body[i].line != 0 {
-			return nil, nil, fmt.Errorf("line %d: %q must be in line %d, and begin only one row: want a square table with the regions' names in its first row and column", r.line, r.cells[0], rows[0].line)
+	head, rows := rows[0], rows[1:]
+	key := nameColumn(head, rows)
+	columns, rowOf := []int(nil), make(map[int]row)
+	for _, r := range rows {
+		i := head.find(r.cell(key), key)
+		if _, twice := rowOf[i]; i < 0 || twice {
+			return nil, nil, fmt.Errorf("line %d: %q must be in line %d, and begin only one row: want a square table with the regions' names in its first row and column", r.line, r.cell(key), head.line)
 		}
-		body[i] = row{r.line, r.cells[1:]}
+		if len(r.cells) > max(len(head.cells), key+1) {
+			return nil, nil, fmt.Errorf("line %d has more cells than line %d; want a square table", r.line, head.line)
+		}
+		columns, rowOf[i] = append(columns, i), r
 	}
-	if i := slices.IndexFunc(body, func(r row) bool { return r.line == 0 }); i >= 0 {
-		return nil, nil, fmt.Errorf("no row for %q of line %d", names[i], rows[0].line)
+	first := slices.Min(columns)
+	if key < first { // otherwise the columns have been moved, and the rows have the regions' order
+		slices.Sort(columns)
+	}
+	for i, name := range head.cells {
+		// Numbers among the latencies may be a region whose row is missing.
+		if _, used := rowOf[i]; used || i == key || i < key && key < first || strings.HasPrefix(name, "#") || !numeric(rows, i) {
+			continue
+		}
+		if k := head.find(name, key); k >= 0 && k != i {
+			return nil, nil, fmt.Errorf("line %d has two columns for %q", head.line, name)
+		}
+		return nil, nil, fmt.Errorf("no row for %q of line %d; if it is no region, write %q", name, head.line, "#"+name)
+	}
+	for _, i := range columns {
+		from, cells := rowOf[i], make([]string, len(columns))
+		for k, column := range columns {
+			cells[k] = from.cell(column)
+		}
+		names, body = append(names, head.cells[i]), append(body, row{from.line, cells})
 	}
 	return names, body, nil
+}
+
+// nameColumn returns the first of the columns that repeat the most headings.
+func nameColumn(head row, rows []row) (best int) {
+	headings := make(map[string]bool)
+	for _, name := range head.cells {
+		headings[strings.ToLower(name)] = name != ""
+	}
+	for i, most := 0, 0; i <= len(head.cells) && most < len(rows); i++ {
+		n := 0
+		for _, r := range rows {
+			if headings[strings.ToLower(r.cell(i))] {
+				n++
+			}
+		}
+		if n > most {
+			best, most = i, n
+		}
+	}
+	return best
+}
+
+// numeric reports whether a column has a latency.
+func numeric(rows []row, column int) bool {
+	return slices.ContainsFunc(rows, func(r row) bool {
+		d, err := parseLatency(r.cell(column))
+		return err == nil && d != absent
+	})
+}
+
+// grouped matches a number whose point or comma may separate thousands. With a leading 0 it cannot.
+var grouped = regexp.MustCompile(`^\+?(\d{1,3})([.,])\d{3}[^\d]*$`)
+
+// checkAmbiguity refuses 1.200 and 1,200, unless a cell such as 0.250 shows that the table has three decimals.
+func checkAmbiguity(names []string, body []row) error {
+	doubts := make(map[string]error) // by separator; nil once it is known to be decimal
+	for _, r := range body {
+		for k, cell := range r.cells {
+			m := grouped.FindStringSubmatch(cell)
+			if m == nil {
+				continue
+			}
+			if _, seen := doubts[m[2]]; m[1] == "0" {
+				doubts[m[2]] = nil
+			} else if !seen {
+				doubts[m[2]] = fmt.Errorf("line %d, to %s: %q is ambiguous; write thousands without a separator, and fractions with more or fewer than three decimals", r.line, names[k], cell)
+			}
+		}
+	}
+	return cmp.Or(doubts["."], doubts[","])
 }
 
 func matrixOf(rows []row) (Matrix, error) {
@@ -150,6 +241,9 @@ func matrixOf(rows []row) (Matrix, error) {
 			}
 		}
 	}
+	if err := checkAmbiguity(names, body); err != nil {
+		return nil, err
+	}
 	for i := range m {
 		for k := range m {
 			if m[i][k] == absent {
@@ -166,9 +260,6 @@ func matrixOf(rows []row) (Matrix, error) {
 func parseLatency(cell string) (time.Duration, error) {
 	if cell == "" {
 		return absent, nil
-	}
-	if whole, part, _ := strings.Cut(cell, ","); len(part) == 3 && whole != "0" {
-		return 0, fmt.Errorf("%q is ambiguous; write it without a comma", cell)
 	}
 	text := strings.Replace(strings.Join(strings.Fields(cell), ""), ",", ".", 1)
 	if ms, err := strconv.ParseFloat(text, 64); err == nil {
