@@ -35,6 +35,7 @@ type Recorder struct {
 	series  map[string][]Point
 	values  int
 	dropped int
+	err     error
 	graphs  []Graph
 	bounds  []Bound
 
@@ -45,20 +46,35 @@ type Recorder struct {
 func New() *Recorder { return &Recorder{series: make(map[string][]Point)} }
 
 // Add notes a value of a series. Names are lower-case with underscores, the unit
-// last: find_time_s. What is no number is dropped.
+// last: find_time_s. NaN and infinities are dropped, and reported by Err.
 func (r *Recorder) Add(name string, at time.Duration, peer int, value float64) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if r.values >= ValuesMax || math.IsNaN(value) || math.IsInf(value, 0) {
+	p := Point{at, peer, value}
+	if r.follower != nil {
+		r.follower.Value(name, p) // even one that is dropped, which it must count too
+	}
+	invalid := math.IsNaN(value) || math.IsInf(value, 0)
+	if invalid && r.err == nil {
+		from := "the script"
+		if peer >= 0 {
+			from = fmt.Sprint("peer ", peer)
+		}
+		r.err = fmt.Errorf("series %s has the value %v from %s, at %v of simulated time", name, value, from, at)
+	}
+	if invalid || r.values >= ValuesMax {
 		r.dropped++
 		return
 	}
 	r.values++
-	p := Point{at, peer, value}
 	r.series[name] = append(r.series[name], p)
-	if r.follower != nil {
-		r.follower.Value(name, p)
-	}
+}
+
+// Err names the first value that was NaN or infinite. Summaries lack such values, and would mislead.
+func (r *Recorder) Err() error {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return r.err
 }
 
 // Dropped is how many values did not fit.

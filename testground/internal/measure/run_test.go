@@ -118,7 +118,7 @@ func TestFollow(t *testing.T) {
 	r.AddGraph(measure.Graph{Name: "g"})
 	r.AddBound(measure.Bound{Series: "b", Value: math.Inf(1)})
 	r.AddBound(measure.Bound{Series: "c"})
-	if got := strings.Join(heard, " "); got != "a g c" {
+	if got := strings.Join(heard, " "); got != "a not g c" {
 		t.Errorf("heard %s", got)
 	}
 }
