@@ -91,10 +91,11 @@ func (r *Run) fetchAll(peers []*exchangetest.Node, c *exchangetest.File, within 
 	for _, p := range peers {
 		p.Fetch(cids, within, func(f *exchangetest.Fetch) {
 			left--
-			if !f.OK() && bad == nil {
+			if f.OK() {
+				r.measured(series(p), p, f)
+			} else if bad == nil {
 				bad = fmt.Errorf("%s: of %d blocks, these failed: %v", p, len(cids), f.Failed)
 			}
-			r.measured(series(p), p, f)
 			r.provide(p, cids[0])
 		})
 	}

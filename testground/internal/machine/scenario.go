@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/p2pnode/p2pnode/exchange/exchangetest"
+	"github.com/p2pnode/p2pnode/testground/fabric"
 	"github.com/p2pnode/p2pnode/testground/internal/measure"
 )
 
@@ -88,7 +89,7 @@ func (s Scenario) Run(o RunOptions) (Result, error) {
 		return Result{}, r.err // a parameter was not understood: nothing else means anything
 	}
 	if err == nil {
-		err = r.finish()
+		err = cmp.Or(r.finish(), r.Measure.Err())
 	}
 	if err != nil {
 		err = fmt.Errorf("%s, %d peers, seed %d: %w", s.Name, o.Peers, o.Seed, err)
@@ -121,6 +122,8 @@ const (
 	searchTime = 800 * time.Millisecond
 	checkEvery = 256 // steps of a peer; invariants are slow to check
 	regions    = 8
+	// lossMax is the most loss that is modelled: exchangetest delivers any packet at its ninth attempt.
+	lossMax = 0.5
 	// settleTime is how long it may take until nothing happens any more.
 	settleTime = 15 * time.Minute
 	// A run in which the machines of either protocol do more than this is busy with itself: steps for each
@@ -207,6 +210,12 @@ func (r *Run) populate() []*exchangetest.Node {
 		Line:      exchangetest.Line{Down: r.rate("downlink"), Jitter: r.duration("jitter"), Loss: r.share("loss"), Drop: r.share("drop")},
 		Protocols: choice(r, "protocol", map[string]exchangetest.Protocols{"swarm": exchangetest.Both, "bitswap": exchangetest.BitswapOnly}),
 		Search:    true,
+	}
+	if o.Loss > lossMax && r.err == nil {
+		o.Loss, r.err = 0, fmt.Errorf("parameter loss: -floor machine models at most %v; use complete nodes", lossMax)
+	}
+	if o.Jitter > fabric.DelayMax {
+		o.Jitter, r.err = 0, fmt.Errorf("parameter jitter: %v is more than %v", o.Jitter, fabric.DelayMax)
 	}
 	if drift >= 1e6 {
 		drift, r.err = 0, errors.New("parameter drift: a clock would stand still; want less than 1000000")

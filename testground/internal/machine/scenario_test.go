@@ -183,6 +183,8 @@ func TestBadInput(t *testing.T) {
 		{4, map[string]string{"uplink": "-1mbit"}, "not a rate"},
 		{4, map[string]string{"loss": "2"}, "between 0 and 1"},
 		{4, map[string]string{"loss": "NaN"}, "between 0 and 1"},
+		{4, map[string]string{"loss": "100%"}, "parameter loss"},
+		{4, map[string]string{"jitter": "2000000h"}, "parameter jitter"},
 		{4, map[string]string{"jitter": "-1s"}, "negative"},
 		{4, map[string]string{"size": "many"}, "invalid syntax"},
 		{4, map[string]string{"protocol": "ftp"}, "none of bitswap, swarm"},
@@ -192,5 +194,13 @@ func TestBadInput(t *testing.T) {
 		if _, err := s.Run(machine.RunOptions{Peers: c.peers, Params: c.params}); err == nil || !strings.Contains(err.Error(), c.says) {
 			t.Errorf("%d peers, %v: got %v, want %q", c.peers, c.params, err, c.says)
 		}
+	}
+}
+
+// TestFailedFetch: the time until a fetch fails is no completion time.
+func TestFailedFetch(t *testing.T) {
+	res, err := find(t, "flash-crowd").Run(machine.RunOptions{Peers: 4, Params: map[string]string{"size": "100000", "uplink": "1"}})
+	if err == nil || len(res.Measures) > 0 {
+		t.Errorf("got %+v, %v", res.Measures, err)
 	}
 }

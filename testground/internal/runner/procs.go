@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"os"
 	"os/signal"
+	"slices"
 	"strings"
 	"syscall"
 
@@ -89,9 +90,9 @@ func (j Job) ground(tell *teller) (*procs.Ground, error) {
 		return nil, err
 	}
 	if why := g.Lines(); why != nil {
-		if j.Scenario.Daemons == scenario.LinedDaemons {
+		if what := j.needsLinks(); what != "" {
 			g.Close()
-			return nil, fmt.Errorf("%s needs shaped links, which need network namespaces: %w", j.Scenario.Name, why)
+			return nil, fmt.Errorf("%s needs shaped links, which need network namespaces: %w", what, why)
 		}
 		tell.event(event{Text: fmt.Sprintf("all daemons are on loopback, without latency, rates or loss: %v", why)})
 	} else {
@@ -105,6 +106,19 @@ func (j Job) ground(tell *teller) (*procs.Ground, error) {
 		os.Exit(exitInterrupted)
 	}()
 	return g, nil
+}
+
+// needsLinks names the scenario or parameter that loopback cannot honour, if there is one.
+func (j Job) needsLinks() string {
+	if j.Scenario.Daemons == scenario.LinedDaemons {
+		return j.Scenario.Name
+	}
+	for _, name := range []string{"uplink", "downlink", "jitter", "loss", "latency", "rtt"} {
+		if !slices.Contains([]string{"", "0", "0s", "0%"}, j.Values[name]) {
+			return "parameter " + name
+		}
+	}
+	return ""
 }
 
 // weigh notes what the daemons have cost, and how well the machine has kept up.

@@ -107,3 +107,11 @@ func TestProcsRefuse(t *testing.T) {
 		t.Errorf("daemons can act %d scenarios only", carried)
 	}
 }
+
+func TestNeedsLinks(t *testing.T) {
+	for loss, want := range map[string]string{"0": "", "100%": "parameter loss"} {
+		if got := (Job{Values: map[string]string{"loss": loss, "ramp": "1s"}}).needsLinks(); got != want {
+			t.Errorf("loss=%s: got %q, want %q", loss, got, want)
+		}
+	}
+}

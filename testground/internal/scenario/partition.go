@@ -15,7 +15,7 @@ var partition = Scenario{
 	TimeMax: 2 * time.Hour, Daemons: LinedDaemons,
 	Params: []Param{
 		{"cut", "90s", "duration of the partition"},
-		{"way", "hold", "hold: sent data waits; drop: connections end at once"},
+		{"way", "hold", "hold: sent data waits; drop: connections end at once; oneway: only the first half's data waits"},
 		{"size", "50000", "size of an added file, bytes"},
 	},
 	Run: runPartition,
@@ -23,9 +23,9 @@ var partition = Scenario{
 
 func runPartition(ctx context.Context, r *Run) error {
 	cut, size := r.Duration("cut"), r.Int("size")
-	way, known := map[string]fabric.Cut{"hold": fabric.Hold, "drop": fabric.Drop}[r.Text("way")]
+	way, known := map[string]fabric.Cut{"hold": fabric.Hold, "drop": fabric.Drop, "oneway": fabric.OneWay}[r.Text("way")]
 	if !known {
-		return fmt.Errorf("parameter way: %q is not hold or drop", r.Text("way"))
+		return fmt.Errorf("parameter way: %q is not hold, drop or oneway", r.Text("way"))
 	}
 	if err := r.Populate(); err != nil {
 		return err

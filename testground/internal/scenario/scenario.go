@@ -132,7 +132,12 @@ func NewRun(s Scenario, n *sim.Network, peers int, values map[string]string) (*R
 	if err := s.checkClient(r.values["client"]); err != nil {
 		return nil, err
 	}
-	r.Line()
+	if err := r.Line().Check(); err != nil {
+		return nil, fmt.Errorf("parameter %w", err)
+	}
+	if rtt, _ := time.ParseDuration(r.values[rttParam.Name]); rtt > fabric.DelayMax {
+		return nil, fmt.Errorf("parameter rtt: %v is more than %v", rtt, fabric.DelayMax)
+	}
 	if err := r.Check(); err != nil {
 		return nil, err
 	}
@@ -167,8 +172,7 @@ func parse[T any](r *Run, name string, f func(string) (T, error)) T {
 		err = errors.New("the scenario does not declare it")
 	}
 	if err != nil {
-		err = fmt.Errorf("parameter %s: %w", name, err)
-		r.err.CompareAndSwap(nil, &err)
+		r.Refuse(fmt.Errorf("parameter %s: %w", name, err))
 		v, _ = f(r.defaults[name])
 	}
 	return v
@@ -232,6 +236,9 @@ func (r *Run) Duration(name string) time.Duration {
 
 // Rate reads bits per second, such as 20mbit.
 func (r *Run) Rate(name string) int { return parse(r, name, ParseRate) }
+
+// Refuse keeps the first error about a setting for Check.
+func (r *Run) Refuse(err error) { r.err.CompareAndSwap(nil, &err) }
 
 // Check returns what was wrong with a parameter that was read.
 func (r *Run) Check() error {
