@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"math"
 	"os"
 	"os/signal"
 	"runtime"
@@ -14,7 +15,6 @@ import (
 	"sync"
 	"syscall"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/p2pnode/p2pnode/testground/internal/det"
@@ -31,14 +31,14 @@ const (
 	// graceTime is how long a run may take to end after it was told to, in the
 	// network's time.
 	graceTime = 10 * time.Minute
+	// overdueTime is how long a script may outlast its limit, in the same time. It has failed by then.
+	overdueTime = time.Minute
 
 	tickTime = time.Second            // of the network
 	tellTime = 100 * time.Millisecond // of the clock
 	// settledTime is how long all peers have run when the first picture is taken.
 	settledTime = 15 * time.Second
 )
-
-var errOverdue = fmt.Errorf("the scenario is still running %v after it was stopped", graceTime)
 
 // child is a run's process: it runs a job, in a bubble unless in real time, and tells
 // its parent.
@@ -66,13 +66,31 @@ func (c CLI) child(t *testing.T, args []string) int {
 		return ExitOK
 	}
 	det.Seed(t, j.Seed, j.schedule)
-	run := func(t *testing.T) { j.run(t.Context(), &teller{to: out}) }
-	if j.real || j.procs {
-		run(t)
-	} else {
-		synctest.Test(t, run)
+	return j.guarded(t, &teller{to: out}, errs)
+}
+
+// guarded runs the job, and reports a fault that keeps it from ending.
+func (j Job) guarded(t *testing.T, tell *teller, errs io.Writer) int {
+	g := newGuard(j)
+	f := g.run(t, func(ctx context.Context) { j.run(ctx, g, tell) })
+	if f != nil && f.leak { // a crash, as it is to the runtime
+		fmt.Fprintf(errs, "panic: %v\n\n%s", f, f.trace)
+		return ExitFailed
+	} else if f != nil {
+		tell.event(ending(event{}, f))
 	}
 	return ExitOK
+}
+
+// ending makes e the last event of a run.
+func ending(e event, err error) event {
+	if e.End = true; err != nil {
+		e.Error = err.Error()
+	}
+	if f, is := errors.AsType[*fault](err); is {
+		e.Peer, e.Trace = f.peer, f.trace
+	}
+	return e
 }
 
 // startProfile begins the CPU profile that the job asks for, if it does.
@@ -108,7 +126,7 @@ func dumpOnQuit(to io.Writer) (stop func()) {
 	go func() {
 		if _, told := <-quit; told {
 			stacks := make([]byte, traceMax)
-			to.Write(stacks[:runtime.Stack(stacks, true)]) // it ends either way
+			fmt.Fprintf(to, "SIGQUIT: quit\n\n%s", stacks[:runtime.Stack(stacks, true)])
 			os.Exit(ExitFailed)
 		}
 	}()
@@ -116,8 +134,8 @@ func dumpOnQuit(to io.Writer) (stop func()) {
 }
 
 // run is the job inside of the bubble, if its time is virtual.
-func (j Job) run(ctx context.Context, tell *teller) {
-	r, closeNet, err := j.stage(tell)
+func (j Job) run(ctx context.Context, g *guard, tell *teller) {
+	r, closeNet, err := j.stage(tell, sim.Config{Pulse: g.pulse})
 	if err != nil {
 		tell.event(event{End: true, Error: err.Error()})
 		return
@@ -129,37 +147,50 @@ func (j Job) run(ctx context.Context, tell *teller) {
 	}
 	watching, stop := context.WithCancel(ctx)
 	var tasks sync.WaitGroup
-	w := watch{net: net, run: r, tell: tell, limit: j.timeMax() + graceTime}
+	w := watch{net: net, run: r, tell: tell}
 	tasks.Go(func() { w.loop(watching) })
 
-	err = j.play(ctx, r)
+	err = j.play(ctx, g, r)
 	at := net.Age()
 	if len(r.Measure.Graphs()) < 2 {
 		r.Measure.AddGraph(graphOf(net, "at the end"))
 	}
-	err = errors.Join(err, closeNet())
+	err = errors.Join(err, shutDown(g, closeNet))
 	stop()
 	tasks.Wait()
 	j.linger()
-	end := event{At: at, End: true, Messages: net.Messages(), Hash: hashOf(net)}
-	if err != nil {
-		end.Error = err.Error()
-	}
-	tell.event(end)
+	tell.event(ending(event{At: at, Messages: net.Messages(), Hash: hashOf(net)}, errors.Join(err, r.Measure.Err())))
 }
 
 func (j Job) timeMax() time.Duration { return cmp.Or(j.limit, j.Scenario.TimeMax) }
 
 // play runs the script within its time.
-func (j Job) play(ctx context.Context, r *scenario.Run) error {
-	over := fmt.Errorf("%s has not ended after %v of simulated time", j.Scenario.Name, j.timeMax())
+func (j Job) play(ctx context.Context, g *guard, r *scenario.Run) error {
+	over := fmt.Errorf("%s has not ended after %v of simulated time, its Limit", j.Scenario.Name, j.timeMax())
 	ctx, cancel := context.WithTimeoutCause(ctx, j.timeMax(), over)
 	defer cancel()
+	// Just before the context ends, the stacks still show who is late.
+	late := make(chan *fault, 1)
+	look := time.AfterFunc(j.timeMax()-1, func() { late <- blame(over.Error(), g.script()) })
+	defer look.Stop()
+	defer time.AfterFunc(min(j.timeMax(), math.MaxInt64-overdueTime)+overdueTime, func() {
+		g.abort(blame(fmt.Sprintf("%v, and is still running %v later", over, overdueTime), g.script()))
+	}).Stop()
 	err := j.Scenario.Run(ctx, r)
-	if ctx.Err() != nil && err != nil {
-		err = fmt.Errorf("%w: %w", over, err)
+	if !look.Stop() {
+		err = errors.Join(<-late, err)
+	} else if ctx.Err() != nil { // real timers fire in any order
+		err = errors.Join(over, err)
 	}
 	return cmp.Or(r.Check(), err) // a bad parameter explains what follows
+}
+
+// shutDown closes the network, and ends the run if a peer does not stop.
+func shutDown(g *guard, closeNet func() error) error {
+	defer time.AfterFunc(graceTime, func() {
+		g.abort(blame(fmt.Sprintf("the network is still running %v after it was stopped", graceTime), g.script()))
+	}).Stop()
+	return closeNet()
 }
 
 // linger lets the goroutines of a user's app wake up and see that their context has ended. A bubble's
@@ -173,7 +204,7 @@ func (j Job) linger() {
 func hashOf(net *sim.Network) string { return fmt.Sprintf("%x-%x", net.Fabric().Trace(), det.State()) }
 
 // stage makes the network of the job, and what is about to happen in it.
-func (j Job) stage(tell *teller) (r *scenario.Run, closeNet func() error, err error) {
+func (j Job) stage(tell *teller, c sim.Config) (r *scenario.Run, closeNet func() error, err error) {
 	medium, err := sim.MediumOf(j.medium())
 	var ground *procs.Ground
 	if err == nil && j.procs {
@@ -185,7 +216,8 @@ func (j Job) stage(tell *teller) (r *scenario.Run, closeNet func() error, err er
 	if ground != nil {
 		medium = ground.Medium
 	}
-	net := sim.New(sim.Config{Seed: j.Seed, Medium: medium})
+	c.Seed, c.Medium = j.Seed, medium
+	net := sim.New(c)
 	r, err = scenario.NewRun(j.Scenario, net, j.Peers, j.Values)
 	if err != nil {
 		return nil, nil, errors.Join(err, net.Close())
@@ -200,12 +232,11 @@ func (j Job) stage(tell *teller) (r *scenario.Run, closeNet func() error, err er
 	}, nil
 }
 
-// watch tells how far a run is, and ends one that does not end.
+// watch tells how far a run is.
 type watch struct {
-	net   *sim.Network
-	run   *scenario.Run
-	tell  *teller
-	limit time.Duration
+	net  *sim.Network
+	run  *scenario.Run
+	tell *teller
 }
 
 func (w watch) loop(ctx context.Context) {
@@ -220,10 +251,6 @@ func (w watch) loop(ctx context.Context) {
 		case <-tick.C:
 		}
 		at, up := w.net.Age(), len(w.net.Up())
-		if at > w.limit {
-			w.tell.event(event{At: at, End: true, Error: errOverdue.Error()})
-			os.Exit(ExitFailed)
-		}
 		// Most run, for some may never: those that are down from the start.
 		if !pictured && up*10 >= w.run.Peers*9 {
 			if upSince < 0 {

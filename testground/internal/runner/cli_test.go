@@ -148,6 +148,8 @@ func TestMistakes(t *testing.T) {
 		{"run -peers 5", "name a scenario"},
 		{"run -h", "-peers"},
 		{"run gossip -h", "minimum connections per peer"},
+		{"run gossip -peers 3 -set jitter=2000000h", "parameter jitter"},
+		{"run fetch -set rtt=2000000h", "parameter rtt"},
 		{"run gossip -set loss=2", "parameter loss: \"2\" is not a share such as 0.02 or 2%"},
 		{"run gossip -set jitter=5", "such as 50ms"},
 		{"run gossip -set latency=" + file, "at least two regions"},
@@ -306,12 +308,10 @@ func TestTrace(t *testing.T) {
 		t.Errorf("took %+v for a panic", c)
 	}
 	kept := new(tail)
-	for range 3 {
-		if n, err := kept.Write(make([]byte, traceMax/2)); n != traceMax/2 || err != nil {
-			t.Fatal(n, err)
-		}
+	for _, line := range []string{"panic: wrong", "goroutine 7", strings.Repeat(".", traceMax), "more"} {
+		kept.line(line)
 	}
-	if len(kept.text) != traceMax || kept.rest != traceMax/2 {
+	if len(kept.text) < traceMax || kept.rest != len("more\n") {
 		t.Errorf("kept %d, and %d are left", len(kept.text), kept.rest)
 	}
 }

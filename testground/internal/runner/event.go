@@ -2,6 +2,7 @@ package runner
 
 import (
 	"bufio"
+	"bytes"
 	"encoding/json"
 	"fmt"
 	"io"
@@ -20,7 +21,9 @@ import (
 //	{"at":…, "text":…}                  anything else, as an event in JSON
 //
 // Every line is written at once, so that a process that dies has told all.
-// Other lines are not the run's, and are passed on.
+// A scenario prints to the same pipe, since Windows passes a child no other. So each of
+// these lines begins with mark, which may follow an unfinished line of the scenario.
+const mark = "\x00testground\x00"
 
 // event is what is no value.
 type event struct {
@@ -31,6 +34,8 @@ type event struct {
 	Bound *measure.Bound `json:"bound,omitempty"`
 	End   bool           `json:"end,omitempty"`
 	Error string         `json:"error,omitempty"`
+	Peer  string         `json:"peer,omitempty"` // to which the error is due
+	Trace string         `json:"trace,omitempty"`
 	Hash  string         `json:"hash,omitempty"`
 	// Messages are all that were sent so far.
 	Messages []wiretap.Count `json:"messages,omitempty"`
@@ -50,7 +55,7 @@ type teller struct {
 func (t *teller) Value(name string, p measure.Point) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	b := append(t.buf[:0], "v "...)
+	b := append(t.buf[:0], mark+"v "...)
 	b = append(strconv.AppendInt(b, int64(p.At), 10), ' ')
 	b = append(strconv.AppendInt(b, int64(p.Peer), 10), ' ')
 	b = append(strconv.AppendFloat(b, p.Value, 'g', -1, 64), ' ')
@@ -72,27 +77,75 @@ func (t *teller) event(e event) {
 	}
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	t.to.Write(append(b, '\n')) // see Value
+	t.to.Write(fmt.Appendf(nil, "%s%s\n", mark, b)) // see Value
 }
 
 // hear reads what a teller writes until its end. Other lines go to other.
 func hear(from io.Reader, value func(name string, p measure.Point), tell func(event), other func(line string)) error {
 	lines := bufio.NewScanner(from)
 	lines.Buffer(make([]byte, 64<<10), lineMax)
+	lines.Split(scanMarked)
+	printed := &lineWriter{line: other}
+	defer printed.flush()
 	for lines.Scan() {
-		line := lines.Text()
-		if name, p, ok := parseValue(line); ok {
-			value(name, p)
-			continue
-		}
 		var e event
-		if strings.HasPrefix(line, "{") && json.Unmarshal([]byte(line), &e) == nil {
+		if line, marked := bytes.CutPrefix(lines.Bytes(), []byte(mark)); !marked {
+			printed.Write(line)
+		} else if name, p, ok := parseValue(string(line)); ok {
+			value(name, p)
+		} else if err := json.Unmarshal(line, &e); err == nil {
 			tell(e)
-			continue
+		} else {
+			return fmt.Errorf("read the run's event %.40q: %w", line, err)
 		}
-		other(line)
 	}
 	return lines.Err()
+}
+
+// scanMarked splits a stream into marked lines and pieces of the text between them.
+func scanMarked(data []byte, atEOF bool) (advance int, token []byte, err error) {
+	n := bytes.Index(data, []byte(mark))
+	switch {
+	case n == 0:
+		return bufio.ScanLines(data, false) // a process that is killed may leave half a line
+	case n < 0 && atEOF:
+		n = len(data)
+	case n < 0:
+		n = max(bytes.LastIndexByte(data, '\n')+1, len(data)-len(mark)) // the rest may begin a mark
+	}
+	if n == 0 {
+		return 0, nil, nil
+	}
+	return n, data[:n], nil
+}
+
+// pieceSize is the bytes of a piece of a very long line.
+const pieceSize = 1 << 20
+
+// lineWriter passes on what is written line by line, and very long lines in pieces.
+type lineWriter struct {
+	line func(string)
+	rest []byte
+}
+
+func (w *lineWriter) Write(b []byte) (int, error) {
+	for part := range bytes.Lines(b) {
+		w.rest = append(w.rest, part...)
+		if part[len(part)-1] == '\n' {
+			w.flush()
+		} else if len(w.rest) > 2*pieceSize { // its end stays whole: a panic may begin there
+			w.line(string(w.rest[:pieceSize]))
+			w.rest = w.rest[pieceSize:]
+		}
+	}
+	return len(b), nil
+}
+
+func (w *lineWriter) flush() {
+	if len(w.rest) > 0 {
+		w.line(strings.TrimSuffix(string(w.rest), "\n"))
+		w.rest = w.rest[:0]
+	}
 }
 
 func parseValue(line string) (name string, p measure.Point, ok bool) {

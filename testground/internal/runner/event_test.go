@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"strings"
 	"testing"
+	"testing/iotest"
 	"time"
 
 	"github.com/p2pnode/p2pnode/testground/internal/measure"
@@ -16,8 +17,9 @@ func TestEvents(t *testing.T) {
 	tell := &teller{to: &wire}
 	tell.Value("find_time_s", measure.Point{At: 1500 * time.Millisecond, Peer: -1, Value: 0.1})
 	tell.Value("two words\nand lines", measure.Point{Peer: 3, Value: 1e300})
+	wire.WriteString("v 1")
 	tell.event(event{At: time.Second, Text: "line\nbreak", Up: 3})
-	wire.WriteString("v 1 2\nvery odd\n{}x\n")
+	wire.WriteString(" 2\nvery odd\n{}x")
 	var heard []string
 	note := func(v any) {
 		b, err := json.Marshal(v)
@@ -26,7 +28,7 @@ func TestEvents(t *testing.T) {
 		}
 		heard = append(heard, string(b))
 	}
-	err := hear(&wire, func(name string, p measure.Point) { note([]any{name, p}) }, func(e event) { note(e) }, func(s string) { note(s) })
+	err := hear(iotest.OneByteReader(&wire), func(name string, p measure.Point) { note([]any{name, p}) }, func(e event) { note(e) }, func(s string) { note(s) })
 	want := `["find_time_s",{"At":1500000000,"Peer":-1,"Value":0.1}]
 ["two words and lines",{"At":0,"Peer":3,"Value":1e+300}]
 {"at":1000000000,"text":"line\nbreak","up":3}
@@ -39,8 +41,8 @@ func TestEvents(t *testing.T) {
 }
 
 func FuzzHear(f *testing.F) {
-	f.Add([]byte("v 1 2 3 name\n{\"at\":1}\nother"))
-	f.Add([]byte("v 1 2 NaN x\nv\n{"))
+	f.Add([]byte(mark + "v 1 2 3 name\n" + mark + "{\"at\":1}\nother"))
+	f.Add([]byte(mark + "v 1 2 NaN x\nv\n{"))
 	f.Fuzz(func(t *testing.T, b []byte) {
 		r := measure.New()
 		lines := 0

@@ -26,6 +26,7 @@ type Job struct {
 	Seed     uint64
 	Values   map[string]string
 	limit    time.Duration // of the network's time; 0: the scenario's own
+	stall    time.Duration // of real time, for which that may stand still; 0: see stallMax
 	Net      string        // one of sim.MediumNames, the first if empty
 	real     bool          // time
 	procs    bool          // peers are daemons
@@ -45,6 +46,9 @@ func (j Job) Args() []string {
 	}
 	if j.limit > 0 {
 		a = append(a, "-limit", j.limit.String())
+	}
+	if j.stall > 0 {
+		a = append(a, "-stall", j.stall.String())
 	}
 	if j.onMachines() {
 		a = append(a, "-floor", j.floor)
@@ -98,6 +102,7 @@ func (j *Job) flags(set *flag.FlagSet) {
 	set.IntVar(&j.Peers, "peers", j.Scenario.Peers, "number of `peers`")
 	set.Uint64Var(&j.Seed, "seed", 1, "seed of all random choices")
 	set.DurationVar(&j.limit, "limit", 0, "limit of simulated `time` (default: the scenario's, "+j.Scenario.TimeMax.String()+")")
+	set.DurationVar(&j.stall, "stall", 0, "real `time` for which the simulated clock may stand still (default: 30s and 250ms per peer; 15m in built-in scenarios)")
 	set.StringVar(&j.Net, "net", j.medium(), "simulated `network`: mem (modelled connections) or quic (QUIC over simulated packets)")
 	set.BoolVar(&j.real, "real", false, "use the real clock, for a debugger; latencies then include this machine's")
 	if j.program == "" { // a program's own scenario is Go code, which runs in neither
@@ -156,6 +161,8 @@ func (j Job) Check() error {
 		return Usagef("%s: %d peers, want at most %d", j.Scenario.Name, j.Peers, peersMax)
 	case j.limit < 0:
 		return Usagef("%s: a limit of %v, want more than 0", j.Scenario.Name, j.limit)
+	case j.stall != 0 && j.stall < time.Second:
+		return Usagef("-stall: %v, want at least 1s", j.stall)
 	case j.schedule != 0 && !j.Exact:
 		return Usagef("-schedule needs -det")
 	case j.real && j.Exact:

@@ -5,12 +5,12 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"math"
 	"os"
 	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/p2pnode/p2pnode/gossip"
@@ -40,8 +40,7 @@ func TestMain(m *testing.M) {
 			Name: "broken", F: func(t *testing.T) {
 				j := broken(name)
 				defer dumpOnQuit(os.Stderr)()
-				synctest.Test(t, func(t *testing.T) { j.run(t.Context(), &teller{to: os.Stdout}) })
-				os.Exit(ExitOK)
+				os.Exit(j.guarded(t, &teller{to: os.Stdout}, os.Stderr))
 			},
 		}}, nil, nil)
 	default:
@@ -74,7 +73,19 @@ func broken(name string) Job {
 			fmt.Println("v not a value")
 			fmt.Println("{not an event")
 			fmt.Fprintln(os.Stderr, "a warning")
+			fmt.Print("v 1 2 3 forged\n", `{"msg":"a log"}`, "\nno newline")
 			r.Measure.Add("line\nbreak", 0, 0, 1)
+			return nil
+		},
+		"loud": func(ctx context.Context, r *scenario.Run) error {
+			dots := strings.Repeat(".", traceMax+1)
+			fmt.Print(dots)
+			fmt.Fprint(os.Stderr, "panic: only a log\n", dots)
+			r.Measure.Add("value_s", 0, 0, 1)
+			return errors.Join(r.Populate(), sim.Each(ctx, r.Net.Peers()[1:2], func(context.Context, *sim.Peer) error { panic("at last") }))
+		},
+		"infinite": func(_ context.Context, r *scenario.Run) error {
+			r.Measure.Add("ratio", 0, 4, math.Inf(1))
 			return nil
 		},
 		"fails": func(_ context.Context, r *scenario.Run) error {
@@ -196,6 +207,8 @@ func TestBroken(t *testing.T) {
 		{"forever", measure.Failed, "is still running", "", 0},
 		{"killed", measure.Failed, "was killed", "", 1},
 		{"fails", measure.Failed, "one byte is lost", "", 1},
+		{"loud", measure.Panicked, "at last", "peer 1", 1},
+		{"infinite", measure.Failed, "ratio has the value +Inf from peer 4", "", 0},
 		{"noisy", measure.Passed, "", "", 1},
 	} {
 		t.Run(b.name, func(t *testing.T) {
@@ -209,7 +222,7 @@ func TestBroken(t *testing.T) {
 			if own := ownSeries(run.Values); len(own) != b.values {
 				t.Errorf("%v are kept, want %d series", own, b.values)
 			}
-			if panicked := run.Result == measure.Panicked; panicked != (run.Trace != "") || len(strings.Split(run.Trace, "\n")) > shortLinesMax+2 {
+			if traced := run.Result == measure.Panicked || b.name == "forever"; traced != (run.Trace != "") || len(strings.Split(run.Trace, "\n")) > shortLinesMax+2 {
 				t.Errorf("the trace is %q", run.Trace)
 			}
 			if run.PeakMB < 5 || run.WallS <= 0 {
@@ -232,7 +245,7 @@ func TestBroken(t *testing.T) {
 				t.Errorf("it fails with %v", Failure(run))
 			}
 			if b.name == "noisy" {
-				c.says(t, "v not a value", "{not an event", "a warning")
+				c.says(t, "v not a value", "{not an event", "a warning", "forged", "a log", "no newline")
 			}
 		})
 	}

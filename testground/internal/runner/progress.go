@@ -5,6 +5,7 @@ import (
 	"io"
 	"os"
 	"strings"
+	"sync"
 	"time"
 
 	"golang.org/x/term"
@@ -16,7 +17,7 @@ const (
 )
 
 // Progress tells people how far a run is: in one line that is rewritten on a
-// terminal, now and then elsewhere. Its methods are for one goroutine.
+// terminal, now and then elsewhere. Its methods are for one goroutine, except note.
 type Progress struct {
 	to       io.Writer // nil tells nobody
 	terminal bool
@@ -24,8 +25,10 @@ type Progress struct {
 	began    time.Time
 
 	drawn  time.Time
-	line   bool // one stands there unfinished
 	values int
+
+	mu   sync.Mutex // keeps lines whole, and guards the following
+	line bool       // one stands there unfinished
 }
 
 func (c CLI) progress(j Job) *Progress {
@@ -46,6 +49,8 @@ func (p *Progress) tick(at time.Duration, up int) {
 	wall := time.Since(p.began)
 	text := fmt.Sprintf("%.0f s simulated in %.0f s (%.1f×), %d of %d peers running, %d values",
 		at.Seconds(), wall.Seconds(), at.Seconds()/max(wall.Seconds(), 0.001), up, p.peers, p.values)
+	p.mu.Lock()
+	defer p.mu.Unlock()
 	if p.terminal {
 		p.line = true
 		fmt.Fprint(p.to, "\r\x1b[K", text)
@@ -64,6 +69,8 @@ func (p *Progress) note(text string) {
 	if p.to == nil {
 		return
 	}
+	p.mu.Lock()
+	defer p.mu.Unlock()
 	p.done()
 	fmt.Fprintln(p.to, strings.TrimRight(text, "\n"))
 }

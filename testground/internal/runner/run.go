@@ -120,6 +120,9 @@ func (c CLI) runOne(ctx context.Context, j Job, o Outputs) error {
 	fmt.Fprintf(c.Out, "%s, %d peers, seed %d: %.0f s simulated in %.1f s (%.1f×), %.1f CPU s, %.0f MB\n\n",
 		run.Scenario, run.Peers, run.Seed, run.TimeS, run.WallS, run.TimeS/max(run.WallS, 0.001), run.CPUS, run.PeakMB)
 	err = measure.WriteTable(c.Out, run.Measures)
+	if run.Dropped > 0 {
+		fmt.Fprintf(c.Out, "values left out, as NaN, infinite or beyond the first %d: %d\n", measure.ValuesMax, run.Dropped)
+	}
 	fmt.Fprintln(c.Out)
 	err = errors.Join(err, run.Values.WriteBounds(c.Out))
 	c.messages(run.Messages)
@@ -158,7 +161,7 @@ func Failure(run report.Run) error {
 		}
 		return fmt.Errorf("%s, after %.0f s of simulated time: %s\n%s\nto repeat: %s", who, run.TimeS, run.Error, run.Trace, run.Command)
 	default:
-		return fmt.Errorf("%s\nto repeat: %s", run.Error, run.Command)
+		return fmt.Errorf("%s\n%sto repeat: %s", run.Error, run.Trace, run.Command)
 	}
 }
 

@@ -1,6 +1,7 @@
 package runner
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -30,7 +31,10 @@ func (c CLI) Supervised(ctx context.Context, j Job, show *Progress) (run report.
 	if j.Exact {
 		args[0] = c.exact
 	}
-	s := supervisor{run: &run, show: show, stall: c.Stall}
+	s := supervisor{run: &run, show: show, stall: max(c.Stall, 2*j.stall)}
+	if j.Exact || j.onMachines() { // these do not watch their own clock
+		s.stall = cmp.Or(j.stall, c.Stall)
+	}
 	more, remove, err := j.provision(ctx)
 	run.Began = time.Now()
 	show.began = run.Began
@@ -49,7 +53,7 @@ func (c CLI) Supervised(ctx context.Context, j Job, show *Progress) (run report.
 	case err != nil:
 		run.Result, run.Error = measure.Failed, err.Error()
 	case s.end.Error != "":
-		run.Result, run.Error = measure.Failed, s.end.Error
+		run.Result, run.Error, run.Peer, run.Trace = measure.Failed, s.end.Error, s.end.Peer, short(s.end.Trace)
 	default:
 		run.Result = measure.Passed
 		if err := j.checkMemory(run.PeakMB); err != nil {
@@ -81,8 +85,9 @@ func (s *supervisor) watch(ctx context.Context, args []string, exact bool) (trac
 	}
 	cmd.Cancel = func() error { return s.stop(ctx, cmd) }
 	cmd.WaitDelay = 5 * time.Second
-	said := new(tail)
-	cmd.Stderr = said
+	said := &tail{pass: s.show.note}
+	stderr := &lineWriter{line: said.line}
+	cmd.Stderr = stderr
 	out, err := cmd.StdoutPipe()
 	if err != nil {
 		return "", fmt.Errorf("start run: %w", err)
@@ -101,7 +106,9 @@ func (s *supervisor) watch(ctx context.Context, args []string, exact bool) (trac
 	cancel(nil)
 	<-watched
 	s.used(cmd)
-	return string(said.text), s.judge(string(said.text), cause, errors.Join(errHear, err))
+	stderr.flush()
+	trace = cmp.Or(s.end.Trace, string(said.text))
+	return trace, s.judge(said, cause, errors.Join(errHear, err))
 }
 
 // stop ends the process; one that hangs says where.
@@ -157,21 +164,22 @@ func (s *supervisor) tell(e event) {
 }
 
 // judge tells what has ended the process, if it is not the end of the run.
-func (s *supervisor) judge(said string, cause, err error) error {
+func (s *supervisor) judge(said *tail, cause, err error) error {
 	if errors.Is(cause, errStalled) {
-		s.run.Trace = busy(said)
-		return cause
+		s.run.Trace = busy(string(said.text))
+		return blame(cause.Error(), filter(strings.Split(string(said.text), "\n\n"), stopsClock))
 	}
-	if c, ok := readTrace(said); ok && err != nil && cause == nil {
+	if c, ok := readTrace(string(said.text)); ok && err != nil && cause == nil {
 		s.run.Result, s.run.Error, s.run.Peer, s.run.Trace = measure.Panicked, c.what, c.peer, c.short
+		if said.before != "" {
+			s.show.note(said.before)
+		}
 		if s.end.Error != "" {
 			s.run.Error = s.end.Error + "; then: " + c.what
 		}
 		return nil
 	}
-	if rest := strings.TrimSpace(said); rest != "" {
-		s.show.note(rest)
-	}
+	said.flush()
 	switch {
 	case s.ended:
 		return nil

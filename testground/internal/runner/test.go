@@ -14,15 +14,17 @@ import (
 	"runtime"
 	"strings"
 	"testing"
-	"testing/synctest"
-	"time"
 
 	"github.com/p2pnode/p2pnode/testground/internal/det"
 	"github.com/p2pnode/p2pnode/testground/internal/scenario"
+	"github.com/p2pnode/p2pnode/testground/internal/sim"
 )
 
-// flagsVariable holds flags that override a test's own.
-const flagsVariable = "LAB_FLAGS"
+const (
+	flagsVariable = "LAB_FLAGS"         // holds flags that override a test's own
+	childVariable = "LAB_CHILD"         // is set in the process that repeats a test
+	peerLabels    = "tracebacklabels=1" // has stacks name their peers
+)
 
 // Test runs a scenario within a Go test, with the flags of "run" that say what is run.
 func Test(t *testing.T, s scenario.Scenario, args []string) {
@@ -31,6 +33,7 @@ func Test(t *testing.T, s scenario.Scenario, args []string) {
 	j, more := Job{Scenario: s, Values: make(map[string]string), program: "go test"}, os.Getenv(flagsVariable)
 	set := flag.NewFlagSet("lab.Test", flag.ContinueOnError)
 	j.flags(set)
+	isolate := set.Bool("isolate", false, "run the test in a child process")
 	rest, err := CLI{Errs: io.Discard}.Parse(set, append(args[:len(args):len(args)], strings.Fields(more)...))
 	if err == nil && (len(rest) > 0 || j.profile != "") {
 		err = fmt.Errorf("lab.Test: unexpected %q", append(rest, "-cpuprofile")[0])
@@ -44,8 +47,11 @@ func Test(t *testing.T, s scenario.Scenario, args []string) {
 	}
 	dir, _ := os.Getwd() // a test starts in its package's folder
 	only := "^" + strings.ReplaceAll(regexp.QuoteMeta(t.Name()), "/", "$/^") + "$"
-	if j.Exact && !det.Exact {
-		testExactly(t, dir, only, more)
+	if !strings.Contains(os.Getenv("GODEBUG"), peerLabels) {
+		os.Setenv("GODEBUG", withDebug(peerLabels)) // the runtime follows it; t.Setenv refuses parallel tests
+	}
+	if j.Exact && !det.Exact || *isolate && os.Getenv(childVariable) == "" {
+		j.testApart(t, dir, only, more)
 		return
 	}
 	replay := fmt.Sprintf("go test -count=1 -run %s %s", quote(only), quote(dir))
@@ -63,19 +69,30 @@ func Test(t *testing.T, s scenario.Scenario, args []string) {
 		runtime.GOMAXPROCS(1) // timers of a bubble on two processors crash the race detector (golang/go#78156)
 	}
 	det.Seed(new(testing.T), j.Seed, j.schedule) // t may be parallel, which Seed refuses; it is alone in this process
-	if j.real {
-		err = j.test(t.Context(), t)
-	} else {
-		synctest.Test(t, func(inner *testing.T) { err = j.test(inner.Context(), t) })
+	j.testHere(t)
+}
+
+// testHere runs the job in this process, where its script shares the test's variables.
+func (j Job) testHere(t *testing.T) {
+	t.Helper()
+	g, result := newGuard(j), make(chan error, 1)
+	var err error
+	if f := g.run(t, func(ctx context.Context) { result <- j.test(ctx, g, t) }); f != nil {
+		err = f
 	}
-	if err != nil {
+	if len(result) > 0 {
+		err = errors.Join(<-result, err)
+	}
+	if f, is := errors.AsType[*fault](err); is {
+		t.Fatalf("%v\n%s", err, short(f.trace))
+	} else if err != nil {
 		t.Fatal(err)
 	}
 }
 
 // test is run without a parent process.
-func (j Job) test(ctx context.Context, t *testing.T) error {
-	r, closeNet, err := j.stage(nil)
+func (j Job) test(ctx context.Context, g *guard, t *testing.T) error {
+	r, closeNet, err := j.stage(nil, sim.Config{Pulse: g.pulse, Panicked: g.panicked})
 	if err != nil {
 		return err
 	}
@@ -85,31 +102,45 @@ func (j Job) test(ctx context.Context, t *testing.T) error {
 	result := make(chan error, 1)
 	go func() { // of its own, which t.Fatal may end
 		defer close(result)
-		result <- j.play(ctx, r)
+		defer func() {
+			if v := recover(); v != nil {
+				g.panicked(v)
+			}
+		}()
+		result <- j.play(ctx, g, r)
 	}()
-	select {
-	case err = <-result:
-	case <-time.After(j.timeMax() + graceTime):
-		panic(errOverdue)
-	}
-	err = errors.Join(err, closeNet())
+	err = errors.Join(<-result, shutDown(g, closeNet))
 	j.linger()
 	if det.Exact {
 		r.Logf("hash %s", hashOf(r.Net))
 	}
-	return err
+	return errors.Join(err, r.Measure.Err())
 }
 
-// testExactly repeats a test in a build with the patched runtime.
-func testExactly(t *testing.T, dir, only, flags string) {
+// testApart repeats a test in a child process; with -det, of a build with the patched runtime.
+func (j Job) testApart(t *testing.T, dir, only, flags string) {
 	t.Helper()
-	binary, err := det.BuildTest(t.Context(), dir)
-	if err != nil {
-		t.Fatal("-det:", err)
+	binary, err := os.Executable()
+	env := os.Environ()
+	if j.Exact {
+		binary, err = det.BuildTest(t.Context(), dir)
+		env = det.Environ(env)
 	}
+	if err != nil {
+		t.Fatal("lab.Test:", err)
+	}
+	said := &tail{pass: func(text string) { fmt.Fprintln(t.Output(), text) }}
+	out := &lineWriter{line: said.line}
 	cmd := exec.CommandContext(t.Context(), binary, "-test.v", "-test.run", only)
-	cmd.Env, cmd.Stdout, cmd.Stderr = append(det.Environ(os.Environ()), flagsVariable+"="+flags), t.Output(), t.Output()
-	if err := cmd.Run(); err != nil {
-		t.Fatal("the deterministic run failed:", err)
+	cmd.Env, cmd.Stdout, cmd.Stderr = append(env, flagsVariable+"="+flags, childVariable+"=1"), out, out
+	err = cmd.Run()
+	out.flush()
+	c, crashed := readTrace(string(said.text))
+	crashed = crashed && said.traced
+	said.flush()
+	if err != nil && crashed {
+		t.Fatal(blame(c.what, []string{c.short}))
+	} else if err != nil {
+		t.Fatal("the child process failed:", err)
 	}
 }

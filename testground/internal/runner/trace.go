@@ -71,16 +71,49 @@ func short(trace string) string {
 	return strings.Join(lines[:shortLinesMax], "") + fmt.Sprintf("… %d more lines\n", len(lines)-shortLinesMax)
 }
 
-// tail keeps the first traceMax bytes of what is written to it, and counts the rest:
-// a trace begins with what matters.
-type tail struct {
-	text []byte
-	rest int
+// crashStart returns where a crash begins in a line that a scenario may have left unfinished, or -1.
+func crashStart(line string) int {
+	for _, start := range []string{"panic: ", "fatal error: ", "SIGQUIT: ", "WARNING: DATA RACE"} {
+		if at := strings.Index(line, start); at >= 0 && line[0] != '\t' { // nested panics are indented
+			return at
+		}
+	}
+	return -1
 }
 
-func (t *tail) Write(b []byte) (int, error) {
-	keep := min(len(b), traceMax-len(t.text))
-	t.text = append(t.text, b[:keep]...)
-	t.rest += len(b) - keep
-	return len(b), nil
+// tail passes on a process's standard error, but keeps what may be its last crash. Of that it keeps about
+// traceMax bytes, and counts the rest: a trace begins with what matters.
+type tail struct {
+	pass   func(text string)
+	before string // text, on its first line
+	text   []byte
+	traced bool // text has a stack, so it is more than a log line
+	rest   int
+}
+
+func (t *tail) line(line string) {
+	if at := crashStart(line); at >= 0 {
+		t.flush()
+		t.before, line = line[:at], line[at:]
+	} else if full := len(t.text) >= traceMax; full && t.traced {
+		t.rest += len(line) + 1
+		return
+	} else if full || t.text == nil {
+		t.flush()
+		t.pass(line)
+		return
+	}
+	t.traced = t.traced || strings.HasPrefix(line, "goroutine ")
+	t.text = append(append(t.text, line...), '\n')
+}
+
+// flush passes on what has turned out to be no crash.
+func (t *tail) flush() {
+	if t.text != nil {
+		t.pass(t.before + string(t.text))
+	}
+	if t.rest > 0 {
+		t.pass(fmt.Sprintf("… %d more bytes", t.rest))
+	}
+	*t = tail{pass: t.pass}
 }

@@ -189,7 +189,17 @@ func (p *Peer) Start(ctx context.Context) error {
 // labelled runs f so that a trace, and a profile, name the peer in the goroutines
 // that f starts, and so that they have its clock.
 func labelled(ctx context.Context, p *Peer, f func(context.Context)) {
-	pprof.Do(ctx, pprof.Labels(det.PeerLabel, strconv.Itoa(p.number)), f)
+	if panicked := p.net.config.Panicked; panicked != nil {
+		defer func() {
+			if v := recover(); v != nil {
+				panicked(v)
+			}
+		}()
+	}
+	own := pprof.WithLabels(ctx, pprof.Labels(det.PeerLabel, strconv.Itoa(p.number)))
+	pprof.SetGoroutineLabels(own)
+	f(own)
+	pprof.SetGoroutineLabels(ctx) // not deferred as in pprof.Do, or a panic would lose the label
 }
 
 // Stop closes what runs, in order.

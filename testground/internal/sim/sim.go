@@ -42,6 +42,13 @@ type Config struct {
 
 	// Logger gets what nodes log, with the attribute "peer". Nil discards it.
 	Logger *slog.Logger
+
+	// Panicked is called instead of a crash when a function that runs as a peer panics, in its
+	// goroutine. It must not return. Nil: the process crashes.
+	Panicked func(value any)
+
+	// Pulse, if not nil, is called for each packet: evidence that a slow run still advances.
+	Pulse func()
 }
 
 // Network is a set of peers. Its methods are for one goroutine, and its peers' for
@@ -78,6 +85,9 @@ func New(c Config) *Network {
 }
 
 func (n *Network) latency(a, b netip.Addr) time.Duration {
+	if n.config.Pulse != nil {
+		n.config.Pulse()
+	}
 	n.mu.Lock()
 	p, q := n.byAddr[a], n.byAddr[b]
 	n.mu.Unlock()

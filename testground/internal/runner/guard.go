@@ -1,0 +1,169 @@
+package runner
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"runtime"
+	"runtime/debug"
+	"slices"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/p2pnode/p2pnode/testground/internal/det"
+)
+
+const (
+	stallLooks    = 30   // at the clock within -stall; without that flag, one per second
+	blockedLooks  = 5    // in a row, at which no goroutine runs, prove a stall early
+	goroutinesFew = 5000 // whose stacks are cheap to read
+)
+
+// stallMax is how long a run may compute at one instant. All its peers may start at the same one.
+func (j Job) stallMax() time.Duration {
+	if j.program == "" || Versions()[raceVersion] != "" {
+		return cmp.Or(j.stall, stallTime)
+	}
+	return cmp.Or(j.stall, 30*time.Second+time.Duration(j.Peers)*250*time.Millisecond)
+}
+
+// guard watches a run from outside its bubble. Go cannot end goroutines, so the guard abandons a run that
+// cannot end, and stops its clock for good: the process can go on to the next test.
+type guard struct {
+	real   bool
+	stall  time.Duration
+	period time.Duration // between looks at the clock
+	over   chan struct{} // the run has ended, or its clock is stopped for good
+	never  chan struct{} // to wait for a channel from outside stops a bubble's clock
+
+	bubble atomic.Value // its number, as stacks write it
+	clock  atomic.Int64 // as last seen
+	fault  atomic.Pointer[fault]
+}
+
+func newGuard(j Job) *guard {
+	return &guard{
+		real: j.real || j.procs, stall: j.stallMax(), period: cmp.Or(j.stall/stallLooks, time.Second),
+		over: make(chan struct{}, 1), never: make(chan struct{}),
+	}
+}
+
+// run calls body, in a bubble unless time is real, and returns its first fault or nil.
+func (g *guard) run(t *testing.T, body func(context.Context)) *fault {
+	go func() {
+		defer func() {
+			if v := recover(); v != nil && strings.HasPrefix(fmt.Sprint(v), "deadlock: main bubble") {
+				f := blame("goroutine leak: blocked goroutines remain in the bubble after the run", g.stacks())
+				f.leak = true
+				g.fault.CompareAndSwap(nil, f)
+			} else if v != nil {
+				panic(v)
+			}
+			g.over <- struct{}{}
+		}()
+		if g.real {
+			body(t.Context())
+			return
+		}
+		synctest.Test(t, func(t *testing.T) {
+			g.bubble.Store(bubbleOf(string(debug.Stack())))
+			go g.beat(t.Context())
+			body(t.Context())
+		})
+	}()
+	if g.real || det.Exact { // to look by the machine's clock would change a deterministic run
+		<-g.over
+	} else if f := g.watch(); f != nil {
+		g.fault.CompareAndSwap(nil, f)
+		t.Cleanup(func() { // the end of t.Context may release the run, which must not outlive t
+			select {
+			case <-g.over:
+			case <-time.After(g.period):
+			}
+		})
+	}
+	return g.fault.Load()
+}
+
+func (g *guard) pulse() { g.clock.Store(time.Now().UnixNano()) }
+
+// beat shows the clock of a run that sends no packets, and stops that of an abandoned one.
+func (g *guard) beat(ctx context.Context) {
+	for tick := time.Tick(tickTime); g.fault.Load() == nil; g.pulse() {
+		select {
+		case <-tick:
+		case <-ctx.Done():
+			return
+		}
+	}
+	g.abort(nil)
+}
+
+// abort abandons the run from within. It does not return.
+func (g *guard) abort(f *fault) {
+	g.fault.CompareAndSwap(nil, f)
+	time.Sleep(1) // until all others wait, so that none uses a test that has ended
+	g.over <- struct{}{}
+	<-g.never
+}
+
+// panicked is abort for a goroutine that has recovered.
+func (g *guard) panicked(v any) {
+	head, frames, _ := strings.Cut(string(debug.Stack()), "\n")
+	frames = frames[strings.Index(frames, "\npanic(")+1:]
+	g.abort(blame(fmt.Sprint("panic: ", v), []string{head + "\n" + frames}))
+}
+
+// watch waits until the run is over or its clock stalls. Computation counts by its CPU time, so that a busy
+// machine fails no run.
+func (g *guard) watch() *fault {
+	clock, blocked, spent := int64(0), 0, time.Duration(0)
+	for {
+		cpu := cpuSeconds()
+		select {
+		case <-g.over:
+			return nil
+		case <-time.After(g.period):
+		}
+		if now := g.clock.Load(); now != clock {
+			clock, blocked, spent = now, 0, 0
+			continue
+		}
+		used := min(g.period, time.Duration((cpuSeconds()-cpu)*float64(time.Second)))
+		var awake []string
+		if idle := used < g.period/500; idle || runtime.NumGoroutine() < goroutinesFew {
+			awake = filter(g.stacks(), stopsClock)
+		}
+		if blocked++; len(awake) == 0 || len(filter(awake, waits)) < len(awake) {
+			blocked = 0
+		}
+		if blocked >= blockedLooks {
+			return blame(errStalled.Error()+": a goroutine waits for a mutex, a real socket or a channel from outside the run", awake)
+		}
+		if cpu == 0 || slices.ContainsFunc(awake, inSyscall) { // Windows has no count
+			used = g.period
+		}
+		if spent += used; spent >= g.stall {
+			what := fmt.Sprintf("%v, for %v of real time (-stall allows more): a goroutine never sleeps", errStalled, g.stall)
+			return blame(what, filter(g.stacks(), stopsClock))
+		}
+	}
+}
+
+// stacks returns those of the run's goroutines.
+func (g *guard) stacks() []string {
+	dump := make([]byte, min(runtime.NumGoroutine()*stackSize, dumpMax))
+	all := strings.Split(string(dump[:runtime.Stack(dump, true)]), "\n\n")
+	return filter(all, func(stack string) bool { return g.real || bubbleOf(stack) == g.bubble.Load() })
+}
+
+// script returns the stacks of the peers that the script waits for, and then its own.
+func (g *guard) script() []string {
+	all := g.stacks()
+	return append(
+		filter(all, func(s string) bool { return strings.Contains(s, ".Each.func") && strings.Contains(s, "sim.labelled(") }),
+		filter(all, func(s string) bool { return strings.Contains(s, "runner.Job.play(") })...)
+}
