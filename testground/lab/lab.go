@@ -45,7 +45,7 @@ type Scenario struct {
 	Peers int
 	// Params are what -set and -vary can change, beside the links' uplink, downlink, jitter, loss and latency.
 	Params []Param
-	// Limit is the simulated time after which Run's context ends. Default: one hour.
+	// Limit is the simulated time after which Run's context ends and the run fails. Default: one hour.
 	Limit time.Duration
 	// Run is the script. No peer has started yet. The run fails if it returns an error.
 	Run func(ctx context.Context, net *Network) error
@@ -78,10 +78,14 @@ func Main(scenarios ...Scenario) {
 
 // Test runs a scenario, and fails t if the scenario fails. Run may also call t.Error and t.Fatal.
 //
-// The flags are those of the command run: -peers, -seed, -set, -limit, -net, -real, -det and -schedule. The
+// The flags are those of the command run: -peers, -seed, -set, -limit, -stall, -net, -real, -det and -schedule. The
 // environment variable LAB_FLAGS overrides them. Without -seed, each test draws a seed, and prints it with
 // the command that replays it. With -det, the test is built again with a patched runtime and runs in a
 // child process. Under the race detector, Test sets GOMAXPROCS to 1.
+//
+// A panic, a leaked goroutine, a passed Limit and a stalled clock fail t and name the peer. Only a panic in a
+// goroutine that lab did not start ends the test binary; see [Peer.Go]. The flag -isolate contains that too, by
+// repeating the test in a child process. As with -det, Run then sets no variable of this process.
 func Test(t *testing.T, s Scenario, flags ...string) {
 	t.Helper()
 	if err := s.check(); err != nil {

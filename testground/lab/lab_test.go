@@ -4,14 +4,17 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"regexp"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
+	"github.com/libp2p/go-libp2p/core/network"
 	"github.com/libp2p/go-libp2p/p2p/protocol/ping"
 
 	"github.com/p2pnode/p2pnode/crdt/app"
@@ -59,6 +62,44 @@ func TestLinks(t *testing.T) {
 			want("300ms 10ms 10ms")
 			return nil
 		}}, "-seed", "1", "-net", medium, "-set", "jitter=0s", "-set", "latency="+matrix)
+	}
+}
+
+// TestOneWay: one direction delivers a window of data, the other nothing, and the rest follows the healing.
+func TestOneWay(t *testing.T) {
+	for _, medium := range []string{"mem", "quic"} {
+		lab.Test(t, lab.Scenario{Peers: 3, Run: func(ctx context.Context, net *lab.Network) error {
+			const size = 1 << 20
+			p := net.Peers()
+			var got [2]atomic.Int64
+			talk := func(i int, s network.Stream) {
+				time.AfterFunc(2*time.Second, func() { s.Write(make([]byte, size)) })
+				for n := int64(1); n > 0; got[i].Add(n) {
+					n, _ = io.CopyN(io.Discard, s, 1024)
+				}
+			}
+			must(t, net.StartHosts(ctx, nil), p[0].Host().Connect(ctx, p[1].Info()))
+			p[1].Host().SetStreamHandler("/talk", func(s network.Stream) { talk(1, s) })
+			s, err := p[0].Host().NewStream(ctx, p[1].Info().ID, "/talk")
+			must(t, err)
+			go talk(0, s)
+			time.Sleep(time.Second)
+			net.PartitionOneWay(p[:1], p)
+			time.Sleep(5 * time.Second)
+			if a, b := got[0].Load(), got[1].Load(); a == 0 || a == size || b != 0 {
+				t.Errorf("%s: %d and %d bytes arrive in the partition", medium, a, b)
+			}
+			net.Heal()
+			time.Sleep(time.Minute)
+			if a, b := got[0].Load(), got[1].Load(); a != size || b != size {
+				t.Errorf("%s: %d and %d bytes arrive in all", medium, a, b)
+			}
+			net.PartitionOneWay(p[:1], p[1:2])
+			if roundTrip(ctx, p[0], p[1])+roundTrip(ctx, p[1], p[0]) != 0 || roundTrip(ctx, p[0], p[2]) == 0 {
+				t.Errorf("%s: want only peers 0 and 1 apart", medium)
+			}
+			return nil
+		}}, "-seed", "1", "-net", medium)
 	}
 }
 

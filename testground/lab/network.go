@@ -13,8 +13,8 @@ import (
 	"github.com/p2pnode/p2pnode/testground/internal/sim"
 )
 
-// Network is the peers of a run and the links between them. Add, StartNodes, StartHosts, Connect, Partition
-// and Heal are for one goroutine at a time. The other methods are safe for concurrent use.
+// Network is the peers of a run and the links between them. Add, StartNodes, StartHosts, Connect, the
+// partitions and Heal are for one goroutine at a time. The other methods are safe for concurrent use.
 type Network struct {
 	run   *scenario.Run
 	rand  *rand.Rand
@@ -95,7 +95,7 @@ func (n *Network) StartNodes(ctx context.Context, app App) error {
 // no other peer, and has no limit on its connections.
 func (n *Network) StartHosts(ctx context.Context, app App) error {
 	return Each(ctx, n.fresh(), func(ctx context.Context, p *Peer) error {
-		p.open, p.app = func(ctx context.Context) error { return p.sim.StartGuest(ctx, openHost) }, app
+		p.open, p.app = func(ctx context.Context) error { return p.sim.StartGuest(ctx, p.openHost) }, app
 		return p.Restart(ctx)
 	})
 }
@@ -138,6 +138,24 @@ func (n *Network) Partition(sides ...[]*Peer) {
 	}
 }
 
+// PartitionOneWay loses the packets that the peers in from send to those in to; a peer in both counts as in
+// from. The other direction delivers without acknowledgements, so connections between the two break after 30 s
+// or more, and neither can dial the other. It replaces an earlier partition, and outlasts restarts.
+func (n *Network) PartitionOneWay(from, to []*Peer) {
+	const mute, deaf = -1, -2 // no side of Partition
+	n.run.Net.Fabric().SetCut(mute, deaf, fabric.OneWay)
+	for _, p := range n.Peers() {
+		switch {
+		case slices.Contains(from, p):
+			p.sim.SetGroup(mute)
+		case slices.Contains(to, p):
+			p.sim.SetGroup(deaf)
+		default:
+			p.sim.SetGroup(0)
+		}
+	}
+}
+
 // Heal ends a partition. It is up to the peers to connect again.
 func (n *Network) Heal() { n.Partition() }
 
@@ -151,7 +169,8 @@ func (n *Network) Elapsed() time.Duration { return n.run.Net.Age() }
 func (n *Network) Logf(format string, args ...any) { n.run.Logf(format, args...) }
 
 // Record adds a value about the whole network to a series, for summaries, reports and sweeps. The last word
-// of the name is the unit, if it is s, ms, bytes, mb, peers or share: "delivery_time_s".
+// of the name is the unit, if it is s, ms, bytes, mb, peers or share: "delivery_time_s". NaN and infinities
+// fail the run when it ends.
 func (n *Network) Record(series string, value float64) {
 	n.run.Measure.Add(series, n.Elapsed(), -1, value)
 }

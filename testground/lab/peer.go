@@ -10,7 +10,9 @@ import (
 	"github.com/libp2p/go-libp2p"
 	"github.com/libp2p/go-libp2p/core/connmgr"
 	"github.com/libp2p/go-libp2p/core/host"
+	"github.com/libp2p/go-libp2p/core/network"
 	"github.com/libp2p/go-libp2p/core/peer"
+	"github.com/libp2p/go-libp2p/p2p/net/swarm"
 
 	"github.com/p2pnode/p2pnode/node"
 	"github.com/p2pnode/p2pnode/testground/fabric"
@@ -59,10 +61,22 @@ type guest struct{ host host.Host }
 func (g guest) Host() host.Host { return g.host }
 func (g guest) Close() error    { return g.host.Close() }
 
-func openHost(_ context.Context, s sim.Seat) (sim.Guest, error) {
+func (p *Peer) openHost(_ context.Context, s sim.Seat) (sim.Guest, error) {
 	h, err := libp2p.New(append(s.Options, libp2p.ConnectionManager(connmgr.NullConnMgr{}), libp2p.DisableMetrics(), libp2p.DisableRelay())...)
-	return guest{h}, err
+	if err != nil {
+		return nil, err
+	}
+	// A connection's goroutines inherit the name of whoever dialled, and recover from nothing.
+	handle := h.Network().(*swarm.Swarm).StreamHandler()
+	h.Network().SetStreamHandler(func(s network.Stream) {
+		p.sim.Do(context.Background(), func(context.Context) { handle(s) })
+	})
+	return guest{h}, nil
 }
+
+// Go calls f in a new goroutine of the peer. In [Test], its panic fails only that test, while one after a
+// plain go statement ends the test binary.
+func (p *Peer) Go(f func()) { go p.sim.Do(context.Background(), func(context.Context) { f() }) }
 
 // Rand returns the peer's own random numbers, which follow from the seed.
 func (p *Peer) Rand() *rand.Rand { return p.rand }
@@ -88,10 +102,16 @@ func (p *Peer) Link() Link {
 	return Link{Up: p.line.Up, Down: p.line.Down, Jitter: p.line.Jitter, Loss: p.line.Loss, NAT: p.line.NoInbound}
 }
 
-// SetLink changes the peer's link at once.
+// SetLink changes the peer's link at once. A negative value, a Loss above 1 or a Jitter above an hour
+// fails the run.
 func (p *Peer) SetLink(l Link) {
-	p.line = fabric.Line{Up: l.Up, Down: l.Down, Jitter: l.Jitter, Loss: l.Loss, NoInbound: l.NAT}
-	p.sim.SetLine(p.line)
+	line := fabric.Line{Up: l.Up, Down: l.Down, Jitter: l.Jitter, Loss: l.Loss, NoInbound: l.NAT}
+	if err := line.Check(); err != nil {
+		p.net.run.Refuse(fmt.Errorf("set the link of %s: %w", p, err))
+		return
+	}
+	p.line = line
+	p.sim.SetLine(line)
 }
 
 // SetSkew sets how far time.Now is ahead in the peer's goroutines. It fails without -det.
