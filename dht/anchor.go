@@ -9,6 +9,7 @@ import (
 	"github.com/libp2p/go-libp2p/core/peer"
 
 	"github.com/p2pnode/p2pnode/dht/internal/addrbook"
+	"github.com/p2pnode/p2pnode/dht/keyspace"
 )
 
 // Anchors are peers that an attacker cannot become by choosing IDs: the bootstrap peers, which every
@@ -18,8 +19,8 @@ import (
 const (
 	// anchorsMax is how many bootstrap peers one lookup asks.
 	anchorsMax = 3
-	// introductionsMin is how many strangers of a bucket a refresh meets without a sign of an attack.
-	introductionsMin = 2
+	// introductionsMax is how many hidden servers of a bucket one refresh meets.
+	introductionsMax = replicas / 2
 )
 
 // anchors returns up to count random bootstrap peers and one long-known server. Further long-known
@@ -29,12 +30,12 @@ func (d *DHT) anchors(count int) (anchors []peer.AddrInfo) {
 		return nil
 	}
 	for _, p := range shuffled(d.bootstrap) {
-		if s, known := d.book.Get(p.ID); len(anchors) < count && known && s.State != addrbook.Unreachable {
+		if len(anchors) < count && d.knowsAlive(p.ID) {
 			anchors = append(anchors, p)
 		}
 	}
 	for _, s := range shuffled(d.book.Oldest(replicas)) {
-		if len(anchors) <= count && !slices.ContainsFunc(d.bootstrap, func(p peer.AddrInfo) bool { return p.ID == s.ID }) {
+		if len(anchors) <= count && !lists(d.bootstrap, s.ID) {
 			anchors = append(anchors, infoOf(s))
 		}
 	}
@@ -46,43 +47,62 @@ func (d *DHT) retryAnchors(ctx context.Context, c *core) {
 	if d.network.ipfs() {
 		return
 	}
-	lost := slices.DeleteFunc(shuffled(d.bootstrap), func(p peer.AddrInfo) bool {
-		s, known := d.book.Get(p.ID)
-		return known && s.State != addrbook.Unreachable || p.ID == d.host.ID() || d.o.Refuse(p.ID)
-	})
+	lost := slices.DeleteFunc(shuffled(d.bootstrap), func(p peer.AddrInfo) bool { return d.knowsAlive(p.ID) || d.o.Refuse(p.ID) })
 	d.askAll(ctx, c, lost[:min(len(lost), anchorsMax)], d.host.ID())
 }
 
-// meetThroughAnchors meets strangers that anchors name for a key. The address book thus holds a fair
-// sample of each bucket, even of one that is full of Sybils, and lookups outlive the bootstrap peers.
-func (d *DHT) meetThroughAnchors(ctx context.Context, c *core, key peer.ID) {
-	anchors, introductions := 1, introductionsMin
+// meetHidden meets the servers that anchors name for a key and that the key's neighbours omit. Without an
+// attack there are hardly any. With one, honest peers come to know each other in every bucket, even one
+// that is full of Sybils, and lookups outlive the bootstrap peers.
+func (d *DHT) meetHidden(ctx context.Context, c *core, key peer.ID) {
+	anchors, target := 1, keyspace.Of([]byte(key))
 	if d.suspicion.aroused() {
-		anchors, introductions = anchorsMax, replicas
+		anchors = anchorsMax
 	}
-	strangers := slices.DeleteFunc(shuffled(d.askAll(ctx, c, d.anchors(anchors), key)), func(p peer.AddrInfo) bool {
-		s, known := d.book.Get(p.ID)
-		return known && s.State != addrbook.Unreachable || p.ID == d.host.ID()
-	})
-	d.askAll(ctx, c, strangers[:min(len(strangers), introductions)], key)
+	nearer := func(a, b peer.AddrInfo) int {
+		return keyspace.CompareDistance(target, keyspace.Of([]byte(a.ID)), keyspace.Of([]byte(b.ID)))
+	}
+	var named, neighbours, hidden []peer.AddrInfo
+	for _, answer := range d.askAll(ctx, c, d.anchors(anchors), key) {
+		if p := slices.MinFunc(answer, nearer); !lists(neighbours, p.ID) {
+			neighbours = append(neighbours, p)
+		}
+		named = append(named, answer...)
+	}
+	for _, answer := range d.askAll(ctx, c, neighbours, key) {
+		last := slices.MaxFunc(answer, nearer)
+		for _, p := range named {
+			if !lists(answer, p.ID) && !lists(hidden, p.ID) && !d.knowsAlive(p.ID) && nearer(p, last) < 0 {
+				hidden = append(hidden, p)
+			}
+		}
+	}
+	d.askAll(ctx, c, shuffled(hidden)[:min(len(hidden), introductionsMax)], key)
 }
 
-// askAll asks peers for the nearest to a key, and returns each named peer once.
-func (d *DHT) askAll(ctx context.Context, c *core, peers []peer.AddrInfo, key peer.ID) (named []peer.AddrInfo) {
+// askAll asks peers for the nearest to a key, and returns the answers that name any.
+func (d *DHT) askAll(ctx context.Context, c *core, peers []peer.AddrInfo, key peer.ID) [][]peer.AddrInfo {
 	ctx, cancel := d.pacer.within(ctx, refreshLookupTimeMax)
 	defer cancel()
 	answers := make([][]peer.AddrInfo, len(peers))
 	var tasks sync.WaitGroup
 	for i, p := range peers {
-		tasks.Go(func() { answers[i], _ = d.askNearest(ctx, c, p, key) }) // any may be gone
-	}
-	tasks.Wait()
-	for _, p := range slices.Concat(answers...) {
-		if !slices.ContainsFunc(named, func(o peer.AddrInfo) bool { return o.ID == p.ID }) {
-			named = append(named, p)
+		if p.ID != d.host.ID() {
+			tasks.Go(func() { answers[i], _ = d.askNearest(ctx, c, p, key) }) // any may be gone
 		}
 	}
-	return named
+	tasks.Wait()
+	return slices.DeleteFunc(answers, func(named []peer.AddrInfo) bool { return len(named) == 0 })
+}
+
+// knowsAlive reports whether a server is in the address book, and its last dial has not failed.
+func (d *DHT) knowsAlive(p peer.ID) bool {
+	s, known := d.book.Get(p)
+	return known && s.State != addrbook.Unreachable
+}
+
+func lists(peers []peer.AddrInfo, id peer.ID) bool {
+	return slices.ContainsFunc(peers, func(p peer.AddrInfo) bool { return p.ID == id })
 }
 
 func shuffled[T any](s []T) []T {

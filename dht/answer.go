@@ -27,7 +27,13 @@ type referral struct {
 func (d *DHT) closerPeers(key keyspace.Key, fromTable []*pb.Message_Peer, requester peer.ID) []*pb.Message_Peer {
 	near := make([]referral, 0, 2*replicas+2)
 	for _, p := range fromTable {
-		near = append(near, referral{p, keyspace.Distance(key, keyspace.Of(p.Id))})
+		// The peer whose ID is the key is always named: the requester may reach it where this node cannot.
+		at := keyspace.Of(p.Id)
+		if s, _ := d.book.Get(peer.ID(p.Id)); s.State != addrbook.Unreachable || at == key {
+			near = append(near, referral{p, keyspace.Distance(key, at)})
+		} else {
+			d.noteNaming(s.ID) // a partition may have ended
+		}
 	}
 	add := func(by addrbook.Metric) {
 		for _, s := range d.book.Nearest(key, replicas+1, by) {
@@ -49,16 +55,14 @@ func (d *DHT) closerPeers(key keyspace.Key, fromTable []*pb.Message_Peer, reques
 	named := make([]*pb.Message_Peer, min(len(near), count))
 	for i := range named {
 		named[i] = near[i].Message_Peer
-		if !slices.Contains(fromTable, named[i]) {
-			d.noteNaming(peer.ID(named[i].Id))
-		}
+		d.noteNaming(peer.ID(named[i].Id))
 	}
 	return named
 }
 
-// noteNaming has servers probed in proportion to the answers that rely on disconnected ones.
+// noteNaming has servers probed in proportion to the answers that rely on the state of disconnected ones.
 func (d *DHT) noteNaming(p peer.ID) {
-	if s, _ := d.book.Get(p); s.State != addrbook.Connected && d.namings.Add(1)%namingsPerProbe == 0 {
+	if s, known := d.book.Get(p); known && s.State != addrbook.Connected && d.namings.Add(1)%namingsPerProbe == 0 {
 		signal(d.probing)
 	}
 }

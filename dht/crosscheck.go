@@ -88,8 +88,8 @@ func (d *DHT) crossChecks() bool {
 }
 
 // crossCheck sends a request to the servers nearest to its key and, while servers are concentrated, to
-// the nearest of each subnet. It passes each answer to hear, if not nil, and returns those servers. It
-// does nothing unless the node cross-checks.
+// the nearest of each subnet. It passes each answer to hear, if not nil, and returns those servers, the
+// nearest first. It does nothing unless the node cross-checks.
 func (d *DHT) crossCheck(ctx context.Context, c *core, request *pb.Message, hear func(*pb.Message)) (found []peer.ID) {
 	if !d.crossChecks() || ctx.Err() != nil {
 		return nil

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	pb "github.com/libp2p/go-libp2p-kad-dht/pb"
 	"github.com/libp2p/go-libp2p/core/peer"
@@ -17,7 +18,7 @@ import (
 // nearby is what a lookup has found, and the streams to those peers.
 type nearby struct {
 	region    keyspace.Region
-	peers     []peer.ID // those of region, then those that only a cross-check has found
+	peers     []peer.ID // those of region, then others that a cross-check has chosen
 	wide      bool      // they are all for one record, whose region Sybils crowd
 	sender    *orderedSender
 	messenger *pb.ProtocolMessenger
@@ -26,9 +27,13 @@ type nearby struct {
 func (d *DHT) lookupNearby(ctx context.Context, c *core, it item) (nearby, error) {
 	ctx, cancel := context.WithTimeout(askOnce(ctx), provideTimeout)
 	defer cancel()
-	peers, wide, err := d.neighbours(ctx, c, it.hash)
+	peers, others, err := d.nearest(ctx, c, it.hash)
 	if err != nil {
 		return nearby{}, err
+	}
+	peers, wide := d.widen(ctx, c, it.hash, peers)
+	if wide && ctx.Err() != nil {
+		return nearby{}, ctx.Err()
 	}
 	if len(peers) == 0 {
 		return nearby{}, ErrNoPeers
@@ -37,7 +42,7 @@ func (d *DHT) lookupNearby(ctx context.Context, c *core, it item) (nearby, error
 	for i, p := range peers {
 		keys[i] = keyspace.Of([]byte(p))
 	}
-	for _, p := range d.crossCheck(ctx, c, findNode(it.hash), nil) {
+	for _, p := range others {
 		if !slices.Contains(peers, p) {
 			peers = append(peers, p)
 		}
@@ -49,6 +54,31 @@ func (d *DHT) lookupNearby(ctx context.Context, c *core, it item) (nearby, error
 	}
 	d.crowded.note(it.hash, wide)
 	return nearby{keyspace.NewRegion(it.key, keys, replicas), peers, wide, sender, m}, nil
+}
+
+// nearest returns the peers nearest to a hash, and others that a cross-check has chosen. Dead or invented
+// peers can hold up kad-dht's lookup for minutes, so it is cut short if a cross-check or a survey takes over.
+func (d *DHT) nearest(ctx context.Context, c *core, hash multihash.Multihash) (near, others []peer.ID, err error) {
+	key := keyspace.Of(hash)
+	lookup, cancel := context.WithCancel(ctx)
+	defer cancel()
+	lookup, heard := listen(lookup, key)
+	slow := time.AfterFunc(patience, func() {
+		if d.crossChecks() {
+			cancel()
+		} else if _, crowded := d.crowdedRegion(lookup, c, key, heard.list()); crowded {
+			cancel()
+		}
+	})
+	near, err = c.GetClosestPeers(lookup, string(hash))
+	if slow.Stop(); err != nil && lookup.Err() == nil {
+		return nil, nil, err
+	}
+	others = d.crossCheck(ctx, c, findNode(hash), nil)
+	if len(others) >= replicas { // these have all answered, unlike kad-dht's
+		near, others = others[:replicas:replicas], others[replicas:]
+	}
+	return near, others, ctx.Err()
 }
 
 // serves reports whether the nearest peers of a key are among these.

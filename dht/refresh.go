@@ -118,6 +118,9 @@ func (d *DHT) refreshTable(ctx context.Context, c *core) error {
 			return err
 		}
 	}
+	if d.serves() {
+		signal(d.probing) // after an outage no server is named, so answers would cause no probe
+	}
 	d.retryAnchors(Unhurried(ctx), c)
 	return d.askSilent(Unhurried(ctx), c)
 }
@@ -131,7 +134,7 @@ func (d *DHT) refreshBucket(ctx context.Context, c *core, bucket uint) error {
 		return err
 	}
 	if d.beyondNeighbours(bucket) {
-		d.meetThroughAnchors(Unhurried(ctx), c, key)
+		d.meetHidden(Unhurried(ctx), c, key)
 	}
 	if at := table.GetTrackedCplsForRefresh(); int(bucket) >= len(at) || time.Since(at[bucket]) < refreshInterval {
 		return ctx.Err()

@@ -70,23 +70,12 @@ func (d *DHT) crowdedRegion(ctx context.Context, c *core, key keyspace.Key, near
 	return r, r.crowdedBy(near)
 }
 
-// neighbours are those who should have the records of a hash: the nearest, or all of the region if
-// it is crowded.
-func (d *DHT) neighbours(ctx context.Context, c *core, hash multihash.Multihash) (peers []peer.ID, wide bool, err error) {
-	key := keyspace.Of(hash)
-	lookup, cancel := context.WithCancel(ctx)
-	defer cancel()
-	lookup, heard := listen(lookup, key)
-	slow := time.AfterFunc(patience, func() {
-		if _, crowded := d.crowdedRegion(lookup, c, key, heard.list()); crowded {
-			cancel()
-		}
-	})
-	defer slow.Stop()
-	near, err := c.GetClosestPeers(lookup, string(hash))
-	r, crowded := d.crowdedRegion(ctx, c, key, near)
+// widen returns the peers that should have the records of a hash: the nearest, or all of the region if
+// they crowd it.
+func (d *DHT) widen(ctx context.Context, c *core, hash multihash.Multihash, near []peer.ID) (peers []peer.ID, wide bool) {
+	r, crowded := d.crowdedRegion(ctx, c, keyspace.Of(hash), near)
 	if !crowded {
-		return near, false, err
+		return near, false
 	}
 	peers = slices.DeleteFunc(slices.Clone(near), func(p peer.ID) bool { return !connected(c, p) })
 	var mu sync.Mutex // guards peers
@@ -96,7 +85,7 @@ func (d *DHT) neighbours(ctx context.Context, c *core, hash multihash.Multihash)
 		peers = append(peers, p)
 	})
 	d.log.Debug("provide to the whole region of a possible Sybil cluster", "hash", hash.B58String(), "peers", len(peers))
-	return peers, true, ctx.Err()
+	return peers, true
 }
 
 // regionProviders are those that the peers of a crowded region know. They are asked when the lookup

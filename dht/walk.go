@@ -25,6 +25,8 @@ const (
 	// stallTime is after how long without an answer a further peer is asked: a dial to one that is
 	// gone takes seconds to fail.
 	stallTime = time.Second
+	// stallTimeMax is how long a walk that has enough answers waits for a nearer peer.
+	stallTimeMax = 3 * time.Second
 	// requestsPerWidth ends a walk among peers that keep naming nearer ones.
 	requestsPerWidth = 20
 	// missesMax is how many of a peer's referrals may fail before its others come last.
@@ -136,8 +138,8 @@ func (w *walk) run(ctx context.Context) {
 func (w *walk) seed() (anchors []*candidate) {
 	w.key, w.byID = keyspace.Of(w.request.GetKey()), make(map[peer.ID]*candidate)
 	table := w.core.RoutingTable()
-	for _, p := range table.NearestPeers(w.key[:], max(1, table.Size())) { // the nearest may all be avoided
-		if len(w.near) < replicas {
+	for _, p := range table.NearestPeers(w.key[:], max(1, table.Size())) { // the nearest may all be avoided, or dead
+		if len(w.near) < replicas || connected(w.core, p) {
 			w.add(peer.AddrInfo{ID: p}, nil)
 		}
 	}
@@ -234,7 +236,7 @@ func (p *candidate) miss(next step) {
 
 // awaits reports whether a peer's answer is worth waiting for. On a slow link all requests stall.
 func (w *walk) awaits(p *candidate) bool {
-	return p.step == stepAsked || p.step == stepStalled && (time.Since(p.asked) < patience || w.count(stepAnswered) < w.width)
+	return p.step == stepAsked || p.step == stepStalled && (time.Since(p.asked) < stallTimeMax || w.count(stepAnswered) < refreshWidth)
 }
 
 func (w *walk) count(s step) (n int) {
