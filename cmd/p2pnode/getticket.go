@@ -113,6 +113,8 @@ func (a *app) onTicket(ctx context.Context, text string, route *routeFlags, f fu
 		later := "; try again when the sender is online"
 		if !empty {
 			later = "; the received data is kept for 7 days: repeat the command to resume"
+		} else if strings.HasPrefix(e.Hint, "try again") { // the cause knows better when, as for a full relay
+			later = ""
 		}
 		again := *e
 		again.Hint = strings.TrimPrefix(again.Hint+later, "; ")

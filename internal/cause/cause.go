@@ -7,6 +7,7 @@ package cause
 import (
 	"context"
 	"errors"
+	"io"
 	"net"
 	"slices"
 	"strings"
@@ -41,6 +42,11 @@ const (
 
 	Stalled      Cause = "handshake timed out"
 	StalledOrKey Cause = "handshake timed out or other key" // a wrong key can make both sides wait for more bytes
+	Dropped      Cause = "handshake cut"
+	DroppedOrKey Cause = "handshake cut or other key" // the side that notices a wrong key first hangs up
+
+	RelayFull   Cause = "relay full"   // the relay has no free circuit
+	RelayDenies Cause = "relay denies" // the relay's policy excludes one of the two peers
 )
 
 // ErrNoHole means that only a limited relay leads to a peer, and hole punching has failed.
@@ -102,7 +108,7 @@ func Of(err error) Cause {
 
 // telling orders the causes: those first that explain a dial, whatever became of other addresses.
 func telling() []Cause {
-	return []Cause{Clock, Unrelayed, Key, Stalled, Refused, Stranger, Silent, NoWay, Skipped}
+	return []Cause{Clock, RelayFull, RelayDenies, Unrelayed, Key, Stalled, Dropped, Refused, Stranger, Silent, NoWay, Skipped}
 }
 
 // sum is the cause that explains a dial with several addresses.
@@ -128,7 +134,7 @@ func sum(list []Miss) Cause {
 		seen = nearby
 	}
 	// Other homes have the same addresses: who refuses there, or answers under another name, says nothing.
-	if private && !public && !seen[Key] && !seen[Stalled] && !seen[Clock] {
+	if private && !public && !seen[Key] && !seen[Stalled] && !seen[Dropped] && !seen[Clock] {
 		return Router
 	}
 	for _, c := range telling() {
@@ -148,16 +154,18 @@ func ofAddr(a ma.Multiaddr, err error) Cause {
 		errors.Is(err, swarm.ErrGaterDisallowedConnection), errors.Is(err, context.Canceled):
 		return Skipped
 	case isRelayed(a):
-		return Unrelayed
+		return ofCircuit(err)
 	case strings.Contains(text, "certificate has expired or is not yet valid"):
 		return Clock
 	case errors.As(err, &stranger), strings.Contains(text, "peer id mismatch"):
 		return Stranger
 	case errno.Is(err, errno.NetUnreachable):
 		return NoWay
-	case strings.Contains(text, "failed to negotiate security protocol") && timedOut(err):
+	case inHandshake(err) && timedOut(err):
 		return Stalled
-	case strings.Contains(text, "failed to negotiate security protocol"):
+	case inHandshake(err) && (errors.Is(err, io.EOF) || errors.As(err, new(*net.OpError))):
+		return Dropped
+	case inHandshake(err): // bytes came, and made no sense
 		return Key
 	case errno.Is(err, errno.ConnRefused):
 		return Refused
@@ -165,6 +173,25 @@ func ofAddr(a ma.Multiaddr, err error) Cause {
 		return Silent
 	}
 	return Unknown
+}
+
+// ofCircuit classifies a dial through a relay. libp2p gives the relay's status only as text.
+func ofCircuit(err error) Cause {
+	switch text := err.Error(); {
+	case strings.Contains(text, "RESOURCE_LIMIT_EXCEEDED"):
+		return RelayFull
+	case strings.Contains(text, "PERMISSION_DENIED"):
+		return RelayDenies
+	case Of(err) == NoWay: // to the relay, which may lack this machine's address family
+		return NoWay
+	case len(dials(err)) == 0 && inHandshake(err) && timedOut(err): // with the peer, not with the relay
+		return Stalled
+	}
+	return Unrelayed
+}
+
+func inHandshake(err error) bool {
+	return strings.Contains(err.Error(), "failed to negotiate security protocol")
 }
 
 // timedOut reports whether a deadline or the system ended a dial. Timeout does not know Windows' numbers.
@@ -180,6 +207,9 @@ func (c Cause) From(own []ma.Multiaddr) Cause {
 	}
 	if c == Stalled && !slices.ContainsFunc(own, isQUIC) { // which a node with a pre-shared key lacks
 		return StalledOrKey
+	}
+	if c == Dropped && !slices.ContainsFunc(own, isQUIC) {
+		return DroppedOrKey
 	}
 	return c
 }

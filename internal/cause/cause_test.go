@@ -15,6 +15,7 @@ import (
 	"github.com/libp2p/go-libp2p/core/pnet"
 	"github.com/libp2p/go-libp2p/p2p/net/conngater"
 	"github.com/libp2p/go-libp2p/p2p/net/swarm"
+	"github.com/libp2p/go-libp2p/p2p/protocol/circuitv2/client"
 	"github.com/libp2p/go-libp2p/p2p/protocol/circuitv2/relay"
 	"github.com/libp2p/go-libp2p/p2p/transport/tcp"
 	ma "github.com/multiformats/go-multiaddr"
@@ -58,6 +59,43 @@ func refusing(t *testing.T) ma.Multiaddr {
 	return c.LocalMultiaddr()
 }
 
+// hangingUp returns an address that accepts one connection and closes it, as a process does that is killed.
+func hangingUp(t *testing.T) ma.Multiaddr {
+	t.Helper()
+	l, err := manet.Listen(ma.StringCast("/ip4/127.0.0.1/tcp/0"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { l.Close() })
+	go func() {
+		if c, err := l.Accept(); err == nil {
+			_, _ = c.Read(make([]byte, 1))
+			c.Close()
+		}
+	}()
+	return l.Multiaddr()
+}
+
+type noCircuits struct{}
+
+func (noCircuits) AllowReserve(peer.ID, ma.Multiaddr) bool          { return true }
+func (noCircuits) AllowConnect(peer.ID, ma.Multiaddr, peer.ID) bool { return false }
+
+// behind returns a peer that holds a reservation at a new relay.
+func behind(t *testing.T, o relay.Option) peer.AddrInfo {
+	t.Helper()
+	carrier, h := peerOf(t, 0), peerOf(t, 0)
+	r, err := relay.New(carrier, o)
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { r.Close() })
+	if _, err := client.Reserve(t.Context(), h, at(carrier.ID(), carrier.Addrs()...)); err != nil {
+		t.Fatal(err)
+	}
+	return at(h.ID(), ma.StringCast(fmt.Sprintf("%s/p2p/%s/p2p-circuit", carrier.Addrs()[0], carrier.ID())))
+}
+
 // TestOf: what libp2p says of real dials is understood.
 func TestOf(t *testing.T) {
 	gater, err := conngater.NewBasicConnectionGater(nil)
@@ -75,6 +113,8 @@ func TestOf(t *testing.T) {
 	}
 	defer r.Close()
 	by := ma.StringCast(fmt.Sprintf("%s/p2p/%s/p2p-circuit", carrier.Addrs()[0], carrier.ID()))
+	full := relay.DefaultResources()
+	full.MaxCircuits = 0
 	secret, secret2 := peerOf(t, 1), peerOf(t, 2)
 	for _, c := range []struct {
 		from host.Host
@@ -84,6 +124,9 @@ func TestOf(t *testing.T) {
 		{h, at(off.ID(), refusing(t)), cause.Refused},
 		{h, at(peerOf(t, 0).ID(), other.Addrs()...), cause.Stranger},
 		{h, at(peerOf(t, 0).ID(), by), cause.Unrelayed},
+		{h, behind(t, relay.WithResources(full)), cause.RelayFull},
+		{h, behind(t, relay.WithACL(noCircuits{})), cause.RelayDenies},
+		{h, at(peerOf(t, 0).ID(), hangingUp(t)), cause.Dropped},
 		{h, at(peerOf(t, 0).ID()), cause.Nowhere},
 		{h, at(banned.ID(), banned.Addrs()...), cause.Banned},
 		{secret, at(secret2.ID(), secret2.Addrs()...), cause.Key},
@@ -97,6 +140,9 @@ func TestOf(t *testing.T) {
 		got := cause.Of(fmt.Errorf("connect: %w", err))
 		if c.want == cause.Key && errors.Is(err, context.DeadlineExceeded) { // the noise looked like the start of a message
 			got, c.want = got.From(c.from.Addrs()), cause.StalledOrKey
+		}
+		if c.want == cause.Key && got == cause.Dropped { // the other side noticed first
+			got, c.want = got.From(c.from.Addrs()), cause.DroppedOrKey
 		}
 		if got != c.want {
 			t.Errorf("%v: got %s, want %s", err, got, c.want)
@@ -119,6 +165,8 @@ func TestSum(t *testing.T) {
 		{[]swarm.TransportError{miss("/ip4/192.168.1.2/tcp/1", silent), miss("/ip4/192.0.0.141/tcp/1", silent)}, cause.Silent},
 		{[]swarm.TransportError{miss("/ip4/192.168.1.2/tcp/1", silent), miss(relayed, refused)}, cause.Unrelayed},
 		{[]swarm.TransportError{miss("/ip4/192.0.0.141/tcp/1", swarm.ErrDialBackoff)}, cause.Skipped},
+		{[]swarm.TransportError{miss(relayed, refused), miss(relayed, errors.New("RESOURCE_LIMIT_EXCEEDED (201)"))}, cause.RelayFull},
+		{[]swarm.TransportError{miss(relayed, fmt.Errorf("failed to negotiate security protocol: %w", silent))}, cause.Stalled},
 		{nil, cause.Unknown},
 	} {
 		first, second := &swarm.DialError{DialErrors: c.tried}, &swarm.DialError{Cause: swarm.ErrNoGoodAddresses}
@@ -150,7 +198,8 @@ func TestFrom(t *testing.T) {
 
 // TestWords: each cause is told, and what helps is said where something does.
 func TestWords(t *testing.T) {
-	all := []cause.Cause{cause.Refused, cause.Silent, cause.Router, cause.Routers, cause.Unrelayed, cause.Limited, cause.Key, cause.Stranger, cause.Banned, cause.Nowhere, cause.Skipped, cause.NoWay, cause.Clock, cause.Stalled, cause.StalledOrKey}
+	all := []cause.Cause{cause.Refused, cause.Silent, cause.Router, cause.Routers, cause.Unrelayed, cause.Limited, cause.Key, cause.Stranger, cause.Banned, cause.Nowhere, cause.Skipped, cause.NoWay, cause.Clock, cause.Stalled, cause.StalledOrKey,
+		cause.Dropped, cause.DroppedOrKey, cause.RelayFull, cause.RelayDenies}
 	var said []string
 	for _, c := range all {
 		if c.Words() == cause.Unknown.Words() || slices.Contains(said, c.Words()) || c.Remedy() == "" || c.DialRemedy() == "" || strings.Contains(c.DialRemedy(), "sender") {

@@ -21,6 +21,14 @@ func (c Cause) Words() string {
 		return "accepts connections, but the handshake times out: it is overloaded or suspended"
 	case StalledOrKey:
 		return Stalled.Words() + ", or in a private network has a different pre-shared key"
+	case Dropped:
+		return "hangs up during the handshake: it is stopping, overloaded or rejects this node"
+	case DroppedOrKey:
+		return Dropped.Words() + ", or in a private network has a different pre-shared key"
+	case RelayFull:
+		return "is behind a relay that is full: its limit of circuits is reached"
+	case RelayDenies:
+		return "is behind a relay that denies the connection"
 	case Stranger:
 		return "is no longer at its address: a different peer ID answers there"
 	case Banned:
@@ -49,6 +57,10 @@ func (c Cause) Remedy() string {
 		return "check that the sender is online; if it is on another network, ask it to " + reshare
 	case Limited:
 		return "ask the sender to share again with --port-mapping or " + viaRelay
+	case RelayFull:
+		return "try again when other transfers have ended, or " + Limited.Remedy()
+	case Dropped:
+		return Stalled.DialRemedy()
 	}
 	return c.DialRemedy()
 }
@@ -69,7 +81,11 @@ func (c Cause) DialRemedy() string {
 		return "give both nodes the same key, or none; p2pnode config get psk_file prints the key's path"
 	case Stalled:
 		return "try again, and check that p2pnode status answers on that machine"
-	case StalledOrKey:
+	case RelayFull:
+		return "try again when other transfers through the relay have ended"
+	case RelayDenies:
+		return "ask the relay's operator to run p2pnode relay allow with the ID of the peer behind it"
+	case StalledOrKey, Dropped, DroppedOrKey:
 		return Stalled.DialRemedy() + "; in a private network, compare the psk_file of both nodes"
 	case Banned:
 		return "lift the ban with p2pnode peers allow PEER"
