@@ -15,10 +15,10 @@ import (
 
 // Route describes from where a ticket's issuer is reachable.
 type Route struct {
-	// Works is "anywhere", "most-homes", "this-network" or "this-machine".
+	// Works is "anywhere", "most-homes", "over-ipv6", "this-network" or "this-machine".
 	Works string `json:"works"`
 	// By is the address that reaches furthest: "public-address", "mapped-port", "relay", "limited-relay",
-	// "ipv6", "private-address" or "loopback".
+	// "open-ipv6", "ipv6", "private-address" or "loopback".
 	By string `json:"by"`
 	// Missing lists the requested routes that the ticket lacks, each with its cause.
 	Missing string `json:"missing,omitempty"`

@@ -78,6 +78,8 @@ func describeRoute(r control.Route, flags *routeFlags) string {
 		return "the ticket works anywhere, through a relay"
 	case route.ByLimitedRelay:
 		return "the ticket works from most home networks by hole punching, but not behind symmetric NAT (many mobile networks); " + advice
+	case route.ByOpenIPv6:
+		return "the ticket works on the local network, and elsewhere only for receivers that have IPv6; " + advice
 	case route.ByIPv6:
 		return "the ticket works on the local network only, unless the router allows inbound IPv6; " + advice
 	case route.ByPrivateAddress:

@@ -56,6 +56,8 @@ func (d *Doctor) rateRoute(r route.Route, s reach.State) Finding {
 		return ok(found)
 	case route.ByLimitedRelay:
 		return warning("peers reach this node only by hole punching through limited relays, which fails behind a symmetric NAT"+missing, route.Advice)
+	case route.ByOpenIPv6:
+		return warning("peers outside the local network reach this node only if they have IPv6"+missing, d.widen(r, s))
 	case route.ByLoopback:
 		return warning("the node has only loopback addresses, so its tickets work on this machine only"+missing, d.widen(r, s))
 	}

@@ -30,6 +30,7 @@ func reachable(o Options, relays *reach.Relays) ([]libp2p.Option, error) {
 			return nil, fmt.Errorf("announce %s: %w", text, err)
 		}
 	}
+	relays.Announce(announce)
 	private := slices.ContainsFunc(o.Bootstrap, isPrivate)
 	return []libp2p.Option{throughNAT(relays), mapping(relays, o.PortMapping), telling(announce, relays, private)}, nil
 }

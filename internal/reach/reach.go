@@ -16,10 +16,11 @@ import (
 	manet "github.com/multiformats/go-multiaddr/net"
 )
 
-// Judge finds out whether others can reach a host, and tells libp2p: with that verdict a host looks
-// for relays or gives them up, and its DHT answers others or only asks.
+// Judge finds out whether others can reach a host, and tells libp2p: by that verdict its DHT answers others
+// or only asks. An open address says nothing about the other address family.
 type Judge struct {
 	Announced bool           // its operator says how it can be reached
+	Stated    []ma.Multiaddr // at these addresses
 	Confirmed []ma.Multiaddr // public addresses that others have reached it by
 	Refuted   []ma.Multiaddr // and those by which they could not
 	Relays    []peer.ID      // at which it has a relay reservation
@@ -28,16 +29,27 @@ type Judge struct {
 // Verdict is what is known now. Without a sign to the contrary a host can be reached: in a network
 // of one's own there may be nobody who could tell.
 func (j Judge) Verdict(own []ma.Multiaddr) network.Reachability {
-	open := func(a ma.Multiaddr) bool {
-		return isPublicIP4(a) && !slices.ContainsFunc(j.Refuted, a.Equal)
-	}
+	hasIP4 := slices.ContainsFunc(own, func(a ma.Multiaddr) bool { return a[0].Code() == ma.P_IP4 && !manet.IsIPLoopback(a) })
 	switch {
-	case j.Announced, len(j.Confirmed) > 0, slices.ContainsFunc(own, open):
+	case j.Announced, j.OpenToIPv4(own):
+		return network.ReachabilityPublic
+	case len(j.Confirmed) > 0 && (!hasIP4 || len(j.Relays) == 0): // open to IPv6, and no NAT for IPv4 is known
 		return network.ReachabilityPublic
 	case len(j.Relays) > 0:
 		return network.ReachabilityPrivate
 	}
 	return network.ReachabilityUnknown
+}
+
+// OpenToIPv4 reports whether a peer without IPv6 can dial the host. Only such a host needs no relay.
+func (j Judge) OpenToIPv4(own []ma.Multiaddr) bool {
+	open := func(a ma.Multiaddr) bool { return isPublicIP4(a) && !ma.Contains(j.Refuted, a) }
+	return slices.ContainsFunc(slices.Concat(j.Stated, j.Confirmed), OverIPv4) || slices.ContainsFunc(own, open)
+}
+
+// OverIPv4 reports whether an address can be dialled without IPv6. A name that states no family is taken to have both.
+func OverIPv4(a ma.Multiaddr) bool {
+	return len(a) > 0 && !slices.Contains([]int{ma.P_IP6, ma.P_IP6ZONE, ma.P_DNS6}, a[0].Code())
 }
 
 // isPublicIP4 tells whether an address of this machine is one on the internet. With IPv6 that says

@@ -30,12 +30,17 @@ func TestVerdict(t *testing.T) {
 		"a relay reservation":              {reach.Judge{Relays: relays}, []ma.Multiaddr{home, own6}, network.ReachabilityPrivate},
 		"a forwarded port, and a relay":    {reach.Judge{Relays: relays, Confirmed: []ma.Multiaddr{street}}, []ma.Multiaddr{home}, network.ReachabilityPublic},
 		"a server":                         {reach.Judge{}, []ma.Multiaddr{street}, network.ReachabilityPublic},
+		"open IPv6, and NAT for IPv4":      {reach.Judge{Relays: relays, Confirmed: []ma.Multiaddr{own6}}, []ma.Multiaddr{home, own6}, network.ReachabilityPrivate},
+		"a server without IPv4":            {reach.Judge{Relays: relays, Confirmed: []ma.Multiaddr{own6}}, []ma.Multiaddr{own6}, network.ReachabilityPublic},
 		"a server behind a firewall":       {reach.Judge{Refuted: []ma.Multiaddr{street}}, []ma.Multiaddr{street}, network.ReachabilityUnknown},
 		"an address that somebody answers": {reach.Judge{Announced: true, Relays: relays}, []ma.Multiaddr{home}, network.ReachabilityPublic},
 	} {
 		if got := c.judge.Verdict(c.own); got != c.want {
 			t.Errorf("%s: %s, want %s", name, got, c.want)
 		}
+	}
+	if (reach.Judge{Announced: true, Stated: []ma.Multiaddr{own6}}).OpenToIPv4(nil) || !(reach.Judge{Stated: []ma.Multiaddr{street}}).OpenToIPv4(nil) {
+		t.Error("the family of an announced address is ignored")
 	}
 }
 

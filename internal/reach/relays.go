@@ -22,6 +22,7 @@ type Relays struct {
 	links      *links
 	ports      *portmap.Mapper // nil unless the host was made with PortMapper
 	blackHoles []*swarm.BlackHoleSuccessCounter
+	stated     []ma.Multiaddr // see Announce
 
 	// Set by Attach.
 	host  Host
@@ -49,6 +50,9 @@ func NewRelays() *Relays {
 func (r *Relays) Attach(h Host, public func() []ma.Multiaddr) {
 	r.host, r.punch = h, newPuncher(h, public, r.near)
 }
+
+// Announce notes the addresses at which the operator says that the host is reached. It comes before Watch.
+func (r *Relays) Announce(addrs []ma.Multiaddr) { r.stated = addrs }
 
 // State is what is known of how others reach a host.
 type State struct {

@@ -13,8 +13,9 @@ import (
 	"github.com/libp2p/go-libp2p/core/peer"
 	"github.com/libp2p/go-libp2p/core/protocol"
 	"github.com/libp2p/go-libp2p/p2p/net/swarm"
-	"github.com/libp2p/go-libp2p/p2p/protocol/circuitv2/client"
 	pb "github.com/libp2p/go-libp2p/p2p/protocol/circuitv2/pb"
+	"github.com/libp2p/go-libp2p/p2p/protocol/circuitv2/proto"
+	"github.com/libp2p/go-msgio/pbio"
 	ma "github.com/multiformats/go-multiaddr"
 	manet "github.com/multiformats/go-multiaddr/net"
 	"github.com/multiformats/go-multistream"
@@ -31,9 +32,14 @@ var (
 const (
 	// reserveTime bounds the dial and the request of one reservation.
 	reserveTime = 12 * time.Second
-	// A reservation is renewed after half of its time, within these bounds: the relay's clock may be wrong.
+	// A reservation is renewed after half of its time, but no sooner than renewMin.
 	renewMin = 10 * time.Second
-	renewMax = 30 * time.Minute
+	// An end in the past, or well beyond the usual hour, suggests that the two clocks differ. The real lifetime is then
+	// unknown, and the reservation is renewed after renewSkewed.
+	lifeMax     = time.Hour + time.Minute
+	renewSkewed = 2 * time.Minute
+	// answerSizeMax is libp2p's limit for a relay's message, in bytes.
+	answerSizeMax = 4096
 	// relayAddrsMax is how many addresses of one relay are kept and advertised.
 	relayAddrsMax = 12
 	// viaMax is how many relays can be named.
@@ -85,14 +91,17 @@ func reserve(ctx context.Context, h host.Host, e relay) (grant, error) {
 		return grant{}, err
 	}
 	conns := directConns(h.Network(), e.ID) // before the request: a later connection may be to a restarted relay
-	got, err := client.Reserve(ctx, cancellable{h}, peer.AddrInfo{ID: e.ID})
+	got, err := request(ctx, h, e.ID)
+	if errors.Is(err, multistream.ErrNotSupported[protocol.ID]{}) {
+		return grant{}, ErrNoRelay
+	}
 	if err != nil {
-		return grant{}, cmp.Or(ctx.Err(), reason(err))
+		return grant{}, cmp.Or(ctx.Err(), err)
 	}
 	g := grant{
 		public:  publicAddrs(h.Peerstore().Addrs(e.ID)),
-		limited: got.LimitData > 0 || got.LimitDuration > 0,
-		renew:   time.Now().Add(min(max(time.Until(got.Expiration)/2, renewMin), renewMax)),
+		limited: got.Limit.GetData() > 0 || got.Limit.GetDuration() > 0,
+		renew:   renewal(time.Now(), time.Unix(int64(got.Reservation.GetExpire()), 0)),
 		conns:   conns,
 	}
 	if e.named { // the user's addresses count even if they are private, or unknown to the relay
@@ -102,18 +111,40 @@ func reserve(ctx context.Context, h host.Host, e relay) (grant, error) {
 	return g, nil
 }
 
-// reason translates the error of a reservation.
-func reason(err error) error {
-	refusal, _ := errors.AsType[client.ReservationError](err)
-	switch {
-	case errors.Is(err, multistream.ErrNotSupported[protocol.ID]{}):
-		return ErrNoRelay
-	case refusal.Status == pb.Status_PERMISSION_DENIED:
-		return ErrRefused
-	case refusal.Status == pb.Status_RESERVATION_REFUSED, refusal.Status == pb.Status_RESOURCE_LIMIT_EXCEEDED:
-		return ErrFull
+// request asks a connected relay for a reservation. libp2p's client.Reserve rejects one whose end has passed by this
+// machine's clock, and cannot be cancelled. The voucher is ignored, since no peer is ever shown it.
+func request(ctx context.Context, h host.Host, p peer.ID) (*pb.HopMessage, error) {
+	s, err := h.NewStream(network.WithNoDial(ctx, "relay reservation"), p, proto.ProtoIDv2Hop)
+	if err != nil {
+		return nil, err
 	}
-	return err
+	defer context.AfterFunc(ctx, func() { _ = s.Reset() })()
+	defer s.Close()
+	if err := pbio.NewDelimitedWriter(s).WriteMsg(&pb.HopMessage{Type: pb.HopMessage_RESERVE.Enum()}); err != nil {
+		return nil, fmt.Errorf("send request: %w", err)
+	}
+	answer := new(pb.HopMessage)
+	if err := pbio.NewDelimitedReader(s, answerSizeMax).ReadMsg(answer); err != nil {
+		return nil, fmt.Errorf("read response: %w", err)
+	}
+	switch status := answer.GetStatus(); {
+	case status == pb.Status_PERMISSION_DENIED:
+		return nil, ErrRefused
+	case status == pb.Status_RESERVATION_REFUSED, status == pb.Status_RESOURCE_LIMIT_EXCEEDED:
+		return nil, ErrFull
+	case status != pb.Status_OK, answer.Reservation == nil:
+		return nil, fmt.Errorf("the response has status %s and no reservation", status)
+	}
+	return answer, nil
+}
+
+// renewal returns when to renew a reservation, whose end is by the relay's clock.
+func renewal(now, end time.Time) time.Time {
+	left := end.Sub(now)
+	if left <= 0 || left > lifeMax {
+		return now.Add(renewSkewed)
+	}
+	return now.Add(max(left/2, renewMin))
 }
 
 // publicAddrs returns the direct public addresses of a relay, at most relayAddrsMax. WebSocket on port 443
@@ -132,16 +163,4 @@ func publicAddrs(addrs []ma.Multiaddr) []ma.Multiaddr {
 
 func directConns(n network.Network, p peer.ID) []network.Conn {
 	return slices.DeleteFunc(n.ConnsToPeer(p), isRelayed)
-}
-
-// cancellable is a host whose streams end with their context. client.Reserve would wait a minute for an answer.
-type cancellable struct{ host.Host }
-
-// NewStream implements host.Host.
-func (h cancellable) NewStream(ctx context.Context, p peer.ID, protocols ...protocol.ID) (network.Stream, error) {
-	s, err := h.Host.NewStream(network.WithNoDial(ctx, "relay reservation"), p, protocols...)
-	if err == nil {
-		context.AfterFunc(ctx, func() { _ = s.Reset() })
-	}
-	return s, err
 }

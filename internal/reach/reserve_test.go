@@ -3,6 +3,7 @@ package reach
 import (
 	"fmt"
 	"testing"
+	"time"
 
 	ma "github.com/multiformats/go-multiaddr"
 )
@@ -16,5 +17,15 @@ func TestPublicAddrs(t *testing.T) {
 	}
 	if got := publicAddrs(addrs); len(got) != relayAddrsMax || !ma.Contains(got, office) || ma.Contains(got, addrs[1]) {
 		t.Errorf("got %v", got)
+	}
+}
+
+func TestRelaysWithoutIPv4GiveWay(t *testing.T) {
+	six, four := []ma.Multiaddr{ma.StringCast("/ip6/2600::1/tcp/1")}, []ma.Multiaddr{ma.StringCast("/ip4/20.0.0.1/tcp/1")}
+	now := time.Now()
+	later := now.Add(time.Hour)
+	r := roster{"a": {public: six, phase: held, next: later}, "b": {public: six, phase: held, next: later}, "c": {public: four}}
+	if ask, _ := r.plan(now, false); len(ask) != 1 {
+		t.Errorf("%d relays are asked, want the one with IPv4", len(ask))
 	}
 }

@@ -39,6 +39,7 @@ const (
 	rankUnlimited                // carries whole transfers
 	rankOrdinary                 // carries only hole punches
 	rankBootstrapper             // the same, and every newcomer meets it first
+	rankIPv6                     // useless to peers that have only IPv4
 	rankPrivate                  // has no public address, and is not advertised
 )
 
@@ -74,6 +75,8 @@ func (e *relay) rank() rank {
 		return rankNamed
 	case len(e.public) == 0:
 		return rankPrivate
+	case !slices.ContainsFunc(e.public, OverIPv4):
+		return rankIPv6
 	case !e.limited:
 		return rankUnlimited
 	case e.bootstrapper:

@@ -43,7 +43,7 @@ func (r *Relays) Watch(ctx context.Context, h host.Host, announced bool) error {
 	tasks.Go(func() error { r.links.run(ctx, r.host.Network()); return nil })
 	tasks.Go(func() error { return r.meet(ctx) })
 	tasks.Go(func() error {
-		k := keeper{Relays: r, judge: Judge{Announced: announced}, told: network.ReachabilityPublic}
+		k := keeper{Relays: r, judge: Judge{Announced: announced, Stated: r.stated}, told: network.ReachabilityPublic}
 		return k.run(ctx, h.EventBus())
 	})
 	if err := tasks.Wait(); err != nil {
@@ -128,7 +128,7 @@ func (k *keeper) step(ctx context.Context) (time.Time, error) {
 	}
 	now := time.Now()
 	k.mu.Lock()
-	dialable := k.judge.Verdict(own) == network.ReachabilityPublic
+	dialable := k.judge.OpenToIPv4(own)
 	for _, e := range k.roster {
 		if !slices.ContainsFunc(e.conns, isOpen) {
 			e.lose(now)

@@ -8,11 +8,16 @@ import (
 	"slices"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
+	"github.com/libp2p/go-libp2p/core/event"
 	"github.com/libp2p/go-libp2p/core/network"
 	"github.com/libp2p/go-libp2p/core/peer"
+	"github.com/libp2p/go-libp2p/p2p/protocol/circuitv2/pb"
+	"github.com/libp2p/go-libp2p/p2p/protocol/circuitv2/proto"
 	"github.com/libp2p/go-libp2p/p2p/protocol/circuitv2/relay"
+	"github.com/libp2p/go-msgio/pbio"
 	ma "github.com/multiformats/go-multiaddr"
 
 	"github.com/p2pnode/p2pnode/internal/p2phost"
@@ -267,4 +272,48 @@ func TestSearch(t *testing.T) {
 		b.stop()
 		after(10*time.Minute, 1)
 	})
+}
+
+func TestOpenIPv6KeepsRelays(t *testing.T) {
+	onInternet(t, func(t *testing.T, in *internet) {
+		r := in.relay("20.0.0.1", nil)
+		home := in.home("30.0.0.1", r)
+		autoNAT, err := home.EventBus().Emitter(new(event.EvtHostReachableAddrsChanged))
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer autoNAT.Close()
+		confirm := func(addr string) {
+			if err := autoNAT.Emit(event.EvtHostReachableAddrsChanged{Reachable: []ma.Multiaddr{ma.StringCast(addr)}}); err != nil {
+				t.Fatal(err)
+			}
+			synctest.Wait()
+		}
+		confirm("/ip6/2600::1/tcp/1")
+		home.uses(r)
+		confirm("/ip4/30.0.0.1/tcp/1")
+		home.uses()
+	})
+}
+
+// A reservation of five minutes is taken and renewed in time, whatever the relay's clock says.
+func TestReservationDespiteClockSkew(t *testing.T) {
+	for _, skew := range []time.Duration{-26 * time.Hour, 2 * time.Hour} {
+		onInternet(t, func(t *testing.T, in *internet) {
+			const life = 5 * time.Minute
+			var requests atomic.Int32
+			r := in.relay("20.0.0.1", nil)
+			r.SetStreamHandler(proto.ProtoIDv2Hop, func(s network.Stream) {
+				defer s.Close()
+				requests.Add(1)
+				_ = pbio.NewDelimitedReader(s, 4096).ReadMsg(new(pb.HopMessage))
+				_ = pbio.NewDelimitedWriter(s).WriteMsg(&pb.HopMessage{Type: pb.HopMessage_STATUS.Enum(), Status: pb.Status_OK.Enum(),
+					Reservation: &pb.Reservation{Expire: new(uint64(time.Now().Add(life + skew).Unix()))}})
+			})
+			in.home("30.0.0.1", r).uses(r)
+			if time.Sleep(life); requests.Load() < 2 || requests.Load() > 5 {
+				t.Errorf("skew %s: %d requests", skew, requests.Load())
+			}
+		})
+	}
 }

@@ -182,13 +182,15 @@ func TestRefusalNamesTheRemedy(t *testing.T) {
 // An address that peers merely saw this host come from, and one of IPv6, are behind a router. A relay that the host
 // no longer lists is not known to carry content.
 func TestJudge(t *testing.T) {
-	p := new(home).planner(route.Options{Announce: []string{"/dns4/home.example.org/tcp/1", "/ip4/10.0.0.1/tcp/1"}}, true)
+	p := new(home).planner(route.Options{Announce: []string{"/dns4/home.example.org/tcp/1", "/ip4/10.0.0.1/tcp/1", "/ip6/2600::2/tcp/1", "/dns6/six.example.org/tcp/1"}}, true)
 	replaced := "/ip4/1.1.1.2/tcp/1/p2p/" + test.RandPeerIDFatal(t).String() + "/p2p-circuit"
 	for addr, want := range map[string]string{
 		replaced:                       route.ByLimitedRelay,
 		"/dns4/home.example.org/tcp/1": route.ByPublicAddress,
 		"/ip4/10.0.0.1/tcp/1":          route.ByPrivateAddress,
 		"/ip4/9.9.9.9/tcp/1":           route.ByPrivateAddress,
+		"/ip6/2600::2/tcp/1":           route.ByOpenIPv6,
+		"/dns6/six.example.org/tcp/1":  route.ByOpenIPv6,
 		"/ip6/2600::1/tcp/1":           route.ByIPv6,
 		"/ip4/127.0.0.1/tcp/1":         route.ByLoopback,
 	} {
@@ -196,4 +198,21 @@ func TestJudge(t *testing.T) {
 			t.Errorf("%s: got %+v, want %s", addr, got, want)
 		}
 	}
+}
+
+func TestOpenIPv6WaitsForARelay(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const open = "/ip6/2600::2/tcp/1"
+		h := new(home)
+		p := h.planner(route.Options{Announce: []string{open}}, true)
+		h.addrs = append(h.addrs, ma.StringCast(open))
+		h.reserve(t, 6*time.Second, false)
+		if r := p.Judge(p.Await(t.Context(), true), true); r.By != route.ByRelay {
+			t.Errorf("got %+v", r)
+		}
+		relay6 := ma.StringCast("/ip6/2600::3/tcp/1/p2p/" + h.state.Relays[0].String() + "/p2p-circuit")
+		if r := p.Judge([]ma.Multiaddr{relay6}, false); r.Works != route.OverIPv6 {
+			t.Errorf("a relay without IPv4: got %+v", r)
+		}
+	})
 }

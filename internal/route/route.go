@@ -14,6 +14,7 @@ import (
 	ma "github.com/multiformats/go-multiaddr"
 	manet "github.com/multiformats/go-multiaddr/net"
 
+	"github.com/p2pnode/p2pnode/internal/reach"
 	"github.com/p2pnode/p2pnode/internal/ticket"
 )
 
@@ -21,6 +22,7 @@ import (
 const (
 	Anywhere    = "anywhere"
 	MostHomes   = "most-homes" // wherever a hole punch succeeds
+	OverIPv6    = "over-ipv6"  // for receivers that have IPv6
 	ThisNetwork = "this-network"
 	ThisMachine = "this-machine"
 )
@@ -31,7 +33,8 @@ const (
 	ByPublicAddress  = "public-address"
 	ByRelay          = "relay"
 	ByLimitedRelay   = "limited-relay"
-	ByIPv6           = "ipv6" // global, but routers usually let nothing in
+	ByOpenIPv6       = "open-ipv6" // an open address or a relay, without IPv4
+	ByIPv6           = "ipv6"      // global, but routers usually let nothing in
 	ByPrivateAddress = "private-address"
 	ByLoopback       = "loopback"
 )
@@ -49,9 +52,24 @@ type facts struct {
 	carriers []peer.ID // relays known to carry content, and not only hole punches
 }
 
-// judge returns the widest route among the addresses of a ticket.
+// judge returns the widest route among the addresses of a ticket. IPv4 decides, since many receivers have no IPv6.
 func (f facts) judge(addrs []ma.Multiaddr) Route {
 	public := ma.FilterAddrs(addrs, manet.IsPublicAddr)
+	switch over4 := f.fromOutside(ma.FilterAddrs(public, reach.OverIPv4)); {
+	case over4.Works != "":
+		return over4
+	case f.fromOutside(public).Works == Anywhere:
+		return Route{Works: OverIPv6, By: ByOpenIPv6}
+	case slices.ContainsFunc(public, isIP6):
+		return Route{Works: ThisNetwork, By: ByIPv6}
+	case slices.ContainsFunc(addrs, func(a ma.Multiaddr) bool { return !manet.IsIPLoopback(a) }):
+		return Route{Works: ThisNetwork, By: ByPrivateAddress}
+	}
+	return Route{Works: ThisMachine, By: ByLoopback}
+}
+
+// fromOutside returns the widest route from the internet among public addresses, or the zero Route.
+func (f facts) fromOutside(public []ma.Multiaddr) Route {
 	relays := ticket.RelaysOf(public)
 	has := func(list []ma.Multiaddr) bool {
 		return slices.ContainsFunc(public, func(a ma.Multiaddr) bool { return slices.ContainsFunc(list, a.Equal) })
@@ -65,12 +83,8 @@ func (f facts) judge(addrs []ma.Multiaddr) Route {
 		return Route{Works: Anywhere, By: ByRelay}
 	case len(relays) > 0:
 		return Route{Works: MostHomes, By: ByLimitedRelay}
-	case slices.ContainsFunc(public, isIP6):
-		return Route{Works: ThisNetwork, By: ByIPv6}
-	case slices.ContainsFunc(addrs, func(a ma.Multiaddr) bool { return !manet.IsIPLoopback(a) }):
-		return Route{Works: ThisNetwork, By: ByPrivateAddress}
 	}
-	return Route{Works: ThisMachine, By: ByLoopback}
+	return Route{}
 }
 
 func isIP6(a ma.Multiaddr) bool { return a[0].Code() == ma.P_IP6 }
