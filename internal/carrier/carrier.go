@@ -1,5 +1,5 @@
 // Package carrier is the circuit relay v2 server: libp2p's relay service with an allow-list for relay reservations,
-// rate limits and counters. Package reach is the client side of NAT traversal.
+// rate limits, counters and eviction of idle circuits. Package reach is the client side of NAT traversal.
 //
 // Invariant: every circuit leads to a peer that the current policy admits.
 package carrier
@@ -22,8 +22,10 @@ const (
 	ReservationsMax = 512
 	// reservationsPerAddress bounds peers that share a public address, as in an office or behind CGNAT.
 	reservationsPerAddress = ReservationsMax / 4
-	// circuitsPerPeer is how many circuits a peer may have at once. A hole punch needs one for a second.
-	circuitsPerPeer = 16
+	// CircuitsPerPeer is how many circuits a peer may have at once: one for each receiver that can punch no hole.
+	CircuitsPerPeer = 64
+	// CircuitsMax is how many all peers may have together. Each costs two streams and two chunks.
+	CircuitsMax = 512
 	// chunk is the most bytes forwarded at once.
 	chunk = 32 << 10
 )
@@ -58,10 +60,11 @@ type Options struct {
 
 // Carrier forwards connections between other peers. Their traffic is encrypted end to end.
 type Carrier struct {
-	host   host.Host
-	gate   *gate
-	pacer  *pacer
-	counts counts
+	host     host.Host
+	gate     *gate
+	pacer    *pacer
+	counts   counts
+	circuits circuits
 }
 
 // New returns a Carrier that serves once Run is called.
@@ -82,9 +85,9 @@ func (c *Carrier) Run(ctx context.Context) error {
 	limits.MaxReservations = ReservationsMax
 	limits.MaxReservationsPerIP = reservationsPerAddress
 	limits.MaxReservationsPerASN = ReservationsMax
-	limits.MaxCircuits = circuitsPerPeer
+	limits.MaxCircuits = 2 * CircuitsPerPeer // circuits has the real limit; the service counts an evicted one a little longer
 	limits.BufferSize = chunk
-	r, err := relay.New(pacedHost{c.host, c.pacer, ctx.Done()},
+	r, err := relay.New(serviceHost{c.host, c, ctx.Done()},
 		relay.WithResources(limits), relay.WithACL(c.gate), relay.WithMetricsTracer(&c.counts))
 	if err != nil {
 		return fmt.Errorf("start the relay service: %w", err)

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"io"
 	"slices"
+	"strings"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -194,5 +195,29 @@ func TestRates(t *testing.T) {
 				t.Errorf("%d bytes took %s, faster than the rate", size, took)
 			}
 		})
+	}
+}
+
+func TestIdleCircuitMakesRoom(t *testing.T) {
+	r := newRelay(t, carrier.Options{Policy: carrier.Policy{Rate: -1, PeerRate: -1}})
+	home, idle, busy, late := newHost(t, true), newHost(t, true), newHost(t, true), newHost(t, true)
+	r.wantReserve("a member", home, pb.Status_OK)
+	r.Occupy(home.ID(), carrier.CircuitsPerPeer-2)
+	r.fetch(busy, home)
+	r.fetch(idle, home)
+	r.Age(-time.Hour) // however slow this test is
+	if err := r.dial(newHost(t, true), home); err == nil || !strings.Contains(err.Error(), "RESOURCE_LIMIT_EXCEEDED") || r.Stats().CircuitsFull != 1 {
+		t.Fatalf("while all circuits are busy: %v; %+v", err, r.Stats())
+	}
+	r.Age(2 * time.Hour)
+	r.fetch(busy, home)
+	kept := busy.Network().ConnsToPeer(home.ID())[0]
+	r.fetch(late, home)
+	r.await("the idle peer to go", func() bool { return idle.Network().Connectedness(home.ID()) == network.NotConnected })
+	r.Age(-time.Hour)
+	late.Close()
+	r.await("a closed circuit to go", func() bool { return r.Stats().Circuits == 1 })
+	if r.fetch(idle, home); kept.IsClosed() {
+		t.Error("a busy circuit was closed")
 	}
 }

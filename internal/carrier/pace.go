@@ -1,7 +1,6 @@
 package carrier
 
 import (
-	"context"
 	"maps"
 	"sync"
 	"time"
@@ -22,26 +21,18 @@ const (
 	reservationWeight = 100
 )
 
-// pacedHost is the host as the relay service sees it: its streams are rate-limited, and its tags weigh more.
-type pacedHost struct {
+// serviceHost is the host as the relay service sees it: requests pass Carrier.receive first, and its tags weigh more.
+type serviceHost struct {
 	host.Host
-	pacer *pacer
-	done  <-chan struct{} // ends all waiting
+	carrier *Carrier
+	done    <-chan struct{} // ends all waiting
 }
 
-func (h pacedHost) SetStreamHandler(id protocol.ID, handle network.StreamHandler) {
-	h.Host.SetStreamHandler(id, func(s network.Stream) { handle(pacedStream{s, h.pacer, h.done}) })
+func (h serviceHost) SetStreamHandler(id protocol.ID, handle network.StreamHandler) {
+	h.Host.SetStreamHandler(id, func(s network.Stream) { h.carrier.receive(s, handle, h.done) })
 }
 
-func (h pacedHost) NewStream(ctx context.Context, to peer.ID, ids ...protocol.ID) (network.Stream, error) {
-	s, err := h.Host.NewStream(ctx, to, ids...)
-	if err != nil {
-		return nil, err
-	}
-	return pacedStream{s, h.pacer, h.done}, nil
-}
-
-func (h pacedHost) ConnManager() connmgr.ConnManager { return weighted{h.Host.ConnManager()} }
+func (h serviceHost) ConnManager() connmgr.ConnManager { return weighted{h.Host.ConnManager()} }
 
 type weighted struct{ connmgr.ConnManager }
 
@@ -107,34 +98,18 @@ func setRate(l *rate.Limiter, bytesPerSec int64) {
 	l.SetBurst(int(max(chunk, min(bytesPerSec/10, 1<<20))))
 }
 
-// pacedStream counts both directions against its peer's limit, and writes against the shared ones.
-// The relay service writes a chunk at most.
-type pacedStream struct {
-	network.Stream
-	pacer *pacer
-	done  <-chan struct{}
-}
-
-func (s pacedStream) Read(b []byte) (int, error) {
-	n, err := s.Stream.Read(b[:min(len(b), chunk)])
-	s.await(s.pacer.of(s.Conn().RemotePeer()), n)
-	return n, err
-}
-
-func (s pacedStream) Write(b []byte) (int, error) {
-	s.await(s.pacer.of(s.Conn().RemotePeer()), len(b))
-	s.await(s.pacer.all, len(b))
-	if s.pacer.charge != nil {
-		s.pacer.charge(len(b), s.done)
-	}
-	return s.Stream.Write(b)
-}
-
-func (s pacedStream) await(l *rate.Limiter, size int) {
-	if delay := l.ReserveN(time.Now(), min(size, chunk)).Delay(); delay > 0 {
-		select {
-		case <-time.After(delay):
-		case <-s.done:
+// pass blocks until the limits of two peers and the shared ones let size bytes through, or done is closed.
+// The relay service forwards a chunk at most.
+func (p *pacer) pass(a, b peer.ID, size int, done <-chan struct{}) {
+	for _, l := range []*rate.Limiter{p.of(a), p.of(b), p.all} {
+		if delay := l.ReserveN(time.Now(), min(size, chunk)).Delay(); delay > 0 {
+			select {
+			case <-time.After(delay):
+			case <-done:
+			}
 		}
+	}
+	if p.charge != nil {
+		p.charge(size, done)
 	}
 }

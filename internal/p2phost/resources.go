@@ -6,9 +6,11 @@ import (
 
 	"github.com/libp2p/go-libp2p"
 	rcmgr "github.com/libp2p/go-libp2p/p2p/host/resource-manager"
+	"github.com/libp2p/go-libp2p/p2p/protocol/circuitv2/relay"
 	"github.com/libp2p/go-libp2p/x/rate"
 
 	"github.com/p2pnode/p2pnode/exchange"
+	"github.com/p2pnode/p2pnode/internal/carrier"
 )
 
 // What libp2p may hold. A stream beyond a limit is reset, and what was in it is
@@ -25,6 +27,7 @@ const (
 	peerMemory    = (peerStreams + streamBacklog) * streamWindow
 	nodeMemory    = 2 * peerMemory
 	messageMemory = 64 << 20 // bytes of messages of a peer that are being read
+	relayMemory   = 64 << 20 // bytes of a relay's buffers
 )
 
 const (
@@ -74,6 +77,12 @@ func limitsFor(conns int) rcmgr.ConcreteLimitConfig {
 		limits.AddProtocolLimit(id, all, limits.ProtocolLimitIncrease)
 		limits.AddProtocolPeerLimit(id, each, limits.ProtocolPeerLimitIncrease)
 	}
+	// Twice what a relay's circuits take, so that its own limits come first: only they make room and name the cause.
+	all, each = rcmgr.BaseLimit{StreamsOutbound: 2 * carrier.CircuitsMax}, rcmgr.BaseLimit{StreamsOutbound: 2 * carrier.CircuitsPerPeer}
+	raise(&all, 2*carrier.CircuitsMax, relayMemory)
+	raise(&each, 2*carrier.CircuitsPerPeer, relayMemory)
+	limits.AddServiceLimit(relay.ServiceName, all, rcmgr.BaseLimitIncrease{})
+	limits.AddServicePeerLimit(relay.ServiceName, each, rcmgr.BaseLimitIncrease{})
 	return limits.AutoScale()
 }
 
