@@ -38,18 +38,18 @@ func (g pmp) External(context.Context) (netip.Addr, error) {
 }
 
 // Map implements Gateway.
-func (g pmp) Map(ctx context.Context, p Port, wish uint16) (uint16, error) {
+func (g pmp) Map(ctx context.Context, p Port, last Mapping) (Mapping, error) {
 	if err := ctx.Err(); err != nil {
-		return 0, err
+		return Mapping{}, err
 	}
-	answer, err := g.client.AddPortMappingWithDuration(p.Protocol, int(p.Number), int(wish), lease)
+	answer, err := g.client.AddPortMappingWithDuration(p.Protocol, int(p.Number), int(last.External), lease)
 	if err != nil {
-		return 0, err
+		return Mapping{}, err
 	}
-	if answer.MappedExternalPort == 0 {
-		return 0, errors.New("the NAT-PMP response has no external port")
+	if answer.MappedExternalPort == 0 || answer.PortMappingLifetimeInSeconds == 0 {
+		return Mapping{}, errors.New("the NAT-PMP response has no external port or no lifetime")
 	}
-	return answer.MappedExternalPort, nil
+	return Mapping{External: answer.MappedExternalPort}, nil
 }
 
 // Unmap implements Gateway.

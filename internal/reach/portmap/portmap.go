@@ -7,10 +7,10 @@
 package portmap
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
+	"iter"
 	"maps"
 	"net/netip"
 	"slices"
@@ -27,6 +27,7 @@ var (
 	ErrNoGateway = errors.New("the router answers neither UPnP nor NAT-PMP")
 	ErrDoubleNAT = errors.New("the router is itself behind NAT (double NAT or CGNAT)")
 	errNoPort    = errors.New("the node listens on no IPv4 port that the router can reach")
+	errOffline   = errors.New("the router reports no public IPv4 address")
 	errClosed    = errors.New("the node is closed")
 )
 
@@ -39,7 +40,7 @@ const (
 	retryShare = 10
 	retryMin   = 5 * time.Second
 	retryMax   = 5 * time.Minute
-	// roundTime bounds one search and its mappings.
+	// roundTime bounds one search with its mappings, or one renewal of all.
 	roundTime = 10 * time.Second
 	// removeTime is how long the removal of mappings may delay an exit.
 	removeTime = 2 * time.Second
@@ -51,12 +52,12 @@ type Port struct {
 	Number   uint16
 }
 
-// Gateway is a router that maps ports.
+// Gateway is a router that maps ports, by one protocol. Its values are comparable.
 type Gateway interface {
 	// External returns its address on the outside.
 	External(ctx context.Context) (netip.Addr, error)
-	// Map makes or renews a mapping, at the wished external port if possible, and returns the external port.
-	Map(ctx context.Context, p Port, wish uint16) (uint16, error)
+	// Map makes or renews a mapping, at the external port of the last one if possible.
+	Map(ctx context.Context, p Port, last Mapping) (Mapping, error)
 	// Unmap removes a mapping.
 	Unmap(ctx context.Context, p Port, external uint16) error
 }
@@ -64,7 +65,7 @@ type Gateway interface {
 // Mapper keeps the mappings of one host. It implements libp2p's basichost.NATManager.
 type Mapper struct {
 	listening func() []ma.Multiaddr
-	discover  func(context.Context) (Gateway, error)
+	discover  func(context.Context) iter.Seq[Gateway]
 	changed   func()
 	again     chan struct{} // asks for a round now
 	running   sync.WaitGroup
@@ -72,12 +73,12 @@ type Mapper struct {
 	mu      sync.Mutex
 	stop    context.CancelFunc // nil before Start
 	closed  bool
-	mapped  map[Port]netip.AddrPort
+	mapped  map[Port]Mapping
 	waiting []chan error // for the result of a round
 }
 
 // New returns an idle Mapper for the addresses that listening returns. It calls changed after each round of requests.
-func New(listening func() []ma.Multiaddr, discover func(context.Context) (Gateway, error), changed func()) *Mapper {
+func New(listening func() []ma.Multiaddr, discover func(context.Context) iter.Seq[Gateway], changed func()) *Mapper {
 	return &Mapper{listening: listening, discover: discover, changed: changed, again: make(chan struct{}, 1)}
 }
 
@@ -160,6 +161,13 @@ func (m *Mapper) HasDiscoveredNAT() bool {
 	return len(m.mapped) > 0
 }
 
+// Permanent reports whether the router has granted a mapping only without a lease, so that it outlives a killed process.
+func (m *Mapper) Permanent() bool {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	return slices.ContainsFunc(slices.Collect(maps.Values(m.mapped)), func(at Mapping) bool { return at.permanent })
+}
+
 // GetMapping returns the mapped address of a listen address, or nil.
 func (m *Mapper) GetMapping(a ma.Multiaddr) ma.Multiaddr {
 	p, ok := portOf(a)
@@ -169,7 +177,7 @@ func (m *Mapper) GetMapping(a ma.Multiaddr) ma.Multiaddr {
 	if !ok || !mapped {
 		return nil
 	}
-	return ma.StringCast(fmt.Sprintf("/ip4/%s/%s/%d", at.Addr(), p.Protocol, at.Port())).Encapsulate(a[2:])
+	return ma.StringCast(fmt.Sprintf("/ip4/%s/%s/%d", at.ip, p.Protocol, at.External)).Encapsulate(a[2:])
 }
 
 // portOf returns the port of a listen address, if a gateway can forward to it.
@@ -181,7 +189,7 @@ func portOf(a ma.Multiaddr) (Port, bool) {
 	return Port{a[1].Protocol().Name, uint16(number)}, err == nil
 }
 
-func (m *Mapper) report(mapped map[Port]netip.AddrPort, err error) {
+func (m *Mapper) report(mapped map[Port]Mapping, err error) {
 	m.mu.Lock()
 	waiting := m.waiting
 	m.mapped, m.waiting = mapped, nil
@@ -192,71 +200,40 @@ func (m *Mapper) report(mapped map[Port]netip.AddrPort, err error) {
 	}
 }
 
-// session is the state of a running Mapper.
-type session struct {
-	gateway  Gateway         // nil if it has to be searched
-	external map[Port]uint16 // the last granted ports, which are asked for again: tickets name them
-}
-
 func (m *Mapper) run(ctx context.Context) {
-	s := session{external: make(map[Port]uint16)}
+	s := make(session)
 	defer s.remove(context.WithoutCancel(ctx))
-	for worked := time.Now(); ; {
-		mapped, err := m.round(ctx, &s)
+	var searchAt time.Time // for the ports that lack a mapping
+	for complete := time.Now(); ; {
+		ports, err, pause := m.ports(), errNoPort, renewEvery
+		s.renew(ctx, ports)
+		lacking := len(s.lacking(ports))
+		if lacking > 0 && ctx.Err() == nil && (lacking == len(ports) || !time.Now().Before(searchAt)) {
+			err = s.search(ctx, m.discover, ports)
+			searchAt = time.Now().Add(min(max(time.Since(complete)/retryShare, retryMin), retryMax))
+		}
 		if ctx.Err() != nil {
 			return
 		}
-		m.report(mapped, err)
-		pause := renewEvery
-		if err == nil {
-			worked = time.Now()
-		} else {
-			s.gateway, pause = nil, min(max(time.Since(worked)/retryShare, retryMin), retryMax)
+		mapped := maps.Clone(s)
+		maps.DeleteFunc(mapped, func(p Port, at Mapping) bool { return !at.works() || !slices.Contains(ports, p) })
+		if len(mapped) == len(ports) {
+			complete = time.Now()
 		}
+		if len(mapped) > 0 {
+			err = nil
+		} else {
+			pause = max(time.Until(searchAt), retryMin)
+		}
+		m.report(mapped, err)
 		select {
 		case <-ctx.Done():
 			return
 		case <-m.again:
+			searchAt = time.Time{}
 		case <-time.After(pause):
 		}
 	}
-}
-
-// round makes or renews all mappings. It fails only if it gets none.
-func (m *Mapper) round(ctx context.Context, s *session) (mapped map[Port]netip.AddrPort, err error) {
-	ctx, cancel := context.WithTimeout(ctx, roundTime)
-	defer cancel()
-	if len(m.ports()) == 0 {
-		return nil, errNoPort
-	}
-	if s.gateway == nil {
-		if s.gateway, err = m.discover(ctx); err != nil {
-			return nil, err
-		}
-	}
-	ip, err := s.gateway.External(ctx)
-	if err != nil {
-		return nil, fmt.Errorf("query the router's external address: %w", err)
-	}
-	if !ip.Is4() || ip.IsUnspecified() {
-		return nil, errors.New("the router has no public IPv4 address")
-	}
-	if !manet.IsPublicAddr(ma.StringCast("/ip4/" + ip.String())) {
-		return nil, fmt.Errorf("%w: its external address is %s", ErrDoubleNAT, ip)
-	}
-	mapped = make(map[Port]netip.AddrPort)
-	for _, p := range m.ports() {
-		external, refusal := s.gateway.Map(ctx, p, cmp.Or(s.external[p], p.Number))
-		if refusal != nil {
-			err = fmt.Errorf("map %s port %d on the router: %w", p.Protocol, p.Number, refusal)
-			continue
-		}
-		s.external[p], mapped[p] = external, netip.AddrPortFrom(ip, external)
-	}
-	if len(mapped) == 0 {
-		return nil, cmp.Or(err, errNoPort)
-	}
-	return mapped, nil
 }
 
 func (m *Mapper) ports() []Port {
@@ -267,14 +244,4 @@ func (m *Mapper) ports() []Port {
 		}
 	}
 	return slices.Collect(maps.Keys(set))
-}
-
-func (s *session) remove(ctx context.Context) {
-	ctx, cancel := context.WithTimeout(ctx, removeTime)
-	defer cancel()
-	for p, external := range s.external {
-		if s.gateway != nil && ctx.Err() == nil {
-			_ = s.gateway.Unmap(ctx, p, external) // else the lease ends it
-		}
-	}
 }

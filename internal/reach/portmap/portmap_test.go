@@ -4,8 +4,10 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"iter"
 	"maps"
 	"net/netip"
+	"slices"
 	"sync"
 	"testing"
 	"testing/synctest"
@@ -22,6 +24,7 @@ type router struct {
 	refuses  string // a protocol
 	table    map[Port]uint16
 	searches int
+	others   []Gateway // that a search finds after it
 }
 
 var errRefused = errors.New("not authorized")
@@ -32,13 +35,14 @@ func (r *router) with(f func()) {
 	f()
 }
 
-func (r *router) discover(context.Context) (g Gateway, err error) {
+func (r *router) discover(context.Context) iter.Seq[Gateway] {
+	var found []Gateway
 	r.with(func() {
-		if r.searches++; r.ip == "" {
-			err = ErrNoGateway
+		if r.searches++; r.ip != "" {
+			found = append(found, r)
 		}
 	})
-	return r, err
+	return slices.Values(append(found, r.others...))
 }
 
 func (r *router) External(context.Context) (ip netip.Addr, err error) {
@@ -46,17 +50,18 @@ func (r *router) External(context.Context) (ip netip.Addr, err error) {
 	return ip, err
 }
 
-func (r *router) Map(_ context.Context, p Port, wish uint16) (uint16, error) {
+func (r *router) Map(_ context.Context, p Port, last Mapping) (Mapping, error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if p.Protocol == r.refuses {
-		return 0, errRefused
+		return Mapping{}, errRefused
 	}
+	wish := last.External
 	if wish == r.taken {
 		wish++
 	}
 	r.table[p] = wish
-	return wish, nil
+	return Mapping{External: wish}, nil
 }
 
 func (r *router) Unmap(ctx context.Context, p Port, external uint16) error {
@@ -149,6 +154,29 @@ func TestSearchesBackOff(t *testing.T) {
 		began := time.Now()
 		if _, err := m.Await(t.Context()); err != nil || time.Since(began) > 0 {
 			t.Errorf("after %s: %v", time.Since(began), err)
+		}
+	})
+}
+
+// A port that one protocol refuses is mapped by the other: at once if it is new, else after a second failure.
+func TestRefusalTriesTheOtherProtocol(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		second := &router{ip: "8.8.4.4", table: make(map[Port]uint16)}
+		first := &router{ip: "8.8.4.4", refuses: "tcp", others: []Gateway{second}}
+		m := mapperOn(first, anyTCP, anyQUIC)
+		m.Start()
+		for round, want := range []int{1, 1, 2} {
+			synctest.Wait()
+			second.with(func() {
+				if len(m.Addrs()) != 2 || len(second.table) != want {
+					t.Errorf("round %d: addresses %v, by the other protocol %v", round, m.Addrs(), second.table)
+				}
+			})
+			first.with(func() { first.refuses = "udp" })
+			time.Sleep(renewEvery)
+		}
+		if m.Close(); len(second.table) > 0 {
+			t.Errorf("left %v", second.table)
 		}
 	})
 }

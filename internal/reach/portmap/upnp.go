@@ -1,113 +1,169 @@
 package portmap
 
 import (
+	"cmp"
 	"context"
 	"errors"
-	"math/rand/v2"
+	"fmt"
+	"hash/crc32"
 	"net"
 	"net/netip"
-	"slices"
+	"strconv"
 	"strings"
 	"time"
 
-	"github.com/huin/goupnp"
-	igd "github.com/huin/goupnp/dcps/internetgateway2"
 	"github.com/huin/goupnp/soap"
 )
 
+// UPnP's error codes.
 const (
-	// conflictInMapping is UPnP's error code for a port that another machine has.
-	conflictInMapping = 718
-	// upnpTries is how many requests one mapping may take.
-	upnpTries = 4
-	// dynamicPorts is the first port of the range that no service is assigned to.
-	dynamicPorts = 49152
+	invalidArgs        = 402 // from some routers in place of onlyPermanent
+	conflictInMapping  = 718
+	onlyPermanent      = 725
+	conflictWithOthers = 729 // with a rule that was not made by UPnP
 )
 
-// connection is the part that UPnP's three WAN connection services share.
-type connection interface {
-	GetExternalIPAddressCtx(ctx context.Context) (string, error)
-	AddPortMappingCtx(ctx context.Context, remote string, external uint16, protocol string,
-		internal uint16, client string, enabled bool, description string, seconds uint32) error
-	DeletePortMappingCtx(ctx context.Context, remote string, external uint16, protocol string) error
+const (
+	// sparePorts is how many other external ports are tried if the wished one is refused.
+	sparePorts = 3
+	// dynamicPorts is the first port of the range that no service is assigned to.
+	dynamicPorts = 49152
+	// description marks this program's entries in the router's table.
+	description = "p2pnode"
+)
+
+// fault is a refusal by a UPnP gateway.
+type fault struct {
+	code int
+	text string
 }
 
-// upnp is a UPnP internet gateway device.
-type upnp struct {
-	service connection
-	local   net.IP // this machine, as the gateway sees it
+func (f fault) Error() string { return fmt.Sprintf("UPnP error %d %.60q", f.code, f.text) }
+
+// codeOf returns the code of a fault, and 0 for any other error.
+func codeOf(err error) int {
+	f, _ := errors.AsType[fault](err)
+	return f.code
 }
 
-// findUPnP returns a UPnP gateway, the router of the default route if that is one, or nil. The searches
-// run in turn, because some routers fail on parallel ones. Each takes two seconds.
-func findUPnP(ctx context.Context, router net.IP) Gateway {
-	for _, target := range []string{igd.URN_WANConnectionDevice_1, igd.URN_WANConnectionDevice_2, "urn:schemas-upnp-org:device:InternetGatewayDevice:1"} {
-		devices, err := goupnp.DiscoverDevicesCtx(ctx, target)
-		if err != nil || ctx.Err() != nil {
-			return nil
-		}
-		devices = slices.DeleteFunc(devices, func(d goupnp.MaybeRootDevice) bool { return d.Err != nil })
-		if i := slices.IndexFunc(devices, func(d goupnp.MaybeRootDevice) bool { return d.Location.Hostname() == router.String() }); i > 0 {
-			devices[0], devices[i] = devices[i], devices[0]
-		}
-		for _, d := range devices {
-			if g := upnpOf(ctx, d.Root, d.LocalAddr); g != nil {
-				return g
-			}
-		}
+func isConflict(err error) bool {
+	return codeOf(err) == conflictInMapping || codeOf(err) == conflictWithOthers
+}
+
+// entryKey and entry are the arguments of UPnP's actions, in the order that routers expect.
+type (
+	entryKey struct{ NewRemoteHost, NewExternalPort, NewProtocol string }
+	entry    struct {
+		NewRemoteHost, NewExternalPort, NewProtocol    string
+		NewInternalPort, NewInternalClient, NewEnabled string
+		NewPortMappingDescription, NewLeaseDuration    string
 	}
-	return nil
+)
+
+func keyOf(p Port, external uint16) entryKey {
+	return entryKey{"", fmt.Sprint(external), strings.ToUpper(p.Protocol)}
 }
 
-// upnpOf returns the WAN connection of a device, or nil. Of several, one that has an address wins.
-func upnpOf(ctx context.Context, root *goupnp.RootDevice, local net.IP) (found Gateway) {
-	online := false
-	root.Device.VisitServices(func(s *goupnp.Service) {
-		client, g := goupnp.ServiceClient{SOAPClient: s.NewSOAPClient(), RootDevice: root, Service: s}, upnp{local: local}
-		switch s.ServiceType {
-		case igd.URN_WANIPConnection_1:
-			g.service = &igd.WANIPConnection1{ServiceClient: client}
-		case igd.URN_WANIPConnection_2:
-			g.service = &igd.WANIPConnection2{ServiceClient: client}
-		case igd.URN_WANPPPConnection_1:
-			g.service = &igd.WANPPPConnection1{ServiceClient: client}
-		}
-		if g.service != nil && !online {
-			ip, err := g.External(ctx)
-			found, online = g, err == nil && !ip.IsUnspecified()
-		}
-	})
-	return found
+// upnp is a WAN connection of a UPnP internet gateway device.
+type upnp struct {
+	client  *soap.SOAPClient
+	service string // its URN
+	ip      netip.Addr
+}
+
+func (g upnp) call(ctx context.Context, action string, in, out any) error {
+	err := g.client.PerformActionCtx(ctx, g.service, action, in, out)
+	if f, ok := errors.AsType[*soap.SOAPFaultError](err); ok {
+		return fault{cmp.Or(f.Detail.UPnPError.Errorcode, -1), f.Detail.UPnPError.ErrorDescription}
+	}
+	return err
 }
 
 // External implements Gateway.
 func (g upnp) External(ctx context.Context) (netip.Addr, error) {
-	text, err := g.service.GetExternalIPAddressCtx(ctx)
-	if err != nil || text == "" {
-		return netip.IPv4Unspecified(), err
-	}
-	return netip.ParseAddr(text)
+	var out struct{ NewExternalIPAddress string }
+	err := g.call(ctx, "GetExternalIPAddress", nil, &out)
+	ip, _ := netip.ParseAddr(strings.TrimSpace(out.NewExternalIPAddress)) // an unused connection has none
+	return ip, err
 }
 
-// Map implements Gateway.
-func (g upnp) Map(ctx context.Context, p Port, wish uint16) (_ uint16, err error) {
-	seconds := uint32(lease / time.Second)
-	for range upnpTries {
-		err = g.service.AddPortMappingCtx(ctx, "", wish, strings.ToUpper(p.Protocol), p.Number, g.local.String(), true, "p2pnode", seconds)
-		fault, refused := errors.AsType[*soap.SOAPFaultError](err)
-		switch {
-		case !refused:
-			return wish, err
-		case fault.Detail.UPnPError.Errorcode == conflictInMapping, seconds == 0:
-			wish = uint16(dynamicPorts + rand.N(1<<16-dynamicPorts))
-		default: // some gateways grant only permanent mappings, and not all of them say so
-			seconds = 0
+// Map implements Gateway. A live mapping moves only if its port has gone to another machine.
+func (g upnp) Map(ctx context.Context, p Port, last Mapping) (m Mapping, err error) {
+	// This sends nothing. The machine's address may have changed since the search.
+	route, err := net.DialUDP("udp4", nil, net.UDPAddrFromAddrPort(netip.AddrPortFrom(g.ip, 1)))
+	if err != nil {
+		return m, err
+	}
+	defer route.Close()
+	local := route.LocalAddr().(*net.UDPAddr).IP.String()
+	ports := []uint16{last.External}
+	if last.External != p.Number { // some routers allow no other
+		ports = append(ports, p.Number)
+	}
+	for i := range sparePorts { // not random, so that a restart gets the port that tickets name
+		ports = append(ports, uint16(dynamicPorts+crc32.ChecksumIEEE(fmt.Append(nil, local, p, i))%(1<<16-dynamicPorts)))
+	}
+	var first error
+	for _, port := range ports {
+		m, err = g.claim(ctx, p, Mapping{External: port, local: local}, last)
+		if codeOf(err) == 0 || last.live() && !isConflict(err) {
+			return m, err
+		}
+		first = cmp.Or(first, err)
+	}
+	return m, first
+}
+
+// claim asks for one external port. Some routers refuse to renew an entry, so after a refusal it looks whose that is.
+func (g upnp) claim(ctx context.Context, p Port, m, last Mapping) (Mapping, error) {
+	m, refusal := g.add(ctx, p, m, last)
+	if codeOf(refusal) == 0 {
+		return m, refusal
+	}
+	var e entry
+	_ = g.call(ctx, "GetSpecificPortMappingEntry", keyOf(p, m.External), &e) // e stays empty on routers that lack it
+	held := last.live() && last.External == m.External && !last.borrowed
+	leadsHere := e.NewInternalClient == m.local && e.NewInternalPort == fmt.Sprint(p.Number) && e.NewEnabled != "0"
+	leftBehind := last.local != m.local && e.NewInternalClient == last.local && e.NewPortMappingDescription == description
+	seconds, _ := strconv.Atoi(e.NewLeaseDuration)
+	left := time.Duration(seconds) * time.Second // the whole lease on routers that do not count down
+	kept := Mapping{External: m.External, local: m.local, permanent: e.NewLeaseDuration == "0"}
+	switch {
+	case leadsHere && !held && e.NewPortMappingDescription != description:
+		kept.borrowed, kept.permanent = true, false
+		return kept, nil
+	case leadsHere && (!isConflict(refusal) || kept.permanent && last.permanent || left > 3*renewEvery && left < lease):
+		return kept, nil
+	case !isConflict(refusal):
+	case leadsHere, leftBehind, held && e.NewInternalClient == "":
+		_ = g.Unmap(ctx, p, m.External) // the next request shows whether it has worked
+		if m, refusal = g.add(ctx, p, m, last); leadsHere && isConflict(refusal) {
+			return kept, nil
 		}
 	}
-	return 0, err
+	return m, refusal
+}
+
+// add asks for a lease, twice since a busy router fails at random. It settles for a permanent mapping only if the
+// router says both times that it grants no other.
+func (g upnp) add(ctx context.Context, p Port, m, last Mapping) (Mapping, error) {
+	k := keyOf(p, m.External)
+	e := entry{"", k.NewExternalPort, k.NewProtocol, fmt.Sprint(p.Number), m.local, "1", description, fmt.Sprint(lease.Seconds())}
+	m.permanent = false
+	first := g.call(ctx, "AddPortMapping", e, nil)
+	if codeOf(first) == 0 {
+		return m, first
+	}
+	err := g.call(ctx, "AddPortMapping", e, nil)
+	hasLeases := last.live() && !last.permanent
+	if code := codeOf(err); code == codeOf(first) && (code == onlyPermanent || code == invalidArgs && !hasLeases) {
+		e.NewLeaseDuration, m.permanent = "0", true
+		err = g.call(ctx, "AddPortMapping", e, nil)
+	}
+	return m, err
 }
 
 // Unmap implements Gateway.
 func (g upnp) Unmap(ctx context.Context, p Port, external uint16) error {
-	return g.service.DeletePortMappingCtx(ctx, "", external, strings.ToUpper(p.Protocol))
+	return g.call(ctx, "DeletePortMapping", keyOf(p, external), nil)
 }
