@@ -10,6 +10,7 @@ import (
 
 	"github.com/p2pnode/p2pnode/blockstore/disk"
 	"github.com/p2pnode/p2pnode/internal/logs"
+	"github.com/p2pnode/p2pnode/internal/reach"
 )
 
 const (
@@ -53,7 +54,7 @@ func (n *Node) logEvents(ctx context.Context) error {
 	if !n.log.Enabled(ctx, slog.LevelWarn) {
 		return nil // a simulation of thousands of nodes needs no timer for each
 	}
-	watches := []*watch{{state: n.membership}, {state: n.reachability}, {state: n.writability, said: "writable"}}
+	watches := []*watch{{state: n.membership}, {state: n.reachability}, {state: n.mappingLease}, {state: n.writability, said: "writable"}}
 	tick := time.NewTicker(eventPeriod)
 	defer tick.Stop()
 	for {
@@ -88,6 +89,13 @@ func (n *Node) reachability() condition {
 		return condition{}
 	}
 	return condition{"local", slog.LevelInfo, "no public address or relay reservation; probably reachable only from the local network", nil}
+}
+
+func (n *Node) mappingLease() condition {
+	if n.relays.State().Permanent {
+		return condition{"permanent-mapping", slog.LevelWarn, reach.NoLease, nil}
+	}
+	return condition{}
 }
 
 func (n *Node) writability() condition {

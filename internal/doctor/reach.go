@@ -47,6 +47,9 @@ func (d *Doctor) rateRoute(r route.Route, s reach.State) Finding {
 	case route.ByPublicAddress:
 		return ok("peers can dial this node directly" + d.byTransports())
 	case route.ByMappedPort:
+		if s.Permanent {
+			return warning("peers can dial this node directly"+missing, "after a crash, run p2pnode daemon --port-mapping again, or delete the entries named \"p2pnode\" on the router")
+		}
 		return ok("peers can dial this node directly, through a port mapping on the router")
 	case route.ByRelay:
 		found := "peers reach this node through " + count(len(s.Relays), "relay") + ", and then directly if hole punching succeeds"

@@ -16,6 +16,9 @@ var (
 	ErrDoubleNAT = portmap.ErrDoubleNAT
 )
 
+// NoLease is the warning for State.Permanent.
+const NoLease = "the router grants only permanent port mappings: they are removed at exit, but stay if the node is killed"
+
 // PortMapper returns the NAT manager for a host that is being made. It is idle until its Start or MapPorts,
 // and removes its mappings when the host is closed.
 func (r *Relays) PortMapper(n network.Network) *portmap.Mapper {

@@ -63,13 +63,16 @@ type State struct {
 	Refused map[peer.ID]error // relays that answered the last request with ErrRefused or ErrFull
 	// Provisional is set while Relays is likely to improve: a first request is under way, or a bootstrapper stands in.
 	Provisional bool
+	// Permanent is set while a port mapping has no lease; see NoLease.
+	Permanent bool
 }
 
 // State returns what is known now.
 func (r *Relays) State() State {
+	permanent := r.ports != nil && r.ports.Permanent()
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	s := State{Used: r.host != nil, Verdict: r.verdict}
+	s := State{Used: r.host != nil, Verdict: r.verdict, Permanent: permanent}
 	for _, e := range r.roster.advertised() {
 		s.Relays = append(s.Relays, e.ID)
 		s.Provisional = s.Provisional || e.rank() == rankBootstrapper

@@ -169,6 +169,9 @@ func (p *Planner) Judge(addrs []ma.Multiaddr, public bool) Route {
 		missing = append(missing, "port mapping failed: "+p.unmapped.Error())
 	}
 	p.mu.Unlock()
+	if p.o.Relays.State().Permanent {
+		missing = append(missing, reach.NoLease)
+	}
 	if public && r.Works != Anywhere && r.Works != MostHomes {
 		why := "none granted a reservation in time"
 		if !p.o.Relays.State().Used {

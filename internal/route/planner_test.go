@@ -216,3 +216,10 @@ func TestOpenIPv6WaitsForARelay(t *testing.T) {
 		}
 	})
 }
+
+func TestPermanentMappingIsReported(t *testing.T) {
+	h := &home{state: reach.State{Permanent: true}}
+	if r := h.planner(route.Options{}, true).Judge(nil, false); r.Missing != reach.NoLease {
+		t.Errorf("got %+v", r)
+	}
+}
