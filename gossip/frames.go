@@ -1,19 +1,19 @@
 package gossip
 
 import (
-	"context"
+	"bufio"
 	"encoding/binary"
 	"errors"
+	"io"
+	"slices"
 	"sync/atomic"
 
-	"github.com/libp2p/go-libp2p/core/host"
-	"github.com/libp2p/go-libp2p/core/network"
-	"github.com/libp2p/go-libp2p/core/peer"
-	"github.com/libp2p/go-libp2p/core/protocol"
+	pb "github.com/libp2p/go-libp2p-pubsub/pb"
 	"google.golang.org/protobuf/encoding/protowire"
+	"google.golang.org/protobuf/proto"
 )
 
-// pubsub has one limit for the frames of all topics, and plain topics need Kubo's megabyte. framing keeps that
+// pubsub has one limit for the frames of all topics, and plain topics need Kubo's megabyte. This file keeps that
 // limit from reaching anybody else. A frame is a varint length and a protobuf message.
 
 // frameSizeMax is the largest frame in bytes without a plain topic, and the largest that earlier releases read.
@@ -21,65 +21,38 @@ const frameSizeMax = DataSizeMax + envelopeSizeMax
 
 var errFrameSize = errors.New("gossipsub frame is too large")
 
-// framing is the host as pubsub sees it.
-type framing struct {
-	host.Host
-	large *atomic.Bool // larger frames are read
+func frameOf(body []byte) []byte {
+	return append(binary.AppendUvarint(nil, uint64(len(body))), body...)
 }
 
-func (h framing) SetStreamHandler(id protocol.ID, handle network.StreamHandler) {
-	h.Host.SetStreamHandler(id, func(s network.Stream) { handle(&inbound{Stream: s, large: h.large}) })
-}
-
-func (h framing) NewStream(ctx context.Context, p peer.ID, ids ...protocol.ID) (network.Stream, error) {
-	s, err := h.Host.NewStream(ctx, p, ids...)
+// readFrame fails at the length of a frame that is too large. large says whether a plain topic was joined.
+func readFrame(r *bufio.Reader, large *atomic.Bool) ([]byte, error) {
+	size, err := binary.ReadUvarint(r)
 	if err != nil {
 		return nil, err
 	}
-	return &outbound{s}, nil
-}
-
-// inbound fails at the length of a frame that is too large, before pubsub allocates its buffer.
-type inbound struct {
-	network.Stream
-	large  *atomic.Bool
-	length []byte // of the next frame, as far as it has come
-	left   uint64 // bytes that the current frame lacks
-}
-
-func (s *inbound) Read(b []byte) (int, error) {
-	n, err := s.Stream.Read(b)
-	for rest := b[:n]; len(rest) > 0; {
-		if s.left > 0 {
-			part := min(s.left, uint64(len(rest)))
-			s.left, rest = s.left-part, rest[part:]
-			continue
-		}
-		s.length, rest = append(s.length, rest[0]), rest[1:]
-		size, used := binary.Uvarint(s.length)
-		if used < 0 || size > frameSizeMax && !s.large.Load() {
-			return 0, errFrameSize
-		}
-		if used > 0 {
-			s.left, s.length = size, s.length[:0]
-		}
+	if size > PlainSizeMax+envelopeSizeMax || size > frameSizeMax && !large.Load() {
+		return nil, errFrameSize
 	}
-	return n, err
+	frame := binary.AppendUvarint(nil, size)
+	for left := int(size); left > 0 && err == nil; {
+		n := min(left, max(len(frame), envelopeSizeMax)) // the buffer grows with what has arrived
+		frame, left = append(frame, make([]byte, n)...), left-n
+		_, err = io.ReadFull(r, frame[len(frame)-n:])
+	}
+	return frame, err
 }
 
-// outbound splits a large frame between its fields, which are independent messages and subscriptions. Then only
+// writeFrame splits a large frame between its fields, which are independent messages and subscriptions. Then only
 // the frame of a single large message is large, and that goes only to peers in its plain topic.
-type outbound struct{ network.Stream }
-
-// Write takes one whole frame, as pubsub writes them.
-func (s *outbound) Write(frame []byte) (int, error) {
+func writeFrame(w io.Writer, frame []byte) (int, error) {
 	size, used := binary.Uvarint(frame)
 	if size <= frameSizeMax || size != uint64(len(frame)-used) {
-		return s.Stream.Write(frame)
+		return w.Write(frame)
 	}
 	for fields := frame[used:]; len(fields) > 0; {
 		n := fieldsThatFit(fields)
-		if _, err := s.Stream.Write(append(binary.AppendUvarint(nil, uint64(n)), fields[:n]...)); err != nil {
+		if _, err := w.Write(frameOf(fields[:n])); err != nil {
 			return 0, err
 		}
 		fields = fields[n:]
@@ -100,4 +73,50 @@ func fieldsThatFit(fields []byte) (size int) {
 		size += n
 	}
 	return size
+}
+
+// announced are the subscriptions that a stream has carried and not withdrawn: the encoded field of each topic.
+type announced map[string][]byte
+
+const (
+	subscriptionField   = 1             // of pb.RPC
+	subscriptionSizeMax = 256           // bytes; enough for any topic that tally accepts
+	announcedMax        = 2 * TopicsMax // plain and other topics
+)
+
+// note applies the subscriptions of a whole frame. It leaves a malformed one for pubsub to refuse.
+func (a announced) note(frame []byte) {
+	_, used := binary.Uvarint(frame)
+	for fields := frame[used:]; len(fields) > 0; {
+		number, _, n := protowire.ConsumeField(fields)
+		if n < 0 {
+			return
+		}
+		if number == subscriptionField && n <= subscriptionSizeMax {
+			a.apply(fields[:n])
+		}
+		fields = fields[n:]
+	}
+}
+
+func (a announced) apply(field []byte) {
+	var rpc pb.RPC
+	if proto.Unmarshal(field, &rpc) != nil {
+		return
+	}
+	for _, s := range rpc.Subscriptions {
+		if !s.GetSubscribe() {
+			delete(a, s.GetTopicid())
+		} else if len(a) < announcedMax {
+			a[s.GetTopicid()] = slices.Clone(field)
+		}
+	}
+}
+
+// frames repeats the subscriptions. Each has its own frame, so that no limit on a frame applies.
+func (a announced) frames() (frames []byte) {
+	for _, topic := range sorted(a) {
+		frames = append(frames, frameOf(a[topic])...)
+	}
+	return frames
 }

@@ -1,38 +1,26 @@
 package gossip
 
 import (
+	"bufio"
 	"bytes"
 	"encoding/binary"
 	"errors"
-	"io"
+	"fmt"
 	"sync/atomic"
 	"testing"
 	"testing/iotest"
 
 	pb "github.com/libp2p/go-libp2p-pubsub/pb"
-	"github.com/libp2p/go-libp2p/core/network"
 	"google.golang.org/protobuf/proto"
 )
-
-type bufferStream struct {
-	network.Stream
-	io.Reader
-	io.Writer
-}
-
-func (s bufferStream) Read(b []byte) (int, error)  { return s.Reader.Read(b) }
-func (s bufferStream) Write(b []byte) (int, error) { return s.Writer.Write(b) }
-
-func frameOf(body []byte) []byte {
-	return append(binary.AppendUvarint(nil, uint64(len(body))), body...)
-}
 
 func TestLargeFramesAreReadOnlyWithAPlainTopic(t *testing.T) {
 	frames := append(frameOf(make([]byte, frameSizeMax)), frameOf(make([]byte, frameSizeMax+1))...)
 	for large, want := range map[bool]error{false: errFrameSize, true: nil} {
-		s := &inbound{Stream: bufferStream{Reader: iotest.OneByteReader(bytes.NewReader(frames))}, large: new(atomic.Bool)}
-		s.large.Store(large)
-		if got, err := io.ReadAll(s); !errors.Is(err, want) || len(got) <= frameSizeMax {
+		r, joined := bufio.NewReader(iotest.OneByteReader(bytes.NewReader(frames))), new(atomic.Bool)
+		joined.Store(large)
+		got := must(readFrame(r, joined))
+		if _, err := readFrame(r, joined); !errors.Is(err, want) || len(got) <= frameSizeMax {
 			t.Errorf("large %v: read %d bytes, error %v", large, len(got), err)
 		}
 	}
@@ -46,7 +34,7 @@ func TestABundleOfMessagesIsSplit(t *testing.T) {
 	}
 	body, _ := proto.Marshal(sent)
 	var wire bytes.Buffer
-	if n, err := (&outbound{bufferStream{Writer: &wire}}).Write(frameOf(body)); err != nil || n != len(frameOf(body)) {
+	if n, err := writeFrame(&wire, frameOf(body)); err != nil || n != len(frameOf(body)) {
 		t.Fatalf("wrote %d bytes: %v", n, err)
 	}
 	got := new(pb.RPC)
@@ -59,4 +47,24 @@ func TestABundleOfMessagesIsSplit(t *testing.T) {
 	if !proto.Equal(got, sent) {
 		t.Error("the frames do not add up to the bundle")
 	}
+}
+
+func FuzzAnnounced(f *testing.F) {
+	var many pb.RPC
+	for i := range 2 * announcedMax {
+		many.Subscriptions = append(many.Subscriptions, &pb.RPC_SubOpts{Subscribe: new(true), Topicid: new(fmt.Sprint(i))})
+	}
+	f.Add(must(proto.Marshal(&many)))
+	f.Add([]byte{0x0a, 0x7f})
+	f.Fuzz(func(t *testing.T, body []byte) {
+		first, again := announced{}, announced{}
+		first.note(frameOf(body))
+		r := bufio.NewReader(bytes.NewReader(first.frames()))
+		for range first {
+			again.note(must(readFrame(r, new(atomic.Bool))))
+		}
+		if len(first) > announcedMax || !bytes.Equal(first.frames(), again.frames()) {
+			t.Errorf("%d subscriptions, repeated as %d", len(first), len(again))
+		}
+	})
 }

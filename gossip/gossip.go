@@ -31,7 +31,6 @@ import (
 	"slices"
 	"strings"
 	"sync"
-	"sync/atomic"
 	"time"
 
 	ds "github.com/ipfs/go-datastore"
@@ -109,12 +108,12 @@ type Options struct {
 //
 // The methods of a nil or zero Gossip, Topic or Subscription return errors.
 type Gossip struct {
-	host        host.Host
-	o           Options
-	prefix      string
-	tally       *tally
-	meetings    *meetings
-	largeFrames atomic.Bool // a plain topic was joined: see frames.go
+	host     host.Host
+	o        Options
+	prefix   string
+	tally    *tally
+	meetings *meetings
+	streams  *streams
 
 	started, ended chan struct{}
 	calls          lifetime.Lifetime // closed with ErrStopped when Run ends
@@ -159,6 +158,7 @@ func New(h host.Host, o Options) (*Gossip, error) {
 		prefix:   prefix,
 		tally:    y,
 		meetings: newMeetings(h, o, y),
+		streams:  newStreams(h, y),
 		started:  make(chan struct{}),
 		ended:    make(chan struct{}),
 		topics:   make(map[string]*Topic),
@@ -258,6 +258,9 @@ func (g *Gossip) starter(ctx context.Context, tasks *sync.WaitGroup) func() (*pu
 				return
 			case <-orders:
 				ps, err := g.newPubSub(ctx)
+				if err == nil {
+					tasks.Go(func() { g.repairing(ctx) })
+				}
 				results <- started{ps, err}
 			}
 		}
@@ -274,7 +277,7 @@ func (g *Gossip) starter(ctx context.Context, tasks *sync.WaitGroup) func() (*pu
 }
 
 func (g *Gossip) newPubSub(ctx context.Context) (*pubsub.PubSub, error) {
-	return pubsub.NewGossipSub(ctx, framing{g.host, &g.largeFrames},
+	return pubsub.NewGossipSub(ctx, g.streams,
 		pubsub.WithGossipSubProtocols(g.protocols(), g.supports),
 		pubsub.WithMessageSignaturePolicy(pubsub.StrictSign),
 		pubsub.WithMaxMessageSize(PlainSizeMax+envelopeSizeMax),

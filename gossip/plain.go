@@ -62,7 +62,7 @@ func (g *Gossip) JoinPlain(name string) (*Topic, error) {
 	if err := checkPlainName(name); err != nil {
 		return nil, err
 	}
-	g.largeFrames.Store(true)
+	g.streams.large.Store(true)
 	return g.join(name, name, nil)
 }
 

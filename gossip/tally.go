@@ -142,6 +142,13 @@ func (y *tally) OnClosedOutboundStream(p peer.ID) {
 	y.lose(p)
 }
 
+// clearTopics forgets a peer's topics, as pubsub does before it reads a new stream from that peer.
+func (y *tally) clearTopics(p peer.ID) {
+	y.mu.Lock()
+	defer y.mu.Unlock()
+	clear(y.peers[p].topics)
+}
+
 // Graft begins a link.
 func (y *tally) Graft(p peer.ID, topic string) {
 	y.mu.Lock()

@@ -1,0 +1,129 @@
+package gossip
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"testing"
+	"time"
+
+	pubsub "github.com/libp2p/go-libp2p-pubsub"
+	"github.com/libp2p/go-libp2p/core/host"
+	"github.com/libp2p/go-libp2p/core/network"
+)
+
+func must[T any](v T, err error) T {
+	if err != nil {
+		panic(err)
+	}
+	return v
+}
+
+// subscriber is in the plain topic "news".
+type subscriber struct {
+	publish func(context.Context, []byte) error
+	next    func(context.Context) error
+}
+
+func ownSubscriber(g *Gossip) subscriber {
+	topic := must(g.JoinPlain("news"))
+	s := must(topic.Subscribe())
+	return subscriber{topic.Publish, func(ctx context.Context) error { _, err := s.Next(ctx); return err }}
+}
+
+// stockSubscriber runs the library without repairs, as Kubo and earlier releases do.
+func stockSubscriber(ctx context.Context, h host.Host) subscriber {
+	topic := must(must(pubsub.NewGossipSub(ctx, h)).Join("news"))
+	s := must(topic.Subscribe())
+	return subscriber{
+		func(ctx context.Context, data []byte) error { return topic.Publish(ctx, data) },
+		func(ctx context.Context) error { _, err := s.Next(ctx); return err },
+	}
+}
+
+func resetStreams(g *Gossip, directions ...network.Direction) {
+	for _, c := range g.host.Network().Conns() {
+		for _, s := range c.GetStreams() {
+			if slices.Contains(g.protocols(), s.Protocol()) && slices.Contains(directions, s.Stat().Direction) {
+				s.Reset()
+			}
+		}
+	}
+}
+
+func allHear(ctx context.Context, all ...subscriber) error {
+	ctx, cancel := context.WithTimeout(ctx, time.Second)
+	defer cancel()
+	for i, from := range all {
+		if err := from.publish(ctx, []byte("hello")); err != nil {
+			return err
+		}
+		for j, to := range all {
+			if err := to.next(ctx); err != nil {
+				return fmt.Errorf("%d does not hear %d: %w", j, i, err)
+			}
+		}
+	}
+	return nil
+}
+
+func TestBrokenStreamsAreRepaired(t *testing.T) {
+	for _, stock := range []bool{false, true} {
+		for _, broken := range [][]network.Direction{{network.DirInbound}, {network.DirOutbound}, {network.DirInbound, network.DirOutbound}} {
+			t.Run(fmt.Sprintf("stock=%t,%v", stock, broken), func(t *testing.T) {
+				pairOf(t, func(t *testing.T, a, b *Gossip) {
+					both := []subscriber{ownSubscriber(a), {}}
+					if stock {
+						both[1] = stockSubscriber(t.Context(), b.host)
+					} else {
+						both[1] = ownSubscriber(b)
+					}
+					dial(t, a.host, b.host)
+					for n := range 3 * pubsub.MaxBackoffAttempts {
+						time.Sleep(8 * time.Second)
+						if err := allHear(t.Context(), both...); err != nil {
+							t.Fatalf("after %d resets: %v", n, err)
+						}
+						if peers := must(a.PlainPeers(t.Context(), "news")); len(peers) != 1 {
+							t.Fatalf("after %d resets: subscribers %v", n, peers)
+						}
+						resetStreams(a, broken...)
+					}
+				})
+			})
+		}
+	}
+}
+
+// A repair revives no subscription, whether the news of its end arrived or was lost with the stream.
+func TestALeftTopicStaysLeft(t *testing.T) {
+	for _, broken := range []network.Direction{network.DirInbound, network.DirOutbound} {
+		pairOf(t, func(t *testing.T, a, b *Gossip) {
+			here, there := must(a.JoinPlain("news")), must(b.JoinPlain("news"))
+			listen(t, there)
+			dial(t, a.host, b.host)
+			time.Sleep(time.Second)
+			there.Close()
+			for range 2 {
+				resetStreams(a, broken)
+				time.Sleep(8 * time.Second)
+				if peers := append(here.Peers(), must(a.PlainPeers(t.Context(), "news"))...); len(peers) > 0 {
+					t.Errorf("%v: subscribers %v", broken, peers)
+				}
+			}
+		})
+	}
+}
+
+func TestRepairsOfARefusingPeerSlowDown(t *testing.T) {
+	pairOf(t, func(t *testing.T, a, b *Gossip) {
+		tries := make(chan struct{}, 1000)
+		b.host.SetStreamHandler(pubsub.GossipSubID_v12, func(s network.Stream) { signal(tries); s.Reset() })
+		ownSubscriber(a)
+		dial(t, a.host, b.host)
+		time.Sleep(9 * time.Minute)
+		if n := len(tries); n < 10 || n > 50 {
+			t.Errorf("%d streams", n)
+		}
+	})
+}
