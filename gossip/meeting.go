@@ -265,7 +265,9 @@ func (m *meetings) noting(ctx context.Context) {
 
 // recall has those dialled who were in a topic before.
 func (m *meetings) recall(ctx context.Context, topic string) error {
-	members, err := m.book.members(ctx, topic)
+	m.book.change.Lock()
+	members, err := m.book.recall(ctx, topic)
+	m.book.change.Unlock()
 	for i, o := range members {
 		if m.here(o.ID) {
 			continue

@@ -296,13 +296,14 @@ func enlist(list []member, m member, here func(peer.ID) bool) (_ []member, chang
 		}
 		return 3
 	}
-	last := 0
+	own := worth(m)
+	last, least := 0, own
 	for i := range list {
-		if worth(list[i]) <= worth(list[last]) {
-			last = i
+		if w := worth(list[i]); w <= least {
+			last, least = i, w
 		}
 	}
-	if worth(list[last]) == worth(list[0]) {
+	if least == own {
 		return list[1:], false // nobody is worth less: in a large topic that would go on for ever
 	}
 	return slices.Delete(list, last, last+1), true

@@ -164,3 +164,16 @@ func FuzzPage(f *testing.F) {
 		}
 	})
 }
+
+// Every member of a document is introduced, so noting all the others each time would be quadratic.
+func TestEnteringAgainNotesNobody(t *testing.T) {
+	y := newTally("", nil)
+	y.OnNewOutboundStream("member", "")
+	y.peers["member"].topics["news"] = struct{}{}
+	for _, want := range []int{1, 0} {
+		y.enter("news")
+		if news := y.take(); len(news.met) != want || len(news.entered) != 1 {
+			t.Errorf("got %+v, want %d met", news, want)
+		}
+	}
+}

@@ -55,14 +55,17 @@ func (y *tally) met(p peer.ID) {
 func (y *tally) enter(topic string) {
 	y.mu.Lock()
 	defer y.mu.Unlock()
-	y.own[topic] = struct{}{}
+	defer signal(y.news)
 	y.presence.entered[topic] = struct{}{}
+	if _, again := y.own[topic]; again {
+		return // its connected members are noted already
+	}
+	y.own[topic] = struct{}{}
 	for p, a := range y.peers {
 		if _, in := a.topics[topic]; in {
 			y.presence.met[p] = struct{}{}
 		}
 	}
-	signal(y.news)
 }
 
 // leave notes that this peer is not in a topic any more.
