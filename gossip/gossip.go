@@ -283,6 +283,7 @@ func (g *Gossip) newPubSub(ctx context.Context) (*pubsub.PubSub, error) {
 		pubsub.WithMaxMessageSize(PlainSizeMax+envelopeSizeMax),
 		pubsub.WithMaxControlMessageSize(frameSizeMax),
 		pubsub.WithSubscriptionFilter(g.tally),
+		pubsub.WithAppSpecificRpcInspector(g.excuseRestarts),
 		pubsub.WithRawTracer(g.tally),
 		pubsub.WithGossipSubParams(meshParams()),
 		pubsub.WithPeerScore(peerScore(g.o.Score), scoreThresholds()),

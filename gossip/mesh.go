@@ -1,8 +1,12 @@
 package gossip
 
-import pubsub "github.com/libp2p/go-libp2p-pubsub"
+import (
+	"time"
 
-// meshParams are gossipsub's own but for two.
+	pubsub "github.com/libp2p/go-libp2p-pubsub"
+)
+
+// meshParams are gossipsub's own but for a few.
 //
 // Peers tell each other twice a second what has come, instead of once: where a mesh passes nothing
 // on, that is how messages get through, and they are there within a second. It costs no more bytes,
@@ -17,5 +21,7 @@ func meshParams() pubsub.GossipSubParams {
 	// These are counted in heartbeats, and are to last as long as before.
 	p.HistoryLength *= 2
 	p.IDontWantMessageTTL *= 2
+	// The backoff from a stop is over before the next process grafts: earlier releases excuse no restart.
+	p.UnsubscribeBackoff, p.HeartbeatInitialDelay = time.Second, time.Second
 	return p
 }

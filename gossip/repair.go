@@ -49,6 +49,7 @@ func (g *Gossip) repairing(ctx context.Context) {
 			return
 		case <-tick.C:
 		}
+		g.tally.expireBackoffs()
 		failed = g.checkStreams(failed)
 		for p, n := range failed {
 			switch _, out := g.streams.open(p); {

@@ -8,7 +8,6 @@ import (
 	"time"
 
 	pubsub "github.com/libp2p/go-libp2p-pubsub"
-	"github.com/libp2p/go-libp2p/core/host"
 	"github.com/libp2p/go-libp2p/core/network"
 )
 
@@ -32,8 +31,8 @@ func ownSubscriber(g *Gossip) subscriber {
 }
 
 // stockSubscriber runs the library without repairs, as Kubo and earlier releases do.
-func stockSubscriber(ctx context.Context, h host.Host) subscriber {
-	topic := must(must(pubsub.NewGossipSub(ctx, h)).Join("news"))
+func stockSubscriber(ps *pubsub.PubSub) subscriber {
+	topic := must(ps.Join("news"))
 	s := must(topic.Subscribe())
 	return subscriber{
 		func(ctx context.Context, data []byte) error { return topic.Publish(ctx, data) },
@@ -74,7 +73,7 @@ func TestBrokenStreamsAreRepaired(t *testing.T) {
 				pairOf(t, func(t *testing.T, a, b *Gossip) {
 					both := []subscriber{ownSubscriber(a), {}}
 					if stock {
-						both[1] = stockSubscriber(t.Context(), b.host)
+						both[1] = stockSubscriber(must(pubsub.NewGossipSub(t.Context(), b.host)))
 					} else {
 						both[1] = ownSubscriber(b)
 					}
@@ -124,6 +123,59 @@ func TestRepairsOfARefusingPeerSlowDown(t *testing.T) {
 		time.Sleep(9 * time.Minute)
 		if n := len(tries); n < 10 || n > 50 {
 			t.Errorf("%d streams", n)
+		}
+	})
+}
+
+// A restarted peer is offered its last messages, which it does not remember.
+func TestOwnMessagesFromBeforeARestartCostNobody(t *testing.T) {
+	pairOf(t, func(t *testing.T, a, b *Gossip) {
+		there := enter(t, b)
+		listen(t, there)
+		dial(t, a.host, b.host)
+		for run := range 3 {
+			g := must(New(a.host, Options{}))
+			ctx, stop := context.WithCancel(t.Context())
+			go g.Run(ctx)
+			here := enter(t, g)
+			listen(t, here)
+			time.Sleep(5 * time.Second)
+			if n := g.Stats().Rejected; n > 0 {
+				t.Errorf("run %d rejected %d messages", run, n)
+			}
+			here.Publish(ctx, []byte("goodbye"))
+			time.Sleep(50 * time.Millisecond)
+			here.Close()
+			time.Sleep(50 * time.Millisecond)
+			stop()
+			time.Sleep(50 * time.Millisecond)
+		}
+	})
+}
+
+// A peer that stops prunes its meshes. Its next process knows of no backoff, and grafts in every topic.
+func TestARestartInManyTopicsCostsNoScore(t *testing.T) {
+	pairOf(t, func(t *testing.T, a, b *Gossip) {
+		const topics = 30
+		for i := range topics {
+			listen(t, must(a.JoinPlain(fmt.Sprint(i))))
+		}
+		here := ownSubscriber(a)
+		dial(t, a.host, b.host)
+		for run := range 3 {
+			ctx, stop := context.WithCancel(t.Context())
+			ps := must(pubsub.NewGossipSub(ctx, b.host))
+			for i := range topics {
+				time.AfterFunc(7*time.Second, must(must(ps.Join(fmt.Sprint(i))).Subscribe()).Cancel)
+			}
+			there := stockSubscriber(ps)
+			time.Sleep(6 * time.Second)
+			if err := allHear(ctx, here, there); err != nil {
+				t.Errorf("run %d: %v", run, err)
+			}
+			time.Sleep(2 * time.Second)
+			stop()
+			b.hangUp()
 		}
 	})
 }

@@ -64,10 +64,17 @@ func (h *streams) SetStreamHandler(id protocol.ID, handle network.StreamHandler)
 }
 
 func (h *streams) adopt(p peer.ID, in *inbound) {
-	h.tally.clearTopics(p)
+	h.tally.beginStream(p)
+	h.repeatSoon(p)
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	h.in[p] = in
+}
+
+// repeatSoon has a peer sent what it may have forgotten: our subscriptions, and its backoffs.
+func (h *streams) repeatSoon(p peer.ID) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
 	if out := h.out[p]; out != nil && !out.due.Swap(true) {
 		time.AfterFunc(repeatDelay, out.repeat)
 	}
@@ -158,7 +165,8 @@ func (s *outbound) repeat() {
 	defer func() { <-s.turn }()
 	s.due.Store(false)
 	_ = s.SetWriteDeadline(time.Now().Add(writeTime)) // it fails only if the write does
-	if _, err := s.Stream.Write(s.topics.frames()); err != nil {
+	frames := append(s.topics.frames(), s.host.tally.reminders(s.Conn().RemotePeer())...)
+	if _, err := s.Stream.Write(frames); err != nil {
 		_ = s.Reset() // pubsub notices, and opens another
 	}
 }

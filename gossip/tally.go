@@ -33,6 +33,7 @@ type tally struct {
 	own      map[string]struct{} // topics of this peer
 	greeted  chan struct{}       // closed, and made anew, when a peer greets
 	presence presence
+	backoffs map[peer.ID]map[string]backoff // by topic; they outlast a connection
 }
 
 // account is what a peer makes this one remember.
@@ -53,7 +54,7 @@ var (
 
 func newTally(prefix string, invalid func(peer.ID)) *tally {
 	return &tally{
-		prefix: prefix, invalid: invalid, news: make(chan struct{}, 1),
+		prefix: prefix, invalid: invalid, news: make(chan struct{}, 1), backoffs: make(map[peer.ID]map[string]backoff),
 		peers: make(map[peer.ID]account), own: make(map[string]struct{}), greeted: make(chan struct{}), presence: newPresence(),
 	}
 }
@@ -142,13 +143,6 @@ func (y *tally) OnClosedOutboundStream(p peer.ID) {
 	y.lose(p)
 }
 
-// clearTopics forgets a peer's topics, as pubsub does before it reads a new stream from that peer.
-func (y *tally) clearTopics(p peer.ID) {
-	y.mu.Lock()
-	defer y.mu.Unlock()
-	clear(y.peers[p].topics)
-}
-
 // Graft begins a link.
 func (y *tally) Graft(p peer.ID, topic string) {
 	y.mu.Lock()
@@ -200,5 +194,4 @@ func (y *tally) Leave(string)                                         {}
 func (y *tally) ValidateMessage(*pubsub.Message)                      {}
 func (y *tally) ThrottlePeer(peer.ID)                                 {}
 func (y *tally) RecvRPC(*pubsub.RPC)                                  {}
-func (y *tally) SendRPC(*pubsub.RPC, peer.ID)                         {}
 func (y *tally) SendRPCCompleted(*pubsub.RPC, peer.ID, time.Duration) {}
