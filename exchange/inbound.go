@@ -42,8 +42,13 @@ func (x *Exchange) listen(ctx context.Context) error {
 	if err != nil {
 		return fmt.Errorf("subscribe to host events: %w", err)
 	}
+	closings := &network.NotifyBundle{DisconnectedF: func(_ network.Network, c network.Conn) {
+		x.spawn(func() { x.post(ctx, func(ctx context.Context, d *driver) { d.connClosed(ctx, c) }) })
+	}}
 	x.spawn(func() {
 		defer sub.Close()
+		x.host.Network().Notify(closings)
+		defer x.host.Network().StopNotify(closings)
 		for {
 			select {
 			case <-ctx.Done():
@@ -285,7 +290,7 @@ func (r *inStream) takeMessage(ctx context.Context, buf []byte) (blocks bool, er
 }
 
 func (r *inStream) takeLists(ctx context.Context, m *wire.Message) error {
-	e := swap.Received{Peer: r.peer, Full: m.Full, Entries: make([]swap.Entry, len(m.Entries))}
+	e := swap.Received{Peer: r.peer, Conn: r.stream.Conn().ID(), Full: m.Full, Entries: make([]swap.Entry, len(m.Entries))}
 	wants := 0
 	for i, entry := range m.Entries {
 		e.Entries[i] = swap.Entry(entry)

@@ -82,6 +82,23 @@ func (d *driver) refresh(ctx context.Context, p peer.ID) {
 	}
 }
 
+// connClosed renews both wantlists if a peer has outlived one of its connections. It may have restarted.
+func (d *driver) connClosed(ctx context.Context, c network.Conn) {
+	p := c.RemotePeer()
+	r := d.remotes[p]
+	if r == nil || !d.x.connected(p) {
+		return
+	}
+	// The end of a hole punch is no restart, and boxo would take 30 s to repeat its wants.
+	if !byRelay(c.RemoteMultiaddr()) || d.x.allConns(p, byRelay) {
+		d.step(ctx, swap.ConnDown{Peer: p, Conn: c.ID()})
+	}
+	if r.control.uses(c) {
+		d.step(ctx, swap.Tell{Peer: p, Full: true})
+	}
+	d.refresh(ctx, p) // it may be near now
+}
+
 // refreshSoon refreshes a peer after rejoinDelay.
 func (d *driver) refreshSoon(ctx context.Context, p peer.ID) {
 	d.x.spawn(func() {

@@ -60,6 +60,18 @@ func (p *streamPool) close() {
 	close(p.gone)
 }
 
+// uses reports whether one of the streams was last opened on c.
+func (p *streamPool) uses(c network.Conn) bool {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	for _, s := range p.open {
+		if s.Conn().ID() == c.ID() {
+			return true
+		}
+	}
+	return false
+}
+
 // use waits for free slots and lends a stream to f. It prefers the most recently used one, whose
 // window has grown.
 func (p *streamPool) use(ctx context.Context, slots int64, f func(*outStream) error) error {

@@ -51,6 +51,12 @@ type (
 	}
 	// PeerDown means that it no longer can. All it owes and is owed is void.
 	PeerDown struct{ Peer peer.ID }
+	// ConnDown means that one connection to a peer has ended. The wants that last came on it
+	// are void: another connection may belong to the peer's next process.
+	ConnDown struct {
+		Peer peer.ID
+		Conn string
+	}
 	// Received is what one message said.
 	Received struct {
 		Peer             peer.ID
@@ -59,6 +65,7 @@ type (
 		Haves, DontHaves []cid.Cid
 		Full             bool // Entries replace all earlier ones
 		Entries          []Entry
+		Conn             string // names the connection, for ConnDown
 	}
 	// Receiving means that Size more bytes of a message that is not complete
 	// came in.
@@ -150,6 +157,7 @@ type (
 
 func (e PeerUp) apply(m *Machine)       { m.peerUp(e) }
 func (e PeerDown) apply(m *Machine)     { m.peerDown(e.Peer) }
+func (e ConnDown) apply(m *Machine)     { machine.From(m.peers[e.Peer], e, m.connDown) }
 func (e Received) apply(m *Machine)     { machine.From(m.peers[e.Peer], e, m.received) }
 func (e Receiving) apply(m *Machine)    { machine.From(m.peers[e.Peer], e, m.receiving) }
 func (e Sent) apply(m *Machine)         { machine.From(m.peers[e.Peer], e, m.sent) }

@@ -48,7 +48,8 @@ func (l *ledger) active() int { return len(l.wants) - l.backlog.Len() }
 type owed struct {
 	cid      cid.Cid
 	to       *remote
-	have     bool // wants to know, not to have
+	conn     string // on which it came last
+	have     bool   // wants to know, not to have
 	sendDont bool
 	withheld bool // the block was here, and the peer was not permitted
 	state    owedState
@@ -114,6 +115,18 @@ func (m *Machine) wanted(r *remote, e Received) {
 			o.become(owedLooking)
 		default:
 			o.have, o.sendDont = o.have && entry.Have, o.sendDont || entry.SendDontHave
+		}
+		if o = r.ledger.wants[entry.Cid]; o != nil {
+			o.conn = e.Conn
+		}
+	}
+	m.lookUp(r)
+}
+
+func (m *Machine) connDown(r *remote, e ConnDown) {
+	for _, o := range r.ledger.wants {
+		if o.conn == e.Conn {
+			m.settle(o)
 		}
 	}
 	m.lookUp(r)
