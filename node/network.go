@@ -70,7 +70,7 @@ func (n *Node) openNetwork(ctx context.Context, key crypto.PrivKey, o Options) e
 	if err := n.openHost(key, o); err != nil {
 		return err
 	}
-	n.paths = reach.NewPaths(n.host.Network())
+	n.paths = reach.NewPaths(n.host.Network(), exchange.Protocols()...)
 	n.id = n.host.ID()
 	bootstrap, err := p2phost.ParseAddrs(o.Bootstrap)
 	if err != nil {

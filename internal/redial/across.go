@@ -20,8 +20,9 @@ const (
 	switchPoll = 20 * time.Millisecond
 )
 
-// Across calls request, and again if that fails because its connection to p was replaced by another: hole punching
-// closes the relayed one under running streams. Repeating the request must do no harm.
+// Across calls request, and again if that fails because its connection to p was replaced by another: the old one was
+// dead, or relayed and closed after its grace period, which earlier releases do not grant. Repeating the request must
+// do no harm.
 func Across(ctx context.Context, h host.Host, p peer.ID, request func() error) error {
 	for n := 0; ; n++ {
 		before := h.Network().ConnsToPeer(p)

@@ -126,7 +126,8 @@ func Watch(ctx context.Context, h host.Host) {
 	queue := make(chan pair, replacedMax)
 	notice := &network.NotifyBundle{ConnectedF: func(n network.Network, fresh network.Conn) {
 		for _, old := range n.ConnsToPeer(fresh.RemotePeer()) {
-			if time.Since(old.Stat().Opened) > QuietTime && old != fresh {
+			// A relayed connection that a direct one replaces has a grace period, however slow it is.
+			if old != fresh && (!relayed(old) || relayed(fresh)) {
 				select {
 				case queue <- pair{old, fresh}:
 				default: // the transport's timeout ends it
@@ -159,7 +160,11 @@ func retire(ctx context.Context, h host.Host, old, fresh network.Conn) {
 	if greet(greeted, fresh) != nil {
 		return // a mere test of the path replaces nothing
 	}
-	closeIfDead(ctx, h, old, replacedTime)
+	limit := replacedTime
+	if fresh.Stat().Opened.Sub(old.Stat().Opened) <= QuietTime {
+		limit = probeTime // more likely, both peers have dialled at once
+	}
+	closeIfDead(ctx, h, old, limit)
 	// libp2p punches no hole while it has a direct connection. The peer's next dial starts a punch.
 	if old.IsClosed() && !relayed(old) && relayed(fresh) && fresh.Stat().Direction == network.DirInbound {
 		_ = fresh.Close()
