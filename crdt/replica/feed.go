@@ -146,12 +146,17 @@ func (r *Replica) feeding(ctx context.Context, p *partner) {
 		if reused { // it may have ended long ago
 			_ = r.writeFeed(ctx, p, data)
 		}
-		s.mu.Lock()
-		if soon := time.Now().Add(againDelay); p.failures == 0 && soon.Before(p.due) {
-			p.due = soon
-			signal(s.wake)
-		}
-		s.mu.Unlock()
+		s.compareSoon(p.author)
+	}
+}
+
+// compareSoon makes up for news or a pull that a broken stream has lost.
+func (s *partners) compareSoon(a commit.Author) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if p, soon := s.all[a], time.Now().Add(againDelay); p != nil && p.failures == 0 && soon.Before(p.due) {
+		p.due = soon
+		signal(s.wake)
 	}
 }
 
@@ -215,6 +220,9 @@ func (r *Replica) serveFeed(ctx context.Context, st *stream) bool {
 			r.o.Judge.Report(from, FaultMalformed)
 		}
 		if err != nil {
+			if a, _ := authorOf(from); err != io.EOF { // the sender notices only at its next news
+				r.partners.compareSoon(a)
+			}
 			return true
 		}
 		switch frame := frame.(type) {

@@ -318,6 +318,13 @@ func (d *Doc) petitionOnce(ctx context.Context, keeper peer.AddrInfo, q keep.Req
 	if err := redial.Dial(ctx, h, keeper); err != nil && redial.Direct(ctx, h, keeper.ID) != nil || !redial.Connected(h, keeper.ID) {
 		return keep.Reply{}, fmt.Errorf("%w: %w", ErrUnreachable, cmp.Or(err, errors.New("the connection has closed")))
 	}
+	var reply keep.Reply
+	err := redial.Across(ctx, h, keeper.ID, func() (err error) { reply, err = d.petitionConnected(ctx, keeper, q); return err })
+	return reply, err
+}
+
+func (d *Doc) petitionConnected(ctx context.Context, keeper peer.AddrInfo, q keep.Request) (keep.Reply, error) {
+	h := d.replica.o.Host
 	s, err := h.NewStream(ctx, keeper.ID, keep.Protocol)
 	if redial.Unsupported(err) {
 		return keep.Reply{}, keeperRefusal(keep.NotKeeper)

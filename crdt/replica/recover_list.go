@@ -36,7 +36,8 @@ func (r *Replica) ListRecoverable(ctx context.Context, key RecoveryKey, from pee
 	if !r.Online() {
 		err = ErrOffline
 	} else {
-		request := func() (err error) { ids, err = r.requestRecoverable(ctx, key, from.ID); return err }
+		once := func() (err error) { ids, err = r.requestRecoverable(ctx, key, from.ID); return err }
+		request := func() error { return redial.Across(ctx, r.o.Host, from.ID, once) }
 		err = r.withPeer(ctx, clonePeer(from), func() error { return retry(ctx, idleTimeout, isBusy, request) })
 	}
 	if err != nil {
