@@ -2,7 +2,7 @@
 GO ?= go
 FUZZTIME ?= 20s
 
-.PHONY: check test release race fuzz bench bench-exchange bench-crdt attacks attacks-smoke reach versus interop durability soak broken exact converge systems operate model nightly
+.PHONY: check test release race fuzz bench bench-exchange bench-crdt attacks attacks-smoke reach versus interop durability soak broken exact converge systems operate model events nightly
 
 # Targets that explore run the long tests too.
 durability model operate broken exact converge interop nightly: export P2PNODE_LONG = 1
@@ -22,8 +22,15 @@ release:
 # All exploratory tests, at full length and with new seeds: several hours on two processors.
 # make -k nightly goes on after a failure.
 nightly: FIRST = $(shell date +%s)000
-nightly: systems race model durability operate interop broken exact converge fuzz
+nightly: systems race model events durability operate interop broken exact converge fuzz
 	$(MAKE) soak MINUTES=60 JOBS=2
+
+# Every protocol against every event, at full size and at later moments of a request.
+EVENTS = $(GO) test -count=1 -timeout 30m ./testground/internal/campaign/events
+events:
+	$(EVENTS) -run . -events.restarts 20 -events.subscribers 200
+	$(EVENTS) -run Every////busy -events.delay 50ms
+	$(EVENTS) -run Every////busy -events.delay 110ms
 
 # Cross-compile the command, and vet everything, for each supported system.
 SYSTEMS = darwin/amd64 darwin/arm64 windows/amd64 windows/arm64 linux/arm64

@@ -1,0 +1,4 @@
+// Package events tests every protocol of a node against every ordinary event of a network, in virtual time.
+//
+// Invariant: a protocol works within ten seconds of two peers having a usable connection, whatever happened before.
+package events
