@@ -2,6 +2,7 @@ package dht
 
 import (
 	"context"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -102,6 +103,7 @@ func (d *DHT) awaitJoin(ctx context.Context, c *core) {
 func (d *DHT) keepJoined(ctx context.Context, c *core) {
 	known := false // at first, join dials those of the last run
 	for attempt := 1; ctx.Err() == nil; attempt++ {
+		d.readmit(ctx, c)
 		if alone := d.alone(); !alone && c.RoutingTable().Size() >= tableLow {
 			attempt = 1
 		} else if n := d.dial(ctx, d.entrances(alone && known), joinedPeers); n > 0 {
@@ -117,6 +119,24 @@ func (d *DHT) keepJoined(ctx context.Context, c *core) {
 			attempt = 0
 		}
 	}
+}
+
+// readmit refills an empty table with servers that are still connected. A stalled link makes requests
+// time out, and kad-dht would look at those peers again only after minutes.
+func (d *DHT) readmit(ctx context.Context, c *core) {
+	if c.RoutingTable().Size() > 0 {
+		return
+	}
+	var servers []peer.AddrInfo
+	known := d.contacts.list()
+	for _, p := range d.host.Network().Peers() {
+		if len(servers) < joinedPeers && (d.knowsAlive(p) || slices.ContainsFunc(known, func(k knownPeer) bool { return k.ID == p })) {
+			servers = append(servers, peer.AddrInfo{ID: p})
+		}
+	}
+	ctx, cancel := context.WithTimeout(ctx, rejoinTimeMax) // dials of other peers wait
+	defer cancel()
+	d.askAll(ctx, c, servers, d.host.ID())
 }
 
 // entrances are the bootstrap peers in random order, so that not everyone leans on the

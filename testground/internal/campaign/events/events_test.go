@@ -133,9 +133,6 @@ func TestEveryProtocolAfterEveryEvent(t *testing.T) {
 				}
 				for _, phase := range []string{"idle", "busy"} {
 					t.Run(r.name+"/"+e.name+"/"+hit+"/"+phase, func(t *testing.T) {
-						if r.name == "dht" && e.name == "slow link" && phase == "busy" {
-							t.Skip("known gap: a connected peer that a timeout has removed from the routing table does not return")
-						}
 						inWorld(t, func(t *testing.T, w *world) { w.cell(t, r, e, w.open(t, e, hit), phase == "busy") })
 					})
 				}
