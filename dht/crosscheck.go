@@ -53,17 +53,18 @@ func (s *suspicion) aroused() bool {
 // noteAnswer learns from a server's answer to a request.
 func (d *DHT) noteAnswer(from peer.ID, request, answer *pb.Message) {
 	d.noteServer(from)
-	if isLookup(request) && d.omitsNeighbour(from, keyspace.Of(request.GetKey()), answer.GetCloserPeers()) {
+	if d.network.ipfs() || !isLookup(request) || len(answer.CloserPeers) < replicas {
+		return
+	}
+	d.fullAnswers.Store(true)
+	if d.omitsNeighbour(from, keyspace.Of(request.GetKey()), answer.GetCloserPeers()) {
 		d.suspicion.note()
 	}
 }
 
-// omitsNeighbour reports whether an answer lacks a connected server that its author must know, as both
+// omitsNeighbour reports whether a full answer lacks a connected server that its author must know, as both
 // would be in the answer's nearer half.
 func (d *DHT) omitsNeighbour(from peer.ID, key keyspace.Key, named []*pb.Message_Peer) bool {
-	if len(named) < replicas {
-		return false
-	}
 	distances := make([]float64, len(named))
 	for i, p := range named {
 		distances[i] = keyspace.Distance(key, keyspace.Of(p.GetId()))
@@ -84,7 +85,7 @@ func (d *DHT) attacked() bool { return d.suspicion.aroused() || d.concentrated()
 
 // crossChecks reports whether lookups take a second path at present.
 func (d *DHT) crossChecks() bool {
-	return d.attacked() || d.book.Len() > replicas && time.Since(d.created) < newNodeTime
+	return d.attacked() || d.fullAnswers.Load() && time.Since(d.created) < newNodeTime
 }
 
 // crossCheck sends a request to the servers nearest to its key and, while servers are concentrated, to

@@ -110,18 +110,19 @@ type DHT struct {
 	records   ds.Batching // kad-dht's own: what other peers stored here
 	sweepData ds.Batching // the reprovider's own: its schedule
 
-	gate       gate
-	fresh      fresh
-	thin       atomic.Bool           // a record was taken by fewer peers than the table would have
-	refreshing chan struct{}         // holds a token while a refresh is wanted
-	rejoining  chan struct{}         // holds a token while dials are wanted because nobody is left
-	probing    chan struct{}         // holds a token while probes of the address book are wanted
-	namings    atomic.Uint64         // of disconnected servers, in answers
-	refreshed  atomic.Int64          // Unix seconds
-	joinEnd    atomic.Int64          // Unix nanoseconds; until then a first peer is expected; 0 if nobody is known
-	joinErr    atomic.Pointer[error] // of the last dial to join, nil if that went well
-	running    atomic.Bool
-	counts     counts
+	gate        gate
+	fresh       fresh
+	thin        atomic.Bool           // a record was taken by fewer peers than the table would have
+	refreshing  chan struct{}         // holds a token while a refresh is wanted
+	rejoining   chan struct{}         // holds a token while dials are wanted because nobody is left
+	probing     chan struct{}         // holds a token while probes of the address book are wanted
+	namings     atomic.Uint64         // of disconnected servers, in answers
+	refreshed   atomic.Int64          // Unix seconds
+	joinEnd     atomic.Int64          // Unix nanoseconds; until then a first peer is expected; 0 if nobody is known
+	joinErr     atomic.Pointer[error] // of the last dial to join, nil if that went well
+	fullAnswers atomic.Bool           // the network has more servers than an answer names, so some can be hidden
+	running     atomic.Bool
+	counts      counts
 
 	mu      sync.Mutex // guards sweeper
 	sweeper scheduler  // nil unless the reprovider runs

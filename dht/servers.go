@@ -28,6 +28,14 @@ func (d *DHT) noteServer(p peer.ID) {
 	}
 }
 
+// recallServer puts a saved peer of the table into the address book if it is missing there. It may be dead,
+// and only the book's servers are probed. Its subnet is unknown until it connects.
+func (d *DHT) recallServer(p knownPeer) {
+	if _, known := d.book.Get(p.ID); !known && !d.network.ipfs() {
+		d.book.Put(addrbook.Server{ID: p.ID, Addrs: encodeAddrs(p.Addrs), Since: p.Seen, Seen: p.Seen})
+	}
+}
+
 // updateServer follows a change of a peer's connections, addresses or protocols.
 func (d *DHT) updateServer(p peer.ID) {
 	if _, known := d.book.Get(p); known {
@@ -77,6 +85,10 @@ func likeliestFirst(addrs []ma.Multiaddr, remote ma.Multiaddr) [][]byte {
 		return 2
 	}
 	slices.SortStableFunc(addrs, func(a, b ma.Multiaddr) int { return cmp.Compare(rank(a), rank(b)) })
+	return encodeAddrs(addrs)
+}
+
+func encodeAddrs(addrs []ma.Multiaddr) [][]byte {
 	encoded := make([][]byte, len(addrs))
 	for i, a := range addrs {
 		encoded[i] = a.Bytes()

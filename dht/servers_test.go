@@ -110,19 +110,28 @@ func TestNamesServersBeyondTheTable(t *testing.T) {
 	})
 }
 
+// The vanished servers came first, so they fill the routing table too, and a restart restores them to it.
 func TestVanishedServersLeaveTheAnswers(t *testing.T) {
 	inLab(t, func(t *testing.T, l *lab) {
-		n := l.start(nil, dht.Options{})
-		alive := l.visitors(n, 40)
-		time.Sleep(2 * time.Minute)
-		for _, s := range l.visitors(n, 200) {
+		key, o := l.keys(1, keyspace.Key{}, 0)[0], dht.Options{Store: newStore()}
+		n := l.start(key, o)
+		vanished, alive := l.visitors(n, 200), l.visitors(n, 30)
+		for _, s := range vanished {
 			s.stop()
 		}
-		for i := range 100 {
-			alive[0].named(t, n, pb.Message_FIND_NODE, fmt.Sprint(i))
-			time.Sleep(time.Second)
+		for range 2 {
+			for _, s := range alive { // few dead servers among many disconnected ones take longer to find
+				s.named(t, n, pb.Message_FIND_NODE, "hello")
+			}
+			for i := range 100 {
+				alive[0].named(t, n, pb.Message_FIND_NODE, fmt.Sprint(i))
+				time.Sleep(time.Second)
+			}
+			l.wantNames(n, alive)
+			n.stop()
+			time.Sleep(time.Second) // until the others have noticed
+			n = l.start(key, o)
 		}
-		l.wantNames(n, alive)
 	})
 }
 

@@ -81,6 +81,7 @@ func (d *DHT) recall(c *core, known []knownPeer) {
 			continue
 		}
 		table.UpdateLastSuccessfulOutboundQueryAt(p.ID, p.Seen)
+		d.recallServer(p)
 	}
 }
 
