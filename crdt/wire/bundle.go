@@ -28,18 +28,14 @@ type Section struct {
 // BundleWriter writes a bundle: a Base, if there is one; each section's Heads, then its blocks one
 // by one.
 type BundleWriter struct {
-	z    *zstd.Encoder
+	z    compressor
 	open bool // there is a section
 	buf  []byte
 }
 
 // NewBundleWriter begins a bundle.
 func NewBundleWriter(w io.Writer) *BundleWriter {
-	z, err := zstd.NewWriter(w, zstd.WithEncoderConcurrency(1), zstd.WithWindowSize(window))
-	if err != nil {
-		panic(err) // the options are right
-	}
-	return &BundleWriter{z: z}
+	return &BundleWriter{z: compressor{w: w}}
 }
 
 // Base is with what the bundle begins.
@@ -73,7 +69,7 @@ func (w *BundleWriter) Block(b block.Block) error {
 }
 
 func (w *BundleWriter) write(b []byte) error {
-	if _, err := w.z.Write(b); err != nil {
+	if err := w.z.write(b); err != nil {
 		return fmt.Errorf("write bundle: %w", err)
 	}
 	return nil
@@ -88,7 +84,7 @@ func (w *BundleWriter) Close() error {
 	if err := w.write(append(b, 0)); err != nil {
 		return err
 	}
-	if err := w.z.Close(); err != nil {
+	if err := w.z.close(); err != nil {
 		return fmt.Errorf("write bundle: %w", err)
 	}
 	return nil
