@@ -133,7 +133,7 @@ func (d *Doc) examine(ctx context.Context, m Message) Verdict {
 		return d.reject(m, FaultMalformed, err)
 	}
 	for _, h := range a.Heads {
-		if !commit.Verify(h.Author, d.id, h.ID, &h.Signature) {
+		if !d.verified.check(d.id, h) {
 			return d.reject(m, FaultForged, crdt.ErrInvalid)
 		}
 	}

@@ -41,6 +41,7 @@ type Doc struct {
 	health   health
 	pullers  pullers
 	proven   proven
+	verified verified
 	keeping  docKeeping
 	guest    atomic.Pointer[guest] // the function of an Update that has mu, or nil
 
