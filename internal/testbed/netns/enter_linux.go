@@ -27,14 +27,20 @@ func enter(addr netip.Prefix, mtu int) (*os.File, error) {
 	if err != nil {
 		return nil, err
 	}
-	err = configure(addr, mtu)
-	if err == nil {
-		err = routeAll()
-	}
-	if err != nil {
+	if err := configure(addr, mtu); err != nil {
 		return nil, errors.Join(err, tun.Close())
 	}
 	return tun, nil
+}
+
+// follow takes the calling thread into the namespace of a host. The thread cannot come back.
+func follow(h *Host) error {
+	var ns *os.File
+	if err := h.Do(func() (err error) { ns, err = os.Open("/proc/thread-self/ns/net"); return err }); err != nil {
+		return err
+	}
+	defer ns.Close()
+	return unix.Setns(int(ns.Fd()), unix.CLONE_NEWNET)
 }
 
 func openTUN() (*os.File, error) {
@@ -54,7 +60,7 @@ func openTUN() (*os.File, error) {
 	return os.NewFile(uintptr(fd), deviceName), nil
 }
 
-// configure gives the calling thread's namespace its addresses.
+// configure gives the calling thread's namespace its addresses and its route.
 func configure(addr netip.Prefix, mtu int) error {
 	fd, err := unix.Socket(unix.AF_INET, unix.SOCK_DGRAM|unix.SOCK_CLOEXEC, 0)
 	if err != nil {
@@ -86,5 +92,5 @@ func configure(addr netip.Prefix, mtu int) error {
 			return fmt.Errorf("configure %s of %s (request %#x): %w", s.device, addr, s.request, err)
 		}
 	}
-	return nil
+	return routeAll()
 }

@@ -11,3 +11,7 @@ import (
 func enter(netip.Prefix, int) (*os.File, error) {
 	return nil, &UnavailableError{errors.New("only Linux has them")}
 }
+
+func follow(*Host) error { return errors.ErrUnsupported }
+
+func configure(netip.Prefix, int) error { return errors.ErrUnsupported }

@@ -57,7 +57,7 @@ func Open(o Options) (*Lab, error) {
 	}
 	for i := range o.Hosts {
 		t := process.NewThread()
-		l.hosts = append(l.hosts, &Host{lab: l, number: i, thread: t})
+		l.hosts = append(l.hosts, &Host{lab: l, number: i, mtu: o.MTU, thread: t})
 		l.net.Add(hostAddr(i))
 		own := netip.PrefixFrom(hostAddr(i), hostBits)
 		if o.Routers != nil && len(o.Routers(i)) > 0 {

@@ -10,7 +10,9 @@
 package netns
 
 import (
+	"context"
 	"fmt"
+	"net"
 	"net/netip"
 	"sync/atomic"
 	"time"
@@ -69,6 +71,7 @@ const (
 type Host struct {
 	lab    *Lab
 	number int
+	mtu    int
 	thread *process.Thread
 	moved  atomic.Pointer[netip.Addr] // see Renumber; not under the lab's lock, since Options.Latency may call Addr
 }
@@ -94,6 +97,12 @@ func (h *Host) Renumber() {
 	})
 }
 
+// Move is Renumber for a host without a router: its device gets the new address, as by DHCP.
+func (h *Host) Move() error {
+	h.Renumber()
+	return h.Do(func() error { return configure(netip.PrefixFrom(h.Addr(), hostBits), h.mtu) })
+}
+
 // SetRouters replaces the routers of a host that was opened with at least one.
 func (h *Host) SetRouters(routers ...nat.Options) {
 	h.lab.with(func(n *link.Net) { n.SetRouters(h.number, routers...) })
@@ -102,6 +111,19 @@ func (h *Host) SetRouters(routers ...nat.Options) {
 // Do runs f on a thread inside the host: sockets that f makes and programs that it starts
 // are the host's, and stay so when f has returned. One f runs at a time.
 func (h *Host) Do(f func() error) error { return h.thread.Do(f) }
+
+// DialContext dials a numeric address from the host. Unlike a dial in Do, it holds up nothing else while it waits.
+func (h *Host) DialContext(ctx context.Context, network, address string) (c net.Conn, err error) {
+	t := process.NewThread()
+	defer t.End()
+	err = t.Do(func() (err error) {
+		if err = follow(h); err == nil {
+			c, err = new(net.Dialer).DialContext(ctx, network, address)
+		}
+		return err
+	})
+	return c, err
+}
 
 // SetLine changes the host's line from now on.
 func (h *Host) SetLine(l fabric.Line) { h.lab.with(func(n *link.Net) { n.SetLine(h.number, l) }) }
