@@ -21,6 +21,8 @@ import (
 	"github.com/p2pnode/p2pnode/crdt"
 	"github.com/p2pnode/p2pnode/crdt/commit"
 	"github.com/p2pnode/p2pnode/crdt/replica"
+	"github.com/p2pnode/p2pnode/dht"
+	"github.com/p2pnode/p2pnode/internal/redial"
 	"github.com/p2pnode/p2pnode/node"
 	"github.com/p2pnode/p2pnode/unixfs"
 	"github.com/p2pnode/p2pnode/unixfs/build"
@@ -120,17 +122,24 @@ func drain(r io.ReadCloser, err error) error {
 	return errors.Join(errOf(io.Copy(io.Discard, r)), r.Close())
 }
 
+// provide adds its block within the request. An earlier add would publish the provider record before the event.
 func provide(w *world) request {
-	c := w.client.add(100, node.AddOptions{NoPin: true})
 	return func(ctx context.Context) error {
 		client, server := w.client.Node, w.server.Node
-		if err := client.Provide(ctx, c); err != nil {
+		added, err := client.Add(ctx, bytes.NewReader(random(100)), node.AddOptions{})
+		if err != nil {
 			return err
 		}
-		for _, err := range server.FindProviders(ctx, c) {
-			return err
+		for { // the record is published, and an empty routing table refilled, in the background
+			for _, err := range server.FindProviders(ctx, added.Cid) {
+				if !errors.Is(err, dht.ErrNoPeers) {
+					return err
+				}
+			}
+			if !redial.Sleep(ctx, time.Second/2) {
+				return fmt.Errorf("no provider; the client has %+v", client.Stats().DHT)
+			}
 		}
-		return fmt.Errorf("no provider; the client has %+v", client.Stats().DHT)
 	}
 }
 
