@@ -25,12 +25,14 @@ nightly: FIRST = $(shell date +%s)000
 nightly: systems race model events durability operate interop broken exact converge fuzz
 	$(MAKE) soak MINUTES=60 JOBS=2
 
-# Every protocol against every event, at full size and at later moments of a request.
+# Every protocol against every event, at full size and at later moments of a request; as root, on real sockets too.
 EVENTS = $(GO) test -count=1 -timeout 30m ./testground/internal/campaign/events
 events:
 	$(EVENTS) -run . -events.restarts 20 -events.subscribers 200
 	$(EVENTS) -run Every////busy -events.delay 50ms
 	$(EVENTS) -run Every////busy -events.delay 110ms
+	$(EVENTS) -run AfterEvery -parallel 32 -events.sockets tcp
+	$(EVENTS) -run AfterEvery -parallel 32 -events.sockets quic
 
 # Cross-compile the command, and vet everything, for each supported system.
 SYSTEMS = darwin/amd64 darwin/arm64 windows/amd64 windows/arm64 linux/arm64

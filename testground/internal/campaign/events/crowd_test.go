@@ -56,13 +56,13 @@ func TestCrowdAfterRestartsAndNewAddresses(t *testing.T) {
 		connect := func(i int) {
 			for j, other := range crowd {
 				if other != nil && j != i && (j == i/4 || i == j/4) {
-					check(crowd[i].nic.Punch(other.nic, port))
+					crowd[i].punch(&other.machine)
 				}
 			}
 		}
 		for i := range crowd {
 			key, _, err := crypto.GenerateKeyPair(crypto.Ed25519, 0)
-			crowd[i] = &subscriber{machine: w.newMachine(), key: must(key, err), store: dssync.MutexWrap(ds.NewMapDatastore())}
+			crowd[i] = &subscriber{machine: w.newMachine(false), key: must(key, err), store: dssync.MutexWrap(ds.NewMapDatastore())}
 			crowd[i].start()
 			defer func() { crowd[i].stop() }()
 			connect(i)
@@ -74,7 +74,7 @@ func TestCrowdAfterRestartsAndNewAddresses(t *testing.T) {
 				case 0:
 					s.move()
 				case 1:
-					s.nic.Crash()
+					s.become(crashed)
 					fallthrough
 				default:
 					s.stop()

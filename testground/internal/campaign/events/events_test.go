@@ -17,7 +17,6 @@ import (
 	"github.com/p2pnode/p2pnode/internal/reach"
 	"github.com/p2pnode/p2pnode/internal/testbed"
 	"github.com/p2pnode/p2pnode/node"
-	"github.com/p2pnode/p2pnode/testground/fabric"
 )
 
 var (
@@ -55,21 +54,19 @@ var events = []event{
 		}
 	})},
 	{name: "timeout", cuts: true, happen: breakStreams(func(s network.Stream) { s.SetDeadline(time.Now()) })},
-	{name: "restarts", restarts: true, cuts: true, happen: restart(func(*fabric.NIC) {})},
-	{name: "kills", restarts: true, cuts: true, happen: restart((*fabric.NIC).Crash)},
+	{name: "restarts", restarts: true, cuts: true, happen: restart(working)},
+	{name: "kills", restarts: true, cuts: true, happen: restart(crashed)},
 	{name: "suspend", mutual: true, cuts: true, happen: func(w *world, s *side) {
-		w.fabric.SetCut(0, 1, fabric.Hold)
-		s.nic.SetGroup(1)
+		s.become(stalled)
 		time.Sleep(2 * time.Minute)
-		s.nic.SetGroup(0)
+		s.become(working)
 		w.connect()
 	}},
 	{name: "slow link", cuts: true, happen: func(w *world, s *side) { // it stalls, but not until the transport gives up
-		w.fabric.SetCut(0, 1, fabric.Hold)
 		for range 2 {
-			s.nic.SetGroup(1)
+			s.become(stalled)
 			time.Sleep(25 * time.Second)
-			s.nic.SetGroup(0)
+			s.become(working)
 			time.Sleep(3 * latency / 2)
 		}
 		if len(w.client.Peers()) == 0 || len(w.server.Peers()) == 0 {
@@ -86,11 +83,11 @@ func breakStreams(how func(network.Stream)) func(*world, *side) {
 	}
 }
 
-func restart(before func(*fabric.NIC)) func(*world, *side) {
+func restart(before condition) func(*world, *side) {
 	return func(w *world, s *side) {
 		for i := range *restarts {
 			time.Sleep(time.Duration(i%4) * 700 * time.Millisecond)
-			before(s.nic)
+			s.become(before)
 			check(s.Close())
 			s.start()
 			w.connect()
@@ -99,7 +96,7 @@ func restart(before func(*fabric.NIC)) func(*world, *side) {
 }
 
 func (w *world) connectByRelay(t *testing.T) {
-	m := w.newMachine()
+	m := w.newMachine(false)
 	h := must(libp2p.New(m.plugIn(), libp2p.ListenAddrStrings(m.listen()), libp2p.DisableMetrics()))
 	service := must(relay.New(h, relay.WithInfiniteLimits()))
 	t.Cleanup(func() { service.Close(); h.Close() })
@@ -125,6 +122,10 @@ func (w *world) open(t *testing.T, e event, hit string) *side {
 
 func TestEveryProtocolAfterEveryEvent(t *testing.T) {
 	testbed.Long(t)
+	in := inWorld
+	if *sockets != "" {
+		in = inNamespaces
+	}
 	for _, r := range rows {
 		for _, e := range events {
 			for _, hit := range []string{"client", "server"} {
@@ -133,7 +134,7 @@ func TestEveryProtocolAfterEveryEvent(t *testing.T) {
 				}
 				for _, phase := range []string{"idle", "busy"} {
 					t.Run(r.name+"/"+e.name+"/"+hit+"/"+phase, func(t *testing.T) {
-						inWorld(t, func(t *testing.T, w *world) { w.cell(t, r, e, w.open(t, e, hit), phase == "busy") })
+						in(t, func(t *testing.T, w *world) { w.cell(t, r, e, w.open(t, e, hit), phase == "busy") })
 					})
 				}
 			}

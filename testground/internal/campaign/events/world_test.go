@@ -3,9 +3,7 @@ package events
 import (
 	"context"
 	"errors"
-	"net/netip"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/libp2p/go-libp2p"
@@ -19,11 +17,11 @@ import (
 	"github.com/p2pnode/p2pnode/crdt/replica"
 	"github.com/p2pnode/p2pnode/internal/redial"
 	"github.com/p2pnode/p2pnode/node"
-	"github.com/p2pnode/p2pnode/testground/fabric"
 )
 
 const (
 	port    = 4101
+	rate    = 20e6 // bits per second
 	latency = 20 * time.Millisecond
 	// repairTime is how long a protocol may take to work again.
 	repairTime = 10 * time.Second
@@ -54,40 +52,38 @@ func until(ctx context.Context, what string, ok func() bool) error {
 }
 
 type world struct {
-	ctx    context.Context
-	fabric *fabric.Fabric
-	addrs  int // handed out
+	ctx     context.Context
+	newPlug func(nat bool) plug
+	settle  func() // lets the hosts notice a change
 
 	client, server *side
 }
 
-func inWorld(t *testing.T, f func(*testing.T, *world)) {
-	synctest.Test(t, func(t *testing.T) {
-		w := &world{ctx: t.Context(), fabric: fabric.New(fabric.Options{Latency: func(a, b netip.Addr) time.Duration { return latency }})}
-		t.Cleanup(func() { time.Sleep(time.Minute); w.fabric.Close() }) // the libraries' last timeouts run out
-		f(t, w)
-	})
+// plug joins a machine to the simulated network or the real one.
+type plug interface {
+	listen() string
+	transport() libp2p.Option // for a new host
+	readdress()
+	punch(to *machine) // makes a connection, in spite of NAT and of other connections
+	become(condition)
 }
+
+type condition int
+
+const (
+	working condition = iota
+	stalled
+	crashed // until the next host
+)
 
 // machine is a host's place in the network.
 type machine struct {
+	plug
 	w    *world
-	addr netip.Addr
-	line fabric.Line
-	nic  *fabric.NIC
 	host host.Host
 }
 
-func (w *world) newAddr() netip.Addr {
-	w.addrs++
-	return netip.AddrFrom4([4]byte{byte(20 + w.addrs>>8), byte(w.addrs), 0, 1})
-}
-
-func (w *world) newMachine() machine {
-	return machine{w: w, addr: w.newAddr(), line: fabric.Line{Up: 20e6, Down: 20e6}}
-}
-
-func (m *machine) listen() string { return m.w.fabric.Listen(netip.AddrPortFrom(m.addr, port)) }
+func (w *world) newMachine(nat bool) machine { return machine{plug: w.newPlug(nat), w: w} }
 
 func (m *machine) info() peer.AddrInfo {
 	return peer.AddrInfo{ID: m.host.ID(), Addrs: []ma.Multiaddr{ma.StringCast(m.listen())}}
@@ -95,17 +91,15 @@ func (m *machine) info() peer.AddrInfo {
 
 // plugIn returns the option that puts a new host on the machine.
 func (m *machine) plugIn() libp2p.Option {
-	m.nic = m.w.fabric.NIC(m.addr, m.line)
-	return libp2p.ChainOptions(m.nic.Transport(), libp2p.DisableIdentifyAddressDiscovery(),
+	return libp2p.ChainOptions(m.transport(), libp2p.DisableIdentifyAddressDiscovery(),
 		libp2p.WithFxOption(fx.Invoke(func(h host.Host) { m.host = h })))
 }
 
 func (m *machine) move() {
 	s := m.host.Network().(*swarm.Swarm)
 	s.ListenClose(ma.StringCast(m.listen()))
-	synctest.Wait()
-	m.addr = m.w.newAddr()
-	m.nic.Move(m.addr)
+	m.w.settle()
+	m.readdress()
 	check(s.Listen(ma.StringCast(m.listen())))
 }
 
@@ -126,8 +120,7 @@ type side struct {
 }
 
 func (w *world) newSide(t *testing.T, e event, o node.Options) *side {
-	s := &side{machine: w.newMachine(), options: o, started: func() {}}
-	s.line.NoInbound = e.relayed
+	s := &side{machine: w.newMachine(e.relayed), options: o, started: func() {}}
 	s.start()
 	t.Cleanup(func() { check(s.Close()) })
 	return s
@@ -143,6 +136,6 @@ func (s *side) start() {
 
 // connect gives the two a new connection. How they would find each other is not the subject here.
 func (w *world) connect() {
-	check(w.client.nic.Punch(w.server.nic, port))
-	synctest.Wait()
+	w.client.punch(&w.server.machine)
+	w.settle()
 }
