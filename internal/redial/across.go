@@ -2,6 +2,8 @@ package redial
 
 import (
 	"context"
+	"errors"
+	"net"
 	"slices"
 	"time"
 
@@ -27,13 +29,16 @@ func Across(ctx context.Context, h host.Host, p peer.ID, request func() error) e
 	for n := 0; ; n++ {
 		before := h.Network().ConnsToPeer(p)
 		err := request()
-		if err == nil || n == switchesMax || ctx.Err() != nil || !replaced(ctx, h, p, before) {
+		if err == nil || n == switchesMax || ctx.Err() != nil || !replaced(ctx, h, p, before, err) {
 			return err
 		}
 	}
 }
 
-func replaced(ctx context.Context, h host.Host, p peer.ID, before []network.Conn) bool {
+func replaced(ctx context.Context, h host.Host, p peer.ID, before []network.Conn, err error) bool {
+	if len(before) > 0 && unsent(err) {
+		return Sleep(ctx, switchTime) // the next attempt dials from the new address
+	}
 	isOpen := func(c network.Conn) bool { return !c.IsClosed() }
 	for end := time.Now().Add(switchTime); ; {
 		now := h.Network().ConnsToPeer(p)
@@ -46,6 +51,13 @@ func replaced(ctx context.Context, h host.Host, p peer.ID, before []network.Conn
 			return false
 		}
 	}
+}
+
+// unsent reports whether the system has refused a datagram, as it does once our address is gone. QUIC then ends the
+// connection at once, before another can replace it.
+func unsent(err error) bool {
+	op, ok := errors.AsType[*net.OpError](err)
+	return ok && op.Op == "write" && op.Addr != nil && op.Addr.Network() == "udp"
 }
 
 // Direct waits for hole punching if only a limited relay leads to a peer. The error is cause.ErrNoHole or that of ctx.
