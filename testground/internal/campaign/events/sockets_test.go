@@ -44,7 +44,7 @@ func inNamespaces(t *testing.T, f func(*testing.T, *world)) {
 	check(err)
 	t.Cleanup(func() { t.Logf("packets were up to %v late", lab.Lateness().Max); check(lab.Close()) })
 	starting.Lock()
-	time.Sleep(time.Second / 3)
+	time.Sleep(time.Second)
 	starting.Unlock()
 	defer func() { // a failed setup must not end the other cells
 		if err := recover(); err != nil {
