@@ -17,7 +17,7 @@ func TestVerifiedHeadVouchesForNoOther(t *testing.T) {
 		forged, foreign := h, h
 		forged.Signature[0]++
 		foreign.Author[0]++
-		if !v.check(doc, h) || !v.check(doc, h) || v.check(doc, forged) || v.check(doc, foreign) || len(v.heads) != min(i+1, verifiedMax) {
+		if first, again := v.check(doc, h), v.check(doc, h); !first || !again || v.check(doc, forged) || v.check(doc, foreign) || len(v.heads) != min(i+1, verifiedMax) {
 			t.Fatalf("head %d: a wrong verdict, or %d remembered", i, len(v.heads))
 		}
 	}

@@ -105,7 +105,7 @@ func (g *guard) beat(ctx context.Context) {
 // abort abandons the run from within. It does not return.
 func (g *guard) abort(f *fault) {
 	g.fault.CompareAndSwap(nil, f)
-	time.Sleep(1) // until all others wait, so that none uses a test that has ended
+	time.Sleep(time.Nanosecond) // until all others wait, so that none uses a test that has ended
 	g.over <- struct{}{}
 	<-g.never
 }
