@@ -66,7 +66,7 @@ func (p *Peer) openHost(_ context.Context, s sim.Seat) (sim.Guest, error) {
 	if err != nil {
 		return nil, err
 	}
-	// A connection's goroutines inherit the name of whoever dialled, and recover from nothing.
+	// A connection's goroutines inherit the dialler's peer label, and recover no panic.
 	handle := h.Network().(*swarm.Swarm).StreamHandler()
 	h.Network().SetStreamHandler(func(s network.Stream) {
 		p.sim.Do(context.Background(), func(context.Context) { handle(s) })

@@ -72,7 +72,7 @@ var waitState = regexp.MustCompile(`\[(sync\.|chan |select|IO wait)`)
 
 func waits(stack string) bool { return waitState.MatchString(header(stack)) }
 
-// inSyscall leaves out writes, which may wait for somebody who reads the output in a pager.
+// inSyscall leaves out writes, which a pager may block.
 func inSyscall(stack string) bool {
 	return strings.Contains(header(stack), "[syscall") && !strings.Contains(stack, "os.(*File).Write")
 }
