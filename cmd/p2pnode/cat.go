@@ -16,12 +16,15 @@ import (
 // copySize is what is moved at once, in bytes.
 const copySize = 1 << 20
 
+const refHelp = "REF is a ticket, a CID or /ipns/NAME, with an optional\n/path; - reads a ticket from standard input."
+
 func catCommand(a *app) *cobra.Command {
 	var timeout time.Duration
 	offset, length := sizeFlag(0), sizeFlag(-1)
 	cmd := &cobra.Command{
 		Use:   "cat REF",
 		Short: "Print a file or a byte range, by CID or ticket",
+		Long:  "Print a file or a byte range of it. " + refHelp,
 		Args:  ticketArgs(cobra.ExactArgs(1)),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			return a.withRef(cmd.Context(), joinTicket(args)[0], func(b *backend, ref string) error {

@@ -9,8 +9,6 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/ipfs/go-cid"
-
 	"github.com/p2pnode/p2pnode/block"
 	"github.com/p2pnode/p2pnode/control"
 	"github.com/p2pnode/p2pnode/internal/extract"
@@ -23,28 +21,6 @@ import (
 func isTicket(arg string) bool {
 	_, err := unixfs.ParsePath(arg)
 	return err != nil && !node.IsName(arg) && (arg == "-" || ticket.Is(arg))
-}
-
-// tickets is ticket for commands that take all that share has printed: a text with a ticket on every line
-// gives one result for each.
-func (a *app) tickets(arg string) ([]string, error) {
-	text, err := a.ticket(arg)
-	if err != nil {
-		return nil, err
-	}
-	var list []string
-	for line := range strings.Lines(text) {
-		switch found := ticketIn(line); {
-		case found == "" && strings.TrimSpace(line) != "":
-			return []string{text}, nil
-		case found != "" && !slices.Contains(list, found):
-			list = append(list, found)
-		}
-	}
-	if len(list) < 2 {
-		return []string{text}, nil
-	}
-	return list, nil
 }
 
 // getTickets fetches the content of the tickets in arg. That of several goes into one folder.
@@ -79,9 +55,10 @@ func (a *app) withRef(ctx context.Context, arg string, f func(b *backend, ref st
 	return a.onTicket(ctx, text, &routeFlags{}, func(b *backend, _ ticket.Ticket, s control.Share) error { return f(b, s.Cid) })
 }
 
-// onTicket runs f with a node that has opened a ticket. It needs neither a daemon nor a repo.
+// onTicket runs f with a node that has opened a ticket. It needs neither a daemon nor a repo. If a path follows the
+// ticket, the share that f gets is narrowed to it.
 func (a *app) onTicket(ctx context.Context, text string, route *routeFlags, f func(*backend, ticket.Ticket, control.Share) error) error {
-	t, err := ticket.Parse(text)
+	t, path, err := parseTicket(text)
 	if err != nil {
 		return err
 	}
@@ -97,7 +74,7 @@ func (a *app) onTicket(ctx context.Context, text string, route *routeFlags, f fu
 			s, err = b.OpenTicket(ctx, t.String())
 		}
 		if err == nil {
-			err = f(b, t, s)
+			err = f(b, t, narrow(s, path))
 		}
 		if b.node != nil {
 			st := b.node.Stats().Store
@@ -165,9 +142,6 @@ func (a *app) getOpened(ctx context.Context, b *backend, t ticket.Ticket, s cont
 	if err := a.get(ctx, b, s.Cid, name, o); err != nil || b.node == nil || o.out == "-" { // a pipe's reader waits for the exit
 		return err
 	}
-	root, err := cid.Decode(s.Cid)
-	if err == nil {
-		b.node.Part(ctx, root, func() { a.note("seeding to other downloaders for a short time; press Ctrl-C to stop") })
-	}
-	return err
+	b.node.Part(ctx, t.Root, func() { a.note("seeding to other downloaders for a short time; press Ctrl-C to stop") })
+	return nil
 }

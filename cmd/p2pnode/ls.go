@@ -14,6 +14,7 @@ func lsCommand(a *app) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "ls REF",
 		Short: "List a directory by CID or ticket: CID, total block size, name",
+		Long:  "List a directory: CID, total block size, name. " + refHelp,
 		Args:  ticketArgs(cobra.ExactArgs(1)),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			return a.withRef(cmd.Context(), joinTicket(args)[0], func(b *backend, ref string) error {

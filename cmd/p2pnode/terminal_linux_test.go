@@ -10,14 +10,13 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// onTerminal runs the program with a pseudo-terminal for its output, and returns what arrives there.
-func onTerminal(t *testing.T, args ...string) string {
+func openTerminal(t *testing.T) (master, screen *os.File) {
 	t.Helper()
 	master, err := os.OpenFile("/dev/ptmx", os.O_RDWR|unix.O_NOCTTY, 0)
 	if err != nil {
 		t.Skip(err)
 	}
-	defer master.Close()
+	t.Cleanup(func() { master.Close() })
 	n, err := unix.IoctlGetInt(int(master.Fd()), unix.TIOCGPTN)
 	if err == nil {
 		err = unix.IoctlSetPointerInt(int(master.Fd()), unix.TIOCSPTLCK, 0)
@@ -25,10 +24,18 @@ func onTerminal(t *testing.T, args ...string) string {
 	if err != nil {
 		t.Fatal(err)
 	}
-	screen, err := os.OpenFile(fmt.Sprintf("/dev/pts/%d", n), os.O_RDWR|unix.O_NOCTTY, 0)
+	screen, err = os.OpenFile(fmt.Sprintf("/dev/pts/%d", n), os.O_RDWR|unix.O_NOCTTY, 0)
 	if err != nil {
 		t.Fatal(err)
 	}
+	t.Cleanup(func() { screen.Close() })
+	return master, screen
+}
+
+// onTerminal runs the program with a pseudo-terminal for its output, and returns what arrives there.
+func onTerminal(t *testing.T, args ...string) string {
+	t.Helper()
+	master, screen := openTerminal(t)
 	run(append(args, "--progress", "none"), strings.NewReader(""), screen, screen)
 	screen.Close()
 	shown, _ := io.ReadAll(master) // ends with EIO

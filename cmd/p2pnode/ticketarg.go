@@ -1,33 +1,106 @@
 package main
 
 import (
+	"bufio"
 	"fmt"
 	"io"
+	"os"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/spf13/cobra"
 
 	"github.com/p2pnode/p2pnode/control"
+	"github.com/p2pnode/p2pnode/internal/app/config"
 	"github.com/p2pnode/p2pnode/internal/ticket"
+	"github.com/p2pnode/p2pnode/unixfs"
 )
 
 // ticketPartsMax is how many arguments are joined to one ticket: a long one, wrapped narrowly and quoted.
 const ticketPartsMax = 64
+
+// pastePause is the silence that ends a paste. Its lines may arrive in several packets of a remote session.
+const pastePause = 300 * time.Millisecond
 
 // ticket is an argument, or what standard input says if that is -. The ticket package finds a ticket in either.
 func (a *app) ticket(arg string) (string, error) {
 	if arg != "-" {
 		return arg, nil
 	}
-	text, err := io.ReadAll(io.LimitReader(a.stdin, ticket.TextSizeMax))
+	text, err := a.readPasted()
 	if err != nil {
 		return "", fmt.Errorf("read ticket: %w", err)
 	}
-	if arg = strings.TrimSpace(string(text)); arg == "" {
+	if ticket.Is(text) {
+		return text + "\n", nil // a path then ends with its line
+	}
+	if arg = strings.TrimSpace(text); arg == "" {
 		return "", usage("read ticket: standard input is empty")
 	}
 	return arg, nil
+}
+
+// readPasted reads a terminal up to the Enter after a whole ticket, or the empty line after a damaged one. It reads
+// other input to its end, since share may take long between two tickets.
+func (a *app) readPasted() (text string, _ error) {
+	limited := io.LimitReader(a.stdin, ticket.TextSizeMax)
+	tty, ok := a.stdin.(*os.File)
+	if !ok || terminalOf(tty) == nil {
+		decoded, _ := config.FromUTF16(limited)
+		all, err := io.ReadAll(decoded)
+		return string(all), err
+	}
+	a.note("paste the ticket and press Enter")
+	for lines := bufio.NewReader(limited); ; {
+		line, err := lines.ReadString('\n')
+		if text += line; err == io.EOF {
+			return text, nil
+		}
+		ended := ticket.IsWhole(text) || strings.TrimSpace(line) == "" && ticket.Is(text)
+		if err != nil || ended && lines.Buffered() == 0 && !pasteContinues(tty) {
+			return text, err
+		}
+	}
+}
+
+// tickets is ticket for commands that take all that share has printed: a text with a ticket on every line
+// gives one result for each.
+func (a *app) tickets(arg string) ([]string, error) {
+	text, err := a.ticket(arg)
+	if err != nil {
+		return nil, err
+	}
+	var list []string
+	for line := range strings.Lines(text) {
+		switch found := ticketIn(line); {
+		case found == "" && strings.TrimSpace(line) != "":
+			return []string{text}, nil
+		case found != "" && !slices.Contains(list, found):
+			list = append(list, found)
+		}
+	}
+	if len(list) < 2 {
+		return []string{text}, nil
+	}
+	return list, nil
+}
+
+// parseTicket reads a file ticket, and the path that follows it.
+func parseTicket(text string) (t ticket.Ticket, p unixfs.Path, err error) {
+	t, path, err := ticket.ParsePath(text)
+	if err == nil {
+		p, err = unixfs.ParsePath(t.Root.String() + path)
+	}
+	return t, p, err
+}
+
+// narrow returns the part of s at a path: its Cid is the reference CID/path, and its Name the path's last name.
+func narrow(s control.Share, p unixfs.Path) control.Share {
+	if len(p.Segments) == 0 {
+		return s
+	}
+	return control.Share{Cid: s.Cid + "/" + strings.Join(p.Segments, "/"), Name: p.Segments[len(p.Segments)-1]}
 }
 
 // ticketArgs checks a command's arguments as they are after joinTicket.
@@ -44,10 +117,11 @@ func joinTicket(args []string) []string {
 		return args
 	}
 	args = args[start:]
+	bare := func(text string) string { return strings.Split(ticketIn(text), "/")[0] }
 	// The longest join comes first, since the beginning of a document ticket without a checksum can be a whole one.
 	for n := min(len(args), ticketPartsMax); n > 1; n-- {
 		joined := strings.Join(args[:n], " ")
-		if t := ticketIn(joined); !slices.ContainsFunc(args[1:n], ticket.Is) && t != "" && t != ticketIn(strings.Join(args[:n-1], " ")) {
+		if t := bare(joined); !slices.ContainsFunc(args[1:n], ticket.Is) && t != "" && t != bare(strings.Join(args[:n-1], " ")) {
 			return append([]string{joined}, args[n:]...)
 		}
 	}
@@ -57,10 +131,10 @@ func joinTicket(args []string) []string {
 	return []string{strings.Join(args, " ")} // for the error that says it is damaged
 }
 
-// ticketIn returns the ticket in a text, or "".
+// ticketIn returns the ticket in a text with its path, or "".
 func ticketIn(text string) string {
-	if t, err := ticket.Parse(text); err == nil {
-		return t.String()
+	if t, path, err := ticket.ParsePath(text); err == nil {
+		return t.String() + path
 	}
 	if d, err := ticket.ParseDoc(text); err == nil {
 		return d.String()
