@@ -65,10 +65,10 @@ func isDevice(name string) bool {
 	return slices.Contains([]string{"CON", "PRN", "AUX", "NUL", "CONIN$", "CONOUT$"}, stem)
 }
 
-// substitute returns a name that every file system takes, such as "10_30_5d41f3.txt" for "10:30.txt".
+// Substitute returns a name that every file system takes, such as "10_30_5d41f3.txt" for "10:30.txt".
 // The digits are a hash of name and attempt. They keep it apart from the other entries, which may not have
 // arrived yet, and from the user's files; and a repeated get chooses the same name.
-func substitute(name string, attempt int) string {
+func Substitute(name string, attempt int) string {
 	sum := sha256.Sum256(fmt.Appendf(nil, "%d/%s", attempt, name))
 	plain := strings.Map(func(r rune) rune {
 		if reserved(r) || r == utf8.RuneError {

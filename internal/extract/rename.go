@@ -79,7 +79,7 @@ func fit(dir, name string, probe func(*os.Root, string) bool) string {
 		defer v.root.Close()
 	}
 	if err == nil && v.refuses(name) || err != nil && windowsRefuses(name) {
-		return substitute(name, 0)
+		return Substitute(name, 0)
 	}
 	return name
 }
@@ -115,7 +115,7 @@ func (x *extraction) nameOnDisk(treePath, name string) (string, error) {
 		return name, nil
 	}
 	for attempt := range attemptsMax {
-		other := substitute(name, attempt)
+		other := Substitute(name, attempt)
 		key := anySpelling().key(other)
 		if top.substitutes[key] || top.holds(other) {
 			continue

@@ -29,7 +29,7 @@ func toStick(t *testing.T, out string, o Options, entries ...entry) Result {
 }
 
 func TestRefusedNamesArriveRenamed(t *testing.T) {
-	names := []string{substitute("a:b", 0), "a:b", "a?b", "a_b", "q*", strings.ToUpper(substitute("q*", 0)), "dot.", "space ", "...", "CON", "nul.tar.gz",
+	names := []string{Substitute("a:b", 0), "a:b", "a?b", "a_b", "q*", strings.ToUpper(Substitute("q*", 0)), "dot.", "space ", "...", "CON", "nul.tar.gz",
 		"com1 .txt", "tab\t", `..\..\up`, "C:", "caf\xe9", strings.Repeat("語", 200) + ":.txt", "CONSOLE", "d:/in?.txt", "d:/plain"}
 	entries := []entry{dirEntry(".")}
 	for _, name := range names {
@@ -44,7 +44,7 @@ func TestRefusedNamesArriveRenamed(t *testing.T) {
 	if done.Files != len(names) || len(done.LeftOut) > 0 || !slices.Equal(done.Unlinked, []string{"link"}) {
 		t.Errorf("done: %+v", done)
 	}
-	onDisk := map[string]string{"d:/plain": substitute("d:", 0) + "/plain"}
+	onDisk := map[string]string{"d:/plain": Substitute("d:", 0) + "/plain"}
 	for _, name := range []string{names[0], "a_b", "CONSOLE"} {
 		onDisk[name] = name
 	}
