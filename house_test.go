@@ -32,7 +32,7 @@ var arrows = map[string][]string{
 
 	"block":                  {"block/internal/lanes"},
 	"directio":               {},
-	"internal/outfile":       {"internal/errno"},
+	"internal/outfile":       {"directio", "internal/errno"},
 	"blockstore/disk/volume": {},
 	"exchange/alarm":         {},
 	"exchange/flow":          {},
@@ -77,7 +77,7 @@ var arrows = map[string][]string{
 	"crdt/internal/seal":        {"crdt/commit"},
 	"crdt/sequence":             {"crdt/causal", "crdt/pack"},
 
-	"internal/extract":       {"block", "blockstore/disk/volume", "directio", "internal/assemble", "internal/outfile", "unixfs"},
+	"internal/extract":       {"block", "blockstore/disk/volume", "internal/assemble", "internal/errno", "internal/infile", "internal/outfile", "unixfs", "unixfs/codec"},
 	"unixfs/build":           {"block", "unixfs", "unixfs/codec", "unixfs/shard"},
 	"crdt":                   {"block", "crdt/causal", "crdt/commit", "crdt/internal/authority", "crdt/internal/horizon", "crdt/internal/seal", "crdt/pack", "crdt/rope", "crdt/sequence"},
 	"crdt/crdttest":          {"block", "crdt", "crdt/commit"},
@@ -98,7 +98,7 @@ var arrows = map[string][]string{
 	"crdt/internal/presence": {"crdt/commit", "crdt/wire"},
 	"internal/logs":          {},
 	"internal/inplace":       {"block", "blockstore", "directio", "internal/infile", "unixfs/codec"},
-	"internal/assemble":      {"block", "blockstore", "directio", "exchange", "internal/errno", "internal/inplace", "internal/lifetime", "unixfs", "unixfs/codec"},
+	"internal/assemble":      {"block", "blockstore", "exchange", "internal/download", "internal/errno", "internal/inplace", "internal/lifetime", "internal/outfile", "unixfs", "unixfs/codec"},
 	"internal/otlp":          {},
 	"internal/tracing":       {},
 	"gossip":                 {"internal/meeting", "internal/lifetime"},

@@ -83,7 +83,7 @@ func TestAssembledLeavesArePassedOn(t *testing.T) {
 			_, err := middle.GC(ctx, node.GCOptions{})
 			check(t, err)
 			passedOn()
-		}}, round, extract.Options{})
+		}}, round, extract.Options{Record: extract.Record{InPlace: true}})
 		return err
 	}))
 	passedOn()

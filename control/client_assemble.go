@@ -146,6 +146,14 @@ func (j *remoteJob) Into(ctx context.Context, parts []assemble.Offer) error {
 	return err
 }
 
+func (j *remoteJob) Tree(ctx context.Context) ([]assemble.Entry, error) {
+	_, entries, err := j.step(ctx, "tree", url.Values{})
+	if err != nil && Explain(err).Code == CodeUsage {
+		err = fmt.Errorf("%w: the daemon is older than this command", assemble.ErrUnsuitable)
+	}
+	return entries, err
+}
+
 func (j *remoteJob) Fetch(ctx context.Context) ([]assemble.Entry, error) {
 	_, entries, err := j.step(ctx, "fetch", url.Values{})
 	return entries, err

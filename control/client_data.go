@@ -122,6 +122,9 @@ func (t *Tree) Total() int64 {
 	return n
 }
 
+// Cid returns the CID of the root, or "" if the daemon does not say.
+func (t *Tree) Cid() string { return t.Data.resp.Header.Get(cidHeader) }
+
 // Get returns the file or directory at r. A non-empty id lets Watch follow it.
 func (c *Client) Get(ctx context.Context, r Ref, id string) (*Tree, error) {
 	q := r.query()

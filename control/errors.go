@@ -16,6 +16,7 @@ import (
 	"github.com/p2pnode/p2pnode/crdt/commit"
 	"github.com/p2pnode/p2pnode/crdt/replica"
 	"github.com/p2pnode/p2pnode/exchange"
+	"github.com/p2pnode/p2pnode/internal/assemble"
 	"github.com/p2pnode/p2pnode/internal/docedit"
 	"github.com/p2pnode/p2pnode/internal/errno"
 	"github.com/p2pnode/p2pnode/internal/retain"
@@ -241,6 +242,9 @@ func Explain(err error) *Error {
 	}
 	if e.Code == CodeNotFound {
 		e.Hint = cmp.Or(remedy(err), e.Hint)
+	}
+	if assemble.IsLost(err) {
+		e.Reason = assemble.ReasonLost
 	}
 	return e
 }

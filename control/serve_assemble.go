@@ -129,6 +129,8 @@ func (s *server) assembleStep(ctx context.Context, step string, p *params, out *
 	case "plan":
 		result.Round, err = a.job.Plan(ctx)
 		entries = result.Round.Files
+	case "tree":
+		entries, err = a.job.Tree(ctx)
 	case "fetch":
 		entries, err = a.job.Fetch(ctx)
 	default:
@@ -137,10 +139,13 @@ func (s *server) assembleStep(ctx context.Context, step string, p *params, out *
 	if errors.Is(err, assemble.ErrUnsuitable) {
 		return assembled{Unsuitable: err.Error()}, nil
 	}
+	if err := sendEntries(out, entries); err != nil {
+		return nil, err
+	}
 	if err != nil {
 		return nil, a.judge(err)
 	}
-	return result, sendEntries(out, entries)
+	return result, nil
 }
 
 // offer runs a step that takes offers. Their files come by the loan.
@@ -151,7 +156,7 @@ func (a *assembly) offer(ctx context.Context, step string, p *params) (same []bo
 		p.refuse("offers", errors.New("not a list of up to 128 files"))
 	}
 	if step != "keep" && step != "reuse" && step != "into" {
-		p.refuse("step", errors.New("use plan, reuse, into, fetch or keep"))
+		p.refuse("step", errors.New("use plan, reuse, into, tree, fetch or keep"))
 	}
 	if p.err != nil {
 		return nil, p.err

@@ -22,6 +22,9 @@ const sizeHeader = "P2pnode-Size"
 // totalHeader estimates the bytes of a whole tree, from what its root claims.
 const totalHeader = "P2pnode-Total"
 
+// cidHeader names the root of a tree.
+const cidHeader = "P2pnode-Cid"
+
 // targetSizeMax bounds the target of a symlink in bytes, as Linux does.
 const targetSizeMax = 4096
 
@@ -47,6 +50,7 @@ func (s *server) get(ctx context.Context, p *params, w *dataWriter) error {
 	}
 	w.w.Header().Set(sizeHeader, strconv.FormatUint(e.Size, 10))
 	w.w.Header().Set(totalHeader, strconv.FormatUint(max(e.Size, e.Tsize), 10))
+	w.w.Header().Set(cidHeader, e.Cid.String())
 	w.begin(typeTar)
 	buf := bufio.NewWriterSize(w, bufferSize)
 	out := tar.NewWriter(buf)

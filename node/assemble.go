@@ -31,10 +31,8 @@ func (n *Node) Assemble(ctx context.Context, path unixfs.Path) (*assemble.Job, e
 				n.exchange.AnnounceNow(ctx, cids...)
 			}
 		},
-		End: func(complete bool) {
-			if complete {
-				attempt.End(download.Complete)
-			}
+		End: func(how download.Outcome) {
+			attempt.End(how)
 			r.close()
 		},
 	}), nil

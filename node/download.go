@@ -74,7 +74,7 @@ func outcomeOf(err error) download.Outcome {
 	case err == nil:
 		return download.Complete
 	case errors.Is(err, disk.ErrFull):
-		return download.TooLarge
+		return download.Abandoned
 	}
 	return download.Interrupted
 }

@@ -77,7 +77,7 @@ func (a *app) withTicket(ctx context.Context, text string, f func(*backend) erro
 	}
 	err = b.use(f)
 	if errors.Is(fresh, fs.ErrNotExist) {
-		err = errors.Join(err, drop())
+		drop()
 	}
 	return err
 }

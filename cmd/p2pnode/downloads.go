@@ -4,10 +4,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"path/filepath"
 	"slices"
 	"strconv"
-	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -22,7 +20,7 @@ func downloadsCommand(a *app) *cobra.Command {
 	cmd.Long = "The blocks of an interrupted get or pin add are protected from gc and eviction for 7 days after\n" +
 		"the last attempt, so repeating the command fetches only the remainder. The repo tracks the\n" +
 		"latest 256 downloads.\n\n" +
-		"An in-place get keeps its data in a folder p2pnode-unfinished-… at the destination. These commands\n" +
+		"A get keeps its unfinished files in a folder p2pnode-unfinished-… at the destination. These commands\n" +
 		"list and delete such folders too, also without a repo."
 	return cmd
 }
@@ -55,17 +53,17 @@ func downloadsLsCommand(a *app) *cobra.Command {
 	}
 }
 
-// unfinished is a download with the folders in which in-place gets have left its data.
+// unfinished is a download with the folders in which gets have left its data.
 type unfinished struct {
 	control.Download
 	Folders []string `json:"folders,omitempty"`
-	stages  []stageRecord
+	stages  []stageLink
 }
 
-// withDownloads runs f on all unfinished downloads. The backend is nil if there are some, and no repo.
+// withDownloads runs f on all unfinished downloads. The backend is nil if there is no repo.
 func (a *app) withDownloads(ctx context.Context, f func(*backend, []unfinished) error) error {
 	stages := a.allStages()
-	if _, err := a.existing(); errors.Is(err, node.ErrNoRepo) && len(stages) > 0 {
+	if _, err := a.existing(); errors.Is(err, node.ErrNoRepo) {
 		return f(nil, withStages(nil, stages))
 	}
 	return a.with(ctx, func(b *backend) error {
@@ -80,17 +78,14 @@ func (a *app) withDownloads(ctx context.Context, f func(*backend, []unfinished) 
 	})
 }
 
-func withStages(list []unfinished, stages []stageRecord) []unfinished {
+func withStages(list []unfinished, stages []stageLink) []unfinished {
 	for _, s := range stages {
 		i := slices.IndexFunc(list, func(d unfinished) bool { return d.Cid == s.Cid })
 		if i < 0 {
 			i, list = len(list), append(list, unfinished{Download: control.Download{Cid: s.Cid, Ref: s.Ref, Expires: s.expires}})
 		}
 		d := &list[i]
-		if len(d.stages) == 0 {
-			d.Bytes = 0 // of a running get, the node counts the same bytes
-		}
-		d.Bytes += extract.StageSize(s.Path)
+		d.Bytes = max(d.Bytes, extract.StageSize(s.Path)) // the node may count the same bytes
 		d.Folders, d.stages = append(d.Folders, s.Path), append(d.stages, s)
 	}
 	return list
@@ -123,7 +118,7 @@ func (a *app) removeDownloads(ctx context.Context, b *backend, list []unfinished
 		}
 	}
 	err := a.each(ctx, cids, func(ref string) error {
-		var stages []stageRecord
+		var stages []stageLink
 		if i := slices.IndexFunc(list, func(d unfinished) bool { return d.Cid == ref }); i >= 0 {
 			stages = list[i].stages
 		}
@@ -131,9 +126,7 @@ func (a *app) removeDownloads(ctx context.Context, b *backend, list []unfinished
 			if err := s.remove(); err != nil {
 				return err
 			}
-			if filepath.Dir(s.repo) == cacheFolder() && strings.HasPrefix(filepath.Base(s.repo), keptPrefix) {
-				removeIdle(s.repo)
-			}
+			s.dropRepo()
 		}
 		p, err := control.Pin{}, fmt.Errorf("remove download %s: %w", ref, node.ErrNoDownload)
 		if b != nil {

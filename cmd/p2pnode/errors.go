@@ -53,6 +53,8 @@ func (a *app) classify(err error) *control.Error {
 		e.Code, e.Hint = control.CodeUsage, "choose another destination with -o"
 	case errors.As(err, new(*extract.SpaceError)):
 		e.Hint = "free some space there, or choose another destination with -o"
+	case errors.As(err, new(*extract.ConflictError)):
+		e.Hint = "nothing was changed; fix those entries, or choose another destination with -o"
 	case errors.As(err, &conf):
 		e.Code, e.Hint = control.CodeConfig, conf.Hint
 	case errors.Is(err, errSignal):

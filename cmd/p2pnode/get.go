@@ -18,14 +18,17 @@ import (
 
 // getOptions are the flags of get.
 type getOptions struct {
-	out      string
-	symlinks bool
-	inPlace  bool
-	timeout  time.Duration
-	route    routeFlags
+	out       string
+	symlinks  bool
+	inPlace   bool
+	dryRun    bool
+	noReplace bool
+	timeout   time.Duration
+	route     routeFlags
 
 	repo      string // the folder of the repo that the blocks go to
 	temporary bool   // that repo is made for this get
+	sender    string // the issuer of the ticket
 	foreign   bool   // the target's name is from a ticket
 	several   bool   // tickets are fetched, each under its own name
 	dir       string // where a target without -o goes; "" is the current folder
@@ -37,7 +40,7 @@ func getCommand(a *app) *cobra.Command {
 		Use:   "get REF [-o OUT]",
 		Short: "Download a file or directory by ticket or CID",
 		Long: "Download a file or directory to OUT, by default the last component of REF in the current folder.\n" +
-			"REF is a ticket, a CID, CID/path or /ipns/NAME/path; - reads tickets from standard input.\n\n" +
+			"REF is a ticket, TICKET/path, a CID, CID/path or /ipns/NAME/path; - reads tickets from standard input.\n\n" +
 			"A file replaces an existing file, or is written to a device or pipe. A directory is merged into\n" +
 			"an existing directory. An OUT that ends in / is a folder, created if needed. -o - prints a file,\n" +
 			"or a directory as a tar archive. The command never writes outside OUT, and a file gets its final\n" +
@@ -45,9 +48,9 @@ func getCommand(a *app) *cobra.Command {
 			"An older copy at OUT supplies the blocks that it has, so only the differences travel.\n\n" +
 			"With a repo, the content is stored there and copied to OUT. With --in-place it is written once,\n" +
 			"to OUT; that is the default without a repo, and where two copies would not fit.\n\n" +
-			"Repeating an interrupted command resumes the download: the received data is kept for 7 days\n" +
-			"(see \"p2pnode downloads\"). Files created or changed in OUT in the meantime are kept (exit\n" +
-			"code 3).",
+			"Repeating an interrupted command resumes the download, also with a new ticket or a newer version:\n" +
+			"the received data is kept for 7 days (see \"p2pnode downloads\"). A file that you save in OUT after\n" +
+			"the download began stays, and the downloaded version is written beside it (exit code 3).",
 		Args: ticketArgs(cobra.ExactArgs(1)),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if args = joinTicket(args); isTicket(args[0]) {
@@ -76,6 +79,8 @@ func getCommand(a *app) *cobra.Command {
 	f.StringVarP(&o.out, "output", "o", "", "destination: a name, a folder/, or - for standard output")
 	f.BoolVar(&o.symlinks, "symlinks", false, "create symbolic links that stay inside OUT (default: skip all links)")
 	f.BoolVar(&o.inPlace, "in-place", false, "write the content only to OUT, without a copy in the repo")
+	f.BoolVar(&o.dryRun, "dry-run", false, "list the changes to OUT without making them")
+	f.BoolVar(&o.noReplace, "no-replace", false, "leave existing files alone, and download only the others")
 	timeoutFlag(f, &o.timeout)
 	o.route.registerPortMapping(f)
 	return cmd
@@ -83,8 +88,8 @@ func getCommand(a *app) *cobra.Command {
 
 // get fetches what ref leads to, which is called name.
 func (a *app) get(ctx context.Context, b *backend, ref, name string, o getOptions) error {
-	if o.out == "-" && o.inPlace {
-		return usage("--in-place needs a file or folder to write to: remove it, or -o -")
+	if o.out == "-" && (o.inPlace || o.dryRun) {
+		return usage("--in-place and --dry-run need a file or folder as the destination: remove the flag, or -o -")
 	}
 	if o.out == "-" {
 		return a.getStream(ctx, b, ref, name, o)
@@ -93,15 +98,12 @@ func (a *app) get(ctx context.Context, b *backend, ref, name string, o getOption
 	if err != nil {
 		return err
 	}
-	resume, err := findResumption(o.repo, ref, out, o.out != "")
-	if err == nil && o.foreign {
-		err = checkGiven(out, resume.here)
-	}
+	done, err := a.receive(ctx, b, ref, out, path.Base(name), o)
 	if err != nil {
-		return err
-	}
-	done, err := a.receive(ctx, b, ref, out, path.Base(name), &resume, o)
-	if err != nil {
+		a.noteEntries(done, o)
+		if len(done.Missing) > 0 {
+			a.noteCounts(done, o)
+		}
 		return err
 	}
 	if o.out == "" && filepath.Base(out) != name {
@@ -154,29 +156,54 @@ func (a *app) noteSkipped(done extract.Result, o getOptions) {
 	}
 }
 
-// printGot prints the result of a get, and returns errLeftOut if entries are missing from it.
-func (a *app) printGot(done extract.Result, o getOptions) error {
+// noteEntries names the entries that a get could not simply write.
+func (a *app) noteEntries(done extract.Result, o getOptions) {
+	each := func(names []string, format string) {
+		for _, name := range names {
+			a.warn(format, name)
+		}
+	}
+	pairs := func(list []extract.Renamed, format string) {
+		for _, r := range list {
+			a.warn(format, r.From, r.To)
+		}
+	}
 	a.noteSkipped(done, o)
-	for _, r := range done.Renamed {
-		fmt.Fprintf(a.stderr, "p2pnode: renamed %s to %s: the file system does not allow that name\n", display(r.From), display(r.To))
-	}
-	for _, name := range done.Unlinked {
-		fmt.Fprintf(a.stderr, "p2pnode: skipped %s: the destination does not support symbolic links\n", display(name))
-	}
+	pairs(done.Renamed, "renamed %s to %s: the file system does not allow that name")
+	pairs(done.Moved, "moved your %s to %s: the download needs its name")
+	each(done.Unlinked, "skipped %s: the destination does not support symbolic links")
+	each(done.Unprotected, "replaced %s, but could not keep its owner, group or extended attributes")
+	each(done.LeftOut, "left out %s: its name differs from another only in case or accents, which the file system ignores")
+	each(done.Kept, "left out %s: your own version is kept; to get the downloaded one there, move yours and repeat the command")
+	pairs(done.Beside, "the downloaded version of %s is %s")
+	each(done.Missing, "missing %s: the sender no longer has it")
 	if done.Exposed > 0 {
 		a.note("the file system does not support permissions: other users may be able to read %s", count(done.Exposed, "private file"))
 	}
-	for _, name := range done.LeftOut {
-		fmt.Fprintf(a.stderr, "p2pnode: left out %s: its name differs from another only in case or accents, which the file system of %s ignores\n",
-			display(name), display(done.Out))
+}
+
+func (a *app) noteCounts(done extract.Result, o getOptions) {
+	verb, existing := "wrote", ""
+	if o.dryRun {
+		verb = "would write"
 	}
-	for _, name := range done.Kept {
-		fmt.Fprintf(a.stderr, "p2pnode: left out %s: a different file with that name exists; move it and repeat the command\n", display(name))
+	if done.Existing > 0 {
+		existing = fmt.Sprintf("; %d left alone", done.Existing)
 	}
+	a.note("%s %s: %s, %s (%d new, %d replaced, %d unchanged)%s", verb, done.Out, count(done.Files, "file"), size(done.Bytes),
+		done.New, done.Replaced, done.Unchanged, existing)
+}
+
+// printGot prints the result of a get, and returns errLeftOut if entries are missing from it.
+func (a *app) printGot(done extract.Result, o getOptions) error {
+	a.noteEntries(done, o)
 	err := a.result(done, func() error {
-		if !a.quiet {
-			a.note("wrote %s: %s, %s", display(done.Out), count(done.Files, "file"), size(done.Bytes))
+		for _, c := range done.Plan {
+			if err := a.println(string(c.Action), c.Path); err != nil {
+				return err
+			}
 		}
+		a.noteCounts(done, o)
 		return nil
 	})
 	if err == nil && len(done.LeftOut)+len(done.Kept) > 0 {

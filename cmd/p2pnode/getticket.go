@@ -12,6 +12,7 @@ import (
 	"github.com/p2pnode/p2pnode/block"
 	"github.com/p2pnode/p2pnode/control"
 	"github.com/p2pnode/p2pnode/internal/extract"
+	"github.com/p2pnode/p2pnode/internal/outfile"
 	"github.com/p2pnode/p2pnode/internal/ticket"
 	"github.com/p2pnode/p2pnode/node"
 	"github.com/p2pnode/p2pnode/unixfs"
@@ -78,13 +79,14 @@ func (a *app) onTicket(ctx context.Context, text string, route *routeFlags, f fu
 		}
 		if b.node != nil {
 			st := b.node.Stats().Store
-			empty = st != nil && st.Blocks == 0 || errors.As(err, new(*extract.SpaceError))
+			empty = st != nil && st.Blocks == 0 || errors.As(err, new(*extract.SpaceError)) || errors.As(err, new(*extract.ConflictError))
 			empty = empty && len(stagesOf(b.repo)) == 0
 		}
 		return err
 	})
 	if err == nil {
-		return drop()
+		drop()
+		return nil
 	}
 	if e := control.Explain(err); e.Code == control.CodeNotFound && errors.Is(err, block.ErrNotFound) && e.Retryable {
 		later := "; try again when the sender is online"
@@ -98,20 +100,23 @@ func (a *app) onTicket(ctx context.Context, text string, route *routeFlags, f fu
 		err = &again
 	}
 	if empty {
-		err = errors.Join(err, drop())
+		drop()
 	}
 	return err
 }
 
-// checkGiven refuses a name that whoever made a ticket has chosen, and that would change what is here: a file or folder
-// that is there, unless an interrupted get goes on in that folder, or one that programs read unasked.
-func checkGiven(name string, goesOn bool) error {
-	info, err := os.Lstat(name)
+// checkGiven refuses a name that a ticket's issuer has chosen, if it is hidden or exists. A folder is accepted if it
+// holds an unfinished download of that content, or one from that sender which has made it.
+func checkGiven(name string, r extract.Record) error {
+	_, err := os.Lstat(name)
+	resumes := slices.ContainsFunc(extract.StagesIn(name), func(d extract.Unfinished) bool {
+		return d.Ref == r.Ref || d.Made && d.Sender == r.Sender || d.Ref == "" && filepath.Base(d.Stage) == outfile.StageName(r.Ref+"\x00")
+	})
 	what := ""
 	switch {
 	case strings.HasPrefix(filepath.Base(name), "."):
 		what = "the sender chose a hidden name"
-	case err == nil && !(goesOn && info.IsDir()):
+	case err == nil && !resumes:
 		what = "the destination already exists"
 	default:
 		return nil
@@ -128,18 +133,15 @@ func (a *app) getOpened(ctx context.Context, b *backend, t ticket.Ticket, s cont
 		name = s.Cid
 	}
 	if o.several && o.out != "" {
-		if err := os.MkdirAll(o.out, 0o777); err != nil {
-			return err
-		}
 		o.dir, o.out = o.out, ""
 	}
-	o.foreign, o.repo = o.out == "", filepath.Join(cacheFolder(), folderOf(t))
+	o.foreign, o.sender, o.repo = o.out == "", t.Peer.ID.String(), filepath.Join(cacheFolder(), folderOf(t))
 	if o.temporary = b.node != nil && b.repo == o.repo; !o.temporary {
 		if o.repo, err = a.repo(); err != nil {
 			return err
 		}
 	}
-	if err := a.get(ctx, b, s.Cid, name, o); err != nil || b.node == nil || o.out == "-" { // a pipe's reader waits for the exit
+	if err := a.get(ctx, b, s.Cid, name, o); err != nil || b.node == nil || o.dryRun || o.out == "-" { // a pipe's reader waits for the exit
 		return err
 	}
 	b.node.Part(ctx, t.Root, func() { a.note("seeding to other downloaders for a short time; press Ctrl-C to stop") })

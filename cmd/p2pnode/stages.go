@@ -6,7 +6,6 @@ import (
 	"encoding/json"
 	"os"
 	"path/filepath"
-	"slices"
 	"strings"
 	"time"
 
@@ -14,52 +13,50 @@ import (
 	"github.com/p2pnode/p2pnode/internal/outfile"
 )
 
-// An in-place get records its folder of unfinished files in the repo, so that "downloads" lists and removes it, and
-// it expires like the blocks of any download. Records are best effort: the folder is visible without one.
+// The record of an unfinished get is in its stage, at the destination. The repo links to the stage, so that
+// "downloads" lists and removes it, and it expires. Links are best effort: a get resumes without one.
 
-// stagePrefix begins the names of those records. A hash of the folder's path follows.
+// stagePrefix begins the names of those links. A hash of the stage's path follows.
 const stagePrefix = "unfinished-files-"
 
-type stageRecord struct {
-	Cid    string `json:"cid"`
-	Ref    string `json:"ref"`
-	Path   string `json:"path"`   // of the folder; absolute
-	Target string `json:"target"` // the name of the getRecord, which stands for the target
+type stageLink struct {
+	extract.Record
+	Path string `json:"path"` // of the stage; absolute
 
 	repo    string
 	expires time.Time
 }
 
-func (s stageRecord) file(repo string) string {
+func (s stageLink) file() string {
 	sum := sha256.Sum256([]byte(s.Path))
-	return filepath.Join(repo, stagePrefix+hex.EncodeToString(sum[:16]))
+	return filepath.Join(s.repo, stagePrefix+hex.EncodeToString(sum[:16]))
 }
 
-func (s stageRecord) save(repo string) {
+func (s stageLink) save() {
 	if text, err := json.Marshal(s); err == nil {
-		_ = outfile.Write(s.file(repo), text, outfile.Options{Mode: 0o600, FolderOwner: true})
+		_ = outfile.Write(s.file(), text, outfile.Options{Mode: 0o600, FolderOwner: true})
 	}
 }
 
-func (s stageRecord) forget(repo string) { _ = os.Remove(s.file(repo)) }
+func (s stageLink) forget() { _ = os.Remove(s.file()) }
 
-// remove deletes the folder and its record.
-func (s stageRecord) remove() error {
+// remove deletes the folder and its link.
+func (s stageLink) remove() error {
 	err := extract.RemoveStage(s.Path)
 	if err == nil {
-		s.forget(s.repo)
+		s.forget()
 	}
 	return err
 }
 
-// stagesOf returns the records of a repo whose folders exist, and removes the expired ones with their folders.
-func stagesOf(repo string) (list []stageRecord) {
+// stagesOf returns the links of a repo whose folders exist, and removes the expired ones with their folders.
+func stagesOf(repo string) (list []stageLink) {
 	entries, _ := os.ReadDir(repo)
 	for _, e := range entries {
 		if !strings.HasPrefix(e.Name(), stagePrefix) {
 			continue
 		}
-		s := stageRecord{repo: repo}
+		s := stageLink{repo: repo}
 		text, _ := os.ReadFile(filepath.Join(repo, e.Name()))
 		info, err := e.Info()
 		if err != nil || json.Unmarshal(text, &s) != nil {
@@ -75,13 +72,23 @@ func stagesOf(repo string) (list []stageRecord) {
 	return list
 }
 
-// hasStage reports whether an in-place get of ref to that target is unfinished.
-func hasStage(repo, ref, target string) bool {
-	return slices.ContainsFunc(stagesOf(repo), func(s stageRecord) bool { return s.Ref == ref && s.Target == target })
+// isAt reports whether the stage is inside out or next to it.
+func (s stageLink) isAt(out string) bool {
+	dir, _ := os.Stat(filepath.Dir(s.Path))
+	inside, _ := os.Stat(out)
+	parent, _ := os.Stat(filepath.Dir(out))
+	return os.SameFile(dir, inside) || os.SameFile(dir, parent)
 }
 
-// allStages returns the records of the user's repo, and of the gets without one.
-func (a *app) allStages() (list []stageRecord) {
+// dropRepo removes the link's repo if that was made for the get.
+func (s stageLink) dropRepo() {
+	if filepath.Dir(s.repo) == cacheFolder() && strings.HasPrefix(filepath.Base(s.repo), keptPrefix) {
+		removeIdle(s.repo)
+	}
+}
+
+// allStages returns the links of the user's repo, and of the gets without one.
+func (a *app) allStages() (list []stageLink) {
 	if repo, err := a.repo(); err == nil {
 		list = stagesOf(repo)
 	}

@@ -21,8 +21,8 @@ import (
 
 // openFor opens a node in the network of a ticket: that of the daemon, that of the repo, or if both are in another
 // network, or not there, one in a temporary folder, which drop removes.
-func (a *app) openFor(ctx context.Context, t ticket.Ticket) (b *backend, drop func() error, err error) {
-	drop = func() error { return nil }
+func (a *app) openFor(ctx context.Context, t ticket.Ticket) (b *backend, drop func(), err error) {
+	drop = func() {}
 	dir, err := a.repo()
 	if err != nil {
 		return nil, nil, err
@@ -56,7 +56,7 @@ func (a *app) openFor(ctx context.Context, t ticket.Ticket) (b *backend, drop fu
 	removeOld(cache)
 	o.Repo, o.Network, o.Relay = filepath.Join(cache, folderOf(t)), t.Network, false
 	b, err = openOnline(ctx, o)
-	return b, func() error { return os.RemoveAll(o.Repo) }, err
+	return b, func() { removeIdle(o.Repo) }, err
 }
 
 // openForDoc returns the daemon, or else the repo with a network until the command ends. A missing repo is made,

@@ -24,6 +24,7 @@ import (
 	"github.com/p2pnode/p2pnode/block"
 	"github.com/p2pnode/p2pnode/blockstore"
 	"github.com/p2pnode/p2pnode/exchange"
+	"github.com/p2pnode/p2pnode/internal/download"
 	"github.com/p2pnode/p2pnode/internal/inplace"
 	"github.com/p2pnode/p2pnode/internal/lifetime"
 	"github.com/p2pnode/p2pnode/unixfs"
@@ -41,6 +42,11 @@ type Entry struct {
 	Mode   fs.FileMode `json:"mode,omitempty"`
 	Time   *[2]int64   `json:"time,omitempty"` // Unix seconds and nanoseconds, since JSON has no year beyond 9999
 	Target []byte      `json:"target,omitempty"`
+	Holes  int64       `json:"holes,omitempty"` // bytes that are known to be zeros
+	// Guess: the entry is unread, and may be a folder or link. Unless it gets a part or is unchanged, the next round
+	// names it again.
+	Guess   bool `json:"guess,omitempty"`
+	Missing bool `json:"missing,omitempty"` // see Job.Fetch
 }
 
 // ModTime is zero if none is recorded.
@@ -62,9 +68,11 @@ type Round struct {
 
 // Offer is a client's file for the entry with that ID.
 type Offer struct {
-	ID   int      `json:"id"`
-	Path []byte   `json:"path"` // absolute
-	File *os.File `json:"-"`    // open; the caller closes it. Keep needs none.
+	ID    int      `json:"id"`
+	Path  []byte   `json:"path"`            // absolute
+	File  *os.File `json:"-"`               // open; the caller closes it. Keep needs none.
+	Name  string   `json:"name,omitempty"`  // for Into: the user's name of the file, for errors
+	Stays bool     `json:"stays,omitempty"` // for Reuse: the entry is not fetched, even if it differs
 }
 
 // Node is a Job as its client sees it, which may be in another process. The calls may close the offered files.
@@ -72,6 +80,7 @@ type Node interface {
 	Plan(ctx context.Context) (Round, error)
 	Reuse(ctx context.Context, olds []Offer, toRepo bool) (same []bool, err error)
 	Into(ctx context.Context, parts []Offer) error
+	Tree(ctx context.Context) ([]Entry, error)
 	Fetch(ctx context.Context) ([]Entry, error)
 	Keep(ctx context.Context, moved []Offer) error
 }
@@ -96,7 +105,7 @@ type Source struct {
 	// Transfer reports the progress of Session.
 	Transfer func() exchange.Progress
 	// End is called once, by Close.
-	End func(complete bool)
+	End func(download.Outcome)
 }
 
 // Jobs are the running jobs of a node. The zero value has none.
@@ -112,18 +121,20 @@ type Job struct {
 	root cid.Cid
 
 	done, total atomic.Int64 // bytes
-	writers     sync.Pool    // of *directio.Writer, which has a large buffer
+	writers     sync.Pool    // of *outfile.Sparse, which has a large buffer
 	failed      chan struct{}
 	failOnce    sync.Once
-	failure     error // of a write; set before failed is closed
+	failure     error        // of a write; set before failed is closed
+	losses      atomic.Int32 // leaves that no source has
 
-	calls    sync.Mutex // held by each method; guards the following fields
-	rounds   int
-	byPath   map[string]*file
-	files    []*file // by ID, from 1
-	tree     []*file // every entry, in depth-first order; nil before the final round
-	complete bool
-	closed   bool
+	calls   sync.Mutex // held by each method; guards the following fields
+	rounds  int
+	zeros   map[int64][]cid.Cid // the leaves of so many zeros
+	byPath  map[string]*file
+	files   []*file // by ID, from 1
+	tree    []*file // every entry, in depth-first order; nil before the final round
+	outcome download.Outcome
+	closed  bool
 
 	writing sync.RWMutex // held shared during a write, and exclusively to change what follows, or a file's part
 	sealed  bool         // nothing is written any more
@@ -133,7 +144,7 @@ type Job struct {
 // Open starts the job of the tree below root.
 func (js *Jobs) Open(root cid.Cid, src Source) *Job {
 	j := &Job{jobs: js, src: src, root: root, failed: make(chan struct{}),
-		byPath: make(map[string]*file), leaves: make(map[cid.Cid][]*extent)}
+		zeros: make(map[int64][]cid.Cid), byPath: make(map[string]*file), leaves: make(map[cid.Cid][]*extent)}
 	js.mu.Lock()
 	defer js.mu.Unlock()
 	js.list = append(slices.Clip(js.list), j)
@@ -206,8 +217,8 @@ func (j *Job) Progress() (done, total int64) { return j.done.Load(), j.total.Loa
 // Transfer reports the progress of the network transfer.
 func (j *Job) Transfer() exchange.Progress { return j.src.Transfer() }
 
-// Keep notes where the client has moved its files. Their leaves are served from there, like cached blocks, until they
-// are collected or the node closes.
+// Keep notes where the client has moved its parts. Their leaves, and those of unchanged files, are served like cached
+// blocks until they are collected or the node closes.
 func (j *Job) Keep(ctx context.Context, moved []Offer) error {
 	return j.call(ctx, func(context.Context) error {
 		j.seal()
@@ -216,13 +227,7 @@ func (j *Job) Keep(ctx context.Context, moved []Offer) error {
 			if err != nil {
 				return err
 			}
-			tracked := f.old
-			if f.part != nil {
-				tracked = f.part.tracked
-			}
-			if tracked != nil && tracked.Move(string(m.Path)) == nil { // else it is forgotten
-				f.kept = tracked
-			}
+			f.kept = f.part != nil && f.part.tracked.Move(string(m.Path)) == nil // else it is forgotten
 		}
 		return nil
 	})
@@ -249,13 +254,13 @@ func (j *Job) Close() error {
 	j.seal()
 	var gone []*inplace.File
 	for _, f := range j.files {
-		if f.old != nil && f.old != f.kept {
+		if f.old != nil && (!f.same || f.part != nil) {
 			gone = append(gone, f.old)
 		}
-		if f.part != nil && f.part.tracked != f.kept {
+		if f.part != nil && !f.kept {
 			gone = append(gone, f.part.tracked)
 		}
 	}
-	defer j.src.End(j.complete)
+	defer j.src.End(j.outcome)
 	return j.src.Files.Forget(context.Background(), gone...)
 }

@@ -12,7 +12,10 @@ import (
 
 // allocate gives f its size, and takes the space where the file system can. Leaves then lie in order on the disk,
 // however they arrive.
-func allocate(f *os.File, size int64) error {
+func allocate(f *os.File, size int64, sparse bool) error {
+	if sparse {
+		return f.Truncate(size)
+	}
 	if err := unix.Fallocate(int(f.Fd()), 0, 0, size); errno.Is(err, errno.DiskFull) {
 		return err
 	}

@@ -8,7 +8,7 @@ import (
 )
 
 // allocate gives f its size.
-func allocate(f *os.File, size int64) error { return f.Truncate(size) }
+func allocate(f *os.File, size int64, _ bool) error { return f.Truncate(size) }
 
 func startWriteback(*os.File) {}
 

@@ -1,6 +1,7 @@
 package assemble
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -12,6 +13,9 @@ import (
 	"golang.org/x/sync/semaphore"
 
 	"github.com/p2pnode/p2pnode/block"
+	"github.com/p2pnode/p2pnode/exchange"
+	"github.com/p2pnode/p2pnode/internal/download"
+	"github.com/p2pnode/p2pnode/internal/inplace"
 	"github.com/p2pnode/p2pnode/unixfs"
 	"github.com/p2pnode/p2pnode/unixfs/codec"
 )
@@ -24,46 +28,107 @@ const (
 	leafSizeMin = windowSize / unixfs.WindowBlocksDefault
 )
 
-// Fetch gets the missing leaves, and returns every entry in depth-first order. The files given to Into are complete
-// then, but not synced. The leaves of other files are in the repo or in an older copy.
-func (j *Job) Fetch(ctx context.Context) (entries []Entry, err error) {
-	err = j.call(ctx, func(ctx context.Context) error {
+// lossesMax bounds the leaves that a download does without, since each costs a search.
+const lossesMax = 1000
+
+// ReasonLost stands for IsLost in an error of the control API.
+const ReasonLost = "lost"
+
+// IsLost reports whether err means that a block's sources were reached and lack it, so that waiting will not help.
+func IsLost(err error) bool {
+	if e, ok := errors.AsType[*exchange.NotFoundError](err); ok {
+		return e.Reason.Phase == exchange.PhaseRefused && !e.Alone && e.Reason.Undialable == 0
+	}
+	return errors.As(err, new(*inplace.FileError))
+}
+
+// Tree returns every entry of the final plan in depth-first order, and fetches nothing.
+func (j *Job) Tree(ctx context.Context) (entries []Entry, err error) {
+	err = j.call(ctx, func(context.Context) error {
 		if j.tree == nil {
-			return errors.New("assemble: the plan is not final")
+			return errNotFinal
 		}
-		j.src.FetchAll()
-		if err := j.eachLeaf(ctx, j.await); err != nil {
-			return err
-		}
-		if err := j.src.Flush(ctx); ctx.Err() != nil { // a full repo does not stop a download
-			return err
-		}
-		if err := j.eachLeaf(ctx, j.fill); err != nil {
-			return err
-		}
-		j.seal()
-		j.complete = true
-		for _, f := range j.tree {
-			e := f.Entry
-			if len(f.extents) > 0 && f.extents[0].size == wholeFile && (f.part != nil || f.same) {
-				e.Size = f.length.Load()
-			}
-			j.complete = j.complete && (len(f.extents) == 0 || f.part != nil || f.same)
-			entries = append(entries, e)
-		}
+		entries, _ = j.entries()
+		j.outcome = download.Abandoned
 		return nil
 	})
 	return entries, err
 }
 
+var errNotFinal = errors.New("assemble: the plan is not final")
+
+// Fetch gets the missing leaves, and returns the entries as Tree does. The files given to Into are complete then, but
+// not synced. The leaves of other files are in the repo or in an older copy; Into and Fetch may follow for them.
+//
+// If the sources have lost some files, their entries are Missing, and come with the error of the first.
+func (j *Job) Fetch(ctx context.Context) (entries []Entry, err error) {
+	err = j.call(ctx, func(ctx context.Context) (err error) {
+		if j.outcome = download.Interrupted; j.tree == nil {
+			return errNotFinal
+		}
+		if !slices.ContainsFunc(j.tree, func(f *file) bool { return f.stays && !f.same }) {
+			j.src.FetchAll()
+		}
+		if err := j.eachLeaf(ctx, j.tree, j.await); err != nil {
+			return err
+		}
+		if err := j.src.Flush(ctx); ctx.Err() != nil { // a full repo does not stop a download
+			return err
+		}
+		if err := j.eachLeaf(ctx, j.tree, j.fill); err != nil {
+			return err
+		}
+		j.seal()
+		if entries, err = j.entries(); err == nil && !slices.ContainsFunc(j.tree, func(f *file) bool { return f.wanted() && f.part == nil }) {
+			j.outcome = download.Complete
+		}
+		return err
+	})
+	return entries, err
+}
+
+func (j *Job) entries() (entries []Entry, lost error) {
+	entries = make([]Entry, len(j.tree))
+	for i, f := range j.tree {
+		if entries[i] = f.Entry; len(f.extents) > 0 && f.extents[0].size == wholeFile && (f.extents[0].written.Load() || f.same) {
+			entries[i].Size = f.length.Load()
+		}
+		if cause := f.lost.Load(); cause != nil {
+			entries[i].Missing, lost = true, cmp.Or(lost, *cause)
+		}
+	}
+	return entries, lost
+}
+
+// wanted reports whether the file's leaves are to be fetched.
+func (f *file) wanted() bool {
+	return len(f.extents) > 0 && (f.part != nil || !f.same && !f.stays) && f.lost.Load() == nil
+}
+
+// tolerate names the file in the error of a leaf. If the leaf is lost, it gives up the files that need it instead.
+func (j *Job) tolerate(e *extent, err error) error {
+	if !errors.Is(err, block.ErrNotFound) || len(e.file.Path) == 0 {
+		return err
+	}
+	if err = fmt.Errorf("get %s: %w", e.file.Path, err); !IsLost(err) || j.losses.Add(1) > lossesMax {
+		return err
+	}
+	for _, e := range j.leaves[e.cid] {
+		if e.file.wanted() && !e.written.Load() {
+			e.file.lost.Store(&err)
+		}
+	}
+	return nil
+}
+
 // eachLeaf calls f concurrently, once for each leaf that some file still lacks.
-func (j *Job) eachLeaf(ctx context.Context, f func(context.Context, *extent) error) error {
+func (j *Job) eachLeaf(ctx context.Context, files []*file, f func(context.Context, *extent) error) error {
 	g, running := errgroup.WithContext(ctx)
 	window := semaphore.NewWeighted(windowSize)
 	seen := make(map[cid.Cid]bool)
-	for _, file := range j.tree {
+	for _, file := range files {
 		for _, e := range file.extents {
-			if e.written.Load() || file.same && file.part == nil || seen[e.cid] || running.Err() != nil {
+			if e.written.Load() || !file.wanted() || seen[e.cid] || running.Err() != nil {
 				continue
 			}
 			if len(j.leaves[e.cid]) > 1 {
@@ -73,7 +138,7 @@ func (j *Job) eachLeaf(ctx context.Context, f func(context.Context, *extent) err
 			if window.Acquire(running, size) == nil {
 				g.Go(func() error {
 					defer window.Release(size)
-					return f(running, e)
+					return j.tolerate(e, f(running, e))
 				})
 			}
 		}
@@ -109,7 +174,7 @@ func (j *Job) await(ctx context.Context, e *extent) error {
 
 // fill writes the leaf of e to every extent that lacks it.
 func (j *Job) fill(ctx context.Context, e *extent) error {
-	lacks := func(e *extent) bool { return e.file.part != nil && !e.file.unread && !e.written.Load() }
+	lacks := func(e *extent) bool { return e.file.part != nil && !e.file.Guess && !e.written.Load() }
 	if !slices.ContainsFunc(j.leaves[e.cid], lacks) {
 		return nil
 	}
@@ -162,7 +227,7 @@ func (j *Job) pour(ctx context.Context, e *extent) error {
 	}
 	to, err := e.file.part.open()
 	if err != nil {
-		return err
+		return e.file.part.failure(err)
 	}
 	_, err = from.WriteTo(io.NewOffsetWriter(to, e.offset))
 	if err = errors.Join(err, to.Close()); err == nil {

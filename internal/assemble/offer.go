@@ -1,10 +1,11 @@
 package assemble
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
-	"sync"
+	"slices"
 
 	"github.com/ipfs/go-cid"
 
@@ -41,8 +42,7 @@ func (j *Job) track(o Offer) (*inplace.File, error) {
 }
 
 // Reuse reads older copies of files, and takes the leaves that they hold from there. It reports which of them have
-// exactly the bytes of their entry, and need no Into. With toRepo the leaves are copied into the repo instead, for a
-// client that streams the tree afterwards, and no file is reported.
+// exactly the bytes of their entry, and need no Into. With toRepo the leaves are copied into the repo instead.
 func (j *Job) Reuse(ctx context.Context, olds []Offer, toRepo bool) (same []bool, err error) {
 	same = make([]bool, len(olds))
 	return same, j.call(ctx, func(ctx context.Context) error {
@@ -50,38 +50,27 @@ func (j *Job) Reuse(ctx context.Context, olds []Offer, toRepo bool) (same []bool
 		if err != nil {
 			return err
 		}
-		if toRepo {
-			return j.scan(ctx, files, scanning{
-				wanted: func(e *extent) bool { return !j.has(ctx, e.cid) || j.src.Files.Uncopied(ctx, e.cid) },
-				found:  func(found []chunk) error { return j.store(ctx, found) },
-				keeps:  true,
-			})
-		}
 		for i, o := range files {
-			if o.file.old != nil {
-				return fmt.Errorf("reuse %s: the entry has an older copy already", olds[i].Path)
-			}
-			if o.file.old, err = j.track(olds[i]); err != nil {
-				return err
+			if o.file.stays = olds[i].Stays; o.file.old == nil && !toRepo {
+				o.file.old, _ = j.track(olds[i]) // if the path has changed, the leaves are fetched
 			}
 		}
-		var mu sync.Mutex
-		matched := make(map[*opened]int)
-		err = j.scan(ctx, files, scanning{found: func(found []chunk) error {
-			j.refer(ctx, found, func(f *file) *inplace.File { return f.old })
-			mu.Lock()
-			defer mu.Unlock()
+		err = j.scan(ctx, files, func(found []chunk) error {
 			for _, c := range found {
 				if c.block.Cid() == c.at.cid {
-					matched[c.disk]++
+					c.disk.matched.Add(1)
 					j.count(c.at, len(c.data))
 				}
 			}
+			if toRepo {
+				return j.store(ctx, found)
+			}
+			j.refer(ctx, found, func(f *file) *inplace.File { return f.old })
 			return nil
-		}})
+		})
 		for i, o := range files {
 			f := o.file
-			f.same = matched[o] == len(f.extents) && (f.extents[0].size == wholeFile || f.Size == o.info.Size())
+			f.same = int(o.matched.Load()) == len(f.extents) && (f.extents[0].size == wholeFile || f.Size == o.info.Size())
 			if same[i] = f.same; f.same {
 				f.length.Store(o.info.Size())
 			}
@@ -92,10 +81,19 @@ func (j *Job) Reuse(ctx context.Context, olds []Offer, toRepo bool) (same []bool
 
 // store copies chunks into the repo.
 func (j *Job) store(ctx context.Context, found []chunk) error {
-	blocks, cids := make([]block.Block, len(found)), make([]cid.Cid, len(found))
-	for i, c := range found {
-		blocks[i], cids[i] = c.block, c.block.Cid()
-		j.count(c.at, len(c.data))
+	var blocks []block.Block
+	var cids []cid.Cid
+	for _, c := range found {
+		if id := c.block.Cid(); !j.has(ctx, id) || j.src.Files.Uncopied(ctx, id) {
+			b, err := block.Verify(id, slices.Clone(c.block.RawData())) // a store may keep the bytes
+			if err != nil {
+				return err
+			}
+			blocks, cids = append(blocks, b), append(cids, id)
+		}
+	}
+	if len(blocks) == 0 {
+		return nil
 	}
 	if err := j.src.Store.Put(ctx, blocks...); err != nil {
 		return err
@@ -108,7 +106,7 @@ func (j *Job) store(ctx context.Context, found []chunk) error {
 func (j *Job) refer(ctx context.Context, found []chunk, in func(*file) *inplace.File) {
 	var cids []cid.Cid
 	for _, c := range found {
-		if in(c.at.file).Add(c.block, c.at.offset) == nil { // else it is empty, and as good as free
+		if f := in(c.at.file); f != nil && f.Add(c.block, c.at.offset) == nil { // else it is empty, and as good as free
 			cids = append(cids, c.block.Cid())
 		}
 	}
@@ -132,7 +130,7 @@ func (j *Job) Into(ctx context.Context, parts []Offer) error {
 				begun = append(begun, o)
 			}
 		}
-		return j.scan(ctx, begun, scanning{found: func(found []chunk) error {
+		return j.scan(ctx, begun, func(found []chunk) error {
 			var right []chunk
 			for _, c := range found {
 				if c.block.Cid() == c.at.cid {
@@ -142,7 +140,7 @@ func (j *Job) Into(ctx context.Context, parts []Offer) error {
 			}
 			j.refer(ctx, right, func(f *file) *inplace.File { return f.part.tracked })
 			return nil
-		}})
+		})
 	})
 }
 
@@ -157,13 +155,13 @@ func (j *Job) attach(o *opened, offer Offer, probe bool) error {
 	if err != nil {
 		return err
 	}
-	p := newPart(tracked, o)
+	p := newPart(tracked, o, cmp.Or(offer.Name, string(offer.Path)))
 	if probe && !p.isWritable() {
 		return fmt.Errorf("%w: the daemon cannot write %s", ErrUnsuitable, offer.Path)
 	}
 	if f.extents[0].size != wholeFile {
-		if err := allocate(o.File, f.Size); err != nil {
-			return fmt.Errorf("allocate %s: %w", offer.Path, err)
+		if err := allocate(o.File, f.Size, f.Holes > 0); err != nil {
+			return p.failure(err)
 		}
 	}
 	j.writing.Lock()

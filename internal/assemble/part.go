@@ -1,7 +1,7 @@
 package assemble
 
 import (
-	"fmt"
+	"errors"
 	"io/fs"
 	"os"
 	"path/filepath"
@@ -9,18 +9,21 @@ import (
 	"github.com/p2pnode/p2pnode/internal/inplace"
 )
 
+var errPartGone = errors.New("its unfinished copy was moved or deleted")
+
 // part is the file in which an entry is assembled. No descriptor is kept, since a tree may have more files than a
 // process can open.
 type part struct {
 	tracked *inplace.File
+	name    string      // see Offer.Name
 	info    fs.FileInfo // when it was offered
 	// folder is set where a closed file may get another inode number. The name in that folder, which the client
 	// keeps open, identifies the file then.
 	folder fs.FileInfo
 }
 
-func newPart(tracked *inplace.File, o *opened) *part {
-	p := &part{tracked: tracked, info: o.info}
+func newPart(tracked *inplace.File, o *opened, name string) *part {
+	p := &part{tracked: tracked, info: o.info, name: name}
 	if hasStableInodes(o.File) {
 		return p
 	}
@@ -41,7 +44,7 @@ func (p *part) open() (*os.File, error) {
 	isPart := func(info fs.FileInfo, err error) bool {
 		return err == nil && info.Mode().IsRegular() && sameOwner(info, p.info) && (p.folder != nil || os.SameFile(info, p.info))
 	}
-	gone := fmt.Errorf("write %s: the file was moved or deleted", path)
+	gone := errPartGone
 	if p.folder != nil {
 		dir, err := os.OpenRoot(filepath.Dir(path))
 		if err != nil {
@@ -67,4 +70,12 @@ func (p *part) open() (*os.File, error) {
 func (p *part) isWritable() bool {
 	f, err := p.open()
 	return err == nil && f.Close() == nil
+}
+
+// failure names the user's file in an error of the part.
+func (p *part) failure(err error) error {
+	if e, ok := errors.AsType[*fs.PathError](err); ok {
+		err = e.Err
+	}
+	return &fs.PathError{Op: "write", Path: p.name, Err: err}
 }

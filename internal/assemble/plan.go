@@ -29,6 +29,8 @@ const (
 	extentSize = 180
 	// targetSizeMax bounds the target of a symlink in bytes, as Linux does.
 	targetSizeMax = 4096
+	// zeroSizesMax bounds the sizes of leaf whose zeros are hashed. A tree usually has one.
+	zeroSizesMax = 8
 	// wholeFile is the size of an extent that is all of an unread entry.
 	wholeFile = -1
 )
@@ -37,13 +39,14 @@ const (
 type file struct {
 	Entry
 	extents []*extent
-	unread  bool         // Entry is a guess
-	length  atomic.Int64 // bytes of a wholeFile extent, once they were seen
+	lost    atomic.Pointer[error] // why a leaf cannot be had; or nil
+	length  atomic.Int64          // bytes of a wholeFile extent, once they were seen
 
-	same bool          // the older copy has the same bytes
-	old  *inplace.File // the older copy; or nil
-	part *part         // where it is assembled; or nil
-	kept *inplace.File // of those two, the one that outlives the job; or nil
+	same  bool          // the older copy has the same bytes
+	old   *inplace.File // the older copy; or nil
+	part  *part         // where it is assembled; or nil
+	kept  bool          // the part outlives the job
+	stays bool          // see Offer.Stays
 }
 
 // extent is the place of a block's bytes in a file.
@@ -70,26 +73,32 @@ func (j *Job) count(e *extent, size int) {
 func (j *Job) Plan(ctx context.Context) (r Round, err error) {
 	err = j.call(ctx, func(ctx context.Context) (err error) {
 		j.rounds++
-		p := planner{job: j, round: Round{Cid: j.root, Final: true}, budget: planSizeMax}
-		for piece, err := range unixfs.Outline(ctx, j.src.Session, j.root, func(e unixfs.Entry) bool { return j.skips(ctx, e) }) {
-			if err == nil {
-				err = p.add(piece)
-			}
-			if err != nil {
-				return err
-			}
+		r, err = j.walk(ctx)
+		if IsLost(err) && j.eachLeaf(ctx, slices.DeleteFunc(slices.Clone(j.files), func(f *file) bool { return !f.Guess }), j.await) == nil && j.losses.Load() > 0 {
+			r, err = j.walk(ctx) // without the unread entries that are lost
 		}
-		p.endEntry()
-		r, err = p.finish()
 		return err
 	})
 	return r, err
 }
 
+func (j *Job) walk(ctx context.Context) (Round, error) {
+	p := planner{job: j, round: Round{Cid: j.root, Final: true}, budget: planSizeMax}
+	for piece, err := range unixfs.Outline(ctx, j.src.Session, j.root, func(e unixfs.Entry) bool { return j.skips(ctx, e) }) {
+		if err == nil {
+			err = p.add(piece)
+		}
+		if err != nil {
+			return Round{}, err
+		}
+	}
+	return p.finish()
+}
+
 // skips reports whether a round leaves an entry unread.
 func (j *Job) skips(ctx context.Context, e unixfs.Entry) bool {
 	if f := j.byPath[e.Path]; f != nil {
-		return !f.unread
+		return !f.Guess || f.lost.Load() != nil
 	}
 	return j.rounds < roundsMax && e.Cid.Type() == cid.DagProtobuf && e.Tsize > 0 && e.Tsize <= block.SizeMax && !j.has(ctx, e.Cid)
 }
@@ -101,22 +110,20 @@ func (j *Job) has(ctx context.Context, c cid.Cid) bool {
 
 // planner is the state of one round. It changes the job only when the walk has ended, since that reads byPath.
 type planner struct {
-	job     *Job
-	round   Round
-	budget  int64 // bytes left of planSizeMax
-	found   []*file
-	current *file
-	offset  int64 // in current
+	job    *Job
+	round  Round
+	budget int64 // bytes left of planSizeMax
+	found  []*file
+	offset int64 // in the last of found
 }
 
 func (p *planner) add(piece unixfs.Piece) error {
 	if piece.Entry != nil {
-		p.endEntry()
 		if err := p.beginEntry(piece); err != nil {
 			return err
 		}
 	}
-	if f := p.current; f.Type == unixfs.TypeFile && piece.Size > 0 {
+	if f := p.found[len(p.found)-1]; f.Type == unixfs.TypeFile && piece.Size > 0 {
 		f.extents = append(f.extents, &extent{file: f, cid: piece.Cid, tsize: piece.Tsize, offset: p.offset, size: int64(piece.Size), read: !piece.Unread})
 		p.offset += int64(piece.Size)
 	}
@@ -134,7 +141,7 @@ func (p *planner) beginEntry(piece unixfs.Piece) error {
 	}
 	switch {
 	case piece.Unread:
-		f.Type, f.Size, f.unread = unixfs.TypeFile, int64(min(piece.Tsize, block.SizeMax)), e.Cid.Type() != cid.Raw
+		f.Type, f.Size, f.Guess = unixfs.TypeFile, int64(min(piece.Tsize, block.SizeMax)), e.Cid.Type() != cid.Raw
 		f.extents = []*extent{{file: f, cid: piece.Cid, tsize: piece.Tsize, size: wholeFile}}
 	case e.Type == unixfs.TypeSymlink && len(piece.Data) > targetSizeMax:
 		return &codec.FormatError{Cid: e.Cid, What: fmt.Sprintf("symlink to a path of %d bytes", e.Size)}
@@ -143,15 +150,9 @@ func (p *planner) beginEntry(piece unixfs.Piece) error {
 	case e.Type == unixfs.TypeSymlink:
 		f.Size, f.Target = 0, slices.Clone(piece.Data)
 	}
-	p.current, p.offset = f, 0
+	p.found, p.offset = append(p.found, f), 0
 	p.budget -= entrySize + int64(len(f.Path)+len(f.Target))
 	return nil
-}
-
-func (p *planner) endEntry() {
-	if p.current != nil {
-		p.found = append(p.found, p.current)
-	}
 }
 
 // finish merges what was found into the job.
@@ -162,14 +163,16 @@ func (p *planner) finish() (Round, error) {
 	for i, f := range p.found {
 		known := j.byPath[string(f.Path)]
 		switch {
-		case known != nil && !known.unread:
+		case known != nil && (!known.Guess || known.lost.Load() != nil):
 			p.found[i] = known
 		case known != nil && len(f.extents) == 1 && f.extents[0].cid == known.extents[0].cid: // the guess was right
 			f.ID = known.ID
-			known.Entry, known.unread, p.found[i] = f.Entry, false, known
+			if known.Entry, p.found[i] = f.Entry, known; known.part == nil && !known.same {
+				r.Files = append(r.Files, f.Entry)
+			}
 		case len(f.extents) > 0:
 			j.register(f)
-			r.Files, r.Final = append(r.Files, f.Entry), r.Final && !f.unread
+			r.Files, r.Final = append(r.Files, f.Entry), r.Final && !f.Guess
 		}
 		if r.Size += p.found[i].Size; r.Size > unixfs.BytesMaxDefault {
 			return Round{}, &unixfs.LimitError{What: "bytes of files", Max: unixfs.BytesMaxDefault}
@@ -188,8 +191,22 @@ func (j *Job) register(f *file) {
 	j.files = append(j.files, f)
 	f.ID, j.byPath[string(f.Path)] = len(j.files), f
 	for _, e := range f.extents {
-		j.leaves[e.cid] = append(j.leaves[e.cid], e)
+		if j.leaves[e.cid] = append(j.leaves[e.cid], e); len(j.leaves[e.cid]) > 1 && j.isZeros(e) {
+			f.Holes += e.size
+		}
 	}
+}
+
+// isZeros reports whether an extent is known by its CID to hold only zeros.
+func (j *Job) isZeros(e *extent) bool {
+	if j.zeros[e.size] == nil && len(j.zeros) < zeroSizesMax && e.offset+e.size < e.file.Size && e.size > 0 && e.size <= block.SizeMax {
+		blocks, _ := block.NewAll((&chunk{at: e, data: make([]byte, e.size)}).encodings(), prefixOf(e.cid))
+		j.zeros[e.size] = []cid.Cid{}
+		for _, b := range blocks {
+			j.zeros[e.size] = append(j.zeros[e.size], b.Cid())
+		}
+	}
+	return slices.Contains(j.zeros[e.size], e.cid)
 }
 
 func (j *Job) fileOf(o Offer) (*file, error) {

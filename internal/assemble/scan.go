@@ -1,19 +1,20 @@
 package assemble
 
 import (
-	"bytes"
 	"context"
 	"io/fs"
 	"os"
 	"runtime"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/ipfs/go-cid"
 	"golang.org/x/sync/errgroup"
 
 	"github.com/p2pnode/p2pnode/block"
+	"github.com/p2pnode/p2pnode/internal/outfile"
 	"github.com/p2pnode/p2pnode/unixfs/codec"
 )
 
@@ -40,7 +41,8 @@ type opened struct {
 	file *file
 	info fs.FileInfo
 	// sparse: zeros are probably unwritten parts, and not worth hashing.
-	sparse bool
+	sparse  bool
+	matched atomic.Int64 // extents that hold their leaves
 }
 
 // sizeAt returns the length of the chunk at e, or -1 if there can be none.
@@ -55,16 +57,9 @@ func (o *opened) sizeAt(e *extent) int64 {
 	return size
 }
 
-// scanning says what a scan looks at, and what becomes of its findings.
-type scanning struct {
-	wanted func(*extent) bool  // nil: all
-	found  func([]chunk) error // is called concurrently
-	keeps  bool                // found uses the bytes after it has returned
-}
-
 // scan hashes what the files hold at their extents, and finds the chunks that are leaves of the plan. Unreadable
-// bytes match nothing.
-func (j *Job) scan(ctx context.Context, files []*opened, s scanning) error {
+// bytes match nothing. found is called concurrently, and must not keep the bytes.
+func (j *Job) scan(ctx context.Context, files []*opened, found func([]chunk) error) error {
 	g, running := errgroup.WithContext(ctx)
 	g.SetLimit(min(runtime.GOMAXPROCS(0), scannersMax))
 	var (
@@ -77,17 +72,15 @@ func (j *Job) scan(ctx context.Context, files []*opened, s scanning) error {
 		batch, size = nil, 0
 		g.Go(func() error {
 			buf := buffers.Get().(*[]byte)
-			if !s.keeps {
-				defer buffers.Put(buf)
-			}
+			defer buffers.Put(buf)
 			*buf = slices.Grow((*buf)[:0], int(n))
-			return s.found(j.identify(read(chunks, *buf)))
+			return found(j.identify(read(chunks, *buf)))
 		})
 	}
 	for _, o := range files {
 		for _, e := range o.file.extents {
 			n := o.sizeAt(e)
-			if n < 0 || running.Err() != nil || s.wanted != nil && !s.wanted(e) {
+			if n < 0 || running.Err() != nil {
 				continue
 			}
 			if batch, size = append(batch, chunk{disk: o, at: e}), size+n; len(batch) == scanBlocks || size >= scanSize {
@@ -107,14 +100,17 @@ func read(chunks []chunk, buf []byte) (filled []chunk) {
 	for _, c := range chunks {
 		n := int(c.disk.sizeAt(c.at))
 		c.data, buf = buf[:n:n], buf[n:n]
-		if _, err := c.disk.ReadAt(c.data, c.at.offset); err == nil && !(c.disk.sparse && isZero(c.data)) {
+		if _, err := c.disk.ReadAt(c.data, c.at.offset); err == nil && !(c.disk.sparse && outfile.IsZero(c.data)) {
 			filled = append(filled, c)
 		}
 	}
 	return filled
 }
 
-func isZero(b []byte) bool { return len(b) == 0 || b[0] == 0 && bytes.Equal(b[1:], b[:len(b)-1]) }
+func prefixOf(c cid.Cid) block.Prefix {
+	p := c.Prefix()
+	return block.Prefix{Codec: p.Codec, Hash: p.MhType, V0: p.Version == 0}
+}
 
 // identify returns the chunks that are leaves of the plan, with their blocks.
 func (j *Job) identify(chunks []chunk) []chunk {
@@ -125,8 +121,7 @@ func (j *Job) identify(chunks []chunk) []chunk {
 	byPrefix := make(map[block.Prefix]candidates)
 	for i := range chunks {
 		c := &chunks[i]
-		p := c.at.cid.Prefix()
-		prefix := block.Prefix{Codec: p.Codec, Hash: p.MhType, V0: p.Version == 0}
+		prefix := prefixOf(c.at.cid)
 		list := byPrefix[prefix]
 		for _, data := range c.encodings() {
 			list.data, list.of = append(list.data, data), append(list.of, c)
@@ -150,10 +145,11 @@ func (c *chunk) encodings() (list [][]byte) {
 	if c.at.cid.Type() != cid.DagProtobuf {
 		return [][]byte{c.data}
 	}
-	f, info := c.at.file, c.disk.info
+	f := c.at.file
 	modes, times := []fs.FileMode{0}, []time.Time{{}}
 	switch {
-	case f.unread:
+	case f.Guess:
+		info := c.disk.info
 		modes = slices.Compact(slices.Sorted(slices.Values([]fs.FileMode{0, info.Mode().Perm(), 0o600, 0o644, 0o664, 0o755})))
 		times = append(times, info.ModTime(), info.ModTime().Truncate(time.Second))
 		times = slices.CompactFunc(times, time.Time.Equal)

@@ -9,13 +9,10 @@ import (
 	"github.com/ipfs/go-cid"
 
 	"github.com/p2pnode/p2pnode/block"
-	"github.com/p2pnode/p2pnode/directio"
 	"github.com/p2pnode/p2pnode/internal/inplace"
+	"github.com/p2pnode/p2pnode/internal/outfile"
 	"github.com/p2pnode/p2pnode/unixfs/codec"
 )
-
-// directSizeMin is the least size of a file that bypasses the page cache, as in package extract.
-const directSizeMin = 64 << 20
 
 // A write is the bytes of a leaf on their way to an extent.
 type write struct {
@@ -82,23 +79,15 @@ func (j *Job) writeFile(writes []write) error {
 	p := first.at.file.part
 	f, err := p.open()
 	if err != nil {
-		return err
+		return p.failure(err)
 	}
-	if first.at.file.Size >= directSizeMin {
-		err = j.writeDirect(f, writes)
-	} else {
-		for _, w := range writes {
-			if _, err = f.WriteAt(w.data, w.at.offset); err != nil {
-				break
-			}
-		}
-	}
+	err = j.writeRuns(f, writes)
 	if err == nil && first.at.size == wholeFile {
 		err = endWhole(f, p, first)
 	}
 	startWriteback(f)
 	if err = errors.Join(err, f.Close()); err != nil {
-		return err
+		return p.failure(err)
 	}
 	for _, w := range writes {
 		_ = p.tracked.Add(w.block, w.at.offset) // what is no leaf is served from the repo
@@ -107,13 +96,18 @@ func (j *Job) writeFile(writes []write) error {
 	return nil
 }
 
-// writeDirect writes adjacent leaves together.
-func (j *Job) writeDirect(f *os.File, writes []write) error {
-	out, ok := j.writers.Get().(*directio.Writer)
+// writeRuns writes adjacent leaves together.
+func (j *Job) writeRuns(f *os.File, writes []write) error {
+	out, ok := j.writers.Get().(*outfile.Sparse)
 	if !ok {
-		out = new(directio.Writer)
+		out = new(outfile.Sparse)
 	}
-	out.Reset(f)
+	first := writes[0]
+	size := first.at.file.Size
+	if first.at.size == wholeFile {
+		size = int64(len(first.data))
+	}
+	out.Reset(f, size, first.at.file.part.info.Size() == 0)
 	defer j.writers.Put(out)
 	defer out.Close()
 	for len(writes) > 0 {

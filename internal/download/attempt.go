@@ -25,9 +25,9 @@ const (
 	Interrupted Outcome = iota
 	// Complete ends the download.
 	Complete
-	// TooLarge means that the storage is full. A download that this attempt began is not kept, since it
+	// Abandoned keeps no download that this attempt began: it was a dry run, or has filled the storage and
 	// would keep every other write out.
-	TooLarge
+	Abandoned
 )
 
 // Attempt is one run of a download. Records are best effort: on a full or read-only disk the transfer
@@ -88,7 +88,7 @@ func (a *Attempt) End(how Outcome) {
 	a.once.Do(func() {
 		a.stop()
 		<-a.stopped
-		if how == Interrupted || how == TooLarge && a.resumed {
+		if how == Interrupted || how == Abandoned && a.resumed {
 			a.record()
 			return
 		}

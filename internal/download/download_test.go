@@ -50,10 +50,10 @@ func TestOutcomes(t *testing.T) {
 		"interrupted":                   {false, true, download.Interrupted, 1},
 		"interrupted without a block":   {false, false, download.Interrupted, 0},
 		"complete":                      {false, true, download.Complete, 0},
-		"too large":                     {false, true, download.TooLarge, 0},
+		"too large":                     {false, true, download.Abandoned, 0},
 		"resumed and interrupted again": {true, false, download.Interrupted, 1},
 		"resumed and complete":          {true, false, download.Complete, 0},
-		"resumed and too large":         {true, true, download.TooLarge, 1},
+		"resumed and too large":         {true, true, download.Abandoned, 1},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			s, _ := open(t)

@@ -31,6 +31,7 @@ const (
 	ReadOnly                        // the volume takes no writes
 	Busy                            // the file is a mount point, or another program holds it
 	NotFolder                       // a part of the path is a file
+	OtherMount                      // a rename cannot cross mounts
 )
 
 // Is reports whether err, or an error that it wraps, is of kind k. Winsock's numbers are beyond those
@@ -100,6 +101,9 @@ func numbersOf(k Kind) numbers {
 	case NotFolder:
 		return numbers{linux: list{20}, darwin: list{20}, other: list{syscall.ENOTDIR},
 			win32: list{267}} // ERROR_DIRECTORY
+	case OtherMount:
+		return numbers{linux: list{18}, darwin: list{18}, other: list{syscall.EXDEV},
+			win32: list{17}} // ERROR_NOT_SAME_DEVICE
 	}
 	return numbers{}
 }

@@ -1,191 +1,239 @@
 package extract
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
-	"io/fs"
 	"os"
+	"path/filepath"
 	"slices"
 
+	"github.com/p2pnode/p2pnode/block"
 	"github.com/p2pnode/p2pnode/internal/assemble"
-	"github.com/p2pnode/p2pnode/unixfs"
+	"github.com/p2pnode/p2pnode/unixfs/codec"
 )
 
-// Assemble is To without a stream: the node writes the leaves into a stage, and takes those that it can from an older
-// copy at out. No name changes before every file is complete, and a file that has not changed is left alone. round
-// is the first of the node's plan. Options.Progress is not used.
-//
-// After an error the stage stays, if it may hold anything. An error that matches assemble.ErrUnsuitable has left
-// the target as it was.
+// Assemble is To without a stream: the node writes the leaves into the stage, and takes those that it can from older
+// copies. round is the first of the node's plan. If the sources lack some files, the others are written, and the
+// error matches block.ErrNotFound. An error that matches assemble.ErrUnsuitable has left the target as it was.
 func Assemble(ctx context.Context, out string, node assemble.Node, round assemble.Round, o Options) (Result, error) {
-	tree := &staged{same: make(map[int]fs.FileInfo)}
-	x := newExtraction(tree, o)
-	x.staged = tree
-	a := &assembly{x: x, node: node, o: o, staged: tree}
-	var err error
-	switch {
-	case round.Root.Type == unixfs.TypeDir:
-		err = a.folder(ctx, out, round)
-	case round.Root.ID == 0:
-		err = fmt.Errorf("%w: the content is an empty file or a link", assemble.ErrUnsuitable)
-	default:
-		err = a.file(ctx, out, round)
-	}
-	if err == nil {
-		for batch := range slices.Chunk(tree.moved, assemble.OffersMax) {
-			_ = node.Keep(ctx, batch) // the download is complete, whether or not it is passed on
-		}
-	}
-	return x.done, explainTarget(out, err)
-}
-
-// assembly is the state of one call of Assemble.
-type assembly struct {
-	*staged
-	x     *extraction
-	node  assemble.Node
-	o     Options
-	begun bool // the node has a file of the stage
-}
-
-// folder assembles a directory at out.
-func (a *assembly) folder(ctx context.Context, out string, round assemble.Round) error {
-	h := headerOf(round.Root)
-	made, err := a.x.enterRoot(h, out)
+	t, err := locate(out, round.Root, o)
 	if err != nil {
-		return err
+		return Result{}, err
 	}
-	if err = a.open(out, false); err == nil {
-		defer a.target.root.Close()
-		if a.stage.markMade(made) {
-			a.x.folders[0].header = h
-		}
-		if err = a.fetch(ctx, round); err == nil {
-			a.next = 1 // the root is entered
-			err = a.x.all()
-		}
-		err = a.end(err)
+	if t.device {
+		return Result{}, fmt.Errorf("%w: %s is not a regular file", assemble.ErrUnsuitable, t.out)
 	}
-	if err = a.x.leaveRoot(err); err != nil && made {
-		_ = os.Remove(out) // only if it is empty
+	return run(t, round.Root, o, func(u *update) error {
+		a := &assembly{update: u, node: node}
+		tree, lost := a.receive(ctx, round)
+		if tree == nil {
+			return lost
+		}
+		steps, err := u.deliver(tree)
+		if u.o.InPlace && !o.DryRun {
+			a.keep(ctx, steps)
+		}
+		return cmp.Or(err, lost)
+	})
+}
+
+// assembly receives the files of an update from a node.
+type assembly struct {
+	*update
+	node    assemble.Node
+	lent    []assemble.Entry // the node has their parts
+	pending []assemble.Entry // they need a part
+}
+
+// receive returns the tree when its files are staged. It may come with the error of Node.Fetch for missing files.
+func (a *assembly) receive(ctx context.Context, round assemble.Round) (tree []assemble.Entry, err error) {
+	for err = a.offer(ctx, round.Files); err == nil && !round.Final; {
+		if round, err = a.node.Plan(ctx); err == nil {
+			err = a.offer(ctx, round.Files)
+		}
+	}
+	if err != nil {
+		return nil, err
+	}
+	if len(a.lent)+len(a.pending) > 0 || a.o.DryRun {
+		if tree, err = a.preview(ctx); err != nil || a.o.DryRun {
+			return tree, err
+		}
+	}
+	if a.stage.resumed {
+		a.stage.prune(slices.Concat(a.lent, a.pending))
+	}
+	if !a.o.InPlace && len(a.pending) > 0 { // without parts, the leaves go to the repo
+		if tree, err = checked(a.node.Fetch(ctx)); tree == nil {
+			return nil, err
+		}
+	}
+	if err := a.lend(ctx, a.pending); err != nil {
+		return nil, err
+	}
+	if tree, err = checked(a.node.Fetch(ctx)); tree == nil {
+		return nil, err
+	}
+	lent := make(map[int]bool, len(a.lent))
+	for _, e := range a.lent {
+		lent[e.ID] = true
+	}
+	for _, e := range tree {
+		if lent[e.ID] && !e.Missing {
+			a.staged[string(e.Path)] = true
+		}
+	}
+	if failed := a.surveyRest(tree); failed != nil {
+		return nil, failed
+	}
+	return tree, err
+}
+
+// preview finds conflicts before the leaves are fetched.
+func (a *assembly) preview(ctx context.Context) ([]assemble.Entry, error) {
+	if a.target.made {
+		return nil, nil
+	}
+	tree, err := checked(a.node.Tree(ctx))
+	if err == nil {
+		err = a.surveyRest(tree)
+	}
+	if err == nil && !a.o.DryRun {
+		_, err = a.plan(tree, new(Result))
+	}
+	if err != nil {
+		return nil, err
+	}
+	return tree, nil
+}
+
+// surveyRest ends the survey with the empty files and links, which no round names.
+func (a *assembly) surveyRest(tree []assemble.Entry) error {
+	for i := range tree {
+		if tree[i].ID == 0 {
+			a.survey(&tree[i])
+		}
+	}
+	return a.endSurvey()
+}
+
+// checked passes on a tree that is whole and valid, and has some file to deliver despite err.
+func checked(tree []assemble.Entry, err error) ([]assemble.Entry, error) {
+	if err != nil && (!errors.Is(err, block.ErrNotFound) || !slices.ContainsFunc(tree, func(e assemble.Entry) bool { return e.ID != 0 && !e.Missing })) {
+		return nil, err
+	}
+	for i, check := 1, newChecker(); i < len(tree); i++ {
+		if err := check.admit(&tree[i]); err != nil {
+			return nil, err
+		}
+	}
+	return tree, err
+}
+
+// offer has the node compare a round's files with their older copies, and notes those that need a part.
+func (a *assembly) offer(ctx context.Context, files []assemble.Entry) error {
+	var guesses []assemble.Entry
+	for batch := range slices.Chunk(files, assemble.OffersMax) {
+		if err := a.reuse(ctx, batch); err != nil {
+			return err
+		}
+		for _, e := range batch {
+			if _, same := a.same[string(e.Path)]; same {
+				continue
+			}
+			a.survey(&e)
+			switch _, _, old := a.older(&e); {
+			case a.o.DryRun || old != nil && a.o.Existing == Skip:
+			case !e.Guess:
+				a.pending = append(a.pending, e)
+			case a.o.InPlace && (old == nil || !old.IsDir() && (old.Size() > e.Size || old.Size() < e.Size-codec.WrapSizeMax)):
+				guesses = append(guesses, e) // any other may be unchanged, and the next round names it again
+			}
+		}
+		if err := a.stage.out.Flush(); err != nil {
+			return a.target.failure("", err)
+		}
+	}
+	return a.lend(ctx, guesses)
+}
+
+func (a *assembly) reuse(ctx context.Context, files []assemble.Entry) error {
+	var (
+		offers   []assemble.Offer
+		paths    []string
+		versions []version
+	)
+	for _, e := range files {
+		at, p, info := a.older(&e)
+		if info == nil || !info.Mode().IsRegular() {
+			continue
+		}
+		if f, err := p.read(); err == nil {
+			defer f.Close()
+			offers = append(offers, assemble.Offer{ID: e.ID, Path: []byte(p.path()), File: f, Stays: a.o.Existing == Skip})
+			paths, versions = append(paths, string(e.Path)), append(versions, versionOf(at, info, 0))
+		}
+	}
+	if len(offers) == 0 {
+		return nil
+	}
+	same, err := a.node.Reuse(ctx, offers, !a.o.InPlace && !a.o.DryRun)
+	for i := range same {
+		if same[i] {
+			a.same[paths[i]] = versions[i]
+		}
 	}
 	return err
 }
 
-// file assembles a single file at out, or in that folder.
-func (a *assembly) file(ctx context.Context, out string, round assemble.Round) error {
-	x := a.x
-	inside, err := x.placeFile(out, a.o.Name)
-	if err != nil {
-		return err
-	}
-	if info, err := os.Stat(x.done.Out); err == nil && !info.Mode().IsRegular() || inside && isLink(x.done.Out) {
-		return fmt.Errorf("%w: %s is not a regular file", assemble.ErrUnsuitable, x.done.Out)
-	}
-	if isLink(x.done.Out) {
-		x.keep = nil
-	}
-	if err := a.open(x.done.Out, true); err != nil {
-		return err
-	}
-	x.push("", "", a.target.root, nil) // which closes it
-	if err = a.fetch(ctx, round); err == nil {
-		a.current = a.entries[0]
-		at := place{root: a.target.root, name: a.target.lone, path: x.done.Out}
-		err = x.adopt(x.folders[0], at, headerOf(a.current))
-	}
-	return errors.Join(a.end(err), x.leave())
-}
-
-// open opens the target and the stage.
-func (a *assembly) open(path string, lone bool) (err error) {
-	if a.target, err = openTarget(path, lone); err != nil {
-		return fmt.Errorf("%w: %w", assemble.ErrUnsuitable, err)
-	}
-	if a.stage, err = openStage(a.target.root, a.target.dir, a.o.Ref+"\x00"+a.target.lone); err != nil {
-		a.target.root.Close()
-		return err
-	}
-	if a.o.Staging != nil {
-		a.o.Staging(a.stage.path)
-	}
-	return nil
-}
-
-// fetch offers files for every round of the plan, and has the node complete them.
-func (a *assembly) fetch(ctx context.Context, round assemble.Round) (err error) {
-	for {
-		if err := a.offer(ctx, round.Files); err != nil {
-			return err
-		}
-		if round.Final {
-			a.entries, err = a.node.Fetch(ctx)
-			return err
-		}
-		if round, err = a.node.Plan(ctx); err != nil {
-			return err
-		}
-	}
-}
-
-// offer gives the node the older copies of files, and a part for each file that differs from its older copy.
-func (a *assembly) offer(ctx context.Context, files []assemble.Entry) error {
-	err := a.target.reuse(ctx, a.node, files, false, func(e assemble.Entry, old fs.FileInfo, same bool) {
-		if same && a.x.hasAttributes(old, e) {
-			a.same[e.ID] = old
-		}
-	})
-	if err != nil {
-		return err
-	}
-	files = slices.DeleteFunc(slices.Clone(files), func(e assemble.Entry) bool { return a.same[e.ID] != nil })
+// lend gives the node a part for each file, if all fit.
+func (a *assembly) lend(ctx context.Context, files []assemble.Entry) error {
 	var need int64
 	for _, e := range files {
-		need += (max(e.Size-a.stage.sizeOf(e), 0) + clusterSize - 1) / clusterSize * clusterSize
-	}
-	if free, total := spaceAt(a.stage.path); total > 0 && need > free {
-		return &SpaceError{Path: a.x.done.Out, Need: need, Free: free}
-	}
-	for batch := range slices.Chunk(files, assemble.OffersMax) {
-		if err := a.into(ctx, batch); err != nil {
-			return err
+		var taken int64
+		if a.reclaim(&e); a.stage.resumed {
+			if _, info, err := a.stage.find(partOf(e.Path)); err == nil {
+				taken = allocated(info)
+			}
 		}
-		a.begun = true
+		need += spaceFor(&e, taken)
 	}
-	return nil
+	err := checkSpace(a.stage.Stage, a.target.out, need)
+	for batch := range slices.Chunk(files, assemble.OffersMax) {
+		if err == nil {
+			err = a.into(ctx, batch)
+		}
+	}
+	a.lent = append(a.lent, files...)
+	return err
 }
 
 func (a *assembly) into(ctx context.Context, files []assemble.Entry) error {
 	var parts []assemble.Offer
-	defer func() { closeAll(parts) }()
 	for _, e := range files {
-		part, err := a.stage.part(e)
+		f, p, err := a.stage.openPart(&e, os.O_CREATE)
 		if err != nil {
-			return err
+			return a.target.failure(string(e.Path), err)
 		}
-		parts = append(parts, part)
+		defer f.Close()
+		parts = append(parts, assemble.Offer{ID: e.ID, Path: []byte(p.path()), File: f, Name: filepath.Join(a.target.out, string(e.Path))})
 	}
 	return a.node.Into(ctx, parts)
 }
 
-// end waits for the commits, and removes the stage unless a repeated get needs it. That comes before the root gets
-// its time and mode.
-func (a *assembly) end(err error) error {
-	x := a.x
-	if err == nil {
-		err = x.pop(1)
-		x.folders[0].pending.Wait()
-		err = errors.Join(err, x.commits.failure())
+// keep tells the node where it can serve the files from.
+func (a *assembly) keep(ctx context.Context, steps []step) {
+	for batch := range slices.Chunk(steps, assemble.OffersMax) {
+		var moved []assemble.Offer
+		for _, s := range batch {
+			if s.ID != 0 && a.staged[string(s.Path)] {
+				moved = append(moved, assemble.Offer{ID: s.ID, Path: []byte(filepath.Join(a.target.dir, s.at))})
+			}
+		}
+		if len(moved) > 0 {
+			_ = a.node.Keep(ctx, moved) // the download is complete, whether or not it is passed on
+		}
 	}
-	if err == nil && len(x.done.Kept) == 0 || !a.begun && !a.stage.resumed && a.entries == nil {
-		return errors.Join(err, a.stage.remove())
-	}
-	a.stage.close()
-	return err
-}
-
-// hasAttributes reports whether a file has the mode and time that an entry would give it.
-func (x *extraction) hasAttributes(info fs.FileInfo, e assemble.Entry) bool {
-	return (e.Mode == 0 || info.Mode().Perm() == e.Mode&^x.umask) && (e.Time == nil || info.ModTime().Equal(e.ModTime()))
 }

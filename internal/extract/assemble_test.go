@@ -2,6 +2,7 @@ package extract
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"io/fs"
@@ -22,6 +23,7 @@ import (
 	"github.com/p2pnode/p2pnode/block"
 	"github.com/p2pnode/p2pnode/blockstore"
 	"github.com/p2pnode/p2pnode/internal/assemble"
+	unfinished "github.com/p2pnode/p2pnode/internal/download"
 	"github.com/p2pnode/p2pnode/internal/inplace"
 	"github.com/p2pnode/p2pnode/internal/lifetime"
 	"github.com/p2pnode/p2pnode/internal/outfile"
@@ -69,7 +71,7 @@ func (r *receiver) Get(ctx context.Context, c cid.Cid) (block.Block, error) {
 		return b, err
 	}
 	if b, err = r.sender.Get(ctx, c); err != nil {
-		return b, err
+		return b, &inplace.FileError{Cause: inplace.ErrGone}
 	}
 	r.received += b.Size()
 	return b, r.jobs.Divert(r.files).Put(ctx, b)
@@ -78,7 +80,7 @@ func (r *receiver) Get(ctx context.Context, c cid.Cid) (block.Block, error) {
 // open starts a job, and plans its first round.
 func (r *receiver) open(t *testing.T, root cid.Cid) (*assemble.Job, assemble.Round, error) {
 	job := r.jobs.Open(root, assemble.Source{Life: new(lifetime.Lifetime), Files: r.files, Store: r.files, Session: r,
-		FetchAll: func() {}, Flush: func(context.Context) error { return nil }, Announce: func(context.Context, ...cid.Cid) {}, End: func(bool) {}})
+		FetchAll: func() {}, Flush: func(context.Context) error { return nil }, Announce: func(context.Context, ...cid.Cid) {}, End: func(unfinished.Outcome) {}})
 	t.Cleanup(func() { job.Close() })
 	round, err := job.Plan(t.Context())
 	return job, round, err
@@ -90,7 +92,7 @@ func (r *receiver) assemble(t *testing.T, root cid.Cid, out string, o Options) (
 		return Result{}, err
 	}
 	defer job.Close()
-	o.Name, o.Ref = "base", root.String()
+	o.Name, o.Ref, o.InPlace = "base", root.String(), true
 	return Assemble(t.Context(), out, job, round, o)
 }
 
@@ -103,9 +105,10 @@ func (r *receiver) repoSize() (size int) {
 
 // layout is a way to build a DAG.
 type layout struct {
-	v0   bool
-	mode fs.FileMode
-	time time.Time
+	v0    bool
+	chunk int // bytes; 0 is the constant
+	mode  fs.FileMode
+	time  time.Time
 }
 
 func layouts() map[string]layout {
@@ -117,7 +120,7 @@ func layouts() map[string]layout {
 }
 
 func (l layout) add(t *testing.T, to *blockstore.Mem, content map[string][]byte) cid.Cid {
-	tree := build.NewTree(to, build.Options{Profile: build.Profile{Name: "test", V0: l.v0, ChunkSize: chunk, LinksMax: 16, ShardSize: 1 << 10, ShardFanout: 8}})
+	tree := build.NewTree(to, build.Options{Profile: build.Profile{Name: "test", V0: l.v0, ChunkSize: cmp.Or(l.chunk, chunk), LinksMax: 16, ShardSize: 1 << 10, ShardFanout: 8}})
 	for path, data := range content {
 		ok(tree.File(t.Context(), path, bytes.NewReader(data), l.mode, l.time))
 	}
@@ -183,8 +186,8 @@ func TestAssembleWritesOnceAndReuses(t *testing.T) {
 
 			r = receiverOf(sender)
 			job, round, _ := r.open(t, root)
-			if !ok(Prefetch(t.Context(), out, "base", job, round)) || r.received > nodesSize || r.repoSize() < 220*chunk {
-				t.Errorf("a stream is prepared with %d bytes received, and %d in the repo", r.received, r.repoSize())
+			if ok(Assemble(t.Context(), out, job, round, Options{})).Unchanged != len(content) || r.received > nodesSize || r.repoSize() < 220*chunk {
+				t.Errorf("through the repo: %d bytes received, and %d in the repo", r.received, r.repoSize())
 			}
 		})
 	}
@@ -204,7 +207,7 @@ func TestAssembleResumes(t *testing.T) {
 			if top := ok(os.ReadDir(out)); len(top) != 2 || string(ok(os.ReadFile(filepath.Join(out, "big")))) != "old" {
 				t.Errorf("the target has changed: %v", top)
 			}
-			torn := ok(os.OpenFile(filepath.Join(stage, partOf(assemble.Entry{Path: []byte("big")})), os.O_WRONLY|os.O_CREATE, 0o777))
+			torn := ok(os.OpenFile(filepath.Join(stage, partOf([]byte("big"))), os.O_WRONLY|os.O_CREATE, 0o777))
 			ok(torn.WriteAt([]byte("torn"), 30*chunk))
 			ok(0, torn.Close())
 			r = receiverOf(sender)
@@ -278,13 +281,15 @@ func TestAssembleStaysInside(t *testing.T) {
 
 	ok(0, os.Symlink(outside, filepath.Join(out, "dir")))
 	root, stage := layout{}.add(t, sender, map[string][]byte{"dir/file": []byte("theirs")}), ""
-	if _, err := receiverOf(sender).assemble(t, root, out, Options{Staging: func(path string) { stage = path }}); err == nil {
-		t.Error("a link was taken for a folder")
+	if done := ok(receiverOf(sender).assemble(t, root, out, Options{Staging: func(path string) { stage = path }})); len(done.Moved) != 1 {
+		t.Errorf("a link was taken for a folder: %+v", done)
 	}
-	ok(0, errors.Join(RemoveStage(stage), os.Symlink(outside, stage)))
-	if _, err := receiverOf(sender).assemble(t, root, out, Options{}); !errors.Is(err, assemble.ErrUnsuitable) {
-		t.Errorf("a link was taken for the stage: %v", err)
-	}
+	ok(0, errors.Join(os.RemoveAll(filepath.Join(out, "dir")), os.Symlink(outside, stage)))
+	ok(receiverOf(sender).assemble(t, root, out, Options{Staging: func(path string) {
+		if path == stage {
+			t.Error("a link was taken for the stage")
+		}
+	}}))
 	wantContent(t, outside, mine)
 }
 
@@ -293,12 +298,12 @@ func TestAssembleKeeps(t *testing.T) {
 	content := map[string][]byte{"a": noise(1, 3*chunk), "b": noise(2, 3*chunk)}
 	root := layout{}.add(t, sender, content)
 	ok(0, os.WriteFile(filepath.Join(out, "a"), []byte("mine"), 0o600))
-	if done := ok(receiverOf(sender).assemble(t, root, out, Options{Keep: keepAll})); !slices.Equal(done.Kept, []string{"a"}) || done.Files != 1 {
+	if done := ok(receiverOf(sender).assemble(t, root, out, Options{Existing: KeepBoth})); !slices.Equal(done.Kept, []string{"a"}) || done.Files != 1 {
 		t.Errorf("%+v", done)
 	}
 	ok(0, os.Remove(filepath.Join(out, "a")))
 	r := receiverOf(sender)
-	if done := ok(r.assemble(t, root, out, Options{Keep: keepAll})); len(done.Kept) > 0 || r.received >= chunk {
+	if done := ok(r.assemble(t, root, out, Options{Existing: KeepBoth})); len(done.Kept) > 0 || r.received >= chunk {
 		t.Errorf("%+v; %d bytes were received again", done, r.received)
 	}
 	wantContent(t, out, content)
@@ -334,4 +339,22 @@ func TestOffersProveAccess(t *testing.T) {
 		t.Error("another file at the path was accepted")
 	}
 	wantContent(t, dir, map[string][]byte{"part": []byte("other")})
+}
+
+func TestLostFileLeavesTheOthers(t *testing.T) {
+	for name, l := range layouts() {
+		for _, inPlace := range []bool{true, false} {
+			sender, gone, content, out := blockstore.NewMem(), blockstore.NewMem(), sample(), t.TempDir()
+			root := l.add(t, sender, content)
+			ok(0, sender.Delete(t.Context(), l.add(t, gone, map[string][]byte{"": content["small/xx"]})))
+			job, round, _ := receiverOf(sender).open(t, root)
+			done, err := Assemble(t.Context(), out, job, round, Options{Record: Record{Ref: "first", InPlace: inPlace}})
+			if !errors.Is(err, block.ErrNotFound) || !strings.Contains(err.Error(), "small/xx") || !slices.Equal(done.Missing, []string{"small/xx"}) || done.New != len(content)-1 {
+				t.Fatalf("%s: %+v, %v", name, done, err)
+			}
+			content["small/x"] = []byte("a newer version replaces the delivered files")
+			ok(receiverOf(sender).assemble(t, l.add(t, sender, content), out, Options{}))
+			wantContent(t, out, content)
+		}
+	}
 }

@@ -7,6 +7,8 @@ import (
 	"io"
 	"path/filepath"
 	"testing"
+
+	"github.com/p2pnode/p2pnode/internal/outfile"
 )
 
 // broken is an archive that fails after its headers, and in the content of each file.
@@ -32,10 +34,10 @@ func TestBrokenArchiveIsNoEnd(t *testing.T) {
 		for _, headers := range [][]*tar.Header{
 			{root},
 			{root, {Name: "small", Typeflag: tar.TypeReg, Size: 1}},
-			{root, {Name: "large", Typeflag: tar.TypeReg, Size: directSizeMin}},
+			{root, {Name: "large", Typeflag: tar.TypeReg, Size: outfile.DirectSizeMin}},
 		} {
 			out := filepath.Join(t.TempDir(), "out")
-			if _, err := extract(&broken{headers, cause}, out, false); !errors.Is(err, cause) || len(files(t, out)) > 0 {
+			if _, err := extract(&broken{headers, cause}, out, false); !errors.Is(err, cause) || len(delivered(t, out)) > 0 {
 				t.Errorf("%v in %s: wrote %v, %v", cause, headers[len(headers)-1].Name, files(t, out), err)
 			}
 		}

@@ -1,5 +1,37 @@
 package extract
 
+import (
+	"fmt"
+	"strings"
+)
+
+// conflictsShown is how many conflicts an error names.
+const conflictsShown = 10
+
+// ConflictError reports entries that cannot be written. The target is unchanged.
+type ConflictError struct {
+	Path  string
+	first []string
+	count int
+}
+
+func (e *ConflictError) add(at, obstacle string) {
+	if obstacle == "" {
+		return
+	}
+	if e.count++; e.count <= conflictsShown {
+		e.first = append(e.first, fmt.Sprintf("%s (%s)", at, obstacle))
+	}
+}
+
+func (e *ConflictError) Error() string {
+	list := strings.Join(e.first, ", ")
+	if more := e.count - len(e.first); more > 0 {
+		list += fmt.Sprintf(" and %d more", more)
+	}
+	return "update " + e.Path + ": cannot write " + list
+}
+
 // NameError reports a name in the tree that must not reach the file system.
 type NameError struct{ Path, What string }
 

@@ -73,6 +73,11 @@ func files(t *testing.T, dir string) []string {
 	return names
 }
 
+// delivered is files without the stages.
+func delivered(t *testing.T, dir string) []string {
+	return slices.DeleteFunc(files(t, dir), func(name string) bool { return strings.HasPrefix(name, outfile.StagePrefix) })
+}
+
 func extract(a Archive, out string, symlinks bool) (Result, error) {
 	return To(out, a, Options{Name: "base", Symlinks: symlinks})
 }
@@ -191,7 +196,7 @@ func TestExtractReadOnlyFolders(t *testing.T) {
 	check("after a failure")
 }
 
-// A transfer that breaks off leaves what was whole, and no part of what was not.
+// A transfer that breaks off changes no name.
 func TestBrokenTransferLeavesNoPart(t *testing.T) {
 	broken := errors.New("peer went away")
 	out := filepath.Join(t.TempDir(), "out")
@@ -199,7 +204,7 @@ func TestBrokenTransferLeavesNoPart(t *testing.T) {
 	if _, err := extract(&breaking{Archive: a, left: 2 << 20, err: broken}, out, false); !errors.Is(err, broken) {
 		t.Fatalf("got %v", err)
 	}
-	if got := files(t, out); !slices.Equal(got, []string{"whole"}) {
+	if got := delivered(t, out); len(got) > 0 {
 		t.Errorf("left %v", got)
 	}
 }
@@ -208,7 +213,7 @@ func TestBrokenTransferLeavesNoPart(t *testing.T) {
 // or leaves nothing.
 func TestExtractLargeFile(t *testing.T) {
 	dir := t.TempDir()
-	text := strings.Repeat("large ", directSizeMin/6+7)
+	text := strings.Repeat("large ", outfile.DirectSizeMin/6+7)
 	if _, err := extract(archiveOf(t, entry{name: ".", text: text}), filepath.Join(dir, "whole"), false); err != nil {
 		t.Fatal(err)
 	}
@@ -216,12 +221,12 @@ func TestExtractLargeFile(t *testing.T) {
 		t.Errorf("wrote %d of %d bytes, %v", len(got), len(text), err)
 	}
 	for _, cause := range []error{errors.New("peer went away"), io.ErrUnexpectedEOF} {
-		a := &breaking{Archive: archiveOf(t, entry{name: ".", text: text}), left: directSizeMin / 2, err: cause}
+		a := &breaking{Archive: archiveOf(t, entry{name: ".", text: text}), left: outfile.DirectSizeMin / 2, err: cause}
 		if _, err := extract(a, filepath.Join(dir, "half"), false); !errors.Is(err, cause) {
 			t.Errorf("got %v, want %v", err, cause)
 		}
 	}
-	if got := files(t, dir); !slices.Equal(got, []string{"whole"}) {
+	if got := delivered(t, dir); !slices.Equal(got, []string{"whole"}) || StageSize(dir) > int64(len(text))+1<<20 {
 		t.Errorf("left %v", got)
 	}
 }
@@ -267,11 +272,10 @@ func TestExtractOverWhatIsThere(t *testing.T) {
 	if text, _ := os.ReadFile(filepath.Join(out, "link")); string(text) != "2" {
 		t.Errorf("link: %q", text)
 	}
-	if _, err := extract(archiveOf(t, dirEntry("."), dirEntry("away"), entry{name: "away/x", text: "1"}), out, false); err == nil {
-		t.Error("a link was taken for a folder")
-	}
-	if _, err := extract(archiveOf(t, dirEntry("."), dirEntry("old")), out, false); err == nil {
-		t.Error("a file was taken for a folder")
+	done := ok(extract(archiveOf(t, dirEntry("."), dirEntry("away"), entry{name: "away/x", text: "1"}, entry{name: "d"}, dirEntry("old")), out, false))
+	want := []string{"away/", "away/x", "away" + oldTag, "d", "d" + oldTag + "/", "d" + oldTag + "/new", "link", "old/", "old" + oldTag}
+	if got := files(t, out); !slices.Equal(got, want) || len(done.Moved) != 3 {
+		t.Errorf("after changes of type: %q, %+v", got, done)
 	}
 }
 
@@ -285,7 +289,7 @@ func TestExtractFile(t *testing.T) {
 	if got := files(t, dir); !slices.Equal(got, []string{"base", "new"}) {
 		t.Errorf("wrote %v", got)
 	}
-	if _, err := extract(archiveOf(t, entry{name: ".", text: "x"}), filepath.Join(dir, "no", "where"), false); !errors.Is(err, fs.ErrNotExist) {
+	if _, err := extract(archiveOf(t, entry{name: ".", text: "x"}), filepath.Join(dir, "no", "where"), false); err != nil || !slices.Contains(files(t, dir), "no/where") {
 		t.Errorf("missing folder: %v", err)
 	}
 }

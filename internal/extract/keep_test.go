@@ -2,15 +2,12 @@ package extract
 
 import (
 	"errors"
-	"io/fs"
 	"os"
 	"path/filepath"
 	"runtime"
 	"slices"
 	"testing"
 )
-
-func keepAll(fs.FileInfo) bool { return true }
 
 func TestKeep(t *testing.T) {
 	if runtime.GOOS == "windows" {
@@ -32,7 +29,7 @@ func TestKeep(t *testing.T) {
 	tree := archiveOf(t, dirEntry("."), entry{name: "equal", text: "text"}, entry{name: "longer", text: "text"},
 		entry{name: "other", text: "text"}, entry{name: "link for a file", text: "text"}, entry{name: "new", text: "text"},
 		entry{name: "equal link", link: "other"}, entry{name: "other link", link: "new"})
-	done, err := To(out, tree, Options{Symlinks: true, Keep: keepAll})
+	done, err := To(out, tree, Options{Symlinks: true, Existing: KeepBoth})
 	if want := []string{"longer", "other", "link for a file", "other link"}; err != nil || done.Files != 2 || !slices.Equal(done.Kept, want) {
 		t.Errorf("%+v, %v", done, err)
 	}
@@ -55,9 +52,9 @@ func TestKeepFileSavedDuringDownload(t *testing.T) {
 	for _, entries := range [][]entry{{{name: "base", text: "text"}}, {dirEntry("."), {name: "base", text: "text"}}} {
 		out := t.TempDir()
 		name := filepath.Join(out, "base")
-		done, err := To(out, archiveOf(t, entries...), Options{Name: "base", Keep: keepAll, Progress: saving(name)})
+		done, err := To(out, archiveOf(t, entries...), Options{Name: "base", Progress: saving(name)})
 		got, failed := os.ReadFile(name)
-		if err := errors.Join(err, failed); err != nil || string(got) != "mine" || len(done.Kept) != 1 || len(files(t, out)) != 1 {
+		if err := errors.Join(err, failed); err != nil || string(got) != "mine" || len(done.Kept) != 1 || !slices.Equal(delivered(t, out), []string{"base", "base" + newTag}) {
 			t.Errorf("%q, %+v, %v, %v", got, done, files(t, out), err)
 		}
 	}

@@ -10,7 +10,7 @@ import (
 	"unicode/utf16"
 	"unicode/utf8"
 
-	"github.com/p2pnode/p2pnode/internal/outfile"
+	"github.com/p2pnode/p2pnode/unixfs"
 )
 
 const (
@@ -27,7 +27,7 @@ const (
 // CheckName reports why a name that a stranger chose cannot be the target of an extraction.
 // A name that passes must still go through Fit.
 func CheckName(name string) error {
-	if outfile.IsTemp(name) || outfile.IsStage(name) {
+	if isUnfinished(name, unixfs.TypeFile) {
 		return errors.New("name is reserved for temporary files")
 	}
 	return checkEntry(name)
@@ -79,10 +79,15 @@ func Substitute(name string, attempt int) string {
 	if isDevice(plain) {
 		plain = "_" + plain
 	}
-	ext := path.Ext(plain)
-	if len(ext) > extSizeMax || ext == plain {
+	return tagged(plain, fmt.Sprintf("_%x", sum[:3]))
+}
+
+// tagged puts a tag before a name's extension, and shortens the name to make room.
+func tagged(name, tag string) string {
+	ext := path.Ext(name)
+	if len(ext) > extSizeMax || ext == name {
 		ext = ""
 	}
-	stem, end := strings.TrimSuffix(plain, ext), fmt.Sprintf("_%x%s", sum[:3], ext)
-	return strings.ToValidUTF8(stem[:min(len(stem), nameSizeSafe-len(end))], "") + end
+	stem := strings.TrimSuffix(name, ext)
+	return strings.ToValidUTF8(stem[:min(len(stem), nameSizeSafe-len(tag+ext))], "") + tag + ext
 }

@@ -1,131 +1,218 @@
 package extract
 
 import (
-	"crypto/rand"
+	"cmp"
+	"crypto/sha256"
+	"encoding/base32"
 	"errors"
 	"fmt"
 	"io/fs"
 	"os"
 	"path"
-	"path/filepath"
-	"runtime"
-	"unicode/utf8"
+	"slices"
 
+	"github.com/p2pnode/p2pnode/internal/assemble"
+	"github.com/p2pnode/p2pnode/internal/errno"
 	"github.com/p2pnode/p2pnode/internal/outfile"
 )
 
-// attemptsMax bounds the substitutes tried for one name. Only a tree made for it needs a second.
-const attemptsMax = 16
+// The tags in the names of a downloaded file beside the user's, and of a file or folder that was moved aside.
+const (
+	newTag = ".p2pnode-new"
+	oldTag = ".p2pnode-old"
+)
 
-// Renamed is an entry that has another name on disk, because the file system refuses its own.
-type Renamed struct {
-	From string `json:"from"` // the path in the tree
-	To   string `json:"to"`   // the path on disk, from the target
+// commitPart moves a step's part to its place, through a copy if that is on another mount.
+func (w *writer) commitPart(s *step, to place) error {
+	part, err := w.part(s)
+	if err == nil {
+		err = w.move(s, part, to)
+	}
+	if !errno.Is(err, errno.OtherMount) {
+		return err
+	}
+	near := place{to.folder, w.tempName()}
+	if s.isFile() {
+		err = w.copyPart(s, part, near)
+	} else {
+		err = near.Symlink(string(s.Target), near.name)
+	}
+	if err == nil {
+		err = cmp.Or(w.listPart(s, near), w.stage.save(), w.o.fault())
+	}
+	if err == nil {
+		err = w.move(s, near, to)
+	} else {
+		err = w.overwrite(s, part, to, err)
+	}
+	_ = near.Remove(near.name) // unless it has moved
+	return err
 }
 
-// volume knows which names a folder refuses. The folder is probed, since its system does not say:
-// Linux mounts exFAT, and reports a colon there as a missing file.
-type volume struct {
-	root    *os.Root
-	probe   func(root *os.Root, sample string) bool // see refusesSample
-	refused map[string]bool                         // by sample, of which there are two
+// tempName is the name of that copy. It is the same in each attempt.
+func (u *update) tempName() string {
+	sum := sha256.Sum256([]byte(u.stage.Stage))
+	return outfile.TempPrefix + base32.StdEncoding.EncodeToString(sum[:])[:outfile.TempSuffixSize]
 }
 
-// refuses reports whether name cannot be used in the folder. A volume that refuses the characters of
-// Windows gets all of its rules, even if the driver is more lenient: such a stick is read on Windows next.
-func (v *volume) refuses(name string) bool {
-	if windowsRefuses(name) && v.refusesLike(windowsReserved) || !utf8.ValidString(name) && v.refusesLike("\xff") {
-		return true
+func (w *writer) copyPart(s *step, part, near place) error {
+	from, err := part.read()
+	if err != nil {
+		return err
 	}
-	if len(name) <= nameSizeSafe {
-		return false
+	defer from.Close()
+	f, err := openOwn(near, os.O_CREATE|os.O_EXCL)
+	if err != nil {
+		return err
 	}
-	_, err := v.root.Lstat(name)
-	return err != nil && !errors.Is(err, fs.ErrNotExist)
+	return cmp.Or(w.fill(f, from, s.Size), w.protect(s, f), setTime(near, s.Entry), f.Sync(), f.Close())
 }
 
-func (v *volume) refusesLike(sample string) bool {
-	if v.refused == nil {
-		v.refused = make(map[string]bool)
+// move renames a complete file to its place, or beside it if a file of the user's is there by now.
+func (w *writer) move(s *step, from, to place) error {
+	if s.action == replace && w.stage.lists(s.at, to, w.buf) {
+		return w.overwrite(s, from, to, w.swap(s, from, to))
 	}
-	if _, known := v.refused[sample]; !known {
-		v.refused[sample] = v.probe(v.root, sample)
-	}
-	return v.refused[sample]
-}
-
-// refusesSample reports whether root takes a new file, but none with sample in its name.
-func refusesSample(root *os.Root, sample string) bool {
-	takes := func(sample string) bool {
-		name := outfile.TempPrefix + sample + rand.Text()
-		f, err := root.OpenFile(name, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600)
-		if err != nil {
-			return false
+	if s.action != keep {
+		if err := renameNew(from, to); !errors.Is(err, fs.ErrExist) {
+			return err
 		}
-		f.Close()
-		_ = root.Remove(name) // an empty file is harmless
-		return true
 	}
-	return runtime.GOOS == "windows" || !takes(sample) && takes("")
+	if info, err := to.lstat(); err == nil && w.isCurrent(*s, to, info) { // another get has been faster
+		s.action = unchanged
+		return nil
+	}
+	s.action = keep
+	return w.moveBeside(from, to, newTag, &w.done.Beside)
 }
 
-// Fit returns the name under which the folder dir can hold name, which CheckName has accepted.
-func Fit(dir, name string) string { return fit(dir, name, refusesSample) }
-
-func fit(dir, name string, probe func(*os.Root, string) bool) string {
-	v := volume{probe: probe}
-	var err error
-	if v.root, err = os.OpenRoot(dir); err == nil {
-		defer v.root.Close()
+// swap replaces a file. Where the system can, the two change places, so that even a save in the last instant survives.
+func (w *writer) swap(s *step, from, to place) error {
+	slot := place{w.stage.top(), slotOf(s.at)}
+	if rename(from, slot) != nil {
+		return rename(from, to)
 	}
-	if err == nil && v.refuses(name) || err != nil && windowsRefuses(name) {
-		return Substitute(name, 0)
-	}
-	return name
-}
-
-// explainTarget adds the cause to an error about a target that its folder refuses. A name that the user
-// has chosen is never changed.
-func explainTarget(out string, err error) error {
-	if !errors.As(err, new(*fs.PathError)) && !errors.As(err, new(*os.LinkError)) {
-		return err
-	}
-	dir, name := filepath.Dir(filepath.Clean(out)), filepath.Base(out)
-	if _, missing := os.Lstat(out); missing == nil {
-		return err
-	}
-	if _, missing := os.Stat(dir); missing != nil || Fit(dir, name) == name {
-		return err
-	}
-	return fmt.Errorf("write %s: the file system does not allow that name; choose another: %w", out, err)
-}
-
-// nameOnDisk reserves a name in the current folder for the entry at treePath, which is called name.
-// It returns "" if the entry must be left out; see taken.
-func (x *extraction) nameOnDisk(treePath, name string) (string, error) {
-	top := &x.folders[len(x.folders)-1]
-	if top.renamed[name] {
-		return "", &NameError{Path: treePath, What: "duplicate entry name"}
-	}
-	if !top.volume.refuses(name) && !top.substitutes[anySpelling().key(name)] {
-		taken, err := x.taken(treePath, name)
-		if taken || err != nil {
-			return "", err
+	if w.o.fault() == nil && exchange(slot, to) == nil {
+		if err := w.o.fault(); err != nil {
+			return err
 		}
-		return name, nil
+		return w.clearSlot(s.at, to)
 	}
+	if err := rename(slot, from); err != nil {
+		return err
+	}
+	if !w.stage.lists(s.at, to, w.buf) {
+		return w.move(s, from, to)
+	}
+	return rename(from, to)
+}
+
+// slotOf returns the name in the stage with which a path is exchanged.
+func slotOf(at string) string { return path.Base(partOf([]byte(at))) + oldTag }
+
+// clearSlot removes the file that was exchanged with a path, or gives it back if it is the user's.
+func (u *update) clearSlot(at string, to place) error {
+	slot := place{u.stage.top(), slotOf(at)}
+	info, err := slot.lstat()
+	if err != nil {
+		return err
+	}
+	// The exchange has set the change time, which is no reason to read a large file again.
+	untouched := func(v version) bool { return v.Size > rereadSizeMax && v.resembles(info) }
+	if slices.ContainsFunc(u.stage.versions[at], untouched) || u.stage.lists(at, slot, u.buf) {
+		return slot.Remove(slot.name)
+	}
+	return u.moveBeside(slot, place{to.folder, path.Base(at)}, oldTag, &u.done.Moved)
+}
+
+// overwrite writes into a file if cause says that it cannot be replaced, as when it is a mount point.
+func (w *writer) overwrite(s *step, from, to place, cause error) error {
+	if !outfile.Refused(cause) || s.action != replace || !s.isFile() || !w.stage.lists(s.at, to, w.buf) {
+		return cause
+	}
+	if info, err := to.lstat(); err != nil || !info.Mode().IsRegular() {
+		return cause
+	}
+	return outfile.Overwrite(from.Root, from.name, to.Root, to.name)
+}
+
+// renameNew renames unless the new name exists.
+func renameNew(from, to place) error {
+	err := renameExclusive(from, to)
+	if !errors.Is(err, errors.ErrUnsupported) {
+		return err
+	}
+	if _, err := to.lstat(); !errors.Is(err, fs.ErrNotExist) {
+		return cmp.Or(err, fs.ErrExist)
+	}
+	return rename(from, to)
+}
+
+// beside returns a place next to p: "notes.txt" gives "notes.p2pnode-new.txt", then "notes.p2pnode-new-2.txt".
+func beside(p place, tag string, attempt int) place {
+	if attempt > 0 {
+		tag = fmt.Sprintf("%s-%d", tag, attempt+1)
+	}
+	return place{p.folder, tagged(p.name, tag)}
+}
+
+// moveBeside renames from to a free name next to p, and reports that in list.
+func (u *update) moveBeside(from, p place, tag string, list *[]Renamed) (err error) {
 	for attempt := range attemptsMax {
-		other := Substitute(name, attempt)
-		key := anySpelling().key(other)
-		if top.substitutes[key] || top.holds(other) {
-			continue
+		to := beside(p, tag, attempt)
+		if err = renameNew(from, to); err == nil {
+			*list = append(*list, Renamed{From: u.target.shown(p.prefix + p.name), To: u.target.shown(p.prefix + to.name)})
 		}
-		if top.renamed == nil {
-			top.renamed, top.substitutes = make(map[string]bool), make(map[string]bool)
+		if !errors.Is(err, fs.ErrExist) {
+			break
 		}
-		top.renamed[name], top.substitutes[key] = true, true
-		x.done.Renamed = append(x.done.Renamed, Renamed{From: treePath, To: path.Join(top.onDisk, other)})
-		return other, nil
 	}
-	return "", &NameError{Path: treePath, What: "the file system rejects the name, and other entries use all its substitutes"}
+	return err
+}
+
+// reclaim gives an entry the part that an earlier attempt has left elsewhere: beside the user's version, or at the top
+// of the stage, where release 0.2 kept it.
+func (u *update) reclaim(e *assemble.Entry) {
+	if !u.stage.resumed {
+		return
+	}
+	part, err := u.stage.place(partOf(e.Path))
+	if err != nil {
+		return
+	}
+	_ = rename(place{u.stage.top(), part.name}, part)
+	at, p, _ := u.older(e)
+	for attempt := 0; attempt < attemptsMax && p.name != ""; attempt++ {
+		earlier := beside(p, newTag, attempt)
+		info, err := earlier.lstat()
+		if err != nil {
+			return
+		}
+		if u.stage.lists(at, earlier, u.buf) && (!info.Mode().IsRegular() || rename(earlier, part) != nil) {
+			_ = earlier.Remove(earlier.name) // if it stays, the next name is used
+		}
+	}
+}
+
+// recover completes the renames that a killed attempt had begun, and undoes a chmod -R of the stage.
+func (u *update) recover() (err error) {
+	top, slots, swept := u.stage.top(), make(map[string]bool), make(map[string]bool)
+	for _, name := range namesIn(top.abs, 0) {
+		if path.Ext(name) == oldTag {
+			slots[name] = true
+		} else if info, err := top.Lstat(name); err == nil && info.Mode()&0o700 != 0o700 && info.IsDir() {
+			_ = top.Chmod(name, info.Mode()|0o700) // its use reports a failure
+		}
+	}
+	for at := range u.stage.versions {
+		if len(slots) > 0 && slots[slotOf(at)] {
+			to, _ := u.target.seek(at)
+			err = cmp.Or(err, u.clearSlot(at, to))
+		}
+		if dir := path.Dir(at); !swept[dir] {
+			swept[dir] = true
+			_ = u.target.top().Remove(path.Join(dir, u.tempName())) // there is rarely one
+		}
+	}
+	return err
 }

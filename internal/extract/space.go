@@ -3,12 +3,12 @@ package extract
 import (
 	"fmt"
 	"os"
-	"path/filepath"
 
 	"github.com/dustin/go-humanize"
 
 	"github.com/p2pnode/p2pnode/block"
 	disk "github.com/p2pnode/p2pnode/blockstore/disk/volume"
+	"github.com/p2pnode/p2pnode/internal/assemble"
 )
 
 const (
@@ -33,14 +33,21 @@ func (e *SpaceError) Unwrap() error { return disk.ErrFull }
 
 // spaceAt returns the space of the file system that path is on, or would be made on. total is 0 if it is unknown.
 func spaceAt(path string) (free, total int64) {
-	for {
-		free, total, err := disk.Space(path)
-		if parent := filepath.Dir(path); err != nil && parent != path {
-			path = parent
-			continue
-		}
-		return free, total
+	free, total, _ = disk.Space(nearest(path))
+	return free, total
+}
+
+// spaceFor returns the bytes that a file needs on disk, besides those that it has taken.
+func spaceFor(e *assemble.Entry, taken int64) int64 {
+	return (max(e.Size-e.Holes-taken, 0) + clusterSize - 1) / clusterSize * clusterSize
+}
+
+// checkSpace returns a SpaceError for the path shown, unless dir has room for need bytes.
+func checkSpace(dir, shown string, need int64) error {
+	if free, total := spaceAt(dir); total > 0 && need > free {
+		return &SpaceError{Path: shown, Need: need, Free: free}
 	}
+	return nil
 }
 
 // FitsTwice reports whether there is space for size bytes in a repo, and again at out. A single block always fits,

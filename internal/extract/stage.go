@@ -1,149 +1,207 @@
 package extract
 
 import (
+	"cmp"
 	"crypto/rand"
 	"crypto/sha256"
 	"errors"
 	"fmt"
 	"io/fs"
 	"os"
+	"path"
 	"path/filepath"
+	"slices"
+	"strings"
 
 	"github.com/p2pnode/p2pnode/internal/assemble"
 	"github.com/p2pnode/p2pnode/internal/outfile"
 )
 
-// madeMarker is a file in the stage which says that the get has created the folder around it.
-const madeMarker = "new-folder"
+// stagesMax bounds the concurrent downloads of the same content to the same target.
+const stagesMax = 16
 
-// A stage is the folder in which files are assembled. It is inside the target, or next to a single file, so a rename
-// completes them. Its name and those of its files follow from the download, so a repeated get finds them.
+// A stage is the folder of a download's journal and unfinished files, its parts. It is inside the target, or next to
+// a single file, so a rename completes a part. In a dry run it has only a journal, in memory.
 type stage struct {
-	top     *os.Root // the folder that holds it
-	name    string
-	path    string   // absolute
-	root    *os.Root // the stage itself
-	lock    *os.File
-	resumed bool // an earlier get has made it
+	cursor
+	journal
+	resumed bool // an earlier attempt has made it
 }
 
-// openStage makes or resumes the stage of key in top, whose absolute path is dir.
-func openStage(top *os.Root, dir, key string) (_ *stage, err error) {
-	s := &stage{top: top, name: outfile.StageName(key)}
-	s.path = filepath.Join(dir, s.name)
-	err = top.Mkdir(s.name, 0o700)
-	if s.resumed = errors.Is(err, fs.ErrExist); err == nil || s.resumed {
-		err = s.open()
+// StagesIn returns the unfinished downloads in a folder. A stage without a journal has no Ref.
+func StagesIn(dir string) (list []Unfinished) {
+	for _, name := range namesIn(dir, 0) {
+		if outfile.IsStage(name) {
+			list = append(list, readJournal(filepath.Join(dir, name)).Unfinished)
+		}
 	}
+	return list
+}
+
+// openStage resumes the download of the same content to the target, or else that of any other content, which is
+// probably an earlier version. Otherwise it starts one.
+func (u *update) openStage() (err error) {
+	s, t := u.stage, u.target
+	key := u.o.Ref + "\x00" + t.lone
+	own := filepath.Join(t.dir, outfile.StageName(key))
+	found := slices.DeleteFunc(StagesIn(t.dir), func(d Unfinished) bool { return t.absent || d.Ref != "" && string(d.Lone) != t.lone })
+	if i := slices.IndexFunc(found, func(d Unfinished) bool { return d.Stage == own || d.Ref == u.o.Ref }); i > 0 {
+		found[0], found[i] = found[i], found[0]
+	}
+	s.journal = newJournal()
+	for _, d := range found {
+		// Parts without a record are from release 0.2, and may be for another file in the folder.
+		unknown := d.Ref == "" && d.Stage != own && slices.ContainsFunc(namesIn(d.Stage, 2), func(name string) bool { return name != journalName })
+		if !s.resumed && !unknown && (u.o.DryRun || s.open(d.Stage) == nil) {
+			s.journal, s.resumed = readJournal(d.Stage), true
+		} else {
+			u.done.Stages = append(u.done.Stages, d.Stage)
+		}
+	}
+	if !s.resumed && !u.o.DryRun {
+		if err = s.make(t.dir, key); err != nil && (u.o.Spare == "" || s.make(u.o.Spare, t.dir+key) != nil) {
+			return t.failure("", err)
+		}
+	}
+	if !s.resumed {
+		s.Began, s.Made, s.Empty = u.o.Began, t.made, t.lone == "" && !HasOlder(t.dir)
+	}
+	u.o.Began, u.o.InPlace = s.Began, u.o.InPlace || s.InPlace
+	s.Surveyed = s.Surveyed && s.Ref == u.o.Ref
+	if s.Record, s.Lone = u.o.Record, []byte(t.lone); u.o.DryRun {
+		return nil
+	}
+	s.Reopened = s.Reopened || t.reopened
+	f, err := openOwn(place{s.top(), journalName}, os.O_CREATE|os.O_APPEND)
+	if err == nil {
+		err = s.appendTo(f)
+	}
+	if u.o.Staging != nil {
+		u.o.Staging(s.top().abs)
+	}
+	return t.failure("", cmp.Or(err, u.recover()))
+}
+
+// make opens a stage for key in dir, under the first name that no other download or user has.
+func (s *stage) make(dir, key string) error {
+	dir, err := realPath(dir)
 	if err != nil {
-		s.close()
-		return nil, fmt.Errorf("%w: %w", assemble.ErrUnsuitable, err)
+		return err
 	}
-	return s, nil
+	for attempt := range stagesMax {
+		path := filepath.Join(dir, outfile.StageName(key+strings.Repeat("\x00", attempt)))
+		made := os.Mkdir(path, 0o700)
+		if made != nil && !errors.Is(made, fs.ErrExist) {
+			return made
+		}
+		if err = s.open(path); err == nil {
+			s.journal, s.resumed = readJournal(path), made != nil
+			break
+		}
+	}
+	return err
 }
 
-func (s *stage) open() (err error) {
-	if s.root, err = s.top.OpenRoot(s.name); err != nil {
+// open locks a stage. In a folder like /tmp another user may have taken its name, so it must be a real folder with
+// the owner that this process gives to new files. On a stick or a network share, that need not be its user.
+func (s *stage) open(path string) error {
+	if err := s.start(path); err != nil {
 		return err
 	}
-	if s.lock, err = s.root.Open("."); err != nil {
-		return err
+	top, probe := s.top(), rand.Text()
+	named, err := os.Lstat(path)
+	mine := err == nil && os.SameFile(named, top.info) && !isHeld(top)
+	if mine && ownerOf(named) != os.Geteuid() {
+		_ = top.WriteFile(probe, nil, 0o600) // Lstat reports it
+		made, err := top.Lstat(probe)
+		mine = err == nil && top.Remove(probe) == nil && ownerOf(made) == ownerOf(named)
 	}
-	if isHeld(s.lock) {
-		return fmt.Errorf("another get uses %s", s.path)
+	if !mine {
+		s.cursor.close()
+		return fmt.Errorf("open %s: another get or another user has it", path)
 	}
-	if s.resumed && !s.isMine() {
-		return fmt.Errorf("%s is not a folder of this user", s.path)
+	if named.Mode().Perm() != 0o700 {
+		_ = top.Chmod(".", named.Mode()&fs.ModeSetgid|0o700) // undoes a chmod -R, if the volume has modes
 	}
 	return nil
 }
 
-// isMine reports whether the stage is a real folder with the owner that this process gives to new files, which on a
-// stick or a network share need not be its user. In a folder like /tmp, another user may have taken the name.
-func (s *stage) isMine() bool {
-	named, err := s.top.Lstat(s.name)
-	if opened, _ := s.lock.Stat(); err != nil || opened == nil || !os.SameFile(named, opened) {
-		return false
+// isOn reports whether the stage is on the device of a folder.
+func (s *stage) isOn(f *folder) bool {
+	return len(s.stack) > 0 && deviceOf(s.top().info) == deviceOf(f.info)
+}
+
+// partOf returns the path of a part in the stage. It depends on the entry's path alone, so a newer version finds it.
+// The parts are spread over 256 folders, since FAT searches a folder linearly.
+func partOf(treePath []byte) string {
+	dir, file := sha256.Sum256([]byte(path.Dir(string(treePath)))), sha256.Sum256(treePath)
+	return fmt.Sprintf("%x/%x", dir[:1], file[:16])
+}
+
+// place returns the place of a path in the stage, whose folder it makes.
+func (s *stage) place(at string) (place, error) {
+	p, err := s.seek(at)
+	if errors.Is(err, fs.ErrNotExist) {
+		if err = s.top().Mkdir(path.Dir(at), 0o700); err == nil {
+			return s.seek(at)
+		}
 	}
-	name := rand.Text()
-	f, err := s.root.OpenFile(name, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600)
+	return p, err
+}
+
+func (s *stage) openPart(e *assemble.Entry, flag int) (*os.File, place, error) {
+	p, err := s.place(partOf(e.Path))
 	if err != nil {
-		return false
+		return nil, p, err
 	}
-	defer s.root.Remove(name)
-	defer f.Close()
-	made, err := f.Stat()
-	return err == nil && sameOwner(named, made)
+	f, err := openOwn(p, flag)
+	return f, p, err
 }
 
-// partOf returns the name of an entry's file in the stage.
-func partOf(e assemble.Entry) string {
-	sum := sha256.Sum256(e.Path)
-	return fmt.Sprintf("%x", sum[:16])
+// openOwn opens a file of the stage, which may have its final mode already.
+func openOwn(p place, flag int) (*os.File, error) {
+	f, err := p.OpenFile(p.name, os.O_RDWR|flag, 0o600)
+	if errors.Is(err, fs.ErrPermission) && p.Chmod(p.name, 0o600) == nil {
+		return p.OpenFile(p.name, os.O_RDWR|flag, 0o600)
+	}
+	return f, err
 }
 
-// part opens the file of an entry. It has every permission that the umask allows, for its commit to narrow.
-func (s *stage) part(e assemble.Entry) (assemble.Offer, error) {
-	name := partOf(e)
-	f, err := s.root.OpenFile(name, os.O_RDWR|os.O_CREATE, 0o777)
-	if errors.Is(err, fs.ErrPermission) && s.root.Remove(name) == nil { // an interrupted commit has made it read-only
-		f, err = s.root.OpenFile(name, os.O_RDWR|os.O_CREATE, 0o777)
+// prune removes the parts that an earlier attempt has left for other files than these.
+func (s *stage) prune(files []assemble.Entry) {
+	needed := map[string]bool{journalName: true}
+	for _, e := range files {
+		needed[path.Base(partOf(e.Path))] = true
 	}
-	return assemble.Offer{ID: e.ID, Path: []byte(filepath.Join(s.path, name)), File: f}, err
-}
-
-// sizeOf returns the size of the file that an earlier get has left for an entry.
-func (s *stage) sizeOf(e assemble.Entry) int64 {
-	if !s.resumed {
-		return 0
-	}
-	info, err := s.root.Lstat(partOf(e))
-	if err != nil {
-		return 0
-	}
-	return min(info.Size(), allocated(info))
-}
-
-// markMade records that the get has created the folder around the stage, and reports whether an earlier run had.
-func (s *stage) markMade(made bool) bool {
-	if made {
-		_ = s.root.WriteFile(madeMarker, nil, 0o600) // without it, a resumed get leaves that folder's mode and time
-	}
-	_, err := s.root.Lstat(madeMarker)
-	return err == nil
+	_ = fs.WalkDir(s.top().FS(), ".", func(at string, d fs.DirEntry, err error) error {
+		if err == nil && !d.IsDir() && !needed[d.Name()] {
+			_ = s.top().Remove(at) // at the latest it goes with the stage
+		}
+		return nil
+	})
 }
 
 func (s *stage) close() {
-	if s.lock != nil {
-		s.lock.Close()
-	}
-	if s.root != nil {
-		s.root.Close()
-	}
+	s.file.Close()
+	s.cursor.close()
 }
 
 func (s *stage) remove() error {
 	s.close() // first, for Windows
-	return s.top.RemoveAll(s.name)
+	return os.RemoveAll(s.Stage)
 }
 
-// RemoveStage removes a folder of unfinished files that Options.Staging has named, unless a get uses it. An empty
-// target that the get has created goes too.
+// RemoveStage abandons a download, unless it runs. An empty target that it has created goes too.
 func RemoveStage(path string) error {
-	info, err := os.Lstat(path)
-	if err != nil || !info.IsDir() || !outfile.IsStage(filepath.Base(path)) {
+	if info, err := os.Lstat(path); err != nil || !info.IsDir() || !outfile.IsStage(filepath.Base(path)) {
 		return nil // it is gone
 	}
-	dir, err := os.Open(path)
-	if err != nil {
-		return err
+	s := stage{journal: readJournal(path)}
+	err := s.open(path)
+	if err == nil {
+		err = s.remove()
 	}
-	held := isHeld(dir)
-	if dir.Close(); held {
-		return fmt.Errorf("remove %s: a running get uses it; stop that first", path)
-	}
-	_, notMade := os.Lstat(filepath.Join(path, madeMarker))
-	if err = os.RemoveAll(path); err == nil && notMade == nil {
+	if err == nil && s.Made {
 		_ = os.Remove(filepath.Dir(path)) // only if it is empty
 	}
 	return err

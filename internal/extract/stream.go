@@ -3,114 +3,85 @@ package extract
 import (
 	"archive/tar"
 	"cmp"
-	"errors"
 	"fmt"
 	"io"
+	"os"
 	"path"
-	"strings"
 	"time"
 
+	"github.com/p2pnode/p2pnode/internal/assemble"
 	"github.com/p2pnode/p2pnode/internal/outfile"
+	"github.com/p2pnode/p2pnode/unixfs"
 )
 
 // Stream writes tree to w: a file as its bytes, a folder as a tar of its content. The tar holds only
 // what To would write, so that unpacking it stays inside the current folder. onFolder is called before
-// the first byte of a tar, and may refuse it.
+// the first byte of a tar, and may refuse it. After an error the tar lacks its end marker.
 func Stream(w io.Writer, tree Archive, o Options, onFolder func() error) (Result, error) {
-	x := newExtraction(tree, o)
-	x.done.Out = "-"
-	h, err := tree.Next()
-	switch {
-	case err == io.EOF:
-		return x.done, errors.New("extract: no entry was received")
-	case err != nil:
-		return x.done, err
-	case h.Typeflag == tar.TypeSymlink:
-		return x.done, fmt.Errorf("print %s: not a file, but a symbolic link to %s", o.Name, h.Linkname)
-	case h.Typeflag == tar.TypeDir:
-		if err = onFolder(); err == nil {
-			err = x.repack(tar.NewWriter(w))
-		}
-		return x.done, err
+	root, err := rootOf(tree)
+	if err == nil && root.Type == unixfs.TypeSymlink {
+		err = fmt.Errorf("print %s: not a file, but a symbolic link to %s", o.Name, root.Target)
+	} else if err == nil && root.Type == unixfs.TypeDir {
+		err = onFolder()
 	}
-	if err := x.pour(w); err != nil {
-		return x.done, err
+	if err != nil {
+		return Result{}, err
 	}
-	return x.done, x.end()
+	return pour(w, tree, root, o)
 }
 
-// pour copies the current entry to w.
-func (x *extraction) pour(w io.Writer) error {
-	n, err := io.CopyBuffer(struct{ io.Writer }{io.MultiWriter(w, x.progress)}, x.tree, x.buf)
-	x.done.Files++
-	x.done.Bytes += n
-	return err
+// toDevice writes a single file to a device or pipe.
+func toDevice(out string, tree Archive, root assemble.Entry, o Options) (Result, error) {
+	if o.Existing == Skip {
+		return Result{Out: out, Existing: 1}, nil
+	}
+	done := Result{Out: out, Files: 1, New: 1, Bytes: root.Size}
+	if o.DryRun {
+		return done, nil
+	}
+	f, err := os.OpenFile(out, os.O_WRONLY, 0)
+	if err == nil {
+		_, err = pour(f, tree, root, o)
+		err = cmp.Or(err, f.Close())
+	}
+	return done, err
 }
 
-// repack writes the entries below the root. After an error the tar lacks its end marker.
-func (x *extraction) repack(w *tar.Writer) error {
-	open := []folder{{names: map[string]string{}}}
-	for now := time.Now().Truncate(time.Second); ; {
-		h, err := x.next()
-		if err == io.EOF {
-			return w.Close()
-		}
-		if err != nil {
-			return err
-		}
-		if open, err = admit(open, h); err != nil {
-			return err
-		}
-		clean := &tar.Header{Name: h.Name, Typeflag: h.Typeflag, ModTime: h.ModTime, Format: tar.FormatPAX}
-		if noTime(h) {
-			clean.ModTime = now
-		}
-		usual := int64(0o755)
+func pour(w io.Writer, tree Archive, root assemble.Entry, o Options) (done Result, _ error) {
+	archive, buf, now := tar.NewWriter(w), make([]byte, compareSize), time.Now().Truncate(time.Second)
+	for e, err := range entriesOf(tree, root) {
 		switch {
-		case h.Typeflag == tar.TypeDir:
-		case h.Typeflag == tar.TypeReg && outfile.IsTemp(path.Base(h.Name)):
-			x.done.Parts++
+		case err != nil || e.Path == nil:
+		case e.Type == unixfs.TypeFile && outfile.IsTemp(path.Base(string(e.Path))):
+			done.Parts++
 			continue
-		case h.Typeflag == tar.TypeReg:
-			clean.Size, usual = h.Size, 0o644
-		case h.Typeflag != tar.TypeSymlink:
-			return fmt.Errorf("extract %s: unsupported entry type %q", h.Name, h.Typeflag)
-		case !x.symlinks || !staysInside(h.Name, h.Linkname):
-			x.done.Skipped++
-			continue
+		case e.Type == unixfs.TypeSymlink && (!o.Symlinks || !staysInside(string(e.Path), string(e.Target))):
+			done.Skipped++
 		default:
-			clean.Linkname = h.Linkname
+			w, err = archive, archive.WriteHeader(headerOf(e, now))
 		}
-		clean.Mode = cmp.Or(h.Mode&0o777, usual) &^ 0o022 // tar applies no umask for root
-		if err = w.WriteHeader(clean); err == nil && h.Typeflag == tar.TypeReg {
-			err = x.pour(w)
+		if err == nil && e.Type == unixfs.TypeFile {
+			_, err = io.CopyBuffer(io.MultiWriter(w, cmp.Or(o.Progress, io.Discard)), struct{ io.Reader }{tree}, buf)
+			done.Files, done.Bytes = done.Files+1, done.Bytes+e.Size
 		}
 		if err != nil {
-			return err
+			return done, err
 		}
 	}
+	if root.Type != unixfs.TypeDir {
+		return done, nil
+	}
+	return done, archive.Close()
 }
 
-// admit checks that h is a new entry of one of the open folders, and returns those that are open after it.
-func admit(open []folder, h *tar.Header) ([]folder, error) {
-	at := strings.TrimSuffix(h.Name, "/")
-	parent, name := path.Split(at)
-	for len(open) > 0 && open[len(open)-1].path != parent {
-		open = open[:len(open)-1]
+func headerOf(e assemble.Entry, now time.Time) *tar.Header {
+	h := &tar.Header{Name: string(e.Path), Typeflag: tar.TypeDir, Mode: 0o755, ModTime: cmp.Or(e.ModTime(), now), Format: tar.FormatPAX}
+	switch e.Type {
+	case unixfs.TypeFile:
+		h.Typeflag, h.Mode, h.Size = tar.TypeReg, 0o644, e.Size
+	case unixfs.TypeSymlink:
+		h.Typeflag, h.Linkname = tar.TypeSymlink, string(e.Target)
 	}
-	if len(open) == 0 {
-		return nil, &NameError{Path: parent, What: "entry without a parent folder"}
-	}
-	if err := checkEntry(name); err != nil {
-		return nil, &NameError{Path: h.Name, What: err.Error()}
-	}
-	names := open[len(open)-1].names
-	if _, twice := names[name]; twice {
-		return nil, &NameError{Path: h.Name, What: "duplicate entry name"}
-	}
-	names[name] = name
-	if h.Typeflag == tar.TypeDir {
-		open = append(open, folder{path: at + "/", names: map[string]string{}})
-	}
-	return open, nil
+	h.Mode = cmp.Or(int64(e.Mode), h.Mode) &^ 0o022 // tar applies no umask for root
+	return h
 }

@@ -7,7 +7,6 @@ import (
 	"path/filepath"
 	"slices"
 	"testing"
-	"time"
 )
 
 func put(t *testing.T, path, text string, mode fs.FileMode) {
@@ -98,38 +97,6 @@ func TestFollowsLinks(t *testing.T) {
 	}
 	if err := Write(filepath.Join(dir, "circle"), nil, Options{}); err == nil {
 		t.Error("wrote to a link to itself")
-	}
-}
-
-// A name of a stranger is not followed.
-func TestCreateInReplacesLinks(t *testing.T) {
-	dir := t.TempDir()
-	outside := filepath.Join(t.TempDir(), "outside")
-	put(t, outside, "precious", 0o600)
-	if err := os.Symlink(outside, filepath.Join(dir, "link")); err != nil {
-		t.Skip(err)
-	}
-	root, err := os.OpenRoot(dir)
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer root.Close()
-	when := time.Date(2001, 2, 3, 4, 5, 6, 0, time.UTC)
-	f, err := CreateIn(root, "link", Options{NoSync: true, ModTime: when})
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer f.Close()
-	if _, err := f.WriteString("new"); err != nil {
-		t.Fatal(err)
-	}
-	if err := f.Commit(); err != nil {
-		t.Fatal(err)
-	}
-	want(t, outside, "precious")
-	want(t, filepath.Join(dir, "link"), "new")
-	if info, err := root.Lstat("link"); err != nil || !info.Mode().IsRegular() || !info.ModTime().Equal(when) {
-		t.Errorf("got %v, %v", info, err)
 	}
 }
 

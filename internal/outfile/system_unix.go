@@ -9,25 +9,17 @@ import (
 	"syscall"
 )
 
-// keepOwner gives f the owner of old. Only root can do that for others; for everybody
-// else the file is their own, as it would be without this.
-func keepOwner(f *os.File, old fs.FileInfo) {
-	if st, ok := old.Sys().(*syscall.Stat_t); ok && os.Geteuid() == 0 {
-		_ = f.Chown(int(st.Uid), int(st.Gid))
-	}
+func idsOf(info fs.FileInfo) (uid, gid int) {
+	st := info.Sys().(*syscall.Stat_t)
+	return int(st.Uid), int(st.Gid)
 }
 
 // SyncFolder makes a rename in a folder durable, where the file system has a way to. g may be nil.
-func SyncFolder(root *os.Root, g *Group) error {
-	dir, err := root.Open(".")
-	if err != nil {
+func SyncFolder(dir *os.File, g *Group) error {
+	if err := g.Sync(dir); !errors.Is(err, syscall.EINVAL) && !errors.Is(err, errors.ErrUnsupported) {
 		return err
 	}
-	err = g.Sync(dir)
-	if errors.Is(err, syscall.EINVAL) || errors.Is(err, errors.ErrUnsupported) {
-		err = nil
-	}
-	return errors.Join(err, dir.Close())
+	return nil
 }
 
 // Umask is what this process takes from the permissions of everything that it makes.
@@ -42,5 +34,3 @@ func Umask() fs.FileMode {
 func Unsupported(err error) bool {
 	return errors.Is(err, errors.ErrUnsupported) || errors.Is(err, syscall.EPERM)
 }
-
-func crossesMounts(err error) bool { return errors.Is(err, syscall.EXDEV) }

@@ -63,14 +63,6 @@ func TestPipe(t *testing.T) {
 	if got := <-read; got != "through" {
 		t.Errorf("read %q", got)
 	}
-	root, err := os.OpenRoot(dir)
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer root.Close()
-	if _, err := CreateIn(root, "pipe", Options{}); err == nil {
-		t.Error("a stranger's file replaces a pipe, or goes through it")
-	}
 	if info, err := os.Lstat(path); err != nil || info.Mode().Type() != fs.ModeNamedPipe {
 		t.Errorf("the pipe is now %v, %v", info, err)
 	}

@@ -7,12 +7,12 @@ import (
 	"syscall"
 )
 
-// keepOwner does nothing: the folder decides who owns a file.
-func keepOwner(*os.File, fs.FileInfo) {}
+// idsOf finds none: the folder decides a file's owner.
+func idsOf(fs.FileInfo) (uid, gid int) { return anyID, anyID }
 
 // SyncFolder does nothing: Windows offers no way to sync a folder, and NTFS journals
 // renames itself.
-func SyncFolder(*os.Root, *Group) error { return nil }
+func SyncFolder(*os.File, *Group) error { return nil }
 
 // Umask is nothing: permissions are inherited from the folder.
 func Umask() fs.FileMode { return 0 }
@@ -22,9 +22,4 @@ func Umask() fs.FileMode { return 0 }
 func Unsupported(err error) bool {
 	const invalidFunction = syscall.Errno(1) // ERROR_INVALID_FUNCTION, from FAT
 	return errors.Is(err, errors.ErrUnsupported) || errors.Is(err, invalidFunction) || errors.Is(err, syscall.ERROR_PRIVILEGE_NOT_HELD)
-}
-
-func crossesMounts(err error) bool {
-	const notSameDevice = syscall.Errno(17) // ERROR_NOT_SAME_DEVICE
-	return errors.Is(err, notSameDevice)
 }

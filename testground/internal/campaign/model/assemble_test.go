@@ -23,7 +23,7 @@ func getInPlace(m *member, f *file) {
 	out := filepath.Join(m.newPath("get"), f.name())
 	must(os.MkdirAll(filepath.Dir(filepath.Join(out, f.entries[0].path)), 0o777), "make a folder")
 	must(os.WriteFile(filepath.Join(out, f.entries[0].path), f.entries[0].data[:chunkSize+1], 0o666), "write an older copy")
-	_, err = extract.Assemble(ctx, out, job, round, extract.Options{Ref: f.root.String()})
+	_, err = extract.Assemble(ctx, out, job, round, extract.Options{Record: extract.Record{Ref: f.root.String(), InPlace: true}})
 	must(err, "get %s in place", f)
 	for _, e := range f.entries {
 		if got, err := os.ReadFile(filepath.Join(out, e.path)); !bytes.Equal(got, e.data) {

@@ -18,10 +18,9 @@ import (
 // toStick extracts as if out were on exFAT.
 func toStick(t *testing.T, out string, o Options, entries ...entry) Result {
 	t.Helper()
-	x := newExtraction(archiveOf(t, entries...), o)
-	x.probe = func(*os.Root, string) bool { return true }
-	x.symlink = func(*os.Root, string, string) error { return errors.ErrUnsupported }
-	done, err := x.run(out, o.Name)
+	o.volume = volumeAt(out)
+	o.volume.likeWindows, o.volume.onlyUTF8, o.volume.noLinks = always(true), always(true), always(true)
+	done, err := To(out, archiveOf(t, entries...), o)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -60,7 +59,8 @@ func TestRefusedNamesArriveRenamed(t *testing.T) {
 		}
 	}
 	before := files(t, filepath.Dir(out))
-	again := toStick(t, out, Options{Symlinks: true, Keep: func(os.FileInfo) bool { return true }}, entries...)
+	again := toStick(t, out, Options{Symlinks: true, Existing: KeepBoth}, entries...)
+	done.New, done.Unchanged = 0, done.New
 	if after := files(t, filepath.Dir(out)); !reflect.DeepEqual(again, done) || !slices.Equal(before, after) {
 		t.Errorf("a repeated get: %+v, and wrote %q", again, after)
 	}

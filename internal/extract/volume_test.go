@@ -7,6 +7,10 @@ import (
 	"testing"
 )
 
+type spelling struct{ noCase, noAccents bool }
+
+func always(answer bool) func() bool { return func() bool { return answer } }
+
 // What a volume takes for one name is left out and told, and nothing is written over.
 func TestNamesAlike(t *testing.T) {
 	one, two := "caf\u00e9", "cafe\u0301"
@@ -21,12 +25,12 @@ func TestNamesAlike(t *testing.T) {
 		{what: "both", spelling: spelling{true, true}, leftOut: []string{"MAKE", two, "d", "make"}},
 	} {
 		out := filepath.Join(t.TempDir(), "out")
-		x := newExtraction(archiveOf(t, dirEntry("."),
+		v := volumeAt(out)
+		v.noCase, v.noAccents = always(test.noCase), always(test.noAccents)
+		done, err := To(out, archiveOf(t, dirEntry("."),
 			dirEntry("D"), entry{name: "D/x", text: "1"}, entry{name: "Make", text: "first"}, entry{name: "MAKE", text: "2"},
 			entry{name: one, text: "first"}, entry{name: two, text: "2"}, dirEntry("d"), dirEntry("d/e"), entry{name: "d/e/y", text: "3"},
-			entry{name: "make", link: "D"}, entry{name: "z", text: "last"}), Options{Symlinks: true})
-		x.spellingOf = func(*os.Root) (spelling, error) { return test.spelling, nil }
-		done, err := x.run(out, "")
+			entry{name: "make", link: "D"}, entry{name: "z", text: "last"}), Options{Symlinks: true, volume: v})
 		if err != nil {
 			t.Fatalf("%s: %v", test.what, err)
 		}
@@ -53,10 +57,7 @@ func TestSpellingOf(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer root.Close()
-	got, err := spellingOf(root)
-	if err != nil {
-		t.Fatal(err)
-	}
+	got := spelling{volumeAt(dir).noCase(), volumeAt(dir).noAccents()}
 	if left := files(t, dir); len(left) > 0 {
 		t.Errorf("left %q", left)
 	}

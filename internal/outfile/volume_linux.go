@@ -55,3 +55,8 @@ func writebackError(f *os.File) error {
 		return &fs.PathError{Op: "sync", Path: f.Name(), Err: err}
 	}
 }
+
+// punch makes a hole in f, and reports whether the file system can.
+func punch(f *os.File, off, size int64) bool {
+	return unix.Fallocate(int(f.Fd()), unix.FALLOC_FL_PUNCH_HOLE|unix.FALLOC_FL_KEEP_SIZE, off, size) == nil
+}

@@ -16,3 +16,5 @@ func syncableDevice(*os.File) (device uint64, ok bool) { return 0, false }
 func syncFileSystem(*os.File) error { return errors.ErrUnsupported }
 
 func writebackError(f *os.File) error { return f.Sync() }
+
+func punch(*os.File, int64, int64) bool { return false }
