@@ -28,9 +28,20 @@ func (a *app) ticket(arg string) (string, error) {
 	if arg != "-" {
 		return arg, nil
 	}
-	text, err := a.readPasted()
-	if err != nil {
-		return "", fmt.Errorf("read ticket: %w", err)
+	var text string
+	read := make(chan error, 1)
+	go func() { // Ctrl-C does not interrupt a read
+		var err error
+		text, err = a.readPasted()
+		read <- err
+	}()
+	select {
+	case <-a.command.Context().Done():
+		return "", errSignal
+	case err := <-read:
+		if err != nil {
+			return "", fmt.Errorf("read ticket: %w", err)
+		}
 	}
 	if ticket.Is(text) {
 		return text + "\n", nil // a path then ends with its line
