@@ -69,6 +69,9 @@ type InPlaceFiles struct {
 	Files    int           `json:"files"`
 	Bytes    int64         `json:"bytes"` // of those blocks
 	Problems []FileProblem `json:"problems,omitempty"`
+
+	// Copied counts the bytes that are both in such a file and in the repo. They are not among Bytes.
+	Copied int64 `json:"copied,omitempty"`
 }
 
 // FileProblem is an in-place file that was changed or moved, or cannot be read.
@@ -89,7 +92,7 @@ func (n *Node) InPlace(ctx context.Context, root cid.Cid) (_ InPlaceFiles, err e
 		return InPlaceFiles{}, fmt.Errorf("check in-place files: %w", block.ErrUndefined)
 	}
 	v, err := n.keeper.FilesBelow(ctx, root)
-	files := InPlaceFiles{Path: v.Path, Files: v.Files, Bytes: v.Bytes}
+	files := InPlaceFiles{Path: v.Path, Files: v.Files, Bytes: v.Bytes, Copied: v.Copied}
 	for _, p := range v.Problems[:min(len(v.Problems), fileProblemsMax)] {
 		files.Problems = append(files.Problems, FileProblem{Path: p.Path, Error: p.Cause.Error()})
 	}

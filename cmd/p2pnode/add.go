@@ -62,6 +62,7 @@ func addCommand(a *app) *cobra.Command {
 				err := a.each(cmd.Context(), args, func(name string) error {
 					root, left, err := a.add(cmd.Context(), b, name, o)
 					if err == nil {
+						a.noteCopy(cmd.Context(), b, root, name, o.AddOptions)
 						done.Roots.Roots = append(done.Roots.Roots, root.Cid)
 						done.LeftOut = append(done.LeftOut, left.Names...)
 						done.Excluded = append(done.Excluded, left.Excluded...)

@@ -78,6 +78,17 @@ func (a *app) filesOf(ctx context.Context, b *backend, root string, inPlace bool
 	return &files, err
 }
 
+// noteCopy warns if --in-place has saved no space, because the repo had the content before.
+func (a *app) noteCopy(ctx context.Context, b *backend, root control.Item, name string, o control.AddOptions) {
+	if !o.InPlace || o.OnlyHash || a.quiet {
+		return
+	}
+	if files, err := b.InPlace(ctx, root.Cid); err == nil && files.Copied > 0 {
+		a.note("the repo already has a copy of %s of %s, and the copy stays; to free it, remove its pins and shares "+
+			"(p2pnode pin rm CID, p2pnode shares rm CID), run p2pnode gc, and repeat this command", size(files.Copied), display(name))
+	}
+}
+
 // placeField is the last field of an in-place root in a listing. A root whose blocks were all copied since has none.
 func placeField(files *node.InPlaceFiles) []string {
 	switch {

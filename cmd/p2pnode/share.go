@@ -128,6 +128,7 @@ func (a *app) share(ctx context.Context, b *backend, paths []string, o shareOpti
 	if o.inPlace {
 		a.note("shared in place: receivers cannot get a file that you change or move")
 	}
+	a.noteCopy(ctx, b, root, add.Name, add.AddOptions)
 	a.noteContent(left, o.ignore)
 	if !o.Public && !o.Legacy {
 		a.noteExposed(ctx, b, root.Cid)
@@ -156,7 +157,7 @@ func (a *app) noteShares(ctx context.Context, b *backend, state string) {
 		names = append(names, nameOf(s))
 	}
 	if len(names) > 0 {
-		a.note("%s: %s; to list: p2pnode shares ls; to withdraw: p2pnode shares rm CID", state, some(names))
+		a.note("%s: %s; to list: p2pnode shares ls; to withdraw: p2pnode shares rm NAME", state, some(names))
 	}
 }
 

@@ -81,6 +81,16 @@ func (s stamp) names(info fs.FileInfo) bool {
 		(now.Device == s.Device && now.Inode == s.Inode || now.Size == s.Size && now.ModTime == s.ModTime)
 }
 
+// at returns the test for the files that may be read at path: the stamped one, and one of its owner and size that was
+// put in its place. A link on the way could lead to a file that the client may not read, and whether its chunks are
+// served would confirm a guess. For that reason a foreign stamp, which has no inode, accepts no replacement.
+func (s stamp) at(path string) func(fs.FileInfo) bool {
+	return func(info fs.FileInfo) bool {
+		return s.names(info) ||
+			s.Inode != 0 && info.Mode().IsRegular() && identityOf(info).Owner == s.Owner && info.Size() == s.Size && liesAt(path, info)
+	}
+}
+
 // Track starts a File for the regular file f, to which the absolute path must lead. The open file proves that the
 // caller may read it; it is not kept.
 func (s *Store) Track(f *os.File, path string) (*File, error) {
@@ -205,6 +215,18 @@ func (f *File) fail(cause error) error {
 		f.store.o.Logger.Warn("cannot serve an in-place file; restore it, or add it again", "path", path, "err", cause)
 	}
 	return &FileError{Path: path, Cause: cause}
+}
+
+// found notes that the file could be read, so that its next loss is logged too.
+func (f *File) found() {
+	f.store.mu.RLock()
+	lost := f.logged == ErrGone || f.logged == ErrReplaced
+	f.store.mu.RUnlock()
+	if lost {
+		f.store.mu.Lock()
+		defer f.store.mu.Unlock()
+		f.logged = nil
+	}
 }
 
 // sum returns the GMAC of data, which costs a fraction of SHA-256. A CRC would miss every change to a page that carries

@@ -76,7 +76,7 @@ func (r *ref) blockSize() int { return len(r.head) + r.size + len(r.tail) }
 // probe returns an error if the file's attributes, or an earlier read of this version, show that read would fail.
 func (r *ref) probe() error {
 	path, stamp := r.file.place()
-	info, err := statIf(path, stamp.names)
+	info, err := statIf(path, stamp.at(path))
 	if err == nil && (info.Size() < r.offset+int64(r.size) || r.verdict.Load() == -versionOf(info)) {
 		err = ErrChanged
 	}
@@ -89,7 +89,7 @@ func (r *ref) probe() error {
 // check returns the error that read would, but trusts a version of the file that is known to hold the leaf.
 func (r *ref) check() error {
 	path, stamp := r.file.place()
-	info, err := statIf(path, stamp.names)
+	info, err := statIf(path, stamp.at(path))
 	if err != nil {
 		return r.file.fail(err)
 	}
@@ -103,7 +103,7 @@ func (r *ref) check() error {
 // read appends the block's bytes to dst.
 func (r *ref) read(dst []byte) ([]byte, error) {
 	path, stamp := r.file.place()
-	f, info, err := openIf(path, stamp.names)
+	f, info, err := openIf(path, stamp.at(path))
 	if err != nil {
 		return nil, r.file.fail(err)
 	}
@@ -119,6 +119,7 @@ func (r *ref) read(dst []byte) ([]byte, error) {
 		return nil, r.file.fail(ErrChanged)
 	}
 	r.verdict.Store(versionOf(info))
+	r.file.found()
 	return append(dst[:len(dst)+r.size], r.tail...), nil
 }
 

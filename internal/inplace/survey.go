@@ -53,10 +53,19 @@ type Survey struct {
 	Path     string       // of the one file, or of the folder that holds all
 	Bytes    int64        // of the leaves
 	Files    int          // paths
+	Copied   int64        // bytes of further leaves, which have both a reference and a copy
 	Problems []*FileError // one for each file that lacks a leaf
 
 	seen   map[string]bool // paths; true if among Problems
 	broken map[*File]error
+}
+
+// CountCopy adds a block with a reference and a copy to v.
+func (s *Store) CountCopy(v *Survey, c cid.Cid) {
+	for r := range s.refsOf(c) {
+		v.Copied += int64(r.size)
+		return
+	}
 }
 
 // Inspect adds a block with a reference to v. It reads only files whose attributes have changed since they were added.

@@ -79,7 +79,7 @@ func (h *Handler) hold(r slog.Record) bool {
 		switch a.Key {
 		case EventKey:
 			return false
-		case "peer", "cid", "doc", "segment", "protocol":
+		case "peer", "cid", "doc", "segment", "protocol", "path":
 			subject += a.String()
 		}
 	}

@@ -35,7 +35,7 @@ func TestWhatIsHeldBack(t *testing.T) {
 		key   string
 		want  int // lines for 50 records, with the summary
 	}{
-		{slog.LevelInfo, "bytes", 2}, {slog.LevelInfo, "peer", subjectsMax + 1},
+		{slog.LevelInfo, "bytes", 2}, {slog.LevelInfo, "peer", subjectsMax + 1}, {slog.LevelInfo, "path", subjectsMax + 1},
 		{slog.LevelInfo, EventKey, 50}, {slog.LevelDebug, "bytes", 50},
 	} {
 		out := make(lines, 100)

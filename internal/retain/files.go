@@ -34,8 +34,8 @@ func (k *Keeper) uncopied(ctx context.Context, c cid.Cid) bool {
 	return k.files != nil && k.files.Uncopied(ctx, c)
 }
 
-// eachUncopied visits the leaves below root that only a user's file holds. It skips missing blocks.
-func (k *Keeper) eachUncopied(ctx context.Context, root cid.Cid, visit func(cid.Cid) error) error {
+// eachInPlace visits the leaves below root that a user's file holds. It skips missing blocks.
+func (k *Keeper) eachInPlace(ctx context.Context, root cid.Cid, visit func(cid.Cid) error) error {
 	if k.files == nil || k.files.Empty() {
 		return nil
 	}
@@ -46,7 +46,7 @@ func (k *Keeper) eachUncopied(ctx context.Context, root cid.Cid, visit func(cid.
 		if block.Check(c) != nil || !seen.Visit(c) {
 			continue
 		}
-		if k.uncopied(ctx, c) {
+		if k.files.Refers(c) {
 			if err := visit(c); err != nil {
 				return err
 			}
@@ -78,7 +78,10 @@ func (k *Keeper) CopyIn(ctx context.Context, g block.Getter, root cid.Cid) error
 		}
 		return k.store.PutLeased(ctx, lease, full)
 	}
-	err := k.eachUncopied(ctx, root, func(c cid.Cid) error {
+	err := k.eachInPlace(ctx, root, func(c cid.Cid) error {
+		if !k.uncopied(ctx, c) {
+			return nil
+		}
 		b, err := g.Get(ctx, c)
 		if err != nil {
 			return err
@@ -100,8 +103,12 @@ func (k *Keeper) CopyIn(ctx context.Context, g block.Getter, root cid.Cid) error
 // FilesBelow describes the user's files on which the DAGs below roots depend.
 func (k *Keeper) FilesBelow(ctx context.Context, roots ...cid.Cid) (v inplace.Survey, _ error) {
 	for _, root := range roots {
-		err := k.eachUncopied(ctx, root, func(c cid.Cid) error {
-			k.files.Inspect(&v, c)
+		err := k.eachInPlace(ctx, root, func(c cid.Cid) error {
+			if k.uncopied(ctx, c) {
+				k.files.Inspect(&v, c)
+			} else {
+				k.files.CountCopy(&v, c)
+			}
 			return nil
 		})
 		if err != nil {
