@@ -1,9 +1,11 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -34,27 +36,45 @@ func sharesCommand(a *app) *cobra.Command {
 			})
 		},
 	}
-	rm := &cobra.Command{
-		Use:   "rm CID|TICKET…",
-		Short: "Withdraw one ticket, or all tickets of a CID",
+	return group("shares", "List shares and withdraw tickets", ls, sharesRmCommand(a))
+}
+
+func sharesRmCommand(a *app) *cobra.Command {
+	var all bool
+	cmd := &cobra.Command{
+		Use:   "rm NAME|CID|TICKET… | --all",
+		Short: "Withdraw one ticket, or all tickets of a name or CID",
 		Long: "Withdraw tickets permanently. TICKET is a ticket, its ID from \"p2pnode shares ls\", or - to read\n" +
 			"tickets from standard input. Withdrawing the last ticket removes the content from this node,\n" +
 			"unless it is pinned. Receivers keep their copies.",
-		Args: cobra.MinimumNArgs(1),
+		Args: cobra.ArbitraryArgs,
 		RunE: func(cmd *cobra.Command, args []string) error {
+			if all == (len(args) > 0) || slices.Contains(args, "") {
+				return usage("shares rm: specify either names, CIDs and tickets, or --all")
+			}
+			ctx := cmd.Context()
 			refs, err := a.shareRefs(joinTicket(args))
 			if err != nil {
 				return err
 			}
-			return a.with(cmd.Context(), func(b *backend) error {
-				if err := a.each(cmd.Context(), refs, func(ref string) error { return a.withdraw(cmd.Context(), b, ref) }); err != nil {
+			return a.with(ctx, func(b *backend) error {
+				if all {
+					for s, err := range b.Shares(ctx) {
+						if err != nil {
+							return err
+						}
+						refs = append(refs, s.Cid)
+					}
+				}
+				if err := a.each(ctx, refs, func(ref string) error { return a.withdraw(ctx, b, ref) }); err != nil {
 					return err
 				}
 				return a.end()
 			})
 		},
 	}
-	return group("shares", "List shares and withdraw tickets", ls, rm)
+	cmd.Flags().BoolVar(&all, "all", false, "withdraw every ticket of every share")
+	return cmd
 }
 
 func (a *app) printShare(ctx context.Context, b *backend, s control.Share) error {
@@ -110,7 +130,7 @@ func (a *app) shareRefs(args []string) (refs []string, err error) {
 		}
 		for _, ref := range texts {
 			if ticket.Is(ref) {
-				t, err := ticket.Parse(ref)
+				t, _, err := ticket.ParsePath(ref)
 				if err != nil {
 					return nil, err
 				}
@@ -122,15 +142,49 @@ func (a *app) shareRefs(args []string) (refs []string, err error) {
 	return refs, nil
 }
 
-// withdraw ends the ticket with an ID, or all tickets of a CID.
+// withdraw ends the ticket with an ID, all tickets of a CID, or failing that the tickets of a name.
 func (a *app) withdraw(ctx context.Context, b *backend, ref string) error {
 	end := b.Unshare
 	if ticket.IsID(ref) {
 		end = b.Withdraw
 	}
 	p, err := end(ctx, ref)
+	if e := control.Explain(err); e != nil && (e.Code == control.CodeUsage || e.Code == control.CodeNotFound) {
+		p, err = a.withdrawNamed(ctx, b, strings.TrimRight(ref, "/"))
+	}
 	if err != nil {
 		return err
 	}
 	return a.item(p, p.Cid)
+}
+
+// withdrawNamed ends the tickets that were issued under a name. They must be of one share, since there is no undo.
+func (a *app) withdrawNamed(ctx context.Context, b *backend, name string) (p control.Pin, err error) {
+	var cids, others []string
+	var tickets []control.IssuedTicket
+	for s, err := range b.Shares(ctx) {
+		if err != nil {
+			return p, err
+		}
+		if name != "" && slices.ContainsFunc(s.Tickets, func(t control.IssuedTicket) bool { return t.Name == name }) {
+			cids, tickets = append(cids, s.Cid), s.Tickets
+		}
+	}
+	switch {
+	case len(cids) == 0:
+		return p, fmt.Errorf("withdraw %s: %w", name, node.ErrNotShared)
+	case len(cids) > 1:
+		return p, usage("withdraw %s: %d shares have that name; choose by CID: %s", name, len(cids), some(cids))
+	}
+	for _, t := range tickets {
+		if t.Name != name {
+			others = append(others, display(cmp.Or(t.Name, t.ID)))
+		} else if p, err = b.Withdraw(ctx, t.ID); err != nil {
+			return p, err
+		}
+	}
+	if len(others) > 0 {
+		a.note("the content is still shared as %s", some(others))
+	}
+	return p, nil
 }
