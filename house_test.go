@@ -141,7 +141,7 @@ var arrows = map[string][]string{
 	"internal/mfs":         {"block", "internal/retain", "node", "unixfs", "unixfs/codec"},
 	"internal/kuboimport":  {"block", "blockstore/disk", "internal/kuborepo", "internal/mfs", "node", "unixfs", "unixfs/build", "unixfs/codec"},
 	"internal/routingapi":  {"node", "unixfs"},
-	"internal/ui":          {"control", "crdt", "crdt/replica", "internal/diff", "internal/docvalue", "internal/mirror", "internal/mirrorcache", "internal/redial", "internal/ticket", "node", "unixfs"},
+	"internal/ui":          {"control", "crdt", "crdt/replica", "internal/diff", "internal/docvalue", "internal/extract", "internal/mirror", "internal/mirrorcache", "internal/redial", "internal/scan", "internal/ticket", "node", "unixfs"},
 	"internal/app/config":  {"gateway", "internal/bitrate", "internal/delegated", "internal/kuborpc", "internal/outfile", "internal/quantity", "internal/suggest", "node", "unixfs/build"},
 	"cmd/p2pnode":          {"block", "control", "crdt/replica", "dht", "gateway", "internal/app/config", "internal/app/metrics", "internal/assemble", "internal/bitrate", "internal/delegated", "internal/errno", "internal/extract", "internal/ignore", "internal/infile", "internal/kuboimport", "internal/kuborepo", "internal/kuborpc", "internal/logs", "internal/otlp", "internal/outfile", "internal/quantity", "internal/redial", "internal/repo", "internal/route", "internal/routingapi", "internal/scan", "internal/suggest", "internal/terminal", "internal/ticket", "internal/tracing", "internal/ui", "node", "unixfs"},
 

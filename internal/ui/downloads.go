@@ -81,12 +81,20 @@ func (d *downloads) add(ctx context.Context, in struct{ Text string }) (added, e
 	case !ticket.Is(text):
 		return added{}, refusal("this is not a ticket or a CID", "a ticket begins with p2pget or p2pdoc")
 	default:
-		share, err := d.node.OpenTicket(ctx, text)
+		t, below, err := ticket.ParsePath(text + "\n")
+		if err == nil {
+			p, err = unixfs.ParsePath(t.Root.String() + below)
+		}
+		if err == nil {
+			_, err = d.node.OpenTicket(ctx, t.String())
+		}
 		if err != nil {
 			return added{}, err
 		}
-		p = unixfs.Path{Root: share.Cid}
-		s.Ref, s.Name, s.Size, s.Folder = share.Cid.String(), share.Name, share.Size, share.Folder
+		s = status{Ref: t.Root.String(), Name: t.Name, Size: t.Size, Folder: t.Folder}
+		if len(p.Segments) > 0 {
+			s = status{Ref: p.String(), Name: path.Base(p.String())}
+		}
 		patience.Resumed = true // wait for a sender that is offline from the start, too
 	}
 	return added{}, d.start(ctx, p, patience, s)

@@ -237,3 +237,14 @@ func pinAndUnpin(t *testing.T, u user) {
 	u.enter("#yes", "")
 	u.see("#kept", "No match")
 }
+
+func TestPageWarnsOfSecretsAndFollowsAPath(t *testing.T) {
+	testbed.Long(t)
+	u := newUser(t, 1280, "light")
+	u.drop(filepath.Dir(file(t, ".env", []byte("TOKEN=1"))))
+	u.see("#added", "/.env, which may contain secrets")
+	u.enter("#shares [data-key=Show]", "")
+	u.enter("#ticket", u.ticket()+"/.env")
+	u.see("#downloads", ".env")
+	u.see("#downloads", "7 B")
+}

@@ -99,9 +99,9 @@ func send(w http.ResponseWriter, tree *node.Tree, name string) error {
 		return err
 	}
 	attach(name + ".zip")
-	archive := zip.NewWriter(w)
+	archive, names := zip.NewWriter(w), newZipNames(name)
 	for e := root; err == nil; e, err = tree.Next() {
-		if err := addEntry(archive, name, e, tree); err != nil {
+		if err := addEntry(archive, names.next(e.Path), e, tree); err != nil {
 			return err
 		}
 	}
@@ -111,13 +111,10 @@ func send(w http.ResponseWriter, tree *node.Tree, name string) error {
 	return archive.Close()
 }
 
-// addEntry stores the tree's current entry below folder, uncompressed. A symlink that could lead out of the
+// addEntry stores the tree's current entry at path, uncompressed. A symlink that could lead out of the
 // folder becomes a file that holds its target.
-func addEntry(archive *zip.Writer, folder string, e *unixfs.Entry, tree *node.Tree) error {
-	h := &zip.FileHeader{Name: folder, Modified: cmp.Or(e.ModTime, time.Now())}
-	for name := range strings.FieldsFuncSeq(e.Path, func(r rune) bool { return r == '/' }) {
-		h.Name += "/" + plainName(name)
-	}
+func addEntry(archive *zip.Writer, path string, e *unixfs.Entry, tree *node.Tree) error {
+	h := &zip.FileHeader{Name: path, Modified: cmp.Or(e.ModTime, time.Now())}
 	mode, content := cmp.Or(e.Mode.Perm(), 0o644), io.Reader(tree)
 	switch e.Type {
 	case unixfs.TypeDir:

@@ -40,7 +40,7 @@ func TestHandler(t *testing.T) {
 func TestRoutesNeedTokenOrKey(t *testing.T) {
 	page, err := ui.New(nil, http.NotFoundHandler(), "token")
 	must(t, err)
-	for _, route := range []string{"POST /ui/save", "POST /ui/describe", "POST /ui/qr", "POST /ui/downloads/add", "POST /ui/downloads/ls",
+	for _, route := range []string{"POST /ui/save", "POST /ui/describe", "POST /ui/qr", "POST /ui/sensitive", "POST /ui/downloads/add", "POST /ui/downloads/ls",
 		"POST /ui/downloads/rm", "POST /ui/downloads/retry", "POST /ui/doc/outline", "POST /ui/doc/sync", "GET /save/KEY"} {
 		method, path, _ := strings.Cut(route, " ")
 		w := httptest.NewRecorder()

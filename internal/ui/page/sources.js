@@ -2,7 +2,7 @@
 import { Failure } from "./api.js";
 import { tar } from "./tar.js";
 
-const fileSource = (file) => ({ name: file.name, read: async () => ({ body: file }) });
+const fileSource = (file) => ({ name: file.name, read: async () => ({ body: file, paths: [file.name] }) });
 
 // folderSource leaves out repos, as p2pnode add does, since each holds a node's private key.
 const folderSource = (name, list) => ({
@@ -14,7 +14,7 @@ const folderSource = (name, list) => ({
       .filter((dir) => paths.has(`${dir}version`) || paths.has(`${dir}lock`));
     if (repos.includes("")) throw new Failure({ message: "This folder is a repo, which holds a node's private key.", hint: "Choose another folder." });
     const kept = entries.filter((e) => !repos.some((dir) => `${e.path}/`.startsWith(dir)));
-    return { body: tar([{ path: "." }, ...kept]), folder: true, repos };
+    return { body: tar([{ path: "." }, ...kept]), folder: true, repos, paths: kept.filter((e) => e.file).map((e) => `${name}/${e.path}`) };
   },
 });
 
