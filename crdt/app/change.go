@@ -106,7 +106,7 @@ func opOf(op docvalue.Op) Op {
 
 // untyped returns a node as Op.Value describes it.
 func untyped(n *docvalue.Node) any {
-	switch n.Type() {
+	switch n = n.Flat(); n.Type() {
 	case docvalue.Object, docvalue.Map:
 		m := make(map[string]any)
 		for key, v := range n.All() {

@@ -8,11 +8,12 @@ import (
 	"reflect"
 	"slices"
 	"strconv"
+	"unicode/utf8"
 
 	"github.com/p2pnode/p2pnode/internal/docvalue"
 )
 
-// fits reports whether a node reads as the codec's type, apart from its members. Any other reads as the zero value.
+// fits reports whether a converted node reads as the codec's type, apart from its members. Any other reads as zero.
 func (c *codec) fits(n *docvalue.Node) bool {
 	t := n.Type()
 	switch c.form {
@@ -21,14 +22,13 @@ func (c *codec) fits(n *docvalue.Node) bool {
 	case formCounter:
 		return t == docvalue.Counter
 	case formHandle:
-		_, isString := n.Scalar().(string)
-		return t == c.of || c.of == docvalue.Text && isString || c.of == docvalue.Map && t == docvalue.Object
+		return t == c.of || c.of == docvalue.Map && t == docvalue.Object
 	case formStruct, formMap:
 		return t == docvalue.Object || t == docvalue.Map
 	case formPointer:
-		return c.elem.fits(n)
+		return c.elem.fits(c.elem.convert(n))
 	case formSlice:
-		return (t == docvalue.Array || t == docvalue.List) && (c.t.Kind() == reflect.Slice || n.Len() == c.t.Len())
+		return t == docvalue.Array || t == docvalue.List
 	}
 	return !isNull(n)
 }
@@ -46,7 +46,7 @@ func (c *codec) value(n *docvalue.Node) reflect.Value {
 
 // decode sets v, which is zero.
 func (c *codec) decode(n *docvalue.Node, v reflect.Value) {
-	switch {
+	switch n = c.convert(n); {
 	case c.form <= formText:
 		c.setScalar(n, v)
 		return
@@ -63,16 +63,16 @@ func (c *codec) decode(n *docvalue.Node, v reflect.Value) {
 		v.Addr().Interface().(binder).bind(n, c.elem)
 	case formStruct:
 		for _, f := range c.fields {
-			f.codec.decode(n.Get(f.key), v.FieldByIndex(f.index))
+			f.codec.decode(f.get(n), v.FieldByIndex(f.index))
 		}
 	case formPointer:
 		v.Set(c.elem.value(n).Addr())
 	case formSlice:
-		elements := elementsOf(n)
+		elements := c.elements(n)
 		if c.t.Kind() == reflect.Slice {
 			v.Set(reflect.MakeSlice(c.t, len(elements), len(elements)))
 		}
-		for i, e := range elements {
+		for i, e := range elements[:min(len(elements), v.Len())] {
 			c.elem.decode(e.Value, v.Index(i))
 		}
 	case formMap:
@@ -87,22 +87,16 @@ func (c *codec) decode(n *docvalue.Node, v reflect.Value) {
 	}
 }
 
-// elementsOf returns the items of a list, or the values of an array as items without IDs.
-func elementsOf(n *docvalue.Node) (items []docvalue.Item) {
-	for _, v := range n.Values() {
-		items = append(items, docvalue.Item{Value: docvalue.NewScalar(v)})
-	}
-	for id, v := range n.All() {
-		items = append(items, docvalue.Item{ID: id, Value: v})
-	}
-	return items
-}
-
 // setScalar sets v if the node has a value of its type and range.
 func (c *codec) setScalar(n *docvalue.Node, v reflect.Value) bool {
 	x := n.Scalar()
 	if n.Type() == docvalue.Text {
 		x = n.String()
+	}
+	if b, ok := x.([]byte); ok && c.t.Kind() == reflect.String && utf8.Valid(b) {
+		x = string(b)
+	} else if s, ok := x.(string); ok && c.form == formScalar && isBytes(c.t) {
+		x = []byte(s)
 	}
 	if c.form == formMarshaler {
 		s, ok := x.(string)
@@ -173,14 +167,16 @@ const mismatchesMax = 16
 // check appends an error for each value below n that reads as zero because of its type.
 func (c *codec) check(errs []error, n *docvalue.Node, path []string) []error {
 	below := func(key string) []string { return append(slices.Clip(path), key) }
-	switch {
+	switch n = c.convert(n); {
 	case len(errs) == mismatchesMax || isNull(n) || c.form == formAny:
 	case !c.fits(n):
-		found := string(n.Type())
+		found := string(n.Flat().Type())
 		if v := n.Scalar(); v != nil {
 			found = fmt.Sprintf("%T %.40q", v, fmt.Sprint(v))
 		}
 		return append(errs, fmt.Errorf("%s: %w: %s does not read as %s", docvalue.Describe(path), ErrMismatch, found, c.t))
+	case c.isArray() && n.Len() > c.t.Len():
+		return append(errs, fmt.Errorf("%s: %w: %d elements do not fit in %s", docvalue.Describe(path), ErrMismatch, n.Len(), c.t))
 	case c.form == formPointer:
 		return c.elem.check(errs, n, path)
 	case c.form == formStruct:
@@ -188,7 +184,8 @@ func (c *codec) check(errs []error, n *docvalue.Node, path []string) []error {
 			errs = f.codec.check(errs, n.Get(f.key), below(f.key))
 		}
 	case c.elem != nil:
-		for i, e := range elementsOf(n) {
+		n = n.Flat()
+		for i, e := range n.Elements() {
 			if n.Type() == docvalue.Array {
 				e.ID = strconv.Itoa(i)
 			}

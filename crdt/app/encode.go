@@ -16,7 +16,7 @@ type zeros int
 
 const (
 	omitZeros  zeros = iota
-	writeShape       // only empty texts, counters and collections, which tell other programs the type
+	writeShape       // only empty texts, counters, collections and arrays, which tell other programs the type
 	writeZero        // this value, and then the shape of its members
 )
 
@@ -29,6 +29,7 @@ const nestingMax = 128
 // An invalid value becomes an invalid node, which fails the edit with its path.
 type encoder struct {
 	nesting int
+	items   int          // the scalars that have become items: see scalarItemsMax
 	cyclic  reflect.Type // where nestingMax was reached; the rest is then skipped
 }
 
@@ -50,14 +51,19 @@ func (e *encoder) encode(c *codec, base *docvalue.Node, v reflect.Value, z zeros
 	}
 	e.nesting++
 	defer func() { e.nesting-- }()
-	if !c.fits(base) {
-		hasShape := c.form == formCounter || c.form == formHandle || c.form == formStruct
+	converted := c.convert(base)
+	if !c.fits(converted) {
+		hasShape := c.form == formCounter || c.form == formHandle || c.form == formStruct ||
+			c.isArray() && c.cells() <= min(shapeCellsMax, scalarItemsMax-e.items)
 		if c.isZero(v) && (base != nil || z == omitZeros || z == writeShape && !hasShape) {
 			return base
 		}
-		base = nil
+		base, converted = nil, nil
 	}
-	n := e.encodeForm(c, base, v, z)
+	n := e.encodeForm(c, converted, v, z)
+	if converted != base && docvalue.Equal(n, converted) {
+		return base
+	}
 	if err := n.Err(); err != nil && c.form <= formHandle {
 		return docvalue.NewInvalid(fmt.Errorf("%s: %w", c.t, err))
 	}
@@ -77,6 +83,14 @@ func (c *codec) isZero(v reflect.Value) bool {
 		}
 		return true
 	}
+	if c.isArray() {
+		for i := range v.Len() {
+			if !c.elem.isZero(v.Index(i)) {
+				return false
+			}
+		}
+		return true
+	}
 	return v.IsZero()
 }
 
@@ -86,11 +100,14 @@ func (e *encoder) encodeForm(c *codec, base *docvalue.Node, v reflect.Value, z z
 	case formCounter:
 		return base.WithCount(v.Int())
 	case formHandle:
-		return encodeHandle(c, base, v.Interface().(handle).stored())
+		if n := v.Interface().(handle).stored(); n != nil {
+			return n
+		}
+		return docvalue.New(c.of)
 	case formStruct:
 		return e.encodeStruct(c, base, v, z)
 	case formSlice:
-		return e.encodeSlice(c, base, v)
+		return e.encodeElements(c, base, v)
 	case formMap:
 		return e.encodeMap(c, base, v)
 	case formPointer, formAny:
@@ -155,23 +172,16 @@ func addressable(v reflect.Value) reflect.Value {
 	return copied
 }
 
-func encodeHandle(c *codec, base, n *docvalue.Node) *docvalue.Node {
-	if s, ok := base.Scalar().(string); ok && s == n.String() {
-		return base // a string that was read as a Text, and not edited
-	}
-	if n == nil {
-		return docvalue.New(c.of)
-	}
-	return n
-}
-
 func (e *encoder) encodeStruct(c *codec, base *docvalue.Node, v reflect.Value, z zeros) *docvalue.Node {
 	n, members := base, omitZeros
 	if base == nil {
 		members = writeShape
 	}
 	for _, f := range c.fields {
-		n = n.With(f.key, e.encode(f.codec, base.Get(f.key), v.FieldByIndex(f.index), members))
+		old := f.get(base)
+		if member := e.encode(f.codec, old, v.FieldByIndex(f.index), members); member != old {
+			n = f.set(n, member)
+		}
 	}
 	if n == nil && z == writeZero {
 		return docvalue.New(docvalue.Object)
@@ -194,7 +204,7 @@ func (e *encoder) encodeIndirect(c *codec, base *docvalue.Node, v reflect.Value,
 	if err != nil {
 		return docvalue.NewInvalid(err)
 	}
-	if !dynamic.fits(base) {
+	if _, wasBytes := base.Scalar().([]byte); !dynamic.fits(base) || wasBytes != isBytes(dynamic.t) {
 		base = nil
 	}
 	return e.encode(dynamic, base, v.Elem(), writeZero)
@@ -204,7 +214,7 @@ func (e *encoder) encodeMap(c *codec, base *docvalue.Node, v reflect.Value) *doc
 	n := base
 	if base == nil {
 		// Entries with members are items, so that a deletion takes the members that are edited concurrently.
-		if n = docvalue.New(docvalue.Map); c.elem.isScalar() || c.elem.form == formAny {
+		if n = docvalue.New(docvalue.Map); c.holdsScalars() {
 			n = docvalue.New(docvalue.Object)
 		}
 	}

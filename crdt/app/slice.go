@@ -8,136 +8,178 @@ import (
 	"github.com/p2pnode/p2pnode/internal/docvalue"
 )
 
-// encodeSlice encodes a slice of scalars as an array, and any other as a list. A slice has no IDs, so each element is
-// matched with the stored one that it most likely was.
-func (e *encoder) encodeSlice(c *codec, base *docvalue.Node, v reflect.Value) *docvalue.Node {
+const (
+	// scalarItemsMax is how many scalars one value adds to lists. An item takes about 200 bytes of an edit, so slices
+	// and arrays beyond that are packed: stored as a document's array, which merges only insertions and deletions.
+	scalarItemsMax = 1 << 14
+	// shapeCellsMax is the size of the largest array whose items are made with its struct. Otherwise its first edit
+	// makes them, and undoing that edit removes them all.
+	shapeCellsMax = 256
+)
+
+// encodeElements encodes a slice or array.
+func (e *encoder) encodeElements(c *codec, base *docvalue.Node, v reflect.Value) *docvalue.Node {
 	if base != nil && reflect.DeepEqual(c.value(base).Interface(), v.Interface()) {
 		return base
 	}
-	items := make([]docvalue.Item, v.Len())
-	isArray := base.Type() != docvalue.List && (c.elem.isScalar() || c.elem.form == formAny)
+	old, items := c.elements(base), make([]docvalue.Item, v.Len())
+	matches := e.match(c, old, v)
+	for i, j := range matches {
+		z := writeZero
+		if j >= 0 {
+			items[i] = old[j]
+		} else if c.isArray() && !c.holdsScalars() {
+			z = writeShape
+		}
+		items[i].Value = e.encode(c.elem, items[i].Value, v.Index(i), z)
+		if err := items[i].Value.Err(); err != nil {
+			return docvalue.NewInvalid(fmt.Errorf("element %d: %w", i, err))
+		}
+	}
+	if c.isArray() {
+		return e.storeArray(c, base, items, v)
+	}
+	return e.storeSlice(c, base, items, matches)
+}
+
+// match returns, for each element of v, the index of the stored one that it continues, or -1.
+func (e *encoder) match(c *codec, old []docvalue.Item, v reflect.Value) []int {
+	if c.isArray() || len(old) == 0 {
+		matches := slices.Repeat([]int{-1}, v.Len())
+		for i := range min(len(old), v.Len()) {
+			matches[i] = i
+		}
+		return matches
+	}
+	defer func(items int) { e.items = items }(e.items)
+	e.items = scalarItemsMax // these nodes are only compared, and packed ones cost less
+	read, items := make([]docvalue.Item, len(old)), make([]docvalue.Item, v.Len())
+	for i, it := range old {
+		read[i].Value = e.encode(c.elem, nil, c.elem.value(it.Value), writeZero) // as the app has seen it
+	}
 	for i := range items {
 		items[i].Value = e.encode(c.elem, nil, v.Index(i), writeZero)
 	}
-	old := elementsOf(base)
-	read := make([]docvalue.Item, len(old)) // as the app has seen them
-	for i, it := range old {
-		read[i].Value = e.encode(c.elem, nil, c.elem.value(it.Value), writeZero)
+	return docvalue.Match(read, items, c.elem.idKey())
+}
+
+// reserve reports whether n more scalars may become items, and counts them if so.
+func (e *encoder) reserve(n int) bool {
+	if e.items+n > scalarItemsMax {
+		return false
 	}
-	for i, j := range c.elem.match(read, items) {
-		if j >= 0 {
-			items[i] = docvalue.Item{ID: old[j].ID, Value: e.encode(c.elem, old[j].Value, v.Index(i), writeZero)}
-		}
-	}
-	for i, it := range items {
-		if err := it.Value.Err(); err != nil {
-			return docvalue.NewInvalid(fmt.Errorf("element %d: %w", i, err))
-		}
-		isArray = isArray && it.Value.Type() == docvalue.Scalar
-	}
-	if isArray {
-		values := make([]any, len(items))
-		for i, it := range items {
-			values[i] = it.Value.Scalar()
-		}
+	e.items += n
+	return true
+}
+
+// storeSlice returns the node of a slice. A packed one stays packed until it is reordered: a conversion copies all
+// elements, and so can revert concurrent edits.
+func (e *encoder) storeSlice(c *codec, base *docvalue.Node, items []docvalue.Item, matches []int) *docvalue.Node {
+	values, scalars := docvalue.Scalars(items)
+	scalars = scalars && c.holdsScalars()
+	if scalars && len(items)-base.Len() > scalarItemsMax {
 		return base.WithValues(values)
 	}
-	for i := range items {
-		if items[i].ID == "" {
-			items[i].ID = docvalue.NewID()
+	if base.Type() != docvalue.List {
+		list := docvalue.New(docvalue.List)
+		if scalars {
+			inOrder := slices.IsSorted(slices.DeleteFunc(slices.Clone(matches), func(j int) bool { return j < 0 }))
+			if base != nil && inOrder || !e.reserve(len(items)) {
+				return base.WithValues(values)
+			}
+			list = docvalue.NewScalarList(nil)
+		}
+		base = list.Concat(base)
+		copies := base.Elements()
+		for i, j := range matches {
+			if j >= 0 {
+				items[i].ID = copies[j].ID
+			}
 		}
 	}
-	if base.Type() != docvalue.List {
-		base = docvalue.New(docvalue.List)
-	}
-	list, err := base.Arrange(items, c.tag)
+	list, err := base.WithElements(items, c.tag)
 	if err != nil {
 		return docvalue.NewInvalid(err)
 	}
 	return list
 }
 
-// pairsMax bounds the comparisons between changed elements. Beyond it, they are matched by their place alone.
-const pairsMax = 10_000
+// storeArray returns the node of an array. For the same reason as in storeSlice, a packed one stays packed until an edit
+// replaces all its elements, or finds the wrong number of them.
+func (e *encoder) storeArray(c *codec, base *docvalue.Node, items []docvalue.Item, v reflect.Value) *docvalue.Node {
+	old := base.Elements()
+	if base.Type() == docvalue.List {
+		for _, surplus := range old[len(c.elements(base)):] {
+			base = base.With(surplus.ID, nil)
+		}
+		return base.WithSlots(c.withoutZeros(items, v, base.Len()))
+	}
+	list := docvalue.New(docvalue.List)
+	if values, scalars := docvalue.Scalars(items); scalars && c.holdsScalars() {
+		differ := func(a, b docvalue.Item) bool { return !docvalue.Equal(a.Value, b.Value) }
+		if len(old) == len(items) && !slices.EqualFunc(old, items, differ) {
+			return base.Overwrite(values)
+		}
+		if !e.reserve(len(items)) {
+			return base.WithValues(values)
+		}
+		var zero any
+		if c.elem.form == formScalar {
+			zero, _ = c.elem.scalar(reflect.Zero(c.elem.t)) // no zero is out of range
+		}
+		list = docvalue.NewScalarList(zero)
+	}
+	return list.WithSlots(c.withoutZeros(items, v, 0))
+}
 
-// match returns, for each new element, the index of the old one that it continues, or -1.
-func (c *codec) match(old, new []docvalue.Item) []int {
+// withoutZeros drops an array's zero scalars from an index on, which would compete with concurrent edits.
+func (c *codec) withoutZeros(items []docvalue.Item, v reflect.Value, from int) []docvalue.Item {
+	for i := from; i < len(items); i++ {
+		if c.holdsScalars() && v.Index(i).IsZero() && (isNull(items[i].Value) || c.elem.fits(items[i].Value)) {
+			items[i].Value = nil
+		}
+	}
+	return items
+}
+
+// elements returns the stored elements of a slice or array. Merges can make a packed array too long. It is then cut
+// to its length, and the whole copies that concurrent first edits leave fill each other's zeros.
+func (c *codec) elements(n *docvalue.Node) []docvalue.Item {
+	items := n.Elements()
+	if !c.isArray() || len(items) <= c.t.Len() || !items[c.t.Len()].FromArray() {
+		return items
+	}
+	size := c.t.Len()
+	if size > 0 && len(items)%size == 0 {
+		for i, it := range items[size:] {
+			if first := &items[i%size]; c.elem.isZero(c.elem.value(first.Value)) {
+				first.Value = it.Value
+			}
+		}
+	}
+	return items[:size]
+}
+
+func (c *codec) isArray() bool { return c.form == formSlice && c.t.Kind() == reflect.Array }
+
+// holdsScalars reports whether the elements of a slice, array or map may all be scalars.
+func (c *codec) holdsScalars() bool { return c.elem.isScalar() || c.elem.form == formAny }
+
+// cells returns the number of values in an array of any dimension, or 1 for other types.
+func (c *codec) cells() int {
+	if !c.isArray() {
+		return 1
+	}
+	return c.t.Len() * c.elem.cells()
+}
+
+// idKey returns the key of the field that identifies a struct in a slice, or "".
+func (c *codec) idKey() string {
 	if c.form == formPointer {
 		c = c.elem
 	}
-	id := slices.IndexFunc(c.fields, func(f field) bool { return f.id })
-	identity := func(it docvalue.Item) string {
-		if id >= 0 {
-			it.Value = it.Value.Get(c.fields[id].key)
-		}
-		return fmt.Sprintf("%#v", it.Value.Plain())
+	if i := slices.IndexFunc(c.fields, func(f field) bool { return f.id }); i >= 0 {
+		return c.fields[i].key
 	}
-	equal := make(map[string][]int)
-	for j, it := range old {
-		key := identity(it)
-		equal[key] = append(equal[key], j)
-	}
-	matches, taken := make([]int, len(new)), make([]bool, len(old))
-	for i, it := range new {
-		matches[i] = -1
-		if len(old) == 0 {
-			continue
-		}
-		if key := identity(it); len(equal[key]) > 0 {
-			matches[i], taken[equal[key][0]] = equal[key][0], true
-			equal[key] = equal[key][1:]
-		}
-	}
-	if id < 0 && !c.isScalar() {
-		matchChanged(old, new, matches, taken)
-	}
-	return matches
-}
-
-// matchChanged pairs the remaining elements: those that share most members, and then those that are in the same place.
-func matchChanged(old, new []docvalue.Item, matches []int, taken []bool) {
-	var lost, found []int
-	for j := range old {
-		if !taken[j] {
-			lost = append(lost, j)
-		}
-	}
-	for i, j := range matches {
-		if j < 0 {
-			found = append(found, i)
-		}
-	}
-	if len(lost)*len(found) <= pairsMax {
-		for _, j := range lost {
-			best, score := -1, 0.5
-			for _, i := range found {
-				if s := similarity(old[j].Value, new[i].Value); matches[i] < 0 && s > score {
-					best, score = i, s
-				}
-			}
-			if best >= 0 {
-				matches[best], taken[j] = j, true
-			}
-		}
-	}
-	next := 0 // the old element behind the last match
-	for i := range matches {
-		if matches[i] < 0 && next < len(old) && !taken[next] {
-			matches[i], taken[next] = next, true
-		}
-		if matches[i] >= 0 {
-			next = matches[i] + 1
-		}
-	}
-}
-
-// similarity returns the share of an old element's members that a new one has too.
-func similarity(old, new *docvalue.Node) float64 {
-	same, all := 0, 0
-	for key, v := range old.All() {
-		if all++; reflect.DeepEqual(v.Plain(), new.Get(key).Plain()) {
-			same++
-		}
-	}
-	return float64(same) / float64(max(all, 1))
+	return ""
 }

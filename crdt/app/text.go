@@ -8,6 +8,9 @@ import (
 )
 
 // Counter is an integer whose concurrent changes add up. Of concurrent changes to a plain integer, one wins.
+//
+// At run time, "type Score Counter" is the same as "type Score int64", and so is a plain integer. Declare an alias,
+// "type Score = Counter", or tag the field `doc:",counter"`.
 type Counter int64
 
 // Unit is a unit of positions in a text.
@@ -42,12 +45,7 @@ func NewText(s string) (t Text) {
 func (Text) describe() (docvalue.Type, reflect.Type) { return docvalue.Text, nil }
 func (t Text) stored() *docvalue.Node                { return t.node }
 
-func (t *Text) bind(n *docvalue.Node, _ *codec) {
-	if s, ok := n.Scalar().(string); ok {
-		n = n.WithText(s)
-	}
-	t.node = n
-}
+func (t *Text) bind(n *docvalue.Node, _ *codec) { t.node = n }
 
 // String returns the content.
 func (t Text) String() string { return t.node.String() }

@@ -51,6 +51,7 @@ type jsonItem struct {
 
 // JSON returns the value in the JSON form, for [json.Marshal].
 func (n *Node) JSON() any {
+	n = n.Flat()
 	switch t := n.Type(); t {
 	case Text:
 		return members{tagText: n.String()}

@@ -10,7 +10,7 @@ import (
 // PlainJSON returns the value for [json.Marshal] without tags, as package crdt/app marshals it: a text is a string, a
 // counter a number, a map an object, and a list or tree an array of items. Only an infinity keeps its tag.
 func (n *Node) PlainJSON() any {
-	switch n.Type() {
+	switch n = n.Flat(); n.Type() {
 	case Text:
 		return n.String()
 	case Array:
@@ -49,7 +49,7 @@ func retype(old *Node, v any) any {
 	case members:
 		return retypeMembers(old, v)
 	case []any:
-		if t := old.Type(); t == List || t == Tree {
+		if t := old.Flat().Type(); t == List || t == Tree {
 			return members{"$" + string(t): retypeItems(old, v)}
 		}
 		return retypeScalars(old, v)
@@ -91,7 +91,7 @@ func retypeItems(old *Node, items []any) []any {
 
 func retypeScalars(old *Node, values []any) []any {
 	known := make(map[string]*Node)
-	for _, v := range old.Values() {
+	for _, v := range old.Flat().Values() {
 		known[printed(PlainScalar(v))] = &Node{kind: commit.Register, value: v}
 	}
 	return eachScalar(values, func(v any) any {

@@ -3,6 +3,7 @@
 //
 //	apply.go       follows the document: a tree and its deltas give the next tree
 //	collection.go  lists, trees and maps of items; index.go orders them, by the keys of position.go
+//	elements.go    lists that stand for Go's slices and arrays; match.go finds their items again
 //	write.go       turns the difference between a version and its edited copy into edits of the document
 //	op.go          the same difference as operations for apps; patch.go applies them
 //	json.go        the JSON form of values and operations, for the control API
@@ -192,15 +193,16 @@ func (n *Node) WithCount(v int64) *Node {
 func (n *Node) Get(key string) *Node {
 	items := n.items()
 	if items == nil {
-		return n.first(key)
+		return n.shown(key, n.first(key))
 	}
 	if _, ok := items.index.places.Get(itemID(key)); !ok {
 		return nil
 	}
-	if v := items.child(name{key, commit.Map}).first(valueKey); v != nil {
-		return v
+	item := items.child(name{key, commit.Map})
+	if v := item.first(valueKey); v != nil {
+		return item.shown(valueKey, v)
 	}
-	return New(Scalar)
+	return cmp.Or(n.arrayMark(), New(Scalar))
 }
 
 // Find follows a path of keys and IDs. It also returns the path in terms of package crdt.
@@ -229,7 +231,7 @@ func (n *Node) All() iter.Seq2[string, *Node] {
 		}
 		last := name{}
 		for name, child := range n.below().From(0) {
-			if (last.kind == 0 || name.key != last.key) && !yield(name.key, child) {
+			if (last.kind == 0 || name.key != last.key) && !yield(name.key, n.shown(name.key, child)) {
 				return
 			}
 			last = name
@@ -240,8 +242,8 @@ func (n *Node) All() iter.Seq2[string, *Node] {
 // With returns an object or collection in which a key or ID has the value v; nil deletes it. A list or tree must have
 // the item already.
 func (n *Node) With(key string, v *Node) *Node {
-	switch items := n.items(); {
-	case v == n.Get(key):
+	switch items, old := n.items(), n.Get(key); {
+	case v == old || old.Type() == Scalar && Equal(old, v):
 		return n
 	case items != nil && v == nil:
 		return n.delete(key)
@@ -283,6 +285,9 @@ func (n *Node) put(key string, v *Node) *Node {
 	m := &Node{kind: commit.Map, children: n.below()}
 	for old := m.first(key); old != nil && (v == nil || old.kind != v.kind); old = m.first(key) {
 		m.children = m.children.Delete(name{key, old.kind})
+	}
+	if array := (name{key, commit.List}); m.child(array) != nil && v.Type() == List {
+		m.children = m.children.Delete(array) // v has taken its elements: see shown
 	}
 	if v != nil {
 		m.children = m.children.Put(name{key, v.kind}, v)

@@ -50,8 +50,11 @@ type differ struct{ ops []Op }
 func (d *differ) add(op Op) { d.ops = append(d.ops, op) }
 
 func (d *differ) value(path []string, old, new *Node) {
+	if old == new {
+		return
+	}
+	old, new = old.Flat(), new.Flat()
 	switch t := new.Type(); {
-	case old == new:
 	case new == nil:
 		d.add(Op{Action: Delete, Path: path})
 	case old.Type() != t:

@@ -21,9 +21,11 @@ func Patch(root *Node, ops []Op, tag Tag) (_ *Node, err error) {
 }
 
 func (op Op) patch(n *Node, path []string, tag Tag) (*Node, error) {
-	switch t := n.Type(); {
-	case len(path) == 0:
+	if len(path) == 0 {
 		return op.change(n, tag)
+	}
+	n = n.Flat()
+	switch t := n.Type(); {
 	case len(path) == 1 && op.Action == Insert && t == Absent:
 		return New(List).Insert(path[0], op.Parent, op.Index, op.Value, tag)
 	case len(path) == 1 && op.Action == Insert:
@@ -44,7 +46,8 @@ func (op Op) patch(n *Node, path []string, tag Tag) (*Node, error) {
 
 // change returns the value at the operation's path.
 func (op Op) change(n *Node, tag Tag) (*Node, error) {
-	switch t := n.Type(); {
+	flat := n.Flat()
+	switch t := flat.Type(); {
 	case op.Action == Set && op.Value != nil:
 		return n.become(op.Value, tag)
 	case op.Action == Delete:
@@ -53,7 +56,11 @@ func (op Op) change(n *Node, tag Tag) (*Node, error) {
 		sum, _ := n.Scalar().(int64)
 		return n.WithCount(sum + op.Delta), nil
 	case op.Action == Splice && op.Text == "" && (t == Array || t == Absent && op.Values != nil):
-		return n.SpliceValues(op.Pos.In(op.Unit), op.Len.In(op.Unit), op.Values...)
+		array, err := flat.SpliceValues(op.Pos.In(op.Unit), op.Len.In(op.Unit), op.Values...)
+		if err != nil || flat == n {
+			return array, err
+		}
+		return n.withScalars(array, tag)
 	case op.Action == Splice && op.Values == nil && (t == Text || t == Absent):
 		return n.Splice(op.Pos.In(op.Unit), op.Len.In(op.Unit), op.Unit, op.Text)
 	case op.Action == Add || op.Action == Splice:
@@ -64,9 +71,13 @@ func (op Op) change(n *Node, tag Tag) (*Node, error) {
 
 // become returns a value that reads as want, and differs from n as little as possible.
 func (n *Node) become(want *Node, tag Tag) (_ *Node, err error) {
+	want = want.Flat()
 	t := want.Type()
-	if n.Type() != t {
+	switch {
+	case n.Flat().Type() != t:
 		return want, nil
+	case n.Type() != t:
+		return n.withScalars(want, tag)
 	}
 	switch t {
 	case Counter:

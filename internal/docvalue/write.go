@@ -52,8 +52,15 @@ func (w writer) children(base, draft, now *Node) error {
 	differences := slices.Collect(ranked.Diff(base.below(), draft.below()))
 	cleared := make(map[string]bool)
 	for _, d := range differences {
-		if d.New == nil {
-			cleared[d.Key.key] = w.remove(d.Key, d.Old, now.child(d.Key)) || cleared[d.Key.key]
+		switch key := d.Key.key; {
+		case crossesConversion(key, base, draft, now):
+			return fmt.Errorf("%s has changed, and is converted between an array and a list: %w", describe(w.below(key).path), crdt.ErrMissing)
+		case d.New != nil:
+		case d.Key.kind == commit.List && draft.first(key).Type() == List:
+			array := w.keys.List(key) // the list under the same key stays
+			array.Delete(0, array.Len())
+		default:
+			cleared[key] = w.remove(d.Key, d.Old, now.child(d.Key)) || cleared[key]
 		}
 	}
 	for _, d := range differences {
@@ -69,6 +76,22 @@ func (w writer) children(base, draft, now *Node) error {
 		}
 	}
 	return nil
+}
+
+// crossesConversion reports whether writing a list would erase an array's later edits, or the reverse: a write clears
+// the other kinds under its key.
+func crossesConversion(key string, base, draft, now *Node) bool {
+	if base == now {
+		return false
+	}
+	array, list := name{key, commit.List}, name{key, commit.Map}
+	switch draft.first(key).Type() {
+	case List:
+		return now.child(array).Len() > 0 && !Equal(base.child(array), now.child(array))
+	case Array:
+		return now.child(list).Type() == List && !Equal(base.child(list), now.child(list))
+	}
+	return false
 }
 
 func isLive(item *Node) bool { return item.child(name{liveKey, commit.Register}) != nil }

@@ -1,0 +1,77 @@
+package app
+
+import (
+	"reflect"
+
+	"github.com/p2pnode/p2pnode/internal/docvalue"
+)
+
+// convert returns a node that a related type has stored as the codec's type would store it, and any other unchanged.
+// Every member computes the same result, and the first edit of the value writes it.
+func (c *codec) convert(n *docvalue.Node) *docvalue.Node {
+	s, isString := n.Scalar().(string)
+	switch {
+	case c.of == docvalue.Text && isString:
+		return n.WithText(s)
+	case c.of == docvalue.List || c.of == docvalue.Tree:
+		return n.As(c.of)
+	case c.form == formSlice && n.HasTree():
+		return n.As(docvalue.List)
+	case c.form == formCounter && n.Type() == docvalue.Scalar:
+		if sum := reflect.New(c.t).Elem(); c.setScalar(n, sum) {
+			return n.WithCount(sum.Int())
+		}
+	case c.form == formStruct && isString:
+		for _, f := range c.fields {
+			if c.t.FieldByIndex(f.index).Anonymous && f.codec.fits(n) && isMarshaler(f.codec.t) {
+				return docvalue.New(docvalue.Object).With(f.key, n)
+			}
+		}
+	}
+	return n
+}
+
+// Each member who converts an integer field to a counter adds the integer to it. An object beside the field records
+// that, so that readers count it once.
+const (
+	startPrefix = "$start:" // and the field's key
+	startAdded  = "added"   // a counter: the sum that the conversions have added
+	startOnce   = "once"    // a register: the sum after one of them
+)
+
+// start returns the record of a field's conversions in a struct's node.
+func (f field) start(n *docvalue.Node) (added, once int64) {
+	record := n.Get(startPrefix + f.key)
+	added, _ = record.Get(startAdded).Scalar().(int64)
+	once, _ = record.Get(startOnce).Scalar().(int64)
+	return added, once
+}
+
+// get returns the field's value in a struct's node.
+func (f field) get(n *docvalue.Node) *docvalue.Node {
+	v := n.Get(f.key)
+	if v.Type() != docvalue.Counter {
+		return v
+	}
+	added, once := f.start(n)
+	return v.WithCount(v.Scalar().(int64) - added + once)
+}
+
+// set returns a struct's node in which get finds v. It corrects a counter's own sum too, for other readers.
+func (f field) set(n, v *docvalue.Node) *docvalue.Node {
+	if v.Type() != docvalue.Counter {
+		return n.With(f.key, v)
+	}
+	added, once := f.start(n)
+	if old := n.Get(f.key); old.Type() == docvalue.Scalar {
+		var integer int64
+		(&codec{t: reflect.TypeFor[int64]()}).setScalar(old, reflect.ValueOf(&integer).Elem())
+		once = added + integer
+	}
+	if added != once {
+		record := n.Get(startPrefix + f.key)
+		record = record.With(startAdded, record.Get(startAdded).WithCount(once))
+		n = n.With(startPrefix+f.key, record.With(startOnce, docvalue.NewScalar(once)))
+	}
+	return n.With(f.key, v)
+}
