@@ -16,7 +16,7 @@ import (
 	"github.com/p2pnode/p2pnode/crdt"
 	"github.com/p2pnode/p2pnode/crdt/commit"
 	"github.com/p2pnode/p2pnode/crdt/replica"
-	"github.com/p2pnode/p2pnode/internal/docedit"
+	"github.com/p2pnode/p2pnode/internal/docvalue"
 	"github.com/p2pnode/p2pnode/node"
 )
 
@@ -61,7 +61,6 @@ func attachClasses() []class {
 	return []class{
 		{CodeCorrupt, "ask its author to attach the file again", false, is(node.ErrAttachmentDamaged)},
 		{CodeNotFound, "try again when its author, a keeper or a member who has fetched it is online", true, is(node.ErrAttachmentUnavailable)},
-		{CodeUsage, "attach the file: p2pnode doc attach NAME /PATH FILE", false, is(docedit.ErrUnknownBlob)},
 	}
 }
 
@@ -79,7 +78,7 @@ func (s *server) docAttach(ctx context.Context, p *params, r *http.Request, _ *s
 	if err != nil {
 		return nil, err
 	}
-	edited, err := update(ctx, d, func(tx *crdt.Tx) error { return docedit.Set(tx, path, nil, blob) })
+	edited, err := s.setValue(ctx, d, path, constant(docvalue.NewScalar(blob)))
 	return result(Attached{edited, attachmentOf(path, blob, true)}, err)
 }
 
@@ -89,7 +88,7 @@ func checkAttach(ctx context.Context, d *replica.Doc, path []string) error {
 		return &Error{Code: CodeUsage, Message: "attach file: only private documents hold attachments", cause: crdt.ErrVersion,
 			Hint: "make a private copy: p2pnode doc fork --private NAME NEW"}
 	}
-	_, err := d.Update(ctx, func(tx *crdt.Tx) error { _, _, err := docedit.Parent(tx, path); return err })
+	_, err := d.Update(ctx, func(tx *crdt.Tx) error { _, err := targetOf(ctx, d, tx, path); return err })
 	return err
 }
 
@@ -135,7 +134,7 @@ func blobAt(ctx context.Context, d *replica.Doc, path []string) (commit.Blob, er
 	v, ok, err := d.Get(ctx, path...)
 	if i, notIndex := strconv.Atoi(path[len(path)-1]); err == nil && !ok && notIndex == nil {
 		v, _, err = d.Get(ctx, path[:len(path)-1]...)
-		if list, _ := v.([]any); i >= 0 && i < len(list) {
+		if list, _ := docvalue.PlainView(v).([]any); i >= 0 && i < len(list) {
 			v, ok = list[i], true
 		}
 	}
@@ -168,16 +167,32 @@ func (s *server) docAttachments(ctx context.Context, p *params, _ *stream) (any,
 		list.Policy = PolicyAll
 	}
 	hidden := maps.Clone(status.Complete)
-	for path, blob := range docedit.Blobs(view) {
+	eachBlob(nil, docvalue.PlainView(view), func(path []string, blob commit.Blob) {
 		list.Attachments = append(list.Attachments, attachmentOf(path, blob, status.Complete[blob.Root]))
 		delete(hidden, blob.Root)
-	}
+	})
 	visible := len(list.Attachments)
 	for root, stored := range hidden {
 		list.Attachments = append(list.Attachments, Attachment{Root: root.String(), Stored: stored})
 	}
 	slices.SortFunc(list.Attachments[visible:], func(a, b Attachment) int { return strings.Compare(a.Root, b.Root) })
 	return result(list, err)
+}
+
+// eachBlob visits the attachments in a view, in order. An index is a key.
+func eachBlob(path []string, view any, visit func([]string, commit.Blob)) {
+	switch v := view.(type) {
+	case commit.Blob:
+		visit(path, v)
+	case []any:
+		for i, element := range v {
+			eachBlob(append(path, strconv.Itoa(i)), element, visit)
+		}
+	case map[string]any:
+		for _, key := range slices.Sorted(maps.Keys(v)) {
+			eachBlob(append(path, key), v[key], visit)
+		}
+	}
 }
 
 func (s *server) docFetchAttachments(ctx context.Context, p *params, _ *stream) (any, error) {

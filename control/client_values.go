@@ -51,6 +51,8 @@ type Applied struct {
 	IDs     []string `json:"ids,omitempty"` // of the item of each insertion
 	Undo    int      `json:"undo"`          // groups that the origin can undo
 	Redo    int      `json:"redo"`
+	// Replaced is "map" or "list" if a text has taken the place of one.
+	Replaced string `json:"replaced,omitempty"`
 }
 
 // EditDoc applies a JSON array of operations atomically. Edits that have arrived since o.Base merge with them as

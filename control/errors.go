@@ -17,7 +17,7 @@ import (
 	"github.com/p2pnode/p2pnode/crdt/replica"
 	"github.com/p2pnode/p2pnode/exchange"
 	"github.com/p2pnode/p2pnode/internal/assemble"
-	"github.com/p2pnode/p2pnode/internal/docedit"
+	"github.com/p2pnode/p2pnode/internal/docvalue"
 	"github.com/p2pnode/p2pnode/internal/errno"
 	"github.com/p2pnode/p2pnode/internal/retain"
 	"github.com/p2pnode/p2pnode/internal/ticket"
@@ -147,9 +147,11 @@ func baseClasses() []class {
 		{CodeAuth, "keep the daemon running until the issuer is back online, or ask another manager for a ticket", true, is(replica.ErrRolePending)},
 		{CodeAuth, "ask a manager for a new ticket from p2pnode doc share", false, is(replica.ErrRedeemed)},
 		{CodeAuth, "to list the roles: p2pnode doc writers NAME", false, is(crdt.ErrRole)},
-		{CodeUsage, "set the whole list: only the elements that differ are changed", false, is(docedit.ErrInList)},
-		{CodeGeneral, "nothing was changed: an edit holds 32 MiB, and an element of an array about 240 KiB; set the value in parts", false, is(crdt.ErrFull)},
-		{CodeGeneral, "a key has up to 1,024 bytes of UTF-8, and a path up to 32 keys", false, is(commit.ErrLimit)},
+		{CodeUsage, "set the whole list: only the elements that differ are changed", false, is(docvalue.ErrInArray)},
+		{CodeGeneral, "nothing was changed: an edit holds 32 MiB; set the value in parts", false, is(crdt.ErrFull)},
+		{CodeGeneral, "nothing was changed: a key has up to 1,024 bytes of UTF-8, a path up to 32 keys, and an element of an array 200 KiB", false, is(commit.ErrLimit)},
+		{CodeUsage, "", false, is(docvalue.ErrValue, docvalue.ErrCycle)},
+		{CodeNotFound, "to list the items and their IDs: p2pnode doc get NAME --values", false, is(docvalue.ErrNotFound)},
 		{CodeUsage, "", false, is(replica.ErrName)},
 		{CodeUsage, "a REF is a CID, /ipfs/CID/path, ipfs://CID/path or /ipns/NAME/path", false, as[*unixfs.PathError]},
 		{CodeGeneral, "to list a directory: p2pnode ls REF; to download it: p2pnode get REF", false, as[*unixfs.NotFileError]},

@@ -11,7 +11,7 @@ import (
 	"github.com/p2pnode/p2pnode/crdt"
 	"github.com/p2pnode/p2pnode/crdt/commit"
 	"github.com/p2pnode/p2pnode/crdt/replica"
-	"github.com/p2pnode/p2pnode/internal/docedit"
+	"github.com/p2pnode/p2pnode/internal/docvalue"
 )
 
 // roles returns the names of the roles, indexed by commit.Role. Only private documents have the last two.
@@ -193,7 +193,7 @@ func (s *server) docGet(ctx context.Context, p *params, _ *stream) (any, error) 
 	case !ok:
 		return nil, &Error{Code: CodeNotFound, Message: fmt.Sprintf("no value at %s", Pointer(path))}
 	}
-	return Value{Value: marshalable(v), Locked: locked}, nil
+	return Value{Value: docvalue.PlainView(v), Locked: locked}, nil
 }
 
 // update makes one atomic edit and returns its last commit. Update comes first, since concurrent ones share a write
@@ -212,28 +212,56 @@ func update(ctx context.Context, d *replica.Doc, f func(*crdt.Tx) error) (Edited
 	return Edited{Commit: id.String()}, nil
 }
 
+// A valueFunc returns the value that replaces another; nil deletes it.
+type valueFunc func(old *docvalue.Node, tag docvalue.Tag) (*docvalue.Node, error)
+
+func constant(v *docvalue.Node) valueFunc {
+	return func(*docvalue.Node, docvalue.Tag) (*docvalue.Node, error) { return v, nil }
+}
+
+func targetOf(ctx context.Context, d *replica.Doc, tx *crdt.Tx, path []string) (docvalue.Target, error) {
+	return docvalue.NewTarget(tx, path, func(keys ...string) (any, bool, error) { return d.Get(ctx, keys...) })
+}
+
+// setValue changes the value at a path of the latest version.
+func (s *server) setValue(ctx context.Context, d *replica.Doc, path []string, f valueFunc) (Edited, error) {
+	docs, err := s.node.Docs()
+	if err != nil {
+		return Edited{}, err
+	}
+	tag, replaced := docvalue.TagOf(docs.Author()), ""
+	edited, err := update(ctx, d, func(tx *crdt.Tx) error {
+		target, err := targetOf(ctx, d, tx, path)
+		if err != nil {
+			return err
+		}
+		v, err := f(target.Value(), tag)
+		if err != nil {
+			return fmt.Errorf("set %s: %w", docvalue.Describe(path), err)
+		}
+		replaced = docvalue.Replaced(target.Value(), v)
+		return target.Set(v, tag)
+	})
+	edited.Replaced = replaced
+	return edited, err
+}
+
 // docSet makes a place hold a JSON value.
 // An object replaces the whole document if the path says "/": a missing path is more likely a mistake.
 func (s *server) docSet(ctx context.Context, p *params, _ *stream) (any, error) {
-	v, err := parseValue(p.text("value"))
+	v, err := docvalue.ParseUntyped([]byte(p.text("value")))
 	if err != nil {
 		p.refuse("value", err)
 	}
 	var path []string
-	if _, isObject := v.(map[string]any); !isObject || p.text("path") != "/" {
+	if !v.IsObject() || p.text("path") != "/" {
 		path = p.place()
 	}
 	d, err := s.doc(ctx, p)
 	if err != nil {
 		return nil, err
 	}
-	return result(update(ctx, d, func(tx *crdt.Tx) error {
-		old, _, err := d.Get(ctx, path...)
-		if err != nil {
-			return err
-		}
-		return docedit.Set(tx, path, old, v)
-	}))
+	return result(s.setValue(ctx, d, path, v.Like))
 }
 
 func (s *server) docRemove(ctx context.Context, p *params, _ *stream) (any, error) {
@@ -242,13 +270,7 @@ func (s *server) docRemove(ctx context.Context, p *params, _ *stream) (any, erro
 	if err != nil {
 		return nil, err
 	}
-	return result(update(ctx, d, func(tx *crdt.Tx) error {
-		m, key, err := docedit.Parent(tx, path)
-		if err == nil {
-			m.Remove(key)
-		}
-		return err
-	}))
+	return result(s.setValue(ctx, d, path, constant(nil)))
 }
 
 func (s *server) docWatch(ctx context.Context, p *params, out *stream) (any, error) {

@@ -8,6 +8,7 @@ import (
 
 	"github.com/p2pnode/p2pnode/crdt/commit"
 	"github.com/p2pnode/p2pnode/crdt/replica"
+	"github.com/p2pnode/p2pnode/internal/docvalue"
 )
 
 // heads reads the IDs of commits.
@@ -44,7 +45,7 @@ func (s *server) docAt(ctx context.Context, p *params, _ *stream) (any, error) {
 	if !ok {
 		return nil, &Error{Code: CodeNotFound, Message: fmt.Sprintf("no value at %s in that version", Pointer(path))}
 	}
-	return Value{Value: marshalable(v)}, nil
+	return Value{Value: docvalue.PlainView(v)}, nil
 }
 
 // docFork makes a copy of a document, as of a version if one is given.

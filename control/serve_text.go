@@ -7,8 +7,7 @@ import (
 	"net/http"
 	"unicode/utf8"
 
-	"github.com/p2pnode/p2pnode/crdt"
-	"github.com/p2pnode/p2pnode/internal/docedit"
+	"github.com/p2pnode/p2pnode/internal/docvalue"
 )
 
 // textBytesMax is the longest text in bytes that is put at once.
@@ -29,6 +28,5 @@ func (s *server) docText(ctx context.Context, p *params, r *http.Request, _ *str
 	if err != nil {
 		return nil, err
 	}
-	text := body.String()
-	return result(update(ctx, d, func(tx *crdt.Tx) error { return docedit.SetText(tx, path, text) }))
+	return result(s.setValue(ctx, d, path, constant(docvalue.New(docvalue.Text).WithText(body.String()))))
 }

@@ -66,7 +66,7 @@ func docEdit(ctx context.Context, p *params, d *mirrorcache.Doc, r *http.Request
 	applied := Applied{IDs: script.IDs()}
 	e.Func = func(base *docvalue.Node) (*docvalue.Node, error) {
 		draft, err := script.Apply(base)
-		applied.Changed = !docvalue.Equal(base, draft)
+		applied.Changed, applied.Replaced = !docvalue.Equal(base, draft), script.Replaced(base, draft)
 		return draft, err
 	}
 	if e.Origin != "" {

@@ -31,6 +31,8 @@ type Value struct {
 // Edited holds the commit of an edit, or "" if nothing changed.
 type Edited struct {
 	Commit string `json:"commit"`
+	// Replaced is "map" or "list" if a text has taken the place of one.
+	Replaced string `json:"replaced,omitempty"`
 }
 
 // Delta describes a change to a document.

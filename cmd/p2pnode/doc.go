@@ -163,6 +163,7 @@ func (a *app) edited(e control.Edited, err error) error {
 	if err != nil {
 		return err
 	}
+	a.warnReplaced(e.Replaced)
 	return a.result(e, func() error {
 		if e.Commit == "" {
 			a.note("no changes")

@@ -97,6 +97,7 @@ func (a *app) applied(e control.Applied, err error) error {
 	if err != nil {
 		return err
 	}
+	a.warnReplaced(e.Replaced)
 	return a.result(e, func() error {
 		if !e.Changed {
 			a.note("no changes")

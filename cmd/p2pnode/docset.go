@@ -66,11 +66,25 @@ func docSetCommand(a *app) *cobra.Command {
 	return cmd
 }
 
+const (
+	// byteOrderMark begins the files of some Windows programs.
+	byteOrderMark = "\ufeff"
+	// nearlyJSON matches a malformed object or array, and a quoted key in braces behind a comment or other text.
+	nearlyJSON = `(?s)^\s*(\{.*:.*\}|\[.*[,"'“”].*\])\s*$|^\s*[\[{]\s*"|\{\s*"[^"]*"\s*:`
+)
+
+// warnReplaced says that a text has replaced a map or list, however little it looked like JSON.
+func (a *app) warnReplaced(what string) {
+	if what != "" {
+		a.warn("a text has replaced a %s; doc log and doc at show the old value, and doc set --type json refuses malformed JSON", what)
+	}
+}
+
 // appendInput adds standard input to the arguments. A text keeps its final newline, and JSON does not.
 func (a *app) appendInput(args []string, kind string) ([]string, error) {
 	input, err := readInput(a.asUTF8(a.stdin))
-	if kind != "text" && json.Valid([]byte(input)) {
-		input = strings.TrimSpace(input)
+	if bare := strings.TrimPrefix(input, byteOrderMark); kind != "text" && json.Valid([]byte(bare)) {
+		input = strings.TrimSpace(bare)
 	}
 	return append(args, input), err
 }
@@ -126,7 +140,7 @@ func (a *app) valueOf(arg string) (string, error) {
 			return arg, nil
 		}
 		a.note("stored %s as text, because a number would not keep its exact spelling; use --type number to store a number", display(arg))
-	} else if regexp.MustCompile(`(?s)^\s*(\{.*:.*\}|\[.*[,"'“”].*\])\s*$`).MatchString(arg) {
+	} else if regexp.MustCompile(nearlyJSON).MatchString(arg) {
 		a.note("stored the value as text, because it is not valid JSON: %s", whyNotJSON(arg))
 	}
 	text, err := json.Marshal(arg)

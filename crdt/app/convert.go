@@ -9,26 +9,34 @@ import (
 // convert returns a node that a related type has stored as the codec's type would store it, and any other unchanged.
 // Every member computes the same result, and the first edit of the value writes it.
 func (c *codec) convert(n *docvalue.Node) *docvalue.Node {
-	s, isString := n.Scalar().(string)
 	switch {
-	case c.of == docvalue.Text && isString:
-		return n.WithText(s)
+	case c.of == docvalue.Text && n.Type() == docvalue.Scalar:
+		if s, ok := scalarAs[string](n); ok {
+			return n.WithText(s)
+		}
 	case c.of == docvalue.List || c.of == docvalue.Tree:
 		return n.As(c.of)
 	case c.form == formSlice && n.HasTree():
 		return n.As(docvalue.List)
 	case c.form == formCounter && n.Type() == docvalue.Scalar:
-		if sum := reflect.New(c.t).Elem(); c.setScalar(n, sum) {
-			return n.WithCount(sum.Int())
+		if sum, ok := scalarAs[int64](n); ok {
+			return n.WithCount(sum)
 		}
-	case c.form == formStruct && isString:
+	case c.form == formMarshaler && n.Type() == docvalue.Object && c.fits(n.Get(c.t.Name())):
+		return n.Get(c.t.Name()) // of a struct that embeds it
+	case c.form == formStruct && n.Type() == docvalue.Scalar:
 		for _, f := range c.fields {
-			if c.t.FieldByIndex(f.index).Anonymous && f.codec.fits(n) && isMarshaler(f.codec.t) {
+			if c.t.FieldByIndex(f.index).Anonymous && f.codec.isScalar() && f.codec.fits(n) {
 				return docvalue.New(docvalue.Object).With(f.key, n)
 			}
 		}
 	}
 	return n
+}
+
+func scalarAs[T any](n *docvalue.Node) (v T, ok bool) {
+	ok = (&codec{t: reflect.TypeFor[T]()}).setScalar(n, reflect.ValueOf(&v).Elem())
+	return v, ok
 }
 
 // Each member who converts an integer field to a counter adds the integer to it. An object beside the field records
@@ -64,8 +72,7 @@ func (f field) set(n, v *docvalue.Node) *docvalue.Node {
 	}
 	added, once := f.start(n)
 	if old := n.Get(f.key); old.Type() == docvalue.Scalar {
-		var integer int64
-		(&codec{t: reflect.TypeFor[int64]()}).setScalar(old, reflect.ValueOf(&integer).Elem())
+		integer, _ := scalarAs[int64](old)
 		once = added + integer
 	}
 	if added != once {

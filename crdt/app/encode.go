@@ -64,6 +64,9 @@ func (e *encoder) encode(c *codec, base *docvalue.Node, v reflect.Value, z zeros
 	if converted != base && docvalue.Equal(n, converted) {
 		return base
 	}
+	if converted != base && c.form == formMarshaler {
+		return base.With(c.t.Name(), n) // the other fields of the struct that embeds it stay
+	}
 	if err := n.Err(); err != nil && c.form <= formHandle {
 		return docvalue.NewInvalid(fmt.Errorf("%s: %w", c.t, err))
 	}

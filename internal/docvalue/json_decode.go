@@ -36,7 +36,7 @@ func (d Decoder) Value(data []byte) (*Node, error) {
 func (d Decoder) node(v any) (*Node, error) {
 	switch v := v.(type) {
 	case *Node: // from retype
-		return v, nil
+		return v, v.Err()
 	case []any:
 		values, err := d.scalars(v)
 		if err != nil {
@@ -65,7 +65,7 @@ func (d Decoder) scalars(list []any) ([]any, error) {
 	for i, v := range list {
 		n, err := d.node(v)
 		if err == nil && n.Type() != Scalar {
-			err = fmt.Errorf("%w: an array holds only scalars; use a %s", ErrValue, tagList)
+			err = fmt.Errorf("%w: an array holds only strings, numbers, booleans, null and unchanged attachments; use an object with a key for each element, or a %s", ErrValue, tagList)
 		}
 		if err != nil {
 			return nil, fmt.Errorf("element %d: %w", i, err)
@@ -220,15 +220,43 @@ func newFloat(f float64) *Node {
 	return NewScalar(f)
 }
 
-// parseNumber returns an int64 or a float64. An integer beyond int64 is a float only if that is how the float prints,
-// as in JavaScript: other digits would be lost.
+// floatDigits is the number of digits with which C and others print a float64.
+const floatDigits = 17
+
+// parseNumber returns an int64, or a float64 that prints as the same number, in its shortest form or with floatDigits.
+// Other digits would be lost.
 func parseNumber(text string) (any, error) {
 	if n, err := strconv.ParseInt(text, 10, 64); err == nil {
 		return n, nil
 	}
 	f, err := strconv.ParseFloat(text, 64)
-	if err != nil || !strings.ContainsAny(text, ".eE") && strconv.FormatFloat(f, 'f', -1, 64) != text {
-		return nil, fmt.Errorf("%w: the number %.80s does not fit in 64 bits; use a string", ErrValue, text)
+	if err != nil {
+		return nil, fmt.Errorf("%w: number %.80s is too large: store it as a string", ErrValue, text)
+	}
+	given, kept := decimalOf(text), strconv.FormatFloat(f, 'g', -1, 64)
+	if given != decimalOf(kept) && (!strings.ContainsAny(text, ".eE") || given != decimalOf(strconv.FormatFloat(f, 'g', floatDigits, 64))) {
+		return nil, fmt.Errorf("%w: number %.80s would be rounded to %s: round it, or store it as a string", ErrValue, text, kept)
 	}
 	return newFloat(f).value, nil
+}
+
+// decimal is a decimal number: the same for all ways to write it.
+type decimal struct {
+	negative bool
+	digits   string // without zeros at either end
+	power    int    // of ten, by which they count; 0 for 0
+}
+
+// decimalOf reads a JSON number of which the exponent is not absurd: it is that of a float64.
+func decimalOf(text string) (d decimal) {
+	text, d.negative = strings.CutPrefix(text, "-")
+	mantissa, exponent, _ := strings.Cut(strings.ToLower(text), "e")
+	d.power, _ = strconv.Atoi(exponent) // 0 without one
+	whole, part, _ := strings.Cut(mantissa, ".")
+	all := strings.TrimRight(whole+part, "0")
+	d.power += len(whole) - len(all)
+	if d.digits = strings.TrimLeft(all, "0"); d.digits == "" {
+		return decimal{}
+	}
+	return d
 }

@@ -48,7 +48,7 @@ type Script struct {
 
 type step struct {
 	Op
-	plain any // the value of assign
+	plain Untyped // the value of assign
 }
 
 // Script reads a JSON array of operations.
@@ -75,7 +75,7 @@ func (d Decoder) step(f *fields) (s step, err error) {
 	switch s.Action {
 	case Delete:
 	case assign:
-		s.plain = f.required("value")
+		s.plain = Untyped{f.required("value")}
 	case Set:
 		s.Value, err = d.node(f.required("value"))
 	case Add:
@@ -152,6 +152,32 @@ func (s Script) IDs() (ids []string) {
 	return ids
 }
 
+// Replaced returns the first result of [Replaced] for the paths of the operations, given the roots before and after.
+func (s Script) Replaced(before, after *Node) (what string) {
+	for _, step := range s.steps {
+		if what == "" && (step.Action == Set || step.Action == assign) {
+			old, _ := before.Find(step.Path...)
+			v, _ := after.Find(step.Path...)
+			what = Replaced(old, v)
+		}
+	}
+	return what
+}
+
+// Replaced returns "map" or "list" if v is a string or text in place of one, and otherwise "". The usual cause is
+// malformed JSON.
+func Replaced(old, v *Node) string {
+	if _, isString := v.Scalar().(string); isString || v.Type() == Text {
+		switch old.Type() {
+		case Object, Map:
+			return "map"
+		case Array, List, Tree:
+			return "list"
+		}
+	}
+	return ""
+}
+
 // Apply returns a root after the operations. It may be called more than once.
 func (s Script) Apply(root *Node) (*Node, error) {
 	for i, step := range s.steps {
@@ -175,7 +201,7 @@ func (s Script) complete(step step, root *Node) (op Op, err error) {
 	case op.Action == assign:
 		old, _ := root.Find(op.Path...)
 		op.Action = Set
-		if op.Value, err = s.decoder.node(retype(old, step.plain)); err != nil {
+		if op.Value, err = step.plain.Like(old, s.decoder.Tag); err != nil {
 			return op, fmt.Errorf("%s %s: %w", assign, Describe(op.Path), err)
 		}
 	case op.Index == atEnd:

@@ -1,9 +1,14 @@
 package docvalue
 
 import (
+	"cmp"
+	"encoding/base64"
 	"encoding/json"
+	"maps"
 	"math"
+	"slices"
 
+	"github.com/p2pnode/p2pnode/crdt"
 	"github.com/p2pnode/p2pnode/crdt/commit"
 )
 
@@ -14,27 +19,57 @@ func (n *Node) PlainJSON() any {
 	case Text:
 		return n.String()
 	case Array:
-		return eachScalar(n.Values(), PlainScalar)
+		return eachScalar(n.Values(), plainScalar)
 	case Object, Map:
 		return n.eachMember((*Node).PlainJSON)
 	case List, Tree:
 		return n.eachItem((*Node).PlainJSON)
 	}
-	return PlainScalar(n.Scalar())
+	return plainScalar(n.Scalar())
 }
 
-// PlainScalar returns a scalar in the plain form.
-func PlainScalar(v any) any {
+// plainScalar returns a scalar in the plain form.
+func plainScalar(v any) any {
 	if f, ok := v.(float64); ok && math.IsInf(f, 0) {
 		return floatJSON(f)
 	}
 	return v
 }
 
-// retype turns parsed JSON in the plain form into the JSON form, with the types of the value that it is assigned to.
-// So a value can be read, changed and written back. Unchanged scalars become the nodes that they were.
-func retype(old *Node, v any) any {
-	if old.Type() == Scalar && printed(PlainScalar(old.value)) == printed(v) {
+// Untyped is a value in the plain form. It takes its types from the value that it replaces, so a value can be read,
+// changed and written back.
+type Untyped struct{ json any }
+
+// ParseUntyped reads a value in the plain form.
+func ParseUntyped(data []byte) (Untyped, error) {
+	v, err := parseJSON(data)
+	return Untyped{v}, err
+}
+
+// IsObject reports whether the value is a JSON object.
+func (u Untyped) IsObject() bool {
+	_, ok := u.json.(members)
+	return ok
+}
+
+// Like returns the value with the types of old. The JSON of an attachment anywhere in old stands for that attachment.
+func (u Untyped) Like(old *Node, tag Tag) (*Node, error) {
+	r := retyper{Decoder{Tag: tag}, make(map[string]*Node)}
+	for b := range old.Attachments() {
+		r.attachments[printed(b)] = NewScalar(b)
+	}
+	return r.decoder.node(r.retype(old, u.json))
+}
+
+// A retyper turns parsed JSON in the plain form into the JSON form. It leaves malformed parts to the decoder.
+type retyper struct {
+	decoder     Decoder
+	attachments map[string]*Node // by their JSON
+}
+
+// retype returns v with the types of old. Unchanged scalars become the nodes that they were.
+func (r retyper) retype(old *Node, v any) any {
+	if old.Type() == Scalar && printed(plainScalar(old.value)) == printed(v) {
 		return old
 	}
 	switch v := v.(type) {
@@ -47,59 +82,121 @@ func retype(old *Node, v any) any {
 			return members{tagCounter: v}
 		}
 	case members:
-		return retypeMembers(old, v)
+		return r.object(old, v)
 	case []any:
-		if t := old.Flat().Type(); t == List || t == Tree {
-			return members{"$" + string(t): retypeItems(old, v)}
-		}
-		return retypeScalars(old, v)
+		return r.array(old.Flat(), v)
 	}
 	return v
 }
 
-func retypeMembers(old *Node, v members) any {
+func (r retyper) object(old *Node, v members) any {
+	if _, ok := v["attachment"].(string); ok && r.attachments[printed(v)] != nil {
+		return r.attachments[printed(v)]
+	}
+	t, items := storedItems(v)
+	switch t {
+	case List, Tree:
+		return r.items(t, old, items)
+	case Map:
+		v = make(members)
+		for _, it := range items {
+			v[it.(members)["id"].(string)] = it.(members)["value"]
+		}
+	default:
+		t = old.Type()
+	}
 	m := make(members, len(v))
 	for key, member := range v {
-		if old.Type() == Map {
-			m[key] = retype(old.Get(key), member)
+		if t == Map {
+			m[key] = r.retype(old.Get(key), member)
 		} else {
-			m[escapeKey(key)] = retype(old.Get(key), member)
+			m[escapeKey(key)] = r.retype(old.Get(key), member)
 		}
 	}
-	if old.Type() == Map {
+	if t == Map {
 		return members{tagMap: m}
 	}
 	return m
 }
 
-// retypeItems leaves a malformed item to the decoder.
-func retypeItems(old *Node, items []any) []any {
-	list := make([]any, len(items))
-	for i, item := range items {
-		given, _ := item.(members)
-		id, _ := given["id"].(string)
-		m := make(members)
-		for name, v := range given {
-			if m[name] = v; name == "value" {
-				m[name] = retype(old.Get(id), v)
-			}
-		}
-		list[i] = m
-	}
-	return list
-}
-
-func retypeScalars(old *Node, values []any) []any {
+func (r retyper) array(old *Node, v []any) any {
 	known := make(map[string]*Node)
-	for _, v := range old.Flat().Values() {
-		known[printed(PlainScalar(v))] = &Node{kind: commit.Register, value: v}
+	for _, v := range old.Values() {
+		known[printed(plainScalar(v))] = &Node{kind: commit.Register, value: v}
 	}
-	return eachScalar(values, func(v any) any {
-		if n, ok := known[printed(v)]; ok {
+	values := eachScalar(v, func(v any) any {
+		text := printed(v)
+		if n := cmp.Or(known[text], r.attachments[text]); n != nil {
 			return n
 		}
 		return v
 	})
+	t := old.Type()
+	if t != List && t != Tree {
+		return values
+	}
+	if !slices.ContainsFunc(values, func(v any) bool { return Untyped{v}.IsObject() }) && t == List {
+		list, err := r.decoder.node(values) // bare scalars in place of items
+		if err == nil {
+			list, err = old.withScalars(list, r.decoder.Tag)
+		}
+		if err != nil {
+			return NewInvalid(err)
+		}
+		return list
+	}
+	return r.items(t, old, v)
+}
+
+func (r retyper) items(t Type, old *Node, items []any) any {
+	list := make([]any, len(items))
+	for i, item := range items {
+		given, _ := item.(members)
+		id, _ := given["id"].(string)
+		m := maps.Clone(given)
+		if v, ok := m["value"]; ok {
+			m["value"] = r.retype(old.Get(id), v)
+		}
+		list[i] = m
+	}
+	return members{"$" + string(t): list}
+}
+
+// storedItems reads the JSON of the maps that store a collection, as [PlainView] has them, and returns the items in
+// the plain form. The type is Absent for any other object.
+func storedItems(v members) (t Type, items []any) {
+	var key string
+	for k := range v {
+		if k == arrayKey {
+			continue
+		}
+		if key != "" || collectionType(k) == Absent {
+			return Absent, nil
+		}
+		key = k
+	}
+	stored, ok := v[key].(members)
+	if !ok {
+		return Absent, nil
+	}
+	places := make(members)
+	for id, item := range stored {
+		given, _ := item.(members)
+		if _, valued := given[valueKey]; !valued && given[liveKey] == nil && given[placeKey] == nil {
+			return Absent, nil
+		}
+		if _, live := given[liveKey]; live {
+			text, _ := given[placeKey].(string)
+			at, _ := base64.StdEncoding.DecodeString(text) // a malformed place has a reading too
+			places[id] = members{liveKey: true, placeKey: at}
+		}
+	}
+	order := load(crdt.Keys{}, members{key: places})
+	for id := range order.All() {
+		parent, _, _ := order.Place(id)
+		items = append(items, members{"id": id, "parent": parent, "value": stored[id].(members)[valueKey]})
+	}
+	return order.Type(), items
 }
 
 func printed(v any) string {

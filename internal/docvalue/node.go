@@ -5,6 +5,7 @@
 //	collection.go  lists, trees and maps of items; index.go orders them, by the keys of position.go
 //	elements.go    lists that stand for Go's slices and arrays; match.go finds their items again
 //	write.go       turns the difference between a version and its edited copy into edits of the document
+//	target.go      the same for one path of the latest version
 //	op.go          the same difference as operations for apps; patch.go applies them
 //	json.go        the JSON form of values and operations, for the control API
 //
@@ -37,6 +38,12 @@ var (
 	// ErrCycle means that a move would put an item below itself.
 	ErrCycle = errors.New("an item cannot move below itself")
 )
+
+// limitError is an ErrValue for a key or string that no commit holds.
+type limitError struct{}
+
+func (limitError) Error() string   { return ErrValue.Error() }
+func (limitError) Unwrap() []error { return []error{ErrValue, commit.ErrLimit} }
 
 // ScalarSizeMax is the maximum size of a string or []byte that is not a text. With the longest path it fits in a commit.
 const ScalarSizeMax = 200 << 10
@@ -120,7 +127,7 @@ func checkScalar(v any) error {
 			return fmt.Errorf("%w: a string must be UTF-8; use bytes", ErrValue)
 		}
 		if len(v) > ScalarSizeMax {
-			return fmt.Errorf("%w: a string of %d bytes exceeds the limit of %d; use a text", ErrValue, len(v), ScalarSizeMax)
+			return fmt.Errorf("%w: a string of %d bytes exceeds the limit of %d; use a text", limitError{}, len(v), ScalarSizeMax)
 		}
 	case []byte:
 		if len(v) > ScalarSizeMax {

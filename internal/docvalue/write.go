@@ -22,13 +22,7 @@ type Edit struct {
 // Write makes the edits that turn Base into Draft. Whatever has arrived since Version is treated as concurrent with
 // them, and so is neither erased nor misplaced.
 func (e Edit) Write(tx *crdt.Tx) error {
-	if err := e.Draft.Err(); err != nil {
-		return err
-	}
-	if e.Draft == nil || e.Draft.kind != commit.Map {
-		return fmt.Errorf("%w: a document must be an object, not %s", ErrValue, e.Draft.Type())
-	}
-	return writer{e.Version, tx.Keys, nil}.children(e.Base, e.Draft, e.Now)
+	return writer{e.Version, tx.Keys, nil}.root(e.Base, e.Draft, e.Now)
 }
 
 // A writer edits one map of the document.
@@ -45,6 +39,17 @@ func (w writer) below(key string) writer {
 // holdsItems reports whether the map's children are a collection's items.
 func (w writer) holdsItems() bool {
 	return len(w.path) > 0 && collectionType(w.path[len(w.path)-1]) != Absent
+}
+
+// root is children for a draft that may be no map.
+func (w writer) root(base, draft, now *Node) error {
+	if err := draft.Err(); err != nil {
+		return err
+	}
+	if draft == nil || draft.kind != commit.Map {
+		return fmt.Errorf("%w: a document must be an object, not %s", ErrValue, draft.Type())
+	}
+	return w.children(base, draft, now)
 }
 
 // children writes the differences between two maps. Any of the three may be nil.
@@ -153,7 +158,7 @@ func (w writer) check(key string, draft *Node) error {
 	case err != nil:
 		return err
 	case len(key) > commit.KeyMax || !utf8.ValidString(key):
-		return fmt.Errorf("%w: a key must be UTF-8 of at most %d bytes", ErrValue, commit.KeyMax)
+		return fmt.Errorf("%w: a key must be UTF-8 of at most %d bytes", limitError{}, commit.KeyMax)
 	case len(w.path) >= commit.DepthMax:
 		return fmt.Errorf("%w: values nest at most %d levels deep, and a list, tree or map of items counts as three", ErrValue, commit.DepthMax)
 	}

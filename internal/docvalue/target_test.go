@@ -1,9 +1,8 @@
-package docedit
+package docvalue
 
 import (
 	"bytes"
 	"crypto/ed25519"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"strings"
@@ -24,8 +23,8 @@ func (s shelf) Block(id commit.ID) (block.Block, error) {
 	return block.Block{}, block.ErrNotFound
 }
 
-// writer is a replica with the commits that it has made.
-type writer struct {
+// member is a replica with the commits that it has made.
+type member struct {
 	*crdt.Doc
 	t      *testing.T
 	key    ed25519.PrivateKey
@@ -34,7 +33,7 @@ type writer struct {
 	head   crdt.Head
 }
 
-func newWriters(t *testing.T) (ann, bob *writer) {
+func newWriters(t *testing.T) (ann, bob *member) {
 	key := func(n byte) ed25519.PrivateKey {
 		return ed25519.NewKeyFromSeed(bytes.Repeat([]byte{n}, ed25519.SeedSize))
 	}
@@ -43,22 +42,22 @@ func newWriters(t *testing.T) (ann, bob *writer) {
 		t.Fatal(err)
 	}
 	s := shelf{root.ID: first}
-	open := func(key ed25519.PrivateKey) *writer {
-		w := &writer{crdt.New(root.ID, commit.AuthorOf(key), s), t, key, s, []block.Block{first}, root}
+	open := func(key ed25519.PrivateKey) *member {
+		w := &member{crdt.New(root.ID, commit.AuthorOf(key), s), t, key, s, []block.Block{first}, root}
 		w.pull(w)
 		return w
 	}
 	return open(key(1)), open(key(2))
 }
 
-func (w *writer) pull(from *writer) {
+func (w *member) pull(from *member) {
 	w.t.Helper()
 	if _, err := w.Apply(from.blocks, []crdt.Head{from.head}); err != nil {
 		w.t.Fatal(err)
 	}
 }
 
-func (w *writer) commit(f func(*crdt.Tx) error) {
+func (w *member) commit(f func(*crdt.Tx) error) {
 	w.t.Helper()
 	if err := w.Transact(f); err != nil {
 		w.t.Fatal(err)
@@ -75,13 +74,32 @@ func (w *writer) commit(f func(*crdt.Tx) error) {
 	}
 }
 
-func (w *writer) edit(want string) {
+func (w *member) target(tx *crdt.Tx, path ...string) (Target, error) {
+	return NewTarget(tx, path, func(keys ...string) (any, bool, error) { v, ok := w.Get(keys...); return v, ok, nil })
+}
+
+func (w *member) assign(tx *crdt.Tx, value string, path ...string) error {
+	target, err := w.target(tx, path...)
+	if err != nil {
+		return err
+	}
+	v, err := parseLike(target.Value(), value)
+	if err != nil {
+		return err
+	}
+	return target.Set(v, 1)
+}
+
+func (w *member) edit(want string) {
 	w.t.Helper()
-	w.commit(func(tx *crdt.Tx) error { return SetText(tx, []string{"body"}, want) })
+	w.commit(func(tx *crdt.Tx) error {
+		target, err := w.target(tx, "body")
+		return errors.Join(err, target.Set(New(Text).WithText(want), 1))
+	})
 	w.has(want)
 }
 
-func (w *writer) has(want string) {
+func (w *member) has(want string) {
 	w.t.Helper()
 	v, _ := w.Get("body")
 	if got, isText := v.(string); !isText || got != want {
@@ -94,16 +112,12 @@ func (w *writer) has(want string) {
 	}
 }
 
-func (w *writer) set(value string, path ...string) {
+func (w *member) set(value string, path ...string) {
 	w.t.Helper()
-	var v any
-	if err := json.Unmarshal([]byte(value), &v); err != nil {
-		w.t.Fatal(err)
-	}
 	old, _ := w.Get(path...)
-	w.commit(func(tx *crdt.Tx) error { return Set(tx, path, old, v) })
-	if got, ok := w.Get(path...); !ok || encode(got) != value {
-		w.t.Errorf("set %s over %s: got %s", value, encode(old), encode(got))
+	w.commit(func(tx *crdt.Tx) error { return w.assign(tx, value, path...) })
+	if got, ok := w.Get(path...); !ok || printed(got) != value {
+		w.t.Errorf("set %s over %s: got %s", value, printed(old), printed(got))
 	}
 }
 
@@ -151,9 +165,9 @@ func TestSetOverATextMerges(t *testing.T) {
 	ann.has("1 2 3")
 }
 
-func TestAStringBeyondOneCommitBecomesAText(t *testing.T) {
+func TestAStringBeyondTheLimitBecomesAText(t *testing.T) {
 	ann, _ := newWriters(t)
-	for size, want := range map[int]commit.Kind{crdt.ValueSizeMax("a", "b"): commit.Register, crdt.ValueSizeMax("a", "b") + 1: commit.Text} {
+	for size, want := range map[int]commit.Kind{ScalarSizeMax: commit.Register, ScalarSizeMax + 1: commit.Text} {
 		ann.set(`{}`)
 		ann.set(`{"b":"`+strings.Repeat("x", size)+`"}`, "a")
 		ann.commit(func(tx *crdt.Tx) error {
@@ -186,17 +200,44 @@ func TestSetChangesOnlyWhatDiffers(t *testing.T) {
 	ann.commit(func(tx *crdt.Tx) error { tx.Counter("likes").Add(2); tx.Members("seen").Add("ann"); return nil })
 	bob.pull(ann)
 	head := ann.head
-	if ann.set(encode(ann.View())); ann.head != head {
+	if ann.set(printed(ann.View())); ann.head != head {
 		t.Error("the same value made a commit")
 	}
 	ann.set(`{"due":1,"likes":2,"seen":["ann"],"tags":["a","b","c"],"title":"Tea"}`)
 	bob.set(`{"due":2,"likes":2,"seen":["ann"],"tags":["b"],"title":"Milk","x":0}`)
 	bob.commit(func(tx *crdt.Tx) error { tx.Counter("likes").Add(1); return nil })
 	ann.pull(bob)
-	if got, want := encode(ann.View()), `{"due":2,"likes":3,"seen":["ann"],"tags":["b","c"],"title":"Tea"}`; got != want {
+	if got, want := printed(ann.View()), `{"due":2,"likes":3,"seen":["ann"],"tags":["b","c"],"title":"Tea"}`; got != want {
 		t.Errorf("merged into %s, want %s", got, want)
 	}
-	if err := ann.Update(func(tx *crdt.Tx) error { return Set(tx, []string{"tags", "0"}, nil, "z") }); !errors.Is(err, ErrInList) {
+	if err := ann.Update(func(tx *crdt.Tx) error { return ann.assign(tx, `"z"`, "tags", "0") }); !errors.Is(err, ErrInArray) {
 		t.Errorf("set inside a list: %v", err)
+	}
+}
+
+func TestAListOfScalarsActsAsAnArray(t *testing.T) {
+	ann, bob := newWriters(t)
+	tree := func(w *member) *Node { return Apply(nil, w.Content()) }
+	days := NewScalarList(false).WithSlots(make([]Item, 3))
+	ann.commit(Edit{Draft: New(Object).With("days", days)}.Write)
+	bob.pull(ann)
+	before := tree(ann)
+	ann.commit(func(tx *crdt.Tx) error { return ann.assign(tx, `[true,false,true]`, "days") })
+	draft, err := Patch(before, []Op{{Action: Splice, Path: []string{"days"}, Unit: Runes, Len: Offset{Runes: 1}, Values: []any{true}}}, 2)
+	if err != nil {
+		t.Fatal(err)
+	}
+	bob.commit(Edit{Base: before, Draft: draft, Now: before}.Write)
+	ann.pull(bob)
+	for _, form := range []any{tree(ann).JSON(), tree(ann).PlainJSON(), PlainView(ann.View())} {
+		if got := printed(form); got != `{"days":[true,false,true]}` {
+			t.Errorf("merged into %s", got)
+		}
+	}
+	if ops := Diff(before, tree(bob)); len(ops) != 1 || ops[0].Action != Splice {
+		t.Errorf("the change is %v, want one splice", ops)
+	}
+	if err := ann.Update(func(tx *crdt.Tx) error { return ann.assign(tx, `true`, "days", "1") }); !errors.Is(err, ErrInArray) {
+		t.Errorf("set inside it: %v", err)
 	}
 }

@@ -1,4 +1,4 @@
-package docedit
+package docvalue
 
 import (
 	"fmt"
