@@ -65,7 +65,7 @@ func (s *server) docGrant(ctx context.Context, p *params, _ *stream) (any, error
 		return result(Edited{Commit: commitName(id)}, err)
 	}
 	id, err := d.Update(ctx, func(tx *crdt.Tx) error { tx.Grant(author, role); return nil })
-	return result(Edited{id.String()}, err)
+	return result(Edited{Commit: id.String()}, err)
 }
 
 // ShareDoc issues a ticket that grants role to author or, if author is empty, to the first peer that redeems it.

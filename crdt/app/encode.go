@@ -182,7 +182,8 @@ func (e *encoder) encodeStruct(c *codec, base *docvalue.Node, v reflect.Value, z
 	}
 	for _, f := range c.fields {
 		old := f.get(base)
-		if member := e.encode(f.codec, old, v.FieldByIndex(f.index), members); member != old {
+		// An unchanged list is set too: it may end with a hidden array, which earlier releases see only once it is written.
+		if member := e.encode(f.codec, old, v.FieldByIndex(f.index), members); member != old || old.Type() == docvalue.List {
 			n = f.set(n, member)
 		}
 	}

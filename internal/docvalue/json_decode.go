@@ -65,7 +65,8 @@ func (d Decoder) scalars(list []any) ([]any, error) {
 	for i, v := range list {
 		n, err := d.node(v)
 		if err == nil && n.Type() != Scalar {
-			err = fmt.Errorf("%w: an array holds only strings, numbers, booleans, null and unchanged attachments; use an object with a key for each element, or a %s", ErrValue, tagList)
+			err = fmt.Errorf("%w: an object or array inside an array, which holds only scalars and unchanged attachments; "+
+				"use an object with a key for each element, or a %s in the action set", ErrValue, tagList)
 		}
 		if err != nil {
 			return nil, fmt.Errorf("element %d: %w", i, err)
