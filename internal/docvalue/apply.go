@@ -61,7 +61,7 @@ func (n *Node) apply(of Type, deltas []crdt.Delta, depth int) *Node {
 		if n != nil {
 			old = n.index
 		}
-		m.index = old.update(m, ids...)
+		m.index = old.update(n, m, ids...)
 	}
 	return m
 }

@@ -10,15 +10,14 @@ import (
 	"github.com/p2pnode/p2pnode/crdt"
 	"github.com/p2pnode/p2pnode/crdt/commit"
 	"github.com/p2pnode/p2pnode/internal/diff"
+	"github.com/p2pnode/p2pnode/internal/docitem"
 )
 
 // A collection is a map whose key "$map", "$list" or "$tree" holds one map per item, by ID. An item has these keys.
 const (
-	// liveKey is written only when the item is created. A deletion removes it, and so hides whatever a concurrent edit
-	// or move leaves behind.
-	liveKey  = "is"
-	placeKey = "at" // see move
-	valueKey = "value"
+	liveKey  = docitem.LiveKey
+	placeKey = docitem.PlaceKey
+	valueKey = docitem.ValueKey
 )
 
 // collectionType returns the type of the collection that keeps its items under a key, or Absent.
@@ -58,28 +57,35 @@ func (n *Node) withItem(id string, item *Node) *Node {
 // withItems returns the collection with a new map of items, in which these have changed.
 func (n *Node) withItems(items *Node, changed ...string) *Node {
 	x := n.items().index
-	items.index = x.update(items, changed...)
+	items.index = x.update(n.items(), items, changed...)
 	return n.put("$"+string(x.of), items)
 }
 
-// settled returns a tree in which displaced items have moved to where readers see them. Without that, a later move
-// could end their cycle and make them jump.
-func (n *Node) settled() *Node {
+// settled returns a tree in which skipped moves are replaced by the places that readers see. Those are the moves that
+// form a cycle, which would take effect when it ends, and those of an item and its ancestors, which could form one with
+// a move below that item. Other orphans still return to their parent if its deletion is undone.
+func (n *Node) settled(id string) *Node {
 	items := n.items()
 	x := items.index
-	if len(x.displaced) == 0 {
+	skipped := slices.Clip(x.cyclic)
+	for ; id != ""; id = x.place(id).parent {
+		if x.moveOf(items, id).To.Parent != x.place(id).parent {
+			skipped = append(skipped, id)
+		}
+	}
+	if len(skipped) == 0 {
 		return n
 	}
-	for _, id := range x.displaced {
-		m := move{clock: x.clock + 1, to: *x.place(id)}
-		items = items.put(id, n.item(id).put(placeKey, NewScalar(m.encode(false))))
+	for _, id := range skipped {
+		m := docitem.Move{Clock: x.clock + 1, To: *x.place(id).stored()}
+		items = items.put(id, n.item(id).put(placeKey, NewScalar(m.Encode())))
 	}
-	return n.withItems(items, x.displaced...)
+	return n.withItems(items, skipped...)
 }
 
 // delete returns the collection without a live item and its descendants.
 func (n *Node) delete(id string) *Node {
-	n = n.settled()
+	n = n.settled("")
 	items, gone := n.items(), []string{id}
 	if items.index.of == Tree {
 		gone = slices.AppendSeq(gone, items.index.below(id))
@@ -167,9 +173,14 @@ func (n *Node) place(id, parent string, index int, v *Node, tag Tag) (*Node, err
 	if parent != "" && (t == List || n.Get(parent) == nil) {
 		return n, fmt.Errorf("parent %q: %w", parent, ErrNotFound)
 	}
-	settled := n.settled()
+	from, run, newParent := n.items().index.place(id), tag.insertions(), ""
+	if from != nil {
+		if run = tag.moves(); from.parent != parent {
+			newParent = parent
+		}
+	}
+	settled := n.settled(newParent)
 	others := *settled.items().index
-	from := others.place(id)
 	others.set(id, nil)
 	start, end := others.children(parent)
 	if index < 0 || index > end-start {
@@ -182,11 +193,15 @@ func (n *Node) place(id, parent string, index int, v *Node, tag Tag) (*Node, err
 	if start+index < end {
 		after, _ = others.order.At(start + index)
 	}
-	m := move{to: place{parent, between(before.key, after.key, tag).sortKey(id), id}}
+	var m docitem.Move
 	if t == Tree && from != nil {
-		m.clock, m.from = others.clock+1, *from
+		// A move among siblings keeps the previous parent, to which the item returns if this one is deleted.
+		if m = *others.moveOf(settled.items(), id); from.parent != parent || m.To.Parent != parent {
+			m.Clock, m.From = others.clock+1, from.stored()
+		}
 	}
-	item := settled.item(id).put(placeKey, NewScalar(m.encode(m.clock > 0)))
+	m.To = docitem.Place{Parent: parent, Digits: between(before.key, after.key, run)}
+	item := settled.item(id).put(placeKey, NewScalar(m.Encode()))
 	if v != nil {
 		item = item.put(valueKey, v)
 	}

@@ -3,10 +3,10 @@ package docvalue
 import (
 	"cmp"
 	"iter"
-	"maps"
 	"slices"
 
 	"github.com/p2pnode/p2pnode/crdt/commit"
+	"github.com/p2pnode/p2pnode/internal/docitem"
 	"github.com/p2pnode/p2pnode/internal/ranked"
 )
 
@@ -17,9 +17,12 @@ type index struct {
 	of     Type
 	order  ranked.Map[place, struct{}]
 	places ranked.Map[itemID, *place]
-	// displaced lists the items of a tree that are not where their latest move has put them: see resolve.
-	displaced []string
-	clock     uint64 // the greatest of all moves
+
+	// These are the items of a tree that are not where their latest move has put them: see resolver.
+	orphans ranked.Map[place, struct{}] // by the missing parent, without keys; some may have moved on
+	cyclic  []string
+
+	clock uint64 // the greatest of all moves
 }
 
 type itemID string
@@ -31,6 +34,15 @@ type place struct {
 	parent string
 	key    position // a sort key; nil in a map, whose items are sorted by ID
 	id     string
+}
+
+func placeOf(id string, p docitem.Place) *place {
+	return &place{p.Parent, position(p.Digits).sortKey(id), id}
+}
+
+// stored is the inverse of placeOf.
+func (p place) stored() *docitem.Place {
+	return &docitem.Place{Parent: p.parent, Digits: p.key[:len(p.key)-1]}
 }
 
 func (p place) Compare(o place) int {
@@ -76,10 +88,10 @@ func (x *index) below(parent string) iter.Seq[string] {
 }
 
 // set changes the place of an item in an index that is not shared yet; nil removes it.
-func (x *index) set(id string, p *place) (changed bool) {
+func (x *index) set(id string, p *place) {
 	old := x.place(id)
 	if old == p || old != nil && p != nil && old.Compare(*p) == 0 {
-		return false
+		return
 	}
 	if old != nil {
 		x.order = x.order.Delete(*old)
@@ -89,123 +101,49 @@ func (x *index) set(id string, p *place) (changed bool) {
 	} else {
 		x.order, x.places = x.order.Put(*p, struct{}{}), x.places.Put(itemID(id), p)
 	}
-	return true
 }
 
-// moveOf returns an item's latest move. ok is false unless the item is live.
-func (x *index) moveOf(items *Node, id string) (m move, ok bool) {
-	item := items.child(name{id, commit.Map})
-	if item.child(name{liveKey, commit.Register}) == nil || id == "" && x.of != Map {
-		return m, false
-	}
-	if x.of == Map {
-		return move{to: place{id: id}}, true
-	}
-	data, _ := item.child(name{placeKey, commit.Register}).Scalar().([]byte)
-	if m = parseMove(id, data); x.of == List {
-		m.to.parent = ""
-	}
-	return m, true
+func (x *index) isLive(items *Node, id string) bool {
+	return items.register(id, liveKey) != nil && (id != "" || x.of == Map)
 }
 
-// update returns the index after changes of some items.
-func (x *index) update(items *Node, ids ...string) *index {
+// register returns a register of an item, given the map of items.
+func (n *Node) register(id, key string) *Node {
+	return n.child(name{id, commit.Map}).child(name{key, commit.Register})
+}
+
+// moveOf returns an item's latest move, or nil unless the item is live.
+func (x *index) moveOf(items *Node, id string) *docitem.Move {
+	if !x.isLive(items, id) {
+		return nil
+	}
+	m, _ := docitem.ParseMove(items.register(id, placeKey).Scalar())
+	return &m
+}
+
+// update returns the index of a map of items. x is that of an older map, which differs in these items.
+func (x *index) update(old, items *Node, ids ...string) *index {
 	next := *x
 	var moved []string
 	for _, id := range ids {
-		var p *place
-		if m, ok := x.moveOf(items, id); ok {
-			p, next.clock = &m.to, max(next.clock, m.clock)
-		}
-		if next.set(id, p) {
-			moved = append(moved, id)
-		}
-	}
-	if x.of == Tree && (len(x.displaced) > 0 || !next.rooted(moved)) {
-		next.resolve(items)
-	}
-	return &next
-}
-
-// rooted reports whether the invariant still holds after these items have moved or gone.
-func (x *index) rooted(moved []string) bool {
-	walk := map[string]int{"": -1} // the walk that has reached an item first
-	for i, id := range moved {
-		if x.place(id) == nil {
-			if start, end := x.children(id); start < end {
-				return false
-			}
+		if x.isLive(old, id) == x.isLive(items, id) && old.register(id, placeKey) == items.register(id, placeKey) {
 			continue
 		}
-		for {
-			if first, seen := walk[id]; seen && first == i {
-				return false
-			} else if seen {
-				break
+		switch m := x.moveOf(items, id); {
+		case x.of == Tree:
+			if moved = append(moved, id); m != nil {
+				next.clock = max(next.clock, m.Clock)
 			}
-			p := x.place(id)
-			if p == nil {
-				return false
-			}
-			walk[id], id = i, p.parent
+		case m == nil:
+			next.set(id, nil)
+		case x.of == List:
+			next.set(id, placeOf(id, docitem.Place{Digits: m.To.Digits}))
+		default:
+			next.set(id, &place{id: id})
 		}
 	}
-	return true
-}
-
-// resolve restores the invariant of a tree. An item whose parent is deleted falls back to its previous place, as does
-// the latest move of each cycle. If that is no better, it falls back to the top level.
-func (x *index) resolve(items *Node) {
-	moves, places := make(map[string]move), make(map[string]place)
-	for id := range x.places.From(0) {
-		moves[string(id)], _ = x.moveOf(items, string(id))
-		places[string(id)] = moves[string(id)].to
+	if len(moved) > 0 {
+		next.resolve(items, moved)
 	}
-	ids := slices.Sorted(maps.Keys(moves))
-	for _, id := range misplaced(ids, places, moves) {
-		places[id] = moves[id].from
-	}
-	for _, id := range misplaced(ids, places, moves) {
-		places[id] = place{key: places[id].key, id: id}
-	}
-	x.displaced = nil
-	for _, id := range ids {
-		p := places[id]
-		if x.set(id, &p); p.Compare(moves[id].to) != 0 {
-			x.displaced = append(x.displaced, id)
-		}
-	}
-}
-
-// misplaced returns the items whose parent is missing, and the latest move of each cycle.
-func misplaced(ids []string, places map[string]place, moves map[string]move) (list []string) {
-	walk := map[string]int{"": -1}
-	for i, id := range ids {
-		for {
-			if first, seen := walk[id]; seen {
-				if first == i {
-					list = append(list, latestInCycle(id, places, moves))
-				}
-				break
-			}
-			walk[id] = i
-			parent := places[id].parent
-			if _, ok := places[parent]; !ok && parent != "" {
-				list = append(list, id)
-				break
-			}
-			id = parent
-		}
-	}
-	return list
-}
-
-func latestInCycle(start string, places map[string]place, moves map[string]move) string {
-	latest := start
-	for id := places[start].parent; id != start; id = places[id].parent {
-		if cmp.Or(cmp.Compare(moves[id].clock, moves[latest].clock), cmp.Compare(id, latest)) > 0 {
-			latest = id
-		}
-	}
-	return latest
+	return &next
 }

@@ -2,15 +2,14 @@
 // and are deleted as a whole. Versions of a tree share all unchanged nodes.
 //
 //	apply.go       follows the document: a tree and its deltas give the next tree
-//	collection.go  lists, trees and maps of items; index.go orders them, by the keys of position.go
+//	collection.go  lists, trees and maps of items; index.go and resolve.go order them, by the keys of position.go
 //	elements.go    lists that stand for Go's slices and arrays; match.go finds their items again
 //	write.go       turns the difference between a version and its edited copy into edits of the document
 //	target.go      the same for one path of the latest version
 //	op.go          the same difference as operations for apps; patch.go applies them
 //	json.go        the JSON form of values and operations, for the control API
 //
-// Collections are ordinary maps and registers of package crdt (docs/document-protocol.md), so they need no new format,
-// and undo, history and compaction work on them unchanged.
+// Collections are ordinary maps and registers of package crdt (docs/document-protocol.md), so they need no new format.
 //
 // Invariant: a tree is a function of the document's state alone, and any state has one, whatever a member has written.
 package docvalue

@@ -1,0 +1,94 @@
+// Package docitem is the layout of a collection's items in a document (docs/document-protocol.md). Package docvalue reads
+// and writes items; package crdt needs their layout to undo moves and deletions.
+//
+// Invariant: any bytes parse as a move, so every state has one reading.
+package docitem
+
+import "encoding/binary"
+
+// A list or tree is a map that holds one map per item, by ID, under one of these keys.
+const (
+	ListKey = "$list"
+	TreeKey = "$tree"
+)
+
+// The keys of an item.
+const (
+	// LiveKey is written only when the item is created or restored. Without it, readers skip whatever the item holds.
+	LiveKey  = "is"
+	PlaceKey = "at" // see Move
+	ValueKey = "value"
+)
+
+// DigitMax bounds clocks, and digits in both directions, so that no difference overflows.
+const DigitMax = 1 << 60
+
+// IsDigit reports whether a position may hold d.
+func IsDigit(d int64) bool { return -DigitMax <= d && d <= DigitMax }
+
+// Place is where an item is. The parent of the top level is "".
+type Place struct {
+	Parent string
+	Digits []int64 // the position among its siblings
+}
+
+// Move is the value of an item's "at" register. All numbers are varints, the digits signed:
+//
+//	clock; then the place, and after a change of parent the previous place
+//	place: length, parent's ID; count, digits
+type Move struct {
+	Clock uint64 // above those that the writer had seen in the tree
+	To    Place
+	From  *Place // or nil
+}
+
+// Encode returns the register's value.
+func (m Move) Encode() []byte {
+	b := m.To.append(binary.AppendUvarint(nil, m.Clock))
+	if m.From != nil {
+		b = m.From.append(b)
+	}
+	return b
+}
+
+func (p Place) append(b []byte) []byte {
+	b = append(binary.AppendUvarint(b, uint64(len(p.Parent))), p.Parent...)
+	b = binary.AppendUvarint(b, uint64(len(p.Digits)))
+	for _, d := range p.Digits {
+		b = binary.AppendVarint(b, d)
+	}
+	return b
+}
+
+// ParseMove parses a register's value. If that is malformed, ok is false and the move leads to the top level.
+func ParseMove(value any) (m Move, ok bool) {
+	b, _ := value.([]byte)
+	clock, n := binary.Uvarint(b)
+	to, rest := parsePlace(b[max(n, 0):])
+	if n <= 0 || to == nil {
+		return m, false
+	}
+	from, _ := parsePlace(rest)
+	return Move{min(clock, DigitMax), *to, from}, true
+}
+
+// parsePlace returns nil for a missing or malformed place.
+func parsePlace(b []byte) (p *Place, rest []byte) {
+	size, n := binary.Uvarint(b)
+	if n <= 0 || size > uint64(len(b)-n) {
+		return nil, nil
+	}
+	parent, b := string(b[n:n+int(size)]), b[n+int(size):]
+	count, n := binary.Uvarint(b)
+	if n <= 0 || count > uint64(len(b)-n) {
+		return nil, nil
+	}
+	digits, b := make([]int64, count), b[n:]
+	for i := range digits {
+		if digits[i], n = binary.Varint(b); n <= 0 || !IsDigit(digits[i]) {
+			return nil, nil
+		}
+		b = b[n:]
+	}
+	return &Place{parent, digits}, b
+}
