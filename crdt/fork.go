@@ -144,7 +144,9 @@ func (c *copying) object(names []name, o *object) {
 	switch v := o.content.(type) {
 	case *mapping:
 		for _, child := range v.sorted() {
-			c.object(append(slices.Clone(names), child.name), child)
+			if !c.history.isDeleted(child) {
+				c.object(append(slices.Clone(names), child.name), child)
+			}
 		}
 	case *sum:
 		for _, n := range v.total().parts() {

@@ -28,7 +28,6 @@ type former struct {
 // find finds out. If the attic does not reach back far enough, it reads all commits.
 func (f *former) find() error {
 	d := f.doc
-	f.parts = make(map[*object][]sequence.Part)
 	f.root = newObject(nil, name{kind: commit.Map})
 	if f.touched.onlyOrdered() {
 		return nil
@@ -205,6 +204,14 @@ func (o *object) child(n name) *object {
 	return o.content.(*mapping).get(n)
 }
 
+// descend returns the object at a path below a map, or nil.
+func (o *object) descend(path []name) *object {
+	for _, n := range path {
+		o = o.child(n)
+	}
+	return o
+}
+
 // compare tells how a text or list differs from what it was.
 func (f *former) compare(now *object) []sequence.Part {
 	parts, ok := f.parts[now]
@@ -218,6 +225,9 @@ func (f *former) compare(now *object) []sequence.Part {
 		parts = f.letters(now).turned()
 	default:
 		parts = f.values(now).turned()
+	}
+	if f.parts == nil {
+		f.parts = make(map[*object][]sequence.Part)
 	}
 	f.parts[now] = parts
 	return parts

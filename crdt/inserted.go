@@ -130,11 +130,7 @@ func (i *inserted[E]) loadBase(n int) error {
 		}
 		f.base = root
 	}
-	o := f.base
-	for _, n := range i.names {
-		o = o.child(n)
-	}
-	i.list = i.read(o, 0, n)
+	i.list = i.read(f.base.descend(i.names), 0, n)
 	return nil
 }
 

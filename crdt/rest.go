@@ -10,12 +10,16 @@ import (
 type rest struct {
 	undone []commit.ID // by all that is left; each commit says so of one at least; nil for Transact
 	edits  []edit
+	upkeep bool // they undo the empty commit before them: see Doc.upkeep
 }
 
 // proceed opens a commit with as much of the rest as it can hold. previous is the commit with the
 // preceding edits, or nil.
 func (d *Doc) proceed(previous *commit.ID) error {
 	r := d.rest
+	if r.upkeep && r.undone == nil {
+		r.undone = []commit.ID{*previous}
+	}
 	tx := newTx(d)
 	// A value that has once filled a commit must fit beside what says that it is undone.
 	tx.room = editSize + len(commit.ID{})

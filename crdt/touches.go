@@ -25,14 +25,7 @@ func (t *touches) add(ops *commit.Ops) {
 		if o.Parent >= 0 {
 			parent = list[o.Parent]
 		}
-		n := name{o.Key, o.Kind}
-		if parent.below[n] == nil {
-			if parent.below == nil {
-				parent.below = make(map[name]*touches)
-			}
-			parent.below[n] = new(touches)
-		}
-		list[i] = parent.below[n]
+		list[i] = parent.reach([]name{{o.Key, o.Kind}})
 	}
 	for op := range ops.All() {
 		if op.Object < 0 {
@@ -66,6 +59,30 @@ func (t *touches) find(o *object) *touches {
 	}
 	if t = t.find(o.parent); t != nil {
 		t = t.at(o.name)
+	}
+	return t
+}
+
+// covers reports whether they were about the object at a path.
+func (t *touches) covers(path []name) bool {
+	for _, n := range path {
+		if t = t.at(n); t == nil {
+			return false
+		}
+	}
+	return true
+}
+
+// reach returns the entry of the object at a path, which it adds if necessary.
+func (t *touches) reach(path []name) *touches {
+	for _, n := range path {
+		if t.below == nil {
+			t.below = make(map[name]*touches)
+		}
+		if t.below[n] == nil {
+			t.below[n] = new(touches)
+		}
+		t = t.below[n]
 	}
 	return t
 }

@@ -1,6 +1,7 @@
 package crdt
 
 import (
+	"cmp"
 	"fmt"
 	"reflect"
 	"slices"
@@ -30,7 +31,8 @@ import (
 // value of a counter, register, set or map, and on the first call after Restore, but applies only
 // the operations on the objects that it needs.
 //
-// An undo consists of ordinary edits, so concurrent undos merge like edits, and each may
+// An undo consists of ordinary edits, so it can override a concurrent edit until
+// [Doc.CorrectUndos] is called. Concurrent undos merge like edits, and each may
 // restore what the other removes. Reinserted text is a copy, which later undos recognize by its
 // content until it is deleted too: text that was deleted, restored and deleted again may come
 // back with another undo.
@@ -62,7 +64,7 @@ func (d *Doc) Redo() error {
 			edits, err := d.edited(n)
 			return nil, edits, err
 		}
-		if undone[n] || slices.ContainsFunc(h.undos[n], func(t int) bool { return h.undos[t] != nil }) {
+		if undone[n] || d.isUpkeep(n) || slices.ContainsFunc(h.undos[n], func(t int) bool { return h.undos[t] != nil }) {
 			return nil, false, nil
 		}
 		// An Undo that needed several commits is redone as a whole.
@@ -121,40 +123,17 @@ func (d *Doc) revert(targets []int) error {
 		return err
 	}
 	h := d.history
-	f := &former{doc: d, touched: new(touches), version: h.tips(), from: d.source(nil)}
-	wanted := h.without(targets)
-	f.judge, f.first = wanted, wanted.skipped[0]
-	f.turn = h.turn(targets)
+	f := &former{doc: d, touched: new(touches), version: h.tips(), from: d.source(nil), first: targets[0], turn: d.turn(targets)}
 	for _, n := range targets {
-		for _, t := range append([]int{n}, h.undos[n]...) {
-			_, ops, err := f.from.commit(h.ids[t])
-			if err != nil {
-				return fmt.Errorf("undo in %s: %w", d.id, err)
-			}
-			f.touched.add(ops)
-		}
+		f.touch(f.touched, n)
 	}
-	if err := f.touchHidden(); err != nil {
+	f.fail(f.touchHidden())
+	f.touchErased(f.turn.from.skipped, func(live []name) bool { return f.touched.covers(live) && !d.root.descend(live).isThere() })
+	edits, err := (&reverting{former: f, targets: targets}).towards(h.without(f.first, targets))
+	if err != nil {
 		return fmt.Errorf("undo in %s: %w", d.id, err)
 	}
-	if d.attic.absent && f.first < d.attic.since && !f.touched.onlyOrdered() {
-		if err := d.remember(f.first); err != nil {
-			return fmt.Errorf("undo in %s: %w", d.id, err)
-		}
-	}
-	if err := f.find(); err != nil {
-		return fmt.Errorf("undo in %s: %w", d.id, err)
-	}
-	r := reverting{former: f, targets: targets}
-	tx := newTx(d)
-	r.keys(tx.Keys, f.touched, d.root, f.root)
-	if tx.err == nil {
-		tx.err = f.err
-	}
-	if tx.err != nil {
-		return fmt.Errorf("undo in %s: %w", d.id, tx.err)
-	}
-	d.rest = &rest{edits: tx.edits}
+	d.rest = &rest{edits: edits}
 	for _, n := range targets {
 		d.rest.undone = append(d.rest.undone, h.ids[n])
 	}
@@ -165,10 +144,38 @@ func (d *Doc) revert(targets []int) error {
 	return nil
 }
 
+// touch adds what a commit was about, and the commits that it undoes.
+func (f *former) touch(t *touches, n int) {
+	h := f.doc.history
+	for _, c := range append([]int{n}, h.undos[n]...) {
+		_, ops, err := f.from.commit(h.ids[c])
+		if err != nil {
+			f.fail(err)
+			return
+		}
+		t.add(ops)
+	}
+}
+
 // reverting is a document that becomes what it was, where something is touched.
 type reverting struct {
 	*former
 	targets []int // the commits that are undone
+}
+
+// towards returns the edits that give the touched objects their state in another history.
+func (r *reverting) towards(wanted *history) ([]edit, error) {
+	d := r.doc
+	r.judge, r.first = wanted, wanted.skipped[0]
+	if d.attic.absent && r.first < d.attic.since && !r.touched.onlyOrdered() {
+		r.fail(d.remember(r.first))
+	}
+	if r.fail(r.find()); r.err != nil {
+		return nil, r.err
+	}
+	tx := newTx(d)
+	r.keys(tx.Keys, r.touched, d.root, r.root)
+	return tx.edits, cmp.Or(tx.err, r.err)
 }
 
 // keys makes edits of a map. The objects may be nil.
@@ -234,11 +241,7 @@ func (r *reverting) plain(tx *Tx, p *path, t *touches, now, then *object) {
 	case *sum:
 		r.sum(tx, p, now.content.(*sum).total(), was.total(), now.live())
 	case *register:
-		if dots := was.sorted(r.doc.history); len(dots) == 0 {
-			tx.clear(p)
-		} else if !reflect.DeepEqual(now.content.view(r.doc.history), was.view(r.doc.history)) {
-			tx.add(p, commit.Op{Code: commit.OpSet, Data: []byte(dots[0].value)})
-		}
+		r.register(tx, p, now, was)
 	case *set:
 		has := now.content.(*set)
 		for _, e := range t.of(now, then) {
@@ -248,6 +251,20 @@ func (r *reverting) plain(tx *Tx, p *path, t *touches, now, then *object) {
 				tx.add(p, commit.Op{Code: commit.OpRemove, Data: []byte(e)})
 			}
 		}
+	}
+}
+
+// register makes edits of a register.
+func (r *reverting) register(tx *Tx, p *path, now *object, was *register) {
+	h := r.doc.history
+	edited := slices.DeleteFunc(slices.Clone(was.dots), func(d dot) bool { return len(h.undos[d.commit]) > 0 })
+	if len(edited) > 0 && !was.multi {
+		was.dots = edited // an edit wins over a concurrent undo, whose correction may be left out
+	}
+	if !was.live() {
+		tx.clear(p)
+	} else if value := was.winner(h); !reflect.DeepEqual(now.content.view(h), was.view(h)) && !r.moveBack(tx, p, now, value) {
+		tx.add(p, commit.Op{Code: commit.OpSet, Data: []byte(value)})
 	}
 }
 

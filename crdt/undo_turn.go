@@ -39,11 +39,10 @@ func (h *history) skipping(commits []int) *history {
 }
 
 // without returns the history in which the targets are undone, for counters, registers, sets and maps.
-// Every undo since the oldest target is left out with what it undid, and so on back. An undo of a commit
+// Every undo since commit first is left out with what it undid, and so on back. An undo of a commit
 // before the base stays, since that commit cannot be left out.
-func (h *history) without(targets []int) *history {
+func (h *history) without(first int, targets []int) *history {
 	undone := h.undoneWith(targets)
-	first := slices.Min(targets)
 	var skipped []int
 	for n := h.graph.Len() - 1; n >= first; n-- {
 		if len(h.undos[n]) == 0 && !undone[n] {
@@ -68,13 +67,15 @@ type turn struct {
 }
 
 // turn returns the turn that undoes the targets.
-func (h *history) turn(targets []int) *turn {
+func (d *Doc) turn(targets []int) *turn {
+	h := d.history
 	undone := h.undoneWith(targets)
 	later := h.undoneAfter(targets[0], undone, targets)
 	from, to := later, slices.Concat(later, targets)
-	if redone := h.undos[targets[0]]; len(redone) > 0 && len(later) > 0 && slices.Min(later) < targets[0] {
-		// The undo that is redone has reckoned with a commit that was undone since, so its edits are
-		// outdated. The commit that it undid is turned on again instead.
+	outdates := func(n int) bool { return n < targets[0] || d.isUpkeep(n) }
+	if redone := h.undos[targets[0]]; len(redone) > 0 && slices.ContainsFunc(later, outdates) {
+		// The undo that is redone has reckoned with a commit that was undone since, or was corrected, so its
+		// edits are outdated. The commit that it undid is turned on again instead.
 		to = h.undoneAfter(slices.Min(redone), undone, nil)
 		from = slices.Concat(to, redone)
 	}

@@ -101,16 +101,14 @@ func (d *Doc) Find(c Cursor) (pos int, err error) {
 	if err != nil {
 		return 0, fmt.Errorf("find cursor in %s: %w", d.id, err)
 	}
-	var o *ordered
-	switch v := d.find(c.Kind, c.Path).(type) {
-	case *text:
-		o = &v.ordered
-	case *list:
-		o = &v.ordered
-	default:
+	o := d.object(c.Kind, c.Path)
+	if o == nil || !o.name.ordered() {
 		return 0, nil
 	}
-	return o.seq.Shift(&d.history.graph, d.history, version, c.Pos, c.Left), nil
+	if pos, ok := d.findCopy(o, version, c); ok {
+		return pos, nil
+	}
+	return o.order().seq.Shift(&d.history.graph, d.history, version, c.Pos, c.Left), nil
 }
 
 // Dump encodes the state for tests and comparisons: the same commits give the same bytes. Edits

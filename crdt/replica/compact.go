@@ -162,8 +162,7 @@ func (c *change) advanceHorizon() error {
 	if _, _, pending := core.Pending(); pending || core.Recent() < horizonMin {
 		return nil
 	}
-	blocks, _, err := core.Retire(c.key, c.now)
-	c.add(blocks...)
+	err = c.retire()
 	if errors.Is(err, crdt.ErrRole) {
 		return nil // only founders name horizons: see explainCompaction
 	}

@@ -113,8 +113,7 @@ func (c *change) voteAndName() error {
 	if _, _, pending := core.Pending(); pending || core.Recent() < horizonMin {
 		return nil
 	}
-	blocks, _, err := core.Retire(c.key, c.now)
-	c.add(blocks...)
+	err := c.retire()
 	if errors.Is(err, crdt.ErrRole) || errors.Is(err, crdt.ErrLocked) {
 		return nil // see explainWait
 	}

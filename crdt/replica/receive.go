@@ -39,6 +39,9 @@ func (d *Doc) integrate(ctx context.Context, from peer.ID, blocks []block.Block,
 	if d.private && err == nil && len(report.Applied) > 0 {
 		d.spread(from, report.Applied, c.heads)
 	}
+	if err == nil && len(report.Applied) > 0 {
+		d.correctUndos(ctx, report.Applied)
+	}
 	report.Rejected = invalid(report)
 	r := d.replica
 	for _, id := range report.Outside {

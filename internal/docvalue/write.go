@@ -17,28 +17,34 @@ type Edit struct {
 	Base    *Node // the root at Version
 	Draft   *Node // the edited copy of Base
 	Now     *Node // the root that the Tx edits
+
+	// Undoable makes the deleted items of lists and trees keep their content, hidden. An undo then brings back the item
+	// itself, with concurrent edits and cursors, instead of a copy.
+	Undoable bool
 }
 
 // Write makes the edits that turn Base into Draft. Whatever has arrived since Version is treated as concurrent with
 // them, and so is neither erased nor misplaced.
 func (e Edit) Write(tx *crdt.Tx) error {
-	return writer{e.Version, tx.Keys, nil}.root(e.Base, e.Draft, e.Now)
+	return writer{version: e.Version, keys: tx.Keys, undoable: e.Undoable}.root(e.Base, e.Draft, e.Now)
 }
 
 // A writer edits one map of the document.
 type writer struct {
-	version []commit.ID
-	keys    crdt.Keys
-	path    []string
+	version  []commit.ID
+	keys     crdt.Keys
+	path     []string
+	undoable bool
 }
 
 func (w writer) below(key string) writer {
-	return writer{w.version, w.keys.Map(key), append(slices.Clip(w.path), key)}
+	return writer{w.version, w.keys.Map(key), append(slices.Clip(w.path), key), w.undoable}
 }
 
 // holdsItems reports whether the map's children are a collection's items.
 func (w writer) holdsItems() bool {
-	return len(w.path) > 0 && collectionType(w.path[len(w.path)-1]) != Absent
+	n := len(w.path)
+	return n > 0 && collectionType(w.path[n-1]) != Absent && (n == 1 || collectionType(w.path[n-2]) == Absent) // else it is an ID
 }
 
 // root is children for a draft that may be no map.
@@ -76,6 +82,13 @@ func (w writer) children(base, draft, now *Node) error {
 		if d.New == nil || w.holdsItems() && isLive(d.Old) && !isLive(is) {
 			continue // an item that was deleted meanwhile stays deleted
 		}
+		if w.holdsItems() && d.Old == nil && !isLive(d.New) && draft.register(d.Key.key, placeKey) != nil {
+			continue // the copy of a collection omits deleted items
+		}
+		if w.holdsItems() && isLive(d.New) && !isLive(is) {
+			w.keys.Remove(d.Key.key) // a new item shares nothing with a deleted one
+			d.Old, is = nil, nil
+		}
 		if err := w.write(d.Key.key, d.Old, d.New, is); err != nil {
 			return err
 		}
@@ -105,6 +118,11 @@ func isLive(item *Node) bool { return item.child(name{liveKey, commit.Register})
 func (w writer) remove(at name, base, now *Node) (cleared bool) {
 	switch {
 	case now == nil:
+	case w.holdsItems() && w.undoable && collectionType(w.path[len(w.path)-1]) != Map:
+		// Not in a map: the content would show again in an item that is created concurrently under the same key.
+		if isLive(base) {
+			w.keys.Map(at.key).Register(liveKey).Clear()
+		}
 	case w.holdsItems() || Equal(base, now):
 		w.keys.Remove(at.key)
 		return true

@@ -46,7 +46,7 @@ func (d *Doc) Edit(ctx context.Context, e Edit) (version string, err error) {
 		if err != nil {
 			return err
 		}
-		return docvalue.Edit{Version: base.heads, Base: base.Root, Draft: draft, Now: now.Root}.Write(tx)
+		return docvalue.Edit{Version: base.heads, Base: base.Root, Draft: draft, Now: now.Root, Undoable: e.Undoer != nil}.Write(tx)
 	})
 	if err != nil {
 		return "", explain(err)

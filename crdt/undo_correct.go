@@ -1,0 +1,176 @@
+package crdt
+
+import (
+	"fmt"
+	"iter"
+	"slices"
+
+	"github.com/p2pnode/p2pnode/block"
+	"github.com/p2pnode/p2pnode/crdt/commit"
+)
+
+// An undo merges as ordinary edits, so the old value that it writes can win over a concurrent edit, and the text that it
+// copies misses one. The merge rules are fixed. So the undo's author corrects it when such an edit arrives.
+
+// CrossesUndo reports whether any of the commits that Apply has just applied is concurrent with an undo of the author.
+// Then call CorrectUndos.
+func (d *Doc) CrossesUndo(applied []block.Block) bool {
+	_, undos := d.crossed(applied)
+	return slices.ContainsFunc(undos, d.isOwnUndo)
+}
+
+func (d *Doc) isOwnUndo(n int) bool {
+	return len(d.history.undos[n]) > 0 && d.history.authorOf(n) == d.author
+}
+
+// crossed returns the numbers of the applied commits, and the earlier undos that any of them had not seen, ascending.
+func (d *Doc) crossed(applied []block.Block) (late, undos []int) {
+	h := d.history
+	if len(h.undos) == 0 {
+		return nil, nil
+	}
+	ids := make([]commit.ID, len(applied))
+	for i, b := range applied {
+		ids[i], _ = commit.IDOf(b.Cid())
+	}
+	late = d.here(ids)
+	for _, n := range late {
+		parents := h.graph.Parents(nil, n)
+		if len(parents) == 0 || slices.Max(parents) >= late[0] {
+			continue // it has seen all that its parent has
+		}
+		for _, s := range h.unseen(h.graph.Prefix(late[0]), parents) {
+			for u := s.First; u < s.End; u++ {
+				if len(h.undos[u]) > 0 {
+					undos = append(undos, u)
+				}
+			}
+		}
+	}
+	slices.Sort(undos)
+	return late, slices.Compact(undos)
+}
+
+// CorrectUndos makes the edits that the author's undos would have made, had the applied commits arrived before them.
+// It corrects registers, erased items, and restored texts and lists that have not been edited since. If all is right,
+// it does nothing. Seal as for Undo; Undo and Redo pass over these commits.
+func (d *Doc) CorrectUndos(applied []block.Block) error {
+	if d.open != nil {
+		return fmt.Errorf("correct undos in %s: %w", d.id, ErrOpen)
+	}
+	late, undos := d.crossed(applied)
+	if len(undos) == 0 {
+		return nil
+	}
+	h := d.history
+	f := &former{doc: d, touched: new(touches), version: h.tips(), from: d.source(nil), first: undos[0]}
+	wanted := h.without(f.first, nil)
+	f.touchCrossed(late, undos, wanted.skipped)
+	f.touchErased(late, d.showsOwnUndo)
+	edits, err := (&reverting{former: f, targets: undos[:1]}).towards(wanted)
+	if err != nil {
+		return fmt.Errorf("correct undos in %s: %w", d.id, err)
+	}
+	return d.upkeep(edits)
+}
+
+// showsOwnUndo reports whether an undo of the author has written the value of the register at a path.
+func (d *Doc) showsOwnUndo(path []name) bool {
+	o := d.root.descend(path)
+	return o.isThere() && o.name.kind == commit.Register && d.isOwnUndo(o.content.(*register).sorted(d.history)[0].commit)
+}
+
+// touchCrossed touches the objects that both the author's undos and the late commits were about.
+func (f *former) touchCrossed(late, undos, skipped []int) {
+	d := f.doc
+	var theirs touches
+	for _, n := range late {
+		if !d.isUpkeep(n) { // or two authors could correct each other for ever
+			f.touch(&theirs, n)
+		}
+	}
+	copied := make(map[*object][]int)
+	for _, u := range undos {
+		for path, op := range f.edits(u) {
+			switch {
+			case !theirs.covers(path):
+			case d.showsOwnUndo(path):
+				f.touched.reach(path).edited = true
+			case op.Code == commit.OpInsert && d.isOwnUndo(u) && !d.isUpkeep(u):
+				copied[d.root.descend(path)] = nil
+			}
+		}
+	}
+	f.touchCopies(copied, skipped)
+}
+
+// touchCopies touches those of some texts and lists whose copies can be replaced: only the author has made any, and no
+// edit that stays has seen them. The map collects the undos that have made them.
+func (f *former) touchCopies(copied map[*object][]int, skipped []int) {
+	d, h := f.doc, f.doc.history
+	delete(copied, nil)
+	for n := skipped[0]; n < h.graph.Len() && len(copied) > 0; n++ {
+		_, isSkipped := slices.BinarySearch(skipped, n)
+		for path, op := range f.edits(n) {
+			o := d.root.descend(path)
+			copiers, ok := copied[o]
+			switch copies := len(h.undos[n]) > 0 && op.Code == commit.OpInsert; {
+			case !ok:
+			case copies && d.isOwnUndo(n):
+				copied[o] = append(copiers, n)
+			case copies || !isSkipped && len(copiers) > 0 && h.graph.Contains([]int{n}, copiers[0]):
+				delete(copied, o)
+			}
+		}
+	}
+	for o := range copied {
+		f.touched.reach(o.names()).edited = true
+	}
+}
+
+// edits yields a commit's operations on objects, with their paths.
+func (f *former) edits(n int) iter.Seq2[[]name, commit.Op] {
+	return func(yield func([]name, commit.Op) bool) {
+		_, ops, err := f.from.commit(f.doc.history.ids[n])
+		if err != nil {
+			f.fail(err)
+			return
+		}
+		for op := range ops.All() {
+			if op.Object >= 0 && !yield(namesOf(ops.Objects, op.Object), op) {
+				return
+			}
+		}
+	}
+}
+
+// upkeep opens the commits for edits that no user has made. They are written as the undo of an empty commit, because
+// every release leaves an undo out when it works out what an earlier commit has changed.
+func (d *Doc) upkeep(edits []edit) error {
+	if len(edits) == 0 {
+		return nil
+	}
+	if err := d.writable(); err != nil {
+		return err
+	}
+	d.begin(d.history.tips())
+	d.rest = &rest{edits: edits, upkeep: true}
+	return nil
+}
+
+// isUpkeep reports whether a commit has edits of upkeep.
+func (d *Doc) isUpkeep(n int) bool {
+	h := d.history
+	undone := h.undos[n]
+	if len(undone) != 1 {
+		return false
+	}
+	for slices.Equal(h.undos[n], undone) {
+		n = h.graph.Parents(nil, n)[0]
+	}
+	if n != undone[0] {
+		return false
+	}
+	edits, err := d.edited(n)
+	return err == nil && !edits
+}
