@@ -139,7 +139,7 @@ converge:
 	$(GO) test -count=1 -timeout 3h -v -run '^TestScattered$$' ./crdt/sequence -scattered.first $(FIRST) -scattered.edits 10000000
 	$(GO) test -count=1 -timeout 3h -v -run '^TestAuthorsApart$$' ./crdt -authors.first $(FIRST) -authors.edits 1000000
 	$(GO) test -count=1 -timeout 3h -v -run '^TestScatteredEdits$$' ./crdt/rope -rope.first $(FIRST) -rope.edits 10000000
-	$(GO) test -count=1 -timeout 3h -v ./crdt/crdttest -converge.first $(FIRST) -converge.schedules 100000 -converge.long 100000 -converge.values 2000 -converge.broken
+	$(GO) test -count=1 -timeout 3h -v ./crdt/crdttest -converge.first $(FIRST) -converge.schedules 100000 -converge.long 100000 -converge.intent 100000 -converge.values 2000 -converge.broken
 
 # Builds with a mistake each, which a simulation must find.
 broken:

@@ -152,3 +152,17 @@ func TestForksAndCompactionDropDeletedItems(t *testing.T) {
 	card, _ := must(d.Read(ctx)).Value.Cards.Get(id)
 	same(t, []any{card.Title, card.Notes}, []string{"secret", "notes"})
 }
+
+func TestUndoLeavesOtherElements(t *testing.T) {
+	type Week struct {
+		Days [3]bool
+		Tags []string
+	}
+	ctx, p := patient(t), newPair(t, func(*Week) {})
+	hers := undoable(t, p.ann, func(w *Week) error { w.Days[0], w.Tags = true, []string{"a"}; return nil })
+	p.sync()
+	update(ctx, p.bob, func(w *Week) { w.Days[2], w.Tags = true, append(w.Tags, "b") })
+	p.sync()
+	must(hers.Undo(ctx))
+	same(t, p.sync(), Week{[3]bool{2: true}, []string{"b"}})
+}

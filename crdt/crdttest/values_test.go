@@ -97,6 +97,8 @@ func (p *valuePlay) act(r *replica) error {
 	case choice == 19 && p.rng.IntN(3) == 0:
 		return r.reopen()
 	case p.options.Honest:
+	case choice == 16 || choice == 19:
+		return p.upkeep(r)
 	case choice == 20:
 		return p.grant(r)
 	case choice == 21:
@@ -109,6 +111,19 @@ func (p *valuePlay) act(r *replica) error {
 		}
 	}
 	return nil
+}
+
+// upkeep corrects undos or erases deleted items, which must work whatever members have written.
+func (p *valuePlay) upkeep(r *replica) (err error) {
+	if p.rng.IntN(3) == 0 {
+		err = r.doc.EraseDeleted()
+	} else {
+		err = r.doc.CorrectUndos(r.applied[p.rng.IntN(len(r.applied)+1):])
+	}
+	if errors.Is(err, crdt.ErrRole) {
+		return nil
+	}
+	return errors.Join(err, p.seal(r), p.seal(r))
 }
 
 func (p *valuePlay) seal(r *replica) error {
@@ -190,7 +205,7 @@ func (p *valuePlay) editValues(r *replica) error {
 	v := p.views[r]
 	back := min(len(v.versions)-1, max(0, p.rng.IntN(12)-5))
 	e := v.versions[len(v.versions)-1-back]
-	e.Draft, e.Now = e.Base, v.root()
+	e.Draft, e.Now, e.Undoable = e.Base, v.root(), !p.options.Honest || !p.undoes
 	for range 1 + p.rng.IntN(4) {
 		e.Draft = p.change(e.Draft, docvalue.Tag(r.number), 0)
 	}
