@@ -129,7 +129,7 @@ func (d *Doc) revert(targets []int) error {
 	}
 	f.fail(f.touchHidden())
 	f.touchErased(f.turn.from.skipped, func(live []name) bool { return f.touched.covers(live) && !d.root.descend(live).isThere() })
-	edits, err := (&reverting{former: f, targets: targets}).towards(h.without(f.first, targets))
+	edits, err := (&reverting{former: f, targets: targets}).inverse(targets)
 	if err != nil {
 		return fmt.Errorf("undo in %s: %w", d.id, err)
 	}
@@ -163,19 +163,38 @@ type reverting struct {
 	targets []int // the commits that are undone
 }
 
-// towards returns the edits that give the touched objects their state in another history.
-func (r *reverting) towards(wanted *history) ([]edit, error) {
-	d := r.doc
-	r.judge, r.first = wanted, wanted.skipped[0]
-	if d.attic.absent && r.first < d.attic.since && !r.touched.onlyOrdered() {
-		r.fail(d.remember(r.first))
+// inverse returns the edits that give the touched objects their state without the undos from r.first on, and without
+// the commits that are undone or about to be.
+func (r *reverting) inverse(undone []int) ([]edit, error) {
+	d, h := r.doc, r.doc.history
+	wanted := h.without(r.first, undone)
+	// An undo of the latest edit restores what was shown. Any other goes back until no old value stems from an undo that
+	// may have overridden an edit; doubling the distance keeps that linear.
+	latest := len(undone) > 0 && h.undos[undone[0]] == nil && slices.Equal(r.version, undone[len(undone)-1:])
+	for r.findIn(wanted); r.err == nil && !latest; {
+		u := h.oldestCrossedUndo(r.root)
+		if u >= r.first {
+			break
+		}
+		r.findIn(h.without(max(1, min(u, 2*r.first-h.graph.Len())), undone))
 	}
-	if r.fail(r.find()); r.err != nil {
+	if r.err != nil {
 		return nil, r.err
 	}
+	r.judge, r.first = wanted, wanted.skipped[0] // texts keep the copies of earlier undos
 	tx := newTx(d)
 	r.keys(tx.Keys, r.touched, d.root, r.root)
 	return tx.edits, cmp.Or(tx.err, r.err)
+}
+
+// findIn finds the state of the touched objects in a history that skips some commits.
+func (f *former) findIn(wanted *history) {
+	d := f.doc
+	f.judge, f.first = wanted, wanted.skipped[0]
+	if d.attic.absent && f.first < d.attic.since && !f.touched.onlyOrdered() {
+		f.fail(d.remember(f.first))
+	}
+	f.fail(f.find())
 }
 
 // keys makes edits of a map. The objects may be nil.
@@ -192,7 +211,9 @@ func (r *reverting) keys(at Keys, t *touches, now, then *object) {
 func (r *reverting) object(p *path, at Keys, t *touches, now, then *object) {
 	tx, is := at.tx, now != nil && now.live()
 	if !r.live(p.name, now, then, t) {
-		if is {
+		if r.turn == nil && p.name.kind == commit.Map {
+			r.keys(at.Map(p.name.key), t, now, then) // a correction names what it clears, so that it can be corrected
+		} else if is {
 			tx.clear(p)
 		}
 		return
@@ -241,7 +262,11 @@ func (r *reverting) plain(tx *Tx, p *path, t *touches, now, then *object) {
 	case *sum:
 		r.sum(tx, p, now.content.(*sum).total(), was.total(), now.live())
 	case *register:
-		r.register(tx, p, now, was)
+		if h := r.doc.history; !was.live() {
+			tx.clear(p)
+		} else if value := was.winner(h); !reflect.DeepEqual(now.content.view(h), was.view(h)) && !r.moveBack(tx, p, now, value) {
+			tx.add(p, commit.Op{Code: commit.OpSet, Data: []byte(value)})
+		}
 	case *set:
 		has := now.content.(*set)
 		for _, e := range t.of(now, then) {
@@ -251,20 +276,6 @@ func (r *reverting) plain(tx *Tx, p *path, t *touches, now, then *object) {
 				tx.add(p, commit.Op{Code: commit.OpRemove, Data: []byte(e)})
 			}
 		}
-	}
-}
-
-// register makes edits of a register.
-func (r *reverting) register(tx *Tx, p *path, now *object, was *register) {
-	h := r.doc.history
-	edited := slices.DeleteFunc(slices.Clone(was.dots), func(d dot) bool { return len(h.undos[d.commit]) > 0 })
-	if len(edited) > 0 && !was.multi {
-		was.dots = edited // an edit wins over a concurrent undo, whose correction may be left out
-	}
-	if !was.live() {
-		tx.clear(p)
-	} else if value := was.winner(h); !reflect.DeepEqual(now.content.view(h), was.view(h)) && !r.moveBack(tx, p, now, value) {
-		tx.add(p, commit.Op{Code: commit.OpSet, Data: []byte(value)})
 	}
 }
 

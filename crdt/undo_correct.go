@@ -64,10 +64,9 @@ func (d *Doc) CorrectUndos(applied []block.Block) error {
 	}
 	h := d.history
 	f := &former{doc: d, touched: new(touches), version: h.tips(), from: d.source(nil), first: undos[0]}
-	wanted := h.without(f.first, nil)
-	f.touchCrossed(late, undos, wanted.skipped)
+	f.touchCrossed(late, undos, h.without(f.first, nil).skipped)
 	f.touchErased(late, d.showsOwnUndo)
-	edits, err := (&reverting{former: f, targets: undos[:1]}).towards(wanted)
+	edits, err := (&reverting{former: f, targets: undos[:1]}).inverse(nil)
 	if err != nil {
 		return fmt.Errorf("correct undos in %s: %w", d.id, err)
 	}
@@ -78,6 +77,25 @@ func (d *Doc) CorrectUndos(applied []block.Block) error {
 func (d *Doc) showsOwnUndo(path []name) bool {
 	o := d.root.descend(path)
 	return o.isThere() && o.name.kind == commit.Register && d.isOwnUndo(o.content.(*register).sorted(d.history)[0].commit)
+}
+
+// oldestCrossedUndo returns the oldest undo that has a value in an object's registers and is concurrent with any commit,
+// or else the length of the history.
+func (h *history) oldestCrossedUndo(o *object) int {
+	oldest := h.graph.Len()
+	switch c := o.content.(type) {
+	case *mapping:
+		for _, child := range c.children {
+			oldest = min(oldest, h.oldestCrossedUndo(child))
+		}
+	case *register:
+		for _, d := range c.dots {
+			if _, critical := h.graph.Critical(d.commit); len(h.undos[d.commit]) > 0 && !critical {
+				oldest = min(oldest, d.commit)
+			}
+		}
+	}
+	return oldest
 }
 
 // touchCrossed touches the objects that both the author's undos and the late commits were about.
@@ -91,12 +109,13 @@ func (f *former) touchCrossed(late, undos, skipped []int) {
 	}
 	copied := make(map[*object][]int)
 	for _, u := range undos {
+		own, upkeep := d.isOwnUndo(u), d.isUpkeep(u)
 		for path, op := range f.edits(u) {
 			switch {
 			case !theirs.covers(path):
-			case d.showsOwnUndo(path):
+			case d.showsOwnUndo(path), own && upkeep && path[len(path)-1].kind == commit.Register: // a correction may have cleared it
 				f.touched.reach(path).edited = true
-			case op.Code == commit.OpInsert && d.isOwnUndo(u) && !d.isUpkeep(u):
+			case op.Code == commit.OpInsert && own && !upkeep:
 				copied[d.root.descend(path)] = nil
 			}
 		}

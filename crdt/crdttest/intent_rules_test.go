@@ -45,6 +45,8 @@ type act struct {
 
 func (a act) saw(b act) bool { return a.seen>>b.number&1 == 1 }
 
+func (a act) crosses(b act) bool { return !a.saw(b) && !b.saw(a) }
+
 func (in *intent) stands() bool { return len(in.acts)%2 == 1 }
 
 func (in *intent) String() string {
@@ -86,7 +88,21 @@ func (list intents) undos() (acts []act) {
 func (list intents) undosCross() bool {
 	undos := list.undos()
 	return slices.ContainsFunc(undos, func(a act) bool {
-		return slices.ContainsFunc(undos, func(b act) bool { return !a.saw(b) && !b.saw(a) })
+		return slices.ContainsFunc(undos, a.crosses)
+	})
+}
+
+// restoreShown reports whether a member has made an edit and undone it at once, after it had received an undo and a
+// concurrent edit. That restores what the member saw, which may have lacked the correction.
+func (list intents) restoreShown() bool {
+	return slices.ContainsFunc(list, func(in *intent) bool {
+		edit := in.acts[0]
+		if len(in.acts) == 1 || in.acts[1].seen != edit.seen|1<<in.acts[1].number {
+			return false
+		}
+		return slices.ContainsFunc(list.undos(), func(u act) bool {
+			return edit.saw(u) && slices.ContainsFunc(list, func(o *intent) bool { return edit.saw(o.acts[0]) && o.acts[0].crosses(u) })
+		})
 	})
 }
 
@@ -102,7 +118,7 @@ func (p *intentPlay) checkIntents(root *docvalue.Node) error {
 
 func (p *intentPlay) checkItem(n *docvalue.Node, made *intent) error {
 	all, v := intents(p.intents).about(made.field, made.ids[0]), n.Get(made.ids[0])
-	if all.undosCross() {
+	if all.undosCross() || all.of(deletes, inserts, sets, moves).restoreShown() {
 		p.ItemsWaived++
 		return nil
 	}
