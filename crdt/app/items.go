@@ -191,8 +191,8 @@ func (l List[T]) MarshalJSON() ([]byte, error) { return l.marshal() }
 // Tree is like [List] for items that each have a parent, which is another item or [Root].
 //
 // If concurrent moves would form a cycle, the latest of them has no effect. Deleting an item deletes the descendants
-// that its version has. An item that is concurrently moved below a deleted one stays where it was, and one that is
-// inserted there appears at the top level.
+// that its version has. An item that is concurrently moved below a deleted one returns to its previous parent. If that
+// is deleted too, or the item is new, it appears at the top level.
 type Tree[T any] struct{ items[T] }
 
 func (Tree[T]) describe() (docvalue.Type, reflect.Type) { return docvalue.Tree, reflect.TypeFor[T]() }
