@@ -33,7 +33,11 @@ func TestIntentSchedules(t *testing.T) {
 	start.receive(founder, []block.Block{genesis}, []crdt.Head{head})
 	start.repeat(founder, founder.doc.Rekey)
 	start.furnish(founder)
-	for seed := first; seed < first+*intentSchedules; seed++ {
+	seeds := []uint64{7764} // a correction had cleared a field that a concurrent undo relied on
+	for i := range *intentSchedules {
+		seeds = append(seeds, first+i)
+	}
+	for _, seed := range seeds {
 		cryptotest.SetGlobalRandom(t, seed)
 		p := &intentPlay{t: t, seed: seed, rng: rand.New(rand.NewPCG(seed, 3)), intents: slices.Clone(start.intents), tally: sum}
 		for _, who := range members[:2+p.rng.IntN(2)] {
@@ -41,7 +45,7 @@ func TestIntentSchedules(t *testing.T) {
 		}
 		p.play()
 	}
-	t.Logf("%d schedules pass: %+v", *intentSchedules, *sum)
+	t.Logf("%d schedules pass: %+v", len(seeds), *sum)
 }
 
 // A tally shows how much the schedules exercise, and how often a documented limit waives the checks of an item.
