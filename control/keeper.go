@@ -154,7 +154,7 @@ func (s *server) docSynced(ctx context.Context, p *params, _ *stream) (any, erro
 	if err != nil {
 		return nil, err
 	}
-	return nil, d.Synced(ctx, heads...)
+	return nil, d.DeliveredToKeeper(ctx, heads...)
 }
 
 func (s *server) keptDocs(ctx context.Context, _ *params, out *stream) (any, error) {

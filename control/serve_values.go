@@ -190,7 +190,7 @@ func docWait(ctx context.Context, p *params, d *mirrorcache.Doc, _ *stream) (any
 	case until == UntilSynced || until == "":
 		return nil, d.Replica.Delivered(ctx, heads...)
 	case until == UntilKept:
-		return nil, d.Replica.Synced(ctx, heads...)
+		return nil, d.Replica.DeliveredToKeeper(ctx, heads...)
 	case until != UntilReceived:
 		p.fail("until", errors.New("use synced, kept or received"))
 	case len(heads) > 0:

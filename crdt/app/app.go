@@ -206,7 +206,7 @@ func (a *App) Card() string { return a.docs.Card().String() }
 func (a *App) Docs() (names []string) {
 	for _, d := range a.docs.Docs() {
 		switch {
-		case d.Kept():
+		case d.IsKeeper():
 		case d.Name() != "":
 			names = append(names, d.Name())
 		default:

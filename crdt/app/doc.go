@@ -219,9 +219,9 @@ func (d *Doc[T]) Wait(ctx context.Context, v Version) error {
 	return d.mirror.Wait(ctx, heads)
 }
 
-// Synced waits until another device has a version on disk, so that losing this one would not lose it. Without other
-// members or keepers it returns at once. It is [replica.Doc.Delivered].
-func (d *Doc[T]) Synced(ctx context.Context, v Version) error {
+// Delivered waits until another device has a version on disk, so that losing this one would not lose it. Without other
+// members or keepers it returns at once. Attachments travel separately: see [Doc.Status].
+func (d *Doc[T]) Delivered(ctx context.Context, v Version) error {
 	heads, err := mirror.Heads(string(v))
 	if err != nil {
 		return err
@@ -229,15 +229,25 @@ func (d *Doc[T]) Synced(ctx context.Context, v Version) error {
 	return d.doc.Delivered(ctx, heads...)
 }
 
-// Kept is like Synced, but waits for a keeper, and for the attachments too. Members then receive them while this
-// device is away. It is [replica.Doc.Synced].
-func (d *Doc[T]) Kept(ctx context.Context, v Version) error {
+// DeliveredToKeeper is like Delivered, but waits for a keeper, and for the attachments too. Members then receive them
+// while this device is away.
+func (d *Doc[T]) DeliveredToKeeper(ctx context.Context, v Version) error {
 	heads, err := mirror.Heads(string(v))
 	if err != nil {
 		return err
 	}
-	return d.doc.Synced(ctx, heads...)
+	return d.doc.DeliveredToKeeper(ctx, heads...)
 }
+
+// Synced is the former name of Delivered.
+//
+// Deprecated: Use [Doc.Delivered].
+func (d *Doc[T]) Synced(ctx context.Context, v Version) error { return d.Delivered(ctx, v) }
+
+// Kept is the former name of DeliveredToKeeper.
+//
+// Deprecated: Use [Doc.DeliveredToKeeper].
+func (d *Doc[T]) Kept(ctx context.Context, v Version) error { return d.DeliveredToKeeper(ctx, v) }
 
 // Blob refers to an attachment, and has its Name and Size. The zero value is none. JSON omits its key.
 type Blob = commit.Blob

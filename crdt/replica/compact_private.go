@@ -222,7 +222,7 @@ func (d *Doc) tendSoon(s *state) {
 	_, awaited, _ := core.Pending()
 	waits := hasHistory(core, w.next.At)
 	unseen := !waits && hasHistory(core, at)
-	due := waits && d.replica.isDue(w.next) && time.Since(w.asked) >= baseRetryTime && d.Kept()
+	due := waits && d.replica.isDue(w.next) && time.Since(w.asked) >= baseRetryTime && d.IsKeeper()
 	if w.tended == s.tip.End || !unseen && !due && !slices.Contains(awaited, d.replica.author) {
 		return
 	}
@@ -237,7 +237,7 @@ func (d *Doc) tendSoon(s *state) {
 // tend votes and starts the wait. A keeper also compacts, as it has no user to ask for that.
 func (d *Doc) tend(ctx context.Context, mayCompact bool) {
 	next, err := d.advance(ctx, (*change).vote, false)
-	if err == nil && mayCompact && d.replica.isDue(next) && d.Kept() {
+	if err == nil && mayCompact && d.replica.isDue(next) && d.IsKeeper() {
 		_, err = d.Compact(ctx)
 	}
 	if err != nil && ctx.Err() == nil && !d.forgotten() {

@@ -21,7 +21,7 @@ import (
 //
 // It fails at once with [crdt.ErrMissing] for a commit that is not here, [crdt.ErrRole] after a removal, [crdt.ErrVersion]
 // for a document that is not private, and [ErrOffline] without a host. [Doc.Sync] tries once and also pulls;
-// [Doc.Synced] waits for a keeper and the attachments.
+// [Doc.DeliveredToKeeper] waits for a keeper and the attachments.
 func (d *Doc) Delivered(ctx context.Context, heads ...commit.ID) error {
 	heads = slices.DeleteFunc(slices.Clone(heads), func(id commit.ID) bool { return id == commit.ID{} })
 	err := d.whileOpen(ctx, func(ctx context.Context) (err error) {

@@ -25,7 +25,7 @@ import (
 //	keeper_serve.go   the keeper's side: accepts documents and acknowledges commits
 //	keeper_tend.go    fetches attachments within the quota, and drops documents
 //	keeper_report.go  the operator's listing and counters
-//	keeper_client.go  the member's side: AddKeeper and Synced
+//	keeper_client.go  the member's side: AddKeeper and DeliveredToKeeper
 //	keeper_notice.go  tells keepers of their grant or removal
 
 // keeperRetryInterval is how often incomplete attachments and undelivered notices are tried without another cause.
@@ -286,8 +286,13 @@ func (k *keeping) countRefusal(s keep.Status) {
 	}
 }
 
-// Kept reports whether this node stores the document as its keeper.
-func (d *Doc) Kept() bool {
+// Kept is the former name of IsKeeper.
+//
+// Deprecated: Use [Doc.IsKeeper].
+func (d *Doc) Kept() bool { return d.IsKeeper() }
+
+// IsKeeper reports whether this node stores the document as its keeper.
+func (d *Doc) IsKeeper() bool {
 	if d.replica == nil || !d.private {
 		return false
 	}

@@ -54,7 +54,7 @@ func keeperInfo(device commit.Author, addrs []string) peer.AddrInfo {
 //
 // AddKeeper fetches the peer's card, and grants nothing if the peer is unreachable or refuses the document with
 // [ErrNoKeeper], [ErrNotServed] or [ErrQuota]. It returns once the keeper has the commits on disk. Attachments follow:
-// see [Doc.Synced].
+// see [Doc.DeliveredToKeeper].
 func (d *Doc) AddKeeper(ctx context.Context, keeper peer.AddrInfo) error {
 	err := d.whileOpen(ctx, func(ctx context.Context) error {
 		if err := d.checkNewKeeper(ctx, keeper.ID); err != nil {
@@ -87,7 +87,7 @@ func (d *Doc) AddKeeper(ctx context.Context, keeper peer.AddrInfo) error {
 }
 
 // AddKeeperCard is AddKeeper for a keeper whose card is known. It needs no connection: the keeper is offered the
-// document as soon as it is reachable, and only [Doc.Synced] reports a refusal.
+// document as soon as it is reachable, and only [Doc.DeliveredToKeeper] reports a refusal.
 func (d *Doc) AddKeeperCard(ctx context.Context, card commit.Card, keeper peer.AddrInfo) error {
 	err := d.checkNewKeeper(ctx, keeper.ID)
 	if err == nil {
@@ -163,14 +163,14 @@ func (d *Doc) grantKeeper(ctx context.Context, card commit.Card, keeper peer.Add
 	return err
 }
 
-// Synced waits until a keeper has on disk the commits, by default the current heads, and every attachment of the
+// DeliveredToKeeper waits until a keeper has on disk the commits, by default the current heads, and every attachment of the
 // document that this node holds. This node may then go offline, or be lost, without losing them. By default it also
 // waits until linked devices can learn of the document from that keeper.
 //
 // It dials the keepers, and retries until ctx ends. It fails at once with [ErrNoKeeper] if the document has none, and
 // with [ErrQuota], [ErrNotServed] or [ErrKeeperFailed] when every keeper has refused. The zero ID, which Update returns
 // for no edits, is ignored.
-func (d *Doc) Synced(ctx context.Context, heads ...commit.ID) error {
+func (d *Doc) DeliveredToKeeper(ctx context.Context, heads ...commit.ID) error {
 	heads = slices.DeleteFunc(slices.Clone(heads), func(id commit.ID) bool { return id == commit.ID{} })
 	err := d.whileOpen(ctx, func(ctx context.Context) error {
 		keepers, err := d.Keepers(ctx)
@@ -196,6 +196,13 @@ func (d *Doc) Synced(ctx context.Context, heads ...commit.ID) error {
 		return fmt.Errorf("wait for a keeper: %w", err)
 	}
 	return nil
+}
+
+// Synced is the former name of DeliveredToKeeper.
+//
+// Deprecated: Use [Doc.DeliveredToKeeper].
+func (d *Doc) Synced(ctx context.Context, heads ...commit.ID) error {
+	return d.DeliveredToKeeper(ctx, heads...)
 }
 
 // headsToKeep checks the commits that the caller has named, or else returns the current heads.

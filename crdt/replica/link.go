@@ -253,7 +253,7 @@ func (r *Replica) joinLink(ctx context.Context, t Ticket, name string) (*Doc, er
 	case t.Peer.ID == r.o.Host.ID():
 		return nil, fmt.Errorf("%w for this device, which issued it: use it on the other one", ErrTicket)
 	}
-	if d := r.byID(t.Doc); d != nil && d.Kept() {
+	if d := r.byID(t.Doc); d != nil && d.IsKeeper() {
 		return nil, fmt.Errorf("%w for this device, which is a keeper of the issuer's documents: remove it from them first (doc keeper rm)", ErrTicket)
 	} else if d != nil && !d.hidden() {
 		return nil, fmt.Errorf("%w that links devices: it names an ordinary document", ErrTicket)

@@ -64,7 +64,7 @@ func TestOfflineCallsFailAtOnce(t *testing.T) {
 		}
 		began := time.Now()
 		l.expect("Sync", a.Sync(l.ctx), replica.ErrOffline)
-		l.expect("Synced", a.Synced(l.ctx), replica.ErrOffline)
+		l.expect("DeliveredToKeeper", a.DeliveredToKeeper(l.ctx), replica.ErrOffline)
 		l.expect("AddKeeper", ann.found().AddKeeper(l.ctx, keeper.address()), replica.ErrOffline)
 		l.expect("Join", failure(ann.Join(l.ctx, ticket, "")), replica.ErrOffline)
 		l.expect("ListRecoverable", failure(ann.ListRecoverable(l.ctx, replica.NewRecoveryKey(), bob.address())), replica.ErrOffline)
@@ -88,7 +88,7 @@ func TestOfflineKeeperIsAwaitedAndNotTakenForARefusal(t *testing.T) {
 		l.expect("Delivered", a.Delivered(l.ctx), nil)
 		keeper.SetOnline(false)
 		time.AfterFunc(time.Minute, func() { keeper.SetOnline(true) })
-		l.expect("Synced", a.Synced(l.ctx), nil)
+		l.expect("DeliveredToKeeper", a.DeliveredToKeeper(l.ctx), nil)
 	})
 }
 

@@ -98,7 +98,7 @@ func (t *tab) call(ctx context.Context, action string, q request) (any, error) {
 		members, err := t.doc.Members(ctx)
 		ctx, cancel := context.WithTimeout(ctx, time.Second) // the page asks again
 		defer cancel()
-		return object{"members": len(members), "synced": t.app.Online() && t.doc.Synced(ctx, q.Base) == nil, "online": t.app.Online()}, err
+		return object{"members": len(members), "synced": t.app.Online() && t.doc.Delivered(ctx, q.Base) == nil, "online": t.app.Online()}, err
 	case "presence":
 		me := Person{Name: q.Text, Focus: q.ID}
 		for _, pos := range q.Selection {

@@ -208,7 +208,7 @@ func (p *policy) work(ctx context.Context, doc commit.ID, j *job) error {
 		return err // it is still being added
 	}
 	roots := slices.DeleteFunc(s.missing(ctx, doc), func(root cid.Cid) bool { return j.malformed[root] })
-	if len(roots) == 0 || d.Kept() { // a keeper fetches within its quota
+	if len(roots) == 0 || d.IsKeeper() { // a keeper fetches within its quota
 		return nil
 	}
 	members := s.members(ctx, d)
