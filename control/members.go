@@ -30,6 +30,8 @@ func (s *server) routeMembers(mux *http.ServeMux) {
 func membersClasses() []class {
 	return []class{
 		{CodeAuth, "", false, func(err error) bool { return errors.Is(err, replica.ErrRedeemed) && errors.Is(err, replica.ErrPerson) }},
+		{CodeAuth, "", false, func(err error) bool { return errors.Is(err, replica.ErrRedeemed) && errors.Is(err, replica.ErrCut) }},
+		{CodeUsage, "invite it to read, or with the card of a new repo; to restore those edits: p2pnode doc invite NAME CARD --role ROLE --revive", false, is(replica.ErrCut)},
 		{CodeUsage, "any device can claim that: ask the member whether the card is theirs, and if so add --same-person", false, is(replica.ErrPerson)},
 	}
 }
@@ -59,12 +61,14 @@ type InviteOptions struct {
 	// SamePerson confirms that the card is a further device of a member. It gets that person's role instead of Role.
 	SamePerson bool
 	Internet   bool // the members meet through the public IPFS network
+	Revive     bool // grants Role even if that restores edits which a cut has voided
 }
 
 // InviteCard gives a device a role in a private document at once. The ticket tells that device where the document is.
 func (c *Client) InviteCard(ctx context.Context, doc, card string, o InviteOptions) (Ticket, error) {
 	q := url.Values{"doc": {doc}, "card": {card}, "role": {o.Role}}
 	setFlag(q, "same-person", o.SamePerson)
+	setFlag(q, "revive", o.Revive)
 	setFlag(q, "internet", o.Internet)
 	return post[Ticket](ctx, c, "doc/invite", q)
 }
@@ -80,7 +84,7 @@ func (s *server) docInvite(ctx context.Context, p *params, _ *stream) (any, erro
 	if err != nil {
 		p.refuse("card", err)
 	}
-	o := node.DocShareOptions{Card: &card, SamePerson: p.flag("same-person"), Internet: p.flag("internet")}
+	o := node.DocShareOptions{Card: &card, SamePerson: p.flag("same-person"), Internet: p.flag("internet"), Revive: p.flag("revive")}
 	if !o.SamePerson {
 		if o.Role = p.role(); o.Role == commit.None {
 			p.fail("role", errors.New("use read, write, manage or owner"))

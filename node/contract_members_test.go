@@ -32,6 +32,7 @@ func membersMethods() []method {
 		}},
 		{"replica.Doc.InviteCard", varies | onPrivate, func(*fixture) []any { return []any{newCard(), commit.Write} }},
 		{"replica.Doc.Remove", varies | onPrivate, func(f *fixture) []any { return []any{f.newReader(), replica.RemoveOptions{}} }},
+		{"replica.Doc.Revive", varies | onPrivate, func(*fixture) []any { return []any{newCard(), commit.Write} }},
 		{"replica.Doc.SetRole", varies | onPrivate, func(f *fixture) []any { return []any{f.newReader(), commit.Write} }},
 
 		{"replica.RecoveryKey.Card", 0, nil},

@@ -26,6 +26,8 @@ type DocShareOptions struct {
 	Card *commit.Card
 	// SamePerson confirms that Card is a further device of a member. It gets that person's role instead of Role.
 	SamePerson bool
+	// Revive gives Card its Role even if that restores edits which a cut has voided: see replica.Doc.Revive.
+	Revive bool
 }
 
 // ShareDoc issues a ticket for a document, given by name or ID. Unlike replica.Doc.Share and Invite, it includes the
@@ -51,6 +53,8 @@ func (o DocShareOptions) grant(ctx context.Context, d *replica.Doc) (replica.Tic
 	switch {
 	case o.Card != nil && o.SamePerson:
 		return d.AddDevice(ctx, *o.Card)
+	case o.Card != nil && o.Revive:
+		return d.Revive(ctx, *o.Card, max(o.Role, commit.Read))
 	case o.Card != nil:
 		return d.InviteCard(ctx, *o.Card, max(o.Role, commit.Read))
 	case o.Author != nil:

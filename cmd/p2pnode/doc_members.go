@@ -41,8 +41,8 @@ func docInviteCommand(a *app) *cobra.Command {
 	var route routeFlags
 	cmd := a.docAt("invite NAME CARD", "Invite a device to a private document by its contact card", cobra.MinimumNArgs(2),
 		func(cmd *cobra.Command, b *backend, args []string) error {
-			if o.SamePerson && cmd.Flags().Changed("role") {
-				return usage("--same-person gives the device its person's role, so it cannot be combined with --role")
+			if o.SamePerson && (cmd.Flags().Changed("role") || o.Revive) {
+				return usage("--same-person gives the device its person's role, so it cannot be combined with --role or --revive")
 			}
 			card := strings.Join(args[1:], "") // a mail may have wrapped it
 			if card == "-" {
@@ -60,9 +60,12 @@ func docInviteCommand(a *app) *cobra.Command {
 		"tells it where the document is: \"p2pnode doc open TICKET\" fetches it from this node, a keeper or\n" +
 		"another member. No other device can use that ticket.\n\n" +
 		"A card that claims to belong to an existing member is refused, since any device can claim that. Ask\n" +
-		"the member, and then add --same-person."
+		"the member, and then add --same-person.\n\n" +
+		"A device that was removed with --cut can be invited to read. A higher role restores the edits that\n" +
+		"the cut has voided, and so needs --revive."
 	cmd.Flags().StringVar(&o.Role, "role", "read", "role to grant: read, write, manage or owner")
 	cmd.Flags().BoolVar(&o.SamePerson, "same-person", false, "add a further device of a member, with that member's role (at most manage)")
+	cmd.Flags().BoolVar(&o.Revive, "revive", false, "accept that edits which doc revoke --cut has voided become valid again")
 	route.register(cmd.Flags())
 	return cmd
 }

@@ -56,6 +56,13 @@ type backoff struct {
 // following follows the index until ctx ends.
 func (r *Replica) following(ctx context.Context) {
 	defer r.serveRecoveries(ctx)()
+	arrivals := &network.NotifyBundle{ConnectedF: func(_ network.Network, c network.Conn) {
+		if device, err := authorOf(c.RemotePeer()); err == nil && r.knows(device) {
+			signal(r.links.wake) // a failed pass may have lacked this member
+		}
+	}}
+	r.o.Host.Network().Notify(arrivals)
+	defer r.o.Host.Network().StopNotify(arrivals)
 	f := &follower{replica: r}
 	for pause := followRetryMin; ; {
 		var again <-chan time.Time
@@ -166,10 +173,11 @@ func (f *follower) shareAll(ctx context.Context, x *index, docs []*Doc, changed 
 	return cmp.Or(x.appointKeepers(ctx), failed)
 }
 
-// complete reports whether the index lists all linked devices as members of a document, and no unlinked one.
+// complete reports whether the index lists all linked devices as one person in a document, and no unlinked one.
 func (x *index) complete(doc commit.ID) bool {
 	listed := x.content.at(keyDocs, doc.String())
-	return !slices.ContainsFunc(x.linked(), func(m crdt.Device) bool { return listed[m.Card.Device.String()] != true }) &&
+	return listed.text(keyUnited) == x.digest() &&
+		!slices.ContainsFunc(x.linked(), func(m crdt.Device) bool { return listed[m.Card.Device.String()] != true }) &&
 		!slices.ContainsFunc(x.unlinked(), func(device commit.Author) bool { return listed[device.String()] == true })
 }
 
@@ -186,6 +194,10 @@ func (x *index) listing(d *Doc, members roster) (list []entry) {
 			list = append(list, entry{[]string{keyDocs, id, device.String()}, true})
 		}
 	}
+	absent := func(m crdt.Device) bool { return !members.has(m.Card.Device) && listed[m.Card.Device.String()] != true }
+	if _, strays := x.strays(members); len(strays) == 0 && !slices.ContainsFunc(x.linked(), absent) && listed.text(keyUnited) != x.digest() {
+		list = append(list, entry{[]string{keyDocs, id, keyUnited}, x.digest()})
+	}
 	for _, device := range x.unlinked() {
 		if !members.has(device) && listed[device.String()] == true {
 			list = append(list, entry{[]string{keyDocs, id, device.String()}, false})
@@ -201,8 +213,12 @@ func (f *follower) share(ctx context.Context, x *index, d *Doc) (members roster,
 		return nil, nil, nil
 	}
 	var amended int
+	var wanted []commit.Grant // from a manager
 	_, err = d.changeMembers(ctx, func(m *amending) error {
 		err := x.amend(m)
+		if m.core.Role(f.replica.author) == commit.Read {
+			wanted = x.uniting(m.core)
+		}
 		members, amended, kept = m.core.Devices(), m.core.AmendmentCount(), x.keeperEntries(m.core)
 		return err
 	})
@@ -212,6 +228,10 @@ func (f *follower) share(ctx context.Context, x *index, d *Doc) (members roster,
 	}
 	if err != nil {
 		return nil, nil, err
+	}
+	if err := d.vouch(ctx, members, wanted); err != nil {
+		delete(f.amended, d.id)
+		return members, kept, err
 	}
 	f.amended[d.id] = amended
 	return members, kept, nil
@@ -231,14 +251,15 @@ func (x *index) amend(m *amending) error {
 			}
 		}
 	}
-	var grants []commit.Grant
+	grants := x.uniting(m.core)
 	former, listed := everyone(m.core), x.content.at(keyDocs, m.core.ID().String())
 	for _, other := range x.linked() {
 		device := other.Card.Device
 		// A device that a manager or a recovery has removed may be stolen, and stays out.
 		welcome := !former.has(device) || listed[device.String()] == false && !members.has(device)
-		if card, ok := x.card(me.Card.Person, device); ok && welcome {
-			grants = append(grants, commit.Grant{Card: card, Role: min(me.Role, commit.Manage)})
+		card, ok := x.card(me.Card.Person, device)
+		if g := (commit.Grant{Card: card, Role: min(me.Role, commit.Manage)}); ok && welcome && !revives(m.core, g) {
+			grants = append(grants, g)
 		}
 	}
 	if len(grants) == 0 {

@@ -23,6 +23,7 @@ import (
 //	docs/ID/name               the name on the device that listed the document
 //	docs/ID/DEVICE             true once the device was a member; false once it has lost that by being unlinked
 //	docs/ID/kept               its keepers and latest amendments, separated by spaces
+//	docs/ID/united             the digest of the devices that are one person in it: see unite.go
 //	keepers/DEVICE             the card and addresses of a keeper that one of the devices has added to a document
 //
 // A device keeps its former person in the documents that it had before it was linked. The others sign cards for that
@@ -37,6 +38,7 @@ const (
 	keyCards    = "cards"
 	keyDocs     = "docs"
 	keyKept     = "kept"
+	keyUnited   = "united"
 	keyKeepers  = "keepers"
 )
 
@@ -133,7 +135,7 @@ func (x *index) enrol(ctx context.Context, name string) error {
 			tx.Map(keyUnlinked).Remove(me)
 			tx.Map(keyDevices).Map(me).Remove(keyServed)
 		}
-		for _, e := range x.missingCards(x.person) {
+		for _, e := range x.missingCards(x.person, r.Card().Person) {
 			e.apply(tx)
 		}
 		return nil

@@ -136,7 +136,10 @@ func (d *Doc) shareNow(ctx context.Context) (indexDoc *Doc, err error) {
 		}
 		indexDoc = x.doc
 		f := &follower{replica: r, amended: make(map[commit.ID]int)}
-		return f.shareAll(ctx, x, []*Doc{d}, map[commit.ID]bool{d.id: true})
+		if err := f.shareAll(ctx, x, []*Doc{d}, map[commit.ID]bool{d.id: true}); !errors.Is(err, errNoManager) {
+			return err
+		}
+		return nil
 	})
 	return indexDoc, err
 }

@@ -14,12 +14,16 @@ import (
 // member before calling [Doc.AddDevice].
 var ErrPerson = errors.New("the card claims to be a device of an existing member")
 
+// ErrCut means that a device was removed with a cut. A writer's edits are all valid, so a role above Read would restore
+// those that the cut has voided. [Doc.Revive] accepts that.
+var ErrCut = errors.New("the device was removed with a cut, and letting it write would restore its voided edits")
+
 // InviteCard gives a device a role in a private document, and the keys to all its history. It needs no network: the
 // device can then get the document from any member or keeper, or from an export. The ticket locates the document, and
 // is of no use to another device. For a device that is a member already, InviteCard changes the role.
 //
-// The error is [ErrPerson] if the card claims a member's person, and [crdt.ErrRole] unless this device manages the
-// document and has at least that role.
+// The error is [ErrPerson] if the card claims a member's person, [ErrCut] if the role would restore voided edits, and
+// [crdt.ErrRole] unless this device manages the document and has at least that role.
 func (d *Doc) InviteCard(ctx context.Context, card commit.Card, role commit.Role) (Ticket, error) {
 	d.syncBeforeDemotion(ctx, card.Device, role)
 	return d.inviteWith(ctx, card.Device, func(m *amending) error {
@@ -33,8 +37,53 @@ func (d *Doc) InviteCard(ctx context.Context, card commit.Card, role commit.Role
 		if err := members.checkPerson(card); err != nil {
 			return fmt.Errorf("invite %s to %s: %w", card.Device, d.id, err)
 		}
-		return m.amend(crdt.Amendment{Grants: []commit.Grant{{Card: card, Role: role}}})
+		return m.grant(commit.Grant{Card: card, Role: role})
 	})
+}
+
+// Revive is InviteCard for a device that was removed with a cut. With a role above Read, the edits that the cut has
+// voided become valid again, unless a compaction has made that final. Its voided invitations stay void.
+func (d *Doc) Revive(ctx context.Context, card commit.Card, role commit.Role) (Ticket, error) {
+	_, err := d.changeMembers(ctx, func(m *amending) error {
+		g := commit.Grant{Card: card, Role: role}
+		if checkRole(role) != nil || !revives(m.core, g) {
+			return nil
+		}
+		if err := roster(m.core.Devices()).checkPerson(card); err != nil && !everyone(m.core).of(card.Person).has(card.Device) {
+			return fmt.Errorf("invite %s to %s: %w", card.Device, d.id, err)
+		}
+		return m.amend(crdt.Amendment{Grants: []commit.Grant{g}})
+	})
+	if err != nil {
+		return Ticket{}, err
+	}
+	return d.InviteCard(ctx, card, role)
+}
+
+// revives reports whether a grant would restore edits that a cut has voided.
+func revives(core *crdt.Doc, g commit.Grant) bool {
+	if g.Role < commit.Write || core.Role(g.Card.Device) >= commit.Write {
+		return false
+	}
+	r := authorityOf(core)
+	return r.View(r.All()).CutOff(g.Card.Device)
+}
+
+// checkCuts refuses grants that would restore edits.
+func (m *amending) checkCuts(grants ...commit.Grant) error {
+	for _, g := range grants {
+		if revives(m.core, g) {
+			return fmt.Errorf("give %s the role %s in %s: %w", g.Card.Device, g.Role, m.core.ID(), ErrCut)
+		}
+	}
+	return nil
+}
+
+func (m *amending) grant(g commit.Grant) error {
+	if err := m.checkCuts(g); err != nil {
+		return err
+	}
+	return m.amend(crdt.Amendment{Grants: []commit.Grant{g}})
 }
 
 // AddDevice is InviteCard for a further device of a member, which gets that person's role, but at most Manage. Managers
@@ -49,7 +98,7 @@ func (d *Doc) AddDevice(ctx context.Context, card commit.Card) (Ticket, error) {
 		if own.has(card.Device) {
 			return nil
 		}
-		return m.amend(crdt.Amendment{Grants: []commit.Grant{{Card: card, Role: min(own.highest(), commit.Manage)}}})
+		return m.grant(commit.Grant{Card: card, Role: min(own.highest(), commit.Manage)})
 	})
 }
 
@@ -128,6 +177,9 @@ func (m *amending) setRole(who commit.Author, role commit.Role, oneDevice bool) 
 			g.Role = min(role, commit.Manage)
 		}
 		grants = append(grants, g)
+	}
+	if err := m.checkCuts(grants...); err != nil {
+		return err
 	}
 	if devices.highest() > role {
 		return revoke(m.core, m.amend, x, grants)

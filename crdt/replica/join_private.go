@@ -196,6 +196,8 @@ func refusal(st io.Reader) error {
 	switch reason[0] {
 	case refusedCancelled:
 		return errCancelled
+	case refusedCut:
+		return fmt.Errorf("%w for this device: %w; ask for a ticket to read, or for: p2pnode doc invite --revive", ErrRedeemed, ErrCut)
 	case refusedPerson:
 		return fmt.Errorf("%w for this device: %w; a manager adds it by its contact card: p2pnode doc invite --same-person", ErrRedeemed, ErrPerson)
 	}

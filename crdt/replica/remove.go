@@ -93,6 +93,22 @@ func revoke(core *crdt.Doc, amend func(crdt.Amendment) error, x crdt.Removal, gr
 			return err
 		}
 	}
+	if len(x.Cut) == 0 {
+		return nil
+	}
+	// The edits of a device that was removed before would stay valid by its grants under another person.
+	all, done := everyone(core), named
+	for _, m := range all.of(x.Person) {
+		device := m.Card.Device
+		other := func(o crdt.Device) bool { return o.Card.Device == device && o.Card.Person != x.Person }
+		if done.has(device) || core.Role(device) > commit.None || !slices.ContainsFunc(all, other) {
+			continue
+		}
+		done = append(done, m)
+		if err := amend(crdt.Amendment{Grants: grants, Remove: &crdt.Removal{Device: device, Cut: x.Cut}}); err != nil && !errors.Is(err, crdt.ErrMember) {
+			return err
+		}
+	}
 	return nil
 }
 

@@ -8,6 +8,7 @@ import (
 	"github.com/p2pnode/p2pnode/block"
 	"github.com/p2pnode/p2pnode/crdt"
 	"github.com/p2pnode/p2pnode/crdt/commit"
+	"github.com/p2pnode/p2pnode/crdt/internal/authority"
 )
 
 // roster is the members of a private document.
@@ -67,15 +68,16 @@ func amendmentOf(b block.Block) (*commit.Commit, *commit.Amendment) {
 	return c, control.Amendment
 }
 
-// everyone returns the members, followed by all grants that the document has ever had.
+// everyone returns the members, followed by all grants that the document has ever had, the latest first.
 func everyone(core *crdt.Doc) roster {
-	all := roster(core.Devices())
+	var all roster
 	for c, a := range amendments(core) {
 		for _, g := range a.Grants {
 			all = append(all, crdt.Device{Grant: g, By: c.Author})
 		}
 	}
-	return all
+	slices.Reverse(all)
+	return append(core.Devices(), all...)
 }
 
 // target resolves the key of a device or person, who may have been removed already, to the subject of a revocation.
@@ -99,4 +101,16 @@ func target(core *crdt.Doc, who commit.Author, oneDevice bool) (crdt.Removal, er
 func (r roster) named(x crdt.Removal) roster {
 	revocation := commit.Revocation{Device: x.Device, Person: x.Person}
 	return r.filter(func(m crdt.Device) bool { return revocation.Names(m.Card) })
+}
+
+// authorityOf returns the DAG of a document's amendments, which the document has verified.
+func authorityOf(core *crdt.Doc) *authority.Roster {
+	r := new(authority.Roster)
+	for _, b := range core.Amendments() {
+		if c, a := amendmentOf(b); a != nil {
+			id, _ := commit.IDOf(b.Cid())
+			r.Add(authority.Entry{ID: id, Author: c.Author, Amendment: a})
+		}
+	}
+	return r
 }

@@ -22,6 +22,7 @@ const (
 	refusedInvalid byte = iota
 	refusedCancelled
 	refusedPerson
+	refusedCut
 )
 
 var errCancelled = fmt.Errorf("%w: the removal of a member has cancelled it", ErrRedeemed)
@@ -147,8 +148,12 @@ func (d *Doc) redeemCard(ctx context.Context, st *stream, from peer.ID, secret [
 	ctx, cancel := context.WithDeadline(ctx, st.end)
 	defer cancel()
 	err := store.ErrNoOffer
-	if author, _ := authorOf(from); card != nil && author == card.Device && card.Verify() == nil {
+	switch author, _ := authorOf(from); {
+	case card == nil || card.Verify() != nil:
+	case author == card.Device:
 		err = d.claimCard(ctx, *card, secret)
+	case secret == [32]byte{} && d.isMember(from):
+		err = d.unite(ctx, author, *card)
 	}
 	answer := []byte{byte(wire.Refused), refusedInvalid}
 	switch {
@@ -158,6 +163,9 @@ func (d *Doc) redeemCard(ctx context.Context, st *stream, from peer.ID, secret [
 		answer = []byte{byte(wire.Unknown)}
 	case errors.Is(err, errCancelled):
 		answer[1] = refusedCancelled
+	case errors.Is(err, ErrCut):
+		answer[1] = refusedCut
+		d.replica.log.Warn("ticket refused: it would restore edits that a cut has voided", "doc", d.id, "peer", from)
 	case errors.Is(err, ErrPerson):
 		answer[1] = refusedPerson
 		d.replica.log.Warn("ticket refused: the card claims to be a device of a member", "doc", d.id, "peer", from)
@@ -200,7 +208,7 @@ func (d *Doc) claimCard(ctx context.Context, card commit.Card, secret [32]byte) 
 				return err
 			}
 		}
-		err := m.amend(crdt.Amendment{Grants: []commit.Grant{{Card: card, Role: o.Role}}})
+		err := m.grant(commit.Grant{Card: card, Role: o.Role})
 		if err == nil {
 			m.offer = &o
 		}

@@ -100,6 +100,30 @@ func (v *View) Keeps(author commit.Author, inCut func(revocation int) bool) bool
 	})
 }
 
+// CutOff reports whether a revocation with an explicit cut has ended or voided a device's grants of write or more. By
+// rule 4 a new grant makes all its edits valid again, also those that have not arrived yet.
+func (v *View) CutOff(device commit.Author) bool {
+	entries := v.roster.entries
+	cuts := func(r int) bool { return v.effective.Has(r) && len(entries[r].Revocation.Cut) > 0 }
+	if v.Keeps(device, func(r int) bool { return !cuts(r) }) {
+		return false
+	}
+	if v.Keeps(device, func(int) bool { return true }) {
+		return true
+	}
+	for i, e := range entries { // its grants are all void
+		if !v.set.Has(i) || !slices.ContainsFunc(e.Grants, func(g commit.Grant) bool { return g.Card.Device == device && g.Role >= commit.Write }) {
+			continue
+		}
+		for r := range entries {
+			if cuts(r) && !entries[r].cut.Has(i) && !e.past.Has(r) {
+				return true
+			}
+		}
+	}
+	return false
+}
+
 // Effective returns the revocations that end a valid grant.
 func (v *View) Effective() Set { return v.effective }
 
