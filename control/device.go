@@ -89,6 +89,8 @@ func (s *server) deviceList(ctx context.Context, _ *params, out *stream) (any, e
 type Unlinked struct {
 	Removed []string `json:"removed"` // the device was removed from these
 	Remains []string `json:"remains"` // only a higher role can remove it, or a device that it has added, from these
+	// Missing is as in Removal, for all documents.
+	Missing []Attachment `json:"missing,omitempty"`
 }
 
 // UnlinkDevice ends the link with a device, given by its key, and removes it from the private documents in which the
@@ -107,7 +109,7 @@ func (s *server) deviceUnlink(ctx context.Context, p *params, _ *stream) (any, e
 		return nil, err
 	}
 	u, err := docs.Unlink(ctx, device)
-	return result(Unlinked{docNames(u.Removed), docNames(u.Remains)}, err)
+	return result(Unlinked{docNames(u.Removed), docNames(u.Remains), missingOf(u.Missing)}, err)
 }
 
 func docNames(docs []*replica.Doc) []string {

@@ -189,6 +189,15 @@ type Removal struct {
 	Commit  string   `json:"commit"`  // "" if nothing had to change
 	Removed []Member `json:"removed"` // with their former roles
 	Invited []Member `json:"invited"` // by a removed device; they stay
+	// Missing lists the attachments of removed devices that the node has failed to fetch, without their paths.
+	Missing []Attachment `json:"missing,omitempty"`
+}
+
+func missingOf(blobs []commit.Blob) (list []Attachment) {
+	for _, b := range blobs {
+		list = append(list, Attachment{Root: b.Root.String(), Name: b.Name, Size: b.Size})
+	}
+	return list
 }
 
 func removalOf(r replica.Removal) Removal {
@@ -199,7 +208,7 @@ func removalOf(r replica.Removal) Removal {
 		}
 		return list
 	}
-	return Removal{commitName(r.Commit), members(r.Removed), members(r.Invited)}
+	return Removal{commitName(r.Commit), members(r.Removed), members(r.Invited), missingOf(r.Missing)}
 }
 
 // Revoke removes a person from a private document, and replaces its key. member is as in SetRole.

@@ -128,6 +128,7 @@ func deviceUnlinkCommand(a *app) *cobra.Command {
 			if err != nil {
 				return err
 			}
+			a.noteMissing(u.Missing)
 			return a.result(u, func() error { return a.printUnlinked(u, key) })
 		})
 	cmd.Long = "Unlink a device, given by its name or key. It gets no further documents, and is removed from those in\n" +

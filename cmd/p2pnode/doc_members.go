@@ -116,16 +116,27 @@ func docRevokeCommand(a *app) *cobra.Command {
 			if !b.online {
 				a.note("no daemon is running; the other members learn of the removal when it starts: p2pnode daemon")
 			}
+			a.noteMissing(r.Missing)
 			return a.result(r, func() error { return a.printRemoval(r) })
 		})
 	cmd.Long = "Remove a person from a private document, with all their devices. MEMBER is as in \"p2pnode doc role\".\n" +
 		"Only a higher role can remove a member, and only the recovery key an owner. The person keeps what\n" +
 		"they have, but cannot read what a member writes after hearing of the removal. Open tickets are cancelled.\n\n" +
 		"The command syncs first, for up to five seconds; the person's edits that this node lacks become void.\n" +
+		"It fetches their attachments for up to 30 seconds, and names those that are still missing.\n" +
 		"It prints a line for each removed device, and for each member whom one of them had invited. Those\n" +
 		"members stay. For a stolen device, --cut also voids its edits and invitations after a commit."
 	revokeFlags(cmd.Flags(), &o)
 	return cmd
+}
+
+func (a *app) noteMissing(missing []control.Attachment) {
+	for _, x := range missing {
+		a.note("attachment %q (%s) is not on this node", x.Name, x.Root)
+	}
+	if len(missing) > 0 {
+		a.note("a removed device is never asked for attachments; to fetch them from another member or a keeper: p2pnode doc attachments NAME --fetch")
+	}
 }
 
 func (a *app) printRemoval(r control.Removal) error {

@@ -35,21 +35,31 @@ type Removal struct {
 	Removed []crdt.Device
 	// Invited lists the members whom a removed device had invited. They stay: review them.
 	Invited []crdt.Device
+	// Missing lists the attachments of removed devices that this node has failed to fetch; after a compaction, also those
+	// of unknown authors. They are lost unless a remaining member or keeper has them. Recover does not set it.
+	Missing []commit.Blob
 }
 
 // Remove removes a person from a private document, with all their devices, and replaces the document's key. who is the
 // key of the person or of one of the devices. The error is [crdt.ErrRole] unless this device manages the document and
 // has a higher role than the target.
 //
-// Remove first syncs for up to five seconds, since it voids the target's commits that this node lacks. It cancels this
-// node's open tickets, as does every manager who hears of it. Repeating it with an earlier cut voids more.
+// Remove first syncs for up to five seconds, since it voids the target's commits that this node lacks, and fetches
+// the target's attachments for up to 30 seconds. It cancels this node's open tickets, as does every manager who hears of it.
+// Repeating it with an earlier cut voids more.
 func (d *Doc) Remove(ctx context.Context, who commit.Author, o RemoveOptions) (Removal, error) {
 	d.syncBriefly(ctx)
+	fetching, cancel := salvaging(ctx)
+	defer cancel()
+	if d.salvage(fetching, who, o) {
+		d.syncBriefly(ctx)
+	}
 	return d.remove(ctx, who, o)
 }
 
 func (d *Doc) remove(ctx context.Context, who commit.Author, o RemoveOptions) (Removal, error) {
 	var result Removal
+	var after roster
 	id, err := d.changeMembers(ctx, func(m *amending) error {
 		x, err := target(m.core, who, o.Device)
 		if err != nil {
@@ -64,13 +74,17 @@ func (d *Doc) remove(ctx context.Context, who commit.Author, o RemoveOptions) (R
 		}
 		x.Cut = o.Cut
 		err = revoke(m.core, m.amend, x, nil)
-		result = compare(before, m.core.Devices(), x)
+		after = m.core.Devices()
+		result = compare(before, after, x)
 		return err
 	})
 	if err != nil {
 		return Removal{}, err
 	}
-	result.Commit = id
+	result.Commit, result.Missing = id, d.orphans(context.WithoutCancel(ctx), after)
+	if len(result.Missing) > 0 {
+		d.replica.log.Warn("attachments of a removed member are not on this node", "doc", d.id, "count", len(result.Missing))
+	}
 	return result, nil
 }
 

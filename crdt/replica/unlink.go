@@ -19,6 +19,8 @@ type Unlinked struct {
 	// only a higher role can remove one. A linked device with such a role does so when it hears of the unlinking.
 	// Otherwise a manager or the recovery key must.
 	Remains []*Doc
+	// Missing is as in [Removal], for all documents.
+	Missing []commit.Blob
 }
 
 // Unlink ends the link with one of the person's devices, such as a lost one. It gets no further documents, and is
@@ -91,13 +93,18 @@ func (x *index) removeEverywhere(ctx context.Context, device commit.Author) (res
 	r := x.doc.replica
 	syncing, cancel := context.WithTimeout(ctx, syncFirstTime) // for all documents together
 	defer cancel()
+	fetching, stop := salvaging(ctx)
+	defer stop()
 	for _, d := range slices.DeleteFunc(r.Docs(), func(d *Doc) bool { return !d.private }) {
 		members, err := d.Devices(ctx)
 		if err == nil && roster(members).has(device) {
 			d.syncBriefly(syncing)
+			if d.salvage(fetching, device, RemoveOptions{Device: true}) {
+				d.syncBriefly(fetching)
+			}
 			var removal Removal
 			if removal, err = d.remove(ctx, device, RemoveOptions{Device: true}); err == nil {
-				result.Removed = append(result.Removed, d)
+				result.Removed, result.Missing = append(result.Removed, d), append(result.Missing, removal.Missing...)
 				members = removal.Invited
 			}
 		}

@@ -17,9 +17,10 @@ async function remove(member, device) {
   const { id, title } = doc;
   const who = short(member.author);
   if (!await confirmed(`Remove ${who} from ${title}?`, device ? removalText : `This removes all devices of that person. ${removalText}`, "Remove")) return;
-  const { invited } = await post("doc/revoke", { doc: id, member: member.author, device });
+  const { invited, missing } = await post("doc/revoke", { doc: id, member: member.author, device });
   const stay = (invited ?? []).map((m) => short(m.author)).join(", ");
-  if (doc.id === id) setText(at("members-state"), `Removed ${who}.${stay && ` Members whom they had invited stay: ${stay}.`}`);
+  const lost = missing ? ` Their attachments that are not on this node may be lost: ${missing.map((a) => a.name || short(a.root)).join(", ")}.` : "";
+  if (doc.id === id) setText(at("members-state"), `Removed ${who}.${stay && ` Members whom they had invited stay: ${stay}.`}${lost}`);
 }
 
 function describe(m, further) {
