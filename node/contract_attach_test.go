@@ -24,6 +24,7 @@ func attachMethods() []method {
 		{"node.Attachment.Seek", 0, with(int64(1), io.SeekStart)},
 		{"replica.Doc.Attachments", onPrivate, nil},
 		{"replica.Replica.Lookup", 0, ofPrivate},
+		{"replica.Replica.OnOnline", takesZero, with(func() {})},
 		{"replica.Replica.OnAttachments", takesZero, with(func(replica.AttachmentChange) {})},
 	}
 }

@@ -172,7 +172,8 @@ func (f *File) more() error {
 	return nil
 }
 
-// Seek sets the offset of the next Read. Only nodes on the path to it are fetched.
+// Seek sets the offset of the next Read. Only nodes on the path to it are fetched. After a failed Read, the
+// next one tries again.
 func (f *File) Seek(offset int64, whence int) (int64, error) {
 	switch whence {
 	case io.SeekStart:
@@ -185,6 +186,10 @@ func (f *File) Seek(offset int64, whence int) (int64, error) {
 	}
 	if offset < 0 {
 		return 0, errOffset
+	}
+	if f.err != nil && f.err != errFileClosed {
+		f.leave()
+		f.err = nil
 	}
 	if ahead := offset - f.offset; ahead >= 0 && ahead <= int64(len(f.buf)) {
 		f.buf = f.buf[ahead:]
@@ -246,9 +251,7 @@ func (f *File) Close() error {
 	f.cancel()
 	f.leave()
 	f.wg.Wait()
-	if f.err == nil {
-		f.err = errFileClosed
-	}
+	f.err = errFileClosed
 	return nil
 }
 

@@ -190,7 +190,7 @@ func (a *App) Close() error {
 // Node returns the node, for files, gossip and everything else that this package omits.
 func (a *App) Node() *node.Node { return a.node }
 
-// SetOnline stops or resumes the sync of all documents. Edits work either way.
+// SetOnline stops or resumes the sync of all documents and their attachments. Edits work either way.
 func (a *App) SetOnline(online bool) { a.docs.SetOnline(online) }
 
 // Online reports whether documents sync.

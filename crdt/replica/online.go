@@ -5,6 +5,7 @@ import (
 	"maps"
 	"slices"
 	"sync"
+	"sync/atomic"
 
 	"github.com/libp2p/go-libp2p/core/host"
 	"github.com/libp2p/go-libp2p/core/network"
@@ -14,7 +15,7 @@ import (
 
 // SetOnline stops or resumes the sync of all documents. A replica begins online, and the setting is not stored.
 //
-// While it is offline no commit, presence or request is sent or accepted, and transfers in progress are aborted. Edits
+// While it is offline no commit, attachment, presence or request is sent or accepted, and transfers are aborted. Edits
 // work locally. Calls that need the network, such as Join and Sync, fail at once with [ErrOffline]; [Doc.Delivered] waits.
 // The host keeps its connections and other protocols, so the documents sync within about a second of going online.
 func (r *Replica) SetOnline(online bool) {
@@ -23,11 +24,18 @@ func (r *Replica) SetOnline(online bool) {
 	}
 	r.partners.restart()
 	r.rooms.refresh()
+	if f := r.line.observer.Load(); f != nil && *f != nil {
+		(*f)()
+	}
 	if online {
 		signal(r.links.wake)
 		r.keeping.hurry()
 	}
 }
+
+// OnOnline has f called after SetOnline has changed the state. It replaces an earlier function; nil removes that. A node
+// uses it to stop and resume attachments.
+func (r *Replica) OnOnline(f func()) { r.line.observer.Store(&f) }
 
 // hurry ends the pauses of all couriers, which have grown while the replica was offline.
 func (k *keeping) hurry() {
@@ -46,6 +54,8 @@ func (r *Replica) Online() bool {
 
 // line is the switch between the replica and the network. Its zero value is online.
 type line struct {
+	observer atomic.Pointer[func()]
+
 	mu      sync.Mutex // guards the following; no other lock is taken under it
 	offline bool
 	flipped chan struct{} // closed when offline changes; nil until it is needed

@@ -16,6 +16,7 @@ import (
 	"context"
 	"fmt"
 	"log/slog"
+	"maps"
 	"slices"
 	"sync"
 
@@ -98,6 +99,25 @@ func Open(ctx context.Context, o Options) (_ *Set, err error) {
 func (s *Set) Follow(docs *replica.Replica) {
 	s.docs = docs
 	docs.OnAttachments(s.apply)
+	docs.OnOnline(s.switched)
+}
+
+// paused reports whether the documents are switched offline. Grants stay, so transfers resume without a new greeting.
+func (s *Set) paused() bool { return s.exchange != nil && !s.docs.Online() }
+
+// switched stops or resumes all transfers.
+func (s *Set) switched() {
+	if s.exchange == nil {
+		return
+	}
+	s.exchange.Reconsider()
+	s.mu.Lock()
+	s.announce()
+	docs := slices.Collect(maps.Keys(s.roots))
+	s.mu.Unlock()
+	for _, doc := range docs {
+		s.policy.review(doc)
+	}
 }
 
 // Watch has f called after a document's attachments or members have changed. f must not block.

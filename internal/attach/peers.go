@@ -79,6 +79,9 @@ func (s *Set) MayServe(p peer.ID, c cid.Cid) bool {
 }
 
 func (s *Set) flowOf(p peer.ID, scope access.Scope) flow {
+	if s.paused() {
+		return 0
+	}
 	s.mu.RLock()
 	defer s.mu.RUnlock()
 	return s.grants[p][scope].flow
@@ -201,6 +204,9 @@ func (s *Set) revokeIfGone(p peer.ID) {
 
 // greet greets those of the peers that are members, and returns the ones that have answered.
 func (s *Set) greet(ctx context.Context, root cid.Cid, peers ...peer.ID) []peer.ID {
+	if s.paused() {
+		return nil
+	}
 	members := s.members(ctx, s.docsOf(root)...)
 	answered := make([]peer.ID, len(peers))
 	var greetings errgroup.Group

@@ -14,6 +14,7 @@ import (
 	"github.com/libp2p/go-libp2p/core/peer"
 
 	"github.com/p2pnode/p2pnode/block"
+	"github.com/p2pnode/p2pnode/crdt/replica"
 	"github.com/p2pnode/p2pnode/exchange"
 	"github.com/p2pnode/p2pnode/internal/access"
 	"github.com/p2pnode/p2pnode/internal/redial"
@@ -142,6 +143,9 @@ func (g *Session) Get(ctx context.Context, c cid.Cid) (b block.Block, err error)
 	defer call.End(&err)
 	b, err = g.set.o.Keeper.Store().Get(ctx, c)
 	for received := int64(-1); errors.Is(err, block.ErrNotFound); {
+		if g.set.paused() {
+			return b, fmt.Errorf("%w: %w: %w", ErrUnavailable, replica.ErrOffline, &block.NotFoundError{Cid: c})
+		}
 		before := received
 		if received = g.Progress().Blocks; g.network == nil || received == before {
 			return b, fmt.Errorf("%w: %w", ErrUnavailable, &block.NotFoundError{Cid: c})
