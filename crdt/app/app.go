@@ -115,7 +115,7 @@ type Options struct {
 	// Internet makes members behind NAT meet through the public IPFS network, which learns nothing of the content.
 	Internet bool
 	// Keepers holds the multiaddrs, with /p2p/ID, of always-on peers that store and forward each new document without
-	// reading it. [Create] needs them to be reachable; see also [Doc.AddKeeper].
+	// reading it. [Create] fails if one refuses; an unreachable one is added when it answers. See also [Doc.AddKeeper].
 	Keepers []string
 	// FetchAttachments fetches every attachment in the background, so that it opens while its author is away. Default:
 	// only the parts that are read.

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"reflect"
+	"time"
 
 	"github.com/p2pnode/p2pnode/crdt/commit"
 	"github.com/p2pnode/p2pnode/crdt/replica"
@@ -61,12 +62,34 @@ func (d *Doc[T]) begin(ctx context.Context) error {
 	_, err := d.mirror.Edit(ctx, mirror.Edit{Func: func(*docvalue.Node) (*docvalue.Node, error) {
 		return encode(d.codec, nil, reflect.Zero(d.codec.t)), nil
 	}})
+	if err != nil {
+		return err
+	}
+	brief, cancel := briefly(ctx)
+	defer cancel()
 	for _, keeper := range d.app.keepers {
-		if err == nil {
-			err = d.doc.AddKeeper(ctx, keeper)
+		err := d.doc.AddKeeper(brief, keeper)
+		refused := errors.Is(err, ErrNoKeeper) || errors.Is(err, replica.ErrNotServed) || errors.Is(err, replica.ErrQuota)
+		if err != nil && !refused {
+			err = d.doc.AddKeeperLater(ctx, keeper)
+		}
+		if err != nil {
+			return err
 		}
 	}
-	return err
+	return nil
+}
+
+// answerTime is how long a call that works offline waits for a peer, while its user waits.
+const answerTime = 3 * time.Second
+
+// briefly returns the context for such a wait. It leaves the caller half of its time.
+func briefly(ctx context.Context) (context.Context, context.CancelFunc) {
+	limit := answerTime
+	if end, ok := ctx.Deadline(); ok {
+		limit = min(limit, time.Until(end)/2)
+	}
+	return context.WithTimeout(ctx, limit)
 }
 
 // Load opens a document of this device by its name or ID. The error is [ErrUnknown] if there is none.

@@ -43,9 +43,10 @@ func (d *Doc) deliver(ctx context.Context, heads []commit.ID) error {
 	r := d.replica
 	for n := 0; ; n++ {
 		online, flipped := r.line.state()
+		awaitsKeeper := len(r.keeping.notices.Inquiries(d.id)) > 0
 		circle, err := d.readCircle(ctx)
 		switch err = errors.Join(err, d.checkRemoved(), ctx.Err()); {
-		case err != nil || circle.Len() == 0:
+		case err != nil || circle.Len() == 0 && !awaitsKeeper:
 			return err
 		case r.o.Host == nil:
 			return ErrOffline
@@ -55,7 +56,9 @@ func (d *Doc) deliver(ctx context.Context, heads []commit.ID) error {
 			if err = d.pushToAny(ctx, circle, heads); err == nil {
 				return nil
 			}
-			r.dialSoon(circle)
+			if r.dialSoon(circle); awaitsKeeper {
+				r.keeping.hurry()
+			}
 			again = time.After(busyPause(n))
 		}
 		select {

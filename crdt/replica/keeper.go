@@ -26,6 +26,7 @@ import (
 //	keeper_tend.go    fetches attachments within the quota, and drops documents
 //	keeper_report.go  the operator's listing and counters
 //	keeper_client.go  the member's side: AddKeeper and DeliveredToKeeper
+//	keeper_later.go   adds a keeper once it is reachable
 //	keeper_notice.go  tells keepers of their grant or removal
 
 // keeperRetryInterval is how often incomplete attachments and undelivered notices are tried without another cause.

@@ -173,7 +173,7 @@ func (d *Doc) grantKeeper(ctx context.Context, card commit.Card, keeper peer.Add
 func (d *Doc) DeliveredToKeeper(ctx context.Context, heads ...commit.ID) error {
 	heads = slices.DeleteFunc(slices.Clone(heads), func(id commit.ID) bool { return id == commit.ID{} })
 	err := d.whileOpen(ctx, func(ctx context.Context) error {
-		keepers, err := d.Keepers(ctx)
+		keepers, err := d.awaitKeepers(ctx)
 		keepers = slices.DeleteFunc(keepers, func(k peer.AddrInfo) bool { return k.ID == peerOfOwner(d.replica.author) })
 		if err != nil {
 			return err

@@ -108,6 +108,9 @@ func (r *Replica) deliver(ctx context.Context, x keep.Notice) error {
 	if d == nil || x.Expired(time.Now()) {
 		return r.keeping.notices.Done(ctx, x)
 	}
+	if x.Kind == keep.Inquire {
+		return d.inquire(ctx, x)
+	}
 	var addrs []string
 	var heads []commit.ID
 	err := d.use(ctx, func(s *state) error {

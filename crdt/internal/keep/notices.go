@@ -19,8 +19,10 @@ const dismissalTime = 30 * 24 * time.Hour
 type Notice struct {
 	Doc    commit.ID     `json:"-"`
 	Keeper commit.Author `json:"keeper"`
-	Kind   Kind          `json:"kind,omitempty"` // Offer, Dismiss, or 0 if the keeper has been told
+	Kind   Kind          `json:"kind,omitempty"` // Inquire, Offer, Dismiss, or 0 if the keeper has been told
 	Since  time.Time     `json:"since"`
+	// Addrs, separated by spaces, belong to the kind Inquire: the keeper has no grant yet, since its card is unknown.
+	Addrs string `json:"addrs,omitempty"`
 }
 
 // Notices is a member's durable list of the keepers that have not heard of their grant or removal yet. It is safe for
@@ -69,19 +71,40 @@ func (n *Notices) Set(ctx context.Context, doc commit.ID, now time.Time, keepers
 	return n.change(ctx, doc, func(list []Notice) []Notice {
 		current := keepers()
 		for i, x := range list {
-			if keeps := slices.Contains(current, x.Keeper); keeps && x.Kind == Dismiss {
+			granted := x.Kind != Dismiss && x.Kind != Inquire
+			if keeps := slices.Contains(current, x.Keeper); keeps && !granted {
 				list[i].Kind, list[i].Since = Offer, now
-			} else if !keeps && x.Kind != Dismiss {
+			} else if !keeps && granted {
 				list[i].Kind, list[i].Since = Dismiss, now
 			}
 		}
 		for _, k := range current {
 			if !slices.ContainsFunc(list, func(x Notice) bool { return x.Keeper == k }) {
-				list = append(list, Notice{doc, k, Offer, now})
+				list = append(list, Notice{Doc: doc, Keeper: k, Kind: Offer, Since: now})
 			}
 		}
 		return list
 	})
+}
+
+// Add records a notice, unless its keeper is a current one.
+func (n *Notices) Add(ctx context.Context, x Notice) error {
+	return n.change(ctx, x.Doc, func(list []Notice) []Notice {
+		switch i := slices.IndexFunc(list, func(o Notice) bool { return o.Keeper == x.Keeper }); {
+		case i < 0:
+			return append(list, x)
+		case list[i].Kind == Dismiss || list[i].Kind == Inquire:
+			list[i] = x
+		}
+		return list
+	})
+}
+
+// Inquiries returns the notices for a document's keepers that have no grant yet.
+func (n *Notices) Inquiries(doc commit.ID) []Notice {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	return slices.DeleteFunc(slices.Clone(n.docs[doc]), func(x Notice) bool { return x.Kind != Inquire })
 }
 
 // Repeat makes the offer to a keeper due again. It ignores any other device.
@@ -99,7 +122,7 @@ func (n *Notices) Done(ctx context.Context, x Notice) error {
 	return n.change(ctx, x.Doc, func(list []Notice) []Notice {
 		i := slices.Index(list, x)
 		switch {
-		case i >= 0 && x.Kind == Dismiss:
+		case i >= 0 && x.Kind != Offer:
 			return slices.Delete(list, i, i+1)
 		case i >= 0:
 			list[i].Kind = 0
