@@ -12,6 +12,7 @@ import (
 func membersMethods() []method {
 	// The fixture's peer stays unlinked: it would share its documents with every fixture.
 	noLink := func(f *fixture) []any { return []any{f.docTicket(), "name"} }
+	ofTicket := func(f *fixture) []any { return []any{f.docTicket()} }
 	return []method{
 		{"node.Node.JoinLink", mayFail, noLink},
 		{"node.Node.Link", varies, with(node.LinkOptions{})},
@@ -25,7 +26,9 @@ func membersMethods() []method {
 		{"replica.Replica.Recover", varies, ofRecovery},
 		{"replica.Replica.RestoreLinks", 0, func(f *fixture) []any { return []any{docs(f.t, f.peer)} }},
 		{"replica.Replica.Unlink", mayFail, func(*fixture) []any { return []any{newCard().Device} }},
+		{"replica.Replica.Withdraw", mayFail, ofTicket},
 
+		{"replica.Doc.Redeemed", onPrivate | reports, ofTicket},
 		{"replica.Doc.AddDevice", varies | onPrivate | mayFail, func(*fixture) []any { return []any{newCard()} }},
 		{"replica.Doc.ForkPrivate", 0, func(f *fixture) []any {
 			return []any{rand.Text(), replica.PrivateOptions{Recovery: newCard()}, []commit.ID{f.head}}

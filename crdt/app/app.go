@@ -83,6 +83,12 @@ var (
 	ErrName = replica.ErrName
 	// ErrTicket means that a text is not a valid ticket.
 	ErrTicket = replica.ErrTicket
+	// ErrRedeemed means that a ticket is used, expired or withdrawn.
+	ErrRedeemed = replica.ErrRedeemed
+	// ErrRemoved accompanies ErrRole on a device that was removed from the document.
+	ErrRemoved = replica.ErrRemoved
+	// ErrCut means that a role would restore edits that a removal with a cut has voided.
+	ErrCut = replica.ErrCut
 	// ErrOffline means that a call needs the network.
 	ErrOffline = replica.ErrOffline
 	// ErrNoKeeper means that a document has no keeper, or that a peer is none.

@@ -111,7 +111,7 @@ func Load[T any](ctx context.Context, a *App, nameOrID string) (*Doc[T], error) 
 }
 
 // Join redeems a ticket from [Doc.Invite] or [Doc.InviteCard], and fetches the document. The name is local, and may
-// be "". If this device is a member already, Join only opens the document.
+// be "". Repeating a Join opens the document, even while the issuer is away.
 func Join[T any](ctx context.Context, a *App, ticket, name string) (*Doc[T], error) {
 	c, err := compileRoot[T](a)
 	if err != nil {
@@ -122,7 +122,9 @@ func Join[T any](ctx context.Context, a *App, ticket, name string) (*Doc[T], err
 		return nil, err
 	}
 	doc, err := a.docs.Lookup(t.Doc)
-	if err != nil || !a.isMember(ctx, doc) {
+	if err == nil && doc.Redeemed(ctx, t) {
+		err = a.rejoin(ctx, doc, t)
+	} else {
 		doc, err = a.node.JoinDoc(ctx, t, name)
 	}
 	if err != nil {
@@ -131,10 +133,18 @@ func Join[T any](ctx context.Context, a *App, ticket, name string) (*Doc[T], err
 	return open[T](ctx, a, doc, c)
 }
 
-func (a *App) isMember(ctx context.Context, doc *replica.Doc) bool {
-	role, err := doc.Role(ctx, a.docs.Author())
-	_, removed := doc.Removed()
-	return err == nil && role > commit.None && !removed
+// rejoin presents a ticket that seems to be redeemed, since the role may have come from another.
+func (a *App) rejoin(ctx context.Context, doc *replica.Doc, t replica.Ticket) error {
+	brief, cancel := briefly(ctx)
+	defer cancel()
+	_, err := a.node.JoinDoc(brief, t, "")
+	if errors.Is(err, ErrRedeemed) {
+		_ = doc.Sync(brief) // shows whether the ticket has only expired, or this device was removed
+	}
+	if doc.Redeemed(ctx, t) {
+		return nil
+	}
+	return err
 }
 
 func compileRoot[T any](a *App) (*codec, error) {

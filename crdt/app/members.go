@@ -82,6 +82,16 @@ func (d *Doc[T]) share(ctx context.Context, o node.DocShareOptions) (string, err
 	return t.String(), nil
 }
 
+// Withdraw cancels one ticket that this device has issued with [Doc.Invite] or [App.LinkDevice]. The error is
+// [ErrRedeemed] if it has made a member already.
+func (a *App) Withdraw(ctx context.Context, ticket string) error {
+	t, err := replica.ParseTicket(ticket)
+	if err != nil {
+		return err
+	}
+	return a.docs.Withdraw(ctx, t)
+}
+
 // SetRole changes the role of the member with this ID.
 func (d *Doc[T]) SetRole(ctx context.Context, member string, role Role) error {
 	who, err := parseMember(member)

@@ -123,7 +123,7 @@ func (d *Doc) fetchFromOthers(ctx context.Context, t Ticket, away error, isNew b
 		}
 		away = fmt.Errorf("%w; member %s: %v", away, p.ID, err) // the issuer's error decides what the caller does
 	}
-	if !isNew && !isRefusal(away) && d.checkMember(ctx) == nil {
+	if !isNew && !isRefusal(away) && d.Redeemed(ctx, t) {
 		return nil // it is here, and syncs when a member appears
 	}
 	return away
@@ -160,6 +160,21 @@ func (d *Doc) checkHeads(ctx context.Context, from peer.ID, heads []commit.ID) e
 		}
 		return nil
 	})
+}
+
+// Redeemed reports whether this node's copy shows the effect of a ticket: the copy is no older than the ticket, and this
+// device is a member whose role may come from it. Only the issuer knows for sure.
+func (d *Doc) Redeemed(ctx context.Context, t Ticket) bool {
+	redeemed, err := ask(ctx, d, func(s *state) bool {
+		me, r := d.replica.author, authorityOf(s.core)
+		before, current := r.Past(t.Heads)
+		granted := t.Secret == nil || !d.private || t.Peer.ID == peerOfOwner(me)
+		for i := range r.Len() {
+			granted = granted || !before.Has(i) && slices.ContainsFunc(r.Entry(i).Grants, func(g commit.Grant) bool { return g.Card.Device == me })
+		}
+		return t.Doc == d.id && current && granted && s.core.Role(me) > commit.None
+	})
+	return err == nil && redeemed && d.checkRemoved() == nil
 }
 
 // checkMember returns nil if this device has a role in the private document.

@@ -73,6 +73,40 @@ func (d *Doc) Share(ctx context.Context, role commit.Role) (Ticket, error) {
 	return t, nil
 }
 
+// Withdraw cancels one ticket from [Doc.Share] or [Replica.Link]. The error is [ErrRedeemed] if it has granted its role
+// already, and [ErrTicket] unless this device has issued it.
+func (r *Replica) Withdraw(ctx context.Context, t Ticket) error {
+	d, err := r.Lookup(t.Doc)
+	if err == nil {
+		err = d.withdraw(ctx, t.Secret)
+	}
+	if err != nil {
+		return fmt.Errorf("withdraw ticket: %w", err)
+	}
+	return nil
+}
+
+func (d *Doc) withdraw(ctx context.Context, secret *[32]byte) error {
+	if err := d.enter(ctx); err != nil { // excludes a redemption
+		return err
+	}
+	defer d.turn.release()
+	if secret == nil {
+		return fmt.Errorf("%w: it only locates the document; remove the member instead", ErrRedeemed)
+	}
+	o, err := d.replica.store.Offer(ctx, d.id, *secret)
+	switch {
+	case errors.Is(err, store.ErrNoOffer):
+		return fmt.Errorf("%w of this device: only its issuer can withdraw it", ErrTicket)
+	case err != nil:
+		return err
+	case o.RedeemedBy != nil:
+		return fmt.Errorf("%w: device %s has used it; remove that member instead", ErrRedeemed, *o.RedeemedBy)
+	}
+	o.Expires = time.Unix(0, 0)
+	return d.replica.store.PutOffer(ctx, d.id, o)
+}
+
 func (d *Doc) putOffer(ctx context.Context, o store.Offer) error {
 	d.replica.change.Lock() // across I/O: nothing is written of what is forgotten
 	defer d.replica.change.Unlock()
