@@ -163,19 +163,28 @@ type AttachmentStatus struct {
 	Complete map[cid.Cid]bool
 	// FetchAll means that missing ones are fetched in the background, not only when they are read.
 	FetchAll bool
+	// Copied is true for the complete ones that another device has had in full: see [Node.ConfirmAttachments].
+	Copied map[cid.Cid]bool
 }
 
 // Attachments returns the status of a document's attachments. It needs no key.
 func (n *Node) Attachments(ctx context.Context, doc commit.ID) (status AttachmentStatus, _ error) {
 	err := n.withDoc(ctx, "list attachments", doc, func(ctx context.Context, d *replica.Doc) error {
 		roots, err := d.Attachments(ctx)
-		status = AttachmentStatus{Complete: make(map[cid.Cid]bool), FetchAll: n.attachments.FetchesAll(doc)}
+		status = AttachmentStatus{Complete: make(map[cid.Cid]bool), Copied: make(map[cid.Cid]bool), FetchAll: n.attachments.FetchesAll(doc)}
 		for _, root := range roots {
-			status.Complete[root] = n.attachments.Status(ctx, root).Complete
+			s := n.attachments.Status(ctx, root)
+			status.Complete[root], status.Copied[root] = s.Complete, s.Copied
 		}
 		return err
 	})
 	return status, err
+}
+
+// ConfirmAttachments asks a document's connected members and keepers which of this node's attachments they have in
+// full, and records that for [Node.Attachments]. Earlier releases do not answer.
+func (n *Node) ConfirmAttachments(ctx context.Context, doc commit.ID) error {
+	return n.withDoc(ctx, "confirm attachments", doc, n.attachments.Confirm)
 }
 
 // FetchAttachments fetches all attachments that a document's history lists, and returns when they are on disk. One

@@ -14,6 +14,7 @@ func attachMethods() []method {
 	return []method{
 		{"node.Node.Attach", varies, func(*fixture) []any { return []any{strings.NewReader("text"), "name"} }},
 		{"node.Node.Attachments", 0, ofPrivate},
+		{"node.Node.ConfirmAttachments", 0, ofPrivate},
 		{"node.Node.FetchAttachments", 0, ofPrivate},
 		{"node.Node.OpenAttachment", 0, func(f *fixture) []any { return []any{f.attached()} }},
 		{"node.Node.SetFetchAttachments", 0, func(f *fixture) []any { return []any{f.private.ID(), false} }},

@@ -18,6 +18,7 @@ func membersMethods() []method {
 		{"node.Node.Link", varies, with(node.LinkOptions{})},
 		{"node.Node.RecoverDoc", varies, ofRecovery},
 
+		{"replica.Replica.Changed", varies | reports, nil},
 		{"replica.Replica.Indexes", 0, nil},
 		{"replica.Replica.JoinLink", mayFail, noLink},
 		{"replica.Replica.Link", varies, with("name")},

@@ -38,6 +38,7 @@
 package app
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -209,14 +210,12 @@ func (a *App) Device() string { return a.docs.Author().String() }
 func (a *App) Card() string { return a.docs.Card().String() }
 
 // Docs returns the names of this device's documents, or the ID of one without a name. [Load] takes either.
-func (a *App) Docs() (names []string) {
-	for _, d := range a.docs.Docs() {
-		switch {
-		case d.IsKeeper():
-		case d.Name() != "":
-			names = append(names, d.Name())
-		default:
-			names = append(names, d.ID().String())
+func (a *App) Docs() (names []string) { return namesOf(a.docs.Docs()) }
+
+func namesOf(docs []*replica.Doc) (names []string) {
+	for _, d := range docs {
+		if !d.IsKeeper() {
+			names = append(names, cmp.Or(d.Name(), d.ID().String()))
 		}
 	}
 	return names
@@ -242,4 +241,37 @@ func (a *App) JoinDevice(ctx context.Context, ticket, name string) error {
 		return err
 	}
 	return a.node.JoinLink(ctx, t, name)
+}
+
+// Device is one of a person's linked devices.
+type Device struct {
+	ID   string // its key, as [App.Device] returns it there
+	Name string // from [App.JoinDevice]
+}
+
+// Devices returns the linked devices, this one included, sorted by ID.
+func (a *App) Devices(ctx context.Context) (devices []Device, err error) {
+	linked, err := a.docs.Linked(ctx)
+	for _, d := range linked {
+		devices = append(devices, Device{d.Device.String(), d.Name})
+	}
+	return devices, err
+}
+
+// Unlinked is the outcome of [App.Unlink]. It names documents as [App.Docs] does.
+type Unlinked struct {
+	Removed []string // the device was removed from these
+	Remains []string // a higher role must remove it from these: see [Doc.Revoke]
+	Missing []Blob   // as in [Revoked]
+}
+
+// Unlink ends the link with a device, such as a lost one. It gets no further documents, and is removed from those in
+// which this device has a higher role. With its own ID, this device leaves the others and keeps its documents.
+func (a *App) Unlink(ctx context.Context, device string) (Unlinked, error) {
+	who, err := parseMember(device)
+	if err != nil {
+		return Unlinked{}, err
+	}
+	u, err := a.docs.Unlink(ctx, who)
+	return Unlinked{namesOf(u.Removed), namesOf(u.Remains), u.Missing}, err
 }

@@ -3,6 +3,7 @@ package app
 import (
 	"context"
 	"iter"
+	"slices"
 
 	"github.com/p2pnode/p2pnode/internal/docvalue"
 )
@@ -64,6 +65,7 @@ func (d *Doc[T]) Changes(ctx context.Context, after Version) iter.Seq2[Change[T]
 				yield(Change[T]{}, err)
 				return
 			}
+			c.Ops = slices.DeleteFunc(c.Ops, func(op docvalue.Op) bool { return len(op.Path) > 0 && op.Path[0] == namesKey })
 			change := Change[T]{
 				From: Version(c.From), To: Version(c.To.Version), Ops: make([]Op, len(c.Ops)),
 				Local: c.To.Local, Origin: c.To.Origin, Value: d.snapshot(c.To).Value,

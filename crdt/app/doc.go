@@ -187,6 +187,7 @@ type Snapshot[T any] struct {
 }
 
 func (d *Doc[T]) snapshot(s mirror.State) Snapshot[T] {
+	s.Root = withoutNames(s.Root)
 	snapshot := Snapshot[T]{Version: Version(s.Version), root: s.Root, codec: d.codec}
 	d.codec.decode(s.Root, reflect.ValueOf(&snapshot.Value).Elem())
 	return snapshot
@@ -233,11 +234,12 @@ func (d *Doc[T]) edit(ctx context.Context, e mirror.Edit, f func(*T) error) (Ver
 		return "", fmt.Errorf("edit %s: the function is nil", d.doc.ID())
 	}
 	e.Func = func(root *docvalue.Node) (*docvalue.Node, error) {
-		v := d.codec.value(root)
+		shown := withoutNames(root)
+		v := d.codec.value(shown)
 		if err := f(v.Addr().Interface().(*T)); err != nil {
 			return nil, err
 		}
-		return encode(d.codec, root, v), nil
+		return withNames(encode(d.codec, shown, v), root)
 	}
 	v, err := d.mirror.Edit(ctx, e)
 	return Version(v), err

@@ -31,6 +31,7 @@ type Member struct {
 	Role    Role     // the highest among the devices
 	Devices []string // their keys
 	Self    bool     // this device is among them
+	Name    string   // from [Doc.SetName], or ""
 }
 
 // Members returns the members, sorted by ID. Keepers and the recovery key are omitted.
@@ -52,6 +53,9 @@ func (d *Doc[T]) Members(ctx context.Context) (members []Member, err error) {
 		m := &members[i]
 		m.Role, m.Devices = max(m.Role, device.Role), append(m.Devices, device.Card.Device.String())
 		m.Self = m.Self || device.Card.Device == d.app.docs.Author()
+	}
+	if err := d.readNames(ctx, members); err != nil {
+		return nil, err
 	}
 	slices.SortFunc(members, func(a, b Member) int { return cmp.Compare(a.ID, b.ID) })
 	return members, nil
@@ -103,18 +107,41 @@ func (d *Doc[T]) SetRole(ctx context.Context, member string, role Role) error {
 
 // Remove removes the member with this ID, with all devices. The member keeps what has arrived, and can read no later
 // edit. The member's edits that this device has not received are lost. It needs a higher role than the member's.
+// It first fetches the member's attachments, for up to 30 seconds; [Doc.Revoke] returns those that did not arrive.
 func (d *Doc[T]) Remove(ctx context.Context, member string) error {
-	who, err := parseMember(member)
-	if err == nil {
-		_, err = d.doc.Remove(ctx, who, replica.RemoveOptions{})
-	}
+	_, err := d.Revoke(ctx, member, RevokeOptions{})
 	return err
+}
+
+// RevokeOptions are the terms of [Doc.Revoke].
+type RevokeOptions struct {
+	Device bool // the ID is that of one device, and the member's other devices stay
+}
+
+// Revoked is the outcome of [Doc.Revoke].
+type Revoked struct {
+	Invited []string // the devices that a removed one had invited; they stay
+	Missing []Blob   // attachments that are lost, unless a remaining member or keeper has them
+}
+
+// Revoke is Remove with options and an outcome.
+func (d *Doc[T]) Revoke(ctx context.Context, id string, o RevokeOptions) (Revoked, error) {
+	who, err := parseMember(id)
+	if err != nil {
+		return Revoked{}, err
+	}
+	removal, err := d.doc.Remove(ctx, who, replica.RemoveOptions{Device: o.Device})
+	revoked := Revoked{Missing: removal.Missing}
+	for _, m := range removal.Invited {
+		revoked.Invited = append(revoked.Invited, m.Card.Device.String())
+	}
+	return revoked, err
 }
 
 func parseMember(id string) (who commit.Author, err error) {
 	key, err := hex.DecodeString(id)
 	if err != nil || len(key) != len(who) {
-		return who, fmt.Errorf("member %.80q: %w; use an ID from Doc.Members", id, ErrNotFound)
+		return who, fmt.Errorf("member %.80q: %w; use an ID from Doc.Members or App.Devices", id, ErrNotFound)
 	}
 	return commit.Author(key), nil
 }

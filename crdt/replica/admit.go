@@ -110,6 +110,7 @@ func (d *Doc) hearRemoval(ctx context.Context, st *stream, from peer.ID, self co
 		d.replica.log.Warn("this device was removed from a document", "doc", d.id, "by", notice.by)
 		d.replica.saveIndex(ctx)
 		d.replica.links.touch(d)
+		x.notify()
 	}
 	return errRemoved
 }

@@ -24,6 +24,7 @@ type catalog struct {
 	unread   map[*Doc]bool // must be loaded to get into the table
 	unsaved  map[*Doc]bool
 	removals map[*Doc]removalNotice
+	changed  chan struct{} // see Replica.Changed; nil until it is needed
 }
 
 // removalNotice is the removal of this device, which a member has proven and the document lacks.
@@ -35,6 +36,28 @@ type removalNotice struct {
 func (x *catalog) init(self commit.Author) {
 	x.wake, x.table = make(chan struct{}, 1), mesh.NewTable(self)
 	x.unread, x.unsaved, x.removals = make(map[*Doc]bool), make(map[*Doc]bool), make(map[*Doc]removalNotice)
+}
+
+// Changed returns a channel that is closed when a document is added or forgotten, the members of a private one change,
+// this device learns of its removal, or the replica closes. Take it before reading that state.
+func (r *Replica) Changed() <-chan struct{} {
+	x := &r.catalog
+	x.mu.Lock()
+	defer x.mu.Unlock()
+	if x.changed == nil {
+		x.changed = make(chan struct{})
+	}
+	return x.changed
+}
+
+// notify closes the channel of Changed.
+func (x *catalog) notify() {
+	x.mu.Lock()
+	defer x.mu.Unlock()
+	if x.changed != nil {
+		close(x.changed)
+		x.changed = nil
+	}
 }
 
 func (x *catalog) add(d *Doc) {
@@ -162,7 +185,9 @@ func (d *Doc) noteIndex(s *state) {
 	}
 	if x.table.Summary(d.id) != summary {
 		x.table.SetSummary(d.id, summary)
-		x.unsaved[d] = true
+		if x.unsaved[d] = true; members != nil {
+			defer x.notify()
+		}
 	}
 	if n, ok := x.removals[d]; ok && s.core.HasAmendment(n.amendment) {
 		delete(x.removals, d)

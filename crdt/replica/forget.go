@@ -100,6 +100,7 @@ func (d *Doc) vanish(ctx context.Context) error {
 	}
 	r.leaving[d.id] = struct{}{}
 	r.mu.Unlock()
+	r.catalog.notify()
 	return nil
 }
 

@@ -61,6 +61,7 @@ func (r *Replica) ensureOnce(ctx context.Context, id commit.ID, name string, h s
 	d = r.add(id, name, h.Private)
 	r.mu.Unlock()
 	r.links.touch(d)
+	r.catalog.notify()
 	return d, true, nil
 }
 

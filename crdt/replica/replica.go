@@ -232,6 +232,7 @@ func (r *Replica) close() {
 	r.mu.Lock()
 	close(r.closed)
 	r.mu.Unlock()
+	r.catalog.notify()
 	r.tasks.Wait()
 	// A snapshot only saves time, so the function of an Update that blocks is not waited for.
 	ctx, cancel := context.WithTimeout(context.Background(), patience)

@@ -4,6 +4,7 @@
 //	attach.go   which documents list which roots
 //	records.go  the root set: what is kept, and what is known to be complete
 //	peers.go    which peers are served, and the protocol that admits them
+//	copies.go   asks members which attachments they have
 //	session.go  reads blocks from the store, or from members
 //	fetch.go    fetches a whole attachment within its declared size
 //	policy.go   fetches all attachments of chosen documents in the background

@@ -13,6 +13,7 @@ import (
 	"github.com/libp2p/go-libp2p/core/host"
 	"github.com/libp2p/go-libp2p/core/network"
 	"github.com/libp2p/go-libp2p/core/peer"
+	"github.com/libp2p/go-libp2p/core/protocol"
 	"golang.org/x/sync/errgroup"
 
 	"github.com/p2pnode/p2pnode/crdt/commit"
@@ -63,8 +64,10 @@ func (s *Set) Serve(h host.Host, x *exchange.Exchange) (stop func()) {
 	gone := &network.NotifyBundle{DisconnectedF: func(_ network.Network, c network.Conn) { s.revokeIfGone(c.RemotePeer()) }}
 	h.Network().Notify(gone)
 	h.SetStreamHandler(protocolID, s.answer)
+	h.SetStreamHandler(copyProtocolID, s.answer)
 	return func() {
 		h.RemoveStreamHandler(protocolID)
+		h.RemoveStreamHandler(copyProtocolID)
 		h.Network().StopNotify(gone)
 	}
 }
@@ -216,7 +219,7 @@ func (s *Set) greet(ctx context.Context, root cid.Cid, peers ...peer.ID) []peer.
 			continue
 		}
 		greetings.Go(func() error {
-			if err := s.ask(ctx, p, root); err != nil {
+			if _, err := s.ask(ctx, p, protocolID, root); err != nil {
 				s.o.Logger.Debug("cannot greet a member about an attachment", "peer", p, "err", err)
 			} else if len(s.admit(ctx, root, map[peer.ID]flow{p: inbound})) > 0 {
 				answered[i] = p
@@ -228,20 +231,21 @@ func (s *Set) greet(ctx context.Context, root cid.Cid, peers ...peer.ID) []peer.
 	return slices.DeleteFunc(answered, func(p peer.ID) bool { return p == "" })
 }
 
-func (s *Set) ask(ctx context.Context, p peer.ID, root cid.Cid) error {
+func (s *Set) ask(ctx context.Context, p peer.ID, id protocol.ID, root cid.Cid) (byte, error) {
 	ctx, cancel := context.WithTimeout(ctx, greetTime)
 	defer cancel()
-	stream, err := s.host.NewStream(network.WithAllowLimitedConn(network.WithNoDial(ctx, "attachment"), "attachment"), p, protocolID)
+	stream, err := s.host.NewStream(network.WithAllowLimitedConn(network.WithNoDial(ctx, "attachment"), "attachment"), p, id)
 	if err != nil {
-		return err
+		return 0, err
 	}
 	defer stream.Close()
 	defer context.AfterFunc(ctx, func() { _ = stream.Reset() })()
 	if _, err := stream.Write(root.Bytes()); err != nil {
-		return err
+		return 0, err
 	}
-	_, err = io.ReadFull(stream, make([]byte, 1))
-	return err
+	var answer [1]byte
+	_, err = io.ReadFull(stream, answer[:])
+	return answer[0], err
 }
 
 func (s *Set) answer(stream network.Stream) {
@@ -270,10 +274,15 @@ func (s *Set) respond(stream network.Stream) error {
 	if _, err := io.ReadFull(stream, request[:]); err != nil {
 		return err
 	}
-	if root, ok := commit.BlobRoot(request[:]); ok {
+	var answer byte
+	switch root, ok := commit.BlobRoot(request[:]); {
+	case !ok:
+	case stream.Protocol() == protocolID:
 		s.admit(ctx, root, map[peer.ID]flow{p: outbound})
+	case s.hasCopyFor(ctx, p, root):
+		answer = 1
 	}
-	_, err = stream.Write([]byte{0})
+	_, err = stream.Write([]byte{answer})
 	return err
 }
 

@@ -28,6 +28,8 @@ type record struct {
 	State state     `json:"state"`
 	Size  int64     `json:"size,omitempty"` // bytes of all blocks; declared, unless it is complete
 	Until time.Time `json:"until,omitzero"` // the end of graceTime; zero once the root was listed
+	// Copied means that the attachment came from other devices, or that one has confirmed a complete copy.
+	Copied bool `json:"copied,omitempty"`
 }
 
 type state string
@@ -85,7 +87,7 @@ func (s *Set) settle(ctx context.Context, root cid.Cid) error {
 func (s *Set) mark(ctx context.Context, root cid.Cid, to state, size int64) error {
 	_, err := s.update(ctx, root, func(r *record) {
 		if r.State != complete {
-			r.State, r.Size = to, size
+			r.State, r.Size, r.Copied = to, size, to == complete
 		}
 	})
 	return err
@@ -105,12 +107,13 @@ func (s *Set) Added(ctx context.Context, root cid.Cid, size int64) error {
 type Status struct {
 	Size     int64 // bytes of all its blocks; 0 unless it is complete or a Fetch was allowed
 	Complete bool
+	Copied   bool // another device has had all of it
 }
 
 // Status returns the zero Status for a root that is unknown or declined.
 func (s *Set) Status(ctx context.Context, root cid.Cid) Status {
 	r, _ := s.ledger.Get(ctx, root) // an unreadable record fails collection and Fetch
-	return Status{Size: r.Size, Complete: r.State == complete}
+	return Status{Size: r.Size, Complete: r.State == complete, Copied: r.Copied}
 }
 
 // missing returns the roots of a document that are not complete.
