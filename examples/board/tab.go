@@ -6,7 +6,6 @@ import (
 	"io"
 	"slices"
 	"sync"
-	"time"
 
 	"github.com/p2pnode/p2pnode/crdt/app"
 )
@@ -21,7 +20,7 @@ type tab struct {
 	session *app.Session[Person]
 }
 
-// follow sends the board, and then every change and the people present, until ctx ends.
+// follow sends the board, and then every change, the members and the people present, until ctx ends.
 func (t *tab) follow(ctx context.Context, send func(object)) error {
 	now, err := t.doc.Read(ctx)
 	if err != nil {
@@ -41,6 +40,15 @@ func (t *tab) follow(ctx context.Context, send func(object)) error {
 			people = list
 			send(object{"people": t.locate(ctx, people, now.Version)})
 			mu.Unlock()
+		}
+	})
+	watcher.Go(func() {
+		for membership, err := range t.doc.WatchMembers(ctx) {
+			if err == nil { // or Changes fails too
+				mu.Lock()
+				send(object{"membership": membership})
+				mu.Unlock()
+			}
 		}
 	})
 	for change, err := range t.doc.Changes(ctx, now.Version) {
@@ -96,9 +104,15 @@ func (t *tab) call(ctx context.Context, action string, q request) (any, error) {
 		return q.Online, nil
 	case "status":
 		members, err := t.doc.Members(ctx)
-		ctx, cancel := context.WithTimeout(ctx, time.Second) // the page asks again
-		defer cancel()
-		return object{"members": len(members), "synced": t.app.Online() && t.doc.Delivered(ctx, q.Base) == nil, "online": t.app.Online()}, err
+		if err != nil {
+			return nil, err
+		}
+		s, err := t.doc.Status(ctx)
+		return object{"members": len(members), "synced": s.Delivered, "files": len(s.Unsent) + len(s.Missing), "online": t.app.Online()}, err
+	case "name":
+		return nil, t.doc.SetName(ctx, t.app.Device(), q.Text)
+	case "remove":
+		return t.doc.Revoke(ctx, q.Text, app.RevokeOptions{})
 	case "presence":
 		me := Person{Name: q.Text, Focus: q.ID}
 		for _, pos := range q.Selection {

@@ -20,7 +20,7 @@ export class Connection extends EventTarget {
   #seen = null; // the versions since the edit in flight was sent
   #wake = () => {};
 
-  // on listens for "snapshot", "change", "board", "people", "error", or "state" for any change of the fields above.
+  // on listens for "snapshot", "change", "board", "people", "membership", "error", or "state" for any change of the fields above.
   on(type, listener) {
     this.addEventListener(type, (event) => listener(event.detail));
   }
@@ -75,6 +75,7 @@ export class Connection extends EventTarget {
       this.#wake();
     }
     if (event.board) this.#emit("board", event.board);
+    if (event.membership) this.#emit("membership", event.membership);
     if (event.people) this.#emit("people", event.people);
     this.#emit("state");
   }

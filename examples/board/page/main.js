@@ -6,6 +6,7 @@ import { enableDialogs } from "./dialogs.js";
 import { $, toast } from "./dom.js";
 import { enableDragging } from "./drag.js";
 import { Field } from "./field.js";
+import { showMembers } from "./members.js";
 import { Notes } from "./notes.js";
 import { People } from "./people.js";
 import { showStatus } from "./status.js";
@@ -15,6 +16,7 @@ const notes = new Notes(connection, new Field($("#notes")));
 enableDialogs(connection, new People(connection, notes));
 enableDragging(connection, new Cards(connection));
 showStatus(connection);
+showMembers(connection);
 enableTitle();
 enableUndo();
 

@@ -8,11 +8,13 @@ const PAUSE = 200; // ms between two questions to the process
 
 const STATES = {
   lost: ["Not connected", "The board's program does not answer. New edits are only in this page."],
+  removed: ["Removed", "You are no longer a member of this board."],
   saving: ["Saving…", "An edit is on its way to this device's disk."],
   offline: ["Saved here", "You are offline. Edits are on this device, and merge when you are back online."],
   alone: ["Saved here", "Edits are on this device. The board has no other members yet."],
   waiting: ["Waiting to sync", "Edits are on this device. No other member has confirmed them yet."],
-  synced: ["Synced", "Another member's device has all your edits. Large attachments may still be on their way."],
+  files: ["Syncing files…", "Another member's device has all your edits. Attachments are still on their way."],
+  synced: ["Synced", "Another member's device has all your edits and attachments."],
 };
 
 export function showStatus(connection) {
@@ -20,13 +22,16 @@ export function showStatus(connection) {
   let edits = 0; // counts this device's changes, and snapshots, which may hold some
   let confirmed = -1; // the count that another member has
   let switches = 0;
+  let removed = false;
 
   function state() {
     if (!connection.tab) return "lost";
+    if (removed) return "removed";
     if (connection.busy) return "saving";
     if (!status.online) return "offline";
     if (status.members < 2) return "alone";
-    return confirmed === edits ? "synced" : "waiting";
+    if (confirmed !== edits) return "waiting";
+    return status.files ? "files" : "synced";
   }
 
   function draw() {
@@ -58,6 +63,7 @@ export function showStatus(connection) {
 
   connection.on("snapshot", () => changed(true));
   connection.on("change", (change) => changed(change.local || !change.authors));
+  connection.on("membership", ({ Removed }) => (removed = Removed));
   connection.on("state", draw);
   setInterval(ask, POLL);
   $("#online").onclick = async () => {

@@ -1,0 +1,38 @@
+// The list of members, and the notice for a removed one.
+
+import { $, element, toast } from "./dom.js";
+
+const MANAGE = 3; // app.Manage
+
+export function showMembers(connection) {
+  const publish = () => localStorage.name && connection.call("name", { text: localStorage.name }).catch(() => {}); // the next snapshot retries
+  connection.on("snapshot", publish);
+  $("#name-dialog").addEventListener("close", publish);
+  $("#members").onclick = () => $("#members-dialog").showModal();
+
+  connection.on("membership", ({ Members, Removed }) => {
+    const role = Members.find((m) => m.Self)?.Role;
+    $("#removed").hidden = !Removed;
+    $("#notes").readOnly = $("#title").readOnly = Removed;
+    $("#member-list").replaceChildren(...Members.map((m) => row(m, role >= MANAGE && role > m.Role)));
+  });
+
+  function row(member, removable) {
+    const name = member.Name || `Guest ${member.ID.slice(0, 6)}`;
+    const li = element("li");
+    li.append(element("span", "", member.Self ? `${name} (you)` : name));
+    if (removable) li.append(Object.assign(element("button", "plain", "Remove"), { onclick: () => remove(member, name) }));
+    return li;
+  }
+
+  async function remove(member, name) {
+    if (!confirm(`Remove ${name}? They keep what they have seen, and get no later edits.`)) return;
+    $("#members-dialog").close();
+    try {
+      const { Missing } = await connection.call("remove", { text: member.ID });
+      toast(`${name} was removed.${Missing ? ` These files may be lost: ${Missing.map((file) => file.name).join(", ")}` : ""}`, Boolean(Missing));
+    } catch (error) {
+      toast(`${name} was not removed: ${error.message}`, true);
+    }
+  }
+}
