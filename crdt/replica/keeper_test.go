@@ -288,3 +288,22 @@ func TestDocumentStaysKeptAfterRecovery(t *testing.T) {
 		}
 	})
 }
+
+func TestKeeperIsAddedLaterAcrossARestart(t *testing.T) {
+	inLab(t, func(l *lab) {
+		ann, bob, _ := l.trio()
+		keeper := l.keeperFor(nil, replica.KeepOptions{}, ann)
+		a, b := ann.found(), bob.found()
+		keeper.SetOnline(false)
+		l.expect("AddKeeperLater", errors.Join(a.AddKeeperLater(l.ctx, keeper.address()), b.AddKeeperLater(l.ctx, keeper.address())), nil)
+		for _, wait := range []func(context.Context, ...commit.ID) error{a.Delivered, a.DeliveredToKeeper} {
+			brief, cancel := context.WithTimeout(l.ctx, time.Minute)
+			l.expect("a wait without the keeper", wait(brief), context.DeadlineExceeded)
+			cancel()
+		}
+		l.person(1, replica.Options{Store: ann.quit()})
+		keeper.SetOnline(true)
+		keeper.expectKept(1)
+		l.expect("an owner who is not served", b.DeliveredToKeeper(l.ctx), replica.ErrNotServed)
+	})
+}

@@ -93,12 +93,17 @@ func (x *index) removeEverywhere(ctx context.Context, device commit.Author) (res
 	r := x.doc.replica
 	syncing, cancel := context.WithTimeout(ctx, syncFirstTime) // for all documents together
 	defer cancel()
+	docs := slices.DeleteFunc(r.Docs(), func(d *Doc) bool { return !d.private })
+	for _, d := range docs {
+		if circle, _ := d.readCircle(ctx); circle.Has(device) { // the next loop meets the same error
+			d.syncBriefly(syncing)
+		}
+	}
 	fetching, stop := salvaging(ctx)
 	defer stop()
-	for _, d := range slices.DeleteFunc(r.Docs(), func(d *Doc) bool { return !d.private }) {
+	for _, d := range docs {
 		members, err := d.Devices(ctx)
 		if err == nil && roster(members).has(device) {
-			d.syncBriefly(syncing)
 			if d.salvage(fetching, device, RemoveOptions{Device: true}) {
 				d.syncBriefly(fetching)
 			}

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"crypto/rand"
 	"fmt"
+	"io"
 	"os"
 	"path/filepath"
 	"strings"
@@ -86,7 +87,7 @@ func TestTwoPeople(t *testing.T) {
 	}{
 		{"invite", p.invite}, {"cards", p.cards}, {"partition", p.partition}, {"markup", p.markup}, {"deltas", p.deltas},
 		{"typing", p.typing}, {"in flight", p.inFlight}, {"IME", p.compose}, {"undo", p.undo}, {"failures", p.failures},
-		{"kill", p.kill}, {"paste", p.paste},
+		{"kill", p.kill}, {"members", p.members}, {"paste", p.paste},
 	} {
 		began := time.Now()
 		step.run()
@@ -348,6 +349,29 @@ func (p pair) kill() {
 	p.see("notes.value", "top line\nthe middle (typed meanwhile) of it all\nbottom line")
 	bob.see("notes.value.slice(notes.selectionStart, notes.selectionStart + 6)", " of it")
 	p.see(`[$("#status").dataset.state, all("#others .avatar").length]`, []any{"synced", 1})
+}
+
+func (p pair) members() {
+	ann, bob := p.ann, p.bob
+	const names = `all("#member-list span").map((e) => e.textContent).sort()`
+	ann.click(`$("#members")`)
+	ann.see(names, []string{"Ann (you)", "Bob"})
+	bob.see(`all("#member-list button").length`, 0)
+	ann.look("members")
+	ann.eval(`void (window.confirm = () => true)`)
+	ann.click(`$("#member-list button")`)
+	ann.see(names, []string{"Ann (you)"})
+	bob.status("removed")
+	bob.see(`$("#removed").hidden`, false)
+	bob.look("removed")
+
+	tab, _, _ := ann.process.open("")
+	ticket, err := io.ReadAll(ann.process.request("POST", tab+"/invite", "{}").Body)
+	check(p.t, err)
+	tab, _, _ = bob.process.open("")
+	bob.process.request("POST", tab+"/join", `{"text": `+string(ticket)+`}`)
+	bob.see(names, []string{"Ann", "Bob (you)"})
+	bob.see(`$("#removed").hidden`, true)
 }
 
 func (p pair) paste() {
