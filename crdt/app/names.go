@@ -50,21 +50,13 @@ func (d *Doc[T]) readNames(ctx context.Context, members []Member) error {
 	return err
 }
 
-// withoutNames returns the part of a root that the Go value shows. A collection shows only its items anyway.
-func withoutNames(root *docvalue.Node) *docvalue.Node {
-	if root.Type() != docvalue.Object {
-		return root
-	}
-	return root.With(namesKey, nil)
-}
+// withoutNames returns the part of a root that the Go value shows.
+func withoutNames(root *docvalue.Node) *docvalue.Node { return root.Carry(namesKey, nil) }
 
 // withNames returns an edited copy of withoutNames(root), with the names of root.
 func withNames(draft, root *docvalue.Node) (*docvalue.Node, error) {
-	switch {
-	case draft.Get(namesKey) != nil:
+	if draft.Get(namesKey) != nil {
 		return nil, fmt.Errorf("%w: the key %q is reserved", ErrValue, namesKey)
-	case draft != nil && draft.Type() != docvalue.Object:
-		return draft, nil
 	}
-	return draft.With(namesKey, root.Get(namesKey)), nil
+	return draft.Carry(namesKey, root), nil
 }
