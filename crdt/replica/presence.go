@@ -131,19 +131,20 @@ func (d *Doc) watchPresence(ctx context.Context, yield func([]Presence, error) b
 	return nil
 }
 
-// personsOf maps a document's devices to their persons. It loads the document only when the members change.
+// personsOf maps a document's devices to their persons. It loads the document only after a change of members.
 type personsOf struct {
 	circle  *mesh.Circle
+	changed <-chan struct{} // linking changes persons, but not the circle
 	persons map[commit.Author]commit.Person
 }
 
 func (x *personsOf) update(ctx context.Context, d *Doc) error {
-	circle := d.circle()
-	if circle != nil && circle == x.circle {
+	changed, circle := d.replica.Changed(), d.circle()
+	if circle != nil && circle == x.circle && changed == x.changed {
 		return nil
 	}
 	members, err := d.Devices(ctx)
-	x.circle, x.persons = circle, make(map[commit.Author]commit.Person)
+	x.changed, x.circle, x.persons = changed, circle, make(map[commit.Author]commit.Person)
 	for _, m := range members {
 		x.persons[m.Card.Device] = m.Card.Person
 	}
