@@ -362,6 +362,8 @@ func (p pair) members() {
 	ann.click(`$("#member-list button")`)
 	ann.see(names, []string{"Ann (you)"})
 	bob.status("removed")
+	bob.load("Page.reload", object{})
+	bob.status("removed")
 	bob.see(`$("#removed").hidden`, false)
 	bob.look("removed")
 
@@ -372,6 +374,7 @@ func (p pair) members() {
 	bob.process.request("POST", tab+"/join", `{"text": `+string(ticket)+`}`)
 	bob.see(names, []string{"Ann", "Bob (you)"})
 	bob.see(`$("#removed").hidden`, true)
+	p.see(`all("#others .avatar").length`, 1)
 }
 
 func (p pair) paste() {

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"crypto/rand"
 	"embed"
 	"encoding/json"
 	"errors"
@@ -50,14 +51,16 @@ func (s *server) events(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	defer doc.Close()
-	session, err := app.Enter(r.Context(), doc, Person{})
-	if failed(w, err) {
+	t := &tab{id: rand.Text(), app: s.app, doc: doc}
+	if t.session, err = app.Enter(r.Context(), doc, Person{}); err == nil {
+		defer t.session.Close()
+		t.id = t.session.ID()
+	} else if !errors.Is(err, app.ErrRole) && failed(w, err) {
 		return
 	}
-	defer session.Close()
-	t := &tab{s.app, doc, doc.Editor(app.EditorOptions{Origin: session.ID()}), session}
-	s.tabs.Store(session.ID(), t)
-	defer s.tabs.Delete(session.ID())
+	t.editor = doc.Editor(app.EditorOptions{Origin: t.id})
+	s.tabs.Store(t.id, t)
+	defer s.tabs.Delete(t.id)
 	if err := t.follow(r.Context(), func(event object) { send(w, event) }); err != nil {
 		send(w, object{"error": err.Error()})
 	}

@@ -14,10 +14,11 @@ type object = map[string]any
 
 // A tab is one open page, with its own undo history and presence.
 type tab struct {
+	id      string
 	app     *app.App
 	doc     *app.Doc[Board]
 	editor  *app.Editor[Board]
-	session *app.Session[Person]
+	session *app.Session[Person] // nil if the page was opened after a removal
 }
 
 // follow sends the board, and then every change, the members and the people present, until ctx ends.
@@ -26,7 +27,7 @@ func (t *tab) follow(ctx context.Context, send func(object)) error {
 	if err != nil {
 		return err
 	}
-	send(object{"snapshot": now, "tab": t.session.ID(), "id": t.doc.ID(), "boards": t.app.Docs()})
+	send(object{"snapshot": now, "tab": t.id, "id": t.doc.ID(), "boards": t.app.Docs()})
 
 	var mu sync.Mutex // orders the events, so that cursors refer to the version sent last
 	var people []app.Presence[Person]
@@ -44,11 +45,15 @@ func (t *tab) follow(ctx context.Context, send func(object)) error {
 	})
 	watcher.Go(func() {
 		for membership, err := range t.doc.WatchMembers(ctx) {
-			if err == nil { // or Changes fails too
-				mu.Lock()
-				send(object{"membership": membership})
-				mu.Unlock()
+			if err != nil {
+				return // Changes fails too
 			}
+			if t.session == nil && !membership.Removed {
+				stop() // the page reconnects, and gets a session
+			}
+			mu.Lock()
+			send(object{"membership": membership})
+			mu.Unlock()
 		}
 	})
 	for change, err := range t.doc.Changes(ctx, now.Version) {
@@ -114,6 +119,9 @@ func (t *tab) call(ctx context.Context, action string, q request) (any, error) {
 	case "remove":
 		return t.doc.Revoke(ctx, q.Text, app.RevokeOptions{})
 	case "presence":
+		if t.session == nil {
+			return nil, app.ErrRemoved
+		}
 		me := Person{Name: q.Text, Focus: q.ID}
 		for _, pos := range q.Selection {
 			cursor, err := t.doc.Cursor(ctx, q.Base, app.UTF16, pos, "notes")
