@@ -32,6 +32,8 @@ type NotFoundError struct {
 	Alone  bool           // no peer was connected
 	Search error          // the last provider search's error, if Alone
 	Own    []ma.Multiaddr // local addresses, which show whether this node is behind NAT too
+
+	web error // the last failure at an HTTP provider
 }
 
 // Phase returns the stage at which the fetch failed, for display.
@@ -56,6 +58,8 @@ func (e *NotFoundError) cause() cause.Cause { return cause.Of(e.Reason.DialErr) 
 func (e *NotFoundError) Error() string {
 	what := string(e.Reason.Phase)
 	switch {
+	case e.onlyWeb():
+		what = e.web.Error()
 	case e.Alone && !e.namesProvider():
 		what = "no peer is connected"
 		if c := cause.Of(e.Search).From(e.Own); c != cause.Unknown {
@@ -77,8 +81,14 @@ func (e *NotFoundError) Error() string {
 	case e.Reason.Phase == PhaseStalled:
 		what = fmt.Sprintf("stalled: %s, %d not reached", plural(e.Reason.Providers, "provider"), e.Reason.Undialable)
 	}
+	if e.web != nil && !e.onlyWeb() {
+		what += "; " + e.web.Error()
+	}
 	return fmt.Sprintf("fetch %s: %s (%s asked)", e.Cid, what, plural(e.Reason.Asked, "peer"))
 }
+
+// onlyWeb reports whether the only providers found were HTTP providers.
+func (e *NotFoundError) onlyWeb() bool { return e.web != nil && e.Reason.Providers == 0 }
 
 // namesProvider reports whether the failed dial of a provider says more than that no peer is connected.
 func (e *NotFoundError) namesProvider() bool {
@@ -98,6 +108,8 @@ func (e *NotFoundError) unreached() string {
 // Remedy returns advice for the user, or "" if there is none.
 func (e *NotFoundError) Remedy() string {
 	switch {
+	case e.onlyWeb():
+		return "try again later; to list the providers: p2pnode find CID"
 	case e.namesProvider():
 		return e.cause().From(e.Own).Remedy()
 	case e.Alone && cause.Of(e.Search).DialRemedy() != "":
@@ -137,12 +149,17 @@ func (e *NotFoundError) NotFound() bool { return true }
 type TimeoutError struct {
 	Cid  cid.Cid
 	Step string // "fetching", "asking", "searching" or "connecting"
+
+	web error // the last failure at an HTTP provider
 }
 
 // Phase returns Step.
 func (e *TimeoutError) Phase() string { return e.Step }
 
 func (e *TimeoutError) Error() string {
+	if e.web != nil {
+		return fmt.Sprintf("fetch %s: out of time: %v", e.Cid, e.web)
+	}
 	return fmt.Sprintf("fetch %s: out of time while %s", e.Cid, e.Step)
 }
 

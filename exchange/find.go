@@ -22,7 +22,7 @@ func (d *driver) find(ctx context.Context, a swap.Find) {
 	search, cancel := context.WithTimeout(ctx, findTime)
 	d.finds[a.Cid] = cancel
 	by := d.x.searchName(a)
-	public := by == a.Cid && d.x.o.Public != nil && slices.ContainsFunc(a.Sessions, func(id uint64) bool { return d.x.publicSession(id) != nil })
+	public := by == a.Cid && d.x.o.Public != nil && slices.ContainsFunc(a.Sessions, func(id uint64) bool { return d.maySearchPublic(id, a.Cid) })
 	d.async(ctx, func() any {
 		defer cancel()
 		// The search may be stopped, but the machine still waits for its end.

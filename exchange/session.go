@@ -30,6 +30,7 @@ type Session struct {
 
 	root     atomic.Pointer[cid.Cid] // of the DAG that it fetches, if any
 	unstored atomic.Pointer[error]   // why a block could not be stored
+	webErr   atomic.Pointer[error]   // see webFailure
 
 	// Guarded by Exchange.mu:
 	prefetches bool               // some wait may have no channel
@@ -123,7 +124,7 @@ func (s *Session) Get(ctx context.Context, c cid.Cid) (block.Block, error) {
 		err = ErrStopped
 	}
 	if errors.Is(err, context.DeadlineExceeded) {
-		err = &TimeoutError{Cid: c, Step: s.step()}
+		err = &TimeoutError{Cid: c, Step: s.step(), web: s.webFailure()}
 	} else {
 		err = fmt.Errorf("fetch %s: %w", c, err)
 	}
@@ -310,12 +311,14 @@ func (x *Exchange) fail(a swap.Fail, hopes func(session uint64) bool) {
 	}
 	err := x.notFound(a)
 	for _, w := range end {
-		w.wake(result{err: err})
+		own := *err
+		own.web = w.s.webFailure()
+		w.wake(result{err: &own})
 	}
 }
 
 // notFound is the error of a want that was given up, with what this side knows of the reason.
-func (x *Exchange) notFound(a swap.Fail) error {
+func (x *Exchange) notFound(a swap.Fail) *NotFoundError {
 	own, _ := x.host.Network().InterfaceListenAddresses() // only the words of the error need them
 	err := &NotFoundError{Cid: a.Cid, Reason: a.Reason, Alone: len(x.host.Network().Peers()) == 0, Own: own}
 	if search := x.findErr.Load(); err.Alone && search != nil {

@@ -2,6 +2,8 @@ package exchange
 
 import (
 	"context"
+	"errors"
+	"fmt"
 	"slices"
 	"time"
 
@@ -24,23 +26,36 @@ const (
 	webHedgeTime = 2 * time.Second
 	// peersFirstTime is how long a block from a peer keeps the session's wants with the peers.
 	peersFirstTime = 5 * time.Second
+	// webRetryTime is how long after the first request for a block another may begin. It covers a provider's restart
+	// and the usual Retry-After of a rate limit.
+	webRetryTime = 30 * time.Second
+	// webSearchPause is how often a session whose HTTP providers are slow or failing asks the routers for others.
+	webSearchPause = 10 * time.Second
 )
 
 // Web fetches blocks from providers that have an HTTP address. Its methods must be safe for concurrent use.
 type Web interface {
 	// Split returns the usable URLs among a provider's addresses, and the addresses that are not for HTTP.
 	Split(addrs []ma.Multiaddr) (urls []string, rest []ma.Multiaddr)
-	// Fetch returns a block from a URL, within its own limits of time and size.
+	// Fetch returns a block from a URL, within its own limits of time and size. An error with the method
+	// RetryAt() time.Time is temporary, and says when to ask again.
 	Fetch(ctx context.Context, url string, c cid.Cid) (block.Block, error)
+}
+
+// retryable is a temporary error of Web.Fetch.
+type retryable interface {
+	error
+	RetryAt() time.Time
 }
 
 // webFetch is the HTTP side of a session. Only the loop touches it.
 type webFetch struct {
-	urls    []string // the one that delivered last comes first
-	wants   map[cid.Cid]webWant
-	queue   []cid.Cid
-	running int
-	hedged  time.Time
+	urls     []string // the one that delivered last comes first
+	wants    map[cid.Cid]webWant
+	queue    []cid.Cid
+	running  int
+	hedged   time.Time
+	searched time.Time // see maySearchPublic
 }
 
 // webWant is the state of a block in a webFetch.
@@ -50,7 +65,10 @@ const (
 	webUntried webWant = iota
 	webPending         // queued or requested
 	webMissed          // no URL had it
+	webFailed          // no URL gave an answer
 )
+
+func (w webWant) givenUp() bool { return w == webMissed || w == webFailed }
 
 // isPublic reports whether a session hides nothing from strangers. Exchange.mu is held.
 func (s *Session) isPublic() bool { return s != nil && s.may == nil && !s.by.Defined() }
@@ -62,6 +80,21 @@ func (x *Exchange) publicSession(id uint64) *Session {
 		return s
 	}
 	return nil
+}
+
+// maySearchPublic reports whether a session's search for a block goes to Options.Public. A provider's outage passes
+// all pending blocks to swap, and the routers would name the same provider for each.
+func (d *driver) maySearchPublic(id uint64, c cid.Cid) bool {
+	switch w := d.webs[id]; {
+	case d.x.publicSession(id) == nil:
+		return false
+	case w == nil || w.wants[c] == webMissed || d.peersDeliver(id):
+		return true
+	case time.Since(w.searched) >= webSearchPause:
+		w.searched = time.Now()
+		return true
+	}
+	return false
 }
 
 // foundURLs gives a provider's URLs to the public sessions that searched for it, or that wait for the block.
@@ -85,7 +118,7 @@ func (d *driver) foundURLs(ctx context.Context, a swap.Find, urls []string) {
 			continue
 		}
 		for _, c := range d.x.waitedBy(id) {
-			if w.wants[c] == webMissed {
+			if w.wants[c].givenUp() {
 				delete(w.wants, c)
 			}
 			if c == a.Cid || !d.peersDeliver(id) {
@@ -126,7 +159,7 @@ func (d *driver) askWeb(ctx context.Context, id uint64, c cid.Cid) bool {
 
 // webHopes is asked when swap gives a block up. A miss is forgotten then, so that a later Get tries again.
 func (d *driver) webHopes(ctx context.Context, id uint64, c cid.Cid) bool {
-	if w := d.webs[id]; w != nil && w.wants[c] == webMissed {
+	if w := d.webs[id]; w != nil && w.wants[c].givenUp() {
 		delete(w.wants, c)
 		return false
 	}
@@ -142,7 +175,7 @@ func (d *driver) pumpWeb(ctx context.Context, id uint64) {
 		case !slices.Contains(d.x.sessionsFor(c), id):
 			delete(w.wants, c)
 		case s == nil: // it has been restricted since
-			d.webMissed(ctx, id, c)
+			d.webGaveUp(ctx, id, c, webMissed)
 		default:
 			w.running++
 			urls := slices.Clone(w.urls)
@@ -151,7 +184,7 @@ func (d *driver) pumpWeb(ctx context.Context, id uint64) {
 	}
 }
 
-// fetchWeb tries the URLs in order, and returns the input that tells the loop of the outcome.
+// fetchWeb fetches a block, and returns the input that tells the loop of the outcome.
 func (x *Exchange) fetchWeb(run context.Context, s *Session, urls []string, c cid.Cid) any {
 	ctx, cancel := context.WithCancel(run)
 	defer cancel()
@@ -166,22 +199,70 @@ func (x *Exchange) fetchWeb(run context.Context, s *Session, urls []string, c ci
 			}
 		}
 	})
-	for _, url := range urls {
-		b, err := x.o.Web.Fetch(ctx, url, c)
-		if err != nil {
-			x.log.Debug("fetch over HTTP", "err", err)
-			continue
+	got := x.tryURLs(ctx, s, urls, c)
+	answered := func(ctx context.Context, d *driver) { d.webAnswered(ctx, s.id, c, got) }
+	if got.url != "" {
+		size := got.block.Size()
+		x.down.pass(size, ctx.Done(), func() {})
+		if x.unsaved.Acquire(ctx, int64(size)) == nil {
+			return arrival{answered, int64(size)}
 		}
-		x.down.pass(b.Size(), ctx.Done(), func() {})
-		if x.unsaved.Acquire(ctx, int64(b.Size())) == nil {
-			return arrival{func(ctx context.Context, d *driver) { d.webAnswered(ctx, s.id, c, url, b) }, int64(b.Size())}
-		}
+		got = webAnswer{state: webFailed}
 	}
-	return func(ctx context.Context, d *driver) { d.webAnswered(ctx, s.id, c, "", block.Block{}) }
+	return answered
 }
 
-// webAnswered takes the block that a URL has delivered, or none.
-func (d *driver) webAnswered(ctx context.Context, id uint64, c cid.Cid, url string, b block.Block) {
+// webAnswer is a block and the URL that has delivered it, or else the state in which the block is given up.
+type webAnswer struct {
+	block block.Block
+	url   string
+	state webWant
+}
+
+// tryURLs asks the URLs in order, and then again those whose failure is temporary. It notes failures in the session.
+func (x *Exchange) tryURLs(ctx context.Context, s *Session, urls []string, c cid.Cid) webAnswer {
+	var failure *error
+	none, end := webAnswer{state: webFailed}, time.Now().Add(webRetryTime)
+	for {
+		var again []string
+		pause := webRetryTime
+		for _, url := range urls {
+			b, err := x.o.Web.Fetch(ctx, url, c)
+			switch retry, temporary := errors.AsType[retryable](err); {
+			case err == nil:
+				s.webErr.CompareAndSwap(failure, nil)
+				return webAnswer{block: b, url: url}
+			case ctx.Err() != nil:
+				return none
+			case temporary && retry.RetryAt().Before(end):
+				again, pause = append(again, url), min(pause, time.Until(retry.RetryAt()))
+			case errors.Is(err, block.ErrNotFound):
+				none.state = webMissed
+			}
+			x.log.Debug("fetch over HTTP", "cid", c, "url", url, "err", err)
+			failure = new(fmt.Errorf("HTTP provider %s: %w", url, err))
+			s.webErr.Store(failure)
+		}
+		if urls = again; len(urls) == 0 || time.Now().After(end) {
+			return none
+		}
+		x.post(ctx, func(ctx context.Context, d *driver) { d.hedgeWeb(ctx, s.id, c) })
+		if !sleep(pause, ctx.Done()) || !slices.Contains(x.sessionsFor(c), s.id) {
+			return none
+		}
+	}
+}
+
+// webFailure returns the session's last failure at an HTTP provider, unless that block has arrived since.
+func (s *Session) webFailure() error {
+	if err := s.webErr.Load(); err != nil {
+		return *err
+	}
+	return nil
+}
+
+// webAnswered takes the outcome of fetchWeb.
+func (d *driver) webAnswered(ctx context.Context, id uint64, c cid.Cid, got webAnswer) {
 	w := d.webs[id]
 	if w == nil {
 		return
@@ -190,20 +271,20 @@ func (d *driver) webAnswered(ctx context.Context, id uint64, c cid.Cid, url stri
 	delete(w.wants, c)
 	switch {
 	case len(d.x.sessionsFor(c)) == 0: // a peer was faster
-	case url == "":
-		d.webMissed(ctx, id, c)
+	case got.url == "":
+		d.webGaveUp(ctx, id, c, got.state)
 	default:
-		i := slices.Index(w.urls, url)
-		w.urls[0], w.urls[i] = url, w.urls[0]
-		d.arrived(ctx, b, "", nil) // a URL proves no peer ID
+		i := slices.Index(w.urls, got.url)
+		w.urls[0], w.urls[i] = got.url, w.urls[0]
+		d.arrived(ctx, got.block, "", nil) // a URL proves no peer ID
 	}
 	d.pumpWeb(ctx, id)
 }
 
-// webMissed passes a block on to swap, which reports the failure if no peer has it either.
-func (d *driver) webMissed(ctx context.Context, id uint64, c cid.Cid) {
+// webGaveUp passes a block on to swap, which reports the failure if no peer has it either.
+func (d *driver) webGaveUp(ctx context.Context, id uint64, c cid.Cid, state webWant) {
 	if slices.Contains(d.x.sessionsFor(c), id) {
-		d.webs[id].wants[c] = webMissed
+		d.webs[id].wants[c] = state
 		d.step(ctx, swap.Want{Session: id, Cids: []cid.Cid{c}})
 	}
 }

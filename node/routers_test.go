@@ -29,9 +29,10 @@ type web struct {
 	url string
 
 	mu       sync.Mutex
-	heard    map[string]int // by multihash
-	provider []string       // addresses, for every CID
-	peer     []string       // addresses, for every peer
+	heard    map[string]int                 // by multihash
+	provider []string                       // addresses, for every CID
+	peer     []string                       // addresses, for every peer
+	fails    func(http.ResponseWriter) bool // may answer a request for a block
 }
 
 // newWeb serves the blocks of a node under its peer ID. If it lies, it serves other bytes.
@@ -50,6 +51,9 @@ func newWeb(t *testing.T, owner *node.Node, lies bool) *web {
 		case "/routing/v1/peers":
 			json.NewEncoder(out).Encode(map[string]any{"Peers": []any{record}})
 		default:
+			if w.fails != nil && w.fails(out) {
+				return
+			}
 			if b, err := owner.Local().Get(r.Context(), c); err != nil {
 				http.NotFound(out, r)
 			} else if out.Write(b.RawData()); lies {
@@ -102,6 +106,47 @@ func TestHTTPRetrieval(t *testing.T) {
 	absent := ok(block.New([]byte("absent"), block.Prefix{Codec: cid.Raw})).Cid()
 	if _, err := n.Session(ctx).Get(ctx, absent); !errors.Is(err, block.ErrNotFound) {
 		t.Errorf("a block that the provider lacks: %v", err)
+	}
+}
+
+func TestFailingHTTPProvider(t *testing.T) {
+	t.Parallel()
+	owner := online(t, node.Options{Offline: true})
+	a := owner.NewAdd(node.AddOptions{})
+	for i := range 80 {
+		ok(a.File(t.Context(), fmt.Sprint(i), strings.NewReader(fmt.Sprint(i)), 0, time.Time{}))
+	}
+	root := ok(a.Commit(t.Context(), nil)).Cid
+	for name, x := range map[string]struct {
+		first, last, status int // these requests get the status; 200 with a broken body
+		retryAfter, want    string
+	}{
+		"one 502":    {20, 20, 502, "", ""},
+		"one reset":  {20, 20, 200, "", ""},
+		"rate limit": {1, 2, 429, "1", ""},
+		"outage":     {20, 1000, 503, "120", "status 503"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			w, requests := newWeb(t, owner, false), 0
+			w.fails = func(out http.ResponseWriter) bool {
+				if requests++; requests < x.first || requests > x.last {
+					return false
+				}
+				out.Header().Set("Retry-After", x.retryAfter)
+				out.Header().Set("Content-Length", "1")
+				out.WriteHeader(x.status)
+				return true
+			}
+			n := online(t, w.options())
+			_, err := n.Pin(t.Context(), unixfs.Path{Root: root}, "", nil)
+			if (err == nil) != (x.want == "") || err != nil && (!strings.Contains(err.Error(), w.url) || !strings.Contains(err.Error(), x.want)) {
+				t.Errorf("got the error %v, want %q", err, x.want)
+			}
+			if s := n.Stats().Delegated; s.Lookups > 5 || s.BlocksFailed == 0 {
+				t.Errorf("want a failure and few lookups: %+v", s)
+			}
+		})
 	}
 }
 

@@ -3,13 +3,15 @@ package delegated
 import (
 	"context"
 	"errors"
+	"fmt"
 	"sync"
 	"time"
 )
 
 const (
 	// A failing server is left alone for backoffMin, and twice as long after each further failure, up to backoffMax.
-	backoffMin = 2 * time.Second
+	// The first pause is over before a fetch repeats its search, so one failure of a router fails no fetch.
+	backoffMin = 200 * time.Millisecond
 	backoffMax = 5 * time.Minute
 	// corruptBackoff follows bytes that do not match their CID. Peers are banned as long for that.
 	corruptBackoff = time.Hour
@@ -17,7 +19,7 @@ const (
 	serversMax = 4096
 )
 
-var errBackoff = errors.New("the server is backed off after a failure")
+var errBackoff = errors.New("backed off")
 
 // A server is what is known of a router or a provider.
 type server struct {
@@ -26,17 +28,23 @@ type server struct {
 	mu    sync.Mutex // guards the following fields
 	pause time.Duration
 	until time.Time
+	cause error // of the backoff
 }
 
 func newServer() *server { return &server{requests: make(chan struct{}, requestsMax)} }
 
 // enter waits for a request's turn, and fails during a backoff.
 func (s *server) enter(ctx context.Context) (leave func(), err error) {
-	if leave, err = acquire(ctx, s.requests); err == nil && time.Now().Before(s.backoffEnd()) {
-		leave()
-		return nil, errBackoff
+	if leave, err = acquire(ctx, s.requests); err != nil {
+		return nil, err
 	}
-	return leave, err
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if time.Now().Before(s.until) {
+		leave()
+		return nil, fmt.Errorf("%w after: %w", errBackoff, s.cause)
+	}
+	return leave, nil
 }
 
 func acquire(ctx context.Context, tokens chan struct{}) (release func(), err error) {
@@ -54,8 +62,14 @@ func (s *server) backoffEnd() time.Time {
 	return s.until
 }
 
-// fail starts a backoff of at least that length, and reports whether it is new: requests that fail together count once.
-func (s *server) fail(least time.Duration) (fresh bool) {
+// fail starts a backoff, and reports whether it is new: requests that fail together count once.
+func (s *server) fail(cause error) (fresh bool) {
+	var least time.Duration
+	if status, ok := errors.AsType[*statusError](cause); ok {
+		least = status.retryAfter
+	} else if errors.Is(cause, errCorrupt) {
+		least = corruptBackoff
+	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	now := time.Now()
@@ -63,7 +77,7 @@ func (s *server) fail(least time.Duration) (fresh bool) {
 		s.pause = min(max(2*s.pause, backoffMin), backoffMax)
 	}
 	if until := now.Add(max(s.pause, least)); until.After(s.until) {
-		s.until = until
+		s.until, s.cause = until, cause
 	}
 	return fresh
 }

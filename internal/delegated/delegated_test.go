@@ -209,19 +209,31 @@ func TestBadProvidersAreBackedOff(t *testing.T) {
 	}
 }
 
-func TestRateLimitIsWaitedOut(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		open := time.Now().Add(2 * time.Second)
-		c, _ := newClient(t, lan(), false, func(w http.ResponseWriter, _ *http.Request) {
-			if time.Now().Before(open) {
-				w.WriteHeader(http.StatusTooManyRequests)
+func TestTemporaryFailuresSayWhenToRetry(t *testing.T) {
+	for _, x := range []struct {
+		status     int // 0 breaks the connection
+		retryAfter string
+		wait       time.Duration // 0 is never
+	}{
+		{0, "", backoffMin}, {429, "", backoffMin}, {502, "", backoffMin}, {504, "junk", backoffMin},
+		{429, "7", 7 * time.Second}, {503, "Sat, 01 Jan 2000 00:00:09 GMT", 9 * time.Second}, {503, "86400", backoffMax},
+		{200, "", 0}, {403, "", 0}, {404, "", 0},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			c, _ := newClient(t, lan(), false, func(w http.ResponseWriter, _ *http.Request) {
+				if x.status == 0 {
+					panic(http.ErrAbortHandler)
+				}
+				w.Header().Set("Retry-After", x.retryAfter)
+				w.WriteHeader(x.status)
+			})
+			_, err := c.Fetch(t.Context(), provider, hello().Cid())
+			retry, _ := errors.AsType[retryError](err)
+			if wait := max(time.Until(retry.RetryAt()), 0); wait != x.wait || strings.Contains(err.Error(), hello().Cid().String()) {
+				t.Errorf("%+v: retry in %s after %v", x, wait, err)
 			}
-			w.Write(hello().RawData())
 		})
-		if _, err := c.Fetch(t.Context(), provider, hello().Cid()); err != nil {
-			t.Error(err)
-		}
-	})
+	}
 }
 
 func newRouter(t *testing.T, o Options, kind, body string) (*Router, *wires) {
@@ -231,6 +243,9 @@ func newRouter(t *testing.T, o Options, kind, body string) (*Router, *wires) {
 		if strings.Count(r.URL.Path, "/routing/v1/") != 1 || kind == "redirect" {
 			http.Redirect(w, r, "http://elsewhere.example/", http.StatusFound)
 			return
+		}
+		if filter := r.URL.Query().Get("filter-protocols"); strings.Contains(r.URL.Path, "/providers/") && filter != "unknown,"+protocolBitswap+","+protocolHTTP {
+			t.Errorf("the filter is %q", filter)
 		}
 		w.Header().Set("Content-Type", kind)
 		w.Write([]byte(body))
@@ -252,6 +267,7 @@ func TestRouterAnswers(t *testing.T) {
 		{"application/json", `{"Providers":null}`, 0, "", false},
 		{typeNDJSON, record(`"Protocols":["`+protocolHTTP+`"],"Addrs":["`+tcp+`","`+web+`"]`) + "\n" + record(`"Protocols":["graphsync"]`), 1, web, false},
 		{typeNDJSON, strings.Repeat(good+"\n", 2*recordsMax), recordsMax, tcp + " " + web, false},
+		{typeNDJSON, strings.Repeat(record(`"Protocols":["graphsync"]`), 2*recordsMax) + good, 1, tcp + " " + web, false},
 		{typeNDJSON, good + "\n{", 1, tcp + " " + web, true},
 		{typeNDJSON, `"` + strings.Repeat("x", answerSizeMax) + `"` + good, 0, "", true},
 		{"text/html", "<html>", 0, "", true},

@@ -3,9 +3,11 @@ package delegated
 import (
 	"cmp"
 	"context"
+	"crypto/tls"
 	"errors"
 	"fmt"
 	"io"
+	"net"
 	"net/http"
 	"strconv"
 	"time"
@@ -22,27 +24,52 @@ const (
 	rateMin    = 100_000 / 8
 	// redirectsMax is enough for a provider that hands blocks to a CDN.
 	redirectsMax = 3
-	// A provider that is busy is asked again busyRetriesMax times, if its Retry-After is at most busyWaitMax.
-	busyRetriesMax = 3
-	busyWaitMax    = 5 * time.Second
 )
 
 var (
-	errSlow     = errors.New("the provider is too slow")
-	errTooLarge = errors.New("the response is larger than any block")
+	errSlow    = errors.New("the response is too slow")
+	errCorrupt = errors.New("the response is not the requested block")
 )
 
-// busyError is the status 429 or 503.
-type busyError struct{ wait time.Duration }
+// statusError is a response that reports a failure.
+type statusError struct {
+	code       int
+	retryAfter time.Duration
+}
 
-func (e *busyError) Error() string { return fmt.Sprintf("the server is busy for %s", e.wait) }
+func (e *statusError) Error() string { return fmt.Sprintf("status %d", e.code) }
 
-func busyOf(r *http.Response) error {
-	if r.StatusCode != http.StatusTooManyRequests && r.StatusCode != http.StatusServiceUnavailable {
-		return nil
+func statusOf(r *http.Response) error {
+	var wait time.Duration
+	header := r.Header.Get("Retry-After")
+	if seconds, err := strconv.ParseUint(header, 10, 32); err == nil {
+		wait = time.Duration(seconds) * time.Second
+	} else if date, err := http.ParseTime(header); err == nil {
+		wait = time.Until(date)
 	}
-	seconds, _ := strconv.ParseUint(r.Header.Get("Retry-After"), 10, 16) // a date counts as one second
-	return &busyError{min(time.Duration(max(seconds, 1))*time.Second, backoffMax)}
+	return &statusError{r.StatusCode, min(wait, backoffMax)}
+}
+
+// retryError is a failure after which the same request may succeed.
+type retryError struct {
+	error
+	at time.Time
+}
+
+func (e retryError) Unwrap() error { return e.error }
+
+// RetryAt returns the end of the provider's backoff.
+func (e retryError) RetryAt() time.Time { return e.at }
+
+// isPermanent reports whether a failed request would fail again.
+func isPermanent(err error) bool {
+	if status, ok := errors.AsType[*statusError](err); ok {
+		return status.code < http.StatusInternalServerError && status.code != http.StatusTooManyRequests && status.code != http.StatusRequestTimeout
+	}
+	if dns, ok := errors.AsType[*net.DNSError](err); ok {
+		return dns.IsNotFound
+	}
+	return errors.Is(err, errCorrupt) || errors.Is(err, errAddress) || errors.As(err, new(*tls.CertificateVerificationError))
 }
 
 func checkRedirect(r *http.Request, via []*http.Request) error {
@@ -54,50 +81,34 @@ func checkRedirect(r *http.Request, via []*http.Request) error {
 }
 
 // Fetch returns a verified block from the provider at a URL that Split has returned. The error matches
-// block.ErrNotFound if the provider lacks the block. Any other failure backs the provider off.
+// block.ErrNotFound if the provider lacks the block. Any other failure backs the provider off, and has the method
+// RetryAt unless it is permanent. No error names a CID: the cause of a backoff is shown to other callers.
 func (c *Client) Fetch(ctx context.Context, url string, want cid.Cid) (block.Block, error) {
 	s := c.servers.of(url)
 	leave, err := s.enter(ctx)
 	if err != nil {
-		return block.Block{}, fmt.Errorf("fetch %s from %s: %w", want, url, err)
+		return block.Block{}, retryError{err, s.backoffEnd()}
 	}
 	defer leave()
-	b, err := c.fetchPatiently(ctx, url, want)
-	if err == nil {
+	b, err := c.fetchOnce(ctx, url, want)
+	switch {
+	case err == nil:
 		s.succeed()
 		c.blocks.Add(1)
 		c.bytes.Add(uint64(b.Size()))
 		return b, nil
+	case ctx.Err() != nil || errors.Is(err, block.ErrNotFound) || errors.Is(err, ErrWithheld):
+		return b, err
+	case errors.Is(err, errCorrupt):
+		c.corrupt.Add(1)
 	}
-	if ctx.Err() == nil && !errors.Is(err, block.ErrNotFound) && !errors.Is(err, ErrWithheld) {
-		var least time.Duration
-		if busy, ok := errors.AsType[*busyError](err); ok {
-			least = busy.wait
-		} else if errors.As(err, new(*block.MismatchError)) || errors.Is(err, errTooLarge) {
-			least = corruptBackoff
-			c.corrupt.Add(1)
-		}
-		if c.failed.Add(1); s.fail(least) {
-			c.o.Logger.Info("backing off an HTTP provider", "url", url, "err", err)
-		}
+	if c.failed.Add(1); s.fail(err) {
+		c.o.Logger.Info("backing off an HTTP provider", "url", url, "err", err)
 	}
-	return block.Block{}, fmt.Errorf("fetch %s from %s: %w", want, url, err)
-}
-
-// fetchPatiently repeats a request that a rate limit has turned away.
-func (c *Client) fetchPatiently(ctx context.Context, url string, want cid.Cid) (block.Block, error) {
-	for retries := 0; ; retries++ {
-		b, err := c.fetchOnce(ctx, url, want)
-		busy, ok := errors.AsType[*busyError](err)
-		if !ok || retries == busyRetriesMax || busy.wait > busyWaitMax {
-			return b, err
-		}
-		select {
-		case <-time.After(busy.wait):
-		case <-ctx.Done():
-			return b, ctx.Err()
-		}
+	if isPermanent(err) {
+		return b, err
 	}
+	return b, retryError{err, s.backoffEnd()}
 }
 
 func (c *Client) fetchOnce(ctx context.Context, url string, want cid.Cid) (block.Block, error) {
@@ -122,10 +133,10 @@ func (c *Client) fetchOnce(ctx context.Context, url string, want cid.Cid) (block
 	request.Header = http.Header{"Accept": {"application/vnd.ipld.raw"}, "Accept-Encoding": {"identity"}, "User-Agent": {userAgent}}
 	response, err := c.toWeb.Do(request)
 	if err != nil {
-		return block.Block{}, cmp.Or(context.Cause(ctx), err)
+		return block.Block{}, cmp.Or(context.Cause(ctx), errors.Unwrap(err)) // without the URL
 	}
 	defer response.Body.Close()
-	if err := checkStatus(response, want); err != nil {
+	if err := checkStatus(response); err != nil {
 		return block.Block{}, err
 	}
 	body.Reader = io.LimitReader(response.Body, block.SizeMax+1)
@@ -134,22 +145,26 @@ func (c *Client) fetchOnce(ctx context.Context, url string, want cid.Cid) (block
 	case err != nil:
 		return block.Block{}, cmp.Or(context.Cause(ctx), err)
 	case len(data) > block.SizeMax:
-		return block.Block{}, errTooLarge
+		return block.Block{}, errCorrupt
 	}
-	return block.Verify(want, data)
+	b, err := block.Verify(want, data)
+	if errors.As(err, new(*block.MismatchError)) {
+		err = errCorrupt
+	}
+	return b, err
 }
 
-func checkStatus(r *http.Response, want cid.Cid) error {
+func checkStatus(r *http.Response) error {
 	switch r.StatusCode {
 	case http.StatusOK:
 		if r.ContentLength > block.SizeMax {
-			return errTooLarge
+			return errCorrupt
 		}
 		return nil
 	case http.StatusNotFound, http.StatusGone, http.StatusUnavailableForLegalReasons:
-		return &block.NotFoundError{Cid: want}
+		return block.ErrNotFound
 	}
-	return cmp.Or(busyOf(r), fmt.Errorf("status %d", r.StatusCode))
+	return statusOf(r)
 }
 
 // pacedBody postpones a request's timeout for each byte that arrives.

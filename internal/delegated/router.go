@@ -2,7 +2,6 @@ package delegated
 
 import (
 	"bytes"
-	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -25,7 +24,7 @@ import (
 const (
 	// lookupTime limits a request to a router, which may stream the results of its own DHT lookup.
 	lookupTime = 30 * time.Second
-	// A router's answer is read up to answerSizeMax bytes and recordsMax records, with addrsMax addresses each.
+	// A router's answer is read up to answerSizeMax bytes and recordsMax usable records, with addrsMax addresses each.
 	answerSizeMax = 1 << 20
 	recordsMax    = 100
 	addrsMax      = 32
@@ -39,6 +38,8 @@ const (
 	typeIPNS        = "application/vnd.ipfs.ipns-record"
 	protocolBitswap = "transport-bitswap"
 	protocolHTTP    = "transport-ipfs-gateway-http"
+	// protocolFilter asks for usable records only (IPIP-484). Those from a DHT name no protocol, and count as unknown.
+	protocolFilter = "?filter-protocols=unknown," + protocolBitswap + "," + protocolHTTP
 )
 
 // errEnough ends the reading of an answer whose reader has stopped.
@@ -79,12 +80,15 @@ type record struct {
 func (r *Router) records(ctx context.Context, path string) iter.Seq2[peer.AddrInfo, error] {
 	return func(yield func(peer.AddrInfo, error) bool) {
 		header := http.Header{"Accept": {typeNDJSON + ", application/json"}}
-		err := r.do(ctx, http.MethodGet, path, header, nil, func(kind string, body io.Reader) error {
+		err := r.do(ctx, http.MethodGet, path+protocolFilter, header, nil, func(kind string, body io.Reader) error {
 			count := 0
 			return eachRecord(kind, body, func(raw json.RawMessage) bool {
 				p, ok := r.c.peerOf(raw)
+				if !ok {
+					return true
+				}
 				count++
-				return (!ok || yield(p, nil)) && count < recordsMax
+				return yield(p, nil) && count < recordsMax
 			})
 		})
 		if err != nil && !errors.Is(err, routing.ErrNotFound) {
@@ -217,9 +221,9 @@ func (r *Router) do(ctx context.Context, method, path string, header http.Header
 	case code/100 == 2:
 	case code == http.StatusBadRequest || method == http.MethodPut: // an indexer takes no names, and still finds providers
 		r.c.lookupsFailed.Add(1)
-		return fmt.Errorf("status %d", code)
+		return statusOf(response)
 	default:
-		return r.blame(ctx, cmp.Or(busyOf(response), fmt.Errorf("status %d", code)))
+		return r.blame(ctx, statusOf(response))
 	}
 	kind, _, _ := mime.ParseMediaType(response.Header.Get("Content-Type")) // read copes with any
 	switch err := read(kind, response.Body); {
@@ -238,11 +242,7 @@ func (r *Router) blame(ctx context.Context, err error) error {
 	if ctx.Err() != nil {
 		return err
 	}
-	var least time.Duration
-	if busy, ok := errors.AsType[*busyError](err); ok {
-		least = busy.wait
-	}
-	if r.c.lookupsFailed.Add(1); r.server.fail(least) {
+	if r.c.lookupsFailed.Add(1); r.server.fail(err) {
 		r.c.o.Logger.Warn("backing off a delegated router", "router", r.base.Host, "err", err)
 	}
 	return err

@@ -85,7 +85,9 @@ func renamed(err error, c cid.Cid) error {
 		return &own
 	}
 	if e, ok := errors.AsType[*exchange.TimeoutError](err); ok {
-		return &exchange.TimeoutError{Cid: c, Step: e.Step}
+		own := *e
+		own.Cid = c
+		return &own
 	}
 	if cause := errors.Unwrap(err); cause != nil {
 		return fmt.Errorf("fetch %s: %w", c, cause)
