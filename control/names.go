@@ -166,13 +166,10 @@ func (s *server) checkExists(ctx context.Context, ref string) error {
 	if err != nil {
 		return err
 	}
-	session, target := s.node.Session(ctx), path.Root
-	if len(path.Segments) > 0 {
-		link, err := unixfs.Resolve(ctx, session, path)
-		if err != nil {
-			return err
-		}
-		target = link.Cid
+	session := s.node.Session(ctx)
+	target, err := unixfs.Follow(ctx, session, path)
+	if err != nil {
+		return err
 	}
 	_, err = session.Get(ctx, target)
 	return err

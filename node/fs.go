@@ -177,6 +177,8 @@ func (i info) Mode() fs.FileMode {
 		return fs.ModeDir | perm
 	case unixfs.TypeSymlink:
 		return fs.ModeSymlink | 0o777
+	case unixfs.TypeUnknown:
+		return fs.ModeIrregular
 	default:
 		if perm == 0 {
 			perm = 0o644

@@ -12,7 +12,7 @@ import (
 )
 
 // List yields the entries of a plain or sharded directory in stored order. It prefetches each entry's first block for
-// its type and size, except for raw leaves.
+// its type and size, except for raw leaves. An entry of another codec, such as dag-cbor, has TypeUnknown.
 //
 // An error yielded with a named link concerns only that entry, whose name is invalid or whose block was not found,
 // and the listing continues. Any other error ends it.
@@ -60,9 +60,8 @@ func list(ctx context.Context, g block.Getter, c cid.Cid, grow func(place, block
 // growStat makes the root a directory whose entries are not descended into.
 func growStat(p place, b block.Block) (grown, error) {
 	return growList(p, b, func(child *place) {
-		child.kind = kindStat
+		child.kind, child.known = kindStat, child.cid.Type() != cid.DagProtobuf
 		if child.cid.Type() == cid.Raw {
-			child.known = true
 			child.link.Type, child.link.Size = TypeFile, child.link.Tsize
 		}
 	})

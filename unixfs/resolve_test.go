@@ -9,9 +9,12 @@ import (
 	"testing"
 	"time"
 
+	"github.com/ipfs/go-cid"
+
 	"github.com/p2pnode/p2pnode/block"
 	"github.com/p2pnode/p2pnode/unixfs"
 	"github.com/p2pnode/p2pnode/unixfs/build"
+	"github.com/p2pnode/p2pnode/unixfs/codec"
 )
 
 func TestParsePath(t *testing.T) {
@@ -161,5 +164,20 @@ func TestStatSurvives(t *testing.T) {
 				t.Errorf("%s: %v %v", e.Path, e.Mode, e.ModTime)
 			}
 		}
+	}
+}
+
+func TestListHasEntriesOfOtherCodecs(t *testing.T) {
+	m := newMemory()
+	root := putNode(t, m, node{Type: codec.TypeDir, NoSize: true},
+		codec.Link{Name: "meta", Cid: put(t, m, cid.DagCBOR, []byte{0xa0})}, codec.Link{Name: "note", Cid: put(t, m, cid.Raw, []byte("hi"))})
+	got := ""
+	for l, err := range unixfs.List(t.Context(), m, root) {
+		if got += l.Name + ":" + l.Type.String() + " "; err != nil {
+			t.Fatal(err)
+		}
+	}
+	if got != "meta:unknown note:file " {
+		t.Errorf("listed %q", got)
 	}
 }

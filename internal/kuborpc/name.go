@@ -103,13 +103,10 @@ func (s *server) checkExists(ctx context.Context, c *call, text string) error {
 	if err != nil {
 		return err
 	}
-	session, target := s.session(ctx, c), path.Root
-	if len(path.Segments) > 0 {
-		link, err := unixfs.Resolve(ctx, session, path)
-		if err != nil {
-			return err
-		}
-		target = link.Cid
+	session := s.session(ctx, c)
+	target, err := unixfs.Follow(ctx, session, path)
+	if err != nil {
+		return err
 	}
 	_, err = session.Get(ctx, target)
 	return err
