@@ -31,6 +31,7 @@ func namesMethods() []method {
 		{"node.Node.ResolvePath", 0, func(f *fixture) []any { return []any{"/ipns/" + f.published().Name + "/film"} }},
 		{"node.Node.SignMessage", 0, func(*fixture) []any { return []any{node.SelfKey, []byte("message")} }},
 
+		{"node.Node.PostMessage", varies, func(*fixture) []any { return []any{"news", []byte("message")} }},
 		{"node.Node.PublishMessage", varies, func(*fixture) []any { return []any{"news", []byte("message")} }},
 		{"node.Node.Subscribe", waits | takesZero, with("quiet", func() {})}, // a message to "news" may still be on its way
 		{"node.Node.TopicPeers", varies, with("news")},

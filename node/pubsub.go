@@ -50,6 +50,13 @@ func (n *Node) PublishMessage(ctx context.Context, topic string, data []byte) (p
 	return topicsCall(ctx, n, "publish message", func(ctx context.Context) (int, error) { return n.pubsub.Publish(ctx, topic, data) })
 }
 
+// PostMessage is PublishMessage without the wait: the search for a subscriber continues in the background, and up to
+// 4 MiB of the topic's messages are sent in order when it ends. Close drops them.
+func (n *Node) PostMessage(ctx context.Context, topic string, data []byte) error {
+	_, err := topicsCall(ctx, n, "publish message", func(ctx context.Context) (any, error) { return nil, n.pubsub.Post(ctx, topic, data) })
+	return err
+}
+
 // Subscribe yields a topic's messages while the loop runs, and an error last. ready, if not nil, is called once
 // the subscription is in place. The node finds other subscribers through the DHT.
 func (n *Node) Subscribe(ctx context.Context, topic string, ready func()) iter.Seq2[TopicMessage, error] {

@@ -43,7 +43,7 @@ func (s *server) pubsubPub(ctx context.Context, c *call) error {
 	}
 	data, err := c.smallFile(node.MessageSizeMax)
 	if err == nil {
-		_, err = s.node.PublishMessage(ctx, topic, data)
+		err = s.node.PostMessage(ctx, topic, data)
 	}
 	return err
 }

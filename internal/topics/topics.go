@@ -22,9 +22,6 @@ const (
 	SubscribersMax = 256
 	// lingerTime is how long a topic without users stays joined, so that a series of publications finds its peers once.
 	lingerTime = time.Minute
-	// searchTime is how long after joining a topic Publish waits for a first peer: about one DHT lookup and a dial.
-	searchTime = 5 * time.Second
-	searchPoll = 50 * time.Millisecond
 )
 
 // ErrSubscribers means that SubscribersMax is reached.
@@ -34,10 +31,12 @@ var ErrSubscribers = errors.New("too many subscribers")
 type Hub struct {
 	gossip    *gossip.Gossip
 	connected func() bool
+	sending   sync.WaitGroup // one for each backlog
 
 	mu          sync.Mutex // guards the following, and the topics' fields; gossip never calls back
 	topics      map[string]*topic
 	subscribers int
+	backlogs    map[*topic]backlog
 }
 
 type topic struct {
@@ -53,7 +52,7 @@ type topic struct {
 
 // New returns a Hub. connected reports whether the node has any peer, without which no search is awaited.
 func New(g *gossip.Gossip, connected func() bool) *Hub {
-	return &Hub{gossip: g, connected: connected, topics: make(map[string]*topic)}
+	return &Hub{gossip: g, connected: connected, topics: make(map[string]*topic), backlogs: make(map[*topic]backlog)}
 }
 
 // acquire returns a joined topic, which the caller releases. mu is held.
@@ -103,42 +102,18 @@ func (h *Hub) leaveIdle() {
 	}
 }
 
-// Close leaves all topics. Their users have returned.
+// Close drops the backlogs and leaves all topics. All other calls have returned.
 func (h *Hub) Close() error {
+	h.mu.Lock()
+	for _, b := range h.backlogs {
+		b.cancel()
+	}
+	h.mu.Unlock()
+	h.sending.Wait()
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	h.leaveIdle()
 	return nil
-}
-
-// Publish sends a message to a topic, and returns the number of connected peers that are in it.
-func (h *Hub) Publish(ctx context.Context, name string, data []byte) (peers int, err error) {
-	if len(data) > gossip.PlainSizeMax { // before any wait
-		return 0, &gossip.TopicError{Name: name, What: fmt.Sprintf("a message has at most %d bytes", gossip.PlainSizeMax)}
-	}
-	h.mu.Lock()
-	t, err := h.acquire(name)
-	heard := err == nil && len(t.queues) > 0
-	h.mu.Unlock()
-	if err != nil {
-		return 0, err
-	}
-	defer func() {
-		h.mu.Lock()
-		defer h.mu.Unlock()
-		h.release(t)
-	}()
-	for !heard && h.connected() && len(t.joined.Peers()) == 0 && time.Since(t.since) < searchTime {
-		select {
-		case <-ctx.Done():
-			return 0, ctx.Err()
-		case <-time.After(searchPoll):
-		}
-	}
-	if err := t.joined.Publish(ctx, data); err != nil {
-		return 0, err
-	}
-	return len(t.joined.Peers()), nil
 }
 
 // Subscribe calls ready once it receives, and then f with each message of a topic, until ctx ends or f returns false.

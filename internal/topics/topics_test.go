@@ -102,3 +102,24 @@ func TestSubscribersAreLimited(t *testing.T) {
 		}
 	})
 }
+
+func TestPostLeavesTheSearchToTheBackground(t *testing.T) {
+	withHub(t, func(t *testing.T, h *Hub) {
+		h.connected = func() bool { return true }
+		began, got := time.Now(), ""
+		post := func(topic, text string) {
+			if err := h.Post(t.Context(), topic, []byte(text)); err != nil {
+				t.Fatal(err)
+			}
+		}
+		post("news", "a")
+		post("news", "b")
+		for i := range gossip.TopicsMax + 10 {
+			post(strconv.Itoa(i), "")
+		}
+		err := h.Subscribe(t.Context(), "news", func() { post("news", "c") }, func(m Message) bool { got += string(m.Data); return len(got) < 3 })
+		if err := errors.Join(err, h.Close()); err != nil || got != "abc" || time.Since(began) > searchPoll || len(h.topics) > 0 {
+			t.Errorf("got %q and %v after %s, and %d topics stay", got, err, time.Since(began), len(h.topics))
+		}
+	})
+}
