@@ -137,7 +137,7 @@ var arrows = map[string][]string{
 	"gateway":              {"internal/car", "block", "unixfs", "unixfs/codec", "internal/errno"},
 	"internal/app/metrics": {"node", "blockstore/disk", "crdt/replica", "dht", "exchange", "gossip"},
 	"control":              {"block", "blockstore/disk", "blockstore/disk/badgerdb", "crdt", "crdt/archive", "crdt/commit", "crdt/replica", "dht", "exchange", "gossip", "internal/assemble", "internal/ctxio", "internal/docvalue", "internal/errno", "internal/fdpass", "internal/infile", "internal/inplace", "internal/mirror", "internal/mirrorcache", "internal/outfile", "internal/redial", "internal/repo", "internal/retain", "internal/terminal", "internal/ticket", "internal/tracing", "node", "unixfs", "unixfs/build", "unixfs/codec"}, // names the errors of all
-	"internal/kuborpc":     {"block", "internal/car", "internal/mfs", "node", "unixfs", "unixfs/build", "unixfs/codec"},
+	"internal/kuborpc":     {"block", "exchange", "internal/car", "internal/mfs", "node", "unixfs", "unixfs/build", "unixfs/codec"},
 	"internal/mfs":         {"block", "internal/retain", "node", "unixfs", "unixfs/codec"},
 	"internal/kuboimport":  {"block", "blockstore/disk", "internal/kuborepo", "internal/mfs", "node", "unixfs", "unixfs/build", "unixfs/codec"},
 	"internal/routingapi":  {"node", "unixfs"},

@@ -25,7 +25,8 @@ type call struct {
 	timeout time.Duration      // 0 is none
 	base    *multibase.Encoder // of the CIDs in the answer; nil leaves them as they are
 
-	upload *upload // nil without a multipart body
+	body   io.Reader // of the request
+	upload *upload   // nil without a multipart body
 	w      http.ResponseWriter
 	begun  bool // the status has been sent
 	bytes  bool // the answer is not JSON
@@ -36,7 +37,7 @@ func newCall(w http.ResponseWriter, r *http.Request, cmd command, args []string)
 	if err != nil {
 		return nil, fmt.Errorf("read the query: %w", err)
 	}
-	c := &call{w: w, args: append(args, query["arg"]...)}
+	c := &call{w: w, body: r.Body, args: append(args, query["arg"]...)}
 	if c.options, err = parseOptions(query, cmd); err != nil {
 		return nil, err
 	}
@@ -83,7 +84,7 @@ func (c *call) obey(ctx context.Context) (stop func()) {
 	}
 }
 
-// checkArgs adds the arguments in the body to those in the URL, and counts them.
+// checkArgs adds the arguments in the body to those in the URL, and drops surplus ones as Kubo does.
 func (c *call) checkArgs(cmd command) error {
 	if cmd.body == bodyArgs && c.upload != nil {
 		lines, err := c.upload.lines()
@@ -96,7 +97,7 @@ func (c *call) checkArgs(cmd command) error {
 		return usageError(fmt.Sprintf("argument %q is required", cmd.arg))
 	}
 	if cmd.argsMax != many && len(c.args) > cmd.argsMax {
-		return usageError(fmt.Sprintf("expected %d argument(s), got %d", cmd.argsMax, len(c.args)))
+		c.args = c.args[:cmd.argsMax]
 	}
 	return nil
 }

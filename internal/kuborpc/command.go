@@ -15,7 +15,7 @@ const many = -1
 type command struct {
 	run func(context.Context, *call) error
 
-	// arg names the arguments in errors. There are argsMin to argsMax of them.
+	// arg names the arguments in errors. argsMin are required, and those beyond argsMax are ignored.
 	arg              string
 	argsMin, argsMax int
 	// body says what the multipart body holds.

@@ -74,15 +74,20 @@ func (s *server) pinAdd(ctx context.Context, c *call) error {
 	if c.bool("progress", false) {
 		report = meter.update
 	}
-	roots, err := s.resolveAll(ctx, s.node.Session(ctx), c.args)
+	roots, err := s.awaitRoots(ctx, c)
 	if err != nil {
 		return err
 	}
 	var result pinEvent
 	for _, root := range roots {
-		if c.bool("recursive", true) {
-			_, err = s.node.Pin(ctx, unixfs.Path{Root: root}, name, report)
-		} else if err = s.node.PinDirect(ctx, root, name); errors.Is(err, node.ErrPinnedRecursively) {
+		err := s.awaitPin(ctx, c, root, func() error {
+			if !c.bool("recursive", true) {
+				return s.node.PinDirect(ctx, root, name)
+			}
+			_, err := s.node.Pin(ctx, unixfs.Path{Root: root}, name, report)
+			return err
+		})
+		if errors.Is(err, node.ErrPinnedRecursively) {
 			err = fmt.Errorf("pin: %s already pinned recursively", root)
 		}
 		if err != nil {
@@ -125,7 +130,7 @@ func (s *server) pinRm(ctx context.Context, c *call) error {
 }
 
 func (s *server) pinUpdate(ctx context.Context, c *call) error {
-	roots, err := s.resolveAll(ctx, s.node.Session(ctx), c.args)
+	roots, err := s.awaitRoots(ctx, c)
 	if err != nil {
 		return err
 	}
@@ -138,10 +143,15 @@ func (s *server) pinUpdate(ctx context.Context, c *call) error {
 	case err != nil, from == to:
 	case otherErr == nil && !other.Direct:
 		err = errors.New("'to' cid was already recursively pinned")
-	case c.bool("unpin", true):
-		_, err = s.node.UpdatePin(ctx, from, unixfs.Path{Root: to}, nil)
 	default:
-		_, err = s.node.Pin(ctx, unixfs.Path{Root: to}, old.Name, nil)
+		err = s.awaitPin(ctx, c, to, func() (err error) {
+			if c.bool("unpin", true) {
+				_, err = s.node.UpdatePin(ctx, from, unixfs.Path{Root: to}, nil)
+			} else {
+				_, err = s.node.Pin(ctx, unixfs.Path{Root: to}, old.Name, nil)
+			}
+			return err
+		})
 	}
 	if err != nil {
 		return err

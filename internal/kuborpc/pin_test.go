@@ -86,3 +86,13 @@ func TestPinStoresTheEmptyFolder(t *testing.T) {
 		f.must("repo/verify")
 	}
 }
+
+func TestSurplusArgumentsAreIgnored(t *testing.T) {
+	f := newFixture(t)
+	f.added("", sent{data: hello})
+	for _, call := range []string{"pin/verify?verbose", "version?", "block/stat?arg=" + helloCid} {
+		if got, want := f.must(call+"&arg=surplus"), f.must(call); got != want {
+			t.Errorf("%s: got %s, want %s", call, got, want)
+		}
+	}
+}
