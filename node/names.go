@@ -57,7 +57,7 @@ type PublishOptions struct {
 
 // ResolveOptions configure ResolveName.
 type ResolveOptions struct {
-	// Fresh asks the network even about an own name, or one that was resolved within its TTL and the last minute.
+	// Fresh asks the network even about a name that was resolved or published within its TTL and the last minute.
 	Fresh bool
 	// Once stops after the first name, whose value may be another.
 	Once bool

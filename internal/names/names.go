@@ -23,6 +23,7 @@ import (
 
 	ds "github.com/ipfs/go-datastore"
 	"github.com/libp2p/go-libp2p/core/crypto"
+	"github.com/libp2p/go-libp2p/core/peer"
 )
 
 // Errors that callers decide on.
@@ -76,6 +77,7 @@ type Options struct {
 type System struct {
 	o        Options
 	cache    cache
+	checks   checks
 	schedule *schedule
 
 	// writing is held from reading keys or an entry until the change is durable, never while a router is asked.
@@ -90,7 +92,7 @@ func New(o Options) *System {
 	if o.Offline == nil {
 		o.Offline = errors.New("there is no router")
 	}
-	return &System{o: o, schedule: newSchedule()}
+	return &System{o: o, checks: checks{running: make(map[peer.ID]check)}, schedule: newSchedule()}
 }
 
 // write applies changes to the state in one durable step. A nil value deletes its key.

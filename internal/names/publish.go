@@ -117,6 +117,7 @@ func (s *System) commit(ctx context.Context, id peer.ID, value string, found Rec
 
 // send gives an own record to the routers, and notes that it is no longer pending.
 func (s *System) send(ctx context.Context, id peer.ID, r Record) error {
+	s.cache.put(id, r)
 	if err := s.put(ctx, id, r); err != nil {
 		return err
 	}

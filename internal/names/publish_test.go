@@ -62,9 +62,7 @@ func TestNamesAreRenewedUntilTheKeyIsRemoved(t *testing.T) {
 		s.o.State.(*disk).full.Store(false)
 		time.Sleep(2 * LifetimeDefault)
 		wantErr(t, "while nobody renews", second(newSystem(n).Lookup(ctx, long.Name, false)), ErrNotFound)
-		if r := ok(s.Lookup(ctx, long.Name, false)); r.expired() {
-			t.Error("the publisher's own record has expired")
-		}
+		wantErr(t, "at its publisher", second(s.Lookup(ctx, long.Name, false)), ErrNotFound)
 
 		s = New(s.o)
 		defer run(t, s)()

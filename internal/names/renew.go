@@ -36,6 +36,7 @@ func now() time.Time { return time.Now().Round(0) }
 
 // Run renews the names of all keys, first at once, until ctx ends.
 func (s *System) Run(ctx context.Context) error {
+	defer s.checks.stop()
 	ids, err := entryIDs(ctx, s.o.State)
 	if err != nil {
 		return cmp.Or(ctx.Err(), err)

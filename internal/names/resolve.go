@@ -23,7 +23,7 @@ const (
 	depthMax = namesys.DefaultDepthLimit
 	// nameSizeMax is the longest domain in bytes, with its final dot. A key's name is shorter.
 	nameSizeMax = 254
-	// cachedMax is how many records of other nodes are remembered.
+	// cachedMax is how many records are remembered.
 	cachedMax = 1024
 	// cacheTimeMax is how long one is used without asking again, whatever its TTL.
 	cacheTimeMax = time.Minute
@@ -136,7 +136,7 @@ func (s *System) valueOf(ctx context.Context, p Path, fresh bool) (string, error
 	case errors.Is(err, namesys.ErrMultipleDNSLinkRecords):
 		return "", fmt.Errorf("%w: _dnslink.%s has more than one dnslink record", ErrNotFound, p.Name)
 	}
-	return "", fmt.Errorf("%w: %w", ErrNotFound, err)
+	return "", fmt.Errorf("%w: the DNS resolver has failed, try again: %w", ErrNotFound, err)
 }
 
 // Lookup returns the latest valid record of a key's name.
@@ -153,33 +153,45 @@ func (s *System) Lookup(ctx context.Context, name string, fresh bool) (Record, e
 	return r, err
 }
 
-// lookup answers for an own name from the state, and for another from the cache, unless fresh is set. It never
-// returns a record that is older than one it remembers.
+// lookup asks the routers if fresh is set, or if the name's TTL has passed. That includes an own name, whose key may
+// also be on another machine. It never returns a record that is older than one it remembers.
 func (s *System) lookup(ctx context.Context, id peer.ID, fresh bool) (Record, error) {
-	best, current := s.cache.get(id)
-	stored, err := s.storedRecord(ctx, id)
-	if err != nil {
-		return Record{}, err
-	}
-	if stored.Pending || stored.exists() && !best.follows(stored) {
-		best, current = stored, current || stored.Key != ""
-	}
-	if current && !fresh {
-		return best, nil
-	}
-	found, err := s.search(ctx, id)
-	if found.follows(best) && !best.Pending {
-		best = found
-	}
+	best, current, err := s.known(ctx, id)
+	var searchErr error
 	switch {
+	case err != nil || current && !fresh:
+		return best, err
+	case best.exists() && best.Key != "" && !fresh:
+		s.checks.await(ctx, id, func(ctx context.Context) { _ = s.refresh(ctx, id, best) }) // best stands in after a failure
+	default:
+		searchErr = s.refresh(ctx, id, best)
+	}
+	switch best, _, err = s.known(ctx, id); {
 	case ctx.Err() != nil:
 		return Record{}, ctx.Err()
-	case !best.exists():
-		return Record{}, fmt.Errorf("%w: found no valid record of %s: %w", ErrNotFound, nameOf(id), unwrapped(err))
-	case best.Key == "":
-		s.cache.put(id, best)
+	case err != nil || best.exists():
+		return best, err
+	case searchErr == nil:
+		return Record{}, fmt.Errorf("%w: the record of %s has expired", ErrNotFound, nameOf(id))
+	case best.Key != "":
+		return Record{}, fmt.Errorf("%w: the record of %s has expired, until a daemon renews it: %w", ErrNotFound, nameOf(id), unwrapped(searchErr))
 	}
-	return best, nil
+	return Record{}, fmt.Errorf("%w: found no valid record of %s: %w", ErrNotFound, nameOf(id), unwrapped(searchErr))
+}
+
+// refresh asks the routers, and caches the later of their record and the known one.
+func (s *System) refresh(ctx context.Context, id peer.ID, known Record) error {
+	found, err := s.search(ctx, id)
+	if known.Key != "" && found.Sequence > known.Sequence {
+		s.schedule.hurry(id) // the renewal stores it
+	}
+	if found.follows(known) {
+		known = found
+	}
+	if known.exists() && ctx.Err() == nil {
+		s.cache.put(id, known)
+	}
+	return err
 }
 
 // unwrapped drops the outer words of a router's error, which quote the binary key.
@@ -190,27 +202,27 @@ func unwrapped(err error) error {
 	return err
 }
 
-// storedRecord returns the valid record that the state has of a name, if any. An own name never expires here, even
-// if the node was not running.
-func (s *System) storedRecord(ctx context.Context, id peer.ID) (Record, error) {
+// known returns the latest valid record in the cache and the state, if any, and whether it may be used without a
+// search. Key is set for a name that this node has published, even if no record is valid.
+func (s *System) known(ctx context.Context, id peer.ID) (best Record, current bool, _ error) {
+	best, current = s.cache.get(id)
 	e, err := readEntry(ctx, s.o.State, id)
 	if err != nil || !e.last.exists() {
-		return Record{}, err
+		return best, current, err
 	}
-	about, key, err := s.keyOf(ctx, id)
-	switch {
-	case errors.Is(err, ErrNoKey) && e.last.expired():
-		return Record{}, nil
-	case errors.Is(err, ErrNoKey):
-		return e.last, nil
-	case err == nil && e.last.expired():
-		e.last, err = e.extended(key)
+	about, _, err := s.keyOf(ctx, id)
+	if err != nil && !errors.Is(err, ErrNoKey) {
+		return Record{}, false, err
 	}
-	e.last.Key, e.last.Pending = about.Label, e.Pending
-	return e.last, err
+	e.last.Pending = e.Pending && err == nil
+	if !e.last.expired() && (e.last.Pending || !best.follows(e.last)) {
+		best = e.last
+	}
+	best.Key = about.Label
+	return best, current || best.Pending, nil
 }
 
-// cache remembers records that routers have returned.
+// cache remembers records that routers have returned or were sent.
 type cache struct {
 	mu      sync.Mutex // guards the following
 	records map[peer.ID]cached
@@ -248,5 +260,6 @@ func (c *cache) put(id peer.ID, r Record) {
 		}
 		delete(c.records, other)
 	}
+	r.Key, r.Pending = "", false // only the state knows them
 	c.records[id] = cached{r, now().Add(min(r.TTL, cacheTimeMax))}
 }

@@ -125,3 +125,31 @@ func FuzzParse(f *testing.F) {
 		}
 	})
 }
+
+func TestAnOwnNameFollowsAnotherMachine(t *testing.T) {
+	for _, delay := range []time.Duration{0, 2 * checkWait} {
+		synctest.Test(t, func(t *testing.T) {
+			ctx, n, o := t.Context(), newNetwork(), PublishOptions{TTL: 7 * time.Second}
+			server := newSystem(n, answer{Router: n, delay: delay})
+			laptop := New(Options{State: newDisk(), Self: server.o.Self, Routers: []Router{n}})
+			defer run(t, server)()
+			name := ok(server.Publish(ctx, one, o)).Name
+			ok(laptop.Publish(ctx, two, o))
+			want(t, ok(server.Lookup(ctx, name, false)), one, 0)
+			time.Sleep(o.TTL)
+			if began := time.Now(); delay > 0 {
+				want(t, ok(server.Lookup(ctx, name, false)), one, 0)
+				want(t, ok(server.Lookup(ctx, name, false)), one, 0)
+				if took := time.Since(began); took != checkWait {
+					t.Errorf("a slow router delayed two lookups by %s", took)
+				}
+				time.Sleep(delay)
+			}
+			want(t, ok(server.Lookup(ctx, name, false)), two, 1)
+			time.Sleep(time.Minute)
+			n.setDown(true)
+			want(t, ok(server.Lookup(ctx, name, false)), two, 1)
+			want(t, ok(server.Published(ctx))[0], two, 1)
+		})
+	}
+}
