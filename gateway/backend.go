@@ -243,6 +243,9 @@ func blame(err error) error {
 
 // blameName is blame for names, which do not come through the block store.
 func blameName(ctx context.Context, err error) error {
+	if errors.Is(err, errResolver) {
+		err = fetchOf(ctx).refuse(&refusal{http.StatusServiceUnavailable, err})
+	}
 	if err != nil && errors.Is(context.Cause(ctx), errStalled) {
 		err = fmt.Errorf("resolve name: %w", errStalled)
 		return gateway.NewErrorStatusCode(err, http.StatusGatewayTimeout)

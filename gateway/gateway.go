@@ -19,6 +19,7 @@ package gateway
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"maps"
 	"net/http"
@@ -208,6 +209,7 @@ func (h *handler) serve(c *client, r *http.Request, from origin) {
 	h.boxo(from).ServeHTTP(out, h.forBoxo(ask.WithContext(ctx)))
 	if out.status == 0 {
 		out.retag()
+		out.limitCaching()
 	}
 	if out.incomplete() {
 		h.options.Logger.Info("gateway response aborted", "path", r.URL.Path, "cause", f.failure())
@@ -270,6 +272,14 @@ func (h *handler) forBoxo(r *http.Request) *http.Request {
 // be had, but a greeting.
 func (h *handler) explain(out *response, r *http.Request, from origin) {
 	status, message := out.reason()
+	unlinked := status == http.StatusBadRequest && strings.HasPrefix(message, noDNSLink)
+	if host := askedHost(r); unlinked || status == http.StatusNotFound && h.hosts.sites[host] {
+		// boxo takes a failed lookup for a missing record. The failure is still cached.
+		if _, err := h.backend.GetDNSLinkRecord(r.Context(), host); errors.Is(err, errResolver) {
+			h.fail(out.client, r, trouble{status: http.StatusServiceUnavailable, message: err.Error()})
+			return
+		}
+	}
 	if from.shared && r.URL.Path == "/" && status < http.StatusInternalServerError {
 		out.Header().Del("Etag")
 		h.write(out.client, http.StatusOK, "welcome", nil)
@@ -280,7 +290,7 @@ func (h *handler) explain(out *response, r *http.Request, from origin) {
 		h.options.Logger.Info("gateway found no content", "path", r.URL.Path, "cause", err)
 	}
 	t := trouble{status: status, message: message, cause: err}
-	if status == http.StatusBadRequest && strings.HasPrefix(message, noDNSLink) {
+	if unlinked {
 		t.host = askedHost(r)
 	}
 	h.fail(out.client, r, t)

@@ -23,18 +23,13 @@ func newNames(values records, dns Resolver) (namesys.NameSystem, error) {
 	if dns == nil {
 		dns = net.DefaultResolver
 	}
-	cached, err := namesys.NewNameSystem(values,
-		namesys.WithCache(namesCacheMax),
-		namesys.WithMaxCacheTTL(namesCacheTTLMax),
-		namesys.WithDNSResolverWithTTL(func(ctx context.Context, name string) ([]string, time.Duration, error) {
-			txt, err := dns.LookupTXT(ctx, name)
-			return txt, 0, err // the system's resolver does not tell the TTL
-		}))
-	if _, caches := values.names.(CachingNames); err != nil || !caches {
-		return cached, err
+	links := &dnsCache{dns: dns, domains: make(map[string]*domain)}
+	options := []namesys.Option{namesys.WithMaxCacheTTL(namesCacheTTLMax), namesys.WithDNSResolverWithTTL(links.lookup)}
+	if _, caches := values.names.(CachingNames); !caches {
+		options = append(options, namesys.WithCache(namesCacheMax))
 	}
-	keys, err := namesys.NewNameSystem(values, namesys.WithMaxCacheTTL(namesCacheTTLMax))
-	return splitNames{cached, keys}, err
+	names, err := namesys.NewNameSystem(values, options...)
+	return explicitTTL{names}, err
 }
 
 // CachingNames is Names with a cache of its own, which knows when its node publishes. The gateway then caches no
@@ -45,17 +40,14 @@ type CachingNames interface {
 	GetCachedValue(ctx context.Context, key string) ([]byte, error)
 }
 
-// splitNames caches domains, but not the names of keys.
-type splitNames struct {
-	namesys.NameSystem
-	keys namesys.Resolver
-}
+// explicitTTL turns a TTL of 0 into max-age=0. boxo takes it for unknown and sends no Cache-Control, and browsers then
+// keep a file for a tenth of its age.
+type explicitTTL struct{ namesys.NameSystem }
 
-func (s splitNames) Resolve(ctx context.Context, p path.Path, o ...namesys.ResolveOption) (namesys.Result, error) {
-	if _, err := ipns.NameFromString(p.Segments()[1]); err == nil {
-		return s.keys.Resolve(ctx, p, o...)
-	}
-	return s.NameSystem.Resolve(ctx, p, o...)
+func (s explicitTTL) Resolve(ctx context.Context, p path.Path, o ...namesys.ResolveOption) (namesys.Result, error) {
+	r, err := s.NameSystem.Resolve(ctx, p, o...)
+	r.TTL = max(r.TTL, time.Nanosecond)
+	return r, err
 }
 
 // records is Names as libp2p's value store. It lets only records through that

@@ -16,7 +16,8 @@ type Names interface {
 	GetValue(ctx context.Context, key string) ([]byte, error)
 }
 
-// Resolver looks up DNS TXT records for DNSLink. *net.Resolver implements it.
+// Resolver looks up DNS TXT records for DNSLink. *net.Resolver implements it. A net.Error counts as a temporary
+// failure, except a *net.DNSError with IsNotFound. Any other error means that there is no record.
 type Resolver interface {
 	LookupTXT(ctx context.Context, name string) ([]string, error)
 }

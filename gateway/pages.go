@@ -126,6 +126,9 @@ func (t trouble) page(r *http.Request) errorPage {
 		}
 		return errorPage{Title: "File not found", Text: "The folder exists, but has no entry with this name. Names are case-sensitive.", Up: up}
 	case http.StatusTooManyRequests, http.StatusServiceUnavailable:
+		if strings.HasSuffix(t.message, errResolver.Error()) {
+			return errorPage{Title: "Site temporarily unavailable", Text: "The gateway cannot look up the site's DNS record. Try again in a moment.", Retry: true}
+		}
 		return errorPage{Title: "This node is busy", Text: "The gateway has reached its limit of concurrent requests. Try again in a moment.", Retry: true}
 	case http.StatusGatewayTimeout:
 		p := errorPage{Title: "Content not available", Retry: true,

@@ -65,6 +65,7 @@ func (w *response) WriteHeader(status int) {
 		h.Del("Content-Range")
 	}
 	w.status = status
+	w.limitCaching()
 	own := w.retag()
 	switch {
 	case h.Get(streamError) != "":
@@ -82,6 +83,19 @@ func (w *response) WriteHeader(status int) {
 		w.promise(false)
 		w.ResponseWriter.WriteHeader(status)
 	}
+}
+
+// limitCaching keeps an answer under a name from outliving the name's TTL. boxo lets a listing be stale for a month,
+// declares a site's error page immutable, and leaves redirects to the browser, which keeps a 301 for ever.
+func (w *response) limitCaching() {
+	if len(w.fetch.names()) == 0 {
+		return
+	}
+	control, _, _ := strings.Cut(w.Header().Get("Cache-Control"), ", stale-while-revalidate")
+	if control == "" || strings.Contains(control, "immutable") {
+		control = "no-cache"
+	}
+	w.Header().Set("Cache-Control", control)
 }
 
 // isHTML tells whether a Content-Type is that of a web page.
