@@ -26,11 +26,15 @@ type publicSide struct {
 
 // openInternet prepares the public side, which contacts no peer until a ticket needs it. o are the options of the
 // node's gossip.
-func (n *Node) openInternet(ctx context.Context, o gossip.Options) (err error) {
+func (n *Node) openInternet(ctx context.Context, bootstrap []string, o gossip.Options) error {
+	peers, err := p2phost.ParseAddrs(bootstrap)
+	if err != nil {
+		return fmt.Errorf("read Options.InternetBootstrap: %w", err)
+	}
 	if !n.inPublicNetwork() {
 		n.closers = append(n.closers, n.border.Attach(n.host, n.network, n.holders.Reconsider))
 	}
-	n.internet, err = internet.New(internet.Options{Host: n.host, Border: n.border, Relays: n.relays, Tickets: n.holders,
+	n.internet, err = internet.New(internet.Options{Host: n.host, Border: n.border, Relays: n.relays, Tickets: n.holders, State: n.state, Bootstrap: peers,
 		Refuse: n.standing.Banned, Fault: p2phost.DHTJudge{Book: n.standing}.Malformed, Logger: n.log, Forbidden: n.private})
 	if err != nil {
 		return err

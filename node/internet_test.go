@@ -174,3 +174,25 @@ func TestInternetNeverWithKey(t *testing.T) {
 		t.Errorf("open an internet ticket with a key: got %v", err)
 	}
 }
+
+func TestInternetBootstrapIsNeededOnlyOnce(t *testing.T) {
+	t.Parallel()
+	entrance := unrelayed(t, node.Options{Network: "ipfs"})
+	other := unrelayed(t, node.Options{Network: "ipfs", Bootstrap: entrance.Addrs()})
+	until(t, "DHT of the stand-in", func() bool { return entrance.Stats().DHT.TableSize > 0 })
+	o := node.Options{Repo: t.TempDir(), InternetBootstrap: entrance.Addrs()}
+	sharer := unrelayed(t, o)
+	share := func(text string) {
+		key := parsed(t, shared(t, sharer, []byte(text), node.ShareOptions{Internet: true})).Secret.Key()
+		until(t, "provider record", func() bool { return seesPeer(sharer, other.ID()) && hasProvider(t, other, key) })
+	}
+	share("first")
+	pin := addText(t, sharer, "pinned", node.AddOptions{})
+	succeed(t, errors.Join(sharer.Close(), entrance.Close()))
+	unrelayed(t, node.Options{Network: "ipfs", Bootstrap: other.Addrs()}) // a lookup needs a peer
+	sharer = unrelayed(t, o)
+	share("second")
+	if sharer.Stats().DHT.TableSize > 0 || fetchesSoon(t, other, pin) {
+		t.Error("a remembered peer is no outsider")
+	}
+}

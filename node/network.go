@@ -136,7 +136,7 @@ func (n *Node) openGossip(ctx context.Context, o Options) (err error) {
 		return fmt.Errorf("open gossip: %w", err)
 	}
 	n.openTopics()
-	return n.openInternet(ctx, g)
+	return n.openInternet(ctx, o.InternetBootstrap, g)
 }
 
 // runNetwork has the protocols run once the node starts.

@@ -76,6 +76,10 @@ type Options struct {
 	// relays and the ticket's rendezvous key. It cannot be combined with PSK.
 	Internet bool
 
+	// InternetBootstrap holds multiaddrs, with /p2p/ID, that replace the built-in bootstrap peers of the public IPFS
+	// network for internet tickets, both issued and received.
+	InternetBootstrap []string
+
 	// NoSwarm disables the swarm protocol. The node then speaks only bitswap, as other software does, and transfers
 	// DAGs block by block.
 	NoSwarm bool

@@ -18,6 +18,10 @@ import (
 	"time"
 
 	"github.com/ipfs/go-cid"
+	ds "github.com/ipfs/go-datastore"
+	"github.com/ipfs/go-datastore/mount"
+	"github.com/ipfs/go-datastore/namespace"
+	dssync "github.com/ipfs/go-datastore/sync"
 	"github.com/libp2p/go-libp2p/core/host"
 	"github.com/libp2p/go-libp2p/core/peer"
 	"golang.org/x/sync/errgroup"
@@ -43,7 +47,7 @@ type Tickets interface {
 	IsInternetKey(cid.Cid) bool
 }
 
-// Options says how to make a Side. All fields but Forbidden are required.
+// Options says how to make a Side. All fields but Bootstrap and Forbidden are required.
 type Options struct {
 	Host    host.Host
 	Border  *Border // attached to Host
@@ -52,6 +56,10 @@ type Options struct {
 	Refuse  func(peer.ID) bool // banned peers
 	Fault   func(peer.ID)      // hears of malformed DHT messages
 	Logger  *slog.Logger
+	// State is the node's. It keeps the public peers between runs.
+	State ds.Batching
+	// Bootstrap replaces the built-in bootstrap peers, unless it is empty.
+	Bootstrap []peer.AddrInfo
 	// Forbidden keeps the side off whatever the tickets say, as in a network with a pre-shared key.
 	Forbidden bool
 }
@@ -70,11 +78,16 @@ type Side struct {
 
 // New prepares the public side, and contacts no peer.
 func New(o Options) (*Side, error) {
+	if len(o.Bootstrap) == 0 {
+		o.Bootstrap = dht.PublicBootstrappers()
+	}
 	d, err := dht.New(client{outside{o.Host, o.Border}}, dht.Options{
-		Network: dht.NetworkPublic,
-		Refuse:  o.Refuse,
-		Fault:   o.Fault,
-		Logger:  o.Logger.With("side", "internet"),
+		Network:   dht.NetworkPublic,
+		Bootstrap: o.Bootstrap,
+		Store:     dhtStore(o.State),
+		Refuse:    o.Refuse,
+		Fault:     o.Fault,
+		Logger:    o.Logger.With("side", "internet"),
 
 		BehindRouter: func() bool { return o.Relays.BehindRouter(o.Host) },
 	})
@@ -82,6 +95,16 @@ func New(o Options) (*Side, error) {
 		return nil, fmt.Errorf("prepare the public network: %w", err)
 	}
 	return &Side{o: o, dht: d, records: newRecords(d), wake: make(chan struct{}, 1)}, nil
+}
+
+// dhtStore keeps the DHT's routing tables in the node's state, so that a later visit needs no bootstrap peer. All else
+// stays in memory.
+func dhtStore(state ds.Batching) ds.Batching {
+	mounts := []mount.Mount{{Prefix: ds.NewKey("/"), Datastore: dssync.MutexWrap(ds.NewMapDatastore())}}
+	for _, table := range []string{"/table", "/lan/table"} {
+		mounts = append(mounts, mount.Mount{Prefix: ds.NewKey(table), Datastore: namespace.Wrap(state, ds.NewKey(statePrefix+table))})
+	}
+	return mount.New(mounts)
 }
 
 // Review applies a change of the tickets. If one needs the public side, the border is open when Review returns.
@@ -155,7 +178,7 @@ func (s *Side) Run(ctx context.Context) error {
 func (s *Side) visit(ctx context.Context) error {
 	s.o.Logger.Info("joining the public IPFS network for internet tickets")
 	var bootstrappers []peer.ID
-	for _, p := range dht.PublicBootstrappers() {
+	for _, p := range s.o.Bootstrap {
 		bootstrappers = append(bootstrappers, p.ID)
 	}
 	// The DHT meets enough peers, and each that relays is a candidate.

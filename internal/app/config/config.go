@@ -63,6 +63,8 @@ type Config struct {
 	HTTPRetrieval   bool
 	ProviderSubnets []string
 
+	InternetBootstrap []string
+
 	LimitUp    string
 	LimitDown  string
 	StorageMax string
@@ -102,6 +104,7 @@ func (c *Config) Settings() []Setting {
 		{"announce", &c.Announce, []string(nil), "multiaddrs to advertise in addition to the detected ones, such as a forwarded port or a 1:1 NAT address", checkAddr},
 		{"port_mapping", &c.PortMapping, false, "request a port mapping from the router, by UPnP or NAT-PMP", nil},
 		{"internet", &c.Internet, false, "connect to ticket holders through the public IPFS network; incompatible with psk_file", nil},
+		{"internet_bootstrap", &c.InternetBootstrap, []string(nil), "multiaddrs that replace the built-in public bootstrap peers for internet tickets", checkPeerAddr},
 		{"psk_file", &c.PSKFile, "", "file with the pre-shared key of a private network: 32 bytes in hex, or a libp2p swarm.key", checkPath},
 		{"gateway", &c.Gateway, "127.0.0.1:8080", "host:port of the HTTP gateway, or off; the next free port replaces one that is in use", checkListen},
 		{"gateway_fixed_port", &c.GatewayFixedPort, false, "fail if the gateway port is in use, instead of taking the next free one", nil},
@@ -208,6 +211,7 @@ func (c *Config) NodeOptions(dir string, log *slog.Logger) (node.Options, error)
 		Logger:         log,
 	}
 	o.FetchAttachments, o.Denylists = c.FetchAttachments, c.Denylists
+	o.InternetBootstrap = c.InternetBootstrap
 	err = cmp.Or(err, c.setRouters(&o))
 	c.SetKeeper(&o)
 	if len(c.Listen) > 0 { // to a node, an empty list means listening on nothing
