@@ -88,7 +88,8 @@ func (w *response) WriteHeader(status int) {
 // limitCaching keeps an answer under a name from outliving the name's TTL. boxo lets a listing be stale for a month,
 // declares a site's error page immutable, and leaves redirects to the browser, which keeps a 301 for ever.
 func (w *response) limitCaching() {
-	if len(w.fetch.names()) == 0 {
+	// The page of a DAG node is specified without Cache-Control, and has no date from which to guess a lifetime.
+	if len(w.fetch.names()) == 0 || strings.HasPrefix(w.Header().Get("Etag"), dataTag) {
 		return
 	}
 	control, _, _ := strings.Cut(w.Header().Get("Cache-Control"), ", stale-while-revalidate")
