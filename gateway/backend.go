@@ -114,6 +114,10 @@ func (b *backend) Get(ctx context.Context, p path.ImmutablePath, ranges ...gatew
 	case *files.Symlink:
 		return md, gateway.NewGetResponseFromSymlink(n, size), blame(err)
 	case *download:
+		if err == nil && size <= rulesSizeMax && readsRules(ctx, p) {
+			rules, err := decodeRules(n)
+			return md, rules, blame(err)
+		}
 		if err == nil && len(ranges) > 0 {
 			err = n.startAt(firstByte(ranges[0], size))
 		}
@@ -211,6 +215,9 @@ func (b *backend) resolve(ctx context.Context, p path.ImmutablePath) (md gateway
 		return md, err
 	}
 	if md, err = b.BlocksBackend.ResolvePath(ctx, p); err != nil {
+		if f := fetchOf(ctx); f != nil {
+			f.missed.Store(true)
+		}
 		return md, err
 	}
 	return md, b.screen.checkBlock(ctx, md.LastSegment.RootCid())

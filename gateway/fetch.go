@@ -36,6 +36,7 @@ type fetch struct {
 	timeout time.Duration // without progress
 	cancel  context.CancelCauseFunc
 	timer   *time.Timer
+	missed  atomic.Bool // a path was not found, and _redirects has not been read since
 
 	blocksMax int           // blocks that a stream may carry
 	sizeMax   int64         // bytes that a stream may carry

@@ -17,7 +17,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/p2pnode/p2pnode/control"
-	"github.com/p2pnode/p2pnode/internal/app/config"
+	"github.com/p2pnode/p2pnode/internal/textfile"
 )
 
 func docEditCommand(a *app) *cobra.Command {
@@ -51,7 +51,7 @@ func docEditCommand(a *app) *cobra.Command {
 }
 
 func (a *app) asUTF8(r io.Reader) io.Reader {
-	text, converted := config.FromUTF16(r)
+	text, converted := textfile.FromUTF16(r)
 	if converted {
 		a.note("converted the text from UTF-16 to UTF-8")
 	}

@@ -12,7 +12,7 @@ import (
 
 	"github.com/p2pnode/p2pnode/control"
 	"github.com/p2pnode/p2pnode/crdt/replica"
-	"github.com/p2pnode/p2pnode/internal/app/config"
+	"github.com/p2pnode/p2pnode/internal/textfile"
 	"github.com/p2pnode/p2pnode/internal/ticket"
 )
 
@@ -36,7 +36,7 @@ func (a *app) readRecoveryKey(path string) (replica.RecoveryKey, error) {
 		defer f.Close()
 		in = f
 	}
-	decoded, _ := config.FromUTF16(in) // as PowerShell writes files
+	decoded, _ := textfile.FromUTF16(in) // as PowerShell writes files
 	text, err := io.ReadAll(io.LimitReader(decoded, cardSizeMax))
 	if err != nil {
 		return replica.RecoveryKey{}, fmt.Errorf("read recovery key: %w", err)

@@ -7,8 +7,11 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/p2pnode/p2pnode/crdt/replica"
 	"github.com/p2pnode/p2pnode/internal/app/config"
+	"github.com/p2pnode/p2pnode/internal/names"
 	"github.com/p2pnode/p2pnode/internal/outfile"
+	"github.com/p2pnode/p2pnode/internal/textfile"
 	"github.com/p2pnode/p2pnode/node"
 )
 
@@ -100,11 +103,13 @@ func keyRmCommand(a *app) *cobra.Command {
 
 func keyExportCommand(a *app) *cobra.Command {
 	var o node.ExportOptions
+	var replace bool
 	cmd := &cobra.Command{
 		Use:   "export LABEL FILE",
 		Short: "Write a private key to a file, unencrypted",
 		Long: "Write a private key to FILE, which only you can read; - is standard output. Anyone with the file can\n" +
-			"publish under its name. Both p2pnode key import and ipfs key import read it.",
+			"publish under its name. Both p2pnode key import and ipfs key import read it. A FILE that holds\n" +
+			"another key is replaced only with --replace.",
 		Args: cobra.ExactArgs(2),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if args[1] == "-" && isTerminal(a.stdout) && !o.PEM {
@@ -119,6 +124,11 @@ func keyExportCommand(a *app) *cobra.Command {
 					_, err = a.stdout.Write(data)
 					return err
 				}
+				if !replace {
+					if err := a.refuseOtherKey(args[1], data); err != nil {
+						return err
+					}
+				}
 				if err := outfile.Write(config.ExpandHome(args[1]), data, outfile.Options{Mode: 0o600}); err != nil {
 					return err
 				}
@@ -127,7 +137,25 @@ func keyExportCommand(a *app) *cobra.Command {
 		},
 	}
 	cmd.Flags().BoolVar(&o.PEM, "pem", false, "write PKCS #8 in PEM, as OpenSSL reads it, instead of libp2p's encoding")
+	cmd.Flags().BoolVar(&replace, "replace", false, "overwrite FILE even if it holds another key")
 	return cmd
+}
+
+// refuseOtherKey fails if writing key to a file would destroy another key, of which it may be the only copy.
+func (a *app) refuseOtherKey(name string, key []byte) error {
+	if info, err := os.Stat(config.ExpandHome(name)); err != nil || !info.Mode().IsRegular() || info.Size() == 0 {
+		return nil // the write reports a bad path
+	}
+	old, err := a.readSmall(name, node.KeySizeMax)
+	if err != nil {
+		return err
+	}
+	_, notPSK := config.DecodePSK(old)
+	_, notRecovery := replica.ParseRecoveryKey(string(textfile.Decode(old)))
+	if notPSK == nil || notRecovery == nil || names.HoldsOtherKey(old, key) {
+		return usage("export the key: %s holds another key; choose another file, or overwrite it with --replace", name)
+	}
+	return nil
 }
 
 func keyImportCommand(a *app) *cobra.Command {
@@ -135,7 +163,7 @@ func keyImportCommand(a *app) *cobra.Command {
 		Use:   "import LABEL FILE",
 		Short: "Read a private key from a file, and print its IPNS name",
 		Long: "Read a private key from FILE; - is standard input. It may come from p2pnode key export, from ipfs key\n" +
-			"export, or from OpenSSL as unencrypted PKCS #8. The name's sequence numbers continue from the record\n" +
+			"export, or unencrypted from OpenSSL or OpenSSH. The name's sequence numbers continue from the record\n" +
 			"that the network has.",
 		Args: cobra.ExactArgs(2),
 		RunE: func(cmd *cobra.Command, args []string) error {

@@ -20,6 +20,8 @@ import (
 
 	"github.com/gofrs/flock"
 	"github.com/syndtr/goleveldb/leveldb"
+
+	"github.com/p2pnode/p2pnode/internal/textfile"
 )
 
 // The repo formats that are read. Before 12, Kubo named blocks by CID instead of multihash.
@@ -150,7 +152,7 @@ func (r *Repo) checkVersion() error {
 // readText reads a file that a user may have edited, without the byte order mark and the space around it.
 func (r *Repo) readText(name string) ([]byte, error) {
 	text, err := readFile(r.locate(name), smallFileMax)
-	return bytes.TrimSpace(bytes.TrimPrefix(text, []byte("\ufeff"))), err
+	return bytes.TrimSpace(textfile.Decode(text)), err
 }
 
 func (r *Repo) readJSON(name string, v any) error {

@@ -7,8 +7,12 @@ import (
 	"encoding/pem"
 	"errors"
 	"fmt"
+	"strings"
 
 	"github.com/libp2p/go-libp2p/core/crypto"
+	"golang.org/x/crypto/ssh"
+
+	"github.com/p2pnode/p2pnode/internal/textfile"
 )
 
 // KeySizeMax is more than any encoded private key has, in bytes.
@@ -40,19 +44,27 @@ func NewKey(kind string, bits int) (key crypto.PrivKey, err error) {
 	return key, err
 }
 
-// ParseKey reads a private key in libp2p's protobuf encoding, or as unencrypted PKCS #8 in PEM. Its errors never
-// quote the data.
+// ParseKey reads a private key in libp2p's protobuf encoding, or unencrypted in PEM, as OpenSSL and OpenSSH write it.
+// Its errors never quote the data.
 func ParseKey(data []byte) (crypto.PrivKey, error) {
 	if len(data) > KeySizeMax {
 		return nil, invalid("not a private key: it has more than %d bytes", KeySizeMax)
 	}
-	if block, _ := pem.Decode(bytes.TrimPrefix(data, []byte("\ufeff"))); block != nil {
+	if block := findPEM(data); block != nil {
 		var err error
 		if data, err = fromPEM(block); err != nil {
 			return nil, invalid("read PEM key: %w", err)
 		}
 	}
 	key, err := crypto.UnmarshalPrivateKey(bytes.Clone(data))
+	for _, end := range []string{"\n", "\r\n"} { // added by an editor or by echo
+		if cut, ok := bytes.CutSuffix(data, []byte(end)); ok && err != nil {
+			key, err = crypto.UnmarshalPrivateKey(bytes.Clone(cut))
+		}
+	}
+	if _, wide := textfile.FromUTF16(bytes.NewReader(data)); wide {
+		return nil, invalid("not a private key: PowerShell's > destroys a binary key; export it to a named file, or as PEM")
+	}
 	if errors.Is(err, crypto.ErrRsaKeyTooSmall) || errors.Is(err, crypto.ErrRsaKeyTooBig) {
 		return nil, invalidError{err}
 	}
@@ -68,12 +80,40 @@ func ParseKey(data []byte) (crypto.PrivKey, error) {
 	return key, nil
 }
 
+// findPEM returns the first private key in a text, or nil. It may be indented, and follow parameters or certificates.
+func findPEM(data []byte) *pem.Block {
+	var text []byte
+	for line := range bytes.Lines(textfile.Decode(data)) {
+		text = append(append(text, bytes.TrimSpace(line)...), '\n')
+	}
+	block, rest := pem.Decode(text)
+	for block != nil && !strings.HasSuffix(block.Type, pemType) {
+		block, rest = pem.Decode(rest)
+	}
+	return block
+}
+
+// HoldsOtherKey reports whether a file has a private key, even an encrypted one, besides the encoded one.
+func HoldsOtherKey(file, encoded []byte) bool {
+	marks := bytes.Count(textfile.Decode(file), []byte(pemType)) // two for each key
+	found, err := ParseKey(file)
+	if err != nil {
+		return marks > 0
+	}
+	key, err := ParseKey(encoded)
+	return err != nil || marks > 2 || !key.GetPublic().Equals(found.GetPublic())
+}
+
 // fromPEM converts a key to the protobuf encoding.
 func fromPEM(block *pem.Block) ([]byte, error) {
-	if block.Type != pemType {
-		return nil, errors.New("not an unencrypted PKCS #8 key; convert it with openssl pkcs8 -topk8 -nocrypt")
+	standard, err := ssh.ParseRawPrivateKey(pem.EncodeToMemory(block))
+	_, encrypted := errors.AsType[*ssh.PassphraseMissingError](err)
+	if encrypted && block.Type == "OPENSSH "+pemType {
+		return nil, errors.New("it has a passphrase; remove that from a copy with ssh-keygen -p -f COPY")
 	}
-	standard, err := x509.ParsePKCS8PrivateKey(block.Bytes)
+	if encrypted || block.Type == "ENCRYPTED "+pemType {
+		return nil, errors.New("it has a passphrase; convert it with openssl pkcs8 -topk8 -nocrypt")
+	}
 	if err != nil {
 		return nil, errors.New("not an Ed25519, RSA or NIST ECDSA key; a secp256k1 key needs the protobuf encoding")
 	}

@@ -8,10 +8,12 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"os"
 	"path/filepath"
 	"strings"
 
 	"github.com/p2pnode/p2pnode/internal/suggest"
+	"github.com/p2pnode/p2pnode/internal/textfile"
 )
 
 const (
@@ -29,7 +31,7 @@ func readPSK(path string) ([]byte, error) {
 	if path == "" {
 		return nil, nil
 	}
-	data, err := readText(path)
+	data, err := os.ReadFile(path)
 	if err != nil {
 		return nil, invalid(missingHint(path, err), "read psk_file: %v", err)
 	}
@@ -42,6 +44,10 @@ func readPSK(path string) ([]byte, error) {
 
 // DecodePSK returns the key in the content of a psk_file.
 func DecodePSK(data []byte) ([]byte, error) {
+	if key := decodePSK(data); len(key) == pskSize { // a binary key is no text
+		return key, nil
+	}
+	data = textfile.Decode(data)
 	key := decodePSK(data)
 	if len(key) != pskSize {
 		return nil, fmt.Errorf("not a key of %d bytes in hex: %s", pskSize, keyDefect(string(data)))
