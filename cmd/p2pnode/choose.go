@@ -22,6 +22,7 @@ type contentFlags struct {
 }
 
 func (c *contentFlags) register(f *pflag.FlagSet) {
+	c.ignore.Report = new(ignore.Report)
 	f.BoolVar(&c.mode, "preserve-mode", false, "record file permissions")
 	f.BoolVar(&c.mtime, "preserve-mtime", false, "record modification times")
 	f.StringArrayVar(&c.ignore.Exclude, "exclude", nil, "skip paths that match a .gitignore-style `pattern`, such as '*.log'; repeatable")
@@ -34,6 +35,7 @@ func (a *app) choose(args []string, o ignore.Options) (chosen, excluded []string
 	if err := o.Check(); err != nil {
 		return nil, nil, usage("invalid --exclude: %v", err)
 	}
+	o.Report.Warn = func(message string) { a.warn("%s", message) }
 	if len(args) == 1 || !o.Git && len(o.Exclude) == 0 {
 		return args, nil, nil
 	}
@@ -58,11 +60,11 @@ func (a *app) choose(args []string, o ignore.Options) (chosen, excluded []string
 
 // noteExcluded sums up the effect of the rules, so that a mistyped pattern shows.
 func (a *app) noteExcluded(excluded []string, o ignore.Options) {
-	switch {
-	case len(excluded) > 0:
+	if len(excluded) > 0 {
 		a.note("excluded %s: %s", count(len(excluded), "path"), some(shortPaths(excluded)))
-	case len(o.Exclude) > 0:
-		a.note("--exclude matched nothing")
+	}
+	for _, pattern := range o.Report.Unmatched(o.Exclude) {
+		a.warn("--exclude '%s' matched nothing", pattern)
 	}
 }
 

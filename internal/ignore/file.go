@@ -9,7 +9,7 @@ import (
 	"path/filepath"
 	"strings"
 
-	"golang.org/x/text/encoding/unicode"
+	"github.com/p2pnode/p2pnode/internal/textfile"
 )
 
 // fileSizeMax bounds a file of patterns, in bytes: real ones have a few thousand.
@@ -17,28 +17,29 @@ const fileSizeMax = 4 << 20
 
 // readPatterns reads a file in the format of .gitignore. A missing file has no patterns. An unreadable
 // one is an error, since the files that it names would be sent.
-func readPatterns(file string) (patterns []pattern, err error) {
+func readPatterns(file string, report *Report) (patterns []pattern, err error) {
 	text, err := readText(file)
 	if err != nil {
 		return nil, fmt.Errorf("read ignore rules: %w", err)
 	}
-	end := "\n"
-	if !strings.Contains(text, end) {
-		end = "\r"
-	}
-	for line := range strings.SplitSeq(text, end) {
-		if strings.HasPrefix(line, "#") {
+	for i, line := range strings.Split(text, "\n") {
+		if line = trimSpaces(strings.TrimSuffix(line, "\r")); line == "" || line[0] == '#' {
 			continue
 		}
-		if p, err := compile(trimSpaces(strings.TrimSuffix(line, "\r"))); err == nil {
-			patterns = append(patterns, p)
+		p, err := compile(line)
+		if err == nil {
+			patterns, err = append(patterns, p), textfile.Check(line) // names may have the same encoding
+		} else {
+			err = fmt.Errorf("skipped: %w", err)
+		}
+		if err != nil {
+			report.warn(fmt.Sprintf("%s: line %d: %v", file, i+1, err))
 		}
 	}
 	return patterns, nil
 }
 
-// readText returns a regular file's text without a byte order mark, and "" if there is no such file.
-// It decodes UTF-16, which ">" writes in Windows PowerShell.
+// readText returns a regular file's text, and "" if there is no such file.
 func readText(file string) (string, error) {
 	info, err := os.Stat(file)
 	if errors.Is(err, fs.ErrNotExist) || err == nil && !info.Mode().IsRegular() {
@@ -51,13 +52,10 @@ func readText(file string) (string, error) {
 		return "", fmt.Errorf("%s is larger than %d bytes", file, fileSizeMax)
 	}
 	text, err := os.ReadFile(file)
-	if bytes.HasPrefix(text, []byte("\xff\xfe")) || bytes.HasPrefix(text, []byte("\xfe\xff")) {
-		text, err = unicode.UTF16(unicode.LittleEndian, unicode.UseBOM).NewDecoder().Bytes(text)
-	}
-	if bytes.IndexByte(text, 0) >= 0 {
+	if text = textfile.Decode(text); bytes.IndexByte(text, 0) >= 0 {
 		return "", fmt.Errorf("%s contains NUL bytes, probably from mixed encodings: save it as UTF-8", file)
 	}
-	return strings.TrimPrefix(string(text), "\ufeff"), err
+	return string(text), err
 }
 
 // trimSpaces removes the trailing spaces that no backslash escapes.

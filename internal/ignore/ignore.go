@@ -23,41 +23,45 @@ type Options struct {
 	Exclude []string
 	// Git leaves out .git, and the matches of the files that git reads.
 	Git bool
+	// Report is told of doubtful lines and of matches. Default: none.
+	Report *Report
+
+	prefixes []string // spellings of the root
 }
 
 // Check returns an error for the first malformed pattern.
 func (o Options) Check() error {
-	_, err := compileAll(o.Exclude)
+	_, err := o.compile()
 	return err
 }
 
 // Rooted returns o for the root that the user typed as path. A pattern may then also begin with "./", or
 // with the root's path, as a shell completes it.
 func (o Options) Rooted(path string) Options {
-	prefixes := []string{".", filepath.Clean(path), "./" + filepath.Clean(path)}
+	o.prefixes = []string{".", filepath.Clean(path), "./" + filepath.Clean(path)}
 	if abs, err := filepath.Abs(path); err == nil {
-		prefixes = append(prefixes, abs)
+		o.prefixes = append(o.prefixes, abs)
 	}
-	rooted := Options{Git: o.Git}
-	for _, text := range o.Exclude {
-		rooted.Exclude = append(rooted.Exclude, text)
-		body := strings.TrimPrefix(text, "!")
-		for _, prefix := range prefixes {
-			if rest, ok := strings.CutPrefix(body, filepath.ToSlash(prefix)+"/"); ok && rest != "" {
-				rooted.Exclude = append(rooted.Exclude, strings.TrimSuffix(text, body)+"/"+rest)
-			}
-		}
-	}
-	return rooted
+	return o
 }
 
-func compileAll(texts []string) (patterns []pattern, err error) {
-	for _, text := range texts {
-		p, err := compile(text)
-		if err != nil {
-			return nil, fmt.Errorf("pattern %q: %w", text, err)
+// compile returns the patterns of Exclude, each followed by its readings without a prefix.
+func (o Options) compile() (patterns []pattern, _ error) {
+	for _, typed := range o.Exclude {
+		readings, body := []string{typed}, strings.TrimPrefix(typed, "!")
+		for _, prefix := range o.prefixes {
+			if rest, ok := strings.CutPrefix(body, filepath.ToSlash(prefix)+"/"); ok && rest != "" {
+				readings = append(readings, strings.TrimSuffix(typed, body)+"/"+rest)
+			}
 		}
-		patterns = append(patterns, p)
+		for _, text := range readings {
+			p, err := compile(text)
+			if err != nil {
+				return nil, fmt.Errorf("pattern %q: %w", text, err)
+			}
+			p.typed = typed
+			patterns = append(patterns, p)
+		}
 	}
 	return patterns, nil
 }
@@ -83,6 +87,7 @@ type Rules struct {
 	git     bool
 	dir     string
 	names   []string // the path of dir, from the top of the repository or else from the root
+	report  *Report
 	exclude list
 	files   []list // in rising precedence
 }
@@ -90,7 +95,7 @@ type Rules struct {
 // Open returns the rules for the entries of the folder root. Within a repository, the
 // files of its parents apply too. The root itself is never excluded.
 func Open(root string, o Options) (r Rules, err error) {
-	r = Rules{git: o.Git, dir: root}
+	r = Rules{git: o.Git, dir: root, report: o.Report}
 	if o.Git {
 		if root, err = realPath(root); err != nil {
 			return r, err
@@ -107,7 +112,7 @@ func Open(root string, o Options) (r Rules, err error) {
 		}
 	}
 	r.exclude.depth = len(r.names)
-	r.exclude.patterns, err = compileAll(o.Exclude)
+	r.exclude.patterns, err = o.compile()
 	return r, err
 }
 
@@ -152,7 +157,7 @@ func (r Rules) load() (Rules, error) {
 		files = slices.Insert(files, 0, filepath.Join(git, "info", "exclude"))
 	}
 	for _, file := range files {
-		patterns, err := readPatterns(file)
+		patterns, err := readPatterns(file, r.report)
 		if err != nil {
 			return r, err
 		}
@@ -167,6 +172,7 @@ func (r Rules) load() (Rules, error) {
 func (r Rules) Excludes(name string, dir bool) bool {
 	names := append(slices.Clip(r.names), name)
 	if excluded, matched := r.exclude.decide(names, dir); matched {
+		r.report.match(r.exclude, names, dir)
 		return excluded
 	}
 	if r.git && name == gitName {

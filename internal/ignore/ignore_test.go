@@ -191,3 +191,17 @@ func FuzzPattern(f *testing.F) {
 		}
 	})
 }
+
+func TestReportNamesEachLineOnce(t *testing.T) {
+	dir := t.TempDir()
+	if err := os.WriteFile(filepath.Join(dir, ".gitignore"), []byte("# \xe9\n\nr\xe9sum\xe9\n[a\n"), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	var got []string
+	o := Options{Git: true, Report: &Report{Warn: func(message string) { got = append(got, message) }}}
+	included(t, dir, o)
+	included(t, dir, o)
+	if len(got) != 2 || !strings.Contains(got[0], "line 3: not valid UTF-8") || !strings.Contains(got[1], "line 4: skipped") {
+		t.Errorf("got %q", got)
+	}
+}

@@ -12,6 +12,7 @@ type pattern struct {
 	dirOnly  bool // a trailing slash
 	anchored bool // any other slash: it matches the path from its folder, and not a name at any depth
 	parts    []part
+	typed    string // the member of Options.Exclude that it comes from
 }
 
 // part matches one name of a path or, if it is "**", any number of names.

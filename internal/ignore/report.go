@@ -1,0 +1,40 @@
+package ignore
+
+import (
+	"slices"
+	"sync"
+)
+
+// Report follows the rules through any number of walks, which may be concurrent. A nil Report records nothing.
+type Report struct {
+	// Warn is called once for each line of a file that is skipped or is not UTF-8. Required.
+	Warn func(message string)
+
+	warned, matched sync.Map // sets of messages, and of patterns as typed
+}
+
+func (r *Report) warn(message string) {
+	if r == nil {
+		return
+	}
+	if _, repeated := r.warned.LoadOrStore(message, nil); !repeated {
+		r.Warn(message)
+	}
+}
+
+// match records each pattern that matches a path, not only the one that decides.
+func (r *Report) match(l list, names []string, dir bool) {
+	for _, p := range l.patterns {
+		if r != nil && p.matches(names[l.depth:], dir) {
+			r.matched.LoadOrStore(p.typed, nil)
+		}
+	}
+}
+
+// Unmatched returns the patterns of Options.Exclude that no path has matched.
+func (r *Report) Unmatched(exclude []string) []string {
+	return slices.DeleteFunc(slices.Clone(exclude), func(text string) bool {
+		_, matched := r.matched.Load(text)
+		return matched
+	})
+}
