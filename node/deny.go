@@ -39,6 +39,9 @@ func (n *Node) openDenylists(o Options) (err error) {
 	return nil
 }
 
+// DenylistWarnings names the lines of the denylists that are skipped or doubtful, as Options.Logger was told.
+func (n *Node) DenylistWarnings() []string { return n.denylists.Warnings() }
+
 // CheckPath returns an error matching ErrDenied if a denylist refuses the path; one without segments stands for a
 // block. The node's own methods call it. A caller that resolves paths through a Session must do so too.
 func (n *Node) CheckPath(path unixfs.Path) error {

@@ -126,7 +126,7 @@ func (a *app) open(ctx context.Context) (*backend, error) {
 	if !errors.Is(err, control.ErrNoDaemon) {
 		return nil, err
 	}
-	return openLocal(ctx, a.keeperSettings(node.Options{Repo: dir, Offline: true, ReadOnly: a.readsBackup(dir), StorageMax: a.storageMax(dir)}))
+	return a.openDenying(ctx, a.keeperSettings(node.Options{Repo: dir, Offline: true, ReadOnly: a.readsBackup(dir), StorageMax: a.storageMax(dir)}))
 }
 
 // openLocal opens the repo itself.

@@ -32,7 +32,7 @@ var ErrDenied = errors.New("blocked and cannot be provided")
 
 // Options say where the lists are.
 type Options struct {
-	// Folder holds lists named *.deny. It need not exist. Default: none.
+	// Folder holds lists named *.deny, also in subfolders. It need not exist. Default: none.
 	Folder string
 	// Paths are further lists, or folders of them, which must exist at Open. Default: none.
 	Paths []string
@@ -144,7 +144,7 @@ func (l *Lists) reload() (changed bool, failed map[string]string) {
 	return !slices.Equal(before, now), failed
 }
 
-// filesOf returns the lists in a folder in alphabetical order, or a path that is no folder.
+// filesOf returns the lists below a folder in alphabetical order, or a path that is no folder.
 func filesOf(source string) (files []string, err error) {
 	if source == "" {
 		return nil, nil
@@ -158,12 +158,24 @@ func filesOf(source string) (files []string, err error) {
 	}
 	entries, err := os.ReadDir(source)
 	for _, e := range entries {
-		// Editors keep their locks and drafts in hidden files.
-		if name := e.Name(); strings.EqualFold(filepath.Ext(name), ".deny") && name[0] != '.' {
-			files = append(files, filepath.Join(source, name))
+		switch path := filepath.Join(source, e.Name()); {
+		case isLitter(e.Name()):
+		case e.IsDir(): // no symbolic link, so there is no cycle
+			below, err := filesOf(path)
+			if err != nil && !errors.Is(err, fs.ErrNotExist) {
+				return nil, err
+			}
+			files = append(files, below...)
+		case strings.EqualFold(filepath.Ext(path), ".deny"):
+			files = append(files, path)
 		}
 	}
 	return files, err
+}
+
+// isLitter reports whether a name belongs to Emacs, macOS, Kubernetes, git or fsck.
+func isLitter(name string) bool {
+	return slices.Contains([]string{".#", "._", ".."}, name[:min(2, len(name))]) || name == ".git" || name == "lost+found"
 }
 
 // load returns old if the file is unchanged.
@@ -187,8 +199,8 @@ func (l *Lists) load(path string, old *list) (*list, error) {
 		return nil, err
 	}
 	fresh.path, fresh.info = path, info
-	if fresh.invalid > 0 {
-		l.o.Logger.Warn("skipped invalid lines of a denylist", "path", path, "lines", fresh.invalid, "first", fresh.firstInvalid)
+	if fresh.warned > 0 { // in the message, since a daemon's log holds back records that differ only in attributes
+		l.o.Logger.Warn("check the denylist "+path+": "+strings.Join(fresh.warnings, "; "), "path", path, "lines", fresh.warned)
 	}
 	l.o.Logger.Info("loaded a denylist", "path", path, "rules", fresh.count)
 	return fresh, nil
@@ -204,6 +216,19 @@ func (l *Lists) Stats() Stats {
 		s.Lists, s.Rules, s.Invalid = s.Lists+1, s.Rules+x.count, s.Invalid+x.invalid
 	}
 	return s
+}
+
+// Warnings names the lines of the loaded lists that are skipped, or may not deny what they were meant to.
+func (l *Lists) Warnings() (warnings []string) {
+	if l.Empty() {
+		return nil
+	}
+	for _, x := range *l.loaded.Load() {
+		for _, w := range x.warnings {
+			warnings = append(warnings, x.path+": "+w)
+		}
+	}
+	return warnings
 }
 
 // Denies reports whether a block is denied, under any version and codec of its CID. It does no I/O.
@@ -235,7 +260,7 @@ func (l *Lists) check(s subject, path string) error {
 	for _, x := range slices.Backward(*l.loaded.Load()) {
 		switch r := x.match(s, path); {
 		case r == noRule:
-		case r.allows():
+		case r.allows(), s.isEmpty():
 			return nil
 		default:
 			l.matches.Add(1)

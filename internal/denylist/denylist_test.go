@@ -78,6 +78,9 @@ func TestRules(t *testing.T) {
 		{legacy(expand("V1/a")) + "\n" + legacy("a.example/") + "\n" + legacy(expand("KEY/")), "/ipfs/V0/a /ipns/a.example /ipns/KEY58", "/ipfs/V1"},
 		{legacy(expand("V1/")) + "\n!/ipfs/V0\n/ipfs/OTHER\n!" + legacy(expand("OTHER/")), "", "/ipfs/V1 /ipfs/OTHER"},
 		{"/ipfs/V1\n/ipfs/OTHER|!/ipfs/V1", "/ipfs/OTHER", "/ipfs/V1"},
+		// As Kubo reads them.
+		{"/ipld/V1\n/ipld/OTHER/a*\n-/ipfs/OTHER/ab\n+/ipld/OTHER/ac", "/ipfs/V0 /ipfs/OTHER/a", "/ipfs/OTHER/ab /ipfs/OTHER/ac"},
+		{"a.html\n/b/*\n-b/c", "/ipfs/V1/a.html /ipns/KEY/b/d", "/ipfs/V1 /ipfs/V1/x/a.html /ipfs/V1/b/c"},
 		// The specification's examples.
 		{"//QmX9dhRcQcKUw3Ws8485T5a9dtjrSCQaUAHnG4iK9i4ceM", "/ipfs/bafybeidjwik6im54nrpfg7osdvmx7zojl5oaxqel5cmsz46iuelwf5acja", ""},
 		{"//d9d295bde21f422d471a90f2a37ec53049fdf3e5fa3ee2e8f20e10003da429e7", "/ipfs/bafybeiefwqslmf6zyyrxodaxx4vwqircuxpza5ri45ws3y5a62ypxti42e", ""},
@@ -194,4 +197,29 @@ func FuzzParse(f *testing.F) {
 			}
 		}
 	})
+}
+
+func TestEmptyIsNeverDenied(t *testing.T) {
+	for text := range strings.FieldsSeq(`QmUNLLsPACCz1vLxQVkXqqLX5R1X345qqfHbsf67hvA3Nn bafyaabakaieac bafkqaaa
+		bafkreihdwdcefgh4dqkjv67uzcmw7ojee6xedzdetojuzjevtenxquvyku QmbFMke1KXqnYyBBWxB74N4c5SBnJMVAiMNRcGu6x1AwQH
+		bafyreigbtj4x7ip5legnfznufuopl4sg4knzc2cof6duas4b3q2fy6swua baguqeeraiqjw7i2vwntyuekgvulpp2det2kpwt6cd7tx5ayqybqpmhfk76fa`) {
+		c := cid.MustParse(text)
+		l, err := open(t, "/ipfs/"+text, modern(c.Hash().B58String()))
+		if err != nil || l.Denies(c) || l.Denies(cid.NewCidV1(cid.Raw, c.Hash())) || len(l.Warnings()) != 1 {
+			t.Errorf("%s is denied, or its rule is skipped silently: %v", text, err)
+		}
+	}
+}
+
+func TestWarnings(t *testing.T) {
+	a := "/ipfs/" + cidOf("a").String()
+	l, err := open(t, "\ufeff# \xe9\n"+a+"/\xe9\n"+a+"/b+c\n"+strings.Repeat("typo\n", warningsMax+1))
+	if err != nil || !l.deniesPath(a+"/\xe9") || !l.deniesPath(a+"/b c") || !l.deniesPath(a+"/b+c") {
+		t.Fatalf("error %v, or a rule is missing", err)
+	}
+	for i, want := range map[int]string{0: "0.deny: line 2: not valid UTF-8", 2: "line 5: skipped", warningsMax: "2 more"} {
+		if got := l.Warnings()[i]; !strings.Contains(got, want) {
+			t.Errorf("got %q, want %q", got, want)
+		}
+	}
 }

@@ -45,7 +45,9 @@ type list struct {
 	info fs.FileInfo
 
 	count, invalid int
-	firstInvalid   string
+	rootless       int      // rules of count that apply below every root
+	warnings       []string // about lines
+	warned         int      // also beyond warningsMax
 
 	exact    map[key]rule     // by the hash of subject and path
 	prefixes map[key]rule     // by the hash of subject and prefix
@@ -81,6 +83,22 @@ func (s subject) String() string {
 	return s.space + s.domain
 }
 
+// isEmpty reports whether the subject is an empty block, file, folder or record. Unrelated DAGs share these, and
+// public lists have named them by accident.
+func (s subject) isEmpty() bool {
+	if s.space != "/ipfs/" {
+		return false
+	}
+	empty := []string{"", "\x0a\x04\x08\x02\x18\x00", "\x0a\x02\x08\x01", "\xa0", "{}"} // raw, UnixFS twice, CBOR, JSON
+	return slices.ContainsFunc(empty, func(data string) bool {
+		c, err := s.cid.Prefix().Sum([]byte(data))
+		return err == nil && c == s.cid
+	})
+}
+
+// everyRoot is the id of rules that have only a path.
+const everyRoot = "*/"
+
 // id identifies the subject of a rule in clear text. A path may follow it without ambiguity: a multihash states its
 // length, and a domain has no slash.
 func (s subject) id() string {
@@ -99,15 +117,17 @@ func cleanPath(p string) string {
 }
 
 // match returns the last rule for a clean path, or noRule.
-func (x *list) match(s subject, path string) rule {
-	return max(x.matchClear(s, path), x.matchModern(s, path), x.matchLegacy(s, path))
+func (x *list) match(s subject, path string) (last rule) {
+	if x.rootless > 0 && path != "" {
+		last = x.matchClear(everyRoot, path)
+	}
+	return max(last, x.matchClear(s.id(), path), x.matchModern(s, path), x.matchLegacy(s, path))
 }
 
-func (x *list) matchClear(s subject, path string) (last rule) {
+func (x *list) matchClear(id, path string) (last rule) {
 	if len(x.exact)+len(x.prefixes) == 0 {
 		return noRule
 	}
-	id := s.id()
 	for _, n := range x.lengths[id] {
 		if n <= len(path) {
 			last = max(last, x.prefixes[hashOf(id+path[:n])])

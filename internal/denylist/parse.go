@@ -17,8 +17,8 @@ import (
 	"github.com/multiformats/go-multihash"
 	"go.yaml.in/yaml/v3"
 	"golang.org/x/net/idna"
-	textunicode "golang.org/x/text/encoding/unicode"
-	"golang.org/x/text/transform"
+
+	"github.com/p2pnode/p2pnode/internal/textfile"
 )
 
 const (
@@ -31,12 +31,15 @@ const (
 	functionsMax = 8
 	// tokenSizeMax bounds a CID, name or double hash in bytes: decoding base58 takes quadratic time.
 	tokenSizeMax = 512
+	// warningsMax bounds the lines of one list that are named. Further ones are counted.
+	warningsMax = 20
+	// negations begin an exception. The specification has the first, and Kubo takes all three.
+	negations = "!+-"
 )
 
 // parse reads a list. It skips and counts invalid rules, as the format permits.
 func parse(r io.Reader) (*list, error) {
-	// Windows tools write a byte order mark, and PowerShell writes UTF-16.
-	in := bufio.NewReaderSize(transform.NewReader(r, textunicode.BOMOverride(transform.Nop)), headerSizeMax)
+	in := bufio.NewReaderSize(textfile.NewReader(r), headerSizeMax)
 	n, err := skipHeader(in)
 	if err != nil {
 		return nil, err
@@ -57,10 +60,14 @@ func parse(r io.Reader) (*list, error) {
 		if end := strings.IndexFunc(item, isBlank); end >= 0 {
 			item = item[:end] // hints follow
 		}
-		if err := x.add(item, rule(n<<1)); err == nil {
-			x.count++
-		} else if x.invalid++; x.invalid == 1 {
-			x.firstInvalid = fmt.Sprintf("line %d: %v", n, err)
+		if err := x.add(item, rule(n<<1)); err != nil {
+			x.invalid++
+			x.warn(n, "skipped: "+err.Error())
+			continue
+		}
+		x.count++
+		if err := textfile.Check(item); err != nil { // it applies, since names may have the same encoding
+			x.warn(n, err.Error())
 		}
 	}
 	switch err := lines.Err(); {
@@ -68,10 +75,28 @@ func parse(r io.Reader) (*list, error) {
 		return nil, fmt.Errorf("line %d is longer than %d bytes", n+1, lineSizeMax)
 	case err != nil:
 		return nil, err
-	case x.count == 0 && x.invalid > 0: // such as an archive, or the error page of a download
-		return nil, fmt.Errorf("no valid rule: %s", x.firstInvalid)
+	case x.count == x.rootless && x.invalid > 0: // such as an archive, or the error page of a download
+		return nil, fmt.Errorf("no valid rule: %s", x.warnings[0])
+	}
+	if x.warned > warningsMax {
+		x.warnings = append(x.warnings, fmt.Sprintf("and %d more lines", x.warned-warningsMax))
 	}
 	return x, nil
+}
+
+// Check returns the warnings about a list's lines, or the error with which Open would refuse it.
+func Check(r io.Reader) (warnings []string, _ error) {
+	x, err := parse(r)
+	if err != nil {
+		return nil, err
+	}
+	return x.warnings, nil
+}
+
+func (x *list) warn(line int, text string) {
+	if x.warned++; x.warned <= warningsMax {
+		x.warnings = append(x.warnings, fmt.Sprintf("line %d: %s", line, text))
+	}
 }
 
 // isBlank includes the byte order mark, which joined files have in the middle.
@@ -102,7 +127,7 @@ func skipHeader(in *bufio.Reader) (lines int, err error) {
 			}
 			_, err := in.Discard(size + advance)
 			return lines, err
-		case !fields && (strings.HasPrefix(text, "/") || strings.HasPrefix(text, "!/")):
+		case !fields && strings.HasPrefix(strings.TrimLeft(text, negations), "/"):
 			return 0, nil // rules come first, so a later --- belongs to a list that was appended
 		case text != "" && text[0] != '#':
 			fields = true
@@ -133,21 +158,52 @@ func checkHeader(text []byte) error {
 
 // add records an item as the rule r.
 func (x *list) add(item string, r rule) error {
-	if item[0] == '!' || item[0] == '+' { // Kubo takes either
+	if strings.Contains(negations, item[:1]) {
 		item, r = item[1:], r|1
 	}
 	if hash, ok := strings.CutPrefix(item, "//"); ok {
 		return x.addHash(hash, r)
 	}
+	if isRootless(item) {
+		x.warn(r.line(), "no /ipfs/CID or /ipns/NAME, so it applies to this path below every root")
+		err := x.addPath(everyRoot, item, r)
+		if err == nil {
+			x.rootless++
+		}
+		return err
+	}
 	s, rest, err := cutSubject(item)
 	if err != nil {
 		return err
+	}
+	if s.isEmpty() && !r.allows() {
+		x.warn(r.line(), "skipped: the empty file, folder and record are never denied")
+	}
+	return x.addPath(s.id(), rest, r)
+}
+
+// isRootless reports whether an item is a path alone, such as login.html or wp-admin/*. Kubo takes any line for one,
+// but here the words of an error page must stay invalid. In Kubo, /path matches nothing unless it ends in *.
+func isRootless(item string) bool {
+	if rest, ok := strings.CutPrefix(item, "/"); ok {
+		space, _, _ := strings.Cut(rest, "/")
+		return strings.HasSuffix(item, "*") && !isNamespace(space)
+	}
+	return strings.ContainsAny(strings.TrimRight(item, "."), "./*") && !strings.ContainsAny(item, "<>:\"\x00")
+}
+
+func isNamespace(name string) bool { return name == "ipfs" || name == "ipld" || name == "ipns" }
+
+// addPath records a percent-encoded path below the subject id.
+func (x *list) addPath(id, rest string, r rule) (err error) {
+	if strings.Contains(rest, "+") { // a space to Kubo, and a plus sign to the specification
+		_ = x.addPath(id, strings.ReplaceAll(rest, "+", " "), r) // the error recurs below
 	}
 	rest, isPrefix := strings.CutSuffix(rest, "*")
 	if rest, err = url.PathUnescape(rest); err != nil {
 		return errors.New("invalid percent-encoding: write % as %25")
 	}
-	id, path := s.id(), cleanPath(rest)
+	path := cleanPath(rest)
 	if !isPrefix {
 		x.exact[hashOf(id+path)] = r
 		return nil
@@ -162,12 +218,12 @@ func (x *list) add(item string, r rule) error {
 	return nil
 }
 
-// cutSubject splits /ipfs/CID/REST or /ipns/NAME/REST.
+// cutSubject splits /ipfs/CID/REST, its equal /ipld/CID/REST, or /ipns/NAME/REST.
 func cutSubject(item string) (s subject, rest string, err error) {
 	parts := append(strings.SplitN(item, "/", 4), "", "", "")
 	name, rest := parts[2], parts[3]
 	switch {
-	case parts[0] != "" || parts[1] != "ipfs" && parts[1] != "ipns" || name == "" || len(name) > tokenSizeMax:
+	case parts[0] != "" || !isNamespace(parts[1]) || name == "" || len(name) > tokenSizeMax:
 		return s, "", errors.New("expected /ipfs/CID, /ipns/NAME or //HASH")
 	case parts[1] == "ipns" && strings.Contains(name, "*"):
 		return s, "", errors.New("a name takes no wildcard: write /ipns/NAME/*")

@@ -81,9 +81,14 @@ func descend(ctx context.Context, g block.Getter, at target) (target, datamodel.
 	return target{}, value, nil
 }
 
-// resolveAll returns the block at which each argument ends.
+// resolveAll returns the block at which each argument ends. A CID alone may be denied, so that it can be unpinned and
+// removed; the node refuses to read it.
 func (s *server) resolveAll(ctx context.Context, g block.Getter, args []string) (cids []cid.Cid, _ error) {
 	for _, arg := range args {
+		if p, err := unixfs.ParsePath(strings.TrimPrefix(arg, "/ipld/")); err == nil && len(p.Segments) == 0 {
+			cids = append(cids, p.Root)
+			continue
+		}
 		at, err := s.resolve(ctx, g, arg)
 		if err != nil {
 			return nil, err
