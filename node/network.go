@@ -45,6 +45,7 @@ type networking struct {
 	publicSide
 
 	internetDefault bool // Options.Internet
+	noProvide       bool // Options.NoProvide
 }
 
 // openHost makes the host, unless there is one.
@@ -95,7 +96,10 @@ func (n *Node) openNetwork(ctx context.Context, key crypto.PrivKey, o Options) e
 	if err != nil {
 		return fmt.Errorf("open dht: %w", err)
 	}
-	n.promises = n.dht
+	n.promises, n.noProvide = n.dht, o.NoProvide
+	if err := n.withdrawContent(ctx); err != nil {
+		return err
+	}
 	n.closers = append(n.closers, p2phost.FindRelays(n.host, n.relays, n.dht, o.Network, bootstrap))
 	if err := n.openRelay(o); err != nil {
 		return err

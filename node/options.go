@@ -53,6 +53,10 @@ type Options struct {
 	// NoMDNS disables peer discovery on the local network.
 	NoMDNS bool
 
+	// NoProvide publishes no provider records for content, and makes Provide fail. Peers that know a CID and this node
+	// can still fetch it, and tickets, topics and documents work as usual.
+	NoProvide bool
+
 	// NoNATTraversal disables relay reservations and hole punching, so only peers that can dial the node directly
 	// reach it.
 	NoNATTraversal bool

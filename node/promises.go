@@ -35,6 +35,9 @@ func (n *Node) ProvideAll(ctx context.Context, cids []cid.Cid) (err error) {
 	if n.dht == nil {
 		return fmt.Errorf("provide %s: %w", cids[0], ErrOffline)
 	}
+	if n.noProvide {
+		return fmt.Errorf("provide %s: this node announces no content; turn on the setting provide", cids[0])
+	}
 	for _, c := range cids {
 		if _, err := n.store.Size(ctx, c); err != nil {
 			return fmt.Errorf("provide %s: %w", c, err)
@@ -60,11 +63,26 @@ func (n *Node) provide(ctx context.Context, roots ...cid.Cid) (err error) {
 	if n.readOnly {
 		return fmt.Errorf("provide %s: %w", roots[0], ErrReadOnly)
 	}
-	public := slices.DeleteFunc(slices.Clone(roots), func(c cid.Cid) bool { return n.access.Private(ctx, c) })
+	public := slices.DeleteFunc(slices.Clone(roots), func(c cid.Cid) bool {
+		if n.noProvide {
+			ticketed, _ := n.holders.Advertises(ctx, c) // keepPromises tries again
+			return !ticketed
+		}
+		return n.access.Private(ctx, c)
+	})
 	if err := n.promises.Provide(ctx, public...); err != nil {
 		return fmt.Errorf("provide %s: %w", roots[0], err)
 	}
 	return nil
+}
+
+// withdrawContent takes content out of the journal of a node with NoProvide before the DHT can publish it: offline and
+// earlier runs have put it there. Topics and the relay add their keys again when they start.
+func (n *Node) withdrawContent(ctx context.Context) error {
+	if !n.noProvide {
+		return nil
+	}
+	return n.promises.Reconcile(ctx, nil, n.has)
 }
 
 // collected drops the provider records and labels of blocks that were removed.
@@ -100,7 +118,7 @@ func (n *Node) keepPromises(ctx context.Context) {
 func (n *Node) has(ctx context.Context, c cid.Cid) (bool, error) {
 	_, err := n.files.Known().Size(ctx, c)
 	if !errors.Is(err, block.ErrNotFound) {
-		return err == nil && !n.access.Private(ctx, c) && !n.denylists.Denies(c), err
+		return err == nil && !n.noProvide && !n.access.Private(ctx, c) && !n.denylists.Denies(c), err
 	}
 	if n.relayKey.Defined() && bytes.Equal(c.Hash(), n.relayKey.Hash()) {
 		return true, nil

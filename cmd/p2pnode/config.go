@@ -4,6 +4,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/p2pnode/p2pnode/internal/app/config"
+	"github.com/p2pnode/p2pnode/node"
 )
 
 func configCommand(a *app) *cobra.Command {
@@ -136,13 +137,16 @@ func configSetCommand(a *app) *cobra.Command {
 		Use:   "set KEY VALUE",
 		Short: "Change a setting in config.toml",
 		Long: "Change a setting in the repo's config.toml, preserving comments and order. Separate list items\n" +
-			"with commas. The change takes effect when the daemon next starts.",
+			"with commas. The change takes effect when the daemon next starts. A missing repo is created.",
 		Args: cobra.ExactArgs(2),
 		RunE: func(_ *cobra.Command, args []string) error {
-			if _, err := config.Parse(args[0], args[1]); err != nil { // reported even without a repo
+			if _, err := config.Parse(args[0], args[1]); err != nil { // before a repo is made
 				return err
 			}
-			dir, err := a.existing()
+			dir, err := a.made()
+			if err == nil {
+				err = node.CheckRepo(dir)
+			}
 			if err != nil {
 				return err
 			}

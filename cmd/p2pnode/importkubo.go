@@ -30,7 +30,8 @@ type kuboImport struct {
 	done struct {
 		kuboimport.Result
 		ID       string               `json:"id"`
-		Settings []kuboimport.Setting `json:"settings"` // changed by this run
+		Settings []kuboimport.Setting `json:"settings"`        // changed by this run
+		Notes    []string             `json:"notes,omitempty"` // about settings and denylists
 	}
 }
 
@@ -43,9 +44,9 @@ func importKuboCommand(a *app) *cobra.Command {
 		Long: "Copy the blocks, pins, MFS, keys and IPNS records of the Kubo repo in DIR, usually ~/.ipfs. Kubo and\n" +
 			"the p2pnode daemon must be stopped. DIR is never modified, and every block is verified. After an\n" +
 			"interruption, the same command continues.\n\n" +
-			"A repo without content also takes Kubo's network, private swarm key and CID profile. In any other\n" +
-			"repo the content is merged, and the settings stay. Damaged blocks and incomplete pins are named,\n" +
-			"and the exit code is then 3.",
+			"Denylists are copied. A repo without content also takes Kubo's settings, and those without a\n" +
+			"counterpart are named. In any other repo the content is merged, and the settings stay. Damaged\n" +
+			"blocks and incomplete pins are named, and the exit code is then 3.",
 		Args: cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error { return explainKubo(k.run(cmd.Context(), args[0])) },
 	}
@@ -91,6 +92,11 @@ func (k *kuboImport) run(ctx context.Context, source string) (err error) {
 	}
 	err = k.withNode(ctx, func(n *node.Node) (err error) { // anew, since it may have another identity
 		k.done.ID = n.ID().String()
+		// Before the content, for an interrupted import's sake. n does not load them, so it takes every pin.
+		notes, err := plan.CopyDenylists(filepath.Join(k.dir, "denylists"))
+		if k.remark(notes...); err != nil {
+			return err
+		}
 		k.done.Result, err = plan.Run(ctx, n)
 		return err
 	})
@@ -145,6 +151,7 @@ func (k *kuboImport) finish() error {
 	err := k.result(k.done, func() error {
 		k.note("copied %s (%s), made %s (%d were here already), and took %s and %s", count(r.Blocks, "block"), size(r.Bytes),
 			count(r.Pins, "pin"), r.PinsPresent, count(r.Keys, "key"), count(r.Names, "IPNS record"))
+		k.note("on by default in Kubo but not here: the settings kubo_api, routers, http_retrieval, gateway_routing, gateway_sites, port_mapping and relay")
 		if r.MFS != nil {
 			k.note("Kubo's MFS is at %s in this node's MFS", r.MFS.Path)
 		}

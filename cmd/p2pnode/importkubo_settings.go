@@ -3,11 +3,11 @@ package main
 import (
 	"bytes"
 	"path/filepath"
-	"slices"
 
 	"github.com/libp2p/go-libp2p/core/crypto"
 
 	"github.com/p2pnode/p2pnode/control"
+	"github.com/p2pnode/p2pnode/dht"
 	"github.com/p2pnode/p2pnode/internal/app/config"
 	"github.com/p2pnode/p2pnode/internal/kuboimport"
 	"github.com/p2pnode/p2pnode/internal/repo"
@@ -38,6 +38,15 @@ func (k *kuboImport) configure(n *node.Node) error {
 	if err != nil {
 		return err
 	}
+	kuboKey, _ := k.from.SwarmKey() // newSwarmKey has read it
+	t := kuboimport.Translate(k.from.Config, kuboKey != nil, k.identity)
+	if t.Unannounced != "" && !k.noContent && !takes("provide") && !c.IsSet("provide") {
+		return &control.Error{Code: control.CodeConfig, Message: "Kubo did not announce its pins (" + t.Unannounced + "), and this repo would",
+			Hint: "import into a new repo with --repo, use --settings, or decide first: p2pnode config set provide false (or true)"}
+	}
+	if !t.Public && kuboKey == nil && c.Network == dht.NetworkPublic && len(c.Bootstrap) == 0 && c.PSKFile == "" {
+		k.remark("Kubo did not use the public network's bootstrap peers, and this repo does; check the settings network and provide before the daemon starts")
+	}
 	if swarmKey != nil {
 		if _, err := repo.ReplaceFile(filepath.Join(k.dir, swarmKeyName), swarmKey); err != nil {
 			return err
@@ -46,8 +55,7 @@ func (k *kuboImport) configure(n *node.Node) error {
 			return err
 		}
 	}
-	kuboKey, _ := k.from.SwarmKey() // newSwarmKey has read it
-	if err := k.takeSettings(c, kuboimport.Translate(k.from.Config, kuboKey != nil, k.identity), takes); err != nil || identity == nil {
+	if err := k.takeSettings(c, t, takes); err != nil || identity == nil {
 		return err
 	}
 	former, err := repo.ReplaceKey(filepath.Join(k.dir, "key"), identity)
@@ -101,9 +109,9 @@ func (k *kuboImport) takeSettings(c *config.Config, t kuboimport.Translation, ta
 		want, err := config.Parse(s.Key, s.Value)
 		here, _ := c.Find(s.Key) // Parse fails for an unknown key too
 		switch {
-		case err != nil && slices.Contains([]string{"listen", "announce"}, s.Key):
-			k.warn("not imported: %v", err)
-		case err != nil && takes(s.Key): // without its bootstrap peers the node would join the public network
+		case err != nil && s.Key == "announce":
+			k.remark("not imported: " + err.Error())
+		case err != nil && takes(s.Key): // the defaults are the public bootstrap peers, and all interfaces
 			return &control.Error{Code: control.CodeConfig, Message: "import Kubo's settings: " + err.Error(), Hint: "correct Kubo's config, or set it here first: p2pnode config set " + s.Key + " VALUE"}
 		case err != nil || config.Format(want) == config.Format(here.Value()):
 		case takes(s.Key):
@@ -111,13 +119,19 @@ func (k *kuboImport) takeSettings(c *config.Config, t kuboimport.Translation, ta
 				return err
 			}
 		default:
-			k.note("not imported: the setting %s = %s (use --settings)", s.Key, display(s.Value))
+			k.remark("not imported: the setting " + s.Key + " = " + s.Value + " (use --settings)")
 		}
 	}
-	for _, note := range t.Notes {
-		k.note("%s", display(note))
-	}
+	k.remark(t.Notes...)
 	return nil
+}
+
+// remark reports differences from Kubo, also with --quiet and in JSON.
+func (k *kuboImport) remark(notes ...string) {
+	k.done.Notes = append(k.done.Notes, notes...)
+	for _, note := range notes {
+		k.warn("%s", note)
+	}
 }
 
 func (k *kuboImport) save(s kuboimport.Setting) error {

@@ -38,15 +38,19 @@ func initCommand(a *app) *cobra.Command {
 
 // withMade is with, for commands that bring something to keep: they make the repo if there is none.
 func (a *app) withMade(ctx context.Context, f func(*backend) error) error {
-	dir, err := a.repo()
-	if err != nil {
+	if _, err := a.made(); err != nil {
 		return err
 	}
-	if errors.Is(node.CheckRepo(dir), node.ErrNoRepo) {
-		if _, err := node.Init(dir); err != nil {
-			return err
-		}
-		a.note("created a repo in %s", display(dir))
-	}
 	return a.with(ctx, f)
+}
+
+// made returns the folder of the repo, which it creates if there is none.
+func (a *app) made() (string, error) {
+	dir, err := a.repo()
+	if err == nil && errors.Is(node.CheckRepo(dir), node.ErrNoRepo) {
+		if _, err = node.Init(dir); err == nil {
+			a.note("created a repo in %s", display(dir))
+		}
+	}
+	return dir, err
 }

@@ -29,6 +29,7 @@ func (d *daemon) openKuboAPI() error {
 	o := kuborpc.Options{
 		Credentials: credentials,
 		Origins:     c.KuboAPIOrigins,
+		Add:         c.KuboAPIAdd,
 		Version:     thisBuild().Version,
 		Repo:        d.dir,
 		Bootstrap:   c.Bootstrap,

@@ -32,7 +32,7 @@ const (
 
 // Problem is something that stayed behind.
 type Problem struct {
-	Kind  string `json:"kind"` // block, pin, mfs, key, name or state
+	Kind  string `json:"kind"` // block, pin, mfs, key, name, denylist or state
 	Cid   string `json:"cid,omitempty"`
 	Name  string `json:"name,omitempty"`
 	Cause string `json:"cause"`

@@ -3,6 +3,7 @@ package kuboimport_test
 import (
 	"encoding/json"
 	"fmt"
+	"strings"
 	"testing"
 
 	"github.com/p2pnode/p2pnode/internal/kuboimport"
@@ -20,16 +21,20 @@ func TestTranslate(t *testing.T) {
 		want              string
 		notes             int
 	}{
-		{config: `{"Bootstrap":["auto"],` + ports + `}`, want: "[{network ipfs} " + old + "]"},
+		{config: `{"Bootstrap":["auto"],` + ports + `}`, want: "[{network ipfs} {listen /ip4/0.0.0.0/tcp/0,/ip4/0.0.0.0/udp/0/quic-v1} " + old + "]"},
 		{config: `{"Bootstrap":["auto","/own"]}`, want: "[{network ipfs} " + old + "]", notes: 1},
 		{config: `{"Bootstrap":[],"Gateway":{"NoFetch":true}}`, want: "[" + old + " {gateway_mode no-fetch}]", notes: 1},
-		{config: `{"Bootstrap":["auto"],"Routing":{"Type":"none"}}`, want: "[" + old + "]", notes: 1},
-		{config: `{"Bootstrap":["/own"],"Discovery":{"MDNS":{"Enabled":false}}}`, want: "[{bootstrap /own} {network ipfs} " + old + " {mdns false}]"},
+		{config: `{"Bootstrap":["auto"],"Routing":{"Type":"none"}}`, want: "[{provide false} " + old + "]", notes: 2},
+		{config: `{"Bootstrap":["/own"],"Discovery":{"MDNS":{"Enabled":false}}}`, want: "[{bootstrap /own} {network ipfs} {mdns false} " + old + "]"},
 		{config: `{"Bootstrap":["auto"],"Peering":{"Peers":[{"ID":"A","Addrs":["/a"]}]},` + ports + `}`, private: true, identity: true,
-			want: "[{bootstrap /a/p2p/A} {network ipfs} " + old + " {listen /ip4/0.0.0.0/tcp/4001}]"},
-		{config: `{"Bootstrap":["auto"],"Import":{"CidVersion":1}}`, want: "[{network ipfs}]", notes: 1},
-		{config: `{"Import":{"CidVersion":1,"UnixFSRawLeaves":true,"UnixFSChunker":"size-1048576","UnixFSFileMaxLinks":1024}}`,
-			want: "[{profile unixfs-v1-2025}]", notes: 1},
+			want: "[{bootstrap /a/p2p/A} {network ipfs} {listen /ip4/0.0.0.0/tcp/4001} " + old + "]"},
+		{config: `{"Bootstrap":["auto"],"Import":{"CidVersion":1}}`, want: "[{network ipfs} {kubo_api_add cid-version=1}]", notes: 2},
+		{config: `{"Import":{"CidVersion":1,"UnixFSRawLeaves":true,"UnixFSChunker":"size-1048576","UnixFSFileMaxLinks":1024,"UnixFSHAMTDirectorySizeEstimation":"block"}}`,
+			want: "[{kubo_api_add cid-version=1,raw-leaves=true,chunker=size-1048576,max-file-links=1024,hamt-estimation=block} {profile unixfs-v1-2025}]", notes: 2},
+		{config: `{"Bootstrap":["/ip4/192.0.2.1/tcp/4001/ipfs/QmSoLer265NRgSp2LA3dPaeykiS1J6DifTC88f5uVQKNAd"],"Routing":{"Type":"dht"},
+			"Reprovider":{"Interval":"12h","Strategy":"all"},"Swarm":{"ConnMgr":{"HighWater":900}}}`, want: "[{network ipfs} " + old + "]"},
+		{config: `{"Bootstrap":["auto"],"AutoConf":{"URL":"https://own.example"}}`, want: "[" + old + "]", notes: 2},
+		{config: `{"Bootstrap":["auto"],"Bitswap":{"ServerEnabled":false}}`, want: "[{provide false} {listen /ip4/127.0.0.1/tcp/0} {mdns false} " + old + "]", notes: 2},
 	} {
 		var config kuborepo.Config
 		if err := json.Unmarshal([]byte(c.config), &config); err != nil {
@@ -37,6 +42,29 @@ func TestTranslate(t *testing.T) {
 		}
 		if got := kuboimport.Translate(config, c.private, c.identity); fmt.Sprint(got.Settings) != c.want || len(got.Notes) != c.notes {
 			t.Errorf("%s gives %v, want %s and %d notes", c.config, got, c.want, c.notes)
+		}
+	}
+}
+
+func TestChoicesAreCarriedOverOrNamed(t *testing.T) {
+	for text, want := range map[string]string{
+		`"provide":{"enabled":false}`:                          "{provide false}",
+		`"Provider":{"Enabled":false}`:                         "{provide false}",
+		`"Reprovider":{"Interval":"0"}`:                        "{provide false}",
+		`"Provide":{"Strategy":"mfs+unique"}`:                  "{provide false}",
+		`"Provide":{"Strategy":"roots"}`:                       "not imported: Provide.Strategy",
+		`"Addresses":{"Swarm":null}`:                           "{listen /ip4/127.0.0.1/tcp/0}",
+		`"Addresses":{"Swarm":["/ip4/10.0.0.1/tcp/4001"]}`:     "{listen /ip4/10.0.0.1/tcp/0}",
+		`"Addresses":{"Gateway":[]}`:                           "{gateway off}",
+		`"Swarm":{"RelayClient":{"Enabled":false}}`:            "{nat_traversal false}",
+		`"Import":{"UnixFSChunker":"buzhash"}`:                 "not imported: Import.UnixFSChunker",
+		`"API":{"Authorizations":{"a":{"AuthSecret":"hush"}}}`: "not imported: API.Authorizations",
+		`"Future":{"Key":false}`:                               "not imported: Future.Key",
+	} {
+		var config kuborepo.Config
+		err := json.Unmarshal([]byte("{"+text+"}"), &config)
+		if got := fmt.Sprint(kuboimport.Translate(config, false, false)); err != nil || !strings.Contains(got, want) || strings.Contains(got, "hush") {
+			t.Errorf("%s gives %s and the error %v, want %s", text, got, err, want)
 		}
 	}
 }

@@ -67,7 +67,7 @@ func (s *server) add(ctx context.Context, c *call) (err error) {
 	if err := checkAdd(c.options); err != nil {
 		return err
 	}
-	if a.profile, err = profileOf(c.options); err != nil {
+	if a.profile, err = s.options.Add.profileFor(c.options); err != nil {
 		return err
 	}
 	w := s.node.NewBlockWriter()

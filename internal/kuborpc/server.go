@@ -34,6 +34,8 @@ type Options struct {
 	Credentials []Credential
 	// Origins are the web origins that may call, besides the listener's own and IPFS Companion's; "*" is any.
 	Origins []string
+	// Add holds the defaults of add.
+	Add AddDefaults
 
 	// Version is this program's version.
 	Version string

@@ -29,6 +29,7 @@ type Config struct {
 	Listen       []string
 	Bootstrap    []string
 	MDNS         bool
+	Provide      bool
 	NATTraversal bool
 	Relay        bool
 	Announce     []string
@@ -57,6 +58,7 @@ type Config struct {
 	KuboAPI        string
 	KuboAPIAuth    string
 	KuboAPIOrigins []string
+	KuboAPIAdd     []string
 
 	Denylists       []string
 	Routers         []string
@@ -96,6 +98,7 @@ func (c *Config) Settings() []Setting {
 		{"listen", &c.Listen, []string(nil), "multiaddrs to listen on; if empty, TCP and QUIC on port 4101, or on a free port if that is in use", checkAddr},
 		{"bootstrap", &c.Bootstrap, []string(nil), "multiaddrs of bootstrap peers, each ending in /p2p/ID", checkPeerAddr},
 		{"mdns", &c.MDNS, true, "discover peers on the local network by mDNS", nil},
+		{"provide", &c.Provide, true, "announce public content in the DHT", nil},
 		{"nat_traversal", &c.NATTraversal, true, "use relays and hole punching to stay reachable behind NAT", nil},
 		{"relay", &c.Relay, false, "act as a circuit relay for this network's peers behind NAT; needs a public address", nil},
 		{"relay_allow", &c.RelayAllow, []string(nil), "peer IDs that may hold a reservation at this relay; empty admits the whole network, and none admits no peer", checkAllowed},
@@ -121,6 +124,7 @@ func (c *Config) Settings() []Setting {
 		{"kubo_api", &c.KuboAPI, Off, "host:port or unix:PATH for Kubo's RPC API (/api/v0), such as 127.0.0.1:5001, or off", checkKuboAPI},
 		{"kubo_api_auth", &c.KuboAPIAuth, "", "credential for Kubo's RPC API: bearer:TOKEN, basic:USER:PASSWORD, or file:PATH with one per line; required beyond loopback unless it is none", checkKuboAuth},
 		{"kubo_api_origins", &c.KuboAPIOrigins, []string(nil), "origins of web pages that may call Kubo's RPC API, such as https://app.example.org; * allows all", checkOrigin},
+		{"kubo_api_add", &c.KuboAPIAdd, []string(nil), "defaults for the options of add in Kubo's RPC API, such as cid-version=1", checkKuboAdd},
 		{"metrics", &c.Metrics, Off, "host:port for Prometheus /metrics, /healthz and /readyz, or off", checkListen},
 		{"limit_up", &c.LimitUp, "0", "upload limit outside the local network, including relayed traffic, such as 2mbit or 1MB; 0 is unlimited", checkLimit},
 		{"limit_down", &c.LimitDown, "0", "download limit outside the local network, including relayed traffic; 0 is unlimited", checkLimit},
@@ -198,6 +202,7 @@ func (c *Config) NodeOptions(dir string, log *slog.Logger) (node.Options, error)
 		Network:        c.Network,
 		Bootstrap:      c.Bootstrap,
 		NoMDNS:         !c.MDNS,
+		NoProvide:      !c.Provide,
 		NoNATTraversal: !c.NATTraversal,
 		Relay:          c.Relay,
 		RelayPolicy:    c.RelayPolicy(),

@@ -39,6 +39,11 @@ func checkKuboAuth(text string) (string, error) {
 	return text, nil
 }
 
+func checkKuboAdd(text string) (string, error) {
+	_, err := kuborpc.AddDefaults{text}.Profile()
+	return text, err
+}
+
 // checkOrigin returns an origin as browsers send it.
 func checkOrigin(text string) (string, error) {
 	if text == "*" {

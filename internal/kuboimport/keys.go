@@ -1,0 +1,106 @@
+package kuboimport
+
+import (
+	"path"
+	"slices"
+	"strings"
+
+	"github.com/p2pnode/p2pnode/internal/kuborepo"
+)
+
+// Lists of Kubo's keys. A key includes those below it, and KEY=A|B stands only for these values. Every key with a
+// value that is in none of them is named, so a key of a future version is too.
+const (
+	// translated keys are carried over or explained by Translate.
+	translated = `Identity Bootstrap Peering.Peers AutoConf.Enabled Discovery.MDNS.Enabled Gateway.NoFetch
+		Addresses.Swarm Addresses.Announce Addresses.AppendAnnounce Bitswap.ServerEnabled Bitswap.Libp2pEnabled
+		Provide.Enabled Provider.Enabled Provide.DHT.Interval Reprovider.Interval Experimental.StrategicProviding Routing.Type=none
+		Swarm.RelayClient.Enabled Swarm.Transports.Network.Relay Swarm.DisableRelay Swarm.EnableHolePunching
+		Import.CidVersion Import.UnixFSRawLeaves Import.UnixFSChunker Import.HashFunction Import.UnixFSFileMaxLinks
+		Import.UnixFSHAMTDirectoryMaxFanout Import.UnixFSHAMTDirectorySizeThreshold Import.UnixFSHAMTDirectorySizeEstimation
+		Import.UnixFSDirectoryMaxLinks Import.UnixFSDAGLayout Internal.UnixFSShardingSizeThreshold Experimental.ShardingEnabled`
+
+	// harmless keys tune Kubo's own machinery, or turn off something that is off here.
+	harmless = `Datastore.Spec Datastore.Type Datastore.Path Datastore.Params Datastore.NoSync Datastore.HashOnRead
+		Datastore.BloomFilterSize Datastore.BlockKeyCacheSize Datastore.WriteThrough Datastore.GCPeriod Datastore.StorageGCWatermark
+		Provide.DHT Provide.BloomFPRate Provider.WorkerCount Provider.Strategy Import.BatchMaxNodes Import.BatchMaxSize
+		Experimental.OptimisticProvide Experimental.OptimisticProvideJobsPoolSize Experimental.QUIC Migration Tour SupernodeRouting
+		Ipns.ResolveCacheSize Discovery.MDNS.Interval AutoConf.RefreshInterval HTTPRetrieval.NumWorkers Pubsub.Enabled
+		Swarm.DisableBandwidthMetrics Swarm.DisableNatPortMap Swarm.EnableAutoRelay Swarm.EnableAutoNATService Gateway.NoDNSLink
+		Version.SwarmCheckEnabled Version.SwarmCheckPercentThreshold Plugins.Plugins.telemetry
+		Experimental=false AutoTLS=false HTTPRetrieval=false Swarm.RelayService.Enabled=false Gateway.ExposeRoutingAPI=false
+		Ipns.UsePubsub=false Routing.AcceleratedDHTClient=false`
+
+	// defaults are the values that ipfs init has written in some version.
+	defaults = `Addresses.API=/ip4/127.0.0.1/tcp/5001 Addresses.Gateway=/ip4/127.0.0.1/tcp/8080 Datastore.StorageMax=10GB
+		Mounts=/ipfs|/ipns|/mfs|false DNS.Resolvers=auto Routing.DelegatedRouters=auto Ipns.DelegatedPublishers=auto
+		Routing.Type=auto|dht Routing.LoopbackAddressesOnLanDHT=false Provide.Strategy=all|flat Reprovider.Strategy=all|flat
+		Pubsub=false|gossipsub Swarm.EnableRelayHop=false Swarm.ConnMgr.Type=basic Swarm.ConnMgr.LowWater=600
+		Swarm.ConnMgr.HighWater=900 Swarm.ConnMgr.GracePeriod=20s Gateway.Writable=false Gateway.DeserializedResponses=true
+		Gateway.HTTPHeaders.Access-Control-Allow-Origin=* Gateway.HTTPHeaders.Access-Control-Allow-Methods=GET
+		Gateway.HTTPHeaders.Access-Control-Allow-Headers=X-Requested-With|Range|User-Agent AutoConf.URL=` + publicAutoConf
+
+	// advice says, for the keys before a colon, what holds here instead.
+	advice = `Addresses.API API.Authorizations API.HTTPHeaders: the RPC API is off; see the settings kubo_api, kubo_api_auth and kubo_api_origins
+		Addresses.Gateway: see the setting gateway
+		Addresses.NoAnnounce: this node announces all its addresses, private ones too; narrow the setting listen
+		Swarm.AddrFilters: this node dials and accepts these ranges too; use a firewall
+		Provide.Strategy Reprovider.Strategy: with the setting provide, this node announces the root of each pin, of each add and of each file written to MFS
+		Routing.Type: this node uses the DHT, and serves it when reachable
+		Routing.DelegatedRouters Routing.Routers Routing.Methods Ipns.DelegatedPublishers: see the setting routers
+		HTTPRetrieval: see the setting http_retrieval, which has no lists of hosts
+		Gateway.PublicGateways: see the settings gateway_hosts, gateway_subdomains and gateway_sites
+		Gateway.DeserializedResponses: this gateway also serves files and sites, unless the setting gateway is off
+		Gateway.ExposeRoutingAPI: see the setting gateway_routing
+		Gateway.HTTPHeaders Gateway.RootRedirect: use a reverse proxy
+		Datastore.StorageMax: see the setting storage_max, which also limits pins
+		Swarm.RelayService Swarm.EnableRelayHop: see the setting relay
+		DNS.Resolvers: DNSLink uses the system's resolver
+		Experimental.FilestoreEnabled: see p2pnode add --in-place
+		Pinning.RemoteServices: this node pins nothing remotely`
+
+	// defaultPeers are the bootstrap peers that ipfs init has written in some version.
+	defaultPeers = `QmNnooDu7bfjPFoTZYxMNLWUQJyrVwtbZg5gBMjTezGAJN QmQCU2EcMqAqQPR2i9bChDtGNJchTbq5TbXJJ16u19uLTa
+		QmbLHAnMoJPWSCR5Zhtx6BHJX9KiKNN6tpvbUcqanj75Nb QmcZf59bWwK5XFi76CZX8cbJ4BhTzzA3gU1ZjYZcYW3dwt
+		QmaCpDMGvV2BGHeYERUEnRQAwe3N8SzbUtfsmvsqQLuvuJ 12D3KooWKnDdG3iXw9eTFijk3EWSunZcFi54Zka4wmtqtt6rPxc8
+		QmSoLMeWqB7YGVLJN3pNLQpmmEk35v6wYtsMGLzSr5QBU3 QmSoLPppuBtQSGwKDZT2M73ULpjvfd3aZ6ha4oFGL1KrGM
+		QmSoLSafTMBsPKadTEgaXctDQVcqN88CNLHXMkTNwMKPnu QmSoLV4Bbm51jM9C4gDYZQ9Cy3U6aXMJDAbzgu2fzaDs64
+		QmSoLer265NRgSp2LA3dPaeykiS1J6DifTC88f5uVQKNAd QmSoLju6m7xTh3DuokvT3886QRYqxAzb1kShaanJgW36yx
+		QmSoLnSGccFuZQJzRadHn95W2CrSFmZuTdDWP8HXaHca9z QmSoLpPVmHKQ4XTPdz8tjDFgdeRFkpV8JgYq8JVJ69RrZm
+		QmSoLueR4xBeUbY9WZ9xGUUxunbKWcrNFTDAadQJmocnWm`
+)
+
+func isDefaultPeer(addr string) bool {
+	return slices.Contains(strings.Fields(defaultPeers), path.Base(addr))
+}
+
+// others names the operator's choices that are not carried over. It prints no value, since some are secrets.
+func (t *Translation) others(c kuborepo.Config) {
+	for _, key := range c.Keys() {
+		if value := c.Text(key); value == "" || listed(translated+" "+harmless+" "+defaults, key, value) != "" {
+			continue
+		}
+		note := "not imported: " + key
+		for line := range strings.SplitSeq(advice, "\n") {
+			keys, text, _ := strings.Cut(line, ":")
+			if group := listed(keys, key, ""); group != "" {
+				note = "not imported: " + group + ":" + text
+			}
+		}
+		if !slices.Contains(t.Notes, note) {
+			t.Notes = append(t.Notes, note)
+		}
+	}
+}
+
+// listed returns the key of a list that includes key with all the members of its value, or "".
+func listed(list, key, value string) string {
+	for entry := range strings.FieldsSeq(list) {
+		group, values, limited := strings.Cut(entry, "=")
+		other := func(v string) bool { return limited && !slices.Contains(strings.Split(values, "|"), v) }
+		if strings.HasPrefix(strings.ToLower(key)+".", strings.ToLower(group)+".") && !slices.ContainsFunc(strings.Fields(value), other) {
+			return group
+		}
+	}
+	return ""
+}
