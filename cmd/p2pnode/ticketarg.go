@@ -12,7 +12,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/p2pnode/p2pnode/control"
-	"github.com/p2pnode/p2pnode/internal/app/config"
+	"github.com/p2pnode/p2pnode/internal/textfile"
 	"github.com/p2pnode/p2pnode/internal/ticket"
 	"github.com/p2pnode/p2pnode/unixfs"
 )
@@ -58,7 +58,7 @@ func (a *app) readPasted() (text string, _ error) {
 	limited := io.LimitReader(a.stdin, ticket.TextSizeMax)
 	tty, ok := a.stdin.(*os.File)
 	if !ok || terminalOf(tty) == nil {
-		decoded, _ := config.FromUTF16(limited)
+		decoded, _ := textfile.FromUTF16(limited)
 		all, err := io.ReadAll(decoded)
 		return string(all), err
 	}
