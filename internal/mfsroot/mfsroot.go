@@ -70,13 +70,7 @@ func Open(ctx context.Context, keeper *retain.Keeper, state ds.Batching, readOnl
 }
 
 // Get returns the record. A lost one is an error, never an empty folder.
-func (s *Set) Get(ctx context.Context) (Record, error) {
-	list, err := s.ledger.List(ctx)
-	if len(list) == 0 {
-		return Record{}, err
-	}
-	return list[0], err
-}
+func (s *Set) Get(ctx context.Context) (Record, error) { return s.ledger.Only(ctx, slot()) }
 
 // Swap replaces the record if it is still old, and returns ErrChanged otherwise. The caller keeps the new blocks from
 // collection until it returns.

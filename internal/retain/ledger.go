@@ -201,6 +201,27 @@ func (l *Ledger[T]) List(ctx context.Context) ([]T, error) {
 	return list, nil
 }
 
+// Only is List for a ledger that has no record but that of c, and returns the zero T for none. Unlike a query, it does
+// not step over the record's earlier versions, which the database keeps until it compacts.
+func (l *Ledger[T]) Only(ctx context.Context, c cid.Cid) (record T, err error) {
+	if err := ctx.Err(); err != nil {
+		return record, err
+	}
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	key, sum := l.key(c), summary{}
+	value, err := l.state.Get(ctx, key)
+	if err == nil {
+		sum.fold(key, value, 1)
+	} else if !errors.Is(err, ds.ErrNotFound) {
+		return record, fmt.Errorf("read %s: %w", l.kind(), err)
+	}
+	if sum != l.sum || err == nil && json.Unmarshal(value, &record) != nil {
+		return record, fmt.Errorf("read %s: found %d, expected %d: %w", l.kind(), sum.Count, l.sum.Count, ErrDamaged)
+	}
+	return record, nil
+}
+
 // All is List as a sequence.
 func (l *Ledger[T]) All(ctx context.Context) iter.Seq2[T, error] {
 	return func(yield func(T, error) bool) {
