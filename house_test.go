@@ -139,7 +139,7 @@ var arrows = map[string][]string{
 	"internal/app/metrics": {"node", "blockstore/disk", "crdt/replica", "dht", "exchange", "gossip"},
 	"control":              {"block", "blockstore/disk", "blockstore/disk/badgerdb", "crdt", "crdt/archive", "crdt/commit", "crdt/replica", "dht", "exchange", "gossip", "internal/assemble", "internal/ctxio", "internal/docvalue", "internal/errno", "internal/fdpass", "internal/infile", "internal/inplace", "internal/mirror", "internal/mirrorcache", "internal/outfile", "internal/redial", "internal/repo", "internal/retain", "internal/terminal", "internal/ticket", "internal/tracing", "node", "unixfs", "unixfs/build", "unixfs/codec"}, // names the errors of all
 	"internal/kuborpc":     {"block", "exchange", "internal/car", "internal/mfs", "internal/quantity", "node", "unixfs", "unixfs/build", "unixfs/codec"},
-	"internal/mfs":         {"block", "internal/retain", "node", "unixfs", "unixfs/codec"},
+	"internal/mfs":         {"block", "internal/ranked", "internal/retain", "node", "unixfs", "unixfs/codec", "unixfs/shard"},
 	"internal/kuboimport":  {"block", "blockstore/disk", "internal/denylist", "internal/kuborepo", "internal/kuborpc", "internal/mfs", "internal/outfile", "node", "unixfs", "unixfs/build", "unixfs/codec"},
 	"internal/routingapi":  {"node", "unixfs"},
 	"internal/ui":          {"control", "crdt", "crdt/replica", "internal/diff", "internal/docvalue", "internal/extract", "internal/mirror", "internal/mirrorcache", "internal/redial", "internal/scan", "internal/ticket", "node", "unixfs"},

@@ -49,6 +49,7 @@ func (n *Node) Backup(ctx context.Context, w io.Writer, have []SavedSegment) (er
 	if n.disk == nil || !ok {
 		return fmt.Errorf("back up: %w", ErrNoFolder)
 	}
+	_ = n.flushMFS(ctx)
 	segments := make([]backup.Segment, len(have))
 	for i, s := range have {
 		segments[i] = backup.Segment(s)

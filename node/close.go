@@ -15,12 +15,14 @@ func (n *Node) Close() error {
 		return nil
 	}
 	n.closeOnce.Do(func() {
+		n.deferredMFS.closing.Store(true)
+		n.closeErr = n.flushMFS(context.Background())
 		n.life.Close(ErrClosed)
 		if n.stop != nil {
 			n.stopDocs() // while what they need is there
 			n.stop()
 			if err := n.running.Wait(); err != nil && !errors.Is(err, context.Canceled) {
-				n.closeErr = err
+				n.closeErr = errors.Join(n.closeErr, err)
 			}
 		}
 		for i := len(n.closers) - 1; i >= 0; i-- {

@@ -1,6 +1,8 @@
 package node_test
 
 import (
+	"context"
+
 	"github.com/ipfs/go-cid"
 
 	"github.com/p2pnode/p2pnode/block"
@@ -12,6 +14,7 @@ func mfsMethods() []method {
 	return []method{
 		{"node.Node.CheckPublic", takesZero, func(f *fixture) []any { return []any{[]cid.Cid{f.file}} }},
 		{"node.Node.CopyIn", 0, ofFile},
+		{"node.Node.DeferMFS", 0, with(func(context.Context) error { return nil })},
 		{"node.Node.MFSRoot", 0, nil},
 		{"node.Node.SetMFSRoot", takesZero, with(node.MFSRoot{}, node.MFSRoot{})},
 		{"node.Node.Stage", 0, with(func(block.Putter) error { return nil })},

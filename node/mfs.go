@@ -2,8 +2,10 @@ package node
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
+	"sync/atomic"
 
 	"github.com/ipfs/go-cid"
 
@@ -56,6 +58,42 @@ func (n *Node) SetMFSRoot(ctx context.Context, old, next MFSRoot) (err error) {
 	}
 	if err != nil {
 		return fmt.Errorf("set the root of MFS: %w", err)
+	}
+	return nil
+}
+
+// deferredMFS is the state of DeferMFS.
+type deferredMFS struct {
+	flush   atomic.Pointer[func(context.Context) error]
+	closing atomic.Bool
+}
+
+// DeferMFS declares that the caller keeps changes of MFS in memory, and that flush stores them. Backup, Restore and
+// Close call the latest such function first. After an error the caller must not keep the changes back.
+func (n *Node) DeferMFS(flush func(context.Context) error) error {
+	err := n.life.Err()
+	switch {
+	case err != nil:
+	case flush == nil:
+		err = errors.New("the function is nil")
+	case n.readOnly:
+		err = ErrReadOnly
+	default:
+		if n.deferredMFS.flush.Store(&flush); !n.deferredMFS.closing.Load() {
+			return nil
+		}
+		err = ErrClosed
+	}
+	return fmt.Errorf("defer changes of MFS: %w", err)
+}
+
+// flushMFS logs its error, since a backup or restore goes on: a full or damaged repo needs them most.
+func (n *Node) flushMFS(ctx context.Context) error {
+	if flush := n.deferredMFS.flush.Load(); flush != nil {
+		if err := (*flush)(ctx); err != nil {
+			n.log.Error("cannot store the unflushed changes of MFS", "err", err)
+			return fmt.Errorf("flush MFS: %w", err)
+		}
 	}
 	return nil
 }

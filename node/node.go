@@ -45,6 +45,7 @@ type Node struct {
 	assemblies  assemble.Jobs
 	attachments *attach.Set
 	mfs         *mfsroot.Set
+	deferredMFS deferredMFS
 	denylists   *denylist.Lists
 	published   *published.Set
 	promises    promises

@@ -60,6 +60,7 @@ func (n *Node) Restore(ctx context.Context, paths []string, o RestoreOptions) (_
 	if err := n.upgrade(); err != nil { // the blocks are private until a public root reaches them
 		return RestoreResult{}, fmt.Errorf("restore: %w", err)
 	}
+	_ = n.flushMFS(ctx)
 	target := backup.Target{Dir: n.dir, State: n.state, Keeper: n.keeper, Labels: n.access, Pins: n.pins, Docs: n.docs, Names: n.names,
 		Provide: n.provide, Receive: n.holders.Restore}
 	res, err := target.Restore(ctx, paths, backup.Options{

@@ -18,10 +18,10 @@ import (
 	"github.com/p2pnode/p2pnode/internal/mfs"
 )
 
-// filesCommands are the calls of MFS. They ignore the option flush: every change is on disk before its answer.
+// filesCommands are the calls of MFS. As in Kubo, all take the option flush.
 func (s *server) filesCommands() map[string]command {
 	const version, parents = "cid-version|cid-ver", "parents|p"
-	return map[string]command{
+	commands := map[string]command{
 		"files/ls":    {run: s.filesLs, arg: "path", argsMax: 1, bools: "long|l"},
 		"files/stat":  {run: s.filesStat, arg: "path", argsMin: 1, argsMax: 1, bools: "with-local"},
 		"files/read":  {run: s.filesRead, arg: "path", argsMin: 1, argsMax: 1, ints: "offset|o count|n"},
@@ -38,18 +38,24 @@ func (s *server) filesCommands() map[string]command {
 		"files/touch":  {run: s.filesTouch, arg: "path", argsMin: 1, argsMax: 1, ints: "mtime mtime-nsecs"},
 		"files/chroot": {run: s.filesChroot, arg: "cid", argsMax: 1, bools: "confirm"},
 	}
+	for name, cmd := range commands {
+		cmd.bools += " flush|f"
+		commands[name] = cmd
+	}
+	return commands
 }
 
 // filesOf returns MFS for a call. With the option offline it asks no peer.
 func (s *server) filesOf(c *call) *mfs.FS {
+	files := s.files.Flushing(c.bool("flush", true))
 	if c.bool("offline", false) {
-		return s.files.Offline()
+		return files.Offline()
 	}
-	return s.files
+	return files
 }
 
 // filesFormat reads the options cid-version and hash. It returns nil if there is neither.
-func filesFormat(c *call) (cid.Builder, error) {
+func filesFormat(c *call) (*cid.Prefix, error) {
 	if !c.has("cid-version") && !c.has("hash") {
 		return nil, nil
 	}
@@ -67,7 +73,7 @@ func filesFormat(c *call) (cid.Builder, error) {
 	if _, err := block.New(nil, block.Prefix{Codec: cid.DagProtobuf, Hash: code}); err != nil {
 		return nil, err
 	}
-	return cid.Prefix{Version: uint64(version), Codec: cid.DagProtobuf, MhType: code, MhLength: -1}, nil
+	return &cid.Prefix{Version: uint64(version), Codec: cid.DagProtobuf, MhType: code, MhLength: -1}, nil
 }
 
 func (s *server) filesWrite(ctx context.Context, c *call) (err error) {

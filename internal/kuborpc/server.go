@@ -6,7 +6,7 @@
 // and so are the error texts that clients compare.
 //
 // Invariants: every command runs under node.PublicOnly, so a private block is as good as absent. An answer that ends
-// cleanly is complete, and what it reports is on disk.
+// cleanly is complete, and what it reports is on disk, unless a call of MFS says flush=false.
 //
 // Sources: https://docs.ipfs.tech/reference/kubo/rpc/ and the behaviour of Kubo 0.43.
 package kuborpc

@@ -1,39 +1,30 @@
 package mfs
 
 import (
-	"bytes"
 	"context"
 	"errors"
 	"fmt"
 	"maps"
 	"slices"
-	"sync"
 
-	"github.com/ipfs/boxo/ipld/merkledag"
-	ft "github.com/ipfs/boxo/ipld/unixfs"
 	"github.com/ipfs/go-cid"
-	ipld "github.com/ipfs/go-ipld-format"
 
 	"github.com/p2pnode/p2pnode/block"
 	"github.com/p2pnode/p2pnode/node"
 	"github.com/p2pnode/p2pnode/unixfs/codec"
 )
 
-var errNotUnixFS = errors.New("source must be a valid UnixFS (dag-pb or raw codec)")
-
-// dag is boxo's view of the blocks during one call. New blocks stay in memory until they are known to be needed.
+// dag is the blocks during one call. New blocks stay in memory until they are known to be needed.
 type dag struct {
-	from block.Getter
-
-	mu     sync.Mutex // guards the following fields
+	from   block.Getter
+	recent *recent
 	added  map[cid.Cid]block.Block
-	size   int   // of added, in bytes
-	failed error // of the first Get that failed: boxo takes some such errors for an absent entry, and overwrites it
+	size   int // of added, in bytes
 }
 
-var _ ipld.DAGService = (*dag)(nil)
-
-func newDAG(from block.Getter) *dag { return &dag{from: from, added: make(map[cid.Cid]block.Block)} }
+func (f *FS) newDAG(from block.Getter) *dag {
+	return &dag{from: from, recent: &f.recent, added: make(map[cid.Cid]block.Block)}
+}
 
 // empty returns the block of an empty folder or file. Every node has these, even if a private share contains them.
 func empty(c cid.Cid) (block.Block, bool) {
@@ -69,97 +60,53 @@ func (f *FS) local() block.Getter { return public{f.node.Local().(*node.Session)
 // network returns the public blocks, here or at peers, until ctx ends.
 func (f *FS) network(ctx context.Context) block.Getter { return public{f.session(ctx)} }
 
-func (d *dag) Get(ctx context.Context, c cid.Cid) (_ ipld.Node, err error) {
-	d.mu.Lock()
-	b, ok := d.added[c]
-	d.mu.Unlock()
+func (d *dag) get(ctx context.Context, c cid.Cid) (block.Block, error) {
+	if b, ok := d.added[c]; ok {
+		return b, ctx.Err()
+	}
+	return d.from.Get(ctx, c)
+}
+
+// load returns a decoded block, and the link to it.
+func (d *dag) load(ctx context.Context, c cid.Cid) (part, codec.Link, error) {
+	b, err := d.get(ctx, c)
+	if err != nil {
+		return part{}, codec.Link{}, err
+	}
+	p, ok := d.recent.get(c)
 	if !ok {
-		b, err = d.from.Get(ctx, c)
-	}
-	var nd ipld.Node
-	if err == nil {
-		nd, err = decode(b)
-	}
-	// boxo cancels its own reads of a sharded folder when it has seen enough.
-	if err != nil && !errors.Is(ctx.Err(), context.Canceled) {
-		d.mu.Lock()
-		defer d.mu.Unlock()
-		if d.failed == nil {
-			d.failed = err
+		if p, err = decode(b); err != nil {
+			return part{}, codec.Link{}, err
 		}
+		d.recent.put(c, p)
 	}
-	return nd, err
+	return p, codec.Link{Cid: c, Tsize: p.Tsize(b.Size())}, nil
 }
 
-// err returns the first failure of Get.
-func (d *dag) err() error {
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	return d.failed
+// save adds the block of p.
+func (d *dag) save(p part) (codec.Link, error) {
+	data := p.Data
+	if !p.isRaw() {
+		data = p.Encode()
+	}
+	b, err := newBlock(data, p.format)
+	if err != nil {
+		return codec.Link{}, err
+	}
+	d.add(b)
+	p.format = b.Cid().Prefix()
+	d.recent.put(b.Cid(), p)
+	return codec.Link{Cid: b.Cid(), Tsize: p.Tsize(b.Size())}, nil
 }
 
-func decode(b block.Block) (ipld.Node, error) {
-	switch b.Cid().Type() {
-	case cid.Raw:
-		return merkledag.DecodeRawBlock(b)
-	case cid.DagProtobuf:
-		nd, err := merkledag.DecodeProtobufBlock(b)
-		if err == nil {
-			_, err = ft.ExtractFSNode(nd)
-		}
-		if err != nil {
-			return nil, fmt.Errorf("%w: %s: %w", errNotUnixFS, b.Cid(), err)
-		}
-		return nd, nil
+func (d *dag) add(b block.Block) {
+	if _, ok := d.added[b.Cid()]; !ok {
+		d.added[b.Cid()], d.size = b, d.size+b.Size()
 	}
-	return nil, errNotUnixFS
 }
-
-func (d *dag) GetMany(ctx context.Context, cids []cid.Cid) <-chan *ipld.NodeOption {
-	out := make(chan *ipld.NodeOption, len(cids))
-	defer close(out)
-	for _, c := range cids {
-		nd, err := d.Get(ctx, c)
-		if out <- (&ipld.NodeOption{Node: nd, Err: err}); err != nil {
-			break
-		}
-	}
-	return out
-}
-
-func (d *dag) Add(_ context.Context, nd ipld.Node) error {
-	c := nd.Cid()
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	if _, ok := d.added[c]; ok {
-		return nil
-	}
-	b, err := block.Verify(c, bytes.Clone(nd.RawData())) // boxo changes nodes in place
-	if err == nil {
-		d.added[c], d.size = b, d.size+b.Size()
-	}
-	return err
-}
-
-func (d *dag) AddMany(ctx context.Context, nodes []ipld.Node) error {
-	for _, nd := range nodes {
-		if err := d.Add(ctx, nd); err != nil {
-			return err
-		}
-	}
-	return nil
-}
-
-// Remove does nothing: garbage collection removes blocks.
-func (d *dag) Remove(context.Context, cid.Cid) error { return nil }
-
-// RemoveMany does nothing either.
-func (d *dag) RemoveMany(context.Context, []cid.Cid) error { return nil }
 
 // take returns the added blocks and forgets them, if they have at least sizeMin bytes.
 func (d *dag) take(sizeMin int) []block.Block {
-	d.mu.Lock()
-	defer d.mu.Unlock()
 	if d.size < sizeMin {
 		return nil
 	}
@@ -170,8 +117,6 @@ func (d *dag) take(sizeMin int) []block.Block {
 
 // takeBelow returns and forgets the added blocks that root reaches. The others were steps on the way.
 func (d *dag) takeBelow(root cid.Cid) (blocks []block.Block) {
-	d.mu.Lock()
-	defer d.mu.Unlock()
 	for stack := []cid.Cid{root}; len(stack) > 0; {
 		b, ok := d.added[stack[len(stack)-1]]
 		if stack = stack[:len(stack)-1]; !ok {

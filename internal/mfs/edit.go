@@ -1,19 +1,17 @@
 package mfs
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
-	"sync"
+	"slices"
 
-	"github.com/ipfs/boxo/ipld/merkledag"
-	ft "github.com/ipfs/boxo/ipld/unixfs"
-	boxo "github.com/ipfs/boxo/mfs"
 	"github.com/ipfs/go-cid"
 
 	"github.com/p2pnode/p2pnode/block"
 	"github.com/p2pnode/p2pnode/node"
+	"github.com/p2pnode/p2pnode/unixfs"
+	"github.com/p2pnode/p2pnode/unixfs/codec"
 )
 
 const (
@@ -23,33 +21,27 @@ const (
 	editReadMax = 64 << 20
 )
 
-// tree is the folder during one try of an edit.
-type tree struct {
-	*boxo.Root
-	dag   *dag
-	state node.MFSRoot // becomes the next one, with the folder's CID
-}
-
 // A change is applied to a tree. It may be called several times, and must have no other effect.
 type change func(context.Context, *tree) error
 
 // edit applies a change and commits it.
 func (f *FS) edit(ctx context.Context, c change) error {
-	return f.node.Stage(func(to block.Putter) error { return f.editTo(ctx, to, c) })
+	return f.node.Stage(func(to block.Putter) error { return f.editTo(ctx, to, cid.Undef, c) })
 }
 
-// editTo is edit for a caller that has staged blocks already. A try in the edit's turn reads stored blocks only. If
+// editTo is edit for a caller that has staged the DAG linked. A try in the edit's turn reads stored blocks only. If
 // one is missing, a rehearsal outside the turn fetches all that the change reads.
-func (f *FS) editTo(ctx context.Context, to block.Putter, c change) (err error) {
+func (f *FS) editTo(ctx context.Context, to block.Putter, linked cid.Cid, c change) (err error) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	fetched := new(sync.Map)
+	fetched := make(map[cid.Cid]block.Block)
 	for range editTriesMax {
-		err = f.commit(ctx, to, &limited{Getter: f.local(), known: fetched}, c)
+		err = f.inTurn(ctx, func() error { return f.commit(ctx, to, &limited{Getter: f.local(), known: fetched}, linked, c) })
 		if errors.Is(err, block.ErrNotFound) {
 			if err := f.rehearse(ctx, &limited{Getter: f.network(ctx), known: fetched}, c); err != nil {
 				return err
 			}
+			f = f.Flushing(true) // a later flush might not find the fetched blocks stored
 		} else if !errors.Is(err, node.ErrMFSChanged) {
 			break
 		}
@@ -57,103 +49,108 @@ func (f *FS) editTo(ctx context.Context, to block.Putter, c change) (err error) 
 	return err
 }
 
-func (f *FS) commit(ctx context.Context, to block.Putter, from block.Getter, c change) error {
+func (f *FS) inTurn(ctx context.Context, run func() error) error {
 	select {
 	case f.turn <- struct{}{}:
 		defer func() { <-f.turn }()
+		return run()
 	case <-ctx.Done():
 		return context.Cause(ctx)
 	}
-	old, release, err := f.snapshot(ctx)
+}
+
+func (f *FS) commit(ctx context.Context, to block.Putter, from *limited, linked cid.Cid, c change) error {
+	t, old, release, err := f.current(ctx, from)
 	if err != nil {
 		return err
 	}
 	defer release()
-	d := newDAG(from)
-	next, err := apply(ctx, d, old, c)
+	f.recall(ctx, old.Cid, from.known)
+	if err := c(ctx, t); err != nil {
+		return err
+	}
+	if t.inodes == 0 && f.draft == nil && len(t.state.Restored) == len(old.Restored) {
+		return nil
+	}
+	if f.noFlush && !t.mustFlush && f.postpone(t, from.read, linked) {
+		return nil
+	}
+	root, err := t.seal(ctx, t.root, make(map[*inode]codec.Link))
 	if err != nil {
 		return err
 	}
-	if next.Cid == ft.EmptyDirNode().Cid() {
-		next.Cid, next.Complete = cid.Undef, false // so the last removal needs no free space
+	blocks := t.take(0)
+	if t.state.Cid = root.Cid; root.Cid == emptyFolder() {
+		t.state.Cid, t.state.Complete = cid.Undef, false // so the last removal needs no free space
+	} else if f.draft != nil {
+		err = to.Put(ctx, blocks...) // it is too late to refuse a folder that equals a private one
+	} else {
+		err = f.store(ctx, to, blocks)
 	}
-	if err := f.store(ctx, to, d.takeBelow(next.Cid)); err != nil {
-		return err
+	if err == nil {
+		err = f.node.SetMFSRoot(ctx, old, t.state)
 	}
-	return f.node.SetMFSRoot(ctx, old, next)
+	if err == nil {
+		f.dropDraft()
+		f.last = lastEdit{root.Cid, slices.MaxFunc(append(blocks, block.Block{}), func(a, b block.Block) int { return a.Size() - b.Size() })}
+	}
+	return err
+}
+
+// lastEdit is the root that the last edit stored, and its largest new block. The next edit probably replaces that
+// block: reading it back would hash it again, and fill the store's cache with dead versions.
+type lastEdit struct {
+	root    cid.Cid
+	largest block.Block
+}
+
+// recall adds the last edit's block to known, if the root still keeps it and it may still be read.
+func (f *FS) recall(ctx context.Context, root cid.Cid, known map[cid.Cid]block.Block) {
+	c := f.last.largest.Cid()
+	if c.Defined() && root == f.last.root && f.node.CheckPath(unixfs.Path{Root: c}) == nil && f.node.CheckPublic(ctx, c) == nil {
+		known[c] = f.last.largest
+	}
 }
 
 func (f *FS) rehearse(ctx context.Context, from block.Getter, c change) error {
-	state, release, err := f.snapshot(ctx)
+	t, _, release, err := f.current(ctx, from)
 	if err != nil {
 		return err
 	}
 	defer release()
-	_, err = apply(ctx, newDAG(from), state, c)
+	if err = c(ctx, t); err == nil {
+		_, err = t.seal(ctx, t.root, make(map[*inode]codec.Link))
+	}
 	return err
 }
 
-// apply returns the state after a change, whose new blocks are in d.
-func apply(ctx context.Context, d *dag, state node.MFSRoot, c change) (_ node.MFSRoot, err error) {
-	defer func() { err = cmp.Or(d.err(), ctx.Err(), err) }()
-	defer contain(&err)
-	t := &tree{dag: d, state: state}
-	t.state.Complete = state.Complete || !state.Cid.Defined()
-	if err := t.load(ctx, rootOf(state)); err != nil {
-		return state, err
-	}
-	if err := c(ctx, t); err != nil {
-		return state, err
-	}
-	nd, err := t.GetDirectory().GetNode()
-	if err != nil {
-		return state, err
-	}
-	t.state.Cid = nd.Cid()
-	return t.state, nil
-}
-
-// load makes the folder c the tree's root.
-func (t *tree) load(ctx context.Context, c cid.Cid) error {
-	nd, err := t.dag.Get(ctx, c)
-	if err != nil {
-		return err
-	}
-	if !isFolder(nd) {
-		return fmt.Errorf("%s is not a directory", c)
-	}
-	t.Root, err = boxo.NewRoot(ctx, t.dag, nd.(*merkledag.ProtoNode), nil, nil)
-	return err
-}
+func emptyFolder() cid.Cid { return cid.MustParse("QmUNLLsPACCz1vLxQVkXqqLX5R1X345qqfHbsf67hvA3Nn") }
 
 // rootOf returns the CID of the folder, also of an empty one.
 func rootOf(state node.MFSRoot) cid.Cid {
 	if state.Cid.Defined() {
 		return state.Cid
 	}
-	return ft.EmptyDirNode().Cid()
+	return emptyFolder()
 }
 
 // limited reads up to editReadMax, and keeps the blocks for the later tries of its edit.
 type limited struct {
 	block.Getter
-	known *sync.Map // of block.Block, by CID
-
-	mu   sync.Mutex // guards the following field
-	read int
+	known map[cid.Cid]block.Block
+	read  int
 }
 
-func (l *limited) Get(ctx context.Context, c cid.Cid) (b block.Block, err error) {
-	if kept, ok := l.known.Load(c); ok {
-		b = kept.(block.Block)
-	} else if b, err = l.Getter.Get(ctx, c); err != nil {
-		return b, err
+func (l *limited) Get(ctx context.Context, c cid.Cid) (_ block.Block, err error) {
+	b, ok := l.known[c]
+	if !ok {
+		if b, err = l.Getter.Get(ctx, c); err != nil {
+			return b, err
+		}
+		l.known[c] = b
 	}
-	l.known.Store(c, b)
-	l.mu.Lock()
-	defer l.mu.Unlock()
 	if l.read += b.Size(); l.read > editReadMax {
 		return block.Block{}, fmt.Errorf("the folders on the path exceed the limit of %d bytes", editReadMax)
 	}
-	return b, nil
+	return b, ctx.Err()
 }

@@ -1,19 +1,17 @@
 package mfs
 
 import (
+	"cmp"
 	"context"
-	"errors"
 	"fmt"
-	"io/fs"
 	"path"
 	"slices"
 
-	boxo "github.com/ipfs/boxo/mfs"
 	"github.com/ipfs/go-cid"
-	ipld "github.com/ipfs/go-ipld-format"
 
 	"github.com/p2pnode/p2pnode/block"
 	"github.com/p2pnode/p2pnode/node"
+	"github.com/p2pnode/p2pnode/unixfs/codec"
 )
 
 // CopyOptions configure Copy and Link.
@@ -22,13 +20,13 @@ type CopyOptions struct {
 	Force   bool // replaces a file
 }
 
-func (t *tree) copy(dst string, nd ipld.Node, o CopyOptions) error {
+func (t *tree) copy(ctx context.Context, dst string, entry *inode, o CopyOptions) error {
 	if o.Parents {
-		if err := t.mkdir(path.Dir(dst), true, nil); err != nil {
+		if err := t.mkdir(ctx, path.Dir(dst), true, nil); err != nil {
 			return err
 		}
 	}
-	if err := t.put(dst, nd, o.Force); err != nil {
+	if err := t.put(ctx, dst, entry, o.Force); err != nil {
 		return fmt.Errorf("cannot put node in path %s: %w", dst, err)
 	}
 	return nil
@@ -41,15 +39,11 @@ func (f *FS) Copy(ctx context.Context, src, dst string, o CopyOptions) error {
 		if err != nil {
 			return err
 		}
-		entry, err := boxo.Lookup(t.Root, src)
+		entry, err := t.source(ctx, src)
 		if err != nil {
 			return fmt.Errorf("cannot get node from path %s: %w", src, err)
 		}
-		nd, err := entry.GetNode()
-		if err != nil {
-			return err
-		}
-		return t.copy(dst, nd, o)
+		return t.copy(ctx, dst, entry, o)
 	})
 }
 
@@ -60,11 +54,11 @@ func (f *FS) Link(ctx context.Context, c cid.Cid, name, dst string, o CopyOption
 	if err != nil {
 		return err
 	}
-	return f.bring(ctx, f.network, c, func(t *tree, nd ipld.Node) error { return t.copy(dst, nd, o) })
+	return f.bring(ctx, f.network, c, func(t *tree, entry *inode) error { return t.copy(ctx, dst, entry, o) })
 }
 
 // bring is edit for a change that takes the DAG below c into the tree.
-func (f *FS) bring(ctx context.Context, from func(context.Context) block.Getter, c cid.Cid, place func(*tree, ipld.Node) error) error {
+func (f *FS) bring(ctx context.Context, from func(context.Context) block.Getter, c cid.Cid, place func(*tree, *inode) error) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	defer f.hold(c)()
@@ -72,7 +66,7 @@ func (f *FS) bring(ctx context.Context, from func(context.Context) block.Getter,
 	if err != nil {
 		return err
 	}
-	nd, err := decode(b)
+	p, err := decode(b)
 	if err != nil {
 		return err
 	}
@@ -86,9 +80,9 @@ func (f *FS) bring(ctx context.Context, from func(context.Context) block.Getter,
 		if err != nil {
 			return err
 		}
-		return f.editTo(ctx, to, func(_ context.Context, t *tree) error {
+		return f.editTo(ctx, to, c, func(_ context.Context, t *tree) error {
 			t.state.Complete = t.state.Complete && complete
-			return place(t, nd)
+			return place(t, &inode{link: codec.Link{Cid: c, Tsize: p.Tsize(b.Size())}})
 		})
 	})
 }
@@ -97,16 +91,16 @@ func (f *FS) bring(ctx context.Context, from func(context.Context) block.Getter,
 // otherwise /PREFIX-CID. It changes nothing if the folder is at one of these paths already.
 func (f *FS) Adopt(ctx context.Context, c cid.Cid, prefix string) (p string, err error) {
 	local := func(context.Context) block.Getter { return f.local() }
-	err = f.bring(ctx, local, c, func(t *tree, nd ipld.Node) error {
+	err = f.Flushing(true).bring(ctx, local, c, func(t *tree, entry *inode) error {
 		t.state.Restored = slices.DeleteFunc(slices.Clone(t.state.Restored), c.Equals)
-		if p = "/"; t.state.Cid == c || !t.state.Cid.Defined() {
-			return t.load(ctx, c)
+		if p = "/"; t.root.link.Cid == c || t.root.link.Cid == emptyFolder() {
+			return cmp.Or(t.checkFolder(ctx, c), t.set(ctx, p, entry))
 		}
 		p = "/" + prefix + "-" + c.String()
-		if _, err := boxo.Lookup(t.Root, p); !errors.Is(err, fs.ErrNotExist) {
+		if _, err := t.lookup(ctx, p); !isAbsent(err) {
 			return err
 		}
-		return t.put(p, nd, false)
+		return t.put(ctx, p, entry, false)
 	})
 	return p, err
 }
@@ -120,13 +114,13 @@ func (f *FS) adoptRestored(ctx context.Context) {
 	}
 }
 
-// Chroot replaces all of MFS by the folder c, or by an empty one if c is undefined. It reads nothing of the old
+// Chroot replaces all of MFS by the folder c, or by an empty one if c is undefined. It needs nothing of the old
 // folder, so it is the remedy for a lost root block. It returns the old root.
 func (f *FS) Chroot(ctx context.Context, c cid.Cid) (cid.Cid, error) {
 	next := node.MFSRoot{Cid: c}
 	if c.Defined() {
 		defer f.hold(c)()
-		err := (&tree{dag: newDAG(f.local())}).load(ctx, c)
+		err := f.newDAG(f.local()).checkFolder(ctx, c)
 		if err == nil {
 			next.Complete, err = f.node.CopyIn(ctx, c)
 		}
@@ -134,10 +128,25 @@ func (f *FS) Chroot(ctx context.Context, c cid.Cid) (cid.Cid, error) {
 			return cid.Undef, fmt.Errorf("read the new root: %w", err)
 		}
 	}
-	old, err := f.node.MFSRoot(ctx)
-	if err != nil {
-		return cid.Undef, err
+	_ = f.flush(ctx) // the old root gets the unflushed changes, unless it is damaged
+	var old node.MFSRoot
+	err := f.inTurn(ctx, func() (err error) {
+		if old, err = f.node.MFSRoot(ctx); err != nil {
+			return err
+		}
+		next.Restored = old.Restored
+		if err = f.node.SetMFSRoot(ctx, old, next); err == nil {
+			f.dropDraft()
+		}
+		return err
+	})
+	return rootOf(old), err
+}
+
+func (d *dag) checkFolder(ctx context.Context, c cid.Cid) error {
+	p, _, err := d.load(ctx, c)
+	if err == nil && !p.isFolder() {
+		err = fmt.Errorf("%s is not a directory", c)
 	}
-	next.Restored = old.Restored
-	return rootOf(old), f.node.SetMFSRoot(ctx, old, next)
+	return err
 }

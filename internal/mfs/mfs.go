@@ -1,10 +1,12 @@
-// Package mfs implements MFS, the mutable folder of Kubo's files API, over a node. It builds folders and files with
-// boxo, as Kubo does, so the same calls give the same CIDs.
+// Package mfs implements MFS, the mutable folder of Kubo's files API, over a node. The same calls give the same CIDs
+// as in Kubo, unless Kubo's result has the wrong bytes.
 //
-// No tree stays in memory. A reader works on the root that it found, and takes no lock. An edit loads the folders on
-// its path, stores the new ones and swaps the root. Edits take turns, but none waits for a client or a peer in its turn.
+// The tree is immutable (tree.go), so a reader works on the root that it found. An edit copies the folders on its
+// path. Then it stores them and swaps the root, or leaves them in memory for a later flush (draft.go). Edits take
+// turns, but none waits for a client or a peer in its turn.
 //
-// Invariant: a change is on disk when its call returns, and a call that fails changes nothing. No private block is read.
+// Invariant: by default a change is on disk when its call returns. A call that fails changes nothing. A returned CID
+// is stored. No private block is read.
 package mfs
 
 import (
@@ -28,23 +30,35 @@ const pathSizeMax = 4096
 type FS struct {
 	node    *node.Node
 	offline bool
-	*locks
+	noFlush bool
+	*shared
 }
 
-type locks struct {
-	turn chan struct{} // full while an edit runs
+type shared struct {
+	recent recent
+	turn   chan struct{} // full while an edit runs; guards the following field
+	last   lastEdit
 
-	mu      sync.Mutex               // guards the following field
+	mu      sync.Mutex               // guards the following fields
+	draft   *draft                   // nil if all changes are flushed
 	writing map[string]chan struct{} // by path; closed when the running Write ends
 }
 
 // New returns the MFS of n.
 func New(n *node.Node) *FS {
-	return &FS{node: n, locks: &locks{turn: make(chan struct{}, 1), writing: make(map[string]chan struct{})}}
+	return &FS{node: n, shared: &shared{turn: make(chan struct{}, 1), writing: make(map[string]chan struct{})}}
 }
 
 // Offline returns the same MFS for calls that ask no peer.
-func (f *FS) Offline() *FS { return &FS{node: f.node, offline: true, locks: f.locks} }
+func (f *FS) Offline() *FS {
+	return &FS{node: f.node, offline: true, noFlush: f.noFlush, shared: f.shared}
+}
+
+// Flushing returns the same MFS for calls that flush or not. An unflushed change is visible at once, and survives
+// collection and the node's Close, but not a crash. Only one MFS of a node may leave changes unflushed.
+func (f *FS) Flushing(flush bool) *FS {
+	return &FS{node: f.node, offline: f.offline, noFlush: !flush, shared: f.shared}
+}
 
 // session returns the reader of a call. It is used with node.PublicOnly.
 func (f *FS) session(ctx context.Context) *node.Session {
@@ -78,7 +92,7 @@ func target(dst, name string) (string, error) {
 // hold protects the stored blocks below c from collection until release is called.
 func (f *FS) hold(c cid.Cid) (release func()) { return f.node.Local().(*node.Session).Hold(c) }
 
-// snapshot returns the current state, whose blocks stay until release is called.
+// snapshot returns the stored state, whose blocks stay until release is called.
 func (f *FS) snapshot(ctx context.Context) (_ node.MFSRoot, release func(), _ error) {
 	root, err := f.node.MFSRoot(ctx)
 	for err == nil {
@@ -94,7 +108,7 @@ func (f *FS) snapshot(ctx context.Context) (_ node.MFSRoot, release func(), _ er
 }
 
 // lockPath waits for the running Write of a path.
-func (l *locks) lockPath(ctx context.Context, p string) (unlock func(), _ error) {
+func (l *shared) lockPath(ctx context.Context, p string) (unlock func(), _ error) {
 	for {
 		l.mu.Lock()
 		ended, running := l.writing[p]
@@ -116,12 +130,5 @@ func (l *locks) lockPath(ctx context.Context, p string) (unlock func(), _ error)
 		case <-ctx.Done():
 			return nil, context.Cause(ctx)
 		}
-	}
-}
-
-// contain turns a panic into an error. boxo trusts the sizes in a node, and a stranger may have made the node.
-func contain(err *error) {
-	if cause := recover(); cause != nil {
-		*err = fmt.Errorf("malformed UnixFS node: %v", cause)
 	}
 }

@@ -87,7 +87,7 @@ func random(seed byte, size int) []byte {
 func TestWritesMatchAByteSlice(t *testing.T) {
 	for seed := range uint64(12) {
 		f, rng := open(t, node.Options{}), rand.New(rand.NewPCG(seed, 0))
-		o := mfs.WriteOptions{Create: true, Format: cid.Prefix{Version: seed % 2, Codec: cid.DagProtobuf, MhType: 0x12, MhLength: -1}}
+		o := mfs.WriteOptions{Create: true, Format: &cid.Prefix{Version: seed % 2, Codec: cid.DagProtobuf, MhType: 0x12, MhLength: -1}}
 		var want []byte
 		if seed%4 > 1 { // a file of another layout
 			want = random(9, []int{9, 300_000, 600_000}[seed/4])
@@ -167,6 +167,7 @@ func TestConcurrentCallsAndCollections(t *testing.T) {
 	whole := random(1, count*size)
 	for i := range count {
 		writers.Go(func() {
+			f := f.flushing(i%3 == 0)
 			part, name := whole[i*size:][:size], fmt.Sprint("/", i)
 			err := errors.Join(f.put("/tmp"+name, part), f.Mkdir(ctx, "/done", true, nil), f.Move(ctx, "/tmp"+name, "/done"),
 				f.Write(ctx, "/whole", bytes.NewReader(part), mfs.WriteOptions{Create: true, Offset: int64(i * size)}))

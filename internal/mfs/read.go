@@ -1,19 +1,16 @@
 package mfs
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"io"
 	"io/fs"
 	"path"
-	"strings"
 	"time"
 
-	ft "github.com/ipfs/boxo/ipld/unixfs"
-	uio "github.com/ipfs/boxo/ipld/unixfs/io"
 	"github.com/ipfs/go-cid"
-	ipld "github.com/ipfs/go-ipld-format"
 
 	"github.com/p2pnode/p2pnode/block"
 	"github.com/p2pnode/p2pnode/internal/retain"
@@ -31,92 +28,73 @@ type Entry struct {
 	Links   int
 	Mode    fs.FileMode // 0 if none is recorded
 	ModTime time.Time   // zero if none is recorded
+
+	regular bool // a file, and no symbolic link
 }
 
-// view calls read with the current root, whose blocks stay until it returns.
-func (f *FS) view(ctx context.Context, read func(ctx context.Context, d *dag, root cid.Cid) error) (err error) {
+// view calls read with the current tree, whose blocks stay until it returns.
+func (f *FS) view(ctx context.Context, read func(context.Context, *tree) error) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	f.adoptRestored(ctx)
-	state, release, err := f.snapshot(ctx)
+	t, _, release, err := f.current(ctx, f.network(ctx))
 	if err != nil {
 		return err
 	}
 	defer release()
-	defer contain(&err)
-	return read(ctx, newDAG(f.network(ctx)), rootOf(state))
+	return read(ctx, t)
 }
 
-// viewPath is view for the node at one path.
-func (f *FS) viewPath(ctx context.Context, p string, read func(context.Context, *dag, ipld.Node) error) error {
+// viewPath is view for the entry at one path. A folder with unflushed changes has no CID yet, so it is flushed first.
+func (f *FS) viewPath(ctx context.Context, p string, read func(context.Context, *dag, Entry) error) error {
 	p, err := clean(p)
 	if err != nil {
 		return err
 	}
-	return f.view(ctx, func(ctx context.Context, d *dag, root cid.Cid) error {
-		nd, err := lookup(ctx, d, root, p)
+	return f.view(ctx, func(ctx context.Context, t *tree) error {
+		entry, err := t.lookup(ctx, p)
 		if err != nil {
 			return err
 		}
-		return read(ctx, d, nd)
+		if !entry.sealed() {
+			if err := f.flush(ctx); err != nil {
+				return err
+			}
+			stored, release, err := f.snapshot(ctx)
+			if err != nil {
+				return err
+			}
+			defer release()
+			t.root = &inode{link: codec.Link{Cid: rootOf(stored)}}
+			if entry, err = t.lookup(ctx, p); err != nil {
+				return err
+			}
+		}
+		e, err := t.describe(ctx, path.Base(p), entry.link.Cid)
+		if err != nil {
+			return err
+		}
+		return read(ctx, t.dag, e)
 	})
 }
 
-// lookup returns the node at a clean path.
-func lookup(ctx context.Context, d *dag, root cid.Cid, p string) (ipld.Node, error) {
-	nd, err := d.Get(ctx, root)
-	names := strings.FieldsFunc(p, func(r rune) bool { return r == '/' })
-	for i := 0; i < len(names) && err == nil; i++ {
-		if !isFolder(nd) {
-			return nil, fmt.Errorf("cannot access %s: Not a directory", strings.Join(names[:i+1], "/"))
-		}
-		var dir uio.Directory
-		if dir, err = uio.NewDirectoryFromNode(d, nd); err == nil {
-			nd, err = dir.Find(ctx, names[i])
-		}
+func (d *dag) describe(ctx context.Context, name string, c cid.Cid) (Entry, error) {
+	p, l, err := d.load(ctx, c)
+	e := Entry{Name: name, Cid: c, Folder: p.isFolder(), DAGSize: l.Tsize, Links: len(p.Links), Mode: p.Mode, ModTime: p.ModTime, regular: p.isFile()}
+	if !e.Folder {
+		e.Size = p.size()
+	} else if e.Mode != 0 {
+		e.Mode |= fs.ModeDir
 	}
-	return nd, err
-}
-
-func isFolder(nd ipld.Node) bool {
-	meta, err := ft.ExtractFSNode(nd)
-	return err == nil && meta.IsDir()
-}
-
-// checkFile fails for a folder or a symbolic link.
-func checkFile(nd ipld.Node, p string) error {
-	if meta, err := ft.ExtractFSNode(nd); err == nil && meta.Type() != ft.TFile && meta.Type() != ft.TRaw {
-		return fmt.Errorf("%s was not a file", p)
+	if p.Type == codec.TypeSymlink {
+		e.Mode = fs.ModeSymlink | cmp.Or(e.Mode, fs.ModePerm)
 	}
-	return nil
-}
-
-func describe(name string, nd ipld.Node) (e Entry, err error) {
-	e = Entry{Name: name, Cid: nd.Cid(), Links: len(nd.Links())}
-	if e.DAGSize, err = nd.Size(); err != nil {
-		return e, err
-	}
-	meta, err := ft.ExtractFSNode(nd)
-	if errors.Is(err, ft.ErrNotProtoNode) {
-		e.Size = e.DAGSize
-		return e, nil
-	}
-	if err != nil {
-		return e, err
-	}
-	e.Folder, e.Size, e.Mode, e.ModTime = meta.IsDir(), meta.FileSize(), meta.Mode(), meta.ModTime()
-	if e.Mode == 0 && meta.Type() == ft.TSymlink {
-		e.Mode = fs.ModeSymlink | fs.ModePerm
-	}
-	return e, nil
+	return e, err
 }
 
 // Stat describes the entry at a path.
 func (f *FS) Stat(ctx context.Context, p string) (e Entry, err error) {
-	err = f.viewPath(ctx, p, func(_ context.Context, _ *dag, nd ipld.Node) error {
-		e, err = describe(path.Base(p), nd)
-		return err
-	})
+	err = f.viewPath(ctx, p, func(_ context.Context, _ *dag, found Entry) error { e = found; return nil })
 	return e, err
 }
 
@@ -124,11 +102,7 @@ func (f *FS) Stat(ctx context.Context, p string) (e Entry, err error) {
 func (f *FS) StatCid(ctx context.Context, c cid.Cid) (Entry, error) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	nd, err := newDAG(f.network(ctx)).Get(ctx, c)
-	if err != nil {
-		return Entry{}, err
-	}
-	return describe("", nd)
+	return f.newDAG(f.network(ctx)).describe(ctx, "", c)
 }
 
 // Stored returns the bytes of the blocks below c that are here, and whether those are all. A block counts as often as
@@ -170,17 +144,14 @@ func (f *FS) Stored(ctx context.Context, c cid.Cid) (size uint64, complete bool,
 // List returns the entries of a folder, or the one of a file. Unless long is true they have only names, and their
 // blocks are not needed.
 func (f *FS) List(ctx context.Context, p string, long bool) (entries []Entry, err error) {
-	err = f.viewPath(ctx, p, func(ctx context.Context, d *dag, nd ipld.Node) error {
-		if !isFolder(nd) {
-			entries = []Entry{{Name: path.Base(p), Cid: nd.Cid()}}
-		} else if entries, err = names(ctx, d, nd, long); err != nil {
+	err = f.viewPath(ctx, p, func(ctx context.Context, d *dag, e Entry) error {
+		if !e.Folder {
+			entries = []Entry{{Name: path.Base(p), Cid: e.Cid}}
+		} else if entries, err = names(ctx, d, e.Cid, long); err != nil {
 			return err
 		}
 		for i := 0; long && i < len(entries); i++ {
-			if nd, err = d.Get(ctx, entries[i].Cid); err == nil {
-				entries[i], err = describe(entries[i].Name, nd)
-			}
-			if err != nil {
+			if entries[i], err = d.describe(ctx, entries[i].Name, entries[i].Cid); err != nil {
 				return err
 			}
 		}
@@ -193,17 +164,17 @@ func (f *FS) List(ctx context.Context, p string, long bool) (entries []Entry, er
 const listMax = 1 << 20
 
 // names lists a folder. With prefetch it also fetches the entries' first blocks, many at a time.
-func names(ctx context.Context, d *dag, folder ipld.Node, prefetch bool) (entries []Entry, _ error) {
+func names(ctx context.Context, d *dag, folder cid.Cid, prefetch bool) (entries []Entry, _ error) {
 	list := unixfs.Names
 	if prefetch {
 		list = unixfs.List
 	}
-	for l, err := range list(ctx, d.from, folder.Cid()) {
+	for l, err := range list(ctx, d.from, folder) {
 		if err != nil && l.Name == "" {
 			return nil, err
 		}
 		if len(entries) == listMax {
-			return nil, fmt.Errorf("list %s: the folder has more than %d entries; use ls with its CID", folder.Cid(), listMax)
+			return nil, fmt.Errorf("list %s: the folder has more than %d entries; use ls with its CID", folder, listMax)
 		}
 		entries = append(entries, Entry{Name: l.Name, Cid: l.Cid})
 	}
@@ -216,13 +187,9 @@ func (f *FS) Read(ctx context.Context, p string, offset, count int64, use func(r
 	if offset < 0 {
 		return errors.New("cannot specify negative offset")
 	}
-	return f.viewPath(ctx, p, func(ctx context.Context, _ *dag, nd ipld.Node) error {
-		e, err := describe(p, nd)
-		if err == nil {
-			err = checkFile(nd, p)
-		}
-		if err != nil {
-			return err
+	return f.viewPath(ctx, p, func(ctx context.Context, _ *dag, e Entry) error {
+		if !e.regular {
+			return fmt.Errorf("%s was not a file", p)
 		}
 		if uint64(offset) > e.Size {
 			return fmt.Errorf("offset was past end of file (%d > %d)", offset, e.Size)
@@ -245,9 +212,12 @@ func (f *FS) Read(ctx context.Context, p string, offset, count int64, use func(r
 	})
 }
 
-// Flush returns the CID at a path and advertises it. There is nothing to write, since every change is on disk. For the
-// root it also notes if the blocks that were missing have all arrived.
+// Flush stores all unflushed changes, and returns and advertises the CID at a path. For the root it also notes if the
+// blocks that were missing have all arrived.
 func (f *FS) Flush(ctx context.Context, p string) (cid.Cid, error) {
+	if err := f.flush(ctx); err != nil {
+		return cid.Undef, err
+	}
 	e, err := f.Stat(ctx, p)
 	if err != nil {
 		return cid.Undef, err

@@ -1,32 +1,31 @@
 package mfs
 
 import (
+	"bytes"
 	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"io"
-	"io/fs"
 	"path"
+	"time"
 
 	chunker "github.com/ipfs/boxo/chunker"
-	"github.com/ipfs/boxo/ipld/merkledag"
-	ft "github.com/ipfs/boxo/ipld/unixfs"
-	"github.com/ipfs/boxo/ipld/unixfs/mod"
-	boxo "github.com/ipfs/boxo/mfs"
 	"github.com/ipfs/go-cid"
-	ipld "github.com/ipfs/go-ipld-format"
 
 	"github.com/p2pnode/p2pnode/block"
+	"github.com/p2pnode/p2pnode/unixfs/codec"
 )
 
 const (
-	// pieceSize is how much boxo gets at a time. Above 2 MiB the pieces decide where it cuts leaves, and so the CID;
-	// Kubo reads a local file in pieces of this size.
-	pieceSize = 32 << 10
+	// pieceSize is how much is written at a time. The pieces decide where leaves are cut, and so the CID; Kubo writes a
+	// local file in pieces of this size.
+	pieceSize = 2<<20 + 32<<10
+	// gapLeafSize is the size of the leaves of zeros before a write beyond the end, as in Kubo.
+	gapLeafSize = 4096
 	// batchSize is how many bytes a write collects before it stores them, since the store syncs for each batch.
 	batchSize = 8 << 20
-	// gapMax bounds how far beyond a file's end a write may begin. boxo hashes the zeros between, and cannot be stopped.
+	// gapMax bounds how far beyond a file's end a write may begin. The zeros between are all hashed.
 	gapMax = 1 << 30
 )
 
@@ -37,7 +36,7 @@ type WriteOptions struct {
 	Parents   bool        // makes the missing folders above it
 	Truncate  bool        // empties the file first
 	RawLeaves *bool       // nil: only for CIDv1
-	Format    cid.Builder // of a new file and new folders; nil: that of the root
+	Format    *cid.Prefix // of a new file and new folders; nil: that of the root
 }
 
 // Write writes the content of r into a file. Writes to one path take turns. If another call changes that entry
@@ -55,22 +54,22 @@ func (f *FS) Write(ctx context.Context, p string, r io.Reader, o WriteOptions) e
 		return err
 	}
 	defer unlock()
-	return f.view(ctx, func(ctx context.Context, d *dag, root cid.Cid) error {
-		old, before, err := openForWrite(ctx, d, root, p, o)
+	return f.view(ctx, func(ctx context.Context, t *tree) error {
+		old, before, err := t.openForWrite(ctx, p, o)
 		if err != nil {
 			return err
 		}
 		return f.node.Stage(func(to block.Putter) error {
-			written, err := f.modify(ctx, d, to, old, r, o)
+			written, err := f.modify(ctx, t.dag, to, old, r, o)
 			if err != nil {
 				return err
 			}
-			if err := f.store(ctx, to, d.takeBelow(written.Cid())); err != nil {
+			if err := f.store(ctx, to, t.takeBelow(written.Cid)); err != nil {
 				return err
 			}
-			err = f.editTo(ctx, to, func(_ context.Context, t *tree) error { return t.replace(p, before, written, o) })
+			err = f.editTo(ctx, to, written.Cid, func(ctx context.Context, t *tree) error { return t.replace(ctx, p, before, written, o) })
 			if err == nil {
-				f.advertise(ctx, written.Cid())
+				f.advertise(ctx, written.Cid)
 			}
 			return err
 		})
@@ -78,100 +77,78 @@ func (f *FS) Write(ctx context.Context, p string, r io.Reader, o WriteOptions) e
 }
 
 // openForWrite returns the node that a write starts from, and the CID at its path, which is undefined for a new file.
-func openForWrite(ctx context.Context, d *dag, root cid.Cid, p string, o WriteOptions) (ipld.Node, cid.Cid, error) {
-	nd, err := lookup(ctx, d, root, p)
+func (t *tree) openForWrite(ctx context.Context, p string, o WriteOptions) (part, cid.Cid, error) {
+	entry, err := t.lookup(ctx, p)
 	if err == nil {
-		return nd, nd.Cid(), checkFile(nd, p)
+		file, err := t.open(ctx, entry)
+		if err == nil && !file.part.isFile() {
+			err = fmt.Errorf("%s was not a file", p)
+		}
+		return file.part, entry.link.Cid, err
 	}
-	if !errors.Is(err, fs.ErrNotExist) || !o.Create {
-		return nil, cid.Undef, err
+	if !isAbsent(err) || !o.Create {
+		return part{}, cid.Undef, err
 	}
-	if _, err := lookup(ctx, d, root, path.Dir(p)); err != nil && !o.Parents {
-		return nil, cid.Undef, err
+	if _, err := t.lookup(ctx, path.Dir(p)); err != nil && !o.Parents {
+		return part{}, cid.Undef, err
 	}
-	fresh := merkledag.NodeWithData(ft.FilePBData(nil, 0))
-	if o.Format == nil {
-		o.Format = root.Prefix()
-	}
-	return fresh, cid.Undef, fresh.SetCidBuilder(o.Format)
+	return part{codec.Node{Type: codec.TypeFile}, t.format(o.Format)}, cid.Undef, nil
 }
 
 // modify returns the root of the changed file. Its last blocks are still in d.
-func (f *FS) modify(ctx context.Context, d *dag, to block.Putter, old ipld.Node, r io.Reader, o WriteOptions) (ipld.Node, error) {
-	m, err := mod.NewDagModifier(ctx, old, d, chunker.DefaultSplitter)
+func (f *FS) modify(ctx context.Context, d *dag, to block.Putter, file part, r io.Reader, o WriteOptions) (codec.Link, error) {
+	e := editor{dag: d, format: file.format, rawLeaves: *cmp.Or(o.RawLeaves, new(file.format.Version > 0))}
+	file, err := e.adopt(file)
+	if err == nil && o.Truncate {
+		file, err = e.truncate(ctx, file, 0)
+	}
+	if gap := o.Offset - int64(file.Size); err == nil && gap > gapMax {
+		err = fmt.Errorf("offset %d is more than %d bytes beyond the end of the file", o.Offset, gapMax)
+	} else if err == nil && gap > 0 {
+		file, err = e.extend(ctx, file, chunker.NewSizeSplitter(io.LimitReader(zeros{}, gap), gapLeafSize))
+	}
+	var piece bytes.Buffer
+	offset := uint64(o.Offset)
+	for n := int64(pieceSize); err == nil && n == pieceSize; offset += uint64(n) {
+		n, err = piece.ReadFrom(io.LimitReader(r, pieceSize))
+		if err = cmp.Or(err, ctx.Err()); err == nil {
+			file, err = e.overwrite(ctx, file, offset, piece.Next(int(min(uint64(n), file.Size-offset))), 0)
+		}
+		if err == nil && piece.Len() > 0 {
+			file, err = e.extend(ctx, file, chunker.NewSizeSplitter(&piece, min(int64(piece.Len()), chunker.DefaultBlockSize)))
+		}
+		if err == nil {
+			err = f.store(ctx, to, d.take(batchSize))
+		}
+	}
 	if err != nil {
-		return nil, err
+		return codec.Link{}, err
 	}
-	if o.RawLeaves != nil {
-		m.RawLeaves = *o.RawLeaves
+	if !file.ModTime.IsZero() && (o.Truncate || offset > uint64(o.Offset)) {
+		file.ModTime = time.Now()
 	}
-	if o.Truncate {
-		if err := m.Truncate(0); err != nil {
-			return nil, err
-		}
-	}
-	if size, err := m.Size(); err != nil || o.Offset-max(size, 0) > gapMax {
-		return nil, cmp.Or(err, fmt.Errorf("offset %d is more than %d bytes beyond the end of the file", o.Offset, gapMax))
-	}
-	if _, err := m.Seek(o.Offset, io.SeekStart); err != nil {
-		return nil, err
-	}
-	piece := make([]byte, pieceSize)
-	for {
-		n, err := fill(r, piece)
-		if err = cmp.Or(err, ctx.Err()); err != nil {
-			return nil, err
-		}
-		if n == 0 {
-			break
-		}
-		if _, err := m.Write(piece[:n]); err != nil {
-			return nil, err
-		}
-		if err := f.store(ctx, to, d.take(batchSize)); err != nil {
-			return nil, err
-		}
-	}
-	nd, err := m.GetNode()
-	if err = cmp.Or(d.err(), err); err != nil {
-		return nil, err
-	}
-	return nd, d.Add(ctx, nd)
+	return e.finish(file)
 }
 
-// fill reads until p is full or r ends. Unlike io.ReadFull it tells the end from an upload that was cut off.
-func fill(r io.Reader, p []byte) (n int, err error) {
-	for n < len(p) && err == nil {
-		var more int
-		more, err = r.Read(p[n:])
-		n += more
-	}
-	if err == io.EOF {
-		err = nil
-	}
-	return n, err
-}
+type zeros struct{}
+
+func (zeros) Read(p []byte) (int, error) { clear(p); return len(p), nil }
 
 // replace puts a written file at its path, unless that no longer holds what the write started from.
-func (t *tree) replace(p string, before cid.Cid, written ipld.Node, o WriteOptions) error {
+func (t *tree) replace(ctx context.Context, p string, before cid.Cid, written codec.Link, o WriteOptions) error {
 	now := cid.Undef
-	entry, err := boxo.Lookup(t.Root, p)
-	if err == nil {
-		var nd ipld.Node
-		if nd, err = entry.GetNode(); err == nil {
-			now = nd.Cid()
-		}
-	}
-	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+	if entry, err := t.lookup(ctx, p); err == nil {
+		now = entry.link.Cid
+	} else if !isAbsent(err) {
 		return err
 	}
 	if now != before {
 		return fmt.Errorf("write %s: another call changed the file meanwhile; nothing was written, so repeat the write", p)
 	}
 	if o.Parents {
-		if err := t.mkdir(path.Dir(p), true, o.Format); err != nil {
+		if err := t.mkdir(ctx, path.Dir(p), true, o.Format); err != nil {
 			return err
 		}
 	}
-	return t.put(p, written, true)
+	return t.put(ctx, p, &inode{link: written}, true)
 }

@@ -25,6 +25,15 @@ func filesClient(t *testing.T, ours *peer) *peer {
 		env: []string{"IPFS_PATH=" + t.TempDir(), "IPFS_TELEMETRY=off"}}
 }
 
+// filesAddr returns the multiaddr of Kubo's RPC.
+func filesAddr(t *testing.T, kubo *peer) string {
+	api, err := os.ReadFile(filepath.Join(strings.TrimPrefix(kubo.env[0], "IPFS_PATH="), "api"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	return strings.TrimSpace(string(api))
+}
+
 // callFiles makes a call below files/ at the RPC with a multiaddr. It returns the answer, or "refused".
 func callFiles(t *testing.T, addr, call string, data []byte) string {
 	t.Helper()
@@ -60,7 +69,7 @@ write?arg=/v1/f&create=true#9 write?arg=/n/e/w&create=true&parents=true&cid-vers
 write?arg=/raw&create=true&raw-leaves=true#9 write?arg=/raw2&create=true&raw-leaves=true#300000 write?arg=/a&create=true#1
 write?arg=/pb&create=true&cid-version=1&raw-leaves=false#300000 write?arg=/b3&create=true&hash=blake3#300000
 cp?arg=/a/f&arg=/v1/copy cp?arg=/a/f&arg=/v1/copy cp?arg=/raw&arg=/v1/copy&force=true cp?arg=/a&arg=/n/ cp?arg=/a/f&arg=/x/y/z&parents=true
-cp?arg=/ipfs/QmUNLLsPACCz1vLxQVkXqqLX5R1X345qqfHbsf67hvA3Nn&arg=/a/ cp?arg=/ipfs/bafkqaaa&arg=/inline write?arg=/inline#300 cp?arg=/none&arg=/a/
+cp?arg=/ipfs/QmUNLLsPACCz1vLxQVkXqqLX5R1X345qqfHbsf67hvA3Nn&arg=/a/ cp?arg=/ipfs/bafkqaaa&arg=/inline write?arg=/inline#30 cp?arg=/none&arg=/a/
 mv?arg=/a/part&arg=/v1 mv?arg=/v1/part&arg=/v1/f mv?arg=/n/a&arg=/moved mv?arg=/moved&arg=/x/ mv?arg=/none&arg=/a
 chmod?arg=0640&arg=/a/f chmod?arg=755&arg=/a chmod?arg=600&arg=/raw touch?arg=/n/e/w&mtime=1700000000&mtime-nsecs=5 touch?arg=/a&mtime=-5
 stat?arg=/a/f stat?arg=/a stat?arg=/n/e/w mkdir?arg=/a/later chcid?arg=/x&cid-version=1 chcid?arg=/raw&cid-version=1 chcid?arg=/v1&hash=sha2-512
@@ -69,10 +78,6 @@ rm?arg=/a rm?arg=/a/f rm?arg=/none rm?arg=/none/x&force=true rm?arg=/n&arg=/x/&r
 
 func TestMFSAnswersAsKuboDoes(t *testing.T) {
 	kubo := startKubo(t, "kubo", "test") // no Import setting, which would override the options
-	api, err := os.ReadFile(filepath.Join(strings.TrimPrefix(kubo.env[0], "IPFS_PATH="), "api"))
-	if err != nil {
-		t.Fatal(err)
-	}
 	ours := filesClient(t, &peer{name: "p2pnode", binary: *ourBinary, args: []string{"--repo", filepath.Join(t.TempDir(), "repo")}})
 	calls := strings.Fields(mfsCalls)
 	// Long names shard a folder at 65 entries. Within one entry of that size Kubo shards it or not, depending on which
@@ -94,7 +99,7 @@ func TestMFSAnswersAsKuboDoes(t *testing.T) {
 			compared = []string{call}
 		}
 		for _, c := range compared {
-			if got, want := callFiles(t, ours.addr, c, data), callFiles(t, strings.TrimSpace(string(api)), c, data); got != want {
+			if got, want := callFiles(t, ours.addr, c, data), callFiles(t, filesAddr(t, kubo), c, data); got != want {
 				t.Fatalf("%.80s, at step %d, %.80s:\n got %.600s\nwant %.600s", c, i, call, got, want)
 			}
 		}

@@ -1,0 +1,94 @@
+package mfs
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"sync"
+
+	"github.com/ipfs/go-cid"
+	"github.com/multiformats/go-multihash"
+
+	"github.com/p2pnode/p2pnode/block"
+	"github.com/p2pnode/p2pnode/unixfs/codec"
+)
+
+var errNotUnixFS = errors.New("source must be a valid UnixFS (dag-pb or raw codec)")
+
+// A part is a decoded block of a file or folder. Its slices are shared. The links of a folder are sorted by name.
+type part struct {
+	codec.Node
+	format cid.Prefix
+}
+
+func (p part) isFolder() bool { return p.Type == codec.TypeDir || p.Type == codec.TypeShard }
+func (p part) isFile() bool   { return p.Type == codec.TypeFile || p.Type == codec.TypeRaw }
+func (p part) isRaw() bool    { return p.format.Codec == cid.Raw }
+
+// size returns the bytes of a file's content in and below p, up to codec.SizeMax.
+func (p part) size() uint64 {
+	size := uint64(len(p.Data))
+	for _, below := range p.BlockSizes {
+		size = min(size+min(below, codec.SizeMax), codec.SizeMax)
+	}
+	return size
+}
+
+func decode(b block.Block) (p part, err error) {
+	if p.format = b.Cid().Prefix(); p.isRaw() {
+		p.Node = codec.Node{Type: codec.TypeFile, Data: b.RawData(), Size: uint64(b.Size()), HasSize: true}
+		return p, nil
+	} else if p.format.Codec != cid.DagProtobuf {
+		return p, errNotUnixFS
+	}
+	if p.Node, err = codec.Decode(b); p.Type == codec.TypeShard {
+		err = p.checkShard()
+	} else if p.Type == codec.TypeDir {
+		slices.SortStableFunc(p.Links, byName)
+	}
+	if err != nil {
+		return p, fmt.Errorf("%w: %s: %w", errNotUnixFS, b.Cid(), err)
+	}
+	return p, nil
+}
+
+// newBlock hashes data in a format. Data that has outgrown an inline CID gets SHA-256.
+func newBlock(data []byte, f cid.Prefix) (block.Block, error) {
+	if f.MhType == multihash.IDENTITY && len(data) <= block.IdentitySizeMax {
+		c, err := f.Sum(data)
+		if err != nil {
+			return block.Block{}, err
+		}
+		return block.Verify(c, data)
+	}
+	return block.New(data, block.Prefix{Codec: f.Codec, Hash: f.MhType, V0: f.Version == 0 && f.Codec == cid.DagProtobuf})
+}
+
+// recentLinksMin is the size from which a folder costs more to decode than to read.
+const recentLinksMin = 64
+
+// recent keeps the last few large folders decoded. It does not show that their blocks are still stored, public
+// and not denied, so a reader gets the block first.
+type recent struct {
+	mu    sync.Mutex // guards the following fields
+	cids  [8]cid.Cid
+	parts [8]part
+	next  int
+}
+
+func (r *recent) put(c cid.Cid, p part) {
+	if p.isFolder() && len(p.Links) >= recentLinksMin {
+		r.mu.Lock()
+		defer r.mu.Unlock()
+		r.cids[r.next], r.parts[r.next], r.next = c, p, (r.next+1)%len(r.cids)
+	}
+}
+
+func (r *recent) get(c cid.Cid) (part, bool) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if i := slices.Index(r.cids[:], c); i >= 0 {
+		return r.parts[i], true
+	}
+	return part{}, false
+}
