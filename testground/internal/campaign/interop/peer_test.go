@@ -38,6 +38,7 @@ type peer struct {
 	args    []string // before every command of the client
 	env     []string
 	words   words
+	pid     int // of the daemon
 }
 
 // words are the commands of a client that both programs have under different names.
@@ -123,6 +124,7 @@ func (p *peer) daemon(t *testing.T, ready string, args ...string) string {
 	if err := cmd.Start(); err != nil {
 		t.Fatal(err)
 	}
+	p.pid = cmd.Process.Pid
 	ended := make(chan error, 1)
 	go func() { ended <- cmd.Wait() }()
 	t.Cleanup(func() {
