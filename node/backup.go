@@ -40,6 +40,7 @@ type SavedSegment struct {
 //
 // Of in-place content it holds the references, not the files. All blocks are verified, including those in have. The tar is complete even after ErrSourceDamaged.
 func (n *Node) Backup(ctx context.Context, w io.Writer, have []SavedSegment) (err error) {
+	_ = n.flushMFS(ctx)
 	ctx, call, err := n.life.Admit(ctx)
 	if err != nil {
 		return fmt.Errorf("back up: %w", err)
@@ -49,7 +50,6 @@ func (n *Node) Backup(ctx context.Context, w io.Writer, have []SavedSegment) (er
 	if n.disk == nil || !ok {
 		return fmt.Errorf("back up: %w", ErrNoFolder)
 	}
-	_ = n.flushMFS(ctx)
 	segments := make([]backup.Segment, len(have))
 	for i, s := range have {
 		segments[i] = backup.Segment(s)

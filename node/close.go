@@ -1,6 +1,7 @@
 package node
 
 import (
+	"cmp"
 	"context"
 	"errors"
 )
@@ -14,9 +15,12 @@ func (n *Node) Close() error {
 	if n.life == nil {
 		return nil
 	}
+	var flushErr error
+	if !n.deferredMFS.closing.Swap(true) { // outside closeOnce, since a callback may call Close
+		flushErr = n.flushMFS(context.Background())
+	}
 	n.closeOnce.Do(func() {
-		n.deferredMFS.closing.Store(true)
-		n.closeErr = n.flushMFS(context.Background())
+		n.closeErr = flushErr
 		n.life.Close(ErrClosed)
 		if n.stop != nil {
 			n.stopDocs() // while what they need is there
@@ -29,5 +33,5 @@ func (n *Node) Close() error {
 			n.closeErr = errors.Join(n.closeErr, n.closers[i]())
 		}
 	})
-	return n.closeErr
+	return cmp.Or(n.closeErr, flushErr)
 }

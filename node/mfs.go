@@ -69,7 +69,8 @@ type deferredMFS struct {
 }
 
 // DeferMFS declares that the caller keeps changes of MFS in memory, and that flush stores them. Backup, Restore and
-// Close call the latest such function first. After an error the caller must not keep the changes back.
+// Close call the latest such function first; a second Close interrupts it. After an error of DeferMFS the caller must
+// not keep the changes back.
 func (n *Node) DeferMFS(flush func(context.Context) error) error {
 	err := n.life.Err()
 	switch {

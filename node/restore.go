@@ -49,6 +49,7 @@ type RestoreResult struct {
 // If old roots are unreadable, every unreferenced block gets a private pin, so that it is neither collected nor
 // revealed to peers.
 func (n *Node) Restore(ctx context.Context, paths []string, o RestoreOptions) (_ RestoreResult, err error) {
+	_ = n.flushMFS(ctx)
 	ctx, call, err := n.life.Admit(ctx)
 	if err != nil {
 		return RestoreResult{}, fmt.Errorf("restore: %w", err)
@@ -60,7 +61,6 @@ func (n *Node) Restore(ctx context.Context, paths []string, o RestoreOptions) (_
 	if err := n.upgrade(); err != nil { // the blocks are private until a public root reaches them
 		return RestoreResult{}, fmt.Errorf("restore: %w", err)
 	}
-	_ = n.flushMFS(ctx)
 	target := backup.Target{Dir: n.dir, State: n.state, Keeper: n.keeper, Labels: n.access, Pins: n.pins, Docs: n.docs, Names: n.names,
 		Provide: n.provide, Receive: n.holders.Restore}
 	res, err := target.Restore(ctx, paths, backup.Options{
