@@ -46,10 +46,22 @@ const bufferSize = 64 << 10
 
 // Write exports d, whose edits must be sealed, reading its commits from blocks.
 func Write(w io.Writer, d *crdt.Doc, blocks crdt.Blocks) error {
+	return WriteWithCheckpoints(w, d, blocks, nil)
+}
+
+// WriteWithCheckpoints is Write with former heads, oldest first, which the root lists with the present ones. They let an
+// importer serve a long history in parts. Too many are thinned out evenly.
+func WriteWithCheckpoints(w io.Writer, d *crdt.Doc, blocks crdt.Blocks, checkpoints []crdt.Head) error {
 	heads, err := d.Heads()
 	if err != nil {
 		return fmt.Errorf("export: %w", err)
 	}
+	n := min(len(checkpoints), commit.HeadsMax-len(heads))
+	for i := range n {
+		heads = append(heads, checkpoints[i*len(checkpoints)/n])
+	}
+	slices.SortFunc(heads, func(a, b crdt.Head) int { return a.ID.Compare(b.ID) })
+	heads = slices.CompactFunc(heads, func(a, b crdt.Head) bool { return a.ID == b.ID })
 	root := &commit.Heads{Doc: d.ID()}
 	for _, h := range heads {
 		root.Heads = append(root.Heads, commit.Parent(h))
@@ -95,8 +107,8 @@ func Write(w io.Writer, d *crdt.Doc, blocks crdt.Blocks) error {
 // Archive is the result of Read.
 type Archive struct {
 	Doc    commit.ID
-	Heads  []crdt.Head
-	Base   *crdt.Base // the start of a compacted history, or nil
+	Heads  []crdt.Head // with any checkpoints
+	Base   *crdt.Base  // the start of a compacted history, or nil
 	Blocks []block.Block
 }
 

@@ -18,7 +18,8 @@ type candidate struct {
 	core    *crdt.Doc
 	shelf   *shelf
 	applied []block.Block
-	size    int // bytes received from a peer
+	signed  []crdt.Head // all that came with the commits
+	size    int         // bytes received from a peer
 }
 
 // newCandidate starts from a peer's base. It returns nil if the base's horizon is here already, as
@@ -78,6 +79,9 @@ func (d *Doc) absorb(ctx context.Context, from peer.ID, b *candidate) (applied i
 	}
 	if h.Private != d.private {
 		return 0, fmt.Errorf("the document was added with the other version; forget it and add it again: %w", crdt.ErrVersion)
+	}
+	if err := d.saveCheckpoints(ctx, b); err != nil {
+		return 0, err
 	}
 	if err := d.enter(ctx); err != nil {
 		return 0, err

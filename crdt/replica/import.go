@@ -28,18 +28,7 @@ func (r *Replica) Import(ctx context.Context, in io.Reader, name string) (_ *Doc
 	if err != nil {
 		return nil, err
 	}
-	var b *candidate
-	if err := sheltered(a, func() (err error) { b, err = r.verify(a); return err }); err != nil {
-		return nil, err
-	}
-	h, err := b.history()
-	if err == nil && h.Private {
-		err = r.dropPlaceholder(ctx, a.Doc)
-	}
-	if err != nil {
-		return nil, err
-	}
-	d, created, err := r.ensure(ctx, a.Doc, HideTickets(name), h)
+	d, b, created, err := r.ensureArchive(ctx, a, HideTickets(name))
 	if err != nil || created {
 		return d, err
 	}
@@ -56,6 +45,24 @@ func (r *Replica) Import(ctx context.Context, in io.Reader, name string) (_ *Doc
 	return d, nil
 }
 
+// ensureArchive verifies an archive, and adds its document if that is new. Otherwise the caller has it absorb the candidate.
+func (r *Replica) ensureArchive(ctx context.Context, a *archive.Archive, name string) (d *Doc, b *candidate, created bool, err error) {
+	if err := sheltered(a, func() (err error) { b, err = r.verify(a); return err }); err != nil {
+		return nil, nil, false, err
+	}
+	h, err := b.history()
+	if err == nil && h.Private {
+		err = r.dropPlaceholder(ctx, a.Doc)
+	}
+	if err != nil {
+		return nil, nil, false, err
+	}
+	if d, created, err = r.ensure(ctx, a.Doc, name, h); created {
+		err = d.saveCheckpoints(context.WithoutCancel(ctx), b)
+	}
+	return d, b, created, err
+}
+
 func readArchive(ctx context.Context, in io.Reader) (a *archive.Archive, err error) {
 	if in == nil {
 		return nil, fmt.Errorf("import: %w", ctxio.ErrNilReader)
@@ -69,7 +76,7 @@ func readArchive(ctx context.Context, in io.Reader) (a *archive.Archive, err err
 
 // verify applies an archive to an empty document, which checks that it is whole and authentic.
 func (r *Replica) verify(a *archive.Archive) (b *candidate, err error) {
-	b = &candidate{base: a.Base, shelf: newShelf(r.store)}
+	b = &candidate{base: a.Base, signed: a.Heads, shelf: newShelf(r.store)}
 	b.shelf.keep(a.Blocks...)
 	if b.core, err = a.Open(r.author, b.shelf); err != nil {
 		return nil, err

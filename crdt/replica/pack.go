@@ -71,18 +71,27 @@ func (p *packer) liveHeads(ctx context.Context, heads []crdt.Head) ([]crdt.Head,
 	})
 }
 
-// section writes the commits with these numbers. It fails rather than exceed the size limit, which
-// the receiver would hold against this node.
+// section writes the commits with these numbers, in several sections if they are many. It fails rather than exceed the
+// size limit, which the receiver would hold against this node.
 func (p *packer) section(ctx context.Context, heads []crdt.Head, numbers []uint64) error {
-	if err := p.bundle.Heads(heads); err != nil {
-		return err
-	}
-	size := 0
+	var held []block.Block
+	size, due := 0, splitSize
 	write := func(b block.Block) error {
-		if size += b.Size() + wire.BlockSize; size > wire.SectionSizeMax {
-			return fmt.Errorf("pack a section of more than %d bytes: %w", wire.SectionSizeMax, wire.ErrLimit)
+		if size+b.Size()+wire.BlockSize > due {
+			s, rest, err := p.doc.split(ctx, held)
+			if err == nil && len(s.Heads) > 0 {
+				err = p.write(s)
+			}
+			if err != nil {
+				return err
+			}
+			held, size = rest, size-sizeOf(s)
+			due = min(size+splitSize, wire.SectionSizeMax)
 		}
-		return p.bundle.Block(b)
+		if held, size = append(held, b), size+b.Size()+wire.BlockSize; size > wire.SectionSizeMax {
+			return fmt.Errorf("pack more than %d bytes without a signature: %w; restore the backup again, or import a new export", wire.SectionSizeMax, wire.ErrLimit)
+		}
+		return nil
 	}
 	for len(numbers) > 0 {
 		k := 1 // those in a row are read at once
@@ -95,5 +104,13 @@ func (p *packer) section(ctx context.Context, heads []crdt.Head, numbers []uint6
 		}
 		numbers = numbers[k:]
 	}
-	return nil
+	return p.write(wire.Section{Heads: heads, Blocks: held})
+}
+
+func (p *packer) write(s wire.Section) error {
+	err := p.bundle.Heads(s.Heads)
+	for i := 0; i < len(s.Blocks) && err == nil; i++ {
+		err = p.bundle.Block(s.Blocks[i])
+	}
+	return err
 }

@@ -219,6 +219,10 @@ func (d *Doc) Export(ctx context.Context, w io.Writer) (err error) {
 		if core.Len() == 0 {
 			return fmt.Errorf("export %s: %w", d.id, ErrEmpty)
 		}
-		return archive.Write(ctxio.Writer(ctx, w), core, newShelf(d.replica.store))
+		checkpoints, err := d.checkpoints(ctx, core)
+		if err != nil {
+			return err
+		}
+		return archive.WriteWithCheckpoints(ctxio.Writer(ctx, w), core, newShelf(d.replica.store), checkpoints)
 	})
 }

@@ -83,7 +83,7 @@ func (b *candidate) apply(blocks []block.Block, heads []crdt.Head) error {
 	if rejected := invalid(report); err == nil && len(rejected) > 0 {
 		err = rejected[0].Err
 	}
-	b.applied = append(b.applied, report.Applied...)
+	b.applied, b.signed = append(b.applied, report.Applied...), append(b.signed, heads...)
 	return err
 }
 
@@ -146,6 +146,10 @@ func (d *Doc) withLocal(ctx context.Context, b *candidate, tip store.Tip) (store
 	}
 	if err != nil {
 		return store.History{}, fmt.Errorf("merge the history before the horizon: %w", err)
+	}
+	checkpoints, err := d.checkpoints(ctx, b.core) // the marks go with the local log
+	if err := errors.Join(err, d.replica.store.PutCheckpoints(ctx, d.id, checkpoints)); err != nil {
+		return store.History{}, err
 	}
 	return b.history()
 }

@@ -11,6 +11,7 @@ import (
 	"github.com/p2pnode/p2pnode/crdt"
 	"github.com/p2pnode/p2pnode/crdt/archive"
 	"github.com/p2pnode/p2pnode/crdt/internal/store"
+	"github.com/p2pnode/p2pnode/crdt/wire"
 )
 
 // RestoreOptions configures [Replica.Restore].
@@ -19,10 +20,13 @@ type RestoreOptions struct {
 	Name string
 	// Tickets also copies the tickets that the other replica has issued or not redeemed yet. They belong to its key.
 	Tickets bool
+	// Cloned says that this device takes over the other replica's key, which a recovery then cannot shut out.
+	Cloned bool
 }
 
 // Restore merges a document of another replica, such as that of a backup, as Export and Import would. It has no limit
-// on the size of the history, which it holds in memory, and also copies the versions that Recoverable lists.
+// on the size of the history, which it holds in memory, and also copies the members' addresses and the versions that
+// Recoverable lists.
 func (r *Replica) Restore(ctx context.Context, from *Doc, o RestoreOptions) (_ *Doc, err error) {
 	ctx, admitted, err := r.calls.Admit(ctx)
 	if err != nil {
@@ -36,18 +40,7 @@ func (r *Replica) Restore(ctx context.Context, from *Doc, o RestoreOptions) (_ *
 	if err != nil {
 		return nil, fmt.Errorf("restore %s: %w", from.id, err)
 	}
-	var b *candidate
-	if err := sheltered(a, func() (err error) { b, err = r.verify(a); return err }); err != nil {
-		return nil, err
-	}
-	h, err := b.history()
-	if err == nil && h.Private {
-		err = r.dropPlaceholder(ctx, a.Doc)
-	}
-	if err != nil {
-		return nil, err
-	}
-	d, created, err := r.ensure(ctx, a.Doc, o.Name, h)
+	d, b, created, err := r.ensureArchive(ctx, a, o.Name)
 	if err != nil {
 		return nil, err
 	}
@@ -56,7 +49,7 @@ func (r *Replica) Restore(ctx context.Context, from *Doc, o RestoreOptions) (_ *
 		d.announceSoon()
 	}
 	if err == nil {
-		err = d.restoreRecords(ctx, from, o.Tickets)
+		err = errors.Join(d.restoreRecords(ctx, from, o), r.restoreAddresses(ctx, from.replica, b.core.Devices()))
 	}
 	if err != nil {
 		return nil, fmt.Errorf("restore %s: %w", d.id, err)
@@ -91,18 +84,27 @@ func (d *Doc) archive(ctx context.Context) (*archive.Archive, error) {
 			}
 			a.Blocks = append(a.Blocks, b)
 		}
-		a.Heads, err = core.Heads()
+		if a.Heads, err = core.Heads(); err != nil {
+			return err
+		}
+		checkpoints, err := d.checkpoints(ctx, core)
+		a.Heads = append(a.Heads, checkpoints...)
 		return err
 	})
 }
 
 // restoreRecords copies what a replica keeps beside the history.
-func (d *Doc) restoreRecords(ctx context.Context, from *Doc, tickets bool) error {
+func (d *Doc) restoreRecords(ctx context.Context, from *Doc, o RestoreOptions) error {
 	if err := d.enter(ctx); err != nil { // the turn keeps out Forget, and a ticket that is being redeemed
 		return err
 	}
 	defer d.turn.release()
-	if err := d.restoreRescues(ctx, from); err != nil || !tickets {
+	if o.Cloned && d.private {
+		if err := d.replica.store.SetCloned(ctx, d.id); err != nil {
+			return err
+		}
+	}
+	if err := d.restoreRescues(ctx, from); err != nil || !o.Tickets {
 		return err
 	}
 	defer d.redeemSoon()
@@ -133,6 +135,19 @@ func (d *Doc) restoreRescues(ctx context.Context, from *Doc) error {
 		}
 		if err != nil {
 			return err
+		}
+	}
+	return nil
+}
+
+// restoreAddresses copies the addresses of the members that this replica cannot locate.
+func (r *Replica) restoreAddresses(ctx context.Context, from *Replica, members []crdt.Device) error {
+	for _, m := range members {
+		device := m.Card.Device
+		if addrs := from.addresses.get(device); len(addrs) > 0 && len(r.addresses.get(device)) == 0 {
+			if err := r.putAddresses(ctx, device, wire.AppendAddrs(nil, addrs)); err != nil {
+				return err
+			}
 		}
 	}
 	return nil

@@ -11,6 +11,7 @@ import (
 	"github.com/p2pnode/p2pnode/crdt/archive"
 	"github.com/p2pnode/p2pnode/crdt/commit"
 	"github.com/p2pnode/p2pnode/crdt/replica"
+	"github.com/p2pnode/p2pnode/crdt/wire"
 )
 
 var largeRestoreFlag = flag.Bool("restore.large", false, "restore a history that no archive can hold, in about 2 GB of memory")
@@ -81,4 +82,21 @@ func TestRestoreOfLargeHistory(t *testing.T) {
 		edit(t, d, func(tx *crdt.Tx) { tx.Set("key", value) })
 	}
 	restored(t, alone(t, 1, memory()), d, replica.RestoreOptions{})
+}
+
+// One author's history exceeds a section, and passes from copy to copy.
+func TestCopiesOfALongHistoryCanBeJoined(t *testing.T) {
+	inLab(t, func(l *lab) {
+		ann, bob, cem := l.trio()
+		a, value := ann.found(grantTo(3, commit.Read), grantTo(4, commit.Read)), strings.Repeat("x", 200<<10)
+		cem.copyOf(a)
+		for range wire.SectionSizeMax/len(value) + 9 {
+			edit(l.t, a, set("key", value))
+		}
+		cem.copyOf(restored(l.t, bob.Replica, a, replica.RestoreOptions{}))
+		ticket := replica.Ticket{Doc: a.ID(), Encrypted: true, Peer: cem.at()[0]}
+		if d := done(l.person(4, replica.Options{}).Join(l.ctx, ticket, "")); !same(l.t, a, d) {
+			l.t.Error("the new member has another document")
+		}
+	})
 }

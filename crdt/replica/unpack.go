@@ -70,6 +70,7 @@ func (u *unpacker) prove(ctx context.Context, s wire.Section) error {
 	if rejected := invalid(report); len(rejected) > 0 {
 		return u.blame(FaultInvalid, rejected[0].Err)
 	}
+	b.signed = append(b.signed, s.Heads...)
 	if b.applied = append(b.applied, report.Applied...); !b.core.Proven() {
 		return nil
 	}

@@ -72,6 +72,22 @@ func (r *restore) restoreLinks(ctx context.Context, from *replica.Replica) error
 	return ctx.Err()
 }
 
+// restoreSyncRecords copies the records by which documents sync. They apply from the next start, as a restored key does.
+func (r *restore) restoreSyncRecords(ctx context.Context, old *oldRepo) error {
+	// The peers of topics, and the documents that meet through the internet.
+	prefixes := []string{"/gossip/members", "/internet/gossip/members", "/internet/documents"}
+	if !old.doubtful && r.res.Skipped == 0 && r.hasKeyOf(old) {
+		// The documents that this device has dropped or forgotten, and the removals that keepers have yet to hear of.
+		prefixes = append(prefixes, "/crdt/keeper/accounts", "/crdt/followed", "/crdt/keeper/notices")
+	}
+	for _, prefix := range prefixes {
+		if err := addMissing(ctx, r.State, old.state, prefix); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
 // freeName returns the name of d for a replica. If another document has it there, a part of the ID is appended.
 func freeName(to *replica.Replica, d *replica.Doc) string {
 	const idSize = 8 // characters

@@ -101,9 +101,9 @@ func (r *restore) finishRepo(ctx context.Context, old *oldRepo) error {
 	}
 	if old.docs != nil {
 		// Tickets belong to the key, and a salvaged state may have lost that one was redeemed.
-		tickets := !old.outdated && (r.o.Key || r.hasKeyOf(old))
+		o := replica.RestoreOptions{Tickets: !old.outdated && (r.o.Key || r.hasKeyOf(old)), Cloned: r.o.Key && !r.hasKeyOf(old)}
 		for _, d := range old.docs.Docs() {
-			if err := r.restoreDoc(ctx, d, tickets); err != nil {
+			if err := r.restoreDoc(ctx, d, o); err != nil {
 				return err
 			}
 		}
@@ -124,6 +124,9 @@ func (r *restore) finishRepo(ctx context.Context, old *oldRepo) error {
 			return fmt.Errorf("key: %w", err)
 		}
 	}
+	if err := r.restoreSyncRecords(ctx, old); err != nil {
+		return fmt.Errorf("members of documents: %w", err)
+	}
 	if old.doubtful || r.res.Skipped > 0 {
 		return nil
 	}
@@ -142,12 +145,13 @@ func (r *restore) hasKeyOf(old *oldRepo) bool {
 }
 
 // restoreDoc merges a document. Its own faults are reported, and do not stop the others.
-func (r *restore) restoreDoc(ctx context.Context, d *replica.Doc, tickets bool) error {
+func (r *restore) restoreDoc(ctx context.Context, d *replica.Doc, o replica.RestoreOptions) error {
 	if r.Docs == nil {
 		r.skip("document %s %s: the node's key is not Ed25519", d.ID(), d.Name())
 		return nil
 	}
-	here, err := r.Docs.Restore(ctx, d, replica.RestoreOptions{Name: freeName(r.Docs, d), Tickets: tickets})
+	o.Name = freeName(r.Docs, d)
+	here, err := r.Docs.Restore(ctx, d, o)
 	switch {
 	case ctx.Err() != nil || errors.Is(err, volume.ErrFull):
 		return errors.Join(ctx.Err(), err)

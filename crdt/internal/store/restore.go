@@ -36,3 +36,15 @@ func (s *Store) RestoreTickets(ctx context.Context, doc commit.ID, from *Store) 
 	}
 	return nil
 }
+
+const clonedPrefix = "/crdt/cloned"
+
+// SetCloned records that a document was restored together with another device's key.
+func (s *Store) SetCloned(ctx context.Context, doc commit.ID) error {
+	return s.putDurably(ctx, key(clonedPrefix, doc.String(), "key"), nil)
+}
+
+// Cloned reports whether SetCloned was called.
+func (s *Store) Cloned(ctx context.Context, doc commit.ID) (bool, error) {
+	return s.ds.Has(ctx, key(clonedPrefix, doc.String(), "key"))
+}

@@ -6,6 +6,8 @@
 //	/crdt/tips/<doc>                      Tip
 //	/crdt/log/<doc>/<page>/<entry>        commit; empty if a horizon excluded it
 //	/crdt/marks/<doc>/<number>            an earlier Tip, see Marks
+//	/crdt/checkpoints/<doc>/<commit>      its signature as a head
+//	/crdt/cloned/<doc>/key                empty: see SetCloned
 //	/crdt/commits/<commit>                doc (32 bytes), number in its log (8, big-endian)
 //	/crdt/tickets/<doc>/<hash>            Offer
 //	/crdt/tickets/<doc>/held              Held
