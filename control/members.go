@@ -24,6 +24,7 @@ func (s *server) routeMembers(mux *http.ServeMux) {
 	mux.HandleFunc("POST /api/v1/doc/revoke", s.events(s.docRevoke))
 	mux.HandleFunc("POST /api/v1/doc/recover", s.events(s.docRecover))
 	mux.HandleFunc("POST /api/v1/doc/recoverable", s.events(s.docRecoverable))
+	mux.HandleFunc("POST /api/v1/doc/reapply", s.events(s.docReapply))
 }
 
 // membersClasses returns the rows of classes for membership.

@@ -8,6 +8,7 @@ import (
 
 	"github.com/libp2p/go-libp2p/core/peer"
 
+	"github.com/p2pnode/p2pnode/crdt"
 	"github.com/p2pnode/p2pnode/crdt/replica"
 	"github.com/p2pnode/p2pnode/internal/ticket"
 )
@@ -24,6 +25,50 @@ type RecoverOptions struct {
 type Recovery struct {
 	Doc Doc `json:"doc"`
 	Removal
+	// Reached counts the devices that have sent their commits first, and Unreached lists the members and keepers that
+	// have not. Work of the lost device that only those have is void.
+	Reached   int      `json:"reached"`
+	Unreached []Member `json:"unreached,omitempty"`
+	// Unlinked lists the lost devices that were linked to this one, and Remains the documents that still have them.
+	Unlinked []string `json:"unlinked,omitempty"`
+	Remains  []string `json:"remains,omitempty"`
+}
+
+// LostWork is the work of a lost device that has turned up after its recovery, and is void.
+type LostWork struct {
+	Edits   int      `json:"edits"`
+	Removed []Member `json:"removed"`         // or demoted by it; they have these roles back
+	Invited []Member `json:"invited"`         // or promoted by it
+	Cards   []string `json:"cards,omitempty"` // of Invited, in that order
+}
+
+func lostWorkOf(w crdt.LostWork) LostWork {
+	members := removalOf(replica.Removal{Removed: w.Removed, Invited: w.Invited})
+	work := LostWork{Edits: len(w.Edits), Removed: members.Removed, Invited: members.Invited}
+	for _, m := range w.Invited {
+		work.Cards = append(work.Cards, m.Card.String())
+	}
+	return work
+}
+
+// ReapplyDoc makes the edits and removals of a document's LostWork again, and returns that work. The recovery key may
+// be "" once a writer who has the work has synced.
+func (c *Client) ReapplyDoc(ctx context.Context, doc, key string) (w LostWork, err error) {
+	err = c.postForm(ctx, "doc/reapply", url.Values{"doc": {doc}, "key": {key}}, &w)
+	return w, err
+}
+
+func (s *server) docReapply(ctx context.Context, p *params, _ *stream) (any, error) {
+	var o replica.ReapplyOptions
+	if p.text("key") != "" {
+		o.Key = new(p.recoveryKey())
+	}
+	d, err := s.doc(ctx, p)
+	if err != nil {
+		return nil, err
+	}
+	w, err := d.Reapply(ctx, o)
+	return result(lostWorkOf(w), err)
 }
 
 // RecoverDoc makes the node an owner of a private document in place of a lost device. doc is a name, an ID, or any
@@ -85,8 +130,16 @@ func (s *server) docRecover(ctx context.Context, p *params, _ *stream) (any, err
 	if err != nil {
 		return nil, err
 	}
-	x, err := summaryOf(ctx, d)
-	return result(Recovery{x, removalOf(removal)}, err)
+	x := removal.Recovery
+	r := Recovery{Removal: removalOf(removal), Reached: x.Reached, Unreached: removalOf(replica.Removal{Removed: x.Unreached}).Removed}
+	for _, device := range x.Unlinked {
+		r.Unlinked = append(r.Unlinked, device.String())
+	}
+	for _, other := range x.Remains {
+		r.Remains = append(r.Remains, other.ID().String())
+	}
+	r.Doc, err = summaryOf(ctx, d)
+	return result(r, err)
 }
 
 // locate finds the document of a recovery by a ticket, an ID or a name.

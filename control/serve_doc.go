@@ -116,6 +116,9 @@ func summaryOf(ctx context.Context, d *replica.Doc) (Doc, error) {
 	if err := d.Damage(); err != nil {
 		x.Damaged = err.Error()
 	}
+	if w, unread := d.LostWork(ctx); unread == nil && !w.Empty() { // damage is reported above
+		x.LostWork = new(lostWorkOf(w))
+	}
 	versions, unread := d.Recoverable(ctx)
 	if !errors.Is(unread, replica.ErrDamaged) {
 		err = errors.Join(err, unread)

@@ -14,6 +14,8 @@ type Doc struct {
 	TicketState string `json:"ticket_state,omitempty"`
 	// Recoverable lists, by their heads, the versions that the node saved before a removal voided work.
 	Recoverable [][]string `json:"recoverable,omitempty"`
+	// LostWork is set for an owner while work of a lost device is void: see Client.ReapplyDoc.
+	LostWork *LostWork `json:"lost_work,omitempty"`
 	// Private marks a document of version 2.
 	Private bool `json:"private,omitempty"`
 	// RemovedBy is the device that removed this one from a private document, once a member has proven that.

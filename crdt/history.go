@@ -26,6 +26,7 @@ type history struct {
 	removed []grant                       // those after which the author may not write
 	undos   map[int][]int                 // what commits undo, all by the author of the commit
 	skipped []int                         // commits without effect in the end
+	revived []int                         // void commits with an effect in the end, ascending
 
 	base     *base // what commit 0 stands for after compaction, or nil
 	horizons *horizon.Tracker
@@ -152,6 +153,9 @@ func (h *history) Void(version []int) []int {
 	}
 	if slices.Equal(version, h.graph.Heads()) || slices.Equal(version, h.tips()) {
 		void = append(void, h.skipped...) // whoever followed them has seen what they did
+		if len(h.revived) > 0 {
+			void = slices.DeleteFunc(void, func(n int) bool { return sortedHas(h.revived, n) })
+		}
 	}
 	slices.Sort(void)
 	return slices.Compact(void)

@@ -21,6 +21,7 @@ import (
 //	private_ahead.go    takes the keys of a batch before its edits
 //	private_keys.go     the keyring; new epochs, and wraps for readers that lack them
 //	private_amend.go    grants and revocations
+//	private_lost.go     work that a recovery has voided
 //	private_horizon.go  votes for horizons, and the commits that break them
 //	private_compact.go  naming a horizon, voting, and dropping the history before it
 //	private_base.go     the encrypted state that replaces that history

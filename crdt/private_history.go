@@ -24,6 +24,7 @@ type privateHistory struct {
 	granted    map[commit.Author]bool
 	views      map[authority.Set]*view
 	unsettled  []causal.Span // see unsettle
+	originals  map[int][]int // caches originalsOf
 
 	keyCommits []keyCommit
 	epochs     map[commit.Digest][]int // the commits that declare each
@@ -70,7 +71,7 @@ type view struct {
 
 func newPrivateHistory() *privateHistory {
 	return &privateHistory{granted: make(map[commit.Author]bool), views: make(map[authority.Set]*view),
-		epochs: make(map[commit.Digest][]int), lacks: make(map[commit.Digest]bool)}
+		epochs: make(map[commit.Digest][]int), lacks: make(map[commit.Digest]bool), originals: make(map[int][]int)}
 }
 
 // now returns the membership as of all commits.

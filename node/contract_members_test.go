@@ -39,6 +39,8 @@ func membersMethods() []method {
 		{"replica.Doc.Revive", varies | onPrivate, func(*fixture) []any { return []any{newCard(), commit.Write} }},
 		{"replica.Doc.SetRole", varies | onPrivate, func(f *fixture) []any { return []any{f.newReader(), commit.Write} }},
 
+		{"replica.Doc.LostWork", onPrivate, nil},
+		{"replica.Doc.Reapply", onPrivate, nil},
 		{"replica.RecoveryKey.Card", 0, nil},
 		{"replica.RecoveryKey.LogValue", 0, nil},
 		{"replica.RecoveryKey.String", 0, nil},
@@ -46,9 +48,9 @@ func membersMethods() []method {
 }
 
 func ofRecovery(f *fixture) []any {
-	key := replica.NewRecoveryKey()
-	d := ok(docs(f.t, f.n).CreatePrivate(f.t.Context(), "", replica.PrivateOptions{Recovery: key.Card()}))
-	return []any{key, replica.RecoverOptions{Doc: d.ID()}}
+	key, lost := replica.NewRecoveryKey(), commit.Grant{Card: newCard(), Role: commit.Owner}
+	d := ok(docs(f.t, f.n).CreatePrivate(f.t.Context(), "", replica.PrivateOptions{Recovery: key.Card(), Members: []commit.Grant{lost}}))
+	return []any{key, replica.RecoverOptions{Doc: d.ID(), Lost: lost.Card.Device}}
 }
 
 // newReader invites a new device to the fixture's private document.

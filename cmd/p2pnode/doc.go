@@ -41,6 +41,7 @@ func (a *app) docNew(use, short string, args cobra.PositionalArgs, f func(cmd *c
 
 // noteRecoverable says how to get back work that a removal has taken out of a document.
 func (a *app) noteRecoverable(d control.Doc) {
+	a.noteLostWork(d)
 	fork := "fork"
 	if d.Private {
 		fork = "fork --private"

@@ -14,7 +14,8 @@ import (
 
 // docMembersCommands returns the subcommands of doc for membership.
 func docMembersCommands(a *app) []*cobra.Command {
-	return []*cobra.Command{docInviteCommand(a), docRoleCommand(a), docRevokeCommand(a), docRecoveryKeyCommand(a), docRecoverCommand(a)}
+	return []*cobra.Command{docInviteCommand(a), docRoleCommand(a), docRevokeCommand(a), docRecoveryKeyCommand(a), docRecoverCommand(a),
+		docReapplyCommand(a)}
 }
 
 // membersCommands returns the top-level commands for membership.

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"io"
@@ -95,6 +96,9 @@ func docRecoverCommand(a *app) *cobra.Command {
 			"member or keeper at --from. DOC is the document's ID, any old ticket of it, or the name of a copy that\n" +
 			"is here, as after \"p2pnode doc import\". Without DOC, the command only lists the IDs of the documents\n" +
 			"at --from that have this key.\n\n" +
+			"The command first catches up with the members and keepers that answer, also without a daemon. Work of\n" +
+			"the lost device that none of them has sent becomes void: see \"p2pnode doc reapply\". This device needs\n" +
+			"a key of its own, so restore a backup without --key.\n\n" +
 			"For a stolen device, --cut voids its edits, invitations and removals after a commit. To find that\n" +
 			"commit, recover first, read \"p2pnode doc log\", and repeat the command with --lost and --cut.",
 		Args: func(cmd *cobra.Command, args []string) error {
@@ -134,18 +138,22 @@ func (a *app) docRecover(ctx context.Context, doc, key string, o control.Recover
 		if err != nil {
 			return err
 		}
-		a.note("this device now owns %s", r.Doc.ID)
-		a.noteLocked(r.Doc.ID, r.Doc.Locked)
+		a.noteRecovery(r)
 		if b.node != nil {
 			a.note("to tell all members and keep the document in sync, start the daemon: p2pnode daemon")
 		}
 		return a.result(r, func() error { return a.printRemoval(r.Removal) })
 	}
 	t, notTicket := ticket.ParseDoc(doc)
-	if notTicket != nil && len(o.From) == 0 {
-		return a.with(ctx, run)
+	here := notTicket != nil && len(o.From) == 0
+	if _, err := a.dialable(); err != nil && here {
+		return err // a new repo would lack the document
 	}
 	b, err := a.openForDoc(ctx, t)
+	if err != nil && here {
+		a.note("cannot go online to ask the members: %v", err)
+		return a.with(ctx, run)
+	}
 	if err != nil {
 		return err
 	}
@@ -166,4 +174,84 @@ func (a *app) listRecoverable(ctx context.Context, b *backend, key, from string)
 		a.note("the peer has %s with this key; to recover one, repeat the command with its ID", count(len(r.Docs), "document"))
 		return nil
 	})
+}
+
+func (a *app) noteRecovery(r control.Recovery) {
+	a.note("this device now owns %s", r.Doc.ID)
+	silent := count(len(r.Unreached), "other device") + " did not answer"
+	if r.Reached == 0 {
+		silent = "no member or keeper answered"
+	}
+	switch {
+	case len(r.Removed) == 0:
+		a.note("nobody was removed; a lost device that has this device's key still reads the document")
+	case r.Reached == 0 || len(r.Unreached) > 0:
+		a.note("%s, so the recovery voids any edits, invitations and removals of the lost device that this copy lacks, and members "+
+			"whom it had removed may read again; once such work turns up, apply it again: p2pnode doc reapply %s", silent, r.Doc.ID)
+	}
+	for _, device := range r.Unlinked {
+		a.note("unlinked the lost device %s", device)
+	}
+	for _, doc := range r.Remains {
+		a.note("the lost device is still a member of %s; recover that document too, or ask one of its managers", doc)
+	}
+	a.noteLostWork(r.Doc)
+	a.noteLocked(r.Doc.ID, r.Doc.Locked)
+}
+
+// noteLostWork says how to get back the work of a lost device.
+func (a *app) noteLostWork(d control.Doc) {
+	w := d.LostWork
+	if w == nil {
+		return
+	}
+	if w.Edits+len(w.Removed) > 0 {
+		a.note("a recovery has voided %s and %s by the lost device in %s; unless a thief made them, apply them again: p2pnode doc reapply %s",
+			count(w.Edits, "edit"), count(len(w.Removed), "removal"), cmp.Or(d.Name, d.ID), d.ID)
+	}
+	a.noteLostInvitations(d.ID, *w)
+}
+
+func (a *app) noteLostInvitations(doc string, w control.LostWork) {
+	for i, m := range w.Invited {
+		remedy := fmt.Sprintf("invite %s %s --role %s", doc, w.Cards[i], m.Role)
+		if m.Keeper {
+			remedy = fmt.Sprintf("keeper add %s MULTIADDR", doc)
+		}
+		a.note("a recovery has voided the lost device's invitation of %s; if you know that device: p2pnode doc %s", m.Author, remedy)
+	}
+}
+
+func docReapplyCommand(a *app) *cobra.Command {
+	var file string
+	args := func(cmd *cobra.Command, args []string) error {
+		return cmp.Or(refuseKeyArgs(append(args, file)...), cobra.ExactArgs(1)(cmd, args))
+	}
+	cmd := a.docAt("reapply NAME", "Apply the edits and removals again that a recovery has voided", args,
+		func(cmd *cobra.Command, b *backend, args []string) error {
+			var text string
+			if file != "" {
+				key, err := a.readRecoveryKey(file)
+				if err != nil {
+					return err
+				}
+				text = key.String()
+			}
+			w, err := b.ReapplyDoc(cmd.Context(), args[0], text)
+			if err != nil {
+				return err
+			}
+			a.note("applied %s and %s again", count(w.Edits, "edit"), count(len(w.Removed), "removal"))
+			if a.noteLostInvitations(args[0], w); !b.online {
+				a.note("no daemon is running, so no member was asked or told; start it: p2pnode daemon")
+			}
+			return a.result(w, func() error { return a.printRemoval(control.Removal{Removed: w.Removed}) })
+		})
+	cmd.Long = "A recovery voids the work of the lost device that it has not seen. When such work turns up, an owner\n" +
+		"applies its edits and removals again with this command. The lost device stays removed, and its\n" +
+		"invitations are only listed. Run the command on one device.\n\n" +
+		"After a theft, review the void commits in \"p2pnode doc log\" first. To reject them, repeat\n" +
+		"\"p2pnode doc recover\" with --lost and --cut."
+	cmd.Flags().StringVar(&file, "key-file", "", "open work that only keepers or readers had with the recovery key in this `FILE` (- for standard input)")
+	return cmd
 }

@@ -7,7 +7,7 @@ func membersExampleSetup(command string) []string {
 	const noDaemon = `P2PNODE_REPO=p2pnode init --repo ../repo`
 	team := []string{noDaemon, `p2pnode doc create --private team`, `COMMIT=p2pnode doc set team /title Trip`, `CARD=p2pnode --repo "$REMOTE" card`}
 	switch command {
-	case "doc invite":
+	case "doc invite", "doc reapply":
 		return team
 	case "doc role", "doc revoke":
 		return append(team, `p2pnode doc invite team CARD`, `COMMIT=p2pnode doc set team /title Lisbon`, `PERSON=echo AUTHOR_KEY`, `DEVICE=echo AUTHOR_KEY`)

@@ -34,7 +34,7 @@ func restoreCommand(a *app) *cobra.Command {
 			return b.use(func(b *backend) error { return a.restore(cmd.Context(), b.node, args, o) })
 		},
 	}
-	cmd.Flags().BoolVar(&o.Key, "key", false, "also restore the private key, and with it the peer ID and document roles")
+	cmd.Flags().BoolVar(&o.Key, "key", false, "also restore the private key, and with it the peer ID and document roles; not if the old device is lost")
 	cmd.Flags().BoolVar(&o.Settings, "settings", false, "also restore config.toml and the lists of banned and allowed peers")
 	return cmd
 }
@@ -85,7 +85,10 @@ func (a *app) noteRestored(r node.RestoreResult, o node.RestoreOptions) {
 		a.note("skipped %s of damaged data", count(r.BadBytes, "byte"))
 	}
 	if !o.Key {
-		a.note("not restored: the private key, which tickets and document roles depend on (use --key)")
+		a.note("not restored: the private key, which tickets and document roles depend on (use --key, unless the old device is lost)")
+	}
+	if r.Docs > 0 {
+		a.note("if the old device is lost or stolen, restore without --key, and remove it from each private document: p2pnode doc recover NAME --key-file FILE")
 	}
 	if !o.Settings {
 		a.note("not restored: settings (use --settings)")

@@ -85,8 +85,9 @@ func (d *Doc) hearRemoval(ctx context.Context, st *stream, from peer.ID, self co
 		return err
 	}
 	var notice removalNotice
+	var unseen []block.Block
 	err = d.use(ctx, func(s *state) error {
-		unseen := unseenOf(s, proof)
+		unseen = unseenOf(s, proof)
 		if role, err := s.core.RoleWith(self, unseen); err != nil || role != commit.None || len(unseen) == 0 {
 			return &StatusError{from, wire.Unknown}
 		}
@@ -109,6 +110,7 @@ func (d *Doc) hearRemoval(ctx context.Context, st *stream, from peer.ID, self co
 	if !knew {
 		d.replica.log.Warn("this device was removed from a document", "doc", d.id, "by", notice.by)
 		d.replica.saveIndex(ctx)
+		d.followRecovery(unseen)
 		d.replica.links.touch(d)
 		x.notify()
 	}

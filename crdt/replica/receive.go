@@ -38,6 +38,8 @@ func (d *Doc) integrate(ctx context.Context, from peer.ID, blocks []block.Block,
 	report := c.report
 	if d.private && err == nil && len(report.Applied) > 0 {
 		d.spread(from, report.Applied, c.heads)
+		d.reportLostWork(ctx, report.Applied)
+		d.followRecovery(report.Applied)
 	}
 	if err == nil && len(report.Applied) > 0 {
 		d.correctUndos(ctx, report.Applied)

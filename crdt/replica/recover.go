@@ -3,8 +3,6 @@ package replica
 import (
 	"cmp"
 	"context"
-	"crypto/ed25519"
-	"errors"
 	"fmt"
 	"time"
 
@@ -22,24 +20,43 @@ type RecoverOptions struct {
 	From []peer.AddrInfo
 	// Name is the local name of a new document; "" for none.
 	Name string
-	// Lost is the key of the device or person to remove. Default: the owner, if all others are of one person.
+	// Lost is the key of the device or person to remove. Default: the owner, if all owners are of one person.
 	Lost commit.Author
 	RemoveOptions
 }
 
+// Recovery is the part of a [Removal] that concerns a recovery.
+type Recovery struct {
+	// Reached counts the devices that have sent their commits first.
+	Reached int
+	// Unreached lists the members and keepers that have not. Work of the lost device that only they have is void: see
+	// [Doc.LostWork].
+	Unreached []crdt.Device
+	// Unlinked lists the lost devices that were linked to this one, and Remains the documents that still have them.
+	Unlinked []commit.Author
+	Remains  []*Doc
+}
+
+// errSameKey refuses a recovery that would leave the lost device in the document.
+var errSameKey = fmt.Errorf("nobody was removed: the lost device may have this device's key, as after restore --key, and a recovery "+
+	"needs a new device key; restore into a new repo without --key, or name another device as the lost one: %w", crdt.ErrMember)
+
 // Recover makes this device an owner of a private document in place of a lost or stolen one. It needs no role: the
-// recovery key fetches the document, signs the removal and the grant, replaces the document's key, and supplies this
-// device with the earlier ones. The key is not stored. Recover then syncs for up to five seconds.
+// recovery key catches up with the members and keepers that answer, signs the removal and the grant, replaces the
+// document's key, and supplies this device with the earlier ones. The key is not stored. Recover then syncs for up to
+// five seconds, and unlinks the lost device.
 //
-// The error is [ErrRecoveryKey] for another document's key. A repeated recovery with an earlier cut voids more.
+// The error is [ErrRecoveryKey] for another document's key, and [crdt.ErrMember] if the lost device is ambiguous or may
+// have this device's key. A repeated recovery with an earlier cut voids more.
 func (r *Replica) Recover(ctx context.Context, key RecoveryKey, o RecoverOptions) (d *Doc, removal Removal, err error) {
 	ctx, admitted, err := r.calls.Admit(ctx)
 	if err != nil {
 		return nil, removal, err
 	}
 	defer admitted.End(&err)
-	if d, err = r.fetchAs(ctx, key, o); err == nil {
-		removal, err = d.recover(ctx, key.signing(), o)
+	heard := make(answers)
+	if d, err = r.fetchAs(ctx, key, o, heard); err == nil {
+		removal, err = d.recover(ctx, key, o, heard)
 	}
 	if err != nil {
 		return nil, removal, fmt.Errorf("recover %s: %w", o.Doc, err)
@@ -48,95 +65,76 @@ func (r *Replica) Recover(ctx context.Context, key RecoveryKey, o RecoverOptions
 		d.introduceMember(ctx, clonePeer(p))
 	}
 	d.syncBriefly(ctx)
+	if err := r.unlinkLost(ctx, &removal, o.Lost); err != nil {
+		return nil, removal, fmt.Errorf("recover %s: %w", o.Doc, err)
+	}
 	return d, removal, nil
 }
 
-// fetchAs returns the document with what its peers show to the recovery key.
-func (r *Replica) fetchAs(ctx context.Context, key RecoveryKey, o RecoverOptions) (*Doc, error) {
-	d, signed := r.byID(o.Doc), withSigner(ctx, key.signing())
-	switch {
-	case o.Doc == commit.ID{}, d == nil && len(o.From) == 0:
-		return nil, fmt.Errorf("%w: name a member or keeper that has it, or import an export first", ErrUnknown)
-	case len(o.From) == 0:
-		d.pullBriefly(signed)
-		return d, nil
-	case !r.Online():
-		return nil, ErrOffline
-	}
-	return r.obtain(ctx, o.Doc, o.Name, func(d *Doc, _ bool) error {
-		var failures []error
-		for _, p := range o.From { // from all: a removal voids what it has not seen
-			err := r.withPeer(ctx, clonePeer(p), func() error { return d.fetch(signed, clonePeer(p)) })
-			if isRefusal(err) {
-				err = fmt.Errorf("%w, or the peer lacks the document: %w", ErrRecoveryKey, err)
-			}
-			if err != nil {
-				failures = append(failures, err)
-			}
-		}
-		if len(failures) < len(o.From) {
-			return nil
-		}
-		return errors.Join(failures...)
-	})
-}
-
-// pullBriefly pulls from the connected members that answer in time. The caller goes on in any case.
-func (d *Doc) pullBriefly(ctx context.Context) {
-	ctx, cancel := context.WithTimeout(ctx, syncFirstTime)
-	defer cancel()
-	members, _ := d.Devices(ctx)
-	for _, p := range d.replica.connected(members) {
-		_, _ = d.pull(ctx, p)
-	}
-}
-
-// recover commits as the recovery key. That takes a copy of the document, since a crdt.Doc has one author.
-func (d *Doc) recover(ctx context.Context, key ed25519.PrivateKey, o RecoverOptions) (removal Removal, err error) {
-	if !d.private {
-		return removal, fmt.Errorf("only a private document has a recovery key: %w", crdt.ErrVersion)
-	}
-	a, err := d.archive(ctx)
+func (d *Doc) recover(ctx context.Context, key RecoveryKey, o RecoverOptions, heard answers) (removal Removal, err error) {
+	r := d.replica
+	cloned, err := r.store.Cloned(ctx, d.id)
 	if err != nil {
 		return removal, err
 	}
+	err = d.commitAs(ctx, key, func(m *amending) (err error) {
+		if o.Lost == r.author || cloned && o.Lost == (commit.Author{}) && everyone(m.core).has(r.author) {
+			return errSameKey
+		}
+		removal, err = m.recover(r.Card(), o)
+		removal.Recovery = Recovery{Reached: heard.count(), Unreached: heard.silent(m.core.Devices(), r.author)}
+		return err
+	})
+	if err != nil {
+		return Removal{}, err
+	}
+	return removal, nil
+}
+
+// commitAs has f commit as the recovery key. That takes a copy of the document, since a crdt.Doc has one author.
+func (d *Doc) commitAs(ctx context.Context, key RecoveryKey, f func(*amending) error) error {
+	if !d.private {
+		return fmt.Errorf("only a private document has a recovery key: %w", crdt.ErrVersion)
+	}
+	a, err := d.archive(ctx)
+	if err != nil {
+		return err
+	}
 	s := &state{shelf: newShelf(d.replica.store)}
-	m := &amending{change: &change{state: s, key: key, now: uint64(time.Now().UnixMilli())}}
+	m := &amending{change: &change{state: s, key: key.signing(), now: uint64(time.Now().UnixMilli())}}
 	err = d.study(func() (err error) {
 		s.shelf.keep(a.Blocks...)
-		if s.core, err = a.Open(commit.AuthorOf(key), s.shelf); err != nil {
+		if s.core, err = a.Open(commit.AuthorOf(m.key), s.shelf); err != nil {
 			return err
 		}
-		if err := s.core.Unlock(key); err != nil {
+		if err := s.core.Unlock(m.key); err != nil {
 			return err
 		}
 		if _, err := a.Import(s.core); err != nil {
 			return err
 		}
-		m.core = s.core
-		removal, err = m.recover(d.replica.Card(), o)
-		return err
+		if m.core = s.core; m.core.Role(commit.AuthorOf(m.key)) != commit.Recovery {
+			return fmt.Errorf("%w: it belongs to another document", ErrRecoveryKey)
+		}
+		if err := m.mergeHeads(); err != nil {
+			return err
+		}
+		return f(m)
 	})
 	if err != nil || len(m.own) == 0 {
-		return Removal{}, err
+		return err
 	}
 	heads, err := s.core.Heads()
 	if err != nil {
-		return Removal{}, err
+		return err
 	}
-	return removal, d.storeOwn(ctx, m.own, heads)
+	return d.storeOwn(ctx, m.own, heads)
 }
 
 // recover makes a card's device an owner, and removes the lost one.
 func (m *amending) recover(card commit.Card, o RecoverOptions) (Removal, error) {
-	if m.core.Role(commit.AuthorOf(m.key)) != commit.Recovery {
-		return Removal{}, fmt.Errorf("%w: it belongs to another document", ErrRecoveryKey)
-	}
 	before := roster(m.core.Devices())
 	lost, err := before.lostOwner(card.Device, o)
-	if err == nil {
-		err = m.mergeHeads()
-	}
 	if err != nil {
 		return Removal{}, err
 	}
@@ -168,7 +166,13 @@ func (r roster) lostOwner(me commit.Author, o RecoverOptions) (commit.Author, er
 		return o.Lost, nil
 	}
 	owners := r.filter(func(m crdt.Device) bool { return m.Role == commit.Owner && m.Card.Device != me })
+	self, _ := r.find(me)
+	inviter, _ := r.find(self.By)
 	switch {
+	case self.Role == commit.Owner && len(owners) > 0:
+		return commit.Author{}, fmt.Errorf("this device is one of %d owners; name the lost one: %w", len(owners)+1, crdt.ErrMember)
+	case self.Role == commit.Owner && inviter.Role != commit.Recovery: // else the recovery is only repeated
+		return commit.Author{}, errSameKey
 	case len(owners) == 0 && len(o.Cut) > 0:
 		return commit.Author{}, fmt.Errorf("a cut needs the key of the lost device, and no other owner is left: %w", crdt.ErrMember)
 	case len(owners) == 0:

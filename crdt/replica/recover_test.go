@@ -123,7 +123,7 @@ func TestRecoveryUndoesAThief(t *testing.T) {
 	})
 }
 
-// The stolen laptop stays linked, but the phone must not let it back in.
+// The phone must not let the stolen laptop back in.
 func TestRecoveryOnALinkedDevice(t *testing.T) {
 	inLab(t, func(l *lab) {
 		laptop, phone, _ := l.trio()

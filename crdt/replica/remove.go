@@ -31,6 +31,8 @@ type RemoveOptions struct {
 // Removal is the outcome of [Doc.Remove] or [Replica.Recover].
 type Removal struct {
 	Commit commit.ID
+	// Recovery is set only by Recover.
+	Recovery Recovery
 	// Removed lists the devices that have lost their role, including those whose invitation the cut has voided.
 	Removed []crdt.Device
 	// Invited lists the members whom a removed device had invited. They stay: review them.

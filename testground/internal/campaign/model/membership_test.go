@@ -137,7 +137,7 @@ func recoverOwner(m *member, _ *file) {
 	_, _, err = v.guest.RecoverDoc(m.ctx(), replica.RecoveryKey{}, o)
 	must(err, "recover on a new device")
 	v.checkShutOut(v.checkAdmitted(), v.docs)
-	o.From = nil
+	o.From, o.Lost = nil, v.guestDocs.Author() // a restored key must name the lost device
 	_, _, err = m.node.RecoverDoc(m.ctx(), replica.RecoveryKey{}, o)
 	must(err, "recover on the %s", m.name)
 	v.checkShutOut(v.team, v.guestDocs)

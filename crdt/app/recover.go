@@ -1,0 +1,146 @@
+package app
+
+import (
+	"context"
+	"fmt"
+
+	"github.com/libp2p/go-libp2p/core/peer"
+
+	"github.com/p2pnode/p2pnode/crdt"
+	"github.com/p2pnode/p2pnode/crdt/replica"
+)
+
+// ErrRecoveryKey means that a text is not a recovery key, or that a key is not the document's.
+var ErrRecoveryKey = replica.ErrRecoveryKey
+
+// RecoverOptions describes a recovery. A document that is on this device needs none of it.
+type RecoverOptions struct {
+	From []string // multiaddrs, with /p2p/ID, of members or keepers; default for a new document: Options.Keepers
+	Name string   // the local name of a new document
+	Lost string   // the ID of the member to remove; default: the only owner
+}
+
+// Recovery is the outcome of [Recover], as keys of devices.
+type Recovery struct {
+	Removed []string
+	// Unreached lists the members and keepers that did not answer. Work of the lost device that only they have is void:
+	// see [Doc.LostWork].
+	Unreached []string
+}
+
+// Recover makes this device the owner of a document in place of a lost one, which is removed and unlinked. It catches up
+// with the members first. key is from [Doc.RecoveryKey]; doc is a local name, an ID, or any ticket of the document.
+func Recover[T any](ctx context.Context, a *App, key, doc string, o RecoverOptions) (*Doc[T], Recovery, error) {
+	c, err := compileRoot[T](a)
+	if err != nil {
+		return nil, Recovery{}, err
+	}
+	secret, err := replica.ParseRecoveryKey(key)
+	if err != nil {
+		return nil, Recovery{}, err
+	}
+	terms, err := a.recoveryOf(ctx, doc, o)
+	if err != nil {
+		return nil, Recovery{}, err
+	}
+	recovered, removal, err := a.node.RecoverDoc(ctx, secret, terms)
+	if err != nil {
+		return nil, Recovery{}, err
+	}
+	d, err := open[T](ctx, a, recovered, c)
+	return d, Recovery{deviceKeys(removal.Removed), deviceKeys(removal.Recovery.Unreached)}, err
+}
+
+func (a *App) recoveryOf(ctx context.Context, doc string, o RecoverOptions) (terms replica.RecoverOptions, err error) {
+	if t, err := replica.ParseTicket(doc); err == nil {
+		terms.Doc, terms.From = t.Doc, append(t.Others, t.Peer)
+	} else if terms.Doc, err = replica.ParseID(doc); err != nil {
+		here, err := a.docs.Open(ctx, doc)
+		if err != nil {
+			return terms, err
+		}
+		terms.Doc = here.ID()
+	}
+	for _, addr := range o.From {
+		p, err := parseSource(addr)
+		if err != nil {
+			return terms, err
+		}
+		terms.From = append(terms.From, p)
+	}
+	if _, absent := a.docs.Lookup(terms.Doc); absent != nil && len(o.From) == 0 {
+		terms.From = append(terms.From, a.keepers...)
+	}
+	if terms.Name = o.Name; o.Lost != "" {
+		terms.Lost, err = parseMember(o.Lost)
+	}
+	return terms, err
+}
+
+func parseSource(addr string) (peer.AddrInfo, error) {
+	p, err := peer.AddrInfoFromString(addr)
+	if err != nil {
+		return peer.AddrInfo{}, fmt.Errorf("read address %q, which must end in /p2p/ID: %w", addr, err)
+	}
+	return *p, nil
+}
+
+// ListRecoverable asks the member or keeper at a multiaddr for the IDs of its documents that have this recovery key.
+func (a *App) ListRecoverable(ctx context.Context, key, from string) (docs []string, _ error) {
+	secret, err := replica.ParseRecoveryKey(key)
+	if err != nil {
+		return nil, err
+	}
+	p, err := parseSource(from)
+	if err != nil {
+		return nil, err
+	}
+	ids, err := a.docs.ListRecoverable(ctx, secret, p)
+	for _, id := range ids {
+		docs = append(docs, id.String())
+	}
+	return docs, err
+}
+
+// LostWork is the work of a lost device that has turned up after its recovery, and is void.
+type LostWork struct {
+	Edits   int
+	Removed []string // the keys of the devices that it had removed or demoted, which have their roles back
+	Invited []string // the cards of the members that it had invited or promoted, for [Doc.InviteCard]
+}
+
+// LostWork returns the work that awaits an owner's [Doc.Reapply]. It can arrive with any change.
+func (d *Doc[T]) LostWork(ctx context.Context) (LostWork, error) {
+	return lostWorkOf(d.doc.LostWork(ctx))
+}
+
+// Reapply makes the edits and removals of [Doc.LostWork] again, and returns that work. The recovery key may be "" once a
+// writer who has the work has synced.
+func (d *Doc[T]) Reapply(ctx context.Context, key string) (LostWork, error) {
+	var o replica.ReapplyOptions
+	if key != "" {
+		secret, err := replica.ParseRecoveryKey(key)
+		if err != nil {
+			return LostWork{}, err
+		}
+		o.Key = &secret
+	}
+	return lostWorkOf(d.doc.Reapply(ctx, o))
+}
+
+func lostWorkOf(w crdt.LostWork, err error) (LostWork, error) {
+	work := LostWork{Edits: len(w.Edits), Removed: deviceKeys(w.Removed)}
+	for _, m := range w.Invited {
+		if !m.Keeper {
+			work.Invited = append(work.Invited, m.Card.String())
+		}
+	}
+	return work, err
+}
+
+func deviceKeys(devices []crdt.Device) (keys []string) {
+	for _, m := range devices {
+		keys = append(keys, m.Card.Device.String())
+	}
+	return keys
+}

@@ -1,0 +1,112 @@
+package replica
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"sync"
+
+	"github.com/libp2p/go-libp2p/core/peer"
+
+	"github.com/p2pnode/p2pnode/crdt"
+	"github.com/p2pnode/p2pnode/crdt/commit"
+	"github.com/p2pnode/p2pnode/crdt/internal/keep"
+	"github.com/p2pnode/p2pnode/crdt/internal/mesh"
+	"github.com/p2pnode/p2pnode/internal/redial"
+)
+
+// askRoundsMax limits the rounds in which a recovery asks members, about seven at a time.
+const askRoundsMax = 4
+
+// answers records of each device that a recovery has asked whether it has sent all its commits.
+type answers map[commit.Author]bool
+
+// fetchAs returns the document with all that its members show to the recovery key: a removal voids what it has not seen.
+func (r *Replica) fetchAs(ctx context.Context, key RecoveryKey, o RecoverOptions, heard answers) (*Doc, error) {
+	d, signed := r.byID(o.Doc), withSigner(ctx, key.signing())
+	switch {
+	case o.Doc == commit.ID{}, d == nil && len(o.From) == 0:
+		return nil, fmt.Errorf("%w: name a member or keeper that has it, or import an export first", ErrUnknown)
+	case len(o.From) == 0:
+		return d, d.askMembers(signed, heard)
+	case !r.Online():
+		return nil, ErrOffline
+	}
+	return r.obtain(ctx, o.Doc, o.Name, func(d *Doc, isNew bool) error {
+		var failures []error
+		for _, p := range o.From {
+			err := r.withPeer(ctx, clonePeer(p), func() error { return d.fetch(signed, clonePeer(p)) })
+			if isRefusal(err) {
+				err = fmt.Errorf("%w, or the peer lacks the document: %w", ErrRecoveryKey, err)
+			}
+			if device, _ := authorOf(p.ID); err == nil {
+				heard[device] = true
+			}
+			failures = append(failures, err)
+		}
+		if err := d.askMembers(signed, heard); err != nil || heard.count() > 0 {
+			return err
+		}
+		if isNew {
+			return errors.Join(failures...)
+		}
+		return fmt.Errorf("%w; to recover from the local copy alone, name no peer", errors.Join(failures...))
+	})
+}
+
+func (a answers) count() (n int) {
+	for _, answered := range a {
+		if answered {
+			n++
+		}
+	}
+	return n
+}
+
+// askMembers pulls from the members and keepers that can be reached. One answer is not enough, since it may come from a
+// member who was removed or offline, and each may name further members.
+func (d *Doc) askMembers(ctx context.Context, heard answers) error {
+	r := d.replica
+	for round := 0; round < askRoundsMax && d.private && r.Online(); round++ {
+		// Only a member records the keepers' addresses.
+		keepers, err := ask(ctx, d, func(s *state) map[commit.Author][]string { return keep.Addrs(s.core.Amendments()) })
+		if err != nil {
+			return err
+		}
+		next := d.circle().Neighbours(func(a commit.Author) bool { _, asked := heard[a]; return !asked })
+		errs := make([]error, len(next))
+		var pulls sync.WaitGroup
+		for i, a := range next {
+			pulls.Go(func() { errs[i] = d.askMember(ctx, a, keeperInfo(a, keepers[a])) })
+		}
+		pulls.Wait()
+		for i, a := range next {
+			if heard[a] = errs[i] == nil; errs[i] != nil {
+				r.log.Debug("catch up before a recovery", "doc", d.id, "member", a, "err", errs[i])
+			}
+		}
+	}
+	return ctx.Err()
+}
+
+// askMember limits the search for a member, but not a pull that makes progress.
+func (d *Doc) askMember(ctx context.Context, device commit.Author, p peer.AddrInfo) error {
+	r := d.replica
+	if r.o.Locator != nil && !redial.Connected(r.o.Host, p.ID) {
+		search, cancel := context.WithTimeout(ctx, syncSearchTimeout)
+		defer cancel()
+		if err := errors.Join(r.remember(ctx, p), r.locate(search, mesh.Dial{To: device, Search: true})); err != nil {
+			return err
+		}
+	}
+	if !redial.Connected(r.o.Host, p.ID) {
+		return ErrUnreachable
+	}
+	return retry(ctx, idleTimeout, isBusy, func() error { _, err := d.pull(ctx, p.ID); return err })
+}
+
+// silent returns the other members and keepers that have not answered.
+func (a answers) silent(members []crdt.Device, me commit.Author) []crdt.Device {
+	return slices.DeleteFunc(members, func(m crdt.Device) bool { return a[m.Card.Device] || m.Card.Device == me || m.Role == commit.Recovery })
+}

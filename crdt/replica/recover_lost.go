@@ -1,0 +1,151 @@
+package replica
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/p2pnode/p2pnode/block"
+	"github.com/p2pnode/p2pnode/crdt"
+	"github.com/p2pnode/p2pnode/crdt/commit"
+)
+
+// LostWork returns the work of a lost device that has turned up after its recovery, and is void. Only an owner gets
+// any. [Doc.Reapply] takes it over, and a repeated recovery with a cut rejects it.
+func (d *Doc) LostWork(ctx context.Context) (w crdt.LostWork, err error) {
+	err = d.use(ctx, func(s *state) (err error) { w, err = s.core.LostWork(); return err })
+	return w, err
+}
+
+// ReapplyOptions configures [Doc.Reapply].
+type ReapplyOptions struct {
+	// Key opens work that no writer has sent the key for, as when it comes from a keeper. It may be nil.
+	Key *RecoveryKey
+}
+
+// Reapply makes the removals and edits of [Doc.LostWork] again, as this device's, and returns that work. The lost device
+// stays removed. Its invitations are not repeated, since a thief may have made them. The error is [crdt.ErrRole] unless
+// this device is an owner, and [crdt.ErrLocked] if the recovery key is needed.
+//
+// Call it on one device only: concurrent calls insert texts twice.
+func (d *Doc) Reapply(ctx context.Context, o ReapplyOptions) (w crdt.LostWork, err error) {
+	d.syncBriefly(ctx)
+	remove := func(m *amending) (err error) {
+		me, _ := roster(m.core.Devices()).find(d.replica.author)
+		if me.Role != commit.Owner {
+			return fmt.Errorf("apply lost work to %s: this device is no owner: %w", d.id, crdt.ErrRole)
+		}
+		if w, err = m.core.LostWork(); err != nil {
+			return err
+		}
+		for _, a := range w.Removals {
+			if o.Key != nil { // its revocations must name an owner
+				a.Grants = append(a.Grants, me.Grant)
+			}
+			if err := m.amend(a); err != nil && !errors.Is(err, crdt.ErrMember) { // an earlier one may have voided its invitation
+				return err
+			}
+		}
+		return cmp.Or(m.rekey(), m.supply()) // after the removals, since all members get the lost device's keys
+	}
+	if o.Key != nil {
+		err = d.commitAs(ctx, *o.Key, remove)
+	} else {
+		_, err = d.changeMembers(ctx, remove)
+	}
+	if err == nil && len(w.Edits) > 0 { // under the key that the removals have made
+		_, err = d.inverse(ctx, (*crdt.Doc).ReapplyEdits)
+	}
+	if errors.Is(err, crdt.ErrLocked) && o.Key == nil {
+		err = fmt.Errorf("%w; the recovery key opens the lost work: p2pnode doc reapply %s --key-file FILE", err, d.id)
+	}
+	if err != nil {
+		return crdt.LostWork{}, err
+	}
+	d.syncBriefly(ctx)
+	return w, nil
+}
+
+// reportLostWork logs that new commits hold lost work. The caller holds the turn.
+func (d *Doc) reportLostWork(ctx context.Context, applied []block.Block) {
+	var w crdt.LostWork
+	err := d.useInTurn(ctx, func(s *state) (err error) {
+		if slices.ContainsFunc(applied, func(b block.Block) bool {
+			id, _ := commit.IDOf(b.Cid())
+			author, _ := s.core.AuthorOf(id)
+			return s.core.Role(author) == commit.None
+		}) {
+			w, err = s.core.LostWork()
+		}
+		return err
+	})
+	if err == nil && !w.Empty() {
+		d.replica.log.Warn("a recovery has voided work of the lost device", "doc", d.id, "edits", len(w.Edits),
+			"removals", len(w.Removed), "invitations", len(w.Invited), "recover", "p2pnode doc reapply "+d.id.String())
+	}
+}
+
+// unlinkLost unlinks the lost ones of the removed devices, or this one would go on sharing documents with them.
+func (r *Replica) unlinkLost(ctx context.Context, removal *Removal, named commit.Author) error {
+	x, err := r.index(ctx)
+	if err != nil || x == nil {
+		return err
+	}
+	for _, m := range removal.Removed {
+		if device := m.Card.Device; x.members.has(device) && (m.Role == commit.Owner || device == named) {
+			u, err := r.Unlink(ctx, device)
+			if err != nil {
+				return fmt.Errorf("the lost device is removed, but still linked: %w; try again: p2pnode device unlink %s", err, device)
+			}
+			removal.Recovery.Unlinked, removal.Recovery.Remains = append(removal.Recovery.Unlinked, device), append(removal.Recovery.Remains, u.Remains...)
+		}
+	}
+	return nil
+}
+
+// followRecovery unlinks the document's creator if one of these verified, new commits is its recovery. Only the creator
+// has chosen the recovery key: otherwise any stranger could invite a device and have it unlinked. The index is not
+// replaced, since several devices may hear of the recovery at once.
+func (d *Doc) followRecovery(commits []block.Block) {
+	r := d.replica
+	if r.links.get().Index == (commit.ID{}) {
+		return
+	}
+	for _, b := range commits {
+		c, a := amendmentOf(b)
+		if a != nil && len(a.After) == 0 {
+			return // the document is new here, and its recoveries are old
+		}
+		if a == nil || a.Revocation == nil {
+			continue
+		}
+		r.background(func(ctx context.Context) {
+			err := r.withLinks(ctx, func(ctx context.Context) error { return d.unlinkCreator(ctx, c.Author, a) })
+			if err != nil && ctx.Err() == nil {
+				r.log.Warn("unlink a lost device", "doc", d.id, "err", err)
+			}
+		})
+	}
+}
+
+func (d *Doc) unlinkCreator(ctx context.Context, by commit.Author, a *commit.Amendment) error {
+	lost, err := ask(ctx, d, func(s *state) (lost commit.Author) {
+		first, genesis := amendmentOf(s.core.Amendments()[0])
+		named := func(g commit.Grant) bool { return g.Card.Device == first.Author && a.Revocation.Names(g.Card) }
+		if s.core.Role(by) == commit.Recovery && slices.ContainsFunc(genesis.Grants, named) && !slices.ContainsFunc(a.Grants, named) {
+			lost = first.Author
+		}
+		return lost
+	})
+	if err != nil || lost == d.replica.author {
+		return err
+	}
+	x, err := d.replica.index(ctx)
+	if err != nil || x == nil || !x.linked().has(lost) {
+		return err
+	}
+	d.replica.log.Warn("a recovery has replaced a linked device, which gets no further documents", "doc", d.id, "device", lost)
+	return x.write(ctx, []entry{{[]string{keyUnlinked, lost.String()}, true}})
+}
