@@ -70,7 +70,9 @@ func (d *device) start() {
 	d.nic = w.fabric.NIC(d.addr, fabric.Line{})
 	o := w.networked(d.addr, d.nic.Transport())
 	o.Repo, o.KeepFor, o.FetchAttachments = d.options.Repo, d.options.KeepFor, d.options.FetchAttachments
-	o.Bootstrap = w.stranger.listener.Addrs()
+	if d.options.Bootstrap == nil {
+		o.Bootstrap = w.stranger.listener.Addrs()
+	}
 	var err error
 	d.Node, err = node.Open(w.ctx(), o)
 	must(err, "start a device")

@@ -90,6 +90,8 @@ func TestStories(t *testing.T) {
 		{"attachments are kept and restored", "owner attach; owner kill; owner evict; holder get-attachment 0; holder gc; holder backup; holder recover; owner backup; owner forget-attachment 0; owner gc; owner get-attachment 0; owner open-backup; owner verify"},
 		{"a keeper follows a compaction and a rollback", "owner attach; owner keep 0; owner backup; owner compact 0; owner recover; owner keep 0; owner unkeep 0"},
 		{"a compacted document is backed up", "owner attach; owner archive; owner compact 0; owner compact-team; owner gc; owner backup; owner restore-tar; owner recover; owner gc; holder get-attachment 0; owner recover-tar; owner restore; owner compact 0; owner invite-remove"},
+		{"restored devices serve and sync", "owner restored-serves"},
+		{"a lost laptop costs no work", "owner lose-laptop; owner lose-laptop-unheard"},
 		{"a keeper is killed during a transfer", "owner keeper-kill"},
 		{"one of two keepers is down", "owner keeper-down"},
 		{"a read outlasts its connection", "owner attachment-drop"},
