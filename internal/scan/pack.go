@@ -113,9 +113,7 @@ func (p *Packer) exclude(name string) {
 func (p *Packer) remark(name string, info fs.FileInfo) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	base := info.Name()
-	template := base == ".env.example" || base == ".env.sample" || base == ".env.template"
-	if base == ".git" || !info.IsDir() && !template && (base == ".env" || strings.HasPrefix(base, ".env.")) {
+	if IsSensitive(info.Name(), info.IsDir()) {
 		p.left.Sensitive = append(p.left.Sensitive, name)
 	}
 	if !p.o.Mode && IsProgram(info) && !strings.Contains(filepath.ToSlash(name), "/.git/") { // every .git has sample hooks
