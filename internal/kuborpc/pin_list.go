@@ -126,7 +126,11 @@ func (s *server) eachIndirect(ctx context.Context, pins []node.Pin, visit func(b
 			if e.Cid.Type() == cid.Raw {
 				return block.Block{}, nil
 			}
-			return g.Get(ctx, e.Cid)
+			b, err := g.Get(ctx, e.Cid)
+			if errors.Is(err, node.ErrDenied) { // its pin must be listed, so that it can be removed
+				return block.Block{}, nil
+			}
+			return b, err
 		})
 		if _, gone := s.findPin(ctx, p.Cid); err != nil && !(errors.Is(err, block.ErrNotFound) && gone == errNotPinned) {
 			return err
