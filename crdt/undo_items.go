@@ -94,7 +94,7 @@ func (r *reverting) moveBack(tx *Tx, p *path, now *object, value string) bool {
 		return false
 	case is.To.Parent == was.To.Parent:
 		return slices.Equal(is.To.Digits, was.To.Digits)
-	case r.turn == nil || r.wasSkipped(now.parent, was.To.Parent): // a correction writes another member's move
+	case r.turn == nil || len(r.turn.to.revived) > 0 || r.wasSkipped(now.parent, was.To.Parent): // a correction or a copy is not ours
 		return false
 	}
 	clock := max(is.Clock, uint64(h.gens[h.main(r.version)])<<undoClockShift) + 1
