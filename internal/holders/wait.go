@@ -78,6 +78,10 @@ func (w *wait) get(ctx context.Context, c cid.Cid) (block.Block, error) {
 		}
 		// A first stall proves nothing: this process may have been the one that slept.
 		if slept := last == nil && missing.Reason.Phase == exchange.PhaseStalled; !w.hopes(missing, began, slept) {
+			if missing.Reason.Phase == exchange.PhaseRefused && w.steady(w.issuer().ID, began) { // receivers that have left are not the cause
+				missing.Reason.Providers -= missing.Reason.Undialable
+				missing.Reason.Undialable, missing.Reason.DialErr = 0, nil
+			}
 			return b, err
 		}
 		last = missing
