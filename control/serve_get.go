@@ -53,6 +53,7 @@ func (s *server) get(ctx context.Context, p *params, w *dataWriter) error {
 	w.w.Header().Set(cidHeader, e.Cid.String())
 	w.begin(typeTar)
 	buf := bufio.NewWriterSize(w, bufferSize)
+	defer buf.Flush() // after an error too: the client needs the root to record its download
 	out := tar.NewWriter(buf)
 	for ; err == nil; e, err = tree.Next() {
 		if usual && e.Mode.Perm() == 0 {

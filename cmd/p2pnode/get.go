@@ -11,6 +11,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/p2pnode/p2pnode/control"
+	"github.com/p2pnode/p2pnode/internal/assemble"
 	"github.com/p2pnode/p2pnode/internal/extract"
 	"github.com/p2pnode/p2pnode/node"
 	"github.com/p2pnode/p2pnode/unixfs"
@@ -103,6 +104,8 @@ func (a *app) get(ctx context.Context, b *backend, ref, name string, o getOption
 		a.noteEntries(done, o)
 		if len(done.Missing) > 0 {
 			a.noteCounts(done, o)
+			return &control.Error{Code: control.CodeNotFound, Message: err.Error(), Reason: assemble.ReasonLost, Retryable: true,
+				Hint: "ask the sender to restore the missing files, or to share the folder again"}
 		}
 		return err
 	}

@@ -33,8 +33,13 @@ func (a *app) receive(ctx context.Context, b *backend, ref, out, name string, o 
 	r.o = extract.Options{Name: name, Symlinks: o.symlinks, DryRun: o.dryRun, Spare: o.repo,
 		Record: extract.Record{Ref: ref, Cid: ref, Sender: o.sender, Named: o.out != "", InPlace: o.inPlace || o.temporary, Began: a.started}}
 	earlier := a.allStages()
-	if err := checkGiven(out, r.o.Record); o.foreign && err != nil {
-		return extract.Result{}, err
+	former, began := formerRecord(o.repo, ref, out)
+	if former != "" {
+		r.o.Began = began
+	} else if o.foreign {
+		if err := checkGiven(out, r.o.Record); err != nil {
+			return extract.Result{}, err
+		}
 	}
 	// Repeating a command in another folder is no consent to replace files there.
 	elsewhere := func(s stageLink) bool { return s.Ref == ref && !s.Named && !r.o.Named && !s.isAt(out) }
@@ -47,6 +52,7 @@ func (a *app) receive(ctx context.Context, b *backend, ref, out, name string, o 
 	r.o.Staging = func(path string) {
 		link.Record, link.Path = r.o.Record, path
 		link.save()
+		_ = os.Remove(former) // the journal replaces it
 	}
 	r.meter = a.meter("get")
 	done, err := r.run(ctx, slices.ContainsFunc(earlier, func(s stageLink) bool { return s.isAt(out) }))

@@ -12,7 +12,6 @@ import (
 	"github.com/p2pnode/p2pnode/block"
 	"github.com/p2pnode/p2pnode/control"
 	"github.com/p2pnode/p2pnode/internal/extract"
-	"github.com/p2pnode/p2pnode/internal/outfile"
 	"github.com/p2pnode/p2pnode/internal/ticket"
 	"github.com/p2pnode/p2pnode/node"
 	"github.com/p2pnode/p2pnode/unixfs"
@@ -110,7 +109,7 @@ func (a *app) onTicket(ctx context.Context, text string, route *routeFlags, f fu
 func checkGiven(name string, r extract.Record) error {
 	_, err := os.Lstat(name)
 	resumes := slices.ContainsFunc(extract.StagesIn(name), func(d extract.Unfinished) bool {
-		return d.Ref == r.Ref || d.Made && d.Sender == r.Sender || d.Ref == "" && filepath.Base(d.Stage) == outfile.StageName(r.Ref+"\x00")
+		return d.Ref == r.Ref || d.Made && d.Sender == r.Sender
 	})
 	what := ""
 	switch {

@@ -1,6 +1,8 @@
 package main
 
 import (
+	"crypto/sha256"
+	"fmt"
 	"io"
 	"os"
 	"path/filepath"
@@ -127,4 +129,21 @@ func TestResumedTicketStaysInItsFolder(t *testing.T) {
 	r.write("photos/a", "edited")
 	get(3)
 	r.holds("photos", "edited", "theirs")
+}
+
+func TestGetOfTheFormerReleaseResumes(t *testing.T) {
+	r := newHalfRepo(t)
+	r.complete()
+	r.write("out/b", "mine")
+	target, _ := filepath.Abs("out")
+	target, _ = filepath.EvalSymlinks(target)
+	record := filepath.Join(os.Getenv(repoVar), fmt.Sprintf("unfinished-get-%.16x", sha256.Sum256([]byte(target))))
+	r.write(record, `{"ref":"`+r.root+`","named":true,"since":"0001-01-01T00:00:00Z"}`)
+	for range 2 {
+		r.exits(3, "get", r.root, "-o", "out")
+		r.holds("out", "theirs", "mine")
+	}
+	if _, err := os.Stat(record); err == nil {
+		t.Error("the former record is left")
+	}
 }

@@ -164,7 +164,9 @@ func (r *Result) count(s step, path string, list bool) {
 	case create, displace:
 		files = &r.New
 	case replace:
-		files = &r.Replaced
+		if files = &r.Replaced; s.unprotected {
+			r.Unprotected = append(r.Unprotected, path)
+		}
 	case unchanged, chmod:
 		files = &r.Unchanged
 	case keep:
@@ -176,6 +178,9 @@ func (r *Result) count(s step, path string, list bool) {
 	}
 	if files != nil && s.isFile() {
 		*files, r.Files, r.Bytes = *files+1, r.Files+1, r.Bytes+s.Size
+	}
+	if s.exposed {
+		r.Exposed++
 	}
 	if s.isDir() {
 		path += "/"

@@ -28,6 +28,8 @@ type step struct {
 	*assemble.Entry
 	at     string
 	action Action
+
+	unprotected, exposed bool // set by the writer; see Result
 }
 
 func (s step) isDir() bool  { return s.Type == unixfs.TypeDir }

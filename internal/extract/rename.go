@@ -133,6 +133,7 @@ func (w *writer) overwrite(s *step, from, to place, cause error) error {
 	if info, err := to.lstat(); err != nil || !info.Mode().IsRegular() {
 		return cause
 	}
+	s.unprotected = false
 	return outfile.Overwrite(from.Root, from.name, to.Root, to.name)
 }
 

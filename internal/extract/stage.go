@@ -12,6 +12,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/p2pnode/p2pnode/internal/assemble"
 	"github.com/p2pnode/p2pnode/internal/outfile"
@@ -25,7 +26,8 @@ const stagesMax = 16
 type stage struct {
 	cursor
 	journal
-	resumed bool // an earlier attempt has made it
+	resumed  bool // an earlier attempt has made it
+	consents bool // the user has named the target only now, and so agrees to replace files that were kept
 }
 
 // StagesIn returns the unfinished downloads in a folder. A stage without a journal has no Ref.
@@ -66,8 +68,8 @@ func (u *update) openStage() (err error) {
 	if !s.resumed {
 		s.Began, s.Made, s.Empty = u.o.Began, t.made, t.lone == "" && !HasOlder(t.dir)
 	}
-	u.o.Began, u.o.InPlace = s.Began, u.o.InPlace || s.InPlace
-	s.Surveyed = s.Surveyed && s.Ref == u.o.Ref
+	u.o.Began, u.o.InPlace = slices.MinFunc([]time.Time{s.Began, u.o.Began}, time.Time.Compare), u.o.InPlace || s.InPlace
+	s.Surveyed, s.consents = s.Surveyed && s.Ref == u.o.Ref, s.resumed && u.o.Named && !s.Named
 	if s.Record, s.Lone = u.o.Record, []byte(t.lone); u.o.DryRun {
 		return nil
 	}

@@ -42,7 +42,7 @@ func (u *update) survey(e *assemble.Entry) {
 	if u.o.Existing != Replace || j.Empty || j.Surveyed || e.Type == unixfs.TypeDir {
 		return
 	}
-	if at, p, info := u.older(e); info != nil && !info.IsDir() && j.versions[at] == nil {
+	if at, p, info := u.older(e); info != nil && !info.IsDir() && (j.versions[at] == nil || u.stage.consents) {
 		sum := checksum(p, info, u.buf)
 		if info, err := p.lstat(); err == nil && j.predates(info) { // last, since it may be saved while it is read
 			j.list(versionOf(at, info, sum))

@@ -125,9 +125,7 @@ func (w *writer) listPart(s *step, part place) error {
 	}
 	w.stage.list(versionOf(s.at, info, sum))
 	const others = 0o077
-	if s.isFile() && s.Mode != 0 && s.Mode&others == 0 && info.Mode()&others != 0 {
-		w.done.Exposed++
-	}
+	s.exposed = s.isFile() && s.Mode != 0 && s.Mode&others == 0 && info.Mode()&others != 0 && s.action != chmod
 	return nil
 }
 
@@ -162,9 +160,7 @@ func (w *writer) protect(s *step, f *os.File) error {
 		}
 	}
 	whole, err := p.Apply(f)
-	if !whole && s.action == replace {
-		w.done.Unprotected = append(w.done.Unprotected, w.target.shown(s.at))
-	}
+	s.unprotected = !whole
 	return err
 }
 
