@@ -99,6 +99,7 @@ type update struct {
 	// By path in the tree:
 	same   map[string]version // older copies that have the entry's bytes
 	staged map[string]bool    // complete files in the stage
+	sums   map[string]uint64  // their checksums, where known
 }
 
 // run opens the target and the stage, and calls f to receive and write the tree. The stage stays if a repeated
@@ -109,7 +110,7 @@ func run(t *target, root assemble.Entry, o Options, f func(*update) error) (Resu
 		o.fault = func() error { return nil }
 	}
 	u := &update{o: o, root: root, target: t, stage: new(stage), umask: outfile.Umask(), buf: make([]byte, 2*compareSize),
-		done: Result{Out: t.out, IsFolder: t.lone == "", Renamed: t.renamed}, same: make(map[string]version), staged: make(map[string]bool)}
+		done: Result{Out: t.out, IsFolder: t.lone == "", Renamed: t.renamed}, same: make(map[string]version), sums: make(map[string]uint64), staged: make(map[string]bool)}
 	defer t.close()
 	defer u.stage.close()
 	if err := t.open(root, o.DryRun); err != nil {

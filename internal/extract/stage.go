@@ -162,7 +162,7 @@ func (s *stage) openPart(e *assemble.Entry, flag int) (*os.File, place, error) {
 
 // openOwn opens a file of the stage, which may have its final mode already.
 func openOwn(p place, flag int) (*os.File, error) {
-	f, err := p.OpenFile(p.name, os.O_RDWR|flag, 0o600)
+	f, err := p.OpenFile(p.name, os.O_RDWR|readFlags|flag, 0o600)
 	if errors.Is(err, fs.ErrPermission) && p.Chmod(p.name, 0o600) == nil {
 		return p.OpenFile(p.name, os.O_RDWR|flag, 0o600)
 	}

@@ -146,6 +146,9 @@ func (u *update) receive(e *assemble.Entry, content io.Reader) (err error) {
 		_ = part.Remove(part.name) // the repo has its blocks, and the disk may be full
 	}
 	u.staged[string(e.Path)] = want.Sum64() == got.Sum64()
+	if e.Size <= rereadSizeMax { // the buffer still holds it
+		u.sums[string(e.Path)] = xxhash.Sum64(u.buf[:e.Size])
+	}
 	return err
 }
 

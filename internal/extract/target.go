@@ -100,7 +100,7 @@ func makeFolders(dir string, mode fs.FileMode) error {
 	if err != nil {
 		return nil // a drop box cannot be read
 	}
-	return errors.Join(outfile.SyncFolder(parent, nil), parent.Close())
+	return errors.Join(outfile.SyncFolder(parent), parent.Close())
 }
 
 // nearest returns path, or its nearest parent that exists.
@@ -137,13 +137,16 @@ func (t *target) shown(at string) string {
 	return filepath.Join(t.dir, at)
 }
 
+// writeOp marks an error that names the user's file.
+const writeOp = "save"
+
 // failure names the user's file in an error of the system, which may name a staged one.
 func (t *target) failure(at string, err error) error {
-	if e, ok := errors.AsType[*fs.PathError](err); ok {
+	if e, ok := errors.AsType[*fs.PathError](err); ok && e.Op != writeOp {
 		if t.lone != "" {
 			at = ""
 		}
-		return &fs.PathError{Op: "write", Path: filepath.Join(t.out, at), Err: e.Err}
+		return &fs.PathError{Op: writeOp, Path: filepath.Join(t.out, at), Err: e.Err}
 	}
 	return err
 }

@@ -10,8 +10,6 @@ import (
 	"slices"
 	"time"
 
-	"golang.org/x/sync/errgroup"
-
 	"github.com/p2pnode/p2pnode/internal/assemble"
 	"github.com/p2pnode/p2pnode/internal/outfile"
 )
@@ -20,7 +18,6 @@ import (
 type writer struct {
 	*update
 	group     *outfile.Group
-	syncs     errgroup.Group
 	changed   map[string]bool               // folders that get a new name, by path
 	inherited map[string]outfile.Protection // by the folder's prefix
 	// unfinished: the download will be repeated, so the journal gets the checksums of large files too.
@@ -30,7 +27,6 @@ type writer struct {
 // write syncs the parts and the journal, renames the parts, and syncs the folders.
 func (u *update) write(steps []step) error {
 	w := &writer{update: u, group: outfile.NewGroup(), changed: make(map[string]bool), inherited: make(map[string]outfile.Protection)}
-	w.syncs.SetLimit(outfile.GroupSize())
 	for _, s := range steps {
 		if w.unfinished = w.unfinished || s.action == keep || s.action == missing; s.writes() {
 			w.changed[path.Dir(s.at)] = true
@@ -40,7 +36,7 @@ func (u *update) write(steps []step) error {
 	if err == nil && len(w.changed) > 0 {
 		err = u.target.failure("", cmp.Or(u.stage.save(), u.stage.file.Sync()))
 	}
-	if err = cmp.Or(err, w.syncs.Wait()); err != nil {
+	if err = cmp.Or(err, w.group.Flush()); err != nil {
 		return err
 	}
 	err = w.each(steps, w.commit)
@@ -49,7 +45,7 @@ func (u *update) write(steps []step) error {
 			err = cmp.Or(err, u.target.failure(s.at, w.finish(s)))
 		}
 	}
-	return cmp.Or(err, outfile.SyncFolder(u.target.top().file, w.group), w.syncs.Wait())
+	return cmp.Or(err, w.group.Flush(), outfile.SyncFolder(u.target.top().file))
 }
 
 func (w *writer) each(steps []step, f func(*step) error) error {
@@ -119,8 +115,8 @@ func (w *writer) listPart(s *step, part place) error {
 	if err != nil {
 		return err
 	}
-	var sum uint64
-	if w.unfinished || s.Size <= rereadSizeMax {
+	sum := w.sums[string(s.Path)]
+	if sum == 0 && (w.unfinished || s.Size <= rereadSizeMax) {
 		sum = checksum(part, info, w.buf)
 	}
 	w.stage.list(versionOf(s.at, info, sum))
@@ -139,9 +135,12 @@ func (w *writer) prepareFile(s *step, part place) error {
 	if err != nil {
 		return err
 	}
-	err = cmp.Or(w.protect(s, f), setTime(part, s.Entry))
-	w.syncs.Go(func() error { return w.target.failure(s.at, cmp.Or(w.group.Sync(f), f.Close())) })
-	return err
+	return cmp.Or(w.protect(s, f), setTime(part, s.Entry), w.sync(s.at, f))
+}
+
+// sync takes a file or folder. The error may be that of an earlier one, and names it.
+func (w *writer) sync(at string, f *os.File) error {
+	return w.group.Add(f, func(err error) error { return w.target.failure(at, err) })
 }
 
 // protect gives f the protection of the step's older copy, or else that of a new file in its folder.
@@ -194,8 +193,7 @@ func (w *writer) finish(s step) error {
 	if ours || w.changed[s.at] {
 		err = finishFolder(p.folder, s.Entry, ours)
 	}
-	w.syncs.Go(func() error { return cmp.Or(outfile.SyncFolder(dir, w.group), dir.Close()) })
-	return err
+	return cmp.Or(err, w.sync(s.at, dir))
 }
 
 // commit makes the change of one step.

@@ -125,7 +125,7 @@ func (f *File) Commit() error {
 	if err != nil {
 		return err
 	}
-	return errors.Join(SyncFolder(dir, nil), dir.Close())
+	return errors.Join(SyncFolder(dir), dir.Close())
 }
 
 // protect gives the file, which is info so far, its permissions and the protection of the one that it replaces.

@@ -14,9 +14,9 @@ func idsOf(info fs.FileInfo) (uid, gid int) {
 	return int(st.Uid), int(st.Gid)
 }
 
-// SyncFolder makes a rename in a folder durable, where the file system has a way to. g may be nil.
-func SyncFolder(dir *os.File, g *Group) error {
-	if err := g.Sync(dir); !errors.Is(err, syscall.EINVAL) && !errors.Is(err, errors.ErrUnsupported) {
+// SyncFolder makes a rename in a folder durable, where the file system has a way to.
+func SyncFolder(dir *os.File) error {
+	if err := dir.Sync(); !errors.Is(err, syscall.EINVAL) && !errors.Is(err, errors.ErrUnsupported) {
 		return err
 	}
 	return nil

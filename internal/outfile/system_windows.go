@@ -12,7 +12,7 @@ func idsOf(fs.FileInfo) (uid, gid int) { return anyID, anyID }
 
 // SyncFolder does nothing: Windows offers no way to sync a folder, and NTFS journals
 // renames itself.
-func SyncFolder(*os.File, *Group) error { return nil }
+func SyncFolder(*os.File) error { return nil }
 
 // Umask is nothing: permissions are inherited from the folder.
 func Umask() fs.FileMode { return 0 }

@@ -7,11 +7,11 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// GroupSize returns how many open files may wait for a Group. More make a round cheaper for each.
-func GroupSize() int {
+// groupSize returns how many open files may wait for a Group. More make a round cheaper for each.
+func groupSize() int {
 	const (
 		enough = 2048
-		// share leaves descriptors for folders, which take two, and for the rest of the process.
+		// share leaves descriptors for the rest of the process.
 		share = 8
 	)
 	var limit unix.Rlimit

@@ -7,8 +7,8 @@ import (
 	"os"
 )
 
-// GroupSize returns how many open files may wait for a Group.
-func GroupSize() int { return fsyncsMax }
+// groupSize returns how many open files may wait for a Group.
+func groupSize() int { return fsyncsMax }
 
 // syncableDevice is never ok: this system cannot wait for the sync of one file system.
 func syncableDevice(*os.File) (device uint64, ok bool) { return 0, false }
