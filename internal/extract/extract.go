@@ -18,6 +18,7 @@ import (
 	"time"
 
 	"github.com/p2pnode/p2pnode/internal/assemble"
+	"github.com/p2pnode/p2pnode/internal/errno"
 	"github.com/p2pnode/p2pnode/internal/outfile"
 )
 
@@ -126,12 +127,19 @@ func run(t *target, root assemble.Entry, o Options, f func(*update) error) (Resu
 	return u.done, err
 }
 
+// isRefused reports whether a first attempt leaves nothing that a repeat needs: no data, and no file to protect.
+func (u *update) isRefused(failure error) bool {
+	if errno.Is(failure, errno.DiskFull) && u.target.lone != "" && !u.o.InPlace {
+		return !HasOlder(u.target.out)
+	}
+	return errors.As(failure, new(*NameError)) || errors.Is(failure, assemble.ErrUnsuitable) ||
+		len(u.staged) == 0 && (errors.As(failure, new(*SpaceError)) || errors.As(failure, new(*ConflictError)))
+}
+
 // end removes the stage of a download that is complete, or was refused at its first attempt.
 func (u *update) end(failure error) (err error) {
-	refused := errors.As(failure, new(*NameError)) || errors.As(failure, new(*SpaceError)) ||
-		errors.As(failure, new(*ConflictError)) || errors.Is(failure, assemble.ErrUnsuitable)
 	complete := failure == nil && len(u.done.Kept) == 0
-	if complete || refused && !u.stage.resumed {
+	if complete || !u.stage.resumed && u.isRefused(failure) {
 		err = u.stage.remove()
 	}
 	if u.target.reopened || u.stage.Reopened || complete && u.stage.Made {

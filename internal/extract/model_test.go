@@ -252,7 +252,11 @@ func (h *history) attempt() (done Result, err error) {
 	if h.odds > 0 && h.IntN(5) == 0 {
 		d.limit, h.hindered = 1+h.IntN(6*chunk), true
 	}
-	return d.run(h.T, h.tree, h.out, Options{Record: Record{Began: h.began}, fault: h.moment})
+	o := Options{fault: h.moment}
+	if !slices.ContainsFunc(StagesIn(h.out), func(d Unfinished) bool { return d.Ref != "" }) {
+		o.Began = h.began // later attempts must take it from the journal
+	}
+	return d.run(h.T, h.tree, h.out, o)
 }
 
 func (h *history) check(done Result, failure error) {
@@ -274,7 +278,7 @@ func (h *history) check(done Result, failure error) {
 	}
 	for _, at := range done.Kept {
 		if !h.touched[at] {
-			h.Fatalf("%s is kept, but the user has not touched it", at)
+			h.Fatalf("%s is kept, but the user has not touched it: %+v\n%q", at, done, files(h.T, h.out))
 		}
 	}
 }

@@ -7,6 +7,7 @@ import (
 	"io"
 	"io/fs"
 	"path"
+	"slices"
 	"strings"
 
 	"github.com/p2pnode/p2pnode/internal/assemble"
@@ -42,7 +43,9 @@ func (u *update) survey(e *assemble.Entry) {
 	if u.o.Existing != Replace || j.Empty || j.Surveyed || e.Type == unixfs.TypeDir {
 		return
 	}
-	if at, p, info := u.older(e); info != nil && !info.IsDir() && (j.versions[at] == nil || u.stage.consents) {
+	at, p, info := u.older(e)
+	listed := slices.ContainsFunc(j.versions[at], func(v version) bool { return !v.Folder })
+	if info != nil && !info.IsDir() && (!listed || u.stage.consents) {
 		sum := checksum(p, info, u.buf)
 		if info, err := p.lstat(); err == nil && j.predates(info) { // last, since it may be saved while it is read
 			j.list(versionOf(at, info, sum))

@@ -133,6 +133,13 @@ func TestResumeAfterChmod(t *testing.T) {
 	})
 }
 
+// abandon removes the stage of a refused tar. The other ways find conflicts before they receive a file.
+func (d download) abandon(out string) {
+	if d.way == "tar" {
+		ok(0, RemoveStage(StagesIn(out)[0].Stage))
+	}
+}
+
 func TestConflictChangesNothing(t *testing.T) {
 	eachWay(t, func(t *testing.T, d download, out string) {
 		put(out, "a", "olda")
@@ -141,6 +148,7 @@ func TestConflictChangesNothing(t *testing.T) {
 			t.Error(err)
 		}
 		ok(0, os.Remove(out+"/pipe"))
+		d.abandon(out)
 		wantContent(t, out, texts("old", "a"))
 	})
 }
@@ -158,6 +166,7 @@ func TestMountBelowTheTarget(t *testing.T) {
 		if _, err := d.run(t, map[string][]byte{"a": nil, "m/big": noise(1, 100<<10)}, out, Options{}); !errors.As(err, new(*SpaceError)) {
 			t.Error(err)
 		}
+		d.abandon(out)
 		wantContent(t, out, tree)
 	})
 }
