@@ -187,7 +187,9 @@ func (p *intentPlay) checkPlace(n *docvalue.Node, made *intent, latest intents) 
 			_, otherWas, _ := move.result.Place(other)
 			_, otherIs, ok := n.Place(other)
 			unmoved := len(intents(p.intents).about(made.field, other).of(moves)) == 0
-			if ok && unmoved && !p.mayBeSkipped(made.field, other) && (was < otherWas) != (index < otherIs) {
+			// An item that was erased beside an undo is empty and has no place, until the correction arrives.
+			placed := move.result.Get(other).Get("title") != nil
+			if ok && unmoved && placed && !p.mayBeSkipped(made.field, other) && (was < otherWas) != (index < otherIs) {
 				return false
 			}
 		}
