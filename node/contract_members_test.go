@@ -40,7 +40,7 @@ func membersMethods() []method {
 		{"replica.Doc.SetRole", varies | onPrivate, func(f *fixture) []any { return []any{f.newReader(), commit.Write} }},
 
 		{"replica.Doc.LostWork", onPrivate, nil},
-		{"replica.Doc.Reapply", onPrivate, nil},
+		{"replica.Doc.Reapply", onPrivate, func(*fixture) []any { return []any{replica.ReapplyOptions{}} }},
 		{"replica.RecoveryKey.Card", 0, nil},
 		{"replica.RecoveryKey.LogValue", 0, nil},
 		{"replica.RecoveryKey.String", 0, nil},

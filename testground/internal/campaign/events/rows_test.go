@@ -58,6 +58,7 @@ var rows = []row{
 		return edit(w, w.server.createPrivate("notes", replica.NewRecoveryKey()))
 	}},
 	{name: "attachment", prefixes: []string{"/p2pnode/attachment/"}, begin: fetchAttachment},
+	{name: "attachment copy", prefixes: []string{"/p2pnode/attachment-copy/"}, begin: each(confirmCopy), once: true},
 	{name: "keeper", prefixes: []string{"/p2pnode/crdt/keeper/"}, begin: each(addKeeper)},
 	{name: "link", prefixes: []string{"/p2pnode/crdt/sync/2"}, begin: each(link), once: true},
 	{name: "recovery", prefixes: []string{"/p2pnode/crdt/recovery/"}, begin: each(recoverDoc)},
@@ -226,6 +227,26 @@ func fetchAttachment(w *world) func() request {
 		blob := must(w.server.Attach(w.ctx, bytes.NewReader(random(10e3)), "file"))
 		check(w.client.await(w.ctx, w.server.set("file", blob)))
 		return func(ctx context.Context) error { return drain(w.client.OpenAttachment(ctx, blob)) }
+	}
+}
+
+// confirmCopy polls, as an app's status does: a question without an answer is no error.
+func confirmCopy(w *world) request {
+	doc := w.server.createPrivate("notes", replica.NewRecoveryKey())
+	id := doc.ID()
+	w.join(doc)
+	blob := must(w.client.Attach(w.ctx, bytes.NewReader(random(10e3)), "file"))
+	check(w.server.await(w.ctx, w.client.set("file", blob)))
+	check(w.server.FetchAttachments(w.ctx, id))
+	return func(ctx context.Context) error {
+		for {
+			brief, cancel := context.WithTimeout(ctx, 3*time.Second)
+			_ = w.client.ConfirmAttachments(brief, id)
+			cancel()
+			if status, err := w.client.Attachments(ctx, id); err != nil || status.Copied[blob.Root] || !redial.Sleep(ctx, latency) {
+				return errors.Join(err, ctx.Err())
+			}
+		}
 	}
 }
 
