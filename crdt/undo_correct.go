@@ -65,12 +65,36 @@ func (d *Doc) CorrectUndos(applied []block.Block) error {
 	h := d.history
 	f := &former{doc: d, touched: new(touches), version: h.tips(), from: d.source(nil), first: undos[0]}
 	f.touchCrossed(late, undos, h.without(f.first, nil).skipped)
-	f.touchErased(late, d.showsOwnUndo)
+	f.touchErased(late, func(live []name) bool { return d.showsOwnUndo(live) || f.isHollow(live, late, undos) })
 	edits, err := (&reverting{former: f, targets: undos[:1]}).inverse(nil)
 	if err != nil {
 		return fmt.Errorf("correct undos in %s: %w", d.id, err)
 	}
 	return d.upkeep(edits)
+}
+
+// isHollow reports whether a late undo shows an erased item without its content. Its author had seen the erasure, and
+// so corrects nothing. That falls to the author of the last crossed undo of the item.
+func (f *former) isHollow(live []name, late, undos []int) bool {
+	d, h, o := f.doc, f.doc.history, f.doc.root.descend(live)
+	if !o.isThere() || o.parent.child(placeName()).isThere() {
+		return false
+	}
+	writes := func(n int, path []name) bool {
+		var t touches
+		for at := range f.edits(n) {
+			t.reach(at)
+		}
+		return t.covers(path)
+	}
+	shown := []int{o.content.(*register).sorted(h)[0].commit}
+	sawErasure := func(n int) bool { return d.isUpkeep(n) && h.graph.Contains(shown, n) && writes(n, live[:len(live)-1]) }
+	for _, u := range slices.Backward(undos) {
+		if writes(u, live) {
+			return d.isOwnUndo(u) && slices.ContainsFunc(late, sawErasure)
+		}
+	}
+	return false
 }
 
 // showsOwnUndo reports whether an undo of the author has written the value of the register at a path.

@@ -33,7 +33,10 @@ func TestIntentSchedules(t *testing.T) {
 	start.receive(founder, []block.Block{genesis}, []crdt.Head{head})
 	start.repeat(founder, founder.doc.Rekey)
 	start.furnish(founder)
-	seeds := []uint64{7764} // a correction had cleared a field that a concurrent undo relied on
+	seeds := []uint64{
+		7764,  // a correction had cleared a field that a concurrent undo relied on
+		97600, // an erased item was deleted and restored again before its correction
+	}
 	for i := range *intentSchedules {
 		seeds = append(seeds, first+i)
 	}
