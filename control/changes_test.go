@@ -71,8 +71,13 @@ func editAtRandom(t *testing.T, ann, bob *device) string {
 		t.Errorf("only %d edits were valid", made)
 	}
 	ann.pull(bob)
+	bob.pull(ann) // which may make Bob correct an undo
+	ann.pull(bob)
 	last := ann.edit(control.EditOptions{}, `{"action":"set","path":["done"],"value":true}`).Version
 	bob.pull(ann)
+	if now := bob.read("", "").Version; now != last {
+		t.Fatalf("Bob is at version %s, and Ann at %s", now, last)
+	}
 	return last
 }
 
