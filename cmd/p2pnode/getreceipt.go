@@ -59,12 +59,16 @@ func (a *app) receive(ctx context.Context, b *backend, ref, out, name string, o 
 	if r.meter.end(); r.cause != nil && o.inPlace {
 		a.note("%s; the download went through the repo", r.cause)
 	}
+	isOurs := func(s stageLink) bool { return s.Path == link.Path }
+	if e := control.Explain(err); e != nil && e.Code == control.CodeCorrupt && e.Hint == "" && !slices.ContainsFunc(earlier, isOurs) {
+		_ = extract.RemoveStage(link.Path) // malformed content has no remedy, so there is nothing to resume
+	}
 	for _, s := range earlier {
-		if s.Path == link.Path && s.repo != link.repo {
+		if isOurs(s) && s.repo != link.repo {
 			s.forget()
 			s.dropRepo()
 		}
-		if s.Path == link.Path && s.Ref != ref {
+		if isOurs(s) && s.Ref != ref {
 			a.note("this download has taken over the unfinished one of %s", s.Ref)
 			_, _ = b.RemoveDownload(ctx, s.Cid) // else it expires
 		}

@@ -155,7 +155,7 @@ func (u *update) obstacle(s step, parent *assemble.Entry) string {
 	case s.action == replace && lone && isWritable(p):
 		return "" // at worst it is overwritten
 	case !isWritable(place{p.folder, "."}) && !mayReopen(p.info, parent):
-		return "its folder is read-only"
+		return "its folder is read-only, or on a read-only file system"
 	case exists && s.action != keep && isPinned(p, info):
 		return "it is immutable, or belongs to another user"
 	}

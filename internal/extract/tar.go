@@ -44,6 +44,11 @@ func To(out string, tree Archive, o Options) (Result, error) {
 		return toDevice(t.out, tree, root, o)
 	}
 	return run(t, root, o, func(u *update) error {
+		if _, _, old := u.older(&root); t.lone != "" && old == nil { // its plan is known before its bytes
+			if _, err := u.plan([]assemble.Entry{root}, new(Result)); err != nil {
+				return err
+			}
+		}
 		var entries []assemble.Entry
 		for e, err := range entriesOf(tree, root) {
 			if err == nil {
