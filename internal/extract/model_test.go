@@ -324,10 +324,10 @@ func (d download) run(t *testing.T, tree map[string][]byte, out string, o Option
 	r := receiverOf(sender)
 	r.limit = d.limit
 	job, round, err := r.open(t, root)
-	defer job.Close()
 	if err != nil {
 		return Result{}, err
 	}
+	defer job.Close()
 	return Assemble(t.Context(), out, eventfulNode{job, d.moment}, round, o)
 }
 
