@@ -162,7 +162,8 @@ func (s *System) lookup(ctx context.Context, id peer.ID, fresh bool) (Record, er
 	case err != nil || current && !fresh:
 		return best, err
 	case best.exists() && best.Key != "" && !fresh:
-		s.checks.await(ctx, id, func(ctx context.Context) { _ = s.refresh(ctx, id, best) }) // best stands in after a failure
+		own := best // the search outlasts this call, and own stands in after its failure
+		s.checks.await(ctx, id, func(ctx context.Context) { _ = s.refresh(ctx, id, own) })
 	default:
 		searchErr = s.refresh(ctx, id, best)
 	}
