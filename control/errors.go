@@ -19,7 +19,6 @@ import (
 	"github.com/p2pnode/p2pnode/internal/assemble"
 	"github.com/p2pnode/p2pnode/internal/docvalue"
 	"github.com/p2pnode/p2pnode/internal/errno"
-	"github.com/p2pnode/p2pnode/internal/retain"
 	"github.com/p2pnode/p2pnode/internal/ticket"
 	"github.com/p2pnode/p2pnode/node"
 	"github.com/p2pnode/p2pnode/unixfs"
@@ -100,7 +99,7 @@ func baseClasses() []class {
 		{CodeNoRepo, "run p2pnode init, or choose another repo with --repo", false, is(node.ErrNoRepo)},
 		{CodeGeneral, "choose another folder with --repo; to copy Kubo's content there: p2pnode import-kubo --repo FOLDER KUBO_FOLDER", false, is(node.ErrKubo)},
 		{CodeGeneral, "use the newer p2pnode version that last opened this repo", false, is(node.ErrRepoVersion)},
-		{CodeFull, "free some space, raise storage_max, or finish the unfinished downloads (p2pnode downloads ls); to abandon them: p2pnode downloads rm --all", true, is(retain.ErrPartialRoots)},
+		{CodeFull, "free some space, raise storage_max, or finish the unfinished downloads (p2pnode downloads ls); to abandon them: p2pnode downloads rm --all", true, is(node.ErrUnfinishedDownloads)},
 		{CodeFull, "raise storage_max, or remove pins (p2pnode pin rm CID) or shares (p2pnode shares rm CID)", true, is(disk.ErrLimit)},
 		{CodeFull, "free some space; to remove unpinned blocks: p2pnode gc", true, full},
 		{CodeGeneral, "no blocks were removed; use the newer p2pnode version that wrote to this repo", false, is(node.ErrUnknownRoots)},

@@ -14,8 +14,8 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/p2pnode/p2pnode/internal/fsio/repodir"
 	"github.com/p2pnode/p2pnode/internal/outfile"
-	repos "github.com/p2pnode/p2pnode/internal/repo"
 	"github.com/p2pnode/p2pnode/node"
 )
 
@@ -60,7 +60,7 @@ func Listen(repo string) (net.Listener, error) {
 	if err != nil {
 		return nil, fmt.Errorf("listen on the control socket: %w", err)
 	}
-	repos.AdmitOldCommands(repo)
+	repodir.AdmitOldCommands(repo)
 	return buffered{l}, nil
 }
 

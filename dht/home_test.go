@@ -17,7 +17,7 @@ import (
 	"github.com/p2pnode/p2pnode/dht"
 	"github.com/p2pnode/p2pnode/dht/keyspace"
 	"github.com/p2pnode/p2pnode/gossip"
-	"github.com/p2pnode/p2pnode/internal/reach"
+	"github.com/p2pnode/p2pnode/internal/net/conntrim"
 	"github.com/p2pnode/p2pnode/internal/testbed"
 )
 
@@ -81,13 +81,13 @@ const settleTime = 4 * time.Minute
 func (l *lab) home(ctx context.Context, by *standIn) (*labNode, *router) {
 	h := l.hostAt(netip.AddrFrom4([4]byte{192, 168, byte(len(l.nodes)), 2}), nil)
 	makeClient(l.t, h)
-	relays, r := reach.NewRelays(), &router{closed: make(map[peer.ID]time.Time)}
+	r := &router{closed: make(map[peer.ID]time.Time)}
 	h.Network().Notify(&network.NotifyBundle{ConnectedF: r.open, DisconnectedF: r.close})
-	go relays.SpareRouter(ctx, h)
+	go conntrim.Run(ctx, h, func() network.Reachability { return network.ReachabilityUnknown })
 	return l.run(h, dht.Options{
 		Bootstrap:         []peer.AddrInfo{by.info()},
 		ReprovideInterval: 3 * time.Hour,
-		BehindRouter:      func() bool { return relays.BehindRouter(h) },
+		BehindRouter:      func() bool { return conntrim.BehindNAT(h, network.ReachabilityUnknown) },
 	}), r
 }
 

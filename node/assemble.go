@@ -7,7 +7,6 @@ import (
 
 	"github.com/p2pnode/p2pnode/exchange"
 	"github.com/p2pnode/p2pnode/internal/assemble"
-	"github.com/p2pnode/p2pnode/internal/download"
 	"github.com/p2pnode/p2pnode/unixfs"
 )
 
@@ -21,7 +20,7 @@ func (n *Node) Assemble(ctx context.Context, path unixfs.Path) (*assemble.Job, e
 		return nil, r.abandon(err)
 	}
 	attempt := n.beginDownload(ctx, s, link.Cid, path)
-	r.onClose(func() { attempt.End(download.Interrupted) }) // before the hold ends
+	r.onClose(func() { attempt.End(assemble.Interrupted) }) // before the hold ends
 	r.hold(link.Cid)
 	return n.assemblies.Open(link.Cid, assemble.Source{
 		Life: n.life, Files: n.files, Store: n.access.Guard(n.store), Session: s, Flush: s.flush, Transfer: s.Progress,
@@ -31,7 +30,7 @@ func (n *Node) Assemble(ctx context.Context, path unixfs.Path) (*assemble.Job, e
 				n.exchange.AnnounceNow(ctx, cids...)
 			}
 		},
-		End: func(how download.Outcome) {
+		End: func(how assemble.Outcome) {
 			attempt.End(how)
 			r.close()
 		},

@@ -10,9 +10,14 @@ import (
 	"github.com/ipfs/go-cid"
 
 	"github.com/p2pnode/p2pnode/blockstore/disk"
+	"github.com/p2pnode/p2pnode/internal/assemble"
 	"github.com/p2pnode/p2pnode/internal/download"
+	"github.com/p2pnode/p2pnode/internal/retain"
 	"github.com/p2pnode/p2pnode/unixfs"
 )
+
+// ErrUnfinishedDownloads comes with the error of a full storage, part of which unfinished downloads take.
+var ErrUnfinishedDownloads = retain.ErrPartialRoots
 
 // ErrNoDownload means that a CID has no unfinished download.
 var ErrNoDownload = download.ErrUnknown
@@ -69,12 +74,12 @@ func (n *Node) beginDownload(ctx context.Context, s *Session, root cid.Cid, path
 }
 
 // outcomeOf classifies the result of a pin.
-func outcomeOf(err error) download.Outcome {
+func outcomeOf(err error) assemble.Outcome {
 	switch {
 	case err == nil:
-		return download.Complete
+		return assemble.Complete
 	case errors.Is(err, disk.ErrFull):
-		return download.Abandoned
+		return assemble.Abandoned
 	}
-	return download.Interrupted
+	return assemble.Interrupted
 }

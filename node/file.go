@@ -9,6 +9,7 @@ import (
 	"github.com/ipfs/go-cid"
 
 	"github.com/p2pnode/p2pnode/exchange"
+	"github.com/p2pnode/p2pnode/internal/assemble"
 	"github.com/p2pnode/p2pnode/internal/ctxio"
 	"github.com/p2pnode/p2pnode/internal/download"
 	"github.com/p2pnode/p2pnode/unixfs"
@@ -82,7 +83,7 @@ func (n *Node) Get(ctx context.Context, path unixfs.Path) (*Tree, error) {
 		return nil, r.abandon(err)
 	}
 	attempt := n.beginDownload(ctx, r.session, link.Cid, path)
-	r.onClose(func() { attempt.End(download.Interrupted) }) // before the hold ends
+	r.onClose(func() { attempt.End(assemble.Interrupted) }) // before the hold ends
 	r.hold(link.Cid)
 	w := unixfs.NewWalker(ctx, r.session, link.Cid, unixfs.WalkOptions{})
 	r.onClose(func() { _ = w.Close() }) // it never fails
@@ -101,7 +102,7 @@ func (t *Tree) Next() (*unixfs.Entry, error) {
 	case nil:
 		t.single = e.Path == "" && e.Type != unixfs.TypeDir
 	case io.EOF:
-		t.attempt.End(download.Complete)
+		t.attempt.End(assemble.Complete)
 	}
 	return e, err
 }
@@ -126,7 +127,7 @@ func (t *Tree) WriteTo(w io.Writer) (int64, error) {
 
 func (t *Tree) entryRead() {
 	if t.single {
-		t.attempt.End(download.Complete)
+		t.attempt.End(assemble.Complete)
 	}
 }
 

@@ -7,6 +7,7 @@ import (
 	"github.com/libp2p/go-libp2p/core/crypto"
 	"github.com/libp2p/go-libp2p/core/peer"
 
+	"github.com/p2pnode/p2pnode/internal/fsio/keyfile"
 	"github.com/p2pnode/p2pnode/internal/names"
 )
 
@@ -14,7 +15,7 @@ import (
 const SelfKey = names.Self
 
 // KeySizeMax is the most bytes that ImportKey accepts.
-const KeySizeMax = names.KeySizeMax
+const KeySizeMax = keyfile.SizeMax
 
 // Errors of keys.
 var (

@@ -15,6 +15,7 @@ import (
 	"github.com/p2pnode/p2pnode/internal/carrier"
 	"github.com/p2pnode/p2pnode/internal/delegated"
 	"github.com/p2pnode/p2pnode/internal/internet"
+	"github.com/p2pnode/p2pnode/internal/net/conntrim"
 	"github.com/p2pnode/p2pnode/internal/p2phost"
 	"github.com/p2pnode/p2pnode/internal/reach"
 	"github.com/p2pnode/p2pnode/internal/redial"
@@ -91,7 +92,7 @@ func (n *Node) openNetwork(ctx context.Context, key crypto.PrivKey, o Options) e
 		Fault:     p2phost.DHTJudge{Book: n.standing}.Malformed,
 		Logger:    o.Logger,
 
-		BehindRouter: func() bool { return n.relays.BehindRouter(n.host) },
+		BehindRouter: func() bool { return conntrim.BehindNAT(n.host, n.relays.Reachability()) },
 	})
 	if err != nil {
 		return fmt.Errorf("open dht: %w", err)
@@ -153,7 +154,7 @@ func (n *Node) runNetwork(o Options) {
 	n.background("dht", n.dht.Run)
 	n.background("reach", func(ctx context.Context) error { return n.relays.Watch(ctx, n.host, len(o.Announce) > 0) })
 	if o.Host == nil {
-		n.background("router", func(ctx context.Context) error { n.relays.SpareRouter(ctx, n.host); return nil })
+		n.background("router", func(ctx context.Context) error { conntrim.Run(ctx, n.host, n.relays.Reachability); return nil })
 	}
 	if n.relayKey.Defined() {
 		n.background("relay", n.runRelay)

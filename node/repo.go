@@ -15,6 +15,7 @@ import (
 	"github.com/p2pnode/p2pnode/block"
 	"github.com/p2pnode/p2pnode/blockstore"
 	"github.com/p2pnode/p2pnode/blockstore/disk"
+	"github.com/p2pnode/p2pnode/internal/fsio/repodir"
 	"github.com/p2pnode/p2pnode/internal/inplace"
 	"github.com/p2pnode/p2pnode/internal/repo"
 	"github.com/p2pnode/p2pnode/internal/retain"
@@ -60,7 +61,7 @@ func CheckRepo(dir string) error { return repo.Check(dir) }
 
 // HoldsRepo reports whether dir has a node's private key beside a version or lock file, as even a partial, copied or
 // newer repo does. A program that publishes folders should skip such directories.
-func HoldsRepo(dir string) bool { return repo.Holds(dir) }
+func HoldsRepo(dir string) bool { return repodir.Holds(dir) }
 
 // Locked reports whether a process owns the repo in dir.
 func Locked(dir string) (bool, error) { return repo.Locked(dir) }

@@ -15,6 +15,7 @@ import (
 	"github.com/p2pnode/p2pnode/exchange"
 	"github.com/p2pnode/p2pnode/internal/delegated"
 	"github.com/p2pnode/p2pnode/internal/holders"
+	"github.com/p2pnode/p2pnode/internal/net/provideraddr"
 )
 
 // DelegatedStats counts the requests to delegated routers and HTTP providers.
@@ -28,9 +29,9 @@ func (n *Node) openDelegated(o Options) error {
 	if n.private {
 		return fmt.Errorf("%w: a node with a pre-shared key uses no delegated routers and no HTTP providers", ErrNetwork)
 	}
-	options := delegated.Options{Rules: delegated.Rules{Subnets: o.ProviderSubnets}, Withholds: n.withholds, Banned: n.standing.Banned, Logger: n.log}
+	options := delegated.Options{Rules: provideraddr.Rules{Subnets: o.ProviderSubnets}, Withholds: n.withholds, Banned: n.standing.Banned, Logger: n.log}
 	for _, text := range o.Routers {
-		u, err := delegated.ParseRouter(text)
+		u, err := provideraddr.ParseRouter(text)
 		if err != nil {
 			return fmt.Errorf("read Options.Routers: %w", err)
 		}

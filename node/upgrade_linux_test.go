@@ -13,6 +13,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/p2pnode/p2pnode/blockstore/disk"
+	"github.com/p2pnode/p2pnode/internal/fsio/repodir"
 	"github.com/p2pnode/p2pnode/internal/repo"
 	"github.com/p2pnode/p2pnode/internal/retain"
 	"github.com/p2pnode/p2pnode/node"
@@ -166,7 +167,7 @@ func TestUpgradeWaitsForAWritableDisk(t *testing.T) {
 func TestOldCommandsAreAdmittedOnlyBehindTheFence(t *testing.T) {
 	dir := t.TempDir()
 	n := mustOpen(t, dir)
-	repo.AdmitOldCommands(dir)
+	repodir.AdmitOldCommands(dir)
 	sharePrivately(t, n)
 	wantFormat(t, dir, [2]string{format1[0], format2[1]})
 	n.Close()

@@ -13,9 +13,9 @@ import (
 	"github.com/p2pnode/p2pnode/block"
 	"github.com/p2pnode/p2pnode/gateway"
 	"github.com/p2pnode/p2pnode/internal/app/config"
-	"github.com/p2pnode/p2pnode/internal/delegated"
 	"github.com/p2pnode/p2pnode/internal/errno"
 	"github.com/p2pnode/p2pnode/internal/logs"
+	"github.com/p2pnode/p2pnode/internal/net/provideraddr"
 	"github.com/p2pnode/p2pnode/internal/routingapi"
 	"github.com/p2pnode/p2pnode/internal/tracing"
 	"github.com/p2pnode/p2pnode/node"
@@ -87,7 +87,7 @@ func (d *daemon) withPolicy(o gateway.Options) gateway.Options {
 		o.Serves = d.node.IsPublished
 	}
 	if d.config.GatewayRouting {
-		rules := delegated.Rules{Subnets: d.config.Subnets()}
+		rules := provideraddr.Rules{Subnets: d.config.Subnets()}
 		o.Routing = routingapi.New(d.node, func(ctx context.Context, a ma.Multiaddr) bool { return gateway.FromOwner(ctx) || rules.Permits(a) })
 	}
 	return o

@@ -9,8 +9,8 @@ import (
 	"github.com/p2pnode/p2pnode/control"
 	"github.com/p2pnode/p2pnode/dht"
 	"github.com/p2pnode/p2pnode/internal/app/config"
+	"github.com/p2pnode/p2pnode/internal/fsio/keyfile"
 	"github.com/p2pnode/p2pnode/internal/kuboimport"
-	"github.com/p2pnode/p2pnode/internal/repo"
 	"github.com/p2pnode/p2pnode/node"
 )
 
@@ -48,7 +48,7 @@ func (k *kuboImport) configure(n *node.Node) error {
 		k.remark("Kubo did not use the public network's bootstrap peers, and this repo does; check the settings network and provide before the daemon starts")
 	}
 	if swarmKey != nil {
-		if _, err := repo.ReplaceFile(filepath.Join(k.dir, swarmKeyName), swarmKey); err != nil {
+		if _, err := keyfile.ReplaceFile(filepath.Join(k.dir, swarmKeyName), swarmKey); err != nil {
 			return err
 		}
 		if err := k.save(kuboimport.Setting{Key: "psk_file", Value: swarmKeyName}); err != nil {
@@ -58,7 +58,7 @@ func (k *kuboImport) configure(n *node.Node) error {
 	if err := k.takeSettings(c, t, takes); err != nil || identity == nil {
 		return err
 	}
-	former, err := repo.ReplaceKey(filepath.Join(k.dir, "key"), identity)
+	former, err := keyfile.ReplaceKey(filepath.Join(k.dir, "key"), identity)
 	if err == nil && !fresh {
 		k.note("the previous key was saved as %s; tickets that were issued with it no longer work", display(former))
 	}

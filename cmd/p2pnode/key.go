@@ -9,7 +9,7 @@ import (
 
 	"github.com/p2pnode/p2pnode/crdt/replica"
 	"github.com/p2pnode/p2pnode/internal/app/config"
-	"github.com/p2pnode/p2pnode/internal/names"
+	"github.com/p2pnode/p2pnode/internal/fsio/keyfile"
 	"github.com/p2pnode/p2pnode/internal/outfile"
 	"github.com/p2pnode/p2pnode/internal/textfile"
 	"github.com/p2pnode/p2pnode/node"
@@ -152,7 +152,7 @@ func (a *app) refuseOtherKey(name string, key []byte) error {
 	}
 	_, notPSK := config.DecodePSK(old)
 	_, notRecovery := replica.ParseRecoveryKey(string(textfile.Decode(old)))
-	if notPSK == nil || notRecovery == nil || names.HoldsOtherKey(old, key) {
+	if notPSK == nil || notRecovery == nil || keyfile.HoldsOther(old, key) {
 		return usage("export the key: %s holds another key; choose another file, or overwrite it with --replace", name)
 	}
 	return nil

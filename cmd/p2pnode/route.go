@@ -7,7 +7,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/p2pnode/p2pnode/control"
-	"github.com/p2pnode/p2pnode/internal/route"
+	"github.com/p2pnode/p2pnode/internal/ticket"
 )
 
 // routeFlags are the flags that widen where a ticket works.
@@ -62,7 +62,7 @@ func (a *app) noteRoute(r control.Route, flags *routeFlags) {
 // describeRoute is empty for the route of an older daemon.
 func describeRoute(r control.Route, flags *routeFlags) string {
 	var wider []string
-	if !flags.internet && r.Works != route.MostHomes {
+	if !flags.internet && r.Works != ticket.MostHomes {
 		wider = append(wider, "--internet (works behind most home NATs)")
 	}
 	if !flags.PortMapping {
@@ -70,21 +70,21 @@ func describeRoute(r control.Route, flags *routeFlags) string {
 	}
 	advice := "to reach more receivers, use " + strings.Join(append(wider, "--via RELAY (a machine that runs p2pnode daemon --relay)"), " or ")
 	switch r.By {
-	case route.ByPublicAddress:
+	case ticket.ByPublicAddress:
 		return "the ticket works anywhere: this machine has a public address"
-	case route.ByMappedPort:
+	case ticket.ByMappedPort:
 		return "the ticket works anywhere: the router has mapped a port"
-	case route.ByRelay:
+	case ticket.ByRelay:
 		return "the ticket works anywhere, through a relay"
-	case route.ByLimitedRelay:
+	case ticket.ByLimitedRelay:
 		return "the ticket works from most home networks by hole punching, but not behind symmetric NAT (many mobile networks); " + advice
-	case route.ByOpenIPv6:
+	case ticket.ByOpenIPv6:
 		return "the ticket works on the local network, and elsewhere only for receivers that have IPv6; " + advice
-	case route.ByIPv6:
+	case ticket.ByIPv6:
 		return "the ticket works on the local network only, unless the router allows inbound IPv6; " + advice
-	case route.ByPrivateAddress:
+	case ticket.ByPrivateAddress:
 		return "the ticket works on the local network only; " + advice
-	case route.ByLoopback:
+	case ticket.ByLoopback:
 		return "the ticket works on this machine only: no network is up, or the listen setting has only loopback addresses"
 	}
 	return ""

@@ -9,6 +9,7 @@ import (
 	"github.com/ipfs/go-cid"
 
 	"github.com/p2pnode/p2pnode/block"
+	"github.com/p2pnode/p2pnode/internal/content/dag"
 	"github.com/p2pnode/p2pnode/internal/retain"
 )
 
@@ -207,7 +208,7 @@ func (l *Labels) walk(ctx context.Context, root cid.Cid, visit func(hash string)
 		links, err := retain.LinksOf(ctx, l.o.Store, c)
 		if errors.Is(err, block.ErrNotFound) {
 			missing = append(missing, c)
-		} else if err != nil && !retain.HasNoLinks(err) {
+		} else if err != nil && !dag.HasNoLinks(err) {
 			return nil, err
 		}
 		for _, link := range links {

@@ -24,7 +24,6 @@ import (
 	"github.com/p2pnode/p2pnode/block"
 	"github.com/p2pnode/p2pnode/blockstore"
 	"github.com/p2pnode/p2pnode/exchange"
-	"github.com/p2pnode/p2pnode/internal/download"
 	"github.com/p2pnode/p2pnode/internal/inplace"
 	"github.com/p2pnode/p2pnode/internal/lifetime"
 	"github.com/p2pnode/p2pnode/unixfs"
@@ -105,7 +104,7 @@ type Source struct {
 	// Transfer reports the progress of Session.
 	Transfer func() exchange.Progress
 	// End is called once, by Close.
-	End func(download.Outcome)
+	End func(Outcome)
 }
 
 // Jobs are the running jobs of a node. The zero value has none.
@@ -133,7 +132,7 @@ type Job struct {
 	byPath  map[string]*file
 	files   []*file // by ID, from 1
 	tree    []*file // every entry, in depth-first order; nil before the final round
-	outcome download.Outcome
+	outcome Outcome
 	closed  bool
 
 	writing sync.RWMutex // held shared during a write, and exclusively to change what follows, or a file's part

@@ -14,7 +14,6 @@ import (
 
 	"github.com/p2pnode/p2pnode/block"
 	"github.com/p2pnode/p2pnode/exchange"
-	"github.com/p2pnode/p2pnode/internal/download"
 	"github.com/p2pnode/p2pnode/internal/inplace"
 	"github.com/p2pnode/p2pnode/unixfs"
 	"github.com/p2pnode/p2pnode/unixfs/codec"
@@ -49,7 +48,7 @@ func (j *Job) Tree(ctx context.Context) (entries []Entry, err error) {
 			return errNotFinal
 		}
 		entries, _ = j.entries()
-		j.outcome = download.Abandoned
+		j.outcome = Abandoned
 		return nil
 	})
 	return entries, err
@@ -63,7 +62,7 @@ var errNotFinal = errors.New("assemble: the plan is not final")
 // If the sources have lost some files, their entries are Missing, and come with the error of the first.
 func (j *Job) Fetch(ctx context.Context) (entries []Entry, err error) {
 	err = j.call(ctx, func(ctx context.Context) (err error) {
-		if j.outcome = download.Interrupted; j.tree == nil {
+		if j.outcome = Interrupted; j.tree == nil {
 			return errNotFinal
 		}
 		if !slices.ContainsFunc(j.tree, func(f *file) bool { return f.stays && !f.same }) {
@@ -80,7 +79,7 @@ func (j *Job) Fetch(ctx context.Context) (entries []Entry, err error) {
 		}
 		j.seal()
 		if entries, err = j.entries(); err == nil && !slices.ContainsFunc(j.tree, func(f *file) bool { return f.wanted() && f.part == nil }) {
-			j.outcome = download.Complete
+			j.outcome = Complete
 		}
 		return err
 	})

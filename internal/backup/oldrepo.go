@@ -18,6 +18,7 @@ import (
 	"github.com/p2pnode/p2pnode/blockstore/disk/badgerdb"
 	"github.com/p2pnode/p2pnode/blockstore/disk/volume"
 	"github.com/p2pnode/p2pnode/crdt/replica"
+	"github.com/p2pnode/p2pnode/internal/fsio/keyfile"
 	"github.com/p2pnode/p2pnode/internal/repo"
 	"github.com/p2pnode/p2pnode/internal/retain"
 )
@@ -120,7 +121,7 @@ func (r *restore) finishRepo(ctx context.Context, old *oldRepo) error {
 		}
 	}
 	if r.o.Key {
-		if err := r.restoreFile(old, "key", repo.ReplaceKey); err != nil {
+		if err := r.restoreFile(old, "key", keyfile.ReplaceKey); err != nil {
 			return fmt.Errorf("key: %w", err)
 		}
 	}
@@ -172,7 +173,7 @@ const peerOrders = "/standing"
 
 func (r *restore) restoreSettings(ctx context.Context, old *oldRepo) error {
 	if exists(filepath.Join(old.dir, "config.toml")) {
-		if err := r.restoreFile(old, "config.toml", repo.ReplaceFile); err != nil {
+		if err := r.restoreFile(old, "config.toml", keyfile.ReplaceFile); err != nil {
 			return err
 		}
 	}

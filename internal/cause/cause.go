@@ -18,6 +18,7 @@ import (
 	manet "github.com/multiformats/go-multiaddr/net"
 
 	"github.com/p2pnode/p2pnode/internal/errno"
+	"github.com/p2pnode/p2pnode/internal/net/maddr"
 )
 
 // Cause is why a peer, or one of its addresses, could not be reached.
@@ -121,7 +122,7 @@ func sum(list []Miss) Cause {
 		case manet.IsIPLoopback(m.Addr):
 			nearby[m.Cause] = true
 			continue
-		case isRelayed(m.Addr):
+		case maddr.IsRelayed(m.Addr):
 			public = true
 		case manet.IsPrivateAddr(m.Addr):
 			private = true
@@ -153,7 +154,7 @@ func ofAddr(a ma.Multiaddr, err error) Cause {
 	case errors.Is(err, swarm.ErrDialBackoff), errors.Is(err, swarm.ErrNoTransport), errors.Is(err, swarm.ErrDialToSelf), errors.Is(err, swarm.ErrDialRefusedBlackHole),
 		errors.Is(err, swarm.ErrGaterDisallowedConnection), errors.Is(err, context.Canceled):
 		return Skipped
-	case isRelayed(a):
+	case maddr.IsRelayed(a):
 		return ofCircuit(err)
 	case strings.Contains(text, "certificate has expired or is not yet valid"):
 		return Clock
@@ -212,11 +213,6 @@ func (c Cause) From(own []ma.Multiaddr) Cause {
 		return DroppedOrKey
 	}
 	return c
-}
-
-func isRelayed(a ma.Multiaddr) bool {
-	_, err := a.ValueForProtocol(ma.P_CIRCUIT)
-	return err == nil
 }
 
 func isQUIC(a ma.Multiaddr) bool {

@@ -1,7 +1,7 @@
 // Package delegated is the node's HTTP client for content: it asks delegated routers for providers, peers and IPNS
 // records, and fetches blocks from providers that are trustless gateways.
 //
-// The operator names the routers. All that they return is a stranger's word: addresses pass [Rules], and responses
+// The operator names the routers. All that they return is a stranger's word: addresses pass [provideraddr.Rules], and responses
 // are bounded.
 //
 // Sources: https://specs.ipfs.tech/routing/http-routing-v1/, https://specs.ipfs.tech/http-gateways/trustless-gateway/.
@@ -20,12 +20,13 @@ import (
 	"net/http"
 	"net/netip"
 	"net/url"
-	"strings"
 	"sync/atomic"
 	"time"
 
 	"github.com/ipfs/go-cid"
 	"github.com/libp2p/go-libp2p/core/peer"
+
+	"github.com/p2pnode/p2pnode/internal/net/provideraddr"
 )
 
 const (
@@ -44,10 +45,10 @@ var ErrWithheld = errors.New("the CID is not sent over HTTP")
 
 // Options configure a Client. The zero value has no routers, and dials public providers.
 type Options struct {
-	// Routers are the URLs of delegated routers, as ParseRouter returns them.
+	// Routers are the URLs of delegated routers, as provideraddr.ParseRouter returns them.
 	Routers []*url.URL
 	// Rules say which addresses of providers are dialled.
-	Rules Rules
+	Rules provideraddr.Rules
 	// Withholds reports whether a CID is private or denied. Default: none is.
 	Withholds func(cid.Cid) bool
 	// Banned reports whether a provider is ignored. Default: none is.
@@ -108,7 +109,7 @@ func New(o Options) *Client {
 	// A router's redirect could lead anywhere, so it counts as a failure.
 	c.toRouters = &http.Client{Transport: direct, CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }}
 	// Providers get no proxy, which would resolve their names beyond the reach of the rules.
-	web := byScheme{"http": c.transport(c.dialer(o.Rules.lists)), "https": c.transport(c.dialer(o.Rules.permits))}
+	web := byScheme{"http": c.transport(c.dialer(o.Rules.Lists)), "https": c.transport(c.dialer(o.Rules.PermitsIP))}
 	c.toWeb = &http.Client{Transport: web, CheckRedirect: checkRedirect}
 	for _, u := range o.Routers {
 		c.routers = append(c.routers, &Router{c: c, base: u, server: newServer()})
@@ -137,17 +138,6 @@ func (c *Client) Routers() []*Router { return c.routers }
 // Stats returns the counters.
 func (c *Client) Stats() Stats {
 	return Stats{c.lookups.Load(), c.lookupsFailed.Load(), c.blocks.Load(), c.bytes.Load(), c.failed.Load(), c.corrupt.Load(), c.refused.Load()}
-}
-
-// ParseRouter reads the URL of a router, with or without /routing/v1. The error does not quote it, since it may hold a
-// password.
-func ParseRouter(text string) (*url.URL, error) {
-	u, err := url.Parse(text)
-	if err != nil || u.Hostname() == "" || u.Scheme != "http" && u.Scheme != "https" || u.RawQuery != "" || u.Fragment != "" {
-		return nil, errors.New("invalid router: use a URL without a query, such as https://router.example.org")
-	}
-	u.Path, u.RawPath = strings.TrimSuffix(strings.TrimRight(u.Path, "/"), "/routing/v1"), ""
-	return u, nil
 }
 
 // byScheme has a transport for each scheme, since their rules differ.

@@ -25,6 +25,7 @@ import (
 	ma "github.com/multiformats/go-multiaddr"
 
 	"github.com/p2pnode/p2pnode/block"
+	"github.com/p2pnode/p2pnode/internal/net/provideraddr"
 )
 
 // wires is a network in memory: every dial reaches the test's one server, whatever its address, and opens no socket.
@@ -98,7 +99,7 @@ const (
 )
 
 func lan() Options {
-	return Options{Rules: Rules{[]netip.Prefix{netip.MustParsePrefix("10.0.0.0/24")}}}
+	return Options{Rules: provideraddr.Rules{Subnets: []netip.Prefix{netip.MustParsePrefix("10.0.0.0/24")}}}
 }
 
 func hello() block.Block {
@@ -237,7 +238,7 @@ func TestTemporaryFailuresSayWhenToRetry(t *testing.T) {
 }
 
 func newRouter(t *testing.T, o Options, kind, body string) (*Router, *wires) {
-	u, _ := ParseRouter("http://router.example/routing/v1/")
+	u, _ := provideraddr.ParseRouter("http://router.example/routing/v1/")
 	o.Routers = []*url.URL{u}
 	c, w := newClient(t, o, false, func(w http.ResponseWriter, r *http.Request) {
 		if strings.Count(r.URL.Path, "/routing/v1/") != 1 || kind == "redirect" {

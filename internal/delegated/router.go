@@ -19,6 +19,8 @@ import (
 	"github.com/libp2p/go-libp2p/core/peer"
 	"github.com/libp2p/go-libp2p/core/routing"
 	ma "github.com/multiformats/go-multiaddr"
+
+	"github.com/p2pnode/p2pnode/internal/net/provideraddr"
 )
 
 const (
@@ -142,7 +144,7 @@ func (c *Client) peerOf(raw json.RawMessage) (p peer.AddrInfo, ok bool) {
 			continue
 		}
 		a, err := ma.NewMultiaddr(text)
-		switch isHTTP := urlOf(a) != ""; {
+		switch isHTTP := provideraddr.Origin(a) != ""; {
 		case err != nil || isHTTP && !speaks(protocolHTTP) || !isHTTP && !speaks(protocolBitswap):
 		case c.o.Rules.Permits(a):
 			p.Addrs = append(p.Addrs, a)

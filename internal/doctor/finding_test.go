@@ -14,6 +14,7 @@ import (
 	"github.com/p2pnode/p2pnode/internal/cause"
 	"github.com/p2pnode/p2pnode/internal/reach"
 	"github.com/p2pnode/p2pnode/internal/route"
+	"github.com/p2pnode/p2pnode/internal/ticket"
 )
 
 // Only ok, warning and problem rate a finding, so none is OK with a remedy, or needs action without one.
@@ -81,15 +82,15 @@ func TestRatings(t *testing.T) {
 		want State
 		do   string
 	}{
-		"mapped port":            {d.rateRoute(by(route.ByMappedPort), relayed), OK, ""},
-		"relay":                  {d.rateRoute(by(route.ByRelay), relayed), OK, ""},
-		"relay, mapping failed":  {d.rateRoute(route.Route{By: route.ByRelay, Missing: "failed"}, relayed), Warning, "UPnP"},
-		"limited relay":          {d.rateRoute(by(route.ByLimitedRelay), relayed), Warning, "--via"},
-		"LAN":                    {d.rateRoute(by(route.ByPrivateAddress), relayed), Warning, "--internet"},
-		"LAN with a key":         {private.rateRoute(by(route.ByPrivateAddress), relayed), Warning, "use p2pnode share --port-mapping"},
-		"no NAT traversal":       {d.rateRoute(by(route.ByIPv6), reach.State{}), Warning, "nat_traversal true"},
-		"no relay, public":       {d.noRelay(by(route.ByPublicAddress), reach.State{}), OK, ""},
-		"no relay behind NAT":    {d.noRelay(by(route.ByPrivateAddress), reach.State{Used: true}), Warning, "--via"},
+		"mapped port":            {d.rateRoute(by(ticket.ByMappedPort), relayed), OK, ""},
+		"relay":                  {d.rateRoute(by(ticket.ByRelay), relayed), OK, ""},
+		"relay, mapping failed":  {d.rateRoute(route.Route{By: ticket.ByRelay, Missing: "failed"}, relayed), Warning, "UPnP"},
+		"limited relay":          {d.rateRoute(by(ticket.ByLimitedRelay), relayed), Warning, "--via"},
+		"LAN":                    {d.rateRoute(by(ticket.ByPrivateAddress), relayed), Warning, "--internet"},
+		"LAN with a key":         {private.rateRoute(by(ticket.ByPrivateAddress), relayed), Warning, "use p2pnode share --port-mapping"},
+		"no NAT traversal":       {d.rateRoute(by(ticket.ByIPv6), reach.State{}), Warning, "nat_traversal true"},
+		"no relay, public":       {d.noRelay(by(ticket.ByPublicAddress), reach.State{}), OK, ""},
+		"no relay behind NAT":    {d.noRelay(by(ticket.ByPrivateAddress), reach.State{Used: true}), Warning, "--via"},
 		"symmetric NAT":          {rateNAT(symmetric, false), Warning, "port_mapping"},
 		"symmetric, open port":   {rateNAT(symmetric, true), OK, ""},
 		"local and served":       {providerVerdict(fine, fine), OK, ""},

@@ -9,6 +9,7 @@ import (
 	"github.com/ipfs/go-cid"
 
 	"github.com/p2pnode/p2pnode/block"
+	"github.com/p2pnode/p2pnode/internal/content/dag"
 	"github.com/p2pnode/p2pnode/internal/retain"
 	"github.com/p2pnode/p2pnode/unixfs"
 )
@@ -68,7 +69,7 @@ func (d *Doctor) look(ctx context.Context, root cid.Cid) (presence, error) {
 			continue
 		}
 		links, err := retain.LinksOf(ctx, d.Blocks, c)
-		if err != nil && !retain.HasNoLinks(err) && ctx.Err() == nil {
+		if err != nil && !dag.HasNoLinks(err) && ctx.Err() == nil {
 			return p, err
 		}
 		for i := len(links) - 1; i >= 0; i-- { // the first is looked at first

@@ -19,13 +19,16 @@ import (
 	"github.com/p2pnode/p2pnode/internal/p2phost"
 	"github.com/p2pnode/p2pnode/internal/reach"
 	"github.com/p2pnode/p2pnode/internal/route"
+	"github.com/p2pnode/p2pnode/internal/ticket"
 )
 
 // route returns the widest route to this node.
 func (d *Doctor) route() route.Route { return d.Routes.Judge(d.Routes.Addrs(true), false) }
 
 // dialable reports whether peers on the internet can dial a node without a relay.
-func dialable(r route.Route) bool { return r.By == route.ByPublicAddress || r.By == route.ByMappedPort }
+func dialable(r route.Route) bool {
+	return r.By == ticket.ByPublicAddress || r.By == ticket.ByMappedPort
+}
 
 // checkReach reports from where this node's tickets work.
 func (d *Doctor) checkReach(context.Context) Finding {
@@ -44,24 +47,24 @@ func (d *Doctor) rateRoute(r route.Route, s reach.State) Finding {
 		missing = "; " + r.Missing
 	}
 	switch r.By {
-	case route.ByPublicAddress:
+	case ticket.ByPublicAddress:
 		return ok("peers can dial this node directly" + d.byTransports())
-	case route.ByMappedPort:
+	case ticket.ByMappedPort:
 		if s.Permanent {
 			return warning("peers can dial this node directly"+missing, "after a crash, run p2pnode daemon --port-mapping again, or delete the entries named \"p2pnode\" on the router")
 		}
 		return ok("peers can dial this node directly, through a port mapping on the router")
-	case route.ByRelay:
+	case ticket.ByRelay:
 		found := "peers reach this node through " + count(len(s.Relays), "relay") + ", and then directly if hole punching succeeds"
 		if missing != "" {
 			return warning(found+missing, "enable UPnP or NAT-PMP on the router, or run p2pnode config set port_mapping false and restart the daemon")
 		}
 		return ok(found)
-	case route.ByLimitedRelay:
+	case ticket.ByLimitedRelay:
 		return warning("peers reach this node only by hole punching through limited relays, which fails behind a symmetric NAT"+missing, route.Advice)
-	case route.ByOpenIPv6:
+	case ticket.ByOpenIPv6:
 		return warning("peers outside the local network reach this node only if they have IPv6"+missing, d.widen(r, s))
-	case route.ByLoopback:
+	case ticket.ByLoopback:
 		return warning("the node has only loopback addresses, so its tickets work on this machine only"+missing, d.widen(r, s))
 	}
 	return warning("no public address, port mapping or public relay, so this node's tickets work in the local network only"+missing, d.widen(r, s))
@@ -70,7 +73,7 @@ func (d *Doctor) rateRoute(r route.Route, s reach.State) Finding {
 // widen is the remedy for a node that only its own machine or local network can reach.
 func (d *Doctor) widen(r route.Route, s reach.State) string {
 	switch {
-	case r.By == route.ByLoopback:
+	case r.By == ticket.ByLoopback:
 		return "connect this machine to a network; if it is connected, " + d.listenOn(p2phost.DefaultPort)
 	case !s.Used:
 		return "to be reachable from other networks, run p2pnode config set nat_traversal true and restart the daemon"

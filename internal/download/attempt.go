@@ -6,6 +6,8 @@ import (
 	"time"
 
 	"github.com/ipfs/go-cid"
+
+	"github.com/p2pnode/p2pnode/internal/assemble"
 )
 
 const (
@@ -14,20 +16,6 @@ const (
 	recordDelay = 250 * time.Millisecond
 	// renewPause is how often a running attempt renews its record, in case the process is killed.
 	renewPause = time.Hour
-)
-
-// Outcome is how an attempt has ended.
-type Outcome int
-
-// The outcomes.
-const (
-	// Interrupted keeps the download for KeptTime.
-	Interrupted Outcome = iota
-	// Complete ends the download.
-	Complete
-	// Abandoned keeps no download that this attempt began: it was a dry run, or has filled the storage and
-	// would keep every other write out.
-	Abandoned
 )
 
 // Attempt is one run of a download. Records are best effort: on a full or read-only disk the transfer
@@ -84,11 +72,11 @@ func (a *Attempt) record() (done bool) {
 }
 
 // End ends the attempt. Only the first call counts.
-func (a *Attempt) End(how Outcome) {
+func (a *Attempt) End(how assemble.Outcome) {
 	a.once.Do(func() {
 		a.stop()
 		<-a.stopped
-		if how == Interrupted || how == Abandoned && a.resumed {
+		if how == assemble.Interrupted || how == assemble.Abandoned && a.resumed {
 			a.record()
 			return
 		}

@@ -11,6 +11,7 @@ import (
 	ds "github.com/ipfs/go-datastore"
 	dssync "github.com/ipfs/go-datastore/sync"
 
+	"github.com/p2pnode/p2pnode/internal/assemble"
 	"github.com/p2pnode/p2pnode/internal/download"
 	"github.com/p2pnode/p2pnode/internal/lifetime"
 )
@@ -44,26 +45,26 @@ func count(t *testing.T, s *download.Set) int {
 func TestOutcomes(t *testing.T) {
 	for name, c := range map[string]struct {
 		resumed, fetched bool
-		how              download.Outcome
+		how              assemble.Outcome
 		want             int
 	}{
-		"interrupted":                   {false, true, download.Interrupted, 1},
-		"interrupted without a block":   {false, false, download.Interrupted, 0},
-		"complete":                      {false, true, download.Complete, 0},
-		"too large":                     {false, true, download.Abandoned, 0},
-		"resumed and interrupted again": {true, false, download.Interrupted, 1},
-		"resumed and complete":          {true, false, download.Complete, 0},
-		"resumed and too large":         {true, true, download.Abandoned, 1},
+		"interrupted":                   {false, true, assemble.Interrupted, 1},
+		"interrupted without a block":   {false, false, assemble.Interrupted, 0},
+		"complete":                      {false, true, assemble.Complete, 0},
+		"too large":                     {false, true, assemble.Abandoned, 0},
+		"resumed and interrupted again": {true, false, assemble.Interrupted, 1},
+		"resumed and complete":          {true, false, assemble.Complete, 0},
+		"resumed and too large":         {true, true, assemble.Abandoned, 1},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			s, _ := open(t)
 			if c.resumed {
-				begin(t, s, 0, true).End(download.Interrupted)
+				begin(t, s, 0, true).End(assemble.Interrupted)
 			}
 			a := begin(t, s, 0, c.fetched)
 			time.Sleep(time.Second)
 			a.End(c.how)
-			a.End(download.Interrupted)
+			a.End(assemble.Interrupted)
 			if got := count(t, s); got != c.want {
 				t.Errorf("%s: %d roots, want %d", name, got, c.want)
 			}
@@ -74,7 +75,7 @@ func TestOutcomes(t *testing.T) {
 func TestShortDownloadWritesNothing(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s, state := open(t)
-		begin(t, s, 0, true).End(download.Complete)
+		begin(t, s, 0, true).End(assemble.Complete)
 		if has, _ := state.Has(t.Context(), ds.NewKey("/downloadsummary")); has {
 			t.Error("the state was written")
 		}
@@ -91,7 +92,7 @@ func TestExpiryCountsFromTheLastAttempt(t *testing.T) {
 				t.Errorf("no root after running for %v", pause)
 			}
 		}
-		a.End(download.Interrupted)
+		a.End(assemble.Interrupted)
 		if time.Sleep(download.KeptTime - time.Second); count(t, s) != 1 {
 			t.Error("the download has expired early")
 		}
@@ -108,7 +109,7 @@ func TestOldestGoesAtCountMax(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s, _ := open(t)
 		for i := range download.CountMax + 1 {
-			begin(t, s, i, true).End(download.Interrupted)
+			begin(t, s, i, true).End(assemble.Interrupted)
 			time.Sleep(time.Second)
 		}
 		if count(t, s) != download.CountMax || s.Has(t.Context(), root(0)) || !s.Has(t.Context(), root(1)) {

@@ -27,6 +27,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/p2pnode/p2pnode/dht"
+	"github.com/p2pnode/p2pnode/internal/net/conntrim"
 	"github.com/p2pnode/p2pnode/internal/reach"
 )
 
@@ -89,7 +90,7 @@ func New(o Options) (*Side, error) {
 		Fault:     o.Fault,
 		Logger:    o.Logger.With("side", "internet"),
 
-		BehindRouter: func() bool { return o.Relays.BehindRouter(o.Host) },
+		BehindRouter: func() bool { return conntrim.BehindNAT(o.Host, o.Relays.Reachability()) },
 	})
 	if err != nil {
 		return nil, fmt.Errorf("prepare the public network: %w", err)

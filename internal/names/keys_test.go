@@ -7,6 +7,8 @@ import (
 	"testing"
 
 	"github.com/libp2p/go-libp2p/core/crypto"
+
+	"github.com/p2pnode/p2pnode/internal/fsio/keyfile"
 )
 
 func labels(t *testing.T, s *System) (all []string) {
@@ -48,7 +50,7 @@ func TestBadKeysAreRefused(t *testing.T) {
 	damaged[10] ^= 1
 	pem := ok(toPEM(newKey()))
 	for what, data := range map[string][]byte{
-		"damaged": damaged, "public": ok(crypto.MarshalPublicKey(newKey().GetPublic())), "huge": make([]byte, KeySizeMax+1),
+		"damaged": damaged, "public": ok(crypto.MarshalPublicKey(newKey().GetPublic())), "huge": make([]byte, keyfile.SizeMax+1),
 		"encrypted": bytes.ReplaceAll(pem, []byte("PRIVATE"), []byte("ENCRYPTED PRIVATE")),
 	} {
 		wantErr(t, what, second(ParseKey(data)), ErrInvalid)

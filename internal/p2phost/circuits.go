@@ -13,6 +13,7 @@ import (
 	"github.com/libp2p/go-libp2p/core/peerstore"
 	ma "github.com/multiformats/go-multiaddr"
 
+	"github.com/p2pnode/p2pnode/internal/net/maddr"
 	"github.com/p2pnode/p2pnode/internal/reach"
 )
 
@@ -41,7 +42,7 @@ func (c *circuits) ranker(rank network.DialRanker) network.DialRanker {
 			return rank(addrs)
 		}
 		connected := func(relay peer.AddrInfo) bool { return (*h).Network().Connectedness(relay.ID) == network.Connected }
-		direct := func(a ma.Multiaddr) bool { return !reach.IsRelayed(a) }
+		direct := func(a ma.Multiaddr) bool { return !maddr.IsRelayed(a) }
 		if !slices.ContainsFunc(relays, connected) && !slices.ContainsFunc(addrs, direct) {
 			race(*h, relays[:min(len(relays), raceRelaysMax)])
 		}

@@ -22,6 +22,7 @@ import (
 
 	"github.com/p2pnode/p2pnode/internal/carrier"
 	"github.com/p2pnode/p2pnode/internal/handshake"
+	"github.com/p2pnode/p2pnode/internal/net/maddr"
 	"github.com/p2pnode/p2pnode/internal/proxyws"
 	"github.com/p2pnode/p2pnode/internal/reach"
 )
@@ -184,7 +185,7 @@ func rankDials(addrs []ma.Multiaddr) []network.AddrDelay {
 	}
 	ranked := swarm.DefaultDialRanker(public)
 	for i, d := range ranked {
-		if d.Delay > 0 && !reach.IsQUIC(d.Addr) && !reach.IsRelayed(d.Addr) {
+		if d.Delay > 0 && !reach.IsQUIC(d.Addr) && !maddr.IsRelayed(d.Addr) {
 			ranked[i].Delay = max(d.Delay, tcpDelay)
 		}
 	}

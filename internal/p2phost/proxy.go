@@ -8,8 +8,8 @@ import (
 	"github.com/libp2p/go-libp2p/p2p/net/swarm"
 	ma "github.com/multiformats/go-multiaddr"
 
+	"github.com/p2pnode/p2pnode/internal/net/maddr"
 	"github.com/p2pnode/p2pnode/internal/proxyws"
-	"github.com/p2pnode/p2pnode/internal/reach"
 )
 
 // proxyDelay is the head start of direct dials over one through a proxy, which rules out hole punching.
@@ -39,7 +39,7 @@ func rankWithProxy(addrs []ma.Multiaddr) []network.AddrDelay {
 		switch {
 		case proxyws.IsWebSocket(d.Addr):
 			ranked[i].Delay = min(d.Delay, proxyDelay)
-		case reach.IsRelayed(d.Addr):
+		case maddr.IsRelayed(d.Addr):
 			ranked[i].Delay += 2 * proxyDelay
 		}
 	}

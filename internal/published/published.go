@@ -19,8 +19,8 @@ import (
 	"github.com/ipfs/go-cid"
 
 	"github.com/p2pnode/p2pnode/block"
+	"github.com/p2pnode/p2pnode/internal/content/dag"
 	"github.com/p2pnode/p2pnode/internal/lifetime"
-	"github.com/p2pnode/p2pnode/internal/retain"
 	"github.com/p2pnode/p2pnode/unixfs/codec"
 )
 
@@ -194,7 +194,7 @@ func (n *counts) count(ctx context.Context, root Root, change int32) error {
 		links, err := n.linksOf(ctx, r.Cid)
 		if errors.Is(err, block.ErrNotFound) && change > 0 {
 			n.lost[r.Cid] = true
-		} else if errors.Is(err, block.ErrNotFound) || err != nil && !retain.HasNoLinks(err) {
+		} else if errors.Is(err, block.ErrNotFound) || err != nil && !dag.HasNoLinks(err) {
 			return err
 		}
 		stack = append(stack, links...)

@@ -10,6 +10,8 @@ import (
 	"github.com/libp2p/go-libp2p/core/peer"
 	"github.com/libp2p/go-libp2p/core/protocol"
 	ma "github.com/multiformats/go-multiaddr"
+
+	"github.com/p2pnode/p2pnode/internal/net/maddr"
 )
 
 // Path is how a peer is reached.
@@ -140,13 +142,7 @@ func (p *Paths) hasDirect(id peer.ID) bool {
 	return c != nil && !isRelayed(c)
 }
 
-func isRelayed(c network.Conn) bool { return IsRelayed(c.RemoteMultiaddr()) }
-
-// IsRelayed reports whether an address leads through a relay.
-func IsRelayed(a ma.Multiaddr) bool {
-	_, err := a.ValueForProtocol(ma.P_CIRCUIT)
-	return err == nil
-}
+func isRelayed(c network.Conn) bool { return maddr.IsRelayed(c.RemoteMultiaddr()) }
 
 // RelayIn returns the relay that an address leads through, or "".
 func RelayIn(a ma.Multiaddr) peer.ID {

@@ -11,6 +11,8 @@ import (
 	"github.com/libp2p/go-libp2p/core/peer"
 	"github.com/libp2p/go-libp2p/p2p/protocol/holepunch"
 	ma "github.com/multiformats/go-multiaddr"
+
+	"github.com/p2pnode/p2pnode/internal/net/maddr"
 )
 
 const (
@@ -82,7 +84,7 @@ func (p *puncher) FilterLocal(to peer.ID, _ []ma.Multiaddr) []ma.Multiaddr {
 		}
 		seen = p.observer.await(p.host.Network(), relayOf(c), patience)
 	}
-	return p.neighbours.FilterLocal(to, ma.Unique(slices.DeleteFunc(slices.Concat(p.public(), seen), IsRelayed)))
+	return p.neighbours.FilterLocal(to, ma.Unique(slices.DeleteFunc(slices.Concat(p.public(), seen), maddr.IsRelayed)))
 }
 
 // Trace implements holepunch.EventTracer.

@@ -14,6 +14,8 @@ import (
 	"github.com/libp2p/go-libp2p/core/peer"
 	ma "github.com/multiformats/go-multiaddr"
 	manet "github.com/multiformats/go-multiaddr/net"
+
+	"github.com/p2pnode/p2pnode/internal/net/maddr"
 )
 
 // Judge finds out whether others can reach a host, and tells libp2p: by that verdict its DHT answers others
@@ -43,18 +45,11 @@ func (j Judge) Verdict(own []ma.Multiaddr) network.Reachability {
 
 // OpenToIPv4 reports whether a peer without IPv6 can dial the host. Only such a host needs no relay.
 func (j Judge) OpenToIPv4(own []ma.Multiaddr) bool {
-	open := func(a ma.Multiaddr) bool { return isPublicIP4(a) && !ma.Contains(j.Refuted, a) }
+	open := func(a ma.Multiaddr) bool { return maddr.IsPublicIP4(a) && !ma.Contains(j.Refuted, a) }
 	return slices.ContainsFunc(slices.Concat(j.Stated, j.Confirmed), OverIPv4) || slices.ContainsFunc(own, open)
 }
 
 // OverIPv4 reports whether an address can be dialled without IPv6. A name that states no family is taken to have both.
 func OverIPv4(a ma.Multiaddr) bool {
 	return len(a) > 0 && !slices.Contains([]int{ma.P_IP6, ma.P_IP6ZONE, ma.P_DNS6}, a[0].Code())
-}
-
-// isPublicIP4 tells whether an address of this machine is one on the internet. With IPv6 that says
-// nothing: homes have such addresses too, behind a router that lets nobody in.
-func isPublicIP4(a ma.Multiaddr) bool {
-	_, err := a.ValueForProtocol(ma.P_IP4)
-	return err == nil && manet.IsPublicAddr(a)
 }

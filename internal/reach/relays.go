@@ -10,6 +10,7 @@ import (
 	"github.com/libp2p/go-libp2p/p2p/net/swarm"
 	ma "github.com/multiformats/go-multiaddr"
 
+	"github.com/p2pnode/p2pnode/internal/net/maddr"
 	"github.com/p2pnode/p2pnode/internal/reach/portmap"
 )
 
@@ -92,8 +93,8 @@ func (r *Relays) State() State {
 	return s
 }
 
-// currentVerdict is State().Verdict for callers on the path of every dial.
-func (r *Relays) currentVerdict() network.Reachability {
+// Reachability is State().Verdict for callers on the path of every dial.
+func (r *Relays) Reachability() network.Reachability {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	return r.verdict
@@ -103,7 +104,7 @@ func (r *Relays) currentVerdict() network.Reachability {
 // and the mapped ones that AutoNAT has not refuted.
 func (r *Relays) Complete(found []ma.Multiaddr) []ma.Multiaddr {
 	if r.host != nil {
-		found = slices.DeleteFunc(slices.Clone(found), IsRelayed)
+		found = slices.DeleteFunc(slices.Clone(found), maddr.IsRelayed)
 	}
 	mapped, _ := r.Mapped()
 	r.mu.Lock()

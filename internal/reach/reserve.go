@@ -19,6 +19,8 @@ import (
 	ma "github.com/multiformats/go-multiaddr"
 	manet "github.com/multiformats/go-multiaddr/net"
 	"github.com/multiformats/go-multistream"
+
+	"github.com/p2pnode/p2pnode/internal/net/maddr"
 )
 
 // Reasons for the lack of a relay reservation.
@@ -150,7 +152,7 @@ func renewal(now, end time.Time) time.Time {
 // publicAddrs returns the direct public addresses of a relay, at most relayAddrsMax. WebSocket on port 443
 // comes first, as the only one that an office's proxy lets through; then plain TCP and QUIC.
 func publicAddrs(addrs []ma.Multiaddr) []ma.Multiaddr {
-	addrs = ma.Unique(ma.FilterAddrs(addrs, manet.IsPublicAddr, func(a ma.Multiaddr) bool { return !IsRelayed(a) }))
+	addrs = ma.Unique(ma.FilterAddrs(addrs, manet.IsPublicAddr, func(a ma.Multiaddr) bool { return !maddr.IsRelayed(a) }))
 	weight := func(a ma.Multiaddr) int {
 		if port, _ := a.ValueForProtocol(ma.P_TCP); port == "443" && len(a) > 2 {
 			return 0

@@ -15,6 +15,8 @@ import (
 	"github.com/libp2p/go-libp2p/p2p/host/eventbus"
 	"github.com/libp2p/go-libp2p/p2p/protocol/circuitv2/proto"
 	"github.com/multiformats/go-multihash"
+
+	"github.com/p2pnode/p2pnode/internal/net/maddr"
 )
 
 const (
@@ -134,7 +136,7 @@ func (r *Relays) offer(p peer.AddrInfo) {
 	if p.ID == r.host.ID() {
 		return
 	}
-	p.Addrs = slices.DeleteFunc(slices.Concat(p.Addrs, r.host.Peerstore().Addrs(p.ID)), IsRelayed)
+	p.Addrs = slices.DeleteFunc(slices.Concat(p.Addrs, r.host.Peerstore().Addrs(p.ID)), maddr.IsRelayed)
 	c := relay{AddrInfo: p, public: publicAddrs(p.Addrs)}
 	if c.Addrs = c.public; len(c.public) == 0 {
 		c.Addrs = p.Addrs[:min(len(p.Addrs), relayAddrsMax)]

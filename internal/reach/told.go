@@ -9,6 +9,8 @@ import (
 	"github.com/libp2p/go-libp2p/core/peer"
 	ma "github.com/multiformats/go-multiaddr"
 	manet "github.com/multiformats/go-multiaddr/net"
+
+	"github.com/p2pnode/p2pnode/internal/net/maddr"
 )
 
 // neighboursMax is how many peers are known to be behind the same router.
@@ -18,14 +20,14 @@ const neighboursMax = 256
 // what this network is like; so they are told only while nothing else leads here.
 func (r *Relays) Told(addrs []ma.Multiaddr) []ma.Multiaddr {
 	r.mu.Lock()
-	r.local = slices.DeleteFunc(ma.FilterAddrs(addrs, manet.IsPrivateAddr), IsRelayed)
+	r.local = slices.DeleteFunc(ma.FilterAddrs(addrs, manet.IsPrivateAddr), maddr.IsRelayed)
 	r.mu.Unlock()
-	relayed := func(a ma.Multiaddr) bool { return IsRelayed(a) && manet.IsPublicAddr(a) }
-	if r.currentVerdict() != network.ReachabilityPublic && !slices.ContainsFunc(addrs, relayed) && !r.own.public() {
+	relayed := func(a ma.Multiaddr) bool { return maddr.IsRelayed(a) && manet.IsPublicAddr(a) }
+	if r.Reachability() != network.ReachabilityPublic && !slices.ContainsFunc(addrs, relayed) && !r.own.public() {
 		return addrs
 	}
 	if slices.ContainsFunc(addrs, manet.IsPublicAddr) { // a relay at a private address is one that the user has named
-		return ma.FilterAddrs(addrs, func(a ma.Multiaddr) bool { return manet.IsPublicAddr(a) || IsRelayed(a) })
+		return ma.FilterAddrs(addrs, func(a ma.Multiaddr) bool { return manet.IsPublicAddr(a) || maddr.IsRelayed(a) })
 	}
 	return addrs
 }
@@ -93,8 +95,8 @@ func (r *Relays) Local() []ma.Multiaddr {
 	return r.local
 }
 
-// isPublic4 tells of an address on the internet; see isPublicIP4.
+// isPublic4 tells of an address on the internet; see maddr.IsPublicIP4.
 func isPublic4(ip net.IP) bool {
 	a, err := manet.FromIP(ip)
-	return err == nil && isPublicIP4(a)
+	return err == nil && maddr.IsPublicIP4(a)
 }

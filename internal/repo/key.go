@@ -1,11 +1,9 @@
 package repo
 
 import (
-	"bytes"
 	"crypto/rand"
 	"errors"
 	"fmt"
-	"hash/crc32"
 	"io/fs"
 	"os"
 	"path/filepath"
@@ -94,54 +92,4 @@ func makeKey(path string) (crypto.PrivKey, error) {
 		return nil, fmt.Errorf("make key: %w", err)
 	}
 	return key, nil
-}
-
-// ReplaceKey is ReplaceFile for a private key, which must be valid.
-func ReplaceKey(path string, key []byte) (former string, err error) {
-	if _, err := crypto.UnmarshalPrivateKey(key); err != nil {
-		return "", fmt.Errorf("read key: %w", err)
-	}
-	return ReplaceFile(path, key)
-}
-
-// ReplaceFile writes a private file. Other content that was there is kept in the file that former
-// names, whose name has a checksum so that no earlier one is overwritten.
-func ReplaceFile(path string, data []byte) (former string, err error) {
-	o := outfile.Options{NewMode: 0o600}
-	switch old, err := os.ReadFile(path); {
-	case errors.Is(err, fs.ErrNotExist):
-	case err != nil || bytes.Equal(old, data):
-		return "", err
-	default:
-		former = fmt.Sprintf("%s.old-%08x", path, crc32.ChecksumIEEE(old))
-		if err := outfile.Write(former, old, o); err != nil {
-			return "", err
-		}
-	}
-	return former, outfile.Write(path, data, o)
-}
-
-// keySizeMax is more than any private key has, in bytes.
-const keySizeMax = 16 << 10
-
-// Holds reports whether the folder dir is a repo, be it half made, a copy, or of a newer
-// program: there is a private key of a node in it, beside a version or a lock. Whoever
-// publishes folders leaves these out.
-func Holds(dir string) bool {
-	path := filepath.Join(dir, "key")
-	info, err := os.Stat(path)
-	if err != nil || !info.Mode().IsRegular() || info.Size() > keySizeMax {
-		return false
-	}
-	_, noVersion := os.Lstat(filepath.Join(dir, "version"))
-	_, noLock := os.Lstat(filepath.Join(dir, "lock"))
-	if noVersion != nil && noLock != nil {
-		return false
-	}
-	text, err := os.ReadFile(path)
-	if err != nil {
-		return false
-	}
-	_, err = crypto.UnmarshalPrivateKey(text)
-	return err == nil
 }

@@ -18,12 +18,13 @@ import (
 	"github.com/libp2p/go-libp2p/core/crypto"
 
 	"github.com/p2pnode/p2pnode/internal/errno"
+	"github.com/p2pnode/p2pnode/internal/fsio/repodir"
 )
 
 // Errors of a repo that callers decide on.
 var (
 	// ErrNoRepo means that the folder holds no repo.
-	ErrNoRepo = errors.New("no repo")
+	ErrNoRepo = repodir.ErrNoRepo
 	// ErrVersion means a repo of a newer program.
 	ErrVersion = errors.New("repo has a newer version")
 	// ErrKubo means a folder that Kubo keeps its data in.
@@ -65,13 +66,13 @@ func Check(dir string) error {
 	if isKubo(dir) {
 		return fmt.Errorf("open %s: %w", dir, ErrKubo)
 	}
-	v, err := readVersion(dir)
+	v, err := repodir.ReadVersion(dir)
 	if err != nil {
 		return err
 	}
-	_, fence, _ := readFence(dir) // the store reports a file that cannot be read
-	if v = max(v, fence); v > format {
-		return fmt.Errorf("open %s: version %d, this build supports up to %d: %w", dir, v, format, ErrVersion)
+	_, fence, _ := repodir.ReadFence(dir) // the store reports a file that cannot be read
+	if v = max(v, fence); v > repodir.Format {
+		return fmt.Errorf("open %s: version %d, this build supports up to %d: %w", dir, v, repodir.Format, ErrVersion)
 	}
 	return nil
 }
@@ -130,7 +131,7 @@ func Open(dir string) (_ *Repo, err error) {
 	// The version is written last: a folder that has it has everything.
 	switch err := Check(dir); {
 	case errors.Is(err, ErrNoRepo):
-		if err := writeVersion(dir, 1); err != nil {
+		if err := repodir.WriteVersion(dir, 1); err != nil {
 			return nil, fmt.Errorf("make repo: %w", err)
 		}
 	case err != nil:
@@ -143,9 +144,25 @@ func Open(dir string) (_ *Repo, err error) {
 // processes lock two files of one name.
 func (r *Repo) Close() error {
 	if !r.ReadOnly && r.lock.Locked() {
-		dismissOldCommands(r.dir)
+		repodir.DismissOldCommands(r.dir)
 		_ = os.Truncate(r.lock.Path(), 0)
 		giveBack(r.dir)
 	}
 	return r.lock.Unlock()
+}
+
+// Upgrade brings the repo to the latest format for good, and earlier builds refuse it. Call it with the block store
+// open, before writing anything that those builds would mishandle. It replaces one file atomically; the version
+// file follows at Close. Further calls cost nothing.
+func (r *Repo) Upgrade() error {
+	r.upgrading.Lock()
+	defer r.upgrading.Unlock()
+	if r.upgraded {
+		return nil
+	}
+	if err := repodir.Upgrade(r.dir); err != nil {
+		return fmt.Errorf("upgrade %s to format %d: %w", r.dir, repodir.Format, err)
+	}
+	r.upgraded = true
+	return nil
 }

@@ -8,6 +8,7 @@ import (
 	ds "github.com/ipfs/go-datastore"
 
 	"github.com/p2pnode/p2pnode/block"
+	"github.com/p2pnode/p2pnode/internal/content/dag"
 	"github.com/p2pnode/p2pnode/internal/inplace"
 )
 
@@ -55,7 +56,7 @@ func (k *Keeper) eachInPlace(ctx context.Context, root cid.Cid, visit func(cid.C
 			continue
 		}
 		links, err := LinksOf(ctx, k.store, c)
-		if err != nil && !HasNoLinks(err) {
+		if err != nil && !dag.HasNoLinks(err) {
 			return err
 		}
 		for i := len(links) - 1; i >= 0; i-- { // files are read from their start

@@ -7,6 +7,7 @@ import (
 	"github.com/ipfs/go-cid"
 
 	"github.com/p2pnode/p2pnode/block"
+	"github.com/p2pnode/p2pnode/internal/content/dag"
 	"github.com/p2pnode/p2pnode/internal/inplace"
 	"github.com/p2pnode/p2pnode/unixfs/codec"
 )
@@ -110,7 +111,7 @@ func (m Marks) walk(ctx context.Context, g block.Getter, root cid.Cid, partial b
 			continue
 		}
 		links, err := LinksOf(ctx, g, c)
-		if partial && HasNoLinks(err) {
+		if partial && dag.HasNoLinks(err) {
 			continue
 		}
 		if err != nil {
@@ -144,7 +145,7 @@ func (k *Keeper) Survey(ctx context.Context, root cid.Cid) (bytes int64, whole b
 		if err == nil && c.Type() != cid.Raw {
 			links, err = LinksOf(ctx, k.store.Store, c)
 		}
-		if err != nil && !HasNoLinks(err) {
+		if err != nil && !dag.HasNoLinks(err) {
 			return 0, false, err
 		}
 		bytes, whole = bytes+int64(size), whole && err == nil
@@ -165,9 +166,4 @@ func LinksOf(ctx context.Context, g block.Getter, c cid.Cid) ([]codec.Link, erro
 		return nil, err
 	}
 	return codec.Links(b)
-}
-
-// HasNoLinks reports whether a block is not there, or is nothing that links to others.
-func HasNoLinks(err error) bool {
-	return errors.Is(err, block.ErrNotFound) || errors.As(err, new(*codec.CodecError)) || errors.As(err, new(*codec.FormatError))
 }

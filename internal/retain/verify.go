@@ -10,6 +10,7 @@ import (
 	"github.com/ipfs/go-cid"
 
 	"github.com/p2pnode/p2pnode/block"
+	"github.com/p2pnode/p2pnode/internal/content/dag"
 	"github.com/p2pnode/p2pnode/internal/inplace"
 	"github.com/p2pnode/p2pnode/unixfs/codec"
 )
@@ -110,7 +111,7 @@ func (p *rootCheck) check(ctx context.Context, r Root) error {
 			}
 		}
 		links, err := p.links(ctx, c)
-		if HasNoLinks(err) {
+		if dag.HasNoLinks(err) {
 			if !p.keeper.keeps(ctx, root) {
 				return nil // since the roots were listed
 			}

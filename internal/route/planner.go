@@ -165,14 +165,14 @@ func (p *Planner) Judge(addrs []ma.Multiaddr, public bool) Route {
 	r := f.judge(addrs)
 	var missing []string
 	p.mu.Lock()
-	if p.unmapped != nil && len(f.mapped) == 0 && r.By != ByPublicAddress {
+	if p.unmapped != nil && len(f.mapped) == 0 && r.By != ticket.ByPublicAddress {
 		missing = append(missing, "port mapping failed: "+p.unmapped.Error())
 	}
 	p.mu.Unlock()
 	if p.o.Relays.State().Permanent {
 		missing = append(missing, reach.NoLease)
 	}
-	if public && r.Works != Anywhere && r.Works != MostHomes {
+	if public && r.Works != ticket.Anywhere && r.Works != ticket.MostHomes {
 		why := "none granted a reservation in time"
 		if !p.o.Relays.State().Used {
 			why = reach.ErrOff.Error()

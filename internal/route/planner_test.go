@@ -122,22 +122,22 @@ func TestAwait(t *testing.T) {
 		took              time.Duration
 		works, missing    string
 	}{
-		{name: "alone", works: route.ThisNetwork},
-		{name: "a silent peer nearby", o: joining("/ip4/192.168.1.3/tcp/1"), took: 4 * s, works: route.ThisNetwork},
-		{name: "the address comes after the verdict", o: joining("/ip4/1.1.1.2/tcp/1"), relays: []time.Duration{6 * s}, took: 6 * s, works: route.Anywhere},
-		{name: "built-in bootstrappers", o: route.Options{Public: true}, relays: []time.Duration{7 * s, 8 * s}, took: 8 * s, works: route.MostHomes},
-		{name: "no second relay", internet: true, relays: []time.Duration{s}, took: 3 * s, works: route.MostHomes},
-		{name: "no relay", internet: true, took: 15 * s, works: route.ThisNetwork, missing: "in time"},
-		{name: "no route out", internet: true, offline: true, works: route.ThisNetwork, missing: "no route"},
-		{name: "mapped port", internet: true, mapTime: 2 * s, took: 2 * s, works: route.Anywhere},
-		{name: "no gateway", mapTime: 5 * s, mapErr: reach.ErrNoGateway, took: 5 * s, works: route.ThisNetwork, missing: "NAT-PMP"},
+		{name: "alone", works: ticket.ThisNetwork},
+		{name: "a silent peer nearby", o: joining("/ip4/192.168.1.3/tcp/1"), took: 4 * s, works: ticket.ThisNetwork},
+		{name: "the address comes after the verdict", o: joining("/ip4/1.1.1.2/tcp/1"), relays: []time.Duration{6 * s}, took: 6 * s, works: ticket.Anywhere},
+		{name: "built-in bootstrappers", o: route.Options{Public: true}, relays: []time.Duration{7 * s, 8 * s}, took: 8 * s, works: ticket.MostHomes},
+		{name: "no second relay", internet: true, relays: []time.Duration{s}, took: 3 * s, works: ticket.MostHomes},
+		{name: "no relay", internet: true, took: 15 * s, works: ticket.ThisNetwork, missing: "in time"},
+		{name: "no route out", internet: true, offline: true, works: ticket.ThisNetwork, missing: "no route"},
+		{name: "mapped port", internet: true, mapTime: 2 * s, took: 2 * s, works: ticket.Anywhere},
+		{name: "no gateway", mapTime: 5 * s, mapErr: reach.ErrNoGateway, took: 5 * s, works: ticket.ThisNetwork, missing: "NAT-PMP"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				h := &home{mapTime: c.mapTime, mapErr: c.mapErr}
 				p := h.planner(c.o, !c.offline)
 				for _, delay := range c.relays {
-					h.reserve(t, delay, c.works == route.MostHomes)
+					h.reserve(t, delay, c.works == ticket.MostHomes)
 				}
 				start := time.Now()
 				addrs := p.Await(t.Context(), c.internet)
@@ -185,14 +185,14 @@ func TestJudge(t *testing.T) {
 	p := new(home).planner(route.Options{Announce: []string{"/dns4/home.example.org/tcp/1", "/ip4/10.0.0.1/tcp/1", "/ip6/2600::2/tcp/1", "/dns6/six.example.org/tcp/1"}}, true)
 	replaced := "/ip4/1.1.1.2/tcp/1/p2p/" + test.RandPeerIDFatal(t).String() + "/p2p-circuit"
 	for addr, want := range map[string]string{
-		replaced:                       route.ByLimitedRelay,
-		"/dns4/home.example.org/tcp/1": route.ByPublicAddress,
-		"/ip4/10.0.0.1/tcp/1":          route.ByPrivateAddress,
-		"/ip4/9.9.9.9/tcp/1":           route.ByPrivateAddress,
-		"/ip6/2600::2/tcp/1":           route.ByOpenIPv6,
-		"/dns6/six.example.org/tcp/1":  route.ByOpenIPv6,
-		"/ip6/2600::1/tcp/1":           route.ByIPv6,
-		"/ip4/127.0.0.1/tcp/1":         route.ByLoopback,
+		replaced:                       ticket.ByLimitedRelay,
+		"/dns4/home.example.org/tcp/1": ticket.ByPublicAddress,
+		"/ip4/10.0.0.1/tcp/1":          ticket.ByPrivateAddress,
+		"/ip4/9.9.9.9/tcp/1":           ticket.ByPrivateAddress,
+		"/ip6/2600::2/tcp/1":           ticket.ByOpenIPv6,
+		"/dns6/six.example.org/tcp/1":  ticket.ByOpenIPv6,
+		"/ip6/2600::1/tcp/1":           ticket.ByIPv6,
+		"/ip4/127.0.0.1/tcp/1":         ticket.ByLoopback,
 	} {
 		if got := p.Judge([]ma.Multiaddr{ma.StringCast(addr)}, false); got.By != want {
 			t.Errorf("%s: got %+v, want %s", addr, got, want)
@@ -207,11 +207,11 @@ func TestOpenIPv6WaitsForARelay(t *testing.T) {
 		p := h.planner(route.Options{Announce: []string{open}}, true)
 		h.addrs = append(h.addrs, ma.StringCast(open))
 		h.reserve(t, 6*time.Second, false)
-		if r := p.Judge(p.Await(t.Context(), true), true); r.By != route.ByRelay {
+		if r := p.Judge(p.Await(t.Context(), true), true); r.By != ticket.ByRelay {
 			t.Errorf("got %+v", r)
 		}
 		relay6 := ma.StringCast("/ip6/2600::3/tcp/1/p2p/" + h.state.Relays[0].String() + "/p2p-circuit")
-		if r := p.Judge([]ma.Multiaddr{relay6}, false); r.Works != route.OverIPv6 {
+		if r := p.Judge([]ma.Multiaddr{relay6}, false); r.Works != ticket.OverIPv6 {
 			t.Errorf("a relay without IPv4: got %+v", r)
 		}
 	})

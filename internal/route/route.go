@@ -18,27 +18,6 @@ import (
 	"github.com/p2pnode/p2pnode/internal/ticket"
 )
 
-// From where a ticket works.
-const (
-	Anywhere    = "anywhere"
-	MostHomes   = "most-homes" // wherever a hole punch succeeds
-	OverIPv6    = "over-ipv6"  // for receivers that have IPv6
-	ThisNetwork = "this-network"
-	ThisMachine = "this-machine"
-)
-
-// The sorts of addresses.
-const (
-	ByMappedPort     = "mapped-port"
-	ByPublicAddress  = "public-address"
-	ByRelay          = "relay"
-	ByLimitedRelay   = "limited-relay"
-	ByOpenIPv6       = "open-ipv6" // an open address or a relay, without IPv4
-	ByIPv6           = "ipv6"      // global, but routers usually let nothing in
-	ByPrivateAddress = "private-address"
-	ByLoopback       = "loopback"
-)
-
 // Route says from where a ticket works, and by which sort of address.
 type Route struct {
 	Works, By string
@@ -58,14 +37,14 @@ func (f facts) judge(addrs []ma.Multiaddr) Route {
 	switch over4 := f.fromOutside(ma.FilterAddrs(public, reach.OverIPv4)); {
 	case over4.Works != "":
 		return over4
-	case f.fromOutside(public).Works == Anywhere:
-		return Route{Works: OverIPv6, By: ByOpenIPv6}
+	case f.fromOutside(public).Works == ticket.Anywhere:
+		return Route{Works: ticket.OverIPv6, By: ticket.ByOpenIPv6}
 	case slices.ContainsFunc(public, isIP6):
-		return Route{Works: ThisNetwork, By: ByIPv6}
+		return Route{Works: ticket.ThisNetwork, By: ticket.ByIPv6}
 	case slices.ContainsFunc(addrs, func(a ma.Multiaddr) bool { return !manet.IsIPLoopback(a) }):
-		return Route{Works: ThisNetwork, By: ByPrivateAddress}
+		return Route{Works: ticket.ThisNetwork, By: ticket.ByPrivateAddress}
 	}
-	return Route{Works: ThisMachine, By: ByLoopback}
+	return Route{Works: ticket.ThisMachine, By: ticket.ByLoopback}
 }
 
 // fromOutside returns the widest route from the internet among public addresses, or the zero Route.
@@ -76,13 +55,13 @@ func (f facts) fromOutside(public []ma.Multiaddr) Route {
 	}
 	switch {
 	case has(f.mapped):
-		return Route{Works: Anywhere, By: ByMappedPort}
+		return Route{Works: ticket.Anywhere, By: ticket.ByMappedPort}
 	case has(f.open):
-		return Route{Works: Anywhere, By: ByPublicAddress}
+		return Route{Works: ticket.Anywhere, By: ticket.ByPublicAddress}
 	case slices.ContainsFunc(relays, func(r peer.AddrInfo) bool { return slices.Contains(f.carriers, r.ID) }):
-		return Route{Works: Anywhere, By: ByRelay}
+		return Route{Works: ticket.Anywhere, By: ticket.ByRelay}
 	case len(relays) > 0:
-		return Route{Works: MostHomes, By: ByLimitedRelay}
+		return Route{Works: ticket.MostHomes, By: ticket.ByLimitedRelay}
 	}
 	return Route{}
 }

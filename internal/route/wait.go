@@ -70,7 +70,7 @@ func (p *Planner) while(ctx context.Context, pending func() bool) (waited bool) 
 func (p *Planner) lacksRoute(internet bool) bool {
 	addrs := p.o.Addrs(internet)
 	r := p.facts().judge(addrs)
-	if !p.o.Relays.State().Used || r.Works == Anywhere || r.Works == MostHomes {
+	if !p.o.Relays.State().Used || r.Works == ticket.Anywhere || r.Works == ticket.MostHomes {
 		return false
 	}
 	return internet || len(ticket.RelaysOf(addrs)) == 0 // a relay on a private network is all that such a network has
@@ -118,12 +118,12 @@ func (p *Planner) expectsSecond(internet bool) bool {
 	addrs := p.o.Addrs(internet)
 	relays, by := ticket.RelaysOf(addrs), p.facts().judge(addrs).By
 	switch {
-	case len(relays) == 0 || by == ByMappedPort || by == ByPublicAddress:
+	case len(relays) == 0 || by == ticket.ByMappedPort || by == ticket.ByPublicAddress:
 		return false
 	case p.o.Relays.State().Provisional:
 		return true
 	case len(relays) > 1:
 		return false
 	}
-	return by == ByLimitedRelay || len(p.o.Bootstrap) > 1 || slices.ContainsFunc(p.newRelays(), func(r peer.ID) bool { return r != relays[0].ID })
+	return by == ticket.ByLimitedRelay || len(p.o.Bootstrap) > 1 || slices.ContainsFunc(p.newRelays(), func(r peer.ID) bool { return r != relays[0].ID })
 }

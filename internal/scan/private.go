@@ -6,7 +6,7 @@ import (
 	"os"
 	"path/filepath"
 
-	"github.com/p2pnode/p2pnode/internal/repo"
+	"github.com/p2pnode/p2pnode/internal/fsio/repodir"
 )
 
 // Private knows what must not be published with the folder that it lies in: repos,
@@ -29,7 +29,7 @@ func OpenPrivate(dir string) Private {
 // is reports whether what lies at name is a repo, or the key of the one in use or a copy of it.
 func (p Private) is(name string, info fs.FileInfo) bool {
 	if info.IsDir() {
-		return p.repo != nil && os.SameFile(info, p.repo) || repo.Holds(name)
+		return p.repo != nil && os.SameFile(info, p.repo) || repodir.Holds(name)
 	}
 	if !info.Mode().IsRegular() || len(p.key) == 0 || info.Size() != int64(len(p.key)) {
 		return false

@@ -4,12 +4,12 @@ import (
 	"fmt"
 	"net/netip"
 
-	"github.com/p2pnode/p2pnode/internal/delegated"
+	"github.com/p2pnode/p2pnode/internal/net/provideraddr"
 	"github.com/p2pnode/p2pnode/node"
 )
 
 func checkRouter(text string) (string, error) {
-	_, err := delegated.ParseRouter(text)
+	_, err := provideraddr.ParseRouter(text)
 	return text, err
 }
 

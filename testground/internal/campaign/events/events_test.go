@@ -14,7 +14,7 @@ import (
 	"github.com/libp2p/go-libp2p/p2p/protocol/circuitv2/client"
 	"github.com/libp2p/go-libp2p/p2p/protocol/circuitv2/relay"
 
-	"github.com/p2pnode/p2pnode/internal/reach"
+	"github.com/p2pnode/p2pnode/internal/net/maddr"
 	"github.com/p2pnode/p2pnode/internal/testbed"
 	"github.com/p2pnode/p2pnode/node"
 )
@@ -43,7 +43,7 @@ var events = []event{
 	{name: "direct without grace", relayed: true, happen: func(w *world, s *side) { // as in earlier releases
 		w.connect()
 		for _, c := range s.host.Network().Conns() {
-			if reach.IsRelayed(c.RemoteMultiaddr()) {
+			if maddr.IsRelayed(c.RemoteMultiaddr()) {
 				c.Close()
 			}
 		}

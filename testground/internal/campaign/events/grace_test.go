@@ -7,7 +7,7 @@ import (
 
 	"github.com/libp2p/go-libp2p/core/network"
 
-	"github.com/p2pnode/p2pnode/internal/reach"
+	"github.com/p2pnode/p2pnode/internal/net/maddr"
 )
 
 // The protocol of this test repeats nothing, so only the grace period lets its request finish.
@@ -22,7 +22,7 @@ func TestGracePeriodOfARelayedConnection(t *testing.T) {
 				t.Fatal(err)
 			}
 			for _, c := range w.client.host.Network().ConnsToPeer(w.server.ID()) {
-				if !directLasts && !reach.IsRelayed(c.RemoteMultiaddr()) {
+				if !directLasts && !maddr.IsRelayed(c.RemoteMultiaddr()) {
 					c.Close()
 				}
 			}

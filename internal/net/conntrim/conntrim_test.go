@@ -1,4 +1,4 @@
-package reach_test
+package conntrim_test
 
 import (
 	"context"
@@ -13,7 +13,7 @@ import (
 	mocknet "github.com/libp2p/go-libp2p/p2p/net/mock"
 	ma "github.com/multiformats/go-multiaddr"
 
-	"github.com/p2pnode/p2pnode/internal/reach"
+	"github.com/p2pnode/p2pnode/internal/net/conntrim"
 )
 
 // Few connections go on passing a router, and those in use are among them; neighbours do not pass it.
@@ -58,7 +58,7 @@ func testSpareRouter(t *testing.T, at string, many, kept int) {
 		}
 		ctx, stop := context.WithCancel(t.Context())
 		defer stop()
-		go reach.NewRelays().SpareRouter(ctx, h)
+		go conntrim.Run(ctx, h, func() network.Reachability { return network.ReachabilityUnknown })
 		time.Sleep(time.Minute)
 		synctest.Wait()
 		if n := len(h.Network().Conns()); n != many+kept {

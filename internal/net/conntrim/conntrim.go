@@ -1,4 +1,5 @@
-package reach
+// Package conntrim keeps a host behind NAT from filling the connection table of a home router.
+package conntrim
 
 import (
 	"cmp"
@@ -9,6 +10,8 @@ import (
 	"github.com/libp2p/go-libp2p/core/host"
 	"github.com/libp2p/go-libp2p/core/network"
 	manet "github.com/multiformats/go-multiaddr/net"
+
+	"github.com/p2pnode/p2pnode/internal/net/maddr"
 )
 
 const (
@@ -29,9 +32,9 @@ const (
 	spareEvery = 5 * time.Second
 )
 
-// SpareRouter closes the connections of least use when many pass the router before a host, until ctx ends. A host
+// Run closes the connections of least use when many pass the router before a host, until ctx ends. A host
 // that others can dial may have as many as its connection manager allows.
-func (r *Relays) SpareRouter(ctx context.Context, h host.Host) {
+func Run(ctx context.Context, h host.Host, reachability func() network.Reachability) {
 	tick := time.NewTicker(spareEvery)
 	defer tick.Stop()
 	for {
@@ -41,7 +44,7 @@ func (r *Relays) SpareRouter(ctx context.Context, h host.Host) {
 		case <-tick.C:
 		}
 		// Few connections are the usual case; ranking them is most of what an idle node would do.
-		if len(h.Network().Conns()) > spareMax && r.BehindRouter(h) {
+		if len(h.Network().Conns()) > spareMax && BehindNAT(h, reachability()) {
 			for _, c := range tooMany(h) {
 				go c.Close() // which waits for the other side
 			}
@@ -49,13 +52,13 @@ func (r *Relays) SpareRouter(ctx context.Context, h host.Host) {
 	}
 }
 
-// BehindRouter reports whether a host reaches the internet through a router that is to be spared.
-func (r *Relays) BehindRouter(h host.Host) bool {
-	switch r.currentVerdict() {
+// BehindNAT reports whether a host reaches the internet through a router that is to be spared.
+func BehindNAT(h host.Host, r network.Reachability) bool {
+	switch r {
 	case network.ReachabilityPublic:
 		return false
 	case network.ReachabilityUnknown: // for good, on a host that uses no relays
-		if own, err := h.Network().InterfaceListenAddresses(); err == nil && slices.ContainsFunc(own, isPublicIP4) {
+		if own, err := h.Network().InterfaceListenAddresses(); err == nil && slices.ContainsFunc(own, maddr.IsPublicIP4) {
 			return false
 		}
 	}
@@ -68,7 +71,7 @@ func passesRouter(c network.Conn) bool {
 	if ip, err := manet.ToIP(c.LocalMultiaddr()); err == nil && ip.To4() != nil && manet.IsPublicAddr(c.LocalMultiaddr()) {
 		return false
 	}
-	return manet.IsPublicAddr(c.RemoteMultiaddr()) && !isRelayed(c)
+	return manet.IsPublicAddr(c.RemoteMultiaddr()) && !maddr.IsRelayed(c.RemoteMultiaddr())
 }
 
 func isRecent(s network.Stream) bool { return time.Since(s.Stat().Opened) < recentTime }

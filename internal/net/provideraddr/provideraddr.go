@@ -1,0 +1,105 @@
+// Package provideraddr parses the addresses of delegated routers and HTTP providers, and decides which of a
+// stranger's addresses may be dialled.
+package provideraddr
+
+import (
+	"cmp"
+	"errors"
+	"net"
+	"net/netip"
+	"net/url"
+	"slices"
+	"strings"
+
+	ma "github.com/multiformats/go-multiaddr"
+	manet "github.com/multiformats/go-multiaddr/net"
+)
+
+// ParseRouter reads the URL of a router, with or without /routing/v1. The error does not quote it, since it may hold a
+// password.
+func ParseRouter(text string) (*url.URL, error) {
+	u, err := url.Parse(text)
+	if err != nil || u.Hostname() == "" || u.Scheme != "http" && u.Scheme != "https" || u.RawQuery != "" || u.Fragment != "" {
+		return nil, errors.New("invalid router: use a URL without a query, such as https://router.example.org")
+	}
+	u.Path, u.RawPath = strings.TrimSuffix(strings.TrimRight(u.Path, "/"), "/routing/v1"), ""
+	return u, nil
+}
+
+// Rules decide which addresses from a stranger are dialled: public ones, as in the public DHT, and those in Subnets.
+// HTTP without TLS is for Subnets alone.
+type Rules struct{ Subnets []netip.Prefix }
+
+// Lists reports whether the operator has named an address.
+func (r Rules) Lists(ip netip.Addr) bool {
+	return slices.ContainsFunc(r.Subnets, func(p netip.Prefix) bool { return p.Contains(ip.Unmap()) })
+}
+
+// PermitsIP reports whether an address may be dialled.
+func (r Rules) PermitsIP(ip netip.Addr) bool { return r.Lists(ip) || isPublic(ip) }
+
+// isPublic is libp2p's rule, also applied to an IPv4 address inside an IPv6 one.
+func isPublic(ip netip.Addr) bool {
+	ip = ip.Unmap()
+	switch b := ip.As16(); {
+	case ip.Zone() != "" || !ip.IsGlobalUnicast():
+		return false
+	case netip.MustParsePrefix("64:ff9b::/96").Contains(ip): // NAT64
+		ip = netip.AddrFrom4([4]byte(b[12:]))
+	case netip.MustParsePrefix("2002::/16").Contains(ip): // 6to4
+		ip = netip.AddrFrom4([4]byte(b[2:6]))
+	case netip.MustParsePrefix("64:ff9b:1::/48").Contains(ip): // a site's own NAT64, whose layout is unknown
+		return false
+	}
+	a, err := manet.FromIP(ip.AsSlice())
+	return err == nil && manet.IsPublicAddr(a)
+}
+
+// Permits reports whether a multiaddr may be dialled, as far as that is known before its name is resolved.
+func (r Rules) Permits(a ma.Multiaddr) bool {
+	if len(a) == 0 {
+		return false
+	}
+	if ip, err := netip.ParseAddr(a[0].Value()); err == nil { // also one that poses as a name
+		return r.PermitsIP(ip)
+	}
+	switch a[0].Code() {
+	case ma.P_DNS, ma.P_DNS4, ma.P_DNS6, ma.P_DNSADDR:
+		// A local name may lead into Subnets, and only an HTTP dial can check that.
+		return manet.IsPublicAddr(a) || len(r.Subnets) > 0 && Origin(a) != ""
+	}
+	return false
+}
+
+// Origin returns the origin that an address such as /dns/example.org/tcp/443/tls/http stands for, or "". An address with
+// a path has none: a stranger must not choose the path of a request.
+func Origin(a ma.Multiaddr) string {
+	if len(a) < 2 || !slices.Contains([]int{ma.P_IP4, ma.P_IP6, ma.P_DNS, ma.P_DNS4, ma.P_DNS6}, a[0].Code()) {
+		return ""
+	}
+	host, port, rest := a[0].Value(), "", a[1:]
+	if rest[0].Code() == ma.P_TCP {
+		port, rest = rest[0].Value(), rest[1:]
+	}
+	var layers []string
+	for _, part := range rest {
+		if part.Code() == ma.P_SNI {
+			host = part.Value()
+		} else if part.Code() != ma.P_P2P {
+			layers = append(layers, part.Protocol().Name)
+		}
+	}
+	var u url.URL
+	switch strings.Join(layers, "/") {
+	case "https", "tls/http":
+		u = url.URL{Scheme: "https", Host: net.JoinHostPort(host, cmp.Or(port, "443"))}
+	case "http":
+		u = url.URL{Scheme: "http", Host: net.JoinHostPort(host, cmp.Or(port, "80"))}
+	default:
+		return ""
+	}
+	if back, err := url.Parse(u.String()); err != nil || back.Hostname() != host {
+		return ""
+	}
+	return strings.ToLower(u.String())
+}
