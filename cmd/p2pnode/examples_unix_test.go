@@ -61,7 +61,7 @@ func exampleSetup(command string) []string {
 	case "restore":
 		return []string{`p2pnode backup ../backup; p2pnode backup - | gzip > backup.tar.gz`, noDaemon}
 	case "import-kubo":
-		home, _ := filepath.Abs("../../internal/kuboimport/testdata") // the copy fails as well
+		home, _ := filepath.Abs("../../kubo/testdata") // the copy fails as well
 		return []string{`cp -R '` + home + `'/* ..`, noDaemon}
 	case "doc open":
 		return []string{`TICKET=p2pnode --repo "$REMOTE" doc share "$(p2pnode --repo "$REMOTE" doc create "d$$")" --role write | tee ticket.txt`}

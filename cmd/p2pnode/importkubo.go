@@ -12,8 +12,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/p2pnode/p2pnode/control"
-	"github.com/p2pnode/p2pnode/internal/kuboimport"
-	"github.com/p2pnode/p2pnode/internal/kuborepo"
+	"github.com/p2pnode/p2pnode/kubo"
 	"github.com/p2pnode/p2pnode/node"
 )
 
@@ -25,19 +24,19 @@ type kuboImport struct {
 	*app
 	identity, settings, skipUnpinned, noContent bool
 
-	from *kuborepo.Repo
+	from *kubo.Repo
 	dir  string // of the node's repo
 	done struct {
-		kuboimport.Result
-		ID       string               `json:"id"`
-		Settings []kuboimport.Setting `json:"settings"`        // changed by this run
-		Notes    []string             `json:"notes,omitempty"` // about settings and denylists
+		kubo.Result
+		ID       string         `json:"id"`
+		Settings []kubo.Setting `json:"settings"`        // changed by this run
+		Notes    []string       `json:"notes,omitempty"` // about settings and denylists
 	}
 }
 
 func importKuboCommand(a *app) *cobra.Command {
 	k := &kuboImport{app: a}
-	k.done.Settings = []kuboimport.Setting{}
+	k.done.Settings = []kubo.Setting{}
 	cmd := &cobra.Command{
 		Use:   "import-kubo DIR",
 		Short: "Copy the content, keys and settings of a Kubo repo",
@@ -62,27 +61,27 @@ func (k *kuboImport) run(ctx context.Context, source string) (err error) {
 	if k.dir, err = k.repo(); err != nil {
 		return err
 	}
-	if k.from, err = kuborepo.Open(source); err != nil {
+	if k.from, err = kubo.OpenRepo(source); err != nil {
 		return err
 	}
 	defer k.from.Close()
 	if isWithin(k.dir, source) {
 		return &control.Error{Code: control.CodeUsage, Message: "import " + source + ": the p2pnode repo lies inside it", Hint: "choose another folder with --repo"}
 	}
-	o := kuboimport.Options{Problem: k.problem}
+	o := kubo.ImportOptions{Problem: k.problem}
 	if k.noContent {
-		o.Scope = kuboimport.NoBlocks
+		o.Scope = kubo.NoBlocks
 	} else if err := k.from.CheckStores(); err != nil { // before a repo is made
 		return err
 	} else if k.skipUnpinned {
-		o.Scope = kuboimport.RootedBlocks
+		o.Scope = kubo.RootedBlocks
 	}
 	m := k.meter("import")
 	defer m.end()
 	o.Progress = k.showProgress(m)
-	var plan *kuboimport.Plan
+	var plan *kubo.Plan
 	err = k.withNode(ctx, func(n *node.Node) (err error) {
-		if plan, err = kuboimport.Prepare(ctx, k.from, n, o); err != nil {
+		if plan, err = k.from.Prepare(ctx, n, o); err != nil {
 			return err
 		}
 		return k.configure(n)
@@ -125,9 +124,9 @@ func isWithin(path, dir string) bool {
 	return false
 }
 
-func (k *kuboImport) showProgress(m *meter) func(kuboimport.Progress) {
+func (k *kuboImport) showProgress(m *meter) func(kubo.Progress) {
 	last, pins := time.Time{}, 0
-	return func(p kuboimport.Progress) {
+	return func(p kubo.Progress) {
 		m.total.Store(p.TotalBytes)
 		m.bytes.Store(p.Bytes)
 		if k.json && (time.Since(last) >= progressEventInterval || p.Pins > pins+p.TotalPins/10) {
@@ -138,7 +137,7 @@ func (k *kuboImport) showProgress(m *meter) func(kuboimport.Progress) {
 	}
 }
 
-func (k *kuboImport) problem(p kuboimport.Problem) {
+func (k *kuboImport) problem(p kubo.Problem) {
 	if k.json {
 		_ = k.emit("problem", p) // the result fails as well
 		return
@@ -164,7 +163,7 @@ func (k *kuboImport) finish() error {
 		if !k.from.HasState() {
 			k.note("not imported: IPNS records, which are in Kubo's datastore; publish each name again while its record is on the network")
 		}
-		if k.done.ID != k.from.Config.Identity.PeerID {
+		if k.done.ID != k.from.PeerID() {
 			k.note("not imported: Kubo's peer ID, and with it the IPNS name of its key \"self\" (use --identity)")
 		}
 		return nil
@@ -183,13 +182,13 @@ func explainKubo(err error) error {
 	}
 	e := *control.Explain(err)
 	switch {
-	case errors.Is(err, kuborepo.ErrRunning):
+	case errors.Is(err, kubo.ErrRunning):
 		e.Code, e.Retryable, e.Hint = control.CodeLocked, true, "stop Kubo first: ipfs shutdown"
-	case errors.Is(err, kuborepo.ErrNoRepo):
+	case errors.Is(err, kubo.ErrNoRepo):
 		e.Code, e.Hint = control.CodeUsage, "give the folder that holds config and datastore_spec: $IPFS_PATH, or else ~/.ipfs"
-	case errors.Is(err, kuborepo.ErrVersion):
+	case errors.Is(err, kubo.ErrVersion):
 		e.Hint = "bring an older repo up to date with Kubo: ipfs repo migrate"
-	case errors.Is(err, kuborepo.ErrStore):
+	case errors.Is(err, kubo.ErrStore):
 		e.Hint = "take keys and settings with --no-content, then copy each pin with: ipfs dag export CID | p2pnode car import -\n" +
 			"\"Coming from Kubo\" in the documentation has a script for all pins, their names and MFS"
 	case e.Code == control.CodeFull:

@@ -10,7 +10,7 @@ import (
 	"github.com/p2pnode/p2pnode/dht"
 	"github.com/p2pnode/p2pnode/internal/app/config"
 	"github.com/p2pnode/p2pnode/internal/fsio/keyfile"
-	"github.com/p2pnode/p2pnode/internal/kuboimport"
+	"github.com/p2pnode/p2pnode/kubo"
 	"github.com/p2pnode/p2pnode/node"
 )
 
@@ -39,7 +39,7 @@ func (k *kuboImport) configure(n *node.Node) error {
 		return err
 	}
 	kuboKey, _ := k.from.SwarmKey() // newSwarmKey has read it
-	t := kuboimport.Translate(k.from.Config, kuboKey != nil, k.identity)
+	t := k.from.Translate(k.identity)
 	if t.Unannounced != "" && !k.noContent && !takes("provide") && !c.IsSet("provide") {
 		return &control.Error{Code: control.CodeConfig, Message: "Kubo did not announce its pins (" + t.Unannounced + "), and this repo would",
 			Hint: "import into a new repo with --repo, use --settings, or decide first: p2pnode config set provide false (or true)"}
@@ -51,7 +51,7 @@ func (k *kuboImport) configure(n *node.Node) error {
 		if _, err := keyfile.ReplaceFile(filepath.Join(k.dir, swarmKeyName), swarmKey); err != nil {
 			return err
 		}
-		if err := k.save(kuboimport.Setting{Key: "psk_file", Value: swarmKeyName}); err != nil {
+		if err := k.save(kubo.Setting{Key: "psk_file", Value: swarmKeyName}); err != nil {
 			return err
 		}
 	}
@@ -90,7 +90,7 @@ func (k *kuboImport) newIdentity(n *node.Node, hasDocs bool) ([]byte, error) {
 	if !k.identity {
 		return nil, nil
 	}
-	data, id, err := k.from.Config.PrivateKey()
+	data, id, err := k.from.PrivateKey()
 	if err != nil || id == n.ID() {
 		return nil, err
 	}
@@ -104,7 +104,7 @@ func (k *kuboImport) newIdentity(n *node.Node, hasDocs bool) ([]byte, error) {
 	return data, nil
 }
 
-func (k *kuboImport) takeSettings(c *config.Config, t kuboimport.Translation, takes func(key string) bool) error {
+func (k *kuboImport) takeSettings(c *config.Config, t kubo.Translation, takes func(key string) bool) error {
 	for _, s := range t.Settings {
 		want, err := config.Parse(s.Key, s.Value)
 		here, _ := c.Find(s.Key) // Parse fails for an unknown key too
@@ -134,7 +134,7 @@ func (k *kuboImport) remark(notes ...string) {
 	}
 }
 
-func (k *kuboImport) save(s kuboimport.Setting) error {
+func (k *kuboImport) save(s kubo.Setting) error {
 	if err := config.Save(k.dir, s.Key, s.Value); err != nil {
 		return err
 	}

@@ -4,8 +4,8 @@ import (
 	"errors"
 
 	"github.com/p2pnode/p2pnode/internal/app/config"
-	"github.com/p2pnode/p2pnode/internal/kuborpc"
 	"github.com/p2pnode/p2pnode/internal/logs"
+	"github.com/p2pnode/p2pnode/kubo"
 )
 
 // openKuboAPI serves Kubo's RPC API, if the configuration asks for it.
@@ -18,15 +18,15 @@ func (d *daemon) openKuboAPI() error {
 	if err != nil {
 		return err
 	}
-	l, err := kuborpc.Listen(c.KuboAPI)
+	l, err := kubo.Listen(c.KuboAPI)
 	if err != nil {
 		return invalid("choose another address with --kubo-api HOST:PORT, or stop the program that uses it", "open the Kubo RPC API: %v", err)
 	}
-	if c.KuboAPIAuth == "" && !kuborpc.IsLocal(l.Addr()) {
+	if c.KuboAPIAuth == "" && !kubo.IsLocal(l.Addr()) {
 		return errors.Join(invalid("set --kubo-api-auth bearer:TOKEN, or --kubo-api-auth none if only trusted programs can reach the address",
 			"open the Kubo RPC API on %s: other machines could call it without authentication", c.KuboAPI), l.Close())
 	}
-	o := kuborpc.Options{
+	o := kubo.ServerOptions{
 		Credentials: credentials,
 		Origins:     c.KuboAPIOrigins,
 		Add:         c.KuboAPIAdd,
@@ -38,7 +38,10 @@ func (d *daemon) openKuboAPI() error {
 	if d.gatewayURL != "" {
 		o.Gateway = d.faces[0].listener.Addr() // the gateway opens first
 	}
-	server := kuborpc.NewServer(d.node, l.Addr(), o)
+	server, err := kubo.NewServer(d.node, l.Addr(), o)
+	if err != nil {
+		return errors.Join(err, l.Close())
+	}
 	server.Handler = logs.Refusals(d.log, "Kubo RPC API", server.Handler)
 	d.faces = append(d.faces, face{server, l})
 	if d.kuboURL = c.KuboAPI; l.Addr().Network() == "tcp" {

@@ -13,7 +13,7 @@ import (
 	"github.com/ipfs/go-cid"
 
 	"github.com/p2pnode/p2pnode/block"
-	"github.com/p2pnode/p2pnode/internal/content/dag"
+	walker "github.com/p2pnode/p2pnode/internal/content/dag"
 	"github.com/p2pnode/p2pnode/unixfs"
 	"github.com/p2pnode/p2pnode/unixfs/codec"
 )
@@ -133,7 +133,7 @@ func (f *FS) Stored(ctx context.Context, c cid.Cid) (size uint64, complete bool,
 		if err == nil {
 			links, err = codec.Links(b)
 		}
-		if err != nil && !dag.HasNoLinks(err) && block.Check(next) == nil {
+		if err != nil && !walker.HasNoLinks(err) && block.Check(next) == nil {
 			return 0, false, err
 		}
 		complete = complete && err == nil

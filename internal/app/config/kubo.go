@@ -7,7 +7,7 @@ import (
 	"os"
 	"strings"
 
-	"github.com/p2pnode/p2pnode/internal/kuborpc"
+	"github.com/p2pnode/p2pnode/kubo"
 )
 
 const (
@@ -33,15 +33,18 @@ func checkKuboAuth(text string) (string, error) {
 	if path, ok := strings.CutPrefix(text, "file:"); ok && path != "" || text == "" || text == noAuth {
 		return checkPath(text)
 	}
-	if _, err := kuborpc.ParseCredential(text); err != nil {
+	if checkCredential(text) != nil {
 		return "", errors.New("use bearer:TOKEN, basic:USER:PASSWORD, file:PATH or none")
 	}
 	return text, nil
 }
 
 func checkKuboAdd(text string) (string, error) {
-	_, err := kuborpc.AddDefaults{text}.Profile()
-	return text, err
+	return text, kubo.ServerOptions{Add: []string{text}}.Check()
+}
+
+func checkCredential(text string) error {
+	return kubo.ServerOptions{Credentials: []string{text}}.Check()
 }
 
 // checkOrigin returns an origin as browsers send it.
@@ -57,7 +60,7 @@ func checkOrigin(text string) (string, error) {
 }
 
 // KuboCredentials returns the credentials that KuboAPIAuth gives or names. A file must hold at least one.
-func (c *Config) KuboCredentials() (list []kuborpc.Credential, _ error) {
+func (c *Config) KuboCredentials() (list []string, _ error) {
 	if c.KuboAPIAuth == "" || c.KuboAPIAuth == noAuth {
 		return nil, nil
 	}
@@ -74,11 +77,10 @@ func (c *Config) KuboCredentials() (list []kuborpc.Credential, _ error) {
 		if line = strings.TrimSpace(line); line == "" || line[0] == '#' {
 			continue
 		}
-		credential, err := kuborpc.ParseCredential(line)
-		if err != nil {
+		if err := checkCredential(line); err != nil {
 			return nil, invalid(hint, "read kubo_api_auth: line %d: %v", i+1, err)
 		}
-		list = append(list, credential)
+		list = append(list, line)
 	}
 	if len(list) == 0 {
 		return nil, invalid(hint, "read kubo_api_auth: the file has no credential")

@@ -2,15 +2,14 @@ package model
 
 import (
 	"bytes"
+	"encoding/json"
 	"fmt"
-	"io"
 	"maps"
 	"path"
 	"slices"
 	"strings"
 
 	"github.com/p2pnode/p2pnode/crdt"
-	"github.com/p2pnode/p2pnode/internal/mfs"
 	"github.com/p2pnode/p2pnode/node"
 )
 
@@ -43,11 +42,9 @@ func (h holdings) notes() (names []string) {
 func hasNote(m *member, _ *file) bool { return len(m.notes()) > 0 }
 
 func writeNote(m *member, _ *file) {
-	name, files := fmt.Sprint("note-", m.next()), mfs.New(m.node)
-	content, o := noteOf(name), mfs.WriteOptions{Create: true, Parents: true}
-	must(files.Write(m.ctx(), "/notes/"+name, bytes.NewReader(content[:99]), o), "create %s", name)
-	o.Offset = 99
-	must(files.Write(m.ctx(), "/notes/"+name, bytes.NewReader(content[99:]), o), "append to %s", name)
+	name := fmt.Sprint("note-", m.next())
+	m.mustRPC("files/write?create=true&parents=true&arg=/notes/"+name, entry{path: name, data: noteOf(name)[:99]})
+	m.mustRPC("files/write?offset=99&arg=/notes/"+name, entry{path: name, data: noteOf(name)[99:]})
 	d, err := m.document(m.node)
 	must(err, "open the document")
 	_, err = d.Update(m.ctx(), func(tx *crdt.Tx) error { tx.Set(notePrefix+name, "stored"); return nil })
@@ -56,14 +53,14 @@ func writeNote(m *member, _ *file) {
 }
 
 func moveNote(m *member, _ *file) {
-	name, files, folder := m.notes()[0], mfs.New(m.node), fmt.Sprint("/folder-", m.next())
-	must(files.Mkdir(m.ctx(), folder, false, nil), "make %s", folder)
-	must(files.Move(m.ctx(), m.pathsInMFS(m.node, "/", operationsSucceed)[name], folder), "move %s", name)
+	name, folder := m.notes()[0], fmt.Sprint("/folder-", m.next())
+	m.mustRPC("files/mkdir?arg=" + folder)
+	m.mustRPC("files/mv?arg=" + m.pathsInMFS(m.node, "/", operationsSucceed)[name] + "&arg=" + folder)
 }
 
 func removeNote(m *member, _ *file) {
 	name := m.notes()[0]
-	must(mfs.New(m.node).Remove(m.ctx(), m.pathsInMFS(m.node, "/", operationsSucceed)[name], mfs.FileOnly), "remove %s", name)
+	m.mustRPC("files/rm?arg=" + m.pathsInMFS(m.node, "/", operationsSucceed)[name])
 	delete(m.edits, notePrefix+name)
 }
 
@@ -72,18 +69,26 @@ func linkPrivate(m *member, f *file) {
 	if !m.has(f.blocks[0]) || m.node.CheckPublic(m.ctx(), f.root) == nil {
 		return
 	}
-	if err := mfs.New(m.node).Offline().Link(m.ctx(), f.root, "", "/private", mfs.CopyOptions{}); err == nil {
+	if _, err := m.rpc("files/cp?offline=true&arg=/ipfs/" + f.root.String() + "&arg=/private"); err == nil {
 		violate(gatewayWithholds, "MFS has taken the private %s", f)
 	}
 }
 
 // pathsInMFS returns a path of each file below a folder, by name.
 func (w *world) pathsInMFS(n *node.Node, folder string, i invariant) map[string]string {
-	entries, err := mfs.New(n).Offline().List(w.ctx(), folder, true)
+	body, err := w.rpcOf(n, "files/ls?offline=true&long=true&arg="+folder)
 	require(err, i, "list %s in MFS", folder)
+	const typeFolder = 1
+	var listing struct {
+		Entries []struct {
+			Name string
+			Type int
+		}
+	}
+	require(json.Unmarshal([]byte(body), &listing), i, "read the listing of %s", folder)
 	paths := make(map[string]string)
-	for _, e := range entries {
-		if p := path.Join(folder, e.Name); e.Folder {
+	for _, e := range listing.Entries {
+		if p := path.Join(folder, e.Name); e.Type == typeFolder {
 			maps.Copy(paths, w.pathsInMFS(n, p, i))
 		} else {
 			paths[e.Name] = p
@@ -96,13 +101,9 @@ func (w *world) pathsInMFS(n *node.Node, folder string, i invariant) map[string]
 func (w *world) checkMFS(n *node.Node, h holdings, i invariant, who string) {
 	paths := w.pathsInMFS(n, "/", i)
 	for _, name := range h.notes() {
-		var got []byte
-		err := mfs.New(n).Offline().Read(w.ctx(), paths[name], 0, -1, func(r io.Reader, _ int64) (err error) {
-			got, err = io.ReadAll(r)
-			return err
-		})
+		got, err := w.rpcOf(n, "files/read?offline=true&arg="+paths[name])
 		require(err, i, "%s lacks %s in MFS", who, name)
-		if !bytes.Equal(got, noteOf(name)) {
+		if got != string(noteOf(name)) {
 			violate(i, "%s has other bytes for %s in MFS", who, name)
 		}
 	}

@@ -15,7 +15,7 @@ import (
 
 	"github.com/p2pnode/p2pnode/block"
 	"github.com/p2pnode/p2pnode/crdt"
-	"github.com/p2pnode/p2pnode/internal/kuborpc"
+	"github.com/p2pnode/p2pnode/kubo"
 	"github.com/p2pnode/p2pnode/node"
 )
 
@@ -37,23 +37,29 @@ func rpcOperations() []operation {
 
 // rpc makes a call, and returns its body.
 func (m *member) rpc(call string, files ...entry) (string, error) {
+	return m.rpcOf(m.node, call, files...)
+}
+
+func (w *world) rpcOf(n *node.Node, call string, files ...entry) (string, error) {
 	var body bytes.Buffer
 	form := multipart.NewWriter(&body)
 	for _, e := range files {
-		w, _ := form.CreateFormFile("file", url.QueryEscape(e.path))
-		w.Write(e.data)
+		part, _ := form.CreateFormFile("file", url.QueryEscape(e.path))
+		part.Write(e.data)
 	}
 	form.Close()
-	r := httptest.NewRequestWithContext(m.ctx(), http.MethodPost, "/api/v0/"+call, &body)
+	r := httptest.NewRequestWithContext(w.ctx(), http.MethodPost, "/api/v0/"+call, &body)
 	if len(files) > 0 {
 		r.Header.Set("Content-Type", form.FormDataContentType())
 	}
-	w := httptest.NewRecorder()
-	kuborpc.NewServer(m.node, nil, kuborpc.Options{}).Handler.ServeHTTP(w, r)
-	if w.Code != http.StatusOK {
-		return w.Body.String(), fmt.Errorf("status %d: %s", w.Code, w.Body)
+	answer := httptest.NewRecorder()
+	server, err := kubo.NewServer(n, nil, kubo.ServerOptions{})
+	must(err, "make the RPC server")
+	server.Handler.ServeHTTP(answer, r)
+	if answer.Code != http.StatusOK {
+		return answer.Body.String(), fmt.Errorf("status %d: %s", answer.Code, answer.Body)
 	}
-	return w.Body.String(), nil
+	return answer.Body.String(), nil
 }
 
 func (m *member) mustRPC(call string, files ...entry) string {

@@ -1,10 +1,4 @@
-// Package kuboimport copies the repo of a stopped Kubo into a node: keys, IPNS records, pins, MFS and unpinned blocks.
-//
-// It keeps no journal. Each step skips what the node has, so an interrupted import continues when it is repeated.
-//
-// Invariant: a pin is made only after all its blocks are stored, and never with the help of a private block. Nothing
-// that the node has is replaced.
-package kuboimport
+package kubo
 
 import (
 	"context"
@@ -66,8 +60,8 @@ type MFS struct {
 	Missing int    `json:"missing"` // blocks that Kubo lacked too, as after a lazy files cp
 }
 
-// Options configure an import. Both functions are required, and are called by one goroutine at a time.
-type Options struct {
+// ImportOptions configure an import. Both functions are required, and are called by one goroutine at a time.
+type ImportOptions struct {
 	Scope    Scope
 	Progress func(Progress)
 	Problem  func(Problem)
@@ -76,7 +70,7 @@ type Options struct {
 // Plan is what an import has to do.
 type Plan struct {
 	from    *kuborepo.Repo
-	o       Options
+	o       ImportOptions
 	pins    []kuborepo.Pin   // that the node lacks
 	mfsRoot cid.Cid          // undefined for none
 	lacking map[string]int64 // sizes of the blocks that the node lacks, by multihash
@@ -86,7 +80,8 @@ type Plan struct {
 
 // Prepare compares the two repos and changes nothing. It fails with disk.ErrFull or disk.ErrLimit if the blocks
 // cannot fit.
-func Prepare(ctx context.Context, from *kuborepo.Repo, n *node.Node, o Options) (*Plan, error) {
+func (r *Repo) Prepare(ctx context.Context, n *node.Node, o ImportOptions) (*Plan, error) {
+	from := r.files
 	p := &Plan{from: from, o: o, lacking: make(map[string]int64)}
 	if from.TornLog {
 		p.problem(Problem{Kind: "state"}, errors.New("a part of LevelDB's log is unreadable, so Kubo's last changes may be missing; start and stop Kubo once, and check its pins"))
@@ -176,7 +171,7 @@ func (p *Plan) rootedSize(ctx context.Context) (size int64, _ error) {
 	return min(size, p.size), nil
 }
 
-// Run imports into n, which has the repo that Prepare saw. What cannot be imported goes to Options.Problem. An error
+// Run imports into n, which has the repo that Prepare saw. What cannot be imported goes to ImportOptions.Problem. An error
 // means that the node takes no more, or that ctx has ended.
 func (p *Plan) Run(ctx context.Context, n *node.Node) (Result, error) {
 	err := p.importNames(ctx, n)

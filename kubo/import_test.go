@@ -1,4 +1,4 @@
-package kuboimport_test
+package kubo_test
 
 import (
 	"context"
@@ -15,9 +15,8 @@ import (
 	"github.com/ipfs/go-cid"
 
 	"github.com/p2pnode/p2pnode/blockstore/disk"
-	"github.com/p2pnode/p2pnode/internal/kuboimport"
-	"github.com/p2pnode/p2pnode/internal/kuborepo"
 	"github.com/p2pnode/p2pnode/internal/mfs"
+	"github.com/p2pnode/p2pnode/kubo"
 	"github.com/p2pnode/p2pnode/node"
 	"github.com/p2pnode/p2pnode/unixfs/build"
 )
@@ -41,12 +40,12 @@ type move struct {
 	kubo     string
 	node     *node.Node
 	problems []string
-	progress func(kuboimport.Progress)
+	progress func(kubo.Progress)
 }
 
 func newMove(t *testing.T) *move {
 	home := t.TempDir()
-	m := &move{t: t, kubo: filepath.Join(home, "kubo"), progress: func(kuboimport.Progress) {}}
+	m := &move{t: t, kubo: filepath.Join(home, "kubo"), progress: func(kubo.Progress) {}}
 	m.must(os.CopyFS(home, os.DirFS("testdata")))
 	var err error
 	m.node, err = node.Open(t.Context(), node.Options{Offline: true})
@@ -62,23 +61,23 @@ func (m *move) must(err error) {
 	}
 }
 
-func (m *move) try(ctx context.Context, scope kuboimport.Scope) (kuboimport.Result, error) {
-	from, err := kuborepo.Open(m.kubo)
+func (m *move) try(ctx context.Context, scope kubo.Scope) (kubo.Result, error) {
+	from, err := kubo.OpenRepo(m.kubo)
 	if err != nil {
-		return kuboimport.Result{}, err
+		return kubo.Result{}, err
 	}
 	defer from.Close()
 	m.problems = nil
-	plan, err := kuboimport.Prepare(ctx, from, m.node, kuboimport.Options{Scope: scope, Progress: m.progress,
-		Problem: func(p kuboimport.Problem) { m.problems = append(m.problems, p.Kind+" "+p.Cid+p.Name+": "+p.Cause) }})
+	plan, err := from.Prepare(ctx, m.node, kubo.ImportOptions{Scope: scope, Progress: m.progress,
+		Problem: func(p kubo.Problem) { m.problems = append(m.problems, p.Kind+" "+p.Cid+p.Name+": "+p.Cause) }})
 	if err != nil {
-		return kuboimport.Result{}, err
+		return kubo.Result{}, err
 	}
 	return plan.Run(ctx, m.node)
 }
 
 // run imports, and checks that the problems begin with the given texts.
-func (m *move) run(scope kuboimport.Scope, problems ...string) kuboimport.Result {
+func (m *move) run(scope kubo.Scope, problems ...string) kubo.Result {
 	m.t.Helper()
 	r, err := m.try(m.t.Context(), scope)
 	m.must(err)
@@ -123,12 +122,12 @@ func (m *move) write(name, text string) {
 
 func TestEverythingArrivesOnce(t *testing.T) {
 	m := newMove(t)
-	r := m.run(kuboimport.AllBlocks)
-	if r.Blocks != 20 || r.Pins != 5 || r.Keys != 1 || r.Names != 2 || !m.has(loose) || *r.MFS != (kuboimport.MFS{Cid: mfsRoot, Path: "/"}) {
+	r := m.run(kubo.AllBlocks)
+	if r.Blocks != 20 || r.Pins != 5 || r.Keys != 1 || r.Names != 2 || !m.has(loose) || *r.MFS != (kubo.MFS{Cid: mfsRoot, Path: "/"}) {
 		t.Errorf("the result is %+v with %+v", r, r.MFS)
 	}
 	m.hasAllPins()
-	if r = m.run(kuboimport.AllBlocks); r.Blocks != 0 || r.Pins != 0 || r.PinsPresent != 5 || r.MFS.Path != "/" {
+	if r = m.run(kubo.AllBlocks); r.Blocks != 0 || r.Pins != 0 || r.PinsPresent != 5 || r.MFS.Path != "/" {
 		t.Errorf("the second result is %+v with %+v", r, r.MFS)
 	}
 	_, err := m.node.GC(t.Context(), node.GCOptions{})
@@ -144,12 +143,12 @@ func TestEverythingArrivesOnce(t *testing.T) {
 
 func TestScopes(t *testing.T) {
 	m := newMove(t)
-	if r := m.run(kuboimport.NoBlocks); r.Blocks != 0 || r.Keys != 1 || len(m.pins()) != 0 {
+	if r := m.run(kubo.NoBlocks); r.Blocks != 0 || r.Keys != 1 || len(m.pins()) != 0 {
 		t.Errorf("without content the result is %+v", r)
 	}
-	var last kuboimport.Progress
-	m.progress = func(p kuboimport.Progress) { last = p }
-	if r := m.run(kuboimport.RootedBlocks); m.has(loose) || last != (kuboimport.Progress{Bytes: r.Bytes, TotalBytes: r.Bytes, Pins: 5, TotalPins: 5}) {
+	var last kubo.Progress
+	m.progress = func(p kubo.Progress) { last = p }
+	if r := m.run(kubo.RootedBlocks); m.has(loose) || last != (kubo.Progress{Bytes: r.Bytes, TotalBytes: r.Bytes, Pins: 5, TotalPins: 5}) {
 		t.Errorf("without unpinned blocks the result is %+v after %+v", r, last)
 	}
 	m.hasAllPins()
@@ -159,15 +158,15 @@ func TestAnInterruptedImportContinues(t *testing.T) {
 	m := newMove(t)
 	ctx, cancel := context.WithCancel(t.Context())
 	defer cancel()
-	m.progress = func(p kuboimport.Progress) {
+	m.progress = func(p kubo.Progress) {
 		if p.Pins == 2 {
 			cancel()
 		}
 	}
-	if _, err := m.try(ctx, kuboimport.AllBlocks); !errors.Is(err, context.Canceled) || len(m.problems) > 0 {
+	if _, err := m.try(ctx, kubo.AllBlocks); !errors.Is(err, context.Canceled) || len(m.problems) > 0 {
 		t.Fatalf("the interruption gave %v and %q", err, m.problems)
 	}
-	if r := m.run(kuboimport.AllBlocks); r.Pins != 3 || r.PinsPresent != 2 {
+	if r := m.run(kubo.AllBlocks); r.Pins != 3 || r.PinsPresent != 2 {
 		t.Errorf("the result is %+v", r)
 	}
 	m.hasAllPins()
@@ -182,13 +181,13 @@ func TestDamageIsNamedAndNoPrivateBlockRepairsIt(t *testing.T) {
 		m.must(err)
 	}
 	add(node.AddOptions{Share: new(node.ShareOptions)})
-	m.run(kuboimport.AllBlocks, "block "+index+": "+m.fileOf(index), "block bafk", "block bafk",
+	m.run(kubo.AllBlocks, "block "+index+": "+m.fileOf(index), "block bafk", "block bafk",
 		"pin "+site+"site: incomplete", "pin "+outside+": incomplete, so not pinned; missing or damaged blocks: 2; the first: added with --nocopy", "pin "+linker)
 	if pins := m.pins(); len(pins) != 2 || !m.has(site) {
 		t.Errorf("the pins are %v, and the rest of the site is here: %t", pins, m.has(site))
 	}
 	add(node.AddOptions{})
-	if m.run(kuboimport.AllBlocks, "block", "block", "pin "+outside); m.pins()[site] != "site" {
+	if m.run(kubo.AllBlocks, "block", "block", "pin "+outside); m.pins()[site] != "site" {
 		t.Error("a public copy did not complete the pin")
 	}
 }
@@ -199,7 +198,7 @@ func TestNothingOfTheNodeIsReplaced(t *testing.T) {
 	_, keyErr := m.node.GenerateKey(t.Context(), "blog", node.KeyOptions{})
 	m.must(errors.Join(keyErr, files.Mkdir(t.Context(), "/notes", false, nil)))
 	for range 2 {
-		if r := m.run(kuboimport.AllBlocks, "key blog"); r.MFS.Path != "/kubo-"+mfsRoot {
+		if r := m.run(kubo.AllBlocks, "key blog"); r.MFS.Path != "/kubo-"+mfsRoot {
 			t.Errorf("MFS is at %s", r.MFS.Path)
 		}
 	}
@@ -213,15 +212,15 @@ func TestRefusals(t *testing.T) {
 		prepare func(*move)
 		want    error
 	}{
-		"no repo":   {func(m *move) { m.kubo = filepath.Join(m.kubo, "config") }, kuborepo.ErrNoRepo},
-		"too new":   {func(m *move) { m.write("version", "19\n") }, kuborepo.ErrVersion},
-		"too old":   {func(m *move) { m.write("version", "11\n") }, kuborepo.ErrVersion},
-		"in pebble": {func(m *move) { m.write("datastore_spec", `{"path":"pebbleds","type":"pebbleds"}`) }, kuborepo.ErrStore},
+		"no repo":   {func(m *move) { m.kubo = filepath.Join(m.kubo, "config") }, kubo.ErrNoRepo},
+		"too new":   {func(m *move) { m.write("version", "19\n") }, kubo.ErrVersion},
+		"too old":   {func(m *move) { m.write("version", "11\n") }, kubo.ErrVersion},
+		"in pebble": {func(m *move) { m.write("datastore_spec", `{"path":"pebbleds","type":"pebbleds"}`) }, kubo.ErrStore},
 		"running": {func(m *move) {
 			lock := flock.New(filepath.Join(m.kubo, "datastore", "LOCK"))
 			m.must(lock.Lock())
 			m.t.Cleanup(func() { lock.Close() })
-		}, kuborepo.ErrRunning},
+		}, kubo.ErrRunning},
 		"too large": {func(m *move) {
 			m.node.Close()
 			var err error
@@ -237,7 +236,7 @@ func TestRefusals(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			m := newMove(t)
 			c.prepare(m)
-			if _, err := m.try(t.Context(), kuboimport.AllBlocks); !errors.Is(err, c.want) || m.has(site) {
+			if _, err := m.try(t.Context(), kubo.AllBlocks); !errors.Is(err, c.want) || m.has(site) {
 				t.Errorf("got %v, want %v before a block is copied", err, c.want)
 			}
 		})
@@ -247,6 +246,6 @@ func TestRefusals(t *testing.T) {
 func TestATornLogIsReported(t *testing.T) {
 	m := newMove(t)
 	m.write("datastore/000045.log", "\x01\x02\x03\x04\x20\x00\x01half a record")
-	m.run(kuboimport.AllBlocks, "state")
+	m.run(kubo.AllBlocks, "state")
 	m.hasAllPins()
 }

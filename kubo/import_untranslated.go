@@ -1,4 +1,4 @@
-package kuboimport
+package kubo
 
 import (
 	"path"

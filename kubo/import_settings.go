@@ -1,4 +1,4 @@
-package kuboimport
+package kubo
 
 import (
 	"cmp"
@@ -40,9 +40,8 @@ func (t *Translation) note(format string, args ...any) {
 	t.Notes = append(t.Notes, fmt.Sprintf(format, args...))
 }
 
-// Translate returns the settings that let a node take Kubo's place. private says that Kubo has a swarm.key. With
-// identity the node gets Kubo's peer ID, so it also takes the ports at which peers expect that ID.
-func Translate(c kuborepo.Config, private, identity bool) (t Translation) {
+// translate is Repo.Translate. private says that Kubo has a swarm.key.
+func translate(c kuborepo.Config, private, identity bool) (t Translation) {
 	if t.Unannounced = unannounced(c); t.Unannounced != "" {
 		t.set("provide", "false")
 		t.note("Kubo did not keep its pins announced (%s); to announce content here: p2pnode config set provide true", t.Unannounced)

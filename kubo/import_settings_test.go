@@ -1,4 +1,4 @@
-package kuboimport_test
+package kubo
 
 import (
 	"encoding/json"
@@ -6,7 +6,6 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/p2pnode/p2pnode/internal/kuboimport"
 	"github.com/p2pnode/p2pnode/internal/kuborepo"
 )
 
@@ -40,7 +39,7 @@ func TestTranslate(t *testing.T) {
 		if err := json.Unmarshal([]byte(c.config), &config); err != nil {
 			t.Fatal(err)
 		}
-		if got := kuboimport.Translate(config, c.private, c.identity); fmt.Sprint(got.Settings) != c.want || len(got.Notes) != c.notes {
+		if got := translate(config, c.private, c.identity); fmt.Sprint(got.Settings) != c.want || len(got.Notes) != c.notes {
 			t.Errorf("%s gives %v, want %s and %d notes", c.config, got, c.want, c.notes)
 		}
 	}
@@ -63,7 +62,7 @@ func TestChoicesAreCarriedOverOrNamed(t *testing.T) {
 	} {
 		var config kuborepo.Config
 		err := json.Unmarshal([]byte("{"+text+"}"), &config)
-		if got := fmt.Sprint(kuboimport.Translate(config, false, false)); err != nil || !strings.Contains(got, want) || strings.Contains(got, "hush") {
+		if got := fmt.Sprint(translate(config, false, false)); err != nil || !strings.Contains(got, want) || strings.Contains(got, "hush") {
 			t.Errorf("%s gives %s and the error %v, want %s", text, got, err, want)
 		}
 	}
