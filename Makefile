@@ -109,7 +109,7 @@ interop:
 durability:
 	$(GO) test -count=1 -timeout 1h ./testground/internal/campaign/durability -durability.full
 	$(GO) test -count=1 -timeout 30m ./blockstore/disk -run '^(TestPowerLoss|TestKill|TestBitFlips)$$' -args -times 40
-	$(GO) test -count=1 -timeout 30m ./internal/extract -run Model -model.histories 1000
+	$(GO) test -count=1 -timeout 30m ./internal/transfer/extract -run Model -model.histories 1000
 	$(GO) test -count=1 -timeout 30m ./blockstore/disk -run '^TestModel$$' -rapid.checks 200
 
 # The features against each other, from a new seed each night; then with each seeded mistake.

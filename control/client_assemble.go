@@ -11,9 +11,9 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/p2pnode/p2pnode/internal/assemble"
-	"github.com/p2pnode/p2pnode/internal/fdpass"
-	"github.com/p2pnode/p2pnode/internal/redial"
+	"github.com/p2pnode/p2pnode/control/internal/fdpass"
+	"github.com/p2pnode/p2pnode/internal/net/redial"
+	"github.com/p2pnode/p2pnode/internal/transfer/assemble"
 )
 
 // Assemble calls f with a job that writes the content of r into files which f passes to it. It serves the command

@@ -32,8 +32,8 @@ import (
 
 	"go.opentelemetry.io/otel/trace"
 
-	"github.com/p2pnode/p2pnode/internal/mirrorcache"
-	"github.com/p2pnode/p2pnode/internal/tracing"
+	"github.com/p2pnode/p2pnode/internal/base/tracing"
+	"github.com/p2pnode/p2pnode/internal/doc/mirrorcache"
 	"github.com/p2pnode/p2pnode/node"
 	"github.com/p2pnode/p2pnode/unixfs/build"
 )

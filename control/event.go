@@ -11,9 +11,9 @@ import (
 	"sync"
 	"time"
 
-	"github.com/p2pnode/p2pnode/internal/redial"
-	"github.com/p2pnode/p2pnode/internal/terminal"
-	"github.com/p2pnode/p2pnode/internal/tracing"
+	"github.com/p2pnode/p2pnode/internal/base/terminal"
+	"github.com/p2pnode/p2pnode/internal/base/tracing"
+	"github.com/p2pnode/p2pnode/internal/net/redial"
 )
 
 // The kinds of events.

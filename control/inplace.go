@@ -17,10 +17,10 @@ import (
 
 	"github.com/ipfs/go-cid"
 
-	"github.com/p2pnode/p2pnode/internal/ctxio"
-	"github.com/p2pnode/p2pnode/internal/fdpass"
-	"github.com/p2pnode/p2pnode/internal/infile"
-	"github.com/p2pnode/p2pnode/internal/inplace"
+	"github.com/p2pnode/p2pnode/control/internal/fdpass"
+	"github.com/p2pnode/p2pnode/internal/base/ctxio"
+	"github.com/p2pnode/p2pnode/internal/fsio/infile"
+	"github.com/p2pnode/p2pnode/internal/transfer/inplace"
 	"github.com/p2pnode/p2pnode/node"
 	"github.com/p2pnode/p2pnode/unixfs"
 )

@@ -12,7 +12,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/p2pnode/p2pnode/internal/fdpass"
+	"github.com/p2pnode/p2pnode/control/internal/fdpass"
 )
 
 // A loan is a connection on which a client lends open files to one request. The daemon never opens a path for a

@@ -7,7 +7,7 @@ import (
 	"net/http"
 	"sync"
 
-	"github.com/p2pnode/p2pnode/internal/fdpass"
+	"github.com/p2pnode/p2pnode/control/internal/fdpass"
 )
 
 // Local returns a client that calls h in memory, for a process that has opened the repo itself. Its Close waits

@@ -12,7 +12,7 @@ import (
 	"net/url"
 	"time"
 
-	"github.com/p2pnode/p2pnode/internal/redial"
+	"github.com/p2pnode/p2pnode/internal/net/redial"
 )
 
 // daemonPause lies between two attempts to reach a daemon that has gone away.

@@ -9,8 +9,8 @@ import (
 	"sync"
 	"time"
 
-	"github.com/p2pnode/p2pnode/internal/assemble"
-	"github.com/p2pnode/p2pnode/internal/fdpass"
+	"github.com/p2pnode/p2pnode/control/internal/fdpass"
+	"github.com/p2pnode/p2pnode/internal/transfer/assemble"
 )
 
 // The routes of an assemble.Job. The request to routeAssemble claims a loan, so it cannot come over TCP. It opens the

@@ -10,8 +10,8 @@ import (
 	"slices"
 
 	"github.com/p2pnode/p2pnode/crdt/commit"
-	"github.com/p2pnode/p2pnode/internal/docvalue"
-	"github.com/p2pnode/p2pnode/internal/mirrorcache"
+	"github.com/p2pnode/p2pnode/internal/doc/docvalue"
+	"github.com/p2pnode/p2pnode/internal/doc/mirrorcache"
 )
 
 // docUpload encrypts and stores the body, and answers with the value that an edit can put into the document.

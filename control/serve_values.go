@@ -10,9 +10,9 @@ import (
 
 	"github.com/p2pnode/p2pnode/crdt"
 	"github.com/p2pnode/p2pnode/crdt/commit"
-	"github.com/p2pnode/p2pnode/internal/docvalue"
-	"github.com/p2pnode/p2pnode/internal/mirror"
-	"github.com/p2pnode/p2pnode/internal/mirrorcache"
+	"github.com/p2pnode/p2pnode/internal/doc/docvalue"
+	"github.com/p2pnode/p2pnode/internal/doc/mirror"
+	"github.com/p2pnode/p2pnode/internal/doc/mirrorcache"
 )
 
 func (s *server) docRead(ctx context.Context, p *params, d *mirrorcache.Doc, _ *stream) (any, error) {

@@ -8,9 +8,9 @@ import (
 	"net/http"
 
 	"github.com/p2pnode/p2pnode/crdt"
-	"github.com/p2pnode/p2pnode/internal/docvalue"
-	"github.com/p2pnode/p2pnode/internal/mirror"
-	"github.com/p2pnode/p2pnode/internal/mirrorcache"
+	"github.com/p2pnode/p2pnode/internal/doc/docvalue"
+	"github.com/p2pnode/p2pnode/internal/doc/mirror"
+	"github.com/p2pnode/p2pnode/internal/doc/mirrorcache"
 )
 
 // The routes for apps see a document as package crdt/app does. They are routes of their own, because an older daemon

@@ -4,7 +4,7 @@ import (
 	"slices"
 
 	"github.com/p2pnode/p2pnode/crdt/commit"
-	"github.com/p2pnode/p2pnode/internal/diff"
+	"github.com/p2pnode/p2pnode/internal/base/diff"
 )
 
 // findCopy returns the position of a cursor whose element was deleted, and then restored as a copy by an undo. ok is

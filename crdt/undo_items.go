@@ -5,7 +5,7 @@ import (
 	"slices"
 
 	"github.com/p2pnode/p2pnode/crdt/commit"
-	"github.com/p2pnode/p2pnode/internal/docitem"
+	"github.com/p2pnode/p2pnode/internal/base/docitem"
 )
 
 // The items of lists and trees merge as ordinary maps. Only undo, erasure and forks know their layout.

@@ -10,7 +10,7 @@ import (
 	"testing"
 )
 
-// That the series in these files exist is tested in internal/app/metrics, against a running node.
+// That the series in these files exist is tested in cmd/p2pnode/internal/daemon/metrics, against a running node.
 
 func promtool(t *testing.T, args ...string) {
 	t.Helper()

@@ -10,7 +10,7 @@ import (
 
 	"github.com/p2pnode/p2pnode/block"
 	"github.com/p2pnode/p2pnode/exchange/swap"
-	"github.com/p2pnode/p2pnode/internal/cause"
+	"github.com/p2pnode/p2pnode/internal/net/dialerr"
 )
 
 // Phase is the stage at which a fetch failed.
@@ -50,10 +50,10 @@ func (e *NotFoundError) PeersAsked() int { return e.Reason.Asked }
 
 // Private reports whether a provider was unreachable behind NAT: it has only private addresses
 // and no relay reservation.
-func (e *NotFoundError) Private() bool { return e.cause() == cause.Router }
+func (e *NotFoundError) Private() bool { return e.cause() == dialerr.Router }
 
 // cause is why the first provider that was named could not be reached.
-func (e *NotFoundError) cause() cause.Cause { return cause.Of(e.Reason.DialErr) }
+func (e *NotFoundError) cause() dialerr.Cause { return dialerr.Of(e.Reason.DialErr) }
 
 func (e *NotFoundError) Error() string {
 	what := string(e.Reason.Phase)
@@ -62,7 +62,7 @@ func (e *NotFoundError) Error() string {
 		what = e.web.Error()
 	case e.Alone && !e.namesProvider():
 		what = "no peer is connected"
-		if c := cause.Of(e.Search).From(e.Own); c != cause.Unknown {
+		if c := dialerr.Of(e.Search).From(e.Own); c != dialerr.Unknown {
 			what = "no peer is connected: the bootstrap peer " + c.Words()
 		}
 	case e.Reason.Phase == PhaseNoProviders:
@@ -93,13 +93,13 @@ func (e *NotFoundError) onlyWeb() bool { return e.web != nil && e.Reason.Provide
 // namesProvider reports whether the failed dial of a provider says more than that no peer is connected.
 func (e *NotFoundError) namesProvider() bool {
 	c := e.cause()
-	return e.Reason.Phase == PhaseUndialable && (c == cause.Router || c == cause.Limited || c != cause.Unknown && cause.Of(e.Search) == cause.Unknown)
+	return e.Reason.Phase == PhaseUndialable && (c == dialerr.Router || c == dialerr.Limited || c != dialerr.Unknown && dialerr.Of(e.Search) == dialerr.Unknown)
 }
 
 // unreached says of a provider why it was not reached.
 func (e *NotFoundError) unreached() string {
 	c := e.cause().From(e.Own)
-	if c == cause.Unknown && e.Reason.DialErr != nil {
+	if c == dialerr.Unknown && e.Reason.DialErr != nil {
 		return "was not reached: " + firstLine(e.Reason.DialErr)
 	}
 	return c.Words()
@@ -112,8 +112,8 @@ func (e *NotFoundError) Remedy() string {
 		return "try again later; to list the providers: p2pnode find CID"
 	case e.namesProvider():
 		return e.cause().From(e.Own).Remedy()
-	case e.Alone && cause.Of(e.Search).DialRemedy() != "":
-		return cause.Of(e.Search).From(e.Own).DialRemedy()
+	case e.Alone && dialerr.Of(e.Search).DialRemedy() != "":
+		return dialerr.Of(e.Search).From(e.Own).DialRemedy()
 	case e.Alone:
 		return "join a network with p2pnode peers connect MULTIADDR, or run p2pnode doctor"
 	case e.Reason.Phase == PhaseNoProviders:

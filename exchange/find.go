@@ -13,8 +13,8 @@ import (
 	libp2pswarm "github.com/libp2p/go-libp2p/p2p/net/swarm"
 
 	"github.com/p2pnode/p2pnode/exchange/swap"
-	"github.com/p2pnode/p2pnode/internal/cause"
-	"github.com/p2pnode/p2pnode/internal/redial"
+	"github.com/p2pnode/p2pnode/internal/net/dialerr"
+	"github.com/p2pnode/p2pnode/internal/net/redial"
 )
 
 // find begins a search for providers.
@@ -160,7 +160,7 @@ func (x *Exchange) agree(ctx context.Context, p peer.ID) error {
 	defer cancel()
 	s, err := x.host.NewStream(ctx, p, protocols...)
 	if err != nil && x.host.Network().Connectedness(p) == network.Limited {
-		return cause.ErrNoHole
+		return dialerr.ErrNoHole
 	}
 	if err != nil {
 		return fmt.Errorf("agree on a protocol: %w", err)

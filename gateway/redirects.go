@@ -10,7 +10,7 @@ import (
 	"github.com/ipfs/boxo/gateway"
 	"github.com/ipfs/boxo/path"
 
-	"github.com/p2pnode/p2pnode/internal/textfile"
+	"github.com/p2pnode/p2pnode/internal/fsio/textfile"
 )
 
 // rulesSizeMax is the specification's 64 KiB for _redirects, in UTF-16 with its mark. boxo refuses a larger file.

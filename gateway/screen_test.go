@@ -19,7 +19,7 @@ import (
 
 	"github.com/p2pnode/p2pnode/block"
 	"github.com/p2pnode/p2pnode/gateway"
-	"github.com/p2pnode/p2pnode/internal/denylist"
+	"github.com/p2pnode/p2pnode/internal/content/denylist"
 	"github.com/p2pnode/p2pnode/unixfs"
 )
 

@@ -7,7 +7,7 @@ import (
 	"strconv"
 	"time"
 
-	"github.com/p2pnode/p2pnode/internal/errno"
+	"github.com/p2pnode/p2pnode/internal/base/errno"
 )
 
 const (

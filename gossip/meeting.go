@@ -19,7 +19,7 @@ import (
 	ma "github.com/multiformats/go-multiaddr"
 	manet "github.com/multiformats/go-multiaddr/net"
 
-	"github.com/p2pnode/p2pnode/internal/meeting"
+	"github.com/p2pnode/p2pnode/gossip/internal/discovery"
 )
 
 const (
@@ -50,8 +50,8 @@ type meetings struct {
 	wakePaced chan struct{} // holds a token when a search may be postponed
 
 	mu         sync.Mutex // guards the following
-	dials      *meeting.Dials
-	searches   *meeting.Searches
+	dials      *discovery.Dials
+	searches   *discovery.Searches
 	postponed  []string              // topics that wait for a paced search, each once
 	advertised map[topicKey]struct{} // where this peer can be found, as far as it has found out since it runs
 }
@@ -61,7 +61,7 @@ func newMeetings(h host.Host, o Options, y *tally) *meetings {
 	return &meetings{
 		host: h, log: o.Logger, book: book{store: o.Store}, finder: o.Finder, tally: y,
 		wake: make(chan struct{}, 1), follows: make(chan struct{}, followsMax), advertised: make(map[topicKey]struct{}),
-		dials: meeting.NewDials(rng), searches: meeting.NewSearches(rng),
+		dials: discovery.NewDials(rng), searches: discovery.NewSearches(rng),
 		pacer: o.Pacer, wakePaced: make(chan struct{}, 1),
 	}
 }
@@ -127,7 +127,7 @@ func (m *meetings) leave(topic string) {
 }
 
 // want has a peer dialled after a while, if it is not connected then: who is lost may seem to be for a moment.
-func (m *meetings) want(p peer.ID, why meeting.Why, after time.Duration) {
+func (m *meetings) want(p peer.ID, why discovery.Why, after time.Duration) {
 	if p == m.host.ID() {
 		return
 	}
@@ -148,12 +148,12 @@ func (m *meetings) beginDials(ctx context.Context, start func(func())) {
 		if !ok {
 			return
 		}
-		if why != meeting.Heard { // else it is forgotten where they listen
+		if why != discovery.Heard { // else it is forgotten where they listen
 			known := m.host.Peerstore()
-			known.AddAddrs(p, known.Addrs(p), meeting.PatienceTime)
+			known.AddAddrs(p, known.Addrs(p), discovery.PatienceTime)
 		}
 		start(func() {
-			reached := m.here(p) || m.dial(ctx, p) || why == meeting.Heard && m.finder != nil && m.follow(ctx, p, searchTime)
+			reached := m.here(p) || m.dial(ctx, p) || why == discovery.Heard && m.finder != nil && m.follow(ctx, p, searchTime)
 			m.mu.Lock()
 			m.dials.End(time.Now(), p, reached)
 			m.mu.Unlock()
@@ -272,8 +272,8 @@ func (m *meetings) recall(ctx context.Context, topic string) error {
 		if m.here(o.ID) {
 			continue
 		}
-		m.host.Peerstore().AddAddrs(o.ID, o.Addrs, meeting.PatienceTime)
-		m.want(o.ID, meeting.Missed, time.Duration(i)*recallPause)
+		m.host.Peerstore().AddAddrs(o.ID, o.Addrs, discovery.PatienceTime)
+		m.want(o.ID, discovery.Missed, time.Duration(i)*recallPause)
 	}
 	return err
 }

@@ -16,7 +16,7 @@ import (
 	"github.com/libp2p/go-libp2p/core/test"
 	ma "github.com/multiformats/go-multiaddr"
 
-	"github.com/p2pnode/p2pnode/internal/meeting"
+	"github.com/p2pnode/p2pnode/gossip/internal/discovery"
 )
 
 // subscribe has a peer say that it is in a topic, or not.
@@ -36,7 +36,7 @@ func TestLost(t *testing.T) {
 			y.enter(topic)
 		}
 		y.leave("/n/left")
-		for i := range meeting.Enough {
+		for i := range discovery.Enough {
 			subscribe(t, y, peer.ID(fmt.Sprint(i)), "/n/many", true)
 		}
 		for p, topic := range map[peer.ID]string{
@@ -51,7 +51,7 @@ func TestLost(t *testing.T) {
 			y.OnClosedOutboundStream(p)
 		}
 		news := y.take()
-		if want := map[peer.ID]meeting.Why{"friend": meeting.Missed, "polite": meeting.Missed, "one": meeting.Spare}; !maps.Equal(news.lost, want) {
+		if want := map[peer.ID]discovery.Why{"friend": discovery.Missed, "polite": discovery.Missed, "one": discovery.Spare}; !maps.Equal(news.lost, want) {
 			t.Errorf("lost are %v, want %v", news.lost, want)
 		}
 		if _, lonely := news.lonely["/n/here"]; !lonely || len(news.lonely) != 1 {

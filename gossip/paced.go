@@ -7,7 +7,7 @@ import (
 
 	"github.com/libp2p/go-libp2p/core/peer"
 
-	"github.com/p2pnode/p2pnode/internal/meeting"
+	"github.com/p2pnode/p2pnode/gossip/internal/discovery"
 )
 
 // pacedSearchTime replaces searchTime while each dial waits for its turn.
@@ -80,7 +80,7 @@ func (m *meetings) lookPaced(ctx context.Context, topic string) {
 		}
 	}
 	var silent peer.ID
-	for _, p := range m.choose(ctx, topic, heard, meeting.HeardMax) {
+	for _, p := range m.choose(ctx, topic, heard, discovery.HeardMax) {
 		if m.pacer.Connect(ctx, peer.AddrInfo{ID: p}) != nil {
 			silent = p
 		}

@@ -7,19 +7,19 @@ import (
 
 	"github.com/libp2p/go-libp2p/core/peer"
 
-	"github.com/p2pnode/p2pnode/internal/meeting"
+	"github.com/p2pnode/p2pnode/gossip/internal/discovery"
 )
 
 // presence is what has happened to the members of topics, and nobody has taken note of.
 type presence struct {
-	met     map[peer.ID]struct{}    // they came into a topic of this peer, or said where they listen
-	lost    map[peer.ID]meeting.Why // they were in one, and are not connected any more
-	entered map[string]struct{}     // topics that this peer has come into
-	lonely  map[string]struct{}     // topics of which the last member was lost
+	met     map[peer.ID]struct{}      // they came into a topic of this peer, or said where they listen
+	lost    map[peer.ID]discovery.Why // they were in one, and are not connected any more
+	entered map[string]struct{}       // topics that this peer has come into
+	lonely  map[string]struct{}       // topics of which the last member was lost
 }
 
 func newPresence() presence {
-	return presence{make(map[peer.ID]struct{}), make(map[peer.ID]meeting.Why), make(map[string]struct{}), make(map[string]struct{})}
+	return presence{make(map[peer.ID]struct{}), make(map[peer.ID]discovery.Why), make(map[string]struct{}), make(map[string]struct{})}
 }
 
 // take returns what has happened since it was called last.
@@ -129,21 +129,21 @@ func (y *tally) lose(p peer.ID) {
 			a.topics[topic] = struct{}{}
 		}
 	}
-	why := meeting.Heard
+	why := discovery.Heard
 	for topic := range a.topics {
 		if _, shared := y.own[topic]; !shared {
 			continue
 		}
-		why = min(why, meeting.Spare)
+		why = min(why, discovery.Spare)
 		switch left := y.count(topic); {
 		case left == 0:
 			y.presence.lonely[topic] = struct{}{}
 			fallthrough
-		case left < meeting.Enough:
-			why = meeting.Missed
+		case left < discovery.Enough:
+			why = discovery.Missed
 		}
 	}
-	if why != meeting.Heard {
+	if why != discovery.Heard {
 		y.presence.lost[p] = why
 		signal(y.news)
 	}

@@ -11,7 +11,7 @@ import (
 	"github.com/libp2p/go-libp2p/core/peer"
 	"github.com/multiformats/go-multihash"
 
-	"github.com/p2pnode/p2pnode/internal/meeting"
+	"github.com/p2pnode/p2pnode/gossip/internal/discovery"
 )
 
 const (
@@ -45,14 +45,14 @@ func (m *meetings) beginSearches(ctx context.Context, start func(func())) {
 	if m.finder == nil {
 		return
 	}
-	company := func(topic string) meeting.Company { return meeting.CompanyOf(m.tally.members(topic)) }
+	company := func(topic string) discovery.Company { return discovery.CompanyOf(m.tally.members(topic)) }
 	for {
 		topic, c, ok := m.searches.Begin(time.Now(), company)
 		if !ok {
 			return
 		}
 		start(func() {
-			o := meeting.Outcome{Company: c, Hidden: m.hidden()}
+			o := discovery.Outcome{Company: c, Hidden: m.hidden()}
 			o.Fresh = m.search(ctx, topic, c)
 			m.mu.Lock()
 			m.searches.End(time.Now(), topic, o)
@@ -69,14 +69,14 @@ func (m *meetings) hidden() bool {
 
 // search has this peer found by other members of a topic, and those dialled whom it finds. fresh tells
 // whether others could not find it before.
-func (m *meetings) search(ctx context.Context, topic string, c meeting.Company) (fresh bool) {
+func (m *meetings) search(ctx context.Context, topic string, c discovery.Company) (fresh bool) {
 	ctx, cancel := context.WithTimeout(ctx, searchTime)
 	defer cancel()
 	fresh, err := m.advertise(ctx, topic)
 	if err != nil && ctx.Err() == nil {
 		m.log.Warn("publish provider record for a topic", "err", err)
 	}
-	if c != meeting.Full && len(m.host.Network().Peers()) > 0 && !m.postpone(ctx, topic) {
+	if c != discovery.Full && len(m.host.Network().Peers()) > 0 && !m.postpone(ctx, topic) {
 		m.look(ctx, topic)
 	}
 	return fresh
@@ -129,15 +129,15 @@ func (m *meetings) look(ctx context.Context, topic string) {
 	var tried []peer.ID
 	dialled := 0
 	for p := range m.absent(ctx, topic) {
-		if dialled < meeting.HeardMax && !m.tried(p) {
-			m.want(p, meeting.Heard, 0)
+		if dialled < discovery.HeardMax && !m.tried(p) {
+			m.want(p, discovery.Heard, 0)
 			dialled++
 		} else if tried = append(tried, p); len(tried) == triedMax {
 			break
 		}
 	}
-	for _, p := range m.choose(ctx, topic, tried, meeting.HeardMax-dialled) {
-		m.want(p, meeting.Heard, 0)
+	for _, p := range m.choose(ctx, topic, tried, discovery.HeardMax-dialled) {
+		m.want(p, discovery.Heard, 0)
 	}
 }
 

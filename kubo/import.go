@@ -10,7 +10,7 @@ import (
 
 	"github.com/p2pnode/p2pnode/block"
 	"github.com/p2pnode/p2pnode/blockstore/disk"
-	"github.com/p2pnode/p2pnode/internal/kuborepo"
+	"github.com/p2pnode/p2pnode/kubo/internal/fsrepo"
 	"github.com/p2pnode/p2pnode/node"
 )
 
@@ -69,9 +69,9 @@ type ImportOptions struct {
 
 // Plan is what an import has to do.
 type Plan struct {
-	from    *kuborepo.Repo
+	from    *fsrepo.Repo
 	o       ImportOptions
-	pins    []kuborepo.Pin   // that the node lacks
+	pins    []fsrepo.Pin     // that the node lacks
 	mfsRoot cid.Cid          // undefined for none
 	lacking map[string]int64 // sizes of the blocks that the node lacks, by multihash
 	size    int64            // of those that will be copied, in bytes
@@ -163,7 +163,7 @@ func (p *Plan) rootedSize(ctx context.Context) (size int64, _ error) {
 		size += p.lacking[string(c.Hash())]
 		return b, nil
 	}
-	for _, pin := range append(slices.Clip(p.pins), kuborepo.Pin{Cid: p.mfsRoot}) {
+	for _, pin := range append(slices.Clip(p.pins), fsrepo.Pin{Cid: p.mfsRoot}) {
 		if _, err := walk(ctx, get, pin, seen); err != nil {
 			return 0, err
 		}

@@ -11,8 +11,8 @@ import (
 	"github.com/ipfs/go-cid"
 
 	"github.com/p2pnode/p2pnode/block"
-	"github.com/p2pnode/p2pnode/internal/kuborepo"
-	"github.com/p2pnode/p2pnode/internal/mfs"
+	"github.com/p2pnode/p2pnode/kubo/internal/fsrepo"
+	"github.com/p2pnode/p2pnode/kubo/internal/mfs"
 	"github.com/p2pnode/p2pnode/node"
 	"github.com/p2pnode/p2pnode/unixfs"
 )
@@ -115,7 +115,7 @@ func (c *copier) flush(ctx context.Context) error {
 
 // copyPins takes one group off the list of pins.
 func (c *copier) copyPins(ctx context.Context) error {
-	var complete []kuborepo.Pin
+	var complete []fsrepo.Pin
 	for i := 0; len(c.pins) > 0 && i < groupPins && c.staged < groupSize; i++ {
 		pin := c.pins[0]
 		c.pins = c.pins[1:]
@@ -143,11 +143,11 @@ func (c *copier) copyPins(ctx context.Context) error {
 	return nil
 }
 
-func aboutPin(pin kuborepo.Pin) Problem {
+func aboutPin(pin fsrepo.Pin) Problem {
 	return Problem{Kind: "pin", Cid: pin.Cid.String(), Name: pin.Name}
 }
 
-func (c *copier) pin(ctx context.Context, pin kuborepo.Pin) (err error) {
+func (c *copier) pin(ctx context.Context, pin fsrepo.Pin) (err error) {
 	name := strings.ToValidUTF8(pin.Name[:min(len(pin.Name), nameSizeMax)], "")
 	if !pin.Direct {
 		_, err = c.node.Pin(ctx, unixfs.Path{Root: pin.Cid}, name, nil)
@@ -161,7 +161,7 @@ func (c *copier) copyMFS(ctx context.Context) error {
 	if !c.mfsRoot.Defined() {
 		return nil
 	}
-	found, err := walk(ctx, c.copy, kuborepo.Pin{Cid: c.mfsRoot}, c.whole)
+	found, err := walk(ctx, c.copy, fsrepo.Pin{Cid: c.mfsRoot}, c.whole)
 	if err == nil {
 		err = c.flush(ctx)
 	}

@@ -8,8 +8,8 @@ import (
 	"path/filepath"
 	"strings"
 
-	"github.com/p2pnode/p2pnode/internal/denylist"
-	"github.com/p2pnode/p2pnode/internal/outfile"
+	"github.com/p2pnode/p2pnode/internal/content/denylist"
+	"github.com/p2pnode/p2pnode/internal/fsio/outfile"
 )
 
 // CopyDenylists copies Kubo's denylists into a folder, and returns notes about them. A list that would keep the node

@@ -11,8 +11,8 @@ import (
 
 	"github.com/multiformats/go-multihash"
 
-	"github.com/p2pnode/p2pnode/internal/kuborepo"
-	"github.com/p2pnode/p2pnode/internal/kuborpc"
+	"github.com/p2pnode/p2pnode/kubo/internal/fsrepo"
+	"github.com/p2pnode/p2pnode/kubo/internal/rpc"
 	"github.com/p2pnode/p2pnode/unixfs/build"
 )
 
@@ -41,7 +41,7 @@ func (t *Translation) note(format string, args ...any) {
 }
 
 // translate is Repo.Translate. private says that Kubo has a swarm.key.
-func translate(c kuborepo.Config, private, identity bool) (t Translation) {
+func translate(c fsrepo.Config, private, identity bool) (t Translation) {
 	if t.Unannounced = unannounced(c); t.Unannounced != "" {
 		t.set("provide", "false")
 		t.note("Kubo did not keep its pins announced (%s); to announce content here: p2pnode config set provide true", t.Unannounced)
@@ -70,7 +70,7 @@ const (
 )
 
 // firstSet returns the first KEY=VALUE of a list that c has, or "".
-func firstSet(c kuborepo.Config, choices string) string {
+func firstSet(c fsrepo.Config, choices string) string {
 	for choice := range strings.FieldsSeq(choices) {
 		if key, value, _ := strings.Cut(choice, "="); c.Text(key) == value {
 			return choice
@@ -80,7 +80,7 @@ func firstSet(c kuborepo.Config, choices string) string {
 }
 
 // unannounced returns the choice, in the spelling of any version, that kept Kubo's pins out of the DHT, or "".
-func unannounced(c kuborepo.Config) string {
+func unannounced(c fsrepo.Config) string {
 	choice := firstSet(c, "Provide.Enabled=false Provider.Enabled=false Experimental.StrategicProviding=true "+
 		"Routing.Type=none Routing.Type=delegated Routing.Type=custom "+servesNothing)
 	for _, key := range []string{"Provide.DHT.Interval", "Reprovider.Interval"} {
@@ -97,7 +97,7 @@ func unannounced(c kuborepo.Config) string {
 }
 
 // network joins the public network only if Kubo did, since that publishes the pins.
-func (t *Translation) network(c kuborepo.Config, private bool) {
+func (t *Translation) network(c fsrepo.Config, private bool) {
 	auto := c.Text("AutoConf.Enabled") != "false" && cmp.Or(c.Text("AutoConf.URL"), publicAutoConf) == publicAutoConf
 	public := !private && (auto && slices.Contains(c.Bootstrap, "auto") || slices.ContainsFunc(c.Bootstrap, isDefaultPeer))
 	peers := slices.DeleteFunc(slices.Clone(c.Bootstrap), func(addr string) bool { return addr == "auto" || isDefaultPeer(addr) })
@@ -128,7 +128,7 @@ func (t *Translation) network(c kuborepo.Config, private bool) {
 }
 
 // addresses keeps the node to the interfaces, and the ways of being found, that Kubo had.
-func (t *Translation) addresses(c kuborepo.Config, private, identity bool) {
+func (t *Translation) addresses(c fsrepo.Config, private, identity bool) {
 	unspoken := func(addr string) bool {
 		if strings.HasSuffix(addr, "/quic-v1") { // QUIC has no pre-shared keys
 			return private || c.Text("Swarm.Transports.Network.QUIC") == "false"
@@ -166,7 +166,7 @@ func (t *Translation) addresses(c kuborepo.Config, private, identity bool) {
 	}
 }
 
-func (t *Translation) gateway(c kuborepo.Config) {
+func (t *Translation) gateway(c fsrepo.Config) {
 	if c.Text("Gateway.NoFetch") == "true" {
 		t.set("gateway_mode", "no-fetch")
 	}
@@ -176,8 +176,8 @@ func (t *Translation) gateway(c kuborepo.Config) {
 }
 
 // profile gives an add the CIDs that it had in Kubo: over RPC by options, and on the command line by a profile.
-func (t *Translation) profile(c kuborepo.Config) {
-	var add kuborpc.AddDefaults
+func (t *Translation) profile(c fsrepo.Config) {
+	var add rpc.AddDefaults
 	exact := true
 	for _, row := range []struct{ key, option, neutral string }{
 		{"Import.CidVersion", "cid-version", ""},

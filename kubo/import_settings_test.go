@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/p2pnode/p2pnode/internal/kuborepo"
+	"github.com/p2pnode/p2pnode/kubo/internal/fsrepo"
 )
 
 func TestTranslate(t *testing.T) {
@@ -35,7 +35,7 @@ func TestTranslate(t *testing.T) {
 		{config: `{"Bootstrap":["auto"],"AutoConf":{"URL":"https://own.example"}}`, want: "[" + old + "]", notes: 2},
 		{config: `{"Bootstrap":["auto"],"Bitswap":{"ServerEnabled":false}}`, want: "[{provide false} {listen /ip4/127.0.0.1/tcp/0} {mdns false} " + old + "]", notes: 2},
 	} {
-		var config kuborepo.Config
+		var config fsrepo.Config
 		if err := json.Unmarshal([]byte(c.config), &config); err != nil {
 			t.Fatal(err)
 		}
@@ -60,7 +60,7 @@ func TestChoicesAreCarriedOverOrNamed(t *testing.T) {
 		`"API":{"Authorizations":{"a":{"AuthSecret":"hush"}}}`: "not imported: API.Authorizations",
 		`"Future":{"Key":false}`:                               "not imported: Future.Key",
 	} {
-		var config kuborepo.Config
+		var config fsrepo.Config
 		err := json.Unmarshal([]byte("{"+text+"}"), &config)
 		if got := fmt.Sprint(translate(config, false, false)); err != nil || !strings.Contains(got, want) || strings.Contains(got, "hush") {
 			t.Errorf("%s gives %s and the error %v, want %s", text, got, err, want)

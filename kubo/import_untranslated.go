@@ -5,7 +5,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/p2pnode/p2pnode/internal/kuborepo"
+	"github.com/p2pnode/p2pnode/kubo/internal/fsrepo"
 )
 
 // Lists of Kubo's keys. A key includes those below it, and KEY=A|B stands only for these values. Every key with a
@@ -75,7 +75,7 @@ func isDefaultPeer(addr string) bool {
 }
 
 // others names the operator's choices that are not carried over. It prints no value, since some are secrets.
-func (t *Translation) others(c kuborepo.Config) {
+func (t *Translation) others(c fsrepo.Config) {
 	for _, key := range c.Keys() {
 		if value := c.Text(key); value == "" || listed(translated+" "+harmless+" "+defaults, key, value) != "" {
 			continue

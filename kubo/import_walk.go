@@ -8,7 +8,7 @@ import (
 	"github.com/ipfs/go-cid"
 
 	"github.com/p2pnode/p2pnode/block"
-	"github.com/p2pnode/p2pnode/internal/kuborepo"
+	"github.com/p2pnode/p2pnode/kubo/internal/fsrepo"
 	"github.com/p2pnode/p2pnode/unixfs/codec"
 )
 
@@ -23,7 +23,7 @@ type gaps struct {
 
 // walk gets the blocks of a pin, depth first, except those in whole. If it meets no gap, it adds its blocks to whole.
 // Any other error of get ends it.
-func walk(ctx context.Context, get func(context.Context, cid.Cid) (block.Block, error), pin kuborepo.Pin, whole map[cid.Cid]bool) (found gaps, _ error) {
+func walk(ctx context.Context, get func(context.Context, cid.Cid) (block.Block, error), pin fsrepo.Pin, whole map[cid.Cid]bool) (found gaps, _ error) {
 	var visited []cid.Cid
 	for stack := []cid.Cid{pin.Cid}; len(stack) > 0 && ctx.Err() == nil; {
 		c := stack[len(stack)-1]

@@ -3,23 +3,23 @@ package kubo
 import (
 	"github.com/libp2p/go-libp2p/core/peer"
 
-	"github.com/p2pnode/p2pnode/internal/kuborepo"
+	"github.com/p2pnode/p2pnode/kubo/internal/fsrepo"
 )
 
 // Errors of [OpenRepo] and [Repo.CheckStores].
 var (
-	ErrNoRepo  = kuborepo.ErrNoRepo
-	ErrRunning = kuborepo.ErrRunning
-	ErrVersion = kuborepo.ErrVersion
-	ErrStore   = kuborepo.ErrStore
+	ErrNoRepo  = fsrepo.ErrNoRepo
+	ErrRunning = fsrepo.ErrRunning
+	ErrVersion = fsrepo.ErrVersion
+	ErrStore   = fsrepo.ErrStore
 )
 
 // Repo is the repo of a stopped Kubo. It is never modified.
-type Repo struct{ files *kuborepo.Repo }
+type Repo struct{ files *fsrepo.Repo }
 
 // OpenRepo opens the repo in dir, with any kind of datastore. Kubo cannot start until Close.
 func OpenRepo(dir string) (*Repo, error) {
-	files, err := kuborepo.Open(dir)
+	files, err := fsrepo.Open(dir)
 	if err != nil {
 		return nil, err
 	}

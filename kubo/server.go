@@ -6,7 +6,7 @@ import (
 	"net"
 	"net/http"
 
-	"github.com/p2pnode/p2pnode/internal/kuborpc"
+	"github.com/p2pnode/p2pnode/kubo/internal/rpc"
 	"github.com/p2pnode/p2pnode/node"
 )
 
@@ -35,17 +35,17 @@ func (o ServerOptions) Check() error {
 	return err
 }
 
-func (o ServerOptions) parse() (kuborpc.Options, error) {
-	parsed := kuborpc.Options{Origins: o.Origins, Add: o.Add, Version: o.Version, Repo: o.Repo, Bootstrap: o.Bootstrap, Gateway: o.Gateway, Logger: o.Logger}
+func (o ServerOptions) parse() (rpc.Options, error) {
+	parsed := rpc.Options{Origins: o.Origins, Add: o.Add, Version: o.Version, Repo: o.Repo, Bootstrap: o.Bootstrap, Gateway: o.Gateway, Logger: o.Logger}
 	for _, text := range o.Credentials {
-		c, err := kuborpc.ParseCredential(text)
+		c, err := rpc.ParseCredential(text)
 		if err != nil {
 			return parsed, err
 		}
 		parsed.Credentials = append(parsed.Credentials, c)
 	}
 	for _, text := range o.Add { // each alone, since a call may override some of them
-		if _, err := (kuborpc.AddDefaults{text}).Profile(); err != nil {
+		if _, err := (rpc.AddDefaults{text}).Profile(); err != nil {
 			return parsed, err
 		}
 	}
@@ -58,12 +58,12 @@ func NewServer(n *node.Node, addr net.Addr, o ServerOptions) (*http.Server, erro
 	if err != nil {
 		return nil, fmt.Errorf("serve the Kubo RPC API: %w", err)
 	}
-	return kuborpc.NewServer(n, addr, parsed), nil
+	return rpc.NewServer(n, addr, parsed), nil
 }
 
 // Listen listens on "host:port", where an empty host is loopback, or on "unix:PATH". The socket is open to the
 // process's user and group.
-func Listen(addr string) (net.Listener, error) { return kuborpc.Listen(addr) }
+func Listen(addr string) (net.Listener, error) { return rpc.Listen(addr) }
 
 // IsLocal reports whether only this machine can reach a listener at addr.
-func IsLocal(addr net.Addr) bool { return kuborpc.IsLocal(addr) }
+func IsLocal(addr net.Addr) bool { return rpc.IsLocal(addr) }

@@ -16,8 +16,8 @@ import (
 	"github.com/p2pnode/p2pnode/crdt/commit"
 	"github.com/p2pnode/p2pnode/crdt/replica"
 	"github.com/p2pnode/p2pnode/exchange"
-	"github.com/p2pnode/p2pnode/internal/attach"
-	"github.com/p2pnode/p2pnode/internal/attach/agefile"
+	"github.com/p2pnode/p2pnode/node/internal/access/attach"
+	"github.com/p2pnode/p2pnode/node/internal/access/attach/agefile"
 	"github.com/p2pnode/p2pnode/unixfs"
 )
 

@@ -7,8 +7,8 @@ import (
 	"io"
 	"time"
 
-	"github.com/p2pnode/p2pnode/internal/backup"
-	"github.com/p2pnode/p2pnode/internal/repo"
+	"github.com/p2pnode/p2pnode/node/internal/backup"
+	"github.com/p2pnode/p2pnode/node/internal/store/repo"
 )
 
 // Errors of backups.

@@ -13,8 +13,8 @@ import (
 	"github.com/ipfs/go-datastore/query"
 
 	"github.com/p2pnode/p2pnode/blockstore/disk/badgerdb"
-	"github.com/p2pnode/p2pnode/internal/repo"
 	"github.com/p2pnode/p2pnode/node"
+	"github.com/p2pnode/p2pnode/node/internal/store/repo"
 )
 
 // backedUp is a closed repo with one named pin, and its backup.

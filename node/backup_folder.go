@@ -4,9 +4,9 @@ import (
 	"fmt"
 	"io"
 
-	"github.com/p2pnode/p2pnode/internal/backup"
-	"github.com/p2pnode/p2pnode/internal/ctxio"
-	"github.com/p2pnode/p2pnode/internal/lifetime"
+	"github.com/p2pnode/p2pnode/internal/base/ctxio"
+	"github.com/p2pnode/p2pnode/internal/base/lifetime"
+	"github.com/p2pnode/p2pnode/node/internal/backup"
 )
 
 // BackupFolder is a folder with a backup. Opening it as a node without Options.ReadOnly permanently turns it into a

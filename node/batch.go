@@ -10,10 +10,10 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/p2pnode/p2pnode/block"
-	"github.com/p2pnode/p2pnode/internal/access"
-	"github.com/p2pnode/p2pnode/internal/inplace"
-	"github.com/p2pnode/p2pnode/internal/lifetime"
-	"github.com/p2pnode/p2pnode/internal/retain"
+	"github.com/p2pnode/p2pnode/internal/base/lifetime"
+	"github.com/p2pnode/p2pnode/internal/transfer/inplace"
+	"github.com/p2pnode/p2pnode/node/internal/access/labels"
+	"github.com/p2pnode/p2pnode/node/internal/store/retain"
 )
 
 const (
@@ -48,7 +48,7 @@ type batch struct {
 func newBatch(n *Node, o AddOptions) *batch {
 	b := &batch{node: n, lease: n.store.Lease(), label: func(context.Context, []cid.Cid) error { return nil }, done: func() {}}
 	if o.Share.private() {
-		b.label, b.done = n.hide, n.access.Use(access.Scope{})
+		b.label, b.done = n.hide, n.access.Use(labels.Scope{})
 	} else if o.NoPin {
 		b.label = n.access.Publish
 	}

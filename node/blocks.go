@@ -10,7 +10,7 @@ import (
 	"github.com/ipfs/go-cid"
 
 	"github.com/p2pnode/p2pnode/block"
-	"github.com/p2pnode/p2pnode/internal/holders"
+	"github.com/p2pnode/p2pnode/node/internal/access/holders"
 )
 
 type localOnlyKey struct{}

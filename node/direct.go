@@ -8,7 +8,7 @@ import (
 	"github.com/ipfs/go-cid"
 
 	"github.com/p2pnode/p2pnode/block"
-	"github.com/p2pnode/p2pnode/internal/pin"
+	"github.com/p2pnode/p2pnode/node/internal/store/pin"
 )
 
 // ErrPinnedRecursively means that a block cannot be pinned directly, because its whole DAG is pinned.

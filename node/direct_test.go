@@ -8,8 +8,8 @@ import (
 	ds "github.com/ipfs/go-datastore"
 
 	"github.com/p2pnode/p2pnode/block"
-	"github.com/p2pnode/p2pnode/internal/repo"
 	"github.com/p2pnode/p2pnode/node"
+	"github.com/p2pnode/p2pnode/node/internal/store/repo"
 )
 
 // A block whose own root is unreadable is kept, although a directly pinned block links to it.

@@ -14,8 +14,8 @@ import (
 	"github.com/p2pnode/p2pnode/block"
 	"github.com/p2pnode/p2pnode/blockstore"
 	"github.com/p2pnode/p2pnode/crdt/replica"
-	"github.com/p2pnode/p2pnode/internal/internet"
-	"github.com/p2pnode/p2pnode/internal/p2phost"
+	"github.com/p2pnode/p2pnode/node/internal/host/internet"
+	"github.com/p2pnode/p2pnode/node/internal/host/p2phost"
 )
 
 // ErrKeyType means that the node's key is not Ed25519, which editing documents requires.

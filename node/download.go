@@ -10,9 +10,9 @@ import (
 	"github.com/ipfs/go-cid"
 
 	"github.com/p2pnode/p2pnode/blockstore/disk"
-	"github.com/p2pnode/p2pnode/internal/assemble"
-	"github.com/p2pnode/p2pnode/internal/download"
-	"github.com/p2pnode/p2pnode/internal/retain"
+	"github.com/p2pnode/p2pnode/internal/transfer/assemble"
+	"github.com/p2pnode/p2pnode/node/internal/store/download"
+	"github.com/p2pnode/p2pnode/node/internal/store/retain"
 	"github.com/p2pnode/p2pnode/unixfs"
 )
 

@@ -9,8 +9,8 @@ import (
 	"github.com/libp2p/go-libp2p/core/network"
 
 	"github.com/p2pnode/p2pnode/blockstore/disk"
-	"github.com/p2pnode/p2pnode/internal/logs"
-	"github.com/p2pnode/p2pnode/internal/reach"
+	"github.com/p2pnode/p2pnode/internal/base/logs"
+	"github.com/p2pnode/p2pnode/node/internal/host/nat"
 )
 
 const (
@@ -93,7 +93,7 @@ func (n *Node) reachability() condition {
 
 func (n *Node) mappingLease() condition {
 	if n.relays.State().Permanent {
-		return condition{"permanent-mapping", slog.LevelWarn, reach.NoLease, nil}
+		return condition{"permanent-mapping", slog.LevelWarn, nat.NoLease, nil}
 	}
 	return condition{}
 }

@@ -7,8 +7,8 @@ import (
 
 	"github.com/p2pnode/p2pnode/block"
 	"github.com/p2pnode/p2pnode/exchange"
-	"github.com/p2pnode/p2pnode/internal/holders"
-	"github.com/p2pnode/p2pnode/internal/internet"
+	"github.com/p2pnode/p2pnode/node/internal/access/holders"
+	"github.com/p2pnode/p2pnode/node/internal/host/internet"
 )
 
 // openExchange makes the exchange; nothing runs yet.

@@ -9,9 +9,9 @@ import (
 	"github.com/ipfs/go-cid"
 
 	"github.com/p2pnode/p2pnode/exchange"
-	"github.com/p2pnode/p2pnode/internal/assemble"
-	"github.com/p2pnode/p2pnode/internal/ctxio"
-	"github.com/p2pnode/p2pnode/internal/download"
+	"github.com/p2pnode/p2pnode/internal/base/ctxio"
+	"github.com/p2pnode/p2pnode/internal/transfer/assemble"
+	"github.com/p2pnode/p2pnode/node/internal/store/download"
 	"github.com/p2pnode/p2pnode/unixfs"
 )
 

@@ -4,7 +4,7 @@ import (
 	"context"
 	"fmt"
 
-	"github.com/p2pnode/p2pnode/internal/retain"
+	"github.com/p2pnode/p2pnode/node/internal/store/retain"
 )
 
 // Errors of garbage collection and eviction.

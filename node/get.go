@@ -13,12 +13,12 @@ import (
 
 	"github.com/p2pnode/p2pnode/block"
 	"github.com/p2pnode/p2pnode/exchange"
-	"github.com/p2pnode/p2pnode/internal/denylist"
-	"github.com/p2pnode/p2pnode/internal/holders"
-	"github.com/p2pnode/p2pnode/internal/inplace"
-	"github.com/p2pnode/p2pnode/internal/lifetime"
-	"github.com/p2pnode/p2pnode/internal/retain"
-	"github.com/p2pnode/p2pnode/internal/tracing"
+	"github.com/p2pnode/p2pnode/internal/base/lifetime"
+	"github.com/p2pnode/p2pnode/internal/base/tracing"
+	"github.com/p2pnode/p2pnode/internal/content/denylist"
+	"github.com/p2pnode/p2pnode/internal/transfer/inplace"
+	"github.com/p2pnode/p2pnode/node/internal/access/holders"
+	"github.com/p2pnode/p2pnode/node/internal/store/retain"
 	"github.com/p2pnode/p2pnode/unixfs"
 	"github.com/p2pnode/p2pnode/unixfs/codec"
 )

@@ -7,7 +7,7 @@ import (
 	"iter"
 	"sync"
 
-	"github.com/p2pnode/p2pnode/internal/lifetime"
+	"github.com/p2pnode/p2pnode/internal/base/lifetime"
 )
 
 // handle is the lifetime of a file, tree or Adder. It can be closed during a call: close cancels

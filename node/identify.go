@@ -11,7 +11,7 @@ import (
 	"github.com/libp2p/go-libp2p/core/protocol"
 	ma "github.com/multiformats/go-multiaddr"
 
-	"github.com/p2pnode/p2pnode/internal/p2phost"
+	"github.com/p2pnode/p2pnode/node/internal/host/p2phost"
 )
 
 // Identity is what a peer says of itself. The lists are sorted.

@@ -12,8 +12,8 @@ import (
 	"github.com/p2pnode/p2pnode/crdt/commit"
 	"github.com/p2pnode/p2pnode/dht"
 	"github.com/p2pnode/p2pnode/gossip"
-	"github.com/p2pnode/p2pnode/internal/internet"
-	"github.com/p2pnode/p2pnode/internal/p2phost"
+	"github.com/p2pnode/p2pnode/node/internal/host/internet"
+	"github.com/p2pnode/p2pnode/node/internal/host/p2phost"
 )
 
 // publicSide is the part of a Node through which the holders of internet tickets meet. It is zero when the node is

@@ -9,9 +9,9 @@ import (
 
 	"github.com/p2pnode/p2pnode/blockstore/disk"
 	"github.com/p2pnode/p2pnode/crdt/replica"
-	"github.com/p2pnode/p2pnode/internal/attach"
-	"github.com/p2pnode/p2pnode/internal/doctor"
-	"github.com/p2pnode/p2pnode/internal/errno"
+	"github.com/p2pnode/p2pnode/internal/base/errno"
+	"github.com/p2pnode/p2pnode/node/internal/access/attach"
+	"github.com/p2pnode/p2pnode/node/internal/doctor"
 )
 
 // keepOptions returns the settings of the node as a keeper.

@@ -8,11 +8,11 @@ import (
 	"github.com/libp2p/go-libp2p/core/peer"
 
 	"github.com/p2pnode/p2pnode/internal/fsio/keyfile"
-	"github.com/p2pnode/p2pnode/internal/names"
+	"github.com/p2pnode/p2pnode/node/internal/routing/namesys"
 )
 
 // SelfKey is the label of the node's identity. It can publish, but cannot be replaced, renamed, removed or exported.
-const SelfKey = names.Self
+const SelfKey = namesys.Self
 
 // KeySizeMax is the most bytes that ImportKey accepts.
 const KeySizeMax = keyfile.SizeMax
@@ -20,9 +20,9 @@ const KeySizeMax = keyfile.SizeMax
 // Errors of keys.
 var (
 	// ErrNoKey means that no key has the label.
-	ErrNoKey = names.ErrNoKey
+	ErrNoKey = namesys.ErrNoKey
 	// ErrKeyExists means that another key has the label.
-	ErrKeyExists = names.ErrKeyExists
+	ErrKeyExists = namesys.ErrKeyExists
 )
 
 // Key describes a private key that can publish an IPNS name.
@@ -60,7 +60,7 @@ func admitCall[T any](ctx context.Context, n *Node, what string, f func(context.
 }
 
 // changeKey is admitCall for a call that writes a key.
-func (n *Node) changeKey(ctx context.Context, verb, label string, f func(context.Context) (names.Key, error)) (Key, error) {
+func (n *Node) changeKey(ctx context.Context, verb, label string, f func(context.Context) (namesys.Key, error)) (Key, error) {
 	return admitCall(ctx, n, fmt.Sprintf("%s key %.80q", verb, label), func(ctx context.Context) (Key, error) {
 		if n.readOnly {
 			return Key{}, ErrReadOnly
@@ -83,10 +83,10 @@ func (n *Node) Keys(ctx context.Context) ([]Key, error) {
 
 // GenerateKey makes a key. It is durable on return, and part of every later backup.
 func (n *Node) GenerateKey(ctx context.Context, label string, o KeyOptions) (Key, error) {
-	return n.changeKey(ctx, "generate", label, func(ctx context.Context) (names.Key, error) {
-		key, err := names.NewKey(o.Type, o.Bits)
+	return n.changeKey(ctx, "generate", label, func(ctx context.Context) (namesys.Key, error) {
+		key, err := namesys.NewKey(o.Type, o.Bits)
 		if err != nil {
-			return names.Key{}, err
+			return namesys.Key{}, err
 		}
 		return n.names.Add(ctx, label, key)
 	})
@@ -95,10 +95,10 @@ func (n *Node) GenerateKey(ctx context.Context, label string, o KeyOptions) (Key
 // ImportKey stores a private key durably. It reads both encodings of ExportKey, and thus Kubo's. Importing a key again
 // under its label changes nothing.
 func (n *Node) ImportKey(ctx context.Context, label string, encoded []byte) (Key, error) {
-	return n.changeKey(ctx, "import", label, func(ctx context.Context) (names.Key, error) {
-		key, err := names.ParseKey(encoded)
+	return n.changeKey(ctx, "import", label, func(ctx context.Context) (namesys.Key, error) {
+		key, err := namesys.ParseKey(encoded)
 		if err != nil {
-			return names.Key{}, err
+			return namesys.Key{}, err
 		}
 		return n.names.Add(ctx, label, key)
 	})
@@ -113,14 +113,14 @@ func (n *Node) ExportKey(ctx context.Context, label string, o ExportOptions) ([]
 
 // RenameKey gives a key another label; its IPNS name stays. With replace, a key that has the new label is removed.
 func (n *Node) RenameKey(ctx context.Context, label, to string, replace bool) (Key, error) {
-	return n.changeKey(ctx, "rename", label, func(ctx context.Context) (names.Key, error) {
+	return n.changeKey(ctx, "rename", label, func(ctx context.Context) (namesys.Key, error) {
 		return n.names.Rename(ctx, label, to, replace)
 	})
 }
 
 // RemoveKey erases a key. Its name is no longer renewed, and stops resolving when its last record expires.
 func (n *Node) RemoveKey(ctx context.Context, label string) (Key, error) {
-	return n.changeKey(ctx, "remove", label, func(ctx context.Context) (names.Key, error) { return n.names.Remove(ctx, label) })
+	return n.changeKey(ctx, "remove", label, func(ctx context.Context) (namesys.Key, error) { return n.names.Remove(ctx, label) })
 }
 
 // SignMessage signs a message with the key that has a label or an IPNS name, as Kubo's key sign does. A prefix keeps
@@ -136,5 +136,5 @@ func (n *Node) SignMessage(ctx context.Context, label string, message []byte) (k
 
 // VerifyMessage reports whether a signature is from SignMessage with that key.
 func VerifyMessage(key crypto.PubKey, message, signature []byte) bool {
-	return key != nil && names.Verify(key, message, signature)
+	return key != nil && namesys.Verify(key, message, signature)
 }

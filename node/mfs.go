@@ -10,7 +10,7 @@ import (
 	"github.com/ipfs/go-cid"
 
 	"github.com/p2pnode/p2pnode/block"
-	"github.com/p2pnode/p2pnode/internal/mfsroot"
+	"github.com/p2pnode/p2pnode/node/internal/store/mfsroot"
 )
 
 // ErrMFSChanged means that the root of MFS is no longer the one that SetMFSRoot was to replace.

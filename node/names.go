@@ -8,19 +8,19 @@ import (
 
 	"github.com/libp2p/go-libp2p/core/crypto"
 
-	"github.com/p2pnode/p2pnode/internal/names"
-	"github.com/p2pnode/p2pnode/internal/repo"
+	"github.com/p2pnode/p2pnode/node/internal/routing/namesys"
+	"github.com/p2pnode/p2pnode/node/internal/store/repo"
 	"github.com/p2pnode/p2pnode/unixfs"
 )
 
 // Errors of names.
 var (
 	// ErrNameNotFound means that an IPNS name has no valid record, or a domain no DNSLink.
-	ErrNameNotFound = names.ErrNotFound
+	ErrNameNotFound = namesys.ErrNotFound
 	// ErrNameInvalid means a malformed name, record, key, label or option.
-	ErrNameInvalid = names.ErrInvalid
+	ErrNameInvalid = namesys.ErrInvalid
 	// ErrSequence means a sequence number that is not above the name's last one.
-	ErrSequence = names.ErrSequence
+	ErrSequence = namesys.ErrSequence
 )
 
 // DNSResolver looks up TXT records for DNSLink. *net.Resolver implements it.
@@ -65,12 +65,12 @@ type ResolveOptions struct {
 
 // openNames follows the network, if the node has one.
 func (n *Node) openNames(ctx context.Context, key crypto.PrivKey, o Options) error {
-	options := names.Options{State: n.state, Self: key, Offline: ErrOffline, Refuse: n.refuseName, Logger: n.log}
+	options := namesys.Options{State: n.state, Self: key, Offline: ErrOffline, Refuse: n.refuseName, Logger: n.log}
 	if state, ok := n.state.(*repo.State); ok {
 		options.Erase = state.Erase
 	}
 	if n.host != nil {
-		options.Routers = []names.Router{n.dht}
+		options.Routers = []namesys.Router{n.dht}
 		for _, r := range n.routers() {
 			options.Routers = append(options.Routers, r)
 		}
@@ -79,7 +79,7 @@ func (n *Node) openNames(ctx context.Context, key crypto.PrivKey, o Options) err
 	if o.DNS != nil {
 		options.LookupTXT = o.DNS.LookupTXT
 	}
-	n.names = names.New(options)
+	n.names = namesys.New(options)
 	n.background("names", n.names.Run)
 	if n.folder == nil || !n.folder.WasBackup() || !n.takesWrites() {
 		return nil
@@ -105,15 +105,15 @@ func (n *Node) PublishName(ctx context.Context, ref string, o PublishOptions) (N
 		if err != nil {
 			return NameRecord{}, err
 		}
-		r, err := n.names.Publish(ctx, value, names.PublishOptions(o))
+		r, err := n.names.Publish(ctx, value, namesys.PublishOptions(o))
 		return NameRecord(r), err
 	})
 }
 
 // publicValue returns ref as a record spells it. A record is public, so it must not give away a private CID.
 func (n *Node) publicValue(ctx context.Context, ref string) (string, error) {
-	if names.IsPath(ref) {
-		p, err := names.ParsePath(ref)
+	if namesys.IsPath(ref) {
+		p, err := namesys.ParsePath(ref)
 		return p.String(), err
 	}
 	p, err := unixfs.ParsePath(ref)
@@ -138,12 +138,12 @@ func (n *Node) Names(ctx context.Context) ([]NameRecord, error) {
 // /ipns/ or ipns://, and be followed by a path. An offline node resolves only its own names.
 func (n *Node) ResolveName(ctx context.Context, name string, o ResolveOptions) (string, error) {
 	return admitCall(ctx, n, "resolve name", func(ctx context.Context) (string, error) {
-		return n.names.Resolve(ctx, name, names.ResolveOptions(o))
+		return n.names.Resolve(ctx, name, namesys.ResolveOptions(o))
 	})
 }
 
 // IsName reports whether a reference begins with /ipns/ or ipns://, so that only ResolvePath can read it.
-func IsName(ref string) bool { return names.IsPath(ref) }
+func IsName(ref string) bool { return namesys.IsPath(ref) }
 
 // ResolvePath is unixfs.ParsePath for a reference that may also begin with /ipns/NAME or ipns://NAME.
 func (n *Node) ResolvePath(ctx context.Context, ref string) (_ unixfs.Path, err error) {

@@ -12,15 +12,15 @@ import (
 	"github.com/p2pnode/p2pnode/dht"
 	"github.com/p2pnode/p2pnode/exchange"
 	"github.com/p2pnode/p2pnode/gossip"
-	"github.com/p2pnode/p2pnode/internal/carrier"
-	"github.com/p2pnode/p2pnode/internal/delegated"
-	"github.com/p2pnode/p2pnode/internal/internet"
 	"github.com/p2pnode/p2pnode/internal/net/conntrim"
-	"github.com/p2pnode/p2pnode/internal/p2phost"
-	"github.com/p2pnode/p2pnode/internal/reach"
-	"github.com/p2pnode/p2pnode/internal/redial"
-	"github.com/p2pnode/p2pnode/internal/standing"
-	"github.com/p2pnode/p2pnode/internal/topics"
+	"github.com/p2pnode/p2pnode/internal/net/redial"
+	"github.com/p2pnode/p2pnode/node/internal/host/internet"
+	"github.com/p2pnode/p2pnode/node/internal/host/nat"
+	"github.com/p2pnode/p2pnode/node/internal/host/p2phost"
+	"github.com/p2pnode/p2pnode/node/internal/host/peerscore"
+	"github.com/p2pnode/p2pnode/node/internal/host/relayservice"
+	"github.com/p2pnode/p2pnode/node/internal/routing/delegated"
+	"github.com/p2pnode/p2pnode/node/internal/routing/pubsub"
 )
 
 // networking is the part of a Node that talks to peers. The host and the protocols are nil when it is offline.
@@ -29,20 +29,20 @@ type networking struct {
 	private   bool            // it has a key
 	joins     bool            // it was told of peers
 	bootstrap []peer.AddrInfo // these
-	standing  *standing.Book
+	standing  *peerscore.Book
 	clocks    p2phost.Clocks
 
 	host      host.Host
 	wantsPort bool // p2phost.DefaultPort, if no other program has it
-	relays    *reach.Relays
-	paths     *reach.Paths
-	relayKey  cid.Cid          // by which peers find this node as a relay; undefined if it is none
-	carrier   *carrier.Carrier // nil if it is no relay
+	relays    *nat.Relays
+	paths     *nat.Paths
+	relayKey  cid.Cid               // by which peers find this node as a relay; undefined if it is none
+	carrier   *relayservice.Carrier // nil if it is no relay
 	exchange  *exchange.Exchange
 	dht       *dht.DHT
 	delegated *delegated.Client // nil without routers and HTTP retrieval
 	gossip    *gossip.Gossip
-	pubsub    *topics.Hub
+	pubsub    *pubsub.Hub
 	publicSide
 
 	internetDefault bool // Options.Internet
@@ -51,7 +51,7 @@ type networking struct {
 
 // openHost makes the host, unless there is one.
 func (n *Node) openHost(key crypto.PrivKey, o Options) error {
-	n.relays, n.border = reach.NewRelays(), internet.NewBorder()
+	n.relays, n.border = nat.NewRelays(), internet.NewBorder()
 	if n.host = o.Host; n.host != nil {
 		return nil
 	}
@@ -72,7 +72,7 @@ func (n *Node) openNetwork(ctx context.Context, key crypto.PrivKey, o Options) e
 	if err := n.openHost(key, o); err != nil {
 		return err
 	}
-	n.paths = reach.NewPaths(n.host.Network(), exchange.Protocols()...)
+	n.paths = nat.NewPaths(n.host.Network(), exchange.Protocols()...)
 	n.id = n.host.ID()
 	bootstrap, err := p2phost.ParseAddrs(o.Bootstrap)
 	if err != nil {
@@ -82,7 +82,7 @@ func (n *Node) openNetwork(ctx context.Context, key crypto.PrivKey, o Options) e
 	n.bootstrap = bootstrap
 	for i, p := range bootstrap {
 		n.standing.Name(p.ID)
-		bootstrap[i].Addrs = reach.BothWays(p.Addrs)
+		bootstrap[i].Addrs = nat.BothWays(p.Addrs)
 	}
 	n.dht, err = dht.New(n.border.Inside(n.host), dht.Options{
 		Network:   o.Network,

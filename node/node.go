@@ -13,16 +13,16 @@ import (
 
 	"github.com/p2pnode/p2pnode/crdt/replica"
 	"github.com/p2pnode/p2pnode/dht"
-	"github.com/p2pnode/p2pnode/internal/assemble"
-	"github.com/p2pnode/p2pnode/internal/attach"
-	"github.com/p2pnode/p2pnode/internal/denylist"
-	"github.com/p2pnode/p2pnode/internal/download"
-	"github.com/p2pnode/p2pnode/internal/lifetime"
-	"github.com/p2pnode/p2pnode/internal/mfsroot"
-	"github.com/p2pnode/p2pnode/internal/names"
-	"github.com/p2pnode/p2pnode/internal/pin"
-	"github.com/p2pnode/p2pnode/internal/published"
-	"github.com/p2pnode/p2pnode/internal/tracing"
+	"github.com/p2pnode/p2pnode/internal/base/lifetime"
+	"github.com/p2pnode/p2pnode/internal/base/tracing"
+	"github.com/p2pnode/p2pnode/internal/content/denylist"
+	"github.com/p2pnode/p2pnode/internal/transfer/assemble"
+	"github.com/p2pnode/p2pnode/node/internal/access/attach"
+	"github.com/p2pnode/p2pnode/node/internal/routing/namesys"
+	"github.com/p2pnode/p2pnode/node/internal/store/download"
+	"github.com/p2pnode/p2pnode/node/internal/store/mfsroot"
+	"github.com/p2pnode/p2pnode/node/internal/store/pin"
+	"github.com/p2pnode/p2pnode/node/internal/store/published"
 )
 
 // ErrOffline is returned by calls that need the network on an offline node.
@@ -49,7 +49,7 @@ type Node struct {
 	denylists   *denylist.Lists
 	published   *published.Set
 	promises    promises
-	names       *names.System
+	names       *namesys.System
 	docs        *replica.Replica // nil without an Ed25519 key
 	docsServing chan struct{}    // closed when docs answers peers
 

@@ -16,10 +16,10 @@ import (
 	"github.com/p2pnode/p2pnode/block"
 	"github.com/p2pnode/p2pnode/exchange"
 	"github.com/p2pnode/p2pnode/gossip"
-	"github.com/p2pnode/p2pnode/internal/cause"
-	"github.com/p2pnode/p2pnode/internal/handshake"
-	"github.com/p2pnode/p2pnode/internal/p2phost"
-	"github.com/p2pnode/p2pnode/internal/reach"
+	"github.com/p2pnode/p2pnode/internal/net/dialerr"
+	"github.com/p2pnode/p2pnode/internal/net/handshake"
+	"github.com/p2pnode/p2pnode/node/internal/host/nat"
+	"github.com/p2pnode/p2pnode/node/internal/host/p2phost"
 	"github.com/p2pnode/p2pnode/unixfs"
 )
 
@@ -81,7 +81,7 @@ func (n *Node) Connect(ctx context.Context, addr string) (err error) {
 			addr, time.Now().UTC().Format(time.DateTime), err)
 	}
 	if err != nil {
-		return &UnreachedError{Addr: addr, cause: cause.Of(err), err: err}
+		return &UnreachedError{Addr: addr, cause: dialerr.Of(err), err: err}
 	}
 	return nil
 }
@@ -89,12 +89,12 @@ func (n *Node) Connect(ctx context.Context, addr string) (err error) {
 // UnreachedError explains a failed connection to a peer.
 type UnreachedError struct {
 	Addr  string
-	cause cause.Cause
+	cause dialerr.Cause
 	err   error // of libp2p, with all that was tried
 }
 
 func (e *UnreachedError) Error() string {
-	if e.cause == cause.Unknown {
+	if e.cause == dialerr.Unknown {
 		return fmt.Sprintf("connect to %s: %v", e.Addr, e.err)
 	}
 	return fmt.Sprintf("connect to %s: the peer %s", e.Addr, e.cause.Words())
@@ -141,12 +141,12 @@ type Paths struct {
 // PathsOf counts peers by path.
 func PathsOf(list []PeerInfo) (p Paths) {
 	for _, info := range list {
-		switch reach.Path(info.Path) {
-		case reach.Direct:
+		switch nat.Path(info.Path) {
+		case nat.Direct:
 			p.Direct++
-		case reach.Punched:
+		case nat.Punched:
 			p.Punched++
-		case reach.Relayed:
+		case nat.Relayed:
 			p.Relayed++
 		}
 	}

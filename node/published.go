@@ -8,8 +8,8 @@ import (
 	"github.com/ipfs/go-cid"
 
 	"github.com/p2pnode/p2pnode/block"
-	"github.com/p2pnode/p2pnode/internal/published"
-	"github.com/p2pnode/p2pnode/internal/retain"
+	"github.com/p2pnode/p2pnode/node/internal/store/published"
+	"github.com/p2pnode/p2pnode/node/internal/store/retain"
 )
 
 // IsPublished reports whether a block belongs to a pin or to a public share. Cached blocks, unfinished downloads and

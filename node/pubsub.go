@@ -8,7 +8,7 @@ import (
 	"github.com/libp2p/go-libp2p/core/peer"
 
 	"github.com/p2pnode/p2pnode/gossip"
-	"github.com/p2pnode/p2pnode/internal/topics"
+	"github.com/p2pnode/p2pnode/node/internal/routing/pubsub"
 )
 
 // The topics of these calls are those of Kubo's pubsub: see [gossip.Gossip.JoinPlain]. They never include a document's.
@@ -17,7 +17,7 @@ import (
 const MessageSizeMax = gossip.PlainSizeMax
 
 // ErrSubscribers means that the node has 256 subscriptions already.
-var ErrSubscribers = topics.ErrSubscribers
+var ErrSubscribers = pubsub.ErrSubscribers
 
 // TopicMessage is a message that its author has signed. Anybody can be an author.
 type TopicMessage struct {
@@ -29,7 +29,7 @@ type TopicMessage struct {
 }
 
 func (n *Node) openTopics() {
-	n.pubsub = topics.New(n.gossip, func() bool { return len(n.host.Network().Peers()) > 0 })
+	n.pubsub = pubsub.New(n.gossip, func() bool { return len(n.host.Network().Peers()) > 0 })
 	n.closers = append(n.closers, n.pubsub.Close)
 }
 
@@ -81,7 +81,7 @@ func (n *Node) subscribe(ctx context.Context, topic string, ready func(), f func
 			call.Aside(ready)
 		}
 	}
-	return n.pubsub.Subscribe(ctx, topic, subscribed, func(m topics.Message) (more bool) {
+	return n.pubsub.Subscribe(ctx, topic, subscribed, func(m pubsub.Message) (more bool) {
 		call.Aside(func() { more = f(TopicMessage(m)) })
 		return more
 	})

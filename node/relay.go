@@ -8,8 +8,8 @@ import (
 	"github.com/libp2p/go-libp2p/core/peer"
 
 	"github.com/p2pnode/p2pnode/exchange"
-	"github.com/p2pnode/p2pnode/internal/carrier"
-	"github.com/p2pnode/p2pnode/internal/reach"
+	"github.com/p2pnode/p2pnode/node/internal/host/nat"
+	"github.com/p2pnode/p2pnode/node/internal/host/relayservice"
 )
 
 // ErrNotRelay means that a node was opened without Options.Relay, or offline.
@@ -39,18 +39,18 @@ type RelayStats struct {
 	CircuitsNoTarget   int64 `json:"circuits_no_target"`  // refused because the target had no reservation
 }
 
-func (p RelayPolicy) checked() (carrier.Policy, error) {
+func (p RelayPolicy) checked() (relayservice.Policy, error) {
 	for _, rate := range []int64{p.BytesPerSec, p.PeerBytesPerSec} {
 		if err := (exchange.Limits{UpBytesPerSec: max(rate, 0)}).Check(); err != nil {
-			return carrier.Policy{}, err
+			return relayservice.Policy{}, err
 		}
 	}
 	for _, id := range p.Allow {
 		if _, err := peer.IDFromBytes([]byte(id)); err != nil {
-			return carrier.Policy{}, fmt.Errorf("allow %q: invalid peer ID: %w", string(id), err)
+			return relayservice.Policy{}, fmt.Errorf("allow %q: invalid peer ID: %w", string(id), err)
 		}
 	}
-	return carrier.Policy{Allow: p.Allow, Rate: p.BytesPerSec, PeerRate: p.PeerBytesPerSec}, nil
+	return relayservice.Policy{Allow: p.Allow, Rate: p.BytesPerSec, PeerRate: p.PeerBytesPerSec}, nil
 }
 
 // openRelay makes the relay service if o asks for one. Peers find it in the DHT.
@@ -62,9 +62,9 @@ func (n *Node) openRelay(o Options) error {
 	if err != nil {
 		return fmt.Errorf("open relay: %w", err)
 	}
-	n.relayKey = reach.Key(o.Network)
-	n.carrier = carrier.New(n.host, carrier.Options{
-		Policy: policy, Member: reach.Member(o.Network), Logger: o.Logger,
+	n.relayKey = nat.Key(o.Network)
+	n.carrier = relayservice.New(n.host, relayservice.Options{
+		Policy: policy, Member: nat.Member(o.Network), Logger: o.Logger,
 		Charge: func(size int, done <-chan struct{}) { n.exchange.Charge(size, done) }, // opened later
 	})
 	return nil

@@ -16,9 +16,9 @@ import (
 	"github.com/p2pnode/p2pnode/blockstore"
 	"github.com/p2pnode/p2pnode/blockstore/disk"
 	"github.com/p2pnode/p2pnode/internal/fsio/repodir"
-	"github.com/p2pnode/p2pnode/internal/inplace"
-	"github.com/p2pnode/p2pnode/internal/repo"
-	"github.com/p2pnode/p2pnode/internal/retain"
+	"github.com/p2pnode/p2pnode/internal/transfer/inplace"
+	"github.com/p2pnode/p2pnode/node/internal/store/repo"
+	"github.com/p2pnode/p2pnode/node/internal/store/retain"
 )
 
 // Errors of repos.

@@ -5,7 +5,7 @@ import (
 	"maps"
 	"slices"
 
-	"github.com/p2pnode/p2pnode/internal/reach"
+	"github.com/p2pnode/p2pnode/node/internal/host/nat"
 )
 
 // ReservationState is a relay's answer to this node's reservation request.
@@ -40,7 +40,7 @@ func (n *Node) Reservations() []Reservation {
 	}
 	for _, relay := range slices.Sorted(maps.Keys(s.Refused)) {
 		state := ReservationDenied
-		if errors.Is(s.Refused[relay], reach.ErrFull) {
+		if errors.Is(s.Refused[relay], nat.ErrFull) {
 			state = ReservationFull
 		}
 		list = append(list, Reservation{relay.String(), state})

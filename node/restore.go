@@ -4,8 +4,8 @@ import (
 	"context"
 	"fmt"
 
-	"github.com/p2pnode/p2pnode/internal/backup"
-	"github.com/p2pnode/p2pnode/internal/pin"
+	"github.com/p2pnode/p2pnode/node/internal/backup"
+	"github.com/p2pnode/p2pnode/node/internal/store/pin"
 )
 
 // ErrArchiveDamaged means that a tar is truncated or damaged. Its readable part was restored.

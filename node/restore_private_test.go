@@ -11,8 +11,8 @@ import (
 	"github.com/ipfs/go-cid"
 	ds "github.com/ipfs/go-datastore"
 
-	"github.com/p2pnode/p2pnode/internal/repo"
 	"github.com/p2pnode/p2pnode/node"
+	"github.com/p2pnode/p2pnode/node/internal/store/repo"
 )
 
 // A share stays a share and a withdrawn one stays hidden, also if the old state is lost.

@@ -13,9 +13,9 @@ import (
 
 	"github.com/p2pnode/p2pnode/dht"
 	"github.com/p2pnode/p2pnode/exchange"
-	"github.com/p2pnode/p2pnode/internal/delegated"
-	"github.com/p2pnode/p2pnode/internal/holders"
 	"github.com/p2pnode/p2pnode/internal/net/provideraddr"
+	"github.com/p2pnode/p2pnode/node/internal/access/holders"
+	"github.com/p2pnode/p2pnode/node/internal/routing/delegated"
 )
 
 // DelegatedStats counts the requests to delegated routers and HTTP providers.

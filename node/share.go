@@ -9,10 +9,10 @@ import (
 	"github.com/ipfs/go-cid"
 
 	"github.com/p2pnode/p2pnode/exchange"
-	"github.com/p2pnode/p2pnode/internal/access"
-	"github.com/p2pnode/p2pnode/internal/holders"
-	"github.com/p2pnode/p2pnode/internal/share"
-	"github.com/p2pnode/p2pnode/internal/ticket"
+	"github.com/p2pnode/p2pnode/internal/net/ticket"
+	"github.com/p2pnode/p2pnode/node/internal/access/holders"
+	"github.com/p2pnode/p2pnode/node/internal/access/labels"
+	"github.com/p2pnode/p2pnode/node/internal/access/share"
 	"github.com/p2pnode/p2pnode/unixfs"
 )
 
@@ -23,12 +23,12 @@ var (
 	// ErrSharesMax means that there are too many shares.
 	ErrSharesMax = share.ErrSharesMax
 	// ErrPrivate means that a call would reveal a private block to peers without a ticket.
-	ErrPrivate = access.ErrPrivate
+	ErrPrivate = labels.ErrPrivate
 )
 
 // sharing is the part of a Node that issues and opens tickets, and decides who may read.
 type sharing struct {
-	access  *access.Labels
+	access  *labels.Labels
 	shares  *share.Set
 	holders *holders.Holders
 	routing
@@ -73,7 +73,7 @@ func PublicOnly(ctx context.Context) context.Context { return holders.PublicOnly
 
 // openShares reads the private blocks' labels and all tickets.
 func (n *Node) openShares(ctx context.Context) (err error) {
-	n.access, err = access.Open(ctx, access.Options{State: n.state, Store: n.files.Known(), Roots: n.keeper.Roots, Changed: n.accessChanged})
+	n.access, err = labels.Open(ctx, labels.Options{State: n.state, Store: n.files.Known(), Roots: n.keeper.Roots, Changed: n.accessChanged})
 	if err != nil {
 		return err
 	}

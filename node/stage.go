@@ -8,7 +8,7 @@ import (
 	"github.com/ipfs/go-cid"
 
 	"github.com/p2pnode/p2pnode/block"
-	"github.com/p2pnode/p2pnode/internal/access"
+	"github.com/p2pnode/p2pnode/node/internal/access/labels"
 )
 
 // Stage calls f with a Putter for blocks that a root is about to reach. They are on disk when Put returns, and safe
@@ -53,7 +53,7 @@ func (n *Node) dropPrivateGarbage(ctx context.Context, blocks []block.Block) (er
 	for _, b := range blocks {
 		switch scope, private := n.access.Scope(b.Cid()); {
 		case !private:
-		case scope == access.Withheld(): // public in the repo that it came from
+		case scope == labels.Withheld(): // public in the repo that it came from
 			n.access.Reveal(b.Cid())
 		case !needed && b.Size() > emptyNodeSizeMax: // many shares have empty nodes, which readers know by heart
 			_ = n.keeper.Remove(ctx, b.Cid()) // then it stays private

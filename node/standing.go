@@ -8,8 +8,8 @@ import (
 
 	"github.com/libp2p/go-libp2p/core/peer"
 
-	"github.com/p2pnode/p2pnode/internal/p2phost"
-	"github.com/p2pnode/p2pnode/internal/standing"
+	"github.com/p2pnode/p2pnode/node/internal/host/p2phost"
+	"github.com/p2pnode/p2pnode/node/internal/host/peerscore"
 )
 
 // ErrBanned means a peer that was banned by BanPeer.
@@ -19,16 +19,16 @@ var ErrBanned = errors.New("peer is banned")
 var ErrSelf = errors.New("the peer is this node itself")
 
 // PeerFault is a misbehaviour that lowers a peer score.
-type PeerFault = standing.Fault
+type PeerFault = peerscore.Fault
 
 // PeerStatus is how a peer is treated.
-type PeerStatus = standing.Status
+type PeerStatus = peerscore.Status
 
 // Values of PeerStatus.
 const (
-	PeerNormal  = standing.Normal
-	PeerTrusted = standing.Trusted // named by the operator, so never banned for faults
-	PeerBanned  = standing.Banned
+	PeerNormal  = peerscore.Normal
+	PeerTrusted = peerscore.Trusted // named by the operator, so never banned for faults
+	PeerBanned  = peerscore.Banned
 )
 
 // PeerScore is a peer's score across all protocols.
@@ -41,7 +41,7 @@ type PeerScore struct {
 	Faults []PeerFault `json:"faults"` // the latest, oldest first
 }
 
-func scoreOf(e standing.Entry) PeerScore {
+func scoreOf(e peerscore.Entry) PeerScore {
 	return PeerScore{ID: e.Peer.String(), Score: e.Score, Status: e.Status, Until: e.Until, Faults: append([]PeerFault{}, e.Faults...)}
 }
 
@@ -101,7 +101,7 @@ func (n *Node) openStanding(ctx context.Context) (err error) {
 	if n.readOnly {
 		kept = unwritable{kept}
 	}
-	n.standing, err = standing.Open(ctx, kept)
+	n.standing, err = peerscore.Open(ctx, kept)
 	return err
 }
 

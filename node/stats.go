@@ -8,7 +8,7 @@ import (
 	"github.com/p2pnode/p2pnode/dht"
 	"github.com/p2pnode/p2pnode/exchange"
 	"github.com/p2pnode/p2pnode/gossip"
-	"github.com/p2pnode/p2pnode/internal/standing"
+	"github.com/p2pnode/p2pnode/node/internal/host/peerscore"
 )
 
 // Stats is a snapshot of the node's counters. Absent components are omitted.
@@ -41,7 +41,7 @@ type InPlaceStats struct {
 }
 
 // StandingStats count peer faults since Open, across all protocols.
-type StandingStats = standing.Counts
+type StandingStats = peerscore.Counts
 
 // Stats returns counters of every part of the node.
 func (n *Node) Stats() Stats {

@@ -11,7 +11,7 @@ import (
 
 	"github.com/p2pnode/p2pnode/crdt/commit"
 	"github.com/p2pnode/p2pnode/crdt/replica"
-	"github.com/p2pnode/p2pnode/internal/p2phost"
+	"github.com/p2pnode/p2pnode/node/internal/host/p2phost"
 )
 
 // DocShareOptions are the terms of a document's ticket. The zero value grants read access.

@@ -7,10 +7,10 @@ import (
 
 	"github.com/libp2p/go-libp2p/core/peer"
 
-	"github.com/p2pnode/p2pnode/internal/logs"
-	"github.com/p2pnode/p2pnode/internal/p2phost"
-	"github.com/p2pnode/p2pnode/internal/route"
-	"github.com/p2pnode/p2pnode/internal/ticket"
+	"github.com/p2pnode/p2pnode/internal/base/logs"
+	"github.com/p2pnode/p2pnode/internal/net/ticket"
+	"github.com/p2pnode/p2pnode/node/internal/host/p2phost"
+	"github.com/p2pnode/p2pnode/node/internal/host/ticketaddr"
 )
 
 // Route describes from where a ticket's issuer is reachable.
@@ -34,17 +34,17 @@ type RouteOptions struct {
 
 // routing is the part of a Node that finds the addresses of its tickets.
 type routing struct {
-	routes *route.Planner // nil when the node is offline
-	visits route.Visits
+	routes *ticketaddr.Planner // nil when the node is offline
+	visits ticketaddr.Visits
 }
 
 // runRoutes has the node plan its tickets' routes, and log the receivers that find none.
 func (n *Node) runRoutes(o Options) {
-	n.routes = route.NewPlanner(route.Options{Host: n.host, Relays: n.relays, Addrs: n.ticketAddrs, DefaultIPs: ticket.DefaultIPs,
+	n.routes = ticketaddr.NewPlanner(ticketaddr.Options{Host: n.host, Relays: n.relays, Addrs: n.ticketAddrs, DefaultIPs: ticket.DefaultIPs,
 		Announce: slices.Clone(o.Announce), Bootstrap: n.bootstrap, Public: n.inPublicNetwork()})
 	n.background("visits", func(ctx context.Context) error {
 		n.visits.Run(ctx, n.host.Network(), n.relays.PunchFailed, func(p peer.ID) {
-			n.log.Warn("hole punching failed with a peer that connected through a limited relay, so it cannot fetch anything; "+route.Advice,
+			n.log.Warn("hole punching failed with a peer that connected through a limited relay, so it cannot fetch anything; "+ticketaddr.Advice,
 				logs.EventKey, "no-path", "peer", p)
 		})
 		return nil

@@ -4,7 +4,7 @@ import (
 	"github.com/ipfs/go-cid"
 
 	"github.com/p2pnode/p2pnode/exchange"
-	"github.com/p2pnode/p2pnode/internal/tracing"
+	"github.com/p2pnode/p2pnode/internal/base/tracing"
 )
 
 // openTracer leaves n.tracer nil if tracing is off.

@@ -14,9 +14,9 @@ import (
 
 	"github.com/p2pnode/p2pnode/blockstore/disk"
 	"github.com/p2pnode/p2pnode/internal/fsio/repodir"
-	"github.com/p2pnode/p2pnode/internal/repo"
-	"github.com/p2pnode/p2pnode/internal/retain"
 	"github.com/p2pnode/p2pnode/node"
+	"github.com/p2pnode/p2pnode/node/internal/store/repo"
+	"github.com/p2pnode/p2pnode/node/internal/store/retain"
 )
 
 // The files version and blocks/VERSION. Builds of format 1 open a repo only with those of format1.

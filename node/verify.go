@@ -8,7 +8,7 @@ import (
 
 	"github.com/ipfs/go-cid"
 
-	"github.com/p2pnode/p2pnode/internal/retain"
+	"github.com/p2pnode/p2pnode/node/internal/store/retain"
 )
 
 // refetchTimeout bounds the search for a good copy of one damaged block.

@@ -4,7 +4,7 @@ import (
 	"context"
 	"time"
 
-	"github.com/p2pnode/p2pnode/internal/redial"
+	"github.com/p2pnode/p2pnode/internal/net/redial"
 )
 
 // WithWait returns a context whose transfers survive the loss of their source. A started fetch, pin or document Join

@@ -14,10 +14,10 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/p2pnode/p2pnode/cmd/p2pnode/internal/scan"
+	"github.com/p2pnode/p2pnode/cmd/p2pnode/internal/scan/ignore"
 	"github.com/p2pnode/p2pnode/control"
-	"github.com/p2pnode/p2pnode/internal/ignore"
-	"github.com/p2pnode/p2pnode/internal/infile"
-	"github.com/p2pnode/p2pnode/internal/scan"
+	"github.com/p2pnode/p2pnode/internal/fsio/infile"
 )
 
 // addOptions are the flags of add.

@@ -10,7 +10,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/p2pnode/p2pnode/control"
-	"github.com/p2pnode/p2pnode/internal/quantity"
+	"github.com/p2pnode/p2pnode/internal/base/quantity"
 )
 
 // copySize is what is moved at once, in bytes.

@@ -8,8 +8,8 @@ import (
 
 	"github.com/spf13/pflag"
 
-	"github.com/p2pnode/p2pnode/internal/ignore"
-	"github.com/p2pnode/p2pnode/internal/scan"
+	"github.com/p2pnode/p2pnode/cmd/p2pnode/internal/scan"
+	"github.com/p2pnode/p2pnode/cmd/p2pnode/internal/scan/ignore"
 )
 
 // namesShown is how many names of a list a note shows.

@@ -7,8 +7,8 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/p2pnode/p2pnode/internal/app/config"
-	"github.com/p2pnode/p2pnode/internal/otlp"
+	"github.com/p2pnode/p2pnode/cmd/p2pnode/internal/daemon/config"
+	"github.com/p2pnode/p2pnode/cmd/p2pnode/internal/daemon/otlp"
 )
 
 // drainMax is how long requests that run may go on when the daemon ends.

@@ -4,7 +4,7 @@ import (
 	"context"
 	"os"
 
-	"github.com/p2pnode/p2pnode/internal/app/config"
+	"github.com/p2pnode/p2pnode/cmd/p2pnode/internal/daemon/config"
 	"github.com/p2pnode/p2pnode/node"
 )
 

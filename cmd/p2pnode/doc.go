@@ -13,7 +13,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/p2pnode/p2pnode/control"
-	"github.com/p2pnode/p2pnode/internal/terminal"
+	"github.com/p2pnode/p2pnode/internal/base/terminal"
 )
 
 func docCommand(a *app) *cobra.Command {

@@ -17,7 +17,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/p2pnode/p2pnode/control"
-	"github.com/p2pnode/p2pnode/internal/textfile"
+	"github.com/p2pnode/p2pnode/internal/fsio/textfile"
 )
 
 func docEditCommand(a *app) *cobra.Command {

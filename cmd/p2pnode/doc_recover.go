@@ -13,8 +13,8 @@ import (
 
 	"github.com/p2pnode/p2pnode/control"
 	"github.com/p2pnode/p2pnode/crdt/replica"
-	"github.com/p2pnode/p2pnode/internal/textfile"
-	"github.com/p2pnode/p2pnode/internal/ticket"
+	"github.com/p2pnode/p2pnode/internal/fsio/textfile"
+	"github.com/p2pnode/p2pnode/internal/net/ticket"
 )
 
 // refuseKeyArgs fails if a recovery key is on the command line, where other users and the shell's history see it.

@@ -14,7 +14,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/p2pnode/p2pnode/control"
-	"github.com/p2pnode/p2pnode/internal/suggest"
+	"github.com/p2pnode/p2pnode/internal/base/suggest"
 )
 
 func docSetCommand(a *app) *cobra.Command {

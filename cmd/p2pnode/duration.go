@@ -3,7 +3,7 @@ package main
 import (
 	"time"
 
-	"github.com/p2pnode/p2pnode/internal/quantity"
+	"github.com/p2pnode/p2pnode/internal/base/quantity"
 )
 
 // durationFlag is a flag for a length of time, which may be in days or weeks.

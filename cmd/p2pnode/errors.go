@@ -9,10 +9,10 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/p2pnode/p2pnode/cmd/p2pnode/internal/daemon/config"
 	"github.com/p2pnode/p2pnode/control"
-	"github.com/p2pnode/p2pnode/internal/app/config"
-	"github.com/p2pnode/p2pnode/internal/extract"
-	"github.com/p2pnode/p2pnode/internal/suggest"
+	"github.com/p2pnode/p2pnode/internal/base/suggest"
+	"github.com/p2pnode/p2pnode/internal/transfer/extract"
 )
 
 // Exit codes: 0 ok, 1 general, 2 usage, 3 partial, 4 refused, 5 not found,

@@ -11,13 +11,13 @@ import (
 	ma "github.com/multiformats/go-multiaddr"
 
 	"github.com/p2pnode/p2pnode/block"
+	"github.com/p2pnode/p2pnode/cmd/p2pnode/internal/daemon/config"
+	"github.com/p2pnode/p2pnode/cmd/p2pnode/internal/daemon/routingapi"
 	"github.com/p2pnode/p2pnode/gateway"
-	"github.com/p2pnode/p2pnode/internal/app/config"
-	"github.com/p2pnode/p2pnode/internal/errno"
-	"github.com/p2pnode/p2pnode/internal/logs"
+	"github.com/p2pnode/p2pnode/internal/base/errno"
+	"github.com/p2pnode/p2pnode/internal/base/logs"
+	"github.com/p2pnode/p2pnode/internal/base/tracing"
 	"github.com/p2pnode/p2pnode/internal/net/provideraddr"
-	"github.com/p2pnode/p2pnode/internal/routingapi"
-	"github.com/p2pnode/p2pnode/internal/tracing"
 	"github.com/p2pnode/p2pnode/node"
 )
 

@@ -11,7 +11,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/p2pnode/p2pnode/control"
-	"github.com/p2pnode/p2pnode/internal/suggest"
+	"github.com/p2pnode/p2pnode/internal/base/suggest"
 )
 
 // flagTyposMax is the most edits by which an unknown flag may differ from the one suggested for it.

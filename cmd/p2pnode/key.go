@@ -7,11 +7,11 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/p2pnode/p2pnode/cmd/p2pnode/internal/daemon/config"
 	"github.com/p2pnode/p2pnode/crdt/replica"
-	"github.com/p2pnode/p2pnode/internal/app/config"
 	"github.com/p2pnode/p2pnode/internal/fsio/keyfile"
-	"github.com/p2pnode/p2pnode/internal/outfile"
-	"github.com/p2pnode/p2pnode/internal/textfile"
+	"github.com/p2pnode/p2pnode/internal/fsio/outfile"
+	"github.com/p2pnode/p2pnode/internal/fsio/textfile"
 	"github.com/p2pnode/p2pnode/node"
 )
 

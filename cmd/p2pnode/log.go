@@ -13,9 +13,9 @@ import (
 	"github.com/libp2p/go-libp2p/gologshim"
 	"go.uber.org/zap"
 
-	"github.com/p2pnode/p2pnode/internal/app/config"
-	"github.com/p2pnode/p2pnode/internal/logs"
-	"github.com/p2pnode/p2pnode/internal/terminal"
+	"github.com/p2pnode/p2pnode/cmd/p2pnode/internal/daemon/config"
+	"github.com/p2pnode/p2pnode/internal/base/logs"
+	"github.com/p2pnode/p2pnode/internal/base/terminal"
 )
 
 // logger returns the logger that c describes.

@@ -4,8 +4,8 @@ import (
 	"fmt"
 	"net"
 
-	"github.com/p2pnode/p2pnode/internal/app/config"
-	"github.com/p2pnode/p2pnode/internal/app/metrics"
+	"github.com/p2pnode/p2pnode/cmd/p2pnode/internal/daemon/config"
+	"github.com/p2pnode/p2pnode/cmd/p2pnode/internal/daemon/metrics"
 )
 
 // openMetrics has the daemon serve its metrics, if the configuration says where.

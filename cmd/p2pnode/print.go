@@ -5,7 +5,7 @@ import (
 	"strings"
 
 	"github.com/p2pnode/p2pnode/control"
-	"github.com/p2pnode/p2pnode/internal/terminal"
+	"github.com/p2pnode/p2pnode/internal/base/terminal"
 )
 
 // display makes a stranger's text fit for one line. Standard error and a terminal escape control

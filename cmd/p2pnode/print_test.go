@@ -6,7 +6,7 @@ import (
 	"testing"
 
 	"github.com/p2pnode/p2pnode/control"
-	"github.com/p2pnode/p2pnode/internal/extract"
+	"github.com/p2pnode/p2pnode/internal/transfer/extract"
 )
 
 func TestReport(t *testing.T) {

@@ -15,7 +15,7 @@ import (
 	"golang.org/x/term"
 
 	"github.com/p2pnode/p2pnode/control"
-	"github.com/p2pnode/p2pnode/internal/terminal"
+	"github.com/p2pnode/p2pnode/internal/base/terminal"
 )
 
 const (

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/p2pnode/p2pnode/control"
-	"github.com/p2pnode/p2pnode/internal/terminal"
+	"github.com/p2pnode/p2pnode/internal/base/terminal"
 )
 
 // receiversInterval is how often it is looked who fetches.

@@ -12,11 +12,11 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"github.com/p2pnode/p2pnode/cmd/p2pnode/internal/daemon/config"
+	"github.com/p2pnode/p2pnode/cmd/p2pnode/internal/daemon/metrics"
+	"github.com/p2pnode/p2pnode/cmd/p2pnode/internal/daemon/otlp"
 	"github.com/p2pnode/p2pnode/control"
-	"github.com/p2pnode/p2pnode/internal/app/config"
-	"github.com/p2pnode/p2pnode/internal/app/metrics"
-	"github.com/p2pnode/p2pnode/internal/logs"
-	"github.com/p2pnode/p2pnode/internal/otlp"
+	"github.com/p2pnode/p2pnode/internal/base/logs"
 	"github.com/p2pnode/p2pnode/node"
 )
 

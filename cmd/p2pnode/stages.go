@@ -9,8 +9,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/p2pnode/p2pnode/internal/extract"
-	"github.com/p2pnode/p2pnode/internal/outfile"
+	"github.com/p2pnode/p2pnode/internal/fsio/outfile"
+	"github.com/p2pnode/p2pnode/internal/transfer/extract"
 )
 
 // The record of an unfinished get is in its stage, at the destination. The repo links to the stage, so that

@@ -1,7 +1,7 @@
 package main
 
 import (
-	"github.com/p2pnode/p2pnode/internal/app/config"
+	"github.com/p2pnode/p2pnode/cmd/p2pnode/internal/daemon/config"
 )
 
 // storageMax is the limit for commands that work on the repo itself. An invalid configuration is no reason

@@ -49,9 +49,9 @@ import (
 	"github.com/p2pnode/p2pnode/crdt"
 	"github.com/p2pnode/p2pnode/crdt/commit"
 	"github.com/p2pnode/p2pnode/crdt/replica"
-	"github.com/p2pnode/p2pnode/internal/docvalue"
-	"github.com/p2pnode/p2pnode/internal/lifetime"
-	"github.com/p2pnode/p2pnode/internal/mirror"
+	"github.com/p2pnode/p2pnode/internal/base/lifetime"
+	"github.com/p2pnode/p2pnode/internal/doc/docvalue"
+	"github.com/p2pnode/p2pnode/internal/doc/mirror"
 	"github.com/p2pnode/p2pnode/node"
 )
 

@@ -5,7 +5,7 @@ import (
 	"iter"
 	"slices"
 
-	"github.com/p2pnode/p2pnode/internal/docvalue"
+	"github.com/p2pnode/p2pnode/internal/doc/docvalue"
 )
 
 // Change is the step from one version to the next. It has a whole edit, or several that were synced together.

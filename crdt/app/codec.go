@@ -9,7 +9,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/p2pnode/p2pnode/internal/docvalue"
+	"github.com/p2pnode/p2pnode/internal/doc/docvalue"
 )
 
 // A codec converts between one Go type and a document's values: see decode.go and encode.go.

@@ -3,7 +3,7 @@ package app
 import (
 	"reflect"
 
-	"github.com/p2pnode/p2pnode/internal/docvalue"
+	"github.com/p2pnode/p2pnode/internal/doc/docvalue"
 )
 
 // convert returns a node that a related type has stored as the codec's type would store it, and any other unchanged.

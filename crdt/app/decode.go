@@ -10,7 +10,7 @@ import (
 	"strconv"
 	"unicode/utf8"
 
-	"github.com/p2pnode/p2pnode/internal/docvalue"
+	"github.com/p2pnode/p2pnode/internal/doc/docvalue"
 )
 
 // fits reports whether a converted node reads as the codec's type, apart from its members. Any other reads as zero.

@@ -10,8 +10,8 @@ import (
 
 	"github.com/p2pnode/p2pnode/crdt/commit"
 	"github.com/p2pnode/p2pnode/crdt/replica"
-	"github.com/p2pnode/p2pnode/internal/docvalue"
-	"github.com/p2pnode/p2pnode/internal/mirror"
+	"github.com/p2pnode/p2pnode/internal/doc/docvalue"
+	"github.com/p2pnode/p2pnode/internal/doc/mirror"
 )
 
 // Version names one state of a document, on every device that has received it and across restarts. As an argument, ""

@@ -7,8 +7,8 @@ import (
 	"slices"
 	"time"
 
-	"github.com/p2pnode/p2pnode/internal/docvalue"
-	"github.com/p2pnode/p2pnode/internal/mirror"
+	"github.com/p2pnode/p2pnode/internal/doc/docvalue"
+	"github.com/p2pnode/p2pnode/internal/doc/mirror"
 )
 
 // EditorOptions configure an [Editor]. The zero value works.

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/p2pnode/p2pnode/crdt/replica"
-	"github.com/p2pnode/p2pnode/internal/docvalue"
+	"github.com/p2pnode/p2pnode/internal/doc/docvalue"
 )
 
 // renewal is the time between a session's signs of life. One of them may be lost.

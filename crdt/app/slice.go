@@ -5,7 +5,7 @@ import (
 	"reflect"
 	"slices"
 
-	"github.com/p2pnode/p2pnode/internal/docvalue"
+	"github.com/p2pnode/p2pnode/internal/doc/docvalue"
 )
 
 const (

@@ -21,7 +21,7 @@ import (
 	"github.com/p2pnode/p2pnode/block"
 	"github.com/p2pnode/p2pnode/crdt"
 	"github.com/p2pnode/p2pnode/crdt/commit"
-	"github.com/p2pnode/p2pnode/internal/car"
+	"github.com/p2pnode/p2pnode/internal/content/car"
 )
 
 // Errors of Read and Import.

@@ -7,7 +7,7 @@ import (
 	"strings"
 
 	"github.com/p2pnode/p2pnode/crdt/commit"
-	"github.com/p2pnode/p2pnode/internal/docvalue"
+	"github.com/p2pnode/p2pnode/internal/doc/docvalue"
 )
 
 // These rules know only what each member did and had seen, and nothing of how that is stored.

@@ -6,7 +6,7 @@ import (
 	ds "github.com/ipfs/go-datastore"
 	"github.com/ipfs/go-datastore/query"
 
-	"github.com/p2pnode/p2pnode/internal/lifetime"
+	"github.com/p2pnode/p2pnode/internal/base/lifetime"
 )
 
 // gate guards the operations that package store uses of a datastore. Closing its lifetime waits for

@@ -113,7 +113,7 @@ func ofGuest() bool {
 		switch {
 		case f.Function == "runtime.gopanic":
 			panicking = true
-		case panicking && (strings.HasSuffix(f.Function, hostName) || packageOf(f.Function) == "internal/ctxio"):
+		case panicking && (strings.HasSuffix(f.Function, hostName) || packageOf(f.Function) == "internal/base/ctxio"):
 			return true
 		case panicking && slices.Contains(below(), packageOf(f.Function)), !more:
 			return false

@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/p2pnode/p2pnode/crdt/commit"
-	"github.com/p2pnode/p2pnode/internal/redial"
+	"github.com/p2pnode/p2pnode/internal/net/redial"
 )
 
 const (

@@ -13,7 +13,7 @@ import (
 	"github.com/p2pnode/p2pnode/crdt/commit"
 	"github.com/p2pnode/p2pnode/crdt/internal/store"
 	"github.com/p2pnode/p2pnode/crdt/wire"
-	"github.com/p2pnode/p2pnode/internal/redial"
+	"github.com/p2pnode/p2pnode/internal/net/redial"
 )
 
 // Join connects to a ticket's issuer, redeems the ticket, and pulls the document, which gets the

@@ -15,8 +15,8 @@ import (
 
 	"github.com/p2pnode/p2pnode/crdt/commit"
 	"github.com/p2pnode/p2pnode/crdt/internal/mesh"
-	"github.com/p2pnode/p2pnode/internal/cause"
-	"github.com/p2pnode/p2pnode/internal/redial"
+	"github.com/p2pnode/p2pnode/internal/net/dialerr"
+	"github.com/p2pnode/p2pnode/internal/net/redial"
 )
 
 const (
@@ -110,7 +110,7 @@ func (r *Replica) locate(ctx context.Context, dial mesh.Dial) error {
 	}
 	tried := r.addresses.get(dial.To)
 	err = r.o.Locator.Dial(ctx, peer.AddrInfo{ID: p, Addrs: tried}, shares)
-	if err == nil || !dial.Search || errors.Is(err, cause.ErrNoHole) || cause.Of(err) == cause.Banned {
+	if err == nil || !dial.Search || errors.Is(err, dialerr.ErrNoHole) || dialerr.Of(err) == dialerr.Banned {
 		return err
 	}
 	ctx, cancel := context.WithTimeout(ctx, searchTimeout)

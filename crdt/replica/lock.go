@@ -5,7 +5,7 @@ import (
 	"errors"
 	"fmt"
 
-	"github.com/p2pnode/p2pnode/internal/lifetime"
+	"github.com/p2pnode/p2pnode/internal/base/lifetime"
 )
 
 // ErrInUpdate means that the function passed to Update tried to edit the same document, wait

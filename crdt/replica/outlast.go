@@ -12,8 +12,8 @@ import (
 	"github.com/libp2p/go-libp2p/core/peer"
 
 	"github.com/p2pnode/p2pnode/block"
-	"github.com/p2pnode/p2pnode/internal/cause"
-	"github.com/p2pnode/p2pnode/internal/redial"
+	"github.com/p2pnode/p2pnode/internal/net/dialerr"
+	"github.com/p2pnode/p2pnode/internal/net/redial"
 )
 
 // errGaveUp means that an issuer, lost in the middle of a Join, has not come back in time.
@@ -45,7 +45,7 @@ func (d *Doc) connect(ctx context.Context, issuer peer.AddrInfo) error {
 
 func (d *Doc) unreached(err error) error {
 	own, _ := d.replica.o.Host.Network().InterfaceListenAddresses() // only the words of the error need them
-	return cause.Explain("the ticket's issuer", err, own)
+	return dialerr.Explain("the ticket's issuer", err, own)
 }
 
 // outlast calls request, and again each time an issuer is back that was lost after it had answered, within the
@@ -95,7 +95,7 @@ func (d *Doc) awaitIssuer(ctx context.Context, issuer peer.AddrInfo, end time.Ti
 			why = d.unreached(err)
 		}
 		switch {
-		case d.supplied.Load() != supplied, cause.Of(err) == cause.Banned, d.forgotten():
+		case d.supplied.Load() != supplied, dialerr.Of(err) == dialerr.Banned, d.forgotten():
 			return why
 		case !redial.Sleep(ctx, redial.Pause):
 			return fmt.Errorf("wait for the issuer to come back: %w: %w", why, ctx.Err())

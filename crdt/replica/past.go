@@ -14,7 +14,7 @@ import (
 	"github.com/p2pnode/p2pnode/crdt/archive"
 	"github.com/p2pnode/p2pnode/crdt/commit"
 	"github.com/p2pnode/p2pnode/crdt/internal/store"
-	"github.com/p2pnode/p2pnode/internal/ctxio"
+	"github.com/p2pnode/p2pnode/internal/base/ctxio"
 )
 
 // Whatever reads old commits again works on a copy of the document, which is opened from disk

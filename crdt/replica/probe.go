@@ -9,8 +9,8 @@ import (
 	"github.com/libp2p/go-libp2p/core/peer"
 	"golang.org/x/sync/errgroup"
 
-	"github.com/p2pnode/p2pnode/internal/cause"
-	"github.com/p2pnode/p2pnode/internal/redial"
+	"github.com/p2pnode/p2pnode/internal/net/dialerr"
+	"github.com/p2pnode/p2pnode/internal/net/redial"
 )
 
 const (
@@ -79,7 +79,7 @@ func (d *Doc) lostOf(ctx context.Context, members []peer.ID) []peer.ID {
 func (d *Doc) regain(ctx context.Context, p peer.ID) {
 	for end := time.Now().Add(regainTime); time.Now().Before(end); {
 		err := redial.Dial(ctx, d.replica.o.Host, peer.AddrInfo{ID: p})
-		if c := cause.Of(err); err == nil || c == cause.Banned || c == cause.Nowhere || !redial.Sleep(ctx, regainPause) {
+		if c := dialerr.Of(err); err == nil || c == dialerr.Banned || c == dialerr.Nowhere || !redial.Sleep(ctx, regainPause) {
 			return
 		}
 	}

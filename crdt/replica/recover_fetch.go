@@ -13,7 +13,7 @@ import (
 	"github.com/p2pnode/p2pnode/crdt/commit"
 	"github.com/p2pnode/p2pnode/crdt/internal/keep"
 	"github.com/p2pnode/p2pnode/crdt/internal/mesh"
-	"github.com/p2pnode/p2pnode/internal/redial"
+	"github.com/p2pnode/p2pnode/internal/net/redial"
 )
 
 // askRoundsMax limits the rounds in which a recovery asks members, about seven at a time.

@@ -1,6 +1,6 @@
 package replica
 
-import "github.com/p2pnode/p2pnode/internal/ticket"
+import "github.com/p2pnode/p2pnode/internal/net/ticket"
 
 // HideTickets replaces possible tickets and ticket fragments in text with "p2pdoc…". Tickets
 // are secret: use it for errors and logs that quote user input.

@@ -5,7 +5,7 @@ import (
 	"github.com/multiformats/go-multihash"
 
 	"github.com/p2pnode/p2pnode/block"
-	"github.com/p2pnode/p2pnode/internal/car"
+	"github.com/p2pnode/p2pnode/internal/content/car"
 )
 
 // SectionHeaderMax is the most that a section has before its data, in bytes.

@@ -24,7 +24,7 @@ import (
 	"sync"
 
 	"github.com/p2pnode/p2pnode/blockstore/disk/volume"
-	"github.com/p2pnode/p2pnode/internal/car"
+	"github.com/p2pnode/p2pnode/internal/content/car"
 )
 
 // HeaderSize is where the first section of a segment begins, in bytes.

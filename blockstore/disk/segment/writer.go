@@ -8,7 +8,7 @@ import (
 	"github.com/p2pnode/p2pnode/block"
 	"github.com/p2pnode/p2pnode/blockstore/disk/volume"
 	"github.com/p2pnode/p2pnode/directio"
-	"github.com/p2pnode/p2pnode/internal/car"
+	"github.com/p2pnode/p2pnode/internal/content/car"
 )
 
 // Writer appends to one segment. It is not for concurrent use, but others may

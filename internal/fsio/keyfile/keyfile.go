@@ -15,8 +15,8 @@ import (
 	"github.com/libp2p/go-libp2p/core/crypto"
 	"golang.org/x/crypto/ssh"
 
-	"github.com/p2pnode/p2pnode/internal/outfile"
-	"github.com/p2pnode/p2pnode/internal/textfile"
+	"github.com/p2pnode/p2pnode/internal/fsio/outfile"
+	"github.com/p2pnode/p2pnode/internal/fsio/textfile"
 )
 
 // SizeMax is more than any encoded private key has, in bytes.

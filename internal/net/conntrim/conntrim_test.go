@@ -9,6 +9,7 @@ import (
 
 	"github.com/libp2p/go-libp2p/core/crypto"
 	"github.com/libp2p/go-libp2p/core/host"
+	"github.com/libp2p/go-libp2p/core/network"
 	"github.com/libp2p/go-libp2p/core/test"
 	mocknet "github.com/libp2p/go-libp2p/p2p/net/mock"
 	ma "github.com/multiformats/go-multiaddr"
@@ -28,14 +29,14 @@ func TestPublicHostHasNoRouterToSpare(t *testing.T) {
 // testSpareRouter connects a host to many strangers and as many neighbours, in memory.
 func testSpareRouter(t *testing.T, at string, many, kept int) {
 	synctest.Test(t, func(t *testing.T) {
-		network := mocknet.New()
-		defer network.Close()
+		mock := mocknet.New()
+		defer mock.Close()
 		add := func(addr string) host.Host {
 			key, _, err := test.RandTestKeyPair(crypto.Ed25519, 256)
 			if err != nil {
 				t.Fatal(err)
 			}
-			h, err := network.AddPeer(key, ma.StringCast(addr))
+			h, err := mock.AddPeer(key, ma.StringCast(addr))
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -46,12 +47,12 @@ func testSpareRouter(t *testing.T, at string, many, kept int) {
 			add(fmt.Sprintf("/ip4/8.8.4.%d/tcp/1", i+1))
 			add(fmt.Sprintf("/ip4/192.168.1.%d/tcp/1", i+3))
 		}
-		if err := network.LinkAll(); err != nil {
+		if err := mock.LinkAll(); err != nil {
 			t.Fatal(err)
 		}
-		for _, p := range network.Peers() {
+		for _, p := range mock.Peers() {
 			if p != h.ID() {
-				if _, err := network.ConnectPeers(h.ID(), p); err != nil {
+				if _, err := mock.ConnectPeers(h.ID(), p); err != nil {
 					t.Fatal(err)
 				}
 			}

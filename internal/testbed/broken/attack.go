@@ -66,7 +66,7 @@ func judgeBugs() []Bug {
 		{
 			Name: "fault-unheard", Doc: "malformed frames do not lower the peer score",
 			Edits: []Edit{{
-				"internal/p2phost/judge.go",
+				"node/internal/host/p2phost/judge.go",
 				"\tcase exchange.FaultMalformed:\n\t\tj.note(p, string(f), weightGarbage)\n",
 				"",
 			}},
@@ -76,7 +76,7 @@ func judgeBugs() []Bug {
 		{
 			Name: "forgery-unheard", Doc: "forged commits do not lower the peer score",
 			Edits: []Edit{{
-				"internal/p2phost/judge.go",
+				"node/internal/host/p2phost/judge.go",
 				"\t\tj.Book.Report(p, \"documents\", string(f), f.Weight())\n",
 				"",
 			}},
@@ -116,8 +116,8 @@ func judgeBugs() []Bug {
 		{
 			Name: "banned-let-in", Doc: "a banned peer may reconnect at once",
 			Edits: []Edit{
-				{"internal/standing/door.go", "\tif g.book.Banned(c.RemotePeer()) {\n\t\treturn false, 0\n\t}\n", ""},
-				{"internal/standing/door.go", "\t\tif b.Banned(c.RemotePeer()) {\n\t\t\tclosing.Go(func() { _ = c.Close() }) // it ends in any case\n\t\t}\n", ""},
+				{"node/internal/host/peerscore/door.go", "\tif g.book.Banned(c.RemotePeer()) {\n\t\treturn false, 0\n\t}\n", ""},
+				{"node/internal/host/peerscore/door.go", "\t\tif b.Banned(c.RemotePeer()) {\n\t\t\tclosing.Go(func() { _ = c.Close() }) // it ends in any case\n\t\t}\n", ""},
 			},
 			Scenario: "garbage", Peers: 20, Seed: 1, Set: strict(),
 			Shows: "back_share",

@@ -37,7 +37,7 @@ func All() []Bug {
 			Name: "lease-ignored", Doc: "garbage collection takes the blocks of a running add",
 			Seed: 3, Tries: 4,
 			Edits: []Edit{{
-				"internal/retain/store.go",
+				"node/internal/store/retain/store.go",
 				"\tfor l := range s.leases {\n\t\tif _, ok := l.written[key]; ok {\n\t\t\treturn true\n\t\t}\n\t}\n",
 				"",
 			}},
@@ -46,7 +46,7 @@ func All() []Bug {
 		mixed(Bug{
 			Name: "pin-unwritten", Doc: "a pin is acknowledged but not written",
 			Edits: []Edit{{
-				"internal/retain/ledger_batch.go",
+				"node/internal/store/retain/ledger_batch.go",
 				"\tif err := b.Commit(ctx); err != nil {\n\t\treturn err\n\t}\n\tl.sum = sum\n",
 				"\tl.sum = sum\n",
 			}},

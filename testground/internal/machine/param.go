@@ -8,7 +8,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/p2pnode/p2pnode/internal/bitrate"
+	"github.com/p2pnode/p2pnode/internal/base/bitrate"
 )
 
 // Param is a parameter of a scenario. Every one has a default.

@@ -21,7 +21,7 @@ import (
 	"github.com/quic-go/quic-go"
 	"go.uber.org/fx"
 
-	"github.com/p2pnode/p2pnode/internal/handshake"
+	"github.com/p2pnode/p2pnode/internal/net/handshake"
 )
 
 // Listen is the multiaddr by which a host listens on an address and port.

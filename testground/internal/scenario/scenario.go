@@ -19,8 +19,8 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/p2pnode/p2pnode/internal/bitrate"
-	"github.com/p2pnode/p2pnode/internal/suggest"
+	"github.com/p2pnode/p2pnode/internal/base/bitrate"
+	"github.com/p2pnode/p2pnode/internal/base/suggest"
 	"github.com/p2pnode/p2pnode/testground/fabric"
 	"github.com/p2pnode/p2pnode/testground/internal/measure"
 	"github.com/p2pnode/p2pnode/testground/internal/sim"

@@ -12,7 +12,7 @@ import (
 	"github.com/libp2p/go-libp2p/p2p/security/noise"
 	libp2ptls "github.com/libp2p/go-libp2p/p2p/security/tls"
 
-	"github.com/p2pnode/p2pnode/internal/handshake"
+	"github.com/p2pnode/p2pnode/internal/net/handshake"
 	"github.com/p2pnode/p2pnode/node"
 	"github.com/p2pnode/p2pnode/testground/internal/det"
 	"github.com/p2pnode/p2pnode/testground/internal/sim"

@@ -11,7 +11,7 @@ import (
 	"text/tabwriter"
 	"time"
 
-	"github.com/p2pnode/p2pnode/internal/bitrate"
+	"github.com/p2pnode/p2pnode/internal/base/bitrate"
 	"github.com/p2pnode/p2pnode/testground/internal/report"
 )
 

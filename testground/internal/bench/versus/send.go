@@ -10,8 +10,8 @@ import (
 	"strings"
 	"time"
 
+	"github.com/p2pnode/p2pnode/internal/net/ticket"
 	"github.com/p2pnode/p2pnode/internal/testbed/process"
-	"github.com/p2pnode/p2pnode/internal/ticket"
 )
 
 const (

@@ -79,9 +79,9 @@ func TestSearchTerms(t *testing.T) {
 		{"Sybil", "docs/trust.md", "dht"},
 		{"eclipse", "docs/trust.md", "dht"},
 		{"provider record", "docs/trust.md", "dht"},
-		{"peer score", "docs/trust.md", "internal/standing"},
-		{"NAT traversal", "docs/reach.md", "internal/reach"},
-		{"relay reservation", "docs/reach.md", "internal/reach"},
+		{"peer score", "docs/trust.md", "node/internal/host/peerscore"},
+		{"NAT traversal", "docs/reach.md", "node/internal/host/nat"},
+		{"relay reservation", "docs/reach.md", "node/internal/host/nat"},
 	} {
 		linesWith := func(name, text string) string {
 			return strings.Join(groups("(.*"+regexp.QuoteMeta(text)+".*)", read(t, name)), "\n")

@@ -6,7 +6,7 @@ import (
 	"path/filepath"
 	"testing"
 
-	"github.com/p2pnode/p2pnode/internal/extract"
+	"github.com/p2pnode/p2pnode/internal/transfer/extract"
 )
 
 // getInPlace downloads f into files, over an older copy that has its first leaf. The node then serves its leaves

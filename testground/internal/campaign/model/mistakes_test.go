@@ -25,25 +25,25 @@ func mistakes() []mistake {
 		return broken.Edit{File: file, Anchor: anchor, With: with}
 	}
 	return []mistake{
-		{"shares-are-no-roots", keptIsReadable, edit("internal/share/share.go",
+		{"shares-are-no-roots", keptIsReadable, edit("node/internal/access/share/share.go",
 			"r := retain.Root{Cid: s.Cid, Name:", "r := retain.Root{Cid: s.Newest().Secret.Key(), Partial: true, Name:")},
-		{"loss-goes-unreported", damageIsReported, edit("internal/backup/update.go",
+		{"loss-goes-unreported", damageIsReported, edit("node/internal/backup/update.go",
 			"\treturn res, u.verdict(res)\n", "\treturn res, nil\n")},
-		{"good-copies-are-pruned", backupIsComplete, edit("internal/backup/prune.go",
+		{"good-copies-are-pruned", backupIsComplete, edit("node/internal/backup/prune.go",
 			"{ return needed[name] }", "{ return needed[name] && false }")},
-		{"downloads-expire-at-once", downloadIsKept, edit("internal/download/download.go",
+		{"downloads-expire-at-once", downloadIsKept, edit("node/internal/store/download/download.go",
 			"KeptTime = 7 * 24 * time.Hour", "KeptTime = time.Millisecond")},
-		{"withdrawals-are-not-enforced", deadTicketFails, edit("internal/share/set.go",
+		{"withdrawals-are-not-enforced", deadTicketFails, edit("node/internal/access/share/set.go",
 			"t.expired(now) || s.Withdrawn(t.Secret)", "t.expired(now)")},
-		{"any-proof-opens-everything", ticketIsConfined, edit("internal/holders/grants.go",
+		{"any-proof-opens-everything", ticketIsConfined, edit("node/internal/access/holders/grants.go",
 			"t.scope == label || t.issued && t.dag.has(c)", "t.scope == label || t.issued")},
 		{"announcements-are-plain", strangerHearsNone, edit("crdt/replica/announce.go",
 			"return a.Seal(d.id, d.replica.o.Host.ID())", "return a.Append(nil), nil")},
-		{"received-blocks-are-public", strangerGetsNone, edit("internal/holders/grants.go",
+		{"received-blocks-are-public", strangerGetsNone, edit("node/internal/access/holders/grants.go",
 			"label, private := h.o.Labels.Scope(c)\n", "label, private := h.o.Labels.Scope(c)\nprivate = private && label == access.Scope{}\n")},
 		{"gateway-reads-the-store", gatewayWithholds, edit("node/get.go",
 			"(s.public || s.network == nil && holders.IsPublic(ctx))", "s.public")},
-		{"tickets-open-nothing", operationsSucceed, edit("internal/holders/grants.go",
+		{"tickets-open-nothing", operationsSucceed, edit("node/internal/access/holders/grants.go",
 			"h.grants[p][t.scope] = struct{}{}", "delete(h.grants[p], t.scope)")},
 	}
 }

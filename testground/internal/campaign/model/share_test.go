@@ -10,7 +10,7 @@ import (
 	"slices"
 	"time"
 
-	tickets "github.com/p2pnode/p2pnode/internal/ticket"
+	tickets "github.com/p2pnode/p2pnode/internal/net/ticket"
 	"github.com/p2pnode/p2pnode/node"
 	"github.com/p2pnode/p2pnode/testground/fabric"
 )

@@ -1,0 +1,137 @@
+package config
+
+import (
+	"bytes"
+	"cmp"
+	"errors"
+	"fmt"
+	"io/fs"
+	"maps"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"github.com/pelletier/go-toml/v2"
+
+	"github.com/p2pnode/p2pnode/internal/fsio/outfile"
+)
+
+// fileName is the configuration file in the repo.
+const fileName = "config.toml"
+
+// Save sets one key in the configuration file of the repo in dir, keeping its comments
+// and order. In text, commas separate the members of a list.
+func Save(dir, key, text string) error {
+	if key == "psk_file" {
+		text = portable(dir, text)
+	}
+	v, err := Parse(key, text)
+	if err != nil {
+		return err
+	}
+	path := filepath.Join(dir, fileName)
+	data, err := readTOML(path)
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return err
+	}
+	if _, err := parseFile(path, data); err != nil {
+		return err
+	}
+	edited, err := editConfig(string(data), key, v)
+	if err != nil {
+		return err
+	}
+	if _, err := parseFile(path, []byte(edited)); err != nil {
+		return fmt.Errorf("set %s: the edited file would be invalid, so it is unchanged: %w", key, err)
+	}
+	return outfile.Write(path, []byte(edited), outfile.Options{NewMode: 0o600, FolderOwner: true})
+}
+
+// Parse returns the value that Save would give key.
+func Parse(key, text string) (any, error) {
+	s, err := Default().Find(key)
+	if err != nil {
+		return nil, err
+	}
+	if err := s.parse(text); err != nil {
+		return nil, invalid(s.hint(), "set %s: %v", key, err)
+	}
+	return s.Value(), nil
+}
+
+// portable spells a relative name so that the daemon finds the file from any folder: relative to the repo
+// if the file is in it, so that the repo can move, and else in full. Other names are left for locatePSK.
+func portable(repo, name string) string {
+	path, err := filepath.Abs(name)
+	if err != nil || filepath.IsAbs(name) || !exists(name) {
+		return name
+	}
+	folder, _ := filepath.EvalSymlinks(filepath.Dir(path)) // "" is in no repo
+	repo, _ = filepath.EvalSymlinks(repo)
+	if below, err := filepath.Rel(repo, filepath.Join(folder, filepath.Base(path))); err == nil && filepath.IsLocal(below) {
+		return filepath.ToSlash(below)
+	}
+	return path
+}
+
+// locatePSK resolves PSKFile against the home folder for ~, else the current folder, else the repo.
+func (c *Config) locatePSK() {
+	name := ExpandHome(c.PSKFile)
+	if inRepo := filepath.Join(c.repo, name); name != "" && !filepath.IsAbs(name) && !exists(name) && exists(inRepo) {
+		name = inRepo
+	}
+	c.PSKFile = name
+}
+
+func exists(path string) bool {
+	_, err := os.Stat(path)
+	return !errors.Is(err, fs.ErrNotExist)
+}
+
+// readFile decodes the file, which need not exist. Unknown keys are an error.
+func readFile(path string) (map[string]any, error) {
+	data, err := readTOML(path)
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil, nil
+	}
+	if err != nil {
+		return nil, err
+	}
+	return parseFile(path, data)
+}
+
+// readTOML reads a TOML file. If only no-break spaces, as pasted from a web page, keep it
+// from parsing, they are replaced by spaces.
+func readTOML(path string) ([]byte, error) {
+	data, err := readText(path)
+	if err == nil && !parses(string(data)) {
+		if plain := bytes.ReplaceAll(data, []byte("\u00a0"), []byte(" ")); parses(string(plain)) {
+			return plain, nil
+		}
+	}
+	return data, err
+}
+
+func parseFile(path string, data []byte) (map[string]any, error) {
+	var file map[string]any
+	if err := toml.Unmarshal(data, &file); err != nil {
+		var at *toml.DecodeError
+		if errors.As(err, &at) {
+			row, col := at.Position()
+			lines := strings.Split(string(data), "\n")
+			cause := syntaxCause(lines[min(max(row, 1), len(lines))-1])
+			return nil, invalid("", "read %s:%d:%d: %s", path, row, col, cmp.Or(cause, err.Error()))
+		}
+		return nil, invalid("", "read %s: %v", path, err)
+	}
+	for _, key := range slices.Sorted(maps.Keys(file)) {
+		if _, isTable := file[key].(map[string]any); isTable {
+			return nil, invalid("remove the line ["+key+"]", "read %s: %q is a table, but all settings are top-level keys", path, key)
+		}
+		if _, err := Default().Find(key); err != nil {
+			return nil, invalid(suggestKey(key), "read %s: unknown key %q", path, key)
+		}
+	}
+	return file, nil
+}

@@ -1,0 +1,249 @@
+package ui
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"path"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/p2pnode/p2pnode/control"
+	"github.com/p2pnode/p2pnode/internal/net/redial"
+	"github.com/p2pnode/p2pnode/internal/net/ticket"
+	"github.com/p2pnode/p2pnode/node"
+	"github.com/p2pnode/p2pnode/unixfs"
+)
+
+const (
+	// downloadsMax bounds the list of downloads, complete ones included.
+	downloadsMax = 64
+	// senderWait is how long a download waits without progress, as p2pnode get does.
+	senderWait = time.Hour
+)
+
+// downloads fetches content into the node's store, from where the browser saves it. A download pins nothing,
+// since a pin would publish it; its blocks are held until it leaves the list.
+type downloads struct {
+	node    *node.Node
+	running sync.WaitGroup
+
+	mu     sync.Mutex // guards the following fields, and those of each download
+	all    []*download
+	closed bool
+}
+
+type download struct {
+	status
+	path     unixfs.Path
+	patience redial.Patience
+	cancel   context.CancelFunc
+	ended    chan struct{}
+	tree     *node.Tree // nil before the root has arrived, and after the end
+}
+
+// status is a download as the page sees it.
+type status struct {
+	Ref    string `json:"ref"`
+	Name   string `json:"name"`
+	Size   uint64 `json:"size"` // bytes; 0 if unknown
+	Folder bool   `json:"folder"`
+	// State is "waiting" (for a sender), "fetching", "complete" or "failed".
+	State string         `json:"state"`
+	Done  float64        `json:"done"` // from 0 to 1
+	Error *control.Error `json:"error,omitempty"`
+}
+
+type added struct {
+	// Document means that the text is a document's ticket, which doc/open takes. Nothing was started.
+	Document bool `json:"document"`
+}
+
+// add starts the download of a ticket, a CID or a path.
+func (d *downloads) add(ctx context.Context, in struct{ Text string }) (added, error) {
+	text := strings.TrimSpace(in.Text)
+	s := status{Ref: text}
+	patience := redial.Patience{Limit: senderWait}
+	p, err := d.node.ResolvePath(ctx, text)
+	switch {
+	case node.IsName(text) && err != nil:
+		return added{}, err
+	case node.IsName(text):
+		s.Ref, s.Name = p.String(), path.Base(text) // a later save must get the same content
+	case err == nil:
+		s.Name = path.Base(p.String())
+	case ticket.KindOf(text) == ticket.Document:
+		_, err := ticket.ParseDoc(text)
+		return added{Document: true}, err
+	case !ticket.Is(text):
+		return added{}, refusal("this is not a ticket or a CID", "a ticket begins with p2pget or p2pdoc")
+	default:
+		t, below, err := ticket.ParsePath(text + "\n")
+		if err == nil {
+			p, err = unixfs.ParsePath(t.Root.String() + below)
+		}
+		if err == nil {
+			_, err = d.node.OpenTicket(ctx, t.String())
+		}
+		if err != nil {
+			return added{}, err
+		}
+		s = status{Ref: t.Root.String(), Name: t.Name, Size: t.Size, Folder: t.Folder}
+		if len(p.Segments) > 0 {
+			s = status{Ref: p.String(), Name: path.Base(p.String())}
+		}
+		patience.Resumed = true // wait for a sender that is offline from the start, too
+	}
+	return added{}, d.start(ctx, p, patience, s)
+}
+
+// retry starts a download again. The node still knows its ticket.
+func (d *downloads) retry(ctx context.Context, in struct{ Ref string }) (struct{}, error) {
+	d.mu.Lock()
+	i := d.index(in.Ref)
+	if i < 0 {
+		d.mu.Unlock()
+		return struct{}{}, refusal("the download was removed", "paste its ticket again")
+	}
+	x := *d.all[i]
+	d.mu.Unlock()
+	return struct{}{}, d.start(ctx, x.path, x.patience, x.status)
+}
+
+func (d *downloads) start(ctx context.Context, p unixfs.Path, patience redial.Patience, s status) error {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	if i := d.index(s.Ref); i >= 0 && d.all[i].State == "complete" {
+		return nil
+	}
+	d.drop(s.Ref) // a new ticket for the same content may name another sender
+	switch {
+	case d.closed:
+		return node.ErrClosed
+	case len(d.all) == downloadsMax:
+		return refusal(fmt.Sprintf("the list has %d downloads", downloadsMax), "remove those that you have saved")
+	}
+	s.State, s.Error = string(redial.PeerAway), nil
+	x := &download{status: s, path: p, patience: patience, ended: make(chan struct{})}
+	ctx, x.cancel = context.WithCancel(redial.WithPatience(context.WithoutCancel(ctx), patience))
+	d.all = append(d.all, x)
+	d.running.Go(func() { d.run(ctx, x) })
+	return nil
+}
+
+func (d *downloads) run(ctx context.Context, x *download) {
+	defer close(x.ended)
+	defer d.node.Session(ctx).Hold(x.path.Root)()
+	err := d.fetch(ctx, x)
+	d.mu.Lock()
+	if x.tree, x.State, x.Error = nil, "failed", control.Explain(err); err == nil {
+		x.State, x.Done = "complete", 1
+	}
+	d.mu.Unlock()
+	if err == nil {
+		<-ctx.Done()
+	}
+}
+
+func (d *downloads) fetch(ctx context.Context, x *download) error {
+	tree, err := d.node.Get(ctx, x.path)
+	if err != nil {
+		return err
+	}
+	defer tree.Close()
+	e, err := tree.Next()
+	if err != nil {
+		return err
+	}
+	d.mu.Lock()
+	if x.tree, x.Folder = tree, e.Type == unixfs.TypeDir; !x.Folder {
+		x.Size = e.Size
+	}
+	d.mu.Unlock()
+	for ; err == nil; e, err = tree.Next() {
+		if e.Type == unixfs.TypeDir {
+			continue
+		}
+		if _, err := tree.WriteTo(io.Discard); err != nil {
+			return err
+		}
+	}
+	if err == io.EOF {
+		return nil
+	}
+	return err
+}
+
+type listed struct {
+	Downloads []status `json:"downloads"` // the newest first
+}
+
+func (d *downloads) list(context.Context, struct{}) (listed, error) {
+	d.mu.Lock()
+	var copies []download
+	for _, x := range slices.Backward(d.all) {
+		copies = append(copies, *x)
+	}
+	d.mu.Unlock()
+	out := listed{Downloads: []status{}}
+	for _, x := range copies {
+		if x.tree != nil {
+			p := x.tree.Progress()
+			if p.Phase != string(redial.PeerAway) {
+				x.State = string(redial.Moving)
+			}
+			if p.Leaves > 0 {
+				x.Done = float64(p.LeavesHere) / float64(p.Leaves)
+			} else if x.Size > 0 {
+				x.Done = min(1, float64(p.Bytes)/float64(x.Size))
+			}
+		}
+		out.Downloads = append(out.Downloads, x.status)
+	}
+	return out, nil
+}
+
+// remove stops a download and turns its blocks into cache.
+func (d *downloads) remove(ctx context.Context, in struct{ Ref string }) (struct{}, error) {
+	d.mu.Lock()
+	x := d.drop(in.Ref)
+	d.mu.Unlock()
+	if x != nil {
+		<-x.ended // the node records an unfinished download as the fetch ends
+	}
+	p, err := unixfs.ParsePath(in.Ref)
+	if err == nil && len(p.Segments) == 0 {
+		err = d.node.RemoveDownload(ctx, p.Root)
+	}
+	if errors.Is(err, node.ErrNoDownload) {
+		err = nil
+	}
+	return struct{}{}, err
+}
+
+func (d *downloads) close() {
+	d.mu.Lock()
+	d.closed = true
+	for _, x := range d.all {
+		x.cancel()
+	}
+	d.mu.Unlock()
+	d.running.Wait()
+}
+
+// index and drop need mu.
+func (d *downloads) index(ref string) int {
+	return slices.IndexFunc(d.all, func(x *download) bool { return x.Ref == ref })
+}
+
+func (d *downloads) drop(ref string) (x *download) {
+	if i := d.index(ref); i >= 0 {
+		x = d.all[i]
+		x.cancel()
+		d.all = slices.Delete(d.all, i, i+1)
+	}
+	return x
+}

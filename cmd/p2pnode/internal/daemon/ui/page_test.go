@@ -1,0 +1,250 @@
+package ui_test
+
+import (
+	"archive/zip"
+	"bytes"
+	"crypto/rand"
+	"io/fs"
+	"net/http/httptest"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/p2pnode/p2pnode/cmd/p2pnode/internal/daemon/ui"
+	"github.com/p2pnode/p2pnode/control"
+	"github.com/p2pnode/p2pnode/crdt"
+	"github.com/p2pnode/p2pnode/internal/testbed"
+	"github.com/p2pnode/p2pnode/node"
+)
+
+// A user is a browser on the page of a real node. Its downloads go to folder.
+type user struct {
+	*browser
+	node   *node.Node
+	server *httptest.Server
+	faults *faults
+	width  int
+	folder string
+}
+
+func newNode(t *testing.T) *node.Node {
+	n, err := node.Open(t.Context(), node.Options{Repo: t.TempDir(), Network: "test", NoMDNS: true, Listen: []string{"/ip4/127.0.0.1/tcp/0"}})
+	must(t, err)
+	t.Cleanup(func() { n.Close() })
+	return n
+}
+
+func newUser(t *testing.T, width int, scheme string) user {
+	u := user{browser: newBrowser(t), width: width, folder: t.TempDir(), node: newNode(t)}
+	page, err := ui.New(u.node, control.New(u.node, control.Options{Token: "token", Status: control.Status{Network: "test"}}), "token")
+	must(t, err)
+	t.Cleanup(page.Close)
+	u.faults = &faults{page: page, abandoned: make(chan struct{})}
+	u.server = httptest.NewServer(u.faults)
+	t.Cleanup(u.server.Close)
+	u.call("Emulation.setDeviceMetricsOverride", object{"width": width, "height": 800, "deviceScaleFactor": 1, "mobile": width < 500})
+	u.call("Emulation.setEmulatedMedia", object{"features": []object{{"name": "prefers-color-scheme", "value": scheme}}})
+	u.call("Browser.setDownloadBehavior", object{"behavior": "allow", "downloadPath": u.folder})
+	u.open(u.server.URL)
+	u.see("#error", "p2pnode ui")
+	u.open(u.server.URL + page.Link())
+	u.see("nav a[aria-current]", "Transfers")
+	return u
+}
+
+// look takes a screenshot, and checks that nothing is wider than the screen.
+func (u user) look(name string) {
+	u.t.Helper()
+	if got := u.eval("document.documentElement.scrollWidth").(float64); got > float64(u.width) {
+		u.t.Errorf("%s is %v pixels wide, the screen %d", name, got, u.width)
+	}
+	u.screenshot(name)
+}
+
+func (u user) visit(view string) {
+	u.enter(`nav a[href="#/`+view+`"]`, "")
+	u.see("#"+view+"-view", "")
+}
+
+// ticket reads the dialog of a ticket and closes it.
+func (u user) ticket() string {
+	u.t.Helper()
+	u.see("#ticket-facts", "On this machine only")
+	u.see("#qr", "")
+	u.look("ticket")
+	text := u.copy("#copy-ticket")
+	u.press("Escape")
+	return text
+}
+
+// saved waits for a download of the browser.
+func (u user) saved(name string) []byte {
+	for { // patience ends this
+		if data, _ := os.ReadFile(filepath.Join(u.folder, name)); len(data) > 0 {
+			return data
+		}
+		u.eval("new Promise((done) => setTimeout(done, 50))")
+	}
+}
+
+func noise(size int) []byte {
+	data := make([]byte, size)
+	rand.Read(data)
+	return data
+}
+
+func file(t *testing.T, name string, data []byte) string {
+	path := filepath.Join(t.TempDir(), name)
+	must(t, os.WriteFile(path, data, 0o600))
+	return path
+}
+
+// TestPage has a desktop and a phone-sized page work together, mostly by keyboard.
+func TestPage(t *testing.T) {
+	testbed.Long(t)
+	desk, phone := newUser(t, 1280, "light"), newUser(t, 360, "dark")
+	sendFolder(t, desk, phone)
+	withdraw(t, phone, desk)
+	editTogether(t, desk, phone)
+	typeWithoutDaemon(desk)
+	changeMembers(t, desk, phone)
+	chooseTerms(t, desk)
+	createUnencrypted(desk)
+	cancelUpload(t, phone)
+	waitAndRetry(t, desk, phone)
+	pinAndUnpin(t, phone)
+	desk.until(`!/no peer is connected/i.test(document.querySelector("#health").innerText)`)
+	desk.visit("node")
+	desk.see("#identity", desk.node.ID().String())
+	desk.see("#peers", "direct")
+	desk.see("#storage-text", "B used")
+	desk.see("#doctor", "disk")
+	desk.look("node")
+	desk.open(desk.server.URL) // the tab has the token
+	desk.see("#shares", "album")
+	desk.server.Close()
+	desk.see("#error", "does not answer")
+}
+
+func sendFolder(t *testing.T, from, to user) {
+	album, name, data := filepath.Join(t.TempDir(), "album"), "<i>Été & "+strings.Repeat("long", 30)+".html", noise(3<<20)
+	for path, content := range map[string][]byte{"inner/" + name: data, "repo/key": nil, "repo/version": nil} {
+		must(t, os.MkdirAll(filepath.Dir(filepath.Join(album, path)), 0o700))
+		must(t, os.WriteFile(filepath.Join(album, path), content, 0o600))
+	}
+	from.drop(album)
+	from.see("#added", "without repo/")
+	from.enter("#shares [data-key=Show]", "")
+	ticket := from.ticket()
+	to.enter("#ticket", "> p2pnode get "+ticket)
+	to.enter("#downloads [data-key=Save]", "")
+	got := to.saved("album.zip")
+	archive, err := zip.NewReader(bytes.NewReader(got), int64(len(got)))
+	must(t, err)
+	if inner, err := fs.ReadFile(archive, "album/inner/"+name); !bytes.Equal(inner, data) || len(archive.File) != 3 {
+		t.Errorf("the zip has %d entries and a file of %d bytes: %v", len(archive.File), len(inner), err)
+	}
+	to.see("#total-down", "3.1 MB")
+	if !to.focused("#downloads [data-key=Save]") || !from.focused("#shares [data-key=Show]") {
+		t.Error("a refresh or a dialog took the focus")
+	}
+	to.look("received")
+	to.enter("#downloads [data-key=Browse]", "")
+	to.enter("#entries .link", "")
+	to.see("#entries", name)
+	to.look("browse")
+	to.press("Escape")
+	for pin, err := range to.node.Pins(t.Context()) {
+		t.Errorf("a download made a public pin: %+v, %v", pin, err)
+	}
+	for s, err := range from.node.Shares(t.Context()) {
+		if err != nil || s.Public || s.Legacy {
+			t.Errorf("the share is not private: %+v, %v", s, err)
+		}
+	}
+}
+
+func withdraw(t *testing.T, from, to user) {
+	from.drop(file(t, "page.html", []byte("<script>alert(1)</script>")))
+	to.enter("#ticket", from.ticket())
+	to.enter("#downloads [data-key=Save]", "")
+	if got := string(to.saved("page.html")); got != "<script>alert(1)</script>" {
+		t.Errorf("saved %q", got)
+	}
+	from.drop(file(t, "secret.txt", []byte("secret")))
+	ticket := from.ticket()
+	from.enter("#shares li:first-child [data-key=Withdraw]", "")
+	from.enter("#yes", "")
+	from.see("#shares li:only-child", "page.html")
+	to.enter("#ticket", ticket)
+	to.see("#downloads .error", "withdrawn")
+	to.enter("#ticket", ticket[:60])
+	to.see("#receive .hint", "copy")
+	to.look("errors")
+	to.eval(`document.querySelector("#ticket").value = ""`)
+}
+
+func editTogether(t *testing.T, owner, guest user) {
+	owner.visit("documents")
+	owner.enter("#doc-name", "notes")
+	storeRecoveryKey(t, owner)
+	owner.enter("textarea", "🙂 one")
+	owner.see("#docs", "3 commits") // the members, a key and the edit
+	owner.eval(`document.querySelector("#role").value = "write"`)
+	owner.enter("#invite button", "")
+	guest.enter("#ticket", owner.ticket())
+	guest.enter("#join-name", "theirs")
+	guest.see("#members", "write")
+	guest.see("textarea", "🙂 one\n")
+
+	// The guest's next request waits until its node has an edit of the owner.
+	guest.see("textarea:not([readonly])", "")
+	guest.eval(`{ const real = fetch, gate = new Promise((open) => { window.release = open; }); window.fetch = async (...a) => (await gate, real(...a)); 0 }`)
+	guest.tabTo("textarea")
+	guest.eval("document.activeElement.setSelectionRange(99, 99)")
+	guest.write("two")
+	docs, err := owner.node.Docs()
+	must(t, err)
+	head, err := docs.Docs()[0].Update(t.Context(), func(tx *crdt.Tx) error { tx.Text("body").Insert(2, "zero "); return nil })
+	must(t, err)
+	docs, err = guest.node.Docs()
+	must(t, err)
+	must(t, docs.Docs()[0].Wait(t.Context(), head))
+	guest.eval("release()")
+	guest.see("textarea", "🙂 zero one\ntwo")
+	guest.write("!") // the caret has moved with its text
+	owner.see("textarea", "🙂 zero one\ntwo!")
+	owner.look("document")
+	guest.look("document-phone")
+}
+
+func pinAndUnpin(t *testing.T, u user) {
+	want, err := u.node.Add(t.Context(), strings.NewReader("1"), node.AddOptions{OnlyHash: true})
+	must(t, err)
+	u.visit("pins")
+	u.drop(file(t, "first.txt", []byte("1")), file(t, "second.txt", []byte("2")))
+	u.see("#kept", "second.txt")
+	u.look("pins")
+	u.enter("#filter", "FIRST")
+	u.enter("#kept li:only-child .link", "")
+	u.see("#entries", "A file of 1 B")
+	u.press("Escape")
+	if got := u.copy(`#kept [data-key="Copy CID"]`); got != want.Cid.String() {
+		t.Errorf("copied %v, want %s", got, want.Cid)
+	}
+	u.enter("#kept [data-key=Unpin]", "")
+	u.enter("#yes", "")
+	u.see("#kept", "No match")
+}
+
+func TestPageWarnsOfSecretsAndFollowsAPath(t *testing.T) {
+	testbed.Long(t)
+	u := newUser(t, 1280, "light")
+	u.drop(filepath.Dir(file(t, ".env", []byte("TOKEN=1"))))
+	u.see("#added", "/.env, which may contain secrets")
+	u.enter("#shares [data-key=Show]", "")
+	u.enter("#ticket", u.ticket()+"/.env")
+	u.see("#downloads", ".env")
+	u.see("#downloads", "7 B")
+}

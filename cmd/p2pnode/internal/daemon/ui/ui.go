@@ -1,0 +1,86 @@
+// Package ui is the daemon's web page: static files that need no build and load nothing from other servers.
+//
+// The page uses the control API. Routes below /ui/ add what a browser cannot do with that alone: downloads
+// that outlive a tab, links that save a file, QR codes, and merging a typed text with the edits of peers.
+// All need the API's token, which the page gets in exchange for a key in its address.
+//
+// Invariant: a key works once. An address ends up in the browser's command line and history, where
+// other users of the machine may read it; the token never does.
+package ui
+
+import (
+	"embed"
+	"io"
+	"io/fs"
+	"net/http"
+
+	"github.com/p2pnode/p2pnode/internal/doc/mirrorcache"
+	"github.com/p2pnode/p2pnode/node"
+)
+
+//go:embed page
+var files embed.FS
+
+// policy restricts the page to its own files and server, and keeps it out of frames. Trusted Types make
+// the browser refuse every assignment of a string as HTML.
+const policy = "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self' data:; connect-src 'self'; " +
+	"base-uri 'none'; form-action 'none'; frame-ancestors 'none'; require-trusted-types-for 'script'"
+
+// Page serves the page, its routes below /ui/, and the control API below /api/.
+type Page struct {
+	http.Handler
+	tokens    keys[string]
+	token     string
+	downloads *downloads
+}
+
+// New makes the page of a node whose control API demands token. Close must be called.
+func New(n *node.Node, api http.Handler, token string) (*Page, error) {
+	page, err := fs.Sub(files, "page")
+	if err != nil {
+		return nil, err
+	}
+	mux := http.NewServeMux()
+	p := &Page{Handler: mux, token: token, downloads: &downloads{node: n}}
+	uploads, saves, docs := &answers{token: token}, &saves{node: n}, documents{n, new(mirrorcache.Cache)}
+	mux.Handle("/api/", uploads.record(api))
+	mux.HandleFunc("GET /answer/{id}", uploads.serve)
+	mux.HandleFunc("POST /token", p.redeem)
+	mux.HandleFunc("GET /save/{key}", saves.serve)
+	mux.Handle("POST /ui/save", route(token, saves.link))
+	mux.Handle("POST /ui/describe", route(token, saves.describe))
+	mux.Handle("POST /ui/sensitive", route(token, sensitive))
+	mux.Handle("POST /ui/qr", route(token, qrCode))
+	mux.Handle("POST /ui/downloads/add", route(token, p.downloads.add))
+	mux.Handle("POST /ui/downloads/ls", route(token, p.downloads.list))
+	mux.Handle("POST /ui/downloads/rm", route(token, p.downloads.remove))
+	mux.Handle("POST /ui/downloads/retry", route(token, p.downloads.retry))
+	mux.Handle("POST /ui/doc/outline", route(token, docs.outline))
+	mux.Handle("POST /ui/doc/sync", route(token, docs.sync))
+	static := http.FileServerFS(page)
+	mux.HandleFunc("/", func(w http.ResponseWriter, r *http.Request) {
+		h := w.Header()
+		h.Set("Content-Security-Policy", policy)
+		h.Set("Referrer-Policy", "no-referrer")
+		h.Set("X-Content-Type-Options", "nosniff")
+		h.Set("Cache-Control", "no-cache") // an upgrade changes the files
+		static.ServeHTTP(w, r)
+	})
+	return p, nil
+}
+
+// Link returns a path, with a new key, that opens the page once.
+func (p *Page) Link() string { return "/#" + p.tokens.issue(p.token) }
+
+// Close ends the page's downloads and waits for them.
+func (p *Page) Close() { p.downloads.close() }
+
+func (p *Page) redeem(w http.ResponseWriter, r *http.Request) {
+	token, ok := p.tokens.use(bearer(r))
+	if !ok {
+		http.Error(w, "unknown or used key: run p2pnode ui", http.StatusForbidden)
+		return
+	}
+	w.Header().Set("Cache-Control", "no-store")
+	io.WriteString(w, token)
+}

@@ -1,0 +1,95 @@
+package scan
+
+import (
+	"archive/tar"
+	"context"
+	"fmt"
+	"io"
+	"os"
+	"path"
+	"strings"
+
+	"github.com/p2pnode/p2pnode/cmd/p2pnode/internal/scan/ignore"
+	"github.com/p2pnode/p2pnode/internal/base/ctxio"
+)
+
+// Source is a file, folder or stream that the user has named.
+type Source struct {
+	Name   string         // in a bundle
+	Path   string         // without symbolic links; "" for a stream
+	Stream io.Reader      // such as standard input; only in a bundle
+	Ignore ignore.Options // what to leave out below Path
+}
+
+// PackBundle writes a folder whose entries are the sources, which must have distinct names.
+func (p *Packer) PackBundle(ctx context.Context, t *tar.Writer, sources []Source) error {
+	if err := t.WriteHeader(&tar.Header{Name: ".", Typeflag: tar.TypeDir, Format: tar.FormatPAX}); err != nil {
+		return err
+	}
+	for _, s := range sources {
+		pack := p.PackSource
+		if s.Stream != nil {
+			pack = p.stream
+		}
+		if err := pack(ctx, t, s); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// stream packs a stream as a file. A tar needs the size first, so the bytes pass through a temporary file.
+func (p *Packer) stream(ctx context.Context, t *tar.Writer, s Source) error {
+	f, err := os.CreateTemp("", "p2pnode-bundle-")
+	if err != nil {
+		return fmt.Errorf("buffer %s: %w", s.Name, err)
+	}
+	if os.Remove(f.Name()) != nil { // Windows cannot remove an open file
+		defer os.Remove(f.Name())
+	}
+	defer f.Close()
+	size, err := io.Copy(f, counted{ctxio.Reader(ctx, s.Stream), p.o.OnRead})
+	if err != nil {
+		return fmt.Errorf("buffer %s in %s: %w", s.Name, os.TempDir(), err)
+	}
+	if err := t.WriteHeader(&tar.Header{Name: s.Name, Typeflag: tar.TypeReg, Size: size, Format: tar.FormatPAX}); err != nil {
+		return err
+	}
+	_, err = io.CopyBuffer(t, io.NewSectionReader(f, 0, size), p.buf)
+	return err
+}
+
+// Distinct numbers the repeated ones among names, as in "notes (2).txt". Names that differ only in case
+// count as repeated, since many receivers cannot keep both. A name that occurs once never changes.
+func Distinct(names []string) []string {
+	taken := make(map[string]bool, len(names))
+	for _, name := range names {
+		taken[strings.ToLower(name)] = true
+	}
+	last := make(map[string]int, len(names)) // the highest number given to each name
+	distinct := make([]string, len(names))
+	for i, name := range names {
+		key := strings.ToLower(name)
+		distinct[i] = name
+		if last[key] == 0 {
+			last[key] = 1
+			continue
+		}
+		stem, ext := SplitName(name)
+		for taken[strings.ToLower(distinct[i])] {
+			last[key]++
+			distinct[i] = fmt.Sprintf("%s (%d)%s", stem, last[key], ext)
+		}
+		taken[strings.ToLower(distinct[i])] = true
+	}
+	return distinct
+}
+
+// SplitName cuts a name before its extension. A leading dot starts none, and ".tar.gz" is one.
+func SplitName(name string) (stem, ext string) {
+	stem = strings.TrimSuffix(strings.TrimSuffix(name, path.Ext(name)), ".tar")
+	if stem == "" {
+		return name, ""
+	}
+	return stem, name[len(stem):]
+}

@@ -1,0 +1,101 @@
+package ignore
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"strings"
+
+	"github.com/p2pnode/p2pnode/internal/fsio/textfile"
+)
+
+// fileSizeMax bounds a file of patterns, in bytes: real ones have a few thousand.
+const fileSizeMax = 4 << 20
+
+// readPatterns reads a file in the format of .gitignore. A missing file has no patterns. An unreadable
+// one is an error, since the files that it names would be sent.
+func readPatterns(file string, report *Report) (patterns []pattern, err error) {
+	text, err := readText(file)
+	if err != nil {
+		return nil, fmt.Errorf("read ignore rules: %w", err)
+	}
+	for i, line := range strings.Split(text, "\n") {
+		if line = trimSpaces(strings.TrimSuffix(line, "\r")); line == "" || line[0] == '#' {
+			continue
+		}
+		p, err := compile(line)
+		if err == nil {
+			patterns, err = append(patterns, p), textfile.Check(line) // names may have the same encoding
+		} else {
+			err = fmt.Errorf("skipped: %w", err)
+		}
+		if err != nil {
+			report.warn(fmt.Sprintf("%s: line %d: %v", file, i+1, err))
+		}
+	}
+	return patterns, nil
+}
+
+// readText returns a regular file's text, and "" if there is no such file.
+func readText(file string) (string, error) {
+	info, err := os.Stat(file)
+	if errors.Is(err, fs.ErrNotExist) || err == nil && !info.Mode().IsRegular() {
+		return "", nil
+	}
+	if err != nil {
+		return "", err
+	}
+	if info.Size() > fileSizeMax {
+		return "", fmt.Errorf("%s is larger than %d bytes", file, fileSizeMax)
+	}
+	text, err := os.ReadFile(file)
+	if text = textfile.Decode(text); bytes.IndexByte(text, 0) >= 0 {
+		return "", fmt.Errorf("%s contains NUL bytes, probably from mixed encodings: save it as UTF-8", file)
+	}
+	return string(text), err
+}
+
+// trimSpaces removes the trailing spaces that no backslash escapes.
+func trimSpaces(line string) string {
+	trimmed := strings.TrimRight(line, " ")
+	if backslashes := len(trimmed) - len(strings.TrimRight(trimmed, `\`)); backslashes%2 == 1 && trimmed != line {
+		return trimmed + " "
+	}
+	return trimmed
+}
+
+// gitFolder returns the folder with the shared files of the repository whose top is dir; "" if dir is no
+// such top. In a submodule or a linked worktree, .git is a file that names the folder.
+func gitFolder(dir string) string {
+	git := filepath.Join(dir, gitName)
+	info, err := os.Stat(git)
+	if err != nil {
+		return ""
+	}
+	if !info.IsDir() {
+		git = follow(git, "gitdir: ")
+	}
+	if info, err := os.Stat(git); err != nil || !info.IsDir() {
+		return ""
+	}
+	if common := follow(filepath.Join(git, "commondir"), ""); common != "" {
+		return common
+	}
+	return git
+}
+
+// follow returns the path that stands in a file behind prefix; "" if there is none.
+func follow(file, prefix string) string {
+	text, err := readText(file)
+	to, ok := strings.CutPrefix(strings.TrimSpace(text), prefix)
+	switch {
+	case err != nil || !ok || to == "":
+		return ""
+	case filepath.IsAbs(to):
+		return to
+	}
+	return filepath.Join(filepath.Dir(file), to)
+}

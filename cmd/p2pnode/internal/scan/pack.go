@@ -1,0 +1,264 @@
+// Package scan writes a folder as a tar while other programs may be changing it.
+//
+// It stores no blocks and follows no symbolic links.
+//
+// Invariant: no repo and no copy of the node's private key is packed, and each omission is recorded.
+package scan
+
+import (
+	"archive/tar"
+	"context"
+	"errors"
+	"io"
+	"io/fs"
+	"os"
+	"path"
+	"path/filepath"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/p2pnode/p2pnode/internal/fsio/infile"
+	"github.com/p2pnode/p2pnode/internal/fsio/outfile"
+)
+
+// copySize is what is read at once, in bytes.
+const copySize = 1 << 20
+
+// Options says how to pack. The zero value records names and content alone.
+type Options struct {
+	// Private knows the repo in use. Other repos are left out without it too.
+	Private Private
+	// Mode and Mtime record permissions and modification times.
+	Mode, Mtime bool
+	// Started is when the user asked. An older file that is removed before its turn has Vanished.
+	Started time.Time
+	// OnLeftOut is called at once with each name that is left out. Default: nothing.
+	OnLeftOut func(name, why string)
+	// OnRead is called with each number of bytes read of files. Default: nothing.
+	OnRead func(bytes int)
+}
+
+// LeftOut is what a tar lacks of its folder, and what it perhaps should lack.
+type LeftOut struct {
+	Names    []string
+	Vanished bool // one of them was there at Options.Started, and was removed meanwhile
+
+	// Excluded are the paths that Source.Ignore left out. They are not among Names.
+	Excluded []string
+	// Sensitive are the packed paths that often hold secrets: .git, .env and .env.*.
+	Sensitive []string
+	// Programs counts the executable files that were packed without their mode.
+	Programs int
+}
+
+// Packer writes a file, a folder or a bundle of them as a tar.
+type Packer struct {
+	// Lend, if set before packing, writes the entry of each regular file without its bytes, and closes the file.
+	Lend func(*tar.Header, *os.File) error
+
+	o   Options
+	buf []byte
+
+	mu   sync.Mutex // guards left: a tree is packed while its answer is read
+	left LeftOut
+}
+
+// New returns a Packer.
+func New(o Options) *Packer {
+	if o.OnLeftOut == nil {
+		o.OnLeftOut = func(string, string) {}
+	}
+	if o.OnRead == nil {
+		o.OnRead = func(int) {}
+	}
+	return &Packer{o: o, buf: make([]byte, copySize)}
+}
+
+// leaveOut reports every omission: a user who keeps the folder by its CID must know what it lacks.
+func (p *Packer) leaveOut(name, why string) {
+	p.o.OnLeftOut(name, why)
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.left.Names = append(p.left.Names, name)
+}
+
+// vanish leaves out what was there when its folder was read. Files that come and go while the
+// folder is in use are no loss: only what is older than the command should be in it.
+func (p *Packer) vanish(name string, d fs.DirEntry) {
+	p.leaveOut(name, "it was removed during the scan")
+	l, ok := d.(listed)
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if ok && !l.changed.IsZero() && l.changed.Before(p.o.Started) {
+		p.left.Vanished = true
+	}
+}
+
+// LeftOut returns what was left out so far. It may be called during Pack.
+func (p *Packer) LeftOut() LeftOut {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.left
+}
+
+// exclude records a path that the user's rules leave out.
+func (p *Packer) exclude(name string) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.left.Excluded = append(p.left.Excluded, name)
+}
+
+// remark records a packed entry that the user may want to hear of.
+func (p *Packer) remark(name string, info fs.FileInfo) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if IsSensitive(info.Name(), info.IsDir()) {
+		p.left.Sensitive = append(p.left.Sensitive, name)
+	}
+	if !p.o.Mode && IsProgram(info) && !strings.Contains(filepath.ToSlash(name), "/.git/") { // every .git has sample hooks
+		p.left.Programs++
+	}
+}
+
+// IsProgram reports whether a file is executable.
+func IsProgram(info fs.FileInfo) bool { return info.Mode().IsRegular() && info.Mode()&0o100 != 0 }
+
+// Size returns the bytes of all files of s, as far as they can be seen; 0 for a stream.
+func (p *Packer) Size(s Source) (total int64) {
+	p.eachFile(s, func(_ string, info fs.FileInfo) { total += info.Size() })
+	return total
+}
+
+// Pack writes root, named ".", and all below it. It fails with infile.ErrChanged if a file shrinks or is
+// rewritten while it is read.
+func (p *Packer) Pack(ctx context.Context, t *tar.Writer, root string) error {
+	return p.PackSource(ctx, t, Source{Path: root})
+}
+
+// PackSource is Pack for the path of s, under its name if it has one, and without what its rules exclude.
+func (p *Packer) PackSource(ctx context.Context, t *tar.Writer, s Source) error {
+	root := s.Path
+	private := func(name string) { p.leaveOut(name, "it holds the private key of a node") }
+	return p.walk(s, p.exclude, private, func(name string, d os.DirEntry, err error) error {
+		if err := context.Cause(ctx); err != nil {
+			return err
+		}
+		if err == nil {
+			rel, _ := filepath.Rel(root, name) // it begins with root
+			err = p.entry(t, name, path.Join(s.Name, filepath.ToSlash(rel)), d)
+		}
+		if errors.Is(err, fs.ErrNotExist) && name != root {
+			p.vanish(name, d)
+			return nil
+		}
+		return err
+	})
+}
+
+// walk visits the entries of s that are neither excluded nor private.
+func (p *Packer) walk(s Source, excluded, private func(name string), visit fs.WalkDirFunc) error {
+	return walkListed(s.Path, s.excluding(excluded, p.o.Private.without(private, visit)))
+}
+
+func (p *Packer) entry(t *tar.Writer, name, rel string, d os.DirEntry) error {
+	info, err := d.Info()
+	if err != nil {
+		return err
+	}
+	h := &tar.Header{Name: rel, Format: tar.FormatPAX}
+	if p.o.Mode {
+		h.Mode = int64(info.Mode().Perm())
+	}
+	if p.o.Mtime {
+		h.ModTime = info.ModTime().Round(time.Nanosecond)
+	}
+	p.remark(name, info)
+	switch {
+	case d.IsDir() && outfile.IsStage(d.Name()) && rel != ".":
+		p.leaveOut(name, "it belongs to a running or interrupted get")
+		return fs.SkipDir
+	case d.Type().IsRegular() && outfile.IsTemp(d.Name()) && rel != ".":
+		p.leaveOut(name, "it belongs to a running or interrupted get")
+		return nil
+	case d.Type().IsRegular():
+		return p.file(t, name, h)
+	case d.IsDir():
+		h.Typeflag = tar.TypeDir
+	case d.Type()&os.ModeSymlink != 0:
+		h.Typeflag, h.Mode = tar.TypeSymlink, 0
+		if h.Linkname, err = os.Readlink(name); err != nil {
+			return err
+		}
+	default:
+		p.leaveOut(name, "not a file, directory or symbolic link")
+		return nil
+	}
+	return t.WriteHeader(h)
+}
+
+// file packs a regular file, or fails if it shrinks or is rewritten meanwhile.
+func (p *Packer) file(t *tar.Writer, name string, h *tar.Header) error {
+	f, err := os.Open(name)
+	if err != nil {
+		return err
+	}
+	if p.Lend != nil {
+		return p.Lend(h, f)
+	}
+	defer f.Close()
+	r, err := infile.NewReader(f)
+	if err != nil {
+		return err
+	}
+	// The header needs the size first, and only reading shows that of a generated file.
+	n, err := io.ReadFull(r, p.buf)
+	whole := err == io.EOF || err == io.ErrUnexpectedEOF // a file's own errors are PathErrors
+	h.Typeflag, h.Size = tar.TypeReg, r.Size()
+	if whole {
+		h.Size, err = int64(n), nil
+	} else if err == nil && h.Size < int64(n) {
+		h.Size, err = sizeOf(name)
+	}
+	if err != nil {
+		return err
+	}
+	if err := t.WriteHeader(h); err != nil {
+		return err
+	}
+	p.o.OnRead(n)
+	if _, err := t.Write(p.buf[:n]); err != nil || whole {
+		return err
+	}
+	rest := h.Size - int64(n)
+	copied, err := io.CopyBuffer(struct{ io.Writer }{t}, counted{io.LimitReader(r, rest), p.o.OnRead}, p.buf)
+	if err != nil {
+		return err
+	}
+	if copied < rest {
+		return &fs.PathError{Op: "read", Path: name, Err: infile.ErrChanged}
+	}
+	return r.Check()
+}
+
+// counted reports the bytes that are read.
+type counted struct {
+	r      io.Reader
+	onRead func(int)
+}
+
+func (c counted) Read(p []byte) (int, error) {
+	n, err := c.r.Read(p)
+	c.onRead(n)
+	return n, err
+}
+
+// sizeOf counts the bytes of a file whose system says less than there is, as that of /proc does.
+func sizeOf(name string) (int64, error) {
+	f, err := os.Open(name)
+	if err != nil {
+		return 0, err
+	}
+	defer f.Close()
+	return io.Copy(io.Discard, f)
+}

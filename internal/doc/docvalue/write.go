@@ -1,0 +1,234 @@
+package docvalue
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"unicode/utf8"
+
+	"github.com/p2pnode/p2pnode/crdt"
+	"github.com/p2pnode/p2pnode/crdt/commit"
+	"github.com/p2pnode/p2pnode/internal/base/ranked"
+)
+
+// Edit is an edited copy of a version, and the document that it is to be written to.
+type Edit struct {
+	Version []commit.ID
+	Base    *Node // the root at Version
+	Draft   *Node // the edited copy of Base
+	Now     *Node // the root that the Tx edits
+
+	// Undoable makes the deleted items of lists and trees keep their content, hidden. An undo then brings back the item
+	// itself, with concurrent edits and cursors, instead of a copy.
+	Undoable bool
+}
+
+// Write makes the edits that turn Base into Draft. Whatever has arrived since Version is treated as concurrent with
+// them, and so is neither erased nor misplaced.
+func (e Edit) Write(tx *crdt.Tx) error {
+	return writer{version: e.Version, keys: tx.Keys, undoable: e.Undoable}.root(e.Base, e.Draft, e.Now)
+}
+
+// A writer edits one map of the document.
+type writer struct {
+	version  []commit.ID
+	keys     crdt.Keys
+	path     []string
+	undoable bool
+}
+
+func (w writer) below(key string) writer {
+	return writer{w.version, w.keys.Map(key), append(slices.Clip(w.path), key), w.undoable}
+}
+
+// holdsItems reports whether the map's children are a collection's items.
+func (w writer) holdsItems() bool {
+	n := len(w.path)
+	return n > 0 && collectionType(w.path[n-1]) != Absent && (n == 1 || collectionType(w.path[n-2]) == Absent) // else it is an ID
+}
+
+// root is children for a draft that may be no map.
+func (w writer) root(base, draft, now *Node) error {
+	if err := draft.Err(); err != nil {
+		return err
+	}
+	if draft == nil || draft.kind != commit.Map {
+		return fmt.Errorf("%w: a document must be an object, not %s", ErrValue, draft.Type())
+	}
+	return w.children(base, draft, now)
+}
+
+// children writes the differences between two maps. Any of the three may be nil.
+func (w writer) children(base, draft, now *Node) error {
+	differences := slices.Collect(ranked.Diff(base.below(), draft.below()))
+	cleared := make(map[string]bool)
+	for _, d := range differences {
+		switch key := d.Key.key; {
+		case crossesConversion(key, base, draft, now):
+			return fmt.Errorf("%s has changed, and is converted between an array and a list: %w", describe(w.below(key).path), crdt.ErrMissing)
+		case d.New != nil:
+		case d.Key.kind == commit.List && draft.first(key).Type() == List:
+			array := w.keys.List(key) // the list under the same key stays
+			array.Delete(0, array.Len())
+		default:
+			cleared[key] = w.remove(d.Key, d.Old, now.child(d.Key)) || cleared[key]
+		}
+	}
+	for _, d := range differences {
+		is := now.child(d.Key)
+		if cleared[d.Key.key] {
+			d.Old, is = nil, nil
+		}
+		if d.New == nil || w.holdsItems() && isLive(d.Old) && !isLive(is) {
+			continue // an item that was deleted meanwhile stays deleted
+		}
+		if w.holdsItems() && d.Old == nil && !isLive(d.New) && draft.register(d.Key.key, placeKey) != nil {
+			continue // the copy of a collection omits deleted items
+		}
+		if w.holdsItems() && isLive(d.New) && !isLive(is) {
+			w.keys.Remove(d.Key.key) // a new item shares nothing with a deleted one
+			d.Old, is = nil, nil
+		}
+		if err := w.write(d.Key.key, d.Old, d.New, is); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// crossesConversion reports whether writing a list would erase an array's later edits, or the reverse: a write clears
+// the other kinds under its key.
+func crossesConversion(key string, base, draft, now *Node) bool {
+	if base == now {
+		return false
+	}
+	array, list := name{key, commit.List}, name{key, commit.Map}
+	switch draft.first(key).Type() {
+	case List:
+		return now.child(array).Len() > 0 && !Equal(base.child(array), now.child(array))
+	case Array:
+		return now.child(list).Type() == List && !Equal(base.child(list), now.child(list))
+	}
+	return false
+}
+
+func isLive(item *Node) bool { return item.child(name{liveKey, commit.Register}) != nil }
+
+// remove removes as much of a child as the base had. It reports whether that has cleared the key.
+func (w writer) remove(at name, base, now *Node) (cleared bool) {
+	switch {
+	case now == nil:
+	case w.holdsItems() && w.undoable && collectionType(w.path[len(w.path)-1]) != Map:
+		// Not in a map: the content would show again in an item that is created concurrently under the same key.
+		if isLive(base) {
+			w.keys.Map(at.key).Register(liveKey).Clear()
+		}
+	case w.holdsItems() || Equal(base, now):
+		w.keys.Remove(at.key)
+		return true
+	case at.kind == commit.Map:
+		_ = w.below(at.key).children(base, nil, now) // only writes fail
+	case at.kind == commit.Text:
+		w.keys.Text(at.key).SpliceAt(w.version, crdt.Splice{Old: base.String()})
+	case at.kind == commit.List:
+		w.keys.List(at.key).SpliceAt(w.version, crdt.Splice{OldValues: base.Values()})
+	case at.kind == commit.Counter:
+		w.keys.Counter(at.key).Add(-base.value.(int64))
+	case at.kind == commit.Set:
+		for _, v := range base.Values() {
+			w.keys.Members(at.key).Remove(v)
+		}
+	}
+	return false
+}
+
+// write writes a new or changed child. base and now are nil or of draft's kind.
+func (w writer) write(key string, base, draft, now *Node) error {
+	if err := w.check(key, draft); err != nil {
+		return fmt.Errorf("%s: %w", describe(append(slices.Clip(w.path), key)), err)
+	}
+	switch draft.kind {
+	case commit.Map:
+		below := w.below(key)
+		if base == nil && below.holdsItems() || draft.children.Len() == 0 && (base == nil || base.children.Len() > 0) {
+			below.keys.Make()
+		}
+		return below.children(base, draft, now)
+	case commit.Text:
+		w.sequence(w.keys.Text(key), base, draft, now)
+	case commit.List:
+		w.sequence(w.keys.List(key), base, draft, now)
+	case commit.Counter, commit.GrowCounter:
+		w.counter(key, base, draft)
+	case commit.Register:
+		if !Equal(base, draft) {
+			w.keys.Set(key, draft.value)
+		}
+	default: // a set or multi-value register that was copied from elsewhere
+		w.keys.Remove(key)
+		w.sequence(w.keys.List(key), nil, New(Array).WithValues(draft.Values()), nil)
+	}
+	return nil
+}
+
+func (w writer) check(key string, draft *Node) error {
+	switch err := draft.Err(); {
+	case err != nil:
+		return err
+	case len(key) > commit.KeyMax || !utf8.ValidString(key):
+		return fmt.Errorf("%w: a key must be UTF-8 of at most %d bytes", limitError{}, commit.KeyMax)
+	case len(w.path) >= commit.DepthMax:
+		return fmt.Errorf("%w: values nest at most %d levels deep, and a list, tree or map of items counts as three", ErrValue, commit.DepthMax)
+	}
+	return nil
+}
+
+// sequence is a text or list in a Tx.
+type sequence interface {
+	Make()
+	SpliceAt(version []commit.ID, splices ...crdt.Splice)
+}
+
+func (w writer) sequence(s sequence, base, draft, now *Node) {
+	list, version := splices(base, draft), w.version
+	if base != nil && len(list) == 0 {
+		return
+	}
+	if base == now {
+		version = nil // the positions hold, even if the version is compacted by now
+	}
+	s.Make()
+	s.SpliceAt(version, list...)
+}
+
+func (w writer) counter(key string, base, draft *Node) {
+	was, _ := base.Scalar().(int64)
+	sum, counter := draft.value.(int64), w.keys.Counter
+	if draft.kind == commit.GrowCounter {
+		counter = w.keys.GrowCounter
+	}
+	switch difference := sum - was; {
+	case (difference > 0) != (sum > was): // it overflows
+		counter(key).Add(sum)
+		counter(key).Add(-(was / 2))
+		counter(key).Add(-(was - was/2))
+	case difference != 0 || base == nil:
+		counter(key).Add(difference)
+	}
+}
+
+// describe returns a path of package crdt as apps know it, without the keys that make up collections.
+func describe(keys []string) string {
+	var path []string
+	for i := 0; i < len(keys); i++ {
+		if collectionType(keys[i]) != Absent && i+1 < len(keys) {
+			path, i = append(path, keys[i+1]), i+2
+		} else {
+			path = append(path, keys[i])
+		}
+	}
+	return Describe(path)
+}
+
+// Describe returns a path for an error message.
+func Describe(path []string) string { return fmt.Sprintf("%.200q", "/"+strings.Join(path, "/")) }

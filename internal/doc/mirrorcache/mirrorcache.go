@@ -1,0 +1,169 @@
+// Package mirrorcache keeps the mirrors of documents open between requests, with what a client without state needs:
+// an undo history for each origin, and the attachments that are not yet part of the document.
+//
+// Invariant: a mirror is closed only while no request uses it, or when its document or node is gone.
+package mirrorcache
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/p2pnode/p2pnode/crdt/commit"
+	"github.com/p2pnode/p2pnode/crdt/replica"
+	"github.com/p2pnode/p2pnode/internal/doc/mirror"
+)
+
+const (
+	// docsMax bounds the open mirrors, each of which holds a whole document in memory.
+	docsMax = 64
+	// idleTimeout is how long a mirror stays open after its last request. An app that follows changes is never idle.
+	idleTimeout = 10 * time.Minute
+	// originsMax bounds the undo histories of a document.
+	originsMax = 64
+	// uploadsMax bounds the remembered attachments of a document.
+	uploadsMax = 1024
+)
+
+// ErrBusy means that all mirrors are in use.
+var ErrBusy = errors.New("too many documents are in use")
+
+// Cache holds open mirrors. The zero value is ready, and closing the node closes them. It is safe for concurrent use.
+type Cache struct {
+	mu   sync.Mutex
+	docs []*Doc // the most recently used last
+}
+
+// Doc is an open mirror.
+type Doc struct {
+	*mirror.Doc
+	Replica *replica.Doc
+
+	users int         // guarded by the cache's mu, as is idle
+	idle  *time.Timer // nil while it has users
+
+	mu        sync.Mutex
+	histories []history // the most recently used last
+	uploads   []commit.Blob
+}
+
+type history struct {
+	origin string
+	undoer *mirror.Undoer
+}
+
+// Open returns the mirror of a document whose edits author makes. Call release once when the request ends.
+func (c *Cache) Open(ctx context.Context, doc *replica.Doc, author commit.Author) (d *Doc, release func(), err error) {
+	if d = c.find(doc); d == nil {
+		m, err := mirror.Open(ctx, doc, author) // without mu: it loads the document
+		if err != nil {
+			return nil, nil, err
+		}
+		var surplus *mirror.Doc
+		if d, surplus = c.add(&Doc{Doc: m, Replica: doc}); surplus != nil {
+			surplus.Close()
+		}
+	}
+	if d == nil {
+		return nil, nil, fmt.Errorf("open %s: %w: the limit is %d", doc.ID(), ErrBusy, docsMax)
+	}
+	return d, func() { c.release(d) }, nil
+}
+
+func (c *Cache) find(doc *replica.Doc) *Doc {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.use(doc)
+}
+
+// use adds a user to a document's mirror, if it has one. mu is held.
+func (c *Cache) use(doc *replica.Doc) *Doc {
+	c.docs = slices.DeleteFunc(c.docs, func(d *Doc) bool { return d.Err() != nil })
+	i := slices.IndexFunc(c.docs, func(d *Doc) bool { return d.Replica == doc })
+	if i < 0 {
+		return nil
+	}
+	d := c.docs[i]
+	c.docs = append(slices.Delete(c.docs, i, i+1), d)
+	if d.users++; d.idle != nil {
+		d.idle.Stop()
+		d.idle = nil
+	}
+	return d
+}
+
+// add returns the mirror to use, or nil if there is no room, and one that must be closed, if any.
+func (c *Cache) add(fresh *Doc) (d *Doc, surplus *mirror.Doc) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if d := c.use(fresh.Replica); d != nil {
+		return d, fresh.Doc
+	}
+	if len(c.docs) >= docsMax {
+		i := slices.IndexFunc(c.docs, func(d *Doc) bool { return d.users == 0 })
+		if i < 0 {
+			return nil, fresh.Doc
+		}
+		c.docs[i].idle.Stop()
+		surplus = c.docs[i].Doc
+		c.docs = slices.Delete(c.docs, i, i+1)
+	}
+	c.docs, fresh.users = append(c.docs, fresh), 1
+	return fresh, surplus
+}
+
+func (c *Cache) release(d *Doc) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if d.users--; d.users > 0 {
+		return
+	}
+	var timer *time.Timer
+	timer = time.AfterFunc(idleTimeout, func() {
+		c.mu.Lock()
+		expired := d.idle == timer // else a request came while the timer fired
+		c.docs = slices.DeleteFunc(c.docs, func(other *Doc) bool { return expired && other == d })
+		c.mu.Unlock()
+		if expired {
+			d.Close()
+		}
+	})
+	d.idle = timer
+}
+
+// Undoer returns the undo history of an origin. A new origin displaces the one that was unused for longest.
+func (d *Doc) Undoer(origin string) *mirror.Undoer {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	h := history{origin: origin}
+	if i := slices.IndexFunc(d.histories, func(h history) bool { return h.origin == origin }); i >= 0 {
+		h = d.histories[i]
+		d.histories = slices.Delete(d.histories, i, i+1)
+	} else {
+		h.undoer = d.NewUndoer(origin, mirror.UndoPause)
+	}
+	d.histories = push(d.histories, h, originsMax)
+	return h.undoer
+}
+
+// AddUpload remembers an attachment, whose key a client never gets. A new one displaces the oldest.
+func (d *Doc) AddUpload(b commit.Blob) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	d.uploads = push(d.uploads, b, uploadsMax)
+}
+
+// Uploads returns the remembered attachments.
+func (d *Doc) Uploads() []commit.Blob {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	return slices.Clone(d.uploads)
+}
+
+// push appends to a list, and drops its first element if it is full.
+func push[T any](list []T, v T, limit int) []T {
+	return append(slices.Delete(list, 0, max(0, len(list)+1-limit)), v)
+}

@@ -1,0 +1,200 @@
+// Package outfile writes output files atomically.
+//
+// A new file appears complete or not at all, with the Protection of the file that it replaces. Targets
+// that cannot be replaced are written in place: devices, pipes, mount points, and files in folders that allow no new
+// entries. A symbolic link is followed if the user named it. The package is not meant for growing files such as logs
+// and databases.
+//
+// Invariant: a target that is not a regular file is never replaced.
+package outfile
+
+import (
+	"crypto/rand"
+	"errors"
+	"io"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"strings"
+	"syscall"
+
+	"github.com/p2pnode/p2pnode/internal/base/errno"
+)
+
+const (
+	// TempPrefix begins the names of files that are being written.
+	TempPrefix = ".p2pnode-part-"
+	// TempSuffixSize is the length of what follows it, in bytes.
+	TempSuffixSize = 10
+)
+
+// Options say how a file is written. The zero value works.
+type Options struct {
+	// Mode are the permissions, from which the umask takes. 0 means those of the file
+	// that is replaced, or NewMode.
+	Mode fs.FileMode
+	// NewMode are the permissions where no file is replaced; 0 means 0o666. The umask
+	// takes from them too.
+	NewMode fs.FileMode
+	// FolderOwner gives a new file that root writes to whom the folder belongs to: for
+	// what others than root must be able to use.
+	FolderOwner bool
+}
+
+// File is a file on its way to its name. Commit puts it there, Close gives up what was
+// not committed.
+type File struct {
+	*os.File
+	o    Options
+	root *os.Root // the folder; nil if the file is written in place
+	name string
+	temp string      // the name until Commit
+	old  fs.FileInfo // the regular file that is replaced; or nil
+}
+
+// Create begins the file at path, as a user has named it: links are followed, and devices
+// and pipes written to.
+func Create(path string, o Options) (*File, error) {
+	info, err := os.Stat(path)
+	if err == nil && info.IsDir() {
+		return nil, &fs.PathError{Op: "write", Path: path, Err: syscall.EISDIR}
+	}
+	if err == nil && !info.Mode().IsRegular() {
+		return openInPlace(path, o)
+	}
+	real, err := Follow(path)
+	if err != nil {
+		return nil, err
+	}
+	root, err := os.OpenRoot(filepath.Dir(real))
+	if err != nil {
+		return nil, err
+	}
+	f := &File{o: o, root: root, old: info, name: filepath.Base(real), temp: TempPrefix + rand.Text()[:TempSuffixSize]}
+	// The owner may write until Commit, which takes away what is too much.
+	if f.File, err = root.OpenFile(f.temp, os.O_WRONLY|os.O_CREATE|os.O_EXCL, f.mode()|0o600); err == nil {
+		return f, nil
+	}
+	if root.Close(); info != nil && Refused(err) {
+		return openInPlace(path, o)
+	}
+	return nil, err
+}
+
+// mode is what the file gets, less the umask.
+func (f *File) mode() fs.FileMode {
+	switch {
+	case f.o.Mode != 0:
+		return f.o.Mode.Perm()
+	case f.old != nil:
+		return f.old.Mode().Perm()
+	case f.o.NewMode != 0:
+		return f.o.NewMode.Perm()
+	}
+	return 0o666
+}
+
+// openInPlace begins to write what is there already.
+func openInPlace(path string, o Options) (*File, error) {
+	f, err := os.OpenFile(path, os.O_WRONLY|os.O_TRUNC, 0)
+	if err != nil {
+		return nil, err
+	}
+	return &File{File: f, o: o}, nil
+}
+
+// Commit puts the file at its name. When it returns without an error, the file outlives a crash.
+func (f *File) Commit() error {
+	info, err := f.Stat()
+	if err == nil && f.root != nil {
+		err = f.protect(info)
+	}
+	if err == nil && info.Mode().IsRegular() {
+		err = f.Sync()
+	}
+	if err = errors.Join(err, f.File.Close()); err != nil || f.root == nil {
+		return err
+	}
+	if err = f.root.Rename(f.temp, f.name); f.old != nil && Refused(err) {
+		return Overwrite(f.root, f.temp, f.root, f.name)
+	} else if err != nil {
+		return err
+	}
+	f.temp = ""
+	dir, err := f.root.Open(".")
+	if err != nil {
+		return err
+	}
+	return errors.Join(SyncFolder(dir), dir.Close())
+}
+
+// protect gives the file, which is info so far, its permissions and the protection of the one that it replaces.
+func (f *File) protect(info fs.FileInfo) error {
+	p := ProtectionOf(filepath.Join(f.root.Name(), f.temp), info)
+	if f.old != nil {
+		p = ProtectionOf(filepath.Join(f.root.Name(), f.name), f.old)
+	} else if dir, err := f.root.Stat("."); err == nil && f.o.FolderOwner && os.Geteuid() == 0 {
+		p.uid, p.gid = idsOf(dir)
+	}
+	if f.old == nil || f.o.Mode != 0 {
+		p.Mode = info.Mode().Perm() & f.mode() // the umask has taken its part
+	}
+	_, err := p.Apply(f.File)
+	return err
+}
+
+// Overwrite copies a file into one that cannot be replaced; see Refused.
+func Overwrite(fromDir *os.Root, fromName string, dir *os.Root, name string) error {
+	from, err := fromDir.Open(fromName)
+	if err != nil {
+		return err
+	}
+	defer from.Close()
+	to, err := dir.OpenFile(name, os.O_WRONLY|os.O_TRUNC, 0)
+	if err != nil {
+		return err
+	}
+	_, err = io.Copy(to, from)
+	return errors.Join(err, to.Sync(), to.Close())
+}
+
+// Close gives up what was not committed. After Commit it only frees what is held.
+func (f *File) Close() error {
+	err := f.File.Close()
+	if errors.Is(err, os.ErrClosed) {
+		err = nil
+	}
+	if f.temp != "" {
+		err = errors.Join(err, f.root.Remove(f.temp))
+		f.temp = ""
+	}
+	if f.root != nil {
+		err = errors.Join(err, f.root.Close())
+	}
+	return err
+}
+
+// Write writes data at path as Create and Commit do.
+func Write(path string, data []byte, o Options) error {
+	f, err := Create(path, o)
+	if err != nil {
+		return err
+	}
+	defer f.Close()
+	if _, err := f.Write(data); err != nil {
+		return err
+	}
+	return f.Commit()
+}
+
+// IsTemp reports whether a name is one of those that files have while they are written.
+func IsTemp(name string) bool {
+	suffix, ok := strings.CutPrefix(name, TempPrefix)
+	return ok && len(suffix) == TempSuffixSize && strings.Trim(suffix, "ABCDEFGHIJKLMNOPQRSTUVWXYZ234567") == ""
+}
+
+// Refused reports whether a folder does not let a file be made or replaced, though the file
+// itself may take what is written.
+func Refused(err error) bool {
+	return errors.Is(err, fs.ErrPermission) || errno.Is(err, errno.ReadOnly) || errno.Is(err, errno.Busy)
+}

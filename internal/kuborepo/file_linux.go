@@ -1,5 +1,0 @@
-package kuborepo
-
-import "syscall"
-
-const noAccessTime = syscall.O_NOATIME

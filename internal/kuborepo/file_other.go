@@ -1,5 +1,0 @@
-//go:build !linux
-
-package kuborepo
-
-const noAccessTime = 0 // only Linux has such a flag

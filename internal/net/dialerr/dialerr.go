@@ -1,0 +1,221 @@
+// Package dialerr classifies libp2p dial errors (connection refused, timeout, NAT without a relay, failed hole punching,
+// wrong pre-shared key) and gives each class a description and a remedy. It dials nothing itself.
+//
+// Invariant: an unrecognised error is Unknown, never a guess.
+package dialerr
+
+import (
+	"context"
+	"errors"
+	"io"
+	"net"
+	"slices"
+	"strings"
+
+	"github.com/libp2p/go-libp2p/core/sec"
+	"github.com/libp2p/go-libp2p/p2p/net/swarm"
+	ma "github.com/multiformats/go-multiaddr"
+	manet "github.com/multiformats/go-multiaddr/net"
+
+	"github.com/p2pnode/p2pnode/internal/base/errno"
+	"github.com/p2pnode/p2pnode/internal/net/maddr"
+)
+
+// Cause is why a peer, or one of its addresses, could not be reached.
+type Cause string
+
+// The causes. Their values appear in JSON and must not change.
+const (
+	Unknown   Cause = "unknown"
+	Refused   Cause = "refused"       // nothing listens on the port
+	Silent    Cause = "no answer"     // the dial timed out
+	Router    Cause = "router"        // the peer has only private addresses: it is behind NAT
+	Routers   Cause = "both routers"  // both the peer and this node are behind NAT
+	Unrelayed Cause = "left relay"    // the relay is down, or the peer has no reservation there
+	Limited   Cause = "limited relay" // hole punching failed, and the relay carries no content
+	Key       Cause = "other key"     // the security handshake failed
+	Stranger  Cause = "other peer"    // another peer answers there
+	Banned    Cause = "banned"
+	Nowhere   Cause = "no address"      // no address is known
+	Skipped   Cause = "not tried"       // this node cannot dial such an address, or has just done so
+	NoWay     Cause = "no way"          // no route to the network
+	Clock     Cause = "clock is behind" // of this machine
+
+	Stalled      Cause = "handshake timed out"
+	StalledOrKey Cause = "handshake timed out or other key" // a wrong key can make both sides wait for more bytes
+	Dropped      Cause = "handshake cut"
+	DroppedOrKey Cause = "handshake cut or other key" // the side that notices a wrong key first hangs up
+
+	RelayFull   Cause = "relay full"   // the relay has no free circuit
+	RelayDenies Cause = "relay denies" // the relay's policy excludes one of the two peers
+)
+
+// ErrNoHole means that only a limited relay leads to a peer, and hole punching has failed.
+var ErrNoHole = errors.New("hole punching between the NAT routers failed, and the limited relay carries no content")
+
+// Miss is an address at which a peer was not reached.
+type Miss struct {
+	Addr  ma.Multiaddr
+	Cause Cause
+}
+
+// Misses are the addresses that a dial has tried, as its error names them.
+func Misses(err error) []Miss {
+	var list []Miss
+	for _, d := range dials(err) {
+		for _, t := range d.DialErrors {
+			list = append(list, Miss{t.Address, ofAddr(t.Address, t.Cause)})
+		}
+	}
+	return list
+}
+
+// dials are the dials of which an error tells: there may be several, one after the other.
+func dials(err error) []*swarm.DialError {
+	if d, ok := err.(*swarm.DialError); ok {
+		return []*swarm.DialError{d}
+	}
+	switch e := err.(type) {
+	case interface{ Unwrap() error }:
+		return dials(e.Unwrap())
+	case interface{ Unwrap() []error }:
+		var all []*swarm.DialError
+		for _, err := range e.Unwrap() {
+			all = append(all, dials(err)...)
+		}
+		return all
+	}
+	return nil
+}
+
+// Of classifies a dial error.
+func Of(err error) Cause {
+	switch {
+	case errors.Is(err, swarm.ErrGaterDisallowedConnection):
+		return Banned
+	case errors.Is(err, swarm.ErrNoAddresses):
+		return Nowhere
+	case errors.Is(err, ErrNoHole):
+		return Limited
+	}
+	if c := sum(Misses(err)); c != Unknown {
+		return c
+	}
+	if timedOut(err) {
+		return Silent
+	}
+	return Unknown
+}
+
+// telling orders the causes: those first that explain a dial, whatever became of other addresses.
+func telling() []Cause {
+	return []Cause{Clock, RelayFull, RelayDenies, Unrelayed, Key, Stalled, Dropped, Refused, Stranger, Silent, NoWay, Skipped}
+}
+
+// sum is the cause that explains a dial with several addresses.
+func sum(list []Miss) Cause {
+	seen := make(map[Cause]bool)   // but for loopback addresses, which everybody has
+	nearby := make(map[Cause]bool) // at these
+	private, public := false, false
+	for _, m := range list {
+		switch {
+		case manet.IsIPLoopback(m.Addr):
+			nearby[m.Cause] = true
+			continue
+		case maddr.IsRelayed(m.Addr):
+			public = true
+		case manet.IsPrivateAddr(m.Addr):
+			private = true
+		default:
+			public = true
+		}
+		seen[m.Cause] = true
+	}
+	if len(seen) == 0 {
+		seen = nearby
+	}
+	// Other homes have the same addresses: who refuses there, or answers under another name, says nothing.
+	if private && !public && !seen[Key] && !seen[Stalled] && !seen[Dropped] && !seen[Clock] {
+		return Router
+	}
+	for _, c := range telling() {
+		if seen[c] {
+			return c
+		}
+	}
+	return Unknown
+}
+
+// ofAddr tells why one address did not lead to the peer.
+func ofAddr(a ma.Multiaddr, err error) Cause {
+	text := err.Error() // libp2p has no types for some
+	var stranger sec.ErrPeerIDMismatch
+	switch {
+	case errors.Is(err, swarm.ErrDialBackoff), errors.Is(err, swarm.ErrNoTransport), errors.Is(err, swarm.ErrDialToSelf), errors.Is(err, swarm.ErrDialRefusedBlackHole),
+		errors.Is(err, swarm.ErrGaterDisallowedConnection), errors.Is(err, context.Canceled):
+		return Skipped
+	case maddr.IsRelayed(a):
+		return ofCircuit(err)
+	case strings.Contains(text, "certificate has expired or is not yet valid"):
+		return Clock
+	case errors.As(err, &stranger), strings.Contains(text, "peer id mismatch"):
+		return Stranger
+	case errno.Is(err, errno.NetUnreachable):
+		return NoWay
+	case inHandshake(err) && timedOut(err):
+		return Stalled
+	case inHandshake(err) && (errors.Is(err, io.EOF) || errors.As(err, new(*net.OpError))):
+		return Dropped
+	case inHandshake(err): // bytes came, and made no sense
+		return Key
+	case errno.Is(err, errno.ConnRefused):
+		return Refused
+	case timedOut(err), errno.Is(err, errno.HostUnreachable):
+		return Silent
+	}
+	return Unknown
+}
+
+// ofCircuit classifies a dial through a relay. libp2p gives the relay's status only as text.
+func ofCircuit(err error) Cause {
+	switch text := err.Error(); {
+	case strings.Contains(text, "RESOURCE_LIMIT_EXCEEDED"):
+		return RelayFull
+	case strings.Contains(text, "PERMISSION_DENIED"):
+		return RelayDenies
+	case Of(err) == NoWay: // to the relay, which may lack this machine's address family
+		return NoWay
+	case len(dials(err)) == 0 && inHandshake(err) && timedOut(err): // with the peer, not with the relay
+		return Stalled
+	}
+	return Unrelayed
+}
+
+func inHandshake(err error) bool {
+	return strings.Contains(err.Error(), "failed to negotiate security protocol")
+}
+
+// timedOut reports whether a deadline or the system ended a dial. Timeout does not know Windows' numbers.
+func timedOut(err error) bool {
+	var ne net.Error
+	return errors.Is(err, context.DeadlineExceeded) || errors.As(err, &ne) && ne.Timeout() || errno.Is(err, errno.TimedOut)
+}
+
+// From is the cause as it is for a node with these addresses of its own machine.
+func (c Cause) From(own []ma.Multiaddr) Cause {
+	if c == Router && !slices.ContainsFunc(own, manet.IsPublicAddr) {
+		return Routers
+	}
+	if c == Stalled && !slices.ContainsFunc(own, isQUIC) { // which a node with a pre-shared key lacks
+		return StalledOrKey
+	}
+	if c == Dropped && !slices.ContainsFunc(own, isQUIC) {
+		return DroppedOrKey
+	}
+	return c
+}
+
+func isQUIC(a ma.Multiaddr) bool {
+	_, err := a.ValueForProtocol(ma.P_QUIC_V1)
+	return err == nil
+}

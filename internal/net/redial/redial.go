@@ -1,0 +1,86 @@
+// Package redial reconnects to lost peers: it detects half-open connections by probing, closes them, and dials past
+// libp2p's backoff. It transfers no content and starts no lookup; its callers choose the peers.
+//
+// Invariant: a connection is closed as dead only if nothing has arrived on it since an unanswered probe began.
+package redial
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"github.com/libp2p/go-libp2p/core/host"
+	"github.com/libp2p/go-libp2p/core/network"
+	"github.com/libp2p/go-libp2p/core/peer"
+	"github.com/libp2p/go-libp2p/p2p/net/swarm"
+	ma "github.com/multiformats/go-multiaddr"
+
+	"github.com/p2pnode/p2pnode/internal/net/dialerr"
+)
+
+const (
+	// Pause lies between two dials of a lost peer.
+	Pause = time.Second
+	// dialTime bounds a dial. Handshakes repeat their first packet ever more rarely, so a new dial notices sooner
+	// than an old one that the path is back.
+	dialTime = 5 * time.Second
+	// punchTime is how long a limited connection is left for hole punching. Only a new one starts another punch.
+	punchTime = 10 * time.Second
+	// relaysMax is how many relays of one peer are probed: the peer chooses its addresses.
+	relaysMax = 4
+)
+
+// Connected reports whether a connection to a peer can carry data, which one through a limited relay cannot.
+func Connected(h host.Host, p peer.ID) bool {
+	return h.Network().Connectedness(p) == network.Connected
+}
+
+// Dial makes one attempt to connect to a peer, at the given addresses and those that the host knows. The error is
+// cause.ErrNoHole while only a limited relay leads to the peer.
+func Dial(ctx context.Context, h host.Host, p peer.AddrInfo) error {
+	if Connected(h, p.ID) {
+		return nil
+	}
+	for _, c := range h.Network().ConnsToPeer(p.ID) {
+		if c.Stat().Limited && time.Since(c.Stat().Opened) > punchTime {
+			_ = c.Close() // it is of no use either way
+		}
+	}
+	for _, relay := range relaysOf(slices.Concat(p.Addrs, h.Peerstore().Addrs(p.ID))) {
+		clearBackoff(h, relay)
+	}
+	clearBackoff(h, p.ID)
+	dial, cancel := context.WithTimeout(ctx, dialTime)
+	defer cancel()
+	if err := h.Connect(network.WithAllowLimitedConn(dial, "redial"), p); err != nil || Connected(h, p.ID) {
+		return err
+	}
+	return dialerr.ErrNoHole
+}
+
+// clearBackoff lets the next dial try every address. A forced dial would do so too, but use no relay.
+func clearBackoff(h host.Host, p peer.ID) {
+	if s, ok := h.Network().(*swarm.Swarm); ok {
+		s.Backoff().Clear(p)
+	}
+}
+
+func relaysOf(addrs []ma.Multiaddr) (relays []peer.ID) {
+	for _, a := range addrs {
+		front, circuit := ma.SplitFunc(a, func(c ma.Component) bool { return c.Code() == ma.P_CIRCUIT })
+		if _, id := peer.SplitAddr(front); len(circuit) > 0 && id != "" && len(relays) < relaysMax && !slices.Contains(relays, id) {
+			relays = append(relays, id)
+		}
+	}
+	return relays
+}
+
+// Sleep reports whether d has passed before ctx ended.
+func Sleep(ctx context.Context, d time.Duration) bool {
+	select {
+	case <-time.After(d):
+		return true
+	case <-ctx.Done():
+		return false
+	}
+}

@@ -1,0 +1,140 @@
+package redial_test
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"net/netip"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/libp2p/go-libp2p"
+	"github.com/libp2p/go-libp2p/core/host"
+	"github.com/libp2p/go-libp2p/core/network"
+	"github.com/libp2p/go-libp2p/core/peer"
+	"github.com/libp2p/go-libp2p/p2p/net/swarm"
+
+	"github.com/p2pnode/p2pnode/internal/net/redial"
+	"github.com/p2pnode/p2pnode/testground/fabric"
+)
+
+// world has hosts 20 ms apart, in virtual time.
+type world struct {
+	*testing.T
+	fabric *fabric.Fabric
+	hosts  []host.Host
+}
+
+func inWorld(t *testing.T, f func(*world)) {
+	synctest.Test(t, func(t *testing.T) {
+		w := &world{T: t, fabric: fabric.New(fabric.Options{Latency: func(_, _ netip.Addr) time.Duration { return 20 * time.Millisecond }, Seed: 1})}
+		defer func() {
+			for _, h := range w.hosts {
+				h.Close()
+			}
+			w.fabric.Close()
+		}()
+		f(w)
+	})
+}
+
+func (w *world) host(line fabric.Line, more ...libp2p.Option) (host.Host, *fabric.NIC) {
+	addr := netip.AddrFrom4([4]byte{20, 1, byte(len(w.hosts)), 1})
+	nic := w.fabric.NIC(addr, line)
+	h, err := libp2p.New(append(more, nic.Transport(), libp2p.ListenAddrStrings(fmt.Sprintf("/ip4/%s/tcp/4001", addr)),
+		libp2p.DisableMetrics(), libp2p.DisableRelay(), libp2p.DisableIdentifyAddressDiscovery())...)
+	if err != nil {
+		w.Fatal(err)
+	}
+	w.hosts = append(w.hosts, h)
+	return h, nic
+}
+
+func (w *world) dial(from, to host.Host) {
+	w.Helper()
+	if err := redial.Dial(w.Context(), from, *host.InfoFromHost(to)); err != nil {
+		w.Fatal(err)
+	}
+}
+
+func TestProbeClosesOnlyTheDead(t *testing.T) {
+	inWorld(t, func(w *world) {
+		a, _ := w.host(fabric.Line{})
+		b, nic := w.host(fabric.Line{}, libp2p.Ping(false))
+		w.dial(a, b)
+		if redial.Probe(w.Context(), a, b.ID()); !redial.Connected(a, b.ID()) {
+			w.Fatal("a live connection was closed")
+		}
+		nic.SetGroup(1)
+		w.fabric.SetCut(0, 1, fabric.Hold)
+		time.Sleep(redial.QuietTime)
+		began := time.Now()
+		if redial.Probe(w.Context(), a, b.ID()); redial.Connected(a, b.ID()) || time.Since(began) > 5*time.Second {
+			w.Errorf("after %v: connected %v", time.Since(began), redial.Connected(a, b.ID()))
+		}
+	})
+}
+
+// The probe does not get through a line that is full, but the peer's data does.
+func TestProbeSparesASlowLine(t *testing.T) {
+	inWorld(t, func(w *world) {
+		a, nic := w.host(fabric.Line{})
+		b, _ := w.host(fabric.Line{})
+		b.SetStreamHandler("/drip", func(s network.Stream) {
+			defer s.Close()
+			for range 3 {
+				time.Sleep(3 * time.Second)
+				s.Write([]byte{1})
+			}
+		})
+		w.dial(a, b)
+		s, err := a.NewStream(w.Context(), b.ID(), "/drip")
+		if err != nil {
+			w.Fatal(err)
+		}
+		defer s.Close()
+		s.Write([]byte{1})
+		time.Sleep(time.Second)
+		nic.SetLine(fabric.Line{Up: 100})
+		go redial.Probe(w.Context(), a, b.ID())
+		if got, err := io.ReadAll(redial.Reader(a, s)); len(got) != 3 {
+			w.Errorf("read %v, %v", got, err)
+		}
+		nic.SetLine(fabric.Line{})
+	})
+}
+
+func TestDialIgnoresBackoff(t *testing.T) {
+	inWorld(t, func(w *world) {
+		a, _ := w.host(fabric.Line{})
+		b, _ := w.host(fabric.Line{})
+		a.Network().(*swarm.Swarm).Backoff().AddBackoff(b.ID(), b.Addrs()[0])
+		if err := a.Connect(w.Context(), peer.AddrInfo{ID: b.ID(), Addrs: b.Addrs()}); !errors.Is(err, swarm.ErrDialBackoff) {
+			w.Fatalf("a plain dial: %v", err)
+		}
+		synctest.Wait()
+		w.dial(a, b)
+	})
+}
+
+func TestWatchDropsTheOldAddress(t *testing.T) {
+	inWorld(t, func(w *world) {
+		a, _ := w.host(fabric.Line{})
+		before, nic := w.host(fabric.Line{})
+		after, _ := w.host(fabric.Line{}, libp2p.Identity(before.Peerstore().PrivKey(before.ID())))
+		ctx, cancel := context.WithCancel(w.Context())
+		defer cancel()
+		go redial.Watch(ctx, a)
+		w.dial(before, a)
+		time.Sleep(10 * time.Second)
+		nic.SetGroup(1)
+		w.fabric.SetCut(0, 1, fabric.Hold)
+		w.dial(after, a)
+		time.Sleep(2 * time.Second)
+		if conns := a.Network().ConnsToPeer(after.ID()); len(conns) != 1 || conns[0].Stat().Opened.Before(time.Now().Add(-5*time.Second)) {
+			w.Errorf("connections: %v", conns)
+		}
+	})
+}

@@ -1,3 +1,0 @@
-package standing
-
-const PeersMax = peersMax

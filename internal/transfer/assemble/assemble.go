@@ -1,0 +1,265 @@
+// Package assemble is the node's side of a download that is written once: leaves go to their offsets in the files of
+// a client, in any order, and are served to peers from there. Leaves that an older copy or an interrupted download
+// holds are not fetched.
+//
+// A client opens a [Job] and calls Plan, Reuse and Into until the plan is final, then Fetch, Keep and Close. Package
+// extract is that client; it alone chooses names, and moves the files to them.
+//
+// Invariant: a job reads or writes only files that its client has opened for that access and passed to it. It trusts
+// no byte on disk that it has not hashed, so it keeps no state across a crash.
+package assemble
+
+import (
+	"context"
+	"errors"
+	"io/fs"
+	"os"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/ipfs/go-cid"
+
+	"github.com/p2pnode/p2pnode/block"
+	"github.com/p2pnode/p2pnode/blockstore"
+	"github.com/p2pnode/p2pnode/exchange"
+	"github.com/p2pnode/p2pnode/internal/base/lifetime"
+	"github.com/p2pnode/p2pnode/internal/transfer/inplace"
+	"github.com/p2pnode/p2pnode/unixfs"
+)
+
+// ErrUnsuitable means that a download cannot be assembled, but may still be streamed.
+var ErrUnsuitable = errors.New("cannot write in place")
+
+// Entry is a file, folder or symbolic link of the tree. It may be sent as JSON.
+type Entry struct {
+	ID     int         `json:"id,omitempty"`   // of a file that has blocks, from 1
+	Path   []byte      `json:"path,omitempty"` // from the root, not always UTF-8; untrusted
+	Type   unixfs.Type `json:"kind"`
+	Size   int64       `json:"size,omitempty"` // bytes; an estimate until Fetch
+	Mode   fs.FileMode `json:"mode,omitempty"`
+	Time   *[2]int64   `json:"time,omitempty"` // Unix seconds and nanoseconds, since JSON has no year beyond 9999
+	Target []byte      `json:"target,omitempty"`
+	Holes  int64       `json:"holes,omitempty"` // bytes that are known to be zeros
+	// Guess: the entry is unread, and may be a folder or link. Unless it gets a part or is unchanged, the next round
+	// names it again.
+	Guess   bool `json:"guess,omitempty"`
+	Missing bool `json:"missing,omitempty"` // see Job.Fetch
+}
+
+// ModTime is zero if none is recorded.
+func (e Entry) ModTime() time.Time {
+	if e.Time == nil {
+		return time.Time{}
+	}
+	return time.Unix(e.Time[0], e.Time[1])
+}
+
+// Round is what one call of Plan has found.
+type Round struct {
+	Cid   cid.Cid `json:"cid"`
+	Root  Entry   `json:"root"`
+	Size  int64   `json:"size"`  // estimated bytes of all files
+	Final bool    `json:"final"` // no further round is needed
+	Files []Entry `json:"-"`     // that no earlier round has named
+}
+
+// Offer is a client's file for the entry with that ID.
+type Offer struct {
+	ID    int      `json:"id"`
+	Path  []byte   `json:"path"`            // absolute
+	File  *os.File `json:"-"`               // open; the caller closes it. Keep needs none.
+	Name  string   `json:"name,omitempty"`  // for Into: the user's name of the file, for errors
+	Stays bool     `json:"stays,omitempty"` // for Reuse: the entry is not fetched, even if it differs
+}
+
+// Node is a Job as its client sees it, which may be in another process. The calls may close the offered files.
+type Node interface {
+	Plan(ctx context.Context) (Round, error)
+	Reuse(ctx context.Context, olds []Offer, toRepo bool) (same []bool, err error)
+	Into(ctx context.Context, parts []Offer) error
+	Tree(ctx context.Context) ([]Entry, error)
+	Fetch(ctx context.Context) ([]Entry, error)
+	Keep(ctx context.Context, moved []Offer) error
+}
+
+// OffersMax is the most offers in one call of a Node.
+const OffersMax = 128
+
+// Source is the part of a node that one job works with.
+type Source struct {
+	Life  *lifetime.Lifetime
+	Files *inplace.Store
+	// Store holds the node's blocks, those in Files too.
+	Store blockstore.Store
+	// Session gets a block from the store or the network, and fetches no other.
+	Session block.Getter
+	// FetchAll makes Session fetch every missing block, in the order that suits the swarm.
+	FetchAll func()
+	// Flush waits until the blocks that Session has returned have gone through Put.
+	Flush func(context.Context) error
+	// Announce tells the exchange of blocks that it did not fetch.
+	Announce func(context.Context, ...cid.Cid)
+	// Transfer reports the progress of Session.
+	Transfer func() exchange.Progress
+	// End is called once, by Close.
+	End func(Outcome)
+}
+
+// Jobs are the running jobs of a node. The zero value has none.
+type Jobs struct {
+	mu   sync.Mutex
+	list []*Job // replaced, never changed
+}
+
+// Job is one download. Its methods are safe for concurrent use, and run one at a time, except for Progress.
+type Job struct {
+	jobs *Jobs
+	src  Source
+	root cid.Cid
+
+	done, total atomic.Int64 // bytes
+	writers     sync.Pool    // of *outfile.Sparse, which has a large buffer
+	failed      chan struct{}
+	failOnce    sync.Once
+	failure     error        // of a write; set before failed is closed
+	losses      atomic.Int32 // leaves that no source has
+
+	calls   sync.Mutex // held by each method; guards the following fields
+	rounds  int
+	zeros   map[int64][]cid.Cid // the leaves of so many zeros
+	byPath  map[string]*file
+	files   []*file // by ID, from 1
+	tree    []*file // every entry, in depth-first order; nil before the final round
+	outcome Outcome
+	closed  bool
+
+	writing sync.RWMutex // held shared during a write, and exclusively to change what follows, or a file's part
+	sealed  bool         // nothing is written any more
+	leaves  map[cid.Cid][]*extent
+}
+
+// Open starts the job of the tree below root.
+func (js *Jobs) Open(root cid.Cid, src Source) *Job {
+	j := &Job{jobs: js, src: src, root: root, failed: make(chan struct{}),
+		zeros: make(map[int64][]cid.Cid), byPath: make(map[string]*file), leaves: make(map[cid.Cid][]*extent)}
+	js.mu.Lock()
+	defer js.mu.Unlock()
+	js.list = append(slices.Clip(js.list), j)
+	return j
+}
+
+func (js *Jobs) running() []*Job {
+	js.mu.Lock()
+	defer js.mu.Unlock()
+	return js.list
+}
+
+// Divert returns a store whose Put writes the leaves that a job waits for to its files, and the rest to store.
+func (js *Jobs) Divert(store blockstore.Store) blockstore.Store { return diverted{store, js} }
+
+type diverted struct {
+	blockstore.Store
+	jobs *Jobs
+}
+
+func (d diverted) Put(ctx context.Context, blocks ...block.Block) error {
+	for _, j := range d.jobs.running() {
+		if blocks = j.take(blocks); len(blocks) == 0 {
+			return nil
+		}
+	}
+	return d.Store.Put(ctx, blocks...)
+}
+
+// call runs f as a method of the job. Its context ends early when the node closes or a write fails.
+func (j *Job) call(ctx context.Context, f func(context.Context) error) (err error) {
+	ctx, call, err := j.src.Life.Admit(ctx)
+	if err != nil {
+		return err
+	}
+	defer call.End(&err)
+	j.calls.Lock()
+	defer j.calls.Unlock()
+	if j.closed {
+		return fs.ErrClosed
+	}
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	go func() {
+		select {
+		case <-j.failed:
+			cancel()
+		case <-ctx.Done():
+		}
+	}()
+	err = f(ctx)
+	select {
+	case <-j.failed:
+		return j.failure
+	default:
+		return err
+	}
+}
+
+func (j *Job) fail(err error) {
+	j.failOnce.Do(func() {
+		j.failure = err
+		close(j.failed)
+	})
+}
+
+// Progress returns the bytes that need no more work, and an estimate of all.
+func (j *Job) Progress() (done, total int64) { return j.done.Load(), j.total.Load() }
+
+// Transfer reports the progress of the network transfer.
+func (j *Job) Transfer() exchange.Progress { return j.src.Transfer() }
+
+// Keep notes where the client has moved its parts. Their leaves, and those of unchanged files, are served like cached
+// blocks until they are collected or the node closes.
+func (j *Job) Keep(ctx context.Context, moved []Offer) error {
+	return j.call(ctx, func(context.Context) error {
+		j.seal()
+		for _, m := range moved {
+			f, err := j.fileOf(m)
+			if err != nil {
+				return err
+			}
+			f.kept = f.part != nil && f.part.tracked.Move(string(m.Path)) == nil // else it is forgotten
+		}
+		return nil
+	})
+}
+
+// seal waits for running writes, and refuses later ones.
+func (j *Job) seal() {
+	j.writing.Lock()
+	defer j.writing.Unlock()
+	j.sealed = true
+}
+
+// Close ends the job, after a running call has returned. It leaves the files as they are.
+func (j *Job) Close() error {
+	j.calls.Lock()
+	defer j.calls.Unlock()
+	if j.closed {
+		return nil
+	}
+	j.closed = true
+	j.jobs.mu.Lock()
+	j.jobs.list = slices.DeleteFunc(slices.Clone(j.jobs.list), func(other *Job) bool { return other == j })
+	j.jobs.mu.Unlock()
+	j.seal()
+	var gone []*inplace.File
+	for _, f := range j.files {
+		if f.old != nil && (!f.same || f.part != nil) {
+			gone = append(gone, f.old)
+		}
+		if f.part != nil && !f.kept {
+			gone = append(gone, f.part.tracked)
+		}
+	}
+	defer j.src.End(j.outcome)
+	return j.src.Files.Forget(context.Background(), gone...)
+}

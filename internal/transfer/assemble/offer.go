@@ -1,0 +1,171 @@
+package assemble
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/ipfs/go-cid"
+
+	"github.com/p2pnode/p2pnode/block"
+	"github.com/p2pnode/p2pnode/internal/transfer/inplace"
+)
+
+// open checks the offers, and pairs them with their files.
+func (j *Job) open(offers []Offer, write bool) ([]*opened, error) {
+	list := make([]*opened, len(offers))
+	for i, o := range offers {
+		f, err := j.fileOf(o)
+		if err != nil {
+			return nil, err
+		}
+		info, err := o.File.Stat()
+		if err != nil {
+			return nil, err
+		}
+		if !info.Mode().IsRegular() || !permits(o.File, write) {
+			return nil, fmt.Errorf("assemble %s: not a regular file that is open for that access", o.Path)
+		}
+		list[i] = &opened{File: o.File, file: f, info: info, sparse: write}
+	}
+	return list, nil
+}
+
+func (j *Job) track(o Offer) (*inplace.File, error) {
+	tracked, err := j.src.Files.Track(o.File, string(o.Path))
+	if errors.Is(err, inplace.ErrUnreachable) {
+		err = fmt.Errorf("%w: the daemon cannot open %s", ErrUnsuitable, o.Path)
+	}
+	return tracked, err
+}
+
+// Reuse reads older copies of files, and takes the leaves that they hold from there. It reports which of them have
+// exactly the bytes of their entry, and need no Into. With toRepo the leaves are copied into the repo instead.
+func (j *Job) Reuse(ctx context.Context, olds []Offer, toRepo bool) (same []bool, err error) {
+	same = make([]bool, len(olds))
+	return same, j.call(ctx, func(ctx context.Context) error {
+		files, err := j.open(olds, false)
+		if err != nil {
+			return err
+		}
+		for i, o := range files {
+			if o.file.stays = olds[i].Stays; o.file.old == nil && !toRepo {
+				o.file.old, _ = j.track(olds[i]) // if the path has changed, the leaves are fetched
+			}
+		}
+		err = j.scan(ctx, files, func(found []chunk) error {
+			for _, c := range found {
+				if c.block.Cid() == c.at.cid {
+					c.disk.matched.Add(1)
+					j.count(c.at, len(c.data))
+				}
+			}
+			if toRepo {
+				return j.store(ctx, found)
+			}
+			j.refer(ctx, found, func(f *file) *inplace.File { return f.old })
+			return nil
+		})
+		for i, o := range files {
+			f := o.file
+			f.same = int(o.matched.Load()) == len(f.extents) && (f.extents[0].size == wholeFile || f.Size == o.info.Size())
+			if same[i] = f.same; f.same {
+				f.length.Store(o.info.Size())
+			}
+		}
+		return err
+	})
+}
+
+// store copies chunks into the repo.
+func (j *Job) store(ctx context.Context, found []chunk) error {
+	var blocks []block.Block
+	var cids []cid.Cid
+	for _, c := range found {
+		if id := c.block.Cid(); !j.has(ctx, id) || j.src.Files.Uncopied(ctx, id) {
+			b, err := block.Verify(id, slices.Clone(c.block.RawData())) // a store may keep the bytes
+			if err != nil {
+				return err
+			}
+			blocks, cids = append(blocks, b), append(cids, id)
+		}
+	}
+	if len(blocks) == 0 {
+		return nil
+	}
+	if err := j.src.Store.Put(ctx, blocks...); err != nil {
+		return err
+	}
+	j.src.Announce(ctx, cids...)
+	return nil
+}
+
+// refer has chunks served from the file that they were found in.
+func (j *Job) refer(ctx context.Context, found []chunk, in func(*file) *inplace.File) {
+	var cids []cid.Cid
+	for _, c := range found {
+		if f := in(c.at.file); f != nil && f.Add(c.block, c.at.offset) == nil { // else it is empty, and as good as free
+			cids = append(cids, c.block.Cid())
+		}
+	}
+	j.src.Announce(ctx, cids...)
+}
+
+// Into names the files in which entries are assembled. They must be open for reading and writing. What they hold
+// already is kept as far as it is right.
+func (j *Job) Into(ctx context.Context, parts []Offer) error {
+	return j.call(ctx, func(ctx context.Context) error {
+		files, err := j.open(parts, true)
+		if err != nil {
+			return err
+		}
+		var begun []*opened
+		for i, o := range files {
+			if err := j.attach(o, parts[i], i == 0); err != nil {
+				return err
+			}
+			if o.info.Size() > 0 {
+				begun = append(begun, o)
+			}
+		}
+		return j.scan(ctx, begun, func(found []chunk) error {
+			var right []chunk
+			for _, c := range found {
+				if c.block.Cid() == c.at.cid {
+					right = append(right, c)
+					j.wrote(c.at, len(c.data))
+				}
+			}
+			j.refer(ctx, right, func(f *file) *inplace.File { return f.part.tracked })
+			return nil
+		})
+	})
+}
+
+// attach makes o the part of its file, and gives it its size if that is known. With probe it checks that this
+// process may write the file, which a service's sandbox may forbid.
+func (j *Job) attach(o *opened, offer Offer, probe bool) error {
+	f := o.file
+	if f.part != nil {
+		return fmt.Errorf("assemble %s: the entry has a file already", offer.Path)
+	}
+	tracked, err := j.track(offer)
+	if err != nil {
+		return err
+	}
+	p := newPart(tracked, o, cmp.Or(offer.Name, string(offer.Path)))
+	if probe && !p.isWritable() {
+		return fmt.Errorf("%w: the daemon cannot write %s", ErrUnsuitable, offer.Path)
+	}
+	if f.extents[0].size != wholeFile {
+		if err := allocate(o.File, f.Size, f.Holes > 0); err != nil {
+			return p.failure(err)
+		}
+	}
+	j.writing.Lock()
+	defer j.writing.Unlock()
+	f.part = p
+	return nil
+}

@@ -1,0 +1,217 @@
+package assemble
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"sync/atomic"
+
+	"github.com/ipfs/go-cid"
+
+	"github.com/p2pnode/p2pnode/block"
+	"github.com/p2pnode/p2pnode/internal/transfer/inplace"
+	"github.com/p2pnode/p2pnode/unixfs"
+	"github.com/p2pnode/p2pnode/unixfs/codec"
+)
+
+// A small dag-pb entry may be a folder, or a whole file in one block, as with CIDv0 or a recorded mode. Fetching it
+// to find out would put that file into the repo, and ignore an older copy. So a round names it as a file, unread.
+// The next round reads it, after the client has had the chance to offer files for it.
+
+const (
+	// roundsMax bounds the rounds, each of which walks the tree. The last one reads every entry.
+	roundsMax = 8
+	// planSizeMax bounds the memory of a plan, in bytes: a small DAG can name billions of leaves. It is enough for a
+	// file of 2 TiB, or 500,000 small files.
+	planSizeMax = 384 << 20
+	// entrySize and extentSize are about what each costs, in bytes.
+	entrySize  = 400
+	extentSize = 180
+	// targetSizeMax bounds the target of a symlink in bytes, as Linux does.
+	targetSizeMax = 4096
+	// zeroSizesMax bounds the sizes of leaf whose zeros are hashed. A tree usually has one.
+	zeroSizesMax = 8
+	// wholeFile is the size of an extent that is all of an unread entry.
+	wholeFile = -1
+)
+
+// file is an entry that has blocks.
+type file struct {
+	Entry
+	extents []*extent
+	lost    atomic.Pointer[error] // why a leaf cannot be had; or nil
+	length  atomic.Int64          // bytes of a wholeFile extent, once they were seen
+
+	same  bool          // the older copy has the same bytes
+	old   *inplace.File // the older copy; or nil
+	part  *part         // where it is assembled; or nil
+	kept  bool          // the part outlives the job
+	stays bool          // see Offer.Stays
+}
+
+// extent is the place of a block's bytes in a file.
+type extent struct {
+	file   *file
+	cid    cid.Cid
+	tsize  uint64 // of the block, as claimed; 0 if unknown
+	offset int64
+	size   int64 // or wholeFile
+	read   bool  // the size is that of the block's own data, whatever it links to
+
+	written atomic.Bool // to the file's part
+	counted atomic.Bool // in Job.done
+}
+
+// count adds size bytes of e to the progress, once.
+func (j *Job) count(e *extent, size int) {
+	if !e.counted.Swap(true) {
+		j.done.Add(int64(size))
+	}
+}
+
+// Plan fetches the tree's inner nodes, and returns the files that it has found.
+func (j *Job) Plan(ctx context.Context) (r Round, err error) {
+	err = j.call(ctx, func(ctx context.Context) (err error) {
+		j.rounds++
+		r, err = j.walk(ctx)
+		if IsLost(err) && j.eachLeaf(ctx, slices.DeleteFunc(slices.Clone(j.files), func(f *file) bool { return !f.Guess }), j.await) == nil && j.losses.Load() > 0 {
+			r, err = j.walk(ctx) // without the unread entries that are lost
+		}
+		return err
+	})
+	return r, err
+}
+
+func (j *Job) walk(ctx context.Context) (Round, error) {
+	p := planner{job: j, round: Round{Cid: j.root, Final: true}, budget: planSizeMax}
+	for piece, err := range unixfs.Outline(ctx, j.src.Session, j.root, func(e unixfs.Entry) bool { return j.skips(ctx, e) }) {
+		if err == nil {
+			err = p.add(piece)
+		}
+		if err != nil {
+			return Round{}, err
+		}
+	}
+	return p.finish()
+}
+
+// skips reports whether a round leaves an entry unread.
+func (j *Job) skips(ctx context.Context, e unixfs.Entry) bool {
+	if f := j.byPath[e.Path]; f != nil {
+		return !f.Guess || f.lost.Load() != nil
+	}
+	return j.rounds < roundsMax && e.Cid.Type() == cid.DagProtobuf && e.Tsize > 0 && e.Tsize <= block.SizeMax && !j.has(ctx, e.Cid)
+}
+
+func (j *Job) has(ctx context.Context, c cid.Cid) bool {
+	_, err := j.src.Store.Size(ctx, c)
+	return err == nil
+}
+
+// planner is the state of one round. It changes the job only when the walk has ended, since that reads byPath.
+type planner struct {
+	job    *Job
+	round  Round
+	budget int64 // bytes left of planSizeMax
+	found  []*file
+	offset int64 // in the last of found
+}
+
+func (p *planner) add(piece unixfs.Piece) error {
+	if piece.Entry != nil {
+		if err := p.beginEntry(piece); err != nil {
+			return err
+		}
+	}
+	if f := p.found[len(p.found)-1]; f.Type == unixfs.TypeFile && piece.Size > 0 {
+		f.extents = append(f.extents, &extent{file: f, cid: piece.Cid, tsize: piece.Tsize, offset: p.offset, size: int64(piece.Size), read: !piece.Unread})
+		p.offset += int64(piece.Size)
+	}
+	if p.budget -= extentSize; p.budget < 0 {
+		return fmt.Errorf("%w: the content has too many files or blocks", ErrUnsuitable)
+	}
+	return nil
+}
+
+func (p *planner) beginEntry(piece unixfs.Piece) error {
+	e := piece.Entry
+	f := &file{Entry: Entry{Path: []byte(e.Path), Type: e.Type, Size: int64(e.Size), Mode: e.Mode.Perm()}}
+	if !e.ModTime.IsZero() {
+		f.Time = &[2]int64{e.ModTime.Unix(), int64(e.ModTime.Nanosecond())}
+	}
+	switch {
+	case piece.Unread:
+		f.Type, f.Size, f.Guess = unixfs.TypeFile, int64(min(piece.Tsize, block.SizeMax)), e.Cid.Type() != cid.Raw
+		f.extents = []*extent{{file: f, cid: piece.Cid, tsize: piece.Tsize, size: wholeFile}}
+	case e.Type == unixfs.TypeSymlink && len(piece.Data) > targetSizeMax:
+		return &codec.FormatError{Cid: e.Cid, What: fmt.Sprintf("symlink to a path of %d bytes", e.Size)}
+	case e.Type == unixfs.TypeSymlink && slices.Contains(piece.Data, 0):
+		return &codec.FormatError{Cid: e.Cid, What: "symlink to a path with a NUL"}
+	case e.Type == unixfs.TypeSymlink:
+		f.Size, f.Target = 0, slices.Clone(piece.Data)
+	}
+	p.found, p.offset = append(p.found, f), 0
+	p.budget -= entrySize + int64(len(f.Path)+len(f.Target))
+	return nil
+}
+
+// finish merges what was found into the job.
+func (p *planner) finish() (Round, error) {
+	j, r := p.job, p.round
+	j.writing.Lock()
+	defer j.writing.Unlock()
+	for i, f := range p.found {
+		known := j.byPath[string(f.Path)]
+		switch {
+		case known != nil && (!known.Guess || known.lost.Load() != nil):
+			p.found[i] = known
+		case known != nil && len(f.extents) == 1 && f.extents[0].cid == known.extents[0].cid: // the guess was right
+			f.ID = known.ID
+			if known.Entry, p.found[i] = f.Entry, known; known.part == nil && !known.same {
+				r.Files = append(r.Files, f.Entry)
+			}
+		case len(f.extents) > 0:
+			j.register(f)
+			r.Files, r.Final = append(r.Files, f.Entry), r.Final && !f.Guess
+		}
+		if r.Size += p.found[i].Size; r.Size > unixfs.BytesMaxDefault {
+			return Round{}, &unixfs.LimitError{What: "bytes of files", Max: unixfs.BytesMaxDefault}
+		}
+	}
+	r.Root = p.found[0].Entry
+	j.total.Store(r.Size)
+	if r.Final {
+		j.tree = p.found
+	}
+	return r, nil
+}
+
+// register gives a file its ID, and has its leaves expected. writing is held.
+func (j *Job) register(f *file) {
+	j.files = append(j.files, f)
+	f.ID, j.byPath[string(f.Path)] = len(j.files), f
+	for _, e := range f.extents {
+		if j.leaves[e.cid] = append(j.leaves[e.cid], e); len(j.leaves[e.cid]) > 1 && j.isZeros(e) {
+			f.Holes += e.size
+		}
+	}
+}
+
+// isZeros reports whether an extent is known by its CID to hold only zeros.
+func (j *Job) isZeros(e *extent) bool {
+	if j.zeros[e.size] == nil && len(j.zeros) < zeroSizesMax && e.offset+e.size < e.file.Size && e.size > 0 && e.size <= block.SizeMax {
+		blocks, _ := block.NewAll((&chunk{at: e, data: make([]byte, e.size)}).encodings(), prefixOf(e.cid))
+		j.zeros[e.size] = []cid.Cid{}
+		for _, b := range blocks {
+			j.zeros[e.size] = append(j.zeros[e.size], b.Cid())
+		}
+	}
+	return slices.Contains(j.zeros[e.size], e.cid)
+}
+
+func (j *Job) fileOf(o Offer) (*file, error) {
+	if o.ID < 1 || o.ID > len(j.files) {
+		return nil, fmt.Errorf("assemble file %d: the plan has no such file", o.ID)
+	}
+	return j.files[o.ID-1], nil
+}

@@ -1,0 +1,174 @@
+package assemble
+
+import (
+	"context"
+	"io/fs"
+	"os"
+	"runtime"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/ipfs/go-cid"
+	"golang.org/x/sync/errgroup"
+
+	"github.com/p2pnode/p2pnode/block"
+	"github.com/p2pnode/p2pnode/internal/fsio/outfile"
+	"github.com/p2pnode/p2pnode/unixfs/codec"
+)
+
+const (
+	// scanBlocks and scanSize bound what one goroutine reads and hashes at once: 16 default leaves fill the lanes of
+	// block.NewAll.
+	scanBlocks = 16
+	scanSize   = 16 << 20
+	// scannersMax bounds those goroutines, and so their memory.
+	scannersMax = 4
+)
+
+// A chunk is the bytes that a file on disk has at an extent.
+type chunk struct {
+	disk  *opened
+	at    *extent
+	data  []byte
+	block block.Block // a leaf of the plan with that data, not always the extent's; or zero
+}
+
+// opened is a file on disk for an entry.
+type opened struct {
+	*os.File
+	file *file
+	info fs.FileInfo
+	// sparse: zeros are probably unwritten parts, and not worth hashing.
+	sparse  bool
+	matched atomic.Int64 // extents that hold their leaves
+}
+
+// sizeAt returns the length of the chunk at e, or -1 if there can be none.
+func (o *opened) sizeAt(e *extent) int64 {
+	size := e.size
+	if size == wholeFile {
+		size = o.info.Size()
+	}
+	if size > block.SizeMax || e.offset+size > o.info.Size() {
+		return -1
+	}
+	return size
+}
+
+// scan hashes what the files hold at their extents, and finds the chunks that are leaves of the plan. Unreadable
+// bytes match nothing. found is called concurrently, and must not keep the bytes.
+func (j *Job) scan(ctx context.Context, files []*opened, found func([]chunk) error) error {
+	g, running := errgroup.WithContext(ctx)
+	g.SetLimit(min(runtime.GOMAXPROCS(0), scannersMax))
+	var (
+		batch   []chunk
+		size    int64
+		buffers = sync.Pool{New: func() any { return new([]byte) }}
+	)
+	flush := func() {
+		chunks, n := batch, size
+		batch, size = nil, 0
+		g.Go(func() error {
+			buf := buffers.Get().(*[]byte)
+			defer buffers.Put(buf)
+			*buf = slices.Grow((*buf)[:0], int(n))
+			return found(j.identify(read(chunks, *buf)))
+		})
+	}
+	for _, o := range files {
+		for _, e := range o.file.extents {
+			n := o.sizeAt(e)
+			if n < 0 || running.Err() != nil {
+				continue
+			}
+			if batch, size = append(batch, chunk{disk: o, at: e}), size+n; len(batch) == scanBlocks || size >= scanSize {
+				flush()
+			}
+		}
+	}
+	flush()
+	if err := g.Wait(); err != nil {
+		return err
+	}
+	return context.Cause(ctx)
+}
+
+// read fills the chunks from the capacity of buf, and returns those that are worth hashing.
+func read(chunks []chunk, buf []byte) (filled []chunk) {
+	for _, c := range chunks {
+		n := int(c.disk.sizeAt(c.at))
+		c.data, buf = buf[:n:n], buf[n:n]
+		if _, err := c.disk.ReadAt(c.data, c.at.offset); err == nil && !(c.disk.sparse && outfile.IsZero(c.data)) {
+			filled = append(filled, c)
+		}
+	}
+	return filled
+}
+
+func prefixOf(c cid.Cid) block.Prefix {
+	p := c.Prefix()
+	return block.Prefix{Codec: p.Codec, Hash: p.MhType, V0: p.Version == 0}
+}
+
+// identify returns the chunks that are leaves of the plan, with their blocks.
+func (j *Job) identify(chunks []chunk) []chunk {
+	type candidates struct {
+		data [][]byte
+		of   []*chunk
+	}
+	byPrefix := make(map[block.Prefix]candidates)
+	for i := range chunks {
+		c := &chunks[i]
+		prefix := prefixOf(c.at.cid)
+		list := byPrefix[prefix]
+		for _, data := range c.encodings() {
+			list.data, list.of = append(list.data, data), append(list.of, c)
+		}
+		byPrefix[prefix] = list
+	}
+	for prefix, list := range byPrefix {
+		blocks, _ := block.NewAll(list.data, prefix) // a hash that cannot be made matches nothing
+		for i, b := range blocks {
+			if c := list.of[i]; j.leaves[b.Cid()] != nil && c.block.Cid() != c.at.cid {
+				c.block = b
+			}
+		}
+	}
+	return slices.DeleteFunc(chunks, func(c chunk) bool { return !c.block.Cid().Defined() })
+}
+
+// encodings returns the blocks that the chunk may have come from. A dag-pb leaf has a frame, whose type, mode and time
+// must be guessed; the size that its parent claims rules out most guesses before they are hashed.
+func (c *chunk) encodings() (list [][]byte) {
+	if c.at.cid.Type() != cid.DagProtobuf {
+		return [][]byte{c.data}
+	}
+	f := c.at.file
+	modes, times := []fs.FileMode{0}, []time.Time{{}}
+	switch {
+	case f.Guess:
+		info := c.disk.info
+		modes = slices.Compact(slices.Sorted(slices.Values([]fs.FileMode{0, info.Mode().Perm(), 0o600, 0o644, 0o664, 0o755})))
+		times = append(times, info.ModTime(), info.ModTime().Truncate(time.Second))
+		times = slices.CompactFunc(times, time.Time.Equal)
+	case len(f.extents) == 1:
+		modes[0], times[0] = f.Mode, f.ModTime()
+	}
+	add := func(n codec.Node) {
+		n.Data, n.Size, n.HasSize = c.data, uint64(len(c.data)), true
+		if c.at.tsize == 0 || c.at.tsize == uint64(n.EncodedSize()) {
+			list = append(list, n.Encode())
+		}
+	}
+	for _, mode := range modes {
+		for _, t := range times {
+			add(codec.Node{Type: codec.TypeFile, Mode: mode, ModTime: t})
+		}
+	}
+	if len(f.extents) > 1 {
+		add(codec.Node{Type: codec.TypeRaw}) // of trickle DAGs and old builders
+	}
+	return list
+}

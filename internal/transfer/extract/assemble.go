@@ -1,0 +1,239 @@
+package extract
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+
+	"github.com/p2pnode/p2pnode/block"
+	"github.com/p2pnode/p2pnode/internal/transfer/assemble"
+	"github.com/p2pnode/p2pnode/unixfs/codec"
+)
+
+// Assemble is To without a stream: the node writes the leaves into the stage, and takes those that it can from older
+// copies. round is the first of the node's plan. If the sources lack some files, the others are written, and the
+// error matches block.ErrNotFound. An error that matches assemble.ErrUnsuitable has left the target as it was.
+func Assemble(ctx context.Context, out string, node assemble.Node, round assemble.Round, o Options) (Result, error) {
+	t, err := locate(out, round.Root, o)
+	if err != nil {
+		return Result{}, err
+	}
+	if t.device {
+		return Result{}, fmt.Errorf("%w: %s is not a regular file", assemble.ErrUnsuitable, t.out)
+	}
+	return run(t, round.Root, o, func(u *update) error {
+		a := &assembly{update: u, node: node}
+		tree, lost := a.receive(ctx, round)
+		if tree == nil {
+			return lost
+		}
+		steps, err := u.deliver(tree)
+		if u.o.InPlace && !o.DryRun {
+			a.keep(ctx, steps)
+		}
+		return cmp.Or(err, lost)
+	})
+}
+
+// assembly receives the files of an update from a node.
+type assembly struct {
+	*update
+	node    assemble.Node
+	lent    []assemble.Entry // the node has their parts
+	pending []assemble.Entry // they need a part
+}
+
+// receive returns the tree when its files are staged. It may come with the error of Node.Fetch for missing files.
+func (a *assembly) receive(ctx context.Context, round assemble.Round) (tree []assemble.Entry, err error) {
+	for err = a.offer(ctx, round.Files); err == nil && !round.Final; {
+		if round, err = a.node.Plan(ctx); err == nil {
+			err = a.offer(ctx, round.Files)
+		}
+	}
+	if err != nil {
+		return nil, err
+	}
+	if len(a.lent)+len(a.pending) > 0 || a.o.DryRun {
+		if tree, err = a.preview(ctx); err != nil || a.o.DryRun {
+			return tree, err
+		}
+	}
+	if a.stage.resumed {
+		a.stage.prune(slices.Concat(a.lent, a.pending))
+	}
+	if !a.o.InPlace && len(a.pending) > 0 { // without parts, the leaves go to the repo
+		if tree, err = checked(a.node.Fetch(ctx)); tree == nil {
+			return nil, err
+		}
+	}
+	if err := a.lend(ctx, a.pending); err != nil {
+		return nil, err
+	}
+	if tree, err = checked(a.node.Fetch(ctx)); tree == nil {
+		return nil, err
+	}
+	lent := make(map[int]bool, len(a.lent))
+	for _, e := range a.lent {
+		lent[e.ID] = true
+	}
+	for _, e := range tree {
+		if lent[e.ID] && !e.Missing {
+			a.staged[string(e.Path)] = true
+		}
+	}
+	if failed := a.surveyRest(tree); failed != nil {
+		return nil, failed
+	}
+	return tree, err
+}
+
+// preview finds conflicts before the leaves are fetched.
+func (a *assembly) preview(ctx context.Context) ([]assemble.Entry, error) {
+	if a.target.made {
+		return nil, nil
+	}
+	tree, err := checked(a.node.Tree(ctx))
+	if err == nil {
+		err = a.surveyRest(tree)
+	}
+	if err == nil && !a.o.DryRun {
+		_, err = a.plan(tree, new(Result))
+	}
+	if err != nil {
+		return nil, err
+	}
+	return tree, nil
+}
+
+// surveyRest ends the survey with the empty files and links, which no round names.
+func (a *assembly) surveyRest(tree []assemble.Entry) error {
+	for i := range tree {
+		if tree[i].ID == 0 {
+			a.survey(&tree[i])
+		}
+	}
+	return a.endSurvey()
+}
+
+// checked passes on a tree that is whole and valid, and has some file to deliver despite err.
+func checked(tree []assemble.Entry, err error) ([]assemble.Entry, error) {
+	if err != nil && (!errors.Is(err, block.ErrNotFound) || !slices.ContainsFunc(tree, func(e assemble.Entry) bool { return e.ID != 0 && !e.Missing })) {
+		return nil, err
+	}
+	for i, check := 1, newChecker(); i < len(tree); i++ {
+		if err := check.admit(&tree[i]); err != nil {
+			return nil, err
+		}
+	}
+	return tree, err
+}
+
+// offer has the node compare a round's files with their older copies, and notes those that need a part.
+func (a *assembly) offer(ctx context.Context, files []assemble.Entry) error {
+	var guesses []assemble.Entry
+	for batch := range slices.Chunk(files, assemble.OffersMax) {
+		if err := a.reuse(ctx, batch); err != nil {
+			return err
+		}
+		for _, e := range batch {
+			if _, same := a.same[string(e.Path)]; same {
+				continue
+			}
+			a.survey(&e)
+			switch _, _, old := a.older(&e); {
+			case a.o.DryRun || old != nil && a.o.Existing == Skip:
+			case !e.Guess:
+				a.pending = append(a.pending, e)
+			case a.o.InPlace && (old == nil || !old.IsDir() && (old.Size() > e.Size || old.Size() < e.Size-codec.WrapSizeMax)):
+				guesses = append(guesses, e) // any other may be unchanged, and the next round names it again
+			}
+		}
+		if err := a.stage.out.Flush(); err != nil {
+			return a.target.failure("", err)
+		}
+	}
+	return a.lend(ctx, guesses)
+}
+
+func (a *assembly) reuse(ctx context.Context, files []assemble.Entry) error {
+	var (
+		offers   []assemble.Offer
+		paths    []string
+		versions []version
+	)
+	for _, e := range files {
+		at, p, info := a.older(&e)
+		if info == nil || !info.Mode().IsRegular() {
+			continue
+		}
+		if f, err := p.read(); err == nil {
+			defer f.Close()
+			offers = append(offers, assemble.Offer{ID: e.ID, Path: []byte(p.path()), File: f, Stays: a.o.Existing == Skip})
+			paths, versions = append(paths, string(e.Path)), append(versions, versionOf(at, info, 0))
+		}
+	}
+	if len(offers) == 0 {
+		return nil
+	}
+	same, err := a.node.Reuse(ctx, offers, !a.o.InPlace && !a.o.DryRun)
+	for i := range same {
+		if same[i] {
+			a.same[paths[i]] = versions[i]
+		}
+	}
+	return err
+}
+
+// lend gives the node a part for each file, if all fit.
+func (a *assembly) lend(ctx context.Context, files []assemble.Entry) error {
+	var need int64
+	for _, e := range files {
+		var taken int64
+		if a.reclaim(&e); a.stage.resumed {
+			if _, info, err := a.stage.find(partOf(e.Path)); err == nil {
+				taken = allocated(info)
+			}
+		}
+		need += spaceFor(&e, taken)
+	}
+	err := checkSpace(a.stage.Stage, a.target.out, need)
+	for batch := range slices.Chunk(files, assemble.OffersMax) {
+		if err == nil {
+			err = a.into(ctx, batch)
+		}
+	}
+	a.lent = append(a.lent, files...)
+	return err
+}
+
+func (a *assembly) into(ctx context.Context, files []assemble.Entry) error {
+	var parts []assemble.Offer
+	for _, e := range files {
+		f, p, err := a.stage.openPart(&e, os.O_CREATE)
+		if err != nil {
+			return a.target.failure(string(e.Path), err)
+		}
+		defer f.Close()
+		parts = append(parts, assemble.Offer{ID: e.ID, Path: []byte(p.path()), File: f, Name: filepath.Join(a.target.out, string(e.Path))})
+	}
+	return a.node.Into(ctx, parts)
+}
+
+// keep tells the node where it can serve the files from.
+func (a *assembly) keep(ctx context.Context, steps []step) {
+	for batch := range slices.Chunk(steps, assemble.OffersMax) {
+		var moved []assemble.Offer
+		for _, s := range batch {
+			if s.ID != 0 && a.staged[string(s.Path)] {
+				moved = append(moved, assemble.Offer{ID: s.ID, Path: []byte(filepath.Join(a.target.dir, s.at))})
+			}
+		}
+		if len(moved) > 0 {
+			_ = a.node.Keep(ctx, moved) // the download is complete, whether or not it is passed on
+		}
+	}
+}

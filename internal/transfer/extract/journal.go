@@ -1,0 +1,179 @@
+package extract
+
+import (
+	"bufio"
+	"encoding/json"
+	"io"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/cespare/xxhash/v2"
+
+	"github.com/p2pnode/p2pnode/internal/fsio/infile"
+)
+
+const (
+	journalName = "journal"
+	// lineSizeMax bounds a line of the journal in bytes. The deepest path fits.
+	lineSizeMax = 1 << 20
+	// clockSlack covers FAT, which rounds times to two seconds. A volume that is further off has a clock of its own.
+	clockSlack = 3 * time.Second
+	// rereadSizeMax is the size in bytes up to which unchanged times are not trusted: a small file can be saved twice
+	// within one tick of the volume's clock.
+	rereadSizeMax = 1 << 20
+)
+
+// Record describes a download.
+type Record struct {
+	Ref     string    `json:"ref"`
+	Cid     string    `json:"cid"`
+	Sender  string    `json:"sender,omitempty"`   // the issuer of the ticket
+	Named   bool      `json:"named,omitempty"`    // the user has chosen the target
+	InPlace bool      `json:"in_place,omitempty"` // the repo gets no copy
+	Began   time.Time `json:"began"`              // when the first attempt's command began; zero is now
+}
+
+// Unfinished is the record of a download in its stage.
+type Unfinished struct {
+	Record
+	Lone     []byte `json:"lone,omitempty"`     // the name of a single file
+	Made     bool   `json:"made,omitempty"`     // the download has created the target
+	Reopened bool   `json:"reopened,omitempty"` // see folder.reopen
+	Empty    bool   `json:"empty,omitempty"`    // the target had no files at first
+	Surveyed bool   `json:"surveyed,omitempty"` // see endSurvey
+	Stage    string `json:"-"`                  // the path
+}
+
+// A version is a file or link that a download may replace: the user has agreed to that, or the download has written
+// it. The version of a folder says that finishFolder must narrow its mode.
+type version struct {
+	Path    []byte `json:"path"` // on disk
+	Folder  bool   `json:"folder,omitempty"`
+	Size    int64  `json:"size"`
+	ModTime int64  `json:"mtime"` // Unix nanoseconds
+	Changed int64  `json:"ctime"`
+	Sum     uint64 `json:"sum,omitempty"` // of the content, which tells an edit from a chmod; 0 is unknown
+}
+
+func versionOf(at string, info fs.FileInfo, sum uint64) version {
+	return version{Path: []byte(at), Size: info.Size(), ModTime: info.ModTime().UnixNano(), Changed: infile.ChangeTime(info).UnixNano(), Sum: sum}
+}
+
+func (v version) resembles(info fs.FileInfo) bool {
+	return !v.Folder && !info.IsDir() && v.Size == info.Size() && v.ModTime == info.ModTime().UnixNano()
+}
+
+// checksum returns the sum of a file or link, or 0 if it cannot be read.
+func checksum(p place, info fs.FileInfo, buf []byte) uint64 {
+	if !info.Mode().IsRegular() {
+		target, _ := p.Readlink(p.name)
+		return ^xxhash.Sum64String(target)
+	}
+	f, err := p.read()
+	if err != nil {
+		return 0
+	}
+	defer f.Close()
+	sum := xxhash.New()
+	if _, err := io.CopyBuffer(sum, struct{ io.Reader }{f}, buf); err != nil {
+		return 0
+	}
+	return sum.Sum64()
+}
+
+// A journal is the only state of an unfinished download: lines of JSON, appended to a file in the stage. A lost line
+// never costs a file, since unlisted versions are kept.
+type journal struct {
+	Unfinished
+	versions map[string][]version // by path
+	skew     time.Duration        // of the volume's clock
+	file     *os.File             // nil in a dry run
+	out      *bufio.Writer
+}
+
+type line struct {
+	Download *Unfinished `json:"download,omitempty"` // the last one counts
+	Version  *version    `json:"version,omitempty"`
+}
+
+func newJournal() journal {
+	return journal{versions: make(map[string][]version), out: bufio.NewWriter(io.Discard)}
+}
+
+// readJournal reads the journal of a stage. Without one, the download began at the stage's time.
+func readJournal(stage string) journal {
+	j := newJournal()
+	if info, err := os.Lstat(stage); err == nil {
+		j.Began = info.ModTime()
+	}
+	if f, err := os.OpenFile(filepath.Join(stage, journalName), os.O_RDONLY|readFlags, 0); err == nil {
+		defer f.Close()
+		lines := bufio.NewScanner(f)
+		for lines.Buffer(nil, lineSizeMax); lines.Scan(); {
+			switch l := (line{}); {
+			case json.Unmarshal(lines.Bytes(), &l) != nil: // it is torn
+			case l.Download != nil:
+				j.Unfinished = *l.Download
+			case l.Version != nil:
+				j.versions[string(l.Version.Path)] = append(j.versions[string(l.Version.Path)], *l.Version)
+			}
+		}
+	}
+	j.Stage = stage
+	return j
+}
+
+// appendTo continues the journal in f.
+func (j *journal) appendTo(f *os.File) error {
+	j.file, j.out = f, bufio.NewWriter(f)
+	before := time.Now()
+	if err := j.save(); err != nil {
+		return err
+	}
+	info, err := f.Stat()
+	if err == nil && info.ModTime().Sub(before).Abs() > clockSlack+time.Since(before) {
+		j.skew = time.Until(info.ModTime())
+	}
+	return err
+}
+
+// write starts with the line break, which ends a torn line. save reports its errors.
+func (j *journal) write(l line) {
+	text, _ := json.Marshal(l)
+	j.out.WriteByte('\n')
+	j.out.Write(text)
+}
+
+// save passes the record and the listed versions to the system.
+func (j *journal) save() error {
+	j.write(line{Download: &j.Unfinished})
+	return j.out.Flush()
+}
+
+func (j *journal) list(v version) {
+	j.versions[string(v.Path)] = append(j.versions[string(v.Path)], v)
+	j.write(line{Version: &v})
+}
+
+// lists reports whether the file at p is a listed version of a path.
+func (j *journal) lists(at string, p place, buf []byte) bool {
+	info, err := p.lstat()
+	sum := sync.OnceValue(func() uint64 { return checksum(p, info, buf) })
+	return err == nil && slices.ContainsFunc(j.versions[at], func(v version) bool {
+		if v.Sum == 0 || v.Size > rereadSizeMax && v.Changed == infile.ChangeTime(info).UnixNano() {
+			return v.resembles(info)
+		}
+		return v.Size == info.Size() && v.Sum == sum()
+	})
+}
+
+// predates reports whether a file was last changed before the download began. A time in the future is from another
+// clock, as on a stick from another time zone.
+func (j *journal) predates(info fs.FileInfo) bool {
+	changed := infile.ChangeTime(info).Add(-j.skew)
+	return changed.Before(j.Began) || time.Until(changed) > clockSlack
+}

@@ -1,0 +1,180 @@
+package extract
+
+import (
+	"cmp"
+	"path"
+	"strings"
+
+	"github.com/p2pnode/p2pnode/internal/transfer/assemble"
+	"github.com/p2pnode/p2pnode/unixfs"
+)
+
+// Action is the treatment of an entry.
+type Action string
+
+const (
+	create    Action = "create"
+	replace   Action = "replace"
+	displace  Action = "displace" // a file becomes a folder, or the reverse: the old one moves aside
+	unchanged Action = "unchanged"
+	chmod     Action = "chmod"   // only the mode differs
+	keep      Action = "keep"    // see KeepBoth
+	skip      Action = "skip"    // see Skip
+	missing   Action = "missing" // no source has it
+)
+
+// A step is an entry, its path on disk, and its action.
+type step struct {
+	*assemble.Entry
+	at     string
+	action Action
+
+	unprotected, exposed bool // set by the writer; see Result
+}
+
+func (s step) isDir() bool  { return s.Type == unixfs.TypeDir }
+func (s step) isFile() bool { return s.Type == unixfs.TypeFile }
+
+// writes reports whether the step adds a name to its folder.
+func (s step) writes() bool {
+	return s.action == create || s.action == replace || s.action == displace || s.action == keep && !s.isDir()
+}
+
+// state is the relation of a path on disk to its entry.
+type state int
+
+const (
+	absent    state = iota
+	current         // a folder for a folder, or the same bytes
+	otherMode       // the same bytes
+	outdated        // a version that the journal lists
+	edited          // any other version
+	otherType       // a folder for a file or link, or the reverse
+)
+
+// view is the target as the planner sees it.
+type view interface {
+	state(s step) (state, error)
+	// obstacle returns the reason why a step cannot be written, or "". parent is the entry of its folder.
+	obstacle(s step, parent *assemble.Entry) string
+	volume(at string) *volume
+}
+
+// actionFor is the rule of all downloads.
+func actionFor(s state, p Policy, lost bool) Action {
+	switch {
+	case s == otherMode && p == Replace:
+		return chmod
+	case s == current || s == otherMode:
+		return unchanged
+	case s != absent && p == Skip:
+		return skip
+	case lost:
+		return missing
+	case s == absent:
+		return create
+	case s == outdated:
+		return replace
+	case s == otherType && p == Replace:
+		return displace
+	}
+	return keep
+}
+
+// plan returns the steps that merge a checked tree into d, in depth-first order. It depends on its arguments alone,
+// and changes only notes, where it reports omitted and renamed entries. lone is the name of a single file.
+func plan(tree []assemble.Entry, lone string, d view, o Options, notes *Result) ([]step, error) {
+	open := []*plannedFolder{{step: step{Entry: &tree[0], action: unchanged}}}
+	if lone == "" {
+		tree = tree[1:]
+	}
+	steps, conflicts := make([]step, 0, len(tree)), new(ConflictError)
+	for i := range tree {
+		s, treePath := step{Entry: &tree[i], at: lone}, cmp.Or(lone, string(tree[i].Path))
+		depth := strings.Count(treePath, "/")
+		if depth >= len(open) { // its folder is omitted
+			continue
+		}
+		open = open[:depth+1]
+		parent, found := open[depth], absent
+		var err error
+		if lone == "" {
+			s.at, err = parent.assign(treePath, s.Type, d, notes)
+		}
+		switch {
+		case s.at == "" || s.Type != unixfs.TypeSymlink:
+		case !o.Symlinks || !staysInside(treePath, string(s.Target)):
+			s.at, notes.Skipped = "", notes.Skipped+1
+		case d.volume(s.at).noLinks():
+			s.at, notes.Skipped, notes.Unlinked = "", notes.Skipped+1, append(notes.Unlinked, s.at)
+		}
+		if s.at != "" && parent.action == unchanged {
+			found, err = d.state(s)
+		}
+		if err != nil {
+			return nil, err
+		}
+		if s.at == "" {
+			continue
+		}
+		if s.action = actionFor(found, o.Existing, s.Missing); s.writes() && parent.action == unchanged {
+			conflicts.add(s.at, d.obstacle(s, parent.Entry))
+		}
+		if steps = append(steps, s); s.isDir() && s.action != skip && s.action != keep {
+			open = append(open, &plannedFolder{step: s})
+		}
+	}
+	if conflicts.count > 0 {
+		return nil, conflicts
+	}
+	return steps, nil
+}
+
+// attemptsMax bounds the other names that are tried for one file.
+const attemptsMax = 100
+
+// plannedFolder gives each of its entries a name of its own.
+type plannedFolder struct {
+	step
+	first       map[string]string // the first name of each fold
+	taken       map[string]bool   // by the volume's key; only names that share a fold, so that probes are rare
+	substitutes map[string]bool   // by fold
+}
+
+// assign returns an entry's path on disk, or "" if it is omitted. Of names that the volume takes for one, the first stays.
+func (f *plannedFolder) assign(treePath string, t unixfs.Type, d view, notes *Result) (string, error) {
+	if f.first == nil {
+		f.first, f.taken, f.substitutes = make(map[string]string), make(map[string]bool), make(map[string]bool)
+	}
+	name := path.Base(treePath)
+	at, folded := path.Join(f.at, name), fold(name)
+	switch first := f.first[folded]; {
+	case isUnfinished(name, t):
+		notes.Parts++
+		return "", nil
+	case f.substitutes[folded] || !isPortable(name) && d.volume(at).fit(name) != name:
+		return f.substitute(treePath, notes)
+	case first == "":
+		f.first[folded] = name
+	default:
+		v := d.volume(at)
+		if f.taken[v.key(first)] = true; f.taken[v.key(name)] {
+			notes.LeftOut = append(notes.LeftOut, treePath)
+			return "", nil
+		}
+		f.taken[v.key(name)] = true
+	}
+	return at, nil
+}
+
+func (f *plannedFolder) substitute(treePath string, notes *Result) (string, error) {
+	for attempt := range attemptsMax {
+		name := Substitute(path.Base(treePath), attempt)
+		if folded := fold(name); f.first[folded] == "" {
+			f.first[folded], f.substitutes[folded] = name, true
+			notes.Renamed = append(notes.Renamed, Renamed{From: treePath, To: path.Join(f.at, name)})
+			return path.Join(f.at, name), nil
+		}
+	}
+	return "", &NameError{Path: treePath, What: "the file system rejects the name, and other entries use all its substitutes"}
+}

@@ -1,0 +1,219 @@
+package extract
+
+import (
+	"cmp"
+	"crypto/sha256"
+	"encoding/base32"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path"
+	"slices"
+
+	"github.com/p2pnode/p2pnode/internal/base/errno"
+	"github.com/p2pnode/p2pnode/internal/fsio/outfile"
+	"github.com/p2pnode/p2pnode/internal/transfer/assemble"
+)
+
+// The tags in the names of a downloaded file beside the user's, and of a file or folder that was moved aside.
+const (
+	newTag = ".p2pnode-new"
+	oldTag = ".p2pnode-old"
+)
+
+// commitPart moves a step's part to its place, through a copy if that is on another mount.
+func (w *writer) commitPart(s *step, to place) error {
+	part, err := w.part(s)
+	if err == nil {
+		err = w.move(s, part, to)
+	}
+	if !errno.Is(err, errno.OtherMount) {
+		return err
+	}
+	near := place{to.folder, w.tempName()}
+	if s.isFile() {
+		err = w.copyPart(s, part, near)
+	} else {
+		err = near.Symlink(string(s.Target), near.name)
+	}
+	if err == nil {
+		err = cmp.Or(w.listPart(s, near), w.stage.save(), w.o.fault())
+	}
+	if err == nil {
+		err = w.move(s, near, to)
+	} else {
+		err = w.overwrite(s, part, to, err)
+	}
+	_ = near.Remove(near.name) // unless it has moved
+	return err
+}
+
+// tempName is the name of that copy. It is the same in each attempt.
+func (u *update) tempName() string {
+	sum := sha256.Sum256([]byte(u.stage.Stage))
+	return outfile.TempPrefix + base32.StdEncoding.EncodeToString(sum[:])[:outfile.TempSuffixSize]
+}
+
+func (w *writer) copyPart(s *step, part, near place) error {
+	from, err := part.read()
+	if err != nil {
+		return err
+	}
+	defer from.Close()
+	f, err := openOwn(near, os.O_CREATE|os.O_EXCL)
+	if err != nil {
+		return err
+	}
+	return cmp.Or(w.fill(f, from, s.Size), w.protect(s, f), setTime(near, s.Entry), f.Sync(), f.Close())
+}
+
+// move renames a complete file to its place, or beside it if a file of the user's is there by now.
+func (w *writer) move(s *step, from, to place) error {
+	if s.action == replace && w.stage.lists(s.at, to, w.buf) {
+		return w.overwrite(s, from, to, w.swap(s, from, to))
+	}
+	if s.action != keep {
+		if err := renameNew(from, to); !errors.Is(err, fs.ErrExist) {
+			return err
+		}
+	}
+	if info, err := to.lstat(); err == nil && w.isCurrent(*s, to, info) { // another get has been faster
+		s.action = unchanged
+		return nil
+	}
+	s.action = keep
+	return w.moveBeside(from, to, newTag, &w.done.Beside)
+}
+
+// swap replaces a file. Where the system can, the two change places, so that even a save in the last instant survives.
+func (w *writer) swap(s *step, from, to place) error {
+	slot := place{w.stage.top(), slotOf(s.at)}
+	if rename(from, slot) != nil {
+		return rename(from, to)
+	}
+	if w.o.fault() == nil && exchange(slot, to) == nil {
+		if err := w.o.fault(); err != nil {
+			return err
+		}
+		return w.clearSlot(s.at, to)
+	}
+	if err := rename(slot, from); err != nil {
+		return err
+	}
+	if !w.stage.lists(s.at, to, w.buf) {
+		return w.move(s, from, to)
+	}
+	return rename(from, to)
+}
+
+// slotOf returns the name in the stage with which a path is exchanged.
+func slotOf(at string) string { return path.Base(partOf([]byte(at))) + oldTag }
+
+// clearSlot removes the file that was exchanged with a path, or gives it back if it is the user's.
+func (u *update) clearSlot(at string, to place) error {
+	slot := place{u.stage.top(), slotOf(at)}
+	info, err := slot.lstat()
+	if err != nil {
+		return err
+	}
+	// The exchange has set the change time, which is no reason to read a large file again.
+	untouched := func(v version) bool { return v.Size > rereadSizeMax && v.resembles(info) }
+	if slices.ContainsFunc(u.stage.versions[at], untouched) || u.stage.lists(at, slot, u.buf) {
+		return slot.Remove(slot.name)
+	}
+	return u.moveBeside(slot, place{to.folder, path.Base(at)}, oldTag, &u.done.Moved)
+}
+
+// overwrite writes into a file if cause says that it cannot be replaced, as when it is a mount point.
+func (w *writer) overwrite(s *step, from, to place, cause error) error {
+	if !outfile.Refused(cause) || s.action != replace || !s.isFile() || !w.stage.lists(s.at, to, w.buf) {
+		return cause
+	}
+	if info, err := to.lstat(); err != nil || !info.Mode().IsRegular() {
+		return cause
+	}
+	s.unprotected = false
+	return outfile.Overwrite(from.Root, from.name, to.Root, to.name)
+}
+
+// renameNew renames unless the new name exists.
+func renameNew(from, to place) error {
+	err := renameExclusive(from, to)
+	if !errors.Is(err, errors.ErrUnsupported) {
+		return err
+	}
+	if _, err := to.lstat(); !errors.Is(err, fs.ErrNotExist) {
+		return cmp.Or(err, fs.ErrExist)
+	}
+	return rename(from, to)
+}
+
+// beside returns a place next to p: "notes.txt" gives "notes.p2pnode-new.txt", then "notes.p2pnode-new-2.txt".
+func beside(p place, tag string, attempt int) place {
+	if attempt > 0 {
+		tag = fmt.Sprintf("%s-%d", tag, attempt+1)
+	}
+	return place{p.folder, tagged(p.name, tag)}
+}
+
+// moveBeside renames from to a free name next to p, and reports that in list.
+func (u *update) moveBeside(from, p place, tag string, list *[]Renamed) (err error) {
+	for attempt := range attemptsMax {
+		to := beside(p, tag, attempt)
+		if err = renameNew(from, to); err == nil {
+			*list = append(*list, Renamed{From: u.target.shown(p.prefix + p.name), To: u.target.shown(p.prefix + to.name)})
+		}
+		if !errors.Is(err, fs.ErrExist) {
+			break
+		}
+	}
+	return err
+}
+
+// reclaim gives an entry the part that an earlier attempt has left elsewhere: beside the user's version, or at the top
+// of the stage, where release 0.2 kept it.
+func (u *update) reclaim(e *assemble.Entry) {
+	if !u.stage.resumed {
+		return
+	}
+	part, err := u.stage.place(partOf(e.Path))
+	if err != nil {
+		return
+	}
+	_ = rename(place{u.stage.top(), part.name}, part)
+	at, p, _ := u.older(e)
+	for attempt := 0; attempt < attemptsMax && p.name != ""; attempt++ {
+		earlier := beside(p, newTag, attempt)
+		info, err := earlier.lstat()
+		if err != nil {
+			return
+		}
+		if u.stage.lists(at, earlier, u.buf) && (!info.Mode().IsRegular() || rename(earlier, part) != nil) {
+			_ = earlier.Remove(earlier.name) // if it stays, the next name is used
+		}
+	}
+}
+
+// recover completes the renames that a killed attempt had begun, and undoes a chmod -R of the stage.
+func (u *update) recover() (err error) {
+	top, slots, swept := u.stage.top(), make(map[string]bool), make(map[string]bool)
+	for _, name := range namesIn(top.abs, 0) {
+		if path.Ext(name) == oldTag {
+			slots[name] = true
+		} else if info, err := top.Lstat(name); err == nil && info.Mode()&0o700 != 0o700 && info.IsDir() {
+			_ = top.Chmod(name, info.Mode()|0o700) // its use reports a failure
+		}
+	}
+	for at := range u.stage.versions {
+		if len(slots) > 0 && slots[slotOf(at)] {
+			to, _ := u.target.seek(at)
+			err = cmp.Or(err, u.clearSlot(at, to))
+		}
+		if dir := path.Dir(at); !swept[dir] {
+			swept[dir] = true
+			_ = u.target.top().Remove(path.Join(dir, u.tempName())) // there is rarely one
+		}
+	}
+	return err
+}

@@ -1,0 +1,210 @@
+package extract
+
+import (
+	"cmp"
+	"crypto/rand"
+	"crypto/sha256"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path"
+	"path/filepath"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/p2pnode/p2pnode/internal/fsio/outfile"
+	"github.com/p2pnode/p2pnode/internal/transfer/assemble"
+)
+
+// stagesMax bounds the concurrent downloads of the same content to the same target.
+const stagesMax = 16
+
+// A stage is the folder of a download's journal and unfinished files, its parts. It is inside the target, or next to
+// a single file, so a rename completes a part. In a dry run it has only a journal, in memory.
+type stage struct {
+	cursor
+	journal
+	resumed  bool // an earlier attempt has made it
+	consents bool // the user has named the target only now, and so agrees to replace files that were kept
+}
+
+// StagesIn returns the unfinished downloads in a folder. A stage without a journal has no Ref.
+func StagesIn(dir string) (list []Unfinished) {
+	for _, name := range namesIn(dir, 0) {
+		if outfile.IsStage(name) {
+			list = append(list, readJournal(filepath.Join(dir, name)).Unfinished)
+		}
+	}
+	return list
+}
+
+// openStage resumes the download of the same content to the target, or else that of any other content, which is
+// probably an earlier version. Otherwise it starts one.
+func (u *update) openStage() (err error) {
+	s, t := u.stage, u.target
+	key := u.o.Ref + "\x00" + t.lone
+	own := filepath.Join(t.dir, outfile.StageName(key))
+	found := slices.DeleteFunc(StagesIn(t.dir), func(d Unfinished) bool { return t.absent || d.Ref != "" && string(d.Lone) != t.lone })
+	if i := slices.IndexFunc(found, func(d Unfinished) bool { return d.Stage == own || d.Ref == u.o.Ref }); i > 0 {
+		found[0], found[i] = found[i], found[0]
+	}
+	s.journal = newJournal()
+	for _, d := range found {
+		// Parts without a record are from release 0.2, and may be for another file in the folder.
+		unknown := d.Ref == "" && d.Stage != own && slices.ContainsFunc(namesIn(d.Stage, 2), func(name string) bool { return name != journalName })
+		if !s.resumed && !unknown && (u.o.DryRun || s.open(d.Stage) == nil) {
+			s.journal, s.resumed = readJournal(d.Stage), true
+		} else {
+			u.done.Stages = append(u.done.Stages, d.Stage)
+		}
+	}
+	if !s.resumed && !u.o.DryRun {
+		if err = s.make(t.dir, key); err != nil && (u.o.Spare == "" || s.make(u.o.Spare, t.dir+key) != nil) {
+			return t.failure("", err)
+		}
+	}
+	if !s.resumed {
+		s.Began, s.Made, s.Empty = u.o.Began, t.made, t.lone == "" && !HasOlder(t.dir)
+	}
+	u.o.Began, u.o.InPlace = slices.MinFunc([]time.Time{s.Began, u.o.Began}, time.Time.Compare), u.o.InPlace || s.InPlace
+	s.Surveyed, s.consents = s.Surveyed && s.Ref == u.o.Ref, s.resumed && u.o.Named && !s.Named
+	if s.Record, s.Lone = u.o.Record, []byte(t.lone); u.o.DryRun {
+		return nil
+	}
+	s.Reopened = s.Reopened || t.reopened
+	f, err := openOwn(place{s.top(), journalName}, os.O_CREATE|os.O_APPEND)
+	if err == nil {
+		err = s.appendTo(f)
+	}
+	if u.o.Staging != nil {
+		u.o.Staging(s.top().abs)
+	}
+	return t.failure("", cmp.Or(err, u.recover()))
+}
+
+// make opens a stage for key in dir, under the first name that no other download or user has.
+func (s *stage) make(dir, key string) error {
+	dir, err := realPath(dir)
+	if err != nil {
+		return err
+	}
+	for attempt := range stagesMax {
+		path := filepath.Join(dir, outfile.StageName(key+strings.Repeat("\x00", attempt)))
+		made := os.Mkdir(path, 0o700)
+		if made != nil && !errors.Is(made, fs.ErrExist) {
+			return made
+		}
+		if err = s.open(path); err == nil {
+			s.journal, s.resumed = readJournal(path), made != nil
+			break
+		}
+	}
+	return err
+}
+
+// open locks a stage. In a folder like /tmp another user may have taken its name, so it must be a real folder with
+// the owner that this process gives to new files. On a stick or a network share, that need not be its user.
+func (s *stage) open(path string) error {
+	if err := s.start(path); err != nil {
+		return err
+	}
+	top, probe := s.top(), rand.Text()
+	named, err := os.Lstat(path)
+	mine := err == nil && os.SameFile(named, top.info) && !isHeld(top)
+	if mine && ownerOf(named) != os.Geteuid() {
+		_ = top.WriteFile(probe, nil, 0o600) // Lstat reports it
+		made, err := top.Lstat(probe)
+		mine = err == nil && top.Remove(probe) == nil && ownerOf(made) == ownerOf(named)
+	}
+	if !mine {
+		s.cursor.close()
+		return fmt.Errorf("open %s: another get or another user has it", path)
+	}
+	if named.Mode().Perm() != 0o700 {
+		_ = top.Chmod(".", named.Mode()&fs.ModeSetgid|0o700) // undoes a chmod -R, if the volume has modes
+	}
+	return nil
+}
+
+// isOn reports whether the stage is on the device of a folder.
+func (s *stage) isOn(f *folder) bool {
+	return len(s.stack) > 0 && deviceOf(s.top().info) == deviceOf(f.info)
+}
+
+// partOf returns the path of a part in the stage. It depends on the entry's path alone, so a newer version finds it.
+// The parts are spread over 256 folders, since FAT searches a folder linearly.
+func partOf(treePath []byte) string {
+	dir, file := sha256.Sum256([]byte(path.Dir(string(treePath)))), sha256.Sum256(treePath)
+	return fmt.Sprintf("%x/%x", dir[:1], file[:16])
+}
+
+// place returns the place of a path in the stage, whose folder it makes.
+func (s *stage) place(at string) (place, error) {
+	p, err := s.seek(at)
+	if errors.Is(err, fs.ErrNotExist) {
+		if err = s.top().Mkdir(path.Dir(at), 0o700); err == nil {
+			return s.seek(at)
+		}
+	}
+	return p, err
+}
+
+func (s *stage) openPart(e *assemble.Entry, flag int) (*os.File, place, error) {
+	p, err := s.place(partOf(e.Path))
+	if err != nil {
+		return nil, p, err
+	}
+	f, err := openOwn(p, flag)
+	return f, p, err
+}
+
+// openOwn opens a file of the stage, which may have its final mode already.
+func openOwn(p place, flag int) (*os.File, error) {
+	f, err := p.OpenFile(p.name, os.O_RDWR|readFlags|flag, 0o600)
+	if errors.Is(err, fs.ErrPermission) && p.Chmod(p.name, 0o600) == nil {
+		return p.OpenFile(p.name, os.O_RDWR|flag, 0o600)
+	}
+	return f, err
+}
+
+// prune removes the parts that an earlier attempt has left for other files than these.
+func (s *stage) prune(files []assemble.Entry) {
+	needed := map[string]bool{journalName: true}
+	for _, e := range files {
+		needed[path.Base(partOf(e.Path))] = true
+	}
+	_ = fs.WalkDir(s.top().FS(), ".", func(at string, d fs.DirEntry, err error) error {
+		if err == nil && !d.IsDir() && !needed[d.Name()] {
+			_ = s.top().Remove(at) // at the latest it goes with the stage
+		}
+		return nil
+	})
+}
+
+func (s *stage) close() {
+	s.file.Close()
+	s.cursor.close()
+}
+
+func (s *stage) remove() error {
+	s.close() // first, for Windows
+	return os.RemoveAll(s.Stage)
+}
+
+// RemoveStage abandons a download, unless it runs. An empty target that it has created goes too.
+func RemoveStage(path string) error {
+	if info, err := os.Lstat(path); err != nil || !info.IsDir() || !outfile.IsStage(filepath.Base(path)) {
+		return nil // it is gone
+	}
+	s := stage{journal: readJournal(path)}
+	err := s.open(path)
+	if err == nil {
+		err = s.remove()
+	}
+	if err == nil && s.Made {
+		_ = os.Remove(filepath.Dir(path)) // only if it is empty
+	}
+	return err
+}

@@ -1,0 +1,176 @@
+package extract
+
+import (
+	"bytes"
+	"cmp"
+	"errors"
+	"io"
+	"io/fs"
+	"path"
+	"slices"
+	"strings"
+
+	"github.com/p2pnode/p2pnode/internal/transfer/assemble"
+	"github.com/p2pnode/p2pnode/unixfs"
+)
+
+// compareSize is how many bytes of a file are compared at once.
+const compareSize = 256 << 10
+
+// older returns the path on disk that an entry will probably get, and the file there. info is nil if there is none.
+func (u *update) older(e *assemble.Entry) (at string, p place, info fs.FileInfo) {
+	if at = u.target.lone; at == "" {
+		for name := range strings.SplitSeq(string(e.Path), "/") {
+			if checkEntry(name) != nil {
+				return "", p, nil // the checker reports it
+			}
+			if !isPortable(name) {
+				name = u.volume(path.Join(at, name)).fit(name)
+			}
+			at = path.Join(at, name)
+		}
+	}
+	if !u.target.absent && !u.target.made {
+		p, info, _ = u.target.find(at) // the planner reports errors
+	}
+	return at, p, info
+}
+
+// survey lists an entry's older copy in the journal, if the user has agreed to its replacement: it was there, as it
+// is, when the download began.
+func (u *update) survey(e *assemble.Entry) {
+	j := &u.stage.journal
+	if u.o.Existing != Replace || j.Empty || j.Surveyed || e.Type == unixfs.TypeDir {
+		return
+	}
+	at, p, info := u.older(e)
+	listed := slices.ContainsFunc(j.versions[at], func(v version) bool { return !v.Folder })
+	if info != nil && !info.IsDir() && (!listed || u.stage.consents) {
+		sum := checksum(p, info, u.buf)
+		if info, err := p.lstat(); err == nil && j.predates(info) { // last, since it may be saved while it is read
+			j.list(versionOf(at, info, sum))
+		}
+	}
+}
+
+// endSurvey notes that every later version of the tree's files is the user's, whatever its times say.
+func (u *update) endSurvey() error {
+	u.stage.Surveyed = u.stage.Surveyed || u.o.Existing == Replace
+	return u.target.failure("", u.stage.save())
+}
+
+// plan plans a tree against the target, and checks the space of the volumes that are mounted below it.
+func (u *update) plan(tree []assemble.Entry, notes *Result) ([]step, error) {
+	steps, err := plan(tree, u.target.lone, u, u.o, notes)
+	if conflict, ok := errors.AsType[*ConflictError](err); ok {
+		conflict.Path = u.target.out
+	}
+	need, dirs := make(map[uint64]int64), make(map[uint64]string)
+	for _, s := range steps {
+		if s.writes() && s.isFile() && !u.target.made {
+			if p, _ := u.target.seek(s.at); !u.stage.isOn(p.folder) {
+				need[deviceOf(p.info)] += spaceFor(s.Entry, 0)
+				dirs[deviceOf(p.info)] = p.abs
+			}
+		}
+	}
+	for device, dir := range dirs {
+		err = cmp.Or(err, checkSpace(dir, dir, need[device]))
+	}
+	return steps, err
+}
+
+func (u *update) state(s step) (state, error) {
+	p, info, err := u.target.find(s.at)
+	switch {
+	case u.target.absent || errors.Is(err, fs.ErrNotExist):
+		return absent, nil
+	case err != nil:
+		return absent, u.target.failure(s.at, err)
+	case info.IsDir() != s.isDir():
+		return otherType, nil
+	case s.isDir() || u.isCurrent(s, p, info):
+		if s.isFile() && s.Mode != 0 && s.Mode&^u.umask != info.Mode().Perm() {
+			return otherMode, nil
+		}
+		return current, nil
+	case u.stage.lists(s.at, p, u.buf):
+		return outdated, nil
+	}
+	return edited, nil
+}
+
+// isCurrent reports whether a file or link has the content of its entry.
+func (u *update) isCurrent(s step, p place, info fs.FileInfo) bool {
+	if !s.isFile() {
+		target, err := p.Readlink(p.name)
+		return err == nil && target == string(s.Target)
+	}
+	if v, ok := u.same[string(s.Path)]; ok {
+		return string(v.Path) == s.at && v.resembles(info)
+	}
+	if !info.Mode().IsRegular() || info.Size() != s.Size || !u.staged[string(s.Path)] {
+		return info.Mode().IsRegular() && info.Size() == 0 && s.Size == 0 && s.ID == 0
+	}
+	part, _, err := u.stage.openPart(s.Entry, 0)
+	if err != nil {
+		return false
+	}
+	defer part.Close()
+	equal, _, _ := u.compare(p, part, s.Size, io.Discard)
+	return equal == s.Size
+}
+
+// compare reads up to size bytes of r, while the file at p has the same. It copies the equal bytes to w, and returns
+// their number and the bytes that it has read beyond them.
+func (u *update) compare(p place, r io.Reader, size int64, w io.Writer) (equal int64, beyond []byte, err error) {
+	f, err := p.read()
+	if err != nil {
+		return 0, nil, nil
+	}
+	defer f.Close()
+	for equal < size {
+		n := min(compareSize, size-equal)
+		theirs, ours := u.buf[:n], u.buf[n:2*n]
+		if _, err := io.ReadFull(r, theirs); err != nil {
+			return equal, nil, err
+		}
+		if _, err := io.ReadFull(f, ours); err != nil || !bytes.Equal(theirs, ours) {
+			return equal, theirs, nil
+		}
+		w.Write(theirs)
+		equal += n
+	}
+	return equal, nil, nil
+}
+
+func (u *update) obstacle(s step, parent *assemble.Entry) string {
+	p, info, _ := u.target.find(s.at)
+	exists, lone := info != nil && !u.target.absent, u.target.lone != ""
+	switch {
+	case exists && info.Mode().Type()&^(fs.ModeDir|fs.ModeSymlink|fs.ModeIrregular) != 0:
+		return "it is a device, pipe or socket"
+	case exists && info.IsDir() && (lone || s.action == displace && deviceOf(info) != deviceOf(p.info)):
+		return "a folder has that name"
+	case s.action == replace && lone && isWritable(p):
+		return "" // at worst it is overwritten
+	case !isWritable(place{p.folder, "."}) && !mayReopen(p.info, parent):
+		return "its folder is read-only, or on a read-only file system"
+	case exists && s.action != keep && isPinned(p, info):
+		return "it is immutable, or belongs to another user"
+	}
+	return ""
+}
+
+// volume probes in the stage if it can, where a kill leaves no stray file.
+func (u *update) volume(at string) *volume {
+	p, _ := u.target.seek(at)
+	device, dir := deviceOf(p.info), p.abs
+	if u.stage.isOn(p.folder) {
+		dir = u.stage.top().abs
+	}
+	if u.target.volumes[device] == nil {
+		u.target.volumes[device] = cmp.Or(u.o.volume, volumeAt(dir))
+	}
+	return u.target.volumes[device]
+}

@@ -1,0 +1,177 @@
+package extract
+
+import (
+	"archive/tar"
+	"bytes"
+	"cmp"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"iter"
+	"os"
+	"slices"
+	"strings"
+
+	"github.com/cespare/xxhash/v2"
+
+	"github.com/p2pnode/p2pnode/internal/transfer/assemble"
+	"github.com/p2pnode/p2pnode/unixfs"
+)
+
+// copySize is how many bytes of a file are written at once.
+const copySize = 4 << 20
+
+// Archive is a tree in depth-first order, root first. Its names come from strangers.
+// Only io.EOF itself ends the tree or an entry.
+type Archive interface {
+	Next() (*tar.Header, error)
+	io.Reader
+}
+
+// To writes tree to out, whose parents it makes. A file replaces a file, or goes into a folder, device or pipe; a
+// folder is merged into a folder. An out that ends in a slash is a folder in either case.
+func To(out string, tree Archive, o Options) (Result, error) {
+	root, err := rootOf(tree)
+	if err != nil {
+		return Result{}, err
+	}
+	t, err := locate(out, root, o)
+	if err != nil {
+		return Result{}, err
+	}
+	if t.device {
+		return toDevice(t.out, tree, root, o)
+	}
+	return run(t, root, o, func(u *update) error {
+		if _, _, old := u.older(&root); t.lone != "" && old == nil { // its plan is known before its bytes
+			if _, err := u.plan([]assemble.Entry{root}, new(Result)); err != nil {
+				return err
+			}
+		}
+		var entries []assemble.Entry
+		for e, err := range entriesOf(tree, root) {
+			if err == nil {
+				err = t.failure(string(e.Path), u.receive(&e, tree))
+			}
+			if err != nil {
+				return err
+			}
+			entries = append(entries, e)
+		}
+		if err = u.endSurvey(); err == nil {
+			_, err = u.deliver(entries)
+		}
+		return err
+	})
+}
+
+func rootOf(tree Archive) (assemble.Entry, error) {
+	root, err := next(tree)
+	if root.Path = nil; err == io.EOF {
+		err = errors.New("extract: no entry was received")
+	}
+	return root, err
+}
+
+// entriesOf yields the root, and the checked entries that follow it.
+func entriesOf(tree Archive, root assemble.Entry) iter.Seq2[assemble.Entry, error] {
+	return func(yield func(assemble.Entry, error) bool) {
+		check := newChecker()
+		for e, err := root, error(nil); err != io.EOF && yield(e, err); {
+			if e, err = next(tree); err == nil && root.Type != unixfs.TypeDir {
+				err = errors.New("extract: more than one file was received")
+			} else if err == nil {
+				err = check.admit(&e)
+			}
+		}
+	}
+}
+
+// next reads an entry, without setuid, setgid and sticky.
+func next(tree Archive) (e assemble.Entry, _ error) {
+	h, err := tree.Next()
+	if err != nil {
+		return e, err
+	}
+	e.Path, e.Mode = []byte(strings.TrimSuffix(h.Name, "/")), fs.FileMode(h.Mode).Perm()
+	if t := [2]int64{h.ModTime.Unix(), int64(h.ModTime.Nanosecond())}; t != [2]int64{} { // tar's way to say none
+		e.Time = &t
+	}
+	switch h.Typeflag {
+	case tar.TypeDir:
+		e.Type = unixfs.TypeDir
+	case tar.TypeSymlink:
+		e.Type, e.Target = unixfs.TypeSymlink, []byte(h.Linkname)
+	case tar.TypeReg:
+		e.Type, e.Size = unixfs.TypeFile, h.Size
+	default:
+		err = &NameError{Path: h.Name, What: fmt.Sprintf("unsupported entry type %q", h.Typeflag)}
+	}
+	return e, err
+}
+
+// receive stages an entry, unless its older copy has the same bytes. Nothing is written until the two differ.
+func (u *update) receive(e *assemble.Entry, content io.Reader) (err error) {
+	if e.Size == 0 {
+		u.survey(e)
+		return nil
+	}
+	var (
+		equal     int64
+		beyond    []byte
+		want, got = xxhash.New(), xxhash.New() // of the equal bytes, which the user may change before they are copied
+	)
+	content = io.TeeReader(content, u.o.Progress)
+	at, p, info := u.older(e)
+	if info != nil && info.Mode().IsRegular() && info.Size() == e.Size {
+		if equal, beyond, err = u.compare(p, content, e.Size, want); err != nil || equal == e.Size {
+			u.same[string(e.Path)] = versionOf(at, info, 0)
+			return err
+		}
+		content = io.MultiReader(bytes.NewReader(slices.Clone(beyond)), content)
+	}
+	if equal > 0 {
+		old, err := p.read()
+		if err != nil {
+			return err
+		}
+		defer old.Close()
+		content = io.MultiReader(io.TeeReader(io.LimitReader(old, equal), got), content)
+	}
+	if u.survey(e); u.o.DryRun || info != nil && u.o.Existing == Skip {
+		return nil
+	}
+	u.reclaim(e)
+	f, part, err := u.stage.openPart(e, os.O_CREATE|os.O_TRUNC)
+	if err != nil {
+		return err
+	}
+	if err = cmp.Or(u.stage.out.Flush(), u.fill(f, content, e.Size), f.Close()); err != nil {
+		_ = part.Remove(part.name) // the repo has its blocks, and the disk may be full
+	}
+	u.staged[string(e.Path)] = want.Sum64() == got.Sum64()
+	if e.Size <= rereadSizeMax { // the buffer still holds it
+		u.sums[string(e.Path)] = xxhash.Sum64(u.buf[:e.Size])
+	}
+	return err
+}
+
+// fill writes size bytes to an empty file.
+func (u *update) fill(f *os.File, content io.Reader, size int64) error {
+	u.buf = slices.Grow(u.buf, max(0, int(min(size, copySize))-len(u.buf)))
+	w := &u.sparse
+	w.Reset(f, size, true)
+	defer w.Close()
+	for off := int64(0); off < size; {
+		buf := u.buf[:min(copySize, size-off)]
+		if n, err := io.ReadFull(content, buf); err != nil {
+			return fmt.Errorf("read byte %d of %d: %w", off+int64(n), size, err)
+		}
+		if err := w.WriteAt([][]byte{buf}, off); err != nil {
+			return err
+		}
+		off += int64(len(buf))
+	}
+	return nil
+}

@@ -1,0 +1,172 @@
+package extract
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"slices"
+
+	"github.com/p2pnode/p2pnode/internal/fsio/outfile"
+	"github.com/p2pnode/p2pnode/internal/transfer/assemble"
+	"github.com/p2pnode/p2pnode/unixfs"
+)
+
+// target is the folder that a tree is merged into, or that holds a single file.
+type target struct {
+	cursor
+	out     string // as the user knows it
+	dir     string
+	lone    string // the name of a single file in dir; "" for a folder
+	renamed []Renamed
+	volumes map[uint64]*volume // by device
+
+	device   bool // out is a device or a pipe
+	absent   bool // dir does not exist in a dry run, and the cursor is at its nearest parent
+	made     bool // by this attempt
+	reopened bool // see folder.reopen
+}
+
+// locate finds the target of a tree with that root. A link is followed only if the user has named it.
+func locate(out string, root assemble.Entry, o Options) (*target, error) {
+	t := &target{out: filepath.Clean(out), dir: out, volumes: make(map[uint64]*volume)}
+	info, err := os.Stat(t.out)
+	isDir := err == nil && info.IsDir()
+	wantsDir := root.Type == unixfs.TypeDir || out != "" && os.IsPathSeparator(out[len(out)-1])
+	switch {
+	case wantsDir && err == nil && !isDir:
+		return nil, &TargetError{Path: t.out}
+	case root.Type == unixfs.TypeDir:
+	case root.Type == unixfs.TypeSymlink && !o.Symlinks:
+		return nil, &LinkError{Path: t.out, Target: string(root.Target)}
+	case wantsDir || isDir:
+		if CheckName(o.Name) != nil {
+			return nil, &TargetError{Path: t.out, IsDir: true}
+		}
+		if t.lone = cmp.Or(o.volume, volumeAt(out)).fit(o.Name); t.lone != o.Name {
+			t.renamed = []Renamed{{From: o.Name, To: t.lone}}
+		}
+		t.out = filepath.Join(out, t.lone)
+	case root.Type == unixfs.TypeSymlink:
+		t.dir, t.lone = filepath.Dir(t.out), filepath.Base(t.out)
+	case err == nil && !info.Mode().IsRegular():
+		t.device = true
+	default:
+		real, err := outfile.Follow(t.out)
+		if err != nil {
+			return nil, err
+		}
+		t.dir, t.lone = filepath.Dir(real), filepath.Base(real)
+	}
+	if name := filepath.Base(out); err != nil && Fit(filepath.Dir(filepath.Clean(out)), name) != name {
+		return nil, fmt.Errorf("write %s: the file system does not allow that name; choose another", out)
+	}
+	return t, nil
+}
+
+// open opens the folder, which is made with its parents unless this is a dry run.
+func (t *target) open(root assemble.Entry, dryRun bool) (err error) {
+	if _, err := os.Stat(t.dir); err != nil && dryRun {
+		t.dir, t.absent = nearest(t.dir), true
+	} else if err != nil {
+		mode := fs.ModePerm
+		if t.lone == "" {
+			mode, t.made = fillMode(&root), true
+		}
+		if err := makeFolders(filepath.Clean(t.dir), mode); err != nil {
+			return err
+		}
+	}
+	if t.dir, err = realPath(t.dir); err == nil {
+		err = t.start(t.dir)
+	}
+	t.reopened = err == nil && !dryRun && t.top().reopen(&root)
+	return err
+}
+
+// makeFolders is a durable os.MkdirAll, which gives the mode to the last folder alone.
+func makeFolders(dir string, mode fs.FileMode) error {
+	if parent := filepath.Dir(dir); nearest(parent) != parent {
+		if err := makeFolders(parent, fs.ModePerm); err != nil {
+			return err
+		}
+	}
+	if err := os.Mkdir(dir, mode); err != nil && !errors.Is(err, fs.ErrExist) {
+		return err
+	}
+	parent, err := os.Open(filepath.Dir(dir))
+	if err != nil {
+		return nil // a drop box cannot be read
+	}
+	return errors.Join(outfile.SyncFolder(parent), parent.Close())
+}
+
+// nearest returns path, or its nearest parent that exists.
+func nearest(path string) string {
+	for {
+		if _, err := os.Stat(path); err == nil || filepath.Dir(path) == path {
+			return path
+		}
+		path = filepath.Dir(path)
+	}
+}
+
+// realPath returns an absolute path without links. Links go first, since ".." leads up from a link's target.
+func realPath(path string) (string, error) {
+	path, err := filepath.EvalSymlinks(path)
+	if err != nil || filepath.IsAbs(path) {
+		return path, err
+	}
+	here, err := os.Getwd()
+	if err == nil {
+		here, err = filepath.EvalSymlinks(here)
+	}
+	return filepath.Join(here, path), err
+}
+
+// shown returns a path on disk as a Result has it.
+func (t *target) shown(at string) string {
+	switch t.lone {
+	case "":
+		return at
+	case at:
+		return t.out
+	}
+	return filepath.Join(t.dir, at)
+}
+
+// writeOp marks an error that names the user's file.
+const writeOp = "save"
+
+// failure names the user's file in an error of the system, which may name a staged one.
+func (t *target) failure(at string, err error) error {
+	if e, ok := errors.AsType[*fs.PathError](err); ok && e.Op != writeOp {
+		if t.lone != "" {
+			at = ""
+		}
+		return &fs.PathError{Op: writeOp, Path: filepath.Join(t.out, at), Err: e.Err}
+	}
+	return err
+}
+
+// HasOlder reports whether out may hold an older copy of a download: it is a file, or a folder, that is not empty.
+func HasOlder(out string) bool {
+	info, err := os.Stat(out)
+	if err != nil || !info.IsDir() {
+		return err == nil && info.Mode().IsRegular() && info.Size() > 0
+	}
+	return slices.ContainsFunc(namesIn(out, stagesMax+1), func(name string) bool { return !outfile.IsStage(name) })
+}
+
+// namesIn returns up to n names of a folder that can be read, or all if n is 0.
+func namesIn(dir string, n int) []string {
+	f, err := os.OpenFile(dir, os.O_RDONLY|readFlags, 0)
+	if err != nil {
+		return nil
+	}
+	defer f.Close()
+	names, _ := f.Readdirnames(n)
+	return names
+}

@@ -1,0 +1,88 @@
+package extract
+
+import (
+	"fmt"
+	"path"
+	"runtime"
+	"strings"
+
+	"github.com/p2pnode/p2pnode/internal/fsio/outfile"
+	"github.com/p2pnode/p2pnode/internal/transfer/assemble"
+	"github.com/p2pnode/p2pnode/unixfs"
+)
+
+// A small DAG can name billions of files, and the plan holds them all.
+const (
+	entriesMax   = 10_000_000
+	pathBytesMax = 1 << 30
+)
+
+// A checker admits the entries below the root of a stranger's tree, in depth-first order.
+type checker struct {
+	open           []checkedFolder
+	entries, bytes int
+}
+
+type checkedFolder struct {
+	prefix string
+	names  map[string]bool
+}
+
+func newChecker() *checker { return &checker{open: []checkedFolder{{names: make(map[string]bool)}}} }
+
+// admit checks that e is a new entry of an open folder, with a name that a file can have.
+func (c *checker) admit(e *assemble.Entry) error {
+	at := string(e.Path)
+	if c.entries, c.bytes = c.entries+1, c.bytes+len(at)+len(e.Target); c.entries > entriesMax || c.bytes > pathBytesMax {
+		return fmt.Errorf("extract: more than %d entries, or %d bytes of paths; get the subfolders singly", entriesMax, pathBytesMax)
+	}
+	prefix, name := path.Split(at)
+	for len(c.open) > 0 && c.open[len(c.open)-1].prefix != prefix {
+		c.open = c.open[:len(c.open)-1]
+	}
+	switch err := checkEntry(name); {
+	case len(c.open) == 0:
+		return &NameError{Path: at, What: "entry without a parent folder"}
+	case err != nil:
+		return &NameError{Path: at, What: err.Error()}
+	case c.open[len(c.open)-1].names[name]:
+		return &NameError{Path: at, What: "duplicate entry name"}
+	case e.Type == unixfs.TypeDir && len(c.open) >= unixfs.DirDepthMax:
+		return &NameError{Path: at, What: fmt.Sprintf("more than %d nested folders", unixfs.DirDepthMax)}
+	}
+	c.open[len(c.open)-1].names[name] = true
+	if e.Type == unixfs.TypeDir {
+		c.open = append(c.open, checkedFolder{at + "/", make(map[string]bool)})
+	}
+	return nil
+}
+
+// isUnfinished reports whether an entry is left from a download of the sender's. In any spelling, a stage's name
+// would let the sender write a journal.
+func isUnfinished(name string, t unixfs.Type) bool {
+	return t == unixfs.TypeFile && outfile.IsTemp(name) || outfile.IsStage(fold(name))
+}
+
+// staysInside reports whether a link at name to target leads to a place below the
+// root whatever other such links there are. A ".." is allowed at the beginning
+// only, where it goes up from real folders: behind the name of another link it
+// would go up from wherever that leads.
+func staysInside(name, target string) bool {
+	if target == "" || path.IsAbs(target) || strings.Contains(target, "\x00") || runtime.GOOS == "windows" && strings.ContainsAny(target, `\:`) {
+		return false
+	}
+	depth := strings.Count(name, "/") // folders above the link
+	down := false
+	for part := range strings.SplitSeq(target, "/") {
+		switch part {
+		case "", ".":
+		case "..":
+			if depth--; down || depth < 0 {
+				return false
+			}
+		default:
+			down = true
+		}
+	}
+	return true
+}

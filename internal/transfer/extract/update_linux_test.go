@@ -1,0 +1,186 @@
+package extract
+
+import (
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"syscall"
+	"testing"
+
+	"golang.org/x/sys/unix"
+
+	"github.com/p2pnode/p2pnode/internal/fsio/outfile"
+)
+
+func eachWay(t *testing.T, f func(t *testing.T, d download, out string)) {
+	for _, way := range ways() {
+		t.Run(way, func(t *testing.T) { f(t, download{way: way}, t.TempDir()) })
+	}
+}
+
+func texts(text string, paths ...string) map[string][]byte {
+	tree := make(map[string][]byte)
+	for _, at := range paths {
+		tree[at] = []byte(text + at)
+	}
+	return tree
+}
+
+// aclFor returns an ACL that admits the owner and one more user.
+func aclFor(uid uint32) []byte {
+	const noID = 1<<32 - 1
+	return ok(binary.Append(nil, binary.LittleEndian, []uint32{2, 7<<16 | 1, noID, 7<<16 | 2, uid, 4, noID, 7<<16 | 16, noID, 32, noID}))
+}
+
+func protection(name string) string {
+	st := ok(os.Stat(name)).Sys().(*syscall.Stat_t)
+	text := fmt.Sprintf("%o %d:%d", st.Mode, st.Uid, st.Gid)
+	for _, attr := range []string{"system.posix_acl_access", "system.posix_acl_default", "user.tag"} {
+		value := make([]byte, 100)
+		n, _ := unix.Getxattr(name, attr, value)
+		text += fmt.Sprintf(" [%x]", value[:max(n, 0)])
+	}
+	return text
+}
+
+// Existing files keep their protection, and new ones get what the kernel would give them in their folder.
+func TestProtection(t *testing.T) {
+	eachWay(t, func(t *testing.T, d download, out string) {
+		secret, team := put(out, "team/secret", "old"), filepath.Join(out, "team")
+		plain := put(out, "plain/old", "old")
+		err := errors.Join(os.Chown(secret, 1001, 1002), os.Chown(team, 1003, 1004), os.Chown(out, 0, 1005), os.Chmod(plain, 0o404),
+			os.Chmod(team, 0o770|fs.ModeSetgid), os.Chmod(out, 0o770|fs.ModeSetgid), unix.Setxattr(secret, "user.tag", []byte("red"), 0),
+			unix.Setxattr(secret, "system.posix_acl_access", aclFor(1), 0), unix.Setxattr(team, "system.posix_acl_default", aclFor(2), 0),
+			unix.Setxattr(out, "system.posix_acl_default", aclFor(3), 0))
+		if err != nil {
+			t.Skipf("needs root and ACLs: %v", err)
+		}
+		want := map[string]string{"team": protection(team), "team/secret": protection(secret), "plain/old": protection(plain)}
+		for _, dir := range []string{".", "team", "plain"} {
+			model := filepath.Join(out, dir, "model")
+			ok(0, errors.Join(os.Mkdir(model, 0o777), os.WriteFile(model+"/file", nil, 0o666)))
+			want[dir+"/sub"], want[dir+"/sub/new"] = protection(model), protection(model+"/file")
+		}
+		ok(d.run(t, texts("new", "team/secret", "plain/old", "sub/new", "team/sub/new", "plain/sub/new"), out, Options{}))
+		for at, want := range want {
+			if got := protection(filepath.Join(out, at)); got != want {
+				t.Errorf("%s has %s, want %s", at, got, want)
+			}
+		}
+	})
+}
+
+func TestUnchangedFilesAndHoles(t *testing.T) {
+	eachWay(t, func(t *testing.T, d download, out string) {
+		d.layout = layouts()["modes and times"]
+		d.layout.chunk = 256 << 10
+		before := ok(os.Stat(put(out, "same", "text")))
+		tree := map[string][]byte{"same": []byte("text"), "image": slices.Concat(noise(1, 100), make([]byte, 4<<20), noise(2, 100), make([]byte, 1<<20))}
+		done := ok(d.run(t, tree, out, Options{}))
+		wantContent(t, out, tree)
+		if now := ok(os.Stat(out + "/same")); !os.SameFile(before, now) || !now.ModTime().Equal(before.ModTime()) || done.Unchanged != 1 || done.New != 1 {
+			t.Errorf("the unchanged file was touched: %+v", done)
+		}
+		if size := allocated(ok(os.Stat(out + "/image"))); size > 100<<10 {
+			t.Errorf("the image takes %d bytes", size)
+		}
+	})
+}
+
+func TestDryRunAndSkip(t *testing.T) {
+	eachWay(t, func(t *testing.T, d download, out string) {
+		old, tree := texts("old", "a", "b", "c"), texts("new", "a", "b/x", "d")
+		for at, data := range old {
+			put(out, at, string(data))
+		}
+		tree["c"] = old["c"]
+		done := ok(d.run(t, tree, out, Options{DryRun: true}))
+		if got := fmt.Sprint(done.Plan); got != "[{replace a} {displace b/} {create b/x} {create d}]" || done.Unchanged != 1 {
+			t.Errorf("%+v", done)
+		}
+		if done = ok(d.run(t, tree, out+"/not/yet", Options{DryRun: true})); done.New != len(tree) {
+			t.Errorf("%+v", done)
+		}
+		if got := files(t, out); len(got) != len(old) {
+			t.Errorf("a dry run has left %q", got)
+		}
+		if done = ok(d.run(t, tree, out, Options{Existing: Skip})); done.Existing != 2 || len(done.Kept) > 0 {
+			t.Errorf("%+v", done)
+		}
+		old["d"] = tree["d"]
+		wantContent(t, out, old)
+	})
+}
+
+// A chmod is no edit, and an edit that restores size and time is no chmod.
+func TestResumeAfterChmod(t *testing.T) {
+	eachWay(t, func(t *testing.T, d download, out string) {
+		a, b, tree := put(out, "a", "old"), put(out, "b", "old"), texts("new", "a", "b")
+		o := Options{Record: Record{Began: begin(out)}, fault: func() error { return errKilled }}
+		if _, err := d.run(t, tree, out, o); !errors.Is(err, errKilled) {
+			t.Fatal(err)
+		}
+		then := ok(os.Stat(b)).ModTime()
+		ok(0, errors.Join(os.Chmod(a, 0o600), os.WriteFile(b, []byte("own"), 0), os.Chtimes(b, then, then)))
+		if done := ok(d.run(t, tree, out, Options{})); done.Replaced != 1 || !slices.Equal(done.Kept, []string{"b"}) || ok(os.Stat(a)).Mode() != 0o600 {
+			t.Errorf("%+v", done)
+		}
+	})
+}
+
+// abandon removes the stage of a refused tar. The other ways find conflicts before they receive a file.
+func (d download) abandon(out string) {
+	if d.way == "tar" {
+		ok(0, RemoveStage(StagesIn(out)[0].Stage))
+	}
+}
+
+func TestConflictChangesNothing(t *testing.T) {
+	eachWay(t, func(t *testing.T, d download, out string) {
+		put(out, "a", "olda")
+		ok(0, unix.Mkfifo(out+"/pipe", 0o600))
+		if _, err := d.run(t, texts("new", "a", "pipe", "z"), out, Options{}); !errors.As(err, new(*ConflictError)) || !strings.Contains(err.Error(), "pipe (") {
+			t.Error(err)
+		}
+		ok(0, os.Remove(out+"/pipe"))
+		d.abandon(out)
+		wantContent(t, out, texts("old", "a"))
+	})
+}
+
+func TestMountBelowTheTarget(t *testing.T) {
+	eachWay(t, func(t *testing.T, d download, out string) {
+		mount := filepath.Dir(put(out, "m/hidden", ""))
+		if err := unix.Mount("none", mount, "tmpfs", 0, "size=64k"); err != nil {
+			t.Skipf("needs root: %v", err)
+		}
+		defer unix.Unmount(mount, unix.MNT_DETACH)
+		put(out, "m/a", "old")
+		tree := texts("new", "a", "m/a", "m/d/b")
+		ok(d.run(t, tree, out, Options{}))
+		if _, err := d.run(t, map[string][]byte{"a": nil, "m/big": noise(1, 100<<10)}, out, Options{}); !errors.As(err, new(*SpaceError)) {
+			t.Error(err)
+		}
+		d.abandon(out)
+		wantContent(t, out, tree)
+	})
+}
+
+// A download leaves the stage of a running one alone, also of the same content.
+func TestConcurrentDownloads(t *testing.T) {
+	eachWay(t, func(t *testing.T, d download, out string) {
+		tree := texts("new", "a", "b/c")
+		ok(d.run(t, tree, out, Options{fault: func() error {
+			if done := ok(d.run(t, tree, out, Options{})); len(done.Stages) != 1 || !outfile.IsStage(filepath.Base(done.Stages[0])) {
+				t.Errorf("%+v", done)
+			}
+			return nil
+		}}))
+		wantContent(t, out, tree)
+	})
+}

@@ -1,0 +1,235 @@
+package extract
+
+import (
+	"cmp"
+	"errors"
+	"io/fs"
+	"math"
+	"os"
+	"path"
+	"slices"
+	"time"
+
+	"github.com/p2pnode/p2pnode/internal/fsio/outfile"
+	"github.com/p2pnode/p2pnode/internal/transfer/assemble"
+)
+
+// writer carries out a plan. Where the user has changed the disk since, it changes the step's action.
+type writer struct {
+	*update
+	group     *outfile.Group
+	changed   map[string]bool               // folders that get a new name, by path
+	inherited map[string]outfile.Protection // by the folder's prefix
+	// unfinished: the download will be repeated, so the journal gets the checksums of large files too.
+	unfinished bool
+}
+
+// write syncs the parts and the journal, renames the parts, and syncs the folders.
+func (u *update) write(steps []step) error {
+	w := &writer{update: u, group: outfile.NewGroup(), changed: make(map[string]bool), inherited: make(map[string]outfile.Protection)}
+	for _, s := range steps {
+		if w.unfinished = w.unfinished || s.action == keep || s.action == missing; s.writes() {
+			w.changed[path.Dir(s.at)] = true
+		}
+	}
+	err := w.each(steps, w.prepare)
+	if err == nil && len(w.changed) > 0 {
+		err = u.target.failure("", cmp.Or(u.stage.save(), u.stage.file.Sync()))
+	}
+	if err = cmp.Or(err, w.group.Flush()); err != nil {
+		return err
+	}
+	err = w.each(steps, w.commit)
+	for _, s := range slices.Backward(steps) { // after a failure too, which must leave no folder reopened
+		if s.isDir() && s.action != skip && s.action != keep {
+			err = cmp.Or(err, u.target.failure(s.at, w.finish(s)))
+		}
+	}
+	return cmp.Or(err, w.group.Flush(), outfile.SyncFolder(u.target.top().file))
+}
+
+func (w *writer) each(steps []step, f func(*step) error) error {
+	for i := range steps {
+		err := w.o.fault()
+		if err == nil {
+			err = f(&steps[i])
+		}
+		if err != nil {
+			return w.target.failure(steps[i].at, err)
+		}
+	}
+	return nil
+}
+
+// part returns the place of a step's file or link in the stage.
+func (w *writer) part(s *step) (place, error) {
+	if s.isFile() {
+		return w.stage.place(partOf(s.Path))
+	}
+	return w.stage.place(partOf(s.Path) + ".link") // never opened as a file
+}
+
+// lacksPart reports whether a file was not received, because its older copy made that needless until the user changed it.
+func (w *writer) lacksPart(s *step) bool {
+	return s.isFile() && (s.Size > 0 || s.ID != 0) && !w.staged[string(s.Path)]
+}
+
+// prepare completes a step's part, and lists it in the journal. It does not change the target.
+func (w *writer) prepare(s *step) error {
+	switch {
+	case s.isDir():
+		if _, info, err := w.target.find(s.at); s.writes() || err == nil && w.changed[s.at] && mayReopen(info, s.Entry) {
+			w.stage.list(version{Path: []byte(s.at), Folder: true})
+		}
+		return nil
+	case s.action == chmod: // which a newer version must not take for an edit
+		if p, info, err := w.target.find(s.at); err == nil {
+			if v := versionOf(s.at, info, 0); v.Changed == w.same[string(s.Path)].Changed || s.Size+v.Size == 0 {
+				return cmp.Or(w.listPart(s, p), w.stage.out.Flush())
+			}
+		}
+		return nil
+	case !s.writes():
+		return nil
+	case w.lacksPart(s):
+		s.action = keep
+		return nil
+	case !w.staged[string(s.Path)]:
+		w.reclaim(s.Entry)
+	}
+	part, err := w.part(s)
+	if err == nil && s.isFile() {
+		err = w.prepareFile(s, part)
+	} else if err == nil {
+		_ = part.Remove(part.name) // of an earlier attempt
+		err = part.Symlink(string(s.Target), part.name)
+	}
+	if err != nil {
+		return err
+	}
+	return w.listPart(s, part)
+}
+
+func (w *writer) listPart(s *step, part place) error {
+	info, err := part.lstat()
+	if err != nil {
+		return err
+	}
+	sum := w.sums[string(s.Path)]
+	if sum == 0 && (w.unfinished || s.Size <= rereadSizeMax) {
+		sum = checksum(part, info, w.buf)
+	}
+	w.stage.list(versionOf(s.at, info, sum))
+	const others = 0o077
+	s.exposed = s.isFile() && s.Mode != 0 && s.Mode&others == 0 && info.Mode()&others != 0 && s.action != chmod
+	return nil
+}
+
+// prepareFile gives a part its attributes, and starts its sync.
+func (w *writer) prepareFile(s *step, part place) error {
+	flag := 0
+	if s.Size == 0 {
+		flag = os.O_CREATE | os.O_TRUNC
+	}
+	f, err := openOwn(part, flag)
+	if err != nil {
+		return err
+	}
+	return cmp.Or(w.protect(s, f), setTime(part, s.Entry), w.sync(s.at, f))
+}
+
+// sync takes a file or folder. The error may be that of an earlier one, and names it.
+func (w *writer) sync(at string, f *os.File) error {
+	return w.group.Add(f, func(err error) error { return w.target.failure(at, err) })
+}
+
+// protect gives f the protection of the step's older copy, or else that of a new file in its folder.
+func (w *writer) protect(s *step, f *os.File) error {
+	to, _ := w.target.seek(s.at)
+	p, known := w.inherited[to.prefix]
+	if !known {
+		p = outfile.Inherited(to.abs, to.info, w.stage.top().info, w.umask)
+		w.inherited[to.prefix] = p
+	}
+	p.Mode &= cmp.Or(s.Mode&^w.umask, 0o666)
+	if s.action != create {
+		if old, err := to.lstat(); err == nil && old.Mode().IsRegular() {
+			p = outfile.ProtectionOf(to.path(), old)
+			p.Mode = cmp.Or(s.Mode&^w.umask, p.Mode)
+		}
+	}
+	whole, err := p.Apply(f)
+	s.unprotected = !whole
+	return err
+}
+
+// setTime sets the recorded time of an entry, or the nearest that package os can express.
+func setTime(p place, e *assemble.Entry) error {
+	if e.Time == nil {
+		return nil
+	}
+	const secondsMax = math.MaxInt64/int64(time.Second) - 1
+	t := time.Unix(min(max(e.Time[0], -secondsMax), secondsMax), e.Time[1])
+	if err := p.Chtimes(p.name, t, t); !outfile.Unsupported(err) {
+		return err
+	}
+	return nil
+}
+
+// finish gives a folder its time and mode, and starts its sync. A killed attempt may have changed any folder.
+func (w *writer) finish(s step) error {
+	ours := slices.ContainsFunc(w.stage.versions[s.at], func(v version) bool { return v.Folder })
+	if !ours && !w.changed[s.at] && !w.stage.resumed {
+		return nil
+	}
+	p, err := w.target.seek(s.at + "/")
+	if err != nil {
+		return err
+	}
+	dir, err := p.Open(".")
+	if err != nil {
+		return err
+	}
+	if ours || w.changed[s.at] {
+		err = finishFolder(p.folder, s.Entry, ours)
+	}
+	return cmp.Or(err, w.sync(s.at, dir))
+}
+
+// commit makes the change of one step.
+func (w *writer) commit(s *step) error {
+	if s.isDir() && s.action == unchanged && w.changed[s.at] {
+		p, err := w.target.seek(s.at + "/")
+		if err == nil {
+			p.reopen(s.Entry)
+		}
+		return err
+	}
+	if s.action != chmod && (!s.writes() || w.lacksPart(s)) {
+		return nil
+	}
+	to, err := w.target.seek(s.at)
+	switch {
+	case err != nil:
+		return err
+	case s.action == chmod:
+		if err = to.Chmod(to.name, s.Mode&^w.umask); outfile.Unsupported(err) || errors.Is(err, fs.ErrNotExist) {
+			return nil
+		}
+		return err
+	case s.isDir():
+		if info, err := to.lstat(); err == nil && info.IsDir() { // the user has made it meanwhile
+			return nil
+		} else if err == nil {
+			if err := w.moveBeside(to, to, oldTag, &w.done.Moved); err != nil {
+				return err
+			}
+		}
+		return to.Mkdir(to.name, fillMode(s.Entry))
+	case s.action == displace && !removeFolder(to):
+		if err := w.moveBeside(to, to, oldTag, &w.done.Moved); err != nil {
+			return err
+		}
+	}
+	return w.commitPart(s, to)
+}

@@ -1,0 +1,134 @@
+package inplace
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"os"
+	"path/filepath"
+	"sync"
+
+	"github.com/ipfs/go-cid"
+
+	"github.com/p2pnode/p2pnode/block"
+	"github.com/p2pnode/p2pnode/internal/fsio/infile"
+)
+
+// Adder remembers where the leaves of an add lie while they pass through its batches, which label them first.
+type Adder struct {
+	store *Store
+
+	putting sync.Mutex // held during next.Put, which takes one call at a time
+	next    block.Putter
+
+	mu      sync.Mutex // guards the following fields
+	pending map[cid.Cid][]position
+	files   []*File // until Commit
+}
+
+type position struct {
+	file   *File
+	offset int64
+}
+
+// NewAdder starts an add whose blocks go to next, and from there to Place.
+func (s *Store) NewAdder(next block.Putter) *Adder {
+	return &Adder{store: s, next: next, pending: make(map[cid.Cid][]position)}
+}
+
+// Put takes blocks that lie in no file, such as directories.
+func (a *Adder) Put(ctx context.Context, blocks ...block.Block) error {
+	a.putting.Lock()
+	defer a.putting.Unlock()
+	return a.next.Put(ctx, blocks...)
+}
+
+// File has build read f from its offset, and put the leaves in the order of the file. f's name must still lead to it.
+func (a *Adder) File(f *os.File, build func(block.Putter, io.Reader) error) error {
+	path, err := filepath.Abs(f.Name())
+	if err != nil {
+		return err
+	}
+	file, err := a.store.Track(f, path)
+	if err != nil {
+		return err
+	}
+	to := &leaves{adder: a, next: position{file: file}}
+	if to.next.offset, err = f.Seek(0, io.SeekCurrent); err != nil {
+		return err
+	}
+	r, err := infile.NewReader(f)
+	if err != nil {
+		return err
+	}
+	a.mu.Lock()
+	a.files = append(a.files, file)
+	a.mu.Unlock()
+	start := to.next.offset
+	if err := build(to, r); err != nil {
+		return err
+	}
+	if to.next.offset != max(start, r.Size()) { // as in /proc, where each read differs
+		return fmt.Errorf("use %s in place: the system generates its content", path)
+	}
+	return nil
+}
+
+// leaves is the Putter of one file.
+type leaves struct {
+	adder *Adder
+	next  position
+}
+
+func (l *leaves) Put(ctx context.Context, blocks ...block.Block) error {
+	a := l.adder
+	a.mu.Lock()
+	for _, b := range blocks {
+		if data, ok := Payload(b); ok {
+			a.pending[b.Cid()] = append(a.pending[b.Cid()], l.next)
+			l.next.offset += int64(len(data))
+		}
+	}
+	a.mu.Unlock()
+	return a.Put(ctx, blocks...)
+}
+
+// Place makes references of the leaves among blocks, and returns the rest, which must be stored as copies.
+func (a *Adder) Place(blocks []block.Block) (rest []block.Block, _ error) {
+	for _, b := range blocks {
+		if at, ok := a.take(b.Cid()); !ok {
+			rest = append(rest, b)
+		} else if err := at.file.Add(b, at.offset); err != nil {
+			return nil, err
+		}
+	}
+	return rest, nil
+}
+
+func (a *Adder) take(c cid.Cid) (position, bool) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	list := a.pending[c]
+	if len(list) == 0 {
+		return position{}, false
+	}
+	if a.pending[c] = list[1:]; len(list) == 1 {
+		delete(a.pending, c)
+	}
+	return list[0], true
+}
+
+// Commit makes the references durable. After an error, some may stay until they are collected.
+func (a *Adder) Commit(ctx context.Context) error { return a.store.Save(ctx, a.takeFiles()...) }
+
+// Abort drops the references, unless Commit was called. No Place may be running.
+func (a *Adder) Abort() {
+	_ = a.store.Forget(context.Background(), a.takeFiles()...) // unsaved references cannot fail to go
+}
+
+func (a *Adder) takeFiles() (files []*File) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	files, a.files = a.files, nil
+	return files
+}

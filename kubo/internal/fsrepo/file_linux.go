@@ -1,0 +1,5 @@
+package fsrepo
+
+import "syscall"
+
+const noAccessTime = syscall.O_NOATIME

@@ -1,0 +1,5 @@
+//go:build !linux
+
+package fsrepo
+
+const noAccessTime = 0 // only Linux has such a flag

@@ -1,0 +1,118 @@
+package rpc
+
+import (
+	"context"
+	"errors"
+	"strings"
+
+	"github.com/ipfs/go-cid"
+
+	"github.com/p2pnode/p2pnode/block"
+	"github.com/p2pnode/p2pnode/node"
+	"github.com/p2pnode/p2pnode/unixfs/codec"
+)
+
+// walkAhead is how many siblings a walk asks peers for before it needs them.
+const walkAhead = 32
+
+// edge is a link on a walk. The root's has depth 0, and comes from nowhere.
+type edge struct {
+	codec.Link
+	from  cid.Cid
+	depth int64
+}
+
+// walk visits the edges below root, depth first and in the order of their blocks. visit returns the block whose links
+// are to follow, or the zero Block. The stack is its own, since the depth of a DAG is a stranger's choice.
+func walk(ctx context.Context, g *node.Session, root cid.Cid, visit func(edge) (block.Block, error)) error {
+	defer g.Hold(root)()
+	type level struct {
+		from  cid.Cid
+		links []codec.Link
+		next  int
+	}
+	for stack := []level{{links: []codec.Link{{Cid: root}}}}; len(stack) > 0; {
+		if err := ctx.Err(); err != nil {
+			return err
+		}
+		at := &stack[len(stack)-1]
+		if at.next == len(at.links) {
+			stack = stack[:len(stack)-1]
+			continue
+		}
+		if at.next%walkAhead == 0 {
+			var ahead []cid.Cid
+			for _, l := range at.links[at.next:min(len(at.links), at.next+2*walkAhead)] {
+				ahead = append(ahead, l.Cid)
+			}
+			g.Prefetch(ctx, ahead...)
+		}
+		e := edge{at.links[at.next], at.from, int64(len(stack) - 1)}
+		at.next++
+		b, err := visit(e)
+		var links []codec.Link
+		if err == nil && b.Cid().Defined() {
+			links, err = codec.Links(b)
+		}
+		if err != nil {
+			return err
+		}
+		if len(links) > 0 {
+			stack = append(stack, level{from: e.Cid, links: links})
+		}
+	}
+	return nil
+}
+
+type ref struct{ Ref, Err string }
+
+// refs fetches every block that it names. Clients use that to warm a node's cache.
+func (s *server) refs(ctx context.Context, c *call) error {
+	format, depthMax, unique := c.text("format", "<dst>"), int64(1), c.bool("unique", false)
+	if c.bool("recursive", false) {
+		depthMax = c.int("max-depth", -1)
+	}
+	if c.bool("edges", false) {
+		if format != "<dst>" {
+			return errors.New("using format argument with edges is not allowed")
+		}
+		format = "<src> -> <dst>"
+	}
+	g := s.node.Session(ctx)
+	roots, err := s.resolveAll(ctx, g, c.args)
+	seen := make(map[cid.Cid]int64) // the least depth; only with unique
+	visit := func(e edge) (block.Block, error) {
+		depth, again := seen[e.Cid]
+		if again && e.depth > 0 && (depthMax < 0 || depth <= e.depth) {
+			return block.Block{}, nil
+		}
+		b, err := g.Get(ctx, e.Cid)
+		if err == nil && e.depth > 0 && !again {
+			text := strings.ReplaceAll(strings.ReplaceAll(format, "<src>", c.spell(e.from)), "<dst>", c.spell(e.Cid))
+			err = c.emit(ref{Ref: strings.ReplaceAll(text, "<linkname>", e.Name)})
+		}
+		if unique && e.depth > 0 {
+			seen[e.Cid] = e.depth
+		}
+		if e.depth == depthMax {
+			b = block.Block{}
+		}
+		return b, err
+	}
+	for i := 0; err == nil && i < len(roots); i++ {
+		err = walk(ctx, g, roots[i], visit)
+	}
+	return err
+}
+
+func (s *server) refsLocal(ctx context.Context, c *call) error {
+	for id, err := range s.node.Blocks(ctx) {
+		if err == nil {
+			err = c.emit(ref{Ref: c.spell(asRaw(id))})
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}

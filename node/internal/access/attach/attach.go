@@ -1,0 +1,247 @@
+// Package attach stores, serves and fetches the attachments of private documents. An attachment is an encrypted file
+// (package agefile) in ordinary UnixFS blocks. This package never sees a key, so keepers run the same code as readers.
+//
+//	attach.go   which documents list which roots
+//	records.go  the root set: what is kept, and what is known to be complete
+//	peers.go    which peers are served, and the protocol that admits them
+//	copies.go   asks members which attachments they have
+//	session.go  reads blocks from the store, or from members
+//	fetch.go    fetches a whole attachment within its declared size
+//	policy.go   fetches all attachments of chosen documents in the background
+//
+// Invariant: a peer receives a block of an attachment, or its CID, only while it is a member or keeper of a document
+// on this node that lists the root. The DHT learns nothing.
+package attach
+
+import (
+	"context"
+	"fmt"
+	"log/slog"
+	"maps"
+	"slices"
+	"sync"
+
+	"github.com/ipfs/go-cid"
+	ds "github.com/ipfs/go-datastore"
+	"github.com/libp2p/go-libp2p/core/host"
+	"github.com/libp2p/go-libp2p/core/peer"
+
+	"github.com/p2pnode/p2pnode/crdt/commit"
+	"github.com/p2pnode/p2pnode/crdt/replica"
+	"github.com/p2pnode/p2pnode/exchange"
+	"github.com/p2pnode/p2pnode/internal/base/lifetime"
+	"github.com/p2pnode/p2pnode/node/internal/access/labels"
+	"github.com/p2pnode/p2pnode/node/internal/store/retain"
+)
+
+// Options says how to open a Set. The fields without a default are required.
+type Options struct {
+	State  ds.Batching // holds the records, and the documents
+	Keeper *retain.Keeper
+	Labels *labels.Labels
+	Life   *lifetime.Lifetime // ends all work in the background, and waits for it
+	Logger *slog.Logger
+
+	ReadOnly bool // nothing is recorded; default false
+	FetchAll bool // the attachments of all documents are fetched in the background; default: by each one's policy
+}
+
+// Set is the attachments of a node. Its methods are safe for concurrent use, but for Follow, Watch and Serve.
+type Set struct {
+	o        Options
+	ledger   *retain.Ledger[record]
+	damage   error            // why some listed roots may be unknown
+	docs     *replica.Replica // nil if the node has none
+	watchers []func(commit.ID)
+	host     host.Host // nil when offline, like exchange
+	exchange *exchange.Exchange
+	policy   *policy
+
+	writing sync.Mutex // held while a record is written; taken before mu
+
+	mu        sync.RWMutex // guards the following fields
+	roots     map[commit.ID]map[cid.Cid]struct{}
+	listings  map[labels.Scope]*listing
+	changed   chan struct{} // see announce
+	grants    map[peer.ID]map[labels.Scope]grant
+	epoch     uint64          // counts changes that may end a grant
+	answering map[peer.ID]int // greetings that are being answered
+}
+
+// listing is a root, and the documents that list it.
+type listing struct {
+	root cid.Cid
+	docs []commit.ID
+}
+
+// Open reads which roots the documents in the state list, and adds the set to o.Keeper.
+func Open(ctx context.Context, o Options) (_ *Set, err error) {
+	s := &Set{o: o, roots: make(map[commit.ID]map[cid.Cid]struct{}), listings: make(map[labels.Scope]*listing),
+		changed: make(chan struct{}), grants: make(map[peer.ID]map[labels.Scope]grant), answering: make(map[peer.ID]int)}
+	if s.ledger, err = retain.OpenLedger[record](ctx, o.State, o.ReadOnly, "/attachments", "/attachmentsummary"); err != nil {
+		return nil, err
+	}
+	if s.policy, err = openPolicy(ctx, s); err != nil {
+		return nil, err
+	}
+	listed, err := replica.StoredAttachments(ctx, o.State)
+	if err != nil {
+		s.damage = fmt.Errorf("%w: %w; forget or restore that document, and restart", retain.ErrDamaged, err)
+	}
+	for doc, roots := range listed {
+		s.list(doc, roots)
+		s.policy.review(doc)
+	}
+	o.Keeper.AddOptional(s)
+	return s, ctx.Err()
+}
+
+// Follow keeps the set up to date with the documents, before they are used.
+func (s *Set) Follow(docs *replica.Replica) {
+	s.docs = docs
+	docs.OnAttachments(s.apply)
+	docs.OnOnline(s.switched)
+}
+
+// paused reports whether the documents are switched offline. Grants stay, so transfers resume without a new greeting.
+func (s *Set) paused() bool { return s.exchange != nil && !s.docs.Online() }
+
+// switched stops or resumes all transfers.
+func (s *Set) switched() {
+	if s.exchange == nil {
+		return
+	}
+	s.exchange.Reconsider()
+	s.mu.Lock()
+	s.announce()
+	docs := slices.Collect(maps.Keys(s.roots))
+	s.mu.Unlock()
+	for _, doc := range docs {
+		s.policy.review(doc)
+	}
+}
+
+// Watch has f called after a document's attachments or members have changed. f must not block.
+func (s *Set) Watch(f func(doc commit.ID)) { s.watchers = append(s.watchers, f) }
+
+// apply runs before the write is acknowledged, so a removed member is not served after its removal has returned.
+func (s *Set) apply(c replica.AttachmentChange) {
+	ctx := context.Background() // the document has changed all the same
+	if c.Forgotten {
+		s.policy.forget(ctx, c.Doc)
+	}
+	s.mu.Lock()
+	if len(c.Roots) == 0 && s.roots[c.Doc] == nil {
+		s.epoch++
+		s.mu.Unlock()
+		return
+	}
+	var touched []cid.Cid
+	if c.Replace {
+		touched = s.unlist(c.Doc)
+	}
+	touched = append(touched, s.list(c.Doc, c.Roots)...)
+	if c.Replace || c.Members {
+		s.suspend(c.Doc)
+	}
+	s.announce()
+	s.mu.Unlock()
+	for _, root := range touched {
+		if err := s.settle(ctx, root); err != nil {
+			s.o.Logger.Warn("cannot update the record of an attachment; the next collection retries", "err", err)
+			break
+		}
+	}
+	s.policy.review(c.Doc)
+	for _, f := range s.watchers {
+		f(c.Doc)
+	}
+}
+
+// list adds roots to a document, and returns the new ones. mu is held.
+func (s *Set) list(doc commit.ID, roots []cid.Cid) (fresh []cid.Cid) {
+	for _, root := range roots {
+		if _, known := s.roots[doc][root]; known {
+			continue
+		}
+		if s.roots[doc] == nil {
+			s.roots[doc] = make(map[cid.Cid]struct{})
+		}
+		s.roots[doc][root] = struct{}{}
+		scope := labels.AttachmentScope(root)
+		if s.listings[scope] == nil {
+			s.listings[scope] = &listing{root: root}
+		}
+		s.listings[scope].docs = append(s.listings[scope].docs, doc)
+		fresh = append(fresh, root)
+	}
+	return fresh
+}
+
+// unlist removes and returns all roots of a document. mu is held.
+func (s *Set) unlist(doc commit.ID) (roots []cid.Cid) {
+	for root := range s.roots[doc] {
+		scope := labels.AttachmentScope(root)
+		l := s.listings[scope]
+		if l.docs = slices.DeleteFunc(l.docs, func(d commit.ID) bool { return d == doc }); len(l.docs) == 0 {
+			delete(s.listings, scope)
+		}
+		roots = append(roots, root)
+	}
+	delete(s.roots, doc)
+	return roots
+}
+
+// Lists reports whether a document lists the attachment whose blocks have this label.
+func (s *Set) Lists(scope labels.Scope) bool { return s.rootOf(scope).Defined() }
+
+func (s *Set) isListed(root cid.Cid) bool { return s.Lists(labels.AttachmentScope(root)) }
+
+// rootOf returns the listed root of a label, or cid.Undef.
+func (s *Set) rootOf(scope labels.Scope) cid.Cid {
+	s.mu.RLock()
+	defer s.mu.RUnlock()
+	if l := s.listings[scope]; l != nil {
+		return l.root
+	}
+	return cid.Undef
+}
+
+// docsOf returns the documents that list a root.
+func (s *Set) docsOf(root cid.Cid) (docs []*replica.Doc) {
+	var ids []commit.ID
+	s.mu.RLock()
+	if l := s.listings[labels.AttachmentScope(root)]; l != nil && s.docs != nil {
+		ids = slices.Clone(l.docs)
+	}
+	s.mu.RUnlock()
+	for _, id := range ids {
+		if d, err := s.docs.Lookup(id); err == nil {
+			docs = append(docs, d)
+		}
+	}
+	return docs
+}
+
+// announce has running sessions look for members to greet. mu is held.
+func (s *Set) announce() {
+	close(s.changed)
+	s.changed = make(chan struct{})
+}
+
+// nextChange returns a channel that the next announce closes.
+func (s *Set) nextChange() <-chan struct{} {
+	s.mu.RLock()
+	defer s.mu.RUnlock()
+	return s.changed
+}
+
+// spawn runs f in the background, unless the node is closed. Its context ends with ctx, or at Close.
+func (s *Set) spawn(ctx context.Context, f func(context.Context)) {
+	go func() {
+		if ctx, call, err := s.o.Life.Admit(ctx); err == nil {
+			defer call.End(nil)
+			f(ctx)
+		}
+	}()
+}

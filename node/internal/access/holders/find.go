@@ -1,0 +1,204 @@
+package holders
+
+import (
+	"cmp"
+	"context"
+	"iter"
+	"slices"
+	"time"
+
+	"github.com/ipfs/go-cid"
+	"github.com/libp2p/go-libp2p/core/peer"
+	"github.com/multiformats/go-multihash"
+	"golang.org/x/sync/errgroup"
+
+	"github.com/p2pnode/p2pnode/node/internal/access/labels"
+)
+
+const (
+	// dialTime is how long a holder may take to be reached.
+	dialTime = 30 * time.Second
+	// proofsMax is how many proofs one search or fetch has under way.
+	proofsMax = 32
+)
+
+// route says under which ticket a block is fetched. The zero route is that of public blocks.
+type route struct {
+	unlisted bool         // the CID goes to no DHT server
+	private  bool         // nor to any peer without the ticket
+	scope    labels.Scope // of the ticket; zero for a block that was added here
+}
+
+func routeOf(t *held) route { return route{unlisted: true, private: t.Proof, scope: t.scope} }
+
+// route does no I/O.
+func (h *Holders) route(c cid.Cid) route {
+	if !c.Defined() {
+		return route{}
+	}
+	if t := lookup(h, func(r keyring) *held { return r.withRoot(c) }); t != nil && !(t.Proof && h.o.Labels.Exposed(c)) {
+		return routeOf(t)
+	}
+	if scope, private := h.o.Labels.Scope(c); private && scope != labels.Withheld() {
+		return route{unlisted: true, private: true, scope: scope}
+	}
+	return route{}
+}
+
+// ticketFor returns the ticket of a route to c, or nil if this node has none.
+func (h *Holders) ticketFor(ctx context.Context, r route, c cid.Cid) *held {
+	if r.private && r.scope == (labels.Scope{}) {
+		return h.above(ctx, c, func(t *held) bool { return t.issued })
+	}
+	return lookup(h, func(ring keyring) *held {
+		t := ring.byScope[r.scope]
+		if t == nil || t.over() == nil {
+			return t
+		}
+		return cmp.Or(ring.withRoot(t.Root), t) // a newer ticket may have replaced it
+	})
+}
+
+// decoy returns a CID like c that no peer has, and that does not reveal c.
+func (h *Holders) decoy(c cid.Cid) cid.Cid {
+	prefix := c.Prefix()
+	prefix.MhType, prefix.MhLength = multihash.SHA2_256, -1
+	d, _ := prefix.Sum([]byte(h.salt + string(c.Hash()))) // SHA-256 is always there
+	return d
+}
+
+// Unlisted reports whether a CID must not go to the DHT, and returns the key that stands for it there.
+func (h *Holders) Unlisted(c cid.Cid) (key cid.Cid, ok bool) {
+	r := h.route(c)
+	if !r.unlisted {
+		return cid.Undef, false
+	}
+	if t := lookup(h, func(ring keyring) *held { return ring.byScope[r.scope] }); t != nil {
+		return t.key, true
+	}
+	return h.decoy(c), true
+}
+
+// Providers yields the peers that may have c. For an unlisted block these are the holders of its ticket.
+func (h *Holders) Providers(ctx context.Context, c cid.Cid) iter.Seq2[peer.AddrInfo, error] {
+	h.o.Labels.Private(ctx, c) // settles whether it is pinned
+	key, unlisted := h.Unlisted(c)
+	if IsPublic(ctx) { // a stranger learns of no holder, and not that there is a ticket
+		if unlisted {
+			c = h.decoy(c)
+		}
+		return h.net.Router.FindProviders(ctx, c)
+	}
+	if unlisted {
+		c = key
+	}
+	return h.find(ctx, c, func(*held, peer.AddrInfo) {})
+}
+
+// FindProviders implements exchange.Finder. A search for the key of a ticket lasts until the holders that it has
+// found were asked for their proofs, because the exchange gives up soon after it.
+func (h *Holders) FindProviders(ctx context.Context, key cid.Cid) iter.Seq2[peer.AddrInfo, error] {
+	return func(yield func(peer.AddrInfo, error) bool) {
+		var greetings errgroup.Group
+		greetings.SetLimit(proofsMax)
+		defer greetings.Wait()
+		greeted := make(map[*held]bool) // tickets whose issuer was greeted at the ticket's addresses
+		h.find(ctx, key, func(t *held, p peer.AddrInfo) {
+			greetings.Go(func() error { h.greet(ctx, p, t); return nil })
+			if p.ID == t.Peer.ID {
+				if greeted[t] {
+					greetings.Go(func() error { h.followIssuer(ctx, t); return nil })
+				}
+				greeted[t] = true
+			}
+		})(yield)
+	}
+}
+
+// find searches the DHT. For the key of a ticket it begins with the issuer, and passes every holder to found: also
+// the issuer a second time, which may have moved.
+func (h *Holders) find(ctx context.Context, key cid.Cid, found func(*held, peer.AddrInfo)) iter.Seq2[peer.AddrInfo, error] {
+	tickets := lookup(h, func(r keyring) []*held { return r.searched(key) })
+	if len(tickets) == 0 {
+		return h.net.Router.FindProviders(ctx, key)
+	}
+	return func(yield func(peer.AddrInfo, error) bool) {
+		for _, t := range tickets {
+			if t.Peer.ID != "" && t.Peer.ID != h.net.Host.ID() {
+				if found(t, t.Peer); !yield(t.Peer, nil) {
+					return
+				}
+			}
+			if t.Proof && t.over() != nil {
+				continue // no other holder serves it
+			}
+			for p, err := range h.net.Router.FindProviders(ctx, t.key) {
+				if err == nil {
+					found(t, p)
+				}
+				if !yield(p, err) || err != nil {
+					return
+				}
+			}
+		}
+	}
+}
+
+// searched returns the tickets whose holders a search for a key asks: for a share, those of all its tickets.
+func (r keyring) searched(key cid.Cid) []*held {
+	t := r.withKey(key)
+	if t == nil {
+		return nil
+	}
+	return slices.DeleteFunc(slices.Clone(r.byRoot[string(t.Root.Hash())]), func(other *held) bool { return other.dag != t.dag })
+}
+
+// greet connects to a holder and exchanges proofs with it.
+func (h *Holders) greet(ctx context.Context, p peer.AddrInfo, t *held) {
+	if p.ID == h.net.Host.ID() {
+		return
+	}
+	dial, cancel := context.WithTimeout(ctx, dialTime)
+	defer cancel()
+	err := h.net.Host.Connect(dial, p)
+	if err == nil && t.Proof && t.over() == nil {
+		err = h.prove(ctx, p.ID, t)
+	}
+	if err != nil {
+		h.o.Logger.Debug("cannot greet a ticket holder", "peer", p.ID, "err", err)
+	}
+}
+
+// followIssuer looks up an issuer by its ID, since its provider record may be older than its last move. The
+// issuer of an internet ticket is left out: a lookup would dial it, and so admit it to this node's network.
+func (h *Holders) followIssuer(ctx context.Context, t *held) {
+	if t.Internet || h.connected(t.Peer.ID) {
+		return
+	}
+	lookup, cancel := context.WithTimeout(ctx, searchTime)
+	defer cancel()
+	if p, err := h.net.Router.FindPeer(lookup, t.Peer.ID); err == nil && h.connected(p.ID) {
+		h.greet(ctx, p, t)
+	}
+}
+
+// Introduce returns nil if a connected peer may hear of c: the block is not private, or the peer has now proven its
+// ticket. The error is ticket.ErrWithdrawn, ticket.ErrExpired, access.ErrPrivate, or that of the connection.
+func (h *Holders) Introduce(ctx context.Context, p peer.ID, c cid.Cid) error {
+	h.o.Labels.Private(ctx, c) // settles whether it is pinned
+	r := h.route(c)
+	if !r.private {
+		return nil
+	}
+	t := h.ticketFor(ctx, r, c)
+	if t == nil {
+		return labels.ErrPrivate
+	}
+	if err := t.over(); err != nil {
+		return err
+	}
+	if t.issued && h.mayHear(p, t) {
+		return nil
+	}
+	return h.prove(ctx, p, t)
+}

@@ -1,0 +1,82 @@
+package holders
+
+import (
+	"context"
+
+	"github.com/ipfs/go-cid"
+	"github.com/libp2p/go-libp2p/core/network"
+	"github.com/libp2p/go-libp2p/core/peer"
+
+	"github.com/p2pnode/p2pnode/node/internal/access/labels"
+)
+
+// MayServe reports whether a peer may have a block. It does no I/O. To an outsider every block is private.
+//
+// An issued ticket gives the blocks below its root. A received one gives only the blocks that came by it: its issuer
+// chooses the links, and could otherwise reach any private block whose CID it knows.
+func (h *Holders) MayServe(p peer.ID, c cid.Cid) bool {
+	label, private := h.o.Labels.Scope(c)
+	if !private && !h.isOutsider(p) {
+		return true
+	}
+	return h.hasProven(p, func(t *held) bool { return t.scope == label || t.issued && t.dag.has(c) })
+}
+
+// hasProven reports whether a peer has proven a live ticket that fits.
+func (h *Holders) hasProven(p peer.ID, fits func(*held) bool) bool {
+	h.mu.RLock()
+	defer h.mu.RUnlock()
+	for scope := range h.grants[p] {
+		if t := h.ring.byScope[scope]; t != nil && fits(t) && t.over() == nil {
+			return true
+		}
+	}
+	return false
+}
+
+// mayHear reports whether a peer may hear the CIDs of a ticket's DAG: it has proven the ticket, or another one that
+// this node has issued for the same root.
+func (h *Holders) mayHear(p peer.ID, t *held) bool {
+	return h.hasProven(p, func(proven *held) bool { return proven.dag == t.dag })
+}
+
+// grant records a proof for as long as the peer is connected.
+func (h *Holders) grant(ctx context.Context, p peer.ID, t *held) {
+	if t.issued {
+		h.explore(ctx, t)
+	}
+	h.mu.Lock()
+	if h.grants[p] == nil {
+		h.grants[p] = make(map[labels.Scope]struct{})
+	}
+	for scope := range h.grants[p] {
+		if h.ring.byScope[scope] == nil {
+			delete(h.grants[p], scope)
+		}
+	}
+	h.grants[p][t.scope] = struct{}{}
+	h.mu.Unlock()
+	h.revokeIfGone(p)
+	h.Reconsider(p)
+}
+
+func (h *Holders) revoke(p peer.ID, t *held) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	if _, was := h.grants[p][t.scope]; was {
+		delete(h.grants[p], t.scope)
+		h.Reconsider(p)
+	}
+}
+
+func (h *Holders) revokeIfGone(p peer.ID) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	if h.grants[p] != nil && !h.connected(p) {
+		delete(h.grants, p)
+	}
+}
+
+func (h *Holders) connected(p peer.ID) bool {
+	return h.net.Host.Network().Connectedness(p) != network.NotConnected
+}

@@ -1,0 +1,221 @@
+package holders
+
+import (
+	"context"
+	"crypto/sha256"
+	"errors"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/ipfs/go-cid"
+
+	"github.com/p2pnode/p2pnode/block"
+	"github.com/p2pnode/p2pnode/internal/net/ticket"
+	"github.com/p2pnode/p2pnode/node/internal/access/labels"
+	"github.com/p2pnode/p2pnode/node/internal/access/share"
+	"github.com/p2pnode/p2pnode/node/internal/store/retain"
+)
+
+// held is a ticket that this node has issued or received. It is replaced, never changed.
+type held struct {
+	ticket.Ticket
+	scope  labels.Scope // identifies it, and labels the blocks that came by it
+	key    cid.Cid      // of its provider records
+	since  time.Time    // issued, or opened last
+	dag    *dag
+	issued bool
+	listed bool // the root is advertised too
+	// withdrawn means that the issuer has refused it.
+	withdrawn bool
+}
+
+func hold(t ticket.Ticket, since time.Time) *held {
+	id := sha256.Sum256(slices.Concat([]byte("p2pnode ticket scope\x00"), t.Secret[:], t.Root.Bytes()))
+	return &held{Ticket: t, scope: labels.Scope(id[:]), key: t.Secret.Key(), since: since, dag: new(dag)}
+}
+
+// over returns why the ticket is good no more, or nil.
+func (t *held) over() error {
+	switch {
+	case t.Expired(time.Now()):
+		return ticket.ErrExpired
+	case t.withdrawn:
+		return ticket.ErrWithdrawn
+	}
+	return nil
+}
+
+// labelScope is the label of the blocks that are fetched under the ticket.
+func (t *held) labelScope() labels.Scope {
+	if t.issued {
+		return labels.Scope{}
+	}
+	return t.scope
+}
+
+// dag is what is known of the DAG of a ticket. The tickets of one share have it in common.
+type dag struct {
+	walking sync.Mutex
+	whole   atomic.Bool                  // every node was stored when it was walked last
+	blocks  atomic.Pointer[retain.Marks] // found by that walk
+
+	consulted atomic.Pointer[consultation] // the last one, of a received ticket
+}
+
+// explore walks the stored DAG of a ticket, unless that was whole before.
+func (h *Holders) explore(ctx context.Context, t *held) {
+	t.dag.walking.Lock()
+	defer t.dag.walking.Unlock()
+	if t.dag.whole.Load() {
+		return
+	}
+	marks := make(retain.Marks)
+	whole := marks.Whole(ctx, h.o.Store, t.Root) == nil
+	if !whole {
+		clear(marks)
+		_ = marks.Partial(ctx, h.o.Store, []cid.Cid{t.Root}) // the next walk finds the rest
+	}
+	t.dag.blocks.Store(&marks)
+	t.dag.whole.Store(whole)
+}
+
+// has reports whether the DAG has a block, as far as it was explored.
+func (d *dag) has(c cid.Cid) bool {
+	marks := d.blocks.Load()
+	return marks != nil && marks.Has(c)
+}
+
+// keyring indexes the tickets of a node.
+type keyring struct {
+	byScope map[labels.Scope]*held
+	byKey   map[string]*held   // multihash
+	byRoot  map[string][]*held // multihash
+	byHint  map[byte][]*held   // those that need proof
+}
+
+func newKeyring() keyring {
+	return keyring{make(map[labels.Scope]*held), make(map[string]*held), make(map[string][]*held), make(map[byte][]*held)}
+}
+
+// put adds a ticket, in place of one with the same secret.
+func (r keyring) put(t *held) {
+	if old := r.withKey(t.key); old != nil {
+		r.remove(old)
+	}
+	root := string(t.Root.Hash())
+	r.byScope[t.scope], r.byKey[string(t.key.Hash())], r.byRoot[root] = t, t, append(r.byRoot[root], t)
+	if t.Proof {
+		r.byHint[t.hint()] = append(r.byHint[t.hint()], t)
+	}
+}
+
+func (r keyring) remove(t *held) {
+	is := func(other *held) bool { return other == t }
+	delete(r.byScope, t.scope)
+	delete(r.byKey, string(t.key.Hash()))
+	r.byHint[t.hint()] = slices.DeleteFunc(r.byHint[t.hint()], is)
+	root := string(t.Root.Hash())
+	if r.byRoot[root] = slices.DeleteFunc(r.byRoot[root], is); len(r.byRoot[root]) == 0 {
+		delete(r.byRoot, root)
+	}
+}
+
+func (r keyring) withKey(key cid.Cid) *held { return r.byKey[string(key.Hash())] }
+
+// withRoot returns the ticket by which a root is fetched: the newest live one, or else the newest. It is nil for a
+// public share.
+func (r keyring) withRoot(root cid.Cid) (best *held) {
+	for _, t := range r.byRoot[string(root.Hash())] {
+		switch live := t.over() == nil; {
+		case t.listed && live:
+			return nil
+		case best == nil:
+			best = t
+		case live != (best.over() == nil):
+			if live {
+				best = t
+			}
+		case !t.since.Before(best.since):
+			best = t
+		}
+	}
+	return best
+}
+
+// received returns the tickets of other issuers, the oldest first.
+func (r keyring) received() (list []*held) {
+	for _, t := range r.byScope {
+		if !t.issued {
+			list = append(list, t)
+		}
+	}
+	slices.SortFunc(list, func(a, b *held) int { return a.since.Compare(b.since) })
+	return list
+}
+
+// lookup returns the result of f for the keyring.
+func lookup[T any](h *Holders, f func(keyring) T) T {
+	h.mu.RLock()
+	defer h.mu.RUnlock()
+	return f(h.ring)
+}
+
+// Issued replaces the tickets that this node has issued for a root. Those that are left out end at once.
+func (h *Holders) Issued(s share.Share) {
+	defer h.reviewInternet()
+	defer h.Reconsider()
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	blocks := new(dag)
+	before := slices.Clone(h.ring.byRoot[string(s.Cid.Hash())])
+	for _, t := range before {
+		if t.issued && t.Root == s.Cid {
+			blocks = t.dag
+			h.ring.remove(t)
+		}
+	}
+	for _, x := range s.Tickets {
+		t := hold(s.Ticket(x), x.Created)
+		t.dag, t.issued, t.listed = blocks, true, x.Public
+		h.ring.put(t)
+	}
+	for _, t := range before {
+		if h.ring.byScope[t.scope] == nil && t.over() == nil {
+			h.announceWithdrawal(t)
+		}
+	}
+}
+
+// above returns a ticket that fits and whose unlisted DAG has a block, or nil. It reads the nodes of
+// each such DAG once.
+func (h *Holders) above(ctx context.Context, c cid.Cid, fits func(*held) bool) *held {
+	tickets := lookup(h, func(r keyring) (list []*held) {
+		for _, same := range r.byRoot {
+			if t := r.withRoot(same[0].Root); t != nil && fits(t) {
+				list = append(list, t)
+			}
+		}
+		return list
+	})
+	for _, t := range tickets {
+		if h.explore(ctx, t); t.dag.has(c) {
+			return t
+		}
+	}
+	return nil
+}
+
+// Advertises reports whether key is that of a live ticket whose root is stored.
+func (h *Holders) Advertises(ctx context.Context, key cid.Cid) (bool, error) {
+	t := lookup(h, func(r keyring) *held { return r.withKey(key) })
+	if t == nil || t.over() != nil {
+		return false, nil
+	}
+	_, err := h.o.Store.Size(ctx, t.Root)
+	if errors.Is(err, block.ErrNotFound) {
+		return false, nil
+	}
+	return err == nil, err
+}

@@ -1,0 +1,150 @@
+package holders
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/ipfs/go-cid"
+	"github.com/libp2p/go-libp2p/core/event"
+	"github.com/libp2p/go-libp2p/core/peer"
+	"golang.org/x/sync/errgroup"
+
+	"github.com/p2pnode/p2pnode/block"
+	"github.com/p2pnode/p2pnode/exchange"
+	"github.com/p2pnode/p2pnode/internal/net/ticket"
+)
+
+// lateTime is how long after the end of a fetch the blocks that it has asked for may still arrive.
+const lateTime = 10 * time.Second
+
+// A lane is the exchange session for the blocks of one ticket, or for public blocks.
+type lane struct {
+	*exchange.Session
+	ticket *held // nil for public blocks
+	wait   *wait // nil if the fetch fails when its sources are lost
+	done   <-chan struct{}
+	cancel context.CancelFunc
+	dag    atomic.Pointer[cid.Cid] // root that is fetched as a whole, if any
+	vetted atomic.Bool             // the issuer has answered, or had the time to
+	over   atomic.Pointer[error]   // why the ticket is good no more
+}
+
+// end fails the lane's fetches because its ticket is over.
+func (l *lane) end(why error) {
+	l.over.CompareAndSwap(nil, &why)
+	l.cancel()
+}
+
+func (l *lane) get(ctx context.Context, c cid.Cid) (block.Block, error) {
+	get := l.Get
+	if l.wait != nil && l.over.Load() == nil {
+		get = l.wait.get
+	}
+	b, err := get(ctx, c)
+	if why := l.over.Load(); why != nil && err != nil && ctx.Err() == nil {
+		err = &refusal{*why}
+	}
+	return b, err
+}
+
+// refusal is a block that is missing, and that no ticket gives.
+type refusal struct{ why error }
+
+func (r *refusal) Error() string   { return fmt.Sprintf("fetch: %v", r.why) }
+func (r *refusal) Unwrap() []error { return []error{r.why, block.ErrNotFound} }
+
+// restrict has a new lane ask only the peers that prove its ticket. If the ticket is over already, the lane asks
+// only the issuer, which knows the CIDs and may have published the content since.
+func (h *Holders) restrict(l *lane) {
+	t := l.ticket
+	h.meetIssuer(t)
+	release := h.o.Labels.Use(t.labelScope())
+	l.SearchBy(t.key)
+	h.mu.Lock()
+	why := t.over()
+	if current := h.ring.byScope[t.scope]; current != nil {
+		why = current.over()
+	}
+	if why == nil {
+		h.lanes[l] = struct{}{}
+	}
+	h.mu.Unlock()
+	if why == nil {
+		l.Restrict(func(p peer.ID) bool { return (p == t.Peer.ID || l.vetted.Load()) && h.mayHear(p, t) })
+	} else {
+		l.over.Store(&why)
+		l.Restrict(func(p peer.ID) bool { return p == t.Peer.ID })
+	}
+	h.spawn(func(ctx context.Context) {
+		defer release()
+		if why == nil {
+			h.accompany(ctx, l)
+		}
+		select {
+		case <-l.done:
+		case <-ctx.Done():
+		}
+		h.mu.Lock()
+		delete(h.lanes, l)
+		h.mu.Unlock()
+		h.o.Labels.Recheck(ctx)
+		sleep(ctx, nil, lateTime)
+	})
+}
+
+// accompany proves the ticket of a lane until that ends or expires: to the issuer, and to every peer of this kind
+// that is connected or connects. So receivers that know each other swarm at once, and a proof survives a reconnect.
+func (h *Holders) accompany(ctx context.Context, l *lane) {
+	t := l.ticket
+	identified, err := h.net.Host.EventBus().Subscribe(new(event.EvtPeerIdentificationCompleted))
+	if err != nil {
+		l.end(fmt.Errorf("watch connections: %w", err))
+		return
+	}
+	var first sync.WaitGroup
+	var later errgroup.Group
+	later.SetLimit(proofsMax)
+	ctx, cancel := context.WithCancel(ctx)
+	defer func() { cancel(); _ = identified.Close(); first.Wait(); _ = later.Wait() }() // neither fails
+	first.Go(func() {
+		if !t.issued {
+			h.consultIssuer(ctx, t)
+		}
+		l.vetted.Store(true)
+		h.Reconsider()
+	})
+	first.Go(func() { h.proveToConnected(ctx, t) })
+	var expiry <-chan time.Time
+	if !t.Expires.IsZero() {
+		expiry = time.After(time.Until(t.Expires))
+	}
+	for {
+		select {
+		case e := <-identified.Out():
+			if e := e.(event.EvtPeerIdentificationCompleted); slices.Contains(e.Protocols, protocolID) {
+				later.TryGo(func() error { _ = h.prove(ctx, e.Peer, t); return nil }) // a search finds the rest
+			}
+		case <-expiry:
+			l.end(ticket.ErrExpired)
+		case <-l.done:
+			return
+		case <-ctx.Done():
+			return
+		}
+	}
+}
+
+func (h *Holders) proveToConnected(ctx context.Context, t *held) {
+	var proofs errgroup.Group
+	proofs.SetLimit(proofsMax)
+	for _, p := range h.net.Host.Network().Peers() {
+		if speaks, _ := h.net.Host.Peerstore().FirstSupportedProtocol(p, protocolID); speaks != "" && p != t.Peer.ID {
+			proofs.Go(func() error { return h.prove(ctx, p, t) })
+		}
+	}
+	_ = proofs.Wait() // most peers are no holders
+}

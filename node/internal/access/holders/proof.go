@@ -1,0 +1,145 @@
+package holders
+
+import (
+	"context"
+	"crypto/hmac"
+	"crypto/rand"
+	"crypto/sha256"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"io"
+	"slices"
+	"time"
+
+	"github.com/libp2p/go-libp2p/core/network"
+	"github.com/libp2p/go-libp2p/core/peer"
+
+	"github.com/p2pnode/p2pnode/internal/net/redial"
+	"github.com/p2pnode/p2pnode/internal/net/ticket"
+	"github.com/p2pnode/p2pnode/node/internal/access/labels"
+)
+
+// protocolID is the proof of a ticket: one request and one answer on a stream.
+//
+//	request: hint (1), tag of the initiator (32)
+//	answer:  tag of the responder (32), or 32 random bytes
+//
+// A tag is the HMAC-SHA256, keyed by the secret, of the role, the root and the IDs of initiator and responder, each
+// after its length as a varint. The connection authenticates both IDs, so a tag is of no use to another peer and
+// needs no nonce. The hint spares the responder all but a 256th of its tickets, and is too short to identify one.
+// The issuer announces a withdrawal by a request with the tag of that role.
+const protocolID = "/p2pnode/ticket/1"
+
+const (
+	// proofTime is how long a peer may take for its part of a proof.
+	proofTime = 15 * time.Second
+	// answersPerPeerMax is how many proofs of one peer are answered at a time.
+	answersPerPeerMax = 32
+)
+
+// A role keeps a tag from being sent back as the answer.
+type role string
+
+const (
+	initiator  role = "p2pnode ticket initiator"
+	responder  role = "p2pnode ticket responder"
+	withdrawer role = "p2pnode ticket withdrawal"
+)
+
+func (t *held) hint() byte { return t.scope[0] }
+
+func (t *held) tag(r role, from, to peer.ID) []byte {
+	mac := hmac.New(sha256.New, t.Secret[:])
+	for _, field := range []string{string(r), t.Root.KeyString(), string(from), string(to)} {
+		mac.Write(append(binary.AppendUvarint(nil, uint64(len(field))), field...))
+	}
+	return mac.Sum(nil)
+}
+
+// prove exchanges proofs with a connected peer. The error is ticket.ErrWithdrawn if that is the issuer and fails it.
+func (h *Holders) prove(ctx context.Context, p peer.ID, t *held) error {
+	var answer []byte
+	err := redial.Across(ctx, h.net.Host, p, func() (err error) { answer, err = h.ask(ctx, p, t, initiator); return err })
+	switch {
+	case err != nil:
+		return fmt.Errorf("prove ticket to %s: %w", p, err)
+	case hmac.Equal(answer, t.tag(responder, h.net.Host.ID(), p)):
+		h.grant(ctx, p, t)
+		return nil
+	case p == t.Peer.ID:
+		h.refused(ctx, t.scope)
+		return ticket.ErrWithdrawn
+	}
+	h.revoke(p, t)
+	return fmt.Errorf("%w, and peer %s has proven none", labels.ErrPrivate, p)
+}
+
+func (h *Holders) ask(ctx context.Context, p peer.ID, t *held, as role) ([]byte, error) {
+	ctx, cancel := context.WithTimeout(ctx, proofTime)
+	defer cancel()
+	s, err := h.net.Host.NewStream(network.WithAllowLimitedConn(network.WithNoDial(ctx, "ticket"), "ticket"), p, protocolID)
+	if err != nil {
+		return nil, err
+	}
+	defer s.Close()
+	defer context.AfterFunc(ctx, func() { _ = s.Reset() })()
+	if _, err := s.Write(append([]byte{t.hint()}, t.tag(as, h.net.Host.ID(), p)...)); err != nil {
+		return nil, err
+	}
+	answer := make([]byte, sha256.Size)
+	_, err = io.ReadFull(s, answer)
+	return answer, err
+}
+
+// answer resets the stream when it cannot look, so that a busy or closing issuer is not taken to refuse.
+func (h *Holders) answer(s network.Stream) {
+	if err := h.respond(s); err != nil {
+		_ = s.Reset()
+		return
+	}
+	_ = s.Close() // the peer asks again if the answer is lost
+}
+
+func (h *Holders) respond(s network.Stream) error {
+	ctx, call, err := h.o.Life.Admit(context.Background())
+	if err != nil {
+		return err
+	}
+	defer call.End(nil)
+	p, self := s.Conn().RemotePeer(), h.net.Host.ID()
+	defer h.countAnswers(p, -1)
+	if h.countAnswers(p, 1) > answersPerPeerMax {
+		return errors.New("too many concurrent ticket proofs")
+	}
+	limited, cancel := context.WithTimeout(ctx, proofTime)
+	defer cancel()
+	defer context.AfterFunc(limited, func() { _ = s.Reset() })()
+	var request [1 + sha256.Size]byte
+	if _, err := io.ReadFull(s, request[:]); err != nil {
+		return err
+	}
+	answer := make([]byte, sha256.Size)
+	rand.Read(answer) // it never fails
+	for _, t := range lookup(h, func(r keyring) []*held { return slices.Clone(r.byHint[request[0]]) }) {
+		switch {
+		case hmac.Equal(request[1:], t.tag(initiator, p, self)) && h.stillGood(ctx, t):
+			h.grant(ctx, p, t)
+			answer = t.tag(responder, p, self)
+		case p == t.Peer.ID && hmac.Equal(request[1:], t.tag(withdrawer, p, self)):
+			h.refused(ctx, t.scope)
+		}
+	}
+	_, err = s.Write(answer)
+	return err
+}
+
+func (h *Holders) countAnswers(p peer.ID, change int) int {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	n := h.answering[p] + change
+	if h.answering[p] = n; n == 0 {
+		delete(h.answering, p)
+	}
+	return n
+}

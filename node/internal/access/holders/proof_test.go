@@ -1,0 +1,88 @@
+package holders
+
+import (
+	"bytes"
+	"errors"
+	"io"
+	"log/slog"
+	"testing"
+	"time"
+
+	"github.com/ipfs/go-cid"
+	ds "github.com/ipfs/go-datastore"
+	dssync "github.com/ipfs/go-datastore/sync"
+	"github.com/libp2p/go-libp2p/core/host"
+	mocknet "github.com/libp2p/go-libp2p/p2p/net/mock"
+
+	"github.com/p2pnode/p2pnode/blockstore"
+	"github.com/p2pnode/p2pnode/internal/base/lifetime"
+	"github.com/p2pnode/p2pnode/internal/net/ticket"
+	"github.com/p2pnode/p2pnode/node/internal/access/labels"
+	"github.com/p2pnode/p2pnode/node/internal/access/share"
+)
+
+func must(t *testing.T, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
+	}
+}
+
+// issuing returns the Holders of a node with one private share, and its ticket.
+func issuing(t *testing.T, at host.Host) (*Holders, *held) {
+	state, store, life := dssync.MutexWrap(ds.NewMapDatastore()), blockstore.NewMem(), new(lifetime.Lifetime)
+	t.Cleanup(func() { life.Close(errors.New("closed")) })
+	private, err := labels.Open(t.Context(), labels.Options{State: state, Store: store})
+	must(t, err)
+	h, err := Open(t.Context(), Options{State: state, Store: store, Labels: private, Life: life, Logger: slog.Default()})
+	must(t, err)
+	s := share.Share{Cid: cid.MustParse("bafkreifwe6xvptsdamveoqjifwozm7y3u3p4omb7fbifxkkemi6uhqxshq"), Tickets: []share.Ticket{{Secret: ticket.Secret{1}}}}
+	private.Claim(t.Context(), labels.Scope{}, s.Cid)
+	h.Issued(s)
+	t.Cleanup(h.Attach(Network{Host: at}))
+	return h, hold(s.Ticket(s.Newest()), time.Time{})
+}
+
+// Only the tag of the right secret, root, role and pair of peers is accepted; every other gets fresh random bytes.
+func TestProofIsBoundToBothPeers(t *testing.T) {
+	net, err := mocknet.FullMeshConnected(3)
+	must(t, err)
+	defer net.Close()
+	at, from, third := net.Hosts()[0], net.Hosts()[1], net.Hosts()[2]
+	h, given := issuing(t, at)
+	send := func(tag []byte) []byte {
+		s, err := from.NewStream(t.Context(), at.ID(), protocolID)
+		must(t, err)
+		defer s.Close()
+		_, err = s.Write(append([]byte{given.hint()}, tag...))
+		must(t, err)
+		answer, err := io.ReadAll(s)
+		must(t, err)
+		return answer
+	}
+	otherSecret, otherRoot := *given, *given
+	otherSecret.Secret, otherRoot.Root = ticket.Secret{2}, given.key
+	right := given.tag(responder, from.ID(), at.ID())
+	for what, tag := range map[string][]byte{
+		"another secret":    otherSecret.tag(initiator, from.ID(), at.ID()),
+		"another root":      otherRoot.tag(initiator, from.ID(), at.ID()),
+		"another role":      right,
+		"another initiator": given.tag(initiator, third.ID(), at.ID()),
+		"another responder": given.tag(initiator, from.ID(), third.ID()),
+	} {
+		answer := send(tag)
+		if len(answer) != len(right) || bytes.Equal(answer, right) || bytes.Equal(answer, send(tag)) || h.MayServe(from.ID(), given.Root) {
+			t.Errorf("%s: the answer is %x, and the root is served: %t", what, answer, h.MayServe(from.ID(), given.Root))
+		}
+	}
+	if answer := send(given.tag(initiator, from.ID(), at.ID())); !bytes.Equal(answer, right) || !h.MayServe(from.ID(), given.Root) {
+		t.Error("the right proof is refused")
+	}
+	if h.MayServe(third.ID(), given.Root) {
+		t.Error("the proof counts for another peer")
+	}
+	h.Issued(share.Share{Cid: given.Root})
+	if h.MayServe(from.ID(), given.Root) {
+		t.Error("the proof outlasts its ticket")
+	}
+}

@@ -1,0 +1,345 @@
+package holders
+
+import (
+	"context"
+	"errors"
+	"maps"
+	"slices"
+	"sync"
+	"sync/atomic"
+
+	"github.com/ipfs/go-cid"
+	"github.com/libp2p/go-libp2p/core/peer"
+
+	"github.com/p2pnode/p2pnode/block"
+	"github.com/p2pnode/p2pnode/exchange"
+	"github.com/p2pnode/p2pnode/internal/net/redial"
+	"github.com/p2pnode/p2pnode/node/internal/access/labels"
+	"github.com/p2pnode/p2pnode/unixfs/codec"
+)
+
+// endedTicketsMax is the number of tickets that the fetch of one block may find to have ended. Each share of the same
+// content may have left one.
+const endedTicketsMax = 8
+
+// A Reader is the network part of a fetch. It asks for each block in the way that it was reached: by the ticket of
+// the node that links to it, by its own ticket or label, or in public. It is safe for concurrent use.
+type Reader struct {
+	h       *Holders
+	newLane func(*held) *lane
+	open    *lane // for public blocks, and those of legacy tickets
+	public  bool  // see PublicOnly
+	wary    sync.Once
+	repairs atomic.Bool             // see Repair
+	first   atomic.Pointer[cid.Cid] // see Begin
+
+	spareOnce sync.Once
+	spare     *lane // see spareFor
+
+	rootAudience chan audience // holds one value, and is empty while the network is asked; see rootIsPublic
+
+	mu     sync.Mutex // guards the following fields
+	lanes  map[labels.Scope]*lane
+	last   *lane            // that was asked
+	linked map[string]route // by multihash, where the route of the linking node differs from the block's own
+	within bool             // a private node was read
+}
+
+// NewReader starts a fetch on an online node, which lives until ctx ends. observe, if not nil, is that of
+// exchange.Session.Observe.
+func (h *Holders) NewReader(ctx context.Context, observe func(peer.ID, cid.Cid, int)) *Reader {
+	r := &Reader{h: h, public: IsPublic(ctx), lanes: make(map[labels.Scope]*lane), linked: make(map[string]route)}
+	r.rootAudience = make(chan audience, 1)
+	r.rootAudience <- audienceUnknown
+	r.newLane = func(t *held) *lane {
+		ctx, cancel := ctx, context.CancelFunc(nil)
+		if t != nil {
+			ctx, cancel = context.WithCancel(ctx)
+		}
+		l := &lane{Session: h.net.Exchange.Session(ctx), ticket: t, done: ctx.Done(), cancel: cancel}
+		if patience := redial.PatienceOf(ctx); patience.Limit > 0 {
+			l.wait = h.newWait(l, patience, r.root)
+		}
+		if observe != nil {
+			l.Observe(observe)
+		}
+		return l
+	}
+	r.open = r.newLane(nil)
+	r.last = r.open
+	return r
+}
+
+func (r *Reader) route(c cid.Cid) route {
+	r.mu.Lock()
+	linked, ok := r.linked[string(c.Hash())]
+	r.mu.Unlock()
+	if ok {
+		return linked
+	}
+	return r.h.route(c)
+}
+
+func (r *Reader) link(c cid.Cid, way route) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.linked[string(c.Hash())] = way
+}
+
+// Begin notes that the blocks which are asked for may be below c. Those of a legacy ticket have no labels, and this
+// keeps their CIDs from the DHT.
+func (r *Reader) Begin(c cid.Cid) {
+	if r.first.Load() == nil {
+		r.first.CompareAndSwap(nil, new(c))
+	}
+	if way := r.h.route(c); way.unlisted && !way.private {
+		key, _ := r.h.Unlisted(c)
+		r.open.SearchBy(key)
+	}
+}
+
+// root returns the CID that the fetch began with, whose providers probably have the rest.
+func (r *Reader) root() cid.Cid {
+	if c := r.first.Load(); c != nil {
+		return *c
+	}
+	return cid.Undef
+}
+
+// Repair notes that c is fetched on its own because it was lost, and so must be traced back to its ticket.
+func (r *Reader) Repair(ctx context.Context, c cid.Cid) {
+	r.repairs.Store(true)
+	private := r.h.o.Labels.Private(ctx, c)
+	if r.h.o.Labels.Exposed(c) {
+		return
+	}
+	t := r.h.above(ctx, c, func(t *held) bool { return t.issued || !private && !t.Proof })
+	if t != nil && !t.Proof {
+		r.Begin(t.Root)
+	} else if t != nil {
+		r.link(c, routeOf(t))
+	}
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.within = r.within || private
+}
+
+// Read notes a block that the fetch has read, from the store or the network. Its links inherit its route, and its
+// label before they can be asked for.
+func (r *Reader) Read(ctx context.Context, b block.Block) {
+	if b.Cid().Type() == cid.Raw || r.public {
+		return
+	}
+	labelled := r.h.o.Labels.Private(ctx, b.Cid())
+	way := r.routeBelow(ctx, b.Cid())
+	if !way.private && r.h.o.Labels.Empty() {
+		return
+	}
+	links, _ := codec.Links(b) // the reader reports what cannot be parsed
+	t := lookup(r.h, func(ring keyring) *held { return ring.byScope[way.scope] })
+	label := way.scope
+	if t != nil {
+		label = t.labelScope()
+	}
+	if !way.private {
+		way = route{}
+	} else if len(links) > 0 {
+		r.mu.Lock()
+		r.within = true
+		r.mu.Unlock()
+	}
+	fresh := false
+	for _, l := range links {
+		if way.private && r.h.o.Labels.Claim(ctx, label, l.Cid) {
+			fresh = true
+		}
+		if own := r.h.route(l.Cid); own.private != way.private || way.private && own.scope != label {
+			r.link(l.Cid, way)
+		}
+	}
+	if fresh && !labelled {
+		r.h.o.Labels.Rescan(ctx) // the node was here before the ticket, maybe in a pin that has lost blocks
+	}
+}
+
+// laneFor returns the lane in which a missing block is asked for, after labelling the block if that is private.
+func (r *Reader) laneFor(ctx context.Context, c cid.Cid) (*lane, error) {
+	r.h.o.Labels.Private(ctx, c) // settles whether it is pinned
+	way := r.route(c)
+	var t *held
+	if way.private {
+		t = r.h.ticketFor(ctx, way, c)
+	}
+	if t == nil && way.private && r.isWithin() && !r.rootIsPublic(ctx) {
+		return nil, &refusal{errors.New("a block of private content is missing, and this node has no ticket for it")}
+	}
+	r.mu.Lock()
+	l := r.open
+	switch {
+	case t != nil && t.Proof:
+		l = r.laneOf(t)
+	case way.private:
+		// The caller has named a block of which only a label is left, or a legacy share has it.
+		r.linked[string(c.Hash())] = route{}
+	}
+	r.last = l
+	r.mu.Unlock()
+	if l != r.open && r.h.o.Labels.Claim(ctx, t.labelScope(), c) {
+		if c == t.Root {
+			r.h.o.Labels.RootChanged(ctx, c) // it may be the lost root of a pin
+		} else {
+			r.h.o.Labels.Rescan(ctx) // it was stored when its parent was read, so a pin may have lost it
+		}
+	}
+	return l, nil
+}
+
+func (r *Reader) isWithin() bool {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return r.within
+}
+
+// laneOf returns the lane of a ticket. It is called with mu held.
+func (r *Reader) laneOf(t *held) *lane {
+	if r.lanes[t.scope] == nil {
+		l := r.newLane(t)
+		r.h.restrict(l)
+		r.lanes[t.scope] = l
+	}
+	return r.lanes[t.scope]
+}
+
+// retire reports whether a lane was ended because its ticket ended, and has the next block take a new lane. That one
+// asks the issuer, which may have published the content since.
+func (r *Reader) retire(l *lane) bool {
+	select {
+	case <-l.done:
+	default:
+		return false
+	}
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if r.lanes[l.ticket.scope] == l {
+		delete(r.lanes, l.ticket.scope)
+	}
+	return true
+}
+
+// spareFor returns the lane of a live ticket for a block that a pin has made public here, or nil. The block may be
+// private everywhere else. Starting the lane proves the ticket, so its holders answer public wants too.
+func (r *Reader) spareFor(ctx context.Context, c cid.Cid) *lane {
+	if !r.h.o.Labels.Exposed(c) {
+		return nil
+	}
+	r.spareOnce.Do(func() {
+		if t := r.h.above(ctx, c, func(t *held) bool { return t.Proof && t.over() == nil }); t != nil {
+			r.mu.Lock()
+			defer r.mu.Unlock()
+			r.spare = r.laneOf(t)
+		}
+	})
+	return r.spare
+}
+
+// Get fetches a block that the store lacks, or that Hides hides.
+func (r *Reader) Get(ctx context.Context, c cid.Cid) (block.Block, error) {
+	if r.public {
+		return r.getPublic(ctx, c)
+	}
+	l, err := r.laneFor(ctx, c)
+	if err != nil {
+		return block.Block{}, err
+	}
+	spare := r.spareFor(ctx, c)
+	b, err := l.get(ctx, c)
+	for i := 0; i < endedTicketsMax && errors.As(err, new(*refusal)) && r.retire(l); i++ {
+		if l, err = r.laneFor(ctx, c); err != nil {
+			return b, err
+		}
+		b, err = l.get(ctx, c)
+	}
+	if spare != nil && spare != l && errors.Is(err, block.ErrNotFound) {
+		if b, err := spare.get(ctx, c); err == nil { // it also finds holders that are not connected
+			return b, nil
+		}
+	}
+	if err == nil && l == r.open {
+		if way := r.h.route(c); way.private && r.h.ticketFor(ctx, way, c) == nil {
+			r.h.o.Labels.Reveal(c) // its ticket is gone, and a peer serves it without one
+			if c.Type() != cid.Raw {
+				_ = r.h.o.Labels.Save(ctx) // or its links are refused after a restart; a full disk must not stop a read
+			}
+		}
+	}
+	return b, err
+}
+
+// Prefetch has missing blocks fetched that Get will be asked for soon.
+func (r *Reader) Prefetch(ctx context.Context, cids ...cid.Cid) {
+	byLane := make(map[*lane][]cid.Cid)
+	for _, c := range cids {
+		if !c.Defined() {
+			continue
+		}
+		if r.public {
+			byLane[r.open] = append(byLane[r.open], r.publicName(ctx, c))
+		} else if l, err := r.laneFor(ctx, c); err == nil { // Get reports it
+			byLane[l] = append(byLane[l], c)
+		}
+	}
+	for l, cids := range byLane {
+		l.Prefetch(ctx, cids...)
+	}
+}
+
+// FetchDAG starts to fetch a DAG as a whole, and looks for other holders of its ticket.
+func (r *Reader) FetchDAG(ctx context.Context, root cid.Cid, o exchange.FetchOptions) {
+	if r.public {
+		r.open.FetchDAG(r.publicName(ctx, root), o)
+		return
+	}
+	l, err := r.laneFor(ctx, root)
+	if err != nil {
+		return // Get reports it
+	}
+	t := l.ticket
+	if way := r.h.route(root); t == nil && way.unlisted && !way.private {
+		t = r.h.ticketFor(ctx, way, root)
+	}
+	if before := l.dag.Swap(&root); t != nil && t.over() == nil && (before == nil || *before != root) {
+		r.h.meet(t, l.done)
+	}
+	l.FetchDAG(root, o)
+}
+
+// Progress reports how far the lane is that was asked last, and what all lanes have received.
+func (r *Reader) Progress() exchange.Progress {
+	r.mu.Lock()
+	l, lanes := r.last, slices.AppendSeq([]*lane{r.open}, maps.Values(r.lanes))
+	r.mu.Unlock()
+	p := l.Progress()
+	for _, other := range lanes {
+		if other != l {
+			more := other.Progress()
+			p.Blocks, p.Bytes = p.Blocks+more.Blocks, p.Bytes+more.Bytes
+		}
+	}
+	if l.wait != nil && l.wait.waiting.Load() {
+		p.Phase = string(redial.PeerAway)
+	}
+	return p
+}
+
+// Flush returns nil when every block that was fetched is in the store.
+func (r *Reader) Flush(ctx context.Context) error {
+	r.mu.Lock()
+	lanes := slices.AppendSeq([]*lane{r.open}, maps.Values(r.lanes))
+	r.mu.Unlock()
+	for _, l := range lanes {
+		if err := l.Flush(ctx); err != nil {
+			return err
+		}
+	}
+	return nil
+}

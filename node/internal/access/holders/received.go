@@ -1,0 +1,181 @@
+package holders
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"time"
+
+	ds "github.com/ipfs/go-datastore"
+	"github.com/ipfs/go-datastore/query"
+
+	"github.com/p2pnode/p2pnode/block"
+	"github.com/p2pnode/p2pnode/internal/net/ticket"
+	"github.com/p2pnode/p2pnode/node/internal/access/labels"
+)
+
+const (
+	// receivedPrefix and a ticket's ID are the key of a receivedRecord.
+	receivedPrefix = "/received"
+	// receivedMax is how many tickets of other issuers a node keeps. The oldest make room; their blocks stay private.
+	receivedMax = 256
+	// idleTime is how long a ticket is kept without its root. After it the CID is a public one again.
+	idleTime = 24 * time.Hour
+)
+
+// receivedRecord is a received ticket that needs proof. With it a node goes on fetching and seeding after a restart.
+type receivedRecord struct {
+	Ticket    string    `json:"ticket"`
+	Opened    time.Time `json:"opened"`
+	Withdrawn bool      `json:"withdrawn,omitempty"`
+}
+
+func (t *held) recordKey() ds.Key { return ds.NewKey(receivedPrefix).ChildString(t.Secret.ID()) }
+
+func (h *Holders) load(ctx context.Context) error {
+	tickets, err := readReceived(ctx, h.o.State)
+	for _, t := range tickets {
+		h.ring.put(t)
+	}
+	return err
+}
+
+// readReceived skips a record that it cannot read: the blocks of that ticket stay private.
+func readReceived(ctx context.Context, state ds.Read) (tickets []*held, _ error) {
+	for e, err := range ds.QueryIter(ctx, state, query.Query{Prefix: receivedPrefix}) {
+		if err != nil {
+			return nil, fmt.Errorf("read received tickets: %w", err)
+		}
+		var r receivedRecord
+		if json.Unmarshal(e.Value, &r) != nil {
+			continue
+		}
+		if given, err := ticket.Parse(r.Ticket); err == nil {
+			t := hold(given, r.Opened)
+			t.withdrawn = r.Withdrawn
+			tickets = append(tickets, t)
+		}
+	}
+	return tickets, nil
+}
+
+// Restore adds the received tickets of another repo's state, so that its unfinished downloads can be completed.
+// A ticket that is known here stays as it is: its issuer is asked before it is used.
+func (h *Holders) Restore(ctx context.Context, state ds.Read) error {
+	tickets, err := readReceived(ctx, state)
+	if err != nil {
+		return err
+	}
+	h.receiving.Lock()
+	defer h.receiving.Unlock()
+	defer h.Reconsider()
+	for _, t := range tickets {
+		if lookup(h, func(r keyring) *held { return r.withKey(t.key) }) != nil {
+			continue
+		}
+		if err := h.write(ctx, t); err != nil {
+			return fmt.Errorf("save a received ticket: %w", err)
+		}
+		h.mu.Lock()
+		h.ring.put(t)
+		h.mu.Unlock()
+	}
+	all := lookup(h, keyring.received)
+	for _, t := range all[:max(len(all)-receivedMax, 0)] {
+		h.forget(ctx, t)
+	}
+	return nil
+}
+
+// Receive takes a ticket, under which its root is fetched from now on. A ticket of this node changes nothing. The
+// error is ticket.ErrWithdrawn if the issuer has refused it before, and does not accept it now.
+func (h *Holders) Receive(ctx context.Context, given ticket.Ticket) error {
+	t := hold(given, time.Now())
+	if old := lookup(h, func(r keyring) *held { return r.byScope[t.scope] }); old != nil && old.withdrawn && !h.reinstated(ctx, t) {
+		return cmp.Or(ctx.Err(), ticket.ErrWithdrawn)
+	}
+	h.receiving.Lock()
+	defer h.receiving.Unlock()
+	h.mu.Lock()
+	old := h.ring.withKey(t.key)
+	if old != nil && old.issued {
+		h.mu.Unlock()
+		return nil
+	}
+	if old != nil && old.scope == t.scope {
+		t.dag = old.dag
+	}
+	h.ring.put(t)
+	all := h.ring.received()
+	h.mu.Unlock()
+	if t.Proof {
+		h.save(ctx, t)
+	}
+	if len(all) > receivedMax {
+		h.forget(ctx, all[0])
+	}
+	h.Reconsider()
+	return nil
+}
+
+// save writes the record of a ticket. A fetch needs no record, so a full or read-only disk does not stop it.
+func (h *Holders) save(ctx context.Context, t *held) {
+	if err := h.write(ctx, t); err != nil {
+		h.o.Logger.Warn("cannot save a ticket; it will be lost at the next start", "err", err)
+	}
+}
+
+func (h *Holders) write(ctx context.Context, t *held) error {
+	value, err := json.Marshal(receivedRecord{Ticket: t.String(), Opened: t.since.UTC(), Withdrawn: t.withdrawn})
+	if err != nil {
+		return err
+	}
+	return h.o.State.Put(ctx, t.recordKey(), value)
+}
+
+// forget drops a received ticket. It is called with receiving held.
+func (h *Holders) forget(ctx context.Context, t *held) {
+	h.mu.Lock()
+	h.ring.remove(t)
+	h.mu.Unlock()
+	if !t.Proof {
+		return
+	}
+	if err := h.o.State.Delete(ctx, t.recordKey()); err != nil {
+		h.o.Logger.Warn("cannot remove a ticket", "err", err)
+	}
+}
+
+// Prune forgets the received tickets that are over or idle and whose root is not stored, and drops the labels of
+// blocks that are gone for good. final is that of access.Labels.Prune.
+func (h *Holders) Prune(ctx context.Context, final func() bool) error {
+	h.receiving.Lock()
+	for _, t := range lookup(h, keyring.received) {
+		_, err := h.o.Store.Size(ctx, t.Root)
+		if errors.Is(err, block.ErrNotFound) && (t.over() != nil || time.Since(t.since) > idleTime) && !h.fetching(t) {
+			h.forget(ctx, t)
+		}
+	}
+	h.receiving.Unlock()
+	emptied, err := h.o.Labels.Prune(ctx, final, func(s labels.Scope) bool { return h.live(s) != nil })
+	for _, s := range emptied {
+		if t := h.live(s); t != nil {
+			t.dag.whole.Store(false)
+		}
+	}
+	return err
+}
+
+// fetching reports whether a fetch runs under a ticket.
+func (h *Holders) fetching(t *held) bool {
+	h.mu.RLock()
+	defer h.mu.RUnlock()
+	for l := range h.lanes {
+		if l.ticket.scope == t.scope {
+			return true
+		}
+	}
+	return false
+}

@@ -1,0 +1,150 @@
+package holders
+
+import (
+	"context"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/libp2p/go-libp2p/core/peer"
+
+	"github.com/p2pnode/p2pnode/exchange"
+	"github.com/p2pnode/p2pnode/internal/net/dialerr"
+	"github.com/p2pnode/p2pnode/internal/net/redial"
+)
+
+const (
+	// watchInterval is how often a fetch that may wait is checked for progress.
+	watchInterval = 500 * time.Millisecond
+	// addrTime is how long the addresses of a lost source are kept after each dial.
+	addrTime = 10 * time.Minute
+	// searchTime is how long one search for a lost source may take.
+	searchTime = 10 * time.Second
+)
+
+// watch reconnects to the lane's sources whenever blocks are wanted and none arrives, until the lane ends.
+func (w *wait) watch(ctx context.Context) {
+	blocks, moved := int64(0), time.Now()
+	for sleep(ctx, w.lane.done, watchInterval) {
+		p := w.lane.Progress()
+		sources := w.sources(p)
+		if w.moves(p.Blocks, blocks) {
+			blocks, moved = p.Blocks, time.Now()
+			w.noteMoving()
+		} else if time.Since(moved) >= redial.QuietTime && w.begun.Load() {
+			w.reconnect(ctx, sources, blocks)
+		}
+	}
+}
+
+// moves reports whether a block has arrived, or the reader wants none.
+func (w *wait) moves(blocks, before int64) bool { return blocks != before || w.gets.Load() == 0 }
+
+// reconnect keeps the sources connected and searches for others, until the fetch moves again or ends.
+func (w *wait) reconnect(ctx context.Context, sources []peer.AddrInfo, blocks int64) {
+	defer w.h.listStalled(w)()
+	ctx, cancel := context.WithCancel(ctx)
+	var tasks sync.WaitGroup
+	defer tasks.Wait()
+	defer cancel()
+	for _, p := range sources {
+		tasks.Go(func() { w.keepConnected(ctx, p) })
+	}
+	tasks.Go(func() {
+		for pause := watchInterval; redial.Sleep(ctx, pause); pause = w.searchPause() {
+			if w.waiting.Load() {
+				w.search(ctx)
+			}
+		}
+	})
+	for p := w.lane.Progress(); !w.moves(p.Blocks, blocks); p = w.lane.Progress() {
+		away := w.away(sources, p)
+		if w.waiting.Store(away); away {
+			w.startClock()
+		}
+		if w.waited() >= w.patience.Limit {
+			w.wake()
+		}
+		if !sleep(ctx, w.lane.done, watchInterval) {
+			return
+		}
+	}
+}
+
+// away reports whether the fetch lacks a source, as opposed to a block being slow.
+func (w *wait) away(sources []peer.AddrInfo, progress exchange.Progress) bool {
+	lost := func(p peer.AddrInfo) bool { return !redial.Connected(w.h.net.Host, p.ID) }
+	switch issuer := w.issuer(); {
+	case issuer.ID != "" && !lost(issuer), len(sources) > 0 && !slices.ContainsFunc(sources, lost):
+		return false
+	case w.parked.Load() > 0:
+		return true
+	}
+	return progress.Peers == 0
+}
+
+// keepConnected probes a source, redials it and proves the lane's ticket again, until ctx ends.
+func (w *wait) keepConnected(ctx context.Context, p peer.AddrInfo) {
+	host := w.h.net.Host
+	for ready := true; ctx.Err() == nil; redial.Sleep(ctx, redial.Pause) {
+		redial.Probe(ctx, host, p.ID)
+		if !redial.Connected(host, p.ID) {
+			ready = false
+			host.Peerstore().AddAddrs(p.ID, host.Peerstore().Addrs(p.ID), addrTime)
+			if err := redial.Dial(ctx, host, p); dialerr.Of(err) == dialerr.Banned {
+				w.ban(p.ID)
+				return
+			} else if err != nil {
+				w.h.o.Logger.Debug("cannot redial a source", "peer", p.ID, "err", err)
+				continue
+			}
+		}
+		if t := w.lane.ticket; t != nil && (!ready || !w.proven(p.ID)) && w.h.prove(ctx, p.ID, t) != nil {
+			continue
+		}
+		if !ready {
+			ready = true
+			w.wake()
+		}
+	}
+}
+
+func (w *wait) ban(p peer.ID) {
+	w.mu.Lock()
+	if !slices.Contains(w.banned, p) && len(w.banned) < companyMax {
+		w.banned = append(w.banned, p)
+	}
+	w.mu.Unlock()
+	w.wake()
+}
+
+// search dials the providers of the lane's content: a source may be back at another address, or a new one have come.
+func (w *wait) search(ctx context.Context) {
+	key := w.root()
+	if t := w.lane.ticket; t != nil {
+		key = t.key
+	}
+	if !key.Defined() {
+		return
+	}
+	var dials sync.WaitGroup
+	defer dials.Wait()
+	search, cancel := context.WithTimeout(ctx, searchTime)
+	defer cancel()
+	if w.issuer().ID != "" {
+		dials.Go(func() { w.h.followIssuer(ctx, w.lane.ticket) })
+	}
+	host, found := w.h.net.Host, 0
+	for p, err := range w.h.Providers(search, key) {
+		if found++; err != nil || found > companyMax {
+			return
+		}
+		if p.ID != host.ID() && !redial.Connected(host, p.ID) {
+			dials.Go(func() {
+				if redial.Dial(ctx, host, p) == nil {
+					w.wake()
+				}
+			})
+		}
+	}
+}

@@ -1,0 +1,239 @@
+package holders
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/ipfs/go-cid"
+	"github.com/libp2p/go-libp2p/core/network"
+	"github.com/libp2p/go-libp2p/core/peer"
+
+	"github.com/p2pnode/p2pnode/block"
+	"github.com/p2pnode/p2pnode/exchange"
+	"github.com/p2pnode/p2pnode/internal/net/redial"
+)
+
+const (
+	// steadyTime is how long a source must have been back before its lack of a block is final: it takes that
+	// to identify it and to exchange proofs.
+	steadyTime = 5 * time.Second
+	// awaitedMax is how many of a fetch's sources, the largest first, are waited for besides the ticket's issuer.
+	awaitedMax = 8
+	// The pause between two searches is a searchShare of the time waited, within these bounds.
+	searchPauseMin = 2 * time.Second
+	searchPauseMax = 30 * time.Second
+	searchShare    = 30
+)
+
+// A wait carries the fetch of one lane through the loss of its sources. A block that the exchange has given up is
+// asked for again when a source is back; reconnect.go gets the sources back. A fetch that has not begun, or whose
+// sources are connected and lack the block, fails as it does without a wait.
+type wait struct {
+	h        *Holders
+	lane     *lane
+	patience redial.Patience
+	root     func() cid.Cid // that the fetch began with
+
+	watching sync.Once
+	begun    atomic.Bool   // a block has arrived, or the ticket's issuer was ready to send one
+	waiting  atomic.Bool   // see redial.PeerAway
+	gets     atomic.Int32  // running calls of get
+	parked   atomic.Int32  // of these, those that the exchange has given up
+	scout    chan struct{} // a token for the one parked call that keeps asking
+
+	mu      sync.Mutex    // guards the following fields
+	changed chan struct{} // closed when parked calls should ask again
+	since   time.Time     // when the waiting began; zero once a block has arrived
+	fed     time.Time     // when the fetch was last seen to move
+	banned  []peer.ID     // sources that are not waited for
+}
+
+func (h *Holders) newWait(l *lane, p redial.Patience, root func() cid.Cid) *wait {
+	w := &wait{h: h, lane: l, patience: p, root: root, scout: make(chan struct{}, 1), changed: make(chan struct{})}
+	w.begun.Store(p.Resumed)
+	return w
+}
+
+// get is the lane's Get, repeated for as long as a source may come back.
+func (w *wait) get(ctx context.Context, c cid.Cid) (block.Block, error) {
+	w.watching.Do(func() { w.h.spawn(w.watch) })
+	w.gets.Add(1)
+	defer w.gets.Add(-1)
+	var last *exchange.NotFoundError
+	for release := func() {}; ; {
+		began, changed := time.Now(), w.nextChange()
+		b, err := w.lane.Get(ctx, c)
+		release()
+		missing, ok := errors.AsType[*exchange.NotFoundError](err)
+		if !ok {
+			return b, w.explain(c, err, last)
+		}
+		if waited := w.waited(); waited >= w.patience.Limit {
+			return b, fmt.Errorf("waited %s for the sender to come back: %w", waited.Round(time.Second), err)
+		}
+		// A first stall proves nothing: this process may have been the one that slept.
+		if slept := last == nil && missing.Reason.Phase == exchange.PhaseStalled; !w.hopes(missing, began, slept) {
+			if missing.Reason.Phase == exchange.PhaseRefused && w.steady(w.issuer().ID, began) { // receivers that have left are not the cause
+				missing.Reason.Providers -= missing.Reason.Undialable
+				missing.Reason.Undialable, missing.Reason.DialErr = 0, nil
+			}
+			return b, err
+		}
+		last = missing
+		if release, err = w.park(ctx, changed); err != nil {
+			return b, w.explain(c, fmt.Errorf("fetch %s: %w", c, err), last)
+		}
+		if b, err := w.h.o.Store.Get(ctx, c); err == nil { // it has come by another fetch or an add
+			release()
+			return b, nil
+		}
+	}
+}
+
+// explain adds to a timeout what the fetch was waiting for.
+func (w *wait) explain(c cid.Cid, err error, last *exchange.NotFoundError) error {
+	if !errors.Is(err, context.DeadlineExceeded) || last == nil && !w.waiting.Load() {
+		return err
+	}
+	err = &exchange.TimeoutError{Cid: c, Step: string(redial.PeerAway)}
+	if last == nil {
+		return fmt.Errorf("%w for the sender to come back", err)
+	}
+	return fmt.Errorf("%w for the sender to come back: %v", err, last)
+}
+
+// hopes reports whether a block is worth another attempt after the one that began at that time.
+func (w *wait) hopes(missing *exchange.NotFoundError, began time.Time, slept bool) bool {
+	sources := w.sources(w.lane.Progress())
+	unsteady := func(p peer.AddrInfo) bool { return !w.steady(p.ID, began) }
+	switch issuer := w.issuer(); {
+	case !w.begun.Load():
+		return false
+	case slept:
+		return true
+	case len(sources) == 0: // they were forgotten in a restart
+		return missing.Reason.Phase != exchange.PhaseRefused
+	case issuer.ID == sources[0].ID: // other receivers have no more than it
+		return unsteady(issuer)
+	}
+	return slices.ContainsFunc(sources, unsteady)
+}
+
+// steady reports whether a peer could be asked throughout an attempt.
+func (w *wait) steady(p peer.ID, began time.Time) bool {
+	w.mu.Lock()
+	fed := w.fed
+	w.mu.Unlock()
+	return w.proven(p) && slices.ContainsFunc(w.h.net.Host.Network().ConnsToPeer(p), func(c network.Conn) bool {
+		stat := c.Stat()
+		return !stat.Limited && (stat.Opened.Before(fed) || !stat.Opened.After(began) && time.Since(stat.Opened) >= steadyTime)
+	})
+}
+
+func (w *wait) proven(p peer.ID) bool { return w.lane.ticket == nil || w.h.mayHear(p, w.lane.ticket) }
+
+// issuer returns the peer that has issued the lane's ticket, if that is another node.
+func (w *wait) issuer() peer.AddrInfo {
+	if t := w.lane.ticket; t != nil && !t.issued {
+		return t.Peer
+	}
+	return peer.AddrInfo{}
+}
+
+// sources returns the peers that are waited for, the issuer first, and notes whether the fetch has begun.
+func (w *wait) sources(p exchange.Progress) (list []peer.AddrInfo) {
+	issuer := w.issuer()
+	if issuer.ID != "" {
+		list = append(list, issuer)
+	}
+	if p.Blocks > 0 || issuer.ID != "" && w.proven(issuer.ID) && redial.Connected(w.h.net.Host, issuer.ID) {
+		w.begun.Store(true)
+	}
+	for _, s := range p.Sources[:min(len(p.Sources), awaitedMax)] {
+		if s.Bytes > 0 && s.Peer != issuer.ID {
+			list = append(list, peer.AddrInfo{ID: s.Peer})
+		}
+	}
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	banned := func(p peer.AddrInfo) bool { return slices.Contains(w.banned, p.ID) }
+	known := len(list) > 0
+	if list = slices.DeleteFunc(list, banned); known && len(list) == 0 {
+		w.begun.Store(false) // no source is left to come back
+	}
+	return list
+}
+
+// park returns when it is time for another attempt, after which release must be called. One call at a time asks
+// again without a reason: any peer that is connected may have got the block.
+func (w *wait) park(ctx context.Context, changed <-chan struct{}) (release func(), err error) {
+	w.parked.Add(1)
+	defer w.parked.Add(-1)
+	w.startClock()
+	select {
+	case w.scout <- struct{}{}:
+		release = func() { <-w.scout }
+		select {
+		case <-time.After(w.searchPause()):
+		case <-changed:
+		case <-ctx.Done():
+		case <-w.lane.done:
+		}
+		return release, nil // the attempt reports the end of either context
+	case <-changed:
+	case <-ctx.Done():
+		return nil, ctx.Err()
+	case <-w.lane.done:
+	}
+	return func() {}, nil
+}
+
+func (w *wait) searchPause() time.Duration {
+	return min(max(w.waited()/searchShare, searchPauseMin), searchPauseMax)
+}
+
+func (w *wait) nextChange() <-chan struct{} {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	return w.changed
+}
+
+// wake has the parked calls ask again.
+func (w *wait) wake() {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	close(w.changed)
+	w.changed = make(chan struct{})
+}
+
+// startClock begins the time that the patience limits, unless it runs.
+func (w *wait) startClock() {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if w.since.IsZero() {
+		w.since = time.Now()
+	}
+}
+
+func (w *wait) noteMoving() {
+	w.waiting.Store(false)
+	w.mu.Lock()
+	w.since, w.fed = time.Time{}, time.Now()
+	w.mu.Unlock()
+	w.wake()
+}
+
+// waited returns how long ago the waiting began.
+func (w *wait) waited() time.Duration {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if w.since.IsZero() {
+		return 0
+	}
+	return time.Since(w.since)
+}

@@ -1,0 +1,103 @@
+package holders
+
+import (
+	"context"
+	"time"
+
+	"github.com/p2pnode/p2pnode/node/internal/access/labels"
+)
+
+// Only the issuer knows of a withdrawal. It notifies the receivers that are connected; the others ask it before they
+// fetch or serve, and go on without an answer, so that a swarm outlives its issuer.
+const (
+	// verdictTime is how long a receiver waits for the issuer before it deals with other holders.
+	verdictTime = time.Second
+	// verdictLife is how long a receiver serves other holders before it asks the issuer again.
+	verdictLife = time.Minute
+	// appealTime is how long the issuer may take to answer when a refused ticket is opened again.
+	appealTime = 3 * time.Second
+)
+
+// live returns the ticket of a scope, or nil if that is over or unknown.
+func (h *Holders) live(s labels.Scope) *held {
+	if t := lookup(h, func(r keyring) *held { return r.byScope[s] }); t != nil && t.over() == nil {
+		return t
+	}
+	return nil
+}
+
+// consultIssuer proves a received ticket to its issuer, and waits up to verdictTime for the outcome.
+func (h *Holders) consultIssuer(ctx context.Context, t *held) {
+	now, answered := time.Now(), make(chan struct{})
+	if old := t.dag.consulted.Load(); old != nil && !old.ended() {
+		sleep(ctx, old.done, verdictTime-now.Sub(old.began))
+		return
+	}
+	t.dag.consulted.Store(&consultation{now, answered})
+	h.spawn(func(ctx context.Context) { h.greet(ctx, t.Peer, t); close(answered) })
+	sleep(ctx, answered, verdictTime)
+}
+
+// consultation is a proof to the issuer.
+type consultation struct {
+	began time.Time
+	done  chan struct{}
+}
+
+func (c *consultation) ended() bool {
+	select {
+	case <-c.done:
+		return true
+	default:
+		return false
+	}
+}
+
+// stillGood reports whether a ticket that a peer has proven is live, after asking the issuer if that is due.
+func (h *Holders) stillGood(ctx context.Context, t *held) bool {
+	last := t.dag.consulted.Load()
+	if !t.issued && t.over() == nil && (last == nil || !last.ended() || time.Since(last.began) > verdictLife) {
+		h.consultIssuer(ctx, t)
+	}
+	return h.live(t.scope) != nil
+}
+
+// reinstated reports whether the issuer accepts a ticket that it has refused, as it does once a lost repo is restored.
+func (h *Holders) reinstated(ctx context.Context, t *held) bool {
+	ctx, cancel := context.WithTimeout(ctx, appealTime)
+	defer cancel()
+	return h.net.Host.Connect(ctx, t.Peer) == nil && h.prove(ctx, t.Peer.ID, t) == nil
+}
+
+// announceWithdrawal notifies the peers that have proven a ticket of this node. It is called with mu held.
+func (h *Holders) announceWithdrawal(t *held) {
+	for p, proven := range h.grants {
+		if _, ok := proven[t.scope]; ok {
+			delete(proven, t.scope)
+			h.spawn(func(ctx context.Context) { _, _ = h.ask(ctx, p, t, withdrawer) }) // its next proof fails anyway
+		}
+	}
+}
+
+// refused ends a ticket that its issuer has not proven: its fetches fail, and its blocks go to no other holder.
+func (h *Holders) refused(ctx context.Context, scope labels.Scope) {
+	h.receiving.Lock()
+	defer h.receiving.Unlock()
+	h.mu.Lock()
+	old := h.ring.byScope[scope]
+	if old == nil || old.issued || old.withdrawn {
+		h.mu.Unlock()
+		return
+	}
+	t := *old
+	t.withdrawn = true
+	h.ring.put(&t)
+	for l := range h.lanes {
+		if l.ticket.scope == scope {
+			l.end(t.over())
+		}
+	}
+	h.mu.Unlock()
+	h.Reconsider()
+	h.save(context.WithoutCancel(ctx), &t) // ctx may be that of one of those fetches
+}

@@ -1,0 +1,36 @@
+package labels
+
+import (
+	"context"
+	"crypto/sha256"
+	"fmt"
+
+	"github.com/ipfs/go-cid"
+)
+
+// attachmentMark begins the Scope of an attachment. The rest is 96 bits of a hash of its root.
+const attachmentMark = "blob"
+
+// AttachmentScope returns the label of the blocks of a document's attachment.
+func AttachmentScope(root cid.Cid) (s Scope) {
+	digest := sha256.Sum256(append([]byte("p2pnode attachment scope\x00"), root.KeyString()...))
+	copy(s[copy(s[:], attachmentMark):], digest[:])
+	return s
+}
+
+func (s Scope) isAttachment() bool { return string(s[:len(attachmentMark)]) == attachmentMark }
+
+// Assign gives the blocks of a new attachment, which Hide has labelled before the root was known, the attachment's
+// Scope. The labels are on disk when it returns.
+func (l *Labels) Assign(ctx context.Context, root cid.Cid) error {
+	scope := AttachmentScope(root)
+	_, err := l.walk(ctx, root, func(hash string) {
+		l.mu.Lock()
+		defer l.mu.Unlock()
+		l.scopes[hash], l.unsaved[hash] = scope, struct{}{}
+	})
+	if err != nil {
+		return fmt.Errorf("label attachment: %w", err)
+	}
+	return l.Save(ctx)
+}

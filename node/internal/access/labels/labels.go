@@ -1,0 +1,237 @@
+// Package labels labels private blocks, which are stored only for tickets and hidden from other peers.
+//
+// Reachability cannot decide privacy: no root reaches the blocks of an unfinished add, a withdrawn share or a partly
+// evicted download, and an index rebuild restores deleted blocks. Each private block therefore has a label, which
+// only a public root overrides. Peers and tickets are handled by node/internal/access/holders.
+//
+// Invariant: a label is on disk before its block, and stays until the block cannot reappear.
+package labels
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"sync"
+	"sync/atomic"
+
+	"github.com/ipfs/go-cid"
+	ds "github.com/ipfs/go-datastore"
+
+	"github.com/p2pnode/p2pnode/block"
+	"github.com/p2pnode/p2pnode/blockstore"
+	"github.com/p2pnode/p2pnode/node/internal/store/retain"
+	"github.com/p2pnode/p2pnode/unixfs/codec"
+)
+
+// ErrPrivate means a block that only tickets hold, in a call that would name it to other peers.
+var ErrPrivate = errors.New("the content is private and requires a ticket")
+
+// A Scope identifies the ticket by which a block came, or its attachment. The zero Scope is for blocks that were added here.
+type Scope [16]byte
+
+// Withheld is the Scope of blocks that were public in another repo, and that a restore found without a root. They are
+// served to no peer, since their share may have been withdrawn. Their CIDs are no secret, so their links are fetched in public.
+func Withheld() Scope { return Scope{1} }
+
+// Options says how to open Labels. All fields are required.
+type Options struct {
+	// State keeps the labels.
+	State ds.Batching
+	// Store holds the blocks.
+	Store blockstore.Store
+	// Roots lists the roots of all kinds.
+	Roots func(context.Context) ([]retain.Root, error)
+	// Changed is called after stored blocks have become public or, if hidden is true, private.
+	Changed func(ctx context.Context, hidden bool)
+}
+
+// Labels are the private blocks of a repo, by multihash. Its methods are safe for concurrent use.
+type Labels struct {
+	o Options
+
+	saving   sync.Mutex // held while pages are written; guards the following field
+	lastPage uint64
+
+	scanning sync.Mutex  // held while roots are walked
+	scanned  atomic.Bool // exposed is up to date
+	// unchecked means that missing blocks were labelled since the last scan. A public root may have lost one of them.
+	unchecked atomic.Bool
+
+	shared sharedCache
+
+	mu      sync.RWMutex // guards the following fields
+	scopes  map[string]Scope
+	unsaved map[string]struct{}  // labels that were changed or removed in memory only
+	exposed map[cid.Cid][]string // the labelled blocks below each public root
+	public  map[string]int       // how many of those lists have a block
+	holes   []cid.Cid            // nodes of public roots that the last scan could not read
+	uses    map[Scope]int        // see Use
+	begun   uint64               // calls of Use so far
+}
+
+// Open reads the labels. Until the first Settle, labelled blocks count as private even if they are pinned.
+func Open(ctx context.Context, o Options) (*Labels, error) {
+	l := &Labels{o: o, scopes: make(map[string]Scope), unsaved: make(map[string]struct{}),
+		exposed: make(map[cid.Cid][]string), public: make(map[string]int), uses: make(map[Scope]int)}
+	if err := l.load(ctx); err != nil {
+		return nil, err
+	}
+	l.scanned.Store(len(l.scopes) == 0)
+	return l, nil
+}
+
+// Empty reports whether no block has a label.
+func (l *Labels) Empty() bool {
+	l.mu.RLock()
+	defer l.mu.RUnlock()
+	return len(l.scopes) == 0
+}
+
+// Scope returns the label of a block, which need not be stored, and whether the block is private. It does no I/O.
+func (l *Labels) Scope(c cid.Cid) (s Scope, private bool) {
+	if !c.Defined() {
+		return s, false
+	}
+	hash := c.Hash()
+	l.mu.RLock()
+	defer l.mu.RUnlock()
+	s, labelled := l.scopes[string(hash)]
+	return s, labelled && l.public[string(hash)] == 0
+}
+
+// Exposed reports whether a block has a label that a public root overrides.
+func (l *Labels) Exposed(c cid.Cid) bool {
+	l.mu.RLock()
+	defer l.mu.RUnlock()
+	return l.public[string(c.Hash())] > 0
+}
+
+// Private reports whether a block is private. Unlike Scope it waits for Settle, if the answer depends on that.
+func (l *Labels) Private(ctx context.Context, c cid.Cid) bool {
+	if _, private := l.Scope(c); !private {
+		return false
+	}
+	l.Settle(ctx)
+	_, private := l.Scope(c)
+	return private
+}
+
+func (l *Labels) label(hash string) (s Scope, labelled bool) {
+	l.mu.RLock()
+	defer l.mu.RUnlock()
+	s, labelled = l.scopes[hash]
+	return s, labelled
+}
+
+// stored reports whether the store has a block. When in doubt it has not, so that the block gets a label.
+func (l *Labels) stored(ctx context.Context, c cid.Cid) bool {
+	_, err := l.o.Store.Size(ctx, c)
+	return err == nil
+}
+
+// Claim labels those of the blocks that are not stored, before they are fetched or added. A stored block keeps its
+// label or its lack of one, so a ticket gains nothing by linking to it; no ticket takes over a block that was
+// added here, and no attachment one of a ticket. The labels reach the disk with Save, or when a guarded store gets one of the blocks.
+// It reports whether a label is new.
+func (l *Labels) Claim(ctx context.Context, s Scope, cids ...cid.Cid) (fresh bool) {
+	for _, c := range cids {
+		hash := string(c.Hash())
+		old, labelled := l.label(hash)
+		if labelled && (old == s || old == Scope{} || s.isAttachment() && !old.isAttachment() && old != Withheld()) || l.stored(ctx, c) {
+			continue
+		}
+		fresh = fresh || !labelled
+		l.mu.Lock()
+		l.scopes[hash], l.unsaved[hash] = s, struct{}{}
+		l.mu.Unlock()
+	}
+	if fresh {
+		l.unchecked.Store(true)
+	}
+	return fresh
+}
+
+// Inherit gives the label of a private node to those of its links that have none and are not stored.
+func (l *Labels) Inherit(ctx context.Context, node cid.Cid, links []cid.Cid) {
+	s, private := l.Scope(node)
+	if !private || s == Withheld() {
+		return
+	}
+	for _, c := range links {
+		if _, labelled := l.label(string(c.Hash())); !labelled {
+			l.Claim(ctx, s, c)
+		}
+	}
+}
+
+// Hide labels blocks that are about to be added here, unless they are stored. The labels are on disk when it returns.
+func (l *Labels) Hide(ctx context.Context, cids []cid.Cid) error {
+	l.Claim(ctx, Scope{}, cids...)
+	return l.Save(ctx)
+}
+
+// Reveal removes the labels of blocks that have turned out to be public. The change reaches the disk as Claim's does.
+func (l *Labels) Reveal(cids ...cid.Cid) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	for _, c := range cids {
+		hash := string(c.Hash())
+		if _, labelled := l.scopes[hash]; labelled {
+			delete(l.scopes, hash)
+			l.unsaved[hash] = struct{}{}
+		}
+	}
+}
+
+// Publish removes the labels that deleted blocks have left, before the same blocks are added for everyone.
+// A stored block stays private, and so does a lost block of a live share.
+func (l *Labels) Publish(ctx context.Context, cids []cid.Cid) error {
+	for _, c := range cids {
+		if _, private := l.Scope(c); !private {
+			continue
+		}
+		if _, err := l.o.Store.Size(ctx, c); !errors.Is(err, block.ErrNotFound) {
+			continue
+		}
+		shared, err := l.sharedBlocks(ctx)
+		if err != nil {
+			return fmt.Errorf("list the blocks of shares: %w", err)
+		}
+		if !shared.mayHave(string(c.Hash())) {
+			l.Reveal(c)
+		}
+	}
+	return l.saveFor(ctx, cids)
+}
+
+// Guard returns a store that saves the labels of blocks, and of their links, before the blocks. So the missing
+// parts of a download are known as private after a restart too.
+func (l *Labels) Guard(store blockstore.Store) blockstore.Store { return guarded{store, l} }
+
+type guarded struct {
+	blockstore.Store
+	labels *Labels
+}
+
+func (g guarded) Put(ctx context.Context, blocks ...block.Block) error {
+	var cids []cid.Cid
+	for _, b := range blocks {
+		cids = append(cids, b.Cid())
+		if _, private := g.labels.Scope(b.Cid()); !private {
+			continue
+		}
+		links, _ := codec.Links(b) // a block that cannot be parsed leads nowhere
+		from := len(cids)
+		for _, l := range links {
+			cids = append(cids, l.Cid)
+		}
+		g.labels.Inherit(ctx, b.Cid(), cids[from:])
+	}
+	if err := g.labels.saveFor(ctx, cids); err != nil {
+		return err
+	}
+	err := g.Store.Put(ctx, blocks...)
+	g.labels.rescanIfRepaired(ctx, func(hole cid.Cid) bool { return slices.Contains(cids, hole) })
+	return err
+}

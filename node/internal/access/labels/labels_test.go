@@ -1,0 +1,149 @@
+package labels_test
+
+import (
+	"context"
+	"errors"
+	"testing"
+
+	"github.com/ipfs/go-cid"
+	ds "github.com/ipfs/go-datastore"
+
+	"github.com/p2pnode/p2pnode/block"
+	"github.com/p2pnode/p2pnode/blockstore"
+	"github.com/p2pnode/p2pnode/node/internal/access/labels"
+	"github.com/p2pnode/p2pnode/node/internal/store/retain"
+)
+
+// repo outlives the Labels that are opened on it.
+type repo struct {
+	t     *testing.T
+	state ds.Batching
+	store blockstore.Store
+	roots []retain.Root
+	err   error // of listing the roots
+}
+
+func newRepo(t *testing.T) *repo {
+	return &repo{t: t, state: ds.NewMapDatastore(), store: blockstore.NewMem()}
+}
+
+func (r *repo) must(err error) {
+	r.t.Helper()
+	if err != nil {
+		r.t.Fatal(err)
+	}
+}
+
+func (r *repo) open() *labels.Labels {
+	l, err := labels.Open(r.t.Context(), labels.Options{State: r.state, Store: r.store, Changed: func(context.Context, bool) {},
+		Roots: func(context.Context) ([]retain.Root, error) { return r.roots, r.err }})
+	r.must(err)
+	return l
+}
+
+func (r *repo) leaf(data string) block.Block {
+	b, err := block.New([]byte(data), block.Prefix{Codec: cid.Raw})
+	r.must(err)
+	return b
+}
+
+type fullState struct{ ds.Batching }
+
+func (fullState) Put(context.Context, ds.Key, []byte) error { return errors.New("disk is full") }
+
+func TestLabelIsSavedBeforeItsBlock(t *testing.T) {
+	ctx, r := t.Context(), newRepo(t)
+	b, l := r.leaf("a"), r.open()
+	l.Claim(ctx, labels.Scope{1}, b.Cid())
+	r.must(l.Guard(r.store).Put(ctx, b))
+	if s, private := r.open().Scope(b.Cid()); !private || s != (labels.Scope{1}) {
+		t.Errorf("after a crash: %x, private %t", s, private)
+	}
+
+	r.state = fullState{r.state}
+	b, l = r.leaf("b"), r.open()
+	l.Claim(ctx, labels.Scope{1}, b.Cid())
+	if err := l.Guard(r.store).Put(ctx, b); err == nil {
+		t.Error("a block was stored without its label")
+	}
+	r.must(l.Guard(r.store).Put(ctx, r.leaf("public")))
+}
+
+func TestClaimTakesOnlyMissingBlocks(t *testing.T) {
+	ctx, r := t.Context(), newRepo(t)
+	l, first, second := r.open(), labels.Scope{1}, labels.Scope{2}
+	cached, received, missing, own := r.leaf("cached"), r.leaf("received"), r.leaf("missing"), r.leaf("own")
+	l.Claim(ctx, first, received.Cid(), missing.Cid())
+	r.must(l.Hide(ctx, []cid.Cid{own.Cid()}))
+	r.must(r.store.Put(ctx, cached, received))
+	l.Claim(ctx, second, cached.Cid(), received.Cid(), missing.Cid(), own.Cid())
+	r.must(l.Save(ctx))
+	l = r.open()
+	for c, want := range map[cid.Cid]labels.Scope{received.Cid(): first, missing.Cid(): second, own.Cid(): {}} {
+		if got, private := l.Scope(c); !private || got != want {
+			t.Errorf("%s: got %x, private %t; want %x", c, got, private, want)
+		}
+	}
+	if l.Private(ctx, cached.Cid()) {
+		t.Error("a link has made a cached block private")
+	}
+}
+
+func TestUnreadableRootsExposeNothing(t *testing.T) {
+	ctx, r := t.Context(), newRepo(t)
+	b, l := r.leaf("a"), r.open()
+	r.must(r.store.Put(ctx, b))
+	r.roots = []retain.Root{{Cid: b.Cid(), Audience: retain.Everyone}}
+	r.must(l.Protect(ctx, b.Cid()))
+	if l.Private(ctx, b.Cid()) {
+		t.Error("a pinned block is private")
+	}
+	r.err = retain.ErrDamaged
+	l.RootChanged(ctx, b.Cid())
+	if !l.Private(ctx, b.Cid()) {
+		t.Error("a block is public although its pin may be gone")
+	}
+	r.err = nil
+	if l.Private(ctx, b.Cid()) {
+		t.Error("a pinned block stays private")
+	}
+}
+
+func TestPrune(t *testing.T) {
+	ctx, r := t.Context(), newRepo(t)
+	l, download := r.open(), labels.Scope{1}
+	kept, deleted, arrived, expected := r.leaf("kept"), r.leaf("deleted"), r.leaf("arrived"), r.leaf("expected")
+	l.Claim(ctx, download, arrived.Cid(), expected.Cid())
+	r.must(l.Hide(ctx, []cid.Cid{kept.Cid(), deleted.Cid()}))
+	r.must(r.store.Put(ctx, kept, arrived))
+	prune := func(when string, final, resumable bool, want map[cid.Cid]bool) {
+		t.Helper()
+		_, err := l.Prune(ctx, func() bool { return final }, func(s labels.Scope) bool { return resumable && s == download })
+		r.must(err)
+		want[kept.Cid()], want[arrived.Cid()] = true, true
+		for c, private := range want {
+			if got := r.open().Private(ctx, c); got != private {
+				t.Errorf("%s: %s is private: %t", when, c, got)
+			}
+		}
+	}
+	prune("not compacted", false, false, map[cid.Cid]bool{deleted.Cid(): true, expected.Cid(): true})
+	release := l.Use(labels.Scope{})
+	prune("during an add", true, true, map[cid.Cid]bool{deleted.Cid(): true, expected.Cid(): true})
+	release()
+	prune("ticket lives", true, true, map[cid.Cid]bool{deleted.Cid(): false, expected.Cid(): true})
+	prune("ticket is over", true, false, map[cid.Cid]bool{expected.Cid(): false})
+}
+
+// FuzzPage opens labels from arbitrary bytes, which gives labels or an error.
+func FuzzPage(f *testing.F) {
+	f.Add(append(make([]byte, 16), 0x12, 2, 'a', 'b'))
+	f.Fuzz(func(t *testing.T, page []byte) {
+		r := newRepo(t)
+		r.must(r.state.Put(t.Context(), ds.NewKey("/private/0000000000000001"), page))
+		l, err := labels.Open(t.Context(), labels.Options{State: r.state, Store: r.store})
+		if (l == nil) == (err == nil) {
+			t.Errorf("got %v, %v", l, err)
+		}
+	})
+}

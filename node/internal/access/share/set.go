@@ -1,0 +1,242 @@
+package share
+
+import (
+	"context"
+	"crypto/rand"
+	"errors"
+	"fmt"
+	"log/slog"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/ipfs/go-cid"
+	ds "github.com/ipfs/go-datastore"
+
+	"github.com/p2pnode/p2pnode/blockstore/disk"
+	"github.com/p2pnode/p2pnode/internal/net/ticket"
+	"github.com/p2pnode/p2pnode/node/internal/store/retain"
+)
+
+const (
+	// sharesMax is how many shares a node has at most.
+	sharesMax = 4096
+	// ticketsMax is how many live tickets a share has at most. Each costs a provider record.
+	ticketsMax = 256
+)
+
+// Errors that callers decide on.
+var (
+	// ErrNotShared means that there is no such share or ticket.
+	ErrNotShared = errors.New("not shared")
+	// ErrSharesMax means that there are too many shares.
+	ErrSharesMax = fmt.Errorf("the limit of %d shares is reached: remove some with p2pnode shares rm", sharesMax)
+)
+
+// Options says how to open a Set. All fields are required.
+type Options struct {
+	State    ds.Batching
+	ReadOnly bool
+	// Upgrade, if not nil, is called before a record is written that builds of repo format 1 cannot read.
+	Upgrade func() error
+	// Protect makes the stored blocks below a root private, before it gets a ticket that needs proof.
+	Protect func(ctx context.Context, root cid.Cid) error
+	// Changed gets each share at Open, and whenever its tickets change. An ended share has none. It must not block.
+	Changed func(Share)
+	// Unprovide ends the provider records of tickets.
+	Unprovide func(ctx context.Context, keys ...cid.Cid) error
+	// Remove deletes the blocks of an ended share, unless something else needs them.
+	Remove func(ctx context.Context, root cid.Cid) error
+	Logger *slog.Logger
+}
+
+// Set is the shares of a repo. Its methods are safe for concurrent use.
+type Set struct {
+	ledger    *retain.Ledger[record]
+	withdrawn *tombstones
+	o         Options
+	issued    chan struct{} // a token when the next expiry may have changed
+
+	changing sync.Mutex // held from the reading of a record to its writing
+}
+
+// Open reads the shares from the state.
+func Open(ctx context.Context, o Options) (_ *Set, err error) {
+	s := &Set{o: o, issued: make(chan struct{}, 1)}
+	if s.ledger, err = retain.OpenLedger[record](ctx, o.State, o.ReadOnly, "/shares", "/sharesummary"); err != nil {
+		return nil, err
+	}
+	if s.withdrawn, err = readTombstones(ctx, o.State); err != nil {
+		return nil, err
+	}
+	for _, r := range s.ledger.Legible(ctx) {
+		o.Changed(s.live(r.share()))
+	}
+	return s, nil
+}
+
+// live returns a share without the tickets that have expired or were withdrawn.
+func (s *Set) live(x Share) Share {
+	now := time.Now()
+	return x.without(func(t Ticket) bool { return t.expired(now) || s.Withdrawn(t.Secret) })
+}
+
+// Withdrawn reports whether a ticket of this node was withdrawn.
+func (s *Set) Withdrawn(secret ticket.Secret) bool { return s.withdrawn.has(secret.ID()) }
+
+// stored returns the record of a share as it is.
+func (s *Set) stored(ctx context.Context, root cid.Cid) (Share, error) {
+	r, err := s.ledger.Get(ctx, root)
+	if errors.Is(err, retain.ErrNotKept) {
+		err = ErrNotShared
+	}
+	return r.share(), err
+}
+
+// Get returns a share with its live tickets, or ErrNotShared if it has none.
+func (s *Set) Get(ctx context.Context, root cid.Cid) (Share, error) {
+	x, err := s.stored(ctx, root)
+	if x = s.live(x); err == nil && len(x.Tickets) == 0 {
+		err = ErrNotShared
+	}
+	return x, err
+}
+
+// Newest returns a share with its newest live ticket alone. If all have expired a moment ago, it is the newest of those.
+func (s *Set) Newest(ctx context.Context, root cid.Cid) (Share, error) {
+	x, err := s.stored(ctx, root)
+	if live := s.live(x); len(live.Tickets) > 0 {
+		x = live
+	}
+	if err == nil && s.Withdrawn(x.Newest().Secret) {
+		err = ErrNotShared
+	}
+	x.Tickets = []Ticket{x.Newest()}
+	return x, err
+}
+
+// List returns the shares that have live tickets, in the order of their CIDs.
+func (s *Set) List(ctx context.Context) (list []Share, err error) {
+	records, err := s.ledger.List(ctx)
+	for _, r := range records {
+		if x := s.live(r.share()); len(x.Tickets) > 0 {
+			list = append(list, x)
+		}
+	}
+	return list, err
+}
+
+// Issue adds a ticket with the terms of t and a new secret to the share of a stored DAG, which x describes. It
+// returns the share with that ticket alone, which is on disk by then.
+func (s *Set) Issue(ctx context.Context, x Share, t Ticket) (Share, error) {
+	if len(t.Name) > ticket.NameSizeMax {
+		return Share{}, fmt.Errorf("name of %d bytes exceeds the limit of %d", len(t.Name), ticket.NameSizeMax)
+	}
+	rand.Read(t.Secret[:]) // it never fails
+	t.Created, t.Expires, t.Legacy = time.Now().UTC(), t.Expires.UTC().Truncate(time.Second), t.Legacy && !t.Public
+	x.Created, x.Tickets = t.Created, []Ticket{t}
+	_, err := s.merge(ctx, x)
+	return x, err
+}
+
+// merge adds those tickets of x to its share that are new and not withdrawn, and reports whether there were any.
+func (s *Set) merge(ctx context.Context, x Share) (changed bool, err error) {
+	if s.o.ReadOnly {
+		return false, disk.ErrReadOnly
+	}
+	if slices.ContainsFunc(x.Tickets, Ticket.NeedsProof) {
+		if err := s.o.Protect(ctx, x.Cid); err != nil {
+			return false, err
+		}
+	}
+	s.changing.Lock()
+	defer s.changing.Unlock()
+	old, err := s.stored(ctx, x.Cid)
+	switch {
+	case err == nil:
+		x.Created, x.InPlace = old.Created, x.InPlace && old.InPlace
+	case !errors.Is(err, ErrNotShared):
+		return false, err
+	case s.ledger.Count() >= sharesMax:
+		return false, ErrSharesMax
+	}
+	x = x.without(func(t Ticket) bool {
+		return s.Withdrawn(t.Secret) || slices.ContainsFunc(old.Tickets, func(o Ticket) bool { return o.Secret == t.Secret })
+	})
+	if len(x.Tickets) == 0 {
+		return false, nil
+	}
+	if x.Tickets = append(s.live(old).Tickets, x.Tickets...); len(x.Tickets) > ticketsMax {
+		return false, fmt.Errorf("the share has reached the limit of %d tickets: withdraw some with p2pnode shares rm", ticketsMax)
+	}
+	if err := s.write(ctx, x); err != nil {
+		return false, err
+	}
+	if slices.ContainsFunc(x.Tickets, func(t Ticket) bool { return t.Expires.After(time.Now()) }) {
+		select {
+		case s.issued <- struct{}{}:
+		default:
+		}
+	}
+	return true, nil
+}
+
+// write replaces the record of a share, or removes it if no ticket is left. It is called with changing held.
+func (s *Set) write(ctx context.Context, x Share) (err error) {
+	if len(x.Tickets) == 0 {
+		err = s.ledger.Remove(ctx, x.Cid)
+	} else {
+		err = s.put(ctx, recordOf(x))
+	}
+	if err == nil {
+		s.o.Changed(x)
+	}
+	return err
+}
+
+func (s *Set) put(ctx context.Context, r record) error {
+	if r.Tickets != nil && s.o.Upgrade != nil {
+		if err := s.o.Upgrade(); err != nil {
+			return err
+		}
+	}
+	return s.ledger.Update(ctx, r.Cid, func(record) record { return r })
+}
+
+// Kind implements retain.RootSet.
+func (s *Set) Kind() string { return "share" }
+
+// Has implements retain.RootSet.
+func (s *Set) Has(ctx context.Context, root cid.Cid) bool { return s.ledger.Has(ctx, root) }
+
+// Watch implements retain.RootSet.
+func (s *Set) Watch(f func(context.Context, cid.Cid)) { s.ledger.Watch(f) }
+
+// Roots implements retain.RootSet. A share whose tickets are all over is kept for nobody until Run ends it.
+func (s *Set) Roots(ctx context.Context) (roots []retain.Root, err error) {
+	records, err := s.ledger.List(ctx)
+	for _, r := range records {
+		roots = append(roots, s.live(r.share()).Root())
+	}
+	return roots, err
+}
+
+// Saved implements retain.RootSet. The first entry has no CID if there are withdrawals to adopt. Tickets that have
+// expired, or were withdrawn here or there, are left out, and so are shares without others.
+func (s *Set) Saved(ctx context.Context, state ds.Batching) (saved []retain.Saved, err error) {
+	theirs, err := readTombstones(ctx, state)
+	if err != nil {
+		return nil, err // any of the tickets may have been withdrawn
+	}
+	if len(theirs.at) > 0 {
+		saved = append(saved, retain.Saved{Adopt: func(ctx context.Context) (bool, error) { return s.adoptWithdrawals(ctx, theirs) }})
+	}
+	records, err := s.ledger.ReadSaved(ctx, state)
+	for _, r := range records {
+		x := s.live(r.share()).without(func(t Ticket) bool { return theirs.has(t.Secret.ID()) })
+		if len(x.Tickets) > 0 {
+			saved = append(saved, retain.Saved{Root: x.Root(), Adopt: func(ctx context.Context) (bool, error) { return s.merge(ctx, x) }})
+		}
+	}
+	return saved, err
+}

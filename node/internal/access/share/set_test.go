@@ -1,0 +1,141 @@
+package share_test
+
+import (
+	"context"
+	"errors"
+	"log/slog"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/ipfs/go-cid"
+	ds "github.com/ipfs/go-datastore"
+	dssync "github.com/ipfs/go-datastore/sync"
+
+	"github.com/p2pnode/p2pnode/internal/net/ticket"
+	"github.com/p2pnode/p2pnode/node/internal/access/share"
+	"github.com/p2pnode/p2pnode/node/internal/store/retain"
+)
+
+const rootText = "bafkreifwe6xvptsdamveoqjifwozm7y3u3p4omb7fbifxkkemi6uhqxshq"
+
+type repo struct {
+	*share.Set
+	t       *testing.T
+	state   ds.Batching
+	root    cid.Cid
+	removed chan cid.Cid
+}
+
+func open(t *testing.T, state ds.Batching) repo {
+	t.Helper()
+	if state == nil {
+		state = dssync.MutexWrap(ds.NewMapDatastore())
+	}
+	r := repo{t: t, state: state, root: cid.MustParse(rootText), removed: make(chan cid.Cid, 8)}
+	set, err := share.Open(t.Context(), share.Options{State: state, Changed: func(share.Share) {}, Logger: slog.Default(),
+		Protect:   func(context.Context, cid.Cid) error { return nil },
+		Unprovide: func(context.Context, ...cid.Cid) error { return nil },
+		Remove:    func(_ context.Context, c cid.Cid) error { r.removed <- c; return nil }})
+	r.must(err)
+	r.Set = set
+	return r
+}
+
+func (r repo) must(err error) {
+	r.t.Helper()
+	if err != nil {
+		r.t.Fatal(err)
+	}
+}
+
+func (r repo) issue(terms share.Ticket) ticket.Secret {
+	s, err := r.Issue(r.t.Context(), share.Share{Cid: r.root}, terms)
+	r.must(err)
+	return s.Newest().Secret
+}
+
+// restore adopts all shares of another state.
+func (r repo) restore(from ds.Batching) repo {
+	saved, err := r.Saved(r.t.Context(), from)
+	r.must(err)
+	for _, s := range saved {
+		_, err := s.Adopt(r.t.Context())
+		r.must(err)
+	}
+	return r
+}
+
+func (r repo) expect(when string, want ...ticket.Secret) {
+	r.t.Helper()
+	s, err := r.Get(r.t.Context(), r.root)
+	if len(s.Tickets) != len(want) || errors.Is(err, share.ErrNotShared) != (len(want) == 0) {
+		r.t.Fatalf("%s: %d tickets, %v; want %d", when, len(s.Tickets), err, len(want))
+	}
+	for i, t := range s.Tickets {
+		if t.Secret != want[i] {
+			r.t.Errorf("%s: ticket %d is another one", when, i)
+		}
+	}
+}
+
+func TestNoBackupRevivesATicket(t *testing.T) {
+	r := open(t, nil)
+	wrong, right := r.issue(share.Ticket{}), r.issue(share.Ticket{})
+	older := open(t, nil).restore(r.state)
+	older.expect("restored", wrong, right)
+	_, err := r.Withdraw(t.Context(), wrong.ID())
+	r.must(err)
+	open(t, r.state).restore(older.state).expect("an older backup", right)
+	open(t, nil).restore(r.state).restore(older.state).expect("a later backup, then an older one", right)
+	older.restore(r.state).expect("an older backup, then a later one", right)
+	r.must(r.Unshare(t.Context(), r.root))
+	older.restore(r.state).expect("all withdrawn")
+	if len(older.removed) != 1 {
+		t.Error("the blocks of the withdrawn share stay")
+	}
+}
+
+func TestTicketsEndOnTime(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := open(t, nil)
+		go r.Run(t.Context())
+		synctest.Wait()
+		began := time.Now()
+		first := r.issue(share.Ticket{Expires: began.Add(5 * time.Second), Legacy: true})
+		second := r.issue(share.Ticket{Expires: began.Add(9 * time.Second)})
+		r.expect("issued", first, second)
+		<-time.After(5 * time.Second)
+		r.expect("first expired", second)
+		if roots, err := r.Roots(t.Context()); err != nil || roots[0].Audience != retain.TicketHolders {
+			t.Errorf("without the legacy ticket: %+v, %v", roots, err)
+		}
+		if <-r.removed; time.Since(began) != 9*time.Second {
+			t.Errorf("removed after %v", time.Since(began))
+		}
+	})
+}
+
+// format1 is the record of a share in repo format 1.
+type format1 struct {
+	Cid    cid.Cid       `json:"cid"`
+	Name   string        `json:"name"`
+	Secret ticket.Secret `json:"secret"`
+}
+
+func (f format1) RootCid() cid.Cid { return f.Cid }
+
+func TestFormat1SharesAreLegacy(t *testing.T) {
+	r := open(t, nil)
+	ledger, err := retain.OpenLedger[format1](t.Context(), r.state, false, "/shares", "/sharesummary")
+	r.must(err)
+	old := format1{r.root, "letter", ticket.Secret{7}}
+	r.must(ledger.Update(t.Context(), r.root, func(format1) format1 { return old }))
+	for _, r := range []repo{open(t, nil).restore(r.state), open(t, r.state)} {
+		r.expect("kept", old.Secret, r.issue(share.Ticket{Name: "letter"}))
+		s, err := r.Get(t.Context(), r.root)
+		if root := s.Root(); err != nil || !s.Legacy() || s.Tickets[0].Name != "letter" || root.Audience != retain.Everyone || len(root.Advertise) != 2 {
+			t.Errorf("got %+v, %v", s, err)
+		}
+	}
+}

@@ -1,0 +1,129 @@
+// Package share is the root set of shares: DAGs that are kept while at least one of their tickets is live.
+//
+// It issues, expires and withdraws (revokes) tickets. node/internal/access/holders handles all communication with peers.
+//
+// Invariant: a withdrawn ticket never becomes valid again, even if its content is shared again or restored.
+package share
+
+import (
+	"slices"
+	"time"
+
+	"github.com/ipfs/go-cid"
+
+	"github.com/p2pnode/p2pnode/internal/net/ticket"
+	"github.com/p2pnode/p2pnode/node/internal/store/retain"
+)
+
+// Ticket is the issuer's record of a ticket.
+type Ticket struct {
+	Secret  ticket.Secret `json:"secret"`
+	Name    string        `json:"name,omitempty"`
+	Created time.Time     `json:"created"`
+	Expires time.Time     `json:"expires,omitzero"`
+	Public  bool          `json:"public,omitempty"` // the root is advertised, and served to everyone
+	Legacy  bool          `json:"legacy,omitempty"` // the root is not advertised, but served to everyone
+
+	Internet bool `json:"internet,omitempty"` // its holders meet through the public IPFS network
+}
+
+// NeedsProof reports whether the ticket is the permission to read.
+func (t Ticket) NeedsProof() bool { return !t.Public && !t.Legacy }
+
+func (t Ticket) expired(now time.Time) bool { return !t.Expires.IsZero() && !now.Before(t.Expires) }
+
+// Share is a root with its tickets.
+type Share struct {
+	Cid     cid.Cid   `json:"cid"`
+	Size    uint64    `json:"size"` // bytes
+	Folder  bool      `json:"folder,omitempty"`
+	InPlace bool      `json:"in_place,omitempty"` // its leaves may lie in the user's files alone
+	Created time.Time `json:"created"`
+	Tickets []Ticket  `json:"tickets,omitempty"` // oldest first
+}
+
+// Newest returns the ticket that was issued last, or the zero Ticket.
+func (s Share) Newest() Ticket {
+	if len(s.Tickets) == 0 {
+		return Ticket{}
+	}
+	return s.Tickets[len(s.Tickets)-1]
+}
+
+// Public reports whether a ticket has the root advertised.
+func (s Share) Public() bool {
+	return slices.ContainsFunc(s.Tickets, func(t Ticket) bool { return t.Public })
+}
+
+// Legacy reports whether a legacy ticket has the blocks served by CID.
+func (s Share) Legacy() bool {
+	return slices.ContainsFunc(s.Tickets, func(t Ticket) bool { return t.Legacy })
+}
+
+// Expires returns when the last ticket expires, or zero if one never does.
+func (s Share) Expires() (last time.Time) {
+	for _, t := range s.Tickets {
+		if t.Expires.IsZero() {
+			return time.Time{}
+		}
+		if t.Expires.After(last) {
+			last = t.Expires
+		}
+	}
+	return last
+}
+
+// Ticket returns t as its receiver gets it, but for the network and the issuer.
+func (s Share) Ticket(t Ticket) ticket.Ticket {
+	return ticket.Ticket{Root: s.Cid, Name: t.Name, Size: s.Size, Folder: s.Folder, Secret: t.Secret, Expires: t.Expires,
+		Proof: t.NeedsProof() || t.Internet, Internet: t.Internet}
+}
+
+// Root returns what the share keeps, for whom, and under which keys.
+func (s Share) Root() retain.Root {
+	r := retain.Root{Cid: s.Cid, Name: s.Newest().Name, InPlace: s.InPlace, Audience: retain.TicketHolders}
+	for _, t := range s.Tickets {
+		r.Advertise = append(r.Advertise, t.Secret.Key())
+	}
+	if s.Public() {
+		r.Advertise = append(r.Advertise, s.Cid)
+	}
+	if s.Public() || s.Legacy() {
+		r.Audience, r.MayTurnPrivate = retain.Everyone, slices.ContainsFunc(s.Tickets, Ticket.NeedsProof)
+	}
+	return r
+}
+
+// without returns the share less some tickets.
+func (s Share) without(drop func(Ticket) bool) Share {
+	s.Tickets = slices.DeleteFunc(slices.Clone(s.Tickets), drop)
+	return s
+}
+
+// record is a Share in the ledger. In repo format 1 it has no list, but the fields of its only ticket.
+type record struct {
+	Share
+	Secret  ticket.Secret `json:"secret,omitzero"`
+	Name    string        `json:"name,omitempty"`
+	Until   time.Time     `json:"expires,omitzero"`
+	Provide bool          `json:"public,omitempty"`
+}
+
+// recordOf writes a share with one ticket that needs no proof as repo format 1 does.
+func recordOf(s Share) record {
+	if t := s.Newest(); len(s.Tickets) == 1 && !t.NeedsProof() && !t.Internet {
+		s.Tickets = nil
+		return record{Share: s, Secret: t.Secret, Name: t.Name, Until: t.Expires, Provide: t.Public}
+	}
+	return record{Share: s}
+}
+
+// RootCid implements retain.Record.
+func (r record) RootCid() cid.Cid { return r.Cid }
+
+func (r record) share() Share {
+	if r.Secret != (ticket.Secret{}) {
+		r.Tickets = []Ticket{{Secret: r.Secret, Name: r.Name, Created: r.Created, Expires: r.Until, Public: r.Provide, Legacy: !r.Provide}}
+	}
+	return r.Share
+}

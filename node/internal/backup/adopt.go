@@ -1,0 +1,271 @@
+package backup
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/ipfs/go-cid"
+
+	"github.com/p2pnode/p2pnode/block"
+	"github.com/p2pnode/p2pnode/internal/transfer/inplace"
+	"github.com/p2pnode/p2pnode/node/internal/store/pin"
+	"github.com/p2pnode/p2pnode/node/internal/store/retain"
+)
+
+// restoredName is that of a pin whose own is unknown.
+const restoredName = "restored"
+
+// stored is the target's blocks as a shelf.
+type stored struct {
+	block.Getter
+	has func(cid.Cid) bool
+}
+
+func (s stored) Has(c cid.Cid) bool { return s.has(c) }
+
+// shelf has the blocks that are stored as copies, and with inPlace also the references.
+func (r *restore) shelf(ctx context.Context, inPlace bool) shelf {
+	files := r.Keeper.Files()
+	copies := stored{r.store, func(c cid.Cid) bool {
+		_, err := r.store.Size(ctx, c)
+		return err == nil && (files == nil || !files.Uncopied(ctx, c))
+	}}
+	if inPlace {
+		return withFiles{copies, files}
+	}
+	return copies
+}
+
+// adoptFiles takes over the references of an old repo into the user's files, as private as its other blocks.
+func (r *restore) adoptFiles(ctx context.Context, old *oldRepo) error {
+	files := r.Keeper.Files()
+	if files == nil {
+		return nil
+	}
+	return files.Adopt(ctx, old.state, r.o.Key || r.hasKeyOf(old), func(cids []cid.Cid) error {
+		r.store.ProtectCids(r.lease, cids)
+		old.blocks, r.inPlace = append(old.blocks, cids...), true
+		return r.hide(ctx, slices.DeleteFunc(slices.Clone(cids), func(c cid.Cid) bool {
+			_, err := files.Known().Size(ctx, c)
+			return err == nil
+		}))
+	})
+}
+
+// noteFiles names the files of an in-place root that are not as they were.
+func (r *restore) noteFiles(ctx context.Context, s retain.Saved) error {
+	v, err := r.Keeper.FilesBelow(ctx, s.Cid)
+	if len(v.Problems) > 0 {
+		r.o.Note(fmt.Sprintf("%s %s %s is in place, and %d of its %d files cannot be served until they are restored: %v",
+			s.Kind, s.Cid, s.Name, len(v.Problems), v.Files, v.Problems[0]))
+	}
+	return err
+}
+
+// adoptRoots makes roots of what was stored: first the old ones, then pins for content that may have lost its root.
+func (r *restore) adoptRoots(ctx context.Context) error {
+	var trusted, outdated []retain.Saved
+	orphans := r.loose
+	for _, old := range r.repos {
+		if old.outdated {
+			outdated = append(outdated, old.roots...)
+		} else {
+			trusted = append(trusted, old.roots...)
+		}
+		if old.doubtful {
+			orphans = append(orphans, old.blocks...)
+		}
+	}
+	// A record without a root withdraws something, so it comes first, and counts even if it is outdated.
+	for _, s := range slices.Concat(trusted, outdated) {
+		if !s.Cid.Defined() {
+			if _, err := s.Adopt(ctx); err != nil {
+				return fmt.Errorf("%ss: %w", s.Kind, err)
+			}
+		}
+	}
+	for _, s := range trusted {
+		if err := r.adopt(ctx, s); err != nil {
+			return fmt.Errorf("%s %s: %w", s.Kind, s.Cid, err)
+		}
+	}
+	if err := r.pinRest(ctx, outdated, orphans); err != nil {
+		return err
+	}
+	return r.pinBelowDirect(ctx, slices.Concat(trusted, outdated), orphans)
+}
+
+// pinBelowDirect pins what directly pinned blocks link to, if the roots of their repo are in doubt. Such a link keeps
+// nothing, yet makes pinRest pass over its target, whose own pin may be lost.
+func (r *restore) pinBelowDirect(ctx context.Context, roots []retain.Saved, orphans []cid.Cid) error {
+	direct := make(retain.Marks)
+	for _, s := range roots {
+		if s.Kind == pin.DirectKind {
+			direct.Visit(s.Cid)
+		}
+	}
+	from := r.shelf(ctx, r.inPlace)
+	for _, c := range orphans {
+		if !direct.Has(c) {
+			continue
+		}
+		links, _ := linksOn(ctx, from, c)
+		for _, l := range links {
+			if !from.Has(l) {
+				continue
+			}
+			if err := r.pinParts(ctx, pin.Pin{Cid: l, Name: restoredName, Private: true}); err != nil {
+				return fmt.Errorf("pin %s: %w", l, err)
+			}
+		}
+	}
+	return nil
+}
+
+// adopt makes an old root a root here. If it lacks blocks, its whole parts are pinned instead.
+func (r *restore) adopt(ctx context.Context, s retain.Saved) error {
+	if !s.Cid.Defined() {
+		return nil
+	}
+	r.linked.Visit(s.Cid)
+	if s.Audience == retain.Everyone {
+		r.public = append(r.public, s.Cid)
+	}
+	if s.Audience == retain.TicketHolders || s.MayTurnPrivate {
+		r.private = append(r.private, s.Cid)
+	}
+	if !s.Partial && !s.InPlace { // an in-place file may have a block whose copy is lost
+		if err := r.Keeper.CopyIn(ctx, r.store, s.Cid); err != nil && !errors.Is(err, block.ErrNotFound) {
+			return err
+		}
+	}
+	if !s.Partial {
+		missing, err := countMissing(ctx, r.shelf(ctx, s.InPlace), make(retain.Marks), s.Cid)
+		if err == nil && s.InPlace {
+			err = r.noteFiles(ctx, s)
+		}
+		if err != nil {
+			return err
+		}
+		if missing > 0 {
+			r.o.Note(fmt.Sprintf("%s %s %s is incomplete (missing blocks: %d)", s.Kind, s.Cid, s.Name, missing))
+			if !s.Mutable {
+				return r.pinParts(ctx, pin.Pin{Cid: s.Cid, Name: cmp.Or(s.Name, restoredName), Private: s.Audience != retain.Everyone})
+			}
+			r.res.Incomplete++
+		}
+	}
+	changed, err := s.Adopt(ctx)
+	if err == nil && changed && len(s.Advertise) > 0 {
+		err = r.Provide(ctx, s.Advertise...)
+	}
+	if err != nil || !changed {
+		return err
+	}
+	if s.Kind != r.Pins.Kind() {
+		r.res.Roots++
+		return nil
+	}
+	p, err := r.Pins.Get(ctx, s.Cid)
+	if err == nil {
+		r.pinned(p)
+	}
+	return err
+}
+
+// pinRest pins the roots that CAR files name, as an import would. Outdated roots, and blocks that nothing links
+// to, may have been shared by ticket or withdrawn: their pins are private.
+func (r *restore) pinRest(ctx context.Context, outdated []retain.Saved, orphans []cid.Cid) error {
+	var pins []pin.Pin
+	for _, c := range r.named {
+		if r.shelf(ctx, false).Has(c) {
+			pins = append(pins, pin.Pin{Cid: c, Name: restoredName})
+			r.public = append(r.public, c)
+			r.linked.Visit(c)
+		}
+	}
+	for _, s := range outdated {
+		if !s.Cid.Defined() || s.Partial {
+			continue
+		}
+		if _, ok := linksOn(ctx, r.shelf(ctx, s.InPlace), s.Cid); ok {
+			pins = append(pins, pin.Pin{Cid: s.Cid, Name: cmp.Or(s.Name, restoredName), Private: true})
+			r.linked.Visit(s.Cid)
+		}
+	}
+	seen := make(retain.Marks)
+	for _, c := range orphans {
+		if !r.linked.Has(c) && seen.Visit(c) {
+			pins = append(pins, pin.Pin{Cid: c, Name: restoredName, Private: true})
+		}
+	}
+	for _, p := range pins {
+		if err := r.pinParts(ctx, p); err != nil {
+			return fmt.Errorf("pin %s: %w", p.Cid, err)
+		}
+	}
+	return nil
+}
+
+// pinParts pins a DAG if it is whole, and else all that is whole below it.
+func (r *restore) pinParts(ctx context.Context, p pin.Pin) error {
+	root, seen, from := p.Cid, make(retain.Marks), r.shelf(ctx, r.inPlace)
+	for stack := []cid.Cid{root}; len(stack) > 0; {
+		p.Cid, stack = stack[len(stack)-1], stack[:len(stack)-1]
+		if !seen.Visit(p.Cid) {
+			continue
+		}
+		missing, err := countMissing(ctx, from, make(retain.Marks), p.Cid)
+		if err == nil && missing == 0 {
+			var v inplace.Survey
+			if v, err = r.Keeper.FilesBelow(ctx, p.Cid); err == nil {
+				p.InPlace = v.Files > 0
+				err = r.pin(ctx, p)
+			}
+		}
+		if err != nil {
+			return err
+		}
+		if missing > 0 {
+			if p.Cid == root {
+				r.res.Incomplete++
+			}
+			links, _ := linksOn(ctx, from, p.Cid)
+			stack = append(stack, links...)
+		}
+	}
+	return nil
+}
+
+func (r *restore) pin(ctx context.Context, p pin.Pin) error {
+	if _, inline := block.Inline(p.Cid); inline {
+		return nil // it is nowhere to be collected
+	}
+	// A pin that is here keeps its audience and its name, and gets no name that was made up.
+	if old, err := r.Pins.Get(ctx, p.Cid); err == nil {
+		if old.Name != "" && old.Name != restoredName || p.Name == restoredName {
+			return nil
+		}
+		p.Private = old.Private
+	}
+	p.Created = time.Now().UTC()
+	err := r.Pins.Update(ctx, p.Cid, func(pin.Pin) pin.Pin { return p })
+	if err == nil && !p.Private {
+		err = r.Provide(ctx, p.Cid)
+	}
+	if err == nil {
+		r.pinned(p)
+	}
+	return err
+}
+
+func (r *restore) pinned(p pin.Pin) {
+	if r.res.Pins++; p.Private {
+		r.res.Private++
+	}
+	r.o.Pinned(p)
+}

@@ -1,0 +1,221 @@
+package backup
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"slices"
+
+	"github.com/ipfs/go-cid"
+	ds "github.com/ipfs/go-datastore"
+	"github.com/ipfs/go-datastore/query"
+
+	"github.com/p2pnode/p2pnode/blockstore/disk/badgerdb"
+	"github.com/p2pnode/p2pnode/blockstore/disk/volume"
+	"github.com/p2pnode/p2pnode/crdt/replica"
+	"github.com/p2pnode/p2pnode/internal/fsio/keyfile"
+	"github.com/p2pnode/p2pnode/node/internal/store/repo"
+	"github.com/p2pnode/p2pnode/node/internal/store/retain"
+)
+
+// oldRepo is a repo or backup that is being restored.
+type oldRepo struct {
+	dir    string
+	blocks []cid.Cid
+	state  ds.Batching
+	roots  []retain.Saved
+	docs   *replica.Replica // nil if they cannot be listed
+
+	doubtful bool // it may have had more roots
+	outdated bool // its roots may have been removed or withdrawn since, so only their names are used
+}
+
+func (old *oldRepo) close() {
+	if old.docs != nil {
+		_ = old.docs.Close()
+	}
+	if old.state != nil {
+		_ = old.state.Close() // a copy
+	}
+}
+
+func anyHasContent(ctx context.Context, repos []*oldRepo, o Options) bool {
+	return slices.ContainsFunc(repos, func(old *oldRepo) bool {
+		return slices.ContainsFunc(old.roots, func(s retain.Saved) bool { return s.Cid.Defined() }) ||
+			old.docs != nil && len(old.docs.Docs())+len(old.docs.Indexes()) > 0 || hasKeys(ctx, old.state) ||
+			o.Key && exists(filepath.Join(old.dir, "key")) || o.Settings && exists(filepath.Join(old.dir, "config.toml"))
+	})
+}
+
+// openState opens a copy of an old state, or salvages it, and lists its roots and documents.
+func (r *restore) openState(ctx context.Context, old *oldRepo) error {
+	dir := repo.StateDir(old.dir)
+	err := fmt.Errorf("state database is missing: %w", badgerdb.ErrDamaged)
+	if exists(filepath.Join(dir, "MANIFEST")) { // else badger would take it for a new one
+		var spare []string
+		if r.Dir != "" && r.makeScratch() == nil {
+			spare = append(spare, r.scratch)
+		}
+		var state *repo.State
+		if state, err = repo.OpenStateCopy(dir, spare...); err == nil {
+			old.state = state
+		}
+	}
+	if errors.Is(err, volume.ErrFull) || errors.Is(err, fs.ErrPermission) {
+		return err // the next attempt can do better
+	}
+	salvaged, whole := err != nil, true
+	if salvaged {
+		old.state, whole = repo.SalvageState(ctx, dir)
+	}
+	var rootsErr error
+	old.roots, rootsErr = r.Keeper.Saved(ctx, old.state)
+	switch newer := repo.Check(old.dir); {
+	case errors.Is(newer, repo.ErrVersion):
+		old.doubtful, old.outdated = true, true
+		r.skip("the access settings of roots written by a newer release: %v", newer)
+	case salvaged && (!whole || rootsErr != nil):
+		old.doubtful, old.outdated = true, true
+		r.o.Note(fmt.Sprintf("the old state database cannot be opened; salvaging names and documents: %v", err))
+	case rootsErr != nil:
+		old.doubtful = true
+		r.skip("some roots, whose content is kept as private pins: %v", rootsErr)
+	}
+	r.res.PinsKnown = r.res.PinsKnown && !old.doubtful
+	if old.docs, err = openDocs(ctx, old.state); err != nil {
+		r.skip("documents: %v", err)
+	}
+	return ctx.Err()
+}
+
+// finishRepo restores what is not made of blocks.
+func (r *restore) finishRepo(ctx context.Context, old *oldRepo) error {
+	if !old.doubtful { // else pins keep all its blocks
+		if err := r.Keeper.Inherit(ctx, old.state, old.blocks); err != nil {
+			return fmt.Errorf("unpinned blocks: %w", err)
+		}
+	}
+	if old.docs != nil {
+		// Tickets belong to the key, and a salvaged state may have lost that one was redeemed.
+		o := replica.RestoreOptions{Tickets: !old.outdated && (r.o.Key || r.hasKeyOf(old)), Cloned: r.o.Key && !r.hasKeyOf(old)}
+		for _, d := range old.docs.Docs() {
+			if err := r.restoreDoc(ctx, d, o); err != nil {
+				return err
+			}
+		}
+		if err := r.restoreLinks(ctx, old.docs); err != nil {
+			return err
+		}
+	}
+	if err := r.restoreNames(ctx, old); err != nil {
+		return fmt.Errorf("names: %w", err)
+	}
+	if r.o.Settings {
+		if err := r.restoreSettings(ctx, old); err != nil {
+			return fmt.Errorf("settings: %w", err)
+		}
+	}
+	if r.o.Key {
+		if err := r.restoreFile(old, "key", keyfile.ReplaceKey); err != nil {
+			return fmt.Errorf("key: %w", err)
+		}
+	}
+	if err := r.restoreSyncRecords(ctx, old); err != nil {
+		return fmt.Errorf("members of documents: %w", err)
+	}
+	if old.doubtful || r.res.Skipped > 0 {
+		return nil
+	}
+	// The target has all that the old repo had, so it may continue that one's backups.
+	runs, err := readHistory(ctx, old.state)
+	if err != nil || len(runs) == 0 {
+		return err
+	}
+	return extendHistory(ctx, r.State, runs...)
+}
+
+func (r *restore) hasKeyOf(old *oldRepo) bool {
+	here, err := os.ReadFile(filepath.Join(r.Dir, "key"))
+	there, _ := os.ReadFile(filepath.Join(old.dir, "key")) // a missing one differs
+	return r.Dir != "" && err == nil && bytes.Equal(here, there)
+}
+
+// restoreDoc merges a document. Its own faults are reported, and do not stop the others.
+func (r *restore) restoreDoc(ctx context.Context, d *replica.Doc, o replica.RestoreOptions) error {
+	if r.Docs == nil {
+		r.skip("document %s %s: the node's key is not Ed25519", d.ID(), d.Name())
+		return nil
+	}
+	o.Name = freeName(r.Docs, d)
+	here, err := r.Docs.Restore(ctx, d, o)
+	switch {
+	case ctx.Err() != nil || errors.Is(err, volume.ErrFull):
+		return errors.Join(ctx.Err(), err)
+	case errors.Is(err, replica.ErrEmpty):
+		r.o.Note(fmt.Sprintf("document %s %s had no commits yet: open it again with its ticket", d.ID(), d.Name()))
+	case err != nil:
+		r.skip("document %s %s (if it is damaged in this repo, p2pnode doc forget it and restore again): %v", d.ID(), d.Name(), err)
+	default:
+		if r.res.Docs++; here.Name() != d.Name() {
+			r.o.Note(fmt.Sprintf("document %s %s is named %q in this repo", d.ID(), d.Name(), here.Name()))
+		}
+	}
+	return nil
+}
+
+// peerOrders is where the state has the peers that were banned or allowed by hand.
+const peerOrders = "/standing"
+
+func (r *restore) restoreSettings(ctx context.Context, old *oldRepo) error {
+	if exists(filepath.Join(old.dir, "config.toml")) {
+		if err := r.restoreFile(old, "config.toml", keyfile.ReplaceFile); err != nil {
+			return err
+		}
+	}
+	if old.outdated {
+		return nil
+	}
+	return addMissing(ctx, r.State, old.state, peerOrders)
+}
+
+// addMissing copies the keys below a prefix that a state lacks.
+func addMissing(ctx context.Context, to ds.Datastore, from ds.Read, prefix string) error {
+	for e, err := range ds.QueryIter(ctx, from, query.Query{Prefix: prefix}) {
+		has := false
+		if err == nil {
+			has, err = to.Has(ctx, ds.RawKey(e.Key))
+		}
+		if err == nil && !has {
+			err = to.Put(ctx, ds.RawKey(e.Key), e.Value)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (r *restore) restoreFile(old *oldRepo, name string, replace func(path string, data []byte) (string, error)) error {
+	f, err := os.Open(filepath.Join(old.dir, name))
+	if err != nil {
+		return err
+	}
+	defer f.Close()
+	data, err := io.ReadAll(io.LimitReader(f, fileSizeMax+1))
+	if err == nil && len(data) > fileSizeMax {
+		err = fmt.Errorf("%s has more than %d bytes", name, fileSizeMax)
+	}
+	if err != nil {
+		return err
+	}
+	former, err := replace(filepath.Join(r.Dir, name), data)
+	if err == nil && former != "" {
+		r.o.Note(fmt.Sprintf("the previous %s was saved as %s", name, former))
+	}
+	return err
+}

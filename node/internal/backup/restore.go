@@ -1,0 +1,245 @@
+package backup
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+
+	"github.com/ipfs/go-cid"
+	ds "github.com/ipfs/go-datastore"
+
+	"github.com/p2pnode/p2pnode/block"
+	"github.com/p2pnode/p2pnode/blockstore/disk"
+	"github.com/p2pnode/p2pnode/crdt/replica"
+	"github.com/p2pnode/p2pnode/internal/content/car"
+	"github.com/p2pnode/p2pnode/node/internal/access/labels"
+	"github.com/p2pnode/p2pnode/node/internal/routing/namesys"
+	"github.com/p2pnode/p2pnode/node/internal/store/pin"
+	"github.com/p2pnode/p2pnode/node/internal/store/repo"
+	"github.com/p2pnode/p2pnode/node/internal/store/retain"
+)
+
+// How much a restore collects before it stores: the store syncs once for each batch.
+const (
+	batchSizeMax   = 8 << 20 // bytes
+	batchBlocksMax = 1024
+)
+
+// Target is the node into which Restore brings content.
+type Target struct {
+	Dir     string // of its repo; "" for none
+	State   ds.Batching
+	Keeper  *retain.Keeper
+	Labels  *labels.Labels
+	Pins    *pin.Set
+	Docs    *replica.Replica // nil if it can have none
+	Names   *namesys.System
+	Provide func(context.Context, ...cid.Cid) error
+	// Receive adds the received tickets of another state.
+	Receive func(context.Context, ds.Read) error
+}
+
+// Options of a restore. Both functions are required.
+type Options struct {
+	Pinned   func(pin.Pin) // is called for each pin that was made
+	Note     func(string)  // is called with each thing that the user should know
+	Key      bool          // replaces the target's key
+	Settings bool          // replaces its config.toml, and adds banned and allowed peers
+}
+
+// Restored counts what Restore has brought back. Its fields are those of node.RestoreResult.
+type Restored struct {
+	Blocks, Bytes, BadBytes       int64
+	Pins                          int
+	PinsKnown                     bool
+	Incomplete                    int
+	Roots, Docs, Private, Skipped int
+	Keys                          int
+}
+
+// ErrArchive means a tar that is cut off or damaged.
+var ErrArchive = errors.New("the archive is cut off or damaged, and only its readable part was restored")
+
+// restore is a Restore under way.
+type restore struct {
+	Target
+	o       Options
+	res     Restored
+	store   *retain.Store
+	lease   *retain.Lease
+	scratch string // temporary folder; "" until one is needed
+
+	batch      []block.Block
+	batchBytes int
+
+	hidden          []cid.Cid // blocks that had no label until this restore
+	public, private []cid.Cid // roots that were restored, by audience
+	repos           []*oldRepo
+	linked          retain.Marks // blocks that others link to
+	loose           []cid.Cid    // blocks of CAR files that belong to no repo
+	named           []cid.Cid    // roots in the headers of those files
+	inPlace         bool         // references into files were restored
+	broken          error        // ErrArchive, which is returned after the rest is done
+}
+
+// Restore brings in the content of repos, backups, tars of these, and CAR files. It changes nothing there.
+func (t Target) Restore(ctx context.Context, paths []string, o Options) (Restored, error) {
+	if (o.Key || o.Settings) && t.Dir == "" {
+		return Restored{}, errors.New("cannot restore a key or settings: the node has no repo folder")
+	}
+	if t.Dir != "" {
+		removeAll(t.Dir, restorePattern)
+	}
+	r := &restore{Target: t, o: o, store: t.Keeper.Store(), linked: make(retain.Marks), res: Restored{PinsKnown: true}}
+	r.lease = r.store.Lease()
+	defer r.close()
+	defer r.Labels.Use(labels.Scope{})() // so that no collection drops a label before its block is stored
+	for _, path := range paths {
+		blocks, repos := r.res.Blocks, len(r.repos)
+		err := r.read(ctx, path)
+		if err == nil && r.res.Blocks == blocks && !anyHasContent(ctx, r.repos[repos:], o) {
+			err = fmt.Errorf("found no block, root or document: give a repo, a backup, its tar or tar.gz, or a CAR file: %w", fs.ErrNotExist)
+		}
+		if err != nil {
+			return r.res, fmt.Errorf("%s: %w", path, err)
+		}
+	}
+	if (o.Key || o.Settings) && len(r.repos) != 1 {
+		return r.res, fmt.Errorf("restoring a key or settings requires exactly one repo or backup, found %d", len(r.repos))
+	}
+	if err := r.flush(ctx); err != nil {
+		return r.res, err
+	}
+	for _, old := range r.repos {
+		if err := r.adoptFiles(ctx, old); err != nil {
+			return r.res, fmt.Errorf("in-place files: %w", err)
+		}
+	}
+	if err := r.adoptRoots(ctx); err != nil {
+		return r.res, err
+	}
+	if err := r.relabel(ctx); err != nil {
+		return r.res, err
+	}
+	for _, old := range r.repos {
+		if err := r.finishRepo(ctx, old); err != nil {
+			return r.res, err
+		}
+	}
+	return r.res, r.broken
+}
+
+func (r *restore) close() {
+	r.store.Release(r.lease)
+	for _, old := range r.repos {
+		old.close()
+	}
+	if r.scratch != "" {
+		_ = os.RemoveAll(r.scratch)
+	}
+}
+
+// skip reports something that stays behind.
+func (r *restore) skip(format string, args ...any) {
+	r.res.Skipped++
+	r.o.Note("not restored: " + fmt.Sprintf(format, args...))
+}
+
+// read stores the blocks of a folder or a file, and opens the states in it.
+func (r *restore) read(ctx context.Context, path string) error {
+	info, err := os.Stat(path)
+	if err != nil {
+		return err
+	}
+	if !info.IsDir() {
+		return r.readFile(ctx, path, info.Mode().IsRegular())
+	}
+	segments, _ := fs.Glob(os.DirFS(path), repo.SegmentsFolder+"/*.car")
+	if len(segments) == 0 && !exists(repo.StateDir(path)) {
+		files, _ := fs.Glob(os.DirFS(path), "*.car")
+		for _, name := range files {
+			if err := r.readCAR(ctx, filepath.Join(path, name)); err != nil {
+				return err
+			}
+		}
+		return nil
+	}
+	lock, err := repo.LockShared(path)
+	if err != nil {
+		return err
+	}
+	defer lock.Close()
+	old := &oldRepo{dir: path}
+	r.repos = append(r.repos, old)
+	for _, name := range segments {
+		if err := r.salvage(ctx, filepath.Join(path, name), &old.blocks); err != nil {
+			return err
+		}
+	}
+	return r.openState(ctx, old)
+}
+
+// readCAR stores the blocks of a file that belongs to no repo.
+func (r *restore) readCAR(ctx context.Context, path string) error {
+	r.res.PinsKnown = false
+	f, err := os.Open(path)
+	if err != nil {
+		return err
+	}
+	defer f.Close()
+	if in, err := car.NewReader(f); err == nil {
+		r.named = append(r.named, in.Roots...)
+	}
+	return r.salvage(ctx, path, &r.loose)
+}
+
+// salvage stores the good blocks of a file, and appends their CIDs to found.
+func (r *restore) salvage(ctx context.Context, path string, found *[]cid.Cid) error {
+	res, err := disk.Salvage(ctx, path, func(b block.Block) error {
+		r.res.Blocks, r.res.Bytes = r.res.Blocks+1, r.res.Bytes+int64(b.Size())
+		*found = append(*found, b.Cid())
+		for _, c := range linksOf(b) {
+			r.linked.Visit(c)
+		}
+		r.batch, r.batchBytes = append(r.batch, b), r.batchBytes+b.Size()
+		if r.batchBytes < batchSizeMax && len(r.batch) < batchBlocksMax {
+			return nil
+		}
+		return r.flush(ctx)
+	})
+	r.res.BadBytes += res.BadBytes
+	return err
+}
+
+// flush stores the batch. New blocks are private until a public root turns out to reach them: segments also hold
+// withdrawn shares and what came by ticket, and the state that could tell may be unreadable.
+func (r *restore) flush(ctx context.Context) error {
+	batch := r.batch
+	if r.batch, r.batchBytes = nil, 0; len(batch) == 0 {
+		return ctx.Err()
+	}
+	var missing []cid.Cid
+	for _, b := range batch {
+		// Put skips a block that is here. Reading it first sets a decayed copy aside.
+		if _, err := r.store.Get(ctx, b.Cid()); err != nil {
+			missing = append(missing, b.Cid())
+		}
+	}
+	if err := r.hide(ctx, missing); err != nil {
+		return err
+	}
+	return r.store.PutLeased(ctx, r.lease, batch)
+}
+
+// hide labels blocks that are about to be restored, and remembers those that had no label.
+func (r *restore) hide(ctx context.Context, cids []cid.Cid) error {
+	for _, c := range cids {
+		if _, private := r.Labels.Scope(c); !private && !r.Labels.Exposed(c) {
+			r.hidden = append(r.hidden, c)
+		}
+	}
+	return r.Labels.Hide(ctx, cids)
+}

@@ -1,0 +1,276 @@
+package backup
+
+import (
+	"archive/tar"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"slices"
+	"time"
+
+	"github.com/ipfs/go-cid"
+
+	"github.com/p2pnode/p2pnode/block"
+	"github.com/p2pnode/p2pnode/blockstore/disk"
+	"github.com/p2pnode/p2pnode/blockstore/disk/volume"
+	"github.com/p2pnode/p2pnode/internal/base/ctxio"
+	"github.com/p2pnode/p2pnode/node/internal/store/repo"
+	"github.com/p2pnode/p2pnode/node/internal/store/retain"
+)
+
+// Source is an open repo.
+type Source struct {
+	Dir      string
+	ReadOnly bool
+	Disk     *disk.Store
+	State    *repo.State
+	Keeper   *retain.Keeper
+}
+
+// Write writes the repo to w as a tar, without the segments in have, which it only hashes. Nothing is compacted
+// meanwhile. After ErrDamaged the tar is whole all the same.
+func (s Source) Write(ctx context.Context, w io.Writer, have []Segment) error {
+	return s.Disk.Freeze(ctx, func() error {
+		if err := repo.Check(s.Dir); err != nil {
+			return err
+		}
+		size, err := volume.Taken(repo.StateDir(s.Dir))
+		if err != nil {
+			return err
+		}
+		// Twice, as badger compacts the copy while it is written.
+		scratch, err := newScratch(s.Dir, s.ReadOnly, 2*size+2*repo.StateTableSize)
+		if err != nil {
+			return err
+		}
+		defer os.RemoveAll(scratch)
+		r := run{Source: s, out: tar.NewWriter(ctxio.Writer(ctx, w)), state: filepath.Join(scratch, "state")}
+		if err := r.copyState(ctx); err != nil {
+			return err
+		}
+		// Second, so that the segments hold all that the copied roots need.
+		if r.blocks, err = s.Disk.NewCopy(); err != nil {
+			return err
+		}
+		if err := r.write(ctx, have); err != nil {
+			return err
+		}
+		return damage(r.origin, r.report.Blocks, len(r.report.Docs))
+	})
+}
+
+// scratchPattern names temporary folders.
+const scratchPattern = "p2pnode-backup-*"
+
+// newScratch makes a temporary folder, in the repo if the system has no room, as in a pod. It removes those
+// that a killed process has left in the repo.
+func newScratch(dir string, readOnly bool, need int64) (string, error) {
+	if readOnly {
+		return volume.Scratch(scratchPattern, need)
+	}
+	removeAll(dir, scratchPattern)
+	return volume.ScratchWithSpare(scratchPattern, need, dir)
+}
+
+// removeAll removes leftovers. One that stays only costs space.
+func removeAll(dir, pattern string) {
+	names, _ := fs.Glob(os.DirFS(dir), pattern)
+	for _, name := range names {
+		_ = os.RemoveAll(filepath.Join(dir, filepath.FromSlash(name)))
+	}
+}
+
+// run is a Write under way.
+type run struct {
+	Source
+	out     *tar.Writer
+	state   string // folder of the copy
+	blocks  *disk.Copy
+	origin  origin
+	report  report
+	inPlace []cid.Cid // whole roots whose leaves stay in the user's files
+}
+
+// copyState copies the state, gives the copy a mark, and reads its roots and documents.
+func (r *run) copyState(ctx context.Context) (err error) {
+	if !r.ReadOnly {
+		// A full disk must not prevent a backup. Only a rollback to before this run goes unnoticed then.
+		_ = extendHistory(ctx, r.State, newRunID())
+	}
+	if err := r.State.CopyTo(ctx, r.state); err != nil {
+		return err
+	}
+	state, err := repo.OpenState(r.state)
+	if err != nil {
+		return err
+	}
+	state.Room = func(int64) error { return disk.ErrReadOnly }
+	defer func() {
+		state.Room = nil
+		err = errors.Join(err, state.Close())
+	}()
+	if r.origin.History, err = readHistory(ctx, state); err != nil {
+		return err
+	}
+	roots, rootsErr := r.Keeper.Saved(ctx, state)
+	for _, root := range roots {
+		switch {
+		case !root.Cid.Defined():
+		case root.Partial:
+			r.report.Partial = append(r.report.Partial, root.Cid)
+		case root.InPlace:
+			r.report.Partial, r.inPlace = append(r.report.Partial, root.Cid), append(r.inPlace, root.Cid)
+		default:
+			r.report.Whole = append(r.report.Whole, root.Cid)
+		}
+	}
+	r.report.MoreRoots = rootsErr != nil
+	if errors.Is(rootsErr, retain.ErrUnknownKind) && !errors.Is(rootsErr, retain.ErrDamaged) {
+		rootsErr = nil // the copy has them all the same
+	}
+	var docsErr error
+	r.report.Docs, docsErr = damagedDocs(ctx, state)
+	if err := errors.Join(rootsErr, docsErr); err != nil {
+		r.origin.Unreadable = err.Error()
+	}
+	return ctx.Err()
+}
+
+func (r *run) write(ctx context.Context, have []Segment) error {
+	list := make([]Segment, len(r.blocks.Segments))
+	for i, s := range r.blocks.Segments {
+		list[i] = Segment{Name: filepath.Base(s.Path), Size: s.Size, Modified: s.Modified.UTC()}
+	}
+	if err := r.writeJSON(repo.BackupName, list); err != nil {
+		return err
+	}
+	if err := r.writeFiles(r.Dir, "key"); err != nil {
+		return err
+	}
+	if err := r.writeJSON(repo.BackupOrigin, r.origin); err != nil {
+		return err
+	}
+	for i, s := range r.blocks.Segments {
+		var err error
+		if at := slices.IndexFunc(have, list[i].equal); at < 0 {
+			err = r.writeSegment(ctx, list[i].Name, s)
+		} else if !have[at].Unchecked {
+			err = r.blocks.Check(ctx, s)
+		}
+		if err != nil {
+			return fmt.Errorf("copy %s: %w", s.Path, err)
+		}
+	}
+	if err := r.check(ctx); err != nil {
+		return err
+	}
+	scratch := filepath.Dir(r.state)
+	names, err := fs.Glob(os.DirFS(scratch), "state/*")
+	if err == nil {
+		err = r.writeFiles(scratch, append(names, "state"+repo.MarkSuffix)...)
+	}
+	if err == nil {
+		err = r.writeJSON(repo.BackupReport, r.report)
+	}
+	if err != nil {
+		return err
+	}
+	if err := r.writeFiles(r.Dir, "config.toml"); err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return err
+	}
+	if err := r.writeFiles(r.Dir, "blocks/VERSION", "version"); err != nil {
+		return err
+	}
+	return r.out.Close()
+}
+
+func (r *run) writeSegment(ctx context.Context, name string, s disk.Segment) error {
+	if err := r.begin(repo.SegmentsFolder+"/"+name, s.Size); err != nil {
+		return err
+	}
+	return r.blocks.Write(ctx, r.out, s)
+}
+
+// copied is the blocks of a store that a copy has.
+type copied struct {
+	block.Getter
+	*disk.Copy
+}
+
+// check looks for the blocks that the roots need in the copy, and completes the report.
+func (r *run) check(ctx context.Context) error {
+	seen, lacking := make(retain.Marks), make(map[cid.Cid]int)
+	for i, root := range slices.Concat(r.report.Whole, r.inPlace) {
+		from := shelf(copied{r.Disk, r.blocks})
+		if i >= len(r.report.Whole) {
+			from = withFiles{from, r.Keeper.Files()}
+		}
+		missing, err := countMissing(ctx, from, seen, root)
+		if err != nil {
+			return err
+		}
+		if missing > 0 {
+			lacking[root] += missing
+		}
+	}
+	damaged, err := r.blocks.Damaged(ctx)
+	if err != nil {
+		return err
+	}
+	r.report.Partial = append(r.report.Partial, damaged...)
+	r.report.Complete = len(lacking) == 0 && len(damaged) == 0
+	for _, c := range damaged {
+		if !seen.Has(c) {
+			r.report.Blocks++
+		}
+	}
+	// The blocks of a root that was removed meanwhile may have left the index. The segments still have them.
+	now, err := r.Keeper.Roots(ctx)
+	for root, missing := range lacking {
+		if err != nil || slices.ContainsFunc(now, func(x retain.Root) bool { return x.Cid == root }) {
+			r.report.Blocks += missing
+		}
+	}
+	return nil
+}
+
+func (r *run) begin(name string, size int64) error {
+	return r.out.WriteHeader(&tar.Header{Typeflag: tar.TypeReg, Name: name, Size: size, Mode: 0o600, ModTime: time.Now().Truncate(time.Second)})
+}
+
+func (r *run) writeJSON(name string, v any) error {
+	text, err := json.MarshalIndent(v, "", " ")
+	if err == nil {
+		err = r.begin(name, int64(len(text)))
+	}
+	if err == nil {
+		_, err = r.out.Write(text)
+	}
+	return err
+}
+
+// writeFiles writes files of a folder, whose names have slashes.
+func (r *run) writeFiles(dir string, names ...string) error {
+	for _, name := range names {
+		f, err := os.Open(filepath.Join(dir, filepath.FromSlash(name)))
+		if err != nil {
+			return err
+		}
+		info, err := f.Stat()
+		if err == nil {
+			err = r.begin(name, info.Size())
+		}
+		if err == nil {
+			_, err = io.CopyN(r.out, f, info.Size())
+		}
+		if err := errors.Join(err, f.Close()); err != nil {
+			return err
+		}
+	}
+	return nil
+}

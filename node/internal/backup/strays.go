@@ -1,0 +1,53 @@
+package backup
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+
+	"github.com/ipfs/go-cid"
+
+	"github.com/p2pnode/p2pnode/node/internal/access/labels"
+	"github.com/p2pnode/p2pnode/node/internal/store/retain"
+)
+
+// mixedName marks a backup whose segments are not all of its state's time: a run is under way or was interrupted,
+// or older segments were kept. The file outlasts the opening of the backup as a repo, until HideStrays has ended.
+const mixedName = "backup.mixed"
+
+// HideStrays labels the blocks of a mixed backup that no root gives an audience, since its state cannot know which of
+// them are private. It does nothing in any other repo. Unless save is true, the labels are in memory only.
+func HideStrays(ctx context.Context, dir string, keeper *retain.Keeper, labels *labels.Labels, save bool) error {
+	marker := filepath.Join(dir, mixedName)
+	if !exists(marker) {
+		return nil
+	}
+	roots, _ := keeper.Roots(ctx) // without them all blocks get a label
+	var known []cid.Cid
+	for _, r := range roots {
+		if r.Audience != retain.AsCached || r.Mutable && !r.Partial { // the state knew all blocks of a complete folder
+			known = append(known, r.Cid)
+		}
+	}
+	reached := make(retain.Marks)
+	err := reached.Partial(ctx, keeper.Store(), known)
+	for c, listErr := range keeper.Store().All(ctx) {
+		if err = errors.Join(err, listErr); err != nil {
+			break
+		}
+		if !reached.Has(c) {
+			labels.Doubt(c)
+		}
+	}
+	if err == nil && save {
+		if err = labels.Save(ctx); err == nil {
+			err = os.Remove(marker)
+		}
+	}
+	if err != nil {
+		return fmt.Errorf("label the blocks of an interrupted backup: %w", err)
+	}
+	return nil
+}

@@ -1,0 +1,106 @@
+// Package doctor diagnoses a node, a peer, some content or a ticket: storage, NAT type, relay reservations, the
+// routing table, provider records and peer scores.
+//
+// It repairs nothing: the checks read the node's state, dial peers and query them.
+//
+// Invariants: a finding is OK only if it needs no action, and has a remedy otherwise. The CID of a private share is
+// sent to no peer that has not proven its ticket.
+package doctor
+
+import (
+	"context"
+	"iter"
+	"time"
+
+	"github.com/libp2p/go-libp2p/core/host"
+
+	"github.com/p2pnode/p2pnode/block"
+	"github.com/p2pnode/p2pnode/dht"
+	"github.com/p2pnode/p2pnode/node/internal/host/nat"
+	"github.com/p2pnode/p2pnode/node/internal/host/ticketaddr"
+
+	"github.com/ipfs/go-cid"
+	"github.com/libp2p/go-libp2p/core/peer"
+
+	"github.com/p2pnode/p2pnode/node/internal/host/p2phost"
+	"github.com/p2pnode/p2pnode/node/internal/host/peerscore"
+)
+
+// Doctor holds the parts of a node that the checks read. All but Disk, Files, Keeping and Network are required.
+type Doctor struct {
+	Blocks    block.Getter // local ones alone
+	Sizes     Sizer
+	Keeper    Keeper
+	Files     Files
+	Downloads Downloads
+	Disk      Disk // nil if the blocks are not on a disk of the node's
+	ReadOnly  bool // the repo is on a read-only file system
+	Standing  *peerscore.Book
+	Clocks    *p2phost.Clocks
+	Tickets   Tickets
+	Keeping   *Keeping // nil unless the node is a keeper of documents
+	Network            // zero while the node is offline
+}
+
+// Network holds the parts of a node that is online.
+type Network struct {
+	Host               host.Host
+	Relays             *nat.Relays
+	Routes             *ticketaddr.Planner
+	Visits             *ticketaddr.Visits
+	Paths              *nat.Paths
+	DHT                DHT
+	Exchange           Asker
+	Bootstrap          []peer.AddrInfo
+	Private            bool // the network has a pre-shared key, which rules out the public IPFS network
+	PrefersDefaultPort bool // the host listens on p2phost.DefaultPort unless another program does
+}
+
+// DHT is what the checks read of a *dht.DHT.
+type DHT interface {
+	Health() dht.Health
+	Stats() dht.Stats
+	Provided(context.Context, cid.Cid) (at time.Time, ordered bool, err error)
+	FindPeer(context.Context, peer.ID) (peer.AddrInfo, error)
+}
+
+// check is one test of the node. Its function leaves the finding unnamed.
+type check struct {
+	name string
+	look func(context.Context) Finding
+}
+
+// checks lists the checks of the node, causes before their effects.
+func (d *Doctor) checks(ctx context.Context) []check {
+	list := []check{{"disk", d.checkDisk}, {"files", checkFiles}, {"clock", d.checkClock}}
+	if roots := d.inPlaceRoots(ctx); len(roots) > 0 {
+		list = append(list, check{"in-place", func(ctx context.Context) Finding { return d.checkInPlace(ctx, roots...) }})
+	}
+	if d.Keeping != nil {
+		list = append(list, check{"keeper", d.checkKeeping})
+	}
+	if d.Host == nil {
+		return append(list, check{"network", func(context.Context) Finding { return offline() }}, check{"banned", d.checkBanned})
+	}
+	return append(list, check{"ports", d.checkPorts}, check{"peers", d.checkPeers}, check{"reach", d.checkReach},
+		check{"router", d.checkRouter}, check{"relay", d.checkRelays},
+		check{"dht", d.checkTable}, check{"crowded", d.checkCrowded}, check{"banned", d.checkBanned})
+}
+
+func offline() Finding {
+	return warning("the node is offline, so the network checks were skipped", startDaemon).named("network")
+}
+
+// Node runs all checks of the node itself, and yields their findings one after the other.
+func (d *Doctor) Node(ctx context.Context) iter.Seq[Finding] {
+	return func(yield func(Finding) bool) {
+		for _, c := range d.checks(ctx) {
+			if ctx.Err() != nil {
+				return
+			}
+			if !yield(c.look(ctx).named(c.name)) {
+				return
+			}
+		}
+	}
+}

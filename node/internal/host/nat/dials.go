@@ -1,0 +1,148 @@
+package nat
+
+import (
+	"net"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/libp2p/go-libp2p/core/connmgr"
+	"github.com/libp2p/go-libp2p/core/network"
+	"github.com/libp2p/go-libp2p/core/peer"
+	ma "github.com/multiformats/go-multiaddr"
+	manet "github.com/multiformats/go-multiaddr/net"
+)
+
+// ifaceTime is for how long the addresses of this machine are taken as known. It is short, as
+// neighbours on a new Wi-Fi cannot be dialled before.
+const ifaceTime = time.Second
+
+// ifaces knows what networks this machine is on.
+type ifaces struct {
+	list func() ([]net.Addr, error)
+
+	mu    sync.Mutex
+	asked time.Time
+	nets  []*net.IPNet
+	err   error
+}
+
+// have reports whether an address of this machine matches, or the addresses cannot be listed.
+func (i *ifaces) have(such func(*net.IPNet) bool) bool {
+	i.mu.Lock()
+	defer i.mu.Unlock()
+	if now := time.Now(); i.asked.IsZero() || now.Sub(i.asked) > ifaceTime {
+		var addrs []net.Addr
+		i.asked, i.nets = now, nil
+		addrs, i.err = i.list()
+		for _, a := range addrs {
+			if ip, ok := a.(*net.IPNet); ok {
+				i.nets = append(i.nets, ip)
+			}
+		}
+	}
+	return i.err != nil || slices.ContainsFunc(i.nets, such)
+}
+
+func (i *ifaces) private() bool { return i.have(func(n *net.IPNet) bool { return n.IP.IsPrivate() }) }
+func (i *ifaces) public() bool  { return i.have(func(n *net.IPNet) bool { return isPublic4(n.IP) }) }
+
+// foreign reports whether an address is private and on none of this machine's subnets.
+func (i *ifaces) foreign(a ma.Multiaddr) bool {
+	ip, err := manet.ToIP(a)
+	if err != nil || !manet.IsPrivateAddr(a) || ip.IsLoopback() {
+		return false
+	}
+	return !i.have(func(n *net.IPNet) bool { return n.Contains(ip) })
+}
+
+// dials keeps a node on the internet from dialling foreign private addresses. Strangers name those
+// of their homes, and hosters take such dials for scans.
+type dials struct {
+	connmgr.ConnectionGater
+	relays *Relays
+	routed atomic.Bool // a peer has connected at such an address: the network spans private subnets
+}
+
+// Gater returns a gater that refuses what next does, and such dials.
+func (r *Relays) Gater(next connmgr.ConnectionGater) connmgr.ConnectionGater {
+	return &dials{ConnectionGater: next, relays: r}
+}
+
+// namedMax is how many peers Name remembers.
+const namedMax = 1024
+
+// Name allows dials to all addresses of a peer that the user has named.
+func (r *Relays) Name(p peer.ID) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if !slices.Contains(r.named, p) {
+		r.named = append(r.named[max(0, len(r.named)+1-namedMax):], p)
+	}
+}
+
+// trusts reports whether the foreign private addresses of a peer are worth a dial.
+func (r *Relays) trusts(p peer.ID) bool {
+	r.mu.Lock()
+	named, verdict := slices.Contains(r.named, p), r.verdict
+	r.mu.Unlock()
+	onlyLAN := verdict == network.ReachabilityUnknown && r.own.private() && !r.own.public()
+	return named || onlyLAN || r.near.has(p)
+}
+
+// InterceptAddrDial implements connmgr.ConnectionGater.
+func (d *dials) InterceptAddrDial(p peer.ID, a ma.Multiaddr) bool {
+	if d.relays.own.foreign(a) && !d.routed.Load() && !d.relays.trusts(p) {
+		return false
+	}
+	d.relays.forgiveOutage()
+	if relay := RelayIn(a); relay != "" {
+		d.relays.links.suspect(relay) // the dial would wait in vain on a dead connection to the relay
+	}
+	return d.ConnectionGater.InterceptAddrDial(p, a)
+}
+
+// InterceptSecured implements connmgr.ConnectionGater.
+func (d *dials) InterceptSecured(dir network.Direction, p peer.ID, c network.ConnMultiaddrs) bool {
+	allowed := d.ConnectionGater.InterceptSecured(dir, p, c)
+	if allowed && d.relays.own.foreign(c.RemoteMultiaddr()) {
+		d.routed.Store(true)
+	}
+	return allowed
+}
+
+// BothWays adds to the addresses of a peer the same port by QUIC if all are of TCP, and by TCP if all are of
+// QUIC. Two peers behind routers meet by a transport that both have used with their relay, so who was told
+// of one only would often not be met; and some networks let no UDP out.
+func BothWays(addrs []ma.Multiaddr) []ma.Multiaddr {
+	both := slices.Clone(addrs)
+	quic := slices.ContainsFunc(addrs, IsQUIC)
+	for _, a := range addrs {
+		if IsQUIC(a) != quic || !manet.IsPublicAddr(a) {
+			return addrs // of both, or on a network without such routers
+		}
+		host, rest := ma.SplitFirst(a)
+		if other := otherWay(rest); other != nil {
+			both = append(both, host.Encapsulate(other))
+		}
+	}
+	return both
+}
+
+// otherWay is a port by the other transport, nil if it is not one of TCP or QUIC alone.
+func otherWay(port ma.Multiaddr) ma.Multiaddr {
+	if tcp, err := port.ValueForProtocol(ma.P_TCP); err == nil && len(port) == 1 {
+		return ma.StringCast("/udp/" + tcp + "/quic-v1")
+	}
+	if udp, err := port.ValueForProtocol(ma.P_UDP); err == nil && len(port) == 2 && IsQUIC(port) {
+		return ma.StringCast("/tcp/" + udp)
+	}
+	return nil
+}
+
+// IsQUIC tells whether an address is one of QUIC.
+func IsQUIC(a ma.Multiaddr) bool {
+	_, err := a.ValueForProtocol(ma.P_QUIC_V1)
+	return err == nil
+}

@@ -1,0 +1,133 @@
+package nat
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/libp2p/go-libp2p/core/network"
+	"github.com/libp2p/go-libp2p/core/peer"
+	"github.com/libp2p/go-libp2p/p2p/protocol/identify"
+	pb "github.com/libp2p/go-libp2p/p2p/protocol/identify/pb"
+	"github.com/libp2p/go-msgio/pbio"
+	ma "github.com/multiformats/go-multiaddr"
+	manet "github.com/multiformats/go-multiaddr/net"
+	"github.com/multiformats/go-multistream"
+)
+
+const (
+	// observedTime is how long an observed address is trusted. It is less than punchTime, so that
+	// the attempt after a failed punch asks again.
+	observedTime = 4 * time.Second
+	// observeWait is how long a punch waits for a new observation.
+	observeWait = time.Second
+	// identifySizeMax is libp2p's limit for an identify message, in bytes.
+	identifySizeMax = 8 << 10
+)
+
+// observer learns the host's current public QUIC address from a relay. A QUIC connection survives a new address
+// of the NAT, and both of its ends keep reporting the old one; only a new handshake shows the new one. A host
+// whose dial to the relay was won by TCP, as at the end of an outage, knows no QUIC address at all.
+// The zero value works.
+type observer struct {
+	mu     sync.Mutex
+	began  time.Time          // of the last observation
+	done   chan struct{}      // closed when that has ended
+	cancel context.CancelFunc // ends it
+	seen   []ma.Multiaddr     // its result: one address or none
+}
+
+// refresh starts an observation by a relay, unless a recent one exists. It returns a channel that is closed when the result is there.
+func (o *observer) refresh(n network.Network, relay peer.ID) <-chan struct{} {
+	at := observerAddr(n, relay)
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	if o.done != nil && time.Since(o.began) < observedTime {
+		return o.done
+	}
+	if at == nil {
+		o.seen = nil
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(context.Background(), sideDialTime)
+	done := make(chan struct{})
+	o.began, o.done, o.cancel = time.Now(), done, cancel
+	go func() {
+		defer close(done)
+		defer cancel()
+		// After an error the punch goes on with the addresses that are known.
+		if a, err := observe(ctx, n, relay, at); err == nil && manet.IsPublicAddr(a) && isPlainQUIC(a) {
+			o.mu.Lock()
+			defer o.mu.Unlock()
+			o.seen = []ma.Multiaddr{a}
+		}
+	}()
+	return done
+}
+
+// observerAddr returns the QUIC address at which to ask a relay. It is nil if the relay has none on the internet,
+// or if libp2p's own observation is current.
+func observerAddr(n network.Network, relay peer.ID) ma.Multiaddr {
+	for _, c := range directConns(n, relay) {
+		switch at := c.RemoteMultiaddr(); {
+		case !manet.IsPublicAddr(at):
+		case isPlainQUIC(at) && time.Since(c.Stat().Opened) < observedTime:
+			return nil
+		case isPlainQUIC(at):
+			return at
+		default:
+			addrs := n.Peerstore().Addrs(relay)
+			if i := slices.IndexFunc(addrs, func(a ma.Multiaddr) bool { return isPlainQUIC(a) && a[0].Equal(&at[0]) }); i >= 0 {
+				return addrs[i]
+			}
+		}
+	}
+	return nil
+}
+
+func isPlainQUIC(a ma.Multiaddr) bool { return len(a) == 3 && IsQUIC(a) }
+
+// await returns the latest observation. It starts a new one if that is old, and waits for it no longer than patience.
+func (o *observer) await(n network.Network, relay peer.ID, patience time.Duration) []ma.Multiaddr {
+	if done := o.refresh(n, relay); done != nil {
+		select {
+		case <-done:
+		case <-time.After(patience):
+		}
+	}
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	return o.seen
+}
+
+// close ends the running observation.
+func (o *observer) close() {
+	o.mu.Lock()
+	done, cancel := o.done, o.cancel
+	o.mu.Unlock()
+	if done != nil {
+		cancel()
+		<-done
+	}
+}
+
+// observe asks a peer, on a new connection, where that comes from.
+func observe(ctx context.Context, n network.Network, p peer.ID, at ma.Multiaddr) (ma.Multiaddr, error) {
+	side, err := sideDial(ctx, n, p, at)
+	if err != nil {
+		return nil, err
+	}
+	defer side.Close()
+	defer context.AfterFunc(ctx, func() { _ = side.Close() })()
+	s, err := side.OpenStream(ctx)
+	if err != nil {
+		return nil, fmt.Errorf("open identify stream: %w", err)
+	}
+	var m pb.Identify
+	if err := pbio.NewDelimitedReader(multistream.NewMSSelect(s, identify.ID), identifySizeMax).ReadMsg(&m); err != nil {
+		return nil, fmt.Errorf("read identify message: %w", err)
+	}
+	return ma.NewMultiaddrBytes(m.ObservedAddr)
+}

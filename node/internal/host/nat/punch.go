@@ -1,0 +1,141 @@
+package nat
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/libp2p/go-libp2p/core/network"
+	"github.com/libp2p/go-libp2p/core/peer"
+	"github.com/libp2p/go-libp2p/p2p/protocol/holepunch"
+	ma "github.com/multiformats/go-multiaddr"
+
+	"github.com/p2pnode/p2pnode/internal/net/maddr"
+)
+
+const (
+	// punchTime is how long two peers try to get through their NATs, once. They try three times.
+	punchTime = 5 * time.Second
+	// reversalTime is how long a plain dial to the other peer may hold up the punch. The dial goes on meanwhile.
+	reversalTime = 500 * time.Millisecond
+	// failedMax is how many peers are remembered for a failed punch.
+	failedMax = 256
+)
+
+var errPunchFirst = errors.New("no direct connection yet")
+
+// puncher runs libp2p's hole punching with current addresses, and notes its failures.
+// It implements holepunch.AddrFilter and holepunch.EventTracer.
+type puncher struct {
+	*neighbours
+	host     Host
+	public   func() []ma.Multiaddr
+	observer observer
+	watch    *network.NotifyBundle
+	service  *holepunch.Service
+
+	mu     sync.Mutex
+	failed map[peer.ID]struct{}
+}
+
+func newPuncher(h Host, public func() []ma.Multiaddr, near *neighbours) *puncher {
+	p := &puncher{neighbours: near, host: h, public: public, failed: make(map[peer.ID]struct{})}
+	p.watch = &network.NotifyBundle{ConnectedF: p.connected}
+	return p
+}
+
+func (p *puncher) open() (err error) {
+	// The service polls for a first address, every 5 s in the end, and ignores connections until it has one.
+	// This placeholder has it ready from the start; FilterLocal supplies the real addresses.
+	placeholder := func() []ma.Multiaddr { return []ma.Multiaddr{ma.StringCast("/p2p-circuit")} }
+	p.service, err = holepunch.NewService(impatient{p.host}, p.host.IDService(), placeholder,
+		holepunch.WithAddrFilter(p), holepunch.WithTracer(p), holepunch.DirectDialTimeout(punchTime))
+	if err == nil {
+		p.host.Network().Notify(p.watch)
+	}
+	return err
+}
+
+func (p *puncher) close() {
+	p.host.Network().StopNotify(p.watch)
+	_ = p.service.Close() // it has nothing to report
+	p.observer.close()
+}
+
+func (p *puncher) connected(n network.Network, c network.Conn) {
+	if isRelayed(c) {
+		p.observer.refresh(n, relayOf(c)) // so that the address is there when the punch begins
+		return
+	}
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	delete(p.failed, c.RemotePeer())
+}
+
+// FilterLocal implements holepunch.AddrFilter.
+func (p *puncher) FilterLocal(to peer.ID, _ []ma.Multiaddr) []ma.Multiaddr {
+	var seen []ma.Multiaddr
+	if conns := slices.DeleteFunc(p.host.Network().ConnsToPeer(to), func(c network.Conn) bool { return !isRelayed(c) }); len(conns) > 0 {
+		c, patience := conns[len(conns)-1], observeWait
+		if c.Stat().Direction == network.DirOutbound {
+			patience = 0 // the other peer is timing this answer
+		}
+		seen = p.observer.await(p.host.Network(), relayOf(c), patience)
+	}
+	return p.neighbours.FilterLocal(to, ma.Unique(slices.DeleteFunc(slices.Concat(p.public(), seen), maddr.IsRelayed)))
+}
+
+// Trace implements holepunch.EventTracer.
+func (p *puncher) Trace(e *holepunch.Event) {
+	end, ended := e.Evt.(*holepunch.EndHolePunchEvt)
+	if e.Type != holepunch.ProtocolErrorEvtT && (!ended || end.Success) {
+		return
+	}
+	// Without a relayed connection the punch was cut short, or another dial has succeeded.
+	if conns := p.host.Network().ConnsToPeer(e.Remote); !ended && len(conns) == 0 || len(directConns(p.host.Network(), e.Remote)) > 0 {
+		return
+	}
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if len(p.failed) >= failedMax {
+		clear(p.failed)
+	}
+	p.failed[e.Remote] = struct{}{}
+}
+
+// PunchFailed reports whether a hole punch with a peer has failed, and no direct connection has followed.
+// Both peers learn of a failure, after punchTime at most; two further attempts follow.
+func (r *Relays) PunchFailed(p peer.ID) bool {
+	if r.punch == nil {
+		return false
+	}
+	r.punch.mu.Lock()
+	defer r.punch.mu.Unlock()
+	_, failed := r.punch.failed[p]
+	return failed
+}
+
+// impatient is the host of the hole punching service. Before a punch the service dials the peer's advertised
+// addresses, which behind NAT are mere observations, and would wait punchTime for that to fail.
+type impatient struct{ Host }
+
+// Connect implements host.Host.
+func (h impatient) Connect(ctx context.Context, p peer.AddrInfo) error {
+	if punching, _, _ := network.GetSimultaneousConnect(ctx); punching {
+		return h.Host.Connect(ctx, p)
+	}
+	result := make(chan error, 1)
+	go func() {
+		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), punchTime)
+		defer cancel()
+		result <- h.Host.Connect(ctx, p)
+	}()
+	select {
+	case err := <-result:
+		return err
+	case <-time.After(reversalTime):
+		return errPunchFirst
+	}
+}

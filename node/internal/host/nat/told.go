@@ -1,0 +1,102 @@
+package nat
+
+import (
+	"net"
+	"slices"
+	"sync"
+
+	"github.com/libp2p/go-libp2p/core/network"
+	"github.com/libp2p/go-libp2p/core/peer"
+	ma "github.com/multiformats/go-multiaddr"
+	manet "github.com/multiformats/go-multiaddr/net"
+
+	"github.com/p2pnode/p2pnode/internal/net/maddr"
+)
+
+// neighboursMax is how many peers are known to be behind the same router.
+const neighboursMax = 256
+
+// Told are those of a host's addresses that everybody is told. Private ones say nothing to strangers, but
+// what this network is like; so they are told only while nothing else leads here.
+func (r *Relays) Told(addrs []ma.Multiaddr) []ma.Multiaddr {
+	r.mu.Lock()
+	r.local = slices.DeleteFunc(ma.FilterAddrs(addrs, manet.IsPrivateAddr), maddr.IsRelayed)
+	r.mu.Unlock()
+	relayed := func(a ma.Multiaddr) bool { return maddr.IsRelayed(a) && manet.IsPublicAddr(a) }
+	if r.Reachability() != network.ReachabilityPublic && !slices.ContainsFunc(addrs, relayed) && !r.own.public() {
+		return addrs
+	}
+	if slices.ContainsFunc(addrs, manet.IsPublicAddr) { // a relay at a private address is one that the user has named
+		return ma.FilterAddrs(addrs, func(a ma.Multiaddr) bool { return manet.IsPublicAddr(a) || maddr.IsRelayed(a) })
+	}
+	return addrs
+}
+
+// neighbours has peers behind the same router tell each other their private addresses, as they punch a hole: few
+// routers let them through to each other by their common public one. It implements holepunch.AddrFilter. libp2p
+// tries several times, so what the first exchange of addresses shows serves the second.
+type neighbours struct {
+	local func() []ma.Multiaddr // of Relays
+
+	mu    sync.Mutex
+	own   []ma.Multiaddr
+	known map[peer.ID]struct{}
+}
+
+func (n *neighbours) has(p peer.ID) bool {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	_, ok := n.known[p]
+	return ok
+}
+
+// FilterLocal implements holepunch.AddrFilter.
+func (n *neighbours) FilterLocal(p peer.ID, own []ma.Multiaddr) []ma.Multiaddr {
+	n.mu.Lock()
+	n.own = own
+	_, near := n.known[p]
+	n.mu.Unlock()
+	if !near {
+		return own
+	}
+	home := ma.FilterAddrs(n.local(), func(a ma.Multiaddr) bool { return !manet.IsIPLoopback(a) })
+	return ma.Unique(slices.Concat(own, home))
+}
+
+// FilterRemote implements holepunch.AddrFilter.
+func (n *neighbours) FilterRemote(p peer.ID, theirs []ma.Multiaddr) []ma.Multiaddr {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	public := ma.FilterAddrs(theirs, manet.IsPublicAddr)
+	if !shareIP(n.own, public) {
+		return public
+	}
+	if len(n.known) >= neighboursMax {
+		clear(n.known)
+	}
+	n.known[p] = struct{}{}
+	return theirs
+}
+
+func shareIP(a, b []ma.Multiaddr) bool {
+	return slices.ContainsFunc(a, func(a ma.Multiaddr) bool {
+		own, err := manet.ToIP(a)
+		return err == nil && slices.ContainsFunc(b, func(b ma.Multiaddr) bool {
+			ip, err := manet.ToIP(b)
+			return err == nil && ip.Equal(own)
+		})
+	})
+}
+
+// Local are the private addresses of the host, whether others are told them or not.
+func (r *Relays) Local() []ma.Multiaddr {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return r.local
+}
+
+// isPublic4 tells of an address on the internet; see maddr.IsPublicIP4.
+func isPublic4(ip net.IP) bool {
+	a, err := manet.FromIP(ip)
+	return err == nil && maddr.IsPublicIP4(a)
+}

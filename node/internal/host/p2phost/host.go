@@ -1,0 +1,200 @@
+package p2phost
+
+import (
+	"fmt"
+	"time"
+
+	"github.com/libp2p/go-libp2p"
+	"github.com/libp2p/go-libp2p/core/crypto"
+	"github.com/libp2p/go-libp2p/core/host"
+	"github.com/libp2p/go-libp2p/core/network"
+	"github.com/libp2p/go-libp2p/core/pnet"
+	"github.com/libp2p/go-libp2p/p2p/net/connmgr"
+	"github.com/libp2p/go-libp2p/p2p/net/swarm"
+	"github.com/libp2p/go-libp2p/p2p/security/noise"
+	libp2ptls "github.com/libp2p/go-libp2p/p2p/security/tls"
+	libp2pquic "github.com/libp2p/go-libp2p/p2p/transport/quic"
+	"github.com/libp2p/go-libp2p/p2p/transport/tcp"
+	webrtc "github.com/libp2p/go-libp2p/p2p/transport/webrtc"
+	webtransport "github.com/libp2p/go-libp2p/p2p/transport/webtransport"
+	ma "github.com/multiformats/go-multiaddr"
+	manet "github.com/multiformats/go-multiaddr/net"
+
+	"github.com/p2pnode/p2pnode/internal/net/handshake"
+	"github.com/p2pnode/p2pnode/internal/net/maddr"
+	"github.com/p2pnode/p2pnode/node/internal/host/nat"
+	"github.com/p2pnode/p2pnode/node/internal/host/proxyws"
+	"github.com/p2pnode/p2pnode/node/internal/host/relayservice"
+)
+
+const (
+	// connsLow and connsHigh are the connections kept when too many are open,
+	// and how many are too many. Home routers track a few hundred at best.
+	connsLow  = 32
+	connsHigh = 96
+	// connGrace is how long a new connection is safe from being trimmed. It is time
+	// enough to find out what it is good for; what is in use is marked as such, and
+	// what a lookup leaves behind are connections that are not.
+	connGrace = 10 * time.Second
+	// quicDelay is the head start of TCP over QUIC on private addresses.
+	quicDelay = 150 * time.Millisecond
+	// tcpDelay is the head start of QUIC over TCP on public ones. Two peers behind routers meet by a
+	// transport that both have joined by, so both have to prefer the same.
+	tcpDelay = 2 * time.Second
+	// dialTime is how long an address may take to become a connection. Lookups and fetches wait so
+	// long for each peer that is gone.
+	dialTime = 6 * time.Second
+)
+
+// newHost makes the libp2p host, with options of the node beside those that o names. It maps no
+// port on the router: a node does to its network what its owner asked for, and no more.
+func newHost(key crypto.PrivKey, o Options, own ...libp2p.Option) (host.Host, error) {
+	opts := []libp2p.Option{
+		libp2p.UserAgent("p2pnode"),
+		libp2p.DisableMetrics(),
+		libp2p.WithDialTimeout(dialTime),
+	}
+	if len(o.PSK) > 0 {
+		if len(o.PSK) != 32 {
+			return nil, fmt.Errorf("create libp2p host: the pre-shared key has %d bytes, but must have 32", len(o.PSK))
+		}
+		opts = append(opts, libp2p.PrivateNetwork(pnet.PSK(o.PSK)))
+	}
+	opts = append(opts, o.Libp2p...)
+	if o.NoNATTraversal {
+		opts = append(opts, libp2p.DisableRelay())
+	}
+	route, relayed := proxyws.FromEnvironment(o.Logger), new(circuits)
+	opts = append(opts, resources(extraConns(o)), connections(extraConns(o)), identity(key), security, dialling(route, relayed))
+	if len(o.PSK) > 0 {
+		opts = append(opts, privateTransports(route))
+	}
+	opts = append(opts, transports(route))
+	opts = append(opts, own...)
+
+	tries := [][]string{o.Listen}
+	if o.Listen == nil {
+		tries = [][]string{defaultListen, anyPort}
+		if !o.PreferDefaultPort {
+			tries = [][]string{anyPort}
+		}
+	}
+	var h host.Host
+	var err error
+	for _, addrs := range tries {
+		if len(o.PSK) > 0 && o.Listen == nil {
+			addrs = withoutQUIC(addrs)
+		}
+		h, err = listen(addrs, opts)
+		if err == nil {
+			relayed.host.Store(&h)
+			return h, nil
+		}
+	}
+	return nil, err
+}
+
+// What follows completes the options of one host, which owns what they make: each
+// does nothing where an option before has set the same.
+
+func identity(key crypto.PrivKey) libp2p.Option {
+	return func(c *libp2p.Config) error {
+		if c.PeerKey == nil {
+			c.PeerKey = key
+		}
+		return nil
+	}
+}
+
+// security is that of libp2p, but for clocks.
+func security(c *libp2p.Config) error {
+	if c.SecurityTransports != nil || c.Insecure {
+		return nil
+	}
+	return c.Apply(libp2p.Security(libp2ptls.ID, handshake.New), libp2p.Security(noise.ID, noise.New))
+}
+
+// transports are those of libp2p, but for clocks and proxies.
+func transports(route *proxyws.Route) libp2p.Option {
+	return func(c *libp2p.Config) error {
+		if c.Transports != nil || c.PSK != nil {
+			return nil
+		}
+		return c.Apply(
+			libp2p.Transport(tcp.NewTCPTransport),
+			libp2p.Transport(libp2pquic.NewTransport, handshake.QUIC()),
+			libp2p.Transport(route.NewTransport),
+			libp2p.Transport(webtransport.New),
+			libp2p.Transport(webrtc.New),
+		)
+	}
+}
+
+// privateTransports are those that can carry a pre-shared key. TCP is added even to transports of the caller's.
+func privateTransports(route *proxyws.Route) libp2p.Option {
+	return func(c *libp2p.Config) error {
+		if c.Transports != nil {
+			return c.Apply(libp2p.Transport(tcp.NewTCPTransport))
+		}
+		return c.Apply(libp2p.Transport(tcp.NewTCPTransport), libp2p.Transport(route.NewTransport))
+	}
+}
+
+func connections(extra int) libp2p.Option {
+	return func(c *libp2p.Config) (err error) {
+		if c.ConnManager == nil {
+			c.ConnManager, err = connmgr.NewConnManager(connsLow+extra, connsHigh+extra, connmgr.WithGracePeriod(connGrace))
+		}
+		return err
+	}
+}
+
+// extraConns is how many more connections a node may have than others: a relay has one for
+// each peer that keeps a place there.
+func extraConns(o Options) int {
+	if o.Relay {
+		return relayservice.ReservationsMax
+	}
+	return 0
+}
+
+func withoutQUIC(addrs []string) []string {
+	var kept []string
+	for _, text := range addrs {
+		if a, err := ma.NewMultiaddr(text); err == nil && nat.IsQUIC(a) {
+			continue
+		}
+		kept = append(kept, text)
+	}
+	return kept
+}
+
+// rankDials prefers TCP to QUIC on loopback and private addresses, where
+// kernel TCP carries three times the bytes per processor second; elsewhere
+// libp2p's own ranking holds (QUIC first: one round trip less, better through NATs).
+func rankDials(addrs []ma.Multiaddr) []network.AddrDelay {
+	var private, public []ma.Multiaddr
+	tcpFirst := false
+	for _, a := range addrs {
+		if manet.IsPrivateAddr(a) {
+			private = append(private, a)
+			tcpFirst = tcpFirst || !nat.IsQUIC(a)
+		} else {
+			public = append(public, a)
+		}
+	}
+	ranked := swarm.DefaultDialRanker(public)
+	for i, d := range ranked {
+		if d.Delay > 0 && !nat.IsQUIC(d.Addr) && !maddr.IsRelayed(d.Addr) {
+			ranked[i].Delay = max(d.Delay, tcpDelay)
+		}
+	}
+	for _, a := range private {
+		d := network.AddrDelay{Addr: a}
+		if nat.IsQUIC(a) && tcpFirst {
+			d.Delay = quicDelay
+		}
+		ranked = append(ranked, d)
+	}
+	return ranked
+}

@@ -1,0 +1,156 @@
+package p2phost
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"log/slog"
+	"time"
+
+	"github.com/ipfs/go-datastore"
+	"github.com/libp2p/go-libp2p"
+	"github.com/libp2p/go-libp2p/core/connmgr"
+	"github.com/libp2p/go-libp2p/core/host"
+	"github.com/libp2p/go-libp2p/core/peer"
+
+	"github.com/p2pnode/p2pnode/crdt/replica"
+	"github.com/p2pnode/p2pnode/dht"
+	"github.com/p2pnode/p2pnode/exchange"
+	"github.com/p2pnode/p2pnode/node/internal/host/peerscore"
+)
+
+// What faults take from a peer's score, of 100. It is banned at half of that.
+const (
+	// weightGarbage is for what no honest program sends: it is forgiven twice, and a third time
+	// only after a while.
+	weightGarbage = 20
+	// weightOdd is for what can have an honest cause now and then. An honest peer comes to a tenth
+	// within a few minutes never.
+	weightOdd = 6
+	// weightGossip is for invalid messages of gossip, which has no ear for a peer after two of them: so the
+	// second has to ban.
+	weightGossip = 30
+	// weightBan bans at once.
+	weightBan = 100
+)
+
+// leftoverTime is for how long after a start peers may send what the process before had asked them for:
+// they notice after up to 45 seconds that it is gone, and slow lines take their time.
+const leftoverTime = 3 * time.Minute
+
+// ranBefore is where it is noted that the node has had a network.
+var ranBefore = datastore.NewKey("/ran")
+
+// OpenExchangeJudge makes the judge of the exchange, and notes in state that the node has run.
+func OpenExchangeJudge(ctx context.Context, b *peerscore.Book, state datastore.Datastore, log *slog.Logger) (ExchangeJudge, error) {
+	j := ExchangeJudge{Book: b}
+	switch ran, err := state.Has(ctx, ranBefore); {
+	case err != nil:
+		return j, fmt.Errorf("read the restart marker: %w", err)
+	case ran:
+		j.leftovers = time.Now().Add(leftoverTime)
+	default:
+		if err := state.Put(ctx, ranBefore, []byte("yes")); err != nil { // as on a full disk
+			log.Debug("cannot write the restart marker", "err", err)
+		}
+	}
+	return j, nil
+}
+
+// ExchangeJudge is what the exchange tells of peers, and hears of them.
+type ExchangeJudge struct {
+	*peerscore.Book
+	leftovers time.Time // until then blocks that nobody asked for may be what an earlier process wanted
+}
+
+// Score implements exchange.Judge. Whom the operator has named is asked last as well if it sends garbage.
+func (j ExchangeJudge) Score(p peer.ID) float64 { return j.Of(p).Score }
+
+// Report implements exchange.Judge. Slowness, stalls and broken promises are no fault here: honest
+// peers have slow lines, and lose blocks that they had.
+func (j ExchangeJudge) Report(p peer.ID, f exchange.Fault) {
+	switch f {
+	case exchange.FaultJunk:
+		if !j.mayBeLeft() {
+			j.note(p, string(f), weightOdd)
+		}
+	case exchange.FaultMalformed:
+		j.note(p, string(f), weightGarbage)
+	case exchange.FaultFrame, exchange.FaultNodes:
+		j.note(p, string(f), weightOdd)
+	}
+}
+
+// Corrupt hears of those who have sent corrupt blocks again and again. Whoever sends what is left of an earlier
+// process forgets it when it is disconnected.
+func (j ExchangeJudge) Corrupt(p peer.ID) {
+	if j.mayBeLeft() {
+		j.HangUp(p)
+		return
+	}
+	j.note(p, "corrupt blocks", weightBan)
+}
+
+func (j ExchangeJudge) mayBeLeft() bool { return time.Now().Before(j.leftovers) }
+
+func (j ExchangeJudge) note(p peer.ID, what string, weight float64) {
+	j.Book.Report(p, "exchange", what, weight)
+}
+
+// DocsJudge is what documents tell of peers.
+type DocsJudge struct{ *peerscore.Book }
+
+// Report implements replica.Judge. Two histories are no fault here: whoever runs two machines with
+// one key, or restores a backup, has made them in good faith.
+func (j DocsJudge) Report(p peer.ID, f replica.Fault) {
+	if f != replica.FaultForked {
+		j.Book.Report(p, "documents", string(f), f.Weight())
+	}
+}
+
+// GossipJudge is what gossip reports of peers, and reads of them.
+type GossipJudge struct{ Book *peerscore.Book }
+
+// Invalid notes that a peer has written an invalid message.
+func (j GossipJudge) Invalid(p peer.ID) { j.Book.Report(p, "gossip", "invalid message", weightGossip) }
+
+// Score is a peer's score for gossip. Until the peer is banned it is never so low that gossip
+// would stop listening: a message that is not heard cannot be judged.
+func (j GossipJudge) Score(p peer.ID) float64 {
+	score := j.Book.Score(p)
+	if score <= peerscore.BanScore {
+		return score
+	}
+	return max(score, -weightGarbage)
+}
+
+// DHTJudge is what the DHT reports of peers.
+type DHTJudge struct{ Book *peerscore.Book }
+
+// Malformed notes that a peer has sent a malformed request or response.
+func (j DHTJudge) Malformed(p peer.ID) { j.Book.Report(p, "dht", "malformed message", weightGarbage) }
+
+// gate has a host refuse banned peers, and those that its own gater or a further one refuses.
+func gate(b *peerscore.Book, further func(connmgr.ConnectionGater) connmgr.ConnectionGater) libp2p.Option {
+	return func(c *libp2p.Config) (err error) {
+		c.ConnectionGater, err = b.Gater(c.ConnectionGater)
+		if err == nil && further != nil {
+			c.ConnectionGater = further(c.ConnectionGater)
+		}
+		return err
+	}
+}
+
+// DropBanned disconnects banned peers and drops them from the routing table, until ctx ends.
+func DropBanned(ctx context.Context, b *peerscore.Book, h host.Host, d *dht.DHT, log *slog.Logger) {
+	b.Run(ctx, h.Network(), func(p peer.ID) {
+		d.Drop(p)
+		e := b.Of(p)
+		why := "operator's request"
+		if !e.Until.IsZero() && len(e.Faults) > 0 {
+			last := e.Faults[len(e.Faults)-1]
+			why = cmp.Or(last.Protocol+": "+last.What, why)
+		}
+		log.Info("peer banned", "peer", p, "for", why, "until", e.Until)
+	})
+}

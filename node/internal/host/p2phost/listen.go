@@ -1,0 +1,175 @@
+package p2phost
+
+import (
+	"errors"
+	"fmt"
+	"net"
+	"slices"
+
+	"github.com/libp2p/go-libp2p"
+	"github.com/libp2p/go-libp2p/core/host"
+	"github.com/libp2p/go-libp2p/p2p/net/swarm"
+	"github.com/libp2p/go-libp2p/p2p/transport/tcp"
+	ma "github.com/multiformats/go-multiaddr"
+	manet "github.com/multiformats/go-multiaddr/net"
+
+	"github.com/p2pnode/p2pnode/internal/base/errno"
+)
+
+// ErrPortTaken means that another program listens on a port that the node was told to.
+var ErrPortTaken = errors.New("port is taken by another program")
+
+// errNoAddress is a machine that has none of the addresses that a node was told to listen on.
+var errNoAddress = errors.New("no network interface has any of these addresses")
+
+// DefaultPort is the port of a node with a repo, unless another program has it.
+const DefaultPort = "4101"
+
+// defaultListen is tried first; anyPort if one of its ports is taken.
+var (
+	defaultListen = []string{
+		"/ip4/0.0.0.0/tcp/" + DefaultPort, "/ip4/0.0.0.0/udp/" + DefaultPort + "/quic-v1",
+		"/ip6/::/tcp/" + DefaultPort, "/ip6/::/udp/" + DefaultPort + "/quic-v1",
+	}
+	anyPort = []string{
+		"/ip4/0.0.0.0/tcp/0", "/ip4/0.0.0.0/udp/0/quic-v1",
+		"/ip6/::/tcp/0", "/ip6/::/udp/0/quic-v1",
+	}
+)
+
+// listen makes a host that listens on every one of addrs, or none: a port that
+// is taken must not silently cost a transport.
+func listen(addrs []string, opts []libp2p.Option) (host.Host, error) {
+	list := make([]ma.Multiaddr, len(addrs))
+	for i, text := range addrs {
+		var err error
+		if list[i], err = ma.NewMultiaddr(text); err != nil {
+			return nil, fmt.Errorf("listen on %s: %w", text, err)
+		}
+	}
+	h, err := libp2p.New(append([]libp2p.Option{listenLater}, opts...)...)
+	if err != nil {
+		return nil, fmt.Errorf("create libp2p host: %w", err)
+	}
+	if err := listenAll(h, list); err != nil {
+		h.Close()
+		return nil, err
+	}
+	return h, nil
+}
+
+// listenLater has a host listen on nothing yet. NoListenAddrs decides against relays as well.
+func listenLater(c *libp2p.Config) error {
+	err := c.Apply(libp2p.NoListenAddrs)
+	c.RelayCustom = false
+	return err
+}
+
+func listenAll(h host.Host, addrs []ma.Multiaddr) error {
+	claims, err := claimAll(h, addrs)
+	defer claims.release()
+	if err != nil {
+		return err
+	}
+	var missing []error
+	for _, a := range addrs {
+		switch err := listenOn(h, a); {
+		case err == nil:
+		case optional(a) && !errno.Is(err, errno.AddrInUse):
+			missing = append(missing, err)
+		default:
+			return refused(a, err)
+		}
+	}
+	if len(missing) > 0 && len(missing) == len(addrs) {
+		return fmt.Errorf("listen on %s: %w: %w", addrs, errNoAddress, missing[0])
+	}
+	return nil
+}
+
+// listenOn keeps the cause of the error, which a Listen of all has only as text.
+func listenOn(h host.Host, a ma.Multiaddr) error {
+	if s, ok := h.Network().(*swarm.Swarm); ok {
+		return s.AddListenAddr(a)
+	}
+	return h.Network().Listen(a)
+}
+
+// refused is the error of an address that cannot be listened on.
+func refused(a ma.Multiaddr, err error) error {
+	if errno.Is(err, errno.AddrInUse) {
+		return fmt.Errorf("listen on %s: %w", a, ErrPortTaken)
+	}
+	return fmt.Errorf("listen on %s: %w", a, err)
+}
+
+// optional tells whether addr may fail to be listened on: machines without IPv6 are common.
+func optional(addr ma.Multiaddr) bool {
+	v, err := addr.ValueForProtocol(ma.P_IP6)
+	return err == nil && v == "::"
+}
+
+// claims are TCP ports that are proven to be nobody else's. libp2p shares the port that it
+// listens on, so that it can dial from there, which routers want; but a second program that
+// shares it gets some of the connections that are meant for the first, and neither is told.
+type claims []net.Listener
+
+// claimAll claims the ports of addrs that h will share, until it has them.
+func claimAll(h host.Host, addrs []ma.Multiaddr) (claims, error) {
+	addrs = slices.Clone(addrs)
+	// Who has all addresses of a port has each.
+	slices.SortStableFunc(addrs, func(a, b ma.Multiaddr) int { return rank(a) - rank(b) })
+	var held claims
+	whole := make(map[string]bool) // networks and ports
+	for _, a := range addrs {
+		network, addr, ok := sharedAddr(h, a)
+		if !ok || addr.Port == 0 || whole[fmt.Sprint(network, addr.Port)] || whole[network+addr.String()] {
+			continue
+		}
+		l, err := claim(network, addr.String())
+		if errno.Is(err, errno.AddrInUse) {
+			return held, refused(a, err)
+		}
+		if err != nil {
+			continue // libp2p will say so
+		}
+		held = append(held, l)
+		whole[network+addr.String()] = true
+		if addr.IP.IsUnspecified() {
+			whole[fmt.Sprint(network, addr.Port)] = true
+		}
+	}
+	return held, nil
+}
+
+func (c claims) release() {
+	for _, l := range c {
+		l.Close() // nothing was accepted
+	}
+}
+
+// rank puts unspecified addresses first.
+func rank(a ma.Multiaddr) int {
+	if manet.IsIPUnspecified(a) {
+		return 0
+	}
+	return 1
+}
+
+// sharedAddr is where a host listens for a, if it will share the port; ok is false if not.
+func sharedAddr(h host.Host, a ma.Multiaddr) (network string, addr *net.TCPAddr, ok bool) {
+	s, ok := h.Network().(*swarm.Swarm)
+	if !ok {
+		return "", nil, false
+	}
+	if t, ok := s.TransportForListening(a).(*tcp.TcpTransport); !ok || !t.UseReuseport() {
+		return "", nil, false
+	}
+	at, err := manet.ToNetAddr(a)
+	if err != nil {
+		return "", nil, false
+	}
+	network, _, err = manet.DialArgs(a)
+	addr, ok = at.(*net.TCPAddr)
+	return network, addr, ok && err == nil
+}

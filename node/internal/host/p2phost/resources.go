@@ -1,0 +1,121 @@
+package p2phost
+
+import (
+	"net/netip"
+	"time"
+
+	"github.com/libp2p/go-libp2p"
+	rcmgr "github.com/libp2p/go-libp2p/p2p/host/resource-manager"
+	"github.com/libp2p/go-libp2p/p2p/protocol/circuitv2/relay"
+	"github.com/libp2p/go-libp2p/x/rate"
+
+	"github.com/p2pnode/p2pnode/exchange"
+	"github.com/p2pnode/p2pnode/node/internal/host/relayservice"
+)
+
+// What libp2p may hold. A stream beyond a limit is reset, and what was in it is
+// lost; Kubo opens one for each few blocks, so a fetch of small blocks has many.
+// The limits of exchange are within these, and let a peer wait instead.
+const (
+	peerStreams = 1024 // inbound streams of a peer
+	nodeStreams = 4096 // and of all, for each protocol of the exchange too
+	// A yamux stream reserves its window from the start, and yamux ends the whole
+	// connection if it cannot. So memory must last until streams are counted,
+	// which those in the backlog are not yet.
+	streamWindow  = 256 << 10 // bytes
+	streamBacklog = 256
+	peerMemory    = (peerStreams + streamBacklog) * streamWindow
+	nodeMemory    = 2 * peerMemory
+	messageMemory = 64 << 20 // bytes of messages of a peer that are being read
+	relayMemory   = 64 << 20 // bytes of a relay's buffers
+)
+
+const (
+	// nodeConns is how many inbound connections there may be at least. More than connsHigh
+	// are there for moments only: then those that are of least use are closed.
+	nodeConns = 256
+	// addressConns is how many connections there may be with one address: of IPv4, or the
+	// first 48 bits of IPv6, which is what a site gets. An office, a school or a carrier has
+	// one address for hundreds of peers; but nobody who has one takes more than half of the
+	// places.
+	addressConns = nodeConns / 2
+	// addressRate is how many more there may be in a second once all have come at the same
+	// time: each of them again every half minute.
+	addressRate = addressConns / 30.0
+)
+
+// resources bounds what libp2p holds: by the defaults of libp2p, which grow with
+// the machine, but with room for a peer that sends each block on a stream of its
+// own, and for extra connections.
+func resources(extra int) libp2p.Option {
+	return func(c *libp2p.Config) (err error) {
+		if c.ResourceManager != nil {
+			return nil
+		}
+		opts := perAddress()
+		if c.DisableMetrics {
+			opts = append(opts, rcmgr.WithMetricsDisabled())
+		}
+		c.ResourceManager, err = rcmgr.NewResourceManager(rcmgr.NewFixedLimiter(limitsFor(nodeConns+extra)), opts...)
+		return err
+	}
+}
+
+func limitsFor(conns int) rcmgr.ConcreteLimitConfig {
+	limits := rcmgr.DefaultLimits
+	libp2p.SetDefaultServiceLimits(&limits)
+	raise(&limits.SystemBaseLimit, nodeStreams, nodeMemory)
+	raise(&limits.TransientBaseLimit, peerStreams, 0) // whose protocol is not known yet
+	raise(&limits.PeerBaseLimit, peerStreams, peerMemory)
+	// All may come at once, as after a restart.
+	admit(&limits.SystemBaseLimit, conns)
+	admit(&limits.TransientBaseLimit, conns)
+	all, each := limits.ProtocolBaseLimit, limits.ProtocolPeerBaseLimit
+	raise(&all, nodeStreams, nodeMemory)
+	raise(&each, peerStreams, messageMemory)
+	for _, id := range exchange.Protocols() {
+		limits.AddProtocolLimit(id, all, limits.ProtocolLimitIncrease)
+		limits.AddProtocolPeerLimit(id, each, limits.ProtocolPeerLimitIncrease)
+	}
+	// Twice what a relay's circuits take, so that its own limits come first: only they make room and name the cause.
+	all, each = rcmgr.BaseLimit{StreamsOutbound: 2 * relayservice.CircuitsMax}, rcmgr.BaseLimit{StreamsOutbound: 2 * relayservice.CircuitsPerPeer}
+	raise(&all, 2*relayservice.CircuitsMax, relayMemory)
+	raise(&each, 2*relayservice.CircuitsPerPeer, relayMemory)
+	limits.AddServiceLimit(relay.ServiceName, all, rcmgr.BaseLimitIncrease{})
+	limits.AddServicePeerLimit(relay.ServiceName, each, rcmgr.BaseLimitIncrease{})
+	return limits.AutoScale()
+}
+
+// perAddress bounds the connections with one address. This machine itself has no limit.
+func perAddress() []rcmgr.Option {
+	within := rate.Limit{RPS: addressRate, Burst: addressConns}
+	return []rcmgr.Option{
+		rcmgr.WithLimitPerSubnet(
+			[]rcmgr.ConnLimitPerSubnet{{PrefixLength: 32, ConnCount: addressConns}},
+			[]rcmgr.ConnLimitPerSubnet{{PrefixLength: 48, ConnCount: addressConns}}),
+		rcmgr.WithConnRateLimiters(&rate.Limiter{
+			NetworkPrefixLimits: []rate.PrefixLimit{
+				{Prefix: netip.MustParsePrefix("127.0.0.0/8")}, {Prefix: netip.MustParsePrefix("::1/128")},
+			},
+			SubnetRateLimiter: rate.SubnetLimiter{
+				IPv4SubnetLimits: []rate.SubnetLimit{{PrefixLength: 32, Limit: within}},
+				IPv6SubnetLimits: []rate.SubnetLimit{{PrefixLength: 48, Limit: within}},
+				GracePeriod:      time.Minute,
+			},
+		}),
+	}
+}
+
+// raise lets there be at least so many inbound streams, and bytes.
+func raise(l *rcmgr.BaseLimit, streams int, memory int64) {
+	l.StreamsInbound = max(l.StreamsInbound, streams)
+	l.Streams = max(l.Streams, l.StreamsInbound+l.StreamsOutbound)
+	l.Memory = max(l.Memory, memory)
+}
+
+// admit lets there be at least so many inbound connections, of TCP too.
+func admit(l *rcmgr.BaseLimit, conns int) {
+	l.ConnsInbound = max(l.ConnsInbound, conns)
+	l.Conns = max(l.Conns, l.ConnsInbound+l.ConnsOutbound)
+	l.FD = max(l.FD, l.Conns)
+}

@@ -1,0 +1,279 @@
+// Package peerscore keeps one peer score per peer across all protocols, and bans misbehaving peers. Each fault lowers
+// the score, which decays back to zero; a peer that reaches BanScore is banned temporarily.
+//
+// The reporting protocol defines each fault and its weight. Peer scoring is no Sybil defence, because a banned peer
+// can return under a new identity at no cost; package dht has the defences against Sybil and eclipse attacks.
+//
+// Invariant: a peer that the operator has named is never banned for faults, and an operator's ban lasts until the
+// peer is allowed. The memory for all other peers is bounded.
+package peerscore
+
+import (
+	"cmp"
+	"maps"
+	"math"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/ipfs/go-datastore"
+	"github.com/libp2p/go-libp2p/core/peer"
+)
+
+// BanScore is the score at which a peer is banned.
+const BanScore = -50
+
+const (
+	scoreMin = -100
+	// halfLife is how long it takes until half of what a peer has lost is forgiven.
+	halfLife = 10 * time.Minute
+	// banTime is long enough for the score to be as good as new when it ends.
+	banTime = time.Hour
+	// faultsMax is how many faults of a peer are remembered, for people to see.
+	faultsMax = 20
+	// peersMax is of how many peers faults are remembered, and the same again of how many bans.
+	// To be forgotten a peer must have thousands of others misbehave after it: a new name is cheaper.
+	peersMax = 4096
+	// namedMax is how many peers can be named until the next start: a program may connect to
+	// whomever it finds.
+	namedMax = 4096
+)
+
+// Fault is something that no honest peer does, or not often.
+type Fault struct {
+	Time     time.Time `json:"time"`
+	Protocol string    `json:"protocol"`
+	What     string    `json:"what"`
+	Weight   float64   `json:"weight"` // what it takes from the score
+}
+
+// Status is how a peer is treated.
+type Status string
+
+const (
+	// Normal is everybody who is not known for anything else.
+	Normal Status = "normal"
+	// Trusted is whom the operator has named: it is not banned for faults.
+	Trusted Status = "trusted"
+	// Banned is who is kept away.
+	Banned Status = "banned"
+)
+
+// Entry is what is known of a peer.
+type Entry struct {
+	Peer   peer.ID
+	Score  float64 // 0 if nothing bad is known, and −100 at worst
+	Status Status
+	Until  time.Time // of a ban for faults; a ban by the operator has no end
+	Faults []Fault   // the last ones, oldest first
+}
+
+// Counts only grow.
+type Counts struct {
+	Faults uint64 `json:"faults"` // that peers were reported for
+	Bans   uint64 `json:"bans"`   // for faults
+}
+
+// Book is what is known of peers. Its methods are safe for concurrent use, and but for those that
+// write to the store they return at once.
+type Book struct {
+	store datastore.Datastore
+	news  chan struct{} // holds a token while there is somebody in leaving
+
+	mu       sync.Mutex // guards the following
+	accounts map[peer.ID]*account
+	bans     map[peer.ID]time.Time // for faults, until then
+	named    map[peer.ID]struct{}  // by the operator, until the next start
+	orders   map[peer.ID]order     // of the operator, kept
+	leaving  map[peer.ID]struct{}  // still to be sent away
+	counts   Counts
+}
+
+// account is what a peer has lost.
+type account struct {
+	score  float64 // at the last fault
+	last   time.Time
+	faults []Fault // the last ones
+}
+
+func (a *account) scoreAt(now time.Time) float64 {
+	return a.score * math.Exp2(-now.Sub(a.last).Seconds()/halfLife.Seconds())
+}
+
+func (a *account) add(f Fault) {
+	a.score = max(scoreMin, a.scoreAt(f.Time)-f.Weight)
+	a.last = f.Time
+	if len(a.faults) == faultsMax {
+		a.faults = append(a.faults[:0], a.faults[1:]...)
+	}
+	a.faults = append(a.faults, f)
+}
+
+// Report notes a fault of a peer. One that weighs nothing is none.
+func (b *Book) Report(p peer.ID, protocol, what string, weight float64) {
+	if weight <= 0 {
+		return
+	}
+	now := time.Now()
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	b.counts.Faults++
+	a := b.accounts[p]
+	if a == nil {
+		makeRoom(b.accounts, func(a *account) time.Time { return a.last })
+		a = new(account)
+		b.accounts[p] = a
+	}
+	a.add(Fault{now, protocol, what, weight})
+	if a.score > BanScore || b.statusAt(p, now) != Normal {
+		return
+	}
+	makeRoom(b.bans, func(until time.Time) time.Time { return until })
+	b.bans[p] = now.Add(banTime)
+	b.counts.Bans++
+	b.sendAway(p)
+}
+
+// makeRoom forgets a quarter of m if it is full, those whose time is the first. One at a time would
+// cost each newcomer a look at all.
+func makeRoom[V any](m map[peer.ID]V, at func(V) time.Time) {
+	if len(m) < peersMax {
+		return
+	}
+	order := slices.SortedFunc(maps.Keys(m), func(p, q peer.ID) int { return at(m[p]).Compare(at(m[q])) })
+	for _, p := range order[:peersMax/4] {
+		delete(m, p)
+	}
+}
+
+// Score is what a peer's faults count for: 0 if nothing bad is known of it or the operator has named
+// it, and −100 at worst.
+func (b *Book) Score(p peer.ID) float64 {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	now := time.Now()
+	if b.statusAt(p, now) == Trusted {
+		return 0
+	}
+	return b.scoreAt(p, now)
+}
+
+func (b *Book) scoreAt(p peer.ID, now time.Time) float64 {
+	if b.orders[p] == banned {
+		return scoreMin
+	}
+	if a := b.accounts[p]; a != nil {
+		return a.scoreAt(now)
+	}
+	return 0
+}
+
+// Banned tells whether a peer is to be kept away.
+func (b *Book) Banned(p peer.ID) bool {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	return b.statusAt(p, time.Now()) == Banned
+}
+
+func (b *Book) statusAt(p peer.ID, now time.Time) Status {
+	_, named := b.named[p]
+	switch {
+	case b.orders[p] == banned:
+		return Banned
+	case named || b.orders[p] == allowed:
+		return Trusted
+	case now.Before(b.bans[p]):
+		return Banned
+	}
+	return Normal
+}
+
+// Name says that the operator has named a peer: until the next start it is not banned for
+// faults, and if it was, that ends. A ban by the operator stays.
+func (b *Book) Name(p peer.ID) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	delete(b.bans, p)
+	if len(b.named) < namedMax {
+		b.named[p] = struct{}{}
+	}
+}
+
+// Of tells what is known of a peer.
+func (b *Book) Of(p peer.ID) Entry {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	return b.entry(p, time.Now())
+}
+
+func (b *Book) entry(p peer.ID, now time.Time) Entry {
+	e := Entry{Peer: p, Score: b.scoreAt(p, now), Status: b.statusAt(p, now)}
+	if e.Status == Banned && b.orders[p] != banned {
+		e.Until = b.bans[p]
+	}
+	if a := b.accounts[p]; a != nil {
+		e.Faults = slices.Clone(a.faults)
+	}
+	return e
+}
+
+// All tells of all peers that have faults, are banned, or were by the operator's order banned or
+// allowed. The worst are the first.
+func (b *Book) All() []Entry {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	now := time.Now()
+	known := make(map[peer.ID]struct{})
+	for p := range b.accounts {
+		known[p] = struct{}{}
+	}
+	for p, until := range b.bans {
+		if now.Before(until) {
+			known[p] = struct{}{}
+		}
+	}
+	for p := range b.orders {
+		known[p] = struct{}{}
+	}
+	var list []Entry
+	for p := range known {
+		list = append(list, b.entry(p, now))
+	}
+	slices.SortFunc(list, func(x, y Entry) int {
+		return cmp.Or(cmp.Compare(x.Score, y.Score), strings.Compare(string(x.Peer), string(y.Peer)))
+	})
+	return list
+}
+
+// Counts can be called at any time.
+func (b *Book) Counts() Counts {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	return b.counts
+}
+
+// HangUp has a peer disconnected, who may come back.
+func (b *Book) HangUp(p peer.ID) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	b.sendAway(p)
+}
+
+// sendAway has Run see a peer off. mu is held.
+func (b *Book) sendAway(p peer.ID) {
+	b.leaving[p] = struct{}{}
+	select {
+	case b.news <- struct{}{}:
+	default:
+	}
+}
+
+// takeLeaving returns who is to be sent away.
+func (b *Book) takeLeaving() []peer.ID {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	list := slices.Collect(maps.Keys(b.leaving))
+	clear(b.leaving)
+	return list
+}

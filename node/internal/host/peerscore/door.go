@@ -1,0 +1,80 @@
+package peerscore
+
+import (
+	"context"
+	"sync"
+
+	"github.com/libp2p/go-libp2p/core/connmgr"
+	"github.com/libp2p/go-libp2p/core/control"
+	"github.com/libp2p/go-libp2p/core/network"
+	"github.com/libp2p/go-libp2p/core/peer"
+	"github.com/libp2p/go-libp2p/p2p/net/conngater"
+)
+
+// gater refuses connections with banned peers. What else is refused says the one inside.
+type gater struct {
+	connmgr.ConnectionGater
+	book *Book
+}
+
+// Gater returns a gater that refuses banned peers, and whomever next refuses; nil refuses nobody.
+func (b *Book) Gater(next connmgr.ConnectionGater) (connmgr.ConnectionGater, error) {
+	if next == nil {
+		var err error
+		if next, err = conngater.NewBasicConnectionGater(nil); err != nil {
+			return nil, err
+		}
+	}
+	return gater{next, b}, nil
+}
+
+// InterceptPeerDial implements connmgr.ConnectionGater, as do the others.
+func (g gater) InterceptPeerDial(p peer.ID) bool {
+	return !g.book.Banned(p) && g.ConnectionGater.InterceptPeerDial(p)
+}
+
+func (g gater) InterceptSecured(d network.Direction, p peer.ID, a network.ConnMultiaddrs) bool {
+	return !g.book.Banned(p) && g.ConnectionGater.InterceptSecured(d, p, a)
+}
+
+// InterceptUpgraded is the first to be asked about a peer that comes in by a transport without
+// a handshake of its own.
+func (g gater) InterceptUpgraded(c network.Conn) (bool, control.DisconnectReason) {
+	if g.book.Banned(c.RemotePeer()) {
+		return false, 0
+	}
+	return g.ConnectionGater.InterceptUpgraded(c)
+}
+
+// Run disconnects peers that are banned, until ctx ends, and tells gone of each; and those of HangUp. It closes new
+// connections with them too: the host may have been made without the Gater, or the ban may have come
+// during the handshake.
+func (b *Book) Run(ctx context.Context, n network.Network, gone func(peer.ID)) {
+	var closing sync.WaitGroup // one that reads nothing takes its time
+	defer closing.Wait()
+	door := &network.NotifyBundle{ConnectedF: func(_ network.Network, c network.Conn) {
+		if b.Banned(c.RemotePeer()) {
+			closing.Go(func() { _ = c.Close() }) // it ends in any case
+		}
+	}}
+	n.Notify(door)
+	defer n.StopNotify(door)
+	for _, p := range n.Peers() { // who came before
+		if b.Banned(p) {
+			closing.Go(func() { _ = n.ClosePeer(p) })
+		}
+	}
+	for {
+		select {
+		case <-ctx.Done():
+			return
+		case <-b.news:
+		}
+		for _, p := range b.takeLeaving() {
+			if b.Banned(p) {
+				gone(p)
+			}
+			closing.Go(func() { _ = n.ClosePeer(p) })
+		}
+	}
+}

@@ -1,0 +1,3 @@
+package peerscore
+
+const PeersMax = peersMax

@@ -1,0 +1,168 @@
+// Package repo manages a node's folder: format version, lock, private key, and the state database, which holds
+// everything that cannot be rebuilt from blocks.
+//
+// It neither opens the block store nor interprets the state's keys.
+//
+// Invariant: one process at a time has a repo open, and a folder with a version file is complete.
+package repo
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"sync"
+
+	"github.com/gofrs/flock"
+	"github.com/libp2p/go-libp2p/core/crypto"
+
+	"github.com/p2pnode/p2pnode/internal/base/errno"
+	"github.com/p2pnode/p2pnode/internal/fsio/repodir"
+)
+
+// Errors of a repo that callers decide on.
+var (
+	// ErrNoRepo means that the folder holds no repo.
+	ErrNoRepo = repodir.ErrNoRepo
+	// ErrVersion means a repo of a newer program.
+	ErrVersion = errors.New("repo has a newer version")
+	// ErrKubo means a folder that Kubo keeps its data in.
+	ErrKubo = errors.New("the folder is a Kubo repo, which p2pnode cannot use")
+	// ErrKeyMode means a private key that others can read.
+	ErrKeyMode = errors.New("private key is readable by others")
+)
+
+// Repo is a folder that this process owns until Close.
+type Repo struct {
+	Key        crypto.PrivKey
+	ReadOnly   bool // the file system takes no writes
+	KeyWasOpen bool // the group of the key's file could read it until now
+
+	dir  string
+	lock *flock.Flock
+
+	upgrading sync.Mutex // held across Upgrade; guards upgraded
+	upgraded  bool
+}
+
+// Init makes a repo in dir if there is none, and reports whether it did.
+func Init(dir string) (made bool, err error) {
+	if err := Check(dir); err == nil {
+		return false, nil
+	} else if !errors.Is(err, ErrNoRepo) {
+		return false, err
+	}
+	r, err := Open(dir)
+	if err != nil {
+		return false, err
+	}
+	return true, r.Close()
+}
+
+// Check reports whether dir holds a repo that this program can open: nil,
+// ErrNoRepo, ErrVersion or ErrKubo. It takes no lock.
+func Check(dir string) error {
+	if isKubo(dir) {
+		return fmt.Errorf("open %s: %w", dir, ErrKubo)
+	}
+	v, err := repodir.ReadVersion(dir)
+	if err != nil {
+		return err
+	}
+	_, fence, _ := repodir.ReadFence(dir) // the store reports a file that cannot be read
+	if v = max(v, fence); v > repodir.Format {
+		return fmt.Errorf("open %s: version %d, this build supports up to %d: %w", dir, v, repodir.Format, ErrVersion)
+	}
+	return nil
+}
+
+// isKubo looks for what every repo of Kubo has, and none of this program.
+func isKubo(dir string) bool {
+	has := func(name string) bool {
+		_, err := os.Lstat(filepath.Join(dir, name))
+		return err == nil
+	}
+	return has("datastore_spec") || has("config") && has("datastore")
+}
+
+// checkFolder refuses a folder that cannot become a repo, or is one that this program
+// cannot open. Nothing in it is changed.
+func checkFolder(dir string) error {
+	if err := Check(dir); err != nil && !errors.Is(err, ErrNoRepo) {
+		return err
+	}
+	if _, err := readKey(filepath.Join(dir, "key")); err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return err
+	}
+	return nil
+}
+
+// Open takes the lock of dir, making the repo first if there is none.
+func Open(dir string) (_ *Repo, err error) {
+	if err := checkFolder(dir); err != nil {
+		return nil, err
+	}
+	r := &Repo{dir: dir}
+	err = os.MkdirAll(dir, 0o700)
+	if err == nil {
+		err = r.takeLock(os.O_CREATE | os.O_RDWR)
+	}
+	if errno.Is(err, errno.ReadOnly) && Check(dir) == nil {
+		r.ReadOnly = true
+		err = r.takeLock(os.O_RDONLY)
+	}
+	if err != nil {
+		return nil, err
+	}
+	defer func() {
+		if err != nil {
+			r.Close()
+		}
+	}()
+	if !r.ReadOnly {
+		if err := leaveBackup(dir); err != nil {
+			return nil, err
+		}
+	}
+	if err := r.loadKey(); err != nil {
+		return nil, err
+	}
+	// The version is written last: a folder that has it has everything.
+	switch err := Check(dir); {
+	case errors.Is(err, ErrNoRepo):
+		if err := repodir.WriteVersion(dir, 1); err != nil {
+			return nil, fmt.Errorf("make repo: %w", err)
+		}
+	case err != nil:
+		return nil, err
+	}
+	return r, nil
+}
+
+// Close gives the repo up. The lock file stays, empty: removing it would let two
+// processes lock two files of one name.
+func (r *Repo) Close() error {
+	if !r.ReadOnly && r.lock.Locked() {
+		repodir.DismissOldCommands(r.dir)
+		_ = os.Truncate(r.lock.Path(), 0)
+		giveBack(r.dir)
+	}
+	return r.lock.Unlock()
+}
+
+// Upgrade brings the repo to the latest format for good, and earlier builds refuse it. Call it with the block store
+// open, before writing anything that those builds would mishandle. It replaces one file atomically; the version
+// file follows at Close. Further calls cost nothing.
+func (r *Repo) Upgrade() error {
+	r.upgrading.Lock()
+	defer r.upgrading.Unlock()
+	if r.upgraded {
+		return nil
+	}
+	if err := repodir.Upgrade(r.dir); err != nil {
+		return fmt.Errorf("upgrade %s to format %d: %w", r.dir, repodir.Format, err)
+	}
+	r.upgraded = true
+	return nil
+}

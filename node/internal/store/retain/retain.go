@@ -1,0 +1,110 @@
+// Package retain implements garbage collection, LRU eviction and verification of a node's blocks. It owns the single
+// list of root sets (pins, shares, unfinished downloads, attachments), which backup, restore, reproviding and serving
+// also read.
+//
+// Each kind of root is a separate package that implements RootSet.
+//
+// Invariant: a block is never removed if a root reaches it, or if a running call has written it or is reading it.
+// Nothing is removed unless every kind of root that the repo records has a root set, and each set has proven itself
+// complete.
+package retain
+
+import (
+	"context"
+	"fmt"
+	"log/slog"
+	"sync"
+	"sync/atomic"
+
+	"github.com/ipfs/go-cid"
+	ds "github.com/ipfs/go-datastore"
+	dssync "github.com/ipfs/go-datastore/sync"
+
+	"github.com/p2pnode/p2pnode/block"
+	"github.com/p2pnode/p2pnode/blockstore"
+	"github.com/p2pnode/p2pnode/blockstore/disk"
+	"github.com/p2pnode/p2pnode/internal/transfer/inplace"
+)
+
+// Options says how to build a Keeper. Store is required.
+type Options struct {
+	// Store holds the blocks.
+	Store blockstore.Store
+	// Files is Store if blocks may lie in users' files. Default: none do.
+	Files *inplace.Store
+	// Disk holds the blocks that Store keeps by value, if that is on disk. Eviction and Verify need it.
+	Disk *disk.Store
+	// State records the kinds of roots and the inherited blocks. Default: memory.
+	State ds.Datastore
+	// Unsaved returns a block that has arrived and is not stored yet. Default: there is none.
+	Unsaved func(cid.Cid) (block.Block, bool)
+	// Collected is called at the end of a garbage collection or an eviction. Default: nothing.
+	Collected func(context.Context)
+	// Logger gets what an operator may want to know. Default: discarded.
+	Logger *slog.Logger
+}
+
+// Keeper removes the blocks that no root reaches. Its methods are safe for concurrent use, but for Add.
+type Keeper struct {
+	store     *Store
+	files     *inplace.Store
+	disk      *disk.Store
+	state     ds.Datastore
+	unsaved   func(cid.Cid) (block.Block, bool)
+	collected func(context.Context)
+	log       *slog.Logger
+	sets      []RootSet
+	watch     func(context.Context, cid.Cid)
+	freed     atomic.Int64 // bytes
+
+	recording  sync.Mutex      // held while the manifest is written; guards the following field
+	unrecorded map[string]bool // kinds of optional sets, until Record
+
+	asks  chan ask      // for room
+	ended chan struct{} // closed when asks get no more answers
+}
+
+// New returns a Keeper without root sets.
+func New(o Options) *Keeper {
+	if o.State == nil {
+		o.State = dssync.MutexWrap(ds.NewMapDatastore())
+	}
+	if o.Unsaved == nil {
+		o.Unsaved = func(cid.Cid) (block.Block, bool) { return block.Block{}, false }
+	}
+	if o.Collected == nil {
+		o.Collected = func(context.Context) {}
+	}
+	if o.Logger == nil {
+		o.Logger = slog.New(slog.DiscardHandler)
+	}
+	k := &Keeper{store: newStore(o.Store), files: o.Files, disk: o.Disk, state: o.State, unsaved: o.Unsaved, collected: o.Collected, log: o.Logger,
+		unrecorded: make(map[string]bool), asks: make(chan ask), ended: make(chan struct{})}
+	if k.files != nil {
+		k.AddOptional(inPlaceKind{})
+	}
+	return k
+}
+
+// Store returns the store through which all reads and writes must go.
+func (k *Keeper) Store() *Store { return k.store }
+
+// Freed returns the bytes of the blocks that were removed since New.
+func (k *Keeper) Freed() int64 { return k.freed.Load() }
+
+// Writable returns nil if the store takes new blocks, and otherwise disk.ErrBroken or disk.ErrFull.
+func (k *Keeper) Writable() error {
+	if k.store.broken.Load() {
+		return disk.ErrBroken
+	}
+	if k.disk == nil {
+		return nil
+	}
+	if err := k.disk.Writable(); err != nil {
+		return err
+	}
+	if need := k.store.refused.Load(); need > 0 && k.disk.Shortage(need) > 0 {
+		return fmt.Errorf("%w, and all of it is pinned, shared, in use or part of an unfinished download", disk.ErrFull)
+	}
+	return nil
+}
