@@ -12,6 +12,7 @@ import (
 	"net/url"
 	"time"
 
+	"github.com/p2pnode/p2pnode/internal/base/backoff"
 	"github.com/p2pnode/p2pnode/internal/net/redial"
 )
 
@@ -91,7 +92,7 @@ func (t *transfer) resend(ctx context.Context, why error) (*http.Response, error
 		if t.route != "progress" { // the transfer that it follows may not have begun
 			t.patience.Tell(redial.DaemonAway)
 		}
-		if !redial.Sleep(ctx, daemonPause) {
+		if !backoff.Sleep(ctx, daemonPause) {
 			return nil, context.Cause(ctx)
 		}
 		if !t.deadline.IsZero() {

@@ -10,6 +10,7 @@ import (
 	"github.com/multiformats/go-multihash"
 
 	"github.com/p2pnode/p2pnode/dht/keyspace"
+	"github.com/p2pnode/p2pnode/internal/base/notify"
 )
 
 const (
@@ -82,10 +83,7 @@ func (f *fresh) clear() {
 }
 
 func signal(c chan<- struct{}) {
-	select {
-	case c <- struct{}{}:
-	default:
-	}
+	notify.Send(c)
 }
 
 // provideFresh provides what was just journalled, beside any backlog.

@@ -11,6 +11,8 @@ import (
 	"github.com/libp2p/go-libp2p/core/peer"
 	"github.com/libp2p/go-libp2p/p2p/net/swarm"
 	"golang.org/x/sync/errgroup"
+
+	"github.com/p2pnode/p2pnode/internal/base/notify"
 )
 
 const (
@@ -66,10 +68,7 @@ func (d *DHT) alone() bool { return len(d.host.Network().Peers()) == 0 }
 
 // rejoin has a node that is alone dial those it knows in a moment.
 func (d *DHT) rejoin() {
-	select {
-	case d.rejoining <- struct{}{}:
-	default:
-	}
+	notify.Send(d.rejoining)
 }
 
 // awaitJoin gives a node that has only just started, or just lost everybody, the time to

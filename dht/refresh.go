@@ -17,6 +17,7 @@ import (
 
 	"github.com/p2pnode/p2pnode/dht/internal/addrbook"
 	"github.com/p2pnode/p2pnode/dht/keyspace"
+	"github.com/p2pnode/p2pnode/internal/base/notify"
 )
 
 const (
@@ -280,10 +281,7 @@ func (d *DHT) watchPeers(ctx context.Context, c *core) {
 // refreshSoon has the table refreshed in a moment, or once more after a refresh that
 // runs.
 func (d *DHT) refreshSoon() {
-	select {
-	case d.refreshing <- struct{}{}:
-	default:
-	}
+	notify.Send(d.refreshing)
 }
 
 // refreshDue reports whether the last refresh, of this run or the one before, is too

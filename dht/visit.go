@@ -12,6 +12,8 @@ import (
 	"github.com/libp2p/go-libp2p/core/peer"
 	"github.com/libp2p/go-libp2p/core/peerstore"
 	ma "github.com/multiformats/go-multiaddr"
+
+	"github.com/p2pnode/p2pnode/internal/base/notify"
 )
 
 const (
@@ -45,10 +47,7 @@ func (d *DHT) stayFindable(ctx context.Context, c *core) {
 		case <-ctx.Done():
 			return
 		case <-moved.Out():
-			select {
-			case due <- struct{}{}:
-			default:
-			}
+			notify.Send(due)
 		}
 	}
 }

@@ -12,6 +12,7 @@ import (
 
 	"github.com/p2pnode/p2pnode/exchange/swap"
 	"github.com/p2pnode/p2pnode/exchange/swarm"
+	"github.com/p2pnode/p2pnode/internal/base/notify"
 )
 
 // changedMax is how many peers may wait for the loop to reconsider them. Beyond it all peers are.
@@ -62,10 +63,7 @@ func (c *changed) add(peers []peer.ID) {
 		}
 	}
 	c.mu.Unlock()
-	select {
-	case c.ready <- struct{}{}:
-	default:
-	}
+	notify.Send(c.ready)
 }
 
 // take returns the collected peers, or none for all peers. ok is false if nothing has changed.

@@ -13,6 +13,7 @@ import (
 
 	"github.com/p2pnode/p2pnode/block"
 	"github.com/p2pnode/p2pnode/exchange/swap"
+	"github.com/p2pnode/p2pnode/internal/base/notify"
 )
 
 // Session fetches related blocks, such as one DAG's: peers that had some are asked for the
@@ -267,10 +268,7 @@ func (x *Exchange) deliver(b block.Block, from peer.ID, sessions []uint64) int64
 	if twice {
 		return 0
 	}
-	select {
-	case x.saves <- struct{}{}:
-	default:
-	}
+	notify.Send(x.saves)
 	return int64(b.Size())
 }
 

@@ -20,6 +20,7 @@ import (
 	manet "github.com/multiformats/go-multiaddr/net"
 
 	"github.com/p2pnode/p2pnode/gossip/internal/discovery"
+	"github.com/p2pnode/p2pnode/internal/base/notify"
 )
 
 const (
@@ -324,8 +325,5 @@ func (g *Gossip) Introduce(ctx context.Context, topic string, who peer.AddrInfo)
 }
 
 func signal(c chan<- struct{}) {
-	select {
-	case c <- struct{}{}:
-	default:
-	}
+	notify.Send(c)
 }

@@ -13,6 +13,7 @@ import (
 	"github.com/libp2p/go-libp2p/core/peer"
 
 	"github.com/p2pnode/p2pnode/internal/base/lifetime"
+	"github.com/p2pnode/p2pnode/internal/base/notify"
 )
 
 const (
@@ -146,12 +147,7 @@ func (t *Topic) ended(ctx context.Context) error {
 }
 
 func (g *Gossip) stopped() bool {
-	select {
-	case <-g.ended:
-		return true
-	default:
-		return false
-	}
+	return notify.Closed(g.ended)
 }
 
 // stopped translates what pubsub answers when its context has ended.

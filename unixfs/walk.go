@@ -7,6 +7,7 @@ import (
 	"sync"
 
 	"github.com/p2pnode/p2pnode/block"
+	"github.com/p2pnode/p2pnode/internal/base/notify"
 )
 
 // The ordered parallel walk.
@@ -291,10 +292,7 @@ func (w *walk) run(it *item) {
 	news := first == nil || first.state == ready || w.o.eager
 	w.mu.Unlock()
 	if news {
-		select {
-		case w.wake <- struct{}{}:
-		default:
-		}
+		notify.Send(w.wake)
 	}
 }
 

@@ -10,6 +10,7 @@ import (
 
 	"github.com/p2pnode/p2pnode/crdt/commit"
 	"github.com/p2pnode/p2pnode/crdt/replica"
+	"github.com/p2pnode/p2pnode/internal/base/notify"
 )
 
 // Membership is a document's members at one moment.
@@ -30,10 +31,7 @@ func (d *Doc[T]) WatchMembers(ctx context.Context) iter.Seq2[Membership, error] 
 		edited := make(chan struct{}, 1)
 		watcher.Go(func() {
 			for range d.mirror.Watch(ctx) {
-				select {
-				case edited <- struct{}{}:
-				default:
-				}
+				notify.Send(edited)
 			}
 		})
 		watch(ctx, d.app, edited, yield, func() (Membership, error) {

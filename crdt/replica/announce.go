@@ -10,6 +10,7 @@ import (
 	"github.com/p2pnode/p2pnode/crdt"
 	"github.com/p2pnode/p2pnode/crdt/commit"
 	"github.com/p2pnode/p2pnode/crdt/wire"
+	"github.com/p2pnode/p2pnode/internal/base/notify"
 )
 
 // announcing says what is new, once for all that is new at a time. What is new when ctx ends is
@@ -282,8 +283,5 @@ func (d *Doc) announceSoon() {
 
 // signal puts a token into c, unless one is there.
 func signal(c chan<- struct{}) {
-	select {
-	case c <- struct{}{}:
-	default:
-	}
+	notify.Send(c)
 }

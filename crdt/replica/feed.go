@@ -18,6 +18,7 @@ import (
 	"github.com/p2pnode/p2pnode/crdt/internal/mesh"
 	"github.com/p2pnode/p2pnode/crdt/internal/store"
 	"github.com/p2pnode/p2pnode/crdt/wire"
+	"github.com/p2pnode/p2pnode/internal/base/backoff"
 	"github.com/p2pnode/p2pnode/internal/net/redial"
 )
 
@@ -116,7 +117,7 @@ func (r *Replica) post(p *partner, frame []byte, probe bool) {
 	}
 	if probe {
 		r.background(func(ctx context.Context) {
-			due := redial.Sleep(ctx, redial.QuietTime)
+			due := backoff.Sleep(ctx, redial.QuietTime)
 			s.mu.Lock()
 			p.feed.probing = false
 			s.mu.Unlock()

@@ -14,7 +14,7 @@ import (
 
 	"github.com/p2pnode/p2pnode/crdt"
 	"github.com/p2pnode/p2pnode/crdt/commit"
-	"github.com/p2pnode/p2pnode/internal/net/redial"
+	"github.com/p2pnode/p2pnode/internal/base/backoff"
 )
 
 const (
@@ -37,7 +37,7 @@ type follower struct {
 	amended  map[commit.ID]int  // the number of each document's amendments when it was last shared
 	followed map[commit.ID]bool // as in the store
 	devices  string             // describes the devices and cards with which all documents were last shared
-	refused  map[source]backoff
+	refused  map[source]joinDelay
 	settled  bool // the last pass has left nothing to do
 }
 
@@ -47,8 +47,8 @@ type source struct {
 	peer peer.ID
 }
 
-// backoff is a pause that doubles.
-type backoff struct {
+// joinDelay is a pause that doubles.
+type joinDelay struct {
 	pause time.Duration
 	end   time.Time
 }
@@ -78,7 +78,7 @@ func (r *Replica) following(ctx context.Context) {
 		case <-r.links.wake:
 		case <-again:
 		}
-		if !redial.Sleep(ctx, followPause) {
+		if !backoff.Sleep(ctx, followPause) {
 			return
 		}
 	}
@@ -110,7 +110,7 @@ func (f *follower) pass(ctx context.Context) (err error) {
 func (f *follower) changes(ctx context.Context) (changed map[commit.ID]bool, due bool) {
 	l := &f.replica.links
 	if f.amended == nil { // a new follower leaves the changes to the one that has seen the past
-		f.amended, f.refused = make(map[commit.ID]int), make(map[source]backoff)
+		f.amended, f.refused = make(map[commit.ID]int), make(map[source]joinDelay)
 		return nil, true
 	}
 	l.mu.Lock()
@@ -320,7 +320,7 @@ func (f *follower) fetch(ctx context.Context, x *index, keepers roster, id commi
 		if errors.Is(err, ErrOffline) || errors.Is(err, network.ErrReset) { // either replica is offline, and has refused nothing
 			pause = followRetryMin
 		}
-		f.refused[from] = backoff{pause, time.Now().Add(pause)}
+		f.refused[from] = joinDelay{pause, time.Now().Add(pause)}
 	}
 	return err
 }

@@ -8,6 +8,7 @@ import (
 	"github.com/p2pnode/p2pnode/crdt/commit"
 	"github.com/p2pnode/p2pnode/crdt/internal/store"
 	"github.com/p2pnode/p2pnode/crdt/wire"
+	"github.com/p2pnode/p2pnode/internal/base/notify"
 )
 
 // Forget leaves a document's topic and deletes the document, including commits that no peer
@@ -106,12 +107,7 @@ func (d *Doc) vanish(ctx context.Context) error {
 
 // forgotten reports whether the document is not here any more.
 func (d *Doc) forgotten() bool {
-	select {
-	case <-d.gone:
-		return true
-	default:
-		return false
-	}
+	return notify.Closed(d.gone)
 }
 
 // sweep removes what is left of a document that was forgotten, unless the replica is closed before.

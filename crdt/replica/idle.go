@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/p2pnode/p2pnode/crdt/commit"
-	"github.com/p2pnode/p2pnode/internal/net/redial"
+	"github.com/p2pnode/p2pnode/internal/base/backoff"
 )
 
 const (
@@ -67,7 +67,7 @@ func (r *Replica) relax() {
 // tidying puts idle private documents away and saves the index, until ctx ends.
 func (r *Replica) tidying(ctx context.Context) {
 	var strangers map[commit.Author]bool
-	for before := map[*Doc]uint64(nil); redial.Sleep(ctx, idleTime); {
+	for before := map[*Doc]uint64(nil); backoff.Sleep(ctx, idleTime); {
 		now := make(map[*Doc]uint64)
 		for _, d := range r.resident.list() {
 			used := d.used.Load()
@@ -102,7 +102,7 @@ func (d *Doc) supplySoon(s *state) {
 	}
 	pause := rand.N(min(time.Duration(writers)*supplyPause, supplyPauseMax))
 	started := d.replica.background(func(ctx context.Context) {
-		due := redial.Sleep(ctx, pause)
+		due := backoff.Sleep(ctx, pause)
 		d.supplying.Store(false)
 		if !due {
 			return

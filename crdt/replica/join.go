@@ -13,6 +13,7 @@ import (
 	"github.com/p2pnode/p2pnode/crdt/commit"
 	"github.com/p2pnode/p2pnode/crdt/internal/store"
 	"github.com/p2pnode/p2pnode/crdt/wire"
+	"github.com/p2pnode/p2pnode/internal/base/backoff"
 	"github.com/p2pnode/p2pnode/internal/net/redial"
 )
 
@@ -103,7 +104,7 @@ func (d *Doc) waitForOthers(ctx context.Context, away error, isNew bool) error {
 		if has != had {
 			had, end = has, time.Now().Add(othersTime)
 		}
-		if time.Now().After(end) || !redial.Sleep(ctx, pollTime) {
+		if time.Now().After(end) || !backoff.Sleep(ctx, pollTime) {
 			return fmt.Errorf("%w; and no other member has sent the rest: %w", away, cmp.Or(ctx.Err(), block.ErrNotFound))
 		}
 	}

@@ -16,6 +16,7 @@ import (
 	"github.com/p2pnode/p2pnode/crdt"
 	"github.com/p2pnode/p2pnode/crdt/commit"
 	"github.com/p2pnode/p2pnode/crdt/internal/keep"
+	"github.com/p2pnode/p2pnode/internal/base/backoff"
 	"github.com/p2pnode/p2pnode/internal/net/redial"
 )
 
@@ -267,7 +268,7 @@ func (d *Doc) awaitKeeper(ctx context.Context, keeper peer.AddrInfo, heads []com
 		if ctx.Err() == nil {
 			last = err
 		}
-		if !redial.Sleep(ctx, pause) {
+		if !backoff.Sleep(ctx, pause) {
 			return fmt.Errorf("%v: %w", cmp.Or(last, errors.New("no answer")), ctx.Err())
 		}
 	}
@@ -311,7 +312,7 @@ func (d *Doc) petition(ctx context.Context, keeper peer.AddrInfo, kind keep.Kind
 			return reply, keeperRefusal(reply.Status)
 		case pause == keeperPauseMax:
 			return reply, errors.New("the keeper is busy, or cannot pull from this node")
-		case !redial.Sleep(ctx, pause):
+		case !backoff.Sleep(ctx, pause):
 			return reply, ctx.Err()
 		}
 	}

@@ -11,7 +11,7 @@ import (
 
 	"github.com/p2pnode/p2pnode/crdt"
 	"github.com/p2pnode/p2pnode/crdt/internal/keep"
-	"github.com/p2pnode/p2pnode/internal/net/redial"
+	"github.com/p2pnode/p2pnode/internal/base/backoff"
 )
 
 // AddKeeperLater has [Doc.AddKeeper] called in the background until it succeeds, also after a restart. It needs no
@@ -55,7 +55,7 @@ func (d *Doc) awaitKeepers(ctx context.Context) ([]peer.AddrInfo, error) {
 			_, refused := errors.AsType[keeperRefusal](err)
 			failures, final = errors.Join(failures, err), final && (refused || errors.Is(err, ErrOffline))
 		}
-		if final || !redial.Sleep(ctx, pause) {
+		if final || !backoff.Sleep(ctx, pause) {
 			return nil, errors.Join(failures, ctx.Err())
 		}
 	}

@@ -12,6 +12,7 @@ import (
 	"github.com/libp2p/go-libp2p/core/peer"
 
 	"github.com/p2pnode/p2pnode/block"
+	"github.com/p2pnode/p2pnode/internal/base/backoff"
 	"github.com/p2pnode/p2pnode/internal/net/dialerr"
 	"github.com/p2pnode/p2pnode/internal/net/redial"
 )
@@ -67,7 +68,7 @@ func (d *Doc) outlast(ctx context.Context, issuer peer.AddrInfo, request func() 
 			end = time.Now().Add(patience.Limit)
 		}
 		// A daemon that stops resets its streams before it closes its connections. One that stays has meant the reset.
-		if redial.Sleep(ctx, redial.Pause) && !silent && len(before) > 0 && !slices.ContainsFunc(before, network.Conn.IsClosed) {
+		if backoff.Sleep(ctx, redial.Pause) && !silent && len(before) > 0 && !slices.ContainsFunc(before, network.Conn.IsClosed) {
 			return err
 		}
 		if err := d.awaitIssuer(ctx, issuer, end, err); err != nil {
@@ -97,7 +98,7 @@ func (d *Doc) awaitIssuer(ctx context.Context, issuer peer.AddrInfo, end time.Ti
 		switch {
 		case d.supplied.Load() != supplied, dialerr.Of(err) == dialerr.Banned, d.forgotten():
 			return why
-		case !redial.Sleep(ctx, redial.Pause):
+		case !backoff.Sleep(ctx, redial.Pause):
 			return fmt.Errorf("wait for the issuer to come back: %w: %w", why, ctx.Err())
 		}
 	}

@@ -14,6 +14,7 @@ import (
 	"github.com/p2pnode/p2pnode/crdt/commit"
 	"github.com/p2pnode/p2pnode/crdt/internal/mesh"
 	"github.com/p2pnode/p2pnode/crdt/wire"
+	"github.com/p2pnode/p2pnode/internal/base/backoff"
 	"github.com/p2pnode/p2pnode/internal/net/redial"
 )
 
@@ -144,7 +145,7 @@ func (r *Replica) meeting(ctx context.Context) {
 		r.rooms.refresh()
 		next := r.compareDue(r.neighbours(online))
 		timer.Reset(min(time.Until(next), dialler.dialDue(online)))
-		redial.Sleep(ctx, max(planPause, 10*time.Since(began)))
+		backoff.Sleep(ctx, max(planPause, 10*time.Since(began)))
 	}
 }
 

@@ -9,6 +9,7 @@ import (
 	"github.com/p2pnode/p2pnode/crdt"
 	"github.com/p2pnode/p2pnode/crdt/commit"
 	"github.com/p2pnode/p2pnode/crdt/internal/store"
+	"github.com/p2pnode/p2pnode/internal/base/notify"
 )
 
 // The pause between attempts to redeem a held ticket doubles from the first to the second. An
@@ -108,10 +109,7 @@ func (d *Doc) swapHeld(ctx context.Context, old, next *store.Held) error {
 }
 
 func (d *Doc) redeemSoon() {
-	select {
-	case d.redeems <- struct{}{}:
-	default:
-	}
+	notify.Send(d.redeems)
 }
 
 // redeeming presents the held ticket, whenever there is one, until its issuer has answered.

@@ -9,6 +9,7 @@ import (
 	"github.com/libp2p/go-libp2p/core/peer"
 	"golang.org/x/sync/errgroup"
 
+	"github.com/p2pnode/p2pnode/internal/base/backoff"
 	"github.com/p2pnode/p2pnode/internal/net/dialerr"
 	"github.com/p2pnode/p2pnode/internal/net/redial"
 )
@@ -53,7 +54,7 @@ func (d *Doc) probing(ctx context.Context, topic Topic) {
 				members = append(members[max(0, len(members)+1-fewMembers):], p)
 			}
 		case <-d.probes:
-			if !redial.Sleep(ctx, redial.QuietTime) || len(topic.Peers()) > fewMembers {
+			if !backoff.Sleep(ctx, redial.QuietTime) || len(topic.Peers()) > fewMembers {
 				continue
 			}
 			for _, p := range d.lostOf(ctx, members) {
@@ -79,7 +80,7 @@ func (d *Doc) lostOf(ctx context.Context, members []peer.ID) []peer.ID {
 func (d *Doc) regain(ctx context.Context, p peer.ID) {
 	for end := time.Now().Add(regainTime); time.Now().Before(end); {
 		err := redial.Dial(ctx, d.replica.o.Host, peer.AddrInfo{ID: p})
-		if c := dialerr.Of(err); err == nil || c == dialerr.Banned || c == dialerr.Nowhere || !redial.Sleep(ctx, regainPause) {
+		if c := dialerr.Of(err); err == nil || c == dialerr.Banned || c == dialerr.Nowhere || !backoff.Sleep(ctx, regainPause) {
 			return
 		}
 	}

@@ -9,6 +9,7 @@ import (
 	"github.com/p2pnode/p2pnode/block"
 	"github.com/p2pnode/p2pnode/crdt"
 	"github.com/p2pnode/p2pnode/crdt/commit"
+	"github.com/p2pnode/p2pnode/internal/base/notify"
 )
 
 // Delta is a notification that part of a document has changed.
@@ -56,10 +57,7 @@ func (w *watcher) put(deltas []Delta) {
 		w.order = append(w.order, x)
 		w.seen[x.key()] = true
 	}
-	select {
-	case w.wake <- struct{}{}:
-	default:
-	}
+	notify.Send(w.wake)
 }
 
 // key is the same for deltas that say the same.

@@ -4,6 +4,7 @@ import (
 	"sync"
 
 	"github.com/p2pnode/p2pnode/block"
+	"github.com/p2pnode/p2pnode/internal/base/notify"
 )
 
 // chunksPerCore bounds the chunks in flight: one being hashed, one waiting.
@@ -18,12 +19,7 @@ type hashing struct {
 }
 
 func (h *hashing) isDone() bool {
-	select {
-	case <-h.done:
-		return true
-	default:
-		return false
-	}
+	return notify.Closed(h.done)
 }
 
 // hashers turns chunks into leaves on several cores. A free worker takes as many queued chunks as

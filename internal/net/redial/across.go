@@ -11,6 +11,7 @@ import (
 	"github.com/libp2p/go-libp2p/core/network"
 	"github.com/libp2p/go-libp2p/core/peer"
 
+	"github.com/p2pnode/p2pnode/internal/base/backoff"
 	"github.com/p2pnode/p2pnode/internal/net/dialerr"
 )
 
@@ -37,7 +38,7 @@ func Across(ctx context.Context, h host.Host, p peer.ID, request func() error) e
 
 func replaced(ctx context.Context, h host.Host, p peer.ID, before []network.Conn, err error) bool {
 	if len(before) > 0 && unsent(err) {
-		return Sleep(ctx, switchTime) // the next attempt dials from the new address
+		return backoff.Sleep(ctx, switchTime) // the next attempt dials from the new address
 	}
 	isOpen := func(c network.Conn) bool { return !c.IsClosed() }
 	for end := time.Now().Add(switchTime); ; {
@@ -47,7 +48,7 @@ func replaced(ctx context.Context, h host.Host, p peer.ID, before []network.Conn
 			return true
 		}
 		switching := slices.ContainsFunc(before, relayed) && (lost || len(now) > 1)
-		if !switching || time.Now().After(end) || !Sleep(ctx, switchPoll) {
+		if !switching || time.Now().After(end) || !backoff.Sleep(ctx, switchPoll) {
 			return false
 		}
 	}
@@ -66,7 +67,7 @@ func Direct(ctx context.Context, h host.Host, p peer.ID) error {
 		if time.Now().After(end) {
 			return dialerr.ErrNoHole
 		}
-		if !Sleep(ctx, switchPoll) {
+		if !backoff.Sleep(ctx, switchPoll) {
 			return ctx.Err()
 		}
 	}

@@ -74,13 +74,3 @@ func relaysOf(addrs []ma.Multiaddr) (relays []peer.ID) {
 	}
 	return relays
 }
-
-// Sleep reports whether d has passed before ctx ended.
-func Sleep(ctx context.Context, d time.Duration) bool {
-	select {
-	case <-time.After(d):
-		return true
-	case <-ctx.Done():
-		return false
-	}
-}

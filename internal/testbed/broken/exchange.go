@@ -100,8 +100,8 @@ func blockBugs() []Bug {
 			Name: "wakeup-lost", Doc: "the block writer is not woken",
 			Edits: []Edit{{
 				"exchange/session.go",
-				"\tselect {\n\tcase x.saves <- struct{}{}:\n\tdefault:\n\t}\n",
-				"",
+				"\tnotify.Send(x.saves)\n",
+				"\t_ = notify.Send\n",
 			}},
 			Shows: "no answer|flush|blocks to store",
 		}),

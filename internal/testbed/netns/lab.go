@@ -8,6 +8,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/p2pnode/p2pnode/internal/base/notify"
 	"github.com/p2pnode/p2pnode/internal/testbed/netns/link"
 	"github.com/p2pnode/p2pnode/internal/testbed/process"
 	"github.com/p2pnode/p2pnode/testground/fabric"
@@ -150,10 +151,7 @@ func (l *Lab) read(host int, tun *os.File) {
 		after, has := l.net.Next()
 		l.mu.Unlock()
 		if has && (!had || after.Before(before)) {
-			select {
-			case l.poke <- struct{}{}:
-			default:
-			}
+			notify.Send(l.poke)
 		}
 	}
 }

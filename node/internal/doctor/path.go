@@ -9,6 +9,7 @@ import (
 	"github.com/libp2p/go-libp2p/core/peer"
 	ma "github.com/multiformats/go-multiaddr"
 
+	"github.com/p2pnode/p2pnode/internal/base/notify"
 	"github.com/p2pnode/p2pnode/node/internal/host/nat"
 	"github.com/p2pnode/p2pnode/node/internal/host/p2phost"
 )
@@ -84,10 +85,7 @@ func (d *Doctor) awaitDirect(ctx context.Context, p peer.ID) {
 	news := make(chan struct{}, 1)
 	watch := &network.NotifyBundle{ConnectedF: func(_ network.Network, c network.Conn) {
 		if c.RemotePeer() == p {
-			select {
-			case news <- struct{}{}:
-			default:
-			}
+			notify.Send(news)
 		}
 	}}
 	d.Host.Network().Notify(watch)

@@ -16,7 +16,8 @@ import (
 	"github.com/p2pnode/p2pnode/block"
 	"github.com/p2pnode/p2pnode/crdt/replica"
 	"github.com/p2pnode/p2pnode/exchange"
-	"github.com/p2pnode/p2pnode/internal/net/redial"
+	"github.com/p2pnode/p2pnode/internal/base/backoff"
+	"github.com/p2pnode/p2pnode/internal/base/notify"
 	"github.com/p2pnode/p2pnode/node/internal/access/labels"
 	"github.com/p2pnode/p2pnode/unixfs/codec"
 )
@@ -60,7 +61,7 @@ func (s *Set) NewSession(ctx context.Context, root cid.Cid) *Session {
 		s.spawn(context.Background(), func(life context.Context) {
 			defer release()
 			g.accompany(life, ctx.Done())
-			redial.Sleep(life, lateTime)
+			backoff.Sleep(life, lateTime)
 		})
 	})
 	return g
@@ -111,10 +112,7 @@ func (g *Session) ungreeted() (peers []peer.ID) {
 }
 
 func signal(c chan<- struct{}) {
-	select {
-	case c <- struct{}{}:
-	default:
-	}
+	notify.Send(c)
 }
 
 // FetchDAG has the attachment fetched as a swarm, from the next missing block on.
@@ -234,7 +232,7 @@ func (f finder) FindProviders(ctx context.Context, key cid.Cid) iter.Seq2[peer.A
 			}
 			return true
 		}
-		if !round() || !redial.Sleep(ctx, reachDelay) {
+		if !round() || !backoff.Sleep(ctx, reachDelay) {
 			return
 		}
 		// A sync dials the other members, and updates those that do not know this device as a member yet.

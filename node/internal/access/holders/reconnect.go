@@ -9,6 +9,7 @@ import (
 	"github.com/libp2p/go-libp2p/core/peer"
 
 	"github.com/p2pnode/p2pnode/exchange"
+	"github.com/p2pnode/p2pnode/internal/base/backoff"
 	"github.com/p2pnode/p2pnode/internal/net/dialerr"
 	"github.com/p2pnode/p2pnode/internal/net/redial"
 )
@@ -51,7 +52,7 @@ func (w *wait) reconnect(ctx context.Context, sources []peer.AddrInfo, blocks in
 		tasks.Go(func() { w.keepConnected(ctx, p) })
 	}
 	tasks.Go(func() {
-		for pause := watchInterval; redial.Sleep(ctx, pause); pause = w.searchPause() {
+		for pause := watchInterval; backoff.Sleep(ctx, pause); pause = w.searchPause() {
 			if w.waiting.Load() {
 				w.search(ctx)
 			}
@@ -86,7 +87,7 @@ func (w *wait) away(sources []peer.AddrInfo, progress exchange.Progress) bool {
 // keepConnected probes a source, redials it and proves the lane's ticket again, until ctx ends.
 func (w *wait) keepConnected(ctx context.Context, p peer.AddrInfo) {
 	host := w.h.net.Host
-	for ready := true; ctx.Err() == nil; redial.Sleep(ctx, redial.Pause) {
+	for ready := true; ctx.Err() == nil; backoff.Sleep(ctx, redial.Pause) {
 		redial.Probe(ctx, host, p.ID)
 		if !redial.Connected(host, p.ID) {
 			ready = false

@@ -4,6 +4,7 @@ import (
 	"context"
 	"time"
 
+	"github.com/p2pnode/p2pnode/internal/base/notify"
 	"github.com/p2pnode/p2pnode/node/internal/access/labels"
 )
 
@@ -45,12 +46,7 @@ type consultation struct {
 }
 
 func (c *consultation) ended() bool {
-	select {
-	case <-c.done:
-		return true
-	default:
-		return false
-	}
+	return notify.Closed(c.done)
 }
 
 // stillGood reports whether a ticket that a peer has proven is live, after asking the issuer if that is due.

@@ -14,6 +14,7 @@ import (
 	ds "github.com/ipfs/go-datastore"
 
 	"github.com/p2pnode/p2pnode/blockstore/disk"
+	"github.com/p2pnode/p2pnode/internal/base/notify"
 	"github.com/p2pnode/p2pnode/internal/net/ticket"
 	"github.com/p2pnode/p2pnode/node/internal/store/retain"
 )
@@ -173,10 +174,7 @@ func (s *Set) merge(ctx context.Context, x Share) (changed bool, err error) {
 		return false, err
 	}
 	if slices.ContainsFunc(x.Tickets, func(t Ticket) bool { return t.Expires.After(time.Now()) }) {
-		select {
-		case s.issued <- struct{}{}:
-		default:
-		}
+		notify.Send(s.issued)
 	}
 	return true, nil
 }

@@ -19,6 +19,7 @@ import (
 	"github.com/p2pnode/p2pnode/crdt/replica"
 	"github.com/p2pnode/p2pnode/crdt/wire"
 	"github.com/p2pnode/p2pnode/gossip"
+	"github.com/p2pnode/p2pnode/internal/base/notify"
 )
 
 const (
@@ -185,10 +186,7 @@ func (d *Documents) joinPublic(t *topic) error {
 		return err
 	}
 	t.public.Store(h)
-	select {
-	case d.wanted <- struct{}{}:
-	default:
-	}
+	notify.Send(d.wanted)
 	return nil
 }
 

@@ -27,6 +27,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/p2pnode/p2pnode/dht"
+	"github.com/p2pnode/p2pnode/internal/base/notify"
 	"github.com/p2pnode/p2pnode/internal/net/conntrim"
 	"github.com/p2pnode/p2pnode/node/internal/host/nat"
 )
@@ -111,10 +112,7 @@ func dhtStore(state ds.Batching) ds.Batching {
 // Review applies a change of the tickets. If one needs the public side, the border is open when Review returns.
 func (s *Side) Review() {
 	s.review()
-	select {
-	case s.wake <- struct{}{}:
-	default:
-	}
+	notify.Send(s.wake)
 }
 
 // Meet turns the public side on for a received ticket. Its issuer and relays become outsiders, unless they are known

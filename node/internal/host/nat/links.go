@@ -15,6 +15,8 @@ import (
 	"github.com/libp2p/go-libp2p/p2p/protocol/ping"
 	ma "github.com/multiformats/go-multiaddr"
 	"github.com/multiformats/go-multistream"
+
+	"github.com/p2pnode/p2pnode/internal/base/backoff"
 )
 
 const (
@@ -88,10 +90,10 @@ func checkRelay(ctx context.Context, n network.Network, c network.Conn) {
 	if slices.ContainsFunc(c.GetStreams(), isCircuit) {
 		patience = busyPingTime
 	}
-	for wait := pingTime; sleep(ctx, wait) && pathIsDown(ctx, n, c); wait = redialPauseMin {
+	for wait := pingTime; backoff.Sleep(ctx, wait) && pathIsDown(ctx, n, c); wait = redialPauseMin {
 		patience = pingTime // an outage explains the silence, not a queue
 	}
-	if sleep(ctx, patience) {
+	if backoff.Sleep(ctx, patience) {
 		_ = c.Close()
 	}
 }
@@ -136,14 +138,4 @@ func sideDial(ctx context.Context, n network.Network, p peer.ID, at ma.Multiaddr
 	ctx, cancel := context.WithTimeout(ctx, sideDialTime)
 	defer cancel()
 	return t.Dial(ctx, at, p)
-}
-
-// sleep waits, and reports whether ctx has lasted.
-func sleep(ctx context.Context, d time.Duration) bool {
-	select {
-	case <-time.After(d):
-		return ctx.Err() == nil
-	case <-ctx.Done():
-		return false
-	}
 }

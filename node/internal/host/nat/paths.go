@@ -11,6 +11,7 @@ import (
 	"github.com/libp2p/go-libp2p/core/protocol"
 	ma "github.com/multiformats/go-multiaddr"
 
+	"github.com/p2pnode/p2pnode/internal/base/backoff"
 	"github.com/p2pnode/p2pnode/internal/net/maddr"
 )
 
@@ -124,7 +125,7 @@ func (p *Paths) leave(ctx context.Context, c network.Conn) {
 			}
 		}
 		busy = len(c.GetStreams()) > 0
-		if !sleep(ctx, drainTime) {
+		if !backoff.Sleep(ctx, drainTime) {
 			break
 		}
 		busy = busy || len(c.GetStreams()) > 0

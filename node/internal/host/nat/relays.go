@@ -10,6 +10,7 @@ import (
 	"github.com/libp2p/go-libp2p/p2p/net/swarm"
 	ma "github.com/multiformats/go-multiaddr"
 
+	"github.com/p2pnode/p2pnode/internal/base/notify"
 	"github.com/p2pnode/p2pnode/internal/net/maddr"
 	"github.com/p2pnode/p2pnode/node/internal/host/nat/portmap"
 )
@@ -123,8 +124,5 @@ func (r *Relays) update(change func(roster)) {
 }
 
 func (r *Relays) nudge() {
-	select {
-	case r.wake <- struct{}{}:
-	default:
-	}
+	notify.Send(r.wake)
 }

@@ -13,6 +13,7 @@ import (
 	"github.com/libp2p/go-libp2p/p2p/net/swarm"
 	ma "github.com/multiformats/go-multiaddr"
 
+	"github.com/p2pnode/p2pnode/internal/base/backoff"
 	"github.com/p2pnode/p2pnode/internal/net/redial"
 	"github.com/p2pnode/p2pnode/node/internal/host/nat"
 )
@@ -66,7 +67,7 @@ func Connect(ctx context.Context, h host.Host, ai peer.AddrInfo) error {
 
 // pause waits about connectPause, and reports whether ctx has lasted.
 func pause(ctx context.Context) bool {
-	return redial.Sleep(ctx, connectPause/2+rand.N(connectPause))
+	return backoff.Sleep(ctx, connectPause/2+rand.N(connectPause))
 }
 
 // ParseAddr reads a multiaddr with /p2p/ID. The error is ErrAddress.

@@ -19,6 +19,8 @@ import (
 
 	"github.com/ipfs/go-datastore"
 	"github.com/libp2p/go-libp2p/core/peer"
+
+	"github.com/p2pnode/p2pnode/internal/base/notify"
 )
 
 // BanScore is the score at which a peer is banned.
@@ -263,10 +265,7 @@ func (b *Book) HangUp(p peer.ID) {
 // sendAway has Run see a peer off. mu is held.
 func (b *Book) sendAway(p peer.ID) {
 	b.leaving[p] = struct{}{}
-	select {
-	case b.news <- struct{}{}:
-	default:
-	}
+	notify.Send(b.news)
 }
 
 // takeLeaving returns who is to be sent away.

@@ -8,6 +8,8 @@ import (
 
 	"github.com/libp2p/go-libp2p/core/network"
 	"github.com/libp2p/go-libp2p/core/peer"
+
+	"github.com/p2pnode/p2pnode/internal/base/notify"
 )
 
 const (
@@ -43,10 +45,7 @@ func (v *Visits) Run(ctx context.Context, n network.Network, punchFailed func(pe
 		if s := c.Stat(); !s.Limited {
 			v.forget(c.RemotePeer())
 		} else if s.Direction == network.DirInbound && v.add(c.RemotePeer()) {
-			select {
-			case arrived <- struct{}{}:
-			default:
-			}
+			notify.Send(arrived)
 		}
 	}}
 	n.Notify(watch)

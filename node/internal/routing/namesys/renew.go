@@ -13,6 +13,8 @@ import (
 
 	"github.com/libp2p/go-libp2p/core/crypto"
 	"github.com/libp2p/go-libp2p/core/peer"
+
+	"github.com/p2pnode/p2pnode/internal/base/notify"
 )
 
 const (
@@ -168,10 +170,7 @@ func (s *schedule) notAfter(id peer.ID, at time.Time) {
 	if old, ok := s.due[id]; !ok || at.Before(old) {
 		s.due[id] = at
 	}
-	select {
-	case s.changed <- struct{}{}:
-	default:
-	}
+	notify.Send(s.changed)
 }
 
 // take waits for names that are due, and removes them. It returns nil when ctx ends.

@@ -6,6 +6,8 @@ import (
 	"sync"
 
 	"github.com/libp2p/go-libp2p/core/peer"
+
+	"github.com/p2pnode/p2pnode/internal/base/notify"
 )
 
 const (
@@ -45,10 +47,7 @@ func (q *queue) put(m Message) {
 	m.Dropped = q.dropped
 	q.messages = append(q.messages, m)
 	q.size, q.dropped = q.size+len(m.Data)+messageCost, 0
-	select {
-	case q.filled <- struct{}{}:
-	default:
-	}
+	notify.Send(q.filled)
 }
 
 // take waits for the next message. Its only error is the context's.

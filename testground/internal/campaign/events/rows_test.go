@@ -22,7 +22,7 @@ import (
 	"github.com/p2pnode/p2pnode/crdt/commit"
 	"github.com/p2pnode/p2pnode/crdt/replica"
 	"github.com/p2pnode/p2pnode/dht"
-	"github.com/p2pnode/p2pnode/internal/net/redial"
+	"github.com/p2pnode/p2pnode/internal/base/backoff"
 	"github.com/p2pnode/p2pnode/node"
 	"github.com/p2pnode/p2pnode/unixfs"
 	"github.com/p2pnode/p2pnode/unixfs/build"
@@ -137,7 +137,7 @@ func provide(w *world) request {
 					return err
 				}
 			}
-			if !redial.Sleep(ctx, time.Second/2) {
+			if !backoff.Sleep(ctx, time.Second/2) {
 				return fmt.Errorf("no provider; the client has %+v", client.Stats().DHT)
 			}
 		}
@@ -243,7 +243,7 @@ func confirmCopy(w *world) request {
 			brief, cancel := context.WithTimeout(ctx, 3*time.Second)
 			_ = w.client.ConfirmAttachments(brief, id)
 			cancel()
-			if status, err := w.client.Attachments(ctx, id); err != nil || status.Copied[blob.Root] || !redial.Sleep(ctx, latency) {
+			if status, err := w.client.Attachments(ctx, id); err != nil || status.Copied[blob.Root] || !backoff.Sleep(ctx, latency) {
 				return errors.Join(err, ctx.Err())
 			}
 		}

@@ -15,7 +15,7 @@ import (
 	"go.uber.org/fx"
 
 	"github.com/p2pnode/p2pnode/crdt/replica"
-	"github.com/p2pnode/p2pnode/internal/net/redial"
+	"github.com/p2pnode/p2pnode/internal/base/backoff"
 	"github.com/p2pnode/p2pnode/node"
 )
 
@@ -44,7 +44,7 @@ func errOf[T any](_ T, err error) error { return err }
 // until polls a condition.
 func until(ctx context.Context, what string, ok func() bool) error {
 	for !ok() {
-		if !redial.Sleep(ctx, latency/2) {
+		if !backoff.Sleep(ctx, latency/2) {
 			return errors.New("no " + what)
 		}
 	}

@@ -20,6 +20,8 @@ import (
 
 	ma "github.com/multiformats/go-multiaddr"
 	manet "github.com/multiformats/go-multiaddr/net"
+
+	"github.com/p2pnode/p2pnode/internal/base/notify"
 )
 
 // Reasons for the lack of a mapping.
@@ -92,10 +94,7 @@ func (m *Mapper) Start() {
 		m.running.Go(func() { m.run(ctx) })
 		return
 	}
-	select {
-	case m.again <- struct{}{}:
-	default:
-	}
+	notify.Send(m.again)
 }
 
 // Started reports whether Start has been called.
