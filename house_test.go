@@ -14,160 +14,41 @@ import (
 
 const module = "github.com/p2pnode/p2pnode/"
 
-// arrows lists, for each package, the packages of this module it may import.
-// Floors are set apart by blank lines; an arrow never points up or sideways,
-// but a folder may import its own children.
-var arrows = map[string][]string{
-	"internal/base/ctxio":              {},
-	"internal/base/diff":               {},
-	"internal/base/errno":              {},
-	"internal/fsio/infile":             {"directio"},
-	"internal/fsio/textfile":           {},
-	"cmd/p2pnode/internal/scan/ignore": {"internal/fsio/textfile"},
-	"internal/base/lifetime":           {},
-	"internal/base/quantity":           {},
-	"internal/base/ranked":             {},
-	"internal/base/docitem":            {},
-	"internal/base/terminal":           {},
-	"control/internal/fdpass":          {},
-	"block/internal/lanes":             {},
-
-	"block":                           {"block/internal/lanes"},
-	"directio":                        {},
-	"internal/fsio/outfile":           {"directio", "internal/base/errno"},
-	"blockstore/disk/volume":          {},
-	"exchange/alarm":                  {},
-	"exchange/flow":                   {},
-	"exchange/frame":                  {"block"},
-	"internal/base/bitrate":           {"internal/base/quantity"},
-	"internal/base/suggest":           {},
-	"internal/net/dialerr":            {"internal/base/errno"},
-	"internal/net/redial":             {"internal/net/dialerr"},
-	"internal/net/handshake":          {},
-	"gossip/internal/discovery":       {},
-	"node/internal/host/nat/portmap":  {},
-	"node/internal/host/nat":          {"node/internal/host/nat/portmap"},
-	"node/internal/host/peerscore":    {},
-	"internal/net/ticket":             {},
-	"node/internal/host/proxyws":      {},
-	"node/internal/host/relayservice": {},
-
-	"internal/content/car":      {"block"},
-	"dht/keyspace":              {},
-	"dht/prompt":                {},
-	"unixfs":                    {"block", "unixfs/codec", "unixfs/shard"},
-	"unixfs/codec":              {"block"},
-	"unixfs/shard":              {"block"},
-	"blockstore":                {"block"},
-	"blockstore/disk/badgerdb":  {"blockstore/disk/volume"},
-	"blockstore/disk/segment":   {"internal/content/car", "block", "directio", "blockstore/disk/volume"},
-	"exchange/wire":             {"block"},
-	"exchange/swap":             {"block", "exchange/alarm", "exchange/flow", "exchange/internal/upload", "exchange/internal/source", "exchange/internal/machine"},
-	"exchange/skeleton":         {},
-	"exchange/internal/upload":  {"exchange/alarm", "exchange/flow"},
-	"exchange/internal/script":  {},
-	"exchange/internal/machine": {},
-	"exchange/internal/source":  {"exchange/alarm", "exchange/flow"},
-	"exchange/swarm":            {"block", "exchange/alarm", "exchange/flow", "exchange/frame", "exchange/internal/upload", "exchange/internal/source", "exchange/internal/machine"},
-	"crdt/causal":               {},
-	"crdt/internal/batch":       {},
-	"crdt/commit":               {"block", "crdt/internal/batch", "crdt/pack"},
-	"crdt/rope":                 {},
-	"crdt/pack":                 {},
-	"crdt/internal/horizon":     {"crdt/causal", "crdt/commit"},
-	"crdt/internal/authority":   {"block", "crdt/commit"},
-	"crdt/internal/seal":        {"crdt/commit"},
-	"crdt/sequence":             {"crdt/causal", "crdt/pack"},
-
-	"internal/transfer/extract":        {"block", "blockstore/disk/volume", "internal/transfer/assemble", "internal/base/errno", "internal/fsio/infile", "internal/fsio/outfile", "unixfs", "unixfs/codec"},
-	"unixfs/build":                     {"block", "unixfs", "unixfs/codec", "unixfs/shard"},
-	"crdt":                             {"block", "crdt/causal", "crdt/commit", "crdt/internal/authority", "crdt/internal/horizon", "crdt/internal/seal", "crdt/pack", "crdt/rope", "crdt/sequence", "internal/base/diff", "internal/base/docitem"},
-	"crdt/crdttest":                    {"block", "crdt", "crdt/commit"},
-	"crdt/archive":                     {"internal/content/car", "block", "crdt", "crdt/commit"},
-	"crdt/internal/store":              {"block", "crdt", "crdt/commit"},
-	"crdt/internal/keep":               {"block", "crdt/commit", "crdt/internal/authority", "crdt/pack"},
-	"crdt/internal/mesh":               {"crdt/commit", "crdt/wire"},
-	"crdt/reconcile":                   {"crdt/commit"},
-	"crdt/wire":                        {"block", "crdt", "crdt/commit", "crdt/reconcile"},
-	"blockstore/storetest":             {"block", "blockstore"},
-	"blockstore/disk/index":            {"blockstore/disk/badgerdb"},
-	"blockstore/disk":                  {"internal/content/car", "block", "blockstore", "blockstore/disk/index", "blockstore/disk/segment", "blockstore/disk/volume"},
-	"dht/internal/addrbook":            {"dht/keyspace"},
-	"dht":                              {"dht/internal/addrbook", "dht/keyspace", "dht/prompt"},
-	"exchange":                         {"block", "blockstore", "exchange/flow", "exchange/frame", "exchange/internal/upload", "exchange/skeleton", "exchange/swap", "exchange/swarm", "exchange/wire", "internal/net/dialerr", "internal/net/redial"},
-	"internal/doc/docvalue":            {"crdt", "crdt/commit", "internal/base/diff", "internal/base/docitem", "internal/base/ranked"},
-	"crdt/internal/presence":           {"crdt/commit", "crdt/wire"},
-	"internal/base/logs":               {},
-	"internal/transfer/inplace":        {"block", "blockstore", "directio", "internal/fsio/infile", "unixfs/codec"},
-	"internal/transfer/assemble":       {"block", "blockstore", "exchange", "node/internal/store/download", "internal/base/errno", "internal/transfer/inplace", "internal/base/lifetime", "internal/fsio/outfile", "unixfs", "unixfs/codec"},
-	"cmd/p2pnode/internal/daemon/otlp": {},
-	"internal/base/tracing":            {},
-	"gossip":                           {"gossip/internal/discovery", "internal/base/lifetime"},
-	"crdt/replica":                     {"block", "crdt", "crdt/archive", "crdt/commit", "crdt/internal/authority", "crdt/internal/keep", "crdt/internal/mesh", "crdt/internal/presence", "crdt/internal/store", "crdt/reconcile", "crdt/wire", "internal/net/dialerr", "internal/base/ctxio", "internal/base/lifetime", "internal/net/redial", "internal/net/ticket"},
-	"crdt/datastore":                   {"crdt", "crdt/commit", "crdt/replica"}, // above it, and no part of a node
-
-	"internal/doc/mirror":                 {"crdt", "crdt/commit", "crdt/replica", "internal/doc/docvalue"},
-	"internal/doc/mirrorcache":            {"crdt/commit", "crdt/replica", "internal/doc/mirror"},
-	"node/internal/store/retain":          {"block", "blockstore", "blockstore/disk", "internal/transfer/inplace", "unixfs/codec"},
-	"node/internal/store/repo":            {"blockstore/disk/badgerdb", "blockstore/disk/volume", "internal/base/errno", "internal/fsio/outfile"},
-	"node/internal/store/pin":             {"node/internal/store/retain"},
-	"node/internal/store/download":        {"internal/base/lifetime", "node/internal/store/retain"},
-	"node/internal/access/labels":         {"block", "blockstore", "node/internal/store/retain", "unixfs/codec"},
-	"node/internal/access/share":          {"blockstore/disk", "node/internal/store/retain", "internal/net/ticket"},
-	"node/internal/host/ticketaddr":       {"internal/net/dialerr", "node/internal/host/nat", "internal/net/ticket"},
-	"node/internal/access/holders":        {"block", "blockstore", "exchange", "node/internal/access/labels", "internal/net/dialerr", "internal/base/lifetime", "internal/net/redial", "node/internal/store/retain", "node/internal/access/share", "internal/net/ticket", "unixfs/codec"},
-	"node/internal/host/internet":         {"crdt/commit", "crdt/replica", "crdt/wire", "dht", "gossip", "node/internal/host/nat", "internal/net/redial"},
-	"node/internal/backup":                {"block", "blockstore/disk", "blockstore/disk/badgerdb", "blockstore/disk/segment", "blockstore/disk/volume", "crdt/replica", "node/internal/access/labels", "internal/content/car", "internal/base/ctxio", "internal/transfer/inplace", "node/internal/routing/namesys", "internal/fsio/outfile", "node/internal/store/pin", "node/internal/store/repo", "node/internal/store/retain", "unixfs/codec"},
-	"node/internal/host/p2phost":          {"crdt/replica", "dht", "exchange", "node/internal/host/relayservice", "internal/net/dialerr", "internal/base/errno", "internal/net/handshake", "node/internal/host/proxyws", "node/internal/host/nat", "internal/net/redial", "node/internal/host/peerscore"},
-	"node/internal/doctor":                {"block", "blockstore/disk", "dht", "exchange", "internal/net/dialerr", "node/internal/store/download", "internal/transfer/inplace", "node/internal/host/p2phost", "node/internal/host/nat", "node/internal/store/retain", "node/internal/host/ticketaddr", "node/internal/host/peerscore", "internal/net/ticket", "unixfs"},
-	"node/internal/access/attach":         {"block", "crdt/commit", "crdt/replica", "exchange", "node/internal/access/labels", "internal/base/lifetime", "internal/net/redial", "node/internal/store/retain", "unixfs", "unixfs/codec"},
-	"node/internal/access/attach/agefile": {"crdt/commit"},
-	"node/internal/routing/namesys":       {"internal/fsio/textfile"},
-	"node/internal/store/mfsroot":         {"node/internal/store/retain"},
-	"exchange/exchangetest":               {"block", "exchange/flow", "exchange/frame", "exchange/internal/upload", "exchange/swap", "exchange/swarm"},
-	"kubo/internal/fsrepo":                {"block", "internal/base/errno", "internal/fsio/textfile"},
-	"node/internal/routing/delegated":     {"block"},
-	"internal/content/denylist":           {"internal/fsio/textfile"},
-	"node/internal/store/published":       {"block", "internal/base/lifetime", "node/internal/store/retain", "unixfs/codec"},
-	"node/internal/routing/pubsub":        {"gossip"},
-	"cmd/p2pnode/internal/scan":           {"block", "internal/base/ctxio", "cmd/p2pnode/internal/scan/ignore", "internal/fsio/infile", "internal/fsio/outfile", "node/internal/store/repo", "unixfs/build"},
-
-	"node": {"block", "blockstore", "blockstore/disk", "crdt/commit", "crdt/replica", "dht", "exchange", "gossip", "node/internal/access/labels", "internal/transfer/assemble", "node/internal/access/attach", "node/internal/access/attach/agefile", "node/internal/backup", "internal/content/car", "node/internal/host/relayservice", "internal/net/dialerr", "internal/base/ctxio", "node/internal/routing/delegated", "internal/content/denylist", "node/internal/doctor", "node/internal/store/download", "internal/base/errno", "internal/net/handshake", "node/internal/access/holders", "internal/transfer/inplace", "node/internal/host/internet", "internal/base/lifetime", "internal/base/logs", "node/internal/store/mfsroot", "node/internal/routing/namesys", "node/internal/host/p2phost", "node/internal/store/pin", "node/internal/store/published", "node/internal/host/nat", "internal/net/redial", "node/internal/store/repo", "node/internal/store/retain", "node/internal/host/ticketaddr", "node/internal/access/share", "node/internal/host/peerscore", "internal/net/ticket", "node/internal/routing/pubsub", "internal/base/tracing", "unixfs", "unixfs/build", "unixfs/codec"},
-
-	"crdt/app":                               {"crdt", "crdt/commit", "crdt/replica", "internal/doc/docvalue", "internal/base/lifetime", "internal/doc/mirror", "node"},
-	"gateway":                                {"block", "internal/content/car", "internal/base/errno", "internal/fsio/textfile", "unixfs", "unixfs/codec"},
-	"cmd/p2pnode/internal/daemon/metrics":    {"node", "blockstore/disk", "crdt/replica", "dht", "exchange", "gossip"},
-	"control":                                {"block", "blockstore/disk", "blockstore/disk/badgerdb", "crdt", "crdt/archive", "crdt/commit", "crdt/replica", "dht", "exchange", "gossip", "internal/transfer/assemble", "internal/base/ctxio", "internal/doc/docvalue", "internal/base/errno", "control/internal/fdpass", "internal/fsio/infile", "internal/transfer/inplace", "internal/doc/mirror", "internal/doc/mirrorcache", "internal/fsio/outfile", "internal/net/redial", "node/internal/store/repo", "node/internal/store/retain", "internal/base/terminal", "internal/net/ticket", "internal/base/tracing", "node", "unixfs", "unixfs/build", "unixfs/codec"}, // names the errors of all
-	"kubo/internal/rpc":                      {"block", "exchange", "internal/content/car", "kubo/internal/mfs", "internal/base/quantity", "node", "unixfs", "unixfs/build", "unixfs/codec"},
-	"kubo/internal/mfs":                      {"block", "internal/base/ranked", "node/internal/store/retain", "node", "unixfs", "unixfs/codec", "unixfs/shard"},
-	"internal/kuboimport":                    {"block", "blockstore/disk", "internal/content/denylist", "kubo/internal/fsrepo", "kubo/internal/rpc", "kubo/internal/mfs", "internal/fsio/outfile", "node", "unixfs", "unixfs/build", "unixfs/codec"},
-	"cmd/p2pnode/internal/daemon/routingapi": {"node", "unixfs"},
-	"cmd/p2pnode/internal/daemon/ui":         {"control", "crdt", "crdt/replica", "internal/base/diff", "internal/doc/docvalue", "internal/transfer/extract", "internal/doc/mirror", "internal/doc/mirrorcache", "internal/net/redial", "cmd/p2pnode/internal/scan", "internal/net/ticket", "node", "unixfs"},
-	"cmd/p2pnode/internal/daemon/config":     {"gateway", "internal/base/bitrate", "node/internal/routing/delegated", "kubo/internal/rpc", "internal/fsio/outfile", "internal/base/quantity", "internal/base/suggest", "internal/fsio/textfile", "node", "unixfs/build"},
-	"cmd/p2pnode":                            {"block", "control", "crdt/replica", "dht", "gateway", "cmd/p2pnode/internal/daemon/config", "cmd/p2pnode/internal/daemon/metrics", "internal/transfer/assemble", "internal/base/bitrate", "node/internal/routing/delegated", "internal/base/errno", "internal/transfer/extract", "cmd/p2pnode/internal/scan/ignore", "internal/fsio/infile", "internal/kuboimport", "kubo/internal/fsrepo", "kubo/internal/rpc", "internal/base/logs", "node/internal/routing/namesys", "cmd/p2pnode/internal/daemon/otlp", "internal/fsio/outfile", "internal/base/quantity", "internal/net/redial", "node/internal/store/repo", "node/internal/host/ticketaddr", "cmd/p2pnode/internal/daemon/routingapi", "cmd/p2pnode/internal/scan", "internal/base/suggest", "internal/base/terminal", "internal/fsio/textfile", "internal/net/ticket", "internal/base/tracing", "cmd/p2pnode/internal/daemon/ui", "node", "unixfs"},
-
-	"examples/board":     {"crdt/app"},
-	"examples/actors":    {"crdt/app"},
-	"examples/kv":        {"crdt/app"},
-	"examples/notes":     {"crdt/app"},
-	"examples/saga":      {"crdt/app"},
-	"examples/bank":      {"node", "crdt", "crdt/commit", "crdt/replica"},
-	"examples/cqrs":      {"node", "crdt", "crdt/commit", "crdt/replica"},
-	"examples/wordcount": {"node", "crdt", "crdt/commit", "crdt/replica", "unixfs"},
+// layers orders the folders: a package imports only from its own folder and from earlier layers. Within a folder the
+// compiler decides, by its rule for internal.
+var layers = [][]string{
+	{"block", "directio", "internal/base", "testground/fabric"},
+	{"unixfs", "internal/fsio", "internal/net", "internal/testbed"},
+	{"internal/content"},
+	{"blockstore"},
+	{"exchange", "dht", "gossip", "crdt"},
+	{"internal/doc", "internal/transfer"},
+	{"internal/adapter"},
+	{"node"},
+	{"gateway", "control", "kubo", "crdt/app"},
+	{"cmd", "examples", "deploy", "testground"},
 }
 
-// open packages may import everything below them.
-var open = []string{"testground", "internal/testbed"}
+// prohibitions forbid imports that the layers would allow.
+var prohibitions = []struct{ from, to, why string }{
+	{"gateway", "node", "the gateway serves any source of blocks"},
+	{"examples", "internal", "users copy the examples"},
+	{"node/internal/store", "node/internal/access", "the store keeps blocks without knowing their readers"},
+	{"node/internal/store", "node/internal/host", "the store works offline"},
+	{"node/internal/host", "node/internal/store", "the host moves bytes and keeps none"},
+}
 
-// doors lists the packages through which a heavy dependency enters. A path that
-// ends in "$" stands for that package alone, any other for all below it too.
-var doors = map[string][]string{
+// testSupport may use any dependency, and no product code imports it.
+var testSupport = []string{"testground", "internal/testbed"}
+
+// wrappers lists the folders through which a heavy dependency enters.
+var wrappers = map[string][]string{
 	"filippo.io/age":                      {"node/internal/access/attach/agefile"},
 	"filippo.io/edwards25519":             {"crdt/internal/batch"},
 	"github.com/minio/sha256-simd":        {"block/internal/lanes"},
-	"github.com/ipfs/boxo":                {"gateway", "kubo/internal/mfs", "node/internal/routing/namesys", "kubo/internal/rpc", "cmd/p2pnode/internal/daemon/routingapi"},
+	"github.com/ipfs/boxo":                {"gateway", "node/internal/routing/namesys", "kubo", "cmd/p2pnode/internal/daemon/routingapi"},
 	"github.com/dgraph-io/badger":         {"blockstore/disk/badgerdb", "blockstore/disk/index", "node/internal/store/repo"},
-	"github.com/libp2p/go-libp2p$":        {"node/internal/host/p2phost", "node"}, // libp2p.New, and the type of its options
+	"github.com/libp2p/go-libp2p$":        {"node/internal/host/p2phost", "node$"}, // libp2p.New, and the type of its options
 	"github.com/libp2p/go-libp2p-kad-dht": {"dht"},
 	"github.com/libp2p/go-libp2p-pubsub":  {"gossip"},
 	"github.com/ipld/go-car":              {}, // the oracle of internal/content/car
@@ -176,7 +57,7 @@ var doors = map[string][]string{
 	"github.com/huin/goupnp":              {"node/internal/host/nat/portmap"},
 	"github.com/jackpal/go-nat-pmp":       {"node/internal/host/nat/portmap"},
 	"github.com/syndtr/goleveldb":         {"kubo/internal/fsrepo"},
-	"github.com/spf13/cobra":              {"cmd/p2pnode"},
+	"github.com/spf13/cobra":              {"cmd/p2pnode/internal/cli", "cmd/p2pnode"},
 }
 
 // pure packages hold protocol logic: they start no goroutine and read no clock,
@@ -190,11 +71,12 @@ var (
 const (
 	functionLinesMax = 70
 	fileLinesMax     = 400 // of tests too
+	packageLinesMax  = 12_000
 )
 
 func TestHouse(t *testing.T) {
 	docs := make(map[string][]string) // folder -> files with a package comment
-	seen := make(map[string]bool)
+	size := make(map[string]int)      // folder -> lines without tests
 	err := filepath.WalkDir(".", func(path string, d fs.DirEntry, err error) error {
 		if err != nil {
 			return err
@@ -209,7 +91,8 @@ func TestHouse(t *testing.T) {
 		if err != nil {
 			return err
 		}
-		if lines := strings.Count(string(text), "\n"); lines > fileLinesMax {
+		lines := strings.Count(string(text), "\n")
+		if lines > fileLinesMax {
 			t.Errorf("%s has %d lines; the limit is %d", path, lines, fileLinesMax)
 		}
 		if strings.HasSuffix(path, "_test.go") {
@@ -221,7 +104,7 @@ func TestHouse(t *testing.T) {
 		if err != nil {
 			return err
 		}
-		seen[pkg] = true
+		size[pkg] += lines
 		if f.Doc != nil {
 			docs[pkg] = append(docs[pkg], path)
 		}
@@ -234,14 +117,17 @@ func TestHouse(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	for pkg := range seen {
+	for pkg, lines := range size {
+		if lines > packageLinesMax {
+			t.Errorf("%s has %d lines; the limit is %d", pkg, lines, packageLinesMax)
+		}
 		if len(docs[pkg]) != 1 {
 			t.Errorf("%s: %d files have a package comment, want one: %v", pkg, len(docs[pkg]), docs[pkg])
 		}
 	}
-	for pkg := range arrows {
-		if !seen[pkg] {
-			t.Errorf("%s: on the plan, but not there", pkg)
+	for _, pkg := range noClock {
+		if size[pkg] == 0 {
+			t.Errorf("%s: listed as pure, but not there", pkg)
 		}
 	}
 }
@@ -260,24 +146,49 @@ func skip(dir string) error {
 	return nil
 }
 
+// within reports whether a package is one of the paths or lies below one. A final "$" excludes those below.
+func within(pkg string, paths ...string) bool {
+	return slices.ContainsFunc(paths, func(p string) bool { return pkg == strings.TrimSuffix(p, "$") || strings.HasPrefix(pkg, p+"/") })
+}
+
+// folderOf returns the innermost folder of layers that holds a package, and its layer.
+func folderOf(pkg string) (folder string, layer int) {
+	for i, folders := range layers {
+		for _, f := range folders {
+			if within(pkg, f) && len(f) > len(folder) {
+				folder, layer = f, i
+			}
+		}
+	}
+	return folder, layer
+}
+
 func checkImports(t *testing.T, path, pkg string, f *ast.File) {
 	t.Helper()
-	allowed, planned := arrows[pkg]
-	free := slices.ContainsFunc(open, func(p string) bool { return pkg == p || strings.HasPrefix(pkg, p+"/") })
-	if !planned && !free {
-		t.Errorf("%s: package %s is not on the plan", path, pkg)
-		return
+	folder, layer := folderOf(pkg)
+	if folder == "" {
+		t.Errorf("%s: its folder is in no layer", path)
 	}
+	product := !within(pkg, testSupport...)
 	for _, im := range f.Imports {
-		p := strings.Trim(im.Path.Value, `"`)
-		if to, ok := strings.CutPrefix(p, module); ok && !free && !slices.Contains(allowed, to) {
-			t.Errorf("%s: no arrow from %s to %s", path, pkg, to)
-		}
-		for dep, through := range doors {
-			name, exact := strings.CutSuffix(dep, "$")
-			enters := p == name || !exact && strings.HasPrefix(p, name+"/")
-			if enters && !free && !slices.Contains(through, pkg) {
+		to, ours := strings.CutPrefix(strings.Trim(im.Path.Value, `"`), module)
+		for dep, through := range wrappers {
+			if product && within(to, dep) && !within(pkg, through...) {
 				t.Errorf("%s: %s enters only through %v", path, dep, through)
+			}
+		}
+		if !ours {
+			continue
+		}
+		if toFolder, toLayer := folderOf(to); toFolder != folder && toLayer >= layer {
+			t.Errorf("%s imports %s, which is in no earlier layer", path, to)
+		}
+		if product && within(to, testSupport...) {
+			t.Errorf("%s imports %s, which is for tests", path, to)
+		}
+		for _, p := range prohibitions {
+			if within(pkg, p.from) && within(to, p.to) {
+				t.Errorf("%s imports %s, but %s", path, to, p.why)
 			}
 		}
 	}
