@@ -1,13 +1,14 @@
 package kubo
 
 import (
+	"cmp"
 	"context"
 	"errors"
-	"slices"
 
 	"github.com/ipfs/go-cid"
 
 	"github.com/p2pnode/p2pnode/block"
+	"github.com/p2pnode/p2pnode/internal/content/dag"
 	"github.com/p2pnode/p2pnode/kubo/internal/fsrepo"
 	"github.com/p2pnode/p2pnode/unixfs/codec"
 )
@@ -25,33 +26,27 @@ type gaps struct {
 // Any other error of get ends it.
 func walk(ctx context.Context, get func(context.Context, cid.Cid) (block.Block, error), pin fsrepo.Pin, whole map[cid.Cid]bool) (found gaps, _ error) {
 	var visited []cid.Cid
-	for stack := []cid.Cid{pin.Cid}; len(stack) > 0 && ctx.Err() == nil; {
-		c := stack[len(stack)-1]
-		if stack = stack[:len(stack)-1]; whole[c] || !c.Defined() {
-			continue
+	err := dag.DepthFirst(ctx, codec.Link{Cid: pin.Cid}, func(l codec.Link) (links []codec.Link, _ error) {
+		if whole[l.Cid] || !l.Cid.Defined() {
+			return nil, nil
 		}
-		whole[c], visited = true, append(visited, c)
-		b, err := get(ctx, c)
+		whole[l.Cid], visited = true, append(visited, l.Cid)
+		b, err := get(ctx, l.Cid)
 		if err != nil && !errors.As(err, new(*gap)) {
-			return found, err
+			return nil, err
 		}
-		var links []codec.Link
 		if err == nil && !pin.Direct {
 			links, err = codec.Links(b)
 		}
 		if err != nil {
-			if found.count++; found.first == nil {
-				found.first = err
-			}
+			found = gaps{found.count + 1, cmp.Or(found.first, err)}
 		}
-		for _, l := range slices.Backward(links) { // files are stored from their start
-			stack = append(stack, l.Cid)
-		}
-	}
+		return links, nil
+	})
 	if found.count > 0 || pin.Direct {
 		for _, c := range visited {
 			delete(whole, c)
 		}
 	}
-	return found, ctx.Err()
+	return found, cmp.Or(err, ctx.Err())
 }

@@ -6,14 +6,13 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"slices"
 
 	"github.com/ipfs/go-cid"
 
 	"github.com/p2pnode/p2pnode/block"
 	"github.com/p2pnode/p2pnode/internal/base/ctxio"
 	"github.com/p2pnode/p2pnode/internal/content/car"
-	"github.com/p2pnode/p2pnode/node/internal/store/retain"
+	walker "github.com/p2pnode/p2pnode/internal/content/dag"
 	"github.com/p2pnode/p2pnode/unixfs"
 	"github.com/p2pnode/p2pnode/unixfs/codec"
 )
@@ -54,36 +53,24 @@ func (n *Node) ExportCAR(ctx context.Context, path unixfs.Path, w io.Writer) (er
 // not in the store is fetched together with all that is below it, in parallel,
 // before the visit goes on.
 func (n *Node) eachBlock(ctx context.Context, s *Session, root cid.Cid, visit func(block.Block) error) error {
-	seen := make(retain.Marks)
-	stack := []cid.Cid{root}
-	for len(stack) > 0 {
-		c := stack[len(stack)-1]
-		stack = stack[:len(stack)-1]
-		if !seen.Visit(c) {
-			continue
+	var seen walker.Set
+	return walker.DepthFirst(ctx, codec.Link{Cid: root}, func(l codec.Link) ([]codec.Link, error) {
+		if !seen.Visit(l.Cid) {
+			return nil, nil
 		}
-		b, err := n.Local().Get(ctx, c)
+		b, err := n.Local().Get(ctx, l.Cid)
 		if errors.Is(err, block.ErrNotFound) && s.network != nil {
-			if _, err := unixfs.Fetch(ctx, s, c, unixfs.FetchOptions{}); err != nil {
-				return err
+			if _, err := unixfs.Fetch(ctx, s, l.Cid, unixfs.FetchOptions{}); err != nil {
+				return nil, err
 			}
-			b, err = s.Get(ctx, c)
+			b, err = s.Get(ctx, l.Cid)
+		}
+		if _, inline := block.Inline(l.Cid); err == nil && !inline {
+			err = visit(b)
 		}
 		if err != nil {
-			return err
+			return nil, err
 		}
-		if _, inline := block.Inline(c); !inline {
-			if err := visit(b); err != nil {
-				return err
-			}
-		}
-		links, err := codec.Links(b)
-		if err != nil {
-			return err
-		}
-		for _, l := range slices.Backward(links) {
-			stack = append(stack, l.Cid)
-		}
-	}
-	return nil
+		return codec.Links(b)
+	})
 }

@@ -46,7 +46,7 @@ func All() []Bug {
 		mixed(Bug{
 			Name: "pin-unwritten", Doc: "a pin is acknowledged but not written",
 			Edits: []Edit{{
-				"node/internal/store/retain/ledger_batch.go",
+				"node/internal/store/retain/ledger_write.go",
 				"\tif err := b.Commit(ctx); err != nil {\n\t\treturn err\n\t}\n\tl.sum = sum\n",
 				"\tl.sum = sum\n",
 			}},

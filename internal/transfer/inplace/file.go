@@ -11,6 +11,7 @@ import (
 	"path/filepath"
 
 	"github.com/p2pnode/p2pnode/block"
+	"github.com/p2pnode/p2pnode/internal/content/dag"
 	"github.com/p2pnode/p2pnode/internal/fsio/infile"
 )
 
@@ -32,8 +33,8 @@ type FileError struct {
 
 func (e *FileError) Error() string { return fmt.Sprintf("read in-place file %s: %v", e.Path, e.Cause) }
 
-// Unwrap makes the error match block.ErrNotFound too.
-func (e *FileError) Unwrap() []error { return []error{block.ErrNotFound, e.Cause} }
+// Unwrap makes the error match block.ErrNotFound and dag.ErrInPlace too.
+func (e *FileError) Unwrap() []error { return []error{block.ErrNotFound, dag.ErrInPlace, e.Cause} }
 
 // NotFound lets the IPFS libraries recognise a missing block.
 func (e *FileError) NotFound() bool { return true }

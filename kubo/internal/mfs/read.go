@@ -13,7 +13,6 @@ import (
 	"github.com/ipfs/go-cid"
 
 	"github.com/p2pnode/p2pnode/block"
-	walker "github.com/p2pnode/p2pnode/internal/content/dag"
 	"github.com/p2pnode/p2pnode/unixfs"
 	"github.com/p2pnode/p2pnode/unixfs/codec"
 )
@@ -132,8 +131,7 @@ func (f *FS) Stored(ctx context.Context, c cid.Cid) (size uint64, complete bool,
 		var links []codec.Link
 		if err == nil {
 			links, err = codec.Links(b)
-		}
-		if err != nil && !walker.HasNoLinks(err) && block.Check(next) == nil {
+		} else if !errors.Is(err, block.ErrNotFound) && block.Check(next) == nil {
 			return 0, false, err
 		}
 		complete = complete && err == nil

@@ -8,6 +8,7 @@ import (
 	"github.com/ipfs/go-cid"
 
 	"github.com/p2pnode/p2pnode/block"
+	"github.com/p2pnode/p2pnode/internal/content/dag"
 	"github.com/p2pnode/p2pnode/node"
 	"github.com/p2pnode/p2pnode/unixfs/codec"
 )
@@ -20,48 +21,32 @@ type edge struct {
 	codec.Link
 	from  cid.Cid
 	depth int64
+	ahead []cid.Cid // to prefetch before the visit
 }
 
 // walk visits the edges below root, depth first and in the order of their blocks. visit returns the block whose links
-// are to follow, or the zero Block. The stack is its own, since the depth of a DAG is a stranger's choice.
+// are to follow, or the zero Block.
 func walk(ctx context.Context, g *node.Session, root cid.Cid, visit func(edge) (block.Block, error)) error {
 	defer g.Hold(root)()
-	type level struct {
-		from  cid.Cid
-		links []codec.Link
-		next  int
-	}
-	for stack := []level{{links: []codec.Link{{Cid: root}}}}; len(stack) > 0; {
-		if err := ctx.Err(); err != nil {
-			return err
+	first := codec.Link{Cid: root}
+	return dag.DepthFirst(ctx, edge{Link: first, ahead: []cid.Cid{root}}, func(e edge) ([]edge, error) {
+		if len(e.ahead) > 0 {
+			g.Prefetch(ctx, e.ahead...)
 		}
-		at := &stack[len(stack)-1]
-		if at.next == len(at.links) {
-			stack = stack[:len(stack)-1]
-			continue
-		}
-		if at.next%walkAhead == 0 {
-			var ahead []cid.Cid
-			for _, l := range at.links[at.next:min(len(at.links), at.next+2*walkAhead)] {
-				ahead = append(ahead, l.Cid)
-			}
-			g.Prefetch(ctx, ahead...)
-		}
-		e := edge{at.links[at.next], at.from, int64(len(stack) - 1)}
-		at.next++
 		b, err := visit(e)
-		var links []codec.Link
-		if err == nil && b.Cid().Defined() {
-			links, err = codec.Links(b)
+		if err != nil || !b.Cid().Defined() {
+			return nil, err
 		}
-		if err != nil {
-			return err
+		links, err := codec.Links(b)
+		edges, cids := make([]edge, len(links)), make([]cid.Cid, len(links))
+		for i, l := range links {
+			edges[i], cids[i] = edge{Link: l, from: e.Cid, depth: e.depth + 1}, l.Cid
+			if i%walkAhead == 0 {
+				edges[i].ahead = cids[i:min(len(cids), i+2*walkAhead)]
+			}
 		}
-		if len(links) > 0 {
-			stack = append(stack, level{from: e.Cid, links: links})
-		}
-	}
-	return nil
+		return edges, err
+	})
 }
 
 type ref struct{ Ref, Err string }

@@ -11,7 +11,7 @@ import (
 	"github.com/ipfs/go-cid"
 
 	"github.com/p2pnode/p2pnode/block"
-	"github.com/p2pnode/p2pnode/internal/transfer/inplace"
+	"github.com/p2pnode/p2pnode/internal/content/dag"
 	"github.com/p2pnode/p2pnode/node/internal/store/pin"
 	"github.com/p2pnode/p2pnode/node/internal/store/retain"
 )
@@ -19,23 +19,15 @@ import (
 // restoredName is that of a pin whose own is unknown.
 const restoredName = "restored"
 
-// stored is the target's blocks as a shelf.
-type stored struct {
-	block.Getter
-	has func(cid.Cid) bool
-}
-
-func (s stored) Has(c cid.Cid) bool { return s.has(c) }
-
-// shelf has the blocks that are stored as copies, and with inPlace also the references.
-func (r *restore) shelf(ctx context.Context, inPlace bool) shelf {
+// stored returns the blocks that are stored as copies, and with inPlace also the references.
+func (r *restore) stored(ctx context.Context, inPlace bool) unreliable {
 	files := r.Keeper.Files()
-	copies := stored{r.store, func(c cid.Cid) bool {
+	copies := unreliable{blocks: r.store, has: func(c cid.Cid) bool {
 		_, err := r.store.Size(ctx, c)
 		return err == nil && (files == nil || !files.Uncopied(ctx, c))
 	}}
 	if inPlace {
-		return withFiles{copies, files}
+		copies.files = files
 	}
 	return copies
 }
@@ -102,24 +94,27 @@ func (r *restore) adoptRoots(ctx context.Context) error {
 // pinBelowDirect pins what directly pinned blocks link to, if the roots of their repo are in doubt. Such a link keeps
 // nothing, yet makes pinRest pass over its target, whose own pin may be lost.
 func (r *restore) pinBelowDirect(ctx context.Context, roots []retain.Saved, orphans []cid.Cid) error {
-	direct := make(retain.Marks)
+	direct := new(dag.Set)
 	for _, s := range roots {
 		if s.Kind == pin.DirectKind {
 			direct.Visit(s.Cid)
 		}
 	}
-	from := r.shelf(ctx, r.inPlace)
+	from := r.stored(ctx, r.inPlace)
 	for _, c := range orphans {
 		if !direct.Has(c) {
 			continue
 		}
-		links, _ := linksOn(ctx, from, c)
-		for _, l := range links {
-			if !from.Has(l) {
+		n, err := from.walker(nil).Load(ctx, c)
+		if err != nil {
+			return err
+		}
+		for _, l := range n.Links {
+			if !from.has(l.Cid) {
 				continue
 			}
-			if err := r.pinParts(ctx, pin.Pin{Cid: l, Name: restoredName, Private: true}); err != nil {
-				return fmt.Errorf("pin %s: %w", l, err)
+			if err := r.pinParts(ctx, pin.Pin{Cid: l.Cid, Name: restoredName, Private: true}); err != nil {
+				return fmt.Errorf("pin %s: %w", l.Cid, err)
 			}
 		}
 	}
@@ -144,7 +139,7 @@ func (r *restore) adopt(ctx context.Context, s retain.Saved) error {
 		}
 	}
 	if !s.Partial {
-		missing, err := countMissing(ctx, r.shelf(ctx, s.InPlace), make(retain.Marks), s.Cid)
+		missing, err := r.stored(ctx, s.InPlace).countMissing(ctx, nil, s.Cid)
 		if err == nil && s.InPlace {
 			err = r.noteFiles(ctx, s)
 		}
@@ -182,7 +177,7 @@ func (r *restore) adopt(ctx context.Context, s retain.Saved) error {
 func (r *restore) pinRest(ctx context.Context, outdated []retain.Saved, orphans []cid.Cid) error {
 	var pins []pin.Pin
 	for _, c := range r.named {
-		if r.shelf(ctx, false).Has(c) {
+		if r.stored(ctx, false).has(c) {
 			pins = append(pins, pin.Pin{Cid: c, Name: restoredName})
 			r.public = append(r.public, c)
 			r.linked.Visit(c)
@@ -192,12 +187,12 @@ func (r *restore) pinRest(ctx context.Context, outdated []retain.Saved, orphans 
 		if !s.Cid.Defined() || s.Partial {
 			continue
 		}
-		if _, ok := linksOn(ctx, r.shelf(ctx, s.InPlace), s.Cid); ok {
+		if n, _ := r.stored(ctx, s.InPlace).walker(nil).Load(ctx, s.Cid); !n.Absent() {
 			pins = append(pins, pin.Pin{Cid: s.Cid, Name: cmp.Or(s.Name, restoredName), Private: true})
 			r.linked.Visit(s.Cid)
 		}
 	}
-	seen := make(retain.Marks)
+	seen := new(dag.Set)
 	for _, c := range orphans {
 		if !r.linked.Has(c) && seen.Visit(c) {
 			pins = append(pins, pin.Pin{Cid: c, Name: restoredName, Private: true})
@@ -213,32 +208,23 @@ func (r *restore) pinRest(ctx context.Context, outdated []retain.Saved, orphans 
 
 // pinParts pins a DAG if it is whole, and else all that is whole below it.
 func (r *restore) pinParts(ctx context.Context, p pin.Pin) error {
-	root, seen, from := p.Cid, make(retain.Marks), r.shelf(ctx, r.inPlace)
-	for stack := []cid.Cid{root}; len(stack) > 0; {
-		p.Cid, stack = stack[len(stack)-1], stack[:len(stack)-1]
-		if !seen.Visit(p.Cid) {
-			continue
+	root, from := p.Cid, r.stored(ctx, r.inPlace)
+	return from.walker(nil).Walk(ctx, root, func(n *dag.Node) error {
+		missing, err := from.countMissing(ctx, nil, n.Cid)
+		if missing > 0 && n.Cid == root {
+			r.res.Incomplete++
 		}
-		missing, err := countMissing(ctx, from, make(retain.Marks), p.Cid)
-		if err == nil && missing == 0 {
-			var v inplace.Survey
-			if v, err = r.Keeper.FilesBelow(ctx, p.Cid); err == nil {
-				p.InPlace = v.Files > 0
-				err = r.pin(ctx, p)
-			}
+		if err != nil || missing > 0 {
+			return err
 		}
+		n.Links = nil // the pin keeps them
+		v, err := r.Keeper.FilesBelow(ctx, n.Cid)
 		if err != nil {
 			return err
 		}
-		if missing > 0 {
-			if p.Cid == root {
-				r.res.Incomplete++
-			}
-			links, _ := linksOn(ctx, from, p.Cid)
-			stack = append(stack, links...)
-		}
-	}
-	return nil
+		p.Cid, p.InPlace = n.Cid, v.Files > 0
+		return r.pin(ctx, p)
+	})
 }
 
 func (r *restore) pin(ctx context.Context, p pin.Pin) error {

@@ -6,18 +6,18 @@ import (
 	"fmt"
 	"path/filepath"
 
+	"github.com/p2pnode/p2pnode/internal/content/dag"
 	"github.com/p2pnode/p2pnode/node/internal/access/labels"
-	"github.com/p2pnode/p2pnode/node/internal/store/retain"
 )
 
 // relabel corrects the labels of the restored blocks, which all count as private and added here so far. A block that
 // only public roots reach loses its label, which saves memory. The others get back what the old states say of them.
 func (r *restore) relabel(ctx context.Context) error {
-	public, private := make(retain.Marks), make(retain.Marks)
-	if err := errors.Join(public.Partial(ctx, r.store, r.public), private.Partial(ctx, r.store, r.private)); err != nil {
+	public, private := new(dag.Set), new(dag.Set)
+	if err := errors.Join(public.AddPartial(ctx, r.store, r.public...), private.AddPartial(ctx, r.store, r.private...)); err != nil {
 		return err
 	}
-	secret := make(retain.Marks)
+	secret := new(dag.Set)
 	for _, c := range r.loose {
 		secret.Visit(c)
 	}
@@ -44,20 +44,20 @@ func (r *restore) relabel(ctx context.Context) error {
 
 // adoptTickets restores the tickets that an old repo has received, and which blocks came by each. It adds the blocks
 // to secret whose CIDs that repo may have kept from strangers.
-func (r *restore) adoptTickets(ctx context.Context, old *oldRepo, secret retain.Marks) error {
-	labels, err := labels.ReadSaved(ctx, old.state)
+func (r *restore) adoptTickets(ctx context.Context, old *oldRepo, secret *dag.Set) error {
+	saved, err := labels.ReadSaved(ctx, old.state)
 	if err != nil {
 		r.o.Note(fmt.Sprintf("the tickets of unfinished downloads were not restored; repeat those downloads with their tickets: %v", err))
 	}
 	unknown := err != nil || old.doubtful || exists(filepath.Join(old.dir, mixedName))
 	for _, c := range old.blocks {
-		if unknown || labels.Secret(c) {
+		if unknown || saved.Secret(c) {
 			secret.Visit(c)
 		}
 	}
 	if old.outdated {
 		return nil
 	}
-	r.Labels.Adopt(labels, old.blocks)
+	r.Labels.Adopt(saved, old.blocks)
 	return r.Receive(ctx, old.state)
 }

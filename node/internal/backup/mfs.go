@@ -7,6 +7,7 @@ import (
 
 	"github.com/ipfs/go-cid"
 
+	"github.com/p2pnode/p2pnode/internal/content/dag"
 	"github.com/p2pnode/p2pnode/node/internal/access/labels"
 	"github.com/p2pnode/p2pnode/node/internal/store/retain"
 )
@@ -28,8 +29,8 @@ func (r *restore) revealMFS(ctx context.Context) error {
 			private = append(private, root.Cid)
 		}
 	}
-	needed := make(retain.Marks)
-	if err := needed.Partial(ctx, r.store, private); err != nil {
+	needed := new(dag.Set)
+	if err := needed.AddPartial(ctx, r.store, private...); err != nil {
 		return err
 	}
 	for _, c := range public {
@@ -44,10 +45,10 @@ func (r *restore) revealMFS(ctx context.Context) error {
 // can tell that only for a complete folder: an incomplete one may link to private blocks that arrived later.
 func (r *restore) publicInMFS(ctx context.Context) (public []cid.Cid, _ error) {
 	for _, old := range r.repos {
-		reached, mixed := make(retain.Marks), exists(filepath.Join(old.dir, mixedName))
+		reached, mixed := new(dag.Set), exists(filepath.Join(old.dir, mixedName))
 		for _, s := range old.roots {
 			if s.Mutable && !(mixed && s.Partial) {
-				if err := reached.Partial(ctx, r.store, []cid.Cid{s.Cid}); err != nil {
+				if err := reached.AddPartial(ctx, r.store, s.Cid); err != nil {
 					return nil, err
 				}
 			}
@@ -59,11 +60,11 @@ func (r *restore) publicInMFS(ctx context.Context) (public []cid.Cid, _ error) {
 		}
 	}
 	for i := 0; i < len(r.repos) && len(public) > 0; i++ {
-		labels, err := labels.ReadSaved(ctx, r.repos[i].state)
+		saved, err := labels.ReadSaved(ctx, r.repos[i].state)
 		if err != nil || r.repos[i].doubtful {
 			return nil, nil // any block may have been private
 		}
-		public = slices.DeleteFunc(public, labels.Has)
+		public = slices.DeleteFunc(public, saved.Has)
 	}
 	return public, nil
 }

@@ -17,8 +17,8 @@ import (
 	"github.com/p2pnode/p2pnode/block"
 	"github.com/p2pnode/p2pnode/blockstore/disk/segment"
 	"github.com/p2pnode/p2pnode/blockstore/disk/volume"
+	"github.com/p2pnode/p2pnode/internal/content/dag"
 	"github.com/p2pnode/p2pnode/node/internal/store/repo"
-	"github.com/p2pnode/p2pnode/node/internal/store/retain"
 )
 
 // unlisted returns the names of the folder's segments that a list lacks.
@@ -122,9 +122,9 @@ func (u *update) survey(ctx context.Context, unlisted []string, res *Result) (ne
 		res.Damaged = decayed
 		return c.needed, nil
 	}
-	seen := make(retain.Marks)
+	seen, from := new(dag.Set), unreliable{blocks: &c, has: c.Has}
 	for _, root := range u.report.Whole {
-		missing, err := countMissing(ctx, &c, seen, root)
+		missing, err := from.countMissing(ctx, seen, root)
 		if err != nil {
 			return nil, err
 		}
@@ -132,7 +132,7 @@ func (u *update) survey(ctx context.Context, unlisted []string, res *Result) (ne
 	}
 	res.Damaged = max(u.report.Blocks, res.Lost+c.rescued)
 	for _, root := range u.report.Partial {
-		if _, err := countMissing(ctx, &c, seen, root); err != nil {
+		if _, err := from.countMissing(ctx, seen, root); err != nil {
 			return nil, err
 		}
 	}

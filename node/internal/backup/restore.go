@@ -15,11 +15,13 @@ import (
 	"github.com/p2pnode/p2pnode/blockstore/disk"
 	"github.com/p2pnode/p2pnode/crdt/replica"
 	"github.com/p2pnode/p2pnode/internal/content/car"
+	"github.com/p2pnode/p2pnode/internal/content/dag"
 	"github.com/p2pnode/p2pnode/node/internal/access/labels"
 	"github.com/p2pnode/p2pnode/node/internal/routing/namesys"
 	"github.com/p2pnode/p2pnode/node/internal/store/pin"
 	"github.com/p2pnode/p2pnode/node/internal/store/repo"
 	"github.com/p2pnode/p2pnode/node/internal/store/retain"
+	"github.com/p2pnode/p2pnode/unixfs/codec"
 )
 
 // How much a restore collects before it stores: the store syncs once for each batch.
@@ -78,11 +80,11 @@ type restore struct {
 	hidden          []cid.Cid // blocks that had no label until this restore
 	public, private []cid.Cid // roots that were restored, by audience
 	repos           []*oldRepo
-	linked          retain.Marks // blocks that others link to
-	loose           []cid.Cid    // blocks of CAR files that belong to no repo
-	named           []cid.Cid    // roots in the headers of those files
-	inPlace         bool         // references into files were restored
-	broken          error        // ErrArchive, which is returned after the rest is done
+	linked          *dag.Set  // blocks that others link to
+	loose           []cid.Cid // blocks of CAR files that belong to no repo
+	named           []cid.Cid // roots in the headers of those files
+	inPlace         bool      // references into files were restored
+	broken          error     // ErrArchive, which is returned after the rest is done
 }
 
 // Restore brings in the content of repos, backups, tars of these, and CAR files. It changes nothing there.
@@ -93,7 +95,7 @@ func (t Target) Restore(ctx context.Context, paths []string, o Options) (Restore
 	if t.Dir != "" {
 		removeAll(t.Dir, restorePattern)
 	}
-	r := &restore{Target: t, o: o, store: t.Keeper.Store(), linked: make(retain.Marks), res: Restored{PinsKnown: true}}
+	r := &restore{Target: t, o: o, store: t.Keeper.Store(), linked: new(dag.Set), res: Restored{PinsKnown: true}}
 	r.lease = r.store.Lease()
 	defer r.close()
 	defer r.Labels.Use(labels.Scope{})() // so that no collection drops a label before its block is stored
@@ -201,8 +203,9 @@ func (r *restore) salvage(ctx context.Context, path string, found *[]cid.Cid) er
 	res, err := disk.Salvage(ctx, path, func(b block.Block) error {
 		r.res.Blocks, r.res.Bytes = r.res.Blocks+1, r.res.Bytes+int64(b.Size())
 		*found = append(*found, b.Cid())
-		for _, c := range linksOf(b) {
-			r.linked.Visit(c)
+		links, _ := codec.Links(b) // an opaque block has none
+		for _, l := range links {
+			r.linked.Visit(l.Cid)
 		}
 		r.batch, r.batchBytes = append(r.batch, b), r.batchBytes+b.Size()
 		if r.batchBytes < batchSizeMax && len(r.batch) < batchBlocksMax {

@@ -15,10 +15,10 @@ import (
 
 	"github.com/ipfs/go-cid"
 
-	"github.com/p2pnode/p2pnode/block"
 	"github.com/p2pnode/p2pnode/blockstore/disk"
 	"github.com/p2pnode/p2pnode/blockstore/disk/volume"
 	"github.com/p2pnode/p2pnode/internal/base/ctxio"
+	"github.com/p2pnode/p2pnode/internal/content/dag"
 	"github.com/p2pnode/p2pnode/node/internal/store/repo"
 	"github.com/p2pnode/p2pnode/node/internal/store/retain"
 )
@@ -196,21 +196,15 @@ func (r *run) writeSegment(ctx context.Context, name string, s disk.Segment) err
 	return r.blocks.Write(ctx, r.out, s)
 }
 
-// copied is the blocks of a store that a copy has.
-type copied struct {
-	block.Getter
-	*disk.Copy
-}
-
 // check looks for the blocks that the roots need in the copy, and completes the report.
 func (r *run) check(ctx context.Context) error {
-	seen, lacking := make(retain.Marks), make(map[cid.Cid]int)
+	seen, lacking := new(dag.Set), make(map[cid.Cid]int)
 	for i, root := range slices.Concat(r.report.Whole, r.inPlace) {
-		from := shelf(copied{r.Disk, r.blocks})
+		from := unreliable{blocks: r.Disk, has: r.blocks.Has}
 		if i >= len(r.report.Whole) {
-			from = withFiles{from, r.Keeper.Files()}
+			from.files = r.Keeper.Files()
 		}
-		missing, err := countMissing(ctx, from, seen, root)
+		missing, err := from.countMissing(ctx, seen, root)
 		if err != nil {
 			return err
 		}

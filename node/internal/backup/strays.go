@@ -9,6 +9,7 @@ import (
 
 	"github.com/ipfs/go-cid"
 
+	"github.com/p2pnode/p2pnode/internal/content/dag"
 	"github.com/p2pnode/p2pnode/node/internal/access/labels"
 	"github.com/p2pnode/p2pnode/node/internal/store/retain"
 )
@@ -31,8 +32,8 @@ func HideStrays(ctx context.Context, dir string, keeper *retain.Keeper, labels *
 			known = append(known, r.Cid)
 		}
 	}
-	reached := make(retain.Marks)
-	err := reached.Partial(ctx, keeper.Store(), known)
+	reached := new(dag.Set)
+	err := reached.AddPartial(ctx, keeper.Store(), known...)
 	for c, listErr := range keeper.Store().All(ctx) {
 		if err = errors.Join(err, listErr); err != nil {
 			break

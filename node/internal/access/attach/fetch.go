@@ -14,8 +14,8 @@ import (
 	"github.com/p2pnode/p2pnode/block"
 	"github.com/p2pnode/p2pnode/crdt/commit"
 	"github.com/p2pnode/p2pnode/exchange"
+	"github.com/p2pnode/p2pnode/internal/content/dag"
 	"github.com/p2pnode/p2pnode/node/internal/access/labels"
-	"github.com/p2pnode/p2pnode/node/internal/store/retain"
 	"github.com/p2pnode/p2pnode/unixfs"
 	"github.com/p2pnode/p2pnode/unixfs/codec"
 )
@@ -125,7 +125,7 @@ func (g *Session) limit(bytes int64, cancel context.CancelCauseFunc) {
 	if g.network == nil {
 		return
 	}
-	seen := make(retain.Marks)
+	seen := new(dag.Set)
 	g.network.Observe(func(_ peer.ID, c cid.Cid, size int) { // under the exchange's lock
 		if !seen.Visit(c) {
 			return

@@ -12,10 +12,10 @@ import (
 	"github.com/ipfs/go-cid"
 
 	"github.com/p2pnode/p2pnode/block"
+	"github.com/p2pnode/p2pnode/internal/content/dag"
 	"github.com/p2pnode/p2pnode/internal/net/ticket"
 	"github.com/p2pnode/p2pnode/node/internal/access/labels"
 	"github.com/p2pnode/p2pnode/node/internal/access/share"
-	"github.com/p2pnode/p2pnode/node/internal/store/retain"
 )
 
 // held is a ticket that this node has issued or received. It is replaced, never changed.
@@ -24,7 +24,7 @@ type held struct {
 	scope  labels.Scope // identifies it, and labels the blocks that came by it
 	key    cid.Cid      // of its provider records
 	since  time.Time    // issued, or opened last
-	dag    *dag
+	dag    *explored
 	issued bool
 	listed bool // the root is advertised too
 	// withdrawn means that the issuer has refused it.
@@ -33,7 +33,7 @@ type held struct {
 
 func hold(t ticket.Ticket, since time.Time) *held {
 	id := sha256.Sum256(slices.Concat([]byte("p2pnode ticket scope\x00"), t.Secret[:], t.Root.Bytes()))
-	return &held{Ticket: t, scope: labels.Scope(id[:]), key: t.Secret.Key(), since: since, dag: new(dag)}
+	return &held{Ticket: t, scope: labels.Scope(id[:]), key: t.Secret.Key(), since: since, dag: new(explored)}
 }
 
 // over returns why the ticket is good no more, or nil.
@@ -55,11 +55,11 @@ func (t *held) labelScope() labels.Scope {
 	return t.scope
 }
 
-// dag is what is known of the DAG of a ticket. The tickets of one share have it in common.
-type dag struct {
+// explored is what is known of the DAG of a ticket. The tickets of one share have it in common.
+type explored struct {
 	walking sync.Mutex
-	whole   atomic.Bool                  // every node was stored when it was walked last
-	blocks  atomic.Pointer[retain.Marks] // found by that walk
+	whole   atomic.Bool             // every node was stored when it was walked last
+	blocks  atomic.Pointer[dag.Set] // found by that walk
 
 	consulted atomic.Pointer[consultation] // the last one, of a received ticket
 }
@@ -71,18 +71,18 @@ func (h *Holders) explore(ctx context.Context, t *held) {
 	if t.dag.whole.Load() {
 		return
 	}
-	marks := make(retain.Marks)
-	whole := marks.Whole(ctx, h.o.Store, t.Root) == nil
+	marks := new(dag.Set)
+	whole := marks.AddWhole(ctx, h.o.Store, t.Root) == nil
 	if !whole {
-		clear(marks)
-		_ = marks.Partial(ctx, h.o.Store, []cid.Cid{t.Root}) // the next walk finds the rest
+		marks = new(dag.Set)
+		_ = marks.AddPartial(ctx, h.o.Store, t.Root) // the next walk finds the rest
 	}
-	t.dag.blocks.Store(&marks)
+	t.dag.blocks.Store(marks)
 	t.dag.whole.Store(whole)
 }
 
 // has reports whether the DAG has a block, as far as it was explored.
-func (d *dag) has(c cid.Cid) bool {
+func (d *explored) has(c cid.Cid) bool {
 	marks := d.blocks.Load()
 	return marks != nil && marks.Has(c)
 }
@@ -168,7 +168,7 @@ func (h *Holders) Issued(s share.Share) {
 	defer h.Reconsider()
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	blocks := new(dag)
+	blocks := new(explored)
 	before := slices.Clone(h.ring.byRoot[string(s.Cid.Hash())])
 	for _, t := range before {
 		if t.issued && t.Root == s.Cid {

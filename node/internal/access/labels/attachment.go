@@ -24,7 +24,7 @@ func (s Scope) isAttachment() bool { return string(s[:len(attachmentMark)]) == a
 // Scope. The labels are on disk when it returns.
 func (l *Labels) Assign(ctx context.Context, root cid.Cid) error {
 	scope := AttachmentScope(root)
-	_, err := l.walk(ctx, root, func(hash string) {
+	_, err := l.walk(ctx, root, nil, func(hash string) {
 		l.mu.Lock()
 		defer l.mu.Unlock()
 		l.scopes[hash], l.unsaved[hash] = scope, struct{}{}

@@ -2,13 +2,11 @@ package labels
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"slices"
 
 	"github.com/ipfs/go-cid"
 
-	"github.com/p2pnode/p2pnode/block"
 	"github.com/p2pnode/p2pnode/internal/content/dag"
 	"github.com/p2pnode/p2pnode/node/internal/store/retain"
 )
@@ -60,7 +58,7 @@ func (l *Labels) rescanIfRepaired(ctx context.Context, chosen func(hole cid.Cid)
 // reaches are served without interruption. The labels are on disk when it returns.
 func (l *Labels) Protect(ctx context.Context, root cid.Cid) error {
 	fresh := make(map[string]struct{})
-	_, err := l.walk(ctx, root, func(hash string) {
+	_, err := l.walk(ctx, root, nil, func(hash string) {
 		if s, labelled := l.label(hash); !labelled || s == Withheld() {
 			fresh[hash] = struct{}{}
 		}
@@ -182,7 +180,7 @@ func (l *Labels) expose(root cid.Cid, hashes []string) {
 
 // labelledBelow returns the blocks below root that have a label or are among the fresh ones, and the missing nodes.
 func (l *Labels) labelledBelow(ctx context.Context, root cid.Cid, fresh map[string]struct{}) (hashes []string, missing []cid.Cid, err error) {
-	missing, err = l.walk(ctx, root, func(hash string) {
+	missing, err = l.walk(ctx, root, nil, func(hash string) {
 		_, isFresh := fresh[hash]
 		if _, labelled := l.label(hash); labelled || isFresh {
 			hashes = append(hashes, hash)
@@ -191,29 +189,16 @@ func (l *Labels) labelledBelow(ctx context.Context, root cid.Cid, fresh map[stri
 	return hashes, missing, err
 }
 
-// walk visits the DAG below root, as far as its nodes are stored, and returns the missing ones.
-func (l *Labels) walk(ctx context.Context, root cid.Cid, visit func(hash string)) (missing []cid.Cid, _ error) {
-	seen := make(retain.Marks)
-	for stack := []cid.Cid{root}; len(stack) > 0; {
-		c := stack[len(stack)-1]
-		if stack = stack[:len(stack)-1]; !seen.Visit(c) {
-			continue
+// walk visits the DAG below root, as far as its nodes are stored, and returns the missing ones. seen may be nil.
+func (l *Labels) walk(ctx context.Context, root cid.Cid, seen *dag.Set, visit func(hash string)) (missing []cid.Cid, _ error) {
+	err := dag.Walker{Blocks: l.o.Store, Seen: seen}.Walk(ctx, root, func(n *dag.Node) error {
+		if n.State == dag.Missing {
+			missing = append(missing, n.Cid)
 		}
-		if _, inline := block.Inline(c); !inline {
-			visit(string(c.Hash()))
+		if n.State != dag.Inline && n.State != dag.Invalid {
+			visit(string(n.Cid.Hash()))
 		}
-		if c.Type() == cid.Raw {
-			continue
-		}
-		links, err := retain.LinksOf(ctx, l.o.Store, c)
-		if errors.Is(err, block.ErrNotFound) {
-			missing = append(missing, c)
-		} else if err != nil && !dag.HasNoLinks(err) {
-			return nil, err
-		}
-		for _, link := range links {
-			stack = append(stack, link.Cid)
-		}
-	}
-	return missing, nil
+		return nil
+	})
+	return missing, err
 }

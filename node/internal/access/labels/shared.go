@@ -4,6 +4,7 @@ import (
 	"context"
 	"sync"
 
+	"github.com/p2pnode/p2pnode/internal/content/dag"
 	"github.com/p2pnode/p2pnode/node/internal/store/retain"
 )
 
@@ -42,11 +43,12 @@ func (l *Labels) sharedBlocks(ctx context.Context) (*sharedBlocks, error) {
 		return nil, err
 	}
 	found := &sharedBlocks{hashes: make(map[string]struct{})}
+	var seen dag.Set
 	for _, r := range roots {
 		if r.Audience != retain.TicketHolders && !r.MayTurnPrivate {
 			continue
 		}
-		missing, err := l.walk(ctx, r.Cid, func(hash string) { found.hashes[hash] = struct{}{} })
+		missing, err := l.walk(ctx, r.Cid, &seen, func(hash string) { found.hashes[hash] = struct{}{} })
 		if err != nil {
 			return nil, err
 		}

@@ -180,26 +180,24 @@ func (n *counts) follow(ctx context.Context, list []Root) error {
 
 // count adds or removes a reference. It descends where that is a node's first or last one.
 func (n *counts) count(ctx context.Context, root Root, change int32) error {
-	for stack := []Root{root}; len(stack) > 0 && ctx.Err() == nil; {
-		r := stack[len(stack)-1]
-		stack = stack[:len(stack)-1]
+	return dag.DepthFirst(ctx, root, func(r Root) ([]Root, error) {
 		add(n.blocks, keyOf(r.Cid), change)
 		if r.Shallow || r.Cid.Type() == cid.Raw || !add(n.nodes, r.Cid, change) {
-			continue
+			return nil, nil
 		}
 		if n.lost[r.Cid] {
 			delete(n.lost, r.Cid)
-			continue
+			return nil, nil
 		}
-		links, err := n.linksOf(ctx, r.Cid)
-		if errors.Is(err, block.ErrNotFound) && change > 0 {
+		node, err := dag.Walker{Blocks: n.from}.Load(ctx, r.Cid)
+		if errors.Is(node.Err, block.ErrNotFound) {
+			if change < 0 {
+				return nil, node.Err
+			}
 			n.lost[r.Cid] = true
-		} else if errors.Is(err, block.ErrNotFound) || err != nil && !dag.HasNoLinks(err) {
-			return err
 		}
-		stack = append(stack, links...)
-	}
-	return ctx.Err()
+		return linksOf(node), err
+	})
 }
 
 // add changes a count, and reports whether it was zero or has become zero.
@@ -213,19 +211,12 @@ func add[K comparable](counts map[K]int32, k K, change int32) bool {
 
 // linksOf returns a node's links. The parts of a file that are barely larger than their content are leaves, and are
 // marked as shallow: reading them would mean reading every byte of every pin.
-func (n *counts) linksOf(ctx context.Context, c cid.Cid) ([]Root, error) {
-	b, inline := block.Inline(c)
-	if !inline {
-		var err error
-		if b, err = n.from.Get(ctx, c); err != nil {
-			return nil, err
-		}
+func linksOf(n dag.Node) []Root {
+	links := n.Links
+	if len(links) == 0 {
+		return nil
 	}
-	links, err := codec.Links(b)
-	if err != nil || len(links) == 0 {
-		return nil, err
-	}
-	node, _ := codec.Decode(b) // other data has no sizes
+	node, _ := codec.Decode(n.Block) // other data has no sizes
 	roots := make([]Root, len(links))
 	for i, l := range links {
 		roots[i].Cid = l.Cid
@@ -233,7 +224,7 @@ func (n *counts) linksOf(ctx context.Context, c cid.Cid) ([]Root, error) {
 			roots[i].Shallow = l.Tsize > node.BlockSizes[i] && l.Tsize-node.BlockSizes[i] <= leafWrapMax
 		}
 	}
-	return roots, nil
+	return roots
 }
 
 // leafWrapMax is more than the bytes around the content of a dag-pb leaf, and less than those of one link.

@@ -9,6 +9,7 @@ import (
 	"github.com/ipfs/go-cid"
 
 	"github.com/p2pnode/p2pnode/blockstore/disk"
+	"github.com/p2pnode/p2pnode/internal/content/dag"
 )
 
 // sweepBatch is how many blocks are judged and deleted while users of the
@@ -34,7 +35,7 @@ func (k *Keeper) GC(ctx context.Context, dry bool) (Collected, error) {
 
 // GCEach is GC, and passes each removed block to removed, unless that is nil.
 func (k *Keeper) GCEach(ctx context.Context, dry bool, removed func(cid.Cid)) (Collected, error) {
-	held, err := k.beginGC(ctx)
+	held, err := k.await(ctx, ofAll)
 	if err != nil {
 		return Collected{}, err
 	}
@@ -62,24 +63,6 @@ func (k *Keeper) GCEach(ctx context.Context, dry bool, removed func(cid.Cid)) (C
 	return res, nil
 }
 
-// beginGC waits for room to be made on a full disk, but not for another GC.
-func (k *Keeper) beginGC(ctx context.Context) (held []cid.Cid, err error) {
-	for {
-		held, running := k.store.begin(ofAll)
-		switch {
-		case running == nil:
-			return held, nil
-		case running.why == ofAll:
-			return nil, ErrCollecting
-		}
-		select {
-		case <-running.ended:
-		case <-ctx.Done():
-			return nil, fmt.Errorf("collect garbage: %w", ctx.Err())
-		}
-	}
-}
-
 // Remove removes the blocks below root that no other root reaches, no running call uses, and that are not inherited.
 func (k *Keeper) Remove(ctx context.Context, root cid.Cid) error {
 	held, err := k.await(ctx, ofRoot)
@@ -94,8 +77,8 @@ func (k *Keeper) Remove(ctx context.Context, root cid.Cid) error {
 	if err != nil {
 		return err
 	}
-	below := make(Marks)
-	if err := below.Partial(ctx, k.store.Store, []cid.Cid{root}); err != nil {
+	below := new(dag.Set)
+	if err := below.AddPartial(ctx, k.store.Store, root); err != nil {
 		return err
 	}
 	_, err = k.sweep(ctx, func(yield func(cid.Cid, error) bool) {
@@ -108,8 +91,48 @@ func (k *Keeper) Remove(ctx context.Context, root cid.Cid) error {
 	return err
 }
 
+// RemoveBlocks removes those of the stored blocks that no root reaches and no running call uses, and passes each to
+// removed. Their links are not followed.
+func (k *Keeper) RemoveBlocks(ctx context.Context, cids []cid.Cid, removed func(cid.Cid)) error {
+	held, err := k.await(ctx, ofBlocks)
+	if err != nil {
+		return err
+	}
+	defer k.store.end()
+	marked, err := k.mark(ctx, held)
+	if err != nil {
+		return fmt.Errorf("find the pinned blocks: %w", err)
+	}
+	_, err = k.sweep(ctx, func(yield func(cid.Cid, error) bool) {
+		for _, c := range cids {
+			if !yield(c, nil) {
+				return
+			}
+		}
+	}, marked, false, removed)
+	return err
+}
+
+// await begins a collection once no other runs, and returns the roots that are held. A GC does not wait for another GC.
+func (k *Keeper) await(ctx context.Context, why collection) ([]cid.Cid, error) {
+	for {
+		held, running := k.store.begin(why)
+		if running == nil {
+			return held, nil
+		}
+		if why == ofAll && running.why == ofAll {
+			return nil, ErrCollecting
+		}
+		select {
+		case <-running.ended:
+		case <-ctx.Done():
+			return nil, fmt.Errorf("collect garbage: %w", ctx.Err())
+		}
+	}
+}
+
 // mark marks the blocks below all roots, and those that are here below held ones.
-func (k *Keeper) mark(ctx context.Context, held []cid.Cid) (Marks, error) {
+func (k *Keeper) mark(ctx context.Context, held []cid.Cid) (*dag.Set, error) {
 	if err := k.checkKinds(ctx, k.state); err != nil {
 		return nil, err
 	}
@@ -117,19 +140,19 @@ func (k *Keeper) mark(ctx context.Context, held []cid.Cid) (Marks, error) {
 	if err != nil {
 		return nil, err
 	}
-	marked := make(Marks)
+	marked := new(dag.Set)
 	for _, r := range roots {
 		if r.Partial {
-			held = append(held, r.Cid) // walked last: see Marks.walk
-		} else if err := marked.Whole(ctx, k.store.Store, r.Cid); err != nil {
+			held = append(held, r.Cid) // walked last: see dag.Set.AddWhole
+		} else if err := marked.AddWhole(ctx, k.store.Store, r.Cid); err != nil {
 			return nil, fmt.Errorf("%s %s is not complete: %w", r.Kind, r.Cid, err)
 		}
 	}
-	return marked, marked.Partial(ctx, arrived{k}, held)
+	return marked, marked.AddPartial(ctx, arrived{k}, held...)
 }
 
 // sweep deletes those of the listed blocks that are not marked, a few at a time. removed may be nil.
-func (k *Keeper) sweep(ctx context.Context, listed iter.Seq2[cid.Cid, error], marked Marks, dry bool, removed func(cid.Cid)) (Collected, error) {
+func (k *Keeper) sweep(ctx context.Context, listed iter.Seq2[cid.Cid, error], marked *dag.Set, dry bool, removed func(cid.Cid)) (Collected, error) {
 	var (
 		res   Collected
 		batch []cid.Cid
@@ -144,7 +167,7 @@ func (k *Keeper) sweep(ctx context.Context, listed iter.Seq2[cid.Cid, error], ma
 				sizes[c], _ = k.store.Size(ctx, c) // only counts
 			}
 		}
-		if err := marked.Partial(ctx, arrived{k}, k.store.opened()); err != nil {
+		if err := marked.AddPartial(ctx, arrived{k}, k.store.opened()...); err != nil {
 			return err
 		}
 		garbage, err := k.store.collect(ctx, batch, marked, arrived{k}, dry)

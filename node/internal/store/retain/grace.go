@@ -6,6 +6,9 @@ import (
 	"time"
 
 	"github.com/ipfs/go-cid"
+
+	"github.com/p2pnode/p2pnode/internal/content/dag"
+	"github.com/p2pnode/p2pnode/unixfs/codec"
 )
 
 // Some clients store blocks in one call and pin them in a later one. In between, the blocks have a grace period:
@@ -50,17 +53,15 @@ func (s *Store) inGrace(key string) bool {
 // EndGrace ends the grace period of the DAG below a root that is now pinned, so that its space is free as soon as the
 // pin ends. It follows only blocks that are in their grace period.
 func (s *Store) EndGrace(ctx context.Context, root cid.Cid) {
-	for stack := []cid.Cid{root}; len(stack) > 0; {
-		c := stack[len(stack)-1]
-		stack = stack[:len(stack)-1]
-		if !s.takeGrace(string(c.Hash())) || c.Type() == cid.Raw {
-			continue
+	w := dag.Walker{Blocks: s.Store}
+	// After an error, the time of the remaining blocks runs out.
+	_ = dag.DepthFirst(ctx, codec.Link{Cid: root}, func(l codec.Link) ([]codec.Link, error) {
+		if !s.takeGrace(string(l.Cid.Hash())) {
+			return nil, nil
 		}
-		links, _ := LinksOf(ctx, s.Store, c) // then their time runs out
-		for _, l := range links {
-			stack = append(stack, l.Cid)
-		}
-	}
+		n, err := w.Load(ctx, l.Cid)
+		return n.Links, err
+	})
 }
 
 // takeGrace ends the grace period of one block, and reports whether it had one. A running collection may have marked

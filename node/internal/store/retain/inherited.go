@@ -9,16 +9,19 @@ import (
 	"github.com/ipfs/go-cid"
 	ds "github.com/ipfs/go-datastore"
 	"github.com/ipfs/go-datastore/query"
+
+	"github.com/p2pnode/p2pnode/internal/content/dag"
 )
 
 // Inherited blocks are those that no root reached when a repo of format 1 was first opened. The first
 // release removed such blocks only on request, so one may be a user's only copy. They stay until GC runs, or
 // until a storage limit needs their space.
 //
-// The state lists them below inheritedPrefix, in pages of concatenated keys of Marks.
+// The state lists them below inheritedPrefix, in pages of concatenated keys (dag.Key).
 
 const (
 	inheritedPrefix = "/inherited"
+	keySize         = len(dag.Key{})
 	// pageSize is in bytes: 16,384 blocks, and well below the size of the state's largest transaction.
 	pageSize = 256 << 10
 )
@@ -27,7 +30,7 @@ const (
 func (k *Keeper) inherit(ctx context.Context) error {
 	marked, err := k.mark(ctx, nil)
 	if err != nil {
-		marked = nil // damaged roots: any block may be unreferenced
+		marked = new(dag.Set) // damaged roots: any block may be unreferenced
 	}
 	if err := k.disinherit(ctx); err != nil { // the pages of an interrupted attempt
 		return err
@@ -37,7 +40,7 @@ func (k *Keeper) inherit(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
-		if key := markOf(c); !marked.Has(c) {
+		if key := dag.KeyOf(c); !marked.Has(c) {
 			list = append(list, key[:]...)
 		}
 	}
@@ -51,27 +54,27 @@ func (k *Keeper) Inherit(ctx context.Context, state ds.Read, restored []cid.Cid)
 	if err != nil {
 		return err
 	}
-	there := make(Marks)
-	if err := readInherited(ctx, state, there); err != nil || m != nil && len(there) == 0 {
+	there := new(dag.Set)
+	if err := readInherited(ctx, state, there); err != nil || m != nil && there.Len() == 0 {
 		return err
 	}
 	kept, err := k.mark(ctx, nil)
 	if err != nil {
-		kept = make(Marks) // damaged roots: any block may be unreferenced
+		kept = new(dag.Set) // damaged roots: any block may be unreferenced
 	}
 	if err := k.markInherited(ctx, kept); err != nil {
 		return err
 	}
 	var list []byte
 	for _, c := range restored {
-		if key := markOf(c); !kept.Has(c) && (m == nil || there.Has(c)) {
+		if key := dag.KeyOf(c); !kept.Has(c) && (m == nil || there.Has(c)) {
 			list = append(list, key[:]...)
 		}
 	}
 	return k.addInherited(ctx, list)
 }
 
-// addInherited adds keys of Marks to the list. A page is named by its hash, so it replaces no other.
+// addInherited adds keys (dag.Key) to the list. A page is named by its hash, so it replaces no other.
 func (k *Keeper) addInherited(ctx context.Context, list []byte) error {
 	for page := range slices.Chunk(list, pageSize) {
 		name := fmt.Sprintf("%x", sha256.Sum256(page))
@@ -80,7 +83,7 @@ func (k *Keeper) addInherited(ctx context.Context, list []byte) error {
 		}
 	}
 	if len(list) > 0 {
-		k.log.Info("unpinned blocks from before the upgrade are kept until gc runs or storage_max needs their space", "blocks", len(list)/markSize)
+		k.log.Info("unpinned blocks from before the upgrade are kept until gc runs or storage_max needs their space", "blocks", len(list)/keySize)
 	}
 	return nil
 }
@@ -99,23 +102,23 @@ func (k *Keeper) disinherit(ctx context.Context) error {
 }
 
 // markInherited adds the inherited blocks to marked. It is called during a collection.
-func (k *Keeper) markInherited(ctx context.Context, marked Marks) error {
+func (k *Keeper) markInherited(ctx context.Context, marked *dag.Set) error {
 	if err := k.Register(ctx); err != nil { // the disk may have been full at the start
 		return err
 	}
 	return readInherited(ctx, k.state, marked)
 }
 
-func readInherited(ctx context.Context, state ds.Read, marked Marks) error {
+func readInherited(ctx context.Context, state ds.Read, marked *dag.Set) error {
 	for page, err := range ds.QueryIter(ctx, state, query.Query{Prefix: inheritedPrefix}) {
 		if err != nil {
 			return fmt.Errorf("read unpinned blocks from before the upgrade: %w", err)
 		}
-		if len(page.Value)%markSize != 0 {
+		if len(page.Value)%keySize != 0 {
 			return fmt.Errorf("read %s: %w", page.Key, ErrDamaged)
 		}
-		for key := range slices.Chunk(page.Value, markSize) {
-			marked[[markSize]byte(key)] |= 0 // present, but not visited: its links are not implied
+		for key := range slices.Chunk(page.Value, keySize) {
+			marked.Add(dag.Key(key))
 		}
 	}
 	return nil

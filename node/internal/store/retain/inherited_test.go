@@ -12,6 +12,7 @@ import (
 	"github.com/p2pnode/p2pnode/block"
 	"github.com/p2pnode/p2pnode/blockstore"
 	"github.com/p2pnode/p2pnode/blockstore/storetest"
+	"github.com/p2pnode/p2pnode/internal/content/dag"
 )
 
 // fixedSet is a root set of a kind with the given roots.
@@ -95,18 +96,18 @@ func TestUnreferencedBlocksAreInheritedUntilGC(t *testing.T) {
 
 func TestRegisterIsCompletedAfterDeathAtEveryWrite(t *testing.T) {
 	ctx, store := t.Context(), blockstore.NewMem()
-	must(t, store.Put(ctx, storetest.NewBlocks(t, pageSize/markSize+1, 20)...)) // two pages
+	must(t, store.Put(ctx, storetest.NewBlocks(t, pageSize/keySize+1, 20)...)) // two pages
 	for writes := 0; ; writes++ {
 		state := ds.NewMapDatastore()
 		dying := keeperOf(store, &dyingState{state, writes})
 		err := dying.Register(ctx)
-		if err != nil && !errors.Is(dying.markInherited(ctx, make(Marks)), errDead) {
+		if err != nil && !errors.Is(dying.markInherited(ctx, new(dag.Set)), errDead) {
 			t.Errorf("after %d writes: blocks may be evicted without the list", writes)
 		}
-		marked := make(Marks)
+		marked := new(dag.Set)
 		must(t, keeperOf(store, state).markInherited(ctx, marked))
-		if len(marked) != pageSize/markSize+1 {
-			t.Errorf("after %d writes: %d blocks are inherited", writes, len(marked))
+		if marked.Len() != pageSize/keySize+1 {
+			t.Errorf("after %d writes: %d blocks are inherited", writes, marked.Len())
 		}
 		if err == nil {
 			if writes != 3 {

@@ -12,8 +12,6 @@ import (
 	"github.com/ipfs/go-cid"
 	ds "github.com/ipfs/go-datastore"
 	"github.com/ipfs/go-datastore/query"
-
-	"github.com/p2pnode/p2pnode/blockstore/disk"
 )
 
 // Errors of a ledger. Their texts are those of pins, the first kind of root.
@@ -80,76 +78,8 @@ func OpenLedger[T Record](ctx context.Context, state ds.Batching, readOnly bool,
 	return l, nil
 }
 
-// Update writes the record that next makes of the present one, which is zero if there is none or
-// it is illegible. The record is on disk when update returns.
-func (l *Ledger[T]) Update(ctx context.Context, c cid.Cid, next func(old T) T) error {
-	return l.change(ctx, c, func(text []byte) ([]byte, error) {
-		var old T
-		_ = json.Unmarshal(text, &old)
-		return json.Marshal(next(old))
-	})
-}
-
-// Remove deletes a record, or returns ErrNotKept.
-func (l *Ledger[T]) Remove(ctx context.Context, c cid.Cid) error {
-	return l.change(ctx, c, func(text []byte) ([]byte, error) {
-		if text == nil {
-			return nil, fmt.Errorf("unpin %s: %w", c, ErrNotKept)
-		}
-		return nil, nil
-	})
-}
-
 // Watch has f called after each change of a record, before the call that made it returns. It must be set before the ledger is used.
 func (l *Ledger[T]) Watch(f func(ctx context.Context, root cid.Cid)) { l.watch = f }
-
-// change commits a change and reports it to the watcher.
-func (l *Ledger[T]) change(ctx context.Context, c cid.Cid, next func(old []byte) ([]byte, error)) error {
-	err := l.commit(ctx, c, next)
-	if err == nil && l.watch != nil {
-		l.watch(ctx, c)
-	}
-	return err
-}
-
-// commit replaces the bytes of a record, nil standing for none, in one transaction.
-func (l *Ledger[T]) commit(ctx context.Context, c cid.Cid, next func(old []byte) ([]byte, error)) error {
-	if err := ctx.Err(); err != nil {
-		return err
-	}
-	if l.readOnly {
-		return disk.ErrReadOnly
-	}
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	key, sum := l.key(c), l.sum
-	old, err := l.state.Get(ctx, key)
-	switch {
-	case err == nil:
-		sum.fold(key, old, -1)
-		old = append([]byte{}, old...) // an empty record is one too
-	case !errors.Is(err, ds.ErrNotFound):
-		return err
-	}
-	value, err := next(old)
-	if err != nil {
-		return err
-	}
-	b, err := l.state.Batch(ctx)
-	if err != nil {
-		return err
-	}
-	if value != nil {
-		sum.fold(key, value, 1)
-		err = b.Put(ctx, key, value)
-	} else {
-		err = b.Delete(ctx, key)
-	}
-	if err != nil {
-		return err
-	}
-	return l.finish(ctx, b, sum)
-}
 
 // Get returns the record of a root, or ErrNotKept.
 func (l *Ledger[T]) Get(ctx context.Context, c cid.Cid) (record T, err error) {

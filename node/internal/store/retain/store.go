@@ -15,6 +15,7 @@ import (
 	"github.com/p2pnode/p2pnode/block"
 	"github.com/p2pnode/p2pnode/blockstore"
 	"github.com/p2pnode/p2pnode/blockstore/disk"
+	"github.com/p2pnode/p2pnode/internal/content/dag"
 )
 
 // Store is the store as everybody sees it. It lets garbage collection run
@@ -236,10 +237,10 @@ func (r *round) takeFresh() []cid.Cid {
 // marks, by way of from, the roots that were held since the caller asked for those opened: doing
 // that under mu is what lets a collection end while new readers keep coming. Users of the store
 // wait while it runs, so cids should be few.
-func (s *Store) collect(ctx context.Context, cids []cid.Cid, marked Marks, from block.Getter, dry bool) (garbage []cid.Cid, err error) {
+func (s *Store) collect(ctx context.Context, cids []cid.Cid, marked *dag.Set, from block.Getter, dry bool) (garbage []cid.Cid, err error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if err := marked.Partial(ctx, from, s.round.takeFresh()); err != nil {
+	if err := marked.AddPartial(ctx, from, s.round.takeFresh()...); err != nil {
 		return nil, err
 	}
 	for _, c := range cids {

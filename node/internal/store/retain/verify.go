@@ -55,14 +55,16 @@ func (k *Keeper) Verify(ctx context.Context, refetch func(context.Context, cid.C
 	if err != nil {
 		return res, fmt.Errorf("verify: %w", err)
 	}
-	c := rootCheck{keeper: k, seen: make(Marks), refetch: refetch, report: report, files: make(map[string]bool)}
+	walker := dag.Walker{Blocks: k.store, Size: k.store.Size, InPlace: k.uncopied, Seen: new(dag.Set)}
+	c := rootCheck{keeper: k, walker: walker, refetch: refetch, report: report, files: make(map[string]bool)}
 	// Roots that promise copies come first, since a block is visited once.
 	slices.SortStableFunc(roots, func(a, b Root) int { return cmp.Compare(rank(a), rank(b)) })
 	for _, r := range roots {
 		if r.Partial {
 			continue
 		}
-		if err := c.check(ctx, r); err != nil {
+		err := walker.Walk(ctx, r.Cid, func(n *dag.Node) error { return c.check(ctx, r, n) })
+		if err != nil && !errors.Is(err, ErrNotKept) {
 			return res, fmt.Errorf("verify %s %s: %w", r.Kind, r.Cid, err)
 		}
 	}
@@ -84,7 +86,7 @@ const refetchFailuresMax = 3
 // rootCheck looks for blocks that roots need.
 type rootCheck struct {
 	keeper   *Keeper
-	seen     Marks
+	walker   dag.Walker // reads no leaf: all stored blocks have just been hashed
 	refetch  func(context.Context, cid.Cid) bool
 	report   func(Problem)
 	missing  int64
@@ -94,86 +96,54 @@ type rootCheck struct {
 	files         map[string]bool // that were reported
 }
 
-// check walks the DAG below root as far as it is here, or can be fetched.
-func (p *rootCheck) check(ctx context.Context, r Root) error {
-	root, stack := r.Cid, []cid.Cid{r.Cid}
-	for len(stack) > 0 {
-		c := stack[len(stack)-1]
-		stack = stack[:len(stack)-1]
-		if !p.seen.Visit(c) {
-			continue
-		}
-		if p.keeper.uncopied(ctx, c) {
-			if done, err := p.inPlace(ctx, c, r); err != nil {
-				return err
-			} else if done {
-				continue
-			}
-		}
-		links, err := p.links(ctx, c)
-		if dag.HasNoLinks(err) {
-			if !p.keeper.keeps(ctx, root) {
-				return nil // since the roots were listed
-			}
-			if links, err = p.lost(ctx, c, root, err); err != nil {
-				continue
-			}
-		}
-		if err != nil {
+// check reports a block that a root lacks, and replaces n if a peer has it. It returns ErrNotKept if the root was
+// removed after the roots were listed.
+func (p *rootCheck) check(ctx context.Context, r Root, n *dag.Node) (err error) {
+	if n.State == dag.InPlace {
+		if err := p.checkFile(ctx, r, n); err != nil {
 			return err
 		}
-		for _, l := range slices.Backward(links) { // files are read from their start
-			stack = append(stack, l.Cid)
-		}
 	}
-	return nil
+	switch {
+	case n.Err == nil || n.State == dag.Invalid:
+		return n.Err
+	case !p.keeper.keeps(ctx, r.Cid):
+		return ErrNotKept
+	}
+	repaired := p.failures < refetchFailuresMax && p.refetch(ctx, n.Cid)
+	p.report(Problem{Cid: n.Cid, Err: n.Err, Root: r.Cid, Repaired: repaired})
+	if !repaired {
+		p.failures++
+		p.missing++
+		return nil
+	}
+	p.failures = 0
+	*n, err = p.walker.Load(ctx, n.Cid)
+	return err
 }
 
-// inPlace hashes a leaf that only a user's file holds. A root that is not in place has lost its copy, and gets it
-// back; if the file cannot supply that, done is false.
-func (p *rootCheck) inPlace(ctx context.Context, c cid.Cid, r Root) (done bool, _ error) {
-	b, err := p.keeper.store.Get(ctx, c)
+// checkFile hashes a leaf that only a user's file holds. A root that is not in place has lost its copy, and gets it
+// back; if the file cannot supply that, n.Err says why.
+func (p *rootCheck) checkFile(ctx context.Context, r Root, n *dag.Node) error {
+	b, err := p.keeper.store.Get(ctx, n.Cid)
 	p.blocks, p.bytes = p.blocks+1, p.bytes+int64(b.Size())
 	bad, isFile := errors.AsType[*inplace.FileError](err)
 	switch {
-	case err == nil && r.InPlace:
-		return true, nil
-	case err == nil:
-		err = p.keeper.store.Put(ctx, b)
-		p.report(Problem{Cid: c, Err: &block.NotFoundError{Cid: c}, Repaired: err == nil, Root: r.Cid})
-		return false, err
-	case !isFile || !r.InPlace:
-		return false, nil
-	}
-	if p.missing++; !p.files[bad.Path] {
-		p.files[bad.Path] = true
-		p.report(Problem{Cid: c, Err: err, Root: r.Cid, File: bad.Path})
-	}
-	return true, nil
-}
-
-// links returns those of a block, if it is here. Leaves are not read: they were, when
-// all blocks were.
-func (p *rootCheck) links(ctx context.Context, c cid.Cid) ([]codec.Link, error) {
-	if c.Type() == cid.Raw || p.keeper.uncopied(ctx, c) {
-		_, err := p.keeper.store.Size(ctx, c)
-		return nil, err
-	}
-	return LinksOf(ctx, p.keeper.store, c)
-}
-
-// lost reports a block that a root needs, and returns its links if a peer has it.
-func (p *rootCheck) lost(ctx context.Context, c, root cid.Cid, cause error) ([]codec.Link, error) {
-	problem := Problem{Cid: c, Err: cause, Root: root}
-	if p.failures < refetchFailuresMax && p.refetch(ctx, c) {
-		p.failures, problem.Repaired = 0, true
-	} else {
-		p.failures++
+	case isFile && r.InPlace:
 		p.missing++
+		if !p.files[bad.Path] {
+			p.files[bad.Path] = true
+			p.report(Problem{Cid: n.Cid, Err: err, Root: r.Cid, File: bad.Path})
+		}
+		return nil
+	case errors.Is(err, block.ErrNotFound):
+		n.Err = err
+		return nil
+	case err != nil || r.InPlace:
+		return err
 	}
-	p.report(problem)
-	if !problem.Repaired {
-		return nil, cause
-	}
-	return p.links(ctx, c)
+	err = p.keeper.store.Put(ctx, b)
+	p.report(Problem{Cid: n.Cid, Err: &block.NotFoundError{Cid: n.Cid}, Repaired: err == nil, Root: r.Cid})
+	n.Links, n.Err = codec.Links(b)
+	return err
 }

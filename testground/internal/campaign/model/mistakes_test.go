@@ -40,7 +40,7 @@ func mistakes() []mistake {
 		{"announcements-are-plain", strangerHearsNone, edit("crdt/replica/announce.go",
 			"return a.Seal(d.id, d.replica.o.Host.ID())", "return a.Append(nil), nil")},
 		{"received-blocks-are-public", strangerGetsNone, edit("node/internal/access/holders/grants.go",
-			"label, private := h.o.Labels.Scope(c)\n", "label, private := h.o.Labels.Scope(c)\nprivate = private && label == access.Scope{}\n")},
+			"label, private := h.o.Labels.Scope(c)\n", "label, private := h.o.Labels.Scope(c)\nprivate = private && label == labels.Scope{}\n")},
 		{"gateway-reads-the-store", gatewayWithholds, edit("node/get.go",
 			"(s.public || s.network == nil && holders.IsPublic(ctx))", "s.public")},
 		{"tickets-open-nothing", operationsSucceed, edit("node/internal/access/holders/grants.go",

@@ -10,6 +10,7 @@ import (
 	"github.com/p2pnode/p2pnode/block"
 	"github.com/p2pnode/p2pnode/internal/content/dag"
 	"github.com/p2pnode/p2pnode/internal/transfer/inplace"
+	"github.com/p2pnode/p2pnode/unixfs/codec"
 )
 
 // copySizeMax is how many bytes CopyIn collects for one write, which the store syncs.
@@ -35,39 +36,14 @@ func (k *Keeper) uncopied(ctx context.Context, c cid.Cid) bool {
 	return k.files != nil && k.files.Uncopied(ctx, c)
 }
 
-// eachInPlace visits the leaves below root that a user's file holds. It skips missing blocks.
-func (k *Keeper) eachInPlace(ctx context.Context, root cid.Cid, visit func(cid.Cid) error) error {
-	if k.files == nil || k.files.Empty() {
-		return nil
-	}
-	seen := make(Marks)
-	for stack := []cid.Cid{root}; len(stack) > 0 && ctx.Err() == nil; {
-		c := stack[len(stack)-1]
-		stack = stack[:len(stack)-1]
-		if block.Check(c) != nil || !seen.Visit(c) {
-			continue
-		}
-		if k.files.Refers(c) {
-			if err := visit(c); err != nil {
-				return err
-			}
-		}
-		if c.Type() == cid.Raw || k.uncopied(ctx, c) {
-			continue
-		}
-		links, err := LinksOf(ctx, k.store, c)
-		if err != nil && !dag.HasNoLinks(err) {
-			return err
-		}
-		for i := len(links) - 1; i >= 0; i-- { // files are read from their start
-			stack = append(stack, links[i].Cid)
-		}
-	}
-	return ctx.Err()
-}
+// hasFiles reports whether any block lies in a user's file.
+func (k *Keeper) hasFiles() bool { return k.files != nil && !k.files.Empty() }
 
 // CopyIn stores a copy of each block below root that only a user's file holds, reading it from g. The caller holds root.
 func (k *Keeper) CopyIn(ctx context.Context, g block.Getter, root cid.Cid) error {
+	if !k.hasFiles() {
+		return nil
+	}
 	lease := k.store.Lease()
 	defer k.store.Release(lease)
 	var blocks []block.Block
@@ -79,18 +55,20 @@ func (k *Keeper) CopyIn(ctx context.Context, g block.Getter, root cid.Cid) error
 		}
 		return k.store.PutLeased(ctx, lease, full)
 	}
-	err := k.eachInPlace(ctx, root, func(c cid.Cid) error {
-		if !k.uncopied(ctx, c) {
+	err := dag.Walker{Blocks: k.store, InPlace: k.uncopied}.Walk(ctx, root, func(n *dag.Node) error {
+		if n.State != dag.InPlace {
 			return nil
 		}
-		b, err := g.Get(ctx, c)
+		b, err := g.Get(ctx, n.Cid)
 		if err != nil {
 			return err
 		}
-		if blocks, size = append(blocks, b), size+b.Size(); size < copySizeMax && c.Type() == cid.Raw {
+		n.Links, _ = codec.Links(b) // a file's bytes may be a node under another codec, and a copy's links count
+		blocks, size = append(blocks, b), size+b.Size()
+		if size < copySizeMax {
 			return nil
 		}
-		return flush() // the walk follows the links of a copy alone
+		return flush()
 	})
 	if err == nil {
 		err = flush()
@@ -103,12 +81,15 @@ func (k *Keeper) CopyIn(ctx context.Context, g block.Getter, root cid.Cid) error
 
 // FilesBelow describes the user's files on which the DAGs below roots depend.
 func (k *Keeper) FilesBelow(ctx context.Context, roots ...cid.Cid) (v inplace.Survey, _ error) {
+	if !k.hasFiles() {
+		return v, nil
+	}
 	for _, root := range roots {
-		err := k.eachInPlace(ctx, root, func(c cid.Cid) error {
-			if k.uncopied(ctx, c) {
-				k.files.Inspect(&v, c)
-			} else {
-				k.files.CountCopy(&v, c)
+		err := dag.Walker{Blocks: k.store, InPlace: k.uncopied}.Walk(ctx, root, func(n *dag.Node) error {
+			if n.State == dag.InPlace {
+				k.files.Inspect(&v, n.Cid)
+			} else if k.files.Refers(n.Cid) {
+				k.files.CountCopy(&v, n.Cid)
 			}
 			return nil
 		})

@@ -8,6 +8,7 @@ import (
 
 	"github.com/p2pnode/p2pnode/block"
 	"github.com/p2pnode/p2pnode/blockstore/disk"
+	"github.com/p2pnode/p2pnode/internal/content/dag"
 )
 
 // sizeMax is more bytes than any disk has, and far from an overflow.
@@ -21,7 +22,7 @@ func (k *Keeper) CheckRoom(ctx context.Context, size int64, samples []cid.Cid) e
 	}
 	size = min(size, sizeMax)
 	if len(samples) > 0 {
-		seen, fresh := make(Marks), 0
+		seen, fresh := new(dag.Set), 0
 		for _, c := range samples {
 			if err := block.Check(c); err != nil {
 				return err
@@ -44,4 +45,33 @@ func (k *Keeper) CheckRoom(ctx context.Context, size int64, samples []cid.Cid) e
 		return fmt.Errorf("%w: %d bytes and a reserve are needed, and %d are left", disk.ErrLimit, size, max(0, left)+spare)
 	}
 	return fmt.Errorf("%w: %d bytes and a reserve are needed, and %d are free", disk.ErrFull, size, st.FreeBytes+spare)
+}
+
+// Evictable returns the bytes of the blocks that eviction may remove. It follows all roots, and holds
+// up no writer or collection, so the sum is an estimate. It needs a Disk.
+func (k *Keeper) Evictable(ctx context.Context) (int64, error) {
+	marked, err := k.mark(ctx, nil)
+	if err == nil && k.disk.Stats().SizeMax == 0 {
+		err = readInherited(ctx, k.state, marked)
+	}
+	if err != nil {
+		return 0, fmt.Errorf("measure unpinned blocks: %w", err)
+	}
+	return k.disk.SizeOf(ctx, func(c cid.Cid) bool { return !marked.Has(c) })
+}
+
+// StoredBelow returns the bytes of the blocks below root that are in the store.
+func (k *Keeper) StoredBelow(ctx context.Context, root cid.Cid) (bytes int64, err error) {
+	bytes, _, err = k.Survey(ctx, root)
+	return bytes, err
+}
+
+// Survey is StoredBelow, and also reports whether the whole DAG is stored and can be followed.
+func (k *Keeper) Survey(ctx context.Context, root cid.Cid) (bytes int64, whole bool, _ error) {
+	whole = true
+	err := dag.Walker{Blocks: k.store.Store, Size: k.store.Size}.Walk(ctx, root, func(n *dag.Node) error {
+		bytes, whole = bytes+int64(n.Size), whole && n.Err == nil
+		return nil
+	})
+	return bytes, whole && err == nil, err
 }

@@ -1,6 +1,7 @@
 package doctor
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -10,7 +11,6 @@ import (
 
 	"github.com/p2pnode/p2pnode/block"
 	"github.com/p2pnode/p2pnode/internal/content/dag"
-	"github.com/p2pnode/p2pnode/node/internal/store/retain"
 	"github.com/p2pnode/p2pnode/unixfs"
 )
 
@@ -43,47 +43,24 @@ func (d *Doctor) look(ctx context.Context, root cid.Cid) (presence, error) {
 	ctx, cancel := context.WithTimeout(ctx, hereTime)
 	defer cancel()
 	var p presence
-	seen := make(retain.Marks)
-	for stack := []cid.Cid{root}; len(stack) > 0; {
-		c := stack[len(stack)-1]
-		stack = stack[:len(stack)-1]
-		if !seen.Visit(c) {
-			continue
-		}
-		if p.cut = ctx.Err() != nil || p.blocks == hereMax; p.cut {
-			break
-		}
-		size, err := sizeOf(ctx, d.Sizes, c)
+	err := dag.Walker{Blocks: d.Blocks, Size: d.Sizes.Size}.Walk(ctx, root, func(n *dag.Node) error {
 		switch {
-		case errors.Is(err, block.ErrNotFound):
-			if p.lacking++; !p.first.Defined() {
-				p.first = c
-			}
-			continue
-		case err != nil && ctx.Err() == nil:
-			return p, err
+		case n.State == dag.Invalid:
+			return n.Err
+		case errors.Is(n.Err, block.ErrNotFound):
+			p.lacking, p.first = p.lacking+1, cmp.Or(p.first, n.Cid)
+		default:
+			p.blocks, p.bytes = p.blocks+1, p.bytes+int64(n.Size)
 		}
-		p.blocks++
-		p.bytes += int64(size)
-		if c.Type() == cid.Raw {
-			continue
+		if p.blocks == hereMax {
+			cancel()
 		}
-		links, err := retain.LinksOf(ctx, d.Blocks, c)
-		if err != nil && !dag.HasNoLinks(err) && ctx.Err() == nil {
-			return p, err
-		}
-		for i := len(links) - 1; i >= 0; i-- { // the first is looked at first
-			stack = append(stack, links[i].Cid)
-		}
+		return nil
+	})
+	if err != nil && ctx.Err() != nil {
+		p.cut, err = true, nil
 	}
-	return p, nil
-}
-
-func sizeOf(ctx context.Context, store Sizer, c cid.Cid) (int, error) {
-	if b, inline := block.Inline(c); inline {
-		return b.Size(), nil
-	}
-	return store.Size(ctx, c)
+	return p, err
 }
 
 // checkHere reports how much of a path's content is stored locally, and the first missing block. Missing content needs

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/p2pnode/p2pnode/blockstore/disk"
+	"github.com/p2pnode/p2pnode/internal/content/dag"
 )
 
 const (
@@ -141,7 +142,7 @@ func (k *evictor) serve(ctx context.Context, need int64, why purpose) error {
 	if why == toCache && began.Before(k.notBefore) {
 		return errNoRoom
 	}
-	freed, err := k.evict(ctx, func(Marks) (int64, error) { return want, nil })
+	freed, err := k.evict(ctx, func(*dag.Set) (int64, error) { return want, nil })
 	if errors.Is(err, disk.ErrFrozen) {
 		return err
 	}

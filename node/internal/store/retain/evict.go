@@ -8,6 +8,7 @@ import (
 
 	"github.com/p2pnode/p2pnode/block"
 	"github.com/p2pnode/p2pnode/blockstore/disk"
+	"github.com/p2pnode/p2pnode/internal/content/dag"
 )
 
 const (
@@ -42,7 +43,7 @@ func (k *evictor) trim(ctx context.Context) error {
 	if st.Bytes <= max(share, k.looked+share/cacheLookStep) {
 		return nil
 	}
-	_, err := k.evict(ctx, func(marked Marks) (int64, error) {
+	_, err := k.evict(ctx, func(marked *dag.Set) (int64, error) {
 		size, err := k.disk.SizeOf(ctx, func(c cid.Cid) bool { return !marked.Has(c) })
 		if size <= share {
 			return 0, err
@@ -59,7 +60,7 @@ func (k *evictor) trim(ctx context.Context) error {
 // evict removes blocks that no pin reaches and no running call uses, the least recently used
 // first. Given what must stay, want says how many bytes to free; evict returns how many it did.
 // Inherited blocks go only under a storage limit.
-func (k *Keeper) evict(ctx context.Context, want func(Marks) (int64, error)) (int64, error) {
+func (k *Keeper) evict(ctx context.Context, want func(*dag.Set) (int64, error)) (int64, error) {
 	if k.disk.Frozen() != nil {
 		return 0, disk.ErrFrozen // deleting would empty the cache and free nothing
 	}
