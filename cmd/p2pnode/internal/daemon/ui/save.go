@@ -12,12 +12,10 @@ import (
 	"strings"
 	"time"
 
+	"github.com/p2pnode/p2pnode/internal/transfer/archive"
 	"github.com/p2pnode/p2pnode/node"
 	"github.com/p2pnode/p2pnode/unixfs"
 )
-
-// targetSizeMax bounds the target of a symlink in bytes, as Linux does.
-const targetSizeMax = 4096
 
 // saves streams content to the browser's download manager, which writes it to disk as it arrives.
 // That sends no token, so each save gets a link with a key.
@@ -99,21 +97,21 @@ func send(w http.ResponseWriter, tree *node.Tree, name string) error {
 		return err
 	}
 	attach(name + ".zip")
-	archive, names := zip.NewWriter(w), newZipNames(name)
-	for e := root; err == nil; e, err = tree.Next() {
-		if err := addEntry(archive, names.next(e.Path), e, tree); err != nil {
+	out, names := zip.NewWriter(w), newZipNames(name)
+	for e, err := range archive.Entries(tree, root) {
+		if err == nil {
+			err = addEntry(out, names.next(e.Path), e, tree)
+		}
+		if err != nil {
 			return err
 		}
 	}
-	if err != io.EOF {
-		return err
-	}
-	return archive.Close()
+	return out.Close()
 }
 
 // addEntry stores the tree's current entry at path, uncompressed. A symlink that could lead out of the
 // folder becomes a file that holds its target.
-func addEntry(archive *zip.Writer, path string, e *unixfs.Entry, tree *node.Tree) error {
+func addEntry(w *zip.Writer, path string, e archive.Entry, tree *node.Tree) error {
 	h := &zip.FileHeader{Name: path, Modified: cmp.Or(e.ModTime, time.Now())}
 	mode, content := cmp.Or(e.Mode.Perm(), 0o644), io.Reader(tree)
 	switch e.Type {
@@ -121,17 +119,14 @@ func addEntry(archive *zip.Writer, path string, e *unixfs.Entry, tree *node.Tree
 		h.Name += "/"
 		mode, content = fs.ModeDir|0o755, strings.NewReader("")
 	case unixfs.TypeSymlink:
-		target, err := io.ReadAll(io.LimitReader(tree, targetSizeMax))
-		if err != nil {
-			return err
-		}
-		mode, content = 0o644, strings.NewReader(string(target))
-		if leadsDown(string(target)) {
+		target := e.Target[:min(len(e.Target), archive.TargetSizeMax)]
+		mode, content = 0o644, strings.NewReader(target)
+		if leadsDown(target) {
 			mode = fs.ModeSymlink | 0o777
 		}
 	}
 	h.SetMode(mode)
-	out, err := archive.CreateHeader(h)
+	out, err := w.CreateHeader(h)
 	if err == nil {
 		_, err = io.Copy(out, content)
 	}
