@@ -66,14 +66,16 @@ func (a *assembly) receive(ctx context.Context, round assemble.Round) (tree []as
 		a.stage.prune(slices.Concat(a.lent, a.pending))
 	}
 	if !a.o.InPlace && len(a.pending) > 0 { // without parts, the leaves go to the repo
-		if tree, err = checked(a.node.Fetch(ctx)); tree == nil {
+		tree, err = checked(a.node.Fetch(ctx))
+		if tree == nil {
 			return nil, err
 		}
 	}
 	if err := a.lend(ctx, a.pending); err != nil {
 		return nil, err
 	}
-	if tree, err = checked(a.node.Fetch(ctx)); tree == nil {
+	tree, err = checked(a.node.Fetch(ctx))
+	if tree == nil {
 		return nil, err
 	}
 	lent := make(map[int]bool, len(a.lent))

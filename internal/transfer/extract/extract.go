@@ -173,7 +173,8 @@ func (r *Result) count(s step, path string, list bool) {
 	case create, displace:
 		files = &r.New
 	case replace:
-		if files = &r.Replaced; s.unprotected {
+		files = &r.Replaced
+		if s.unprotected {
 			r.Unprotected = append(r.Unprotected, path)
 		}
 	case unchanged, chmod:

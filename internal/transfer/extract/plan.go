@@ -117,10 +117,12 @@ func plan(tree []assemble.Entry, lone string, d view, o Options, notes *Result) 
 		if s.at == "" {
 			continue
 		}
-		if s.action = actionFor(found, o.Existing, s.Missing); s.writes() && parent.action == unchanged {
+		s.action = actionFor(found, o.Existing, s.Missing)
+		if s.writes() && parent.action == unchanged {
 			conflicts.add(s.at, d.obstacle(s, parent.Entry))
 		}
-		if steps = append(steps, s); s.isDir() && s.action != skip && s.action != keep {
+		steps = append(steps, s)
+		if s.isDir() && s.action != skip && s.action != keep {
 			open = append(open, &plannedFolder{step: s})
 		}
 	}
@@ -147,7 +149,7 @@ func (f *plannedFolder) assign(treePath string, t unixfs.Type, d view, notes *Re
 		f.first, f.taken, f.substitutes = make(map[string]string), make(map[string]bool), make(map[string]bool)
 	}
 	name := path.Base(treePath)
-	at, folded := path.Join(f.at, name), fold(name)
+	at, folded := path.Join(f.at, name), Fold(name)
 	switch first := f.first[folded]; {
 	case isUnfinished(name, t):
 		notes.Parts++
@@ -170,7 +172,7 @@ func (f *plannedFolder) assign(treePath string, t unixfs.Type, d view, notes *Re
 func (f *plannedFolder) substitute(treePath string, notes *Result) (string, error) {
 	for attempt := range attemptsMax {
 		name := Substitute(path.Base(treePath), attempt)
-		if folded := fold(name); f.first[folded] == "" {
+		if folded := Fold(name); f.first[folded] == "" {
 			f.first[folded], f.substitutes[folded] = name, true
 			notes.Renamed = append(notes.Renamed, Renamed{From: treePath, To: path.Join(f.at, name)})
 			return path.Join(f.at, name), nil

@@ -70,7 +70,8 @@ func (u *update) openStage() (err error) {
 	}
 	u.o.Began, u.o.InPlace = slices.MinFunc([]time.Time{s.Began, u.o.Began}, time.Time.Compare), u.o.InPlace || s.InPlace
 	s.Surveyed, s.consents = s.Surveyed && s.Ref == u.o.Ref, s.resumed && u.o.Named && !s.Named
-	if s.Record, s.Lone = u.o.Record, []byte(t.lone); u.o.DryRun {
+	s.Record, s.Lone = u.o.Record, []byte(t.lone)
+	if u.o.DryRun {
 		return nil
 	}
 	s.Reopened = s.Reopened || t.reopened

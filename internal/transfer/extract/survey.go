@@ -19,7 +19,8 @@ const compareSize = 256 << 10
 
 // older returns the path on disk that an entry will probably get, and the file there. info is nil if there is none.
 func (u *update) older(e *assemble.Entry) (at string, p place, info fs.FileInfo) {
-	if at = u.target.lone; at == "" {
+	at = u.target.lone
+	if at == "" {
 		for name := range strings.SplitSeq(string(e.Path), "/") {
 			if checkEntry(name) != nil {
 				return "", p, nil // the checker reports it

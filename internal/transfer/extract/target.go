@@ -45,7 +45,8 @@ func locate(out string, root assemble.Entry, o Options) (*target, error) {
 		if CheckName(o.Name) != nil {
 			return nil, &TargetError{Path: t.out, IsDir: true}
 		}
-		if t.lone = cmp.Or(o.volume, volumeAt(out)).fit(o.Name); t.lone != o.Name {
+		t.lone = cmp.Or(o.volume, volumeAt(out)).fit(o.Name)
+		if t.lone != o.Name {
 			t.renamed = []Renamed{{From: o.Name, To: t.lone}}
 		}
 		t.out = filepath.Join(out, t.lone)

@@ -33,7 +33,8 @@ func newChecker() *checker { return &checker{open: []checkedFolder{{names: make(
 // admit checks that e is a new entry of an open folder, with a name that a file can have.
 func (c *checker) admit(e *assemble.Entry) error {
 	at := string(e.Path)
-	if c.entries, c.bytes = c.entries+1, c.bytes+len(at)+len(e.Target); c.entries > entriesMax || c.bytes > pathBytesMax {
+	c.entries, c.bytes = c.entries+1, c.bytes+len(at)+len(e.Target)
+	if c.entries > entriesMax || c.bytes > pathBytesMax {
 		return fmt.Errorf("extract: more than %d entries, or %d bytes of paths; get the subfolders singly", entriesMax, pathBytesMax)
 	}
 	prefix, name := path.Split(at)
@@ -60,7 +61,7 @@ func (c *checker) admit(e *assemble.Entry) error {
 // isUnfinished reports whether an entry is left from a download of the sender's. In any spelling, a stage's name
 // would let the sender write a journal.
 func isUnfinished(name string, t unixfs.Type) bool {
-	return t == unixfs.TypeFile && outfile.IsTemp(name) || outfile.IsStage(fold(name))
+	return t == unixfs.TypeFile && outfile.IsTemp(name) || outfile.IsStage(Fold(name))
 }
 
 // staysInside reports whether a link at name to target leads to a place below the
@@ -77,7 +78,8 @@ func staysInside(name, target string) bool {
 		switch part {
 		case "", ".":
 		case "..":
-			if depth--; down || depth < 0 {
+			depth--
+			if down || depth < 0 {
 				return false
 			}
 		default:

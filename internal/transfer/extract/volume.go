@@ -81,4 +81,5 @@ func (v *volume) key(name string) string {
 	return name
 }
 
-func fold(name string) string { return (*volume)(nil).key(name) }
+// Fold returns a key that is equal for names which differ only in case or Unicode normalization.
+func Fold(name string) string { return (*volume)(nil).key(name) }

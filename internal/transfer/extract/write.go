@@ -28,7 +28,8 @@ type writer struct {
 func (u *update) write(steps []step) error {
 	w := &writer{update: u, group: outfile.NewGroup(), changed: make(map[string]bool), inherited: make(map[string]outfile.Protection)}
 	for _, s := range steps {
-		if w.unfinished = w.unfinished || s.action == keep || s.action == missing; s.writes() {
+		w.unfinished = w.unfinished || s.action == keep || s.action == missing
+		if s.writes() {
 			w.changed[path.Dir(s.at)] = true
 		}
 	}
