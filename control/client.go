@@ -10,14 +10,19 @@ import (
 	"net"
 	"net/http"
 	"net/url"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"github.com/p2pnode/p2pnode/internal/transfer/assemble"
 )
 
 // Client is a client of one node's control API. It is safe for concurrent use. Errors from the server have type
 // *Error.
 type Client struct {
+	assembler
+
 	base  string
 	token string
 	http  *http.Client
@@ -26,6 +31,9 @@ type Client struct {
 
 	ticket atomic.Pointer[url.Values] // the query that opened the last one
 }
+
+// assembler gives the command line [assemble.Of]. The alias keeps the embedded field unexported.
+type assembler = assemble.Handle[Ref]
 
 // newClient makes a client; first, if not nil, is a connection made already.
 func newClient(base, token string, dial func(context.Context) (net.Conn, error), first net.Conn) *Client {
@@ -46,7 +54,9 @@ func newClient(base, token string, dial func(context.Context) (net.Conn, error),
 		DisableCompression: true,
 		IdleConnTimeout:    time.Minute,
 	}
-	return &Client{base: base, token: token, dial: dial, http: &http.Client{Transport: t}}
+	c := &Client{base: base, token: token, dial: dial, http: &http.Client{Transport: t}}
+	c.assembler = assemble.NewHandle(c.assemble)
+	return c
 }
 
 // Close closes the client's connections and, after Local, the server.
@@ -74,7 +84,7 @@ func (c *Client) send(ctx context.Context, method, route string, query url.Value
 	if err := c.checkParams(ctx, route, query); err != nil {
 		return nil, err
 	}
-	u := c.base + "/api/v1/" + route
+	u := c.base + pathPrefix + route
 	if len(query) > 0 {
 		u += "?" + query.Encode()
 	}
@@ -116,7 +126,7 @@ func unreachable(ctx context.Context, route string, err error) error {
 }
 
 // call sends a request without a body and reads the events of its answer.
-func (c *Client) call(ctx context.Context, method, route string, query url.Values, on func(kind string, line []byte) error, result any) error {
+func (c *Client) call(ctx context.Context, method, route string, query url.Values, on listener, result any) error {
 	if t := c.transferOf(ctx, method, route, query); t != nil {
 		return t.events(ctx, on, result)
 	}
@@ -144,6 +154,22 @@ func get[T any](ctx context.Context, c *Client, route string, query url.Values) 
 func post[T any](ctx context.Context, c *Client, route string, query url.Values) (v T, err error) {
 	err = c.call(ctx, http.MethodPost, route, query, nil, &v)
 	return v, err
+}
+
+// command is post for a route without a result.
+func (c *Client) command(ctx context.Context, route string, query url.Values) error {
+	return c.call(ctx, http.MethodPost, route, query, nil, nil)
+}
+
+// postBody is post with a body, which streams.
+func postBody[T any](ctx context.Context, c *Client, route string, query url.Values, r io.Reader, contentType string) (v T, err error) {
+	err = c.upload(ctx, route, query, readerBody(r), contentType, nil, &v)
+	return v, err
+}
+
+// postForm sends the parameters in the body. It is for long ones, and for secrets, since errors and logs quote URLs.
+func postForm[T any](ctx context.Context, c *Client, route string, form url.Values) (T, error) {
+	return postBody[T](ctx, c, route, nil, strings.NewReader(form.Encode()), typeForm)
 }
 
 // errEnough ends a stream that the caller has stopped reading.
@@ -175,7 +201,7 @@ func items[T any](ctx context.Context, c *Client, route string, query url.Values
 }
 
 // on makes a handler of one kind of event.
-func on[T any](want string, f func(T)) func(string, []byte) error {
+func on[T any](want string, f func(T)) listener {
 	return func(kind string, line []byte) error {
 		if kind != want || f == nil {
 			return nil
@@ -187,4 +213,17 @@ func on[T any](want string, f func(T)) func(string, []byte) error {
 		f(v)
 		return nil
 	}
+}
+
+func setFlag(q url.Values, name string, on bool) {
+	if on {
+		q.Set(name, "true")
+	}
+}
+
+func withTimeout(q url.Values, timeout time.Duration) url.Values {
+	if timeout > 0 {
+		q.Set("timeout", timeout.String())
+	}
+	return q
 }

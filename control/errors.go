@@ -16,10 +16,14 @@ import (
 	"github.com/p2pnode/p2pnode/crdt/commit"
 	"github.com/p2pnode/p2pnode/crdt/replica"
 	"github.com/p2pnode/p2pnode/exchange"
+	"github.com/p2pnode/p2pnode/gossip"
 	"github.com/p2pnode/p2pnode/internal/base/errno"
 	"github.com/p2pnode/p2pnode/internal/doc/docvalue"
+	"github.com/p2pnode/p2pnode/internal/doc/mirror"
+	"github.com/p2pnode/p2pnode/internal/doc/mirrorcache"
 	"github.com/p2pnode/p2pnode/internal/net/ticket"
 	"github.com/p2pnode/p2pnode/internal/transfer/assemble"
+	"github.com/p2pnode/p2pnode/internal/transfer/inplace"
 	"github.com/p2pnode/p2pnode/node"
 	"github.com/p2pnode/p2pnode/unixfs"
 	"github.com/p2pnode/p2pnode/unixfs/codec"
@@ -87,8 +91,44 @@ type class struct {
 }
 
 // classes is ordered: a corrupt block, for one, is also one that is not found.
-func classes() []class {
-	return slices.Concat(membersClasses(), deviceClasses(), keeperClasses(), attachClasses(), privateClasses(), inPlaceClasses(), namesClasses(), pubsubClasses(), baseClasses())
+func classes() []class { return append(specificClasses(), baseClasses()...) }
+
+// specificClasses come first, because their errors may wrap those of baseClasses.
+func specificClasses() []class {
+	unresolved := func(err error) bool { return errors.Is(err, node.ErrNameNotFound) && !errors.Is(err, node.ErrOffline) }
+	return []class{
+		// Membership
+		{CodeAuth, "", false, func(err error) bool { return errors.Is(err, replica.ErrRedeemed) && errors.Is(err, replica.ErrPerson) }},
+		{CodeAuth, "", false, func(err error) bool { return errors.Is(err, replica.ErrRedeemed) && errors.Is(err, replica.ErrCut) }},
+		{CodeUsage, "invite it to read, or with the card of a new repo; to restore those edits: p2pnode doc invite NAME CARD --role ROLE --revive", false, is(replica.ErrCut)},
+		{CodeUsage, "any device can claim that: ask the member whether the card is theirs, and if so add --same-person", false, is(replica.ErrPerson)},
+		{CodeUsage, "", false, is(replica.ErrLinked)},
+		// Keepers
+		{CodeFull, "the edits are safe on this node; repeat the command when the keeper has room", true, is(replica.ErrQuota)},
+		{CodeAuth, "to print this device's peer ID: p2pnode id", false, is(replica.ErrNotServed)},
+		{CodeNotFound, "to add a keeper: p2pnode doc keeper add NAME MULTIADDR", false, is(replica.ErrNoKeeper)},
+		{CodeGeneral, "the edits are safe on this node; repeat the command when the keeper is repaired", true, is(replica.ErrKeeperFailed)},
+		// Attachments
+		{CodeCorrupt, "ask its author to attach the file again", false, is(node.ErrAttachmentDamaged)},
+		{CodeNotFound, "try again when its author, a keeper or a member who has fetched it is online", true, is(node.ErrAttachmentUnavailable)},
+		// Private documents
+		{CodeAuth, "", false, is(replica.ErrRemoved)}, // its message has the remedy
+		{CodeAuth, "a member who can write sends the key at the next sync; keep the daemon running", true, is(crdt.ErrLocked)},
+		{CodeGeneral, "nothing was changed: repeat the command", true, is(crdt.ErrEpoch)},
+		{CodeNotFound, "to list the members: p2pnode doc writers NAME", false, is(crdt.ErrMember)},
+		{CodeUsage, "", false, is(crdt.ErrVersion, replica.ErrPerson, replica.ErrRecoveryKey)},
+		// Files in place
+		{CodeNotFound, "restore the file or mount its disk, or share or add it again from where it is now", true, as[*inplace.FileError]},
+		{CodeAuth, "the daemon must see the file at the same path, and have permission to read it; otherwise omit --in-place", false, is(inplace.ErrUnreachable)},
+		// Keys and names
+		{CodeNotFound, "to list keys: p2pnode key ls", false, is(node.ErrNoKey)},
+		{CodeUsage, "choose another name; to list keys: p2pnode key ls", false, is(node.ErrKeyExists)},
+		{CodeNotFound, "a name resolves in its publisher's network, until its record expires; to list connections: p2pnode peers ls", true, unresolved},
+		{CodeUsage, "", false, is(node.ErrNameInvalid, node.ErrSequence)},
+		// Pubsub
+		{CodeUsage, "", false, as[*gossip.TopicError]},
+		{CodeGeneral, "end a subscription first; to list their topics: p2pnode pubsub ls", true, is(node.ErrSubscribers)},
+	}
 }
 
 func baseClasses() []class {
@@ -161,12 +201,7 @@ func baseClasses() []class {
 
 func is(targets ...error) func(error) bool {
 	return func(err error) bool {
-		for _, t := range targets {
-			if errors.Is(err, t) {
-				return true
-			}
-		}
-		return false
+		return slices.ContainsFunc(targets, func(t error) bool { return errors.Is(err, t) })
 	}
 }
 
@@ -273,4 +308,29 @@ func (e *Error) status() int {
 	default:
 		return http.StatusInternalServerError
 	}
+}
+
+// reasonTooLarge is the reason that has an HTTP status of its own.
+const reasonTooLarge = "too-large"
+
+// withReason classifies the errors that an app branches on.
+func withReason(err error) error {
+	for _, r := range []struct {
+		reason string
+		class
+	}{
+		{"version", class{CodeStale, "nothing was changed; a version from another device works once it has arrived", false, is(mirror.ErrVersion, crdt.ErrMissing, crdt.ErrBeforeHorizon)}},
+		{reasonTooLarge, class{CodeUsage, "nothing was changed: split the edit, or use an attachment", false, is(crdt.ErrFull)}},
+		{"position", class{CodeUsage, "a position refers to the base version after the preceding operations, and counts in the given unit", false, is(crdt.ErrPosition)}},
+		{"cycle", class{CodeUsage, "", false, is(docvalue.ErrCycle)}},
+		{"value", class{CodeUsage, "", false, is(docvalue.ErrValue)}},
+		{"path", class{CodeNotFound, "", false, is(docvalue.ErrNotFound)}},
+		{"no-undo", class{CodeNotFound, "", false, is(mirror.ErrNoUndo)}},
+		{"busy", class{CodeGeneral, "end the streams of documents that are no longer shown", true, is(mirrorcache.ErrBusy)}},
+	} {
+		if r.is(err) {
+			return &Error{Code: r.code, Message: messageOf(err), Hint: r.hint, Retryable: r.retryable, Reason: r.reason, cause: err}
+		}
+	}
+	return err
 }

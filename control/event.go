@@ -2,18 +2,13 @@ package control
 
 import (
 	"bufio"
-	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
 	"net/http"
-	"sync"
-	"time"
 
 	"github.com/p2pnode/p2pnode/internal/base/terminal"
-	"github.com/p2pnode/p2pnode/internal/base/tracing"
-	"github.com/p2pnode/p2pnode/internal/net/redial"
 )
 
 // The kinds of events.
@@ -92,156 +87,6 @@ func (s *stream) end(result any, err error) {
 	_ = s.send(kindResult, result)
 }
 
-// events makes a handler of a route that answers with events.
-func (s *server) events(f func(context.Context, *params, *stream) (any, error)) http.HandlerFunc {
-	return s.eventsUpTo(bodyBytesMax, f)
-}
-
-// eventsUpTo is events with another limit for the parameters in the body, in bytes.
-func (s *server) eventsUpTo(limit int64, f func(context.Context, *params, *stream) (any, error)) http.HandlerFunc {
-	return func(w http.ResponseWriter, r *http.Request) {
-		r.Body = http.MaxBytesReader(w, r.Body, limit)
-		p := newParams(r)
-		p.addForm(r)
-		ctx, cancel := p.deadline(r.Context())
-		defer cancel()
-		out := &stream{w: w}
-		// Only the Join of a document notifies, from the handler's goroutine. A client that is gone has cancelled ctx.
-		ctx = p.patience(ctx, func(s redial.State) { _ = out.progress(Progress{Phase: string(s)}) })
-		s.resolveRef(ctx, p)
-		result, err := f(ctx, p, out)
-		err = s.judge(ctx, r, p, err)
-		out.end(result, err)
-	}
-}
-
-// upload makes a handler of a route whose body streams in while events go out.
-func (s *server) upload(f func(context.Context, *params, *http.Request, *stream) (any, error)) http.HandlerFunc {
-	return func(w http.ResponseWriter, r *http.Request) {
-		if err := http.NewResponseController(w).EnableFullDuplex(); err != nil {
-			(&stream{w: w}).end(nil, err)
-			return
-		}
-		p := newParams(r)
-		ctx, cancel := p.deadline(r.Context())
-		defer cancel()
-		answer := newQueue(w)
-		defer answer.close()
-		out := &stream{w: answer}
-		result, err := f(ctx, p, r, out)
-		if err == nil { // archives are padded, and net/http must not find the rest
-			_, err = io.Copy(io.Discard, r.Body)
-		}
-		err = s.judge(ctx, r, p, err)
-		out.end(result, err)
-		if err != nil {
-			drain(w, r)
-		}
-	}
-}
-
-// drain reads on until the sender has seen the error and stops: a connection
-// closed under a writer may lose what was written to it.
-func drain(w http.ResponseWriter, r *http.Request) {
-	until := time.Now().Add(drainMax)
-	c := http.NewResponseController(w)
-	if err := errors.Join(c.SetReadDeadline(until), c.SetWriteDeadline(until)); err != nil {
-		return
-	}
-	_, _ = io.Copy(io.Discard, r.Body) // its end, however it comes, is what is waited for
-}
-
-// data makes a handler of a route that answers with bytes and ends with the
-// trailer. The route calls begin before its first byte.
-func (s *server) data(f func(ctx context.Context, p *params, w *dataWriter) error) http.HandlerFunc {
-	return func(w http.ResponseWriter, r *http.Request) {
-		r.Body = http.MaxBytesReader(w, r.Body, bodyBytesMax)
-		p := newParams(r)
-		p.addForm(r)
-		ctx, cancel := p.deadline(r.Context())
-		defer cancel()
-		ctx = p.patience(ctx, nil)
-		s.resolveRef(ctx, p)
-		out := &dataWriter{w: w}
-		err := s.judge(ctx, r, p, f(ctx, p, out))
-		out.end()
-		if !out.started {
-			if err != nil {
-				(&stream{w: w}).end(nil, err)
-				return
-			}
-			out.begin("")
-		}
-		last := event(kindResult, nil)
-		if err != nil {
-			last = event(kindError, Explain(err))
-		}
-		w.Header().Set(resultTrailer, string(last[:len(last)-1]))
-	}
-}
-
-// dataWriter is the body of a route that answers with bytes.
-type dataWriter struct {
-	w http.ResponseWriter
-
-	mu      sync.Mutex // held during Write, which the node may have abandoned at a deadline
-	started bool
-	ended   bool
-}
-
-// end waits for a Write in progress and refuses later ones: the response is the handler's again.
-func (d *dataWriter) end() {
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	d.ended = true
-}
-
-// begin sends the header, so that the client knows that the wait is over.
-func (d *dataWriter) begin(contentType string) {
-	d.started = true
-	d.w.Header().Set("Trailer", resultTrailer)
-	if contentType != "" {
-		d.w.Header().Set("Content-Type", contentType)
-	}
-	d.w.WriteHeader(http.StatusOK)
-	_ = http.NewResponseController(d.w).Flush() // the first write tells as well
-}
-
-func (d *dataWriter) Write(b []byte) (int, error) {
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	if d.ended {
-		return 0, io.ErrClosedPipe
-	}
-	if !d.started {
-		d.begin("application/octet-stream")
-	}
-	return d.w.Write(b)
-}
-
-// judge logs an error of a route, and tells the end of the given time from
-// whatever it has caused: parts of the node see no more than a cancelled context.
-func (s *server) judge(ctx context.Context, r *http.Request, p *params, err error) error {
-	if err == nil {
-		return nil
-	}
-	if errors.Is(ctx.Err(), context.DeadlineExceeded) {
-		e := *Explain(context.DeadlineExceeded)
-		e.Message, e.cause = fmt.Sprintf("timed out after %s: %v", p.text("timeout"), err), err
-		tracing.Fail(ctx, int(e.Code))
-		return &e
-	}
-	e := Explain(err)
-	tracing.Fail(ctx, int(e.Code))
-	if e.Code == CodeFull {
-		s.options.Logger.Info("control API refused a request: storage is full", "route", r.URL.Path, "hint", e.Hint)
-	}
-	if r.Context().Err() == nil {
-		s.options.Logger.Debug("control request failed", "route", r.URL.Path, "err", e)
-	}
-	return err
-}
-
 // envelope is what every event has.
 type envelope struct {
 	V    int    `json:"v"`
@@ -262,7 +107,7 @@ func truncated(cause error) error {
 
 // readEvents reads events until the last, decodes that into result, and hands
 // the others to on.
-func readEvents(r io.Reader, on func(kind string, line []byte) error, result any) error {
+func readEvents(r io.Reader, on listener, result any) error {
 	lines := bufio.NewScanner(r)
 	lines.Buffer(nil, eventSizeMax)
 	for lines.Scan() {
@@ -301,3 +146,15 @@ func decodeError(line []byte) error {
 	}
 	return e
 }
+
+// setTrailer records the last event of an answer with data.
+func setTrailer(h http.Header, err error) {
+	last := event(kindResult, nil)
+	if err != nil {
+		last = event(kindError, Explain(err))
+	}
+	h.Set(resultTrailer, string(last[:len(last)-1]))
+}
+
+// A listener receives the events before the last. Its error ends the call.
+type listener func(kind string, line []byte) error

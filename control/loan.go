@@ -127,7 +127,7 @@ func (c *Client) lend(ctx context.Context) (files *fdpass.Conn, id string, err e
 }
 
 func (c *Client) askForLoan(ctx context.Context, conn net.Conn) (id string, _ error) {
-	req, err := http.NewRequestWithContext(ctx, http.MethodPost, c.base+"/api/v1/"+routeLoan, nil)
+	req, err := http.NewRequestWithContext(ctx, http.MethodPost, c.base+pathPrefix+routeLoan, nil)
 	if err == nil {
 		err = req.Write(conn)
 	}

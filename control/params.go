@@ -15,6 +15,9 @@ import (
 	"github.com/ipfs/go-cid"
 	"github.com/libp2p/go-libp2p/core/peer"
 
+	"github.com/p2pnode/p2pnode/crdt/commit"
+	"github.com/p2pnode/p2pnode/crdt/replica"
+	"github.com/p2pnode/p2pnode/internal/net/redial"
 	"github.com/p2pnode/p2pnode/unixfs"
 	"github.com/p2pnode/p2pnode/unixfs/build"
 )
@@ -26,13 +29,12 @@ type params struct {
 	err   error
 }
 
-func newParams(r *http.Request) *params { return &params{query: r.URL.Query()} }
-
 // typeForm is how a browser, and curl, send parameters in a body.
 const typeForm = "application/x-www-form-urlencoded"
 
 // addForm reads parameters that are too long for a query from the body. Those in the query count first.
-func (p *params) addForm(r *http.Request) {
+func (p *params) addForm(w http.ResponseWriter, r *http.Request, limit int64) {
+	r.Body = http.MaxBytesReader(w, r.Body, limit)
 	if kind, _, _ := mime.ParseMediaType(r.Header.Get("Content-Type")); kind != typeForm {
 		return
 	}
@@ -143,16 +145,79 @@ func (p *params) profile(absent build.Profile) build.Profile {
 // deadline ends the request's work after the parameter timeout. The server
 // does it, not the client: only it can tell what it was waiting for.
 func (p *params) deadline(ctx context.Context) (context.Context, context.CancelFunc) {
-	text := p.query.Get("timeout")
-	if text == "" {
-		return ctx, func() {}
-	}
-	d, err := time.ParseDuration(text)
-	if err != nil || d < 0 {
-		p.fail("timeout", errors.New("use a duration such as 30s"))
-	}
+	d := p.duration("timeout")
 	if d <= 0 {
 		return ctx, func() {}
 	}
 	return context.WithTimeout(ctx, d)
+}
+
+func (p *params) duration(name string) time.Duration {
+	if p.text(name) == "" {
+		return 0
+	}
+	d, err := time.ParseDuration(p.text(name))
+	if err != nil || d < 0 {
+		p.fail(name, errors.New("use a duration such as 30s"))
+	}
+	return d
+}
+
+func (p *params) number(name string, bits int) uint64 {
+	if p.text(name) == "" {
+		return 0
+	}
+	n, err := strconv.ParseUint(p.text(name), 10, bits)
+	if err != nil {
+		p.fail(name, errors.New("use a whole number that is neither negative nor huge"))
+	}
+	return n
+}
+
+// patience reads the parameters wait and resumed. notify may be nil.
+func (p *params) patience(ctx context.Context, notify func(redial.State)) context.Context {
+	limit := p.duration("wait")
+	if limit <= 0 {
+		return ctx
+	}
+	return redial.WithPatience(ctx, redial.Patience{Limit: limit, Resumed: p.flag("resumed"), Notify: notify})
+}
+
+// keys reads a path.
+func (p *params) keys() []string {
+	text := p.query.Get("path")
+	if text == "" || text == "/" {
+		return nil
+	}
+	if text[0] != '/' {
+		p.fail("path", errors.New("begin the path with /, as in /title"))
+		return nil
+	}
+	keys := strings.Split(text[1:], "/")
+	for i := range keys {
+		keys[i] = strings.NewReplacer("~1", "/", "~0", "~").Replace(keys[i])
+	}
+	return keys
+}
+
+// place reads a path below the document itself.
+func (p *params) place() []string {
+	path := p.keys()
+	if len(path) == 0 {
+		p.fail("path", errors.New("name a key, as in /title"))
+	}
+	return path
+}
+
+// heads reads the IDs of commits.
+func (p *params) heads() (ids []commit.ID) {
+	for _, text := range p.query["head"] {
+		id, err := replica.ParseID(text)
+		if err != nil {
+			p.refuse("head", fmt.Errorf("%q is not the CID of a commit", text))
+			return nil
+		}
+		ids = append(ids, id)
+	}
+	return ids
 }

@@ -14,6 +14,7 @@ import (
 
 	"github.com/p2pnode/p2pnode/internal/base/backoff"
 	"github.com/p2pnode/p2pnode/internal/net/redial"
+	"github.com/p2pnode/p2pnode/node"
 )
 
 // daemonPause lies between two attempts to reach a daemon that has gone away.
@@ -26,22 +27,6 @@ func isTransfer(route string) bool {
 		return true
 	}
 	return false
-}
-
-// patience reads the parameters wait and resumed. notify may be nil.
-func (p *params) patience(ctx context.Context, notify func(redial.State)) context.Context {
-	text := p.text("wait")
-	if text == "" {
-		return ctx
-	}
-	limit, err := time.ParseDuration(text)
-	if err != nil || limit < 0 {
-		p.fail("wait", errors.New("use a duration such as 30s"))
-	}
-	if limit <= 0 {
-		return ctx
-	}
-	return redial.WithPatience(ctx, redial.Patience{Limit: limit, Resumed: p.flag("resumed"), Notify: notify})
 }
 
 // A transfer is a request that waits for lost peers, and is repeated when the daemon is back after a restart.
@@ -115,7 +100,7 @@ func (t *transfer) resend(ctx context.Context, why error) (*http.Response, error
 // reopenTicket hands the last ticket to a daemon that was restarted, which has forgotten how to reach its issuer.
 func (c *Client) reopenTicket(ctx context.Context) error {
 	if query := c.ticket.Load(); query != nil {
-		return c.call(ctx, http.MethodPost, routeOpenTicket, *query, nil, nil)
+		return c.command(ctx, routeOpenTicket, *query)
 	}
 	return nil
 }
@@ -123,7 +108,7 @@ func (c *Client) reopenTicket(ctx context.Context) error {
 const routeOpenTicket = "tickets/open"
 
 // events is Client.call for a transfer.
-func (t *transfer) events(ctx context.Context, on func(kind string, line []byte) error, result any) error {
+func (t *transfer) events(ctx context.Context, on listener, result any) error {
 	begun := t.route == "progress"
 	peek := func(kind string, line []byte) error {
 		if p := (Progress{}); kind == kindProgress && json.Unmarshal(line, &p) == nil {
@@ -198,16 +183,14 @@ func (b *resumingBody) Read(p []byte) (int, error) {
 	case err == nil || n > 0: // Data repeats its error
 		return n, nil
 	case err == io.EOF:
-		b.end(event(kindResult, nil))
+		setTrailer(b.trailer, nil)
 	default:
 		if err := b.resume(err); err != nil {
-			b.end(event(kindError, Explain(err)))
+			setTrailer(b.trailer, err)
 		}
 	}
 	return b.Read(p)
 }
-
-func (b *resumingBody) end(last []byte) { b.trailer.Set(resultTrailer, string(last[:len(last)-1])) }
 
 // resume gets a new answer, and reads it up to where the last one broke off with the error why.
 func (b *resumingBody) resume(why error) error {
@@ -219,7 +202,8 @@ func (b *resumingBody) resume(why error) error {
 		_ = b.data.Close() // it has ended
 		b.data = next
 		sum := crc32.New(b.table)
-		if _, why = io.CopyN(sum, next, b.delivered); why == io.EOF || why == nil && sum.Sum32() != b.sum {
+		_, why = io.CopyN(sum, next, b.delivered)
+		if why == io.EOF || why == nil && sum.Sum32() != b.sum {
 			return &Error{Code: CodeUnreachable, Retryable: true, Hint: "repeat the command",
 				Message: "resume transfer: the restarted daemon returned different data"}
 		}
@@ -231,3 +215,16 @@ func (b *resumingBody) resume(why error) error {
 
 // Close ends the request, and with it the current answer.
 func (b *resumingBody) Close() error { b.cancel(); return nil }
+
+// settleRef resolves a name in a transfer's ref once, so that a repeated request continues with the same content.
+func (t *transfer) settleRef(ctx context.Context) error {
+	ref := t.query.Get("ref")
+	if !node.IsName(ref) {
+		return nil
+	}
+	r, err := get[Resolved](ctx, t.c, "name/resolve", url.Values{"name": {ref}, "timeout": {t.query.Get("timeout")}})
+	if err == nil {
+		t.query.Set("ref", r.Path)
+	}
+	return err
+}

@@ -1,0 +1,348 @@
+package control
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"iter"
+	"net/url"
+	"strconv"
+	"time"
+
+	"github.com/p2pnode/p2pnode/crdt"
+	"github.com/p2pnode/p2pnode/crdt/commit"
+	"github.com/p2pnode/p2pnode/internal/doc/docvalue"
+	"github.com/p2pnode/p2pnode/internal/doc/mirror"
+	"github.com/p2pnode/p2pnode/internal/doc/mirrorcache"
+)
+
+// The routes for apps see a document as package crdt/app does. They are routes of their own, because an older daemon
+// would ignore a parameter such as base, and erase edits. A path consists of keys and item IDs, and a version of ""
+// is the latest. docs/control-api.md defines the JSON of values and operations.
+
+// Snapshot is a value at one version.
+type Snapshot struct {
+	Value   json.RawMessage `json:"value"`
+	Version string          `json:"version"`
+	Locked  int             `json:"locked,omitempty"` // as in Doc
+}
+
+// ReadOptions configure ReadDoc. The zero value reads the latest version, with the tags of its types.
+type ReadOptions struct {
+	Version string
+	Plain   bool // omit the tags
+}
+
+// EditOptions configure EditDoc. The zero value edits the latest version, without an undo history.
+type EditOptions struct {
+	Base     string // the version that the operations were made against
+	Origin   string // labels the change, and names the undo history
+	Unit     string // of positions in texts: "runes" (the default), "utf16" or "bytes"
+	NewGroup bool   // start a new group of undo, however soon the edit follows the previous one
+}
+
+// Applied is the result of an edit, an undo or a redo.
+type Applied struct {
+	// Version is the first that has the edit. It also has all others that had arrived by then.
+	Version string   `json:"version"`
+	Changed bool     `json:"changed"`       // the operations changed the base version
+	IDs     []string `json:"ids,omitempty"` // of the item of each insertion
+	Undo    int      `json:"undo"`          // groups that the origin can undo
+	Redo    int      `json:"redo"`
+	// Replaced is "map" or "list" if a text has taken the place of one.
+	Replaced string `json:"replaced,omitempty"`
+}
+
+// Change is the step from one version to the next.
+type Change struct {
+	From    string          `json:"from"`
+	To      string          `json:"to"`
+	Ops     json.RawMessage `json:"ops"`               // as EditDoc takes them
+	Authors []string        `json:"authors,omitempty"` // devices
+	Local   bool            `json:"local,omitempty"`   // this device has made it
+	Origin  string          `json:"origin,omitempty"`
+}
+
+// Cursor is a position in a text that keeps its place under edits. Its JSON is that of package crdt/app.
+type Cursor struct {
+	Version string   `json:"version"`
+	Path    []string `json:"path"`
+	Pos     int      `json:"pos"`            // in code points
+	Left    bool     `json:"left,omitempty"` // it follows the preceding character instead of the next
+}
+
+// Position is a position in a text at one version, in every unit.
+type Position struct {
+	Version string `json:"version"`
+	Runes   int    `json:"runes"`
+	UTF16   int    `json:"utf16"`
+	Bytes   int    `json:"bytes"`
+}
+
+// The events that WaitDoc waits for.
+const (
+	UntilSynced   = "synced"   // another device has the version on disk, or the document has no other member
+	UntilKept     = "kept"     // a keeper has it, with the attachments
+	UntilReceived = "received" // this node has it
+)
+
+type cursorResult struct {
+	Cursor Cursor `json:"cursor"`
+}
+
+const (
+	// opsBytesMax bounds the JSON of one edit: twice the edits that a transaction holds, for escapes.
+	opsBytesMax = 2 * crdt.TransactionSizeMax
+	// originSizeMax bounds an origin in bytes. Every version in memory has one.
+	originSizeMax = 256
+)
+
+// ReadDoc returns a value with its version.
+func (c *Client) ReadDoc(ctx context.Context, at DocPath, o ReadOptions) (Snapshot, error) {
+	q := at.query()
+	q.Set("version", o.Version)
+	q.Set("plain", strconv.FormatBool(o.Plain))
+	return get[Snapshot](ctx, c, "doc/read", q)
+}
+
+// EditDoc applies a JSON array of operations atomically. Edits that have arrived since o.Base merge with them as
+// concurrent ones do.
+func (c *Client) EditDoc(ctx context.Context, doc string, ops io.Reader, o EditOptions) (Applied, error) {
+	q := url.Values{"doc": {doc}, "base": {o.Base}, "origin": {o.Origin}, "unit": {o.Unit}, "new-group": {strconv.FormatBool(o.NewGroup)}}
+	return postBody[Applied](ctx, c, "doc/edit", q, ops, "application/json")
+}
+
+// UndoDoc reverts the latest group of an origin's edits.
+func (c *Client) UndoDoc(ctx context.Context, doc, origin string) (Applied, error) {
+	return post[Applied](ctx, c, "doc/undo", url.Values{"doc": {doc}, "origin": {origin}})
+}
+
+// RedoDoc reverts the latest UndoDoc, unless the origin has made an edit since.
+func (c *Client) RedoDoc(ctx context.Context, doc, origin string) (Applied, error) {
+	return post[Applied](ctx, c, "doc/redo", url.Values{"doc": {doc}, "origin": {origin}})
+}
+
+// DocChanges yields the changes after a version until ctx ends. If after is "", the first change sets the whole
+// document. unit is as in EditOptions.
+func (c *Client) DocChanges(ctx context.Context, doc, after, unit string) iter.Seq2[Change, error] {
+	return items[Change](ctx, c, "doc/changes", url.Values{"doc": {doc}, "after": {after}, "unit": {unit}})
+}
+
+// DocCursor returns a cursor at a position of a text in a version. unit is as in EditOptions.
+func (c *Client) DocCursor(ctx context.Context, at DocPath, version string, pos int, unit string) (Cursor, error) {
+	q := url.Values{"doc": {at.Doc}, "path": {at.Path}, "version": {version}, "pos": {strconv.Itoa(pos)}, "unit": {unit}}
+	r, err := get[cursorResult](ctx, c, "doc/cursor", q)
+	return r.Cursor, err
+}
+
+// LocateCursor returns a cursor's position in a version.
+func (c *Client) LocateCursor(ctx context.Context, doc string, cursor Cursor, version string) (Position, error) {
+	data, _ := json.Marshal(cursor) // it has only strings and numbers
+	return get[Position](ctx, c, "doc/locate", url.Values{"doc": {doc}, "cursor": {string(data)}, "version": {version}})
+}
+
+// WaitDoc waits until a version is synced, kept or received. A timeout of 0 means no limit.
+func (c *Client) WaitDoc(ctx context.Context, doc, version, until string, timeout time.Duration) error {
+	q := url.Values{"doc": {doc}, "version": {version}, "until": {until}}
+	return c.command(ctx, "doc/wait", withTimeout(q, timeout))
+}
+
+func (s *server) docRead(ctx context.Context, r *request, d *mirrorcache.Doc) (any, error) {
+	path, version, plain := r.keys(), r.version("version"), r.flag("plain")
+	if r.err != nil {
+		return nil, r.err
+	}
+	state, err := d.At(ctx, version)
+	if err != nil {
+		return nil, err
+	}
+	locked, err := d.Replica.Locked(ctx)
+	if err != nil {
+		return nil, err
+	}
+	v, _ := state.Root.Find(path...)
+	switch empty := len(path) == 0 && docvalue.Equal(v, docvalue.New(docvalue.Object)); {
+	case locked > 0 && (v == nil || empty):
+		return nil, s.lockedError(ctx, d.Replica, locked)
+	case v == nil:
+		return nil, fmt.Errorf("value %s: %w", docvalue.Describe(path), docvalue.ErrNotFound)
+	}
+	form := v.JSON
+	if plain {
+		form = v.PlainJSON
+	}
+	data, err := json.Marshal(form())
+	return Snapshot{Value: data, Version: state.Version, Locked: locked}, err
+}
+
+// docEdit applies the operations in the body to a base version.
+func docEdit(ctx context.Context, r *request, d *mirrorcache.Doc) (any, error) {
+	e := mirror.Edit{Base: r.version("base"), Origin: r.origin()}
+	unit, newGroup := r.unit(), r.flag("new-group")
+	if r.err != nil {
+		return nil, r.err
+	}
+	body, err := io.ReadAll(io.LimitReader(r.http.Body, opsBytesMax+1))
+	if err != nil {
+		return nil, &Error{Code: CodeUsage, Message: fmt.Sprintf("read operations: %v", err), cause: err}
+	}
+	if len(body) > opsBytesMax {
+		return nil, fmt.Errorf("read operations: the JSON exceeds the limit of %d bytes: %w", opsBytesMax, crdt.ErrFull)
+	}
+	finder := attachmentFinder{doc: d, base: e.Base}
+	find := func(root, version string) (commit.Blob, error) { return finder.find(ctx, root, version) }
+	script, err := docvalue.Decoder{Tag: d.Tag(), Unit: unit, Attachment: find}.Script(body)
+	if err != nil {
+		return nil, err
+	}
+	applied := Applied{IDs: script.IDs()}
+	e.Func = func(base *docvalue.Node) (*docvalue.Node, error) {
+		draft, err := script.Apply(base)
+		applied.Changed, applied.Replaced = !docvalue.Equal(base, draft), script.Replaced(base, draft)
+		return draft, err
+	}
+	if e.Origin != "" {
+		e.Undoer = d.Undoer(e.Origin)
+		if newGroup {
+			e.Undoer.EndGroup()
+		}
+	}
+	applied.Version, err = d.Edit(ctx, e)
+	if e.Undoer != nil {
+		applied.Undo, applied.Redo = e.Undoer.Len()
+	}
+	return applied, err
+}
+
+// revert makes the route for undo or redo.
+func revert(f func(*mirror.Undoer, context.Context) (string, error)) handlerOf[*mirrorcache.Doc] {
+	return func(ctx context.Context, r *request, d *mirrorcache.Doc) (any, error) {
+		origin := r.origin()
+		if origin == "" {
+			r.refuse("origin", errors.New("name the origin of the edits"))
+		}
+		if r.err != nil {
+			return nil, r.err
+		}
+		u := d.Undoer(origin)
+		version, err := f(u, ctx)
+		undo, redo := u.Len()
+		return Applied{Version: version, Changed: true, Undo: undo, Redo: redo}, err
+	}
+}
+
+// docChanges streams the changes after a version. Without one, the first change sets the whole document.
+func docChanges(ctx context.Context, r *request, d *mirrorcache.Doc) (any, error) {
+	after, unit := r.version("after"), r.unit()
+	if r.err != nil {
+		return nil, r.err
+	}
+	send := func(c mirror.Change) error {
+		change, err := changeOf(c, unit)
+		if err != nil {
+			return err
+		}
+		return r.out.item(change)
+	}
+	first, err := d.At(ctx, after)
+	if err == nil && after == "" {
+		err = send(mirror.Change{To: mirror.State{Version: first.Version}, Ops: docvalue.Diff(nil, first.Root)})
+	} else if err == nil {
+		err = r.out.progress(nil) // the client learns that its version is accepted
+	}
+	if err != nil {
+		return nil, err
+	}
+	for c, err := range d.Changes(ctx, first.Version) {
+		if err == nil {
+			err = send(c)
+		}
+		if err != nil {
+			return nil, err
+		}
+	}
+	return nil, ctx.Err()
+}
+
+func changeOf(c mirror.Change, unit docvalue.Unit) (Change, error) {
+	ops, err := json.Marshal(convert(c.Ops, func(op docvalue.Op) any { return op.JSON(unit) }))
+	return Change{From: c.From, To: c.To.Version, Ops: ops, Authors: stringsOf(c.To.Authors), Local: c.To.Local, Origin: c.To.Origin}, err
+}
+
+func docCursor(ctx context.Context, r *request, d *mirrorcache.Doc) (any, error) {
+	path, version, unit, left := r.place(), r.version("version"), r.unit(), r.flag("left")
+	var pos uint32
+	if json.Unmarshal([]byte(r.text("pos")), &pos) != nil {
+		r.fail("pos", errors.New("use a position from 0 on"))
+	}
+	if r.err != nil {
+		return nil, r.err
+	}
+	state, err := d.At(ctx, version)
+	if err != nil {
+		return nil, err
+	}
+	c, err := state.Cursor(path, int(pos), unit)
+	c.Left = left
+	return cursorResult{Cursor(c)}, err
+}
+
+func docLocate(ctx context.Context, r *request, d *mirrorcache.Doc) (any, error) {
+	version := r.version("version")
+	var c Cursor
+	if err := json.Unmarshal([]byte(r.text("cursor")), &c); err != nil || c.Version == "" {
+		r.refuse("cursor", errors.New("use the JSON of a cursor from doc/cursor"))
+	}
+	if r.err != nil {
+		return nil, r.err
+	}
+	state, err := d.At(ctx, version)
+	if err != nil {
+		return nil, err
+	}
+	at, err := d.Locate(ctx, mirror.Cursor(c), state.Version)
+	return Position{Version: state.Version, Runes: at.Runes, UTF16: at.UTF16, Bytes: at.Bytes}, err
+}
+
+// docWait waits until a version has reached this node, another device or a keeper.
+func docWait(ctx context.Context, r *request, d *mirrorcache.Doc) (any, error) {
+	heads, _ := mirror.Heads(r.version("version"))
+	switch until := r.text("until"); {
+	case r.err != nil:
+	case until == UntilSynced || until == "":
+		return nil, d.Replica.Delivered(ctx, heads...)
+	case until == UntilKept:
+		return nil, d.Replica.DeliveredToKeeper(ctx, heads...)
+	case until != UntilReceived:
+		r.fail("until", errors.New("use synced, kept or received"))
+	case len(heads) > 0:
+		return nil, d.Wait(ctx, heads)
+	}
+	return nil, r.err
+}
+
+// version reads a version, which is "" for the latest.
+func (p *params) version(name string) string {
+	if _, err := mirror.Heads(p.text(name)); err != nil {
+		p.refuse(name, errors.New("use a version that a read, an edit or a change has returned"))
+	}
+	return p.text(name)
+}
+
+func (p *params) unit() docvalue.Unit {
+	u := cmp.Or(docvalue.Unit(p.text("unit")), docvalue.Runes)
+	if u != docvalue.Runes && u != docvalue.UTF16 && u != docvalue.Bytes {
+		p.fail("unit", errors.New("use runes, utf16 or bytes"))
+	}
+	return u
+}
+
+func (p *params) origin() string {
+	if len(p.text("origin")) > originSizeMax {
+		p.refuse("origin", fmt.Errorf("use at most %d bytes", originSizeMax))
+	}
+	return p.text("origin")
+}

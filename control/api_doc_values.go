@@ -1,0 +1,273 @@
+package control
+
+import (
+	"bytes"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"iter"
+	"net/http"
+	"net/url"
+	"slices"
+	"strings"
+	"unicode/utf8"
+
+	"github.com/p2pnode/p2pnode/crdt"
+	"github.com/p2pnode/p2pnode/crdt/commit"
+	"github.com/p2pnode/p2pnode/crdt/replica"
+	"github.com/p2pnode/p2pnode/internal/doc/docvalue"
+)
+
+// Value is a value in a document.
+type Value struct {
+	Value  any `json:"value"`
+	Locked int `json:"locked,omitempty"` // as in Doc
+}
+
+// Edited holds the commit of an edit, or "" if nothing changed.
+type Edited struct {
+	Commit string `json:"commit"`
+	// Replaced is "map" or "list" if a text has taken the place of one.
+	Replaced string `json:"replaced,omitempty"`
+}
+
+// Delta describes a change to a document.
+type Delta struct {
+	Path   string `json:"path"` // as returned by Pointer; "" means any path
+	Author string `json:"author,omitempty"`
+	Local  bool   `json:"local,omitempty"`
+	Voided bool   `json:"voided,omitempty"`
+	Locked int    `json:"locked,omitempty"` // as in Doc; set only without a path
+}
+
+// Pointer formats a path of keys as a JSON Pointer (RFC 6901): /a/b, with ~1 for a slash and ~0 for a tilde. The
+// document's root is "".
+func Pointer(path []string) string {
+	var b strings.Builder
+	for _, k := range path {
+		b.WriteString("/" + strings.NewReplacer("~", "~0", "/", "~1").Replace(k))
+	}
+	return b.String()
+}
+
+// DocPath locates a value: a document's name or ID, and a path as returned by Pointer.
+type DocPath struct{ Doc, Path string }
+
+func (d DocPath) query() url.Values { return url.Values{"doc": {d.Doc}, "path": {d.Path}} }
+
+// GetDoc returns a value as JSON.
+func (c *Client) GetDoc(ctx context.Context, at DocPath) (json.RawMessage, error) {
+	v, err := get[struct{ Value json.RawMessage }](ctx, c, "doc/get", at.query())
+	return v.Value, err
+}
+
+// DocAt returns a value of the version at heads, as JSON.
+func (c *Client) DocAt(ctx context.Context, at DocPath, heads ...string) (json.RawMessage, error) {
+	q := at.query()
+	q["head"] = heads
+	v, err := get[struct{ Value json.RawMessage }](ctx, c, "doc/at", q)
+	return v.Value, err
+}
+
+// queryBytesMax is how long a query may be. Longer ones go in the body, which daemons of earlier releases
+// do not read.
+const queryBytesMax = 8 << 10
+
+// SetDoc sets a JSON value atomically, and records only the differences. Arrays hold only scalars.
+func (c *Client) SetDoc(ctx context.Context, at DocPath, value string) (Edited, error) {
+	q := at.query()
+	q.Set("value", value)
+	if len(q.Encode()) <= queryBytesMax {
+		return post[Edited](ctx, c, "doc/set", q)
+	}
+	if err := c.require(ctx, featureLongValues); err != nil {
+		return Edited{}, err
+	}
+	return postForm[Edited](ctx, c, "doc/set", q)
+}
+
+// RemoveDoc removes a value.
+func (c *Client) RemoveDoc(ctx context.Context, at DocPath) (Edited, error) {
+	return post[Edited](ctx, c, "doc/rm", at.query())
+}
+
+// PutText replaces a text with the content of a reader, committing only the differences.
+func (c *Client) PutText(ctx context.Context, at DocPath, text io.Reader) (Edited, error) {
+	return postBody[Edited](ctx, c, "doc/text", at.query(), text, "text/plain; charset=utf-8")
+}
+
+// WatchDoc yields a document's changes until ctx ends.
+func (c *Client) WatchDoc(ctx context.Context, doc string) iter.Seq2[Delta, error] {
+	return items[Delta](ctx, c, "doc/watch", url.Values{"doc": {doc}})
+}
+
+func (s *server) docGet(ctx context.Context, _ *request, d *replica.Doc, path []string) (any, error) {
+	locked, err := d.Locked(ctx) // before Get, so that a key that arrives in between leaves no false "no value"
+	if err != nil {
+		return nil, err
+	}
+	v, ok, err := d.Get(ctx, path...)
+	object, isObject := v.(map[string]any)
+	switch {
+	case err != nil:
+		return nil, err
+	case locked > 0 && (!ok || len(path) == 0 && isObject && len(object) == 0):
+		return nil, s.lockedError(ctx, d, locked)
+	case !ok:
+		return nil, &Error{Code: CodeNotFound, Message: fmt.Sprintf("no value at %s", Pointer(path))}
+	}
+	return Value{Value: docvalue.PlainView(v), Locked: locked}, nil
+}
+
+// update makes one atomic edit and returns its last commit. Update comes first, since concurrent ones share a write
+// to disk.
+func update(ctx context.Context, d *replica.Doc, f func(*crdt.Tx) error) (Edited, error) {
+	id, err := d.Update(ctx, f)
+	if errors.Is(err, crdt.ErrFull) {
+		var ids []commit.ID
+		if ids, err = d.Transact(ctx, "", func(tx *crdt.Tx, _ []replica.Step) error { return f(tx) }); len(ids) > 0 {
+			id = ids[len(ids)-1]
+		}
+	}
+	return Edited{Commit: commitName(id)}, err
+}
+
+// A valueFunc returns the value that replaces another; nil deletes it.
+type valueFunc func(old *docvalue.Node, tag docvalue.Tag) (*docvalue.Node, error)
+
+func constant(v *docvalue.Node) valueFunc {
+	return func(*docvalue.Node, docvalue.Tag) (*docvalue.Node, error) { return v, nil }
+}
+
+func targetOf(ctx context.Context, d *replica.Doc, tx *crdt.Tx, path []string) (docvalue.Target, error) {
+	return docvalue.NewTarget(tx, path, func(keys ...string) (any, bool, error) { return d.Get(ctx, keys...) })
+}
+
+// setValue changes the value at a path of the latest version.
+func (s *server) setValue(ctx context.Context, d *replica.Doc, path []string, f valueFunc) (Edited, error) {
+	docs, err := s.node.Docs()
+	if err != nil {
+		return Edited{}, err
+	}
+	tag, replaced := docvalue.TagOf(docs.Author()), ""
+	edited, err := update(ctx, d, func(tx *crdt.Tx) error {
+		target, err := targetOf(ctx, d, tx, path)
+		if err != nil {
+			return err
+		}
+		v, err := f(target.Value(), tag)
+		if err != nil {
+			return fmt.Errorf("set %s: %w", docvalue.Describe(path), err)
+		}
+		replaced = docvalue.Replaced(target.Value(), v)
+		return target.Set(v, tag)
+	})
+	edited.Replaced = replaced
+	return edited, err
+}
+
+// docSet makes a place hold a JSON value.
+// An object replaces the whole document if the path says "/": a missing path is more likely a mistake.
+func (s *server) docSet(ctx context.Context, r *request) (any, error) {
+	v, err := docvalue.ParseUntyped([]byte(r.text("value")))
+	if err != nil {
+		r.refuse("value", err)
+	}
+	var path []string
+	if !v.IsObject() || r.text("path") != "/" {
+		path = r.place()
+	}
+	d, err := s.openDoc(ctx, r)
+	if err != nil {
+		return nil, err
+	}
+	return s.setValue(ctx, d, path, v.Like)
+}
+
+func (s *server) docRemove(ctx context.Context, _ *request, d *replica.Doc, path []string) (any, error) {
+	return s.setValue(ctx, d, path, constant(nil))
+}
+
+func (s *server) docWatch(ctx context.Context, r *request, d *replica.Doc) (any, error) {
+	for x, err := range d.Watch(ctx) {
+		if err != nil {
+			return nil, err
+		}
+		y := Delta{Path: Pointer(x.Path), Local: x.Local, Voided: x.Voided}
+		if x.Author != (commit.Author{}) {
+			y.Author = x.Author.String()
+		}
+		if y.Path == "" && d.Private() {
+			if y.Locked, err = d.Locked(ctx); err != nil {
+				return nil, err
+			}
+		}
+		if err := r.out.item(y); err != nil {
+			return nil, err
+		}
+	}
+	return nil, ctx.Err()
+}
+
+// docAt answers with what was somewhere in a document as of a version.
+func (s *server) docAt(ctx context.Context, r *request) (any, error) {
+	path, heads := r.keys(), r.heads()
+	if len(heads) == 0 {
+		r.refuse("head", errors.New("at least one commit is required"))
+	}
+	d, err := s.openDoc(ctx, r)
+	if err != nil {
+		return nil, err
+	}
+	past, err := d.At(ctx, heads...)
+	if err != nil {
+		return nil, err
+	}
+	if locked := past.Locked(); locked > 0 {
+		return nil, s.lockedError(ctx, d, locked)
+	}
+	v, ok := past.Get(path...)
+	if !ok {
+		return nil, &Error{Code: CodeNotFound, Message: fmt.Sprintf("no value at %s in that version", Pointer(path))}
+	}
+	return Value{Value: docvalue.PlainView(v)}, nil
+}
+
+// textBytesMax is the longest text in bytes that is put at once.
+const textBytesMax = 16 << 20
+
+// docText replaces a text with the body, by changing what differs.
+func (s *server) docText(ctx context.Context, r *request) (any, error) {
+	var body bytes.Buffer
+	if _, err := body.ReadFrom(http.MaxBytesReader(nil, r.http.Body, textBytesMax)); err != nil {
+		return nil, &Error{Code: CodeUsage, Message: fmt.Sprintf("read text: %v", err), cause: err}
+	}
+	if !utf8.Valid(body.Bytes()) {
+		return nil, &Error{Code: CodeUsage, Message: "read text: not UTF-8",
+			Hint: "save the file as UTF-8, or convert it: iconv -f LATIN1 -t UTF-8 FILE"}
+	}
+	path := r.place()
+	d, err := s.openDoc(ctx, r)
+	if err != nil {
+		return nil, err
+	}
+	return s.setValue(ctx, d, path, constant(docvalue.New(docvalue.Text).WithText(body.String())))
+}
+
+// lockedError is the answer to a read whose result may be among the locked commits. It says whether a key will come.
+func (s *server) lockedError(ctx context.Context, d *replica.Doc, locked int) error {
+	members, err := s.devicesOf(ctx, d)
+	if err != nil {
+		return err
+	}
+	e := Explain(fmt.Errorf("read %s: %w; locked commits: %d", docName(d), crdt.ErrLocked, locked))
+	switch self := slices.IndexFunc(members, func(m Member) bool { return m.Self }); {
+	case self < 0:
+		e.Hint, e.Retryable = "this device is not a member, and receives no keys; ask a manager for an invitation, with the output of: p2pnode card", false
+	case members[self].Keeper:
+		e.Hint, e.Retryable = "this node is a keeper, which stores the document but receives no keys; read it on a member's device", false
+	}
+	return e
+}

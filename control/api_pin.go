@@ -1,0 +1,96 @@
+package control
+
+import (
+	"context"
+	"errors"
+	"iter"
+	"net/http"
+	"net/url"
+	"time"
+
+	"github.com/ipfs/go-cid"
+
+	"github.com/p2pnode/p2pnode/node"
+	"github.com/p2pnode/p2pnode/unixfs"
+)
+
+// Pin is a pinned root.
+type Pin struct {
+	Cid     string    `json:"cid"`
+	Name    string    `json:"name,omitempty"`
+	Created time.Time `json:"created,omitzero"`
+	Private bool      `json:"private,omitempty"`  // see node.Pin
+	InPlace bool      `json:"in_place,omitempty"` // see Client.InPlace
+	Direct  bool      `json:"direct,omitempty"`   // see node.Pin
+}
+
+// Pin fetches the DAG below r and pins it.
+func (c *Client) Pin(ctx context.Context, r Ref, name string, progress func(Progress)) (Pin, error) {
+	return c.pin(ctx, "add", r, "name", name, progress)
+}
+
+// UpdatePin replaces the pin old with a pin of r, which keeps its name.
+func (c *Client) UpdatePin(ctx context.Context, old string, r Ref, progress func(Progress)) (Pin, error) {
+	return c.pin(ctx, "update", r, "old", old, progress)
+}
+
+func (c *Client) pin(ctx context.Context, verb string, r Ref, key, value string, progress func(Progress)) (Pin, error) {
+	q := r.query()
+	q.Set(key, value)
+	var p Pin
+	err := c.call(ctx, http.MethodPost, "pin/"+verb, q, on(kindProgress, progress), &p)
+	return p, err
+}
+
+// Unpin removes a pin.
+func (c *Client) Unpin(ctx context.Context, ref string) (Pin, error) {
+	return post[Pin](ctx, c, "pin/rm", url.Values{"ref": {ref}})
+}
+
+// Pins yields all pins.
+func (c *Client) Pins(ctx context.Context) iter.Seq2[Pin, error] {
+	return items[Pin](ctx, c, "pin/ls", nil)
+}
+
+// pin fetches everything below ref and keeps it.
+func (s *server) pin(ctx context.Context, r *request, ref unixfs.Path) (any, error) {
+	name := r.text("name")
+	root, err := s.node.Pin(ctx, ref, name, reportPin(r.out))
+	return Pin{Cid: root.String(), Name: name}, err
+}
+
+// updatePin does so in the place of a pin.
+func (s *server) updatePin(ctx context.Context, r *request) (any, error) {
+	ref := r.path()
+	old, err := cid.Decode(r.text("old"))
+	if err != nil {
+		r.fail("old", errors.New("use the CID of a pin"))
+	}
+	if r.err != nil {
+		return nil, r.err
+	}
+	root, err := s.node.UpdatePin(ctx, old, ref, reportPin(r.out))
+	return Pin{Cid: root.String()}, err
+}
+
+// reportPin sends progress.
+func reportPin(out *stream) func(node.PinProgress) {
+	return func(t node.PinProgress) {
+		if t.Last {
+			return // the answer follows
+		}
+		told := progressOf(t.Network)
+		told.Bytes, told.Blocks = t.Bytes, t.Blocks
+		_ = out.progress(told) // a client that is gone has cancelled ctx
+	}
+}
+
+func (s *server) unpin(ctx context.Context, _ *request, root cid.Cid) (any, error) {
+	return Pin{Cid: root.String()}, s.node.Unpin(ctx, root)
+}
+
+func (s *server) pins(ctx context.Context, r *request) (any, error) {
+	return nil, sendEach(r.out, s.node.Pins(ctx), func(p node.Pin) Pin {
+		return Pin{Cid: p.Cid.String(), Name: p.Name, Created: p.Created, Private: p.Private, InPlace: p.InPlace, Direct: p.Direct}
+	})
+}

@@ -1,0 +1,195 @@
+package control
+
+import (
+	"context"
+	"errors"
+	"iter"
+	"net/url"
+	"strconv"
+	"time"
+
+	"github.com/ipfs/go-cid"
+
+	"github.com/p2pnode/p2pnode/node"
+)
+
+// Ticket is a ticket for a share or a document.
+type Ticket struct {
+	Ticket string `json:"ticket"`
+	Route  Route  `json:"route,omitzero"` // where it works
+}
+
+// ShareOptions configures a share.
+type ShareOptions struct {
+	Expires time.Duration // lifetime of the ticket; 0: no expiry
+	Public  bool          // the CID is advertised, and served to any peer
+	Legacy  bool          // older versions can read the ticket; any peer with the CID is served
+
+	Internet bool // the ticket's holders meet through the public IPFS network
+}
+
+// RouteOptions adds NAT traversal methods to a running node.
+type RouteOptions struct {
+	Via         []string // relays to keep a reservation with, as /ip4/ADDR/tcp/PORT/p2p/ID
+	PortMapping bool     // ask the router for a port, by UPnP or NAT-PMP
+}
+
+// addTo adds them to those of an add.
+func (o *ShareOptions) addTo(q url.Values) {
+	if o == nil {
+		return
+	}
+	q.Set("share", "true")
+	q.Set("public", strconv.FormatBool(o.Public))
+	q.Set("private", strconv.FormatBool(!o.Public && !o.Legacy))
+	setFlag(q, "internet", o.Internet)
+	if o.Expires != 0 {
+		q.Set("expires", o.Expires.String())
+	}
+}
+
+// Share is content that ticket holders can download.
+type Share struct {
+	Cid     string    `json:"cid"`
+	Name    string    `json:"name,omitempty"`
+	Size    uint64    `json:"size"` // bytes
+	Folder  bool      `json:"folder,omitempty"`
+	Created time.Time `json:"created,omitzero"`
+	Expires time.Time `json:"expires,omitzero"`
+	Public  bool      `json:"public,omitempty"`   // the CID is advertised, and served to any peer
+	Legacy  bool      `json:"legacy,omitempty"`   // a legacy ticket exists, so any peer with the CID is served
+	InPlace bool      `json:"in_place,omitempty"` // see Client.InPlace
+
+	Tickets   []IssuedTicket `json:"tickets,omitempty"`   // the live ones, oldest first
+	Receivers []Receiver     `json:"receivers,omitempty"` // current and recent downloaders
+	Out       bool           `json:"out,omitempty"`       // the connected downloaders together have all pieces
+}
+
+// IssuedTicket describes a ticket of a share, without its secret.
+type IssuedTicket node.IssuedTicket
+
+// Route describes from where receivers can reach a ticket's issuer. An older daemon leaves it empty.
+type Route node.Route
+
+// Receiver is a peer's progress in downloading a share.
+type Receiver struct {
+	Peer       string `json:"peer"`
+	Pieces     int    `json:"pieces"`
+	PiecesHere int    `json:"pieces_here"` // that the peer has
+}
+
+// Done reports whether the peer has all pieces.
+func (r Receiver) Done() bool { return r.Peer != "" && r.PiecesHere == r.Pieces }
+
+// Percent returns the percentage of pieces that the peer has.
+func (r Receiver) Percent() int { return 100 * r.PiecesHere / max(r.Pieces, 1) }
+
+// AddRoutes makes the node use more relays or a port mapping until it stops; later tickets include them. It
+// returns the route of a ticket issued now.
+func (c *Client) AddRoutes(ctx context.Context, o RouteOptions) (Route, error) {
+	return post[Route](ctx, c, "routes/add", url.Values{"via": o.Via, "port-mapping": {strconv.FormatBool(o.PortMapping)}})
+}
+
+// Shares yields the node's shares.
+func (c *Client) Shares(ctx context.Context) iter.Seq2[Share, error] {
+	return items[Share](ctx, c, "shares/ls", nil)
+}
+
+// Unshare withdraws all tickets of a share.
+func (c *Client) Unshare(ctx context.Context, ref string) (Pin, error) {
+	return post[Pin](ctx, c, "shares/rm", url.Values{"ref": {ref}})
+}
+
+// Withdraw withdraws one ticket, given by its text or ID, and returns the root of its share.
+func (c *Client) Withdraw(ctx context.Context, ticket string) (Pin, error) {
+	return post[Pin](ctx, c, "tickets/withdraw", url.Values{"ticket": {ticket}})
+}
+
+// Ticket returns the newest ticket of a share.
+func (c *Client) Ticket(ctx context.Context, ref string) (Ticket, error) {
+	return get[Ticket](ctx, c, "shares/ticket", url.Values{"ref": {ref}})
+}
+
+// OpenTicket registers a ticket with the node and describes its content, which Get can then fetch by CID.
+func (c *Client) OpenTicket(ctx context.Context, ticket string) (Share, error) {
+	return post[Share](ctx, c, "tickets/open", url.Values{"ticket": {ticket}})
+}
+
+func (s *server) addRoutes(ctx context.Context, r *request, portMapping bool) (any, error) {
+	return s.node.AddRoutes(ctx, node.RouteOptions{Via: r.query["via"], PortMapping: portMapping})
+}
+
+func shareOf(s node.Share) Share {
+	return Share{Cid: s.Cid.String(), Name: s.Name, Size: s.Size, Folder: s.Folder, Created: s.Created, Expires: s.Expires,
+		Public: s.Public, Legacy: s.Legacy, InPlace: s.InPlace}
+}
+
+// share reads how something is to be shared, or nil if it is not. A client that does not ask for a private ticket
+// may be unable to read one, and gets a legacy ticket.
+func (p *params) share() *node.ShareOptions {
+	if !p.flag("share") {
+		return nil
+	}
+	o := &node.ShareOptions{Name: p.text("name"), Public: p.flag("public"), Legacy: !p.flag("private"), Internet: p.flag("internet")}
+	if o.Internet && (o.Public || p.text("private") == "") { // a client that knows this parameter proves tickets
+		o.Legacy = false
+	}
+	if text := p.text("expires"); text != "" {
+		life, err := time.ParseDuration(text)
+		if err != nil || life <= 0 {
+			p.fail("expires", errors.New("use a positive duration such as 24h"))
+		}
+		o.Expires = time.Now().Add(life)
+	}
+	return o
+}
+
+func (s *server) shares(ctx context.Context, r *request) (any, error) {
+	for x, err := range s.node.Shares(ctx) {
+		if err != nil {
+			return nil, err
+		}
+		told := shareOf(x)
+		tickets, err := s.node.Tickets(ctx, x.Cid)
+		if errors.Is(err, node.ErrNotShared) {
+			continue // since it was listed
+		} else if err != nil {
+			return nil, err
+		}
+		for _, t := range tickets {
+			told.Tickets = append(told.Tickets, IssuedTicket(t))
+		}
+		for _, to := range s.node.Receivers(x.Cid) {
+			told.Receivers = append(told.Receivers, Receiver{to.Peer.String(), to.Of, to.Leaves})
+		}
+		told.Out = s.node.IsOut(x.Cid)
+		if err := r.out.item(told); err != nil {
+			return nil, err
+		}
+	}
+	return nil, nil
+}
+
+func (s *server) unshare(ctx context.Context, _ *request, root cid.Cid) (any, error) {
+	return Pin{Cid: root.String()}, s.node.Unshare(ctx, root)
+}
+
+func (s *server) withdraw(ctx context.Context, r *request) (any, error) {
+	root, err := s.node.Withdraw(ctx, r.text("ticket"))
+	return Pin{Cid: root.String()}, err
+}
+
+// ticket returns the newest of a share, with fresh addresses.
+func (s *server) ticket(ctx context.Context, _ *request, root cid.Cid) (any, error) {
+	text, err := s.node.Ticket(ctx, root)
+	return s.ticketOf(text), err
+}
+
+// openTicket has what a ticket is for found from now on.
+func (s *server) openTicket(ctx context.Context, r *request) (any, error) {
+	x, err := s.node.OpenTicket(ctx, r.text("ticket"))
+	return shareOf(x), err
+}
+
+// ticketOf describes a ticket that the node has just issued.
+func (s *server) ticketOf(text string) Ticket { return Ticket{text, Route(s.node.TicketRoute(text))} }

@@ -1,0 +1,189 @@
+package control
+
+import (
+	"net/http"
+	"slices"
+
+	"github.com/p2pnode/p2pnode/internal/doc/mirror"
+)
+
+const pathPrefix = "/api/v1/"
+
+// A route is a row of the API's table. Its handler reads from the outside in: the form of the answer (server.go), the
+// parameter or document that is prepared (handler.go), and the function that does the work.
+type route struct {
+	method, path string
+	serve        http.HandlerFunc
+}
+
+// routes returns all routes. The file named above a group has its types, its client methods and its handlers, in that
+// order.
+func (s *server) routes() []route {
+	return slices.Concat(s.nodeRoutes(), s.fileRoutes(), s.docRoutes(), s.memberRoutes())
+}
+
+func (s *server) nodeRoutes() []route {
+	return []route{
+		// api_daemon.go
+		{"GET", "id", s.events(s.id)},
+		{"GET", "status", s.events(s.status)},
+		{"POST", "stop", s.events(s.stop)},
+		{"POST", "ui", s.events(s.page)},
+		{"GET", "limits", s.events(s.limits)},
+		{"POST", "limits", s.events(s.setLimits)},
+		{"GET", "doctor", s.events(s.doctor)},
+		// api_stat.go
+		{"GET", "stat", s.events(s.stat)},
+		// api_peers.go
+		{"GET", "peers", s.events(s.peers)},
+		{"POST", "peers/connect", s.events(s.connect)},
+		{"GET", "peers/score", s.events(s.scores)},
+		{"POST", "peers/ban", s.events(with((*params).peer, s.ban))},
+		{"POST", "peers/allow", s.events(with((*params).peer, s.allow))},
+		// api_relay.go
+		{"GET", "relay", s.events(s.relay)},
+		{"POST", "relay", s.events(s.setRelay)},
+		// api_provide.go
+		{"GET", "find", s.events(with((*params).cid, s.find))},
+		{"POST", "provide", s.events(with((*params).cid, s.provide))},
+		{"POST", "provide/all", s.events(s.provideAll)},
+		{"POST", "offer", s.events(s.offer)},
+		{"GET", "offers", s.events(endless(with(flag("follow"), s.offers)))},
+		// api_names.go
+		{"GET", "key/ls", s.events(listed(s.keys))},
+		{"POST", "key/gen", s.events(s.generateKey)},
+		{"POST", "key/import", s.upload(s.importKey)},
+		{"POST", "key/export", s.events(with(flag("pem"), s.exportKey))},
+		{"POST", "key/rename", s.events(with(flag("replace"), s.renameKey))},
+		{"POST", "key/rm", s.events(s.removeKey)},
+		{"GET", "name/ls", s.events(listed(s.names))},
+		{"POST", "name/publish", s.events(s.publishName)},
+		{"GET", "name/resolve", s.events(s.resolveName)},
+		// api_pubsub.go
+		{"POST", "pubsub/pub", s.upload(s.publishMessage)},
+		{"POST", "pubsub/sub", s.events(endless(checked(s.subscribe)))},
+		{"GET", "pubsub/ls", s.events(listed(s.topics))},
+		{"GET", "pubsub/peers", s.events(listed(s.topicPeers))},
+	}
+}
+
+func (s *server) fileRoutes() []route {
+	return []route{
+		// api_add.go
+		{"POST", "add", s.upload(s.add)},
+		// loan.go
+		{"POST", "loan", s.loan},
+		// api_inplace.go
+		{"GET", "in-place", s.events(with((*params).cid, s.inPlace))},
+		{"GET", "room", s.events(s.room)},
+		// api_get.go
+		{"GET", "ls", s.events(with((*params).path, s.list))},
+		{"GET", "get", s.data(s.get)},
+		{"GET", "cat", s.data(s.cat)},
+		// api_assemble.go
+		{"POST", "assemble", s.events(s.assemble)},
+		{"POST", "assemble/{step}", s.events(s.assembleStep)},
+		// api_downloads.go
+		{"GET", "transfers", s.events(s.transfers)},
+		{"GET", "downloads/ls", s.events(s.downloads)},
+		{"POST", "downloads/rm", s.events(with((*params).cid, s.removeDownload))},
+		{"GET", "progress", s.events(s.progress)},
+		// api_car.go
+		{"POST", "car/import", s.upload(checked(s.carImport))},
+		{"POST", "car/import-parts", s.upload(checked(s.carImportParts))},
+		{"GET", "car/export", s.data(s.carExport)},
+		// api_pin.go
+		{"GET", "pin/ls", s.events(s.pins)},
+		{"POST", "pin/add", s.events(with((*params).path, s.pin))},
+		{"POST", "pin/update", s.events(s.updatePin)},
+		{"POST", "pin/rm", s.events(with((*params).cid, s.unpin))},
+		// api_repo.go
+		{"POST", "gc", s.events(with(flag("dry-run"), s.gc))},
+		{"POST", "verify", s.events(s.verify)},
+		{"POST", "backup", s.data(s.backup)},
+		// api_share.go
+		{"GET", "shares/ls", s.events(s.shares)},
+		{"POST", "shares/rm", s.events(with((*params).cid, s.unshare))},
+		{"POST", "tickets/withdraw", s.events(s.withdraw)},
+		{"GET", "shares/ticket", s.events(with((*params).cid, s.ticket))},
+		{"POST", "tickets/open", s.events(s.openTicket)},
+		{"POST", "routes/add", s.events(with(flag("port-mapping"), s.addRoutes))},
+	}
+}
+
+func (s *server) docRoutes() []route {
+	return []route{
+		// api_doc.go
+		{"GET", "doc/ls", s.events(s.onReplica(s.docList))},
+		{"POST", "doc/create", s.events(s.docCreate)},
+		{"POST", "doc/fork", s.events(s.docFork)},
+		{"POST", "doc/create-private", s.events(s.docCreatePrivate)},
+		{"POST", "doc/fork-private", s.events(s.docForkPrivate)},
+		{"POST", "doc/open", s.events(s.onReplica(s.docOpen))},
+		{"POST", "doc/forget", s.events(s.onReplica(s.docForget))},
+		// api_doc_values.go
+		{"GET", "doc/get", s.events(onDocWith(s, (*params).keys, s.docGet))},
+		{"GET", "doc/at", s.events(s.docAt)},
+		{"POST", "doc/set", s.eventsUpTo(opsBytesMax, s.docSet)},
+		{"POST", "doc/rm", s.events(onDocWith(s, (*params).place, s.docRemove))},
+		{"GET", "doc/watch", s.events(endless(s.onDoc(s.docWatch)))},
+		{"POST", "doc/text", s.upload(s.docText)},
+		// api_doc_history.go
+		{"POST", "doc/compact", s.events(onDocWith(s, flag("now"), s.docCompact))},
+		{"POST", "doc/rebuild", s.events(s.docRebuild)},
+		{"GET", "doc/log", s.events(s.onDoc(s.docLog))},
+		{"POST", "doc/import", s.upload(s.onReplica(s.docImport))},
+		{"GET", "doc/export", s.data(s.docExport)},
+		// api_doc_attach.go
+		{"POST", "doc/attach", s.upload(onDocWith(s, (*params).place, s.docAttach))},
+		{"GET", "doc/cat", s.data(s.docCat)},
+		{"GET", "doc/attachments", s.events(s.onDoc(s.docAttachments))},
+		{"POST", "doc/attachments/fetch", s.events(s.onDoc(s.docFetchAttachments))},
+		{"POST", "doc/attachments/policy", s.events(s.docAttachmentPolicy)},
+		{"POST", "doc/upload", s.upload(s.onMirror(s.docUpload))},
+		{"GET", "doc/download", s.data(s.docDownload)},
+		// api_doc_app.go
+		{"GET", "doc/read", s.events(s.onMirror(s.docRead))},
+		{"GET", "doc/changes", s.events(endless(s.onMirror(docChanges)))},
+		{"POST", "doc/undo", s.events(s.onMirror(revert((*mirror.Undoer).Undo)))},
+		{"POST", "doc/redo", s.events(s.onMirror(revert((*mirror.Undoer).Redo)))},
+		{"GET", "doc/cursor", s.events(s.onMirror(docCursor))},
+		{"GET", "doc/locate", s.events(s.onMirror(docLocate))},
+		{"POST", "doc/wait", s.events(s.onMirror(docWait))},
+		{"POST", "doc/edit", s.upload(s.onMirror(docEdit))},
+		// api_doc_presence.go
+		{"POST", "doc/presence", s.events(s.docSetPresence)},
+		{"GET", "doc/presences", s.events(endless(s.onDoc(s.docPresences)))},
+		{"GET", "doc/online", s.events(s.onReplica(s.docOnline))},
+		{"POST", "doc/online", s.events(s.docSetOnline)},
+	}
+}
+
+func (s *server) memberRoutes() []route {
+	return []route{
+		// api_doc_members.go
+		{"POST", "doc/share", s.events(s.ownersIfPrivate(s.docShare))},
+		{"GET", "doc/members", s.events(s.onDoc(s.docMembers))},
+		{"POST", "doc/grant", s.events(s.ownersIfPrivate(s.docGrant))},
+		{"POST", "doc/invite", s.events(s.docInvite)},
+		{"POST", "doc/role", s.events(s.docRole)},
+		{"POST", "doc/revoke", s.events(s.docRevoke)},
+		// api_doc_recover.go
+		{"POST", "doc/recover", s.events(s.docRecover)},
+		{"POST", "doc/recoverable", s.events(s.docRecoverable)},
+		{"POST", "doc/reapply", s.events(s.docReapply)},
+		// api_device.go
+		{"POST", "device/link", s.events(with(flag("internet"), s.deviceLink))},
+		{"POST", "device/join", s.events(checked(s.deviceJoin))},
+		{"GET", "device/ls", s.events(s.onReplica(s.deviceList))},
+		{"POST", "device/unlink", s.events(s.deviceUnlink)},
+		{"GET", "card", s.events(s.onReplica(s.card))},
+		// api_keeper.go
+		{"GET", "doc/keeper/ls", s.events(s.onDoc(s.docKeepers))},
+		{"POST", "doc/keeper/add", s.events(s.docAddKeeper)},
+		{"POST", "doc/keeper/rm", s.events(onDocWith(s, (*params).peer, s.docRemoveKeeper))},
+		{"POST", "doc/keeper/wait", s.events(onDocWith(s, (*params).heads, s.docSynced))},
+		{"GET", "keeper/ls", s.events(s.onReplica(s.keptDocs))},
+		{"POST", "keeper/drop", s.events(s.dropKept)},
+	}
+}
