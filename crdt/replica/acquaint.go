@@ -62,3 +62,13 @@ func (d *Doc) unlearn(ctx context.Context) {
 		d.replica.log.Info("forget peers of document", "doc", d.id, "err", err)
 	}
 }
+
+// remember durably records where a member of the document is.
+func (d *Doc) remember(ctx context.Context, who peer.AddrInfo) error {
+	if l := d.replica.o.Locator; l != nil {
+		if err := l.Met(ctx, d.id, who.ID); err != nil {
+			return err
+		}
+	}
+	return d.replica.addresses.Remember(ctx, who)
+}

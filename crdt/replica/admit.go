@@ -12,6 +12,8 @@ import (
 	"github.com/p2pnode/p2pnode/block"
 	"github.com/p2pnode/p2pnode/crdt"
 	"github.com/p2pnode/p2pnode/crdt/commit"
+	"github.com/p2pnode/p2pnode/crdt/replica/internal/roster"
+	"github.com/p2pnode/p2pnode/crdt/replica/internal/stream"
 	"github.com/p2pnode/p2pnode/crdt/wire"
 )
 
@@ -33,7 +35,7 @@ func withSigner(ctx context.Context, key ed25519.PrivateKey) context.Context {
 
 // requestPrivate is request for a private document. Only a ticket's secret goes to a peer that is neither a member nor
 // introduced. A peer that does not know this device is shown the amendments.
-func (d *Doc) requestPrivate(ctx context.Context, to peer.ID, req wire.Request) (*stream, wire.Status, error) {
+func (d *Doc) requestPrivate(ctx context.Context, to peer.ID, req wire.Request) (*stream.Stream, wire.Status, error) {
 	r, self := d.replica, d.replica.author
 	if key, ok := ctx.Value(signerKey{}).(ed25519.PrivateKey); ok {
 		req.Signer, self = wire.Sign(key, req.Proof), commit.AuthorOf(key)
@@ -48,7 +50,7 @@ func (d *Doc) requestPrivate(ctx context.Context, to peer.ID, req wire.Request) 
 	if err != nil || status != wire.Unknown {
 		return st, status, err
 	}
-	st.release()
+	st.Release()
 	if req.Amendments, err = ask(ctx, d, func(s *state) []block.Block { return s.core.Amendments() }); err != nil {
 		return nil, 0, err
 	}
@@ -62,7 +64,7 @@ func (d *Doc) requestPrivate(ctx context.Context, to peer.ID, req wire.Request) 
 	if err != nil || status != wire.Refused {
 		return st, status, err
 	}
-	defer st.release()
+	defer st.Release()
 	return nil, 0, d.hearRemoval(ctx, st, to, self)
 }
 
@@ -75,8 +77,8 @@ func (d *Doc) mayAsk(ctx context.Context, p peer.ID) error {
 }
 
 // hearRemoval verifies and records the amendments by which a member refuses this device. It returns the request's error.
-func (d *Doc) hearRemoval(ctx context.Context, st *stream, from peer.ID, self commit.Author) error {
-	data, err := st.rest(wire.AmendmentsSizeMax)
+func (d *Doc) hearRemoval(ctx context.Context, st *stream.Stream, from peer.ID, self commit.Author) error {
+	data, err := st.Rest(wire.AmendmentsSizeMax)
 	if err != nil {
 		return err
 	}
@@ -142,13 +144,13 @@ func unseenOf(s *state, amendments []block.Block) (list []block.Block) {
 }
 
 // respondPrivate is respond for wire.PrivateProtocol. It returns the document if the peer is a member.
-func (r *Replica) respondPrivate(ctx context.Context, st *stream, from peer.ID) *Doc {
+func (r *Replica) respondPrivate(ctx context.Context, st *stream.Stream, from peer.ID) *Doc {
 	defer r.dismiss(from)
-	data, err := st.rest(wire.PrivateRequestSizeMax)
+	data, err := st.Rest(wire.PrivateRequestSizeMax)
 	var d *Doc
 	switch {
 	case err != nil || len(data) == 0:
-		st.abort()
+		st.Abort()
 		return nil
 	case wire.Kind(data[0]) == wire.Compare:
 		err = r.answerCompare(st, from, data)
@@ -164,7 +166,7 @@ func (r *Replica) respondPrivate(ctx context.Context, st *stream, from peer.ID) 
 		r.o.Judge.Report(from, FaultMalformed)
 	}
 	if err != nil {
-		st.abort()
+		st.Abort()
 	}
 	return d
 }
@@ -178,13 +180,13 @@ func (r *Replica) privateDoc(topic [32]byte) *Doc {
 
 // answerPrivate answers a request about one document. Until the client is admitted, every failure looks as if the
 // document were not here.
-func (r *Replica) answerPrivate(ctx context.Context, st *stream, from peer.ID, req wire.Request) (member *Doc) {
+func (r *Replica) answerPrivate(ctx context.Context, st *stream.Stream, from peer.ID, req wire.Request) (member *Doc) {
 	d := r.privateDoc(req.Topic)
 	if d == nil || !d.provesID(from, req.Proof) {
-		r.reply(st, wire.Unknown)
+		st.Reply(wire.Unknown)
 		return nil
 	}
-	ctx, cancel := context.WithDeadline(ctx, st.end)
+	ctx, cancel := context.WithDeadline(ctx, st.End)
 	defer cancel()
 	err := d.heed(ctx, from, func(ctx context.Context) error {
 		if req.Kind == wire.Redeem {
@@ -205,10 +207,10 @@ func (r *Replica) answerPrivate(ctx context.Context, st *stream, from peer.ID, r
 	})
 	switch {
 	case err != nil && member == nil && req.Kind != wire.Redeem:
-		r.reply(st, wire.Unknown)
+		st.Reply(wire.Unknown)
 	case err != nil:
 		r.log.Info("serve document", "doc", d.id, "peer", from, "err", err)
-		st.abort()
+		st.Abort()
 	}
 	return member
 }
@@ -221,19 +223,19 @@ func (d *Doc) provesID(from peer.ID, proof [32]byte) bool {
 
 // admit reports whether the client of a request is a member, by the amendments here and those that it shows.
 // Otherwise it answers the request.
-func (d *Doc) admit(ctx context.Context, st *stream, from peer.ID, req wire.Request) bool {
-	client, err := authorOf(from)
+func (d *Doc) admit(ctx context.Context, st *stream.Stream, from peer.ID, req wire.Request) bool {
+	client, err := roster.Device(from)
 	if req.Signer != nil && req.Signer.Verify(req.Proof) {
 		client, err = req.Signer.Author, nil
 	}
 	circle := d.circle()
-	st.admitted = func() bool { now := d.circle(); return now == circle || now.Has(client) }
+	st.Admitted = func() bool { now := d.circle(); return now == circle || now.Has(client) }
 	if err == nil && circle.Has(client) {
 		return true
 	}
 	// A plain request of a stranger does not load the document.
 	if err != nil || circle != nil && req.Signer == nil && len(req.Amendments) == 0 {
-		d.replica.reply(st, wire.Unknown)
+		st.Reply(wire.Unknown)
 		return false
 	}
 	var role commit.Role
@@ -251,10 +253,10 @@ func (d *Doc) admit(ctx context.Context, st *stream, from peer.ID, req wire.Requ
 		return true
 	case err == nil && removal != nil:
 		if _, err := st.Write(wire.AppendAmendments([]byte{byte(wire.Refused)}, removal)); err != nil {
-			st.abort()
+			st.Abort()
 		}
 	default:
-		d.replica.reply(st, wire.Unknown)
+		st.Reply(wire.Unknown)
 	}
 	return false
 }

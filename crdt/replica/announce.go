@@ -27,9 +27,9 @@ func (d *Doc) announcing(ctx context.Context, topic Topic) {
 		case <-d.news:
 		}
 		d.announce(ctx, topic)
-		signal(d.probes)
+		notify.Send(d.probes)
 		if ctx.Err() != nil {
-			signal(d.news) // it may have been interrupted, so farewell repeats it
+			notify.Send(d.news) // it may have been interrupted, so farewell repeats it
 		}
 		last = time.Now()
 		pause.Reset(announceInterval)
@@ -245,7 +245,7 @@ func (d *Doc) takeAlong(ctx context.Context, m Message, a wire.Announcement) err
 	switch {
 	case len(report.Applied) == 0:
 	case wire.Sealed(m.Data):
-		signal(d.nudges) // legacy peers cannot read what the topic has forwarded
+		notify.Send(d.nudges) // legacy peers cannot read what the topic has forwarded
 	default:
 		d.announceSoon() // the topic has not forwarded it
 	}
@@ -277,11 +277,6 @@ func (d *Doc) announceSoon() {
 		d.syncSoon()
 		return
 	}
-	signal(d.news)
-	signal(d.nudges)
-}
-
-// signal puts a token into c, unless one is there.
-func signal(c chan<- struct{}) {
-	notify.Send(c)
+	notify.Send(d.news)
+	notify.Send(d.nudges)
 }

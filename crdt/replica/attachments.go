@@ -20,7 +20,7 @@ func (d *Doc) Attachments(ctx context.Context) ([]cid.Cid, error) {
 	if err := d.enter(ctx); err != nil {
 		return nil, fmt.Errorf("list attachments of %s: %w", d.id, err)
 	}
-	defer d.turn.release()
+	defer d.turn.Unlock()
 	roots, err := d.replica.store.Attachments(ctx, d.id)
 	if err != nil {
 		return nil, fmt.Errorf("list attachments of %s: %w", d.id, err)

@@ -3,12 +3,16 @@ package replica
 import (
 	"context"
 	"fmt"
+	"slices"
 
 	"github.com/libp2p/go-libp2p/core/peer"
 
 	"github.com/p2pnode/p2pnode/block"
 	"github.com/p2pnode/p2pnode/crdt"
+	"github.com/p2pnode/p2pnode/crdt/commit"
 	"github.com/p2pnode/p2pnode/crdt/internal/store"
+	"github.com/p2pnode/p2pnode/crdt/replica/internal/packer"
+	"github.com/p2pnode/p2pnode/crdt/wire"
 )
 
 // candidate is a history from an archive, or from a peer who sent a base. It is verified in memory,
@@ -86,7 +90,7 @@ func (d *Doc) absorb(ctx context.Context, from peer.ID, b *candidate) (applied i
 	if err := d.enter(ctx); err != nil {
 		return 0, err
 	}
-	defer d.turn.release()
+	defer d.turn.Unlock()
 	if d.private {
 		return d.absorbPrivate(ctx, from, b, h)
 	}
@@ -135,4 +139,19 @@ func (d *Doc) replace(ctx context.Context, old store.Tip, h store.History, how r
 	d.mu.Unlock()
 	d.sweepSoon()
 	return nil
+}
+
+// saveCheckpoints stores the signatures that came with a large candidate.
+func (d *Doc) saveCheckpoints(ctx context.Context, b *candidate) error {
+	if packer.SizeOf(wire.Section{Blocks: b.applied}) < packer.SplitSize {
+		return nil
+	}
+	if err := d.enter(ctx); err != nil { // the turn keeps out Forget
+		return err
+	}
+	defer d.turn.Unlock()
+	return d.replica.store.PutCheckpoints(ctx, d.id, slices.DeleteFunc(slices.Clone(b.signed), func(h crdt.Head) bool {
+		author, ok := b.core.AuthorOf(h.ID)
+		return !ok || !commit.Verify(author, d.id, h.ID, h.Signature)
+	}))
 }

@@ -11,7 +11,9 @@ import (
 	"github.com/p2pnode/p2pnode/crdt/commit"
 	"github.com/p2pnode/p2pnode/crdt/internal/mesh"
 	"github.com/p2pnode/p2pnode/crdt/internal/store"
+	"github.com/p2pnode/p2pnode/crdt/replica/internal/roster"
 	"github.com/p2pnode/p2pnode/crdt/wire"
+	"github.com/p2pnode/p2pnode/internal/base/notify"
 )
 
 // catalog is the index of private documents. It holds their members and heads, so that sync loads only those that change. In memory it
@@ -108,7 +110,7 @@ func (d *Doc) print() wire.Digest {
 
 // isMember reports whether the index names a peer as a member.
 func (d *Doc) isMember(p peer.ID) bool {
-	a, err := authorOf(p)
+	a, err := roster.Device(p)
 	return err == nil && d.circle().Has(a)
 }
 
@@ -126,7 +128,7 @@ func (r *Replica) openIndex(ctx context.Context) error {
 		if saved.Removal != (commit.ID{}) {
 			x.removals[d] = removalNotice{saved.Removal, saved.RemovedBy}
 		}
-		if s := mesh.Summarize(id, idsOf(tip.Heads)); s.Print == saved.Print {
+		if s := mesh.Summarize(id, store.IDs(tip.Heads)); s.Print == saved.Print {
 			x.table.SetMembers(id, mesh.Members{Devices: saved.Devices, Keepers: saved.Keepers})
 			x.table.SetSummary(id, s)
 			delete(x.unread, d)
@@ -176,7 +178,7 @@ func (d *Doc) noteIndex(s *state) {
 			}
 		}
 	}
-	summary := mesh.Summarize(d.id, idsOf(s.tip.Heads))
+	summary := mesh.Summarize(d.id, store.IDs(s.tip.Heads))
 	x := &d.replica.catalog
 	x.mu.Lock()
 	before := x.table.Circle(d.id)
@@ -203,12 +205,11 @@ func (d *Doc) noteIndex(s *state) {
 func (d *Doc) regroup(before, after *mesh.Circle) {
 	for i := range before.Len() {
 		if a := before.Devices[i]; !after.Has(a) {
-			p, _ := peerOf(a) // it fails only for a key of another size
-			d.proven.remove(p)
+			d.proven.remove(roster.Peer(a))
 			d.poke(a)
 		}
 	}
-	signal(d.replica.partners.wake)
+	notify.Send(d.replica.partners.wake)
 	neighbours := d.replica.partners.audience(after, false)
 	d.regroupPresence(after, neighbours)
 	for _, p := range neighbours {
@@ -221,10 +222,10 @@ func (d *Doc) regroup(before, after *mesh.Circle) {
 // saveIndex writes the entries that have changed. A failure only costs loading those documents at the next start.
 func (r *Replica) saveIndex(ctx context.Context) {
 	x := &r.catalog
-	if r.change.take(ctx) != nil { // across I/O: nothing is written of what is forgotten
+	if r.change.Take(ctx) != nil { // across I/O: nothing is written of what is forgotten
 		return
 	}
-	defer r.change.release()
+	defer r.change.Unlock()
 	entries := make(map[commit.ID]store.Index)
 	x.mu.Lock()
 	for d := range x.unsaved {

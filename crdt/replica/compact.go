@@ -80,7 +80,7 @@ func (d *Doc) compact(ctx context.Context) (c Compaction, err error) {
 	err = d.enter(ctx)
 	if err == nil {
 		_, err = d.step(ctx, func(c *change) (err error) { forgotten, err = c.compact(); return err })
-		d.turn.release()
+		d.turn.Unlock()
 	}
 	if err == nil {
 		err = d.use(context.WithoutCancel(ctx), func(s *state) (err error) {
@@ -237,7 +237,7 @@ func (d *Doc) sweep() error {
 // finishCut records that the log is swept up to entry first, unless it was cut again.
 func (d *Doc) finishCut(ctx context.Context, first uint64) (done bool, err error) {
 	d.turn.Lock()
-	defer d.turn.release()
+	defer d.turn.Unlock()
 	if d.forgotten() {
 		return false, ErrUnknown
 	}

@@ -126,7 +126,7 @@ func (d *Doc) advance(ctx context.Context, op operation, newest bool) (next stor
 	if err := d.enter(ctx); err != nil {
 		return next, err
 	}
-	defer d.turn.release()
+	defer d.turn.Unlock()
 	if _, err := d.step(ctx, op); err != nil {
 		return next, err
 	}
@@ -160,7 +160,7 @@ func (d *Doc) dropHistory(ctx context.Context, baseOf func(*crdt.Doc) (crdt.Base
 	if err := d.enter(ctx); err != nil {
 		return 0, err
 	}
-	defer d.turn.release()
+	defer d.turn.Unlock()
 	var refused error
 	_, err = d.step(ctx, func(c *change) error {
 		core := c.state.core

@@ -10,7 +10,10 @@ import (
 
 	"github.com/p2pnode/p2pnode/crdt/commit"
 	"github.com/p2pnode/p2pnode/crdt/internal/mesh"
+	"github.com/p2pnode/p2pnode/crdt/replica/internal/roster"
+	"github.com/p2pnode/p2pnode/crdt/replica/internal/stream"
 	"github.com/p2pnode/p2pnode/crdt/wire"
+	"github.com/p2pnode/p2pnode/internal/base/notify"
 )
 
 const (
@@ -106,7 +109,7 @@ func (r *Replica) compared(p *partner, err error) {
 	s := &r.partners
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	defer signal(s.wake)
+	defer notify.Send(s.wake)
 	p.silent = errors.Is(err, network.ErrReset)
 	if p.comparing = false; err == nil {
 		p.failures = 0
@@ -121,7 +124,7 @@ func (r *Replica) compared(p *partner, err error) {
 // compare finds the documents that differ at a partner, and queues their pulls. A pull also makes the partner fetch
 // what it lacks.
 func (r *Replica) compare(ctx context.Context, p *partner) error {
-	ctx, cancel := context.WithTimeout(undialled(ctx), pullTimeout)
+	ctx, cancel := context.WithTimeout(undialled(ctx), stream.Timeout)
 	defer cancel()
 	r.retryFruitless(p)
 	buckets := consult(r, func(t *mesh.Table) []wire.Digest { return t.Digests(p.author, 1) })
@@ -129,7 +132,7 @@ func (r *Replica) compare(ctx context.Context, p *partner) error {
 	if err != nil {
 		return err
 	}
-	if err := r.remember(ctx, peer.AddrInfo{ID: p.id}); err != nil {
+	if err := r.addresses.Remember(ctx, peer.AddrInfo{ID: p.id}); err != nil {
 		r.log.Debug("record addresses of a member", "peer", p.id, "err", err)
 	}
 	all := mesh.Difference{Mine: buckets[0], Theirs: answer.All}
@@ -223,11 +226,11 @@ func (r *Replica) requestComparison(ctx context.Context, to peer.ID, buckets []w
 	if err != nil {
 		return c, false, err
 	}
-	defer st.release()
+	defer st.Release()
 	if status != wire.OK && status != wire.Unclear {
 		return c, false, &StatusError{to, status}
 	}
-	data, err := st.rest(wire.ComparisonSizeMax)
+	data, err := st.Rest(wire.ComparisonSizeMax)
 	if err != nil {
 		return c, false, err
 	}
@@ -238,12 +241,12 @@ func (r *Replica) requestComparison(ctx context.Context, to peer.ID, buckets []w
 }
 
 // answerCompare answers a comparison from the index. A stranger gets the answer of a node without documents.
-func (r *Replica) answerCompare(st *stream, from peer.ID, request []byte) error {
+func (r *Replica) answerCompare(st *stream.Stream, from peer.ID, request []byte) error {
 	buckets, err := wire.DecodeCompare(request)
 	if err != nil {
 		return err
 	}
-	a, _ := authorOf(from) // the zero key is no member
+	a, _ := roster.Device(from) // the zero key is no member
 	status, member := wire.OK, false
 	answer := consult(r, func(t *mesh.Table) wire.Comparison {
 		c, listed := t.Answer(a, buckets)
@@ -258,11 +261,11 @@ func (r *Replica) answerCompare(st *stream, from peer.ID, request []byte) error 
 			p.followed = time.Now().Add(followRounds * r.o.Interval)
 			if p.silent { // it is back
 				p.silent, p.due = false, time.Time{}
-				signal(r.partners.wake)
+				notify.Send(r.partners.wake)
 			}
 		}
 		r.partners.mu.Unlock()
-		r.rooms.greet(a) // a member compares when it starts, connects or goes online
+		r.sessions.Greet(a) // a member compares when it starts, connects or goes online
 	}
 	_, err = st.Write(answer.Append([]byte{byte(status)}))
 	return err

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"runtime/debug"
 	"slices"
 	"sync"
 	"time"
@@ -12,10 +11,11 @@ import (
 	"github.com/libp2p/go-libp2p/core/peer"
 
 	"github.com/p2pnode/p2pnode/crdt/commit"
+	"github.com/p2pnode/p2pnode/crdt/replica/internal/callback"
 )
 
 // A panic in what a document is made of (package crdt, and those below) is a fault of this program, or of the
-// memory. It concerns that document alone: whatever calls the document's code does so by guard or shelter,
+// memory. It concerns that document alone: whatever calls the document's code does so by guard or callback.Recover,
 // which make an error of it. What is on disk is the truth, and the state is computed again from it, without
 // the snapshot, which may be what is wrong.
 //
@@ -51,30 +51,6 @@ func (e *DamagedError) called() string {
 }
 
 func (e *DamagedError) Unwrap() []error { return []error{ErrDamaged, e.Cause} }
-
-// crash is a panic.
-type crash struct {
-	value any
-	stack []byte
-}
-
-func (c *crash) Error() string { return fmt.Sprintf("panic: %v", c.value) }
-
-// shelter calls f, and returns the panic that ends it, if one does; that of a guest goes on.
-func shelter(f func() error) (c *crash, err error) {
-	returned := false
-	defer func() {
-		if returned || ofGuest() {
-			return
-		}
-		if p := recover(); p != nil {
-			c = &crash{p, debug.Stack()}
-		}
-	}()
-	err = f()
-	returned = true
-	return nil, err
-}
 
 // health is what has gone wrong with a document since it was opened, or rebuilt.
 type health struct {
@@ -144,7 +120,7 @@ func (d *Doc) Rebuild(ctx context.Context) error {
 	if err := d.enter(ctx); err != nil {
 		return fmt.Errorf("rebuild document %s: %w", d.id, err)
 	}
-	defer d.turn.release()
+	defer d.turn.Unlock()
 	ctx = context.WithoutCancel(ctx)
 	if d.edited() {
 		_, _ = d.step(ctx, flush) // whoever made the edits is told
@@ -177,7 +153,7 @@ func (d *Doc) heed(ctx context.Context, from peer.ID, f func(context.Context) er
 		return errShunned
 	}
 	ctx = context.WithValue(ctx, blamed{}, from)
-	c, err := shelter(func() error { return f(ctx) })
+	c, err := callback.Recover(func() error { return f(ctx) })
 	if c != nil {
 		return d.suffer(ctx, onlyTry, c)
 	}
@@ -197,10 +173,10 @@ const (
 // guard calls f, which uses the state in memory. If it panics, the state is forgotten, and that is told by an
 // error. mu is held.
 func (d *Doc) guard(ctx context.Context, s *state, n attempt, f func() error) (crashed bool, err error) {
-	if g := d.guest.Load(); g != nil && g.state == s {
-		return false, f() // it is the guest who asks: its Update has the guard
+	if d.editor.Lends(s) {
+		return false, f() // the caller is the function of an Update, which has the guard
 	}
-	c, err := shelter(f)
+	c, err := callback.Recover(f)
 	if c == nil {
 		return false, err
 	}
@@ -212,7 +188,7 @@ func (d *Doc) guard(ctx context.Context, s *state, n attempt, f func() error) (c
 }
 
 // suffer notes a panic of the document's code, and returns the error that says so.
-func (d *Doc) suffer(ctx context.Context, n attempt, c *crash) *DamagedError {
+func (d *Doc) suffer(ctx context.Context, n attempt, c *callback.Panic) *DamagedError {
 	h := &d.health
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -245,18 +221,18 @@ func (d *Doc) suffer(ctx context.Context, n attempt, c *crash) *DamagedError {
 			h.damage = e
 		}
 	}
-	d.replica.log.Error("document crashed", "doc", d.id, "name", d.name, "err", e, "stack", string(c.stack))
+	d.replica.log.Error("document crashed", "doc", d.id, "name", d.name, "err", e, "stack", c.Stack())
 	return e
 }
 
 // complain notes a panic that concerns a copy of the document alone.
-func (d *Doc) complain(c *crash) error {
+func (d *Doc) complain(c *callback.Panic) error {
 	h := &d.health
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	e := &DamagedError{Doc: d.id, Name: d.name, Cause: c, Remedy: "only this read fails; try a newer p2pnode, or " + d.rebuilds()}
 	if h.partial == nil { // else it was said
-		d.replica.log.Error("document crashed", "doc", d.id, "name", d.name, "err", e, "stack", string(c.stack))
+		d.replica.log.Error("document crashed", "doc", d.id, "name", d.name, "err", e, "stack", c.Stack())
 	}
 	h.partial = e
 	return e
@@ -269,17 +245,10 @@ func (d *Doc) condemn(cause error) error {
 	defer h.mu.Unlock()
 	e := &DamagedError{Doc: d.id, Name: d.name, Cause: cause, Remedy: d.rebuilds() + "; if that fails, try a newer p2pnode; other members still have their copies"}
 	h.damage = e
-	var c *crash
+	var c *callback.Panic
 	errors.As(cause, &c)
-	d.replica.log.Error("document cannot be rebuilt from its commits", "doc", d.id, "name", d.name, "err", e, "stack", c.trace())
+	d.replica.log.Error("document cannot be rebuilt from its commits", "doc", d.id, "name", d.name, "err", e, "stack", c.Stack())
 	return e
-}
-
-func (c *crash) trace() string {
-	if c == nil {
-		return ""
-	}
-	return string(c.stack)
 }
 
 // rebuilds is how to have the document rebuilt.

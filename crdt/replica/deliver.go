@@ -42,7 +42,7 @@ func (d *Doc) Delivered(ctx context.Context, heads ...commit.ID) error {
 func (d *Doc) deliver(ctx context.Context, heads []commit.ID) error {
 	r := d.replica
 	for n := 0; ; n++ {
-		online, flipped := r.line.state()
+		online, flipped := r.online.State()
 		awaitsKeeper := len(r.keeping.notices.Inquiries(d.id)) > 0
 		circle, err := d.readCircle(ctx)
 		switch err = errors.Join(err, d.checkRemoved(), ctx.Err()); {

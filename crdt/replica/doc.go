@@ -15,6 +15,8 @@ import (
 	"github.com/p2pnode/p2pnode/crdt"
 	"github.com/p2pnode/p2pnode/crdt/commit"
 	"github.com/p2pnode/p2pnode/crdt/internal/store"
+	"github.com/p2pnode/p2pnode/crdt/replica/internal/callback"
+	"github.com/p2pnode/p2pnode/crdt/replica/internal/lock"
 	"github.com/p2pnode/p2pnode/crdt/wire"
 )
 
@@ -26,7 +28,7 @@ type Doc struct {
 	private  bool          // version 2
 	used     atomic.Uint64 // when, by the replica's clock
 	size     atomic.Int64  // about how many bytes it takes in memory
-	turn     turn          // taken before mu by who changes or loads the document
+	turn     lock.Mutex    // taken before mu by who changes or loads the document
 	begun    chan struct{} // closed once its first commit is here
 	news     chan struct{} // a token when there is something to announce
 	nudges   chan struct{} // the same for legacy peers
@@ -43,15 +45,15 @@ type Doc struct {
 	proven   proven
 	verified verified
 	keeping  docKeeping
-	guest    atomic.Pointer[guest] // the function of an Update that has mu, or nil
+	editor   callback.Slot // the function of an Update that has mu
 
 	supplied  atomic.Uint64 // counts the complete pulls from members
 	swallowed atomic.Bool   // a member has missed an announcement
 	owing     atomic.Bool   // a reader lacks a key that this node has
 	supplying atomic.Bool   // supplyKeys is scheduled
 
-	mu       turn   // guards the following
-	state    *state // nil when it is put away
+	mu       lock.Mutex // guards the following
+	state    *state     // nil when it is put away
 	hasBegun bool
 	horizon  horizonWatch
 	fresh    []block.Block // own commits, to be announced; nil when they are too many
@@ -111,8 +113,8 @@ func newDoc(r *Replica, id commit.ID, name string) *Doc {
 		replica:  r,
 		id:       id,
 		name:     name,
-		turn:     newTurn(),
-		mu:       newTurn(),
+		turn:     lock.New(),
+		mu:       lock.New(),
 		begun:    make(chan struct{}),
 		news:     make(chan struct{}, 1),
 		nudges:   make(chan struct{}, 1),
@@ -188,7 +190,7 @@ func (d *Doc) compute(ctx context.Context) (*state, error) {
 
 // loaded is the state if it is in memory, or nil.
 func (d *Doc) loaded(ctx context.Context) (*state, error) {
-	if err := d.mu.take(ctx); err != nil {
+	if err := d.mu.Take(ctx); err != nil {
 		return nil, fmt.Errorf("wait for document %s: %w", d.id, err)
 	}
 	defer d.mu.Unlock()
@@ -254,7 +256,7 @@ func (d *Doc) open(ctx context.Context) (s *state, err error) {
 		}
 	}
 	if t.End > 0 && !suspect {
-		crash, err := shelter(func() (err error) { s, err = d.restore(ctx, t); return err })
+		crash, err := callback.Recover(func() (err error) { s, err = d.restore(ctx, t); return err })
 		if crash == nil && err == nil {
 			return s, nil
 		}
@@ -263,10 +265,10 @@ func (d *Doc) open(ctx context.Context) (s *state, err error) {
 		}
 		if !errors.Is(err, store.ErrNoSnapshot) {
 			d.replica.counts.ignored.Add(1)
-			d.replica.log.Warn("snapshot of document is ignored", "doc", d.id, "err", err, "crash", crash.trace())
+			d.replica.log.Warn("snapshot of document is ignored", "doc", d.id, "err", err, "crash", crash.Stack())
 		}
 	}
-	crash, err := shelter(func() (err error) { s, err = d.replay(ctx, t); return err })
+	crash, err := callback.Recover(func() (err error) { s, err = d.replay(ctx, t); return err })
 	if crash != nil {
 		return nil, errors.Join(ErrDamaged, crash)
 	}
@@ -338,7 +340,7 @@ func (s *state) landmarks() []commit.ID {
 	if len(list) == len(all) {
 		return list
 	}
-	heads := slices.DeleteFunc(idsOf(s.tip.Heads), func(id commit.ID) bool { return slices.Contains(list, id) })
+	heads := slices.DeleteFunc(store.IDs(s.tip.Heads), func(id commit.ID) bool { return slices.Contains(list, id) })
 	return append(heads[:min(len(heads), landmarksMax-len(list))], list...)
 }
 
@@ -351,14 +353,14 @@ func (s *shelf) Block(id commit.ID) (block.Block, error) {
 
 // putAway forgets the state, if nobody uses it.
 func (d *Doc) putAway() {
-	if !d.turn.try() {
+	if !d.turn.TryLock() {
 		return
 	}
-	defer d.turn.release()
+	defer d.turn.Unlock()
 	ctx, cancel := context.WithTimeout(context.Background(), patience)
 	defer cancel()
 	d.rest(ctx)
-	if d.mu.take(ctx) != nil {
+	if d.mu.Take(ctx) != nil {
 		return // it is in use
 	}
 	defer d.mu.Unlock()

@@ -2,7 +2,6 @@ package replica
 
 import (
 	"bufio"
-	"bytes"
 	"context"
 	"errors"
 	"io"
@@ -17,8 +16,11 @@ import (
 	"github.com/p2pnode/p2pnode/crdt/commit"
 	"github.com/p2pnode/p2pnode/crdt/internal/mesh"
 	"github.com/p2pnode/p2pnode/crdt/internal/store"
+	"github.com/p2pnode/p2pnode/crdt/replica/internal/roster"
+	"github.com/p2pnode/p2pnode/crdt/replica/internal/stream"
 	"github.com/p2pnode/p2pnode/crdt/wire"
 	"github.com/p2pnode/p2pnode/internal/base/backoff"
+	"github.com/p2pnode/p2pnode/internal/base/notify"
 	"github.com/p2pnode/p2pnode/internal/net/redial"
 )
 
@@ -105,7 +107,7 @@ func (r *Replica) post(p *partner, frame []byte, probe bool) {
 		p.feed.backlog = append(p.feed.backlog, frame...)
 	} else {
 		p.due = time.Time{}
-		signal(s.wake)
+		notify.Send(s.wake)
 	}
 	write, probe := !p.feed.busy, probe && !p.feed.probing
 	p.feed.busy, p.feed.probing, s.spoken = true, p.feed.probing || probe, time.Now()
@@ -157,12 +159,12 @@ func (s *partners) compareSoon(a commit.Author) {
 	defer s.mu.Unlock()
 	if p, soon := s.all[a], time.Now().Add(againDelay); p != nil && p.failures == 0 && soon.Before(p.due) {
 		p.due = soon
-		signal(s.wake)
+		notify.Send(s.wake)
 	}
 }
 
 func (r *Replica) writeFeed(ctx context.Context, p *partner, data []byte) (err error) {
-	ctx, cancel := context.WithTimeout(undialled(ctx), idleTimeout)
+	ctx, cancel := context.WithTimeout(undialled(ctx), stream.IdleTimeout)
 	defer cancel()
 	out := p.feed.out
 	if out == nil {
@@ -184,7 +186,7 @@ func (r *Replica) writeFeed(ctx context.Context, p *partner, data []byte) (err e
 
 // flushNews waits until the last news is sent and its receivers have had lingerTime to pull, within farewellTimeout.
 func (r *Replica) flushNews() {
-	r.rooms.leave()
+	r.sessions.Leave()
 	s := &r.partners
 	for end := time.Now().Add(farewellTimeout); time.Now().Before(end); time.Sleep(flushPoll) {
 		s.mu.Lock()
@@ -200,17 +202,17 @@ func (r *Replica) flushNews() {
 }
 
 // serveFeed reports whether a stream is a feed, or has ended at once, and reads it to its end. It leaves a request unread.
-func (r *Replica) serveFeed(ctx context.Context, st *stream) bool {
+func (r *Replica) serveFeed(ctx context.Context, st *stream.Stream) bool {
 	var kind [1]byte
 	if _, err := io.ReadFull(st, kind[:]); err != nil {
-		st.abort()
+		st.Abort()
 		return true
 	}
 	if wire.Kind(kind[0]) != wire.Feed {
-		st.reader = io.MultiReader(bytes.NewReader(kind[:]), st.reader)
+		st.Unread(kind[:])
 		return false
 	}
-	defer st.abort()
+	defer st.Abort()
 	from := st.Conn().RemotePeer()
 	if !r.adoptFeed(from, st.Stream) || st.SetReadDeadline(time.Time{}) != nil {
 		return true
@@ -221,7 +223,7 @@ func (r *Replica) serveFeed(ctx context.Context, st *stream) bool {
 			r.o.Judge.Report(from, FaultMalformed)
 		}
 		if err != nil {
-			if a, _ := authorOf(from); err != io.EOF { // the sender notices only at its next news
+			if a, _ := roster.Device(from); err != io.EOF { // the sender notices only at its next news
 				r.partners.compareSoon(a)
 			}
 			return true
@@ -233,8 +235,8 @@ func (r *Replica) serveFeed(ctx context.Context, st *stream) bool {
 				d.hearNews(ctx, from, frame)
 			}
 		case wire.Presence:
-			if d := r.privateDoc(frame.Topic); d != nil {
-				d.hearPresence(from, frame)
+			if d := r.privateDoc(frame.Topic); d != nil && r.sessions.Hear(handle{d}, from, frame) != nil {
+				r.o.Judge.Report(from, FaultMalformed)
 			}
 		}
 	}
@@ -242,7 +244,7 @@ func (r *Replica) serveFeed(ctx context.Context, st *stream) bool {
 
 // adoptFeed accepts a feed from a member of any document, in place of its previous one.
 func (r *Replica) adoptFeed(from peer.ID, in network.Stream) bool {
-	a, err := authorOf(from)
+	a, err := roster.Device(from)
 	if err != nil || !r.knows(a) {
 		return false
 	}
@@ -265,7 +267,7 @@ func (d *Doc) hearNews(ctx context.Context, from peer.ID, news wire.News) {
 	}
 	ctx, cancel := context.WithTimeout(ctx, hearTimeout)
 	defer cancel()
-	heads := idsOf(news.Heads)
+	heads := store.IDs(news.Heads)
 	var has bool
 	err := d.heed(ctx, from, func(ctx context.Context) (err error) {
 		if has, err = d.Has(ctx, heads...); err != nil || has || len(news.Blocks) == 0 {

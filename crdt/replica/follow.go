@@ -14,7 +14,9 @@ import (
 
 	"github.com/p2pnode/p2pnode/crdt"
 	"github.com/p2pnode/p2pnode/crdt/commit"
+	"github.com/p2pnode/p2pnode/crdt/replica/internal/roster"
 	"github.com/p2pnode/p2pnode/internal/base/backoff"
+	"github.com/p2pnode/p2pnode/internal/base/notify"
 )
 
 const (
@@ -55,10 +57,9 @@ type joinDelay struct {
 
 // following follows the index until ctx ends.
 func (r *Replica) following(ctx context.Context) {
-	defer r.serveRecoveries(ctx)()
 	arrivals := &network.NotifyBundle{ConnectedF: func(_ network.Network, c network.Conn) {
-		if device, err := authorOf(c.RemotePeer()); err == nil && r.knows(device) {
-			signal(r.links.wake) // a failed pass may have lacked this member
+		if device, err := roster.Device(c.RemotePeer()); err == nil && r.knows(device) {
+			notify.Send(r.links.wake) // a failed pass may have lacked this member
 		}
 	}}
 	r.o.Host.Network().Notify(arrivals)
@@ -96,7 +97,7 @@ func (f *follower) pass(ctx context.Context) (err error) {
 	if err != nil || x == nil {
 		return err
 	}
-	if !x.linked().has(r.author) || x.doc.checkRemoved() != nil {
+	if !x.linked().Has(r.author) || x.doc.checkRemoved() != nil {
 		r.log.Warn("this device was unlinked from its person's other devices")
 		return r.leaveLink(ctx)
 	}
@@ -147,7 +148,7 @@ func (f *follower) shareAll(ctx context.Context, x *index, docs []*Doc, changed 
 			r.links.touched[d.id] = true // for the retry, which it must not hasten
 			r.links.mu.Unlock()
 		}
-		if me, ok := members.filter(isPersonal).find(r.author); ok {
+		if me, ok := members.Filter(roster.IsPersonal).Find(r.author); ok {
 			entries = append(append(entries, kept...), x.listing(d, members)...)
 			if !slices.Contains(persons, me.Card.Person) {
 				persons = append(persons, me.Card.Person)
@@ -183,23 +184,23 @@ func (x *index) complete(doc commit.ID) bool {
 
 // listing returns what the index lacks about a document. A linked device is never taken off the list, so devices with
 // different versions of the document do not undo each other's entries.
-func (x *index) listing(d *Doc, members roster) (list []entry) {
+func (x *index) listing(d *Doc, members roster.List) (list []entry) {
 	id := d.id.String()
 	listed := x.content.at(keyDocs, id)
 	if listed[keyName] == nil {
 		list = append(list, entry{[]string{keyDocs, id, keyName}, strings.ToValidUTF8(d.name, "")})
 	}
 	for _, m := range x.linked() {
-		if device := m.Card.Device; members.has(device) && listed[device.String()] != true {
+		if device := m.Card.Device; members.Has(device) && listed[device.String()] != true {
 			list = append(list, entry{[]string{keyDocs, id, device.String()}, true})
 		}
 	}
-	absent := func(m crdt.Device) bool { return !members.has(m.Card.Device) && listed[m.Card.Device.String()] != true }
+	absent := func(m crdt.Device) bool { return !members.Has(m.Card.Device) && listed[m.Card.Device.String()] != true }
 	if _, strays := x.strays(members); len(strays) == 0 && !slices.ContainsFunc(x.linked(), absent) && listed.text(keyUnited) != x.digest() {
 		list = append(list, entry{[]string{keyDocs, id, keyUnited}, x.digest()})
 	}
 	for _, device := range x.unlinked() {
-		if !members.has(device) && listed[device.String()] == true {
+		if !members.Has(device) && listed[device.String()] == true {
 			list = append(list, entry{[]string{keyDocs, id, device.String()}, false})
 		}
 	}
@@ -208,7 +209,7 @@ func (x *index) listing(d *Doc, members roster) (list []entry) {
 
 // share adds the linked devices to a document and removes the unlinked ones, as far as this device's role allows. It
 // returns the members afterwards, and what the index lacks about the keepers.
-func (f *follower) share(ctx context.Context, x *index, d *Doc) (members roster, kept []entry, err error) {
+func (f *follower) share(ctx context.Context, x *index, d *Doc) (members roster.List, kept []entry, err error) {
 	if d.checkRemoved() != nil {
 		return nil, nil, nil
 	}
@@ -239,26 +240,26 @@ func (f *follower) share(ctx context.Context, x *index, d *Doc) (members roster,
 
 // amend makes the amendments of share.
 func (x *index) amend(m *amending) error {
-	members := roster(m.core.Devices())
-	me, _ := members.find(x.doc.replica.author)
+	members := roster.Of(m.core)
+	me, _ := members.Find(x.doc.replica.author)
 	if me.Role < commit.Write {
 		return nil
 	}
 	for _, device := range x.unlinked() {
-		if old, ok := members.of(me.Card.Person).find(device); ok && me.Role >= commit.Manage && old.Role < me.Role {
+		if old, ok := members.Of(me.Card.Person).Find(device); ok && me.Role >= commit.Manage && old.Role < me.Role {
 			if err := m.amend(crdt.Amendment{Remove: &crdt.Removal{Device: device}}); err != nil {
 				return err
 			}
 		}
 	}
 	grants := x.uniting(m.core)
-	former, listed := everyone(m.core), x.content.at(keyDocs, m.core.ID().String())
+	former, listed := roster.Everyone(m.core), x.content.at(keyDocs, m.core.ID().String())
 	for _, other := range x.linked() {
 		device := other.Card.Device
 		// A device that a manager or a recovery has removed may be stolen, and stays out.
-		welcome := !former.has(device) || listed[device.String()] == false && !members.has(device)
+		welcome := !former.Has(device) || listed[device.String()] == false && !members.Has(device)
 		card, ok := x.card(me.Card.Person, device)
-		if g := (commit.Grant{Card: card, Role: min(me.Role, commit.Manage)}); ok && welcome && !revives(m.core, g) {
+		if g := (commit.Grant{Card: card, Role: min(me.Role, commit.Manage)}); ok && welcome && !roster.Revives(m.core, g) {
 			grants = append(grants, g)
 		}
 	}
@@ -294,10 +295,10 @@ func (f *follower) fetchAll(ctx context.Context, x *index) (failed error) {
 }
 
 // fetch gets a document from any linked device that is connected, or else from such a keeper.
-func (f *follower) fetch(ctx context.Context, x *index, keepers roster, id commit.ID, name string) error {
+func (f *follower) fetch(ctx context.Context, x *index, keepers roster.List, id commit.ID, name string) error {
 	err := errNoDevice
-	devices := f.replica.connected(x.linked())
-	for _, p := range slices.Concat(devices, f.replica.connected(keepers)) {
+	devices := x.linked().Connected(f.replica.o.Host)
+	for _, p := range slices.Concat(devices, keepers.Connected(f.replica.o.Host)) {
 		from := source{id, p}
 		if time.Now().Before(f.refused[from].end) {
 			continue

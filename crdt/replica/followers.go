@@ -57,7 +57,7 @@ func (d *Doc) Flush(ctx context.Context) error {
 	if err := d.enter(ctx); err != nil {
 		return fmt.Errorf("flush %s: %w", d.id, err)
 	}
-	defer d.turn.release()
+	defer d.turn.Unlock()
 	_, err := d.step(ctx, flush)
 	return err
 }
@@ -66,7 +66,7 @@ func (d *Doc) addFollower(ctx context.Context, f *func(Step)) error {
 	if err := d.enter(ctx); err != nil {
 		return err
 	}
-	defer d.turn.release()
+	defer d.turn.Unlock()
 	var first Step
 	if _, err := d.step(ctx, func(c *change) error { first = c.state.track(); return nil }); err != nil {
 		return err

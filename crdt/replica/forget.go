@@ -71,7 +71,7 @@ func (d *Doc) leave(ctx context.Context) error {
 	if err := d.enter(ctx); err != nil {
 		return err
 	}
-	defer d.turn.release()
+	defer d.turn.Unlock()
 	if err := d.vanish(ctx); err != nil {
 		return err
 	}
@@ -89,9 +89,9 @@ func (d *Doc) vanish(ctx context.Context) error {
 		return err
 	}
 	close(d.gone)
-	r.rooms.remove(d)
+	r.sessions.Remove(handle{d})
 	r.catalog.remove(d)
-	signal(r.partners.wake)
+	notify.Send(r.partners.wake)
 	r.mu.Lock()
 	delete(r.docs, d.id)
 	delete(r.topics, wire.Topic(d.id))

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/p2pnode/p2pnode/crdt/commit"
+	"github.com/p2pnode/p2pnode/crdt/internal/mesh"
 	"github.com/p2pnode/p2pnode/internal/base/backoff"
 )
 
@@ -80,7 +81,14 @@ func (r *Replica) tidying(ctx context.Context) {
 		}
 		before = now
 		r.saveIndex(ctx)
-		strangers = r.pruneAddresses(ctx, strangers)
+		r.mu.Lock()
+		docs := len(r.private)
+		r.mu.Unlock()
+		if consult(r, (*mesh.Table).Len) < docs { // the members of some are unknown
+			strangers = nil
+		} else {
+			strangers = r.addresses.Prune(ctx, r.knows, strangers)
+		}
 	}
 }
 

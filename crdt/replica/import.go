@@ -8,6 +8,7 @@ import (
 	"github.com/libp2p/go-libp2p/core/peer"
 
 	"github.com/p2pnode/p2pnode/crdt/archive"
+	"github.com/p2pnode/p2pnode/crdt/replica/internal/callback"
 	"github.com/p2pnode/p2pnode/internal/base/ctxio"
 )
 
@@ -97,7 +98,7 @@ const archiveRemedy = "nothing was imported; try a newer p2pnode"
 
 // sheltered calls f, which reads an archive, and tells by an error that it panics. a may be nil.
 func sheltered(a *archive.Archive, f func() error) error {
-	c, err := shelter(f)
+	c, err := callback.Recover(f)
 	if c == nil {
 		return err
 	}

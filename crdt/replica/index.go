@@ -10,6 +10,7 @@ import (
 
 	"github.com/p2pnode/p2pnode/crdt"
 	"github.com/p2pnode/p2pnode/crdt/commit"
+	"github.com/p2pnode/p2pnode/crdt/replica/internal/roster"
 )
 
 // The members of an index are a person's devices. Its content has these keys, with devices and persons in hex:
@@ -48,8 +49,8 @@ const personsMax = 64
 // index is an index at one moment.
 type index struct {
 	doc     *Doc
-	members roster
-	keepers roster
+	members roster.List
+	keepers roster.List
 	content tree
 	person  commit.Person
 }
@@ -80,8 +81,8 @@ func (r *Replica) index(ctx context.Context) (*index, error) {
 
 func readIndex(ctx context.Context, d *Doc) (*index, error) {
 	return ask(ctx, d, func(s *state) *index {
-		all := roster(s.core.Devices())
-		x := &index{doc: d, members: all.filter(isPersonal), keepers: all.filter(isKeeper), content: s.core.View()}
+		all := roster.Of(s.core)
+		x := &index{doc: d, members: all.Filter(roster.IsPersonal), keepers: all.Filter(roster.IsKeeper), content: s.core.View()}
 		x.person = parseKey(x.content.text(keyPerson))
 		return x
 	})
@@ -100,8 +101,8 @@ func (x *index) isUnlinked(device commit.Author) bool {
 }
 
 // linked returns the person's devices.
-func (x *index) linked() roster {
-	return x.members.filter(func(m crdt.Device) bool { return !x.isUnlinked(m.Card.Device) })
+func (x *index) linked() roster.List {
+	return x.members.Filter(func(m crdt.Device) bool { return !x.isUnlinked(m.Card.Device) })
 }
 
 // unlinked returns the person's former devices.

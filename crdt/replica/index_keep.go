@@ -11,6 +11,7 @@ import (
 
 	"github.com/p2pnode/p2pnode/crdt"
 	"github.com/p2pnode/p2pnode/crdt/commit"
+	"github.com/p2pnode/p2pnode/crdt/replica/internal/roster"
 )
 
 // The keepers that a person has added to documents keep the index too, so linked devices need not be online together.
@@ -49,7 +50,7 @@ func (l keptListing) String() string {
 // keeperEntries returns what the index lacks about a document's keepers. A device that lacks one of the listed
 // amendments changes nothing, so devices with different versions do not undo each other's entries.
 func (x *index) keeperEntries(core *crdt.Doc) (list []entry) {
-	id, keepers := core.ID().String(), roster(core.Devices()).filter(isKeeper)
+	id, keepers := core.ID().String(), roster.Of(core).Filter(roster.IsKeeper)
 	old, now := x.keptListing(id), keptListing{amendments: core.LatestAmendments()}
 	if len(keepers)+len(old.keepers) == 0 || slices.ContainsFunc(old.amendments, func(a commit.ID) bool { return !core.HasAmendment(a) }) {
 		return nil
@@ -57,8 +58,8 @@ func (x *index) keeperEntries(core *crdt.Doc) (list []entry) {
 	for _, m := range keepers {
 		device := m.Card.Device
 		now.keepers = append(now.keepers, device)
-		grant, ours := m.Card.String()+" "+m.Addrs, x.members.has(m.By) || x.isUnlinked(m.By)
-		if ours && !x.keepers.has(device) && x.content.at(keyKeepers).text(device.String()) != grant {
+		grant, ours := m.Card.String()+" "+m.Addrs, x.members.Has(m.By) || x.isUnlinked(m.By)
+		if ours && !x.keepers.Has(device) && x.content.at(keyKeepers).text(device.String()) != grant {
 			list = append(list, entry{[]string{keyKeepers, device.String()}, grant})
 		}
 	}
@@ -68,10 +69,8 @@ func (x *index) keeperEntries(core *crdt.Doc) (list []entry) {
 	return list
 }
 
-func isKeeper(m crdt.Device) bool { return m.Keeper }
-
 // wantedKeepers returns the grants of the person's keepers that have a listed document.
-func (x *index) wantedKeepers() (wanted roster) {
+func (x *index) wantedKeepers() (wanted roster.List) {
 	own := x.content.at(keyKeepers)
 	if len(own) == 0 {
 		return nil
@@ -79,7 +78,7 @@ func (x *index) wantedKeepers() (wanted roster) {
 	seen := make(map[commit.Author]bool)
 	for doc := range x.content.at(keyDocs) {
 		for _, device := range x.keptListing(doc).keepers {
-			if seen[device] || x.members.has(device) {
+			if seen[device] || x.members.Has(device) {
 				continue
 			}
 			seen[device] = true
@@ -97,12 +96,12 @@ func (x *index) appointKeepers(ctx context.Context) error {
 	wanted := x.wantedKeepers()
 	var changes []crdt.Amendment
 	for _, m := range x.keepers {
-		if !wanted.has(m.Card.Device) {
+		if !wanted.Has(m.Card.Device) {
 			changes = append(changes, crdt.Amendment{Remove: &crdt.Removal{Device: m.Card.Device}})
 		}
 	}
 	for _, m := range wanted {
-		if !x.keepers.has(m.Card.Device) {
+		if !x.keepers.Has(m.Card.Device) {
 			changes = append(changes, crdt.Amendment{Grants: []commit.Grant{m.Grant}})
 		}
 	}
@@ -115,7 +114,7 @@ func (x *index) appointKeepers(ctx context.Context) error {
 }
 
 // keepersOf returns the keepers from which a listed document may come.
-func (x *index) keepersOf(doc commit.ID) (list roster) {
+func (x *index) keepersOf(doc commit.ID) (list roster.List) {
 	for _, device := range x.keptListing(doc.String()).keepers {
 		list = append(list, crdt.Device{Grant: commit.Grant{Card: commit.Card{Device: device}}})
 	}
@@ -131,7 +130,7 @@ func (d *Doc) shareNow(ctx context.Context) (indexDoc *Doc, err error) {
 	}
 	err = r.withLinks(ctx, func(ctx context.Context) error {
 		x, err := r.index(ctx)
-		if err != nil || x == nil || !x.linked().has(r.author) || x.doc.checkRemoved() != nil {
+		if err != nil || x == nil || !x.linked().Has(r.author) || x.doc.checkRemoved() != nil {
 			return err
 		}
 		indexDoc = x.doc

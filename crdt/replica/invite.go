@@ -8,6 +8,7 @@ import (
 
 	"github.com/p2pnode/p2pnode/crdt"
 	"github.com/p2pnode/p2pnode/crdt/commit"
+	"github.com/p2pnode/p2pnode/crdt/replica/internal/roster"
 )
 
 // ErrPerson means that a contact card claims to be a further device of a member. Any device can claim that, so ask the
@@ -30,11 +31,11 @@ func (d *Doc) InviteCard(ctx context.Context, card commit.Card, role commit.Role
 		if err := checkRole(role); err != nil {
 			return fmt.Errorf("invite %s to %s: %w", card.Device, d.id, err)
 		}
-		members := roster(m.core.Devices())
-		if old, ok := members.find(card.Device); ok && !old.Keeper {
+		members := roster.Of(m.core)
+		if old, ok := members.Find(card.Device); ok && !old.Keeper {
 			return m.setRole(card.Device, role, true)
 		}
-		if err := members.checkPerson(card); err != nil {
+		if err := checkPerson(members, card); err != nil {
 			return fmt.Errorf("invite %s to %s: %w", card.Device, d.id, err)
 		}
 		return m.grant(commit.Grant{Card: card, Role: role})
@@ -46,10 +47,10 @@ func (d *Doc) InviteCard(ctx context.Context, card commit.Card, role commit.Role
 func (d *Doc) Revive(ctx context.Context, card commit.Card, role commit.Role) (Ticket, error) {
 	_, err := d.changeMembers(ctx, func(m *amending) error {
 		g := commit.Grant{Card: card, Role: role}
-		if checkRole(role) != nil || !revives(m.core, g) {
+		if checkRole(role) != nil || !roster.Revives(m.core, g) {
 			return nil
 		}
-		if err := roster(m.core.Devices()).checkPerson(card); err != nil && !everyone(m.core).of(card.Person).has(card.Device) {
+		if err := checkPerson(roster.Of(m.core), card); err != nil && !roster.Everyone(m.core).Of(card.Person).Has(card.Device) {
 			return fmt.Errorf("invite %s to %s: %w", card.Device, d.id, err)
 		}
 		return m.amend(crdt.Amendment{Grants: []commit.Grant{g}})
@@ -60,19 +61,10 @@ func (d *Doc) Revive(ctx context.Context, card commit.Card, role commit.Role) (T
 	return d.InviteCard(ctx, card, role)
 }
 
-// revives reports whether a grant would restore edits that a cut has voided.
-func revives(core *crdt.Doc, g commit.Grant) bool {
-	if g.Role < commit.Write || core.Role(g.Card.Device) >= commit.Write {
-		return false
-	}
-	r := authorityOf(core)
-	return r.View(r.All()).CutOff(g.Card.Device)
-}
-
 // checkCuts refuses grants that would restore edits.
 func (m *amending) checkCuts(grants ...commit.Grant) error {
 	for _, g := range grants {
-		if revives(m.core, g) {
+		if roster.Revives(m.core, g) {
 			return fmt.Errorf("give %s the role %s in %s: %w", g.Card.Device, g.Role, m.core.ID(), ErrCut)
 		}
 	}
@@ -91,19 +83,16 @@ func (m *amending) grant(g commit.Grant) error {
 // the card names no member's person.
 func (d *Doc) AddDevice(ctx context.Context, card commit.Card) (Ticket, error) {
 	return d.inviteWith(ctx, card.Device, func(m *amending) error {
-		own := roster(m.core.Devices()).of(card.Person).filter(isPersonal)
+		own := roster.Of(m.core).Of(card.Person).Filter(roster.IsPersonal)
 		if len(own) == 0 {
 			return fmt.Errorf("add device %s to %s: its person, %s: %w", card.Device, d.id, card.Person, crdt.ErrMember)
 		}
-		if own.has(card.Device) {
+		if own.Has(card.Device) {
 			return nil
 		}
-		return m.grant(commit.Grant{Card: card, Role: min(own.highest(), commit.Manage)})
+		return m.grant(commit.Grant{Card: card, Role: min(own.Highest(), commit.Manage)})
 	})
 }
-
-// isPersonal reports whether a member is a person's device, unlike a keeper or the recovery key.
-func isPersonal(m crdt.Device) bool { return !m.Keeper && m.Role < commit.Recovery }
 
 func (d *Doc) inviteWith(ctx context.Context, device commit.Author, f func(*amending) error) (Ticket, error) {
 	if _, err := d.changeMembers(ctx, f); err != nil {
@@ -120,7 +109,7 @@ func checkRole(role commit.Role) error {
 }
 
 // checkPerson refuses a card that a list of members, or a removal, would confuse with another member.
-func (r roster) checkPerson(card commit.Card) error {
+func checkPerson(r roster.List, card commit.Card) error {
 	for _, m := range r {
 		same := m.Card.Person == card.Person || commit.Person(m.Card.Device) == card.Person || m.Card.Person == commit.Person(card.Device)
 		if same && m.Card.Device != card.Device {
@@ -150,8 +139,8 @@ func (d *Doc) SetRole(ctx context.Context, who commit.Author, role commit.Role) 
 // syncBeforeDemotion syncs if a member has more than this role: a demotion voids what it has not seen.
 func (d *Doc) syncBeforeDemotion(ctx context.Context, who commit.Author, role commit.Role) {
 	demotes, _ := ask(ctx, d, func(s *state) bool { // the caller meets the same error
-		x, err := target(s.core, who, false)
-		return err == nil && roster(s.core.Devices()).named(x).highest() > role
+		x, err := roster.Target(s.core, who, false)
+		return err == nil && roster.Of(s.core).Named(x).Highest() > role
 	})
 	if demotes {
 		d.syncBriefly(ctx)
@@ -159,15 +148,15 @@ func (d *Doc) syncBeforeDemotion(ctx context.Context, who commit.Author, role co
 }
 
 func (m *amending) setRole(who commit.Author, role commit.Role, oneDevice bool) error {
-	x, err := target(m.core, who, oneDevice)
+	x, err := roster.Target(m.core, who, oneDevice)
 	if err != nil {
 		return err
 	}
-	devices := roster(m.core.Devices()).named(x).filter(isPersonal)
+	devices := roster.Of(m.core).Named(x).Filter(roster.IsPersonal)
 	if len(devices) == 0 {
 		return fmt.Errorf("change the role of %s in %s: it is removed, a keeper or the recovery key: %w", who, m.core.ID(), crdt.ErrMember)
 	}
-	if !devices.has(who) {
+	if !devices.Has(who) {
 		who = devices[0].Card.Device
 	}
 	var grants []commit.Grant
@@ -181,8 +170,8 @@ func (m *amending) setRole(who commit.Author, role commit.Role, oneDevice bool) 
 	if err := m.checkCuts(grants...); err != nil {
 		return err
 	}
-	if devices.highest() > role {
-		return revoke(m.core, m.amend, x, grants)
+	if devices.Highest() > role {
+		return roster.Revoke(m.core, m.amend, x, grants)
 	}
 	grants = slices.DeleteFunc(grants, func(g commit.Grant) bool { return m.core.Role(g.Card.Device) >= g.Role })
 	if len(grants) == 0 {

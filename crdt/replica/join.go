@@ -12,6 +12,7 @@ import (
 	"github.com/p2pnode/p2pnode/block"
 	"github.com/p2pnode/p2pnode/crdt/commit"
 	"github.com/p2pnode/p2pnode/crdt/internal/store"
+	"github.com/p2pnode/p2pnode/crdt/replica/internal/stream"
 	"github.com/p2pnode/p2pnode/crdt/wire"
 	"github.com/p2pnode/p2pnode/internal/base/backoff"
 	"github.com/p2pnode/p2pnode/internal/net/redial"
@@ -146,7 +147,7 @@ func isRefusal(err error) bool {
 // long as the pulls that occupy it can take.
 func (d *Doc) present(ctx context.Context, t Ticket) error {
 	r := d.replica
-	return retry(ctx, pullTimeout, isBusy, func() error {
+	return retry(ctx, stream.Timeout, isBusy, func() error {
 		if err := d.connect(ctx, t.Peer); err != nil {
 			return fmt.Errorf("join document %s: %w", t.Doc, err)
 		}
@@ -168,7 +169,7 @@ func (d *Doc) requestRole(ctx context.Context, t Ticket) error {
 	if err != nil {
 		return fmt.Errorf("redeem ticket for %s: %w", t.Doc, err)
 	}
-	defer st.release()
+	defer st.Release()
 	switch {
 	case status == wire.OK:
 		return nil
@@ -187,7 +188,7 @@ func (d *Doc) fetch(ctx context.Context, from peer.AddrInfo) error {
 		return fmt.Errorf("join document %s: %w", d.id, err)
 	}
 	pull := func() (bool, error) { applied, err := d.pull(ctx, from.ID); return applied > 0, err }
-	if err := retry(ctx, pullTimeout, isBusy, func() error { return d.outlast(ctx, from, pull) }); err != nil {
+	if err := retry(ctx, stream.Timeout, isBusy, func() error { return d.outlast(ctx, from, pull) }); err != nil {
 		return err
 	}
 	return d.wait(ctx)

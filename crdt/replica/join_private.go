@@ -15,6 +15,7 @@ import (
 	"github.com/p2pnode/p2pnode/crdt"
 	"github.com/p2pnode/p2pnode/crdt/commit"
 	"github.com/p2pnode/p2pnode/crdt/internal/store"
+	"github.com/p2pnode/p2pnode/crdt/replica/internal/roster"
 )
 
 // supplierDialTime is how long a member other than the ticket's issuer gets to accept a connection.
@@ -166,9 +167,9 @@ func (d *Doc) checkHeads(ctx context.Context, from peer.ID, heads []commit.ID) e
 // device is a member whose role may come from it. Only the issuer knows for sure.
 func (d *Doc) Redeemed(ctx context.Context, t Ticket) bool {
 	redeemed, err := ask(ctx, d, func(s *state) bool {
-		me, r := d.replica.author, authorityOf(s.core)
+		me, r := d.replica.author, roster.Authority(s.core)
 		before, current := r.Past(t.Heads)
-		granted := t.Secret == nil || !d.private || t.Peer.ID == peerOfOwner(me)
+		granted := t.Secret == nil || !d.private || t.Peer.ID == roster.Peer(me)
 		for i := range r.Len() {
 			granted = granted || !before.Has(i) && slices.ContainsFunc(r.Entry(i).Grants, func(g commit.Grant) bool { return g.Card.Device == me })
 		}
@@ -195,7 +196,7 @@ func (d *Doc) checkMember(ctx context.Context) error {
 
 // introduceMember has a peer's addresses remembered if it is a member. They only speed up finding it.
 func (d *Doc) introduceMember(ctx context.Context, p peer.AddrInfo) {
-	device, _ := authorOf(p.ID) // the zero Author has no role
+	device, _ := roster.Device(p.ID) // the zero Author has no role
 	if role, err := d.Role(ctx, device); err != nil || role == commit.None || device == d.replica.author {
 		return
 	}

@@ -38,10 +38,10 @@ func (r *Replica) ensure(ctx context.Context, id commit.ID, name string, h store
 }
 
 func (r *Replica) ensureOnce(ctx context.Context, id commit.ID, name string, h store.History) (d *Doc, created bool, err error) {
-	if err := r.change.take(ctx); err != nil { // across I/O: names are taken one after the other
+	if err := r.change.Take(ctx); err != nil { // across I/O: names are taken one after the other
 		return nil, false, err
 	}
-	defer r.change.release()
+	defer r.change.Unlock()
 	if d, err := r.vacancyFor(id, name, h.Private); d != nil || err != nil {
 		return d, false, err
 	}

@@ -16,6 +16,9 @@ import (
 	"github.com/p2pnode/p2pnode/crdt/commit"
 	"github.com/p2pnode/p2pnode/crdt/internal/keep"
 	"github.com/p2pnode/p2pnode/crdt/internal/store"
+	"github.com/p2pnode/p2pnode/crdt/replica/internal/lock"
+	"github.com/p2pnode/p2pnode/crdt/replica/internal/roster"
+	"github.com/p2pnode/p2pnode/internal/base/notify"
 )
 
 // A keeper is an always-on peer that stores and forwards private documents without their keys. To sync it is a member
@@ -58,7 +61,7 @@ type AttachmentStore interface {
 type keeping struct {
 	ledger   *keep.Ledger
 	notices  *keep.Notices
-	accounts turn          // held while an account and its document are added or removed
+	accounts lock.Mutex    // held while an account and its document are added or removed
 	wake     chan struct{} // a token when runKeeping has work
 	refused  struct{ unserved, quota atomic.Uint64 }
 
@@ -88,16 +91,16 @@ func (r *Replica) openKeeping(ctx context.Context) (err error) {
 	}
 	policy := keep.Policy{SizeMax: o.SizeMax, OwnerSizeMax: o.OwnerSizeMax}
 	for _, p := range o.Owners {
-		owner, err := authorOf(p)
+		owner, err := roster.Device(p)
 		if err != nil {
 			return fmt.Errorf("keep documents for %s: %w", p, err)
 		}
 		policy.Owners = append(policy.Owners, owner)
 	}
-	k.accounts, k.wake = newTurn(), make(chan struct{}, 1)
+	k.accounts, k.wake = lock.New(), make(chan struct{}, 1)
 	k.due, k.unfinished = make(map[*Doc]struct{}), make(map[*Doc]struct{})
 	k.fetches, k.requests, k.couriers = make(map[commit.Author]int), make(map[peer.ID]int), make(map[commit.Author]*courier)
-	state := gate{r.o.Store, r.disk}
+	state := store.Gate(r.o.Store, r.disk)
 	if k.notices, err = keep.OpenNotices(ctx, state); err != nil {
 		return err
 	}
@@ -126,13 +129,6 @@ func (r *Replica) measureBase(ctx context.Context, id commit.ID, t store.Tip) {
 
 // historySize returns the bytes that the commits of a log are charged.
 func historySize(t store.Tip) int64 { return int64(t.Size + keep.EntrySize*t.Len()) }
-
-// docByID returns a document, or nil. Unlike Lookup it also answers during Close, when no document must count as gone.
-func (r *Replica) docByID(id commit.ID) *Doc {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	return r.docs[id]
-}
 
 // runKeeping answers members, tends kept documents and delivers notices until ctx ends.
 func (r *Replica) runKeeping(ctx context.Context) {
@@ -205,15 +201,15 @@ func (r *Replica) takeDue(ticked bool) map[*Doc]struct{} {
 
 // noteArrival has the work repeated that may have waited for a peer.
 func (k *keeping) noteArrival(p peer.ID) {
-	device, _ := authorOf(p) // a peer with another kind of key is no keeper
+	device, _ := roster.Device(p) // a peer with another kind of key is no keeper
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	if c := k.couriers[device]; c != nil {
-		signal(c.again)
+		notify.Send(c.again)
 	}
 	if len(k.unfinished) > 0 {
 		k.arrived = true
-		signal(k.wake)
+		notify.Send(k.wake)
 	}
 }
 
@@ -223,7 +219,7 @@ func (d *Doc) tendKeptSoon() {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	k.due[d] = struct{}{}
-	signal(k.wake)
+	notify.Send(k.wake)
 }
 
 // noteKeeping follows a state that was loaded or written. The document's mu is held.
@@ -269,7 +265,7 @@ func (d *Doc) charge(from peer.ID, size uint64) error {
 	if !d.private || !k.ledger.Has(d.id) {
 		return nil
 	}
-	member, _ := authorOf(from) // only members send commits, and theirs are Ed25519 keys
+	member, _ := roster.Device(from) // only members send commits, and theirs are Ed25519 keys
 	s := k.ledger.Charge(d.id, member, int64(size))
 	if s == keep.OK {
 		return nil

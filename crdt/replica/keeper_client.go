@@ -16,6 +16,8 @@ import (
 	"github.com/p2pnode/p2pnode/crdt"
 	"github.com/p2pnode/p2pnode/crdt/commit"
 	"github.com/p2pnode/p2pnode/crdt/internal/keep"
+	"github.com/p2pnode/p2pnode/crdt/replica/internal/roster"
+	"github.com/p2pnode/p2pnode/crdt/replica/internal/stream"
 	"github.com/p2pnode/p2pnode/internal/base/backoff"
 	"github.com/p2pnode/p2pnode/internal/net/redial"
 )
@@ -31,22 +33,11 @@ func (d *Doc) Keepers(ctx context.Context) ([]peer.AddrInfo, error) {
 	return ask(ctx, d, func(s *state) (list []peer.AddrInfo) {
 		for _, m := range s.core.Devices() {
 			if m.Keeper {
-				list = append(list, keeperInfo(m.Card.Device, strings.Fields(m.Addrs)))
+				list = append(list, roster.AddrInfo(m.Card.Device, strings.Fields(m.Addrs)))
 			}
 		}
 		return list
 	})
-}
-
-// keeperInfo leaves out the addresses that this build cannot parse.
-func keeperInfo(device commit.Author, addrs []string) peer.AddrInfo {
-	info := peer.AddrInfo{ID: peerOfOwner(device)}
-	for _, text := range addrs {
-		if a, err := ma.NewMultiaddr(text); err == nil {
-			info.Addrs = append(info.Addrs, a)
-		}
-	}
-	return info
 }
 
 // AddKeeper makes a peer a keeper of a private document: it stores and forwards commits and attachments, and gets no
@@ -105,7 +96,7 @@ func (d *Doc) whileOpen(ctx context.Context, f func(context.Context) error) (err
 	if err := d.alive(); err != nil {
 		return err
 	}
-	if d.visited() != nil {
+	if d.editor.Inside() {
 		return ErrInUpdate
 	}
 	ctx, call, err := d.replica.calls.Admit(ctx)
@@ -125,7 +116,7 @@ func (d *Doc) checkNewKeeper(ctx context.Context, p peer.ID) error {
 	if !d.private {
 		return fmt.Errorf("only a private document has keepers: %w", crdt.ErrVersion)
 	}
-	device, err := authorOf(p)
+	device, err := roster.Device(p)
 	if err != nil {
 		return fmt.Errorf("%w: %w", ErrNoKeeper, err)
 	}
@@ -140,8 +131,8 @@ func (d *Doc) checkNewKeeper(ctx context.Context, p peer.ID) error {
 
 // grantKeeper makes a keeper's grant, unless the document has that very grant.
 func (d *Doc) grantKeeper(ctx context.Context, card commit.Card, keeper peer.AddrInfo) error {
-	if peerOfOwner(card.Device) != keeper.ID {
-		return fmt.Errorf("the contact card is that of another peer, %s: %w", peerOfOwner(card.Device), commit.ErrMalformed)
+	if roster.Peer(card.Device) != keeper.ID {
+		return fmt.Errorf("the contact card is that of another peer, %s: %w", roster.Peer(card.Device), commit.ErrMalformed)
 	}
 	if card.Person != commit.Person(card.Device) { // or it would be listed, and removed, as a member's device
 		return fmt.Errorf("the contact card is that of a linked device; add the keeper by its address alone: %w", commit.ErrMalformed)
@@ -175,7 +166,7 @@ func (d *Doc) DeliveredToKeeper(ctx context.Context, heads ...commit.ID) error {
 	heads = slices.DeleteFunc(slices.Clone(heads), func(id commit.ID) bool { return id == commit.ID{} })
 	err := d.whileOpen(ctx, func(ctx context.Context) error {
 		keepers, err := d.awaitKeepers(ctx)
-		keepers = slices.DeleteFunc(keepers, func(k peer.AddrInfo) bool { return k.ID == peerOfOwner(d.replica.author) })
+		keepers = slices.DeleteFunc(keepers, func(k peer.AddrInfo) bool { return k.ID == roster.Peer(d.replica.author) })
 		if err != nil {
 			return err
 		}
@@ -344,7 +335,7 @@ func (d *Doc) petitionConnected(ctx context.Context, keeper peer.AddrInfo, q kee
 	defer abort()
 	defer context.AfterFunc(ctx, abort)()
 	defer time.AfterFunc(redial.QuietTime, func() { redial.Probe(ctx, h, keeper.ID) }).Stop()
-	_ = s.SetDeadline(time.Now().Add(pullTimeout + 2*idleTimeout)) // the keeper pulls before it answers
+	_ = s.SetDeadline(time.Now().Add(stream.Timeout + 2*stream.IdleTimeout)) // the keeper pulls before it answers
 	reply, err := d.converse(ctx, keep.NewConn(s), q, keeper.ID)
 	if errors.Is(err, keep.ErrMalformed) {
 		d.replica.o.Judge.Report(keeper.ID, FaultMalformed)
@@ -364,7 +355,7 @@ func (d *Doc) converse(ctx context.Context, c *keep.Conn, q keep.Request, keeper
 	if err != nil || len(amendments) == 0 {
 		return reply, cmp.Or(err, ErrEmpty)
 	}
-	if device, _ := authorOf(keeper); q.Kind == keep.Dismiss { // a dismissal goes to a former member, whose key is known
+	if device, _ := roster.Device(keeper); q.Kind == keep.Dismiss { // a dismissal goes to a former member, whose key is known
 		amendments = keep.UpToRemoval(amendments, device)
 	}
 	if err = c.WriteAmendments(amendments[:1]); err == nil {

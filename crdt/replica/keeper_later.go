@@ -11,7 +11,9 @@ import (
 
 	"github.com/p2pnode/p2pnode/crdt"
 	"github.com/p2pnode/p2pnode/crdt/internal/keep"
+	"github.com/p2pnode/p2pnode/crdt/replica/internal/roster"
 	"github.com/p2pnode/p2pnode/internal/base/backoff"
+	"github.com/p2pnode/p2pnode/internal/base/notify"
 )
 
 // AddKeeperLater has [Doc.AddKeeper] called in the background until it succeeds, also after a restart. It needs no
@@ -20,7 +22,7 @@ func (d *Doc) AddKeeperLater(ctx context.Context, keeper peer.AddrInfo) error {
 	err := d.checkNewKeeper(ctx, keeper.ID)
 	if err == nil {
 		x := keep.Notice{Doc: d.id, Kind: keep.Inquire, Since: time.Now()}
-		x.Keeper, _ = authorOf(keeper.ID) // it is checked
+		x.Keeper, _ = roster.Device(keeper.ID) // it is checked
 		for _, a := range keeper.Addrs {
 			x.Addrs += a.String() + " "
 		}
@@ -29,13 +31,13 @@ func (d *Doc) AddKeeperLater(ctx context.Context, keeper peer.AddrInfo) error {
 	if err != nil {
 		return fmt.Errorf("add keeper %s: %w", keeper.ID, err)
 	}
-	signal(d.replica.keeping.wake)
+	notify.Send(d.replica.keeping.wake)
 	return nil
 }
 
 // inquire makes one attempt for AddKeeperLater. A device that is no longer a manager gives up.
 func (d *Doc) inquire(ctx context.Context, x keep.Notice) error {
-	if err := d.AddKeeper(ctx, keeperInfo(x.Keeper, strings.Fields(x.Addrs))); err != nil && !errors.Is(err, crdt.ErrRole) {
+	if err := d.AddKeeper(ctx, roster.AddrInfo(x.Keeper, strings.Fields(x.Addrs))); err != nil && !errors.Is(err, crdt.ErrRole) {
 		return err
 	}
 	return d.replica.keeping.notices.Done(ctx, x)

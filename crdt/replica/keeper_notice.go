@@ -12,6 +12,9 @@ import (
 	"github.com/p2pnode/p2pnode/block"
 	"github.com/p2pnode/p2pnode/crdt/commit"
 	"github.com/p2pnode/p2pnode/crdt/internal/keep"
+	"github.com/p2pnode/p2pnode/crdt/internal/store"
+	"github.com/p2pnode/p2pnode/crdt/replica/internal/roster"
+	"github.com/p2pnode/p2pnode/internal/base/notify"
 )
 
 // noticePauseMax is the longest pause before a keeper that is unreachable, or has refused an offer, is tried again.
@@ -34,7 +37,7 @@ func (d *Doc) recordKeepers(amendments []block.Block) {
 	err := k.notices.Set(ctx, d.id, time.Now(), current)
 	addrs := keep.Addrs(amendments)
 	for _, device := range current() {
-		err = errors.Join(err, d.introduce(ctx, keeperInfo(device, addrs[device])))
+		err = errors.Join(err, d.introduce(ctx, roster.AddrInfo(device, addrs[device])))
 	}
 	if err != nil && !d.forgotten() {
 		r.log.Info("record keepers of document", "doc", d.id, "err", err)
@@ -43,10 +46,10 @@ func (d *Doc) recordKeepers(amendments []block.Block) {
 	defer k.mu.Unlock()
 	for device := range addrs {
 		if c := k.couriers[device]; c != nil {
-			signal(c.again)
+			notify.Send(c.again)
 		}
 	}
-	signal(k.wake)
+	notify.Send(k.wake)
 }
 
 // dispatchNotices starts a courier for each keeper that is due a notice.
@@ -66,7 +69,7 @@ func (r *Replica) dispatchNotices(ctx context.Context, tasks *sync.WaitGroup) {
 			k.mu.Lock()
 			defer k.mu.Unlock()
 			delete(k.couriers, x.Keeper)
-			signal(k.wake) // a notice may have come meanwhile
+			notify.Send(k.wake) // a notice may have come meanwhile
 		})
 	}
 }
@@ -104,7 +107,7 @@ func (r *Replica) runCourier(ctx context.Context, keeper commit.Author, c *couri
 
 // deliver tells a keeper of its grant or removal. An offer that the operator may still allow stays due.
 func (r *Replica) deliver(ctx context.Context, x keep.Notice) error {
-	d := r.docByID(x.Doc)
+	d := r.byID(x.Doc)
 	if d == nil || x.Expired(time.Now()) {
 		return r.keeping.notices.Done(ctx, x)
 	}
@@ -115,14 +118,14 @@ func (r *Replica) deliver(ctx context.Context, x keep.Notice) error {
 	var heads []commit.ID
 	err := d.use(ctx, func(s *state) error {
 		if addrs = keep.Addrs(s.core.Amendments())[x.Keeper]; x.Kind == keep.Offer {
-			heads = idsOf(s.tip.Heads)
+			heads = store.IDs(s.tip.Heads)
 		}
 		return nil
 	})
 	if err != nil {
 		return err
 	}
-	_, err = d.petition(ctx, keeperInfo(x.Keeper, addrs), x.Kind, heads)
+	_, err = d.petition(ctx, roster.AddrInfo(x.Keeper, addrs), x.Kind, heads)
 	if refused, ok := errors.AsType[keeperRefusal](err); ok {
 		if final := []keep.Status{keep.Dropped, keep.NotGranted, keep.NotMember}; x.Kind == keep.Dismiss && keep.Status(refused) != keep.Failed ||
 			slices.Contains(final, keep.Status(refused)) {
@@ -142,6 +145,6 @@ func (d *Doc) offerAgain(device commit.Author) {
 		if err := k.notices.Repeat(context.Background(), d.id, device); err != nil {
 			d.replica.log.Info("record keepers of document", "doc", d.id, "err", err)
 		}
-		signal(k.wake)
+		notify.Send(k.wake)
 	})
 }

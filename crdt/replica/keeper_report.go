@@ -8,6 +8,7 @@ import (
 
 	"github.com/p2pnode/p2pnode/crdt/commit"
 	"github.com/p2pnode/p2pnode/crdt/internal/keep"
+	"github.com/p2pnode/p2pnode/crdt/replica/internal/roster"
 )
 
 // KeptDoc describes a document that this node stores as a keeper.
@@ -30,7 +31,7 @@ func (r *Replica) Kept(ctx context.Context) (list []KeptDoc, err error) {
 	}
 	r.pruneKeeping(ctx)
 	for _, a := range r.keeping.ledger.Accounts() {
-		d := r.docByID(a.Doc)
+		d := r.byID(a.Doc)
 		if d == nil {
 			continue
 		}
@@ -38,7 +39,7 @@ func (r *Replica) Kept(ctx context.Context) (list []KeptDoc, err error) {
 		if err != nil && !d.forgotten() {
 			return nil, fmt.Errorf("list kept documents: %w", err)
 		}
-		x := KeptDoc{ID: a.Doc, Owner: peerOfOwner(a.Owner), HistorySize: a.History, AttachmentsSize: a.Attachments, Incomplete: len(lacks)}
+		x := KeptDoc{ID: a.Doc, Owner: roster.Peer(a.Owner), HistorySize: a.History, AttachmentsSize: a.Attachments, Incomplete: len(lacks)}
 		if a.Status != keep.OK {
 			x.Refusal = keeperRefusal(a.Status)
 		}
@@ -57,9 +58,9 @@ func (r *Replica) DropKept(ctx context.Context, id commit.ID) error {
 		return err
 	}
 	k := &r.keeping
-	err := k.accounts.take(ctx)
+	err := k.accounts.Take(ctx)
 	if err == nil {
-		defer k.accounts.release()
+		defer k.accounts.Unlock()
 		if err = ErrUnknown; k.ledger.Has(id) {
 			err = r.dropKept(ctx, id, true)
 		}

@@ -14,6 +14,8 @@ import (
 	"github.com/p2pnode/p2pnode/crdt/internal/authority"
 	"github.com/p2pnode/p2pnode/crdt/internal/keep"
 	"github.com/p2pnode/p2pnode/crdt/internal/store"
+	"github.com/p2pnode/p2pnode/crdt/replica/internal/roster"
+	"github.com/p2pnode/p2pnode/crdt/replica/internal/stream"
 )
 
 const (
@@ -36,7 +38,7 @@ func (r *Replica) serveKeeping(ctx context.Context, s network.Stream) {
 	k, from := &r.keeping, s.Conn().RemotePeer()
 	defer context.AfterFunc(ctx, func() { _ = s.Reset() })() // Reset fails only if the stream has ended
 	defer s.Close()
-	_ = s.SetDeadline(time.Now().Add(idleTimeout)) // the same
+	_ = s.SetDeadline(time.Now().Add(stream.IdleTimeout)) // the same
 	q := &petition{conn: keep.NewConn(s), from: from}
 	var reply keep.Reply
 	var err error
@@ -55,7 +57,7 @@ func (r *Replica) serveKeeping(ctx context.Context, s network.Stream) {
 		_ = s.Reset()
 		return
 	}
-	_ = s.SetDeadline(time.Now().Add(idleTimeout))
+	_ = s.SetDeadline(time.Now().Add(stream.IdleTimeout))
 	_ = q.conn.WriteReply(reply) // a member that gets no reply asks again
 }
 
@@ -76,7 +78,7 @@ func (r *Replica) answerPetition(ctx context.Context, q *petition) (_ keep.Reply
 	if len(k.ledger.Policy().Owners) == 0 && !k.ledger.Has(q.Doc) {
 		return keep.Reply{Status: keep.NotKeeper}, nil
 	}
-	if q.asker, err = authorOf(q.from); err != nil {
+	if q.asker, err = roster.Device(q.from); err != nil {
 		return keep.Reply{Status: keep.NotMember}, nil
 	}
 	d, s := r.acquainted(ctx, q), keep.OK
@@ -105,7 +107,7 @@ func (r *Replica) answerPetition(ctx context.Context, q *petition) (_ keep.Reply
 // asker and this keeper as members.
 func (r *Replica) acquainted(ctx context.Context, q *petition) *Doc {
 	a, ok := r.keeping.ledger.Account(q.Doc)
-	d := r.docByID(q.Doc)
+	d := r.byID(q.Doc)
 	if !ok || d == nil || !r.keeping.ledger.Serves(a.Owner) || q.Kind != keep.Offer && q.Kind != keep.Await {
 		return nil
 	}
@@ -144,7 +146,7 @@ func (r *Replica) demandProof(ctx context.Context, q *petition) (*keep.Proof, ke
 		return nil, 0, err
 	}
 	var own []block.Block
-	if d := r.docByID(q.Doc); d != nil {
+	if d := r.byID(q.Doc); d != nil {
 		if own, err = ask(ctx, d, func(s *state) []block.Block { return s.core.Amendments() }); err != nil {
 			return nil, r.failed(q.Doc, err), nil
 		}
@@ -165,10 +167,10 @@ func (r *Replica) failed(doc commit.ID, err error) keep.Status {
 // decide acts on a proven membership. It returns the document if the asker's commits are to be stored.
 func (r *Replica) decide(ctx context.Context, q *petition, proof *keep.Proof) (*Doc, keep.Status) {
 	k := &r.keeping
-	if err := k.accounts.take(ctx); err != nil {
+	if err := k.accounts.Take(ctx); err != nil {
 		return nil, keep.Pending
 	}
-	defer k.accounts.release()
+	defer k.accounts.Unlock()
 	a, kept := k.ledger.Account(q.Doc)
 	me, granted := proof.Member(r.author)
 	if kept && !granted && proof.Amendments >= a.Proven && q.Kind != keep.Inquire {
@@ -191,7 +193,7 @@ func (r *Replica) decide(ctx context.Context, q *petition, proof *keep.Proof) (*
 		return nil, k.ledger.Room(owner, 0)
 	case q.Kind == keep.Inquire:
 		return nil, k.ledger.Room(owner, keep.DocSize+int64(proof.First.Size()))
-	case !granted || !kept && (!me.Keeper || r.docByID(q.Doc) != nil && keep.HadKeys(proof.Blocks, r.author)):
+	case !granted || !kept && (!me.Keeper || r.byID(q.Doc) != nil && keep.HadKeys(proof.Blocks, r.author)):
 		return nil, keep.NotGranted
 	case k.ledger.Dropped(q.Doc) && (q.Kind != keep.Add || proof.Role(q.asker) < commit.Manage):
 		return nil, keep.Dropped

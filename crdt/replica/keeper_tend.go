@@ -9,13 +9,14 @@ import (
 	"time"
 
 	"github.com/ipfs/go-cid"
-	"github.com/libp2p/go-libp2p/core/peer"
 
 	"github.com/p2pnode/p2pnode/block"
 	"github.com/p2pnode/p2pnode/crdt"
 	"github.com/p2pnode/p2pnode/crdt/commit"
 	"github.com/p2pnode/p2pnode/crdt/internal/keep"
 	"github.com/p2pnode/p2pnode/crdt/internal/store"
+	"github.com/p2pnode/p2pnode/crdt/replica/internal/roster"
+	"github.com/p2pnode/p2pnode/internal/base/notify"
 	"github.com/p2pnode/p2pnode/internal/net/redial"
 )
 
@@ -63,11 +64,11 @@ func (r *Replica) resumeKeeping(ctx context.Context) {
 // pruneKeeping removes the accounts and notices of documents that were forgotten.
 func (r *Replica) pruneKeeping(ctx context.Context) {
 	k := &r.keeping
-	if k.accounts.take(ctx) != nil {
+	if k.accounts.Take(ctx) != nil {
 		return
 	}
-	defer k.accounts.release()
-	gone := func(id commit.ID) bool { return r.docByID(id) == nil }
+	defer k.accounts.Unlock()
+	gone := func(id commit.ID) bool { return r.byID(id) == nil }
 	err := k.notices.Prune(ctx, gone)
 	for _, a := range k.ledger.Accounts() {
 		if gone(a.Doc) {
@@ -81,7 +82,7 @@ func (r *Replica) pruneKeeping(ctx context.Context) {
 
 // dropKept deletes a kept document, and closes its account. The caller holds the turn of the accounts.
 func (r *Replica) dropKept(ctx context.Context, id commit.ID, byOperator bool) error {
-	if d := r.docByID(id); d != nil {
+	if d := r.byID(id); d != nil {
 		if err := r.forget(ctx, d); err != nil && !d.forgotten() {
 			return err
 		}
@@ -153,18 +154,17 @@ func (d *Doc) releaseAttachments(ctx context.Context) ([]cid.Cid, error) {
 }
 
 func (r *Replica) isConnected(m crdt.Device) bool {
-	p, err := peerOf(m.Card.Device)
-	return err == nil && redial.Connected(r.o.Host, p)
+	return redial.Connected(r.o.Host, roster.Peer(m.Card.Device))
 }
 
 // reviewAccount applies the membership to the account, and returns the members. It drops the document if this keeper
 // was removed, opens the account that a restore has left out, and moves an account whose owner is no longer served.
 func (d *Doc) reviewAccount(ctx context.Context) ([]crdt.Device, error) {
 	r, k := d.replica, &d.replica.keeping
-	if err := k.accounts.take(ctx); err != nil {
+	if err := k.accounts.Take(ctx); err != nil {
 		return nil, err
 	}
-	defer k.accounts.release()
+	defer k.accounts.Unlock()
 	var devices []crdt.Device
 	var amendments []block.Block
 	var tip store.Tip
@@ -261,10 +261,10 @@ func (d *Doc) fetchKept(ctx context.Context, root cid.Cid) error {
 // reserve charges an attachment to the document's account, unless the document was dropped meanwhile.
 func (d *Doc) reserve(ctx context.Context, root cid.Cid, size int64) error {
 	r, k := d.replica, &d.replica.keeping
-	if err := k.accounts.take(ctx); err != nil {
+	if err := k.accounts.Take(ctx); err != nil {
 		return err
 	}
-	defer k.accounts.release()
+	defer k.accounts.Unlock()
 	if d.forgotten() {
 		return ErrUnknown
 	}
@@ -303,11 +303,5 @@ func (d *Doc) endFetch(owner commit.Author, root cid.Cid, err error) {
 		delete(k.fetches, owner)
 	}
 	k.due[d] = struct{}{}
-	signal(k.wake)
-}
-
-// peerOfOwner returns the peer ID of an account's owner.
-func peerOfOwner(owner commit.Author) peer.ID {
-	p, _ := peerOf(owner) // any 32 bytes make an ID
-	return p
+	notify.Send(k.wake)
 }

@@ -14,6 +14,9 @@ import (
 	"github.com/p2pnode/p2pnode/crdt"
 	"github.com/p2pnode/p2pnode/crdt/commit"
 	"github.com/p2pnode/p2pnode/crdt/internal/store"
+	"github.com/p2pnode/p2pnode/crdt/replica/internal/docerr"
+	"github.com/p2pnode/p2pnode/crdt/replica/internal/lock"
+	"github.com/p2pnode/p2pnode/internal/base/notify"
 )
 
 // The devices of one person share a hidden private document, the index (index.go). Each device gives the others its
@@ -30,11 +33,11 @@ const (
 )
 
 // ErrLinked means that a device is linked to other devices already.
-var ErrLinked = errors.New("this device is already linked")
+var ErrLinked = docerr.ErrLinked
 
 // links is a replica's part in its person.
 type links struct {
-	turn turn          // held while the link changes, and while documents are shared or fetched
+	turn lock.Mutex    // held while the link changes, and while documents are shared or fetched
 	wake chan struct{} // a token when touched has grown
 
 	mu      sync.Mutex // guards the following
@@ -44,7 +47,7 @@ type links struct {
 }
 
 func (l *links) open(ctx context.Context, r *Replica) (err error) {
-	l.turn, l.wake, l.touched = newTurn(), make(chan struct{}, 1), make(map[commit.ID]bool)
+	l.turn, l.wake, l.touched = lock.New(), make(chan struct{}, 1), make(map[commit.ID]bool)
 	l.all, err = r.store.Links(ctx)
 	l.own = l.all[r.author]
 	return err
@@ -65,7 +68,7 @@ func (l *links) touch(d *Doc) {
 	defer l.mu.Unlock()
 	if l.own.Index != (commit.ID{}) {
 		l.touched[d.id] = true
-		signal(l.wake)
+		notify.Send(l.wake)
 	}
 }
 
@@ -100,7 +103,7 @@ func (r *Replica) putLink(ctx context.Context, device commit.Author, link store.
 	defer l.mu.Unlock()
 	l.all[device] = link
 	l.own = l.all[r.author]
-	signal(l.wake)
+	notify.Send(l.wake)
 	return nil
 }
 
@@ -147,10 +150,10 @@ func (r *Replica) withLinks(ctx context.Context, f func(context.Context) error) 
 	if err := ctx.Err(); err != nil {
 		return err
 	}
-	if err := r.links.turn.take(ctx); err != nil {
+	if err := r.links.turn.Take(ctx); err != nil {
 		return err
 	}
-	defer r.links.turn.release()
+	defer r.links.turn.Unlock()
 	return f(ctx)
 }
 

@@ -15,6 +15,10 @@ import (
 
 	"github.com/p2pnode/p2pnode/crdt/commit"
 	"github.com/p2pnode/p2pnode/crdt/internal/mesh"
+	"github.com/p2pnode/p2pnode/crdt/replica/internal/roster"
+	"github.com/p2pnode/p2pnode/crdt/replica/internal/stream"
+	"github.com/p2pnode/p2pnode/crdt/wire"
+	"github.com/p2pnode/p2pnode/internal/base/notify"
 	"github.com/p2pnode/p2pnode/internal/net/dialerr"
 	"github.com/p2pnode/p2pnode/internal/net/redial"
 )
@@ -81,7 +85,7 @@ func (l *dialler) dialDue(online map[commit.Author]bool) (wait time.Duration) {
 			l.mu.Lock()
 			defer l.mu.Unlock()
 			l.dials.End(time.Now(), dial.To, err == nil)
-			signal(r.partners.wake)
+			notify.Send(r.partners.wake)
 		})
 	}
 	return wait
@@ -94,22 +98,19 @@ func (r *Replica) dialSoon(c *mesh.Circle) {
 	defer s.mu.Unlock()
 	if r.o.Locator != nil && r.runs.Load() {
 		s.urgent[c] = true
-		signal(s.wake)
+		notify.Send(s.wake)
 	}
 }
 
 // locate connects to a member: at its remembered addresses, and with a search at those that other members or the Locator
 // know.
 func (r *Replica) locate(ctx context.Context, dial mesh.Dial) error {
-	p, err := peerOf(dial.To)
-	if err != nil {
-		return err
-	}
+	p := roster.Peer(dial.To)
 	shares := func(doc commit.ID) bool {
 		return consult(r, func(t *mesh.Table) bool { return t.Circle(doc).Has(dial.To) })
 	}
-	tried := r.addresses.get(dial.To)
-	err = r.o.Locator.Dial(ctx, peer.AddrInfo{ID: p, Addrs: tried}, shares)
+	tried := r.addresses.Get(dial.To)
+	err := r.o.Locator.Dial(ctx, peer.AddrInfo{ID: p, Addrs: tried}, shares)
 	if err == nil || !dial.Search || errors.Is(err, dialerr.ErrNoHole) || dialerr.Of(err) == dialerr.Banned {
 		return err
 	}
@@ -149,10 +150,7 @@ func (r *Replica) informants(of commit.Author) (list []peer.ID) {
 // reachable returns the connected neighbours in a circle. If there is none, it dials until one answers.
 func (d *Doc) reachable(ctx context.Context, c *mesh.Circle) (list []peer.ID) {
 	r := d.replica
-	connected := func(a commit.Author) bool {
-		p, err := peerOf(a)
-		return err == nil && redial.Connected(r.o.Host, p)
-	}
+	connected := func(a commit.Author) bool { return redial.Connected(r.o.Host, roster.Peer(a)) }
 	if !r.Online() {
 		return nil
 	}
@@ -160,7 +158,7 @@ func (d *Doc) reachable(ctx context.Context, c *mesh.Circle) (list []peer.ID) {
 		ctx, cancel := context.WithTimeout(ctx, syncSearchTimeout)
 		defer cancel()
 		var dials sync.WaitGroup
-		remembered := c.Neighbours(func(a commit.Author) bool { return len(r.addresses.get(a)) > 0 })
+		remembered := c.Neighbours(func(a commit.Author) bool { return len(r.addresses.Get(a)) > 0 })
 		for _, a := range c.Neighbours(func(a commit.Author) bool { return len(remembered) < mesh.Degree || slices.Contains(remembered, a) }) {
 			dials.Go(func() {
 				if r.locate(ctx, mesh.Dial{To: a, Search: true}) == nil {
@@ -171,8 +169,7 @@ func (d *Doc) reachable(ctx context.Context, c *mesh.Circle) (list []peer.ID) {
 		dials.Wait()
 	}
 	for _, a := range c.Neighbours(connected) {
-		p, _ := peerOf(a) // connected has checked it
-		list = append(list, p)
+		list = append(list, roster.Peer(a))
 	}
 	return list
 }
@@ -180,4 +177,44 @@ func (d *Doc) reachable(ctx context.Context, c *mesh.Circle) (list []peer.ID) {
 // undialled returns a context whose streams use existing connections only. Dials are the dialler's.
 func undialled(ctx context.Context) context.Context {
 	return network.WithNoDial(ctx, "the member was connected")
+}
+
+// answerLocate tells a member where the other members of its documents are.
+func (r *Replica) answerLocate(st *stream.Stream, from peer.ID, request []byte) error {
+	wanted, err := wire.DecodeLocate(request)
+	if err != nil {
+		return err
+	}
+	asker, _ := roster.Device(from) // the zero key is no member
+	answer := []byte{byte(wire.OK)}
+	for _, a := range wanted {
+		var addrs []ma.Multiaddr
+		if consult(r, func(t *mesh.Table) bool { return t.Together(asker, a) }) {
+			addrs = r.addresses.Current(a)
+		}
+		answer = wire.AppendAddrs(answer, addrs)
+	}
+	_, err = st.Write(answer)
+	return err
+}
+
+// requestAddrs asks a connected member where another one is. A failure has no addresses.
+func (r *Replica) requestAddrs(ctx context.Context, from peer.ID, of commit.Author) []ma.Multiaddr {
+	ctx, cancel := context.WithTimeout(undialled(ctx), hearTimeout)
+	defer cancel()
+	st, status, err := r.exchange(ctx, from, wire.PrivateProtocol, wire.AppendLocate(nil, []commit.Author{of}))
+	if err != nil {
+		return nil
+	}
+	defer st.Release()
+	data, err := st.Rest(wire.LocationsSizeMax)
+	if err != nil || status != wire.OK {
+		return nil
+	}
+	lists, err := wire.DecodeAddrs(data, 1)
+	if err != nil {
+		r.o.Judge.Report(from, FaultMalformed)
+		return nil
+	}
+	return lists[0]
 }

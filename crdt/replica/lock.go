@@ -13,64 +13,24 @@ import (
 // function's edits.
 var ErrInUpdate = errors.New("called inside an Update of the same document: call it before or after the Update")
 
-// turn is a lock that can be waited for until a context ends.
-type turn chan struct{}
-
-func newTurn() turn { return make(turn, 1) }
-
-func (t turn) take(ctx context.Context) error { return t.takeUntil(ctx, nil) }
-
-// takeUntil is take that gives up with ErrClosed when closed is.
-func (t turn) takeUntil(ctx context.Context, closed <-chan struct{}) error {
-	if t.try() {
-		return nil
-	}
-	select {
-	case t <- struct{}{}:
-		return nil
-	case <-ctx.Done():
-		return ctx.Err()
-	case <-closed:
-		return ErrClosed
-	}
-}
-
-// try takes the lock if nobody has it.
-func (t turn) try() bool {
-	select {
-	case t <- struct{}{}:
-		return true
-	default:
-		return false
-	}
-}
-
-func (t turn) release() { <-t }
-
-// Lock is for who is sure that whoever has the lock gives it back soon.
-func (t turn) Lock() { t <- struct{}{} }
-
-// Unlock is release.
-func (t turn) Unlock() { t.release() }
-
 // enter takes the turn of whoever changes the document, or reads what is on disk of it: a document's log
 // has one writer at a time. An error means that nothing has happened.
 func (d *Doc) enter(ctx context.Context) error {
 	if err := d.replica.alive(); err != nil {
 		return err
 	}
-	if d.visited() != nil {
+	if d.editor.Inside() {
 		return ErrInUpdate
 	}
 	if err := ctx.Err(); err != nil {
 		return err
 	}
-	if err := d.turn.takeUntil(ctx, d.replica.closed); err != nil {
+	if err := d.turn.TakeUntil(ctx, d.replica.closed); err != nil {
 		return err
 	}
 	err := d.alive()
 	if err != nil {
-		d.turn.release()
+		d.turn.Unlock()
 	}
 	return err
 }
@@ -83,11 +43,11 @@ func (d *Doc) lock(ctx context.Context) (s *state, release func(), err error) {
 	}
 	d.used.Store(d.replica.clock.Add(1))
 	for {
-		if !d.mu.try() {
-			if g := d.visited(); g != nil {
-				return g.state, func() {}, nil
+		if !d.mu.TryLock() {
+			if s, ok := d.editor.Borrow().(*state); ok {
+				return s, func() {}, nil
 			}
-			if err := d.mu.takeUntil(ctx, d.replica.closed); err != nil {
+			if err := d.mu.TakeUntil(ctx, d.replica.closed); err != nil {
 				return nil, nil, fmt.Errorf("wait for document %s: %w", d.id, err)
 			}
 		}
@@ -99,11 +59,11 @@ func (d *Doc) lock(ctx context.Context) (s *state, release func(), err error) {
 			return d.state, d.mu.Unlock, nil
 		}
 		d.mu.Unlock()
-		if err := d.turn.takeUntil(ctx, d.replica.closed); err != nil {
+		if err := d.turn.TakeUntil(ctx, d.replica.closed); err != nil {
 			return nil, nil, fmt.Errorf("load document %s: %w", d.id, err)
 		}
 		_, err := d.load(ctx)
-		d.turn.release()
+		d.turn.Unlock()
 		if err != nil {
 			return nil, nil, err
 		}

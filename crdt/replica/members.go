@@ -91,7 +91,7 @@ func (d *Doc) changeMembers(ctx context.Context, f func(*amending) error) (commi
 		return commit.ID{}, fmt.Errorf("change members of %s: %w", d.id, err)
 	}
 	id, err := d.changeMembersInTurn(ctx, f)
-	d.turn.release()
+	d.turn.Unlock()
 	return id, d.explainRole(ctx, err)
 }
 
@@ -150,7 +150,7 @@ func (d *Doc) supplyKeys(ctx context.Context) error {
 	if err := d.enter(ctx); err != nil {
 		return err
 	}
-	defer d.turn.release()
+	defer d.turn.Unlock()
 	_, err := d.step(ctx, func(c *change) error { return cmp.Or(c.mergeHeads(), c.supply()) })
 	return err
 }

@@ -13,8 +13,10 @@ import (
 
 	"github.com/p2pnode/p2pnode/crdt/commit"
 	"github.com/p2pnode/p2pnode/crdt/internal/mesh"
+	"github.com/p2pnode/p2pnode/crdt/replica/internal/roster"
 	"github.com/p2pnode/p2pnode/crdt/wire"
 	"github.com/p2pnode/p2pnode/internal/base/backoff"
+	"github.com/p2pnode/p2pnode/internal/base/notify"
 	"github.com/p2pnode/p2pnode/internal/net/redial"
 )
 
@@ -78,15 +80,15 @@ func (s *partners) restart() {
 	for _, p := range s.all {
 		p.restart()
 	}
-	signal(s.wake)
+	notify.Send(s.wake)
 }
 
 // get returns the partner for a peer, which it adds if necessary, or nil for a key that no member can have. mu is held.
 func (s *partners) get(id peer.ID) *partner {
-	a, err := authorOf(id)
+	a, err := roster.Device(id)
 	if err == nil && s.all[a] == nil {
 		s.all[a] = &partner{id: id, author: a}
-		signal(s.wake)
+		notify.Send(s.wake)
 	}
 	return s.all[a]
 }
@@ -142,7 +144,7 @@ func (r *Replica) meeting(ctx context.Context) {
 		}
 		began := time.Now()
 		online := r.muster()
-		r.rooms.refresh()
+		r.sessions.Refresh()
 		next := r.compareDue(r.neighbours(online))
 		timer.Reset(min(time.Until(next), dialler.dialDue(online)))
 		backoff.Sleep(ctx, max(planPause, 10*time.Since(began)))
@@ -171,9 +173,9 @@ func (r *Replica) neighbours(online map[commit.Author]bool) map[commit.Author]bo
 // noteConnection has a member compared with when it connects: news may have been lost on an earlier connection.
 func (r *Replica) noteConnection(id peer.ID, opened bool) {
 	s := &r.partners
-	if a, err := authorOf(id); err != nil || !r.knows(a) {
+	if a, err := roster.Device(id); err != nil || !r.knows(a) {
 		if s.alone.Load() {
-			signal(s.wake)
+			notify.Send(s.wake)
 		}
 		return
 	}
@@ -182,7 +184,7 @@ func (r *Replica) noteConnection(id peer.ID, opened bool) {
 	if opened {
 		s.get(id).restart()
 	}
-	signal(s.wake)
+	notify.Send(s.wake)
 }
 
 // muster makes the partners those members that are connected, and returns them.
@@ -190,7 +192,7 @@ func (r *Replica) muster() map[commit.Author]bool {
 	h, online := r.o.Host, make(map[commit.Author]bool)
 	var ids []peer.ID
 	for _, id := range h.Network().Peers() {
-		if a, err := authorOf(id); err == nil && r.knows(a) && redial.Connected(h, id) {
+		if a, err := roster.Device(id); err == nil && r.knows(a) && redial.Connected(h, id) {
 			online[a], ids = true, append(ids, id)
 		}
 	}

@@ -14,6 +14,8 @@ import (
 	"github.com/p2pnode/p2pnode/crdt/archive"
 	"github.com/p2pnode/p2pnode/crdt/commit"
 	"github.com/p2pnode/p2pnode/crdt/internal/store"
+	"github.com/p2pnode/p2pnode/crdt/replica/internal/callback"
+	"github.com/p2pnode/p2pnode/crdt/replica/internal/packer"
 	"github.com/p2pnode/p2pnode/internal/base/ctxio"
 )
 
@@ -25,7 +27,7 @@ func (d *Doc) copy(ctx context.Context) (*crdt.Doc, error) {
 	if err := d.enter(ctx); err != nil { // else a snapshot could be replaced while it is read
 		return nil, fmt.Errorf("read document %s: %w", d.id, err)
 	}
-	defer d.turn.release()
+	defer d.turn.Unlock()
 	s, err := d.compute(ctx)
 	if err != nil {
 		return nil, err
@@ -44,7 +46,7 @@ func (d *Doc) past(ctx context.Context, f func(*crdt.Doc) error) error {
 
 // study calls f, which reads a copy of the document. If it panics, the document itself is as it was.
 func (d *Doc) study(f func() error) error {
-	c, err := shelter(f)
+	c, err := callback.Recover(f)
 	if c != nil {
 		return d.complain(c)
 	}
@@ -99,7 +101,7 @@ func (d *Doc) History(ctx context.Context, since ...commit.ID) iter.Seq2[crdt.En
 
 // Diff returns the changes since a version: see [crdt.Doc.Diff].
 func (d *Doc) Diff(ctx context.Context, since ...commit.ID) ([]crdt.Delta, error) {
-	if d.visited() != nil {
+	if d.editor.Inside() {
 		return nil, fmt.Errorf("read document %s: %w", d.id, ErrInUpdate)
 	}
 	// What is new costs less than to open a copy, so others can wait for that.
@@ -200,7 +202,7 @@ func (d *Doc) inverse(ctx context.Context, f func(*crdt.Doc) error) (commit.ID, 
 	if err := d.enter(ctx); err != nil {
 		return commit.ID{}, fmt.Errorf("edit %s: nothing was changed: %w", d.id, err)
 	}
-	defer d.turn.release()
+	defer d.turn.Unlock()
 	return d.commitEdit(ctx, nil, f)
 }
 
@@ -219,7 +221,7 @@ func (d *Doc) Export(ctx context.Context, w io.Writer) (err error) {
 		if core.Len() == 0 {
 			return fmt.Errorf("export %s: %w", d.id, ErrEmpty)
 		}
-		checkpoints, err := d.checkpoints(ctx, core)
+		checkpoints, err := packer.Checkpoints(ctx, d.replica.store, d.id, core)
 		if err != nil {
 			return err
 		}

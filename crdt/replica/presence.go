@@ -6,12 +6,12 @@ import (
 	"fmt"
 	"iter"
 	"slices"
-	"time"
 
 	"github.com/p2pnode/p2pnode/crdt"
 	"github.com/p2pnode/p2pnode/crdt/commit"
 	"github.com/p2pnode/p2pnode/crdt/internal/mesh"
 	"github.com/p2pnode/p2pnode/crdt/internal/presence"
+	"github.com/p2pnode/p2pnode/crdt/replica/internal/roster"
 	"github.com/p2pnode/p2pnode/crdt/wire"
 )
 
@@ -53,7 +53,7 @@ func (d *Doc) SetPresence(ctx context.Context, session string, state []byte) err
 		err = d.checkReader(ctx)
 	}
 	if err == nil {
-		err = d.room().change(func(r *presence.Room) error { return r.Set(time.Now(), session, state) })
+		err = d.replica.sessions.Set(handle{d}, session, state)
 	}
 	if err != nil {
 		return fmt.Errorf("set presence in %s: %w", d.id, err)
@@ -77,7 +77,7 @@ func (d *Doc) checkReader(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	if me, ok := roster(members).find(d.replica.author); !ok || me.Keeper {
+	if me, ok := roster.List(members).Find(d.replica.author); !ok || me.Keeper {
 		return fmt.Errorf("this device is not a member that reads the document: %w", crdt.ErrRole)
 	}
 	return d.checkRemoved()
@@ -99,7 +99,7 @@ func (d *Doc) watchPresence(ctx context.Context, yield func([]Presence, error) b
 	if err := d.checkPresence(ctx); err != nil {
 		return err
 	}
-	if d.visited() != nil {
+	if d.editor.Inside() {
 		return ErrInUpdate
 	}
 	var last []Presence
@@ -108,7 +108,7 @@ func (d *Doc) watchPresence(ctx context.Context, yield func([]Presence, error) b
 		if err := persons.update(ctx, d); err != nil {
 			return err
 		}
-		entries, stepped := d.room().list()
+		entries, stepped := d.replica.sessions.List(handle{d})
 		list := persons.name(entries, d.replica.author)
 		if first || !slices.EqualFunc(list, last, Presence.equal) {
 			last, list = list, slices.Clone(list)
@@ -157,6 +157,39 @@ func (x *personsOf) name(entries []presence.Entry, self commit.Author) []Presenc
 		if person, ok := x.persons[e.Device]; ok {
 			list = append(list, Presence{e.Device, person, e.Session, e.State, e.Device == self})
 		}
+	}
+	return list
+}
+
+// offer queues a frame of presence for a member, unless its link is slow. Presence must not crowd out news.
+func (r *Replica) offer(to commit.Author, frame []byte) bool {
+	s := &r.partners
+	s.mu.Lock()
+	p := s.all[to]
+	free := p != nil && len(p.feed.backlog) < presenceBacklogMax
+	s.mu.Unlock()
+	if free {
+		r.post(p, frame, false)
+	}
+	return free
+}
+
+// regroupPresence ends the presence of members that have left, and asks the neighbours for that of new ones, which was
+// ignored until now.
+func (d *Doc) regroupPresence(circle *mesh.Circle, neighbours []*partner) {
+	d.replica.sessions.Regroup(handle{d})
+	request := (&wire.Presence{Topic: wire.Topic(d.id)}).Frame()
+	for _, p := range neighbours {
+		if circle.Reads(p.author) {
+			d.replica.offer(p.author, request)
+		}
+	}
+}
+
+// presenceAudience returns the members that get a document's presence: see partners.audience.
+func (r *Replica) presenceAudience(c *mesh.Circle, everyone bool) (list []commit.Author) {
+	for _, p := range r.partners.audience(c, everyone) {
+		list = append(list, p.author)
 	}
 	return list
 }

@@ -10,6 +10,8 @@ import (
 	"github.com/libp2p/go-libp2p/core/peer"
 
 	"github.com/p2pnode/p2pnode/crdt/commit"
+	"github.com/p2pnode/p2pnode/crdt/replica/internal/roster"
+	"github.com/p2pnode/p2pnode/crdt/replica/internal/stream"
 	"github.com/p2pnode/p2pnode/crdt/wire"
 )
 
@@ -66,7 +68,7 @@ func (d *Doc) mayLearn(ctx context.Context, p peer.ID) bool {
 	if d.proven.has(p) {
 		return true
 	}
-	author, err := authorOf(p)
+	author, err := roster.Device(p)
 	if err != nil {
 		return false
 	}
@@ -87,7 +89,7 @@ func (d *Doc) authenticate(ctx context.Context, p peer.ID) (bool, error) {
 	if err != nil {
 		return false, err
 	}
-	defer st.release()
+	defer st.Release()
 	if status != wire.OK {
 		return false, &StatusError{p, status}
 	}
@@ -103,7 +105,7 @@ func (d *Doc) authenticate(ctx context.Context, p peer.ID) (bool, error) {
 }
 
 // answerHello sends this node's proof to a peer that has sent its own.
-func (d *Doc) answerHello(st *stream, to peer.ID) error {
+func (d *Doc) answerHello(st *stream.Stream, to peer.ID) error {
 	proof := wire.Proof(d.id, d.replica.o.Host.ID(), to)
 	_, err := st.Write(append([]byte{byte(wire.OK)}, proof[:]...))
 	return err

@@ -8,6 +8,7 @@ import (
 	"github.com/libp2p/go-libp2p/core/peer"
 
 	"github.com/p2pnode/p2pnode/crdt/commit"
+	"github.com/p2pnode/p2pnode/crdt/replica/internal/stream"
 	"github.com/p2pnode/p2pnode/crdt/wire"
 	"github.com/p2pnode/p2pnode/internal/net/redial"
 )
@@ -82,7 +83,7 @@ func (d *Doc) pullAll(ctx context.Context, from peer.ID) (applied int, err error
 	if err := d.charge(from, 0); err != nil {
 		return 0, err
 	}
-	ctx, cancel := context.WithTimeout(ctx, pullTimeout+idleTimeout) // the stream times out first
+	ctx, cancel := context.WithTimeout(ctx, stream.Timeout+stream.IdleTimeout) // the stream times out first
 	defer cancel()
 	request, err := ask(ctx, d, func(s *state) wire.Request {
 		return wire.Request{Kind: wire.Pull, Commits: uint64(s.core.Recent()), Have: s.landmarks()}
@@ -101,13 +102,13 @@ func (d *Doc) pullAll(ctx context.Context, from peer.ID) (applied int, err error
 	}
 	st, status, err := d.request(ctx, from, request)
 	if err == nil && status == wire.Unclear && known {
-		st.release()
+		st.Release()
 		st, status, err = d.requestAfterSurvey(ctx, from, request.Have)
 	}
 	if err != nil {
 		return 0, err
 	}
-	defer st.release()
+	defer st.Release()
 	if status != wire.OK {
 		return 0, &StatusError{from, status}
 	}
@@ -119,13 +120,13 @@ func (d *Doc) pullAll(ctx context.Context, from peer.ID) (applied int, err error
 			d.supplied.Add(1)
 		}
 	}
-	r.counts.bytes.Add(st.bytesRead)
+	r.counts.bytes.Add(st.BytesRead)
 	return applied, err
 }
 
 // requestAfterSurvey finds out which commits both sides have, and then requests the rest. If the
 // survey is inconclusive it falls back on the landmarks.
-func (d *Doc) requestAfterSurvey(ctx context.Context, from peer.ID, landmarks []commit.ID) (*stream, wire.Status, error) {
+func (d *Doc) requestAfterSurvey(ctx context.Context, from peer.ID, landmarks []commit.ID) (*stream.Stream, wire.Status, error) {
 	have, err := d.survey(ctx, from)
 	if err != nil {
 		return nil, 0, fmt.Errorf("reconcile commits: %w", err)

@@ -10,12 +10,14 @@ import (
 
 	"github.com/p2pnode/p2pnode/crdt"
 	"github.com/p2pnode/p2pnode/crdt/commit"
+	"github.com/p2pnode/p2pnode/crdt/replica/internal/docerr"
+	"github.com/p2pnode/p2pnode/crdt/replica/internal/stream"
 	"github.com/p2pnode/p2pnode/crdt/wire"
 	"github.com/p2pnode/p2pnode/internal/net/redial"
 )
 
 // ErrUnreachable means that a document has other members, and that none of them could be synced with.
-var ErrUnreachable = errors.New("no other member of the document is reachable")
+var ErrUnreachable = docerr.ErrUnreachable
 
 // Sync pulls a private document from its reachable members and pushes it to them, now. Of a large group it picks about
 // seven, which pass the commits on. It succeeds if one of them has all of this node's commits on disk afterwards, or if
@@ -41,7 +43,7 @@ func (d *Doc) sync(ctx context.Context) error {
 	switch {
 	case ctx.Err() != nil:
 		return ctx.Err()
-	case d.visited() != nil:
+	case d.editor.Inside():
 		return ErrInUpdate
 	case !d.private:
 		return crdt.ErrVersion
@@ -74,7 +76,7 @@ func (d *Doc) sync(ctx context.Context) error {
 }
 
 func (d *Doc) syncWith(ctx context.Context, p peer.ID) error {
-	if err := retry(ctx, idleTimeout, isBusy, func() error { _, err := d.pull(ctx, p); return err }); err != nil {
+	if err := retry(ctx, stream.IdleTimeout, isBusy, func() error { _, err := d.pull(ctx, p); return err }); err != nil {
 		return err
 	}
 	heads, err := d.Heads(ctx)
@@ -92,12 +94,12 @@ func (d *Doc) push(ctx context.Context, to peer.ID, heads []commit.ID) error {
 		if err != nil {
 			return err
 		}
-		if st.release(); status != wire.OK {
+		if st.Release(); status != wire.OK {
 			return &StatusError{to, status}
 		}
 		return nil
 	}
-	err := retry(ctx, pullTimeout, isBusy, func() error { return redial.Across(ctx, d.replica.o.Host, to, once) })
+	err := retry(ctx, stream.Timeout, isBusy, func() error { return redial.Across(ctx, d.replica.o.Host, to, once) })
 	if err != nil {
 		return fmt.Errorf("push %s to %s: %w", d.id, to, err)
 	}
@@ -106,14 +108,14 @@ func (d *Doc) push(ctx context.Context, to peer.ID, heads []commit.ID) error {
 
 // answerPush fetches the commits that a member names. If that takes long it goes on in the background, and the answer is
 // Busy: the client would take silence for a dead stream.
-func (d *Doc) answerPush(ctx context.Context, st *stream, from peer.ID, heads []commit.ID) error {
+func (d *Doc) answerPush(ctx context.Context, st *stream.Stream, from peer.ID, heads []commit.ID) error {
 	done := make(chan error, 1)
 	d.replica.queue(from, d, errand{heads: heads, done: done})
-	wait, cancel := context.WithTimeout(ctx, idleTimeout/2)
+	wait, cancel := context.WithTimeout(ctx, stream.IdleTimeout/2)
 	defer cancel()
 	select {
 	case <-wait.Done():
-		d.replica.reply(st, wire.Busy)
+		st.Reply(wire.Busy)
 		return nil
 	case err := <-done:
 		if err != nil {
@@ -123,7 +125,7 @@ func (d *Doc) answerPush(ctx context.Context, st *stream, from peer.ID, heads []
 	if !d.stores(ctx, heads) {
 		return fmt.Errorf("fetch pushed commits: %w", crdt.ErrMissing)
 	}
-	d.replica.reply(st, wire.OK)
+	st.Reply(wire.OK)
 	return nil
 }
 
@@ -132,7 +134,7 @@ func (d *Doc) stores(ctx context.Context, ids []commit.ID) (all bool) {
 	if d.enter(ctx) != nil {
 		return false
 	}
-	defer d.turn.release()
+	defer d.turn.Unlock()
 	return d.useInTurn(ctx, func(s *state) error {
 		for _, id := range ids {
 			if !s.core.Has(id) || !s.shelf.has(id) {

@@ -64,7 +64,7 @@ func (d *Doc) Heads(ctx context.Context) ([]commit.ID, error) {
 	if err != nil {
 		return nil, err
 	}
-	return idsOf(t.Heads), nil
+	return store.IDs(t.Heads), nil
 }
 
 // Len returns the number of commits on disk, even of a damaged document.
@@ -83,12 +83,4 @@ func (d *Doc) tip(ctx context.Context) (store.Tip, error) {
 		return d.replica.store.Tip(ctx, d.id)
 	}
 	return t, err
-}
-
-func idsOf(heads []crdt.Head) []commit.ID {
-	ids := make([]commit.ID, len(heads))
-	for i, h := range heads {
-		ids[i] = h.ID
-	}
-	return ids
 }

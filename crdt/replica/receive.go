@@ -13,6 +13,7 @@ import (
 	"github.com/p2pnode/p2pnode/crdt"
 	"github.com/p2pnode/p2pnode/crdt/commit"
 	"github.com/p2pnode/p2pnode/crdt/internal/store"
+	"github.com/p2pnode/p2pnode/crdt/replica/internal/roster"
 )
 
 // receive applies and stores commits from a peer. The report's rejections are the peer's faults.
@@ -20,7 +21,7 @@ func (d *Doc) receive(ctx context.Context, from peer.ID, blocks []block.Block, h
 	if err := d.enter(ctx); err != nil {
 		return crdt.Report{}, err
 	}
-	defer d.turn.release()
+	defer d.turn.Unlock()
 	report, err := d.integrate(ctx, from, blocks, heads)
 	if report.Rejected = among(report.Rejected, blocks, heads); len(report.Rejected) > 0 {
 		d.replica.o.Judge.Report(from, FaultInvalid)
@@ -104,8 +105,6 @@ func (d *Doc) reportForks(list []crdt.Fork) {
 			continue
 		}
 		r.log.Warn("author has two histories", "doc", d.id, "author", f.Author, "commit", f.ID1, "other", f.ID2)
-		if p, err := peerOf(f.Author); err == nil {
-			r.o.Judge.Report(p, FaultForked)
-		}
+		r.o.Judge.Report(roster.Peer(f.Author), FaultForked)
 	}
 }

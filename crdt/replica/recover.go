@@ -11,6 +11,7 @@ import (
 	"github.com/p2pnode/p2pnode/block"
 	"github.com/p2pnode/p2pnode/crdt"
 	"github.com/p2pnode/p2pnode/crdt/commit"
+	"github.com/p2pnode/p2pnode/crdt/replica/internal/roster"
 )
 
 // RecoverOptions describes a recovery. Doc is required.
@@ -78,7 +79,7 @@ func (d *Doc) recover(ctx context.Context, key RecoveryKey, o RecoverOptions, he
 		return removal, err
 	}
 	err = d.commitAs(ctx, key, func(m *amending) (err error) {
-		if o.Lost == r.author || cloned && o.Lost == (commit.Author{}) && everyone(m.core).has(r.author) {
+		if o.Lost == r.author || cloned && o.Lost == (commit.Author{}) && roster.Everyone(m.core).Has(r.author) {
 			return errSameKey
 		}
 		removal, err = m.recover(r.Card(), o)
@@ -133,8 +134,8 @@ func (d *Doc) commitAs(ctx context.Context, key RecoveryKey, f func(*amending) e
 
 // recover makes a card's device an owner, and removes the lost one.
 func (m *amending) recover(card commit.Card, o RecoverOptions) (Removal, error) {
-	before := roster(m.core.Devices())
-	lost, err := before.lostOwner(card.Device, o)
+	before := roster.Of(m.core)
+	lost, err := lostOwner(before, card.Device, o)
 	if err != nil {
 		return Removal{}, err
 	}
@@ -142,9 +143,9 @@ func (m *amending) recover(card commit.Card, o RecoverOptions) (Removal, error) 
 	var x crdt.Removal
 	switch {
 	case lost != commit.Author{}:
-		if x, err = target(m.core, lost, o.Device); err == nil {
+		if x, err = roster.Target(m.core, lost, o.Device); err == nil {
 			x.Cut = o.Cut
-			err = revoke(m.core, m.amend, x, grants)
+			err = roster.Revoke(m.core, m.amend, x, grants)
 		}
 	case m.core.Role(card.Device) < commit.Owner: // concurrent recoveries have left no owner
 		err = m.amend(crdt.Amendment{Grants: grants})
@@ -156,18 +157,18 @@ func (m *amending) recover(card commit.Card, o RecoverOptions) (Removal, error) 
 	}
 	removal := compare(before, m.core.Devices(), x)
 	removal.Commit = m.last
-	removal.Invited = roster(removal.Invited).filter(func(d crdt.Device) bool { return d.Card.Device != card.Device })
+	removal.Invited = roster.List(removal.Invited).Filter(func(d crdt.Device) bool { return d.Card.Device != card.Device })
 	return removal, cmp.Or(m.rekey(), m.supply())
 }
 
 // lostOwner returns whom a recovery by a device removes: zero if there is no other owner.
-func (r roster) lostOwner(me commit.Author, o RecoverOptions) (commit.Author, error) {
+func lostOwner(r roster.List, me commit.Author, o RecoverOptions) (commit.Author, error) {
 	if o.Lost != (commit.Author{}) {
 		return o.Lost, nil
 	}
-	owners := r.filter(func(m crdt.Device) bool { return m.Role == commit.Owner && m.Card.Device != me })
-	self, _ := r.find(me)
-	inviter, _ := r.find(self.By)
+	owners := r.Filter(func(m crdt.Device) bool { return m.Role == commit.Owner && m.Card.Device != me })
+	self, _ := r.Find(me)
+	inviter, _ := r.Find(self.By)
 	switch {
 	case self.Role == commit.Owner && len(owners) > 0:
 		return commit.Author{}, fmt.Errorf("this device is one of %d owners; name the lost one: %w", len(owners)+1, crdt.ErrMember)
@@ -177,7 +178,7 @@ func (r roster) lostOwner(me commit.Author, o RecoverOptions) (commit.Author, er
 		return commit.Author{}, fmt.Errorf("a cut needs the key of the lost device, and no other owner is left: %w", crdt.ErrMember)
 	case len(owners) == 0:
 		return commit.Author{}, nil
-	case len(owners) == 1, !o.Device && len(owners.of(owners[0].Card.Person)) == len(owners):
+	case len(owners) == 1, !o.Device && len(owners.Of(owners[0].Card.Person)) == len(owners):
 		return owners[0].Card.Device, nil
 	}
 	return commit.Author{}, fmt.Errorf("the document has %d owners; name the lost one: %w", len(owners), crdt.ErrMember)
@@ -188,7 +189,7 @@ func (d *Doc) storeOwn(ctx context.Context, blocks []block.Block, heads []crdt.H
 	if err := d.enter(ctx); err != nil {
 		return err
 	}
-	defer d.turn.release()
+	defer d.turn.Unlock()
 	c, err := d.step(ctx, func(c *change) error { return c.apply(blocks, heads) })
 	if err == nil && len(c.report.Rejected) > 0 {
 		return c.report.Rejected[0].Err

@@ -13,6 +13,10 @@ import (
 	"github.com/p2pnode/p2pnode/crdt/commit"
 	"github.com/p2pnode/p2pnode/crdt/internal/keep"
 	"github.com/p2pnode/p2pnode/crdt/internal/mesh"
+	"github.com/p2pnode/p2pnode/crdt/replica/internal/recoverylist"
+	"github.com/p2pnode/p2pnode/crdt/replica/internal/roster"
+	"github.com/p2pnode/p2pnode/crdt/replica/internal/stream"
+	"github.com/p2pnode/p2pnode/crdt/wire"
 	"github.com/p2pnode/p2pnode/internal/net/redial"
 )
 
@@ -40,7 +44,7 @@ func (r *Replica) fetchAs(ctx context.Context, key RecoveryKey, o RecoverOptions
 			if isRefusal(err) {
 				err = fmt.Errorf("%w, or the peer lacks the document: %w", ErrRecoveryKey, err)
 			}
-			if device, _ := authorOf(p.ID); err == nil {
+			if device, _ := roster.Device(p.ID); err == nil {
 				heard[device] = true
 			}
 			failures = append(failures, err)
@@ -78,7 +82,7 @@ func (d *Doc) askMembers(ctx context.Context, heard answers) error {
 		errs := make([]error, len(next))
 		var pulls sync.WaitGroup
 		for i, a := range next {
-			pulls.Go(func() { errs[i] = d.askMember(ctx, a, keeperInfo(a, keepers[a])) })
+			pulls.Go(func() { errs[i] = d.askMember(ctx, a, roster.AddrInfo(a, keepers[a])) })
 		}
 		pulls.Wait()
 		for i, a := range next {
@@ -96,17 +100,45 @@ func (d *Doc) askMember(ctx context.Context, device commit.Author, p peer.AddrIn
 	if r.o.Locator != nil && !redial.Connected(r.o.Host, p.ID) {
 		search, cancel := context.WithTimeout(ctx, syncSearchTimeout)
 		defer cancel()
-		if err := errors.Join(r.remember(ctx, p), r.locate(search, mesh.Dial{To: device, Search: true})); err != nil {
+		if err := errors.Join(r.addresses.Remember(ctx, p), r.locate(search, mesh.Dial{To: device, Search: true})); err != nil {
 			return err
 		}
 	}
 	if !redial.Connected(r.o.Host, p.ID) {
 		return ErrUnreachable
 	}
-	return retry(ctx, idleTimeout, isBusy, func() error { _, err := d.pull(ctx, p.ID); return err })
+	return retry(ctx, stream.IdleTimeout, isBusy, func() error { _, err := d.pull(ctx, p.ID); return err })
 }
 
 // silent returns the other members and keepers that have not answered.
 func (a answers) silent(members []crdt.Device, me commit.Author) []crdt.Device {
 	return slices.DeleteFunc(members, func(m crdt.Device) bool { return a[m.Card.Device] || m.Card.Device == me || m.Role == commit.Recovery })
+}
+
+// ListRecoverable asks a member or keeper which of its private documents have this recovery key, and returns their IDs
+// for [Replica.Recover].
+func (r *Replica) ListRecoverable(ctx context.Context, key RecoveryKey, from peer.AddrInfo) (ids []commit.ID, err error) {
+	ctx, admitted, err := r.calls.Admit(ctx)
+	if err != nil {
+		return nil, err
+	}
+	defer admitted.End(&err)
+	if !r.Online() {
+		err = ErrOffline
+	} else {
+		once := func() (err error) {
+			var status wire.Status
+			ids, status, err = recoverylist.Request(ctx, r.o.Host, key.signing(), from.ID)
+			if err == nil && status != wire.OK {
+				return &StatusError{from.ID, status}
+			}
+			return err
+		}
+		request := func() error { return redial.Across(ctx, r.o.Host, from.ID, once) }
+		err = r.withPeer(ctx, clonePeer(from), func() error { return retry(ctx, stream.IdleTimeout, isBusy, request) })
+	}
+	if err != nil {
+		return nil, fmt.Errorf("list the documents of a recovery key at %s: %w", from.ID, err)
+	}
+	return ids, nil
 }

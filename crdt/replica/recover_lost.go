@@ -10,6 +10,7 @@ import (
 	"github.com/p2pnode/p2pnode/block"
 	"github.com/p2pnode/p2pnode/crdt"
 	"github.com/p2pnode/p2pnode/crdt/commit"
+	"github.com/p2pnode/p2pnode/crdt/replica/internal/roster"
 )
 
 // LostWork returns the work of a lost device that has turned up after its recovery, and is void. Only an owner gets
@@ -33,7 +34,7 @@ type ReapplyOptions struct {
 func (d *Doc) Reapply(ctx context.Context, o ReapplyOptions) (w crdt.LostWork, err error) {
 	d.syncBriefly(ctx)
 	remove := func(m *amending) (err error) {
-		me, _ := roster(m.core.Devices()).find(d.replica.author)
+		me, _ := roster.Of(m.core).Find(d.replica.author)
 		if me.Role != commit.Owner {
 			return fmt.Errorf("apply lost work to %s: this device is no owner: %w", d.id, crdt.ErrRole)
 		}
@@ -94,7 +95,7 @@ func (r *Replica) unlinkLost(ctx context.Context, removal *Removal, named commit
 		return err
 	}
 	for _, m := range removal.Removed {
-		if device := m.Card.Device; x.members.has(device) && (m.Role == commit.Owner || device == named) {
+		if device := m.Card.Device; x.members.Has(device) && (m.Role == commit.Owner || device == named) {
 			u, err := r.Unlink(ctx, device)
 			if err != nil {
 				return fmt.Errorf("the lost device is removed, but still linked: %w; try again: p2pnode device unlink %s", err, device)
@@ -114,7 +115,7 @@ func (d *Doc) followRecovery(commits []block.Block) {
 		return
 	}
 	for _, b := range commits {
-		c, a := amendmentOf(b)
+		c, a := roster.AmendmentOf(b)
 		if a != nil && len(a.After) == 0 {
 			return // the document is new here, and its recoveries are old
 		}
@@ -132,7 +133,7 @@ func (d *Doc) followRecovery(commits []block.Block) {
 
 func (d *Doc) unlinkCreator(ctx context.Context, by commit.Author, a *commit.Amendment) error {
 	lost, err := ask(ctx, d, func(s *state) (lost commit.Author) {
-		first, genesis := amendmentOf(s.core.Amendments()[0])
+		first, genesis := roster.AmendmentOf(s.core.Amendments()[0])
 		named := func(g commit.Grant) bool { return g.Card.Device == first.Author && a.Revocation.Names(g.Card) }
 		if s.core.Role(by) == commit.Recovery && slices.ContainsFunc(genesis.Grants, named) && !slices.ContainsFunc(a.Grants, named) {
 			lost = first.Author
@@ -143,7 +144,7 @@ func (d *Doc) unlinkCreator(ctx context.Context, by commit.Author, a *commit.Ame
 		return err
 	}
 	x, err := d.replica.index(ctx)
-	if err != nil || x == nil || !x.linked().has(lost) {
+	if err != nil || x == nil || !x.linked().Has(lost) {
 		return err
 	}
 	d.replica.log.Warn("a recovery has replaced a linked device, which gets no further documents", "doc", d.id, "device", lost)

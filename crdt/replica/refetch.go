@@ -14,6 +14,7 @@ import (
 	"github.com/p2pnode/p2pnode/crdt/archive"
 	"github.com/p2pnode/p2pnode/crdt/commit"
 	"github.com/p2pnode/p2pnode/crdt/internal/store"
+	"github.com/p2pnode/p2pnode/crdt/replica/internal/packer"
 	"github.com/p2pnode/p2pnode/crdt/wire"
 )
 
@@ -30,13 +31,13 @@ func (d *Doc) pullWhole(ctx context.Context, from peer.ID, take func(wire.Sectio
 	if err != nil {
 		return err
 	}
-	defer st.release()
+	defer st.Release()
 	if status != wire.OK {
 		return &StatusError{from, status}
 	}
 	bundle := wire.NewBundleReader(st)
 	defer bundle.Close()
-	defer func() { d.replica.counts.bytes.Add(st.bytesRead) }()
+	defer func() { d.replica.counts.bytes.Add(st.BytesRead) }()
 	for more := true; more; {
 		section, err := bundle.Next()
 		if errors.Is(err, io.EOF) {
@@ -62,7 +63,7 @@ func (d *Doc) refetch(ctx context.Context, from peer.ID) (int, error) {
 			b.core, err = crdt.Begin(d.id, *s.Base, d.replica.author, b.shelf)
 			return true, err
 		}
-		if b.size += sizeOf(s); b.size > archive.SizeMax {
+		if b.size += packer.SizeOf(s); b.size > archive.SizeMax {
 			return false, fmt.Errorf("it has more than %d bytes: %w", archive.SizeMax, wire.ErrLimit)
 		}
 		return true, b.apply(s.Blocks, s.Heads)
@@ -147,7 +148,7 @@ func (d *Doc) withLocal(ctx context.Context, b *candidate, tip store.Tip) (store
 	if err != nil {
 		return store.History{}, fmt.Errorf("merge the history before the horizon: %w", err)
 	}
-	checkpoints, err := d.checkpoints(ctx, b.core) // the marks go with the local log
+	checkpoints, err := packer.Checkpoints(ctx, d.replica.store, d.id, b.core) // the marks go with the local log
 	if err := errors.Join(err, d.replica.store.PutCheckpoints(ctx, d.id, checkpoints)); err != nil {
 		return store.History{}, err
 	}

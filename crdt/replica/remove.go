@@ -4,11 +4,11 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"slices"
 	"time"
 
 	"github.com/p2pnode/p2pnode/crdt"
 	"github.com/p2pnode/p2pnode/crdt/commit"
+	"github.com/p2pnode/p2pnode/crdt/replica/internal/roster"
 )
 
 // syncFirstTime is how long a removal waits for the members' latest commits. It voids the target's commits that it
@@ -61,21 +61,21 @@ func (d *Doc) Remove(ctx context.Context, who commit.Author, o RemoveOptions) (R
 
 func (d *Doc) remove(ctx context.Context, who commit.Author, o RemoveOptions) (Removal, error) {
 	var result Removal
-	var after roster
+	var after roster.List
 	id, err := d.changeMembers(ctx, func(m *amending) error {
-		x, err := target(m.core, who, o.Device)
+		x, err := roster.Target(m.core, who, o.Device)
 		if err != nil {
 			return err
 		}
-		before := roster(m.core.Devices())
-		switch named := before.named(x); {
-		case named.has(d.replica.author):
+		before := roster.Of(m.core)
+		switch named := before.Named(x); {
+		case named.Has(d.replica.author):
 			return fmt.Errorf("remove %s from %s: that includes this device, and no member can resign; name one other device, or ask a higher role: %w", who, d.id, crdt.ErrRole)
 		case len(named) == 0 && len(o.Cut) == 0:
 			return fmt.Errorf("remove %s from %s: already removed: %w", who, d.id, crdt.ErrMember)
 		}
 		x.Cut = o.Cut
-		err = revoke(m.core, m.amend, x, nil)
+		err = roster.Revoke(m.core, m.amend, x, nil)
 		after = m.core.Devices()
 		result = compare(before, after, x)
 		return err
@@ -90,49 +90,11 @@ func (d *Doc) remove(ctx context.Context, who commit.Author, o RemoveOptions) (R
 	return result, nil
 }
 
-// revoke ends all grants of the devices that x names, and makes others in their place. A device may hold grants under
-// several persons, and a revocation of one person leaves the rest.
-func revoke(core *crdt.Doc, amend func(crdt.Amendment) error, x crdt.Removal, grants []commit.Grant) error {
-	named := roster(core.Devices()).named(x)
-	if err := amend(crdt.Amendment{Grants: grants, Remove: &x}); err != nil {
-		return err
-	}
-	for _, m := range named {
-		left := commit.None
-		if i := slices.IndexFunc(grants, func(g commit.Grant) bool { return g.Card.Device == m.Card.Device }); i >= 0 {
-			left = grants[i].Role
-		}
-		if core.Role(m.Card.Device) <= left {
-			continue
-		}
-		if err := amend(crdt.Amendment{Grants: grants, Remove: &crdt.Removal{Device: m.Card.Device, Cut: x.Cut}}); err != nil {
-			return err
-		}
-	}
-	if len(x.Cut) == 0 {
-		return nil
-	}
-	// The edits of a device that was removed before would stay valid by its grants under another person.
-	all, done := everyone(core), named
-	for _, m := range all.of(x.Person) {
-		device := m.Card.Device
-		other := func(o crdt.Device) bool { return o.Card.Device == device && o.Card.Person != x.Person }
-		if done.has(device) || core.Role(device) > commit.None || !slices.ContainsFunc(all, other) {
-			continue
-		}
-		done = append(done, m)
-		if err := amend(crdt.Amendment{Grants: grants, Remove: &crdt.Removal{Device: device, Cut: x.Cut}}); err != nil && !errors.Is(err, crdt.ErrMember) {
-			return err
-		}
-	}
-	return nil
-}
-
 // compare describes the effect of a removal.
-func compare(before, after roster, x crdt.Removal) Removal {
-	removed := before.filter(func(m crdt.Device) bool { return !after.has(m.Card.Device) })
-	invited := after.filter(func(m crdt.Device) bool {
-		return m.Role < commit.Recovery && (removed.has(m.By) || m.By == x.Device)
+func compare(before, after roster.List, x crdt.Removal) Removal {
+	removed := before.Filter(func(m crdt.Device) bool { return !after.Has(m.Card.Device) })
+	invited := after.Filter(func(m crdt.Device) bool {
+		return m.Role < commit.Recovery && (removed.Has(m.By) || m.By == x.Device)
 	})
 	return Removal{Removed: removed, Invited: invited}
 }
@@ -172,7 +134,7 @@ func (d *Doc) explainPrivate(ctx context.Context, err error) error {
 	}
 	me := d.replica.author
 	explained, unread := ask(ctx, d, func(s *state) error {
-		m, member := roster(s.core.Devices()).find(me)
+		m, member := roster.Of(s.core).Find(me)
 		switch {
 		case m.Keeper:
 			return fmt.Errorf("%w: this device is a keeper, which stores the document but has no key", err)
@@ -180,7 +142,7 @@ func (d *Doc) explainPrivate(ctx context.Context, err error) error {
 			return fmt.Errorf("%w: %d commits cannot be read yet; sync with a member who can write, and try again", err, s.core.Locked())
 		case member:
 			return err
-		case everyone(s.core).has(me):
+		case roster.Everyone(s.core).Has(me):
 			return d.removedError(err)
 		}
 		return fmt.Errorf("%w: this device is not a member; send a manager its contact card: p2pnode card", err)

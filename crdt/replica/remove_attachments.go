@@ -12,6 +12,7 @@ import (
 
 	"github.com/p2pnode/p2pnode/crdt"
 	"github.com/p2pnode/p2pnode/crdt/commit"
+	"github.com/p2pnode/p2pnode/crdt/replica/internal/roster"
 )
 
 // salvageTime is how long a removal fetches its target's attachments, which the target is never asked for again. It
@@ -30,13 +31,13 @@ func salvaging(ctx context.Context) (context.Context, context.CancelFunc) {
 // salvage fetches the attachments that a removal would orphan, and reports whether it has tried any.
 func (d *Doc) salvage(ctx context.Context, who commit.Author, o RemoveOptions) (tried bool) {
 	r := d.replica
-	var staying roster
+	var staying roster.List
 	due, _ := ask(ctx, d, func(s *state) bool { // the removal meets the same errors
-		x, err := target(s.core, who, o.Device)
-		members := roster(s.core.Devices())
-		leaving := members.named(x)
-		staying = members.filter(func(m crdt.Device) bool { return !leaving.has(m.Card.Device) })
-		return err == nil && s.core.Role(r.author) > max(leaving.highest(), commit.Write) && len(r.connected(members)) > 0
+		x, err := roster.Target(s.core, who, o.Device)
+		members := roster.Of(s.core)
+		leaving := members.Named(x)
+		staying = members.Filter(func(m crdt.Device) bool { return !leaving.Has(m.Card.Device) })
+		return err == nil && s.core.Role(r.author) > max(leaving.Highest(), commit.Write) && len(members.Connected(r.o.Host)) > 0
 	})
 	if !due || !r.Online() {
 		return false
@@ -61,7 +62,7 @@ func (d *Doc) salvage(ctx context.Context, who commit.Author, o RemoveOptions) (
 
 // orphans returns the attachments in the content that this node lacks and that none of these members is known to have
 // added, the smallest first. A cut names an earlier version of the content.
-func (d *Doc) orphans(ctx context.Context, members roster, cut ...commit.ID) []commit.Blob {
+func (d *Doc) orphans(ctx context.Context, members roster.List, cut ...commit.ID) []commit.Blob {
 	store := d.replica.o.Keep.Attachments
 	if roots, err := d.Attachments(ctx); store == nil || err == nil && len(roots) == 0 {
 		return nil
@@ -86,7 +87,7 @@ func (d *Doc) orphans(ctx context.Context, members roster, cut ...commit.ID) []c
 		}
 		for _, listed := range control.Blobs {
 			root, _ := commit.BlobRoot(listed)
-			if _, first := unseen[root]; first && members.has(c.Author) {
+			if _, first := unseen[root]; first && members.Has(c.Author) {
 				delete(blobs, root)
 			}
 			delete(unseen, root)

@@ -52,8 +52,14 @@ import (
 	"github.com/p2pnode/p2pnode/crdt"
 	"github.com/p2pnode/p2pnode/crdt/commit"
 	"github.com/p2pnode/p2pnode/crdt/internal/store"
+	"github.com/p2pnode/p2pnode/crdt/replica/internal/addrbook"
+	"github.com/p2pnode/p2pnode/crdt/replica/internal/docerr"
+	"github.com/p2pnode/p2pnode/crdt/replica/internal/lock"
+	"github.com/p2pnode/p2pnode/crdt/replica/internal/netswitch"
+	"github.com/p2pnode/p2pnode/crdt/replica/internal/sessions"
 	"github.com/p2pnode/p2pnode/crdt/wire"
 	"github.com/p2pnode/p2pnode/internal/base/lifetime"
+	"github.com/p2pnode/p2pnode/internal/base/notify"
 )
 
 // Limits.
@@ -72,17 +78,17 @@ const (
 // Errors to test for with [errors.Is].
 var (
 	// ErrUnknown means that the replica has no such document.
-	ErrUnknown = errors.New("document is unknown")
+	ErrUnknown = docerr.ErrUnknown
 	// ErrName means that a name is taken or invalid.
-	ErrName = errors.New("unusable document name")
+	ErrName = docerr.ErrName
 	// ErrFull means that there are too many documents.
 	ErrFull = errors.New("too many documents")
 	// ErrClosed is returned by all calls after Close.
-	ErrClosed = errors.New("documents are closed")
+	ErrClosed = docerr.ErrClosed
 	// ErrOffline means that a call needs the network while the replica is offline or Options.Host is nil.
-	ErrOffline = errors.New("documents are offline")
+	ErrOffline = docerr.ErrOffline
 	// ErrEmpty means that no commit of the document has arrived yet.
-	ErrEmpty = errors.New("no commit of the document has arrived yet")
+	ErrEmpty = docerr.ErrEmpty
 )
 
 // ErrDamaged means that the stored document is corrupt.
@@ -106,14 +112,15 @@ type Replica struct {
 	surveys   chan struct{}
 	relaxing  atomic.Bool
 	runs      atomic.Bool
-	change    turn // held while the list of documents is written to disk
+	change    lock.Mutex // held while the list of documents is written to disk
 	catalog   catalog
 	partners  partners
 	resident  resident
-	addresses addressBook
+	addresses *addrbook.Book
 	keeping   keeping
-	rooms     rooms
-	line      line
+	sessions  *sessions.Hub
+	online    netswitch.Switch
+	onOnline  atomic.Pointer[func()]
 
 	mu      sync.Mutex // guards the following
 	docs    map[commit.ID]*Doc
@@ -140,12 +147,12 @@ func Open(ctx context.Context, o Options) (*Replica, error) {
 		disk:    disk,
 		o:       o,
 		author:  commit.AuthorOf(o.Key),
-		store:   store.New(gate{o.Store, disk}, o.Logger),
+		store:   store.New(store.Gate(o.Store, disk), o.Logger),
 		log:     o.Logger,
 		pulls:   make(chan struct{}, pullsMax),
 		serves:  make(chan struct{}, servesMax),
 		surveys: make(chan struct{}, surveysMax),
-		change:  newTurn(),
+		change:  lock.New(),
 		docs:    make(map[commit.ID]*Doc),
 		topics:  make(map[[32]byte]*Doc),
 		private: make(map[[32]byte]*Doc),
@@ -156,9 +163,9 @@ func Open(ctx context.Context, o Options) (*Replica, error) {
 	}
 	r.catalog.init(r.author)
 	r.partners.init()
-	r.rooms.init()
+	r.sessions = sessions.NewHub(sessions.Options{Key: o.Key, Online: r.Online, Audience: r.presenceAudience, Offer: r.offer})
 	if o.Host != nil {
-		r.o.Host = lineHost{o.Host, &r.line}
+		r.o.Host = r.online.Wrap(o.Host)
 	}
 	if err := r.openDocs(ctx); err != nil {
 		return nil, fmt.Errorf("open documents: %w", err)
@@ -185,7 +192,8 @@ func (r *Replica) openDocs(ctx context.Context) error {
 	for id, name := range names {
 		r.add(id, name, private[id])
 	}
-	if err := errors.Join(r.openIndex(ctx), r.addresses.open(ctx, r)); err != nil {
+	r.addresses, err = addrbook.Open(ctx, r.store, r.o.Host, r.author)
+	if err := errors.Join(r.openIndex(ctx), err); err != nil {
 		return err
 	}
 	return r.openKeeping(ctx)
@@ -202,7 +210,7 @@ func (r *Replica) add(id commit.ID, name string, private bool) *Doc {
 	if private {
 		r.private[wire.Topic(id)] = d
 		r.catalog.add(d)
-		signal(r.catalog.wake)
+		notify.Send(r.catalog.wake)
 		return d
 	}
 	d.plain, d.calls, d.arrivals = make(chan Message, plainMax), make(chan call, callsMax), make(chan peer.ID, fewMembers)
@@ -219,7 +227,7 @@ func (r *Replica) Close() error {
 		return fmt.Errorf("close documents: %w", lifetime.ErrZero)
 	}
 	for _, d := range r.allDocs() {
-		if d.visited() != nil {
+		if d.editor.Inside() {
 			return fmt.Errorf("close documents: %w", ErrInUpdate)
 		}
 	}
@@ -238,9 +246,9 @@ func (r *Replica) close() {
 	ctx, cancel := context.WithTimeout(context.Background(), patience)
 	defer cancel()
 	for _, d := range r.resident.list() {
-		if d.turn.take(ctx) == nil {
+		if d.turn.Take(ctx) == nil {
 			d.rest(ctx)
-			d.turn.release()
+			d.turn.Unlock()
 		}
 	}
 	r.saveIndex(context.Background())

@@ -44,7 +44,7 @@ func (d *Doc) Recoverable(ctx context.Context) ([][]commit.ID, error) {
 	var versions [][]commit.ID
 	for _, r := range rescues {
 		if !r.Forked {
-			versions = append(versions, idsOf(r.Heads))
+			versions = append(versions, store.IDs(r.Heads))
 		}
 	}
 	return versions, err
@@ -116,14 +116,14 @@ func (d *Doc) rescue(ctx context.Context, core *crdt.Doc, t threat) error {
 		return err
 	}
 	rescues, err := d.replica.store.Rescues(ctx, d.id)
-	if err != nil || slices.ContainsFunc(rescues, func(r store.Rescue) bool { return isOf(r, idsOf(heads)) }) {
+	if err != nil || slices.ContainsFunc(rescues, func(r store.Rescue) bool { return isOf(r, store.IDs(heads)) }) {
 		return err
 	}
 	message := "a removed manager has changed roles or history, which may undo other people's work"
 	if t == toOwnWork {
 		message = "a removal or a horizon has voided this node's edits"
 	}
-	command := d.forkCommand(idsOf(heads))
+	command := d.forkCommand(store.IDs(heads))
 	slot, ok := freeSlot(rescues, t.room())
 	if !ok {
 		d.replica.log.Error(message+"; too many versions are saved already, so recover this one before any compaction", "doc", d.id, "recover", command)
@@ -161,7 +161,7 @@ func freeSlot(rescues []store.Rescue, room int) (slot int, ok bool) {
 
 // isOf reports whether a rescue has exactly these heads, in any order.
 func isOf(r store.Rescue, heads []commit.ID) bool {
-	return slices.Equal(idsOf(r.Heads), slices.Compact(slices.SortedFunc(slices.Values(heads), commit.ID.Compare)))
+	return slices.Equal(store.IDs(r.Heads), slices.Compact(slices.SortedFunc(slices.Values(heads), commit.ID.Compare)))
 }
 
 // rescued returns a version from the document's rescues, or nil if none has it. An older version
@@ -170,7 +170,7 @@ func (d *Doc) rescued(ctx context.Context, heads []commit.ID) (*crdt.Doc, error)
 	if err := d.enter(ctx); err != nil { // else a slot could be replaced while it is read
 		return nil, err
 	}
-	defer d.turn.release()
+	defer d.turn.Unlock()
 	rescues, err := d.replica.store.Rescues(ctx, d.id)
 	if err != nil {
 		return nil, err
@@ -202,7 +202,7 @@ func (d *Doc) markForked(ctx context.Context, heads []commit.ID) error {
 	if err := d.enter(ctx); err != nil {
 		return err
 	}
-	defer d.turn.release()
+	defer d.turn.Unlock()
 	rescues, err := d.replica.store.Rescues(ctx, d.id)
 	for _, r := range rescues {
 		if isOf(r, heads) && !r.Forked {

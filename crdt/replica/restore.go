@@ -11,7 +11,7 @@ import (
 	"github.com/p2pnode/p2pnode/crdt"
 	"github.com/p2pnode/p2pnode/crdt/archive"
 	"github.com/p2pnode/p2pnode/crdt/internal/store"
-	"github.com/p2pnode/p2pnode/crdt/wire"
+	"github.com/p2pnode/p2pnode/crdt/replica/internal/packer"
 )
 
 // RestoreOptions configures [Replica.Restore].
@@ -49,7 +49,7 @@ func (r *Replica) Restore(ctx context.Context, from *Doc, o RestoreOptions) (_ *
 		d.announceSoon()
 	}
 	if err == nil {
-		err = errors.Join(d.restoreRecords(ctx, from, o), r.restoreAddresses(ctx, from.replica, b.core.Devices()))
+		err = errors.Join(d.restoreRecords(ctx, from, o), r.addresses.Restore(ctx, from.replica.addresses, b.core.Devices()))
 	}
 	if err != nil {
 		return nil, fmt.Errorf("restore %s: %w", d.id, err)
@@ -87,7 +87,7 @@ func (d *Doc) archive(ctx context.Context) (*archive.Archive, error) {
 		if a.Heads, err = core.Heads(); err != nil {
 			return err
 		}
-		checkpoints, err := d.checkpoints(ctx, core)
+		checkpoints, err := packer.Checkpoints(ctx, d.replica.store, d.id, core)
 		a.Heads = append(a.Heads, checkpoints...)
 		return err
 	})
@@ -98,7 +98,7 @@ func (d *Doc) restoreRecords(ctx context.Context, from *Doc, o RestoreOptions) e
 	if err := d.enter(ctx); err != nil { // the turn keeps out Forget, and a ticket that is being redeemed
 		return err
 	}
-	defer d.turn.release()
+	defer d.turn.Unlock()
 	if o.Cloned && d.private {
 		if err := d.replica.store.SetCloned(ctx, d.id); err != nil {
 			return err
@@ -122,7 +122,7 @@ func (d *Doc) restoreRescues(ctx context.Context, from *Doc) error {
 		if err != nil {
 			return err
 		}
-		if s.Forked || slices.ContainsFunc(here, func(r store.Rescue) bool { return isOf(r, idsOf(s.Heads)) }) {
+		if s.Forked || slices.ContainsFunc(here, func(r store.Rescue) bool { return isOf(r, store.IDs(s.Heads)) }) {
 			continue
 		}
 		slot, ok := freeSlot(here, store.RescuesMax)
@@ -135,19 +135,6 @@ func (d *Doc) restoreRescues(ctx context.Context, from *Doc) error {
 		}
 		if err != nil {
 			return err
-		}
-	}
-	return nil
-}
-
-// restoreAddresses copies the addresses of the members that this replica cannot locate.
-func (r *Replica) restoreAddresses(ctx context.Context, from *Replica, members []crdt.Device) error {
-	for _, m := range members {
-		device := m.Card.Device
-		if addrs := from.addresses.get(device); len(addrs) > 0 && len(r.addresses.get(device)) == 0 {
-			if err := r.putAddresses(ctx, device, wire.AppendAddrs(nil, addrs)); err != nil {
-				return err
-			}
 		}
 	}
 	return nil

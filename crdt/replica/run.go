@@ -3,17 +3,17 @@ package replica
 import (
 	"context"
 	"errors"
-	"fmt"
 	"math/rand/v2"
 	"sync"
 	"sync/atomic"
 	"time"
 
-	"github.com/libp2p/go-libp2p/core/crypto"
 	"github.com/libp2p/go-libp2p/core/peer"
 
 	"github.com/p2pnode/p2pnode/crdt/commit"
+	"github.com/p2pnode/p2pnode/crdt/replica/internal/recoverylist"
 	"github.com/p2pnode/p2pnode/crdt/wire"
+	"github.com/p2pnode/p2pnode/internal/base/notify"
 )
 
 const (
@@ -128,6 +128,7 @@ func (r *Replica) run(ctx context.Context) {
 	}
 	docs.Go(func() { r.meeting(ctx) })
 	docs.Go(func() { r.indexing(ctx) })
+	docs.Go(func() { recoverylist.Serve(ctx, r.o.Host, r.calls, r.privateDocs) })
 	docs.Go(func() { r.following(ctx) })
 	docs.Go(func() { r.runKeeping(ctx) })
 	<-ctx.Done()
@@ -187,7 +188,7 @@ func (d *Doc) run(ctx context.Context) {
 		case <-ctx.Done():
 		}
 	})
-	d.replica.line.whileOnline(ctx, d.runOnline)
+	d.replica.online.WhileOnline(ctx, d.runOnline)
 }
 
 // runOnline keeps the document in its topic until ctx ends.
@@ -307,7 +308,7 @@ func (d *Doc) answer(ctx context.Context, c call) {
 		d.replica.log.Info("pull document", "doc", d.id, "peer", c.from, "err", err)
 	}
 	if applied > 0 && c.quiet {
-		signal(d.nudges)
+		notify.Send(d.nudges)
 	} else if applied > 0 {
 		d.announceSoon()
 	}
@@ -363,26 +364,4 @@ func (r *Replica) Stats() Stats {
 	defer r.mu.Unlock()
 	s.Docs, s.MemorySize = len(r.docs), r.size.Load()
 	return s
-}
-
-// peerOf is the peer with an author's key.
-func peerOf(a commit.Author) (peer.ID, error) {
-	key, err := crypto.UnmarshalEd25519PublicKey(a[:])
-	if err != nil {
-		return "", fmt.Errorf("read key of author %s: %w", a, err)
-	}
-	return peer.IDFromPublicKey(key)
-}
-
-// authorOf is the key in a peer's ID.
-func authorOf(p peer.ID) (a commit.Author, err error) {
-	key, err := p.ExtractPublicKey()
-	if err != nil {
-		return a, fmt.Errorf("read key of peer %s: %w", p, err)
-	}
-	raw, err := key.Raw()
-	if err != nil || len(raw) != len(a) {
-		return a, fmt.Errorf("read key of peer %s: not an Ed25519 key", p)
-	}
-	return commit.Author(raw), nil
 }

@@ -3,7 +3,6 @@ package replica
 import (
 	"context"
 	"errors"
-	"io"
 	"slices"
 
 	"github.com/libp2p/go-libp2p/core/network"
@@ -12,6 +11,9 @@ import (
 	"github.com/p2pnode/p2pnode/crdt"
 	"github.com/p2pnode/p2pnode/crdt/commit"
 	"github.com/p2pnode/p2pnode/crdt/internal/store"
+	"github.com/p2pnode/p2pnode/crdt/replica/internal/callback"
+	"github.com/p2pnode/p2pnode/crdt/replica/internal/packer"
+	"github.com/p2pnode/p2pnode/crdt/replica/internal/stream"
 	"github.com/p2pnode/p2pnode/crdt/wire"
 )
 
@@ -30,8 +32,8 @@ func (r *Replica) handle(s network.Stream) {
 }
 
 func (r *Replica) serve(ctx context.Context, s network.Stream) {
-	st := newStream(ctx, s)
-	defer st.stop()
+	st := stream.New(ctx, s)
+	defer st.Stop()
 	defer s.Close()
 	respond := r.respond
 	if s.Protocol() == wire.PrivateProtocol {
@@ -43,12 +45,12 @@ func (r *Replica) serve(ctx context.Context, s network.Stream) {
 	case r.serves <- struct{}{}:
 		defer func() { <-r.serves }()
 	default:
-		r.reply(st, wire.Busy)
+		st.Reply(wire.Busy)
 		return
 	}
 	from := s.Conn().RemotePeer()
 	if !r.admit(from) {
-		r.reply(st, wire.Busy)
+		st.Reply(wire.Busy)
 		return
 	}
 	if d := respond(ctx, st, from); d != nil {
@@ -58,26 +60,26 @@ func (r *Replica) serve(ctx context.Context, s network.Stream) {
 
 // respond reads and answers a request that was admitted, and frees the peer's slot. It returns the
 // document that the peer has proven to know, or nil.
-func (r *Replica) respond(ctx context.Context, st *stream, from peer.ID) *Doc {
+func (r *Replica) respond(ctx context.Context, st *stream.Stream, from peer.ID) *Doc {
 	defer r.dismiss(from)
-	data, err := io.ReadAll(io.LimitReader(st, wire.RequestSizeMax+1))
+	data, err := st.Rest(wire.RequestSizeMax)
 	if err != nil {
-		st.abort()
+		st.Abort()
 		return nil
 	}
 	var req wire.Request
-	if crash, err := shelter(func() (err error) { req, err = wire.DecodeRequest(data); return err }); err != nil || crash != nil {
+	if crash, err := callback.Recover(func() (err error) { req, err = wire.DecodeRequest(data); return err }); err != nil || crash != nil {
 		if !errors.Is(err, wire.ErrVersion) {
 			r.o.Judge.Report(from, FaultMalformed)
 		}
-		st.abort()
+		st.Abort()
 		return nil
 	}
 	r.mu.Lock()
 	d := r.topics[req.Topic]
 	r.mu.Unlock()
 	if d == nil || !d.checkProof(from, req.Proof) {
-		r.reply(st, wire.Unknown)
+		st.Reply(wire.Unknown)
 		return nil
 	}
 	r.counts.served.Add(1)
@@ -94,7 +96,7 @@ func (r *Replica) respond(ctx context.Context, st *stream, from peer.ID) *Doc {
 	})
 	if err != nil {
 		r.log.Info("serve document", "doc", d.id, "peer", from, "err", err)
-		st.abort()
+		st.Abort()
 	}
 	return d
 }
@@ -119,13 +121,6 @@ func (r *Replica) dismiss(p peer.ID) {
 	}
 }
 
-// reply answers with a status alone.
-func (r *Replica) reply(st *stream, s wire.Status) {
-	if _, err := st.Write([]byte{byte(s)}); err != nil {
-		st.abort()
-	}
-}
-
 // delivery is the answer to a pull, as of one moment.
 type delivery struct {
 	tip     store.Tip
@@ -138,7 +133,7 @@ type delivery struct {
 // plan decides what to send to a peer that has these commits.
 func (d *Doc) plan(ctx context.Context, have []commit.ID) (p delivery, err error) {
 	look := func(s *state) (err error) {
-		p = delivery{tip: s.tip, count: uint64(s.core.Recent()), missing: s.core.Since(idsOf(s.tip.Heads), have)}
+		p = delivery{tip: s.tip, count: uint64(s.core.Recent()), missing: s.core.Since(store.IDs(s.tip.Heads), have)}
 		p.news = slices.ContainsFunc(have, func(id commit.ID) bool { return !s.core.Has(id) })
 		if s.core.Compacted() && !slices.ContainsFunc(have, s.core.Has) {
 			p.base = new(crdt.Base)
@@ -153,42 +148,49 @@ func (d *Doc) plan(ctx context.Context, have []commit.ID) (p delivery, err error
 	if err := d.enter(ctx); err != nil {
 		return p, err
 	}
-	defer d.turn.release()
+	defer d.turn.Unlock()
 	err = d.useInTurn(ctx, look)
 	return p, err
 }
 
 // send answers a pull with the stored commits that the peer lacks. If the request names unknown
 // commits, it also schedules a pull from that peer.
-func (d *Doc) send(ctx context.Context, st *stream, to peer.ID, req wire.Request) error {
-	ctx, cancel := context.WithDeadline(ctx, st.end)
+func (d *Doc) send(ctx context.Context, st *stream.Stream, to peer.ID, req wire.Request) error {
+	ctx, cancel := context.WithDeadline(ctx, st.End)
 	defer cancel()
 	x, err := d.plan(ctx, req.Have)
 	if err != nil {
 		return err
 	}
-	if st.admitted != nil && !st.admitted() { // the plan may hold what follows its removal
-		d.replica.reply(st, wire.Busy)
+	if st.Admitted != nil && !st.Admitted() { // the plan may hold what follows its removal
+		st.Reply(wire.Busy)
 		return nil
 	}
 	if x.news && x.base == nil { // else what is not here is before the horizon
 		d.call(call{from: to})
 	}
 	if x.base == nil && dark(req.Commits, x.count-min(x.count, uint64(len(x.missing))), len(x.missing)) {
-		d.replica.reply(st, wire.Unclear)
+		st.Reply(wire.Unclear)
 		return nil
 	}
 	if _, err := st.Write([]byte{byte(wire.OK)}); err != nil {
 		return err
 	}
-	p := packer{doc: d, bundle: wire.NewBundleWriter(st)}
+	p := packer.Packer{Store: d.replica.store, Doc: d.id, Key: d.replica.o.Key, Live: d.liveHeads, Bundle: wire.NewBundleWriter(st)}
 	if x.base != nil {
-		if err := p.bundle.Base(*x.base); err != nil {
+		if err := p.Bundle.Base(*x.base); err != nil {
 			return err
 		}
 	}
-	if err := p.pack(ctx, x.tip, x.missing); err != nil {
+	if err := p.Pack(ctx, x.tip, x.missing); err != nil {
 		return err
 	}
-	return p.bundle.Close()
+	return p.Bundle.Close()
+}
+
+// liveHeads returns those heads that are still part of the document.
+func (d *Doc) liveHeads(ctx context.Context, heads []crdt.Head) ([]crdt.Head, error) {
+	return ask(ctx, d, func(s *state) []crdt.Head {
+		return slices.DeleteFunc(slices.Clone(heads), func(h crdt.Head) bool { return !s.core.Has(h.ID) })
+	})
 }

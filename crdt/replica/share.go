@@ -12,6 +12,8 @@ import (
 	"github.com/p2pnode/p2pnode/crdt"
 	"github.com/p2pnode/p2pnode/crdt/commit"
 	"github.com/p2pnode/p2pnode/crdt/internal/store"
+	"github.com/p2pnode/p2pnode/crdt/replica/internal/roster"
+	"github.com/p2pnode/p2pnode/crdt/replica/internal/stream"
 	"github.com/p2pnode/p2pnode/crdt/wire"
 	"github.com/p2pnode/p2pnode/internal/net/ticket"
 )
@@ -90,7 +92,7 @@ func (d *Doc) withdraw(ctx context.Context, secret *[32]byte) error {
 	if err := d.enter(ctx); err != nil { // excludes a redemption
 		return err
 	}
-	defer d.turn.release()
+	defer d.turn.Unlock()
 	if secret == nil {
 		return fmt.Errorf("%w: it only locates the document; remove the member instead", ErrRedeemed)
 	}
@@ -129,23 +131,23 @@ func (d *Doc) ticket(secret *[32]byte) (Ticket, error) {
 }
 
 // redeem grants a peer what a ticket says.
-func (d *Doc) redeem(ctx context.Context, st *stream, from peer.ID, secret [32]byte) error {
-	ctx, cancel := context.WithDeadline(ctx, st.end)
+func (d *Doc) redeem(ctx context.Context, st *stream.Stream, from peer.ID, secret [32]byte) error {
+	ctx, cancel := context.WithDeadline(ctx, st.End)
 	defer cancel()
-	author, err := authorOf(from)
+	author, err := roster.Device(from)
 	if err != nil {
-		d.replica.reply(st, wire.Refused)
+		st.Reply(wire.Refused)
 		return nil
 	}
 	err = d.claim(ctx, author, secret)
 	if errors.Is(err, ErrRedeemed) || errors.Is(err, ErrUnknown) || errors.Is(err, crdt.ErrRole) {
-		d.replica.reply(st, wire.Refused)
+		st.Reply(wire.Refused)
 		return nil
 	}
 	if err != nil {
 		return err
 	}
-	d.replica.reply(st, wire.OK)
+	st.Reply(wire.OK)
 	return nil
 }
 
@@ -159,7 +161,7 @@ func (d *Doc) claim(ctx context.Context, author commit.Author, secret [32]byte) 
 	if err := d.enter(ctx); err != nil {
 		return err
 	}
-	defer d.turn.release()
+	defer d.turn.Unlock()
 	o, err := d.replica.store.Offer(ctx, d.id, secret)
 	if errors.Is(err, store.ErrNoOffer) {
 		return ErrRedeemed

@@ -13,6 +13,8 @@ import (
 	"github.com/p2pnode/p2pnode/crdt"
 	"github.com/p2pnode/p2pnode/crdt/commit"
 	"github.com/p2pnode/p2pnode/crdt/internal/store"
+	"github.com/p2pnode/p2pnode/crdt/replica/internal/roster"
+	"github.com/p2pnode/p2pnode/crdt/replica/internal/stream"
 	"github.com/p2pnode/p2pnode/crdt/wire"
 	"github.com/p2pnode/p2pnode/internal/net/ticket"
 )
@@ -33,7 +35,7 @@ func (d *Doc) inviteMember(ctx context.Context, device commit.Author, role commi
 	if err != nil {
 		return Ticket{}, err
 	}
-	m, ok := roster(members).filter(isPersonal).find(device)
+	m, ok := roster.List(members).Filter(roster.IsPersonal).Find(device)
 	if !ok {
 		return Ticket{}, fmt.Errorf("invite %s to %s: a private document needs the device's contact card (doc invite, Doc.InviteCard): %w", device, d.id, crdt.ErrVersion)
 	}
@@ -55,7 +57,7 @@ func (d *Doc) sharePrivate(ctx context.Context, role commit.Role, life time.Dura
 	rand.Read(o.Secret[:]) // it never fails
 	var mine commit.Role
 	err := d.use(ctx, func(s *state) error {
-		mine, o.Revocations = s.core.Role(d.replica.author), revocations(s.core)
+		mine, o.Revocations = s.core.Role(d.replica.author), roster.Revocations(s.core)
 		return nil
 	})
 	if err != nil {
@@ -74,23 +76,11 @@ func (d *Doc) sharePrivate(ctx context.Context, role commit.Role, life time.Dura
 	return t, nil
 }
 
-// revocations counts a document's removals and demotions. The count never falls, not even after a compaction.
-func revocations(core *crdt.Doc) (n uint32) {
-	for _, a := range amendments(core) {
-		if a.Revocation != nil {
-			n++
-		}
-	}
-	return n
-}
-
 // privateTicket returns a ticket for an invited device, or one with a secret. Offline, it has no addresses of the issuer.
 func (d *Doc) privateTicket(ctx context.Context, invitee commit.Author, secret *[32]byte) (t Ticket, err error) {
 	r := d.replica
 	t = Ticket{Doc: d.id, Secret: secret, Encrypted: true, Link: d.hidden()}
-	if t.Peer.ID, err = peerOf(r.author); err != nil {
-		return Ticket{}, err
-	}
+	t.Peer.ID = roster.Peer(r.author)
 	if h := r.o.Host; h != nil {
 		t.Peer.Addrs = ticket.Choose(h.Addrs(), ticket.Preference{Default: ticket.DefaultIPs()})
 	}
@@ -118,37 +108,27 @@ func (d *Doc) suppliers(ctx context.Context, invitee commit.Author) ([]peer.Addr
 	named := func(p peer.ID) bool {
 		return slices.ContainsFunc(list, func(o peer.AddrInfo) bool { return o.ID == p })
 	}
-	for _, p := range d.replica.connected(members) {
+	for _, p := range roster.List(members).Connected(d.replica.o.Host) {
 		addrs := ticket.Choose(d.replica.o.Host.Peerstore().Addrs(p), ticket.Preference{})
 		if len(addrs) > 0 && !named(p) {
 			list = append(list, peer.AddrInfo{ID: p, Addrs: addrs})
 		}
 	}
-	for _, m := range roster(members).filter(isPersonal) {
-		p, err := peerOf(m.Card.Device)
-		if len(list) < ticket.OthersMax && err == nil && m.Card.Device != d.replica.author && m.Card.Device != invitee && !named(p) {
+	for _, m := range roster.List(members).Filter(roster.IsPersonal) {
+		p := roster.Peer(m.Card.Device)
+		if len(list) < ticket.OthersMax && m.Card.Device != d.replica.author && m.Card.Device != invitee && !named(p) {
 			list = append(list, peer.AddrInfo{ID: p})
 		}
 	}
 	return list[:min(len(list), ticket.OthersMax)], nil
 }
 
-// connected returns the members to which the host has a connection.
-func (r *Replica) connected(members roster) (list []peer.ID) {
-	for _, m := range members {
-		if p, err := peerOf(m.Card.Device); err == nil && r.o.Host != nil && len(r.o.Host.Network().ConnsToPeer(p)) > 0 {
-			list = append(list, p)
-		}
-	}
-	return list
-}
-
 // redeemCard grants a peer the role of a private document's ticket, and answers it.
-func (d *Doc) redeemCard(ctx context.Context, st *stream, from peer.ID, secret [32]byte, card *commit.Card) error {
-	ctx, cancel := context.WithDeadline(ctx, st.end)
+func (d *Doc) redeemCard(ctx context.Context, st *stream.Stream, from peer.ID, secret [32]byte, card *commit.Card) error {
+	ctx, cancel := context.WithDeadline(ctx, st.End)
 	defer cancel()
 	err := store.ErrNoOffer
-	switch author, _ := authorOf(from); {
+	switch author, _ := roster.Device(from); {
 	case card == nil || card.Verify() != nil:
 	case author == card.Device:
 		err = d.claimCard(ctx, *card, secret)
@@ -181,7 +161,7 @@ func (d *Doc) claimCard(ctx context.Context, card commit.Card, secret [32]byte) 
 	if err := d.enter(ctx); err != nil {
 		return err
 	}
-	defer d.turn.release()
+	defer d.turn.Unlock()
 	o, err := d.replica.store.Offer(ctx, d.id, secret)
 	if err != nil {
 		return err
@@ -192,19 +172,19 @@ func (d *Doc) claimCard(ctx context.Context, card commit.Card, secret [32]byte) 
 	}
 	o.RedeemedBy = &card.Device
 	_, err = d.changeMembersInTurn(ctx, func(m *amending) error {
-		members := roster(m.core.Devices())
-		old, known := members.filter(isPersonal).find(card.Device)
+		members := roster.Of(m.core)
+		old, known := members.Filter(roster.IsPersonal).Find(card.Device)
 		switch {
 		case old.Role >= o.Role:
 			return errHasRole
 		case used:
 			return ErrRedeemed
-		case revocations(m.core) != o.Revocations:
+		case roster.Revocations(m.core) != o.Revocations:
 			return errCancelled
 		case known:
 			card = old.Card // it stays with its person
 		default:
-			if err := members.checkPerson(card); err != nil {
+			if err := checkPerson(members, card); err != nil {
 				return err
 			}
 		}

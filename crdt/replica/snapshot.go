@@ -165,7 +165,7 @@ func (d *Doc) rest(ctx context.Context) {
 
 // restable is the snapshot of the document if it is worth to be written, or nil.
 func (d *Doc) restable(ctx context.Context) (s *state, data []byte, err error) {
-	if err := d.mu.take(ctx); err != nil {
+	if err := d.mu.Take(ctx); err != nil {
 		return nil, nil, err
 	}
 	defer d.mu.Unlock()

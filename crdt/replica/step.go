@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/p2pnode/p2pnode/crdt/internal/store"
+	"github.com/p2pnode/p2pnode/crdt/replica/internal/callback"
 )
 
 // An operation changes a document in memory and records in c what must be written. If it panics,
@@ -22,7 +23,7 @@ func flush(*change) error { return nil }
 // far the step got.
 func (d *Doc) step(ctx context.Context, op operation) (*change, error) {
 	c := new(change)
-	crash, err := shelter(func() error {
+	crash, err := callback.Recover(func() error {
 		crashed, err := d.prepare(ctx, firstTry, c, op)
 		if crashed {
 			c = new(change)
@@ -63,7 +64,7 @@ func (d *Doc) loadAndLock(ctx context.Context) (*state, error) {
 		if _, err := d.load(ctx); err != nil {
 			return nil, err
 		}
-		if err := d.mu.take(ctx); err != nil {
+		if err := d.mu.Take(ctx); err != nil {
 			return nil, fmt.Errorf("wait for document %s: %w", d.id, err)
 		}
 		if d.state != nil {

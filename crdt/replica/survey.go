@@ -4,13 +4,13 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"slices"
 
 	"github.com/libp2p/go-libp2p/core/peer"
 
 	"github.com/p2pnode/p2pnode/crdt/commit"
 	"github.com/p2pnode/p2pnode/crdt/reconcile"
+	"github.com/p2pnode/p2pnode/crdt/replica/internal/stream"
 	"github.com/p2pnode/p2pnode/crdt/wire"
 )
 
@@ -84,29 +84,29 @@ func (d *Doc) question(ctx context.Context, from peer.ID, ranges []reconcile.Ran
 	if err != nil {
 		return nil, err
 	}
-	defer st.release()
+	defer st.Release()
 	if status != wire.OK {
 		return nil, &StatusError{from, status}
 	}
-	data, err := io.ReadAll(io.LimitReader(st, int64(wire.AnswersSizeMax)+1))
+	data, err := st.Rest(wire.AnswersSizeMax)
 	if err != nil {
 		return nil, fmt.Errorf("read reconciliation answers: %w", err)
 	}
-	d.replica.counts.bytes.Add(st.bytesRead)
+	d.replica.counts.bytes.Add(st.BytesRead)
 	return wire.DecodeAnswers(data, len(ranges))
 }
 
 // answerSurvey compares the ranges that a peer asks about with the commits here.
-func (d *Doc) answerSurvey(ctx context.Context, st *stream, ranges []reconcile.Range) error {
+func (d *Doc) answerSurvey(ctx context.Context, st *stream.Stream, ranges []reconcile.Range) error {
 	r := d.replica
 	select {
 	case r.surveys <- struct{}{}:
 		defer func() { <-r.surveys }()
 	default:
-		r.reply(st, wire.Busy)
+		st.Reply(wire.Busy)
 		return nil
 	}
-	ctx, cancel := context.WithDeadline(ctx, st.end)
+	ctx, cancel := context.WithDeadline(ctx, st.End)
 	defer cancel()
 	set, err := d.set(ctx)
 	if err != nil {

@@ -22,7 +22,7 @@ func (d *Doc) Transact(ctx context.Context, origin string, f func(tx *crdt.Tx, p
 	}
 	return d.transact(ctx, origin, func(s *state) error {
 		return s.core.Transact(func(tx *crdt.Tx) error {
-			if err := d.host(s, tx, func(tx *crdt.Tx) error { return f(tx, s.steps) }); err != nil {
+			if err := d.editor.Run(s, func() error { return f(tx, s.steps) }); err != nil {
 				return err
 			}
 			if err := ctx.Err(); err != nil {
@@ -53,7 +53,7 @@ func (d *Doc) editAndWrite(ctx context.Context, origin string, edit func(*state)
 	if err := d.enter(ctx); err != nil {
 		return nil, fmt.Errorf("edit %s: nothing was changed: %w", d.id, err)
 	}
-	defer d.turn.release()
+	defer d.turn.Unlock()
 	d.used.Store(d.replica.clock.Add(1))
 	var ids []commit.ID
 	var g *group
@@ -112,7 +112,7 @@ func (d *Doc) editAndSeal(s *state, origin string, edit func(*state) error) (ids
 // Find returns a cursor's position in a version: see [crdt.Doc.FindAt].
 func (d *Doc) Find(ctx context.Context, c crdt.Cursor, version ...commit.ID) (pos int, err error) {
 	err = d.use(ctx, func(s *state) (err error) {
-		if s.group != nil && s.group.open != nil && d.visited() == nil {
+		if s.group != nil && s.group.open != nil && !d.editor.Inside() {
 			if _, err := d.sealOpen(s); err != nil {
 				return err
 			}

@@ -12,6 +12,7 @@ import (
 
 	"github.com/p2pnode/p2pnode/crdt"
 	"github.com/p2pnode/p2pnode/crdt/commit"
+	"github.com/p2pnode/p2pnode/crdt/replica/internal/roster"
 	"github.com/p2pnode/p2pnode/crdt/wire"
 )
 
@@ -22,22 +23,22 @@ import (
 var errNoManager = errors.New("no connected manager has made the linked devices one person")
 
 // strays returns the person under which the linked devices unite, and those members among them that have another.
-func (x *index) strays(members roster) (commit.Person, roster) {
+func (x *index) strays(members roster.List) (commit.Person, roster.List) {
 	linked := x.linked()
-	ours := members.filter(func(m crdt.Device) bool { return isPersonal(m) && linked.has(m.Card.Device) })
-	highest := ours.highest()
-	first := ours.filter(func(m crdt.Device) bool { return m.Role == highest })
+	ours := members.Filter(func(m crdt.Device) bool { return roster.IsPersonal(m) && linked.Has(m.Card.Device) })
+	highest := ours.Highest()
+	first := ours.Filter(func(m crdt.Device) bool { return m.Role == highest })
 	person := x.person
-	if len(first) > 0 && len(first.of(person)) == 0 {
+	if len(first) > 0 && len(first.Of(person)) == 0 {
 		person = slices.MinFunc(first, func(a, b crdt.Device) int { return bytes.Compare(a.Card.Person[:], b.Card.Person[:]) }).Card.Person
 	}
-	return person, ours.filter(func(m crdt.Device) bool { return m.Card.Person != person })
+	return person, ours.Filter(func(m crdt.Device) bool { return m.Card.Person != person })
 }
 
 // uniting returns the grants by which this device gives the strays its person.
 func (x *index) uniting(core *crdt.Doc) (grants []commit.Grant) {
-	members := roster(core.Devices())
-	me, _ := members.find(x.doc.replica.author)
+	members := roster.Of(core)
+	me, _ := members.Find(x.doc.replica.author)
 	person, strays := x.strays(members)
 	for _, m := range strays {
 		card, ok := x.card(person, m.Card.Device)
@@ -45,7 +46,7 @@ func (x *index) uniting(core *crdt.Doc) (grants []commit.Grant) {
 			continue
 		}
 		g := commit.Grant{Card: card, Role: max(m.Role, min(me.Role, commit.Manage))}
-		if revives(core, g) {
+		if roster.Revives(core, g) {
 			g.Role = m.Role
 		}
 		grants = append(grants, g)
@@ -64,19 +65,19 @@ func (x *index) digest() string {
 
 // vouch asks a connected manager to make the grants that unite a reader's devices. The request redeems the zero secret
 // with the other device's card, which earlier releases refuse.
-func (d *Doc) vouch(ctx context.Context, members roster, grants []commit.Grant) error {
+func (d *Doc) vouch(ctx context.Context, members roster.List, grants []commit.Grant) error {
 	ctx, cancel := context.WithTimeout(ctx, syncFirstTime)
 	defer cancel()
-	managers := members.filter(func(m crdt.Device) bool { return m.Role >= commit.Manage })
+	managers := members.Filter(func(m crdt.Device) bool { return m.Role >= commit.Manage })
 	for _, g := range grants {
 		granted := func(p peer.ID) bool {
 			st, status, err := d.request(ctx, p, wire.Request{Kind: wire.Redeem, Card: &g.Card})
 			if err == nil {
-				st.release()
+				st.Release()
 			}
 			return err == nil && status == wire.OK
 		}
-		if !slices.ContainsFunc(d.replica.connected(managers), granted) {
+		if !slices.ContainsFunc(managers.Connected(d.replica.o.Host), granted) {
 			return errNoManager
 		}
 	}
@@ -87,11 +88,11 @@ func (d *Doc) vouch(ctx context.Context, members roster, grants []commit.Grant) 
 // device gets each person once, or two readers could use up the document's amendments.
 func (d *Doc) unite(ctx context.Context, voucher commit.Author, card commit.Card) error {
 	_, err := d.changeMembers(ctx, func(m *amending) error {
-		members := roster(m.core.Devices()).filter(isPersonal)
-		switch old, _ := members.find(card.Device); {
-		case old.Role != commit.Read || !members.of(card.Person).has(voucher):
+		members := roster.Of(m.core).Filter(roster.IsPersonal)
+		switch old, _ := members.Find(card.Device); {
+		case old.Role != commit.Read || !members.Of(card.Person).Has(voucher):
 			return crdt.ErrRole
-		case everyone(m.core).of(card.Person).has(card.Device):
+		case roster.Everyone(m.core).Of(card.Person).Has(card.Device):
 			return nil
 		}
 		return m.amend(crdt.Amendment{Grants: []commit.Grant{{Card: card, Role: commit.Read}}})

@@ -9,6 +9,7 @@ import (
 	"github.com/p2pnode/p2pnode/block"
 	"github.com/p2pnode/p2pnode/crdt"
 	"github.com/p2pnode/p2pnode/crdt/commit"
+	"github.com/p2pnode/p2pnode/crdt/replica/internal/roster"
 )
 
 // Unlinked is the outcome of [Replica.Unlink].
@@ -35,7 +36,7 @@ func (r *Replica) Unlink(ctx context.Context, device commit.Author) (result Unli
 		switch {
 		case err != nil:
 			return err
-		case x == nil || !x.members.has(device) && !x.isUnlinked(device):
+		case x == nil || !x.members.Has(device) && !x.isUnlinked(device):
 			return fmt.Errorf("it is not linked: %w", crdt.ErrMember)
 		case device == r.author:
 			return r.leaveLink(ctx)
@@ -54,7 +55,7 @@ func (r *Replica) Unlink(ctx context.Context, device commit.Author) (result Unli
 
 // expel takes a device out of the index. If its role there is as high as this device's, the others move to a new one.
 func (x *index) expel(ctx context.Context, device commit.Author) error {
-	if !x.members.has(device) {
+	if !x.members.Has(device) {
 		return nil
 	}
 	r, d := x.doc.replica, x.doc
@@ -103,7 +104,7 @@ func (x *index) removeEverywhere(ctx context.Context, device commit.Author) (res
 	defer stop()
 	for _, d := range docs {
 		members, err := d.Devices(ctx)
-		if err == nil && roster(members).has(device) {
+		if err == nil && roster.List(members).Has(device) {
 			if d.salvage(fetching, device, RemoveOptions{Device: true}) {
 				d.syncBriefly(fetching)
 			}
@@ -117,7 +118,7 @@ func (x *index) removeEverywhere(ctx context.Context, device commit.Author) (res
 			return result, ctx.Err()
 		}
 		stray := func(m crdt.Device) bool {
-			return m.By == device && m.Card.Person == x.person && !x.members.has(m.Card.Device)
+			return m.By == device && m.Card.Person == x.person && !x.members.Has(m.Card.Device)
 		}
 		if err != nil && !errors.Is(err, ErrUnknown) || slices.ContainsFunc(members, stray) {
 			result.Remains = append(result.Remains, d)

@@ -10,6 +10,7 @@ import (
 	"github.com/libp2p/go-libp2p/core/peer"
 
 	"github.com/p2pnode/p2pnode/block"
+	"github.com/p2pnode/p2pnode/crdt/replica/internal/packer"
 	"github.com/p2pnode/p2pnode/crdt/wire"
 )
 
@@ -59,7 +60,7 @@ func (u *unpacker) take(ctx context.Context, s wire.Section) (err error) {
 // prove applies a section to the unproven base.
 func (u *unpacker) prove(ctx context.Context, s wire.Section) error {
 	b := u.unproven
-	if b.size += sizeOf(s); b.size > wire.SectionSizeMax { // no fault: writers may have agreed late
+	if b.size += packer.SizeOf(s); b.size > wire.SectionSizeMax { // no fault: writers may have agreed late
 		return fmt.Errorf("base is still unproven after %d bytes: %w", b.size, wire.ErrLimit)
 	}
 	b.shelf.keep(s.Blocks...)
@@ -81,14 +82,6 @@ func (u *unpacker) prove(ctx context.Context, s wire.Section) error {
 	}
 	u.unproven, u.refused = nil, nil
 	return err
-}
-
-// sizeOf returns about how many bytes the commits of a section take in memory.
-func sizeOf(s wire.Section) (size int) {
-	for _, b := range s.Blocks {
-		size += b.Size() + wire.BlockSize
-	}
-	return size
 }
 
 // apply applies a section to the document. It must hold all missing ancestors of its heads, or a

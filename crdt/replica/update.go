@@ -115,7 +115,7 @@ func (g *group) wait(ctx context.Context) bool {
 // edit makes edits, and returns the group that they belong to, and where the ID of their commit is once that
 // is written; or, with an error, the group that may be in the way.
 func (d *Doc) edit(ctx context.Context, who company, f func(*crdt.Tx) error) (id *commit.ID, g *group, err error) {
-	if d.visited() != nil {
+	if d.editor.Inside() {
 		return nil, nil, fmt.Errorf("edit %s: %w", d.id, ErrInUpdate)
 	}
 	err = d.use(ctx, func(s *state) error {
@@ -128,7 +128,7 @@ func (d *Doc) edit(ctx context.Context, who company, f func(*crdt.Tx) error) (id
 			g = nil // its edits are sealed
 		}
 		err := s.core.Update(func(tx *crdt.Tx) error {
-			if err := d.host(s, tx, f); err != nil {
+			if err := d.editor.Run(s, func() error { return f(tx) }); err != nil {
 				return err
 			}
 			if err := cmp.Or(d.replica.alive(), ctx.Err()); err != nil {
@@ -196,7 +196,7 @@ func (d *Doc) seal(g *group) {
 		}
 	}
 	d.turn.Lock()
-	defer d.turn.release()
+	defer d.turn.Unlock()
 	select {
 	case <-g.done:
 		return
@@ -212,7 +212,7 @@ func (d *Doc) merge(ctx context.Context) error {
 	if err := d.enter(ctx); err != nil {
 		return fmt.Errorf("merge heads of %s: %w", d.id, err)
 	}
-	defer d.turn.release()
+	defer d.turn.Unlock()
 	_, err := d.step(ctx, (*change).prepareEdit)
 	return err
 }

@@ -33,7 +33,7 @@ func (d *Doc) Wait(ctx context.Context, heads ...commit.ID) error {
 		if has, err := d.Has(ctx, heads...); err != nil || has {
 			return err
 		}
-		if d.visited() != nil {
+		if d.editor.Inside() {
 			return fmt.Errorf("wait for commits of %s: %w", d.id, ErrInUpdate)
 		}
 		select {

@@ -9,6 +9,7 @@ import (
 	"github.com/p2pnode/p2pnode/block"
 	"github.com/p2pnode/p2pnode/crdt"
 	"github.com/p2pnode/p2pnode/crdt/commit"
+	"github.com/p2pnode/p2pnode/crdt/replica/internal/callback"
 	"github.com/p2pnode/p2pnode/internal/base/notify"
 )
 
@@ -86,7 +87,7 @@ func (d *Doc) Watch(ctx context.Context) iter.Seq2[Delta, error] {
 			yield(Delta{}, err)
 			return
 		}
-		if d.visited() != nil {
+		if d.editor.Inside() {
 			yield(Delta{}, ErrInUpdate)
 			return
 		}
@@ -140,7 +141,7 @@ func (d *Doc) deltas(ctx context.Context, c *change) []Delta {
 		return nil
 	}
 	var list []Delta
-	if crash, _ := shelter(func() error { list = d.tellApart(ctx, c); return nil }); crash != nil {
+	if crash, _ := callback.Recover(func() error { list = d.tellApart(ctx, c); return nil }); crash != nil {
 		return []Delta{{}} // look at everything
 	}
 	return list

@@ -87,3 +87,12 @@ func decodeTip(b []byte) (t Tip, err error) {
 	}
 	return t, nil
 }
+
+// IDs returns the IDs of heads.
+func IDs(heads []crdt.Head) []commit.ID {
+	ids := make([]commit.ID, len(heads))
+	for i, h := range heads {
+		ids[i] = h.ID
+	}
+	return ids
+}

@@ -1,4 +1,4 @@
-package replica
+package store
 
 import (
 	"context"
@@ -9,7 +9,7 @@ import (
 	"github.com/p2pnode/p2pnode/internal/base/lifetime"
 )
 
-// gate guards the operations that package store uses of a datastore. Closing its lifetime waits for
+// gate guards the operations that this package uses of a datastore. Closing its lifetime waits for
 // those under way and refuses later ones, so the owner can close the datastore although calls, and
 // documents that At has returned, outlive the replica. No operation is cancelled: a write that
 // has begun has a definite result.
@@ -17,6 +17,9 @@ type gate struct {
 	ds.Batching
 	life *lifetime.Lifetime
 }
+
+// Gate returns a datastore that refuses operations once life is closed.
+func Gate(d ds.Batching, life *lifetime.Lifetime) ds.Batching { return gate{d, life} }
 
 // pass runs one operation, unless life is over.
 func pass(life *lifetime.Lifetime, f func() error) error {

@@ -1,0 +1,48 @@
+// Package lock provides the mutex for sections that last across I/O, whose waiters must be able to give up.
+package lock
+
+import (
+	"context"
+
+	"github.com/p2pnode/p2pnode/crdt/replica/internal/docerr"
+)
+
+// Mutex is a lock that can be waited for until a context ends.
+type Mutex chan struct{}
+
+// New returns an unlocked Mutex.
+func New() Mutex { return make(Mutex, 1) }
+
+// Take locks m, unless ctx ends first. A free lock is taken even then.
+func (m Mutex) Take(ctx context.Context) error { return m.TakeUntil(ctx, nil) }
+
+// TakeUntil is Take that gives up with docerr.ErrClosed when closed is.
+func (m Mutex) TakeUntil(ctx context.Context, closed <-chan struct{}) error {
+	if m.TryLock() {
+		return nil
+	}
+	select {
+	case m <- struct{}{}:
+		return nil
+	case <-ctx.Done():
+		return ctx.Err()
+	case <-closed:
+		return docerr.ErrClosed
+	}
+}
+
+// TryLock takes the lock if it is free.
+func (m Mutex) TryLock() bool {
+	select {
+	case m <- struct{}{}:
+		return true
+	default:
+		return false
+	}
+}
+
+// Lock waits without a limit. It suits a lock that is held briefly.
+func (m Mutex) Lock() { m <- struct{}{} }
+
+// Unlock releases the lock.
+func (m Mutex) Unlock() { <-m }

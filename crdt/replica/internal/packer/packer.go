@@ -1,0 +1,194 @@
+// Package packer turns a document's log into the sections that answer a pull.
+//
+// A peer takes a history in sections that end at signed commits, and a run of one author's commits holds no signature.
+// So former heads, the checkpoints, travel with a history through exports and restores.
+package packer
+
+import (
+	"cmp"
+	"context"
+	"crypto/ed25519"
+	"fmt"
+	"slices"
+
+	"github.com/p2pnode/p2pnode/block"
+	"github.com/p2pnode/p2pnode/crdt"
+	"github.com/p2pnode/p2pnode/crdt/commit"
+	"github.com/p2pnode/p2pnode/crdt/internal/store"
+	"github.com/p2pnode/p2pnode/crdt/wire"
+)
+
+// Packer writes commits of one document's log to a bundle. All fields are required.
+type Packer struct {
+	Store  *store.Store
+	Doc    commit.ID
+	Key    ed25519.PrivateKey // signs this device's commits where a section must end
+	Bundle *wire.BundleWriter
+	// Live returns those heads that no horizon has excluded or dropped.
+	Live func(context.Context, []crdt.Head) ([]crdt.Head, error)
+}
+
+// Pack writes these commits, in sections between the marks of the log.
+func (p *Packer) Pack(ctx context.Context, t store.Tip, ids []commit.ID) error {
+	if len(ids) == 0 {
+		return nil
+	}
+	numbers := make([]uint64, len(ids))
+	for i, id := range ids {
+		_, n, err := p.Store.Find(ctx, id)
+		if err != nil {
+			return err
+		}
+		numbers[i] = n
+	}
+	slices.SortFunc(numbers, cmp.Compare[uint64]) // the log, too, has parents before children
+	marks, err := p.Store.Marks(ctx, p.Doc, t)
+	if err != nil {
+		return err
+	}
+	sent := make(map[commit.ID]bool) // heads; most outlast a mark when a document has many writers
+	for _, m := range marks {
+		k, _ := slices.BinarySearch(numbers, m.End)
+		if k == 0 {
+			continue
+		}
+		heads, err := p.Live(ctx, m.Heads)
+		if err != nil {
+			return err
+		}
+		if heads = slices.DeleteFunc(heads, func(h crdt.Head) bool { return sent[h.ID] }); len(heads) == 0 {
+			continue // the heads of a later mark prove these commits
+		}
+		for _, h := range heads {
+			sent[h.ID] = true
+		}
+		if err := p.section(ctx, heads, numbers[:k]); err != nil {
+			return err
+		}
+		numbers = numbers[k:]
+	}
+	if len(numbers) > 0 {
+		return fmt.Errorf("pack %d commits: a horizon took effect meanwhile: %w", len(numbers), crdt.ErrBeforeHorizon)
+	}
+	return nil
+}
+
+// section writes the commits with these numbers, in several sections if they are many. It fails rather than exceed the
+// size limit, which the receiver would hold against this node.
+func (p *Packer) section(ctx context.Context, heads []crdt.Head, numbers []uint64) error {
+	var held []block.Block
+	size, due := 0, SplitSize
+	write := func(b block.Block) error {
+		if size+b.Size()+wire.BlockSize > due {
+			s, rest, err := p.split(ctx, held)
+			if err == nil && len(s.Heads) > 0 {
+				err = p.write(s)
+			}
+			if err != nil {
+				return err
+			}
+			held, size = rest, size-SizeOf(s)
+			due = min(size+SplitSize, wire.SectionSizeMax)
+		}
+		if held, size = append(held, b), size+b.Size()+wire.BlockSize; size > wire.SectionSizeMax {
+			return fmt.Errorf("pack more than %d bytes without a signature: %w; restore the backup again, or import a new export", wire.SectionSizeMax, wire.ErrLimit)
+		}
+		return nil
+	}
+	for len(numbers) > 0 {
+		k := 1 // those in a row are read at once
+		for k < len(numbers) && numbers[k] == numbers[0]+uint64(k) {
+			k++
+		}
+		err := p.Store.Read(ctx, p.Doc, numbers[0], numbers[0]+uint64(k), write)
+		if err != nil {
+			return err
+		}
+		numbers = numbers[k:]
+	}
+	return p.write(wire.Section{Heads: heads, Blocks: held})
+}
+
+func (p *Packer) write(s wire.Section) error {
+	err := p.Bundle.Heads(s.Heads)
+	for i := 0; i < len(s.Blocks) && err == nil; i++ {
+		err = p.Bundle.Block(s.Blocks[i])
+	}
+	return err
+}
+
+// SplitSize is the memory in bytes from which a section is split. One between two ordinary marks is smaller.
+const SplitSize = 4 << 20
+
+// Checkpoints returns the signed commits of a copy of the document, oldest first; none if one section holds it easily.
+func Checkpoints(ctx context.Context, s *store.Store, doc commit.ID, core *crdt.Doc) (heads []crdt.Head, _ error) {
+	t, err := s.Tip(ctx, doc)
+	if err != nil || t.Size+wire.BlockSize*t.Len() < SplitSize {
+		return nil, err
+	}
+	signed, err := s.Checkpoints(ctx, doc)
+	if err != nil {
+		return nil, err
+	}
+	marks, err := s.Marks(ctx, doc, t)
+	for _, m := range marks {
+		for _, h := range m.Heads {
+			signed[h.ID] = h.Signature
+		}
+	}
+	numbers := make(map[commit.ID]uint64)
+	for id, signature := range signed {
+		if author, ok := core.AuthorOf(id); ok && commit.Verify(author, doc, id, signature) {
+			heads = append(heads, crdt.Head{ID: id, Signature: signature})
+			_, numbers[id], _ = s.Find(ctx, id) // the horizon has no number, and comes first
+		}
+	}
+	slices.SortFunc(heads, func(a, b crdt.Head) int { return cmp.Compare(numbers[a.ID], numbers[b.ID]) })
+	return heads, err
+}
+
+// split divides commits, given parents first, into a section of all that a known signature proves, and the rest.
+func (p *Packer) split(ctx context.Context, blocks []block.Block) (s wire.Section, rest []block.Block, _ error) {
+	signed, err := p.Store.Checkpoints(ctx, p.Doc)
+	if err != nil {
+		return s, nil, err
+	}
+	// A new signature may divide a transaction, so it is the last resort.
+	signOwn := SizeOf(wire.Section{Blocks: blocks}) > wire.SectionSizeMax-2*SplitSize
+	proven := make(map[commit.ID]bool)
+	for _, b := range slices.Backward(blocks) {
+		c, id, err := commit.Decode(b)
+		if err != nil {
+			return s, nil, err
+		}
+		if !proven[id] && signOwn && c.Author == commit.AuthorOf(p.Key) {
+			signed[id] = commit.Sign(p.Key, p.Doc, id)
+		}
+		if !proven[id] && signed[id] != nil {
+			s.Heads, proven[id] = append(s.Heads, crdt.Head{ID: id, Signature: signed[id]}), true
+		}
+		for _, parent := range c.Parents {
+			if proven[id] {
+				proven[parent.ID] = true
+			} else if parent.Signature != nil {
+				signed[parent.ID] = parent.Signature
+			}
+		}
+		if proven[id] {
+			s.Blocks = append(s.Blocks, b)
+		} else {
+			rest = append(rest, b)
+		}
+	}
+	slices.Reverse(s.Blocks)
+	slices.Reverse(rest)
+	return s, rest, nil
+}
+
+// SizeOf returns about how many bytes the commits of a section take in memory.
+func SizeOf(s wire.Section) (size int) {
+	for _, b := range s.Blocks {
+		size += b.Size() + wire.BlockSize
+	}
+	return size
+}

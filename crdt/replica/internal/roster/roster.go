@@ -1,0 +1,187 @@
+// Package roster answers questions about the present and former members of a private document, and maps their keys to
+// peers. It takes no lock: the caller has the document to itself.
+package roster
+
+import (
+	"errors"
+	"fmt"
+	"iter"
+	"slices"
+
+	"github.com/p2pnode/p2pnode/block"
+	"github.com/p2pnode/p2pnode/crdt"
+	"github.com/p2pnode/p2pnode/crdt/commit"
+	"github.com/p2pnode/p2pnode/crdt/internal/authority"
+)
+
+// List is the members of a private document.
+type List []crdt.Device
+
+// Of returns a document's members, with its recovery key and keepers.
+func Of(core *crdt.Doc) List { return core.Devices() }
+
+// Find returns a device's entry. The zero entry has the role None.
+func (r List) Find(device commit.Author) (crdt.Device, bool) {
+	if i := slices.IndexFunc(r, func(m crdt.Device) bool { return m.Card.Device == device }); i >= 0 {
+		return r[i], true
+	}
+	return crdt.Device{}, false
+}
+
+// Has reports whether a device is listed.
+func (r List) Has(device commit.Author) bool {
+	_, ok := r.Find(device)
+	return ok
+}
+
+// Filter returns a copy with the entries that keep accepts.
+func (r List) Filter(keep func(crdt.Device) bool) List {
+	return slices.DeleteFunc(slices.Clone(r), func(m crdt.Device) bool { return !keep(m) })
+}
+
+// Of returns the devices of a person.
+func (r List) Of(person commit.Person) List {
+	return r.Filter(func(m crdt.Device) bool { return m.Card.Person == person })
+}
+
+// Highest returns the highest role.
+func (r List) Highest() (role commit.Role) {
+	for _, m := range r {
+		role = max(role, m.Role)
+	}
+	return role
+}
+
+// amendments yields the changes of a private document's membership, void ones too.
+func amendments(core *crdt.Doc) iter.Seq2[*commit.Commit, *commit.Amendment] {
+	return func(yield func(*commit.Commit, *commit.Amendment) bool) {
+		for _, b := range core.Amendments() {
+			if c, a := AmendmentOf(b); a != nil && !yield(c, a) {
+				return
+			}
+		}
+	}
+}
+
+// AmendmentOf decodes a commit. The amendment is nil if it has none.
+func AmendmentOf(b block.Block) (*commit.Commit, *commit.Amendment) {
+	c, _, err := commit.Decode(b)
+	if err != nil || c.Envelope == nil {
+		return nil, nil
+	}
+	control, err := commit.ParseControl(c)
+	if err != nil {
+		return nil, nil
+	}
+	return c, control.Amendment
+}
+
+// Everyone returns the members, followed by all grants that the document has ever had, the latest first.
+func Everyone(core *crdt.Doc) List {
+	var all List
+	for c, a := range amendments(core) {
+		for _, g := range a.Grants {
+			all = append(all, crdt.Device{Grant: g, By: c.Author})
+		}
+	}
+	slices.Reverse(all)
+	return append(core.Devices(), all...)
+}
+
+// Target resolves the key of a device or person, who may have been removed already, to the subject of a revocation.
+func Target(core *crdt.Doc, who commit.Author, oneDevice bool) (crdt.Removal, error) {
+	all := Everyone(core)
+	m, isDevice := all.Find(who)
+	switch {
+	case isDevice && oneDevice:
+		return crdt.Removal{Device: who}, nil
+	case isDevice && m.Card.Person != commit.Person{}:
+		return crdt.Removal{Person: m.Card.Person}, nil
+	case isDevice: // a revocation cannot name the zero person
+		return crdt.Removal{Device: who}, nil
+	case !oneDevice && len(all.Of(commit.Person(who))) > 0:
+		return crdt.Removal{Person: commit.Person(who)}, nil
+	}
+	return crdt.Removal{}, fmt.Errorf("find %s in %s: %w", who, core.ID(), crdt.ErrMember)
+}
+
+// Named returns the devices that a removal is about.
+func (r List) Named(x crdt.Removal) List {
+	revocation := commit.Revocation{Device: x.Device, Person: x.Person}
+	return r.Filter(func(m crdt.Device) bool { return revocation.Names(m.Card) })
+}
+
+// Authority returns the DAG of a document's amendments, which the document has verified.
+func Authority(core *crdt.Doc) *authority.Roster {
+	r := new(authority.Roster)
+	for _, b := range core.Amendments() {
+		if c, a := AmendmentOf(b); a != nil {
+			id, _ := commit.IDOf(b.Cid())
+			r.Add(authority.Entry{ID: id, Author: c.Author, Amendment: a})
+		}
+	}
+	return r
+}
+
+// IsPersonal reports whether a member is a person's device, unlike a keeper or the recovery key.
+func IsPersonal(m crdt.Device) bool { return !m.Keeper && m.Role < commit.Recovery }
+
+// Revives reports whether a grant would restore edits that a cut has voided.
+func Revives(core *crdt.Doc, g commit.Grant) bool {
+	if g.Role < commit.Write || core.Role(g.Card.Device) >= commit.Write {
+		return false
+	}
+	r := Authority(core)
+	return r.View(r.All()).CutOff(g.Card.Device)
+}
+
+// IsKeeper reports whether a member is a keeper.
+func IsKeeper(m crdt.Device) bool { return m.Keeper }
+
+// Revocations counts a document's removals and demotions. The count never falls, not even after a compaction.
+func Revocations(core *crdt.Doc) (n uint32) {
+	for _, a := range amendments(core) {
+		if a.Revocation != nil {
+			n++
+		}
+	}
+	return n
+}
+
+// Revoke ends all grants of the devices that x names, and makes others in their place. A device may hold grants under
+// several persons, and a revocation of one person leaves the rest.
+func Revoke(core *crdt.Doc, amend func(crdt.Amendment) error, x crdt.Removal, grants []commit.Grant) error {
+	named := Of(core).Named(x)
+	if err := amend(crdt.Amendment{Grants: grants, Remove: &x}); err != nil {
+		return err
+	}
+	for _, m := range named {
+		left := commit.None
+		if i := slices.IndexFunc(grants, func(g commit.Grant) bool { return g.Card.Device == m.Card.Device }); i >= 0 {
+			left = grants[i].Role
+		}
+		if core.Role(m.Card.Device) <= left {
+			continue
+		}
+		if err := amend(crdt.Amendment{Grants: grants, Remove: &crdt.Removal{Device: m.Card.Device, Cut: x.Cut}}); err != nil {
+			return err
+		}
+	}
+	if len(x.Cut) == 0 {
+		return nil
+	}
+	// The edits of a device that was removed before would stay valid by its grants under another person.
+	all, done := Everyone(core), named
+	for _, m := range all.Of(x.Person) {
+		device := m.Card.Device
+		other := func(o crdt.Device) bool { return o.Card.Device == device && o.Card.Person != x.Person }
+		if done.Has(device) || core.Role(device) > commit.None || !slices.ContainsFunc(all, other) {
+			continue
+		}
+		done = append(done, m)
+		if err := amend(crdt.Amendment{Grants: grants, Remove: &crdt.Removal{Device: device, Cut: x.Cut}}); err != nil && !errors.Is(err, crdt.ErrMember) {
+			return err
+		}
+	}
+	return nil
+}
