@@ -113,7 +113,7 @@ func (d *Doc) hearRemoval(ctx context.Context, st *stream.Stream, from peer.ID, 
 		d.replica.log.Warn("this device was removed from a document", "doc", d.id, "by", notice.by)
 		d.replica.saveIndex(ctx)
 		d.followRecovery(unseen)
-		d.replica.links.touch(d)
+		d.replica.links.Touch(handle{d})
 		x.notify()
 	}
 	return errRemoved

@@ -10,6 +10,7 @@ import (
 
 	"github.com/p2pnode/p2pnode/crdt/commit"
 	"github.com/p2pnode/p2pnode/crdt/internal/mesh"
+	"github.com/p2pnode/p2pnode/crdt/replica/internal/retry"
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/roster"
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/stream"
 	"github.com/p2pnode/p2pnode/crdt/wire"
@@ -85,7 +86,7 @@ func (r *Replica) compareDue(neighbours map[commit.Author]bool) time.Time {
 		switch {
 		case !neighbours[a] || p.comparing:
 		case !p.due.After(now):
-			p.comparing, p.due, due = true, now.Add(jitter(r.o.Interval)), append(due, p)
+			p.comparing, p.due, due = true, now.Add(retry.Jitter(r.o.Interval)), append(due, p)
 		case p.due.Before(next):
 			next = p.due
 		}
@@ -115,7 +116,7 @@ func (r *Replica) compared(p *partner, err error) {
 		p.failures = 0
 		return
 	}
-	if again := time.Now().Add(jitter(againDelay << min(p.failures, 8))); again.Before(p.due) {
+	if again := time.Now().Add(retry.Jitter(againDelay << min(p.failures, 8))); again.Before(p.due) {
 		p.due = again
 	}
 	p.failures++
@@ -193,7 +194,7 @@ func (r *Replica) noteFruitless(p *partner, d *Doc, seen mesh.Difference, err er
 		return
 	}
 	if seen.Theirs == (wire.Digest{}) {
-		d.offerAgain(p.author)
+		r.spawn(func() { r.keepers.OfferAgain(handle{d}, p.author) })
 	}
 	circle := d.circle()
 	r.partners.mu.Lock()

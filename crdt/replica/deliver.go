@@ -12,6 +12,7 @@ import (
 	"github.com/p2pnode/p2pnode/crdt"
 	"github.com/p2pnode/p2pnode/crdt/commit"
 	"github.com/p2pnode/p2pnode/crdt/internal/mesh"
+	"github.com/p2pnode/p2pnode/crdt/replica/internal/retry"
 	"github.com/p2pnode/p2pnode/crdt/wire"
 )
 
@@ -43,7 +44,7 @@ func (d *Doc) deliver(ctx context.Context, heads []commit.ID) error {
 	r := d.replica
 	for n := 0; ; n++ {
 		online, flipped := r.online.State()
-		awaitsKeeper := len(r.keeping.notices.Inquiries(d.id)) > 0
+		awaitsKeeper := r.keepers.Adding(d.id)
 		circle, err := d.readCircle(ctx)
 		switch err = errors.Join(err, d.checkRemoved(), ctx.Err()); {
 		case err != nil || circle.Len() == 0 && !awaitsKeeper:
@@ -57,9 +58,9 @@ func (d *Doc) deliver(ctx context.Context, heads []commit.ID) error {
 				return nil
 			}
 			if r.dialSoon(circle); awaitsKeeper {
-				r.keeping.hurry()
+				r.keepers.HurryAll()
 			}
-			again = time.After(busyPause(n))
+			again = time.After(retry.Pause(n))
 		}
 		select {
 		case <-again:
@@ -101,4 +102,56 @@ func (d *Doc) pushAll(ctx context.Context, to peer.ID, heads []commit.ID) error 
 		}
 	}
 	return nil
+}
+
+// DeliveredToKeeper waits until a keeper has on disk the commits, by default the current heads, and every attachment of the
+// document that this node holds. This node may then go offline, or be lost, without losing them. By default it also
+// waits until linked devices can learn of the document from that keeper.
+//
+// It dials the keepers, and retries until ctx ends. It fails at once with [ErrNoKeeper] if the document has none, and
+// with [ErrQuota], [ErrNotServed] or [ErrKeeperFailed] when every keeper has refused. The zero ID, which Update returns
+// for no edits, is ignored.
+func (d *Doc) DeliveredToKeeper(ctx context.Context, heads ...commit.ID) error {
+	heads = slices.DeleteFunc(slices.Clone(heads), func(id commit.ID) bool { return id == commit.ID{} })
+	err := d.whileOpen(ctx, func(ctx context.Context) error {
+		keepers, err := d.replica.keepers.Others(ctx, handle{d})
+		if err != nil {
+			return err
+		}
+		var index commit.ID
+		if len(heads) == 0 {
+			if index, err = d.replica.links.ShareNow(ctx, handle{d}); err != nil {
+				return err
+			}
+		}
+		if heads, err = d.headsToKeep(ctx, heads); err != nil {
+			return err
+		}
+		return d.replica.keepers.Wait(ctx, handle{d}, keepers, heads, index)
+	})
+	if err != nil {
+		return fmt.Errorf("wait for a keeper: %w", err)
+	}
+	return nil
+}
+
+// Synced is the former name of DeliveredToKeeper.
+//
+// Deprecated: Use [Doc.DeliveredToKeeper].
+func (d *Doc) Synced(ctx context.Context, heads ...commit.ID) error {
+	return d.DeliveredToKeeper(ctx, heads...)
+}
+
+// headsToKeep checks the commits that the caller has named, or else returns the current heads.
+func (d *Doc) headsToKeep(ctx context.Context, named []commit.ID) ([]commit.ID, error) {
+	has, err := d.Has(ctx, named...)
+	switch {
+	case err != nil:
+		return nil, err
+	case !has:
+		return nil, fmt.Errorf("a commit is not on this node: %w", crdt.ErrMissing)
+	case len(named) == 0:
+		return d.Heads(ctx)
+	}
+	return named, nil
 }

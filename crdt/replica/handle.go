@@ -1,12 +1,19 @@
 package replica
 
 import (
+	"cmp"
 	"context"
 	"slices"
+
+	"github.com/libp2p/go-libp2p/core/peer"
 
 	"github.com/p2pnode/p2pnode/crdt"
 	"github.com/p2pnode/p2pnode/crdt/commit"
 	"github.com/p2pnode/p2pnode/crdt/internal/mesh"
+	"github.com/p2pnode/p2pnode/crdt/internal/store"
+	"github.com/p2pnode/p2pnode/crdt/replica/internal/keeper"
+	"github.com/p2pnode/p2pnode/crdt/replica/internal/linked"
+	"github.com/p2pnode/p2pnode/crdt/replica/internal/recoverylist"
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/roster"
 )
 
@@ -17,14 +24,32 @@ type handle struct{ *Doc }
 func (h handle) Alive() error         { return h.alive() }
 func (h handle) Circle() *mesh.Circle { return h.circle() }
 
-// privateDocs returns the private ones among Docs.
-func (r *Replica) privateDocs() (list []handle) {
-	for _, d := range r.Docs() {
-		if d.private {
-			list = append(list, handle{d})
-		}
-	}
-	return list
+func (h handle) Gone() <-chan struct{}                 { return h.gone }
+func (h handle) CheckRemoved() error                   { return h.checkRemoved() }
+func (h handle) CheckMember(ctx context.Context) error { return h.checkMember(ctx) }
+func (h handle) Forget(ctx context.Context) error      { return h.replica.forget(ctx, h.Doc) }
+
+func (h handle) Copy(ctx context.Context) (*crdt.Doc, error)          { return h.copy(ctx) }
+func (h handle) Introduce(ctx context.Context, p peer.AddrInfo) error { return h.introduce(ctx, p) }
+
+func (h handle) Read(ctx context.Context, f func(*crdt.Doc, store.Tip)) error {
+	return h.use(ctx, func(s *state) error { f(s.core, s.tip); return nil })
+}
+
+func (h handle) PullProven(ctx context.Context, from peer.ID) error {
+	h.proven.add(from)
+	_, err := h.pull(ctx, from)
+	return err
+}
+
+func (h handle) ChangeMembers(ctx context.Context, f func(*crdt.Doc, func(crdt.Amendment) error) error) error {
+	_, err := h.changeMembers(ctx, func(m *amending) error { return f(m.core, m.amend) })
+	return err
+}
+
+func (h handle) Expel(ctx context.Context, device commit.Author) error {
+	_, err := h.Remove(ctx, device, RemoveOptions{Device: true})
+	return err
 }
 
 // RecoveryKey returns the key that the first commit names. It loads the document only if that commit was compacted.
@@ -41,4 +66,61 @@ func (h handle) RecoveryKey(ctx context.Context) (key commit.Author, ok bool) {
 		return members[i].Card.Device, true
 	}
 	return key, false
+}
+
+// Stored reports whether all the commits are stored durably.
+func (h handle) Stored(ctx context.Context, ids []commit.ID) (bool, error) {
+	return ask(ctx, h.Doc, func(s *state) bool {
+		return !slices.ContainsFunc(ids, func(id commit.ID) bool { return !s.core.Has(id) || !s.shelf.has(id) })
+	})
+}
+
+// view is the replica as one of those packages sees it. D is that package's interface for a document.
+type view[D any] struct{ r *Replica }
+
+// A handle implements each D.
+var _ interface {
+	keeper.Copy
+	keeper.Original
+	linked.Doc
+	recoverylist.Doc
+} = handle{}
+
+// of returns a document's handle, or nil for nil.
+func (view[D]) of(d *Doc) (none D) {
+	if d == nil {
+		return none
+	}
+	return any(handle{d}).(D)
+}
+
+func (v view[D]) Find(id commit.ID) D             { return v.of(v.r.byID(id)) }
+func (v view[D]) Knows(device commit.Author) bool { return v.r.knows(device) }
+
+func (v view[D]) List() (list []D) {
+	for _, d := range v.r.Docs() {
+		if d.private {
+			list = append(list, v.of(d))
+		}
+	}
+	return list
+}
+
+func (v view[D]) Ensure(ctx context.Context, id commit.ID, h store.History) (D, bool, error) {
+	d, created, err := v.r.ensure(ctx, id, "", h)
+	return v.of(d), created, err
+}
+
+func (v view[D]) Fetch(ctx context.Context, id commit.ID, name string, from peer.ID, amendments []commit.ID) error {
+	_, err := v.r.obtain(ctx, id, v.r.freeName(name, id), func(d *Doc, isNew bool) error {
+		err := d.fetch(ctx, peer.AddrInfo{ID: from})
+		if isNew && len(amendments) > 0 { // also after a failure: a base may have arrived
+			err = cmp.Or(d.checkHeads(ctx, from, amendments), err)
+		}
+		if err != nil {
+			return err
+		}
+		return d.checkMember(ctx)
+	})
+	return err
 }

@@ -12,6 +12,7 @@ import (
 	"github.com/p2pnode/p2pnode/block"
 	"github.com/p2pnode/p2pnode/crdt/commit"
 	"github.com/p2pnode/p2pnode/crdt/internal/store"
+	"github.com/p2pnode/p2pnode/crdt/replica/internal/retry"
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/stream"
 	"github.com/p2pnode/p2pnode/crdt/wire"
 	"github.com/p2pnode/p2pnode/internal/base/backoff"
@@ -147,7 +148,7 @@ func isRefusal(err error) bool {
 // long as the pulls that occupy it can take.
 func (d *Doc) present(ctx context.Context, t Ticket) error {
 	r := d.replica
-	return retry(ctx, stream.Timeout, isBusy, func() error {
+	return retry.Do(ctx, stream.Timeout, isBusy, func() error {
 		if err := d.connect(ctx, t.Peer); err != nil {
 			return fmt.Errorf("join document %s: %w", t.Doc, err)
 		}
@@ -188,7 +189,7 @@ func (d *Doc) fetch(ctx context.Context, from peer.AddrInfo) error {
 		return fmt.Errorf("join document %s: %w", d.id, err)
 	}
 	pull := func() (bool, error) { applied, err := d.pull(ctx, from.ID); return applied > 0, err }
-	if err := retry(ctx, stream.Timeout, isBusy, func() error { return d.outlast(ctx, from, pull) }); err != nil {
+	if err := retry.Do(ctx, stream.Timeout, isBusy, func() error { return d.outlast(ctx, from, pull) }); err != nil {
 		return err
 	}
 	return d.wait(ctx)

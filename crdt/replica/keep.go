@@ -11,6 +11,7 @@ import (
 	"github.com/p2pnode/p2pnode/crdt"
 	"github.com/p2pnode/p2pnode/crdt/commit"
 	"github.com/p2pnode/p2pnode/crdt/internal/store"
+	"github.com/p2pnode/p2pnode/crdt/replica/internal/retry"
 )
 
 // purgeTimeout is how long a document that comes back waits for the purge of its earlier self.
@@ -27,7 +28,7 @@ func (r *Replica) keep(ctx context.Context, id commit.ID, name string, blocks []
 // ensure returns the document with this ID. If there is none, it creates one with the name and the
 // history, atomically: on disk, then in memory.
 func (r *Replica) ensure(ctx context.Context, id commit.ID, name string, h store.History) (d *Doc, created bool, err error) {
-	err = retry(ctx, purgeTimeout, func(err error) bool { return errors.Is(err, errLeaving) }, func() (err error) {
+	err = retry.Do(ctx, purgeTimeout, func(err error) bool { return errors.Is(err, errLeaving) }, func() (err error) {
 		d, created, err = r.ensureOnce(ctx, id, name, h)
 		return err
 	})
@@ -60,7 +61,7 @@ func (r *Replica) ensureOnce(ctx context.Context, id commit.ID, name string, h s
 	r.mu.Lock()
 	d = r.add(id, name, h.Private)
 	r.mu.Unlock()
-	r.links.touch(d)
+	r.links.Touch(handle{d})
 	r.catalog.notify()
 	return d, true, nil
 }
@@ -112,4 +113,16 @@ func checkName(name string) error {
 		return fmt.Errorf("it contains a ticket: %w", ErrName)
 	}
 	return nil
+}
+
+// freeName returns a name that no other document has: this one, this one with a part of the ID, or none.
+func (r *Replica) freeName(name string, id commit.ID) string {
+	const idSuffixSize = 8 // characters
+	text := id.String()
+	for _, name := range []string{name, name + "-" + text[len(text)-idSuffixSize:]} {
+		if _, err := r.vacancyFor(id, name, true); !errors.Is(err, ErrName) {
+			return name
+		}
+	}
+	return ""
 }

@@ -2,38 +2,19 @@ package replica
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"slices"
-	"sync"
 	"sync/atomic"
-	"time"
 
 	"github.com/ipfs/go-cid"
-	"github.com/libp2p/go-libp2p/core/network"
 	"github.com/libp2p/go-libp2p/core/peer"
 
 	"github.com/p2pnode/p2pnode/crdt/commit"
 	"github.com/p2pnode/p2pnode/crdt/internal/keep"
 	"github.com/p2pnode/p2pnode/crdt/internal/store"
-	"github.com/p2pnode/p2pnode/crdt/replica/internal/lock"
+	"github.com/p2pnode/p2pnode/crdt/replica/internal/keeper"
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/roster"
-	"github.com/p2pnode/p2pnode/internal/base/notify"
 )
-
-// A keeper is an always-on peer that stores and forwards private documents without their keys. To sync it is a member
-// like any other; these files add the rest, over package keep.
-//
-//	keeper.go         state, the background loop, and the hooks of sync
-//	keeper_serve.go   the keeper's side: accepts documents and acknowledges commits
-//	keeper_tend.go    fetches attachments within the quota, and drops documents
-//	keeper_report.go  the operator's listing and counters
-//	keeper_client.go  the member's side: AddKeeper and DeliveredToKeeper
-//	keeper_later.go   adds a keeper once it is reachable
-//	keeper_notice.go  tells keepers of their grant or removal
-
-// keeperRetryInterval is how often incomplete attachments and undelivered notices are tried without another cause.
-const keeperRetryInterval = time.Minute
 
 // KeepOptions configure a replica as a keeper. With the zero value it keeps no document.
 type KeepOptions struct {
@@ -57,35 +38,8 @@ type AttachmentStore interface {
 	Holds(ctx context.Context, root cid.Cid) bool
 }
 
-// keeping is a replica's state as a keeper, and as a client of keepers.
-type keeping struct {
-	ledger   *keep.Ledger
-	notices  *keep.Notices
-	accounts lock.Mutex    // held while an account and its document are added or removed
-	wake     chan struct{} // a token when runKeeping has work
-	refused  struct{ unserved, quota atomic.Uint64 }
-
-	mu         sync.Mutex            // guards the following, and every docKeeping
-	due        map[*Doc]struct{}     // kept documents that tendKept must look at
-	unfinished map[*Doc]struct{}     // those with attachments to fetch or release
-	fetches    map[commit.Author]int // running, by owner
-	requests   map[peer.ID]int       // being answered
-	couriers   map[commit.Author]*courier
-	arrived    bool // a peer has connected since runKeeping last looked
-}
-
-// docKeeping is a document's part of keeping.
-type docKeeping struct {
-	amendments int             // how many noteKeeping has seen
-	log        [2]uint64       // its first and next entry at that time
-	keepers    []commit.Author // the current ones
-	attempts   map[cid.Cid]*fetchAttempt
-	retry      time.Time     // attempts that ended before it are repeated
-	progress   chan struct{} // closed when an attempt ends; nil if nobody waits
-}
-
 func (r *Replica) openKeeping(ctx context.Context) (err error) {
-	o, k := r.o.Keep, &r.keeping
+	o := r.o.Keep
 	if o.SizeMax < 0 || o.OwnerSizeMax < 0 {
 		return fmt.Errorf("the keeper's quota is negative: %d bytes", min(o.SizeMax, o.OwnerSizeMax))
 	}
@@ -97,129 +51,27 @@ func (r *Replica) openKeeping(ctx context.Context) (err error) {
 		}
 		policy.Owners = append(policy.Owners, owner)
 	}
-	k.accounts, k.wake = lock.New(), make(chan struct{}, 1)
-	k.due, k.unfinished = make(map[*Doc]struct{}), make(map[*Doc]struct{})
-	k.fetches, k.requests, k.couriers = make(map[commit.Author]int), make(map[peer.ID]int), make(map[commit.Author]*courier)
-	state := store.Gate(r.o.Store, r.disk)
-	if k.notices, err = keep.OpenNotices(ctx, state); err != nil {
+	device := keeper.Options{
+		Key: r.o.Key, Host: r.o.Host, Records: store.Gate(r.o.Store, r.disk), Attachments: o.Attachments, Logger: r.log,
+		Online: r.Online, Malformed: func(p peer.ID) { r.o.Judge.Report(p, FaultMalformed) },
+	}
+	if r.keepers, err = keeper.OpenClient(ctx, device, view[keeper.Original]{r}.Find); err != nil {
 		return err
 	}
-	if k.ledger, err = keep.OpenLedger(ctx, state, policy); err != nil {
-		return err
-	}
-	for _, a := range k.ledger.Accounts() {
-		r.measure(ctx, a.Doc)
-	}
-	return ctx.Err()
+	r.keeper, err = keeper.OpenServer(ctx, device, policy, view[keeper.Copy]{r}, r.store)
+	return err
 }
 
-// measure charges a new account what its document takes on disk. Damage is reported when the document is used.
-func (r *Replica) measure(ctx context.Context, id commit.ID) {
-	if t, err := r.store.Tip(ctx, id); err == nil {
-		r.keeping.ledger.SetHistory(id, historySize(t))
-		r.measureBase(ctx, id, t)
-	}
+// docKeeping is the state that noteKeeping has last seen. The document's mu guards its changes.
+type docKeeping struct {
+	amendments int
+	log        [2]uint64    // the first and the next entry
+	keepers    atomic.Value // []commit.Author
 }
 
-func (r *Replica) measureBase(ctx context.Context, id commit.ID, t store.Tip) {
-	if size, err := r.store.ExactBaseSize(ctx, id, t); err == nil { // a newer cut may have removed it
-		r.keeping.ledger.SetBase(id, size)
-	}
-}
-
-// historySize returns the bytes that the commits of a log are charged.
-func historySize(t store.Tip) int64 { return int64(t.Size + keep.EntrySize*t.Len()) }
-
-// runKeeping answers members, tends kept documents and delivers notices until ctx ends.
-func (r *Replica) runKeeping(ctx context.Context) {
-	k, h := &r.keeping, r.o.Host
-	var tasks sync.WaitGroup
-	defer tasks.Wait()
-	streams := make(chan network.Stream)
-	h.SetStreamHandler(keep.Protocol, func(s network.Stream) {
-		select {
-		case streams <- s:
-		case <-ctx.Done():
-			_ = s.Reset() // it fails only if the stream has ended
-		}
-	})
-	defer h.RemoveStreamHandler(keep.Protocol)
-	arrivals := &network.NotifyBundle{ConnectedF: func(_ network.Network, c network.Conn) { k.noteArrival(c.RemotePeer()) }}
-	h.Network().Notify(arrivals)
-	defer h.Network().StopNotify(arrivals)
-	tasks.Go(func() { r.tendAll(ctx, &tasks) })
-	for {
-		select {
-		case s := <-streams:
-			tasks.Go(func() { r.serveKeeping(ctx, s) })
-		case <-ctx.Done():
-			return
-		}
-	}
-}
-
-// tendAll does the background work of both sides. It never waits for a peer, but starts tasks that do.
-func (r *Replica) tendAll(ctx context.Context, tasks *sync.WaitGroup) {
-	k := &r.keeping
-	r.resumeKeeping(ctx)
-	tick := time.NewTicker(keeperRetryInterval)
-	defer tick.Stop()
-	for ticked := false; ; {
-		r.dispatchNotices(ctx, tasks)
-		for d := range r.takeDue(ticked) {
-			if err := d.tendKept(ctx, tasks); err != nil && ctx.Err() == nil && !d.forgotten() {
-				r.log.Warn("tend kept document", "doc", d.id, "err", err)
-			}
-		}
-		select {
-		case <-k.wake:
-			ticked = false
-		case <-tick.C:
-			ticked = true
-			r.pruneKeeping(ctx)
-		case <-ctx.Done():
-			return
-		}
-	}
-}
-
-// takeDue returns the documents that have changed and, after a tick or a peer's arrival, those with incomplete
-// attachments.
-func (r *Replica) takeDue(ticked bool) map[*Doc]struct{} {
-	k := &r.keeping
-	k.mu.Lock()
-	defer k.mu.Unlock()
-	due := k.due
-	if ticked || k.arrived {
-		for d := range k.unfinished {
-			due[d], d.keeping.retry = struct{}{}, time.Now()
-		}
-	}
-	k.due, k.arrived = make(map[*Doc]struct{}), false
-	return due
-}
-
-// noteArrival has the work repeated that may have waited for a peer.
-func (k *keeping) noteArrival(p peer.ID) {
-	device, _ := roster.Device(p) // a peer with another kind of key is no keeper
-	k.mu.Lock()
-	defer k.mu.Unlock()
-	if c := k.couriers[device]; c != nil {
-		notify.Send(c.again)
-	}
-	if len(k.unfinished) > 0 {
-		k.arrived = true
-		notify.Send(k.wake)
-	}
-}
-
-// tendKeptSoon has a kept document looked at.
-func (d *Doc) tendKeptSoon() {
-	k := &d.replica.keeping
-	k.mu.Lock()
-	defer k.mu.Unlock()
-	k.due[d] = struct{}{}
-	notify.Send(k.wake)
+func (k *docKeeping) current() []commit.Author {
+	keepers, _ := k.keepers.Load().([]commit.Author)
+	return keepers
 }
 
 // noteKeeping follows a state that was loaded or written. The document's mu is held.
@@ -227,16 +79,14 @@ func (d *Doc) noteKeeping(s *state) {
 	if !d.private {
 		return
 	}
-	r, k := d.replica, &d.replica.keeping
-	kept := k.ledger.SetHistory(d.id, historySize(s.tip))
+	r := d.replica
+	kept := r.keeper.Measured(d.id, s.tip)
 	amendments := s.core.Amendments()
-	k.mu.Lock()
 	log := [2]uint64{s.tip.First, s.tip.End}
 	changed, amended := d.keeping.log != log, d.keeping.amendments != len(amendments)
 	d.keeping.log, d.keeping.amendments = log, len(amendments)
-	k.mu.Unlock()
 	if kept && changed {
-		d.tendKeptSoon()
+		r.keeper.TendSoon(handle{d})
 	}
 	if !amended || len(keep.Addrs(amendments)) == 0 {
 		return
@@ -247,39 +97,12 @@ func (d *Doc) noteKeeping(s *state) {
 			keepers = append(keepers, m.Card.Device)
 		}
 	}
-	k.mu.Lock()
-	d.keeping.keepers = keepers
-	k.mu.Unlock()
+	d.keeping.keepers.Store(keepers)
 	switch granted := slices.Contains(keepers, r.author); {
-	case granted && len(k.ledger.Policy().Owners) > 0:
-		d.tendKeptSoon() // a restored document has no account yet
+	case granted && len(r.keeper.Ledger().Policy().Owners) > 0:
+		r.keeper.TendSoon(handle{d}) // a restored document has no account yet
 	case !granted && !kept && s.core.Role(r.author) > commit.None:
-		r.spawn(func() { d.recordKeepers(amendments) })
-	}
-}
-
-// charge charges a peer's commits to the quota of a kept document before they are stored. A size of 0 asks whether a
-// pull is worthwhile.
-func (d *Doc) charge(from peer.ID, size uint64) error {
-	k := &d.replica.keeping
-	if !d.private || !k.ledger.Has(d.id) {
-		return nil
-	}
-	member, _ := roster.Device(from) // only members send commits, and theirs are Ed25519 keys
-	s := k.ledger.Charge(d.id, member, int64(size))
-	if s == keep.OK {
-		return nil
-	}
-	k.countRefusal(s)
-	return fmt.Errorf("store commits of %s from %s: %w", d.id, from, keeperRefusal(s))
-}
-
-func (k *keeping) countRefusal(s keep.Status) {
-	switch s {
-	case keep.NotServed, keep.NotMember, keep.NotGranted, keep.Dropped:
-		k.refused.unserved.Add(1)
-	case keep.OwnerQuota, keep.TotalQuota:
-		k.refused.quota.Add(1)
+		r.spawn(func() { r.keepers.Record(handle{d}, amendments, d.keeping.current) })
 	}
 }
 
@@ -293,55 +116,147 @@ func (d *Doc) IsKeeper() bool {
 	if d.replica == nil || !d.private {
 		return false
 	}
-	k := &d.replica.keeping
-	k.mu.Lock()
-	defer k.mu.Unlock()
-	return k.ledger.Has(d.id) || slices.Contains(d.keeping.keepers, d.replica.author)
+	return d.replica.keeper.Ledger().Has(d.id) || slices.Contains(d.keeping.current(), d.replica.author)
 }
 
 // Errors of keepers.
 var (
 	// ErrNoKeeper means that a document has no keeper, or that a peer is none.
-	ErrNoKeeper = errors.New("no keeper")
+	ErrNoKeeper = keeper.ErrNoKeeper
 	// ErrNotServed means that a keeper's operator does not allow the document.
-	ErrNotServed = errors.New("the keeper does not serve this document")
+	ErrNotServed = keeper.ErrNotServed
 	// ErrQuota means that commits or an attachment exceed a keeper's quota.
-	ErrQuota = errors.New("the keeper's quota is full")
+	ErrQuota = keeper.ErrQuota
 	// ErrKeeperFailed means that a keeper cannot store what it would accept.
-	ErrKeeperFailed = errors.New("the keeper cannot store it")
+	ErrKeeperFailed = keeper.ErrKeeperFailed
 )
 
-// keeperRefusal is a keeper's answer as an error.
-type keeperRefusal keep.Status
-
-func (e keeperRefusal) Error() string {
-	switch keep.Status(e) {
-	case keep.NotKeeper:
-		return "the peer is not a keeper; its operator must set keep_for"
-	case keep.NotServed:
-		return "the keeper serves no owner of this document; its operator must add the peer ID of the document's creator, or of the owner who asks, to keep_for"
-	case keep.NotMember:
-		return "the keeper knows that this device is no longer a member; ask a manager for an invitation"
-	case keep.NotGranted:
-		return "the keeper was removed from this document; a manager can add it again"
-	case keep.Dropped:
-		return "the keeper's operator has dropped this document; a manager can add the keeper again, or remove it"
-	case keep.OwnerQuota:
-		return "the keeper's quota for this owner is full; its operator must raise keep_owner_quota or drop a document"
-	case keep.TotalQuota:
-		return "the keeper's quota is full; its operator must raise keep_quota or drop a document"
-	}
-	return "the keeper cannot store it; its operator finds the cause, such as a full disk, in its log"
+// Keepers returns the keepers of a private document, with the addresses in their grants.
+func (d *Doc) Keepers(ctx context.Context) ([]peer.AddrInfo, error) {
+	return ask(ctx, d, func(s *state) []peer.AddrInfo { return roster.Keepers(s.core) })
 }
 
-func (e keeperRefusal) Unwrap() error {
-	switch keep.Status(e) {
-	case keep.NotKeeper, keep.NotGranted:
-		return ErrNoKeeper
-	case keep.NotServed, keep.NotMember, keep.Dropped:
-		return ErrNotServed
-	case keep.OwnerQuota, keep.TotalQuota:
-		return ErrQuota
+// AddKeeper makes a peer a keeper of a private document: it stores and forwards commits and attachments, and gets no
+// key. It needs the manage role. The grant carries the addresses, so all members learn them; call AddKeeper again when
+// they change. [Doc.Remove] removes a keeper, which then drops the document.
+//
+// AddKeeper fetches the peer's card, and grants nothing if the peer is unreachable or refuses the document with
+// [ErrNoKeeper], [ErrNotServed] or [ErrQuota]. It returns once the keeper has the commits on disk. Attachments follow:
+// see [Doc.DeliveredToKeeper].
+func (d *Doc) AddKeeper(ctx context.Context, keeper peer.AddrInfo) error {
+	return addingKeeper(keeper, d.whileOpen(ctx, func(ctx context.Context) error {
+		return d.replica.keepers.Add(ctx, handle{d}, keeper)
+	}))
+}
+
+// AddKeeperCard is AddKeeper for a keeper whose card is known. It needs no connection: the keeper is offered the
+// document as soon as it is reachable, and only [Doc.DeliveredToKeeper] reports a refusal.
+func (d *Doc) AddKeeperCard(ctx context.Context, card commit.Card, keeper peer.AddrInfo) error {
+	if err := d.replica.alive(); err != nil {
+		return addingKeeper(keeper, err)
 	}
-	return ErrKeeperFailed
+	return addingKeeper(keeper, d.replica.keepers.AddCard(ctx, handle{d}, card, keeper))
+}
+
+// AddKeeperLater has [Doc.AddKeeper] called in the background until it succeeds, also after a restart. It needs no
+// connection. [Doc.DeliveredToKeeper] waits for that, and reports a refusal.
+func (d *Doc) AddKeeperLater(ctx context.Context, keeper peer.AddrInfo) error {
+	if err := d.replica.alive(); err != nil {
+		return addingKeeper(keeper, err)
+	}
+	return addingKeeper(keeper, d.replica.keepers.AddLater(ctx, handle{d}, keeper))
+}
+
+func addingKeeper(p peer.AddrInfo, err error) error {
+	if err != nil {
+		return fmt.Errorf("add keeper %s: %w", p.ID, err)
+	}
+	return nil
+}
+
+// KeptDoc describes a document that this node stores as a keeper.
+type KeptDoc struct {
+	ID    commit.ID
+	Owner peer.ID // whose quota it uses
+	// HistorySize and AttachmentsSize are the bytes that count against the quotas. An attachment counts in full from
+	// the start of its fetch.
+	HistorySize, AttachmentsSize int64
+	// Incomplete is the number of attachments that are not stored in full.
+	Incomplete int
+	// Refusal is nil, or the reason why the document cannot grow: it matches [ErrQuota] or [ErrNotServed].
+	Refusal error
+}
+
+// Kept returns the documents that this node stores as a keeper, sorted by owner and ID.
+func (r *Replica) Kept(ctx context.Context) (list []KeptDoc, err error) {
+	if err := r.alive(); err != nil {
+		return nil, err
+	}
+	r.keeper.Prune(ctx)
+	r.keepers.Prune(ctx)
+	for _, a := range r.keeper.Ledger().Accounts() {
+		d := r.byID(a.Doc)
+		if d == nil {
+			continue
+		}
+		lacks, err := r.keeper.Lacks(ctx, handle{d})
+		if err != nil && !d.forgotten() {
+			return nil, fmt.Errorf("list kept documents: %w", err)
+		}
+		x := KeptDoc{ID: a.Doc, Owner: roster.Peer(a.Owner), HistorySize: a.History, AttachmentsSize: a.Attachments, Incomplete: len(lacks)}
+		if a.Status != keep.OK {
+			x.Refusal = keeper.Refusal(a.Status)
+		}
+		list = append(list, x)
+	}
+	if err := ctx.Err(); err != nil {
+		return nil, fmt.Errorf("list kept documents: %w", err)
+	}
+	return list, nil
+}
+
+// DropKept deletes a kept document and frees its quota; garbage collection then removes its attachments. The keeper
+// refuses the document until a manager calls [Doc.AddKeeper] again. The error is [ErrUnknown] if it is not kept.
+func (r *Replica) DropKept(ctx context.Context, id commit.ID) error {
+	if err := r.alive(); err != nil {
+		return err
+	}
+	if err := r.keeper.Drop(ctx, id); err != nil {
+		return fmt.Errorf("drop kept document %s: %w", id, err)
+	}
+	return nil
+}
+
+// KeeperStats describe a node as a keeper. Refusals are counted since Open.
+type KeeperStats struct {
+	Owners       int    `json:"owners"`         // served
+	Docs         int    `json:"docs"`           // kept
+	Size         int64  `json:"size"`           // bytes that count against the quota
+	SizeMax      int64  `json:"size_max"`       // the quota in bytes; 0 is unlimited
+	OwnerSizeMax int64  `json:"owner_size_max"` // the same for each owner
+	OverQuota    int    `json:"over_quota"`     // documents whose next commits or attachments exceed a quota
+	Unserved     int    `json:"unserved"`       // documents whose owner is no longer served
+	RefusedPeer  uint64 `json:"refused_peer"`   // refusals of a peer or a document that is not served
+	RefusedQuota uint64 `json:"refused_quota"`  // refusals at a quota
+}
+
+// KeeperStats returns the counters of the node as a keeper, even after Close.
+func (r *Replica) KeeperStats() KeeperStats {
+	if r.keeper == nil {
+		return KeeperStats{}
+	}
+	p := r.keeper.Ledger().Policy()
+	s := KeeperStats{Owners: len(p.Owners), SizeMax: p.SizeMax, OwnerSizeMax: p.OwnerSizeMax}
+	s.RefusedPeer, s.RefusedQuota = r.keeper.Refusals()
+	for _, a := range r.keeper.Ledger().Accounts() {
+		s.Docs++
+		s.Size += a.History + a.Attachments
+		switch a.Status {
+		case keep.NotServed:
+			s.Unserved++
+		case keep.OwnerQuota, keep.TotalQuota:
+			s.OverQuota++
+		}
+	}
+	return s
 }

@@ -2,25 +2,17 @@ package replica
 
 import (
 	"context"
-	"crypto/rand"
 	"errors"
 	"fmt"
-	"maps"
 	"slices"
-	"sync"
 	"time"
 
-	"github.com/p2pnode/p2pnode/block"
 	"github.com/p2pnode/p2pnode/crdt"
 	"github.com/p2pnode/p2pnode/crdt/commit"
-	"github.com/p2pnode/p2pnode/crdt/internal/store"
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/docerr"
-	"github.com/p2pnode/p2pnode/crdt/replica/internal/lock"
-	"github.com/p2pnode/p2pnode/internal/base/notify"
+	"github.com/p2pnode/p2pnode/crdt/replica/internal/linked"
+	"github.com/p2pnode/p2pnode/crdt/replica/internal/roster"
 )
-
-// The devices of one person share a hidden private document, the index (index.go). Each device gives the others its
-// role in the documents that it has, and fetches those that it lacks (follow.go).
 
 const (
 	// LinkLife is how long a ticket from [Replica.Link] can be redeemed. It is short, since the ticket gives access to
@@ -28,133 +20,27 @@ const (
 	LinkLife = 15 * time.Minute
 	// linkWaitTime is how long JoinLink waits for the first documents. The rest follow while Run runs.
 	linkWaitTime = 30 * time.Second
-	// hiddenMax is how many indexes a device keeps. A former one tells a device that was offline where the others went.
-	hiddenMax = 8
 )
 
 // ErrLinked means that a device is linked to other devices already.
 var ErrLinked = docerr.ErrLinked
 
-// links is a replica's part in its person.
-type links struct {
-	turn lock.Mutex    // held while the link changes, and while documents are shared or fetched
-	wake chan struct{} // a token when touched has grown
-
-	mu      sync.Mutex // guards the following
-	own     store.Link
-	all     map[commit.Author]store.Link // with those of other keys, which a restore brings
-	touched map[commit.ID]bool           // private documents that have changed since the last pass
-}
-
-func (l *links) open(ctx context.Context, r *Replica) (err error) {
-	l.turn, l.wake, l.touched = lock.New(), make(chan struct{}, 1), make(map[commit.ID]bool)
-	l.all, err = r.store.Links(ctx)
-	l.own = l.all[r.author]
-	return err
-}
-
-func (l *links) get() store.Link {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	return l.own
-}
-
-// touch notes that a document is new, or has new commits. It does not block.
-func (l *links) touch(d *Doc) {
-	if !d.private {
-		return
-	}
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	if l.own.Index != (commit.ID{}) {
-		l.touched[d.id] = true
-		notify.Send(l.wake)
-	}
-}
-
 // hidden reports whether the document is an index.
-func (d *Doc) hidden() bool {
-	l := &d.replica.links
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	for _, link := range l.all {
-		if slices.Contains(link.Hidden, d.id) {
-			return true
-		}
-	}
-	return false
-}
+func (d *Doc) hidden() bool { return d.replica.links.IsIndex(d.id) }
 
 // Indexes returns the documents that Docs omits: those in which linked devices list their documents.
 func (r *Replica) Indexes() []*Doc {
 	return slices.DeleteFunc(r.allDocs(), func(d *Doc) bool { return !d.hidden() })
 }
 
-// person returns the label of this device's person; zero for a device that was never linked.
-func (r *Replica) person() commit.Person { return r.links.get().Person }
-
-// putLink replaces a device's link. The caller holds the turn of the links.
-func (r *Replica) putLink(ctx context.Context, device commit.Author, link store.Link) error {
-	if err := r.store.PutLink(context.WithoutCancel(ctx), device, link); err != nil {
-		return err
-	}
-	l := &r.links
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	l.all[device] = link
-	l.own = l.all[r.author]
-	notify.Send(l.wake)
-	return nil
-}
-
-// hide makes an index hidden before it is stored, and forgets the oldest one beyond the limit.
-func (r *Replica) hide(ctx context.Context, id commit.ID) error {
-	link := r.links.get()
-	if slices.Contains(link.Hidden, id) {
-		return nil
-	}
-	// Failed attempts to link leave IDs without documents.
-	link.Hidden = slices.DeleteFunc(slices.Clone(link.Hidden), func(id commit.ID) bool { return r.byID(id) == nil })
-	if len(link.Hidden) >= hiddenMax {
-		oldest := slices.IndexFunc(link.Hidden, func(id commit.ID) bool { return id != link.Index })
-		if err := r.forgetID(ctx, link.Hidden[oldest]); err != nil {
+// linking is admitCall, but an ended context precedes any other error of f.
+func (r *Replica) linking(ctx context.Context, f func(context.Context) error) error {
+	return r.admitCall(ctx, func(ctx context.Context) error {
+		if err := ctx.Err(); err != nil {
 			return err
 		}
-		link.Hidden = slices.Delete(link.Hidden, oldest, oldest+1)
-	}
-	link.Hidden = append(link.Hidden, id)
-	return r.putLink(ctx, r.author, link)
-}
-
-func (r *Replica) forgetID(ctx context.Context, id commit.ID) error {
-	if d := r.byID(id); d != nil {
-		return r.forget(ctx, d)
-	}
-	return nil
-}
-
-// adopt makes a hidden document this device's index.
-func (r *Replica) adopt(ctx context.Context, index commit.ID, person commit.Person) error {
-	link := r.links.get()
-	link.Index, link.Person = index, person
-	return r.putLink(ctx, r.author, link)
-}
-
-// withLinks calls f with the turn of the links, as a call that Close interrupts.
-func (r *Replica) withLinks(ctx context.Context, f func(context.Context) error) (err error) {
-	ctx, admitted, err := r.calls.Admit(ctx)
-	if err != nil {
-		return err
-	}
-	defer admitted.End(&err)
-	if err := ctx.Err(); err != nil {
-		return err
-	}
-	if err := r.links.turn.Take(ctx); err != nil {
-		return err
-	}
-	defer r.links.turn.Unlock()
-	return f(ctx)
+		return f(ctx)
+	})
 }
 
 // Link returns a ticket with which another device of the same person calls [Replica.JoinLink], within [LinkLife]. From
@@ -164,60 +50,19 @@ func (r *Replica) withLinks(ctx context.Context, f func(context.Context) error) 
 //
 // Any holder of the ticket can become that device.
 func (r *Replica) Link(ctx context.Context, name string) (t Ticket, err error) {
-	err = r.withLinks(ctx, func(ctx context.Context) error {
+	err = r.linking(ctx, func(ctx context.Context) error {
 		if !r.Online() {
 			return ErrOffline
 		}
-		x, err := r.index(ctx)
-		if err == nil && x == nil {
-			x, err = r.createIndex(ctx)
-		}
-		if err == nil {
-			err = x.enrol(ctx, name)
-		}
-		if err == nil {
-			t, err = x.doc.sharePrivate(ctx, commit.Manage, LinkLife)
-		}
-		return err
+		return r.links.Invite(ctx, name, func(index linked.Doc) (err error) {
+			t, err = index.(handle).sharePrivate(ctx, commit.Manage, LinkLife)
+			return err
+		})
 	})
 	if err != nil {
 		return Ticket{}, fmt.Errorf("link a device: %w", err)
 	}
 	return t, nil
-}
-
-// createIndex starts the index of a person's first device.
-func (r *Replica) createIndex(ctx context.Context) (*index, error) {
-	person := r.Card().Person
-	d, err := r.newIndex(ctx, func(g crdt.PrivateGenesis) ([]block.Block, crdt.Head, error) {
-		b, head, err := crdt.CreatePrivate(r.o.Key, g)
-		return []block.Block{b}, head, err
-	})
-	if err != nil {
-		return nil, err
-	}
-	if _, err := d.Update(ctx, func(tx *crdt.Tx) error { tx.Set(keyPerson, person.String()); return nil }); err != nil {
-		return nil, err
-	}
-	if err := r.adopt(ctx, d.id, person); err != nil {
-		return nil, err
-	}
-	return readIndex(ctx, d)
-}
-
-// newIndex stores the commits that write makes as a hidden document. Its recovery key is discarded: an index that has
-// lost its owner is replaced.
-func (r *Replica) newIndex(ctx context.Context, write func(crdt.PrivateGenesis) ([]block.Block, crdt.Head, error)) (*Doc, error) {
-	blocks, head, err := write(r.privateGenesis(PrivateOptions{Recovery: NewRecoveryKey().Card()}))
-	if err != nil {
-		return nil, err
-	}
-	id, _ := commit.IDOf(blocks[0].Cid())
-	if err := r.hide(ctx, id); err != nil {
-		return nil, err
-	}
-	d, _, err := r.ensure(ctx, id, "", store.History{Private: true, Blocks: blocks, Heads: []crdt.Head{head}})
-	return d, err
 }
 
 // JoinLink redeems a ticket from [Replica.Link]. This device becomes one of the issuer's person: it gets the issuer's
@@ -227,7 +72,7 @@ func (r *Replica) newIndex(ctx context.Context, write func(crdt.PrivateGenesis) 
 // The error is [ErrLinked] if this device is linked to others: call Unlink with its own key first.
 func (r *Replica) JoinLink(ctx context.Context, t Ticket, name string) error {
 	var d *Doc
-	err := r.withLinks(ctx, func(ctx context.Context) (err error) {
+	err := r.linking(ctx, func(ctx context.Context) (err error) {
 		d, err = r.joinLink(ctx, t.clone(), name)
 		return err
 	})
@@ -237,17 +82,17 @@ func (r *Replica) JoinLink(ctx context.Context, t Ticket, name string) error {
 	ctx, cancel := context.WithTimeout(ctx, linkWaitTime)
 	defer cancel()
 	for _, err := range d.Watch(ctx) {
-		if _, served, _ := d.Get(ctx, keyDevices, r.author.String(), keyServed); served || err != nil {
+		if r.links.Served(ctx, handle{d}) || err != nil {
 			break
 		}
 	}
 	// The device is linked, and Run repeats whatever fails here.
-	_ = r.withLinks(ctx, new(follower{replica: r}).pass)
+	_ = r.linking(ctx, r.links.Sync)
 	d.syncBriefly(ctx)
 	return nil
 }
 
-func (r *Replica) joinLink(ctx context.Context, t Ticket, name string) (*Doc, error) {
+func (r *Replica) joinLink(ctx context.Context, t Ticket, name string) (index *Doc, err error) {
 	switch {
 	case !t.Link || !t.Encrypted || t.Secret == nil || t.Peer.ID == "":
 		return nil, fmt.Errorf("%w that links devices: get one from the other device (device link, Replica.Link)", ErrTicket)
@@ -258,34 +103,12 @@ func (r *Replica) joinLink(ctx context.Context, t Ticket, name string) (*Doc, er
 	}
 	if d := r.byID(t.Doc); d != nil && d.IsKeeper() {
 		return nil, fmt.Errorf("%w for this device, which is a keeper of the issuer's documents: remove it from them first (doc keeper rm)", ErrTicket)
-	} else if d != nil && !d.hidden() {
-		return nil, fmt.Errorf("%w that links devices: it names an ordinary document", ErrTicket)
 	}
-	old, err := r.index(ctx)
-	if err != nil {
-		return nil, err
-	}
-	if old != nil && old.doc.id != t.Doc && len(old.linked()) > 1 {
-		return nil, fmt.Errorf("%w to other devices; unlink it first: p2pnode device unlink %s", ErrLinked, r.author)
-	}
-	if err := r.hide(ctx, t.Doc); err != nil {
-		return nil, err
-	}
-	d, err := r.joinPrivate(ctx, t, "")
-	if err != nil {
-		return nil, err
-	}
-	x, err := readIndex(ctx, d)
-	if err != nil {
-		return nil, err
-	}
-	if x.person == (commit.Person{}) {
-		return nil, fmt.Errorf("%w that links devices: its document names no person", ErrTicket)
-	}
-	if err := x.enrol(ctx, name); err != nil {
-		return nil, err
-	}
-	return d, r.adopt(ctx, d.id, x.person)
+	err = r.links.Join(ctx, t.Doc, name, func() (_ linked.Doc, err error) {
+		index, err = r.joinPrivate(ctx, t, "")
+		return handle{index}, err
+	})
+	return index, err
 }
 
 // LinkedDevice is one of a person's devices.
@@ -299,67 +122,95 @@ func (r *Replica) Linked(ctx context.Context) ([]LinkedDevice, error) {
 	if err := r.alive(); err != nil {
 		return nil, err
 	}
-	x, err := r.index(ctx)
+	var list []LinkedDevice
+	err := r.links.Each(ctx, func(device commit.Author, name string) { list = append(list, LinkedDevice{device, name}) })
 	if err != nil {
 		return nil, fmt.Errorf("list linked devices: %w", err)
 	}
-	if x == nil {
-		return []LinkedDevice{{Device: r.author}}, nil
-	}
-	var list []LinkedDevice
-	for _, m := range x.linked() {
-		list = append(list, LinkedDevice{m.Card.Device, x.content.at(keyDevices, m.Card.Device.String()).text(keyName)})
-	}
 	return list, nil
-}
-
-// leaveLink ends this device's link. It takes a new person, since the old one may be named after its key and stays
-// with the other devices.
-func (r *Replica) leaveLink(ctx context.Context) error {
-	link := r.links.get()
-	link.Index = commit.ID{}
-	rand.Read(link.Person[:]) // it never fails
-	err := r.putLink(ctx, r.author, link)
-	for _, id := range link.Hidden {
-		if err == nil {
-			err = r.forgetID(ctx, id)
-		}
-	}
-	return err
 }
 
 // RestoreLinks copies the person and the indexes of another replica, such as that of a backup. They apply whenever
 // this replica is opened with that one's key. A link that this replica has for the key stays.
 func (r *Replica) RestoreLinks(ctx context.Context, from *Replica) error {
-	err := r.withLinks(ctx, func(ctx context.Context) error {
+	err := r.linking(ctx, func(ctx context.Context) error {
 		if err := from.alive(); err != nil {
 			return err
 		}
-		theirs, err := from.store.Links(ctx)
-		if err != nil {
-			return err
-		}
-		ours, err := r.store.Links(ctx)
-		if err != nil {
-			return err
-		}
-		maps.Copy(theirs, ours)
-		for device, link := range theirs {
-			if err := r.putLink(ctx, device, link); err != nil {
-				return err
+		return r.links.Restore(ctx, from.store, func(index commit.ID) (err error) {
+			if d := from.byID(index); d != nil {
+				_, err = r.Restore(ctx, d, RestoreOptions{})
 			}
-			for _, id := range link.Hidden {
-				if d := from.byID(id); d != nil {
-					if _, err := r.Restore(ctx, d, RestoreOptions{}); err != nil && !errors.Is(err, ErrEmpty) {
-						return err
-					}
-				}
-			}
-		}
-		return nil
+			return err
+		})
 	})
 	if err != nil {
 		return fmt.Errorf("restore linked devices: %w", err)
 	}
 	return nil
+}
+
+// Unlinked is the outcome of [Replica.Unlink].
+type Unlinked struct {
+	// Removed lists the documents from which the device was removed.
+	Removed []*Doc
+	// Remains lists the documents that still have the device, or another that it has added in the person's name, since
+	// only a higher role can remove one. A linked device with such a role does so when it hears of the unlinking.
+	// Otherwise a manager or the recovery key must.
+	Remains []*Doc
+	// Missing is as in [Removal], for all documents.
+	Missing []commit.Blob
+}
+
+// Unlink ends the link with one of the person's devices, such as a lost one. It gets no further documents, and is
+// removed from those in which this device has a higher role. Any device can unlink any other; calling Unlink again
+// repeats the removals.
+//
+// With its own key, this device leaves the others and takes a new person. It keeps its documents and roles until
+// another device unlinks it too.
+func (r *Replica) Unlink(ctx context.Context, device commit.Author) (result Unlinked, err error) {
+	err = r.linking(ctx, func(ctx context.Context) error {
+		return r.links.Unlink(ctx, device, func(stray func(crdt.Device) bool) (err error) {
+			result, err = r.removeEverywhere(ctx, device, stray)
+			return err
+		})
+	})
+	if err != nil {
+		return result, fmt.Errorf("unlink device %s: %w", device, err)
+	}
+	return result, nil
+}
+
+// removeEverywhere removes a device from all documents in which this one has a higher role.
+func (r *Replica) removeEverywhere(ctx context.Context, device commit.Author, stray func(crdt.Device) bool) (result Unlinked, err error) {
+	syncing, cancel := context.WithTimeout(ctx, syncFirstTime) // for all documents together
+	defer cancel()
+	docs := slices.DeleteFunc(r.Docs(), func(d *Doc) bool { return !d.private })
+	for _, d := range docs {
+		if circle, _ := d.readCircle(ctx); circle.Has(device) { // the next loop meets the same error
+			d.syncBriefly(syncing)
+		}
+	}
+	fetching, stop := salvaging(ctx)
+	defer stop()
+	for _, d := range docs {
+		members, err := d.Devices(ctx)
+		if err == nil && roster.List(members).Has(device) {
+			if d.salvage(fetching, device, RemoveOptions{Device: true}) {
+				d.syncBriefly(fetching)
+			}
+			var removal Removal
+			if removal, err = d.remove(ctx, device, RemoveOptions{Device: true}); err == nil {
+				result.Removed, result.Missing = append(result.Removed, d), append(result.Missing, removal.Missing...)
+				members = removal.Invited
+			}
+		}
+		if ctx.Err() != nil {
+			return result, ctx.Err()
+		}
+		if err != nil && !errors.Is(err, ErrUnknown) || slices.ContainsFunc(members, stray) {
+			result.Remains = append(result.Remains, d)
+		}
+	}
+	return result, nil
 }

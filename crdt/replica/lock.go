@@ -134,3 +134,24 @@ func (d *Doc) alive() error {
 	}
 	return err
 }
+
+// whileOpen runs f with a context that Close cancels.
+func (d *Doc) whileOpen(ctx context.Context, f func(context.Context) error) (err error) {
+	if err := d.alive(); err != nil {
+		return err
+	}
+	if d.editor.Inside() {
+		return ErrInUpdate
+	}
+	return d.replica.admitCall(ctx, f)
+}
+
+// admitCall runs f as a call that Close cancels and waits for.
+func (r *Replica) admitCall(ctx context.Context, f func(context.Context) error) (err error) {
+	ctx, call, err := r.calls.Admit(ctx)
+	if err != nil {
+		return err
+	}
+	defer call.End(&err)
+	return f(ctx)
+}

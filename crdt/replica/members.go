@@ -18,7 +18,7 @@ func (r *Replica) Card() commit.Card {
 	if r.o.Key == nil { // a zero Replica
 		return commit.Card{}
 	}
-	return commit.NewCard(r.o.Key, r.person())
+	return commit.NewCard(r.o.Key, r.links.Person())
 }
 
 // PrivateOptions describes a new private document.
@@ -30,7 +30,7 @@ type PrivateOptions struct {
 }
 
 func (r *Replica) privateGenesis(o PrivateOptions) crdt.PrivateGenesis {
-	return crdt.PrivateGenesis{Wall: uint64(time.Now().UnixMilli()), Person: r.person(), Recovery: o.Recovery, Members: o.Members}
+	return crdt.PrivateGenesis{Wall: uint64(time.Now().UnixMilli()), Person: r.links.Person(), Recovery: o.Recovery, Members: o.Members}
 }
 
 // CreatePrivate creates a private document, which has version 2: its content is encrypted, only members sync it, and a

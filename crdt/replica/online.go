@@ -1,9 +1,5 @@
 package replica
 
-import (
-	"github.com/p2pnode/p2pnode/internal/base/notify"
-)
-
 // SetOnline stops or resumes the sync of all documents. A replica begins online, and the setting is not stored.
 //
 // While it is offline no commit, attachment, presence or request is sent or accepted, and transfers are aborted. Edits
@@ -19,23 +15,14 @@ func (r *Replica) SetOnline(online bool) {
 		(*f)()
 	}
 	if online {
-		notify.Send(r.links.wake)
-		r.keeping.hurry()
+		r.links.Wake()
+		r.keepers.HurryAll()
 	}
 }
 
 // OnOnline has f called after SetOnline has changed the state. It replaces an earlier function; nil removes that. A node
 // uses it to stop and resume attachments.
 func (r *Replica) OnOnline(f func()) { r.onOnline.Store(&f) }
-
-// hurry ends the pauses of all couriers, which have grown while the replica was offline.
-func (k *keeping) hurry() {
-	k.mu.Lock()
-	defer k.mu.Unlock()
-	for _, c := range k.couriers {
-		notify.Send(c.again)
-	}
-}
 
 // Online reports whether the replica has a host, and SetOnline has not stopped its sync.
 func (r *Replica) Online() bool {

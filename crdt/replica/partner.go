@@ -13,6 +13,7 @@ import (
 
 	"github.com/p2pnode/p2pnode/crdt/commit"
 	"github.com/p2pnode/p2pnode/crdt/internal/mesh"
+	"github.com/p2pnode/p2pnode/crdt/replica/internal/retry"
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/roster"
 	"github.com/p2pnode/p2pnode/crdt/wire"
 	"github.com/p2pnode/p2pnode/internal/base/backoff"
@@ -273,7 +274,7 @@ func (r *Replica) working(ctx context.Context, p *partner) {
 			return
 		}
 		before := d.print()
-		err := retry(ctx, r.o.Interval, isBusy, func() error { return d.runErrand(ctx, p.id, e) })
+		err := retry.Do(ctx, r.o.Interval, isBusy, func() error { return d.runErrand(ctx, p.id, e) })
 		if e.done != nil {
 			e.done <- err
 		}

@@ -9,6 +9,7 @@ import (
 	"github.com/p2pnode/p2pnode/crdt"
 	"github.com/p2pnode/p2pnode/crdt/commit"
 	"github.com/p2pnode/p2pnode/crdt/internal/store"
+	"github.com/p2pnode/p2pnode/crdt/replica/internal/retry"
 	"github.com/p2pnode/p2pnode/internal/base/notify"
 )
 
@@ -118,7 +119,7 @@ func (d *Doc) redeeming(ctx context.Context) {
 		var again <-chan time.Time
 		if err := d.redeemHeld(ctx); err != nil {
 			d.replica.log.Debug("redeem ticket of document", "doc", d.id, "err", err)
-			again = time.After(jitter(pause))
+			again = time.After(retry.Jitter(pause))
 		}
 		select {
 		case <-ctx.Done():

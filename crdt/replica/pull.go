@@ -80,7 +80,7 @@ func (s *pullers) take(p peer.ID) (ended chan struct{}, mine bool) {
 
 func (d *Doc) pullAll(ctx context.Context, from peer.ID) (applied int, err error) {
 	r := d.replica
-	if err := d.charge(from, 0); err != nil {
+	if err := d.replica.keeper.Charge(handle{d}, from, 0); err != nil {
 		return 0, err
 	}
 	ctx, cancel := context.WithTimeout(ctx, stream.Timeout+stream.IdleTimeout) // the stream times out first

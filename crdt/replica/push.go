@@ -11,6 +11,7 @@ import (
 	"github.com/p2pnode/p2pnode/crdt"
 	"github.com/p2pnode/p2pnode/crdt/commit"
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/docerr"
+	"github.com/p2pnode/p2pnode/crdt/replica/internal/retry"
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/stream"
 	"github.com/p2pnode/p2pnode/crdt/wire"
 	"github.com/p2pnode/p2pnode/internal/net/redial"
@@ -76,7 +77,7 @@ func (d *Doc) sync(ctx context.Context) error {
 }
 
 func (d *Doc) syncWith(ctx context.Context, p peer.ID) error {
-	if err := retry(ctx, stream.IdleTimeout, isBusy, func() error { _, err := d.pull(ctx, p); return err }); err != nil {
+	if err := retry.Do(ctx, stream.IdleTimeout, isBusy, func() error { _, err := d.pull(ctx, p); return err }); err != nil {
 		return err
 	}
 	heads, err := d.Heads(ctx)
@@ -99,7 +100,7 @@ func (d *Doc) push(ctx context.Context, to peer.ID, heads []commit.ID) error {
 		}
 		return nil
 	}
-	err := retry(ctx, stream.Timeout, isBusy, func() error { return redial.Across(ctx, d.replica.o.Host, to, once) })
+	err := retry.Do(ctx, stream.Timeout, isBusy, func() error { return redial.Across(ctx, d.replica.o.Host, to, once) })
 	if err != nil {
 		return fmt.Errorf("push %s to %s: %w", d.id, to, err)
 	}

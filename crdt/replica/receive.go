@@ -32,7 +32,7 @@ func (d *Doc) receive(ctx context.Context, from peer.ID, blocks []block.Block, h
 // integrate applies and stores commits made elsewhere; from is "" for an archive. The report omits
 // commits before the horizon, which the sender may not know yet. The caller holds the turn.
 func (d *Doc) integrate(ctx context.Context, from peer.ID, blocks []block.Block, heads []crdt.Head) (crdt.Report, error) {
-	if err := cmp.Or(d.checkVersion(blocks), d.charge(from, store.SizeOf(blocks))); err != nil {
+	if err := cmp.Or(d.checkVersion(blocks), d.replica.keeper.Charge(handle{d}, from, store.SizeOf(blocks))); err != nil {
 		return crdt.Report{}, err
 	}
 	c, err := d.step(ctx, func(c *change) error { return c.apply(blocks, heads) })

@@ -14,6 +14,7 @@ import (
 	"github.com/p2pnode/p2pnode/crdt/internal/keep"
 	"github.com/p2pnode/p2pnode/crdt/internal/mesh"
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/recoverylist"
+	"github.com/p2pnode/p2pnode/crdt/replica/internal/retry"
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/roster"
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/stream"
 	"github.com/p2pnode/p2pnode/crdt/wire"
@@ -107,7 +108,7 @@ func (d *Doc) askMember(ctx context.Context, device commit.Author, p peer.AddrIn
 	if !redial.Connected(r.o.Host, p.ID) {
 		return ErrUnreachable
 	}
-	return retry(ctx, stream.IdleTimeout, isBusy, func() error { _, err := d.pull(ctx, p.ID); return err })
+	return retry.Do(ctx, stream.IdleTimeout, isBusy, func() error { _, err := d.pull(ctx, p.ID); return err })
 }
 
 // silent returns the other members and keepers that have not answered.
@@ -135,7 +136,7 @@ func (r *Replica) ListRecoverable(ctx context.Context, key RecoveryKey, from pee
 			return err
 		}
 		request := func() error { return redial.Across(ctx, r.o.Host, from.ID, once) }
-		err = r.withPeer(ctx, clonePeer(from), func() error { return retry(ctx, stream.IdleTimeout, isBusy, request) })
+		err = r.withPeer(ctx, clonePeer(from), func() error { return retry.Do(ctx, stream.IdleTimeout, isBusy, request) })
 	}
 	if err != nil {
 		return nil, fmt.Errorf("list the documents of a recovery key at %s: %w", from.ID, err)

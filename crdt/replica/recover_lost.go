@@ -90,12 +90,12 @@ func (d *Doc) reportLostWork(ctx context.Context, applied []block.Block) {
 
 // unlinkLost unlinks the lost ones of the removed devices, or this one would go on sharing documents with them.
 func (r *Replica) unlinkLost(ctx context.Context, removal *Removal, named commit.Author) error {
-	x, err := r.index(ctx)
-	if err != nil || x == nil {
+	ours, err := r.links.Members(ctx)
+	if err != nil {
 		return err
 	}
 	for _, m := range removal.Removed {
-		if device := m.Card.Device; x.members.Has(device) && (m.Role == commit.Owner || device == named) {
+		if device := m.Card.Device; ours.Has(device) && (m.Role == commit.Owner || device == named) {
 			u, err := r.Unlink(ctx, device)
 			if err != nil {
 				return fmt.Errorf("the lost device is removed, but still linked: %w; try again: p2pnode device unlink %s", err, device)
@@ -111,7 +111,7 @@ func (r *Replica) unlinkLost(ctx context.Context, removal *Removal, named commit
 // replaced, since several devices may hear of the recovery at once.
 func (d *Doc) followRecovery(commits []block.Block) {
 	r := d.replica
-	if r.links.get().Index == (commit.ID{}) {
+	if !r.links.IsLinked() {
 		return
 	}
 	for _, b := range commits {
@@ -123,30 +123,9 @@ func (d *Doc) followRecovery(commits []block.Block) {
 			continue
 		}
 		r.background(func(ctx context.Context) {
-			err := r.withLinks(ctx, func(ctx context.Context) error { return d.unlinkCreator(ctx, c.Author, a) })
-			if err != nil && ctx.Err() == nil {
+			if err := r.links.UnlinkCreator(ctx, handle{d}, c.Author, a); err != nil && ctx.Err() == nil {
 				r.log.Warn("unlink a lost device", "doc", d.id, "err", err)
 			}
 		})
 	}
-}
-
-func (d *Doc) unlinkCreator(ctx context.Context, by commit.Author, a *commit.Amendment) error {
-	lost, err := ask(ctx, d, func(s *state) (lost commit.Author) {
-		first, genesis := roster.AmendmentOf(s.core.Amendments()[0])
-		named := func(g commit.Grant) bool { return g.Card.Device == first.Author && a.Revocation.Names(g.Card) }
-		if s.core.Role(by) == commit.Recovery && slices.ContainsFunc(genesis.Grants, named) && !slices.ContainsFunc(a.Grants, named) {
-			lost = first.Author
-		}
-		return lost
-	})
-	if err != nil || lost == d.replica.author {
-		return err
-	}
-	x, err := d.replica.index(ctx)
-	if err != nil || x == nil || !x.linked().Has(lost) {
-		return err
-	}
-	d.replica.log.Warn("a recovery has replaced a linked device, which gets no further documents", "doc", d.id, "device", lost)
-	return x.write(ctx, []entry{{[]string{keyUnlinked, lost.String()}, true}})
 }

@@ -129,7 +129,7 @@ func (d *Doc) absorbPrivate(ctx context.Context, from peer.ID, b *candidate, h s
 	if h.Base != nil {
 		size += uint64(len(h.Base.Bytes))
 	}
-	if err := d.charge(from, size); err != nil {
+	if err := d.replica.keeper.Charge(handle{d}, from, size); err != nil {
 		return applied, err
 	}
 	return len(h.Blocks), d.replace(context.WithoutCancel(ctx), tip, h, how) // never half done

@@ -12,6 +12,7 @@ import (
 
 	"github.com/p2pnode/p2pnode/crdt"
 	"github.com/p2pnode/p2pnode/crdt/commit"
+	"github.com/p2pnode/p2pnode/crdt/replica/internal/keeper"
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/roster"
 )
 
@@ -44,7 +45,7 @@ func (d *Doc) salvage(ctx context.Context, who commit.Author, o RemoveOptions) (
 	}
 	orphans := d.orphans(ctx, staying, o.Cut...)
 	var fetches errgroup.Group
-	fetches.SetLimit(ownerFetchesMax)
+	fetches.SetLimit(keeper.FetchesMax)
 	for _, b := range orphans {
 		fetches.Go(func() error {
 			ctx, cancel := context.WithCancel(ctx)

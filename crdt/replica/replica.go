@@ -54,6 +54,8 @@ import (
 	"github.com/p2pnode/p2pnode/crdt/internal/store"
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/addrbook"
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/docerr"
+	"github.com/p2pnode/p2pnode/crdt/replica/internal/keeper"
+	"github.com/p2pnode/p2pnode/crdt/replica/internal/linked"
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/lock"
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/netswitch"
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/sessions"
@@ -106,7 +108,7 @@ type Replica struct {
 	clock     atomic.Uint64 // counts uses, to know the oldest
 	size      atomic.Int64  // bytes of all documents in memory, about
 	counts    counts
-	links     links
+	links     *linked.Device
 	pulls     chan struct{} // slots
 	serves    chan struct{}
 	surveys   chan struct{}
@@ -117,7 +119,8 @@ type Replica struct {
 	partners  partners
 	resident  resident
 	addresses *addrbook.Book
-	keeping   keeping
+	keeper    *keeper.Server
+	keepers   *keeper.Client
 	sessions  *sessions.Hub
 	online    netswitch.Switch
 	onOnline  atomic.Pointer[func()]
@@ -186,7 +189,10 @@ func (r *Replica) openDocs(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	if err := r.links.open(ctx, r); err != nil {
+	r.links, err = linked.Open(ctx, linked.Options{
+		Key: r.o.Key, Host: r.o.Host, Store: r.store, Docs: view[linked.Doc]{r}, Logger: r.log, NameSizeMax: NameSizeMax,
+	})
+	if err != nil {
 		return err
 	}
 	for id, name := range names {

@@ -12,6 +12,7 @@ import (
 
 	"github.com/p2pnode/p2pnode/crdt/commit"
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/recoverylist"
+	"github.com/p2pnode/p2pnode/crdt/replica/internal/retry"
 	"github.com/p2pnode/p2pnode/crdt/wire"
 	"github.com/p2pnode/p2pnode/internal/base/notify"
 )
@@ -128,9 +129,10 @@ func (r *Replica) run(ctx context.Context) {
 	}
 	docs.Go(func() { r.meeting(ctx) })
 	docs.Go(func() { r.indexing(ctx) })
-	docs.Go(func() { recoverylist.Serve(ctx, r.o.Host, r.calls, r.privateDocs) })
-	docs.Go(func() { r.following(ctx) })
-	docs.Go(func() { r.runKeeping(ctx) })
+	docs.Go(func() { recoverylist.Serve(ctx, r.o.Host, r.calls, view[recoverylist.Doc]{r}.List) })
+	docs.Go(func() { r.links.Run(ctx) })
+	docs.Go(func() { r.keeper.Run(ctx) })
+	docs.Go(func() { r.keepers.Run(ctx) })
 	<-ctx.Done()
 	r.mu.Lock()
 	r.start = nil
@@ -262,7 +264,7 @@ func (d *Doc) call(c call) {
 // pulling pulls from those who were called, and now and then from anybody.
 func (d *Doc) pulling(ctx context.Context, topic Topic) {
 	interval := d.replica.o.Interval
-	timer := time.NewTimer(jitter(interval))
+	timer := time.NewTimer(retry.Jitter(interval))
 	defer timer.Stop()
 	for {
 		var c call
@@ -271,7 +273,7 @@ func (d *Doc) pulling(ctx context.Context, topic Topic) {
 			return
 		case c = <-d.calls:
 		case <-timer.C:
-			timer.Reset(jitter(interval))
+			timer.Reset(retry.Jitter(interval))
 			peers := topic.Peers()
 			if len(peers) == 0 {
 				continue
@@ -281,9 +283,6 @@ func (d *Doc) pulling(ctx context.Context, topic Topic) {
 		d.answer(ctx, c)
 	}
 }
-
-// jitter is between half of d and one and a half.
-func jitter(d time.Duration) time.Duration { return d/2 + rand.N(d) }
 
 // answer pulls from a peer what is still missing.
 func (d *Doc) answer(ctx context.Context, c call) {
@@ -298,7 +297,7 @@ func (d *Doc) answer(ctx context.Context, c call) {
 	}
 	applied, err := d.pull(ctx, c.from)
 	if isBusy(err) && c.refusals < refusalsMax {
-		pause := busyPause(c.refusals)
+		pause := retry.Pause(c.refusals)
 		c.refusals++
 		time.AfterFunc(pause, func() { d.call(c) }) // other peers are pulled from meanwhile
 		return

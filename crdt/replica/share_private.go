@@ -202,3 +202,40 @@ func (d *Doc) claimCard(ctx context.Context, card commit.Card, secret [32]byte) 
 	}
 	return d.replica.store.PutOffer(ctx, d.id, o)
 }
+
+// Vouch asks a connected manager to make the grants that unite a reader's devices. The request redeems the zero secret
+// with the other device's card, which earlier releases refuse.
+func (h handle) Vouch(ctx context.Context, members roster.List, grants []commit.Grant) bool {
+	ctx, cancel := context.WithTimeout(ctx, syncFirstTime)
+	defer cancel()
+	managers := members.Filter(func(m crdt.Device) bool { return m.Role >= commit.Manage })
+	for _, g := range grants {
+		granted := func(p peer.ID) bool {
+			st, status, err := h.request(ctx, p, wire.Request{Kind: wire.Redeem, Card: &g.Card})
+			if err == nil {
+				st.Release()
+			}
+			return err == nil && status == wire.OK
+		}
+		if !slices.ContainsFunc(managers.Connected(h.replica.o.Host), granted) {
+			return false
+		}
+	}
+	return true
+}
+
+// unite gives a reader the person on its card, for which a device of that person has vouched. It changes no role. A
+// device gets each person once, or two readers could use up the document's amendments.
+func (d *Doc) unite(ctx context.Context, voucher commit.Author, card commit.Card) error {
+	_, err := d.changeMembers(ctx, func(m *amending) error {
+		members := roster.Of(m.core).Filter(roster.IsPersonal)
+		switch old, _ := members.Find(card.Device); {
+		case old.Role != commit.Read || !members.Of(card.Person).Has(voucher):
+			return crdt.ErrRole
+		case roster.Everyone(m.core).Of(card.Person).Has(card.Device):
+			return nil
+		}
+		return m.amend(crdt.Amendment{Grants: []commit.Grant{{Card: card, Role: commit.Read}}})
+	})
+	return err
+}

@@ -117,7 +117,7 @@ func (d *Doc) acknowledge(ctx context.Context, c *change, t store.Tip) {
 		d.queueCommits(c.own)
 	}
 	d.notify(deltas)
-	d.replica.links.touch(d)
+	d.replica.links.Touch(handle{d})
 }
 
 // fail drops a state that differs from the disk, and fails the edits of g, which may be nil.

@@ -2,8 +2,10 @@ package replica
 
 import (
 	"context"
+	"errors"
 	"fmt"
 
+	"github.com/libp2p/go-libp2p/core/network"
 	"github.com/libp2p/go-libp2p/core/peer"
 	"github.com/libp2p/go-libp2p/core/protocol"
 
@@ -46,4 +48,30 @@ func (r *Replica) exchange(ctx context.Context, to peer.ID, id protocol.ID, requ
 		return nil, 0, err
 	}
 	return st, status, nil
+}
+
+// isBusy reports whether err is a refusal for lack of capacity, by the peer or by the resource
+// manager of either side. The request had no effect, and may succeed later.
+func isBusy(err error) bool {
+	var answer *StatusError
+	var reset *network.StreamError
+	switch {
+	case errors.As(err, &answer):
+		return answer.Status == wire.Busy
+	case errors.As(err, &reset):
+		return reset.ErrorCode == network.StreamResourceLimitExceeded || reset.ErrorCode == network.StreamRateLimited
+	}
+	return errors.Is(err, network.ErrResourceLimitExceeded)
+}
+
+// withSlot calls f as one of the pullsMax requests that may be under way. A peer answers no more
+// than that for one requester.
+func (r *Replica) withSlot(ctx context.Context, f func() error) error {
+	select {
+	case r.pulls <- struct{}{}:
+		defer func() { <-r.pulls }()
+		return f()
+	case <-ctx.Done():
+		return ctx.Err()
+	}
 }

@@ -10,6 +10,7 @@ import (
 
 	"github.com/p2pnode/p2pnode/crdt/commit"
 	"github.com/p2pnode/p2pnode/crdt/reconcile"
+	"github.com/p2pnode/p2pnode/crdt/replica/internal/retry"
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/stream"
 	"github.com/p2pnode/p2pnode/crdt/wire"
 )
@@ -56,7 +57,7 @@ func (d *Doc) survey(ctx context.Context, from peer.ID) ([]commit.ID, error) {
 	survey := reconcile.NewSurvey(own)
 	for questions := survey.Questions(); len(questions) > 0; questions = survey.Questions() {
 		var answers []reconcile.Answer
-		err := retry(ctx, busyPauseMax, isBusy, func() (err error) { // briefly: the pull holds a slot
+		err := retry.Do(ctx, retry.PauseMax, isBusy, func() (err error) { // briefly: the pull holds a slot
 			answers, err = d.question(ctx, from, questions)
 			return err
 		})

@@ -69,15 +69,15 @@ type Doc interface {
 }
 
 // server answers requests. Any stranger may ask, so each document's key is read only once.
-type server[D Doc] struct {
-	docs func() []D
+type server struct {
+	docs func() []Doc
 	turn lock.Mutex // guards keys
 	keys map[commit.ID]commit.Author
 }
 
 // Serve answers requests about docs, each as one of calls, until ctx ends.
-func Serve[D Doc](ctx context.Context, h host.Host, calls *lifetime.Lifetime, docs func() []D) {
-	x := &server[D]{docs: docs, turn: lock.New()}
+func Serve(ctx context.Context, h host.Host, calls *lifetime.Lifetime, docs func() []Doc) {
+	x := &server{docs: docs, turn: lock.New()}
 	h.SetStreamHandler(recoveryProtocol, func(s network.Stream) {
 		ctx, admitted, err := calls.Admit(ctx)
 		if err == nil {
@@ -92,7 +92,7 @@ func Serve[D Doc](ctx context.Context, h host.Host, calls *lifetime.Lifetime, do
 	h.RemoveStreamHandler(recoveryProtocol)
 }
 
-func (x *server[D]) serve(ctx context.Context, s network.Stream) error {
+func (x *server) serve(ctx context.Context, s network.Stream) error {
 	st := stream.New(ctx, s)
 	defer st.Stop()
 	var signer wire.Signer
@@ -115,7 +115,7 @@ func (x *server[D]) serve(ctx context.Context, s network.Stream) error {
 }
 
 // appendDocs appends the IDs of the documents that have a recovery key.
-func (x *server[D]) appendDocs(ctx context.Context, b []byte, key commit.Author) []byte {
+func (x *server) appendDocs(ctx context.Context, b []byte, key commit.Author) []byte {
 	keys := make(map[commit.ID]commit.Author, len(x.keys)) // without the documents that were forgotten
 	for _, d := range x.docs() {
 		id := d.ID()

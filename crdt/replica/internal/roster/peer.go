@@ -2,12 +2,14 @@ package roster
 
 import (
 	"fmt"
+	"strings"
 
 	"github.com/libp2p/go-libp2p/core/crypto"
 	"github.com/libp2p/go-libp2p/core/host"
 	"github.com/libp2p/go-libp2p/core/peer"
 	ma "github.com/multiformats/go-multiaddr"
 
+	"github.com/p2pnode/p2pnode/crdt"
 	"github.com/p2pnode/p2pnode/crdt/commit"
 )
 
@@ -48,6 +50,14 @@ func (r List) Connected(h host.Host) (list []peer.ID) {
 		if p := Peer(m.Card.Device); h != nil && len(h.Network().ConnsToPeer(p)) > 0 {
 			list = append(list, p)
 		}
+	}
+	return list
+}
+
+// Keepers returns a document's keepers, with the addresses in their grants.
+func Keepers(core *crdt.Doc) (list []peer.AddrInfo) {
+	for _, m := range Of(core).Filter(IsKeeper) {
+		list = append(list, AddrInfo(m.Card.Device, strings.Fields(m.Addrs)))
 	}
 	return list
 }
