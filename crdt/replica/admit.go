@@ -26,19 +26,12 @@ var (
 	errRemoved  = fmt.Errorf("%w: %w", crdt.ErrRole, ErrRemoved)
 )
 
-type signerKey struct{}
-
-// withSigner returns a context whose requests about private documents are authorised by key, not by the host's.
-func withSigner(ctx context.Context, key ed25519.PrivateKey) context.Context {
-	return context.WithValue(ctx, signerKey{}, key)
-}
-
 // requestPrivate is request for a private document. Only a ticket's secret goes to a peer that is neither a member nor
 // introduced. A peer that does not know this device is shown the amendments.
-func (d *Doc) requestPrivate(ctx context.Context, to peer.ID, req wire.Request) (*stream.Stream, wire.Status, error) {
+func (d *Doc) requestPrivate(ctx context.Context, signer ed25519.PrivateKey, to peer.ID, req wire.Request) (*stream.Stream, wire.Status, error) {
 	r, self := d.replica, d.replica.author
-	if key, ok := ctx.Value(signerKey{}).(ed25519.PrivateKey); ok {
-		req.Signer, self = wire.Sign(key, req.Proof), commit.AuthorOf(key)
+	if signer != nil {
+		req.Signer, self = wire.Sign(signer, req.Proof), commit.AuthorOf(signer)
 	}
 	if req.Kind == wire.Redeem {
 		return r.exchange(ctx, to, wire.PrivateProtocol, req.AppendPrivate(nil))

@@ -211,7 +211,7 @@ func (d *Doc) dropWithMembersBase(ctx context.Context) (forgotten int, err error
 
 // fetchBase returns the base with which a member's history begins, or nil.
 func (d *Doc) fetchBase(ctx context.Context, from peer.ID) (base *crdt.Base, err error) {
-	err = d.pullWhole(ctx, from, func(s wire.Section) (bool, error) { base = s.Base; return false, nil })
+	err = d.pullWhole(ctx, nil, from, func(s wire.Section) (bool, error) { base = s.Base; return false, nil })
 	return base, err
 }
 

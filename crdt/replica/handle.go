@@ -113,7 +113,7 @@ func (v view[D]) Ensure(ctx context.Context, id commit.ID, h store.History) (D, 
 
 func (v view[D]) Fetch(ctx context.Context, id commit.ID, name string, from peer.ID, amendments []commit.ID) error {
 	_, err := v.r.obtain(ctx, id, v.r.freeName(name, id), func(d *Doc, isNew bool) error {
-		err := d.fetch(ctx, peer.AddrInfo{ID: from})
+		err := d.fetch(ctx, nil, peer.AddrInfo{ID: from})
 		if isNew && len(amendments) > 0 { // also after a failure: a base may have arrived
 			err = cmp.Or(d.checkHeads(ctx, from, amendments), err)
 		}

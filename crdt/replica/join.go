@@ -3,6 +3,7 @@ package replica
 import (
 	"cmp"
 	"context"
+	"crypto/ed25519"
 	"errors"
 	"fmt"
 	"time"
@@ -117,7 +118,7 @@ func (d *Doc) waitForOthers(ctx context.Context, away error, isNew bool) error {
 // to send the document counts as away too.
 func (d *Doc) join(ctx context.Context, t Ticket, away error, isNew bool) error {
 	if away == nil {
-		away = d.fetch(ctx, t.Peer)
+		away = d.fetch(ctx, nil, t.Peer)
 	}
 	switch {
 	case away == nil && t.Secret == nil:
@@ -166,7 +167,7 @@ func (d *Doc) requestRole(ctx context.Context, t Ticket) error {
 	if d.private {
 		request.Card = new(d.replica.Card())
 	}
-	st, status, err := d.request(ctx, t.Peer.ID, request)
+	st, status, err := d.request(ctx, nil, t.Peer.ID, request)
 	if err != nil {
 		return fmt.Errorf("redeem ticket for %s: %w", t.Doc, err)
 	}
@@ -182,13 +183,14 @@ func (d *Doc) requestRole(ctx context.Context, t Ticket) error {
 	return fmt.Errorf("redeem ticket for %s: %w", t.Doc, &StatusError{t.Peer.ID, status})
 }
 
-// fetch pulls the document from a ticket's issuer, which is remembered, and waits for its beginning.
-func (d *Doc) fetch(ctx context.Context, from peer.AddrInfo) error {
+// fetch pulls the document from a ticket's issuer, which is remembered, and waits for its beginning. For signer,
+// see request.
+func (d *Doc) fetch(ctx context.Context, signer ed25519.PrivateKey, from peer.AddrInfo) error {
 	d.proven.add(from.ID)
 	if err := d.introduce(ctx, from); err != nil {
 		return fmt.Errorf("join document %s: %w", d.id, err)
 	}
-	pull := func() (bool, error) { applied, err := d.pull(ctx, from.ID); return applied > 0, err }
+	pull := func() (bool, error) { applied, err := d.pullAs(ctx, signer, from.ID); return applied > 0, err }
 	if err := retry.Do(ctx, stream.Timeout, isBusy, func() error { return d.outlast(ctx, from, pull) }); err != nil {
 		return err
 	}

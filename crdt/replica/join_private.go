@@ -46,7 +46,7 @@ func (r *Replica) joinPrivate(ctx context.Context, t Ticket, name string) (*Doc,
 	}
 	return r.obtain(ctx, t.Doc, name, func(d *Doc, isNew bool) error {
 		if away == nil {
-			away = d.fetch(ctx, t.Peer)
+			away = d.fetch(ctx, nil, t.Peer)
 		}
 		if away != nil && ctx.Err() == nil {
 			away = d.fetchFromOthers(ctx, t, away, isNew)
@@ -113,7 +113,7 @@ func (d *Doc) fetchFromOthers(ctx context.Context, t Ticket, away error, isNew b
 		if p.ID == d.replica.o.Host.ID() {
 			continue
 		}
-		err := d.replica.withPeer(ctx, p, func() error { return d.fetch(ctx, p) })
+		err := d.replica.withPeer(ctx, p, func() error { return d.fetch(ctx, nil, p) })
 		if isNew { // also after a failure: a base may have arrived
 			if err := d.checkHeads(ctx, p.ID, t.Heads); err != nil {
 				return err

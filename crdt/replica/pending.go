@@ -152,7 +152,7 @@ func (d *Doc) redeemHeld(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	if err := d.fetch(ctx, t.Peer); err != nil {
+	if err := d.fetch(ctx, nil, t.Peer); err != nil {
 		return err
 	}
 	d.replica.log.Info("ticket of document is redeemed", "doc", d.id, "peer", t.Peer.ID)

@@ -85,14 +85,11 @@ func (d *Doc) authenticate(ctx context.Context, p peer.ID) (bool, error) {
 	if known := d.mayLearn(ctx, p); known || d.replica.isLegacy(p) {
 		return known, nil
 	}
-	st, status, err := d.request(ctx, p, wire.Request{Kind: wire.Hello})
+	st, err := d.requestOK(ctx, nil, p, wire.Request{Kind: wire.Hello})
 	if err != nil {
 		return false, err
 	}
 	defer st.Release()
-	if status != wire.OK {
-		return false, &StatusError{p, status}
-	}
 	var proof [32]byte
 	if _, err := io.ReadFull(st, proof[:]); err != nil {
 		return false, fmt.Errorf("read proof of the document's ID: %w", err)

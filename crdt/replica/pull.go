@@ -2,6 +2,7 @@ package replica
 
 import (
 	"context"
+	"crypto/ed25519"
 	"fmt"
 	"sync"
 
@@ -23,6 +24,11 @@ const (
 // pull fetches missing commits from a peer and returns how many it applied. A fault of the peer
 // ends the pull; commits applied until then stay.
 func (d *Doc) pull(ctx context.Context, from peer.ID) (applied int, err error) {
+	return d.pullAs(ctx, nil, from)
+}
+
+// pullAs is pull with a signer: see request.
+func (d *Doc) pullAs(ctx context.Context, signer ed25519.PrivateKey, from peer.ID) (applied int, err error) {
 	err = d.heed(ctx, from, func(ctx context.Context) error {
 		end, err := d.pullers.begin(ctx, from)
 		if err != nil {
@@ -30,7 +36,7 @@ func (d *Doc) pull(ctx context.Context, from peer.ID) (applied int, err error) {
 		}
 		defer end()
 		return redial.Across(ctx, d.replica.o.Host, from, func() error {
-			return d.replica.withSlot(ctx, func() error { n, err := d.pullAll(ctx, from); applied += n; return err })
+			return d.replica.withSlot(ctx, func() error { n, err := d.pullAll(ctx, signer, from); applied += n; return err })
 		})
 	})
 	if err != nil {
@@ -78,7 +84,7 @@ func (s *pullers) take(p peer.ID) (ended chan struct{}, mine bool) {
 	return s.running[p], true
 }
 
-func (d *Doc) pullAll(ctx context.Context, from peer.ID) (applied int, err error) {
+func (d *Doc) pullAll(ctx context.Context, signer ed25519.PrivateKey, from peer.ID) (applied int, err error) {
 	r := d.replica
 	if err := d.replica.keeper.Charge(handle{d}, from, 0); err != nil {
 		return 0, err
@@ -100,10 +106,10 @@ func (d *Doc) pullAll(ctx context.Context, from peer.ID) (applied int, err error
 	if !known {
 		request = wire.Request{Kind: wire.Pull} // names no commit, so the answer is the whole document
 	}
-	st, status, err := d.request(ctx, from, request)
+	st, status, err := d.request(ctx, signer, from, request)
 	if err == nil && status == wire.Unclear && known {
 		st.Release()
-		st, status, err = d.requestAfterSurvey(ctx, from, request.Have)
+		st, status, err = d.requestAfterSurvey(ctx, signer, from, request.Have)
 	}
 	if err != nil {
 		return 0, err
@@ -113,7 +119,7 @@ func (d *Doc) pullAll(ctx context.Context, from peer.ID) (applied int, err error
 		return 0, &StatusError{from, status}
 	}
 	r.counts.pulled.Add(1)
-	applied, err = d.unpack(ctx, from, st)
+	applied, err = d.unpack(ctx, signer, from, st)
 	if known || applied > 0 { // any stranger can answer OK
 		d.acquaint(ctx, from)
 		if err == nil {
@@ -126,13 +132,13 @@ func (d *Doc) pullAll(ctx context.Context, from peer.ID) (applied int, err error
 
 // requestAfterSurvey finds out which commits both sides have, and then requests the rest. If the
 // survey is inconclusive it falls back on the landmarks.
-func (d *Doc) requestAfterSurvey(ctx context.Context, from peer.ID, landmarks []commit.ID) (*stream.Stream, wire.Status, error) {
-	have, err := d.survey(ctx, from)
+func (d *Doc) requestAfterSurvey(ctx context.Context, signer ed25519.PrivateKey, from peer.ID, landmarks []commit.ID) (*stream.Stream, wire.Status, error) {
+	have, err := d.survey(ctx, signer, from)
 	if err != nil {
 		return nil, 0, fmt.Errorf("reconcile commits: %w", err)
 	}
 	if have == nil {
 		have = landmarks
 	}
-	return d.request(ctx, from, wire.Request{Kind: wire.Pull, Have: have})
+	return d.request(ctx, signer, from, wire.Request{Kind: wire.Pull, Have: have})
 }

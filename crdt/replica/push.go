@@ -91,14 +91,11 @@ func (d *Doc) syncWith(ctx context.Context, p peer.ID) error {
 func (d *Doc) push(ctx context.Context, to peer.ID, heads []commit.ID) error {
 	request := wire.Request{Kind: wire.Push, Have: heads[:min(len(heads), wire.LandmarksMax)]}
 	once := func() error {
-		st, status, err := d.request(ctx, to, request)
-		if err != nil {
-			return err
+		st, err := d.requestOK(ctx, nil, to, request)
+		if err == nil {
+			st.Release()
 		}
-		if st.Release(); status != wire.OK {
-			return &StatusError{to, status}
-		}
-		return nil
+		return err
 	}
 	err := retry.Do(ctx, stream.Timeout, isBusy, func() error { return redial.Across(ctx, d.replica.o.Host, to, once) })
 	if err != nil {

@@ -2,6 +2,7 @@ package replica
 
 import (
 	"context"
+	"crypto/ed25519"
 	"errors"
 	"fmt"
 	"slices"
@@ -29,19 +30,19 @@ type answers map[commit.Author]bool
 
 // fetchAs returns the document with all that its members show to the recovery key: a removal voids what it has not seen.
 func (r *Replica) fetchAs(ctx context.Context, key RecoveryKey, o RecoverOptions, heard answers) (*Doc, error) {
-	d, signed := r.byID(o.Doc), withSigner(ctx, key.signing())
+	d, signer := r.byID(o.Doc), key.signing()
 	switch {
 	case o.Doc == commit.ID{}, d == nil && len(o.From) == 0:
 		return nil, fmt.Errorf("%w: name a member or keeper that has it, or import an export first", ErrUnknown)
 	case len(o.From) == 0:
-		return d, d.askMembers(signed, heard)
+		return d, d.askMembers(ctx, signer, heard)
 	case !r.Online():
 		return nil, ErrOffline
 	}
 	return r.obtain(ctx, o.Doc, o.Name, func(d *Doc, isNew bool) error {
 		var failures []error
 		for _, p := range o.From {
-			err := r.withPeer(ctx, clonePeer(p), func() error { return d.fetch(signed, clonePeer(p)) })
+			err := r.withPeer(ctx, clonePeer(p), func() error { return d.fetch(ctx, signer, clonePeer(p)) })
 			if isRefusal(err) {
 				err = fmt.Errorf("%w, or the peer lacks the document: %w", ErrRecoveryKey, err)
 			}
@@ -50,7 +51,7 @@ func (r *Replica) fetchAs(ctx context.Context, key RecoveryKey, o RecoverOptions
 			}
 			failures = append(failures, err)
 		}
-		if err := d.askMembers(signed, heard); err != nil || heard.count() > 0 {
+		if err := d.askMembers(ctx, signer, heard); err != nil || heard.count() > 0 {
 			return err
 		}
 		if isNew {
@@ -71,7 +72,7 @@ func (a answers) count() (n int) {
 
 // askMembers pulls from the members and keepers that can be reached. One answer is not enough, since it may come from a
 // member who was removed or offline, and each may name further members.
-func (d *Doc) askMembers(ctx context.Context, heard answers) error {
+func (d *Doc) askMembers(ctx context.Context, signer ed25519.PrivateKey, heard answers) error {
 	r := d.replica
 	for round := 0; round < askRoundsMax && d.private && r.Online(); round++ {
 		// Only a member records the keepers' addresses.
@@ -83,7 +84,7 @@ func (d *Doc) askMembers(ctx context.Context, heard answers) error {
 		errs := make([]error, len(next))
 		var pulls sync.WaitGroup
 		for i, a := range next {
-			pulls.Go(func() { errs[i] = d.askMember(ctx, a, roster.AddrInfo(a, keepers[a])) })
+			pulls.Go(func() { errs[i] = d.askMember(ctx, signer, a, roster.AddrInfo(a, keepers[a])) })
 		}
 		pulls.Wait()
 		for i, a := range next {
@@ -96,7 +97,7 @@ func (d *Doc) askMembers(ctx context.Context, heard answers) error {
 }
 
 // askMember limits the search for a member, but not a pull that makes progress.
-func (d *Doc) askMember(ctx context.Context, device commit.Author, p peer.AddrInfo) error {
+func (d *Doc) askMember(ctx context.Context, signer ed25519.PrivateKey, device commit.Author, p peer.AddrInfo) error {
 	r := d.replica
 	if r.o.Locator != nil && !redial.Connected(r.o.Host, p.ID) {
 		search, cancel := context.WithTimeout(ctx, syncSearchTimeout)
@@ -108,7 +109,7 @@ func (d *Doc) askMember(ctx context.Context, device commit.Author, p peer.AddrIn
 	if !redial.Connected(r.o.Host, p.ID) {
 		return ErrUnreachable
 	}
-	return retry.Do(ctx, stream.IdleTimeout, isBusy, func() error { _, err := d.pull(ctx, p.ID); return err })
+	return retry.Do(ctx, stream.IdleTimeout, isBusy, func() error { _, err := d.pullAs(ctx, signer, p.ID); return err })
 }
 
 // silent returns the other members and keepers that have not answered.

@@ -2,6 +2,7 @@ package replica
 
 import (
 	"context"
+	"crypto/ed25519"
 	"errors"
 	"fmt"
 	"io"
@@ -26,15 +27,12 @@ var errApart = fmt.Errorf("the two histories have split before a compaction, and
 	"on the node with the old backup, fork the document to keep its content, forget it, and join again: %w", crdt.ErrBeforeHorizon)
 
 // pullWhole requests a member's whole history, and yields its sections until take returns false.
-func (d *Doc) pullWhole(ctx context.Context, from peer.ID, take func(wire.Section) (more bool, err error)) error {
-	st, status, err := d.request(ctx, from, wire.Request{Kind: wire.Pull})
+func (d *Doc) pullWhole(ctx context.Context, signer ed25519.PrivateKey, from peer.ID, take func(wire.Section) (more bool, err error)) error {
+	st, err := d.requestOK(ctx, signer, from, wire.Request{Kind: wire.Pull})
 	if err != nil {
 		return err
 	}
 	defer st.Release()
-	if status != wire.OK {
-		return &StatusError{from, status}
-	}
 	bundle := wire.NewBundleReader(st)
 	defer bundle.Close()
 	defer func() { d.replica.counts.bytes.Add(st.BytesRead) }()
@@ -54,10 +52,10 @@ func (d *Doc) pullWhole(ctx context.Context, from peer.ID, take func(wire.Sectio
 }
 
 // refetch absorbs a member's whole history, and returns the number of new commits.
-func (d *Doc) refetch(ctx context.Context, from peer.ID) (int, error) {
+func (d *Doc) refetch(ctx context.Context, signer ed25519.PrivateKey, from peer.ID) (int, error) {
 	b := &candidate{shelf: newShelf(d.replica.store)}
 	b.core = crdt.New(d.id, d.replica.author, b.shelf)
-	err := d.pullWhole(ctx, from, func(s wire.Section) (_ bool, err error) {
+	err := d.pullWhole(ctx, signer, from, func(s wire.Section) (_ bool, err error) {
 		if s.Base != nil {
 			b.base = s.Base
 			b.core, err = crdt.Begin(d.id, *s.Base, d.replica.author, b.shelf)

@@ -211,11 +211,11 @@ func (h handle) Vouch(ctx context.Context, members roster.List, grants []commit.
 	managers := members.Filter(func(m crdt.Device) bool { return m.Role >= commit.Manage })
 	for _, g := range grants {
 		granted := func(p peer.ID) bool {
-			st, status, err := h.request(ctx, p, wire.Request{Kind: wire.Redeem, Card: &g.Card})
+			st, err := h.requestOK(ctx, nil, p, wire.Request{Kind: wire.Redeem, Card: &g.Card})
 			if err == nil {
 				st.Release()
 			}
-			return err == nil && status == wire.OK
+			return err == nil
 		}
 		if !slices.ContainsFunc(managers.Connected(h.replica.o.Host), granted) {
 			return false

@@ -2,6 +2,7 @@ package replica
 
 import (
 	"context"
+	"crypto/ed25519"
 	"errors"
 	"fmt"
 
@@ -21,18 +22,28 @@ type StatusError struct {
 
 func (e *StatusError) Error() string { return fmt.Sprintf("peer %s answers: %s", e.Peer, e.Status) }
 
-// request sends a request about the document. It returns the status of the reply and the stream
-// with the rest of it, which the caller must release.
-func (d *Doc) request(ctx context.Context, to peer.ID, req wire.Request) (*stream.Stream, wire.Status, error) {
+// request sends a request about the document. It returns the status of the reply and the stream with the rest of it,
+// which the caller must release. For a private document a signer, unless nil, authorises it in place of the host's key.
+func (d *Doc) request(ctx context.Context, signer ed25519.PrivateKey, to peer.ID, req wire.Request) (*stream.Stream, wire.Status, error) {
 	r := d.replica
 	req.Topic, req.Proof = wire.Topic(d.id), wire.Proof(d.id, r.o.Host.ID(), to)
 	switch {
 	case d.private:
-		return d.requestPrivate(ctx, to, req)
+		return d.requestPrivate(ctx, signer, to, req)
 	case req.Kind == wire.Hello:
 		return r.exchange(ctx, to, wire.HelloProtocol, req.Append(nil))
 	}
 	return r.exchange(ctx, to, wire.Protocol, req.Append(nil))
+}
+
+// requestOK is request for which any status but OK is a *StatusError.
+func (d *Doc) requestOK(ctx context.Context, signer ed25519.PrivateKey, to peer.ID, req wire.Request) (*stream.Stream, error) {
+	st, status, err := d.request(ctx, signer, to, req)
+	if err == nil && status != wire.OK {
+		st.Release()
+		return nil, &StatusError{to, status}
+	}
+	return st, err
 }
 
 // exchange sends the bytes of a request, and returns what request does.

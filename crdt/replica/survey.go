@@ -2,6 +2,7 @@ package replica
 
 import (
 	"context"
+	"crypto/ed25519"
 	"errors"
 	"fmt"
 	"slices"
@@ -48,7 +49,7 @@ func (d *Doc) set(ctx context.Context) (*reconcile.Set, error) {
 
 // survey asks a peer about what is here, and returns landmarks that leave out nothing the peer
 // has. If there is no end of differences it returns none.
-func (d *Doc) survey(ctx context.Context, from peer.ID) ([]commit.ID, error) {
+func (d *Doc) survey(ctx context.Context, signer ed25519.PrivateKey, from peer.ID) ([]commit.ID, error) {
 	own, err := d.set(ctx)
 	if err != nil {
 		return nil, err
@@ -58,7 +59,7 @@ func (d *Doc) survey(ctx context.Context, from peer.ID) ([]commit.ID, error) {
 	for questions := survey.Questions(); len(questions) > 0; questions = survey.Questions() {
 		var answers []reconcile.Answer
 		err := retry.Do(ctx, retry.PauseMax, isBusy, func() (err error) { // briefly: the pull holds a slot
-			answers, err = d.question(ctx, from, questions)
+			answers, err = d.question(ctx, signer, from, questions)
 			return err
 		})
 		if err == nil {
@@ -80,15 +81,12 @@ func (d *Doc) survey(ctx context.Context, from peer.ID) ([]commit.ID, error) {
 }
 
 // question asks about some ranges.
-func (d *Doc) question(ctx context.Context, from peer.ID, ranges []reconcile.Range) ([]reconcile.Answer, error) {
-	st, status, err := d.request(ctx, from, wire.Request{Kind: wire.Survey, Ranges: ranges})
+func (d *Doc) question(ctx context.Context, signer ed25519.PrivateKey, from peer.ID, ranges []reconcile.Range) ([]reconcile.Answer, error) {
+	st, err := d.requestOK(ctx, signer, from, wire.Request{Kind: wire.Survey, Ranges: ranges})
 	if err != nil {
 		return nil, err
 	}
 	defer st.Release()
-	if status != wire.OK {
-		return nil, &StatusError{from, status}
-	}
 	data, err := st.Rest(wire.AnswersSizeMax)
 	if err != nil {
 		return nil, fmt.Errorf("read reconciliation answers: %w", err)

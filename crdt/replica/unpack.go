@@ -2,6 +2,7 @@ package replica
 
 import (
 	"context"
+	"crypto/ed25519"
 	"errors"
 	"fmt"
 	"io"
@@ -15,10 +16,10 @@ import (
 )
 
 // unpack applies a peer's bundle section by section, and returns the number of commits applied.
-func (d *Doc) unpack(ctx context.Context, from peer.ID, r io.Reader) (applied int, err error) {
+func (d *Doc) unpack(ctx context.Context, signer ed25519.PrivateKey, from peer.ID, r io.Reader) (applied int, err error) {
 	bundle := wire.NewBundleReader(r)
 	defer bundle.Close()
-	u := unpacker{doc: d, from: from}
+	u := unpacker{doc: d, signer: signer, from: from}
 	for {
 		section, err := bundle.Next()
 		if err != nil {
@@ -34,6 +35,7 @@ func (d *Doc) unpack(ctx context.Context, from peer.ID, r io.Reader) (applied in
 // An unpacker applies the sections of one bundle.
 type unpacker struct {
 	doc      *Doc
+	signer   ed25519.PrivateKey // see Doc.request
 	from     peer.ID
 	unproven *candidate // a base that takes the next sections until they prove it, or nil
 	applied  int        // commits
@@ -119,7 +121,7 @@ func (u *unpacker) end(ctx context.Context, err error) error {
 		u.doc.replica.log.Warn("merge document", "doc", u.doc.id, "peer", u.from, "err", u.refused)
 		return nil
 	case errors.Is(err, io.EOF) && u.stranded && !u.whole:
-		n, err := u.doc.refetch(ctx, u.from)
+		n, err := u.doc.refetch(ctx, u.signer, u.from)
 		u.applied += n
 		return err
 	case errors.Is(err, io.EOF) && u.unproven != nil:
