@@ -227,7 +227,7 @@ func TestKeeperTakesACompactedDocumentAndCompactsByItself(t *testing.T) {
 			l.t.Fatal(err)
 		}
 		fillPrivate(l.t, a)
-		l.expect("DeliveredToKeeper", a.DeliveredToKeeper(l.ctx), nil)
+		l.expect("WaitKept", a.WaitKept(l.ctx), nil)
 		k := kim.open(a.ID().String())
 		l.compactAll(a)
 		edit(l.t, a, set("early", 1))

@@ -16,14 +16,14 @@ import (
 	"github.com/p2pnode/p2pnode/crdt/wire"
 )
 
-// Delivered waits until another member or a keeper of a private document has the commits on disk, by default the current
+// WaitDelivered waits until another member or a keeper of a private document has the commits on disk, by default the current
 // heads. It retries until ctx ends, also while the replica is offline, and returns nil at once if the document has no
 // other member. The zero ID, which Update returns for no edits, is ignored.
 //
 // It fails at once with [crdt.ErrMissing] for a commit that is not here, [crdt.ErrRole] after a removal, [crdt.ErrVersion]
 // for a document that is not private, and [ErrOffline] without a host. [Doc.Sync] tries once and also pulls;
-// [Doc.DeliveredToKeeper] waits for a keeper and the attachments.
-func (d *Doc) Delivered(ctx context.Context, heads ...commit.ID) error {
+// [Doc.WaitKept] waits for a keeper and the attachments.
+func (d *Doc) WaitDelivered(ctx context.Context, heads ...commit.ID) error {
 	heads = slices.DeleteFunc(slices.Clone(heads), func(id commit.ID) bool { return id == commit.ID{} })
 	err := d.whileOpen(ctx, func(ctx context.Context) (err error) {
 		if !d.private {
@@ -104,14 +104,14 @@ func (d *Doc) pushAll(ctx context.Context, to peer.ID, heads []commit.ID) error 
 	return nil
 }
 
-// DeliveredToKeeper waits until a keeper has on disk the commits, by default the current heads, and every attachment of the
+// WaitKept waits until a keeper has on disk the commits, by default the current heads, and every attachment of the
 // document that this node holds. This node may then go offline, or be lost, without losing them. By default it also
 // waits until linked devices can learn of the document from that keeper.
 //
 // It dials the keepers, and retries until ctx ends. It fails at once with [ErrNoKeeper] if the document has none, and
 // with [ErrQuota], [ErrNotServed] or [ErrKeeperFailed] when every keeper has refused. The zero ID, which Update returns
 // for no edits, is ignored.
-func (d *Doc) DeliveredToKeeper(ctx context.Context, heads ...commit.ID) error {
+func (d *Doc) WaitKept(ctx context.Context, heads ...commit.ID) error {
 	heads = slices.DeleteFunc(slices.Clone(heads), func(id commit.ID) bool { return id == commit.ID{} })
 	err := d.whileOpen(ctx, func(ctx context.Context) error {
 		keepers, err := d.replica.keepers.Others(ctx, handle{d})
@@ -135,13 +135,6 @@ func (d *Doc) DeliveredToKeeper(ctx context.Context, heads ...commit.ID) error {
 	return nil
 }
 
-// Synced is the former name of DeliveredToKeeper.
-//
-// Deprecated: Use [Doc.DeliveredToKeeper].
-func (d *Doc) Synced(ctx context.Context, heads ...commit.ID) error {
-	return d.DeliveredToKeeper(ctx, heads...)
-}
-
 // headsToKeep checks the commits that the caller has named, or else returns the current heads.
 func (d *Doc) headsToKeep(ctx context.Context, named []commit.ID) ([]commit.ID, error) {
 	has, err := d.Has(ctx, named...)
@@ -154,4 +147,25 @@ func (d *Doc) headsToKeep(ctx context.Context, named []commit.ID) ([]commit.ID, 
 		return d.Heads(ctx)
 	}
 	return named, nil
+}
+
+// Synced is the former name of WaitKept.
+//
+// Deprecated: Use [Doc.WaitKept].
+func (d *Doc) Synced(ctx context.Context, heads ...commit.ID) error {
+	return d.WaitKept(ctx, heads...)
+}
+
+// DeliveredToKeeper is the former name of WaitKept.
+//
+// Deprecated: Use [Doc.WaitKept].
+func (d *Doc) DeliveredToKeeper(ctx context.Context, heads ...commit.ID) error {
+	return d.WaitKept(ctx, heads...)
+}
+
+// Delivered is the former name of WaitDelivered.
+//
+// Deprecated: Use [Doc.WaitDelivered].
+func (d *Doc) Delivered(ctx context.Context, heads ...commit.ID) error {
+	return d.WaitDelivered(ctx, heads...)
 }

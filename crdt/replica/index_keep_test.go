@@ -33,7 +33,7 @@ func TestDocumentsFollowThroughAKeeper(t *testing.T) {
 		for _, d := range []*replica.Doc{second, third} {
 			l.expect("AddKeeper", d.AddKeeper(l.ctx, keeper.address()), nil)
 			fillPrivate(l.t, d)
-			l.expect("DeliveredToKeeper", d.DeliveredToKeeper(l.ctx), nil)
+			l.expect("WaitKept", d.WaitKept(l.ctx), nil)
 		}
 		laptop.stop() // before the follower's next pass
 		laptop.quit()
@@ -44,7 +44,7 @@ func TestDocumentsFollowThroughAKeeper(t *testing.T) {
 		back := phone.found()
 		l.expect("AddKeeper", back.AddKeeper(l.ctx, keeper.address()), nil)
 		edit(l.t, back, set("by", "MARKER"))
-		l.expect("DeliveredToKeeper", back.DeliveredToKeeper(l.ctx), nil)
+		l.expect("WaitKept", back.WaitKept(l.ctx), nil)
 		phone.quit()
 		laptop = l.comeBack(1, laptop, keeper)
 		shows(l.t, laptop.has(back), "map[by:MARKER]")
@@ -105,7 +105,7 @@ func TestSyncedDoesNotNeedTheIndexKept(t *testing.T) {
 		link(l, laptop, phone)
 		d := phone.found()
 		l.expect("AddKeeper", d.AddKeeper(l.ctx, keeper.address()), nil)
-		l.expect("DeliveredToKeeper", d.DeliveredToKeeper(l.ctx), nil)
+		l.expect("WaitKept", d.WaitKept(l.ctx), nil)
 		keeper.expectKept(1)
 	})
 }
@@ -124,7 +124,7 @@ func TestLinkedDeviceRefusesAKeepersOlderBase(t *testing.T) {
 		fillPrivate(l.t, d)
 		l.compactAll(d)
 		l.expect("AddKeeper", d.AddKeeper(l.ctx, stale.address()), nil)
-		l.expect("DeliveredToKeeper", d.DeliveredToKeeper(l.ctx), nil)
+		l.expect("WaitKept", d.WaitKept(l.ctx), nil)
 		stale.quit()
 		amendWith(l.t, d, admitting(3, commit.Read))
 		settle()

@@ -142,7 +142,7 @@ func (d *Doc) Keepers(ctx context.Context) ([]peer.AddrInfo, error) {
 //
 // AddKeeper fetches the peer's card, and grants nothing if the peer is unreachable or refuses the document with
 // [ErrNoKeeper], [ErrNotServed] or [ErrQuota]. It returns once the keeper has the commits on disk. Attachments follow:
-// see [Doc.DeliveredToKeeper].
+// see [Doc.WaitKept].
 func (d *Doc) AddKeeper(ctx context.Context, keeper peer.AddrInfo) error {
 	return addingKeeper(keeper, d.whileOpen(ctx, func(ctx context.Context) error {
 		return d.replica.keepers.Add(ctx, handle{d}, keeper)
@@ -150,7 +150,7 @@ func (d *Doc) AddKeeper(ctx context.Context, keeper peer.AddrInfo) error {
 }
 
 // AddKeeperCard is AddKeeper for a keeper whose card is known. It needs no connection: the keeper is offered the
-// document as soon as it is reachable, and only [Doc.DeliveredToKeeper] reports a refusal.
+// document as soon as it is reachable, and only [Doc.WaitKept] reports a refusal.
 func (d *Doc) AddKeeperCard(ctx context.Context, card commit.Card, keeper peer.AddrInfo) error {
 	if err := d.replica.alive(); err != nil {
 		return addingKeeper(keeper, err)
@@ -159,7 +159,7 @@ func (d *Doc) AddKeeperCard(ctx context.Context, card commit.Card, keeper peer.A
 }
 
 // AddKeeperLater has [Doc.AddKeeper] called in the background until it succeeds, also after a restart. It needs no
-// connection. [Doc.DeliveredToKeeper] waits for that, and reports a refusal.
+// connection. [Doc.WaitKept] waits for that, and reports a refusal.
 func (d *Doc) AddKeeperLater(ctx context.Context, keeper peer.AddrInfo) error {
 	if err := d.replica.alive(); err != nil {
 		return addingKeeper(keeper, err)

@@ -69,12 +69,12 @@ func TestSyncedWaitsForTheAttachmentsOfThisNode(t *testing.T) {
 		for n := range byte(20) { // more lost ones than the keeper has slots
 			edit(l.t, a, set("lost", own.blob(100+n, false)))
 		}
-		l.expect("DeliveredToKeeper with attachments that this node lacks", a.DeliveredToKeeper(l.ctx), nil)
+		l.expect("WaitKept with attachments that this node lacks", a.WaitKept(l.ctx), nil)
 
 		first := own.blob(1, true)
 		brief, cancel := context.WithTimeout(l.ctx, time.Minute)
 		defer cancel()
-		l.expect("DeliveredToKeeper before the transfer", a.DeliveredToKeeper(brief, edit(l.t, a, set("first", first))), context.DeadlineExceeded)
+		l.expect("WaitKept before the transfer", a.WaitKept(brief, edit(l.t, a, set("first", first))), context.DeadlineExceeded)
 		kept.change(func() { kept.source = own })
 		time.Sleep(3 * time.Minute) // of virtual time
 		if !kept.Holds(l.ctx, first.Root) {
@@ -82,9 +82,9 @@ func TestSyncedWaitsForTheAttachmentsOfThisNode(t *testing.T) {
 		}
 
 		kept.change(func() { kept.broken = true })
-		l.expect("DeliveredToKeeper with a full disk", a.DeliveredToKeeper(l.ctx, edit(l.t, a, set("second", own.blob(2, true)))), replica.ErrKeeperFailed)
+		l.expect("WaitKept with a full disk", a.WaitKept(l.ctx, edit(l.t, a, set("second", own.blob(2, true)))), replica.ErrKeeperFailed)
 		kept.change(func() { kept.broken = false })
-		l.expect("DeliveredToKeeper after the repair", a.DeliveredToKeeper(l.ctx), nil)
+		l.expect("WaitKept after the repair", a.WaitKept(l.ctx), nil)
 		if k := keeper.expectKept(1)[0]; k.Incomplete != 20 || k.AttachmentsSize < 2000 || k.AttachmentsSize >= 3000 {
 			l.t.Errorf("kept: %+v", k)
 		}
@@ -99,10 +99,10 @@ func TestCompactionFreesAKeepersQuota(t *testing.T) {
 		keeper := l.keeperFor(nil, options, ann)
 		a := ann.found()
 		l.expect("AddKeeper", a.AddKeeper(l.ctx, keeper.address()), nil)
-		l.expect("DeliveredToKeeper", a.DeliveredToKeeper(l.ctx, edit(l.t, a, set("file", own.blob(1, true)))), nil)
+		l.expect("WaitKept", a.WaitKept(l.ctx, edit(l.t, a, set("file", own.blob(1, true)))), nil)
 		edit(l.t, a, set("file", "replaced"))
 		fillPrivate(l.t, a)
-		l.expect("DeliveredToKeeper", a.DeliveredToKeeper(l.ctx), nil)
+		l.expect("WaitKept", a.WaitKept(l.ctx), nil)
 		before := keeper.expectKept(1)[0]
 		l.compactAll(a)
 		l.compactAll(keeper.open(a.ID().String()))
@@ -114,6 +114,6 @@ func TestCompactionFreesAKeepersQuota(t *testing.T) {
 		keeper.quit()
 		keeper = l.keeperFor(nil, options, ann) // a new keeper begins with the base
 		l.expect("AddKeeper", a.AddKeeper(l.ctx, keeper.address()), nil)
-		l.expect("DeliveredToKeeper", a.DeliveredToKeeper(l.ctx, edit(l.t, a, set("later", 1))), nil)
+		l.expect("WaitKept", a.WaitKept(l.ctx, edit(l.t, a, set("later", 1))), nil)
 	})
 }

@@ -76,36 +76,36 @@ func TestInvitationAndRemovalTravelThroughAKeeper(t *testing.T) {
 		ann, bob, cat := l.person(1, replica.Options{}), l.person(2, replica.Options{}), l.person(3, replica.Options{})
 		keeper := l.keeperFor(nil, replica.KeepOptions{}, ann)
 		a := ann.found()
-		l.expect("DeliveredToKeeper without a keeper", a.DeliveredToKeeper(l.ctx), replica.ErrNoKeeper)
+		l.expect("WaitKept without a keeper", a.WaitKept(l.ctx), replica.ErrNoKeeper)
 		l.expect("AddKeeper", a.AddKeeper(l.ctx, keeper.address()), nil)
 		edit(l.t, a, set("plan", "MARKER"))
 		forBob, err := a.InviteCard(l.ctx, bob.Card(), commit.Write)
 		l.expect("invite", err, nil)
 		forCat, err := a.InviteCard(l.ctx, cat.Card(), commit.Write)
 		l.expect("invite", err, nil)
-		l.expect("DeliveredToKeeper", a.DeliveredToKeeper(l.ctx), nil)
+		l.expect("WaitKept", a.WaitKept(l.ctx), nil)
 		annStore := ann.quit()
 
 		b, err := bob.Join(l.ctx, forBob, "")
 		l.expect("join", err, nil)
 		c, err := cat.Join(l.ctx, forCat, "")
 		l.expect("join", err, nil)
-		l.expect("DeliveredToKeeper", b.DeliveredToKeeper(l.ctx, edit(l.t, b, set("bob", "MARKER"))), nil)
+		l.expect("WaitKept", b.WaitKept(l.ctx, edit(l.t, b, set("bob", "MARKER"))), nil)
 		within(l.t, time.Minute, b, c)
 		bobStore, catStore := bob.quit(), cat.quit()
 
 		ann = l.person(1, replica.Options{Store: annStore})
 		a = ann.open(a.ID().String())
-		l.expect("DeliveredToKeeper", a.DeliveredToKeeper(l.ctx), nil)
+		l.expect("WaitKept", a.WaitKept(l.ctx), nil)
 		_, err = a.Remove(l.ctx, authorOf(2), replica.RemoveOptions{})
 		l.expect("remove", err, nil)
-		l.expect("DeliveredToKeeper", a.DeliveredToKeeper(l.ctx, edit(l.t, a, set("later", "MARKER"))), nil)
+		l.expect("WaitKept", a.WaitKept(l.ctx, edit(l.t, a, set("later", "MARKER"))), nil)
 		last := heads(l.t, a)
 		ann.quit()
 
 		b, c = l.person(2, replica.Options{Store: bobStore}).open(a.ID().String()), l.person(3, replica.Options{Store: catStore}).open(a.ID().String())
-		l.expect("DeliveredToKeeper of the removed member", b.DeliveredToKeeper(l.ctx, edit(l.t, b, set("void", 1))), replica.ErrNotServed)
-		l.expect("DeliveredToKeeper", c.DeliveredToKeeper(l.ctx), nil)
+		l.expect("WaitKept of the removed member", b.WaitKept(l.ctx, edit(l.t, b, set("void", 1))), replica.ErrNotServed)
+		l.expect("WaitKept", c.WaitKept(l.ctx), nil)
 		l.expect("wait", c.Wait(l.ctx, last...), nil)
 		if got := view(l.t, c); len(got) != 3 || got["later"] != "MARKER" || view(l.t, b)["later"] != nil {
 			l.t.Errorf("the member sees %v, the removed one %v", got, view(l.t, b))
@@ -132,14 +132,14 @@ func TestKeeperServesOnlyProvenOwners(t *testing.T) {
 		}
 		l.expect("AddKeeperCard", e.AddKeeperCard(l.ctx, ann.Card(), keeper.address()), commit.ErrMalformed)
 		l.expect("AddKeeperCard", e.AddKeeperCard(l.ctx, keeper.Card(), keeper.address()), nil)
-		l.expect("DeliveredToKeeper", e.DeliveredToKeeper(l.ctx), replica.ErrNotServed)
+		l.expect("WaitKept", e.WaitKept(l.ctx), replica.ErrNotServed)
 		if n, s := len(storedEntries(l.t, keeper.store)), keeper.KeeperStats(); n != before || s.RefusedPeer < 2 {
 			l.t.Errorf("the keeper has stored %d entries for a stranger; %+v", n-before, s)
 		}
 		l.expect("AddKeeper of a plain node", ann.found().AddKeeper(l.ctx, eve.address()), replica.ErrNoKeeper)
 		l.expect("AddKeeper to version 1", ann.create("old").AddKeeper(l.ctx, keeper.address()), crdt.ErrVersion)
 
-		l.expect("DeliveredToKeeper of the served owner", ann.copyOf(e).DeliveredToKeeper(l.ctx), nil)
+		l.expect("WaitKept of the served owner", ann.copyOf(e).WaitKept(l.ctx), nil)
 		if list := keeper.expectKept(1); list[0].Owner != ann.host.ID() {
 			l.t.Errorf("kept for %s", list[0].Owner)
 		}
@@ -155,7 +155,7 @@ func TestKeeperRefusesCommitsOverTheQuota(t *testing.T) {
 		keeper := l.keeperFor(nil, limits, ann, bob)
 		a, b := ann.found(), bob.found()
 		fill := func(d *replica.Doc) error {
-			return d.DeliveredToKeeper(l.ctx, edit(l.t, d, set("bytes", strings.Repeat("x", 80e3))))
+			return d.WaitKept(l.ctx, edit(l.t, d, set("bytes", strings.Repeat("x", 80e3))))
 		}
 		l.expect("AddKeeper", errors.Join(a.AddKeeper(l.ctx, keeper.address()), b.AddKeeper(l.ctx, keeper.address()), fill(a)), nil)
 		size := keeper.KeeperStats().Size
@@ -179,7 +179,7 @@ func TestKeeperRefusesCommitsOverTheQuota(t *testing.T) {
 		_, err := a.Remove(l.ctx, authorOf(keeperKey), replica.RemoveOptions{}) // it passes the full quota
 		l.expect("remove", err, nil)
 		keeper.expectKept(1)
-		l.expect("DeliveredToKeeper", b.DeliveredToKeeper(l.ctx), nil)
+		l.expect("WaitKept", b.WaitKept(l.ctx), nil)
 	})
 }
 
@@ -193,7 +193,7 @@ func TestAbsentKeeperHearsOfItsGrantAndRemoval(t *testing.T) {
 		l.expect("AddKeeperCard", a.AddKeeperCard(l.ctx, card, address), nil)
 		brief, cancel := context.WithTimeout(l.ctx, time.Minute)
 		defer cancel()
-		l.expect("DeliveredToKeeper", a.DeliveredToKeeper(brief), context.DeadlineExceeded)
+		l.expect("WaitKept", a.WaitKept(brief), context.DeadlineExceeded)
 		meet := func() {
 			ann = l.person(1, replica.Options{Store: ann.quit()})
 			keeper = l.keeperFor(store, replica.KeepOptions{}, ann)
@@ -232,7 +232,7 @@ func TestDroppedDocumentReturnsOnlyByAddKeeper(t *testing.T) {
 		keeper = l.keeperFor(keeper.quit(), replica.KeepOptions{}, ann)
 		l.connect(ann, keeper)
 		time.Sleep(10 * time.Minute) // of virtual time
-		l.expect("DeliveredToKeeper", a.DeliveredToKeeper(l.ctx), replica.ErrNotServed)
+		l.expect("WaitKept", a.WaitKept(l.ctx), replica.ErrNotServed)
 		keeper.expectKept(0)
 		l.expect("AddKeeper", a.AddKeeper(l.ctx, keeper.address()), nil)
 		keeper.expectKept(1)
@@ -273,16 +273,16 @@ func TestDocumentStaysKeptAfterRecovery(t *testing.T) {
 		lost.quit()
 		d, _, err := fresh.Recover(l.ctx, key, replica.RecoverOptions{Doc: a.ID(), From: []peer.AddrInfo{keeper.address()}})
 		l.expect("recover", err, nil)
-		l.expect("DeliveredToKeeper", d.DeliveredToKeeper(l.ctx, edit(l.t, d, set("plan", "new"))), nil)
+		l.expect("WaitKept", d.WaitKept(l.ctx, edit(l.t, d, set("plan", "new"))), nil)
 
 		// The operator strikes the lost device off the list, and later adds the new one.
 		keeper = l.keeperFor(keeper.quit(), replica.KeepOptions{})
 		l.connect(fresh, keeper)
-		l.expect("DeliveredToKeeper", d.DeliveredToKeeper(l.ctx, edit(l.t, d, set("plan", "newer"))), replica.ErrNotServed)
+		l.expect("WaitKept", d.WaitKept(l.ctx, edit(l.t, d, set("plan", "newer"))), replica.ErrNotServed)
 		l.expect("listing", keeper.expectKept(1)[0].Refusal, replica.ErrNotServed)
 		keeper = l.keeperFor(keeper.quit(), replica.KeepOptions{}, fresh)
 		l.connect(fresh, keeper)
-		l.expect("DeliveredToKeeper", d.DeliveredToKeeper(l.ctx), nil)
+		l.expect("WaitKept", d.WaitKept(l.ctx), nil)
 		if list := keeper.expectKept(1); list[0].Owner != fresh.host.ID() || list[0].Refusal != nil {
 			l.t.Errorf("kept: %+v", list)
 		}
@@ -296,7 +296,7 @@ func TestKeeperIsAddedLaterAcrossARestart(t *testing.T) {
 		a, b := ann.found(), bob.found()
 		keeper.SetOnline(false)
 		l.expect("AddKeeperLater", errors.Join(a.AddKeeperLater(l.ctx, keeper.address()), b.AddKeeperLater(l.ctx, keeper.address())), nil)
-		for _, wait := range []func(context.Context, ...commit.ID) error{a.Delivered, a.DeliveredToKeeper} {
+		for _, wait := range []func(context.Context, ...commit.ID) error{a.WaitDelivered, a.WaitKept} {
 			brief, cancel := context.WithTimeout(l.ctx, time.Minute)
 			l.expect("a wait without the keeper", wait(brief), context.DeadlineExceeded)
 			cancel()
@@ -304,6 +304,6 @@ func TestKeeperIsAddedLaterAcrossARestart(t *testing.T) {
 		l.person(1, replica.Options{Store: ann.quit()})
 		keeper.SetOnline(true)
 		keeper.expectKept(1)
-		l.expect("an owner who is not served", b.DeliveredToKeeper(l.ctx), replica.ErrNotServed)
+		l.expect("an owner who is not served", b.WaitKept(l.ctx), replica.ErrNotServed)
 	})
 }

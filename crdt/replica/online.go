@@ -3,7 +3,7 @@ package replica
 // SetOnline stops or resumes the sync of all documents. A replica begins online, and the setting is not stored.
 //
 // While it is offline no commit, attachment, presence or request is sent or accepted, and transfers are aborted. Edits
-// work locally. Calls that need the network, such as Join and Sync, fail at once with [ErrOffline]; [Doc.Delivered] waits.
+// work locally. Calls that need the network, such as Join and Sync, fail at once with [ErrOffline]; [Doc.WaitDelivered] waits.
 // The host keeps its connections and other protocols, so the documents sync within about a second of going online.
 func (r *Replica) SetOnline(online bool) {
 	if r.alive() != nil || !r.online.Set(online) {

@@ -64,7 +64,7 @@ func TestOfflineCallsFailAtOnce(t *testing.T) {
 		}
 		began := time.Now()
 		l.expect("Sync", a.Sync(l.ctx), replica.ErrOffline)
-		l.expect("DeliveredToKeeper", a.DeliveredToKeeper(l.ctx), replica.ErrOffline)
+		l.expect("WaitKept", a.WaitKept(l.ctx), replica.ErrOffline)
 		l.expect("AddKeeper", ann.found().AddKeeper(l.ctx, keeper.address()), replica.ErrOffline)
 		l.expect("Join", failure(ann.Join(l.ctx, ticket, "")), replica.ErrOffline)
 		l.expect("ListRecoverable", failure(ann.ListRecoverable(l.ctx, replica.NewRecoveryKey(), bob.address())), replica.ErrOffline)
@@ -85,10 +85,10 @@ func TestOfflineKeeperIsAwaitedAndNotTakenForARefusal(t *testing.T) {
 		keeper.SetOnline(false)
 		edit(l.t, a, set("k", 1))
 		time.AfterFunc(time.Minute, func() { keeper.SetOnline(true) })
-		l.expect("Delivered", a.Delivered(l.ctx), nil)
+		l.expect("WaitDelivered", a.WaitDelivered(l.ctx), nil)
 		keeper.SetOnline(false)
 		time.AfterFunc(time.Minute, func() { keeper.SetOnline(true) })
-		l.expect("DeliveredToKeeper", a.DeliveredToKeeper(l.ctx), nil)
+		l.expect("WaitKept", a.WaitKept(l.ctx), nil)
 	})
 }
 
@@ -115,18 +115,18 @@ func TestOfflineMembersDoNotSplitTheGroup(t *testing.T) {
 func TestDeliveredWaitsForAMember(t *testing.T) {
 	inLab(t, func(l *lab) {
 		ann, bob := l.dialling(1, nil), l.person(2, replica.Options{})
-		l.expect("without members", ann.found().Delivered(l.ctx), nil)
-		l.expect("version 1", ann.create("").Delivered(l.ctx), crdt.ErrVersion)
+		l.expect("without members", ann.found().WaitDelivered(l.ctx), nil)
+		l.expect("version 1", ann.create("").WaitDelivered(l.ctx), crdt.ErrVersion)
 		a := ann.found(grantTo(2, commit.Write))
 		b := bob.copyOf(a)
-		l.expect("an unknown commit", a.Delivered(l.ctx, commit.ID{1}), crdt.ErrMissing)
+		l.expect("an unknown commit", a.WaitDelivered(l.ctx, commit.ID{1}), crdt.ErrMissing)
 		id := edit(l.t, a, set("k", make([]byte, 100_000)))
 		short, cancel := context.WithTimeout(l.ctx, time.Minute)
 		defer cancel()
-		refuses(l.t, "alone", a.Delivered(short, id), context.DeadlineExceeded, replica.ErrUnreachable)
+		refuses(l.t, "alone", a.WaitDelivered(short, id), context.DeadlineExceeded, replica.ErrUnreachable)
 
 		result := make(chan error, 1)
-		go func() { result <- a.Delivered(l.ctx, id, commit.ID{}) }()
+		go func() { result <- a.WaitDelivered(l.ctx, id, commit.ID{}) }()
 		time.Sleep(time.Minute) // of virtual time
 		ann.SetOnline(false)
 		l.connect(bob, ann)
@@ -136,7 +136,7 @@ func TestDeliveredWaitsForAMember(t *testing.T) {
 		}
 		began := time.Now()
 		ann.SetOnline(true)
-		l.expect("Delivered", <-result, nil)
+		l.expect("WaitDelivered", <-result, nil)
 		crashed := l.person(2, replica.Options{Store: l.imageOf(bob.store)}).open(b.ID().String())
 		if took := time.Since(began); took > time.Second || !done(crashed.Has(l.ctx, id)) {
 			l.t.Errorf("it took %v, or the commit is not on disk", took)
@@ -144,9 +144,9 @@ func TestDeliveredWaitsForAMember(t *testing.T) {
 
 		amendWith(l.t, a, removing(2))
 		edit(l.t, b, set("k", "too late"))
-		l.expect("removed", b.Delivered(l.ctx), crdt.ErrRole)
+		l.expect("removed", b.WaitDelivered(l.ctx), crdt.ErrRole)
 
-		l.expect("after the last member has left", a.Delivered(l.ctx), nil)
+		l.expect("after the last member has left", a.WaitDelivered(l.ctx), nil)
 	})
 }
 
