@@ -10,14 +10,13 @@ import (
 	"github.com/p2pnode/p2pnode/crdt"
 	"github.com/p2pnode/p2pnode/crdt/commit"
 	"github.com/p2pnode/p2pnode/crdt/wire"
+	"github.com/p2pnode/p2pnode/internal/base/backoff"
 	"github.com/p2pnode/p2pnode/internal/base/notify"
 )
 
 // announcing says what is new, once for all that is new at a time. What is new when ctx ends is
 // said too, and whoever hears of it has a while to ask.
 func (d *Doc) announcing(ctx context.Context, topic Topic) {
-	pause := time.NewTimer(0)
-	defer pause.Stop()
 	var last time.Time
 	for {
 		select {
@@ -32,12 +31,9 @@ func (d *Doc) announcing(ctx context.Context, topic Topic) {
 			notify.Send(d.news) // it may have been interrupted, so farewell repeats it
 		}
 		last = time.Now()
-		pause.Reset(announceInterval)
-		select {
-		case <-ctx.Done():
+		if !backoff.SleepUnless(ctx.Done(), announceInterval) {
 			d.farewell(ctx, topic, last)
 			return
-		case <-pause.C:
 		}
 	}
 }
@@ -69,12 +65,7 @@ func (d *Doc) farewell(ctx context.Context, topic Topic, last time.Time) {
 		last = time.Now()
 	default:
 	}
-	rest := time.NewTimer(time.Until(last.Add(lingerTime)))
-	defer rest.Stop()
-	select {
-	case <-rest.C:
-	case <-ctx.Done():
-	}
+	backoff.Sleep(ctx, time.Until(last.Add(lingerTime)))
 }
 
 // announcement returns the heads that are on disk, or some if they are too many, sealed.

@@ -64,9 +64,7 @@ func (r *Replica) Lookup(id commit.ID) (*Doc, error) {
 	if err := r.alive(); err != nil {
 		return nil, err
 	}
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	if d := r.docs[id]; d != nil {
+	if d := r.byID(id); d != nil {
 		return d, nil
 	}
 	return nil, fmt.Errorf("open document %s: %w", id, ErrUnknown)

@@ -77,11 +77,7 @@ var errSweeping = errors.New("the change took effect, and the old data is still 
 
 func (d *Doc) compact(ctx context.Context) (c Compaction, err error) {
 	var forgotten int
-	err = d.enter(ctx)
-	if err == nil {
-		_, err = d.step(ctx, func(c *change) (err error) { forgotten, err = c.compact(); return err })
-		d.turn.Unlock()
-	}
+	err = d.write(ctx, func(c *change) (err error) { forgotten, err = c.compact(); return err })
 	if err == nil {
 		err = d.use(context.WithoutCancel(ctx), func(s *state) (err error) {
 			c = Compaction{Forgotten: forgotten}

@@ -30,11 +30,9 @@ type horizonWatch struct {
 	asked  time.Time     // when a keeper last asked for a base
 }
 
-func (r *Replica) horizonWait() time.Duration { return cmp.Or(r.o.HorizonWait, horizonWaitDefault) }
-
 // isDue reports whether the wait for a horizon has ended.
 func (r *Replica) isDue(h store.Horizon) bool {
-	return h.At != (commit.ID{}) && time.Since(h.Seen) >= r.horizonWait()
+	return h.At != (commit.ID{}) && time.Since(h.Seen) >= r.o.HorizonWait
 }
 
 // CompactNow is Compact without the wait of a private document. A commit from an old backup, or a recovery with a cut
@@ -63,7 +61,7 @@ func (d *Doc) compactPrivate(ctx context.Context, now bool) (c Compaction, err e
 		}
 	}
 	if next.At != (commit.ID{}) {
-		c.Due = next.Seen.Add(d.replica.horizonWait())
+		c.Due = next.Seen.Add(d.replica.o.HorizonWait)
 	}
 	return c, d.use(context.WithoutCancel(ctx), func(s *state) (err error) {
 		if origin, err := s.core.Origin(); err == nil {
@@ -157,12 +155,8 @@ func hasHistory(core *crdt.Doc, at commit.ID) bool {
 
 // dropHistory compacts at a base, and returns the number of commits dropped.
 func (d *Doc) dropHistory(ctx context.Context, baseOf func(*crdt.Doc) (crdt.Base, error)) (forgotten int, err error) {
-	if err := d.enter(ctx); err != nil {
-		return 0, err
-	}
-	defer d.turn.Unlock()
 	var refused error
-	_, err = d.step(ctx, func(c *change) error {
+	err = d.write(ctx, func(c *change) error {
 		core := c.state.core
 		var base crdt.Base
 		if base, refused = baseOf(core); refused != nil {

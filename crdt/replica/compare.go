@@ -3,6 +3,7 @@ package replica
 import (
 	"context"
 	"errors"
+	"maps"
 	"time"
 
 	"github.com/libp2p/go-libp2p/core/network"
@@ -182,9 +183,7 @@ func (r *Replica) resolve(p *partner, all mesh.Difference, differences map[commi
 	if len(lasting) == len(differences) {
 		p.settled = all
 	}
-	for id, f := range p.fruitless { // the errands may have begun
-		lasting[id] = f
-	}
+	maps.Copy(lasting, p.fruitless) // the errands may have begun
 	p.fruitless = lasting
 }
 

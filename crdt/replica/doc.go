@@ -18,6 +18,7 @@ import (
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/callback"
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/lock"
 	"github.com/p2pnode/p2pnode/crdt/wire"
+	"github.com/p2pnode/p2pnode/internal/base/notify"
 )
 
 // Doc is a stored document. It is safe for concurrent use.
@@ -97,12 +98,7 @@ func (g *group) sealed(id commit.ID) {
 // end tells who waits for the edits what has become of them, if nobody has before. g may be nil. The
 // document's mu is held.
 func (g *group) end(err error) {
-	if g == nil {
-		return
-	}
-	select {
-	case <-g.done:
-	default:
+	if g != nil && !notify.Closed(g.done) {
 		g.err = err
 		close(g.done)
 	}
@@ -331,6 +327,11 @@ func (s *shelf) written(blocks []block.Block) {
 func (s *shelf) has(id commit.ID) bool {
 	_, fresh := s.fresh[id]
 	return !fresh
+}
+
+// stores reports whether all the commits are applied and on disk.
+func (s *state) stores(ids []commit.ID) bool {
+	return !slices.ContainsFunc(ids, func(id commit.ID) bool { return !s.core.Has(id) || !s.shelf.has(id) })
 }
 
 // landmarks are commits on disk from which others can tell what else is here.

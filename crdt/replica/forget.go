@@ -54,10 +54,8 @@ func (r *Replica) forget(ctx context.Context, d *Doc) error {
 
 // dismissUnbegun forgets a document of which nothing has come, as what it was made for has failed.
 func (r *Replica) dismissUnbegun(ctx context.Context, d *Doc) {
-	select {
-	case <-d.begun:
+	if notify.Closed(d.begun) {
 		return
-	default:
 	}
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), patience)
 	defer cancel()

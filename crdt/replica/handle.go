@@ -70,9 +70,7 @@ func (h handle) RecoveryKey(ctx context.Context) (key commit.Author, ok bool) {
 
 // Stored reports whether all the commits are stored durably.
 func (h handle) Stored(ctx context.Context, ids []commit.ID) (bool, error) {
-	return ask(ctx, h.Doc, func(s *state) bool {
-		return !slices.ContainsFunc(ids, func(id commit.ID) bool { return !s.core.Has(id) || !s.shelf.has(id) })
-	})
+	return ask(ctx, h.Doc, func(s *state) bool { return s.stores(ids) })
 }
 
 // view is the replica as one of those packages sees it. D is that package's interface for a document.

@@ -56,7 +56,7 @@ func (r *Replica) join(ctx context.Context, t Ticket, name string) (*Doc, error)
 	if t.Encrypted {
 		return r.joinPrivate(ctx, t, name)
 	}
-	d, err := r.vacancy(t.Doc, name)
+	d, err := r.vacancyFor(t.Doc, name, false)
 	if d != nil && d.private {
 		return nil, fmt.Errorf("join document %s: %w for a private document", t.Doc, ErrTicket)
 	}

@@ -7,8 +7,6 @@ import (
 	"strings"
 	"time"
 
-	"github.com/p2pnode/p2pnode/block"
-	"github.com/p2pnode/p2pnode/crdt"
 	"github.com/p2pnode/p2pnode/crdt/commit"
 	"github.com/p2pnode/p2pnode/crdt/internal/store"
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/retry"
@@ -18,12 +16,6 @@ import (
 const purgeTimeout = 30 * time.Second
 
 var errLeaving = errors.New("the document is still being deleted")
-
-// keep is ensure for a complete history, which may be empty.
-func (r *Replica) keep(ctx context.Context, id commit.ID, name string, blocks []block.Block, heads []crdt.Head) (*Doc, error) {
-	d, _, err := r.ensure(ctx, id, name, store.History{Blocks: blocks, Heads: heads})
-	return d, err
-}
 
 // ensure returns the document with this ID. If there is none, it creates one with the name and the
 // history, atomically: on disk, then in memory.
@@ -64,11 +56,6 @@ func (r *Replica) ensureOnce(ctx context.Context, id commit.ID, name string, h s
 	r.links.Touch(handle{d})
 	r.catalog.notify()
 	return d, true, nil
-}
-
-// vacancy is vacancyFor a document of version 1.
-func (r *Replica) vacancy(id commit.ID, name string) (*Doc, error) {
-	return r.vacancyFor(id, name, false)
 }
 
 // vacancyFor returns the document with this ID, or else checks that one can be added under the name.

@@ -10,6 +10,8 @@ import (
 	"github.com/libp2p/go-libp2p/core/peer"
 
 	"github.com/p2pnode/p2pnode/crdt/wire"
+	"github.com/p2pnode/p2pnode/internal/base/backoff"
+	"github.com/p2pnode/p2pnode/internal/base/notify"
 )
 
 // A legacy peer runs a build that publishes announcements in plain text, ignores sealed ones and
@@ -33,12 +35,10 @@ func (r *Replica) isLegacy(p peer.ID) bool {
 // awaitsProof reports whether a pull from a peer would fetch the whole document again, for want of
 // the proof that a legacy peer sends only with a request of its own.
 func (d *Doc) awaitsProof(ctx context.Context, p peer.ID) bool {
-	select {
-	case <-d.begun:
+	if notify.Closed(d.begun) {
 		return d.replica.isLegacy(p) && !d.mayLearn(ctx, p)
-	default:
-		return false
 	}
+	return false
 }
 
 // queuePlain hands a valid plain announcement to hearingPlain. The topic must not deliver it, since
@@ -82,10 +82,7 @@ func (d *Doc) nudging(ctx context.Context, topic Topic) {
 		if d.nudge(grace, topic) {
 			end = grace.Done()
 		}
-		select {
-		case <-time.After(lingerTime):
-		case <-end:
-		}
+		backoff.SleepUnless(end, lingerTime)
 	}
 }
 

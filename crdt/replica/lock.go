@@ -6,6 +6,7 @@ import (
 	"fmt"
 
 	"github.com/p2pnode/p2pnode/internal/base/lifetime"
+	"github.com/p2pnode/p2pnode/internal/base/notify"
 )
 
 // ErrInUpdate means that the function passed to Update tried to edit the same document, wait
@@ -118,12 +119,10 @@ func (r *Replica) alive() error {
 	if r == nil || r.calls == nil {
 		return lifetime.ErrZero
 	}
-	select {
-	case <-r.closed:
+	if notify.Closed(r.closed) {
 		return ErrClosed
-	default:
-		return nil
 	}
+	return nil
 }
 
 // alive returns ErrClosed once the replica is closed, and ErrUnknown once the document is forgotten.

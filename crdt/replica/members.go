@@ -147,10 +147,5 @@ func (d *Doc) supplyKeys(ctx context.Context) error {
 	if owes, err := ask(ctx, d, func(s *state) bool { return s.core.Owes() }); err != nil || !owes {
 		return err
 	}
-	if err := d.enter(ctx); err != nil {
-		return err
-	}
-	defer d.turn.Unlock()
-	_, err := d.step(ctx, func(c *change) error { return cmp.Or(c.mergeHeads(), c.supply()) })
-	return err
+	return d.write(ctx, func(c *change) error { return cmp.Or(c.mergeHeads(), c.supply()) })
 }

@@ -1,6 +1,7 @@
 package replica
 
 import (
+	"cmp"
 	"crypto/ed25519"
 	"errors"
 	"fmt"
@@ -62,12 +63,9 @@ func (o Options) check() (Options, error) {
 		return o, fmt.Errorf("Options.Interval is negative: %v", o.Interval)
 	}
 	o.Key = slices.Clone(o.Key)
-	if o.MemorySizeMax == 0 {
-		o.MemorySizeMax = memoryDefault
-	}
-	if o.Interval == 0 {
-		o.Interval = intervalDefault
-	}
+	o.MemorySizeMax = cmp.Or(o.MemorySizeMax, memoryDefault)
+	o.Interval = cmp.Or(o.Interval, intervalDefault)
+	o.HorizonWait = cmp.Or(o.HorizonWait, horizonWaitDefault)
 	if o.Logger == nil {
 		o.Logger = slog.New(slog.DiscardHandler)
 	}

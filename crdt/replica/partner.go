@@ -298,7 +298,7 @@ func (d *Doc) runErrand(ctx context.Context, from peer.ID, e errand) error {
 	if e.seen.Theirs != (wire.Digest{}) && e.seen.Theirs == d.print() {
 		return nil
 	}
-	if lacks, err := d.lacks(ctx, e.heads); err != nil || len(e.heads) > 0 && !lacks {
+	if has, err := d.Has(ctx, e.heads...); err != nil || len(e.heads) > 0 && has {
 		return err
 	}
 	_, err = d.pull(undialled(ctx), from)

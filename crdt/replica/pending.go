@@ -10,6 +10,7 @@ import (
 	"github.com/p2pnode/p2pnode/crdt/commit"
 	"github.com/p2pnode/p2pnode/crdt/internal/store"
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/retry"
+	"github.com/p2pnode/p2pnode/internal/base/backoff"
 	"github.com/p2pnode/p2pnode/internal/base/notify"
 )
 
@@ -85,7 +86,7 @@ func (d *Doc) hold(ctx context.Context, t Ticket) error {
 	if err := d.swapHeld(ctx, nil, &store.Held{Role: role, Ticket: t.String()}); err != nil {
 		return err
 	}
-	d.redeemSoon()
+	notify.Send(d.redeems)
 	return nil
 }
 
@@ -109,10 +110,6 @@ func (d *Doc) swapHeld(ctx context.Context, old, next *store.Held) error {
 	return r.store.SetHeld(ctx, d.id, next)
 }
 
-func (d *Doc) redeemSoon() {
-	notify.Send(d.redeems)
-}
-
 // redeeming presents the held ticket, whenever there is one, until its issuer has answered.
 func (d *Doc) redeeming(ctx context.Context) {
 	for pause := redeemPauseMin; ; {
@@ -127,7 +124,7 @@ func (d *Doc) redeeming(ctx context.Context) {
 		case <-d.redeems:
 			pause = redeemPauseMin
 		case <-again:
-			pause = min(2*pause, redeemPauseMax)
+			pause = backoff.Delay(pause, redeemPauseMax, 1)
 		}
 	}
 }

@@ -2,7 +2,6 @@ package replica
 
 import (
 	"context"
-	"crypto/subtle"
 	"fmt"
 	"io"
 	"sync"
@@ -54,8 +53,7 @@ func (s *proven) has(p peer.ID) bool {
 
 // checkProof reports whether proof shows that the peer from knows the document's ID, and remembers it.
 func (d *Doc) checkProof(from peer.ID, proof [32]byte) bool {
-	want := wire.Proof(d.id, from, d.replica.o.Host.ID())
-	if subtle.ConstantTimeCompare(proof[:], want[:]) != 1 {
+	if !d.provesID(from, proof) {
 		return false
 	}
 	d.proven.add(from)

@@ -25,19 +25,16 @@ var ErrUnreachable = docerr.ErrUnreachable
 // the document has no other member. Otherwise the error is [ErrUnreachable], or [crdt.ErrRole] after a removal.
 //
 // Documents sync without it: call it before a decision that needs the latest state, or before going offline.
-func (d *Doc) Sync(ctx context.Context) (err error) {
+func (d *Doc) Sync(ctx context.Context) error {
 	if err := d.alive(); err != nil {
 		return err
 	}
-	ctx, admitted, err := d.replica.calls.Admit(ctx)
-	if err != nil {
-		return err
-	}
-	defer admitted.End(&err)
-	if err := d.sync(ctx); err != nil {
-		return fmt.Errorf("sync %s: %w", d.id, err)
-	}
-	return nil
+	return d.replica.admitCall(ctx, func(ctx context.Context) error {
+		if err := d.sync(ctx); err != nil {
+			return fmt.Errorf("sync %s: %w", d.id, err)
+		}
+		return nil
+	})
 }
 
 func (d *Doc) sync(ctx context.Context) error {
@@ -133,12 +130,6 @@ func (d *Doc) stores(ctx context.Context, ids []commit.ID) (all bool) {
 		return false
 	}
 	defer d.turn.Unlock()
-	return d.useInTurn(ctx, func(s *state) error {
-		for _, id := range ids {
-			if !s.core.Has(id) || !s.shelf.has(id) {
-				return crdt.ErrMissing
-			}
-		}
-		return nil
-	}) == nil
+	err := d.useInTurn(ctx, func(s *state) error { all = s.stores(ids); return nil })
+	return err == nil && all
 }

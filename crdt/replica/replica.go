@@ -1,11 +1,13 @@
 // Package replica stores CRDT documents on disk and syncs them with peers.
 //
-// # Usage
-//
 // A node provides a [Replica]; [Open] builds one over any datastore. [Replica.Create] makes a
 // document, [Doc.Update] edits it durably, and [Doc.View] and [Doc.Watch] read it. [Doc.Share]
 // issues a ticket, which a peer passes to [Replica.Join]. Roles in the document decide who may
 // write; anyone with its ID may read. Package crdt defines the data types.
+//
+// [Replica.CreatePrivate] makes an encrypted document, whose members [Doc.InviteCard] and
+// [Doc.Remove] change. [Doc.WaitDelivered] waits until another member has the edits, and
+// [Doc.WaitKept] until a keeper from [Doc.AddKeeper] has.
 //
 // # Sync
 //
@@ -24,9 +26,11 @@
 //	partner.go   the connected members, and the queue of pulls from each
 //	feed.go      news of commits, forwarded among neighbours
 //	compare.go   anti-entropy: one digest for all common documents
-//	locate.go    finding and dialling members, with addresses.go
-//	room.go      presence, which travels in the feeds
+//	locate.go    finding and dialling members
+//	presence.go  presence, which travels in the feeds
 //	idle.go      eviction of idle documents, and keys that are owed
+//
+// Keepers and linked devices are packages below internal, which see documents through handle.go.
 //
 // Invariant: a commit is on disk before any peer learns of it, so a crash never makes this node
 // fork its own history.
@@ -265,13 +269,11 @@ func (r *Replica) close() {
 func (r *Replica) spawn(f func()) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	select {
-	case <-r.closed:
+	if notify.Closed(r.closed) {
 		return false
-	default:
-		r.tasks.Go(f)
-		return true
 	}
+	r.tasks.Go(f)
+	return true
 }
 
 // Author returns the author of this replica's edits.
@@ -298,7 +300,8 @@ func (r *Replica) Create(ctx context.Context, name string, members ...Member) (*
 	if err != nil {
 		return nil, err
 	}
-	return r.keep(ctx, head.ID, name, []block.Block{b}, []crdt.Head{head})
+	d, _, err := r.ensure(ctx, head.ID, name, store.History{Blocks: []block.Block{b}, Heads: []crdt.Head{head}})
+	return d, err
 }
 
 // genesis is how a document begins now.
@@ -333,7 +336,7 @@ func (r *Replica) Open(ctx context.Context, nameOrID string) (*Doc, error) {
 		return nil, err
 	}
 	if d == nil {
-		if d, err = r.keep(ctx, id, "", nil, nil); err != nil {
+		if d, _, err = r.ensure(ctx, id, "", store.History{}); err != nil {
 			return nil, err
 		}
 	}

@@ -12,6 +12,7 @@ import (
 	"github.com/p2pnode/p2pnode/crdt/archive"
 	"github.com/p2pnode/p2pnode/crdt/internal/store"
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/packer"
+	"github.com/p2pnode/p2pnode/internal/base/notify"
 )
 
 // RestoreOptions configures [Replica.Restore].
@@ -107,7 +108,7 @@ func (d *Doc) restoreRecords(ctx context.Context, from *Doc, o RestoreOptions) e
 	if err := d.restoreRescues(ctx, from); err != nil || !o.Tickets {
 		return err
 	}
-	defer d.redeemSoon()
+	defer notify.Send(d.redeems)
 	return d.replica.store.RestoreTickets(ctx, d.id, from.replica.store)
 }
 

@@ -244,7 +244,7 @@ func (d *Doc) greeting(ctx context.Context, topic Topic) {
 		d.call(call{from: p})
 		d.noteArrival(p)
 		if d.issuer.Load() == p {
-			d.redeemSoon()
+			notify.Send(d.redeems)
 		}
 	}
 }
@@ -286,8 +286,8 @@ func (d *Doc) pulling(ctx context.Context, topic Topic) {
 
 // answer pulls from a peer what is still missing.
 func (d *Doc) answer(ctx context.Context, c call) {
-	lacks, err := d.lacks(ctx, c.heads)
-	if err != nil || len(c.heads) > 0 && !lacks {
+	has, err := d.Has(ctx, c.heads...)
+	if err != nil || len(c.heads) > 0 && has {
 		return
 	}
 	if !c.deferred && d.awaitsProof(ctx, c.from) {
@@ -314,16 +314,10 @@ func (d *Doc) answer(ctx context.Context, c call) {
 	if len(c.heads) == 0 || c.tries == triesMax {
 		return
 	}
-	if lacks, err := d.lacks(ctx, c.heads); err == nil && lacks {
+	if has, err := d.Has(ctx, c.heads...); err == nil && !has {
 		c.tries++
 		time.AfterFunc(againDelay, func() { d.call(c) })
 	}
-}
-
-// lacks reports whether one of these commits is not here.
-func (d *Doc) lacks(ctx context.Context, ids []commit.ID) (bool, error) {
-	has, err := d.Has(ctx, ids...)
-	return err == nil && !has, err
 }
 
 // counts are events since Open.

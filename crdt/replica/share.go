@@ -158,14 +158,32 @@ var errHasRole = errors.New("the role is already granted")
 // the commit that grants the role. Its user may claim it again and succeeds while they have the
 // role, but it does not restore a role that was revoked.
 func (d *Doc) claim(ctx context.Context, author commit.Author, secret [32]byte) error {
+	err := d.claimOffer(ctx, author, secret, func(o *store.Offer, used bool) error {
+		_, err := d.commitEdit(ctx, o, func(core *crdt.Doc) error {
+			switch {
+			case core.Role(author) >= o.Role:
+				return errHasRole
+			case used:
+				return ErrRedeemed
+			}
+			return core.Update(func(tx *crdt.Tx) error { tx.Grant(author, o.Role); return nil })
+		})
+		return err
+	})
+	if errors.Is(err, store.ErrNoOffer) {
+		return ErrRedeemed
+	}
+	return err
+}
+
+// claimOffer checks that a ticket is valid for an author, and calls grant with the turn. grant writes the offer together
+// with its commit, or returns errHasRole; used means that the author has claimed the ticket before.
+func (d *Doc) claimOffer(ctx context.Context, author commit.Author, secret [32]byte, grant func(o *store.Offer, used bool) error) error {
 	if err := d.enter(ctx); err != nil {
 		return err
 	}
 	defer d.turn.Unlock()
 	o, err := d.replica.store.Offer(ctx, d.id, secret)
-	if errors.Is(err, store.ErrNoOffer) {
-		return ErrRedeemed
-	}
 	if err != nil {
 		return err
 	}
@@ -174,16 +192,7 @@ func (d *Doc) claim(ctx context.Context, author commit.Author, secret [32]byte) 
 		return ErrRedeemed
 	}
 	o.RedeemedBy = &author
-	_, err = d.commitEdit(ctx, &o, func(core *crdt.Doc) error {
-		switch {
-		case core.Role(author) >= o.Role:
-			return errHasRole
-		case used:
-			return ErrRedeemed
-		}
-		return core.Update(func(tx *crdt.Tx) error { tx.Grant(author, o.Role); return nil })
-	})
-	if !errors.Is(err, errHasRole) {
+	if err := grant(&o, used); !errors.Is(err, errHasRole) {
 		return err
 	}
 	if used {

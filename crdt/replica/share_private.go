@@ -158,49 +158,32 @@ func (d *Doc) redeemCard(ctx context.Context, st *stream.Stream, from peer.ID, s
 
 // claimCard is claim for a private document.
 func (d *Doc) claimCard(ctx context.Context, card commit.Card, secret [32]byte) error {
-	if err := d.enter(ctx); err != nil {
-		return err
-	}
-	defer d.turn.Unlock()
-	o, err := d.replica.store.Offer(ctx, d.id, secret)
-	if err != nil {
-		return err
-	}
-	used := o.RedeemedBy != nil
-	if used && *o.RedeemedBy != card.Device || time.Now().After(o.Expires) {
-		return ErrRedeemed
-	}
-	o.RedeemedBy = &card.Device
-	_, err = d.changeMembersInTurn(ctx, func(m *amending) error {
-		members := roster.Of(m.core)
-		old, known := members.Filter(roster.IsPersonal).Find(card.Device)
-		switch {
-		case old.Role >= o.Role:
-			return errHasRole
-		case used:
-			return ErrRedeemed
-		case roster.Revocations(m.core) != o.Revocations:
-			return errCancelled
-		case known:
-			card = old.Card // it stays with its person
-		default:
-			if err := checkPerson(members, card); err != nil {
-				return err
+	return d.claimOffer(ctx, card.Device, secret, func(o *store.Offer, used bool) error {
+		_, err := d.changeMembersInTurn(ctx, func(m *amending) error {
+			members := roster.Of(m.core)
+			old, known := members.Filter(roster.IsPersonal).Find(card.Device)
+			switch {
+			case old.Role >= o.Role:
+				return errHasRole
+			case used:
+				return ErrRedeemed
+			case roster.Revocations(m.core) != o.Revocations:
+				return errCancelled
+			case known:
+				card = old.Card // it stays with its person
+			default:
+				if err := checkPerson(members, card); err != nil {
+					return err
+				}
 			}
-		}
-		err := m.grant(commit.Grant{Card: card, Role: o.Role})
-		if err == nil {
-			m.offer = &o
-		}
+			err := m.grant(commit.Grant{Card: card, Role: o.Role})
+			if err == nil {
+				m.offer = o
+			}
+			return err
+		})
 		return err
 	})
-	if !errors.Is(err, errHasRole) {
-		return err
-	}
-	if used {
-		return nil
-	}
-	return d.replica.store.PutOffer(ctx, d.id, o)
 }
 
 // Vouch asks a connected manager to make the grants that unite a reader's devices. The request redeems the zero secret

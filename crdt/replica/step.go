@@ -41,6 +41,16 @@ func (d *Doc) step(ctx context.Context, op operation) (*change, error) {
 	return c, err
 }
 
+// write is step for a caller that does not hold the turn.
+func (d *Doc) write(ctx context.Context, op operation) error {
+	if err := d.enter(ctx); err != nil {
+		return err
+	}
+	defer d.turn.Unlock()
+	_, err := d.step(ctx, op)
+	return err
+}
+
 // prepare makes a change in memory.
 func (d *Doc) prepare(ctx context.Context, n attempt, c *change, op operation) (crashed bool, err error) {
 	s, err := d.loadAndLock(ctx)

@@ -7,6 +7,7 @@ import (
 
 	"github.com/p2pnode/p2pnode/crdt"
 	"github.com/p2pnode/p2pnode/crdt/commit"
+	"github.com/p2pnode/p2pnode/internal/base/notify"
 )
 
 // Transact is like Update for edits of up to [crdt.TransactionSizeMax]. They may take several commits, which the disk
@@ -74,10 +75,8 @@ func (d *Doc) editAndWrite(ctx context.Context, origin string, edit func(*state)
 		break
 	}
 	_, err := d.step(context.WithoutCancel(ctx), flush)
-	select {
-	case <-g.done:
+	if notify.Closed(g.done) {
 		err = g.err // a later part of the step does not take the edits back
-	default:
 	}
 	return ids, err
 }

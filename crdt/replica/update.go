@@ -10,6 +10,8 @@ import (
 	"github.com/p2pnode/p2pnode/crdt"
 	"github.com/p2pnode/p2pnode/crdt/commit"
 	"github.com/p2pnode/p2pnode/crdt/internal/store"
+	"github.com/p2pnode/p2pnode/internal/base/backoff"
+	"github.com/p2pnode/p2pnode/internal/base/notify"
 )
 
 // patience is for how long who gives up waits for edits that are being written, so as to say what has become
@@ -101,14 +103,7 @@ func (g *group) wait(ctx context.Context) bool {
 	case <-g.done:
 		return true
 	case <-ctx.Done():
-	}
-	timer := time.NewTimer(patience)
-	defer timer.Stop()
-	select {
-	case <-g.done:
-		return true
-	case <-timer.C:
-		return false
+		return !backoff.SleepUnless(g.done, patience)
 	}
 }
 
@@ -186,10 +181,8 @@ func (d *Doc) sealOpen(s *state) (commit.ID, error) {
 // seal makes a commit of a group in a while, if nobody has before.
 func (d *Doc) seal(g *group) {
 	if w := d.replica.o.Window; w > 0 {
-		timer := time.NewTimer(w)
-		defer timer.Stop()
 		select {
-		case <-timer.C:
+		case <-time.After(w):
 		case <-d.replica.closed:
 		case <-g.done:
 			return
@@ -197,10 +190,8 @@ func (d *Doc) seal(g *group) {
 	}
 	d.turn.Lock()
 	defer d.turn.Unlock()
-	select {
-	case <-g.done:
+	if notify.Closed(g.done) {
 		return
-	default:
 	}
 	if _, err := d.step(context.Background(), flush); err != nil {
 		d.replica.log.Error("write edits", "doc", d.id, "err", err)

@@ -170,7 +170,7 @@ func (cl *Client) grantKeeper(ctx context.Context, d Original, card commit.Card,
 // request sends a request until the keeper's answer is final. Any status but OK is a refusal.
 func (cl *Client) request(ctx context.Context, d Original, keeper peer.AddrInfo, kind keep.Kind, heads []commit.ID) (keep.Reply, error) {
 	q := keep.Request{Kind: kind, Doc: d.ID(), Heads: heads[:min(len(heads), keep.HeadsMax)]}
-	for pause := pauseMin; ; pause = min(2*pause, pauseMax) {
+	for pause := pauseMin; ; pause = backoff.Delay(pause, pauseMax, 1) {
 		reply, err := cl.requestOnce(ctx, d, keeper, q)
 		switch {
 		case err != nil:

@@ -18,6 +18,7 @@ import (
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/docerr"
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/retry"
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/roster"
+	"github.com/p2pnode/p2pnode/internal/base/backoff"
 	"github.com/p2pnode/p2pnode/internal/base/notify"
 )
 
@@ -118,7 +119,7 @@ func (cl *Client) dispatchNotices(ctx context.Context, tasks *sync.WaitGroup) {
 
 // runCourier returns when a keeper is due no notice, or ctx has ended.
 func (cl *Client) runCourier(ctx context.Context, keeper commit.Author, c *courier) {
-	for pause := time.Second; ; pause = min(2*pause, noticePauseMax) {
+	for pause := time.Second; ; pause = backoff.Delay(pause, noticePauseMax, 1) {
 		due := slices.DeleteFunc(cl.notices.Due(), func(x keep.Notice) bool { return x.Keeper != keeper })
 		delivered := 0
 		for _, x := range due {

@@ -28,7 +28,7 @@ func (cl *Client) Others(ctx context.Context, d Original) ([]peer.AddrInfo, erro
 
 // awaitKeepers returns the keepers, and waits for those of AddLater while there is no other, until all have refused.
 func (cl *Client) awaitKeepers(ctx context.Context, d Original) ([]peer.AddrInfo, error) {
-	for pause := pauseMin; ; pause = min(2*pause, pauseMax) {
+	for pause := pauseMin; ; pause = backoff.Delay(pause, pauseMax, 1) {
 		due := cl.notices.Inquiries(d.ID())
 		if keepers, err := read(ctx, d, roster.Keepers); err != nil || len(keepers) > 0 || len(due) == 0 {
 			return keepers, err
@@ -84,7 +84,7 @@ var errUnsent = errors.New("the keeper has the edits, and is still fetching atta
 // awaitKeeper asks one keeper until it has everything, or refuses.
 func (cl *Client) awaitKeeper(ctx context.Context, d Original, keeper peer.AddrInfo, heads []commit.ID) error {
 	var last error
-	for pause := pauseMin; ; pause = min(2*pause, pauseMax) {
+	for pause := pauseMin; ; pause = backoff.Delay(pause, pauseMax, 1) {
 		err := cl.checkKeeper(ctx, d, keeper, heads)
 		if _, refused := errors.AsType[Refusal](err); err == nil || refused || errors.Is(err, docerr.ErrOffline) || forgotten(d) {
 			return err

@@ -71,7 +71,7 @@ func (l *Device) Run(ctx context.Context) {
 		var again <-chan time.Time
 		if err := l.inTurn(ctx, func() error { return f.pass(ctx) }); err != nil && ctx.Err() == nil {
 			l.o.Logger.Debug("follow linked devices", "err", err)
-			again, pause = time.After(retry.Jitter(pause)), min(2*pause, followRetryMax)
+			again, pause = time.After(retry.Jitter(pause)), backoff.Delay(pause, followRetryMax, 1)
 		} else {
 			pause = followRetryMin
 		}
