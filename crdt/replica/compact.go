@@ -252,3 +252,23 @@ func (r *Replica) resumeCuts(ctx context.Context) error {
 	}
 	return err
 }
+
+// retire erases the content of deleted items, and names a horizon.
+func (c *change) retire() error {
+	core := c.state.core
+	if core.Role(commit.AuthorOf(c.key)) >= commit.Manage {
+		err := core.EraseDeleted()
+		if errors.Is(err, crdt.ErrEpoch) {
+			err = errors.Join(c.prepareEdit(), core.EraseDeleted())
+		}
+		if err == nil {
+			_, err = c.sealAll()
+		}
+		if err != nil {
+			return err
+		}
+	}
+	blocks, _, err := core.Retire(c.key, c.now)
+	c.add(blocks...)
+	return err
+}

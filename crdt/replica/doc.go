@@ -67,11 +67,11 @@ type Doc struct {
 
 // state is a document in memory.
 type state struct {
-	core  *crdt.Doc
-	shelf *shelf
-	tip   store.Tip // of the log on disk
-	saved saved     // the snapshot on disk; of who has the turn
-	group *group    // edits that are not sealed, or nil
+	core   *crdt.Doc
+	blocks *blockCache
+	tip    store.Tip // of the log on disk
+	saved  saved     // the snapshot on disk; of who has the turn
+	group  *group    // edits that are not sealed, or nil
 
 	recorded *Step  // the version of the last step for followers; nil if none has asked
 	steps    []Step // recorded, and not yet part of a change
@@ -273,14 +273,14 @@ func (d *Doc) open(ctx context.Context) (s *state, err error) {
 
 // replay computes the state from the log, which begins with a base if it was cut.
 func (d *Doc) replay(ctx context.Context, t store.Tip) (*state, error) {
-	s := &state{shelf: newShelf(d.replica.store), tip: t}
-	s.core = crdt.New(d.id, d.replica.author, s.shelf)
+	s := &state{blocks: newBlockCache(d.replica.store), tip: t}
+	s.core = crdt.New(d.id, d.replica.author, s.blocks)
 	if t.BaseParts > 0 {
 		base, err := d.replica.store.Base(ctx, d.id, t)
 		if err != nil {
 			return nil, err
 		}
-		if s.core, err = crdt.Begin(d.id, base, d.replica.author, s.shelf); err != nil {
+		if s.core, err = crdt.Begin(d.id, base, d.replica.author, s.blocks); err != nil {
 			return nil, errors.Join(ErrDamaged, err)
 		}
 	}
@@ -297,16 +297,18 @@ func (d *Doc) replay(ctx context.Context, t store.Tip) (*state, error) {
 	return s, nil
 }
 
-// shelf finds the blocks of a document for a crdt.Doc.
-type shelf struct {
+// blockCache finds the blocks of a document for a crdt.Doc.
+type blockCache struct {
 	store *store.Store
 	fresh map[commit.ID]block.Block // those that are not on disk yet
 }
 
-func newShelf(s *store.Store) *shelf { return &shelf{s, make(map[commit.ID]block.Block)} }
+func newBlockCache(s *store.Store) *blockCache {
+	return &blockCache{s, make(map[commit.ID]block.Block)}
+}
 
 // keep notes commits that are not on disk.
-func (s *shelf) keep(blocks ...block.Block) {
+func (s *blockCache) keep(blocks ...block.Block) {
 	for _, b := range blocks {
 		if id, ok := commit.IDOf(b.Cid()); ok {
 			s.fresh[id] = b
@@ -315,7 +317,7 @@ func (s *shelf) keep(blocks ...block.Block) {
 }
 
 // written notes that commits are on disk.
-func (s *shelf) written(blocks []block.Block) {
+func (s *blockCache) written(blocks []block.Block) {
 	for _, b := range blocks {
 		if id, ok := commit.IDOf(b.Cid()); ok {
 			delete(s.fresh, id)
@@ -324,20 +326,20 @@ func (s *shelf) written(blocks []block.Block) {
 }
 
 // has reports whether a commit of the document is on disk, so that others may be told of it.
-func (s *shelf) has(id commit.ID) bool {
+func (s *blockCache) has(id commit.ID) bool {
 	_, fresh := s.fresh[id]
 	return !fresh
 }
 
 // stores reports whether all the commits are applied and on disk.
 func (s *state) stores(ids []commit.ID) bool {
-	return !slices.ContainsFunc(ids, func(id commit.ID) bool { return !s.core.Has(id) || !s.shelf.has(id) })
+	return !slices.ContainsFunc(ids, func(id commit.ID) bool { return !s.core.Has(id) || !s.blocks.has(id) })
 }
 
 // landmarks are commits on disk from which others can tell what else is here.
 func (s *state) landmarks() []commit.ID {
 	all := s.core.Landmarks(landmarksMax)
-	list := slices.DeleteFunc(slices.Clone(all), func(id commit.ID) bool { return !s.shelf.has(id) })
+	list := slices.DeleteFunc(slices.Clone(all), func(id commit.ID) bool { return !s.blocks.has(id) })
 	if len(list) == len(all) {
 		return list
 	}
@@ -345,7 +347,7 @@ func (s *state) landmarks() []commit.ID {
 	return append(heads[:min(len(heads), landmarksMax-len(list))], list...)
 }
 
-func (s *shelf) Block(id commit.ID) (block.Block, error) {
+func (s *blockCache) Block(id commit.ID) (block.Block, error) {
 	if b, ok := s.fresh[id]; ok {
 		return b, nil
 	}

@@ -36,7 +36,7 @@ func (r *Replica) forget(ctx context.Context, d *Doc) error {
 		return err
 	}
 	d.running.Wait()
-	d.unlearn(ctx)
+	d.forgetPeers(ctx)
 	swept := make(chan error, 1)
 	if !r.spawn(func() { swept <- r.sweep(d.id) }) {
 		return fmt.Errorf("%w: %w", errSweeping, ErrClosed)

@@ -77,9 +77,9 @@ func readArchive(ctx context.Context, in io.Reader) (a *archive.Archive, err err
 
 // verify applies an archive to an empty document, which checks that it is whole and authentic.
 func (r *Replica) verify(a *archive.Archive) (b *candidate, err error) {
-	b = &candidate{base: a.Base, signed: a.Heads, shelf: newShelf(r.store)}
-	b.shelf.keep(a.Blocks...)
-	if b.core, err = a.Open(r.author, b.shelf); err != nil {
+	b = &candidate{base: a.Base, signed: a.Heads, blocks: newBlockCache(r.store)}
+	b.blocks.keep(a.Blocks...)
+	if b.core, err = a.Open(r.author, b.blocks); err != nil {
 		return nil, err
 	}
 	report, err := a.Import(b.core)

@@ -157,7 +157,7 @@ func (d *Doc) present(ctx context.Context, t Ticket) error {
 			return nil
 		}
 		redeem := func() error { return r.withSlot(ctx, func() error { return d.requestRole(ctx, t) }) }
-		return d.outlast(ctx, t.Peer, func() (bool, error) { return false, redial.Across(ctx, r.o.Host, t.Peer.ID, redeem) })
+		return d.withReconnect(ctx, t.Peer, func() (bool, error) { return false, redial.Across(ctx, r.o.Host, t.Peer.ID, redeem) })
 	})
 }
 
@@ -191,7 +191,7 @@ func (d *Doc) fetch(ctx context.Context, signer ed25519.PrivateKey, from peer.Ad
 		return fmt.Errorf("join document %s: %w", d.id, err)
 	}
 	pull := func() (bool, error) { applied, err := d.pullAs(ctx, signer, from.ID); return applied > 0, err }
-	if err := retry.Do(ctx, stream.Timeout, isBusy, func() error { return d.outlast(ctx, from, pull) }); err != nil {
+	if err := retry.Do(ctx, stream.Timeout, isBusy, func() error { return d.withReconnect(ctx, from, pull) }); err != nil {
 		return err
 	}
 	return d.wait(ctx)

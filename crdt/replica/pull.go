@@ -3,12 +3,17 @@ package replica
 import (
 	"context"
 	"crypto/ed25519"
+	"errors"
 	"fmt"
+	"io"
+	"slices"
 	"sync"
 
 	"github.com/libp2p/go-libp2p/core/peer"
 
+	"github.com/p2pnode/p2pnode/block"
 	"github.com/p2pnode/p2pnode/crdt/commit"
+	"github.com/p2pnode/p2pnode/crdt/replica/internal/packer"
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/stream"
 	"github.com/p2pnode/p2pnode/crdt/wire"
 	"github.com/p2pnode/p2pnode/internal/net/redial"
@@ -121,7 +126,7 @@ func (d *Doc) pullAll(ctx context.Context, signer ed25519.PrivateKey, from peer.
 	r.counts.pulled.Add(1)
 	applied, err = d.unpack(ctx, signer, from, st)
 	if known || applied > 0 { // any stranger can answer OK
-		d.acquaint(ctx, from)
+		d.recordPeer(ctx, from)
 		if err == nil {
 			d.supplied.Add(1)
 		}
@@ -141,4 +146,129 @@ func (d *Doc) requestAfterSurvey(ctx context.Context, signer ed25519.PrivateKey,
 		have = landmarks
 	}
 	return d.request(ctx, signer, from, wire.Request{Kind: wire.Pull, Have: have})
+}
+
+// unpack applies a peer's bundle section by section, and returns the number of commits applied.
+func (d *Doc) unpack(ctx context.Context, signer ed25519.PrivateKey, from peer.ID, r io.Reader) (applied int, err error) {
+	bundle := wire.NewBundleReader(r)
+	defer bundle.Close()
+	u := unpacker{doc: d, signer: signer, from: from}
+	for {
+		section, err := bundle.Next()
+		if err != nil {
+			err = u.end(ctx, err)
+			return u.applied, err
+		}
+		if err := u.take(ctx, section); err != nil {
+			return u.applied, err
+		}
+	}
+}
+
+// An unpacker applies the sections of one bundle.
+type unpacker struct {
+	doc      *Doc
+	signer   ed25519.PrivateKey // see Doc.request
+	from     peer.ID
+	unproven *candidate // a base that takes the next sections until they prove it, or nil
+	applied  int        // commits
+
+	// These concern private documents.
+	whole    bool  // the bundle is the peer's whole history, so the peer lacks the local horizon
+	stranded bool  // a head needs history that was compacted here
+	refused  error // why the proven candidate was not absorbed so far
+}
+
+func (u *unpacker) take(ctx context.Context, s wire.Section) (err error) {
+	switch {
+	case s.Base != nil:
+		u.unproven, err = u.doc.newCandidate(ctx, u.from, *s.Base)
+		u.whole = u.unproven != nil
+		return err
+	case u.unproven != nil:
+		return u.prove(ctx, s)
+	default:
+		return u.apply(ctx, s)
+	}
+}
+
+// prove applies a section to the unproven base.
+func (u *unpacker) prove(ctx context.Context, s wire.Section) error {
+	b := u.unproven
+	if b.size += packer.SizeOf(s); b.size > wire.SectionSizeMax { // no fault: writers may have agreed late
+		return fmt.Errorf("base is still unproven after %d bytes: %w", b.size, wire.ErrLimit)
+	}
+	b.blocks.keep(s.Blocks...)
+	report, err := b.core.Apply(s.Blocks, s.Heads)
+	if err != nil {
+		return err
+	}
+	if rejected := invalid(report); len(rejected) > 0 {
+		return u.blame(FaultInvalid, rejected[0].Err)
+	}
+	b.signed = append(b.signed, s.Heads...)
+	if b.applied = append(b.applied, report.Applied...); !b.core.Proven() {
+		return nil
+	}
+	n, err := u.doc.absorb(ctx, u.from, b)
+	if u.applied += n; errors.Is(err, errApart) {
+		u.refused = err // a later amendment may settle the difference
+		return nil
+	}
+	u.unproven, u.refused = nil, nil
+	return err
+}
+
+// apply applies a section to the document. It must hold all missing ancestors of its heads, or a
+// peer could send sections for ever without progress.
+func (u *unpacker) apply(ctx context.Context, s wire.Section) error {
+	if len(s.Heads) == 0 {
+		return u.blame(FaultMalformed, fmt.Errorf("section without heads: %w", wire.ErrMalformed))
+	}
+	report, err := u.doc.receive(ctx, u.from, s.Blocks, s.Heads)
+	u.applied += len(report.Applied)
+	switch {
+	case err != nil:
+		return err
+	case len(report.Rejected) > 0:
+		return report.Rejected[0].Err
+	}
+	u.whole = u.whole || slices.ContainsFunc(s.Blocks, func(b block.Block) bool { return b.Cid() == u.doc.id.Cid() })
+	incomplete, err := ask(ctx, u.doc, func(st *state) bool {
+		u.stranded = u.stranded || u.doc.private && st.core.Compacted() && lacks(st.core, s.Heads)
+		if _, ok := st.core.Horizon(); ok {
+			return false // an honest peer's heads may precede it, or be excluded by it
+		}
+		return lacks(st.core, s.Heads)
+	})
+	if incomplete {
+		return u.blame(FaultIncomplete, fmt.Errorf("heads without their ancestors: %w", wire.ErrMalformed))
+	}
+	return err
+}
+
+// end returns the outcome of a bundle whose reader stopped with err.
+func (u *unpacker) end(ctx context.Context, err error) error {
+	switch {
+	case errors.Is(err, io.EOF) && u.refused != nil:
+		u.doc.replica.log.Warn("merge document", "doc", u.doc.id, "peer", u.from, "err", u.refused)
+		return nil
+	case errors.Is(err, io.EOF) && u.stranded && !u.whole:
+		n, err := u.doc.refetch(ctx, u.signer, u.from)
+		u.applied += n
+		return err
+	case errors.Is(err, io.EOF) && u.unproven != nil:
+		return u.blame(FaultIncomplete, fmt.Errorf("no commit proves the base: %w", wire.ErrMalformed))
+	case errors.Is(err, io.EOF):
+		return nil
+	case errors.Is(err, wire.ErrMalformed), errors.Is(err, wire.ErrLimit):
+		return u.blame(FaultMalformed, err)
+	}
+	return err
+}
+
+// blame reports a fault of the peer and returns err.
+func (u *unpacker) blame(f Fault, err error) error {
+	u.doc.replica.o.Judge.Report(u.from, f)
+	return err
 }

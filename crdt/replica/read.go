@@ -2,10 +2,14 @@ package replica
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
+	"fmt"
+	"iter"
 	"slices"
 
+	"github.com/p2pnode/p2pnode/block"
 	"github.com/p2pnode/p2pnode/crdt"
 	"github.com/p2pnode/p2pnode/crdt/commit"
 	"github.com/p2pnode/p2pnode/crdt/internal/store"
@@ -84,3 +88,84 @@ func (d *Doc) tip(ctx context.Context) (store.Tip, error) {
 	}
 	return t, err
 }
+
+// Has reports whether all the commits are applied, so that View shows them.
+func (d *Doc) Has(ctx context.Context, heads ...commit.ID) (bool, error) {
+	return ask(ctx, d, func(s *state) bool {
+		return !slices.ContainsFunc(heads, func(id commit.ID) bool { return !s.core.Has(id) })
+	})
+}
+
+// Wait blocks until all the commits are applied. With an ID from another node's Update or
+// Heads, it gives read-your-writes across nodes. It sends no request: normal sync delivers the
+// commits. Compacted commits count as absent. The zero ID, which Update returns for no edits,
+// fails at once with [crdt.ErrMissing].
+func (d *Doc) Wait(ctx context.Context, heads ...commit.ID) error {
+	if slices.Contains(heads, commit.ID{}) {
+		return fmt.Errorf("wait for commits of %s: the zero ID is not a commit: %w", d.id, cmp.Or(d.alive(), crdt.ErrMissing))
+	}
+	for {
+		changed, err := ask(ctx, d, func(*state) chan struct{} { return d.changed })
+		if err != nil {
+			return err
+		}
+		if has, err := d.Has(ctx, heads...); err != nil || has {
+			return err
+		}
+		if d.editor.Inside() {
+			return fmt.Errorf("wait for commits of %s: %w", d.id, ErrInUpdate)
+		}
+		select {
+		case <-changed:
+		case <-d.gone:
+			return fmt.Errorf("wait for commits of %s: %w", d.id, ErrUnknown)
+		case <-d.replica.closed:
+			return fmt.Errorf("wait for commits of %s: %w", d.id, ErrClosed)
+		case <-ctx.Done():
+			return fmt.Errorf("wait for commits of %s: %w", d.id, ctx.Err())
+		}
+	}
+}
+
+// Log yields the commits on disk in order of arrival, parents before children.
+func (d *Doc) Log(ctx context.Context) iter.Seq2[*commit.Commit, error] {
+	return func(yield func(*commit.Commit, error) bool) {
+		if err := d.readLog(ctx, yield); err != nil && !errors.Is(err, errEnough) {
+			yield(nil, err)
+		}
+	}
+}
+
+func (d *Doc) readLog(ctx context.Context, yield func(*commit.Commit, error) bool) error {
+	tip := func(s *state) store.Tip { return s.tip }
+	t, err := ask(ctx, d, tip)
+	if err != nil {
+		return err
+	}
+	// unchanged fails if commits may have gone since: they would be skipped, or missed on disk.
+	unchanged := func() error {
+		now, err := ask(ctx, d, tip)
+		if err == nil && (now.First != t.First || now.BaseParts != t.BaseParts) {
+			err = fmt.Errorf("read log of %s: it was compacted meanwhile, read it again: %w", d.id, crdt.ErrBeforeHorizon)
+		}
+		return cmp.Or(err, ctx.Err())
+	}
+	err = d.replica.store.Read(ctx, d.id, t.First, t.End, func(b block.Block) error {
+		c, id, err := commit.Decode(b)
+		if err != nil {
+			return err
+		}
+		has, err := d.Has(ctx, id) // or a horizon has left it outside
+		if err = cmp.Or(err, unchanged()); err == nil && has && !yield(c, nil) {
+			err = errEnough
+		}
+		return err
+	})
+	if errors.Is(err, ErrDamaged) {
+		return cmp.Or(unchanged(), err)
+	}
+	return err
+}
+
+// errEnough ends what nobody reads any more.
+var errEnough = errors.New("enough")

@@ -108,3 +108,20 @@ func (d *Doc) reportForks(list []crdt.Fork) {
 		r.o.Judge.Report(roster.Peer(f.Author), FaultForked)
 	}
 }
+
+// correctUndos restores the edits among received commits that an undo of this node has overridden. A failure is only
+// logged, since the commits are stored. The caller holds the turn.
+func (d *Doc) correctUndos(ctx context.Context, applied []block.Block) {
+	ctx = context.WithoutCancel(ctx) // the commits do not arrive again
+	crossed := false
+	err := d.useInTurn(ctx, func(s *state) error {
+		crossed = s.core.CrossesUndo(applied) && s.core.Role(d.replica.author) >= commit.Write
+		return nil
+	})
+	if crossed {
+		_, err = d.commitEdit(ctx, nil, func(core *crdt.Doc) error { return core.CorrectUndos(applied) })
+	}
+	if err != nil {
+		d.replica.log.Warn("restore edits that are concurrent with an undo", "doc", d.id, "err", err)
+	}
+}

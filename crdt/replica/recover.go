@@ -101,11 +101,11 @@ func (d *Doc) commitAs(ctx context.Context, key RecoveryKey, f func(*amending) e
 	if err != nil {
 		return err
 	}
-	s := &state{shelf: newShelf(d.replica.store)}
+	s := &state{blocks: newBlockCache(d.replica.store)}
 	m := &amending{change: &change{state: s, key: key.signing(), now: uint64(time.Now().UnixMilli())}}
 	err = d.study(func() (err error) {
-		s.shelf.keep(a.Blocks...)
-		if s.core, err = a.Open(commit.AuthorOf(m.key), s.shelf); err != nil {
+		s.blocks.keep(a.Blocks...)
+		if s.core, err = a.Open(commit.AuthorOf(m.key), s.blocks); err != nil {
 			return err
 		}
 		if err := s.core.Unlock(m.key); err != nil {

@@ -64,7 +64,7 @@ func (d *Doc) rescueFromCommits(ctx context.Context, c *change) error {
 	core, me := before.core, d.replica.author
 	if n := len(c.own); n > 0 { // edits that are written together with the change
 		last, _ := commit.IDOf(c.own[n-1].Cid())
-		before.shelf.keep(c.own...)
+		before.blocks.keep(c.own...)
 		if _, err := core.Apply(c.own, []crdt.Head{{ID: last, Signature: commit.Sign(c.key, d.id, last)}}); err != nil {
 			return err
 		}
@@ -183,7 +183,7 @@ func (d *Doc) rescued(ctx context.Context, heads []commit.ID) (*crdt.Doc, error)
 		if err != nil {
 			return nil, err
 		}
-		core, err := crdt.Restore(snapshot, r.Heads, commit.Author{}, newShelf(d.replica.store)) // nobody may edit it
+		core, err := crdt.Restore(snapshot, r.Heads, commit.Author{}, newBlockCache(d.replica.store)) // nobody may edit it
 		if err != nil {
 			return nil, fmt.Errorf("read saved version of %s: %w: %w", d.id, ErrDamaged, err)
 		}

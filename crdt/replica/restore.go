@@ -63,7 +63,7 @@ func (d *Doc) archive(ctx context.Context) (*archive.Archive, error) {
 	if err := d.alive(); err != nil {
 		return nil, err
 	}
-	a, blocks := &archive.Archive{Doc: d.id}, newShelf(d.replica.store)
+	a, blocks := &archive.Archive{Doc: d.id}, newBlockCache(d.replica.store)
 	return a, d.past(ctx, func(core *crdt.Doc) (err error) {
 		if core.Len() == 0 {
 			return ErrEmpty

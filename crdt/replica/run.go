@@ -5,7 +5,6 @@ import (
 	"errors"
 	"math/rand/v2"
 	"sync"
-	"sync/atomic"
 	"time"
 
 	"github.com/libp2p/go-libp2p/core/peer"
@@ -320,41 +319,32 @@ func (d *Doc) answer(ctx context.Context, c call) {
 	}
 }
 
-// counts are events since Open.
-type counts struct {
-	announced, heard, forged      atomic.Uint64
-	pulled, failed, served, bytes atomic.Uint64
-	surveyed                      atomic.Uint64
-	rejected, forks, ignored      atomic.Uint64
-}
-
-// Stats is a snapshot of a replica's counters since Open.
-type Stats struct {
-	Docs       int    `json:"docs"`
-	MemorySize int64  `json:"memory_size"` // approximate bytes
-	Announced  uint64 `json:"announced"`   // announcements sent
-	Heard      uint64 `json:"heard"`       // announcements received
-	Forged     uint64 `json:"forged"`      // announcements rejected
-	Pulled     uint64 `json:"pulled"`      // pulls from peers
-	Failed     uint64 `json:"failed"`      // pulls that failed
-	Surveyed   uint64 `json:"surveyed"`    // pulls that needed set reconciliation
-	Served     uint64 `json:"served"`      // requests answered
-	BytesIn    uint64 `json:"bytes_in"`    // bytes pulled
-	Rejected   uint64 `json:"rejected"`    // invalid commits
-	Forks      uint64 `json:"forks"`       // commits that fork their author's history
-	Ignored    uint64 `json:"ignored"`     // damaged snapshots, replaced by a replay of the log
-}
-
-// Stats returns the counters, even after Close.
-func (r *Replica) Stats() Stats {
-	c := &r.counts
-	s := Stats{
-		Announced: c.announced.Load(), Heard: c.heard.Load(), Forged: c.forged.Load(),
-		Pulled: c.pulled.Load(), Failed: c.failed.Load(), Surveyed: c.surveyed.Load(), Served: c.served.Load(), BytesIn: c.bytes.Load(),
-		Rejected: c.rejected.Load(), Forks: c.forks.Load(), Ignored: c.ignored.Load(),
+// SetOnline stops or resumes the sync of all documents. A replica begins online, and the setting is not stored.
+//
+// While it is offline no commit, attachment, presence or request is sent or accepted, and transfers are aborted. Edits
+// work locally. Calls that need the network, such as Join and Sync, fail at once with [ErrOffline]; [Doc.WaitDelivered] waits.
+// The host keeps its connections and other protocols, so the documents sync within about a second of going online.
+func (r *Replica) SetOnline(online bool) {
+	if r.alive() != nil || !r.online.Set(online) {
+		return
 	}
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	s.Docs, s.MemorySize = len(r.docs), r.size.Load()
-	return s
+	r.partners.restart()
+	r.sessions.Refresh()
+	if f := r.onOnline.Load(); f != nil && *f != nil {
+		(*f)()
+	}
+	if online {
+		r.links.Wake()
+		r.keepers.HurryAll()
+	}
+}
+
+// OnOnline has f called after SetOnline has changed the state. It replaces an earlier function; nil removes that. A node
+// uses it to stop and resume attachments.
+func (r *Replica) OnOnline(f func()) { r.onOnline.Store(&f) }
+
+// Online reports whether the replica has a host, and SetOnline has not stopped its sync.
+func (r *Replica) Online() bool {
+	online, _ := r.online.State()
+	return online && r.o.Host != nil
 }

@@ -54,7 +54,7 @@ func (r *Replica) serve(ctx context.Context, s network.Stream) {
 		return
 	}
 	if d := respond(ctx, st, from); d != nil {
-		d.acquaint(ctx, from) // it may wait for the disk, while the peer sends its next request
+		d.recordPeer(ctx, from) // it may wait for the disk, while the peer sends its next request
 	}
 }
 

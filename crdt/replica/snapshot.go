@@ -59,8 +59,8 @@ func (d *Doc) restore(ctx context.Context, t store.Tip) (*state, error) {
 	if of.End > t.End {
 		return nil, fmt.Errorf("the snapshot has %d commits, the log %d: %w", of.End, t.End, ErrDamaged)
 	}
-	shelf := newShelf(d.replica.store)
-	core, err := crdt.Restore(data, of.Heads, d.replica.author, shelf)
+	blocks := newBlockCache(d.replica.store)
+	core, err := crdt.Restore(data, of.Heads, d.replica.author, blocks)
 	if err == nil {
 		err = core.Unlock(d.replica.o.Key)
 	}
@@ -80,7 +80,7 @@ func (d *Doc) restore(ctx context.Context, t store.Tip) (*state, error) {
 			return nil, fmt.Errorf("snapshot of another log: head %s: %w", h.ID, errors.Join(err, ErrDamaged))
 		}
 	}
-	s := &state{core: core, shelf: shelf, tip: t, saved: saved{of.End, of.Size, uint64(len(data))}}
+	s := &state{core: core, blocks: blocks, tip: t, saved: saved{of.End, of.Size, uint64(len(data))}}
 	s.tip.Excluded = of.Excluded
 	return s, d.follow(ctx, s, of.End)
 }

@@ -100,3 +100,10 @@ func ParseTicket(text string) (t Ticket, err error) {
 	}
 	return t, err
 }
+
+// HideTickets replaces possible tickets and ticket fragments in text with "p2pdoc…". Tickets
+// are secret: use it for errors and logs that quote user input.
+func HideTickets(text string) string { return ticket.Document.Hide(text) }
+
+// HoldsTicket reports whether text may contain a ticket.
+func HoldsTicket(text string) bool { return HideTickets(text) != text }

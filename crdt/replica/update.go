@@ -172,7 +172,7 @@ func (d *Doc) sealOpen(s *state) (commit.ID, error) {
 		d.drop(err)
 		return commit.ID{}, err
 	}
-	s.shelf.keep(b)
+	s.blocks.keep(b)
 	s.group.own = append(s.group.own, b)
 	s.group.sealed(head.ID)
 	return head.ID, nil

@@ -1,12 +1,14 @@
 package replica
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"strings"
 	"time"
 
+	"github.com/p2pnode/p2pnode/crdt"
 	"github.com/p2pnode/p2pnode/crdt/commit"
 	"github.com/p2pnode/p2pnode/crdt/internal/store"
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/retry"
@@ -112,4 +114,40 @@ func (r *Replica) freeName(name string, id commit.ID) string {
 		}
 	}
 	return ""
+}
+
+// obtain has fill complete a private document, which is added if it is new. A new one that stays empty, or that is
+// forged, is removed again.
+func (r *Replica) obtain(ctx context.Context, id commit.ID, name string, fill func(d *Doc, isNew bool) error) (*Doc, error) {
+	if err := r.dropPlaceholder(ctx, id); err != nil {
+		return nil, err
+	}
+	d, created, err := r.ensure(ctx, id, name, store.History{Private: true})
+	if err != nil {
+		return nil, err
+	}
+	switch err = fill(d, created); {
+	case err == nil:
+		return d, nil
+	case !created:
+	case errors.Is(err, errUnvouched), errors.Is(err, crdt.ErrVersion):
+		err = errors.Join(err, r.forget(ctx, d))
+	default:
+		if r.dismissUnbegun(ctx, d); !d.forgotten() {
+			err = fmt.Errorf("%w; the local copy may be incomplete: try again", err)
+		}
+	}
+	return nil, err
+}
+
+// dropPlaceholder makes room for a private document. Opening an unknown ID adds an empty document of version 1.
+func (r *Replica) dropPlaceholder(ctx context.Context, id commit.ID) error {
+	d := r.byID(id)
+	if d == nil || d.private {
+		return nil
+	}
+	if n, err := d.Len(ctx); err != nil || n > 0 {
+		return cmp.Or(err, fmt.Errorf("document %s is not private: %w", id, crdt.ErrVersion))
+	}
+	return r.forget(ctx, d)
 }

@@ -225,6 +225,6 @@ func (d *Doc) Export(ctx context.Context, w io.Writer) (err error) {
 		if err != nil {
 			return err
 		}
-		return archive.WriteWithCheckpoints(ctxio.Writer(ctx, w), core, newShelf(d.replica.store), checkpoints)
+		return archive.WriteWithCheckpoints(ctxio.Writer(ctx, w), core, newBlockCache(d.replica.store), checkpoints)
 	})
 }

@@ -13,7 +13,7 @@ import (
 )
 
 // A node that wakes from sleep finds its streams timed out, while its connections still look open.
-func TestOutlastRepeatsAfterTimeout(t *testing.T) {
+func TestReconnectRepeatsAfterTimeout(t *testing.T) {
 	net, err := mocknet.FullMeshConnected(2)
 	if err != nil {
 		t.Fatal(err)
@@ -23,7 +23,7 @@ func TestOutlastRepeatsAfterTimeout(t *testing.T) {
 	d := &Doc{replica: &Replica{o: Options{Host: own}}}
 	ctx := redial.WithPatience(t.Context(), redial.Patience{Limit: time.Hour})
 	requests := 0
-	err = d.outlast(ctx, peer.AddrInfo{ID: issuer}, func() (bool, error) {
+	err = d.withReconnect(ctx, peer.AddrInfo{ID: issuer}, func() (bool, error) {
 		if requests++; requests > 1 {
 			return true, nil
 		}

@@ -35,7 +35,7 @@ func (d *Doc) set(ctx context.Context) (*reconcile.Set, error) {
 	commits, err := ask(ctx, d, func(s *state) []reconcile.Commit {
 		commits := make([]reconcile.Commit, 0, s.core.Len())
 		for id, gen := range s.core.Gens() {
-			if s.shelf.has(id) {
+			if s.blocks.has(id) {
 				commits = append(commits, reconcile.Commit{Gen: gen, ID: id})
 			}
 		}
@@ -76,7 +76,7 @@ func (d *Doc) survey(ctx context.Context, signer ed25519.PrivateKey, from peer.I
 		}
 	}
 	return ask(ctx, d, func(s *state) []commit.ID {
-		return slices.DeleteFunc(s.core.Without(survey.Lacks(), wire.LandmarksMax), func(id commit.ID) bool { return !s.shelf.has(id) })
+		return slices.DeleteFunc(s.core.Without(survey.Lacks(), wire.LandmarksMax), func(id commit.ID) bool { return !s.blocks.has(id) })
 	})
 }
 

@@ -1,0 +1,42 @@
+package replica
+
+import "sync/atomic"
+
+// counts are events since Open.
+type counts struct {
+	announced, heard, forged      atomic.Uint64
+	pulled, failed, served, bytes atomic.Uint64
+	surveyed                      atomic.Uint64
+	rejected, forks, ignored      atomic.Uint64
+}
+
+// Stats is a snapshot of a replica's counters since Open.
+type Stats struct {
+	Docs       int    `json:"docs"`
+	MemorySize int64  `json:"memory_size"` // approximate bytes
+	Announced  uint64 `json:"announced"`   // announcements sent
+	Heard      uint64 `json:"heard"`       // announcements received
+	Forged     uint64 `json:"forged"`      // announcements rejected
+	Pulled     uint64 `json:"pulled"`      // pulls from peers
+	Failed     uint64 `json:"failed"`      // pulls that failed
+	Surveyed   uint64 `json:"surveyed"`    // pulls that needed set reconciliation
+	Served     uint64 `json:"served"`      // requests answered
+	BytesIn    uint64 `json:"bytes_in"`    // bytes pulled
+	Rejected   uint64 `json:"rejected"`    // invalid commits
+	Forks      uint64 `json:"forks"`       // commits that fork their author's history
+	Ignored    uint64 `json:"ignored"`     // damaged snapshots, replaced by a replay of the log
+}
+
+// Stats returns the counters, even after Close.
+func (r *Replica) Stats() Stats {
+	c := &r.counts
+	s := Stats{
+		Announced: c.announced.Load(), Heard: c.heard.Load(), Forged: c.forged.Load(),
+		Pulled: c.pulled.Load(), Failed: c.failed.Load(), Surveyed: c.surveyed.Load(), Served: c.served.Load(), BytesIn: c.bytes.Load(),
+		Rejected: c.rejected.Load(), Forks: c.forks.Load(), Ignored: c.ignored.Load(),
+	}
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	s.Docs, s.MemorySize = len(r.docs), r.size.Load()
+	return s
+}
