@@ -9,6 +9,7 @@ import (
 
 	"github.com/p2pnode/p2pnode/dht/internal/addrbook"
 	"github.com/p2pnode/p2pnode/dht/keyspace"
+	"github.com/p2pnode/p2pnode/internal/base/notify"
 )
 
 // isLookup reports whether the answer to a request names closer peers.
@@ -63,6 +64,6 @@ func (d *DHT) closerPeers(key keyspace.Key, fromTable []*pb.Message_Peer, reques
 // noteNaming has servers probed in proportion to the answers that rely on the state of disconnected ones.
 func (d *DHT) noteNaming(p peer.ID) {
 	if s, known := d.book.Get(p); known && s.State != addrbook.Connected && d.namings.Add(1)%namingsPerProbe == 0 {
-		signal(d.probing)
+		notify.Send(d.probing)
 	}
 }

@@ -10,6 +10,7 @@ import (
 	"github.com/multiformats/go-multihash"
 
 	"github.com/p2pnode/p2pnode/dht/keyspace"
+	"github.com/p2pnode/p2pnode/internal/base/backoff"
 	"github.com/p2pnode/p2pnode/internal/base/notify"
 )
 
@@ -54,9 +55,9 @@ func (f *fresh) add(hashes []multihash.Multihash) {
 	}
 	f.mu.Unlock()
 	if fits {
-		signal(f.wake)
+		notify.Send(f.wake)
 	} else {
-		signal(f.backlog)
+		notify.Send(f.backlog)
 	}
 }
 
@@ -70,7 +71,7 @@ func (f *fresh) take() multihash.Multihash {
 	h := f.hashes[0]
 	f.hashes = f.hashes[1:]
 	if len(f.hashes) > 0 {
-		signal(f.wake) // for the next worker
+		notify.Send(f.wake) // for the next worker
 	}
 	return h
 }
@@ -80,10 +81,6 @@ func (f *fresh) clear() {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	f.hashes = nil
-}
-
-func signal(c chan<- struct{}) {
-	notify.Send(c)
 }
 
 // provideFresh provides what was just journalled, beside any backlog.
@@ -102,7 +99,7 @@ func (d *DHT) provideFresh(ctx context.Context, c *core) {
 				}
 				h := d.fresh.take()
 				if h != nil && d.provideRow(ctx, c, []item{{h, keyspace.Of(h)}}) == 0 {
-					signal(d.fresh.backlog)
+					notify.Send(d.fresh.backlog)
 				}
 			}
 		})
@@ -113,7 +110,7 @@ func (d *DHT) provideFresh(ctx context.Context, c *core) {
 // provideBacklog provides what an earlier run, an import or a failure left in
 // the journal. While attempts fail it waits ever longer between them.
 func (d *DHT) provideBacklog(ctx context.Context, c *core) {
-	signal(d.fresh.backlog)
+	notify.Send(d.fresh.backlog)
 	growth := time.NewTicker(growthInterval)
 	defer growth.Stop()
 	thinAt := 0
@@ -142,7 +139,7 @@ func (d *DHT) provideBacklog(ctx context.Context, c *core) {
 			attempt = 0
 			continue
 		}
-		signal(d.fresh.backlog)
+		notify.Send(d.fresh.backlog)
 		if done > 0 {
 			attempt = 0
 			continue
@@ -198,7 +195,7 @@ func (d *DHT) provideThin(ctx context.Context, c *core, before int) int {
 		d.log.Warn("reprovide after network growth", "error", err)
 		return before
 	}
-	signal(d.fresh.backlog)
+	notify.Send(d.fresh.backlog)
 	return size
 }
 
@@ -218,7 +215,7 @@ func (r *thinRetry) due(thin *atomic.Bool) bool {
 	if time.Now().Before(r.next) {
 		return false
 	}
-	r.wait = min(max(2*r.wait, growthInterval), thinRetryMax)
+	r.wait = max(growthInterval, backoff.Delay(r.wait, thinRetryMax, 1))
 	r.next = time.Now().Add(r.wait)
 	thin.Store(false)
 	return true
@@ -229,7 +226,7 @@ func (r *thinRetry) due(thin *atomic.Bool) bool {
 func (d *DHT) waitRetry(ctx context.Context, c *core, attempt int) {
 	began, peers := time.Now(), func() int { return len(d.host.Network().Peers()) }
 	cut := outage{lowest: peers()}
-	deadline := time.NewTimer(backoff(attempt, retryMin, retryMax))
+	deadline := time.NewTimer(retryDelay(attempt, retryMin, retryMax))
 	defer deadline.Stop()
 	tick := time.NewTicker(retryMin)
 	defer tick.Stop()
@@ -257,13 +254,10 @@ func (o *outage) over(peers int) bool {
 	return peers >= o.lowest+max(2, o.lowest/2)
 }
 
-// backoff doubles from least to most, and is spread evenly over ±50 % so that
+// retryDelay doubles from least to most, and is spread evenly over ±50 % so that
 // peers that failed together do not come back together.
-func backoff(attempt int, least, most time.Duration) time.Duration {
-	wait := most
-	if attempt < 32 {
-		wait = min(most, least<<max(0, attempt-1))
-	}
+func retryDelay(attempt int, least, most time.Duration) time.Duration {
+	wait := backoff.Delay(least, most, attempt-1)
 	return wait/2 + rand.N(wait)
 }
 

@@ -10,6 +10,8 @@ import (
 	pb "github.com/libp2p/go-libp2p-kad-dht/pb"
 	"github.com/libp2p/go-libp2p/core/peer"
 	"github.com/multiformats/go-multihash"
+
+	"github.com/p2pnode/p2pnode/internal/base/backoff"
 )
 
 // spreadBitsMax bounds the cross-checks of one round of reproviding, whatever size the network seems to have.
@@ -45,7 +47,7 @@ func (d *DHT) crossCheckProviders(ctx context.Context, c *core, hash multihash.M
 func (d *DHT) reprovideCrossChecked(ctx context.Context, c *core) {
 	var last time.Time
 	for failures := 0; ctx.Err() == nil; {
-		await(ctx, backoff(failures+1, sweepDelay, retryMax), nil)
+		backoff.Sleep(ctx, retryDelay(failures+1, sweepDelay, retryMax))
 		now := time.Now().Round(0) // the wall clock goes on while the machine sleeps
 		if !d.attacked() || now.Sub(last).Abs() < d.o.ReprovideInterval {
 			continue

@@ -75,7 +75,7 @@ func (j Journal) Load(ctx context.Context) error { return j.load(ctx) }
 
 // Backoff is the wait before an attempt.
 func Backoff(attempt int, least, most time.Duration) time.Duration {
-	return backoff(attempt, least, most)
+	return retryDelay(attempt, least, most)
 }
 
 // OutageOver tells after which of these numbers of connected peers an outage is over, -1 if

@@ -11,6 +11,7 @@ import (
 	"github.com/multiformats/go-multihash"
 
 	"github.com/p2pnode/p2pnode/dht/keyspace"
+	"github.com/p2pnode/p2pnode/internal/base/backoff"
 )
 
 // A lookup begins with ten requests to peers of the routing table, and dials whom it must. But in a
@@ -42,7 +43,7 @@ func (d *DHT) headStart(ctx context.Context, c *core, hash multihash.Multihash, 
 		}
 	}
 	if len(known) > 0 {
-		await(ctx, headStartSlack, nil)
+		backoff.Sleep(ctx, headStartSlack)
 	}
 	return ctx.Err() == nil
 }

@@ -110,7 +110,7 @@ func (d *DHT) keepJoined(ctx context.Context, c *core) {
 			d.refreshSoon()
 		}
 		known = true
-		wait := backoff(attempt, bootstrapRetryMin, bootstrapRetryMax)
+		wait := retryDelay(attempt, bootstrapRetryMin, bootstrapRetryMax)
 		if !d.alone() && c.RoutingTable().Size() > 0 {
 			wait = bootstrapRetryMax // one is inside: there is no hurry
 		}

@@ -10,6 +10,8 @@ import (
 	"github.com/ipfs/go-datastore/namespace"
 	"github.com/libp2p/go-libp2p/core/host"
 	"github.com/multiformats/go-multihash"
+
+	"github.com/p2pnode/p2pnode/internal/base/notify"
 )
 
 // The IPFS network has two DHTs. The public one admits only peers with public addresses. Peers with
@@ -82,7 +84,7 @@ func (d *DHT) mirror(ctx context.Context) error {
 	if d.lan == nil {
 		return nil
 	}
-	defer signal(d.lan.fresh.backlog)
+	defer notify.Send(d.lan.fresh.backlog)
 	if err := d.lan.journal.copyFrom(ctx, d.journal); err != nil {
 		return fmt.Errorf("copy provider journal for the LAN DHT: %w", err)
 	}

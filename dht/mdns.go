@@ -38,7 +38,7 @@ func RunMDNS(ctx context.Context, h host.Host, network string, found func(peer.A
 		again := mdnsRetryMax
 		if err != nil {
 			slog.Debug("announce on the local network", "network", string(n), "error", err)
-			again = backoff(attempt, mdnsRetryMin, mdnsRetryMax)
+			again = retryDelay(attempt, mdnsRetryMin, mdnsRetryMax)
 		}
 		now, moved := at.next(ctx, again, err == nil)
 		err = end()

@@ -13,6 +13,8 @@ import (
 	"github.com/libp2p/go-libp2p/core/peerstore"
 	ma "github.com/multiformats/go-multiaddr"
 	manet "github.com/multiformats/go-multiaddr/net"
+
+	"github.com/p2pnode/p2pnode/internal/base/backoff"
 )
 
 const (
@@ -107,7 +109,7 @@ func (h *pacer) dialInTurn(ctx context.Context, p peer.AddrInfo) error {
 	if h.connected(p.ID) { // meanwhile
 		return nil
 	}
-	await(ctx, time.Until(h.next), nil)
+	backoff.Sleep(ctx, time.Until(h.next))
 	if await(ctx, time.Until(h.restEnd()), nil); ctx.Err() != nil {
 		return ctx.Err()
 	}

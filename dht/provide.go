@@ -14,6 +14,7 @@ import (
 	"github.com/multiformats/go-multihash"
 
 	"github.com/p2pnode/p2pnode/dht/keyspace"
+	"github.com/p2pnode/p2pnode/internal/base/notify"
 )
 
 const (
@@ -68,7 +69,7 @@ func (d *DHT) Unprovide(ctx context.Context, cids ...cid.Cid) error {
 
 // Reconcile aligns the journal with the stored blocks: see [Promises.Reconcile].
 func (d *DHT) Reconcile(ctx context.Context, wanted []cid.Cid, here Here) error {
-	defer signal(d.fresh.backlog)
+	defer notify.Send(d.fresh.backlog)
 	return errors.Join(d.promises().Reconcile(ctx, wanted, here), d.mirror(ctx))
 }
 

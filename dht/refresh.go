@@ -17,6 +17,7 @@ import (
 
 	"github.com/p2pnode/p2pnode/dht/internal/addrbook"
 	"github.com/p2pnode/p2pnode/dht/keyspace"
+	"github.com/p2pnode/p2pnode/internal/base/backoff"
 	"github.com/p2pnode/p2pnode/internal/base/notify"
 )
 
@@ -57,7 +58,7 @@ func (d *DHT) refresh(ctx context.Context, c *core) {
 	for failures := 0; ; {
 		wait := jitter(interval)
 		if failures > 0 {
-			wait = backoff(failures, soonDelay, refreshInterval)
+			wait = retryDelay(failures, soonDelay, refreshInterval)
 		}
 		await(ctx, wait, d.refreshing)
 		err := d.refreshTable(ctx, c)
@@ -70,7 +71,7 @@ func (d *DHT) refresh(ctx context.Context, c *core) {
 		default:
 			failures = 0
 			d.refreshed.Store(time.Now().Unix())
-			interval = min(2*interval, refreshIntervalMax)
+			interval = backoff.Delay(interval, refreshIntervalMax, 1)
 			if now := slices.Sorted(slices.Values(c.RoutingTable().ListPeers())); !slices.Equal(now, table) {
 				interval, table = refreshInterval, now
 				if len(now) < tableLow { // the peers that were asked may have been joining too
@@ -81,22 +82,16 @@ func (d *DHT) refresh(ctx context.Context, c *core) {
 	}
 }
 
-// await returns after a while, or soon after somebody wanted it, and tells which.
+// await returns after wait, or soonDelay after a signal on wanted, and reports whether a signal came.
 func await(ctx context.Context, wait time.Duration, wanted <-chan struct{}) bool {
-	timer := time.NewTimer(wait)
-	defer timer.Stop()
 	select {
 	case <-ctx.Done():
 		return false
-	case <-timer.C:
+	case <-time.After(wait):
 		return false
 	case <-wanted:
 	}
-	timer.Reset(soonDelay)
-	select {
-	case <-ctx.Done():
-	case <-timer.C:
-	}
+	backoff.Sleep(ctx, soonDelay)
 	return true
 }
 
@@ -120,7 +115,7 @@ func (d *DHT) refreshTable(ctx context.Context, c *core) error {
 		}
 	}
 	if d.serves() {
-		signal(d.probing) // after an outage no server is named, so answers would cause no probe
+		notify.Send(d.probing) // after an outage no server is named, so answers would cause no probe
 	}
 	d.retryAnchors(Unhurried(ctx), c)
 	return d.askSilent(Unhurried(ctx), c)

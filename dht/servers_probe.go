@@ -9,6 +9,7 @@ import (
 	"github.com/libp2p/go-libp2p/core/peer"
 
 	"github.com/p2pnode/p2pnode/dht/internal/addrbook"
+	"github.com/p2pnode/p2pnode/internal/base/backoff"
 )
 
 // Most servers in the address book are not connected, and dead ones would crowd the living out of
@@ -38,7 +39,7 @@ func (d *DHT) probeServers(ctx context.Context, _ *core) {
 		}
 		d.probeWhileWrong(ctx, addrbook.Disconnected)
 		d.probeWhileWrong(ctx, addrbook.Unreachable) // wrong after an outage of this node
-		await(ctx, probePause, nil)
+		backoff.Sleep(ctx, probePause)
 	}
 }
 

@@ -10,6 +10,7 @@ import (
 	ds "github.com/ipfs/go-datastore"
 
 	"github.com/p2pnode/p2pnode/dht/internal/addrbook"
+	"github.com/p2pnode/p2pnode/internal/base/backoff"
 )
 
 const (
@@ -75,7 +76,7 @@ func (d *DHT) saveBook(ctx context.Context) error {
 func (d *DHT) keepBook(ctx context.Context, _ *core) {
 	added, saved := d.book.Added(), time.Now()
 	for ctx.Err() == nil {
-		await(ctx, d.o.SnapshotInterval, nil)
+		backoff.Sleep(ctx, d.o.SnapshotInterval)
 		if bookNewsShare*(d.book.Added()-added) <= d.book.Len() && time.Since(saved) < bookSaveInterval && ctx.Err() == nil {
 			continue
 		}

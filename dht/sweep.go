@@ -11,6 +11,7 @@ import (
 	"github.com/multiformats/go-multihash"
 
 	"github.com/p2pnode/p2pnode/dht/prompt"
+	"github.com/p2pnode/p2pnode/internal/base/backoff"
 )
 
 const (
@@ -48,12 +49,8 @@ func (d *DHT) sweep(ctx context.Context, c *core, fresh bool) {
 	if fresh {
 		wait = sweepDelayFresh
 	}
-	delay := time.NewTimer(min(wait, d.o.ReprovideInterval))
-	defer delay.Stop()
-	select {
-	case <-ctx.Done():
+	if !backoff.Sleep(ctx, min(wait, d.o.ReprovideInterval)) {
 		return
-	case <-delay.C:
 	}
 	select { // a node that provides nothing has no need to know the network's size
 	case <-ctx.Done():

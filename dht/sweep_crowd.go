@@ -15,6 +15,7 @@ import (
 	"github.com/multiformats/go-multihash"
 
 	"github.com/p2pnode/p2pnode/dht/keyspace"
+	"github.com/p2pnode/p2pnode/internal/base/notify"
 )
 
 // sweepLookups are those of the reprovider. It sends a record to the nearest peers of its key, and
@@ -76,7 +77,7 @@ func (d *DHT) provideAround(ctx context.Context, c *core, r region, crowd []peer
 	if err != nil && ctx.Err() == nil {
 		d.log.Warn("reprovide to the whole region of a possible Sybil cluster", "error", err)
 	}
-	signal(d.fresh.backlog)
+	notify.Send(d.fresh.backlog)
 }
 
 // providePaced surveys the subtree that holds a crowded region at the pace of a home's router, and

@@ -11,6 +11,7 @@ import (
 	"github.com/libp2p/go-libp2p/core/peerstore"
 
 	"github.com/p2pnode/p2pnode/dht/keyspace"
+	"github.com/p2pnode/p2pnode/internal/base/backoff"
 )
 
 // Eclipse defence. Live peers keep their routing-table slots. After a restart, recall restores those
@@ -50,18 +51,10 @@ func (d *DHT) saveTable(ctx context.Context, c *core) {
 		}
 		saved, refreshed, savedAt = ids, last, time.Now()
 	}
-	timer := time.NewTimer(min(snapshotFirst, d.o.SnapshotInterval))
-	defer timer.Stop()
-	for {
-		select {
-		case <-ctx.Done():
-			save()
-			return
-		case <-timer.C:
-			save()
-			timer.Reset(d.o.SnapshotInterval)
-		}
+	for wait := min(snapshotFirst, d.o.SnapshotInterval); backoff.Sleep(ctx, wait); wait = d.o.SnapshotInterval {
+		save()
 	}
+	save()
 }
 
 // recall gives those who were there a short while ago their places back, before anybody else

@@ -13,6 +13,7 @@ import (
 	"github.com/libp2p/go-libp2p/core/peerstore"
 	ma "github.com/multiformats/go-multiaddr"
 
+	"github.com/p2pnode/p2pnode/internal/base/backoff"
 	"github.com/p2pnode/p2pnode/internal/base/notify"
 )
 
@@ -54,7 +55,7 @@ func (d *DHT) stayFindable(ctx context.Context, c *core) {
 
 func (d *DHT) visitWhenDue(ctx context.Context, c *core, moved <-chan struct{}) {
 	for began := time.Now(); ctx.Err() == nil; {
-		await(ctx, time.Until(began.Add(visitGap)), nil)
+		backoff.Sleep(ctx, time.Until(began.Add(visitGap)))
 		await(ctx, time.Until(began.Add(jitter(visitInterval))), moved)
 		if began = time.Now(); !d.serves() {
 			d.visitNeighbours(Unhurried(ctx), c)

@@ -292,16 +292,6 @@ func call[T any](ctx context.Context, x *Exchange, f func(ctx context.Context, d
 	return result, err
 }
 
-// sleep reports whether d has passed before done was closed.
-func sleep(d time.Duration, done <-chan struct{}) bool {
-	select {
-	case <-time.After(d):
-		return true
-	case <-done:
-		return false
-	}
-}
-
 // Announce reports that the store now has these blocks, which answers waiting peers and Gets.
 // Blocks that the exchange fetched need no Announce.
 func (x *Exchange) Announce(cids ...cid.Cid) {

@@ -13,6 +13,7 @@ import (
 	libp2pswarm "github.com/libp2p/go-libp2p/p2p/net/swarm"
 
 	"github.com/p2pnode/p2pnode/exchange/swap"
+	"github.com/p2pnode/p2pnode/internal/base/backoff"
 	"github.com/p2pnode/p2pnode/internal/net/dialerr"
 	"github.com/p2pnode/p2pnode/internal/net/redial"
 )
@@ -122,7 +123,7 @@ func (x *Exchange) dialKnown(ctx context.Context, p peer.ID) error {
 		defer cancel()
 		retry = true
 	}
-	if retry && sleep(dialAgainDelay, ctx.Done()) {
+	if retry && backoff.Sleep(ctx, dialAgainDelay) {
 		first := err
 		if s, ok := x.host.Network().(*libp2pswarm.Swarm); ok {
 			s.Backoff().Clear(p) // a forced dial would skip it too, but use no relay

@@ -13,6 +13,8 @@ import (
 	ma "github.com/multiformats/go-multiaddr"
 	manet "github.com/multiformats/go-multiaddr/net"
 	"golang.org/x/time/rate"
+
+	"github.com/p2pnode/p2pnode/internal/base/backoff"
 )
 
 // Limits are bandwidth limits for block data in bytes per second, summed over all peers; 0 is
@@ -102,7 +104,7 @@ func (p *pacer) pass(size int, done <-chan struct{}, waiting func()) time.Durati
 		select {
 		case p.turn <- struct{}{}:
 			if l := p.limiter.Load(); l != nil {
-				if r := l.ReserveN(time.Now(), min(size, paceSize)); !sleep(r.Delay(), done) {
+				if r := l.ReserveN(time.Now(), min(size, paceSize)); !backoff.SleepUnless(done, r.Delay()) {
 					r.Cancel()
 				}
 			}

@@ -11,6 +11,7 @@ import (
 	"github.com/p2pnode/p2pnode/block"
 	"github.com/p2pnode/p2pnode/exchange/swap"
 	"github.com/p2pnode/p2pnode/exchange/wire"
+	"github.com/p2pnode/p2pnode/internal/base/backoff"
 )
 
 // remote is the outbound streams to a peer, in one protocol. Requests and answers have a stream of
@@ -102,7 +103,7 @@ func (d *driver) connClosed(ctx context.Context, c network.Conn) {
 // refreshSoon refreshes a peer after rejoinDelay.
 func (d *driver) refreshSoon(ctx context.Context, p peer.ID) {
 	d.x.spawn(func() {
-		if sleep(rejoinDelay, ctx.Done()) {
+		if backoff.Sleep(ctx, rejoinDelay) {
 			d.x.post(ctx, refresh{p})
 		}
 	})

@@ -138,12 +138,8 @@ func (s *Session) Get(ctx context.Context, c cid.Cid) (block.Block, error) {
 // step is what the session is doing, or was doing when it ended.
 func (s *Session) step() string {
 	phase := s.Progress().Phase
-	if phase == "idle" {
-		select {
-		case <-s.done:
-			phase = s.last
-		default:
-		}
+	if phase == "idle" && notify.Closed(s.done) {
+		return s.last
 	}
 	return phase
 }

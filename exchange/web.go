@@ -12,6 +12,7 @@ import (
 
 	"github.com/p2pnode/p2pnode/block"
 	"github.com/p2pnode/p2pnode/exchange/swap"
+	"github.com/p2pnode/p2pnode/internal/base/backoff"
 )
 
 // A search may find providers that speak only HTTP. They then get the session's wants in place of swap, which would
@@ -247,7 +248,7 @@ func (x *Exchange) tryURLs(ctx context.Context, s *Session, urls []string, c cid
 			return none
 		}
 		x.post(ctx, func(ctx context.Context, d *driver) { d.hedgeWeb(ctx, s.id, c) })
-		if !sleep(pause, ctx.Done()) || !slices.Contains(x.sessionsFor(c), s.id) {
+		if !backoff.Sleep(ctx, pause) || !slices.Contains(x.sessionsFor(c), s.id) {
 			return none
 		}
 	}

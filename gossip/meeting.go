@@ -115,7 +115,7 @@ func (m *meetings) enter(topic string) {
 	m.searches.Enter(time.Now(), topic)
 	m.mu.Unlock()
 	m.tally.enter(topic)
-	signal(m.wake)
+	notify.Send(m.wake)
 }
 
 // leave ends that. They can still find this peer for a while, see withdrawing.
@@ -135,7 +135,7 @@ func (m *meetings) want(p peer.ID, why discovery.Why, after time.Duration) {
 	m.mu.Lock()
 	m.dials.Want(time.Now(), p, why, after)
 	m.mu.Unlock()
-	signal(m.wake)
+	notify.Send(m.wake)
 }
 
 func (m *meetings) here(p peer.ID) bool {
@@ -158,7 +158,7 @@ func (m *meetings) beginDials(ctx context.Context, start func(func())) {
 			m.mu.Lock()
 			m.dials.End(time.Now(), p, reached)
 			m.mu.Unlock()
-			signal(m.wake)
+			notify.Send(m.wake)
 		})
 	}
 }
@@ -223,7 +223,7 @@ func (m *meetings) watching(ctx context.Context) {
 				m.mu.Lock()
 				m.searches.HurryAll(time.Now())
 				m.mu.Unlock()
-				signal(m.wake)
+				notify.Send(m.wake)
 			}
 		}
 	}
@@ -255,7 +255,7 @@ func (m *meetings) noting(ctx context.Context) {
 			m.searches.Hurry(time.Now(), topic)
 		}
 		m.mu.Unlock()
-		signal(m.wake)
+		notify.Send(m.wake)
 		for _, topic := range sorted(news.entered) {
 			if err := m.recall(ctx, topic); err != nil && ctx.Err() == nil {
 				m.log.Warn("load members of a topic", "err", err)
@@ -322,8 +322,4 @@ func (g *Gossip) Introduce(ctx context.Context, topic string, who peer.AddrInfo)
 		m.tally.enter(wire)
 	}
 	return nil
-}
-
-func signal(c chan<- struct{}) {
-	notify.Send(c)
 }

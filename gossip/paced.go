@@ -8,6 +8,7 @@ import (
 	"github.com/libp2p/go-libp2p/core/peer"
 
 	"github.com/p2pnode/p2pnode/gossip/internal/discovery"
+	"github.com/p2pnode/p2pnode/internal/base/notify"
 )
 
 // pacedSearchTime replaces searchTime while each dial waits for its turn.
@@ -37,7 +38,7 @@ func (m *meetings) postpone(ctx context.Context, topic string) bool {
 	}
 	if !slices.Contains(m.postponed, topic) {
 		m.postponed = append(m.postponed, topic)
-		signal(m.wakePaced)
+		notify.Send(m.wakePaced)
 	}
 	return true
 }
@@ -53,7 +54,7 @@ func (m *meetings) searchPostponed(ctx context.Context) {
 		if topic, ok := m.nextPostponed(); ok {
 			paced, _ := m.pacer.Pace(ctx)
 			m.lookPaced(paced, topic)
-			signal(m.wakePaced)
+			notify.Send(m.wakePaced)
 		}
 	}
 }

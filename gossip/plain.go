@@ -11,6 +11,8 @@ import (
 
 	pubsub "github.com/libp2p/go-libp2p-pubsub"
 	"github.com/libp2p/go-libp2p/core/peer"
+
+	"github.com/p2pnode/p2pnode/internal/base/backoff"
 )
 
 // A plain topic has its bare name on the wire, as in Kubo and other libp2p programs. Anybody may write anything
@@ -83,12 +85,8 @@ func (g *Gossip) PlainPeers(ctx context.Context, name string) (_ []peer.ID, err 
 	if err != nil {
 		return nil, fmt.Errorf("list peers of a topic: %w", err)
 	}
-	if time.Since(woke) < greetTime {
-		select {
-		case <-time.After(min(time.Until(g.greetEnd(woke)), greetTime)):
-		case <-ctx.Done():
-			return nil, ctx.Err()
-		}
+	if time.Since(woke) < greetTime && !backoff.Sleep(ctx, min(time.Until(g.greetEnd(woke)), greetTime)) {
+		return nil, ctx.Err()
 	}
 	return g.tally.plainPeers(name), nil
 }

@@ -8,6 +8,7 @@ import (
 	"github.com/libp2p/go-libp2p/core/peer"
 
 	"github.com/p2pnode/p2pnode/gossip/internal/discovery"
+	"github.com/p2pnode/p2pnode/internal/base/notify"
 )
 
 // presence is what has happened to the members of topics, and nobody has taken note of.
@@ -44,7 +45,7 @@ func (y *tally) met(p peer.ID) {
 		if _, shared := y.own[topic]; shared {
 			y.presence.met[p] = struct{}{}
 			delete(y.presence.lost, p)
-			signal(y.news)
+			notify.Send(y.news)
 			return
 		}
 	}
@@ -55,7 +56,7 @@ func (y *tally) met(p peer.ID) {
 func (y *tally) enter(topic string) {
 	y.mu.Lock()
 	defer y.mu.Unlock()
-	defer signal(y.news)
+	defer notify.Send(y.news)
 	y.presence.entered[topic] = struct{}{}
 	if _, again := y.own[topic]; again {
 		return // its connected members are noted already
@@ -113,7 +114,7 @@ func (y *tally) part(a account, topic string) {
 	a.left[topic] = time.Now()
 	if y.count(topic) == 0 {
 		y.presence.lonely[topic] = struct{}{}
-		signal(y.news)
+		notify.Send(y.news)
 	}
 }
 
@@ -145,7 +146,7 @@ func (y *tally) lose(p peer.ID) {
 	}
 	if why != discovery.Heard {
 		y.presence.lost[p] = why
-		signal(y.news)
+		notify.Send(y.news)
 	}
 }
 

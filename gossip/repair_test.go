@@ -9,6 +9,8 @@ import (
 
 	pubsub "github.com/libp2p/go-libp2p-pubsub"
 	"github.com/libp2p/go-libp2p/core/network"
+
+	"github.com/p2pnode/p2pnode/internal/base/notify"
 )
 
 func must[T any](v T, err error) T {
@@ -117,7 +119,7 @@ func TestALeftTopicStaysLeft(t *testing.T) {
 func TestRepairsOfARefusingPeerSlowDown(t *testing.T) {
 	pairOf(t, func(t *testing.T, a, b *Gossip) {
 		tries := make(chan struct{}, 1000)
-		b.host.SetStreamHandler(pubsub.GossipSubID_v12, func(s network.Stream) { signal(tries); s.Reset() })
+		b.host.SetStreamHandler(pubsub.GossipSubID_v12, func(s network.Stream) { notify.Send(tries); s.Reset() })
 		ownSubscriber(a)
 		dial(t, a.host, b.host)
 		time.Sleep(9 * time.Minute)

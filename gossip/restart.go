@@ -16,8 +16,8 @@ import (
 // A restarted peer has forgotten two things, and pubsub's score takes both for attacks, up to graylisting. It asks for
 // its own last messages, and counts each as a forgery by the neighbour that answers. And it grafts during backoffs.
 
-// backoff is the time after a PRUNE in which a peer must not graft in a topic.
-type backoff struct {
+// pruneBackoff is the time after a PRUNE in which a peer must not graft in a topic.
+type pruneBackoff struct {
 	end       time.Time
 	forgotten bool // possibly: the peer has opened a new stream since
 }
@@ -51,12 +51,12 @@ func (y *tally) noteBackoffs(p peer.ID, prunes []*pb.ControlPrune) {
 	defer y.mu.Unlock()
 	for _, prune := range prunes {
 		if y.backoffs[p] == nil && len(y.backoffs) < peersMax {
-			y.backoffs[p] = make(map[string]backoff)
+			y.backoffs[p] = make(map[string]pruneBackoff)
 		}
 		topic, all := prune.GetTopicID(), y.backoffs[p]
 		end := time.Now().Add(time.Duration(min(cmp.Or(prune.GetBackoff(), longest), longest)) * time.Second)
 		if _, own := y.own[topic]; own && all != nil && end.After(all[topic].end) {
-			all[topic] = backoff{end: end}
+			all[topic] = pruneBackoff{end: end}
 		}
 	}
 }
@@ -67,7 +67,7 @@ func (y *tally) beginStream(p peer.ID) {
 	defer y.mu.Unlock()
 	clear(y.peers[p].topics)
 	for topic, b := range y.backoffs[p] {
-		y.backoffs[p][topic] = backoff{b.end, true}
+		y.backoffs[p][topic] = pruneBackoff{b.end, true}
 	}
 }
 
@@ -95,8 +95,8 @@ func (y *tally) reminders(p peer.ID) (frames []byte) {
 func (y *tally) expireBackoffs() {
 	y.mu.Lock()
 	defer y.mu.Unlock()
-	maps.DeleteFunc(y.backoffs, func(_ peer.ID, all map[string]backoff) bool {
-		maps.DeleteFunc(all, func(_ string, b backoff) bool { return time.Now().After(b.end) })
+	maps.DeleteFunc(y.backoffs, func(_ peer.ID, all map[string]pruneBackoff) bool {
+		maps.DeleteFunc(all, func(_ string, b pruneBackoff) bool { return time.Now().After(b.end) })
 		return len(all) == 0
 	})
 }

@@ -12,6 +12,7 @@ import (
 	"github.com/multiformats/go-multihash"
 
 	"github.com/p2pnode/p2pnode/gossip/internal/discovery"
+	"github.com/p2pnode/p2pnode/internal/base/notify"
 )
 
 const (
@@ -57,7 +58,7 @@ func (m *meetings) beginSearches(ctx context.Context, start func(func())) {
 			m.mu.Lock()
 			m.searches.End(time.Now(), topic, o)
 			m.mu.Unlock()
-			signal(m.wake)
+			notify.Send(m.wake)
 		})
 	}
 }

@@ -11,6 +11,8 @@ import (
 	"github.com/libp2p/go-libp2p/core/network"
 	"github.com/libp2p/go-libp2p/core/peer"
 	"github.com/libp2p/go-libp2p/core/protocol"
+
+	"github.com/p2pnode/p2pnode/internal/base/notify"
 )
 
 // Two peers have one stream in each direction, and name their topics once, at its start. But pubsub forgets a peer's
@@ -90,7 +92,7 @@ func (h *streams) NewStream(ctx context.Context, p peer.ID, ids ...protocol.ID) 
 	defer h.mu.Unlock()
 	h.out[p] = &outbound{Stream: s, host: h, turn: make(chan struct{}, 1), topics: announced{}}
 	if in := h.in[p]; in != nil {
-		signal(in.repeat)
+		notify.Send(in.repeat)
 	}
 	return h.out[p], nil
 }

@@ -9,6 +9,7 @@ import (
 	pubsub "github.com/libp2p/go-libp2p-pubsub"
 
 	"github.com/p2pnode/p2pnode/internal/base/lifetime"
+	"github.com/p2pnode/p2pnode/internal/base/notify"
 )
 
 // Subscription is a queue of a topic's messages.
@@ -88,10 +89,8 @@ func (s *Subscription) NextNumbered(ctx context.Context) (_ Message, seqno uint6
 	if s == nil || s.topic == nil {
 		return Message{}, 0, lifetime.ErrZero
 	}
-	select {
-	case <-s.done: // a message that was waiting must not win against it
+	if notify.Closed(s.done) { // a message that was waiting must not win against it
 		return Message{}, 0, ErrClosed
-	default:
 	}
 	select {
 	case m := <-s.messages:

@@ -33,7 +33,7 @@ type tally struct {
 	own      map[string]struct{} // topics of this peer
 	greeted  chan struct{}       // closed, and made anew, when a peer greets
 	presence presence
-	backoffs map[peer.ID]map[string]backoff // by topic; they outlast a connection
+	backoffs map[peer.ID]map[string]pruneBackoff // by topic; they outlast a connection
 }
 
 // account is what a peer makes this one remember.
@@ -54,7 +54,7 @@ var (
 
 func newTally(prefix string, invalid func(peer.ID)) *tally {
 	return &tally{
-		prefix: prefix, invalid: invalid, news: make(chan struct{}, 1), backoffs: make(map[peer.ID]map[string]backoff),
+		prefix: prefix, invalid: invalid, news: make(chan struct{}, 1), backoffs: make(map[peer.ID]map[string]pruneBackoff),
 		peers: make(map[peer.ID]account), own: make(map[string]struct{}), greeted: make(chan struct{}), presence: newPresence(),
 	}
 }

@@ -211,10 +211,8 @@ func (w *walk) setWindow(bytes int64) {
 func (w *walk) fill() {
 	for len(w.f.markers) > 0 {
 		m := w.f.markers[0]
-		select {
-		case <-w.done:
+		if notify.Closed(w.done) {
 			return
-		default:
 		}
 		if w.failed != nil && w.failed.before(&m.pos) {
 			return

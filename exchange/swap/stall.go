@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/p2pnode/p2pnode/exchange/internal/source"
+	"github.com/p2pnode/p2pnode/internal/base/backoff"
 )
 
 // probeWants is how many wants probe a peer after its backoff. One alone might be lost although
@@ -136,7 +137,7 @@ func (m *Machine) mayAsk(w *want, r *remote) bool {
 	if a.state != silent || r.src.OnProbation() || a.failures > retriesMax {
 		return false // a stalled peer gets probes instead; see tryAgain
 	}
-	return a.failures < 2 || !m.now.Before(a.at.Add(min(pauseMin<<(a.failures-2), pauseMax)))
+	return a.failures < 2 || !m.now.Before(a.at.Add(backoff.Delay(pauseMin, pauseMax, a.failures-2)))
 }
 
 // lost reports whether the request or its answer may have been lost. A peer without DONT_HAVE

@@ -28,6 +28,7 @@ import (
 
 	"github.com/p2pnode/p2pnode/exchange/alarm"
 	"github.com/p2pnode/p2pnode/exchange/flow"
+	"github.com/p2pnode/p2pnode/internal/base/backoff"
 )
 
 // gapPatienceMax bounds the patience that a peer can earn by sending slowly.
@@ -189,7 +190,7 @@ func (s *Source) count(now time.Time, size int) {
 
 // BecomeStalled starts a backoff and resets the window. The owner takes back what the source owes.
 func (s *Source) BecomeStalled(now time.Time, rng *rand.Rand) {
-	s.backoff = min(max(2*s.backoff, s.policy.BackoffMin), s.policy.BackoffMax)
+	s.backoff = max(s.policy.BackoffMin, backoff.Delay(s.backoff, s.policy.BackoffMax, 1))
 	s.state, s.retryAt = Stalled, now.Add(Jitter(rng, s.backoff))
 	s.Window.Size = flow.WindowStart
 }

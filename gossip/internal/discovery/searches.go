@@ -6,6 +6,8 @@ import (
 	"math/rand/v2"
 	"slices"
 	"time"
+
+	"github.com/p2pnode/p2pnode/internal/base/backoff"
 )
 
 // Limits on searches.
@@ -208,5 +210,5 @@ func (s *Searches) pause(tries int, o Outcome) time.Duration {
 	case o.Hidden && tries < hiddenTries:
 		most = hiddenPauseMax
 	}
-	return min(least<<min(tries, 16), max(most, all*longInterval))
+	return backoff.Delay(least, max(most, all*longInterval), tries)
 }

@@ -15,6 +15,8 @@ import (
 	ma "github.com/multiformats/go-multiaddr"
 	manet "github.com/multiformats/go-multiaddr/net"
 	"github.com/multiformats/go-multistream"
+
+	"github.com/p2pnode/p2pnode/internal/base/backoff"
 )
 
 const (
@@ -92,10 +94,7 @@ func isPlainQUIC(a ma.Multiaddr) bool { return len(a) == 3 && IsQUIC(a) }
 // await returns the latest observation. It starts a new one if that is old, and waits for it no longer than patience.
 func (o *observer) await(n network.Network, relay peer.ID, patience time.Duration) []ma.Multiaddr {
 	if done := o.refresh(n, relay); done != nil {
-		select {
-		case <-done:
-		case <-time.After(patience):
-		}
+		backoff.SleepUnless(done, patience)
 	}
 	o.mu.Lock()
 	defer o.mu.Unlock()

@@ -7,6 +7,7 @@ import (
 	"github.com/libp2p/go-libp2p/core/network"
 	ma "github.com/multiformats/go-multiaddr"
 
+	"github.com/p2pnode/p2pnode/internal/base/notify"
 	"github.com/p2pnode/p2pnode/node/internal/host/nat/portmap"
 )
 
@@ -22,7 +23,7 @@ const NoLease = "the router grants only permanent port mappings: they are remove
 // PortMapper returns the NAT manager for a host that is being made. It is idle until its Start or MapPorts,
 // and removes its mappings when the host is closed.
 func (r *Relays) PortMapper(n network.Network) *portmap.Mapper {
-	r.ports = portmap.New(n.ListenAddresses, portmap.Discover, r.nudge)
+	r.ports = portmap.New(n.ListenAddresses, portmap.Discover, func() { notify.Send(r.wake) })
 	return r.ports
 }
 

@@ -120,9 +120,5 @@ func (r *Relays) update(change func(roster)) {
 	change(r.roster)
 	r.circuits = r.roster.circuits()
 	r.mu.Unlock()
-	r.nudge()
-}
-
-func (r *Relays) nudge() {
 	notify.Send(r.wake)
 }

@@ -16,6 +16,7 @@ import (
 	"github.com/libp2p/go-libp2p/p2p/protocol/circuitv2/proto"
 	"github.com/multiformats/go-multihash"
 
+	"github.com/p2pnode/p2pnode/internal/base/notify"
 	"github.com/p2pnode/p2pnode/internal/net/maddr"
 )
 
@@ -192,7 +193,7 @@ func (r *Relays) met(p peer.ID, speaks []protocol.ID) {
 	case !relays && e.phase == held:
 		e.next = time.Now() // a renewal shows whether it has stopped relaying
 	}
-	r.nudge()
+	notify.Send(r.wake)
 }
 
 // relayOf returns the relay of a relayed connection, or "".

@@ -16,6 +16,8 @@ import (
 	"github.com/libp2p/go-libp2p/p2p/protocol/identify"
 	ma "github.com/multiformats/go-multiaddr"
 	"golang.org/x/sync/errgroup"
+
+	"github.com/p2pnode/p2pnode/internal/base/notify"
 )
 
 // reservationTag protects the connection to a relay from being trimmed.
@@ -81,7 +83,7 @@ func (k *keeper) run(ctx context.Context, bus event.Bus) (err error) {
 	defer k.addresses.Close()
 	closed := &network.NotifyBundle{DisconnectedF: func(_ network.Network, c network.Conn) {
 		if k.host.ConnManager().IsProtected(c.RemotePeer(), reservationTag) {
-			k.nudge()
+			notify.Send(k.wake)
 		}
 	}}
 	k.host.Network().Notify(closed)

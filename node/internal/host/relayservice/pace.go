@@ -11,6 +11,8 @@ import (
 	"github.com/libp2p/go-libp2p/core/peer"
 	"github.com/libp2p/go-libp2p/core/protocol"
 	"golang.org/x/time/rate"
+
+	"github.com/p2pnode/p2pnode/internal/base/backoff"
 )
 
 const (
@@ -103,10 +105,7 @@ func setRate(l *rate.Limiter, bytesPerSec int64) {
 func (p *pacer) pass(a, b peer.ID, size int, done <-chan struct{}) {
 	for _, l := range []*rate.Limiter{p.of(a), p.of(b), p.all} {
 		if delay := l.ReserveN(time.Now(), min(size, chunk)).Delay(); delay > 0 {
-			select {
-			case <-time.After(delay):
-			case <-done:
-			}
+			backoff.SleepUnless(done, delay)
 		}
 	}
 	if p.charge != nil {

@@ -10,6 +10,7 @@ import (
 	ma "github.com/multiformats/go-multiaddr"
 	manet "github.com/multiformats/go-multiaddr/net"
 
+	"github.com/p2pnode/p2pnode/internal/base/backoff"
 	"github.com/p2pnode/p2pnode/internal/net/ticket"
 )
 
@@ -58,10 +59,7 @@ func (p *Planner) Await(ctx context.Context, internet bool) []ma.Multiaddr {
 // depends on connections, identify results and addresses, which share no event.
 func (p *Planner) while(ctx context.Context, pending func() bool) (waited bool) {
 	for ; ctx.Err() == nil && pending(); waited = true {
-		select {
-		case <-ctx.Done():
-		case <-time.After(poll):
-		}
+		backoff.Sleep(ctx, poll)
 	}
 	return waited
 }

@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"sync"
 	"time"
+
+	"github.com/p2pnode/p2pnode/internal/base/backoff"
 )
 
 const (
@@ -74,7 +76,7 @@ func (s *server) fail(cause error) (fresh bool) {
 	defer s.mu.Unlock()
 	now := time.Now()
 	if fresh = !now.Before(s.until); fresh {
-		s.pause = min(max(2*s.pause, backoffMin), backoffMax)
+		s.pause = max(backoffMin, backoff.Delay(s.pause, backoffMax, 1))
 	}
 	if until := now.Add(max(s.pause, least)); until.After(s.until) {
 		s.until, s.cause = until, cause

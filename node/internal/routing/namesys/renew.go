@@ -14,6 +14,7 @@ import (
 	"github.com/libp2p/go-libp2p/core/crypto"
 	"github.com/libp2p/go-libp2p/core/peer"
 
+	"github.com/p2pnode/p2pnode/internal/base/backoff"
 	"github.com/p2pnode/p2pnode/internal/base/notify"
 )
 
@@ -55,11 +56,8 @@ func (s *System) Run(ctx context.Context) error {
 			pause = retryMin
 			continue
 		}
-		select { // the network is down, so the other names can wait too
-		case <-ctx.Done():
-		case <-time.After(pause):
-		}
-		pause = min(2*pause, retryMax)
+		backoff.Sleep(ctx, pause) // the network is down, so the other names can wait too
+		pause = backoff.Delay(pause, retryMax, 1)
 	}
 }
 

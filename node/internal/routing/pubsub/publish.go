@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/p2pnode/p2pnode/gossip"
+	"github.com/p2pnode/p2pnode/internal/base/backoff"
 )
 
 const (
@@ -75,10 +76,7 @@ func (h *Hub) lacksListener(t *topic) bool {
 
 func (h *Hub) awaitListener(ctx context.Context, t *topic) {
 	for ctx.Err() == nil && time.Since(t.since) < searchTime && h.lacksListener(t) {
-		select {
-		case <-ctx.Done():
-		case <-time.After(searchPoll):
-		}
+		backoff.Sleep(ctx, searchPoll)
 	}
 }
 

@@ -7,6 +7,7 @@ import (
 
 	"github.com/ipfs/go-cid"
 
+	"github.com/p2pnode/p2pnode/internal/base/backoff"
 	"github.com/p2pnode/p2pnode/internal/transfer/assemble"
 )
 
@@ -45,18 +46,10 @@ func (s *Set) Begin(ctx context.Context, root cid.Cid, ref string, fetched func(
 // watch records the attempt while it runs.
 func (a *Attempt) watch(ctx context.Context) {
 	defer close(a.stopped)
-	timer := time.NewTimer(recordDelay)
-	defer timer.Stop()
-	for {
-		select {
-		case <-ctx.Done():
-			return
-		case <-timer.C:
-		}
+	for wait := recordDelay; backoff.Sleep(ctx, wait); {
+		wait = recordDelay
 		if a.record() {
-			timer.Reset(renewPause)
-		} else {
-			timer.Reset(recordDelay)
+			wait = renewPause
 		}
 	}
 }
