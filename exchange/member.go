@@ -10,6 +10,7 @@ import (
 
 	"github.com/p2pnode/p2pnode/exchange/frame"
 	"github.com/p2pnode/p2pnode/exchange/swarm"
+	"github.com/p2pnode/p2pnode/internal/net/maddr"
 )
 
 // swarmProtocols are what members of swarms speak.
@@ -34,7 +35,7 @@ func (d *driver) join(ctx context.Context, p peer.ID) *member {
 	}
 	m := d.members[p]
 	if m == nil {
-		m = &member{remote: x.newRemote(p, swarmProtocols), relayed: x.allConns(p, byRelay)}
+		m = &member{remote: x.newRemote(p, swarmProtocols), relayed: x.allConns(p, maddr.IsRelayed)}
 		m.control.ordered = true
 		d.members[p] = m
 		d.dropBitswapPeer(ctx, p)
@@ -71,7 +72,7 @@ func (d *driver) lost(ctx context.Context, m *member) {
 		return
 	}
 	d.leave(ctx, m.id)
-	if m.relayed && !d.x.allConns(m.id, byRelay) {
+	if m.relayed && !d.x.allConns(m.id, maddr.IsRelayed) {
 		d.later(func() { d.refresh(ctx, m.id) })
 	} else {
 		d.refreshSoon(ctx, m.id)

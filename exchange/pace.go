@@ -15,6 +15,7 @@ import (
 	"golang.org/x/time/rate"
 
 	"github.com/p2pnode/p2pnode/internal/base/backoff"
+	"github.com/p2pnode/p2pnode/internal/net/maddr"
 )
 
 // Limits are bandwidth limits for block data in bytes per second, summed over all peers; 0 is
@@ -125,15 +126,10 @@ func (x *Exchange) allConns(p peer.ID, match func(ma.Multiaddr) bool) bool {
 	return len(conns) > 0 && !slices.ContainsFunc(conns, func(c network.Conn) bool { return !match(c.RemoteMultiaddr()) })
 }
 
-func byRelay(addr ma.Multiaddr) bool {
-	_, err := addr.ValueForProtocol(ma.P_CIRCUIT)
-	return err == nil
-}
-
 // near reports whether the peer is on the same machine or network, as far as an address can
 // tell. One that is reached through a relay is not, wherever the relay is.
 func near(addr ma.Multiaddr) bool {
-	if byRelay(addr) {
+	if maddr.IsRelayed(addr) {
 		return false
 	}
 	ip, err := manet.ToIP(addr)

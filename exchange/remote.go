@@ -12,6 +12,7 @@ import (
 	"github.com/p2pnode/p2pnode/exchange/swap"
 	"github.com/p2pnode/p2pnode/exchange/wire"
 	"github.com/p2pnode/p2pnode/internal/base/backoff"
+	"github.com/p2pnode/p2pnode/internal/net/maddr"
 )
 
 // remote is the outbound streams to a peer, in one protocol. Requests and answers have a stream of
@@ -91,7 +92,7 @@ func (d *driver) connClosed(ctx context.Context, c network.Conn) {
 		return
 	}
 	// The end of a hole punch is no restart, and boxo would take 30 s to repeat its wants.
-	if !byRelay(c.RemoteMultiaddr()) || d.x.allConns(p, byRelay) {
+	if !maddr.IsRelayed(c.RemoteMultiaddr()) || d.x.allConns(p, maddr.IsRelayed) {
 		d.step(ctx, swap.ConnDown{Peer: p, Conn: c.ID()})
 	}
 	if r.control.uses(c) {

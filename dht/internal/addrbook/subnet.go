@@ -2,11 +2,12 @@ package addrbook
 
 import (
 	"net/netip"
-	"slices"
 	"strings"
 
 	ma "github.com/multiformats/go-multiaddr"
 	manet "github.com/multiformats/go-multiaddr/net"
+
+	"github.com/p2pnode/p2pnode/internal/net/maddr"
 )
 
 // Identities are free, but addresses in many subnets are not. No server is refused for its subnet
@@ -27,7 +28,7 @@ type Subnet = netip.Prefix
 // nothing. Neither does a relay's, which anyone can borrow, so all indirect peers share one subnet.
 func SubnetOf(remote ma.Multiaddr) Subnet {
 	raw, err := manet.ToIP(remote)
-	if err != nil || slices.ContainsFunc(remote, func(c ma.Component) bool { return c.Code() == ma.P_CIRCUIT }) {
+	if err != nil || maddr.IsRelayed(remote) {
 		return indirect()
 	}
 	if !manet.IsPublicAddr(remote) {

@@ -206,16 +206,11 @@ func (c Cause) From(own []ma.Multiaddr) Cause {
 	if c == Router && !slices.ContainsFunc(own, manet.IsPublicAddr) {
 		return Routers
 	}
-	if c == Stalled && !slices.ContainsFunc(own, isQUIC) { // which a node with a pre-shared key lacks
+	if c == Stalled && !slices.ContainsFunc(own, maddr.IsQUIC) { // which a node with a pre-shared key lacks
 		return StalledOrKey
 	}
-	if c == Dropped && !slices.ContainsFunc(own, isQUIC) {
+	if c == Dropped && !slices.ContainsFunc(own, maddr.IsQUIC) {
 		return DroppedOrKey
 	}
 	return c
-}
-
-func isQUIC(a ma.Multiaddr) bool {
-	_, err := a.ValueForProtocol(ma.P_QUIC_V1)
-	return err == nil
 }

@@ -3,14 +3,14 @@ package redial
 import (
 	"context"
 	"io"
-	"slices"
 	"sync"
 	"time"
 
 	"github.com/libp2p/go-libp2p/core/host"
 	"github.com/libp2p/go-libp2p/core/network"
 	"github.com/libp2p/go-libp2p/core/peer"
-	ma "github.com/multiformats/go-multiaddr"
+
+	"github.com/p2pnode/p2pnode/internal/net/maddr"
 )
 
 const (
@@ -171,6 +171,4 @@ func retire(ctx context.Context, h host.Host, old, fresh network.Conn) {
 	}
 }
 
-func relayed(c network.Conn) bool {
-	return slices.ContainsFunc(c.RemoteMultiaddr(), func(part ma.Component) bool { return part.Code() == ma.P_CIRCUIT })
-}
+func relayed(c network.Conn) bool { return maddr.IsRelayed(c.RemoteMultiaddr()) }

@@ -16,6 +16,7 @@ import (
 	ma "github.com/multiformats/go-multiaddr"
 
 	"github.com/p2pnode/p2pnode/internal/net/dialerr"
+	"github.com/p2pnode/p2pnode/internal/net/maddr"
 )
 
 const (
@@ -67,8 +68,7 @@ func clearBackoff(h host.Host, p peer.ID) {
 
 func relaysOf(addrs []ma.Multiaddr) (relays []peer.ID) {
 	for _, a := range addrs {
-		front, circuit := ma.SplitFunc(a, func(c ma.Component) bool { return c.Code() == ma.P_CIRCUIT })
-		if _, id := peer.SplitAddr(front); len(circuit) > 0 && id != "" && len(relays) < relaysMax && !slices.Contains(relays, id) {
+		if id := maddr.RelayID(a); id != "" && len(relays) < relaysMax && !slices.Contains(relays, id) {
 			relays = append(relays, id)
 		}
 	}

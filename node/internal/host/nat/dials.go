@@ -12,6 +12,8 @@ import (
 	"github.com/libp2p/go-libp2p/core/peer"
 	ma "github.com/multiformats/go-multiaddr"
 	manet "github.com/multiformats/go-multiaddr/net"
+
+	"github.com/p2pnode/p2pnode/internal/net/maddr"
 )
 
 // ifaceTime is for how long the addresses of this machine are taken as known. It is short, as
@@ -97,7 +99,7 @@ func (d *dials) InterceptAddrDial(p peer.ID, a ma.Multiaddr) bool {
 		return false
 	}
 	d.relays.forgiveOutage()
-	if relay := RelayIn(a); relay != "" {
+	if relay := maddr.RelayID(a); relay != "" {
 		d.relays.links.suspect(relay) // the dial would wait in vain on a dead connection to the relay
 	}
 	return d.ConnectionGater.InterceptAddrDial(p, a)
@@ -117,9 +119,9 @@ func (d *dials) InterceptSecured(dir network.Direction, p peer.ID, c network.Con
 // of one only would often not be met; and some networks let no UDP out.
 func BothWays(addrs []ma.Multiaddr) []ma.Multiaddr {
 	both := slices.Clone(addrs)
-	quic := slices.ContainsFunc(addrs, IsQUIC)
+	quic := slices.ContainsFunc(addrs, maddr.IsQUIC)
 	for _, a := range addrs {
-		if IsQUIC(a) != quic || !manet.IsPublicAddr(a) {
+		if maddr.IsQUIC(a) != quic || !manet.IsPublicAddr(a) {
 			return addrs // of both, or on a network without such routers
 		}
 		host, rest := ma.SplitFirst(a)
@@ -135,14 +137,8 @@ func otherWay(port ma.Multiaddr) ma.Multiaddr {
 	if tcp, err := port.ValueForProtocol(ma.P_TCP); err == nil && len(port) == 1 {
 		return ma.StringCast("/udp/" + tcp + "/quic-v1")
 	}
-	if udp, err := port.ValueForProtocol(ma.P_UDP); err == nil && len(port) == 2 && IsQUIC(port) {
+	if udp, err := port.ValueForProtocol(ma.P_UDP); err == nil && len(port) == 2 && maddr.IsQUIC(port) {
 		return ma.StringCast("/tcp/" + udp)
 	}
 	return nil
-}
-
-// IsQUIC tells whether an address is one of QUIC.
-func IsQUIC(a ma.Multiaddr) bool {
-	_, err := a.ValueForProtocol(ma.P_QUIC_V1)
-	return err == nil
 }

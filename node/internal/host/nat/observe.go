@@ -17,6 +17,7 @@ import (
 	"github.com/multiformats/go-multistream"
 
 	"github.com/p2pnode/p2pnode/internal/base/backoff"
+	"github.com/p2pnode/p2pnode/internal/net/maddr"
 )
 
 const (
@@ -89,7 +90,7 @@ func observerAddr(n network.Network, relay peer.ID) ma.Multiaddr {
 	return nil
 }
 
-func isPlainQUIC(a ma.Multiaddr) bool { return len(a) == 3 && IsQUIC(a) }
+func isPlainQUIC(a ma.Multiaddr) bool { return len(a) == 3 && maddr.IsQUIC(a) }
 
 // await returns the latest observation. It starts a new one if that is old, and waits for it no longer than patience.
 func (o *observer) await(n network.Network, relay peer.ID, patience time.Duration) []ma.Multiaddr {

@@ -9,7 +9,6 @@ import (
 	"github.com/libp2p/go-libp2p/core/network"
 	"github.com/libp2p/go-libp2p/core/peer"
 	"github.com/libp2p/go-libp2p/core/protocol"
-	ma "github.com/multiformats/go-multiaddr"
 
 	"github.com/p2pnode/p2pnode/internal/base/backoff"
 	"github.com/p2pnode/p2pnode/internal/net/maddr"
@@ -144,13 +143,3 @@ func (p *Paths) hasDirect(id peer.ID) bool {
 }
 
 func isRelayed(c network.Conn) bool { return maddr.IsRelayed(c.RemoteMultiaddr()) }
-
-// RelayIn returns the relay that an address leads through, or "".
-func RelayIn(a ma.Multiaddr) peer.ID {
-	relay, rest := ma.SplitFunc(a, func(c ma.Component) bool { return c.Code() == ma.P_CIRCUIT })
-	if len(rest) == 0 {
-		return ""
-	}
-	_, id := peer.SplitAddr(relay)
-	return id
-}

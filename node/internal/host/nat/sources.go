@@ -197,4 +197,4 @@ func (r *Relays) met(p peer.ID, speaks []protocol.ID) {
 }
 
 // relayOf returns the relay of a relayed connection, or "".
-func relayOf(c network.Conn) peer.ID { return RelayIn(c.RemoteMultiaddr()) }
+func relayOf(c network.Conn) peer.ID { return maddr.RelayID(c.RemoteMultiaddr()) }

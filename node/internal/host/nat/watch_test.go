@@ -20,6 +20,7 @@ import (
 	"github.com/libp2p/go-msgio/pbio"
 	ma "github.com/multiformats/go-multiaddr"
 
+	"github.com/p2pnode/p2pnode/internal/net/maddr"
 	"github.com/p2pnode/p2pnode/node/internal/host/nat"
 	"github.com/p2pnode/p2pnode/node/internal/host/p2phost"
 )
@@ -32,7 +33,7 @@ func (m *machine) uses(relays ...*machine) {
 		want = append(want, r.ID())
 	}
 	for _, a := range m.Addrs() {
-		if p := nat.RelayIn(a); p != "" && !slices.Contains(told, p) {
+		if p := maddr.RelayID(a); p != "" && !slices.Contains(told, p) {
 			told = append(told, p)
 		}
 	}

@@ -14,7 +14,6 @@ import (
 	ma "github.com/multiformats/go-multiaddr"
 
 	"github.com/p2pnode/p2pnode/internal/net/maddr"
-	"github.com/p2pnode/p2pnode/node/internal/host/nat"
 )
 
 const (
@@ -51,7 +50,7 @@ func (c *circuits) ranker(rank network.DialRanker) network.DialRanker {
 		}
 		var first, later []ma.Multiaddr
 		for _, a := range addrs {
-			if direct(a) || connected(peer.AddrInfo{ID: nat.RelayIn(a)}) {
+			if direct(a) || connected(peer.AddrInfo{ID: maddr.RelayID(a)}) {
 				first = append(first, a)
 			} else {
 				later = append(later, a)
@@ -68,9 +67,8 @@ func (c *circuits) ranker(rank network.DialRanker) network.DialRanker {
 func relaysIn(addrs []ma.Multiaddr) []peer.AddrInfo {
 	var hops []ma.Multiaddr
 	for _, a := range addrs {
-		if nat.RelayIn(a) != "" {
-			hop, _ := ma.SplitFunc(a, func(c ma.Component) bool { return c.Code() == ma.P_CIRCUIT })
-			hops = append(hops, hop)
+		if maddr.RelayID(a) != "" {
+			hops = append(hops, maddr.RelayAddr(a))
 		}
 	}
 	relays, _ := peer.AddrInfosFromP2pAddrs(hops...) // each names its relay

@@ -14,8 +14,8 @@ import (
 	ma "github.com/multiformats/go-multiaddr"
 
 	"github.com/p2pnode/p2pnode/internal/base/backoff"
+	"github.com/p2pnode/p2pnode/internal/net/maddr"
 	"github.com/p2pnode/p2pnode/internal/net/redial"
-	"github.com/p2pnode/p2pnode/node/internal/host/nat"
 )
 
 // ErrAddress means an address without a peer ID, or one that is no multiaddr.
@@ -35,7 +35,7 @@ func Dial(ctx context.Context, h host.Host, ai peer.AddrInfo) error {
 	if s, ok := h.Network().(*swarm.Swarm); ok {
 		s.Backoff().Clear(ai.ID)
 		for _, a := range slices.Concat(ai.Addrs, h.Peerstore().Addrs(ai.ID)) {
-			if relay := nat.RelayIn(a); relay != "" {
+			if relay := maddr.RelayID(a); relay != "" {
 				s.Backoff().Clear(relay)
 			}
 		}

@@ -22,7 +22,6 @@ import (
 
 	"github.com/p2pnode/p2pnode/internal/net/handshake"
 	"github.com/p2pnode/p2pnode/internal/net/maddr"
-	"github.com/p2pnode/p2pnode/node/internal/host/nat"
 	"github.com/p2pnode/p2pnode/node/internal/host/proxyws"
 	"github.com/p2pnode/p2pnode/node/internal/host/relayservice"
 )
@@ -161,7 +160,7 @@ func extraConns(o Options) int {
 func withoutQUIC(addrs []string) []string {
 	var kept []string
 	for _, text := range addrs {
-		if a, err := ma.NewMultiaddr(text); err == nil && nat.IsQUIC(a) {
+		if a, err := ma.NewMultiaddr(text); err == nil && maddr.IsQUIC(a) {
 			continue
 		}
 		kept = append(kept, text)
@@ -178,20 +177,20 @@ func rankDials(addrs []ma.Multiaddr) []network.AddrDelay {
 	for _, a := range addrs {
 		if manet.IsPrivateAddr(a) {
 			private = append(private, a)
-			tcpFirst = tcpFirst || !nat.IsQUIC(a)
+			tcpFirst = tcpFirst || !maddr.IsQUIC(a)
 		} else {
 			public = append(public, a)
 		}
 	}
 	ranked := swarm.DefaultDialRanker(public)
 	for i, d := range ranked {
-		if d.Delay > 0 && !nat.IsQUIC(d.Addr) && !maddr.IsRelayed(d.Addr) {
+		if d.Delay > 0 && !maddr.IsQUIC(d.Addr) && !maddr.IsRelayed(d.Addr) {
 			ranked[i].Delay = max(d.Delay, tcpDelay)
 		}
 	}
 	for _, a := range private {
 		d := network.AddrDelay{Addr: a}
-		if nat.IsQUIC(a) && tcpFirst {
+		if maddr.IsQUIC(a) && tcpFirst {
 			d.Delay = quicDelay
 		}
 		ranked = append(ranked, d)

@@ -22,6 +22,8 @@ import (
 	"github.com/libp2p/go-libp2p/p2p/transport/websocket"
 	ma "github.com/multiformats/go-multiaddr"
 	manet "github.com/multiformats/go-multiaddr/net"
+
+	"github.com/p2pnode/p2pnode/internal/net/maddr"
 )
 
 // Transport dials WebSocket addresses, through a proxy where its Route says so.
@@ -76,12 +78,7 @@ func (c upgraded) ConnState() network.ConnectionState {
 }
 
 // IsWebSocket reports whether an address, or that of its relay, is one of WebSocket.
-func IsWebSocket(a ma.Multiaddr) bool { return has(a, ma.P_WS) || has(a, ma.P_WSS) }
-
-func has(a ma.Multiaddr, code int) bool {
-	_, err := a.ValueForProtocol(code)
-	return err == nil
-}
+func IsWebSocket(a ma.Multiaddr) bool { return maddr.Has(a, ma.P_WS) || maddr.Has(a, ma.P_WSS) }
 
 // target is a WebSocket multiaddr taken apart.
 type target struct {
@@ -103,7 +100,7 @@ func parseTarget(a ma.Multiaddr) (target, error) {
 	return target{
 		network: network, addr: addr, ip: net.ParseIP(a[0].Value()),
 		authority: net.JoinHostPort(cmp.Or(sni, a[0].Value()), a[1].Value()),
-		secure:    has(a, ma.P_TLS) || has(a, ma.P_WSS),
+		secure:    maddr.Has(a, ma.P_TLS) || maddr.Has(a, ma.P_WSS),
 	}, nil
 }
 
