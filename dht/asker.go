@@ -170,17 +170,24 @@ func (a *asker) use(ctx context.Context, p peer.ID, f func(*askStream) error) er
 
 // try lets f use a stream until ctx ends, and keeps it if that goes well.
 func (a *asker) try(ctx context.Context, to *asked, s *askStream, f func(*askStream) error) error {
+	err := useOrReset(ctx, s, func() error { return f(s) })
+	if err == nil {
+		a.keep(to, s)
+	}
+	return err
+}
+
+// useOrReset calls use, and resets the stream if that fails or ctx ends first.
+func useOrReset(ctx context.Context, s network.Stream, use func() error) error {
 	stop := context.AfterFunc(ctx, func() { _ = s.Reset() })
-	err := f(s)
+	err := use()
 	if !stop() && err == nil {
 		err = ctx.Err()
 	}
 	if err != nil {
 		_ = s.Reset()
-		return err
 	}
-	a.keep(to, s)
-	return nil
+	return err
 }
 
 // enter notes that somebody asks a peer.

@@ -29,6 +29,7 @@
 package dht
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -156,9 +157,7 @@ func New(h host.Host, o Options) (*DHT, error) {
 	if o.BehindRouter == nil {
 		o.BehindRouter = func() bool { return false }
 	}
-	if o.Logger == nil {
-		o.Logger = slog.New(slog.DiscardHandler)
-	}
+	o.Logger = cmp.Or(o.Logger, slog.New(slog.DiscardHandler))
 	if o.Bootstrap == nil {
 		o.Bootstrap = n.bootstrap()
 	}

@@ -1,6 +1,7 @@
 package dht
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -106,7 +107,7 @@ func (j *journal) copyFrom(ctx context.Context, other *journal) error {
 			if errors.As(err, new(*EntryError)) {
 				continue // the backlog reports it
 			}
-			if err = first(err, ctx.Err()); err != nil {
+			if err = cmp.Or(err, ctx.Err()); err != nil {
 				return err
 			}
 			if page = append(page, e.hash); len(page) == journalBatchMax {

@@ -91,14 +91,7 @@ func (s *orderedSender) use(ctx context.Context, p peer.ID, f func(*orderedStrea
 	if l.err != nil {
 		return l.err
 	}
-	stop := context.AfterFunc(ctx, func() { _ = l.stream.Reset() }) // it may have ended
-	l.err = f(l)
-	if !stop() && l.err == nil {
-		l.err = ctx.Err()
-	}
-	if l.err != nil {
-		_ = l.stream.Reset()
-	}
+	l.err = useOrReset(ctx, l.stream, func() error { return f(l) })
 	return l.err
 }
 

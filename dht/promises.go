@@ -1,6 +1,7 @@
 package dht
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -67,7 +68,7 @@ func (j *journal) complete(ctx context.Context, hashes []multihash.Multihash, he
 		}
 		missing = slices.DeleteFunc(missing, func(h multihash.Multihash) bool {
 			has, err := here(h)
-			unknown = first(unknown, err)
+			unknown = cmp.Or(unknown, err)
 			return !has
 		})
 		if err := j.add(ctx, missing); err != nil {
@@ -119,11 +120,11 @@ func (j *journal) prune(ctx context.Context, here func(multihash.Multihash) (boo
 				return ctx.Err()
 			}
 			if err != nil {
-				unknown = first(unknown, err)
+				unknown = cmp.Or(unknown, err)
 				continue
 			}
 			if has, err := here(e.hash); has || err != nil {
-				unknown = first(unknown, err)
+				unknown = cmp.Or(unknown, err)
 				continue
 			}
 			if gone = append(gone, e.hash); len(gone) == journalBatchMax {
@@ -133,13 +134,5 @@ func (j *journal) prune(ctx context.Context, here func(multihash.Multihash) (boo
 			}
 		}
 	}
-	return first(remove(), unknown)
-}
-
-// first is the first error that is one.
-func first(a, b error) error {
-	if a != nil {
-		return a
-	}
-	return b
+	return cmp.Or(remove(), unknown)
 }

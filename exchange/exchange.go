@@ -23,6 +23,7 @@
 package exchange
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -178,9 +179,7 @@ func New(h host.Host, o Options) *Exchange {
 	if o.Store == nil {
 		o.Store = nowhere{}
 	}
-	if o.Logger == nil {
-		o.Logger = slog.New(slog.DiscardHandler)
-	}
+	o.Logger = cmp.Or(o.Logger, slog.New(slog.DiscardHandler))
 	if o.UnsavedSizeMax <= 0 {
 		o.UnsavedSizeMax = 16<<20 + int64(block.BatchSize()-1)<<20
 	}

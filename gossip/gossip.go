@@ -24,6 +24,7 @@
 package gossip
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -135,18 +136,14 @@ func New(h host.Host, o Options) (*Gossip, error) {
 	if h == nil {
 		return nil, errors.New("create gossip: the host is nil")
 	}
-	if o.Network == "" {
-		o.Network = "p2pnode"
-	}
+	o.Network = cmp.Or(o.Network, "p2pnode")
 	if len(o.Network) > networkSizeMax || strings.Contains(o.Network, "/") {
 		return nil, fmt.Errorf("network name %q: use at most %d bytes and no slash", o.Network, networkSizeMax)
 	}
 	if o.Buffer <= 0 {
 		o.Buffer = bufferDefault
 	}
-	if o.Logger == nil {
-		o.Logger = slog.New(slog.DiscardHandler)
-	}
+	o.Logger = cmp.Or(o.Logger, slog.New(slog.DiscardHandler))
 	if o.Store == nil {
 		o.Store = dssync.MutexWrap(ds.NewMapDatastore())
 	}

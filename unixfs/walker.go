@@ -1,6 +1,7 @@
 package unixfs
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"io"
@@ -37,9 +38,7 @@ func (o WalkOptions) walk() walkOptions {
 	if w.windowBytes <= 0 {
 		w.windowBytes = WindowBytesDefault
 	}
-	if w.linksMax == 0 {
-		w.linksMax = LinksMaxDefault
-	}
+	w.linksMax = cmp.Or(w.linksMax, LinksMaxDefault)
 	return w
 }
 
@@ -67,9 +66,7 @@ type Walker struct {
 func NewWalker(ctx context.Context, g block.Getter, c cid.Cid, o WalkOptions) *Walker {
 	ctx, cancel := context.WithCancel(ctx)
 	w := &Walker{cancel: cancel, max: o.BytesMax}
-	if w.max == 0 {
-		w.max = BytesMaxDefault
-	}
+	w.max = cmp.Or(w.max, BytesMaxDefault)
 	w.left = w.max
 	w.w = newWalk(ctx, g, rootPlace(c, kindEntry), o.walk())
 	return w

@@ -1,6 +1,7 @@
 package disk
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -72,9 +73,7 @@ func (c *committer) submit(ctx context.Context, rs ...*request) error {
 	for _, r := range rs {
 		select {
 		case err := <-r.done:
-			if first == nil {
-				first = err
-			}
+			first = cmp.Or(first, err)
 		case <-ctx.Done():
 			return ctx.Err()
 		}

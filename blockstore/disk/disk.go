@@ -36,6 +36,7 @@
 package disk
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -91,12 +92,8 @@ const (
 )
 
 func (o Options) withDefaults() Options {
-	if o.CacheSizeMax == 0 {
-		o.CacheSizeMax = cacheSizeDefault
-	}
-	if o.Logger == nil {
-		o.Logger = slog.New(slog.DiscardHandler)
-	}
+	o.CacheSizeMax = cmp.Or(o.CacheSizeMax, cacheSizeDefault)
+	o.Logger = cmp.Or(o.Logger, slog.New(slog.DiscardHandler))
 	if o.OnCorrupt == nil {
 		o.OnCorrupt = func(cid.Cid, error) {}
 	}

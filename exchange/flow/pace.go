@@ -1,6 +1,7 @@
 package flow
 
 import (
+	"cmp"
 	"math"
 	"time"
 )
@@ -39,9 +40,7 @@ func (p *Pace) Begin(now time.Time, size int) {
 	}
 	took := time.Duration(float64(size) / p.limit * float64(time.Second))
 	p.free = p.free.Add(took)
-	if p.turn == 0 {
-		p.turn = took
-	}
+	p.turn = cmp.Or(p.turn, took)
 	p.turn += time.Duration(turnShare * float64(took-p.turn))
 }
 

@@ -9,7 +9,10 @@
 // limits.
 package flow
 
-import "time"
+import (
+	"cmp"
+	"time"
+)
 
 // Limits of a window.
 const (
@@ -98,9 +101,7 @@ func (w *Window) RoundTrip(d time.Duration) {
 // Finish estimates how long out bytes will take to arrive.
 func (w *Window) Finish(out int) time.Duration {
 	rate := w.Rate
-	if rate == 0 {
-		rate = rateUnknown
-	}
+	rate = cmp.Or(rate, rateUnknown)
 	return w.RTT + time.Duration(float64(out)/rate*float64(time.Second))
 }
 

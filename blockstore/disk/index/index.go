@@ -12,6 +12,7 @@
 package index
 
 import (
+	"cmp"
 	"encoding/binary"
 	"errors"
 	"fmt"
@@ -132,9 +133,7 @@ type Index struct {
 // does not read it: call Load. The error is ErrDamaged for what only a new index
 // can cure, and else that of package badgerdb.
 func Open(dir string, o Options) (*Index, error) {
-	if o.Logger == nil {
-		o.Logger = slog.New(slog.DiscardHandler)
-	}
+	o.Logger = cmp.Or(o.Logger, slog.New(slog.DiscardHandler))
 	db, err := badgerdb.Open(badgerOptions(dir, o))
 	if errors.Is(err, badgerdb.ErrDamaged) {
 		return nil, fmt.Errorf("open index: %w: %w", ErrDamaged, err)

@@ -2,7 +2,10 @@
 
 package volume
 
-import "os"
+import (
+	"cmp"
+	"os"
+)
 
 // SyncDir makes the names in dir durable.
 func SyncDir(dir string) error {
@@ -10,9 +13,5 @@ func SyncDir(dir string) error {
 	if err != nil {
 		return err
 	}
-	err = d.Sync()
-	if closeErr := d.Close(); err == nil {
-		err = closeErr
-	}
-	return err
+	return cmp.Or(d.Sync(), d.Close())
 }

@@ -130,13 +130,8 @@ func (p *Packer) Size(s Source) (total int64) {
 	return total
 }
 
-// Pack writes root, named ".", and all below it. It fails with infile.ErrChanged if a file shrinks or is
-// rewritten while it is read.
-func (p *Packer) Pack(ctx context.Context, t *tar.Writer, root string) error {
-	return p.PackSource(ctx, t, Source{Path: root})
-}
-
-// PackSource is Pack for the path of s, under its name if it has one, and without what its rules exclude.
+// PackSource writes the path of s and all below it that its rules do not exclude, under its name or else ".".
+// It fails with infile.ErrChanged if a file shrinks or is rewritten while it is read.
 func (p *Packer) PackSource(ctx context.Context, t *tar.Writer, s Source) error {
 	root := s.Path
 	private := func(name string) { p.leaveOut(name, "it holds the private key of a node") }

@@ -18,7 +18,7 @@ func TestPackSizeUnknown(t *testing.T) {
 	var archive bytes.Buffer
 	w := tar.NewWriter(&archive)
 	p := New(Options{})
-	if err := p.Pack(t.Context(), w, name); err != nil {
+	if err := p.PackSource(t.Context(), w, Source{Path: name}); err != nil {
 		t.Fatal(err)
 	}
 	if err := w.Close(); err != nil {

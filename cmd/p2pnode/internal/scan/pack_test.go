@@ -56,7 +56,7 @@ func testPackFolderInUse(t *testing.T, old bool) {
 		started = started.Add(-time.Hour)
 	}
 	p := New(Options{Started: started})
-	if err := errors.Join(p.Pack(t.Context(), w, dir), w.Close()); err != nil {
+	if err := errors.Join(p.PackSource(t.Context(), w, Source{Path: dir}), w.Close()); err != nil {
 		t.Fatal(err)
 	}
 	if got := p.LeftOut(); got.Vanished != old || !slices.Equal(got.Names, []string{filepath.Join(dir, names[1])}) {
@@ -100,7 +100,7 @@ func TestPackChangingFile(t *testing.T) {
 			}
 		}})
 		p := New(Options{})
-		err := p.Pack(t.Context(), w, filepath.Dir(name))
+		err := p.PackSource(t.Context(), w, Source{Path: filepath.Dir(name)})
 		if what == "appended" {
 			if err != nil || !bytes.HasSuffix(archive.Bytes(), old) {
 				t.Errorf("%s: %d bytes, %v", what, archive.Len(), err)
@@ -122,7 +122,7 @@ func TestPrivateIsLeftOut(t *testing.T) {
 	private := OpenPrivate(inUse)
 	var archive bytes.Buffer
 	p := New(Options{Private: private})
-	if err := p.Pack(t.Context(), tar.NewWriter(&archive), dir); err != nil {
+	if err := p.PackSource(t.Context(), tar.NewWriter(&archive), Source{Path: dir}); err != nil {
 		t.Fatal(err)
 	}
 	if got := archive.String(); strings.Contains(got, "secret") || !strings.Contains(got, "public") {

@@ -11,7 +11,6 @@ import (
 	"github.com/libp2p/go-libp2p/core/host"
 	"github.com/libp2p/go-libp2p/core/peer"
 	"github.com/libp2p/go-libp2p/p2p/net/swarm"
-	ma "github.com/multiformats/go-multiaddr"
 
 	"github.com/p2pnode/p2pnode/internal/base/backoff"
 	"github.com/p2pnode/p2pnode/internal/net/maddr"
@@ -72,11 +71,7 @@ func pause(ctx context.Context) bool {
 
 // ParseAddr reads a multiaddr with /p2p/ID. The error is ErrAddress.
 func ParseAddr(text string) (peer.AddrInfo, error) {
-	addr, err := ma.NewMultiaddr(text)
-	if err != nil {
-		return peer.AddrInfo{}, fmt.Errorf("parse address %q: %w: %w", text, ErrAddress, err)
-	}
-	ai, err := peer.AddrInfoFromP2pAddr(addr)
+	ai, err := peer.AddrInfoFromString(text)
 	if err != nil {
 		return peer.AddrInfo{}, fmt.Errorf("parse address %q: %w: %w", text, ErrAddress, err)
 	}

@@ -11,6 +11,7 @@
 package delegated
 
 import (
+	"cmp"
 	"context"
 	"crypto/tls"
 	"errors"
@@ -94,9 +95,7 @@ func New(o Options) *Client {
 	if o.Banned == nil {
 		o.Banned = func(peer.ID) bool { return false }
 	}
-	if o.Logger == nil {
-		o.Logger = slog.New(slog.DiscardHandler)
-	}
+	o.Logger = cmp.Or(o.Logger, slog.New(slog.DiscardHandler))
 	if o.Dial == nil {
 		o.Dial = (&net.Dialer{Timeout: connectTime}).DialContext
 	}

@@ -16,6 +16,7 @@
 package namesys
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"log/slog"
@@ -86,9 +87,7 @@ type System struct {
 
 // New returns a System. It renews records only during Run.
 func New(o Options) *System {
-	if o.Logger == nil {
-		o.Logger = slog.New(slog.DiscardHandler)
-	}
+	o.Logger = cmp.Or(o.Logger, slog.New(slog.DiscardHandler))
 	if o.Offline == nil {
 		o.Offline = errors.New("there is no router")
 	}

@@ -105,15 +105,3 @@ func Locked(dir string) (bool, error) {
 	}
 	return false, lock.Unlock()
 }
-
-// CheckUnused returns a *LockedError if a process owns the repo in dir. It creates no file.
-func CheckUnused(dir string) error {
-	path := filepath.Join(dir, "lock")
-	if _, err := os.Stat(path); err != nil {
-		return nil
-	}
-	if used, err := Locked(dir); err == nil && used {
-		return &LockedError{Repo: dir, PID: readOwner(path)}
-	}
-	return nil
-}
