@@ -68,15 +68,14 @@ func (j journalKeys) ContainsPrefix(ctx context.Context, prefix bitstr.Key) (boo
 // below visits what has been provided and whose keys begin with the bits of prefix, until
 // visit returns false.
 func (j journalKeys) below(ctx context.Context, prefix bitstr.Key, visit func(entry) bool) error {
-	path, want := donePath(string(prefix))
-	for e, err := range j.provided(ctx, path) {
+	for e, err := range j.provided(ctx, donePath(string(prefix))) {
 		if entryErr := (*EntryError)(nil); errors.As(err, &entryErr) {
 			continue
 		}
 		if err != nil {
 			return err
 		}
-		if hasBits(keyspace.Of(e.hash), want) && !visit(e) {
+		if hasBits(keyspace.Of(e.hash), string(prefix)) && !visit(e) {
 			return nil
 		}
 	}
@@ -84,8 +83,8 @@ func (j journalKeys) below(ctx context.Context, prefix bitstr.Key, visit func(en
 }
 
 // donePath is the path of the smallest subtree of the journal that holds every
-// key that begins with bits, and the bits that are still to be compared.
-func donePath(bits string) (path, rest string) {
+// key that begins with bits.
+func donePath(bits string) string {
 	var b strings.Builder
 	b.WriteString(journalDone)
 	for i := 0; i < pathDigits && 4*(i+1) <= len(bits); i++ {
@@ -96,7 +95,7 @@ func donePath(bits string) (path, rest string) {
 		b.WriteByte('/')
 		b.WriteByte(hex.EncodeToString([]byte{nibble})[1])
 	}
-	return b.String(), bits
+	return b.String()
 }
 
 func hasBits(k keyspace.Key, bits string) bool {

@@ -110,7 +110,7 @@ func (h *pacer) dialInTurn(ctx context.Context, p peer.AddrInfo) error {
 		return nil
 	}
 	backoff.Sleep(ctx, time.Until(h.next))
-	if await(ctx, time.Until(h.restEnd()), nil); ctx.Err() != nil {
+	if !backoff.Sleep(ctx, time.Until(h.restEnd())) {
 		return ctx.Err()
 	}
 	dial, cancel := context.WithTimeout(ctx, dialTimeout)

@@ -95,7 +95,7 @@ func (p *Packer) vanish(name string, d fs.DirEntry) {
 	}
 }
 
-// LeftOut returns what was left out so far. It may be called during Pack.
+// LeftOut returns what was left out so far. It may be called during PackSource.
 func (p *Packer) LeftOut() LeftOut {
 	p.mu.Lock()
 	defer p.mu.Unlock()

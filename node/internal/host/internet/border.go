@@ -14,6 +14,7 @@ import (
 	"github.com/libp2p/go-libp2p/core/protocol"
 	ma "github.com/multiformats/go-multiaddr"
 
+	"github.com/p2pnode/p2pnode/internal/net/maddr"
 	"github.com/p2pnode/p2pnode/node/internal/host/nat"
 )
 
@@ -133,7 +134,7 @@ func (b *Border) isConnected(p peer.ID) bool { return len(b.host.Network().Conns
 // connected runs before the first stream of a connection. A hole punch follows a relayed connection, so the verdict
 // holds for the direct one too.
 func (b *Border) connected(c network.Conn) {
-	if relay := relayOf(c.RemoteMultiaddr()); relay != "" && b.Outsider(relay) {
+	if relay := maddr.RelayID(c.RemoteMultiaddr()); relay != "" && b.Outsider(relay) {
 		b.exclude(relay)
 		b.exclude(c.RemotePeer())
 	}
@@ -228,17 +229,7 @@ func (b *Border) announce(ctx context.Context) {
 
 // Own returns the addresses that do not lead through a public relay.
 func (b *Border) Own(addrs []ma.Multiaddr) []ma.Multiaddr {
-	return slices.DeleteFunc(slices.Clone(addrs), func(a ma.Multiaddr) bool { return b.excluded(relayOf(a)) })
-}
-
-// relayOf returns the relay of an address, or "".
-func relayOf(a ma.Multiaddr) peer.ID {
-	for i := 1; i < len(a); i++ {
-		if a[i].Code() == ma.P_CIRCUIT && a[i-1].Code() == ma.P_P2P {
-			return peer.ID(a[i-1].RawValue())
-		}
-	}
-	return ""
+	return slices.DeleteFunc(slices.Clone(addrs), func(a ma.Multiaddr) bool { return b.excluded(maddr.RelayID(a)) })
 }
 
 // Gater returns a gater that refuses what next does, and dials to outsiders while the border is closed.

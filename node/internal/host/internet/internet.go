@@ -29,6 +29,7 @@ import (
 	"github.com/p2pnode/p2pnode/dht"
 	"github.com/p2pnode/p2pnode/internal/base/notify"
 	"github.com/p2pnode/p2pnode/internal/net/conntrim"
+	"github.com/p2pnode/p2pnode/internal/net/maddr"
 	"github.com/p2pnode/p2pnode/node/internal/host/nat"
 )
 
@@ -127,7 +128,7 @@ func (s *Side) Meet(issuer peer.AddrInfo) {
 	s.Review()
 	s.o.Border.exclude(issuer.ID)
 	for _, a := range issuer.Addrs {
-		if relay := relayOf(a); relay != "" {
+		if relay := maddr.RelayID(a); relay != "" {
 			s.o.Border.exclude(relay)
 		}
 	}

@@ -12,6 +12,7 @@ import (
 	manet "github.com/multiformats/go-multiaddr/net"
 
 	"github.com/p2pnode/p2pnode/dht"
+	"github.com/p2pnode/p2pnode/internal/net/maddr"
 )
 
 // records is the public DHT with a list of the keys that it provides. It is the Finder of the public gossip.
@@ -72,7 +73,7 @@ func (r *records) renew(ctx context.Context) error {
 func waysIn(addrs []ma.Multiaddr) []string {
 	var relays, ips []string
 	for _, a := range addrs {
-		if relay := relayOf(a); relay != "" {
+		if relay := maddr.RelayID(a); relay != "" {
 			relays = append(relays, string(relay))
 		} else if manet.IsPublicAddr(a) {
 			ips = append(ips, a[0].Value())
