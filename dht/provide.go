@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/ipfs/go-cid"
+	ds "github.com/ipfs/go-datastore"
 	"github.com/libp2p/go-libp2p-kad-dht/amino"
 	"github.com/libp2p/go-libp2p/core/peer"
 	"github.com/multiformats/go-multihash"
@@ -205,4 +206,40 @@ func (d *DHT) finish(ctx context.Context, sent []entry) {
 		return
 	}
 	d.schedule(sent)
+}
+
+// ProvideNew is like Provide but skips CIDs already in the journal, so calling it at each start
+// republishes nothing.
+func (d *DHT) ProvideNew(ctx context.Context, cids ...cid.Cid) error {
+	for _, d := range d.all() {
+		missing, err := d.journal.missing(ctx, hashesOf(cids))
+		if err != nil {
+			return fmt.Errorf("read provider journal: %w", err)
+		}
+		if err := d.journal.add(ctx, missing); err != nil {
+			return fmt.Errorf("journal %d provided CIDs: %w", len(missing), err)
+		}
+		if len(missing) > 0 {
+			d.fresh.add(missing)
+		}
+	}
+	return nil
+}
+
+// Provided reports whether this node provides c, and when its provider record was last
+// published; the time is zero before that.
+func (d *DHT) Provided(ctx context.Context, c cid.Cid) (at time.Time, ordered bool, err error) {
+	d, k := d.primary(), keyspace.Of(c.Hash())
+	value, err := d.journal.store.Get(ctx, doneKey(k))
+	if err == nil {
+		e, err := decodeDone(doneKey(k).String(), value)
+		return e.at, true, err
+	}
+	if errors.Is(err, ds.ErrNotFound) {
+		ordered, err = d.journal.store.Has(ctx, todoKey(k))
+	}
+	if err != nil {
+		return time.Time{}, false, fmt.Errorf("read provider journal: %w", err)
+	}
+	return time.Time{}, ordered, nil
 }

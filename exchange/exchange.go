@@ -330,3 +330,6 @@ func (nowhere) Delete(context.Context, ...cid.Cid) error { return nil }
 func (nowhere) All(context.Context) iter.Seq2[cid.Cid, error] {
 	return func(func(cid.Cid, error) bool) {}
 }
+
+// AnnounceNow is Announce in the caller's goroutine: a FetchDAG that follows it does not request these blocks.
+func (x *Exchange) AnnounceNow(ctx context.Context, cids ...cid.Cid) { x.announce(ctx, cids) }

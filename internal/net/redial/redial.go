@@ -6,14 +6,17 @@ package redial
 
 import (
 	"context"
+	"errors"
 	"slices"
 	"time"
 
 	"github.com/libp2p/go-libp2p/core/host"
 	"github.com/libp2p/go-libp2p/core/network"
 	"github.com/libp2p/go-libp2p/core/peer"
+	"github.com/libp2p/go-libp2p/core/protocol"
 	"github.com/libp2p/go-libp2p/p2p/net/swarm"
 	ma "github.com/multiformats/go-multiaddr"
+	"github.com/multiformats/go-multistream"
 
 	"github.com/p2pnode/p2pnode/internal/net/dialerr"
 	"github.com/p2pnode/p2pnode/internal/net/maddr"
@@ -74,3 +77,20 @@ func relaysOf(addrs []ma.Multiaddr) (relays []peer.ID) {
 	}
 	return relays
 }
+
+// StaleRetryTime bounds the dial after a stale refusal: a pause, QUIC's head start of 2 s, and a handshake.
+const StaleRetryTime = 4 * time.Second
+
+// MayBeStale reports whether a dial's error is a refusal by a recently connected peer. The dial may then
+// have joined one that was refused during an outage and still waited for other addresses: libp2p tries
+// no address twice while a dial runs.
+func MayBeStale(h host.Host, p peer.ID, err error) bool {
+	if dialerr.Of(err) != dialerr.Refused {
+		return false
+	}
+	protocols, _ := h.Peerstore().GetProtocols(p) // known for a minute or two after a connection; none on an error
+	return len(protocols) > 0
+}
+
+// Unsupported reports whether a stream has failed because the peer lacks its protocol, so a retry is pointless.
+func Unsupported(err error) bool { return errors.Is(err, multistream.ErrNotSupported[protocol.ID]{}) }

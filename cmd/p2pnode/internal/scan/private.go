@@ -5,6 +5,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"strings"
 
 	"github.com/p2pnode/p2pnode/internal/fsio/repodir"
 )
@@ -77,4 +78,10 @@ func (p Private) without(leftOut func(name string), visit fs.WalkDirFunc) fs.Wal
 		}
 		return skip(d)
 	}
+}
+
+// IsSensitive reports whether a file or folder of this name often holds secrets.
+func IsSensitive(name string, folder bool) bool {
+	template := name == ".env.example" || name == ".env.sample" || name == ".env.template"
+	return name == ".git" || !folder && !template && (name == ".env" || strings.HasPrefix(name, ".env."))
 }
