@@ -18,9 +18,9 @@
 //   - Eclipse (table.go): known peers keep their routing-table slots, also across restarts.
 //   - Sybils next to a key (region.go): records and searches cover its whole region.
 //   - Sybils all over the key space: an address book holds the servers that the table has no room
-//     for (servers.go), refreshes ask peers that an attacker cannot choose (anchor.go), and lookups
+//     for (addrbook.go), refreshes ask peers that an attacker cannot choose (anchor.go), and lookups
 //     take a second path from both (crosscheck.go).
-//   - Flooding (shelf.go): no peer's records or answers can exhaust what others need.
+//   - Flooding (provider_store.go): no peer's records or answers can exhaust what others need.
 //
 // Invariant: once Provide returns nil, the CIDs are durably in the journal and are reprovided
 // until Unprovide. Every queue can be rebuilt from the journal.
@@ -269,9 +269,9 @@ func (d *DHT) start(known []knownPeer) (*core, error) {
 	recalled := make(chan struct{})
 	defer close(recalled)
 	sender := func(_ host.Host, protocols []protocol.ID) pb.MessageSenderWithDisconnect {
-		return d.newAsker(protocols, recalled)
+		return d.newMessageSender(protocols, recalled)
 	}
-	others := newShelf(d.records, d.host.ID())
+	others := newProviderStore(d.records, d.host.ID())
 	opts := append(d.network.rules(d.host), kad.QueryFilter(d.mayAsk), kad.RoutingTableFilter(d.mayEnter),
 		kad.WithCustomMessageSender(sender), kad.Datastore(d.records), kad.DisableAutoRefresh(),
 		kad.ProviderDatastore(others), kad.ProviderManagerOpts(others.sweepEvery()),

@@ -136,7 +136,7 @@ func (d *DHT) Knows(p peer.ID) bool {
 
 // NewShelf is where a peer keeps what others provide, and how often it looks for what has expired.
 func NewShelf(store datastore.Batching, self peer.ID) (datastore.Batching, records.Option) {
-	s := newShelf(store, self)
+	s := newProviderStore(store, self)
 	return s, s.sweepEvery()
 }
 
@@ -152,7 +152,7 @@ func (d *DHT) Remember(p peer.AddrInfo) { d.contacts.see([]knownPeer{{p, time.No
 // SizeByHearsay is the size of the network as peers far from a key tell it.
 func (d *DHT) SizeByHearsay(ctx context.Context, key keyspace.Key) int {
 	c, _ := d.gate.peek()
-	return d.sizeByHearsay(ctx, c, key)
+	return d.sizeByNeighbours(ctx, c, key)
 }
 
 // SendRecord sends a provider record to a peer as the reprovider does.

@@ -39,9 +39,9 @@ const (
 	// bucketPause lies between the lookups of a refresh. Each connects to up to
 	// twenty peers, and all of them at once to hundreds.
 	bucketPause = 20 * time.Second
-	// askerPause is that of a node which others cannot dial. A home's router remembers for minutes whom it
+	// clientPause is that of a node which others cannot dial. A home's router remembers for minutes whom it
 	// has connected with, and has room for few.
-	askerPause = 2 * time.Minute
+	clientPause = 2 * time.Minute
 	// refreshLookupTimeMax is for one lookup.
 	refreshLookupTimeMax = 30 * time.Second
 	// silenceMax is how long a peer in the table may go unheard before it is asked, as in kad-dht.
@@ -190,7 +190,7 @@ func (d *DHT) pause() time.Duration {
 	if d.serves() {
 		return bucketPause
 	}
-	return askerPause
+	return clientPause
 }
 
 // refreshNeighbours connects to the peers that are nearest to the node. Buckets that can

@@ -61,7 +61,7 @@ func (d *DHT) crowdedRegion(ctx context.Context, c *core, key keyspace.Key, near
 		return r, false
 	}
 	if isNew {
-		if r.size = d.sizeByHearsay(ctx, c, key); r.size > 0 && !r.crowdedBy(near) {
+		if r.size = d.sizeByNeighbours(ctx, c, key); r.size > 0 && !r.crowdedBy(near) {
 			return r, false
 		}
 	}

@@ -97,7 +97,7 @@ func newSweeper(d *DHT, c *core, r *prompt.Router, sender pacedSweep, fresh, res
 		provider.WithHost(d.host),
 		provider.WithRouter(r),
 		provider.WithMessageSender(sender),
-		provider.WithSendProviderRecordTimeout(pacedTimeMax), // the asker limits the sending itself
+		provider.WithSendProviderRecordTimeout(pacedTimeMax), // the messageSender limits the sending itself
 		provider.WithSelfAddrs(c.FilteredAddrs),
 		provider.WithAddLocalRecord(func(ctx context.Context, h multihash.Multihash) error {
 			return c.ProviderStore().AddProvider(ctx, h, peer.AddrInfo{ID: d.host.ID()})

@@ -11,9 +11,9 @@ func (g *Gossip) Filter(from peer.ID, subscribe bool, topics ...string) (int, er
 	for i := range topics {
 		subs[i] = &pb.RPC_SubOpts{Subscribe: &subscribe, Topicid: &topics[i]}
 	}
-	kept, err := g.tally.FilterIncomingSubscriptions(from, subs)
+	kept, err := g.tracer.FilterIncomingSubscriptions(from, subs)
 	return len(kept), err
 }
 
 // Gone is what happens when a peer is gone.
-func (g *Gossip) Gone(p peer.ID) { g.tally.OnClosedOutboundStream(p) }
+func (g *Gossip) Gone(p peer.ID) { g.tracer.OnClosedOutboundStream(p) }

@@ -80,7 +80,7 @@ type announced map[string][]byte
 
 const (
 	subscriptionField   = 1             // of pb.RPC
-	subscriptionSizeMax = 256           // bytes; enough for any topic that tally accepts
+	subscriptionSizeMax = 256           // bytes; enough for any topic that tracer accepts
 	announcedMax        = 2 * TopicsMax // plain and other topics
 )
 

@@ -109,12 +109,12 @@ type Options struct {
 //
 // The methods of a nil or zero Gossip, Topic or Subscription return errors.
 type Gossip struct {
-	host     host.Host
-	o        Options
-	prefix   string
-	tally    *tally
-	meetings *meetings
-	streams  *streams
+	host       host.Host
+	o          Options
+	prefix     string
+	tracer     *tracer
+	discoverer *discoverer
+	streams    *streams
 
 	started, ended chan struct{}
 	calls          lifetime.Lifetime // closed with ErrStopped when Run ends
@@ -148,17 +148,17 @@ func New(h host.Host, o Options) (*Gossip, error) {
 		o.Store = dssync.MutexWrap(ds.NewMapDatastore())
 	}
 	prefix := "/p2pnode/" + o.Network + "/"
-	y := newTally(prefix, o.Invalid)
+	y := newTracer(prefix, o.Invalid)
 	return &Gossip{
-		host:     h,
-		o:        o,
-		prefix:   prefix,
-		tally:    y,
-		meetings: newMeetings(h, o, y),
-		streams:  newStreams(h, y),
-		started:  make(chan struct{}),
-		ended:    make(chan struct{}),
-		topics:   make(map[string]*Topic),
+		host:       h,
+		o:          o,
+		prefix:     prefix,
+		tracer:     y,
+		discoverer: newDiscoverer(h, o, y),
+		streams:    newStreams(h, y),
+		started:    make(chan struct{}),
+		ended:      make(chan struct{}),
+		topics:     make(map[string]*Topic),
 	}, nil
 }
 
@@ -214,7 +214,7 @@ func (g *Gossip) start(ctx context.Context, tasks *sync.WaitGroup) error {
 	g.life.Lock()
 	defer g.life.Unlock()
 	g.begin = g.starter(ctx, tasks)
-	tasks.Go(func() { g.meetings.run(ctx) })
+	tasks.Go(func() { g.discoverer.run(ctx) })
 	g.spawn = func(f func(context.Context)) { tasks.Go(func() { f(ctx) }) }
 	for _, t := range g.topics {
 		if err := t.attach(); err != nil {
@@ -279,9 +279,9 @@ func (g *Gossip) newPubSub(ctx context.Context) (*pubsub.PubSub, error) {
 		pubsub.WithMessageSignaturePolicy(pubsub.StrictSign),
 		pubsub.WithMaxMessageSize(PlainSizeMax+envelopeSizeMax),
 		pubsub.WithMaxControlMessageSize(frameSizeMax),
-		pubsub.WithSubscriptionFilter(g.tally),
+		pubsub.WithSubscriptionFilter(g.tracer),
 		pubsub.WithAppSpecificRpcInspector(g.excuseRestarts),
-		pubsub.WithRawTracer(g.tally),
+		pubsub.WithRawTracer(g.tracer),
 		pubsub.WithGossipSubParams(meshParams()),
 		pubsub.WithPeerScore(peerScore(g.o.Score), scoreThresholds()),
 		pubsub.WithPeerGater(pubsub.DefaultPeerGaterParams()),
@@ -340,7 +340,7 @@ func (g *Gossip) Stats() Stats {
 	if !g.usable() {
 		return Stats{}
 	}
-	s := g.tally.stats()
+	s := g.tracer.stats()
 	g.life.Lock()
 	defer g.life.Unlock()
 	s.Topics = len(g.topics)

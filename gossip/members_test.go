@@ -20,7 +20,7 @@ import (
 )
 
 // subscribe has a peer say that it is in a topic, or not.
-func subscribe(t *testing.T, y *tally, p peer.ID, topic string, in bool) {
+func subscribe(t *testing.T, y *tracer, p peer.ID, topic string, in bool) {
 	t.Helper()
 	if _, err := y.FilterIncomingSubscriptions(p, []*pb.RPC_SubOpts{{Subscribe: &in, Topicid: &topic}}); err != nil {
 		t.Fatal(err)
@@ -31,7 +31,7 @@ func subscribe(t *testing.T, y *tally, p peer.ID, topic string, in bool) {
 // topic with many members nobody is missed much.
 func TestLost(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		y := newTally("/n/", nil)
+		y := newTracer("/n/", nil)
 		for _, topic := range []string{"/n/here", "/n/many", "/n/left"} {
 			y.enter(topic)
 		}
@@ -167,7 +167,7 @@ func FuzzPage(f *testing.F) {
 
 // Every member of a document is introduced, so noting all the others each time would be quadratic.
 func TestEnteringAgainNotesNobody(t *testing.T) {
-	y := newTally("", nil)
+	y := newTracer("", nil)
 	y.OnNewOutboundStream("member", "")
 	y.peers["member"].topics["news"] = struct{}{}
 	for _, want := range []int{1, 0} {

@@ -88,7 +88,7 @@ func (g *Gossip) PlainPeers(ctx context.Context, name string) (_ []peer.ID, err 
 	if time.Since(woke) < greetTime && !backoff.Sleep(ctx, min(time.Until(g.greetEnd(woke)), greetTime)) {
 		return nil, ctx.Err()
 	}
-	return g.tally.plainPeers(name), nil
+	return g.tracer.plainPeers(name), nil
 }
 
 // awaken waits for Run, starts gossipsub, and returns since when it is spoken.
@@ -104,7 +104,7 @@ func (g *Gossip) awaken(ctx context.Context) (time.Time, error) {
 	return g.woke, err
 }
 
-func (y *tally) plainPeers(name string) (peers []peer.ID) {
+func (y *tracer) plainPeers(name string) (peers []peer.ID) {
 	y.mu.Lock()
 	defer y.mu.Unlock()
 	for _, p := range slices.Sorted(maps.Keys(y.peers)) {

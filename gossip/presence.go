@@ -24,7 +24,7 @@ func newPresence() presence {
 }
 
 // take returns what has happened since it was called last.
-func (y *tally) take() presence {
+func (y *tracer) take() presence {
 	y.mu.Lock()
 	defer y.mu.Unlock()
 	p := y.presence
@@ -33,14 +33,14 @@ func (y *tally) take() presence {
 }
 
 // meet has a peer noted as a member of the topics that it shares with this one.
-func (y *tally) meet(p peer.ID) {
+func (y *tracer) meet(p peer.ID) {
 	y.mu.Lock()
 	defer y.mu.Unlock()
 	y.met(p)
 }
 
 // met is meet with mu held.
-func (y *tally) met(p peer.ID) {
+func (y *tracer) met(p peer.ID) {
 	for topic := range y.peers[p].topics {
 		if _, shared := y.own[topic]; shared {
 			y.presence.met[p] = struct{}{}
@@ -53,7 +53,7 @@ func (y *tally) met(p peer.ID) {
 
 // enter notes that this peer is in a topic, and has those dialled who were in it before. It may be called
 // again: there may be more of them.
-func (y *tally) enter(topic string) {
+func (y *tracer) enter(topic string) {
 	y.mu.Lock()
 	defer y.mu.Unlock()
 	defer notify.Send(y.news)
@@ -70,7 +70,7 @@ func (y *tally) enter(topic string) {
 }
 
 // leave notes that this peer is not in a topic any more.
-func (y *tally) leave(topic string) {
+func (y *tracer) leave(topic string) {
 	y.mu.Lock()
 	defer y.mu.Unlock()
 	delete(y.own, topic)
@@ -78,7 +78,7 @@ func (y *tally) leave(topic string) {
 }
 
 // in tells whether this peer is in a topic.
-func (y *tally) in(topic string) bool {
+func (y *tracer) in(topic string) bool {
 	y.mu.Lock()
 	defer y.mu.Unlock()
 	_, in := y.own[topic]
@@ -86,7 +86,7 @@ func (y *tally) in(topic string) bool {
 }
 
 // keys are those of the topics that this peer is in.
-func (y *tally) keys() map[topicKey]struct{} {
+func (y *tracer) keys() map[topicKey]struct{} {
 	y.mu.Lock()
 	defer y.mu.Unlock()
 	keys := make(map[topicKey]struct{}, len(y.own))
@@ -97,14 +97,14 @@ func (y *tally) keys() map[topicKey]struct{} {
 }
 
 // members is how many connected peers are in a topic.
-func (y *tally) members(topic string) int {
+func (y *tracer) members(topic string) int {
 	y.mu.Lock()
 	defer y.mu.Unlock()
 	return y.count(topic)
 }
 
 // part notes that a peer has left a topic. mu is held.
-func (y *tally) part(a account, topic string) {
+func (y *tracer) part(a account, topic string) {
 	_, was := a.topics[topic]
 	_, shared := y.own[topic]
 	delete(a.topics, topic)
@@ -122,7 +122,7 @@ func (y *tally) part(a account, topic string) {
 const goodbyeTime = 5 * time.Second
 
 // lose has a peer dialled again that is gone, if it was in a topic with this one. mu is held.
-func (y *tally) lose(p peer.ID) {
+func (y *tracer) lose(p peer.ID) {
 	a := y.peers[p]
 	delete(y.peers, p)
 	for topic, at := range a.left {
@@ -151,7 +151,7 @@ func (y *tally) lose(p peer.ID) {
 }
 
 // count is how many connected peers are in a topic. mu is held.
-func (y *tally) count(topic string) (n int) {
+func (y *tracer) count(topic string) (n int) {
 	for _, a := range y.peers {
 		if _, in := a.topics[topic]; in {
 			n++
@@ -161,7 +161,7 @@ func (y *tally) count(topic string) (n int) {
 }
 
 // shared are the topics that a peer is in with this one.
-func (y *tally) shared(p peer.ID) (topics []string) {
+func (y *tracer) shared(p peer.ID) (topics []string) {
 	y.mu.Lock()
 	defer y.mu.Unlock()
 	for topic := range y.peers[p].topics {

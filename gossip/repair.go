@@ -49,7 +49,7 @@ func (g *Gossip) repairing(ctx context.Context) {
 			return
 		case <-tick.C:
 		}
-		g.tally.expireBackoffs()
+		g.tracer.expireBackoffs()
 		failed = g.checkStreams(failed)
 		for p, n := range failed {
 			switch _, out := g.streams.open(p); {
@@ -68,7 +68,7 @@ func (g *Gossip) repairing(ctx context.Context) {
 func (g *Gossip) checkStreams(before map[peer.ID]int) map[peer.ID]int {
 	failed := make(map[peer.ID]int)
 	for _, p := range g.host.Network().Peers() {
-		if in, out := g.streams.open(p); (in != out || !in && g.maySpeak(p)) && g.meetings.here(p) {
+		if in, out := g.streams.open(p); (in != out || !in && g.maySpeak(p)) && g.discoverer.here(p) {
 			failed[p] = before[p] + 1
 		}
 	}

@@ -34,18 +34,20 @@ func (g *Gossip) excuseRestarts(from peer.ID, rpc *pubsub.RPC) error {
 		offer.MessageIDs = slices.DeleteFunc(offer.MessageIDs, func(id string) bool { return strings.HasPrefix(id, self) })
 	}
 	grafts := len(c.Graft)
-	c.Graft = slices.DeleteFunc(c.Graft, func(graft *pb.ControlGraft) bool { return g.tally.forgot(from, graft.GetTopicID()) })
+	c.Graft = slices.DeleteFunc(c.Graft, func(graft *pb.ControlGraft) bool { return g.tracer.forgot(from, graft.GetTopicID()) })
 	if len(c.Graft) < grafts {
 		g.streams.repeatSoon(from)
 	}
-	g.tally.noteBackoffs(from, c.Prune)
+	g.tracer.noteBackoffs(from, c.Prune)
 	return nil
 }
 
 // SendRPC notes the backoffs that this peer imposes.
-func (y *tally) SendRPC(rpc *pubsub.RPC, to peer.ID) { y.noteBackoffs(to, rpc.GetControl().GetPrune()) }
+func (y *tracer) SendRPC(rpc *pubsub.RPC, to peer.ID) {
+	y.noteBackoffs(to, rpc.GetControl().GetPrune())
+}
 
-func (y *tally) noteBackoffs(p peer.ID, prunes []*pb.ControlPrune) {
+func (y *tracer) noteBackoffs(p peer.ID, prunes []*pb.ControlPrune) {
 	longest := uint64(pubsub.GossipSubPruneBackoff / time.Second)
 	y.mu.Lock()
 	defer y.mu.Unlock()
@@ -62,7 +64,7 @@ func (y *tally) noteBackoffs(p peer.ID, prunes []*pb.ControlPrune) {
 }
 
 // beginStream precedes a peer's new stream, before which pubsub forgets its topics too.
-func (y *tally) beginStream(p peer.ID) {
+func (y *tracer) beginStream(p peer.ID) {
 	y.mu.Lock()
 	defer y.mu.Unlock()
 	clear(y.peers[p].topics)
@@ -71,7 +73,7 @@ func (y *tally) beginStream(p peer.ID) {
 	}
 }
 
-func (y *tally) forgot(p peer.ID, topic string) bool {
+func (y *tracer) forgot(p peer.ID, topic string) bool {
 	y.mu.Lock()
 	defer y.mu.Unlock()
 	b := y.backoffs[p][topic]
@@ -79,7 +81,7 @@ func (y *tally) forgot(p peer.ID, topic string) bool {
 }
 
 // reminders returns the frames of a PRUNE for each backoff that a peer may have forgotten.
-func (y *tally) reminders(p peer.ID) (frames []byte) {
+func (y *tracer) reminders(p peer.ID) (frames []byte) {
 	y.mu.Lock()
 	defer y.mu.Unlock()
 	for topic, b := range y.backoffs[p] {
@@ -92,7 +94,7 @@ func (y *tally) reminders(p peer.ID) (frames []byte) {
 	return frames
 }
 
-func (y *tally) expireBackoffs() {
+func (y *tracer) expireBackoffs() {
 	y.mu.Lock()
 	defer y.mu.Unlock()
 	maps.DeleteFunc(y.backoffs, func(_ peer.ID, all map[string]pruneBackoff) bool {

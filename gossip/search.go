@@ -42,11 +42,11 @@ type Finder interface {
 }
 
 // beginSearches begins the searches that are due. mu is held.
-func (m *meetings) beginSearches(ctx context.Context, start func(func())) {
+func (m *discoverer) beginSearches(ctx context.Context, start func(func())) {
 	if m.finder == nil {
 		return
 	}
-	company := func(topic string) discovery.Company { return discovery.CompanyOf(m.tally.members(topic)) }
+	company := func(topic string) discovery.Company { return discovery.CompanyOf(m.tracer.members(topic)) }
 	for {
 		topic, c, ok := m.searches.Begin(time.Now(), company)
 		if !ok {
@@ -64,13 +64,13 @@ func (m *meetings) beginSearches(ctx context.Context, start func(func())) {
 }
 
 // hidden tells whether this peer seems to be one that others cannot dial: nobody has.
-func (m *meetings) hidden() bool {
+func (m *discoverer) hidden() bool {
 	return !slices.ContainsFunc(m.host.Network().Conns(), func(c network.Conn) bool { return c.Stat().Direction == network.DirInbound })
 }
 
 // search has this peer found by other members of a topic, and those dialled whom it finds. fresh tells
 // whether others could not find it before.
-func (m *meetings) search(ctx context.Context, topic string, c discovery.Company) (fresh bool) {
+func (m *discoverer) search(ctx context.Context, topic string, c discovery.Company) (fresh bool) {
 	ctx, cancel := context.WithTimeout(ctx, searchTime)
 	defer cancel()
 	fresh, err := m.advertise(ctx, topic)
@@ -85,7 +85,7 @@ func (m *meetings) search(ctx context.Context, topic string, c discovery.Company
 
 // advertise has this peer found by other members of a topic. The topic is in the book before that, so
 // that it can be taken back whatever happens.
-func (m *meetings) advertise(ctx context.Context, topic string) (fresh bool, err error) {
+func (m *discoverer) advertise(ctx context.Context, topic string) (fresh bool, err error) {
 	key := keyOf(topic)
 	m.mu.Lock()
 	_, done := m.advertised[key]
@@ -121,12 +121,12 @@ func (g *Gossip) Advertises(ctx context.Context, key cid.Cid) (_ bool, err error
 	if err != nil || hash.Code != multihash.SHA2_256 || len(hash.Digest) != len(topicKey{}) {
 		return false, nil
 	}
-	return g.meetings.book.has(ctx, topicKey(hash.Digest))
+	return g.discoverer.book.has(ctx, topicKey(hash.Digest))
 }
 
 // look looks for members of a topic, and has some of them dialled: at once who was not dialled lately, and
 // if these are few, others after the search.
-func (m *meetings) look(ctx context.Context, topic string) {
+func (m *discoverer) look(ctx context.Context, topic string) {
 	var tried []peer.ID
 	dialled := 0
 	for p := range m.absent(ctx, topic) {
@@ -143,7 +143,7 @@ func (m *meetings) look(ctx context.Context, topic string) {
 }
 
 // absent yields the peers that are said to be in a topic and are not connected, and keeps their addresses.
-func (m *meetings) absent(ctx context.Context, topic string) iter.Seq[peer.ID] {
+func (m *discoverer) absent(ctx context.Context, topic string) iter.Seq[peer.ID] {
 	return func(yield func(peer.ID) bool) {
 		for who, err := range m.finder.FindProviders(ctx, keyOf(topic).cid()) {
 			if err != nil {
@@ -162,7 +162,7 @@ func (m *meetings) absent(ctx context.Context, topic string) iter.Seq[peer.ID] {
 }
 
 // choose picks up to n peers to dial, of those heard of and the topic's remembered members.
-func (m *meetings) choose(ctx context.Context, topic string, heard []peer.ID, n int) []peer.ID {
+func (m *discoverer) choose(ctx context.Context, topic string, heard []peer.ID, n int) []peer.ID {
 	members, err := m.book.members(ctx, topic)
 	if err != nil && ctx.Err() == nil {
 		m.log.Warn("load members of a topic", "err", err)
@@ -178,7 +178,7 @@ func (m *meetings) choose(ctx context.Context, topic string, heard []peer.ID, n 
 	return m.dials.Choose(time.Now(), heard, n)
 }
 
-func (m *meetings) tried(p peer.ID) bool {
+func (m *discoverer) tried(p peer.ID) bool {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	return m.dials.Tried(time.Now(), p)

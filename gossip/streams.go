@@ -31,16 +31,16 @@ const (
 // streams is the host as pubsub sees it.
 type streams struct {
 	host.Host
-	tally *tally
-	large atomic.Bool // a plain topic was joined: see frames.go
+	tracer *tracer
+	large  atomic.Bool // a plain topic was joined: see frames.go
 
 	mu  sync.Mutex // guards the open streams
 	in  map[peer.ID]*inbound
 	out map[peer.ID]*outbound
 }
 
-func newStreams(h host.Host, y *tally) *streams {
-	return &streams{Host: h, tally: y, in: make(map[peer.ID]*inbound), out: make(map[peer.ID]*outbound)}
+func newStreams(h host.Host, y *tracer) *streams {
+	return &streams{Host: h, tracer: y, in: make(map[peer.ID]*inbound), out: make(map[peer.ID]*outbound)}
 }
 
 // open reports which streams with a peer exist.
@@ -66,7 +66,7 @@ func (h *streams) SetStreamHandler(id protocol.ID, handle network.StreamHandler)
 }
 
 func (h *streams) adopt(p peer.ID, in *inbound) {
-	h.tally.beginStream(p)
+	h.tracer.beginStream(p)
 	h.repeatSoon(p)
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -167,7 +167,7 @@ func (s *outbound) repeat() {
 	defer func() { <-s.turn }()
 	s.due.Store(false)
 	_ = s.SetWriteDeadline(time.Now().Add(writeTime)) // it fails only if the write does
-	frames := append(s.topics.frames(), s.host.tally.reminders(s.Conn().RemotePeer())...)
+	frames := append(s.topics.frames(), s.host.tracer.reminders(s.Conn().RemotePeer())...)
 	if _, err := s.Stream.Write(frames); err != nil {
 		_ = s.Reset() // pubsub notices, and opens another
 	}

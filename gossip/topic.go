@@ -184,7 +184,7 @@ func (t *Topic) attach() error {
 			return err
 		}
 	}
-	g.meetings.enter(t.wire)
+	g.discoverer.enter(t.wire)
 	return nil
 }
 
@@ -345,7 +345,7 @@ func (t *Topic) Close() error {
 	if t.inner == nil || g.stopped() {
 		return nil
 	}
-	g.meetings.leave(t.wire)
+	g.discoverer.leave(t.wire)
 	err := errors.Join(g.pubsub.UnregisterTopicValidator(t.wire), t.inner.Close())
 	if err != nil && !g.stopped() {
 		return fmt.Errorf("leave topic %q: %w", t.name, err)

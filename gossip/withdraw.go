@@ -11,16 +11,16 @@ import (
 const idleTime = time.Hour
 
 // withdrawing forgets topics that this peer is not in any more, until ctx ends.
-func (m *meetings) withdrawing(ctx context.Context) {
+func (m *discoverer) withdrawing(ctx context.Context) {
 	tick := time.NewTicker(idleTime)
 	defer tick.Stop()
-	for before := m.tally.keys(); ; {
+	for before := m.tracer.keys(); ; {
 		select {
 		case <-ctx.Done():
 			return
 		case <-tick.C:
 		}
-		now := m.tally.keys()
+		now := m.tracer.keys()
 		if err := m.withdrawIdle(ctx, before, now); err != nil && ctx.Err() == nil {
 			m.log.Warn("forget topics that were left", "err", err)
 		}
@@ -29,7 +29,7 @@ func (m *meetings) withdrawing(ctx context.Context) {
 }
 
 // withdrawIdle forgets the topics that are in neither set, and notes that this peer runs.
-func (m *meetings) withdrawIdle(ctx context.Context, before, now map[topicKey]struct{}) error {
+func (m *discoverer) withdrawIdle(ctx context.Context, before, now map[topicKey]struct{}) error {
 	if _, err := m.book.wake(ctx, time.Now()); err != nil {
 		return err
 	}
@@ -51,7 +51,7 @@ func (m *meetings) withdrawIdle(ctx context.Context, before, now map[topicKey]st
 
 // withdraw has nobody find this peer in a topic any more, and forgets who was in it. If that is cut
 // short, the topic is still in the book.
-func (m *meetings) withdraw(ctx context.Context, key topicKey) error {
+func (m *discoverer) withdraw(ctx context.Context, key topicKey) error {
 	if m.finder != nil {
 		if err := m.finder.Unprovide(ctx, key.cid()); err != nil {
 			return err
@@ -75,7 +75,7 @@ func (g *Gossip) Forget(ctx context.Context, topic string) (err error) {
 		return fmt.Errorf("forget topic %q: %w", topic, err)
 	}
 	defer call.End(&err)
-	if err := g.meetings.withdraw(ctx, keyOf(g.prefix+topic)); err != nil {
+	if err := g.discoverer.withdraw(ctx, keyOf(g.prefix+topic)); err != nil {
 		return fmt.Errorf("forget topic %q: %w", topic, err)
 	}
 	return nil

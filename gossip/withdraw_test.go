@@ -25,7 +25,7 @@ func (f *taken) Unprovide(_ context.Context, keys ...cid.Cid) error {
 // TestIdleTopics: where this peer has not been for two looks, it is found no more, and nobody is remembered.
 func TestIdleTopics(t *testing.T) {
 	f := new(taken)
-	m := &meetings{finder: f, book: book{store: dssync.MutexWrap(ds.NewMapDatastore())}, advertised: make(map[topicKey]struct{})}
+	m := &discoverer{finder: f, book: book{store: dssync.MutexWrap(ds.NewMapDatastore())}, advertised: make(map[topicKey]struct{})}
 	ctx := t.Context()
 	was, is, idle := keyOf("was"), keyOf("is"), keyOf("idle")
 	for _, k := range []topicKey{was, is, idle} {

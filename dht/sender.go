@@ -42,9 +42,9 @@ func bound(answer *pb.Message) {
 	answer.CloserPeers = answer.CloserPeers[:min(len(answer.CloserPeers), replicas)]
 }
 
-// asker asks other peers what the DHT wants to know, and keeps a stream to each for the next
+// messageSender asks other peers what the DHT wants to know, and keeps a stream to each for the next
 // question. One that has broken is opened again: see orderedSender for those that are not.
-type asker struct {
+type messageSender struct {
 	host      *pacer
 	protocols []protocol.ID
 	ready     <-chan struct{} // closed when questions may be asked
@@ -87,12 +87,12 @@ func (s *askStream) request(m *pb.Message) (*pb.Message, error) {
 	return readAnswer(s, records)
 }
 
-func (d *DHT) newAsker(protocols []protocol.ID, ready <-chan struct{}) *asker {
-	return &asker{host: d.pacer, protocols: protocols, ready: ready, fault: d.o.Fault, heard: d.noteAnswer, peers: make(map[peer.ID]*asked)}
+func (d *DHT) newMessageSender(protocols []protocol.ID, ready <-chan struct{}) *messageSender {
+	return &messageSender{host: d.pacer, protocols: protocols, ready: ready, fault: d.o.Fault, heard: d.noteAnswer, peers: make(map[peer.ID]*asked)}
 }
 
 // SendMessage implements pb.MessageSender.
-func (a *asker) SendMessage(ctx context.Context, p peer.ID, m *pb.Message) error {
+func (a *messageSender) SendMessage(ctx context.Context, p peer.ID, m *pb.Message) error {
 	return a.use(ctx, p, func(s *askStream) error {
 		if s.unread == echoesMax { // any answer comes after the last echo
 			if _, err := s.request(findNode(p)); err != nil {
@@ -105,7 +105,7 @@ func (a *asker) SendMessage(ctx context.Context, p peer.ID, m *pb.Message) error
 }
 
 // ask sends a request, and returns what counts of its answer.
-func (a *asker) ask(ctx context.Context, p peer.ID, m *pb.Message) (*pb.Message, error) {
+func (a *messageSender) ask(ctx context.Context, p peer.ID, m *pb.Message) (*pb.Message, error) {
 	var answer *pb.Message
 	var began time.Time
 	err := a.use(ctx, p, func(s *askStream) (err error) {
@@ -137,7 +137,7 @@ func write(s network.Stream, m *pb.Message) error {
 
 // use lets f use a stream to a peer when it is its turn, and another if that was an old one that
 // has broken.
-func (a *asker) use(ctx context.Context, p peer.ID, f func(*askStream) error) error {
+func (a *messageSender) use(ctx context.Context, p peer.ID, f func(*askStream) error) error {
 	select {
 	case <-a.ready:
 	case <-ctx.Done():
@@ -169,7 +169,7 @@ func (a *asker) use(ctx context.Context, p peer.ID, f func(*askStream) error) er
 }
 
 // try lets f use a stream until ctx ends, and keeps it if that goes well.
-func (a *asker) try(ctx context.Context, to *asked, s *askStream, f func(*askStream) error) error {
+func (a *messageSender) try(ctx context.Context, to *asked, s *askStream, f func(*askStream) error) error {
 	err := useOrReset(ctx, s, func() error { return f(s) })
 	if err == nil {
 		a.keep(to, s)
@@ -191,7 +191,7 @@ func useOrReset(ctx context.Context, s network.Stream, use func() error) error {
 }
 
 // enter notes that somebody asks a peer.
-func (a *asker) enter(p peer.ID) *asked {
+func (a *messageSender) enter(p peer.ID) *asked {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	to := a.peers[p]
@@ -204,7 +204,7 @@ func (a *asker) enter(p peer.ID) *asked {
 }
 
 // leave forgets a peer whom nobody asks, and to whom no stream is kept.
-func (a *asker) leave(p peer.ID, to *asked) {
+func (a *messageSender) leave(p peer.ID, to *asked) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	to.asking--
@@ -214,7 +214,7 @@ func (a *asker) leave(p peer.ID, to *asked) {
 }
 
 // take returns the stream that is kept, or nil.
-func (a *asker) take(to *asked) *askStream {
+func (a *messageSender) take(to *asked) *askStream {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	s := to.idle
@@ -225,7 +225,7 @@ func (a *asker) take(to *asked) *askStream {
 }
 
 // keep keeps a stream for the next question, if there is none yet and the peer is connected.
-func (a *asker) keep(to *asked, s *askStream) {
+func (a *messageSender) keep(to *asked, s *askStream) {
 	a.mu.Lock()
 	kept := to.idle == nil && !s.Conn().IsClosed()
 	if kept {
@@ -238,7 +238,7 @@ func (a *asker) keep(to *asked, s *askStream) {
 }
 
 // closeIdle closes the stream that is kept to a peer.
-func (a *asker) closeIdle(p peer.ID) {
+func (a *messageSender) closeIdle(p peer.ID) {
 	to := a.enter(p)
 	s := a.take(to)
 	a.leave(p, to)
@@ -248,4 +248,4 @@ func (a *asker) closeIdle(p peer.ID) {
 }
 
 // OnDisconnect implements pb.MessageSenderWithDisconnect.
-func (a *asker) OnDisconnect(_ context.Context, p peer.ID) { a.closeIdle(p) }
+func (a *messageSender) OnDisconnect(_ context.Context, p peer.ID) { a.closeIdle(p) }

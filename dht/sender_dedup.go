@@ -10,7 +10,7 @@ import (
 
 // kad-dht repeats requests in two places. A lookup ends by asking again each peer whose answer was still on its
 // way. And while the table is small, every peer that enters it has all connected candidates checked once more.
-// The asker sends neither repetition.
+// The messageSender sends neither repetition.
 
 // answersMax is how many answers one search or provide remembers, a few lookups' worth.
 const answersMax = 256
@@ -47,7 +47,7 @@ func answered(ctx context.Context, p peer.ID, m *pb.Message) *pb.Message {
 }
 
 // SendRequest implements pb.MessageSender. Callers may share an answer, and must not change it.
-func (a *asker) SendRequest(ctx context.Context, p peer.ID, m *pb.Message) (*pb.Message, error) {
+func (a *messageSender) SendRequest(ctx context.Context, p peer.ID, m *pb.Message) (*pb.Message, error) {
 	r := request{p, m.GetType(), string(m.GetKey())}
 	known, ok := ctx.Value(answersKey{}).(*answers)
 	switch {
@@ -69,7 +69,7 @@ func (a *asker) SendRequest(ctx context.Context, p peer.ID, m *pb.Message) (*pb.
 }
 
 // check asks a peer for its own neighbours, together with all who ask that meanwhile.
-func (a *asker) check(ctx context.Context, p peer.ID, m *pb.Message) (*pb.Message, error) {
+func (a *messageSender) check(ctx context.Context, p peer.ID, m *pb.Message) (*pb.Message, error) {
 	own := false // read only after the result has come
 	select {
 	case r := <-a.checks.DoChan(string(p), func() (any, error) { own = true; return a.ask(ctx, p, m) }):

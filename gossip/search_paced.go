@@ -24,7 +24,7 @@ type Pacer interface {
 
 // postpone queues a routine search if dials are paced, and reports whether it did. The queue keeps
 // such searches from holding up those that somebody waits for.
-func (m *meetings) postpone(ctx context.Context, topic string) bool {
+func (m *discoverer) postpone(ctx context.Context, topic string) bool {
 	if m.pacer == nil {
 		return false
 	}
@@ -44,7 +44,7 @@ func (m *meetings) postpone(ctx context.Context, topic string) bool {
 }
 
 // searchPostponed runs the queued searches one by one, until ctx ends.
-func (m *meetings) searchPostponed(ctx context.Context) {
+func (m *discoverer) searchPostponed(ctx context.Context) {
 	for {
 		select {
 		case <-ctx.Done():
@@ -59,7 +59,7 @@ func (m *meetings) searchPostponed(ctx context.Context) {
 	}
 }
 
-func (m *meetings) nextPostponed() (topic string, ok bool) {
+func (m *discoverer) nextPostponed() (topic string, ok bool) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if len(m.postponed) == 0 {
@@ -71,7 +71,7 @@ func (m *meetings) nextPostponed() (topic string, ok bool) {
 
 // lookPaced looks for members of a topic and dials some in turn. Of those that do not answer it
 // looks up one, who may have moved.
-func (m *meetings) lookPaced(ctx context.Context, topic string) {
+func (m *discoverer) lookPaced(ctx context.Context, topic string) {
 	search, cancel := context.WithTimeout(ctx, pacedSearchTime)
 	defer cancel()
 	var heard []peer.ID

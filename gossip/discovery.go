@@ -36,14 +36,14 @@ const (
 	recallPause = 200 * time.Millisecond
 )
 
-// meetings have the members of topics meet who are not connected.
-type meetings struct {
+// discoverer finds and dials the members of topics that are not connected.
+type discoverer struct {
 	host   host.Host
 	log    *slog.Logger
 	book   book
 	finder Finder // or nil
 	pacer  Pacer  // or nil
-	tally  *tally
+	tracer *tracer
 	wake   chan struct{} // holds a token when there may be something to begin
 	away   atomic.Bool   // this peer was away for so long that nobody may find it any more
 
@@ -57,10 +57,10 @@ type meetings struct {
 	advertised map[topicKey]struct{} // where this peer can be found, as far as it has found out since it runs
 }
 
-func newMeetings(h host.Host, o Options, y *tally) *meetings {
+func newDiscoverer(h host.Host, o Options, y *tracer) *discoverer {
 	rng := rand.New(rand.NewPCG(rand.Uint64(), rand.Uint64()))
-	return &meetings{
-		host: h, log: o.Logger, book: book{store: o.Store}, finder: o.Finder, tally: y,
+	return &discoverer{
+		host: h, log: o.Logger, book: book{store: o.Store}, finder: o.Finder, tracer: y,
 		wake: make(chan struct{}, 1), follows: make(chan struct{}, followsMax), advertised: make(map[topicKey]struct{}),
 		dials: discovery.NewDials(rng), searches: discovery.NewSearches(rng),
 		pacer: o.Pacer, wakePaced: make(chan struct{}, 1),
@@ -68,7 +68,7 @@ func newMeetings(h host.Host, o Options, y *tally) *meetings {
 }
 
 // run lives until ctx ends.
-func (m *meetings) run(ctx context.Context) {
+func (m *discoverer) run(ctx context.Context) {
 	if away, err := m.book.wake(ctx, time.Now()); err != nil {
 		m.log.Warn("read time of last run", "err", err)
 	} else if away > recordTime {
@@ -97,7 +97,7 @@ func (m *meetings) run(ctx context.Context) {
 }
 
 // begin begins what is due, and returns when something is next; zero for never.
-func (m *meetings) begin(ctx context.Context, start func(func())) time.Time {
+func (m *discoverer) begin(ctx context.Context, start func(func())) time.Time {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.beginDials(ctx, start)
@@ -110,25 +110,25 @@ func (m *meetings) begin(ctx context.Context, start func(func())) time.Time {
 }
 
 // enter has members of a topic met from now on.
-func (m *meetings) enter(topic string) {
+func (m *discoverer) enter(topic string) {
 	m.mu.Lock()
 	m.searches.Enter(time.Now(), topic)
 	m.mu.Unlock()
-	m.tally.enter(topic)
+	m.tracer.enter(topic)
 	notify.Send(m.wake)
 }
 
 // leave ends that. They can still find this peer for a while, see withdrawing.
-func (m *meetings) leave(topic string) {
+func (m *discoverer) leave(topic string) {
 	m.mu.Lock()
 	m.searches.Leave(topic)
 	m.postponed = slices.DeleteFunc(m.postponed, func(t string) bool { return t == topic })
 	m.mu.Unlock()
-	m.tally.leave(topic)
+	m.tracer.leave(topic)
 }
 
 // want has a peer dialled after a while, if it is not connected then: who is lost may seem to be for a moment.
-func (m *meetings) want(p peer.ID, why discovery.Why, after time.Duration) {
+func (m *discoverer) want(p peer.ID, why discovery.Why, after time.Duration) {
 	if p == m.host.ID() {
 		return
 	}
@@ -138,12 +138,12 @@ func (m *meetings) want(p peer.ID, why discovery.Why, after time.Duration) {
 	notify.Send(m.wake)
 }
 
-func (m *meetings) here(p peer.ID) bool {
+func (m *discoverer) here(p peer.ID) bool {
 	return m.host.Network().Connectedness(p) == network.Connected
 }
 
 // beginDials begins the dials that are due. mu is held.
-func (m *meetings) beginDials(ctx context.Context, start func(func())) {
+func (m *discoverer) beginDials(ctx context.Context, start func(func())) {
 	for {
 		p, why, ok := m.dials.Begin(time.Now())
 		if !ok {
@@ -164,7 +164,7 @@ func (m *meetings) beginDials(ctx context.Context, start func(func())) {
 }
 
 // dial tells whether a peer is connected now.
-func (m *meetings) dial(ctx context.Context, p peer.ID) bool {
+func (m *discoverer) dial(ctx context.Context, p peer.ID) bool {
 	// libp2p's own backoff would come on top of ours. A forced dial skips it too, but uses no relay.
 	if s, ok := m.host.Network().(*swarm.Swarm); ok {
 		s.Backoff().Clear(p)
@@ -180,7 +180,7 @@ func (m *meetings) dial(ctx context.Context, p peer.ID) bool {
 
 // follow dials a peer where it is now: others may know it from where it was before. Of many who do not answer
 // few are followed, for that is a search each, and anybody can have many dialled.
-func (m *meetings) follow(ctx context.Context, p peer.ID, limit time.Duration) bool {
+func (m *discoverer) follow(ctx context.Context, p peer.ID, limit time.Duration) bool {
 	select {
 	case m.follows <- struct{}{}:
 		defer func() { <-m.follows }()
@@ -203,7 +203,7 @@ func (m *meetings) follow(ctx context.Context, p peer.ID, limit time.Duration) b
 
 // watching hears where peers listen: what they say comes after the connection, and may come after
 // the topics that they are in.
-func (m *meetings) watching(ctx context.Context) {
+func (m *discoverer) watching(ctx context.Context) {
 	events, err := m.host.EventBus().Subscribe(new(event.EvtPeerIdentificationCompleted))
 	if err != nil {
 		m.log.Error("watch for members of topics", "err", err) // not while the host lives
@@ -218,7 +218,7 @@ func (m *meetings) watching(ctx context.Context) {
 			if !ok {
 				return
 			}
-			m.tally.meet(e.(event.EvtPeerIdentificationCompleted).Peer)
+			m.tracer.meet(e.(event.EvtPeerIdentificationCompleted).Peer)
 			if len(m.host.Network().Peers()) == 1 { // the network is back, or was not there yet
 				m.mu.Lock()
 				m.searches.HurryAll(time.Now())
@@ -230,19 +230,19 @@ func (m *meetings) watching(ctx context.Context) {
 }
 
 // noting follows who comes and goes, and reads and writes the book.
-func (m *meetings) noting(ctx context.Context) {
+func (m *discoverer) noting(ctx context.Context) {
 	for {
 		select {
 		case <-ctx.Done():
 			return
-		case <-m.tally.news:
+		case <-m.tracer.news:
 		}
-		news := m.tally.take()
+		news := m.tracer.take()
 		for _, p := range sorted(news.met) {
 			m.mu.Lock()
 			m.dials.Met(time.Now(), p)
 			m.mu.Unlock()
-			topics, who := m.tally.shared(p), member{AddrInfo: peer.AddrInfo{ID: p, Addrs: m.addrs(p)}}
+			topics, who := m.tracer.shared(p), member{AddrInfo: peer.AddrInfo{ID: p, Addrs: m.addrs(p)}}
 			if err := m.book.note(ctx, topics, who, m.here); err != nil && ctx.Err() == nil {
 				m.log.Info("remember a member of a topic", "peer", p, "err", err)
 			}
@@ -265,7 +265,7 @@ func (m *meetings) noting(ctx context.Context) {
 }
 
 // recall has those dialled who were in a topic before.
-func (m *meetings) recall(ctx context.Context, topic string) error {
+func (m *discoverer) recall(ctx context.Context, topic string) error {
 	m.book.change.Lock()
 	members, err := m.book.recall(ctx, topic)
 	m.book.change.Unlock()
@@ -281,7 +281,7 @@ func (m *meetings) recall(ctx context.Context, topic string) error {
 
 // addrs are where a peer listens, as far as is known, and first those at the address from which it is
 // connected.
-func (m *meetings) addrs(p peer.ID) []ma.Multiaddr {
+func (m *discoverer) addrs(p peer.ID) []ma.Multiaddr {
 	addrs := m.host.Peerstore().Addrs(p)
 	slices.SortFunc(addrs, func(a, b ma.Multiaddr) int { return a.Compare(b) })
 	near := func(a ma.Multiaddr) int {
@@ -311,15 +311,15 @@ func (g *Gossip) Introduce(ctx context.Context, topic string, who peer.AddrInfo)
 		return fmt.Errorf("introduce %s: %w", who.ID, err)
 	}
 	defer call.End(&err)
-	m, wire := g.meetings, g.prefix+topic
+	m, wire := g.discoverer, g.prefix+topic
 	if len(who.Addrs) == 0 {
 		who.Addrs = m.addrs(who.ID)
 	}
 	if err := m.book.note(ctx, []string{wire}, member{who, true}, m.here); err != nil {
 		return fmt.Errorf("introduce %s: %w", who.ID, err)
 	}
-	if m.tally.in(wire) {
-		m.tally.enter(wire)
+	if m.tracer.in(wire) {
+		m.tracer.enter(wire)
 	}
 	return nil
 }

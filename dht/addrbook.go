@@ -18,7 +18,7 @@ import (
 
 // Sybils that arrive first fill the buckets of the bootstrap peers, which then could not name one honest
 // joiner to the next. So a node keeps every server that it talks to in an address book, and answers
-// from that too (answer.go). The DHTs of the IPFS network leave the book empty.
+// from that too (handler_closer.go). The DHTs of the IPFS network leave the book empty.
 
 // noteServer puts a peer that has sent a DHT message into the address book, if it is a server. A
 // connection is not enough: the host may also be connected to peers that it bars from this network.

@@ -21,10 +21,10 @@ const (
 	witnessTime = time.Second
 )
 
-// sizeByHearsay estimates the size of the network without a dial, by how near some connected peers
+// sizeByNeighbours estimates the size of the network without a dial, by how near some connected peers
 // say their neighbours are. A census would cost a new node some sixty connections. Only too high an
 // estimate hides a crowd, so the lowest counts. It returns 0 unless all witnesses answer.
-func (d *DHT) sizeByHearsay(ctx context.Context, c *core, awayFrom keyspace.Key) int {
+func (d *DHT) sizeByNeighbours(ctx context.Context, c *core, awayFrom keyspace.Key) int {
 	witnesses := d.witnesses(c, awayFrom)
 	if len(witnesses) < witnessCount {
 		return 0

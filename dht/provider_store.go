@@ -27,10 +27,10 @@ const (
 	shelfParts = 256
 )
 
-// shelf is where kad-dht keeps what other peers provide: by its own names, of the form
+// providerStore is where kad-dht keeps what other peers provide: by its own names, of the form
 // /providers/HASH/PEER, but in parts, so that looking for what has expired does not read all at
 // once. Records of earlier releases have those names alone; they are found until they expire.
-type shelf struct {
+type providerStore struct {
 	ds.Batching
 	quota  *quota
 	offset int // of the first part that is swept: a node may not run for a day
@@ -40,13 +40,15 @@ type shelf struct {
 	old   bool       // there may be some
 }
 
-func newShelf(store ds.Batching, self peer.ID) *shelf {
+func newProviderStore(store ds.Batching, self peer.ID) *providerStore {
 	own := base32.StdEncoding.WithPadding(base32.NoPadding).EncodeToString([]byte(self))
-	return &shelf{Batching: store, quota: &quota{own: own}, offset: rand.IntN(shelfParts), old: true}
+	return &providerStore{Batching: store, quota: &quota{own: own}, offset: rand.IntN(shelfParts), old: true}
 }
 
 // sweepEvery is an option of kad-dht's that looks at one part at a time.
-func (s *shelf) sweepEvery() records.Option { return records.CleanupInterval(shelfDay / shelfParts) }
+func (s *providerStore) sweepEvery() records.Option {
+	return records.CleanupInterval(shelfDay / shelfParts)
+}
 
 const shelfRoot = "/parts/"
 
@@ -61,7 +63,7 @@ func partOf(n int) string { return shelfRoot + hex.EncodeToString([]byte{byte(n)
 
 // Query answers the two questions of kad-dht: who provides a hash, and what is there at all. The
 // latter is about the next part alone.
-func (s *shelf) Query(ctx context.Context, q query.Query) (query.Results, error) {
+func (s *providerStore) Query(ctx context.Context, q query.Query) (query.Results, error) {
 	prefixes := s.names(q.Prefix)
 	var entries []query.Entry
 	for _, p := range prefixes {
@@ -84,7 +86,7 @@ func (s *shelf) Query(ctx context.Context, q query.Query) (query.Results, error)
 }
 
 // names are those below which to look for what kad-dht asks for.
-func (s *shelf) names(prefix string) []string {
+func (s *providerStore) names(prefix string) []string {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	prefix = strings.TrimSuffix(prefix, "/")
@@ -103,12 +105,12 @@ func (s *shelf) names(prefix string) []string {
 }
 
 // Delete deletes a record by both names.
-func (s *shelf) Delete(ctx context.Context, name ds.Key) error {
+func (s *providerStore) Delete(ctx context.Context, name ds.Key) error {
 	return errors.Join(s.Batching.Delete(ctx, name), s.Batching.Delete(ctx, ds.RawKey(place(name.String()))))
 }
 
 // Batch returns one that takes what the quotas allow.
-func (s *shelf) Batch(ctx context.Context) (ds.Batch, error) {
+func (s *providerStore) Batch(ctx context.Context) (ds.Batch, error) {
 	b, err := s.Batching.Batch(ctx)
 	return shelfBatch{b, s.quota}, err
 }

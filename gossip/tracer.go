@@ -17,10 +17,10 @@ import (
 // keeps connections to; beyond it, subscriptions are refused.
 const peersMax = 8192
 
-// tally watches pubsub: it counts for Stats, and bounds how many topics each
+// tracer watches pubsub: it counts for Stats, and bounds how many topics each
 // peer can make this one remember. pubsub's own filter bounds only how many one
 // RPC can name.
-type tally struct {
+type tracer struct {
 	prefix  string        // of this network's topics; those of other networks are ignored
 	invalid func(peer.ID) // nil: nobody hears
 
@@ -48,19 +48,19 @@ func newAccount() account {
 }
 
 var (
-	_ pubsub.RawTracer          = (*tally)(nil)
-	_ pubsub.SubscriptionFilter = (*tally)(nil)
+	_ pubsub.RawTracer          = (*tracer)(nil)
+	_ pubsub.SubscriptionFilter = (*tracer)(nil)
 )
 
-func newTally(prefix string, invalid func(peer.ID)) *tally {
-	return &tally{
+func newTracer(prefix string, invalid func(peer.ID)) *tracer {
+	return &tracer{
 		prefix: prefix, invalid: invalid, news: make(chan struct{}, 1), backoffs: make(map[peer.ID]map[string]pruneBackoff),
 		peers: make(map[peer.ID]account), own: make(map[string]struct{}), greeted: make(chan struct{}), presence: newPresence(),
 	}
 }
 
 // CanSubscribe holds for this peer and for others.
-func (y *tally) CanSubscribe(topic string) bool {
+func (y *tracer) CanSubscribe(topic string) bool {
 	if isPlain(topic) {
 		return checkName(topic) == nil
 	}
@@ -68,7 +68,7 @@ func (y *tally) CanSubscribe(topic string) bool {
 }
 
 // FilterIncomingSubscriptions drops what goes beyond TopicsMax for one peer.
-func (y *tally) FilterIncomingSubscriptions(from peer.ID, subs []*pb.RPC_SubOpts) ([]*pb.RPC_SubOpts, error) {
+func (y *tracer) FilterIncomingSubscriptions(from peer.ID, subs []*pb.RPC_SubOpts) ([]*pb.RPC_SubOpts, error) {
 	own := 0
 	for _, s := range subs {
 		if !isPlain(s.GetTopicid()) {
@@ -108,7 +108,7 @@ func (y *tally) FilterIncomingSubscriptions(from peer.ID, subs []*pb.RPC_SubOpts
 	return kept[:n], nil
 }
 
-func (y *tally) stats() Stats {
+func (y *tracer) stats() Stats {
 	y.mu.Lock()
 	peers, links := len(y.peers), 0
 	for _, a := range y.peers {
@@ -127,7 +127,7 @@ func (y *tally) stats() Stats {
 }
 
 // OnNewOutboundStream begins a peer's account.
-func (y *tally) OnNewOutboundStream(p peer.ID, _ protocol.ID) {
+func (y *tracer) OnNewOutboundStream(p peer.ID, _ protocol.ID) {
 	y.mu.Lock()
 	defer y.mu.Unlock()
 	if _, known := y.peers[p]; !known {
@@ -137,14 +137,14 @@ func (y *tally) OnNewOutboundStream(p peer.ID, _ protocol.ID) {
 }
 
 // OnClosedOutboundStream ends it: pubsub has forgotten the peer.
-func (y *tally) OnClosedOutboundStream(p peer.ID) {
+func (y *tracer) OnClosedOutboundStream(p peer.ID) {
 	y.mu.Lock()
 	defer y.mu.Unlock()
 	y.lose(p)
 }
 
 // Graft begins a link.
-func (y *tally) Graft(p peer.ID, topic string) {
+func (y *tracer) Graft(p peer.ID, topic string) {
 	y.mu.Lock()
 	defer y.mu.Unlock()
 	if a, known := y.peers[p]; known {
@@ -153,17 +153,17 @@ func (y *tally) Graft(p peer.ID, topic string) {
 }
 
 // Prune ends a link.
-func (y *tally) Prune(p peer.ID, topic string) {
+func (y *tracer) Prune(p peer.ID, topic string) {
 	y.mu.Lock()
 	defer y.mu.Unlock()
 	delete(y.peers[p].links, topic)
 }
 
 // DeliverMessage counts.
-func (y *tally) DeliverMessage(*pubsub.Message) { y.delivered.Add(1) }
+func (y *tracer) DeliverMessage(*pubsub.Message) { y.delivered.Add(1) }
 
 // RejectMessage counts, and tells of those who have made the message what it is.
-func (y *tally) RejectMessage(m *pubsub.Message, reason string) {
+func (y *tracer) RejectMessage(m *pubsub.Message, reason string) {
 	y.rejected.Add(1)
 	if y.invalid == nil || m.Local {
 		return
@@ -179,19 +179,19 @@ func (y *tally) RejectMessage(m *pubsub.Message, reason string) {
 }
 
 // DuplicateMessage counts.
-func (y *tally) DuplicateMessage(*pubsub.Message) { y.duplicate.Add(1) }
+func (y *tracer) DuplicateMessage(*pubsub.Message) { y.duplicate.Add(1) }
 
 // DropRPC counts.
-func (y *tally) DropRPC(*pubsub.RPC, peer.ID) { y.unsent.Add(1) }
+func (y *tracer) DropRPC(*pubsub.RPC, peer.ID) { y.unsent.Add(1) }
 
 // UndeliverableMessage counts.
-func (y *tally) UndeliverableMessage(*pubsub.Message) { y.undelivered.Add(1) }
+func (y *tracer) UndeliverableMessage(*pubsub.Message) { y.undelivered.Add(1) }
 
 // The rest of pubsub.RawTracer is not counted.
 
-func (y *tally) Join(string)                                          {}
-func (y *tally) Leave(string)                                         {}
-func (y *tally) ValidateMessage(*pubsub.Message)                      {}
-func (y *tally) ThrottlePeer(peer.ID)                                 {}
-func (y *tally) RecvRPC(*pubsub.RPC)                                  {}
-func (y *tally) SendRPCCompleted(*pubsub.RPC, peer.ID, time.Duration) {}
+func (y *tracer) Join(string)                                          {}
+func (y *tracer) Leave(string)                                         {}
+func (y *tracer) ValidateMessage(*pubsub.Message)                      {}
+func (y *tracer) ThrottlePeer(peer.ID)                                 {}
+func (y *tracer) RecvRPC(*pubsub.RPC)                                  {}
+func (y *tracer) SendRPCCompleted(*pubsub.RPC, peer.ID, time.Duration) {}

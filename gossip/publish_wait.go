@@ -21,7 +21,7 @@ func (t *Topic) awaitListener(ctx context.Context, inner *pubsub.Topic, woke tim
 	ctx, cancel := context.WithDeadline(ctx, t.gossip.greetEnd(woke))
 	defer cancel()
 	for ctx.Err() == nil {
-		greeted := t.gossip.tally.nextGreeting()
+		greeted := t.gossip.tracer.nextGreeting()
 		if len(inner.ListPeers()) > 0 {
 			return
 		}
@@ -34,14 +34,14 @@ func (t *Topic) awaitListener(ctx context.Context, inner *pubsub.Topic, woke tim
 
 // nextGreeting is closed when a peer has said what topics it is in, or can be spoken to. Both are
 // needed, in any order.
-func (y *tally) nextGreeting() <-chan struct{} {
+func (y *tracer) nextGreeting() <-chan struct{} {
 	y.mu.Lock()
 	defer y.mu.Unlock()
 	return y.greeted
 }
 
 // greet closes nextGreeting. mu is held.
-func (y *tally) greet() {
+func (y *tracer) greet() {
 	close(y.greeted)
 	y.greeted = make(chan struct{})
 }
