@@ -1,7 +1,7 @@
 // Package blockstore defines the Store interface and an in-memory implementation, Mem.
 //
-// Use blockstore/disk for durable storage. Test a new implementation with storetest.Run. Stores never use the
-// network.
+// Call [NewMem], or [github.com/p2pnode/p2pnode/blockstore/disk.Open] for durable storage, then Put and Get of the
+// [Store]. Test a new implementation with storetest.Run. Stores never use the network.
 //
 // Invariant: a store never returns bytes that do not hash to the requested CID.
 package blockstore

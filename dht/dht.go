@@ -1,8 +1,6 @@
 // Package dht finds content and peers in a Kademlia distributed hash table: provider records,
 // peer addresses and signed values.
 //
-// # Usage
-//
 // Call [New] and [DHT.Run]. [DHT.Provide] publishes provider records and [DHT.FindProviders]
 // looks them up; [RunMDNS] finds peers on the LAN. The package neither transfers blocks nor
 // verifies providers.

@@ -1,8 +1,6 @@
 // Package exchange fetches blocks from peers and serves them: by CID over bitswap, and as whole
 // DAGs over the swarm protocol.
 //
-// # Usage
-//
 // Call [New] and [Exchange.Run], then open a [Session] per download. [Session.Get] fetches a
 // block and [Session.FetchDAG] a DAG. Blocks live in a [blockstore.Store], a [Finder] finds
 // providers, and a [Judge] keeps peer scores.

@@ -1,8 +1,6 @@
 // Package gossip is publish/subscribe for small signed messages. They usually reach a topic's
 // members within a second, though no member knows all the others.
 //
-// # Usage
-//
 // Call [New] and [Gossip.Run], [Gossip.Join] a topic, then [Topic.Publish] and
 // [Topic.Subscribe]. Members find each other among remembered peers and through a [Finder].
 //

@@ -1,8 +1,8 @@
 // Package disk is a durable, crash-safe blockstore.Store.
 //
-// Call [Open] with a directory, then use Put, Get and Delete. [Store.Compact] frees the space of deleted blocks,
-// [Store.Verify] finds corruption, and [RebuildIndex] repairs the index. Put fails with ErrFull before the disk
-// fills.
+// Call [Open] with a directory, then [Store.Put], [Store.Get], [Store.Delete] and [Store.Close]. [Store.Compact]
+// frees the space of deleted blocks, [Store.Verify] finds corruption, and [RebuildIndex] repairs the index. Put fails
+// with ErrFull before the disk fills.
 //
 // # Layout
 //

@@ -1,5 +1,6 @@
-// Package prompt (inner: its API is not promised) lets kad-dht's reprovider close without
-// hanging, and usually without waiting.
+// Package prompt lets kad-dht's reprovider close without hanging, and usually without waiting.
+//
+// This inner package is public only for compatibility. Use [github.com/p2pnode/p2pnode/dht].
 //
 // The reprovider sleeps after any router error, even that of being closed, while its Close
 // waits for a mutex. That deadlocks in virtual time, which does not advance while a goroutine

@@ -1,7 +1,8 @@
-// Package exchangetest (inner: its API is not promised) simulates networks of the exchange's state
-// machines, swap and swarm, in one event loop without goroutines, clocks or libp2p. It serves the
-// machines' tests and testground's -floor machine. Faults of goroutines, streams and codecs need
-// complete nodes.
+// Package exchangetest simulates networks of the exchange's state machines, swap and swarm, in one event loop without
+// goroutines, clocks or libp2p. It serves the machines' tests and testground's -floor machine. Faults of goroutines,
+// streams and codecs need complete nodes.
+//
+// This inner package is public only for compatibility. Use [github.com/p2pnode/p2pnode/testground/lab].
 //
 // A Network moves bytes between Nodes over lines with a rate, latency, jitter and loss, and has
 // partitions, crashes and wrong clocks. A Node carries out its machines' actions as the driver in

@@ -1,7 +1,8 @@
-// Package flow (inner: its API is not promised) implements flow and congestion control. Window
-// sizes the request pipeline to one peer, and Uplink the data in flight to all. Brake prevents
-// bufferbloat by keeping the bottleneck's queue short. Pace and Appetite enforce the upload and
-// download limits.
+// Package flow implements flow and congestion control. Window sizes the request pipeline to one peer, and Uplink the
+// data in flight to all. Brake prevents bufferbloat by keeping the bottleneck's queue short. Pace and Appetite
+// enforce the upload and download limits.
+//
+// This inner package is public only for compatibility. Use [github.com/p2pnode/p2pnode/exchange].
 //
 // It does no I/O: callers pass the time and their measurements.
 //

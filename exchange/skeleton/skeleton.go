@@ -1,5 +1,7 @@
-// Package skeleton (inner: its API is not promised) defines the DAG traversal that both ends of
-// a transfer share: breadth first, in link order, without duplicates.
+// Package skeleton defines the DAG traversal that both ends of a transfer share: breadth first, in link order,
+// without duplicates.
+//
+// This inner package is public only for compatibility. Use [github.com/p2pnode/p2pnode/exchange].
 //
 // The caller reads the blocks and tells a Walk whether the next one is an inner node or a leaf.
 // A peer can thus send inner nodes without their CIDs: the receiver's Walk knows which CID

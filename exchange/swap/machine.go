@@ -1,6 +1,8 @@
-// Package swap (inner: its API is not promised) is the state machine of bitswap: it fetches and
-// serves blocks by CID, keeps wantlists and searches for providers. It has no I/O, clock or
-// goroutine: a driver feeds it events and runs its actions. The wire format is in exchange/wire.
+// Package swap is the state machine of bitswap: it fetches and serves blocks by CID, keeps wantlists and searches for
+// providers. It has no I/O, clock or goroutine: a driver feeds it events and runs its actions. The wire format is in
+// exchange/wire.
+//
+// This inner package is public only for compatibility. Use [github.com/p2pnode/p2pnode/exchange].
 //
 // A want is in one of three states:
 //

@@ -1,6 +1,7 @@
-// Package swarm (inner: its API is not promised) is the state machine of the swarm protocol. It
-// decides which of a DAG's numbered leaves to request from which peer (rarest first), and which
-// to announce. exchange/swap does the same for blocks requested by CID.
+// Package swarm is the state machine of the swarm protocol. It decides which of a DAG's numbered leaves to request
+// from which peer (rarest first), and which to announce. exchange/swap does the same for blocks requested by CID.
+//
+// This inner package is public only for compatibility. Use [github.com/p2pnode/p2pnode/exchange].
 //
 // It has no I/O, clock or goroutine: a driver feeds it events, with verified blocks, and runs its
 // actions. exchange/frame encodes the frames, and docs/swarm-protocol.md specifies them.

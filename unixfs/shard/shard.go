@@ -1,5 +1,6 @@
-// Package shard (inner: its API is not promised) maps the hash of an entry's name to its slot in a HAMT-sharded
-// directory.
+// Package shard maps the hash of an entry's name to its slot in a HAMT-sharded directory.
+//
+// This inner package is public only for compatibility. Use [github.com/p2pnode/p2pnode/unixfs].
 //
 // A HAMT (hash array mapped trie) node has a fixed number of slots, its fanout. Each level uses the next log2(fanout)
 // bits of the hash as the slot; colliding names move down until their hashes differ. A node's block lists only

@@ -1,5 +1,6 @@
-// Package badgerdb (inner: its API is not promised) opens badger databases after a crash, and diagnoses those that
-// cannot be opened.
+// Package badgerdb opens badger databases after a crash, and diagnoses those that cannot be opened.
+//
+// This inner package is public only for compatibility. Use [github.com/p2pnode/p2pnode/blockstore/disk].
 //
 // It returns a plain *badger.DB. Repairing or rebuilding the content is the caller's job.
 //

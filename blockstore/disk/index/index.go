@@ -1,5 +1,6 @@
-// Package index (inner: its API is not promised) maps each block's multihash to its segment, offset, length and
-// checksum, in a badger database.
+// Package index maps each block's multihash to its segment, offset, length and checksum, in a badger database.
+//
+// This inner package is public only for compatibility. Use [github.com/p2pnode/p2pnode/blockstore/disk].
 //
 // It never reads a segment. All its data is derived from the segments, so the caller can rebuild it after ErrDamaged.
 //

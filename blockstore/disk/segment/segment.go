@@ -1,10 +1,14 @@
-// Package segment (inner: its API is not promised) stores blocks in append-only files called segments. Each is a
-// valid CARv1 file that any IPFS tool can read.
+// Package segment stores blocks in append-only files called segments. Each is a valid CARv1 file that any IPFS tool
+// can read.
+//
+// This inner package is public only for compatibility. Use [github.com/p2pnode/p2pnode/blockstore/disk].
 //
 //	N.car   header | section | section | ...
 //	section varint(n) | CID | bytes          n = length of CID and bytes together
 //
 // Package index records which blocks are live and where; package disk does group commit and caching.
+//
+// This inner package is public only for compatibility. Use [github.com/p2pnode/p2pnode/blockstore/disk].
 //
 // Invariant: a section's CID serves as its magic number and checksum. Scan accepts only sections that hash to their
 // CID, so a torn tail starts after the last valid section. A caller that reads at an offset must verify the bytes.

@@ -1,5 +1,7 @@
-// Package volume (inner: its API is not promised) provides file system operations that package os lacks: free space,
-// fsync of data and directories, preallocation, and detection of disk-full and read-only errors.
+// Package volume provides file system operations that package os lacks: free space, fsync of data and directories,
+// preallocation, and detection of disk-full and read-only errors.
+//
+// This inner package is public only for compatibility. Use [github.com/p2pnode/p2pnode/blockstore/disk].
 //
 // It knows no store format. Package directio handles large writes.
 //

@@ -3,6 +3,9 @@
 //
 // Source: https://specs.ipfs.tech/compact-denylist-format/.
 //
+// Kubo's library, nopfs (May 2025), follows a list only as it grows, so it misses removed rules and replaced files.
+// It also parses a followed list in the background, so the rules do not yet hold when the list is open.
+//
 // Invariant: a failure never lifts a denial. A list that cannot be read keeps its earlier rules, or fails Open.
 package denylist
 

@@ -40,7 +40,7 @@ func Connected(h host.Host, p peer.ID) bool {
 }
 
 // Dial makes one attempt to connect to a peer, at the given addresses and those that the host knows. The error is
-// cause.ErrNoHole while only a limited relay leads to the peer.
+// dialerr.ErrNoHole while only a limited relay leads to the peer.
 func Dial(ctx context.Context, h host.Host, p peer.AddrInfo) error {
 	if Connected(h, p.ID) {
 		return nil

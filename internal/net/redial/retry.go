@@ -61,7 +61,7 @@ func unsent(err error) bool {
 	return ok && op.Op == "write" && op.Addr != nil && op.Addr.Network() == "udp"
 }
 
-// Direct waits for hole punching if only a limited relay leads to a peer. The error is cause.ErrNoHole or that of ctx.
+// Direct waits for hole punching if only a limited relay leads to a peer. The error is dialerr.ErrNoHole or that of ctx.
 func Direct(ctx context.Context, h host.Host, p peer.ID) error {
 	for end := time.Now().Add(punchTime); h.Network().Connectedness(p) == network.Limited; {
 		if time.Now().After(end) {

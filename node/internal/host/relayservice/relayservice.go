@@ -1,5 +1,5 @@
 // Package relayservice is the circuit relay v2 server: libp2p's relay service with an allow-list for relay reservations,
-// rate limits, counters and eviction of idle circuits. Package reach is the client side of NAT traversal.
+// rate limits, counters and eviction of idle circuits. Package nat is the client side of NAT traversal.
 //
 // Invariant: every circuit leads to a peer that the current policy admits.
 package relayservice

@@ -22,7 +22,7 @@ import (
 	"github.com/p2pnode/p2pnode/node/internal/host/nat"
 )
 
-// Relays is the part of reach.Relays that routes come from.
+// Relays is the part of nat.Relays that routes come from.
 type Relays interface {
 	State() nat.State
 	Local() []ma.Multiaddr

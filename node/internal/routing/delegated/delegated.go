@@ -6,6 +6,9 @@
 //
 // Sources: https://specs.ipfs.tech/routing/http-routing-v1/, https://specs.ipfs.tech/http-gateways/trustless-gateway/.
 //
+// The client in boxo's routing/http (v0.43) drops a whole record for one unknown address, decodes peer IDs and
+// addresses before their length can be checked, and omits Retry-After from its errors. So Router has its own.
+//
 // Invariant: no request names a CID that Options.Withholds, and no connection to a provider goes to an address that
 // the rules refuse.
 package delegated

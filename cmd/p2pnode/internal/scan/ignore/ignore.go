@@ -4,6 +4,9 @@
 // excluded too, and matching is always case-sensitive. Unlike git, it follows a .gitignore that is a symbolic link,
 // and accepts UTF-16.
 //
+// The gitignore package of go-git (v5.19) would publish files that git excludes: it matches with filepath.Match,
+// which lacks [!a] and [[:digit:]], tries only the first match after "**", and skips unreadable pattern files.
+//
 // Invariant: an unreadable pattern file is an error, never an empty list.
 package ignore
 
