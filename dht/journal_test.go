@@ -272,5 +272,9 @@ func TestBackoffIsBounded(t *testing.T) {
 		if wait < time.Second/2 || wait > 90*time.Second {
 			t.Errorf("attempt %d waits %v", attempt, wait)
 		}
+		// A minute that is doubled 28 times overflows a Duration.
+		if wait := dht.Backoff(attempt, time.Minute, 10*time.Minute); wait < 30*time.Second || wait > 15*time.Minute {
+			t.Errorf("attempt %d waits %v, starting from a minute", attempt, wait)
+		}
 	}
 }
