@@ -14,7 +14,7 @@ import (
 const aheadMax = 1024
 
 // Fetch is a session that gets a file. It divides the blocks between the machines as
-// exchange/claim.go does: the swarm has those that it claims, and bitswap the others.
+// exchange/dispatch.go does: the swarm has those that it claims, and bitswap the others.
 type Fetch struct {
 	Failed map[swap.Phase]int // blocks that were given up
 	Took   time.Duration
