@@ -9,34 +9,34 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
+
+	"github.com/p2pnode/p2pnode/internal/base/binread"
 )
 
 // ErrMalformed means bytes that are not what they should be.
 var ErrMalformed = errors.New("malformed")
 
+// errNumber is the only error that binread raises here: the other reads check first, and give details.
+var errNumber = fmt.Errorf("number: %w", ErrMalformed)
+
 // Reader takes bytes apart. After the first error it yields zeros.
-type Reader struct {
-	data []byte
-	at   int // what is before it was read
-	err  error
-}
+type Reader struct{ in binread.Reader }
 
 // NewReader reads data, which must not change.
-func NewReader(data []byte) *Reader { return &Reader{data: data} }
+func NewReader(data []byte) *Reader { return &Reader{binread.New(data, errNumber)} }
 
 // Err is what was wrong first.
-func (r *Reader) Err() error { return r.err }
+func (r *Reader) Err() error { return r.in.Err() }
 
 // Fail notes that something is wrong.
 func (r *Reader) Fail(format string, args ...any) {
-	if r.err == nil {
-		r.err = fmt.Errorf(format+": %w", append(args, ErrMalformed)...)
+	if r.Err() == nil {
+		r.in.Fail(fmt.Errorf(format+": %w", append(args, ErrMalformed)...))
 	}
-	r.at = len(r.data)
 }
 
 // Len is how many bytes are left.
-func (r *Reader) Len() int { return len(r.data) - r.at }
+func (r *Reader) Len() int { return r.in.Len() }
 
 // End checks that nothing is left.
 func (r *Reader) End() {
@@ -47,7 +47,7 @@ func (r *Reader) End() {
 
 // UpTo is a number from 0 to most.
 func (r *Reader) UpTo(most int) int {
-	n := r.uvarint()
+	n := r.in.MinimalUvarint()
 	if most < 0 || n > uint64(most) {
 		r.Fail("%d exceeds the limit of %d", n, most)
 		return 0
@@ -55,23 +55,9 @@ func (r *Reader) UpTo(most int) int {
 	return int(n)
 }
 
-func (r *Reader) uvarint() uint64 {
-	if r.at < len(r.data) && r.data[r.at] < 0x80 {
-		r.at++
-		return uint64(r.data[r.at-1])
-	}
-	n, size := binary.Uvarint(r.data[r.at:])
-	if size <= 0 || r.data[r.at+size-1] == 0 {
-		r.Fail("number")
-		return 0
-	}
-	r.at += size
-	return n
-}
-
 // Fill reads as many unsigned numbers as the list holds, faster than one by one.
 func (r *Reader) Fill(list []uint64) {
-	data, at := r.data, r.at
+	data, at := r.in.Peek(), 0
 	for i := range list {
 		if at+1 < len(data) {
 			// Numbers of one and of two bytes alternate at random, so no branch tells them apart.
@@ -82,22 +68,22 @@ func (r *Reader) Fill(list []uint64) {
 				continue
 			}
 		}
-		r.at = at
-		list[i] = r.uvarint()
-		at = r.at
+		r.in.Bytes(at)
+		list[i] = r.in.MinimalUvarint()
+		data, at = r.in.Peek(), 0
 	}
-	r.at = at
+	r.in.Bytes(at)
 }
 
 // Signed is a number, positive or negative.
-func (r *Reader) Signed() int64 { return Unzigzag(r.uvarint()) }
+func (r *Reader) Signed() int64 { return Unzigzag(r.in.MinimalUvarint()) }
 
 // Unzigzag returns the signed number that was read as n.
-func Unzigzag(n uint64) int64 { return int64(n>>1) ^ -int64(n&1) }
+func Unzigzag(n uint64) int64 { return binread.Unzigzag(n) }
 
 // Count is how many things follow, of size bytes at least.
 func (r *Reader) Count(size int) int {
-	n := r.uvarint()
+	n := r.in.MinimalUvarint()
 	if n > uint64(r.Len()/size) {
 		r.Fail("%d items of %d bytes declared, %d bytes remaining", n, size, r.Len())
 		return 0
@@ -111,8 +97,7 @@ func (r *Reader) Bytes(n int) []byte {
 		r.Fail("%d bytes declared, %d remaining", n, r.Len())
 		return nil
 	}
-	r.at += n
-	return r.data[r.at-n : r.at : r.at]
+	return r.in.Bytes(n)
 }
 
 // Sized are bytes with their length before them.

@@ -13,6 +13,7 @@ import (
 	"github.com/p2pnode/p2pnode/block"
 	"github.com/p2pnode/p2pnode/crdt"
 	"github.com/p2pnode/p2pnode/crdt/commit"
+	"github.com/p2pnode/p2pnode/crdt/pack"
 )
 
 // window is how far back a bundle refers, in bytes: what a reader needs in memory.
@@ -40,8 +41,7 @@ func NewBundleWriter(w io.Writer) *BundleWriter {
 
 // Base is with what the bundle begins.
 func (w *BundleWriter) Base(b crdt.Base) error {
-	data := b.Encode()
-	return w.write(append(binary.AppendUvarint([]byte{2}, uint64(len(data))), data...))
+	return w.write(pack.AppendSized([]byte{2}, b.Encode()))
 }
 
 // Heads begins a section.
@@ -53,18 +53,21 @@ func (w *BundleWriter) Heads(heads []crdt.Head) error {
 	if w.open {
 		b = append(b, 0)
 	}
-	b = append(b, 1)
+	w.open, w.buf = true, appendHeads(append(b, 1), heads)
+	return w.write(w.buf)
+}
+
+func appendHeads(b []byte, heads []crdt.Head) []byte {
 	b = binary.AppendUvarint(b, uint64(len(heads)))
 	for _, h := range heads {
 		b = append(append(b, h.ID[:]...), h.Signature[:]...)
 	}
-	w.open, w.buf = true, b
-	return w.write(b)
+	return b
 }
 
 // Block adds a commit to the section.
 func (w *BundleWriter) Block(b block.Block) error {
-	w.buf = append(binary.AppendUvarint(w.buf[:0], uint64(b.Size())), b.RawData()...)
+	w.buf = pack.AppendSized(w.buf[:0], b.RawData())
 	return w.write(w.buf)
 }
 
@@ -168,8 +171,9 @@ func (r *BundleReader) explain(err error) error {
 	return fmt.Errorf("%w: %w", ErrMalformed, err)
 }
 
-func (r *BundleReader) number(most int) (int, error) {
-	n, err := binary.ReadUvarint(r.r)
+// readUpTo reads a number from a stream. It need not be minimal.
+func readUpTo(r *bufio.Reader, most int) (int, error) {
+	n, err := binary.ReadUvarint(r)
 	if err == nil && n > uint64(most) {
 		err = ErrLimit
 	}
@@ -177,7 +181,7 @@ func (r *BundleReader) number(most int) (int, error) {
 }
 
 func (r *BundleReader) base(s *Section) error {
-	n, err := r.number(BaseSizeMax)
+	n, err := readUpTo(r.r, BaseSizeMax)
 	if err != nil {
 		return err
 	}
@@ -203,7 +207,7 @@ func (r *BundleReader) bytes(n int) ([]byte, error) {
 }
 
 func (r *BundleReader) heads(s *Section) error {
-	n, err := r.number(SectionHeadsMax)
+	n, err := readUpTo(r.r, SectionHeadsMax)
 	if err != nil {
 		return err
 	}
@@ -223,7 +227,7 @@ func (r *BundleReader) heads(s *Section) error {
 func (r *BundleReader) blocks(s *Section) error {
 	size := 0
 	for {
-		n, err := r.number(commit.SizeMax)
+		n, err := readUpTo(r.r, commit.SizeMax)
 		if n == 0 || err != nil {
 			return err
 		}

@@ -5,12 +5,14 @@ import (
 	"encoding/binary"
 	"fmt"
 	"io"
+	"slices"
 
 	ma "github.com/multiformats/go-multiaddr"
 
 	"github.com/p2pnode/p2pnode/block"
 	"github.com/p2pnode/p2pnode/crdt"
 	"github.com/p2pnode/p2pnode/crdt/commit"
+	"github.com/p2pnode/p2pnode/crdt/pack"
 )
 
 // The streams of PrivateProtocol that concern all documents of which both peers are members, each by its own rosters:
@@ -76,18 +78,13 @@ func AppendCompare(b []byte, buckets []Digest) []byte {
 
 // DecodeCompare reads a Compare request.
 func DecodeCompare(data []byte) (buckets []Digest, err error) {
-	p := &parser{rest: data}
-	p.expect(Compare)
-	for n := p.upTo(BucketsMax); n > 0 && p.err == nil; n-- {
+	p := newParser(data)
+	p.Require(Kind(p.Byte()) == Compare)
+	for n := p.upTo(BucketsMax); n > 0 && p.Err() == nil; n-- {
 		buckets = append(buckets, p.digest())
 	}
-	if len(buckets) == 0 {
-		p.fail(ErrMalformed)
-	}
-	if err := p.end(); err != nil {
-		return nil, fmt.Errorf("decode comparison request: %w", err)
-	}
-	return buckets, nil
+	p.Require(len(buckets) > 0)
+	return finish(p, "comparison request", buckets)
 }
 
 // Append appends the comparison's bytes. It must be within the limits.
@@ -105,18 +102,15 @@ func (c *Comparison) Append(b []byte) []byte {
 
 // DecodeComparison reads the answer to a Compare request, after its status.
 func DecodeComparison(data []byte) (c Comparison, err error) {
-	p := &parser{rest: data}
+	p := newParser(data)
 	c.All = p.digest()
-	for n := p.upTo(BucketsMax); n > 0 && p.err == nil; n-- {
+	for n := p.upTo(BucketsMax); n > 0 && p.Err() == nil; n-- {
 		c.Buckets = append(c.Buckets, p.upTo(BucketsMax-1))
 	}
-	for n := p.upTo(SummariesMax); n > 0 && p.err == nil; n-- {
+	for n := p.upTo(SummariesMax); n > 0 && p.Err() == nil; n-- {
 		c.Summaries = append(c.Summaries, Summary{p.prefix(), p.digest()})
 	}
-	if err := p.end(); err != nil {
-		return Comparison{}, fmt.Errorf("decode comparison: %w", err)
-	}
-	return c, nil
+	return finish(p, "comparison", c)
 }
 
 // News names heads that its sender has stored, and may include commits.
@@ -128,11 +122,8 @@ type News struct {
 
 // Frame returns the news as a frame of a feed. It must be within the limits.
 func (n *News) Frame() []byte {
-	b := binary.AppendUvarint(append([]byte(nil), n.Topic[:]...), uint64(len(n.Heads)))
-	for _, h := range n.Heads {
-		b = append(append(b, h.ID[:]...), h.Signature[:]...)
-	}
-	return appendSized([]byte{newsFrame}, appendBlocks(b, n.Blocks))
+	b := appendHeads(slices.Clone(n.Topic[:]), n.Heads)
+	return pack.AppendSized([]byte{newsFrame}, appendBlocks(b, n.Blocks))
 }
 
 // ReadNews reads the next news of a feed, and skips other frames. At the feed's end the error is io.EOF.
@@ -166,14 +157,11 @@ func readFrame(r *bufio.Reader) (kind byte, data []byte, err error) {
 	if kind, err = r.ReadByte(); err != nil {
 		return 0, nil, err
 	}
-	size, err := binary.ReadUvarint(r)
-	if err == nil && size > FrameSizeMax {
-		err = ErrLimit
-	}
+	size, err := readUpTo(r, FrameSizeMax)
 	if err == nil {
 		data, err = io.ReadAll(io.LimitReader(r, int64(size)))
 	}
-	if err == io.EOF || err == nil && len(data) < int(size) {
+	if err == io.EOF || err == nil && len(data) < size {
 		err = io.ErrUnexpectedEOF
 	}
 	if err != nil {
@@ -183,19 +171,16 @@ func readFrame(r *bufio.Reader) (kind byte, data []byte, err error) {
 }
 
 func decodeNews(data []byte) (n News, err error) {
-	p := &parser{rest: data}
-	copy(n.Topic[:], p.take(len(n.Topic)))
+	p := newParser(data)
+	p.Copy(n.Topic[:])
 	for range p.upTo(HeadsMax) {
 		h := crdt.Head{Signature: new(commit.Signature)}
-		copy(h.ID[:], p.take(len(h.ID)))
-		copy(h.Signature[:], p.take(len(h.Signature)))
+		p.Copy(h.ID[:])
+		p.Copy(h.Signature[:])
 		n.Heads = append(n.Heads, h)
 	}
 	n.Blocks = p.blocks(HeadsMax, InlineMax)
-	if err := p.end(); err != nil {
-		return News{}, fmt.Errorf("decode news: %w", err)
-	}
-	return n, nil
+	return finish(p, "news", n)
 }
 
 // AppendLocate appends a Locate request.
@@ -209,17 +194,14 @@ func AppendLocate(b []byte, members []commit.Author) []byte {
 
 // DecodeLocate reads a Locate request.
 func DecodeLocate(data []byte) (members []commit.Author, err error) {
-	p := &parser{rest: data}
-	p.expect(Locate)
+	p := newParser(data)
+	p.Require(Kind(p.Byte()) == Locate)
 	for range p.upTo(LocateMax) {
 		var m commit.Author
-		copy(m[:], p.take(len(m)))
+		p.Copy(m[:])
 		members = append(members, m)
 	}
-	if err := p.end(); err != nil {
-		return nil, fmt.Errorf("decode request for addresses: %w", err)
-	}
-	return members, nil
+	return finish(p, "request for addresses", members)
 }
 
 // AppendAddrs appends those addresses of one member that are within the limits.
@@ -228,7 +210,7 @@ func AppendAddrs(b []byte, addrs []ma.Multiaddr) []byte {
 	n := 0
 	for _, a := range addrs {
 		if raw := a.Bytes(); n < AddrsMax && len(raw) > 0 && len(raw) <= AddrSizeMax {
-			list, n = appendSized(list, raw), n+1
+			list, n = pack.AppendSized(list, raw), n+1
 		}
 	}
 	return append(append(b, byte(n)), list...)
@@ -236,28 +218,19 @@ func AppendAddrs(b []byte, addrs []ma.Multiaddr) []byte {
 
 // DecodeAddrs reads the addresses of n members. It skips those with unknown protocols.
 func DecodeAddrs(data []byte, n int) ([][]ma.Multiaddr, error) {
-	p := &parser{rest: data}
+	p := newParser(data)
 	lists := make([][]ma.Multiaddr, n)
 	for i := range lists {
 		for range p.upTo(AddrsMax) {
-			if a, err := ma.NewMultiaddrBytes(p.take(p.upTo(AddrSizeMax))); err == nil {
+			if a, err := ma.NewMultiaddrBytes(p.Bytes(p.upTo(AddrSizeMax))); err == nil {
 				lists[i] = append(lists[i], a)
 			}
 		}
 	}
-	if err := p.end(); err != nil {
-		return nil, fmt.Errorf("decode addresses: %w", err)
-	}
-	return lists, nil
-}
-
-func (p *parser) expect(k Kind) {
-	if Kind(p.byte()) != k {
-		p.fail(ErrMalformed)
-	}
+	return finish(p, "addresses", lists)
 }
 
 func (p *parser) digest() (d Digest) {
-	copy(d[:], p.take(len(d)))
+	p.Copy(d[:])
 	return d
 }

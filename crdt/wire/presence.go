@@ -4,12 +4,12 @@ import (
 	"crypto/ed25519"
 	"crypto/sha256"
 	"encoding/binary"
-	"fmt"
 	"slices"
 	"time"
 	"unicode/utf8"
 
 	"github.com/p2pnode/p2pnode/crdt/commit"
+	"github.com/p2pnode/p2pnode/crdt/pack"
 )
 
 // The frame of type 2 in a feed:
@@ -81,39 +81,37 @@ func (p *Presence) Frame() []byte {
 			b = appendSessions(append(b, 1), p.Sessions)
 		}
 	}
-	return appendSized([]byte{presenceFrame}, b)
+	return pack.AppendSized([]byte{presenceFrame}, b)
 }
 
 func appendSessions(b []byte, sessions []Session) []byte {
 	b = binary.AppendUvarint(b, uint64(len(sessions)))
 	for _, s := range sessions {
-		b = appendSized(binary.AppendUvarint(appendSized(b, []byte(s.Name)), uint64(s.Life.Milliseconds())), s.State)
+		b = pack.AppendSized(binary.AppendUvarint(pack.AppendSized(b, []byte(s.Name)), uint64(s.Life.Milliseconds())), s.State)
 	}
 	return b
 }
 
 func decodePresence(data []byte) (x Presence, err error) {
-	p := &parser{rest: data}
-	if copy(x.Topic[:], p.take(len(x.Topic))); len(p.rest) > 0 {
-		copy(x.Device[:], p.take(len(x.Device)))
-		x.Seq, x.Readers = p.number(), p.digest()
-		copy(x.Signature[:], p.take(len(x.Signature)))
+	p := newParser(data)
+	p.Copy(x.Topic[:])
+	if p.Len() > 0 {
+		p.Copy(x.Device[:])
+		x.Seq, x.Readers = p.MinimalUvarint(), p.digest()
+		p.Copy(x.Signature[:])
 		x.Age = p.life()
-		switch body := p.byte(); {
+		switch body := p.Byte(); {
 		case x.Seq == 0 || body > 1:
-			p.fail(ErrMalformed)
+			p.Fail(ErrMalformed)
 		case body == 0:
 			x.Lapsed = true
-			copy(x.Sum[:], p.take(len(x.Sum)))
+			p.Copy(x.Sum[:])
 		default:
-			x.Sum = sha256.Sum256(p.rest)
+			x.Sum = sha256.Sum256(p.Peek())
 			x.Sessions = p.sessions()
 		}
 	}
-	if err := p.end(); err != nil {
-		return Presence{}, fmt.Errorf("decode presence: %w", err)
-	}
-	return x, nil
+	return finish(p, "presence", x)
 }
 
 func (p *parser) life() time.Duration {
@@ -123,10 +121,8 @@ func (p *parser) life() time.Duration {
 func (p *parser) sessions() (list []Session) {
 	room := StatesSizeMax
 	for i := range p.upTo(SessionsMax) {
-		s := Session{Name: string(p.take(p.upTo(SessionNameSizeMax))), Life: p.life(), State: p.take(p.upTo(min(room, StateSizeMax)))}
-		if !utf8.ValidString(s.Name) || i > 0 && s.Name <= list[i-1].Name {
-			p.fail(ErrMalformed)
-		}
+		s := Session{Name: string(p.Bytes(p.upTo(SessionNameSizeMax))), Life: p.life(), State: p.Bytes(p.upTo(min(room, StateSizeMax)))}
+		p.Require(utf8.ValidString(s.Name) && (i == 0 || s.Name > list[i-1].Name))
 		list, room = append(list, s), room-len(s.State)
 	}
 	return list

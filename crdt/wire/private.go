@@ -3,13 +3,13 @@ package wire
 import (
 	"crypto/ed25519"
 	"encoding/binary"
-	"fmt"
 	"slices"
 
 	"github.com/libp2p/go-libp2p/core/protocol"
 
 	"github.com/p2pnode/p2pnode/block"
 	"github.com/p2pnode/p2pnode/crdt/commit"
+	"github.com/p2pnode/p2pnode/crdt/pack"
 )
 
 // PrivateProtocol syncs private documents. A stream begins with a Kind. The kinds about one document extend the requests
@@ -71,7 +71,7 @@ func (r *Request) AppendPrivate(b []byte) []byte {
 		if r.Card != nil {
 			card = r.Card.String()
 		}
-		b = appendSized(b, []byte(card))
+		b = pack.AppendSized(b, []byte(card))
 	}
 	if r.Signer == nil {
 		b = append(b, 0)
@@ -83,31 +83,28 @@ func (r *Request) AppendPrivate(b []byte) []byte {
 
 // DecodePrivateRequest reads a request of PrivateProtocol about one document. It verifies a card's signature.
 func DecodePrivateRequest(data []byte) (r Request, err error) {
-	p := &parser{rest: data}
-	r.Kind = Kind(p.byte())
-	copy(r.Topic[:], p.take(len(r.Topic)))
-	copy(r.Proof[:], p.take(len(r.Proof)))
+	p := newParser(data)
+	r.Kind = Kind(p.Byte())
+	p.Copy(r.Topic[:])
+	p.Copy(r.Proof[:])
 	switch r.Kind {
 	case Pull, Push:
-		r.Commits, r.Have = p.number(), p.landmarks()
+		r.Commits, r.Have = p.MinimalUvarint(), p.landmarks()
 	case Redeem:
-		copy(r.Secret[:], p.take(len(r.Secret)))
+		p.Copy(r.Secret[:])
 		r.Card = p.card()
 	case Survey:
 		r.Ranges = p.ranges()
 	default:
-		p.fail(ErrVersion)
+		p.Fail(ErrVersion)
 	}
 	if p.upTo(1) == 1 {
 		r.Signer = new(Signer)
-		copy(r.Signer.Author[:], p.take(len(r.Signer.Author)))
-		copy(r.Signer.Signature[:], p.take(len(r.Signer.Signature)))
+		p.Copy(r.Signer.Author[:])
+		p.Copy(r.Signer.Signature[:])
 	}
 	r.Amendments = p.amendments()
-	if err := p.end(); err != nil {
-		return Request{}, fmt.Errorf("decode request: %w", err)
-	}
-	return r, nil
+	return finish(p, "request", r)
 }
 
 // AppendAmendments appends as many amendments, from the first on, as fit in AmendmentsSizeMax.
@@ -124,40 +121,34 @@ func AppendAmendments(b []byte, list []block.Block) []byte {
 
 // DecodeAmendments reads a list of amendments. It checks only that they are blocks of plausible sizes.
 func DecodeAmendments(data []byte) ([]block.Block, error) {
-	p := &parser{rest: data}
+	p := newParser(data)
 	list := p.amendments()
-	if err := p.end(); err != nil {
-		return nil, fmt.Errorf("decode amendments: %w", err)
-	}
-	return list, nil
-}
-
-func appendSized(b, data []byte) []byte {
-	return append(binary.AppendUvarint(b, uint64(len(data))), data...)
+	return finish(p, "amendments", list)
 }
 
 func appendBlocks(b []byte, list []block.Block) []byte {
 	b = binary.AppendUvarint(b, uint64(len(list)))
 	for _, c := range list {
-		b = appendSized(b, c.RawData())
+		b = pack.AppendSized(b, c.RawData())
 	}
 	return b
 }
 
 func (p *parser) amendments() []block.Block {
-	return p.blocks(len(p.rest)/amendmentSizeMin, AmendmentsSizeMax)
+	return p.blocks(p.Len()/amendmentSizeMin, AmendmentsSizeMax)
 }
 
 // blocks reads up to most commits of size bytes in all.
 func (p *parser) blocks(most, size int) (list []block.Block) {
 	for range p.upTo(most) {
-		raw := p.take(p.upTo(size))
-		if size -= len(raw); p.err != nil {
+		raw := p.Bytes(p.upTo(size))
+		size -= len(raw)
+		if p.Err() != nil {
 			return nil
 		}
 		b, err := commit.Block(raw)
 		if err != nil {
-			p.fail(ErrMalformed)
+			p.Fail(ErrMalformed)
 			return nil
 		}
 		list = append(list, b)
@@ -166,13 +157,11 @@ func (p *parser) blocks(most, size int) (list []block.Block) {
 }
 
 func (p *parser) card() *commit.Card {
-	text := string(p.take(p.upTo(cardSizeMax)))
+	text := string(p.Bytes(p.upTo(cardSizeMax)))
 	if text == "" {
 		return nil
 	}
 	c, err := commit.ParseCard(text)
-	if err != nil || c.String() != text {
-		p.fail(ErrMalformed)
-	}
+	p.Require(err == nil && c.String() == text)
 	return &c
 }

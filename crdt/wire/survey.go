@@ -2,7 +2,6 @@ package wire
 
 import (
 	"encoding/binary"
-	"fmt"
 
 	"github.com/p2pnode/p2pnode/crdt/reconcile"
 )
@@ -49,39 +48,34 @@ func AppendAnswer(b []byte, a reconcile.Answer) []byte {
 
 // DecodeAnswers reads the answers to n ranges.
 func DecodeAnswers(data []byte, n int) ([]reconcile.Answer, error) {
-	p := &parser{rest: data}
+	p := newParser(data)
 	var answers []reconcile.Answer
 	for range n {
 		a := p.answer()
-		if p.err != nil {
+		if p.Err() != nil {
 			break
 		}
 		answers = append(answers, a)
 	}
-	if err := p.end(); err != nil {
-		return nil, fmt.Errorf("decode reconciliation answers: %w", err)
-	}
-	return answers, nil
+	return finish(p, "reconciliation answers", answers)
 }
 
 func (p *parser) answer() (a reconcile.Answer) {
-	switch p.byte() {
+	switch p.Byte() {
 	case listKind:
 		for range p.upTo(reconcile.ListMax) {
 			a.Prefixes = append(a.Prefixes, p.prefix())
 		}
 	case partsKind:
 		n := p.upTo(reconcile.PartsMax)
-		if n == 0 {
-			p.fail(ErrMalformed)
-		}
+		p.Require(n > 0)
 		for range n {
 			part := reconcile.Part{To: p.point()}
-			copy(part.Print[:], p.take(len(part.Print)))
+			p.Copy(part.Print[:])
 			a.Parts = append(a.Parts, part)
 		}
 	default:
-		p.fail(ErrMalformed)
+		p.Fail(ErrMalformed)
 	}
 	return a
 }
@@ -92,10 +86,8 @@ func (p *parser) ranges() (list []reconcile.Range) {
 	var end reconcile.Point
 	for range p.upTo(reconcile.RangesMax) {
 		r := reconcile.Range{From: p.point(), To: p.point()}
-		if r.From.Compare(end) < 0 || r.From.Compare(r.To) >= 0 {
-			p.fail(ErrMalformed)
-		}
-		if p.err != nil {
+		p.Require(r.From.Compare(end) >= 0 && r.From.Compare(r.To) < 0)
+		if p.Err() != nil {
 			return nil
 		}
 		end = r.To
@@ -105,11 +97,11 @@ func (p *parser) ranges() (list []reconcile.Range) {
 }
 
 func (p *parser) point() reconcile.Point {
-	return reconcile.Point{Gen: p.number(), Prefix: p.prefix()}
+	return reconcile.Point{Gen: p.MinimalUvarint(), Prefix: p.prefix()}
 }
 
 func (p *parser) prefix() uint64 {
-	if b := p.take(8); b != nil {
+	if b := p.Bytes(8); b != nil {
 		return binary.BigEndian.Uint64(b)
 	}
 	return 0

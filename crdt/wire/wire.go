@@ -64,6 +64,7 @@ import (
 	"github.com/p2pnode/p2pnode/crdt"
 	"github.com/p2pnode/p2pnode/crdt/commit"
 	"github.com/p2pnode/p2pnode/crdt/reconcile"
+	"github.com/p2pnode/p2pnode/internal/base/binread"
 )
 
 // Protocol is that of requests.
@@ -125,34 +126,29 @@ func (a *Announcement) Append(b []byte) []byte {
 	for _, h := range a.Heads {
 		b = append(append(append(b, h.ID[:]...), h.Author[:]...), h.Signature[:]...)
 	}
-	b = binary.AppendUvarint(b, uint64(len(a.Blocks)))
-	for _, c := range a.Blocks {
-		b = binary.AppendUvarint(b, uint64(c.Size()))
-		b = append(b, c.RawData()...)
-	}
-	return b
+	return appendBlocks(b, a.Blocks)
 }
 
 // DecodeAnnouncement reads an announcement that is not sealed, whose blocks are commits, as far as bytes tell.
 func DecodeAnnouncement(data []byte) (a Announcement, err error) {
-	p := &parser{rest: data}
-	if v := p.byte(); p.err == nil && v != 1 {
+	p := newParser(data)
+	if v := p.Byte(); p.Err() == nil && v != 1 {
 		return a, fmt.Errorf("decode announcement: version %d: %w", v, ErrVersion)
 	}
-	a.Commits = p.number()
+	a.Commits = p.MinimalUvarint()
 	for range p.upTo(HeadsMax) {
 		var h Head
-		copy(h.ID[:], p.take(len(h.ID)))
-		copy(h.Author[:], p.take(len(h.Author)))
-		copy(h.Signature[:], p.take(len(h.Signature)))
+		p.Copy(h.ID[:])
+		p.Copy(h.Author[:])
+		p.Copy(h.Signature[:])
 		a.Heads = append(a.Heads, h)
 	}
 	size := 0
 	for range p.upTo(HeadsMax) {
 		n := p.upTo(InlineMax - size)
 		size += n
-		raw := p.take(n)
-		if p.err != nil {
+		raw := p.Bytes(n)
+		if p.Err() != nil {
 			break
 		}
 		c, err := commit.Block(raw)
@@ -161,10 +157,7 @@ func DecodeAnnouncement(data []byte) (a Announcement, err error) {
 		}
 		a.Blocks = append(a.Blocks, c)
 	}
-	if err := p.end(); err != nil {
-		return Announcement{}, fmt.Errorf("decode announcement: %w", err)
-	}
-	return a, nil
+	return finish(p, "announcement", a)
 }
 
 // Kind is what a request is for.
@@ -244,27 +237,24 @@ func (r *Request) Append(b []byte) []byte {
 
 // DecodeRequest reads a request.
 func DecodeRequest(data []byte) (r Request, err error) {
-	p := &parser{rest: data}
-	r.Kind = Kind(p.byte())
-	copy(r.Topic[:], p.take(len(r.Topic)))
-	copy(r.Proof[:], p.take(len(r.Proof)))
+	p := newParser(data)
+	r.Kind = Kind(p.Byte())
+	p.Copy(r.Topic[:])
+	p.Copy(r.Proof[:])
 	switch r.Kind {
 	case Pull:
-		r.Commits, r.Have = p.number(), p.landmarks()
+		r.Commits, r.Have = p.MinimalUvarint(), p.landmarks()
 	case Redeem:
-		copy(r.Secret[:], p.take(len(r.Secret)))
+		p.Copy(r.Secret[:])
 	case Survey:
 		r.Ranges = p.ranges()
 	case Hello:
 	default:
-		if p.err == nil {
+		if p.Err() == nil {
 			return r, fmt.Errorf("decode request: kind %d: %w", r.Kind, ErrVersion)
 		}
 	}
-	if err := p.end(); err != nil {
-		return Request{}, fmt.Errorf("decode request: %w", err)
-	}
-	return r, nil
+	return finish(p, "request", r)
 }
 
 // Topic is the name of a document for those who know it: whoever hears it cannot tell which it is.
@@ -285,67 +275,33 @@ func Proof(doc commit.ID, from, to peer.ID) (p [32]byte) {
 	return p
 }
 
-// parser takes bytes apart. After an error it yields zeros.
-type parser struct {
-	rest []byte
-	err  error
-}
+// parser reads the fields of a message.
+type parser struct{ binread.Reader }
 
-func (p *parser) fail(err error) {
-	if p.err == nil {
-		p.err = err
-	}
-	p.rest = nil
-}
+func newParser(data []byte) *parser { return &parser{binread.New(data, ErrMalformed)} }
 
-func (p *parser) take(n int) []byte {
-	if n > len(p.rest) {
-		p.fail(ErrMalformed)
-		return nil
+// finish returns v if p has read the named message to its end, and otherwise the zero value and the error.
+func finish[T any](p *parser, name string, v T) (zero T, _ error) {
+	if err := p.End(); err != nil {
+		return zero, fmt.Errorf("decode %s: %w", name, err)
 	}
-	b := p.rest[:n:n]
-	p.rest = p.rest[n:]
-	return b
-}
-
-func (p *parser) byte() byte {
-	if b := p.take(1); b != nil {
-		return b[0]
-	}
-	return 0
-}
-
-func (p *parser) number() uint64 {
-	n, size := binary.Uvarint(p.rest)
-	if size <= 0 || size > 1 && p.rest[size-1] == 0 {
-		p.fail(ErrMalformed)
-		return 0
-	}
-	p.rest = p.rest[size:]
-	return n
+	return v, nil
 }
 
 func (p *parser) upTo(most int) int {
-	n := p.number()
+	n := p.MinimalUvarint()
 	if n > uint64(most) {
-		p.fail(ErrLimit)
+		p.Fail(ErrLimit)
 		return 0
 	}
 	return int(n)
 }
 
 func (p *parser) landmarks() (list []commit.ID) {
-	for n := p.upTo(LandmarksMax); n > 0 && p.err == nil; n-- {
+	for n := p.upTo(LandmarksMax); n > 0 && p.Err() == nil; n-- {
 		var id commit.ID
-		copy(id[:], p.take(len(id)))
+		p.Copy(id[:])
 		list = append(list, id)
 	}
 	return list
-}
-
-func (p *parser) end() error {
-	if p.err == nil && len(p.rest) > 0 {
-		return fmt.Errorf("%d trailing bytes: %w", len(p.rest), ErrMalformed)
-	}
-	return p.err
 }

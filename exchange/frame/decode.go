@@ -1,13 +1,12 @@
 package frame
 
 import (
-	"cmp"
-	"encoding/binary"
 	"fmt"
 
 	"github.com/ipfs/go-cid"
 
 	"github.com/p2pnode/p2pnode/block"
+	"github.com/p2pnode/p2pnode/internal/base/binread"
 )
 
 // Decode decodes a frame without its length; it is nil if its type is not known. The bytes of nodes and blocks are
@@ -19,7 +18,7 @@ func Decode(buf []byte) (Frame, error) {
 	if len(buf) > SizeMax {
 		return nil, fmt.Errorf("frame of %d bytes: %w", len(buf), ErrLimit)
 	}
-	p := &parser{rest: buf[1:]}
+	p := &parser{binread.New(buf[1:], ErrMalformed)}
 	var f Frame
 	switch buf[0] {
 	case typeOpen:
@@ -39,7 +38,7 @@ func Decode(buf []byte) (Frame, error) {
 	case typeHave:
 		f = Have{p.channel(), p.ranges()}
 	case typeBlock:
-		f = Block{p.channel(), p.number(), p.bytes(len(p.rest))}
+		f = Block{p.channel(), p.number(), p.bytes(p.Len())}
 	case typeMiss:
 		f = Miss{p.channel(), MissReason(p.upTo(0xff)), p.ranges()}
 	case typeAllow:
@@ -57,37 +56,22 @@ func Decode(buf []byte) (Frame, error) {
 	default:
 		return nil, nil
 	}
-	if len(p.rest) > 0 {
-		p.err = fmt.Errorf("%d trailing bytes: %w", len(p.rest), ErrMalformed)
-	}
-	if p.err != nil {
-		return nil, p.err
+	if err := p.End(); err != nil {
+		return nil, err
 	}
 	return f, nil
 }
 
-// parser takes a body apart. After the first error it yields nothing more.
-type parser struct {
-	rest []byte
-	err  error
-}
-
-func (p *parser) fail(err error) {
-	p.err, p.rest = cmp.Or(p.err, err), nil
-}
+// parser reads the fields of a frame's body.
+type parser struct{ binread.Reader }
 
 // upTo reads a number.
 func (p *parser) upTo(most uint64) uint64 {
-	n, size := binary.Uvarint(p.rest)
-	if size <= 0 {
-		p.fail(ErrMalformed)
-		return 0
-	}
+	n := p.Uvarint()
 	if n > most {
-		p.fail(fmt.Errorf("%d exceeds the limit of %d: %w", n, most, ErrMalformed))
+		p.Fail(fmt.Errorf("%d exceeds the limit of %d: %w", n, most, ErrMalformed))
 		return 0
 	}
-	p.rest = p.rest[size:]
 	return n
 }
 
@@ -99,10 +83,10 @@ func (p *parser) count(most, size int) int {
 	n := p.number()
 	switch {
 	case n > most:
-		p.fail(fmt.Errorf("%d parts of a frame: %w", n, ErrLimit))
+		p.Fail(fmt.Errorf("%d parts of a frame: %w", n, ErrLimit))
 		return 0
-	case n*size > len(p.rest):
-		p.fail(ErrMalformed)
+	case n*size > p.Len():
+		p.Fail(ErrMalformed)
 		return 0
 	}
 	return n
@@ -110,24 +94,18 @@ func (p *parser) count(most, size int) int {
 
 // bytes reads n bytes, at most as many as a block has.
 func (p *parser) bytes(n int) []byte {
-	switch {
-	case n > block.SizeMax:
-		p.fail(fmt.Errorf("block of %d bytes: %w", n, ErrLimit))
-		return nil
-	case n > len(p.rest):
-		p.fail(ErrMalformed)
+	if n > block.SizeMax {
+		p.Fail(fmt.Errorf("block of %d bytes: %w", n, ErrLimit))
 		return nil
 	}
-	b := p.rest[:n:n]
-	p.rest = p.rest[n:]
-	return b
+	return p.Bytes(n)
 }
 
 func (p *parser) cid() cid.Cid {
 	b := p.bytes(int(p.upTo(block.CIDSizeMax)))
 	c, err := cid.Cast(b)
 	if err != nil || block.Check(c) != nil {
-		p.fail(fmt.Errorf("CID %x: %w", b, ErrMalformed))
+		p.Fail(fmt.Errorf("CID %x: %w", b, ErrMalformed))
 	}
 	return c
 }
@@ -148,34 +126,35 @@ func (p *parser) ranges() []Range {
 	if n == 0 {
 		return nil
 	}
-	list, end := make([]Range, 0, n), 0
+	list, end := make([]Range, 0, n), int64(0) // the sums exceed 32 bits
 	for range n {
-		r := Range{First: end + p.number(), Count: 1 + p.number()}
-		if end = r.First + r.Count; end > numberMax {
-			p.fail(fmt.Errorf("leaf %d: %w", end, ErrLimit))
+		first, count := end+int64(p.number()), 1+p.number()
+		end = first + int64(count)
+		if end > numberMax {
+			p.Fail(fmt.Errorf("leaf %d: %w", end, ErrLimit))
 		}
-		if p.err != nil {
+		if p.Err() != nil {
 			return nil
 		}
-		list = append(list, r)
+		list = append(list, Range{First: int(first), Count: count})
 	}
 	return list
 }
 
 func (p *parser) nodes() Nodes {
 	f := Nodes{Channel: p.channel()}
-	for len(p.rest) > 0 {
+	for p.Len() > 0 {
 		if len(f.Items) == ItemsMax {
-			p.fail(fmt.Errorf("over %d nodes: %w", ItemsMax, ErrLimit))
+			p.Fail(fmt.Errorf("over %d nodes: %w", ItemsMax, ErrLimit))
 			break
 		}
-		switch n := int(p.upTo(2*numberMax + 1)); {
+		switch n := p.upTo(2*numberMax + 1); {
 		case n == 1:
-			p.fail(ErrMalformed)
+			p.Fail(ErrMalformed)
 		case n&1 == 1:
-			f.Items = append(f.Items, Item{Leaves: n >> 1})
+			f.Items = append(f.Items, Item{Leaves: int(n >> 1)})
 		default:
-			f.Items = append(f.Items, Item{Data: p.bytes(n >> 1)})
+			f.Items = append(f.Items, Item{Data: p.bytes(int(n >> 1))})
 		}
 	}
 	return f

@@ -4,7 +4,13 @@
 // Invariant: any bytes parse as a move, so every state has one reading.
 package docitem
 
-import "encoding/binary"
+import (
+	"encoding/binary"
+	"errors"
+	"math"
+
+	"github.com/p2pnode/p2pnode/internal/base/binread"
+)
 
 // A list or tree is a map that holds one map per item, by ID, under one of these keys.
 const (
@@ -60,35 +66,29 @@ func (p Place) append(b []byte) []byte {
 	return b
 }
 
+var errMalformed = errors.New("malformed move")
+
 // ParseMove parses a register's value. If that is malformed, ok is false and the move leads to the top level.
 func ParseMove(value any) (m Move, ok bool) {
 	b, _ := value.([]byte)
-	clock, n := binary.Uvarint(b)
-	to, rest := parsePlace(b[max(n, 0):])
-	if n <= 0 || to == nil {
+	r := binread.New(b, errMalformed)
+	clock, to := r.Uvarint(), parsePlace(&r)
+	if to == nil {
 		return m, false
 	}
-	from, _ := parsePlace(rest)
-	return Move{min(clock, DigitMax), *to, from}, true
+	return Move{min(clock, DigitMax), *to, parsePlace(&r)}, true
 }
 
 // parsePlace returns nil for a missing or malformed place.
-func parsePlace(b []byte) (p *Place, rest []byte) {
-	size, n := binary.Uvarint(b)
-	if n <= 0 || size > uint64(len(b)-n) {
-		return nil, nil
-	}
-	parent, b := string(b[n:n+int(size)]), b[n+int(size):]
-	count, n := binary.Uvarint(b)
-	if n <= 0 || count > uint64(len(b)-n) {
-		return nil, nil
-	}
-	digits, b := make([]int64, count), b[n:]
+func parsePlace(r *binread.Reader) *Place {
+	parent := r.Sized(math.MaxInt)
+	digits := make([]int64, r.Count(math.MaxInt))
 	for i := range digits {
-		if digits[i], n = binary.Varint(b); n <= 0 || !IsDigit(digits[i]) {
-			return nil, nil
-		}
-		b = b[n:]
+		digits[i] = binread.Unzigzag(r.Uvarint())
+		r.Require(IsDigit(digits[i]))
 	}
-	return &Place{parent, digits}, b
+	if r.Err() != nil {
+		return nil
+	}
+	return &Place{string(parent), digits}
 }

@@ -100,11 +100,11 @@ func appendAddrs(b []byte, addrs []ma.Multiaddr) []byte {
 // addrs takes all that is left.
 func (r *reader) addrs() (list []ma.Multiaddr) {
 	var relay []byte
-	for len(r.rest) > 0 && len(list) < AddrsMax {
-		flags := r.byte()
+	for r.Len() > 0 && len(list) < AddrsMax {
+		flags := r.Byte()
 		if flags == 0 {
-			a, err := ma.NewMultiaddrBytes(r.long(sizeMax))
-			r.check(err == nil)
+			a, err := ma.NewMultiaddrBytes(r.Sized(sizeMax))
+			r.Require(err == nil)
 			list = append(list, a)
 			continue
 		}
@@ -112,16 +112,16 @@ func (r *reader) addrs() (list []ma.Multiaddr) {
 		if flags&overIP6 != 0 {
 			ip = ma.P_IP6
 		}
-		start := append(binary.AppendUvarint(nil, uint64(ip)), r.take(ma.ProtocolWithCode(ip).Size/8)...)
-		port := r.take(2)
+		start := append(binary.AppendUvarint(nil, uint64(ip)), r.Bytes(ma.ProtocolWithCode(ip).Size/8)...)
+		port := r.Bytes(2)
 		switch {
 		case flags&byRelay == 0:
 			relay = nil
 		case flags&bySame == 0:
-			relay = r.take(32)
+			relay = r.Bytes(32)
 		}
-		r.check(flags&byRelay == 0 || relay != nil)
-		if r.failed {
+		r.Require(flags&byRelay == 0 || relay != nil)
+		if r.Err() != nil {
 			return nil
 		}
 		if flags&byQUIC != 0 {
@@ -131,7 +131,7 @@ func (r *reader) addrs() (list []ma.Multiaddr) {
 			list = append(list, r.addr(start, ma.P_TCP, port, nil, relay))
 		}
 	}
-	r.check(len(r.rest) == 0)
+	r.Require(r.Len() == 0)
 	return list
 }
 
@@ -144,7 +144,7 @@ func (r *reader) addr(start []byte, transport int, port, more, relay []byte) ma.
 		b = binary.AppendUvarint(b, ma.P_CIRCUIT)
 	}
 	a, err := ma.NewMultiaddrBytes(b)
-	r.check(err == nil)
+	r.Require(err == nil)
 	return a
 }
 

@@ -89,9 +89,6 @@ func sumAround(b []byte, at int) uint32 {
 	return crc32.Update(crc32.Checksum(b[:at], checksum), checksum, b[at+crc32.Size:])
 }
 
-// Relays are the peers through which the issuer is reached.
-func (d Doc) Relays() []peer.AddrInfo { return RelaysOf(d.Peer.Addrs) }
-
 // ParseDoc finds and reads the ticket of a document in a text, as Parse does. The error is ErrTicket, ErrDamaged,
 // ErrNewer, ErrSeveral or ErrForFile.
 func ParseDoc(s string) (Doc, error) {
@@ -114,48 +111,49 @@ func readError(err error, k Kind) error {
 }
 
 func decodeDoc(b []byte, last bool) (Doc, error) {
-	r := &reader{rest: b}
-	version := r.byte()
+	r := newReader(b)
+	version := r.Byte()
 	d := Doc{Internet: version == docVersionInternet}
-	copy(d.ID[:], r.take(len(d.ID)))
-	if secrets := r.byte(); secrets != 0 {
-		r.check(secrets == 1)
+	r.Copy(d.ID[:])
+	if secrets := r.Byte(); secrets != 0 {
+		r.Require(secrets == 1)
 		d.Secret = new([32]byte)
-		copy(d.Secret[:], r.take(len(d.Secret)))
+		r.Copy(d.Secret[:])
 	}
 	var err error
-	d.Peer.ID, err = peer.IDFromBytes(r.long(sizeMax))
-	r.check(err == nil)
+	d.Peer.ID, err = peer.IDFromBytes(r.Sized(sizeMax))
+	r.Require(err == nil)
 	seal, sealed := r.seal()
 	if !sealed {
 		// Only its form shows where such a ticket ends, and every sealed one begins like one without addresses.
-		r.check(version == docVersionPlain && (last || len(r.rest) > 0))
+		r.Require(version == docVersionPlain && (last || r.Len() > 0))
 		d.Peer.Addrs = r.plainAddrs(plainAddrsMax + 1)
-		r.check(len(d.Peer.Addrs) == 0 || d.Peer.Addrs[0][0].Code() != ma.P_SNI) // one bit from the seal's tag
-		return d, r.err()
+		r.Require(len(d.Peer.Addrs) == 0 || d.Peer.Addrs[0][0].Code() != ma.P_SNI) // one bit from the seal's tag
+		return d, r.Err()
 	}
-	if binary.BigEndian.Uint32(seal) != sumAround(b, len(b)-len(r.rest)-len(seal)) {
+	if binary.BigEndian.Uint32(seal) != sumAround(b, len(b)-r.Len()-len(seal)) {
 		return Doc{}, ErrDamaged
 	}
 	if version < docVersionPlain || version > docVersionEncrypted {
 		return Doc{}, ErrNewer
 	}
-	inner := &reader{rest: seal[crc32.Size:]}
-	d.Network, d.Private = inner.network(inner.byte())
+	inner := newReader(seal[crc32.Size:])
+	d.Network, d.Private = inner.network(inner.Byte())
 	if version == docVersionEncrypted {
 		d.readEncrypted(inner)
 	}
 	d.Peer.Addrs = append(r.plainAddrs(plainAddrsMax), inner.addrs()...)
-	r.check(!inner.failed)
-	return d, r.err()
+	r.Require(inner.Err() == nil)
+	return d, r.Err()
 }
 
 // seal takes the seal, if one is next, and returns its value.
 func (r *reader) seal() (value []byte, ok bool) {
 	ahead := *r
-	field, ok := bytes.CutPrefix(ahead.long(sizeMax), sealTag())
-	inner := &reader{rest: field}
-	if value = inner.long(sizeMax); !ok || len(inner.rest) > 0 || len(value) <= crc32.Size {
+	field, ok := bytes.CutPrefix(ahead.Sized(sizeMax), sealTag())
+	inner := newReader(field)
+	value = inner.Sized(sizeMax)
+	if !ok || inner.Len() > 0 || len(value) <= crc32.Size {
 		return nil, false
 	}
 	*r = ahead
@@ -164,9 +162,10 @@ func (r *reader) seal() (value []byte, ok bool) {
 
 // plainAddrs takes all that is left, as multiaddrs behind their lengths.
 func (r *reader) plainAddrs(most int) (list []ma.Multiaddr) {
-	for len(r.rest) > 0 {
-		a, err := ma.NewMultiaddrBytes(r.long(sizeMax))
-		if r.check(err == nil && len(list) < most); r.failed {
+	for r.Len() > 0 {
+		a, err := ma.NewMultiaddrBytes(r.Sized(sizeMax))
+		r.Require(err == nil && len(list) < most)
+		if r.Err() != nil {
 			return nil
 		}
 		list = append(list, a)

@@ -39,22 +39,22 @@ func (d Doc) appendEncrypted(b []byte) []byte {
 }
 
 func (d *Doc) readEncrypted(r *reader) {
-	flags := r.byte()
+	flags := r.Byte()
 	d.Encrypted, d.Internet, d.Link = true, flags&encryptedInternet != 0, flags&encryptedLink != 0
-	heads := r.byte()
-	r.check(heads <= HeadsMax)
-	for ; heads > 0 && !r.failed; heads-- {
+	heads := r.Byte()
+	r.Require(heads <= HeadsMax)
+	for ; heads > 0 && r.Err() == nil; heads-- {
 		var h [32]byte
-		copy(h[:], r.take(len(h)))
+		r.Copy(h[:])
 		d.Heads = append(d.Heads, h)
 	}
-	others := r.byte()
-	r.check(others <= OthersMax)
-	for ; others > 0 && !r.failed; others-- {
-		id, err := peer.IDFromBytes(r.long(sizeMax))
-		addrs := &reader{rest: r.long(sizeMax)}
+	others := r.Byte()
+	r.Require(others <= OthersMax)
+	for ; others > 0 && r.Err() == nil; others-- {
+		id, err := peer.IDFromBytes(r.Sized(sizeMax))
+		addrs := newReader(r.Sized(sizeMax))
 		d.Others = append(d.Others, peer.AddrInfo{ID: id, Addrs: addrs.addrs()})
-		r.check(err == nil && !addrs.failed)
+		r.Require(err == nil && addrs.Err() == nil)
 	}
 }
 

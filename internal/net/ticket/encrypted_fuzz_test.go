@@ -11,12 +11,12 @@ func FuzzReadEncrypted(f *testing.F) {
 	f.Add([]byte{0, 0, 1, 2, 0, 0, 7, byTCP, 127, 0, 0, 1, 0, 80})
 	f.Fuzz(func(t *testing.T, b []byte) {
 		var d, again Doc
-		r := &reader{rest: b}
-		if d.readEncrypted(r); r.failed {
+		r := newReader(b)
+		if d.readEncrypted(r); r.Err() != nil {
 			return
 		}
-		r = &reader{rest: d.appendEncrypted(nil)}
-		if again.readEncrypted(r); r.failed || len(r.rest) > 0 || !bytes.Equal(again.appendEncrypted(nil), d.appendEncrypted(nil)) {
+		r = newReader(d.appendEncrypted(nil))
+		if again.readEncrypted(r); r.Err() != nil || r.Len() > 0 || !bytes.Equal(again.appendEncrypted(nil), d.appendEncrypted(nil)) {
 			t.Errorf("got %+v, and then %+v", d, again)
 		}
 	})

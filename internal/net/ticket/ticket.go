@@ -13,11 +13,14 @@ import (
 	"encoding/hex"
 	"errors"
 	"hash/crc32"
+	"slices"
 	"time"
 
 	"github.com/ipfs/go-cid"
 	"github.com/libp2p/go-libp2p/core/peer"
 	"github.com/multiformats/go-multihash"
+
+	"github.com/p2pnode/p2pnode/internal/base/binread"
 )
 
 // Limits of a ticket, in bytes but for AddrsMax.
@@ -182,11 +185,16 @@ func appendNetwork(b []byte, name string, hasKey bool) (flags byte, _ []byte) {
 	return flags | named, long(b, []byte(name))
 }
 
+// reader reads the fields of a ticket. Its only error is ErrDamaged.
+type reader struct{ binread.Reader }
+
+func newReader(b []byte) *reader { return &reader{binread.New(b, ErrDamaged)} }
+
 // network takes what appendNetwork has written.
 func (r *reader) network(flags byte) (name string, hasKey bool) {
 	name = usualNetwork
 	if flags&named != 0 {
-		name = string(r.long(networkSizeMax))
+		name = string(r.Sized(networkSizeMax))
 	}
 	return name, flags&private != 0
 }
@@ -217,42 +225,44 @@ func decodeFile(b []byte, _ bool) (t Ticket, err error) {
 		return t, ErrNewer
 	}
 	t.Proof, t.Internet = b[0] >= versionProof, b[0] == versionInternet
-	r := &reader{rest: b[2:]}
+	r := newReader(b[2:])
 	t.read(r, b[1])
-	return t, r.err()
+	return t, r.Err()
 }
 
 // read takes the fields from r.
 func (t *Ticket) read(r *reader, flags byte) {
 	t.Folder = flags&folder != 0
 	if flags&anyRoot != 0 {
-		t.Root = r.cid(r.long(sizeMax))
+		root, err := cid.Cast(r.Sized(sizeMax))
+		r.Require(err == nil)
+		t.Root = root
 	} else {
 		codec := uint64(cid.DagProtobuf)
 		if flags&leaf != 0 {
 			codec = cid.Raw
 		}
-		hash, err := multihash.Encode(r.take(32), multihash.SHA2_256)
-		r.check(err == nil)
+		hash, err := multihash.Encode(r.Bytes(32), multihash.SHA2_256)
+		r.Require(err == nil)
 		t.Root = cid.NewCidV1(codec, hash)
 	}
-	copy(t.Secret[:], r.take(len(t.Secret)))
-	t.Size = r.number()
-	t.Name = string(r.long(NameSizeMax))
+	r.Copy(t.Secret[:])
+	t.Size = r.Uvarint()
+	t.Name = string(r.Sized(NameSizeMax))
 	if flags&expires != 0 {
-		seconds := r.number()
-		r.check(seconds < 1<<40)
+		seconds := r.Uvarint()
+		r.Require(seconds < 1<<40)
 		t.Expires = time.Unix(int64(seconds), 0)
 	}
 	t.Network, t.Private = r.network(flags)
-	id := append(bytes.Clone(ed25519), r.peek(32)...)
+	var id []byte
 	if flags&anyPeer != 0 {
-		id = r.long(sizeMax)
+		id = r.Sized(sizeMax)
 	} else {
-		r.take(32)
+		id = slices.Concat(ed25519, r.Bytes(32))
 	}
 	var err error
 	t.Peer.ID, err = peer.IDFromBytes(id)
-	r.check(err == nil)
+	r.Require(err == nil)
 	t.Peer.Addrs = r.addrs()
 }
