@@ -42,11 +42,8 @@ type Rejection struct {
 // bytes. Edits must be sealed ([ErrOpen]); any other error means that the state is lost.
 func (d *Doc) Apply(blocks []block.Block, heads []Head) (Report, error) {
 	var r Report
-	if d.open != nil {
-		return r, fmt.Errorf("apply to %s: %w", d.id, ErrOpen)
-	}
-	if d.broken != nil {
-		return r, d.broken
+	if err := d.checkSealed("apply to"); err != nil {
+		return r, err
 	}
 	d.waiting.expect(len(blocks))
 	for _, b := range blocks {
@@ -247,7 +244,7 @@ func (a *applying) finish() error {
 	a.sort(outside, unproven)
 	if a.stale() || len(unproven) > 0 {
 		ids := slices.DeleteFunc(slices.Clone(d.history.ids), func(id commit.ID) bool { return unproven[id] })
-		if err := d.rebuild(ids, from, nil); err != nil {
+		if err := d.rebuild(ids, from); err != nil {
 			return err
 		}
 		if _, err := d.settle(from); err != nil {

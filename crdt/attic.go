@@ -2,8 +2,6 @@ package crdt
 
 import (
 	"slices"
-
-	"github.com/p2pnode/p2pnode/crdt/commit"
 )
 
 const (
@@ -77,7 +75,7 @@ const rememberedMax = 1 << 14
 // then are about too many objects. It reads all commits, but applies only the operations on those objects.
 func (d *Doc) remember(first int) error {
 	h := d.history
-	f := &former{doc: d, touched: new(touches), judge: h, version: h.graph.Heads(), from: d.source(nil), root: newObject(nil, name{kind: commit.Map})}
+	f := &former{doc: d, touched: new(touches), judge: h, version: h.graph.Heads(), from: d.source(nil), root: newRoot()}
 	lost := attic{since: h.graph.Len()}
 	for objects := 0; lost.since > 1 && objects < rememberedMax; lost.since-- {
 		_, ops, err := f.from.commit(h.ids[lost.since-1])

@@ -182,11 +182,8 @@ func (d *Doc) Wrong() []commit.ID {
 // In a private document a later commit may need the dropped history, and only a replica that still
 // has it can merge that commit. So wait for stragglers first. A keeper uses CompactTo.
 func (d *Doc) Compact() ([]commit.ID, error) {
-	if d.open != nil {
-		return nil, fmt.Errorf("compact %s: %w", d.id, ErrOpen)
-	}
-	if d.broken != nil {
-		return nil, d.broken
+	if err := d.checkSealed("compact"); err != nil {
+		return nil, err
 	}
 	if _, ok := d.Horizon(); ok && d.Private() {
 		b, err := d.Base()
@@ -225,7 +222,7 @@ func (d *Doc) Compact() ([]commit.ID, error) {
 func (d *Doc) restart(b *base, floor int) error {
 	d.base = b
 	from := d.source(nil)
-	err := d.rebuild(slices.Clone(d.history.ids[floor:]), from, nil)
+	err := d.rebuild(slices.Clone(d.history.ids[floor:]), from)
 	if err == nil {
 		_, err = d.settle(from)
 	}

@@ -103,7 +103,7 @@ func (d *Doc) conclude(from *source) (map[commit.ID]bool, error) {
 		}
 	}
 	ids := slices.DeleteFunc(slices.Clone(h.ids), func(id commit.ID) bool { return outside[id] })
-	if err := d.rebuild(ids, from, nil); err != nil {
+	if err := d.rebuild(ids, from); err != nil {
 		return nil, err
 	}
 	_, err = d.settle(from) // which leaves nothing outside any more

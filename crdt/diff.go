@@ -23,7 +23,8 @@ func (d *Doc) Diff(since ...commit.ID) ([]Delta, error) {
 		return d.repeatedSince(seen)
 	}
 	f := &former{doc: d, touched: new(touches), judge: d.history, version: seen, first: first, from: d.source(nil)}
-	if err := f.touchedSince(); err != nil {
+	unseen := d.history.unseenCommits(d.history.graph.Heads(), seen)
+	if err := f.touched.load(f.from, unseen...); err != nil {
 		return nil, fmt.Errorf("diff of %s: %w", d.id, err)
 	}
 	if err := f.find(); err != nil {
@@ -91,22 +92,6 @@ func (d *Doc) repeatedSince(seen []int) ([]Delta, error) {
 		}
 	}
 	return past.Deltas(), nil
-}
-
-// touchedSince finds out what the commits that are not in the version were about.
-func (f *former) touchedSince() error {
-	h := f.doc.history
-	unseen, _ := h.graph.Diff(h.graph.Heads(), f.version)
-	for _, s := range unseen {
-		for n := s.First; n < s.End; n++ {
-			_, ops, err := f.from.commit(h.ids[n])
-			if err != nil {
-				return err
-			}
-			f.touched.add(ops)
-		}
-	}
-	return nil
 }
 
 // deltas are how what is touched of a map has changed. The objects may be nil.

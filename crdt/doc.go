@@ -112,7 +112,7 @@ func New(id commit.ID, author commit.Author, blocks Blocks) *Doc {
 		author:  author,
 		keys:    newKeyring(),
 		history: newHistory(),
-		root:    newObject(nil, name{kind: commit.Map}),
+		root:    newRoot(),
 		signed:  make(map[commit.ID]*commit.Signature),
 		judged:  make(map[claim]bool),
 	}
@@ -200,4 +200,12 @@ func (d *Doc) merge() {
 		m.merge(d.history)
 	}
 	d.touched = d.touched[:0]
+}
+
+// checkSealed refuses an action while edits are unsealed, or if the state could not be computed.
+func (d *Doc) checkSealed(action string) error {
+	if d.open != nil {
+		return fmt.Errorf("%s %s: %w", action, d.id, ErrOpen)
+	}
+	return d.broken
 }

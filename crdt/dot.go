@@ -1,10 +1,12 @@
 package crdt
 
 import (
+	"maps"
 	"slices"
 
 	"github.com/p2pnode/p2pnode/crdt/causal"
 	"github.com/p2pnode/p2pnode/crdt/commit"
+	"github.com/p2pnode/p2pnode/crdt/pack"
 )
 
 // step is a commit that is being applied, and what its author had not seen.
@@ -171,26 +173,13 @@ func (e *set) live() bool  { return len(e.elements) > 0 }
 func (e *set) spent() bool { return !e.live() }
 
 // sorted are the elements in the order of their bytes.
-func (e *set) sorted() []string {
-	var elements []string
-	for v := range e.elements {
-		elements = append(elements, v)
-	}
-	slices.Sort(elements)
-	return elements
-}
+func (e *set) sorted() []string { return slices.Sorted(maps.Keys(e.elements)) }
 
-func (e *set) view(*history) any {
-	values := make([]any, 0, len(e.elements))
-	for _, v := range e.sorted() {
-		values = append(values, commit.Value([]byte(v)))
-	}
-	return values
-}
+func (e *set) view(*history) any { return values(e.sorted()) }
 
 func (e *set) dump(h *history, b []byte) []byte {
 	for _, v := range e.sorted() {
-		b = dumpString(b, v)
+		b = pack.AppendSized(b, v)
 		b = dumpDots(h, b, h.first(e.elements[v], h.floor()))
 	}
 	return b

@@ -136,10 +136,7 @@ func (tx *Tx) find(p *path) *object {
 	if p == nil {
 		return tx.doc.root
 	}
-	if parent := tx.find(p.parent); parent != nil {
-		return parent.content.(*mapping).get(p.name)
-	}
-	return nil
+	return tx.find(p.parent).child(p.name)
 }
 
 // have is what of the object as it was before the Tx is still there, or nil.

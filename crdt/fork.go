@@ -1,6 +1,7 @@
 package crdt
 
 import (
+	"cmp"
 	"crypto/ed25519"
 	"errors"
 	"fmt"
@@ -126,9 +127,7 @@ func (c *copying) edit(names []name, f func(tx *Tx, p *path)) {
 		c.seal()
 		err = c.doc.Update(update)
 	}
-	if c.err == nil {
-		c.err = err
-	}
+	c.err = cmp.Or(c.err, err)
 }
 
 // add makes an operation on an object.

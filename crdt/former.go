@@ -1,6 +1,7 @@
 package crdt
 
 import (
+	"cmp"
 	"slices"
 
 	"github.com/p2pnode/p2pnode/crdt/commit"
@@ -28,7 +29,7 @@ type former struct {
 // find finds out. If the attic does not reach back far enough, it reads all commits.
 func (f *former) find() error {
 	d := f.doc
-	f.root = newObject(nil, name{kind: commit.Map})
+	f.root = newRoot()
 	if f.touched.onlyOrdered() {
 		return nil
 	}
@@ -234,9 +235,7 @@ func (f *former) compare(now *object) []sequence.Part {
 }
 
 func (f *former) fail(err error) {
-	if f.err == nil {
-		f.err = err
-	}
+	f.err = cmp.Or(f.err, err)
 }
 
 // length is how long a text or list was.

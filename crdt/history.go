@@ -165,8 +165,7 @@ func (h *history) Void(version []int) []int {
 func (h *history) isVoid(version []int, c int) bool {
 	if h.private != nil {
 		void := h.voidIn(h.viewAt(version))
-		_, found := slices.BinarySearch(void, c)
-		return found || slices.Contains(h.frozen(version, void), c)
+		return sortedHas(void, c) || slices.Contains(h.frozen(version, void), c)
 	}
 	author := h.authorOf(c)
 	return slices.ContainsFunc(h.removed, func(r grant) bool {
@@ -331,4 +330,17 @@ func (h *history) back(n int, gen uint32) (at int, id commit.ID) {
 	}
 	n -= int(h.gens[n] - gen)
 	return n, h.ids[n]
+}
+
+// named returns the IDs of commits.
+func (h *history) named(commits []int) (ids []commit.ID) {
+	for _, n := range commits {
+		ids = append(ids, h.ids[n])
+	}
+	return ids
+}
+
+func sortedHas(commits []int, n int) bool {
+	_, found := slices.BinarySearch(commits, n)
+	return found
 }

@@ -63,11 +63,7 @@ func (tx *Tx) holds(parent *path, n name) bool {
 		return tx.live(p)
 	}
 	m, ok := tx.have(parent).(*mapping)
-	if !ok {
-		return false
-	}
-	o := m.get(n)
-	return o != nil && o.live()
+	return ok && m.get(n).isThere()
 }
 
 // live is object.live after the edits so far.

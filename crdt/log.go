@@ -54,7 +54,7 @@ func (d *Doc) at(version []int, from *source) (*Doc, error) {
 	for _, s := range slices.Backward(spans) {
 		ids = append(ids, d.history.ids[s.First:s.End]...)
 	}
-	if err := past.rebuild(ids, from, nil); err != nil {
+	if err := past.rebuild(ids, from); err != nil {
 		return nil, err
 	}
 	past.merge()
@@ -161,7 +161,7 @@ func (d *Doc) follow(from *source, c *commit.Commit, id commit.ID) error {
 		return err
 	}
 	if a.stale() {
-		if err := d.rebuild(d.history.ids, from, nil); err != nil {
+		if err := d.rebuild(d.history.ids, from); err != nil {
 			return err
 		}
 	}

@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/p2pnode/p2pnode/crdt/commit"
+	"github.com/p2pnode/p2pnode/crdt/pack"
 )
 
 // object is the document, which is a map, or something in it.
@@ -26,6 +27,8 @@ type name struct {
 func (n name) compare(m name) int {
 	return cmp.Or(cmp.Compare(n.key, m.key), cmp.Compare(n.kind, m.kind))
 }
+
+func newRoot() *object { return newObject(nil, name{kind: commit.Map}) }
 
 func newObject(parent *object, n name) *object {
 	if n.kind == commit.Register || n.kind == commit.MultiRegister {
@@ -74,7 +77,7 @@ func (o *object) key(b []byte) []byte {
 	if o.parent == nil {
 		return b
 	}
-	return append(dumpString(o.parent.key(b), o.name.key), byte(o.name.kind))
+	return append(pack.AppendSized(o.parent.key(b), o.name.key), byte(o.name.kind))
 }
 
 func (o *object) live() bool { return len(o.made) > 0 || o.content.live() }
@@ -213,15 +216,11 @@ func (m *mapping) view(h *history) any {
 
 func (m *mapping) dump(h *history, b []byte) []byte {
 	for _, o := range m.sorted() {
-		b = append(dumpString(b, o.name.key), byte(o.name.kind))
+		b = append(pack.AppendSized(b, o.name.key), byte(o.name.kind))
 		b = dumpDots(h, b, h.first(o.made, h.floor()))
-		b = dumpString(b, string(o.content.dump(h, nil)))
+		b = pack.AppendSized(b, o.content.dump(h, nil))
 	}
 	return b
-}
-
-func dumpString(b []byte, s string) []byte {
-	return append(binary.AppendUvarint(b, uint64(len(s))), s...)
 }
 
 // dumpDots appends dots in an order that does not depend on that in which they came. Those
@@ -233,7 +232,7 @@ func dumpDots(h *history, b []byte, dots []dot) []byte {
 	}) {
 		id := h.ids[d.commit]
 		b = append(b, id[:]...)
-		b = binary.AppendVarint(dumpString(b, d.value), d.delta)
+		b = binary.AppendVarint(pack.AppendSized(b, d.value), d.delta)
 	}
 	return b
 }

@@ -109,7 +109,7 @@ func (d *Doc) Unlock(key ed25519.PrivateKey) error {
 	if !p.canOpenMore(d.keys) {
 		return nil
 	}
-	if err := d.rebuild(d.history.ids, d.source(nil), nil); err != nil {
+	if err := d.rebuild(d.history.ids, d.source(nil)); err != nil {
 		d.broken = err
 		return err
 	}

@@ -73,10 +73,7 @@ func (d *Doc) draft(change Amendment) (*commit.Amendment, error) {
 		if err != nil {
 			return nil, fmt.Errorf("cut: %w", err)
 		}
-		a.Revocation = &commit.Revocation{Device: r.Device, Person: r.Person}
-		for _, n := range h.byID(h.graph.Reduce(cut)) {
-			a.Revocation.Cut = append(a.Revocation.Cut, h.ids[n])
-		}
+		a.Revocation = &commit.Revocation{Device: r.Device, Person: r.Person, Cut: h.named(h.byID(h.graph.Reduce(cut)))}
 		if cut, _ = h.numbered(a.Revocation.Cut); len(cut) > 0 {
 			a.Revocation.CutAmendments = p.roster.Latest(h.amendmentsIn(cut))
 		}

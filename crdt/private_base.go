@@ -206,13 +206,13 @@ func (d *Doc) openSealed() (*history, *object) {
 	if h.private.place(0, nil, !ok) {
 		h.private.lacks[s.epoch] = true
 	} else if content, ok := key.OpenBase(d.id, s.header, s.box); ok {
-		r, root := &restorer{Reader: pack.NewReader(content), history: h}, newObject(nil, name{kind: commit.Map})
+		r, root := &restorer{Reader: pack.NewReader(content), history: h}, newRoot()
 		r.mapping(root, 0)
 		if r.End(); r.Err() == nil {
 			return h, root
 		}
 	}
-	return h, newObject(nil, name{kind: commit.Map})
+	return h, newRoot()
 }
 
 // addCarried attributes the controls of a base to commit 0.

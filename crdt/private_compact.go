@@ -167,11 +167,8 @@ func (d *Doc) BaseAt(at commit.ID) (Base, error) {
 // CompactTo is [Doc.Compact] for a private document, with a base from BaseAt or from another replica. It needs no key.
 // The error is [ErrMissing], and nothing has changed, unless all writers have voted for exactly this base.
 func (d *Doc) CompactTo(b Base) ([]commit.ID, error) {
-	if d.open != nil {
-		return nil, fmt.Errorf("compact %s: %w", d.id, ErrOpen)
-	}
-	if d.broken != nil {
-		return nil, d.broken
+	if err := d.checkSealed("compact"); err != nil {
+		return nil, err
 	}
 	var z *ballot
 	var parsed *base

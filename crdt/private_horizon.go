@@ -173,7 +173,7 @@ func (h *history) frozen(version, void []int) (more []int) {
 		if !z.voidKnown {
 			z.void, z.voidKnown = h.privateVoid([]int{z.At}), true
 		}
-		restored := func(n int) bool { _, found := slices.BinarySearch(void, n); return !found }
+		restored := func(n int) bool { return !sortedHas(void, n) }
 		if slices.ContainsFunc(z.void, restored) && z.InEffectIn(&h.graph, version) {
 			more = append(more, z.void...)
 		}

@@ -38,13 +38,6 @@ func (d *Doc) LostWork() (w LostWork, err error) {
 	return w, err
 }
 
-func (h *history) named(commits []int) (ids []commit.ID) {
-	for _, n := range commits {
-		ids = append(ids, h.ids[n])
-	}
-	return ids
-}
-
 // recovery is a revocation by the recovery key that was meant to keep all work.
 type recovery struct {
 	commit  int
@@ -163,11 +156,6 @@ func (d *Doc) lostEdits(recoveries []recovery) (e lostEdits, _ error) {
 	return e, nil
 }
 
-func sortedHas(commits []int, n int) bool {
-	_, found := slices.BinarySearch(commits, n)
-	return found
-}
-
 // originalsOf returns the latest edits that commit n has applied again.
 func (d *Doc) originalsOf(n int) ([]int, error) {
 	h, p := d.history, d.history.private
@@ -226,12 +214,8 @@ func (d *Doc) copyEdits(e lostEdits) error {
 	to.revived = slices.Sorted(slices.Values(slices.Concat(e.copied, e.pending)))
 	f := &former{doc: d, touched: new(touches), version: h.tips(), from: d.source(nil), judge: to, first: to.revived[0]}
 	f.turn = &turn{from: from, to: to, first: f.first}
-	for _, n := range e.pending {
-		_, ops, err := f.from.commit(h.ids[n])
-		if err != nil {
-			return err
-		}
-		f.touched.add(ops)
+	if err := f.touched.load(f.from, e.pending...); err != nil {
+		return err
 	}
 	if err := f.find(); err != nil {
 		return err

@@ -3,7 +3,6 @@ package crdt
 import (
 	"cmp"
 	"encoding/binary"
-	"fmt"
 	"hash/crc32"
 	"slices"
 
@@ -49,11 +48,8 @@ func checksum(b []byte) uint32 { return crc32.Checksum(b, crc32.MakeTable(crc32.
 // order, so a snapshot's hash identifies a version. It includes the heads but not their
 // signatures. Edits must be sealed.
 func (d *Doc) Snapshot() ([]byte, error) {
-	if d.open != nil {
-		return nil, fmt.Errorf("snapshot of %s: %w", d.id, ErrOpen)
-	}
-	if d.broken != nil {
-		return nil, d.broken
+	if err := d.checkSealed("snapshot of"); err != nil {
+		return nil, err
 	}
 	h := d.history
 	order := h.graph.Sorted([]causal.Span{{End: h.graph.Len()}}, func(a, b int) bool { return h.ids[a].Compare(h.ids[b]) < 0 })

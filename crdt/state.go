@@ -131,8 +131,8 @@ func (s *source) commit(id commit.ID) (*commit.Commit, *commit.Ops, error) {
 }
 
 // rebuild computes the history from these commits, parents first, which were valid before,
-// and the state. The first is what the history begins with. What is void in the end, or to be skipped, is void from the beginning.
-func (d *Doc) rebuild(ids []commit.ID, from *source, skip map[commit.ID]bool) error {
+// and the state. The first is what the history begins with. What is void in the end is void from the beginning.
+func (d *Doc) rebuild(ids []commit.ID, from *source) error {
 	h, root, err := d.origin()
 	if err != nil {
 		return err
@@ -142,9 +142,6 @@ func (d *Doc) rebuild(ids []commit.ID, from *source, skip map[commit.ID]bool) er
 	for _, id := range ids[min(begun, len(ids)):] {
 		if err := d.readd(h, id, from, decrypted); err != nil {
 			return fmt.Errorf("compute history of %s: %w", d.id, err)
-		}
-		if skip[id] {
-			h.skipped = append(h.skipped, h.graph.Len()-1)
 		}
 	}
 	if d.notes != nil {
@@ -215,6 +212,16 @@ func (h *history) unseen(version, parents []int) []causal.Span {
 	return unseen
 }
 
+// unseenCommits lists the commits in the spans of unseen.
+func (h *history) unseenCommits(version, parents []int) (commits []int) {
+	for _, s := range h.unseen(version, parents) {
+		for n := s.First; n < s.End; n++ {
+			commits = append(commits, n)
+		}
+	}
+	return commits
+}
+
 // roleOf is what the author of a commit may do in it.
 func (h *history) roleOf(c *commit.Commit, parents []int) commit.Role {
 	if len(parents) == 0 {
@@ -253,7 +260,7 @@ func grants(c *commit.Commit, n int, role commit.Role, ops *commit.Ops) []grant 
 // origin returns the history and state that a replay starts from: the base's, or empty ones.
 func (d *Doc) origin() (*history, *object, error) {
 	if d.base == nil {
-		return newHistory(), newObject(nil, name{kind: commit.Map}), nil
+		return newHistory(), newRoot(), nil
 	}
 	if d.base.sealed != nil {
 		h, root := d.openSealed()

@@ -1,7 +1,6 @@
 package crdt
 
 import (
-	"slices"
 	"sort"
 	"unicode/utf8"
 
@@ -37,15 +36,6 @@ func (o *ordered) clear(s *step) {
 	o.seq.Delete(&s.history.graph, s.commit, 0, o.seq.Known(s.unseen))
 }
 
-// merge tells the sink what the operations mean that came since the last time.
-func (o *ordered) merge(h *history, sink sequence.Sink) {
-	if len(h.skipped) > 0 {
-		o.seq.Replay(&h.graph, h, slices.Min(h.skipped), sink)
-		return
-	}
-	o.seq.Merge(&h.graph, h, sink)
-}
-
 func (o *ordered) spent() bool { return o.seq.Elements() == 0 }
 
 // text is a Text.
@@ -64,7 +54,7 @@ func (t *text) do(s *step, op commit.Op) {
 
 // merge brings the text up to date.
 func (t *text) merge(h *history) {
-	t.ordered.merge(h, t)
+	t.seq.Merge(&h.graph, h, t)
 	t.fresh.clear()
 }
 
@@ -172,7 +162,7 @@ func (l *list) do(s *step, op commit.Op) {
 }
 
 func (l *list) merge(h *history) {
-	l.ordered.merge(h, l)
+	l.seq.Merge(&h.graph, h, l)
 	l.fresh = nil
 }
 

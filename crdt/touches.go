@@ -134,3 +134,15 @@ func (t *touches) onlyOrdered() bool {
 
 // ordered tells whether it names a text or a list.
 func (n name) ordered() bool { return n.kind == commit.Text || n.kind == commit.List }
+
+// load adds the operations of commits, by their numbers.
+func (t *touches) load(from *source, commits ...int) error {
+	for _, n := range commits {
+		_, ops, err := from.commit(from.doc.history.ids[n])
+		if err != nil {
+			return err
+		}
+		t.add(ops)
+	}
+	return nil
+}

@@ -79,11 +79,8 @@ func (d *Doc) Redo() error {
 // undo asks of the author's commits, the newest first, which ones are to be undone, until it is told
 // so, or that there are none.
 func (d *Doc) undo(choose func(mine []int, i int) (targets []int, done bool, err error)) error {
-	if d.open != nil {
-		return fmt.Errorf("undo in %s: %w", d.id, ErrOpen)
-	}
-	if d.broken != nil {
-		return d.broken
+	if err := d.checkSealed("undo in"); err != nil {
+		return err
 	}
 	h := d.history
 	mine := h.by(d.author)
@@ -133,10 +130,7 @@ func (d *Doc) revert(targets []int) error {
 	if err != nil {
 		return fmt.Errorf("undo in %s: %w", d.id, err)
 	}
-	d.rest = &rest{edits: edits}
-	for _, n := range targets {
-		d.rest.undone = append(d.rest.undone, h.ids[n])
-	}
+	d.rest = &rest{edits: edits, undone: h.named(targets)}
 	if err := d.proceed(nil); err != nil {
 		d.rest = nil
 		return err
@@ -146,15 +140,7 @@ func (d *Doc) revert(targets []int) error {
 
 // touch adds what a commit was about, and the commits that it undoes.
 func (f *former) touch(t *touches, n int) {
-	h := f.doc.history
-	for _, c := range append([]int{n}, h.undos[n]...) {
-		_, ops, err := f.from.commit(h.ids[c])
-		if err != nil {
-			f.fail(err)
-			return
-		}
-		t.add(ops)
-	}
+	f.fail(t.load(f.from, append([]int{n}, f.doc.history.undos[n]...)...))
 }
 
 // reverting is a document that becomes what it was, where something is touched.

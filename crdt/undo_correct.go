@@ -153,7 +153,7 @@ func (f *former) touchCopies(copied map[*object][]int, skipped []int) {
 	d, h := f.doc, f.doc.history
 	delete(copied, nil)
 	for n := skipped[0]; n < h.graph.Len() && len(copied) > 0; n++ {
-		_, isSkipped := slices.BinarySearch(skipped, n)
+		isSkipped := sortedHas(skipped, n)
 		for path, op := range f.edits(n) {
 			o := d.root.descend(path)
 			copiers, ok := copied[o]

@@ -29,20 +29,12 @@ func (r *reverting) wouldHide(p *path, t *touches, now, then *object) bool {
 func (r *reverting) editedSince(o *object) bool {
 	h := r.doc.history
 	void := r.judge.Void(r.version)
-	unseen, _ := h.graph.Diff(r.version, r.targets[len(r.targets)-1:])
+	later := h.unseenCommits(r.version, r.targets[len(r.targets)-1:])
+	later = slices.DeleteFunc(later, func(n int) bool { return sortedHas(void, n) })
 	var touched touches
-	for _, s := range unseen {
-		for n := s.First; n < s.End; n++ {
-			if _, is := slices.BinarySearch(void, n); is {
-				continue
-			}
-			_, ops, err := r.from.commit(h.ids[n])
-			if err != nil {
-				r.fail(err)
-				return false
-			}
-			touched.add(ops)
-		}
+	if err := touched.load(r.from, later...); err != nil {
+		r.fail(err)
+		return false
 	}
 	return touched.find(o) != nil
 }
@@ -55,11 +47,9 @@ func (f *former) touchHidden() error {
 		if len(h.undos[n]) > 0 || h.authorOf(n) == f.doc.author { // own undos come in order, and leave nothing out
 			continue
 		}
-		_, ops, err := f.from.commit(h.ids[n])
-		if err != nil {
+		if err := undone.load(f.from, n); err != nil {
 			return err
 		}
-		undone.add(ops)
 	}
 	f.touched.addHidden(&undone, f.doc.root)
 	return nil

@@ -87,17 +87,14 @@ func (d *Doc) turn(targets []int) *turn {
 // undoneAfter returns the undos that commit c had not seen, but for some, and the commits that they undid.
 func (h *history) undoneAfter(c int, undone map[int]bool, except []int) []int {
 	var list []int
-	unseen, _ := h.graph.Diff(h.graph.Heads(), []int{c})
-	for _, s := range unseen {
-		for n := s.First; n < s.End; n++ {
-			if len(h.undos[n]) == 0 || slices.Contains(except, n) {
-				continue
-			}
-			list = append(list, n)
-			for _, t := range h.undos[n] {
-				if undone[t] && !slices.Contains(except, t) {
-					list = append(list, t)
-				}
+	for _, n := range h.unseenCommits(h.graph.Heads(), []int{c}) {
+		if len(h.undos[n]) == 0 || slices.Contains(except, n) {
+			continue
+		}
+		list = append(list, n)
+		for _, t := range h.undos[n] {
+			if undone[t] && !slices.Contains(except, t) {
+				list = append(list, t)
 			}
 		}
 	}

@@ -15,11 +15,7 @@ func (d *Doc) Version() ([]commit.ID, error) {
 	if d.open != nil {
 		return nil, fmt.Errorf("version of %s: %w", d.id, ErrOpen)
 	}
-	var ids []commit.ID
-	for _, n := range d.history.byID(d.history.tips()) {
-		ids = append(ids, d.history.ids[n])
-	}
-	return ids, nil
+	return d.history.named(d.history.byID(d.history.tips())), nil
 }
 
 // Content returns the deltas that turn an empty document into this one, in the order of Deltas.

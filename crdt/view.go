@@ -55,9 +55,7 @@ func (d *Doc) object(kind commit.Kind, path []string) *object {
 		if i == len(path)-1 {
 			n.kind = kind
 		}
-		if o = o.content.(*mapping).get(n); o == nil {
-			return nil
-		}
+		o = o.child(n)
 	}
 	return o
 }

@@ -148,7 +148,7 @@ type App struct {
 func Open(ctx context.Context, dir string, o Options) (_ *App, err error) {
 	a := &App{owned: true, internet: o.Internet}
 	for _, addr := range o.Keepers {
-		keeper, err := parseKeeper(addr)
+		keeper, err := parsePeer("keeper address", addr)
 		if err != nil {
 			return nil, err
 		}

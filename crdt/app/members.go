@@ -148,17 +148,18 @@ func parseMember(id string) (who commit.Author, err error) {
 
 // AddKeeper makes the peer at a multiaddr, with /p2p/ID, store and forward the document without reading it.
 func (d *Doc[T]) AddKeeper(ctx context.Context, addr string) error {
-	keeper, err := parseKeeper(addr)
+	keeper, err := parsePeer("keeper address", addr)
 	if err != nil {
 		return err
 	}
 	return d.doc.AddKeeper(ctx, keeper)
 }
 
-func parseKeeper(addr string) (peer.AddrInfo, error) {
-	keeper, err := peer.AddrInfoFromString(addr)
+// parsePeer parses a multiaddr with a peer ID. The noun names it in the error.
+func parsePeer(noun, addr string) (peer.AddrInfo, error) {
+	p, err := peer.AddrInfoFromString(addr)
 	if err != nil {
-		return peer.AddrInfo{}, fmt.Errorf("read keeper address %q, which must end in /p2p/ID: %w", addr, err)
+		return peer.AddrInfo{}, fmt.Errorf("read %s %q, which must end in /p2p/ID: %w", noun, addr, err)
 	}
-	return *keeper, nil
+	return *p, nil
 }

@@ -2,9 +2,6 @@ package app
 
 import (
 	"context"
-	"fmt"
-
-	"github.com/libp2p/go-libp2p/core/peer"
 
 	"github.com/p2pnode/p2pnode/crdt"
 	"github.com/p2pnode/p2pnode/crdt/replica"
@@ -62,7 +59,7 @@ func (a *App) recoveryOf(ctx context.Context, doc string, o RecoverOptions) (ter
 		terms.Doc = here.ID()
 	}
 	for _, addr := range o.From {
-		p, err := parseSource(addr)
+		p, err := parsePeer("address", addr)
 		if err != nil {
 			return terms, err
 		}
@@ -77,21 +74,13 @@ func (a *App) recoveryOf(ctx context.Context, doc string, o RecoverOptions) (ter
 	return terms, err
 }
 
-func parseSource(addr string) (peer.AddrInfo, error) {
-	p, err := peer.AddrInfoFromString(addr)
-	if err != nil {
-		return peer.AddrInfo{}, fmt.Errorf("read address %q, which must end in /p2p/ID: %w", addr, err)
-	}
-	return *p, nil
-}
-
 // ListRecoverable asks the member or keeper at a multiaddr for the IDs of its documents that have this recovery key.
 func (a *App) ListRecoverable(ctx context.Context, key, from string) (docs []string, _ error) {
 	secret, err := replica.ParseRecoveryKey(key)
 	if err != nil {
 		return nil, err
 	}
-	p, err := parseSource(from)
+	p, err := parsePeer("address", from)
 	if err != nil {
 		return nil, err
 	}

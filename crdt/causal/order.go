@@ -1,5 +1,7 @@
 package causal
 
+import "slices"
+
 // Order returns the commits from first to end-1 with parents before children, so that
 // what belongs to one branch stays together: who follows it moves seldom from one version
 // to another that is far away.
@@ -11,69 +13,102 @@ func (g *Graph) Order(first, end int) []Span {
 	if g.runEnd(base) >= end {
 		return []Span{{first, end}}
 	}
-	o := orderer{graph: g, base: base, first: first}
-	last := g.runOf(end - 1)
-	o.link(last)
+	runs := g.runOf(end-1) - base + 1
+	t := newTopoSort(runs)
+	for i := runs - 1; i >= 0; i-- {
+		for _, p := range g.runParents(base + i) {
+			if int(p) >= first {
+				t.link(g.runOf(int(p))-base, i)
+			}
+		}
+		t.offer(i)
+	}
 	var order []Span
-	for len(o.ready) > 0 {
-		i := o.ready[len(o.ready)-1]
-		o.ready = o.ready[:len(o.ready)-1]
+	for len(t.ready) > 0 {
+		i := t.pop()
 		s := Span{max(first, int(g.runs[base+i].first)), min(end, g.runEnd(base+i))}
 		if k := len(order) - 1; k >= 0 && order[k].End == s.First && len(g.runParents(base+i)) == 1 && int(g.runParents(base + i)[0]) == order[k].End-1 {
 			order[k].End = s.End
 		} else {
 			order = append(order, s)
 		}
-		o.done(i)
 	}
 	return order
 }
 
-// orderer sorts runs. It knows them by their index less that of the first.
-type orderer struct {
-	graph    *Graph
-	base     int
-	first    int
-	waiting  []int32 // for how many parents each run waits
-	children []edge
-	newest   []int32 // of each run, the first of its edges in children, or -1
-	ready    []int   // a stack
-}
-
-// edge is a child of a run, and the next edge of the same run.
-type edge struct{ child, next int32 }
-
-// link notes who waits for whom.
-func (o *orderer) link(last int) {
-	n := last - o.base + 1
-	o.waiting, o.newest = make([]int32, n), make([]int32, n)
-	for i := range o.newest {
-		o.newest[i] = -1
+// Sorted returns the commits of some spans with parents before children, as the graph and less
+// decide, and not the numbers: what follows a commit comes after it as far as it can, the least
+// child first. So a branch stays together, as in Order.
+func (g *Graph) Sorted(spans []Span, less func(a, b int) bool) []int {
+	var commits, parents []int
+	index := make(map[int]int32) // in commits
+	for _, span := range spans {
+		for c := span.First; c < span.End; c++ {
+			index[c] = int32(len(commits))
+			commits = append(commits, c)
+		}
 	}
-	for i := n - 1; i >= 0; i-- {
-		if i > 0 {
-			for _, p := range o.graph.runParents(o.base + i) {
-				if int(p) < o.first {
-					continue
-				}
-				parent := o.graph.runOf(int(p)) - o.base
-				o.children = append(o.children, edge{int32(i), o.newest[parent]})
-				o.newest[parent] = int32(len(o.children) - 1)
-				o.waiting[i]++
+	t := newTopoSort(len(commits))
+	for i, c := range commits {
+		parents = g.Parents(parents[:0], c)
+		for _, p := range parents {
+			if parent, ok := index[p]; ok {
+				t.link(int(parent), i)
 			}
 		}
-		if o.waiting[i] == 0 {
-			o.ready = append(o.ready, i)
+		t.offer(i)
+	}
+	leastLast := func(a, b int) int {
+		if less(commits[a], commits[b]) {
+			return 1
 		}
+		return -1
+	}
+	slices.SortFunc(t.ready, leastLast)
+	sorted := make([]int, 0, len(commits))
+	for len(t.ready) > 0 {
+		others := len(t.ready) - 1
+		sorted = append(sorted, commits[t.pop()])
+		slices.SortFunc(t.ready[others:], leastLast)
+	}
+	return sorted
+}
+
+// topoSort is Kahn's topological sort of the nodes 0 to n-1. Its stack makes it depth first.
+type topoSort struct {
+	waiting  []int32 // by node, the number of parents that are still to come
+	newest   []int32 // by node, the first of its edges in children, or -1
+	children []edge
+	ready    []int // a stack
+}
+
+type edge struct{ child, next int32 }
+
+func newTopoSort(n int) topoSort {
+	return topoSort{waiting: make([]int32, n), newest: slices.Repeat([]int32{-1}, n)}
+}
+
+func (t *topoSort) link(parent, child int) {
+	t.children = append(t.children, edge{int32(child), t.newest[parent]})
+	t.newest[parent] = int32(len(t.children) - 1)
+	t.waiting[child]++
+}
+
+// offer pushes a node unless it waits for a parent.
+func (t *topoSort) offer(node int) {
+	if t.waiting[node] == 0 {
+		t.ready = append(t.ready, node)
 	}
 }
 
-// done makes ready what waited for run i alone.
-func (o *orderer) done(i int) {
-	for e := o.newest[i]; e >= 0; e = o.children[e].next {
-		child := o.children[e].child
-		if o.waiting[child]--; o.waiting[child] == 0 {
-			o.ready = append(o.ready, int(child))
-		}
+// pop returns the next node, and pushes the children that have waited only for it.
+func (t *topoSort) pop() int {
+	node := t.ready[len(t.ready)-1]
+	t.ready = t.ready[:len(t.ready)-1]
+	for e := t.newest[node]; e >= 0; e = t.children[e].next {
+		child := int(t.children[e].child)
+		t.waiting[child]--
+		t.offer(child)
 	}
+	return node
 }

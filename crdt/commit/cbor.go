@@ -44,6 +44,14 @@ func appendLink(b []byte, id ID) []byte {
 	return append(append(b, link...), id[:]...)
 }
 
+func appendParent(b []byte, p Parent) []byte {
+	if p.Signature == nil {
+		return appendLink(b, p.ID)
+	}
+	b = appendLink(appendHead(b, typeArray, 2), p.ID)
+	return appendBytes(b, p.Signature[:])
+}
+
 // parser takes a commit apart. After the first error it yields nothing more.
 type parser struct {
 	rest []byte

@@ -164,13 +164,7 @@ func (c *Commit) AppendHeader(b []byte) []byte {
 	b = appendBytes(b, c.Author[:])
 	b = appendHead(b, typeArray, uint64(len(c.Parents)))
 	for _, p := range c.Parents {
-		if p.Signature == nil {
-			b = appendLink(b, p.ID)
-			continue
-		}
-		b = appendHead(b, typeArray, 2)
-		b = appendLink(b, p.ID)
-		b = appendBytes(b, p.Signature[:])
+		b = appendParent(b, p)
 	}
 	b = appendHead(b, typeArray, uint64(len(c.Refs)))
 	for _, r := range c.Refs {

@@ -34,9 +34,7 @@ func (h *Heads) Encode() (block.Block, error) {
 		if p.Signature == nil {
 			return block.Block{}, fmt.Errorf("encode head %s: no signature: %w", p.ID, ErrMalformed)
 		}
-		b = appendHead(b, typeArray, 2)
-		b = appendLink(b, p.ID)
-		b = appendBytes(b, p.Signature[:])
+		b = appendParent(b, p)
 	}
 	return block.New(b, block.Prefix{Codec: cid.DagCBOR})
 }

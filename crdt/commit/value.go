@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"math"
 	"unicode/utf8"
+
+	"github.com/p2pnode/p2pnode/crdt/pack"
 )
 
 // Values are written as a byte and what it needs:
@@ -54,11 +56,9 @@ func AppendValue(b []byte, v any) ([]byte, error) {
 		if !utf8.ValidString(v) {
 			return b, fmt.Errorf("encode a string that is not UTF-8: %w", ErrMalformed)
 		}
-		b = binary.AppendUvarint(append(b, valueString), uint64(len(v)))
-		return append(b, v...), nil
+		return pack.AppendSized(append(b, valueString), v), nil
 	case []byte:
-		b = binary.AppendUvarint(append(b, valueBytes), uint64(len(v)))
-		return append(b, v...), nil
+		return pack.AppendSized(append(b, valueBytes), v), nil
 	case Blob:
 		return v.append(b)
 	}

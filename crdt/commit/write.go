@@ -3,6 +3,8 @@ package commit
 import (
 	"encoding/binary"
 	"unicode/utf8"
+
+	"github.com/p2pnode/p2pnode/crdt/pack"
 )
 
 // Writer encodes the operations of one commit. The zero value is empty.
@@ -27,8 +29,7 @@ func (w *Writer) Object(o Object) int {
 	w.objects, w.cursors = append(w.objects, o), append(w.cursors, 0)
 	w.table = binary.AppendUvarint(w.table, uint64(o.Parent+1))
 	w.table = append(w.table, byte(o.Kind))
-	w.table = binary.AppendUvarint(w.table, uint64(len(o.Key)))
-	w.table = append(w.table, o.Key...)
+	w.table = pack.AppendSized(w.table, o.Key)
 	return i
 }
 
@@ -47,7 +48,7 @@ func (w *Writer) Add(op Op) {
 			b = binary.AppendUvarint(b, uint64(op.Count))
 		}
 		if op.Code == OpInsert {
-			b = appendSized(b, op.Data)
+			b = pack.AppendSized(b, op.Data)
 			if !list {
 				op.Count = utf8.RuneCount(op.Data)
 			}
@@ -55,22 +56,18 @@ func (w *Writer) Add(op Op) {
 		}
 	case OpAdd:
 		if w.objects[op.Object].Kind == Set {
-			b = appendSized(b, op.Data)
+			b = pack.AppendSized(b, op.Data)
 		} else {
 			b = binary.AppendVarint(b, op.Delta)
 		}
 	case OpSet, OpRemove:
-		b = appendSized(b, op.Data)
+		b = pack.AppendSized(b, op.Data)
 	case OpUndo, OpFrom, OpHorizon:
 		b = append(b, op.Data...)
 	case OpRole:
 		b = append(binary.AppendUvarint(b, uint64(op.Count)), op.Data...)
 	}
 	w.body = b
-}
-
-func appendSized(b, data []byte) []byte {
-	return append(binary.AppendUvarint(b, uint64(len(data))), data...)
 }
 
 // Size returns an upper bound of the encoded size in bytes.

@@ -3,7 +3,9 @@ package crdttest
 import (
 	"cmp"
 	"fmt"
+	"maps"
 	"slices"
+	"strings"
 
 	"github.com/p2pnode/p2pnode/crdt/commit"
 )
@@ -43,9 +45,7 @@ func (m *model) sequences(void map[*node]bool) map[string][]string {
 	trees := make(map[string]*fugue)
 	for _, n := range m.commits {
 		version := map[*node]bool{n: true}
-		for a := range n.before {
-			version[a] = true
-		}
+		maps.Copy(version, n.before)
 		for _, o := range n.ops {
 			if o.Code == commit.OpClear {
 				prefix := fmt.Sprint(o.path)
@@ -105,10 +105,7 @@ func elements(o op) []string {
 		}
 		return list
 	}
-	for _, r := range string(o.Data) {
-		list = append(list, string(r))
-	}
-	return list
+	return strings.Split(string(o.Data), "")
 }
 
 // insert puts x at pos of a version, if there is such a position.

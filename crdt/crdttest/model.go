@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"cmp"
 	"fmt"
+	"maps"
 	"math"
 	"math/big"
 	"slices"
@@ -67,9 +68,7 @@ func (m *model) add(b block.Block) error {
 		n.parents = append(n.parents, parent)
 		gen = max(gen, parent.Gen)
 		n.before[parent] = true
-		for a := range parent.before {
-			n.before[a] = true
-		}
+		maps.Copy(n.before, parent.before)
 	}
 	if c.Gen != gen+1 {
 		return fmt.Errorf("commit %s has gen %d, after %d", id, c.Gen, gen)

@@ -154,10 +154,8 @@ func (d *Datastore) value(ctx context.Context, k ds.Key) (string, error) {
 	if err != nil {
 		return "", fmt.Errorf("get %s: %w", k, err)
 	}
-	if ok {
-		if value, ok := f.Bytes(); ok {
-			return value, nil
-		}
+	if value, isBytes := f.Bytes(); ok && isBytes {
+		return value, nil
 	}
 	return "", ds.ErrNotFound // as it is: there is code that compares
 }

@@ -65,9 +65,7 @@ func (h *hooks) look(ctx context.Context, path []string) error {
 	if err != nil {
 		return err
 	}
-	if !ok {
-		h.remove(k)
-	} else if value, ok := f.Bytes(); ok {
+	if value, isBytes := f.Bytes(); ok && isBytes {
 		h.put(k, value)
 	} else {
 		h.remove(k)
@@ -91,13 +89,10 @@ func (h *hooks) compare(ctx context.Context) error {
 			h.put(k, value)
 		}
 	}
-	var gone []ds.Key
 	for k := range h.told {
-		if !there[k] {
-			gone = append(gone, k)
+		if there[k] {
+			continue
 		}
-	}
-	for _, k := range gone {
 		if err := ctx.Err(); err != nil {
 			return err
 		}

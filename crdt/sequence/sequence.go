@@ -240,12 +240,7 @@ func (s *Sequence) Shift(g *causal.Graph, judge Judge, version []int, pos int, l
 	if slices.Equal(version, g.Heads()) {
 		return min(max(pos, 0), s.length)
 	}
-	base, _ := g.Base(newest + 1)
-	base, length := s.known(g, base)
-	w := newWalker(g, &s.log, judge, base, length)
-	w.follow(g.Len(), nil)
-	w.move(version)
-	return w.gap(pos, left)
+	return s.walkBack(g, judge, judge, version, newest+1).gap(pos, left)
 }
 
 // measured keeps count of the length.

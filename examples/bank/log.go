@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"maps"
 	"slices"
 	"time"
 
@@ -64,11 +65,7 @@ func (a Account) Log(ctx context.Context, version []commit.ID) ([]Entry, error) 
 			todo = append(todo, p.ID)
 		}
 	}
-	var order []commit.ID
-	for id := range commits {
-		order = append(order, id)
-	}
-	slices.SortFunc(order, func(x, y commit.ID) int {
+	order := slices.SortedFunc(maps.Keys(commits), func(x, y commit.ID) int {
 		return cmp.Or(cmp.Compare(commits[x].Gen, commits[y].Gen), x.Compare(y))
 	})
 	var log []Entry

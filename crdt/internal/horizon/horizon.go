@@ -120,7 +120,7 @@ func (z *Horizon) add(h History, n int, parents []int) {
 
 // acked reports whether a version has a commit of the author that follows the proposal.
 func (z *Horizon) acked(g *causal.Graph, a commit.Author, version []int) bool {
-	return slices.ContainsFunc(z.acks[a], func(n int) bool { return g.Contains(version, n) })
+	return ContainsAny(g, version, z.acks[a])
 }
 
 // awaits reports whether, as of a version, a writer might not have seen the proposal.

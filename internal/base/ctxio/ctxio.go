@@ -16,6 +16,8 @@ import (
 	"runtime"
 	"strings"
 	"time"
+
+	"github.com/p2pnode/p2pnode/internal/base/backoff"
 )
 
 // grace is how long an operation may go on after the context has ended. It is long enough that
@@ -142,13 +144,4 @@ func (o *operation) result() (int, error) {
 	return o.n, o.err
 }
 
-func (o *operation) endsSoon() bool {
-	t := time.NewTimer(grace)
-	defer t.Stop()
-	select {
-	case <-o.done:
-		return true
-	case <-t.C:
-		return false
-	}
-}
+func (o *operation) endsSoon() bool { return !backoff.SleepUnless(o.done, grace) }

@@ -24,15 +24,6 @@ type Decoder struct {
 	Attachment func(root, version string) (commit.Blob, error)
 }
 
-// Value reads one value. Items without an ID get a new one.
-func (d Decoder) Value(data []byte) (*Node, error) {
-	v, err := parseJSON(data)
-	if err != nil {
-		return nil, err
-	}
-	return d.node(v)
-}
-
 func (d Decoder) node(v any) (*Node, error) {
 	switch v := v.(type) {
 	case *Node: // from retype

@@ -263,6 +263,15 @@ func (n *Node) With(key string, v *Node) *Node {
 	return n.put(key, v)
 }
 
+// Carry returns n with the value that from, which may be nil, has under a key. Unlike With, it puts the key beside a
+// collection's items.
+func (n *Node) Carry(key string, from *Node) *Node {
+	if v := from.first(key); v != n.first(key) && n.Type() != Invalid {
+		return n.put(key, v)
+	}
+	return n
+}
+
 func (n *Node) below() (children ranked.Map[name, *Node]) {
 	if n != nil {
 		children = n.children
@@ -336,17 +345,9 @@ func (n *Node) Plain() any {
 	case Text:
 		return n.String()
 	case Array:
-		list := make([]any, n.Len())
-		for i, v := range n.Values() {
-			list[i] = cloneScalar(v)
-		}
-		return list
+		return eachScalar(n.Values(), cloneScalar)
 	case Object, Map:
-		m := make(map[string]any)
-		for key, v := range n.All() {
-			m[key] = v.Plain()
-		}
-		return m
+		return n.eachMember((*Node).Plain)
 	case List, Tree:
 		list := make([]any, 0, n.Len())
 		for _, v := range n.All() {

@@ -15,6 +15,7 @@ import (
 	"github.com/p2pnode/p2pnode/crdt"
 	"github.com/p2pnode/p2pnode/crdt/commit"
 	"github.com/p2pnode/p2pnode/crdt/replica"
+	"github.com/p2pnode/p2pnode/internal/base/notify"
 	"github.com/p2pnode/p2pnode/internal/doc/docvalue"
 )
 
@@ -171,12 +172,10 @@ func (d *Doc) Wait(ctx context.Context, heads []commit.ID) error {
 
 // Err returns nil while the mirror follows the document.
 func (d *Doc) Err() error {
-	select {
-	case <-d.done:
+	if notify.Closed(d.done) {
 		return d.err
-	default:
-		return nil
 	}
+	return nil
 }
 
 // At returns the state at a version, or the latest for "".
