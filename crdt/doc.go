@@ -1,16 +1,12 @@
-// Package crdt implements documents as conflict-free replicated data types (CRDTs): many
-// authors edit one document, online or offline, and replicas with the same commits have the
-// same state.
+// Package crdt implements documents as conflict-free replicated data types (CRDTs).
 //
-// To store and sync documents, use package replica, which a node provides. This package has no
-// network, storage, goroutines or clock.
+// Most programs get their documents from package crdt/app or crdt/replica, which store and sync them, and need only a
+// [Tx] from here: [Keys.Set], [Keys.Text], [Keys.List], [Keys.Counter] and [Keys.Map] edit a document. Without a
+// node, [Create] makes the first commit and [New] an empty replica. [Doc.Update] edits, [Doc.Seal] turns the edits
+// into a signed commit, [Doc.Apply] merges commits and reports the missing ones, and [Doc.View] reads.
 //
-// # Editing and merging
-//
-// A [Doc] maps keys to texts, lists, counters, registers, sets and maps. [Create] makes its
-// first commit and [New] an empty replica. [Doc.Update] edits, [Doc.Seal] turns the edits into
-// a signed commit, and [Doc.Apply] merges commits and reports the missing ones. [Doc.View]
-// reads.
+// A [Doc] maps keys to texts, lists, counters, registers, sets and maps. Many authors edit it, online or offline, and
+// replicas with the same commits have the same state. The package has no network, storage, goroutines or clock.
 //
 // # Convergence
 //

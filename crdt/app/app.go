@@ -1,12 +1,14 @@
-// Package app is the one import of a collaborative app. It keeps Go values in private documents, which members edit
-// online or offline, and which merge without a server.
+// Package app is the one import of a collaborative app.
+//
+// [Open] starts a node. [Create], [Load] and [Join] return a [Doc], and [Doc.Invite] returns the ticket for Join.
+// [Doc.Read] reads a document, [Doc.Update] edits it, and [Doc.Watch] follows it.
+//
+// A document is a private Go value, which members edit online or offline, and which merges without a server:
 //
 //	type Board struct {
 //		Cards app.List[Card]
 //		Notes app.Text
 //	}
-//
-// [Open] starts a node. [Create], [Load] and [Join] return a [Doc], and [Doc.Invite] returns the ticket for Join.
 //
 // # Versions
 //

@@ -1,5 +1,7 @@
-// Package archive exports a document and its history as one stream, and imports it. [Write]
-// exports; [Read], [Archive.Open] and [Archive.Import] import.
+// Package archive exports a document and its history as one stream, and imports it.
+//
+// [Write] exports. [Read] parses an archive, [Archive.Open] returns a replica for it, and [Archive.Import] applies
+// its commits to a replica.
 //
 // An archive is a self-contained, verifiable CARv1 that any IPFS tool can read. Its single root
 // and first block holds the signed heads ([commit.Heads]). A compacted document's base follows,

@@ -1,5 +1,6 @@
 // Package causal (inner: its API is not promised) tracks the causal order of a document's
 // commits.
+// It is public for historical reasons: programs use package crdt.
 //
 // Commits are numbered in order of addition, so parents have smaller numbers than children.
 // Numbers differ between replicas and must not decide anything that replicas agree on. A

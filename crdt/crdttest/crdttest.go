@@ -1,7 +1,9 @@
 // Package crdttest (inner: its API is not promised) is a randomized convergence test for
 // documents.
 //
-// Run plays one seeded schedule. Replicas edit and exchange commits over a network that delays,
+// [Run] plays one seeded schedule, which [Options] shape. To test an app, use testground/lab.
+//
+// Replicas edit and exchange commits over a network that delays,
 // duplicates, reorders, drops and partitions. They restart from blocks or snapshots, and
 // compact. Writers undo, are removed and return; some fork their history, and Byzantine
 // members, up to half as many as the honest ones, send invalid commits. After the network

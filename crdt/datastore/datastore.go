@@ -1,6 +1,8 @@
-// Package datastore presents a replicated document as a go-datastore, in place of go-ds-crdt:
-// several nodes change the same keys, each on its own disk. Pass a document from package
-// replica to [New]; the replica stores, syncs and closes it.
+// Package datastore presents a replicated document as a go-datastore, in place of go-ds-crdt.
+//
+// [New] wraps a document of package replica, which stores, syncs and closes it. Several nodes then use the same keys,
+// each on its own disk, with [Datastore.Put], [Datastore.Get], [Datastore.Delete], [Datastore.Query] and
+// [Datastore.Batch]. The hooks in [Options] report changes.
 //
 // The value of /a/b is the register b in the document's map a. Of concurrent puts, the same one
 // wins on every node, and a put wins over a concurrent delete. Only registers that hold bytes

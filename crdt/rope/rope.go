@@ -1,5 +1,6 @@
 // Package rope (inner: its API is not promised) stores a long text for fast edits at any
 // position.
+// It is public for historical reasons: programs use package crdt, and need only [Unit] from here.
 //
 // Positions count Unicode code points, as in all of crdt, and convert to and from UTF-8 bytes
 // and the UTF-16 units of JavaScript, Java and LSP. Text is not normalised.

@@ -1,5 +1,6 @@
 // Package wire (inner: its API is not promised) is the wire format of document sync: gossiped
 // announcements, and requests and answers on streams of Protocol. Private documents use PrivateProtocol instead.
+// It is public for historical reasons: programs use package crdt/replica.
 //
 // An announcement lists its sender's heads and may include commits. Numbers are unsigned
 // varints, minimal except in bundles:
