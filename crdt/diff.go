@@ -22,7 +22,7 @@ func (d *Doc) Diff(since ...commit.ID) ([]Delta, error) {
 	if !ok {
 		return d.repeatedSince(seen)
 	}
-	f := &former{doc: d, touched: new(touches), judge: d.history, version: seen, first: first, from: d.source(nil)}
+	f := &rollback{doc: d, touched: new(writeSet), judge: d.history, version: seen, first: first, from: d.source(nil)}
 	unseen := d.history.unseenCommits(d.history.graph.Heads(), seen)
 	if err := f.touched.load(f.from, unseen...); err != nil {
 		return nil, fmt.Errorf("diff of %s: %w", d.id, err)
@@ -49,7 +49,7 @@ func (d *Doc) Near(since ...commit.ID) bool {
 		return true // Diff says so at once
 	}
 	first, ok := d.changedFrom(seen)
-	return ok && first >= max(d.attic.since, d.history.graph.Len()-nearMax)
+	return ok && first >= max(d.rollbackLog.since, d.history.graph.Len()-nearMax)
 }
 
 // changedFrom is the oldest commit that is not in a version. ok is false if the version cannot be told
@@ -95,7 +95,7 @@ func (d *Doc) repeatedSince(seen []int) ([]Delta, error) {
 }
 
 // deltas are how what is touched of a map has changed. The objects may be nil.
-func (f *former) deltas(list []Delta, path []string, t *touches, now, then *object) ([]Delta, error) {
+func (f *rollback) deltas(list []Delta, path []string, t *writeSet, now, then *object) ([]Delta, error) {
 	for _, n := range t.names(now, then) {
 		path := append(slices.Clip(path), n.key)
 		is, was, t := now.child(n), then.child(n), t.at(n)
@@ -117,7 +117,7 @@ func (f *former) deltas(list []Delta, path []string, t *touches, now, then *obje
 }
 
 // note notes what an object was.
-func (f *former) note(n *note, t *touches, is, was *object) (err error) {
+func (f *rollback) note(n *note, t *writeSet, is, was *object) (err error) {
 	n.text.edits, n.list.edits = new(edits[rune]), new(edits[string])
 	n.elements = make(map[string]bool)
 	switch n.kind {

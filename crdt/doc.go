@@ -78,23 +78,23 @@ type Head struct {
 
 // Doc is one replica of a document. It is not safe for concurrent use.
 type Doc struct {
-	id       commit.ID
-	blocks   Blocks
-	author   commit.Author // who edits here
-	keys     *keyring      // of a private document
-	history  *history
-	root     *object
-	signed   map[commit.ID]*commit.Signature // of heads
-	waiting  waiting
-	unopened unopened
-	touched  []merger         // texts and lists that are not up to date
-	open     *opened          // the commit that edits go into, or nil
-	broken   error            // why the state could not be computed
-	base     *base            // as which the history begins, or nil
-	judged   map[claim]bool   // whether what horizons say is right
-	attic    attic            // what was taken away lately
-	rest     *rest            // of an Undo that needs more commits than the open one, or nil
-	notes    map[string]*note // what objects were when Deltas was called, by key; nil if it was not
+	id          commit.ID
+	blocks      Blocks
+	author      commit.Author // who edits here
+	keys        *keyring      // of a private document
+	history     *history
+	root        *object
+	signed      map[commit.ID]*commit.Signature // of heads
+	waiting     waiting
+	unopened    unopened
+	touched     []merger         // texts and lists that are not up to date
+	open        *opened          // the commit that edits go into, or nil
+	broken      error            // why the state could not be computed
+	base        *base            // as which the history begins, or nil
+	judged      map[claim]bool   // whether what horizons say is right
+	rollbackLog rollbackLog      // what was taken away lately
+	backlog     *backlog         // of an Undo that needs more commits than the open one, or nil
+	notes       map[string]*note // what objects were when Deltas was called, by key; nil if it was not
 }
 
 // merger is a text or a list.

@@ -11,13 +11,13 @@ import (
 
 // step is a commit that is being applied, and what its author had not seen.
 type step struct {
-	history *history
-	commit  int
-	unseen  []causal.Span // commits that are here, and no ancestors
-	void    bool          // only its place in texts and lists counts
-	cleared []*mapping    // maps of which it has removed everything
-	at      spot          // of the dots that it is looking at
-	attic   *attic        // where what it takes away goes, or nil
+	history     *history
+	commit      int
+	unseen      []causal.Span // commits that are here, and no ancestors
+	void        bool          // only its place in texts and lists counts
+	cleared     []*mapping    // maps of which it has removed everything
+	at          spot          // of the dots that it is looking at
+	rollbackLog *rollbackLog  // where what it takes away goes, or nil
 }
 
 // saw reports whether the author had seen what a commit did.
@@ -34,7 +34,7 @@ type dot struct {
 	delta  int64
 }
 
-// unseenDots are the dots that the author of the step had not seen. The others go into the attic.
+// unseenDots are the dots that the author of the step had not seen. The others go into the rollback log.
 func (s *step) unseenDots(dots []dot) []dot {
 	var kept, lost []dot
 	switch seen := func(d dot) bool { return s.saw(d.commit) }; {
@@ -51,8 +51,8 @@ func (s *step) unseenDots(dots []dot) []dot {
 			}
 		}
 	}
-	if s.attic != nil {
-		s.attic.put(loss{s.at, s.commit, lost})
+	if s.rollbackLog != nil {
+		s.rollbackLog.put(loss{s.at, s.commit, lost})
 	}
 	return kept
 }

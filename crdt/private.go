@@ -14,18 +14,18 @@ import (
 
 // Private documents (version 2) share the graph and the objects with version 1, and replace its roles.
 //
-//	internal/authority  the rules of membership; read this first
-//	internal/seal       encryption of edits and wrapping of keys
-//	private_history.go  roles and void commits as of a version; commits that wait for a key
-//	private_apply.go    admits commits
-//	private_ahead.go    takes the keys of a batch before its edits
-//	private_keys.go     the keyring; new epochs, and wraps for readers that lack them
-//	private_amend.go    grants and revocations
-//	private_lost.go     work that a recovery has voided
-//	private_horizon.go  votes for horizons, and the commits that break them
-//	private_compact.go  naming a horizon, voting, and dropping the history before it
-//	private_base.go     the encrypted state that replaces that history
-//	private_snapshot.go their part of a snapshot
+//	internal/authority    the rules of membership; read this first
+//	internal/seal         encryption of edits and wrapping of keys
+//	private_history.go    roles and void commits as of a version; commits that wait for a key
+//	private_apply.go      admits commits
+//	private_lookahead.go  takes the keys of a batch before its edits
+//	private_keys.go       the keyring; new epochs, and wraps for readers that lack them
+//	private_amend.go      grants and revocations
+//	private_lost.go       work that a recovery has voided
+//	private_horizon.go    votes for horizons, and the commits that break them
+//	private_compact.go    naming a horizon, voting, and dropping the history before it
+//	private_base.go       the encrypted state that replaces that history
+//	private_snapshot.go   their part of a snapshot
 
 // Errors of private documents.
 var (

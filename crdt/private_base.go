@@ -189,7 +189,7 @@ func beginSealed(id commit.ID, b Base, author commit.Author, blocks Blocks) (*Do
 	d := New(id, author, blocks)
 	d.base = parsed
 	d.history, d.root = d.openSealed()
-	d.attic = attic{since: 1, absent: true}
+	d.rollbackLog = rollbackLog{since: 1, absent: true}
 	return d, nil
 }
 

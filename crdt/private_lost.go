@@ -193,7 +193,7 @@ func (d *Doc) ReapplyEdits() error {
 		return err
 	}
 	if err := d.copyEdits(e); err != nil {
-		d.rest = nil
+		d.backlog = nil
 		return fmt.Errorf("apply lost edits to %s: %w", d.id, err)
 	}
 	return nil
@@ -212,15 +212,15 @@ func (d *Doc) copyEdits(e lostEdits) error {
 	from, to := h.skipping(e.copies), h.skipping(e.copies)
 	from.revived = slices.Sorted(slices.Values(e.copied))
 	to.revived = slices.Sorted(slices.Values(slices.Concat(e.copied, e.pending)))
-	f := &former{doc: d, touched: new(touches), version: h.tips(), from: d.source(nil), judge: to, first: to.revived[0]}
-	f.turn = &turn{from: from, to: to, first: f.first}
+	f := &rollback{doc: d, touched: new(writeSet), version: h.tips(), from: d.source(nil), judge: to, first: to.revived[0]}
+	f.transition = &transition{from: from, to: to, first: f.first}
 	if err := f.touched.load(f.from, e.pending...); err != nil {
 		return err
 	}
 	if err := f.find(); err != nil {
 		return err
 	}
-	r, tx := reverting{former: f, targets: e.pending}, newTx(d)
+	r, tx := reverting{rollback: f, targets: e.pending}, newTx(d)
 	r.keys(tx.Keys, f.touched, d.root, f.root)
 	if f.fail(tx.err); f.err != nil {
 		return f.err
@@ -231,6 +231,6 @@ func (d *Doc) copyEdits(e lostEdits) error {
 			latest = slices.Insert(latest, 0, n)
 		}
 	}
-	d.rest = &rest{edits: tx.edits, undone: h.named(latest)}
+	d.backlog = &backlog{edits: tx.edits, undone: h.named(latest)}
 	return d.proceed(nil)
 }

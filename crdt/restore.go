@@ -53,7 +53,7 @@ func restore(snapshot []byte, author commit.Author, blocks Blocks) (*Doc, error)
 	}
 	r.mapping(d.root, 0)
 	r.End()
-	d.attic = attic{since: d.history.graph.Len(), absent: true}
+	d.rollbackLog = rollbackLog{since: d.history.graph.Len(), absent: true}
 	if err := r.Err(); err != nil {
 		return nil, fmt.Errorf("restore %s: %w: %w", d.id, ErrSnapshot, err)
 	}

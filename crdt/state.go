@@ -25,7 +25,7 @@ func (d *Doc) objects(list []commit.Object) []*object {
 // do applies an operation to an object.
 func (d *Doc) do(s *step, o *object, op commit.Op) {
 	d.note(o, op)
-	s.attic = &d.attic
+	s.rollbackLog = &d.rollbackLog
 	o.do(s, op)
 	if m, ok := o.content.(*mapping); ok && op.Code == commit.OpClear {
 		s.cleared = append(s.cleared, m)
@@ -151,7 +151,7 @@ func (d *Doc) rebuild(ids []commit.ID, from *source) error {
 	d.history = h
 	d.root = root
 	d.touched = nil
-	d.attic = attic{since: begun}
+	d.rollbackLog = rollbackLog{since: begun}
 	void := h.Void(h.graph.Heads())
 	heads := h.graph.Prefix(begun) // of the commits before n
 	for n := begun; n < len(ids); n++ {

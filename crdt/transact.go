@@ -42,7 +42,7 @@ func (d *Doc) Transact(f func(*Tx) error) error {
 					d.id, path, len(e.op.Data), ValueSizeMax(path...), ErrFull)
 			}
 		}
-		d.rest = &rest{edits: edits}
+		d.backlog = &backlog{edits: edits}
 		return d.proceed(nil)
 	})
 }

@@ -38,7 +38,7 @@ func (d *Doc) update(f, take func(*Tx) error) error {
 	if err := d.writable(); err != nil {
 		return err
 	}
-	if d.rest != nil {
+	if d.backlog != nil {
 		return fmt.Errorf("edit %s: an undo or transaction needs more commits, seal them first: %w", d.id, ErrFull)
 	}
 	tx := newTx(d)
@@ -201,7 +201,7 @@ func (d *Doc) Seal(key ed25519.PrivateKey, wall uint64) (block.Block, Head, erro
 	head := Head{id, commit.Sign(key, d.id, id)}
 	d.signed[id] = head.Signature
 	d.forget()
-	if d.rest != nil {
+	if d.backlog != nil {
 		d.broken = d.proceed(&id)
 	}
 	return b, head, nil

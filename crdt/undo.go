@@ -120,32 +120,32 @@ func (d *Doc) revert(targets []int) error {
 		return err
 	}
 	h := d.history
-	f := &former{doc: d, touched: new(touches), version: h.tips(), from: d.source(nil), first: targets[0], turn: d.turn(targets)}
+	f := &rollback{doc: d, touched: new(writeSet), version: h.tips(), from: d.source(nil), first: targets[0], transition: d.transition(targets)}
 	for _, n := range targets {
 		f.touch(f.touched, n)
 	}
 	f.fail(f.touchHidden())
-	f.touchErased(f.turn.from.skipped, func(live []name) bool { return f.touched.covers(live) && !d.root.descend(live).isThere() })
-	edits, err := (&reverting{former: f, targets: targets}).inverse(targets)
+	f.touchErased(f.transition.from.skipped, func(live []name) bool { return f.touched.covers(live) && !d.root.descend(live).isThere() })
+	edits, err := (&reverting{rollback: f, targets: targets}).inverse(targets)
 	if err != nil {
 		return fmt.Errorf("undo in %s: %w", d.id, err)
 	}
-	d.rest = &rest{edits: edits, undone: h.named(targets)}
+	d.backlog = &backlog{edits: edits, undone: h.named(targets)}
 	if err := d.proceed(nil); err != nil {
-		d.rest = nil
+		d.backlog = nil
 		return err
 	}
 	return nil
 }
 
 // touch adds what a commit was about, and the commits that it undoes.
-func (f *former) touch(t *touches, n int) {
+func (f *rollback) touch(t *writeSet, n int) {
 	f.fail(t.load(f.from, append([]int{n}, f.doc.history.undos[n]...)...))
 }
 
 // reverting is a document that becomes what it was, where something is touched.
 type reverting struct {
-	*former
+	*rollback
 	targets []int // the commits that are undone
 }
 
@@ -174,17 +174,17 @@ func (r *reverting) inverse(undone []int) ([]edit, error) {
 }
 
 // findIn finds the state of the touched objects in a history that skips some commits.
-func (f *former) findIn(wanted *history) {
+func (f *rollback) findIn(wanted *history) {
 	d := f.doc
 	f.judge, f.first = wanted, wanted.skipped[0]
-	if d.attic.absent && f.first < d.attic.since && !f.touched.onlyOrdered() {
+	if d.rollbackLog.absent && f.first < d.rollbackLog.since && !f.touched.onlyOrdered() {
 		f.fail(d.remember(f.first))
 	}
 	f.fail(f.find())
 }
 
 // keys makes edits of a map. The objects may be nil.
-func (r *reverting) keys(at Keys, t *touches, now, then *object) {
+func (r *reverting) keys(at Keys, t *writeSet, now, then *object) {
 	for _, n := range t.names(now, then) {
 		p := at.child(n.key, n.kind)
 		if !r.wouldHide(p, t, now, then) {
@@ -194,10 +194,10 @@ func (r *reverting) keys(at Keys, t *touches, now, then *object) {
 }
 
 // object makes edits of an object, which is in the map at.
-func (r *reverting) object(p *path, at Keys, t *touches, now, then *object) {
+func (r *reverting) object(p *path, at Keys, t *writeSet, now, then *object) {
 	tx, is := at.tx, now != nil && now.live()
 	if !r.live(p.name, now, then, t) {
-		if r.turn == nil && p.name.kind == commit.Map {
+		if r.transition == nil && p.name.kind == commit.Map {
 			r.keys(at.Map(p.name.key), t, now, then) // a correction names what it clears, so that it can be corrected
 		} else if is {
 			tx.clear(p)
@@ -243,7 +243,7 @@ func (r *reverting) object(p *path, at Keys, t *touches, now, then *object) {
 }
 
 // plain makes edits of a counter, register or set.
-func (r *reverting) plain(tx *Tx, p *path, t *touches, now, then *object) {
+func (r *reverting) plain(tx *Tx, p *path, t *writeSet, now, then *object) {
 	switch was := then.content.(type) {
 	case *sum:
 		r.sum(tx, p, now.content.(*sum).total(), was.total(), now.live())

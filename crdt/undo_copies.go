@@ -7,17 +7,17 @@ import (
 )
 
 // A deleted element never returns: an undo inserts a copy, before the original's tombstone. The
-// histories of a turn leave such undos out, so they speak of originals where the document holds
-// copies. Matching the two carries the turn's change over to the copies, and leaves alone whatever
+// histories of a transition leave such undos out, so they speak of originals where the document holds
+// copies. Matching the two carries the transition's change over to the copies, and leaves alone whatever
 // else people have done to them.
 
 // aligning turns contrasts into the parts of a text or list. An anchor is an element that is there
-// both now and before the turn, and needs no matching.
+// both now and before the transition, and needs no matching.
 type aligning[E comparable] struct {
 	*inserted[E]
 	pos     int             // present elements so far
 	present []sequence.Part // runs of anchors, and each copy by itself
-	drop    map[int]bool    // positions of the copies that the turn deletes
+	drop    map[int]bool    // positions of the copies that the transition deletes
 	back    map[int][]int   // by position, the numbers of the elements that come back there
 
 	// These wait to be matched.
@@ -27,7 +27,7 @@ type aligning[E comparable] struct {
 	gaps      []gap // never empty
 }
 
-// gap is the elements between two anchors that are not there now, but before or after the turn.
+// gap is the elements between two anchors that are not there now, but before or after the transition.
 type gap struct {
 	pos               int // after the first anchor
 	copies, originals int // how many were waiting before it
@@ -36,13 +36,13 @@ type gap struct {
 
 type absent struct {
 	number   int
-	original int  // index among the originals; -1 if it is not there before the turn
-	stays    bool // it is there after the turn
+	original int  // index among the originals; -1 if it is not there before the transition
+	stays    bool // it is there after the transition
 }
 
-// turned returns how the text or list differs from what it is after the turn.
+// turned returns how the text or list differs from what it is after the transition.
 func (i *inserted[E]) turned() []sequence.Part {
-	h, t := i.former.doc.history, i.former.turn
+	h, t := i.rollback.doc.history, i.rollback.transition
 	a := aligning[E]{inserted: i, drop: make(map[int]bool), back: make(map[int][]int), gaps: []gap{{}}}
 	for _, c := range i.object.order().seq.Contrasts(&h.graph, h, t.from, t.to, t.first) {
 		switch {
@@ -54,7 +54,7 @@ func (i *inserted[E]) turned() []sequence.Part {
 			a.addCopies(c.N)
 		}
 	}
-	if i.former.err != nil {
+	if i.rollback.err != nil {
 		return nil
 	}
 	a.settle(0)
@@ -70,8 +70,8 @@ func (a *aligning[E]) addAbsent(c sequence.Contrast) {
 		}
 		g.absent = append(g.absent, e)
 	}
-	if c.From && a.former.err == nil {
-		a.originals, a.former.err = a.append(a.originals, c.First, c.N)
+	if c.From && a.rollback.err == nil {
+		a.originals, a.rollback.err = a.append(a.originals, c.First, c.N)
 	}
 	// Copies that were made inside other copies stand right before their originals.
 	if c.From && slices.Equal(a.copies[g.copies:], a.originals[g.originals:]) {
@@ -85,7 +85,7 @@ func (a *aligning[E]) openGap() {
 }
 
 func (a *aligning[E]) addAnchors(c sequence.Contrast) {
-	if len(a.copies) <= len(a.originals) && a.former.err == nil { // else more originals are to come
+	if len(a.copies) <= len(a.originals) && a.rollback.err == nil { // else more originals are to come
 		a.settle(0)
 	}
 	a.present = append(a.present, sequence.Part{N: c.N, Was: c.To})

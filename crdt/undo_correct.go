@@ -63,10 +63,10 @@ func (d *Doc) CorrectUndos(applied []block.Block) error {
 		return nil
 	}
 	h := d.history
-	f := &former{doc: d, touched: new(touches), version: h.tips(), from: d.source(nil), first: undos[0]}
+	f := &rollback{doc: d, touched: new(writeSet), version: h.tips(), from: d.source(nil), first: undos[0]}
 	f.touchCrossed(late, undos, h.without(f.first, nil).skipped)
 	f.touchErased(late, func(live []name) bool { return d.showsOwnUndo(live) || f.isHollow(live, late, undos) })
-	edits, err := (&reverting{former: f, targets: undos[:1]}).inverse(nil)
+	edits, err := (&reverting{rollback: f, targets: undos[:1]}).inverse(nil)
 	if err != nil {
 		return fmt.Errorf("correct undos in %s: %w", d.id, err)
 	}
@@ -75,13 +75,13 @@ func (d *Doc) CorrectUndos(applied []block.Block) error {
 
 // isHollow reports whether a late undo shows an erased item without its content. Its author had seen the erasure, and
 // so corrects nothing. That falls to the author of the last crossed undo of the item.
-func (f *former) isHollow(live []name, late, undos []int) bool {
+func (f *rollback) isHollow(live []name, late, undos []int) bool {
 	d, h, o := f.doc, f.doc.history, f.doc.root.descend(live)
 	if !o.isThere() || o.parent.child(placeName()).isThere() {
 		return false
 	}
 	writes := func(n int, path []name) bool {
-		var t touches
+		var t writeSet
 		for at := range f.edits(n) {
 			t.reach(at)
 		}
@@ -123,9 +123,9 @@ func (h *history) oldestCrossedUndo(o *object) int {
 }
 
 // touchCrossed touches the objects that both the author's undos and the late commits were about.
-func (f *former) touchCrossed(late, undos, skipped []int) {
+func (f *rollback) touchCrossed(late, undos, skipped []int) {
 	d := f.doc
-	var theirs touches
+	var theirs writeSet
 	for _, n := range late {
 		if !d.isUpkeep(n) { // or two authors could correct each other for ever
 			f.touch(&theirs, n)
@@ -149,7 +149,7 @@ func (f *former) touchCrossed(late, undos, skipped []int) {
 
 // touchCopies touches those of some texts and lists whose copies can be replaced: only the author has made any, and no
 // edit that stays has seen them. The map collects the undos that have made them.
-func (f *former) touchCopies(copied map[*object][]int, skipped []int) {
+func (f *rollback) touchCopies(copied map[*object][]int, skipped []int) {
 	d, h := f.doc, f.doc.history
 	delete(copied, nil)
 	for n := skipped[0]; n < h.graph.Len() && len(copied) > 0; n++ {
@@ -172,7 +172,7 @@ func (f *former) touchCopies(copied map[*object][]int, skipped []int) {
 }
 
 // edits yields a commit's operations on objects, with their paths.
-func (f *former) edits(n int) iter.Seq2[[]name, commit.Op] {
+func (f *rollback) edits(n int) iter.Seq2[[]name, commit.Op] {
 	return func(yield func([]name, commit.Op) bool) {
 		_, ops, err := f.from.commit(f.doc.history.ids[n])
 		if err != nil {
@@ -197,7 +197,7 @@ func (d *Doc) upkeep(edits []edit) error {
 		return err
 	}
 	d.begin(d.history.tips())
-	d.rest = &rest{edits: edits, upkeep: true}
+	d.backlog = &backlog{edits: edits, upkeep: true}
 	return nil
 }
 

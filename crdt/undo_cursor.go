@@ -14,7 +14,7 @@ func (d *Doc) findCopy(o *object, version []int, c Cursor) (pos int, ok bool) {
 		return 0, false
 	}
 	first, ok := d.changedFrom(version)
-	f := &former{doc: d, judge: d.history, version: version, first: first, from: d.source(nil)}
+	f := &rollback{doc: d, judge: d.history, version: version, first: first, from: d.source(nil)}
 	switch {
 	case !ok || !f.copiedInto(o):
 		return 0, false
@@ -25,7 +25,7 @@ func (d *Doc) findCopy(o *object, version []int, c Cursor) (pos int, ok bool) {
 }
 
 // copiedInto reports whether an undo has inserted into a text or list since the version.
-func (f *former) copiedInto(o *object) bool {
+func (f *rollback) copiedInto(o *object) bool {
 	h, names := f.doc.history, o.names()
 	for n := h.graph.Len() - 1; n >= f.first; n-- {
 		if len(h.undos[n]) == 0 {

@@ -65,14 +65,14 @@ func (d *Doc) erase(at Keys, m *object) {
 
 // touchErased makes an undo restore the whole of some items that these commits have erased. wanted gets the path of an
 // item's live key.
-func (f *former) touchErased(commits []int, wanted func(live []name) bool) {
+func (f *rollback) touchErased(commits []int, wanted func(live []name) bool) {
 	for _, n := range commits {
 		if !f.doc.isUpkeep(n) {
 			continue
 		}
 		for path, op := range f.edits(n) {
 			if op.Code == commit.OpClear && path[len(path)-1].kind == commit.Map && wanted(append(path, liveName())) {
-				*f.touched.reach(path), f.first = touches{edited: true, cleared: true, made: true, hidden: true}, min(f.first, n)
+				*f.touched.reach(path), f.first = writeSet{edited: true, cleared: true, made: true, hidden: true}, min(f.first, n)
 			}
 		}
 	}
@@ -94,7 +94,7 @@ func (r *reverting) moveBack(tx *Tx, p *path, now *object, value string) bool {
 		return false
 	case is.To.Parent == was.To.Parent:
 		return slices.Equal(is.To.Digits, was.To.Digits)
-	case r.turn == nil || len(r.turn.to.revived) > 0 || r.wasSkipped(now.parent, was.To.Parent): // a correction or a copy is not ours
+	case r.transition == nil || len(r.transition.to.revived) > 0 || r.wasSkipped(now.parent, was.To.Parent): // a correction or a copy is not ours
 		return false
 	}
 	clock := max(is.Clock, uint64(h.gens[h.main(r.version)])<<undoClockShift) + 1

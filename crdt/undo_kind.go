@@ -11,7 +11,7 @@ import (
 
 // wouldHide reports whether an object that is gone would, if it came back, hide another kind under its
 // key that was written after the undone commits. t, now and then are of its map.
-func (r *reverting) wouldHide(p *path, t *touches, now, then *object) bool {
+func (r *reverting) wouldHide(p *path, t *writeSet, now, then *object) bool {
 	if o := now.child(p.name); o != nil && o.live() {
 		return false
 	}
@@ -31,7 +31,7 @@ func (r *reverting) editedSince(o *object) bool {
 	void := r.judge.Void(r.version)
 	later := h.unseenCommits(r.version, r.targets[len(r.targets)-1:])
 	later = slices.DeleteFunc(later, func(n int) bool { return sortedHas(void, n) })
-	var touched touches
+	var touched writeSet
 	if err := touched.load(r.from, later...); err != nil {
 		r.fail(err)
 		return false
@@ -40,10 +40,10 @@ func (r *reverting) editedSince(o *object) bool {
 }
 
 // touchHidden adds to what an undo touches the objects that later undos may have left out by wouldHide.
-func (f *former) touchHidden() error {
+func (f *rollback) touchHidden() error {
 	h := f.doc.history
-	var undone touches
-	for _, n := range f.turn.from.skipped {
+	var undone writeSet
+	for _, n := range f.transition.from.skipped {
 		if len(h.undos[n]) > 0 || h.authorOf(n) == f.doc.author { // own undos come in order, and leave nothing out
 			continue
 		}
@@ -57,7 +57,7 @@ func (f *former) touchHidden() error {
 
 // addHidden adds the objects of a map, which may be nil, that undone commits had cleared, that are
 // still gone, and whose key is touched under a kind that they would hide.
-func (t *touches) addHidden(undone *touches, now *object) {
+func (t *writeSet) addHidden(undone *writeSet, now *object) {
 	for n, u := range undone.below {
 		o := now.child(n)
 		if t.below[n] != nil {
@@ -68,7 +68,7 @@ func (t *touches) addHidden(undone *touches, now *object) {
 		}
 		for k := n.kind + 1; k <= commit.Set; k++ {
 			if u.cleared && t.below[name{n.key, k}] != nil && (o == nil || !o.live()) {
-				t.below[n] = &touches{edited: true, cleared: true, made: true, hidden: true}
+				t.below[n] = &writeSet{edited: true, cleared: true, made: true, hidden: true}
 			}
 		}
 	}

@@ -36,7 +36,7 @@ func (n *network) random(r *replica, tx *crdt.Tx) {
 	}
 	switch n.kinds[n.rng.IntN(len(n.kinds))] {
 	case commit.Text:
-		n.type_(r, at.Text(key))
+		n.typeText(r, at.Text(key))
 	case commit.List:
 		n.list(at.List(key))
 	case commit.Counter:
@@ -56,8 +56,8 @@ func (n *network) random(r *replica, tx *crdt.Tx) {
 	}
 }
 
-// type_ writes or deletes, often where everybody does.
-func (n *network) type_(r *replica, t crdt.Text) {
+// typeText writes or deletes, often where everybody does.
+func (n *network) typeText(r *replica, t crdt.Text) {
 	pos := n.rng.IntN(t.Len() + 1)
 	if n.rng.IntN(2) == 0 {
 		pos = min(t.Len(), r.number%2)

@@ -8,36 +8,36 @@ import (
 	"github.com/p2pnode/p2pnode/crdt/sequence"
 )
 
-// former is what a document was at a version, or would be if some commits had no effect: of what is
+// rollback is what a document was at a version, or would be if some commits had no effect: of what is
 // touched, and of nothing else. It is found by going back from the present, so it takes as long as
 // what has happened since, and not as all of the history.
-type former struct {
-	doc     *Doc
-	touched *touches
-	judge   sequence.Judge // of what is void in the version
-	version []int
-	first   int // all commits before it are in the version, and have the effect that they have now
-	from    *source
-	turn    *turn // of an undo: what texts and lists follow instead of judge; else nil
-	err     error // the first of compare
+type rollback struct {
+	doc        *Doc
+	touched    *writeSet
+	judge      sequence.Judge // of what is void in the version
+	version    []int
+	first      int // all commits before it are in the version, and have the effect that they have now
+	from       *source
+	transition *transition // of an undo: what texts and lists follow instead of judge; else nil
+	err        error       // the first of compare
 
 	root  *object                     // has all that is touched but the elements of texts and lists
 	parts map[*object][]sequence.Part // of texts and lists as they are now
 	base  *object                     // the document as which the history begins, if it was needed
 }
 
-// find finds out. If the attic does not reach back far enough, it reads all commits.
-func (f *former) find() error {
+// find finds out. If the rollback log does not reach back far enough, it reads all commits.
+func (f *rollback) find() error {
 	d := f.doc
 	f.root = newRoot()
 	if f.touched.onlyOrdered() {
 		return nil
 	}
-	if f.first < d.attic.since {
+	if f.first < d.rollbackLog.since {
 		return f.repeatAll(nil)
 	}
 	f.keep(f.root, d.root, f.touched)
-	for _, l := range d.attic.after(f.first) {
+	for _, l := range d.rollbackLog.after(f.first) {
 		if t := f.touched.find(l.object); t != nil && t.edited {
 			f.bringBack(l)
 		}
@@ -45,19 +45,19 @@ func (f *former) find() error {
 	return f.repeat(f.first, nil)
 }
 
-// repeatAll does again what all commits of the version have done to what is touched. The attic may be nil.
-func (f *former) repeatAll(lost *attic) error {
+// repeatAll does again what all commits of the version have done to what is touched. The rollback log may be nil.
+func (f *rollback) repeatAll(lost *rollbackLog) error {
 	h, root, err := f.doc.origin()
 	if err != nil {
 		return err
 	}
-	begun := &former{first: h.graph.Len()}
+	begun := &rollback{first: h.graph.Len()}
 	begun.keep(f.root, root, f.touched)
 	return f.repeat(begun.first, lost)
 }
 
 // keep copies what older commits than the first have put there, and is there still.
-func (f *former) keep(to, now *object, t *touches) {
+func (f *rollback) keep(to, now *object, t *writeSet) {
 	older := func(dots []dot) []dot {
 		return slices.DeleteFunc(slices.Clone(dots), func(d dot) bool { return d.commit >= f.first })
 	}
@@ -84,7 +84,7 @@ func (f *former) keep(to, now *object, t *touches) {
 }
 
 // bringBack puts what older commits than the first had put there where it was.
-func (f *former) bringBack(l loss) {
+func (f *rollback) bringBack(l loss) {
 	dots := slices.DeleteFunc(slices.Clone(l.dots), func(d dot) bool { return d.commit >= f.first })
 	if len(dots) == 0 {
 		return
@@ -105,7 +105,7 @@ func (f *former) bringBack(l loss) {
 }
 
 // object is the one here that an object of the document was, made if it is not there.
-func (f *former) object(o *object) *object {
+func (f *rollback) object(o *object) *object {
 	if o.parent == nil {
 		return f.root
 	}
@@ -113,8 +113,8 @@ func (f *former) object(o *object) *object {
 	return parent.content.(*mapping).child(parent, o.name)
 }
 
-// repeat does again what the commits of the version from first on have done. The attic may be nil.
-func (f *former) repeat(first int, lost *attic) error {
+// repeat does again what the commits of the version from first on have done. The rollback log may be nil.
+func (f *rollback) repeat(first int, lost *rollbackLog) error {
 	h := f.doc.history
 	void := f.judge.Void(f.version)
 	heads := h.graph.Prefix(first) // of the commits before n
@@ -125,7 +125,7 @@ func (f *former) repeat(first int, lost *attic) error {
 			if err != nil {
 				return err
 			}
-			f.do(&step{history: h, commit: n, unseen: h.unseen(heads, parents), attic: lost}, ops)
+			f.do(&step{history: h, commit: n, unseen: h.unseen(heads, parents), rollbackLog: lost}, ops)
 		}
 		heads = slices.DeleteFunc(heads, func(p int) bool { return slices.Contains(parents, p) })
 		heads = append(heads, n)
@@ -134,8 +134,8 @@ func (f *former) repeat(first int, lost *attic) error {
 }
 
 // do does the operations of a commit that are about what is touched.
-func (f *former) do(s *step, ops *commit.Ops) {
-	objects, touched := make([]*object, len(ops.Objects)), make([]*touches, len(ops.Objects))
+func (f *rollback) do(s *step, ops *commit.Ops) {
+	objects, touched := make([]*object, len(ops.Objects)), make([]*writeSet, len(ops.Objects))
 	for i, o := range ops.Objects {
 		parent, t := f.root, f.touched
 		if o.Parent >= 0 {
@@ -158,7 +158,7 @@ func (f *former) do(s *step, ops *commit.Ops) {
 }
 
 // live tells whether there was anything in an object that is touched, or now is if it is not.
-func (f *former) live(n name, now, then *object, t *touches) bool {
+func (f *rollback) live(n name, now, then *object, t *writeSet) bool {
 	if t == nil {
 		return now != nil && now.live()
 	}
@@ -214,13 +214,13 @@ func (o *object) descend(path []name) *object {
 }
 
 // compare tells how a text or list differs from what it was.
-func (f *former) compare(now *object) []sequence.Part {
+func (f *rollback) compare(now *object) []sequence.Part {
 	parts, ok := f.parts[now]
 	if ok {
 		return parts
 	}
 	switch h := f.doc.history; {
-	case f.turn == nil || f.touched.find(now).hidden:
+	case f.transition == nil || f.touched.find(now).hidden:
 		parts = now.order().seq.Parts(&h.graph, h, f.judge, f.version, f.first)
 	case now.name.kind == commit.Text:
 		parts = f.letters(now).turned()
@@ -234,12 +234,12 @@ func (f *former) compare(now *object) []sequence.Part {
 	return parts
 }
 
-func (f *former) fail(err error) {
+func (f *rollback) fail(err error) {
 	f.err = cmp.Or(f.err, err)
 }
 
 // length is how long a text or list was.
-func (f *former) length(now *object) int {
+func (f *rollback) length(now *object) int {
 	n := 0
 	for _, p := range f.compare(now) {
 		if p.Was {

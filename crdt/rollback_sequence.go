@@ -11,25 +11,25 @@ import (
 // inserted reads what was ever inserted into a text or list, though it may be gone: in the commits
 // that did it.
 type inserted[E comparable] struct {
-	former *former
-	object *object // as it is now
-	names  []name  // that lead to it
-	read   func(o *object, pos, n int) []E
-	split  func(op commit.Op) []E // what an insertion inserts
+	rollback *rollback
+	object   *object // as it is now
+	names    []name  // that lead to it
+	read     func(o *object, pos, n int) []E
+	split    func(op commit.Op) []E // what an insertion inserts
 
 	// The elements that were read last, which have numbers from first on.
 	first int
 	list  []E
 }
 
-func (f *former) letters(o *object) *inserted[rune] {
-	return &inserted[rune]{former: f, object: o, names: o.names(),
+func (f *rollback) letters(o *object) *inserted[rune] {
+	return &inserted[rune]{rollback: f, object: o, names: o.names(),
 		read:  func(o *object, pos, n int) []rune { return o.content.(*text).runes(pos, n) },
 		split: func(op commit.Op) []rune { return []rune(string(op.Data)) }}
 }
 
-func (f *former) values(o *object) *inserted[string] {
-	return &inserted[string]{former: f, object: o, names: o.names(),
+func (f *rollback) values(o *object) *inserted[string] {
+	return &inserted[string]{rollback: f, object: o, names: o.names(),
 		read: func(o *object, pos, n int) []string { return o.content.(*list).part(pos, n) },
 		split: func(op commit.Op) (list []string) {
 			for _, v := range commit.Values(op.Data) {
@@ -50,7 +50,7 @@ func (o *object) names() []name {
 // hunks turn what the text or list is into what it was.
 func (i *inserted[E]) hunks() (list []hunk[E], err error) {
 	pos, open := 0, false
-	for _, p := range i.former.compare(i.object) {
+	for _, p := range i.rollback.compare(i.object) {
 		if p.Is && p.Was {
 			pos, open = pos+p.N, false
 			continue
@@ -74,7 +74,7 @@ func (i *inserted[E]) append(to []E, first, n int) ([]E, error) {
 	for end := first + n; first < end; {
 		if first < i.first || first >= i.first+len(i.list) {
 			if err := i.load(first); err != nil {
-				return nil, fmt.Errorf("read deleted content of %s: %w", i.former.doc.id, err)
+				return nil, fmt.Errorf("read deleted content of %s: %w", i.rollback.doc.id, err)
 			}
 		}
 		part := i.list[first-i.first:]
@@ -87,7 +87,7 @@ func (i *inserted[E]) append(to []E, first, n int) ([]E, error) {
 
 // load reads all that was inserted with an element.
 func (i *inserted[E]) load(element int) error {
-	f := i.former
+	f := i.rollback
 	seq := &i.object.order().seq
 	c, first, end := seq.Made(element)
 	i.first, i.list = first, nil
@@ -122,7 +122,7 @@ func (i *inserted[E]) take(ops *commit.Ops, known int) {
 
 // loadBase reads the n elements with which the history begins.
 func (i *inserted[E]) loadBase(n int) error {
-	f := i.former
+	f := i.rollback
 	if f.base == nil {
 		_, root, err := f.doc.origin()
 		if err != nil {

@@ -6,17 +6,17 @@ import (
 	"github.com/p2pnode/p2pnode/crdt/commit"
 )
 
-// rest is the edits of an Undo or Transact that are in no commit yet.
-type rest struct {
+// backlog is the edits of an Undo or Transact that are in no commit yet.
+type backlog struct {
 	undone []commit.ID // by all that is left; each commit says so of one at least; nil for Transact
 	edits  []edit
 	upkeep bool // they undo the empty commit before them: see Doc.upkeep
 }
 
-// proceed opens a commit with as much of the rest as it can hold. previous is the commit with the
+// proceed opens a commit with as much of the backlog as it can hold. previous is the commit with the
 // preceding edits, or nil.
 func (d *Doc) proceed(previous *commit.ID) error {
-	r := d.rest
+	r := d.backlog
 	if r.upkeep && r.undone == nil {
 		r.undone = []commit.ID{*previous}
 	}
@@ -41,7 +41,7 @@ func (d *Doc) proceed(previous *commit.ID) error {
 		r.edits = r.edits[1:]
 	}
 	if len(r.edits) == 0 {
-		d.rest = nil
+		d.backlog = nil
 	} else if again && len(r.edits) == left {
 		return fmt.Errorf("undo in %s: an edit of %d bytes is too large: %w", d.id, len(r.edits[0].op.Data), ErrFull)
 	}

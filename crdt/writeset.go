@@ -7,19 +7,19 @@ import (
 	"github.com/p2pnode/p2pnode/crdt/commit"
 )
 
-// touches is what some commits were about, of an object and of what is in it.
-type touches struct {
+// writeSet is what some commits were about, of an object and of what is in it.
+type writeSet struct {
 	edited   bool // an operation was about the object itself
 	cleared  bool // one was about all that is in it
 	made     bool // one made it stay while it is empty, or ended that
 	hidden   bool // an undo has left it out, so none of it was copied: see addHidden
 	elements map[string]bool
-	below    map[name]*touches
+	below    map[name]*writeSet
 }
 
 // add adds what a commit was about.
-func (t *touches) add(ops *commit.Ops) {
-	list := make([]*touches, len(ops.Objects))
+func (t *writeSet) add(ops *commit.Ops) {
+	list := make([]*writeSet, len(ops.Objects))
 	for i, o := range ops.Objects {
 		parent := t
 		if o.Parent >= 0 {
@@ -45,15 +45,15 @@ func (t *touches) add(ops *commit.Ops) {
 }
 
 // at is what they were about of a child, or nil.
-func (t *touches) at(n name) *touches {
+func (t *writeSet) at(n name) *writeSet {
 	if t.cleared {
-		return &touches{edited: true, cleared: true, made: true, hidden: t.hidden}
+		return &writeSet{edited: true, cleared: true, made: true, hidden: t.hidden}
 	}
 	return t.below[n]
 }
 
 // find is what they were about of an object, or nil.
-func (t *touches) find(o *object) *touches {
+func (t *writeSet) find(o *object) *writeSet {
 	if o.parent == nil {
 		return t
 	}
@@ -64,7 +64,7 @@ func (t *touches) find(o *object) *touches {
 }
 
 // covers reports whether they were about the object at a path.
-func (t *touches) covers(path []name) bool {
+func (t *writeSet) covers(path []name) bool {
 	for _, n := range path {
 		if t = t.at(n); t == nil {
 			return false
@@ -74,13 +74,13 @@ func (t *touches) covers(path []name) bool {
 }
 
 // reach returns the entry of the object at a path, which it adds if necessary.
-func (t *touches) reach(path []name) *touches {
+func (t *writeSet) reach(path []name) *writeSet {
 	for _, n := range path {
 		if t.below == nil {
-			t.below = make(map[name]*touches)
+			t.below = make(map[name]*writeSet)
 		}
 		if t.below[n] == nil {
-			t.below[n] = new(touches)
+			t.below[n] = new(writeSet)
 		}
 		t = t.below[n]
 	}
@@ -88,10 +88,10 @@ func (t *touches) reach(path []name) *touches {
 }
 
 // names are the children that they were about, in order, of those that two states of a map have.
-func (t *touches) names(a, b *object) []name {
+func (t *writeSet) names(a, b *object) []name {
 	all := maps.Clone(t.below)
 	if t.cleared {
-		all = make(map[name]*touches)
+		all = make(map[name]*writeSet)
 		for _, o := range []*object{a, b} {
 			if o != nil {
 				for _, child := range o.content.(*mapping).children {
@@ -104,10 +104,10 @@ func (t *touches) names(a, b *object) []name {
 }
 
 // has tells whether they were about an element of a set.
-func (t *touches) has(element string) bool { return t.cleared || t.elements[element] }
+func (t *writeSet) has(element string) bool { return t.cleared || t.elements[element] }
 
 // of are the elements that they were about, in order, of those that two states of a set have.
-func (t *touches) of(a, b *object) []string {
+func (t *writeSet) of(a, b *object) []string {
 	all := t.elements
 	if t.cleared {
 		all = make(map[string]bool)
@@ -123,7 +123,7 @@ func (t *touches) of(a, b *object) []string {
 }
 
 // onlyOrdered reports whether they were about nothing but the elements of texts and lists.
-func (t *touches) onlyOrdered() bool {
+func (t *writeSet) onlyOrdered() bool {
 	for n, o := range t.below {
 		if o.made || o.edited && !n.ordered() || !o.onlyOrdered() {
 			return false
@@ -136,7 +136,7 @@ func (t *touches) onlyOrdered() bool {
 func (n name) ordered() bool { return n.kind == commit.Text || n.kind == commit.List }
 
 // load adds the operations of commits, by their numbers.
-func (t *touches) load(from *source, commits ...int) error {
+func (t *writeSet) load(from *source, commits ...int) error {
 	for _, n := range commits {
 		_, ops, err := from.commit(from.doc.history.ids[n])
 		if err != nil {

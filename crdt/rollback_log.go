@@ -5,18 +5,18 @@ import (
 )
 
 const (
-	// atticMax is about how many bytes of what was taken away are kept for a document.
-	atticMax = 1 << 20
+	// rollbackLogMax is about how many bytes of what was taken away are kept for a document.
+	rollbackLogMax = 1 << 20
 	// lossSize and dotSize are about what a loss takes, and each of its dots besides its value, in bytes.
 	lossSize, dotSize = 72, 32
 )
 
-// attic keeps what the newest commits have taken away from counters, registers, sets and maps, which
+// rollbackLog keeps what the newest commits have taken away from counters, registers, sets and maps, which
 // know only what is there. So what one of these was a while ago can be told without applying all
 // commits again. Texts and lists need it not: they have a log.
 //
 // Invariant: it has all that the commits from since on have taken away.
-type attic struct {
+type rollbackLog struct {
 	since  int
 	losses []loss // in the order of who took them away
 	size   int
@@ -37,13 +37,13 @@ type spot struct {
 	element string // of a set
 }
 
-func (a *attic) put(l loss) {
+func (a *rollbackLog) put(l loss) {
 	if l.by < a.since {
 		return // others of this commit were too many
 	}
 	a.losses = append(a.losses, l)
 	a.size += l.size()
-	if a.size > atticMax {
+	if a.size > rollbackLogMax {
 		a.since = a.losses[len(a.losses)/2].by + 1
 		a.losses = slices.Clone(a.after(a.since))
 		a.size = 0
@@ -62,7 +62,7 @@ func (l *loss) size() int {
 }
 
 // after is what commits from the first on have taken away.
-func (a *attic) after(first int) []loss {
+func (a *rollbackLog) after(first int) []loss {
 	i, _ := slices.BinarySearchFunc(a.losses, first, func(l loss, first int) int { return l.by - first })
 	return a.losses[i:]
 }
@@ -71,12 +71,12 @@ func (a *attic) after(first int) []loss {
 // once for that many objects.
 const rememberedMax = 1 << 14
 
-// remember extends the attic of a restored document back to commit first and some way beyond, unless the commits since
+// remember extends the rollback log of a restored document back to commit first and some way beyond, unless the commits since
 // then are about too many objects. It reads all commits, but applies only the operations on those objects.
 func (d *Doc) remember(first int) error {
 	h := d.history
-	f := &former{doc: d, touched: new(touches), judge: h, version: h.graph.Heads(), from: d.source(nil), root: newRoot()}
-	lost := attic{since: h.graph.Len()}
+	f := &rollback{doc: d, touched: new(writeSet), judge: h, version: h.graph.Heads(), from: d.source(nil), root: newRoot()}
+	lost := rollbackLog{since: h.graph.Len()}
 	for objects := 0; lost.since > 1 && objects < rememberedMax; lost.since-- {
 		_, ops, err := f.from.commit(h.ids[lost.since-1])
 		if err != nil {
@@ -97,10 +97,10 @@ func (d *Doc) remember(first int) error {
 		l.object = d.same(l.object) // or the copies would stay in memory
 	}
 	lost.absent = lost.since == since // else it is full, and cannot reach further back
-	if lost.since < d.attic.since {
-		d.attic = lost
+	if lost.since < d.rollbackLog.since {
+		d.rollbackLog = lost
 	}
-	d.attic.absent = lost.absent
+	d.rollbackLog.absent = lost.absent
 	return nil
 }
 

@@ -58,16 +58,16 @@ func (h *history) without(first int, targets []int) *history {
 	return h.skipping(skipped)
 }
 
-// turn is an undo as texts and lists see it: two histories that differ in the undone commits alone.
+// transition is an undo as texts and lists see it: two histories that differ in the undone commits alone.
 // Both leave out the later undos and what those undid. Earlier undos stay, because the undone commits
 // may have edited the copies that they inserted.
-type turn struct {
+type transition struct {
 	from, to *history
 	first    int // the oldest commit that either leaves out
 }
 
-// turn returns the turn that undoes the targets.
-func (d *Doc) turn(targets []int) *turn {
+// transition returns the transition that undoes the targets.
+func (d *Doc) transition(targets []int) *transition {
 	h := d.history
 	undone := h.undoneWith(targets)
 	later := h.undoneAfter(targets[0], undone, targets)
@@ -79,7 +79,7 @@ func (d *Doc) turn(targets []int) *turn {
 		to = h.undoneAfter(slices.Min(redone), undone, nil)
 		from = slices.Concat(to, redone)
 	}
-	t := &turn{from: h.skipping(from), to: h.skipping(to)}
+	t := &transition{from: h.skipping(from), to: h.skipping(to)}
 	t.first = slices.Min(slices.Concat(from, to))
 	return t
 }
