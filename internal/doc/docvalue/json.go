@@ -96,8 +96,8 @@ func (n *Node) eachItem(form func(*Node) any) []jsonItem {
 	return items
 }
 
-func eachScalar(values []any, form func(any) any) []any {
-	list := make([]any, len(values))
+func eachScalar[T any](values []any, form func(any) T) []T {
+	list := make([]T, len(values))
 	for i, v := range values {
 		list[i] = form(v)
 	}

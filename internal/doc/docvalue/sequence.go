@@ -47,7 +47,7 @@ func splices(old, new *Node) (list []crdt.Splice) {
 	}
 	if new.kind == commit.List {
 		a, b := old.Values(), new.Values()
-		for _, h := range diff.List(encodeScalars(a), encodeScalars(b)) {
+		for _, h := range diff.List(eachScalar(a, encodeScalar), eachScalar(b, encodeScalar)) {
 			list = append(list, crdt.Splice{Pos: h.ReplStart, OldValues: a[h.Start:h.End], NewValues: b[h.ReplStart:h.ReplEnd]})
 		}
 		return list
@@ -60,14 +60,6 @@ func splices(old, new *Node) (list []crdt.Splice) {
 	for _, h := range diff.Text(a, b) {
 		pos, at = pos+utf8.RuneCountInString(b[at:h.ReplStart]), h.ReplStart
 		list = append(list, crdt.Splice{Pos: pos, Old: a[h.Start:h.End], New: b[h.ReplStart:h.ReplEnd]})
-	}
-	return list
-}
-
-func encodeScalars(values []any) []string {
-	list := make([]string, len(values))
-	for i, v := range values {
-		list[i] = encodeScalar(v)
 	}
 	return list
 }

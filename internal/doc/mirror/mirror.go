@@ -261,20 +261,15 @@ func (d *Doc) Changes(ctx context.Context, version string) iter.Seq2[Change, err
 // Watch yields the latest state, at once and after each change, until ctx ends. A slow consumer skips states.
 func (d *Doc) Watch(ctx context.Context) iter.Seq2[State, error] {
 	return func(yield func(State, error) bool) {
-		for {
-			s, number, err := d.find(ctx, "")
-			if err == nil && !yield(s, nil) {
-				return
-			}
+		s, number, err := d.find(ctx, "")
+		for err == nil && yield(s, nil) {
+			_, _, err = d.next(ctx, number)
 			if err == nil {
-				_, _, err = d.next(ctx, number)
+				s, number, err = d.find(ctx, "")
 			}
-			if err != nil {
-				if ctx.Err() == nil {
-					yield(State{}, err)
-				}
-				return
-			}
+		}
+		if err != nil && ctx.Err() == nil {
+			yield(State{}, err)
 		}
 	}
 }

@@ -3,6 +3,7 @@ package ticket
 import (
 	"bytes"
 	"encoding/binary"
+	"slices"
 
 	"github.com/libp2p/go-libp2p/core/peer"
 	ma "github.com/multiformats/go-multiaddr"
@@ -61,14 +62,10 @@ func appendAddrs(b []byte, addrs []ma.Multiaddr) []byte {
 	var spots []spot
 	for _, a := range addrs[:min(len(addrs), AddrsMax)] {
 		s := spotOf(a)
-		known := false
-		for i := range spots {
-			if o := &spots[i]; o.ip == s.ip && o.port == s.port && o.relay == s.relay && o.other == s.other {
-				o.kinds |= s.kinds
-				known = true
-			}
-		}
-		if !known {
+		i := slices.IndexFunc(spots, func(o spot) bool { return o.ip == s.ip && o.port == s.port && o.relay == s.relay && o.other == s.other })
+		if i >= 0 {
+			spots[i].kinds |= s.kinds
+		} else {
 			spots = append(spots, s)
 		}
 	}

@@ -110,7 +110,7 @@ func readError(err error, k Kind) error {
 	return fmt.Errorf("read ticket: %w", err)
 }
 
-func decodeDoc(b []byte, last bool) (Doc, error) {
+func decodeDoc(b []byte, last bool) (_ Doc, err error) {
 	r := newReader(b)
 	version := r.Byte()
 	d := Doc{Internet: version == docVersionInternet}
@@ -120,7 +120,6 @@ func decodeDoc(b []byte, last bool) (Doc, error) {
 		d.Secret = new([32]byte)
 		r.Copy(d.Secret[:])
 	}
-	var err error
 	d.Peer.ID, err = peer.IDFromBytes(r.Sized(sizeMax))
 	r.Require(err == nil)
 	seal, sealed := r.seal()

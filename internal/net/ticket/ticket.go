@@ -81,8 +81,7 @@ type Ticket struct {
 
 // Key is what those are found by who have what a ticket is for. It says nothing to who has no ticket.
 func (s Secret) Key() cid.Cid {
-	hash := sha256.Sum256(append([]byte("p2pnode ticket holders\x00"), s[:]...))
-	named, err := multihash.Encode(hash[:], multihash.SHA2_256)
+	named, err := multihash.Sum(append([]byte("p2pnode ticket holders\x00"), s[:]...), multihash.SHA2_256, -1)
 	if err != nil {
 		panic(err) // SHA-256 is always there
 	}
@@ -225,13 +224,7 @@ func decodeFile(b []byte, _ bool) (t Ticket, err error) {
 		return t, ErrNewer
 	}
 	t.Proof, t.Internet = b[0] >= versionProof, b[0] == versionInternet
-	r := newReader(b[2:])
-	t.read(r, b[1])
-	return t, r.Err()
-}
-
-// read takes the fields from r.
-func (t *Ticket) read(r *reader, flags byte) {
+	flags, r := b[1], newReader(b[2:])
 	t.Folder = flags&folder != 0
 	if flags&anyRoot != 0 {
 		root, err := cid.Cast(r.Sized(sizeMax))
@@ -261,8 +254,8 @@ func (t *Ticket) read(r *reader, flags byte) {
 	} else {
 		id = slices.Concat(ed25519, r.Bytes(32))
 	}
-	var err error
 	t.Peer.ID, err = peer.IDFromBytes(id)
 	r.Require(err == nil)
 	t.Peer.Addrs = r.addrs()
+	return t, r.Err()
 }
