@@ -27,7 +27,7 @@ func TestAKeeperServesAnInvitedCardWhileTheOwnerIsAway(t *testing.T) {
 	same(t, hers.RecoveryKey(), "")
 	ticket, blob := must(hers.InviteCard(ctx, bob.Card(), app.Read)), must(hers.Attach(ctx, strings.NewReader("content"), ""))
 	v := update(ctx, hers, func(c *Card) { c.File = blob })
-	check(hers.DeliveredToKeeper(ctx, v))
+	check(hers.WaitKept(ctx, v))
 	check(ann.Close())
 
 	his := must(app.Join[Card](ctx, bob, ticket, ""))

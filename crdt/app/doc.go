@@ -254,9 +254,9 @@ func (d *Doc[T]) Wait(ctx context.Context, v Version) error {
 	return d.mirror.Wait(ctx, heads)
 }
 
-// Delivered waits until another device has a version on disk, so that losing this one would not lose it. Without other
+// WaitDelivered waits until another device has a version on disk, so that losing this one would not lose it. Without other
 // members or keepers it returns at once. Attachments travel separately: see [Doc.Status].
-func (d *Doc[T]) Delivered(ctx context.Context, v Version) error {
+func (d *Doc[T]) WaitDelivered(ctx context.Context, v Version) error {
 	heads, err := mirror.Heads(string(v))
 	if err != nil {
 		return err
@@ -264,9 +264,9 @@ func (d *Doc[T]) Delivered(ctx context.Context, v Version) error {
 	return d.doc.Delivered(ctx, heads...)
 }
 
-// DeliveredToKeeper is like Delivered, but waits for a keeper, and for the attachments too. Members then receive them
+// WaitKept is like WaitDelivered, but waits for a keeper, and for the attachments too. Members then receive them
 // while this device is away.
-func (d *Doc[T]) DeliveredToKeeper(ctx context.Context, v Version) error {
+func (d *Doc[T]) WaitKept(ctx context.Context, v Version) error {
 	heads, err := mirror.Heads(string(v))
 	if err != nil {
 		return err
@@ -274,15 +274,15 @@ func (d *Doc[T]) DeliveredToKeeper(ctx context.Context, v Version) error {
 	return d.doc.DeliveredToKeeper(ctx, heads...)
 }
 
-// Synced is the former name of Delivered.
+// Synced is the former name of WaitDelivered.
 //
-// Deprecated: Use [Doc.Delivered].
-func (d *Doc[T]) Synced(ctx context.Context, v Version) error { return d.Delivered(ctx, v) }
+// Deprecated: Use [Doc.WaitDelivered].
+func (d *Doc[T]) Synced(ctx context.Context, v Version) error { return d.WaitDelivered(ctx, v) }
 
-// Kept is the former name of DeliveredToKeeper.
+// Kept is the former name of WaitKept.
 //
-// Deprecated: Use [Doc.DeliveredToKeeper].
-func (d *Doc[T]) Kept(ctx context.Context, v Version) error { return d.DeliveredToKeeper(ctx, v) }
+// Deprecated: Use [Doc.WaitKept].
+func (d *Doc[T]) Kept(ctx context.Context, v Version) error { return d.WaitKept(ctx, v) }
 
 // Blob refers to an attachment, and has its Name and Size. The zero value is none. JSON omits its key.
 type Blob = commit.Blob

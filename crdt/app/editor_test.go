@@ -103,7 +103,7 @@ func TestAMemberJoinsAgainWithoutTheIssuer(t *testing.T) {
 func TestMembersAndAttachments(t *testing.T) {
 	ctx, p := patient(t), newPair(t, func(*Board) {})
 	blob := must(p.ann.Attach(ctx, strings.NewReader("content"), "a.txt"))
-	check(p.ann.Delivered(ctx, update(ctx, p.ann, func(b *Board) { b.Cards.Append(Card{File: blob}) })))
+	check(p.ann.WaitDelivered(ctx, update(ctx, p.ann, func(b *Board) { b.Cards.Append(Card{File: blob}) })))
 	_, card := p.sync().Cards.At(0)
 	f := must(p.bob.OpenAttachment(ctx, card.File))
 	defer f.Close()

@@ -122,7 +122,7 @@ func TestLinkedDevicesAreListedAndUnlinked(t *testing.T) {
 
 func attachTo(ctx context.Context, d *app.Doc[Card], size int64) app.Blob {
 	blob := must(d.Attach(ctx, io.LimitReader(rand.NewChaCha8([32]byte{}), size), "file"))
-	check(d.Delivered(ctx, update(ctx, d, func(c *Card) { c.File = blob })))
+	check(d.WaitDelivered(ctx, update(ctx, d, func(c *Card) { c.File = blob })))
 	return blob
 }
 
@@ -181,6 +181,6 @@ func TestCreateWhileTheKeeperIsUnreachable(t *testing.T) {
 	blob := must(d.Attach(ctx, strings.NewReader("content"), ""))
 	v := update(ctx, d, func(c *Card) { c.File = blob })
 	must(keeper.Docs()).SetOnline(true)
-	check(d.DeliveredToKeeper(ctx, v))
+	check(d.WaitKept(ctx, v))
 	same(t, must(d.Status(ctx)), app.Status{Delivered: true})
 }

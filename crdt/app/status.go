@@ -112,7 +112,7 @@ func (d *Doc[T]) Status(ctx context.Context) (status Status, err error) {
 		defer cancel()
 		var asking sync.WaitGroup
 		asking.Go(func() { _ = d.app.node.ConfirmAttachments(brief, d.doc.ID()) }) // the others stay unsent
-		status.Delivered = d.Delivered(brief, Version(s.Version)) == nil
+		status.Delivered = d.WaitDelivered(brief, Version(s.Version)) == nil
 		asking.Wait()
 	}
 	stored, err := d.app.node.Attachments(ctx, d.doc.ID())

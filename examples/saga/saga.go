@@ -56,7 +56,7 @@ func (a Agent) begin(ctx context.Context, trip string) error {
 	if err != nil {
 		return err
 	}
-	return a.log.Delivered(ctx, v)
+	return a.log.WaitDelivered(ctx, v)
 }
 
 // settle ends a saga, however far it has come. Any peer may call it at any time, even several at once: the last step
