@@ -43,14 +43,14 @@ func attackBugs() []Bug {
 		},
 		{
 			Name: "contacts-unused", Doc: "an eclipsed node does not try its saved peers",
-			Edits:   []Edit{{"dht/survey.go", "s.dialKnown(ctx, d.contacts.list())", "s.dialKnown(ctx, nil)"}},
+			Edits:   []Edit{{"dht/region_crawl.go", "s.dialKnown(ctx, d.contacts.list())", "s.dialKnown(ctx, nil)"}},
 			Package: "dht", Test: "TestCrowdFillsTable",
 			Shows: "no honest peer",
 		},
 		{
 			Name: "crowd-forgotten", Doc: "reproviding ignores a Sybil cluster",
 			Edits: []Edit{{
-				"dht/sweep_crowd.go",
+				"dht/sweep_sybil.go",
 				"s.d.provideAround(ctx, s.c, r, crowd)",
 				"_ = r",
 			}},
@@ -66,7 +66,7 @@ func judgeBugs() []Bug {
 		{
 			Name: "fault-unheard", Doc: "malformed frames do not lower the peer score",
 			Edits: []Edit{{
-				"node/internal/host/p2phost/judge.go",
+				"node/internal/host/p2phost/peerscore.go",
 				"\tcase exchange.FaultMalformed:\n\t\tj.note(p, string(f), weightGarbage)\n",
 				"",
 			}},
@@ -76,7 +76,7 @@ func judgeBugs() []Bug {
 		{
 			Name: "forgery-unheard", Doc: "forged commits do not lower the peer score",
 			Edits: []Edit{{
-				"node/internal/host/p2phost/judge.go",
+				"node/internal/host/p2phost/peerscore.go",
 				"\t\tj.Book.Report(p, \"documents\", string(f), f.Weight())\n",
 				"",
 			}},
@@ -86,7 +86,7 @@ func judgeBugs() []Bug {
 		{
 			Name: "answers-unbounded", Doc: "a DHT response may hold any number of providers and peers",
 			Edits: []Edit{{
-				"dht/asker.go",
+				"dht/sender.go",
 				"\tbound(answer)\n",
 				"",
 			}},
@@ -96,7 +96,7 @@ func judgeBugs() []Bug {
 		{
 			Name: "quota-ignored", Doc: "one peer may fill the store of provider records",
 			Edits: []Edit{{
-				"dht/shelf.go",
+				"dht/provider_store.go",
 				"\tif !b.quota.take(name.BaseNamespace()) {\n\t\treturn nil\n\t}\n",
 				"",
 			}},
@@ -116,8 +116,8 @@ func judgeBugs() []Bug {
 		{
 			Name: "banned-let-in", Doc: "a banned peer may reconnect at once",
 			Edits: []Edit{
-				{"node/internal/host/peerscore/door.go", "\tif g.book.Banned(c.RemotePeer()) {\n\t\treturn false, 0\n\t}\n", ""},
-				{"node/internal/host/peerscore/door.go", "\t\tif b.Banned(c.RemotePeer()) {\n\t\t\tclosing.Go(func() { _ = c.Close() }) // it ends in any case\n\t\t}\n", ""},
+				{"node/internal/host/peerscore/gater.go", "\tif g.book.Banned(c.RemotePeer()) {\n\t\treturn false, 0\n\t}\n", ""},
+				{"node/internal/host/peerscore/gater.go", "\t\tif b.Banned(c.RemotePeer()) {\n\t\t\tclosing.Go(func() { _ = c.Close() }) // it ends in any case\n\t\t}\n", ""},
 			},
 			Scenario: "garbage", Peers: 20, Seed: 1, Set: strict(),
 			Shows: "back_share",

@@ -17,7 +17,7 @@ func All() []Bug {
 		{
 			Name: "slot-leaked", Doc: "a finished lookup keeps its slot",
 			Edits: []Edit{{
-				"dht/gate.go",
+				"dht/lookup_limit.go",
 				"\tcancel()\n\t<-g.slots\n\tg.mu.Lock()\n",
 				"\tcancel()\n\tg.mu.Lock()\n",
 			}},
@@ -64,7 +64,7 @@ func All() []Bug {
 		mixed(Bug{
 			Name: "range-off-by-one", Doc: "a range that starts a block loses its last byte",
 			Edits: []Edit{{
-				"unixfs/grow.go",
+				"unixfs/expand.go",
 				"\t\tif end >= c.p.to {",
 				"\t\tif end+1 >= c.p.to {",
 			}},
