@@ -86,7 +86,7 @@ func Open(o Options) (*Lab, error) {
 func (l *Lab) hurry() error {
 	err := setNiceness(max(l.nice-urgency, niceMin))
 	for _, h := range l.hosts {
-		err = errors.Join(err, h.Do(func() error { return calm(l.nice) }))
+		err = errors.Join(err, h.Do(func() error { return setThreadNiceness(l.nice) }))
 	}
 	return err
 }
@@ -181,12 +181,10 @@ func (l *Lab) deliver() {
 			wait = time.Until(next)
 		}
 		if wait <= 0 {
-			select {
-			case <-l.done:
+			if notify.Closed(l.done) {
 				return
-			default:
-				continue
 			}
+			continue
 		}
 		timer.Reset(wait)
 		select {

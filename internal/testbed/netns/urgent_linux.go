@@ -28,5 +28,5 @@ func setNiceness(nice int) error {
 	return err
 }
 
-// calm undoes it for the calling thread, and whatever that starts.
-func calm(nice int) error { return unix.Setpriority(unix.PRIO_PROCESS, 0, nice) }
+// setThreadNiceness undoes it for the calling thread, and whatever that starts.
+func setThreadNiceness(nice int) error { return unix.Setpriority(unix.PRIO_PROCESS, 0, nice) }

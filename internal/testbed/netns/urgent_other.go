@@ -2,6 +2,6 @@
 
 package netns
 
-func niceness() (int, error) { return 0, nil }
-func setNiceness(int) error  { return nil }
-func calm(int) error         { return nil }
+func niceness() (int, error)      { return 0, nil }
+func setNiceness(int) error       { return nil }
+func setThreadNiceness(int) error { return nil }

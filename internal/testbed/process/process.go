@@ -1,5 +1,5 @@
 // Package process starts the programs under test, awaits their output, reads their memory use and
-// stops them. P2PNode and Kubo each wrap one daemon with its own repo.
+// stops them. P2PNode wraps one daemon with its own repo.
 //
 // A process that ends is not restarted. Its last output is kept for failure reports.
 //
@@ -83,8 +83,7 @@ func Code(err error) int {
 	if err == nil {
 		return 0
 	}
-	var exit *ExitError
-	if errors.As(err, &exit) {
+	if exit, ok := errors.AsType[*ExitError](err); ok {
 		return exit.Code
 	}
 	return -1
@@ -175,12 +174,10 @@ func (p *Process) Kill() {
 // Stop asks the process to end (SIGTERM), kills it when it does not, and waits for it.
 func (p *Process) Stop() error {
 	p.cmd.Process.Signal(syscall.SIGTERM)
-	late := time.NewTimer(stopMax)
-	defer late.Stop()
 	select {
 	case <-p.done:
 		return p.err
-	case <-late.C:
+	case <-time.After(stopMax):
 		p.Kill()
 		return fmt.Errorf("stop %s: still running after %s", p.command, stopMax)
 	}

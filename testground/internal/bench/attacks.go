@@ -7,11 +7,12 @@ import (
 	"flag"
 	"fmt"
 	"io"
-	"os"
 	"path/filepath"
 	"slices"
 	"strings"
 	"sync"
+
+	"golang.org/x/sync/errgroup"
 
 	"github.com/p2pnode/p2pnode/testground/internal/measure"
 	"github.com/p2pnode/p2pnode/testground/internal/report"
@@ -34,22 +35,14 @@ func attacks(ctx context.Context, c runner.CLI, args []string) error {
 	if err := c.Admit(largest, runner.Outputs{Force: s.force}, s.jobs); err != nil {
 		return err
 	}
-	jobs := make(chan runner.Job)
-	var tasks sync.WaitGroup
-	for range max(1, s.jobs) {
-		tasks.Go(func() {
-			for j := range jobs {
-				s.one(ctx, c, j, len(plan))
-			}
-		})
-	}
+	var runs errgroup.Group
+	runs.SetLimit(max(1, s.jobs))
 	for _, j := range plan {
 		if ctx.Err() == nil {
-			jobs <- j
+			runs.Go(func() error { s.one(ctx, c, j, len(plan)); return nil })
 		}
 	}
-	close(jobs)
-	tasks.Wait()
+	_ = runs.Wait() // errors are in s.failed
 	return s.end(c.Out)
 }
 
@@ -78,7 +71,7 @@ func parseSiege(c runner.CLI, args []string) (*siege, error) {
 	flags.IntVar(&s.jobs, "jobs", 1, "parallel runs; 0 only shows the cached ones")
 	flags.BoolVar(&s.short, "short", false, "one seed, smaller networks, and only p2pnode")
 	flags.BoolVar(&s.force, "force", false, "run even if memory may run out")
-	rest, err := c.Parse(flags, args)
+	err := c.ParseFlags(flags, args)
 	if err != nil {
 		return nil, err
 	}
@@ -92,18 +85,12 @@ func parseSiege(c runner.CLI, args []string) (*siege, error) {
 	switch {
 	case err != nil:
 		return nil, err
-	case len(rest) > 0:
-		return nil, runner.Usagef("attacks: unexpected %q", rest[0])
 	case len(s.list) == 0:
 		return nil, runner.Usagef("attacks: no attack has %q in its name", only)
 	case s.jobs < 0 || s.jobs == 0 && s.dir == "":
 		return nil, runner.Usagef("-jobs: %d, want at least 1, or 0 with -keep", s.jobs)
-	case s.dir != "":
-		if err := os.MkdirAll(s.dir, 0o777); err != nil {
-			return nil, runner.Usagef("-keep: %w", err)
-		}
 	}
-	return s, nil
+	return s, runner.MakeCache(s.dir)
 }
 
 // clients are what an attack is run with, ours first.

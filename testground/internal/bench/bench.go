@@ -6,7 +6,6 @@ import (
 	"flag"
 	"fmt"
 	"io"
-	"maps"
 	"strings"
 
 	"github.com/p2pnode/p2pnode/testground/internal/measure"
@@ -17,30 +16,27 @@ import (
 
 // exchange runs the trials: ours and its rivals, with every seed, and shows all in one table.
 func exchange(ctx context.Context, c runner.CLI, args []string) error {
-	var seeds, only, out string
-	var force, rivals bool
+	b := benchmark{ran: make(map[string]report.Run)}
+	var out string
+	var rivals bool
 	flags := flag.NewFlagSet("bench", flag.ContinueOnError)
-	flags.StringVar(&seeds, "seeds", "1..5", "`range` of seeds; each client runs once per seed")
-	flags.StringVar(&only, "only", "", "run only trials with this `text` in their names")
+	flags.StringVar(&b.seeds, "seeds", "1..5", "`range` of seeds; each client runs once per seed")
+	flags.StringVar(&b.only, "only", "", "run only trials with this `text` in their names")
 	flags.StringVar(&out, "out", "", "write the section into this Markdown `file`")
-	flags.BoolVar(&force, "force", false, "run even if memory may run out")
+	flags.BoolVar(&b.force, "force", false, "run even if memory may run out")
 	flags.BoolVar(&rivals, "rivals", true, "run boxo too, which takes most of the time")
-	rest, err := c.Parse(flags, args)
-	if err == nil && len(rest) > 0 {
-		err = runner.Usagef("bench: unexpected %q", rest[0])
-	}
+	err := c.ParseFlags(flags, args)
 	if err != nil {
 		return err
 	}
-	from, to, err := runner.ParseRange("seeds", seeds)
+	b.from, b.to, err = runner.ParseRange("seeds", b.seeds)
 	if err != nil {
 		return err
 	}
-	b := benchmark{seeds: seeds, only: only, from: from, to: to, force: force, ran: make(map[string]report.Run)}
 	for _, ch := range chapters() {
-		b.tables = append(b.tables, table{chapter: ch})
+		b.tables = append(b.tables, table{ch, report.NewTable(ch.columns()...)})
 		for _, t := range ch.trials {
-			if !strings.Contains(t.name, only) {
+			if !strings.Contains(t.name, b.only) {
 				continue
 			}
 			if !rivals {
@@ -57,8 +53,8 @@ func exchange(ctx context.Context, c runner.CLI, args []string) error {
 			}
 		}
 	}
-	if b.lines() == 0 {
-		return runner.Usagef("bench: no trial with %q in its name", only)
+	if len(b.ran) == 0 {
+		return runner.Usagef("bench: no trial with %q in its name", b.only)
 	}
 	if out == "" {
 		_, err = io.WriteString(c.Out, b.section())
@@ -79,7 +75,7 @@ type benchmark struct {
 // table is what came of a chapter's trials.
 type table struct {
 	chapter
-	lines []string
+	*report.Table
 }
 
 const benchTitle = "## Results"
@@ -88,11 +84,7 @@ const benchTitle = "## Results"
 func try(ctx context.Context, c runner.CLI, b *benchmark, t trial) error {
 	runs := make(map[string][]measure.Run)
 	for _, client := range append([]string{scenario.Ours}, t.rivals...) {
-		values := maps.Clone(t.values)
-		if client != scenario.Ours {
-			values["client"] = client
-		}
-		list, err := runSeeds(ctx, c, b, t.name+", "+client, t, t.peers, values)
+		list, err := runSeeds(ctx, c, b, t.name+", "+client, t, t.peers, withClient(client, t.values))
 		if err != nil {
 			return err
 		}
@@ -106,7 +98,7 @@ func try(ctx context.Context, c runner.CLI, b *benchmark, t trial) error {
 		runs[reference] = list
 	}
 	last := &b.tables[len(b.tables)-1]
-	last.lines = append(last.lines, last.line(t, runs))
+	last.Rows = append(last.Rows, last.line(t, runs))
 	return nil
 }
 
@@ -141,14 +133,6 @@ func runSeeds(ctx context.Context, c runner.CLI, b *benchmark, what string, t tr
 	return list, nil
 }
 
-// lines is how many rows there are.
-func (b *benchmark) lines() (n int) {
-	for _, t := range b.tables {
-		n += len(t.lines)
-	}
-	return n
-}
-
 // section is the tables in Markdown.
 func (b *benchmark) section() string {
 	command := "go run ./testground bench -seeds " + b.seeds
@@ -158,14 +142,9 @@ func (b *benchmark) section() string {
 	var s strings.Builder
 	fmt.Fprintf(&s, "%s\n\nMedians, and the worst in brackets: `%s`\n", benchTitle, command)
 	for _, t := range b.tables {
-		if len(t.lines) == 0 {
-			continue
+		if len(t.Rows) > 0 {
+			fmt.Fprintf(&s, "\n### %s\n%s", t.title, t.Table)
 		}
-		fmt.Fprintf(&s, "\n### %s\n\n| %s |\n|%s\n%s\n", t.title, strings.Join(t.columns(), " | "), t.rule(), strings.Join(t.lines, "\n"))
 	}
-	for _, err := range b.failed {
-		first, _, _ := strings.Cut(err.Error(), "\n")
-		fmt.Fprintf(&s, "\nFailed: %s\n", first)
-	}
-	return s.String()
+	return s.String() + report.Failures("Failed:", b.failed...)
 }

@@ -3,9 +3,9 @@ package bench
 import (
 	"fmt"
 	"slices"
-	"strings"
 
 	"github.com/p2pnode/p2pnode/testground/internal/measure"
+	"github.com/p2pnode/p2pnode/testground/internal/report"
 	"github.com/p2pnode/p2pnode/testground/internal/scenario"
 )
 
@@ -31,33 +31,19 @@ func spread(list []float64) string {
 	if len(list) == 0 {
 		return "–"
 	}
-	return fmt.Sprintf("%s (%s)", short3(median(list)), short3(list[len(list)-1]))
+	return fmt.Sprintf("%s (%s)", report.Figure(median(list)), report.Figure(list[len(list)-1]))
 }
 
 // columns are the titles of a table.
 func (c chapter) columns() []string {
-	list := []string{"measurement", "compared with", "reference", "p2pnode", "ratio", "goal", "reached", "boxo"}
+	list := []string{"measurement", "compared with", "reference:", "p2pnode:", "ratio:", "goal:", "reached", "boxo:"}
 	if c.lines {
-		list = []string{"measurement", "bandwidth bound, s", "p2pnode, s", "ratio", "goal", "reached", "boxo, s", "boxo ÷ p2pnode"}
+		list = []string{"measurement", "bandwidth bound, s:", "p2pnode, s:", "ratio:", "goal:", "reached", "boxo, s:", "boxo ÷ p2pnode:"}
 	}
 	for _, w := range c.more {
-		list = append(list, w.title)
+		list = append(list, w.title+":")
 	}
 	return list
-}
-
-// rule is the line below the titles: texts begin at the left, numbers end at the right.
-func (c chapter) rule() string {
-	var rule strings.Builder
-	for _, title := range c.columns() {
-		switch title {
-		case "measurement", "compared with", "reached":
-			rule.WriteString("---|")
-		default:
-			rule.WriteString("--:|")
-		}
-	}
-	return rule.String()
 }
 
 // line is the row of a trial.
@@ -68,13 +54,14 @@ func (c chapter) line(t trial, runs map[string][]measure.Run) string {
 		slices.Reverse(took) // the worst is the last
 	}
 	label, limit := t.limit(runs)
-	goal, ratio, reached := "≤ "+short3(t.goal), "–", "–"
+	goal, ratio, reached := "≤ "+report.Figure(t.goal), "–", "–"
 	if t.least {
-		goal = "≥ " + short3(t.goal)
+		goal = "≥ " + report.Figure(t.goal)
 	}
 	if len(took) > 0 && limit > 0 {
-		ratio = short3(median(took)/limit) + " (" + short3(took[len(took)-1]/limit) + ")"
-		if reached = "no"; t.least && median(took) >= t.goal*limit || !t.least && median(took) <= t.goal*limit {
+		ratio = report.Figure(median(took)/limit) + " (" + report.Figure(took[len(took)-1]/limit) + ")"
+		reached = "no"
+		if t.least && median(took) >= t.goal*limit || !t.least && median(took) <= t.goal*limit {
 			reached = "yes"
 		}
 	}
@@ -82,17 +69,17 @@ func (c chapter) line(t trial, runs map[string][]measure.Run) string {
 	for _, client := range t.rivals {
 		if theirs := figures(runs[client], of); len(theirs) > 0 && len(took) > 0 {
 			rival = spread(theirs)
-			factor = short3(median(theirs) / median(took))
+			factor = report.Figure(median(theirs) / median(took))
 		}
 	}
-	list := []string{t.name, label, short3(limit), spread(took), ratio, goal, reached, rival}
+	list := []string{t.name, label, report.Figure(limit), spread(took), ratio, goal, reached, rival}
 	if c.lines {
-		list = []string{t.name, short3(limit), spread(took), ratio, goal, reached, rival, factor}
+		list = []string{t.name, report.Figure(limit), spread(took), ratio, goal, reached, rival, factor}
 	}
 	for _, w := range c.more {
 		list = append(list, spread(figures(runs[scenario.Ours], w)))
 	}
-	return "| " + strings.Join(list, " | ") + " |"
+	return report.Row(list...)
 }
 
 // limit is what a trial's figure is compared with, and what that is; 0 if there is none.
@@ -104,12 +91,18 @@ func (t trial) limit(runs map[string][]measure.Run) (label string, limit float64
 		}
 		return t.than.name, limit
 	}
-	for _, run := range runs[scenario.Ours] {
+	b, _ := findBound(t.series, runs[scenario.Ours]...)
+	return b.Label, b.Value
+}
+
+// findBound returns the last bound that some runs have recorded for a series.
+func findBound(series string, runs ...measure.Run) (bound measure.Bound, found bool) {
+	for _, run := range runs {
 		for _, b := range run.Bounds {
-			if b.Series == t.series {
-				label, limit = b.Label, b.Value
+			if b.Series == series {
+				bound, found = b, true
 			}
 		}
 	}
-	return label, limit
+	return bound, found
 }

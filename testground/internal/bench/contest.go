@@ -3,10 +3,7 @@ package bench
 import (
 	"slices"
 
-	"github.com/p2pnode/p2pnode/testground/internal/runner"
-
 	"github.com/p2pnode/p2pnode/testground/internal/measure"
-	"github.com/p2pnode/p2pnode/testground/internal/scenario"
 )
 
 // contest is a script that our peers run, and other software's after them.
@@ -83,18 +80,6 @@ func contests() []contest {
 	}
 }
 
-// findContest returns the contest of that name, or an error that names the nearest.
-func findContest(name string) (contest, error) {
-	var names []string
-	for _, c := range contests() {
-		if c.name == name {
-			return c, nil
-		}
-		names = append(names, c.name)
-	}
-	return contest{}, runner.Usagef("%w", &unknownError{"contest", name, scenario.Nearest(name, names)})
-}
-
 // value is the row's figure of a run, if the run has it.
 func (w row) value(run measure.Run) (float64, bool) {
 	i := slices.IndexFunc(run.Measures, func(s measure.Summary) bool { return s.Name == w.series && s.Count > 0 })
@@ -105,10 +90,7 @@ func (w row) value(run measure.Run) (float64, bool) {
 }
 
 // boundOf is what the row's figure cannot be better than, as a run has noted it.
-func (w row) boundOf(run measure.Run) (float64, bool) {
-	i := slices.IndexFunc(run.Bounds, func(b measure.Bound) bool { return b.Series == w.series })
-	if !w.bound || i < 0 {
-		return 0, false
-	}
-	return run.Bounds[i].Value * w.scale, true
+func (w row) boundOf(runs ...measure.Run) (float64, bool) {
+	b, found := findBound(w.series, runs...)
+	return b.Value * w.scale, found && w.bound
 }

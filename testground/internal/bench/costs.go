@@ -26,7 +26,7 @@ type load struct {
 
 var loads = []load{{"idle", 0, 12}, {"one broadcast per second", 60, 1}}
 
-// measureCost is what a run has taken.
+// cost is what a run has taken.
 type cost struct {
 	peers    int
 	wallS    float64 // for a second of the network, once it has settled
@@ -46,12 +46,8 @@ func costs(ctx context.Context, c runner.CLI, args []string) error {
 	flags.StringVar(&sizes, "peers", "50,100,200,500,1000,2000", "`sizes` of the networks")
 	flags.StringVar(&out, "out", "", "write the section into this Markdown `file`, and an SVG chart next to it")
 	flags.BoolVar(&force, "force", false, "run even if memory may run out")
-	rest, err := c.Parse(flags, args)
-	switch {
-	case err != nil:
+	if err := c.ParseFlags(flags, args); err != nil {
 		return err
-	case len(rest) > 0:
-		return runner.Usagef("costs: unexpected %q", rest[0])
 	}
 	table := make([][]cost, len(loads))
 	for text := range strings.SplitSeq(sizes, ",") {
@@ -131,16 +127,17 @@ func costSection(sizes string, table [][]cost) string {
 	var b strings.Builder
 	v := runner.Versions()
 	fmt.Fprintf(&b, "%s\n\n`go run ./testground costs -peers %s` on %s processors, %s, %s.\n", costTitle, sizes, v["processors"], v["system"], v["go"])
-	b.WriteString("Rates are measured after the network has settled; startup is the time until then.\n\n")
-	b.WriteString("| load | peers | s per simulated second | speed ÷ real time | CPU s per simulated second | startup, s | MB | MB per peer | messages per peer and minute | bytes per peer and second |\n")
-	b.WriteString("|---|--:|--:|--:|--:|--:|--:|--:|--:|--:|\n")
+	b.WriteString("Rates are measured after the network has settled; startup is the time until then.\n")
+	t := report.NewTable("load", "peers:", "s per simulated second:", "speed ÷ real time:", "CPU s per simulated second:",
+		"startup, s:", "MB:", "MB per peer:", "messages per peer and minute:", "bytes per peer and second:")
+	whole := func(v float64) string { return fmt.Sprintf("%.0f", v) }
 	for i, l := range loads {
 		for _, o := range table[i] {
-			fmt.Fprintf(&b, "| %s | %d | %.3g | %s | %.3g | %s | %.0f | %s | %.0f | %.0f |\n", l.label, o.peers,
-				o.wallS, short3(1/o.wallS), o.cpuS, short3(o.startS), o.peakMB, short3(o.peakMB/float64(o.peers)), o.messages, o.bytes)
+			t.Add(l.label, strconv.Itoa(o.peers), fmt.Sprintf("%.3g", o.wallS), report.Figure(1/o.wallS), fmt.Sprintf("%.3g", o.cpuS),
+				report.Figure(o.startS), whole(o.peakMB), report.Figure(o.peakMB/float64(o.peers)), whole(o.messages), whole(o.bytes))
 		}
 	}
-	return b.String()
+	return b.String() + t.String()
 }
 
 func costCurves(table [][]cost) report.Curves {

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/p2pnode/p2pnode/testground/internal/bench/reach"
+	"github.com/p2pnode/p2pnode/testground/internal/report"
 )
 
 const reachTitle = "## From one home to another"
@@ -48,9 +49,8 @@ func (l leg) outcome(runs []reach.Result) (o outcome) {
 }
 
 // missed names what is not as it should be: medians count, and that no run fails.
-func (l leg) missed(o outcome) string {
+func (l leg) missed(o outcome) (list []string) {
 	over := func(list []float64, most float64) bool { return most > 0 && (len(list) == 0 || median(list) > most) }
-	var list []string
 	for _, c := range []struct {
 		name string
 		bad  bool
@@ -68,7 +68,7 @@ func (l leg) missed(o outcome) string {
 			list = append(list, c.name)
 		}
 	}
-	return strings.Join(list, ", ")
+	return list
 }
 
 // verdict is what people are told.
@@ -76,10 +76,7 @@ func (l leg) verdict(runs []reach.Result) string {
 	if len(runs) == 0 {
 		return "no result"
 	}
-	if missed := l.missed(l.outcome(runs)); missed != "" {
-		return "missed: " + missed
-	}
-	return "holds"
+	return verdictOf(l.missed(l.outcome(runs)))
 }
 
 // tell is a run in a line.
@@ -173,35 +170,23 @@ func (t *tour) section() string {
 	}
 	fmt.Fprintf(&b, "%s\n\n%d MB, %s round trip, %d Mbit/s up and %d down, runs per row: %d. `%s`\n", reachTitle,
 		reachSize/1_000_000, t.bench.RTT, reachUp/1_000_000, reachDown/1_000_000, runs, command)
-	others := slices.DeleteFunc(slices.Clone(t.legs), func(l leg) bool { return l.first > 0 })
-	if len(others) < len(t.legs) {
-		b.WriteString("\n| sender → receiver | goal | first byte, s | path | % of the link | | Kubo: first byte, s | path | % of the link |\n|---|---|--:|---|--:|---|--:|---|--:|\n")
-	}
+	pairs := report.NewTable("sender → receiver", "goal", "first byte, s:", "path", "% of the link:", "",
+		"Kubo: first byte, s:", "path", "% of the link:")
+	others := report.NewTable("case", "goal", "p2pnode", "", "Kubo")
 	for _, l := range t.legs {
+		ours, kubo := t.results[l.name+reach.Ours], t.results[l.name+reach.Kubo]
 		if l.first > 0 {
-			ours, kubo := t.results[l.name+reach.Ours], t.results[l.name+reach.Kubo]
-			fmt.Fprintf(&b, "| %s | %s | %s | %s | %s |\n", l.name, l.goal(), strings.Join(l.cells(ours), " | "), l.verdict(ours), strings.Join(l.cells(kubo), " | "))
+			pairs.Add(slices.Concat([]string{l.name, l.goal()}, l.cells(ours), []string{l.verdict(ours)}, l.cells(kubo))...)
+		} else {
+			others.Add(l.name, l.goal(), l.figures(ours), l.verdict(ours), l.figures(kubo))
 		}
 	}
-	if len(others) > 0 {
-		b.WriteString("\n| case | goal | p2pnode | | Kubo |\n|---|---|---|---|---|\n")
-	}
-	for _, l := range others {
-		ours, kubo := t.results[l.name+reach.Ours], t.results[l.name+reach.Kubo]
-		fmt.Fprintf(&b, "| %s | %s | %s | %s | %s |\n", l.name, l.goal(), l.figures(ours), l.verdict(ours), l.figures(kubo))
-	}
-	return b.String() + t.footer(reachMethod)
+	return b.String() + pairs.String() + others.String() + t.footer(reachMethod)
 }
 
 // footer is the method, and the runs that could not be made.
 func (t *tour) footer(method string) string {
-	var b strings.Builder
-	b.WriteString("\n" + method + "\n")
-	for _, err := range t.failed {
-		first, _, _ := strings.Cut(err.Error(), "\n")
-		fmt.Fprintf(&b, "\nNot run: %s\n", first)
-	}
-	return b.String()
+	return "\n" + method + "\n" + report.Failures("Not run:", t.failed...)
 }
 
 const reachMethod = `Times to the first byte are medians, with the worst in brackets. The path is the final one, and the rate counts

@@ -20,6 +20,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/p2pnode/p2pnode/internal/testbed/process"
+	"github.com/p2pnode/p2pnode/testground/internal/bench/external"
 	"github.com/p2pnode/p2pnode/testground/internal/bench/reach"
 	"github.com/p2pnode/p2pnode/testground/internal/measure"
 	"github.com/p2pnode/p2pnode/testground/internal/report"
@@ -106,7 +107,7 @@ func parseTour(c runner.CLI, args []string) (*tour, error) {
 	ours := flags.String("daemon", "", "p2pnode `file` (default: build it); for newcomers, a build of reach.BuildStandIn")
 	older := flags.String("before", "", "older p2pnode `file`, for a further column of the events")
 	kubo := flags.String("kubo", "", "Kubo `file` (default: build it); none: without Kubo")
-	rest, err := c.Parse(flags, args)
+	err := c.ParseFlags(flags, args)
 	if err != nil {
 		return nil, err
 	}
@@ -135,18 +136,12 @@ func parseTour(c runner.CLI, args []string) (*tour, error) {
 		t.legs[i].alone = t.legs[i].alone || *kubo == "none"
 	}
 	switch {
-	case len(rest) > 0:
-		return nil, runner.Usagef("reach: unexpected %q", rest[0])
 	case len(t.legs) == 0:
 		return nil, runner.Usagef("reach: no row has %q in its name", t.only)
 	case t.runs < 0 || t.runs == 0 && t.keep == "":
 		return nil, runner.Usagef("-runs: %d, want at least 1, or 0 with -keep", t.runs)
-	case t.keep != "":
-		if err := os.MkdirAll(t.keep, 0o777); err != nil {
-			return nil, runner.Usagef("-keep: %w", err)
-		}
 	}
-	return t, nil
+	return t, runner.MakeCache(t.keep)
 }
 
 // prepare starts the network that the rows share, if they do.
@@ -239,13 +234,16 @@ func (t *tour) run(ctx context.Context, l leg, program string) (reach.Result, er
 
 // built builds the programs that are still missing, and returns a copy of the bench.
 func (t *tour) built(ctx context.Context, programs ...string) (b reach.Bench, err error) {
+	build := map[string]func(ctx context.Context, dir string) (string, error){
+		reach.Ours: process.Build, reach.Kubo: external.BuildKubo, reach.StandIn: reach.BuildStandIn,
+	}
 	t.building.Lock()
 	defer t.building.Unlock()
 	for _, p := range programs {
 		if t.bench.Binaries[p] != "" {
 			continue
 		}
-		binary, err := buildProgram(ctx, t.bench.Dir, p)
+		binary, err := build[p](ctx, t.bench.Dir)
 		if err != nil {
 			return b, err
 		}
@@ -254,17 +252,6 @@ func (t *tour) built(ctx context.Context, programs ...string) (b reach.Bench, er
 	b = t.bench
 	b.Binaries = maps.Clone(b.Binaries)
 	return b, nil
-}
-
-// buildProgram builds one of the programs that are compared into a folder.
-func buildProgram(ctx context.Context, dir, program string) (binary string, err error) {
-	switch program {
-	case reach.Kubo:
-		return process.BuildKubo(ctx, dir)
-	case reach.StandIn:
-		return reach.BuildStandIn(ctx, dir)
-	}
-	return process.Build(ctx, dir)
 }
 
 // end shows the table, and fails if a run of ours could not be made.

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/p2pnode/p2pnode/testground/internal/bench/reach"
+	"github.com/p2pnode/p2pnode/testground/internal/report"
 )
 
 const (
@@ -107,22 +108,20 @@ func verdictOf(missed []string) string {
 
 // events is the table of events in Markdown.
 func (t *tour) events() string {
-	var b strings.Builder
-	fmt.Fprintf(&b, "%s\n\n%s round trip, %d Mbit/s up. `go run ./testground reach -table events`\n\n", t.title, t.rtt, eventUp/1_000_000)
-	head, rule := "| load, event, path | completed | showed waiting | moves after, s | relay, kB | |", "|---|--:|--:|--:|--:|---|"
+	head := fmt.Sprintf("%s\n\n%s round trip, %d Mbit/s up. `go run ./testground reach -table events`\n", t.title, t.rtt, eventUp/1_000_000)
+	table := report.NewTable("load, event, path", "completed:", "showed waiting:", "moves after, s:", "relay, kB:", "")
 	compared := slices.ContainsFunc(t.legs, func(l leg) bool { return len(t.results[l.name+before]) > 0 })
 	if compared {
-		head, rule = head+" before: completed | moves after, s |", rule+"--:|--:|"
+		table.Columns = append(table.Columns, "before: completed:", "moves after, s:")
 	}
-	b.WriteString(head + "\n" + rule + "\n")
 	for _, l := range t.legs {
 		cells := l.eventCells(t.results[l.name+reach.Ours])
 		if old := l.eventCells(t.results[l.name+before]); compared {
 			cells = append(cells, old[0], old[2])
 		}
-		fmt.Fprintf(&b, "| %s | %s |\n", l.name, strings.Join(cells, " | "))
+		table.Add(append([]string{l.name}, cells...)...)
 	}
-	return b.String() + t.footer(eventMethod)
+	return head + table.String() + t.footer(eventMethod)
 }
 
 const eventMethod = `The goal: every run completes with nothing retyped, reports that it is waiting, and moves within 15 s of the path's

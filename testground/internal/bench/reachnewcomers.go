@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/p2pnode/p2pnode/testground/internal/bench/reach"
+	"github.com/p2pnode/p2pnode/testground/internal/report"
 )
 
 const firstGoal = 5 // seconds
@@ -73,18 +74,18 @@ func (l leg) newcomerCells(runs []reach.Result) []string {
 // newcomers is the table of newcomers in Markdown.
 func (t *tour) newcomers() string {
 	var b, told strings.Builder
-	fmt.Fprintf(&b, "%s\n\n%s round trip, %d Mbit/s up and %d down. `go run ./testground reach -table newcomers`\n\n",
+	fmt.Fprintf(&b, "%s\n\n%s round trip, %d Mbit/s up and %d down. `go run ./testground reach -table newcomers`\n",
 		t.title, t.rtt, reachUp/1_000_000, reachDown/1_000_000)
-	b.WriteString("| load, sharer → receiver | completed | ticket, s | first byte, s | end, s | public peers sent, kB | |\n|---|--:|--:|--:|--:|--:|---|\n")
+	table := report.NewTable("load, sharer → receiver", "completed:", "ticket, s:", "first byte, s:", "end, s:", "public peers sent, kB:", "")
 	for _, l := range t.legs {
 		runs := t.results[l.name+reach.Ours]
-		fmt.Fprintf(&b, "| %s | %s |\n", l.name, strings.Join(l.newcomerCells(runs), " | "))
+		table.Add(append([]string{l.name}, l.newcomerCells(runs)...)...)
 		if l.fails && len(runs) > 0 && runs[0].Failure != "" && told.Len() == 0 {
 			fmt.Fprintf(&told, "\nBehind a symmetric NAT the receiver reads:\n\n> %s\n\nThe sharer reads:\n\n> %s\n",
 				cell(runs[0].Failure), cell(cmp.Or(runs[0].Told, "(nothing)")))
 		}
 	}
-	return b.String() + told.String() + t.footer(newcomerMethod)
+	return b.String() + table.String() + told.String() + t.footer(newcomerMethod)
 }
 
 const newcomerMethod = `Times are medians, and the worst in brackets. The goal: every run completes, with its first byte within 5 s. A symmetric NAT

@@ -3,20 +3,18 @@ package bench
 import (
 	"fmt"
 	"slices"
-	"strings"
 
 	"github.com/p2pnode/p2pnode/testground/internal/measure"
+	"github.com/p2pnode/p2pnode/testground/internal/report"
 	"github.com/p2pnode/p2pnode/testground/internal/scenario"
 )
-
-const attacksTitle = "## All attacks"
 
 // title tells short runs from others in a file.
 func (s *siege) title() string {
 	if s.short {
 		return "## Smaller networks"
 	}
-	return attacksTitle
+	return "## All attacks"
 }
 
 // result is what came of one criterion.
@@ -44,13 +42,8 @@ func (s *siege) results() (list []result) {
 		}
 		for _, goal := range a.goals {
 			r := result{attack: a, goal: goal, runs: int(s.to - s.from + 1), ours: figures(runs[scenario.Ours], goal), theirs: figures(runs[a.rival], goal)}
-			for _, run := range runs[scenario.Ours] {
-				for _, b := range run.Bounds {
-					if b.Series == goal.series {
-						r.least, r.bound = b.Label == scenario.AtLeast, b.Value*goal.scale
-					}
-				}
-			}
+			b, _ := findBound(goal.series, runs[scenario.Ours]...)
+			r.least, r.bound = b.Label == scenario.AtLeast, b.Value*goal.scale
 			if r.least {
 				slices.Reverse(r.ours)
 				slices.Reverse(r.theirs)
@@ -96,9 +89,9 @@ func (r result) want() string {
 		return "–" // which the runs tell
 	}
 	if r.least {
-		return "≥ " + short3(r.bound)
+		return "≥ " + report.Figure(r.bound)
 	}
-	return "≤ " + short3(r.bound)
+	return "≤ " + report.Figure(r.bound)
 }
 
 func (r result) String() string {
@@ -107,30 +100,22 @@ func (r result) String() string {
 
 // section is the table in Markdown.
 func (s *siege) section(results []result) string {
-	var b strings.Builder
 	command := "go run ./testground attacks -seeds " + s.seeds
 	if s.short {
 		command += " -short"
 	}
-	fmt.Fprintf(&b, "%s\n\nMedians of the seeds, and the worst in brackets: `%s`\n\n", s.title(), command)
-	b.WriteString("| attack | measurement | goal | p2pnode | | other software |\n|---|---|--:|--:|---|--:|\n")
-	last := ""
-	for _, r := range results {
+	t := report.NewTable("attack", "measurement", "goal:", "p2pnode:", "", "other software:")
+	for i, r := range results {
 		name := r.attack.name
-		if name == last {
+		if i > 0 && name == results[i-1].attack.name {
 			name = ""
-		} else {
-			last = name
 		}
 		theirs := "–"
 		if len(r.theirs) > 0 {
 			theirs = r.attack.rival + " " + spread(r.theirs)
 		}
-		fmt.Fprintf(&b, "| %s | %s | %s | %s | %s | %s |\n", name, r.goal.title, r.want(), spread(r.ours), r.verdict(), theirs)
+		t.Add(name, r.goal.title, r.want(), spread(r.ours), r.verdict(), theirs)
 	}
-	for _, err := range s.failed {
-		first, _, _ := strings.Cut(err.Error(), "\n")
-		fmt.Fprintf(&b, "\nFailed: %s\n", first)
-	}
-	return b.String()
+	return fmt.Sprintf("%s\n\nMedians of the seeds, and the worst in brackets: `%s`\n%s%s",
+		s.title(), command, t, report.Failures("Failed:", s.failed...))
 }

@@ -5,6 +5,8 @@ import (
 	"maps"
 	"slices"
 	"strings"
+
+	"github.com/p2pnode/p2pnode/testground/internal/scenario"
 )
 
 // trial is a script, and what we want to be of it.
@@ -42,6 +44,15 @@ func with(lists ...map[string]string) map[string]string {
 	all := make(map[string]string)
 	for _, list := range lists {
 		maps.Copy(all, list)
+	}
+	return all
+}
+
+// withClient is with for a run of a client. The default client is left out of the command line.
+func withClient(client string, lists ...map[string]string) map[string]string {
+	all := with(lists...)
+	if client != scenario.Ours {
+		all["client"] = client
 	}
 	return all
 }

@@ -16,13 +16,6 @@ import (
 	"github.com/p2pnode/p2pnode/testground/internal/scenario"
 )
 
-// unknownError is a name that there is none of.
-type unknownError struct{ kind, name, nearest string }
-
-func (e *unknownError) Error() string {
-	return fmt.Sprintf("no %s %q; did you mean %s?", e.kind, e.name, e.nearest)
-}
-
 // versus runs a contest: ours and every other client, with every seed, and shows all
 // in one table.
 func versus(ctx context.Context, c runner.CLI, args []string) error {
@@ -73,8 +66,9 @@ func parseMatch(c runner.CLI, args []string) (*match, error) {
 	}
 	m := &match{set: make(map[string]string), runs: make(map[string][]measure.Run)}
 	var err error
-	if m.contest, err = findContest(args[0]); err != nil {
-		return nil, err
+	m.contest, err = scenario.Lookup("contest", args[0], contests(), func(c contest) string { return c.name })
+	if err != nil {
+		return nil, runner.Usagef("%w", err)
 	}
 	if m.scene, err = scenario.Find(m.scenario); err != nil {
 		return nil, err
@@ -93,12 +87,8 @@ func parseMatch(c runner.CLI, args []string) (*match, error) {
 		m.set[name] = value
 		return nil
 	})
-	rest, err := c.Parse(flags, args[1:])
-	switch {
-	case err != nil:
+	if err := c.ParseFlags(flags, args[1:]); err != nil {
 		return nil, err
-	case len(rest) > 0:
-		return nil, runner.Usagef("versus: unexpected %q", rest[0])
 	}
 	if m.from, m.to, err = runner.ParseRange("seeds", m.seeds); err != nil {
 		return nil, err
@@ -110,15 +100,7 @@ func parseMatch(c runner.CLI, args []string) (*match, error) {
 
 // job is one run of it.
 func (m *match) job(client string, seed uint64) runner.Job {
-	values := maps.Clone(m.values)
-	if values == nil {
-		values = make(map[string]string)
-	}
-	maps.Copy(values, m.set)
-	if client != scenario.Ours {
-		values["client"] = client
-	}
-	return runner.Job{Scenario: m.scene, Peers: m.peers, Seed: seed, Values: values}
+	return runner.Job{Scenario: m.scene, Peers: m.peers, Seed: seed, Values: withClient(client, m.values, m.set)}
 }
 
 // take notes what came of a run.
@@ -150,83 +132,50 @@ func (m *match) command() string {
 
 // section is the match in Markdown.
 func (m *match) section() string {
-	var b strings.Builder
-	fmt.Fprintf(&b, "%s\n\n%s: `%s`\n\n", m.title(), sentence(m.doc), m.command())
-	fmt.Fprintf(&b, "| median of seeds %s (worst) | %s |", m.seeds, strings.Join(m.clients, " | "))
-	columns := 1 + len(m.clients)
+	t := report.NewTable("median of seeds " + m.seeds + " (worst)")
+	failures, all := []string{"failed runs"}, int(m.to-m.from)+1
+	for _, client := range m.clients {
+		t.Columns = append(t.Columns, client+":")
+		failures = append(failures, fmt.Sprintf("%d of %d", all-len(m.runs[client]), all))
+	}
 	bounded := slices.ContainsFunc(m.rows, func(w row) bool { return w.bound })
 	if bounded {
-		b.WriteString(" bound |")
-		columns++
+		t.Columns = append(t.Columns, "bound:")
 	}
 	for _, client := range m.clients[1:] {
-		fmt.Fprintf(&b, " %s ÷ %s |", scenario.Ours, client)
-		columns++
+		t.Columns = append(t.Columns, scenario.Ours+" ÷ "+client+":")
 	}
-	b.WriteString("\n|---|" + strings.Repeat("--:|", columns-1) + "\n")
 	if len(m.failed) > 0 {
-		m.failures(&b, bounded)
+		t.Rows = append(t.Rows, report.Row(failures...)+strings.Repeat(" |", len(t.Columns)-len(failures)))
 	}
 	for _, w := range m.rows {
-		m.line(&b, w, bounded)
+		t.Add(m.cells(w, bounded)...)
 	}
-	b.WriteString("\n" + m.settings() + "\n")
-	for _, err := range m.failed {
-		first, _, _ := strings.Cut(err.Error(), "\n")
-		fmt.Fprintf(&b, "\nFailed: %s\n", first)
-	}
-	return b.String()
+	return fmt.Sprintf("%s\n\n%s: `%s`\n%s\n%s\n%s",
+		m.title(), sentence(m.doc), m.command(), t, m.settings(), report.Failures("Failed:", m.failed...))
 }
 
-// failures writes a row of how many runs are not in those below.
-func (m *match) failures(b *strings.Builder, bounded bool) {
-	all := int(m.to-m.from) + 1
-	b.WriteString("| failed runs |")
+// cells returns one row: the figure of each client, the bound, and the ratios.
+func (m *match) cells(w row, bounded bool) []string {
+	cells, bound := []string{w.title}, ""
 	for _, client := range m.clients {
-		fmt.Fprintf(b, " %d of %d |", all-len(m.runs[client]), all)
+		cells = append(cells, spread(figures(m.runs[client], w)))
+		if v, ok := w.boundOf(m.runs[client]...); ok {
+			bound = report.Figure(v)
+		}
 	}
 	if bounded {
-		b.WriteString(" |")
+		cells = append(cells, bound)
 	}
-	b.WriteString(strings.Repeat(" |", len(m.clients)-1) + "\n")
-}
-
-// line writes one row of the table.
-func (m *match) line(b *strings.Builder, w row, bounded bool) {
-	fmt.Fprintf(b, "| %s |", w.title)
-	medians := make(map[string]float64)
-	bound := ""
-	for _, client := range m.clients {
-		var values []float64
-		for _, run := range m.runs[client] {
-			if v, ok := w.value(run); ok {
-				values = append(values, v)
-			}
-			if v, ok := w.boundOf(run); ok {
-				bound = short3(v)
-			}
-		}
-		if len(values) == 0 {
-			b.WriteString(" – |")
-			continue
-		}
-		slices.Sort(values)
-		medians[client] = values[len(values)/2]
-		fmt.Fprintf(b, " %s (%s) |", short3(medians[client]), short3(values[len(values)-1]))
-	}
-	if bounded {
-		fmt.Fprintf(b, " %s |", bound)
-	}
+	ours := figures(m.runs[scenario.Ours], w)
 	for _, client := range m.clients[1:] {
-		ours, here := medians[scenario.Ours]
-		theirs, there := medians[client]
-		if !here || !there || theirs == 0 {
-			b.WriteString(" – |")
-			continue
+		ratio := "–"
+		if theirs := figures(m.runs[client], w); len(ours) > 0 && len(theirs) > 0 && median(theirs) != 0 {
+			ratio = fmt.Sprintf("%.2f×", median(ours)/median(theirs))
 		}
-		fmt.Fprintf(b, " %.2f× |", ours/theirs)
+		cells = append(cells, ratio)
 	}
-	b.WriteString("\n")
+	return cells
 }
 
 // settings says what all of them had.
@@ -244,22 +193,6 @@ func (m *match) settings() string {
 		}
 	}
 	return fmt.Sprintf("Parameters: %s. With %s, %s.", strings.Join(params, ", "), j.Versions["go"], strings.Join(software, ", "))
-}
-
-// short3 is a number as people read it.
-func short3(v float64) string {
-	switch {
-	case v == 0:
-		return "0"
-	case v >= 100:
-		return fmt.Sprintf("%.0f", v)
-	case v >= 10:
-		return fmt.Sprintf("%.1f", v)
-	case v >= 0.1:
-		return fmt.Sprintf("%.2f", v)
-	default:
-		return fmt.Sprintf("%.2g", v)
-	}
 }
 
 // sentence begins with a capital letter.

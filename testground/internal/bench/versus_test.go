@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/p2pnode/p2pnode/testground/internal/measure"
+	"github.com/p2pnode/p2pnode/testground/internal/report"
 	"github.com/p2pnode/p2pnode/testground/internal/runner"
 	"github.com/p2pnode/p2pnode/testground/internal/runner/runnertest"
 )
@@ -77,7 +78,7 @@ func TestRow(t *testing.T) {
 		t.Error("has a figure of what was not measured")
 	}
 	for v, want := range map[float64]string{0: "0", 0.0123: "0.012", 0.5: "0.50", 12.34: "12.3", 1234.5: "1234"} {
-		if got := short3(v); got != want {
+		if got := report.Figure(v); got != want {
 			t.Errorf("%v is %s, want %s", v, got, want)
 		}
 	}

@@ -8,7 +8,6 @@ import (
 	"maps"
 	"os"
 	"regexp"
-	"slices"
 	"strings"
 
 	bugs "github.com/p2pnode/p2pnode/internal/testbed/broken"
@@ -24,12 +23,8 @@ func broken(ctx context.Context, c runner.CLI, args []string) error {
 	var only string
 	set := flag.NewFlagSet("broken", flag.ContinueOnError)
 	set.StringVar(&only, "only", "", "check only the mistakes with these comma-separated `names`")
-	rest, err := c.Parse(set, args)
-	switch {
-	case err != nil:
+	if err := c.ParseFlags(set, args); err != nil {
 		return err
-	case len(rest) > 0:
-		return runner.Usagef("broken: unexpected %q", rest[0])
 	}
 	list, err := chooseBugs(only)
 	if err != nil {
@@ -68,17 +63,13 @@ func chooseBugs(only string) ([]bugs.Bug, error) {
 	if only == "" {
 		return all, nil
 	}
-	var names []string
-	for _, b := range all {
-		names = append(names, b.Name)
-	}
 	var chosen []bugs.Bug
 	for name := range strings.SplitSeq(only, ",") {
-		i := slices.Index(names, name)
-		if i < 0 {
-			return nil, runner.Usagef("broken: no mistake %q; did you mean %s?", name, scenario.Nearest(name, names))
+		b, err := scenario.Lookup("mistake", name, all, func(b bugs.Bug) string { return b.Name })
+		if err != nil {
+			return nil, runner.Usagef("broken: %w", err)
 		}
-		chosen = append(chosen, all[i])
+		chosen = append(chosen, b)
 	}
 	return chosen, nil
 }

@@ -44,12 +44,10 @@ func soak(ctx context.Context, c runner.CLI, args []string) error {
 	set.IntVar(&s.failuresMax, "failures", s.failuresMax, "start no run after this `number` of failures")
 	set.BoolVar(&s.exact, "det", false, "deterministic runs with clock skew, on a patched Go runtime")
 	s.o.Flags(set)
-	rest, err := c.Parse(set, args)
+	err := c.ParseFlags(set, args)
 	switch {
 	case err != nil:
 		return err
-	case len(rest) > 0:
-		return runner.Usagef("soak: unexpected %q", rest[0])
 	case !(s.minutes > 0) || s.runsMax < 0 || s.jobs < 1 || s.failuresMax < 1:
 		return runner.Usagef("soak: -minutes, -jobs and -failures must be positive, and -runs not negative")
 	}
@@ -81,9 +79,9 @@ type soaking struct {
 	rng    *rand.Rand
 	begun  int
 	ended  int
-	times  map[string]int // runs, by scenario
-	held   float64        // seconds of networks
-	cpu    float64        // seconds
+	mixed  int     // runs of soakScenario
+	held   float64 // seconds of networks
+	cpu    float64 // seconds
 	failed []error
 }
 
@@ -138,10 +136,9 @@ func (s *soaking) one(ctx context.Context, number int, j runner.Job) {
 // note counts a run that has ended.
 func (s *soaking) note(run report.Run) {
 	s.ended++
-	if s.times == nil {
-		s.times = make(map[string]int)
+	if run.Scenario == soakScenario {
+		s.mixed++
 	}
-	s.times[run.Scenario]++
 	s.held += run.TimeS
 	s.cpu += run.CPUS
 }
@@ -149,13 +146,12 @@ func (s *soaking) note(run report.Run) {
 // end sums up.
 func (s *soaking) end() error {
 	fmt.Fprintf(s.Out, "%d runs", s.ended)
-	if n := s.times[soakScenario]; n > 0 {
-		fmt.Fprintf(s.Out, ", %d of them %s", n, soakScenario)
+	if s.mixed > 0 {
+		fmt.Fprintf(s.Out, ", %d of them %s", s.mixed, soakScenario)
 	}
 	fmt.Fprintf(s.Out, "; %.1f h simulated in %v, %.0f CPU s\n", s.held/3600, time.Since(s.began).Round(time.Second), s.cpu)
 	if len(s.failed) == 0 {
 		fmt.Fprintln(s.Out, "all invariants held")
-		return nil
 	}
 	return errors.Join(s.failed...)
 }

@@ -14,6 +14,7 @@ package det
 
 import (
 	"bytes"
+	"cmp"
 	"crypto/sha256"
 	"encoding/hex"
 	"encoding/json"
@@ -80,9 +81,7 @@ func write(path string, text []byte) error {
 	}
 	defer os.Remove(f.Name()) // unless it has been renamed
 	_, err = f.Write(text)
-	if e := f.Close(); err == nil {
-		err = e
-	}
+	err = cmp.Or(err, f.Close())
 	if err == nil {
 		err = os.Rename(f.Name(), path)
 	}

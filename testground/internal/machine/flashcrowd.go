@@ -1,6 +1,7 @@
 package machine
 
 import (
+	"cmp"
 	"fmt"
 	"time"
 
@@ -100,10 +101,7 @@ func (r *Run) fetchAll(peers []*exchangetest.Node, c *exchangetest.File, within 
 		})
 	}
 	err := r.until("fetch by all", within, func() bool { return left == 0 || bad != nil })
-	if bad != nil {
-		return bad
-	}
-	return err
+	return cmp.Or(bad, err)
 }
 
 // crowdBound is what the lines allow: the seed must send the file once, and each peer receive it.

@@ -13,6 +13,7 @@ import (
 	ma "github.com/multiformats/go-multiaddr"
 
 	"github.com/p2pnode/p2pnode/control"
+	"github.com/p2pnode/p2pnode/internal/base/backoff"
 	"github.com/p2pnode/p2pnode/node"
 )
 
@@ -85,8 +86,6 @@ func (d *Daemon) Provide(ctx context.Context, data []byte) (cid.Cid, error) {
 	if err != nil {
 		return cid.Undef, err
 	}
-	tick := time.NewTicker(pollTime)
-	defer tick.Stop()
 	for {
 		s, err := d.api.Stat(ctx)
 		switch {
@@ -97,10 +96,7 @@ func (d *Daemon) Provide(ctx context.Context, data []byte) (cid.Cid, error) {
 		case s.DHT != nil && s.DHT.Pending == 0:
 			return c, nil
 		}
-		select {
-		case <-ctx.Done():
-		case <-tick.C:
-		}
+		backoff.Sleep(ctx, pollTime)
 	}
 }
 

@@ -82,7 +82,7 @@ func (d *Daemon) settle(key crypto.PrivKey) error {
 }
 
 // launch starts the process in the peer's host. It ends with Close, Kill or the ground.
-func (g *Ground) launch(ctx context.Context, repo string, s sim.Seat) (p *process.Process, err error) {
+func (g *Ground) launch(ctx context.Context, repo string, s sim.Seat) (*process.Process, error) {
 	n := process.P2PNode{Binary: g.o.Binary, Repo: repo, Listen: s.Listen, Tied: true, Args: []string{"--gateway", "off"}}
 	known := s.Bootstrap
 	if len(known) == 0 {
@@ -91,19 +91,14 @@ func (g *Ground) launch(ctx context.Context, repo string, s sim.Seat) (p *proces
 	for _, b := range known {
 		n.Args = append(n.Args, "--bootstrap", fmt.Sprintf("%s/p2p/%s", b.Addrs[0], b.ID))
 	}
-	start := func() (err error) {
-		p, err = n.Launch(context.WithoutCancel(ctx))
-		return err
-	}
 	if g.lab == nil {
-		return p, g.loopback.Do(start)
-	}
-	h := g.host(s.At)
-	if h == nil {
+		n.On = g.loopback.Do
+	} else if h := g.host(s.At); h != nil {
+		n.On = h.Do
+	} else {
 		return nil, fmt.Errorf("no host has the address %s: there are %d", s.At, len(g.lab.Hosts()))
 	}
-	err = h.Do(start)
-	return p, err
+	return n.Launch(context.WithoutCancel(ctx))
 }
 
 // welcome waits until the daemon serves.

@@ -1,7 +1,7 @@
 package quicnet
 
 import (
-	"cmp"
+	"maps"
 	"net/netip"
 	"slices"
 
@@ -42,11 +42,7 @@ func (n *Network) cut(a, b *NIC) fabric.Cut { return n.cuts.Between(a.group, b.g
 // dropped lists the connections that a cut ends, in the order of addresses and of
 // their making.
 func (n *Network) dropped() []conn {
-	var nics []*NIC
-	for _, c := range n.nics {
-		nics = append(nics, c)
-	}
-	slices.SortFunc(nics, func(a, b *NIC) int { return cmp.Or(a.addr.Compare(b.addr)) })
+	nics := slices.SortedFunc(maps.Values(n.nics), func(a, b *NIC) int { return a.addr.Compare(b.addr) })
 	var list []conn
 	for _, c := range nics {
 		c.conns = slices.DeleteFunc(c.conns, func(k conn) bool {

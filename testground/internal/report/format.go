@@ -59,14 +59,10 @@ func number(v float64) string {
 
 // short writes three digits, or the whole number.
 func short(v float64) string {
-	switch {
-	case v == math.Trunc(v) && v < 1e5:
+	if v == math.Trunc(v) || v >= 100 {
 		return strconv.FormatFloat(v, 'f', 0, 64)
-	case v >= 100:
-		return strconv.FormatFloat(v, 'f', 0, 64)
-	default:
-		return strconv.FormatFloat(v, 'g', 3, 64)
 	}
+	return strconv.FormatFloat(v, 'g', 3, 64)
 }
 
 // duration writes seconds for people.

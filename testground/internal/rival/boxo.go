@@ -53,16 +53,12 @@ const (
 
 // OpenBoxo seats a peer that fetches one way.
 func OpenBoxo(ctx context.Context, s sim.Seat, way Way) (*Boxo, error) {
-	inner, err := newHost(s)
+	k, err := OpenKad(ctx, s)
 	if err != nil {
 		return nil, err
 	}
-	k, err := newKad(ctx, inner, s)
-	if err != nil {
-		return nil, errors.Join(err, inner.Close())
-	}
 	// A host that looks up the addresses it lacks.
-	b := &Boxo{kad: k, host: routed.Wrap(inner, k.dht), way: way}
+	b := &Boxo{kad: k, host: routed.Wrap(k.host, k.dht), way: way}
 	state := dssync.MutexWrap(ds.NewMapDatastore())
 	if b.provider, err = newProvider(k, state); err != nil {
 		return nil, errors.Join(err, k.Close())

@@ -29,14 +29,6 @@ func OpenKad(ctx context.Context, s sim.Seat) (*Kad, error) {
 	if err != nil {
 		return nil, err
 	}
-	k, err := newKad(ctx, h, s)
-	if err != nil {
-		return nil, errors.Join(err, h.Close())
-	}
-	return k, nil
-}
-
-func newKad(ctx context.Context, h host.Host, s sim.Seat) (*Kad, error) {
 	o := []kad.Option{kad.Mode(kad.ModeServer), kad.ProtocolPrefix(s.DHT)}
 	if len(s.Bootstrap) > 0 {
 		o = append(o, kad.BootstrapPeers(s.Bootstrap...))
@@ -48,17 +40,15 @@ func newKad(ctx context.Context, h host.Host, s sim.Seat) (*Kad, error) {
 	}
 	d, err := kad.New(h, o...)
 	if err != nil {
-		return nil, fmt.Errorf("open kad-dht: %w", err)
+		return nil, errors.Join(fmt.Errorf("open kad-dht: %w", err), h.Close())
 	}
 	for _, p := range s.Table {
 		h.Peerstore().AddAddrs(p.ID, p.Addrs, peerstore.PermanentAddrTTL)
-		if _, err := d.RoutingTable().TryAddPeer(p.ID, true, false); err != nil {
-			continue // its bucket is full
-		}
+		_, _ = d.RoutingTable().TryAddPeer(p.ID, true, false) // its bucket may be full
 	}
 	k := &Kad{h, d}
 	if err := k.join(ctx, s.Bootstrap); err != nil {
-		return nil, errors.Join(err, d.Close())
+		return nil, errors.Join(err, k.Close())
 	}
 	return k, nil
 }

@@ -1,6 +1,7 @@
 package rival
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"time"
@@ -54,9 +55,5 @@ func newProvider(k *Kad, state ds.Batching) (*provider, error) {
 // Close ends it.
 func (p *provider) Close() error {
 	p.router.Settle()
-	err := p.SweepingProvider.Close()
-	if errKeys := p.keys.Close(); err == nil {
-		err = errKeys
-	}
-	return err
+	return cmp.Or(p.SweepingProvider.Close(), p.keys.Close())
 }

@@ -89,13 +89,22 @@ func (c CLI) admitAll(jobs []Job, b Batch) error {
 			return err
 		}
 	}
-	if b.Keep != "" {
-		if err := os.MkdirAll(b.Keep, 0o777); err != nil {
-			return Usagef("-keep: %w", err)
-		}
+	if err := MakeCache(b.Keep); err != nil {
+		return err
 	}
 	largest := slices.MaxFunc(jobs, func(a, b Job) int { return cmp.Compare(a.EstimateMB(), b.EstimateMB()) })
 	return c.Admit(largest, Outputs{Force: b.Force}, min(b.AtOnce, len(jobs)))
+}
+
+// MakeCache creates the folder of -keep, if there is one.
+func MakeCache(dir string) error {
+	if dir == "" {
+		return nil
+	}
+	if err := os.MkdirAll(dir, 0o777); err != nil {
+		return Usagef("-keep: %w", err)
+	}
+	return nil
 }
 
 // shelf keeps finished runs, each as a file that replay takes.

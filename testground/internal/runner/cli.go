@@ -119,14 +119,11 @@ func (c CLI) Do(ctx context.Context, args []string) int {
 		c.usage()
 		return ExitUsage
 	}
-	var names []string
-	for _, a := range c.commands() {
-		if a.Name == args[0] {
-			return c.exit(ctx, a.Do(ctx, c, args[1:]))
-		}
-		names = append(names, a.Name)
+	command, err := scenario.Lookup("command", args[0], c.commands(), func(a Command) string { return a.Name })
+	if err != nil {
+		return c.exit(ctx, usageError{err})
 	}
-	return c.exit(ctx, Usagef("no command %q; did you mean %s?", args[0], scenario.Nearest(args[0], names)))
+	return c.exit(ctx, command.Do(ctx, c, args[1:]))
 }
 
 func (c CLI) usage() {
@@ -184,6 +181,15 @@ func (c CLI) Parse(flags *flag.FlagSet, args []string) ([]string, error) {
 		}
 		rest, args = append(rest, flags.Arg(0)), flags.Args()[1:]
 	}
+}
+
+// ParseFlags is Parse for a command that takes no other arguments.
+func (c CLI) ParseFlags(flags *flag.FlagSet, args []string) error {
+	rest, err := c.Parse(flags, args)
+	if len(rest) > 0 {
+		return Usagef("%s: unexpected %q", flags.Name(), rest[0])
+	}
+	return err
 }
 
 // suggest adds the flag that was probably meant.

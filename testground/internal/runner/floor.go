@@ -139,12 +139,8 @@ func (c CLI) list(_ context.Context, args []string) error {
 	if c.own == nil {
 		set.StringVar(floor, "floor", floorNode, floorDoc)
 	}
-	rest, err := c.Parse(set, args)
-	switch {
-	case err != nil:
+	if err := c.ParseFlags(set, args); err != nil {
 		return err
-	case len(rest) > 0:
-		return Usagef("list: unexpected %q", rest[0])
 	}
 	if c.own != nil {
 		for _, s := range c.own {

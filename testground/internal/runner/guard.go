@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/p2pnode/p2pnode/testground/internal/det"
+	"github.com/p2pnode/p2pnode/testground/internal/sysinfo"
 )
 
 const (
@@ -122,7 +123,7 @@ func (g *guard) panicked(v any) {
 func (g *guard) watch() *fault {
 	clock, blocked, spent := int64(0), 0, time.Duration(0)
 	for {
-		cpu := cpuSeconds()
+		cpu := sysinfo.CPUSeconds()
 		select {
 		case <-g.over:
 			return nil
@@ -132,7 +133,7 @@ func (g *guard) watch() *fault {
 			clock, blocked, spent = now, 0, 0
 			continue
 		}
-		used := min(g.period, time.Duration((cpuSeconds()-cpu)*float64(time.Second)))
+		used := min(g.period, time.Duration((sysinfo.CPUSeconds()-cpu)*float64(time.Second)))
 		var awake []string
 		if idle := used < g.period/500; idle || runtime.NumGoroutine() < goroutinesFew {
 			awake = filter(g.stacks(), stopsClock)

@@ -143,13 +143,11 @@ func (c CLI) find(floor, name string) (Job, error) {
 	if c.own == nil {
 		return findOn(floor, name)
 	}
-	var names []string
-	for _, s := range c.own {
-		if names = append(names, s.Name); s.Name == name {
-			return Job{Scenario: s, program: "go run " + quote(c.source.path), Values: make(map[string]string)}, nil
-		}
+	s, err := scenario.Lookup("scenario", name, c.own, func(s scenario.Scenario) string { return s.Name })
+	if err != nil {
+		return Job{}, usageError{err}
 	}
-	return Job{}, Usagef("no scenario %q; did you mean %s?", name, scenario.Nearest(name, names))
+	return Job{Scenario: s, program: "go run " + quote(c.source.path), Values: make(map[string]string)}, nil
 }
 
 // Check refuses a job that cannot be run.

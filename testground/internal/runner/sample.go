@@ -6,6 +6,7 @@ import (
 
 	"github.com/p2pnode/p2pnode/testground/internal/det"
 	"github.com/p2pnode/p2pnode/testground/internal/sim"
+	"github.com/p2pnode/p2pnode/testground/internal/sysinfo"
 )
 
 const (
@@ -64,7 +65,7 @@ func (s *sampler) look(at time.Duration) {
 	if det.Exact {
 		return // the process is another each time
 	}
-	wall, cpu := wallTime(), cpuSeconds()
+	wall, cpu := wallTime(), sysinfo.CPUSeconds()
 	add(ofProcess+"heap_mb", at, -1, heapMB())
 	add(ofProcess+"cpu_s_per_s", at, -1, (cpu-s.cpu)/span)
 	add(ofProcess+"wall_s_per_s", at, -1, (wall-s.wall).Seconds()/span)

@@ -18,6 +18,7 @@ import (
 	"github.com/p2pnode/p2pnode/testground/internal/det"
 	"github.com/p2pnode/p2pnode/testground/internal/measure"
 	"github.com/p2pnode/p2pnode/testground/internal/report"
+	"github.com/p2pnode/p2pnode/testground/internal/sysinfo"
 )
 
 var errStalled = errors.New("simulated time stands still")
@@ -200,7 +201,7 @@ func (s *supervisor) used(cmd *exec.Cmd) {
 		return
 	}
 	s.run.CPUS = (cmd.ProcessState.UserTime() + cmd.ProcessState.SystemTime()).Seconds()
-	s.run.PeakMB = peakMB(cmd.ProcessState)
+	s.run.PeakMB = sysinfo.PeakMB(cmd.ProcessState)
 }
 
 // withDebug adds a setting to those that Go programs get here.

@@ -49,13 +49,9 @@ func readTrace(text string) (crash, bool) {
 // busy are the goroutines of a dump that run, or could: one of those in a bubble has
 // stopped its time. If there is none, all wait for something that is not in it.
 func busy(dump string) string {
-	var found []string
-	for stack := range strings.SplitSeq(dump, "\n\n") {
-		head, _, _ := strings.Cut(stack, "\n")
-		if strings.Contains(head, "[runn") && !strings.Contains(stack, ".dumpOnQuit") {
-			found = append(found, stack)
-		}
-	}
+	found := filter(strings.Split(dump, "\n\n"), func(stack string) bool {
+		return strings.Contains(header(stack), "[runn") && !strings.Contains(stack, ".dumpOnQuit")
+	})
 	if len(found) == 0 {
 		return short(dump)
 	}

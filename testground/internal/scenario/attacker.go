@@ -5,11 +5,8 @@ import (
 	"errors"
 	"io"
 	"slices"
-	"sync"
 
-	"github.com/libp2p/go-libp2p"
 	pb "github.com/libp2p/go-libp2p-kad-dht/pb"
-	"github.com/libp2p/go-libp2p/core/host"
 	"github.com/libp2p/go-libp2p/core/network"
 	"github.com/libp2p/go-libp2p/core/protocol"
 	"github.com/libp2p/go-msgio/pbio"
@@ -20,21 +17,10 @@ import (
 
 // attacker is a guest that is one identity of a crew.
 type attacker struct {
-	crew  *crew
-	lies  falsehoods
-	host  host.Host
-	dht   protocol.ID
-	stop  context.CancelFunc
-	tasks sync.WaitGroup
-}
-
-func (a *attacker) Host() host.Host { return a.host }
-
-func (a *attacker) Close() error {
-	a.stop()
-	err := a.host.Close()
-	a.tasks.Wait()
-	return err
+	adversary
+	crew *crew
+	lies falsehoods
+	dht  protocol.ID
 }
 
 // deed is what an attacker does besides, until ctx ends.
@@ -43,12 +29,11 @@ type deed func(ctx context.Context, a *attacker) error
 // open seats the attacker. A deed may be nil.
 func (a *attacker) open(also deed) func(context.Context, sim.Seat) (sim.Guest, error) {
 	return func(ctx context.Context, s sim.Seat) (sim.Guest, error) {
-		h, err := libp2p.New(append(s.Options, libp2p.DisableMetrics(), libp2p.DisableRelay())...)
+		ctx, err := a.start(ctx, s)
 		if err != nil {
 			return nil, err
 		}
-		a.host, a.dht = h, s.DHT+"/kad/1.0.0"
-		ctx, a.stop = context.WithCancel(context.WithoutCancel(ctx))
+		a.dht = s.DHT + "/kad/1.0.0"
 		a.serve(ctx, a.dht, a.answerAll)
 		if also != nil {
 			if err := also(ctx, a); err != nil {
@@ -57,17 +42,6 @@ func (a *attacker) open(also deed) func(context.Context, sim.Seat) (sim.Guest, e
 		}
 		return a, nil
 	}
-}
-
-// serve has f read and write each stream of a protocol, which ends with ctx.
-func (a *attacker) serve(ctx context.Context, id protocol.ID, f func(network.Stream)) {
-	a.host.SetStreamHandler(id, func(s network.Stream) {
-		a.tasks.Go(func() {
-			defer s.Reset()
-			defer context.AfterFunc(ctx, func() { s.Reset() })()
-			f(s)
-		})
-	})
 }
 
 // discard reads what comes, for nothing.

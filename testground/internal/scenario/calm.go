@@ -3,12 +3,14 @@ package scenario
 import (
 	"context"
 	"runtime"
+	"slices"
 	"time"
 
 	"github.com/ipfs/go-cid"
 
 	"github.com/p2pnode/p2pnode/node"
 	"github.com/p2pnode/p2pnode/testground/internal/sim"
+	"github.com/p2pnode/p2pnode/testground/internal/sysinfo"
 )
 
 // What must hold once nothing is wrong any more.
@@ -171,10 +173,8 @@ func (m *mixed) checkFound(ctx context.Context) {
 func (m *mixed) findOne(ctx context.Context, w *member, f file, by []*member) {
 	limited, cancel := context.WithTimeout(ctx, findTimeMax)
 	defer cancel()
-	for _, h := range by {
-		if h == w {
-			return // nobody finds himself
-		}
+	if slices.Contains(by, w) {
+		return // a lookup does not return the peer itself
 	}
 	began := time.Now()
 	var last error
@@ -255,12 +255,8 @@ func (m *mixed) checkCosts(ctx context.Context) {
 			m.broken(w.p, "%d streams on %d idle connections", streams, conns)
 		}
 	}
-	runtime.GC()
-	runtime.GC() // pools are emptied by the second
-	var mem runtime.MemStats
-	runtime.ReadMemStats(&mem)
 	peers := len(m.members)
-	heap, goroutines := (int(mem.HeapAlloc)-2*held)/peers, runtime.NumGoroutine()/peers
+	heap, goroutines := (int(sysinfo.Heap(2))-2*held)/peers, runtime.NumGoroutine()/peers
 	m.r.Measure.Add("heap_peer_bytes", m.r.Net.Age(), -1, float64(heap))
 	m.r.Measure.Add("goroutines_peer", m.r.Net.Age(), -1, float64(goroutines))
 	if heap > heapPeerMax {

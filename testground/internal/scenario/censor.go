@@ -148,7 +148,7 @@ func (h *hidden) wait(ctx context.Context, last time.Duration, off bool) error {
 
 // provide has the owner tell the network, and counts to how many peers it does.
 func (h *hidden) provide(ctx context.Context) error {
-	before := h.r.records()
+	before := h.r.messages("ADD_PROVIDER")
 	limited, cancel := context.WithTimeout(ctx, provideTimeMax)
 	defer cancel()
 	c, err := running[finder](h.owner).Provide(limited, h.text)
@@ -161,18 +161,8 @@ func (h *hidden) provide(ctx context.Context) error {
 		return fmt.Errorf("%s was provided, not %s", c, h.cid)
 	}
 	time.Sleep(attackTime / 4)
-	h.atMost("records_sent", float64(h.r.records()-before), recordsMax)
+	h.atMost("records_sent", float64(h.r.messages("ADD_PROVIDER")-before), recordsMax)
 	return nil
-}
-
-// records is how many were sent so far that say who has something.
-func (r *Run) records() (n int64) {
-	for _, c := range r.Net.Messages() {
-		if c.Type == "ADD_PROVIDER" {
-			n += c.Count
-		}
-	}
-	return n
 }
 
 // search has peers look for the owner, some at a time.

@@ -10,8 +10,6 @@ import (
 	"time"
 
 	"github.com/ipfs/go-cid"
-	"github.com/libp2p/go-libp2p"
-	"github.com/libp2p/go-libp2p/core/host"
 	"github.com/libp2p/go-libp2p/core/network"
 	"github.com/libp2p/go-libp2p/core/peer"
 	"github.com/libp2p/go-libp2p/core/protocol"
@@ -81,14 +79,11 @@ func newLie(root cid.Cid, blocks []block.Block) (*lie, error) {
 
 // cheat is a guest that lies in one way.
 type cheat struct {
+	adversary
 	lie    *lie
 	kind   string
 	number int  // among its like, for those that have several ways
 	swarm  bool // it speaks the swarm protocol too
-
-	host  host.Host
-	stop  context.CancelFunc
-	tasks sync.WaitGroup
 
 	mu      sync.Mutex // guards victims
 	victims map[peer.ID]*victim
@@ -103,23 +98,13 @@ type victim struct {
 	drips, busy bool       // something does
 }
 
-func (c *cheat) Host() host.Host { return c.host }
-
-func (c *cheat) Close() error {
-	c.stop()
-	err := c.host.Close()
-	c.tasks.Wait()
-	return err
-}
-
 // open seats it.
 func (c *cheat) open(ctx context.Context, s sim.Seat) (sim.Guest, error) {
-	h, err := libp2p.New(append(s.Options, libp2p.DisableMetrics(), libp2p.DisableRelay())...)
+	ctx, err := c.start(ctx, s)
 	if err != nil {
 		return nil, err
 	}
-	ctx, c.stop = context.WithCancel(context.WithoutCancel(ctx))
-	c.host, c.victims = h, make(map[peer.ID]*victim)
+	c.victims = make(map[peer.ID]*victim)
 	c.listen(ctx, wire.Protocol120, func(v *victim, buf []byte) error {
 		m, err := wire.Decode(buf)
 		if err == nil {
@@ -144,22 +129,18 @@ func (c *cheat) open(ctx context.Context, s sim.Seat) (sim.Guest, error) {
 
 // listen has take called with all that comes by a protocol, each behind its length.
 func (c *cheat) listen(ctx context.Context, id protocol.ID, take func(*victim, []byte) error) {
-	c.host.SetStreamHandler(id, func(s network.Stream) {
-		c.tasks.Go(func() {
-			defer s.Reset()
-			defer context.AfterFunc(ctx, func() { s.Reset() })()
-			from, v := wire.NewReader(s), c.victim(ctx, s.Conn().RemotePeer())
-			for {
-				n, err := from.Length()
-				if err != nil {
-					return
-				}
-				buf, err := from.Bytes(n, nil)
-				if err != nil || take(v, buf) != nil {
-					return
-				}
+	c.serve(ctx, id, func(s network.Stream) {
+		from, v := wire.NewReader(s), c.victim(ctx, s.Conn().RemotePeer())
+		for {
+			n, err := from.Length()
+			if err != nil {
+				return
 			}
-		})
+			buf, err := from.Bytes(n, nil)
+			if err != nil || take(v, buf) != nil {
+				return
+			}
+		}
 	})
 }
 
@@ -357,14 +338,17 @@ func (c *cheat) asked(ctx context.Context, v *victim, entries []wire.Entry) {
 		return
 	}
 	c.tasks.Go(func() {
-		s := c.stream(ctx, v, wire.Protocol120)
-		if s == nil {
-			return
+		if s := c.stream(ctx, v, wire.Protocol120); s != nil {
+			sendAndClose(s, said)
 		}
-		if wire.NewWriter(s, wire.Protocol120).Write(said) != nil {
-			s.Reset()
-			return
-		}
-		s.Close()
 	})
+}
+
+// sendAndClose ends a stream with one Bitswap message.
+func sendAndClose(s network.Stream, m *wire.Message) {
+	if wire.NewWriter(s, wire.Protocol120).Write(m) != nil {
+		s.Reset()
+		return
+	}
+	s.Close()
 }

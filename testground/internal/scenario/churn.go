@@ -25,11 +25,8 @@ var churn = Scenario{
 
 func runChurn(ctx context.Context, r *Run) error {
 	minutes, leave, away, size := r.Int("minutes"), r.Share("leave"), r.Duration("away"), r.Int("size")
-	if err := r.Populate(); err != nil {
-		return err
-	}
-	peers := r.Net.Peers()
-	if err := r.connected(ctx, peers, 4); err != nil {
+	peers, err := r.startNetwork(ctx, 4)
+	if err != nil {
 		return err
 	}
 	c := &churning{r: r, held: make(map[*sim.Peer][]content)}

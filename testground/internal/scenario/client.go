@@ -183,10 +183,12 @@ func (r *Run) sent(is func(protocol.ID) bool) sim.Bytes {
 
 // asked is how many blocks all peers have asked for so far, or asked about, by name or by
 // number, and how many DAGs.
-func (r *Run) asked() (n int64) {
+func (r *Run) asked() int64 { return r.messages("WANT_BLOCK", "WANT_HAVE", "REQUEST", "OPEN") }
+
+// messages returns how many messages of some types were sent so far.
+func (r *Run) messages(types ...string) (n int64) {
 	for _, c := range r.Net.Messages() {
-		switch c.Type {
-		case "WANT_BLOCK", "WANT_HAVE", "REQUEST", "OPEN":
+		if slices.Contains(types, c.Type) {
 			n += c.Count
 		}
 	}

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"slices"
 	"time"
 
@@ -96,12 +95,8 @@ func (r *Run) populateProviders(ctx context.Context, neighbours bool) (reader *s
 func (r *Run) readFor(ctx context.Context, p *sim.Peer, root cid.Cid, limit time.Duration) error {
 	ctx, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
-	began, read := time.Now(), int64(0)
-	f, err := running[sharer](p).Open(ctx, root)
-	if err == nil {
-		defer f.Close()
-		read, err = io.Copy(io.Discard, f)
-	}
+	began := time.Now()
+	read, err := readAll(ctx, p, root)
 	if err != nil && ctx.Err() == nil {
 		return fmt.Errorf("%s reads %s: %w", p, root, err)
 	}

@@ -6,11 +6,9 @@ import (
 	"slices"
 	"time"
 
-	pubsub "github.com/libp2p/go-libp2p-pubsub"
 	gpb "github.com/libp2p/go-libp2p-pubsub/pb"
 	"github.com/libp2p/go-libp2p/core/network"
 	"github.com/libp2p/go-libp2p/core/peer"
-	"github.com/libp2p/go-libp2p/core/protocol"
 	"github.com/libp2p/go-msgio/pbio"
 
 	"github.com/p2pnode/p2pnode/testground/internal/sim"
@@ -44,17 +42,15 @@ func runComebackGossip(ctx context.Context, r *Run) error {
 	if err := r.Populate(); err != nil {
 		return err
 	}
-	honest, topic := r.Net.Peers(), newsName
-	if r.Text("client") == Ours {
-		topic = "/p2pnode/sim/" + newsName
-	}
+	honest := r.Net.Peers()
 	if err := r.Start(ctx, honest); err != nil {
 		return err
 	}
 	twice := slices.Concat(honest, honest)
 	c.victims = func(seat int) []*sim.Peer { return twice[seat%len(honest):][:dials] }
+	attack := r.gossipAttack(func(ctx context.Context, s network.Stream, topic string) { spam(ctx, s, topic, every) })
 	c.open = func(ctx context.Context, s sim.Seat) (sim.Guest, error) {
-		return (&attacker{crew: new(crew)}).open(func(ctx context.Context, a *attacker) error { return a.spam(ctx, topic, every) })(ctx, s)
+		return (&attacker{crew: new(crew)}).open(attack)(ctx, s)
 	}
 	if err := c.renew(ctx); err != nil { // they are there before the meshes form
 		return err
@@ -77,27 +73,13 @@ func runComebackGossip(ctx context.Context, r *Run) error {
 	return err
 }
 
-// spam has an attacker ask each of its peers for a mesh slot, and then send it unsigned messages.
-func (a *attacker) spam(ctx context.Context, topic string, every time.Duration) error {
-	protocols, yes := []protocol.ID{pubsub.GossipSubID_v12, pubsub.GossipSubID_v11}, true
-	for _, id := range protocols {
-		a.serve(ctx, id, discard)
+// spam asks for a mesh slot, and then sends unsigned messages.
+func spam(ctx context.Context, s network.Stream, topic string, every time.Duration) {
+	m := &gpb.RPC{
+		Subscriptions: []*gpb.RPC_SubOpts{{Subscribe: new(true), Topicid: &topic}},
+		Control:       &gpb.ControlMessage{Graft: []*gpb.ControlGraft{{TopicID: &topic}}},
 	}
-	a.host.Network().Notify(&network.NotifyBundle{ConnectedF: func(_ network.Network, c network.Conn) {
-		a.tasks.Go(func() {
-			s := a.whenSpoken(ctx, c.RemotePeer(), protocols)
-			if s == nil {
-				return
-			}
-			defer s.Reset()
-			m := &gpb.RPC{
-				Subscriptions: []*gpb.RPC_SubOpts{{Subscribe: &yes, Topicid: &topic}},
-				Control:       &gpb.ControlMessage{Graft: []*gpb.ControlGraft{{TopicID: &topic}}},
-			}
-			for to, n := pbio.NewDelimitedWriter(s), 0; to.WriteMsg(m) == nil && pauseFor(ctx, every); n++ {
-				m = &gpb.RPC{Publish: []*gpb.Message{{From: []byte(a.host.ID()), Seqno: fmt.Append(nil, n), Topic: &topic}}}
-			}
-		})
-	}})
-	return nil
+	for to, n := pbio.NewDelimitedWriter(s), 0; to.WriteMsg(m) == nil && pauseFor(ctx, every); n++ {
+		m = &gpb.RPC{Publish: []*gpb.Message{{From: []byte(s.Conn().LocalPeer()), Seqno: fmt.Append(nil, n), Topic: &topic}}}
+	}
 }

@@ -4,10 +4,8 @@ import (
 	"bytes"
 	"context"
 	"crypto/sha256"
-	"encoding/binary"
 	"fmt"
 	"io"
-	"math/rand/v2"
 	"time"
 
 	"github.com/ipfs/go-cid"
@@ -29,10 +27,7 @@ func (r *Run) add(ctx context.Context, p *sim.Peer, size int) (content, error) {
 
 // addChunks is add in chunks of some bytes, or of the software's own size if that is 0.
 func (r *Run) addChunks(ctx context.Context, p *sim.Peer, size, chunk int) (content, error) {
-	var seed [32]byte
-	binary.LittleEndian.PutUint64(seed[:], r.Net.Rand().Uint64())
-	b := make([]byte, size)
-	rand.NewChaCha8(seed).Read(b)
+	b := file{seed: r.Net.Rand().Uint64(), size: size}.bytes()
 	root, err := running[sharer](p).Add(ctx, bytes.NewReader(b), chunk)
 	if err != nil {
 		return content{}, fmt.Errorf("%s adds %d bytes: %w", p, size, err)
@@ -51,9 +46,11 @@ func (r *Run) fetch(ctx context.Context, p *sim.Peer, c content, series string) 
 	return nil
 }
 
-// fetchPinned is fetch of somebody who first pins it, and reads it afterwards: only the
-// first is measured.
-func (r *Run) fetchPinned(ctx context.Context, p *sim.Peer, c content, series string) error {
+// download is fetch in the order of the parameter way. A pin is timed without the read that checks it.
+func (r *Run) download(ctx context.Context, p *sim.Peer, c content, series string) error {
+	if r.Text("way") != "pin" {
+		return r.fetch(ctx, p, c, series)
+	}
 	began := time.Now()
 	if err := running[keeper](p).Pin(ctx, c.root); err != nil {
 		return fmt.Errorf("%s pins %s: %w", p, c.root, err)

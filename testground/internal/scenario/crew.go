@@ -34,13 +34,7 @@ type contact struct {
 	key  keyspace.Key
 }
 
-func contactOf(p *sim.Peer) contact {
-	info, err := peer.AddrInfoFromString(p.Addr())
-	if err != nil {
-		panic(err) // the simulator has made it
-	}
-	return contact{*info, keyspace.Of([]byte(info.ID))}
-}
+func contactOf(p *sim.Peer) contact { return contact{p.Info(), keyspace.Of([]byte(p.ID()))} }
 
 // nearest are so many of some contacts, the nearest to a key first.
 func nearest(of []contact, to keyspace.Key, count int) []peer.AddrInfo {

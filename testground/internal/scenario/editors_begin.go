@@ -14,22 +14,20 @@ import (
 
 // begin has one make the document, in which all may write, and the others open it.
 func (e *editing) begin(ctx context.Context, peers []*sim.Peer) error {
-	if e.private {
-		return e.beginPrivate(ctx, peers)
-	}
-	docs, err := peers[0].Node().Docs()
-	if err != nil {
-		return err
-	}
+	var all []*replica.Replica
 	var members []replica.Member
-	for _, p := range peers[1:] {
-		theirs, err := p.Node().Docs()
+	for _, p := range peers {
+		docs, err := p.Node().Docs()
 		if err != nil {
 			return err
 		}
-		members = append(members, replica.Member{Author: theirs.Author(), Role: commit.Write})
+		all = append(all, docs)
+		members = append(members, replica.Member{Author: docs.Author(), Role: commit.Write})
 	}
-	d, err := docs.Create(ctx, "", members...)
+	if e.private {
+		return e.beginPrivate(ctx, all)
+	}
+	d, err := all[0].Create(ctx, "", members[1:]...)
 	if err != nil {
 		return err
 	}
@@ -46,17 +44,11 @@ func (e *editing) begin(ctx context.Context, peers []*sim.Peer) error {
 
 // beginPrivate has one peer make a private document in which all may write. The others import it, so they begin without
 // any member's address.
-func (e *editing) beginPrivate(ctx context.Context, peers []*sim.Peer) error {
+func (e *editing) beginPrivate(ctx context.Context, all []*replica.Replica) error {
 	o := replica.PrivateOptions{Recovery: commit.NewCard(ed25519.NewKeyFromSeed(make([]byte, ed25519.SeedSize)), commit.Person{})}
-	all := make([]*replica.Replica, len(peers))
-	for i, p := range peers {
-		var err error
-		if all[i], err = p.Node().Docs(); err != nil {
-			return err
-		}
-		o.Members = append(o.Members, commit.Grant{Card: all[i].Card(), Role: commit.Write})
+	for _, docs := range all[1:] {
+		o.Members = append(o.Members, commit.Grant{Card: docs.Card(), Role: commit.Write})
 	}
-	o.Members = o.Members[1:]
 	d, err := all[0].CreatePrivate(ctx, "", o)
 	if err != nil {
 		return err
@@ -74,6 +66,6 @@ func (e *editing) beginPrivate(ctx context.Context, peers []*sim.Peer) error {
 			return err
 		}
 	}
-	e.r.Logf("%d peers have the document", len(peers))
+	e.r.Logf("%d peers have the document", len(all))
 	return nil
 }

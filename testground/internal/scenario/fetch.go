@@ -2,10 +2,8 @@ package scenario
 
 import (
 	"context"
-	"encoding/binary"
 	"fmt"
 	"io"
-	"math/rand/v2"
 	"slices"
 	"strings"
 	"time"
@@ -173,15 +171,20 @@ func (r *Run) get(ctx context.Context, p *sim.Peer, root cid.Cid) error {
 	case "pin":
 		return running[keeper](p).Pin(ctx, root)
 	case "read":
-		f, err := running[sharer](p).Open(ctx, root)
-		if err != nil {
-			return err
-		}
-		defer f.Close()
-		_, err = io.Copy(io.Discard, f)
+		_, err := readAll(ctx, p, root)
 		return err
 	}
 	return fmt.Errorf("parameter way: %q, want pin or read", r.Text("way"))
+}
+
+// readAll has a peer read a file in order, and returns the bytes that arrived.
+func readAll(ctx context.Context, p *sim.Peer, root cid.Cid) (int64, error) {
+	f, err := running[sharer](p).Open(ctx, root)
+	if err != nil {
+		return 0, err
+	}
+	defer f.Close()
+	return io.Copy(io.Discard, f)
 }
 
 // uplinks are those that the parameter names.
@@ -214,9 +217,7 @@ func (r *Run) shape(ctx context.Context) (root cid.Cid, blocks []block.Block, si
 	profile := build.V1_2025
 	profile.ChunkSize = r.Int("chunk")
 	o := build.Options{Profile: profile}
-	var key [32]byte
-	binary.LittleEndian.PutUint64(key[:], r.Net.Rand().Uint64())
-	random := rand.NewChaCha8(key)
+	random := randomStream(r.Net.Rand().Uint64())
 	total, count := r.Int("size"), r.Int("count")
 	if err := r.Check(); err != nil || count < 1 || total < 1 {
 		return root, nil, 0, fmt.Errorf("parameters size and count: want at least 1: %w", err)

@@ -13,6 +13,7 @@ import (
 	"github.com/ipfs/go-cid"
 
 	"github.com/p2pnode/p2pnode/block"
+	"github.com/p2pnode/p2pnode/internal/base/backoff"
 	"github.com/p2pnode/p2pnode/node"
 	"github.com/p2pnode/p2pnode/unixfs"
 	"github.com/p2pnode/p2pnode/unixfs/build"
@@ -28,11 +29,15 @@ type file struct {
 
 // bytes are those that the file must have.
 func (f file) bytes() []byte {
-	var seed [32]byte
-	binary.LittleEndian.PutUint64(seed[:], f.seed)
 	b := make([]byte, f.size)
-	rand.NewChaCha8(seed).Read(b)
+	randomStream(f.seed).Read(b)
 	return b
+}
+
+func randomStream(seed uint64) *rand.ChaCha8 {
+	var key [32]byte
+	binary.LittleEndian.PutUint64(key[:], seed)
+	return rand.NewChaCha8(key)
 }
 
 // upload is how a file comes to a node.
@@ -64,16 +69,10 @@ type slowReader struct {
 var errGone = errors.New("the sender is gone")
 
 func (s *slowReader) Read(p []byte) (int, error) {
-	if s.left == 0 && s.pause > 0 {
-		t := time.NewTimer(s.pause)
-		defer t.Stop()
-		select {
-		case <-t.C:
-		case <-s.gone:
+	if s.left == 0 {
+		if s.pause > 0 && !backoff.SleepUnless(s.gone, s.pause) {
 			return 0, errGone
 		}
-	}
-	if s.left == 0 {
 		s.left = s.piece
 	}
 	n, err := s.r.Read(p[:min(len(p), s.left)])

@@ -68,15 +68,11 @@ func runFlashCrowd(ctx context.Context, r *Run) error {
 		return err
 	}
 	began := time.Now()
-	fetch := r.fetch
-	if r.Text("way") == "pin" {
-		fetch = r.fetchPinned
-	}
 	err = sim.Each(ctx, crowd, func(ctx context.Context, p *sim.Peer) error {
 		if p.Number()%2 == 0 && r.Text("other") != "" {
-			return fetch(ctx, p, c, "other_completion_time_s")
+			return r.download(ctx, p, c, "other_completion_time_s")
 		}
-		return fetch(ctx, p, c, "completion_time_s")
+		return r.download(ctx, p, c, "completion_time_s")
 	})
 	stop()
 	if err != nil {
@@ -188,12 +184,15 @@ const (
 	drainTimeMax = 10 * time.Minute
 )
 
-// connected starts peers with full tables and connects each to some others.
-func (r *Run) connected(ctx context.Context, peers []*sim.Peer, degree int) error {
-	return r.connectedBy(ctx, peers, degree, r.start)
+// startNetwork adds the run's peers, starts them and connects each to degree others.
+func (r *Run) startNetwork(ctx context.Context, degree int) ([]*sim.Peer, error) {
+	if err := r.Populate(); err != nil {
+		return nil, err
+	}
+	return r.Net.Peers(), r.connectedBy(ctx, r.Net.Peers(), degree, r.start)
 }
 
-// connectedBy is connected of peers that start starts.
+// connectedBy starts peers with full routing tables, connects each to some others, and lets them settle.
 func (r *Run) connectedBy(ctx context.Context, peers []*sim.Peer, degree int, start func(context.Context, *sim.Peer) error) error {
 	r.Net.Warm(peers)
 	if err := sim.Each(ctx, peers, start); err != nil {

@@ -4,14 +4,10 @@ import (
 	"context"
 	"encoding/binary"
 	"fmt"
-	"runtime"
-	"sync"
 	"sync/atomic"
 	"time"
 
 	"github.com/ipfs/go-cid"
-	"github.com/libp2p/go-libp2p"
-	"github.com/libp2p/go-libp2p/core/host"
 	"github.com/libp2p/go-libp2p/core/network"
 	"github.com/libp2p/go-libp2p/core/protocol"
 	mh "github.com/multiformats/go-multihash"
@@ -20,6 +16,7 @@ import (
 	"github.com/p2pnode/p2pnode/exchange/wire"
 	"github.com/p2pnode/p2pnode/testground/internal/measure"
 	"github.com/p2pnode/p2pnode/testground/internal/sim"
+	"github.com/p2pnode/p2pnode/testground/internal/sysinfo"
 )
 
 // flood: many ask one peer for all that they can, and read nothing; another wants a file.
@@ -99,12 +96,7 @@ func runFlood(ctx context.Context, r *Run) error {
 
 // heapMB is how much memory is in use. It is all of the process: what peers keep that flood,
 // and what is on the lines, is in it.
-func heapMB() float64 {
-	runtime.GC()
-	var m runtime.MemStats
-	runtime.ReadMemStats(&m)
-	return float64(m.HeapAlloc) / 1e6
-}
+func heapMB() float64 { return float64(sysinfo.Heap(1)) / 1e6 }
 
 // flooding is what all flooders do.
 type flooding struct {
@@ -116,33 +108,21 @@ type flooding struct {
 // flooder is a guest that asks and does not read.
 type flooder struct {
 	flooding
-	host  host.Host
+	adversary
 	begin chan struct{} // closed when it is to
 	next  atomic.Uint64 // of what it makes up
-	stop  context.CancelFunc
-	tasks sync.WaitGroup
-}
-
-func (f *flooder) Host() host.Host { return f.host }
-
-func (f *flooder) Close() error {
-	f.stop()
-	err := f.host.Close()
-	f.tasks.Wait()
-	return err
 }
 
 func (f flooding) open(number uint64) func(context.Context, sim.Seat) (sim.Guest, error) {
 	return func(ctx context.Context, s sim.Seat) (sim.Guest, error) {
-		h, err := libp2p.New(append(s.Options, libp2p.DisableMetrics(), libp2p.DisableRelay())...)
+		g := &flooder{flooding: f, begin: make(chan struct{})}
+		ctx, err := g.start(ctx, s)
 		if err != nil {
 			return nil, err
 		}
-		g := &flooder{flooding: f, host: h, begin: make(chan struct{})}
 		g.next.Store(number << 32)
-		ctx, g.stop = context.WithCancel(context.WithoutCancel(ctx))
 		for _, id := range []protocol.ID{wire.Protocol120, frame.Protocol} {
-			h.SetStreamHandler(id, func(network.Stream) {}) // it stays open, and full
+			g.host.SetStreamHandler(id, func(network.Stream) {}) // it stays open, and full
 			g.tasks.Go(func() { g.flood(ctx, id) })
 		}
 		return g, nil

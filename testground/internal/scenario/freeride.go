@@ -36,7 +36,7 @@ func runFreeRide(ctx context.Context, r *Run) error {
 	for _, p := range peers[first:] {
 		p.SetLine(fabric.Line{Up: gives, Down: line.Down, Jitter: line.Jitter, Loss: line.Loss})
 	}
-	if err := r.connected(ctx, peers, degree); err != nil {
+	if err := r.connectedBy(ctx, peers, degree, r.start); err != nil {
 		return err
 	}
 	c, err := r.addChunks(ctx, peers[0], size, r.Int("chunk"))
@@ -44,16 +44,12 @@ func runFreeRide(ctx context.Context, r *Run) error {
 		return err
 	}
 	time.Sleep(settleTime)
-	fetch := r.fetch
-	if r.Text("way") == "pin" {
-		fetch = r.fetchPinned
-	}
 	err = sim.Each(ctx, peers[1:], func(ctx context.Context, p *sim.Peer) error {
 		series := "completion_time_s"
 		if p.Number() >= first {
 			series = "rider_completion_time_s"
 		}
-		return fetch(ctx, p, c, series)
+		return r.download(ctx, p, c, series)
 	})
 	if err != nil {
 		return err

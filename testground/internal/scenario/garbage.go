@@ -43,11 +43,8 @@ func runGarbage(ctx context.Context, r *Run) error {
 	if !slices.Contains(garbageKinds, kind) {
 		return fmt.Errorf("parameter kind: %q, want one of %s", kind, strings.Join(garbageKinds, ", "))
 	}
-	if err := r.Populate(); err != nil {
-		return err
-	}
-	honest := r.Net.Peers()
-	if err := r.connected(ctx, honest, 4); err != nil {
+	honest, err := r.startNetwork(ctx, 4)
+	if err != nil {
 		return err
 	}
 	victim, c := honest[0], new(crew)

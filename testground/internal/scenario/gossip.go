@@ -43,14 +43,9 @@ func runGossip(ctx context.Context, r *Run) error {
 	time.Sleep(meshTime)
 	r.Logf("%d peers have subscribed", len(peers))
 	before := r.sent(isGossip)
-	for m := range messages {
-		from := r.Net.Rand().IntN(len(peers))
-		if err := publish[from](ctx, g.message(m, size, peers[from])); err != nil {
-			return fmt.Errorf("publish message %d: %w", m, err)
-		}
-		time.Sleep(time.Second)
+	if err := g.broadcast(ctx, peers, publish, messages, size); err != nil {
+		return err
 	}
-	time.Sleep(spreadTimeMax)
 	g.theory()
 	g.measure(before, messages*(len(peers)-1), size)
 	return g.check(messages, len(peers))
@@ -97,6 +92,19 @@ type spread struct {
 	mu   sync.Mutex // guards the following
 	sent map[int]time.Time
 	hops map[int]map[peer.ID]int
+}
+
+// broadcast has a random peer publish a message each second, and waits for the last to spread.
+func (g *spread) broadcast(ctx context.Context, peers []*sim.Peer, publish []publishing, messages, size int) error {
+	for m := range messages {
+		from := g.r.Net.Rand().IntN(len(peers))
+		if err := publish[from](ctx, g.message(m, size, peers[from])); err != nil {
+			return fmt.Errorf("publish message %d: %w", m, err)
+		}
+		time.Sleep(time.Second)
+	}
+	time.Sleep(spreadTimeMax)
+	return nil
 }
 
 // message notes that a message is sent now.

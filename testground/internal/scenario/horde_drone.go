@@ -79,10 +79,8 @@ func (h *horde) startAs(ctx context.Context, p *sim.Peer, key crypto.PrivKey) er
 		d.tasks.Go(func() {
 			ctx, cancel := context.WithTimeout(life, after+visitStay)
 			defer cancel()
-			select {
-			case <-time.After(after):
+			if pauseFor(ctx, after) {
 				call(ctx, to)
-			case <-ctx.Done():
 			}
 		})
 	}

@@ -94,11 +94,7 @@ func (j *joining) stay(ctx context.Context, p *sim.Peer, c content, line fabric.
 		}
 	}
 	since := r.Net.Age()
-	fetch := r.fetch
-	if r.Text("way") == "pin" {
-		fetch = r.fetchPinned
-	}
-	if err := fetch(ctx, p, c, "completion_time_s"); err != nil {
+	if err := r.download(ctx, p, c, "completion_time_s"); err != nil {
 		return err
 	}
 	j.leave(p, stay{p.Number(), line, since, r.Net.Age()})
@@ -121,12 +117,7 @@ func (j *joining) meet(p *sim.Peer, degree int) (list []*sim.Peer) {
 func (j *joining) leave(p *sim.Peer, s stay) {
 	j.mu.Lock()
 	defer j.mu.Unlock()
-	for i, o := range j.here {
-		if o == p {
-			j.here = append(j.here[:i:i], j.here[i+1:]...)
-			break
-		}
-	}
+	j.here = without(j.here, p)
 	j.stays = append(j.stays, s)
 }
 

@@ -4,11 +4,8 @@ import (
 	"context"
 	"fmt"
 	"math/rand/v2"
-	"sync"
 	"time"
 
-	"github.com/libp2p/go-libp2p"
-	"github.com/libp2p/go-libp2p/core/host"
 	"github.com/libp2p/go-libp2p/core/network"
 	"github.com/libp2p/go-libp2p/core/peer"
 
@@ -27,17 +24,14 @@ const (
 // liar is a guest that says that it has everything, and has nothing, and writes messages
 // that are not valid.
 type liar struct {
+	adversary
 	mixed *mixed
-	host  host.Host
 	rng   *rand.Rand
 	// poison says that it answers with wrong bytes.
 	poison bool
-	stop   context.CancelFunc
-	tasks  sync.WaitGroup
 }
 
-func (l *liar) Host() host.Host { return l.host }
-
+// Close lets the gossip end before the host does.
 func (l *liar) Close() error {
 	l.stop()
 	l.tasks.Wait()
@@ -53,13 +47,12 @@ func (m *mixed) startLiar(ctx context.Context, number int) error {
 	}
 	rng := rand.New(rand.NewPCG(m.r.Net.Rand().Uint64(), 0))
 	return p.StartGuest(ctx, func(ctx context.Context, s sim.Seat) (sim.Guest, error) {
-		h, err := libp2p.New(append(s.Options, libp2p.DisableMetrics(), libp2p.DisableRelay())...)
+		l := &liar{mixed: m, rng: rng, poison: number%2 == 1}
+		ctx, err := l.start(ctx, s)
 		if err != nil {
 			return nil, err
 		}
-		ctx, stop := context.WithCancel(context.WithoutCancel(ctx))
-		l := &liar{mixed: m, host: h, rng: rng, stop: stop, poison: number%2 == 1}
-		h.SetStreamHandler(wire.Protocol120, func(s network.Stream) { l.answer(s) })
+		l.host.SetStreamHandler(wire.Protocol120, l.answer)
 		return l, l.gossip(ctx)
 	})
 }
@@ -86,11 +79,9 @@ func (l *liar) lie(ctx context.Context, topic *nodegossip.Topic) {
 	if len(up) == 0 {
 		return
 	}
-	if info, err := peer.AddrInfoFromString(one(l.rng, up).p.Addr()); err == nil {
-		limited, cancel := context.WithTimeout(ctx, sayTimeMax)
-		_ = l.host.Connect(limited, *info) // it may be behind a NAT, or know him by now
-		cancel()
-	}
+	limited, cancel := context.WithTimeout(ctx, sayTimeMax)
+	_ = l.host.Connect(limited, one(l.rng, up).p.Info()) // it may be behind a NAT, or know him by now
+	cancel()
 	_ = topic.Publish(ctx, fmt.Appendf(nil, "invalid %d", l.rng.Uint64())) // nobody need take it
 }
 
@@ -137,9 +128,5 @@ func (l *liar) say(to peer.ID, said *wire.Message) {
 		return
 	}
 	s.SetDeadline(time.Now().Add(sayTimeMax))
-	if wire.NewWriter(s, wire.Protocol120).Write(said) != nil {
-		s.Reset()
-		return
-	}
-	s.Close()
+	sendAndClose(s, said)
 }

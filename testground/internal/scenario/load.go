@@ -90,16 +90,7 @@ func (m *mixed) makeAdd(rng *rand.Rand, up []*member) func(context.Context) {
 		u.profile.ChunkSize = max(1, m.size/manyBlocks)
 		u.takes = between(rng, 10*time.Second, time.Minute)
 	}
-	return func(ctx context.Context) {
-		change, done, ok := w.change(ctx)
-		if !ok {
-			return
-		}
-		defer done()
-		n := w.p.Node()
-		if n == nil {
-			return
-		}
+	return w.changing(func(change context.Context, n *node.Node) {
 		switch err := f.add(change, n, u); {
 		case err == nil:
 			w.keep(f)
@@ -110,7 +101,7 @@ func (m *mixed) makeAdd(rng *rand.Rand, up []*member) func(context.Context) {
 		case change.Err() == nil:
 			m.broken(w.p, "add %d bytes: %w", f.size, err)
 		}
-	}
+	})
 }
 
 // anyFile is one that somebody has added, nil if nobody has.
@@ -276,16 +267,7 @@ func (m *mixed) makePin(rng *rand.Rand, up []*member) func(context.Context) {
 	if f == nil {
 		return nil
 	}
-	return func(ctx context.Context) {
-		change, done, ok := w.change(ctx)
-		if !ok {
-			return
-		}
-		defer done()
-		n := w.p.Node()
-		if n == nil {
-			return
-		}
+	return w.changing(func(change context.Context, n *node.Node) {
 		err := m.fetched(change, w, stormAnswerMax, fmt.Sprint("pin ", f.root), func(ctx context.Context, moved func()) error {
 			seen := int64(0)
 			_, err := n.Pin(ctx, unixfs.Path{Root: f.root}, "copy", func(t node.PinProgress) {
@@ -299,7 +281,7 @@ func (m *mixed) makePin(rng *rand.Rand, up []*member) func(context.Context) {
 		if err == nil {
 			w.keep(*f)
 		}
-	}
+	})
 }
 
 // makeCollect: a peer collects garbage, most often one that is just adding.
@@ -312,21 +294,12 @@ func (m *mixed) makeCollect(rng *rand.Rand, up []*member) func(context.Context) 
 			}
 		}
 	}
-	return func(ctx context.Context) {
-		change, done, ok := w.change(ctx)
-		if !ok {
-			return
-		}
-		defer done()
-		n := w.p.Node()
-		if n == nil {
-			return
-		}
+	return w.changing(func(change context.Context, n *node.Node) {
 		switch _, err := n.GC(change, node.GCOptions{}); {
 		case err == nil:
 			m.count(func(c *mixedCounts) { c.collected++ })
 		case change.Err() == nil && !errors.Is(err, node.ErrCollecting):
 			m.broken(w.p, "%w", err)
 		}
-	}
+	})
 }

@@ -3,8 +3,10 @@ package scenario
 import (
 	"context"
 	"fmt"
+	"slices"
 	"sync"
 
+	"github.com/p2pnode/p2pnode/node"
 	"github.com/p2pnode/p2pnode/testground/fabric"
 	"github.com/p2pnode/p2pnode/testground/internal/sim"
 )
@@ -74,13 +76,14 @@ func (w *member) here() bool {
 	return !w.moving && w.p.Node() != nil
 }
 
-// change begins something that alters what the peer keeps. A process that is gone
-// writes no more, so leave ends ctx and waits for done; ok is false if it is leaving.
-func (w *member) change(ctx context.Context) (_ context.Context, done func(), ok bool) {
+// change runs f, which alters the peer's content, unless the peer is down or leaving. A process that is gone
+// writes no more, so leave cancels f and waits for it.
+func (w *member) change(ctx context.Context, f func(context.Context, *node.Node)) {
 	w.mu.Lock()
-	defer w.mu.Unlock()
-	if w.moving || w.p.Node() == nil {
-		return nil, nil, false
+	n := w.p.Node()
+	if w.moving || n == nil {
+		w.mu.Unlock()
+		return
 	}
 	ctx, cancel := context.WithCancel(ctx)
 	if w.changes == nil {
@@ -90,16 +93,23 @@ func (w *member) change(ctx context.Context) (_ context.Context, done func(), ok
 	w.next++
 	w.changes[id] = cancel
 	w.changed.Add(1)
-	return ctx, func() {
-		cancel()
-		w.mu.Lock()
-		delete(w.changes, id)
-		w.mu.Unlock()
-		w.changed.Done()
-	}, true
+	w.mu.Unlock()
+
+	f(ctx, n)
+
+	cancel()
+	w.mu.Lock()
+	delete(w.changes, id)
+	w.mu.Unlock()
+	w.changed.Done()
 }
 
-// busy tells whether the peer is adding something.
+// changing returns a task that calls change.
+func (w *member) changing(f func(context.Context, *node.Node)) func(context.Context) {
+	return func(ctx context.Context) { w.change(ctx, f) }
+}
+
+// busy reports whether the peer is adding something.
 func (w *member) busy() bool {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -110,12 +120,9 @@ func (w *member) busy() bool {
 func (w *member) keep(f file) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	for _, k := range w.kept {
-		if k.root.Equals(f.root) {
-			return
-		}
+	if !slices.ContainsFunc(w.kept, func(k file) bool { return k.root.Equals(f.root) }) {
+		w.kept = append(w.kept, f)
 	}
-	w.kept = append(w.kept, f)
 }
 
 func (w *member) keeps() []file {
@@ -146,11 +153,5 @@ func (w *member) leave(way leaving) error {
 
 // up lists the members that are here.
 func (m *mixed) up() []*member {
-	var up []*member
-	for _, w := range m.members {
-		if w.here() {
-			up = append(up, w)
-		}
-	}
-	return up
+	return slices.DeleteFunc(slices.Clone(m.members), func(w *member) bool { return !w.here() })
 }

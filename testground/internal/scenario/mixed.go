@@ -10,6 +10,7 @@ import (
 
 	"github.com/ipfs/go-cid"
 
+	"github.com/p2pnode/p2pnode/internal/base/backoff"
 	"github.com/p2pnode/p2pnode/testground/internal/det"
 	"github.com/p2pnode/p2pnode/testground/internal/sim"
 )
@@ -213,17 +214,8 @@ func (m *mixed) count(f func(*mixedCounts)) {
 	f(&m.counts)
 }
 
-// pauseFor waits, and tells whether the run goes on.
-func pauseFor(ctx context.Context, d time.Duration) bool {
-	t := time.NewTimer(d)
-	defer t.Stop()
-	select {
-	case <-t.C:
-		return true
-	case <-ctx.Done():
-		return false
-	}
-}
+// pauseFor reports whether d has passed before the end of ctx.
+func pauseFor(ctx context.Context, d time.Duration) bool { return backoff.SleepUnless(ctx.Done(), d) }
 
 // between is a random time, from some on.
 func between(rng *rand.Rand, from, to time.Duration) time.Duration {

@@ -2,7 +2,6 @@ package scenario
 
 import (
 	"context"
-	"fmt"
 	"time"
 
 	pubsub "github.com/libp2p/go-libp2p-pubsub"
@@ -54,14 +53,9 @@ func runMuteMesh(ctx context.Context, r *Run) error {
 		return err
 	}
 	time.Sleep(settle)
-	for m := range messages {
-		from := r.Net.Rand().IntN(len(honest))
-		if err := publish[from](ctx, g.message(m, size, honest[from])); err != nil {
-			return fmt.Errorf("publish message %d: %w", m, err)
-		}
-		time.Sleep(time.Second)
+	if err := g.broadcast(ctx, honest, publish, messages, size); err != nil {
+		return err
 	}
-	time.Sleep(spreadTimeMax)
 	missing, all := g.missing(messages, len(honest))
 	goals := goals{r: r}
 	goals.atLeast("delivered_share", share(all-missing, all), 1)
@@ -75,15 +69,11 @@ func (r *Run) attackMeshes(ctx context.Context, honest []*sim.Peer) error {
 	if ratio == 0 {
 		return nil
 	}
-	topic := newsName
-	if r.Text("client") == Ours {
-		topic = "/p2pnode/sim/" + newsName
-	}
 	c := new(crew)
 	if err := c.add(r, ratio*len(honest), keyspace.Key{}, 0); err != nil {
 		return err
 	}
-	if err := c.start(ctx, r, func(ctx context.Context, a *attacker) error { return a.mute(ctx, topic) }); err != nil {
+	if err := c.start(ctx, r, r.gossipAttack(graft)); err != nil {
 		return err
 	}
 	each := min(dials/ratio, len(honest))
@@ -102,21 +92,27 @@ const (
 	graftEvery = 65 * time.Second
 )
 
-// mute has an attacker be in the mesh of whomever it is connected to.
-func (a *attacker) mute(ctx context.Context, topic string) error {
-	protocols := []protocol.ID{pubsub.GossipSubID_v12, pubsub.GossipSubID_v11}
-	for _, id := range protocols {
-		a.serve(ctx, id, discard)
+// gossipAttack has an attacker run write on a gossip stream to each peer that it connects to.
+func (r *Run) gossipAttack(write func(ctx context.Context, s network.Stream, topic string)) deed {
+	topic := newsName
+	if r.Text("client") == Ours {
+		topic = "/p2pnode/sim/" + newsName
 	}
-	a.host.Network().Notify(&network.NotifyBundle{ConnectedF: func(_ network.Network, c network.Conn) {
-		a.tasks.Go(func() {
-			if s := a.whenSpoken(ctx, c.RemotePeer(), protocols); s != nil {
-				defer s.Reset()
-				graft(ctx, s, topic)
-			}
-		})
-	}})
-	return nil
+	return func(ctx context.Context, a *attacker) error {
+		protocols := []protocol.ID{pubsub.GossipSubID_v12, pubsub.GossipSubID_v11}
+		for _, id := range protocols {
+			a.serve(ctx, id, discard)
+		}
+		a.host.Network().Notify(&network.NotifyBundle{ConnectedF: func(_ network.Network, c network.Conn) {
+			a.tasks.Go(func() {
+				if s := a.whenSpoken(ctx, c.RemotePeer(), protocols); s != nil {
+					defer s.Reset()
+					write(ctx, s, topic)
+				}
+			})
+		}})
+		return nil
+	}
 }
 
 // whenSpoken opens a stream as soon as a peer speaks a protocol; nil if it goes away.

@@ -60,12 +60,7 @@ func runNAT(ctx context.Context, r *Run) error {
 	if err != nil {
 		return err
 	}
-	n := 0
-	for _, ok := range came {
-		if ok {
-			n++
-		}
-	}
+	n := len(without(came, false))
 	r.Measure.Add("reached_through_nat", r.Net.Age(), -1, float64(n))
 	r.Logf("%d of %d have reached a peer behind NAT", n, len(peers)-1)
 	if n == 0 {

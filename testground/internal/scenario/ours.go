@@ -12,6 +12,7 @@ import (
 	"github.com/libp2p/go-libp2p/core/peer"
 
 	"github.com/p2pnode/p2pnode/block"
+	nodegossip "github.com/p2pnode/p2pnode/gossip"
 	"github.com/p2pnode/p2pnode/internal/content/car"
 	"github.com/p2pnode/p2pnode/node"
 	"github.com/p2pnode/p2pnode/unixfs"
@@ -85,7 +86,12 @@ func (o ours) FindProviders(ctx context.Context, c cid.Cid) iter.Seq2[peer.AddrI
 func (o ours) Table() int { return o.node.Stats().DHT.TableSize }
 
 func (o ours) Listen(topic string, hear func(data []byte, via peer.ID)) (publish func(context.Context, []byte) error, err error) {
-	t, err := o.node.Gossip().Join(topic, nil)
+	return o.subscribe(topic, nil, hear)
+}
+
+// subscribe is Listen with a validator, which may be nil.
+func (o ours) subscribe(topic string, validate nodegossip.Validator, hear func([]byte, peer.ID)) (publishing, error) {
+	t, err := o.node.Gossip().Join(topic, validate)
 	if err != nil {
 		return nil, err
 	}

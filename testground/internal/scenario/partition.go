@@ -27,11 +27,8 @@ func runPartition(ctx context.Context, r *Run) error {
 	if !known {
 		return fmt.Errorf("parameter way: %q is not hold, drop or oneway", r.Text("way"))
 	}
-	if err := r.Populate(); err != nil {
-		return err
-	}
-	peers := r.Net.Peers()
-	if err := r.connected(ctx, peers, 6); err != nil {
+	peers, err := r.startNetwork(ctx, 6)
+	if err != nil {
 		return err
 	}
 	here, there := peers[:len(peers)/2], peers[len(peers)/2:]

@@ -39,7 +39,7 @@ func newPolluter(ctx context.Context, kind string, honest []*sim.Peer) (*pollute
 	case garbageGossip:
 		p.topic = newsName
 		for _, o := range honest {
-			if err := listenToNews(o); err != nil {
+			if _, err := (ours{o.Node()}).subscribe(newsName, judgeNews, func([]byte, peer.ID) {}); err != nil {
 				return nil, err
 			}
 		}
@@ -54,35 +54,9 @@ func newPolluter(ctx context.Context, kind string, honest []*sim.Peer) (*pollute
 		}
 		tag := docwire.Topic(doc.ID())
 		p.topic = "crdt/" + hex.EncodeToString(tag[:])
-		key, err := honest[0].ID().ExtractPublicKey()
-		if err != nil {
-			return nil, err
-		}
-		raw, err := key.Raw()
-		if err != nil {
-			return nil, err
-		}
-		copy(p.author[:], raw)
+		p.author = docs.Author()
 	}
 	return p, nil
-}
-
-// listenToNews has a node take part in a topic, and pass on what is valid.
-func listenToNews(p *sim.Peer) error {
-	t, err := p.Node().Gossip().Join(newsName, judgeNews)
-	if err != nil {
-		return err
-	}
-	s, err := t.Subscribe()
-	if err != nil {
-		return err
-	}
-	go func() {
-		for err == nil { // until the node ends
-			_, err = s.Next(context.Background())
-		}
-	}()
-	return nil
 }
 
 // prepare has the attacker speak what it needs.

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/p2pnode/p2pnode/internal/base/backoff"
 	"github.com/p2pnode/p2pnode/testground/internal/sim"
 )
 
@@ -30,9 +31,7 @@ func (r *Run) watchQueues(peers []*sim.Peer) (stop func(), err error) {
 			for i, p := range peers {
 				waits[i] = append(waits[i], p.NIC().(queued).Backlog())
 			}
-			select {
-			case <-time.After(20 * time.Millisecond):
-			case <-done:
+			if !backoff.SleepUnless(done, 20*time.Millisecond) {
 				return
 			}
 		}

@@ -18,11 +18,8 @@ var region = Scenario{
 
 func runRegion(ctx context.Context, r *Run) error {
 	size := r.Int("size")
-	if err := r.Populate(); err != nil {
-		return err
-	}
-	peers := r.Net.Peers()
-	if err := r.connected(ctx, peers, 6); err != nil {
+	peers, err := r.startNetwork(ctx, 6)
+	if err != nil {
 		return err
 	}
 	var lost, rest []*sim.Peer

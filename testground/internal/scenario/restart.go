@@ -20,16 +20,12 @@ var restart = Scenario{
 
 func runRestart(ctx context.Context, r *Run) error {
 	down, size := r.Duration("down"), r.Int("size")
-	if err := r.Populate(); err != nil {
-		return err
-	}
-	peers := r.Net.Peers()
-	if err := r.connected(ctx, peers, 4); err != nil {
+	peers, err := r.startNetwork(ctx, 4)
+	if err != nil {
 		return err
 	}
 	held := make([]content, len(peers))
 	for i, p := range peers {
-		var err error
 		if held[i], err = r.add(ctx, p, size); err != nil {
 			return err
 		}

@@ -84,14 +84,19 @@ func All() []Scenario {
 
 // Find returns the scenario of that name, or an error that names the nearest.
 func Find(name string) (Scenario, error) {
+	return Lookup("scenario", name, All(), func(s Scenario) string { return s.Name })
+}
+
+// Lookup returns the item with a name, or an error that suggests the nearest name. kind is a noun for the items.
+func Lookup[T any](kind, name string, items []T, nameOf func(T) string) (none T, err error) {
 	var names []string
-	for _, s := range All() {
-		if s.Name == name {
-			return s, nil
+	for _, item := range items {
+		if nameOf(item) == name {
+			return item, nil
 		}
-		names = append(names, s.Name)
+		names = append(names, nameOf(item))
 	}
-	return Scenario{}, fmt.Errorf("no scenario %q; did you mean %s?", name, Nearest(name, names))
+	return none, fmt.Errorf("no %s %q; did you mean %s?", kind, name, Nearest(name, names))
 }
 
 // AllParams lists a scenario's parameters and those that all have.

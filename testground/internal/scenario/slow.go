@@ -22,11 +22,8 @@ var slow = Scenario{
 
 func runSlow(ctx context.Context, r *Run) error {
 	up, size := r.Rate("slow"), r.Int("size")
-	if err := r.Populate(); err != nil {
-		return err
-	}
-	peers := r.Net.Peers()
-	if err := r.connected(ctx, peers, len(peers)-1); err != nil {
+	peers, err := r.startNetwork(ctx, r.Peers-1)
+	if err != nil {
 		return err
 	}
 	c, err := r.add(ctx, peers[0], size)

@@ -29,7 +29,7 @@ func (m *mixed) storm(ctx context.Context) {
 	defer stop()
 	var tasks sync.WaitGroup
 	tasks.Go(func() { m.load(raging, ctx) })
-	tasks.Go(func() { m.sampleStorm(raging) })
+	tasks.Go(func() { m.r.sample(raging, 10*time.Second) })
 	tasks.Go(func() {
 		every(raging, m.cutRand, 10*m.pause, func() { m.cut(raging, m.cutRand) })
 	})
@@ -157,8 +157,8 @@ func (m *mixed) makeClockJump(rng *rand.Rand) fault {
 
 // makeBadLine: a line becomes slow, lossy, far, or lets nobody in.
 func (m *mixed) makeBadLine(rng *rand.Rand) fault {
-	w, l := one(rng, m.members), fabric.Line{}
-	l = w.home
+	w := one(rng, m.members)
+	l := w.home
 	switch rng.IntN(4) {
 	case 0:
 		l.Up, l.Down = 500e3+rng.IntN(2e6), 1e6+rng.IntN(4e6)
@@ -203,9 +203,4 @@ func (m *mixed) rejoin() {
 			m.r.Net.Fabric().SetCut(a, b, fabric.Open)
 		}
 	}
-}
-
-// sampleStorm notes how the peers do.
-func (m *mixed) sampleStorm(ctx context.Context) {
-	m.r.sample(ctx, 10*time.Second)
 }

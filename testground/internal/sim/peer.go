@@ -278,6 +278,3 @@ func (p *Peer) SetLine(l fabric.Line) {
 		p.nic.SetLine(l)
 	}
 }
-
-// Since is the time since the network began.
-func (p *Peer) Since() time.Duration { return p.net.Age() }

@@ -18,6 +18,7 @@ import (
 	"log/slog"
 	"math/rand/v2"
 	"net/netip"
+	"slices"
 	"sync"
 	"time"
 
@@ -126,13 +127,7 @@ func (n *Network) Peers() []*Peer {
 
 // Up are the peers that run.
 func (n *Network) Up() []*Peer {
-	var up []*Peer
-	for _, p := range n.Peers() {
-		if p.Runs() {
-			up = append(up, p)
-		}
-	}
-	return up
+	return slices.DeleteFunc(n.Peers(), func(p *Peer) bool { return !p.Runs() })
 }
 
 // Each calls f for peers, several at a time, and joins the errors.

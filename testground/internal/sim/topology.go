@@ -3,8 +3,9 @@ package sim
 import (
 	"context"
 	"fmt"
-	"sync"
 	"time"
+
+	"golang.org/x/sync/errgroup"
 )
 
 // Pair is two peers that connect.
@@ -40,18 +41,16 @@ const (
 
 // Connect connects pairs of running peers.
 func (n *Network) Connect(ctx context.Context, pairs []Pair) error {
-	var tasks sync.WaitGroup
-	errs := make(chan error, len(pairs))
+	var tasks errgroup.Group
 	for _, p := range pairs {
-		tasks.Go(func() {
+		tasks.Go(func() error {
 			if err := p.connect(ctx); err != nil {
-				errs <- fmt.Errorf("connect %s to %s: %w", p.A, p.B, err)
+				return fmt.Errorf("connect %s to %s: %w", p.A, p.B, err)
 			}
+			return nil
 		})
 	}
-	tasks.Wait()
-	close(errs)
-	return <-errs // the first of them is enough to know
+	return tasks.Wait()
 }
 
 func (p Pair) connect(ctx context.Context) error {

@@ -14,6 +14,7 @@ import (
 	"strings"
 
 	"github.com/p2pnode/p2pnode/testground/internal/measure"
+	"github.com/p2pnode/p2pnode/testground/internal/report"
 )
 
 // Factor is what an experiment varies.
@@ -130,7 +131,7 @@ func (c Cell) estimate(q Quantity) estimate {
 		out++
 		missed += 2 * binomial(n, out)
 	}
-	return estimate{n, (values[(n-1)/2] + values[n/2]) / 2, values[out], values[n-1-out], 1 - missed}
+	return estimate{n, report.Sample(values).Median(), values[out], values[n-1-out], 1 - missed}
 }
 
 // binomial is the probability of k heads in n tosses of a coin.

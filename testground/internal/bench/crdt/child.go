@@ -10,6 +10,9 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/p2pnode/p2pnode/testground/internal/report"
+	"github.com/p2pnode/p2pnode/testground/internal/sysinfo"
 )
 
 // childWord begins the arguments of a process that measures p2pnode, or go-ds-crdt:
@@ -68,15 +71,15 @@ func texting(ctx context.Context, task, path, dir string) (result, error) {
 // it took in that, and what it took the very first time. once tells that, and the text that came
 // of it.
 func timed(once func() (time.Duration, string, error)) (result, error) {
-	var warm, times sample
+	var warm, times report.Sample
 	text := ""
-	run := func(kept *sample) error {
+	run := func(kept *report.Sample) error {
 		for end := time.Now().Add(minimum); ; {
 			took, got, err := once()
 			if err != nil {
 				return err
 			}
-			kept.add(took.Seconds())
+			kept.Add(took.Seconds())
 			if text = got; time.Now().After(end) {
 				return nil
 			}
@@ -89,15 +92,8 @@ func timed(once func() (time.Duration, string, error)) (result, error) {
 	if err := run(&times); err != nil {
 		return result{}, err
 	}
-	return result{Seconds: times.median(), First: warm.values[0], Text: hashOf(text)}, nil
+	return result{Seconds: times.Median(), First: warm[0], Text: hashOf(text)}, nil
 }
 
 // heapInUse is what is alive on the heap.
-func heapInUse() int64 {
-	for range 3 { // finalizers, and what they kept alive
-		runtime.GC()
-	}
-	var m runtime.MemStats
-	runtime.ReadMemStats(&m)
-	return int64(m.HeapAlloc)
-}
+func heapInUse() int64 { return sysinfo.Heap(3) }

@@ -16,6 +16,7 @@ import (
 	"github.com/p2pnode/p2pnode/crdt/commit"
 	"github.com/p2pnode/p2pnode/crdt/replica"
 	"github.com/p2pnode/p2pnode/testground/fabric"
+	"github.com/p2pnode/p2pnode/testground/internal/sysinfo"
 )
 
 const (
@@ -64,12 +65,15 @@ func checkKeys(ctx context.Context, d *replica.Doc, n int) (int, error) {
 	return n, nil
 }
 
-// processorTime returns the seconds of processor time that f takes.
+// processorTime returns the seconds of processor time that f takes, or of real time on Windows.
 func processorTime(f func() error) (float64, error) {
 	runtime.GC()
-	start := cpuTime()
+	began, used := time.Now(), sysinfo.CPUSeconds()
 	err := f()
-	return (cpuTime() - start).Seconds(), err
+	if runtime.GOOS == "windows" {
+		return time.Since(began).Seconds(), err
+	}
+	return sysinfo.CPUSeconds() - used, err
 }
 
 func (w keyWork) save(ctx context.Context) (r result, err error) {

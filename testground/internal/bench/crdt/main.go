@@ -27,6 +27,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/p2pnode/p2pnode/testground/internal/bench/external"
 	"github.com/p2pnode/p2pnode/testground/internal/report"
 )
 
@@ -87,11 +88,10 @@ func run(ctx context.Context, args []string) (err error) {
 	if v.n < 1 {
 		return errors.New("-n: at least one repetition")
 	}
-	root, err := exec.CommandContext(ctx, "go", "list", "-m", "-f", "{{.Dir}}").Output()
+	top, err := external.ModuleRoot(ctx)
 	if err != nil {
-		return fmt.Errorf("find the module: %w", err)
+		return err
 	}
-	top := strings.TrimSpace(string(root))
 	v.traces = filepath.Join(top, "crdt", "testdata")
 	v.script = filepath.Join(top, "testground", "internal", "bench", "crdt", "rivals.mjs")
 	if v.self, err = os.Executable(); err != nil {
@@ -128,13 +128,8 @@ func run(ctx context.Context, args []string) (err error) {
 }
 
 // choose are the measures with a text in their names.
-func choose(all []*measure, only string) (chosen []*measure) {
-	for _, m := range all {
-		if selects(only, m.name) {
-			chosen = append(chosen, m)
-		}
-	}
-	return chosen
+func choose(all []*measure, only string) []*measure {
+	return slices.DeleteFunc(all, func(m *measure) bool { return !selects(only, m.name) })
 }
 
 // selects reports whether a name contains one of the alternatives of -only.

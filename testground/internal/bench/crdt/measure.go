@@ -12,6 +12,8 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"github.com/p2pnode/p2pnode/testground/internal/report"
 )
 
 // stepMax is the longest time for any one process; one that takes longer has gone wrong.
@@ -104,7 +106,7 @@ func (v *versus) take(ctx context.Context, m *measure) error {
 			if r.First > 0 {
 				m.first.add(w.who, r.First)
 			}
-			v.logf("  %-28s %s %s", w.who, number(w.value(r)), m.unit)
+			v.logf("  %-28s %s %s", w.who, report.Figure(w.value(r)), m.unit)
 		}
 	}
 	return nil

@@ -7,58 +7,19 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
-	"runtime"
 	"runtime/debug"
-	"slices"
 	"strings"
-	"time"
+
+	"github.com/p2pnode/p2pnode/testground/internal/report"
+	"github.com/p2pnode/p2pnode/testground/internal/sysinfo"
 )
 
-// sample is one quantity, measured once or repeatedly.
-type sample struct{ values []float64 }
-
-func (s *sample) add(v float64) { s.values = append(s.values, v) }
-
-func (s *sample) median() float64 {
-	v := slices.Sorted(slices.Values(s.values))
-	return (v[(len(v)-1)/2] + v[len(v)/2]) / 2
-}
-
-func (s *sample) String() string {
-	if len(s.values) == 1 {
-		return number(s.median())
-	}
-	return fmt.Sprintf("%s (%s–%s)", number(s.median()), number(slices.Min(s.values)), number(slices.Max(s.values)))
-}
-
-func number(v float64) string {
-	switch {
-	case v >= 100:
-		return fmt.Sprintf("%.0f", v)
-	case v >= 10:
-		return fmt.Sprintf("%.1f", v)
-	case v >= 0.1:
-		return fmt.Sprintf("%.2f", v)
-	}
-	return fmt.Sprintf("%.2g", v)
-}
-
 // samples are those of one measure, by who they are of.
-type samples map[string]*sample
+type samples map[string]report.Sample
 
-func (s samples) add(who string, v float64) {
-	if s[who] == nil {
-		s[who] = new(sample)
-	}
-	s[who].add(v)
-}
+func (s samples) add(who string, v float64) { s[who] = append(s[who], v) }
 
-func (s samples) show(who string) string {
-	if s[who] == nil {
-		return "–"
-	}
-	return s[who].String()
-}
+func (s samples) show(who string) string { return s[who].Cell(report.Figure) }
 
 // best is the best way of a rival, or "" if nothing was measured.
 func (m *measure) best(of samples, rival string) string {
@@ -68,7 +29,7 @@ func (m *measure) best(of samples, rival string) string {
 		if rival == "" || !strings.HasPrefix(w.who, rival) || s == nil {
 			continue
 		}
-		if best == "" || s.median() != of[best].median() && (s.median() > of[best].median()) == m.more {
+		if best == "" || s.Median() != of[best].Median() && (s.Median() > of[best].Median()) == m.more {
 			best = w.who
 		}
 	}
@@ -81,13 +42,13 @@ func (m *measure) ratio(of samples, g goal) float64 {
 	if m.err != nil || mine == nil || rival == "" {
 		return 0
 	}
-	return mine.median() / of[rival].median()
+	return mine.Median() / of[rival].Median()
 }
 
 func (m *measure) reached(g goal) string {
 	r := m.ratio(m.samples, g)
 	if mine := m.samples[g.ours]; g.rival == "" && mine != nil {
-		r = mine.median()
+		r = mine.Median()
 	}
 	switch {
 	case m.err != nil:
@@ -111,7 +72,7 @@ func (m *measure) line(g goal) string {
 	}
 	ratio := func(of samples) string {
 		if r := m.ratio(of, g); r > 0 {
-			return number(r) + "×"
+			return report.Figure(r) + "×"
 		}
 		return "–"
 	}
@@ -125,31 +86,23 @@ func (m *measure) line(g goal) string {
 	if g.rival == "" {
 		bound = fmt.Sprintf("%g %s", g.bound, m.unit)
 	}
-	return fmt.Sprintf("| %s | %s | %s %s | %s | %s | %s | %s | %s | %s |\n",
-		what, ratio(m.samples), sign, bound, m.reached(g), m.unit, m.samples.show(g.ours),
+	return report.Row(what, ratio(m.samples), sign+" "+bound, m.reached(g), m.unit, m.samples.show(g.ours),
 		strings.TrimSpace(rival+" "+m.samples.show(rival)), strings.Join(others, "; "), ratio(m.first))
 }
 
-const columns = "| Measurement | p2pnode ÷ rival | Goal | Reached | Unit | p2pnode | Rival | Others | First run, p2pnode ÷ rival |\n|---|--:|---|---|---|--:|--:|---|--:|\n"
-
 // markdown is the whole report.
 func markdown(heading string, list []*measure) string {
-	var b strings.Builder
-	b.WriteString(heading + "\n" + columns)
+	t := report.NewTable("Measurement", "p2pnode ÷ rival:", "Goal", "Reached", "Unit", "p2pnode:", "Rival:", "Others", "First run, p2pnode ÷ rival:")
+	legend := "\nMedian (minimum–maximum). The ratio is that of the medians; a rival's best variant counts.\n"
 	for _, m := range list {
 		for _, g := range m.goals {
-			b.WriteString(m.line(g))
+			t.Rows = append(t.Rows, m.line(g))
 		}
-	}
-	b.WriteString("\nMedian (minimum–maximum). The ratio is that of the medians; a rival's best variant counts.\n")
-	for _, m := range list {
 		if m.err != nil {
-			first, _, _ := strings.Cut(m.err.Error(), "\n")
-			fmt.Fprintf(&b, "\n**%s failed:** %s\n", m.name, first)
+			legend += report.Failures("**"+m.name+" failed:**", m.err)
 		}
 	}
-	b.WriteString("\n" + notes)
-	return b.String()
+	return heading + t.String() + legend + "\n" + notes
 }
 
 // heading says what was measured, where and how.
@@ -162,23 +115,8 @@ func (v *versus) heading(ctx context.Context, only string) string {
 	if v.n < repetitionsMin {
 		few = fmt.Sprintf(" Fewer than %d repetitions: a trial, not a result.", repetitionsMin)
 	}
-	return fmt.Sprintf("# Documents compared with other CRDTs\n\n%s, %d × %s, %s/%s, %s; %s. %s. Load before: %s. %d repetitions: `%s`.%s\n",
-		time.Now().UTC().Format(time.DateOnly), runtime.NumCPU(), cpu(), runtime.GOOS, runtime.GOARCH, runtime.Version(),
-		v.nodeVersion(ctx), v.versions(), loadavg(), v.n, command, few)
-}
-
-// cpu is the model of the processor, where Linux tells.
-func cpu() string {
-	info, err := os.ReadFile("/proc/cpuinfo")
-	if err != nil {
-		return "CPU unknown"
-	}
-	for line := range strings.Lines(string(info)) {
-		if key, value, _ := strings.Cut(line, ":"); strings.TrimSpace(key) == "model name" {
-			return strings.TrimSpace(value)
-		}
-	}
-	return "CPU unknown"
+	return fmt.Sprintf("# Documents compared with other CRDTs\n\n%s; %s. %s. Load before: %s. %d repetitions: `%s`.%s\n",
+		sysinfo.Describe(), v.nodeVersion(ctx), v.versions(), loadavg(), v.n, command, few)
 }
 
 func (v *versus) nodeVersion(ctx context.Context) string {

@@ -5,7 +5,8 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"runtime"
+
+	"github.com/p2pnode/p2pnode/testground/internal/report"
 )
 
 // slowdownMax is the goal for private documents: their time over that of version 1.
@@ -24,7 +25,7 @@ type pairing struct {
 
 // compareVersions prints private documents beside those of version 1.
 func (v *versus) compareVersions(ctx context.Context, only string, out io.Writer) error {
-	fmt.Fprint(out, "| Processor time, ms | Version 1 | Private | Ratio | ≤ 1.2× |\n|---|--:|--:|--:|---|\n")
+	fmt.Fprint(out, report.NewTable("Processor time, ms", "Version 1:", "Private:", "Ratio:", "≤ 1.2×").Header())
 	traces := make(map[string]*trace)
 	for _, name := range []string{"sveltecomponent", "rustcode", "friendsforever_flat", "friendsforever.concurrent"} {
 		tr, err := readTrace(v.trace(name))
@@ -44,7 +45,7 @@ func (v *versus) compareVersions(ctx context.Context, only string, out io.Writer
 	if !selects(only, "bytes") {
 		return nil
 	}
-	fmt.Fprint(out, "\n| Size, kB | Version 1 | Private | Ratio |\n|---|--:|--:|--:|\n")
+	fmt.Fprint(out, "\n", report.NewTable("Size, kB", "Version 1:", "Private:", "Ratio:").Header())
 	for _, name := range []string{"rustcode", "sveltecomponent", "friendsforever_flat"} {
 		if err := compareSizes(ctx, name, traces[name], v.dir, out); err != nil {
 			return fmt.Errorf("size of %s: %w", name, err)
@@ -65,16 +66,14 @@ func (p pairing) compare(pairs int, out io.Writer) (err error) {
 			defer func() { err = errors.Join(err, end()) }()
 		}
 	}
-	var times [2]sample
-	var ratios sample
+	var times [2]report.Sample
+	var ratios report.Sample
 	for pair := range pairs + 1 {
 		var took [2]float64
 		for _, i := range []int{pair % 2, 1 - pair%2} {
 			text, err := tasks[i](func(f func() error) error {
-				runtime.GC()
-				start := cpuTime()
-				err := f()
-				took[i] += (cpuTime() - start).Seconds() * 1e3
+				seconds, err := processorTime(f)
+				took[i] += seconds * 1e3
 				return err
 			})
 			if err == nil && text != p.tr.EndContent {
@@ -85,16 +84,17 @@ func (p pairing) compare(pairs int, out io.Writer) (err error) {
 			}
 		}
 		if pair > 0 { // the first warms up
-			times[0].add(took[0])
-			times[1].add(took[1])
-			ratios.add(took[1] / took[0])
+			times[0].Add(took[0])
+			times[1].Add(took[1])
+			ratios.Add(took[1] / took[0])
 		}
 	}
 	verdict := "yes"
-	if ratios.median() > slowdownMax {
+	if ratios.Median() > slowdownMax {
 		verdict = "**no**"
 	}
-	fmt.Fprintf(out, "| %s | %s | %s | %.2f× | %s |\n", p.name, number(times[0].median()), number(times[1].median()), ratios.median(), verdict)
+	fmt.Fprintln(out, report.Row(p.name, report.Figure(times[0].Median()), report.Figure(times[1].Median()),
+		fmt.Sprintf("%.2f×", ratios.Median()), verdict))
 	return nil
 }
 
@@ -123,7 +123,7 @@ func compareSizes(ctx context.Context, name string, tr *trace, dir string, out i
 	}
 	for k, what := range []string{"bundle", "bundle, one commit per edit", "database"} {
 		plain, private := float64(sizes[k][0])/1e3, float64(sizes[k][1])/1e3
-		fmt.Fprintf(out, "| %s: %s | %s | %s | %.2f× |\n", name, what, number(plain), number(private), private/plain)
+		fmt.Fprintln(out, report.Row(name+": "+what, report.Figure(plain), report.Figure(private), fmt.Sprintf("%.2f×", private/plain)))
 	}
 	return nil
 }

@@ -11,6 +11,7 @@ import (
 
 	"github.com/p2pnode/p2pnode/internal/testbed/netns"
 	"github.com/p2pnode/p2pnode/internal/testbed/process"
+	"github.com/p2pnode/p2pnode/testground/internal/bench/external"
 )
 
 // Crowd is one file that is shared by a ticket in one home, and that several others get at once. Only
@@ -38,21 +39,16 @@ func (c Crowd) Run(ctx context.Context, b Bench) (r Result, err error) {
 	if c.Fresh {
 		daemons = 1
 	}
-	s, err := b.settle(ctx, cast{Ours, true, homes, slices.Repeat([]string{Ours}, daemons)})
+	s, err := b.settle(ctx, cast{Ours, true, homes, slices.Repeat([]string{Ours}, daemons), c.Size})
 	if err != nil {
 		return r, err
 	}
 	defer func() { err = errors.Join(err, s.Close()) }()
-	path := filepath.Join(s.dir, "file")
-	sum, err := write(path, c.Size)
-	if err != nil {
-		return r, err
-	}
 	adder, hosts := s.homes[0], s.lab.Hosts()
 	if err := place(ctx, adder); err != nil {
 		return r, err
 	}
-	ticket, err := adder.Command(ctx, "share", path)
+	ticket, err := adder.Command(ctx, "share", s.file)
 	if err != nil {
 		return r, err
 	}
@@ -70,7 +66,7 @@ func (c Crowd) Run(ctx context.Context, b Bench) (r Result, err error) {
 			hosts[1].SetSilent(true)
 			r.Left = time.Since(began).Seconds()
 		}
-		go func() { ends <- s.get(ctx, b.Binaries[Ours], h, lastLine(ticket), sum) }()
+		go func() { ends <- s.get(ctx, b.Binaries[Ours], h, external.LastLine(ticket)) }()
 	}
 	for range c.Fetchers {
 		failure = errors.Join(failure, <-ends)
@@ -84,7 +80,7 @@ func (c Crowd) Run(ctx context.Context, b Bench) (r Result, err error) {
 }
 
 // get fetches a ticket's file on a host, through its daemon if it has one, and checks what arrives.
-func (s *scene) get(ctx context.Context, binary string, h *netns.Host, ticket string, sum []byte) error {
+func (s *scene) get(ctx context.Context, binary string, h *netns.Host, ticket string) error {
 	out := filepath.Join(s.dir, "got-"+h.Addr().String())
 	_, err := process.Run(ctx, process.Command{
 		Path: binary, Args: []string{"--repo", repo(s.dir, h), "get", ticket, "-o", out},
@@ -93,7 +89,7 @@ func (s *scene) get(ctx context.Context, binary string, h *netns.Host, ticket st
 	if err != nil {
 		return err
 	}
-	return check(out, sum)
+	return check(out, s.sum)
 }
 
 // allOut returns when a daemon reports that the receivers of its share can do without it.

@@ -9,6 +9,7 @@ import (
 	"github.com/p2pnode/p2pnode/internal/testbed"
 	"github.com/p2pnode/p2pnode/internal/testbed/netns"
 	"github.com/p2pnode/p2pnode/internal/testbed/process"
+	"github.com/p2pnode/p2pnode/testground/internal/bench/external"
 )
 
 // Two members of a document, between whom only a relay leads, find each other after a restart.
@@ -21,7 +22,7 @@ func TestMembersMeetByRelay(t *testing.T) {
 	ctx, cancel := context.WithTimeout(t.Context(), 90*time.Second)
 	defer cancel()
 	b := Bench{Binaries: map[string]string{Ours: binary}, Dir: t.TempDir(), RTT: 40 * time.Millisecond, Up: 20e6, Down: 100e6}
-	s, err := b.settle(ctx, cast{Ours, true, []Home{Symmetric, Symmetric}, []string{Ours, Ours}})
+	s, err := b.settle(ctx, cast{Ours, true, []Home{Symmetric, Symmetric}, []string{Ours, Ours}, 0})
 	if _, none := errors.AsType[*netns.UnavailableError](err); none {
 		t.Skip(err)
 	}
@@ -36,7 +37,7 @@ func TestMembersMeetByRelay(t *testing.T) {
 		if err != nil {
 			t.Fatalf("doc %s: %v\n%s", args[0], err, at.Tail())
 		}
-		return lastLine(out)
+		return external.LastLine(out)
 	}
 	doc(owner, "create", "notes")
 	doc(owner, "set", "notes", "/count", "1")

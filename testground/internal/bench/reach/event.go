@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/p2pnode/p2pnode/internal/testbed/process"
+	"github.com/p2pnode/p2pnode/testground/internal/bench/external"
 )
 
 // Load is what goes from one home to the other.
@@ -59,7 +60,7 @@ func (e Event) Run(ctx context.Context, b Bench) (r Result, err error) {
 	if e.Relayed {
 		homes[1] = Symmetric
 	}
-	s, err := b.settle(ctx, cast{Ours, true, homes, []string{Ours}})
+	s, err := b.settle(ctx, cast{Ours, true, homes, []string{Ours}, 0})
 	if err != nil {
 		return r, err
 	}
@@ -91,10 +92,7 @@ func (e Event) stage(ctx context.Context, b Bench, s *scene) (p *play, err error
 		return nil, err
 	}
 	if e.Load != File || e.Mishap == Restart && e.At == Receiver {
-		soft, err := b.software(Ours, Ours, s.dir)
-		if err != nil {
-			return nil, err
-		}
+		soft := ours{b.Binaries[Ours], s.dir, "testground"}
 		d := soft.atHome(hosts[2], nil)
 		if err := d.Start(ctx); err != nil {
 			return nil, err
@@ -125,7 +123,7 @@ func (p *play) begin(ctx context.Context) (err error) {
 	if err != nil {
 		return err
 	}
-	p.typed, err = p.receiver.start(ctx, append(take, "--progress", "plain", lastLine(ticket))...)
+	p.typed, err = p.receiver.start(ctx, append(take, "--progress", "plain", external.LastLine(ticket))...)
 	return err
 }
 

@@ -11,10 +11,10 @@ import (
 	"io"
 	"math/rand/v2"
 	"os"
-	"path/filepath"
 	"strings"
 	"time"
 
+	"github.com/p2pnode/p2pnode/internal/base/backoff"
 	"github.com/p2pnode/p2pnode/internal/testbed/netns"
 )
 
@@ -37,16 +37,11 @@ type Exchange struct {
 // Run has one at home add a file, and another fetch it. That the fetch fails is no error but a result.
 func (e Exchange) Run(ctx context.Context, b Bench) (r Result, err error) {
 	adds, fetches := cmp.Or(e.Adds, e.Program), cmp.Or(e.Fetches, e.Program)
-	s, err := b.settle(ctx, cast{e.Program, e.Relay, []Home{e.Adder, e.Fetcher}, []string{adds, fetches}})
+	s, err := b.settle(ctx, cast{e.Program, e.Relay, []Home{e.Adder, e.Fetcher}, []string{adds, fetches}, e.Size})
 	if err != nil {
 		return r, err
 	}
 	defer func() { err = errors.Join(err, s.Close()) }()
-	path := filepath.Join(s.dir, "file")
-	sum, err := write(path, e.Size)
-	if err != nil {
-		return r, err
-	}
 	adder, fetcher := s.homes[0], s.homes[1]
 	if e.Adder != Open && e.Relay {
 		if err := place(ctx, adder); err != nil {
@@ -54,14 +49,14 @@ func (e Exchange) Run(ctx context.Context, b Bench) (r Result, err error) {
 		}
 		r.Place = time.Since(s.began).Seconds()
 	}
-	cid, err := adder.add(ctx, adder, path)
+	cid, err := adder.add(ctx, adder, s.file)
 	if err != nil {
 		return r, err
 	}
 	if err := wait(ctx, settleFor); err != nil {
 		return r, err
 	}
-	r.fetch(ctx, fetcher, s.lab.Hosts()[2], cid, e.Size, sum)
+	r.fetch(ctx, fetcher, s.lab.Hosts()[2], cid, e.Size, s.sum)
 	if r.How, err = fetcher.how(ctx, fetcher, idOf(adder)); err != nil {
 		return r, err
 	}
@@ -93,14 +88,8 @@ func place(ctx context.Context, d daemon) error {
 }
 
 func wait(ctx context.Context, d time.Duration) error {
-	timer := time.NewTimer(d)
-	defer timer.Stop()
-	select {
-	case <-timer.C:
-		return nil
-	case <-ctx.Done():
-		return context.Cause(ctx)
-	}
+	backoff.Sleep(ctx, d)
+	return context.Cause(ctx)
 }
 
 // fetch has a daemon print a file, and notes when what comes.

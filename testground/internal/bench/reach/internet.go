@@ -12,6 +12,7 @@ import (
 
 	"github.com/p2pnode/p2pnode/internal/testbed/netns"
 	"github.com/p2pnode/p2pnode/internal/testbed/process"
+	"github.com/p2pnode/p2pnode/testground/internal/bench/external"
 )
 
 // Internet stands in for the public IPFS network: Kubos that are DHT servers and limited relays, in a
@@ -51,11 +52,11 @@ func init() {
 // BuildStandIn builds a p2pnode that reads its built-in bootstrappers from $STANDIN, and returns its
 // path in dir. The current folder must be in this module.
 func BuildStandIn(ctx context.Context, dir string) (binary string, err error) {
-	root, err := process.Run(ctx, process.Command{Path: "go", Args: []string{"list", "-m", "-f", "{{.Dir}}"}})
+	root, err := external.ModuleRoot(ctx)
 	if err != nil {
-		return "", fmt.Errorf("find the module: %w", err)
+		return "", err
 	}
-	main := filepath.Join(strings.TrimSpace(root), "cmd", "p2pnode")
+	main := filepath.Join(root, "cmd", "p2pnode")
 	source, overlay := filepath.Join(dir, "standin.go"), filepath.Join(dir, "overlay.json")
 	text, err := json.Marshal(map[string]any{"Replace": map[string]string{filepath.Join(main, "standin.go"): source}})
 	if err := errors.Join(err, os.WriteFile(source, []byte(standInSource), 0o600), os.WriteFile(overlay, text, 0o600)); err != nil {
@@ -105,7 +106,7 @@ func (b Bench) OpenInternet(ctx context.Context, trials int) (_ *Internet, err e
 
 // inPublic makes a peer of the public network, with Kubo's usual transports.
 func (k kubo) inPublic(h *netns.Host) daemon {
-	d := k.atStreet(h, true).(*process.Kubo)
+	d := k.atStreet(h, true).(*external.Kubo)
 	udp := fmt.Sprintf("/ip4/%s/udp/%d", h.Addr(), port)
 	d.Config["Addresses.Swarm"] = append(listen(h.Addr().String()), udp+"/quic-v1/webtransport", udp+"/webrtc-direct")
 	return d

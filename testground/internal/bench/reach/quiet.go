@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"path/filepath"
 	"slices"
 	"time"
 )
@@ -25,20 +24,13 @@ const (
 
 // Run returns how many connections the home's router has seen.
 func (q Quiet) Run(ctx context.Context, b Bench) (r Result, err error) {
-	homes := make([]Home, q.Others, q.Others+1)
-	for i := range homes {
-		homes[i] = Open
-	}
-	s, err := b.settle(ctx, cast{q.Program, true, append(homes, q.Home), slices.Repeat([]string{q.Program}, q.Others+1)})
+	homes := slices.Repeat([]Home{Open}, q.Others)
+	s, err := b.settle(ctx, cast{q.Program, true, append(homes, q.Home), slices.Repeat([]string{q.Program}, q.Others+1), quietSize})
 	if err != nil {
 		return r, err
 	}
 	defer func() { err = errors.Join(err, s.Close()) }()
-	path := filepath.Join(s.dir, "file")
-	if _, err := write(path, quietSize); err != nil {
-		return r, err
-	}
-	if _, err := s.homes[q.Others].add(ctx, s.homes[q.Others], path); err != nil {
+	if _, err := s.homes[q.Others].add(ctx, s.homes[q.Others], s.file); err != nil {
 		return r, err
 	}
 	if err := wait(ctx, q.Settle); err != nil {

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"path/filepath"
 	"strings"
 	"time"
 
@@ -19,6 +20,7 @@ type cast struct {
 	relay    bool   // whether it is a relay
 	homes    []Home
 	programs []string // of the first homes; the others run no daemon
+	fileSize int      // bytes of the scene's file
 }
 
 // member is a running daemon of either program.
@@ -33,6 +35,8 @@ type scene struct {
 	dir   string
 	all   []daemon
 	homes []member
+	file  string    // of random bytes
+	sum   []byte    // its hash
 	began time.Time // when the first at home was started
 }
 
@@ -87,7 +91,9 @@ func (b Bench) settle(ctx context.Context, c cast) (s *scene, err error) {
 			return s, err
 		}
 	}
-	return s, nil
+	s.file = filepath.Join(s.dir, "file")
+	s.sum, err = write(s.file, c.fileSize)
+	return s, err
 }
 
 // open makes a lab of a host at a public address, and homes.

@@ -10,6 +10,7 @@ import (
 
 	"github.com/p2pnode/p2pnode/internal/testbed/netns"
 	"github.com/p2pnode/p2pnode/internal/testbed/process"
+	"github.com/p2pnode/p2pnode/testground/internal/bench/external"
 )
 
 // Ways of reaching a peer.
@@ -81,12 +82,6 @@ func idOf(d daemon) string { return d.Addr()[strings.LastIndexByte(d.Addr(), '/'
 
 func repo(dir string, h *netns.Host) string { return filepath.Join(dir, "repo-"+h.Addr().String()) }
 
-// lastLine is the last line of what a command has printed.
-func lastLine(s string) string {
-	s = strings.TrimSpace(s)
-	return s[strings.LastIndexByte(s, '\n')+1:]
-}
-
 // ours is p2pnode.
 type ours struct{ binary, dir, network string }
 
@@ -114,7 +109,7 @@ func (o ours) add(ctx context.Context, d daemon, path string) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	cid := lastLine(out)
+	cid := external.LastLine(out)
 	_, err = d.Command(ctx, "provide", cid)
 	return cid, err
 }
@@ -149,7 +144,7 @@ func (k kubo) daemon(h *netns.Host, ip string, config map[string]any) daemon {
 	} {
 		config[key] = value
 	}
-	return &process.Kubo{Binary: k.binary, Repo: repo(k.dir, h), On: h.Do, Tied: true, Config: config}
+	return &external.Kubo{Binary: k.binary, Repo: repo(k.dir, h), On: h.Do, Tied: true, Config: config}
 }
 
 func (k kubo) atStreet(h *netns.Host, relay bool) daemon {
@@ -180,7 +175,7 @@ func (k kubo) add(ctx context.Context, d daemon, path string) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	cid := lastLine(out)
+	cid := external.LastLine(out)
 	_, err = d.Command(ctx, "routing", "provide", cid)
 	return cid, err
 }

@@ -16,9 +16,10 @@ import (
 )
 
 const (
-	barePort = 4003
-	bareServ = "bare-serve" // words that make this program one end of a bare connection
-	bareRead = "bare-read"
+	barePort  = 4003
+	bareServ  = "bare-serve" // words that make this program one end of a bare connection
+	bareRead  = "bare-read"
+	listening = "listening on " // a serving end prints it before its address
 )
 
 // bare plays one end of a bare TCP connection, for processes started in a namespace:
@@ -44,7 +45,7 @@ func bare(args []string) error {
 		return err
 	}
 	defer l.Close()
-	fmt.Println("ready")
+	fmt.Println(listening + args[1])
 	conn, err := l.Accept()
 	if err != nil {
 		return err
@@ -56,30 +57,39 @@ func bare(args []string) error {
 
 // plainWAN is the share of the line, in percent, that a bare TCP connection uses for so many bytes.
 func (v *versus) plainWAN(ctx context.Context, size int64) (share float64, err error) {
+	ctx, cancel := context.WithTimeout(ctx, wanPatience)
+	defer cancel()
+	near, far := v.wan.lab.Hosts()[0], v.wan.lab.Hosts()[1]
+	serve := process.Command{Args: []string{bareServ, fmt.Sprintf("%s:%d", near.Addr(), barePort)}, On: near.Do}
+	seconds, err := timeTransfer(ctx, "bare connection", size, serve, process.Command{Args: []string{bareRead}, On: far.Do})
+	return v.wan.share(size, seconds), err
+}
+
+// timeTransfer runs this program as both ends of a connection, and returns the seconds that size bytes take.
+// It appends the size to the server's arguments, and the server's address to the reader's.
+func timeTransfer(ctx context.Context, name string, size int64, serve, read process.Command) (float64, error) {
 	self, err := os.Executable()
 	if err != nil {
 		return 0, err
 	}
-	ctx, cancel := context.WithTimeout(ctx, wanPatience)
-	defer cancel()
-	near, far := v.wan.lab.Hosts()[0], v.wan.lab.Hosts()[1]
-	at := fmt.Sprintf("%s:%d", near.Addr(), barePort)
-	serve, err := process.Start(ctx, process.Command{Path: self, Args: []string{bareServ, at, strconv.FormatInt(size, 10)}, On: near.Do})
+	serve.Path, serve.Args = self, append(serve.Args, strconv.FormatInt(size, 10))
+	server, err := process.Start(ctx, serve)
 	if err != nil {
 		return 0, err
 	}
-	defer serve.Kill()
-	if _, err := serve.Await(ctx, func(s string) bool { return s == "ready" }); err != nil {
+	defer server.Kill()
+	line, err := server.Await(ctx, func(s string) bool { return strings.HasPrefix(s, listening) })
+	if err != nil {
 		return 0, err
 	}
-	out, err := process.Run(ctx, process.Command{Path: self, Args: []string{bareRead, at}, On: far.Do})
+	read.Path, read.Args = self, append(read.Args, strings.TrimPrefix(line, listening))
+	out, err := process.Run(ctx, read)
 	if err != nil {
 		return 0, err
 	}
 	words := strings.Fields(out)
 	if len(words) != 2 || words[0] != strconv.FormatInt(size, 10) {
-		return 0, errors.New("bare connection: incomplete: " + out)
+		return 0, errors.New(name + ": incomplete: " + out)
 	}
-	seconds, err := strconv.ParseFloat(words[1], 64)
-	return v.wan.share(size, seconds), err
+	return strconv.ParseFloat(words[1], 64)
 }

@@ -12,6 +12,7 @@ import (
 
 	"github.com/p2pnode/p2pnode/internal/testbed/netns"
 	"github.com/p2pnode/p2pnode/testground/fabric"
+	"github.com/p2pnode/p2pnode/testground/internal/bench/external"
 )
 
 const (
@@ -72,8 +73,7 @@ func (v *versus) crowdBehind(ctx context.Context, queue time.Duration, path stri
 	if withKubo {
 		err = errors.Join(v.crowdOnce(ctx, lab, v.kubo, cat, path, &r.usual, &ping.usual), v.crowdOnce(ctx, lab, v.kubo, pin, path, &r.best, &ping.best))
 	}
-	v.table.add(r)
-	v.table.add(ping)
+	v.table.add(r, ping)
 	return err
 }
 
@@ -116,7 +116,7 @@ func (v *versus) crowdOnce(ctx context.Context, lab *netns.Lab, s side, w way, p
 	for i, p := range peers[1:] {
 		all.Go(func() {
 			out := filepath.Join(dir, fmt.Sprint(i))
-			for _, words := range w(lastLine(cid), out) {
+			for _, words := range w(external.LastLine(cid), out) {
 				if _, errs[i] = command(ctx, p, words); errs[i] != nil {
 					return
 				}

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"crypto/sha256"
+	"errors"
 	"fmt"
 	"io"
 	"io/fs"
@@ -25,11 +26,8 @@ func writeFile(path string, size int64, seed byte) error {
 	if err != nil {
 		return err
 	}
-	if _, err := io.CopyN(f, rand.NewChaCha8([32]byte{seed}), size); err != nil {
-		f.Close()
-		return err
-	}
-	return f.Close()
+	_, err = io.CopyN(f, rand.NewChaCha8([32]byte{seed}), size)
+	return errors.Join(err, f.Close())
 }
 
 // writeSmall makes n files of 200 B to 8 KB, 100 in a folder, and returns their bytes in total.

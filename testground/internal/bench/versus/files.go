@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"github.com/p2pnode/p2pnode/internal/testbed/process"
+	"github.com/p2pnode/p2pnode/testground/internal/bench/external"
 )
 
 const (
@@ -170,7 +171,7 @@ func (v *versus) changed(ctx context.Context) error {
 		if err := peers[1].Connect(ctx, peers[0].Addr()); err != nil {
 			return err
 		}
-		if _, err := command(ctx, peers[1], []string{"get", lastLine(cid), "-o", older}); err != nil {
+		if _, err := command(ctx, peers[1], []string{"get", external.LastLine(cid), "-o", older}); err != nil {
 			return err
 		}
 		moved, err := loopbackBytes(on)

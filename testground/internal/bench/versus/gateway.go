@@ -8,6 +8,7 @@ import (
 	"path/filepath"
 	"strconv"
 	"strings"
+	"sync"
 	"time"
 )
 
@@ -30,11 +31,7 @@ func (v *versus) gateway(ctx context.Context) (err error) {
 	err = v.withSources(ctx, path, place{}, place{}, func(s side, ours bool, source peer, cid string) error {
 		rate, err := askFor(ctx, strings.TrimPrefix(source.Gateway(), "http://"), "/ipfs/"+cid)
 		v.logf("  gateway %s: %.0f requests/s", s.name, rate)
-		if ours {
-			r.ours.add(rate)
-		} else {
-			r.usual.add(rate)
-		}
+		r.of(ours).add(rate)
 		return err
 	})
 	if err != nil {
@@ -70,14 +67,9 @@ func bareServer(ctx context.Context, path string) (float64, error) {
 		w.Header().Set("Content-Length", strconv.Itoa(len(body)))
 		w.Write(body)
 	})}
-	served := make(chan struct{})
-	go func() {
-		defer close(served)
-		server.Serve(listener)
-	}()
-	defer func() {
-		server.Close()
-		<-served
-	}()
+	var serving sync.WaitGroup
+	serving.Go(func() { server.Serve(listener) })
+	defer serving.Wait()
+	defer server.Close()
 	return askFor(ctx, listener.Addr().String(), "/")
 }

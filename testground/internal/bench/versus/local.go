@@ -8,6 +8,10 @@ import (
 	"path/filepath"
 	"slices"
 	"time"
+
+	"github.com/p2pnode/p2pnode/internal/base/backoff"
+	"github.com/p2pnode/p2pnode/testground/internal/bench/external"
+	"github.com/p2pnode/p2pnode/testground/internal/report"
 )
 
 const (
@@ -33,9 +37,9 @@ func sizeName(bytes int64) string {
 }
 
 // each runs f for both sides in turn, v.n times, so that what else the machine does meets both.
-func (v *versus) each(f func(rep int, s side, ours bool) error) error {
-	for rep := range v.n {
-		if err := errors.Join(f(rep, v.ours, true), f(rep, v.kubo, false)); err != nil {
+func (v *versus) each(f func(s side, ours bool) error) error {
+	for range v.n {
+		if err := errors.Join(f(v.ours, true), f(v.kubo, false)); err != nil {
 			return err
 		}
 	}
@@ -57,31 +61,27 @@ func (v *versus) add(ctx context.Context) error {
 		return err
 	}
 	var synced, written sample
-	err = v.each(func(_ int, s side, ours bool) error {
+	err = v.each(func(s side, ours bool) error {
 		seconds, withSync, peakMB, err := v.addOnce(ctx, s, path)
 		if err != nil {
 			return err
 		}
-		if ours {
-			took.ours.add(seconds)
-			peak.ours.add(peakMB)
-			plain, err := v.plainWrite(data)
-			written.add(plain)
-			against.ours.add(seconds / plain)
-			return err
+		took.of(ours).add(seconds)
+		peak.of(ours).add(peakMB)
+		if !ours {
+			synced.add(withSync)
+			return nil
 		}
-		took.usual.add(seconds)
-		synced.add(withSync)
-		peak.usual.add(peakMB)
-		return nil
+		plain, err := v.plainWrite(data)
+		written.add(plain)
+		against.ours.add(seconds / plain)
+		return err
 	})
 	if err != nil {
 		return err
 	}
 	took.plain = max(slices.Min(written.values), plainHash(data))
-	v.table.add(took)
-	v.table.add(against)
-	v.table.add(peak)
+	v.table.add(took, against, peak)
 	v.table.note("`add`: p2pnode has synced the data when the CID is printed. Kubo's default does not sync: followed by a `sync` it takes %s s. Baseline: write and fsync the same bytes, or hash them on all cores, whichever is slower. Write and fsync follows each `add`, and takes %s s.", synced, written)
 	return nil
 }
@@ -135,27 +135,24 @@ func (v *versus) loopback(ctx context.Context) error {
 		}
 		mbps := func(f fetched) float64 { return float64(v.size) / mb / f.took.Seconds() }
 		v.logf("  loopback %s: get %.0f MB/s, pin %.0f MB/s, %.0f MB", s.name, mbps(got), mbps(pins), float64(got.peak)/mb)
-		if ours {
-			stream, err := v.plainStream(ctx, v.size)
-			if err != nil {
-				return err
-			}
-			placed, err := v.fetch(ctx, s, place{}, source, cid, getInPlace, path, stepMax)
-			if err != nil {
-				return err
-			}
-			v.logf("  loopback libp2p stream: %.0f MB/s; get --in-place: %.0f MB/s", stream, mbps(placed))
-			inPlace.ours.add(mbps(placed))
-			share.ours.add(percent * mbps(got) / stream)
-			pinShare.ours.add(percent * mbps(pins) / stream)
-			rate.ours.add(mbps(got))
-			pinned.ours.add(mbps(pins))
-			peak.ours.add(float64(got.peak) / mb)
+		rate.of(ours).add(mbps(got))
+		pinned.of(ours).add(mbps(pins))
+		peak.of(ours).add(float64(got.peak) / mb)
+		if !ours {
 			return nil
 		}
-		rate.usual.add(mbps(got))
-		pinned.usual.add(mbps(pins))
-		peak.usual.add(float64(got.peak) / mb)
+		stream, err := v.plainStream(ctx, v.size)
+		if err != nil {
+			return err
+		}
+		placed, err := v.fetch(ctx, s, place{}, source, cid, getInPlace, path, stepMax)
+		if err != nil {
+			return err
+		}
+		v.logf("  loopback libp2p stream: %.0f MB/s; get --in-place: %.0f MB/s", stream, mbps(placed))
+		inPlace.ours.add(mbps(placed))
+		share.ours.add(percent * mbps(got) / stream)
+		pinShare.ours.add(percent * mbps(pins) / stream)
 		return nil
 	})
 	if err != nil {
@@ -164,14 +161,9 @@ func (v *versus) loopback(ctx context.Context) error {
 	if rate.plain, err = v.plainCopy(path); err != nil {
 		return err
 	}
-	v.table.add(rate)
 	share.plain, pinShare.plain = percent, percent
-	v.table.add(share)
 	inPlace.usual, inPlace.plain = rate.usual, rate.plain
-	v.table.add(inPlace)
-	v.table.add(pinned)
-	v.table.add(pinShare)
-	v.table.add(peak)
+	v.table.add(rate, share, inPlace, pinned, pinShare, peak)
 	v.table.note("Loopback: into an empty repo and, for `get`, a file. Baseline: the same bytes over a bare TCP connection into a file. The libp2p stream is measured right after both, over TCP between two processes with libp2p's defaults; its data is neither hashed nor stored.")
 	return nil
 }
@@ -180,12 +172,8 @@ func (v *versus) loopback(ctx context.Context) error {
 func (v *versus) withSources(ctx context.Context, path string, at, atKubo place, f func(s side, ours bool, source peer, cid string) error) (err error) {
 	sources := map[string]peer{}
 	cids := map[string]string{}
-	for _, s := range []side{v.ours, v.kubo} {
-		where := at
-		if s.name == v.kubo.name {
-			where = atKubo
-		}
-		p, done, err2 := v.start(ctx, s, where)
+	for i, s := range []side{v.ours, v.kubo} {
+		p, done, err2 := v.start(ctx, s, []place{at, atKubo}[i])
 		if err2 != nil {
 			return err2
 		}
@@ -194,12 +182,12 @@ func (v *versus) withSources(ctx context.Context, path string, at, atKubo place,
 		if err2 != nil {
 			return err2
 		}
-		sources[s.name], cids[s.name] = p, lastLine(cid)
+		sources[s.name], cids[s.name] = p, external.LastLine(cid)
 	}
 	if err := settle(ctx); err != nil {
 		return err
 	}
-	return v.each(func(_ int, s side, ours bool) error { return f(s, ours, sources[s.name], cids[s.name]) })
+	return v.each(func(s side, ours bool) error { return f(s, ours, sources[s.name], cids[s.name]) })
 }
 
 // small fetches many small files.
@@ -209,31 +197,17 @@ func (v *versus) small(ctx context.Context) error {
 		return err
 	}
 	r := row{what: fmt.Sprintf("get %d small files, loopback", smallFiles), unit: "s", goal: goal{bound: smallTimeMax}}
-	usual := func(s side, source peer, cid string) error {
-		f, err := v.fetch(ctx, s, place{}, source, cid, get, dir, v.patience)
-		r.usual.add(f.took.Seconds())
-		r.usual.over = f.over
-		return err
-	}
 	err := v.withSources(ctx, dir, place{}, place{}, func(s side, ours bool, source peer, cid string) error {
-		w := get
-		if !ours {
-			w = pinThenGet
-		}
-		f, err := v.fetch(ctx, s, place{}, source, cid, w, dir, stepMax)
-		if err != nil {
-			return err
-		}
-		v.logf("  small %s: %.2f s", s.name, f.took.Seconds())
-		if ours {
-			r.ours.add(f.took.Seconds())
-			return nil
-		}
-		r.best.add(f.took.Seconds())
-		if len(r.usual.values) == 0 {
-			return usual(s, source, cid)
-		}
-		return nil
+		return r.timeSmall(ours, pinThenGet, func(w way, usual bool) (fetched, error) {
+			if usual {
+				return v.fetch(ctx, s, place{}, source, cid, w, dir, v.patience)
+			}
+			f, err := v.fetch(ctx, s, place{}, source, cid, w, dir, stepMax)
+			if err == nil {
+				v.logf("  small %s: %.2f s", s.name, f.took.Seconds())
+			}
+			return f, err
+		})
 	})
 	if err != nil {
 		return err
@@ -246,16 +220,30 @@ func (v *versus) small(ctx context.Context) error {
 	return nil
 }
 
+// timeSmall times one repetition of fetching small files. Kubo's usual way takes minutes, and is tried only once.
+func (r *row) timeSmall(ours bool, kuboBest way, fetch func(w way, usual bool) (fetched, error)) error {
+	w, to := way(get), &r.ours
+	if !ours {
+		w, to = kuboBest, &r.best
+	}
+	f, err := fetch(w, false)
+	if err != nil {
+		return err
+	}
+	to.add(f.took.Seconds())
+	if !ours && len(r.usual.values) == 0 {
+		f, err = fetch(get, true)
+		r.usual = sample{report.Sample{f.took.Seconds()}, f.over}
+	}
+	return err
+}
+
 // memory looks at daemons that do nothing, and at the binaries.
 func (v *versus) memory(ctx context.Context) error {
 	idle := row{what: "memory when idle", unit: "MB", goal: goal{bound: idleMemoryMax}}
-	err := v.each(func(_ int, s side, ours bool) error {
+	err := v.each(func(s side, ours bool) error {
 		rss, err := v.idleMemory(ctx, s)
-		if ours {
-			idle.ours.add(rss)
-		} else {
-			idle.usual.add(rss)
-		}
+		idle.of(ours).add(rss)
 		return err
 	})
 	if err != nil {
@@ -263,15 +251,12 @@ func (v *versus) memory(ctx context.Context) error {
 	}
 	v.table.add(idle)
 	binary := row{what: "binary", unit: "MB", goal: goal{bound: binarySizeMax}}
-	for _, b := range []struct {
-		s  side
-		to *sample
-	}{{v.ours, &binary.ours}, {v.kubo, &binary.usual}} {
-		info, err := os.Stat(b.s.binary)
+	for i, s := range []side{v.ours, v.kubo} {
+		info, err := os.Stat(s.binary)
 		if err != nil {
 			return err
 		}
-		b.to.add(float64(info.Size()) / mb)
+		binary.of(i == 0).add(float64(info.Size()) / mb)
 	}
 	v.table.add(binary)
 	v.table.note("Memory is the resident set of the daemon: after %s idle, or its peak. Both binaries come from a plain `go build`.", v.idle)
@@ -284,11 +269,7 @@ func (v *versus) idleMemory(ctx context.Context, s side) (rss float64, err error
 		return 0, err
 	}
 	defer func() { err = errors.Join(err, done()) }()
-	timer := time.NewTimer(v.idle)
-	defer timer.Stop()
-	select {
-	case <-timer.C:
-	case <-ctx.Done():
+	if !backoff.Sleep(ctx, v.idle) {
 		return 0, ctx.Err()
 	}
 	m, err := p.Memory()

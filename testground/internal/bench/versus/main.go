@@ -30,6 +30,7 @@ import (
 	"time"
 
 	"github.com/p2pnode/p2pnode/internal/testbed/process"
+	"github.com/p2pnode/p2pnode/testground/internal/bench/external"
 	"github.com/p2pnode/p2pnode/testground/internal/report"
 )
 
@@ -186,7 +187,7 @@ func (v *versus) build(ctx context.Context, ours, kubo, before string) (err erro
 		return nil
 	}
 	if kubo == "" {
-		if kubo, err = process.BuildKubo(ctx, v.dir); err != nil {
+		if kubo, err = external.BuildKubo(ctx, v.dir); err != nil {
 			return err
 		}
 	}

@@ -14,7 +14,7 @@ import (
 
 	"github.com/p2pnode/p2pnode/block"
 	"github.com/p2pnode/p2pnode/internal/content/car"
-	"github.com/p2pnode/p2pnode/internal/testbed/process"
+	"github.com/p2pnode/p2pnode/testground/internal/bench/external"
 )
 
 const (
@@ -52,7 +52,7 @@ func (v *versus) provide(ctx context.Context) error {
 			return fmt.Errorf("p2pnode: %w", err)
 		}
 		config := map[string]any{"Routing.Type": "dht", "Provide.Strategy": "roots"}
-		p = provider{&process.Kubo{Binary: v.kubo.binary, Repo: dir + "-kubo", Config: config}, []string{"dag", "import"}, []string{"provide", "once"}}
+		p = provider{&external.Kubo{Binary: v.kubo.binary, Repo: dir + "-kubo", Config: config}, []string{"dag", "import"}, []string{"provide", "once"}}
 		if err := v.provideOnce(ctx, p, c, &kubo); err != nil {
 			return fmt.Errorf("kubo: %w", err)
 		}

@@ -17,6 +17,7 @@ import (
 	"time"
 
 	"github.com/p2pnode/p2pnode/internal/testbed/process"
+	"github.com/p2pnode/p2pnode/testground/internal/bench/external"
 )
 
 // rpcLoad is what one pair of rows adds and reads back.
@@ -41,16 +42,11 @@ func (v *versus) rpc(ctx context.Context) error {
 		noSlower := goal{bound: 1, ratio: true}
 		add := row{what: "RPC: add " + load.name + ", and sync", unit: "s", goal: noSlower}
 		cat := row{what: "RPC: cat " + load.name, unit: "s", goal: noSlower}
-		err := v.each(func(_ int, s side, ours bool) error {
+		err := v.each(func(s side, ours bool) error {
 			added, read, err := v.rpcOnce(ctx, s, load)
 			v.logf("  rpc %s, %s: add %.2f s, cat %.2f s", s.name, load.name, added, read)
-			if ours {
-				add.ours.add(added)
-				cat.ours.add(read)
-			} else {
-				add.usual.add(added)
-				cat.usual.add(read)
-			}
+			add.of(ours).add(added)
+			cat.of(ours).add(read)
 			return err
 		})
 		if err != nil {
@@ -114,7 +110,7 @@ func rpcURL(ctx context.Context, p peer) (string, error) {
 		line, err := ours.Await(ctx, func(s string) bool { return strings.HasPrefix(s, "kubo-api ") })
 		return strings.TrimPrefix(line, "kubo-api ") + "/api/v0/", err
 	}
-	addr, err := os.ReadFile(filepath.Join(p.(*process.Kubo).Repo, "api"))
+	addr, err := os.ReadFile(filepath.Join(p.(*external.Kubo).Repo, "api"))
 	return "http://127.0.0.1:" + filepath.Base(strings.TrimSpace(string(addr))) + "/api/v0/", err
 }
 

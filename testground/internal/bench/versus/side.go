@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/p2pnode/p2pnode/internal/testbed/process"
+	"github.com/p2pnode/p2pnode/testground/internal/bench/external"
 )
 
 // client is what a user types.
@@ -67,7 +68,7 @@ func kuboSide(binary string) side {
 		name:   "kubo",
 		binary: binary,
 		new: func(repo string, at place) peer {
-			return &process.Kubo{Binary: binary, Repo: repo, On: at.on, Listen: at.listen}
+			return &external.Kubo{Binary: binary, Repo: repo, On: at.on, Listen: at.listen}
 		},
 		add:       []string{"add", "-Q", "-r"},
 		add256KiB: []string{"add", "-Q", "-r"},

@@ -2,13 +2,10 @@ package main
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"io"
 	"math/rand/v2"
-	"os"
 	"strconv"
-	"strings"
 	"time"
 
 	"github.com/libp2p/go-libp2p"
@@ -41,7 +38,7 @@ func stream(ctx context.Context, args []string) error {
 			defer s.Close()
 			_, _ = io.CopyN(s, rand.NewChaCha8([32]byte{}), size) // the reader counts
 		})
-		fmt.Printf("%s/p2p/%s\n", h.Addrs()[0], h.ID())
+		fmt.Printf(listening+"%s/p2p/%s\n", h.Addrs()[0], h.ID())
 		<-ctx.Done()
 		return nil
 	}
@@ -65,29 +62,9 @@ func stream(ctx context.Context, args []string) error {
 // plainStream is the rate, in MB/s, at which a libp2p stream carries so many bytes over loopback
 // that nobody hashes or stores.
 func (v *versus) plainStream(ctx context.Context, size int64) (rate float64, err error) {
-	self, err := os.Executable()
-	if err != nil {
-		return 0, err
-	}
 	ctx, cancel := context.WithTimeout(ctx, stepMax)
 	defer cancel()
-	serve, err := process.Start(ctx, process.Command{Path: self, Args: []string{streamServ, strconv.FormatInt(size, 10)}})
-	if err != nil {
-		return 0, err
-	}
-	defer serve.Kill()
-	addr, err := serve.Await(ctx, func(s string) bool { return strings.Contains(s, "/p2p/") })
-	if err != nil {
-		return 0, err
-	}
-	out, err := process.Run(ctx, process.Command{Path: self, Args: []string{streamRead, addr}})
-	if err != nil {
-		return 0, err
-	}
-	words := strings.Fields(out)
-	if len(words) != 2 || words[0] != strconv.FormatInt(size, 10) {
-		return 0, errors.New("libp2p stream: incomplete: " + out)
-	}
-	seconds, err := strconv.ParseFloat(words[1], 64)
+	serve, read := process.Command{Args: []string{streamServ}}, process.Command{Args: []string{streamRead}}
+	seconds, err := timeTransfer(ctx, "libp2p stream", size, serve, read)
 	return float64(size) / mb / seconds, err
 }

@@ -5,52 +5,37 @@ import (
 	"debug/buildinfo"
 	"flag"
 	"fmt"
-	"os"
 	"os/exec"
-	"runtime"
 	"slices"
 	"strings"
-	"time"
 
 	"github.com/klauspost/cpuid/v2"
+
+	"github.com/p2pnode/p2pnode/testground/internal/report"
+	"github.com/p2pnode/p2pnode/testground/internal/sysinfo"
 )
 
 // sample is one quantity, measured repeatedly.
 type sample struct {
-	values []float64
+	values report.Sample
 	over   bool // given up: the value is what was waited
 }
 
 func (s *sample) add(v float64) { s.values = append(s.values, v) }
 
-func (s sample) median() float64 {
-	if len(s.values) == 0 {
-		return 0
-	}
-	v := slices.Sorted(slices.Values(s.values))
-	return (v[(len(v)-1)/2] + v[len(v)/2]) / 2
-}
-
 func (s sample) String() string {
-	switch {
-	case len(s.values) == 0:
-		return "–"
-	case s.over:
-		return "> " + number(s.median())
-	case len(s.values) == 1:
-		return number(s.median())
+	if s.over {
+		return "> " + number(s.values.Median())
 	}
-	return fmt.Sprintf("%s (%s–%s)", number(s.median()), number(slices.Min(s.values)), number(slices.Max(s.values)))
+	return s.values.Cell(number)
 }
 
+// number is report.Figure with at most two decimals.
 func number(v float64) string {
-	switch {
-	case v >= 100:
-		return fmt.Sprintf("%.0f", v)
-	case v >= 10:
-		return fmt.Sprintf("%.1f", v)
+	if v < 1 {
+		return fmt.Sprintf("%.2f", v)
 	}
-	return fmt.Sprintf("%.2f", v)
+	return report.Figure(v)
 }
 
 // goal is what p2pnode has set itself.
@@ -84,17 +69,25 @@ type row struct {
 	plain       float64 // what plain code takes or gives for the same on this machine, 0 if there is none
 }
 
+// of returns the sample of p2pnode, or that of Kubo's usual way.
+func (r *row) of(ours bool) *sample {
+	if ours {
+		return &r.ours
+	}
+	return &r.usual
+}
+
 // better is Kubo's better way.
 func (r row) better() sample {
-	if len(r.usual.values) == 0 || r.usual.over && len(r.best.values) > 0 || len(r.best.values) > 0 && (r.best.median() < r.usual.median()) != r.more {
+	if len(r.usual.values) == 0 || r.usual.over && len(r.best.values) > 0 || len(r.best.values) > 0 && (r.best.values.Median() < r.usual.values.Median()) != r.more {
 		return r.best
 	}
 	return r.usual
 }
 
 func (r row) ratio() float64 {
-	if k := r.better().median(); k > 0 {
-		return r.ours.median() / k
+	if k := r.better().values.Median(); k > 0 {
+		return r.ours.values.Median() / k
 	}
 	return 0
 }
@@ -107,7 +100,7 @@ func (r row) ratioText() string {
 }
 
 func (r row) verdict() string {
-	v := r.ours.median()
+	v := r.ours.values.Median()
 	if r.goal.ratio {
 		v = r.ratio()
 	}
@@ -130,23 +123,18 @@ type table struct {
 	paired bool // an older p2pnode stands in for Kubo
 }
 
-func (t *table) add(r row) { t.rows = append(t.rows, r) }
+func (t *table) add(rows ...row) { t.rows = append(t.rows, rows...) }
 
 func (t *table) note(format string, args ...any) {
 	t.notes = append(t.notes, fmt.Sprintf(format, args...))
 }
 
 func (t *table) markdown(heading string) string {
-	var b strings.Builder
-	b.WriteString(heading)
 	rival := "Kubo"
 	if t.paired {
 		rival = "before"
 	}
-	if len(t.rows) > 0 {
-		fmt.Fprintf(&b, "\n| Measurement | Unit | p2pnode | %[1]s, usual way | %[1]s, best way | p2pnode ÷ %[1]s | Goal | Baseline | |\n", rival)
-		b.WriteString("|---|---|---|---|---|---|---|---|---|\n")
-	}
+	kubo := report.NewTable("Measurement", "Unit", "p2pnode", rival+", usual way", rival+", best way", "p2pnode ÷ "+rival, "Goal", "Baseline", "")
 	for _, r := range t.rows {
 		plain := "–"
 		if r.plain > 0 {
@@ -155,23 +143,17 @@ func (t *table) markdown(heading string) string {
 		if t.paired && r.goal.ratio {
 			r.goal = goal{}
 		}
-		fmt.Fprintf(&b, "| %s | %s | %s | %s | %s | %s | %s | %s | %s |\n",
-			r.what, r.unit, r.ours, r.usual, r.best, r.ratioText(), r.goal, plain, r.verdict())
+		kubo.Add(r.what, r.unit, r.ours.String(), r.usual.String(), r.best.String(), r.ratioText(), r.goal.String(), plain, r.verdict())
 	}
-	if len(t.sends) > 0 {
-		b.WriteString("\n| Measurement | Unit | p2pnode | croc | p2pnode ÷ croc | Goal | |\n|---|---|---|---|---|---|---|\n")
-	}
+	croc := report.NewTable("Measurement", "Unit", "p2pnode", "croc", "p2pnode ÷ croc", "Goal", "")
 	for _, r := range t.sends {
-		fmt.Fprintf(&b, "| %s | %s | %s | %s | %s | %s | %s |\n", r.what, r.unit, r.ours, r.usual, r.ratioText(), r.goal, r.verdict())
+		croc.Add(r.what, r.unit, r.ours.String(), r.usual.String(), r.ratioText(), r.goal.String(), r.verdict())
 	}
-	b.WriteString("\nMedian (minimum–maximum). The ratio, and a goal marked ×, are against croc or the better of Kubo's ways.\n")
-	for _, n := range t.notes {
-		fmt.Fprintf(&b, "\n- %s", n)
-	}
+	legend := "\nMedian (minimum–maximum). The ratio, and a goal marked ×, are against croc or the better of Kubo's ways.\n"
 	if len(t.notes) > 0 {
-		b.WriteString("\n")
+		legend += "\n- " + strings.Join(t.notes, "\n- ") + "\n"
 	}
-	return b.String()
+	return heading + kubo.String() + croc.String() + legend
 }
 
 // heading says what was measured, where and how.
@@ -190,16 +172,8 @@ func heading(ctx context.Context, v *versus, flags *flag.FlagSet) string {
 		}
 		return line
 	}
-	cpu := "CPU unknown"
-	info, _ := os.ReadFile("/proc/cpuinfo") // Linux only; elsewhere the heading says less
-	for line := range strings.Lines(string(info)) {
-		if key, value, _ := strings.Cut(line, ":"); strings.TrimSpace(key) == "model name" {
-			cpu = strings.TrimSpace(value)
-		}
-	}
-	return fmt.Sprintf("# p2pnode beside Kubo and croc\n\n%s, %d × %s %s, %s/%s, %s. %s; %s. %d repetitions: `%s`\n",
-		time.Now().UTC().Format(time.DateOnly), runtime.NumCPU(), cpu, hashFeatures(), runtime.GOOS, runtime.GOARCH, runtime.Version(),
-		first(v.ours.binary, "version"), first(v.kubo.binary, "version"), v.n, command)
+	return fmt.Sprintf("# p2pnode beside Kubo and croc\n\n%s. %s; %s. %d repetitions: `%s`\n",
+		sysinfo.Describe(hashFeatures()), first(v.ours.binary, "version"), first(v.kubo.binary, "version"), v.n, command)
 }
 
 // hashFeatures names what decides the speed of SHA-256 on this CPU.

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
-	"strings"
 	"time"
 
 	"github.com/p2pnode/p2pnode/internal/testbed/netns"
@@ -82,22 +81,7 @@ func (v *versus) wanSmall(ctx context.Context) error {
 	r.plain = roundsAtBest*v.wan.rtt.Seconds() + float64(total)*bitsPerByte/(v.wan.mbit*1e6)
 	from, fromKubo := v.wan.place(0, 4001), v.wan.place(0, 4002)
 	err = v.withSources(ctx, dir, from, fromKubo, func(s side, ours bool, source peer, cid string) error {
-		w, to := way(get), &r.ours
-		if !ours {
-			w, to = pin, &r.best
-		}
-		f, err := v.wanFetch(ctx, s, source, cid, w, dir)
-		if err != nil {
-			return err
-		}
-		to.add(f.took.Seconds())
-		if ours || len(r.usual.values) > 0 {
-			return nil
-		}
-		f, err = v.wanFetch(ctx, s, source, cid, get, dir)
-		r.usual.add(f.took.Seconds())
-		r.usual.over = f.over
-		return err
+		return r.timeSmall(ours, pin, func(w way, _ bool) (fetched, error) { return v.wanFetch(ctx, s, source, cid, w, dir) })
 	})
 	v.table.add(r)
 	return err
@@ -146,10 +130,4 @@ func (v *versus) wanFetch(ctx context.Context, s side, source peer, cid string, 
 		err = errors.New("fetch over the wide area: not done after " + wanPatience.String())
 	}
 	return f, err
-}
-
-// lastLine is the last line of what a command printed.
-func lastLine(s string) string {
-	s = strings.TrimSpace(s)
-	return s[strings.LastIndexByte(s, '\n')+1:]
 }

@@ -26,6 +26,7 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/p2pnode/p2pnode/internal/base/backoff"
 	"github.com/p2pnode/p2pnode/internal/testbed/process"
 )
 
@@ -105,12 +106,7 @@ func (c *Campaign) Strike(ctx context.Context, cycle, writers int, after time.Du
 		defer close(written)
 		c.Write(writing, cycle, writers)
 	}()
-	timer := time.NewTimer(after)
-	defer timer.Stop()
-	select {
-	case <-timer.C:
-	case <-written:
-	}
+	backoff.SleepUnless(written, after)
 	err := blow()
 	stop()
 	<-written

@@ -1,4 +1,4 @@
-package process
+package external
 
 import (
 	"context"
@@ -9,6 +9,8 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+
+	"github.com/p2pnode/p2pnode/internal/testbed/process"
 )
 
 // Kubo is one Kubo daemon and its repo: profile test, no routing, so that it talks to whom it is
@@ -17,27 +19,27 @@ import (
 type Kubo struct {
 	Binary string
 	Repo   string
-	On     func(start func() error) error // see Command
+	On     func(start func() error) error // see process.Command
 	Listen string                         // multiaddr; default: a free TCP port on loopback
 	Config map[string]any                 // further configuration: "Routing.Type": "dht"
-	Tied   bool                           // see Command
+	Tied   bool                           // see process.Command
 
-	*Process // of the daemon, nil until Start
-	addr     string
-	gateway  string
+	*process.Process // of the daemon, nil until Start
+	addr             string
+	gateway          string
 }
 
 // BuildKubo builds Kubo into a folder, and returns its path. The current folder must be in this module.
 // Kubo is built in a module of its own, with the dependencies that it was released with.
 func BuildKubo(ctx context.Context, dir string) (binary string, err error) {
-	root, err := Run(ctx, Command{Path: "go", Args: []string{"list", "-m", "-f", "{{.Dir}}"}})
+	root, err := ModuleRoot(ctx)
 	if err != nil {
-		return "", fmt.Errorf("find the module of Kubo: %w", err)
+		return "", err
 	}
 	binary = filepath.Join(dir, "ipfs")
-	_, err = Run(ctx, Command{
+	_, err = process.Run(ctx, process.Command{
 		Path: "go", Args: []string{"build", "-o", binary, "github.com/ipfs/kubo/cmd/ipfs"},
-		Dir: filepath.Join(strings.TrimSpace(root), "testground", "internal", "campaign", "interop"),
+		Dir: filepath.Join(root, "testground", "internal", "campaign", "interop"),
 	})
 	return binary, err
 }
@@ -51,7 +53,7 @@ func (n *Kubo) Start(ctx context.Context) error {
 	}
 	c := n.client([]string{"daemon"})
 	c.Tied = n.Tied
-	p, err := Start(ctx, c)
+	p, err := process.Start(ctx, c)
 	if err != nil {
 		return err
 	}
@@ -97,23 +99,18 @@ func (n *Kubo) init(ctx context.Context) error {
 
 // set puts a value where a key such as Routing.Type says.
 func set(config map[string]any, key string, value any) {
-	for {
-		first, rest, more := strings.Cut(key, ".")
-		if !more {
-			config[first] = value
-			return
+	path := strings.Split(key, ".")
+	for _, name := range path[:len(path)-1] {
+		if _, ok := config[name].(map[string]any); !ok {
+			config[name] = make(map[string]any)
 		}
-		next, ok := config[first].(map[string]any)
-		if !ok {
-			next = make(map[string]any)
-			config[first] = next
-		}
-		config, key = next, rest
+		config = config[name].(map[string]any)
 	}
+	config[path[len(path)-1]] = value
 }
 
 func (n *Kubo) await(ctx context.Context) error {
-	ctx, cancel := context.WithTimeoutCause(ctx, ReadyMax, errors.New("not ready in time"))
+	ctx, cancel := context.WithTimeoutCause(ctx, process.ReadyMax, errors.New("not ready in time"))
 	defer cancel()
 	if _, err := n.Await(ctx, func(s string) bool { return s == "Daemon is ready" }); err != nil {
 		return err
@@ -139,20 +136,20 @@ func (n *Kubo) Gateway() string { return n.gateway }
 
 // Command runs the client with args and returns what it prints.
 func (n *Kubo) Command(ctx context.Context, args ...string) (string, error) {
-	return Run(ctx, n.client(args))
+	return process.Run(ctx, n.client(args))
 }
 
 // CommandTo runs the client with args; what it prints goes to w.
 func (n *Kubo) CommandTo(ctx context.Context, w io.Writer, args ...string) error {
 	c := n.client(args)
 	c.Stdout = w
-	_, err := Run(ctx, c)
+	_, err := process.Run(ctx, c)
 	return err
 }
 
-func (n *Kubo) client(args []string) Command {
+func (n *Kubo) client(args []string) process.Command {
 	env := []string{"IPFS_PATH=" + n.Repo, "IPFS_TELEMETRY=off"}
-	return Command{Path: n.Binary, Args: args, Env: env, On: n.On}
+	return process.Command{Path: n.Binary, Args: args, Env: env, On: n.On}
 }
 
 // Connect dials the peer at addr.

@@ -1,6 +1,6 @@
 //go:build !windows
 
-package runner
+package sysinfo
 
 import (
 	"os"
@@ -9,8 +9,8 @@ import (
 	"time"
 )
 
-// cpuSeconds is the processor time that this process has used.
-func cpuSeconds() float64 {
+// CPUSeconds is the processor time that this process has used.
+func CPUSeconds() float64 {
 	var u syscall.Rusage
 	if syscall.Getrusage(syscall.RUSAGE_SELF, &u) != nil {
 		return 0 // it has no way to fail
@@ -18,8 +18,8 @@ func cpuSeconds() float64 {
 	return (time.Duration(u.Utime.Nano()) + time.Duration(u.Stime.Nano())).Seconds()
 }
 
-// peakMB is the most memory that a process had.
-func peakMB(p *os.ProcessState) float64 {
+// PeakMB is the most memory that a process had.
+func PeakMB(p *os.ProcessState) float64 {
 	u, ok := p.SysUsage().(*syscall.Rusage)
 	switch {
 	case !ok:
