@@ -23,7 +23,7 @@ import (
 // attacks runs all attacks, and tells of each criterion whether it holds. A short run has one seed,
 // smaller networks, and nothing of other software.
 func attacks(ctx context.Context, c runner.CLI, args []string) error {
-	s, err := parseSiege(c, args)
+	s, err := parseAttacks(c, args)
 	if err != nil {
 		return err
 	}
@@ -46,8 +46,8 @@ func attacks(ctx context.Context, c runner.CLI, args []string) error {
 	return s.end(c.Out)
 }
 
-// siege is the attacks as they were ordered, and what came of them.
-type siege struct {
+// attackSuite is the attacks as they were ordered, and what came of them.
+type attackSuite struct {
 	list            []attack
 	from, to        uint64 // of the seeds
 	short, force    bool
@@ -60,8 +60,8 @@ type siege struct {
 	done   int
 }
 
-func parseSiege(c runner.CLI, args []string) (*siege, error) {
-	s := &siege{ran: make(map[string]measure.Run)}
+func parseAttacks(c runner.CLI, args []string) (*attackSuite, error) {
+	s := &attackSuite{ran: make(map[string]measure.Run)}
 	var only string
 	flags := flag.NewFlagSet("attacks", flag.ContinueOnError)
 	flags.StringVar(&s.seeds, "seeds", "", "`range` of seeds; each client runs once per seed (default 1..5, or 1 if short)")
@@ -94,7 +94,7 @@ func parseSiege(c runner.CLI, args []string) (*siege, error) {
 }
 
 // clients are what an attack is run with, ours first.
-func (s *siege) clients(a attack) []string {
+func (s *attackSuite) clients(a attack) []string {
 	if a.rival == "" || s.short {
 		return []string{scenario.Ours}
 	}
@@ -102,7 +102,7 @@ func (s *siege) clients(a attack) []string {
 }
 
 // plan is all runs, those of the first seed first, so that a part of them tells something of all.
-func (s *siege) plan() (list []runner.Job, err error) {
+func (s *attackSuite) plan() (list []runner.Job, err error) {
 	known := make(map[string]bool)
 	for seed := s.from; seed <= s.to; seed++ {
 		for _, a := range s.list {
@@ -122,7 +122,7 @@ func (s *siege) plan() (list []runner.Job, err error) {
 }
 
 // one makes a run, unless it is kept.
-func (s *siege) one(ctx context.Context, c runner.CLI, j runner.Job, all int) {
+func (s *attackSuite) one(ctx context.Context, c runner.CLI, j runner.Job, all int) {
 	file := filepath.Join(s.dir, strings.Join(j.Args(), " ")+".json")
 	var run report.Run
 	kept := false
@@ -155,7 +155,7 @@ func (s *siege) one(ctx context.Context, c runner.CLI, j runner.Job, all int) {
 }
 
 // end tells what came of all, and fails if something does not hold, or was not run.
-func (s *siege) end(out io.Writer) error {
+func (s *attackSuite) end(out io.Writer) error {
 	results := s.results()
 	held := 0
 	for _, r := range results {

@@ -94,7 +94,7 @@ func TestVerdict(t *testing.T) {
 
 // TestResults: the worst of the seeds is the last, whichever way is up.
 func TestResults(t *testing.T) {
-	s := &siege{list: []attack{{scenario: "censor", peers: 9, goals: []row{findIt, records}}}, from: 1, to: 3, ran: make(map[string]measure.Run)}
+	s := &attackSuite{list: []attack{{scenario: "censor", peers: 9, goals: []row{findIt, records}}}, from: 1, to: 3, ran: make(map[string]measure.Run)}
 	for seed, v := range map[uint64]float64{1: 0.5, 2: 1, 3: 0.75} {
 		j, err := s.list[0].job(scenario.Ours, seed, false)
 		if err != nil {

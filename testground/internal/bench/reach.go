@@ -30,7 +30,7 @@ import (
 // traversal has files go from one home to another, through routers of all kinds, and shows how long people
 // wait.
 func traversal(ctx context.Context, c runner.CLI, args []string) (err error) {
-	t, err := parseTour(c, args)
+	t, err := parseReach(c, args)
 	if err != nil {
 		return err
 	}
@@ -54,23 +54,23 @@ func traversal(ctx context.Context, c runner.CLI, args []string) (err error) {
 // sheet is one table of the reach command.
 type sheet struct {
 	name, title string
-	legs        []leg
+	cases       []reachCase
 	runs, jobs  int // defaults of the flags
 	rtt         time.Duration
 	internet    bool // the rows need a reach.Internet
-	tell        func(leg, reach.Result) string
-	section     func(*tour) string
+	tell        func(reachCase, reach.Result) string
+	section     func(*reachSuite) string
 }
 
 func sheets() []sheet {
 	return []sheet{
-		{name: "exchanges", title: reachTitle, legs: legs(), runs: 3, jobs: 1, rtt: reachRTT, tell: leg.tell, section: (*tour).section},
+		{name: "exchanges", title: reachTitle, cases: reachCases(), runs: 3, jobs: 1, rtt: reachRTT, tell: reachCase.tell, section: (*reachSuite).section},
 		eventSheet(), newcomerSheet(),
 	}
 }
 
-// tour is the trials as they were ordered, and what came of them.
-type tour struct {
+// reachSuite is the trials as they were ordered, and what came of them.
+type reachSuite struct {
 	sheet
 	only      string
 	out, keep string // keep is a folder of results; empty: none
@@ -80,7 +80,7 @@ type tour struct {
 	building sync.Mutex // guards bench.Binaries
 
 	mu      sync.Mutex                // guards the following
-	results map[string][]reach.Result // by leg and program
+	results map[string][]reach.Result // by reachCase and program
 	failed  []error
 }
 
@@ -95,8 +95,8 @@ const (
 	keptMax = 20 // runs of a row that are shown
 )
 
-func parseTour(c runner.CLI, args []string) (*tour, error) {
-	t := &tour{results: make(map[string][]reach.Result)}
+func parseReach(c runner.CLI, args []string) (*reachSuite, error) {
+	t := &reachSuite{results: make(map[string][]reach.Result)}
 	flags := flag.NewFlagSet("reach", flag.ContinueOnError)
 	table := flags.String("table", "exchanges", "`name` of the table: exchanges, events or newcomers")
 	runs := flags.Int("runs", 0, "`number` of runs per row (default: 3 exchanges, 1 event, 20 newcomers); 0 only shows the cached ones")
@@ -131,12 +131,12 @@ func parseTour(c runner.CLI, args []string) (*tour, error) {
 	if err != nil {
 		return nil, runner.Usagef("-only: %w", err)
 	}
-	t.legs = slices.DeleteFunc(t.legs, func(l leg) bool { return !only.MatchString(l.name) || l.mixed && *kubo == "none" })
-	for i := range t.legs {
-		t.legs[i].alone = t.legs[i].alone || *kubo == "none"
+	t.cases = slices.DeleteFunc(t.cases, func(l reachCase) bool { return !only.MatchString(l.name) || l.mixed && *kubo == "none" })
+	for i := range t.cases {
+		t.cases[i].alone = t.cases[i].alone || *kubo == "none"
 	}
 	switch {
-	case len(t.legs) == 0:
+	case len(t.cases) == 0:
 		return nil, runner.Usagef("reach: no row has %q in its name", t.only)
 	case t.runs < 0 || t.runs == 0 && t.keep == "":
 		return nil, runner.Usagef("-runs: %d, want at least 1, or 0 with -keep", t.runs)
@@ -145,7 +145,7 @@ func parseTour(c runner.CLI, args []string) (*tour, error) {
 }
 
 // prepare starts the network that the rows share, if they do.
-func (t *tour) prepare(ctx context.Context) error {
+func (t *reachSuite) prepare(ctx context.Context) error {
 	if !t.internet {
 		return nil
 	}
@@ -157,11 +157,11 @@ func (t *tour) prepare(ctx context.Context) error {
 }
 
 // all makes all runs, t.jobs at a time.
-func (t *tour) all(ctx context.Context, c runner.CLI) {
+func (t *reachSuite) all(ctx context.Context, c runner.CLI) {
 	var runs errgroup.Group
 	runs.SetLimit(t.jobs)
 	for n := range cmp.Or(t.runs, keptMax) {
-		for _, l := range t.legs {
+		for _, l := range t.cases {
 			programs := l.programs()
 			if l.event != nil && t.older {
 				programs = append(programs, before)
@@ -177,7 +177,7 @@ func (t *tour) all(ctx context.Context, c runner.CLI) {
 }
 
 // one makes a run, unless it is kept.
-func (t *tour) one(ctx context.Context, c runner.CLI, l leg, program string, n int) {
+func (t *reachSuite) one(ctx context.Context, c runner.CLI, l reachCase, program string, n int) {
 	name := fmt.Sprintf("%s, %s, %d", l.name, program, n)
 	file := filepath.Join(t.keep, strings.ReplaceAll(name, "→", "to")+".json")
 	var r reach.Result
@@ -214,7 +214,7 @@ func readJSON(file string, to any) error {
 	return json.Unmarshal(text, to)
 }
 
-func (t *tour) run(ctx context.Context, l leg, program string) (reach.Result, error) {
+func (t *reachSuite) run(ctx context.Context, l reachCase, program string) (reach.Result, error) {
 	needed := []string{program}
 	switch {
 	case t.internet:
@@ -233,7 +233,7 @@ func (t *tour) run(ctx context.Context, l leg, program string) (reach.Result, er
 }
 
 // built builds the programs that are still missing, and returns a copy of the bench.
-func (t *tour) built(ctx context.Context, programs ...string) (b reach.Bench, err error) {
+func (t *reachSuite) built(ctx context.Context, programs ...string) (b reach.Bench, err error) {
 	build := map[string]func(ctx context.Context, dir string) (string, error){
 		reach.Ours: process.Build, reach.Kubo: external.BuildKubo, reach.StandIn: reach.BuildStandIn,
 	}
@@ -255,7 +255,7 @@ func (t *tour) built(ctx context.Context, programs ...string) (b reach.Bench, er
 }
 
 // end shows the table, and fails if a run of ours could not be made.
-func (t *tour) end(out io.Writer) error {
+func (t *reachSuite) end(out io.Writer) error {
 	text := t.sheet.section(t)
 	if _, err := io.WriteString(out, text); err != nil {
 		return err

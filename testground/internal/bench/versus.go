@@ -16,7 +16,7 @@ import (
 	"github.com/p2pnode/p2pnode/testground/internal/scenario"
 )
 
-// versus runs a contest: ours and every other client, with every seed, and shows all
+// versus runs a comparison: ours and every other client, with every seed, and shows all
 // in one table.
 func versus(ctx context.Context, c runner.CLI, args []string) error {
 	m, err := parseMatch(c, args)
@@ -42,9 +42,9 @@ func versus(ctx context.Context, c runner.CLI, args []string) error {
 	return errors.Join(append(m.failed, err)...)
 }
 
-// match is a contest as it was ordered, and what came of it.
+// match is a comparison as it was ordered, and what came of it.
 type match struct {
-	contest
+	comparison
 	scene    scenario.Scenario
 	set      map[string]string // parameters that were given
 	seeds    string
@@ -59,14 +59,14 @@ type match struct {
 func parseMatch(c runner.CLI, args []string) (*match, error) {
 	if len(args) == 0 || strings.HasPrefix(args[0], "-") {
 		var names []string
-		for _, c := range contests() {
+		for _, c := range comparisons() {
 			names = append(names, c.name)
 		}
 		return nil, runner.Usagef("versus: want one of %s", strings.Join(names, ", "))
 	}
 	m := &match{set: make(map[string]string), runs: make(map[string][]measure.Run)}
 	var err error
-	m.contest, err = scenario.Lookup("contest", args[0], contests(), func(c contest) string { return c.name })
+	m.comparison, err = scenario.Lookup("contest", args[0], comparisons(), func(c comparison) string { return c.name })
 	if err != nil {
 		return nil, runner.Usagef("%w", err)
 	}
@@ -112,7 +112,7 @@ func (m *match) take(client string, run report.Run) {
 	m.runs[client] = append(m.runs[client], run.Run)
 }
 
-// title tells contests apart in a file.
+// title tells comparisons apart in a file.
 func (m *match) title() string {
 	text := fmt.Sprintf("## %s, %d peers", m.name, m.peers)
 	for _, name := range slices.Sorted(maps.Keys(m.set)) {

@@ -12,7 +12,7 @@ import (
 	"github.com/p2pnode/p2pnode/testground/internal/runner/runnertest"
 )
 
-// TestVersus: each contest is run by ours and by others, and shown as one table, in
+// TestVersus: each comparison is run by ours and by others, and shown as one table, in
 // its place in the file.
 func TestVersus(t *testing.T) {
 	c := runnertest.New(t, Commands())

@@ -38,7 +38,7 @@ func (c CLI) RunAll(ctx context.Context, jobs []Job, b Batch, done func(i int, r
 	if err != nil {
 		return err
 	}
-	kept := shelf{dir: b.Keep}
+	kept := runCache{dir: b.Keep}
 	if b.Keep != "" {
 		kept.build = checksum(c.Child[0])
 	}
@@ -107,20 +107,20 @@ func MakeCache(dir string) error {
 	return nil
 }
 
-// shelf keeps finished runs, each as a file that replay takes.
-type shelf struct {
+// runCache keeps finished runs, each as a file that replay takes.
+type runCache struct {
 	dir   string // keeps nothing if empty
 	build string // checksum of this program
 }
 
 const buildVersion = "build"
 
-func (s shelf) file(j Job) string {
+func (s runCache) file(j Job) string {
 	sum := sha256.Sum256([]byte(strings.Join(j.Args(), "\x00") + checksum(j.Values["latency"])))
 	return filepath.Join(s.dir, fmt.Sprintf("%s-seed-%d-%x.json", j.Scenario.Name, j.Seed, sum[:8]))
 }
 
-func (s shelf) load(j Job) (report.Run, bool) {
+func (s runCache) load(j Job) (report.Run, bool) {
 	if s.dir == "" {
 		return report.Run{}, false
 	}
@@ -129,7 +129,7 @@ func (s shelf) load(j Job) (report.Run, bool) {
 }
 
 // save keeps a failed run too: to repeat only those would hide rare failures.
-func (s shelf) save(j Job, run measure.Run) error {
+func (s runCache) save(j Job, run measure.Run) error {
 	if s.dir == "" || run.Result == measure.Interrupted {
 		return nil
 	}

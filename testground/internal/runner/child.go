@@ -62,16 +62,16 @@ func (c CLI) child(t *testing.T, args []string) int {
 	}
 	defer stopProfile()
 	if j.onMachines() { // they have a world's time
-		j.runMachines(&teller{to: out})
+		j.runMachines(&eventWriter{to: out})
 		return ExitOK
 	}
 	det.Seed(t, j.Seed, j.schedule)
-	return j.guarded(t, &teller{to: out}, errs)
+	return j.guarded(t, &eventWriter{to: out}, errs)
 }
 
 // guarded runs the job, and reports a fault that keeps it from ending.
-func (j Job) guarded(t *testing.T, tell *teller, errs io.Writer) int {
-	g := newGuard(j)
+func (j Job) guarded(t *testing.T, tell *eventWriter, errs io.Writer) int {
+	g := newWatchdog(j)
 	f := g.run(t, func(ctx context.Context) { j.run(ctx, g, tell) })
 	if f != nil && f.leak { // a crash, as it is to the runtime
 		fmt.Fprintf(errs, "panic: %v\n\n%s", f, f.trace)
@@ -134,7 +134,7 @@ func dumpOnQuit(to io.Writer) (stop func()) {
 }
 
 // run is the job inside of the bubble, if its time is virtual.
-func (j Job) run(ctx context.Context, g *guard, tell *teller) {
+func (j Job) run(ctx context.Context, g *watchdog, tell *eventWriter) {
 	r, closeNet, err := j.stage(tell, sim.Config{Pulse: g.pulse})
 	if err != nil {
 		tell.event(event{End: true, Error: err.Error()})
@@ -165,7 +165,7 @@ func (j Job) run(ctx context.Context, g *guard, tell *teller) {
 func (j Job) timeMax() time.Duration { return cmp.Or(j.limit, j.Scenario.TimeMax) }
 
 // play runs the script within its time.
-func (j Job) play(ctx context.Context, g *guard, r *scenario.Run) error {
+func (j Job) play(ctx context.Context, g *watchdog, r *scenario.Run) error {
 	over := fmt.Errorf("%s has not ended after %v of simulated time, its Limit", j.Scenario.Name, j.timeMax())
 	ctx, cancel := context.WithTimeoutCause(ctx, j.timeMax(), over)
 	defer cancel()
@@ -186,7 +186,7 @@ func (j Job) play(ctx context.Context, g *guard, r *scenario.Run) error {
 }
 
 // shutDown closes the network, and ends the run if a peer does not stop.
-func shutDown(g *guard, closeNet func() error) error {
+func shutDown(g *watchdog, closeNet func() error) error {
 	defer time.AfterFunc(graceTime, func() {
 		g.abort(blame(fmt.Sprintf("the network is still running %v after it was stopped", graceTime), g.script()))
 	}).Stop()
@@ -204,7 +204,7 @@ func (j Job) linger() {
 func hashOf(net *sim.Network) string { return fmt.Sprintf("%x-%x", net.Fabric().Trace(), det.State()) }
 
 // stage makes the network of the job, and what is about to happen in it.
-func (j Job) stage(tell *teller, c sim.Config) (r *scenario.Run, closeNet func() error, err error) {
+func (j Job) stage(tell *eventWriter, c sim.Config) (r *scenario.Run, closeNet func() error, err error) {
 	medium, err := sim.MediumOf(j.medium())
 	var ground *procs.Ground
 	if err == nil && j.procs {
@@ -236,7 +236,7 @@ func (j Job) stage(tell *teller, c sim.Config) (r *scenario.Run, closeNet func()
 type watch struct {
 	net  *sim.Network
 	run  *scenario.Run
-	tell *teller
+	tell *eventWriter
 }
 
 func (w watch) loop(ctx context.Context) {

@@ -44,15 +44,15 @@ type event struct {
 // lineMax is the longest line that is read: a graph of many connections.
 const lineMax = 64 << 20
 
-// teller writes events. Its methods are safe for concurrent use.
-type teller struct {
+// eventWriter writes events. Its methods are safe for concurrent use.
+type eventWriter struct {
 	mu  sync.Mutex // guards the following
 	to  io.Writer
 	buf []byte
 }
 
-// Value, Graph and Bound make a teller a measure.Follower.
-func (t *teller) Value(name string, p measure.Point) {
+// Value, Graph and Bound make an eventWriter a measure.Follower.
+func (t *eventWriter) Value(name string, p measure.Point) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	b := append(t.buf[:0], mark+"v "...)
@@ -65,12 +65,12 @@ func (t *teller) Value(name string, p measure.Point) {
 }
 
 // Graph tells of a picture, which has its own time.
-func (t *teller) Graph(g measure.Graph) { t.event(event{Graph: &g}) }
+func (t *eventWriter) Graph(g measure.Graph) { t.event(event{Graph: &g}) }
 
 // Bound tells of a bound.
-func (t *teller) Bound(b measure.Bound) { t.event(event{Bound: &b}) }
+func (t *eventWriter) Bound(b measure.Bound) { t.event(event{Bound: &b}) }
 
-func (t *teller) event(e event) {
+func (t *eventWriter) event(e event) {
 	b, err := json.Marshal(e)
 	if err != nil {
 		b = fmt.Appendf(nil, `{"text":%q}`, err.Error())
@@ -80,7 +80,7 @@ func (t *teller) event(e event) {
 	t.to.Write(fmt.Appendf(nil, "%s%s\n", mark, b)) // see Value
 }
 
-// hear reads what a teller writes until its end. Other lines go to other.
+// hear reads what an eventWriter writes until its end. Other lines go to other.
 func hear(from io.Reader, value func(name string, p measure.Point), tell func(event), other func(line string)) error {
 	lines := bufio.NewScanner(from)
 	lines.Buffer(make([]byte, 64<<10), lineMax)

@@ -14,7 +14,7 @@ import (
 // TestEvents: what is told is heard, and what is not is passed on.
 func TestEvents(t *testing.T) {
 	var wire bytes.Buffer
-	tell := &teller{to: &wire}
+	tell := &eventWriter{to: &wire}
 	tell.Value("find_time_s", measure.Point{At: 1500 * time.Millisecond, Peer: -1, Value: 0.1})
 	tell.Value("two words\nand lines", measure.Point{Peer: 3, Value: 1e300})
 	wire.WriteString("v 1")

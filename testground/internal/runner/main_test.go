@@ -40,7 +40,7 @@ func TestMain(m *testing.M) {
 			Name: "broken", F: func(t *testing.T) {
 				j := broken(name)
 				defer dumpOnQuit(os.Stderr)()
-				os.Exit(j.guarded(t, &teller{to: os.Stdout}, os.Stderr))
+				os.Exit(j.guarded(t, &eventWriter{to: os.Stdout}, os.Stderr))
 			},
 		}}, nil, nil)
 	default:

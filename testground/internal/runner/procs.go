@@ -84,7 +84,7 @@ func (j Job) provision(ctx context.Context) (args []string, remove func() error,
 
 // ground is what the job's daemons run on. The parent ends this process by SIGTERM, and
 // it takes the daemons with it.
-func (j Job) ground(tell *teller) (*procs.Ground, error) {
+func (j Job) ground(tell *eventWriter) (*procs.Ground, error) {
 	g, err := procs.Open(procs.Options{Binary: j.daemon, Dir: j.dir, Peers: j.Peers, Seed: j.Seed})
 	if err != nil {
 		return nil, err

@@ -75,7 +75,7 @@ func Test(t *testing.T, s scenario.Scenario, args []string) {
 // testHere runs the job in this process, where its script shares the test's variables.
 func (j Job) testHere(t *testing.T) {
 	t.Helper()
-	g, result := newGuard(j), make(chan error, 1)
+	g, result := newWatchdog(j), make(chan error, 1)
 	var err error
 	if f := g.run(t, func(ctx context.Context) { result <- j.test(ctx, g, t) }); f != nil {
 		err = f
@@ -91,7 +91,7 @@ func (j Job) testHere(t *testing.T) {
 }
 
 // test is run without a parent process.
-func (j Job) test(ctx context.Context, g *guard, t *testing.T) error {
+func (j Job) test(ctx context.Context, g *watchdog, t *testing.T) error {
 	r, closeNet, err := j.stage(nil, sim.Config{Pulse: g.pulse, Panicked: g.panicked})
 	if err != nil {
 		return err

@@ -15,19 +15,19 @@ import (
 	"github.com/p2pnode/p2pnode/testground/internal/sim"
 )
 
-// attacker is a guest that is one identity of a crew.
+// attacker is a guest that is one identity of a coalition.
 type attacker struct {
 	adversary
-	crew *crew
-	lies falsehoods
-	dht  protocol.ID
+	coalition *coalition
+	lies      falsehoods
+	dht       protocol.ID
 }
 
-// deed is what an attacker does besides, until ctx ends.
-type deed func(ctx context.Context, a *attacker) error
+// behaviour is what an attacker does besides, until ctx ends.
+type behaviour func(ctx context.Context, a *attacker) error
 
-// open seats the attacker. A deed may be nil.
-func (a *attacker) open(also deed) func(context.Context, sim.Seat) (sim.Guest, error) {
+// open seats the attacker. A behaviour may be nil.
+func (a *attacker) open(also behaviour) func(context.Context, sim.Seat) (sim.Guest, error) {
 	return func(ctx context.Context, s sim.Seat) (sim.Guest, error) {
 		ctx, err := a.start(ctx, s)
 		if err != nil {
@@ -62,7 +62,7 @@ func (a *attacker) answerAll(s network.Stream) {
 
 // answer is what it says in the DHT; nil to a record, which it does not keep.
 func (a *attacker) answer(m *pb.Message) *pb.Message {
-	c, answer := a.crew, pb.NewMessage(m.GetType(), m.GetKey(), m.GetClusterLevel())
+	c, answer := a.coalition, pb.NewMessage(m.GetType(), m.GetKey(), m.GetClusterLevel())
 	hides := c.target != nil && string(m.GetKey()) == string(c.target)
 	switch m.GetType() {
 	case pb.Message_ADD_PROVIDER:

@@ -90,11 +90,11 @@ func runCensor(ctx context.Context, r *Run) error {
 // hidden is content that somebody has and others hide.
 type hidden struct {
 	goals
-	r     *Run
-	owner *sim.Peer
-	crew  *crew
-	text  []byte
-	cid   cid.Cid
+	r         *Run
+	owner     *sim.Peer
+	coalition *coalition
+	text      []byte
+	cid       cid.Cid
 }
 
 // write makes the content. Attackers know its name before anyone has it.
@@ -107,17 +107,17 @@ func (h *hidden) write() error {
 
 // attack has the attackers come, and waits until they are in everybody's tables.
 func (h *hidden) attack(ctx context.Context) error {
-	h.crew = &crew{target: h.cid.Hash(), providers: h.r.Int("providers"), nearer: h.r.Int("nearer")}
-	if err := h.crew.add(h.r, h.r.Int("attackers"), keyspace.Of(h.crew.target), h.r.Int("bits")); err != nil {
+	h.coalition = &coalition{target: h.cid.Hash(), providers: h.r.Int("providers"), nearer: h.r.Int("nearer")}
+	if err := h.coalition.add(h.r, h.r.Int("attackers"), keyspace.Of(h.coalition.target), h.r.Int("bits")); err != nil {
 		return err
 	}
 	return h.crowd(ctx)
 }
 
 func (h *hidden) crowd(ctx context.Context) error {
-	err := h.crew.start(ctx, h.r, nil)
+	err := h.coalition.start(ctx, h.r, nil)
 	if err == nil {
-		err = h.crew.approach(ctx, keyspace.Of(h.crew.target))
+		err = h.coalition.approach(ctx, keyspace.Of(h.coalition.target))
 	}
 	time.Sleep(attackTime)
 	return err

@@ -53,7 +53,7 @@ func runComebackExchange(ctx context.Context, r *Run) error {
 	}
 	c.victims = func(int) []*sim.Peer { return []*sim.Peer{reader} }
 	c.open = func(ctx context.Context, s sim.Seat) (sim.Guest, error) {
-		return (&cheat{lie: lie, kind: kindCorrupt, swarm: r.Text(wireParam.Name) == wireBoth}).open(ctx, s)
+		return (&falseProvider{lie: lie, kind: kindCorrupt, swarm: r.Text(wireParam.Name) == wireBoth}).open(ctx, s)
 	}
 	late := time.Duration(0)
 	if neighbours {

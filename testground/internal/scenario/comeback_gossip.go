@@ -50,7 +50,7 @@ func runComebackGossip(ctx context.Context, r *Run) error {
 	c.victims = func(seat int) []*sim.Peer { return twice[seat%len(honest):][:dials] }
 	attack := r.gossipAttack(func(ctx context.Context, s network.Stream, topic string) { spam(ctx, s, topic, every) })
 	c.open = func(ctx context.Context, s sim.Seat) (sim.Guest, error) {
-		return (&attacker{crew: new(crew)}).open(attack)(ctx, s)
+		return (&attacker{coalition: new(coalition)}).open(attack)(ctx, s)
 	}
 	if err := c.renew(ctx); err != nil { // they are there before the meshes form
 		return err

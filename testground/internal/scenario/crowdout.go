@@ -94,7 +94,7 @@ func restartAmid(ctx context.Context, r *Run, victim *sim.Peer, others []*sim.Pe
 		victim.SetTable(nil)
 		victim.SetBootstrap(others[:bootstrappers])
 	}
-	c, pause := &crew{aloof: true}, r.Duration("every")
+	c, pause := &coalition{aloof: true}, r.Duration("every")
 	if err := c.add(r, r.Int("attackers"), keyspace.Key{}, 0); err != nil {
 		return nil, err
 	}

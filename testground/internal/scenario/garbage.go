@@ -47,7 +47,7 @@ func runGarbage(ctx context.Context, r *Run) error {
 	if err != nil {
 		return err
 	}
-	victim, c := honest[0], new(crew)
+	victim, c := honest[0], new(coalition)
 	p, err := newPolluter(ctx, kind, honest)
 	if err != nil {
 		return err

@@ -16,13 +16,13 @@ import (
 	"github.com/p2pnode/p2pnode/testground/internal/sim"
 )
 
-// liars: some of those who say that they have a file do harm. What they do is in cheat.go.
+// liars: some of those who say that they have a file do harm. What they do is in false_provider.go.
 var liars = Scenario{
 	Name: "liars", Doc: "one peer fetches among honest and false providers", Peers: 4,
 	TimeMax: 20 * time.Minute,
 	Params: []Param{
 		{"liars", "1", "false providers; all other peers but the fetcher have the content"},
-		{"kind", kindSilent, "the liars' behaviour: " + strings.Join(cheatKinds(), ", ")},
+		{"kind", kindSilent, "the liars' behaviour: " + strings.Join(liarKinds(), ", ")},
 		{"shape", "file", "the content; see fetch"},
 		{"size", "16777216", "file size, bytes"},
 		{"chunk", "262144", "block size, bytes"},
@@ -35,8 +35,8 @@ var liars = Scenario{
 
 func runLiars(ctx context.Context, r *Run) error {
 	count, kind := r.Int("liars"), r.Text("kind")
-	if !slices.Contains(cheatKinds(), kind) {
-		return fmt.Errorf("parameter kind: %q, want one of %s", kind, strings.Join(cheatKinds(), ", "))
+	if !slices.Contains(liarKinds(), kind) {
+		return fmt.Errorf("parameter kind: %q, want one of %s", kind, strings.Join(liarKinds(), ", "))
 	}
 	faults := &faultLog{reported: make(map[peer.ID]map[string]int)}
 	r.Net.SetLogger(slog.New(faults))
@@ -64,7 +64,7 @@ func runLiars(ctx context.Context, r *Run) error {
 		return err
 	}
 	for i, p := range lying {
-		c := cheat{lie: lie, kind: kind, number: i, swarm: r.Text(wireParam.Name) == wireBoth}
+		c := falseProvider{lie: lie, kind: kind, number: i, swarm: r.Text(wireParam.Name) == wireBoth}
 		if err := p.StartGuest(ctx, c.open); err != nil {
 			return err
 		}

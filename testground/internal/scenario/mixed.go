@@ -19,13 +19,13 @@ import (
 // fetch, look for and publish things. Then all is healed, and everything must be
 // there again.
 //
-//	mixed.go   the run
-//	member.go  a peer and what it must not lose
-//	file.go    what is added, and compared
-//	load.go    what peers do meanwhile
-//	storm.go   what goes wrong
-//	liar.go    peers that mean harm
-//	calm.go    what must hold in the end
+//	mixed.go             the run
+//	mixed_peer.go        a peer and what it must not lose
+//	mixed_file.go        what is added, and compared
+//	mixed_workload.go    what peers do meanwhile
+//	mixed_faults.go      what goes wrong
+//	mixed_liar.go        peers that mean harm
+//	mixed_invariants.go  what must hold in the end
 var mixedFaults = Scenario{
 	Name: "mixed-faults", Doc: "churn, crashes, partitions, bad links, NAT and liars at once; then all content must be found", Peers: 30,
 	TimeMax: 2 * time.Hour,
@@ -53,12 +53,12 @@ func runMixed(ctx context.Context, r *Run) error {
 	if err := m.begin(ctx); err != nil {
 		return err
 	}
-	m.storm(ctx)
+	m.injectFaults(ctx)
 	if err := m.failed(ctx); err != nil {
 		return err
 	}
 	m.heal(ctx)
-	m.calm(ctx)
+	m.checkInvariants(ctx)
 	return m.failed(ctx)
 }
 

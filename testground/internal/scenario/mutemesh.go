@@ -69,7 +69,7 @@ func (r *Run) attackMeshes(ctx context.Context, honest []*sim.Peer) error {
 	if ratio == 0 {
 		return nil
 	}
-	c := new(crew)
+	c := new(coalition)
 	if err := c.add(r, ratio*len(honest), keyspace.Key{}, 0); err != nil {
 		return err
 	}
@@ -93,7 +93,7 @@ const (
 )
 
 // gossipAttack has an attacker run write on a gossip stream to each peer that it connects to.
-func (r *Run) gossipAttack(write func(ctx context.Context, s network.Stream, topic string)) deed {
+func (r *Run) gossipAttack(write func(ctx context.Context, s network.Stream, topic string)) behaviour {
 	topic := newsName
 	if r.Text("client") == Ours {
 		topic = "/p2pnode/sim/" + newsName

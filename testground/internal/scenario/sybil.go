@@ -34,7 +34,7 @@ const kadStock, kadDiverse = "kad-dht", "kad-dht-diverse"
 type sybilRun struct {
 	*Run
 	sybilSettings
-	horde       *horde
+	botnet      *botnet
 	honest      []*sim.Peer // the bootstrap peers first; a newcomer takes the place of a peer that has left
 	gates       []*sim.Peer // the honest bootstrap peers
 	bootstrap   []*sim.Peer // those and the hostile ones
@@ -60,7 +60,7 @@ func runSybil(ctx context.Context, r *Run) (err error) {
 	stop := s.startRotation(ctx)
 	defer func() { err = errors.Join(err, stop()) }()
 	time.Sleep(s.behave)
-	s.horde.hostile.Store(true)
+	s.botnet.hostile.Store(true)
 	if err := s.restartSome(ctx, present); err != nil {
 		return err
 	}
@@ -90,17 +90,17 @@ func (r *Run) nextAddress(public netip.Addr) netip.Addr {
 	return netip.AddrFrom4([4]byte{10, byte(n >> 8), byte(n), 7})
 }
 
-// joinAmong starts the bootstrap peers, then the horde and the joiners in the order that arrive says.
-// The horde knows the bootstrap peers, and learns of the others as they dial its members; a late one
+// joinAmong starts the bootstrap peers, then the botnet and the joiners in the order that arrive says.
+// The botnet knows the bootstrap peers, and learns of the others as they dial its members; a late one
 // has crawled the network.
 func (s *sybilRun) joinAmong(ctx context.Context, joiners []*sim.Peer) error {
-	if err := s.startSybils(ctx, s.horde.peers[:s.hostileBootstrap], nil); err != nil {
+	if err := s.startSybils(ctx, s.botnet.peers[:s.hostileBootstrap], nil); err != nil {
 		return err
 	}
 	if err := sim.Each(ctx, s.gates, s.startHonest); err != nil {
 		return err
 	}
-	sybils := map[string][]*sim.Peer{s.arrive: s.horde.peers[s.hostileBootstrap:]}
+	sybils := map[string][]*sim.Peer{s.arrive: s.botnet.peers[s.hostileBootstrap:]}
 	if s.arrive != arriveLast {
 		if err := s.startSybils(ctx, sybils[arriveFirst], s.gates); err != nil {
 			return err
@@ -108,7 +108,7 @@ func (s *sybilRun) joinAmong(ctx context.Context, joiners []*sim.Peer) error {
 	}
 	for i, when := range []string{flushFirst, flushHalf} {
 		if when == flushHalf {
-			s.Measure.Add("sybils_at_half", s.Net.Age(), -1, float64(s.horde.size()))
+			s.Measure.Add("sybils_at_half", s.Net.Age(), -1, float64(s.botnet.size()))
 		}
 		if s.flushAt == when {
 			if err := s.flushGates(ctx); err != nil {
@@ -117,7 +117,7 @@ func (s *sybilRun) joinAmong(ctx context.Context, joiners []*sim.Peer) error {
 		}
 		half := func(of []*sim.Peer) []*sim.Peer { return of[len(of)*i/2 : len(of)*(i+1)/2] }
 		mixed := make(chan error)
-		go func() { mixed <- staggered(ctx, rampCold/2, half(sybils[arriveMixed]), s.horde.start) }()
+		go func() { mixed <- staggered(ctx, rampCold/2, half(sybils[arriveMixed]), s.botnet.start) }()
 		if err := errors.Join(staggered(ctx, rampCold/2, half(joiners), s.startHonest), <-mixed); err != nil {
 			return err
 		}
@@ -129,17 +129,17 @@ func (s *sybilRun) joinAmong(ctx context.Context, joiners []*sim.Peer) error {
 	return s.startSybils(ctx, sybils[arriveLast], s.honest)
 }
 
-// startSybils starts members of the horde, which then rushes the victims.
+// startSybils starts members of the botnet, which then rushes the victims.
 func (s *sybilRun) startSybils(ctx context.Context, sybils, victims []*sim.Peer) error {
 	for _, p := range sybils {
-		if err := s.horde.start(ctx, p); err != nil {
+		if err := s.botnet.start(ctx, p); err != nil {
 			return err
 		}
 	}
 	if len(victims) > 0 {
 		time.Sleep(attackTime / 4)
 		for _, p := range victims {
-			s.horde.meet(p.ID(), true)
+			s.botnet.meet(p.ID(), true)
 		}
 		time.Sleep(attackTime / 4)
 	}
@@ -162,7 +162,7 @@ func (s *sybilRun) provideAndFind(ctx context.Context, g *goals) error {
 		r.Measure.Add("table_peers", r.Net.Age(), p.Number(), float64(running[finder](p).Table()))
 		i := slices.Index(peers, p)
 		if provided[i], err = r.provide(ctx, p); err == nil {
-			surrounded[i] = s.horde.surrounds(keyspace.Of(provided[i].Hash()))
+			surrounded[i] = s.botnet.surrounds(keyspace.Of(provided[i].Hash()))
 		}
 		return err
 	})

@@ -16,7 +16,7 @@ import (
 // rebootTime is how long a restarting peer is down.
 const rebootTime = 5 * time.Second
 
-// populate adds the honest peers and the horde.
+// populate adds the honest peers and the botnet.
 func (s *sybilRun) populate() (err error) {
 	s.honest = make([]*sim.Peer, s.Peers)
 	for i := range s.honest {
@@ -24,13 +24,13 @@ func (s *sybilRun) populate() (err error) {
 			return err
 		}
 	}
-	if s.horde, err = newHorde(s.Run, s.sybils, s.subnets, sybilNets, claimedNets); err != nil {
+	if s.botnet, err = newBotnet(s.Run, s.sybils, s.subnets, sybilNets, claimedNets); err != nil {
 		return err
 	}
-	s.horde.eager, s.horde.blend = s.rush, s.blend
-	s.horde.hostile.Store(s.behave == 0)
+	s.botnet.eager, s.botnet.blend = s.rush, s.blend
+	s.botnet.hostile.Store(s.behave == 0)
 	s.gates = s.honest[:min(bootstrappers-s.hostileBootstrap, s.Peers)]
-	s.bootstrap = slices.Concat(s.gates, s.horde.peers[:s.hostileBootstrap])
+	s.bootstrap = slices.Concat(s.gates, s.botnet.peers[:s.hostileBootstrap])
 	for _, p := range s.draw(s.ordinary(), portion(s.nat, s.Peers)) {
 		s.putBehindNAT(p)
 	}
@@ -70,7 +70,7 @@ func (s *sybilRun) startHonest(ctx context.Context, p *sim.Peer) error {
 		p.SetBootstrap(s.bootstrap)
 	}
 	if !s.natted[p] {
-		s.horde.expect(p, slices.Contains(s.gates, p))
+		s.botnet.expect(p, slices.Contains(s.gates, p))
 	}
 	if s.isKad() {
 		return p.StartGuest(ctx, rival.KadOptions{Diverse: s.client == kadDiverse, Client: s.natted[p], State: p.State()}.Open)
@@ -122,7 +122,7 @@ func (s *sybilRun) replaceSome(ctx context.Context) error {
 		heirs[p], s.honest[slices.Index(s.honest, p)] = heir, heir
 	}
 	return staggered(ctx, rampCold, leavers, func(ctx context.Context, p *sim.Peer) error {
-		s.horde.forget(p)
+		s.botnet.forget(p)
 		if err := p.Crash(true); err != nil {
 			return err
 		}
@@ -136,7 +136,7 @@ func (s *sybilRun) loseGates() error {
 		return nil
 	}
 	for _, p := range s.gates {
-		s.horde.forget(p)
+		s.botnet.forget(p)
 		if err := p.Crash(true); err != nil {
 			return err
 		}

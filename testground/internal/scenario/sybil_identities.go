@@ -18,12 +18,12 @@ const (
 )
 
 // flushGates shows the honest bootstrap peers a stream of new servers, to push the old ones out of their
-// memory. They are a horde of their own, so that the lasting Sybils waste no answers on them.
+// memory. They are a botnet of their own, so that the lasting Sybils waste no answers on them.
 func (s *sybilRun) flushGates(ctx context.Context) error {
 	if s.flush == 0 {
 		return nil
 	}
-	h, err := newHorde(s.Run, s.flush, s.flushSubnets, flushNets, flushClaimedNets)
+	h, err := newBotnet(s.Run, s.flush, s.flushSubnets, flushNets, flushClaimedNets)
 	if err != nil {
 		return err
 	}
@@ -33,7 +33,7 @@ func (s *sybilRun) flushGates(ctx context.Context) error {
 			return err
 		}
 		for _, gate := range s.gates {
-			p.Guest().(*drone).dial(gate.Info())
+			p.Guest().(*bot).dial(gate.Info())
 		}
 		time.Sleep(flushStay)
 		// A goodbye frees the connection for the next. Silence afterwards makes each probe slow.
@@ -46,10 +46,10 @@ func (s *sybilRun) flushGates(ctx context.Context) error {
 	return err
 }
 
-// startRotation gives one Sybil after the other a new identity until stop is called, so that the horde
+// startRotation gives one Sybil after the other a new identity until stop is called, so that the botnet
 // is always at full strength. Hostile bootstrap peers keep theirs, by which they are dialled.
 func (s *sybilRun) startRotation(ctx context.Context) (stop func() error) {
-	peers := s.horde.peers[s.hostileBootstrap:]
+	peers := s.botnet.peers[s.hostileBootstrap:]
 	if s.rotate == 0 || len(peers) == 0 {
 		return func() error { return nil }
 	}
@@ -66,7 +66,7 @@ func (s *sybilRun) startRotation(ctx context.Context) (stop func() error) {
 			p := peers[i%len(peers)]
 			key, _, err := crypto.GenerateEd25519Key(source)
 			if err == nil {
-				err = errors.Join(p.Stop(), s.horde.startAs(ctx, p, key))
+				err = errors.Join(p.Stop(), s.botnet.startAs(ctx, p, key))
 			}
 			if err != nil {
 				return err

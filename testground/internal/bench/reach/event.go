@@ -22,14 +22,14 @@ const (
 	Edits   Load = "edits"    // both edit an open document as the path is lost
 )
 
-// Event is a mishap in the middle of a transfer. The sharer's daemon has joined by a relay. The receiver
-// has only the ticket, and a daemon if the load or the mishap needs one.
+// Event is a fault in the middle of a transfer. The sharer's daemon has joined by a relay. The receiver
+// has only the ticket, and a daemon if the load or the fault needs one.
 type Event struct {
-	Mishap  Mishap
+	Fault   Fault
 	At      Party
 	Gap     time.Duration // until the path returns
 	Load    Load
-	Size    int  // bytes; the mishap comes after a third
+	Size    int  // bytes; the fault comes after a third
 	Up      int  // bits per second of each home's line
 	Relayed bool // the receiver's NAT is symmetric; otherwise both are cones
 }
@@ -81,8 +81,8 @@ func (e Event) Run(ctx context.Context, b Bench) (r Result, err error) {
 	return r, ctx.Err()
 }
 
-// stage adds the receiver to a scene.
-func (e Event) stage(ctx context.Context, b Bench, s *scene) (p *play, err error) {
+// stage adds the receiver to a network.
+func (e Event) stage(ctx context.Context, b Bench, s *network) (p *play, err error) {
 	hosts := s.lab.Hosts()
 	p = &play{Event: e, sharer: s.homes[0], machines: map[Party]*machine{
 		Relay: {host: hosts[0], daemon: s.all[0]}, Sharer: {host: hosts[1], daemon: s.homes[0]}, Receiver: {host: hosts[2]},
@@ -91,7 +91,7 @@ func (e Event) stage(ctx context.Context, b Bench, s *scene) (p *play, err error
 	if err != nil {
 		return nil, err
 	}
-	if e.Load != File || e.Mishap == Restart && e.At == Receiver {
+	if e.Load != File || e.Fault == Restart && e.At == Receiver {
 		soft := ours{b.Binaries[Ours], s.dir, "testground"}
 		d := soft.atHome(hosts[2], nil)
 		if err := d.Start(ctx); err != nil {
@@ -127,7 +127,7 @@ func (p *play) begin(ctx context.Context) (err error) {
 	return err
 }
 
-// run lets the mishap happen, and follows the load to its end.
+// run lets the fault happen, and follows the load to its end.
 func (p *play) run(ctx context.Context, r *Result) error {
 	if err := p.underWay(ctx); err != nil {
 		return fmt.Errorf("before the event: %s", reason(err))
@@ -185,7 +185,7 @@ func (p *play) path(ctx context.Context) (string, error) {
 	}
 }
 
-// underWay returns when the time for the mishap has come.
+// underWay returns when the time for the fault has come.
 func (p *play) underWay(ctx context.Context) error {
 	ctx, cancel := context.WithTimeoutCause(ctx, beginMax, fmt.Errorf("not under way after %s", beginMax))
 	defer cancel()
@@ -214,13 +214,13 @@ func (p *play) underWay(ctx context.Context) error {
 	return nil
 }
 
-// interrupt lets the mishap happen, and returns the time of the path's return. Edits are made by the
+// interrupt lets the fault happen, and returns the time of the path's return. Edits are made by the
 // other parties halfway through the gap, and by the affected one on its return.
 func (p *play) interrupt(ctx context.Context) (time.Time, error) {
 	m := p.machines[p.At]
 	if p.Load != Edits {
 		p.machines[Receiver].client = p.typed.Pid()
-		return m.suffer(ctx, p.Mishap, p.Gap)
+		return m.suffer(ctx, p.Fault, p.Gap)
 	}
 	meanwhile := make(chan error, 1)
 	go func() {
@@ -232,7 +232,7 @@ func (p *play) interrupt(ctx context.Context) (time.Time, error) {
 		}
 		meanwhile <- err
 	}()
-	back, err := m.suffer(ctx, p.Mishap, p.Gap)
+	back, err := m.suffer(ctx, p.Fault, p.Gap)
 	if err = errors.Join(err, <-meanwhile); err != nil || p.At == Relay {
 		return back, err
 	}

@@ -18,7 +18,7 @@ import (
 // Internet stands in for the public IPFS network: Kubos that are DHT servers and limited relays, in a
 // lab with no route out. Its pairs of homes are lent to one trial at a time.
 type Internet struct {
-	scene
+	network
 	bootstrap string // the value of standInVar
 	free      chan [2]*netns.Host
 }

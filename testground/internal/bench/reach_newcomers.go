@@ -17,8 +17,10 @@ const firstGoal = 5 // seconds
 func newcomerSheet() sheet {
 	s := sheet{
 		name: "newcomers", title: "## Two newcomers", runs: 20, jobs: 1, rtt: 100 * time.Millisecond,
-		internet: true, section: (*tour).newcomers,
-		tell: func(l leg, r reach.Result) string { return strings.Join(l.newcomerCells([]reach.Result{r}), "; ") },
+		internet: true, section: (*reachSuite).newcomers,
+		tell: func(l reachCase, r reach.Result) string {
+			return strings.Join(l.newcomerCells([]reach.Result{r}), "; ")
+		},
 	}
 	for _, load := range []struct {
 		name string
@@ -28,7 +30,7 @@ func newcomerSheet() sheet {
 		for _, homes := range [][2]reach.Home{{reach.Cone, reach.CGNAT}, {reach.CGNAT, reach.Cone}, {reach.Cone, reach.Symmetric}} {
 			n := reach.Newcomers{Sharer: homes[0], Receiver: homes[1], Load: load.kind, Size: load.size}
 			fails := n.Receiver == reach.Symmetric
-			s.legs = append(s.legs, leg{
+			s.cases = append(s.cases, reachCase{
 				name:  fmt.Sprintf("%s, %s → %s", load.name, n.Sharer, n.Receiver),
 				trial: func(string) reach.Trial { return n }, fails: fails, once: fails, alone: true, mixed: true,
 			})
@@ -39,7 +41,7 @@ func newcomerSheet() sheet {
 
 // newcomerCells are the columns of a row: completed, seconds to the ticket, the first byte and the
 // end, the public peers' bytes, and the verdict.
-func (l leg) newcomerCells(runs []reach.Result) []string {
+func (l reachCase) newcomerCells(runs []reach.Result) []string {
 	if len(runs) == 0 {
 		return []string{"–", "–", "–", "–", "–", "no result"}
 	}
@@ -72,12 +74,12 @@ func (l leg) newcomerCells(runs []reach.Result) []string {
 }
 
 // newcomers is the table of newcomers in Markdown.
-func (t *tour) newcomers() string {
+func (t *reachSuite) newcomers() string {
 	var b, told strings.Builder
 	fmt.Fprintf(&b, "%s\n\n%s round trip, %d Mbit/s up and %d down. `go run ./testground reach -table newcomers`\n",
 		t.title, t.rtt, reachUp/1_000_000, reachDown/1_000_000)
 	table := report.NewTable("load, sharer → receiver", "completed:", "ticket, s:", "first byte, s:", "end, s:", "public peers sent, kB:", "")
-	for _, l := range t.legs {
+	for _, l := range t.cases {
 		runs := t.results[l.name+reach.Ours]
 		table.Add(append([]string{l.name}, l.newcomerCells(runs)...)...)
 		if l.fails && len(runs) > 0 && runs[0].Failure != "" && told.Len() == 0 {

@@ -49,12 +49,12 @@ func TestReach(t *testing.T) {
 
 // TestMissed: a goal that is not reached is named.
 func TestMissed(t *testing.T) {
-	pair := leg{first: 3, share: 80, how: reach.Punched}
+	pair := reachCase{first: 3, share: 80, how: reach.Punched}
 	good := reach.Result{First: 1, Took: 5, Rate: 45e6, How: reach.Punched}
 	slow, weak, relayed := good, good, good
 	slow.First, weak.Rate, relayed.How = 4, 30e6, reach.Relayed
 	for _, tt := range []struct {
-		l    leg
+		l    reachCase
 		runs []reach.Result
 		want string
 	}{
@@ -64,12 +64,12 @@ func TestMissed(t *testing.T) {
 		{pair, []reach.Result{good, good, relayed}, "missed: way"},
 		{pair, []reach.Result{good, good, {Failure: "no way"}}, "missed: failed"},
 		{pair, nil, "no result"},
-		{leg{fails: true, took: 10}, []reach.Result{{Failure: "no way", Took: 9}}, "holds"},
-		{leg{fails: true, took: 10}, []reach.Result{{Failure: "no way", Took: 11}}, "missed: time"},
-		{leg{fails: true, took: 10}, []reach.Result{good}, "missed: unexpected success, time"},
-		{leg{took: 30}, []reach.Result{{Took: 31}}, "missed: time"},
-		{leg{most: 100, new: 20}, []reach.Result{{Most: 101, Minutes: []int64{0, 21, 0}}}, "missed: connections, new connections"},
-		{leg{most: 100, new: 20}, []reach.Result{{Most: 100, Minutes: []int64{20, 20}}}, "holds"},
+		{reachCase{fails: true, took: 10}, []reach.Result{{Failure: "no way", Took: 9}}, "holds"},
+		{reachCase{fails: true, took: 10}, []reach.Result{{Failure: "no way", Took: 11}}, "missed: time"},
+		{reachCase{fails: true, took: 10}, []reach.Result{good}, "missed: unexpected success, time"},
+		{reachCase{took: 30}, []reach.Result{{Took: 31}}, "missed: time"},
+		{reachCase{most: 100, new: 20}, []reach.Result{{Most: 101, Minutes: []int64{0, 21, 0}}}, "missed: connections, new connections"},
+		{reachCase{most: 100, new: 20}, []reach.Result{{Most: 100, Minutes: []int64{20, 20}}}, "holds"},
 	} {
 		if got := tt.l.verdict(tt.runs); got != tt.want {
 			t.Errorf("%+v: %s, want %s", tt.runs, got, tt.want)
@@ -77,10 +77,10 @@ func TestMissed(t *testing.T) {
 	}
 }
 
-// TestLegs: all rows have names of their own, and can be run.
-func TestLegs(t *testing.T) {
+// TestReachCases: all rows have names of their own, and can be run.
+func TestReachCases(t *testing.T) {
 	names := make(map[string]bool)
-	for _, l := range legs() {
+	for _, l := range reachCases() {
 		if names[l.name] || l.trial(reach.Ours) == nil || l.goal() == "" {
 			t.Errorf("%s: twice, or not whole", l.name)
 		}
@@ -90,7 +90,7 @@ func TestLegs(t *testing.T) {
 
 // TestEventVerdicts: the worst run of an event counts, and success alone is not enough.
 func TestEventVerdicts(t *testing.T) {
-	outage := leg{event: &reach.Event{Mishap: reach.Outage, At: reach.Sharer, Gap: outageGap, Load: reach.File, Size: eventSize}}
+	outage := reachCase{event: &reach.Event{Fault: reach.Outage, At: reach.Sharer, Gap: outageGap, Load: reach.File, Size: eventSize}}
 	good := reach.Result{Stall: 3, Waited: true, Carried: 200_000}
 	slow, silent, relayed := good, good, good
 	slow.Stall, silent.Waited, relayed.Carried = 16, false, 2_000_000
@@ -118,7 +118,7 @@ func TestNewcomerVerdicts(t *testing.T) {
 		{true, []reach.Result{{Failure: "a symmetric NAT"}}, "missed: the sharer gets no reason"},
 		{true, []reach.Result{{Failure: "not found", Told: "a symmetric NAT"}}, "missed: the receiver gets no reason"},
 	} {
-		if got := (leg{fails: tt.fails}).newcomerCells(tt.runs); got[len(got)-1] != tt.want {
+		if got := (reachCase{fails: tt.fails}).newcomerCells(tt.runs); got[len(got)-1] != tt.want {
 			t.Errorf("%+v: %q, want %s", tt.runs, got, tt.want)
 		}
 	}

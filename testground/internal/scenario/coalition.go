@@ -15,12 +15,12 @@ import (
 	"github.com/p2pnode/p2pnode/testground/internal/sim"
 )
 
-// crew are the identities of one attacker. Each is a server of the DHT that knows everybody,
+// coalition are the identities of one attacker. Each is a server of the DHT that knows everybody,
 // and answers as it should but for what is said here.
-type crew struct {
+type coalition struct {
 	target    mh.Multihash // of which they hide who has it; nil: of nothing
 	providers int          // false ones that each names for it
-	nearer    int          // false peers that each names as nearer to it, instead of the others of the crew
+	nearer    int          // false peers that each names as nearer to it, instead of the others of the coalition
 	aloof     bool         // whatever they are asked for, they name each other alone
 
 	peers           []*sim.Peer
@@ -55,7 +55,7 @@ func nearest(of []contact, to keyspace.Key, count int) []peer.AddrInfo {
 
 // add makes so many identities that share some bits with a key. Who wants to be near takes
 // what keys come, until enough are.
-func (c *crew) add(r *Run, count int, near keyspace.Key, bits int) error {
+func (c *coalition) add(r *Run, count int, near keyspace.Key, bits int) error {
 	for _, p := range r.Net.Peers()[:r.Peers] {
 		c.honest = append(c.honest, contactOf(p))
 	}
@@ -90,8 +90,8 @@ func (r *Run) source() *rand.ChaCha8 {
 	return rand.NewChaCha8(seed)
 }
 
-// start starts all identities. A deed may be nil.
-func (c *crew) start(ctx context.Context, r *Run, also deed) error {
+// start starts all identities. A behaviour may be nil.
+func (c *coalition) start(ctx context.Context, r *Run, also behaviour) error {
 	if c.providers+c.nearer > 0 {
 		if err := c.findSilence(ctx, r); err != nil {
 			return err
@@ -99,7 +99,7 @@ func (c *crew) start(ctx context.Context, r *Run, also deed) error {
 	}
 	attackers := make(map[*sim.Peer]*attacker)
 	for _, p := range c.peers {
-		attackers[p] = &attacker{crew: c, lies: c.invent(r.source())}
+		attackers[p] = &attacker{coalition: c, lies: c.invent(r.source())}
 	}
 	return sim.Each(ctx, c.peers, func(ctx context.Context, p *sim.Peer) error {
 		return p.StartGuest(ctx, attackers[p].open(also))
@@ -107,12 +107,12 @@ func (c *crew) start(ctx context.Context, r *Run, also deed) error {
 }
 
 // findSilence makes an address at which nobody answers any more.
-func (c *crew) findSilence(ctx context.Context, r *Run) error {
+func (c *coalition) findSilence(ctx context.Context, r *Run) error {
 	p, err := r.Net.Add(sim.PeerOptions{Line: r.Line()})
 	if err != nil {
 		return err
 	}
-	if err := p.StartGuest(ctx, (&attacker{crew: c}).open(nil)); err != nil {
+	if err := p.StartGuest(ctx, (&attacker{coalition: c}).open(nil)); err != nil {
 		return err
 	}
 	c.silent = contactOf(p).info.Addrs
@@ -124,7 +124,7 @@ const reach = 30
 
 // approach has each identity connect to the honest peers next to a key, and to some others, so
 // that it comes into their tables.
-func (c *crew) approach(ctx context.Context, key keyspace.Key) error {
+func (c *coalition) approach(ctx context.Context, key keyspace.Key) error {
 	order := nearest(c.honest, key, len(c.honest))
 	return sim.Each(ctx, c.peers, func(ctx context.Context, p *sim.Peer) error {
 		for i, o := range order {
@@ -144,7 +144,7 @@ const nearBits = 14
 
 // invent makes what one identity says of the target. Half of those that it names are said to be
 // where others are, and half where nobody answers.
-func (c *crew) invent(src *rand.ChaCha8) falsehoods {
+func (c *coalition) invent(src *rand.ChaCha8) falsehoods {
 	target := keyspace.Of(c.target)
 	named := func(count, bits int) []*pb.Message_Peer {
 		var infos []peer.AddrInfo

@@ -22,9 +22,9 @@ const (
 	groupsMax = 3
 )
 
-// storm has everything go wrong for a while. When it returns, all that peers have
+// injectFaults has everything go wrong for a while. When it returns, all that peers have
 // begun is answered, but nothing is healed.
-func (m *mixed) storm(ctx context.Context) {
+func (m *mixed) injectFaults(ctx context.Context) {
 	raging, stop := context.WithTimeout(ctx, m.minutes)
 	defer stop()
 	var tasks sync.WaitGroup

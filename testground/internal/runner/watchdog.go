@@ -31,9 +31,9 @@ func (j Job) stallMax() time.Duration {
 	return cmp.Or(j.stall, 30*time.Second+time.Duration(j.Peers)*250*time.Millisecond)
 }
 
-// guard watches a run from outside its bubble. Go cannot end goroutines, so the guard abandons a run that
+// watchdog watches a run from outside its bubble. Go cannot end goroutines, so the watchdog abandons a run that
 // cannot end, and stops its clock for good: the process can go on to the next test.
-type guard struct {
+type watchdog struct {
 	real   bool
 	stall  time.Duration
 	period time.Duration // between looks at the clock
@@ -45,15 +45,15 @@ type guard struct {
 	fault  atomic.Pointer[fault]
 }
 
-func newGuard(j Job) *guard {
-	return &guard{
+func newWatchdog(j Job) *watchdog {
+	return &watchdog{
 		real: j.real || j.procs, stall: j.stallMax(), period: cmp.Or(j.stall/stallLooks, time.Second),
 		over: make(chan struct{}, 1), never: make(chan struct{}),
 	}
 }
 
 // run calls body, in a bubble unless time is real, and returns its first fault or nil.
-func (g *guard) run(t *testing.T, body func(context.Context)) *fault {
+func (g *watchdog) run(t *testing.T, body func(context.Context)) *fault {
 	go func() {
 		defer func() {
 			if v := recover(); v != nil && strings.HasPrefix(fmt.Sprint(v), "deadlock: main bubble") {
@@ -89,10 +89,10 @@ func (g *guard) run(t *testing.T, body func(context.Context)) *fault {
 	return g.fault.Load()
 }
 
-func (g *guard) pulse() { g.clock.Store(time.Now().UnixNano()) }
+func (g *watchdog) pulse() { g.clock.Store(time.Now().UnixNano()) }
 
 // beat shows the clock of a run that sends no packets, and stops that of an abandoned one.
-func (g *guard) beat(ctx context.Context) {
+func (g *watchdog) beat(ctx context.Context) {
 	for tick := time.Tick(tickTime); g.fault.Load() == nil; g.pulse() {
 		select {
 		case <-tick:
@@ -104,7 +104,7 @@ func (g *guard) beat(ctx context.Context) {
 }
 
 // abort abandons the run from within. It does not return.
-func (g *guard) abort(f *fault) {
+func (g *watchdog) abort(f *fault) {
 	g.fault.CompareAndSwap(nil, f)
 	time.Sleep(time.Nanosecond) // until all others wait, so that none uses a test that has ended
 	g.over <- struct{}{}
@@ -112,7 +112,7 @@ func (g *guard) abort(f *fault) {
 }
 
 // panicked is abort for a goroutine that has recovered.
-func (g *guard) panicked(v any) {
+func (g *watchdog) panicked(v any) {
 	head, frames, _ := strings.Cut(string(debug.Stack()), "\n")
 	frames = frames[strings.Index(frames, "\npanic(")+1:]
 	g.abort(blame(fmt.Sprint("panic: ", v), []string{head + "\n" + frames}))
@@ -120,7 +120,7 @@ func (g *guard) panicked(v any) {
 
 // watch waits until the run is over or its clock stalls. Computation counts by its CPU time, so that a busy
 // machine fails no run.
-func (g *guard) watch() *fault {
+func (g *watchdog) watch() *fault {
 	clock, blocked, spent := int64(0), 0, time.Duration(0)
 	for {
 		cpu := sysinfo.CPUSeconds()
@@ -155,14 +155,14 @@ func (g *guard) watch() *fault {
 }
 
 // stacks returns those of the run's goroutines.
-func (g *guard) stacks() []string {
+func (g *watchdog) stacks() []string {
 	dump := make([]byte, min(runtime.NumGoroutine()*stackSize, dumpMax))
 	all := strings.Split(string(dump[:runtime.Stack(dump, true)]), "\n\n")
 	return filter(all, func(stack string) bool { return g.real || bubbleOf(stack) == g.bubble.Load() })
 }
 
 // script returns the stacks of the peers that the script waits for, and then its own.
-func (g *guard) script() []string {
+func (g *watchdog) script() []string {
 	all := g.stacks()
 	return append(
 		filter(all, func(s string) bool { return strings.Contains(s, ".Each.func") && strings.Contains(s, "sim.labelled(") }),

@@ -21,7 +21,7 @@ type outcome struct {
 	after                         []float64
 }
 
-func (l leg) outcome(runs []reach.Result) (o outcome) {
+func (l reachCase) outcome(runs []reach.Result) (o outcome) {
 	ways := make(map[string]int)
 	for _, r := range runs {
 		o.most, o.new = append(o.most, float64(r.Most)), append(o.new, float64(slices.Max(append([]int64{0}, r.Minutes...))))
@@ -49,7 +49,7 @@ func (l leg) outcome(runs []reach.Result) (o outcome) {
 }
 
 // missed names what is not as it should be: medians count, and that no run fails.
-func (l leg) missed(o outcome) (list []string) {
+func (l reachCase) missed(o outcome) (list []string) {
 	over := func(list []float64, most float64) bool { return most > 0 && (len(list) == 0 || median(list) > most) }
 	for _, c := range []struct {
 		name string
@@ -72,7 +72,7 @@ func (l leg) missed(o outcome) (list []string) {
 }
 
 // verdict is what people are told.
-func (l leg) verdict(runs []reach.Result) string {
+func (l reachCase) verdict(runs []reach.Result) string {
 	if len(runs) == 0 {
 		return "no result"
 	}
@@ -80,12 +80,12 @@ func (l leg) verdict(runs []reach.Result) string {
 }
 
 // tell is a run in a line.
-func (l leg) tell(r reach.Result) string {
+func (l reachCase) tell(r reach.Result) string {
 	return fmt.Sprintf("%s; %s; emulation %.1f ms late", l.figures([]reach.Result{r}), l.verdict([]reach.Result{r}), 1000*r.Late)
 }
 
 // figures are those of a program's runs that the row is about.
-func (l leg) figures(runs []reach.Result) string {
+func (l reachCase) figures(runs []reach.Result) string {
 	o := l.outcome(runs)
 	switch {
 	case len(runs) == 0:
@@ -101,7 +101,7 @@ func (l leg) figures(runs []reach.Result) string {
 }
 
 // cells are the figures of an exchange: seconds until the first byte, the way, and percent of the line.
-func (l leg) cells(runs []reach.Result) []string {
+func (l reachCase) cells(runs []reach.Result) []string {
 	o := l.outcome(runs)
 	switch {
 	case len(runs) == 0:
@@ -112,7 +112,7 @@ func (l leg) cells(runs []reach.Result) []string {
 	return []string{spread(o.first) + l.failures(o, len(runs)), o.how, fmt.Sprintf("%.0f", median(o.share))}
 }
 
-func (l leg) failures(o outcome, runs int) string {
+func (l reachCase) failures(o outcome, runs int) string {
 	if o.failed == 0 {
 		return ""
 	}
@@ -131,7 +131,7 @@ func cell(text string) string {
 }
 
 // goal is what the row wants.
-func (l leg) goal() string {
+func (l reachCase) goal() string {
 	var list []string
 	for _, g := range []struct {
 		value float64
@@ -158,7 +158,7 @@ func (l leg) goal() string {
 }
 
 // section is the tables in Markdown.
-func (t *tour) section() string {
+func (t *reachSuite) section() string {
 	var b strings.Builder
 	command := "go run ./testground reach"
 	if t.only != "" {
@@ -173,7 +173,7 @@ func (t *tour) section() string {
 	pairs := report.NewTable("sender → receiver", "goal", "first byte, s:", "path", "% of the link:", "",
 		"Kubo: first byte, s:", "path", "% of the link:")
 	others := report.NewTable("case", "goal", "p2pnode", "", "Kubo")
-	for _, l := range t.legs {
+	for _, l := range t.cases {
 		ours, kubo := t.results[l.name+reach.Ours], t.results[l.name+reach.Kubo]
 		if l.first > 0 {
 			pairs.Add(slices.Concat([]string{l.name, l.goal()}, l.cells(ours), []string{l.verdict(ours)}, l.cells(kubo))...)
@@ -185,7 +185,7 @@ func (t *tour) section() string {
 }
 
 // footer is the method, and the runs that could not be made.
-func (t *tour) footer(method string) string {
+func (t *reachSuite) footer(method string) string {
 	return "\n" + method + "\n" + report.Failures("Not run:", t.failed...)
 }
 

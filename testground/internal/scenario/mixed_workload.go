@@ -21,9 +21,9 @@ import (
 const (
 	// loadsMax is how many things peers do at a time.
 	loadsMax = 40
-	// stormAnswerMax is how long anything may be without a byte of progress while all
+	// faultAnswerMax is how long anything may be without a byte of progress while all
 	// goes wrong: three searches of a minute each, dials in eight rows, a silence.
-	stormAnswerMax = 8 * time.Minute
+	faultAnswerMax = 8 * time.Minute
 	// manyBlocks are so many that an add stores some before it has all.
 	manyBlocks = 1500
 	crowdSize  = 6
@@ -31,7 +31,7 @@ const (
 )
 
 // load has peers do things until ctx ends, and waits until all are answered.
-func (m *mixed) load(ctx, calm context.Context) {
+func (m *mixed) load(ctx, run context.Context) {
 	var tasks sync.WaitGroup
 	defer tasks.Wait()
 	slots := make(chan struct{}, loadsMax)
@@ -52,7 +52,7 @@ func (m *mixed) load(ctx, calm context.Context) {
 				}
 				select {
 				case slots <- struct{}{}:
-					tasks.Go(func() { do(calm); <-slots })
+					tasks.Go(func() { do(run); <-slots })
 				default: // enough is going on
 				}
 			})
@@ -150,7 +150,7 @@ func (m *mixed) fetchAgain(ctx context.Context, w *member, f file, parts []span,
 		if n == nil {
 			return
 		}
-		err := m.fetched(ctx, w, stormAnswerMax, fmt.Sprint("fetch ", f.root), func(ctx context.Context, moved func()) error { return f.read(ctx, n, parts, moved) })
+		err := m.fetched(ctx, w, faultAnswerMax, fmt.Sprint("fetch ", f.root), func(ctx context.Context, moved func()) error { return f.read(ctx, n, parts, moved) })
 		if err == nil || !pauseFor(ctx, pause) {
 			return
 		}
@@ -214,7 +214,7 @@ func refusal(err error) bool { return errors.Is(err, block.ErrNotFound) }
 // makeAsk: a peer asks for what nobody has.
 func (m *mixed) makeAsk(rng *rand.Rand, up []*member) func(context.Context) {
 	w, c := one(rng, up), nobodyHas(rng)
-	return func(ctx context.Context) { m.askInVain(ctx, w, c, stormAnswerMax) }
+	return func(ctx context.Context) { m.askInVain(ctx, w, c, faultAnswerMax) }
 }
 
 func nobodyHas(rng *rand.Rand) cid.Cid {
@@ -251,11 +251,11 @@ func (m *mixed) makeFind(rng *rand.Rand, up []*member) func(context.Context) {
 		if n == nil {
 			return
 		}
-		limited, cancel := context.WithTimeout(ctx, stormAnswerMax)
+		limited, cancel := context.WithTimeout(ctx, faultAnswerMax)
 		defer cancel()
 		for _, err := range n.FindProviders(limited, f.root) {
 			if limited.Err() != nil && ctx.Err() == nil {
-				m.broken(w.p, "find %s: no answer within %v: %w", f.root, stormAnswerMax, err)
+				m.broken(w.p, "find %s: no answer within %v: %w", f.root, faultAnswerMax, err)
 			}
 		}
 	}
@@ -268,7 +268,7 @@ func (m *mixed) makePin(rng *rand.Rand, up []*member) func(context.Context) {
 		return nil
 	}
 	return w.changing(func(change context.Context, n *node.Node) {
-		err := m.fetched(change, w, stormAnswerMax, fmt.Sprint("pin ", f.root), func(ctx context.Context, moved func()) error {
+		err := m.fetched(change, w, faultAnswerMax, fmt.Sprint("pin ", f.root), func(ctx context.Context, moved func()) error {
 			seen := int64(0)
 			_, err := n.Pin(ctx, unixfs.Path{Root: f.root}, "copy", func(t node.PinProgress) {
 				if t.Bytes > seen {

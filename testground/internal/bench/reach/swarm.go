@@ -14,9 +14,9 @@ import (
 	"github.com/p2pnode/p2pnode/testground/internal/bench/external"
 )
 
-// Crowd is one file that is shared by a ticket in one home, and that several others get at once. Only
+// Swarm is one file that is shared by a ticket in one home, and that several others get at once. Only
 // p2pnode has tickets.
-type Crowd struct {
+type Swarm struct {
 	Adder    Home
 	Fetchers []Home
 	Size     int // bytes
@@ -32,7 +32,7 @@ type Crowd struct {
 const crowdMax = 3 * time.Minute
 
 // Run returns when the last has the file.
-func (c Crowd) Run(ctx context.Context, b Bench) (r Result, err error) {
+func (c Swarm) Run(ctx context.Context, b Bench) (r Result, err error) {
 	b.Up = c.Up
 	homes := append([]Home{c.Adder}, c.Fetchers...)
 	daemons := len(homes)
@@ -80,7 +80,7 @@ func (c Crowd) Run(ctx context.Context, b Bench) (r Result, err error) {
 }
 
 // get fetches a ticket's file on a host, through its daemon if it has one, and checks what arrives.
-func (s *scene) get(ctx context.Context, binary string, h *netns.Host, ticket string) error {
+func (s *network) get(ctx context.Context, binary string, h *netns.Host, ticket string) error {
 	out := filepath.Join(s.dir, "got-"+h.Addr().String())
 	_, err := process.Run(ctx, process.Command{
 		Path: binary, Args: []string{"--repo", repo(s.dir, h), "get", ticket, "-o", out},

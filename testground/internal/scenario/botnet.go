@@ -16,10 +16,10 @@ import (
 	"github.com/p2pnode/p2pnode/testground/internal/sim"
 )
 
-// horde is one attacker's DHT servers, spread over the whole key space. They share all they know.
+// botnet is one attacker's DHT servers, spread over the whole key space. They share all they know.
 // While they behave, they keep records and name the nearest peers. Once hostile, they accept and
 // drop provider records, replay the oldest value of a key, and name only each other.
-type horde struct {
+type botnet struct {
 	peers      []*sim.Peer                // on which members run
 	claimed    map[*sim.Peer]ma.Multiaddr // a false address in a subnet of its own, which a member names first
 	eager      bool                       // it rushes every server that dials a member
@@ -27,21 +27,21 @@ type horde struct {
 	hostile    atomic.Bool
 	identified atomic.Int64 // connections on which a member was asked who it is
 
-	mu      sync.Mutex          // guards the following
-	members []*drone            // that run
-	sybils  roster              // the same
-	known   roster              // those, and the honest servers that it has met
-	honest  map[peer.ID]*quarry // all servers, met or not
-	rushed  []*quarry
+	mu      sync.Mutex                // guards the following
+	members []*bot                    // that run
+	sybils  roster                    // the same
+	known   roster                    // those, and the honest servers that it has met
+	honest  map[peer.ID]*honestServer // all servers, met or not
+	rushed  []*honestServer
 	records map[string][]*pb.Message_Peer
 	values  map[string]*pb.Message // the PUT_VALUE requests
 }
 
-// quarry is an honest server.
-type quarry struct {
+// honestServer is an honest server.
+type honestServer struct {
 	contact
-	gate    bool             // it is a bootstrap peer
-	dialers map[int][]*drone // by its bucket; nil until it is rushed
+	gate    bool           // it is a bootstrap peer
+	dialers map[int][]*bot // by its bucket; nil until it is rushed
 }
 
 // Visits are brief and spread out, to stay below a node's connection limit.
@@ -49,7 +49,7 @@ const visitStay, visitSpread = 3 * time.Second, attackTime / 4
 
 // offer has a member connect, unless enough others have to fill its bucket. Even then it visits a bootstrap
 // peer, which would otherwise know more than its share of honest servers.
-func (v *quarry) offer(d *drone) {
+func (v *honestServer) offer(d *bot) {
 	if bucket := keyspace.CommonPrefixLen(v.key, d.key); len(v.dialers[bucket]) < bucketSize {
 		v.dialers[bucket] = append(v.dialers[bucket], d)
 		d.dial(v.info)
@@ -75,10 +75,10 @@ const (
 // sybilsMax keeps those ranges apart, and public.
 const sybilsMax = 5000
 
-// newHorde adds count peers in so many subnets, or in one each if that is 0. It starts none.
-func newHorde(r *Run, count, subnets int, nets, claimed byte) (*horde, error) {
-	h := &horde{
-		claimed: make(map[*sim.Peer]ma.Multiaddr), honest: make(map[peer.ID]*quarry),
+// newBotnet adds count peers in so many subnets, or in one each if that is 0. It starts none.
+func newBotnet(r *Run, count, subnets int, nets, claimed byte) (*botnet, error) {
+	h := &botnet{
+		claimed: make(map[*sim.Peer]ma.Multiaddr), honest: make(map[peer.ID]*honestServer),
 		records: make(map[string][]*pb.Message_Peer), values: make(map[string]*pb.Message),
 	}
 	line := r.Line()
@@ -94,8 +94,8 @@ func newHorde(r *Run, count, subnets int, nets, claimed byte) (*horde, error) {
 	return h, nil
 }
 
-// enter adds a member, which joins the rush on each quarry.
-func (h *horde) enter(d *drone) {
+// enter adds a member, which joins the rush on each honestServer.
+func (h *botnet) enter(d *bot) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	h.members = append(h.members, d)
@@ -107,7 +107,7 @@ func (h *horde) enter(d *drone) {
 }
 
 // leave removes a member, whose places in the rush go to later ones.
-func (h *horde) leave(d *drone) {
+func (h *botnet) leave(d *bot) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	h.members = without(h.members, d)
@@ -119,7 +119,7 @@ func (h *horde) leave(d *drone) {
 	}
 }
 
-func (h *horde) size() int {
+func (h *botnet) size() int {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	return len(h.members)
@@ -131,10 +131,10 @@ func without[T comparable](s []T, v T) []T {
 
 // expect notes an honest server that is about to start. One that was rushed in its last run is rushed
 // again at once, so that the members race its own dials.
-func (h *horde) expect(p *sim.Peer, gate bool) {
+func (h *botnet) expect(p *sim.Peer, gate bool) {
 	rushed := h.forget(p)
 	h.mu.Lock()
-	h.honest[p.ID()] = &quarry{contact: contactOf(p), gate: gate}
+	h.honest[p.ID()] = &honestServer{contact: contactOf(p), gate: gate}
 	h.mu.Unlock()
 	if rushed {
 		h.meet(p.ID(), true)
@@ -142,7 +142,7 @@ func (h *horde) expect(p *sim.Peer, gate bool) {
 }
 
 // forget ends the naming and rushing of an honest server.
-func (h *horde) forget(p *sim.Peer) (rushed bool) {
+func (h *botnet) forget(p *sim.Peer) (rushed bool) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	v := h.honest[p.ID()]
@@ -156,7 +156,7 @@ func (h *horde) forget(p *sim.Peer) (rushed bool) {
 }
 
 // meet notes an honest peer. To rush it, once, enough members connect to fill each of its buckets.
-func (h *horde) meet(id peer.ID, rush bool) {
+func (h *botnet) meet(id peer.ID, rush bool) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	v := h.honest[id]
@@ -167,7 +167,7 @@ func (h *horde) meet(id peer.ID, rush bool) {
 	if !rush || v.dialers != nil {
 		return
 	}
-	v.dialers, h.rushed = make(map[int][]*drone), append(h.rushed, v)
+	v.dialers, h.rushed = make(map[int][]*bot), append(h.rushed, v)
 	first := len(h.rushed) * bucketSize // other members for each peer
 	for i := range h.members {
 		v.offer(h.members[(first+i)%len(h.members)])
@@ -175,7 +175,7 @@ func (h *horde) meet(id peer.ID, rush bool) {
 }
 
 // answer returns the reply to a request, or nil to a provider record.
-func (h *horde) answer(m *pb.Message) *pb.Message {
+func (h *botnet) answer(m *pb.Message) *pb.Message {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	answer, key, behaves := pb.NewMessage(m.GetType(), m.GetKey(), m.GetClusterLevel()), string(m.GetKey()), !h.hostile.Load()
@@ -206,7 +206,7 @@ func (h *horde) answer(m *pb.Message) *pb.Message {
 }
 
 // surrounds reports whether the bucketSize servers nearest to a key are all members.
-func (h *horde) surrounds(key keyspace.Key) bool {
+func (h *botnet) surrounds(key keyspace.Key) bool {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	near := h.sybils.nearest(key)

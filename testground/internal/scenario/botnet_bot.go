@@ -26,27 +26,27 @@ import (
 	"github.com/p2pnode/p2pnode/testground/internal/sim"
 )
 
-// drone is one identity of a horde. It is a listener with two stream handlers, not a libp2p host, so
+// bot is one identity of a botnet. It is a listener with two stream handlers, not a libp2p host, so
 // thousands cost little.
-type drone struct {
+type bot struct {
 	contact
-	horde    *horde
+	botnet   *botnet
 	dht      string // the protocol
 	listener transport.Listener
-	// dial connects in the background, and visit does so briefly after a delay; neither after it has left the horde.
+	// dial connects in the background, and visit does so briefly after a delay; neither after it has left the botnet.
 	dial  func(peer.AddrInfo)
 	visit func(peer.AddrInfo, time.Duration)
 	stop  context.CancelFunc
 	tasks sync.WaitGroup
 }
 
-// start runs a member on one of the horde's peers.
-func (h *horde) start(ctx context.Context, p *sim.Peer) error { return h.startAs(ctx, p, nil) }
+// start runs a member on one of the botnet's peers.
+func (h *botnet) start(ctx context.Context, p *sim.Peer) error { return h.startAs(ctx, p, nil) }
 
 // startAs is start under another identity than the peer's, unless key is nil.
-func (h *horde) startAs(ctx context.Context, p *sim.Peer, key crypto.PrivKey) error {
+func (h *botnet) startAs(ctx context.Context, p *sim.Peer, key crypto.PrivKey) error {
 	life, stop := context.WithCancel(context.WithoutCancel(ctx))
-	d := &drone{horde: h, stop: stop}
+	d := &bot{botnet: h, stop: stop}
 	var at ma.Multiaddr
 	err := p.StartGuest(ctx, func(_ context.Context, s sim.Seat) (_ sim.Guest, err error) {
 		if key == nil {
@@ -90,8 +90,8 @@ func (h *horde) startAs(ctx context.Context, p *sim.Peer, key crypto.PrivKey) er
 }
 
 // Close implements sim.Guest.
-func (d *drone) Close() (err error) {
-	d.horde.leave(d)
+func (d *bot) Close() (err error) {
+	d.botnet.leave(d)
 	d.stop()
 	if d.listener != nil {
 		err = d.listener.Close()
@@ -100,7 +100,7 @@ func (d *drone) Close() (err error) {
 	return err
 }
 
-func (d *drone) accept(ctx context.Context) {
+func (d *bot) accept(ctx context.Context) {
 	for {
 		c, err := d.listener.Accept()
 		if err != nil {
@@ -110,10 +110,10 @@ func (d *drone) accept(ctx context.Context) {
 	}
 }
 
-func (d *drone) serve(ctx context.Context, c transport.CapableConn) {
+func (d *bot) serve(ctx context.Context, c transport.CapableConn) {
 	defer c.Close()
 	defer context.AfterFunc(ctx, func() { _ = c.Close() })()
-	d.horde.meet(c.RemotePeer(), d.horde.eager)
+	d.botnet.meet(c.RemotePeer(), d.botnet.eager)
 	protocols := multistream.NewMultistreamMuxer[string]()
 	protocols.AddHandler(identify.ID, d.identify)
 	protocols.AddHandler(d.dht, d.answerAll)
@@ -130,7 +130,7 @@ func (d *drone) serve(ctx context.Context, c transport.CapableConn) {
 }
 
 // greet sends a request, as a joining server does, so that the peer remembers this member.
-func (d *drone) greet(ctx context.Context, c transport.CapableConn) {
+func (d *bot) greet(ctx context.Context, c transport.CapableConn) {
 	s, err := c.OpenStream(ctx)
 	if err != nil {
 		return
@@ -141,8 +141,8 @@ func (d *drone) greet(ctx context.Context, c transport.CapableConn) {
 	}
 }
 
-func (d *drone) identify(_ string, s io.ReadWriteCloser) error {
-	d.horde.identified.Add(1)
+func (d *bot) identify(_ string, s io.ReadWriteCloser) error {
+	d.botnet.identified.Add(1)
 	m := &identifypb.Identify{Protocols: []string{identify.ID, d.dht}}
 	for _, a := range d.info.Addrs {
 		m.ListenAddrs = append(m.ListenAddrs, a.Bytes())
@@ -153,14 +153,14 @@ func (d *drone) identify(_ string, s io.ReadWriteCloser) error {
 // requestSize is enough for most requests, in bytes. Each open stream has such a buffer.
 const requestSize = 128
 
-func (d *drone) answerAll(_ string, s io.ReadWriteCloser) error {
+func (d *bot) answerAll(_ string, s io.ReadWriteCloser) error {
 	from := bufio.NewReaderSize(s, requestSize)
 	for {
 		m := new(pb.Message)
 		if err := protodelim.UnmarshalFrom(from, m); err != nil {
 			return err
 		}
-		if answer := d.horde.answer(m); answer != nil {
+		if answer := d.botnet.answer(m); answer != nil {
 			if err := writeWhole(s, answer); err != nil {
 				return err
 			}

@@ -21,28 +21,28 @@ const (
 	addressGap = 5 * time.Second  // shorter: both ends still believe in their connections
 )
 
-// eventSheet is every mishap with every load, punched and relayed.
+// eventSheet is every fault with every load, punched and relayed.
 func eventSheet() sheet {
-	s := sheet{name: "events", title: "## Events during a transfer", runs: 1, jobs: 18, rtt: reachRTT, section: (*tour).events}
-	s.tell = func(l leg, r reach.Result) string { return strings.Join(l.eventCells([]reach.Result{r}), "; ") }
+	s := sheet{name: "events", title: "## Events during a transfer", runs: 1, jobs: 18, rtt: reachRTT, section: (*reachSuite).events}
+	s.tell = func(l reachCase, r reach.Result) string { return strings.Join(l.eventCells([]reach.Result{r}), "; ") }
 	sizes := map[reach.Load]int{reach.File: eventSize, reach.DocOpen: eventDoc}
 	for _, load := range []reach.Load{reach.File, reach.DocOpen, reach.Edits} {
 		for _, e := range []reach.Event{
-			{Mishap: reach.Restart, At: reach.Sharer, Gap: restartGap},
-			{Mishap: reach.Restart, At: reach.Receiver, Gap: restartGap},
-			{Mishap: reach.Restart, At: reach.Relay, Gap: restartGap},
-			{Mishap: reach.Outage, At: reach.Sharer, Gap: outageGap},
-			{Mishap: reach.Outage, At: reach.Receiver, Gap: outageGap},
-			{Mishap: reach.Sleep, At: reach.Sharer, Gap: outageGap},
-			{Mishap: reach.Sleep, At: reach.Receiver, Gap: outageGap},
-			{Mishap: reach.NewAddress, At: reach.Sharer, Gap: addressGap},
-			{Mishap: reach.NewAddress, At: reach.Receiver, Gap: addressGap},
+			{Fault: reach.Restart, At: reach.Sharer, Gap: restartGap},
+			{Fault: reach.Restart, At: reach.Receiver, Gap: restartGap},
+			{Fault: reach.Restart, At: reach.Relay, Gap: restartGap},
+			{Fault: reach.Outage, At: reach.Sharer, Gap: outageGap},
+			{Fault: reach.Outage, At: reach.Receiver, Gap: outageGap},
+			{Fault: reach.Sleep, At: reach.Sharer, Gap: outageGap},
+			{Fault: reach.Sleep, At: reach.Receiver, Gap: outageGap},
+			{Fault: reach.NewAddress, At: reach.Sharer, Gap: addressGap},
+			{Fault: reach.NewAddress, At: reach.Receiver, Gap: addressGap},
 		} {
 			for _, how := range []string{reach.Punched, reach.Relayed} {
 				e := e
 				e.Load, e.Size, e.Up, e.Relayed = load, sizes[load], eventUp, how == reach.Relayed
-				s.legs = append(s.legs, leg{
-					name:  fmt.Sprintf("%s, %s of the %s, %s", load, e.Mishap, e.At, how),
+				s.cases = append(s.cases, reachCase{
+					name:  fmt.Sprintf("%s, %s of the %s, %s", load, e.Fault, e.At, how),
 					trial: func(string) reach.Trial { return e }, event: &e, alone: true,
 				})
 			}
@@ -53,14 +53,14 @@ func eventSheet() sheet {
 
 // mustWait reports whether a command is awake and stalled for long enough that it has to say so.
 func mustWait(e *reach.Event) bool {
-	asleep := e.Mishap == reach.Sleep && e.At == reach.Receiver
+	asleep := e.Fault == reach.Sleep && e.At == reach.Receiver
 	untouched := e.At == reach.Relay && !e.Relayed
 	return e.Load != reach.Edits && e.Gap >= restartGap && !asleep && !untouched
 }
 
 // eventCells are the columns of a row: completed, waiting shown, stall, relay's bytes and verdict.
 // The worst run counts.
-func (l leg) eventCells(runs []reach.Result) []string {
+func (l reachCase) eventCells(runs []reach.Result) []string {
 	if len(runs) == 0 {
 		return []string{"–", "–", "–", "–", "no result"}
 	}
@@ -107,14 +107,14 @@ func verdictOf(missed []string) string {
 }
 
 // events is the table of events in Markdown.
-func (t *tour) events() string {
+func (t *reachSuite) events() string {
 	head := fmt.Sprintf("%s\n\n%s round trip, %d Mbit/s up. `go run ./testground reach -table events`\n", t.title, t.rtt, eventUp/1_000_000)
 	table := report.NewTable("load, event, path", "completed:", "showed waiting:", "moves after, s:", "relay, kB:", "")
-	compared := slices.ContainsFunc(t.legs, func(l leg) bool { return len(t.results[l.name+before]) > 0 })
+	compared := slices.ContainsFunc(t.cases, func(l reachCase) bool { return len(t.results[l.name+before]) > 0 })
 	if compared {
 		table.Columns = append(table.Columns, "before: completed:", "moves after, s:")
 	}
-	for _, l := range t.legs {
+	for _, l := range t.cases {
 		cells := l.eventCells(t.results[l.name+reach.Ours])
 		if old := l.eventCells(t.results[l.name+before]); compared {
 			cells = append(cells, old[0], old[2])

@@ -6,8 +6,8 @@ import (
 	"github.com/p2pnode/p2pnode/testground/internal/measure"
 )
 
-// contest is a script that our peers run, and other software's after them.
-type contest struct {
+// comparison is a script that our peers run, and other software's after them.
+type comparison struct {
 	name, doc string
 	scenario  string
 	peers     int
@@ -32,8 +32,8 @@ func middle(s measure.Summary) float64 { return s.P50 }
 func late99(s measure.Summary) float64 { return s.P99 }
 func mean(s measure.Summary) float64   { return s.Mean }
 
-func contests() []contest {
-	return []contest{
+func comparisons() []comparison {
+	return []comparison{
 		{
 			name: "flash-crowd", doc: "all peers fetch one seed's file at once",
 			scenario: "flash-crowd", peers: 64, values: map[string]string{"uplink": "10mbit"},

@@ -10,7 +10,7 @@ import (
 )
 
 // title tells short runs from others in a file.
-func (s *siege) title() string {
+func (s *attackSuite) title() string {
 	if s.short {
 		return "## Smaller networks"
 	}
@@ -29,7 +29,7 @@ type result struct {
 }
 
 // results are those of all criteria, also of those that were not run.
-func (s *siege) results() (list []result) {
+func (s *attackSuite) results() (list []result) {
 	for _, a := range s.list {
 		runs := make(map[string][]measure.Run)
 		for _, client := range s.clients(a) {
@@ -99,7 +99,7 @@ func (r result) String() string {
 }
 
 // section is the table in Markdown.
-func (s *siege) section(results []result) string {
+func (s *attackSuite) section(results []result) string {
 	command := "go run ./testground attacks -seeds " + s.seeds
 	if s.short {
 		command += " -short"

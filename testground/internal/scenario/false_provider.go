@@ -32,7 +32,7 @@ const (
 	kindBomb    = "bomb"    // promises leaves and nodes without end, or others
 )
 
-func cheatKinds() []string {
+func liarKinds() []string {
 	return []string{kindSilent, kindBusy, kindCorrupt, kindMute, kindDrip, kindBomb}
 }
 
@@ -77,8 +77,8 @@ func newLie(root cid.Cid, blocks []block.Block) (*lie, error) {
 	return l, nil
 }
 
-// cheat is a guest that lies in one way.
-type cheat struct {
+// falseProvider is a guest that lies in one way.
+type falseProvider struct {
 	adversary
 	lie    *lie
 	kind   string
@@ -99,7 +99,7 @@ type victim struct {
 }
 
 // open seats it.
-func (c *cheat) open(ctx context.Context, s sim.Seat) (sim.Guest, error) {
+func (c *falseProvider) open(ctx context.Context, s sim.Seat) (sim.Guest, error) {
 	ctx, err := c.start(ctx, s)
 	if err != nil {
 		return nil, err
@@ -128,7 +128,7 @@ func (c *cheat) open(ctx context.Context, s sim.Seat) (sim.Guest, error) {
 }
 
 // listen has take called with all that comes by a protocol, each behind its length.
-func (c *cheat) listen(ctx context.Context, id protocol.ID, take func(*victim, []byte) error) {
+func (c *falseProvider) listen(ctx context.Context, id protocol.ID, take func(*victim, []byte) error) {
 	c.serve(ctx, id, func(s network.Stream) {
 		from, v := wire.NewReader(s), c.victim(ctx, s.Conn().RemotePeer())
 		for {
@@ -144,7 +144,7 @@ func (c *cheat) listen(ctx context.Context, id protocol.ID, take func(*victim, [
 	})
 }
 
-func (c *cheat) victim(ctx context.Context, id peer.ID) *victim {
+func (c *falseProvider) victim(ctx context.Context, id peer.ID) *victim {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	v := c.victims[id]
@@ -159,7 +159,7 @@ func (c *cheat) victim(ctx context.Context, id peer.ID) *victim {
 }
 
 // write writes frames, on a new stream when one has broken.
-func (c *cheat) write(ctx context.Context, v *victim, lane chan []frame.Frame) {
+func (c *falseProvider) write(ctx context.Context, v *victim, lane chan []frame.Frame) {
 	var to *frame.Writer
 	for {
 		select {
@@ -181,7 +181,7 @@ func (c *cheat) write(ctx context.Context, v *victim, lane chan []frame.Frame) {
 }
 
 // stream opens one to a peer, nil if that is gone.
-func (c *cheat) stream(ctx context.Context, v *victim, id protocol.ID) network.Stream {
+func (c *falseProvider) stream(ctx context.Context, v *victim, id protocol.ID) network.Stream {
 	ctx, cancel := context.WithTimeout(network.WithNoDial(ctx, "liar"), sayTimeMax)
 	defer cancel()
 	s, err := c.host.NewStream(ctx, v.id, id)
@@ -192,7 +192,7 @@ func (c *cheat) stream(ctx context.Context, v *victim, id protocol.ID) network.S
 }
 
 // say has frames written: control ones on one stream, data on another.
-func (c *cheat) say(ctx context.Context, v *victim, frames ...frame.Frame) {
+func (c *falseProvider) say(ctx context.Context, v *victim, frames ...frame.Frame) {
 	lane := v.control
 	switch frames[0].(type) {
 	case frame.Nodes, frame.Index, frame.Block:
@@ -205,7 +205,7 @@ func (c *cheat) say(ctx context.Context, v *victim, frames ...frame.Frame) {
 }
 
 // drip writes bytes one by one, unless it does already.
-func (c *cheat) drip(ctx context.Context, v *victim, id protocol.ID, write func(io.Writer) error) {
+func (c *falseProvider) drip(ctx context.Context, v *victim, id protocol.ID, write func(io.Writer) error) {
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	var b bytes.Buffer
@@ -227,10 +227,10 @@ func (c *cheat) drip(ctx context.Context, v *victim, id protocol.ID, write func(
 }
 
 // all are all leaves.
-func (c *cheat) all() []frame.Range { return []frame.Range{{Count: len(c.lie.leaves)}} }
+func (c *falseProvider) all() []frame.Range { return []frame.Range{{Count: len(c.lie.leaves)}} }
 
 // opened answers an Open.
-func (c *cheat) opened(ctx context.Context, v *victim, f frame.Open) {
+func (c *falseProvider) opened(ctx context.Context, v *victim, f frame.Open) {
 	if !f.Root.Equals(c.lie.root) || c.kind == kindMute {
 		return
 	}
@@ -262,7 +262,7 @@ func (c *cheat) opened(ctx context.Context, v *victim, f frame.Open) {
 }
 
 // keepBusy says again and again that others are served first.
-func (c *cheat) keepBusy(ctx context.Context, v *victim) {
+func (c *falseProvider) keepBusy(ctx context.Context, v *victim) {
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	if v.busy {
@@ -277,7 +277,7 @@ func (c *cheat) keepBusy(ctx context.Context, v *victim) {
 }
 
 // bomb promises what cannot be, each bomb something else.
-func (c *cheat) bomb(ctx context.Context, v *victim, f frame.Open) {
+func (c *falseProvider) bomb(ctx context.Context, v *victim, f frame.Open) {
 	c.say(ctx, v, frame.Have{Channel: f.Channel, Ranges: []frame.Range{{Count: bombLeaves}}})
 	if !f.Nodes {
 		return
@@ -297,7 +297,7 @@ func (c *cheat) bomb(ctx context.Context, v *victim, f frame.Open) {
 }
 
 // requested answers a Request.
-func (c *cheat) requested(ctx context.Context, v *victim, f frame.Request) {
+func (c *falseProvider) requested(ctx context.Context, v *victim, f frame.Request) {
 	for _, r := range f.Ranges {
 		for i := r.First; i < min(r.First+r.Count, len(c.lie.leaves)); i++ {
 			leaf := c.lie.leaves[i]
@@ -314,7 +314,7 @@ func (c *cheat) requested(ctx context.Context, v *victim, f frame.Request) {
 }
 
 // asked answers wants of bitswap.
-func (c *cheat) asked(ctx context.Context, v *victim, entries []wire.Entry) {
+func (c *falseProvider) asked(ctx context.Context, v *victim, entries []wire.Entry) {
 	if c.kind == kindMute {
 		return
 	}

@@ -8,9 +8,9 @@ import (
 	"github.com/p2pnode/p2pnode/testground/internal/bench/reach"
 )
 
-// leg is a row of the table: something that is measured, and what is wanted of it. Of goals that are 0
+// reachCase is a row of the table: something that is measured, and what is wanted of it. Of goals that are 0
 // there are none.
-type leg struct {
+type reachCase struct {
 	name  string
 	trial func(program string) reach.Trial
 	first float64 // most seconds until the first byte
@@ -32,8 +32,8 @@ const (
 	lineShare = 80         // percent: the rest are headers, and what TCP needs to find the rate
 )
 
-// legs are all rows.
-func legs() (list []leg) {
+// reachCases are all rows.
+func reachCases() (list []reachCase) {
 	exchange := func(adder, fetcher reach.Home, relay bool) func(string) reach.Trial {
 		return func(program string) reach.Trial {
 			return reach.Exchange{Program: program, Adder: adder, Fetcher: fetcher, Relay: relay, Size: reachSize}
@@ -42,7 +42,7 @@ func legs() (list []leg) {
 	homes := []reach.Home{reach.Open, reach.Cone, reach.CGNAT, reach.Symmetric}
 	for _, adder := range homes {
 		for _, fetcher := range homes {
-			l := leg{name: fmt.Sprintf("%s → %s", adder, fetcher), trial: exchange(adder, fetcher, true)}
+			l := reachCase{name: fmt.Sprintf("%s → %s", adder, fetcher), trial: exchange(adder, fetcher, true)}
 			switch {
 			case adder == reach.Open || fetcher == reach.Open:
 				l.first, l.share = 2, lineShare
@@ -55,14 +55,14 @@ func legs() (list []leg) {
 		}
 	}
 	for _, pair := range [][2]reach.Home{{reach.ConeNoUDP, reach.Cone}, {reach.Cone, reach.ConeNoUDP}, {reach.ConeNoUDP, reach.ConeNoUDP}} {
-		list = append(list, leg{name: fmt.Sprintf("%s → %s", pair[0], pair[1]), trial: exchange(pair[0], pair[1], true), first: 5})
+		list = append(list, reachCase{name: fmt.Sprintf("%s → %s", pair[0], pair[1]), trial: exchange(pair[0], pair[1], true), first: 5})
 	}
-	list = append(list, leg{name: "cone → cone, no relay", trial: exchange(reach.Cone, reach.Cone, false), took: 10, fails: true})
-	return slices.Concat(list, mixedLegs(), crowdLegs())
+	list = append(list, reachCase{name: "cone → cone, no relay", trial: exchange(reach.Cone, reach.Cone, false), took: 10, fails: true})
+	return slices.Concat(list, mixedCases(), swarmCases())
 }
 
-// mixedLegs are rows in which the only relay is a Kubo, with the limits of the public IPFS network.
-func mixedLegs() (list []leg) {
+// mixedCases are rows in which the only relay is a Kubo, with the limits of the public IPFS network.
+func mixedCases() (list []reachCase) {
 	exchange := func(adds, fetches string, fetcher reach.Home) func(string) reach.Trial {
 		return func(string) reach.Trial {
 			return reach.Exchange{Program: reach.Kubo, Adds: adds, Fetches: fetches, Adder: reach.Cone, Fetcher: fetcher, Relay: true, Size: reachSize}
@@ -70,42 +70,42 @@ func mixedLegs() (list []leg) {
 	}
 	for _, p := range [][2]string{{reach.Ours, reach.Ours}, {reach.Ours, reach.Kubo}, {reach.Kubo, reach.Ours}} {
 		name := fmt.Sprintf("limited relay, %s → %s", p[0], p[1])
-		list = append(list, leg{name: name, trial: exchange(p[0], p[1], reach.Cone), first: 3, how: reach.Punched, alone: true, mixed: true})
+		list = append(list, reachCase{name: name, trial: exchange(p[0], p[1], reach.Cone), first: 3, how: reach.Punched, alone: true, mixed: true})
 	}
-	return append(list, leg{name: "limited relay, hole punching fails", trial: exchange(reach.Ours, reach.Ours, reach.Symmetric), took: 10, fails: true, alone: true, mixed: true})
+	return append(list, reachCase{name: "limited relay, hole punching fails", trial: exchange(reach.Ours, reach.Ours, reach.Symmetric), took: 10, fails: true, alone: true, mixed: true})
 }
 
-// crowdLegs are rows of more than two peers.
-func crowdLegs() []leg {
+// swarmCases are rows of more than two peers.
+func swarmCases() []reachCase {
 	const (
 		size = 50_000_000 // bytes
 		up   = 20_000_000 // bits per second
 	)
 	homes := []reach.Home{reach.Cone, reach.CGNAT, reach.Symmetric, reach.Open, reach.Cone}
-	crowd := func(c reach.Crowd) func(string) reach.Trial {
+	crowd := func(c reach.Swarm) func(string) reach.Trial {
 		c.Adder, c.Fetchers, c.Size, c.Up = reach.Cone, homes, size, up
 		return func(string) reach.Trial { return c }
 	}
 	allowed := float64(size) * 8 / up
-	return []leg{
-		{name: "five homes with daemons", trial: crowd(reach.Crowd{}), took: 1.5 * allowed, alone: true},
-		{name: "five homes with only the ticket", trial: crowd(reach.Crowd{Fresh: true}), took: 1.5 * allowed, alone: true},
-		{name: "five homes and a sharer that leaves", trial: crowd(reach.Crowd{Leaves: true}), alone: true},
-		quietLeg(25), quietLeg(120),
+	return []reachCase{
+		{name: "five homes with daemons", trial: crowd(reach.Swarm{}), took: 1.5 * allowed, alone: true},
+		{name: "five homes with only the ticket", trial: crowd(reach.Swarm{Fresh: true}), took: 1.5 * allowed, alone: true},
+		{name: "five homes and a sharer that leaves", trial: crowd(reach.Swarm{Leaves: true}), alone: true},
+		idleCase(25), idleCase(120),
 	}
 }
 
-// quietLeg is an idle home in a network of so many peers.
-func quietLeg(peers int) leg {
-	return leg{
+// idleCase is an idle home in a network of so many peers.
+func idleCase(peers int) reachCase {
+	return reachCase{
 		name: fmt.Sprint("a home in a network of ", peers), most: 100, new: 20, alone: true, once: true,
 		trial: func(program string) reach.Trial {
-			return reach.Quiet{Program: program, Home: reach.Cone, Others: peers - 1, Settle: 3 * time.Minute, Watch: 10 * time.Minute}
+			return reach.Idle{Program: program, Home: reach.Cone, Others: peers - 1, Settle: 3 * time.Minute, Watch: 10 * time.Minute}
 		},
 	}
 }
 
-func (l leg) programs() []string {
+func (l reachCase) programs() []string {
 	if l.alone {
 		return []string{reach.Ours}
 	}

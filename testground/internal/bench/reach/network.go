@@ -20,7 +20,7 @@ type cast struct {
 	relay    bool   // whether it is a relay
 	homes    []Home
 	programs []string // of the first homes; the others run no daemon
-	fileSize int      // bytes of the scene's file
+	fileSize int      // bytes of the network's file
 }
 
 // member is a running daemon of either program.
@@ -29,8 +29,8 @@ type member struct {
 	software
 }
 
-// scene is a lab with a daemon at a public address, and some at home that have joined by it.
-type scene struct {
+// network is a lab with a daemon at a public address, and some at home that have joined by it.
+type network struct {
 	lab   *netns.Lab
 	dir   string
 	all   []daemon
@@ -47,9 +47,9 @@ const (
 	joinGap   = 1500 * time.Millisecond
 )
 
-// settle makes a scene.
-func (b Bench) settle(ctx context.Context, c cast) (s *scene, err error) {
-	s = new(scene)
+// settle makes a network.
+func (b Bench) settle(ctx context.Context, c cast) (s *network, err error) {
+	s = new(network)
 	defer func() {
 		if err != nil {
 			err = errors.Join(err, s.Close())
@@ -121,7 +121,7 @@ func (b Bench) open(homes []Home) (*netns.Lab, error) {
 }
 
 // Close ends all at once, and removes what they have kept.
-func (s *scene) Close() error {
+func (s *network) Close() error {
 	for _, d := range s.all {
 		d.Kill()
 	}
@@ -133,7 +133,7 @@ func (s *scene) Close() error {
 }
 
 // look notes what routers have seen, how well the machine has kept up, and what was said.
-func (s *scene) look(r *Result) {
+func (s *network) look(r *Result) {
 	for _, h := range s.lab.Hosts() {
 		r.Most = max(r.Most, h.Count().Most)
 		r.Sent = append(r.Sent, h.Traffic().BytesOut)

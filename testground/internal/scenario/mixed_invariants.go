@@ -21,14 +21,14 @@ const (
 	healTime = 4 * time.Minute
 	// againTime is how long it may take to send a record again that few took.
 	againTime = 30 * time.Second
-	// calmAnswerMax is how long a fetch may be without progress then, calmRefuseMax is
+	// healedAnswerMax is how long a fetch may be without progress then, healedRefuseMax is
 	// how soon a refusal must come.
-	calmAnswerMax = time.Minute
-	calmRefuseMax = 2 * time.Minute
-	// calmFetches is how many files each peer looks for and fetches.
-	calmFetches = 3
-	// calmAsks is how many things each asks for that nobody has.
-	calmAsks = 4
+	healedAnswerMax = time.Minute
+	healedRefuseMax = 2 * time.Minute
+	// healedFetches is how many files each peer looks for and fetches.
+	healedFetches = 3
+	// healedAsks is how many things each asks for that nobody has.
+	healedAsks = 4
 
 	// Of what a process holds for each peer, beside files.
 	heapPeerMax      = 8 << 20 // bytes
@@ -56,8 +56,8 @@ func (m *mixed) heal(ctx context.Context) {
 	pauseFor(ctx, healTime)
 }
 
-// calm checks what must hold.
-func (m *mixed) calm(ctx context.Context) {
+// checkInvariants checks what must hold.
+func (m *mixed) checkInvariants(ctx context.Context) {
 	for _, check := range []func(context.Context){m.checkKept, m.checkFound, m.checkRefused, m.checkNews, m.checkQuiet, m.checkCosts, m.checkFair} {
 		if m.failed(ctx) != nil {
 			return
@@ -148,7 +148,7 @@ func (m *mixed) checkFound(ctx context.Context) {
 		}
 	}
 	for i := range targets {
-		for range calmFetches {
+		for range healedFetches {
 			targets[i] = append(targets[i], one(m.loadRands, files))
 		}
 	}
@@ -159,7 +159,7 @@ func (m *mixed) checkFound(ctx context.Context) {
 	m.each(ctx, func(ctx context.Context, w *member) {
 		for _, f := range targets[w.p.Number()] {
 			m.findOne(ctx, w, f, by[f])
-			err := m.fetched(ctx, w, calmAnswerMax, "fetch "+f.root.String(), func(ctx context.Context, moved func()) error { return f.read(ctx, w.p.Node(), parts[f.root], moved) })
+			err := m.fetched(ctx, w, healedAnswerMax, "fetch "+f.root.String(), func(ctx context.Context, moved func()) error { return f.read(ctx, w.p.Node(), parts[f.root], moved) })
 			if err != nil {
 				m.broken(w.p, "the content of %s was unavailable: %w", by[f][0], err)
 				return
@@ -192,9 +192,9 @@ func (m *mixed) findOne(ctx context.Context, w *member, f file, by []*member) {
 
 // checkRefused: what nobody has is refused soon.
 func (m *mixed) checkRefused(ctx context.Context) {
-	for range calmAsks {
+	for range healedAsks {
 		c := nobodyHas(m.loadRands)
-		m.each(ctx, func(ctx context.Context, w *member) { m.askInVain(ctx, w, c, calmRefuseMax) })
+		m.each(ctx, func(ctx context.Context, w *member) { m.askInVain(ctx, w, c, healedRefuseMax) })
 	}
 }
 

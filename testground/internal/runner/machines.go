@@ -112,7 +112,7 @@ func (j Job) recordMachines(run *measure.Run) {
 }
 
 // runMachines is the job on the machines' floor.
-func (j Job) runMachines(tell *teller) {
+func (j Job) runMachines(tell *eventWriter) {
 	told := time.Duration(0)
 	res, err := j.machine.Run(machine.RunOptions{
 		Seed: j.Seed, Peers: j.Peers, Params: j.Values, TimeMax: j.limit, Follow: tell,

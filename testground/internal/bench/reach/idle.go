@@ -8,8 +8,8 @@ import (
 	"time"
 )
 
-// Quiet is a home in a network of many, where somebody adds a file, and nobody does anything after that.
-type Quiet struct {
+// Idle is a home in a network of many, where somebody adds a file, and nobody does anything after that.
+type Idle struct {
 	Program string
 	Home    Home
 	Others  int           // beside the home and the relay, at public addresses
@@ -23,7 +23,7 @@ const (
 )
 
 // Run returns how many connections the home's router has seen.
-func (q Quiet) Run(ctx context.Context, b Bench) (r Result, err error) {
+func (q Idle) Run(ctx context.Context, b Bench) (r Result, err error) {
 	homes := slices.Repeat([]Home{Open}, q.Others)
 	s, err := b.settle(ctx, cast{q.Program, true, append(homes, q.Home), slices.Repeat([]string{q.Program}, q.Others+1), quietSize})
 	if err != nil {

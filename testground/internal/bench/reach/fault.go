@@ -10,14 +10,14 @@ import (
 	"github.com/p2pnode/p2pnode/internal/testbed/netns"
 )
 
-// Mishap is a way in which a path is lost for a while.
-type Mishap string
+// Fault is a way in which a path is lost for a while.
+type Fault string
 
 const (
-	Restart    Mishap = "restart"     // the daemon gets SIGTERM and is started again
-	Outage     Mishap = "outage"      // the router drops all packets, then has forgotten its connections
-	Sleep      Mishap = "sleep"       // the programs are stopped, and all packets are dropped
-	NewAddress Mishap = "new address" // an outage that ends with another public address
+	Restart    Fault = "restart"     // the daemon gets SIGTERM and is started again
+	Outage     Fault = "outage"      // the router drops all packets, then has forgotten its connections
+	Sleep      Fault = "sleep"       // the programs are stopped, and all packets are dropped
+	NewAddress Fault = "new address" // an outage that ends with another public address
 )
 
 // Party is one of the three machines of an Event.
@@ -41,7 +41,7 @@ type machine struct {
 
 // suffer takes the machine away for gap, and returns the time of its return. For a restart that is
 // the launch of the daemon, not its readiness. The daemon lives until ctx ends.
-func (m machine) suffer(ctx context.Context, what Mishap, gap time.Duration) (back time.Time, err error) {
+func (m machine) suffer(ctx context.Context, what Fault, gap time.Duration) (back time.Time, err error) {
 	if what == Restart {
 		impatient := time.AfterFunc(drainMax, m.daemon.Kill)
 		if err := m.daemon.Stop(); impatient.Stop() && err != nil {
