@@ -13,8 +13,9 @@ type ownerKey struct{}
 // FromOwner reports whether ctx belongs to a request that was made on this machine and sent directly
 // to a gateway that listens on loopback, under a loopback name. It is false for every other context.
 //
-// The getters given to [New] call it to withhold private blocks from all other requests. The gateway
-// keeps no block from one request to the next, so their decision holds for each request.
+// The getters given to [New] call it to choose between a node and its public view, so a lost mark
+// withholds private blocks. The gateway keeps no block from one request to the next,
+// so their decision holds for each request.
 func FromOwner(ctx context.Context) bool { return ctx.Value(ownerKey{}) != nil }
 
 // withOwner returns r, marked for FromOwner if it is the owner's.

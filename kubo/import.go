@@ -10,6 +10,7 @@ import (
 
 	"github.com/p2pnode/p2pnode/block"
 	"github.com/p2pnode/p2pnode/blockstore/disk"
+	"github.com/p2pnode/p2pnode/internal/adapter"
 	"github.com/p2pnode/p2pnode/kubo/internal/fsrepo"
 	"github.com/p2pnode/p2pnode/node"
 )
@@ -97,7 +98,7 @@ func (r *Repo) Prepare(ctx context.Context, n *node.Node, o ImportOptions) (*Pla
 	}
 	err := from.EachBlock(ctx, func(c cid.Cid, size int64) error {
 		_, listed := p.lacking[string(c.Hash())]
-		if stored, _ := n.CopyIn(ctx, c); !stored && !listed { // Get reports a CID that no block may have
+		if stored, _ := adapter.Of(n).CopyIn(ctx, c); !stored && !listed { // Get reports a CID that no block may have
 			p.lacking[string(c.Hash())], p.size = size, p.size+size
 		}
 		return ctx.Err()
@@ -202,7 +203,7 @@ func (p *Plan) importNames(ctx context.Context, n *node.Node) error {
 	}
 	for r, err := range p.from.NameRecords() {
 		if err == nil {
-			_, err = n.ImportNameRecord(ctx, r.Name.String(), r.Record)
+			_, err = adapter.Of(n).ImportNameRecord(ctx, r.Name.String(), r.Record)
 		}
 		if err := p.count(ctx, &p.result.Names, Problem{Kind: "name", Name: r.Name.String()}, err); err != nil {
 			return err

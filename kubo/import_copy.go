@@ -11,6 +11,7 @@ import (
 	"github.com/ipfs/go-cid"
 
 	"github.com/p2pnode/p2pnode/block"
+	"github.com/p2pnode/p2pnode/internal/adapter"
 	"github.com/p2pnode/p2pnode/kubo/internal/fsrepo"
 	"github.com/p2pnode/p2pnode/kubo/internal/mfs"
 	"github.com/p2pnode/p2pnode/node"
@@ -32,7 +33,8 @@ const (
 // copier copies blocks, and makes their roots.
 type copier struct {
 	*Plan
-	node     *node.Node
+	node     *node.Node       // the owner's, since Kubo may have pinned blocks that a share has too
+	public   block.Getter     // the only source of the node's own blocks
 	whole    map[cid.Cid]bool // DAGs that have been copied without a gap
 	damaged  map[string]bool  // multihashes that have been reported
 	progress Progress
@@ -44,7 +46,7 @@ type copier struct {
 }
 
 func newCopier(p *Plan, n *node.Node) *copier {
-	return &copier{Plan: p, node: n, whole: make(map[cid.Cid]bool), damaged: make(map[string]bool),
+	return &copier{Plan: p, node: n, public: n.Public().Local(), whole: make(map[cid.Cid]bool), damaged: make(map[string]bool),
 		progress: Progress{TotalBytes: p.size, TotalPins: len(p.pins)}}
 }
 
@@ -70,7 +72,7 @@ func (c *copier) run(ctx context.Context) error {
 
 // stage runs a step whose blocks are safe from eviction until it ends.
 func (c *copier) stage(ctx context.Context, step func(context.Context) error) error {
-	return c.node.Stage(func(to block.Putter) error {
+	return adapter.Of(c.node).Stage(func(to block.Putter) error {
 		c.to, c.staged = to, 0
 		return step(ctx)
 	})
@@ -81,7 +83,7 @@ func (c *copier) copy(ctx context.Context, id cid.Cid) (block.Block, error) {
 	b, err := c.from.Get(ctx, id)
 	if err != nil {
 		var mineErr error
-		if b, mineErr = c.node.Local().Get(node.PublicOnly(ctx), id); mineErr != nil {
+		if b, mineErr = c.public.Get(ctx, id); mineErr != nil {
 			if hash := string(id.Hash()); !errors.Is(err, block.ErrNotFound) && !c.damaged[hash] && ctx.Err() == nil {
 				c.damaged[hash] = true
 				c.problem(Problem{Kind: "block", Cid: id.String()}, err)

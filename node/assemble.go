@@ -11,8 +11,8 @@ import (
 )
 
 // Assemble starts a download whose leaves go to the caller's files instead of the repo. The job lives until ctx ends,
-// and must be closed. It serves package control, and its methods are not part of the promised API.
-func (n *Node) Assemble(ctx context.Context, path unixfs.Path) (*assemble.Job, error) {
+// and must be closed.
+func (n adapterAPI) Assemble(ctx context.Context, path unixfs.Path) (*assemble.Job, error) {
 	ctx, r := n.read(ctx)
 	s := r.session
 	link, err := s.resolve(ctx, path, exchange.FetchOptions{OnDemand: true})

@@ -187,7 +187,7 @@ func TestAttachmentIsForMembers(t *testing.T) {
 	stranger := newBystander(t)
 	stranger.expect("author", ann, false, family(t, ann, b.Root)...)
 	stranger.expect("member", awaitStored(t, bob, b.Root), false, b.Root)
-	if _, err := ann.Local().Get(node.PublicOnly(t.Context()), b.Root); err == nil {
+	if _, err := ann.Public().Local().Get(t.Context(), b.Root); err == nil {
 		t.Error("a public gateway gets the root")
 	}
 	if got := providers(t, eve, b.Root); got > 0 {

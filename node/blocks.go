@@ -10,7 +10,6 @@ import (
 	"github.com/ipfs/go-cid"
 
 	"github.com/p2pnode/p2pnode/block"
-	"github.com/p2pnode/p2pnode/node/internal/access/holders"
 )
 
 type localOnlyKey struct{}
@@ -24,13 +23,13 @@ func isLocalOnly(ctx context.Context) bool { return ctx.Value(localOnlyKey{}) !=
 
 // secrets returns the test for blocks that must not be named to the caller.
 func (n *Node) secrets(ctx context.Context) func(cid.Cid) bool {
-	if !holders.IsPublic(ctx) {
+	if !n.isPublic(ctx) {
 		return func(cid.Cid) bool { return false }
 	}
 	return n.holders.Secrets(ctx)
 }
 
-// Blocks yields the stored blocks, in no order and under any codec. With PublicOnly it omits the blocks of tickets.
+// Blocks yields the stored blocks, in no order and under any codec. [Node.Public] omits the blocks of tickets.
 func (n *Node) Blocks(ctx context.Context) iter.Seq2[cid.Cid, error] {
 	return admitted(ctx, n, func(ctx context.Context) iter.Seq2[cid.Cid, error] {
 		return func(yield func(cid.Cid, error) bool) {
@@ -45,7 +44,7 @@ func (n *Node) Blocks(ctx context.Context) iter.Seq2[cid.Cid, error] {
 }
 
 // GCEach is GC, and calls removed with each removed block that Blocks would have yielded.
-func (n *Node) GCEach(ctx context.Context, removed func(cid.Cid)) (_ GCResult, err error) {
+func (n adapterAPI) GCEach(ctx context.Context, removed func(cid.Cid)) (_ GCResult, err error) {
 	ctx, call, err := n.life.Admit(ctx)
 	if err != nil {
 		return GCResult{}, fmt.Errorf("collect garbage: %w", err)

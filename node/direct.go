@@ -67,7 +67,7 @@ func checkPinName(name string) error {
 }
 
 // FindPin returns the pin of root, direct or not. The error is ErrNotPinned if there is none.
-func (n *Node) FindPin(ctx context.Context, root cid.Cid) (_ Pin, err error) {
+func (n adapterAPI) FindPin(ctx context.Context, root cid.Cid) (_ Pin, err error) {
 	ctx, call, err := n.life.Admit(ctx)
 	if err != nil {
 		return Pin{}, fmt.Errorf("find pin %s: %w", root, err)

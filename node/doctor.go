@@ -43,13 +43,13 @@ type Finding struct {
 // doctor returns the checks over the parts that this node has.
 func (n *Node) doctor() *doctor.Doctor {
 	d := &doctor.Doctor{Blocks: n.Local(), Sizes: n.store, Keeper: n.keeper, Files: n.keeper, Downloads: n.downloads, ReadOnly: n.readOnly,
-		Standing: n.standing, Clocks: &n.clocks, Tickets: doctorTickets{n}, Keeping: n.doctorKeeping()}
+		Standing: n.standing, Clocks: n.clocks, Tickets: doctorTickets{n}, Keeping: n.doctorKeeping()}
 	if n.disk != nil {
 		d.Disk = n.disk
 	}
 	if n.host != nil {
 		d.Network = doctor.Network{Host: n.host, Relays: n.relays, Paths: n.paths, DHT: n.dht, Exchange: n.exchange,
-			Routes: n.routes, Visits: &n.visits, Bootstrap: n.bootstrap, Private: n.private, PrefersDefaultPort: n.wantsPort}
+			Routes: n.routes, Visits: n.visits, Bootstrap: n.bootstrap, Private: n.private, PrefersDefaultPort: n.wantsPort}
 	}
 	return d
 }

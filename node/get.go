@@ -31,7 +31,7 @@ type Session struct {
 	holders *holders.Holders
 	denied  *denylist.Lists
 	network *holders.Reader     // nil when offline
-	public  bool                // see PublicOnly
+	public  bool                // see Node.Public
 	dag     atomic.Pointer[dag] // to be fetched as such once a block is missing
 	trace   *tracing.Fetch      // nil unless the request is traced
 }
@@ -49,13 +49,13 @@ var (
 
 // Session starts a fetch that lives until ctx ends.
 func (n *Node) Session(ctx context.Context) *Session {
-	s := &Session{life: n.life, store: n.store, holders: n.holders, denied: n.denylists, public: holders.IsPublic(ctx), trace: n.tracer.NewFetch(ctx)}
+	s := &Session{life: n.life, store: n.store, holders: n.holders, denied: n.denylists, public: n.isPublic(ctx), trace: n.tracer.NewFetch(ctx)}
 	if n.exchange != nil && !isLocalOnly(ctx) {
 		var observe func(peer.ID, cid.Cid, int)
 		if s.trace != nil {
 			observe = s.trace.Received
 		}
-		s.network = n.holders.NewReader(ctx, observe)
+		s.network = n.holders.NewReader(ctx, s.public, observe)
 	}
 	return s
 }
@@ -102,14 +102,14 @@ func (s *Session) local(ctx context.Context, c cid.Cid) (block.Block, error) {
 	s.begins(c)
 	b, err := s.store.Get(ctx, c)
 	// hides is asked last, since a block gets its label before it is stored. A path must not reach a gateway's client.
-	if s.hides(ctx, c) || (s.public || holders.IsPublic(ctx)) && errors.As(err, new(*inplace.FileError)) {
+	if s.hides(ctx, c) || (s.public || isPublicOnly(ctx)) && errors.As(err, new(*inplace.FileError)) {
 		return block.Block{}, &block.NotFoundError{Cid: c}
 	}
 	return b, err
 }
 
 // emptyDir returns the empty directory, and stores it first: a root that reaches it needs it in the store.
-// That holds under PublicOnly too, since clients of Kubo's RPC pin.
+// That holds in the public view too, since clients of Kubo's RPC pin.
 func (s *Session) emptyDir(ctx context.Context, b block.Block) (block.Block, error) {
 	if err := s.store.Put(ctx, b); err != nil && !errors.Is(err, ErrReadOnly) {
 		return block.Block{}, fmt.Errorf("store the empty directory: %w", err)
@@ -117,9 +117,9 @@ func (s *Session) emptyDir(ctx context.Context, b block.Block) (block.Block, err
 	return b, nil
 }
 
-// hides reports whether a block is kept from this reader: see PublicOnly, and BlockWriter.Flush for the exception.
+// hides reports whether a block is kept from this reader: see Node.Public, and BlockWriter.Flush for the exception.
 func (s *Session) hides(ctx context.Context, c cid.Cid) bool {
-	return (s.public || s.network == nil && holders.IsPublic(ctx)) && s.holders.Hides(ctx, c) && !s.store.InGrace(c)
+	return (s.public || s.network == nil && isPublicOnly(ctx)) && s.holders.Hides(ctx, c) && !s.store.InGrace(c)
 }
 
 // FetchDAG declares that Get will be called for the DAG below root. At the first missing block, the DAG is fetched as
@@ -211,7 +211,7 @@ func (s *Session) flush(ctx context.Context) error {
 
 // Local returns a Getter that never uses the network. It is a *Session.
 func (n *Node) Local() block.Getter {
-	return &Session{life: n.life, store: n.store, holders: n.holders, denied: n.denylists}
+	return &Session{life: n.life, store: n.store, holders: n.holders, denied: n.denylists, public: n.public}
 }
 
 // resolve resolves a path and has what it leads to fetched in that order.

@@ -115,7 +115,7 @@ func TestChangedFileIsNamedAndNotServed(t *testing.T) {
 			if _, err := n.Local().Get(t.Context(), first); !errors.Is(err, block.ErrNotFound) || !strings.Contains(err.Error(), path) {
 				t.Errorf("the owner's read: %v", err)
 			}
-			if _, err := n.Local().Get(node.PublicOnly(t.Context()), first); err == nil || strings.Contains(err.Error(), path) {
+			if _, err := n.Public().Local().Get(t.Context(), first); err == nil || strings.Contains(err.Error(), path) {
 				t.Errorf("a stranger's read: %v", err)
 			}
 		})

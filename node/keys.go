@@ -125,8 +125,8 @@ func (n *Node) RemoveKey(ctx context.Context, label string) (Key, error) {
 
 // SignMessage signs a message with the key that has a label or an IPNS name, as Kubo's key sign does. A prefix keeps
 // the signature from being valid for anything but VerifyMessage.
-func (n *Node) SignMessage(ctx context.Context, label string, message []byte) (key Key, signature []byte, err error) {
-	signature, err = admitCall(ctx, n, fmt.Sprintf("sign with key %.80q", label), func(ctx context.Context) ([]byte, error) {
+func (n adapterAPI) SignMessage(ctx context.Context, label string, message []byte) (key Key, signature []byte, err error) {
+	signature, err = admitCall(ctx, n.Node, fmt.Sprintf("sign with key %.80q", label), func(ctx context.Context) ([]byte, error) {
 		k, signature, err := n.names.Sign(ctx, label, message)
 		key = Key(k)
 		return signature, err
@@ -135,6 +135,6 @@ func (n *Node) SignMessage(ctx context.Context, label string, message []byte) (k
 }
 
 // VerifyMessage reports whether a signature is from SignMessage with that key.
-func VerifyMessage(key crypto.PubKey, message, signature []byte) bool {
+func (adapterAPI) VerifyMessage(key crypto.PubKey, message, signature []byte) bool {
 	return key != nil && namesys.Verify(key, message, signature)
 }

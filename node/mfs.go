@@ -10,40 +10,19 @@ import (
 	"github.com/ipfs/go-cid"
 
 	"github.com/p2pnode/p2pnode/block"
+	"github.com/p2pnode/p2pnode/internal/adapter"
 	"github.com/p2pnode/p2pnode/node/internal/store/mfsroot"
 )
 
-// ErrMFSChanged means that the root of MFS is no longer the one that SetMFSRoot was to replace.
-var ErrMFSChanged = mfsroot.ErrChanged
-
-// MFSRoot is the state of MFS, the mutable folder of Kubo's files API. Its stored blocks are kept like those of a pin,
-// but private ones stay private. The zero MFSRoot is an empty folder.
-type MFSRoot struct {
-	Cid cid.Cid
-	// Complete declares that every block below Cid is stored. Verify and backups then report a missing one, and GC
-	// refuses to run while an inner block is lost.
-	Complete bool
-	// Restored lists the folders that Restore found while MFS was not empty. They are kept too.
-	Restored []cid.Cid
-}
-
 // MFSRoot returns the state of MFS.
-func (n *Node) MFSRoot(ctx context.Context) (_ MFSRoot, err error) {
-	ctx, call, err := n.life.Admit(ctx)
-	if err != nil {
-		return MFSRoot{}, fmt.Errorf("read the root of MFS: %w", err)
-	}
-	defer call.End(&err)
-	r, err := n.mfs.Get(ctx)
-	if err != nil {
-		return MFSRoot{}, fmt.Errorf("read the root of MFS: %w", err)
-	}
-	return MFSRoot(r), nil
+func (n adapterAPI) MFSRoot(ctx context.Context) (adapter.MFSRoot, error) {
+	r, err := admitCall(ctx, n.Node, "read the root of MFS", n.mfs.Get)
+	return adapter.MFSRoot(r), err
 }
 
-// SetMFSRoot replaces the state of MFS if it is still old, and fails with ErrMFSChanged otherwise. On success the
+// SetMFSRoot replaces the state of MFS if it is still old, and fails with adapter.ErrMFSChanged otherwise. On success the
 // state is on disk. Until then the caller protects the new blocks, by Stage or Session.Hold.
-func (n *Node) SetMFSRoot(ctx context.Context, old, next MFSRoot) (err error) {
+func (n adapterAPI) SetMFSRoot(ctx context.Context, old, next adapter.MFSRoot) (err error) {
 	ctx, call, err := n.life.Admit(ctx)
 	if err != nil {
 		return fmt.Errorf("set the root of MFS: %w", err)
@@ -55,6 +34,9 @@ func (n *Node) SetMFSRoot(ctx context.Context, old, next MFSRoot) (err error) {
 		err = ErrReadOnly
 	} else if err = n.upgrade(); err == nil {
 		err = n.mfs.Swap(ctx, mfsroot.Record(old), mfsroot.Record(next))
+	}
+	if errors.Is(err, mfsroot.ErrChanged) {
+		err = adapter.ErrMFSChanged
 	}
 	if err != nil {
 		return fmt.Errorf("set the root of MFS: %w", err)
@@ -71,7 +53,7 @@ type deferredMFS struct {
 // DeferMFS declares that the caller keeps changes of MFS in memory, and that flush stores them. Backup, Restore and
 // Close call the latest such function first; a second Close interrupts it. After an error of DeferMFS the caller must
 // not keep the changes back.
-func (n *Node) DeferMFS(flush func(context.Context) error) error {
+func (n adapterAPI) DeferMFS(flush func(context.Context) error) error {
 	err := n.life.Err()
 	switch {
 	case err != nil:
@@ -90,6 +72,9 @@ func (n *Node) DeferMFS(flush func(context.Context) error) error {
 
 // flushMFS logs its error, since a backup or restore goes on: a full or damaged repo needs them most.
 func (n *Node) flushMFS(ctx context.Context) error {
+	if n.life == nil {
+		return nil
+	}
 	if flush := n.deferredMFS.flush.Load(); flush != nil {
 		if err := (*flush)(ctx); err != nil {
 			n.log.Error("cannot store the unflushed changes of MFS", "err", err)

@@ -156,8 +156,8 @@ func (n *Node) ResolvePath(ctx context.Context, ref string) (_ unixfs.Path, err 
 }
 
 // LookupName returns the latest valid record of an IPNS name. Of the options only Fresh matters.
-func (n *Node) LookupName(ctx context.Context, name string, o ResolveOptions) (NameRecord, error) {
-	return admitCall(ctx, n, "look up name", func(ctx context.Context) (NameRecord, error) {
+func (n adapterAPI) LookupName(ctx context.Context, name string, o ResolveOptions) (NameRecord, error) {
+	return admitCall(ctx, n.Node, "look up name", func(ctx context.Context) (NameRecord, error) {
 		r, err := n.names.Lookup(ctx, name, o.Fresh)
 		return NameRecord(r), err
 	})
@@ -166,8 +166,8 @@ func (n *Node) LookupName(ctx context.Context, name string, o ResolveOptions) (N
 // ImportNameRecord durably makes a signed record, even an expired one, the last of its name, unless the node has a
 // later one. It returns the one that counts. Sequence numbers continue from it, and it is renewed whenever the node has
 // the key, which may come later.
-func (n *Node) ImportNameRecord(ctx context.Context, name string, record []byte) (NameRecord, error) {
-	return admitCall(ctx, n, "import name record", func(ctx context.Context) (NameRecord, error) {
+func (n adapterAPI) ImportNameRecord(ctx context.Context, name string, record []byte) (NameRecord, error) {
+	return admitCall(ctx, n.Node, "import name record", func(ctx context.Context) (NameRecord, error) {
 		if n.readOnly {
 			return NameRecord{}, ErrReadOnly
 		}
@@ -178,8 +178,8 @@ func (n *Node) ImportNameRecord(ctx context.Context, name string, record []byte)
 
 // PutNameRecord sends a valid record that was signed elsewhere to the network, once. It fails with ErrSequence if the
 // name has a later one. If the result is Pending, no peer took it, and only this node knows it until it closes.
-func (n *Node) PutNameRecord(ctx context.Context, name string, record []byte) (NameRecord, error) {
-	return admitCall(ctx, n, "put name record", func(ctx context.Context) (NameRecord, error) {
+func (n adapterAPI) PutNameRecord(ctx context.Context, name string, record []byte) (NameRecord, error) {
+	return admitCall(ctx, n.Node, "put name record", func(ctx context.Context) (NameRecord, error) {
 		r, err := n.names.Put(ctx, name, record)
 		return NameRecord(r), err
 	})

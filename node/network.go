@@ -30,7 +30,7 @@ type networking struct {
 	joins     bool            // it was told of peers
 	bootstrap []peer.AddrInfo // these
 	standing  *peerscore.Book
-	clocks    p2phost.Clocks
+	clocks    *p2phost.Clocks
 
 	host      host.Host
 	wantsPort bool // p2phost.DefaultPort, if no other program has it

@@ -13,11 +13,14 @@ import (
 
 	"github.com/p2pnode/p2pnode/crdt/replica"
 	"github.com/p2pnode/p2pnode/dht"
+	"github.com/p2pnode/p2pnode/internal/adapter"
 	"github.com/p2pnode/p2pnode/internal/base/lifetime"
 	"github.com/p2pnode/p2pnode/internal/base/tracing"
 	"github.com/p2pnode/p2pnode/internal/content/denylist"
 	"github.com/p2pnode/p2pnode/internal/transfer/assemble"
 	"github.com/p2pnode/p2pnode/node/internal/access/attach"
+	"github.com/p2pnode/p2pnode/node/internal/host/p2phost"
+	"github.com/p2pnode/p2pnode/node/internal/host/ticketaddr"
 	"github.com/p2pnode/p2pnode/node/internal/routing/namesys"
 	"github.com/p2pnode/p2pnode/node/internal/store/download"
 	"github.com/p2pnode/p2pnode/node/internal/store/mfsroot"
@@ -30,6 +33,10 @@ var ErrOffline = errors.New("node is offline")
 
 // Node is a running peer. Its methods are safe for concurrent use.
 type Node struct {
+	// Public copies the struct, so all state that changes after Open lies behind pointers.
+	public bool
+	adapterHandle
+
 	life   *lifetime.Lifetime // nil in a zero Node
 	id     peer.ID
 	log    *slog.Logger
@@ -42,10 +49,9 @@ type Node struct {
 	pins        *pin.Set
 	directPins  *pin.DirectSet
 	downloads   *download.Set
-	assemblies  assemble.Jobs
+	assemblies  *assemble.Jobs
 	attachments *attach.Set
 	mfs         *mfsroot.Set
-	deferredMFS deferredMFS
 	denylists   *denylist.Lists
 	published   *published.Set
 	promises    promises
@@ -53,20 +59,34 @@ type Node struct {
 	docs        *replica.Replica // nil without an Ed25519 key
 	docsServing chan struct{}    // closed when docs answers peers
 
+	*runState
+}
+
+// adapterAPI has the calls that only this module's adapters need, which get it from adapter.Of.
+type adapterAPI struct{ *Node }
+
+// adapterHandle keeps the name of the embedded field unexported.
+type adapterHandle = adapter.Handle[adapterAPI]
+
+// runState is the part of a Node that Open starts and Close stops.
+type runState struct {
 	tasks    []task // until start
 	stop     context.CancelFunc
 	stopDocs func() // before stop: documents say goodbye
 	running  errgroup.Group
 
-	closeOnce sync.Once
-	closers   []func() error // in the order of opening
-	closeErr  error
+	deferredMFS deferredMFS
+	closeOnce   sync.Once
+	closers     []func() error // in the order of opening
+	closeErr    error
 }
 
 // Open starts a node, which runs until Close; ctx bounds only the opening.
 func Open(ctx context.Context, o Options) (_ *Node, err error) {
 	o = o.withDefaults()
-	n := &Node{life: new(lifetime.Lifetime), log: o.Logger}
+	n := &Node{life: new(lifetime.Lifetime), log: o.Logger, assemblies: new(assemble.Jobs), runState: new(runState)}
+	n.adapterHandle = adapter.NewHandle(adapterAPI{n})
+	n.clocks, n.visits = new(p2phost.Clocks), new(ticketaddr.Visits)
 	n.network, n.private, n.joins, n.began = o.Network, len(o.PSK) > 0, len(o.Bootstrap) > 0, time.Now()
 	if n.internetDefault = o.Internet; o.Internet {
 		if err := n.checkInternet(); err != nil {

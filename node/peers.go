@@ -166,7 +166,7 @@ func (n *Node) Relays() []string {
 }
 
 // FindProviders yields the peers with a provider record for c, as the DHT and the delegated routers find them; a peer
-// comes again if more addresses turn up. With PublicOnly it yields what a stranger may learn: the DHT's providers and
+// comes again if more addresses turn up. [Node.Public] yields what a stranger may learn: the DHT's providers and
 // this node, and none for a private CID.
 func (n *Node) FindProviders(ctx context.Context, c cid.Cid) iter.Seq2[peer.AddrInfo, error] {
 	return admitted(ctx, n, func(ctx context.Context) iter.Seq2[peer.AddrInfo, error] {

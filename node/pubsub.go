@@ -52,8 +52,8 @@ func (n *Node) PublishMessage(ctx context.Context, topic string, data []byte) (p
 
 // PostMessage is PublishMessage without the wait: the search for a subscriber continues in the background, and up to
 // 4 MiB of the topic's messages are sent in order when it ends. Close drops them.
-func (n *Node) PostMessage(ctx context.Context, topic string, data []byte) error {
-	_, err := topicsCall(ctx, n, "publish message", func(ctx context.Context) (any, error) { return nil, n.pubsub.Post(ctx, topic, data) })
+func (n adapterAPI) PostMessage(ctx context.Context, topic string, data []byte) error {
+	_, err := topicsCall(ctx, n.Node, "publish message", func(ctx context.Context) (any, error) { return nil, n.pubsub.Post(ctx, topic, data) })
 	return err
 }
 

@@ -20,7 +20,7 @@ func TestRestoredCacheIsCompletedInPublic(t *testing.T) {
 	noError(t, err)
 	_, err = n.Restore(ctx, []string{dir}, node.RestoreOptions{})
 	noError(t, err)
-	if _, err := n.Local().Get(node.PublicOnly(ctx), root); err == nil {
+	if _, err := n.Public().Local().Get(ctx, root); err == nil {
 		t.Error("a restored block without a root is served")
 	}
 	if !bytes.Equal(read(t, ctx, n, root), data) {

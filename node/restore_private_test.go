@@ -43,7 +43,7 @@ func TestRestorePublishesNothingPrivate(t *testing.T) {
 			if _, err := n.Local().Get(t.Context(), c); err != nil {
 				t.Error(err)
 			}
-			if _, err := n.Local().Get(node.PublicOnly(t.Context()), c); (err != nil) != private {
+			if _, err := n.Public().Local().Get(t.Context(), c); (err != nil) != private {
 				t.Errorf("state lost: %v: read %s as the public: %v", stateLost, c, errors.Unwrap(err))
 			}
 		}
@@ -90,8 +90,8 @@ func TestInterruptedBackupPublishesNothingPrivate(t *testing.T) {
 		n, err := node.Open(t.Context(), node.Options{Repo: b.backup, Offline: true, ReadOnly: readOnly})
 		noError(t, err)
 		_, own := n.Local().Get(t.Context(), shared)
-		_, pinned := n.Local().Get(node.PublicOnly(t.Context()), b.root)
-		if _, err := n.Local().Get(node.PublicOnly(t.Context()), shared); err == nil {
+		_, pinned := n.Public().Local().Get(t.Context(), b.root)
+		if _, err := n.Public().Local().Get(t.Context(), shared); err == nil {
 			t.Errorf("read-only: %v: the public reads the share", readOnly)
 		}
 		noError(t, own, pinned, n.Close())

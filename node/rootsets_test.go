@@ -13,6 +13,7 @@ import (
 	ds "github.com/ipfs/go-datastore"
 	dssync "github.com/ipfs/go-datastore/sync"
 
+	"github.com/p2pnode/p2pnode/internal/adapter"
 	"github.com/p2pnode/p2pnode/node"
 )
 
@@ -51,12 +52,12 @@ func rootKinds() map[string]rootKind {
 		"MFS root": {
 			func(t *testing.T, n *node.Node, _ cid.Cid) {
 				link := ok(n.Add(t.Context(), bytes.NewReader(randomBytes(7, 3<<20)), node.AddOptions{NoPin: true}))
-				if err := n.SetMFSRoot(t.Context(), node.MFSRoot{}, node.MFSRoot{Cid: link.Cid, Complete: true}); err != nil {
+				if err := adapter.Of(n).SetMFSRoot(t.Context(), adapter.MFSRoot{}, adapter.MFSRoot{Cid: link.Cid, Complete: true}); err != nil {
 					t.Fatal(err)
 				}
 			},
 			func(t *testing.T, n *node.Node, c cid.Cid) error {
-				return n.SetMFSRoot(t.Context(), ok(n.MFSRoot(t.Context())), node.MFSRoot{})
+				return adapter.Of(n).SetMFSRoot(t.Context(), ok(adapter.Of(n).MFSRoot(t.Context())), adapter.MFSRoot{})
 			}},
 		"download": {interruptedGet,
 			func(t *testing.T, n *node.Node, c cid.Cid) error { return n.RemoveDownload(t.Context(), c) }},

@@ -14,7 +14,6 @@ import (
 	"github.com/p2pnode/p2pnode/dht"
 	"github.com/p2pnode/p2pnode/exchange"
 	"github.com/p2pnode/p2pnode/internal/net/provideraddr"
-	"github.com/p2pnode/p2pnode/node/internal/access/holders"
 	"github.com/p2pnode/p2pnode/node/internal/routing/delegated"
 )
 
@@ -95,7 +94,7 @@ func (f finderFunc) FindProviders(ctx context.Context, c cid.Cid) iter.Seq2[peer
 // providersOf is the search of FindProviders.
 func (n *Node) providersOf(ctx context.Context, c cid.Cid) iter.Seq2[peer.AddrInfo, error] {
 	n.access.Private(ctx, c) // settles whether it is pinned
-	if !holders.IsPublic(ctx) {
+	if !n.isPublic(ctx) {
 		return publicRouter{n, finderFunc(n.holders.Providers), n.routers()}.FindProviders(ctx, c)
 	}
 	if n.withholds(c) { // a random key has no providers either, and takes as long
@@ -110,9 +109,9 @@ func (n *Node) providersOf(ctx context.Context, c cid.Cid) iter.Seq2[peer.AddrIn
 	}
 }
 
-// LocatePeer returns the addresses of a peer, from the DHT or a delegated router, whichever knows some first. With
-// PublicOnly it asks only the DHT.
-func (n *Node) LocatePeer(ctx context.Context, id peer.ID) (_ peer.AddrInfo, err error) {
+// LocatePeer returns the addresses of a peer, from the DHT or a delegated router, whichever knows some first. The
+// public view asks only the DHT.
+func (n adapterAPI) LocatePeer(ctx context.Context, id peer.ID) (_ peer.AddrInfo, err error) {
 	ctx, call, err := n.life.Admit(ctx)
 	if err == nil {
 		defer call.End(&err)
@@ -126,8 +125,8 @@ func (n *Node) LocatePeer(ctx context.Context, id peer.ID) (_ peer.AddrInfo, err
 	case id == n.id:
 		return cloneAddrs(peer.AddrInfo{ID: id, Addrs: n.host.Addrs()}), nil
 	}
-	router := publicRouter{node: n}
-	if !holders.IsPublic(ctx) {
+	router := publicRouter{node: n.Node}
+	if !n.isPublic(ctx) {
 		router.routers = n.routers()
 	}
 	for p, err := range router.FindPeer(ctx, id) {

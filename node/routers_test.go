@@ -2,7 +2,6 @@ package node_test
 
 import (
 	"bytes"
-	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -230,7 +229,7 @@ func TestPrivateCIDsStayOffHTTP(t *testing.T) {
 				named = []cid.Cid{root}
 			}
 			for _, c := range named {
-				for _, ctx := range []context.Context{ctx, node.PublicOnly(ctx)} {
+				for _, n := range []*node.Node{n, n.Public()} {
 					tries.Go(func() { _, _ = n.Session(ctx).Get(ctx, c) })
 					tries.Go(func() {
 						for range n.FindProviders(ctx, c) {

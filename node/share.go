@@ -67,10 +67,6 @@ type Share struct {
 	InPlace bool      `json:"in_place,omitempty"` // was shared with AddOptions.InPlace alone
 }
 
-// PublicOnly returns a context for reads on behalf of untrusted clients, such as a public gateway's. With it, a
-// Session and Local's Get treat private blocks as if no peer had them, and so does FindProviders.
-func PublicOnly(ctx context.Context) context.Context { return holders.PublicOnly(ctx) }
-
 // openShares reads the private blocks' labels and all tickets.
 func (n *Node) openShares(ctx context.Context) (err error) {
 	n.access, err = labels.Open(ctx, labels.Options{State: n.state, Store: n.files.Known(), Roots: n.keeper.Roots, Changed: n.accessChanged})

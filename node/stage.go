@@ -14,14 +14,14 @@ import (
 // Stage calls f with a Putter for blocks that a root is about to reach. They are on disk when Put returns, and safe
 // from garbage collection and eviction until f returns. A private block stays private if a root or a running call
 // needs it; any other is replaced, as if it had been collected first. Put may be called concurrently.
-func (n *Node) Stage(f func(block.Putter) error) error {
+func (n adapterAPI) Stage(f func(block.Putter) error) error {
 	if err := n.life.Err(); err != nil {
 		return fmt.Errorf("stage blocks: %w", err)
 	}
 	if f == nil {
 		return errors.New("stage blocks: the function is nil")
 	}
-	b := newBatch(n, AddOptions{NoPin: true})
+	b := newBatch(n.Node, AddOptions{NoPin: true})
 	defer b.release()
 	return f(stage{b})
 }
@@ -64,8 +64,8 @@ func (n *Node) dropPrivateGarbage(ctx context.Context, blocks []block.Block) (er
 	return nil
 }
 
-// CheckPublic fails with ErrPrivate if one of the blocks is hidden from readers with PublicOnly.
-func (n *Node) CheckPublic(ctx context.Context, cids ...cid.Cid) (err error) {
+// CheckPublic fails with ErrPrivate if one of the blocks is hidden from the public view.
+func (n adapterAPI) CheckPublic(ctx context.Context, cids ...cid.Cid) (err error) {
 	ctx, call, err := n.life.Admit(ctx)
 	if err != nil {
 		return fmt.Errorf("check blocks: %w", err)
@@ -81,7 +81,7 @@ func (n *Node) CheckPublic(ctx context.Context, cids ...cid.Cid) (err error) {
 
 // CopyIn copies the in-place blocks below root into the repo, and reports whether the repo then has the whole DAG. It
 // fetches nothing. The caller holds root.
-func (n *Node) CopyIn(ctx context.Context, root cid.Cid) (complete bool, err error) {
+func (n adapterAPI) CopyIn(ctx context.Context, root cid.Cid) (complete bool, err error) {
 	ctx, call, err := n.life.Admit(ctx)
 	if err != nil {
 		return false, fmt.Errorf("copy in %s: %w", root, err)

@@ -35,7 +35,7 @@ type RouteOptions struct {
 // routing is the part of a Node that finds the addresses of its tickets.
 type routing struct {
 	routes *ticketaddr.Planner // nil when the node is offline
-	visits ticketaddr.Visits
+	visits *ticketaddr.Visits
 }
 
 // runRoutes has the node plan its tickets' routes, and log the receivers that find none.

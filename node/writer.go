@@ -74,7 +74,7 @@ func (w *BlockWriter) isWhole(c cid.Cid) bool {
 }
 
 // Flush returns when all blocks are on disk. For the next hour, or until they are pinned, eviction spares them, and
-// readers with PublicOnly get them even if a share has the same blocks. GC and a restart end that hour.
+// [Node.Public] reads them even if a share has the same blocks. GC and a restart end that hour.
 func (w *BlockWriter) Flush(ctx context.Context) error { return w.do(ctx, "store blocks", w.flush) }
 
 func (w *BlockWriter) flush(ctx context.Context) error {

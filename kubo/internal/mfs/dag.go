@@ -10,6 +10,7 @@ import (
 	"github.com/ipfs/go-cid"
 
 	"github.com/p2pnode/p2pnode/block"
+	"github.com/p2pnode/p2pnode/internal/adapter"
 	"github.com/p2pnode/p2pnode/node"
 	"github.com/p2pnode/p2pnode/unixfs/codec"
 )
@@ -46,12 +47,12 @@ func (p public) Get(ctx context.Context, c cid.Cid) (block.Block, error) {
 	if b, ok := empty(c); ok {
 		return b, nil
 	}
-	return p.session.Get(node.PublicOnly(ctx), c)
+	return p.session.Get(ctx, c)
 }
 
 // Prefetch implements block.Prefetcher.
 func (p public) Prefetch(ctx context.Context, cids ...cid.Cid) {
-	p.session.Prefetch(node.PublicOnly(ctx), cids...)
+	p.session.Prefetch(ctx, cids...)
 }
 
 // local returns the stored public blocks.
@@ -138,7 +139,7 @@ func (f *FS) store(ctx context.Context, to block.Putter, blocks []block.Block) e
 		return err
 	}
 	for _, b := range blocks {
-		err := f.node.CheckPublic(ctx, b.Cid())
+		err := adapter.Of(f.node).CheckPublic(ctx, b.Cid())
 		if errors.Is(err, node.ErrPrivate) {
 			if _, ok := empty(b.Cid()); ok {
 				continue

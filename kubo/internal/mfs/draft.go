@@ -8,7 +8,7 @@ import (
 	"github.com/ipfs/go-cid"
 
 	"github.com/p2pnode/p2pnode/block"
-	"github.com/p2pnode/p2pnode/node"
+	"github.com/p2pnode/p2pnode/internal/adapter"
 	"github.com/p2pnode/p2pnode/unixfs/codec"
 )
 
@@ -36,7 +36,7 @@ type draft struct {
 }
 
 // current returns the present tree and the stored state. Their blocks stay until release is called.
-func (f *FS) current(ctx context.Context, from block.Getter) (_ *tree, stored node.MFSRoot, release func(), _ error) {
+func (f *FS) current(ctx context.Context, from block.Getter) (_ *tree, stored adapter.MFSRoot, release func(), _ error) {
 	f.mu.Lock()
 	d, seen := f.draft, draft{}
 	if d != nil {
@@ -64,7 +64,7 @@ func (f *FS) current(ctx context.Context, from block.Getter) (_ *tree, stored no
 func (f *FS) postpone(t *tree, read int, linked cid.Cid) bool {
 	d := f.draft
 	if d == nil {
-		if f.node.DeferMFS(f.flush) != nil {
+		if adapter.Of(f.node).DeferMFS(f.flush) != nil {
 			return false
 		}
 		d = &draft{base: t.state.Cid, due: time.Now().Add(draftAgeMax), users: 1, holds: []func(){f.hold(t.state.Cid)}}

@@ -13,6 +13,7 @@ import (
 
 	uio "github.com/ipfs/boxo/ipld/unixfs/io"
 
+	"github.com/p2pnode/p2pnode/internal/adapter"
 	"github.com/p2pnode/p2pnode/kubo/internal/mfs"
 	"github.com/p2pnode/p2pnode/node"
 )
@@ -67,7 +68,7 @@ func TestWhatFlushes(t *testing.T) {
 		f.afterCrash().has(p, []byte(p))
 	}
 	f.must(f.put("/last", []byte("last")))
-	if _, err := f.Chroot(ctx, node.MFSRoot{}.Cid); err != nil || f.collect().Kept != 0 {
+	if _, err := f.Chroot(ctx, adapter.MFSRoot{}.Cid); err != nil || f.collect().Kept != 0 {
 		t.Errorf("blocks are still held after a chroot: %v", err)
 	}
 }

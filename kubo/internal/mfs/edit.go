@@ -9,7 +9,7 @@ import (
 	"github.com/ipfs/go-cid"
 
 	"github.com/p2pnode/p2pnode/block"
-	"github.com/p2pnode/p2pnode/node"
+	"github.com/p2pnode/p2pnode/internal/adapter"
 	"github.com/p2pnode/p2pnode/unixfs"
 	"github.com/p2pnode/p2pnode/unixfs/codec"
 )
@@ -26,7 +26,7 @@ type change func(context.Context, *tree) error
 
 // edit applies a change and commits it.
 func (f *FS) edit(ctx context.Context, c change) error {
-	return f.node.Stage(func(to block.Putter) error { return f.editTo(ctx, to, cid.Undef, c) })
+	return adapter.Of(f.node).Stage(func(to block.Putter) error { return f.editTo(ctx, to, cid.Undef, c) })
 }
 
 // editTo is edit for a caller that has staged the DAG linked. A try in the edit's turn reads stored blocks only. If
@@ -42,7 +42,7 @@ func (f *FS) editTo(ctx context.Context, to block.Putter, linked cid.Cid, c chan
 				return err
 			}
 			f = f.Flushing(true) // a later flush might not find the fetched blocks stored
-		} else if !errors.Is(err, node.ErrMFSChanged) {
+		} else if !errors.Is(err, adapter.ErrMFSChanged) {
 			break
 		}
 	}
@@ -88,7 +88,7 @@ func (f *FS) commit(ctx context.Context, to block.Putter, from *limited, linked 
 		err = f.store(ctx, to, blocks)
 	}
 	if err == nil {
-		err = f.node.SetMFSRoot(ctx, old, t.state)
+		err = adapter.Of(f.node).SetMFSRoot(ctx, old, t.state)
 	}
 	if err == nil {
 		f.dropDraft()
@@ -107,7 +107,7 @@ type lastEdit struct {
 // recall adds the last edit's block to known, if the root still keeps it and it may still be read.
 func (f *FS) recall(ctx context.Context, root cid.Cid, known map[cid.Cid]block.Block) {
 	c := f.last.largest.Cid()
-	if c.Defined() && root == f.last.root && f.node.CheckPath(unixfs.Path{Root: c}) == nil && f.node.CheckPublic(ctx, c) == nil {
+	if c.Defined() && root == f.last.root && f.node.CheckPath(unixfs.Path{Root: c}) == nil && adapter.Of(f.node).CheckPublic(ctx, c) == nil {
 		known[c] = f.last.largest
 	}
 }
@@ -127,7 +127,7 @@ func (f *FS) rehearse(ctx context.Context, from block.Getter, c change) error {
 func emptyFolder() cid.Cid { return cid.MustParse("QmUNLLsPACCz1vLxQVkXqqLX5R1X345qqfHbsf67hvA3Nn") }
 
 // rootOf returns the CID of the folder, also of an empty one.
-func rootOf(state node.MFSRoot) cid.Cid {
+func rootOf(state adapter.MFSRoot) cid.Cid {
 	if state.Cid.Defined() {
 		return state.Cid
 	}

@@ -24,6 +24,7 @@ import (
 	ipld "github.com/ipfs/go-ipld-format"
 
 	"github.com/p2pnode/p2pnode/block"
+	"github.com/p2pnode/p2pnode/internal/adapter"
 	"github.com/p2pnode/p2pnode/kubo/internal/mfs"
 	"github.com/p2pnode/p2pnode/node"
 	"github.com/p2pnode/p2pnode/unixfs/codec"
@@ -62,7 +63,7 @@ func (s service) Add(ctx context.Context, nd ipld.Node) error {
 	if err != nil {
 		return err
 	}
-	return s.node.Stage(func(to block.Putter) error { return to.Put(ctx, b) })
+	return adapter.Of(s.node).Stage(func(to block.Putter) error { return to.Put(ctx, b) })
 }
 
 func (f folder) nodeAt(p string) ipld.Node {
@@ -89,7 +90,7 @@ func (f folder) hasForKubo(p string, want []byte) {
 func (f folder) storeNode(n codec.Node) cid.Cid {
 	b, err := block.New(n.Encode(), block.Prefix{Codec: cid.DagProtobuf, V0: true})
 	f.must(err)
-	f.must(f.node.Stage(func(to block.Putter) error { return to.Put(f.t.Context(), b) }))
+	f.must(adapter.Of(f.node).Stage(func(to block.Putter) error { return to.Put(f.t.Context(), b) }))
 	return b.Cid()
 }
 

@@ -18,6 +18,7 @@ import (
 	"github.com/p2pnode/p2pnode/block"
 	"github.com/p2pnode/p2pnode/blockstore"
 	"github.com/p2pnode/p2pnode/blockstore/disk"
+	"github.com/p2pnode/p2pnode/internal/adapter"
 	"github.com/p2pnode/p2pnode/internal/testbed"
 	"github.com/p2pnode/p2pnode/kubo/internal/mfs"
 	"github.com/p2pnode/p2pnode/node"
@@ -29,12 +30,12 @@ func (f folder) linkTo(c cid.Cid) cid.Cid {
 	f.must(dir.AddRawLink("entry", &ipld.Link{Cid: c}))
 	b, err := block.Verify(dir.Cid(), dir.RawData())
 	f.must(err)
-	f.must(f.node.Stage(func(to block.Putter) error { return to.Put(f.t.Context(), b) }))
+	f.must(adapter.Of(f.node).Stage(func(to block.Putter) error { return to.Put(f.t.Context(), b) }))
 	return b.Cid()
 }
 
 func (f folder) complete() bool {
-	state, err := f.node.MFSRoot(f.t.Context())
+	state, err := adapter.Of(f.node).MFSRoot(f.t.Context())
 	f.must(err)
 	return state.Complete
 }
@@ -123,7 +124,7 @@ func TestPrivateBlocksStayPrivate(t *testing.T) {
 		if _, err := f.get("/indirect/entry"); !errors.Is(err, block.ErrNotFound) {
 			t.Errorf("read a private file: %v", err)
 		}
-		if err := f.node.CheckPublic(ctx, link.Cid); !errors.Is(err, node.ErrPrivate) {
+		if err := adapter.Of(f.node).CheckPublic(ctx, link.Cid); !errors.Is(err, node.ErrPrivate) {
 			t.Errorf("the file is public: %v", err)
 		}
 	}

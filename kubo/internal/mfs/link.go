@@ -10,7 +10,7 @@ import (
 	"github.com/ipfs/go-cid"
 
 	"github.com/p2pnode/p2pnode/block"
-	"github.com/p2pnode/p2pnode/node"
+	"github.com/p2pnode/p2pnode/internal/adapter"
 	"github.com/p2pnode/p2pnode/unixfs/codec"
 )
 
@@ -70,13 +70,13 @@ func (f *FS) bring(ctx context.Context, from func(context.Context) block.Getter,
 	if err != nil {
 		return err
 	}
-	return f.node.Stage(func(to block.Putter) error {
+	return adapter.Of(f.node).Stage(func(to block.Putter) error {
 		if _, err := f.node.Local().Get(ctx, c); err != nil { // a fetched block is stored later, or never on a full disk
 			if err := to.Put(ctx, b); err != nil {
 				return err
 			}
 		}
-		complete, err := f.node.CopyIn(ctx, c)
+		complete, err := adapter.Of(f.node).CopyIn(ctx, c)
 		if err != nil {
 			return err
 		}
@@ -108,7 +108,7 @@ func (f *FS) Adopt(ctx context.Context, c cid.Cid, prefix string) (p string, err
 // adoptRestored gives paths to the folders that a restore has brought. One that fails, as in a read-only repo, stays
 // kept for the next try.
 func (f *FS) adoptRestored(ctx context.Context) {
-	state, _ := f.node.MFSRoot(ctx) // the caller reads it next
+	state, _ := adapter.Of(f.node).MFSRoot(ctx) // the caller reads it next
 	for _, c := range state.Restored {
 		_, _ = f.Adopt(ctx, c, "restored")
 	}
@@ -117,25 +117,25 @@ func (f *FS) adoptRestored(ctx context.Context) {
 // Chroot replaces all of MFS by the folder c, or by an empty one if c is undefined. It needs nothing of the old
 // folder, so it is the remedy for a lost root block. It returns the old root.
 func (f *FS) Chroot(ctx context.Context, c cid.Cid) (cid.Cid, error) {
-	next := node.MFSRoot{Cid: c}
+	next := adapter.MFSRoot{Cid: c}
 	if c.Defined() {
 		defer f.hold(c)()
 		err := f.newDAG(f.local()).checkFolder(ctx, c)
 		if err == nil {
-			next.Complete, err = f.node.CopyIn(ctx, c)
+			next.Complete, err = adapter.Of(f.node).CopyIn(ctx, c)
 		}
 		if err != nil {
 			return cid.Undef, fmt.Errorf("read the new root: %w", err)
 		}
 	}
 	_ = f.flush(ctx) // the old root gets the unflushed changes, unless it is damaged
-	var old node.MFSRoot
+	var old adapter.MFSRoot
 	err := f.inTurn(ctx, func() (err error) {
-		if old, err = f.node.MFSRoot(ctx); err != nil {
+		if old, err = adapter.Of(f.node).MFSRoot(ctx); err != nil {
 			return err
 		}
 		next.Restored = old.Restored
-		if err = f.node.SetMFSRoot(ctx, old, next); err == nil {
+		if err = adapter.Of(f.node).SetMFSRoot(ctx, old, next); err == nil {
 			f.dropDraft()
 		}
 		return err

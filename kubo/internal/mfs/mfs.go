@@ -19,6 +19,7 @@ import (
 
 	"github.com/ipfs/go-cid"
 
+	"github.com/p2pnode/p2pnode/internal/adapter"
 	"github.com/p2pnode/p2pnode/node"
 )
 
@@ -28,7 +29,7 @@ const pathSizeMax = 4096
 // FS is the MFS of a node. Its methods are safe for concurrent use. Paths begin with a slash. Errors have Kubo's words
 // where clients compare them; a missing path is fs.ErrNotExist.
 type FS struct {
-	node    *node.Node
+	node    *node.Node // the public view
 	offline bool
 	noFlush bool
 	*shared
@@ -46,7 +47,7 @@ type shared struct {
 
 // New returns the MFS of n.
 func New(n *node.Node) *FS {
-	return &FS{node: n, shared: &shared{turn: make(chan struct{}, 1), writing: make(map[string]chan struct{})}}
+	return &FS{node: n.Public(), shared: &shared{turn: make(chan struct{}, 1), writing: make(map[string]chan struct{})}}
 }
 
 // Offline returns the same MFS for calls that ask no peer.
@@ -60,12 +61,12 @@ func (f *FS) Flushing(flush bool) *FS {
 	return &FS{node: f.node, offline: f.offline, noFlush: !flush, shared: f.shared}
 }
 
-// session returns the reader of a call. It is used with node.PublicOnly.
+// session returns the reader of a call.
 func (f *FS) session(ctx context.Context) *node.Session {
 	if f.offline {
 		return f.node.Local().(*node.Session)
 	}
-	return f.node.Session(node.PublicOnly(ctx))
+	return f.node.Session(ctx)
 }
 
 // clean returns the shortest form of a path, without a slash at its end.
@@ -93,13 +94,13 @@ func target(dst, name string) (string, error) {
 func (f *FS) hold(c cid.Cid) (release func()) { return f.node.Local().(*node.Session).Hold(c) }
 
 // snapshot returns the stored state, whose blocks stay until release is called.
-func (f *FS) snapshot(ctx context.Context) (_ node.MFSRoot, release func(), _ error) {
-	root, err := f.node.MFSRoot(ctx)
+func (f *FS) snapshot(ctx context.Context) (_ adapter.MFSRoot, release func(), _ error) {
+	root, err := adapter.Of(f.node).MFSRoot(ctx)
 	for err == nil {
 		// A collection may have passed between the reading and the holding.
 		held := root.Cid
 		release = f.hold(held)
-		if root, err = f.node.MFSRoot(ctx); err == nil && root.Cid == held {
+		if root, err = adapter.Of(f.node).MFSRoot(ctx); err == nil && root.Cid == held {
 			return root, release, nil
 		}
 		release()

@@ -18,6 +18,7 @@ import (
 	"github.com/ipfs/go-cid"
 
 	"github.com/p2pnode/p2pnode/block"
+	"github.com/p2pnode/p2pnode/internal/adapter"
 	"github.com/p2pnode/p2pnode/kubo/internal/mfs"
 	"github.com/p2pnode/p2pnode/node"
 	"github.com/p2pnode/p2pnode/unixfs/build"
@@ -205,7 +206,7 @@ func TestAFileWithFalseSizesIsRefused(t *testing.T) {
 	f := open(t, node.Options{})
 	b, err := block.Verify(merkledag.NodeWithData(ft.FilePBData([]byte("x"), 999)).Cid(), merkledag.NodeWithData(ft.FilePBData([]byte("x"), 999)).RawData())
 	f.must(err)
-	f.must(f.node.Stage(func(to block.Putter) error { return to.Put(t.Context(), b) }))
+	f.must(adapter.Of(f.node).Stage(func(to block.Putter) error { return to.Put(t.Context(), b) }))
 	f.must(f.Link(t.Context(), b.Cid(), "", "/liar", mfs.CopyOptions{}))
 	if err := f.Write(t.Context(), "/liar", strings.NewReader("text"), mfs.WriteOptions{Offset: 500}); err == nil {
 		t.Error("the write succeeded")

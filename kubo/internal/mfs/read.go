@@ -13,6 +13,7 @@ import (
 	"github.com/ipfs/go-cid"
 
 	"github.com/p2pnode/p2pnode/block"
+	"github.com/p2pnode/p2pnode/internal/adapter"
 	"github.com/p2pnode/p2pnode/unixfs"
 	"github.com/p2pnode/p2pnode/unixfs/codec"
 )
@@ -228,8 +229,8 @@ func (f *FS) Flush(ctx context.Context, p string) (cid.Cid, error) {
 	defer release()
 	if state.Cid == e.Cid && !state.Complete {
 		next := state
-		if next.Complete, err = f.node.CopyIn(ctx, state.Cid); err == nil && next.Complete {
-			_ = f.node.SetMFSRoot(ctx, state, next) // or at the next flush
+		if next.Complete, err = adapter.Of(f.node).CopyIn(ctx, state.Cid); err == nil && next.Complete {
+			_ = adapter.Of(f.node).SetMFSRoot(ctx, state, next) // or at the next flush
 		}
 	}
 	return e.Cid, err

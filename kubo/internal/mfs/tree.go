@@ -8,8 +8,8 @@ import (
 
 	"github.com/ipfs/go-cid"
 
+	"github.com/p2pnode/p2pnode/internal/adapter"
 	"github.com/p2pnode/p2pnode/internal/base/ranked"
-	"github.com/p2pnode/p2pnode/node"
 	"github.com/p2pnode/p2pnode/unixfs/codec"
 )
 
@@ -32,7 +32,7 @@ func (i *inode) sealed() bool { return i.link.Cid.Defined() }
 type tree struct {
 	*dag
 	root  *inode
-	state node.MFSRoot // becomes the next one, with the root's CID
+	state adapter.MFSRoot // becomes the next one, with the root's CID
 
 	inodes    int  // made by changes
 	mustFlush bool // sealing may fail, so it cannot be left to a later call

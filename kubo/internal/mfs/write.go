@@ -14,6 +14,7 @@ import (
 	"github.com/ipfs/go-cid"
 
 	"github.com/p2pnode/p2pnode/block"
+	"github.com/p2pnode/p2pnode/internal/adapter"
 	"github.com/p2pnode/p2pnode/unixfs/codec"
 )
 
@@ -59,7 +60,7 @@ func (f *FS) Write(ctx context.Context, p string, r io.Reader, o WriteOptions) e
 		if err != nil {
 			return err
 		}
-		return f.node.Stage(func(to block.Putter) error {
+		return adapter.Of(f.node).Stage(func(to block.Putter) error {
 			written, err := f.modify(ctx, t.dag, to, old, r, o)
 			if err != nil {
 				return err

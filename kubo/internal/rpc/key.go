@@ -11,6 +11,7 @@ import (
 	"github.com/libp2p/go-libp2p/core/peer"
 	"github.com/multiformats/go-multibase"
 
+	"github.com/p2pnode/p2pnode/internal/adapter"
 	"github.com/p2pnode/p2pnode/node"
 )
 
@@ -154,7 +155,7 @@ func (s *server) keySign(ctx context.Context, c *call) error {
 	if err != nil {
 		return err
 	}
-	k, signature, err := s.node.SignMessage(ctx, c.text("key", ""), data)
+	k, signature, err := adapter.Of(s.node).SignMessage(ctx, c.text("key", ""), data)
 	if err != nil {
 		return err
 	}
@@ -178,7 +179,7 @@ func (s *server) keyVerify(ctx context.Context, c *call) error {
 	if err != nil {
 		return err
 	}
-	return c.reply(map[string]any{"Key": spell(k), "SignatureValid": node.VerifyMessage(k.Public, data, signature)})
+	return c.reply(map[string]any{"Key": spell(k), "SignatureValid": adapter.Of(s.node).VerifyMessage(k.Public, data, signature)})
 }
 
 // publicKey returns the key with a label, or the one that an IPNS name contains.

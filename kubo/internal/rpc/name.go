@@ -16,6 +16,7 @@ import (
 	"github.com/libp2p/go-libp2p/core/routing"
 	"google.golang.org/protobuf/proto"
 
+	"github.com/p2pnode/p2pnode/internal/adapter"
 	"github.com/p2pnode/p2pnode/node"
 	"github.com/p2pnode/p2pnode/unixfs"
 )
@@ -132,7 +133,7 @@ func (s *server) nameResolve(ctx context.Context, c *call) error {
 }
 
 func (s *server) nameGet(ctx context.Context, c *call) error {
-	r, err := s.node.LookupName(ctx, c.args[0], node.ResolveOptions{Fresh: !c.bool("offline", false)})
+	r, err := adapter.Of(s.node).LookupName(ctx, c.args[0], node.ResolveOptions{Fresh: !c.bool("offline", false)})
 	if err != nil {
 		return err
 	}
@@ -144,7 +145,7 @@ func (s *server) routingGet(ctx context.Context, c *call) error {
 	if !strings.HasPrefix(c.args[0], "/ipns/") {
 		return unsupported("routing keys outside /ipns/")
 	}
-	r, err := s.node.LookupName(ctx, c.args[0], node.ResolveOptions{Fresh: !c.bool("offline", false)})
+	r, err := adapter.Of(s.node).LookupName(ctx, c.args[0], node.ResolveOptions{Fresh: !c.bool("offline", false)})
 	if err != nil {
 		return err
 	}
@@ -157,14 +158,14 @@ func (s *server) putRecord(ctx context.Context, c *call) (node.NameRecord, error
 	if err != nil {
 		return node.NameRecord{}, err
 	}
-	r, err := s.node.PutNameRecord(ctx, c.args[0], data)
+	r, err := adapter.Of(s.node).PutNameRecord(ctx, c.args[0], data)
 	switch {
 	case err != nil || !r.Pending:
 		return r, err
 	case !c.bool("allow-offline", false):
 		return r, errors.New("can't put while offline: no peer took the record; pass --allow-offline to store it here")
 	}
-	return s.node.ImportNameRecord(ctx, c.args[0], data)
+	return adapter.Of(s.node).ImportNameRecord(ctx, c.args[0], data)
 }
 
 func (s *server) namePut(ctx context.Context, c *call) error {

@@ -12,6 +12,7 @@ import (
 	"github.com/ipfs/go-cid"
 	manet "github.com/multiformats/go-multiaddr/net"
 
+	"github.com/p2pnode/p2pnode/internal/adapter"
 	"github.com/p2pnode/p2pnode/node"
 )
 
@@ -90,7 +91,7 @@ func (s *server) repoStat(_ context.Context, c *call) error {
 // repoGC answers after the collection, so that a slow client cannot hold up the writers that wait for its end.
 func (s *server) repoGC(ctx context.Context, c *call) error {
 	var removed []cid.Cid
-	_, err := s.node.GCEach(ctx, func(id cid.Cid) { removed = append(removed, id) })
+	_, err := adapter.Of(s.node).GCEach(ctx, func(id cid.Cid) { removed = append(removed, id) })
 	if err != nil {
 		return s.withhold(ctx, "gc", err)
 	}

@@ -8,6 +8,7 @@ import (
 
 	"github.com/ipfs/go-cid"
 
+	"github.com/p2pnode/p2pnode/internal/adapter"
 	"github.com/p2pnode/p2pnode/node"
 	"github.com/p2pnode/p2pnode/unixfs"
 )
@@ -31,7 +32,7 @@ func (s *server) pinCommands() map[string]command {
 
 // findPin returns the pin of root, or errNotPinned. A private pin, which a restore makes, does not exist for clients.
 func (s *server) findPin(ctx context.Context, root cid.Cid) (node.Pin, error) {
-	p, err := s.node.FindPin(ctx, root)
+	p, err := adapter.Of(s.node).FindPin(ctx, root)
 	if errors.Is(err, node.ErrNotPinned) || p.Private {
 		return node.Pin{}, errNotPinned
 	}

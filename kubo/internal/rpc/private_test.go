@@ -48,7 +48,7 @@ func wantPrivate(t *testing.T, n *node.Node, blocks []cid.Cid) {
 	t.Helper()
 	for _, c := range blocks {
 		_, ownErr := n.Local().Get(t.Context(), c)
-		if _, err := n.Local().Get(node.PublicOnly(t.Context()), c); err == nil || ownErr != nil {
+		if _, err := n.Public().Local().Get(t.Context(), c); err == nil || ownErr != nil {
 			t.Errorf("%s: the owner gets the error %v, and a stranger %v", c, ownErr, err)
 		}
 	}

@@ -8,6 +8,7 @@ import (
 
 	"github.com/multiformats/go-multibase"
 
+	"github.com/p2pnode/p2pnode/internal/adapter"
 	"github.com/p2pnode/p2pnode/node"
 )
 
@@ -43,7 +44,7 @@ func (s *server) pubsubPub(ctx context.Context, c *call) error {
 	}
 	data, err := c.smallFile(node.MessageSizeMax)
 	if err == nil {
-		err = s.node.PostMessage(ctx, topic, data)
+		err = adapter.Of(s.node).PostMessage(ctx, topic, data)
 	}
 	return err
 }

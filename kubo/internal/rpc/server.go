@@ -5,7 +5,7 @@
 // through a call (call.go). Each other file holds one family of commands. Kubo's answers are copied field by field,
 // and so are the error texts that clients compare.
 //
-// Invariants: every command runs under node.PublicOnly, so a private block is as good as absent. An answer that ends
+// Invariants: the server holds only the node's public view, so a private block is absent. An answer that ends
 // cleanly is complete, and what it reports is on disk, unless a call of MFS says flush=false.
 //
 // Sources: https://docs.ipfs.tech/reference/kubo/rpc/ and the behaviour of Kubo 0.43.
@@ -51,7 +51,7 @@ type Options struct {
 }
 
 type server struct {
-	node     *node.Node
+	node     *node.Node // the public view
 	files    *mfs.FS
 	options  Options
 	addr     net.Addr
@@ -66,7 +66,7 @@ func NewServer(n *node.Node, addr net.Addr, o Options) *http.Server {
 	if o.Logger == nil {
 		o.Logger = slog.New(slog.DiscardHandler)
 	}
-	s := &server{node: n, files: mfs.New(n), options: o, addr: addr, guard: newGuard(addr, o), stopping: make(chan struct{})}
+	s := &server{node: n.Public(), files: mfs.New(n), options: o, addr: addr, guard: newGuard(addr, o), stopping: make(chan struct{})}
 	s.commands, s.rates.at = make(map[string]command), time.Now()
 	for _, family := range []map[string]command{
 		s.addCommands(),
@@ -121,7 +121,7 @@ func (s *server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 
 // context returns the context that a command runs under.
 func (s *server) context(r *http.Request, cmd command, c *call) (context.Context, context.CancelFunc) {
-	ctx, cancel := context.WithCancel(node.PublicOnly(r.Context()))
+	ctx, cancel := context.WithCancel(r.Context())
 	if c.bool("offline", false) {
 		ctx = node.LocalOnly(ctx)
 	}

@@ -82,17 +82,19 @@ func (h *Holders) Unlisted(c cid.Cid) (key cid.Cid, ok bool) {
 // Providers yields the peers that may have c. For an unlisted block these are the holders of its ticket.
 func (h *Holders) Providers(ctx context.Context, c cid.Cid) iter.Seq2[peer.AddrInfo, error] {
 	h.o.Labels.Private(ctx, c) // settles whether it is pinned
-	key, unlisted := h.Unlisted(c)
-	if IsPublic(ctx) { // a stranger learns of no holder, and not that there is a ticket
-		if unlisted {
-			c = h.decoy(c)
-		}
-		return h.net.Router.FindProviders(ctx, c)
-	}
-	if unlisted {
+	if key, unlisted := h.Unlisted(c); unlisted {
 		c = key
 	}
 	return h.find(ctx, c, func(*held, peer.AddrInfo) {})
+}
+
+// PublicProviders is Providers for a stranger, who learns of no holder, and not that there is a ticket.
+func (h *Holders) PublicProviders(ctx context.Context, c cid.Cid) iter.Seq2[peer.AddrInfo, error] {
+	h.o.Labels.Private(ctx, c) // settles whether it is pinned
+	if h.route(c).unlisted {
+		c = h.decoy(c)
+	}
+	return h.net.Router.FindProviders(ctx, c)
 }
 
 // FindProviders implements exchange.Finder. A search for the key of a ticket lasts until the holders that it has

@@ -13,16 +13,6 @@ import (
 	"github.com/p2pnode/p2pnode/exchange"
 )
 
-type publicKey struct{}
-
-// PublicOnly marks the context of a read on behalf of a stranger, for which private blocks do not exist.
-func PublicOnly(ctx context.Context) context.Context {
-	return context.WithValue(ctx, publicKey{}, true)
-}
-
-// IsPublic reports whether a context has the mark of PublicOnly.
-func IsPublic(ctx context.Context) bool { return ctx.Value(publicKey{}) != nil }
-
 // Hides reports whether a block is kept from strangers: it is private, or the missing root of a ticket.
 func (h *Holders) Hides(ctx context.Context, c cid.Cid) bool {
 	if h.o.Labels.Private(ctx, c) {

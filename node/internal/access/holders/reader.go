@@ -28,7 +28,7 @@ type Reader struct {
 	h       *Holders
 	newLane func(*held) *lane
 	open    *lane // for public blocks, and those of legacy tickets
-	public  bool  // see PublicOnly
+	public  bool  // it reads for a stranger
 	wary    sync.Once
 	repairs atomic.Bool             // see Repair
 	first   atomic.Pointer[cid.Cid] // see Begin
@@ -46,9 +46,9 @@ type Reader struct {
 }
 
 // NewReader starts a fetch on an online node, which lives until ctx ends. observe, if not nil, is that of
-// exchange.Session.Observe.
-func (h *Holders) NewReader(ctx context.Context, observe func(peer.ID, cid.Cid, int)) *Reader {
-	r := &Reader{h: h, public: IsPublic(ctx), lanes: make(map[labels.Scope]*lane), linked: make(map[string]route)}
+// exchange.Session.Observe. A public fetch serves a stranger, for whom private blocks do not exist.
+func (h *Holders) NewReader(ctx context.Context, public bool, observe func(peer.ID, cid.Cid, int)) *Reader {
+	r := &Reader{h: h, public: public, lanes: make(map[labels.Scope]*lane), linked: make(map[string]route)}
 	r.rootAudience = make(chan audience, 1)
 	r.rootAudience <- audienceUnknown
 	r.newLane = func(t *held) *lane {

@@ -6,6 +6,7 @@ import (
 	"path/filepath"
 	"testing"
 
+	"github.com/p2pnode/p2pnode/internal/adapter"
 	"github.com/p2pnode/p2pnode/internal/transfer/extract"
 )
 
@@ -15,7 +16,7 @@ func getInPlace(m *member, f *file) {
 	m.prepareGet(f)
 	ctx, cancel := m.within(patience)
 	defer cancel()
-	job, err := m.node.Assemble(ctx, f.path())
+	job, err := adapter.Of(m.node).Assemble(ctx, f.path())
 	must(err, "get %s in place", f)
 	defer job.Close()
 	round, err := job.Plan(ctx)

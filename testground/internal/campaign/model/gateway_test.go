@@ -15,25 +15,25 @@ import (
 )
 
 // audience restricts a request as cmd/p2pnode does for its gateway.
-func audience(ctx context.Context) context.Context {
+func audience(ctx context.Context, n *node.Node) *node.Node {
 	if gateway.FromOwner(ctx) {
-		return ctx
+		return n
 	}
-	return node.PublicOnly(ctx)
+	return n.Public()
 }
 
 // localBlocks is a node's store as its gateway sees it.
 type localBlocks struct{ node *node.Node }
 
 func (l localBlocks) Get(ctx context.Context, c cid.Cid) (block.Block, error) {
-	return l.node.Local().Get(audience(ctx), c)
+	return audience(ctx, l.node).Local().Get(ctx, c)
 }
 
 // request asks a gateway of the member for a block, from another machine.
 func (m *member) request(p *piece, cacheControl string, limit time.Duration) *httptest.ResponseRecorder {
 	if m.gateway == nil {
 		n := m.node
-		source := func(ctx context.Context) block.Getter { return n.Session(audience(ctx)) }
+		source := func(ctx context.Context) block.Getter { return audience(ctx, n).Session(ctx) }
 		h, err := gateway.New(source, localBlocks{n}, gateway.Options{LocalNetwork: true, Denylist: n})
 		must(err, "make a gateway")
 		m.gateway = h

@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"github.com/p2pnode/p2pnode/crdt"
+	"github.com/p2pnode/p2pnode/internal/adapter"
 	"github.com/p2pnode/p2pnode/node"
 )
 
@@ -66,7 +67,7 @@ func removeNote(m *member, _ *file) {
 
 // linkPrivate tries to take a private file into MFS. The checks after the step show that it has stayed private.
 func linkPrivate(m *member, f *file) {
-	if !m.has(f.blocks[0]) || m.node.CheckPublic(m.ctx(), f.root) == nil {
+	if !m.has(f.blocks[0]) || adapter.Of(m.node).CheckPublic(m.ctx(), f.root) == nil {
 		return
 	}
 	if _, err := m.rpc("files/cp?offline=true&arg=/ipfs/" + f.root.String() + "&arg=/private"); err == nil {

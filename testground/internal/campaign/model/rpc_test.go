@@ -15,6 +15,7 @@ import (
 
 	"github.com/p2pnode/p2pnode/block"
 	"github.com/p2pnode/p2pnode/crdt"
+	"github.com/p2pnode/p2pnode/internal/adapter"
 	"github.com/p2pnode/p2pnode/kubo"
 	"github.com/p2pnode/p2pnode/node"
 )
@@ -153,11 +154,11 @@ func probeByRPC(m *member, f *file) {
 // checkDirectPins checks that a node has the direct pins for which it has receipts, and serves their blocks.
 func (w *world) checkDirectPins(n *node.Node, h holdings, i invariant, who string) {
 	for _, record := range h.directPins() {
-		p, err := n.FindPin(w.ctx(), recordCid(record))
+		p, err := adapter.Of(n).FindPin(w.ctx(), recordCid(record))
 		if err != nil || !p.Direct || p.Name != "direct" {
 			violate(i, "%s lacks the direct pin of %s: %+v, %v", who, record, p, err)
 		}
-		_, err = n.Local().Get(node.PublicOnly(w.ctx()), p.Cid)
+		_, err = n.Public().Local().Get(w.ctx(), p.Cid)
 		require(err, i, "%s lacks the directly pinned %s", who, record)
 	}
 }

@@ -25,6 +25,7 @@ import (
 	ma "github.com/multiformats/go-multiaddr"
 	"github.com/prometheus/client_golang/prometheus"
 
+	"github.com/p2pnode/p2pnode/internal/adapter"
 	"github.com/p2pnode/p2pnode/node"
 	"github.com/p2pnode/p2pnode/unixfs"
 )
@@ -42,6 +43,7 @@ const (
 
 // New returns the handler of /routing/v1/. shows reports whether the client of a request may learn an address.
 func New(n *node.Node, shows func(context.Context, ma.Multiaddr) bool) http.Handler {
+	n = n.Public()
 	return &handler{node: n, lookups: make(chan struct{}, lookupsMax), next: server.Handler(router{n, shows},
 		server.WithRoutingTimeout(lookupTime), server.WithRecordsLimit(recordsMax), server.WithStreamingRecordsLimit(recordsMax),
 		server.WithPrometheusRegistry(prometheus.NewRegistry()))}
@@ -103,7 +105,7 @@ type router struct {
 }
 
 func (r router) FindProviders(ctx context.Context, c cid.Cid, _ int) (results.ResultIter[types.Record], error) {
-	next, stop := iter.Pull2(r.node.FindProviders(node.PublicOnly(ctx), c))
+	next, stop := iter.Pull2(r.node.FindProviders(ctx, c))
 	return &stream{stop: stop, next: func() (types.Record, bool) {
 		p, err, more := next()
 		return r.recordOf(ctx, p), more && err == nil
@@ -111,7 +113,7 @@ func (r router) FindProviders(ctx context.Context, c cid.Cid, _ int) (results.Re
 }
 
 func (r router) FindPeers(ctx context.Context, id peer.ID, _ int) (results.ResultIter[*types.PeerRecord], error) {
-	p, err := r.node.LocatePeer(node.PublicOnly(ctx), id)
+	p, err := adapter.Of(r.node).LocatePeer(ctx, id)
 	if err != nil {
 		return nil, routing.ErrNotFound
 	}
@@ -129,7 +131,7 @@ func (r router) recordOf(ctx context.Context, p peer.AddrInfo) *types.PeerRecord
 }
 
 func (r router) GetIPNS(ctx context.Context, name ipns.Name) (*ipns.Record, error) {
-	found, err := r.node.LookupName(ctx, name.String(), node.ResolveOptions{})
+	found, err := adapter.Of(r.node).LookupName(ctx, name.String(), node.ResolveOptions{})
 	if err != nil {
 		return nil, routing.ErrNotFound
 	}
@@ -141,7 +143,7 @@ func (r router) PutIPNS(ctx context.Context, name ipns.Name, record *ipns.Record
 	if err != nil {
 		return err
 	}
-	put, err := r.node.PutNameRecord(ctx, name.String(), data)
+	put, err := adapter.Of(r.node).PutNameRecord(ctx, name.String(), data)
 	if err == nil && put.Pending {
 		err = errors.New("put name record: no peer has taken it")
 	}

@@ -15,6 +15,7 @@ import (
 	ma "github.com/multiformats/go-multiaddr"
 
 	"github.com/p2pnode/p2pnode/cmd/p2pnode/internal/daemon/routingapi"
+	"github.com/p2pnode/p2pnode/internal/adapter"
 	"github.com/p2pnode/p2pnode/node"
 )
 
@@ -57,7 +58,7 @@ func TestClientWithoutDHT(t *testing.T) {
 	if path, err := hub.ResolveName(ctx, own.Name, node.ResolveOptions{}); path != own.Value {
 		t.Errorf("in the DHT, the name resolves to %q: %v", path, err)
 	}
-	if p, err := n.LocatePeer(ctx, hub.ID()); err != nil || len(p.Addrs) == 0 {
+	if p, err := adapter.Of(n).LocatePeer(ctx, hub.ID()); err != nil || len(p.Addrs) == 0 {
 		t.Errorf("located %v: %v", p, err)
 	}
 	if b, err := n.Session(ctx).Get(ctx, c); err != nil || string(b.RawData()) != "text" {
