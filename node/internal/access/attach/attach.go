@@ -31,6 +31,7 @@ import (
 	"github.com/p2pnode/p2pnode/exchange"
 	"github.com/p2pnode/p2pnode/internal/base/lifetime"
 	"github.com/p2pnode/p2pnode/node/internal/access/labels"
+	"github.com/p2pnode/p2pnode/node/internal/access/reqresp"
 	"github.com/p2pnode/p2pnode/node/internal/store/retain"
 )
 
@@ -49,6 +50,7 @@ type Options struct {
 // Set is the attachments of a node. Its methods are safe for concurrent use, but for Follow, Watch and Serve.
 type Set struct {
 	o        Options
+	requests *reqresp.Protocol // greetings, and questions about copies
 	ledger   *retain.Ledger[record]
 	damage   error            // why some listed roots may be unknown
 	docs     *replica.Replica // nil if the node has none
@@ -59,13 +61,12 @@ type Set struct {
 
 	writing sync.Mutex // held while a record is written; taken before mu
 
-	mu        sync.RWMutex // guards the following fields
-	roots     map[commit.ID]map[cid.Cid]struct{}
-	listings  map[labels.Scope]*listing
-	changed   chan struct{} // see announce
-	grants    map[peer.ID]map[labels.Scope]grant
-	epoch     uint64          // counts changes that may end a grant
-	answering map[peer.ID]int // greetings that are being answered
+	mu       sync.RWMutex // guards the following fields
+	roots    map[commit.ID]map[cid.Cid]struct{}
+	listings map[labels.Scope]*listing
+	changed  chan struct{} // see announce
+	grants   map[peer.ID]map[labels.Scope]grant
+	epoch    uint64 // counts changes that may end a grant
 }
 
 // listing is a root, and the documents that list it.
@@ -77,7 +78,9 @@ type listing struct {
 // Open reads which roots the documents in the state list, and adds the set to o.Keeper.
 func Open(ctx context.Context, o Options) (_ *Set, err error) {
 	s := &Set{o: o, roots: make(map[commit.ID]map[cid.Cid]struct{}), listings: make(map[labels.Scope]*listing),
-		changed: make(chan struct{}), grants: make(map[peer.ID]map[labels.Scope]grant), answering: make(map[peer.ID]int)}
+		changed: make(chan struct{}), grants: make(map[peer.ID]map[labels.Scope]grant)}
+	s.requests = &reqresp.Protocol{Life: o.Life, RequestSize: commit.BlobRootSize, AnswerSize: 1,
+		Timeout: greetTime, AnswersPerPeerMax: answersPerPeerMax}
 	if s.ledger, err = retain.OpenLedger[record](ctx, o.State, o.ReadOnly, "/attachments", "/attachmentsummary"); err != nil {
 		return nil, err
 	}

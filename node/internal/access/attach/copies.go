@@ -31,11 +31,11 @@ func (s *Set) Confirm(ctx context.Context, d *replica.Doc) error {
 	for p := range s.members(ctx, d) {
 		questions.Go(func() error {
 			for _, root := range roots {
-				answer, err := s.ask(ctx, p, copyProtocolID, root)
+				answer, err := s.requests.Ask(ctx, s.host, p, copyProtocolID, root.Bytes())
 				if err != nil {
 					return nil // it is away, or of an earlier release
 				}
-				if _, err := s.update(ctx, root, func(r *record) { r.Copied = r.Copied || answer == 1 }); err != nil {
+				if _, err := s.update(ctx, root, func(r *record) { r.Copied = r.Copied || answer[0] == 1 }); err != nil {
 					return err
 				}
 			}

@@ -3,8 +3,6 @@ package attach
 import (
 	"context"
 	"crypto/ed25519"
-	"errors"
-	"io"
 	"slices"
 	"time"
 
@@ -13,7 +11,6 @@ import (
 	"github.com/libp2p/go-libp2p/core/host"
 	"github.com/libp2p/go-libp2p/core/network"
 	"github.com/libp2p/go-libp2p/core/peer"
-	"github.com/libp2p/go-libp2p/core/protocol"
 	"golang.org/x/sync/errgroup"
 
 	"github.com/p2pnode/p2pnode/crdt/commit"
@@ -63,8 +60,8 @@ func (s *Set) Serve(h host.Host, x *exchange.Exchange) (stop func()) {
 	s.host, s.exchange = h, x
 	gone := &network.NotifyBundle{DisconnectedF: func(_ network.Network, c network.Conn) { s.revokeIfGone(c.RemotePeer()) }}
 	h.Network().Notify(gone)
-	h.SetStreamHandler(protocolID, s.answer)
-	h.SetStreamHandler(copyProtocolID, s.answer)
+	h.SetStreamHandler(protocolID, s.requests.Handler(s.respond))
+	h.SetStreamHandler(copyProtocolID, s.requests.Handler(s.respond))
 	return func() {
 		h.RemoveStreamHandler(protocolID)
 		h.RemoveStreamHandler(copyProtocolID)
@@ -219,7 +216,7 @@ func (s *Set) greet(ctx context.Context, root cid.Cid, peers ...peer.ID) []peer.
 			continue
 		}
 		greetings.Go(func() error {
-			if _, err := s.ask(ctx, p, protocolID, root); err != nil {
+			if _, err := s.requests.Ask(ctx, s.host, p, protocolID, root.Bytes()); err != nil {
 				s.o.Logger.Debug("cannot greet a member about an attachment", "peer", p, "err", err)
 			} else if len(s.admit(ctx, root, map[peer.ID]flow{p: inbound})) > 0 {
 				answered[i] = p
@@ -231,67 +228,17 @@ func (s *Set) greet(ctx context.Context, root cid.Cid, peers ...peer.ID) []peer.
 	return slices.DeleteFunc(answered, func(p peer.ID) bool { return p == "" })
 }
 
-func (s *Set) ask(ctx context.Context, p peer.ID, id protocol.ID, root cid.Cid) (byte, error) {
+func (s *Set) respond(ctx context.Context, stream network.Stream, request []byte) []byte {
 	ctx, cancel := context.WithTimeout(ctx, greetTime)
 	defer cancel()
-	stream, err := s.host.NewStream(network.WithAllowLimitedConn(network.WithNoDial(ctx, "attachment"), "attachment"), p, id)
-	if err != nil {
-		return 0, err
-	}
-	defer stream.Close()
-	defer context.AfterFunc(ctx, func() { _ = stream.Reset() })()
-	if _, err := stream.Write(root.Bytes()); err != nil {
-		return 0, err
-	}
-	var answer [1]byte
-	_, err = io.ReadFull(stream, answer[:])
-	return answer[0], err
-}
-
-func (s *Set) answer(stream network.Stream) {
-	if err := s.respond(stream); err != nil {
-		_ = stream.Reset()
-		return
-	}
-	_ = stream.Close() // the peer greets again if the answer is lost
-}
-
-func (s *Set) respond(stream network.Stream) error {
-	ctx, call, err := s.o.Life.Admit(context.Background())
-	if err != nil {
-		return err
-	}
-	defer call.End(nil)
 	p := stream.Conn().RemotePeer()
-	defer s.countAnswers(p, -1)
-	if s.countAnswers(p, 1) > answersPerPeerMax {
-		return errors.New("too many concurrent greetings")
-	}
-	ctx, cancel := context.WithTimeout(ctx, greetTime)
-	defer cancel()
-	defer context.AfterFunc(ctx, func() { _ = stream.Reset() })()
-	var request [commit.BlobRootSize]byte
-	if _, err := io.ReadFull(stream, request[:]); err != nil {
-		return err
-	}
 	var answer byte
-	switch root, ok := commit.BlobRoot(request[:]); {
+	switch root, ok := commit.BlobRoot(request); {
 	case !ok:
 	case stream.Protocol() == protocolID:
 		s.admit(ctx, root, map[peer.ID]flow{p: outbound})
 	case s.hasCopyFor(ctx, p, root):
 		answer = 1
 	}
-	_, err = stream.Write([]byte{answer})
-	return err
-}
-
-func (s *Set) countAnswers(p peer.ID, change int) int {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	n := s.answering[p] + change
-	if s.answering[p] = n; n == 0 {
-		delete(s.answering, p)
-	}
-	return n
+	return []byte{answer}
 }

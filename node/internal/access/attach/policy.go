@@ -14,6 +14,7 @@ import (
 	"github.com/libp2p/go-libp2p/core/peer"
 
 	"github.com/p2pnode/p2pnode/crdt/commit"
+	"github.com/p2pnode/p2pnode/internal/base/backoff"
 	"github.com/p2pnode/p2pnode/node/internal/store/retain"
 )
 
@@ -229,7 +230,7 @@ func (p *policy) finish(doc commit.ID, j *job, err error) {
 	switch j.cancel = nil; {
 	case !j.due.IsZero():
 	case err != nil:
-		j.pause = min(max(2*j.pause, retryPause), retryPauseMax)
+		j.pause = max(backoff.Delay(j.pause, retryPauseMax, 1), retryPause)
 		j.due = time.Now().Add(j.pause)
 	case p.jobs[doc] == j:
 		delete(p.jobs, doc)

@@ -12,6 +12,7 @@ package holders
 import (
 	"context"
 	"crypto/rand"
+	"crypto/sha256"
 	"iter"
 	"log/slog"
 	"sync"
@@ -27,6 +28,7 @@ import (
 	"github.com/p2pnode/p2pnode/exchange"
 	"github.com/p2pnode/p2pnode/internal/base/lifetime"
 	"github.com/p2pnode/p2pnode/node/internal/access/labels"
+	"github.com/p2pnode/p2pnode/node/internal/access/reqresp"
 )
 
 // Options says how to open Holders. All fields are required.
@@ -58,25 +60,27 @@ type Network struct {
 type Holders struct {
 	o        Options
 	net      Network // zero when offline
+	proofs   *reqresp.Protocol
 	began    time.Time
 	salt     string        // of decoys
 	meetings chan struct{} // a token for each that runs
 
 	receiving sync.Mutex // held while received tickets are written
 
-	mu        sync.RWMutex // guards the following fields
-	ring      keyring
-	grants    map[peer.ID]map[labels.Scope]struct{} // the tickets that connected peers have proven
-	answering map[peer.ID]int                       // proofs that are being answered
-	lanes     map[*lane]struct{}                    // running fetches by ticket
-	stalled   map[*wait]struct{}                    // fetches that are reconnecting to their sources
+	mu      sync.RWMutex // guards the following fields
+	ring    keyring
+	grants  map[peer.ID]map[labels.Scope]struct{} // the tickets that connected peers have proven
+	lanes   map[*lane]struct{}                    // running fetches by ticket
+	stalled map[*wait]struct{}                    // fetches that are reconnecting to their sources
 }
 
 // Open reads the received tickets from the state.
 func Open(ctx context.Context, o Options) (*Holders, error) {
 	h := &Holders{o: o, began: time.Now(), salt: rand.Text(), meetings: make(chan struct{}, meetingsMax), ring: newKeyring(),
-		grants: make(map[peer.ID]map[labels.Scope]struct{}), answering: make(map[peer.ID]int), lanes: make(map[*lane]struct{}),
+		grants: make(map[peer.ID]map[labels.Scope]struct{}), lanes: make(map[*lane]struct{}),
 		stalled: make(map[*wait]struct{})}
+	h.proofs = &reqresp.Protocol{Life: o.Life, RequestSize: 1 + sha256.Size, AnswerSize: sha256.Size,
+		Timeout: proofTime, AnswersPerPeerMax: answersPerPeerMax}
 	if err := h.load(ctx); err != nil {
 		return nil, err
 	}
@@ -89,7 +93,7 @@ func (h *Holders) Attach(net Network) (detach func()) {
 	h.net = net
 	gone := &network.NotifyBundle{DisconnectedF: func(_ network.Network, c network.Conn) { h.revokeIfGone(c.RemotePeer()) }}
 	net.Host.Network().Notify(gone)
-	net.Host.SetStreamHandler(protocolID, h.answer)
+	net.Host.SetStreamHandler(protocolID, h.proofs.Handler(h.respond))
 	return func() {
 		net.Host.RemoveStreamHandler(protocolID)
 		net.Host.Network().StopNotify(gone)
@@ -113,12 +117,10 @@ func (h *Holders) Reconsider(peers ...peer.ID) {
 	}
 }
 
-// sleep returns false if it was cut short.
+// sleep is backoff.Sleep that done cuts short too.
 func sleep(ctx context.Context, done <-chan struct{}, d time.Duration) bool {
-	pause := time.NewTimer(d)
-	defer pause.Stop()
 	select {
-	case <-pause.C:
+	case <-time.After(d):
 		return true
 	case <-done:
 	case <-ctx.Done():

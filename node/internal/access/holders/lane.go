@@ -15,6 +15,7 @@ import (
 
 	"github.com/p2pnode/p2pnode/block"
 	"github.com/p2pnode/p2pnode/exchange"
+	"github.com/p2pnode/p2pnode/internal/base/backoff"
 	"github.com/p2pnode/p2pnode/internal/net/ticket"
 )
 
@@ -92,7 +93,7 @@ func (h *Holders) restrict(l *lane) {
 		delete(h.lanes, l)
 		h.mu.Unlock()
 		h.o.Labels.Recheck(ctx)
-		sleep(ctx, nil, lateTime)
+		backoff.Sleep(ctx, lateTime)
 	})
 }
 

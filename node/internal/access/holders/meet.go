@@ -10,6 +10,8 @@ import (
 	"github.com/libp2p/go-libp2p/p2p/protocol/ping"
 
 	"github.com/p2pnode/p2pnode/exchange"
+	"github.com/p2pnode/p2pnode/internal/base/backoff"
+	"github.com/p2pnode/p2pnode/internal/base/notify"
 )
 
 const (
@@ -40,19 +42,17 @@ func (h *Holders) meet(t *held, done <-chan struct{}) {
 
 func (h *Holders) joinOthers(ctx context.Context, t *held, done <-chan struct{}) {
 	// The first pause outlasts the fetch: a finished receiver is of use to others.
-	if !sleep(ctx, nil, meetDelay) || !h.awaitRoot(ctx, t.key, done) {
+	if !backoff.Sleep(ctx, meetDelay) || !h.awaitRoot(ctx, t.key, done) {
 		return
 	}
 	if err := h.net.Router.ProvideNew(ctx, t.key); err != nil && ctx.Err() == nil {
 		h.o.Logger.Warn("cannot publish the provider record of a ticket", "ticket", t.Secret.ID(), "err", err)
 	}
-	for pause := meetPause; ; pause = min(2*pause, meetPauseMax) {
-		select {
-		case <-done:
+	for pause := range backoff.Delays(meetPause, meetPauseMax) {
+		if notify.Closed(done) {
 			return
-		default:
-			h.lookForOthers(ctx, t)
 		}
+		h.lookForOthers(ctx, t)
 		if !sleep(ctx, done, pause) {
 			return
 		}
@@ -114,7 +114,7 @@ func (h *Holders) Part(ctx context.Context, root cid.Cid, stays func()) {
 		if !told && stays != nil {
 			stays()
 		}
-		if !sleep(ctx, nil, pollInterval) {
+		if !backoff.Sleep(ctx, pollInterval) {
 			return
 		}
 	}

@@ -6,9 +6,7 @@ import (
 	"crypto/rand"
 	"crypto/sha256"
 	"encoding/binary"
-	"errors"
 	"fmt"
-	"io"
 	"slices"
 	"time"
 
@@ -76,49 +74,12 @@ func (h *Holders) prove(ctx context.Context, p peer.ID, t *held) error {
 }
 
 func (h *Holders) ask(ctx context.Context, p peer.ID, t *held, as role) ([]byte, error) {
-	ctx, cancel := context.WithTimeout(ctx, proofTime)
-	defer cancel()
-	s, err := h.net.Host.NewStream(network.WithAllowLimitedConn(network.WithNoDial(ctx, "ticket"), "ticket"), p, protocolID)
-	if err != nil {
-		return nil, err
-	}
-	defer s.Close()
-	defer context.AfterFunc(ctx, func() { _ = s.Reset() })()
-	if _, err := s.Write(append([]byte{t.hint()}, t.tag(as, h.net.Host.ID(), p)...)); err != nil {
-		return nil, err
-	}
-	answer := make([]byte, sha256.Size)
-	_, err = io.ReadFull(s, answer)
-	return answer, err
+	request := append([]byte{t.hint()}, t.tag(as, h.net.Host.ID(), p)...)
+	return h.proofs.Ask(ctx, h.net.Host, p, protocolID, request)
 }
 
-// answer resets the stream when it cannot look, so that a busy or closing issuer is not taken to refuse.
-func (h *Holders) answer(s network.Stream) {
-	if err := h.respond(s); err != nil {
-		_ = s.Reset()
-		return
-	}
-	_ = s.Close() // the peer asks again if the answer is lost
-}
-
-func (h *Holders) respond(s network.Stream) error {
-	ctx, call, err := h.o.Life.Admit(context.Background())
-	if err != nil {
-		return err
-	}
-	defer call.End(nil)
+func (h *Holders) respond(ctx context.Context, s network.Stream, request []byte) []byte {
 	p, self := s.Conn().RemotePeer(), h.net.Host.ID()
-	defer h.countAnswers(p, -1)
-	if h.countAnswers(p, 1) > answersPerPeerMax {
-		return errors.New("too many concurrent ticket proofs")
-	}
-	limited, cancel := context.WithTimeout(ctx, proofTime)
-	defer cancel()
-	defer context.AfterFunc(limited, func() { _ = s.Reset() })()
-	var request [1 + sha256.Size]byte
-	if _, err := io.ReadFull(s, request[:]); err != nil {
-		return err
-	}
 	answer := make([]byte, sha256.Size)
 	rand.Read(answer) // it never fails
 	for _, t := range lookup(h, func(r keyring) []*held { return slices.Clone(r.byHint[request[0]]) }) {
@@ -130,16 +91,5 @@ func (h *Holders) respond(s network.Stream) error {
 			h.refused(ctx, t.scope)
 		}
 	}
-	_, err = s.Write(answer)
-	return err
-}
-
-func (h *Holders) countAnswers(p peer.ID, change int) int {
-	h.mu.Lock()
-	defer h.mu.Unlock()
-	n := h.answering[p] + change
-	if h.answering[p] = n; n == 0 {
-		delete(h.answering, p)
-	}
-	return n
+	return answer
 }

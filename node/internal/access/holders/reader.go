@@ -13,6 +13,7 @@ import (
 
 	"github.com/p2pnode/p2pnode/block"
 	"github.com/p2pnode/p2pnode/exchange"
+	"github.com/p2pnode/p2pnode/internal/base/notify"
 	"github.com/p2pnode/p2pnode/internal/net/redial"
 	"github.com/p2pnode/p2pnode/node/internal/access/labels"
 	"github.com/p2pnode/p2pnode/unixfs/codec"
@@ -213,9 +214,7 @@ func (r *Reader) laneOf(t *held) *lane {
 // retire reports whether a lane was ended because its ticket ended, and has the next block take a new lane. That one
 // asks the issuer, which may have published the content since.
 func (r *Reader) retire(l *lane) bool {
-	select {
-	case <-l.done:
-	default:
+	if !notify.Closed(l.done) {
 		return false
 	}
 	r.mu.Lock()

@@ -30,7 +30,7 @@ func (h *Holders) live(s labels.Scope) *held {
 // consultIssuer proves a received ticket to its issuer, and waits up to verdictTime for the outcome.
 func (h *Holders) consultIssuer(ctx context.Context, t *held) {
 	now, answered := time.Now(), make(chan struct{})
-	if old := t.dag.consulted.Load(); old != nil && !old.ended() {
+	if old := t.dag.consulted.Load(); old != nil && !notify.Closed(old.done) {
 		sleep(ctx, old.done, verdictTime-now.Sub(old.began))
 		return
 	}
@@ -45,14 +45,10 @@ type consultation struct {
 	done  chan struct{}
 }
 
-func (c *consultation) ended() bool {
-	return notify.Closed(c.done)
-}
-
 // stillGood reports whether a ticket that a peer has proven is live, after asking the issuer if that is due.
 func (h *Holders) stillGood(ctx context.Context, t *held) bool {
 	last := t.dag.consulted.Load()
-	if !t.issued && t.over() == nil && (last == nil || !last.ended() || time.Since(last.began) > verdictLife) {
+	if !t.issued && t.over() == nil && (last == nil || !notify.Closed(last.done) || time.Since(last.began) > verdictLife) {
 		h.consultIssuer(ctx, t)
 	}
 	return h.live(t.scope) != nil

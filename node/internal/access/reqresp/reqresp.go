@@ -1,0 +1,97 @@
+// Package reqresp exchanges one request and one answer of fixed sizes on a stream to a connected peer.
+//
+// Invariant: a request that cannot be looked at gets a reset, so a busy or closing node is never taken to refuse.
+package reqresp
+
+import (
+	"context"
+	"errors"
+	"io"
+	"sync"
+	"time"
+
+	"github.com/libp2p/go-libp2p/core/host"
+	"github.com/libp2p/go-libp2p/core/network"
+	"github.com/libp2p/go-libp2p/core/peer"
+	"github.com/libp2p/go-libp2p/core/protocol"
+
+	"github.com/p2pnode/p2pnode/internal/base/lifetime"
+)
+
+// Protocol holds the bounds of an exchange. All fields are required. It is safe for concurrent use.
+type Protocol struct {
+	Life                    *lifetime.Lifetime // ends the answers, and waits for them
+	RequestSize, AnswerSize int                // bytes
+	Timeout                 time.Duration      // of a stream
+	AnswersPerPeerMax       int                // at a time, across all handlers
+
+	mu        sync.Mutex // guards the following field
+	answering map[peer.ID]int
+}
+
+// A Responder returns the answer to the request on a stream. Its context ends with Life, not with Timeout.
+type Responder func(ctx context.Context, s network.Stream, request []byte) []byte
+
+// Ask sends a request and returns the answer. It uses a limited relay too, and never dials.
+func (p *Protocol) Ask(ctx context.Context, h host.Host, to peer.ID, id protocol.ID, request []byte) ([]byte, error) {
+	ctx, cancel := context.WithTimeout(ctx, p.Timeout)
+	defer cancel()
+	s, err := h.NewStream(network.WithAllowLimitedConn(network.WithNoDial(ctx, string(id)), string(id)), to, id)
+	if err != nil {
+		return nil, err
+	}
+	defer s.Close()
+	defer context.AfterFunc(ctx, func() { _ = s.Reset() })()
+	if _, err := s.Write(request); err != nil {
+		return nil, err
+	}
+	answer := make([]byte, p.AnswerSize)
+	_, err = io.ReadFull(s, answer)
+	return answer, err
+}
+
+// Handler returns the stream handler that answers with respond.
+func (p *Protocol) Handler(respond Responder) network.StreamHandler {
+	return func(s network.Stream) {
+		if err := p.answer(s, respond); err != nil {
+			_ = s.Reset()
+			return
+		}
+		_ = s.Close() // the peer asks again if the answer is lost
+	}
+}
+
+func (p *Protocol) answer(s network.Stream, respond Responder) error {
+	ctx, call, err := p.Life.Admit(context.Background())
+	if err != nil {
+		return err
+	}
+	defer call.End(nil)
+	from := s.Conn().RemotePeer()
+	defer p.count(from, -1)
+	if p.count(from, 1) > p.AnswersPerPeerMax {
+		return errors.New("too many concurrent requests")
+	}
+	limited, cancel := context.WithTimeout(ctx, p.Timeout)
+	defer cancel()
+	defer context.AfterFunc(limited, func() { _ = s.Reset() })()
+	request := make([]byte, p.RequestSize)
+	if _, err := io.ReadFull(s, request); err != nil {
+		return err
+	}
+	_, err = s.Write(respond(ctx, s, request))
+	return err
+}
+
+func (p *Protocol) count(from peer.ID, change int) int {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.answering == nil {
+		p.answering = make(map[peer.ID]int)
+	}
+	p.answering[from] += change
+	if p.answering[from] == 0 {
+		delete(p.answering, from)
+	}
+	return p.answering[from]
+}
