@@ -40,19 +40,14 @@ func empty(c cid.Cid) (block.Block, bool) {
 	return block.Block{}, false
 }
 
-// public reads no private block.
-type public struct{ session *node.Session }
+// public is a session of the public view that also has the empty nodes.
+type public struct{ *node.Session }
 
 func (p public) Get(ctx context.Context, c cid.Cid) (block.Block, error) {
 	if b, ok := empty(c); ok {
 		return b, nil
 	}
-	return p.session.Get(ctx, c)
-}
-
-// Prefetch implements block.Prefetcher.
-func (p public) Prefetch(ctx context.Context, cids ...cid.Cid) {
-	p.session.Prefetch(ctx, cids...)
+	return p.Session.Get(ctx, c)
 }
 
 // local returns the stored public blocks.

@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"sync"
 	"time"
+
+	"github.com/p2pnode/p2pnode/internal/base/backoff"
 )
 
 // rateSpanMin is the shortest time over which a rate is measured.
@@ -48,9 +50,7 @@ func (s *server) statsBandwidth(ctx context.Context, c *call) error {
 		if err := c.emitNow(s.rates.measure(in, out)); err != nil || !c.bool("poll", false) {
 			return err
 		}
-		select {
-		case <-time.After(interval):
-		case <-ctx.Done():
+		if !backoff.Sleep(ctx, interval) {
 			return nil
 		}
 	}

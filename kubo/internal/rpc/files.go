@@ -107,7 +107,7 @@ func (s *server) filesMkdir(ctx context.Context, c *call) error {
 
 func (s *server) filesCp(ctx context.Context, c *call) error {
 	src, dst, o := c.args[0], c.args[1], mfs.CopyOptions{Parents: c.bool("parents", false), Force: c.bool("force", false)}
-	root, err := s.filesSource(ctx, c, src)
+	root, err := s.filesSource(ctx, src)
 	switch {
 	case err != nil:
 		err = fmt.Errorf("cannot get node from path %s: %w", src, err)

@@ -16,7 +16,7 @@ import (
 
 // filesSource resolves an argument that names content, such as /ipfs/CID/a. For a path in MFS it returns cid.Undef.
 // As in Kubo, /ipfs/notes is such a path, since it has no CID.
-func (s *server) filesSource(ctx context.Context, c *call, arg string) (cid.Cid, error) {
+func (s *server) filesSource(ctx context.Context, arg string) (cid.Cid, error) {
 	named := strings.HasPrefix(arg, "/ipns/") && arg != "/ipns/" || strings.HasPrefix(arg, "ipns://")
 	if !named && !strings.HasPrefix(arg, "/ipfs/") && !strings.HasPrefix(arg, "/ipld/") && !strings.HasPrefix(arg, "ipfs://") {
 		return cid.Undef, nil
@@ -28,7 +28,7 @@ func (s *server) filesSource(ctx context.Context, c *call, arg string) (cid.Cid,
 	if err != nil {
 		return cid.Undef, err
 	}
-	return unixfs.Follow(ctx, s.session(ctx, c), p)
+	return unixfs.Follow(ctx, s.node.Session(ctx), p)
 }
 
 // pathOrRoot returns the optional argument of a call.
@@ -83,7 +83,7 @@ type filesStatus struct {
 
 func (s *server) filesStat(ctx context.Context, c *call) error {
 	var e mfs.Entry
-	root, err := s.filesSource(ctx, c, c.args[0])
+	root, err := s.filesSource(ctx, c.args[0])
 	if err == nil && root.Defined() {
 		e, err = s.filesOf(c).StatCid(ctx, root)
 	} else if err == nil {

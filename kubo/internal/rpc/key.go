@@ -20,16 +20,16 @@ const signedSizeMax = 16 << 20
 
 // keyCommands lacks key/export and key/rotate, as Kubo's RPC does: no private key leaves through it.
 func (s *server) keyCommands() map[string]command {
-	list := command{run: s.keyList, bools: "l", texts: "ipns-base"}
+	list := command{run: spellingKeys(s.keyList), bools: "l", texts: "ipns-base"}
 	return map[string]command{
 		"key/list":   list,
 		"key/ls":     list,
-		"key/gen":    {run: s.keyGen, arg: "name", argsMin: 1, argsMax: 1, texts: "type|t ipns-base", ints: "size|s"},
-		"key/import": {run: s.keyImport, arg: "name", argsMin: 1, argsMax: 1, body: bodyFiles, texts: "format|f ipns-base"},
-		"key/rename": {run: s.keyRename, arg: "name", argsMin: 2, argsMax: 2, bools: "force|f", texts: "ipns-base"},
-		"key/rm":     {run: s.keyRm, arg: "name", argsMin: 1, argsMax: many, body: bodyArgs, bools: "l", texts: "ipns-base"},
-		"key/sign":   {run: s.keySign, body: bodyFiles, texts: "key|k ipns-base"},
-		"key/verify": {run: s.keyVerify, body: bodyFiles, texts: "key|k signature|s ipns-base"},
+		"key/gen":    {run: spellingKeys(s.keyGen), arg: "name", argsMin: 1, argsMax: 1, texts: "type|t ipns-base", ints: "size|s"},
+		"key/import": {run: spellingKeys(s.keyImport), arg: "name", argsMin: 1, argsMax: 1, body: bodyFiles, texts: "format|f ipns-base"},
+		"key/rename": {run: spellingKeys(s.keyRename), arg: "name", argsMin: 2, argsMax: 2, bools: "force|f", texts: "ipns-base"},
+		"key/rm":     {run: spellingKeys(s.keyRm), arg: "name", argsMin: 1, argsMax: many, body: bodyArgs, bools: "l", texts: "ipns-base"},
+		"key/sign":   {run: spellingKeys(s.keySign), body: bodyFiles, texts: "key|k ipns-base"},
+		"key/verify": {run: spellingKeys(s.keyVerify), body: bodyFiles, texts: "key|k signature|s ipns-base"},
 	}
 }
 
@@ -38,17 +38,22 @@ type keyObject struct {
 	ID   string `json:"Id"`
 }
 
-// keySpelling returns how the option ipns-base spells a key. A command calls it before it changes anything.
-func (c *call) keySpelling() (func(node.Key) keyObject, error) {
-	name := c.text("ipns-base", "base36")
-	if name == "b58mh" || name == "v0" {
-		return func(k node.Key) keyObject { return keyObject{k.Label, k.ID.String()} }, nil
+// keySpelling spells a key as the option ipns-base asks.
+type keySpelling func(node.Key) keyObject
+
+// spellingKeys reads the option ipns-base for a command, before that can change anything.
+func spellingKeys(run func(context.Context, *call, keySpelling) error) func(context.Context, *call) error {
+	return func(ctx context.Context, c *call) error {
+		name := c.text("ipns-base", "base36")
+		if name == "b58mh" || name == "v0" {
+			return run(ctx, c, func(k node.Key) keyObject { return keyObject{k.Label, k.ID.String()} })
+		}
+		base, err := multibase.EncoderByName(name)
+		if err != nil {
+			return fmt.Errorf("read option \"ipns-base\": %w", err)
+		}
+		return run(ctx, c, func(k node.Key) keyObject { return keyObject{k.Label, peer.ToCid(k.ID).Encode(base)} })
 	}
-	base, err := multibase.EncoderByName(name)
-	if err != nil {
-		return nil, fmt.Errorf("read option \"ipns-base\": %w", err)
-	}
-	return func(k node.Key) keyObject { return keyObject{k.Label, peer.ToCid(k.ID).Encode(base)} }, nil
 }
 
 // smallFile returns the file in the body, which may have up to limit bytes.
@@ -64,11 +69,7 @@ func (c *call) smallFile(limit int64) ([]byte, error) {
 	return data, err
 }
 
-func (s *server) keyList(ctx context.Context, c *call) error {
-	spell, err := c.keySpelling()
-	if err != nil {
-		return err
-	}
+func (s *server) keyList(ctx context.Context, c *call, spell keySpelling) error {
 	keys, err := s.node.Keys(ctx)
 	if err != nil {
 		return err
@@ -80,11 +81,7 @@ func (s *server) keyList(ctx context.Context, c *call) error {
 	return c.reply(list)
 }
 
-func (s *server) keyGen(ctx context.Context, c *call) error {
-	spell, err := c.keySpelling()
-	if err != nil {
-		return err
-	}
+func (s *server) keyGen(ctx context.Context, c *call, spell keySpelling) error {
 	o := node.KeyOptions{Type: c.text("type", "")}
 	if size := c.int("size", -1); size != -1 { // Kubo's Go client sends -1 for the default
 		o.Bits = int(max(min(size, 1<<20), -1))
@@ -97,11 +94,7 @@ func (s *server) keyGen(ctx context.Context, c *call) error {
 }
 
 // keyImport recognises the format by the data, whatever the option says.
-func (s *server) keyImport(ctx context.Context, c *call) error {
-	spell, err := c.keySpelling()
-	if err != nil {
-		return err
-	}
+func (s *server) keyImport(ctx context.Context, c *call, spell keySpelling) error {
 	data, err := c.smallFile(node.KeySizeMax)
 	if err != nil {
 		return err
@@ -113,11 +106,7 @@ func (s *server) keyImport(ctx context.Context, c *call) error {
 	return c.reply(spell(k))
 }
 
-func (s *server) keyRename(ctx context.Context, c *call) error {
-	spell, err := c.keySpelling()
-	if err != nil {
-		return err
-	}
+func (s *server) keyRename(ctx context.Context, c *call, spell keySpelling) error {
 	was, now, overwrite := c.args[0], c.args[1], false
 	k, err := s.node.RenameKey(ctx, was, now, false)
 	if errors.Is(err, node.ErrKeyExists) && c.bool("force", false) {
@@ -130,11 +119,7 @@ func (s *server) keyRename(ctx context.Context, c *call) error {
 	return c.reply(map[string]any{"Was": was, "Now": now, "Id": spell(k).ID, "Overwrite": overwrite})
 }
 
-func (s *server) keyRm(ctx context.Context, c *call) error {
-	spell, err := c.keySpelling()
-	if err != nil {
-		return err
-	}
+func (s *server) keyRm(ctx context.Context, c *call, spell keySpelling) error {
 	var list struct{ Keys []keyObject }
 	for _, label := range c.args {
 		k, err := s.node.RemoveKey(ctx, label)
@@ -146,11 +131,7 @@ func (s *server) keyRm(ctx context.Context, c *call) error {
 	return c.reply(list)
 }
 
-func (s *server) keySign(ctx context.Context, c *call) error {
-	spell, err := c.keySpelling()
-	if err != nil {
-		return err
-	}
+func (s *server) keySign(ctx context.Context, c *call, spell keySpelling) error {
 	data, err := c.smallFile(signedSizeMax)
 	if err != nil {
 		return err
@@ -162,11 +143,7 @@ func (s *server) keySign(ctx context.Context, c *call) error {
 	return c.reply(map[string]any{"Key": spell(k), "Signature": toMultibase(signature)})
 }
 
-func (s *server) keyVerify(ctx context.Context, c *call) error {
-	spell, err := c.keySpelling()
-	if err != nil {
-		return err
-	}
+func (s *server) keyVerify(ctx context.Context, c *call, spell keySpelling) error {
 	_, signature, err := multibase.Decode(c.text("signature", ""))
 	if err != nil {
 		return fmt.Errorf("read option \"signature\": %w", err)

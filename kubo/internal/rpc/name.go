@@ -36,11 +36,6 @@ func (s *server) nameCommands() map[string]command {
 	return commands
 }
 
-// resolveName turns /ipns/NAME/a/b into a path below a CID.
-func (s *server) resolveName(ctx context.Context, text string) (unixfs.Path, error) {
-	return s.node.ResolvePath(ctx, text)
-}
-
 type nameObject struct{ Name, Value string }
 
 // duration reads an option that is a length of time; it is 0 if absent.
@@ -87,7 +82,7 @@ func (s *server) namePublish(ctx context.Context, c *call) error {
 	}
 	value := c.args[0]
 	if c.bool("resolve", true) {
-		if err := s.checkExists(ctx, c, value); err != nil {
+		if err := s.checkExists(ctx, value); err != nil {
 			return err
 		}
 	}
@@ -99,12 +94,12 @@ func (s *server) namePublish(ctx context.Context, c *call) error {
 }
 
 // checkExists reads the block that a path leads to.
-func (s *server) checkExists(ctx context.Context, c *call, text string) error {
+func (s *server) checkExists(ctx context.Context, text string) error {
 	path, err := s.parsePath(ctx, text)
 	if err != nil {
 		return err
 	}
-	session := s.session(ctx, c)
+	session := s.node.Session(ctx)
 	target, err := unixfs.Follow(ctx, session, path)
 	if err != nil {
 		return err

@@ -13,6 +13,7 @@ import (
 	manet "github.com/multiformats/go-multiaddr/net"
 
 	"github.com/p2pnode/p2pnode/internal/adapter"
+	"github.com/p2pnode/p2pnode/internal/base/notify"
 	"github.com/p2pnode/p2pnode/node"
 )
 
@@ -48,10 +49,8 @@ func (s *server) version(_ context.Context, c *call) error {
 
 // healthy says that the node is alive, as Kubo's container asks it. A node that is alone or full is not to be restarted.
 func (s *server) healthy(_ context.Context, c *call) error {
-	select {
-	case <-s.stopping:
+	if notify.Closed(s.stopping) {
 		return errors.New("the daemon is shutting down")
-	default:
 	}
 	if err := s.node.Ready(); errors.Is(err, node.ErrClosed) {
 		return err

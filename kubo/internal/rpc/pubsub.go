@@ -83,7 +83,7 @@ func (s *server) pubsubLs(ctx context.Context, c *call) error {
 	for _, topic := range topics {
 		list = append(list, toMultibase([]byte(topic)))
 	}
-	return c.reply(map[string][]string{"Strings": list})
+	return c.reply(stringList{list})
 }
 
 func (s *server) pubsubPeers(ctx context.Context, c *call) error {
@@ -99,5 +99,5 @@ func (s *server) pubsubPeers(ctx context.Context, c *call) error {
 	for _, id := range peers {
 		list = append(list, id.String())
 	}
-	return c.reply(map[string][]string{"Strings": list})
+	return c.reply(stringList{list})
 }
