@@ -1,8 +1,9 @@
-// Package gateway is a read-only IPFS HTTP gateway. It serves files and directories by path and by subdomain,
-// verifiable blocks and CARs, IPNS records and DNSLink sites.
+// Package gateway is a read-only IPFS HTTP gateway.
 //
 // Create the handler with [New], and serve it with [Listen] and [Server]. Blocks come from a block.Getter. No request
 // changes state. Give the gateway its own port, so that content never shares an origin with a control API.
+//
+// It serves files and directories by path and by subdomain, verifiable blocks and CARs, IPNS records and DNSLink sites.
 //
 // Invariant: a response that looks complete is complete. A block that is unavailable before the first byte causes a
 // 504 that names the phase of the search; after the first byte, the connection is aborted.

@@ -298,35 +298,6 @@ func TestProofGivesOnlyItsDAG(t *testing.T) {
 	}
 }
 
-// A read for the public finds a private block as little as one that no peer has, even at a receiver whose source would
-// serve it, and public blocks as usual.
-func TestPublicOnly(t *testing.T) {
-	t.Parallel()
-	issuer, receiver := online(t, node.Options{}), online(t, node.Options{})
-	root := parsed(t, shared(t, issuer, randomBytes(1, 2<<20), node.ShareOptions{})).Root
-	text, err := issuer.Ticket(t.Context(), root)
-	succeed(t, err)
-	_, err = receiver.OpenTicket(t.Context(), text)
-	succeed(t, err)
-	_, err = receiver.Session(t.Context()).Get(t.Context(), root)
-	succeed(t, err)
-	public, err := issuer.Add(t.Context(), bytes.NewReader(randomBytes(2, 100)), node.AddOptions{})
-	succeed(t, err)
-	ctx := node.PublicOnly(t.Context())
-	if _, err := issuer.Local().Get(ctx, root); !errors.Is(err, block.ErrNotFound) {
-		t.Errorf("local: %v", err)
-	}
-	awaitStored(t, receiver, root)
-	for _, c := range family(t, issuer, root)[:2] {
-		_, err := receiver.Session(ctx).Get(ctx, c)
-		if missing, ok := errors.AsType[*exchange.NotFoundError](err); !ok || missing.Cid != c {
-			t.Errorf("%s: %v", c, err)
-		}
-	}
-	_, err = receiver.Session(ctx).Get(ctx, public.Cid)
-	succeed(t, err)
-}
-
 // A receiver names no CID to strangers when it reads a folder in any way, also after a restart.
 func TestReceiverNamesNothing(t *testing.T) {
 	t.Parallel()

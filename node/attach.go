@@ -56,7 +56,7 @@ func (n *Node) mayServe(p peer.ID, c cid.Cid) bool {
 // Attach encrypts the content of r under a new key, and stores it. Set the result as a value in a private document:
 // the node then keeps the blocks until the document is forgotten or compacted without the value, and serves them to
 // its members and keepers only. Without such an edit they become garbage after a day. The name may be "".
-func (n *Node) Attach(ctx context.Context, r io.Reader, name string) (_ commit.Blob, err error) {
+func (n *Node) Attach(ctx context.Context, r io.Reader, name string) (commit.Blob, error) {
 	switch {
 	case r == nil:
 		return commit.Blob{}, errors.New("attach file: the reader is nil")
@@ -73,19 +73,14 @@ func (n *Node) Attach(ctx context.Context, r io.Reader, name string) (_ commit.B
 	if err != nil {
 		return commit.Blob{}, fmt.Errorf("attach file: %w", err)
 	}
-	ctx, call, err := n.life.Admit(ctx)
-	if err != nil {
-		return commit.Blob{}, fmt.Errorf("attach file: %w", err)
-	}
-	defer call.End(&err)
-	defer a.batch.obey(ctx)()
-	if err = a.batch.flush(ctx); err == nil {
-		err = n.attachments.Added(ctx, link.Cid, int64(link.Tsize))
-	}
-	if err != nil {
-		return commit.Blob{}, fmt.Errorf("attach file: %w", err)
-	}
-	return commit.Blob{Root: link.Cid, Key: key, Size: agefile.PlainSize(int64(link.Size)), Name: name}, nil
+	return admitCall(ctx, n, "attach file", func(ctx context.Context) (commit.Blob, error) {
+		defer a.batch.obey(ctx)()
+		err := a.batch.flush(ctx)
+		if err == nil {
+			err = n.attachments.Added(ctx, link.Cid, int64(link.Tsize))
+		}
+		return commit.Blob{Root: link.Cid, Key: key, Size: agefile.PlainSize(int64(link.Size)), Name: name}, err
+	})
 }
 
 // Attachment is an open attachment: an io.ReadSeekCloser and io.ReaderAt that reads ahead. It returns only
@@ -211,25 +206,19 @@ func (n *Node) SetFetchAttachments(ctx context.Context, doc commit.ID, all bool)
 }
 
 // withDoc runs f as a call of the node.
-func (n *Node) withDoc(ctx context.Context, verb string, doc commit.ID, f func(context.Context, *replica.Doc) error) (err error) {
-	ctx, call, err := n.life.Admit(ctx)
-	if err != nil {
-		return fmt.Errorf("%s: %w", verb, err)
-	}
-	defer call.End(&err)
-	var d *replica.Doc
-	docs, err := n.Docs()
-	if err == nil {
-		d, err = docs.Lookup(doc)
-	}
-	if err == nil {
-		err = ctx.Err()
-	}
-	if err == nil {
-		err = f(ctx, d)
-	}
-	if err != nil {
-		return fmt.Errorf("%s: %w", verb, err)
-	}
-	return nil
+func (n *Node) withDoc(ctx context.Context, verb string, doc commit.ID, f func(context.Context, *replica.Doc) error) error {
+	return n.do(ctx, verb, func(ctx context.Context) error {
+		var d *replica.Doc
+		docs, err := n.Docs()
+		if err == nil {
+			d, err = docs.Lookup(doc)
+		}
+		if err == nil {
+			err = ctx.Err()
+		}
+		if err == nil {
+			err = f(ctx, d)
+		}
+		return err
+	})
 }

@@ -217,9 +217,9 @@ func TestAttachmentStaysOffGateways(t *testing.T) {
 	}
 	succeed(t, bob.Connect(t.Context(), ann.Addrs()[0]))
 	wantAttachment(t, bob, b, []byte("note"))
-	ctx, cancel := context.WithTimeout(node.PublicOnly(t.Context()), time.Second)
+	ctx, cancel := context.WithTimeout(t.Context(), time.Second)
 	defer cancel()
-	if _, err := cat.Session(ctx).Get(ctx, b.Root); err == nil {
+	if _, err := cat.Public().Session(ctx).Get(ctx, b.Root); err == nil {
 		t.Error("the gateway gets the ciphertext")
 	}
 }

@@ -3,7 +3,6 @@ package node
 import (
 	"context"
 	"errors"
-	"fmt"
 	"io"
 	"time"
 
@@ -39,26 +38,20 @@ type SavedSegment struct {
 // meanwhile.
 //
 // Of in-place content it holds the references, not the files. All blocks are verified, including those in have. The tar is complete even after ErrSourceDamaged.
-func (n *Node) Backup(ctx context.Context, w io.Writer, have []SavedSegment) (err error) {
+func (n *Node) Backup(ctx context.Context, w io.Writer, have []SavedSegment) error {
 	_ = n.flushMFS(ctx)
-	ctx, call, err := n.life.Admit(ctx)
-	if err != nil {
-		return fmt.Errorf("back up: %w", err)
-	}
-	defer call.End(&err)
-	state, ok := n.state.(*repo.State)
-	if n.disk == nil || !ok {
-		return fmt.Errorf("back up: %w", ErrNoFolder)
-	}
-	segments := make([]backup.Segment, len(have))
-	for i, s := range have {
-		segments[i] = backup.Segment(s)
-	}
-	source := backup.Source{Dir: n.dir, ReadOnly: n.readOnly, Disk: n.disk, State: state, Keeper: n.keeper}
-	if err := source.Write(ctx, w, segments); err != nil {
-		return fmt.Errorf("back up: %w", err)
-	}
-	return nil
+	return n.do(ctx, "back up", func(ctx context.Context) error {
+		state, ok := n.state.(*repo.State)
+		if n.disk == nil || !ok {
+			return ErrNoFolder
+		}
+		segments := make([]backup.Segment, len(have))
+		for i, s := range have {
+			segments[i] = backup.Segment(s)
+		}
+		source := backup.Source{Dir: n.dir, ReadOnly: n.readOnly, Disk: n.disk, State: state, Keeper: n.keeper}
+		return source.Write(ctx, w, segments)
+	})
 }
 
 // IsBackup reports whether dir is a backup. Open permanently turns it into a repo, unless Options.ReadOnly is set.

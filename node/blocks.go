@@ -31,13 +31,11 @@ func (n *Node) secrets(ctx context.Context) func(cid.Cid) bool {
 
 // Blocks yields the stored blocks, in no order and under any codec. [Node.Public] omits the blocks of tickets.
 func (n *Node) Blocks(ctx context.Context) iter.Seq2[cid.Cid, error] {
-	return admitted(ctx, n, func(ctx context.Context) iter.Seq2[cid.Cid, error] {
-		return func(yield func(cid.Cid, error) bool) {
-			secret := n.secrets(ctx)
-			for c, err := range n.store.All(ctx) {
-				if (err != nil || !secret(c)) && !yield(c, err) {
-					return
-				}
+	return admitSeq(ctx, n, func(ctx context.Context, yield func(cid.Cid, error) bool) {
+		secret := n.secrets(ctx)
+		for c, err := range n.store.All(ctx) {
+			if (err != nil || !secret(c)) && !yield(c, err) {
+				return
 			}
 		}
 	})
@@ -67,40 +65,37 @@ var ErrBlockKept = errors.New("pinned or in use")
 
 // RemoveBlocks removes single blocks, and returns for each nil, block.ErrNotFound or ErrBlockKept. Like GC it follows
 // all roots, so one call for many blocks is far cheaper than many calls.
-func (n *Node) RemoveBlocks(ctx context.Context, cids []cid.Cid) (results []error, err error) {
-	ctx, call, err := n.life.Admit(ctx)
-	if err != nil {
-		return nil, fmt.Errorf("remove blocks: %w", err)
-	}
-	defer call.End(&err)
-	if slices.Contains(cids, cid.Undef) {
-		return nil, fmt.Errorf("remove blocks: %w", block.ErrUndefined)
-	}
-	if err := n.flush(ctx); err != nil {
-		return nil, fmt.Errorf("remove blocks: %w", err)
-	}
-	var stored []cid.Cid
-	outcome, local := make(map[string]error), n.Local().(*Session)
-	for _, c := range cids {
-		_, err := n.store.Size(ctx, c)
-		if _, inline := block.Inline(c); err == nil && (inline || local.hides(ctx, c)) {
-			err = block.ErrNotFound
+func (n *Node) RemoveBlocks(ctx context.Context, cids []cid.Cid) ([]error, error) {
+	return admitCall(ctx, n, "remove blocks", func(ctx context.Context) (results []error, err error) {
+		if slices.Contains(cids, cid.Undef) {
+			return nil, block.ErrUndefined
 		}
-		if errors.Is(err, block.ErrNotFound) {
-			err = &block.NotFoundError{Cid: c}
+		if err := n.flush(ctx); err != nil {
+			return nil, err
 		}
-		if outcome[string(c.Hash())] = err; err == nil {
-			outcome[string(c.Hash())], stored = ErrBlockKept, append(stored, c)
+		var stored []cid.Cid
+		outcome, local := make(map[string]error), n.Local().(*Session)
+		for _, c := range cids {
+			_, err := n.store.Size(ctx, c)
+			if _, inline := block.Inline(c); err == nil && (inline || local.hides(ctx, c)) {
+				err = block.ErrNotFound
+			}
+			if errors.Is(err, block.ErrNotFound) {
+				err = &block.NotFoundError{Cid: c}
+			}
+			if outcome[string(c.Hash())] = err; err == nil {
+				outcome[string(c.Hash())], stored = ErrBlockKept, append(stored, c)
+			}
 		}
-	}
-	if len(stored) > 0 {
-		if err := n.keeper.RemoveBlocks(ctx, stored, func(c cid.Cid) { outcome[string(c.Hash())] = nil }); err != nil {
-			return nil, fmt.Errorf("remove blocks: %w", err)
+		if len(stored) > 0 {
+			if err := n.keeper.RemoveBlocks(ctx, stored, func(c cid.Cid) { outcome[string(c.Hash())] = nil }); err != nil {
+				return nil, err
+			}
+			n.keepPromises(ctx)
 		}
-		n.keepPromises(ctx)
-	}
-	for _, c := range cids {
-		results = append(results, outcome[string(c.Hash())])
-	}
-	return results, nil
+		for _, c := range cids {
+			results = append(results, outcome[string(c.Hash())])
+		}
+		return results, nil
+	})
 }

@@ -17,6 +17,7 @@ func blocksMethods() []method {
 		{"node.Node.Identify", varies, func(f *fixture) []any { return []any{f.peer.ID()} }},
 		{"node.Node.NewBlockWriter", 0, nil},
 		{"node.Node.PinDirect", 0, func(f *fixture) []any { return []any{cid.NewCidV1(cid.Raw, f.file.Hash()), "name"} }},
+		{"node.Node.Public", 0, nil},
 		{"node.Node.RemoveBlocks", 0, func(f *fixture) []any { return []any{[]cid.Cid{f.file}} }},
 		{"node.BlockWriter.Close", closes, nil},
 		{"node.BlockWriter.Flush", 0, nil},

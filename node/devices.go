@@ -2,7 +2,6 @@ package node
 
 import (
 	"context"
-	"fmt"
 
 	"github.com/p2pnode/p2pnode/crdt/replica"
 )
@@ -46,15 +45,12 @@ func (n *Node) RecoverDoc(ctx context.Context, key replica.RecoveryKey, o replic
 }
 
 // withDocs calls f as a call that Close interrupts.
-func (n *Node) withDocs(ctx context.Context, what string, f func(context.Context, *replica.Replica) error) (err error) {
-	ctx, call, err := n.life.Admit(ctx)
-	if err != nil {
-		return fmt.Errorf("%s: %w", what, err)
-	}
-	defer call.End(&err)
-	docs, err := n.Docs()
-	if err != nil {
-		return err
-	}
-	return f(ctx, docs)
+func (n *Node) withDocs(ctx context.Context, what string, f func(context.Context, *replica.Replica) error) error {
+	return n.admit(ctx, what, func(ctx context.Context) error {
+		docs, err := n.Docs()
+		if err != nil {
+			return err
+		}
+		return f(ctx, docs)
+	})
 }

@@ -17,16 +17,8 @@ var ErrPinnedRecursively = errors.New("already pinned recursively")
 // PinDirect fetches one block and pins it without its links. On success the block and the pin are on disk. An existing
 // direct pin is renamed, unless name is empty. A later Pin of c replaces it. From the first direct pin on, builds
 // that lack them collect no garbage in the repo.
-func (n *Node) PinDirect(ctx context.Context, c cid.Cid, name string) (err error) {
-	ctx, call, err := n.life.Admit(ctx)
-	if err == nil {
-		defer call.End(&err)
-		err = n.pinDirect(ctx, c, name)
-	}
-	if err != nil {
-		return fmt.Errorf("pin %s: %w", c, err)
-	}
-	return nil
+func (n *Node) PinDirect(ctx context.Context, c cid.Cid, name string) error {
+	return n.do(ctx, "pin "+c.String(), func(ctx context.Context) error { return n.pinDirect(ctx, c, name) })
 }
 
 func (n *Node) pinDirect(ctx context.Context, c cid.Cid, name string) error {
@@ -67,20 +59,14 @@ func checkPinName(name string) error {
 }
 
 // FindPin returns the pin of root, direct or not. The error is ErrNotPinned if there is none.
-func (n adapterAPI) FindPin(ctx context.Context, root cid.Cid) (_ Pin, err error) {
-	ctx, call, err := n.life.Admit(ctx)
-	if err != nil {
-		return Pin{}, fmt.Errorf("find pin %s: %w", root, err)
-	}
-	defer call.End(&err)
-	p, err := n.pins.Get(ctx, root)
-	if errors.Is(err, ErrNotPinned) {
-		p, err = n.directPins.Get(ctx, root)
-	}
-	if err != nil {
-		return Pin{}, fmt.Errorf("find pin %s: %w", root, err)
-	}
-	return Pin(p), nil
+func (n adapterAPI) FindPin(ctx context.Context, root cid.Cid) (Pin, error) {
+	return admitCall(ctx, n.Node, "find pin "+root.String(), func(ctx context.Context) (Pin, error) {
+		p, err := n.pins.Get(ctx, root)
+		if errors.Is(err, ErrNotPinned) {
+			p, err = n.directPins.Get(ctx, root)
+		}
+		return Pin(p), err
+	})
 }
 
 // pinned ends what a new recursive pin of root replaces.

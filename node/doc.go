@@ -1,7 +1,7 @@
 // Package node embeds a p2pnode peer in a Go program.
 //
-// Call [Open] to start a node and [Node.Close] to stop it. The zero [Options] keep everything in memory; set Repo to
-// store it on disk.
+// Most programs need [Open] and [Node.Close], [Node.Add] to publish a file, [Node.OpenFile] to fetch one, and
+// [Node.Pin] to keep it. The zero [Options] keep everything in memory; set Repo to store it on disk.
 //
 //	n, err := node.Open(ctx, node.Options{Repo: dir})
 //	...
@@ -16,6 +16,7 @@
 //   - Keep or free content: [Node.Pin], [Node.Unpin], [Node.GC].
 //   - Edit CRDT documents: [Node.Docs], [Node.ShareDoc], [Node.JoinDoc].
 //   - Reach peers: [Node.Connect], [Node.Gossip], [Node.Doctor].
+//   - Serve untrusted clients: [Node.Public].
 //   - Protect data: [Node.Backup], [Node.Restore], [Node.Verify].
 //
 // The package only assembles the protocols; its methods forward to inner packages, which hold the policy.

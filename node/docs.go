@@ -41,12 +41,9 @@ func (n *Node) openDocs(ctx context.Context, k crypto.PrivKey, o Options) error 
 	if err != nil {
 		return fmt.Errorf("open documents: %w", err)
 	}
-	r := replica.Options{Store: n.state, Key: ed25519.PrivateKey(raw), Window: o.DocWindow, Host: n.host, Judge: p2phost.DocsJudge{Book: n.standing}, BeforePrivate: n.upgrade, Keep: n.keepOptions(o), Logger: o.Logger}
+	r := replica.Options{Store: n.guardedState(), Key: ed25519.PrivateKey(raw), Window: o.DocWindow, Host: n.host, Judge: p2phost.DocsJudge{Book: n.standing}, BeforePrivate: n.upgrade, Keep: n.keepOptions(o), Logger: o.Logger}
 	n.docsServing = make(chan struct{})
 	r.OnServing = sync.OnceFunc(func() { close(n.docsServing) })
-	if n.readOnly {
-		r.Store = unwritable{n.state}
-	}
 	if n.topics != nil {
 		r.Topics, r.Locator = n.topics, internet.Members{Documents: n.topics, DHT: n.dht}
 	}
@@ -86,6 +83,14 @@ func (n *Node) startDocs() (stop func()) {
 		}
 	}
 	return func() { cancel(); <-ended }
+}
+
+// guardedState returns the state, which refuses writes if the repo is read-only.
+func (n *Node) guardedState() ds.Batching {
+	if n.readOnly {
+		return unwritable{n.state}
+	}
+	return n.state
 }
 
 // unwritable is a state that takes no documents: it is a copy that is thrown away.

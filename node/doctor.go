@@ -2,11 +2,13 @@ package node
 
 import (
 	"context"
+	"errors"
 	"iter"
 	"slices"
 	"strings"
 	"time"
 
+	"github.com/ipfs/go-cid"
 	"github.com/libp2p/go-libp2p/core/peer"
 
 	"github.com/p2pnode/p2pnode/internal/net/ticket"
@@ -107,7 +109,9 @@ func (n *Node) DoctorOf(ctx context.Context, about string) (iter.Seq[Finding], e
 // findings makes each loop over the findings of look a call of the node. If the node is closed,
 // the last finding says so.
 func (n *Node) findings(ctx context.Context, look func(*doctor.Doctor, context.Context) iter.Seq[doctor.Finding]) iter.Seq[Finding] {
-	all := admitted(ctx, n, func(ctx context.Context) iter.Seq2[doctor.Finding, error] { return infallible(look(n.doctor(), ctx)) })
+	all := admitSeq(ctx, n, func(ctx context.Context, yield func(doctor.Finding, error) bool) {
+		look(n.doctor(), ctx)(func(f doctor.Finding) bool { return yield(f, nil) })
+	})
 	return func(yield func(Finding) bool) {
 		for f, err := range all {
 			if err != nil {
@@ -119,4 +123,29 @@ func (n *Node) findings(ctx context.Context, look func(*doctor.Doctor, context.C
 			}
 		}
 	}
+}
+
+// doctorTickets implements doctor.Tickets.
+type doctorTickets struct{ n *Node }
+
+func (d doctorTickets) Open(ctx context.Context, t ticket.Ticket) (otherNetwork bool, err error) {
+	if _, err = d.n.OpenTicket(ctx, t.String()); errors.Is(err, ErrOffline) {
+		return false, nil // local blocks can be checked all the same
+	}
+	return errors.Is(err, ErrNetwork), err
+}
+
+func (d doctorTickets) Unlisted(c cid.Cid) (key cid.Cid, ok bool) {
+	return d.n.holders.Unlisted(c)
+}
+
+func (d doctorTickets) Providers(ctx context.Context, c cid.Cid) iter.Seq2[peer.AddrInfo, error] {
+	if d.n.isPublic(ctx) {
+		return d.n.holders.PublicProviders(ctx, c)
+	}
+	return d.n.holders.Providers(ctx, c)
+}
+
+func (d doctorTickets) Introduce(ctx context.Context, p peer.ID, root cid.Cid) error {
+	return d.n.holders.Introduce(ctx, p, root)
 }

@@ -3,7 +3,6 @@ package node
 import (
 	"context"
 	"errors"
-	"fmt"
 	"iter"
 	"time"
 
@@ -40,32 +39,16 @@ func (n *Node) openDownloads(ctx context.Context) (err error) {
 
 // Downloads yields the unfinished downloads, oldest first.
 func (n *Node) Downloads(ctx context.Context) iter.Seq2[Download, error] {
-	return admitted(ctx, n, func(ctx context.Context) iter.Seq2[Download, error] {
-		return func(yield func(Download, error) bool) {
-			list, err := n.downloads.List(ctx)
-			if err != nil {
-				yield(Download{}, err)
-				return
-			}
-			for _, d := range list {
-				size, err := n.keeper.StoredBelow(ctx, d.Cid)
-				if !yield(Download{Cid: d.Cid, Ref: d.Ref, Bytes: size, Expires: d.Expires}, err) || err != nil {
-					return
-				}
-			}
-		}
+	return admitList(ctx, n, n.downloads.List, func(ctx context.Context, d download.Download) (Download, error) {
+		size, err := n.keeper.StoredBelow(ctx, d.Cid)
+		return Download{Cid: d.Cid, Ref: d.Ref, Bytes: size, Expires: d.Expires}, err
 	})
 }
 
 // RemoveDownload abandons an unfinished download; its blocks stay until they are collected or evicted. It does not
 // stop a running transfer. The error is ErrNoDownload if there is none.
-func (n *Node) RemoveDownload(ctx context.Context, root cid.Cid) (err error) {
-	ctx, call, err := n.life.Admit(ctx)
-	if err != nil {
-		return fmt.Errorf("remove download %s: %w", root, err)
-	}
-	defer call.End(&err)
-	return n.downloads.Remove(ctx, root)
+func (n *Node) RemoveDownload(ctx context.Context, root cid.Cid) error {
+	return n.admit(ctx, "remove download "+root.String(), func(ctx context.Context) error { return n.downloads.Remove(ctx, root) })
 }
 
 // beginDownload notes that s fetches all of the DAG below root, to which path leads.

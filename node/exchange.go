@@ -9,11 +9,12 @@ import (
 	"github.com/p2pnode/p2pnode/exchange"
 	"github.com/p2pnode/p2pnode/node/internal/access/holders"
 	"github.com/p2pnode/p2pnode/node/internal/host/internet"
+	"github.com/p2pnode/p2pnode/node/internal/host/p2phost"
 )
 
 // openExchange makes the exchange; nothing runs yet.
 func (n *Node) openExchange(ctx context.Context, o Options) error {
-	judge, err := n.judge(ctx)
+	judge, err := p2phost.OpenExchangeJudge(ctx, n.standing, n.state, n.log)
 	if err != nil {
 		return err
 	}

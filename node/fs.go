@@ -1,6 +1,7 @@
 package node
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"io"
@@ -171,18 +172,12 @@ func (i info) Mode() fs.FileMode {
 	perm := i.link.Mode.Perm()
 	switch i.link.Type {
 	case unixfs.TypeDir:
-		if perm == 0 {
-			perm = 0o755
-		}
-		return fs.ModeDir | perm
+		return fs.ModeDir | cmp.Or(perm, 0o755)
 	case unixfs.TypeSymlink:
 		return fs.ModeSymlink | 0o777
 	case unixfs.TypeUnknown:
 		return fs.ModeIrregular
 	default:
-		if perm == 0 {
-			perm = 0o644
-		}
-		return perm
+		return cmp.Or(perm, 0o644)
 	}
 }

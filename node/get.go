@@ -233,20 +233,18 @@ func (s *Session) resolve(ctx context.Context, path unixfs.Path, o exchange.Fetc
 // directory is safe from collection while the loop runs.
 func (n *Node) List(ctx context.Context, path unixfs.Path) iter.Seq2[unixfs.Link, error] {
 	path.Segments = slices.Clone(path.Segments)
-	return admitted(ctx, n, func(ctx context.Context) iter.Seq2[unixfs.Link, error] {
-		return func(yield func(unixfs.Link, error) bool) {
-			s := n.Session(ctx)
-			link, err := unixfs.Link{}, n.CheckPath(path)
-			if err == nil {
-				link, err = unixfs.Resolve(ctx, s, path)
-			}
-			if err != nil {
-				yield(unixfs.Link{}, err)
-				return
-			}
-			defer s.Hold(link.Cid)()
-			n.permitted(path, unixfs.List(ctx, s, link.Cid))(yield)
+	return admitSeq(ctx, n, func(ctx context.Context, yield func(unixfs.Link, error) bool) {
+		s := n.Session(ctx)
+		link, err := unixfs.Link{}, n.CheckPath(path)
+		if err == nil {
+			link, err = unixfs.Resolve(ctx, s, path)
 		}
+		if err != nil {
+			yield(unixfs.Link{}, err)
+			return
+		}
+		defer s.Hold(link.Cid)()
+		n.permitted(path, unixfs.List(ctx, s, link.Cid))(yield)
 	})
 }
 

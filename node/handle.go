@@ -2,9 +2,7 @@ package node
 
 import (
 	"context"
-	"errors"
 	"io"
-	"iter"
 	"sync"
 
 	"github.com/p2pnode/p2pnode/internal/base/lifetime"
@@ -71,39 +69,5 @@ func (h *handle) close(cause error) {
 	h.mu.Unlock()
 	if idle {
 		h.release()
-	}
-}
-
-// admitted makes each loop over a sequence a call of the node. Close does not wait for the loop's
-// body. A loop that Close cuts short ends with ErrClosed.
-func admitted[T any](ctx context.Context, n *Node, list func(context.Context) iter.Seq2[T, error]) iter.Seq2[T, error] {
-	return func(yield func(T, error) bool) {
-		var zero T
-		ctx, call, err := n.life.Admit(ctx)
-		if err != nil {
-			yield(zero, err)
-			return
-		}
-		defer call.End(nil)
-		for v, itemErr := range list(ctx) {
-			more := false
-			err = n.life.Explain(itemErr)
-			if call.Aside(func() { more = yield(v, err) }); !more {
-				return
-			}
-			if n.life.Err() != nil {
-				break
-			}
-		}
-		if closed := n.life.Err(); closed != nil && !errors.Is(err, closed) {
-			yield(zero, closed)
-		}
-	}
-}
-
-// infallible is seq as a sequence whose errors are all nil.
-func infallible[T any](seq iter.Seq[T]) iter.Seq2[T, error] {
-	return func(yield func(T, error) bool) {
-		seq(func(v T) bool { return yield(v, nil) })
 	}
 }

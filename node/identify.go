@@ -88,8 +88,5 @@ func (n *Node) Disconnect(p peer.ID) error {
 	if err == nil && n.host != nil {
 		err = n.host.Network().ClosePeer(p)
 	}
-	if err != nil {
-		return fmt.Errorf("disconnect from %s: %w", p, err)
-	}
-	return nil
+	return opError("disconnect from "+p.String(), err)
 }

@@ -101,14 +101,6 @@ func (n *Node) InPlace(ctx context.Context, root cid.Cid) (_ InPlaceFiles, err e
 
 // CheckRoom fails with disk.ErrFull if a copy of size bytes cannot fit into the repo, even after eviction. samples, if
 // any, are blocks spread evenly over those bytes: the share of them that the repo has is taken to need no space.
-func (n *Node) CheckRoom(ctx context.Context, size int64, samples ...cid.Cid) (err error) {
-	ctx, call, err := n.life.Admit(ctx)
-	if err == nil {
-		defer call.End(&err)
-		err = n.keeper.CheckRoom(ctx, size, samples)
-	}
-	if err != nil {
-		return fmt.Errorf("store a copy: %w", err)
-	}
-	return nil
+func (n *Node) CheckRoom(ctx context.Context, size int64, samples ...cid.Cid) error {
+	return n.do(ctx, "store a copy", func(ctx context.Context) error { return n.keeper.CheckRoom(ctx, size, samples) })
 }

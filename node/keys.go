@@ -45,20 +45,6 @@ type ExportOptions struct {
 	PEM bool // unencrypted PKCS #8 in PEM, as OpenSSL reads it
 }
 
-// admitCall runs f as a call of the node, and puts what before its error.
-func admitCall[T any](ctx context.Context, n *Node, what string, f func(context.Context) (T, error)) (v T, err error) {
-	ctx, call, err := n.life.Admit(ctx)
-	if err != nil {
-		return v, fmt.Errorf("%s: %w", what, err)
-	}
-	defer call.End(&err)
-	result, err := f(ctx)
-	if err != nil {
-		return v, fmt.Errorf("%s: %w", what, err)
-	}
-	return result, nil
-}
-
 // changeKey is admitCall for a call that writes a key.
 func (n *Node) changeKey(ctx context.Context, verb, label string, f func(context.Context) (namesys.Key, error)) (Key, error) {
 	return admitCall(ctx, n, fmt.Sprintf("%s key %.80q", verb, label), func(ctx context.Context) (Key, error) {

@@ -22,26 +22,20 @@ func (n adapterAPI) MFSRoot(ctx context.Context) (adapter.MFSRoot, error) {
 
 // SetMFSRoot replaces the state of MFS if it is still old, and fails with adapter.ErrMFSChanged otherwise. On success the
 // state is on disk. Until then the caller protects the new blocks, by Stage or Session.Hold.
-func (n adapterAPI) SetMFSRoot(ctx context.Context, old, next adapter.MFSRoot) (err error) {
-	ctx, call, err := n.life.Admit(ctx)
-	if err != nil {
-		return fmt.Errorf("set the root of MFS: %w", err)
-	}
-	defer call.End(&err)
-	if slices.Contains(next.Restored, cid.Undef) {
-		err = block.ErrUndefined
-	} else if n.readOnly {
-		err = ErrReadOnly
-	} else if err = n.upgrade(); err == nil {
-		err = n.mfs.Swap(ctx, mfsroot.Record(old), mfsroot.Record(next))
-	}
-	if errors.Is(err, mfsroot.ErrChanged) {
-		err = adapter.ErrMFSChanged
-	}
-	if err != nil {
-		return fmt.Errorf("set the root of MFS: %w", err)
-	}
-	return nil
+func (n adapterAPI) SetMFSRoot(ctx context.Context, old, next adapter.MFSRoot) error {
+	return n.do(ctx, "set the root of MFS", func(ctx context.Context) (err error) {
+		if slices.Contains(next.Restored, cid.Undef) {
+			err = block.ErrUndefined
+		} else if n.readOnly {
+			err = ErrReadOnly
+		} else if err = n.upgrade(); err == nil {
+			err = n.mfs.Swap(ctx, mfsroot.Record(old), mfsroot.Record(next))
+		}
+		if errors.Is(err, mfsroot.ErrChanged) {
+			err = adapter.ErrMFSChanged
+		}
+		return err
+	})
 }
 
 // deferredMFS is the state of DeferMFS.

@@ -4,9 +4,11 @@ import (
 	"context"
 	"fmt"
 	"net"
+	"strings"
 	"time"
 
 	"github.com/libp2p/go-libp2p/core/crypto"
+	"github.com/libp2p/go-libp2p/core/peer"
 
 	"github.com/p2pnode/p2pnode/node/internal/routing/namesys"
 	"github.com/p2pnode/p2pnode/node/internal/store/repo"
@@ -183,4 +185,15 @@ func (n adapterAPI) PutNameRecord(ctx context.Context, name string, record []byt
 		r, err := n.names.Put(ctx, name, record)
 		return NameRecord(r), err
 	})
+}
+
+// GetCachedValue returns the latest valid IPNS record under a routing key, "/ipns/" and the binary name. Unlike
+// GetValue it uses the cache of names, so a gateway prefers it.
+func (n *Node) GetCachedValue(ctx context.Context, key string) ([]byte, error) {
+	raw, ok := strings.CutPrefix(key, "/ipns/")
+	if !ok {
+		return nil, fmt.Errorf("look up %.80q: %w", key, ErrNameInvalid)
+	}
+	r, err := adapterAPI{n}.LookupName(ctx, peer.ID(raw).String(), ResolveOptions{})
+	return r.Data, err
 }

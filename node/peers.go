@@ -56,34 +56,31 @@ func (n *Node) Addrs() []string {
 
 // Connect connects to the peer at addr, a multiaddr with /p2p/ID. The peer is then trusted until Close: faults do not
 // ban it. The error is ErrBanned if BanPeer banned it.
-func (n *Node) Connect(ctx context.Context, addr string) (err error) {
-	ctx, call, err := n.life.Admit(ctx)
-	if err != nil {
-		return fmt.Errorf("connect to %s: %w", addr, err)
-	}
-	defer call.End(&err)
-	if n.host == nil {
-		return fmt.Errorf("connect to %s: %w", addr, ErrOffline)
-	}
-	ai, err := p2phost.ParseAddr(addr)
-	if err != nil {
-		return err
-	}
-	n.standing.Name(ai.ID)
-	n.relays.Name(ai.ID)
-	n.border.Admit(ai.ID)
-	if n.standing.Banned(ai.ID) {
-		return fmt.Errorf("connect to %s: %w", addr, ErrBanned)
-	}
-	err = p2phost.Connect(ctx, n.host, ai)
-	if handshake.IsClock(err) {
-		return fmt.Errorf("connect to %s: the clock of this machine is behind the peer's; correct it (it shows %s): %w",
-			addr, time.Now().UTC().Format(time.DateTime), err)
-	}
-	if err != nil {
-		return &UnreachedError{Addr: addr, cause: dialerr.Of(err), err: err}
-	}
-	return nil
+func (n *Node) Connect(ctx context.Context, addr string) error {
+	return n.admit(ctx, "connect to "+addr, func(ctx context.Context) error {
+		if n.host == nil {
+			return fmt.Errorf("connect to %s: %w", addr, ErrOffline)
+		}
+		ai, err := p2phost.ParseAddr(addr)
+		if err != nil {
+			return err
+		}
+		n.standing.Name(ai.ID)
+		n.relays.Name(ai.ID)
+		n.border.Admit(ai.ID)
+		if n.standing.Banned(ai.ID) {
+			return fmt.Errorf("connect to %s: %w", addr, ErrBanned)
+		}
+		err = p2phost.Connect(ctx, n.host, ai)
+		if handshake.IsClock(err) {
+			return fmt.Errorf("connect to %s: the clock of this machine is behind the peer's; correct it (it shows %s): %w",
+				addr, time.Now().UTC().Format(time.DateTime), err)
+		}
+		if err != nil {
+			return &UnreachedError{Addr: addr, cause: dialerr.Of(err), err: err}
+		}
+		return nil
+	})
 }
 
 // UnreachedError explains a failed connection to a peer.
@@ -169,18 +166,16 @@ func (n *Node) Relays() []string {
 // comes again if more addresses turn up. [Node.Public] yields what a stranger may learn: the DHT's providers and
 // this node, and none for a private CID.
 func (n *Node) FindProviders(ctx context.Context, c cid.Cid) iter.Seq2[peer.AddrInfo, error] {
-	return admitted(ctx, n, func(ctx context.Context) iter.Seq2[peer.AddrInfo, error] {
-		return func(yield func(peer.AddrInfo, error) bool) {
-			if n.dht == nil {
-				yield(peer.AddrInfo{}, fmt.Errorf("find providers of %s: %w", c, ErrOffline))
-				return
-			}
-			if !c.Defined() {
-				yield(peer.AddrInfo{}, fmt.Errorf("find providers: %w", block.ErrUndefined))
-				return
-			}
-			n.providersOf(ctx, c)(func(ai peer.AddrInfo, err error) bool { return yield(cloneAddrs(ai), err) })
+	return admitSeq(ctx, n, func(ctx context.Context, yield func(peer.AddrInfo, error) bool) {
+		if n.dht == nil {
+			yield(peer.AddrInfo{}, fmt.Errorf("find providers of %s: %w", c, ErrOffline))
+			return
 		}
+		if !c.Defined() {
+			yield(peer.AddrInfo{}, fmt.Errorf("find providers: %w", block.ErrUndefined))
+			return
+		}
+		n.providersOf(ctx, c)(func(ai peer.AddrInfo, err error) bool { return yield(cloneAddrs(ai), err) })
 	})
 }
 
@@ -201,23 +196,20 @@ func (n *Node) Provide(ctx context.Context, c cid.Cid) error {
 
 // Offer notifies a connected peer that it may fetch the DAG below c; the peer decides whether to do so. Private
 // content is offered only to a peer that proves its ticket; otherwise the error is ErrPrivate.
-func (n *Node) Offer(ctx context.Context, to peer.ID, c cid.Cid) (err error) {
-	ctx, call, err := n.life.Admit(ctx)
-	if err != nil {
-		return fmt.Errorf("offer %s: %w", c, err)
-	}
-	defer call.End(&err)
-	if n.exchange == nil {
-		return fmt.Errorf("offer %s: %w", c, ErrOffline)
-	}
-	link, err := unixfs.Resolve(ctx, n.Local(), unixfs.Path{Root: c})
-	if err == nil {
-		err = n.holders.Introduce(ctx, to, c)
-	}
-	if err != nil {
-		return fmt.Errorf("offer %s: %w", c, err)
-	}
-	return n.exchange.Offer(ctx, to, c, int64(link.Tsize))
+func (n *Node) Offer(ctx context.Context, to peer.ID, c cid.Cid) error {
+	return n.admit(ctx, "offer "+c.String(), func(ctx context.Context) error {
+		if n.exchange == nil {
+			return fmt.Errorf("offer %s: %w", c, ErrOffline)
+		}
+		link, err := unixfs.Resolve(ctx, n.Local(), unixfs.Path{Root: c})
+		if err == nil {
+			err = n.holders.Introduce(ctx, to, c)
+		}
+		if err != nil {
+			return fmt.Errorf("offer %s: %w", c, err)
+		}
+		return n.exchange.Offer(ctx, to, c, int64(link.Tsize))
+	})
 }
 
 // Offers yields the offers received and, with follow, new ones until ctx ends or the node closes. An offer starts no

@@ -234,28 +234,11 @@ func (s *Session) tell(progress func(PinProgress)) (visited func(unixfs.Totals),
 
 // Unpin removes the pin of root; its blocks stay until they are collected. The error is ErrNotPinned if there is
 // none.
-func (n *Node) Unpin(ctx context.Context, root cid.Cid) (err error) {
-	ctx, call, err := n.life.Admit(ctx)
-	if err != nil {
-		return fmt.Errorf("unpin %s: %w", root, err)
-	}
-	defer call.End(&err)
-	return n.unpin(ctx, root)
+func (n *Node) Unpin(ctx context.Context, root cid.Cid) error {
+	return n.admit(ctx, "unpin "+root.String(), func(ctx context.Context) error { return n.unpin(ctx, root) })
 }
 
 // Pins yields every pin, or an error matching ErrPinsDamaged if some are lost.
 func (n *Node) Pins(ctx context.Context) iter.Seq2[Pin, error] {
-	return admitted(ctx, n, func(ctx context.Context) iter.Seq2[Pin, error] {
-		return func(yield func(Pin, error) bool) {
-			list, err := n.listPins(ctx)
-			if err != nil {
-				yield(Pin{}, err)
-			}
-			for _, p := range list {
-				if !yield(Pin(p), nil) {
-					return
-				}
-			}
-		}
-	})
+	return admitList(ctx, n, n.listPins, func(_ context.Context, p pin.Pin) (Pin, error) { return Pin(p), nil })
 }

@@ -23,57 +23,48 @@ type promises interface {
 
 // ProvideAll is Provide for many CIDs, with batched disk writes and lookups. If one is missing or private
 // (ErrPrivate), none is provided.
-func (n *Node) ProvideAll(ctx context.Context, cids []cid.Cid) (err error) {
-	ctx, call, err := n.life.Admit(ctx)
-	if err != nil {
-		return fmt.Errorf("provide: %w", err)
-	}
-	defer call.End(&err)
-	if len(cids) == 0 {
-		return nil
-	}
-	if n.dht == nil {
-		return fmt.Errorf("provide %s: %w", cids[0], ErrOffline)
-	}
-	if n.noProvide {
-		return fmt.Errorf("provide %s: this node announces no content; turn on the setting provide", cids[0])
-	}
-	for _, c := range cids {
-		if _, err := n.store.Size(ctx, c); err != nil {
-			return fmt.Errorf("provide %s: %w", c, err)
+func (n *Node) ProvideAll(ctx context.Context, cids []cid.Cid) error {
+	return n.admit(ctx, "provide", func(ctx context.Context) error {
+		if len(cids) == 0 {
+			return nil
 		}
-		if n.access.Private(ctx, c) {
-			return fmt.Errorf("provide %s: %w", c, ErrPrivate)
+		if n.dht == nil {
+			return fmt.Errorf("provide %s: %w", cids[0], ErrOffline)
 		}
-		if err := n.denylists.CheckPath(c, ""); err != nil {
-			return fmt.Errorf("provide: %w", err)
+		if n.noProvide {
+			return fmt.Errorf("provide %s: this node announces no content; turn on the setting provide", cids[0])
 		}
-	}
-	return n.provide(ctx, cids...)
+		for _, c := range cids {
+			if _, err := n.store.Size(ctx, c); err != nil {
+				return fmt.Errorf("provide %s: %w", c, err)
+			}
+			if n.access.Private(ctx, c) {
+				return fmt.Errorf("provide %s: %w", c, ErrPrivate)
+			}
+			if err := n.denylists.CheckPath(c, ""); err != nil {
+				return fmt.Errorf("provide: %w", err)
+			}
+		}
+		return n.provide(ctx, cids...)
+	})
 }
 
 // provide orders that the network learns who has the roots; the order is on
 // disk when it returns, and is kept for as long as the blocks are. Private roots are left out.
-func (n *Node) provide(ctx context.Context, roots ...cid.Cid) (err error) {
-	ctx, call, err := n.life.Admit(ctx)
-	if err != nil {
-		return fmt.Errorf("provide %s: %w", roots[0], err)
-	}
-	defer call.End(&err)
-	if n.readOnly {
-		return fmt.Errorf("provide %s: %w", roots[0], ErrReadOnly)
-	}
-	public := slices.DeleteFunc(slices.Clone(roots), func(c cid.Cid) bool {
-		if n.noProvide {
-			ticketed, _ := n.holders.Advertises(ctx, c) // keepPromises tries again
-			return !ticketed
+func (n *Node) provide(ctx context.Context, roots ...cid.Cid) error {
+	return n.do(ctx, "provide "+roots[0].String(), func(ctx context.Context) error {
+		if n.readOnly {
+			return ErrReadOnly
 		}
-		return n.access.Private(ctx, c)
+		public := slices.DeleteFunc(slices.Clone(roots), func(c cid.Cid) bool {
+			if n.noProvide {
+				ticketed, _ := n.holders.Advertises(ctx, c) // keepPromises tries again
+				return !ticketed
+			}
+			return n.access.Private(ctx, c)
+		})
+		return n.promises.Provide(ctx, public...)
 	})
-	if err := n.promises.Provide(ctx, public...); err != nil {
-		return fmt.Errorf("provide %s: %w", roots[0], err)
-	}
-	return nil
 }
 
 // withdrawContent takes content out of the journal of a node with NoProvide before the DHT can publish it: offline and

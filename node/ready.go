@@ -35,8 +35,5 @@ func (n *Node) writable() error {
 	if n.readOnly {
 		return fmt.Errorf("write to the repo: %w", ErrReadOnly)
 	}
-	if err := n.keeper.Writable(); err != nil {
-		return fmt.Errorf("write to the repo: %w", err)
-	}
-	return nil
+	return opError("write to the repo", n.keeper.Writable())
 }

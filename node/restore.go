@@ -78,8 +78,5 @@ func (n *Node) Restore(ctx context.Context, paths []string, o RestoreOptions) (_
 			call.Aside(func() { o.Note(text) })
 		},
 	})
-	if err != nil {
-		return RestoreResult(res), fmt.Errorf("restore: %w", exportLocked(err))
-	}
-	return RestoreResult(res), nil
+	return RestoreResult(res), opError("restore", exportLocked(err))
 }

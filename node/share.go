@@ -141,34 +141,16 @@ func (n *Node) share(ctx context.Context, root unixfs.Link, o ShareOptions, inPl
 
 // Shares yields the shares, ordered by CID.
 func (n *Node) Shares(ctx context.Context) iter.Seq2[Share, error] {
-	return admitted(ctx, n, func(ctx context.Context) iter.Seq2[Share, error] {
-		return func(yield func(Share, error) bool) {
-			list, err := n.shares.List(ctx)
-			if err != nil {
-				yield(Share{}, err)
-			}
-			for _, s := range list {
-				if !yield(Share{Cid: s.Cid, Name: s.Newest().Name, Size: s.Size, Folder: s.Folder, Created: s.Created,
-					Expires: s.Expires(), Public: s.Public(), Legacy: s.Legacy(), InPlace: s.InPlace}, nil) {
-					return
-				}
-			}
-		}
+	return admitList(ctx, n, n.shares.List, func(_ context.Context, s share.Share) (Share, error) {
+		return Share{Cid: s.Cid, Name: s.Newest().Name, Size: s.Size, Folder: s.Folder, Created: s.Created,
+			Expires: s.Expires(), Public: s.Public(), Legacy: s.Legacy(), InPlace: s.InPlace}, nil
 	})
 }
 
 // Unshare permanently withdraws all tickets of a share, and removes its blocks unless they are needed otherwise. The
 // error is ErrNotShared if there is no such share.
-func (n *Node) Unshare(ctx context.Context, root cid.Cid) (err error) {
-	ctx, call, err := n.life.Admit(ctx)
-	if err == nil {
-		defer call.End(&err)
-		err = n.shares.Unshare(ctx, root)
-	}
-	if err != nil {
-		return fmt.Errorf("unshare %s: %w", root, err)
-	}
-	return nil
+func (n *Node) Unshare(ctx context.Context, root cid.Cid) error {
+	return n.do(ctx, "unshare "+root.String(), func(ctx context.Context) error { return n.shares.Unshare(ctx, root) })
 }
 
 // Receivers reports the progress of the peers that fetch a share from this node.

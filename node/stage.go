@@ -65,39 +65,30 @@ func (n *Node) dropPrivateGarbage(ctx context.Context, blocks []block.Block) (er
 }
 
 // CheckPublic fails with ErrPrivate if one of the blocks is hidden from the public view.
-func (n adapterAPI) CheckPublic(ctx context.Context, cids ...cid.Cid) (err error) {
-	ctx, call, err := n.life.Admit(ctx)
-	if err != nil {
-		return fmt.Errorf("check blocks: %w", err)
-	}
-	defer call.End(&err)
-	for _, c := range cids {
-		if n.access.Private(ctx, c) {
-			return fmt.Errorf("block %s: %w", c, ErrPrivate)
+func (n adapterAPI) CheckPublic(ctx context.Context, cids ...cid.Cid) error {
+	return n.admit(ctx, "check blocks", func(ctx context.Context) error {
+		for _, c := range cids {
+			if n.access.Private(ctx, c) {
+				return fmt.Errorf("block %s: %w", c, ErrPrivate)
+			}
 		}
-	}
-	return nil
+		return nil
+	})
 }
 
 // CopyIn copies the in-place blocks below root into the repo, and reports whether the repo then has the whole DAG. It
 // fetches nothing. The caller holds root.
-func (n adapterAPI) CopyIn(ctx context.Context, root cid.Cid) (complete bool, err error) {
-	ctx, call, err := n.life.Admit(ctx)
-	if err != nil {
-		return false, fmt.Errorf("copy in %s: %w", root, err)
-	}
-	defer call.End(&err)
-	if err = block.Check(root); err == nil {
-		err = n.keeper.CopyIn(ctx, n.store, root)
-	}
-	if errors.Is(err, block.ErrNotFound) {
-		return false, nil
-	}
-	if err == nil {
-		_, complete, err = n.keeper.Survey(ctx, root)
-	}
-	if err != nil {
-		return false, fmt.Errorf("copy in %s: %w", root, err)
-	}
-	return complete, nil
+func (n adapterAPI) CopyIn(ctx context.Context, root cid.Cid) (bool, error) {
+	return admitCall(ctx, n.Node, "copy in "+root.String(), func(ctx context.Context) (complete bool, err error) {
+		if err = block.Check(root); err == nil {
+			err = n.keeper.CopyIn(ctx, n.store, root)
+		}
+		if errors.Is(err, block.ErrNotFound) {
+			return false, nil
+		}
+		if err == nil {
+			_, complete, err = n.keeper.Survey(ctx, root)
+		}
+		return complete, err
+	})
 }

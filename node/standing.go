@@ -8,7 +8,6 @@ import (
 
 	"github.com/libp2p/go-libp2p/core/peer"
 
-	"github.com/p2pnode/p2pnode/node/internal/host/p2phost"
 	"github.com/p2pnode/p2pnode/node/internal/host/peerscore"
 )
 
@@ -67,45 +66,30 @@ func (n *Node) PeerScores() []PeerScore {
 }
 
 // BanPeer disconnects a peer and bans it until AllowPeer.
-func (n *Node) BanPeer(ctx context.Context, p peer.ID) (err error) {
-	ctx, call, err := n.life.Admit(ctx)
-	if err != nil {
-		return fmt.Errorf("ban peer %s: %w", p, err)
-	}
-	defer call.End(&err)
-	if err := p.Validate(); err != nil {
-		return fmt.Errorf("ban peer: %w", err)
-	}
-	if p == n.id {
-		return fmt.Errorf("ban peer %s: %w", p, ErrSelf)
-	}
-	return n.standing.Ban(ctx, p)
+func (n *Node) BanPeer(ctx context.Context, p peer.ID) error {
+	return n.admit(ctx, "ban peer "+p.String(), func(ctx context.Context) error {
+		if err := p.Validate(); err != nil {
+			return fmt.Errorf("ban peer: %w", err)
+		}
+		if p == n.id {
+			return fmt.Errorf("ban peer %s: %w", p, ErrSelf)
+		}
+		return n.standing.Ban(ctx, p)
+	})
 }
 
 // AllowPeer lifts any ban of a peer, and exempts it from bans for faults.
-func (n *Node) AllowPeer(ctx context.Context, p peer.ID) (err error) {
-	ctx, call, err := n.life.Admit(ctx)
-	if err != nil {
-		return fmt.Errorf("allow peer %s: %w", p, err)
-	}
-	defer call.End(&err)
-	if err := p.Validate(); err != nil {
-		return fmt.Errorf("allow peer: %w", err)
-	}
-	return n.standing.Allow(ctx, p)
+func (n *Node) AllowPeer(ctx context.Context, p peer.ID) error {
+	return n.admit(ctx, "allow peer "+p.String(), func(ctx context.Context) error {
+		if err := p.Validate(); err != nil {
+			return fmt.Errorf("allow peer: %w", err)
+		}
+		return n.standing.Allow(ctx, p)
+	})
 }
 
 // openStanding opens what is known of peers.
 func (n *Node) openStanding(ctx context.Context) (err error) {
-	kept := n.state
-	if n.readOnly {
-		kept = unwritable{kept}
-	}
-	n.standing, err = peerscore.Open(ctx, kept)
+	n.standing, err = peerscore.Open(ctx, n.guardedState())
 	return err
-}
-
-// judge makes the judge of the exchange.
-func (n *Node) judge(ctx context.Context) (p2phost.ExchangeJudge, error) {
-	return p2phost.OpenExchangeJudge(ctx, n.standing, n.state, n.log)
 }

@@ -38,20 +38,17 @@ type IssuedTicket struct {
 // Ticket returns a share's newest ticket, with the node's current addresses. It waits up to 15 seconds for a pending
 // relay reservation or port mapping. A ticket grants read access, so keep it out of logs. The error is ErrNotShared
 // or ErrOffline.
-func (n *Node) Ticket(ctx context.Context, root cid.Cid) (_ string, err error) {
-	ctx, call, err := n.life.Admit(ctx)
-	if err != nil {
-		return "", fmt.Errorf("make ticket for %s: %w", root, err)
-	}
-	defer call.End(&err)
-	s, err := n.shares.Newest(ctx, root)
-	if err == nil && n.host == nil {
-		err = ErrOffline
-	}
-	if err != nil {
-		return "", fmt.Errorf("make ticket for %s: %w", root, err)
-	}
-	return n.ticketText(ctx, s), nil
+func (n *Node) Ticket(ctx context.Context, root cid.Cid) (string, error) {
+	return admitCall(ctx, n, "make ticket for "+root.String(), func(ctx context.Context) (string, error) {
+		s, err := n.shares.Newest(ctx, root)
+		if err == nil && n.host == nil {
+			err = ErrOffline
+		}
+		if err != nil {
+			return "", err
+		}
+		return n.ticketText(ctx, s), nil
+	})
 }
 
 func (n *Node) ticketText(ctx context.Context, s share.Share) string {
@@ -61,20 +58,17 @@ func (n *Node) ticketText(ctx context.Context, s share.Share) string {
 }
 
 // Tickets lists a share's live tickets, oldest first. The error is ErrNotShared if there are none.
-func (n *Node) Tickets(ctx context.Context, root cid.Cid) (list []IssuedTicket, err error) {
-	ctx, call, err := n.life.Admit(ctx)
-	if err != nil {
-		return nil, fmt.Errorf("list tickets of %s: %w", root, err)
-	}
-	defer call.End(&err)
-	s, err := n.shares.Get(ctx, root)
-	if err != nil {
-		return nil, fmt.Errorf("list tickets of %s: %w", root, err)
-	}
-	for _, t := range s.Tickets {
-		list = append(list, IssuedTicket{t.Secret.ID(), t.Name, t.Created, t.Expires, t.Public, t.Legacy, t.Internet})
-	}
-	return list, nil
+func (n *Node) Tickets(ctx context.Context, root cid.Cid) ([]IssuedTicket, error) {
+	return admitCall(ctx, n, "list tickets of "+root.String(), func(ctx context.Context) (list []IssuedTicket, err error) {
+		s, err := n.shares.Get(ctx, root)
+		if err != nil {
+			return nil, err
+		}
+		for _, t := range s.Tickets {
+			list = append(list, IssuedTicket{t.Secret.ID(), t.Name, t.Created, t.Expires, t.Public, t.Legacy, t.Internet})
+		}
+		return list, nil
+	})
 }
 
 // Withdraw permanently revokes one of this node's tickets, given its text or ID, and returns its share's root.

@@ -2,7 +2,6 @@ package node
 
 import (
 	"context"
-	"fmt"
 	"slices"
 	"sync"
 
@@ -39,10 +38,7 @@ func (w *BlockWriter) do(ctx context.Context, verb string, f func(context.Contex
 		defer end(&err)
 		err = f(ctx)
 	}
-	if err != nil {
-		return fmt.Errorf("%s: %w", verb, err)
-	}
-	return nil
+	return opError(verb, err)
 }
 
 // Put queues blocks. They are on disk after Flush or Pin. The error may be that of earlier blocks.

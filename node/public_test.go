@@ -1,0 +1,102 @@
+package node_test
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"io"
+	"testing"
+
+	"github.com/ipfs/go-cid"
+
+	"github.com/p2pnode/p2pnode/block"
+	"github.com/p2pnode/p2pnode/exchange"
+	"github.com/p2pnode/p2pnode/internal/adapter"
+	"github.com/p2pnode/p2pnode/node"
+	"github.com/p2pnode/p2pnode/unixfs"
+)
+
+// eachPublicWay runs a test with the public view under a plain context, and with the node under PublicOnly.
+func eachPublicWay(t *testing.T, test func(*testing.T, context.Context, func(*node.Node) *node.Node)) {
+	t.Parallel()
+	t.Run("view", func(t *testing.T) {
+		t.Parallel()
+		test(t, t.Context(), (*node.Node).Public)
+	})
+	t.Run("context", func(t *testing.T) {
+		t.Parallel()
+		test(t, node.PublicOnly(t.Context()), func(n *node.Node) *node.Node { return n })
+	})
+}
+
+// A read for the public finds a private block as little as one that no peer has, even at a receiver whose source would
+// serve it, and public blocks as usual.
+func TestPublicOnly(t *testing.T) {
+	eachPublicWay(t, testPublicFetch)
+}
+
+func testPublicFetch(t *testing.T, ctx context.Context, view func(*node.Node) *node.Node) {
+	issuer, receiver := online(t, node.Options{}), online(t, node.Options{})
+	root := parsed(t, shared(t, issuer, randomBytes(1, 2<<20), node.ShareOptions{})).Root
+	text, err := issuer.Ticket(t.Context(), root)
+	succeed(t, err)
+	_, err = receiver.OpenTicket(t.Context(), text)
+	succeed(t, err)
+	_, err = receiver.Session(t.Context()).Get(t.Context(), root)
+	succeed(t, err)
+	public, err := issuer.Add(t.Context(), bytes.NewReader(randomBytes(2, 100)), node.AddOptions{})
+	succeed(t, err)
+	if _, err := view(issuer).Local().Get(ctx, root); !errors.Is(err, block.ErrNotFound) {
+		t.Errorf("local: %v", err)
+	}
+	awaitStored(t, receiver, root)
+	for _, c := range family(t, issuer, root)[:2] {
+		_, err := view(receiver).Session(ctx).Get(ctx, c)
+		if missing, ok := errors.AsType[*exchange.NotFoundError](err); !ok || missing.Cid != c {
+			t.Errorf("%s: %v", c, err)
+		}
+	}
+	_, err = view(receiver).Session(ctx).Get(ctx, public.Cid)
+	succeed(t, err)
+}
+
+func TestPublicCallsMissPrivateBlocks(t *testing.T) { eachPublicWay(t, testPublicCalls) }
+
+func errorOf[T any](_ T, err error) error { return err }
+
+func testPublicCalls(t *testing.T, ctx context.Context, view func(*node.Node) *node.Node) {
+	owner := online(t, node.Options{Offline: true})
+	n := view(owner)
+	private := ok(owner.Add(t.Context(), bytes.NewReader(randomBytes(1, 100)), node.AddOptions{Share: &node.ShareOptions{}})).Cid
+	public := ok(owner.Add(t.Context(), bytes.NewReader(randomBytes(2, 100)), node.AddOptions{})).Cid
+	path, w := unixfs.Path{Root: private}, n.NewBlockWriter()
+	defer w.Close()
+	for name, err := range map[string]error{
+		"Session, with a fresh context": errorOf(n.Session(ctx).Get(t.Context(), private)),
+		"Get":                           errorOf(n.Get(ctx, path)),
+		"OpenFile":                      errorOf(n.OpenFile(ctx, path)),
+		"FS":                            errorOf(n.FSContext(ctx, private).Open(".")),
+		"Assemble":                      errorOf(adapter.Of(n).Assemble(ctx, path)),
+		"ExportCAR":                     n.ExportCAR(ctx, path, io.Discard),
+		"Pin":                           errorOf(n.Pin(ctx, path, "", nil)),
+		"UpdatePin":                     errorOf(n.UpdatePin(ctx, public, path, nil)),
+		"PinDirect":                     n.PinDirect(ctx, private, ""),
+		"BlockWriter.Pin":               w.Pin(ctx, "", private),
+		"RemoveBlocks":                  ok(n.RemoveBlocks(ctx, []cid.Cid{private}))[0],
+	} {
+		if !errors.Is(err, block.ErrNotFound) {
+			t.Errorf("%s: got %v, want the block to be absent", name, err)
+		}
+	}
+	for c, err := range n.Blocks(ctx) {
+		if !bytes.Equal(ok(c, err).Hash(), public.Hash()) {
+			t.Errorf("Blocks yields %s", c)
+		}
+	}
+	ok(n.Local().Get(ctx, public))
+	ok(owner.Local().Get(t.Context(), private))
+	succeed(t, n.Close())
+	if err := owner.Ready(); !errors.Is(err, node.ErrClosed) {
+		t.Errorf("the owner after Close of the view: %v", err)
+	}
+}
