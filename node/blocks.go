@@ -91,7 +91,7 @@ func (n *Node) RemoveBlocks(ctx context.Context, cids []cid.Cid) ([]error, error
 			if err := n.keeper.RemoveBlocks(ctx, stored, func(c cid.Cid) { outcome[string(c.Hash())] = nil }); err != nil {
 				return nil, err
 			}
-			n.keepPromises(ctx)
+			n.reconcileProvided(ctx)
 		}
 		for _, c := range cids {
 			results = append(results, outcome[string(c.Hash())])

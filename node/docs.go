@@ -41,7 +41,7 @@ func (n *Node) openDocs(ctx context.Context, k crypto.PrivKey, o Options) error 
 	if err != nil {
 		return fmt.Errorf("open documents: %w", err)
 	}
-	r := replica.Options{Store: n.guardedState(), Key: ed25519.PrivateKey(raw), Window: o.DocWindow, Host: n.host, Judge: p2phost.DocsJudge{Book: n.standing}, BeforePrivate: n.upgrade, Keep: n.keepOptions(o), Logger: o.Logger}
+	r := replica.Options{Store: n.guardedState(), Key: ed25519.PrivateKey(raw), Window: o.DocWindow, Host: n.host, Judge: p2phost.DocsJudge{Book: n.scores}, BeforePrivate: n.upgrade, Keep: n.keepOptions(o), Logger: o.Logger}
 	n.docsServing = make(chan struct{})
 	r.OnServing = sync.OnceFunc(func() { close(n.docsServing) })
 	if n.topics != nil {
@@ -105,16 +105,16 @@ func (n *Node) served() blockstore.Store {
 	if n.docs == nil {
 		return n.store
 	}
-	return shelves{n.store, n.docs}
+	return servedBlocks{n.store, n.docs}
 }
 
-// shelves are the blocks that are served: those of the store, and commits of documents while those are online.
-type shelves struct {
+// servedBlocks are the blocks that are served: those of the store, and commits of documents while those are online.
+type servedBlocks struct {
 	blockstore.Store
 	docs *replica.Replica
 }
 
-func (s shelves) Get(ctx context.Context, c cid.Cid) (block.Block, error) {
+func (s servedBlocks) Get(ctx context.Context, c cid.Cid) (block.Block, error) {
 	b, err := s.Store.Get(ctx, c)
 	if errors.Is(err, block.ErrNotFound) && c.Type() == cid.DagCBOR && s.docs.Online() {
 		return s.docs.Block(ctx, c)
@@ -122,7 +122,7 @@ func (s shelves) Get(ctx context.Context, c cid.Cid) (block.Block, error) {
 	return b, err
 }
 
-func (s shelves) Size(ctx context.Context, c cid.Cid) (int, error) {
+func (s servedBlocks) Size(ctx context.Context, c cid.Cid) (int, error) {
 	n, err := s.Store.Size(ctx, c)
 	if errors.Is(err, block.ErrNotFound) && c.Type() == cid.DagCBOR && s.docs.Online() {
 		b, err := s.docs.Block(ctx, c)

@@ -45,7 +45,7 @@ type Finding struct {
 // doctor returns the checks over the parts that this node has.
 func (n *Node) doctor() *doctor.Doctor {
 	d := &doctor.Doctor{Blocks: n.Local(), Sizes: n.store, Keeper: n.keeper, Files: n.keeper, Downloads: n.downloads, ReadOnly: n.readOnly,
-		Standing: n.standing, Clocks: n.clocks, Tickets: doctorTickets{n}, Keeping: n.doctorKeeping()}
+		Standing: n.scores, Clocks: n.clocks, Tickets: doctorTickets{n}, Keeping: n.doctorKeeping()}
 	if n.disk != nil {
 		d.Disk = n.disk
 	}

@@ -14,7 +14,7 @@ import (
 
 // openExchange makes the exchange; nothing runs yet.
 func (n *Node) openExchange(ctx context.Context, o Options) error {
-	judge, err := p2phost.OpenExchangeJudge(ctx, n.standing, n.state, n.log)
+	judge, err := p2phost.OpenExchangeJudge(ctx, n.scores, n.state, n.log)
 	if err != nil {
 		return err
 	}

@@ -29,20 +29,20 @@ type networking struct {
 	private   bool            // it has a key
 	joins     bool            // it was told of peers
 	bootstrap []peer.AddrInfo // these
-	standing  *peerscore.Book
+	scores    *peerscore.Book
 	clocks    *p2phost.Clocks
 
-	host      host.Host
-	wantsPort bool // p2phost.DefaultPort, if no other program has it
-	relays    *nat.Relays
-	paths     *nat.Paths
-	relayKey  cid.Cid               // by which peers find this node as a relay; undefined if it is none
-	carrier   *relayservice.Carrier // nil if it is no relay
-	exchange  *exchange.Exchange
-	dht       *dht.DHT
-	delegated *delegated.Client // nil without routers and HTTP retrieval
-	gossip    *gossip.Gossip
-	pubsub    *pubsub.Hub
+	host         host.Host
+	wantsPort    bool // p2phost.DefaultPort, if no other program has it
+	relays       *nat.Relays
+	paths        *nat.Paths
+	relayKey     cid.Cid               // by which peers find this node as a relay; undefined if it is none
+	relayService *relayservice.Carrier // nil if it is no relay
+	exchange     *exchange.Exchange
+	dht          *dht.DHT
+	delegated    *delegated.Client // nil without routers and HTTP retrieval
+	gossip       *gossip.Gossip
+	pubsub       *pubsub.Hub
 	publicSide
 
 	internetDefault bool // Options.Internet
@@ -55,7 +55,7 @@ func (n *Node) openHost(key crypto.PrivKey, o Options) error {
 	if n.host = o.Host; n.host != nil {
 		return nil
 	}
-	h, err := p2phost.New(key, n.standing, n.relays, p2phost.Options{
+	h, err := p2phost.New(key, n.scores, n.relays, p2phost.Options{
 		Listen: o.Listen, PreferDefaultPort: o.Repo != "", Announce: o.Announce, Bootstrap: o.Bootstrap, PSK: o.PSK,
 		NoNATTraversal: o.NoNATTraversal, Relay: o.Relay, PortMapping: o.PortMapping, Libp2p: o.Libp2p, Logger: o.Logger, Gater: n.border.Gater,
 	})
@@ -78,18 +78,18 @@ func (n *Node) openNetwork(ctx context.Context, key crypto.PrivKey, o Options) e
 	if err != nil {
 		return fmt.Errorf("read bootstrap: %w", err)
 	}
-	n.standing.Name(n.id)
+	n.scores.Name(n.id)
 	n.bootstrap = bootstrap
 	for i, p := range bootstrap {
-		n.standing.Name(p.ID)
+		n.scores.Name(p.ID)
 		bootstrap[i].Addrs = nat.BothWays(p.Addrs)
 	}
 	n.dht, err = dht.New(n.border.Inside(n.host), dht.Options{
 		Network:   o.Network,
 		Bootstrap: bootstrap,
 		Store:     n.state,
-		Refuse:    n.standing.Banned,
-		Fault:     p2phost.DHTJudge{Book: n.standing}.Malformed,
+		Refuse:    n.scores.Banned,
+		Fault:     p2phost.DHTJudge{Book: n.scores}.Malformed,
 		Logger:    o.Logger,
 
 		BehindRouter: func() bool { return conntrim.BehindNAT(n.host, n.relays.Reachability()) },
@@ -97,7 +97,7 @@ func (n *Node) openNetwork(ctx context.Context, key crypto.PrivKey, o Options) e
 	if err != nil {
 		return fmt.Errorf("open dht: %w", err)
 	}
-	n.promises, n.noProvide = n.dht, o.NoProvide
+	n.provider, n.noProvide = n.dht, o.NoProvide
 	if err := n.withdrawContent(ctx); err != nil {
 		return err
 	}
@@ -127,7 +127,7 @@ func (n *Node) openNetwork(ctx context.Context, key crypto.PrivKey, o Options) e
 
 // openGossip makes the gossip of the node's network, and the public side with its own.
 func (n *Node) openGossip(ctx context.Context, o Options) (err error) {
-	judge := p2phost.GossipJudge{Book: n.standing}
+	judge := p2phost.GossipJudge{Book: n.scores}
 	g := gossip.Options{
 		Network: o.Network,
 		Score:   judge.Score,
@@ -147,7 +147,7 @@ func (n *Node) openGossip(ctx context.Context, o Options) (err error) {
 // runNetwork has the protocols run once the node starts.
 func (n *Node) runNetwork(o Options) {
 	n.background("standing", func(ctx context.Context) error {
-		p2phost.DropBanned(ctx, n.standing, n.host, n.dht, n.log)
+		p2phost.DropBanned(ctx, n.scores, n.host, n.dht, n.log)
 		return nil
 	})
 	n.background("clocks", func(ctx context.Context) error { return n.clocks.Watch(ctx, n.host) })
@@ -162,7 +162,7 @@ func (n *Node) runNetwork(o Options) {
 	n.runRoutes(o)
 	n.background("paths", func(ctx context.Context) error { n.paths.Run(ctx); return nil })
 	n.background("redial", func(ctx context.Context) error { redial.Watch(ctx, n.host); return nil })
-	n.background("promises", func(ctx context.Context) error { n.keepPromises(ctx); return nil })
+	n.background("promises", func(ctx context.Context) error { n.reconcileProvided(ctx); return nil })
 	n.background("events", n.logEvents)
 	n.background("gossip", n.gossip.Run)
 	if !o.NoMDNS {

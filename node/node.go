@@ -54,7 +54,7 @@ type Node struct {
 	mfs         *mfsroot.Set
 	denylists   *denylist.Lists
 	published   *published.Set
-	promises    promises
+	provider    provider
 	names       *namesys.System
 	docs        *replica.Replica // nil without an Ed25519 key
 	docsServing chan struct{}    // closed when docs answers peers
@@ -123,7 +123,7 @@ func Open(ctx context.Context, o Options) (_ *Node, err error) {
 	if err := n.openTracer(o); err != nil {
 		return nil, err
 	}
-	if err := n.openStanding(ctx); err != nil {
+	if err := n.openPeerScores(ctx); err != nil {
 		return nil, err
 	}
 	if err := n.hideStrays(ctx); err != nil {
@@ -133,7 +133,7 @@ func Open(ctx context.Context, o Options) (_ *Node, err error) {
 		return nil, err
 	}
 	if o.Offline {
-		n.promises = dht.NewPromises(n.state)
+		n.provider = dht.NewPromises(n.state)
 		err := errors.Join(n.openDocs(ctx, key, o), n.openNames(ctx, key, o))
 		n.connectAttachments()
 		return n, err

@@ -65,10 +65,10 @@ func (n *Node) Connect(ctx context.Context, addr string) error {
 		if err != nil {
 			return err
 		}
-		n.standing.Name(ai.ID)
+		n.scores.Name(ai.ID)
 		n.relays.Name(ai.ID)
 		n.border.Admit(ai.ID)
-		if n.standing.Banned(ai.ID) {
+		if n.scores.Banned(ai.ID) {
 			return fmt.Errorf("connect to %s: %w", addr, ErrBanned)
 		}
 		err = p2phost.Connect(ctx, n.host, ai)

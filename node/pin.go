@@ -149,7 +149,7 @@ func (n *Node) pin(ctx context.Context, call *lifetime.Call, path unixfs.Path, n
 		var visited func(unixfs.Totals)
 		if progress != nil {
 			var stop func()
-			visited, stop = g.tell(progress)
+			visited, stop = g.reportProgress(progress)
 			defer call.Aside(stop) // it waits for the callback
 		}
 		found, findErr := g.find(ctx, path, here...)
@@ -210,8 +210,8 @@ func (s *Session) find(ctx context.Context, path unixfs.Path, here ...cid.Cid) (
 	return root, err
 }
 
-// tell has progress called now and then until stop is, with what visited was told last.
-func (s *Session) tell(progress func(PinProgress)) (visited func(unixfs.Totals), stop func()) {
+// reportProgress calls progress periodically until stop, with the last totals that visited has received.
+func (s *Session) reportProgress(progress func(PinProgress)) (visited func(unixfs.Totals), stop func()) {
 	var last atomic.Pointer[unixfs.Totals]
 	last.Store(&unixfs.Totals{})
 	end, ended := make(chan struct{}), make(chan struct{})

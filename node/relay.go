@@ -65,7 +65,7 @@ func (n *Node) openRelay(o Options) error {
 		return fmt.Errorf("open relay: %w", err)
 	}
 	n.relayKey = nat.Key(o.Network)
-	n.carrier = relayservice.New(n.host, relayservice.Options{
+	n.relayService = relayservice.New(n.host, relayservice.Options{
 		Policy: policy, Member: nat.Member(o.Network), Logger: o.Logger,
 		Charge: func(size int, done <-chan struct{}) { n.exchange.Charge(size, done) }, // opened later
 	})
@@ -76,15 +76,15 @@ func (n *Node) runRelay(ctx context.Context) error {
 	if err := n.dht.ProvideNew(ctx, n.relayKey); err != nil {
 		return fmt.Errorf("publish the relay's provider record: %w", err)
 	}
-	return n.carrier.Run(ctx)
+	return n.relayService.Run(ctx)
 }
 
 // RelayPolicy returns the current policy, with the default rates filled in. The error is ErrNotRelay.
 func (n *Node) RelayPolicy() (RelayPolicy, error) {
-	if n.carrier == nil {
+	if n.relayService == nil {
 		return RelayPolicy{}, fmt.Errorf("read relay policy: %w", ErrNotRelay)
 	}
-	p := n.carrier.Policy()
+	p := n.relayService.Policy()
 	return RelayPolicy{Allow: p.Allow, BytesPerSec: p.Rate, PeerBytesPerSec: p.PeerRate}, nil
 }
 
@@ -94,14 +94,14 @@ func (n *Node) SetRelayPolicy(p RelayPolicy) error {
 	if err := n.life.Err(); err != nil {
 		return fmt.Errorf("set relay policy: %w", err)
 	}
-	if n.carrier == nil {
+	if n.relayService == nil {
 		return fmt.Errorf("set relay policy: %w", ErrNotRelay)
 	}
 	policy, err := p.checked()
 	if err != nil {
 		return fmt.Errorf("set relay policy: %w", err)
 	}
-	n.carrier.SetPolicy(policy)
+	n.relayService.SetPolicy(policy)
 	return nil
 }
 

@@ -83,7 +83,7 @@ func (n *Node) openShares(ctx context.Context) (err error) {
 		Upgrade:   n.upgrade,
 		Protect:   n.access.Protect,
 		Changed:   n.holders.Issued,
-		Unprovide: func(ctx context.Context, keys ...cid.Cid) error { return n.promises.Unprovide(ctx, keys...) },
+		Unprovide: func(ctx context.Context, keys ...cid.Cid) error { return n.provider.Unprovide(ctx, keys...) },
 		Remove:    n.keeper.Remove,
 		Logger:    n.log,
 	})
@@ -101,7 +101,7 @@ func (n *Node) openShares(ctx context.Context) (err error) {
 func (n *Node) accessChanged(ctx context.Context, hidden bool) {
 	n.holders.Reconsider()
 	if hidden {
-		n.keepPromises(ctx)
+		n.reconcileProvided(ctx)
 	}
 }
 

@@ -64,7 +64,7 @@ func (n *Node) Stats() Stats {
 		s.Peers = len(n.host.Network().Peers())
 		x, d, g := n.exchange.Stats(), n.dht.Stats(), n.gossip.Stats()
 		s.Exchange, s.DHT, s.Gossip = &x, &d, &g
-		c := n.standing.Counts()
+		c := n.scores.Counts()
 		s.Standing = &c
 	}
 	if lists := n.denylists.Stats(); lists != (DenylistStats{}) {
@@ -73,8 +73,8 @@ func (n *Node) Stats() Stats {
 	if n.delegated != nil {
 		s.Delegated = new(n.delegated.Stats())
 	}
-	if n.carrier != nil {
-		r := RelayStats(n.carrier.Stats())
+	if n.relayService != nil {
+		r := RelayStats(n.relayService.Stats())
 		s.Relay = &r
 	}
 	return s

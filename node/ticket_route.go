@@ -67,7 +67,7 @@ func (n *Node) AddRoutes(ctx context.Context, o RouteOptions) (_ Route, err erro
 		return Route{}, fmt.Errorf("use relay: %w", err)
 	}
 	for _, r := range relays {
-		if n.standing.Name(r.ID); n.standing.Banned(r.ID) {
+		if n.scores.Name(r.ID); n.scores.Banned(r.ID) {
 			return Route{}, fmt.Errorf("use relay %s: %w", r.ID, ErrBanned)
 		}
 	}

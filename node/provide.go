@@ -13,9 +13,9 @@ import (
 	"github.com/p2pnode/p2pnode/dht"
 )
 
-// promises are what this node has promised the network to have. Without a network they wait
+// provider keeps the journal of provider records. Without a network they wait
 // for the next start that has one.
-type promises interface {
+type provider interface {
 	Provide(ctx context.Context, cids ...cid.Cid) error
 	Unprovide(ctx context.Context, cids ...cid.Cid) error
 	Reconcile(ctx context.Context, wanted []cid.Cid, here dht.Here) error
@@ -58,12 +58,12 @@ func (n *Node) provide(ctx context.Context, roots ...cid.Cid) error {
 		}
 		public := slices.DeleteFunc(slices.Clone(roots), func(c cid.Cid) bool {
 			if n.noProvide {
-				ticketed, _ := n.holders.Advertises(ctx, c) // keepPromises tries again
+				ticketed, _ := n.holders.Advertises(ctx, c) // reconcileProvided tries again
 				return !ticketed
 			}
 			return n.access.Private(ctx, c)
 		})
-		return n.promises.Provide(ctx, public...)
+		return n.provider.Provide(ctx, public...)
 	})
 }
 
@@ -73,12 +73,12 @@ func (n *Node) withdrawContent(ctx context.Context) error {
 	if !n.noProvide {
 		return nil
 	}
-	return n.promises.Reconcile(ctx, nil, n.has)
+	return n.provider.Reconcile(ctx, nil, n.has)
 }
 
 // collected drops the provider records and labels of blocks that were removed.
 func (n *Node) collected(ctx context.Context) {
-	n.keepPromises(ctx)
+	n.reconcileProvided(ctx)
 	// An index rebuild brings back deleted blocks that were not compacted away.
 	final := func() bool { return n.disk == nil || n.disk.Stats().DeadBytes == 0 }
 	if err := n.holders.Prune(ctx, final); err != nil && ctx.Err() == nil {
@@ -86,10 +86,10 @@ func (n *Node) collected(ctx context.Context) {
 	}
 }
 
-// keepPromises has the keys of all roots provided, also those that an earlier release pinned
+// reconcileProvided has the keys of all roots provided, also those that an earlier release pinned
 // without a network, and nothing that was collected. It is repaired by the next start, and the
 // next collection, if it fails.
-func (n *Node) keepPromises(ctx context.Context) {
+func (n *Node) reconcileProvided(ctx context.Context) {
 	roots, err := n.keeper.Roots(ctx)
 	if err == nil {
 		var keys []cid.Cid
@@ -97,7 +97,7 @@ func (n *Node) keepPromises(ctx context.Context) {
 			keys = append(keys, r.Advertise...)
 		}
 		keys = slices.DeleteFunc(keys, n.denylists.Denies)
-		err = n.promises.Reconcile(ctx, keys, n.has)
+		err = n.provider.Reconcile(ctx, keys, n.has)
 	}
 	if err != nil && ctx.Err() == nil {
 		n.log.Warn("cannot reconcile provider records with stored content", "err", err)

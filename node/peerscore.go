@@ -46,20 +46,20 @@ func scoreOf(e peerscore.Entry) PeerScore {
 
 // PeerScore returns the score of any peer, known or not.
 func (n *Node) PeerScore(p peer.ID) PeerScore {
-	if n.standing == nil {
+	if n.scores == nil {
 		return PeerScore{}
 	}
-	return scoreOf(n.standing.Of(p))
+	return scoreOf(n.scores.Of(p))
 }
 
 // PeerScores returns the peers that have faults or that the operator has banned or allowed, worst first. Only the
 // operator's decisions survive a restart.
 func (n *Node) PeerScores() []PeerScore {
-	if n.standing == nil {
+	if n.scores == nil {
 		return nil
 	}
 	var list []PeerScore
-	for _, e := range n.standing.All() {
+	for _, e := range n.scores.All() {
 		list = append(list, scoreOf(e))
 	}
 	return list
@@ -74,7 +74,7 @@ func (n *Node) BanPeer(ctx context.Context, p peer.ID) error {
 		if p == n.id {
 			return fmt.Errorf("ban peer %s: %w", p, ErrSelf)
 		}
-		return n.standing.Ban(ctx, p)
+		return n.scores.Ban(ctx, p)
 	})
 }
 
@@ -84,12 +84,12 @@ func (n *Node) AllowPeer(ctx context.Context, p peer.ID) error {
 		if err := p.Validate(); err != nil {
 			return fmt.Errorf("allow peer: %w", err)
 		}
-		return n.standing.Allow(ctx, p)
+		return n.scores.Allow(ctx, p)
 	})
 }
 
-// openStanding opens what is known of peers.
-func (n *Node) openStanding(ctx context.Context) (err error) {
-	n.standing, err = peerscore.Open(ctx, n.guardedState())
+// openPeerScores opens what is known of peers.
+func (n *Node) openPeerScores(ctx context.Context) (err error) {
+	n.scores, err = peerscore.Open(ctx, n.guardedState())
 	return err
 }

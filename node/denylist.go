@@ -33,7 +33,7 @@ func (n *Node) openDenylists(o Options) (err error) {
 	n.background("denylists", func(ctx context.Context) error {
 		return n.denylists.Run(ctx, func(ctx context.Context) {
 			n.exchange.Reconsider()
-			n.keepPromises(ctx)
+			n.reconcileProvided(ctx)
 		})
 	})
 	return nil
