@@ -52,6 +52,9 @@ func (n *Node) ProvideAll(ctx context.Context, cids []cid.Cid) error {
 // provide orders that the network learns who has the roots; the order is on
 // disk when it returns, and is kept for as long as the blocks are. Private roots are left out.
 func (n *Node) provide(ctx context.Context, roots ...cid.Cid) error {
+	if len(roots) == 0 {
+		return nil
+	}
 	return n.do(ctx, "provide "+roots[0].String(), func(ctx context.Context) error {
 		if n.readOnly {
 			return ErrReadOnly

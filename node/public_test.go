@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"io"
+	"slices"
 	"testing"
 
 	"github.com/ipfs/go-cid"
@@ -99,4 +100,19 @@ func testPublicCalls(t *testing.T, ctx context.Context, view func(*node.Node) *n
 	if err := owner.Ready(); !errors.Is(err, node.ErrClosed) {
 		t.Errorf("the owner after Close of the view: %v", err)
 	}
+}
+
+func TestPublicViewOfAZeroNode(t *testing.T) {
+	ctx, n := t.Context(), new(node.Node).Public()
+	errs := []error{n.Backup(ctx, io.Discard, nil), adapter.Of(n).DeferMFS(nil), errorOf(adapter.Of(n).MFSRoot(ctx))}
+	for _, err := range n.Shares(ctx) {
+		errs = append(errs, err)
+	}
+	for _, err := range n.Downloads(ctx) {
+		errs = append(errs, err)
+	}
+	if len(errs) != 5 || slices.Contains(errs, nil) {
+		t.Errorf("got %v, want five errors", errs)
+	}
+	succeed(t, n.Close())
 }

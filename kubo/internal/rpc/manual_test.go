@@ -7,6 +7,8 @@ import (
 	"regexp"
 	"slices"
 	"testing"
+
+	"github.com/p2pnode/p2pnode/node"
 )
 
 // The table of calls in "Coming from Kubo" is exactly the command table.
@@ -22,7 +24,7 @@ func TestManualListsEveryCall(t *testing.T) {
 		}
 	}
 	slices.Sort(listed)
-	served := slices.Sorted(maps.Keys(NewServer(nil, &net.TCPAddr{}, Options{}).Handler.(*server).commands))
+	served := slices.Sorted(maps.Keys(NewServer(new(node.Node), &net.TCPAddr{}, Options{}).Handler.(*server).commands))
 	if !slices.Equal(listed, served) {
 		t.Errorf("the page lists\n%q\nand these are served:\n%q", listed, served)
 	}
