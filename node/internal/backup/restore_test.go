@@ -1,0 +1,88 @@
+package backup_test
+
+import (
+	"bytes"
+	"compress/gzip"
+	"errors"
+	"maps"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/p2pnode/p2pnode/node"
+	"github.com/p2pnode/p2pnode/node/internal/backup"
+)
+
+// A restore makes a pin public only if an intact state says so.
+func TestRestoreOfDamagedArchives(t *testing.T) {
+	s := newSource(t)
+	root, good := s.pin("photos"), s.stream()
+	var zipped bytes.Buffer
+	w := gzip.NewWriter(&zipped)
+	ok(w.Write(good.tar()))
+	must(t, w.Close())
+	badSum := slices.Clone(zipped.Bytes())
+	badSum[len(badSum)-8] ^= 1
+	state := slices.IndexFunc(good, func(f file) bool { return strings.HasPrefix(f.name, "state") })
+	for name, c := range map[string]struct {
+		data []byte
+		want error
+		pin  string
+	}{
+		"intact":               {zipped.Bytes(), nil, "photos"},
+		"wrong checksum":       {badSum, backup.ErrArchive, "photos"},
+		"cut after the state":  {good[:len(good)-1].tar(), backup.ErrArchive, "photos"},
+		"cut before the state": {good[:state].tar(), backup.ErrArchive, "restored"},
+	} {
+		n := openNode(t, "")
+		_, err := n.Restore(t.Context(), []string{fileWith(t, c.data)}, node.RestoreOptions{})
+		pins := pinsOf(t, n)
+		if p := pins[c.pin]; !errors.Is(err, c.want) || len(pins) != 1 || p.Cid != root || p.Private != (c.pin == "restored") {
+			t.Errorf("%s: got %+v, %v", name, pins, err)
+		}
+	}
+}
+
+func TestRestoreOfDecayedFolder(t *testing.T) {
+	s, dir := newSource(t), t.TempDir()
+	s.pin("photos")
+	s.pin("letters")
+	ok(take(dir, s.stream().tar()))
+	decay(t, dir, "photos")
+	before, n := filesIn(t, dir), openNode(t, "")
+	res := ok(n.Restore(t.Context(), []string{dir}, node.RestoreOptions{}))
+	if res.Incomplete != 1 || res.BadBytes == 0 || !pinsOf(t, n)["letters"].Cid.Defined() {
+		t.Errorf("got %+v", res)
+	}
+	if !maps.Equal(before, filesIn(t, dir)) {
+		t.Error("the restore has changed the backup")
+	}
+}
+
+func TestRestoreReplacesKeyAndSettingsOnlyOnRequest(t *testing.T) {
+	s, target := newSource(t), newSource(t)
+	s.pin("photos")
+	must(t, os.WriteFile(filepath.Join(s.dir, "config.toml"), []byte("# mine\n"), 0o600))
+	paths := []string{fileWith(t, s.stream().tar())}
+	for _, o := range []node.RestoreOptions{{}, {Settings: true}, {Settings: true, Key: true}} {
+		ok(target.Restore(t.Context(), paths, o))
+		for name, want := range map[string]bool{"key": o.Key, "config.toml": o.Settings} {
+			got, _ := os.ReadFile(filepath.Join(target.dir, name))
+			if bytes.Equal(got, ok(os.ReadFile(filepath.Join(s.dir, name)))) != want {
+				t.Errorf("%+v: want %s replaced: %v", o, name, want)
+			}
+		}
+	}
+	if _, err := target.Restore(t.Context(), slices.Repeat(paths, 2), node.RestoreOptions{Key: true}); err == nil {
+		t.Error("a key was chosen from two backups")
+	}
+}
+
+func fileWith(t *testing.T, data []byte) string {
+	t.Helper()
+	name := filepath.Join(t.TempDir(), "archive")
+	must(t, os.WriteFile(name, data, 0o600))
+	return name
+}
