@@ -98,10 +98,21 @@ func TestNamesAreNoTickets(t *testing.T) {
 	}
 }
 
-// A text of nothing but marks and gaps is the dearest to search.
+// Each word in capitals and each attempt at decoding allocates, so allocations measure the work. Every text is far
+// beyond one limit of the search, and within the others.
 func TestSearchIsBounded(t *testing.T) {
-	if _, err := ticket.Parse(strings.Repeat("p2pget p2pdoc a b ", 1<<20)); !errors.Is(err, ticket.ErrDamaged) {
-		t.Errorf("got %v", err)
+	const allocsMax = 2000
+	word := strings.Repeat("A", 504) + " "
+	for name, text := range map[string]string{
+		"a long text":           "p2pget" + strings.Repeat(word, 8*ticket.TextSizeMax/len(word)),
+		"many marks":            strings.Repeat("p2pget"+word, 200),
+		"many words after mark": "p2pget" + strings.Repeat(word, 8) + strings.Repeat("aaaaaaaa ", 2000),
+	} {
+		var err error
+		allocs := testing.AllocsPerRun(1, func() { _, err = ticket.Parse(text) })
+		if !errors.Is(err, ticket.ErrDamaged) || allocs > allocsMax {
+			t.Errorf("%s: %v after %.0f allocations, want ErrDamaged within %d", name, err, allocs, allocsMax)
+		}
 	}
 }
 
