@@ -25,6 +25,7 @@ import (
 	"github.com/p2pnode/p2pnode/blockstore"
 	"github.com/p2pnode/p2pnode/exchange"
 	"github.com/p2pnode/p2pnode/internal/base/lifetime"
+	"github.com/p2pnode/p2pnode/internal/base/notify"
 	"github.com/p2pnode/p2pnode/internal/transfer/inplace"
 	"github.com/p2pnode/p2pnode/unixfs"
 )
@@ -166,7 +167,8 @@ type diverted struct {
 
 func (d diverted) Put(ctx context.Context, blocks ...block.Block) error {
 	for _, j := range d.jobs.running() {
-		if blocks = j.take(blocks); len(blocks) == 0 {
+		blocks = j.take(blocks)
+		if len(blocks) == 0 {
 			return nil
 		}
 	}
@@ -195,12 +197,10 @@ func (j *Job) call(ctx context.Context, f func(context.Context) error) (err erro
 		}
 	}()
 	err = f(ctx)
-	select {
-	case <-j.failed:
+	if notify.Closed(j.failed) {
 		return j.failure
-	default:
-		return err
 	}
+	return err
 }
 
 func (j *Job) fail(err error) {

@@ -62,7 +62,8 @@ var errNotFinal = errors.New("assemble: the plan is not final")
 // If the sources have lost some files, their entries are Missing, and come with the error of the first.
 func (j *Job) Fetch(ctx context.Context) (entries []Entry, err error) {
 	err = j.call(ctx, func(ctx context.Context) (err error) {
-		if j.outcome = Interrupted; j.tree == nil {
+		j.outcome = Interrupted
+		if j.tree == nil {
 			return errNotFinal
 		}
 		if !slices.ContainsFunc(j.tree, func(f *file) bool { return f.stays && !f.same }) {
@@ -78,7 +79,8 @@ func (j *Job) Fetch(ctx context.Context) (entries []Entry, err error) {
 			return err
 		}
 		j.seal()
-		if entries, err = j.entries(); err == nil && !slices.ContainsFunc(j.tree, func(f *file) bool { return f.wanted() && f.part == nil }) {
+		entries, err = j.entries()
+		if err == nil && !slices.ContainsFunc(j.tree, func(f *file) bool { return f.wanted() && f.part == nil }) {
 			j.outcome = Complete
 		}
 		return err
@@ -89,7 +91,8 @@ func (j *Job) Fetch(ctx context.Context) (entries []Entry, err error) {
 func (j *Job) entries() (entries []Entry, lost error) {
 	entries = make([]Entry, len(j.tree))
 	for i, f := range j.tree {
-		if entries[i] = f.Entry; len(f.extents) > 0 && f.extents[0].size == wholeFile && (f.extents[0].written.Load() || f.same) {
+		entries[i] = f.Entry
+		if len(f.extents) > 0 && f.extents[0].size == wholeFile && (f.extents[0].written.Load() || f.same) {
 			entries[i].Size = f.length.Load()
 		}
 		if cause := f.lost.Load(); cause != nil {
@@ -109,7 +112,8 @@ func (j *Job) tolerate(e *extent, err error) error {
 	if !errors.Is(err, block.ErrNotFound) || len(e.file.Path) == 0 {
 		return err
 	}
-	if err = fmt.Errorf("get %s: %w", e.file.Path, err); !IsLost(err) || j.losses.Add(1) > lossesMax {
+	err = fmt.Errorf("get %s: %w", e.file.Path, err)
+	if !IsLost(err) || j.losses.Add(1) > lossesMax {
 		return err
 	}
 	for _, e := range j.leaves[e.cid] {

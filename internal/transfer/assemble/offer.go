@@ -51,7 +51,8 @@ func (j *Job) Reuse(ctx context.Context, olds []Offer, toRepo bool) (same []bool
 			return err
 		}
 		for i, o := range files {
-			if o.file.stays = olds[i].Stays; o.file.old == nil && !toRepo {
+			o.file.stays = olds[i].Stays
+			if o.file.old == nil && !toRepo {
 				o.file.old, _ = j.track(olds[i]) // if the path has changed, the leaves are fetched
 			}
 		}
@@ -71,7 +72,8 @@ func (j *Job) Reuse(ctx context.Context, olds []Offer, toRepo bool) (same []bool
 		for i, o := range files {
 			f := o.file
 			f.same = int(o.matched.Load()) == len(f.extents) && (f.extents[0].size == wholeFile || f.Size == o.info.Size())
-			if same[i] = f.same; f.same {
+			same[i] = f.same
+			if f.same {
 				f.length.Store(o.info.Size())
 			}
 		}

@@ -44,25 +44,24 @@ func (p *part) open() (*os.File, error) {
 	isPart := func(info fs.FileInfo, err error) bool {
 		return err == nil && info.Mode().IsRegular() && sameOwner(info, p.info) && (p.folder != nil || os.SameFile(info, p.info))
 	}
-	gone := errPartGone
 	if p.folder != nil {
 		dir, err := os.OpenRoot(filepath.Dir(path))
 		if err != nil {
-			return nil, gone
+			return nil, errPartGone
 		}
 		defer dir.Close()
 		if info, err := dir.Stat("."); err != nil || !os.SameFile(info, p.folder) {
-			return nil, gone
+			return nil, errPartGone
 		}
 		name, lstat, open = filepath.Base(path), dir.Lstat, dir.OpenFile
 	}
 	if !isPart(lstat(name)) {
-		return nil, gone
+		return nil, errPartGone
 	}
 	f, err := open(name, os.O_WRONLY|openFlags, 0)
 	if err == nil && !isPart(f.Stat()) {
 		f.Close()
-		return nil, gone
+		return nil, errPartGone
 	}
 	return f, err
 }

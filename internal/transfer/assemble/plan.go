@@ -127,7 +127,8 @@ func (p *planner) add(piece unixfs.Piece) error {
 		f.extents = append(f.extents, &extent{file: f, cid: piece.Cid, tsize: piece.Tsize, offset: p.offset, size: int64(piece.Size), read: !piece.Unread})
 		p.offset += int64(piece.Size)
 	}
-	if p.budget -= extentSize; p.budget < 0 {
+	p.budget -= extentSize
+	if p.budget < 0 {
 		return fmt.Errorf("%w: the content has too many files or blocks", ErrUnsuitable)
 	}
 	return nil
@@ -167,14 +168,16 @@ func (p *planner) finish() (Round, error) {
 			p.found[i] = known
 		case known != nil && len(f.extents) == 1 && f.extents[0].cid == known.extents[0].cid: // the guess was right
 			f.ID = known.ID
-			if known.Entry, p.found[i] = f.Entry, known; known.part == nil && !known.same {
+			known.Entry, p.found[i] = f.Entry, known
+			if known.part == nil && !known.same {
 				r.Files = append(r.Files, f.Entry)
 			}
 		case len(f.extents) > 0:
 			j.register(f)
 			r.Files, r.Final = append(r.Files, f.Entry), r.Final && !f.Guess
 		}
-		if r.Size += p.found[i].Size; r.Size > unixfs.BytesMaxDefault {
+		r.Size += p.found[i].Size
+		if r.Size > unixfs.BytesMaxDefault {
 			return Round{}, &unixfs.LimitError{What: "bytes of files", Max: unixfs.BytesMaxDefault}
 		}
 	}
@@ -191,7 +194,8 @@ func (j *Job) register(f *file) {
 	j.files = append(j.files, f)
 	f.ID, j.byPath[string(f.Path)] = len(j.files), f
 	for _, e := range f.extents {
-		if j.leaves[e.cid] = append(j.leaves[e.cid], e); len(j.leaves[e.cid]) > 1 && j.isZeros(e) {
+		j.leaves[e.cid] = append(j.leaves[e.cid], e)
+		if len(j.leaves[e.cid]) > 1 && j.isZeros(e) {
 			f.Holes += e.size
 		}
 	}

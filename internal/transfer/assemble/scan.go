@@ -83,7 +83,8 @@ func (j *Job) scan(ctx context.Context, files []*opened, found func([]chunk) err
 			if n < 0 || running.Err() != nil {
 				continue
 			}
-			if batch, size = append(batch, chunk{disk: o, at: e}), size+n; len(batch) == scanBlocks || size >= scanSize {
+			batch, size = append(batch, chunk{disk: o, at: e}), size+n
+			if len(batch) == scanBlocks || size >= scanSize {
 				flush()
 			}
 		}

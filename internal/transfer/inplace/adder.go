@@ -112,7 +112,8 @@ func (a *Adder) take(c cid.Cid) (position, bool) {
 	if len(list) == 0 {
 		return position{}, false
 	}
-	if a.pending[c] = list[1:]; len(list) == 1 {
+	a.pending[c] = list[1:]
+	if len(list) == 1 {
 		delete(a.pending, c)
 	}
 	return list[0], true

@@ -195,7 +195,8 @@ func (s *Store) write(ctx context.Context, changes []change) error {
 		batch, err := s.o.State.Batch(ctx)
 		for size := 0; err == nil && len(changes) > 0 && size < transactionSizeMax; changes = changes[1:] {
 			c := changes[0]
-			if size += len(c.key) + len(c.value); c.value == nil {
+			size += len(c.key) + len(c.value)
+			if c.value == nil {
 				err = batch.Delete(ctx, ds.RawKey(c.key))
 			} else {
 				err = batch.Put(ctx, ds.RawKey(c.key), c.value)

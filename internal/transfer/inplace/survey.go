@@ -84,7 +84,8 @@ func (s *Store) Inspect(v *Survey, c cid.Cid) {
 			best, problem = r, nil
 			break
 		}
-		if v.broken[r.file] = err; best == nil {
+		v.broken[r.file] = err
+		if best == nil {
 			best = r
 			errors.As(err, &problem)
 		}
@@ -94,10 +95,12 @@ func (s *Store) Inspect(v *Survey, c cid.Cid) {
 	}
 	path := best.file.Path()
 	reported, seen := v.seen[path]
-	if v.Bytes += int64(best.size); !seen {
+	v.Bytes += int64(best.size)
+	if !seen {
 		v.Files, v.Path = v.Files+1, commonPath(v.Path, path)
 	}
-	if v.seen[path] = reported || problem != nil; !reported && problem != nil {
+	v.seen[path] = reported || problem != nil
+	if !reported && problem != nil {
 		v.Problems = append(v.Problems, problem)
 	}
 }
