@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/p2pnode/p2pnode/control/internal/fdpass"
+	"github.com/p2pnode/p2pnode/internal/adapter"
 	"github.com/p2pnode/p2pnode/internal/net/redial"
 	"github.com/p2pnode/p2pnode/internal/transfer/assemble"
 )
@@ -230,7 +231,7 @@ func (s *server) assemble(ctx context.Context, r *request) (any, error) {
 	}
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	job, err := s.node.Assemble(ctx, ref)
+	job, err := adapter.Of(s.node).Assemble(ctx, ref)
 	if err != nil {
 		return nil, err
 	}

@@ -313,9 +313,9 @@ func docWait(ctx context.Context, r *request, d *mirrorcache.Doc) (any, error) {
 	switch until := r.text("until"); {
 	case r.err != nil:
 	case until == UntilSynced || until == "":
-		return nil, d.Replica.Delivered(ctx, heads...)
+		return nil, d.Replica.WaitDelivered(ctx, heads...)
 	case until == UntilKept:
-		return nil, d.Replica.DeliveredToKeeper(ctx, heads...)
+		return nil, d.Replica.WaitKept(ctx, heads...)
 	case until != UntilReceived:
 		r.fail("until", errors.New("use synced, kept or received"))
 	case len(heads) > 0:

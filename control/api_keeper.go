@@ -136,7 +136,7 @@ func (s *server) docRemoveKeeper(ctx context.Context, _ *request, d *replica.Doc
 }
 
 func (s *server) docSynced(ctx context.Context, _ *request, d *replica.Doc, heads []commit.ID) (any, error) {
-	return nil, d.DeliveredToKeeper(ctx, heads...)
+	return nil, d.WaitKept(ctx, heads...)
 }
 
 func (s *server) keptDocs(ctx context.Context, r *request, docs *replica.Replica) (any, error) {

@@ -12,7 +12,7 @@ import (
 	"github.com/p2pnode/p2pnode/block"
 	"github.com/p2pnode/p2pnode/internal/base/ctxio"
 	"github.com/p2pnode/p2pnode/internal/content/car"
-	walker "github.com/p2pnode/p2pnode/internal/content/dag"
+	"github.com/p2pnode/p2pnode/internal/content/dag"
 	"github.com/p2pnode/p2pnode/unixfs"
 	"github.com/p2pnode/p2pnode/unixfs/codec"
 )
@@ -53,8 +53,8 @@ func (n *Node) ExportCAR(ctx context.Context, path unixfs.Path, w io.Writer) (er
 // not in the store is fetched together with all that is below it, in parallel,
 // before the visit goes on.
 func (n *Node) eachBlock(ctx context.Context, s *Session, root cid.Cid, visit func(block.Block) error) error {
-	var seen walker.Set
-	return walker.DepthFirst(ctx, codec.Link{Cid: root}, func(l codec.Link) ([]codec.Link, error) {
+	var seen dag.Set
+	return dag.DepthFirst(ctx, codec.Link{Cid: root}, func(l codec.Link) ([]codec.Link, error) {
 		if !seen.Visit(l.Cid) {
 			return nil, nil
 		}

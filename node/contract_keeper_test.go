@@ -13,7 +13,7 @@ func keeperMethods() []method {
 		{"replica.Doc.AddKeeper", onPrivate | mayFail, func(f *fixture) []any { return []any{stranger(f)} }},
 		{"replica.Doc.AddKeeperCard", onPrivate | mayFail, func(f *fixture) []any { return []any{newCard(), stranger(f)} }},
 		{"replica.Doc.AddKeeperLater", onPrivate | mayFail, func(f *fixture) []any { return []any{peer.AddrInfo{ID: f.n.ID()}} }},
-		{"replica.Doc.DeliveredToKeeper", onPrivate | mayFail | takesZero, with([]commit.ID{})},
+		{"replica.Doc.WaitKept", onPrivate | mayFail | takesZero, with([]commit.ID{})},
 		{"replica.Doc.IsKeeper", onPrivate | reports, nil},
 		{"replica.Doc.Keepers", onPrivate, nil},
 		{"replica.Doc.Kept", onPrivate | reports, nil},

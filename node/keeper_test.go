@@ -44,10 +44,10 @@ func (k *keptDoc) startKeeper() {
 	succeed(k.t, k.AddKeeper(k.ctx, addrInfo(k.t, k.keeper.Addrs()[0])))
 }
 
-// attach adds a file to the document, and returns the result of DeliveredToKeeper.
+// attach adds a file to the document, and returns the result of WaitKept.
 func (k *keptDoc) attach(key string, content []byte) (commit.Blob, error) {
 	blob := ok(k.owner.Attach(k.ctx, bytes.NewReader(content), key))
-	return blob, k.DeliveredToKeeper(k.ctx, ok(k.Update(k.ctx, func(tx *crdt.Tx) error { tx.Set(key, blob); return nil })))
+	return blob, k.WaitKept(k.ctx, ok(k.Update(k.ctx, func(tx *crdt.Tx) error { tx.Set(key, blob); return nil })))
 }
 
 // readThroughKeeper invites a new member, closes the owner, and has the member read an attachment.
@@ -55,7 +55,7 @@ func (k *keptDoc) readThroughKeeper(blob commit.Blob, want []byte) {
 	k.t.Helper()
 	member := online(k.t, node.Options{})
 	ticket := ok(k.InviteCard(k.ctx, docs(k.t, member).Card(), commit.Read))
-	noError(k.t, k.DeliveredToKeeper(k.ctx), k.owner.Close())
+	noError(k.t, k.WaitKept(k.ctx), k.owner.Close())
 	ok(docs(k.t, member).Join(k.ctx, ticket, ""))
 	file := ok(member.OpenAttachment(k.ctx, blob))
 	defer file.Close()
@@ -80,7 +80,7 @@ func TestKeeperRefusesAnAttachmentBeforeFetchingIt(t *testing.T) {
 
 	succeed(t, k.keeper.Close())
 	k.startKeeper()
-	if err := k.DeliveredToKeeper(k.ctx); !errors.Is(err, replica.ErrQuota) {
+	if err := k.WaitKept(k.ctx); !errors.Is(err, replica.ErrQuota) {
 		t.Fatalf("after a restart: got %v, want a full quota", err)
 	}
 	succeed(t, k.keeper.Close())

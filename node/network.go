@@ -37,7 +37,7 @@ type networking struct {
 	relays       *nat.Relays
 	paths        *nat.Paths
 	relayKey     cid.Cid               // by which peers find this node as a relay; undefined if it is none
-	relayService *relayservice.Carrier // nil if it is no relay
+	relayService *relayservice.Service // nil if it is no relay
 	exchange     *exchange.Exchange
 	dht          *dht.DHT
 	delegated    *delegated.Client // nil without routers and HTTP retrieval

@@ -30,14 +30,14 @@ type Session struct {
 	store   *retain.Store
 	holders *holders.Holders
 	denied  *denylist.Lists
-	network *holders.Reader     // nil when offline
-	public  bool                // see Node.Public
-	dag     atomic.Pointer[dag] // to be fetched as such once a block is missing
-	trace   *tracing.Fetch      // nil unless the request is traced
+	network *holders.Reader          // nil when offline
+	public  bool                     // see Node.Public
+	dag     atomic.Pointer[dagFetch] // to be fetched as such once a block is missing
+	trace   *tracing.Fetch           // nil unless the request is traced
 }
 
-// dag is a DAG that is fetched as such, and not block by block.
-type dag struct {
+// dagFetch is a DAG that is fetched as such, and not block by block.
+type dagFetch struct {
 	root    cid.Cid
 	options exchange.FetchOptions
 }
@@ -131,7 +131,7 @@ func (s *Session) FetchDAG(root cid.Cid, o exchange.FetchOptions) {
 	}
 	o.Stops = slices.Clone(o.Stops)
 	s.begins(root)
-	s.dag.Store(&dag{root, o})
+	s.dag.Store(&dagFetch{root, o})
 }
 
 // Hold protects the present and future blocks below root from garbage collection and eviction until release is

@@ -261,7 +261,7 @@ func (d *Doc[T]) WaitDelivered(ctx context.Context, v Version) error {
 	if err != nil {
 		return err
 	}
-	return d.doc.Delivered(ctx, heads...)
+	return d.doc.WaitDelivered(ctx, heads...)
 }
 
 // WaitKept is like WaitDelivered, but waits for a keeper, and for the attachments too. Members then receive them
@@ -271,7 +271,7 @@ func (d *Doc[T]) WaitKept(ctx context.Context, v Version) error {
 	if err != nil {
 		return err
 	}
-	return d.doc.DeliveredToKeeper(ctx, heads...)
+	return d.doc.WaitKept(ctx, heads...)
 }
 
 // Synced is the former name of WaitDelivered.

@@ -160,13 +160,6 @@ func (d *Doc) Synced(ctx context.Context, heads ...commit.ID) error {
 	return d.WaitKept(ctx, heads...)
 }
 
-// DeliveredToKeeper is the former name of WaitKept.
-//
-// Deprecated: Use [Doc.WaitKept].
-func (d *Doc) DeliveredToKeeper(ctx context.Context, heads ...commit.ID) error {
-	return d.WaitKept(ctx, heads...)
-}
-
 // Delivered is the former name of WaitDelivered.
 //
 // Deprecated: Use [Doc.WaitDelivered].

@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/p2pnode/p2pnode/block"
+	"github.com/p2pnode/p2pnode/internal/transfer/archive"
 	"github.com/p2pnode/p2pnode/node"
 	"github.com/p2pnode/p2pnode/unixfs"
 	"github.com/p2pnode/p2pnode/unixfs/codec"
@@ -174,39 +175,19 @@ func (s *server) sizeBelow(ctx context.Context, dir unixfs.Link) int64 {
 	return -1
 }
 
-// writeTar writes e and the entries after it.
-func writeTar(w io.Writer, tree *node.Tree, e *unixfs.Entry, top string) (err error) {
-	archive, now := tar.NewWriter(w), time.Now().Truncate(time.Second)
-	for ; err == nil; e, err = tree.Next() {
-		h := &tar.Header{Name: path.Join(top, e.Path), ModTime: now, Format: tar.FormatPAX} // PAX keeps nanoseconds
-		if !e.ModTime.IsZero() {
-			h.ModTime = e.ModTime
+// writeTar writes root and the entries after it, with Kubo's names, modes and times.
+func writeTar(w io.Writer, tree *node.Tree, root *unixfs.Entry, top string) error {
+	now := time.Now().Truncate(time.Second)
+	return archive.WriteTar(w, tree, root, func(e archive.Entry, h *tar.Header) error {
+		h.Name, h.Mode = path.Join(top, e.Path), cmp.Or(unixMode(e.Mode), int64(e.UsualMode()))
+		if e.Type == unixfs.TypeSymlink {
+			h.Mode = 0o777
 		}
-		switch e.Type {
-		case unixfs.TypeDir:
-			h.Typeflag, h.Mode = tar.TypeDir, cmp.Or(unixMode(e.Mode), 0o755)
-		case unixfs.TypeSymlink:
-			target, err := io.ReadAll(tree) // of one block
-			if err != nil {
-				return err
-			}
-			h.Typeflag, h.Mode, h.Linkname = tar.TypeSymlink, 0o777, string(target)
-		default:
-			h.Typeflag, h.Mode, h.Size = tar.TypeReg, cmp.Or(unixMode(e.Mode), 0o644), int64(e.Size)
+		if e.ModTime.IsZero() {
+			h.ModTime = now
 		}
-		if err := archive.WriteHeader(h); err != nil {
-			return err
-		}
-		if h.Typeflag == tar.TypeReg {
-			if _, err := tree.WriteTo(archive); err != nil {
-				return err
-			}
-		}
-	}
-	if err != io.EOF {
-		return err
-	}
-	return archive.Close()
+		return nil
+	})
 }
 
 func unixMode(mode fs.FileMode) int64 {

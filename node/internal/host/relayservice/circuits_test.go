@@ -10,14 +10,14 @@ import (
 )
 
 // Occupy gives a peer n circuits that are never idle.
-func (c *Carrier) Occupy(p peer.ID, n int) {
+func (c *Service) Occupy(p peer.ID, n int) {
 	for range n {
 		c.circuits.add(&circuit{from: "other", to: p, held: 1}, time.Now())
 	}
 }
 
 // Age has time pass for the open circuits.
-func (c *Carrier) Age(d time.Duration) {
+func (c *Service) Age(d time.Duration) {
 	c.circuits.mu.Lock()
 	defer c.circuits.mu.Unlock()
 	for _, o := range c.circuits.open {

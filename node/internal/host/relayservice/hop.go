@@ -16,7 +16,7 @@ import (
 const requestSizeMax = 4096
 
 // receive reads a request ahead of the relay service, which does not say which circuit a stream carries.
-func (c *Carrier) receive(s network.Stream, serve network.StreamHandler, done <-chan struct{}) {
+func (c *Service) receive(s network.Stream, serve network.StreamHandler, done <-chan struct{}) {
 	h := &hop{Stream: s, carrier: c, done: done}
 	reader := util.NewDelimitedReader(io.TeeReader(s, &h.request), requestSizeMax)
 	defer reader.Close()
@@ -41,7 +41,7 @@ func (c *Carrier) receive(s network.Stream, serve network.StreamHandler, done <-
 }
 
 // admit makes room for a circuit. The policy comes first, so that a stranger evicts none.
-func (c *Carrier) admit(asked *circuit) pb.Status {
+func (c *Service) admit(asked *circuit) pb.Status {
 	if !c.gate.AllowConnect(asked.from, nil, asked.to) {
 		return pb.Status_PERMISSION_DENIED
 	}
@@ -58,7 +58,7 @@ func (c *Carrier) admit(asked *circuit) pb.Status {
 // hop is the stream of a request. Both directions of a circuit pass it, so it paces and counts them.
 type hop struct {
 	network.Stream
-	carrier *Carrier
+	carrier *Service
 	circuit *circuit     // without a target for a reservation
 	request bytes.Buffer // for the service to read again
 	done    <-chan struct{}

@@ -23,10 +23,10 @@ const (
 	reservationWeight = 100
 )
 
-// serviceHost is the host as the relay service sees it: requests pass Carrier.receive first, and its tags weigh more.
+// serviceHost is the host as the relay service sees it: requests pass Service.receive first, and its tags weigh more.
 type serviceHost struct {
 	host.Host
-	carrier *Carrier
+	carrier *Service
 	done    <-chan struct{} // ends all waiting
 }
 

@@ -47,7 +47,7 @@ type Policy struct {
 	PeerRate int64
 }
 
-// Options configures a Carrier.
+// Options configures a Service.
 type Options struct {
 	Policy Policy
 	// Member is the protocol that identifies the members of the network.
@@ -58,8 +58,8 @@ type Options struct {
 	Logger *slog.Logger
 }
 
-// Carrier forwards connections between other peers. Their traffic is encrypted end to end.
-type Carrier struct {
+// Service forwards connections between other peers. Their traffic is encrypted end to end.
+type Service struct {
 	host     host.Host
 	gate     *gate
 	pacer    *pacer
@@ -67,9 +67,9 @@ type Carrier struct {
 	circuits circuits
 }
 
-// New returns a Carrier that serves once Run is called.
-func New(h host.Host, o Options) *Carrier {
-	c := &Carrier{
+// New returns a Service that serves once Run is called.
+func New(h host.Host, o Options) *Service {
+	c := &Service{
 		host:  h,
 		gate:  newGate(h, o.Member, cmp.Or(o.Logger, slog.New(slog.DiscardHandler))),
 		pacer: newPacer(o.Charge),
@@ -79,7 +79,7 @@ func New(h host.Host, o Options) *Carrier {
 }
 
 // Run serves until ctx ends.
-func (c *Carrier) Run(ctx context.Context) error {
+func (c *Service) Run(ctx context.Context) error {
 	limits := relay.DefaultResources()
 	limits.Limit = nil // neither of time nor of bytes: some peers have no other path
 	limits.MaxReservations = ReservationsMax
@@ -98,7 +98,7 @@ func (c *Carrier) Run(ctx context.Context) error {
 
 // SetPolicy applies p at once, to running circuits too. It disconnects the holders of reservations that p
 // no longer admits, and no other peer.
-func (c *Carrier) SetPolicy(p Policy) {
+func (c *Service) SetPolicy(p Policy) {
 	c.pacer.setRates(cmp.Or(p.Rate, defaultRate), cmp.Or(p.PeerRate, defaultPeerRate))
 	for _, id := range c.gate.setAllowed(slices.Clone(p.Allow)) {
 		_ = c.host.Network().ClosePeer(id) // the connection is gone either way
@@ -106,10 +106,10 @@ func (c *Carrier) SetPolicy(p Policy) {
 }
 
 // Policy returns the current policy, with the defaults filled in.
-func (c *Carrier) Policy() Policy {
+func (c *Service) Policy() Policy {
 	all, each := c.pacer.rates()
 	return Policy{Allow: c.gate.allowList(), Rate: all, PeerRate: each}
 }
 
 // Stats returns the counters.
-func (c *Carrier) Stats() Stats { return c.counts.snapshot() }
+func (c *Service) Stats() Stats { return c.counts.snapshot() }

@@ -46,7 +46,7 @@ func newHost(t *testing.T, isMember bool) host.Host {
 }
 
 type relay struct {
-	*relayservice.Carrier
+	*relayservice.Service
 	t    *testing.T
 	host host.Host
 }

@@ -138,7 +138,7 @@ func (m *member) addKeeper(d *replica.Doc, k *device) {
 func (m *member) awaitKeeper(d *replica.Doc) {
 	ctx, cancel := m.within(patience)
 	defer cancel()
-	must(d.DeliveredToKeeper(ctx), "wait for a keeper")
+	must(d.WaitKept(ctx), "wait for a keeper")
 }
 
 // invite returns a ticket with which a device reads a document.

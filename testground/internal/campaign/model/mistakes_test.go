@@ -41,8 +41,8 @@ func mistakes() []mistake {
 			"return a.Seal(d.id, d.replica.o.Host.ID())", "return a.Append(nil), nil")},
 		{"received-blocks-are-public", strangerGetsNone, edit("node/internal/access/holders/grants.go",
 			"label, private := h.o.Labels.Scope(c)\n", "label, private := h.o.Labels.Scope(c)\nprivate = private && label == labels.Scope{}\n")},
-		{"gateway-reads-the-store", gatewayWithholds, edit("node/get.go",
-			"(s.public || s.network == nil && holders.IsPublic(ctx))", "s.public")},
+		{"gateway-reads-the-store", gatewayWithholds, edit("node/session.go",
+			"denied: n.denylists, public: n.public}", "denied: n.denylists}")},
 		{"tickets-open-nothing", operationsSucceed, edit("node/internal/access/holders/grants.go",
 			"h.grants[p][t.scope] = struct{}{}", "delete(h.grants[p], t.scope)")},
 	}

@@ -108,7 +108,7 @@ func killKeeper(m *member, _ *file) {
 	ctx, cancel := m.within(patience)
 	defer cancel()
 	synced := make(chan error, 1)
-	go func() { synced <- f.doc.DeliveredToKeeper(ctx) }()
+	go func() { synced <- f.doc.WaitKept(ctx) }()
 	m.await(operationsSucceed, "a part of the film at the keeper", func() bool { return k.Stats().Store.Bytes > filmSize/3 })
 	if len(synced) > 0 || f.isComplete(k) {
 		violate(keptIsReadable, "the keeper has acknowledged a part of an attachment")

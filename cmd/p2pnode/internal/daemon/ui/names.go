@@ -4,8 +4,6 @@ import (
 	"context"
 	"strings"
 
-	"golang.org/x/text/unicode/norm"
-
 	"github.com/p2pnode/p2pnode/cmd/p2pnode/internal/scan"
 	"github.com/p2pnode/p2pnode/internal/transfer/extract"
 )
@@ -68,5 +66,5 @@ func nameKey(name string) string {
 			return '_'
 		}
 		return r
-	}, strings.ToLower(strings.ToUpper(norm.NFD.String(strings.TrimRight(name, ". ")))))
+	}, extract.Fold(strings.TrimRight(name, ". ")))
 }
