@@ -30,6 +30,7 @@
 package control
 
 import (
+	"cmp"
 	"log/slog"
 	"net/http"
 	"time"
@@ -94,9 +95,7 @@ type server struct {
 
 // New returns the handler of a node's control API.
 func New(n *node.Node, o Options) http.Handler {
-	if o.Logger == nil {
-		o.Logger = slog.New(slog.DiscardHandler)
-	}
+	o.Logger = cmp.Or(o.Logger, slog.New(slog.DiscardHandler))
 	s := &server{node: n, options: o, started: time.Now()}
 	mux := http.NewServeMux()
 	for _, r := range s.routes() {

@@ -10,6 +10,7 @@ import (
 
 	"github.com/p2pnode/p2pnode/dht/internal/addrbook"
 	"github.com/p2pnode/p2pnode/internal/base/backoff"
+	"github.com/p2pnode/p2pnode/internal/base/notify"
 )
 
 // Most servers in the address book are not connected, and dead ones would crowd the living out of
@@ -31,12 +32,7 @@ const (
 
 // probeServers keeps the address book true while answers rely on it.
 func (d *DHT) probeServers(ctx context.Context, _ *core) {
-	for {
-		select {
-		case <-ctx.Done():
-			return
-		case <-d.probing:
-		}
+	for notify.Wait(ctx, d.probing) {
 		d.probeWhileWrong(ctx, addrbook.Disconnected)
 		d.probeWhileWrong(ctx, addrbook.Unreachable) // wrong after an outage of this node
 		backoff.Sleep(ctx, probePause)

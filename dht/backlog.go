@@ -89,10 +89,8 @@ func (d *DHT) provideFresh(ctx context.Context, c *core) {
 	for range provideWorkers {
 		workers.Go(func() {
 			for {
-				select {
-				case <-ctx.Done():
+				if !notify.Wait(ctx, d.fresh.wake) {
 					return
-				case <-d.fresh.wake:
 				}
 				if d.waitPeers(ctx, c) != nil {
 					return
@@ -279,10 +277,8 @@ func poll(ctx context.Context, period time.Duration, so func() bool) error {
 	tick := time.NewTicker(period)
 	defer tick.Stop()
 	for !so() {
-		select {
-		case <-ctx.Done():
+		if !notify.Wait(ctx, tick.C) {
 			return ctx.Err()
-		case <-tick.C:
 		}
 	}
 	return nil

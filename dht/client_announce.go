@@ -43,13 +43,8 @@ func (d *DHT) stayFindable(ctx context.Context, c *core) {
 		d.visitWhenDue(ctx, c, due)
 	}()
 	defer func() { <-visiting }()
-	for {
-		select {
-		case <-ctx.Done():
-			return
-		case <-moved.Out():
-			notify.Send(due)
-		}
+	for notify.Wait(ctx, moved.Out()) {
+		notify.Send(due)
 	}
 }
 

@@ -3,6 +3,8 @@ package dht
 import (
 	"context"
 	"time"
+
+	"github.com/p2pnode/p2pnode/internal/base/notify"
 )
 
 const (
@@ -39,19 +41,13 @@ func jumpOf(wall, timers time.Duration) jump {
 
 // awaitJump returns when the clock has jumped since began, or ctx has ended.
 func awaitJump(ctx context.Context, began time.Time) jump {
-	tick := time.NewTicker(clockPeriod)
-	defer tick.Stop()
-	for {
-		select {
-		case <-ctx.Done():
-			return none
-		case <-tick.C:
-		}
+	for range notify.Each(ctx, time.Tick(clockPeriod)) {
 		now := time.Now()
 		if j := jumpOf(now.Round(0).Sub(began.Round(0)), now.Sub(began)); j != none {
 			return j
 		}
 	}
+	return none
 }
 
 // watchClock has the network joined and the table refreshed when the machine has slept:

@@ -12,6 +12,7 @@ import (
 	"github.com/multiformats/go-multihash"
 
 	"github.com/p2pnode/p2pnode/internal/base/backoff"
+	"github.com/p2pnode/p2pnode/internal/base/notify"
 )
 
 // spreadBitsMax bounds the cross-checks of one round of reproviding, whatever size the network seems to have.
@@ -33,10 +34,7 @@ func (d *DHT) crossCheckProviders(ctx context.Context, c *core, hash multihash.M
 		defer close(providers)
 		slow, cancel := d.pacer.within(ctx, patience)
 		defer cancel()
-		select {
-		case <-ended:
-		case <-slow.Done():
-		}
+		notify.Wait(slow, ended)
 		d.crossCheck(ctx, c, pb.NewMessage(pb.Message_GET_PROVIDERS, hash, 0), hear)
 	}()
 	return providers

@@ -244,30 +244,25 @@ func (d *DHT) watchPeers(ctx context.Context, c *core) {
 		return
 	}
 	defer events.Close()
-	for {
-		select {
-		case <-ctx.Done():
-			return
-		case e := <-events.Out():
-			switch e := e.(type) {
-			case event.EvtPeerIdentificationCompleted:
+	for e := range notify.Each(ctx, events.Out()) {
+		switch e := e.(type) {
+		case event.EvtPeerIdentificationCompleted:
+			d.updateServer(e.Peer)
+			if c.RoutingTable().Size() < tableLow {
+				d.refreshSoon()
+			}
+			// kad-dht lets a newcomer displace any peer until it has run two refreshes of its
+			// own. The first refresh is time enough for bootstrap peers to give way.
+			if d.refreshed.Load() != 0 {
+				c.RoutingTable().MarkAllPeersIrreplaceable()
+			}
+		case event.EvtPeerConnectednessChanged:
+			if e.Connectedness != network.Connected {
 				d.updateServer(e.Peer)
-				if c.RoutingTable().Size() < tableLow {
-					d.refreshSoon()
-				}
-				// kad-dht lets a newcomer displace any peer until it has run two refreshes of its
-				// own. The first refresh is time enough for bootstrap peers to give way.
-				if d.refreshed.Load() != 0 {
-					c.RoutingTable().MarkAllPeersIrreplaceable()
-				}
-			case event.EvtPeerConnectednessChanged:
-				if e.Connectedness != network.Connected {
-					d.updateServer(e.Peer)
-				}
-				if e.Connectedness != network.Connected && d.alone() {
-					d.expectPeers()
-					d.rejoin()
-				}
+			}
+			if e.Connectedness != network.Connected && d.alone() {
+				d.expectPeers()
+				d.rejoin()
 			}
 		}
 	}

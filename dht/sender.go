@@ -14,6 +14,8 @@ import (
 	"github.com/libp2p/go-libp2p/core/protocol"
 	"golang.org/x/sync/singleflight"
 	"google.golang.org/protobuf/proto"
+
+	"github.com/p2pnode/p2pnode/internal/base/notify"
 )
 
 const (
@@ -138,9 +140,7 @@ func write(s network.Stream, m *pb.Message) error {
 // use lets f use a stream to a peer when it is its turn, and another if that was an old one that
 // has broken.
 func (a *messageSender) use(ctx context.Context, p peer.ID, f func(*askStream) error) error {
-	select {
-	case <-a.ready:
-	case <-ctx.Done():
+	if !notify.Wait(ctx, a.ready) {
 		return ctx.Err()
 	}
 	if err := a.host.dialInTurn(ctx, peer.AddrInfo{ID: p}); err != nil {

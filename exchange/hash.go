@@ -12,6 +12,7 @@ import (
 	"github.com/p2pnode/p2pnode/exchange/frame"
 	"github.com/p2pnode/p2pnode/exchange/swap"
 	"github.com/p2pnode/p2pnode/exchange/swarm"
+	"github.com/p2pnode/p2pnode/internal/base/notify"
 )
 
 // hashJob makes an event of size bytes of blocks: a leaf, or what identify returns.
@@ -45,14 +46,9 @@ func (x *Exchange) hash(ctx context.Context, job hashJob) error {
 // hashing names and verifies blocks. It takes the jobs that are queued, as many as the CPU hashes
 // at once, and never waits for more.
 func (x *Exchange) hashing(ctx context.Context) {
-	for {
-		select {
-		case <-ctx.Done():
-			return
-		case job := <-x.hashes:
-			for _, a := range runJobs(x.gatherJobs(job)) {
-				x.post(ctx, a)
-			}
+	for job := range notify.Each(ctx, x.hashes) {
+		for _, a := range runJobs(x.gatherJobs(job)) {
+			x.post(ctx, a)
 		}
 	}
 }

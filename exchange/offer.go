@@ -14,6 +14,7 @@ import (
 
 	"github.com/p2pnode/p2pnode/block"
 	"github.com/p2pnode/p2pnode/exchange/frame"
+	"github.com/p2pnode/p2pnode/internal/base/notify"
 )
 
 const (
@@ -119,9 +120,7 @@ func (x *Exchange) Offers(ctx context.Context) iter.Seq[Offered] {
 					return
 				}
 			}
-			select {
-			case <-more:
-			case <-ctx.Done():
+			if !notify.Wait(ctx, more) {
 				return
 			}
 		}

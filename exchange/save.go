@@ -10,16 +10,14 @@ import (
 	"github.com/p2pnode/p2pnode/block"
 	"github.com/p2pnode/p2pnode/exchange/swap"
 	"github.com/p2pnode/p2pnode/exchange/swarm"
+	"github.com/p2pnode/p2pnode/internal/base/notify"
 )
 
 // saving puts delivered blocks into the store, as many at a time as are queued by then. When ctx
 // ends it empties the queue and returns.
 func (x *Exchange) saving(ctx context.Context) {
 	for ctx.Err() == nil {
-		select {
-		case <-x.saves:
-		case <-ctx.Done():
-		}
+		notify.Wait(ctx, x.saves)
 		for batch := x.takeBatch(); len(batch) > 0; batch = x.takeBatch() {
 			x.save(ctx, batch)
 		}

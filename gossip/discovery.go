@@ -231,12 +231,7 @@ func (m *discoverer) watching(ctx context.Context) {
 
 // noting follows who comes and goes, and reads and writes the book.
 func (m *discoverer) noting(ctx context.Context) {
-	for {
-		select {
-		case <-ctx.Done():
-			return
-		case <-m.tracer.news:
-		}
+	for notify.Wait(ctx, m.tracer.news) {
 		news := m.tracer.take()
 		for _, p := range sorted(news.met) {
 			m.mu.Lock()

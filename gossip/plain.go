@@ -13,6 +13,7 @@ import (
 	"github.com/libp2p/go-libp2p/core/peer"
 
 	"github.com/p2pnode/p2pnode/internal/base/backoff"
+	"github.com/p2pnode/p2pnode/internal/base/notify"
 )
 
 // A plain topic has its bare name on the wire, as in Kubo and other libp2p programs. Anybody may write anything
@@ -93,9 +94,7 @@ func (g *Gossip) PlainPeers(ctx context.Context, name string) (_ []peer.ID, err 
 
 // awaken waits for Run, starts gossipsub, and returns since when it is spoken.
 func (g *Gossip) awaken(ctx context.Context) (time.Time, error) {
-	select {
-	case <-g.started:
-	case <-ctx.Done():
+	if !notify.Wait(ctx, g.started) {
 		return time.Time{}, ctx.Err()
 	}
 	g.life.Lock()

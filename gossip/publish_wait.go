@@ -6,6 +6,8 @@ import (
 
 	pubsub "github.com/libp2p/go-libp2p-pubsub"
 	"github.com/libp2p/go-libp2p/core/peer"
+
+	"github.com/p2pnode/p2pnode/internal/base/notify"
 )
 
 // greetTime is how long peers that connect may take to say what topics they are in: some round
@@ -25,10 +27,7 @@ func (t *Topic) awaitListener(ctx context.Context, inner *pubsub.Topic, woke tim
 		if len(inner.ListPeers()) > 0 {
 			return
 		}
-		select {
-		case <-greeted:
-		case <-ctx.Done():
-		}
+		notify.Wait(ctx, greeted)
 	}
 }
 

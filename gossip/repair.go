@@ -14,6 +14,8 @@ import (
 	"github.com/libp2p/go-libp2p/p2p/protocol/identify"
 	"github.com/multiformats/go-multistream"
 	"golang.org/x/sync/errgroup"
+
+	"github.com/p2pnode/p2pnode/internal/base/notify"
 )
 
 // pubsub gives up on a connected peer when a stream cannot be opened, or has broken five times in ten minutes. It
@@ -44,10 +46,8 @@ func (g *Gossip) repairing(ctx context.Context) {
 	tick := time.NewTicker(repairPause)
 	defer tick.Stop()
 	for failed := map[peer.ID]int(nil); ; {
-		select {
-		case <-ctx.Done():
+		if !notify.Wait(ctx, tick.C) {
 			return
-		case <-tick.C:
 		}
 		g.tracer.expireBackoffs()
 		failed = g.checkStreams(failed)

@@ -45,12 +45,7 @@ func (m *discoverer) postpone(ctx context.Context, topic string) bool {
 
 // searchPostponed runs the queued searches one by one, until ctx ends.
 func (m *discoverer) searchPostponed(ctx context.Context) {
-	for {
-		select {
-		case <-ctx.Done():
-			return
-		case <-m.wakePaced:
-		}
+	for notify.Wait(ctx, m.wakePaced) {
 		if topic, ok := m.nextPostponed(); ok {
 			paced, _ := m.pacer.Pace(ctx)
 			m.lookPaced(paced, topic)

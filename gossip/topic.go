@@ -130,10 +130,7 @@ func (t *Topic) begin(ctx context.Context) (_ context.Context, end func(), _ err
 	ctx, endGossip := t.gossip.calls.Bind(ctx)
 	ctx, endTopic := t.calls.Bind(ctx)
 	end = func() { endTopic(); endGossip() }
-	select {
-	case <-t.gossip.started:
-	case <-ctx.Done():
-	}
+	notify.Wait(ctx, t.gossip.started)
 	if ctx.Err() != nil {
 		defer end()
 		return nil, nil, t.ended(ctx)

@@ -4,6 +4,8 @@ import (
 	"context"
 	"fmt"
 	"time"
+
+	"github.com/p2pnode/p2pnode/internal/base/notify"
 )
 
 // idleTime is how long this peer can still be found in a topic that it has left, at least: many are
@@ -15,10 +17,8 @@ func (m *discoverer) withdrawing(ctx context.Context) {
 	tick := time.NewTicker(idleTime)
 	defer tick.Stop()
 	for before := m.tracer.keys(); ; {
-		select {
-		case <-ctx.Done():
+		if !notify.Wait(ctx, tick.C) {
 			return
-		case <-tick.C:
 		}
 		now := m.tracer.keys()
 		if err := m.withdrawIdle(ctx, before, now); err != nil && ctx.Err() == nil {

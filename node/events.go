@@ -10,6 +10,7 @@ import (
 
 	"github.com/p2pnode/p2pnode/blockstore/disk"
 	"github.com/p2pnode/p2pnode/internal/base/logs"
+	"github.com/p2pnode/p2pnode/internal/base/notify"
 	"github.com/p2pnode/p2pnode/node/internal/host/nat"
 )
 
@@ -55,18 +56,12 @@ func (n *Node) logEvents(ctx context.Context) error {
 		return nil // a simulation of thousands of nodes needs no timer for each
 	}
 	watches := []*watch{{state: n.membership}, {state: n.reachability}, {state: n.mappingLease}, {state: n.writability, said: "writable"}}
-	tick := time.NewTicker(eventPeriod)
-	defer tick.Stop()
-	for {
-		select {
-		case now := <-tick.C:
-			for _, w := range watches {
-				w.check(ctx, n.log, now)
-			}
-		case <-ctx.Done():
-			return nil
+	for now := range notify.Each(ctx, time.Tick(eventPeriod)) {
+		for _, w := range watches {
+			w.check(ctx, n.log, now)
 		}
 	}
+	return nil
 }
 
 func (n *Node) membership() condition {

@@ -1,6 +1,7 @@
 package node
 
 import (
+	"cmp"
 	"log/slog"
 	"net/netip"
 	"slices"
@@ -173,8 +174,6 @@ func (o Options) withDefaults() Options {
 	if o.Network == "" {
 		o.Network = DefaultNetwork
 	}
-	if o.Logger == nil {
-		o.Logger = slog.New(slog.DiscardHandler)
-	}
+	o.Logger = cmp.Or(o.Logger, slog.New(slog.DiscardHandler))
 	return o
 }

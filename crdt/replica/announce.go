@@ -20,11 +20,9 @@ import (
 func (d *Doc) announcing(ctx context.Context, topic Topic) {
 	var last time.Time
 	for {
-		select {
-		case <-ctx.Done():
+		if !notify.Wait(ctx, d.news) {
 			d.farewell(ctx, topic, last)
 			return
-		case <-d.news:
 		}
 		d.announce(ctx, topic)
 		notify.Send(d.probes)

@@ -155,10 +155,8 @@ func (r *Replica) indexing(ctx context.Context) {
 				r.log.Warn("load document", "doc", d.id, "err", err)
 			}
 		}
-		select {
-		case <-ctx.Done():
+		if !notify.Wait(ctx, r.catalog.wake) {
 			return
-		case <-r.catalog.wake:
 		}
 	}
 }

@@ -52,13 +52,8 @@ func (d *Doc) queuePlain(m Message) {
 
 // hearingPlain takes the announcements of legacy peers.
 func (d *Doc) hearingPlain(ctx context.Context) {
-	for {
-		select {
-		case <-ctx.Done():
-			return
-		case m := <-d.plain:
-			d.take(ctx, m)
-		}
+	for m := range notify.Each(ctx, d.plain) {
+		d.take(ctx, m)
 	}
 }
 
@@ -69,9 +64,7 @@ func (d *Doc) nudging(ctx context.Context, topic Topic) {
 	defer cancel()
 	defer context.AfterFunc(ctx, func() { time.AfterFunc(farewellTimeout, cancel) })()
 	for grace.Err() == nil {
-		select {
-		case <-d.nudges:
-		case <-ctx.Done():
+		if !notify.Wait(ctx, d.nudges) {
 			select {
 			case <-d.nudges:
 			default:

@@ -66,9 +66,7 @@ func (o Options) check() (Options, error) {
 	o.MemorySizeMax = cmp.Or(o.MemorySizeMax, memoryDefault)
 	o.Interval = cmp.Or(o.Interval, intervalDefault)
 	o.HorizonWait = cmp.Or(o.HorizonWait, horizonWaitDefault)
-	if o.Logger == nil {
-		o.Logger = slog.New(slog.DiscardHandler)
-	}
+	o.Logger = cmp.Or(o.Logger, slog.New(slog.DiscardHandler))
 	if o.Judge == nil {
 		o.Judge = lenient{}
 	}

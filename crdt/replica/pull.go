@@ -16,6 +16,7 @@ import (
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/packer"
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/stream"
 	"github.com/p2pnode/p2pnode/crdt/wire"
+	"github.com/p2pnode/p2pnode/internal/base/notify"
 	"github.com/p2pnode/p2pnode/internal/net/redial"
 )
 
@@ -68,9 +69,7 @@ func (s *pullers) begin(ctx context.Context, p peer.ID) (end func(), err error) 
 				close(ended)
 			}, nil
 		}
-		select {
-		case <-ended:
-		case <-ctx.Done():
+		if !notify.Wait(ctx, ended) {
 			return nil, ctx.Err()
 		}
 	}

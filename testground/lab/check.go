@@ -7,6 +7,8 @@ import (
 	"slices"
 	"sync"
 	"time"
+
+	"github.com/p2pnode/p2pnode/internal/base/backoff"
 )
 
 // errorsShown is how many peers an error names: hundreds tend to fail for one reason.
@@ -44,9 +46,7 @@ func Eventually(ctx context.Context, within time.Duration, check func(context.Co
 		if !time.Now().Before(end) {
 			return fmt.Errorf("after %v: %w", within, err)
 		}
-		select {
-		case <-time.After(max(within/100, time.Millisecond)):
-		case <-ctx.Done():
+		if !backoff.Sleep(ctx, max(within/100, time.Millisecond)) {
 			return errors.Join(context.Cause(ctx), err)
 		}
 	}

@@ -24,6 +24,8 @@ import (
 	"time"
 
 	"github.com/ipfs/go-cid"
+
+	"github.com/p2pnode/p2pnode/internal/base/notify"
 )
 
 // pollPeriod is how often the files are compared with the loaded lists. Polling also works on network file systems,
@@ -89,18 +91,12 @@ func (l *Lists) Run(ctx context.Context, changed func(context.Context)) error {
 	if l.o.Folder == "" && len(l.o.Paths) == 0 {
 		return nil
 	}
-	tick := time.NewTicker(pollPeriod)
-	defer tick.Stop()
-	for {
-		select {
-		case <-ctx.Done():
-			return nil
-		case <-tick.C:
-			if l.Reload() {
-				changed(ctx)
-			}
+	for range notify.Each(ctx, time.Tick(pollPeriod)) {
+		if l.Reload() {
+			changed(ctx)
 		}
 	}
+	return nil
 }
 
 // Reload reads the files that have changed, and reports whether there were any.

@@ -11,6 +11,7 @@ import (
 	"github.com/libp2p/go-libp2p/core/network"
 	manet "github.com/multiformats/go-multiaddr/net"
 
+	"github.com/p2pnode/p2pnode/internal/base/notify"
 	"github.com/p2pnode/p2pnode/internal/net/maddr"
 )
 
@@ -35,14 +36,7 @@ const (
 // Run closes the connections of least use when many pass the router before a host, until ctx ends. A host
 // that others can dial may have as many as its connection manager allows.
 func Run(ctx context.Context, h host.Host, reachability func() network.Reachability) {
-	tick := time.NewTicker(spareEvery)
-	defer tick.Stop()
-	for {
-		select {
-		case <-ctx.Done():
-			return
-		case <-tick.C:
-		}
+	for range notify.Each(ctx, time.Tick(spareEvery)) {
 		// Few connections are the usual case; ranking them is most of what an idle node would do.
 		if len(h.Network().Conns()) > spareMax && BehindNAT(h, reachability()) {
 			for _, c := range tooMany(h) {

@@ -9,6 +9,7 @@
 package inplace
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -58,9 +59,7 @@ func Open(ctx context.Context, o Options) (*Store, error) {
 	if o.BeforeSave == nil {
 		o.BeforeSave = func(context.Context) error { return nil }
 	}
-	if o.Logger == nil {
-		o.Logger = slog.New(slog.DiscardHandler)
-	}
+	o.Logger = cmp.Or(o.Logger, slog.New(slog.DiscardHandler))
 	s := &Store{o: o, refs: make(map[string][]*ref), byPath: make(map[string][]*File)}
 	if err := s.load(ctx); err != nil {
 		return nil, fmt.Errorf("read the list of in-place files: %w", err)

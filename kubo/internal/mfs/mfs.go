@@ -20,6 +20,7 @@ import (
 	"github.com/ipfs/go-cid"
 
 	"github.com/p2pnode/p2pnode/internal/adapter"
+	"github.com/p2pnode/p2pnode/internal/base/notify"
 	"github.com/p2pnode/p2pnode/node"
 )
 
@@ -126,9 +127,7 @@ func (l *shared) lockPath(ctx context.Context, p string) (unlock func(), _ error
 				close(ended)
 			}, nil
 		}
-		select {
-		case <-ended:
-		case <-ctx.Done():
+		if !notify.Wait(ctx, ended) {
 			return nil, context.Cause(ctx)
 		}
 	}

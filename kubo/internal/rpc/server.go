@@ -12,6 +12,7 @@
 package rpc
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"log/slog"
@@ -63,9 +64,7 @@ type server struct {
 
 // NewServer returns the server for a listener at addr.
 func NewServer(n *node.Node, addr net.Addr, o Options) *http.Server {
-	if o.Logger == nil {
-		o.Logger = slog.New(slog.DiscardHandler)
-	}
+	o.Logger = cmp.Or(o.Logger, slog.New(slog.DiscardHandler))
 	s := &server{node: n.Public(), files: mfs.New(n), options: o, addr: addr, guard: newGuard(addr, o), stopping: make(chan struct{})}
 	s.commands, s.rates.at = make(map[string]command), time.Now()
 	for _, family := range []map[string]command{

@@ -94,9 +94,7 @@ func (d *Doctor) awaitDirect(ctx context.Context, p peer.ID) {
 		if c := d.Paths.Best(p); c == nil || d.Paths.Of(c) != nat.Relayed {
 			return
 		}
-		select {
-		case <-news:
-		case <-ctx.Done():
+		if !notify.Wait(ctx, news) {
 			return
 		}
 	}

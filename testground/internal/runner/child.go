@@ -17,6 +17,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/p2pnode/p2pnode/internal/base/notify"
 	"github.com/p2pnode/p2pnode/testground/internal/det"
 	"github.com/p2pnode/p2pnode/testground/internal/measure"
 	"github.com/p2pnode/p2pnode/testground/internal/procs"
@@ -244,12 +245,7 @@ func (w watch) loop(ctx context.Context) {
 	defer tick.Stop()
 	told, upSince, pictured := time.Duration(0), time.Duration(-1), false
 	sampled := newSampler(w)
-	for {
-		select {
-		case <-ctx.Done():
-			return
-		case <-tick.C:
-		}
+	for notify.Wait(ctx, tick.C) {
 		at, up := w.net.Age(), len(w.net.Up())
 		// Most run, for some may never: those that are down from the start.
 		if !pictured && up*10 >= w.run.Peers*9 {

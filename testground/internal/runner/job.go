@@ -79,11 +79,12 @@ func (j Job) Args() []string {
 
 // String is a command that runs the job.
 func (j Job) String() string {
-	text := cmp.Or(j.program, "go run ./testground") + " run"
+	var text strings.Builder
+	text.WriteString(cmp.Or(j.program, "go run ./testground") + " run")
 	for _, a := range j.Args() {
-		text += " " + quote(a)
+		text.WriteString(" " + quote(a))
 	}
-	return text
+	return text.String()
 }
 
 // quote makes one word for a shell.

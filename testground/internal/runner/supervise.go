@@ -15,6 +15,7 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/p2pnode/p2pnode/internal/base/notify"
 	"github.com/p2pnode/p2pnode/testground/internal/det"
 	"github.com/p2pnode/p2pnode/testground/internal/measure"
 	"github.com/p2pnode/p2pnode/testground/internal/report"
@@ -128,10 +129,8 @@ func (s *supervisor) stalled(ctx context.Context, cancel context.CancelCauseFunc
 	tick := time.NewTicker(s.stall)
 	defer tick.Stop()
 	for last := int64(-1); ; {
-		select {
-		case <-ctx.Done():
+		if !notify.Wait(ctx, tick.C) {
 			return
-		case <-tick.C:
 		}
 		now := s.beats.Load()
 		if now == last {

@@ -13,6 +13,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/p2pnode/p2pnode/internal/base/notify"
 	"github.com/p2pnode/p2pnode/testground/internal/det"
 	"github.com/p2pnode/p2pnode/testground/internal/sysinfo"
 )
@@ -94,9 +95,7 @@ func (g *watchdog) pulse() { g.clock.Store(time.Now().UnixNano()) }
 // beat shows the clock of a run that sends no packets, and stops that of an abandoned one.
 func (g *watchdog) beat(ctx context.Context) {
 	for tick := time.Tick(tickTime); g.fault.Load() == nil; g.pulse() {
-		select {
-		case <-tick:
-		case <-ctx.Done():
+		if !notify.Wait(ctx, tick) {
 			return
 		}
 	}

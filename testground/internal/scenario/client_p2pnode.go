@@ -13,6 +13,7 @@ import (
 
 	"github.com/p2pnode/p2pnode/block"
 	nodegossip "github.com/p2pnode/p2pnode/gossip"
+	"github.com/p2pnode/p2pnode/internal/base/notify"
 	"github.com/p2pnode/p2pnode/internal/content/car"
 	"github.com/p2pnode/p2pnode/node"
 	"github.com/p2pnode/p2pnode/unixfs"
@@ -70,10 +71,8 @@ func (o ours) Provide(ctx context.Context, data []byte) (cid.Cid, error) {
 	tick := time.NewTicker(pollTime)
 	defer tick.Stop()
 	for o.node.Stats().DHT.Pending > 0 {
-		select {
-		case <-ctx.Done():
+		if !notify.Wait(ctx, tick.C) {
 			return c, fmt.Errorf("provide %s: %w", c, ctx.Err())
-		case <-tick.C:
 		}
 	}
 	return c, nil

@@ -10,6 +10,7 @@ import (
 
 	"github.com/ipfs/go-cid"
 
+	"github.com/p2pnode/p2pnode/internal/base/notify"
 	"github.com/p2pnode/p2pnode/testground/internal/sim"
 )
 
@@ -96,15 +97,8 @@ func (r *Run) answered(ctx context.Context, p *sim.Peer, c content, most time.Du
 
 // sample notes the counters of all running peers now and then, until ctx ends.
 func (r *Run) sample(ctx context.Context, every time.Duration) {
-	tick := time.NewTicker(every)
-	defer tick.Stop()
-	for {
-		select {
-		case <-ctx.Done():
-			return
-		case <-tick.C:
-			r.sampleNow()
-		}
+	for range notify.Each(ctx, time.Tick(every)) {
+		r.sampleNow()
 	}
 }
 

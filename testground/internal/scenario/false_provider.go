@@ -18,6 +18,7 @@ import (
 	"github.com/p2pnode/p2pnode/exchange/frame"
 	"github.com/p2pnode/p2pnode/exchange/skeleton"
 	"github.com/p2pnode/p2pnode/exchange/wire"
+	"github.com/p2pnode/p2pnode/internal/base/notify"
 	"github.com/p2pnode/p2pnode/testground/internal/sim"
 	"github.com/p2pnode/p2pnode/unixfs/codec"
 )
@@ -161,21 +162,16 @@ func (c *falseProvider) victim(ctx context.Context, id peer.ID) *victim {
 // write writes frames, on a new stream when one has broken.
 func (c *falseProvider) write(ctx context.Context, v *victim, lane chan []frame.Frame) {
 	var to *frame.Writer
-	for {
-		select {
-		case <-ctx.Done():
-			return
-		case frames := <-lane:
-			if to == nil {
-				s := c.stream(ctx, v, frame.Protocol)
-				if s == nil {
-					continue
-				}
-				to = frame.NewWriter(s)
+	for frames := range notify.Each(ctx, lane) {
+		if to == nil {
+			s := c.stream(ctx, v, frame.Protocol)
+			if s == nil {
+				continue
 			}
-			if to.Write(frames...) != nil {
-				to = nil
-			}
+			to = frame.NewWriter(s)
+		}
+		if to.Write(frames...) != nil {
+			to = nil
 		}
 	}
 }

@@ -14,6 +14,7 @@ import (
 
 	"github.com/p2pnode/p2pnode/exchange/frame"
 	"github.com/p2pnode/p2pnode/exchange/wire"
+	"github.com/p2pnode/p2pnode/internal/base/notify"
 	"github.com/p2pnode/p2pnode/testground/internal/measure"
 	"github.com/p2pnode/p2pnode/testground/internal/sim"
 	"github.com/p2pnode/p2pnode/testground/internal/sysinfo"
@@ -131,10 +132,7 @@ func (f flooding) open(number uint64) func(context.Context, sim.Seat) (sim.Guest
 
 // flood writes by one of the protocols, on a new stream when one has broken.
 func (f *flooder) flood(ctx context.Context, id protocol.ID) {
-	select {
-	case <-f.begin:
-	case <-ctx.Done():
-	}
+	notify.Wait(ctx, f.begin)
 	for ctx.Err() == nil {
 		if s, err := f.host.NewStream(network.WithNoDial(ctx, "flood"), f.server.ID(), id); err == nil {
 			stop := context.AfterFunc(ctx, func() { s.Reset() })

@@ -7,6 +7,7 @@ import (
 
 	"github.com/libp2p/go-libp2p/core/crypto"
 
+	"github.com/p2pnode/p2pnode/internal/base/backoff"
 	"github.com/p2pnode/p2pnode/testground/internal/sim"
 )
 
@@ -57,11 +58,9 @@ func (s *sybilRun) startRotation(ctx context.Context) (stop func() error) {
 	source, done := s.source(), make(chan error, 1)
 	rotate := func() error {
 		for i := 0; ; i++ {
-			select {
-			case <-ctx.Done():
+			if !backoff.Sleep(ctx, s.rotate/time.Duration(len(peers))) {
 				s.Measure.Add("rotations", s.Net.Age(), -1, float64(i))
 				return nil
-			case <-time.After(s.rotate / time.Duration(len(peers))):
 			}
 			p := peers[i%len(peers)]
 			key, _, err := crypto.GenerateEd25519Key(source)

@@ -12,6 +12,7 @@
 package sim
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -68,9 +69,7 @@ type Network struct {
 
 // New makes an empty network, whose time begins now.
 func New(c Config) *Network {
-	if c.Logger == nil {
-		c.Logger = slog.New(slog.DiscardHandler)
-	}
+	c.Logger = cmp.Or(c.Logger, slog.New(slog.DiscardHandler))
 	n := &Network{
 		config: c, rng: rand.New(rand.NewPCG(c.Seed, 1)), began: time.Now(),
 		byAddr: make(map[netip.Addr]*Peer), tap: wiretap.New(),

@@ -98,13 +98,8 @@ func (k *Server) Run(ctx context.Context) {
 	defer h.RemoveStreamHandler(keep.Protocol)
 	defer onArrival(h, k.noteArrival)()
 	tasks.Go(func() { k.tendAll(ctx, &tasks) })
-	for {
-		select {
-		case s := <-streams:
-			tasks.Go(func() { k.serve(ctx, s) })
-		case <-ctx.Done():
-			return
-		}
+	for s := range notify.Each(ctx, streams) {
+		tasks.Go(func() { k.serve(ctx, s) })
 	}
 }
 

@@ -15,6 +15,7 @@ import (
 	"github.com/libp2p/go-libp2p/core/protocol"
 
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/docerr"
+	"github.com/p2pnode/p2pnode/internal/base/notify"
 )
 
 // Switch stands between the replica and the network. Its zero value is online.
@@ -63,10 +64,7 @@ func (sw *Switch) WhileOnline(ctx context.Context, f func(context.Context)) {
 		if online {
 			running.Go(func() { f(period) })
 		}
-		select {
-		case <-flipped:
-		case <-ctx.Done():
-		}
+		notify.Wait(ctx, flipped)
 		end()
 		running.Wait()
 	}

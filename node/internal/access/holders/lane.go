@@ -16,6 +16,7 @@ import (
 	"github.com/p2pnode/p2pnode/block"
 	"github.com/p2pnode/p2pnode/exchange"
 	"github.com/p2pnode/p2pnode/internal/base/backoff"
+	"github.com/p2pnode/p2pnode/internal/base/notify"
 	"github.com/p2pnode/p2pnode/internal/net/ticket"
 )
 
@@ -85,10 +86,7 @@ func (h *Holders) restrict(l *lane) {
 		if why == nil {
 			h.accompany(ctx, l)
 		}
-		select {
-		case <-l.done:
-		case <-ctx.Done():
-		}
+		notify.Wait(ctx, l.done)
 		h.mu.Lock()
 		delete(h.lanes, l)
 		h.mu.Unlock()

@@ -14,6 +14,7 @@ import (
 	"github.com/libp2p/go-libp2p/core/protocol"
 	ma "github.com/multiformats/go-multiaddr"
 
+	"github.com/p2pnode/p2pnode/internal/base/notify"
 	"github.com/p2pnode/p2pnode/internal/net/maddr"
 	"github.com/p2pnode/p2pnode/node/internal/host/nat"
 )
@@ -187,16 +188,12 @@ func (b *Border) Run(ctx context.Context) error {
 	defer announcing.Wait()
 	defer identified.Close()
 	announcing.Go(func() { b.announce(ctx) })
-	for {
-		select {
-		case <-ctx.Done():
-			return nil
-		case e := <-identified.Out():
-			if p := e.(event.EvtPeerIdentificationCompleted).Peer; b.isOpen() {
-				b.settle(p)
-			}
+	for e := range notify.Each(ctx, identified.Out()) {
+		if p := e.(event.EvtPeerIdentificationCompleted).Peer; b.isOpen() {
+			b.settle(p)
 		}
 	}
+	return nil
 }
 
 // settle makes an identified member an insider, unless it was met through the public side.
@@ -215,14 +212,9 @@ func (b *Border) announce(ctx context.Context) {
 		return // the host is closed
 	}
 	defer updates.Close()
-	for {
-		select {
-		case <-ctx.Done():
-			return
-		case p := <-b.admitted:
-			if spoken, err := b.host.Peerstore().GetProtocols(p); err == nil && b.isConnected(p) {
-				_ = updates.Emit(event.EvtPeerProtocolsUpdated{Peer: p, Added: spoken}) // it fails only once closed
-			}
+	for p := range notify.Each(ctx, b.admitted) {
+		if spoken, err := b.host.Peerstore().GetProtocols(p); err == nil && b.isConnected(p) {
+			_ = updates.Emit(event.EvtPeerProtocolsUpdated{Peer: p, Added: spoken}) // it fails only once closed
 		}
 	}
 }

@@ -166,10 +166,7 @@ func (s *Side) Run(ctx context.Context) error {
 			}
 			continue
 		}
-		select {
-		case <-s.wake:
-		case <-ctx.Done():
-		}
+		notify.Wait(ctx, s.wake)
 	}
 	return nil
 }

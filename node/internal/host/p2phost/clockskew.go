@@ -11,6 +11,8 @@ import (
 	"github.com/libp2p/go-libp2p/core/event"
 	"github.com/libp2p/go-libp2p/core/host"
 	"github.com/libp2p/go-libp2p/core/peer"
+
+	"github.com/p2pnode/p2pnode/internal/base/notify"
 )
 
 const (
@@ -34,14 +36,10 @@ func (c *Clocks) Watch(ctx context.Context, h host.Host) error {
 		return fmt.Errorf("subscribe to identify events: %w", err)
 	}
 	defer sub.Close()
-	for {
-		select {
-		case <-ctx.Done():
-			return nil
-		case e := <-sub.Out():
-			c.hear(e.(event.EvtPeerIdentificationCompleted))
-		}
+	for e := range notify.Each(ctx, sub.Out()) {
+		c.hear(e.(event.EvtPeerIdentificationCompleted))
 	}
+	return nil
 }
 
 func (c *Clocks) hear(e event.EvtPeerIdentificationCompleted) {

@@ -9,6 +9,8 @@ import (
 	"github.com/libp2p/go-libp2p/core/network"
 	"github.com/libp2p/go-libp2p/core/peer"
 	"github.com/libp2p/go-libp2p/p2p/net/conngater"
+
+	"github.com/p2pnode/p2pnode/internal/base/notify"
 )
 
 // gater refuses connections with banned peers. What else is refused says the one inside.
@@ -64,12 +66,7 @@ func (b *Book) Run(ctx context.Context, n network.Network, gone func(peer.ID)) {
 			closing.Go(func() { _ = n.ClosePeer(p) })
 		}
 	}
-	for {
-		select {
-		case <-ctx.Done():
-			return
-		case <-b.news:
-		}
+	for notify.Wait(ctx, b.news) {
 		for _, p := range b.takeLeaving() {
 			if b.Banned(p) {
 				gone(p)

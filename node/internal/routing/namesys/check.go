@@ -6,6 +6,8 @@ import (
 	"time"
 
 	"github.com/libp2p/go-libp2p/core/peer"
+
+	"github.com/p2pnode/p2pnode/internal/base/notify"
 )
 
 // checkWait is how long a search may delay the lookups of an own name. A slow or absent network must not take a site
@@ -29,10 +31,7 @@ type check struct {
 // await starts a search unless one is running, and waits for it until checkWait after its start.
 func (c *checks) await(ctx context.Context, id peer.ID, search func(context.Context)) {
 	if released := c.start(id, search); released != nil {
-		select {
-		case <-released:
-		case <-ctx.Done():
-		}
+		notify.Wait(ctx, released)
 	}
 }
 

@@ -57,10 +57,7 @@ func (q *queue) take(ctx context.Context) (Message, error) {
 			m.Data = bytes.Clone(m.Data)
 			return m, nil
 		}
-		select {
-		case <-q.filled:
-		case <-ctx.Done():
-		}
+		notify.Wait(ctx, q.filled)
 	}
 	return Message{}, ctx.Err()
 }

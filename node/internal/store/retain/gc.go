@@ -9,6 +9,7 @@ import (
 	"github.com/ipfs/go-cid"
 
 	"github.com/p2pnode/p2pnode/blockstore/disk"
+	"github.com/p2pnode/p2pnode/internal/base/notify"
 	"github.com/p2pnode/p2pnode/internal/content/dag"
 )
 
@@ -123,9 +124,7 @@ func (k *Keeper) await(ctx context.Context, why collection) ([]cid.Cid, error) {
 		if why == ofAll && running.why == ofAll {
 			return nil, ErrCollecting
 		}
-		select {
-		case <-running.ended:
-		case <-ctx.Done():
+		if !notify.Wait(ctx, running.ended) {
 			return nil, fmt.Errorf("collect garbage: %w", ctx.Err())
 		}
 	}

@@ -10,6 +10,7 @@
 package retain
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"log/slog"
@@ -75,9 +76,7 @@ func New(o Options) *Keeper {
 	if o.Collected == nil {
 		o.Collected = func(context.Context) {}
 	}
-	if o.Logger == nil {
-		o.Logger = slog.New(slog.DiscardHandler)
-	}
+	o.Logger = cmp.Or(o.Logger, slog.New(slog.DiscardHandler))
 	k := &Keeper{store: newStore(o.Store), files: o.Files, disk: o.Disk, state: o.State, unsaved: o.Unsaved, collected: o.Collected, log: o.Logger,
 		unrecorded: make(map[string]bool), asks: make(chan ask), ended: make(chan struct{})}
 	if k.files != nil {

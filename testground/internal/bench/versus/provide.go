@@ -13,6 +13,7 @@ import (
 	"github.com/ipfs/go-cid"
 
 	"github.com/p2pnode/p2pnode/block"
+	"github.com/p2pnode/p2pnode/internal/base/notify"
 	"github.com/p2pnode/p2pnode/internal/content/car"
 	"github.com/p2pnode/p2pnode/testground/internal/bench/external"
 )
@@ -95,9 +96,7 @@ func (v *versus) provideOnce(ctx context.Context, p provider, c catalogue, costs
 	v.logf("all CIDs are queued after %s", time.Since(began).Round(time.Millisecond))
 	limited, cancel := context.WithTimeout(ctx, stepMax)
 	defer cancel()
-	select {
-	case <-servers.provided:
-	case <-limited.Done():
+	if !notify.Wait(limited, servers.provided) {
 		return fmt.Errorf("%d CIDs are not provided: %w", servers.missing(), limited.Err())
 	}
 	count := float64(len(c.cids))
