@@ -2,6 +2,7 @@ package dht
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 
 	kad "github.com/libp2p/go-libp2p-kad-dht"
@@ -129,4 +130,21 @@ func (n networkName) rules(h host.Host) []kad.Option {
 			return ma.FilterAddrs(addrs, manet.IsPublicAddr)
 		}),
 	}
+}
+
+// The bootstrappers that kad-dht knows under the first name are run under the second.
+const (
+	bootstrapName    = "/dnsaddr/bootstrap.libp2p.io"
+	bootstrapNameNew = "/dnsaddr/bootstrap.ipni.io"
+)
+
+// PublicBootstrappers returns the built-in bootstrap peers of the public IPFS network.
+func PublicBootstrappers() []peer.AddrInfo {
+	peers := kad.GetDefaultBootstrapPeerAddrInfos()
+	for i, p := range peers {
+		if slices.ContainsFunc(p.Addrs, ma.StringCast(bootstrapName).Equal) {
+			peers[i].Addrs = append(p.Addrs, ma.StringCast(bootstrapNameNew))
+		}
+	}
+	return peers
 }

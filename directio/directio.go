@@ -10,7 +10,10 @@
 // before direct writes start after it.
 package directio
 
-import "os"
+import (
+	"os"
+	"sync"
+)
 
 // Writer writes to one file, which its owner closes. It is not for concurrent use.
 type Writer struct {
@@ -43,4 +46,17 @@ func (w *Writer) WriteAt(bufs [][]byte, off int64) error {
 		size += int64(len(b))
 	}
 	return w.write(bufs, size, off)
+}
+
+// Reader reads any files, the largest past the page cache. The zero value works, and is safe for concurrent use.
+type Reader struct {
+	buffers sync.Pool // of *[]byte, aligned
+}
+
+// ReadAt has the effect of f.ReadAt, for a regular file of fileSize bytes.
+func (r *Reader) ReadAt(f *os.File, fileSize int64, p []byte, off int64) (int, error) {
+	if Bypasses(len(p), fileSize) && r.readDirect(f, p, off) {
+		return len(p), nil
+	}
+	return f.ReadAt(p, off)
 }

@@ -10,6 +10,7 @@ import (
 	"cmp"
 	"context"
 	"crypto/sha256"
+	"debug/buildinfo"
 	"flag"
 	"fmt"
 	"io"
@@ -17,6 +18,9 @@ import (
 	"os/signal"
 	"path/filepath"
 	"strings"
+	"time"
+
+	"github.com/CycloneDX/cyclonedx-go"
 )
 
 // platform is a system and processor, as Go names them.
@@ -136,4 +140,27 @@ func sumOf(path string) ([]byte, error) {
 	h := sha256.New()
 	_, err = io.Copy(h, f)
 	return h.Sum(nil), err
+}
+
+// writeModules lists the modules that a program was built from, as a CycloneDX bill of materials.
+func writeModules(path, binary string, s *source) error {
+	info, err := buildinfo.ReadFile(binary)
+	if err != nil {
+		return err
+	}
+	list := []cyclonedx.Component{{Type: cyclonedx.ComponentTypeLibrary, Name: "std", Version: info.GoVersion}}
+	for _, m := range info.Deps {
+		m = cmp.Or(m.Replace, m)
+		url := fmt.Sprintf("pkg:golang/%s@%s", m.Path, m.Version)
+		list = append(list, cyclonedx.Component{Type: cyclonedx.ComponentTypeLibrary, BOMRef: url, PackageURL: url, Name: m.Path, Version: m.Version})
+	}
+	b := cyclonedx.NewBOM()
+	b.Metadata = &cyclonedx.Metadata{
+		Timestamp: s.time.Format(time.RFC3339),
+		Component: &cyclonedx.Component{Type: cyclonedx.ComponentTypeApplication, Name: "p2pnode", Version: s.version},
+	}
+	b.Components = &list
+	return create(path, func(w io.Writer) error {
+		return cyclonedx.NewBOMEncoder(w, cyclonedx.BOMFileFormatJSON).SetPretty(true).Encode(b)
+	})
 }

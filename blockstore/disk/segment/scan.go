@@ -6,7 +6,11 @@ import (
 	"fmt"
 	"io"
 
+	"github.com/ipfs/go-cid"
+	"github.com/multiformats/go-multihash"
+
 	"github.com/p2pnode/p2pnode/block"
+	"github.com/p2pnode/p2pnode/internal/content/car"
 )
 
 const (
@@ -156,4 +160,62 @@ func (s *scanner) bytes(off int64, n int) ([]byte, error) {
 		}
 	}
 	return s.buf[off-s.base:][:n:n], nil
+}
+
+// SectionHeaderMax is the most that a section has before its data, in bytes.
+const SectionHeaderMax = car.SectionHeaderMax
+
+const sectionSizeMax = SectionHeaderMax + block.SizeMax // bytes
+
+// Section is one block as a segment holds it.
+type Section struct {
+	Cid    cid.Cid
+	Offset int64 // of its first byte in the segment
+	Header int   // bytes before the data: varint and CID
+	Data   []byte
+}
+
+// End returns where the next section begins.
+func (s Section) End() int64 { return s.Offset + int64(s.Header) + int64(len(s.Data)) }
+
+// parseSectionHeader is car.ParseSectionHeader for the CIDs that a store can hold.
+func parseSectionHeader(p []byte) (c cid.Cid, header, size int, ok bool) {
+	c, header, size, ok = car.ParseSectionHeader(p)
+	return c, header, size, ok && block.Check(c) == nil && c.Prefix().MhType != multihash.IDENTITY
+}
+
+const (
+	// sectorSize is the unit in which disks fail, in bytes.
+	sectorSize = 4096
+	// failuresMax is how many unreadable sectors a file may have. Each can cost seconds, and more
+	// mean a disk that is gone rather than decayed.
+	failuresMax = 4096
+)
+
+// Lenient reads a file that may have unreadable sectors, and returns zeros for them. No section with
+// such bytes hashes to its CID, so Scan finds the good ones around them.
+type Lenient struct {
+	File   io.ReaderAt
+	Failed []Span // that were replaced by zeros
+}
+
+// ReadAt implements io.ReaderAt.
+func (l *Lenient) ReadAt(p []byte, off int64) (int, error) {
+	done, err := l.File.ReadAt(p, off)
+	if err == nil || err == io.EOF {
+		return done, err
+	}
+	for done < len(p) {
+		at := off + int64(done)
+		sector := p[done:min(len(p), done+int(sectorSize-at%sectorSize))]
+		if n, err := l.File.ReadAt(sector, at); n < len(sector) {
+			if err == io.EOF || len(l.Failed) == failuresMax {
+				return done + n, err
+			}
+			clear(sector)
+			l.Failed = append(l.Failed, Span{at, at + int64(len(sector))})
+		}
+		done += len(sector)
+	}
+	return done, nil
 }

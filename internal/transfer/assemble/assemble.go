@@ -263,3 +263,17 @@ func (j *Job) Close() error {
 	defer j.src.End(j.outcome)
 	return j.src.Files.Forget(context.Background(), gone...)
 }
+
+// Outcome is how an attempt at a download has ended.
+type Outcome int
+
+// The outcomes.
+const (
+	// Interrupted keeps the download for a later attempt.
+	Interrupted Outcome = iota
+	// Complete ends the download.
+	Complete
+	// Abandoned keeps no download that this attempt began: it was a dry run, or has filled the storage and
+	// would keep every other write out.
+	Abandoned
+)

@@ -9,6 +9,7 @@ import (
 
 	"github.com/ipfs/go-cid"
 	"github.com/libp2p/go-libp2p/core/event"
+	"github.com/libp2p/go-libp2p/core/host"
 	"github.com/libp2p/go-libp2p/core/network"
 	"github.com/libp2p/go-libp2p/core/peer"
 	"github.com/libp2p/go-libp2p/core/protocol"
@@ -198,3 +199,12 @@ func (r *Relays) met(p peer.ID, speaks []protocol.ID) {
 
 // relayOf returns the relay of a relayed connection, or "".
 func relayOf(c network.Conn) peer.ID { return maddr.RelayID(c.RemoteMultiaddr()) }
+
+// Member is a protocol by which a relay knows the peers of its network. It is spoken, and says nothing.
+func Member(network string) protocol.ID { return protocol.ID("/p2pnode/member/" + network) }
+
+// Join has a host say that it is a member of a network, until leave.
+func Join(h host.Host, name string) (leave func() error) {
+	h.SetStreamHandler(Member(name), func(s network.Stream) { _ = s.Reset() })
+	return func() error { h.RemoveStreamHandler(Member(name)); return nil }
+}
