@@ -34,8 +34,9 @@ func newGateway(n *node.Node, l net.Listener, o gateway.Options) (face, error) {
 	o.Names = n
 	o.Denylist = n
 	o.LocalNetwork = !l.Addr().(*net.TCPAddr).IP.IsLoopback()
-	source := func(ctx context.Context) block.Getter { return session{n.Session(audience(ctx))} }
-	h, err := gateway.New(source, stored{n.Local().(*node.Session)}, o)
+	views := gatewayViews{owner: n, public: n.Public()}
+	source := func(ctx context.Context) block.Getter { return session{views.of(ctx).Session(ctx)} }
+	h, err := gateway.New(source, views, o)
 	if err != nil {
 		return face{}, errors.Join(err, l.Close())
 	}
@@ -131,19 +132,24 @@ func localhost(addr *net.TCPAddr) (other net.Listener, ok bool) {
 	return nil, !errno.Is(err, errno.AddrInUse) // or browsers would reach another program
 }
 
-// audience hides private blocks from every request but the owner's own.
-func audience(ctx context.Context) context.Context {
+// gatewayViews hides private blocks from every request but the owner's own. As a getter it has the stored blocks.
+type gatewayViews struct{ owner, public *node.Node }
+
+// of returns the view for a request. A context that has lost its mark gets the public one.
+func (v gatewayViews) of(ctx context.Context) *node.Node {
 	if gateway.FromOwner(ctx) {
-		return ctx
+		return v.owner
 	}
-	return node.PublicOnly(ctx)
+	return v.public
 }
 
-// stored are the blocks that the gateway answers with at once.
-type stored struct{ *node.Session }
+func (v gatewayViews) Get(ctx context.Context, c cid.Cid) (block.Block, error) {
+	return v.of(ctx).Local().Get(ctx, c)
+}
 
-func (s stored) Get(ctx context.Context, c cid.Cid) (block.Block, error) {
-	return s.Session.Get(audience(ctx), c)
+// Hold keeps a DAG from collection while a response is sent.
+func (v gatewayViews) Hold(root cid.Cid) (release func()) {
+	return v.public.Local().(*node.Session).Hold(root)
 }
 
 // session is a fetch for the gateway, which tells what it is doing.

@@ -127,7 +127,7 @@ func (r *receipt) assemble(ctx context.Context) (done extract.Result, err error)
 		r.meter.bytes.Store(min(done, total))
 		r.meter.total.Store(total)
 	}
-	err = r.b.Assemble(ctx, r.ref, id, show, func(node assemble.Node) error {
+	err = assemble.Of(r.b)(ctx, r.ref, id, show, func(node assemble.Node) error {
 		round, err := node.Plan(ctx)
 		if err != nil {
 			return err
