@@ -189,14 +189,14 @@ func isOpen(name string) bool {
 // addFile sends the bytes of a file as they are.
 func (a *app) addFile(ctx context.Context, b *backend, r io.Reader, base string, size int64, o addOptions) (control.Item, error) {
 	m := a.meter("add " + base)
-	defer m.end()
+	defer m.End()
 	m.total.Store(size)
 	r, err := checked(r)
 	if err != nil {
 		return control.Item{}, err
 	}
 	root, err := b.AddFile(ctx, counted{r, m}, o.AddOptions)
-	m.end()
+	m.End()
 	if err != nil {
 		return root, err
 	}
@@ -237,7 +237,7 @@ func (a *app) addTree(ctx context.Context, b *backend, sources []scan.Source, ba
 		return control.Item{}, scan.LeftOut{}, err
 	}
 	m := a.meter("add " + base)
-	defer m.end()
+	defer m.End()
 	p := scan.New(scan.Options{Private: private, Mode: o.mode, Mtime: o.mtime, Started: a.started,
 		OnLeftOut: func(name, why string) { fmt.Fprintf(a.stderr, "p2pnode: left out %s: %s\n", display(name), why) },
 		OnRead:    func(n int) { m.bytes.Add(int64(n)) }})
@@ -260,7 +260,7 @@ func (a *app) addTree(ctx context.Context, b *backend, sources []scan.Source, ba
 	if !o.InPlace && errors.Is(err, errors.ErrUnsupported) {
 		root, err = b.AddTree(ctx, func(t *tar.Writer) error { return pack(p, t) }, o.AddOptions, item)
 	}
-	m.end()
+	m.End()
 	left := p.LeftOut()
 	if err != nil {
 		return root, left, err

@@ -44,8 +44,8 @@ type app struct {
 	running bool // the command line was understood
 }
 
-// run is the program without the process around it.
-func run(args []string, stdin io.Reader, stdout, stderr io.Writer) int {
+// runIn calls command in a new environment, whose context a signal ends. It reports the error and returns the exit code.
+func runIn(args []string, stdin io.Reader, stdout, stderr io.Writer, command func(context.Context, *app) error) int {
 	ctx, stop := withSignals(context.Background())
 	defer stop()
 	if terminalOf(stdout) != nil {
@@ -54,13 +54,35 @@ func run(args []string, stdin io.Reader, stdout, stderr io.Writer) int {
 		stdout = screen
 	}
 	a := &app{args: args, stdin: stdin, stdout: stdout, stderr: terminal.NewWriter(stderr), started: time.Now()}
-	root := newRoot(a)
-	root.SetArgs(negativeLast(args))
-	err := root.ExecuteContext(ctx)
+	err := command(ctx, a)
 	if a.log != nil {
 		a.log.Flush()
 	}
 	return a.report(err)
+}
+
+// AddFlags defines the flags that every command has, and --wait. Call it when root has all its commands.
+func (a *app) AddFlags(root *cobra.Command) {
+	f := root.PersistentFlags()
+	f.StringVar(&a.repoFlag, "repo", "", "repo folder (default $"+repoVar+", or p2pnode in the user's data folder)")
+	f.BoolVar(&a.json, "json", false, "print JSON, one object per line")
+	f.BoolVarP(&a.quiet, "quiet", "q", false, "print only essential output, without progress")
+	f.StringVar(&a.progress, "progress", "auto", "progress display: auto (a bar on a terminal), plain (periodic lines) or none")
+	root.SetFlagErrorFunc(flagError)
+	addWaitFlags(root)
+}
+
+// Begin applies those flags, once the command line has been understood.
+func (a *app) Begin(cmd *cobra.Command, _ []string) error {
+	a.running, a.command = true, cmd
+	if out := cmd.Flags().Lookup("output"); out != nil {
+		_ = out.Value.Set(config.ExpandHome(out.Value.String())) // a string flag takes any text
+	}
+	switch a.progress {
+	case "auto", "plain", "none":
+		return a.applyWait(cmd)
+	}
+	return usage("invalid --progress %q: use auto, plain or none", a.progress)
 }
 
 // repo is the folder of the repo: flag, environment, or the user's data folder.
@@ -186,4 +208,18 @@ func (a *app) with(ctx context.Context, f func(*backend) error) error {
 func (b *backend) use(f func(*backend) error) error {
 	err := b.explain(f(b))
 	return errors.Join(err, b.Close())
+}
+
+// onNode returns the RunE of a command that needs nothing before [Env.With].
+func (a *app) onNode(f func(ctx context.Context, b *backend, args []string) error) func(*cobra.Command, []string) error {
+	return func(cmd *cobra.Command, args []string) error {
+		return a.with(cmd.Context(), func(b *backend) error { return f(cmd.Context(), b, args) })
+	}
+}
+
+// onDaemon returns the RunE of a command that needs the running daemon.
+func (a *app) onDaemon(f func(ctx context.Context, c *control.Client, args []string) error) func(*cobra.Command, []string) error {
+	return func(cmd *cobra.Command, args []string) error {
+		return a.withDaemon(cmd.Context(), func(c *control.Client) error { return f(cmd.Context(), c, args) })
+	}
 }

@@ -40,7 +40,7 @@ func backupCommand(a *app) *cobra.Command {
 func (a *app) backup(ctx context.Context, b *backend, to string, quick bool) error {
 	inPlace := a.noteInPlace(ctx, b)
 	m := a.meter("backup")
-	defer m.end()
+	defer m.End()
 	if to == "-" {
 		d, err := b.Backup(ctx, nil)
 		if err != nil {
@@ -64,7 +64,7 @@ func (a *app) backup(ctx context.Context, b *backend, to string, quick bool) err
 	}
 	defer d.Close()
 	r, err := folder.Take(io.TeeReader(d, m))
-	m.end()
+	m.End()
 	if r.KeyExposed {
 		a.note("the file system of %s does not support permissions: any user who mounts it can read the private key", display(to))
 	}

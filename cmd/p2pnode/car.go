@@ -31,7 +31,7 @@ func carExportCommand(a *app) *cobra.Command {
 			}
 			return a.with(cmd.Context(), func(b *backend) error {
 				m := a.meter("export")
-				defer m.end()
+				defer m.End()
 				d, err := b.ExportCAR(cmd.Context(), control.Ref{Ref: args[0], Timeout: timeout})
 				if err != nil {
 					return err
@@ -104,7 +104,7 @@ func (a *app) carImport(ctx context.Context, b *backend, names []string) error {
 // sendArchives has the named files imported, and shows the progress.
 func (a *app) sendArchives(ctx context.Context, b *backend, names []string) []control.ImportResult {
 	m := a.meter("import")
-	defer m.end()
+	defer m.End()
 	type metered struct {
 		io.Reader
 		io.Closer

@@ -56,7 +56,7 @@ func (s *sizeFlag) Set(text string) error {
 
 func (a *app) cat(ctx context.Context, b *backend, ref control.Ref, offset, length int64) error {
 	m := a.meter("cat")
-	defer m.end()
+	defer m.End()
 	id, unwatch := watch(ctx, b, m)
 	defer unwatch()
 	d, err := b.Cat(ctx, ref, offset, length, id)

@@ -3,6 +3,7 @@ package main
 import (
 	"context"
 	"errors"
+	"log/slog"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -48,20 +49,19 @@ func daemonCommand(a *app) *cobra.Command {
 func (a *app) daemonRun(ctx context.Context, dir string, c *config.Config) error {
 	ctx, stop := context.WithCancel(ctx)
 	defer stop()
-	d, err := a.daemonOpen(ctx, stop, dir, c)
+	d, err := daemonOpen(ctx, stop, dir, c, a.logger(c))
 	if err != nil && errors.Is(context.Cause(ctx), errSignal) {
 		return nil // it was told to end before it was ready
 	}
 	if err != nil {
 		return err
 	}
-	err = d.run(ctx, func() { a.ready(d) })
+	err = d.run(ctx, func() { d.announce(a.stderr, a.notices) })
 	return errors.Join(err, d.close())
 }
 
-// daemonOpen opens the node that the configuration describes, and its faces. stop ends it.
-func (a *app) daemonOpen(ctx context.Context, stop func(), dir string, c *config.Config) (*daemon, error) {
-	log := a.logger(c)
+// daemonOpen opens the node that the configuration describes, and its endpoints. stop ends it.
+func daemonOpen(ctx context.Context, stop func(), dir string, c *config.Config, log *slog.Logger) (*daemon, error) {
 	o, err := c.NodeOptions(dir, log)
 	if err != nil {
 		return nil, err

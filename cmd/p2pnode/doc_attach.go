@@ -24,7 +24,7 @@ func docAttachCommand(a *app) *cobra.Command {
 	cmd := a.docAt("attach NAME /PATH FILE", "Encrypt a file and attach it to a private document", cobra.ExactArgs(3),
 		func(cmd *cobra.Command, b *backend, args []string) error {
 			m := a.meter("attach")
-			defer m.end()
+			defer m.End()
 			in := a.stdin
 			if args[2] != "-" {
 				f, size, err := openAttachment(args[2])
@@ -38,7 +38,7 @@ func docAttachCommand(a *app) *cobra.Command {
 				}
 			}
 			attached, err := b.Attach(cmd.Context(), pathOf(args), name, io.TeeReader(in, m))
-			if m.end(); err != nil {
+			if m.End(); err != nil {
 				return err
 			}
 			return a.result(attached, func() error { return a.println(attached.Commit) })
@@ -71,7 +71,7 @@ func docCatCommand(a *app) *cobra.Command {
 	cmd := a.docAt("cat NAME /PATH", "Print an attachment or a byte range of it", cobra.ExactArgs(2),
 		func(cmd *cobra.Command, b *backend, args []string) error {
 			m := a.meter("cat")
-			defer m.end()
+			defer m.End()
 			id, unwatch := watch(cmd.Context(), b, m)
 			defer unwatch()
 			o := control.CatOptions{Offset: int64(offset), Timeout: timeout, ID: id}

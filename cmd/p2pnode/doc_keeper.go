@@ -1,6 +1,7 @@
 package main
 
 import (
+	"context"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -13,15 +14,9 @@ import (
 func docKeeperCommands(a *app) []*cobra.Command {
 	ls := a.docAt("ls NAME", "List a document's keepers and their addresses", cobra.ExactArgs(1),
 		func(cmd *cobra.Command, b *backend, args []string) error {
-			for k, err := range b.DocKeepers(cmd.Context(), args[0]) {
-				if err == nil {
-					err = a.item(k, append([]string{k.Peer}, k.Addrs...)...)
-				}
-				if err != nil {
-					return err
-				}
-			}
-			return a.end()
+			return printEach(a, b.DocKeepers(cmd.Context(), args[0]), func(k control.Keeper) error {
+				return a.item(k, append([]string{k.Peer}, k.Addrs...)...)
+			})
 		})
 	rm := a.docAt("rm NAME PEER", "Remove a keeper, which then deletes the document", cobra.ExactArgs(2),
 		func(cmd *cobra.Command, b *backend, args []string) error {
@@ -84,19 +79,11 @@ func keeperCommands(a *app) []*cobra.Command {
 		Long: "List the documents that this node stores as a keeper, by owner. The size includes attachments, and\n" +
 			"counts against keep_quota and keep_owner_quota.",
 		Args: cobra.NoArgs,
-		RunE: func(cmd *cobra.Command, _ []string) error {
-			return a.with(cmd.Context(), func(b *backend) error {
-				for k, err := range b.KeptDocs(cmd.Context()) {
-					if err == nil {
-						err = a.item(k, keptFields(k)...)
-					}
-					if err != nil {
-						return err
-					}
-				}
-				return a.end()
+		RunE: a.onNode(func(ctx context.Context, b *backend, _ []string) error {
+			return printEach(a, b.KeptDocs(ctx), func(k control.KeptDoc) error {
+				return a.item(k, keptFields(k)...)
 			})
-		},
+		}),
 	}
 	drop := &cobra.Command{
 		Use:   "drop ID",
@@ -105,14 +92,12 @@ func keeperCommands(a *app) []*cobra.Command {
 			"refuses the document until a manager adds the keeper again. To refuse an owner for good, remove\n" +
 			"the owner from keep_for.",
 		Args: cobra.ExactArgs(1),
-		RunE: func(cmd *cobra.Command, args []string) error {
-			return a.with(cmd.Context(), func(b *backend) error {
-				if err := b.DropKept(cmd.Context(), args[0]); err != nil {
-					return err
-				}
-				return a.end()
-			})
-		},
+		RunE: a.onNode(func(ctx context.Context, b *backend, args []string) error {
+			if err := b.DropKept(ctx, args[0]); err != nil {
+				return err
+			}
+			return a.end()
+		}),
 	}
 	return []*cobra.Command{group("keeper", "Manage the documents that this node stores for others", ls, drop)}
 }

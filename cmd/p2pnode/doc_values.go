@@ -143,15 +143,9 @@ func docChangesCommand(a *app) *cobra.Command {
 	var unit string
 	cmd := a.docAt("changes NAME", "Print the document and then its changes as JSON lines, with their operations", cobra.ExactArgs(1),
 		func(cmd *cobra.Command, b *backend, args []string) error {
-			for c, err := range b.DocChanges(cmd.Context(), args[0], string(after), unit) {
-				if err == nil {
-					err = a.emit("item", c)
-				}
-				if err != nil {
-					return err
-				}
-			}
-			return a.end()
+			return printEach(a, b.DocChanges(cmd.Context(), args[0], string(after), unit), func(c control.Change) error {
+				return a.emit("item", c)
+			})
 		})
 	cmd.Flags().Var(&after, "after", "start after this version, instead of with the whole document")
 	cmd.Flags().StringVar(&unit, "unit", "", unitUsage)

@@ -6,7 +6,6 @@ import (
 	"io/fs"
 	"iter"
 	"os"
-	"path/filepath"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -70,7 +69,7 @@ func (a *app) withTicket(ctx context.Context, text string, f func(*backend) erro
 				Do: "ask the sender for a new ticket, from p2pnode share PATH"}, nil)
 		})
 	}
-	_, fresh := os.Stat(filepath.Join(cacheFolder(), folderOf(t)))
+	_, fresh := os.Stat(tempRepo(t))
 	b, drop, err := a.openFor(ctx, t)
 	if err != nil {
 		return err

@@ -67,8 +67,8 @@ func TestDoctorWithoutDaemonServesNoPeer(t *testing.T) {
 // Every command line in a remedy names a command, and flags that it has.
 func TestDoctorRemediesNameCommands(t *testing.T) {
 	call, seen := regexp.MustCompile(`p2pnode(( [a-z]+)+)(( --[a-z-]+)*)`), 0
-	for _, dir := range []string{"doctor", "cause", "route"} {
-		for _, text := range stringsOfPackage(t, filepath.Join("..", "..", "internal", dir)) {
+	for _, dir := range []string{"node/internal/doctor", "internal/net/dialerr", "node/internal/host/ticketaddr"} {
+		for _, text := range stringsOfPackage(t, filepath.Join("..", "..", dir)) {
 			for _, m := range call.FindAllStringSubmatch(text, -1) {
 				seen++
 				cmd, _, err := helpRoot().Find(strings.Fields(m[1]))

@@ -62,7 +62,8 @@ type unfinished struct {
 
 // withDownloads runs f on all unfinished downloads. The backend is nil if there is no repo.
 func (a *app) withDownloads(ctx context.Context, f func(*backend, []unfinished) error) error {
-	stages := a.allStages()
+	home, _ := a.repo() // without one, the temporary repos remain
+	stages := allStages(home)
 	if _, err := a.existing(); errors.Is(err, node.ErrNoRepo) {
 		return f(nil, withStages(nil, stages))
 	}

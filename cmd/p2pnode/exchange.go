@@ -2,6 +2,7 @@ package main
 
 import (
 	"cmp"
+	"context"
 	"fmt"
 	"slices"
 	"strings"
@@ -40,19 +41,17 @@ func statExchangeCommand(a *app) *cobra.Command {
 		Use:   "exchange",
 		Short: "Print block exchange statistics for each peer",
 		Args:  cobra.NoArgs,
-		RunE: func(cmd *cobra.Command, _ []string) error {
-			return a.with(cmd.Context(), func(b *backend) error {
-				st, err := b.Counters(cmd.Context())
-				if err != nil {
-					return err
-				}
-				all := exchanged{Peers: trafficOf(st)}
-				if st.Exchange != nil {
-					all.Limits = st.Exchange.Limits
-				}
-				return a.result(all, func() error { return a.printTraffic(all) })
-			})
-		},
+		RunE: a.onNode(func(ctx context.Context, b *backend, _ []string) error {
+			st, err := b.Counters(ctx)
+			if err != nil {
+				return err
+			}
+			all := exchanged{Peers: trafficOf(st)}
+			if st.Exchange != nil {
+				all.Limits = st.Exchange.Limits
+			}
+			return a.result(all, func() error { return a.printTraffic(all) })
+		}),
 	}
 }
 

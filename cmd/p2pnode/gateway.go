@@ -22,15 +22,15 @@ import (
 )
 
 // openGateway opens the gateway as it is without any settings.
-func openGateway(n *node.Node, addr string, log *slog.Logger) (face, error) {
+func openGateway(n *node.Node, addr string, log *slog.Logger) (endpoint, error) {
 	l, err := gateway.Listen(addr)
 	if err != nil {
-		return face{}, err
+		return endpoint{}, err
 	}
 	return newGateway(n, l, gateway.Options{Logger: log, LocalhostInPlace: true})
 }
 
-func newGateway(n *node.Node, l net.Listener, o gateway.Options) (face, error) {
+func newGateway(n *node.Node, l net.Listener, o gateway.Options) (endpoint, error) {
 	o.Names = n
 	o.Denylist = n
 	o.LocalNetwork = !l.Addr().(*net.TCPAddr).IP.IsLoopback()
@@ -38,9 +38,9 @@ func newGateway(n *node.Node, l net.Listener, o gateway.Options) (face, error) {
 	source := func(ctx context.Context) block.Getter { return session{views.of(ctx).Session(ctx)} }
 	h, err := gateway.New(source, views, o)
 	if err != nil {
-		return face{}, errors.Join(err, l.Close())
+		return endpoint{}, errors.Join(err, l.Close())
 	}
-	return face{gateway.Server(h), l}, nil
+	return endpoint{gateway.Server(h), l}, nil
 }
 
 // openGateway opens the gateway that the configuration describes.
@@ -66,14 +66,14 @@ func (d *daemon) openGateway() error {
 	if d.metrics != nil {
 		f.server.Handler = d.metrics.Gateway(f.server.Handler)
 	}
-	d.faces = append(d.faces, f)
+	d.endpoints = append(d.endpoints, f)
 	d.gatewayURL = "http://" + l.Addr().String()
 	d.browseURL = d.gatewayURL
 	if other, ok := localhost(l.Addr().(*net.TCPAddr)); ok {
 		_, port, _ := net.SplitHostPort(l.Addr().String()) // it has one
 		d.browseURL = "http://localhost:" + port
 		if other != nil {
-			d.faces = append(d.faces, face{f.server, other})
+			d.endpoints = append(d.endpoints, endpoint{f.server, other})
 		}
 	}
 	return nil
@@ -100,7 +100,7 @@ func (d *daemon) listenGateway() (net.Listener, error) {
 	if d.config.GatewayFixedPort {
 		l, err := gateway.ListenFixed(addr)
 		if err != nil {
-			return nil, invalid("stop the program that uses the port, or choose another with --gateway HOST:PORT", "open the gateway: %v", err)
+			return nil, settingError("stop the program that uses the port, or choose another with --gateway HOST:PORT", "open the gateway: %v", err)
 		}
 		return l, nil
 	}

@@ -16,22 +16,20 @@ func gcCommand(a *app) *cobra.Command {
 		Use:   "gc",
 		Short: "Remove blocks that no pin, share or unfinished download needs",
 		Args:  cobra.NoArgs,
-		RunE: func(cmd *cobra.Command, _ []string) error {
-			return a.with(cmd.Context(), func(b *backend) error {
-				r, err := b.GC(cmd.Context(), dry)
-				if err != nil {
-					return err
+		RunE: a.onNode(func(ctx context.Context, b *backend, _ []string) error {
+			r, err := b.GC(ctx, dry)
+			if err != nil {
+				return err
+			}
+			a.noteDownloads(ctx, b)
+			return a.result(r, func() error {
+				verb := "removed"
+				if dry {
+					verb = "would remove"
 				}
-				a.noteDownloads(cmd.Context(), b)
-				return a.result(r, func() error {
-					verb := "removed"
-					if dry {
-						verb = "would remove"
-					}
-					return a.println(fmt.Sprintf("%s %s (%s), kept %d", verb, count(r.Removed, "block"), count(r.Freed, "byte"), r.Kept))
-				})
+				return a.println(fmt.Sprintf("%s %s (%s), kept %d", verb, count(r.Removed, "block"), count(r.Freed, "byte"), r.Kept))
 			})
-		},
+		}),
 	}
 	cmd.Flags().BoolVar(&dry, "dry-run", false, "count unreferenced blocks without removing them")
 	return cmd

@@ -99,7 +99,13 @@ func (a *app) get(ctx context.Context, b *backend, ref, name string, o getOption
 	if err != nil {
 		return err
 	}
-	done, err := a.receive(ctx, b, ref, out, path.Base(name), o)
+	home, _ := a.repo() // a ticket needs none
+	done, err := receive(ctx, Request{
+		Client: b.Client, Ref: control.Ref{Ref: ref, Timeout: o.timeout}, Out: out, Name: path.Base(name),
+		UserRepo: home, Repo: o.repo, Temporary: o.temporary, Sender: o.sender, Named: o.out != "", Foreign: o.foreign, Began: a.started,
+		Symlinks: o.symlinks, InPlace: o.inPlace, DryRun: o.dryRun, NoReplace: o.noReplace,
+		StartMeter: func() Progress { return a.meter("get").For(b) }, Note: a.note,
+	})
 	if err != nil {
 		a.noteEntries(done, o)
 		if len(done.Missing) > 0 {
@@ -118,7 +124,7 @@ func (a *app) get(ctx context.Context, b *backend, ref, name string, o getOption
 // getStream is get to standard output, which then carries no JSON result.
 func (a *app) getStream(ctx context.Context, b *backend, ref, name string, o getOptions) error {
 	isTar, m := false, a.meter("get")
-	done, err := fetchTree(ctx, b, control.Ref{Ref: ref, Timeout: o.timeout}, m, func(tree *control.Tree) (extract.Result, error) {
+	done, err := fetchTree(ctx, b.Client, control.Ref{Ref: ref, Timeout: o.timeout}, m.For(b), func(tree *control.Tree) (extract.Result, error) {
 		return extract.Stream(a.stdout, tree, extract.Options{Name: name, Symlinks: o.symlinks, Progress: m}, func() error {
 			if isTar = true; isTerminal(a.stdout) {
 				return usage("%s is a folder: refusing to write a tar archive to a terminal; pipe the output to tar x, or use -o FOLDER", name)
@@ -126,7 +132,7 @@ func (a *app) getStream(ctx context.Context, b *backend, ref, name string, o get
 			return nil
 		})
 	})
-	if m.end(); err == nil && isTar {
+	if m.End(); err == nil && isTar {
 		a.noteSkipped(done, o)
 		a.note("wrote the folder %s as a tar archive: %s, %s", name, count(done.Files, "file"), size(done.Bytes))
 	}
@@ -134,17 +140,35 @@ func (a *app) getStream(ctx context.Context, b *backend, ref, name string, o get
 }
 
 // fetchTree starts a download, whose progress m shows, and passes it to write.
-func fetchTree(ctx context.Context, b *backend, ref control.Ref, m *meter, write func(*control.Tree) (extract.Result, error)) (extract.Result, error) {
-	id, unwatch := watch(ctx, b, m)
+func fetchTree(ctx context.Context, c *control.Client, ref control.Ref, m Progress, write func(*control.Tree) (extract.Result, error)) (extract.Result, error) {
+	id, unwatch := m.Watch(ctx)
 	defer unwatch()
-	tree, err := b.Get(ctx, ref, id)
+	tree, err := c.Get(ctx, ref, id)
 	if err != nil {
 		return extract.Result{}, err
 	}
 	defer tree.Close()
-	m.total.CompareAndSwap(0, max(0, tree.Data.Size))
+	m.Expect(max(0, tree.Data.Size))
 	return write(tree)
 }
+
+// For returns the meter as the display of a download by b.
+func (m *meter) For(b *backend) Progress { return getMeter{m, b} }
+
+// getMeter is a meter as a download drives it.
+type getMeter struct {
+	*meter
+	b *backend
+}
+
+func (m getMeter) Show(done, total int64) {
+	m.bytes.Store(min(done, total))
+	m.total.Store(total)
+}
+
+func (m getMeter) Expect(total int64) { m.total.CompareAndSwap(0, total) }
+
+func (m getMeter) Watch(ctx context.Context) (string, func()) { return watch(ctx, m.b, m.meter) }
 
 // noteSkipped counts the entries that a get passes over by design.
 func (a *app) noteSkipped(done extract.Result, o getOptions) {

@@ -4,8 +4,10 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"io"
 	"os"
 	"slices"
+	"time"
 
 	"github.com/p2pnode/p2pnode/cmd/p2pnode/internal/daemon/config"
 	"github.com/p2pnode/p2pnode/control"
@@ -16,48 +18,83 @@ import (
 // errTwoCopies ends a stream whose content does not fit into both the repo and the target.
 var errTwoCopies = errors.New("no space for two copies")
 
-// receipt is one download to a path. Its files come as a stream from the repo, or are assembled by the node.
-type receipt struct {
-	b     *backend
-	ref   control.Ref
-	repo  string
-	out   string
-	o     extract.Options
-	meter *meter
-	cause error // why it was not assembled; or nil
+// Request is a download to a path.
+type Request struct {
+	Client *control.Client
+	Ref    control.Ref
+	Out    string
+	Name   string // of the content, for an Out that is a folder
+
+	UserRepo  string // may be ""
+	Repo      string // that the blocks go to
+	Temporary bool   // Repo was made for this download
+	Sender    string // the issuer of the ticket
+	Named     bool   // the user has chosen Out
+	Foreign   bool   // the sender has chosen Out
+	Began     time.Time
+
+	Symlinks, InPlace, DryRun, NoReplace bool // the flags of get
+
+	StartMeter func() Progress
+	Note       func(format string, args ...any) // informs the user
 }
 
-// receive downloads ref to out.
-func (a *app) receive(ctx context.Context, b *backend, ref, out, name string, o getOptions) (extract.Result, error) {
-	r := &receipt{b: b, ref: control.Ref{Ref: ref, Timeout: o.timeout}, repo: o.repo, out: out}
-	r.o = extract.Options{Name: name, Symlinks: o.symlinks, DryRun: o.dryRun, Spare: o.repo,
-		Record: extract.Record{Ref: ref, Cid: ref, Sender: o.sender, Named: o.out != "", InPlace: o.inPlace || o.temporary, Began: a.started}}
-	earlier := a.allStages()
-	former, began := formerRecord(o.repo, ref, out)
+// Progress displays a download. It counts the bytes that are written to it.
+type Progress interface {
+	io.Writer
+	// Show replaces the counts, in bytes. A total of 0 is unknown.
+	Show(done, total int64)
+	// Expect sets the total, unless that is known.
+	Expect(total int64)
+	// Watch displays the peers of the fetch that is given id.
+	Watch(ctx context.Context) (id string, stop func())
+	End()
+}
+
+// receipt is one download to a path. Its files come as a stream from the repo, or are assembled by the node.
+type receipt struct {
+	client *control.Client
+	ref    control.Ref
+	repo   string
+	out    string
+	o      extract.Options
+	meter  Progress
+	cause  error // why it was not assembled; or nil
+}
+
+// receive runs a download, or resumes an earlier one.
+func receive(ctx context.Context, q Request) (extract.Result, error) {
+	ref, out := q.Ref.Ref, q.Out
+	r := &receipt{client: q.Client, ref: q.Ref, repo: q.Repo, out: out}
+	r.o = extract.Options{Name: q.Name, Symlinks: q.Symlinks, DryRun: q.DryRun, Spare: q.Repo,
+		Record: extract.Record{Ref: ref, Cid: ref, Sender: q.Sender, Named: q.Named, InPlace: q.InPlace || q.Temporary, Began: q.Began}}
+	earlier := allStages(q.UserRepo)
+	former, began := formerRecord(q.Repo, ref, out)
 	if former != "" {
 		r.o.Began = began
-	} else if o.foreign {
+	} else if q.Foreign {
 		if err := checkGiven(out, r.o.Record); err != nil {
 			return extract.Result{}, err
 		}
 	}
 	// Repeating a command in another folder is no consent to replace files there.
 	elsewhere := func(s stageLink) bool { return s.Ref == ref && !s.Named && !r.o.Named && !s.isAt(out) }
-	if o.noReplace {
+	if q.NoReplace {
 		r.o.Existing = extract.Skip
-	} else if o.foreign || slices.ContainsFunc(earlier, elsewhere) {
+	} else if q.Foreign || slices.ContainsFunc(earlier, elsewhere) {
 		r.o.Existing = extract.KeepBoth
 	}
-	link := stageLink{repo: o.repo}
+	link := stageLink{repo: q.Repo}
 	r.o.Staging = func(path string) {
 		link.Record, link.Path = r.o.Record, path
 		link.save()
 		_ = os.Remove(former) // the journal replaces it
 	}
-	r.meter = a.meter("get")
+	r.meter = q.StartMeter()
 	done, err := r.run(ctx, slices.ContainsFunc(earlier, func(s stageLink) bool { return s.isAt(out) }))
-	if r.meter.end(); r.cause != nil && o.inPlace {
-		a.note("%s; the download went through the repo", r.cause)
+	r.meter.End()
+	if r.cause != nil && q.InPlace {
+		q.Note("%s; the download went through the repo", r.cause)
 	}
 	isOurs := func(s stageLink) bool { return s.Path == link.Path }
 	if e := control.Explain(err); e != nil && e.Code == control.CodeCorrupt && e.Hint == "" && !slices.ContainsFunc(earlier, isOurs) {
@@ -69,15 +106,15 @@ func (a *app) receive(ctx context.Context, b *backend, ref, out, name string, o 
 			s.dropRepo()
 		}
 		if isOurs(s) && s.Ref != ref {
-			a.note("this download has taken over the unfinished one of %s", s.Ref)
-			_, _ = b.RemoveDownload(ctx, s.Cid) // else it expires
+			q.Note("this download has taken over the unfinished one of %s", s.Ref)
+			_, _ = q.Client.RemoveDownload(ctx, s.Cid) // else it expires
 		}
 	}
 	for _, path := range done.Stages {
-		a.note("%s belongs to another unfinished download; see p2pnode downloads ls", path)
+		q.Note("%s belongs to another unfinished download; see p2pnode downloads ls", path)
 	}
 	if _, gone := os.Lstat(link.Path); gone == nil {
-		a.note("the received data is in %s; repeat the command to resume, or delete that folder", link.Path)
+		q.Note("the received data is in %s; repeat the command to resume, or delete that folder", link.Path)
 	} else if link.Path != "" {
 		link.forget()
 	}
@@ -97,13 +134,13 @@ func (r *receipt) run(ctx context.Context, resumes bool) (extract.Result, error)
 		return done, err
 	}
 	r.cause, r.o.InPlace = err, false
-	r.meter.bytes.Store(0)
+	r.meter.Show(0, 0)
 	return r.stream(ctx, func(int64) bool { return true })
 }
 
 // stream writes the content from the repo. The error is errTwoCopies if fits refuses its size.
 func (r *receipt) stream(ctx context.Context, fits func(size int64) bool) (extract.Result, error) {
-	return fetchTree(ctx, r.b, r.ref, r.meter, func(tree *control.Tree) (extract.Result, error) {
+	return fetchTree(ctx, r.client, r.ref, r.meter, func(tree *control.Tree) (extract.Result, error) {
 		if !fits(tree.Total()) {
 			return extract.Result{}, errTwoCopies
 		}
@@ -121,13 +158,9 @@ func (r *receipt) fitsTwice(size int64) bool {
 
 // assemble has the node write the files, in place if that is wanted or needed.
 func (r *receipt) assemble(ctx context.Context) (done extract.Result, err error) {
-	id, unwatch := watch(ctx, r.b, r.meter)
+	id, unwatch := r.meter.Watch(ctx)
 	defer unwatch()
-	show := func(done, total int64) {
-		r.meter.bytes.Store(min(done, total))
-		r.meter.total.Store(total)
-	}
-	err = assemble.Of(r.b)(ctx, r.ref, id, show, func(node assemble.Node) error {
+	err = assemble.Of(r.client)(ctx, r.ref, id, r.meter.Show, func(node assemble.Node) error {
 		round, err := node.Plan(ctx)
 		if err != nil {
 			return err
@@ -137,7 +170,7 @@ func (r *receipt) assemble(ctx context.Context) (done extract.Result, err error)
 		return err
 	})
 	if err == nil {
-		show(done.Bytes, done.Bytes)
+		r.meter.Show(done.Bytes, done.Bytes)
 	}
 	return done, err
 }

@@ -11,6 +11,7 @@ import (
 
 	"github.com/p2pnode/p2pnode/block"
 	"github.com/p2pnode/p2pnode/control"
+	"github.com/p2pnode/p2pnode/internal/base/terminal"
 	"github.com/p2pnode/p2pnode/internal/net/ticket"
 	"github.com/p2pnode/p2pnode/internal/transfer/extract"
 	"github.com/p2pnode/p2pnode/node"
@@ -120,9 +121,8 @@ func checkGiven(name string, r extract.Record) error {
 	default:
 		return nil
 	}
-	refused := usage("get %s: %s", display(name), what)
-	refused.Hint = "choose a destination with -o, which replaces an existing file or merges into an existing folder"
-	return refused
+	return &control.Error{Code: control.CodeUsage, Message: "get " + terminal.Line(name) + ": " + what,
+		Hint: "choose a destination with -o, which replaces an existing file or merges into an existing folder"}
 }
 
 // getOpened fetches what a ticket is for with a node that is in its network.
@@ -134,7 +134,7 @@ func (a *app) getOpened(ctx context.Context, b *backend, t ticket.Ticket, s cont
 	if o.several && o.out != "" {
 		o.dir, o.out = o.out, ""
 	}
-	o.foreign, o.sender, o.repo = o.out == "", t.Peer.ID.String(), filepath.Join(cacheFolder(), folderOf(t))
+	o.foreign, o.sender, o.repo = o.out == "", t.Peer.ID.String(), tempRepo(t)
 	if o.temporary = b.node != nil && b.repo == o.repo; !o.temporary {
 		if o.repo, err = a.repo(); err != nil {
 			return err

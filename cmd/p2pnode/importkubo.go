@@ -77,7 +77,7 @@ func (k *kuboImport) run(ctx context.Context, source string) (err error) {
 		o.Scope = kubo.RootedBlocks
 	}
 	m := k.meter("import")
-	defer m.end()
+	defer m.End()
 	o.Progress = k.showProgress(m)
 	var plan *kubo.Plan
 	err = k.withNode(ctx, func(n *node.Node) (err error) {
@@ -99,7 +99,7 @@ func (k *kuboImport) run(ctx context.Context, source string) (err error) {
 		k.done.Result, err = plan.Run(ctx, n)
 		return err
 	})
-	if m.end(); err != nil {
+	if m.End(); err != nil {
 		return err
 	}
 	return k.finish()

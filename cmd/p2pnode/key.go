@@ -2,6 +2,7 @@ package main
 
 import (
 	"cmp"
+	"context"
 	"io"
 	"os"
 
@@ -50,13 +51,11 @@ func keyLsCommand(a *app) *cobra.Command {
 		Use:   "ls",
 		Short: "List keys: IPNS name, type, label",
 		Args:  cobra.NoArgs,
-		RunE: func(cmd *cobra.Command, _ []string) error {
-			return a.with(cmd.Context(), func(b *backend) error {
-				return printAll(a, b.Keys(cmd.Context()), func(k node.Key) []string {
-					return []string{k.Name, cmp.Or(k.Type, "damaged"), k.Label}
-				})
+		RunE: a.onNode(func(ctx context.Context, b *backend, _ []string) error {
+			return printAll(a, b.Keys(ctx), func(k node.Key) []string {
+				return []string{k.Name, cmp.Or(k.Type, "damaged"), k.Label}
 			})
-		},
+		}),
 	}
 }
 
@@ -66,11 +65,9 @@ func keyRenameCommand(a *app) *cobra.Command {
 		Use:   "rename LABEL NEW",
 		Short: "Change a key's label; its IPNS name stays",
 		Args:  cobra.ExactArgs(2),
-		RunE: func(cmd *cobra.Command, args []string) error {
-			return a.with(cmd.Context(), func(b *backend) error {
-				return a.printKey(b.RenameKey(cmd.Context(), args[0], args[1], replace))
-			})
-		},
+		RunE: a.onNode(func(ctx context.Context, b *backend, args []string) error {
+			return a.printKey(b.RenameKey(ctx, args[0], args[1], replace))
+		}),
 	}
 	cmd.Flags().BoolVar(&replace, "replace", false, "erase a key that has the label NEW")
 	return cmd
@@ -83,21 +80,19 @@ func keyRmCommand(a *app) *cobra.Command {
 		Long: "Erase keys. Their names stop resolving when the last records expire, by default within 48 hours.\n" +
 			"Only an export or a backup can bring a key back.",
 		Args: cobra.MinimumNArgs(1),
-		RunE: func(cmd *cobra.Command, args []string) error {
-			return a.with(cmd.Context(), func(b *backend) error {
-				err := a.each(cmd.Context(), args, func(label string) error {
-					k, err := b.RemoveKey(cmd.Context(), label)
-					if err != nil {
-						return err
-					}
-					return a.item(k, k.Name)
-				})
+		RunE: a.onNode(func(ctx context.Context, b *backend, args []string) error {
+			err := a.each(ctx, args, func(label string) error {
+				k, err := b.RemoveKey(ctx, label)
 				if err != nil {
 					return err
 				}
-				return a.end()
+				return a.item(k, k.Name)
 			})
-		},
+			if err != nil {
+				return err
+			}
+			return a.end()
+		}),
 	}
 }
 

@@ -20,10 +20,10 @@ func (d *daemon) openKuboAPI() error {
 	}
 	l, err := kubo.Listen(c.KuboAPI)
 	if err != nil {
-		return invalid("choose another address with --kubo-api HOST:PORT, or stop the program that uses it", "open the Kubo RPC API: %v", err)
+		return settingError("choose another address with --kubo-api HOST:PORT, or stop the program that uses it", "open the Kubo RPC API: %v", err)
 	}
 	if c.KuboAPIAuth == "" && !kubo.IsLocal(l.Addr()) {
-		return errors.Join(invalid("set --kubo-api-auth bearer:TOKEN, or --kubo-api-auth none if only trusted programs can reach the address",
+		return errors.Join(settingError("set --kubo-api-auth bearer:TOKEN, or --kubo-api-auth none if only trusted programs can reach the address",
 			"open the Kubo RPC API on %s: other machines could call it without authentication", c.KuboAPI), l.Close())
 	}
 	o := kubo.ServerOptions{
@@ -36,14 +36,14 @@ func (d *daemon) openKuboAPI() error {
 		Logger:      d.log,
 	}
 	if d.gatewayURL != "" {
-		o.Gateway = d.faces[0].listener.Addr() // the gateway opens first
+		o.Gateway = d.endpoints[0].listener.Addr() // the gateway opens first
 	}
 	server, err := kubo.NewServer(d.node, l.Addr(), o)
 	if err != nil {
 		return errors.Join(err, l.Close())
 	}
 	server.Handler = logs.Refusals(d.log, "Kubo RPC API", server.Handler)
-	d.faces = append(d.faces, face{server, l})
+	d.endpoints = append(d.endpoints, endpoint{server, l})
 	if d.kuboURL = c.KuboAPI; l.Addr().Network() == "tcp" {
 		d.kuboURL = "http://" + l.Addr().String()
 	}

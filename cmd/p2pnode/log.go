@@ -2,7 +2,6 @@ package main
 
 import (
 	"bytes"
-	"fmt"
 	"io"
 	"log"
 	"log/slog"
@@ -87,15 +86,4 @@ func (a *app) useJSONStderr() {
 	c.Format = golog.JSONOutput
 	golog.SetupLogging(c)
 	gologshim.SetDefaultHandler(golog.SlogHandler())
-}
-
-// ready says where d can be reached, whatever the log level.
-func (a *app) ready(d *daemon) {
-	if a.notices != nil {
-		a.notices.Info("ready", logs.EventKey, "ready", "peer", d.node.ID(), "addrs", d.node.Addrs(),
-			"gateway", d.gatewayURL, "api", d.apiURL, "metrics", d.metricsURL)
-		return
-	}
-	d.announce(a.stderr)
-	fmt.Fprintln(a.stderr, "ready")
 }

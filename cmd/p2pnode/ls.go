@@ -18,15 +18,9 @@ func lsCommand(a *app) *cobra.Command {
 		Args:  ticketArgs(cobra.ExactArgs(1)),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			return a.withRef(cmd.Context(), joinTicket(args)[0], func(b *backend, ref string) error {
-				for it, err := range b.List(cmd.Context(), control.Ref{Ref: ref, Timeout: timeout}) {
-					if err == nil {
-						err = a.item(it, it.Cid, strconv.FormatUint(it.Tsize, 10), it.Name)
-					}
-					if err != nil {
-						return err
-					}
-				}
-				return a.end()
+				return printEach(a, b.List(cmd.Context(), control.Ref{Ref: ref, Timeout: timeout}), func(it control.Item) error {
+					return a.item(it, it.Cid, strconv.FormatUint(it.Tsize, 10), it.Name)
+				})
 			})
 		},
 	}

@@ -17,7 +17,7 @@ func (d *daemon) openMetrics() error {
 	if err != nil {
 		return fmt.Errorf("serve metrics: %w", err)
 	}
-	d.faces = append(d.faces, face{d.metrics.Server(d.node), l})
+	d.endpoints = append(d.endpoints, endpoint{d.metrics.Server(d.node), l})
 	d.metricsURL = "http://" + l.Addr().String() + "/metrics"
 	return nil
 }

@@ -75,15 +75,13 @@ func nameResolveCommand(a *app) *cobra.Command {
 		Use:   "resolve NAME",
 		Short: "Print the path that an IPNS name or a DNSLink domain points at",
 		Args:  cobra.ExactArgs(1),
-		RunE: func(cmd *cobra.Command, args []string) error {
-			return a.with(cmd.Context(), func(b *backend) error {
-				r, err := b.ResolveName(cmd.Context(), control.Ref{Ref: args[0], Timeout: timeout}, o)
-				if err != nil {
-					return err
-				}
-				return a.result(r, func() error { return a.println(r.Path) })
-			})
-		},
+		RunE: a.onNode(func(ctx context.Context, b *backend, args []string) error {
+			r, err := b.ResolveName(ctx, control.Ref{Ref: args[0], Timeout: timeout}, o)
+			if err != nil {
+				return err
+			}
+			return a.result(r, func() error { return a.println(r.Path) })
+		}),
 	}
 	cmd.Flags().BoolVar(&o.Fresh, "fresh", false, "ask the network even if the name is this node's, or was resolved within the last minute")
 	cmd.Flags().BoolVar(&o.Once, "once", false, "do not follow a name that points at another")
@@ -96,31 +94,36 @@ func nameLsCommand(a *app) *cobra.Command {
 		Use:   "ls",
 		Short: "List published names: name, value, sequence number, sent or pending, label",
 		Args:  cobra.NoArgs,
-		RunE: func(cmd *cobra.Command, _ []string) error {
-			return a.with(cmd.Context(), func(b *backend) error {
-				return printAll(a, b.Names(cmd.Context()), func(r node.NameRecord) []string {
-					state := "sent"
-					if r.Pending {
-						state = "pending"
-					}
-					return []string{r.Name, r.Value, strconv.FormatUint(r.Sequence, 10), state, r.Key}
-				})
+		RunE: a.onNode(func(ctx context.Context, b *backend, _ []string) error {
+			return printAll(a, b.Names(ctx), func(r node.NameRecord) []string {
+				state := "sent"
+				if r.Pending {
+					state = "pending"
+				}
+				return []string{r.Name, r.Value, strconv.FormatUint(r.Sequence, 10), state, r.Key}
 			})
-		},
+		}),
 	}
 }
 
 // printAll prints a list, an item on each line. With --quiet, a line has only its first field.
 func printAll[T any](a *app, list iter.Seq2[T, error], fields func(T) []string) error {
-	for v, err := range list {
-		if err != nil {
-			return err
-		}
+	return printEach(a, list, func(v T) error {
 		line := fields(v)
 		if a.quiet {
 			line = line[:1]
 		}
-		if err := a.item(v, line...); err != nil {
+		return a.item(v, line...)
+	})
+}
+
+// printEach prints a list item by item, and then its end. It stops at the first error.
+func printEach[T any](a *app, list iter.Seq2[T, error], item func(T) error) error {
+	for v, err := range list {
+		if err == nil {
+			err = item(v)
+		}
+		if err != nil {
 			return err
 		}
 	}

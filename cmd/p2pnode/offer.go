@@ -28,22 +28,11 @@ func offersCommand(a *app) *cobra.Command {
 		Use:   "offers",
 		Short: "List content offered by peers: CID, size, peer",
 		Args:  cobra.NoArgs,
-		RunE: func(cmd *cobra.Command, _ []string) error {
-			c, err := a.daemon(cmd.Context())
-			if err != nil {
-				return err
-			}
-			defer c.Close()
-			for o, err := range c.Offers(cmd.Context(), follow) {
-				if err == nil {
-					err = a.item(o, o.CID, strconv.FormatInt(o.Size, 10), o.Peer)
-				}
-				if err != nil {
-					return err
-				}
-			}
-			return a.end()
-		},
+		RunE: a.onDaemon(func(ctx context.Context, c *control.Client, _ []string) error {
+			return printEach(a, c.Offers(ctx, follow), func(o control.Offer) error {
+				return a.item(o, o.CID, strconv.FormatInt(o.Size, 10), o.Peer)
+			})
+		}),
 	}
 	cmd.Flags().BoolVarP(&follow, "follow", "f", false, "keep running and print new offers")
 	return cmd

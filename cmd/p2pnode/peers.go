@@ -21,13 +21,8 @@ func peersLsCommand(a *app) *cobra.Command {
 		Use:   "ls",
 		Short: "List connected peers: ID, address, direction, round-trip time, agent, path",
 		Args:  cobra.NoArgs,
-		RunE: func(cmd *cobra.Command, _ []string) error {
-			c, err := a.daemon(cmd.Context())
-			if err != nil {
-				return err
-			}
-			defer c.Close()
-			list, err := c.Peers(cmd.Context())
+		RunE: a.onDaemon(func(ctx context.Context, c *control.Client, _ []string) error {
+			list, err := c.Peers(ctx)
 			if err != nil {
 				return err
 			}
@@ -43,7 +38,7 @@ func peersLsCommand(a *app) *cobra.Command {
 				}
 				return nil
 			})
-		},
+		}),
 	}
 }
 
@@ -89,14 +84,9 @@ func findCommand(a *app) *cobra.Command {
 		Use:   "find CID",
 		Short: "Find the providers of a CID: peer ID, addresses",
 		Args:  cobra.ExactArgs(1),
-		RunE: func(cmd *cobra.Command, args []string) error {
-			c, err := a.daemon(cmd.Context())
-			if err != nil {
-				return err
-			}
-			defer c.Close()
+		RunE: a.onDaemon(func(ctx context.Context, c *control.Client, args []string) error {
 			found := 0
-			for p, err := range c.Find(cmd.Context(), control.Ref{Ref: args[0], Timeout: timeout}) {
+			for p, err := range c.Find(ctx, control.Ref{Ref: args[0], Timeout: timeout}) {
 				if err == nil {
 					err = a.item(p, p.ID, strings.Join(p.Addrs, " "))
 				}
@@ -110,7 +100,7 @@ func findCommand(a *app) *cobra.Command {
 					Hint: "to diagnose the search: p2pnode doctor CID"}
 			}
 			return a.end()
-		},
+		}),
 	}
 	timeoutFlag(cmd.Flags(), &timeout)
 	return cmd
@@ -121,26 +111,21 @@ func provideCommand(a *app) *cobra.Command {
 		Use:   "provide CID…",
 		Short: "Publish provider records for CIDs in the DHT",
 		Args:  cobra.MinimumNArgs(1),
-		RunE: func(cmd *cobra.Command, args []string) error {
-			c, err := a.daemon(cmd.Context())
-			if err != nil {
-				return err
-			}
-			defer c.Close()
+		RunE: a.onDaemon(func(ctx context.Context, c *control.Client, args []string) error {
 			// A batch that fails is tried CID by CID, so that each error names its argument.
 			done := make(map[string]bool)
 			for batch := range slices.Chunk(args, control.ProvideAllMax) {
-				err := c.ProvideAll(cmd.Context(), batch)
+				err := c.ProvideAll(ctx, batch)
 				for _, arg := range batch {
 					done[arg] = err == nil
 				}
 			}
-			return a.orderOf(cmd.Context(), c, args, "publishing a provider record for %s", func(c *control.Client, ctx context.Context, arg string) error {
+			return a.orderOf(ctx, c, args, "publishing a provider record for %s", func(c *control.Client, ctx context.Context, arg string) error {
 				if done[arg] {
 					return nil
 				}
 				return c.Provide(ctx, arg)
 			})
-		},
+		}),
 	}
 }

@@ -25,19 +25,17 @@ func pinAddCommand(a *app) *cobra.Command {
 		Long: "Fetch all blocks of REF and pin them. Repeating an interrupted command fetches only the\n" +
 			"remainder: the repo keeps the received blocks for 7 days (see \"p2pnode downloads\").",
 		Args: cobra.MinimumNArgs(1),
-		RunE: func(cmd *cobra.Command, args []string) error {
-			return a.with(cmd.Context(), func(b *backend) error {
-				err := a.each(cmd.Context(), args, func(ref string) error {
-					return a.pin(func(progress func(control.Progress)) (control.Pin, error) {
-						return b.Pin(cmd.Context(), control.Ref{Ref: ref, Timeout: timeout}, name, progress)
-					})
+		RunE: a.onNode(func(ctx context.Context, b *backend, args []string) error {
+			err := a.each(ctx, args, func(ref string) error {
+				return a.pin(func(progress func(control.Progress)) (control.Pin, error) {
+					return b.Pin(ctx, control.Ref{Ref: ref, Timeout: timeout}, name, progress)
 				})
-				if err != nil {
-					return err
-				}
-				return a.end()
 			})
-		},
+			if err != nil {
+				return err
+			}
+			return a.end()
+		}),
 	}
 	cmd.Flags().StringVar(&name, "name", "", "name of the pin (default: an existing pin keeps its name)")
 	timeoutFlag(cmd.Flags(), &timeout)
@@ -50,17 +48,15 @@ func pinUpdateCommand(a *app) *cobra.Command {
 		Use:   "update CID REF",
 		Short: "Replace a pin with a new version, reusing the blocks they share",
 		Args:  cobra.ExactArgs(2),
-		RunE: func(cmd *cobra.Command, args []string) error {
-			return a.with(cmd.Context(), func(b *backend) error {
-				err := a.pin(func(progress func(control.Progress)) (control.Pin, error) {
-					return b.UpdatePin(cmd.Context(), args[0], control.Ref{Ref: args[1], Timeout: timeout}, progress)
-				})
-				if err != nil {
-					return err
-				}
-				return a.end()
+		RunE: a.onNode(func(ctx context.Context, b *backend, args []string) error {
+			err := a.pin(func(progress func(control.Progress)) (control.Pin, error) {
+				return b.UpdatePin(ctx, args[0], control.Ref{Ref: args[1], Timeout: timeout}, progress)
 			})
-		},
+			if err != nil {
+				return err
+			}
+			return a.end()
+		}),
 	}
 	timeoutFlag(cmd.Flags(), &timeout)
 	return cmd
@@ -69,14 +65,14 @@ func pinUpdateCommand(a *app) *cobra.Command {
 // pin shows how a pin is getting on, and then which it is.
 func (a *app) pin(do func(progress func(control.Progress)) (control.Pin, error)) error {
 	m := a.meter("pin")
-	defer m.end()
+	defer m.End()
 	p, err := do(func(p control.Progress) {
 		m.set(p)
 		if a.json {
 			_ = a.emit("progress", p) // the item after it fails as well
 		}
 	})
-	m.end()
+	m.End()
 	if err != nil {
 		return err
 	}
@@ -123,19 +119,11 @@ func pinLsCommand(a *app) *cobra.Command {
 		Use:   "ls",
 		Short: "List pins: CID, name",
 		Args:  cobra.NoArgs,
-		RunE: func(cmd *cobra.Command, _ []string) error {
-			return a.with(cmd.Context(), func(b *backend) error {
-				for p, err := range b.Pins(cmd.Context()) {
-					if err == nil {
-						err = a.listPin(cmd.Context(), b, p)
-					}
-					if err != nil {
-						return err
-					}
-				}
-				return a.end()
+		RunE: a.onNode(func(ctx context.Context, b *backend, _ []string) error {
+			return printEach(a, b.Pins(ctx), func(p control.Pin) error {
+				return a.listPin(ctx, b, p)
 			})
-		},
+		}),
 	}
 }
 
@@ -144,20 +132,18 @@ func pinRmCommand(a *app) *cobra.Command {
 		Use:   "rm CID…",
 		Short: "Remove pins, so that gc can remove their blocks",
 		Args:  cobra.MinimumNArgs(1),
-		RunE: func(cmd *cobra.Command, args []string) error {
-			return a.with(cmd.Context(), func(b *backend) error {
-				err := a.each(cmd.Context(), args, func(ref string) error {
-					p, err := b.Unpin(cmd.Context(), ref)
-					if err == nil {
-						err = a.item(p, p.Cid)
-					}
-					return err
-				})
-				if err != nil {
-					return err
+		RunE: a.onNode(func(ctx context.Context, b *backend, args []string) error {
+			err := a.each(ctx, args, func(ref string) error {
+				p, err := b.Unpin(ctx, ref)
+				if err == nil {
+					err = a.item(p, p.Cid)
 				}
-				return a.end()
+				return err
 			})
-		},
+			if err != nil {
+				return err
+			}
+			return a.end()
+		}),
 	}
 }

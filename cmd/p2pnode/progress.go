@@ -40,7 +40,7 @@ type meter struct {
 	stop     func()
 }
 
-// meter starts to show; stop ends it, and is needed.
+// meter starts a display, which the caller must end.
 func (a *app) meter(label string) *meter {
 	m := &meter{label: display(label), start: time.Now(), stop: func() {}, waiting: &a.waiting}
 	m.peers.Store(-1)
@@ -86,7 +86,8 @@ func (m *meter) around(p control.Progress) {
 	m.told.Store(&p)
 }
 
-func (m *meter) end() { m.stopOnce.Do(m.stop) }
+// End removes the display. It may be called more than once.
+func (m *meter) End() { m.stopOnce.Do(m.stop) }
 
 func (m *meter) plain(w io.Writer) {
 	done, ended := make(chan struct{}), make(chan struct{})

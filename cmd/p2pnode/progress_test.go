@@ -54,8 +54,8 @@ func TestMeterModes(t *testing.T) {
 		var stderr bytes.Buffer
 		test.app.stderr = &stderr
 		m := test.app.meter("get")
-		m.end()
-		m.end() // does nothing
+		m.End()
+		m.End() // does nothing
 		if got := stderr.String(); !strings.HasPrefix(got, test.want) || test.want == "" && got != "" {
 			t.Errorf("%s: %q", test.app.progress, got)
 		}

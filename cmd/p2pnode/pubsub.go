@@ -72,24 +72,22 @@ func pubsubSubCommand(a *app) *cobra.Command {
 		Long: "Print the messages of a topic until interrupted. A line end is added to a message that has none.\n" +
 			"--json gives the exact bytes, in base64, and the author. A reader that falls 4 MiB behind loses messages.",
 		Args: cobra.ExactArgs(1),
-		RunE: func(cmd *cobra.Command, args []string) error {
-			return a.withDaemon(cmd.Context(), func(c *control.Client) error {
-				ready := func() { a.note("subscribed to %s", args[0]) }
-				err := c.Subscribe(cmd.Context(), args[0], ready, func(m node.TopicMessage) error {
-					if err := a.printMessage(m); err != nil || left == 0 {
-						return err
-					}
-					if left--; left == 0 {
-						return errCounted
-					}
-					return nil
-				})
-				if errors.Is(err, errCounted) {
-					return a.end()
+		RunE: a.onDaemon(func(ctx context.Context, c *control.Client, args []string) error {
+			ready := func() { a.note("subscribed to %s", args[0]) }
+			err := c.Subscribe(ctx, args[0], ready, func(m node.TopicMessage) error {
+				if err := a.printMessage(m); err != nil || left == 0 {
+					return err
 				}
-				return err
+				if left--; left == 0 {
+					return errCounted
+				}
+				return nil
 			})
-		},
+			if errors.Is(err, errCounted) {
+				return a.end()
+			}
+			return err
+		}),
 	}
 	cmd.Flags().UintVarP(&left, "count", "n", 0, "exit after this many messages")
 	return cmd
@@ -114,11 +112,9 @@ func pubsubLsCommand(a *app) *cobra.Command {
 		Use:   "ls",
 		Short: "List the topics that this node subscribes to",
 		Args:  cobra.NoArgs,
-		RunE: func(cmd *cobra.Command, _ []string) error {
-			return a.withDaemon(cmd.Context(), func(c *control.Client) error {
-				return printAll(a, c.Topics(cmd.Context()), func(t control.Topic) []string { return []string{t.Topic} })
-			})
-		},
+		RunE: a.onDaemon(func(ctx context.Context, c *control.Client, _ []string) error {
+			return printAll(a, c.Topics(ctx), func(t control.Topic) []string { return []string{t.Topic} })
+		}),
 	}
 }
 
@@ -127,10 +123,8 @@ func pubsubPeersCommand(a *app) *cobra.Command {
 		Use:   "peers [TOPIC]",
 		Short: "List the connected peers that subscribe to a topic, or to any",
 		Args:  cobra.MaximumNArgs(1),
-		RunE: func(cmd *cobra.Command, args []string) error {
-			return a.withDaemon(cmd.Context(), func(c *control.Client) error {
-				return printAll(a, c.TopicPeers(cmd.Context(), append(args, "")[0]), func(p control.TopicPeer) []string { return []string{p.Peer} })
-			})
-		},
+		RunE: a.onDaemon(func(ctx context.Context, c *control.Client, args []string) error {
+			return printAll(a, c.TopicPeers(ctx, append(args, "")[0]), func(p control.TopicPeer) []string { return []string{p.Peer} })
+		}),
 	}
 }

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"context"
 	"crypto/sha256"
 	"fmt"
 	"io"
@@ -12,6 +13,7 @@ import (
 	"github.com/ipfs/go-cid"
 
 	"github.com/p2pnode/p2pnode/block"
+	"github.com/p2pnode/p2pnode/control"
 )
 
 // halfRepo is a repo in which a get of a folder with the files "a" and "b" fails, until complete is called.
@@ -111,12 +113,20 @@ func TestResumedTicketStaysInItsFolder(t *testing.T) {
 	r := newHalfRepo(t)
 	get := func(want int) {
 		t.Helper()
-		a := &app{stdout: io.Discard, stderr: io.Discard, running: true}
-		err := a.with(t.Context(), func(b *backend) error {
-			return a.get(t.Context(), b, r.root, "photos", getOptions{repo: os.Getenv(repoVar), foreign: true})
+		var stderr strings.Builder
+		code := runIn(nil, nil, io.Discard, &stderr, func(ctx context.Context, a *app) error {
+			return a.with(ctx, func(b *backend) error {
+				repo := os.Getenv(repoVar)
+				done, err := receive(ctx, Request{Client: b.Client, Ref: control.Ref{Ref: r.root}, Out: "photos", Name: "photos", Foreign: true,
+					UserRepo: repo, Repo: repo, Began: a.started, Note: a.note, StartMeter: func() Progress { return a.meter("get").For(b) }})
+				if err == nil && len(done.Kept) > 0 {
+					err = errLeftOut
+				}
+				return err
+			})
 		})
-		if code := a.report(err); code != want {
-			t.Fatalf("exit %d, want %d: %v", code, want, err)
+		if code != want {
+			t.Fatalf("exit %d, want %d: %s", code, want, &stderr)
 		}
 	}
 	r.write("other/photos/a", "mine")

@@ -1,7 +1,9 @@
 package main
 
 import (
+	"context"
 	"fmt"
+	"io"
 	"slices"
 	"strings"
 
@@ -10,6 +12,15 @@ import (
 	"github.com/p2pnode/p2pnode/cmd/p2pnode/internal/daemon/config"
 	"github.com/p2pnode/p2pnode/control"
 )
+
+// run is the program without the process around it. It returns the exit code.
+func run(args []string, stdin io.Reader, stdout, stderr io.Writer) int {
+	return runIn(args, stdin, stdout, stderr, func(ctx context.Context, a *app) error {
+		root := newRoot(a)
+		root.SetArgs(negativeLast(args))
+		return root.ExecuteContext(ctx)
+	})
+}
 
 // newRoot makes the command with all its commands.
 func newRoot(a *app) *cobra.Command {
@@ -28,62 +39,46 @@ func newRoot(a *app) *cobra.Command {
 			case len(args) > 0:
 				return unknownCommand(cmd, args[0])
 			case version:
-				return a.version()
+				return printVersion(a)
 			}
 			return cmd.Help()
 		},
-		PersistentPreRunE: func(cmd *cobra.Command, _ []string) error {
-			a.running, a.command = true, cmd
-			if out := cmd.Flags().Lookup("output"); out != nil {
-				_ = out.Value.Set(config.ExpandHome(out.Value.String())) // a string flag takes any text
-			}
-			switch a.progress {
-			case "auto", "plain", "none":
-				return a.applyWait(cmd)
-			}
-			return usage("invalid --progress %q: use auto, plain or none", a.progress)
-		},
+		PersistentPreRunE: a.Begin,
 	}
 	root.SetOut(a.stdout)
 	root.SetErr(a.stderr)
 	root.SetIn(a.stdin)
-	f := root.PersistentFlags()
-	f.StringVar(&a.repoFlag, "repo", "", "repo folder (default $"+repoVar+", or p2pnode in the user's data folder)")
-	f.BoolVar(&a.json, "json", false, "print JSON, one object per line")
-	f.BoolVarP(&a.quiet, "quiet", "q", false, "print only essential output, without progress")
-	f.StringVar(&a.progress, "progress", "auto", "progress display: auto (a bar on a terminal), plain (periodic lines) or none")
 	root.Flags().BoolVar(&version, "version", false, "print the p2pnode and Go versions")
 	addCommands(root, a)
 	root.SetHelpCommand(helpCommand())
 	root.InitDefaultHelpCmd()
 	root.InitDefaultCompletionCmd("completion")
-	root.SetFlagErrorFunc(flagError)
 	explainArgs(root)
-	addWaitFlags(root)
+	a.AddFlags(root)
 	addExamples(root)
 	return root
 }
 
 // addCommands adds every command, in the groups that the help lists.
 func addCommands(root *cobra.Command, a *app) {
-	section := func(id, title string, commands ...*cobra.Command) {
+	root.AddCommand(slices.Concat(filesAll(a), docAll(a), operateAll(a), peersAll(a), repoAll(a))...)
+	root.AddCommand(versionCommand(a), manCommand())
+	section := func(id, title string, names ...string) {
 		root.AddGroup(&cobra.Group{ID: id, Title: title})
-		for _, cmd := range commands {
-			cmd.GroupID = id
+		for _, cmd := range root.Commands() {
+			if slices.Contains(names, cmd.Name()) {
+				cmd.GroupID = id
+			}
 		}
-		root.AddCommand(commands...)
 	}
-	section("send", "Send and receive files:", shareCommand(a), getCommand(a))
-	section("transfers", "Manage transfers:", sharesCommand(a), downloadsCommand(a), limitCommand(a), uiCommand(a))
-	section("content", "Publish and read content:", addCommand(a), catCommand(a), lsCommand(a), pinCommand(a), carCommand(a), nameCommand(a), keyCommand(a))
-	section("documents", "Edit documents together:",
-		slices.Concat([]*cobra.Command{docCommand(a)}, membersCommands(a), deviceCommands(a), keeperCommands(a))...)
-	section("node", "Run a node:",
-		initCommand(a), daemonCommand(a), stopCommand(a), statusCommand(a), idCommand(a), configCommand(a), relayCommand(a))
-	section("network", "Find peers and content:", peersCommand(a), findCommand(a), provideCommand(a), offerCommand(a), offersCommand(a), pubsubCommand(a))
-	section("repo", "Maintain the repo:", gcCommand(a), verifyCommand(a), backupCommand(a), restoreCommand(a), importKuboCommand(a))
-	section("diagnose", "Troubleshoot:", doctorCommand(a), statCommand(a))
-	root.AddCommand(demoCommand(a), versionCommand(a), manCommand())
+	section("send", "Send and receive files:", "share", "get")
+	section("transfers", "Manage transfers:", "shares", "downloads", "limit", "ui")
+	section("content", "Publish and read content:", "add", "cat", "ls", "pin", "car", "name", "key")
+	section("documents", "Edit documents together:", "doc", "card", "device", "keeper")
+	section("node", "Run a node:", "init", "daemon", "stop", "status", "id", "config", "relay")
+	section("network", "Find peers and content:", "peers", "find", "provide", "offer", "offers", "pubsub")
+	section("repo", "Maintain the repo:", "gc", "verify", "backup", "restore", "import-kubo")
+	section("diagnose", "Troubleshoot:", "doctor", "stat")
 }
 
 func unknownCommand(cmd *cobra.Command, name string) error {
@@ -216,4 +211,40 @@ func group(use, short string, commands ...*cobra.Command) *cobra.Command {
 	cmd := &cobra.Command{Use: use, Short: short}
 	cmd.AddCommand(commands...)
 	return cmd
+}
+
+// filesAll returns the commands of this package.
+func filesAll(a *app) []*cobra.Command {
+	return []*cobra.Command{
+		shareCommand(a), getCommand(a), sharesCommand(a), downloadsCommand(a), addCommand(a), catCommand(a),
+		lsCommand(a), pinCommand(a), carCommand(a), nameCommand(a), keyCommand(a),
+	}
+}
+
+// docAll returns the commands of this package.
+func docAll(a *app) []*cobra.Command {
+	return slices.Concat([]*cobra.Command{docCommand(a)}, membersCommands(a), deviceCommands(a), keeperCommands(a))
+}
+
+// operateAll returns the commands of this package.
+func operateAll(a *app) []*cobra.Command {
+	return []*cobra.Command{
+		initCommand(a), daemonCommand(a), stopCommand(a), statusCommand(a), idCommand(a), statCommand(a),
+		configCommand(a), relayCommand(a), limitCommand(a), uiCommand(a), demoCommand(a),
+	}
+}
+
+// peersAll returns the commands of this package.
+func peersAll(a *app) []*cobra.Command {
+	return []*cobra.Command{
+		peersCommand(a), findCommand(a), provideCommand(a), offerCommand(a), offersCommand(a), pubsubCommand(a),
+		doctorCommand(a),
+	}
+}
+
+// repoAll returns the commands of this package.
+func repoAll(a *app) []*cobra.Command {
+	return []*cobra.Command{
+		gcCommand(a), verifyCommand(a), backupCommand(a), restoreCommand(a), importKuboCommand(a),
+	}
 }

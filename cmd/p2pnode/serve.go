@@ -20,7 +20,7 @@ import (
 	"github.com/p2pnode/p2pnode/node"
 )
 
-// daemon is a node with its faces.
+// daemon is a node with its endpoints.
 type daemon struct {
 	node   *node.Node
 	dir    string
@@ -35,17 +35,17 @@ type daemon struct {
 	metricsURL string
 	metrics    *metrics.Metrics // nil: nobody wants them
 	traces     *otlp.Exporter   // nil when off
-	faces      []face
+	endpoints  []endpoint
 	page       *page
 }
 
-// face is a server and what it listens on.
-type face struct {
+// endpoint is a server and what it listens on.
+type endpoint struct {
 	server   *http.Server
 	listener net.Listener
 }
 
-// open makes the faces that the configuration asks for. They listen already,
+// open makes the endpoints that the configuration asks for. They listen already,
 // so that nobody is turned away between ready and the first accept.
 func (d *daemon) open() error {
 	if d.config.Gateway != config.Off {
@@ -77,7 +77,7 @@ func (d *daemon) open() error {
 	if err != nil {
 		return err
 	}
-	d.faces = append(d.faces, face{control.Server(control.New(d.node, o)), l})
+	d.endpoints = append(d.endpoints, endpoint{control.Server(control.New(d.node, o)), l})
 	if addr := d.config.API; addr != config.Off {
 		return d.openAPI(addr, o)
 	}
@@ -94,13 +94,18 @@ func (d *daemon) openAPI(addr string, o control.Options) error {
 	if err != nil {
 		return err
 	}
-	d.faces = append(d.faces, face{control.Server(logs.Refusals(d.log, "control API", control.New(d.node, o))), l})
+	d.endpoints = append(d.endpoints, endpoint{control.Server(logs.Refusals(d.log, "control API", control.New(d.node, o))), l})
 	d.apiURL = "http://" + l.Addr().String()
 	return nil
 }
 
-// announce tells where the daemon can be reached.
-func (d *daemon) announce(w io.Writer) {
+// announce prints the daemon's addresses, whatever the log level: as one record if records is not nil, else as lines.
+func (d *daemon) announce(w io.Writer, records *slog.Logger) {
+	if records != nil {
+		records.Info("ready", logs.EventKey, "ready", "peer", d.node.ID(), "addrs", d.node.Addrs(),
+			"gateway", d.gatewayURL, "api", d.apiURL, "metrics", d.metricsURL)
+		return
+	}
 	fmt.Fprintf(w, "peer %s\n", d.node.ID())
 	for _, addr := range d.node.Addrs() {
 		fmt.Fprintf(w, "listening on %s\n", addr)
@@ -120,18 +125,24 @@ func (d *daemon) announce(w io.Writer) {
 	if d.metricsURL != "" {
 		fmt.Fprintf(w, "metrics %s\n", d.metricsURL)
 	}
+	fmt.Fprintln(w, "ready")
+}
+
+// Client returns a client that calls the node within this process.
+func (d *daemon) Client() *control.Client {
+	return control.Local(control.New(d.node, control.Options{Profile: d.config.AddProfile()}))
 }
 
 // run serves until ctx ends, then lets what runs come to its end.
 func (d *daemon) run(ctx context.Context, ready func()) error {
 	var serving errgroup.Group
-	for _, f := range d.faces {
+	for _, f := range d.endpoints {
 		serving.Go(func() error {
 			err := f.server.Serve(f.listener)
 			if errors.Is(err, http.ErrServerClosed) {
 				return nil
 			}
-			d.stop() // one face is not enough
+			d.stop() // one endpoint is not enough
 			return err
 		})
 	}
@@ -142,7 +153,7 @@ func (d *daemon) run(ctx context.Context, ready func()) error {
 	bound, cancel := context.WithTimeout(context.WithoutCancel(ctx), drainMax)
 	defer cancel()
 	var draining errgroup.Group
-	for _, f := range d.faces {
+	for _, f := range d.endpoints {
 		draining.Go(func() error {
 			if err := f.server.Shutdown(bound); err != nil {
 				d.log.Warn("shutdown aborted running requests", "after", drainMax)
@@ -154,9 +165,9 @@ func (d *daemon) run(ctx context.Context, ready func()) error {
 	return errors.Join(draining.Wait(), serving.Wait())
 }
 
-// drop closes faces that were never served.
+// drop closes endpoints that were never served.
 func (d *daemon) drop() (err error) {
-	for _, f := range d.faces {
+	for _, f := range d.endpoints {
 		err = errors.Join(err, f.listener.Close())
 	}
 	return err
@@ -176,4 +187,9 @@ func (d *daemon) close() error {
 	case <-time.After(drainMax):
 		return fmt.Errorf("close node: still busy after %s", drainMax)
 	}
+}
+
+// settingError reports a setting that the daemon cannot apply.
+func settingError(hint, format string, args ...any) error {
+	return &control.Error{Code: control.CodeConfig, Message: fmt.Sprintf(format, args...), Hint: hint}
 }

@@ -48,13 +48,13 @@ func (a *app) servingUntil(ctx context.Context, f, wait func(context.Context, *b
 	c.Gateway, c.API, c.KuboAPI, c.Metrics = config.Off, config.Off, config.Off, config.Off
 	ctx, stop := context.WithCancel(ctx)
 	defer stop()
-	d, err := a.daemonOpen(ctx, stop, dir, c)
+	d, err := daemonOpen(ctx, stop, dir, c, a.logger(c))
 	if err != nil {
 		return err
 	}
 	served := make(chan error, 1)
 	go func() { served <- d.run(ctx, func() {}) }()
-	b := &backend{Client: control.Local(control.New(d.node, control.Options{Profile: d.config.AddProfile()})), online: true}
+	b := &backend{Client: d.Client(), online: true}
 	err = f(ctx, b)
 	if err == nil {
 		a.note("serving until Ctrl-C")

@@ -22,19 +22,11 @@ func sharesCommand(a *app) *cobra.Command {
 		Long: "List shares. Each share is followed by its tickets, if it has several, and by its downloaders. A\n" +
 			"share marked legacy or public is served to any peer that knows its CID.",
 		Args: cobra.NoArgs,
-		RunE: func(cmd *cobra.Command, _ []string) error {
-			return a.with(cmd.Context(), func(b *backend) error {
-				for s, err := range b.Shares(cmd.Context()) {
-					if err == nil {
-						err = a.printShare(cmd.Context(), b, s)
-					}
-					if err != nil {
-						return err
-					}
-				}
-				return a.end()
+		RunE: a.onNode(func(ctx context.Context, b *backend, _ []string) error {
+			return printEach(a, b.Shares(ctx), func(s control.Share) error {
+				return a.printShare(ctx, b, s)
 			})
-		},
+		}),
 	}
 	return group("shares", "List shares and withdraw tickets", ls, sharesRmCommand(a))
 }

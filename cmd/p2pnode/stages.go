@@ -19,12 +19,13 @@ import (
 // stagePrefix begins the names of those links. A hash of the stage's path follows.
 const stagePrefix = "unfinished-files-"
 
+// stageLink is a repo's link to a stage.
 type stageLink struct {
 	extract.Record
 	Path string `json:"path"` // of the stage; absolute
 
 	repo    string
-	expires time.Time
+	expires time.Time `json:"-"`
 }
 
 func (s stageLink) file() string {
@@ -87,11 +88,9 @@ func (s stageLink) dropRepo() {
 	}
 }
 
-// allStages returns the links of the user's repo, and of the gets without one.
-func (a *app) allStages() (list []stageLink) {
-	if repo, err := a.repo(); err == nil {
-		list = stagesOf(repo)
-	}
+// allStages returns the links of the user's repo, which may be "", and of the gets without one.
+func allStages(repo string) []stageLink {
+	list := stagesOf(repo)
 	entries, _ := os.ReadDir(cacheFolder())
 	for _, e := range entries {
 		if strings.HasPrefix(e.Name(), keptPrefix) {

@@ -23,13 +23,8 @@ func statusCommand(a *app) *cobra.Command {
 		Use:   "status",
 		Short: "Show the daemon's status",
 		Args:  cobra.NoArgs,
-		RunE: func(cmd *cobra.Command, _ []string) error {
-			c, err := a.daemon(cmd.Context())
-			if err != nil {
-				return err
-			}
-			defer c.Close()
-			st, err := c.Status(cmd.Context())
+		RunE: a.onDaemon(func(ctx context.Context, c *control.Client, _ []string) error {
+			st, err := c.Status(ctx)
 			if err != nil {
 				return err
 			}
@@ -37,7 +32,7 @@ func statusCommand(a *app) *cobra.Command {
 				return fmt.Errorf("check --min-peers %d: connected peers: %d; run p2pnode doctor for the cause", peersMin, st.Peers)
 			}
 			return a.result(st, func() error { return a.printStatus(st) })
-		},
+		}),
 	}
 	status.Flags().UintVar(&peersMin, "min-peers", 0, "fail if fewer peers are connected; for a readiness probe")
 	return status
@@ -106,17 +101,15 @@ func idCommand(a *app) *cobra.Command {
 		Use:   "id",
 		Short: "Print the peer ID and the daemon's addresses",
 		Args:  cobra.NoArgs,
-		RunE: func(cmd *cobra.Command, _ []string) error {
-			return a.with(cmd.Context(), func(b *backend) error {
-				id, err := b.ID(cmd.Context())
-				if err != nil {
-					return err
-				}
-				return a.result(id, func() error {
-					return a.lines(append([]string{id.ID}, id.Addrs...))
-				})
+		RunE: a.onNode(func(ctx context.Context, b *backend, _ []string) error {
+			id, err := b.ID(ctx)
+			if err != nil {
+				return err
+			}
+			return a.result(id, func() error {
+				return a.lines(append([]string{id.ID}, id.Addrs...))
 			})
-		},
+		}),
 	}
 }
 
@@ -212,15 +205,13 @@ func statCommand(a *app) *cobra.Command {
 		Use:   "stat",
 		Short: "Print the node's counters",
 		Args:  cobra.NoArgs,
-		RunE: func(cmd *cobra.Command, _ []string) error {
-			return a.with(cmd.Context(), func(b *backend) error {
-				st, err := b.Counters(cmd.Context())
-				if err != nil {
-					return err
-				}
-				return a.result(st, func() error { return a.printStat(st) })
-			})
-		},
+		RunE: a.onNode(func(ctx context.Context, b *backend, _ []string) error {
+			st, err := b.Counters(ctx)
+			if err != nil {
+				return err
+			}
+			return a.result(st, func() error { return a.printStat(st) })
+		}),
 	}
 	c.AddCommand(statExchangeCommand(a))
 	return c

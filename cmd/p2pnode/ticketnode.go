@@ -52,9 +52,8 @@ func (a *app) openFor(ctx context.Context, t ticket.Ticket) (b *backend, drop fu
 		o.PSK = nil
 		o.Listen = append(o.Listen, "/ip4/0.0.0.0/udp/0/quic-v1", "/ip6/::/udp/0/quic-v1")
 	}
-	cache := cacheFolder()
-	removeOld(cache)
-	o.Repo, o.Network, o.Relay = filepath.Join(cache, folderOf(t)), t.Network, false
+	removeOld()
+	o.Repo, o.Network, o.Relay = tempRepo(t), t.Network, false
 	b, err = openOnline(ctx, o)
 	return b, func() { removeIdle(o.Repo) }, err
 }
@@ -175,11 +174,9 @@ func cacheFolder() string {
 	return filepath.Join(cache, "p2pnode")
 }
 
-// folderOf is where what a ticket is for is kept until all has arrived, so that an interrupted get goes on.
-func folderOf(t ticket.Ticket) string { return keptPrefix + t.Secret.Key().String()[10:30] }
-
-// removeOld removes what gets have left long ago.
-func removeOld(cache string) {
+// removeOld removes the temporary repos that have expired.
+func removeOld() {
+	cache := cacheFolder()
 	entries, err := os.ReadDir(cache)
 	if err != nil {
 		return // there is nothing yet
@@ -199,4 +196,9 @@ func removeIdle(dir string) {
 	if locked, err := node.Locked(dir); err == nil && !locked && len(stagesOf(dir)) == 0 {
 		_ = os.RemoveAll(dir) // the next get tries again
 	}
+}
+
+// tempRepo returns the folder that holds a ticket's blocks until all have arrived, so an interrupted get resumes.
+func tempRepo(t ticket.Ticket) string {
+	return filepath.Join(cacheFolder(), keptPrefix+t.Secret.Key().String()[10:30])
 }

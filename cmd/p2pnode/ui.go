@@ -27,24 +27,19 @@ func uiCommand(a *app) *cobra.Command {
 			"watch transfers. The UI is served to this machine only. Each printed URL works once, and grants\n" +
 			"full control of the daemon until it stops.",
 		Args: cobra.NoArgs,
-		RunE: func(cmd *cobra.Command, _ []string) error {
-			c, err := a.daemon(cmd.Context())
-			if err != nil {
-				return err
-			}
-			defer c.Close()
-			page, err := c.Page(cmd.Context())
+		RunE: a.onDaemon(func(ctx context.Context, c *control.Client, _ []string) error {
+			page, err := c.Page(ctx)
 			if err != nil {
 				return err
 			}
 			if err := a.result(page, func() error { return a.println(page.URL) }); err != nil || noOpen || !isTerminal(a.stdout) {
 				return err
 			}
-			if err := browse(cmd.Context(), page.URL); err != nil {
+			if err := browse(ctx, page.URL); err != nil {
 				a.note("cannot start a browser (%v): open the URL above manually", err)
 			}
 			return nil
-		},
+		}),
 	}
 	cmd.Flags().BoolVar(&noOpen, "no-open", false, "print the URL without opening a browser")
 	return cmd

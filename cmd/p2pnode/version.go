@@ -11,7 +11,7 @@ import (
 // those of go run, of -buildvcs=false, and of a source archive.
 const release = "0.2.0"
 
-// build is what the program knows of its own making.
+// build identifies a build.
 type build struct {
 	Version  string `json:"version"`
 	Revision string `json:"revision,omitempty"`
@@ -20,6 +20,7 @@ type build struct {
 	Platform string `json:"platform"`
 }
 
+// thisBuild describes the running program.
 func thisBuild() build {
 	b := build{Version: "v" + release + "+source", Go: runtime.Version(), Platform: runtime.GOOS + "/" + runtime.GOARCH}
 	info, ok := debug.ReadBuildInfo()
@@ -45,11 +46,11 @@ func versionCommand(a *app) *cobra.Command {
 		Use:   "version",
 		Short: "Print the p2pnode and Go versions",
 		Args:  cobra.NoArgs,
-		RunE:  func(*cobra.Command, []string) error { return a.version() },
+		RunE:  func(*cobra.Command, []string) error { return printVersion(a) },
 	}
 }
 
-func (a *app) version() error {
+func printVersion(a *app) error {
 	b := thisBuild()
 	return a.result(b, func() error {
 		line := []string{"p2pnode", b.Version}
