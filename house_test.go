@@ -57,7 +57,7 @@ var wrappers = map[string][]string{
 	"github.com/huin/goupnp":              {"node/internal/host/nat/portmap"},
 	"github.com/jackpal/go-nat-pmp":       {"node/internal/host/nat/portmap"},
 	"github.com/syndtr/goleveldb":         {"kubo/internal/fsrepo"},
-	"github.com/spf13/cobra":              {"cmd/p2pnode/internal/cli", "cmd/p2pnode"},
+	"github.com/spf13/cobra":              {"cmd/p2pnode/internal/cli"},
 }
 
 // pure packages hold protocol logic: they start no goroutine and read no clock,

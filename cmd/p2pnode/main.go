@@ -1,18 +1,7 @@
-// Command p2pnode shares files and documents between peers, and runs the node
-// as a daemon. "p2pnode --help" lists its commands, and docs/cli.md is the
-// reference.
-//
-// Commands call the control API: over the socket of a running daemon, or in
-// memory on the repo if none runs.
-//
-// Invariant: standard output carries only data, and the exit code gives the
-// class of a failure (errors.go). Names from peers are checked before they
-// reach the terminal or the file system.
+// Command p2pnode shares files and documents between peers, and runs the node as a daemon. "p2pnode --help" lists its
+// commands, and docs/cli.md is the reference.
 package main
 
-import "os"
+import "github.com/p2pnode/p2pnode/cmd/p2pnode/internal/cli"
 
-func main() {
-	escapeLibraryLogs()
-	os.Exit(run(os.Args[1:], os.Stdin, os.Stdout, os.Stderr))
-}
+func main() { cli.Main() }

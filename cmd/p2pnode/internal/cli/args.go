@@ -1,0 +1,136 @@
+package cli
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/p2pnode/p2pnode/cmd/p2pnode/internal/cli/env"
+	"github.com/p2pnode/p2pnode/cmd/p2pnode/internal/daemon/config"
+	"github.com/p2pnode/p2pnode/control"
+)
+
+func unknownCommand(cmd *cobra.Command, name string) error {
+	err := env.Usage("unknown command %q", name)
+	err.Hint = env.SeeHelp(cmd)
+	if near := nearest(cmd, name); near != "" {
+		err.Hint = fmt.Sprintf("did you mean %q?", near)
+	}
+	return err
+}
+
+// synonyms maps the command names of other programs to the ones that do the same here.
+func synonyms() map[string]string {
+	return map[string]string{
+		"send": "share", "upload": "share", "receive": "get", "download": "get", "fetch": "get",
+		"start": "daemon", "run": "daemon", "serve": "daemon", "shutdown": "stop",
+		"list": "ls", "ls": "list", "show": "get", "remove": "rm", "delete": "rm", "new": "create", "join": "open",
+	}
+}
+
+// nearest returns the subcommand that name probably means: a synonym, an anagram, or a name one edit away.
+// Names are too short to look further.
+func nearest(cmd *cobra.Command, name string) string {
+	letters := func(s string) string {
+		b := []byte(s)
+		slices.Sort(b)
+		return string(b)
+	}
+	for _, c := range cmd.Commands() {
+		if c.Name() == synonyms()[name] || letters(c.Name()) == letters(name) {
+			return c.Name()
+		}
+	}
+	cmd.SuggestionsMinimumDistance = 1
+	if near := cmd.SuggestionsFor(name); len(near) > 0 {
+		return near[0]
+	}
+	return ""
+}
+
+// shortPath is the path of a command without the program.
+func shortPath(cmd *cobra.Command) string {
+	return strings.TrimPrefix(cmd.CommandPath(), cmd.Root().Name()+" ")
+}
+
+// helpCommand is cobra's, but knows what it does not know.
+func helpCommand() *cobra.Command {
+	return &cobra.Command{
+		Use:   "help [COMMAND]",
+		Short: "Show help for a command",
+		RunE: func(cmd *cobra.Command, args []string) error {
+			about, rest, err := cmd.Root().Find(args)
+			if err != nil {
+				return err
+			}
+			if len(rest) > 0 && about.HasSubCommands() {
+				return unknownCommand(about, rest[0])
+			}
+			about.InitDefaultHelpFlag()
+			return about.Help()
+		},
+	}
+}
+
+// explainArgs has every command say what it misses, by the words of its own
+// usage, and has groups refuse what is none of their commands.
+func explainArgs(parent *cobra.Command) {
+	for _, cmd := range parent.Commands() {
+		explainArgs(cmd)
+		if cmd.RunE == nil && cmd.Run == nil {
+			cmd.RunE, cmd.Args = needCommand, nil
+			continue
+		}
+		check := cmd.Args
+		if check == nil {
+			continue
+		}
+		if cmd.ValidArgsFunction == nil {
+			cmd.ValidArgsFunction = completeArgs
+		}
+		cmd.Args = func(cmd *cobra.Command, args []string) error {
+			if check(cmd, args) == nil {
+				return nil
+			}
+			_, wants, _ := strings.Cut(cmd.Use, " ")
+			wants, _, _ = strings.Cut(wants, " [")
+			words := strings.Fields(wants)
+			var err *control.Error
+			if len(args) > len(words) {
+				err = env.Usage("%s: unexpected argument %q", shortPath(cmd), args[len(words)])
+			} else {
+				err = env.Usage("%s: missing %s", shortPath(cmd), strings.Join(words[len(args):], " "))
+			}
+			err.Hint = "usage: " + cmd.CommandPath() + strings.TrimPrefix(cmd.Use, cmd.Name()) + "; " + env.SeeHelp(cmd)
+			return err
+		}
+	}
+}
+
+// completeArgs offers what a shell can complete: files where the usage names
+// such, the keys of the configuration, and nothing for what is a CID.
+func completeArgs(cmd *cobra.Command, args []string, _ string) ([]string, cobra.ShellCompDirective) {
+	switch {
+	case strings.Contains(cmd.Use, "PATH") || strings.Contains(cmd.Use, "FILE"):
+		return nil, cobra.ShellCompDirectiveDefault
+	case strings.Contains(cmd.Use, "KEY") && len(args) == 0:
+		var keys []string
+		for _, s := range config.Default().Settings() {
+			keys = append(keys, s.Key+"\t"+s.Doc)
+		}
+		return keys, cobra.ShellCompDirectiveNoFileComp
+	}
+	return nil, cobra.ShellCompDirectiveNoFileComp
+}
+
+// needCommand runs a command that only holds others.
+func needCommand(cmd *cobra.Command, args []string) error {
+	if len(args) > 0 {
+		return unknownCommand(cmd, args[0])
+	}
+	err := env.Usage("%s: missing subcommand", shortPath(cmd))
+	err.Hint = env.SeeHelp(cmd)
+	return err
+}

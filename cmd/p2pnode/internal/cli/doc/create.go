@@ -1,0 +1,98 @@
+package doc
+
+import (
+	"cmp"
+
+	"github.com/spf13/cobra"
+
+	"github.com/p2pnode/p2pnode/cmd/p2pnode/internal/cli/env"
+	"github.com/p2pnode/p2pnode/control"
+)
+
+const privateHelp = "With --private, the document is end-to-end encrypted, only members sync it, and a removal holds.\n" +
+	"This device owns it. Its recovery key is printed once: on standard error, even with --quiet, or as\n" +
+	"recovery_key with --json. Store the key offline: it reads the document and replaces its owners.\n" +
+	"--recovery uses an existing key instead, given by its card (see \"p2pnode doc recovery-key\")."
+
+// privateFlags choose the version of a new document.
+type privateFlags struct {
+	private  bool
+	recovery string // a card
+}
+
+func (f *privateFlags) register(cmd *cobra.Command) {
+	cmd.Flags().BoolVar(&f.private, "private", false, "encrypt the document, and print its recovery key")
+	cmd.Flags().StringVar(&f.recovery, "recovery", "", "with --private: use the recovery key with this `CARD` instead of a new one")
+	cmd.PreRunE = func(cmd *cobra.Command, _ []string) error {
+		switch given := cmd.Flags().Changed("recovery"); {
+		case given && !f.private:
+			return env.Usage("--recovery needs --private")
+		case given && f.recovery == "": // a script's variable is unset, and it would discard a new key
+			return env.Usage("--recovery is empty: pass the card of a recovery key")
+		}
+		return nil
+	}
+}
+
+// created prints a new document. A recovery key comes first, so that a closed standard output cannot lose it.
+func (a *app) created(d control.PrivateDoc, err error) error {
+	if err != nil {
+		return err
+	}
+	if d.RecoveryKey != "" && !a.JSON {
+		a.Warn("recovery key of %s: %s", cmp.Or(d.Name, d.ID), d.RecoveryKey)
+	}
+	if d.RecoveryKey != "" {
+		a.Note("store the recovery key offline: it is shown only once, and anyone who has it can read the document and replace its owners")
+	}
+	return a.Result(d, func() error { return a.Println(d.ID) })
+}
+
+func docCreateCommand(a *app) *cobra.Command {
+	var f privateFlags
+	cmd := a.docNew("create NAME", "Create a document and print its ID", cobra.ExactArgs(1),
+		func(cmd *cobra.Command, b *env.Backend, args []string) error {
+			if f.private {
+				return a.created(b.CreatePrivateDoc(cmd.Context(), args[0], f.recovery))
+			}
+			d, err := b.CreateDoc(cmd.Context(), args[0])
+			if err != nil {
+				return err
+			}
+			a.Note("any peer that learns this document's ID can read it, even after a removal; for an encrypted document, add --private")
+			return a.Result(d, func() error { return a.Println(d.ID) })
+		})
+	cmd.Long = "Create a document and print its ID.\n\n" + privateHelp + "\n\n" +
+		"Without --private, the document has version 1, which older releases also sync. It is not encrypted,\n" +
+		"and any peer that learns its ID can read it."
+	f.register(cmd)
+	return cmd
+}
+
+func docForkCommand(a *app) *cobra.Command {
+	var f privateFlags
+	cmd := a.docAt("fork NAME NEW [HEAD…]", "Copy a document, or an earlier version of it, without its history", cobra.MinimumNArgs(2),
+		func(cmd *cobra.Command, b *env.Backend, args []string) error {
+			ctx, from, name, heads := cmd.Context(), args[0], args[1], args[2:]
+			var d control.PrivateDoc
+			var err error
+			if f.private {
+				d, err = b.ForkPrivateDoc(ctx, from, name, f.recovery, heads...)
+			} else {
+				d.Doc, err = b.ForkDoc(ctx, from, name, heads...)
+			}
+			if err := a.created(d, err); err != nil {
+				return err
+			}
+			a.checkRecoverable(ctx, b, from) // the user may have meant a saved version
+			return nil
+		})
+	cmd.Long = "Create a document from the content of another and print its ID. With HEAD commits, the copy\n" +
+		"starts from that version. The copy has no history, and this node is its only member.\n\n" + privateHelp + "\n\n" +
+		"A private fork migrates a document of version 1, or changes a recovery key. The copy of a private\n" +
+		"document must be private too.\n\n" +
+		"A fork also recovers edits that a removed manager has voided: \"p2pnode doc ls\" prints the\n" +
+		"command, with the heads of the saved version."
+	f.register(cmd)
+	return cmd
+}

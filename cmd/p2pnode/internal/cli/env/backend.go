@@ -1,0 +1,211 @@
+package env
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/p2pnode/p2pnode/cmd/p2pnode/internal/daemon/config"
+	"github.com/p2pnode/p2pnode/control"
+	"github.com/p2pnode/p2pnode/node"
+)
+
+// Backend is the node that a command works on.
+type Backend struct {
+	*control.Client
+	Online bool       // a daemon's
+	Node   *node.Node // nil with a daemon
+	Repo   string     // the folder of node
+}
+
+// Daemon returns a client of the running daemon.
+func (a *Env) Daemon(ctx context.Context) (*control.Client, error) {
+	dir, err := a.DialableRepo()
+	if err != nil {
+		return nil, err
+	}
+	c, err := control.Dial(ctx, dir)
+	if errors.Is(err, control.ErrNoDaemon) {
+		return nil, &control.Error{
+			Code:      control.CodeUnreachable,
+			Message:   fmt.Sprintf("no daemon is running on %s", dir),
+			Hint:      "start the daemon: p2pnode daemon",
+			Retryable: true,
+		}
+	}
+	return c, err
+}
+
+// open returns a client of the daemon, or of the repo itself when none runs.
+// The caller closes it.
+func (a *Env) open(ctx context.Context) (*Backend, error) {
+	dir, err := a.DialableRepo()
+	if err != nil {
+		return nil, err
+	}
+	c, err := control.Dial(ctx, dir)
+	if err == nil {
+		return &Backend{Client: c, Online: true}, nil
+	}
+	if !errors.Is(err, control.ErrNoDaemon) {
+		return nil, err
+	}
+	return a.openDenying(ctx, a.keeperSettings(node.Options{Repo: dir, Offline: true, ReadOnly: a.ReadsBackup(dir), StorageMax: a.StorageMax(dir)}))
+}
+
+// OpenLocal opens the repo itself.
+func OpenLocal(ctx context.Context, o node.Options) (*Backend, error) {
+	n, err := node.Open(ctx, o)
+	if err != nil {
+		return nil, err
+	}
+	var api control.Options
+	if c, err := config.Load(o.Repo); err == nil && o.Repo != "" { // storageMax warns of an invalid configuration
+		api.Profile = c.AddProfile()
+	}
+	return &Backend{Client: control.Local(control.New(n, api)), Node: n, Repo: o.Repo}, nil
+}
+
+// Close gives the repo up, if there was no daemon to keep it.
+func (b *Backend) Close() error {
+	err := b.Client.Close()
+	if b.Node != nil {
+		err = errors.Join(err, b.Node.Close())
+	}
+	return err
+}
+
+// explain adds what only this side knows to an error of the node.
+func (b *Backend) explain(err error) error {
+	e := control.Explain(err)
+	if e == nil {
+		return nil
+	}
+	if e.Code == control.CodeNotFound && e.Retryable && !b.Online {
+		offline := *e
+		offline.Hint = "no daemon is running, so only the local repo was searched; start the daemon: p2pnode daemon"
+		return &offline
+	}
+	return err
+}
+
+// With opens the node, runs f on it and gives it up again.
+func (a *Env) With(ctx context.Context, f func(*Backend) error) error {
+	b, err := a.open(ctx)
+	if err != nil {
+		return err
+	}
+	return b.Use(f)
+}
+
+// Use runs f on the node and gives it up.
+func (b *Backend) Use(f func(*Backend) error) error {
+	err := b.explain(f(b))
+	return errors.Join(err, b.Close())
+}
+
+// OnNode returns the RunE of a command that needs nothing before [Env.With].
+func (a *Env) OnNode(f func(ctx context.Context, b *Backend, args []string) error) func(*cobra.Command, []string) error {
+	return func(cmd *cobra.Command, args []string) error {
+		return a.With(cmd.Context(), func(b *Backend) error { return f(cmd.Context(), b, args) })
+	}
+}
+
+// OnDaemon returns the RunE of a command that needs the running daemon.
+func (a *Env) OnDaemon(f func(ctx context.Context, c *control.Client, args []string) error) func(*cobra.Command, []string) error {
+	return func(cmd *cobra.Command, args []string) error {
+		return a.WithDaemon(cmd.Context(), func(c *control.Client) error { return f(cmd.Context(), c, args) })
+	}
+}
+
+// openDenying is openLocal with the daemon's denylists. It prints the warnings that the daemon would log.
+func (a *Env) openDenying(ctx context.Context, o node.Options) (*Backend, error) {
+	if c, err := config.Load(o.Repo); err == nil { // storageMax warns of an invalid configuration
+		for _, path := range c.Denylists {
+			if _, err := os.Stat(path); err != nil { // a backup must open on another machine
+				a.Warn("skipped a denylist: %v", err)
+			} else {
+				o.Denylists = append(o.Denylists, path)
+			}
+		}
+	}
+	b, err := OpenLocal(ctx, o)
+	if err != nil {
+		return nil, err
+	}
+	for _, warning := range b.Node.DenylistWarnings() {
+		a.Warn("%s", warning)
+	}
+	return b, nil
+}
+
+// StorageMax is the limit for commands that work on the repo itself. An invalid configuration is no reason
+// for them to fail, but costs the limit.
+func (a *Env) StorageMax(dir string) int64 {
+	c, err := config.Load(dir)
+	if err != nil {
+		a.Note("ignoring the invalid configuration, including storage_max: %v", err)
+		return 0
+	}
+	return c.StorageBytes()
+}
+
+// ReadsBackup reports whether dir is a backup and the running command only reads, so that it can stay one.
+func (a *Env) ReadsBackup(dir string) bool {
+	if a.command == nil || !node.IsBackup(dir) {
+		return false
+	}
+	switch _, name, _ := strings.Cut(a.command.CommandPath(), " "); name {
+	case "gc":
+		return a.command.Flags().Changed("dry-run")
+	case "doc writers":
+		return !a.command.Flags().Changed("grant")
+	case "backup", "car export", "cat", "doc at", "doc export", "doc get", "doc log", "doc ls", "doc watch",
+		"doctor", "get", "id", "key export", "key ls", "ls", "name ls", "name resolve",
+		"peers score", "pin ls", "shares ls", "stat", "stat exchange", "verify":
+		return true
+	}
+	return false
+}
+
+// keeperSettings adds the keeper's settings to the options of a node that a command opens itself, so that it reports
+// on kept documents as the daemon would. An invalid configuration is reported by storageMax.
+func (a *Env) keeperSettings(o node.Options) node.Options {
+	if c, err := a.Config(); err == nil {
+		c.SetKeeper(&o)
+	}
+	return o
+}
+
+// WithMade is with, for commands that bring something to keep: they make the repo if there is none.
+func (a *Env) WithMade(ctx context.Context, f func(*Backend) error) error {
+	if _, err := a.Made(); err != nil {
+		return err
+	}
+	return a.With(ctx, f)
+}
+
+// Made returns the folder of the repo, which it creates if there is none.
+func (a *Env) Made() (string, error) {
+	dir, err := a.Repo()
+	if err == nil && errors.Is(node.CheckRepo(dir), node.ErrNoRepo) {
+		if _, err = node.Init(dir); err == nil {
+			a.Note("created a repo in %s", Display(dir))
+		}
+	}
+	return dir, err
+}
+
+// WithDaemon runs f with a client of the running daemon.
+func (a *Env) WithDaemon(ctx context.Context, f func(*control.Client) error) error {
+	c, err := a.Daemon(ctx)
+	if err != nil {
+		return err
+	}
+	defer c.Close()
+	return f(c)
+}

@@ -1,0 +1,157 @@
+package env
+
+import (
+	"context"
+	"errors"
+	"slices"
+
+	"github.com/libp2p/go-libp2p/core/peer"
+	manet "github.com/multiformats/go-multiaddr/net"
+
+	"github.com/p2pnode/p2pnode/cmd/p2pnode/internal/daemon/config"
+	"github.com/p2pnode/p2pnode/cmd/p2pnode/internal/download"
+	"github.com/p2pnode/p2pnode/control"
+	"github.com/p2pnode/p2pnode/dht"
+	"github.com/p2pnode/p2pnode/internal/net/ticket"
+	"github.com/p2pnode/p2pnode/node"
+)
+
+// OpenFor opens a node in the network of a ticket: that of the daemon, that of the repo, or if both are in another
+// network, or not there, one in a temporary folder, which drop removes.
+func (a *Env) OpenFor(ctx context.Context, t ticket.Ticket) (b *Backend, drop func(), err error) {
+	drop = func() {}
+	dir, err := a.Repo()
+	if err != nil {
+		return nil, nil, err
+	}
+	here := node.CheckRepo(dir) == nil
+	if here {
+		if b, err := daemonFor(ctx, dir, t); b != nil || err != nil {
+			return b, drop, err
+		}
+	}
+	o, err := a.optionsFor(dir, t)
+	if err != nil {
+		return nil, nil, err
+	}
+	if here && (t.Internet || o.Network == t.Network) && t.Private == (len(o.PSK) > 0) {
+		b, err := openOnline(ctx, o)
+		var locked *node.LockedError
+		if !errors.As(err, &locked) { // by a command that has no network, or a daemon in another one
+			return b, drop, err
+		}
+	}
+	if o.Network != t.Network {
+		o.Bootstrap = waysInAnew(t)
+	}
+	o.Listen = []string{"/ip4/0.0.0.0/tcp/0", "/ip6/::/tcp/0"}
+	if !t.Private { // QUIC cannot carry a key
+		o.PSK = nil
+		o.Listen = append(o.Listen, "/ip4/0.0.0.0/udp/0/quic-v1", "/ip6/::/udp/0/quic-v1")
+	}
+	download.RemoveExpired()
+	o.Repo, o.Network, o.Relay = download.TempRepo(t), t.Network, false
+	b, err = openOnline(ctx, o)
+	return b, func() { download.RemoveIdle(o.Repo) }, err
+}
+
+// OpenForDoc returns the daemon, or else the repo with a network until the command ends. A missing repo is made,
+// and joins the network of the ticket: it has no content that would be announced there.
+func (a *Env) OpenForDoc(ctx context.Context, d ticket.Doc) (*Backend, error) {
+	dir, err := a.DialableRepo()
+	isNew := errors.Is(err, node.ErrNoRepo)
+	if err == nil {
+		var c *control.Client
+		if c, err = control.Dial(ctx, dir); err == nil {
+			return &Backend{Client: c, Online: true}, nil
+		}
+	}
+	if !isNew && !errors.Is(err, control.ErrNoDaemon) {
+		return nil, err
+	}
+	t := ticket.Ticket{Network: d.Network, Private: d.Private, Internet: d.Internet, Peer: d.Peer}
+	o, err := a.optionsFor(dir, t)
+	if err != nil {
+		return nil, err
+	}
+	if isNew && !t.Internet && t.Network != "" && t.Network != o.Network {
+		a.Note("the document is in the network %s; to keep it in sync: p2pnode daemon --network %[1]s", Display(t.Network))
+		o.Network, o.Bootstrap = t.Network, waysInAnew(t)
+	}
+	o.Relay = false
+	return openOnline(ctx, o)
+}
+
+// optionsFor are those of the configuration, with the ticket's ways into its network.
+func (a *Env) optionsFor(dir string, t ticket.Ticket) (o node.Options, err error) {
+	c, err := config.Load(dir)
+	if err != nil {
+		return o, err
+	}
+	o, err = c.NodeOptions(dir, a.Logger(c))
+	if err == nil && t.Private && len(o.PSK) == 0 {
+		err = Invalid("ask the sender for the network's key file, and set $P2PNODE_PSK_FILE or the psk_file setting to its path",
+			"the ticket is for the private network %s, but psk_file is not set", Display(t.Network))
+	}
+	if t.Internet || o.Network != t.Network { // this node stays in its network, or is replaced by a temporary one
+		return o, err
+	}
+	if len(o.Bootstrap) == 0 && o.Network == dht.NetworkPublic && !t.Private {
+		o.Bootstrap = addrsOf(dht.PublicBootstrappers()) // which a list of any others would replace
+	}
+	o.Bootstrap = append(o.Bootstrap, waysIn(t)...)
+	return o, err
+}
+
+// openOnline opens a node of this process that can fetch.
+func openOnline(ctx context.Context, o node.Options) (*Backend, error) {
+	b, err := OpenLocal(ctx, o)
+	if err == nil {
+		b.Online = true
+	}
+	return b, err
+}
+
+// daemonFor returns a client of the daemon, or nil if there is none, or it is in another network.
+func daemonFor(ctx context.Context, dir string, t ticket.Ticket) (*Backend, error) {
+	c, err := control.Dial(ctx, dir)
+	if errors.Is(err, control.ErrNoDaemon) {
+		return nil, nil
+	}
+	if err != nil {
+		return nil, err
+	}
+	_, err = c.OpenTicket(ctx, t.String())
+	if e := control.Explain(err); e != nil {
+		if e.Code == control.CodeConfig {
+			err = nil
+		}
+		return nil, errors.Join(err, c.Close())
+	}
+	return &Backend{Client: c, Online: true}, nil
+}
+
+// waysIn are the addresses by which a ticket leads into its network.
+func waysIn(t ticket.Ticket) []string { return addrsOf(append(t.Relays(), t.Peer)) }
+
+// waysInAnew are the bootstrap peers of a node that was not in the ticket's network before. The relays in a ticket of
+// the public network may have gone, and then the built-in bootstrappers lead to the issuer. The peers in an internet
+// ticket are no way in: they stay outsiders.
+func waysInAnew(t ticket.Ticket) []string {
+	switch {
+	case t.Internet:
+		return nil
+	case t.Network == dht.NetworkPublic && !t.Private && slices.ContainsFunc(t.Peer.Addrs, manet.IsPublicAddr):
+		return append(waysIn(t), addrsOf(dht.PublicBootstrappers())...)
+	}
+	return waysIn(t)
+}
+
+func addrsOf(peers []peer.AddrInfo) (addrs []string) {
+	for _, p := range peers {
+		for _, a := range p.Addrs {
+			addrs = append(addrs, a.String()+"/p2p/"+p.ID.String())
+		}
+	}
+	return addrs
+}

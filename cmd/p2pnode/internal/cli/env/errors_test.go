@@ -1,0 +1,35 @@
+package env
+
+import (
+	"bytes"
+	"errors"
+	"testing"
+
+	"github.com/p2pnode/p2pnode/control"
+	"github.com/p2pnode/p2pnode/internal/transfer/extract"
+)
+
+func TestReport(t *testing.T) {
+	for _, test := range []struct {
+		err     error
+		running bool
+		json    bool
+		code    int
+		out     string
+		stderr  string
+	}{
+		{nil, true, false, 0, "", ""},
+		{errors.New("boom\x1b"), true, false, 1, "", "p2pnode: error: boom\\x1b\n"},
+		{errors.New("unknown flag"), false, false, 2, "", "p2pnode: error: unknown flag\nhint: see p2pnode --help\n"},
+		{errors.Join(errors.New("a"), errors.New("b")), true, false, 1, "", "p2pnode: error: a; b\n"},
+		{&extract.NameError{Path: "x", What: "bad"}, true, false, 7, "", "p2pnode: error: extract x: bad\nhint: the directory is malformed or malicious; to read a single file: p2pnode cat CID/PATH\n"},
+		{ErrSignal, true, false, 130, "", "p2pnode: error: interrupted\n"},
+		{&control.Error{Code: 3, Message: "half"}, true, true, 3, `{"v":1,"type":"error","code":3,"message":"half"}` + "\n", "p2pnode: error: half\n"},
+	} {
+		var out, stderr bytes.Buffer
+		a := &Env{Stdout: &out, Stderr: &stderr, running: test.running, JSON: test.json}
+		if code := a.report(test.err); code != test.code || out.String() != test.out || stderr.String() != test.stderr {
+			t.Errorf("%v: code %d, out %q, err %q", test.err, code, out.String(), stderr.String())
+		}
+	}
+}

@@ -1,0 +1,253 @@
+package env
+
+import (
+	"context"
+	"crypto/rand"
+	"fmt"
+	"io"
+	"os"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/vbauerster/mpb/v8"
+	"github.com/vbauerster/mpb/v8/decor"
+	"golang.org/x/term"
+
+	"github.com/p2pnode/p2pnode/cmd/p2pnode/internal/download"
+	"github.com/p2pnode/p2pnode/control"
+	"github.com/p2pnode/p2pnode/internal/base/terminal"
+)
+
+const (
+	barInterval   = 100 * time.Millisecond
+	plainInterval = 10 * time.Second
+	barWidth      = 24
+)
+
+// Meter shows how far a transfer is, on standard error: a bar on a terminal,
+// a line now and then with --progress=plain, else nothing.
+type Meter struct {
+	label   string
+	start   time.Time
+	Bytes   atomic.Int64
+	Total   atomic.Int64 // 0: unknown
+	peers   atomic.Int64 // -1: not a matter of peers
+	told    atomic.Pointer[control.Progress]
+	Shown   bool
+	waiting *waiting // may be nil
+
+	stopOnce sync.Once
+	stop     func()
+}
+
+// StartMeter starts a display, which the caller must end.
+func (a *Env) StartMeter(label string) *Meter {
+	m := &Meter{label: Display(label), start: time.Now(), stop: func() {}, waiting: &a.waiting}
+	m.peers.Store(-1)
+	switch {
+	case a.Quiet || a.JSON || a.progress == "none":
+	case a.progress == "plain":
+		m.Shown = true
+		m.plain(a.Stderr)
+	case IsTerminal(a.Stderr):
+		m.Shown = true
+		a.waiting.bar.Store(true)
+		m.bar(terminal.Raw(a.Stderr))
+	}
+	return m
+}
+
+// terminalOf returns the terminal that w writes to, or nil.
+func terminalOf(w io.Writer) *os.File {
+	if f, ok := terminal.Raw(w).(*os.File); ok && term.IsTerminal(int(f.Fd())) {
+		return f
+	}
+	return nil
+}
+
+// IsTerminal reports whether w is a terminal that can move its cursor.
+func IsTerminal(w io.Writer) bool { return terminalOf(w) != nil && os.Getenv("TERM") != "dumb" }
+
+// Write counts bytes.
+func (m *Meter) Write(p []byte) (int, error) {
+	m.Bytes.Add(int64(len(p)))
+	return len(p), nil
+}
+
+// Set takes what the node tells.
+func (m *Meter) Set(p control.Progress) {
+	m.Bytes.Store(p.Bytes)
+	m.around(p)
+}
+
+// around takes what the node tells beside the bytes.
+func (m *Meter) around(p control.Progress) {
+	m.peers.Store(int64(p.Peers))
+	m.told.Store(&p)
+}
+
+// End removes the display. It may be called more than once.
+func (m *Meter) End() { m.stopOnce.Do(m.stop) }
+
+func (m *Meter) plain(w io.Writer) {
+	done, ended := make(chan struct{}), make(chan struct{})
+	go func() {
+		defer close(ended)
+		tick := time.NewTicker(plainInterval)
+		defer tick.Stop()
+		for {
+			select {
+			case <-tick.C:
+				fmt.Fprintf(w, "p2pnode: %s: %s\n", m.label, m.text())
+			case <-done:
+				fmt.Fprintf(w, "p2pnode: %s: %s\n", m.label, m.text())
+				return
+			}
+		}
+	}()
+	m.stop = func() {
+		close(done)
+		<-ended
+	}
+}
+
+func (m *Meter) bar(w io.Writer) {
+	p := mpb.New(mpb.WithOutput(w), mpb.WithRefreshRate(barInterval), mpb.WithWidth(barWidth))
+	style := mpb.BarStyle().Lbound("[").Filler("=").Tip(">").Padding(" ").Rbound("]")
+	b := p.New(0, style,
+		mpb.BarRemoveOnComplete(),
+		mpb.PrependDecorators(decor.Name(m.label+" ")),
+		mpb.AppendDecorators(decor.Any(func(decor.Statistics) string {
+			return m.text()
+		})))
+	done, ended := make(chan struct{}), make(chan struct{})
+	go func() {
+		defer close(ended)
+		tick := time.NewTicker(barInterval)
+		defer tick.Stop()
+		for {
+			select {
+			case <-tick.C:
+				b.SetTotal(m.Total.Load(), false)
+				b.SetCurrent(m.Bytes.Load())
+			case <-done:
+				return
+			}
+		}
+	}()
+	m.stop = func() {
+		close(done)
+		<-ended
+		b.Abort(true)
+		p.Wait()
+	}
+}
+
+// text is bytes, total, rate, time left, peers, and what is on its way.
+func (m *Meter) text() string {
+	bytes, total := m.Bytes.Load(), m.Total.Load()
+	parts := []string{Size(bytes)}
+	if total > 0 {
+		parts[0] += " of " + Size(total)
+	}
+	if m.waiting != nil {
+		if text := m.waiting.text(); text != "" {
+			return parts[0] + ", " + text
+		}
+	}
+	seconds := time.Since(m.start).Seconds()
+	if rate := float64(bytes) / seconds; rate > 0 && seconds > 0 {
+		parts = append(parts, Size(int64(rate))+"/s")
+		if total > bytes {
+			left := time.Duration(float64(total-bytes) / rate * float64(time.Second))
+			parts = append(parts, left.Round(time.Second).String()+" left")
+		}
+	}
+	if peers := m.peers.Load(); peers >= 0 {
+		parts = append(parts, Count(peers, "peer"))
+	}
+	p := m.told.Load()
+	switch {
+	case p == nil:
+	case bytes == 0 && p.Phase != "":
+		parts = append(parts, Display(p.Phase))
+	case p.Pieces > p.PiecesHere:
+		parts = append(parts, fmt.Sprintf("%d of %s", p.PiecesHere, Count(int64(p.Pieces), "piece")))
+	}
+	if p != nil && p.PiecesAsked > 0 {
+		parts = append(parts, fmt.Sprintf("%d requested", p.PiecesAsked))
+	}
+	return strings.Join(parts, ", ") + sourcesText(p)
+}
+
+// sourcesShown is how many of the peers are named that something came from.
+const sourcesShown = 3
+
+// sourcesText says who has sent what share, if there are several.
+func sourcesText(p *control.Progress) string {
+	if p == nil || len(p.Sources) < 2 {
+		return ""
+	}
+	sum := int64(0)
+	for _, f := range p.Sources {
+		sum += f.Bytes
+	}
+	var parts []string
+	for _, f := range p.Sources[:min(len(p.Sources), sourcesShown)] {
+		if f.Bytes > 0 {
+			parts = append(parts, fmt.Sprintf("…%s %d %%", Display(f.Peer[max(0, len(f.Peer)-6):]), f.Bytes*100/sum))
+		}
+	}
+	if len(parts) == 0 {
+		return ""
+	}
+	return " (" + strings.Join(parts, ", ") + ")"
+}
+
+// CopySize is what is moved at once, in bytes.
+const CopySize = 1 << 20
+
+// CopyTo copies with a buffer that makes few system calls.
+func CopyTo(w io.Writer, r io.Reader) error {
+	_, err := io.CopyBuffer(struct{ io.Writer }{w}, struct{ io.Reader }{r}, make([]byte, CopySize))
+	return err
+}
+
+// For returns the meter as the display of a download by b.
+func (m *Meter) For(b *Backend) download.Progress { return getMeter{m, b} }
+
+// getMeter is a meter as a download drives it.
+type getMeter struct {
+	*Meter
+	b *Backend
+}
+
+func (m getMeter) Show(done, total int64) {
+	m.Bytes.Store(min(done, total))
+	m.Total.Store(total)
+}
+
+func (m getMeter) Expect(total int64) { m.Total.CompareAndSwap(0, total) }
+
+func (m getMeter) Watch(ctx context.Context) (string, func()) { return Watch(ctx, m.b, m.Meter) }
+
+// Watch follows the fetch that is given the returned id, and shows on m which
+// peers it has and what it waits for. Nobody depends on it.
+func Watch(ctx context.Context, b *Backend, m *Meter) (id string, stop func()) {
+	if !b.Online {
+		return "", func() {}
+	}
+	id = rand.Text()
+	ctx, cancel := context.WithCancel(ctx)
+	done := make(chan struct{})
+	go func() {
+		defer close(done)
+		_ = b.Watch(ctx, id, func(p control.Progress) { m.around(p) })
+	}()
+	return id, func() {
+		cancel()
+		<-done
+	}
+}

@@ -1,0 +1,186 @@
+package env
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/p2pnode/p2pnode/cmd/p2pnode/internal/daemon"
+	"github.com/p2pnode/p2pnode/cmd/p2pnode/internal/daemon/config"
+	"github.com/p2pnode/p2pnode/control"
+	"github.com/p2pnode/p2pnode/internal/base/terminal"
+	"github.com/p2pnode/p2pnode/node"
+)
+
+// Serve runs f with the daemon. If there is none, this process is one until the command is interrupted.
+func (a *Env) Serve(ctx context.Context, f func(context.Context, *Backend) error) error {
+	return a.ServeUntil(ctx, f, func(ctx context.Context, b *Backend) error {
+		if err := a.serveShares(ctx, b); err != nil {
+			return err
+		}
+		return a.End()
+	})
+}
+
+// ServeUntil is serving, but without a daemon it ends when wait returns.
+func (a *Env) ServeUntil(ctx context.Context, f, wait func(context.Context, *Backend) error) error {
+	dir, err := a.Repo()
+	if err != nil {
+		return err
+	}
+	if err := node.CheckRepo(dir); err == nil {
+		c, err := control.Dial(ctx, dir)
+		if err == nil {
+			b := &Backend{Client: c, Online: true}
+			return b.Use(func(b *Backend) error {
+				err := f(ctx, b)
+				a.NoteShares(ctx, b, "the daemon is serving")
+				return errors.Join(err, a.End())
+			})
+		}
+		if !errors.Is(err, control.ErrNoDaemon) {
+			return err
+		}
+	} else if !errors.Is(err, node.ErrNoRepo) {
+		return err
+	}
+	c, err := config.Load(dir)
+	if err != nil {
+		return err
+	}
+	c.Gateway, c.API, c.KuboAPI, c.Metrics = config.Off, config.Off, config.Off, config.Off
+	ctx, stop := context.WithCancel(ctx)
+	defer stop()
+	d, err := daemon.Open(ctx, stop, dir, c, a.Logger(c))
+	if err != nil {
+		return err
+	}
+	served := make(chan error, 1)
+	go func() { served <- d.Run(ctx, func() {}) }()
+	b := &Backend{Client: d.Client(), Online: true}
+	err = f(ctx, b)
+	if err == nil {
+		a.Note("serving until Ctrl-C")
+		err = wait(ctx, b)
+	}
+	a.NoteShares(context.WithoutCancel(ctx), b, "still shared (the next share or daemon command resumes serving)")
+	stop()
+	return errors.Join(err, b.Close(), <-served, d.Close())
+}
+
+// receiversInterval is how often it is looked who fetches.
+const receiversInterval = 500 * time.Millisecond
+
+// received is how far a peer is with something that is shared.
+type received struct {
+	Cid string `json:"cid"`
+	control.Receiver
+}
+
+// serveShares tells who fetches what is shared, until ctx ends or no shares are left.
+func (a *Env) serveShares(ctx context.Context, b *Backend) error {
+	tick := time.NewTicker(receiversInterval)
+	defer tick.Stop()
+	live := !a.Quiet && !a.JSON && a.progress == "auto" && IsTerminal(a.Stderr)
+	known := make(map[received]control.Receiver) // of each its state that was told last
+	out := make(map[string]bool)                 // CIDs that others could go on with alone
+	line := ""                                   // that is shown
+	for {
+		shares, now := 0, []string(nil)
+		for s, err := range b.Shares(ctx) {
+			if ctx.Err() != nil {
+				return nil
+			}
+			if err != nil {
+				return err
+			}
+			shares++
+			busy := slices.ContainsFunc(s.Receivers, func(r control.Receiver) bool { return !r.Done() })
+			if s.Out && busy && !out[s.Cid] && !a.JSON {
+				a.clear(live)
+				a.Note("the downloaders together have all of %s and can finish without this node", ShareName(s))
+			}
+			out[s.Cid] = s.Out
+			for _, r := range s.Receivers {
+				key := received{s.Cid, control.Receiver{Peer: r.Peer}}
+				if err := a.tellReceiver(s, r, known[key], live); err != nil {
+					return err
+				}
+				if known[key] = r; !r.Done() {
+					now = append(now, fmt.Sprintf("%s %d %%", shortPeer(r.Peer), r.Percent()))
+				}
+			}
+		}
+		if next := strings.Join(now[:min(len(now), sourcesShown)], ", "); live && next != line {
+			line = next
+			a.clear(live)
+			fmt.Fprint(a.Stderr, line)
+		}
+		if shares == 0 {
+			a.Note("no shares are left")
+			return nil
+		}
+		select {
+		case <-tick.C:
+		case <-ctx.Done():
+			return nil
+		}
+	}
+}
+
+// tellReceiver tells what is new of a receiver.
+func (a *Env) tellReceiver(s control.Share, r, before control.Receiver, live bool) error {
+	if r == before {
+		return nil
+	}
+	if a.JSON {
+		return a.Emit("progress", received{s.Cid, r})
+	}
+	switch {
+	case r.Done() && !before.Done():
+		a.clear(live)
+		a.Note("%s has downloaded %s", shortPeer(r.Peer), ShareName(s))
+	case before.Peer == "":
+		a.clear(live)
+		a.Note("%s fetches %s", shortPeer(r.Peer), ShareName(s))
+	}
+	return nil
+}
+
+// clear makes room for a note where a line is live.
+func (a *Env) clear(live bool) {
+	if live {
+		fmt.Fprint(terminal.Raw(a.Stderr), "\r\x1b[K")
+	}
+}
+
+// ShareName is what something shared is called.
+func ShareName(s control.Share) string {
+	if s.Name == "" {
+		return s.Cid
+	}
+	return Display(s.Name)
+}
+
+// shortPeer is enough of an ID to tell one from another.
+func shortPeer(id string) string { return "…" + Display(id[max(0, len(id)-6):]) }
+
+// NoteShares lists the shares that outlive the command, if there are any.
+func (a *Env) NoteShares(ctx context.Context, b *Backend, state string) {
+	if a.Quiet {
+		return
+	}
+	var names []string
+	for s, err := range b.Shares(ctx) {
+		if err != nil {
+			return // the share itself reports a failure
+		}
+		names = append(names, ShareName(s))
+	}
+	if len(names) > 0 {
+		a.Note("%s: %s; to list: p2pnode shares ls; to withdraw: p2pnode shares rm NAME", state, FirstFew(names))
+	}
+}

@@ -1,0 +1,18 @@
+//go:build !windows
+
+package env
+
+import (
+	"os"
+	"os/signal"
+	"syscall"
+)
+
+// endSignals end the program in order. nohup has SIGHUP ignored, and that stays so.
+func endSignals() []os.Signal {
+	signals := []os.Signal{syscall.SIGINT, syscall.SIGTERM}
+	if !signal.Ignored(syscall.SIGHUP) {
+		signals = append(signals, syscall.SIGHUP)
+	}
+	return signals
+}

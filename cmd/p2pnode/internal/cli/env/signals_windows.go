@@ -1,0 +1,9 @@
+package env
+
+import (
+	"os"
+	"syscall"
+)
+
+// endSignals end the program in order: Ctrl-C, and the end of the window or the session.
+func endSignals() []os.Signal { return []os.Signal{os.Interrupt, syscall.SIGTERM} }

@@ -1,0 +1,102 @@
+package env
+
+import (
+	"fmt"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/p2pnode/p2pnode/control"
+	"github.com/p2pnode/p2pnode/internal/net/redial"
+)
+
+// waitDefault outlasts a reboot, an upgrade or a lunch break with the lid closed.
+const waitDefault = time.Hour
+
+// addWaitFlags gives --wait to the commands that transfer content.
+func addWaitFlags(root *cobra.Command) {
+	for _, path := range []string{"get", "cat", "pin add", "pin update", "car export", "doc open"} {
+		if cmd, _, err := root.Find(strings.Fields(path)); err == nil {
+			cmd.Flags().Var(new(DurationFlag(waitDefault)), "wait", "how long a started transfer waits for a lost sender or daemon; 0 fails immediately; a longer --timeout raises it")
+		}
+	}
+}
+
+// waiting shows that the transfer of a command waits, and what for.
+type waiting struct {
+	limit time.Duration
+	bar   atomic.Bool // a progress bar shows it
+
+	mu    sync.Mutex // guards the following field; held while a change is printed, to keep their order
+	state redial.State
+}
+
+// applyWait gives the context of a command the patience that its flags ask for.
+func (a *Env) applyWait(cmd *cobra.Command) error {
+	limit, err := cmd.Flags().GetDuration("wait")
+	if err != nil {
+		return nil // it transfers nothing
+	}
+	if limit < 0 {
+		return Usage("invalid --wait %q: use a duration such as 10m, or 0", limit)
+	}
+	if timeout, _ := cmd.Flags().GetDuration("timeout"); !cmd.Flags().Changed("wait") {
+		limit = max(limit, timeout)
+	}
+	a.waiting.limit, a.waiting.state = limit, redial.Moving
+	cmd.SetContext(redial.WithPatience(cmd.Context(), redial.Patience{Limit: limit, Notify: a.showState}))
+	return nil
+}
+
+// showState prints a change of the transfer's state.
+func (a *Env) showState(s redial.State) {
+	w := &a.waiting
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if s == w.state {
+		return
+	}
+	w.state = s
+	if a.JSON && !a.printsContent() {
+		_ = a.Emit("progress", control.Progress{Phase: string(s)}) // the result after it fails as well
+	}
+	switch {
+	case w.bar.Load():
+	case s == redial.Moving:
+		a.Note("transfer resumed")
+	default:
+		a.Note("%s; press Ctrl-C to stop, and repeat the command to resume", w.words())
+	}
+}
+
+// printsContent reports whether standard output may carry content, which no event must interrupt.
+func (a *Env) printsContent() bool {
+	out := a.command.Flags().Lookup("output")
+	return a.command.Name() == "cat" || a.command.Name() == "export" || out != nil && (out.Value.String() == "-" || strings.HasPrefix(out.Value.String(), "/dev/"))
+}
+
+// text is what the transfer waits for, or "".
+func (w *waiting) text() string {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	return w.words()
+}
+
+func (w *waiting) words() string {
+	limit := w.limit.String()
+	for _, zero := range []string{"m0s", "h0m"} {
+		if strings.HasSuffix(limit, zero) {
+			limit = limit[:len(limit)-2]
+		}
+	}
+	switch w.state {
+	case redial.PeerAway:
+		return fmt.Sprintf("waiting up to %s for the sender to come back", limit)
+	case redial.DaemonAway:
+		return fmt.Sprintf("waiting up to %s for the daemon to come back", limit)
+	}
+	return ""
+}

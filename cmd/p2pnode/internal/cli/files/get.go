@@ -1,0 +1,247 @@
+package files
+
+import (
+	"context"
+	"fmt"
+	"path"
+	"path/filepath"
+	"slices"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/p2pnode/p2pnode/cmd/p2pnode/internal/cli/env"
+	"github.com/p2pnode/p2pnode/cmd/p2pnode/internal/download"
+	"github.com/p2pnode/p2pnode/control"
+	"github.com/p2pnode/p2pnode/internal/transfer/assemble"
+	"github.com/p2pnode/p2pnode/internal/transfer/extract"
+	"github.com/p2pnode/p2pnode/node"
+	"github.com/p2pnode/p2pnode/unixfs"
+)
+
+// getOptions are the flags of get.
+type getOptions struct {
+	out       string
+	symlinks  bool
+	inPlace   bool
+	dryRun    bool
+	noReplace bool
+	timeout   time.Duration
+	route     env.RouteFlags
+
+	repo      string // the folder of the repo that the blocks go to
+	temporary bool   // that repo is made for this get
+	sender    string // the issuer of the ticket
+	foreign   bool   // the target's name is from a ticket
+	several   bool   // tickets are fetched, each under its own name
+	dir       string // where a target without -o goes; "" is the current folder
+}
+
+func getCommand(a *app) *cobra.Command {
+	var o getOptions
+	cmd := &cobra.Command{
+		Use:   "get REF [-o OUT]",
+		Short: "Download a file or directory by ticket or CID",
+		Long: "Download a file or directory to OUT, by default the last component of REF in the current folder.\n" +
+			"REF is a ticket, TICKET/path, a CID, CID/path or /ipns/NAME/path; - reads tickets from standard input.\n\n" +
+			"A file replaces an existing file, or is written to a device or pipe. A directory is merged into\n" +
+			"an existing directory. An OUT that ends in / is a folder, created if needed. -o - prints a file,\n" +
+			"or a directory as a tar archive. The command never writes outside OUT, and a file gets its final\n" +
+			"name only when it is complete. A name that the file system rejects is changed and reported.\n\n" +
+			"An older copy at OUT supplies the blocks that it has, so only the differences travel.\n\n" +
+			"With a repo, the content is stored there and copied to OUT. With --in-place it is written once,\n" +
+			"to OUT; that is the default without a repo, and where two copies would not fit.\n\n" +
+			"Repeating an interrupted command resumes the download, also with a new ticket or a newer version:\n" +
+			"the received data is kept for 7 days (see \"p2pnode downloads\"). A file that you save in OUT after\n" +
+			"the download began stays, and the downloaded version is written beside it (exit code 3).",
+		Args: env.TicketArgs(cobra.ExactArgs(1)),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			if args = env.JoinTicket(args); isTicket(args[0]) {
+				return a.getTickets(cmd.Context(), args[0], o)
+			}
+			_, err := unixfs.ParsePath(args[0])
+			if err != nil && !node.IsName(args[0]) { // reported even without a repo
+				return &control.Error{Code: control.CodeUsage, Message: err.Error(),
+					Hint: "a REF is a CID, CID/path, /ipns/NAME/path, or a ticket that begins with p2pget"}
+			}
+			if o.repo, err = a.Repo(); err != nil {
+				return err
+			}
+			return a.With(cmd.Context(), func(b *env.Backend) error {
+				if err := a.MapPort(cmd.Context(), b, o.route); err != nil {
+					return err
+				}
+				if node.IsName(args[0]) {
+					return a.getByName(cmd.Context(), b, args[0], o)
+				}
+				return a.get(cmd.Context(), b, args[0], refName(args[0]), o)
+			})
+		},
+	}
+	f := cmd.Flags()
+	f.StringVarP(&o.out, "output", "o", "", "destination: a name, a folder/, or - for standard output")
+	f.BoolVar(&o.symlinks, "symlinks", false, "create symbolic links that stay inside OUT (default: skip all links)")
+	f.BoolVar(&o.inPlace, "in-place", false, "write the content only to OUT, without a copy in the repo")
+	f.BoolVar(&o.dryRun, "dry-run", false, "list the changes to OUT without making them")
+	f.BoolVar(&o.noReplace, "no-replace", false, "leave existing files alone, and download only the others")
+	env.TimeoutFlag(f, &o.timeout)
+	o.route.RegisterPortMapping(f)
+	return cmd
+}
+
+// get fetches what ref leads to, which is called name.
+func (a *app) get(ctx context.Context, b *env.Backend, ref, name string, o getOptions) error {
+	if o.out == "-" && (o.inPlace || o.dryRun) {
+		return env.Usage("--in-place and --dry-run need a file or folder as the destination: remove the flag, or -o -")
+	}
+	if o.out == "-" {
+		return a.getStream(ctx, b, ref, name, o)
+	}
+	out, err := outName(ref, name, o)
+	if err != nil {
+		return err
+	}
+	home, _ := a.Repo() // a ticket needs none
+	done, err := download.Receive(ctx, download.Request{
+		Client: b.Client, Ref: control.Ref{Ref: ref, Timeout: o.timeout}, Out: out, Name: path.Base(name),
+		UserRepo: home, Repo: o.repo, Temporary: o.temporary, Sender: o.sender, Named: o.out != "", Foreign: o.foreign, Began: a.Started,
+		Symlinks: o.symlinks, InPlace: o.inPlace, DryRun: o.dryRun, NoReplace: o.noReplace,
+		StartMeter: func() download.Progress { return a.StartMeter("get").For(b) }, Note: a.Note,
+	})
+	if err != nil {
+		a.noteEntries(done, o)
+		if len(done.Missing) > 0 {
+			a.noteCounts(done, o)
+			return &control.Error{Code: control.CodeNotFound, Message: err.Error(), Reason: assemble.ReasonLost, Retryable: true,
+				Hint: "ask the sender to restore the missing files, or to share the folder again"}
+		}
+		return err
+	}
+	if o.out == "" && filepath.Base(out) != name {
+		done.Renamed = slices.Insert(done.Renamed, 0, extract.Renamed{From: name, To: filepath.Base(out)})
+	}
+	return a.printGot(done, o)
+}
+
+// getStream is get to standard output, which then carries no JSON result.
+func (a *app) getStream(ctx context.Context, b *env.Backend, ref, name string, o getOptions) error {
+	isTar, m := false, a.StartMeter("get")
+	done, err := download.Stream(ctx, b.Client, control.Ref{Ref: ref, Timeout: o.timeout}, m.For(b), func(tree *control.Tree) (extract.Result, error) {
+		return extract.Stream(a.Stdout, tree, extract.Options{Name: name, Symlinks: o.symlinks, Progress: m}, func() error {
+			if isTar = true; env.IsTerminal(a.Stdout) {
+				return env.Usage("%s is a folder: refusing to write a tar archive to a terminal; pipe the output to tar x, or use -o FOLDER", name)
+			}
+			return nil
+		})
+	})
+	if m.End(); err == nil && isTar {
+		a.noteSkipped(done, o)
+		a.Note("wrote the folder %s as a tar archive: %s, %s", name, env.Count(done.Files, "file"), env.Size(done.Bytes))
+	}
+	return err
+}
+
+// noteSkipped counts the entries that a get passes over by design.
+func (a *app) noteSkipped(done extract.Result, o getOptions) {
+	switch links := done.Skipped - len(done.Unlinked); {
+	case links > 0 && o.symlinks:
+		a.Note("skipped %s pointing outside the destination", env.Count(links, "symbolic link"))
+	case links > 0:
+		a.Note("skipped %s; use --symlinks to create links that stay inside the destination", env.Count(links, "symbolic link"))
+	}
+	if done.Parts > 0 {
+		a.Note("skipped %s left by another get", env.Count(done.Parts, "partial file"))
+	}
+}
+
+// noteEntries names the entries that a get could not simply write.
+func (a *app) noteEntries(done extract.Result, o getOptions) {
+	each := func(names []string, format string) {
+		for _, name := range names {
+			a.Warn(format, name)
+		}
+	}
+	pairs := func(list []extract.Renamed, format string) {
+		for _, r := range list {
+			a.Warn(format, r.From, r.To)
+		}
+	}
+	a.noteSkipped(done, o)
+	pairs(done.Renamed, "renamed %s to %s: the file system does not allow that name")
+	pairs(done.Moved, "moved your %s to %s: the download needs its name")
+	each(done.Unlinked, "skipped %s: the destination does not support symbolic links")
+	each(done.Unprotected, "replaced %s, but could not keep its owner, group or extended attributes")
+	each(done.LeftOut, "left out %s: its name differs from another only in case or accents, which the file system ignores")
+	each(done.Kept, "left out %s: your own version is kept; to get the downloaded one there, move yours and repeat the command")
+	pairs(done.Beside, "the downloaded version of %s is %s")
+	each(done.Missing, "missing %s: the sender no longer has it")
+	if done.Exposed > 0 {
+		a.Note("the file system does not support permissions: other users may be able to read %s", env.Count(done.Exposed, "private file"))
+	}
+}
+
+func (a *app) noteCounts(done extract.Result, o getOptions) {
+	verb, existing := "wrote", ""
+	if o.dryRun {
+		verb = "would write"
+	}
+	if done.Existing > 0 {
+		existing = fmt.Sprintf("; %d left alone", done.Existing)
+	}
+	a.Note("%s %s: %s, %s (%d new, %d replaced, %d unchanged)%s", verb, done.Out, env.Count(done.Files, "file"), env.Size(done.Bytes),
+		done.New, done.Replaced, done.Unchanged, existing)
+}
+
+// printGot prints the result of a get, and returns errLeftOut if entries are missing from it.
+func (a *app) printGot(done extract.Result, o getOptions) error {
+	a.noteEntries(done, o)
+	err := a.Result(done, func() error {
+		for _, c := range done.Plan {
+			if err := a.Println(string(c.Action), c.Path); err != nil {
+				return err
+			}
+		}
+		a.noteCounts(done, o)
+		return nil
+	})
+	if err == nil && len(done.LeftOut)+len(done.Kept) > 0 {
+		err = env.ErrLeftOut
+	}
+	return err
+}
+
+// refName is the name that content has in a reference: its last part.
+func refName(ref string) string {
+	p, err := unixfs.ParsePath(ref)
+	if err != nil {
+		return ref
+	}
+	if n := len(p.Segments); n > 0 {
+		return p.Segments[n-1]
+	}
+	return p.Root.String()
+}
+
+// outName is where get writes.
+func outName(ref, name string, o getOptions) (string, error) {
+	if _, err := unixfs.ParsePath(ref); err != nil {
+		return "", err
+	}
+	if o.out != "" {
+		return o.out, nil
+	}
+	if err := extract.CheckName(name); err != nil {
+		return "", env.Usage("%q is not a valid file name (%v): choose a destination with -o", name, err)
+	}
+	return filepath.Join(o.dir, extract.Fit(filepath.Clean(o.dir), name)), nil
+}
+
+// getByName is get for a REF that begins with a name. The output is called after the name, not the CID, so that
+// a later get updates it.
+func (a *app) getByName(ctx context.Context, b *env.Backend, ref string, o getOptions) error {
+	r, err := b.ResolveName(ctx, control.Ref{Ref: ref, Timeout: o.timeout}, node.ResolveOptions{})
+	if err != nil {
+		return err
+	}
+	return a.get(ctx, b, r.Path, path.Base(path.Clean(ref)), o)
+}

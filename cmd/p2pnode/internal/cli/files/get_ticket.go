@@ -1,0 +1,127 @@
+package files
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/p2pnode/p2pnode/block"
+	"github.com/p2pnode/p2pnode/cmd/p2pnode/internal/cli/env"
+	"github.com/p2pnode/p2pnode/cmd/p2pnode/internal/download"
+	"github.com/p2pnode/p2pnode/control"
+	"github.com/p2pnode/p2pnode/internal/net/ticket"
+	"github.com/p2pnode/p2pnode/internal/transfer/extract"
+	"github.com/p2pnode/p2pnode/node"
+	"github.com/p2pnode/p2pnode/unixfs"
+)
+
+// isTicket reports whether an argument stands for a ticket. A path may have one in a name, and stays a path.
+func isTicket(arg string) bool {
+	_, err := unixfs.ParsePath(arg)
+	return err != nil && !node.IsName(arg) && (arg == "-" || ticket.Is(arg))
+}
+
+// getTickets fetches the content of the tickets in arg. That of several goes into one folder.
+func (a *app) getTickets(ctx context.Context, arg string, o getOptions) error {
+	texts, err := a.Tickets(arg)
+	if err != nil {
+		return err
+	}
+	if o.several = len(texts) > 1; o.several && o.out == "-" {
+		return env.Usage("-o - accepts one ticket, got %d", len(texts))
+	}
+	labels := make([]string, len(texts)) // an error must not quote a ticket
+	for i := range texts {
+		labels[i] = fmt.Sprintf("ticket %d", i+1)
+	}
+	return a.Each(ctx, labels, func(label string) error {
+		return a.onTicket(ctx, texts[slices.Index(labels, label)], &o.route, func(b *env.Backend, t ticket.Ticket, s control.Share) error {
+			return a.getOpened(ctx, b, t, s, o)
+		})
+	})
+}
+
+// withRef runs f on the reference that arg is, or that the ticket in arg is for.
+func (a *app) withRef(ctx context.Context, arg string, f func(b *env.Backend, ref string) error) error {
+	if !isTicket(arg) {
+		return a.With(ctx, func(b *env.Backend) error { return f(b, arg) })
+	}
+	text, err := a.Ticket(arg)
+	if err != nil {
+		return err
+	}
+	return a.onTicket(ctx, text, &env.RouteFlags{}, func(b *env.Backend, _ ticket.Ticket, s control.Share) error { return f(b, s.Cid) })
+}
+
+// onTicket runs f with a node that has opened a ticket. It needs neither a daemon nor a repo. If a path follows the
+// ticket, the share that f gets is narrowed to it.
+func (a *app) onTicket(ctx context.Context, text string, route *env.RouteFlags, f func(*env.Backend, ticket.Ticket, control.Share) error) error {
+	t, path, err := env.ParseTicket(text)
+	if err != nil {
+		return err
+	}
+	b, drop, err := a.OpenFor(ctx, t)
+	if err != nil {
+		return err
+	}
+	empty := false
+	err = b.Use(func(b *env.Backend) error {
+		var s control.Share
+		err := a.MapPort(ctx, b, *route)
+		if err == nil {
+			s, err = b.OpenTicket(ctx, t.String())
+		}
+		if err == nil {
+			err = f(b, t, env.Narrow(s, path))
+		}
+		if b.Node != nil {
+			st := b.Node.Stats().Store
+			empty = st != nil && st.Blocks == 0 || errors.As(err, new(*extract.SpaceError)) || errors.As(err, new(*extract.ConflictError))
+			empty = empty && len(download.StagesOf(b.Repo)) == 0
+		}
+		return err
+	})
+	if err == nil {
+		drop()
+		return nil
+	}
+	if e := control.Explain(err); e.Code == control.CodeNotFound && errors.Is(err, block.ErrNotFound) && e.Retryable {
+		later := "; try again when the sender is online"
+		if !empty {
+			later = "; the received data is kept for 7 days: repeat the command to resume"
+		} else if strings.HasPrefix(e.Hint, "try again") { // the cause knows better when, as for a full relay
+			later = ""
+		}
+		again := *e
+		again.Hint = strings.TrimPrefix(again.Hint+later, "; ")
+		err = &again
+	}
+	if empty {
+		drop()
+	}
+	return err
+}
+
+// getOpened fetches what a ticket is for with a node that is in its network.
+func (a *app) getOpened(ctx context.Context, b *env.Backend, t ticket.Ticket, s control.Share, o getOptions) (err error) {
+	name := s.Name
+	if name == "" {
+		name = s.Cid
+	}
+	if o.several && o.out != "" {
+		o.dir, o.out = o.out, ""
+	}
+	o.foreign, o.sender, o.repo = o.out == "", t.Peer.ID.String(), download.TempRepo(t)
+	if o.temporary = b.Node != nil && b.Repo == o.repo; !o.temporary {
+		if o.repo, err = a.Repo(); err != nil {
+			return err
+		}
+	}
+	if err := a.get(ctx, b, s.Cid, name, o); err != nil || b.Node == nil || o.dryRun || o.out == "-" { // a pipe's reader waits for the exit
+		return err
+	}
+	b.Node.Part(ctx, t.Root, func() { a.Note("seeding to other downloaders for a short time; press Ctrl-C to stop") })
+	return nil
+}

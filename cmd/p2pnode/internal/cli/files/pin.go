@@ -1,0 +1,134 @@
+package files
+
+import (
+	"context"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/p2pnode/p2pnode/cmd/p2pnode/internal/cli/env"
+	"github.com/p2pnode/p2pnode/control"
+	"github.com/p2pnode/p2pnode/node"
+)
+
+func pinCommand(a *app) *cobra.Command {
+	return env.Group("pin", "Protect content from garbage collection", pinAddCommand(a), pinUpdateCommand(a), pinLsCommand(a), pinRmCommand(a))
+}
+
+func pinAddCommand(a *app) *cobra.Command {
+	var (
+		name    string
+		timeout time.Duration
+	)
+	cmd := &cobra.Command{
+		Use:   "add REF…",
+		Short: "Fetch content recursively and pin it",
+		Long: "Fetch all blocks of REF and pin them. Repeating an interrupted command fetches only the\n" +
+			"remainder: the repo keeps the received blocks for 7 days (see \"p2pnode downloads\").",
+		Args: cobra.MinimumNArgs(1),
+		RunE: a.OnNode(func(ctx context.Context, b *env.Backend, args []string) error {
+			err := a.Each(ctx, args, func(ref string) error {
+				return a.pin(func(progress func(control.Progress)) (control.Pin, error) {
+					return b.Pin(ctx, control.Ref{Ref: ref, Timeout: timeout}, name, progress)
+				})
+			})
+			if err != nil {
+				return err
+			}
+			return a.End()
+		}),
+	}
+	cmd.Flags().StringVar(&name, "name", "", "name of the pin (default: an existing pin keeps its name)")
+	env.TimeoutFlag(cmd.Flags(), &timeout)
+	return cmd
+}
+
+func pinUpdateCommand(a *app) *cobra.Command {
+	var timeout time.Duration
+	cmd := &cobra.Command{
+		Use:   "update CID REF",
+		Short: "Replace a pin with a new version, reusing the blocks they share",
+		Args:  cobra.ExactArgs(2),
+		RunE: a.OnNode(func(ctx context.Context, b *env.Backend, args []string) error {
+			err := a.pin(func(progress func(control.Progress)) (control.Pin, error) {
+				return b.UpdatePin(ctx, args[0], control.Ref{Ref: args[1], Timeout: timeout}, progress)
+			})
+			if err != nil {
+				return err
+			}
+			return a.End()
+		}),
+	}
+	env.TimeoutFlag(cmd.Flags(), &timeout)
+	return cmd
+}
+
+// pin shows how a pin is getting on, and then which it is.
+func (a *app) pin(do func(progress func(control.Progress)) (control.Pin, error)) error {
+	m := a.StartMeter("pin")
+	defer m.End()
+	p, err := do(func(p control.Progress) {
+		m.Set(p)
+		if a.JSON {
+			_ = a.Emit("progress", p) // the item after it fails as well
+		}
+	})
+	m.End()
+	if err != nil {
+		return err
+	}
+	return a.Item(p, p.Cid)
+}
+
+// listPin is namedPin, followed by the place of an in-place pin, or by "direct".
+func (a *app) listPin(ctx context.Context, b *env.Backend, p control.Pin) error {
+	if p.Direct && !a.Quiet {
+		return a.Item(p, p.Cid, p.Name, "direct")
+	}
+	files, err := a.filesOf(ctx, b, p.Cid, p.InPlace)
+	if err != nil {
+		return err
+	}
+	if placeField(files) == nil {
+		return a.PrintPin(p)
+	}
+	item := struct {
+		control.Pin
+		Files *node.InPlaceFiles `json:"files"`
+	}{p, files}
+	return a.Item(item, append([]string{p.Cid, p.Name}, placeField(files)...)...)
+}
+
+func pinLsCommand(a *app) *cobra.Command {
+	return &cobra.Command{
+		Use:   "ls",
+		Short: "List pins: CID, name",
+		Args:  cobra.NoArgs,
+		RunE: a.OnNode(func(ctx context.Context, b *env.Backend, _ []string) error {
+			return env.PrintEach(a.Env, b.Pins(ctx), func(p control.Pin) error {
+				return a.listPin(ctx, b, p)
+			})
+		}),
+	}
+}
+
+func pinRmCommand(a *app) *cobra.Command {
+	return &cobra.Command{
+		Use:   "rm CID…",
+		Short: "Remove pins, so that gc can remove their blocks",
+		Args:  cobra.MinimumNArgs(1),
+		RunE: a.OnNode(func(ctx context.Context, b *env.Backend, args []string) error {
+			err := a.Each(ctx, args, func(ref string) error {
+				p, err := b.Unpin(ctx, ref)
+				if err == nil {
+					err = a.Item(p, p.Cid)
+				}
+				return err
+			})
+			if err != nil {
+				return err
+			}
+			return a.End()
+		}),
+	}
+}

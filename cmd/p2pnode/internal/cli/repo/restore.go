@@ -1,0 +1,97 @@
+package repo
+
+import (
+	"context"
+	"errors"
+	"slices"
+
+	"github.com/spf13/cobra"
+
+	"github.com/p2pnode/p2pnode/cmd/p2pnode/internal/cli/env"
+	"github.com/p2pnode/p2pnode/control"
+	"github.com/p2pnode/p2pnode/node"
+)
+
+func restoreCommand(a *app) *cobra.Command {
+	var o node.RestoreOptions
+	cmd := &cobra.Command{
+		Use:   "restore PATH…",
+		Short: "Restore content from a backup, another repo or CAR files",
+		Long: "Restore from the folder of a backup or repo (even a damaged one), from its tar or tar.gz\n" +
+			"archive, or from CAR files. The command recovers every intact block, pins and shares with their\n" +
+			"names and audiences, the keys of IPNS names, and documents, which merge with the local ones.\n\n" +
+			"If the old roots are unreadable, private pins keep the content; these are neither advertised nor\n" +
+			"served. PATH is never modified. The daemon must be stopped.",
+		Args: cobra.MinimumNArgs(1),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			dir, err := a.Repo()
+			if err != nil {
+				return err
+			}
+			b, err := env.OpenLocal(cmd.Context(), node.Options{Repo: dir, Offline: true})
+			if err != nil {
+				return err
+			}
+			return b.Use(func(b *env.Backend) error { return a.restore(cmd.Context(), b.Node, args, o) })
+		},
+	}
+	cmd.Flags().BoolVar(&o.Key, "key", false, "also restore the private key, and with it the peer ID and document roles; not if the old device is lost")
+	cmd.Flags().BoolVar(&o.Settings, "settings", false, "also restore config.toml and the lists of banned and allowed peers")
+	return cmd
+}
+
+func (a *app) restore(ctx context.Context, n *node.Node, paths []string, o node.RestoreOptions) error {
+	if i := slices.Index(paths, "-"); i >= 0 {
+		paths[i] = "/dev/stdin"
+	}
+	o.Note = func(text string) { a.Note("%s", text) }
+	o.Pinned = func(p node.Pin) {
+		_ = a.PrintPin(control.Pin{Cid: p.Cid.String(), Name: p.Name, Created: p.Created, Private: p.Private}) // the result fails as well
+	}
+	r, err := n.Restore(ctx, paths, o)
+	if err != nil && !errors.Is(err, node.ErrArchiveDamaged) {
+		return err
+	}
+	if err == nil && r.Skipped > 0 {
+		err = &control.Error{Code: control.CodePartial, Message: "some documents or roots were not restored", Hint: "keep the old folder or archive"}
+	}
+	if err != nil {
+		a.noteRestored(r, o)
+		return err
+	}
+	return a.Result(r, func() error { a.noteRestored(r, o); return nil })
+}
+
+func (a *app) noteRestored(r node.RestoreResult, o node.RestoreOptions) {
+	a.Note("restored %s (%s) and pinned %s", env.Count(r.Blocks, "block"), env.Count(r.Bytes, "byte"), env.Count(r.Pins, "root"))
+	if r.Roots > 0 {
+		a.Note("restored %s: shares or unfinished downloads", env.Count(r.Roots, "other root"))
+	}
+	if r.Docs > 0 {
+		a.Note("restored %s", env.Count(r.Docs, "document"))
+	}
+	if r.Keys > 0 {
+		a.Note("restored %s of IPNS names", env.Count(r.Keys, "key"))
+	}
+	if !r.PinsKnown {
+		a.Note("the old pin list is incomplete, so every root found is pinned as \"restored\"; to remove an unwanted one: p2pnode pin rm CID")
+	}
+	if r.Private > 0 {
+		a.Note("%s will not be advertised or served, because the content may be private; to publish one: p2pnode pin add CID", env.Count(r.Private, "pin"))
+	}
+	if r.Incomplete > 0 {
+		a.Note("blocks are missing below %s, so only the complete parts are pinned; to fetch the rest, with the daemon running: p2pnode pin add CID", env.Count(r.Incomplete, "root"))
+	}
+	if r.BadBytes > 0 {
+		a.Note("skipped %s of damaged data", env.Count(r.BadBytes, "byte"))
+	}
+	if !o.Key {
+		a.Note("not restored: the private key, which tickets and document roles depend on (use --key, unless the old device is lost)")
+	}
+	if r.Docs > 0 {
+		a.Note("if the old device is lost or stolen, restore without --key, and remove it from each private document: p2pnode doc recover NAME --key-file FILE")
+	}
+	if !o.Settings {
+		a.Note("not restored: settings (use --settings)")
+	}
+}

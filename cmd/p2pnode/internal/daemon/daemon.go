@@ -1,0 +1,234 @@
+// Package daemon runs a node with the servers that its settings ask for: the control API, the gateway, Kubo's RPC API,
+// metrics and the web UI.
+package daemon
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"log/slog"
+	"net"
+	"net/http"
+	"time"
+
+	"golang.org/x/sync/errgroup"
+
+	"github.com/p2pnode/p2pnode/cmd/p2pnode/internal/daemon/config"
+	"github.com/p2pnode/p2pnode/cmd/p2pnode/internal/daemon/metrics"
+	"github.com/p2pnode/p2pnode/cmd/p2pnode/internal/daemon/otlp"
+	"github.com/p2pnode/p2pnode/cmd/p2pnode/internal/version"
+	"github.com/p2pnode/p2pnode/control"
+	"github.com/p2pnode/p2pnode/internal/base/logs"
+	"github.com/p2pnode/p2pnode/node"
+)
+
+// DrainMax is how long requests that run may go on when the daemon ends.
+const DrainMax = 30 * time.Second
+
+// Open opens the node that the configuration describes, and its endpoints. stop ends it.
+func Open(ctx context.Context, stop func(), dir string, c *config.Config, log *slog.Logger) (*Daemon, error) {
+	o, err := c.NodeOptions(dir, log)
+	if err != nil {
+		return nil, err
+	}
+	m := newMetrics(c)
+	if m != nil {
+		o.Libp2p = append(o.Libp2p, m.Host)
+	}
+	var traces *otlp.Exporter
+	if c.Traces != config.Off {
+		if traces, err = otlp.New(ctx, c.Traces, version.Current().Version, log); err != nil {
+			return nil, err
+		}
+	}
+	o.TracerProvider = traces.Provider()
+	n, err := openTold(ctx, o)
+	if err != nil {
+		traces.Close()
+		return nil, err
+	}
+	if traces != nil {
+		traces.SetInstance(n.ID().String())
+	}
+	d := &Daemon{node: n, dir: dir, config: c, log: log, stop: stop, metrics: m, traces: traces}
+	if err := d.open(); err != nil {
+		traces.Close()
+		return nil, errors.Join(err, d.drop(), n.Close())
+	}
+	return d, nil
+}
+
+// Daemon is a node with its endpoints.
+type Daemon struct {
+	node   *node.Node
+	dir    string
+	config *config.Config
+	log    *slog.Logger
+	stop   func() // asks it to end
+
+	gatewayURL string // for programs
+	browseURL  string // the same for browsers
+	apiURL     string
+	kuboURL    string
+	metricsURL string
+	metrics    *metrics.Metrics // nil: nobody wants them
+	traces     *otlp.Exporter   // nil when off
+	endpoints  []Endpoint
+	page       *page
+}
+
+// Endpoint is a server and what it listens on.
+type Endpoint struct {
+	Server   *http.Server
+	Listener net.Listener
+}
+
+// open makes the endpoints that the configuration asks for. They listen already,
+// so that nobody is turned away between ready and the first accept.
+func (d *Daemon) open() error {
+	if d.config.Gateway != config.Off {
+		if err := d.openGateway(); err != nil {
+			return err
+		}
+	}
+	if err := d.openKuboAPI(); err != nil {
+		return err
+	}
+	if err := d.openMetrics(); err != nil {
+		return err
+	}
+	o := control.Options{
+		Profile:        d.config.AddProfile(),
+		Stop:           d.stop,
+		Logger:         d.log,
+		TracerProvider: d.traces.Provider(),
+		Status: control.Status{
+			Version: version.Current().Version,
+			Repo:    d.dir,
+			Network: d.config.Network,
+			Gateway: d.gatewayURL,
+		},
+	}
+	d.page = &page{node: d.node, options: o}
+	o.Page = d.page.open
+	l, err := control.Listen(d.dir)
+	if err != nil {
+		return err
+	}
+	d.endpoints = append(d.endpoints, Endpoint{control.Server(control.New(d.node, o)), l})
+	if addr := d.config.API; addr != config.Off {
+		return d.openAPI(addr, o)
+	}
+	return nil
+}
+
+// openAPI serves control on a TCP port, to those who know the token.
+func (d *Daemon) openAPI(addr string, o control.Options) error {
+	var err error
+	if o.Token, err = control.Token(d.dir); err != nil {
+		return err
+	}
+	l, err := control.ListenTCP(addr)
+	if err != nil {
+		return err
+	}
+	d.endpoints = append(d.endpoints, Endpoint{control.Server(logs.Refusals(d.log, "control API", control.New(d.node, o))), l})
+	d.apiURL = "http://" + l.Addr().String()
+	return nil
+}
+
+// Announce prints the daemon's addresses, whatever the log level: as one record if records is not nil, else as lines.
+func (d *Daemon) Announce(w io.Writer, records *slog.Logger) {
+	if records != nil {
+		records.Info("ready", logs.EventKey, "ready", "peer", d.node.ID(), "addrs", d.node.Addrs(),
+			"gateway", d.gatewayURL, "api", d.apiURL, "metrics", d.metricsURL)
+		return
+	}
+	fmt.Fprintf(w, "peer %s\n", d.node.ID())
+	for _, addr := range d.node.Addrs() {
+		fmt.Fprintf(w, "listening on %s\n", addr)
+	}
+	if d.gatewayURL != "" {
+		fmt.Fprintf(w, "gateway %s\n", d.browseURL)
+	}
+	if d.gatewayURL != d.browseURL { // not every program finds CID.ipfs.localhost
+		fmt.Fprintf(w, "gateway-address %s\n", d.gatewayURL)
+	}
+	if d.apiURL != "" {
+		fmt.Fprintf(w, "api %s\n", d.apiURL)
+	}
+	if d.kuboURL != "" {
+		fmt.Fprintf(w, "kubo-api %s\n", d.kuboURL)
+	}
+	if d.metricsURL != "" {
+		fmt.Fprintf(w, "metrics %s\n", d.metricsURL)
+	}
+	fmt.Fprintln(w, "ready")
+}
+
+// Client returns a client that calls the node within this process.
+func (d *Daemon) Client() *control.Client {
+	return control.Local(control.New(d.node, control.Options{Profile: d.config.AddProfile()}))
+}
+
+// Run serves until ctx ends, then lets what runs come to its end.
+func (d *Daemon) Run(ctx context.Context, ready func()) error {
+	var serving errgroup.Group
+	for _, f := range d.endpoints {
+		serving.Go(func() error {
+			err := f.Server.Serve(f.Listener)
+			if errors.Is(err, http.ErrServerClosed) {
+				return nil
+			}
+			d.stop() // one endpoint is not enough
+			return err
+		})
+	}
+	ready()
+	notify("READY=1")
+	<-ctx.Done()
+	notify("STOPPING=1")
+	bound, cancel := context.WithTimeout(context.WithoutCancel(ctx), DrainMax)
+	defer cancel()
+	var draining errgroup.Group
+	for _, f := range d.endpoints {
+		draining.Go(func() error {
+			if err := f.Server.Shutdown(bound); err != nil {
+				d.log.Warn("shutdown aborted running requests", "after", DrainMax)
+				return f.Server.Close()
+			}
+			return nil
+		})
+	}
+	return errors.Join(draining.Wait(), serving.Wait())
+}
+
+// drop closes endpoints that were never served.
+func (d *Daemon) drop() (err error) {
+	for _, f := range d.endpoints {
+		err = errors.Join(err, f.Listener.Close())
+	}
+	return err
+}
+
+// Close closes the node, and says so when it does not come to an end.
+func (d *Daemon) Close() error {
+	defer d.traces.Close()
+	if err := d.page.close(); err != nil {
+		d.log.Warn("close the web UI", "err", err)
+	}
+	closed := make(chan error, 1)
+	go func() { closed <- d.node.Close() }() // the process ends with it or without it
+	select {
+	case err := <-closed:
+		return err
+	case <-time.After(DrainMax):
+		return fmt.Errorf("close node: still busy after %s", DrainMax)
+	}
+}
+
+// settingError reports a setting that the daemon cannot apply.
+func settingError(hint, format string, args ...any) error {
+	return &control.Error{Code: control.CodeConfig, Message: fmt.Sprintf(format, args...), Hint: hint}
+}

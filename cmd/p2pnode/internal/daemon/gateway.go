@@ -1,0 +1,159 @@
+package daemon
+
+import (
+	"context"
+	"errors"
+	"log/slog"
+	"net"
+	"strconv"
+
+	"github.com/ipfs/go-cid"
+	ma "github.com/multiformats/go-multiaddr"
+
+	"github.com/p2pnode/p2pnode/block"
+	"github.com/p2pnode/p2pnode/cmd/p2pnode/internal/daemon/config"
+	"github.com/p2pnode/p2pnode/cmd/p2pnode/internal/daemon/routingapi"
+	"github.com/p2pnode/p2pnode/gateway"
+	"github.com/p2pnode/p2pnode/internal/base/errno"
+	"github.com/p2pnode/p2pnode/internal/base/logs"
+	"github.com/p2pnode/p2pnode/internal/base/tracing"
+	"github.com/p2pnode/p2pnode/internal/net/provideraddr"
+	"github.com/p2pnode/p2pnode/node"
+)
+
+// OpenGateway opens the gateway as it is without any settings.
+func OpenGateway(n *node.Node, addr string, log *slog.Logger) (Endpoint, error) {
+	l, err := gateway.Listen(addr)
+	if err != nil {
+		return Endpoint{}, err
+	}
+	return newGateway(n, l, gateway.Options{Logger: log, LocalhostInPlace: true})
+}
+
+func newGateway(n *node.Node, l net.Listener, o gateway.Options) (Endpoint, error) {
+	o.Names = n
+	o.Denylist = n
+	o.LocalNetwork = !l.Addr().(*net.TCPAddr).IP.IsLoopback()
+	views := gatewayViews{owner: n, public: n.Public()}
+	source := func(ctx context.Context) block.Getter { return session{views.of(ctx).Session(ctx)} }
+	h, err := gateway.New(source, views, o)
+	if err != nil {
+		return Endpoint{}, errors.Join(err, l.Close())
+	}
+	return Endpoint{gateway.Server(h), l}, nil
+}
+
+// openGateway opens the gateway that the configuration describes.
+func (d *Daemon) openGateway() error {
+	l, err := d.listenGateway()
+	if err != nil {
+		return err
+	}
+	domains := d.config.GatewaySubdomains
+	f, err := newGateway(d.node, l, d.withPolicy(gateway.Options{
+		Hosts:     domains,
+		PathHosts: d.config.GatewayHosts,
+		Sites:     d.config.GatewaySites,
+		Logger:    d.log,
+		// Who has domains for it wants the redirects that the specification of subdomain
+		// gateways asks for, on localhost as well.
+		LocalhostInPlace: len(domains) == 0,
+	}))
+	if err != nil {
+		return err
+	}
+	f.Server.Handler = tracing.Gateway(d.traces.Provider(), logs.Refusals(d.log, "gateway", f.Server.Handler))
+	if d.metrics != nil {
+		f.Server.Handler = d.metrics.Gateway(f.Server.Handler)
+	}
+	d.endpoints = append(d.endpoints, f)
+	d.gatewayURL = "http://" + l.Addr().String()
+	d.browseURL = d.gatewayURL
+	if other, ok := localhost(l.Addr().(*net.TCPAddr)); ok {
+		_, port, _ := net.SplitHostPort(l.Addr().String()) // it has one
+		d.browseURL = "http://localhost:" + port
+		if other != nil {
+			d.endpoints = append(d.endpoints, Endpoint{f.Server, other})
+		}
+	}
+	return nil
+}
+
+// withPolicy adds the settings that say what a gateway serves.
+func (d *Daemon) withPolicy(o gateway.Options) gateway.Options {
+	switch d.config.GatewayMode {
+	case config.GatewayNoFetch:
+		o.NoFetch = true
+	case config.GatewayPinned:
+		o.Serves = d.node.IsPublished
+	}
+	if d.config.GatewayRouting {
+		rules := provideraddr.Rules{Subnets: d.config.Subnets()}
+		o.Routing = routingapi.New(d.node, func(ctx context.Context, a ma.Multiaddr) bool { return gateway.FromOwner(ctx) || rules.Permits(a) })
+	}
+	return o
+}
+
+// listenGateway listens where it is told to, or says that it does not.
+func (d *Daemon) listenGateway() (net.Listener, error) {
+	addr := d.config.Gateway
+	if d.config.GatewayFixedPort {
+		l, err := gateway.ListenFixed(addr)
+		if err != nil {
+			return nil, settingError("stop the program that uses the port, or choose another with --gateway HOST:PORT", "open the gateway: %v", err)
+		}
+		return l, nil
+	}
+	l, err := gateway.Listen(addr)
+	if err != nil {
+		return nil, err
+	}
+	_, port, _ := net.SplitHostPort(addr) // it was checked
+	if got := strconv.Itoa(l.Addr().(*net.TCPAddr).Port); d.config.IsSet("gateway") && port != "0" && got != port {
+		d.log.Warn("gateway port is taken, using the next free one; set gateway_fixed_port to fail instead", "wanted", addr, "has", l.Addr())
+	}
+	return l, nil
+}
+
+// localhost reports whether the name leads browsers to a gateway at addr. They try ::1 first; so
+// where addr is 127.0.0.1, the other listener has the same port there, if the machine knows ::1.
+func localhost(addr *net.TCPAddr) (other net.Listener, ok bool) {
+	if addr.IP.IsUnspecified() {
+		return nil, true
+	}
+	if !addr.IP.Equal(net.IPv4(127, 0, 0, 1)) {
+		return nil, false
+	}
+	here := net.JoinHostPort("::1", strconv.Itoa(addr.Port))
+	other, err := net.Listen("tcp6", here)
+	if err == nil {
+		return other, true
+	}
+	return nil, !errno.Is(err, errno.AddrInUse) // or browsers would reach another program
+}
+
+// gatewayViews hides private blocks from every request but the owner's own. As a getter it has the stored blocks.
+type gatewayViews struct{ owner, public *node.Node }
+
+// of returns the view for a request. A context that has lost its mark gets the public one.
+func (v gatewayViews) of(ctx context.Context) *node.Node {
+	if gateway.FromOwner(ctx) {
+		return v.owner
+	}
+	return v.public
+}
+
+func (v gatewayViews) Get(ctx context.Context, c cid.Cid) (block.Block, error) {
+	return v.of(ctx).Local().Get(ctx, c)
+}
+
+// Hold keeps a DAG from collection while a response is sent.
+func (v gatewayViews) Hold(root cid.Cid) (release func()) {
+	return v.public.Local().(*node.Session).Hold(root)
+}
+
+// session is a fetch for the gateway, which tells what it is doing.
+type session struct{ *node.Session }
+
+// Phase returns the fetch's phase, for the gateway's error pages.
+func (s session) Phase() string { return s.Progress().Phase }

@@ -1,0 +1,214 @@
+// Package download runs the download of a get: it chooses between a stream and assembly in place, and keeps track of
+// unfinished stages and of temporary repos. Package extract writes the files.
+package download
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"io"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/p2pnode/p2pnode/cmd/p2pnode/internal/daemon/config"
+	"github.com/p2pnode/p2pnode/control"
+	"github.com/p2pnode/p2pnode/internal/base/terminal"
+	"github.com/p2pnode/p2pnode/internal/transfer/assemble"
+	"github.com/p2pnode/p2pnode/internal/transfer/extract"
+)
+
+// errTwoCopies ends a stream whose content does not fit into both the repo and the target.
+var errTwoCopies = errors.New("no space for two copies")
+
+// Request is a download to a path.
+type Request struct {
+	Client *control.Client
+	Ref    control.Ref
+	Out    string
+	Name   string // of the content, for an Out that is a folder
+
+	UserRepo  string // may be ""
+	Repo      string // that the blocks go to
+	Temporary bool   // Repo was made for this download
+	Sender    string // the issuer of the ticket
+	Named     bool   // the user has chosen Out
+	Foreign   bool   // the sender has chosen Out
+	Began     time.Time
+
+	Symlinks, InPlace, DryRun, NoReplace bool // the flags of get
+
+	StartMeter func() Progress
+	Note       func(format string, args ...any) // informs the user
+}
+
+// Progress displays a download. It counts the bytes that are written to it.
+type Progress interface {
+	io.Writer
+	// Show replaces the counts, in bytes. A total of 0 is unknown.
+	Show(done, total int64)
+	// Expect sets the total, unless that is known.
+	Expect(total int64)
+	// Watch displays the peers of the fetch that is given id.
+	Watch(ctx context.Context) (id string, stop func())
+	End()
+}
+
+// receipt is one download to a path. Its files come as a stream from the repo, or are assembled by the node.
+type receipt struct {
+	client *control.Client
+	ref    control.Ref
+	repo   string
+	out    string
+	o      extract.Options
+	meter  Progress
+	cause  error // why it was not assembled; or nil
+}
+
+// Receive runs a download, or resumes an earlier one.
+func Receive(ctx context.Context, q Request) (extract.Result, error) {
+	ref, out := q.Ref.Ref, q.Out
+	r := &receipt{client: q.Client, ref: q.Ref, repo: q.Repo, out: out}
+	r.o = extract.Options{Name: q.Name, Symlinks: q.Symlinks, DryRun: q.DryRun, Spare: q.Repo,
+		Record: extract.Record{Ref: ref, Cid: ref, Sender: q.Sender, Named: q.Named, InPlace: q.InPlace || q.Temporary, Began: q.Began}}
+	earlier := AllStages(q.UserRepo)
+	former, began := formerRecord(q.Repo, ref, out)
+	if former != "" {
+		r.o.Began = began
+	} else if q.Foreign {
+		if err := checkGiven(out, r.o.Record); err != nil {
+			return extract.Result{}, err
+		}
+	}
+	// Repeating a command in another folder is no consent to replace files there.
+	elsewhere := func(s Stage) bool { return s.Ref == ref && !s.Named && !r.o.Named && !s.isAt(out) }
+	if q.NoReplace {
+		r.o.Existing = extract.Skip
+	} else if q.Foreign || slices.ContainsFunc(earlier, elsewhere) {
+		r.o.Existing = extract.KeepBoth
+	}
+	link := Stage{repo: q.Repo}
+	r.o.Staging = func(path string) {
+		link.Record, link.Path = r.o.Record, path
+		link.save()
+		_ = os.Remove(former) // the journal replaces it
+	}
+	r.meter = q.StartMeter()
+	done, err := r.run(ctx, slices.ContainsFunc(earlier, func(s Stage) bool { return s.isAt(out) }))
+	r.meter.End()
+	if r.cause != nil && q.InPlace {
+		q.Note("%s; the download went through the repo", r.cause)
+	}
+	isOurs := func(s Stage) bool { return s.Path == link.Path }
+	if e := control.Explain(err); e != nil && e.Code == control.CodeCorrupt && e.Hint == "" && !slices.ContainsFunc(earlier, isOurs) {
+		_ = extract.RemoveStage(link.Path) // malformed content has no remedy, so there is nothing to resume
+	}
+	for _, s := range earlier {
+		if isOurs(s) && s.repo != link.repo {
+			s.forget()
+			s.DropRepo()
+		}
+		if isOurs(s) && s.Ref != ref {
+			q.Note("this download has taken over the unfinished one of %s", s.Ref)
+			_, _ = q.Client.RemoveDownload(ctx, s.Cid) // else it expires
+		}
+	}
+	for _, path := range done.Stages {
+		q.Note("%s belongs to another unfinished download; see p2pnode downloads ls", path)
+	}
+	if _, gone := os.Lstat(link.Path); gone == nil {
+		q.Note("the received data is in %s; repeat the command to resume, or delete that folder", link.Path)
+	} else if link.Path != "" {
+		link.forget()
+	}
+	return done, err
+}
+
+// run asks the node for a plan only where it may need one, since that takes longer than the start of a stream.
+func (r *receipt) run(ctx context.Context, resumes bool) (extract.Result, error) {
+	if !r.o.InPlace && !r.o.DryRun && !resumes && !extract.HasOlder(r.out) {
+		done, err := r.stream(ctx, r.fitsTwice)
+		if r.o.InPlace = err == errTwoCopies; !r.o.InPlace && (err == nil || control.Explain(err).Reason != assemble.ReasonLost || !done.IsFolder) {
+			return done, err
+		}
+	}
+	done, err := r.assemble(ctx)
+	if !errors.Is(err, assemble.ErrUnsuitable) {
+		return done, err
+	}
+	r.cause, r.o.InPlace = err, false
+	r.meter.Show(0, 0)
+	return r.stream(ctx, func(int64) bool { return true })
+}
+
+// stream writes the content from the repo. The error is errTwoCopies if fits refuses its size.
+func (r *receipt) stream(ctx context.Context, fits func(size int64) bool) (extract.Result, error) {
+	return Stream(ctx, r.client, r.ref, r.meter, func(tree *control.Tree) (extract.Result, error) {
+		if !fits(tree.Total()) {
+			return extract.Result{}, errTwoCopies
+		}
+		r.o.Progress, r.o.Cid = r.meter, cmp.Or(tree.Cid(), r.o.Cid)
+		return extract.To(r.out, tree, r.o)
+	})
+}
+
+func (r *receipt) fitsTwice(size int64) bool {
+	if c, err := config.Load(r.repo); err == nil && c.StorageBytes() > 0 && size > c.StorageBytes() {
+		return false
+	}
+	return extract.FitsTwice(r.repo, r.out, size)
+}
+
+// assemble has the node write the files, in place if that is wanted or needed.
+func (r *receipt) assemble(ctx context.Context) (done extract.Result, err error) {
+	id, unwatch := r.meter.Watch(ctx)
+	defer unwatch()
+	err = assemble.Of(r.client)(ctx, r.ref, id, r.meter.Show, func(node assemble.Node) error {
+		round, err := node.Plan(ctx)
+		if err != nil {
+			return err
+		}
+		r.o.Cid, r.o.InPlace = round.Cid.String(), r.o.InPlace || !r.fitsTwice(round.Size)
+		done, err = extract.Assemble(ctx, r.out, node, round, r.o)
+		return err
+	})
+	if err == nil {
+		r.meter.Show(done.Bytes, done.Bytes)
+	}
+	return done, err
+}
+
+// Stream starts a download, whose progress m shows, and passes it to write.
+func Stream(ctx context.Context, c *control.Client, ref control.Ref, m Progress, write func(*control.Tree) (extract.Result, error)) (extract.Result, error) {
+	id, unwatch := m.Watch(ctx)
+	defer unwatch()
+	tree, err := c.Get(ctx, ref, id)
+	if err != nil {
+		return extract.Result{}, err
+	}
+	defer tree.Close()
+	m.Expect(max(0, tree.Data.Size))
+	return write(tree)
+}
+
+// checkGiven refuses a name that a ticket's issuer has chosen, if it is hidden or exists. A folder is accepted if it
+// holds an unfinished download of that content, or one from that sender which has made it.
+func checkGiven(name string, r extract.Record) error {
+	_, err := os.Lstat(name)
+	resumes := slices.ContainsFunc(extract.StagesIn(name), func(d extract.Unfinished) bool {
+		return d.Ref == r.Ref || d.Made && d.Sender == r.Sender
+	})
+	what := ""
+	switch {
+	case strings.HasPrefix(filepath.Base(name), "."):
+		what = "the sender chose a hidden name"
+	case err == nil && !resumes:
+		what = "the destination already exists"
+	default:
+		return nil
+	}
+	return &control.Error{Code: control.CodeUsage, Message: "get " + terminal.Line(name) + ": " + what,
+		Hint: "choose a destination with -o, which replaces an existing file or merges into an existing folder"}
+}

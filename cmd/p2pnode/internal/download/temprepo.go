@@ -1,0 +1,55 @@
+package download
+
+import (
+	"os"
+	"path/filepath"
+	"strings"
+	"time"
+
+	"github.com/p2pnode/p2pnode/internal/net/ticket"
+	"github.com/p2pnode/p2pnode/node"
+)
+
+// What a get without a repo leaves behind when it is interrupted is removed after keptTime.
+const (
+	keptPrefix = "get-"
+	keptTime   = 7 * 24 * time.Hour
+)
+
+// cacheFolder holds the folders of gets without a repo.
+func cacheFolder() string {
+	cache, err := os.UserCacheDir()
+	if err != nil {
+		cache = os.TempDir()
+	}
+	return filepath.Join(cache, "p2pnode")
+}
+
+// RemoveExpired removes the temporary repos that have expired.
+func RemoveExpired() {
+	cache := cacheFolder()
+	entries, err := os.ReadDir(cache)
+	if err != nil {
+		return // there is nothing yet
+	}
+	for _, e := range entries {
+		dir := filepath.Join(cache, e.Name())
+		info, err := os.Stat(filepath.Join(dir, "lock")) // written by each get
+		if err != nil || !strings.HasPrefix(e.Name(), keptPrefix) || time.Since(info.ModTime()) < keptTime {
+			continue
+		}
+		RemoveIdle(dir)
+	}
+}
+
+// RemoveIdle removes the repo of a get, unless that runs or has unfinished files that have not expired.
+func RemoveIdle(dir string) {
+	if locked, err := node.Locked(dir); err == nil && !locked && len(StagesOf(dir)) == 0 {
+		_ = os.RemoveAll(dir) // the next get tries again
+	}
+}
+
+// TempRepo returns the folder that holds a ticket's blocks until all have arrived, so an interrupted get resumes.
+func TempRepo(t ticket.Ticket) string {
+	return filepath.Join(cacheFolder(), keptPrefix+t.Secret.Key().String()[10:30])
+}

@@ -1,9 +1,0 @@
-package main
-
-import (
-	"os"
-	"syscall"
-)
-
-// endSignals end the program in order: Ctrl-C, and the end of the window or the session.
-func endSignals() []os.Signal { return []os.Signal{os.Interrupt, syscall.SIGTERM} }
