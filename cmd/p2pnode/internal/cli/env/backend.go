@@ -64,7 +64,7 @@ func OpenLocal(ctx context.Context, o node.Options) (*Backend, error) {
 		return nil, err
 	}
 	var api control.Options
-	if c, err := config.Load(o.Repo); err == nil && o.Repo != "" { // storageMax warns of an invalid configuration
+	if c, err := config.Load(o.Repo); err == nil && o.Repo != "" { // StorageMax warns of an invalid configuration
 		api.Profile = c.AddProfile()
 	}
 	return &Backend{Client: control.Local(control.New(n, api)), Node: n, Repo: o.Repo}, nil
@@ -122,9 +122,9 @@ func (a *Env) OnDaemon(f func(ctx context.Context, c *control.Client, args []str
 	}
 }
 
-// openDenying is openLocal with the daemon's denylists. It prints the warnings that the daemon would log.
+// openDenying is OpenLocal with the daemon's denylists. It prints the warnings that the daemon would log.
 func (a *Env) openDenying(ctx context.Context, o node.Options) (*Backend, error) {
-	if c, err := config.Load(o.Repo); err == nil { // storageMax warns of an invalid configuration
+	if c, err := config.Load(o.Repo); err == nil { // StorageMax warns of an invalid configuration
 		for _, path := range c.Denylists {
 			if _, err := os.Stat(path); err != nil { // a backup must open on another machine
 				a.Warn("skipped a denylist: %v", err)
@@ -181,7 +181,7 @@ func (a *Env) keeperSettings(o node.Options) node.Options {
 	return o
 }
 
-// WithMade is with, for commands that bring something to keep: they make the repo if there is none.
+// WithMade is With, for commands that bring something to keep: they make the repo if there is none.
 func (a *Env) WithMade(ctx context.Context, f func(*Backend) error) error {
 	if _, err := a.Made(); err != nil {
 		return err

@@ -87,7 +87,7 @@ func (a *Env) ExistingRepo() (string, error) {
 	return dir, node.CheckRepo(dir)
 }
 
-// DialableRepo is existing for a command that first looks for a daemon. A newer daemon can be used whatever
+// DialableRepo is ExistingRepo for a command that first looks for a daemon. A newer daemon can be used whatever
 // the format of its repo.
 func (a *Env) DialableRepo() (string, error) {
 	dir, err := a.ExistingRepo()

@@ -70,6 +70,7 @@ func (s *SizeFlag) Set(text string) error {
 	return err
 }
 
+// SeeHelp returns the hint that points to a command's help.
 func SeeHelp(cmd *cobra.Command) string { return "see " + cmd.CommandPath() + " --help" }
 
 // Group is a command that only holds others.

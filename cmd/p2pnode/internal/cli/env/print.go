@@ -61,6 +61,7 @@ func (a *Env) Result(v any, text func() error) error {
 	return text()
 }
 
+// PrintLines prints each line with Println.
 func (a *Env) PrintLines(lines []string) error {
 	for _, l := range lines {
 		if err := a.Println(l); err != nil {
@@ -161,4 +162,5 @@ func (a *Env) PrintPin(p control.Pin) error {
 	return a.Item(p, p.Cid, p.Name)
 }
 
+// Size formats bytes in binary units.
 func Size(bytes int64) string { return humanize.IBytes(uint64(max(0, bytes))) }

@@ -76,7 +76,7 @@ func (m *Meter) Write(p []byte) (int, error) {
 	return len(p), nil
 }
 
-// Set takes what the node tells.
+// Set displays the node's report.
 func (m *Meter) Set(p control.Progress) {
 	m.Bytes.Store(p.Bytes)
 	m.around(p)
@@ -206,7 +206,7 @@ func sourcesText(p *control.Progress) string {
 	return " (" + strings.Join(parts, ", ") + ")"
 }
 
-// CopySize is what is moved at once, in bytes.
+// CopySize is the buffer of a copy, in bytes.
 const CopySize = 1 << 20
 
 // CopyTo copies with a buffer that makes few system calls.

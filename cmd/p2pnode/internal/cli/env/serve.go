@@ -25,7 +25,7 @@ func (a *Env) Serve(ctx context.Context, f func(context.Context, *Backend) error
 	})
 }
 
-// ServeUntil is serving, but without a daemon it ends when wait returns.
+// ServeUntil is Serve, but without a daemon it ends when wait returns.
 func (a *Env) ServeUntil(ctx context.Context, f, wait func(context.Context, *Backend) error) error {
 	dir, err := a.Repo()
 	if err != nil {
@@ -157,7 +157,7 @@ func (a *Env) clear(live bool) {
 	}
 }
 
-// ShareName is what something shared is called.
+// ShareName returns the name of a share for messages.
 func ShareName(s control.Share) string {
 	if s.Name == "" {
 		return s.Cid

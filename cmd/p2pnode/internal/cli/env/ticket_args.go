@@ -76,7 +76,7 @@ func (a *Env) readPasted() (text string, _ error) {
 	}
 }
 
-// Tickets is ticket for commands that take all that share has printed: a text with a ticket on every line
+// Tickets is Ticket for commands that take all that share has printed: a text with a ticket on every line
 // gives one result for each.
 func (a *Env) Tickets(arg string) ([]string, error) {
 	text, err := a.Ticket(arg)
@@ -115,7 +115,7 @@ func Narrow(s control.Share, p unixfs.Path) control.Share {
 	return control.Share{Cid: s.Cid + "/" + strings.Join(p.Segments, "/"), Name: p.Segments[len(p.Segments)-1]}
 }
 
-// TicketArgs checks a command's arguments as they are after joinTicket.
+// TicketArgs checks a command's arguments as they are after JoinTicket.
 func TicketArgs(check cobra.PositionalArgs) cobra.PositionalArgs {
 	return func(cmd *cobra.Command, args []string) error { return check(cmd, JoinTicket(args)) }
 }
