@@ -16,7 +16,7 @@ func attackBugs() []Bug {
 			Name: "places-lost", Doc: "newcomers evict saved peers from the routing table",
 			Edits: []Edit{ // either guard alone keeps the slots
 				{"dht/table.go", "\t\tconst asked, replaceable = false, false\n", "\t\tconst asked, replaceable = false, true\n"},
-				{"dht/refresh.go", "\t\t\t\tif d.refreshed.Load() != 0 {\n", "\t\t\t\tif false {\n"},
+				{"dht/refresh.go", "if d.refreshed.Load() != 0 {\n", "if false {\n"},
 			},
 			Scenario: "crowd-out", Peers: 60, Seed: 1, Set: strict("back", "3m"),
 			Shows: "table_kept_share",
