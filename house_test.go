@@ -56,7 +56,7 @@ var wrappers = map[string][]string{
 	"github.com/aymanbagabas/go-udiff":    {"internal/base/diff"},
 	"github.com/huin/goupnp":              {"node/internal/host/nat/portmap"},
 	"github.com/jackpal/go-nat-pmp":       {"node/internal/host/nat/portmap"},
-	"github.com/syndtr/goleveldb":         {"kubo/internal/fsrepo"},
+	"github.com/syndtr/goleveldb":         {"kubo/internal/fsrepo", "internal/fsio/derived"},
 	"github.com/spf13/cobra":              {"cmd/p2pnode/internal/cli"},
 }
 

@@ -15,6 +15,8 @@ import (
 	"github.com/p2pnode/p2pnode/block"
 	"github.com/p2pnode/p2pnode/blockstore"
 	"github.com/p2pnode/p2pnode/blockstore/disk"
+	"github.com/p2pnode/p2pnode/blockstore/disk/volume"
+	"github.com/p2pnode/p2pnode/internal/fsio/derived"
 	"github.com/p2pnode/p2pnode/internal/fsio/repodir"
 	"github.com/p2pnode/p2pnode/internal/transfer/inplace"
 	"github.com/p2pnode/p2pnode/node/internal/store/repo"
@@ -78,6 +80,7 @@ type storage struct {
 	disk     *disk.Store    // nil when the store was injected or is memory
 	files    *inplace.Store // the blocks of disk, and those in users' files
 	state    ds.Batching
+	indexes  *derived.DB // of the state
 	keeper   *retain.Keeper
 	store    *retain.Store // the keeper's; every block goes through it
 }
@@ -205,8 +208,14 @@ func (n *Node) openFolder(o Options) (crypto.PrivKey, error) {
 // openState opens the repo's database. The blocks are open by now: on a full
 // disk they have made room for it, or have found that there is none.
 func (n *Node) openState(o Options) error {
+	n.indexes = new(derived.DB)
 	if n.state != nil {
 		return nil
+	}
+	if n.disk != nil && n.takesWrites() {
+		n.indexes = derived.Open(derived.Options{Dir: filepath.Join(o.Repo, "derived"), Source: repo.StateDir(o.Repo),
+			Room: func(need int64) error { return volume.CheckSpace(o.Repo, need) }})
+		n.closers = append(n.closers, func() error { n.indexes.Close(); return nil })
 	}
 	open := repo.OpenState
 	openCopy := func(dir string) (*repo.State, error) { return repo.OpenStateCopy(dir, filepath.Dir(o.Repo)) }

@@ -30,6 +30,7 @@ var ErrNoRepo = errors.New("no repo")
 //	blocks/VERSION  the store's own format, then the fence: ", repo format 2"
 //	state/          badger: roots and their kinds, documents, provider journal, peers
 //	state.mark      the number of its last durable transaction
+//	derived/        indexes of the state, which any build may ignore or delete
 //	api.sock        control socket of a running daemon
 //
 // Format 2 has the files of format 1, but roots that builds of format 1 would collect, or blocks that they would publish. Those builds

@@ -1,0 +1,145 @@
+// Package derived keeps indexes that can be rebuilt from a source, the repo's state, so that a start need not read it.
+//
+// A [Table] is a map of strings. Recent changes stay in memory, and the others are in a LevelDB that a small repo never
+// creates. Nothing is synced. Instead Close writes a seal, which fingerprints the source's files and its own. A kill, a
+// power loss, damage, or a change of the source by another build breaks the seal, and all tables are then lost.
+//
+// Invariant: a table has every entry that was set since its last Rebuild began, or its reads fail with [ErrLost].
+package derived
+
+import (
+	"errors"
+	"os"
+	"path/filepath"
+	"sync"
+
+	"github.com/syndtr/goleveldb/leveldb"
+	"github.com/syndtr/goleveldb/leveldb/filter"
+	"github.com/syndtr/goleveldb/leveldb/opt"
+)
+
+const (
+	// recentMax bounds the changes in memory, to about 4 MB. Most downloads read their entries before they leave.
+	recentMax = 32 << 10
+	// sealedMax is how many changes the seal itself carries, which spares a short command the LevelDB's compactions.
+	sealedMax = 1000
+	// spaceMin is the free space in bytes that a write needs, since a compaction may follow.
+	spaceMin = 64 << 20
+	// cacheSize is in bytes. It holds the Bloom filters and block indexes of four million entries.
+	cacheSize = 12 << 20
+)
+
+// ErrLost means that a table must be rebuilt.
+var ErrLost = errors.New("the index is lost")
+
+// Options say where a DB lies. All fields are required.
+type Options struct {
+	Dir    string                 // its folder
+	Source string                 // the source's folder, which is opened after the DB and closed before it
+	Room   func(need int64) error // refuses a write; the changes then stay in memory
+}
+
+// DB is a set of tables. The zero DB lies in memory alone. The methods of both are safe for concurrent use.
+type DB struct {
+	o Options
+
+	mu      sync.RWMutex // guards the following fields and the tables; held across I/O
+	tables  map[string]*Table
+	disk    *leveldb.DB // nil until it is needed
+	changes int         // since the last flush
+}
+
+// Open returns the sealed tables, or none if the seal is broken.
+func Open(o Options) *DB {
+	db := &DB{o: o}
+	if db.unseal() != nil {
+		db.discard()
+	}
+	return db
+}
+
+// Table returns the table of a name. A new one is lost. A table whose encoding changes needs a new name.
+func (db *DB) Table(name string) *Table {
+	db.mu.Lock()
+	defer db.mu.Unlock()
+	if db.tables == nil {
+		db.tables = make(map[string]*Table)
+	}
+	if db.tables[name] == nil {
+		db.tables[name] = &Table{db: db, prefix: name + "/"}
+	}
+	db.tables[name].used = true
+	return db.tables[name]
+}
+
+// Close seals the tables, which must agree with the closed source. If that fails, the next Open finds them lost.
+func (db *DB) Close() {
+	db.mu.Lock()
+	defer db.mu.Unlock()
+	if db.changes > sealedMax {
+		db.flush()
+	}
+	if db.o.Dir != "" && (db.disk == nil || db.disk.Close() == nil) {
+		_ = db.seal()
+	}
+	db.o.Dir, db.disk = "", nil
+	db.discard()
+}
+
+func (db *DB) diskDir() string { return filepath.Join(db.o.Dir, "tables") }
+
+func (db *DB) openDisk() (err error) {
+	if err := os.MkdirAll(db.diskDir(), 0o700); err != nil {
+		return err
+	}
+	db.disk, err = leveldb.OpenFile(db.diskDir(), &opt.Options{
+		NoSync: true, Strict: opt.StrictAll, Compression: opt.NoCompression, Filter: filter.NewBloomFilter(10),
+		BlockCacheCapacity: cacheSize, DisableSeeksCompaction: true, DisableLargeBatchTransaction: true,
+	})
+	return err
+}
+
+// flush moves the recent changes to the disk, if that takes them.
+func (db *DB) flush() {
+	db.changes = 0
+	if db.o.Dir == "" || db.o.Room(spaceMin) != nil || db.disk == nil && db.openDisk() != nil {
+		return
+	}
+	for _, t := range db.tables {
+		var b leveldb.Batch
+		for key, value := range t.recent {
+			if value == "" {
+				b.Delete([]byte(t.prefix + key))
+			} else {
+				b.Put([]byte(t.prefix+key), []byte(value))
+			}
+		}
+		t.onDisk = t.onDisk || b.Len() > 0
+		if db.disk.Write(&b, nil) == nil {
+			t.recent = make(map[string]string)
+		}
+	}
+}
+
+// fail discards all tables after a failed read of disk, unless another reader has.
+func (db *DB) fail(disk *leveldb.DB) error {
+	db.mu.Lock()
+	defer db.mu.Unlock()
+	if db.disk == disk {
+		db.discard()
+	}
+	return ErrLost
+}
+
+func (db *DB) discard() {
+	if db.disk != nil {
+		_ = db.disk.Close() // its files go
+	}
+	if db.o.Dir != "" && os.RemoveAll(db.o.Dir) != nil {
+		db.o.Dir = "" // old entries must not come back
+	}
+	db.disk, db.changes = nil, 0
+	for _, t := range db.tables {
+		t.state, t.recent, t.onDisk = lost, nil, false
+	}
+}

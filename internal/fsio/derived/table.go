@@ -1,0 +1,139 @@
+package derived
+
+import (
+	"errors"
+	"strings"
+
+	"github.com/syndtr/goleveldb/leveldb"
+	"github.com/syndtr/goleveldb/leveldb/iterator"
+	"github.com/syndtr/goleveldb/leveldb/util"
+)
+
+type state int
+
+const (
+	lost state = iota
+	building
+	ready
+)
+
+// Table maps keys to values. The empty value stands for no entry.
+type Table struct {
+	db     *DB
+	prefix string // of its keys on the disk
+
+	state  state
+	recent map[string]string // overrides the disk
+	onDisk bool              // the disk may have entries
+	used   bool              // this build knows the table, and so keeps it current
+}
+
+// Ready reports whether the table is complete.
+func (t *Table) Ready() bool {
+	t.db.mu.RLock()
+	defer t.db.mu.RUnlock()
+	return t.state == ready
+}
+
+// Rebuild empties the table and has fill set its entries. Meanwhile reads see a part of them, so the owner keeps other
+// users out. After an error the table is lost.
+func (t *Table) Rebuild(fill func() error) error {
+	t.setState(building)
+	if t.Scan("", func(key, _ string) bool { t.Set(key, ""); return true }) != nil {
+		t.setState(building) // the failure has emptied it
+	}
+	if err := fill(); err != nil {
+		t.Drop()
+		return err
+	}
+	t.db.mu.Lock()
+	defer t.db.mu.Unlock()
+	if t.state == lost {
+		return ErrLost
+	}
+	t.state = ready
+	return nil
+}
+
+// Drop makes the table lost, when it may differ from the source.
+func (t *Table) Drop() { t.setState(lost) }
+
+func (t *Table) setState(s state) {
+	t.db.mu.Lock()
+	defer t.db.mu.Unlock()
+	t.state, t.recent = s, make(map[string]string)
+}
+
+// Get returns the value of a key. The only error is ErrLost.
+func (t *Table) Get(key string) (string, error) {
+	t.db.mu.RLock()
+	value, isRecent := t.recent[key]
+	state, onDisk, disk := t.state, t.onDisk, t.db.disk
+	t.db.mu.RUnlock()
+	if state == lost {
+		return "", ErrLost
+	}
+	if isRecent || !onDisk {
+		return value, nil
+	}
+	stored, err := disk.Get([]byte(t.prefix+key), nil)
+	if err != nil && !errors.Is(err, leveldb.ErrNotFound) {
+		return "", t.db.fail(disk)
+	}
+	return string(stored), nil
+}
+
+// Set changes an entry. It does nothing in a lost table.
+func (t *Table) Set(key, value string) {
+	t.db.mu.Lock()
+	defer t.db.mu.Unlock()
+	if t.state == lost {
+		return
+	}
+	t.db.changes -= len(t.recent)
+	if value == "" && !t.onDisk {
+		delete(t.recent, key)
+	} else {
+		t.recent[key] = value
+	}
+	t.db.changes += len(t.recent)
+	if t.db.changes >= recentMax {
+		t.db.flush()
+	}
+}
+
+// Scan visits a snapshot of the entries whose keys have a prefix, in no order, while visit returns true. It looks at all
+// recent changes of the table, so it suits whole lists. The only error is ErrLost.
+func (t *Table) Scan(prefix string, visit func(key, value string) bool) error {
+	recent, stored := make(map[string]string), iterator.NewEmptyIterator(nil)
+	t.db.mu.RLock()
+	for key, value := range t.recent {
+		if strings.HasPrefix(key, prefix) {
+			recent[key] = value
+		}
+	}
+	state, disk := t.state, t.db.disk
+	if t.onDisk {
+		stored = disk.NewIterator(util.BytesPrefix([]byte(t.prefix+prefix)), nil)
+	}
+	t.db.mu.RUnlock()
+	defer stored.Release()
+	if state == lost {
+		return ErrLost
+	}
+	for key, value := range recent {
+		if value != "" && !visit(key, value) {
+			return nil
+		}
+	}
+	for stored.Next() {
+		key := string(stored.Key()[len(t.prefix):])
+		if _, changed := recent[key]; !changed && !visit(key, string(stored.Value())) {
+			return nil
+		}
+	}
+	if stored.Error() != nil {
+		return t.db.fail(disk)
+	}
+	return nil
+}
