@@ -25,7 +25,6 @@ import (
 	"github.com/p2pnode/p2pnode/node/internal/store/download"
 	"github.com/p2pnode/p2pnode/node/internal/store/mfsroot"
 	"github.com/p2pnode/p2pnode/node/internal/store/pin"
-	"github.com/p2pnode/p2pnode/node/internal/store/published"
 )
 
 // ErrOffline is returned by calls that need the network on an offline node.
@@ -53,7 +52,6 @@ type Node struct {
 	attachments *attach.Set
 	mfs         *mfsroot.Set
 	denylists   *denylist.Lists
-	published   *published.Set
 	provider    provider
 	names       *namesys.System
 	docs        *replica.Replica // nil without an Ed25519 key

@@ -114,8 +114,9 @@ func (n *Node) openRepo(ctx context.Context, o Options) (crypto.PrivKey, error) 
 		return nil, err
 	}
 	n.keeper = retain.New(retain.Options{Store: n.files, Files: n.files, Disk: n.disk, State: n.state,
-		Unsaved: n.unsaved, Collected: n.collected, Logger: n.log})
+		Indexes: n.indexes, Life: n.life, Unsaved: n.unsaved, Collected: n.collected, Logger: n.log})
 	n.store = n.keeper.Store()
+	n.closers = append(n.closers, func() error { n.keeper.Counts().Close(); return nil })
 	return key, nil
 }
 
@@ -139,6 +140,9 @@ func (n *Node) startKeeper(ctx context.Context) error {
 		n.log.Warn("repo upgrade is incomplete and will be retried", "err", err)
 	}
 	n.closers = append(n.closers, n.upgradeForDownloads)
+	if n.disk != nil && n.disk.Stats().Blocks == 0 {
+		n.access.Settle(ctx) // costs nothing yet, and each command then counts its own roots
+	}
 	if n.disk != nil {
 		stop := n.keeper.Start()
 		n.closers = append(n.closers, func() error { stop(); return nil })

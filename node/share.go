@@ -69,7 +69,7 @@ type Share struct {
 
 // openShares reads the private blocks' labels and all tickets.
 func (n *Node) openShares(ctx context.Context) (err error) {
-	n.access, err = labels.Open(ctx, labels.Options{State: n.state, Store: n.files.Known(), Roots: n.keeper.Roots, Changed: n.accessChanged})
+	n.access, err = labels.Open(ctx, labels.Options{State: n.state, Store: n.files.Known(), Indexes: n.indexes, Counts: n.keeper.Counts(), Changed: n.accessChanged})
 	if err != nil {
 		return err
 	}
@@ -91,17 +91,20 @@ func (n *Node) openShares(ctx context.Context) (err error) {
 		return err
 	}
 	n.keeper.Add(n.shares)
-	n.watchRoots()
+	n.keeper.Watch(n.access.RootChanged)
 	n.background("shares", n.shares.Run)
-	n.background("access", func(ctx context.Context) error { n.access.Settle(ctx); return nil })
+	n.background("access", n.access.Run)
 	return nil
 }
 
 // accessChanged applies a change of the private blocks to running transfers and provider records.
-func (n *Node) accessChanged(ctx context.Context, hidden bool) {
+func (n *Node) accessChanged(ctx context.Context, hidden []cid.Cid) {
 	n.holders.Reconsider()
-	if hidden {
-		n.reconcileProvided(ctx)
+	if len(hidden) == 0 {
+		return
+	}
+	if err := n.provider.Unprovide(ctx, hidden...); err != nil && ctx.Err() == nil {
+		n.log.Warn("cannot withdraw the provider records of private blocks", "err", err) // the next start or collection does
 	}
 }
 

@@ -49,16 +49,13 @@ func (n *Node) dropPrivateGarbage(ctx context.Context, blocks []block.Block) (er
 		return err
 	}
 	defer call.End(&err)
-	needed := false // each removal walks all roots, so the first futile one is the last
 	for _, b := range blocks {
 		switch scope, private := n.access.Scope(b.Cid()); {
 		case !private:
 		case scope == labels.Withheld(): // public in the repo that it came from
 			n.access.Reveal(b.Cid())
-		case !needed && b.Size() > emptyNodeSizeMax: // many shares have empty nodes, which readers know by heart
+		case b.Size() > emptyNodeSizeMax: // many shares have empty nodes, which readers know by heart
 			_ = n.keeper.Remove(ctx, b.Cid()) // then it stays private
-			_, lookErr := n.store.Size(ctx, b.Cid())
-			needed = lookErr == nil
 		}
 	}
 	return nil

@@ -74,7 +74,7 @@ func open(t *testing.T, state ds.Batching) *device {
 	store := blockstore.NewMem()
 	o := attach.Options{State: state, Keeper: retain.New(retain.Options{Store: store, State: state}),
 		Life: new(lifetime.Lifetime), Logger: slog.New(slog.DiscardHandler)}
-	o.Labels = ok(labels.Open(t.Context(), labels.Options{State: state, Store: store, Roots: o.Keeper.Roots, Changed: func(context.Context, bool) {}}))
+	o.Labels = ok(labels.Open(t.Context(), labels.Options{State: state, Store: store, Counts: o.Keeper.Counts(), Changed: func(context.Context, []cid.Cid) {}}))
 	return &device{Set: ok(attach.Open(t.Context(), o)), t: t, o: o}
 }
 

@@ -90,7 +90,6 @@ func (h *Holders) restrict(l *lane) {
 		h.mu.Lock()
 		delete(h.lanes, l)
 		h.mu.Unlock()
-		h.o.Labels.Recheck(ctx)
 		backoff.Sleep(ctx, lateTime)
 	})
 }

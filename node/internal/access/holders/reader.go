@@ -131,7 +131,7 @@ func (r *Reader) Read(ctx context.Context, b block.Block) {
 	if b.Cid().Type() == cid.Raw || r.public {
 		return
 	}
-	labelled := r.h.o.Labels.Private(ctx, b.Cid())
+	r.h.o.Labels.Private(ctx, b.Cid()) // settles whether it is pinned
 	way := r.routeBelow(ctx, b.Cid())
 	if !way.private && r.h.o.Labels.Empty() {
 		return
@@ -149,17 +149,13 @@ func (r *Reader) Read(ctx context.Context, b block.Block) {
 		r.within = true
 		r.mu.Unlock()
 	}
-	fresh := false
 	for _, l := range links {
-		if way.private && r.h.o.Labels.Claim(ctx, label, l.Cid) {
-			fresh = true
+		if way.private {
+			r.h.o.Labels.Claim(ctx, label, l.Cid)
 		}
 		if own := r.h.route(l.Cid); own.private != way.private || way.private && own.scope != label {
 			r.link(l.Cid, way)
 		}
-	}
-	if fresh && !labelled {
-		r.h.o.Labels.Rescan(ctx) // the node was here before the ticket, maybe in a pin that has lost blocks
 	}
 }
 
@@ -185,12 +181,8 @@ func (r *Reader) laneFor(ctx context.Context, c cid.Cid) (*lane, error) {
 	}
 	r.last = l
 	r.mu.Unlock()
-	if l != r.open && r.h.o.Labels.Claim(ctx, t.labelScope(), c) {
-		if c == t.Root {
-			r.h.o.Labels.RootChanged(ctx, c) // it may be the lost root of a pin
-		} else {
-			r.h.o.Labels.Rescan(ctx) // it was stored when its parent was read, so a pin may have lost it
-		}
+	if l != r.open {
+		r.h.o.Labels.Claim(ctx, t.labelScope(), c)
 	}
 	return l, nil
 }

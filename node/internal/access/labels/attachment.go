@@ -23,14 +23,10 @@ func (s Scope) isAttachment() bool { return string(s[:len(attachmentMark)]) == a
 // Assign gives the blocks of a new attachment, which Hide has labelled before the root was known, the attachment's
 // Scope. The labels are on disk when it returns.
 func (l *Labels) Assign(ctx context.Context, root cid.Cid) error {
-	scope := AttachmentScope(root)
-	_, err := l.walk(ctx, root, nil, func(hash string) {
-		l.mu.Lock()
-		defer l.mu.Unlock()
-		l.scopes[hash], l.unsaved[hash] = scope, struct{}{}
-	})
+	blocks, err := l.below(ctx, root, func(cid.Cid) bool { return true })
 	if err != nil {
 		return fmt.Errorf("label attachment: %w", err)
 	}
+	l.set(AttachmentScope(root), blocks...)
 	return l.Save(ctx)
 }

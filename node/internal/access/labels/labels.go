@@ -8,6 +8,7 @@
 package labels
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -20,7 +21,8 @@ import (
 
 	"github.com/p2pnode/p2pnode/block"
 	"github.com/p2pnode/p2pnode/blockstore"
-	"github.com/p2pnode/p2pnode/node/internal/store/retain"
+	"github.com/p2pnode/p2pnode/internal/fsio/derived"
+	"github.com/p2pnode/p2pnode/node/internal/store/refcount"
 	"github.com/p2pnode/p2pnode/unixfs/codec"
 )
 
@@ -34,77 +36,65 @@ type Scope [16]byte
 // served to no peer, since their share may have been withdrawn. Their CIDs are no secret, so their links are fetched in public.
 func Withheld() Scope { return Scope{1} }
 
-// Options says how to open Labels. All fields are required.
+// Options says how to open Labels. Fields without a default are required.
 type Options struct {
 	// State keeps the labels.
 	State ds.Batching
 	// Store holds the blocks.
 	Store blockstore.Store
-	// Roots lists the roots of all kinds.
-	Roots func(context.Context) ([]retain.Root, error)
-	// Changed is called after stored blocks have become public or, if hidden is true, private.
-	Changed func(ctx context.Context, hidden bool)
+	// Indexes holds the saved labels by block. Default: memory.
+	Indexes *derived.DB
+	// Counts says which roots reach a block.
+	Counts *refcount.Index
+	// Changed is called after stored blocks have become public, or the hidden ones private.
+	Changed func(ctx context.Context, hidden []cid.Cid)
 }
 
 // Labels are the private blocks of a repo, by multihash. Its methods are safe for concurrent use.
 type Labels struct {
 	o Options
 
-	saving   sync.Mutex // held while pages are written; guards the following field
-	lastPage uint64
+	saving sync.Mutex // held while pages are written
 
-	scanning sync.Mutex  // held while roots are walked
-	scanned  atomic.Bool // exposed is up to date
-	// unchecked means that missing blocks were labelled since the last scan. A public root may have lost one of them.
-	unchecked atomic.Bool
+	// Public roots override labels only while these are equal: see Settle.
+	skipped, settled atomic.Uint64
 
-	shared sharedCache
-
-	mu      sync.RWMutex // guards the following fields
-	scopes  map[string]Scope
-	unsaved map[string]struct{}  // labels that were changed or removed in memory only
-	exposed map[cid.Cid][]string // the labelled blocks below each public root
-	public  map[string]int       // how many of those lists have a block
-	holes   []cid.Cid            // nodes of public roots that the last scan could not read
-	uses    map[Scope]int        // see Use
-	begun   uint64               // calls of Use so far
+	mu      sync.RWMutex   // guards the following fields; held while the index is read
+	index   *derived.Table // of the pages: see index.go
+	summary summary
+	unsaved map[string]Scope // changes that no page has yet
+	uses    map[Scope]int    // see Use
+	begun   uint64           // calls of Use so far
 }
 
-// Open reads the labels. Until the first Settle, labelled blocks count as private even if they are pinned.
+// Open reads no page unless their index is lost. Until the first Settle, labelled blocks count as private even if they
+// are pinned.
 func Open(ctx context.Context, o Options) (*Labels, error) {
-	l := &Labels{o: o, scopes: make(map[string]Scope), unsaved: make(map[string]struct{}),
-		exposed: make(map[cid.Cid][]string), public: make(map[string]int), uses: make(map[Scope]int)}
-	if err := l.load(ctx); err != nil {
+	l := &Labels{o: o, index: cmp.Or(o.Indexes, new(derived.DB)).Table("labels"), unsaved: make(map[string]Scope), uses: make(map[Scope]int)}
+	l.skipped.Store(1)
+	if err := l.openIndex(ctx); err != nil {
 		return nil, err
 	}
-	l.scanned.Store(len(l.scopes) == 0)
 	return l, nil
 }
 
-// Empty reports whether no block has a label.
+// Empty reports whether no block has a label, and none has an unsaved change.
 func (l *Labels) Empty() bool {
 	l.mu.RLock()
 	defer l.mu.RUnlock()
-	return len(l.scopes) == 0
+	return l.summary.Labels == 0 && len(l.unsaved) == 0 && l.index.Ready()
 }
 
-// Scope returns the label of a block, which need not be stored, and whether the block is private. It does no I/O.
+// Scope returns the label of a block, which need not be stored, and whether the block is private. It walks no root.
 func (l *Labels) Scope(c cid.Cid) (s Scope, private bool) {
-	if !c.Defined() {
-		return s, false
-	}
-	hash := c.Hash()
-	l.mu.RLock()
-	defer l.mu.RUnlock()
-	s, labelled := l.scopes[string(hash)]
-	return s, labelled && l.public[string(hash)] == 0
+	s, labelled := l.label(c)
+	return s, labelled && !l.isPublic(c)
 }
 
 // Exposed reports whether a block has a label that a public root overrides.
 func (l *Labels) Exposed(c cid.Cid) bool {
-	l.mu.RLock()
-	defer l.mu.RUnlock()
-	return l.public[string(c.Hash())] > 0
+	_, labelled := l.label(c)
+	return labelled && l.isPublic(c)
 }
 
 // Private reports whether a block is private. Unlike Scope it waits for Settle, if the answer depends on that.
@@ -117,13 +107,6 @@ func (l *Labels) Private(ctx context.Context, c cid.Cid) bool {
 	return private
 }
 
-func (l *Labels) label(hash string) (s Scope, labelled bool) {
-	l.mu.RLock()
-	defer l.mu.RUnlock()
-	s, labelled = l.scopes[hash]
-	return s, labelled
-}
-
 // stored reports whether the store has a block. When in doubt it has not, so that the block gets a label.
 func (l *Labels) stored(ctx context.Context, c cid.Cid) bool {
 	_, err := l.o.Store.Size(ctx, c)
@@ -133,23 +116,14 @@ func (l *Labels) stored(ctx context.Context, c cid.Cid) bool {
 // Claim labels those of the blocks that are not stored, before they are fetched or added. A stored block keeps its
 // label or its lack of one, so a ticket gains nothing by linking to it; no ticket takes over a block that was
 // added here, and no attachment one of a ticket. The labels reach the disk with Save, or when a guarded store gets one of the blocks.
-// It reports whether a label is new.
-func (l *Labels) Claim(ctx context.Context, s Scope, cids ...cid.Cid) (fresh bool) {
+func (l *Labels) Claim(ctx context.Context, s Scope, cids ...cid.Cid) {
 	for _, c := range cids {
-		hash := string(c.Hash())
-		old, labelled := l.label(hash)
+		old, labelled := l.label(c)
 		if labelled && (old == s || old == Scope{} || s.isAttachment() && !old.isAttachment() && old != Withheld()) || l.stored(ctx, c) {
 			continue
 		}
-		fresh = fresh || !labelled
-		l.mu.Lock()
-		l.scopes[hash], l.unsaved[hash] = s, struct{}{}
-		l.mu.Unlock()
+		l.set(s, c)
 	}
-	if fresh {
-		l.unchecked.Store(true)
-	}
-	return fresh
 }
 
 // Inherit gives the label of a private node to those of its links that have none and are not stored.
@@ -159,7 +133,7 @@ func (l *Labels) Inherit(ctx context.Context, node cid.Cid, links []cid.Cid) {
 		return
 	}
 	for _, c := range links {
-		if _, labelled := l.label(string(c.Hash())); !labelled {
+		if _, labelled := l.label(c); !labelled {
 			l.Claim(ctx, s, c)
 		}
 	}
@@ -173,15 +147,7 @@ func (l *Labels) Hide(ctx context.Context, cids []cid.Cid) error {
 
 // Reveal removes the labels of blocks that have turned out to be public. The change reaches the disk as Claim's does.
 func (l *Labels) Reveal(cids ...cid.Cid) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	for _, c := range cids {
-		hash := string(c.Hash())
-		if _, labelled := l.scopes[hash]; labelled {
-			delete(l.scopes, hash)
-			l.unsaved[hash] = struct{}{}
-		}
-	}
+	l.replace(cids, noLabel(), func(old Scope) bool { return old != noLabel() })
 }
 
 // Publish removes the labels that deleted blocks have left, before the same blocks are added for everyone.
@@ -194,11 +160,11 @@ func (l *Labels) Publish(ctx context.Context, cids []cid.Cid) error {
 		if _, err := l.o.Store.Size(ctx, c); !errors.Is(err, block.ErrNotFound) {
 			continue
 		}
-		shared, err := l.sharedBlocks(ctx)
+		shared, err := l.mayBeShared(ctx, c)
 		if err != nil {
 			return fmt.Errorf("list the blocks of shares: %w", err)
 		}
-		if !shared.mayHave(string(c.Hash())) {
+		if !shared {
 			l.Reveal(c)
 		}
 	}
@@ -232,6 +198,8 @@ func (g guarded) Put(ctx context.Context, blocks ...block.Block) error {
 		return err
 	}
 	err := g.Store.Put(ctx, blocks...)
-	g.labels.rescanIfRepaired(ctx, func(hole cid.Cid) bool { return slices.Contains(cids, hole) })
+	if slices.ContainsFunc(blocks, g.labels.repairs) {
+		g.labels.Rescan(ctx)
+	}
 	return err
 }

@@ -10,7 +10,10 @@ import (
 
 	"github.com/p2pnode/p2pnode/block"
 	"github.com/p2pnode/p2pnode/blockstore"
+	"github.com/p2pnode/p2pnode/internal/base/lifetime"
+	"github.com/p2pnode/p2pnode/internal/fsio/derived"
 	"github.com/p2pnode/p2pnode/node/internal/access/labels"
+	"github.com/p2pnode/p2pnode/node/internal/store/refcount"
 	"github.com/p2pnode/p2pnode/node/internal/store/retain"
 )
 
@@ -19,9 +22,16 @@ type repo struct {
 	t     *testing.T
 	state ds.Batching
 	store blockstore.Store
-	roots []retain.Root
+	roots []refcount.Root
 	err   error // of listing the roots
+
+	indexes *derived.DB // of the last open
+	counts  *refcount.Index
 }
+
+func (r *repo) Watched(context.Context) ([]refcount.Root, error)      { return r.roots, r.err }
+func (r *repo) Lookup(context.Context, string) (refcount.Root, error) { return r.roots[0], r.err }
+func (r *repo) Unwatched(context.Context) ([]refcount.Root, error)    { return nil, nil }
 
 func newRepo(t *testing.T) *repo {
 	return &repo{t: t, state: ds.NewMapDatastore(), store: blockstore.NewMem()}
@@ -35,8 +45,10 @@ func (r *repo) must(err error) {
 }
 
 func (r *repo) open() *labels.Labels {
-	l, err := labels.Open(r.t.Context(), labels.Options{State: r.state, Store: r.store, Changed: func(context.Context, bool) {},
-		Roots: func(context.Context) ([]retain.Root, error) { return r.roots, r.err }})
+	r.indexes = new(derived.DB)
+	r.counts = refcount.New(refcount.Options{DB: r.indexes, Roots: r, Blocks: r.store, Life: new(lifetime.Lifetime)})
+	l, err := labels.Open(r.t.Context(), labels.Options{State: r.state, Store: r.store, Changed: func(context.Context, []cid.Cid) {},
+		Indexes: r.indexes, Counts: r.counts})
 	r.must(err)
 	return l
 }
@@ -93,19 +105,35 @@ func TestUnreadableRootsExposeNothing(t *testing.T) {
 	ctx, r := t.Context(), newRepo(t)
 	b, l := r.leaf("a"), r.open()
 	r.must(r.store.Put(ctx, b))
-	r.roots = []retain.Root{{Cid: b.Cid(), Audience: retain.Everyone}}
+	r.roots = []refcount.Root{{ID: "pin", Cid: b.Cid(), Class: refcount.Whole | refcount.Public}}
 	r.must(l.Protect(ctx, b.Cid()))
 	if l.Private(ctx, b.Cid()) {
 		t.Error("a pinned block is private")
 	}
 	r.err = retain.ErrDamaged
-	l.RootChanged(ctx, b.Cid())
+	r.counts.Changed("pin")
+	l.RootChanged(ctx, b.Cid(), refcount.Public)
 	if !l.Private(ctx, b.Cid()) {
 		t.Error("a block is public although its pin may be gone")
 	}
 	r.err = nil
 	if l.Private(ctx, b.Cid()) {
 		t.Error("a pinned block stays private")
+	}
+}
+
+func TestALostIndexExposesNothing(t *testing.T) {
+	ctx, r := t.Context(), newRepo(t)
+	l, private, public := r.open(), r.leaf("private").Cid(), r.leaf("public").Cid()
+	r.must(l.Hide(ctx, []cid.Cid{private}))
+	r.indexes.Table("labels").Drop()
+	if l.Empty() || !l.Private(ctx, private) || l.Private(ctx, public) {
+		t.Error("a rebuild has changed the labels")
+	}
+	r.must(r.state.Put(ctx, ds.NewKey("/private/0000000000000000"), []byte("torn")))
+	r.indexes.Table("labels").Drop()
+	if !l.Private(ctx, private) || l.Empty() {
+		t.Error("a block is public while its label cannot be read")
 	}
 }
 

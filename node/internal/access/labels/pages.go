@@ -30,7 +30,9 @@ func (l *Labels) load(ctx context.Context) error {
 	q := query.Query{Prefix: pagePrefix, Orders: []query.Order{query.OrderByKey{}}}
 	for page, err := range ds.QueryIter(ctx, l.o.State, q) {
 		if err == nil {
-			l.lastPage, err = strconv.ParseUint(ds.RawKey(page.Key).BaseNamespace(), 16, 64)
+			var number uint64
+			number, err = strconv.ParseUint(ds.RawKey(page.Key).BaseNamespace(), 16, 64)
+			l.summary.LastPage = max(l.summary.LastPage, number)
 		}
 		if err == nil {
 			err = l.apply(page.Value)
@@ -47,18 +49,15 @@ func (l *Labels) apply(page []byte) error {
 		return errors.New("truncated label page")
 	}
 	s := Scope(page)
-	remove := s == noLabel()
+	var hashes []string
 	for rest := page[len(s):]; len(rest) > 0; {
 		size, hash, err := multihash.MHFromBytes(rest)
 		if err != nil {
 			return err
 		}
-		if rest = rest[size:]; remove {
-			delete(l.scopes, string(hash))
-		} else {
-			l.scopes[string(hash)] = s
-		}
+		rest, hashes = rest[size:], append(hashes, string(hash))
 	}
+	l.indexAll(s, hashes)
 	return nil
 }
 
@@ -82,8 +81,7 @@ func (l *Labels) Save(ctx context.Context) error {
 	defer l.saving.Unlock()
 	changes := make(map[Scope][]string)
 	l.mu.RLock()
-	for hash := range l.unsaved {
-		s := l.pageScope(hash)
+	for hash, s := range l.unsaved {
 		changes[s] = append(changes[s], hash)
 	}
 	l.mu.RUnlock()
@@ -94,20 +92,15 @@ func (l *Labels) Save(ctx context.Context) error {
 	defer l.mu.Unlock()
 	for s, hashes := range changes {
 		for _, hash := range hashes {
-			if l.pageScope(hash) == s {
+			if l.unsaved[hash] == s {
 				delete(l.unsaved, hash)
 			}
 		}
 	}
-	return nil
-}
-
-// pageScope is called with mu held.
-func (l *Labels) pageScope(hash string) Scope {
-	if s, labelled := l.scopes[hash]; labelled {
-		return s
+	if len(l.unsaved) == 0 {
+		l.unsaved = make(map[string]Scope) // a map keeps its greatest size, and so would the time to list it
 	}
-	return noLabel()
+	return nil
 }
 
 // write appends pages. It is called with saving held.
@@ -118,17 +111,26 @@ func (l *Labels) write(ctx context.Context, labels map[Scope][]string) error {
 			for _, hash := range chunk {
 				page = append(page, hash...)
 			}
-			// The clock keeps a number from being used again after all pages were removed.
-			l.lastPage = max(l.lastPage+1, uint64(max(time.Now().UnixNano(), 0)))
-			if err := l.o.State.Put(ctx, ds.RawKey(fmt.Sprintf("%s/%016x", pagePrefix, l.lastPage)), page); err != nil {
+			if err := l.o.State.Put(ctx, l.nextPage(), page); err != nil {
 				return fmt.Errorf("label private blocks: %w", err)
 			}
+			l.mu.Lock()
+			l.indexAll(s, chunk)
+			l.mu.Unlock()
 		}
 	}
 	return nil
 }
 
-// rewrite replaces all pages by the labels in memory. The new pages are written first, and the old ones are removed
+// nextPage uses the clock, which keeps a number from being used again after all pages were removed.
+func (l *Labels) nextPage() ds.Key {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.summary.LastPage = max(l.summary.LastPage+1, uint64(max(time.Now().UnixNano(), 0)))
+	return ds.RawKey(fmt.Sprintf("%s/%016x", pagePrefix, l.summary.LastPage))
+}
+
+// rewrite replaces all pages by the labels in the index. The new pages are written first, and the old ones are removed
 // oldest first, so a crash leaves too many labels at worst.
 func (l *Labels) rewrite(ctx context.Context) error {
 	l.saving.Lock()
@@ -141,7 +143,11 @@ func (l *Labels) rewrite(ctx context.Context) error {
 		}
 		old = append(old, ds.RawKey(page.Key))
 	}
-	if err := l.write(ctx, l.byScope()); err != nil {
+	all, err := l.byScope(ctx)
+	if err == nil {
+		err = l.write(ctx, all)
+	}
+	if err != nil {
 		return err
 	}
 	for keys := range slices.Chunk(old, pageLabelsMax) {
@@ -157,14 +163,4 @@ func (l *Labels) rewrite(ctx context.Context) error {
 		}
 	}
 	return nil
-}
-
-func (l *Labels) byScope() map[Scope][]string {
-	l.mu.RLock()
-	defer l.mu.RUnlock()
-	all := make(map[Scope][]string)
-	for hash, s := range l.scopes {
-		all[s] = append(all[s], hash)
-	}
-	return all
 }

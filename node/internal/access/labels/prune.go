@@ -40,8 +40,13 @@ func (l *Labels) Prune(ctx context.Context, final func() bool, resumable func(Sc
 	l.mu.RLock()
 	begun := l.begun
 	l.mu.RUnlock()
+	saveErr := l.Save(ctx)
+	all, err := l.byScope(ctx)
+	if err := errors.Join(saveErr, err); err != nil {
+		return nil, fmt.Errorf("drop labels of deleted blocks: %w", err)
+	}
 	var gone []string
-	for s, hashes := range l.byScope() {
+	for s, hashes := range all {
 		if l.inUse(s) {
 			continue
 		}
@@ -56,12 +61,14 @@ func (l *Labels) Prune(ctx context.Context, final func() bool, resumable func(Sc
 		}
 		gone = append(gone, missing...)
 	}
-	if len(gone) > 0 {
-		shared, err := l.sharedBlocks(ctx)
-		if err != nil {
-			return nil, fmt.Errorf("drop labels of deleted blocks: %w", err)
+	gone = slices.DeleteFunc(gone, func(hash string) (shared bool) {
+		if err == nil {
+			shared, err = l.mayBeShared(ctx, cid.NewCidV1(cid.Raw, multihash.Multihash(hash)))
 		}
-		gone = slices.DeleteFunc(gone, shared.mayHave)
+		return shared
+	})
+	if err != nil {
+		return nil, fmt.Errorf("drop labels of deleted blocks: %w", err)
 	}
 	if len(gone) == 0 || !final() || !l.drop(gone, begun) {
 		return nil, nil
@@ -90,15 +97,13 @@ func (l *Labels) missing(ctx context.Context, hashes []string) (missing []string
 	return missing, nil
 }
 
-// drop removes labels from memory, unless an add or a fetch has begun meanwhile, which may bring their blocks back.
+// drop removes labels from the index, unless an add or a fetch has begun meanwhile, which may bring their blocks back.
 func (l *Labels) drop(hashes []string, begun uint64) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.begun != begun {
 		return false
 	}
-	for _, hash := range hashes {
-		delete(l.scopes, hash)
-	}
+	l.indexAll(noLabel(), hashes)
 	return true
 }

@@ -56,6 +56,7 @@ type Set struct {
 	ledger    *retain.Ledger[record]
 	withdrawn *tombstones
 	o         Options
+	overdue   []cid.Cid     // at Open: see Watch
 	issued    chan struct{} // a token when the next expiry may have changed
 
 	changing sync.Mutex // held from the reading of a record to its writing
@@ -71,7 +72,11 @@ func Open(ctx context.Context, o Options) (_ *Set, err error) {
 		return nil, err
 	}
 	for _, r := range s.ledger.Legible(ctx) {
-		o.Changed(s.live(r.share()))
+		live := s.live(r.share())
+		if len(live.Tickets) < len(r.share().Tickets) {
+			s.overdue = append(s.overdue, r.Cid)
+		}
+		o.Changed(live)
 	}
 	return s, nil
 }
@@ -207,8 +212,19 @@ func (s *Set) Kind() string { return "share" }
 // Has implements retain.RootSet.
 func (s *Set) Has(ctx context.Context, root cid.Cid) bool { return s.ledger.Has(ctx, root) }
 
-// Watch implements retain.RootSet.
-func (s *Set) Watch(f func(context.Context, cid.Cid)) { s.ledger.Watch(f) }
+// Watch implements retain.WatchedSet. It first reports the shares of which a ticket has ended since their record was written.
+func (s *Set) Watch(f func(context.Context, cid.Cid)) {
+	s.ledger.Watch(f)
+	for _, root := range s.overdue {
+		f(context.Background(), root)
+	}
+}
+
+// Root implements retain.WatchedSet.
+func (s *Set) Root(ctx context.Context, root cid.Cid) (retain.Root, error) {
+	r, err := s.ledger.Get(ctx, root)
+	return s.live(r.share()).Root(), err
+}
 
 // Roots implements retain.RootSet. A share whose tickets are all over is kept for nobody until Run ends it.
 func (s *Set) Roots(ctx context.Context) (roots []retain.Root, err error) {

@@ -111,9 +111,6 @@ func (s *Set) Remove(ctx context.Context, root cid.Cid) error {
 	return nil
 }
 
-// Watch implements retain.RootSet.
-func (s *Set) Watch(f func(context.Context, cid.Cid)) { s.ledger.Watch(f) }
-
 // Kind implements retain.RootSet.
 func (s *Set) Kind() string { return "download" }
 

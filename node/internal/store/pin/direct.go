@@ -34,7 +34,7 @@ func OpenDirect(ctx context.Context, keeper *retain.Keeper, state ds.Batching, r
 		return nil, err
 	}
 	s := &DirectSet{l, keeper}
-	keeper.AddOptionalPublic(s)
+	keeper.AddOptional(s)
 	return s, nil
 }
 
@@ -47,7 +47,7 @@ func (s *DirectSet) Put(ctx context.Context, c cid.Cid, name string) error {
 
 func (p Pin) directRoot() retain.Root {
 	raw := asRaw(p.Cid)
-	return retain.Root{Cid: raw, Name: p.Name, Audience: retain.Everyone, Advertise: []cid.Cid{raw}}
+	return retain.Root{Cid: raw, Key: p.Cid, Name: p.Name, Audience: retain.Everyone, Advertise: []cid.Cid{raw}}
 }
 
 // Kind implements retain.RootSet.
@@ -68,9 +68,13 @@ func (s *DirectSet) Has(ctx context.Context, root cid.Cid) bool {
 	return err != nil || slices.ContainsFunc(roots, func(r retain.Root) bool { return r.Cid == root })
 }
 
-// Watch implements retain.WatchedSet.
-func (s *DirectSet) Watch(f func(context.Context, cid.Cid)) {
-	s.Ledger.Watch(func(ctx context.Context, c cid.Cid) { f(ctx, asRaw(c)) })
+// Root implements retain.WatchedSet.
+func (s *DirectSet) Root(ctx context.Context, c cid.Cid) (retain.Root, error) {
+	p, err := s.Get(ctx, c)
+	if err != nil {
+		return retain.Root{}, err
+	}
+	return p.directRoot(), nil
 }
 
 // Saved implements retain.RootSet. A pin that has a name here keeps it.

@@ -81,6 +81,12 @@ func (s *Set) Roots(ctx context.Context) (roots []retain.Root, err error) {
 	return roots, err
 }
 
+// Root implements retain.WatchedSet.
+func (s *Set) Root(ctx context.Context, c cid.Cid) (retain.Root, error) {
+	p, err := s.Get(ctx, c)
+	return p.root(), err
+}
+
 // Saved implements retain.RootSet. A public pin that has a name here keeps it, and a private one replaces none.
 func (s *Set) Saved(ctx context.Context, state ds.Batching) (saved []retain.Saved, err error) {
 	list, err := s.ReadSaved(ctx, state)

@@ -85,6 +85,7 @@ func (k *Keeper) evict(ctx context.Context, want func(*dag.Set) (int64, error)) 
 	if err != nil || bytes <= 0 {
 		return 0, err
 	}
+	k.counts.Release(ctx)
 	old := k.disk.Oldest(ctx, bytes, func(c cid.Cid) bool { return !marked.Has(c) && !k.store.uses(c) })
 	res, err := k.sweep(ctx, old, marked, false, nil)
 	if err != nil {

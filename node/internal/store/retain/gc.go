@@ -1,6 +1,7 @@
 package retain
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -45,6 +46,7 @@ func (k *Keeper) GCEach(ctx context.Context, dry bool, removed func(cid.Cid)) (C
 	if err != nil {
 		return Collected{}, fmt.Errorf("collect garbage: %w", err)
 	}
+	k.counts.Release(ctx)
 	res, err := k.sweep(ctx, k.store.All(ctx), marked, dry, removed)
 	if err != nil {
 		return res, fmt.Errorf("collect garbage: %w", err)
@@ -66,41 +68,44 @@ func (k *Keeper) GCEach(ctx context.Context, dry bool, removed func(cid.Cid)) (C
 
 // Remove removes the blocks below root that no other root reaches, no running call uses, and that are not inherited.
 func (k *Keeper) Remove(ctx context.Context, root cid.Cid) error {
-	held, err := k.await(ctx, ofRoot)
-	if err != nil {
-		return err
-	}
-	defer k.store.end()
-	marked, err := k.mark(ctx, held)
-	if err == nil {
-		err = k.markInherited(ctx, marked)
-	}
-	if err != nil {
-		return err
-	}
-	below := new(dag.Set)
-	if err := below.AddPartial(ctx, k.store.Store, root); err != nil {
-		return err
-	}
-	_, err = k.sweep(ctx, func(yield func(cid.Cid, error) bool) {
-		for c, err := range k.store.All(ctx) {
-			if (err != nil || below.Has(c)) && !yield(c, err) {
-				return
-			}
+	var below []cid.Cid
+	listed := new(dag.Set)
+	err := dag.Walker{Blocks: k.store.Store}.Walk(ctx, root, func(n *dag.Node) error {
+		if n.State != dag.Inline && !n.Absent() && !listed.Has(n.Cid) {
+			listed.Visit(n.Cid)
+			below = append(below, n.Cid)
 		}
-	}, marked, false, nil)
-	return err
+		return nil
+	})
+	if err != nil {
+		return err
+	}
+	return k.remove(ctx, ofRoot, below, nil)
 }
 
 // RemoveBlocks removes those of the stored blocks that no root reaches and no running call uses, and passes each to
 // removed. Their links are not followed.
 func (k *Keeper) RemoveBlocks(ctx context.Context, cids []cid.Cid, removed func(cid.Cid)) error {
-	held, err := k.await(ctx, ofBlocks)
+	return k.remove(ctx, ofBlocks, cids, removed)
+}
+
+// remove is a collection of a few blocks, which asks the reference counts and walks no root.
+func (k *Keeper) remove(ctx context.Context, why collection, cids []cid.Cid, removed func(cid.Cid)) error {
+	held, err := k.await(ctx, why)
 	if err != nil {
 		return err
 	}
 	defer k.store.end()
-	marked, err := k.mark(ctx, held)
+	marked := new(dag.Set)
+	unreached, err := k.counts.Unreached(ctx, cids)
+	if err == nil {
+		cids, err = unreached, cmp.Or(k.checkKinds(ctx, k.state), marked.AddPartial(ctx, arrived{k}, held...))
+	} else {
+		marked, err = k.mark(ctx, held) // which names the damaged root
+	}
+	if err == nil && why == ofRoot {
+		err = k.markInherited(ctx, marked)
+	}
 	if err != nil {
 		return fmt.Errorf("find the pinned blocks: %w", err)
 	}

@@ -25,7 +25,6 @@ type fixedSet struct {
 func (s *fixedSet) Kind() string                                        { return s.kind }
 func (s *fixedSet) Roots(context.Context) ([]Root, error)               { return s.roots, nil }
 func (s *fixedSet) Saved(context.Context, ds.Batching) ([]Saved, error) { return nil, nil }
-func (s *fixedSet) Watch(func(context.Context, cid.Cid))                {}
 
 // dyingState loses every write after the first few, as the state of a killed process does.
 type dyingState struct {
@@ -42,7 +41,7 @@ func (s *dyingState) Put(ctx context.Context, key ds.Key, value []byte) error {
 	return s.Datastore.Put(ctx, key, value)
 }
 
-func keeperOf(store blockstore.Store, state ds.Datastore, sets ...WatchedSet) *Keeper {
+func keeperOf(store blockstore.Store, state ds.Datastore, sets ...RootSet) *Keeper {
 	k := New(Options{Store: store, State: state})
 	for _, set := range sets {
 		k.Add(set)

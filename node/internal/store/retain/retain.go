@@ -24,7 +24,10 @@ import (
 	"github.com/p2pnode/p2pnode/block"
 	"github.com/p2pnode/p2pnode/blockstore"
 	"github.com/p2pnode/p2pnode/blockstore/disk"
+	"github.com/p2pnode/p2pnode/internal/base/lifetime"
+	"github.com/p2pnode/p2pnode/internal/fsio/derived"
 	"github.com/p2pnode/p2pnode/internal/transfer/inplace"
+	"github.com/p2pnode/p2pnode/node/internal/store/refcount"
 )
 
 // Options says how to build a Keeper. Store is required.
@@ -37,6 +40,10 @@ type Options struct {
 	Disk *disk.Store
 	// State records the kinds of roots and the inherited blocks. Default: memory.
 	State ds.Datastore
+	// Indexes holds the reference counts. Default: memory.
+	Indexes *derived.DB
+	// Life ends their updates. Default: it never ends.
+	Life *lifetime.Lifetime
 	// Unsaved returns a block that has arrived and is not stored yet. Default: there is none.
 	Unsaved func(cid.Cid) (block.Block, bool)
 	// Collected is called at the end of a garbage collection or an eviction. Default: nothing.
@@ -55,7 +62,8 @@ type Keeper struct {
 	collected func(context.Context)
 	log       *slog.Logger
 	sets      []RootSet
-	watch     func(context.Context, cid.Cid)
+	counts    *refcount.Index
+	watch     func(ctx context.Context, root cid.Cid, was refcount.Class)
 	freed     atomic.Int64 // bytes
 
 	recording  sync.Mutex      // held while the manifest is written; guards the following field
@@ -79,6 +87,8 @@ func New(o Options) *Keeper {
 	o.Logger = cmp.Or(o.Logger, slog.New(slog.DiscardHandler))
 	k := &Keeper{store: newStore(o.Store), files: o.Files, disk: o.Disk, state: o.State, unsaved: o.Unsaved, collected: o.Collected, log: o.Logger,
 		unrecorded: make(map[string]bool), asks: make(chan ask), ended: make(chan struct{})}
+	k.counts = refcount.New(refcount.Options{DB: cmp.Or(o.Indexes, new(derived.DB)), Roots: countedRoots{k}, Blocks: arrived{k},
+		Life: cmp.Or(o.Life, new(lifetime.Lifetime))})
 	if k.files != nil {
 		k.AddOptional(inPlaceKind{})
 	}

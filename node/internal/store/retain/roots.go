@@ -7,6 +7,8 @@ import (
 
 	"github.com/ipfs/go-cid"
 	ds "github.com/ipfs/go-datastore"
+
+	"github.com/p2pnode/p2pnode/node/internal/store/refcount"
 )
 
 // A RootSet is one kind of root, such as pins or shares. A Ledger does most of the work.
@@ -23,16 +25,20 @@ type RootSet interface {
 }
 
 // A WatchedSet is a RootSet that reports its changes, so that access control can follow the audiences of its roots.
+// The roots of any other set must have the audience AsCached.
 type WatchedSet interface {
 	RootSet
 	// Watch has f called after a root was added, changed or removed.
-	Watch(f func(ctx context.Context, root cid.Cid))
+	Watch(f func(ctx context.Context, key cid.Cid))
+	// Root returns the root of a record, or ErrNotKept.
+	Root(ctx context.Context, key cid.Cid) (Root, error)
 }
 
 // Root is a DAG that is kept.
 type Root struct {
 	Kind      string // of its set; filled in by the Keeper
 	Cid       cid.Cid
+	Key       cid.Cid // of its record, if that is not Cid
 	Name      string
 	Partial   bool // blocks may be missing, as in an unfinished download
 	OnDemand  bool // missing blocks are normal, and no sign of an unfinished download
@@ -68,31 +74,29 @@ type Saved struct {
 }
 
 // Add registers a root set. All must be added before the Keeper is used.
-func (k *Keeper) Add(set WatchedSet) {
+func (k *Keeper) Add(set RootSet) {
 	k.sets = append(k.sets, set)
-	set.Watch(func(ctx context.Context, c cid.Cid) {
-		if k.watch != nil {
-			k.watch(ctx, c)
-		}
-	})
+	if watched, ok := set.(WatchedSet); ok {
+		watched.Watch(func(ctx context.Context, key cid.Cid) {
+			was := k.counts.Peek(key)
+			k.counts.Changed(recordID(set, key))
+			if k.watch != nil {
+				k.watch(ctx, key, was)
+			}
+		})
+	}
 }
 
 // AddOptional registers a root set that the repo names only after Record. Until then, builds that lack its kind can
-// still collect garbage. Its roots must have the audience AsCached.
+// still collect garbage. They would ignore the audience TicketHolders, so its roots must have another.
 func (k *Keeper) AddOptional(set RootSet) {
-	k.sets = append(k.sets, set)
-	k.unrecorded[set.Kind()] = true
-}
-
-// AddOptionalPublic is AddOptional for roots with the audience Everyone. A build that lacks their kind merely keeps
-// their labelled blocks private.
-func (k *Keeper) AddOptionalPublic(set WatchedSet) {
 	k.Add(set)
 	k.unrecorded[set.Kind()] = true
 }
 
-// Watch has f called after a root of any set was added, changed or removed. It must be set before the Keeper is used.
-func (k *Keeper) Watch(f func(context.Context, cid.Cid)) { k.watch = f }
+// Watch has f called after a root of a WatchedSet was added, changed or removed, with the classes that
+// reached it before. It must be set before the Keeper is used.
+func (k *Keeper) Watch(f func(ctx context.Context, root cid.Cid, was refcount.Class)) { k.watch = f }
 
 // Roots returns the roots of all sets, in the order of Add, or an error if some may be missing.
 func (k *Keeper) Roots(ctx context.Context) (all []Root, err error) {

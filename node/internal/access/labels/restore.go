@@ -26,62 +26,52 @@ func KeepLabels(ctx context.Context, newer ds.Write, older ds.Read) error {
 // Doubt labels stored blocks that no public root reaches, and whose labels may have been lost. The labels reach the
 // disk with Save.
 func (l *Labels) Doubt(cids ...cid.Cid) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	for _, c := range cids {
-		hash := string(c.Hash())
-		if _, labelled := l.scopes[hash]; !labelled {
-			l.scopes[hash], l.unsaved[hash] = Scope{}, struct{}{}
-		}
-	}
+	l.replace(cids, Scope{}, func(old Scope) bool { return old == noLabel() })
 }
 
 // Saved is the labels of another repo.
-type Saved struct{ scopes map[string]Scope }
+type Saved struct{ labels *Labels }
 
 // ReadSaved reads the labels in the state of another repo or of a backup.
 func ReadSaved(ctx context.Context, state ds.Batching) (Saved, error) {
 	l, err := Open(ctx, Options{State: state})
-	if err != nil {
-		return Saved{}, err
+	return Saved{l}, err
+}
+
+func (s Saved) label(c cid.Cid) (_ Scope, labelled bool) {
+	if s.labels == nil {
+		return Scope{}, false
 	}
-	return Saved{l.scopes}, nil
+	return s.labels.label(c)
 }
 
 // Has reports whether a block had a label in the other repo.
 func (s Saved) Has(c cid.Cid) bool {
-	_, labelled := s.scopes[string(c.Hash())]
+	_, labelled := s.label(c)
 	return labelled
 }
 
 // Secret reports whether the other repo kept the CID of a block from strangers.
 func (s Saved) Secret(c cid.Cid) bool {
-	scope, labelled := s.scopes[string(c.Hash())]
+	scope, labelled := s.label(c)
 	return labelled && scope != Withheld()
 }
 
 // Adopt gives restored blocks, which Hide has labelled as added here, the ticket by which the other repo got them.
 // The holders of that ticket had them before, so they learn nothing. The labels reach the disk with Save.
 func (l *Labels) Adopt(from Saved, restored []cid.Cid) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
 	for _, c := range restored {
-		hash := string(c.Hash())
-		here, labelled := l.scopes[hash]
-		if there := from.scopes[hash]; labelled && here == (Scope{}) && there != (Scope{}) && there != Withheld() {
-			l.scopes[hash], l.unsaved[hash] = there, struct{}{}
+		if there, _ := from.label(c); !there.isOwn() && there != Withheld() {
+			l.replace([]cid.Cid{c}, there, Scope.isOwn)
 		}
 	}
 }
 
+func (s Scope) isOwn() bool {
+	return s == Scope{}
+}
+
 // Withhold changes the label of blocks that Hide has labelled to Withheld. The labels reach the disk with Save.
 func (l *Labels) Withhold(cids ...cid.Cid) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	for _, c := range cids {
-		hash := string(c.Hash())
-		if s, labelled := l.scopes[hash]; labelled && s == (Scope{}) {
-			l.scopes[hash], l.unsaved[hash] = Withheld(), struct{}{}
-		}
-	}
+	l.replace(cids, Withheld(), Scope.isOwn)
 }
