@@ -79,7 +79,7 @@ func (db *DB) Close() {
 	if db.changes > sealedMax {
 		db.flush()
 	}
-	if db.o.Dir != "" && (db.disk == nil || db.disk.Close() == nil) {
+	if db.o.Dir != "" && (db.disk == nil || closeDisk(db.disk) == nil) {
 		_ = db.seal()
 	}
 	db.o.Dir, db.disk = "", nil
@@ -97,6 +97,18 @@ func (db *DB) openDisk() (err error) {
 		BlockCacheCapacity: cacheSize, DisableSeeksCompaction: true, DisableLargeBatchTransaction: true,
 	})
 	return err
+}
+
+// closeDisk first opens an empty transaction. That leaves no log to replay, and puts a buffer into LevelDB's pool, for
+// which one of its goroutines would otherwise wait a second beyond Close.
+func closeDisk(disk *leveldb.DB) error {
+	tx, err := disk.OpenTransaction()
+	if err != nil {
+		go disk.Close() // which may wait for ever: the failed call keeps the write lock
+		return err
+	}
+	tx.Discard()
+	return disk.Close()
 }
 
 // flush moves the recent changes to the disk, if that takes them.
@@ -133,7 +145,7 @@ func (db *DB) fail(disk *leveldb.DB) error {
 
 func (db *DB) discard() {
 	if db.disk != nil {
-		_ = db.disk.Close() // its files go
+		_ = closeDisk(db.disk) // its files go
 	}
 	if db.o.Dir != "" && os.RemoveAll(db.o.Dir) != nil {
 		db.o.Dir = "" // old entries must not come back

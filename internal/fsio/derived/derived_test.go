@@ -8,6 +8,7 @@ import (
 	"os"
 	"path/filepath"
 	"testing"
+	"testing/synctest"
 )
 
 // lab is a table, and the map that it should equal.
@@ -83,7 +84,10 @@ func (l *lab) check() error {
 	return err
 }
 
-func TestTableEqualsAMap(t *testing.T) {
+// The bubble also shows that no goroutine outlives Close.
+func TestTableEqualsAMap(t *testing.T) { synctest.Test(t, tableEqualsAMap) }
+
+func tableEqualsAMap(t *testing.T) {
 	l, rng := newLab(t), rand.New(rand.NewPCG(1, 1))
 	for range 60 {
 		switch rng.IntN(5) {

@@ -99,12 +99,15 @@ func (l *Labels) Exposed(c cid.Cid) bool {
 
 // Private reports whether a block is private. Unlike Scope it waits for Settle, if the answer depends on that.
 func (l *Labels) Private(ctx context.Context, c cid.Cid) bool {
-	if _, private := l.Scope(c); !private {
-		return false
+	const settlesMax = 2 // the look after the first may find the counts damaged
+	for settles := 0; ; settles++ {
+		wasSettled := l.isSettled()
+		_, private := l.Scope(c)
+		if !private || settles == settlesMax || wasSettled && l.isSettled() {
+			return private
+		}
+		l.Settle(ctx)
 	}
-	l.Settle(ctx)
-	_, private := l.Scope(c)
-	return private
 }
 
 // stored reports whether the store has a block. When in doubt it has not, so that the block gets a label.

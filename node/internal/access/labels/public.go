@@ -17,7 +17,7 @@ import (
 
 // isPublic reports whether a public root is known to reach a block.
 func (l *Labels) isPublic(c cid.Cid) bool {
-	return l.isSettled() && l.o.Counts.Peek(c)&refcount.Public != 0
+	return l.settled.Load() == l.skipped.Load() && l.o.Counts.Peek(c)&refcount.Public != 0
 }
 
 func (l *Labels) isSettled() bool { return l.settled.Load() == l.skipped.Load() && l.o.Counts.Built() }
@@ -46,10 +46,12 @@ func (l *Labels) sync(ctx context.Context) error {
 
 // Run settles the changes of the roots soon after them until ctx ends, so that no later call pays for that.
 func (l *Labels) Run(ctx context.Context) error {
-	const pause = 100 * time.Millisecond // gathers the roots of one call
-	for {
-		l.Settle(ctx)
-		if !notify.Wait(ctx, l.o.Counts.Changes()) || !backoff.Sleep(ctx, pause) {
+	const pauseMin, pauseMax = 100 * time.Millisecond, time.Hour // the first gathers the roots of one call
+	for failures := 0; ; failures++ {
+		if l.sync(ctx) == nil {
+			failures = 0
+		}
+		if !notify.Wait(ctx, l.o.Counts.Changes()) || !backoff.Sleep(ctx, backoff.Delay(pauseMin, pauseMax, failures)) {
 			return nil
 		}
 	}

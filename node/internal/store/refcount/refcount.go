@@ -128,11 +128,13 @@ func (x *Index) IsLost(c cid.Cid) bool {
 
 // Peek returns the classes that reach a block as far as they are counted. It never waits for a walk.
 func (x *Index) Peek(c cid.Cid) Class {
-	if !x.Built() {
-		return 0
+	if x.Built() {
+		if class, err := x.classOf(c); err == nil {
+			return class
+		}
 	}
-	class, _ := x.classOf(c)
-	return class
+	notify.Send(x.wake) // for a rebuild
+	return 0
 }
 
 // Classes returns the classes of the watched roots that reach a block.

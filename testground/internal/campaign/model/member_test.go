@@ -62,6 +62,7 @@ type member struct {
 	rotted          bool // some file of the repo was damaged, if only in garbage
 	rolledBack      bool // the repo was replaced since the last backup to the folder
 	folder, tarball *backup
+	oldIndex        string // a copy of the derived indexes
 
 	inPlace bool // the running step adds in place
 }

@@ -43,6 +43,8 @@ func mistakes() []mistake {
 			"label, private := h.o.Labels.Scope(c)\n", "label, private := h.o.Labels.Scope(c)\nprivate = private && label == labels.Scope{}\n")},
 		{"gateway-reads-the-store", gatewayWithholds, edit("node/session.go",
 			"denied: n.denylists, public: n.public}", "denied: n.denylists}")},
+		{"unpinned-blocks-stay-public", strangerGetsNone, edit("node/internal/store/refcount/update.go",
+			"reference{r.Cid, old &^ r.Class}", "reference{r.Cid, old &^ r.Class &^ Public}")},
 		{"tickets-open-nothing", operationsSucceed, edit("node/internal/access/holders/grants.go",
 			"h.grants[p][t.scope] = struct{}{}", "delete(h.grants[p], t.scope)")},
 	}
