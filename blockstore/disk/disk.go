@@ -53,6 +53,7 @@ import (
 	"github.com/p2pnode/p2pnode/blockstore/disk/index"
 	"github.com/p2pnode/p2pnode/blockstore/disk/segment"
 	"github.com/p2pnode/p2pnode/blockstore/disk/volume"
+	"github.com/p2pnode/p2pnode/internal/base/memsize"
 )
 
 // Options configure a store. The zero value works.
@@ -60,8 +61,8 @@ type Options struct {
 	// SegmentSizeMax is the size in bytes at which a new segment starts. A segment with a single block may exceed it.
 	// Default: 1/32 of the file system, between 4 and 256 MiB.
 	SegmentSizeMax int64
-	// CacheSizeMax is the size in bytes of the in-memory cache of verified blocks. Default 32 MiB; negative disables
-	// it.
+	// CacheSizeMax is the size in bytes of the in-memory cache of verified blocks. Default 32 MiB, less under a low
+	// memory limit; negative disables it.
 	CacheSizeMax int64
 	// SizeMax limits the bytes of blocks and index on disk. Put fails with ErrLimit before it is exceeded; nothing is
 	// deleted. Default: the file system's size.
@@ -92,7 +93,7 @@ const (
 )
 
 func (o Options) withDefaults() Options {
-	o.CacheSizeMax = cmp.Or(o.CacheSizeMax, cacheSizeDefault)
+	o.CacheSizeMax = cmp.Or(o.CacheSizeMax, memsize.Fit(cacheSizeDefault))
 	o.Logger = cmp.Or(o.Logger, slog.New(slog.DiscardHandler))
 	if o.OnCorrupt == nil {
 		o.OnCorrupt = func(cid.Cid, error) {}
@@ -263,12 +264,12 @@ func (s *Store) Close() error {
 		err = s.committer.close()
 	}
 	s.segs.Close()
-	st, whole := s.index.State(), !s.index.Incomplete()
+	x := s.index
 	if closeErr := s.closeIndex(); err == nil {
 		err = closeErr
 	}
-	if err == nil && !s.readOnly && whole {
-		err = writeClean(s.cleanPath(), st)
+	if err == nil && !s.readOnly && !x.Incomplete() {
+		err = writeClean(s.cleanPath(), x.State())
 	}
 	s.removeScratch()
 	if err != nil {

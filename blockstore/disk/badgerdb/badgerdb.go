@@ -8,16 +8,18 @@
 // error and removes none of them.
 //
 // Sources: badger v4.9, for its order of operations: db.go (Open), memtable.go, value.go, manifest.go, levels.go and
-// table/table.go.
+// table/{table,builder,iterator}.go.
 package badgerdb
 
 import (
 	"errors"
 	"fmt"
+	"math"
 	"os"
 	"strings"
 
 	"github.com/dgraph-io/badger/v4"
+	"github.com/dgraph-io/badger/v4/options"
 
 	"github.com/p2pnode/p2pnode/blockstore/disk/volume"
 )
@@ -44,21 +46,49 @@ var ErrDamaged = errors.New("database is damaged")
 //   - Of the cause of an error badger keeps only the text; here errors.Is works.
 //
 // A damaged log still passes for a torn one. A database that cannot be rebuilt needs OpenMarked.
-func Open(o badger.Options) (*badger.DB, error) { return open(o, nil) }
+func Open(o badger.Options) (*badger.DB, error) { return open(o, nil, math.MaxInt64) }
 
 // OpenMarked is Open with a high-water mark in the file at path, outside the database: Commit
 // numbers each transaction and records the last durable one there. If a transaction up to the mark
 // is missing, the error is ErrDamaged, and badger has not truncated or deleted anything.
 // Without a readable mark the database is accepted as it is.
-func OpenMarked(o badger.Options, path string) (*badger.DB, error) { return open(o, &mark{path: path}) }
+func OpenMarked(o badger.Options, path string) (*badger.DB, error) {
+	return open(o, &mark{path: path}, math.MaxInt64)
+}
 
-func open(o badger.Options, m *mark) (db *badger.DB, err error) {
+// Sizes in bytes, for OpenLazy.
+const (
+	// eagerSizeMax is the size up to which a database is verified at once, in about two milliseconds.
+	eagerSizeMax = 4 << 20
+	// baseLevelSize bounds the level that each compaction rewrites. Every Close after a write adds a table, so short
+	// processes compact often.
+	baseLevelSize = 1 << 20
+)
+
+// OpenLazy is OpenMarked, or Open if path is empty, for a database that must be cheap to open and to leave idle. It
+// reads only the index and both ends of each table. In return, every read must follow VerifyKey or VerifyPrefix, and
+// writes must use Commit, which also starts compactions.
+func OpenLazy(o badger.Options, path string) (*badger.DB, error) {
+	var m *mark
+	if path != "" {
+		m = &mark{path: path}
+	}
+	// Badger's stall would never end after a failed compaction; the compactor slows writers itself.
+	o = o.WithNumCompactors(0).WithNumLevelZeroTablesStall(math.MaxInt32).WithBaseLevelSize(baseLevelSize)
+	return open(o.WithChecksumVerificationMode(options.NoVerification), m, eagerSizeMax)
+}
+
+func open(o badger.Options, m *mark, verifiedSizeMax int64) (db *badger.DB, err error) {
 	defer func() {
 		if p := recover(); p != nil { // some kinds of damage
 			db, err = nil, fmt.Errorf("open database %s: %v: %w", o.Dir, p, ErrDamaged)
 		}
 	}()
 	found, err := inspect(o)
+	w := newWatch(o.Logger, m, found.tables)
+	if err == nil && found.size <= verifiedSizeMax {
+		err = w.verify(w.tables, keyRange{prefix: true})
+	}
 	if err == nil && m != nil {
 		err = m.check(found)
 	}
@@ -66,7 +96,7 @@ func open(o badger.Options, m *mark) (db *badger.DB, err error) {
 		err = prepare(o)
 	}
 	if err == nil {
-		db, err = badger.Open(o.WithLogger(newWatch(o.Logger, m)))
+		db, err = badger.Open(o.WithLogger(w))
 	}
 	if err != nil {
 		return nil, fmt.Errorf("open database %s: %w", o.Dir, explain(err))

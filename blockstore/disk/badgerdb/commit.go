@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"strings"
 	"sync"
+	"sync/atomic"
 
 	"github.com/dgraph-io/badger/v4"
 )
@@ -35,6 +36,10 @@ func Commit(db *badger.DB, txn *badger.Txn) error {
 	if w.unsettled() {
 		return ErrUnsettled
 	}
+	if err := Damage(db); err != nil {
+		return fmt.Errorf("commit: %w", err)
+	}
+	w.compactor.admit(db)
 	done := make(chan error, 1)
 	number, err := w.mark.send(txn, func(err error) { done <- err })
 	if err != nil {
@@ -57,13 +62,15 @@ func Commit(db *badger.DB, txn *badger.Txn) error {
 
 // Close is db.Close for a database that Open has opened. Where badger cannot write
 // its last table it returns an error in place of waiting for ever, and the database
-// is as a kill would leave it.
+// is as a kill would leave it. A running compaction finishes first.
 func Close(db *badger.DB) error {
 	w, watched := db.Opts().Logger.(*watch)
 	if !watched {
 		return db.Close()
 	}
 	defer w.mark.close()
+	w.compactor.running.Lock()
+	defer w.compactor.running.Unlock()
 	done := make(chan error, 1)
 	go func() { done <- db.Close() }()
 	err, ended := w.await(done)
@@ -77,11 +84,14 @@ func Close(db *badger.DB) error {
 	return err
 }
 
-// watch is a badger.Logger that hears when badger cannot write a table.
+// watch is a badger.Logger that hears when badger cannot write a table. It also carries our state of a database.
 type watch struct {
-	badger.Logger          // never nil
-	settler       *settler // nil where badger needs none
-	mark          *mark    // nil without OpenMarked
+	badger.Logger              // never nil
+	settler       *settler     // nil where badger needs none
+	mark          *mark        // nil without OpenMarked
+	tables        []*tableFile // those found at opening; later ones are trusted
+	damage        atomic.Pointer[error]
+	compactor     compactor
 
 	mu      sync.Mutex // guards the following
 	failure error      // the last one
@@ -89,11 +99,13 @@ type watch struct {
 	gaveUp  bool // a write has failed, or nobody waits for its end
 }
 
-func newWatch(next badger.Logger, m *mark) *watch {
+func watchOf(db *badger.DB) *watch { return db.Opts().Logger.(*watch) }
+
+func newWatch(next badger.Logger, m *mark, tables []*tableFile) *watch {
 	if next == nil {
 		next = silence{}
 	}
-	return &watch{Logger: next, settler: newSettler(), mark: m, failed: make(chan struct{})}
+	return &watch{Logger: next, settler: newSettler(), mark: m, tables: tables, failed: make(chan struct{})}
 }
 
 // Errorf implements badger.Logger.

@@ -24,12 +24,20 @@ func IsPlaceholder(key []byte) bool { return bytes.HasSuffix(key, []byte{0}) }
 // that Open has opened. A delete does not: it adds a tombstone, and the value stays until a compaction
 // happens to merge the two. No transaction may be open meanwhile.
 //
-// The cost grows with the erased bytes, not with the database. Room is asked for the bytes of new
+// The first call after OpenLazy verifies all tables.
+// Otherwise the cost grows with the erased bytes, not with the database. Room is asked for the bytes of new
 // tables. Keys in the newest tables go last, in one step. After ErrUnsettled the database must not
 // be read either.
 func Erase(db *badger.DB, prefixes [][]byte, room func(size int64) error) error {
 	if len(prefixes) == 0 {
 		return nil
+	}
+	c := &watchOf(db).compactor
+	c.running.Lock()
+	defer c.running.Unlock()
+	// Dropping keys can move the base level, so any table may be rewritten.
+	if err := VerifyPrefix(db, nil); err != nil {
+		return err
 	}
 	before, rewritten := tableSizes(db)
 	if err := room(rewritten + 2*db.Opts().MemTableSize); err != nil {
@@ -73,7 +81,7 @@ func tableSizes(db *badger.DB) (all, top int64) {
 
 // maintain runs an operation that writes tables, and makes them durable.
 func maintain(db *badger.DB, op func() error) error {
-	w := db.Opts().Logger.(*watch)
+	w := watchOf(db)
 	done := make(chan error, 1)
 	go func() { done <- op() }()
 	err, _ := w.await(done)

@@ -1,7 +1,6 @@
 package badgerdb
 
 import (
-	"bytes"
 	"encoding/binary"
 	"errors"
 	"fmt"
@@ -14,7 +13,6 @@ import (
 	"slices"
 
 	"github.com/dgraph-io/badger/v4"
-	"github.com/dgraph-io/badger/v4/options"
 	"github.com/dgraph-io/badger/v4/table"
 	"github.com/dgraph-io/badger/v4/y"
 )
@@ -41,10 +39,12 @@ func filesOf(dir string, exts ...string) (paths []string, err error) {
 	return paths, err
 }
 
-// contents describes the numbered transactions that badger would recover.
+// contents describes the tables and numbered transactions that badger would recover.
 type contents struct {
 	unbroken uint64 // all up to this one
 	last     uint64 // above unbroken if there is a gap
+	tables   []*tableFile
+	size     int64 // of the tables, in bytes
 }
 
 // inspect reads a closed database as badger.Open would, and writes nothing.
@@ -55,20 +55,21 @@ func inspect(o badger.Options) (contents, error) {
 	}
 	// Memtables are flushed in order, so the listed tables hold everything up to their highest number.
 	// Other tables are leftovers of a crash, half written perhaps, which badger will remove.
-	var flushed uint64
+	var c contents
 	for id := range tables {
-		number, err := readTable(table.NewFilename(id, o.Dir))
+		t, number, err := openTable(table.NewFilename(id, o.Dir))
 		if err != nil {
 			return contents{}, fmt.Errorf("check table %d: %w", id, err)
 		}
-		flushed = max(flushed, number)
+		t.id = id
+		c.tables, c.size, c.last = append(c.tables, t), c.size+t.size, max(c.last, number)
 	}
 	logged, err := readLogs(o.Dir)
 	if err != nil {
 		return contents{}, err
 	}
 	slices.Sort(logged)
-	c := contents{unbroken: flushed, last: flushed}
+	c.unbroken = c.last
 	for _, number := range logged {
 		if number == c.unbroken+1 {
 			c.unbroken = number
@@ -127,49 +128,6 @@ func checkNew(dir string) error {
 	for _, name := range files {
 		if info, err := os.Lstat(name); err != nil || info.Size() > 0 {
 			return fmt.Errorf("%s exists but %s is missing: %w", filepath.Base(name), badger.ManifestFilename, ErrDamaged)
-		}
-	}
-	return nil
-}
-
-// readTable verifies the checksums of a table and returns the highest transaction number in it, or 0.
-func readTable(name string) (number uint64, err error) {
-	defer func() {
-		if p := recover(); p != nil {
-			err = fmt.Errorf("invalid file structure: %w", ErrDamaged)
-		}
-	}()
-	data, err := os.ReadFile(name)
-	if errors.Is(err, fs.ErrNotExist) {
-		return 0, fmt.Errorf("file is missing: %w", ErrDamaged)
-	}
-	if err != nil {
-		return 0, err
-	}
-	// Opening parses the last block, so blocks are verified as they are read.
-	t, err := table.OpenInMemoryTable(data, 0, &table.Options{BlockSize: 4 << 10, Compression: options.None, ChkMode: options.OnBlockRead})
-	if err != nil {
-		return 0, err
-	}
-	if err := t.VerifyChecksum(); err != nil {
-		return 0, err
-	}
-	it := t.NewIterator(table.NOCACHE)
-	defer it.Close()
-	if it.Seek(y.KeyWithTs([]byte(numberKey), math.MaxUint64)); !it.Valid() || !bytes.Equal(y.ParseKey(it.Key()), []byte(numberKey)) {
-		return 0, nil
-	}
-	return binary.BigEndian.Uint64(it.Value().Value), nil
-}
-
-// Verify checks the files of an open database's tables, which badger does only when it opens them. Unlike
-// db.VerifyChecksum it reads no mapped memory, where a truncated file or a bad sector ends the process.
-func Verify(db *badger.DB) error {
-	for _, t := range db.Tables() {
-		_, err := readTable(table.NewFilename(t.ID, db.Opts().Dir))
-		// A compaction may have removed it meanwhile.
-		if err != nil && slices.ContainsFunc(db.Tables(), func(now badger.TableInfo) bool { return now.ID == t.ID }) {
-			return fmt.Errorf("check table %d: %w", t.ID, explain(err))
 		}
 	}
 	return nil

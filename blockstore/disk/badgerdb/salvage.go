@@ -64,7 +64,7 @@ func (s *salvage) add(key []byte, meta byte, value []byte) {
 // readTable reads from both ends, since an iterator may stop at a damaged block. Checksums are ignored: most
 // entries of such a block are good.
 func (s *salvage) readTable(name string) {
-	if _, err := readTable(name); err != nil {
+	if err := verifyTable(name); err != nil {
 		s.intact = false
 	}
 	if data, err := os.ReadFile(name); err == nil {

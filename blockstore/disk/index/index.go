@@ -135,7 +135,7 @@ type Index struct {
 // can cure, and else that of package badgerdb.
 func Open(dir string, o Options) (*Index, error) {
 	o.Logger = cmp.Or(o.Logger, slog.New(slog.DiscardHandler))
-	db, err := badgerdb.Open(badgerOptions(dir, o))
+	db, err := badgerdb.OpenLazy(badgerOptions(dir, o), "")
 	if errors.Is(err, badgerdb.ErrDamaged) {
 		return nil, fmt.Errorf("open index: %w: %w", ErrDamaged, err)
 	}
@@ -157,11 +157,9 @@ func badgerOptions(dir string, o Options) badger.Options {
 		WithCompression(options.None).
 		WithBlockCacheSize(0). // tables are mapped; a cache would be a copy
 		WithIndexCacheSize(0).
-		WithNumCompactors(2).
 		WithNumVersionsToKeep(1).
 		WithDetectConflicts(false). // one writer
-		WithMetricsEnabled(false).
-		WithChecksumVerificationMode(options.NoVerification) // badgerdb has, just now
+		WithMetricsEnabled(false)
 }
 
 // Copy makes a temporary copy of the index in dir, if there is one, which can be
@@ -177,15 +175,29 @@ func (x *Index) Close() error { return badgerdb.Close(x.db) }
 
 // VerifyTables checks the checksums of all files that badger keeps tables in.
 func (x *Index) VerifyTables() error {
-	if err := x.db.VerifyChecksum(); err != nil {
-		return fmt.Errorf("%w: %w", ErrDamaged, err)
+	return x.noteDamage(badgerdb.Verify(x.db))
+}
+
+// noteDamage turns damage to the database into ErrDamaged, and has the next Open look for it.
+func (x *Index) noteDamage(err error) error {
+	if !errors.Is(err, badgerdb.ErrDamaged) {
+		return err
 	}
-	return nil
+	x.short.Store(true)
+	return fmt.Errorf("%w: %w", ErrDamaged, err)
+}
+
+// verifyEntry must precede the read of a block's entry.
+func (x *Index) verifyEntry(mh string) error {
+	return x.noteDamage(badgerdb.VerifyKey(x.db, blockKey(mh)))
 }
 
 // Load reads state and accounts, before anything else. It returns false if there
 // is no state: the index is new, or has lost all.
 func (x *Index) Load() (bool, error) {
+	if err := cmp.Or(badgerdb.VerifyKey(x.db, []byte(stateKey)), badgerdb.VerifyPrefix(x.db, []byte{accountPrefix})); err != nil {
+		return false, x.noteDamage(err)
+	}
 	found := false
 	err := x.db.View(func(txn *badger.Txn) error {
 		st, err := readState(txn)
@@ -210,6 +222,9 @@ func (x *Index) Load() (bool, error) {
 
 // Lookup returns where the block of this multihash is.
 func (x *Index) Lookup(mh string) (l Location, found bool, err error) {
+	if err := x.verifyEntry(mh); err != nil {
+		return Location{}, false, err
+	}
 	err = x.db.View(func(txn *badger.Txn) error {
 		l, _, err = readLocation(txn, blockKey(mh))
 		return err
@@ -225,6 +240,9 @@ func (x *Index) Held(mhs []string) ([]bool, error) {
 	held := make([]bool, len(mhs))
 	err := x.db.View(func(txn *badger.Txn) error {
 		for i, mh := range mhs {
+			if err := x.verifyEntry(mh); err != nil {
+				return err
+			}
 			_, err := txn.Get(blockKey(mh))
 			if err != nil && !errors.Is(err, badger.ErrKeyNotFound) {
 				return err
@@ -254,6 +272,9 @@ func (e Entry) Cid() cid.Cid {
 // When Each returns nil, and visit never returned false, they were all: their
 // number and their checksums agree with the state.
 func (x *Index) Each(visit func(Entry) bool) error {
+	if err := badgerdb.VerifyPrefix(x.db, nil); err != nil {
+		return x.noteDamage(err)
+	}
 	return x.db.View(func(txn *badger.Txn) error {
 		want, err := readState(txn)
 		if err != nil && !errors.Is(err, badger.ErrKeyNotFound) {
@@ -261,7 +282,7 @@ func (x *Index) Each(visit func(Entry) bool) error {
 		}
 		o := badger.DefaultIteratorOptions
 		o.Prefix = []byte{blockPrefix}
-		o.PrefetchSize = 64
+		o.PrefetchValues = false // it would start a goroutine for each
 		it := txn.NewIterator(o)
 		defer it.Close()
 		var got State
@@ -306,9 +327,9 @@ func (x *Index) Accounts() map[uint32]Account {
 	return maps.Clone(x.accounts)
 }
 
-// Incomplete tells whether Each found entries missing since Open: then whoever
+// Incomplete reports whether entries were found missing or damaged since Open: then whoever
 // opens the index next must list it again.
-func (x *Index) Incomplete() bool { return x.short.Load() }
+func (x *Index) Incomplete() bool { return x.short.Load() || badgerdb.Damage(x.db) != nil }
 
 func blockKey(mh string) []byte { return append([]byte{blockPrefix}, mh...) }
 

@@ -48,6 +48,9 @@ func (x *Index) transact(batch []Change, mark *Position) (done int, err error) {
 	x.mu.Unlock()
 	// before is only written by this goroutine, below: reading it is safe.
 	for _, c := range batch {
+		if err := x.verifyEntry(c.Multihash); err != nil {
+			return 0, fmt.Errorf("update index: %w", err)
+		}
 		did, err := d.apply(txn, c)
 		if err != nil {
 			return 0, fmt.Errorf("update index: %w", err)
@@ -65,7 +68,7 @@ func (x *Index) transact(batch []Change, mark *Position) (done int, err error) {
 	if err := d.write(txn); err != nil {
 		return 0, fmt.Errorf("update index: %w", err)
 	}
-	if err := badgerdb.Commit(x.db, txn); err != nil {
+	if err := x.noteDamage(badgerdb.Commit(x.db, txn)); err != nil {
 		return 0, fmt.Errorf("update index: %w", err)
 	}
 	x.mu.Lock()
@@ -81,7 +84,7 @@ func (x *Index) Forget(segment uint32) error {
 	defer txn.Discard()
 	err := txn.Delete(accountKey(segment))
 	if err == nil {
-		err = badgerdb.Commit(x.db, txn)
+		err = x.noteDamage(badgerdb.Commit(x.db, txn))
 	}
 	if err != nil {
 		return fmt.Errorf("update index: %w", err)

@@ -12,7 +12,6 @@ import (
 	"github.com/dgraph-io/badger/v4"
 	badgeropts "github.com/dgraph-io/badger/v4/options"
 	ds "github.com/ipfs/go-datastore"
-	"github.com/ipfs/go-datastore/query"
 
 	"github.com/p2pnode/p2pnode/blockstore/disk/badgerdb"
 )
@@ -59,22 +58,22 @@ func stateOptions(dir string) badger.Options {
 		WithNumMemtables(2).
 		WithValueThreshold(1 << 20). // everything inline: the value log swallows sync errors
 		WithValueLogFileSize(16 << 20).
-		WithBlockCacheSize(4 << 20).
-		WithIndexCacheSize(4 << 20).
+		WithBlockCacheSize(0).      // tables are mapped; a cache would be a copy
+		WithDetectConflicts(false). // transactions that write do not read
 		WithCompression(badgeropts.None).
 		WithNumCompactors(2).
 		WithNumVersionsToKeep(1).
 		WithMetricsEnabled(false).
-		WithChecksumVerificationMode(badgeropts.OnTableRead).
 		WithVerifyValueChecksum(true).
 		WithLogger(nil)
 }
 
-// OpenState opens or creates the database in dir.
+// OpenState opens or creates the database in dir. In a large one, badgerdb.ErrDamaged may come only from the first
+// read of the damaged part; all writes fail from then on.
 func OpenState(dir string) (*State, error) { return openMarkedState(dir, dir+MarkSuffix) }
 
 func openMarkedState(dir, mark string) (*State, error) {
-	db, err := badgerdb.OpenMarked(stateOptions(dir), mark)
+	db, err := badgerdb.OpenLazy(stateOptions(dir), mark)
 	if err != nil {
 		return nil, fmt.Errorf("open state: %w", err)
 	}
@@ -83,7 +82,7 @@ func openMarkedState(dir, mark string) (*State, error) {
 
 // OpenStateCopy opens a temporary copy of the database in dir, which is on a
 // file system that takes no writes, or is full: badger must write to replay its
-// log. For spare, see volume.Scratch.
+// log. All of the copy is verified. For spare, see volume.Scratch.
 func OpenStateCopy(dir string, spare ...string) (*State, error) {
 	scratch, err := badgerdb.CopyWithSpare(dir, StateTableSize, spare...)
 	if err != nil {
@@ -98,6 +97,9 @@ func OpenStateCopy(dir string, spare ...string) (*State, error) {
 		return nil, errors.Join(fmt.Errorf("open a copy of %s: %w", dir, err), os.RemoveAll(scratch))
 	}
 	s.scratch = scratch
+	if err := s.Verify(); err != nil {
+		return nil, errors.Join(fmt.Errorf("open a copy of %s: %w", dir, err), s.Close())
+	}
 	return s, nil
 }
 
@@ -122,9 +124,22 @@ func (s *State) view(f func(*badger.Txn) error) error {
 	return s.db.View(f)
 }
 
+func (s *State) item(tx *badger.Txn, key ds.Key) (*badger.Item, error) {
+	raw := key.Bytes()
+	if err := badgerdb.VerifyKey(s.db, raw); err != nil {
+		return nil, fmt.Errorf("read state: %w", err)
+	}
+	return tx.Get(raw)
+}
+
+// Verify checks all tables. The error is badgerdb.ErrDamaged for a bad one.
+func (s *State) Verify() error {
+	return s.view(func(*badger.Txn) error { return badgerdb.Verify(s.db) })
+}
+
 func (s *State) Get(_ context.Context, key ds.Key) (value []byte, err error) {
 	err = s.view(func(tx *badger.Txn) error {
-		item, err := tx.Get(key.Bytes())
+		item, err := s.item(tx, key)
 		if err != nil {
 			return err
 		}
@@ -147,7 +162,7 @@ func (s *State) Has(ctx context.Context, key ds.Key) (bool, error) {
 
 func (s *State) GetSize(_ context.Context, key ds.Key) (size int, err error) {
 	err = s.view(func(tx *badger.Txn) error {
-		item, err := tx.Get(key.Bytes())
+		item, err := s.item(tx, key)
 		if err == nil {
 			size = int(item.ValueSize())
 		}
@@ -233,48 +248,11 @@ func (s *State) Close() error {
 			return fmt.Errorf("close state: %w", err)
 		}
 	}
-	err := badgerdb.Close(s.db)
+	err := errors.Join(badgerdb.Close(s.db), badgerdb.Damage(s.db)) // a compaction has no other caller to report to
 	if s.scratch != "" {
 		err = errors.Join(err, os.RemoveAll(s.scratch))
 	}
 	return err
-}
-
-// Query answers from one snapshot. All results are read into memory, whatever the limit, so that no
-// transaction stays open.
-func (s *State) Query(ctx context.Context, q query.Query) (query.Results, error) {
-	var entries []query.Entry
-	prefix := ds.NewKey(q.Prefix).Bytes()
-	if len(prefix) > 1 { // "/pins" must not match "/pinsummary"
-		prefix = append(prefix, '/')
-	}
-	err := s.view(func(tx *badger.Txn) error {
-		it := tx.NewIterator(badger.IteratorOptions{Prefix: prefix, PrefetchValues: !q.KeysOnly, PrefetchSize: 100})
-		defer it.Close()
-		for it.Rewind(); it.Valid(); it.Next() {
-			if err := ctx.Err(); err != nil {
-				return err
-			}
-			if badgerdb.IsPlaceholder(it.Item().Key()) {
-				continue
-			}
-			e := query.Entry{Key: string(it.Item().KeyCopy(nil)), Size: int(it.Item().ValueSize())}
-			if !q.KeysOnly {
-				v, err := it.Item().ValueCopy(nil)
-				if err != nil {
-					return err
-				}
-				e.Value = v
-			}
-			entries = append(entries, e)
-		}
-		return nil
-	})
-	if err != nil {
-		return nil, fmt.Errorf("query state %s: %w", q.Prefix, err)
-	}
-	q.Prefix = "" // done above
-	return query.NaiveQueryApply(q, query.ResultsWithEntries(q, entries)), nil
 }
 
 // Batch collects writes for one transaction.

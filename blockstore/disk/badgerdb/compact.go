@@ -1,0 +1,103 @@
+package badgerdb
+
+import (
+	"runtime"
+	"slices"
+	"strings"
+	"sync"
+
+	"github.com/dgraph-io/badger/v4"
+
+	"github.com/p2pnode/p2pnode/blockstore/disk/volume"
+)
+
+// stepBegins begins what Flatten logs before each step, on its caller's goroutine and without a lock.
+const stepBegins = "Attempting to compact"
+
+// A compactor replaces badger's own, which poll 40 times a second, read unverified tables, ignore a full disk, and
+// start too late for a short process. It runs only when a commit finds level 0 full.
+//
+// Badger exports compaction only as Flatten, which merges the top level into the next, step by step, until one is left.
+// The compactor ends it early, from the logger.
+type compactor struct {
+	writes sync.RWMutex // held to make commits wait
+
+	running  sync.Mutex  // held throughout a compaction, Erase or Close; guards the following
+	proceed  func() bool // decides on Flatten's next step
+	failedAt int         // tables in level 0 after a failure; the next attempt waits for one more
+}
+
+// Infof implements badger.Logger.
+func (w *watch) Infof(format string, args ...any) {
+	if strings.HasPrefix(format, stepBegins) && w.compactor.proceed != nil && !w.compactor.proceed() {
+		runtime.Goexit()
+	}
+	w.Logger.Infof(format, args...)
+}
+
+// admit precedes a commit. It starts a compaction if one is due, and waits for one that has fallen behind.
+func (c *compactor) admit(db *badger.DB) {
+	c.writes.RLock()
+	defer c.writes.RUnlock()
+	if db.Opts().NumCompactors > 0 || db.IsClosed() || !c.running.TryLock() {
+		return
+	}
+	if db.Levels()[0].NumTables <= max(db.Opts().NumLevelZeroTables, c.failedAt) {
+		c.running.Unlock()
+		return
+	}
+	go func() {
+		defer c.running.Unlock()
+		c.failedAt = 0
+		if err := c.compact(db); err != nil {
+			c.failedAt = db.Levels()[0].NumTables
+			db.Opts().Logger.Warningf("compact tables: %v", err)
+		}
+	}()
+}
+
+// compact merges levels until none is above its target size.
+func (c *compactor) compact(db *badger.DB) (err error) {
+	var begun, behind bool
+	c.proceed = func() bool {
+		levels := db.Levels()
+		if !slices.ContainsFunc(levels, func(l badger.LevelInfo) bool { return l.Score >= 1 }) {
+			return false
+		}
+		// Flatten prefers level 0, so steady writes would starve the levels below.
+		if begun && !behind && levels[0].NumTables > 0 {
+			behind = true
+			c.writes.Lock()
+		}
+		begun, err = true, prepareStep(db, levels, begun)
+		return err == nil
+	}
+	done := make(chan struct{})
+	go func() {
+		defer close(done)
+		err = db.Flatten(1)
+	}()
+	<-done
+	c.proceed = nil
+	if behind {
+		c.writes.Unlock()
+	}
+	return err
+}
+
+// prepareStep checks the free space and the tables for Flatten's next step.
+func prepareStep(db *badger.DB, levels []badger.LevelInfo, begun bool) error {
+	// The first step merges level 0 into the base level. A later one may also merge the next level in use into the one below.
+	deepest := slices.IndexFunc(levels, func(l badger.LevelInfo) bool { return l.IsBaseLevel })
+	if begun {
+		deepest = max(deepest, 1+slices.IndexFunc(levels, func(l badger.LevelInfo) bool { return l.Level > 0 && l.Size > 0 }))
+	}
+	need := 2 * db.Opts().MemTableSize // for the commits meanwhile
+	for _, l := range levels[:min(deepest+1, len(levels))] {
+		need += l.Size
+	}
+	if err := volume.CheckSpace(db.Opts().Dir, need); err != nil {
+		return err
+	}
+	return verifyTables(db, func(t badger.TableInfo) bool { return t.Level <= deepest })
+}
