@@ -72,7 +72,7 @@ func (n *Node) NewAdd(o AddOptions) *Adder {
 	if o.Share != nil {
 		o.Share = new(*o.Share)
 	}
-	a := &Adder{node: n, o: o, build: build.Options{Profile: o.Profile, Progress: o.Progress}, batch: newBatch(n, o)}
+	a := &Adder{node: n, o: o, build: build.Options{Profile: o.Profile, Progress: o.Progress, BatchSize: handoverBytes}, batch: newBatch(n, o)}
 	if a.put = a.batch; o.OnlyHash {
 		a.put = discard{}
 	} else if o.InPlace {

@@ -19,11 +19,13 @@ import (
 const (
 	// batchBytes and batchBlocks are how much an add collects before it hands
 	// blocks to the store, which syncs once for each batch.
-	batchBytes  = 8 << 20
+	batchBytes  = 4 << 20
 	batchBlocks = 1024
 	// batchesInFlight is how many batches are being stored while the next is
 	// collected: with three, two often share a sync. More would only cost memory.
 	batchesInFlight = 3
+	// handoverBytes is how much the builder collects for a batch. More would hold the same blocks back twice.
+	handoverBytes = 1 << 20
 )
 
 // batch is the Putter of an add: it collects blocks and stores many at once,

@@ -134,7 +134,7 @@ type Options struct {
 	StorageMax int64
 
 	// CacheSizeMax bounds the verified blocks kept in memory, in bytes;
-	// 0 means 32 MiB.
+	// 0 means 32 MiB, or less if Go's memory limit is below 384 MiB.
 	CacheSizeMax int64
 
 	// DocWindow is how long a document edit waits for others to share its commit, which one Undo reverts. Each Update

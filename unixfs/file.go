@@ -10,6 +10,7 @@ import (
 	"github.com/ipfs/go-cid"
 
 	"github.com/p2pnode/p2pnode/block"
+	"github.com/p2pnode/p2pnode/internal/base/memsize"
 )
 
 // Read-ahead of a File in bytes: a reader that has shown that it goes on is
@@ -53,7 +54,7 @@ func Open(ctx context.Context, g block.Getter, c cid.Cid) (*File, error) {
 		return nil, &NotFileError{Cid: c, Type: n.link.Type}
 	}
 	fileCtx, cancel := context.WithCancel(ctx)
-	f := &File{link: n.link, cancel: cancel, ahead: readAheadMax}
+	f := &File{link: n.link, cancel: cancel, ahead: memsize.Fit(readAheadMax)}
 	first := held{b, g}
 	f.start = func(from, to uint64, window int64) (*walk, context.CancelFunc) {
 		walkCtx, stop := context.WithCancel(fileCtx)
@@ -94,7 +95,7 @@ func (f *File) Size() int64 { return int64(f.link.Size) }
 // LimitReadAhead limits the bytes that Read and WriteTo prefetch from now on, possibly to only the current block.
 // Default and maximum are 32 MiB.
 func (f *File) LimitReadAhead(bytes int64) {
-	f.ahead = min(max(bytes, 1), readAheadMax)
+	f.ahead = min(max(bytes, 1), memsize.Fit(readAheadMax))
 	if f.window > f.ahead && f.w != nil {
 		f.window = f.ahead
 		f.w.setWindow(f.window)
@@ -226,7 +227,7 @@ func (f *File) ReadAt(p []byte, offset int64) (int, error) {
 		return 0, io.EOF
 	}
 	to := min(uint64(offset)+uint64(len(p)), f.link.Size)
-	w, stop := f.start(uint64(offset), to, readAheadMax)
+	w, stop := f.start(uint64(offset), to, memsize.Fit(readAheadMax))
 	defer w.wg.Wait()
 	defer stop()
 	n := 0

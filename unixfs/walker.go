@@ -10,6 +10,7 @@ import (
 	"github.com/ipfs/go-cid"
 
 	"github.com/p2pnode/p2pnode/block"
+	"github.com/p2pnode/p2pnode/internal/base/memsize"
 )
 
 // Defaults of the limits that a caller may set.
@@ -25,7 +26,7 @@ const (
 // WalkOptions limit a walk. The zero value works.
 type WalkOptions struct {
 	WindowBlocks int    // blocks in flight or waiting for the reader; default 1024
-	WindowBytes  int64  // their total size; default 32 MiB
+	WindowBytes  int64  // their total size; default 32 MiB, less under a low memory limit
 	LinksMax     uint64 // links followed in all; default 2^28
 	BytesMax     uint64 // total bytes of files; default 64 TiB
 }
@@ -36,7 +37,7 @@ func (o WalkOptions) walk() walkOptions {
 		w.windowBlocks = WindowBlocksDefault
 	}
 	if w.windowBytes <= 0 {
-		w.windowBytes = WindowBytesDefault
+		w.windowBytes = memsize.Fit(WindowBytesDefault)
 	}
 	w.linksMax = cmp.Or(w.linksMax, LinksMaxDefault)
 	return w

@@ -10,14 +10,26 @@ import (
 // cacheEntryCost is what an entry costs besides the block, in bytes, roughly.
 const cacheEntryCost = 256
 
+// streamedSizeMin is the size in bytes from which a block is taken for a chunk of a file, most of which are read once.
+const streamedSizeMin = 256 << 10
+
+// A cacheEntry holds a block, or only its place: a chunk is kept from its second read on, so that streaming a file
+// costs no memory.
+type cacheEntry struct {
+	mh    string
+	cost  int64
+	block block.Block // zero for a place
+}
+
 // cache keeps the verified blocks that were read last, by multihash. It says
 // nothing about what is held: ask the index first.
 type cache struct {
 	max int64
 
-	mu     sync.Mutex // guards the following
-	used   int64
-	blocks map[string]*list.Element // of block.Block
+	mu     sync.Mutex               // guards the following
+	used   int64                    // cost of all entries
+	held   int64                    // bytes of their blocks
+	blocks map[string]*list.Element // of *cacheEntry
 	recent list.List                // the latest in front
 }
 
@@ -33,7 +45,8 @@ func (c *cache) get(mh string) (block.Block, bool) {
 		return block.Block{}, false
 	}
 	c.recent.MoveToFront(e)
-	return e.Value.(block.Block), true
+	b := e.Value.(*cacheEntry).block
+	return b, b.Cid().Defined()
 }
 
 func (c *cache) add(b block.Block) {
@@ -44,11 +57,13 @@ func (c *cache) add(b block.Block) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	mh := string(b.Cid().Hash())
-	if _, ok := c.blocks[mh]; ok {
-		return
+	if e, ok := c.blocks[mh]; ok {
+		c.drop(e)
+	} else if b.Size() >= streamedSizeMin {
+		b = block.Block{}
 	}
-	c.blocks[mh] = c.recent.PushFront(b)
-	c.used += cost
+	c.blocks[mh] = c.recent.PushFront(&cacheEntry{mh, cost, b})
+	c.used, c.held = c.used+cost, c.held+int64(b.Size())
 	for c.used > c.max {
 		c.drop(c.recent.Back())
 	}
@@ -63,13 +78,13 @@ func (c *cache) remove(mh string) {
 }
 
 func (c *cache) drop(e *list.Element) {
-	b := c.recent.Remove(e).(block.Block)
-	delete(c.blocks, string(b.Cid().Hash()))
-	c.used -= int64(b.Size()) + cacheEntryCost
+	old := c.recent.Remove(e).(*cacheEntry)
+	delete(c.blocks, old.mh)
+	c.used, c.held = c.used-old.cost, c.held-int64(old.block.Size())
 }
 
 func (c *cache) size() int64 {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	return c.used
+	return c.held
 }

@@ -1,6 +1,7 @@
 package build
 
 import (
+	"cmp"
 	"context"
 	"sync"
 
@@ -10,16 +11,17 @@ import (
 // A batch is handed to the Putter when it holds this much. Large enough that a
 // store's cost per call, which may be an fsync, does not show.
 const (
-	batchBytesMax  = 8 << 20
-	batchBlocksMax = 1024
+	batchBytesDefault = 8 << 20
+	batchBlocksMax    = 1024
 )
 
 // batch collects blocks and puts them in the background, one call at a time,
 // while the next ones are being made: at most two batches are in memory. It is
 // safe for concurrent use.
 type batch struct {
-	put  func(context.Context, ...block.Block) error
-	slot chan struct{} // holds a token while a Put is under way
+	put      func(context.Context, ...block.Block) error
+	slot     chan struct{} // holds a token while a Put is under way
+	bytesMax int
 
 	mu     sync.Mutex // guards the following fields
 	blocks []block.Block
@@ -27,8 +29,8 @@ type batch struct {
 	err    error // the first that put returned; nothing is put after it
 }
 
-func newBatch(p block.Putter) *batch {
-	return &batch{put: p.Put, slot: make(chan struct{}, 1)}
+func newBatch(p block.Putter, o Options) *batch {
+	return &batch{put: p.Put, bytesMax: cmp.Or(o.BatchSize, batchBytesDefault), slot: make(chan struct{}, 1)}
 }
 
 // add takes b and may start a Put. The error may be that of an earlier one.
@@ -38,7 +40,7 @@ func (s *batch) add(ctx context.Context, b block.Block) error {
 	s.bytes += b.Size()
 	err := s.err
 	var full []block.Block
-	if s.bytes >= batchBytesMax || len(s.blocks) >= batchBlocksMax {
+	if s.bytes >= s.bytesMax || len(s.blocks) >= batchBlocksMax {
 		full = s.take()
 	}
 	s.mu.Unlock()

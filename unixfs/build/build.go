@@ -30,11 +30,13 @@ type Options struct {
 	Mode     fs.FileMode     // permission bits to record; default 0, none
 	ModTime  time.Time       // to record; default zero, none
 	Progress func(bytes int) // called with each count of bytes read; default nil
+	// BatchSize is the bytes of blocks that are collected for one Put; default 8 MiB.
+	BatchSize int
 }
 
 // Symlink stores a symbolic link to target. As in Kubo, only its modification time is recorded.
 func Symlink(ctx context.Context, p block.Putter, target string, o Options) (unixfs.Link, error) {
-	out := newBatch(p)
+	out := newBatch(p, o)
 	l, err := buildSymlink(ctx, out, target, o)
 	if err != nil {
 		return unixfs.Link{}, err

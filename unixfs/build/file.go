@@ -22,7 +22,7 @@ const firstReadSize = 4 << 10
 // A raw leaf cannot hold a mode or modification time, so a single-chunk file with either becomes a dag-pb leaf under
 // every profile.
 func File(ctx context.Context, p block.Putter, r io.Reader, o Options) (unixfs.Link, error) {
-	out := newBatch(p)
+	out := newBatch(p, o)
 	l, err := buildFile(ctx, out, r, o)
 	if err != nil {
 		out.drop()

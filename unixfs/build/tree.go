@@ -46,7 +46,7 @@ var errExists = errors.New("an entry with this name already exists")
 
 // NewTree returns an empty tree. It uses only o.Profile and o.Progress.
 func NewTree(p block.Putter, o Options) *Tree {
-	return &Tree{out: newBatch(p), o: o, root: newDir()}
+	return &Tree{out: newBatch(p, o), o: o, root: newDir()}
 }
 
 // File builds a file from r at path.

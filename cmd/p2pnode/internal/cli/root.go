@@ -27,6 +27,7 @@ import (
 // Main runs the program and exits.
 func Main() {
 	env.EscapeLibraryLogs()
+	env.LimitMemory()
 	os.Exit(run(os.Args[1:], os.Stdin, os.Stdout, os.Stderr))
 }
 

@@ -1,0 +1,56 @@
+package env
+
+import (
+	"os"
+	"runtime"
+	"runtime/debug"
+	"runtime/metrics"
+
+	"github.com/KimMachineGun/automemlimit/memlimit"
+)
+
+const (
+	// heapShare is the part of a cgroup's memory that Go may use. The rest is for the program's code, mapped tables,
+	// socket buffers, and a command that runs next to the daemon.
+	heapShare = 0.6
+	// Values of GOGC. While files stream, the heap is mostly blocks and memtables, which cost a collection nothing to
+	// scan, so it need not double between two.
+	gcPercentDefault   = 100
+	gcPercentStreaming = 25
+	// streamingObjectMin is the mean size in bytes from which allocations are taken for blocks.
+	streamingObjectMin = 1 << 10
+	// streamingHeapMin is the live heap in bytes below which there is little to save.
+	streamingHeapMin = 24 << 20
+)
+
+// LimitMemory configures the process's garbage collector. Its limit, which buffers follow, derives from the cgroup's.
+// GOMEMLIMIT and GOGC take precedence.
+func LimitMemory() {
+	_, _ = memlimit.Set(memlimit.WithRatio(heapShare)) // without a readable cgroup there is no limit
+	if os.Getenv("GOGC") == "" {
+		pace(heapStats{})
+	}
+}
+
+// heapStats describes the heap after a collection.
+type heapStats struct {
+	bytes, objects  uint64 // allocated so far
+	live, scannable uint64 // bytes
+}
+
+// pace sets GOGC, now and after every collection.
+func pace(before heapStats) {
+	s := []metrics.Sample{{Name: "/gc/heap/allocs:bytes"}, {Name: "/gc/heap/allocs:objects"}, {Name: "/gc/heap/live:bytes"}, {Name: "/gc/scan/total:bytes"}}
+	metrics.Read(s)
+	now := heapStats{s[0].Value.Uint64(), s[1].Value.Uint64(), s[2].Value.Uint64(), s[3].Value.Uint64()}
+	debug.SetGCPercent(gcPercent(before, now))
+	runtime.AddCleanup(new(heapStats), pace, now)
+}
+
+// gcPercent never lets a collection scan more bytes than were allocated since the last one.
+func gcPercent(before, now heapStats) int {
+	if now.live < streamingHeapMin || now.bytes-before.bytes < streamingObjectMin*(now.objects-before.objects) {
+		return gcPercentDefault
+	}
+	return int(min(max(100*now.scannable/now.live, gcPercentStreaming), gcPercentDefault))
+}

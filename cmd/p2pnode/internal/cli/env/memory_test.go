@@ -1,0 +1,16 @@
+package env
+
+import "testing"
+
+func TestOnlyStreamingIsCollectedEarly(t *testing.T) {
+	for now, want := range map[heapStats]int{
+		{bytes: 1e7, objects: 1e3, live: 5e7, scannable: 3e6}: gcPercentStreaming,
+		{bytes: 1e7, objects: 1e5, live: 5e7, scannable: 3e6}: gcPercentDefault,
+		{bytes: 1e7, objects: 1e3, live: 5e7, scannable: 6e7}: gcPercentDefault,
+		{}: gcPercentDefault,
+	} {
+		if got := gcPercent(heapStats{}, now); got != want {
+			t.Errorf("%+v: GOGC is %d, want %d", now, got, want)
+		}
+	}
+}
