@@ -2,13 +2,10 @@ package inplace
 
 import (
 	"context"
-	"crypto/rand"
-	"slices"
+	"fmt"
 
 	"github.com/ipfs/go-cid"
 	ds "github.com/ipfs/go-datastore"
-
-	"github.com/p2pnode/p2pnode/blockstore"
 )
 
 // chunkSizeMin is the chunk size in bytes of the profile with the smallest chunks.
@@ -21,25 +18,24 @@ const chunkSizeMin = 256 << 10
 // A state that is not the user's own could hold guesses at single bytes of any file, and peers would learn which were
 // right. Of such a state only whole chunks are taken, and only of a file whose exact size and time it knows.
 func (s *Store) Adopt(ctx context.Context, state ds.Batching, own bool, prepare func([]cid.Cid) error) error {
-	other, err := Open(ctx, Options{Copies: blockstore.NewMem(), State: state})
+	var refs []*ref
+	err := s.scan(ctx, state, "", func(r *ref) {
+		if own || r.offset%chunkSizeMin == 0 && (r.size >= chunkSizeMin || r.offset+int64(r.size) == r.file.stamp.Size) {
+			refs = append(refs, r)
+		}
+	})
 	if err != nil {
-		return err
+		return fmt.Errorf("read the list of in-place files: %w", err)
 	}
-	var files []*File
+	var fresh []*ref
 	var cids []cid.Cid
-	for _, list := range other.byPath {
-		for _, was := range list {
-			f := &File{store: s, id: rand.Text(), key: was.key, path: was.path, stamp: was.stamp, refs: make(map[string]*ref)}
-			if !own {
-				f.stamp.Device, f.stamp.Inode = 0, 0
-			}
-			for _, r := range was.refs {
-				chunk := r.offset%chunkSizeMin == 0 && (r.size >= chunkSizeMin || r.offset+int64(r.size) == f.stamp.Size)
-				if (own || chunk) && !s.savedAt(f.path, r.hash()) {
-					r.file, f.unsaved, cids = f, append(f.unsaved, r), append(cids, r.cid)
-				}
-			}
-			files = append(files, f)
+	for _, r := range refs {
+		var here []member
+		if err := s.view(func() error { here = s.holding(s.filesAt(r.file.path), r.hash()); return nil }); err != nil {
+			return err
+		}
+		if len(here) == 0 {
+			fresh, cids = append(fresh, r), append(cids, r.cid)
 		}
 	}
 	if len(cids) == 0 {
@@ -48,19 +44,20 @@ func (s *Store) Adopt(ctx context.Context, state ds.Batching, own bool, prepare 
 	if err := prepare(cids); err != nil {
 		return err
 	}
-	s.mu.Lock()
-	for _, f := range files {
-		for _, r := range f.unsaved {
+	var files []*File
+	for _, r := range fresh {
+		s.mu.Lock()
+		if f := r.file; f.saved { // in the other state
+			f.id, f.saved, files = newID(), false, append(files, f)
+			if !own {
+				f.stamp.Device, f.stamp.Inode = 0, 0
+			}
+		}
+		if r.file.refs[r.hash()] == nil {
+			r.saved = false
 			s.link(r)
 		}
+		s.mu.Unlock()
 	}
-	s.mu.Unlock()
 	return s.Save(ctx, files...)
-}
-
-// savedAt reports whether a saved file at path holds a block.
-func (s *Store) savedAt(path, hash string) bool {
-	s.mu.RLock()
-	defer s.mu.RUnlock()
-	return slices.ContainsFunc(s.byPath[path], func(f *File) bool { return f.saved && f.refs[hash] != nil })
 }

@@ -9,6 +9,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"time"
 
 	"github.com/p2pnode/p2pnode/block"
 	"github.com/p2pnode/p2pnode/internal/content/dag"
@@ -46,13 +47,11 @@ type File struct {
 	key   [16]byte // of the checksums; no peer sees it, or one of them
 
 	// store.mu guards the following fields.
-	path    string
-	stamp   stamp
-	refs    map[string]*ref // by multihash
-	unsaved []*ref
-	saved   bool  // the state has a record of the file
-	stale   bool  // that record has an earlier path or stamp
-	logged  error // the cause that was logged last
+	path   string
+	stamp  stamp
+	refs   map[string]*ref // the unsaved ones, by multihash
+	saved  bool            // the state may have a record of the file
+	logged error           // the cause that was logged last
 }
 
 // stamp identifies a file, and a version of it.
@@ -103,10 +102,13 @@ func (s *Store) Track(f *os.File, path string) (*File, error) {
 	if err != nil {
 		return nil, fmt.Errorf("use %s in place: %w", path, err)
 	}
-	file := &File{store: s, id: rand.Text(), path: real, stamp: stampOf(info), refs: make(map[string]*ref)}
+	file := &File{store: s, id: newID(), path: real, stamp: stampOf(info)}
 	rand.Read(file.key[:])
 	return file, nil
 }
+
+// newID begins with the time, so that the records of files that are added and read together are neighbours in the state.
+func newID() string { return fmt.Sprintf("%016X%.10s", uint64(time.Now().UnixNano()), rand.Text()) }
 
 // ErrUnreachable means that this process cannot open a file by the path that was given for it.
 var ErrUnreachable = errors.New("the node cannot read that file at that path")
@@ -184,7 +186,8 @@ func (f *File) place() (string, stamp) {
 	return f.path, f.stamp
 }
 
-// Move notes that the file is now at the absolute path, with the size and time that it has there.
+// Move notes that the file is now at the absolute path, with the size and time that it has there. Saved references
+// follow at the next Save.
 func (f *File) Move(path string) error {
 	_, was := f.place()
 	real, err := filepath.EvalSymlinks(path)
@@ -199,10 +202,10 @@ func (f *File) Move(path string) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if len(f.refs) > 0 {
-		without(s.byPath, f.path, f)
-		s.byPath[real] = append(s.byPath[real], f)
+		s.countFiles(f.path, -1)
+		s.countFiles(real, 1)
 	}
-	f.path, f.stamp, f.stale = real, stampOf(info), true
+	f.path, f.stamp = real, stampOf(info)
 	return nil
 }
 

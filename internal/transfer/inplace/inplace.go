@@ -4,6 +4,9 @@
 // files are never written, and no descriptor stays open: each read opens the path again, so a move is noticed at once
 // and a disk can be unmounted.
 //
+// Only unsaved references stay in memory. The others are found through an index that is derived from the state, and a
+// failure to read either never passes for a missing reference.
+//
 // Invariant: a read returns the bytes that Add was given, or fails with a *FileError. The checksum is keyed, so not
 // even a program that may write the file, or replace its path, can have other bytes returned.
 package inplace
@@ -15,8 +18,12 @@ import (
 	"fmt"
 	"iter"
 	"log/slog"
+	"maps"
+	"math"
 	"slices"
+	"strings"
 	"sync"
+	"sync/atomic"
 
 	"github.com/ipfs/go-cid"
 	ds "github.com/ipfs/go-datastore"
@@ -24,6 +31,7 @@ import (
 	"github.com/p2pnode/p2pnode/block"
 	"github.com/p2pnode/p2pnode/blockstore"
 	"github.com/p2pnode/p2pnode/directio"
+	"github.com/p2pnode/p2pnode/internal/fsio/derived"
 )
 
 // Options configure a Store. Copies and State are required.
@@ -32,6 +40,8 @@ type Options struct {
 	Copies blockstore.Store
 	// State holds the saved references.
 	State ds.Batching
+	// Indexes keeps the index of State between runs. Default: it is built in memory.
+	Indexes *derived.DB
 	// BeforeSave is called before references are written, and may refuse that. Default: nothing.
 	BeforeSave func(context.Context) error
 	// Logger receives the files that cannot be served. Default: discarded.
@@ -43,27 +53,40 @@ type Options struct {
 type Store struct {
 	o      Options
 	reader directio.Reader
+	used   atomic.Bool // there has been a reference; until then a lookup takes no lock
 
-	writing sync.Mutex // held while the state is written, and until memory agrees with it
+	files *cache[string, *File] // by ID, as the state has them
+	// verdicts has, by a leaf's checksum, its file's version at the last read; negated if the read found other bytes.
+	verdicts *cache[[16]byte, int64]
 
-	mu     sync.RWMutex       // guards the following fields, and those of each File and ref that say so
-	refs   map[string][]*ref  // by multihash, oldest first
-	byPath map[string][]*File // those with references
-	bytes  int64              // of the distinct blocks
+	writing sync.Mutex // held while the state is written, and until the index agrees with it
+
+	// mu guards the following fields, and those of each File that say so. It is held while the index and the state are
+	// read, but not for a user's file or a sync.
+	mu       sync.RWMutex
+	index    *derived.Table
+	refs     map[string][]*ref // the unsaved ones, by multihash, oldest first
+	refsPeak int               // the greatest length of that map
+	paths    map[string]int    // counts the files with unsaved references
+
+	saved, unsaved, both totals
 }
 
 var _ blockstore.Store = (*Store)(nil)
 
-// Open loads the saved references. It reads none of their files.
+// Open reads the saved references only if their index is lost, and none of their files.
 func Open(ctx context.Context, o Options) (*Store, error) {
 	if o.BeforeSave == nil {
 		o.BeforeSave = func(context.Context) error { return nil }
 	}
 	o.Logger = cmp.Or(o.Logger, slog.New(slog.DiscardHandler))
-	s := &Store{o: o, refs: make(map[string][]*ref), byPath: make(map[string][]*File)}
-	if err := s.load(ctx); err != nil {
+	s := &Store{o: o, index: cmp.Or(o.Indexes, new(derived.DB)).Table("inplace"),
+		files: newCache[string, *File](filesMax), verdicts: newCache[[16]byte, int64](verdictsMax),
+		refs: make(map[string][]*ref), paths: make(map[string]int)}
+	if err := s.openIndex(ctx); err != nil {
 		return nil, fmt.Errorf("read the list of in-place files: %w", err)
 	}
+	s.used.Store(s.saved.Paths > 0)
 	return s, nil
 }
 
@@ -73,11 +96,10 @@ func (s *Store) Get(ctx context.Context, c cid.Cid) (block.Block, error) {
 	if !errors.Is(err, block.ErrNotFound) {
 		return b, err
 	}
-	for r := range s.refsOf(c) {
-		if b, err = r.block(c); err == nil {
-			break
-		}
-	}
+	err = s.try(c, err, func(r *ref) (err error) {
+		b, err = r.block(c)
+		return err
+	})
 	return b, err
 }
 
@@ -90,12 +112,14 @@ func (s *Store) Copy(dst []byte, c cid.Cid) (_ []byte, ok bool) {
 			return out, true
 		}
 	}
-	for r := range s.refsOf(c) {
-		if out, err := r.read(dst); err == nil {
-			return out, true
+	err := s.try(c, block.ErrNotFound, func(r *ref) error {
+		out, err := r.read(dst)
+		if err == nil {
+			dst = out
 		}
-	}
-	return dst, false
+		return err
+	})
+	return dst, err == nil
 }
 
 // Size implements blockstore.Store. It reads no file, so it finds a rewritten leaf missing only after a failed read.
@@ -104,12 +128,10 @@ func (s *Store) Size(ctx context.Context, c cid.Cid) (int, error) {
 	if !errors.Is(err, block.ErrNotFound) {
 		return size, err
 	}
-	for r := range s.refsOf(c) {
-		if err = r.probe(); err == nil {
-			return r.blockSize(), nil
-		}
+	if err := s.try(c, err, func(r *ref) error { size = r.blockSize(); return r.probe() }); err != nil {
+		return 0, err
 	}
-	return 0, err
+	return size, nil
 }
 
 // Put implements blockstore.Store. It stores a copy even of a block that has a reference.
@@ -119,14 +141,30 @@ func (s *Store) Put(ctx context.Context, blocks ...block.Block) error {
 
 // Delete implements blockstore.Store. It leaves the files as they are.
 func (s *Store) Delete(ctx context.Context, cids ...cid.Cid) error {
-	if err := s.o.Copies.Delete(ctx, cids...); err != nil {
+	if err := s.o.Copies.Delete(ctx, cids...); err != nil || !s.used.Load() {
 		return err
 	}
 	s.writing.Lock()
 	defer s.writing.Unlock()
 	var gone []*ref
-	for _, c := range cids {
-		gone = slices.AppendSeq(gone, s.refsOf(c))
+	err := s.view(func() error {
+		gone = nil
+		for _, c := range cids {
+			hash := hashOf(c)
+			gone = append(gone, s.refs[hash]...)
+			with := s.filesWith(hash)
+			for i := with.length - 1; i >= 0; i-- {
+				r, err := s.savedRef(hash, with.at(i))
+				if err != nil {
+					return err
+				}
+				gone = append(gone, r)
+			}
+		}
+		return nil
+	})
+	if err != nil {
+		return err
 	}
 	return s.remove(ctx, gone)
 }
@@ -135,16 +173,26 @@ func (s *Store) Delete(ctx context.Context, cids ...cid.Cid) error {
 func (s *Store) All(ctx context.Context) iter.Seq2[cid.Cid, error] {
 	return func(yield func(cid.Cid, error) bool) {
 		left := make(map[string]cid.Cid)
-		s.mu.RLock()
-		for hash, refs := range s.refs {
-			left[hash] = refs[0].cid
+		err := s.view(func() error {
+			for hash, refs := range s.refs {
+				left[hash] = refs[0].cid
+			}
+			return s.index.Scan(blockTag, func(key, value string) bool {
+				_, last, _ := strings.Cut(value, "/")
+				c := indexedRef(key[len(blockTag):], decodeMember(last)).cid
+				left[hashOf(c)] = c
+				return true
+			})
+		})
+		if err != nil {
+			yield(cid.Undef, err)
+			return
 		}
-		s.mu.RUnlock()
 		for c, err := range s.o.Copies.All(ctx) {
 			if !yield(c, err) || err != nil {
 				return
 			}
-			delete(left, string(c.Hash()))
+			delete(left, hashOf(c))
 		}
 		for _, c := range left {
 			if err := ctx.Err(); err != nil {
@@ -158,81 +206,87 @@ func (s *Store) All(ctx context.Context) iter.Seq2[cid.Cid, error] {
 	}
 }
 
-// Refers reports whether c has a reference, even if its file cannot be read now.
+// Refers reports whether c has a reference, even if its file cannot be read now. While the state cannot be read, every
+// block may have one.
 func (s *Store) Refers(c cid.Cid) bool {
-	for range s.refsOf(c) {
-		return true
-	}
-	return false
+	r, err := s.anyRef(c)
+	return r != nil || err != nil
 }
 
-// At returns the files at path, or below that folder.
-func (s *Store) At(path string) (files []*File) {
+// At returns the files at path, or below that folder. It reads all references, as far as the state can be read.
+func (s *Store) At(path string) []*File {
+	files := make(map[string]*File)
+	note := func(r *ref) {
+		if within(r.file.path, path) {
+			files[r.file.id] = r.file
+		}
+	}
 	s.mu.RLock()
 	defer s.mu.RUnlock()
-	for p, list := range s.byPath {
-		if within(p, path) {
-			files = append(files, list...)
+	_ = s.scan(context.Background(), s.o.State, "", note)
+	for _, refs := range s.refs {
+		for _, r := range refs {
+			note(r)
 		}
 	}
-	return files
+	return slices.Collect(maps.Values(files))
 }
 
-// refsOf yields the references of c, newest first. It holds no lock while the loop's body runs. Going backwards, it
-// skips none when another is removed meanwhile.
-func (s *Store) refsOf(c cid.Cid) iter.Seq[*ref] {
-	return func(yield func(*ref) bool) {
-		if !c.Defined() {
-			return
+// anyRef returns a reference of c, which may lack its file, or nil.
+func (s *Store) anyRef(c cid.Cid) (r *ref, _ error) {
+	if !s.used.Load() {
+		return nil, nil
+	}
+	hash := hashOf(c)
+	err := s.view(func() error {
+		if unsaved := s.refs[hash]; len(unsaved) > 0 {
+			r = unsaved[0]
+		} else {
+			r = indexedRef(hash, s.filesWith(hash).last)
 		}
-		hash := c.Hash()
-		s.mu.RLock()
-		for i := len(s.refs[string(hash)]) - 1; i >= 0; i = min(i, len(s.refs[string(hash)])) - 1 {
-			r := s.refs[string(hash)][i]
-			s.mu.RUnlock()
-			if !yield(r) {
-				return
-			}
-			s.mu.RLock()
-		}
+		return nil
+	})
+	return r, err
+}
+
+// try passes the references of c to use, without a lock, until one succeeds. It returns the last result, which is err
+// at first. Going backwards, and from the unsaved to the saved, it skips none when one is removed or saved meanwhile.
+func (s *Store) try(c cid.Cid, err error, use func(*ref) error) error {
+	if !s.used.Load() {
+		return err
+	}
+	hash := hashOf(c)
+	s.mu.RLock()
+	for i := len(s.refs[hash]) - 1; i >= 0 && err != nil; i = min(i, len(s.refs[hash])) - 1 {
+		r := s.refs[hash][i]
 		s.mu.RUnlock()
+		err = use(r)
+		s.mu.RLock()
 	}
+	s.mu.RUnlock()
+	for i := math.MaxInt; i > 0 && err != nil; {
+		var r *ref
+		tried := i
+		failure := s.view(func() (err error) {
+			with := s.filesWith(hash)
+			i = min(tried, with.length) - 1
+			if i >= 0 {
+				r, err = s.savedRef(hash, with.at(i))
+			}
+			return err
+		})
+		if failure != nil || i < 0 {
+			return cmp.Or(failure, err)
+		}
+		err = use(r)
+	}
+	return err
 }
 
-// link makes r readable. mu is held.
-func (s *Store) link(r *ref) {
-	f, hash := r.file, r.hash()
-	if len(f.refs) == 0 {
-		s.byPath[f.path] = append(s.byPath[f.path], f)
+// hashOf returns the multihash of c, in the memory of c.
+func hashOf(c cid.Cid) string {
+	if !c.Defined() {
+		return ""
 	}
-	if len(s.refs[hash]) == 0 {
-		s.bytes += int64(r.blockSize())
-	}
-	f.refs[hash] = r
-	s.refs[hash] = append(s.refs[hash], r)
-}
-
-// unlink undoes link. mu is held.
-func (s *Store) unlink(r *ref) {
-	f, hash := r.file, r.hash()
-	if f.refs[hash] != r {
-		return
-	}
-	delete(f.refs, hash)
-	if without(s.refs, hash, r); len(s.refs[hash]) == 0 {
-		s.bytes -= int64(r.blockSize())
-	}
-	if len(f.refs) == 0 {
-		without(s.byPath, f.path, f)
-	}
-}
-
-// without removes v from the list at key, and the key with its last value.
-func without[V comparable](m map[string][]V, key string, v V) {
-	if i := slices.Index(m[key], v); i >= 0 {
-		m[key] = slices.Delete(m[key], i, i+1)
-	}
-	if len(m[key]) == 0 {
-		delete(m, key)
-	}
+	return c.KeyString()[c.ByteLen()-len(c.Hash()):]
 }

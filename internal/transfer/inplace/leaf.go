@@ -15,10 +15,8 @@ func (s *Store) IsLeaf(c cid.Cid) bool {
 	if c.Type() != cid.DagProtobuf {
 		return false
 	}
-	for r := range s.refsOf(c) {
-		if r.cid == c { // a raw leaf may have the bytes of a node
-			return true
-		}
+	if r, _ := s.anyRef(c); r != nil && r.cid == c { // a raw leaf may have the bytes of a node
+		return true
 	}
 	copies, ok := s.o.Copies.(interface {
 		Peek([]byte, cid.Cid) (int, bool)

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"io"
 	"slices"
-	"sync/atomic"
 
 	"github.com/ipfs/go-cid"
 
@@ -24,8 +23,7 @@ type ref struct {
 	size       int    // bytes in the file
 	head, tail string // the dag-pb frame; empty for a raw leaf
 	sum        [16]byte
-
-	verdict atomic.Int64 // the file's version at the last read; negated if the read found other bytes
+	saved      bool // read from the state or the index, and file is as its record has it
 }
 
 // Payload returns the bytes that a leaf contributes to its file. ok is false for other blocks and for an empty leaf.
@@ -59,25 +57,26 @@ func (f *File) Add(b block.Block, offset int64) error {
 	if r.sum, err = f.sum(data); err != nil {
 		return err
 	}
+	r.setVerdict(0)
 	f.store.mu.Lock()
 	defer f.store.mu.Unlock()
-	if earlier := f.refs[r.hash()]; earlier != nil {
-		earlier.verdict.Store(0)
-		return nil
+	if f.refs[r.hash()] == nil {
+		f.store.link(r)
 	}
-	f.store.link(r)
-	f.unsaved = append(f.unsaved, r)
 	return nil
 }
 
-func (r *ref) hash() string   { return string(r.cid.Hash()) }
+func (r *ref) verdict() int64     { return r.file.store.verdicts.get(r.sum) }
+func (r *ref) setVerdict(v int64) { r.file.store.verdicts.set(r.sum, v) }
+
+func (r *ref) hash() string   { return hashOf(r.cid) }
 func (r *ref) blockSize() int { return len(r.head) + r.size + len(r.tail) }
 
 // probe returns an error if the file's attributes, or an earlier read of this version, show that read would fail.
 func (r *ref) probe() error {
 	path, stamp := r.file.place()
 	info, err := statIf(path, stamp.at(path))
-	if err == nil && (info.Size() < r.offset+int64(r.size) || r.verdict.Load() == -versionOf(info)) {
+	if err == nil && (info.Size() < r.offset+int64(r.size) || r.verdict() == -versionOf(info)) {
 		err = ErrChanged
 	}
 	if err != nil {
@@ -93,7 +92,7 @@ func (r *ref) check() error {
 	if err != nil {
 		return r.file.fail(err)
 	}
-	if now, last := versionOf(info), r.verdict.Load(); last == now || last != -now && stampOf(info) == stamp {
+	if now, last := versionOf(info), r.verdict(); last == now || last != -now && stampOf(info) == stamp {
 		return nil
 	}
 	_, err = r.read(nil)
@@ -115,10 +114,14 @@ func (r *ref) read(dst []byte) ([]byte, error) {
 		return nil, r.file.fail(causeOf(err))
 	}
 	if sum, err := r.file.sum(data[:n]); err != nil || sum != r.sum {
-		r.verdict.Store(-versionOf(info))
+		r.setVerdict(-versionOf(info))
 		return nil, r.file.fail(ErrChanged)
 	}
-	r.verdict.Store(versionOf(info))
+	if stampOf(info) == stamp {
+		r.setVerdict(0) // check trusts this version anyway
+	} else {
+		r.setVerdict(versionOf(info))
+	}
 	r.file.found()
 	return append(dst[:len(dst)+r.size], r.tail...), nil
 }

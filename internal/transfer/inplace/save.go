@@ -1,91 +1,32 @@
 package inplace
 
 import (
+	"bytes"
 	"context"
-	"encoding/binary"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"maps"
 	"slices"
 	"strings"
 
-	"github.com/ipfs/go-cid"
 	ds "github.com/ipfs/go-datastore"
-	"github.com/ipfs/go-datastore/query"
-
-	"github.com/p2pnode/p2pnode/block"
 )
 
-// The state has a record for each file, written before its references and deleted after them.
-//
-//	/inplace/files/ID       fileRecord as JSON
-//	/inplace/refs/ID/CID    offset (8) | size (4) | sum (16) | length of head (1) | head | tail
 const (
-	filesPrefix  = "/inplace/files/"
-	refsPrefix   = "/inplace/refs/"
-	refFixedSize = 8 + 4 + 16 + 1
-
 	// transactionSizeMax is in bytes, well below the state's largest transaction.
 	transactionSizeMax = 256 << 10
+	// encodedMax is how many files Save encodes at once, while readers wait. They fill a few transactions.
+	encodedMax = 2048
 )
 
-type fileRecord struct {
-	Path  []byte   `json:"path"` // not a string, since it need not be UTF-8
-	Key   [16]byte `json:"key"`
-	Stamp stamp    `json:"stamp"`
-}
-
-// A change writes a key, or deletes it if the value is nil.
+// A change writes the record of a reference or a file, or deletes it if the value is nil.
 type change struct {
 	key   string
 	value []byte
-}
-
-func (r *ref) key() string { return refsPrefix + r.file.id + "/" + r.cid.String() }
-
-func (r *ref) encode() []byte {
-	b := binary.BigEndian.AppendUint64(nil, uint64(r.offset))
-	b = binary.BigEndian.AppendUint32(b, uint32(r.size))
-	b = append(append(b, r.sum[:]...), byte(len(r.head)))
-	return append(append(b, r.head...), r.tail...)
-}
-
-// decodeRef returns nil for a damaged record.
-func decodeRef(f *File, name string, b []byte) *ref {
-	c, err := cid.Decode(name)
-	if err != nil || f == nil || len(b) < refFixedSize || len(b) < refFixedSize+int(b[refFixedSize-1]) {
-		return nil
-	}
-	offset, size := int64(binary.BigEndian.Uint64(b)), binary.BigEndian.Uint32(b[8:])
-	if offset < 0 || size > block.SizeMax {
-		return nil
-	}
-	frame, head := string(b[refFixedSize:]), b[refFixedSize-1]
-	return &ref{file: f, cid: c, offset: offset, size: int(size), sum: [16]byte(b[12:]), head: frame[:head], tail: frame[head:]}
-}
-
-// load skips damaged records: their blocks are missing, which verification reports.
-func (s *Store) load(ctx context.Context) error {
-	files := make(map[string]*File)
-	for e, err := range ds.QueryIter(ctx, s.o.State, query.Query{Prefix: filesPrefix}) {
-		if err != nil {
-			return err
-		}
-		var rec fileRecord
-		if id := strings.TrimPrefix(e.Key, filesPrefix); json.Unmarshal(e.Value, &rec) == nil {
-			files[id] = &File{store: s, id: id, key: rec.Key, path: string(rec.Path), stamp: rec.Stamp, refs: make(map[string]*ref), saved: true}
-		}
-	}
-	for e, err := range ds.QueryIter(ctx, s.o.State, query.Query{Prefix: refsPrefix}) {
-		if err != nil {
-			return err
-		}
-		id, name, _ := strings.Cut(strings.TrimPrefix(e.Key, refsPrefix), "/")
-		if r := decodeRef(files[id], name, e.Value); r != nil && r.file.refs[r.hash()] == nil {
-			s.link(r)
-		}
-	}
-	return nil
+	ref   *ref   // nil for a file's record
+	path  string // in the record of the reference's file
+	moved bool   // the file's record had another path
 }
 
 // Save makes the files' references durable. They replace earlier references to the same blocks at the same paths. It
@@ -97,51 +38,58 @@ func (s *Store) Save(ctx context.Context, files ...*File) error {
 	if err := s.o.BeforeSave(ctx); err != nil {
 		return err
 	}
+	for some := range slices.Chunk(files, encodedMax) {
+		if err := s.save(ctx, some); err != nil {
+			return fmt.Errorf("record in-place files: %w", err)
+		}
+	}
+	return nil
+}
+
+func (s *Store) save(ctx context.Context, files []*File) error {
 	s.writing.Lock()
 	defer s.writing.Unlock()
-	taken := make(map[*File][]*ref, len(files))
 	var changes []change
-	var replaced []*ref
 	s.mu.Lock()
-	for _, f := range files {
-		taken[f] = append(taken[f], f.unsaved...)
-		changes, replaced = f.takeChanges(changes, replaced)
+	err := s.openIndex(ctx)
+	for i := 0; i < len(files) && err == nil; i++ {
+		changes, err = files[i].appendChanges(ctx, changes)
 	}
 	s.mu.Unlock()
-	if err := s.write(ctx, changes); err != nil {
-		s.mu.Lock()
-		defer s.mu.Unlock()
-		for f, refs := range taken {
-			f.unsaved, f.stale = append(f.unsaved, refs...), true
-		}
-		return fmt.Errorf("record in-place files: %w", err)
+	if err != nil {
+		return err
+	}
+	replaced, err := s.write(ctx, changes)
+	if err != nil {
+		return err
 	}
 	return s.remove(ctx, replaced)
 }
 
-// takeChanges appends what the state lacks of f, and the references that this replaces. mu is held.
-func (f *File) takeChanges(changes []change, replaced []*ref) ([]change, []*ref) {
-	if len(f.refs) == 0 {
-		f.unsaved = nil
-		return changes, replaced
-	}
-	if !f.saved || f.stale {
-		text, _ := json.Marshal(fileRecord{Path: []byte(f.path), Key: f.key, Stamp: f.stamp}) // these types cannot fail
-		changes = append(changes, change{filesPrefix + f.id, text})
-	}
-	for _, r := range f.unsaved {
-		if f.refs[r.hash()] != r {
-			continue // deleted since Add
-		}
-		changes = append(changes, change{r.key(), r.encode()})
-		for _, other := range f.store.byPath[f.path] {
-			if old := other.refs[r.hash()]; old != nil && other != f && other.saved && len(other.unsaved) == 0 {
-				replaced = append(replaced, old)
+// appendChanges appends what the state lacks of f. mu is held.
+func (f *File) appendChanges(ctx context.Context, changes []change) ([]change, error) {
+	var was *File
+	if f.saved {
+		err := f.store.scan(ctx, f.store.o.State, f.id, func(r *ref) {
+			was = r.file
+			if again := f.refs[r.hash()]; again != nil {
+				f.store.unlink(again)
 			}
+		})
+		if err != nil {
+			return nil, err
 		}
 	}
-	f.unsaved, f.saved, f.stale = nil, true, false
-	return changes, replaced
+	if len(f.refs) == 0 && was == nil {
+		return changes, nil
+	}
+	f.saved = true
+	text, _ := json.Marshal(fileRecord{Path: []byte(f.path), Key: f.key, Stamp: f.stamp}) // these types cannot fail
+	changes = append(changes, change{key: filesPrefix + f.id, value: text, moved: was != nil && was.path != f.path})
+	for _, r := range f.refs {
+		changes = append(changes, change{key: r.key(), value: r.encode(), ref: r, path: f.path})
+	}
+	return changes, nil
 }
 
 // Forget drops the references into files, saved or not.
@@ -149,11 +97,18 @@ func (s *Store) Forget(ctx context.Context, files ...*File) error {
 	s.writing.Lock()
 	defer s.writing.Unlock()
 	var gone []*ref
-	s.mu.RLock()
 	for _, f := range files {
+		s.mu.RLock()
 		gone = slices.AppendSeq(gone, maps.Values(f.refs))
+		saved := f.saved
+		s.mu.RUnlock()
+		if !saved {
+			continue
+		}
+		if err := s.scan(ctx, s.o.State, f.id, func(r *ref) { gone = append(gone, r) }); err != nil {
+			return fmt.Errorf("forget in-place files: %w", err)
+		}
 	}
-	s.mu.RUnlock()
 	return s.remove(ctx, gone)
 }
 
@@ -161,40 +116,57 @@ func (s *Store) Forget(ctx context.Context, files ...*File) error {
 // private. writing is held.
 func (s *Store) remove(ctx context.Context, refs []*ref) error {
 	var changes []change
-	s.mu.RLock()
+	paths := make(map[string]string) // by the file's ID
 	for _, r := range refs {
-		if r.file.saved {
-			changes = append(changes, change{key: r.key()})
+		s.mu.Lock()
+		if f := r.file; r.saved {
+			changes, paths[f.id] = append(changes, change{key: r.key(), ref: r, path: f.path}), f.path
+		} else {
+			s.unlink(r)
 		}
+		s.mu.Unlock()
 	}
-	s.mu.RUnlock()
-	if err := s.write(ctx, changes); err != nil {
-		return fmt.Errorf("forget in-place files: %w", err)
+	if len(changes) == 0 {
+		return nil
 	}
-	changes = nil
-	s.mu.Lock()
-	for _, r := range refs {
-		if s.unlink(r); len(r.file.refs) == 0 && r.file.saved {
-			r.file.saved = false
-			changes = append(changes, change{key: filesPrefix + r.file.id})
-		}
+	_, err := s.write(ctx, changes)
+	if err == nil {
+		err = s.removeEmpty(ctx, paths)
 	}
-	s.mu.Unlock()
-	if err := s.write(ctx, changes); err != nil {
+	if err != nil {
 		return fmt.Errorf("forget in-place files: %w", err)
 	}
 	return nil
 }
 
-// write applies changes in order, in as many transactions as they need.
-func (s *Store) write(ctx context.Context, changes []change) error {
+// removeEmpty deletes the records of those files that have no saved reference.
+func (s *Store) removeEmpty(ctx context.Context, paths map[string]string) error {
+	var changes []change
+	err := s.view(func() error {
+		changes = nil
+		for id, path := range paths {
+			if s.filesAt(path).find(id) < 0 {
+				changes = append(changes, change{key: filesPrefix + id})
+			}
+		}
+		return nil
+	})
+	if err == nil {
+		_, err = s.write(ctx, changes)
+	}
+	return err
+}
+
+// write applies changes in order, in as many transactions as they need, and returns the references that they replace.
+func (s *Store) write(ctx context.Context, changes []change) (replaced []*ref, _ error) {
 	for len(changes) > 0 {
 		if err := ctx.Err(); err != nil {
-			return err
+			return nil, err
 		}
 		batch, err := s.o.State.Batch(ctx)
-		for size := 0; err == nil && len(changes) > 0 && size < transactionSizeMax; changes = changes[1:] {
-			c := changes[0]
+		n := 0
+		for size := 0; err == nil && n < len(changes) && size < transactionSizeMax; n++ {
+			c := changes[n]
 			size += len(c.key) + len(c.value)
 			if c.value == nil {
 				err = batch.Delete(ctx, ds.RawKey(c.key))
@@ -206,8 +178,53 @@ func (s *Store) write(ctx context.Context, changes []change) error {
 			err = batch.Commit(ctx)
 		}
 		if err != nil {
-			return err
+			s.reconcile(context.WithoutCancel(ctx), changes[:n])
+			return nil, err
+		}
+		replaced, changes = append(replaced, s.follow(changes[:n])...), changes[n:]
+	}
+	return replaced, nil
+}
+
+// follow indexes changes that the state has taken, and returns the references that they replace.
+func (s *Store) follow(changes []change) (replaced []*ref) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	defer s.indexTotals()
+	for _, c := range changes {
+		r := c.ref
+		if c.moved {
+			s.index.Drop() // the node moves only unsaved files
+		}
+		if r == nil {
+			s.files.set(strings.TrimPrefix(c.key, filesPrefix), nil)
+			continue
+		}
+		if c.value == nil {
+			s.strike(r, c.path)
+		} else if at := s.enter(r, c.path); at != nil && at.length > 1 {
+			for _, m := range s.holding(at, r.hash()) {
+				if old := indexedRef(r.hash(), m); old != nil && m.id != r.file.id {
+					old.file = &File{id: m.id, path: c.path}
+					replaced = append(replaced, old)
+				}
+			}
+		}
+		s.unlink(r)
+	}
+	return replaced
+}
+
+// reconcile indexes what the state has taken of a failed transaction. A full disk must not cost a rebuild.
+func (s *Store) reconcile(ctx context.Context, changes []change) {
+	for _, c := range changes {
+		value, err := s.o.State.Get(ctx, ds.RawKey(c.key))
+		if err != nil && !errors.Is(err, ds.ErrNotFound) {
+			s.mu.Lock()
+			s.index.Drop()
+			s.mu.Unlock()
+		} else if bytes.Equal(value, c.value) {
+			s.follow([]change{c})
 		}
 	}
-	return nil
 }

@@ -12,18 +12,24 @@ import (
 	"github.com/p2pnode/p2pnode/blockstore"
 )
 
-// Empty reports whether the store has no references.
+// Empty reports whether the store is known to have no references.
 func (s *Store) Empty() bool {
-	s.mu.RLock()
-	defer s.mu.RUnlock()
-	return len(s.refs) == 0
+	t, err := s.totals()
+	return t.Paths == 0 && err == nil
 }
 
 // Count returns the number of paths that hold leaves, and the bytes of the distinct leaves.
 func (s *Store) Count() (files int, bytes int64) {
-	s.mu.RLock()
-	defer s.mu.RUnlock()
-	return len(s.byPath), s.bytes
+	t, _ := s.totals() // only statistics
+	return int(t.Paths), t.Bytes
+}
+
+func (s *Store) totals() (t totals, _ error) {
+	err := s.view(func() error {
+		t = totals{s.saved.Paths + s.unsaved.Paths - s.both.Paths, s.saved.Bytes + s.unsaved.Bytes - s.both.Bytes}
+		return nil
+	})
+	return t, err
 }
 
 // Uncopied reports whether c has a reference and no copy.
@@ -42,7 +48,11 @@ func (s *Store) Known() blockstore.Store { return known{s} }
 type known struct{ *Store }
 
 func (k known) Size(ctx context.Context, c cid.Cid) (int, error) {
-	for r := range k.refsOf(c) {
+	r, err := k.anyRef(c)
+	if err != nil {
+		return 0, err
+	}
+	if r != nil {
 		return r.blockSize(), ctx.Err()
 	}
 	return k.o.Copies.Size(ctx, c)
@@ -56,41 +66,44 @@ type Survey struct {
 	Copied   int64        // bytes of further leaves, which have both a reference and a copy
 	Problems []*FileError // one for each file that lacks a leaf
 
-	seen   map[string]bool // paths; true if among Problems
-	broken map[*File]error
+	seen   map[string]bool  // paths; true if among Problems
+	broken map[string]error // by the file's ID
 }
 
 // CountCopy adds a block with a reference and a copy to v.
 func (s *Store) CountCopy(v *Survey, c cid.Cid) {
-	for r := range s.refsOf(c) {
+	if r, _ := s.anyRef(c); r != nil {
 		v.Copied += int64(r.size)
-		return
 	}
 }
 
 // Inspect adds a block with a reference to v. It reads only files whose attributes have changed since they were added.
 func (s *Store) Inspect(v *Survey, c cid.Cid) {
 	if v.seen == nil {
-		v.seen, v.broken = make(map[string]bool), make(map[*File]error)
+		v.seen, v.broken = make(map[string]bool), make(map[string]error)
 	}
 	var best *ref
 	var problem *FileError
-	for r := range s.refsOf(c) {
-		err := v.broken[r.file]
+	err := s.try(c, block.ErrNotFound, func(r *ref) error {
+		err := v.broken[r.file.id]
 		if err == nil {
 			err = r.check()
 		}
 		if err == nil {
 			best, problem = r, nil
-			break
+			return nil
 		}
-		v.broken[r.file] = err
+		v.broken[r.file.id] = err
 		if best == nil {
 			best = r
 			errors.As(err, &problem)
 		}
-	}
+		return err
+	})
 	if best == nil {
+		if !errors.Is(err, block.ErrNotFound) && len(v.Problems) == 0 {
+			v.Problems = append(v.Problems, &FileError{Path: c.String(), Cause: err}) // the state has the path
+		}
 		return
 	}
 	path := best.file.Path()
