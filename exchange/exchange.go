@@ -43,6 +43,7 @@ import (
 	"github.com/p2pnode/p2pnode/exchange/swap"
 	"github.com/p2pnode/p2pnode/exchange/swarm"
 	"github.com/p2pnode/p2pnode/exchange/wire"
+	"github.com/p2pnode/p2pnode/internal/base/memsize"
 )
 
 // Finder searches for a block's providers. The sequence ends with the search; an error comes
@@ -179,7 +180,10 @@ func New(h host.Host, o Options) *Exchange {
 	}
 	o.Logger = cmp.Or(o.Logger, slog.New(slog.DiscardHandler))
 	if o.UnsavedSizeMax <= 0 {
-		o.UnsavedSizeMax = 16<<20 + int64(block.BatchSize()-1)<<20
+		o.UnsavedSizeMax = memsize.Fit(16<<20 + int64(block.BatchSize()-1)<<20)
+	}
+	if o.ServingSizeMax <= 0 {
+		o.ServingSizeMax = int(memsize.Fit(64 << 20))
 	}
 	o.UnsavedSizeMax = max(o.UnsavedSizeMax, 2*wire.MessageSizeMax)
 	if o.DialsMax <= 0 {

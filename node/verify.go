@@ -8,6 +8,7 @@ import (
 
 	"github.com/ipfs/go-cid"
 
+	"github.com/p2pnode/p2pnode/node/internal/store/repo"
 	"github.com/p2pnode/p2pnode/node/internal/store/retain"
 )
 
@@ -59,6 +60,11 @@ func (n *Node) Verify(ctx context.Context, o VerifyOptions) (_ VerifyResult, err
 	}
 	if err := n.flush(ctx); err != nil {
 		return VerifyResult{}, fmt.Errorf("verify: %w", err)
+	}
+	if state, ok := n.state.(*repo.State); ok {
+		if err := state.Verify(); err != nil {
+			return VerifyResult{}, fmt.Errorf("verify state: %w", err)
+		}
 	}
 	res, err := n.keeper.Verify(ctx, n.refetch, func(p retain.Problem) {
 		problem := VerifyProblem{Cid: p.Cid.String(), Error: p.Err.Error(), Repaired: p.Repaired, File: p.File}
