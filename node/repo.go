@@ -238,7 +238,13 @@ func (n *Node) openState(o Options) error {
 		return err
 	}
 	s.Room = room
-	n.closers = append(n.closers, s.Close)
+	n.closers = append(n.closers, func() error {
+		err := s.Close()
+		if err != nil || s.Doubtful() {
+			n.indexes.Discard()
+		}
+		return err
+	})
 	n.state = s
 	return nil
 }

@@ -16,6 +16,8 @@ import (
 	"github.com/syndtr/goleveldb/leveldb"
 	"github.com/syndtr/goleveldb/leveldb/filter"
 	"github.com/syndtr/goleveldb/leveldb/opt"
+
+	"github.com/p2pnode/p2pnode/internal/base/memsize"
 )
 
 const (
@@ -94,7 +96,7 @@ func (db *DB) openDisk() (err error) {
 	}
 	db.disk, err = leveldb.OpenFile(db.diskDir(), &opt.Options{
 		NoSync: true, Strict: opt.StrictAll, Compression: opt.NoCompression, Filter: filter.NewBloomFilter(10),
-		BlockCacheCapacity: cacheSize, DisableSeeksCompaction: true, DisableLargeBatchTransaction: true,
+		BlockCacheCapacity: int(memsize.Fit(cacheSize)), DisableSeeksCompaction: true, DisableLargeBatchTransaction: true,
 	})
 	return err
 }
@@ -141,6 +143,13 @@ func (db *DB) fail(disk *leveldb.DB) error {
 		db.discard()
 	}
 	return ErrLost
+}
+
+// Discard makes all tables lost, when they may differ from the source.
+func (db *DB) Discard() {
+	db.mu.Lock()
+	defer db.mu.Unlock()
+	db.discard()
 }
 
 func (db *DB) discard() {

@@ -151,6 +151,7 @@ func TestDamageNeverChangesAnAnswer(t *testing.T) {
 
 func TestAStaleTableIsLost(t *testing.T) {
 	for name, event := range map[string]func(*lab){
+		"a doubtful source":         func(l *lab) { l.open(); l.db.Discard(); l.db.Close() },
 		"a kill":                    func(l *lab) { Open(l.o) },
 		"a build without the table": func(l *lab) { Open(l.o).Close() },
 		"a change of the source":    func(l *lab) { l.must(os.WriteFile(filepath.Join(l.o.Source, "new"), nil, 0o600)) },

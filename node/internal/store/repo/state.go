@@ -8,6 +8,7 @@ import (
 	"os"
 	"path/filepath"
 	"sync"
+	"sync/atomic"
 
 	"github.com/dgraph-io/badger/v4"
 	badgeropts "github.com/dgraph-io/badger/v4/options"
@@ -40,7 +41,8 @@ type State struct {
 	// Room, if set before the first write, refuses writes that the disk could not take.
 	Room func(need int64) error
 
-	scratch string // folder to be removed at the end; "" for none
+	doubtful atomic.Bool
+	scratch  string // folder to be removed at the end; "" for none
 
 	// mu is held across I/O: shared by transactions, and exclusively by Erase and Close, which
 	// badger does not allow beside them.
@@ -191,8 +193,15 @@ func (s *State) update(f func(*badger.Txn) error) error {
 	if err := f(txn); err != nil {
 		return err
 	}
-	return badgerdb.Commit(s.db, txn)
+	err := badgerdb.Commit(s.db, txn)
+	if err != nil {
+		s.doubtful.Store(true)
+	}
+	return err
 }
+
+// Doubtful reports whether a commit has failed. The next Open may find it all the same.
+func (s *State) Doubtful() bool { return s.doubtful.Load() }
 
 func (s *State) checkRoom(need int64) error {
 	if s.Room == nil {
