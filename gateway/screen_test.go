@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"context"
 	"fmt"
-	"log/slog"
 	"net/http"
 	"os"
 	"path/filepath"
@@ -19,27 +18,21 @@ import (
 
 	"github.com/p2pnode/p2pnode/block"
 	"github.com/p2pnode/p2pnode/gateway"
-	"github.com/p2pnode/p2pnode/internal/content/denylist"
-	"github.com/p2pnode/p2pnode/unixfs"
+	"github.com/p2pnode/p2pnode/node"
 )
 
-type lists struct{ *denylist.Lists }
-
-func (l lists) CheckPath(p unixfs.Path) error {
-	return l.Lists.CheckPath(p.Root, strings.Join(p.Segments, "/"))
-}
-
-func denying(t *testing.T, rules ...string) lists {
+func denying(t *testing.T, rules ...string) *node.Node {
 	t.Helper()
 	file := filepath.Join(t.TempDir(), "test.deny")
 	if err := os.WriteFile(file, []byte(strings.Join(rules, "\n")), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	l, err := denylist.Open(denylist.Options{Paths: []string{file}, Logger: slog.New(slog.DiscardHandler)})
+	n, err := node.Open(t.Context(), node.Options{Offline: true, Denylists: []string{file}})
 	if err != nil {
 		t.Fatal(err)
 	}
-	return lists{l}
+	t.Cleanup(func() { n.Close() })
+	return n
 }
 
 const secret = "the denied bytes"

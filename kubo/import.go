@@ -70,6 +70,8 @@ type ImportOptions struct {
 
 // Plan is what an import has to do.
 type Plan struct {
+	checkDenylist func([]byte) (warnings []string, _ error)
+
 	from    *fsrepo.Repo
 	o       ImportOptions
 	pins    []fsrepo.Pin     // that the node lacks
@@ -83,7 +85,7 @@ type Plan struct {
 // cannot fit.
 func (r *Repo) Prepare(ctx context.Context, n *node.Node, o ImportOptions) (*Plan, error) {
 	from := r.files
-	p := &Plan{from: from, o: o, lacking: make(map[string]int64)}
+	p := &Plan{from: from, o: o, checkDenylist: adapter.Of(n).CheckDenylist, lacking: make(map[string]int64)}
 	if from.TornLog {
 		p.problem(Problem{Kind: "state"}, errors.New("a part of LevelDB's log is unreadable, so Kubo's last changes may be missing; start and stop Kubo once, and check its pins"))
 	}

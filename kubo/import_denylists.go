@@ -8,7 +8,6 @@ import (
 	"path/filepath"
 	"strings"
 
-	"github.com/p2pnode/p2pnode/internal/content/denylist"
 	"github.com/p2pnode/p2pnode/internal/fsio/outfile"
 )
 
@@ -18,7 +17,7 @@ func (p *Plan) CopyDenylists(dir string) (notes []string, _ error) {
 	for _, l := range p.from.Denylists() {
 		var warnings []string
 		if l.Err == nil {
-			warnings, l.Err = denylist.Check(bytes.NewReader(l.Data))
+			warnings, l.Err = p.checkDenylist(l.Data)
 		}
 		if l.Err != nil {
 			p.problem(Problem{Kind: "denylist", Name: l.Path}, l.Err)

@@ -1,6 +1,7 @@
 package node
 
 import (
+	"bytes"
 	"context"
 	"fmt"
 	"iter"
@@ -11,7 +12,7 @@ import (
 	"github.com/ipfs/go-cid"
 
 	"github.com/p2pnode/p2pnode/block"
-	"github.com/p2pnode/p2pnode/internal/content/denylist"
+	"github.com/p2pnode/p2pnode/node/internal/access/denylist"
 	"github.com/p2pnode/p2pnode/unixfs"
 )
 
@@ -92,4 +93,9 @@ func (n *Node) checkBlocks(blocks []block.Block) error {
 		}
 	}
 	return nil
+}
+
+// CheckDenylist returns the warnings about a list, or the error with which Open would refuse it.
+func (adapterAPI) CheckDenylist(list []byte) (warnings []string, _ error) {
+	return denylist.Check(bytes.NewReader(list))
 }
