@@ -32,6 +32,20 @@ func (r *restore) stored(ctx context.Context, inPlace bool) unreliable {
 	return copies
 }
 
+// countMissing counts the missing blocks below a root. It skips the DAGs that it has found whole, so that a version
+// of a folder costs only its changes.
+func (r *restore) countMissing(ctx context.Context, root cid.Cid, inPlace bool) (int, error) {
+	whole := &r.whole
+	if inPlace {
+		whole = &r.wholeInPlace
+	}
+	missing, err := r.stored(ctx, inPlace).countMissing(ctx, whole, root)
+	if missing > 0 || err != nil {
+		*whole = dag.Set{} // the walk has added nodes that are not whole
+	}
+	return missing, err
+}
+
 // adoptFiles takes over the references of an old repo into the user's files, as private as its other blocks.
 func (r *restore) adoptFiles(ctx context.Context, old *oldRepo) error {
 	files := r.Keeper.Files()
@@ -139,7 +153,7 @@ func (r *restore) adopt(ctx context.Context, s retain.Saved) error {
 		}
 	}
 	if !s.Partial {
-		missing, err := r.stored(ctx, s.InPlace).countMissing(ctx, nil, s.Cid)
+		missing, err := r.countMissing(ctx, s.Cid, s.InPlace)
 		if err == nil && s.InPlace {
 			err = r.noteFiles(ctx, s)
 		}
@@ -210,7 +224,7 @@ func (r *restore) pinRest(ctx context.Context, outdated []retain.Saved, orphans 
 func (r *restore) pinParts(ctx context.Context, p pin.Pin) error {
 	root, from := p.Cid, r.stored(ctx, r.inPlace)
 	return from.walker(nil).Walk(ctx, root, func(n *dag.Node) error {
-		missing, err := from.countMissing(ctx, nil, n.Cid)
+		missing, err := r.countMissing(ctx, n.Cid, r.inPlace)
 		if missing > 0 && n.Cid == root {
 			r.res.Incomplete++
 		}

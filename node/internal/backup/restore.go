@@ -77,6 +77,8 @@ type restore struct {
 	batch      []block.Block
 	batchBytes int
 
+	whole, wholeInPlace dag.Set // see countMissing
+
 	hidden          []cid.Cid // blocks that had no label until this restore
 	public, private []cid.Cid // roots that were restored, by audience
 	repos           []*oldRepo
