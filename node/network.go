@@ -121,6 +121,9 @@ func (n *Node) openNetwork(ctx context.Context, key crypto.PrivKey, o Options) e
 	if err := n.openExchange(ctx, o); err != nil {
 		return err
 	}
+	if n.shares.MayUseInternet() {
+		n.holders.Load() // the public side must be on before an outsider connects
+	}
 	n.resumeInternet(ctx)
 	return n.openNames(ctx, key, o)
 }

@@ -67,18 +67,20 @@ type Share struct {
 	InPlace bool      `json:"in_place,omitempty"` // was shared with AddOptions.InPlace alone
 }
 
-// openShares reads the private blocks' labels and all tickets.
+// openShares opens the private blocks' labels and the tickets.
 func (n *Node) openShares(ctx context.Context) (err error) {
 	n.access, err = labels.Open(ctx, labels.Options{State: n.state, Store: n.files.Known(), Indexes: n.indexes, Counts: n.keeper.Counts(), Changed: n.accessChanged})
 	if err != nil {
 		return err
 	}
-	n.holders, err = holders.Open(ctx, holders.Options{State: n.format2State(), Store: n.files.Known(), Labels: n.access, Life: n.life, Logger: n.log})
+	n.holders, err = holders.Open(ctx, holders.Options{State: n.format2State(), Store: n.files.Known(), Labels: n.access, Life: n.life, Logger: n.log,
+		Shares: func(ctx context.Context) []share.Share { return n.shares.Legible(ctx) }})
 	if err != nil {
 		return err
 	}
 	n.shares, err = share.Open(ctx, share.Options{
 		State:     n.state,
+		Indexes:   n.indexes,
 		ReadOnly:  n.readOnly,
 		Upgrade:   n.upgrade,
 		Protect:   n.access.Protect,
@@ -92,6 +94,7 @@ func (n *Node) openShares(ctx context.Context) (err error) {
 	}
 	n.keeper.Add(n.shares)
 	n.keeper.Watch(n.access.RootChanged)
+	n.background("keyring", func(context.Context) error { n.holders.Load(); return nil })
 	n.background("shares", n.shares.Run)
 	n.background("access", n.access.Run)
 	return nil
@@ -144,10 +147,33 @@ func (n *Node) share(ctx context.Context, root unixfs.Link, o ShareOptions, inPl
 
 // Shares yields the shares, ordered by CID.
 func (n *Node) Shares(ctx context.Context) iter.Seq2[Share, error] {
-	return admitList(ctx, n, n.shares.List, func(_ context.Context, s share.Share) (Share, error) {
-		return Share{Cid: s.Cid, Name: s.Newest().Name, Size: s.Size, Folder: s.Folder, Created: s.Created,
-			Expires: s.Expires(), Public: s.Public(), Legacy: s.Legacy(), InPlace: s.InPlace}, nil
+	return admitList(ctx, n, n.shares.List, func(_ context.Context, s share.Share) (Share, error) { return shareOf(s), nil })
+}
+
+func shareOf(s share.Share) Share {
+	return Share{Cid: s.Cid, Name: s.Newest().Name, Size: s.Size, Folder: s.Folder, Created: s.Created,
+		Expires: s.Expires(), Public: s.Public(), Legacy: s.Legacy(), InPlace: s.InPlace}
+}
+
+// FindShare returns the share of a root, or ErrNotShared.
+func (n adapterAPI) FindShare(ctx context.Context, root cid.Cid) (Share, error) {
+	return admitCall(ctx, n.Node, "find share "+root.String(), func(ctx context.Context) (Share, error) {
+		s, err := n.shares.Get(ctx, root)
+		return shareOf(s), err
 	})
+}
+
+// FirstShares returns the start of Shares, and how many follow it.
+func (n adapterAPI) FirstShares(ctx context.Context, limit int) (list []Share, more int, err error) {
+	err = n.admit(ctx, "list shares", func(ctx context.Context) error {
+		first, rest, err := n.shares.First(ctx, limit)
+		for _, s := range first {
+			list = append(list, shareOf(s))
+		}
+		more = rest
+		return err
+	})
+	return list, more, err
 }
 
 // Unshare permanently withdraws all tickets of a share, and removes its blocks unless they are needed otherwise. The

@@ -104,6 +104,9 @@ func (n *Node) OpenTicket(ctx context.Context, text string) (_ Share, err error)
 	}
 	defer call.End(&err)
 	t, err := ticket.Parse(text)
+	if err == nil {
+		err = n.shares.Recall(ctx, t.Secret)
+	}
 	switch {
 	case err != nil:
 		return Share{}, err

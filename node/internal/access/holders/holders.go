@@ -29,6 +29,7 @@ import (
 	"github.com/p2pnode/p2pnode/internal/base/lifetime"
 	"github.com/p2pnode/p2pnode/node/internal/access/labels"
 	"github.com/p2pnode/p2pnode/node/internal/access/reqresp"
+	"github.com/p2pnode/p2pnode/node/internal/access/share"
 )
 
 // Options says how to open Holders. All fields are required.
@@ -36,7 +37,8 @@ type Options struct {
 	State  ds.Batching      // keeps the received tickets
 	Store  blockstore.Store // holds the blocks
 	Labels *labels.Labels
-	Life   *lifetime.Lifetime // ends all work in the background, and waits for it
+	Shares func(context.Context) []share.Share // reads the issued tickets: see Load
+	Life   *lifetime.Lifetime                  // ends all work in the background, and waits for it
 	Logger *slog.Logger
 }
 
@@ -65,10 +67,12 @@ type Holders struct {
 	salt     string        // of decoys
 	meetings chan struct{} // a token for each that runs
 
+	loading   sync.Once
 	receiving sync.Mutex // held while received tickets are written
 
 	mu      sync.RWMutex // guards the following fields
 	ring    keyring
+	newer   map[cid.Cid]bool                      // during Load, the roots that Issued has changed
 	grants  map[peer.ID]map[labels.Scope]struct{} // the tickets that connected peers have proven
 	lanes   map[*lane]struct{}                    // running fetches by ticket
 	stalled map[*wait]struct{}                    // fetches that are reconnecting to their sources
@@ -81,14 +85,13 @@ func Open(ctx context.Context, o Options) (*Holders, error) {
 		stalled: make(map[*wait]struct{})}
 	h.proofs = &reqresp.Protocol{Life: o.Life, RequestSize: 1 + sha256.Size, AnswerSize: sha256.Size,
 		Timeout: proofTime, AnswersPerPeerMax: answersPerPeerMax}
-	if err := h.load(ctx); err != nil {
+	if err := h.loadReceived(ctx); err != nil {
 		return nil, err
 	}
 	return h, nil
 }
 
-// Attach answers proofs on a network until detach is called. It must be called before the exchange runs, and after
-// all issued tickets are known: a peer takes a failed proof for a withdrawal.
+// Attach answers proofs on a network until detach is called. It must be called before the exchange runs.
 func (h *Holders) Attach(net Network) (detach func()) {
 	h.net = net
 	gone := &network.NotifyBundle{DisconnectedF: func(_ network.Network, c network.Conn) { h.revokeIfGone(c.RemotePeer()) }}

@@ -20,12 +20,12 @@ type Internet interface {
 }
 
 // InternetKeys returns the sorted keys of the live internet tickets that this node has issued or fetches by, and
-// whether such a fetch runs.
+// whether such a fetch runs. It does not wait for Load.
 func (h *Holders) InternetKeys() (keys []cid.Cid, fetching bool) {
 	h.mu.RLock()
 	defer h.mu.RUnlock()
-	for _, t := range h.ring.byScope {
-		if t.Internet && t.issued && t.over() == nil {
+	for t := range h.ring.internet {
+		if t.over() == nil {
 			keys = append(keys, t.key)
 		}
 	}

@@ -5,6 +5,7 @@ import (
 	"crypto/sha256"
 	"errors"
 	"slices"
+	"sort"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -93,26 +94,38 @@ type keyring struct {
 	byKey   map[string]*held   // multihash
 	byRoot  map[string][]*held // multihash
 	byHint  map[byte][]*held   // those that need proof
+
+	byAge    []*held            // the received ones, the oldest first
+	internet map[*held]struct{} // the issued internet tickets
 }
 
 func newKeyring() keyring {
-	return keyring{make(map[labels.Scope]*held), make(map[string]*held), make(map[string][]*held), make(map[byte][]*held)}
+	return keyring{byScope: make(map[labels.Scope]*held), byKey: make(map[string]*held), byRoot: make(map[string][]*held),
+		byHint: make(map[byte][]*held), internet: make(map[*held]struct{})}
 }
 
 // put adds a ticket, in place of one with the same secret.
-func (r keyring) put(t *held) {
+func (r *keyring) put(t *held) {
 	if old := r.withKey(t.key); old != nil {
 		r.remove(old)
 	}
 	root := string(t.Root.Hash())
 	r.byScope[t.scope], r.byKey[string(t.key.Hash())], r.byRoot[root] = t, t, append(r.byRoot[root], t)
+	if !t.issued {
+		i := sort.Search(len(r.byAge), func(i int) bool { return r.byAge[i].since.After(t.since) })
+		r.byAge = slices.Insert(r.byAge, i, t)
+	} else if t.Internet {
+		r.internet[t] = struct{}{}
+	}
 	if t.Proof {
 		r.byHint[t.hint()] = append(r.byHint[t.hint()], t)
 	}
 }
 
-func (r keyring) remove(t *held) {
+func (r *keyring) remove(t *held) {
 	is := func(other *held) bool { return other == t }
+	r.byAge = slices.DeleteFunc(r.byAge, is)
+	delete(r.internet, t)
 	delete(r.byScope, t.scope)
 	delete(r.byKey, string(t.key.Hash()))
 	r.byHint[t.hint()] = slices.DeleteFunc(r.byHint[t.hint()], is)
@@ -145,29 +158,51 @@ func (r keyring) withRoot(root cid.Cid) (best *held) {
 }
 
 // received returns the tickets of other issuers, the oldest first.
-func (r keyring) received() (list []*held) {
-	for _, t := range r.byScope {
-		if !t.issued {
-			list = append(list, t)
-		}
-	}
-	slices.SortFunc(list, func(a, b *held) int { return a.since.Compare(b.since) })
-	return list
-}
+func (r keyring) received() []*held { return slices.Clone(r.byAge) }
 
-// lookup returns the result of f for the keyring.
+// lookup returns the result of f for the complete keyring.
 func lookup[T any](h *Holders, f func(keyring) T) T {
+	h.Load()
 	h.mu.RLock()
 	defer h.mu.RUnlock()
 	return f(h.ring)
 }
 
+// Load reads the issued tickets, once. Every lookup waits for it, and nothing cancels it: with a part of the keyring,
+// a valid proof would fail, which a peer takes for a withdrawal, and an unlisted CID could reach the DHT.
+func (h *Holders) Load() {
+	h.loading.Do(func() {
+		h.mu.Lock()
+		h.newer = make(map[cid.Cid]bool)
+		h.mu.Unlock()
+		shares := h.o.Shares(context.Background())
+		h.mu.Lock()
+		defer h.mu.Unlock()
+		for _, s := range shares {
+			if !h.newer[s.Cid] {
+				h.replace(s)
+			}
+		}
+		h.newer = nil
+	})
+}
+
 // Issued replaces the tickets that this node has issued for a root. Those that are left out end at once.
 func (h *Holders) Issued(s share.Share) {
-	defer h.reviewInternet()
-	defer h.Reconsider()
 	h.mu.Lock()
-	defer h.mu.Unlock()
+	if h.newer != nil {
+		h.newer[s.Cid] = true
+	}
+	internet := h.replace(s)
+	h.mu.Unlock()
+	h.Reconsider()
+	if internet {
+		h.reviewInternet()
+	}
+}
+
+// replace is Issued with mu held. It reports whether the root had or has an internet ticket.
+func (h *Holders) replace(s share.Share) (internet bool) {
 	blocks := new(explored)
 	before := slices.Clone(h.ring.byRoot[string(s.Cid.Hash())])
 	for _, t := range before {
@@ -180,17 +215,24 @@ func (h *Holders) Issued(s share.Share) {
 		t := hold(s.Ticket(x), x.Created)
 		t.dag, t.issued, t.listed = blocks, true, x.Public
 		h.ring.put(t)
+		internet = internet || t.Internet
 	}
 	for _, t := range before {
+		internet = internet || t.Internet
 		if h.ring.byScope[t.scope] == nil && t.over() == nil {
 			h.announceWithdrawal(t)
 		}
 	}
+	return internet
 }
 
-// above returns a ticket that fits and whose unlisted DAG has a block, or nil. It reads the nodes of
-// each such DAG once.
+// above returns a ticket that fits and whose unlisted DAG has a block, or nil. Unless the block is a root, it
+// reads the nodes of each such DAG once.
 func (h *Holders) above(ctx context.Context, c cid.Cid, fits func(*held) bool) *held {
+	if t := lookup(h, func(r keyring) *held { return r.withRoot(c) }); t != nil && fits(t) {
+		h.explore(ctx, t)
+		return t
+	}
 	tickets := lookup(h, func(r keyring) (list []*held) {
 		for _, same := range r.byRoot {
 			if t := r.withRoot(same[0].Root); t != nil && fits(t) {

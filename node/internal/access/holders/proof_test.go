@@ -2,6 +2,7 @@ package holders
 
 import (
 	"bytes"
+	"context"
 	"errors"
 	"io"
 	"log/slog"
@@ -34,11 +35,11 @@ func issuing(t *testing.T, at host.Host) (*Holders, *held) {
 	t.Cleanup(func() { life.Close(errors.New("closed")) })
 	private, err := labels.Open(t.Context(), labels.Options{State: state, Store: store})
 	must(t, err)
-	h, err := Open(t.Context(), Options{State: state, Store: store, Labels: private, Life: life, Logger: slog.Default()})
-	must(t, err)
 	s := share.Share{Cid: cid.MustParse("bafkreifwe6xvptsdamveoqjifwozm7y3u3p4omb7fbifxkkemi6uhqxshq"), Tickets: []share.Ticket{{Secret: ticket.Secret{1}}}}
 	private.Claim(t.Context(), labels.Scope{}, s.Cid)
-	h.Issued(s)
+	h, err := Open(t.Context(), Options{State: state, Store: store, Labels: private, Life: life, Logger: slog.Default(),
+		Shares: func(context.Context) []share.Share { return []share.Share{s} }})
+	must(t, err)
 	t.Cleanup(h.Attach(Network{Host: at}))
 	return h, hold(s.Ticket(s.Newest()), time.Time{})
 }
@@ -84,5 +85,20 @@ func TestProofIsBoundToBothPeers(t *testing.T) {
 	h.Issued(share.Share{Cid: given.Root})
 	if h.MayServe(from.ID(), given.Root) {
 		t.Error("the proof outlasts its ticket")
+	}
+}
+
+func TestLoadRevivesNoTicket(t *testing.T) {
+	at, err := mocknet.New().GenPeer()
+	must(t, err)
+	defer at.Close()
+	h, issued := issuing(t, at)
+	read := h.o.Shares
+	h.o.Shares = func(ctx context.Context) []share.Share {
+		defer h.Issued(share.Share{Cid: issued.Root})
+		return read(ctx)
+	}
+	if h.live(issued.scope) != nil {
+		t.Error("a ticket that was withdrawn during Load is live")
 	}
 }

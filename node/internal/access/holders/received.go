@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/ipfs/go-cid"
 	ds "github.com/ipfs/go-datastore"
 	"github.com/ipfs/go-datastore/query"
 
@@ -34,7 +35,7 @@ type receivedRecord struct {
 
 func (t *held) recordKey() ds.Key { return ds.NewKey(receivedPrefix).ChildString(t.Secret.ID()) }
 
-func (h *Holders) load(ctx context.Context) error {
+func (h *Holders) loadReceived(ctx context.Context) error {
 	tickets, err := readReceived(ctx, h.o.State)
 	for _, t := range tickets {
 		h.ring.put(t)
@@ -166,6 +167,18 @@ func (h *Holders) Prune(ctx context.Context, final func() bool) error {
 		}
 	}
 	return err
+}
+
+// ReceivedKeys returns the keys of the received tickets for a root.
+func (h *Holders) ReceivedKeys(root cid.Cid) (keys []cid.Cid) {
+	h.mu.RLock()
+	defer h.mu.RUnlock()
+	for _, t := range h.ring.byRoot[string(root.Hash())] {
+		if !t.issued {
+			keys = append(keys, t.key)
+		}
+	}
+	return keys
 }
 
 // fetching reports whether a fetch runs under a ticket.

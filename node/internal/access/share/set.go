@@ -1,8 +1,10 @@
 package share
 
 import (
+	"cmp"
 	"context"
 	"crypto/rand"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -12,16 +14,20 @@ import (
 
 	"github.com/ipfs/go-cid"
 	ds "github.com/ipfs/go-datastore"
+	"github.com/ipfs/go-datastore/query"
 
 	"github.com/p2pnode/p2pnode/blockstore/disk"
 	"github.com/p2pnode/p2pnode/internal/base/notify"
+	"github.com/p2pnode/p2pnode/internal/fsio/derived"
 	"github.com/p2pnode/p2pnode/internal/net/ticket"
 	"github.com/p2pnode/p2pnode/node/internal/store/retain"
 )
 
 const (
-	// sharesMax is how many shares a node has at most.
-	sharesMax = 4096
+	// sharesMax is how many shares a node has at most. An online node keeps about 1 kB in memory for each.
+	sharesMax = 1 << 16
+	// recordPrefix and a root are the key of its record.
+	recordPrefix = "/shares"
 	// ticketsMax is how many live tickets a share has at most. Each costs a provider record.
 	ticketsMax = 256
 )
@@ -37,12 +43,13 @@ var (
 // Options says how to open a Set. All fields are required.
 type Options struct {
 	State    ds.Batching
+	Indexes  *derived.DB
 	ReadOnly bool
 	// Upgrade, if not nil, is called before a record is written that builds of repo format 1 cannot read.
 	Upgrade func() error
 	// Protect makes the stored blocks below a root private, before it gets a ticket that needs proof.
 	Protect func(ctx context.Context, root cid.Cid) error
-	// Changed gets each share at Open, and whenever its tickets change. An ended share has none. It must not block.
+	// Changed gets a share whenever its tickets change. An ended share has none. It must not block.
 	Changed func(Share)
 	// Unprovide ends the provider records of tickets.
 	Unprovide func(ctx context.Context, keys ...cid.Cid) error
@@ -59,24 +66,32 @@ type Set struct {
 	overdue   []cid.Cid     // at Open: see Watch
 	issued    chan struct{} // a token when the next expiry may have changed
 
-	changing sync.Mutex // held from the reading of a record to its writing
+	changing sync.Mutex     // guards the following fields; held from the reading of a record to its writing
+	index    *derived.Table // see index.go
+	queue    []string       // the index's deadlines, each followed by its root, sorted; nil until one has passed
 }
 
-// Open reads the shares from the state.
+// Open reads only the shares of which a ticket has ended, unless the index is lost.
 func Open(ctx context.Context, o Options) (_ *Set, err error) {
-	s := &Set{o: o, issued: make(chan struct{}, 1)}
-	if s.ledger, err = retain.OpenLedger[record](ctx, o.State, o.ReadOnly, "/shares", "/sharesummary"); err != nil {
+	s := &Set{o: o, issued: make(chan struct{}, 1), index: o.Indexes.Table("shares"),
+		withdrawn: &tombstones{state: o.State, known: make(map[string]bool)}}
+	s.ledger, err = retain.OpenLedger[record](ctx, o.State, o.ReadOnly, recordPrefix, "/sharesummary")
+	if err != nil {
 		return nil, err
 	}
-	if s.withdrawn, err = readTombstones(ctx, o.State); err != nil {
+	s.overdue, _, err = s.due(ctx)
+	if err != nil {
 		return nil, err
 	}
-	for _, r := range s.ledger.Legible(ctx) {
-		live := s.live(r.share())
-		if len(live.Tickets) < len(r.share().Tickets) {
-			s.overdue = append(s.overdue, r.Cid)
+	for _, root := range s.overdue {
+		x, err := s.stored(ctx, root)
+		if err == nil {
+			err = s.withdrawn.recall(ctx, x.ticketIDs()...)
 		}
-		o.Changed(live)
+		if err != nil {
+			s.index.Drop() // a rebuild skips an illegible record
+			return nil, fmt.Errorf("open shares: %w", err)
+		}
 	}
 	return s, nil
 }
@@ -87,7 +102,12 @@ func (s *Set) live(x Share) Share {
 	return x.without(func(t Ticket) bool { return t.expired(now) || s.Withdrawn(t.Secret) })
 }
 
-// Withdrawn reports whether a ticket of this node was withdrawn.
+// Recall prepares Withdrawn for a ticket that may be in no record.
+func (s *Set) Recall(ctx context.Context, secret ticket.Secret) error {
+	return s.withdrawn.recall(ctx, secret.ID())
+}
+
+// Withdrawn reports, without I/O, whether a ticket in a record or a recalled one was withdrawn.
 func (s *Set) Withdrawn(secret ticket.Secret) bool { return s.withdrawn.has(secret.ID()) }
 
 // stored returns the record of a share as it is.
@@ -132,6 +152,31 @@ func (s *Set) List(ctx context.Context) (list []Share, err error) {
 	return list, err
 }
 
+// Legible returns the shares that can be read, each with its live tickets. It waits for no change.
+func (s *Set) Legible(ctx context.Context) (list []Share) {
+	for _, r := range s.ledger.Legible(ctx) {
+		list = append(list, s.live(r.share()))
+	}
+	return list
+}
+
+// First returns the start of List, without proof of completeness, and how many shares follow it.
+func (s *Set) First(ctx context.Context, limit int) (list []Share, more int, _ error) {
+	for e, err := range ds.QueryIter(ctx, s.o.State, query.Query{Prefix: recordPrefix}) {
+		var r record
+		if err := cmp.Or(err, json.Unmarshal(e.Value, &r)); err != nil {
+			return nil, 0, fmt.Errorf("list shares: %w", err)
+		}
+		if x := s.live(r.share()); len(x.Tickets) > 0 {
+			if len(list) == limit {
+				return list, max(s.ledger.Count()-limit, 1), nil // those that Run is about to end count too
+			}
+			list = append(list, x)
+		}
+	}
+	return list, 0, ctx.Err()
+}
+
 // Issue adds a ticket with the terms of t and a new secret to the share of a stored DAG, which x describes. It
 // returns the share with that ticket alone, which is on disk by then.
 func (s *Set) Issue(ctx context.Context, x Share, t Ticket) (Share, error) {
@@ -166,6 +211,9 @@ func (s *Set) merge(ctx context.Context, x Share) (changed bool, err error) {
 	case s.ledger.Count() >= sharesMax:
 		return false, ErrSharesMax
 	}
+	if err := s.withdrawn.recall(ctx, x.ticketIDs()...); err != nil {
+		return false, err
+	}
 	x = x.without(func(t Ticket) bool {
 		return s.Withdrawn(t.Secret) || slices.ContainsFunc(old.Tickets, func(o Ticket) bool { return o.Secret == t.Secret })
 	})
@@ -175,7 +223,7 @@ func (s *Set) merge(ctx context.Context, x Share) (changed bool, err error) {
 	if x.Tickets = append(s.live(old).Tickets, x.Tickets...); len(x.Tickets) > ticketsMax {
 		return false, fmt.Errorf("the share has reached the limit of %d tickets: withdraw some with p2pnode shares rm", ticketsMax)
 	}
-	if err := s.write(ctx, x); err != nil {
+	if err := s.write(ctx, old, x); err != nil {
 		return false, err
 	}
 	if slices.ContainsFunc(x.Tickets, func(t Ticket) bool { return t.Expires.After(time.Now()) }) {
@@ -185,16 +233,19 @@ func (s *Set) merge(ctx context.Context, x Share) (changed bool, err error) {
 }
 
 // write replaces the record of a share, or removes it if no ticket is left. It is called with changing held.
-func (s *Set) write(ctx context.Context, x Share) (err error) {
+func (s *Set) write(ctx context.Context, old, x Share) (err error) {
 	if len(x.Tickets) == 0 {
 		err = s.ledger.Remove(ctx, x.Cid)
 	} else {
 		err = s.put(ctx, recordOf(x))
 	}
-	if err == nil {
-		s.o.Changed(x)
+	if err != nil {
+		s.index.Drop() // the record may have been written
+		return err
 	}
-	return err
+	s.reindex(old, x)
+	s.o.Changed(x)
+	return nil
 }
 
 func (s *Set) put(ctx context.Context, r record) error {
@@ -242,12 +293,15 @@ func (s *Set) Saved(ctx context.Context, state ds.Batching) (saved []retain.Save
 	if err != nil {
 		return nil, err // any of the tickets may have been withdrawn
 	}
-	if len(theirs.at) > 0 {
+	if len(theirs) > 0 {
 		saved = append(saved, retain.Saved{Adopt: func(ctx context.Context) (bool, error) { return s.adoptWithdrawals(ctx, theirs) }})
 	}
 	records, err := s.ledger.ReadSaved(ctx, state)
 	for _, r := range records {
-		x := s.live(r.share()).without(func(t Ticket) bool { return theirs.has(t.Secret.ID()) })
+		if err := s.withdrawn.recall(ctx, r.share().ticketIDs()...); err != nil {
+			return nil, err
+		}
+		x := s.live(r.share()).without(func(t Ticket) bool { _, is := theirs[t.Secret.ID()]; return is })
 		if len(x.Tickets) > 0 {
 			saved = append(saved, retain.Saved{Root: x.Root(), Adopt: func(ctx context.Context) (bool, error) { return s.merge(ctx, x) }})
 		}

@@ -12,6 +12,7 @@ import (
 	ds "github.com/ipfs/go-datastore"
 	dssync "github.com/ipfs/go-datastore/sync"
 
+	"github.com/p2pnode/p2pnode/internal/fsio/derived"
 	"github.com/p2pnode/p2pnode/internal/net/ticket"
 	"github.com/p2pnode/p2pnode/node/internal/access/share"
 	"github.com/p2pnode/p2pnode/node/internal/store/retain"
@@ -29,11 +30,16 @@ type repo struct {
 
 func open(t *testing.T, state ds.Batching) repo {
 	t.Helper()
+	return openIndexed(t, state, new(derived.DB))
+}
+
+func openIndexed(t *testing.T, state ds.Batching, indexes *derived.DB) repo {
+	t.Helper()
 	if state == nil {
 		state = dssync.MutexWrap(ds.NewMapDatastore())
 	}
 	r := repo{t: t, state: state, root: cid.MustParse(rootText), removed: make(chan cid.Cid, 8)}
-	set, err := share.Open(t.Context(), share.Options{State: state, Changed: func(share.Share) {}, Logger: slog.Default(),
+	set, err := share.Open(t.Context(), share.Options{State: state, Indexes: indexes, Changed: func(share.Share) {}, Logger: slog.Default(),
 		Protect:   func(context.Context, cid.Cid) error { return nil },
 		Unprovide: func(context.Context, ...cid.Cid) error { return nil },
 		Remove:    func(_ context.Context, c cid.Cid) error { r.removed <- c; return nil }})

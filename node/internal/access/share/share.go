@@ -94,6 +94,13 @@ func (s Share) Root() retain.Root {
 	return r
 }
 
+func (s Share) ticketIDs() (ids []string) {
+	for _, t := range s.Tickets {
+		ids = append(ids, t.Secret.ID())
+	}
+	return ids
+}
+
 // without returns the share less some tickets.
 func (s Share) without(drop func(Ticket) bool) Share {
 	s.Tickets = slices.DeleteFunc(slices.Clone(s.Tickets), drop)

@@ -1,9 +1,10 @@
 package share
 
 import (
+	"cmp"
 	"context"
-	"errors"
 	"slices"
+	"strconv"
 	"time"
 
 	"github.com/ipfs/go-cid"
@@ -11,21 +12,15 @@ import (
 	"github.com/p2pnode/p2pnode/blockstore/disk"
 )
 
-// expiryPauseMax is how long Run sleeps at most: timers stand still while a laptop sleeps, and expiry does not.
-const expiryPauseMax = time.Minute
-
 // Withdraw ends the ticket with an ID, and returns its root. The last ticket takes the share with it.
 func (s *Set) Withdraw(ctx context.Context, id string) (cid.Cid, error) {
-	is := func(t Ticket) bool { return t.Secret.ID() == id }
-	for _, r := range s.ledger.Legible(ctx) {
-		if slices.ContainsFunc(r.share().Tickets, is) {
-			return r.Cid, s.end(ctx, r.Cid, is)
-		}
+	s.changing.Lock()
+	root, err := s.rootOf(ctx, id)
+	s.changing.Unlock()
+	if !root.Defined() {
+		return cid.Undef, cmp.Or(err, ctx.Err(), ErrNotShared)
 	}
-	if err := ctx.Err(); err != nil {
-		return cid.Undef, err
-	}
-	return cid.Undef, ErrNotShared
+	return root, s.end(ctx, root, func(t Ticket) bool { return t.Secret.ID() == id })
 }
 
 // Unshare withdraws all tickets of a root.
@@ -72,62 +67,57 @@ func (s *Set) strike(ctx context.Context, root cid.Cid, chosen func(Ticket) bool
 			ids[t.Secret.ID()] = time.Now().Unix()
 		}
 	}
-	if _, err := s.withdrawn.add(ctx, ids); err != nil {
+	if _, err := s.bury(ctx, ids); err != nil {
 		return before, after, err
 	}
 	after = s.live(before)
 	s.o.Changed(after)
-	return before, after, s.write(ctx, after)
+	return before, after, s.write(ctx, before, after)
 }
 
 // adoptWithdrawals applies the tombstones of another repo, and reports whether any was new.
-func (s *Set) adoptWithdrawals(ctx context.Context, theirs *tombstones) (bool, error) {
+func (s *Set) adoptWithdrawals(ctx context.Context, theirs map[string]int64) (bool, error) {
 	if s.o.ReadOnly {
 		return false, disk.ErrReadOnly
 	}
-	added, err := s.withdrawn.add(ctx, theirs.at)
+	s.changing.Lock()
+	added, err := s.bury(ctx, theirs)
+	s.changing.Unlock()
 	if err == nil {
 		_, err = s.sweep(ctx)
 	}
 	return added, err
 }
 
-// sweep clears away the tickets that are over, and returns how long it is until the next sweep.
-func (s *Set) sweep(ctx context.Context) (pause time.Duration, err error) {
-	next := time.Now().Add(expiryPauseMax)
-	if s.ledger.Count() == 0 {
-		return expiryPauseMax, nil
+// bury writes tombstones, and reports whether any was new. The records of their tickets are due until they are
+// rewritten. It is called with changing held.
+func (s *Set) bury(ctx context.Context, at map[string]int64) (bool, error) {
+	if len(at) == 0 {
+		return false, nil
 	}
-	for _, r := range s.ledger.Legible(ctx) {
-		x := r.share()
-		live := s.live(x).Tickets
-		if len(live) < len(x.Tickets) {
-			if failed := s.end(ctx, x.Cid, func(Ticket) bool { return false }); !errors.Is(failed, ErrNotShared) {
-				err = errors.Join(err, failed)
-			}
-		}
-		for _, t := range live {
-			if t.expired(next) {
-				next = t.Expires
-			}
-		}
+	count := 0
+	err := s.withIndex(ctx, func() error {
+		value, err := s.index.Get(tombstonesKey)
+		count, _ = strconv.Atoi(value) // it is a number unless the index is lost
+		return err
+	})
+	if err != nil {
+		return false, err
 	}
-	return time.Until(next), err
-}
-
-// Run ends tickets when they expire, until ctx ends.
-func (s *Set) Run(ctx context.Context) error {
-	for !s.o.ReadOnly {
-		pause, err := s.sweep(ctx)
-		if err != nil && ctx.Err() == nil {
-			s.o.Logger.Warn("cannot end an expired share", "err", err)
-		}
-		select {
-		case <-time.After(pause):
-		case <-s.issued:
-		case <-ctx.Done():
-			return nil
+	added, err := s.withdrawn.add(ctx, at)
+	count += added
+	if err == nil && count > tombstonesMax+tombstoneBatch {
+		count, err = s.withdrawn.trim(ctx, at)
+	}
+	if err != nil {
+		s.index.Drop() // some may have been written
+		return false, err
+	}
+	s.index.Set(tombstonesKey, strconv.Itoa(count))
+	for id := range at {
+		if root, _ := s.rootOf(ctx, id); root.Defined() { // after an error the next rebuild finds it
+			s.schedule(root, atOnce)
 		}
 	}
-	return nil
+	return added > 0, nil
 }
