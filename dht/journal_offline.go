@@ -58,6 +58,15 @@ func (p Promises) Reconcile(ctx context.Context, wanted []cid.Cid, here Here) er
 	return nil
 }
 
+// Prune removes those of the CIDs whose blocks are gone. Unlike Reconcile, it reads no other entry.
+func (p Promises) Prune(ctx context.Context, cids []cid.Cid, here Here) error {
+	has := func(h multihash.Multihash) (bool, error) { return here(ctx, cid.NewCidV1(cid.Raw, h)) }
+	if err := p.journal.removeAbsent(ctx, hashesOf(cids), has); err != nil {
+		return fmt.Errorf("prune provider journal: %w", err)
+	}
+	return nil
+}
+
 // complete adds the hashes that are here and that the journal does not have at all.
 func (j *journal) complete(ctx context.Context, hashes []multihash.Multihash, here func(multihash.Multihash) (bool, error)) error {
 	var unknown error
@@ -98,19 +107,23 @@ func (j *journal) missing(ctx context.Context, hashes []multihash.Multihash) ([]
 	return missing, nil
 }
 
+// removeAbsent removes those of the hashes that are not here. A block that is put back is provided afterwards, which
+// waits for the journal: so one that is absent while the journal is held has no new entry yet.
+func (j *journal) removeAbsent(ctx context.Context, hashes []multihash.Multihash, here func(multihash.Multihash) (bool, error)) error {
+	return j.applyDurably(ctx, len(hashes), func(b *change, i int) error {
+		if has, err := here(hashes[i]); has || err != nil {
+			return err
+		}
+		return b.forget(ctx, hashes[i])
+	})
+}
+
 // prune removes what is not here.
 func (j *journal) prune(ctx context.Context, here func(multihash.Multihash) (bool, error)) error {
 	var unknown error
 	var gone []multihash.Multihash
-	// Whoever puts a block back promises it afterwards, which waits for the journal: so what
-	// is gone while the journal is held has no new promise yet.
 	remove := func() error {
-		err := j.applyDurably(ctx, len(gone), func(b *change, i int) error {
-			if has, err := here(gone[i]); has || err != nil {
-				return err
-			}
-			return b.forget(ctx, gone[i])
-		})
+		err := j.removeAbsent(ctx, gone, here)
 		gone = gone[:0]
 		return err
 	}

@@ -74,6 +74,14 @@ func (d *DHT) Reconcile(ctx context.Context, wanted []cid.Cid, here Here) error 
 	return errors.Join(d.promises().Reconcile(ctx, wanted, here), d.mirror(ctx))
 }
 
+// Prune removes CIDs from the journal if their blocks are gone: see [Promises.Prune].
+func (d *DHT) Prune(ctx context.Context, cids []cid.Cid, here Here) (err error) {
+	for _, d := range d.all() {
+		err = errors.Join(err, d.promises().Prune(ctx, cids, here))
+	}
+	return err
+}
+
 func (d *DHT) promises() Promises { return Promises{d.journal} }
 
 // hashesOf drops identity CIDs, which everyone has, and undefined ones.

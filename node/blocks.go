@@ -63,8 +63,7 @@ func (n adapterAPI) GCEach(ctx context.Context, removed func(cid.Cid)) (_ GCResu
 // ErrBlockKept means that a block stays, because a root reaches it or a running call uses it.
 var ErrBlockKept = errors.New("pinned or in use")
 
-// RemoveBlocks removes single blocks, and returns for each nil, block.ErrNotFound or ErrBlockKept. Like GC it follows
-// all roots, so one call for many blocks is far cheaper than many calls.
+// RemoveBlocks removes single blocks, and returns for each nil, block.ErrNotFound or ErrBlockKept.
 func (n *Node) RemoveBlocks(ctx context.Context, cids []cid.Cid) ([]error, error) {
 	return admitCall(ctx, n, "remove blocks", func(ctx context.Context) (results []error, err error) {
 		if slices.Contains(cids, cid.Undef) {
@@ -91,7 +90,7 @@ func (n *Node) RemoveBlocks(ctx context.Context, cids []cid.Cid) ([]error, error
 			if err := n.keeper.RemoveBlocks(ctx, stored, func(c cid.Cid) { outcome[string(c.Hash())] = nil }); err != nil {
 				return nil, err
 			}
-			n.reconcileProvided(ctx)
+			n.pruneProvided(ctx, stored)
 		}
 		for _, c := range cids {
 			results = append(results, outcome[string(c.Hash())])

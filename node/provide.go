@@ -19,6 +19,7 @@ type provider interface {
 	Provide(ctx context.Context, cids ...cid.Cid) error
 	Unprovide(ctx context.Context, cids ...cid.Cid) error
 	Reconcile(ctx context.Context, wanted []cid.Cid, here dht.Here) error
+	Prune(ctx context.Context, cids []cid.Cid, here dht.Here) error
 }
 
 // ProvideAll is Provide for many CIDs, with batched disk writes and lookups. If one is missing or private
@@ -104,6 +105,17 @@ func (n *Node) reconcileProvided(ctx context.Context) {
 	}
 	if err != nil && ctx.Err() == nil {
 		n.log.Warn("cannot reconcile provider records with stored content", "err", err)
+	}
+}
+
+// pruneProvided is reconcileProvided for a few blocks that may have been removed, and for the tickets that they came by.
+func (n *Node) pruneProvided(ctx context.Context, cids []cid.Cid) {
+	keys := slices.Clone(cids)
+	for _, c := range cids {
+		keys = append(keys, n.holders.ReceivedKeys(c)...)
+	}
+	if err := n.provider.Prune(ctx, keys, n.has); err != nil && ctx.Err() == nil {
+		n.log.Warn("cannot withdraw the provider records of removed blocks", "err", err)
 	}
 }
 
