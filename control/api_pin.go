@@ -10,6 +10,7 @@ import (
 
 	"github.com/ipfs/go-cid"
 
+	"github.com/p2pnode/p2pnode/internal/adapter"
 	"github.com/p2pnode/p2pnode/node"
 	"github.com/p2pnode/p2pnode/unixfs"
 )
@@ -52,6 +53,13 @@ func (c *Client) Pins(ctx context.Context) iter.Seq2[Pin, error] {
 	return items[Pin](ctx, c, "pin/ls", nil)
 }
 
+// IsPinned reports whether Pins would yield a CID.
+func (c *Client) IsPinned(ctx context.Context, root string) (pinned bool, err error) {
+	match := func(p Pin) { pinned = pinned || p.Cid == root } // an older daemon lists all
+	err = c.call(ctx, http.MethodGet, "pin/ls", url.Values{"ref": {root}}, on(kindItem, match), nil)
+	return pinned, err
+}
+
 // pin fetches everything below ref and keeps it.
 func (s *server) pin(ctx context.Context, r *request, ref unixfs.Path) (any, error) {
 	name := r.text("name")
@@ -90,7 +98,22 @@ func (s *server) unpin(ctx context.Context, _ *request, root cid.Cid) (any, erro
 }
 
 func (s *server) pins(ctx context.Context, r *request) (any, error) {
-	return nil, sendEach(r.out, s.node.Pins(ctx), func(p node.Pin) Pin {
-		return Pin{Cid: p.Cid.String(), Name: p.Name, Created: p.Created, Private: p.Private, InPlace: p.InPlace, Direct: p.Direct}
-	})
+	if r.text("ref") == "" {
+		return nil, sendEach(r.out, s.node.Pins(ctx), pinOf)
+	}
+	root := r.cid()
+	if r.err != nil {
+		return nil, r.err
+	}
+	p, err := adapter.Of(s.node).FindPin(ctx, root)
+	if errors.Is(err, node.ErrNotPinned) {
+		return nil, nil
+	} else if err != nil {
+		return nil, err
+	}
+	return nil, r.out.item(pinOf(p))
+}
+
+func pinOf(p node.Pin) Pin {
+	return Pin{Cid: p.Cid.String(), Name: p.Name, Created: p.Created, Private: p.Private, InPlace: p.InPlace, Direct: p.Direct}
 }

@@ -4,12 +4,14 @@ import (
 	"context"
 	"errors"
 	"iter"
+	"net/http"
 	"net/url"
 	"strconv"
 	"time"
 
 	"github.com/ipfs/go-cid"
 
+	"github.com/p2pnode/p2pnode/internal/adapter"
 	"github.com/p2pnode/p2pnode/node"
 )
 
@@ -95,6 +97,34 @@ func (c *Client) Shares(ctx context.Context) iter.Seq2[Share, error] {
 	return items[Share](ctx, c, "shares/ls", nil)
 }
 
+// FindShare returns the share of a CID, or the zero Share.
+func (c *Client) FindShare(ctx context.Context, root string) (found Share, err error) {
+	err = c.call(ctx, http.MethodGet, "shares/ls", url.Values{"ref": {root}}, on(kindItem, func(s Share) {
+		if s.Cid == root { // an older daemon lists all
+			found = s
+		}
+	}), nil)
+	return found, err
+}
+
+// moreShares is the result of a list with a limit.
+type moreShares struct {
+	More int `json:"more"`
+}
+
+// FirstShares returns up to limit of the shares that Shares yields, and how many follow them.
+func (c *Client) FirstShares(ctx context.Context, limit int) (list []Share, more int, err error) {
+	var rest moreShares
+	err = c.call(ctx, http.MethodGet, "shares/ls", url.Values{"limit": {strconv.Itoa(limit)}}, on(kindItem, func(s Share) {
+		if len(list) < limit {
+			list = append(list, s)
+		} else { // an older daemon lists all
+			more++
+		}
+	}), &rest)
+	return list, more + rest.More, err
+}
+
 // Unshare withdraws all tickets of a share.
 func (c *Client) Unshare(ctx context.Context, ref string) (Pin, error) {
 	return post[Pin](ctx, c, "shares/rm", url.Values{"ref": {ref}})
@@ -145,29 +175,69 @@ func (p *params) share() *node.ShareOptions {
 }
 
 func (s *server) shares(ctx context.Context, r *request) (any, error) {
+	switch {
+	case r.text("ref") != "":
+		root := r.cid()
+		if r.err != nil {
+			return nil, r.err
+		}
+		return nil, s.sendShareOf(ctx, r.out, root)
+	case r.text("limit") != "":
+		return s.firstShares(ctx, r)
+	}
 	for x, err := range s.node.Shares(ctx) {
+		if err == nil {
+			err = s.sendShare(ctx, r.out, x)
+		}
 		if err != nil {
-			return nil, err
-		}
-		told := shareOf(x)
-		tickets, err := s.node.Tickets(ctx, x.Cid)
-		if errors.Is(err, node.ErrNotShared) {
-			continue // since it was listed
-		} else if err != nil {
-			return nil, err
-		}
-		for _, t := range tickets {
-			told.Tickets = append(told.Tickets, IssuedTicket(t))
-		}
-		for _, to := range s.node.Receivers(x.Cid) {
-			told.Receivers = append(told.Receivers, Receiver{to.Peer.String(), to.Of, to.Leaves})
-		}
-		told.Out = s.node.IsOut(x.Cid)
-		if err := r.out.item(told); err != nil {
 			return nil, err
 		}
 	}
 	return nil, nil
+}
+
+func (s *server) firstShares(ctx context.Context, r *request) (any, error) {
+	limit := int(r.number("limit", 31))
+	if r.err != nil {
+		return nil, r.err
+	}
+	list, more, err := adapter.Of(s.node).FirstShares(ctx, limit)
+	for _, x := range list {
+		if err := s.sendShare(ctx, r.out, x); err != nil {
+			return nil, err
+		}
+	}
+	return moreShares{more}, err
+}
+
+// sendShareOf sends nothing for a root that is not shared.
+func (s *server) sendShareOf(ctx context.Context, out *stream, root cid.Cid) error {
+	x, err := adapter.Of(s.node).FindShare(ctx, root)
+	if errors.Is(err, node.ErrNotShared) {
+		return nil
+	} else if err != nil {
+		return err
+	}
+	return s.sendShare(ctx, out, x)
+}
+
+// sendShare sends a share with its tickets and receivers.
+func (s *server) sendShare(ctx context.Context, out *stream, x node.Share) error {
+	item := shareOf(x)
+	tickets, err := s.node.Tickets(ctx, x.Cid)
+	if errors.Is(err, node.ErrNotShared) {
+		return nil // since it was listed
+	} else if err != nil {
+		return err
+	}
+	for _, t := range tickets {
+		item.Tickets = append(item.Tickets, IssuedTicket(t))
+	}
+	for _, to := range s.node.Receivers(x.Cid) {
+		item.Receivers = append(item.Receivers, Receiver{to.Peer.String(), to.Of, to.Leaves})
+	}
+	item.Out = s.node.IsOut(x.Cid)
+	return out.item(item)
 }
 
 func (s *server) unshare(ctx context.Context, _ *request, root cid.Cid) (any, error) {

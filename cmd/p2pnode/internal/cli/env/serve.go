@@ -173,14 +173,16 @@ func (a *Env) NoteShares(ctx context.Context, b *Backend, state string) {
 	if a.Quiet {
 		return
 	}
+	first, more, err := b.FirstShares(ctx, NamesShown)
+	if err != nil || len(first) == 0 {
+		return // the share itself reports a failure
+	}
 	var names []string
-	for s, err := range b.Shares(ctx) {
-		if err != nil {
-			return // the share itself reports a failure
-		}
+	for _, s := range first {
 		names = append(names, ShareName(s))
 	}
-	if len(names) > 0 {
-		a.Note("%s: %s; to list: p2pnode shares ls; to withdraw: p2pnode shares rm NAME", state, FirstFew(names))
+	if more > 0 {
+		names = append(names, fmt.Sprintf("and %d more", more))
 	}
+	a.Note("%s: %s; to list: p2pnode shares ls; to withdraw: p2pnode shares rm NAME", state, strings.Join(names, ", "))
 }

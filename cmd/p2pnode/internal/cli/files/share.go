@@ -150,14 +150,10 @@ func (a *app) noteExposed(ctx context.Context, b *env.Backend, root string) {
 	if a.Quiet {
 		return
 	}
-	for s, err := range b.Shares(ctx) {
-		if err == nil && s.Cid == root && (s.Public || s.Legacy) {
-			a.Note("an earlier public or legacy ticket still lets any peer fetch it by its CID; to list the tickets: p2pnode shares ls")
-		}
+	if s, err := b.FindShare(ctx, root); err == nil && (s.Public || s.Legacy) {
+		a.Note("an earlier public or legacy ticket still lets any peer fetch it by its CID; to list the tickets: p2pnode shares ls")
 	}
-	for p, err := range b.Pins(ctx) {
-		if err == nil && p.Cid == root {
-			a.Note("the content is also pinned, so any peer can fetch it by its CID; to make it private: p2pnode pin rm %s", root)
-		}
+	if pinned, err := b.IsPinned(ctx, root); err == nil && pinned {
+		a.Note("the content is also pinned, so any peer can fetch it by its CID; to make it private: p2pnode pin rm %s", root)
 	}
 }
