@@ -160,21 +160,26 @@ func (s *Set) Legible(ctx context.Context) (list []Share) {
 	return list
 }
 
-// First returns the start of List, without proof of completeness, and how many shares follow it.
+// First returns the start of List, without proof of completeness, and how many shares follow it. That number includes
+// the shares that Run is about to end.
 func (s *Set) First(ctx context.Context, limit int) (list []Share, more int, _ error) {
-	for e, err := range ds.QueryIter(ctx, s.o.State, query.Query{Prefix: recordPrefix}) {
+	due, _, err := s.due(ctx)
+	more = s.ledger.Count()
+	if err != nil || limit == 0 {
+		return nil, more, err
+	}
+	for e, err := range ds.QueryIter(ctx, s.o.State, query.Query{Prefix: recordPrefix, Limit: limit + len(due)}) {
 		var r record
 		if err := cmp.Or(err, json.Unmarshal(e.Value, &r)); err != nil {
 			return nil, 0, fmt.Errorf("list shares: %w", err)
 		}
-		if x := s.live(r.share()); len(x.Tickets) > 0 {
-			if len(list) == limit {
-				return list, max(s.ledger.Count()-limit, 1), nil // those that Run is about to end count too
-			}
+		if x := s.live(r.share()); len(x.Tickets) == 0 {
+			more--
+		} else if len(list) < limit {
 			list = append(list, x)
 		}
 	}
-	return list, 0, ctx.Err()
+	return list, max(more-len(list), 0), nil
 }
 
 // Issue adds a ticket with the terms of t and a new secret to the share of a stored DAG, which x describes. It
