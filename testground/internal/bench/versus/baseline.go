@@ -1,33 +1,16 @@
 package main
 
 import (
+	"context"
 	"crypto/sha256"
 	"errors"
 	"io"
-	"io/fs"
-	"math"
 	"net"
 	"os"
-	"path/filepath"
 	"runtime"
 	"sync"
 	"time"
 )
-
-const plainTries = 3 // of which the best counts
-
-// best is the least of what f returns in a few tries.
-func best(f func() (float64, error)) (float64, error) {
-	least := math.Inf(1)
-	for range plainTries {
-		v, err := f()
-		if err != nil {
-			return 0, err
-		}
-		least = min(least, v)
-	}
-	return least, nil
-}
 
 // plainWrite is the time, in seconds, that it takes to write and fsync b.
 func (v *versus) plainWrite(b []byte) (float64, error) {
@@ -95,30 +78,17 @@ func serveFile(l net.Listener, path string) error {
 	return err
 }
 
-// plainTree is the time, in seconds, that it takes to write the files and folders of dir.
-func (v *versus) plainTree(dir string) (float64, error) {
+// plainTree is the time, in seconds, that it takes to unpack a tar and to sync its file system once.
+func (v *versus) plainTree(ctx context.Context, archive string) (float64, error) {
 	out, err := os.MkdirTemp(v.dir, "plain")
 	if err != nil {
 		return 0, err
 	}
 	defer empty(out)
+	if err := settle(ctx); err != nil {
+		return 0, err
+	}
 	start := time.Now()
-	err = filepath.WalkDir(dir, func(path string, d fs.DirEntry, err error) error {
-		if err != nil {
-			return err
-		}
-		name, err := filepath.Rel(dir, path)
-		if err != nil {
-			return err
-		}
-		if d.IsDir() {
-			return os.MkdirAll(filepath.Join(out, name), 0o755)
-		}
-		b, err := os.ReadFile(path)
-		if err != nil {
-			return err
-		}
-		return os.WriteFile(filepath.Join(out, name), b, 0o644)
-	})
+	err = errors.Join(tool(ctx, "tar", "-xf", archive, "-C", out), tool(ctx, "sync", "-f", out))
 	return time.Since(start).Seconds(), err
 }

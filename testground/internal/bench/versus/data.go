@@ -107,9 +107,12 @@ func empty(root string) error {
 }
 
 // settle writes out what earlier steps left in memory, so that the next one does not pay for them.
-func settle(ctx context.Context) error {
-	if out, err := exec.CommandContext(ctx, "sync").CombinedOutput(); err != nil {
-		return fmt.Errorf("sync: %w: %s", err, out)
+func settle(ctx context.Context) error { return tool(ctx, "sync") }
+
+// tool runs a program of the system.
+func tool(ctx context.Context, name string, args ...string) error {
+	if out, err := exec.CommandContext(ctx, name, args...).CombinedOutput(); err != nil {
+		return fmt.Errorf("%s: %w: %s", name, err, out)
 	}
 	return nil
 }

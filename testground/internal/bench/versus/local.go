@@ -20,6 +20,8 @@ const (
 
 	addRatioMax      = 0.6
 	addPlainMax      = 1.15 // times write and fsync
+	inPlacePlainMax  = 1.15 // times a libp2p stream that is hashed, written and synced
+	smallPlainMax    = 2    // times tar and syncfs
 	loopbackRatioMin = 5
 	streamShareMin   = 70  // percent of what a libp2p stream carries
 	busyMemoryMax    = 250 // MB
@@ -119,7 +121,6 @@ func (v *versus) loopback(ctx context.Context) error {
 	}
 	defer os.Remove(path)
 	rate := row{what: "get " + sizeName(v.size) + ", loopback", unit: "MB/s", more: true, goal: goal{bound: loopbackRatioMin, ratio: true, least: true}}
-	inPlace := row{what: "get " + sizeName(v.size) + ", loopback, `--in-place`", unit: "MB/s", more: true, goal: rate.goal}
 	pinned := row{what: "pin " + sizeName(v.size) + ", loopback", unit: "MB/s", more: true}
 	peak := row{what: "peak memory while fetching it", unit: "MB", goal: goal{bound: busyMemoryMax}}
 	share := row{what: "the same against a libp2p stream", unit: "% of its rate", more: true, goal: goal{bound: streamShareMin, least: true}}
@@ -141,16 +142,11 @@ func (v *versus) loopback(ctx context.Context) error {
 		if !ours {
 			return nil
 		}
-		stream, err := v.plainStream(ctx, v.size)
+		stream, err := v.plainStream(ctx, path, "")
 		if err != nil {
 			return err
 		}
-		placed, err := v.fetch(ctx, s, place{}, source, cid, getInPlace, path, stepMax)
-		if err != nil {
-			return err
-		}
-		v.logf("  loopback libp2p stream: %.0f MB/s; get --in-place: %.0f MB/s", stream, mbps(placed))
-		inPlace.ours.add(mbps(placed))
+		v.logf("  loopback libp2p stream: %.0f MB/s", stream)
 		share.ours.add(percent * mbps(got) / stream)
 		pinShare.ours.add(percent * mbps(pins) / stream)
 		return nil
@@ -162,9 +158,47 @@ func (v *versus) loopback(ctx context.Context) error {
 		return err
 	}
 	share.plain, pinShare.plain = percent, percent
-	inPlace.usual, inPlace.plain = rate.usual, rate.plain
-	v.table.add(rate, share, inPlace, pinned, pinShare, peak)
+	v.table.add(rate, share, pinned, pinShare, peak)
 	v.table.note("Loopback: into an empty repo and, for `get`, a file. Baseline: the same bytes over a bare TCP connection into a file. The libp2p stream is measured right after both, over TCP between two processes with libp2p's defaults; its data is neither hashed nor stored.")
+	return nil
+}
+
+// inPlace fetches a large file without a copy in the repo, and measures its limit after each fetch.
+func (v *versus) inPlace(ctx context.Context) error {
+	path := filepath.Join(v.dir, "large")
+	if err := writeFile(path, v.size, 2); err != nil {
+		return err
+	}
+	defer os.Remove(path)
+	rate := row{what: "get " + sizeName(v.size) + ", loopback, `--in-place`", unit: "MB/s", more: true, goal: goal{bound: loopbackRatioMin, ratio: true, least: true}}
+	against := row{what: "its time against a stream that is hashed, written and synced", unit: "times", goal: goal{bound: inPlacePlainMax}, plain: 1}
+	var limits sample
+	err := v.withSources(ctx, path, place{}, place{}, func(s side, ours bool, source peer, cid string) error {
+		w := way(getInPlace)
+		if !ours && !v.table.paired {
+			w = get
+		}
+		got, err := v.fetch(ctx, s, place{}, source, cid, w, path, stepMax)
+		if err != nil {
+			return err
+		}
+		limit, err := v.plainStream(ctx, path, filepath.Join(v.dir, "streamed"))
+		if err != nil {
+			return err
+		}
+		mbps := float64(v.size) / mb / got.took.Seconds()
+		v.logf("  in place %s: %.0f MB/s, limit %.0f MB/s", s.name, mbps, limit)
+		rate.of(ours).add(mbps)
+		against.of(ours).add(limit / mbps)
+		limits.add(limit)
+		return nil
+	})
+	if err != nil {
+		return err
+	}
+	rate.plain = limits.values.Median()
+	v.table.add(rate, against)
+	v.table.note("In place: Kubo runs a plain `get`. Baseline, after each fetch: the file over a libp2p stream with libp2p's defaults, hashed, written past the page cache and synced, at %s MB/s.", limits)
 	return nil
 }
 
@@ -196,34 +230,42 @@ func (v *versus) small(ctx context.Context) error {
 	if _, err := writeSmall(dir, smallFiles); err != nil {
 		return err
 	}
+	archive := dir + ".tar"
+	if err := tool(ctx, "tar", "-cf", archive, "-C", dir, "."); err != nil {
+		return err
+	}
+	against := row{what: "the same against `tar x` and one `syncfs`", unit: "times", goal: goal{bound: smallPlainMax}, plain: 1}
+	var limits sample
 	r := row{what: fmt.Sprintf("get %d small files, loopback", smallFiles), unit: "s", goal: goal{bound: smallTimeMax}}
 	err := v.withSources(ctx, dir, place{}, place{}, func(s side, ours bool, source peer, cid string) error {
-		return r.timeSmall(ours, pinThenGet, func(w way, usual bool) (fetched, error) {
+		return v.timeSmall(&r, ours, pinThenGet, func(w way, usual bool) (fetched, error) {
 			if usual {
 				return v.fetch(ctx, s, place{}, source, cid, w, dir, v.patience)
 			}
 			f, err := v.fetch(ctx, s, place{}, source, cid, w, dir, stepMax)
-			if err == nil {
-				v.logf("  small %s: %.2f s", s.name, f.took.Seconds())
+			if err != nil {
+				return f, err
 			}
+			limit, err := v.plainTree(ctx, archive)
+			v.logf("  small %s: %.2f s, limit %.2f s", s.name, f.took.Seconds(), limit)
+			against.of(ours).add(f.took.Seconds() / limit)
+			limits.add(limit)
 			return f, err
 		})
 	})
 	if err != nil {
 		return err
 	}
-	if r.plain, err = best(func() (float64, error) { return v.plainTree(dir) }); err != nil {
-		return err
-	}
-	v.table.add(r)
-	v.table.note("Small files: %d of 200 B to 8 KB, 100 in a folder. Kubo's usual way is `get`, tried once; its best is `pin add`, then `get`. Baseline: write the same files and folders.", smallFiles)
+	r.plain = limits.values.Median()
+	v.table.add(r, against)
+	v.table.note("Small files: %d of 200 B to 8 KB, 100 in a folder. Kubo's usual way is `get`, tried once; its best is `pin add`, then `get`. Baseline, after each fetch: `tar x` of the same files and one `syncfs`, in %s s.", smallFiles, limits)
 	return nil
 }
 
 // timeSmall times one repetition of fetching small files. Kubo's usual way takes minutes, and is tried only once.
-func (r *row) timeSmall(ours bool, kuboBest way, fetch func(w way, usual bool) (fetched, error)) error {
-	w, to := way(get), &r.ours
-	if !ours {
+func (v *versus) timeSmall(r *row, ours bool, kuboBest way, fetch func(w way, usual bool) (fetched, error)) error {
+	w, to := way(get), r.of(ours)
+	if !ours && !v.table.paired {
 		w, to = kuboBest, &r.best
 	}
 	f, err := fetch(w, false)

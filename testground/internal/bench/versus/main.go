@@ -59,6 +59,7 @@ type scenario struct {
 var scenarios = []scenario{
 	{"add", (*versus).add},
 	{"loopback", (*versus).loopback},
+	{"inplace", (*versus).inPlace},
 	{"small", (*versus).small},
 	{"files", (*versus).files},
 	{"changed", (*versus).changed},
@@ -84,7 +85,7 @@ func run(ctx context.Context, args []string) error {
 	if len(args) > 1 && (args[0] == bareServ || args[0] == bareRead) {
 		return bare(args)
 	}
-	if len(args) > 1 && (args[0] == streamServ || args[0] == streamRead) {
+	if len(args) > 2 && (args[0] == streamServ || args[0] == streamRead) {
 		return stream(ctx, args)
 	}
 	v := &versus{log: os.Stderr}
@@ -93,7 +94,7 @@ func run(ctx context.Context, args []string) error {
 	kuboBinary := flags.String("kubo", "", "Kubo binary (default: build it)")
 	flags.StringVar(&v.croc, "croc", "", "croc binary (default: build it)")
 	before := flags.String("before", "", "an older p2pnode `binary` that takes Kubo's place")
-	only := flags.String("run", "", "scenarios to run, of add,loopback,small,files,changed,wan,crowd,gateway,rpc,memory,provide (default: all)")
+	only := flags.String("run", "", "scenarios to run, of add,loopback,inplace,small,files,changed,wan,crowd,gateway,rpc,memory,provide (default: all)")
 	out := flags.String("out", "", "also write the table to this Markdown `file`, whose \"## \" sections are kept")
 	scale := flags.Bool("scale", false, "also send a file of ten times the size")
 	sizeMiB := flags.Int64("size", 1024, "size of the large file in MiB")

@@ -81,7 +81,7 @@ func (v *versus) wanSmall(ctx context.Context) error {
 	r.plain = roundsAtBest*v.wan.rtt.Seconds() + float64(total)*bitsPerByte/(v.wan.mbit*1e6)
 	from, fromKubo := v.wan.place(0, 4001), v.wan.place(0, 4002)
 	err = v.withSources(ctx, dir, from, fromKubo, func(s side, ours bool, source peer, cid string) error {
-		return r.timeSmall(ours, pin, func(w way, _ bool) (fetched, error) { return v.wanFetch(ctx, s, source, cid, w, dir) })
+		return v.timeSmall(&r, ours, pin, func(w way, _ bool) (fetched, error) { return v.wanFetch(ctx, s, source, cid, w, dir) })
 	})
 	v.table.add(r)
 	return err
