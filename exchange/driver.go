@@ -285,7 +285,8 @@ func (d *driver) stepSwarm(ctx context.Context, e swarm.Event) {
 			d.async(ctx, func() any { return x.check(ctx, a) })
 		case swarm.ServeNodes:
 			if m := d.members[a.Peer]; m != nil {
-				d.async(ctx, func() any { return x.serveNodes(ctx, m, a) })
+				leaves := d.swarm.Leaves(a.Key)
+				d.async(ctx, func() any { return x.serveNodes(ctx, m, a, leaves) })
 			}
 		case swarm.Serve:
 			if m := d.members[a.Peer]; m != nil {

@@ -14,10 +14,11 @@ import (
 )
 
 // walk takes w through the store, and visits the blocks that are not raw: a node, or the zero
-// Block for a leaf. If a block is missing, w stands before it.
-func (x *Exchange) walk(ctx context.Context, w *skeleton.Walk, visit func(cid.Cid, block.Block) error) error {
+// Block for a leaf. If a block is missing, w stands before it. leaves are those of an earlier walk, or nil;
+// the store is not asked about them again.
+func (x *Exchange) walk(ctx context.Context, w *skeleton.Walk, leaves []cid.Cid, visit func(cid.Cid, block.Block) error) error {
 	for c, more := w.Next(); more; c, more = w.Next() {
-		b, err := x.step(ctx, w, c)
+		b, err := x.step(ctx, w, c, leaves)
 		if err == nil {
 			err = visit(c, b)
 		}
@@ -29,8 +30,10 @@ func (x *Exchange) walk(ctx context.Context, w *skeleton.Walk, visit func(cid.Ci
 }
 
 // step takes w past c, and returns the block if it is a node.
-func (x *Exchange) step(ctx context.Context, w *skeleton.Walk, c cid.Cid) (block.Block, error) {
-	if ctx.Err() == nil && x.o.IsLeaf != nil && x.o.IsLeaf(c) {
+func (x *Exchange) step(ctx context.Context, w *skeleton.Walk, c cid.Cid, leaves []cid.Cid) (block.Block, error) {
+	number := len(w.Leaves())
+	known := number < len(leaves) && leaves[number] == c
+	if ctx.Err() == nil && (known || x.o.IsLeaf != nil && x.o.IsLeaf(c)) {
 		return block.Block{}, w.Leaf()
 	}
 	b, err := x.o.Store.Get(ctx, c)
@@ -56,7 +59,8 @@ func (x *Exchange) load(ctx context.Context, a swarm.Load) swarm.Loaded {
 	}
 	if a.Leaves == nil {
 		w := skeleton.New(a.Key.Root, a.Key.Stops()...)
-		if e.Err = x.walk(ctx, w, x.border(a.Key.Root)); e.Err != nil {
+		e.Err = x.walk(ctx, w, nil, x.border(a.Key.Root))
+		if e.Err != nil {
 			if errors.Is(e.Err, block.ErrNotFound) {
 				e.Missing, _ = w.Next()
 			}
@@ -80,15 +84,15 @@ func (x *Exchange) check(ctx context.Context, a swarm.Check) any {
 }
 
 // serveNodes writes the nodes of a DAG, all on one stream to keep their order.
-func (x *Exchange) serveNodes(ctx context.Context, m *member, a swarm.ServeNodes) swarm.Served {
-	err := m.data.use(ctx, 1, func(s *outStream) error { return x.writeNodes(ctx, s, a) })
+func (x *Exchange) serveNodes(ctx context.Context, m *member, a swarm.ServeNodes, leaves []cid.Cid) swarm.Served {
+	err := m.data.use(ctx, 1, func(s *outStream) error { return x.writeNodes(ctx, s, a, leaves) })
 	return swarm.Served{Peer: a.Peer, Seq: a.Seq, Failed: err != nil}
 }
 
-func (x *Exchange) writeNodes(ctx context.Context, s *outStream, a swarm.ServeNodes) error {
+func (x *Exchange) writeNodes(ctx context.Context, s *outStream, a swarm.ServeNodes, leaves []cid.Cid) error {
 	w := skeleton.New(a.Key.Root, a.Key.Stops()...)
 	f, size := frame.Nodes{Channel: a.Channel}, 0
-	err := x.walk(ctx, w, func(c cid.Cid, b block.Block) error {
+	err := x.walk(ctx, w, leaves, func(c cid.Cid, b block.Block) error {
 		if !x.mayServe(a.Peer, c) {
 			return errNotPermitted
 		}

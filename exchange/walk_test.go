@@ -1,6 +1,7 @@
 package exchange_test
 
 import (
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -28,6 +29,27 @@ func TestUndecodableRoot(t *testing.T) {
 		p.say(p.out, frame.Open{Channel: 1, Root: root.Cid(), Nodes: true})
 		if end := hear[frame.End](p); end.Channel != 1 {
 			t.Errorf("got %+v", end)
+		}
+	})
+}
+
+// The walk that sends the nodes reuses the result of the one that has loaded the DAG.
+func TestLeafIsExaminedOnce(t *testing.T) {
+	inWorld(t, 20*time.Millisecond, func(w *world) {
+		leaf, err := block.New([]byte("leaf"), block.Prefix{Codec: cid.DagProtobuf})
+		if err != nil {
+			t.Fatal(err)
+		}
+		store, h := blockstore.NewMem(), w.host(100*mbit, 100*mbit)
+		if err := store.Put(w.ctx, leaf); err != nil {
+			t.Fatal(err)
+		}
+		var looks atomic.Int64
+		w.run(h, exchange.Options{Store: store, Links: linksOf, IsLeaf: func(cid.Cid) bool { looks.Add(1); return true }})
+		p := play(w, h)
+		p.say(p.out, frame.Open{Channel: 1, Root: leaf.Cid(), Nodes: true})
+		if index := hear[frame.Index](p); index.Leaves != 1 || looks.Load() != 1 {
+			t.Errorf("got %+v after %d looks at the leaf", index, looks.Load())
 		}
 	})
 }
