@@ -21,6 +21,7 @@ const (
 // A Group makes many files durable in rounds that sync their whole file system, where that is as safe as fsync.
 type Group struct {
 	waiting    map[*os.File]func(error) error
+	running    errgroup.Group // at most one round
 	size       int
 	slowRounds int
 	syncVolume func(*os.File) error // syncFileSystem outside tests
@@ -31,25 +32,38 @@ func NewGroup() *Group {
 	return &Group{waiting: make(map[*os.File]func(error) error), size: groupSize(), syncVolume: syncFileSystem}
 }
 
-// Add takes a file or folder, and flushes if the group is full. explain gets the result of its sync.
+// Add takes a file or folder, and starts a round in the background if the group is full. explain gets the result of
+// its sync. An error is that of an earlier round, and every later Flush repeats it.
 func (g *Group) Add(f *os.File, explain func(error) error) error {
-	if g.waiting[f] = explain; len(g.waiting) < g.size {
+	g.waiting[f] = explain
+	if len(g.waiting) < g.size {
 		return nil
 	}
-	return g.Flush()
+	return g.start()
 }
 
-// Flush syncs and closes the files. The failure of a round may concern any file, so each then finds out by itself.
-func (g *Group) Flush() (err error) {
-	defer clear(g.waiting)
+// Flush returns when all files are synced and closed.
+func (g *Group) Flush() error { return cmp.Or(g.start(), g.running.Wait()) }
+
+// start begins a round once the previous one has ended.
+func (g *Group) start() error {
+	err, files := g.running.Wait(), g.waiting
+	g.waiting = make(map[*os.File]func(error) error)
+	g.running.Go(func() error { return g.round(files) })
+	return err
+}
+
+// round syncs and closes files. The failure of syncVolume may concern any file, so each then finds out by itself.
+func (g *Group) round(files map[*os.File]func(error) error) (err error) {
 	var singles errgroup.Group
 	singles.SetLimit(fsyncsMax)
 	synced := make(map[uint64]bool)
-	for f, explain := range g.waiting {
-		device, ok := syncableDevice(f)
-		if _, tried := synced[device]; ok && !tried && len(g.waiting) >= roundSizeMin && g.slowRounds < slowRoundsMax {
+	for f, explain := range files {
+		device, ok := deviceOf(f)
+		if _, tried := synced[device]; ok && !tried && len(files) >= roundSizeMin && g.slowRounds < slowRoundsMax {
 			began := time.Now()
-			if synced[device] = g.syncVolume(f) == nil; time.Since(began) > slowRound {
+			synced[device] = isSyncable(f) && g.syncVolume(f) == nil
+			if time.Since(began) > slowRound {
 				g.slowRounds++
 			}
 		}

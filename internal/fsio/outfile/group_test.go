@@ -18,7 +18,7 @@ func rounds(t *testing.T, n int, syncVolume func(*os.File) error) (count int) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if _, ok := syncableDevice(f); !ok {
+		if !isSyncable(f) {
 			f.Close()
 			t.Skip("the temporary folder's file system is not synced as a whole")
 		}

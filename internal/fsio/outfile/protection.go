@@ -65,9 +65,13 @@ func Inherited(dir string, info, origin fs.FileInfo, umask fs.FileMode) Protecti
 // Apply gives f the protection, and reports whether this user could set all of it. Without the right group and ACL,
 // the file's group gets no more access than others have.
 func (p Protection) Apply(f *os.File) (whole bool, err error) {
-	info, err := f.Stat()
-	if err != nil {
-		return false, err
+	var uid, gid int
+	if p.uid != anyID || p.gid != anyID {
+		info, err := f.Stat()
+		if err != nil {
+			return false, err
+		}
+		uid, gid = idsOf(info)
 	}
 	succeeds := func(failure error) bool {
 		if errno.Is(failure, errno.DiskFull) {
@@ -75,7 +79,6 @@ func (p Protection) Apply(f *os.File) (whole bool, err error) {
 		}
 		return failure == nil
 	}
-	uid, gid := idsOf(info)
 	whole = p.uid == anyID || p.uid == uid || succeeds(f.Chown(p.uid, anyID))
 	for name, value := range p.attrs {
 		whole = value != nil && succeeds(setAttr(f, name, value)) && whole

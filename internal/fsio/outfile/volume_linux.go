@@ -11,28 +11,29 @@ import (
 func groupSize() int {
 	const (
 		enough = 2048
-		// share leaves descriptors for the rest of the process.
+		// share leaves descriptors for the running round and the rest of the process.
 		share = 8
 	)
 	var limit unix.Rlimit
 	if unix.Getrlimit(unix.RLIMIT_NOFILE, &limit) != nil {
 		return fsyncsMax
 	}
-	return int(max(fsyncsMax, min(limit.Cur/share, enough)))
+	return int(max(fsyncsMax/2, min(limit.Cur/share, enough)))
 }
 
-// syncableDevice returns the device of f, if syncfs is known to reach the disk there. FUSE, for one, ignores it.
-func syncableDevice(f *os.File) (device uint64, ok bool) {
-	var volume unix.Statfs_t
+// deviceOf returns the device of f.
+func deviceOf(f *os.File) (device uint64, ok bool) {
 	var file unix.Stat_t
-	if unix.Fstatfs(int(f.Fd()), &volume) != nil || unix.Fstat(int(f.Fd()), &file) != nil {
-		return 0, false
-	}
-	switch uint32(volume.Type) {
-	case unix.EXT4_SUPER_MAGIC, unix.XFS_SUPER_MAGIC, unix.BTRFS_SUPER_MAGIC:
-		return uint64(file.Dev), true
-	}
-	return 0, false
+	err := unix.Fstat(int(f.Fd()), &file)
+	return uint64(file.Dev), err == nil
+}
+
+// isSyncable reports whether syncfs is known to reach the disk below f. FUSE, for one, ignores it.
+func isSyncable(f *os.File) bool {
+	var volume unix.Statfs_t
+	err := unix.Fstatfs(int(f.Fd()), &volume)
+	kind := uint32(volume.Type)
+	return err == nil && (kind == unix.EXT4_SUPER_MAGIC || kind == unix.XFS_SUPER_MAGIC || kind == unix.BTRFS_SUPER_MAGIC)
 }
 
 // syncFileSystem syncs the file system of f. Without a journal, ext4 writes its last metadata after it has flushed the
