@@ -95,12 +95,14 @@ type update struct {
 	umask  fs.FileMode
 	buf    []byte
 	sparse outfile.Sparse
+	group  *outfile.Group
 	done   Result
 
 	// By path in the tree:
-	same   map[string]version // older copies that have the entry's bytes
-	staged map[string]bool    // complete files in the stage
-	sums   map[string]uint64  // their checksums, where known
+	same     map[string]version // older copies that have the entry's bytes
+	staged   map[string]bool    // complete files in the stage
+	sums     map[string]uint64  // their checksums, where known
+	prepared map[string]string  // parts that prepareEarly has completed, with their inheritance.from
 }
 
 // run opens the target and the stage, and calls f to receive and write the tree. The stage stays if a repeated
@@ -111,7 +113,8 @@ func run(t *target, root assemble.Entry, o Options, f func(*update) error) (Resu
 		o.fault = func() error { return nil }
 	}
 	u := &update{o: o, root: root, target: t, stage: new(stage), umask: outfile.Umask(), buf: make([]byte, 2*compareSize),
-		done: Result{Out: t.out, IsFolder: t.lone == "", Renamed: t.renamed}, same: make(map[string]version), sums: make(map[string]uint64), staged: make(map[string]bool)}
+		done: Result{Out: t.out, IsFolder: t.lone == "", Renamed: t.renamed}, same: make(map[string]version), sums: make(map[string]uint64), staged: make(map[string]bool),
+		group: outfile.NewGroup(), prepared: make(map[string]string)}
 	defer t.close()
 	defer u.stage.close()
 	if err := t.open(root, o.DryRun); err != nil {
@@ -119,7 +122,7 @@ func run(t *target, root assemble.Entry, o Options, f func(*update) error) (Resu
 	}
 	err := u.openStage()
 	if err == nil {
-		err = f(u)
+		err = cmp.Or(f(u), u.group.Flush()) // a failure may leave parts open
 	}
 	if !o.DryRun {
 		err = errors.Join(err, u.end(err))

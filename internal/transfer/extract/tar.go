@@ -50,9 +50,10 @@ func To(out string, tree Archive, o Options) (Result, error) {
 			}
 		}
 		var entries []assemble.Entry
+		early := u.newWriter()
 		for e, err := range entriesOf(tree, root) {
 			if err == nil {
-				err = t.failure(string(e.Path), u.receive(&e, tree))
+				err = t.failure(string(e.Path), u.receive(&e, tree, early))
 			}
 			if err != nil {
 				return err
@@ -112,10 +113,10 @@ func next(tree Archive) (e assemble.Entry, _ error) {
 }
 
 // receive stages an entry, unless its older copy has the same bytes. Nothing is written until the two differ.
-func (u *update) receive(e *assemble.Entry, content io.Reader) (err error) {
+func (u *update) receive(e *assemble.Entry, content io.Reader, early *writer) (err error) {
 	if e.Size == 0 {
 		u.survey(e)
-		return nil
+		return u.stage.out.Flush()
 	}
 	var (
 		equal     int64
@@ -147,12 +148,21 @@ func (u *update) receive(e *assemble.Entry, content io.Reader) (err error) {
 	if err != nil {
 		return err
 	}
-	if err = cmp.Or(u.stage.out.Flush(), u.fill(f, content, e.Size), f.Close()); err != nil {
-		_ = part.Remove(part.name) // the repo has its blocks, and the disk may be full
+	if info != nil { // survey may have listed it
+		err = u.stage.out.Flush()
 	}
+	err = cmp.Or(err, u.fill(f, content, e.Size))
 	u.staged[string(e.Path)] = want.Sum64() == got.Sum64()
 	if e.Size <= rereadSizeMax { // the buffer still holds it
 		u.sums[string(e.Path)] = xxhash.Sum64(u.buf[:e.Size])
+	}
+	if err == nil && e.Size <= rereadSizeMax && info == nil && at == string(e.Path) {
+		err = early.prepareEarly(e, part, f)
+	} else {
+		err = cmp.Or(err, f.Close())
+	}
+	if err != nil {
+		_ = part.Remove(part.name) // the repo has its blocks, and the disk may be full
 	}
 	return err
 }

@@ -184,3 +184,16 @@ func TestConcurrentDownloads(t *testing.T) {
 		wantContent(t, out, tree)
 	})
 }
+
+// A part that was prepared as a new file still gets the protection of a file that the user saves meanwhile.
+func TestLateOlderCopyProtectsItsSuccessor(t *testing.T) {
+	out := filepath.Join(t.TempDir(), "out")
+	tree := eventfulTar{archiveOf(t, dirEntry("."), entry{name: "a", text: "theirs"}), func() error {
+		_ = os.WriteFile(filepath.Join(out, "a"), []byte("mine"), 0o600) // once the folder exists
+		return nil
+	}}
+	ok(To(out, tree, Options{}))
+	if mode := ok(os.Stat(filepath.Join(out, "a"+newTag))).Mode(); mode != 0o600 {
+		t.Errorf("the downloaded version has mode %v", mode)
+	}
+}

@@ -17,16 +17,25 @@ import (
 // writer carries out a plan. Where the user has changed the disk since, it changes the step's action.
 type writer struct {
 	*update
-	group     *outfile.Group
-	changed   map[string]bool               // folders that get a new name, by path
-	inherited map[string]outfile.Protection // by the folder's prefix
+	changed   map[string]bool        // folders that get a new name, by path
+	inherited map[string]inheritance // by the folder's path
 	// unfinished: the download will be repeated, so the journal gets the checksums of large files too.
 	unfinished bool
 }
 
+// An inheritance is the protection of a new file in a folder.
+type inheritance struct {
+	outfile.Protection
+	from string // the prefix of the nearest folder that exists
+}
+
+func (u *update) newWriter() *writer {
+	return &writer{update: u, changed: make(map[string]bool), inherited: make(map[string]inheritance)}
+}
+
 // write syncs the parts and the journal, renames the parts, and syncs the folders.
 func (u *update) write(steps []step) error {
-	w := &writer{update: u, group: outfile.NewGroup(), changed: make(map[string]bool), inherited: make(map[string]outfile.Protection)}
+	w := u.newWriter()
 	for _, s := range steps {
 		w.unfinished = w.unfinished || s.action == keep || s.action == missing
 		if s.writes() {
@@ -90,7 +99,7 @@ func (w *writer) prepare(s *step) error {
 			}
 		}
 		return nil
-	case !s.writes():
+	case !s.writes() || w.isPrepared(s):
 		return nil
 	case w.lacksPart(s):
 		s.action = keep
@@ -99,16 +108,42 @@ func (w *writer) prepare(s *step) error {
 		w.reclaim(s.Entry)
 	}
 	part, err := w.part(s)
-	if err == nil && s.isFile() {
-		err = w.prepareFile(s, part)
-	} else if err == nil {
-		_ = part.Remove(part.name) // of an earlier attempt
-		err = part.Symlink(string(s.Target), part.name)
-	}
 	if err != nil {
 		return err
 	}
-	return w.listPart(s, part)
+	if !s.isFile() {
+		_ = part.Remove(part.name) // of an earlier attempt
+		if err := part.Symlink(string(s.Target), part.name); err != nil {
+			return err
+		}
+		return w.listPart(s, part)
+	}
+	flag := 0
+	if s.Size == 0 {
+		flag = os.O_CREATE | os.O_TRUNC
+	}
+	f, err := openOwn(part, flag)
+	if err != nil {
+		return err
+	}
+	return w.prepareFile(s, part, f)
+}
+
+// prepareEarly prepares a small file that has just been written to f, on the guess that the plan will create it. That
+// saves opening it again, and its sync overlaps the transfer.
+func (w *writer) prepareEarly(e *assemble.Entry, part place, f *os.File) error {
+	s := &step{Entry: e, at: string(e.Path), action: create}
+	err := w.prepareFile(s, part, f)
+	if !s.exposed { // else the plan's step must report it
+		w.prepared[s.at] = w.inherit(s.at).from
+	}
+	return err
+}
+
+// isPrepared reports whether that guess was right.
+func (w *writer) isPrepared(s *step) bool {
+	from, ok := w.prepared[string(s.Path)]
+	return ok && s.action == create && s.at == string(s.Path) && from == w.inherit(s.at).from
 }
 
 func (w *writer) listPart(s *step, part place) error {
@@ -126,17 +161,9 @@ func (w *writer) listPart(s *step, part place) error {
 	return nil
 }
 
-// prepareFile gives a part its attributes, and starts its sync.
-func (w *writer) prepareFile(s *step, part place) error {
-	flag := 0
-	if s.Size == 0 {
-		flag = os.O_CREATE | os.O_TRUNC
-	}
-	f, err := openOwn(part, flag)
-	if err != nil {
-		return err
-	}
-	return cmp.Or(w.protect(s, f), setTime(part, s.Entry), w.sync(s.at, f))
+// prepareFile gives an open part its attributes, lists it, and starts its sync, which closes it.
+func (w *writer) prepareFile(s *step, part place, f *os.File) error {
+	return cmp.Or(w.protect(s, f), setTime(part, s.Entry), w.listPart(s, part), w.sync(s.at, f))
 }
 
 // sync takes a file or folder. The error may be that of an earlier one, and names it.
@@ -144,17 +171,22 @@ func (w *writer) sync(at string, f *os.File) error {
 	return w.group.Add(f, func(err error) error { return w.target.failure(at, err) })
 }
 
+// inherit returns the inheritance of a new file at a path.
+func (w *writer) inherit(at string) inheritance {
+	dir, _ := path.Split(at)
+	if _, known := w.inherited[dir]; !known {
+		to, _ := w.target.seek(at)
+		w.inherited[dir] = inheritance{outfile.Inherited(to.abs, to.info, w.stage.top().info, w.umask), to.prefix}
+	}
+	return w.inherited[dir]
+}
+
 // protect gives f the protection of the step's older copy, or else that of a new file in its folder.
 func (w *writer) protect(s *step, f *os.File) error {
-	to, _ := w.target.seek(s.at)
-	p, known := w.inherited[to.prefix]
-	if !known {
-		p = outfile.Inherited(to.abs, to.info, w.stage.top().info, w.umask)
-		w.inherited[to.prefix] = p
-	}
+	p := w.inherit(s.at).Protection
 	p.Mode &= cmp.Or(s.Mode&^w.umask, 0o666)
 	if s.action != create {
-		if old, err := to.lstat(); err == nil && old.Mode().IsRegular() {
+		if to, old, err := w.target.find(s.at); err == nil && old.Mode().IsRegular() {
 			p = outfile.ProtectionOf(to.path(), old)
 			p.Mode = cmp.Or(s.Mode&^w.umask, p.Mode)
 		}
