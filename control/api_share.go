@@ -97,6 +97,11 @@ func (c *Client) Shares(ctx context.Context) iter.Seq2[Share, error] {
 	return items[Share](ctx, c, "shares/ls", nil)
 }
 
+// ServedShares yields the shares that have receivers. An older daemon yields the others too.
+func (c *Client) ServedShares(ctx context.Context) iter.Seq2[Share, error] {
+	return items[Share](ctx, c, "shares/ls", url.Values{"served": {"true"}})
+}
+
 // FindShare returns the share of a CID, or the zero Share.
 func (c *Client) FindShare(ctx context.Context, root string) (found Share, err error) {
 	err = c.call(ctx, http.MethodGet, "shares/ls", url.Values{"ref": {root}}, on(kindItem, func(s Share) {
@@ -184,6 +189,15 @@ func (s *server) shares(ctx context.Context, r *request) (any, error) {
 		return nil, s.sendShareOf(ctx, r.out, root)
 	case r.text("limit") != "":
 		return s.firstShares(ctx, r)
+	case r.flag("served"):
+		for _, root := range adapter.Of(s.node).Served() {
+			if err := s.sendShareOf(ctx, r.out, root); err != nil {
+				return nil, err
+			}
+		}
+		return nil, nil
+	case r.err != nil:
+		return nil, r.err
 	}
 	for x, err := range s.node.Shares(ctx) {
 		if err == nil {

@@ -160,6 +160,12 @@ func (x *Exchange) Receivers(root cid.Cid) (list []Receiver) {
 	return list
 }
 
+// Served returns the roots that have Receivers.
+func (x *Exchange) Served() (roots []cid.Cid) {
+	x.inspect(func(_ *swap.Machine, w *swarm.Machine) { roots = w.Served() })
+	return roots
+}
+
 // Elsewhere returns how many leaves of the DAG below root its connected receivers have between
 // them, and how many there are. Once they have all, they no longer need this peer.
 func (x *Exchange) Elsewhere(root cid.Cid) (have, of int) {

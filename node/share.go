@@ -190,6 +190,14 @@ func (n *Node) Receivers(root cid.Cid) []exchange.Receiver {
 	return n.exchange.Receivers(root)
 }
 
+// Served returns the roots that have Receivers.
+func (n adapterAPI) Served() []cid.Cid {
+	if n.exchange == nil {
+		return nil
+	}
+	return n.exchange.Served()
+}
+
 // IsOut reports whether a share's receivers together hold all of it, and so no longer need this node.
 func (n *Node) IsOut(root cid.Cid) bool {
 	if n.exchange == nil {

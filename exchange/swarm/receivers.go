@@ -2,6 +2,7 @@ package swarm
 
 import (
 	"slices"
+	"strings"
 
 	"github.com/ipfs/go-cid"
 	"github.com/libp2p/go-libp2p/core/peer"
@@ -33,6 +34,17 @@ func (m *Machine) Receivers(root cid.Cid) (list []Receiver) {
 		list = append(list, Receiver{t.id, t.has.count(), len(d.leaves)})
 	}
 	return list
+}
+
+// Served returns the roots that have Receivers, in the order of their bytes.
+func (m *Machine) Served() (roots []cid.Cid) {
+	for key, d := range m.dags {
+		if len(d.takers) > 0 && key == (Key{Root: key.Root}) {
+			roots = append(roots, key.Root)
+		}
+	}
+	slices.SortFunc(roots, func(a, b cid.Cid) int { return strings.Compare(a.KeyString(), b.KeyString()) })
+	return roots
 }
 
 // takes notes that the peer of a link fetches the DAG, of which the leaves are known.

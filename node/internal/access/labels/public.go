@@ -113,6 +113,9 @@ func (l *Labels) RootChanged(ctx context.Context, root cid.Cid, was refcount.Cla
 		l.skipped.Add(1) // no root is public, when in doubt
 	} else if wasBuilt && (was|l.o.Counts.Peek(root))&refcount.Public == 0 {
 		return
+	} else if wasBuilt && l.isPublic(root) && was&refcount.Public == 0 {
+		l.o.Changed(ctx, nil) // a root that turns public hides no block, so a new version costs no walk
+		return
 	}
 	// After an error the provider records are corrected by the next collection.
 	labelled, _ := l.below(ctx, root, func(c cid.Cid) bool {

@@ -89,15 +89,14 @@ func (a *Env) serveShares(ctx context.Context, b *Backend) error {
 	out := make(map[string]bool)                 // CIDs that others could go on with alone
 	line := ""                                   // that is shown
 	for {
-		shares, now := 0, []string(nil)
-		for s, err := range b.Shares(ctx) {
+		var now []string
+		for s, err := range b.ServedShares(ctx) {
 			if ctx.Err() != nil {
 				return nil
 			}
 			if err != nil {
 				return err
 			}
-			shares++
 			busy := slices.ContainsFunc(s.Receivers, func(r control.Receiver) bool { return !r.Done() })
 			if s.Out && busy && !out[s.Cid] && !a.JSON {
 				a.clear(live)
@@ -119,7 +118,7 @@ func (a *Env) serveShares(ctx context.Context, b *Backend) error {
 			a.clear(live)
 			fmt.Fprint(a.Stderr, line)
 		}
-		if shares == 0 {
+		if _, left, err := b.FirstShares(ctx, 0); err == nil && left == 0 {
 			a.Note("no shares are left")
 			return nil
 		}
