@@ -25,7 +25,7 @@ func (m *Machine) ask(l *link, i int) {
 	f.busy.add(i)
 	m.turns++
 	l.d.turn = m.turns
-	l.asks = append(l.asks, a)
+	l.asks, l.byLeaf[i] = append(l.asks, a), a
 	r.asked++
 	r.src.Pending += a.Size
 	l.asking = append(l.asking, i)
@@ -39,6 +39,7 @@ func (m *Machine) cancel(l *link, a *ask) {
 		return
 	}
 	a.BecomeCancelling(m.now, &l.r.src, m.cancelDelay)
+	l.cancels++
 	if k := slices.Index(l.asking, a.leaf); k >= 0 { // not sent yet
 		l.asking = slices.Delete(l.asking, k, k+1)
 		m.takeBack(l, a)
@@ -57,7 +58,12 @@ func (m *Machine) cancelAll(l *link) {
 // answered ends an ask.
 func (m *Machine) answered(l *link, a *ask) {
 	if k := slices.Index(l.asks, a); k >= 0 {
-		l.asks = slices.Delete(l.asks, k, k+1)
+		copy(l.asks[1:], l.asks[:k]) // answers come nearly in order, so the front is the shorter part
+		l.asks = l.asks[1:]
+		delete(l.byLeaf, a.leaf)
+		if a.IsCancelled() {
+			l.cancels--
+		}
 		l.r.asked--
 		l.r.src.Pending -= a.Size
 		m.touchLinks(l.r)
@@ -100,4 +106,4 @@ func (m *Machine) takeBackAll(l *link) {
 }
 
 // byNumber returns the ask for a leaf, or nil.
-func (l *link) byNumber(i int) *ask { return find(l.asks, func(a *ask) bool { return a.leaf == i }) }
+func (l *link) byNumber(i int) *ask { return l.byLeaf[i] }

@@ -50,6 +50,8 @@ func (l *link) check() error {
 	switch {
 	case known != (l.has != nil), known && l.theirs.isPending(), !known && l.theirs.state == channelOpen:
 		return fmt.Errorf("7: its channel is in state %d, the DAG in state %d", l.theirs.state, l.d.state)
+	case len(l.byLeaf) != len(l.asks) || l.cancels != count(l.asks, (*ask).IsCancelled):
+		return fmt.Errorf("3: it has %d asks, %d by leaf, and counts %d cancels", len(l.asks), len(l.byLeaf), l.cancels)
 	case l.queue.Len() > 0 && l.theirs.state != channelOpen:
 		return fmt.Errorf("7: requests are queued on a channel in state %d", l.theirs.state)
 	case l.mine.state == channelClosed && l.mine.nodes != nodesUnasked:

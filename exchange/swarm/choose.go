@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/p2pnode/p2pnode/exchange/frame"
 	"github.com/p2pnode/p2pnode/exchange/internal/source"
 	"github.com/p2pnode/p2pnode/exchange/internal/upload"
 )
@@ -74,7 +75,7 @@ func (m *Machine) fill(d *dag) {
 func (m *Machine) choose(d *dag) (best *link, leaf int) {
 	timeLeft, limited := d.timeLeft(), m.isLimited(d)
 	for _, l := range d.links {
-		if !l.has.overlaps(d.fetch.need) || !l.hasRoom() || limited && !l.r.src.Near || best != nil && l.cost(1) >= best.cost(1) || m.awaitsTrial(l) {
+		if !l.hasAny(d.fetch.need) || !l.hasRoom() || limited && !l.r.src.Near || best != nil && l.cost(1) >= best.cost(1) || m.awaitsTrial(l) {
 			continue
 		}
 		if i := m.nextLeaf(l); i >= 0 && (l.cost(1) <= timeLeft || !m.cheaperElsewhere(l, i)) {
@@ -109,12 +110,15 @@ func (l *link) serves() bool {
 	return l.mine.state == channelOpen && l.has != nil && !l.r.src.IsStalled() && !l.r.grant.isChoked()
 }
 
+// hasAny reports whether the peer has one of a set of needed leaves.
+func (l *link) hasAny(set leaves) bool { return l.has[l.d.fetch.done:].overlaps(set[l.d.fetch.done:]) }
+
 // yields reports whether the peer is reserved for another DAG, which is being read.
 func (l *link) yields() bool { return !l.d.fetch.isRead() && l.r.feedsReader() }
 
 // hasRoom reports whether the peer can be asked for another leaf now.
 func (l *link) hasRoom() bool {
-	if !l.serves() || l.yields() || l.isPaused() {
+	if !l.serves() || l.yields() || l.isPaused() || len(l.asks) >= frame.RequestedMax { // it would refuse more
 		return false
 	}
 	r, window, alone := l.r, l.r.src.Window, l.d.hasOnePeer()
@@ -172,7 +176,7 @@ func (m *Machine) atLimit() bool {
 func (m *Machine) steal(d *dag) {
 	usual, _ := d.usualLeafTime()
 	anyProven := usual > 0
-	heirs := slices.DeleteFunc(slices.Clone(d.links), func(l *link) bool { return !l.has.overlaps(d.fetch.busy) || !l.hasRoom() })
+	heirs := slices.DeleteFunc(slices.Clone(d.links), func(l *link) bool { return !l.hasAny(d.fetch.busy) || !l.hasRoom() })
 	slices.SortStableFunc(heirs, func(a, b *link) int { return cmp.Compare(a.cost(1), b.cost(1)) })
 	for _, to := range heirs {
 		if !m.maySteal(to, anyProven) {

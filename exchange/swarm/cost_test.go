@@ -135,3 +135,20 @@ func TestScatteredLeavesAreAnnouncedInParts(t *testing.T) {
 		t.Errorf("%d of %d leaves were announced in valid frames", announced, len(held.Blocks))
 	}
 }
+
+// A grown window holds more tiny leaves than a peer queues. Each one beyond would be refused and requested again.
+func TestRequestsFitThePeersQueue(t *testing.T) {
+	b, sent := newBigDAG(t, -1, func(s *sim) swarm.Event { return swarm.Fetch{ID: 1, Root: s.root} })
+	channel := sent[0].(frame.Open).Channel
+	b.feed(says(frame.Allow{Size: 16 << 20}, frame.Have{Channel: channel, Ranges: span(0, len(b.Leaves))}))
+	most := 0
+	for i, l := range b.Leaves[:20_000] {
+		now := b.Now().Add(50*time.Millisecond + time.Duration(i)*10*time.Microsecond)
+		b.m.Step(now, swarm.Leaf{Peer: "p", Channel: channel, Number: i, Block: l})
+		x, _ := b.m.Info(1)
+		most = max(most, x.Asks[0].Leaves)
+	}
+	if most != frame.RequestedMax {
+		t.Errorf("up to %d leaves are requested, want %d", most, frame.RequestedMax)
+	}
+}

@@ -64,6 +64,9 @@ func (r *remote) untilDeadline(now time.Time) time.Duration {
 	left := min(r.untilStall(now), r.untilDoubt(now))
 	for _, l := range r.links {
 		left = min(left, l.untilOverdue(now))
+		if l.cancels == 0 {
+			continue
+		}
 		for _, a := range l.asks {
 			if a.IsCancelled() {
 				left = min(left, a.Deadline().Sub(now))

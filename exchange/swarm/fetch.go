@@ -24,6 +24,7 @@ type fetch struct {
 
 	need     leaves // not here yet
 	left     int    // how many those are
+	done     int    // leading words of need that are empty, which scans skip
 	busy     leaves // needed and requested
 	hurried  leaves // ever named in a Hurry
 	urgent   []wait // awaited by a reader now, sorted by leaf
@@ -186,7 +187,7 @@ func (f *fetch) begin(d *dag) {
 	for _, i := range d.load.pushed {
 		f.need.remove(i)
 	}
-	f.left, d.load.pushed = f.need.count(), nil
+	f.left, f.done, d.load.pushed = f.need.count(), 0, nil
 }
 
 func (m *Machine) leave(id uint64) {
@@ -308,6 +309,9 @@ func (m *Machine) gain(d *dag, i int) {
 	}
 	f.need.remove(i)
 	f.left--
+	for f.done < len(f.need) && f.need[f.done] == 0 {
+		f.done++
+	}
 	if k, known := f.findUrgent(i); known {
 		f.urgent = slices.Delete(f.urgent, k, k+1)
 	}

@@ -21,6 +21,8 @@ type link struct {
 
 	mine     outChannel
 	asks     []*ask            // oldest first
+	byLeaf   map[int]*ask      // the same
+	cancels  int               // how many of them are cancelled
 	asking   []int             // leaves for the next Request
 	inherits int               // leaves being cancelled elsewhere in this peer's favour
 	barred   map[int]time.Time // leaves to get elsewhere, and until when
@@ -95,7 +97,7 @@ func (m *Machine) link(r *remote, d *dag) *link {
 	if l := r.about(d); l != nil {
 		return l
 	}
-	l := &link{r: r, d: d, barred: make(map[int]time.Time), denials: make(map[int]int), gave: make(map[int]bool), queue: r.up.Open(&d.stock)}
+	l := &link{r: r, d: d, byLeaf: make(map[int]*ask), barred: make(map[int]time.Time), denials: make(map[int]int), gave: make(map[int]bool), queue: r.up.Open(&d.stock)}
 	if d.state == dagKnown {
 		l.has = newLeaves(len(d.leaves))
 	}
@@ -140,9 +142,9 @@ func find[T any](items []*T, match func(*T) bool) *T {
 	return nil
 }
 
-func count(links []*link, match func(*link) bool) (n int) {
-	for _, l := range links {
-		if match(l) {
+func count[T any](list []T, match func(T) bool) (n int) {
+	for _, x := range list {
+		if match(x) {
 			n++
 		}
 	}

@@ -55,7 +55,7 @@ func (m *Machine) awaitedLeaf(l *link, delay time.Duration) int {
 
 func (m *Machine) firstLeaf(l *link) int {
 	free := l.d.fetch.free()
-	for w := range l.has {
+	for w := l.d.fetch.done; w < len(l.has); w++ {
 		for i := range inWord(w, l.has[w]&free(w)) {
 			if !l.isBarred(m.now, i) {
 				return i
@@ -90,7 +90,7 @@ func (m *Machine) rarestLeaf(l *link) int {
 // allAsked reports whether every needed leaf within reach is requested: the endgame.
 func (f *fetch) allAsked() bool {
 	free := f.free()
-	for w := range f.need {
+	for w := f.done; w < len(f.need); w++ {
 		if free(w) != 0 {
 			return false
 		}
