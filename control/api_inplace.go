@@ -12,7 +12,6 @@ import (
 	"net/url"
 	"os"
 	"path/filepath"
-	"runtime/debug"
 	"strconv"
 	"time"
 
@@ -33,8 +32,6 @@ const (
 	readProgressInterval = 100 * time.Millisecond
 	// samplesMax bounds the CIDs of a room request.
 	samplesMax = 256
-	// largeAddReads is the number of reads, at least one for each file, from which an add may leave 40 MB of garbage.
-	largeAddReads = 20_000
 )
 
 // Lend writes the tar entry h with the open regular file f as its content, and closes f. f's name must lead to it.
@@ -114,19 +111,15 @@ func (c *Client) CheckRoom(ctx context.Context, size int64, samples ...string) e
 	return err
 }
 
-// borrowFor claims the loan of an add, and has the add report its progress. A large add returns its memory when
-// the request ends, since an idle process takes minutes to do so.
+// borrowFor claims the loan of an add, and has the add report its progress.
 func (s *server) borrowFor(o *node.AddOptions, r *request) (*fdpass.Conn, error) {
 	if overTCP(r.http) {
 		return nil, errNoLoan()
 	}
-	var read, reads int64
+	var read int64
 	last := time.Now()
 	o.Progress = func(n int) {
-		read, reads = read+int64(n), reads+1
-		if reads == largeAddReads {
-			context.AfterFunc(r.http.Context(), debug.FreeOSMemory)
-		}
+		read += int64(n)
 		if time.Since(last) >= readProgressInterval {
 			last = time.Now()
 			_ = r.out.progress(Progress{Bytes: read}) // a client that is gone has cancelled ctx

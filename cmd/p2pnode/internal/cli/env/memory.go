@@ -5,6 +5,7 @@ import (
 	"runtime"
 	"runtime/debug"
 	"runtime/metrics"
+	"time"
 
 	"github.com/KimMachineGun/automemlimit/memlimit"
 )
@@ -19,6 +20,10 @@ const (
 	gcPercentStreaming = 25
 	// streamingObjectMin is the mean size in bytes from which allocations are taken for blocks.
 	streamingObjectMin = 1 << 10
+	// releasedHeapMin is the live heap in bytes that an idle daemon stays below.
+	releasedHeapMin = 64 << 20
+	// idleTime is longer than the pauses between the collections of a busy process.
+	idleTime = 5 * time.Second
 	// streamingHeapMin is the live heap in bytes below which there is little to save.
 	streamingHeapMin = 24 << 20
 )
@@ -28,7 +33,7 @@ const (
 func LimitMemory() {
 	_, _ = memlimit.Set(memlimit.WithRatio(heapShare)) // without a readable cgroup there is no limit
 	if os.Getenv("GOGC") == "" {
-		pace(heapStats{})
+		pace(heapStats{}, nil)
 	}
 }
 
@@ -38,13 +43,18 @@ type heapStats struct {
 	live, scannable uint64 // bytes
 }
 
-// pace sets GOGC, now and after every collection.
-func pace(before heapStats) {
+// pace sets GOGC, now and after every collection. When collections of a large heap pause, the work has probably ended,
+// and release returns its memory at once. The runtime would take minutes.
+func pace(before heapStats, release *time.Timer) {
 	s := []metrics.Sample{{Name: "/gc/heap/allocs:bytes"}, {Name: "/gc/heap/allocs:objects"}, {Name: "/gc/heap/live:bytes"}, {Name: "/gc/scan/total:bytes"}}
 	metrics.Read(s)
 	now := heapStats{s[0].Value.Uint64(), s[1].Value.Uint64(), s[2].Value.Uint64(), s[3].Value.Uint64()}
 	debug.SetGCPercent(gcPercent(before, now))
-	runtime.AddCleanup(new(heapStats), pace, now)
+	due := release != nil && release.Stop()
+	if due || now.live > releasedHeapMin && now.bytes-before.bytes > now.live/2 {
+		release = time.AfterFunc(idleTime, debug.FreeOSMemory)
+	}
+	runtime.AddCleanup(new(heapStats), func(release *time.Timer) { pace(now, release) }, release)
 }
 
 // gcPercent never lets a collection scan more bytes than were allocated since the last one.
