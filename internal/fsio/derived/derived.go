@@ -120,8 +120,10 @@ func (db *DB) flush() {
 		return
 	}
 	for _, t := range db.tables {
+		t.version++
 		var b leveldb.Batch
 		for key, value := range t.recent {
+			t.remember(key, value) // after a failed write, recent overrides it
 			if value == "" {
 				b.Delete([]byte(t.prefix + key))
 			} else {
@@ -162,5 +164,6 @@ func (db *DB) discard() {
 	db.disk, db.changes = nil, 0
 	for _, t := range db.tables {
 		t.state, t.recent, t.onDisk = lost, nil, false
+		t.forget()
 	}
 }

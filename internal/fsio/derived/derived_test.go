@@ -39,7 +39,7 @@ func (l *lab) must(err error) {
 
 func (l *lab) open() {
 	l.db = Open(l.o)
-	l.table = l.db.Table("t")
+	l.table = l.db.Table("t").Cached()
 }
 
 func (l *lab) rebuild() {
@@ -101,6 +101,7 @@ func tableEqualsAMap(t *testing.T) {
 			l.full = nil
 		case 2:
 			l.db.flush()
+			l.must(l.check())
 			fallthrough
 		default:
 			l.db.Close()

@@ -26,6 +26,10 @@ type Table struct {
 	recent map[string]string // overrides the disk
 	onDisk bool              // the disk may have entries
 	used   bool              // this build knows the table, and so keeps it current
+
+	cached  bool
+	cache   *cache // nil while unused
+	version uint64 // rises when the disk may have changed
 }
 
 // Ready reports whether the table is complete.
@@ -62,23 +66,32 @@ func (t *Table) setState(s state) {
 	t.db.mu.Lock()
 	defer t.db.mu.Unlock()
 	t.state, t.recent = s, make(map[string]string)
+	t.forget()
 }
 
 // Get returns the value of a key. The only error is ErrLost.
 func (t *Table) Get(key string) (string, error) {
 	t.db.mu.RLock()
-	value, isRecent := t.recent[key]
-	state, onDisk, disk := t.state, t.onDisk, t.db.disk
+	value, known := t.recent[key]
+	if !known {
+		value, known = t.recall(key)
+	}
+	state, onDisk, disk, version := t.state, t.onDisk, t.db.disk, t.version
 	t.db.mu.RUnlock()
 	if state == lost {
 		return "", ErrLost
 	}
-	if isRecent || !onDisk {
+	if known || !onDisk {
 		return value, nil
 	}
 	stored, err := disk.Get([]byte(t.prefix+key), nil)
 	if err != nil && !errors.Is(err, leveldb.ErrNotFound) {
 		return "", t.db.fail(disk)
+	}
+	t.db.mu.Lock()
+	defer t.db.mu.Unlock()
+	if t.version == version {
+		t.remember(key, string(stored))
 	}
 	return string(stored), nil
 }

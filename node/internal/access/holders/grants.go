@@ -10,16 +10,19 @@ import (
 	"github.com/p2pnode/p2pnode/node/internal/access/labels"
 )
 
-// MayServe reports whether a peer may have a block. It does no I/O. To an outsider every block is private.
+// MayServe reports whether a peer may have a block. It reads only indexes. To an outsider every block is private.
 //
 // An issued ticket gives the blocks below its root. A received one gives only the blocks that came by it: its issuer
 // chooses the links, and could otherwise reach any private block whose CID it knows.
 func (h *Holders) MayServe(p peer.ID, c cid.Cid) bool {
+	if h.hasProven(p, func(t *held) bool { return t.issued && t.dag.has(c) }) { // first, since it is all in memory
+		return true
+	}
 	label, private := h.o.Labels.Scope(c)
 	if !private && !h.isOutsider(p) {
 		return true
 	}
-	return h.hasProven(p, func(t *held) bool { return t.scope == label || t.issued && t.dag.has(c) })
+	return h.hasProven(p, func(t *held) bool { return t.scope == label })
 }
 
 // hasProven reports whether a peer has proven a live ticket that fits.

@@ -70,7 +70,7 @@ type Labels struct {
 // Open reads no page unless their index is lost. Until the first Settle, labelled blocks count as private even if they
 // are pinned.
 func Open(ctx context.Context, o Options) (*Labels, error) {
-	l := &Labels{o: o, index: cmp.Or(o.Indexes, new(derived.DB)).Table("labels"), unsaved: make(map[string]Scope), uses: make(map[Scope]int)}
+	l := &Labels{o: o, index: cmp.Or(o.Indexes, new(derived.DB)).Table("labels").Cached(), unsaved: make(map[string]Scope), uses: make(map[Scope]int)}
 	l.skipped.Store(1)
 	if err := l.openIndex(ctx); err != nil {
 		return nil, err

@@ -85,7 +85,7 @@ type Index struct {
 
 // New returns an index that has read nothing yet.
 func New(o Options) *Index {
-	return &Index{o: o, counts: o.DB.Table("counts"), watched: o.DB.Table("roots"), unwatched: o.DB.Table("unwatched"),
+	return &Index{o: o, counts: o.DB.Table("counts").Cached(), watched: o.DB.Table("roots"), unwatched: o.DB.Table("unwatched"),
 		lost: o.DB.Table("lost"), awaited: o.DB.Table("awaited"),
 		turn: make(chan struct{}, 1), wake: make(chan struct{}, 1), pending: make(map[string]bool), reported: 1}
 }

@@ -36,7 +36,7 @@ func mistakes() []mistake {
 		{"withdrawals-are-not-enforced", deadTicketFails, edit("node/internal/access/share/set.go",
 			"t.expired(now) || s.Withdrawn(t.Secret)", "t.expired(now)")},
 		{"any-proof-opens-everything", ticketIsConfined, edit("node/internal/access/holders/grants.go",
-			"t.scope == label || t.issued && t.dag.has(c)", "t.scope == label || t.issued")},
+			"t.issued && t.dag.has(c)", "t.issued")},
 		{"announcements-are-plain", strangerHearsNone, edit("crdt/replica/announce.go",
 			"return a.Seal(d.id, d.replica.o.Host.ID())", "return a.Append(nil), nil")},
 		{"received-blocks-are-public", strangerGetsNone, edit("node/internal/access/holders/grants.go",
