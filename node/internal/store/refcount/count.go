@@ -148,6 +148,9 @@ func (x *Index) count(ctx context.Context, root reference, change int64) error {
 }
 
 func (x *Index) read(ctx context.Context, c cid.Cid) (shape, []codec.Link, error) {
+	if x.o.IsLeaf != nil && x.o.IsLeaf(c) {
+		return leaf, nil, nil
+	}
 	n, err := dag.Walker{Blocks: x.o.Blocks}.Load(ctx, c)
 	switch {
 	case n.State == dag.Missing:

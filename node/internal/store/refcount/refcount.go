@@ -58,11 +58,12 @@ type Source interface {
 	Unwatched(context.Context) ([]Root, error)
 }
 
-// Options say where an Index reads from. All fields are required.
+// Options say where an Index reads from.
 type Options struct {
 	DB     *derived.DB
 	Roots  Source
 	Blocks block.Getter
+	IsLeaf func(cid.Cid) bool // recognises leaves without reading them; may be nil
 	Life   *lifetime.Lifetime // ends an update, which outlives the call that began it
 }
 

@@ -157,6 +157,16 @@ func TestANewVersionCostsItsOwnBlocks(t *testing.T) {
 	}
 }
 
+func TestLeavesAreNotRead(t *testing.T) {
+	w := newWorld(t)
+	leaf := w.add()
+	w.index.o.IsLeaf = leaf.Equals
+	w.set(w.add(leaf), Whole)
+	if w.classes(leaf) != Whole || w.gets != 1 {
+		t.Errorf("%d blocks were read, want the root", w.gets)
+	}
+}
+
 func TestLostAndCollectedNodes(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		ctx, w := t.Context(), newWorld(t)

@@ -88,7 +88,7 @@ func New(o Options) *Keeper {
 	k := &Keeper{store: newStore(o.Store), files: o.Files, disk: o.Disk, state: o.State, unsaved: o.Unsaved, collected: o.Collected, log: o.Logger,
 		unrecorded: make(map[string]bool), asks: make(chan ask), ended: make(chan struct{})}
 	k.counts = refcount.New(refcount.Options{DB: cmp.Or(o.Indexes, new(derived.DB)), Roots: countedRoots{k}, Blocks: arrived{k},
-		Life: cmp.Or(o.Life, new(lifetime.Lifetime))})
+		IsLeaf: func(c cid.Cid) bool { return k.files != nil && k.files.IsLeaf(c) }, Life: cmp.Or(o.Life, new(lifetime.Lifetime))})
 	if k.files != nil {
 		k.AddOptional(inPlaceKind{})
 	}
