@@ -23,6 +23,9 @@ type Line struct {
 	PieceSize int
 	// SocketSize is the bytes that a connection buffers, so that they seem to be sent.
 	SocketSize int
+	// SlowStart makes a connection that has been idle find its speed again, as TCP does. One reply
+	// alone then cannot fill the uplink. It needs a PieceSize.
+	SlowStart bool
 }
 
 const (
@@ -43,7 +46,8 @@ type conn struct {
 	inTurn   bool
 	last     time.Duration // when the latest piece arrives; none overtakes it
 	resets   int           // what was in flight at a reset is lost
-	sending  bool          // a swap.Send has not ended
+	ramp     ramp
+	sending  bool // a swap.Send has not ended
 }
 
 // piece is a part of a message.
@@ -144,7 +148,7 @@ func (c *conn) soon(f func()) {
 
 // offer puts the connection in line for the uplink, if it has data and its window has room.
 func (c *conn) offer() {
-	if c.inTurn || len(c.queue) == 0 {
+	if c.inTurn || len(c.queue) == 0 || c.ramp.isFull() {
 		return
 	}
 	n, down := c.from, c.to.Down
@@ -185,6 +189,7 @@ func (c *conn) left(p *piece) {
 	}
 	c.queue[0], c.queue = nil, c.queue[1:]
 	c.flight += p.size
+	c.awaitAck(p)
 	c.offer()
 	c.report(p, true)
 	c.travel(p.size, func() { c.enter(p) })

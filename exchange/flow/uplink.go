@@ -26,8 +26,11 @@ const (
 	// that share it are late together, and if the rate was overestimated ever more would.
 	excessMax = 2
 	// overlapMax is the most bytes by which a reply overlaps the one before, for each step of depth.
-	// Two long replies side by side would both take twice as long.
+	// Two long replies side by side would both take twice as long. Uplink.Bulk lifts the limit.
 	overlapMax = 256 << 10
+	// bulkGain is how much faster than the measured rate long replies begin in bulk, as with BBR's
+	// pacing gain. A sender that keeps to an underestimate never measures more.
+	bulkGain = 1.2
 	// samplesMax is of how many samples in a row the rate is the median. Each of them may be wrong by
 	// as much as receivers are heard late.
 	samplesMax = 5
@@ -55,6 +58,9 @@ const (
 // Slow receivers and connections in slow start need many replies at a time. So it tries a greater
 // depth now and then, and keeps it while that raises the rate.
 type Uplink struct {
+	// Bulk says that many replies will follow, so that a full link matters more than an early reply.
+	Bulk bool
+
 	under []*Reply  // that no receiver has said to have, oldest first
 	out   int       // bytes of these
 	size  int       // bytes of the reply that began last: the next is taken to be as large
@@ -120,7 +126,11 @@ func (u *Uplink) takes(size int) time.Duration {
 	if u.Rate() == 0 {
 		return 0
 	}
-	return time.Duration(float64(size) / u.Rate() * float64(time.Second))
+	rate := u.Rate()
+	if u.Bulk && size > overlapMax {
+		rate *= bulkGain
+	}
+	return time.Duration(float64(size) / rate * float64(time.Second))
 }
 
 // Arrived notes that a reply has arrived, as was heard over a path with the round trip time.
@@ -211,7 +221,11 @@ func (u *Uplink) Ready(now time.Time) time.Time {
 	}
 	// It begins beside others, be it one: a connection that had nothing to send has to find its speed
 	// again, and would leave the link half empty until then.
-	at := u.free.Add(-time.Duration(max(u.depth, 1) * float64(u.takes(min(u.size, overlapMax)))))
+	overlap := min(u.size, overlapMax)
+	if u.Bulk {
+		overlap = u.size
+	}
+	at := u.free.Add(-time.Duration(max(u.depth, 1) * float64(u.takes(overlap))))
 	if at.Before(now) {
 		return now
 	}

@@ -121,6 +121,21 @@ func TestLargeBlocks(t *testing.T) {
 	}
 }
 
+// TestCrowdOverTCP: a long file keeps the uplinks full although each reply begins in slow start.
+// Replies that hardly overlap take over 1.5 times the bound here, and under 1.2 without slow start.
+func TestCrowdOverTCP(t *testing.T) {
+	const seeds, most = 3, 1.27 // 3 % above the recorded figure, as in TestRatchet
+	worst := 0.0
+	for seed := range uint64(seeds) {
+		s := newSim(t, seed+1, 50, 1<<20)
+		s.CheckEvery, s.down, s.reads, s.tcp = 0, 100*mbit, true, true
+		worst += s.flashCrowd(8, 0, 20*mbit).worst / seeds
+	}
+	if worst > most {
+		t.Errorf("8 readers took %.3f times the bound, want at most %v", worst, most)
+	}
+}
+
 // TestPartners: of more peers than one exchanges leaves with, not all choose the same.
 func TestPartners(t *testing.T) {
 	const peers, machines = 100, 8

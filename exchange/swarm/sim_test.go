@@ -26,6 +26,7 @@ type sim struct {
 	nodes []*node
 	down  float64 // bytes/s of each new node; 0 is unlimited
 	reads bool    // new nodes read the leaves in order
+	tcp   bool    // their connections have a slow start
 }
 
 // node is a simulated node, and what its machine has done.
@@ -52,7 +53,7 @@ func newSim(t testing.TB, seed uint64, n, size int) *sim {
 }
 
 func (s *sim) node(rtt time.Duration, up float64) *node {
-	line := exchangetest.Line{RTT: rtt, Up: up, Down: s.down, PieceSize: 16 << 10, SocketSize: 256 << 10}
+	line := exchangetest.Line{RTT: rtt, Up: up, Down: s.down, PieceSize: 16 << 10, SocketSize: 256 << 10, SlowStart: s.tcp}
 	n := &node{Node: s.Add(exchangetest.Options{Line: line, Protocols: exchangetest.SwarmOnly}), s: s, reads: s.reads}
 	n.Do = n.watch
 	s.nodes = append(s.nodes, n)

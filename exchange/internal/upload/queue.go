@@ -124,6 +124,7 @@ func (s *Scheduler) Begin(q *Queue) (r *Reply, elsewhere []int) {
 	small := q.isSmall()
 	r = s.begin(q, q.take(s.now, n), size)
 	if !small && !s.bypassesUplink(p) {
+		s.uplink.Bulk = p.protocol == Swarm && q.stock.isBulk()
 		r.share = s.uplink.Begin(s.now, size)
 	}
 	return r, elsewhere
