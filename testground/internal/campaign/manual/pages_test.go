@@ -52,7 +52,7 @@ func TestReadmeHasOnlyTestedCode(t *testing.T) {
 
 func TestCIRunsTheTestCommand(t *testing.T) {
 	for _, name := range []string{"README.md", ".ci/run"} {
-		if !strings.Contains(read(t, name), "\n"+testCommand+"\n") {
+		if !strings.Contains(strings.ReplaceAll(read(t, name), "\t", ""), "\n"+testCommand+"\n") {
 			t.Errorf("%s has no line %q", name, testCommand)
 		}
 	}
