@@ -62,7 +62,8 @@ func (d *Doc) Locked(ctx context.Context) (int, error) {
 	return ask(ctx, d, func(s *state) int { return s.core.Locked() })
 }
 
-// Heads returns the newest commits on disk, sorted by ID, even of a damaged document.
+// Heads returns the newest commits on disk, sorted by ID, even of a damaged document. View may
+// already show a commit that is still being written; Watch reports it once Heads does.
 func (d *Doc) Heads(ctx context.Context) ([]commit.ID, error) {
 	t, err := d.tip(ctx)
 	if err != nil {

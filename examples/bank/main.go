@@ -156,14 +156,19 @@ func (p *person) reopen(ctx context.Context, offline bool) error {
 	return err
 }
 
-// waitFor waits until the account has the given balance.
+// waitFor waits until the log has the given balance. Balance would not do: it shows an entry
+// before that is on disk, and so before Audit and Settle see it.
 func (p *person) waitFor(ctx context.Context, balance int64) error {
 	have := int64(0)
 	for _, err := range p.account.doc.Watch(ctx) {
 		if err != nil {
 			return err
 		}
-		if have, err = p.account.Balance(ctx); err != nil || have == balance {
+		version, err := p.account.doc.Heads(ctx)
+		if err != nil {
+			return err
+		}
+		if have, err = p.account.BalanceAt(ctx, version); err != nil || have == balance {
 			return err
 		}
 	}
