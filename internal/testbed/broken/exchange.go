@@ -54,16 +54,16 @@ func wantBugs() []Bug {
 			}},
 			Shows: "no fetch is running",
 		}),
-		mixed(Bug{
+		{
 			Name: "old-wantlist", Doc: "a reconnecting peer does not mark its wantlist as full",
-			Seed: 8, Tries: 16,
 			Edits: []Edit{{
 				"exchange/swap/outbox.go",
 				"\tif s.Full {\n\t\tr.outbox.greeted, r.outbox.unsure = true, false\n\t\tm.outboxAll(r)\n\t}\n",
 				"\tr.outbox.greeted, r.outbox.unsure, s.Full = true, false, false\n",
 			}},
-			Shows: "no fetch is running",
-		}),
+			Package: "exchange/swap", Test: "TestUnsentIsMadeUpFor",
+			Shows: "the last message is",
+		},
 		mixed(Bug{
 			Name: "dial-never-forgotten", Doc: "a failed dial counts as pending for ever",
 			Seed: 4, Tries: 30,
