@@ -11,7 +11,6 @@ import (
 	"net/http"
 	"net/url"
 	"strings"
-	"sync"
 	"sync/atomic"
 	"time"
 
@@ -35,20 +34,9 @@ type Client struct {
 // assembler gives the command line [assemble.Of]. The alias keeps the embedded field unexported.
 type assembler = assemble.Handle[Ref]
 
-// newClient makes a client; first, if not nil, is a connection made already.
-func newClient(base, token string, dial func(context.Context) (net.Conn, error), first net.Conn) *Client {
-	var mu sync.Mutex
+func newClient(base, token string, dial func(context.Context) (net.Conn, error)) *Client {
 	t := &http.Transport{
-		DialContext: func(ctx context.Context, _, _ string) (net.Conn, error) {
-			mu.Lock()
-			c := first
-			first = nil
-			mu.Unlock()
-			if c != nil {
-				return c, nil
-			}
-			return dial(ctx)
-		},
+		DialContext:        func(ctx context.Context, _, _ string) (net.Conn, error) { return dial(ctx) },
 		ReadBufferSize:     bufferSize,
 		WriteBufferSize:    bufferSize,
 		DisableCompression: true,

@@ -21,7 +21,7 @@ func Local(h http.Handler) *Client {
 		defer close(done)
 		srv.Serve(l) // its only end is Close
 	}()
-	c := newClient("http://localhost", "", l.dial, nil)
+	c := newClient("http://localhost", "", l.dial)
 	c.stop = func() error {
 		err := srv.Close()
 		<-done

@@ -145,7 +145,8 @@ func dialSocket(ctx context.Context, repo, path string) (*Client, error) {
 	if err != nil {
 		return nil, fmt.Errorf("dial daemon of %s: %w: %w", repo, ErrNoDaemon, err)
 	}
-	return newClient("http://localhost", "", dial, conn), nil
+	conn.Close() // the daemon would drop it if the first request came late
+	return newClient("http://localhost", "", dial), nil
 }
 
 // ListenTCP listens on addr, which must be a loopback address.
@@ -166,7 +167,7 @@ func DialTCP(addr, token string) *Client {
 	return newClient("http://"+addr, token, func(ctx context.Context) (net.Conn, error) {
 		var d net.Dialer
 		return d.DialContext(ctx, "tcp", addr)
-	}, nil)
+	})
 }
 
 // Token returns the repo's token for the TCP API, creating it on first use. Only this user can read its file.

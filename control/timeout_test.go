@@ -90,3 +90,28 @@ func TestTimeoutInTheMiddle(t *testing.T) {
 	}
 	check("export", err)
 }
+
+// A daemon drops a connection that sends no request.
+func TestFirstCallLongAfterDial(t *testing.T) {
+	repo := t.TempDir()
+	l, err := control.Listen(repo)
+	if err != nil {
+		t.Fatal(err)
+	}
+	c, err := control.Dial(t.Context(), repo)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer c.Close()
+	silent, err := l.Accept()
+	if err != nil {
+		t.Fatal(err)
+	}
+	silent.Close()
+	server := control.Server(control.New(newNode(t), control.Options{}))
+	defer server.Close()
+	go server.Serve(l)
+	if _, err := c.AddFile(t.Context(), strings.NewReader("late"), control.AddOptions{}); err != nil {
+		t.Error(err)
+	}
+}
