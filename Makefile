@@ -2,7 +2,7 @@
 GO ?= go
 FUZZTIME ?= 20s
 
-.PHONY: check test release race fuzz bench bench-exchange bench-crdt attacks attacks-smoke reach versus interop durability soak broken exact converge systems operate model events nightly
+.PHONY: check test release race fuzz bench bench-exchange bench-crdt attacks attacks-smoke reach versus interop durability soak broken exact converge systems operate model events growth nightly
 
 # Targets that explore run the long tests too.
 durability model operate broken exact converge interop nightly: export P2PNODE_LONG = 1
@@ -22,7 +22,7 @@ release:
 # All exploratory tests, at full length and with new seeds: several hours on two processors.
 # make -k nightly goes on after a failure.
 nightly: FIRST = $(shell date +%s)000
-nightly: systems race model events durability operate interop broken exact converge fuzz
+nightly: systems race model events growth durability operate interop broken exact converge fuzz
 	$(MAKE) soak MINUTES=60 JOBS=2
 
 # Every protocol against every event, at full size and at later moments of a request; as root, on real sockets too.
@@ -33,6 +33,10 @@ events:
 	$(EVENTS) -run Every////busy -events.delay 110ms
 	$(EVENTS) -run AfterEvery -parallel 32 -events.sockets tcp
 	$(EVENTS) -run AfterEvery -parallel 32 -events.sockets quic
+
+# A daemon beside 100,000 pins, 10,000 shares and a million files in place, on Linux. It needs 10 GB of disk.
+growth:
+	$(GO) test -count=1 -timeout 2h -v ./testground/internal/campaign/growth -run FullRepo -growth.files 1000000
 
 # Cross-compile the command, and vet everything, for each supported system.
 SYSTEMS = darwin/amd64 darwin/arm64 windows/amd64 windows/arm64 linux/arm64

@@ -9,6 +9,7 @@ import (
 	"github.com/p2pnode/p2pnode/exchange"
 	"github.com/p2pnode/p2pnode/gossip"
 	"github.com/p2pnode/p2pnode/node/internal/host/peerscore"
+	"github.com/p2pnode/p2pnode/node/internal/store/repo"
 )
 
 // Stats is a snapshot of the node's counters. Absent components are omitted.
@@ -78,6 +79,14 @@ func (n *Node) Stats() Stats {
 		s.Relay = &r
 	}
 	return s
+}
+
+// Reads counts the blocks and the keys of the state that were looked up or listed in the repo since Open.
+func (n adapterAPI) Reads() (blocks, keys int64) {
+	if state, ok := n.state.(*repo.State); ok && n.disk != nil {
+		return n.disk.Reads(), state.Reads()
+	}
+	return 0, 0
 }
 
 // Limits cap the bandwidth of blocks to and from peers; see exchange.Limits.

@@ -342,3 +342,6 @@ func (s *Store) removeScratch() {
 		os.RemoveAll(s.scratch)
 	}
 }
+
+// Reads counts the blocks that were looked up or listed in the index since Open.
+func (s *Store) Reads() int64 { return s.index.Reads() }

@@ -124,6 +124,7 @@ type State struct {
 type Index struct {
 	db    *badger.DB
 	short atomic.Bool // entries were found missing
+	reads atomic.Int64
 
 	mu       sync.Mutex // guards the following
 	state    State
@@ -189,8 +190,12 @@ func (x *Index) noteDamage(err error) error {
 
 // verifyEntry must precede the read of a block's entry.
 func (x *Index) verifyEntry(mh string) error {
+	x.reads.Add(1)
 	return x.noteDamage(badgerdb.VerifyKey(x.db, blockKey(mh)))
 }
+
+// Reads counts the entries that were looked up or listed.
+func (x *Index) Reads() int64 { return x.reads.Load() }
 
 // Load reads state and accounts, before anything else. It returns false if there
 // is no state: the index is new, or has lost all.
@@ -287,6 +292,7 @@ func (x *Index) Each(visit func(Entry) bool) error {
 		defer it.Close()
 		var got State
 		for it.Rewind(); it.Valid(); it.Next() {
+			x.reads.Add(1)
 			l, crc, err := itemLocation(it.Item())
 			if err != nil {
 				return err
@@ -327,8 +333,8 @@ func (x *Index) Accounts() map[uint32]Account {
 	return maps.Clone(x.accounts)
 }
 
-// Incomplete reports whether entries were found missing or damaged since Open: then whoever
-// opens the index next must list it again.
+// Incomplete reports whether entries were found missing or damaged since Open: then the next
+// Open must list the index again.
 func (x *Index) Incomplete() bool { return x.short.Load() || badgerdb.Damage(x.db) != nil }
 
 func blockKey(mh string) []byte { return append([]byte{blockPrefix}, mh...) }

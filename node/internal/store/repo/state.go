@@ -42,6 +42,7 @@ type State struct {
 	Room func(need int64) error
 
 	doubtful atomic.Bool
+	reads    atomic.Int64
 	scratch  string // folder to be removed at the end; "" for none
 
 	// mu is held across I/O: shared by transactions, and exclusively by Erase and Close, which
@@ -127,12 +128,16 @@ func (s *State) view(f func(*badger.Txn) error) error {
 }
 
 func (s *State) item(tx *badger.Txn, key ds.Key) (*badger.Item, error) {
+	s.reads.Add(1)
 	raw := key.Bytes()
 	if err := badgerdb.VerifyKey(s.db, raw); err != nil {
 		return nil, fmt.Errorf("read state: %w", err)
 	}
 	return tx.Get(raw)
 }
+
+// Reads counts the keys that were looked up or listed.
+func (s *State) Reads() int64 { return s.reads.Load() }
 
 // Verify checks all tables. The error is badgerdb.ErrDamaged for a bad one.
 func (s *State) Verify() error {

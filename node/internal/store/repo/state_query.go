@@ -79,6 +79,7 @@ func (c *cursor) load(ctx context.Context) error {
 		defer it.Close()
 		size := 0
 		for it.Seek(from); it.Valid(); it.Next() {
+			c.state.reads.Add(1)
 			item := it.Item()
 			if len(c.page) == c.entriesMax || size >= pageSizeMax {
 				c.resume = item.KeyCopy(nil)

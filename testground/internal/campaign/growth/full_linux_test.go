@@ -1,0 +1,199 @@
+package growth
+
+import (
+	"cmp"
+	"crypto/rand"
+	"flag"
+	"fmt"
+	"io"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	"golang.org/x/sys/unix"
+
+	"github.com/p2pnode/p2pnode/control"
+	"github.com/p2pnode/p2pnode/internal/testbed/process"
+	"github.com/p2pnode/p2pnode/node"
+	"github.com/p2pnode/p2pnode/testground/internal/report"
+)
+
+var (
+	fullFiles = flag.Int("growth.files", 0, "run TestFullRepo with this many files in place, a tenth as many pins and a hundredth as many shares")
+	fullDir   = flag.String("growth.dir", "", "keep the repos of TestFullRepo in this folder, and use them again")
+)
+
+// Goals for a full repo.
+const (
+	readyMax      = time.Second
+	idleSizeMax   = 200e6
+	smallRatioMax = 2  // of a small operation, to an empty repo
+	wholeRatioMax = 13 // of an operation on all content, to a tenth of it
+)
+
+// TestFullRepo measures the CPU time of real processes, in an empty repo, a tenth of a full one and a full one.
+func TestFullRepo(t *testing.T) {
+	if *fullFiles == 0 {
+		t.Skip("needs -growth.files")
+	}
+	binary, err := process.Build(t.Context(), t.TempDir())
+	must(t, err)
+	dir := cmp.Or(*fullDir, t.TempDir())
+	var runs [3]map[string]float64
+	for i, files := range []int{0, *fullFiles / 10, *fullFiles} {
+		b := bench{t: t, P2PNode: &process.P2PNode{Binary: binary, Repo: fill(t, dir, files)}, figures: make(map[string]float64)}
+		b.run()
+		runs[i] = b.figures
+		t.Log(files, "files:", b.figures)
+	}
+	table := report.NewTable("Measurement", "Unit", "empty", "a tenth", "full", "limit")
+	check := func(name, unit string, limit float64) {
+		table.Add(name, unit, report.Figure(runs[0][name]), report.Figure(runs[1][name]), report.Figure(runs[2][name]), report.Figure(limit))
+		if runs[2][name] > limit {
+			t.Errorf("%s exceeds its limit", name)
+		}
+	}
+	check("ready", "s", readyMax.Seconds())
+	check("idle", "MB", idleSizeMax/1e6)
+	for _, name := range []string{"add", "share", "get", "withdraw"} {
+		check(name, "ms", smallRatioMax*runs[0][name])
+	}
+	for _, name := range []string{"gc", "verify", "backup", "restore", "send"} {
+		check(name, "s", wholeRatioMax*runs[1][name])
+	}
+	fmt.Print(table)
+}
+
+// fill returns a repo with files in place, whose pin is named "folder".
+func fill(t *testing.T, dir string, files int) (repo string) {
+	dir = filepath.Join(dir, fmt.Sprint(files))
+	if repo = filepath.Join(dir, "repo"); node.CheckRepo(repo) == nil {
+		return repo
+	}
+	n, err := node.Open(t.Context(), node.Options{Repo: repo, Offline: true})
+	must(t, err)
+	f := filler{n, dir}
+	must(t, f.add(t.Context(), "pins", files/10))
+	must(t, f.add(t.Context(), "shares", files/100))
+	_, err = f.folder(t.Context(), max(1, files), node.AddOptions{InPlace: true, Name: "folder"}, func(int) string { return rand.Text() })
+	must(t, err)
+	must(t, n.Close())
+	return repo
+}
+
+// A bench measures one daemon.
+type bench struct {
+	*process.P2PNode
+	t       *testing.T
+	figures map[string]float64
+}
+
+func (b bench) run() {
+	t, ctx, scratch := b.t, b.t.Context(), b.t.TempDir()
+	began := time.Now()
+	must(t, b.Start(ctx))
+	defer b.Stop()
+	b.figures["ready"] = time.Since(began).Seconds()
+	b.settle()
+	b.figures["start"] = b.cpu()
+	memory, err := b.Memory()
+	must(t, err)
+	b.figures["idle"] = float64(memory.RSS) / 1e6
+
+	friend := &process.P2PNode{Binary: b.Binary, Repo: filepath.Join(scratch, "friend")}
+	must(t, friend.Start(ctx))
+	defer friend.Stop()
+	must(t, friend.Connect(ctx, b.Addr()))
+	own, friends := dial(t, b.Repo), dial(t, friend.Repo)
+	b.small(own, friends)
+
+	for pin, err := range own.Pins(ctx) {
+		if must(t, err); pin.Name == "folder" {
+			b.settle()
+			before := b.cpu()
+			_, err := friends.Pin(ctx, control.Ref{Ref: pin.Cid}, "", func(control.Progress) {})
+			must(t, err)
+			b.figures["send"] = b.cpu() - before
+		}
+	}
+	must(t, friend.Stop())
+	backup := filepath.Join(scratch, "backup")
+	b.command("gc")
+	b.command("verify")
+	b.command("backup", backup)
+	b.command("restore", backup, "--repo", filepath.Join(scratch, "restored"))
+	must(t, os.RemoveAll(scratch))
+}
+
+func dial(t *testing.T, repo string) *control.Client {
+	c, err := control.Dial(t.Context(), repo)
+	must(t, err)
+	t.Cleanup(func() { c.Close() })
+	return c
+}
+
+// small records the daemon's median CPU time for each small operation.
+func (b bench) small(own, friends *control.Client) {
+	t, ctx := b.t, b.t.Context()
+	add := func(c *control.Client, share *control.ShareOptions) (ticket string) {
+		item, err := c.AddFile(ctx, strings.NewReader(rand.Text()), control.AddOptions{Share: share})
+		must(t, err)
+		return item.Ticket
+	}
+	samples := make(map[string]report.Sample)
+	timed := func(name string, f func()) {
+		before := b.cpu()
+		f()
+		samples[name] = append(samples[name], 1e3*(b.cpu()-before))
+		b.figures[name] = samples[name].Median()
+	}
+	b.settle()
+	for range 41 {
+		var ticket string
+		timed("add", func() { add(own, nil) })
+		timed("share", func() { ticket = add(own, new(control.ShareOptions)) })
+		timed("withdraw", func() { _, err := own.Withdraw(ctx, ticket); must(t, err) })
+		ticket = add(friends, new(control.ShareOptions))
+		timed("get", func() {
+			share, err := own.OpenTicket(ctx, ticket)
+			must(t, err)
+			data, err := own.Cat(ctx, control.Ref{Ref: share.Cid}, 0, -1, "")
+			must(t, err)
+			defer data.Close()
+			_, err = io.CopyN(io.Discard, data, int64(len(rand.Text())))
+			must(t, err)
+		})
+	}
+}
+
+// command records the CPU time of a command and the daemon together.
+func (b bench) command(args ...string) {
+	both := func() float64 {
+		var children unix.Rusage
+		must(b.t, unix.Getrusage(unix.RUSAGE_CHILDREN, &children))
+		return b.cpu() + time.Duration(children.Utime.Nano()+children.Stime.Nano()).Seconds()
+	}
+	b.settle()
+	before := both()
+	must(b.t, b.CommandTo(b.t.Context(), io.Discard, args...))
+	b.figures[args[0]] = both() - before
+}
+
+// cpu returns the daemon's CPU time in seconds.
+func (b bench) cpu() float64 {
+	var now unix.Timespec
+	must(b.t, unix.ClockGettime(int32(^b.Pid()<<3|2), &now)) // as clock_getcpuclockid(3) computes the clock
+	return time.Duration(now.Nano()).Seconds()
+}
+
+// settle waits until the daemon uses less than 1 % of a processor, or for five minutes.
+func (b bench) settle() {
+	for range 150 {
+		before := b.cpu()
+		if time.Sleep(2 * time.Second); b.cpu()-before < 0.02 {
+			return
+		}
+	}
+}
