@@ -69,12 +69,13 @@ type Share struct {
 
 // openShares opens the private blocks' labels and the tickets.
 func (n *Node) openShares(ctx context.Context) (err error) {
-	n.access, err = labels.Open(ctx, labels.Options{State: n.state, Store: n.files.Known(), Indexes: n.indexes, Counts: n.keeper.Counts(), Changed: n.accessChanged})
+	n.access, err = labels.Open(ctx, labels.Options{State: n.state, Store: n.files.Known(), IsLeaf: n.files.IsLeaf, Indexes: n.indexes,
+		Counts: n.keeper.Counts(), Changed: n.accessChanged})
 	if err != nil {
 		return err
 	}
 	n.holders, err = holders.Open(ctx, holders.Options{State: n.format2State(), Store: n.files.Known(), Labels: n.access, Life: n.life, Logger: n.log,
-		Shares: func(ctx context.Context) []share.Share { return n.shares.Legible(ctx) }})
+		IsLeaf: n.files.IsLeaf, Shares: func(ctx context.Context) []share.Share { return n.shares.Legible(ctx) }})
 	if err != nil {
 		return err
 	}

@@ -55,6 +55,8 @@ type Walker struct {
 	Size func(context.Context, cid.Cid) (int, error)
 	// InPlace reports the blocks that only a file holds, which are then left alone. Default: they are read like others.
 	InPlace func(context.Context, cid.Cid) bool
+	// IsLeaf recognises stored blocks without links, which are then not read. Default: only raw blocks are known as such.
+	IsLeaf func(cid.Cid) bool
 	// Seen lets walks share their visits, so a subtree of many roots is read once. Default: a set for each walk.
 	Seen *Set
 }
@@ -98,7 +100,7 @@ func (w Walker) Load(ctx context.Context, c cid.Cid) (Node, error) {
 	if w.Size != nil {
 		n.Size, n.Err = w.Size(ctx, c)
 	}
-	if n.Err == nil && c.Type() != cid.Raw {
+	if n.Err == nil && c.Type() != cid.Raw && (w.IsLeaf == nil || !w.IsLeaf(c)) {
 		b, err := w.Blocks.Get(ctx, c)
 		if err == nil {
 			return decode(b, Stored), nil

@@ -34,8 +34,9 @@ import (
 
 // Options says how to open Holders. All fields are required.
 type Options struct {
-	State  ds.Batching      // keeps the received tickets
-	Store  blockstore.Store // holds the blocks
+	State  ds.Batching        // keeps the received tickets
+	Store  blockstore.Store   // holds the blocks
+	IsLeaf func(cid.Cid) bool // see dag.Walker
 	Labels *labels.Labels
 	Shares func(context.Context) []share.Share // reads the issued tickets: see Load
 	Life   *lifetime.Lifetime                  // ends all work in the background, and waits for it

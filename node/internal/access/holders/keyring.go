@@ -65,21 +65,20 @@ type explored struct {
 	consulted atomic.Pointer[consultation] // the last one, of a received ticket
 }
 
-// explore walks the stored DAG of a ticket, unless that was whole before.
+// explore walks the stored DAG of a ticket, unless that was whole before. A proof waits for it, so it reads no leaf.
 func (h *Holders) explore(ctx context.Context, t *held) {
 	t.dag.walking.Lock()
 	defer t.dag.walking.Unlock()
 	if t.dag.whole.Load() {
 		return
 	}
-	marks := new(dag.Set)
-	whole := marks.AddWhole(ctx, h.o.Store, t.Root) == nil
-	if !whole {
-		marks = new(dag.Set)
-		_ = marks.AddPartial(ctx, h.o.Store, t.Root) // the next walk finds the rest
-	}
+	marks, whole := new(dag.Set), true
+	err := dag.Walker{Blocks: h.o.Store, IsLeaf: h.o.IsLeaf, Seen: marks}.Walk(ctx, t.Root, func(n *dag.Node) error {
+		whole = whole && (n.Err == nil || n.State == dag.InPlace)
+		return nil
+	})
 	t.dag.blocks.Store(marks)
-	t.dag.whole.Store(whole)
+	t.dag.whole.Store(whole && err == nil) // or the next walk finds the rest
 }
 
 // has reports whether the DAG has a block, as far as it was explored.

@@ -42,6 +42,8 @@ type Options struct {
 	State ds.Batching
 	// Store holds the blocks.
 	Store blockstore.Store
+	// IsLeaf is that of dag.Walker. Default: leaves are read.
+	IsLeaf func(cid.Cid) bool
 	// Indexes holds the saved labels by block. Default: memory.
 	Indexes *derived.DB
 	// Counts says which roots reach a block.

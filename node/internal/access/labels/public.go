@@ -135,7 +135,7 @@ func (l *Labels) report(ctx context.Context, labelled []cid.Cid) {
 
 // below returns the chosen blocks of the DAG below root, as far as its nodes are stored.
 func (l *Labels) below(ctx context.Context, root cid.Cid, chosen func(cid.Cid) bool) (list []cid.Cid, _ error) {
-	err := dag.Walker{Blocks: l.o.Store}.Walk(ctx, root, func(n *dag.Node) error {
+	err := dag.Walker{Blocks: l.o.Store, IsLeaf: l.o.IsLeaf}.Walk(ctx, root, func(n *dag.Node) error {
 		if n.State != dag.Inline && n.State != dag.Invalid && chosen(n.Cid) {
 			list = append(list, n.Cid)
 		}

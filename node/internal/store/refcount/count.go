@@ -148,10 +148,7 @@ func (x *Index) count(ctx context.Context, root reference, change int64) error {
 }
 
 func (x *Index) read(ctx context.Context, c cid.Cid) (shape, []codec.Link, error) {
-	if x.o.IsLeaf != nil && x.o.IsLeaf(c) {
-		return leaf, nil, nil
-	}
-	n, err := dag.Walker{Blocks: x.o.Blocks}.Load(ctx, c)
+	n, err := dag.Walker{Blocks: x.o.Blocks, IsLeaf: x.o.IsLeaf}.Load(ctx, c)
 	switch {
 	case n.State == dag.Missing:
 		return missing, nil, err
