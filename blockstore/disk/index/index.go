@@ -28,6 +28,7 @@ import (
 	"github.com/ipfs/go-cid"
 
 	"github.com/p2pnode/p2pnode/blockstore/disk/badgerdb"
+	"github.com/p2pnode/p2pnode/internal/base/burst"
 )
 
 // ErrDamaged means that the index cannot be opened or read, or has lost entries.
@@ -125,6 +126,7 @@ type Index struct {
 	db    *badger.DB
 	short atomic.Bool // entries were found missing
 	reads atomic.Int64
+	cache burst.Cache[Location]
 
 	mu       sync.Mutex // guards the following
 	state    State
@@ -172,7 +174,10 @@ func Copy(dir string) (scratch string, err error) {
 // Close closes the index. Badger writes a table then, for which there must be
 // CloseSpaceMin; without that, drop the index as it is, which is what a kill
 // would leave.
-func (x *Index) Close() error { return badgerdb.Close(x.db) }
+func (x *Index) Close() error {
+	x.cache.Drop()
+	return badgerdb.Close(x.db)
+}
 
 // VerifyTables checks the checksums of all files that badger keeps tables in.
 func (x *Index) VerifyTables() error {
@@ -190,7 +195,6 @@ func (x *Index) noteDamage(err error) error {
 
 // verifyEntry must precede the read of a block's entry.
 func (x *Index) verifyEntry(mh string) error {
-	x.reads.Add(1)
 	return x.noteDamage(badgerdb.VerifyKey(x.db, blockKey(mh)))
 }
 
@@ -227,36 +231,41 @@ func (x *Index) Load() (bool, error) {
 
 // Lookup returns where the block of this multihash is.
 func (x *Index) Lookup(mh string) (l Location, found bool, err error) {
+	x.reads.Add(1)
+	l, err = x.cache.Get(uncached{x}, mh)
+	return l, l != Location{}, err
+}
+
+// Held tells which of the multihashes are there.
+func (x *Index) Held(mhs []string) (held []bool, err error) {
+	held = make([]bool, len(mhs))
+	for i := 0; i < len(mhs) && err == nil; i++ {
+		_, held[i], err = x.Lookup(mhs[i])
+	}
+	return held, err
+}
+
+// uncached implements burst.Disk. No block has the zero Location, since a section has a header.
+type uncached struct{ *Index }
+
+func (x uncached) Get(mh string) (l Location, err error) {
 	if err := x.verifyEntry(mh); err != nil {
-		return Location{}, false, err
+		return Location{}, err
 	}
 	err = x.db.View(func(txn *badger.Txn) error {
 		l, _, err = readLocation(txn, blockKey(mh))
 		return err
 	})
 	if errors.Is(err, badger.ErrKeyNotFound) {
-		return Location{}, false, nil
+		return Location{}, nil
 	}
-	return l, err == nil, err
+	return l, err
 }
 
-// Held tells which of the multihashes are there.
-func (x *Index) Held(mhs []string) ([]bool, error) {
-	held := make([]bool, len(mhs))
-	err := x.db.View(func(txn *badger.Txn) error {
-		for i, mh := range mhs {
-			if err := x.verifyEntry(mh); err != nil {
-				return err
-			}
-			_, err := txn.Get(blockKey(mh))
-			if err != nil && !errors.Is(err, badger.ErrKeyNotFound) {
-				return err
-			}
-			held[i] = err == nil
-		}
-		return nil
-	})
-	return held, err
+func (x uncached) Len() int { return int(x.State().Blocks) }
+
+func (x uncached) Scan(visit func(string, Location) bool) error {
+	return x.Each(func(e Entry) bool { return visit(e.Multihash, e.Location) })
 }
 
 // Entry is a block that Each found.

@@ -1,6 +1,7 @@
 package index
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"maps"
@@ -47,6 +48,7 @@ func (x *Index) transact(batch []Change, mark *Position) (done int, err error) {
 	d := delta{state: x.state, before: x.accounts, accounts: make(map[uint32]Account)}
 	x.mu.Unlock()
 	// before is only written by this goroutine, below: reading it is safe.
+	changed := make(map[string]Location, len(batch))
 	for _, c := range batch {
 		if err := x.verifyEntry(c.Multihash); err != nil {
 			return 0, fmt.Errorf("update index: %w", err)
@@ -57,6 +59,7 @@ func (x *Index) transact(batch []Change, mark *Position) (done int, err error) {
 		}
 		if did {
 			done++
+			changed[c.Multihash] = *cmp.Or(c.To, new(Location))
 		}
 	}
 	if mark != nil {
@@ -68,7 +71,8 @@ func (x *Index) transact(batch []Change, mark *Position) (done int, err error) {
 	if err := d.write(txn); err != nil {
 		return 0, fmt.Errorf("update index: %w", err)
 	}
-	if err := x.noteDamage(badgerdb.Commit(x.db, txn)); err != nil {
+	commit := func() error { return x.noteDamage(badgerdb.Commit(x.db, txn)) }
+	if err := x.cache.Write(changed, commit); err != nil {
 		return 0, fmt.Errorf("update index: %w", err)
 	}
 	x.mu.Lock()

@@ -120,10 +120,8 @@ func (db *DB) flush() {
 		return
 	}
 	for _, t := range db.tables {
-		t.version++
 		var b leveldb.Batch
 		for key, value := range t.recent {
-			t.remember(key, value) // after a failed write, recent overrides it
 			if value == "" {
 				b.Delete([]byte(t.prefix + key))
 			} else {
@@ -131,7 +129,7 @@ func (db *DB) flush() {
 			}
 		}
 		t.onDisk = t.onDisk || b.Len() > 0
-		if db.disk.Write(&b, nil) == nil {
+		if t.write(&b) == nil {
 			t.recent = make(map[string]string)
 		}
 	}
@@ -164,6 +162,8 @@ func (db *DB) discard() {
 	db.disk, db.changes = nil, 0
 	for _, t := range db.tables {
 		t.state, t.recent, t.onDisk = lost, nil, false
-		t.forget()
+		if t.cache != nil {
+			t.cache.Drop()
+		}
 	}
 }

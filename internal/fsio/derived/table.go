@@ -1,12 +1,13 @@
 package derived
 
 import (
-	"errors"
 	"strings"
 
 	"github.com/syndtr/goleveldb/leveldb"
 	"github.com/syndtr/goleveldb/leveldb/iterator"
 	"github.com/syndtr/goleveldb/leveldb/util"
+
+	"github.com/p2pnode/p2pnode/internal/base/burst"
 )
 
 type state int
@@ -27,9 +28,15 @@ type Table struct {
 	onDisk bool              // the disk may have entries
 	used   bool              // this build knows the table, and so keeps it current
 
-	cached  bool
-	cache   *cache // nil while unused
-	version uint64 // rises when the disk may have changed
+	cache *burst.Cache[shared] // of the disk; nil for none
+}
+
+// Cached gives the table a cache while it is read heavily, and returns it. That suits a table with few distinct values.
+func (t *Table) Cached() *Table {
+	t.db.mu.Lock()
+	defer t.db.mu.Unlock()
+	t.cache = new(burst.Cache[shared])
+	return t
 }
 
 // Ready reports whether the table is complete.
@@ -66,17 +73,13 @@ func (t *Table) setState(s state) {
 	t.db.mu.Lock()
 	defer t.db.mu.Unlock()
 	t.state, t.recent = s, make(map[string]string)
-	t.forget()
 }
 
 // Get returns the value of a key. The only error is ErrLost.
-func (t *Table) Get(key string) (string, error) {
+func (t *Table) Get(key string) (_ string, err error) {
 	t.db.mu.RLock()
 	value, known := t.recent[key]
-	if !known {
-		value, known = t.recall(key)
-	}
-	state, onDisk, disk, version := t.state, t.onDisk, t.db.disk, t.version
+	state, onDisk, disk, cache := t.state, t.onDisk, stored{t.db.disk, t.prefix}, t.cache
 	t.db.mu.RUnlock()
 	if state == lost {
 		return "", ErrLost
@@ -84,16 +87,29 @@ func (t *Table) Get(key string) (string, error) {
 	if known || !onDisk {
 		return value, nil
 	}
-	stored, err := disk.Get([]byte(t.prefix+key), nil)
-	if err != nil && !errors.Is(err, leveldb.ErrNotFound) {
-		return "", t.db.fail(disk)
+	var cached shared
+	if cache == nil {
+		value, err = disk.read(key)
+	} else if cached, err = cache.Get(disk, key); cached != (shared{}) {
+		value = cached.Value()
 	}
-	t.db.mu.Lock()
-	defer t.db.mu.Unlock()
-	if t.version == version {
-		t.remember(key, string(stored))
+	if err != nil {
+		return "", t.db.fail(disk.disk)
 	}
-	return string(stored), nil
+	return value, nil
+}
+
+// write commits a batch of the recent changes. mu is held.
+func (t *Table) write(b *leveldb.Batch) error {
+	commit := func() error { return t.db.disk.Write(b, nil) }
+	if t.cache == nil {
+		return commit()
+	}
+	changes := make(map[string]shared, len(t.recent))
+	for key, value := range t.recent {
+		changes[key] = share(value)
+	}
+	return t.cache.Write(changes, commit)
 }
 
 // Set changes an entry. It does nothing in a lost table.
