@@ -29,9 +29,10 @@ const (
 	TimedOut                        // the system gave up connecting
 	DiskFull                        // the volume or the user's quota is exhausted
 	ReadOnly                        // the volume takes no writes
-	Busy                            // the file is a mount point, or another program holds it
+	Busy                            // the file is a mount point
 	NotFolder                       // a part of the path is a file
 	OtherMount                      // a rename cannot cross mounts
+	InUse                           // another program has the file open, which matters only on Windows
 )
 
 // Is reports whether err, or an error that it wraps, is of kind k. Winsock's numbers are beyond those
@@ -97,7 +98,9 @@ func numbersOf(k Kind) numbers {
 			win32: list{19}} // ERROR_WRITE_PROTECT
 	case Busy:
 		return numbers{linux: list{16}, darwin: list{16}, other: list{syscall.EBUSY},
-			win32: list{32, 170}} // ERROR_SHARING_VIOLATION, ERROR_BUSY
+			win32: list{170}} // ERROR_BUSY
+	case InUse:
+		return numbers{win32: list{32, 33, 1224}} // ERROR_SHARING_VIOLATION, ERROR_LOCK_VIOLATION, ERROR_USER_MAPPED_FILE
 	case NotFolder:
 		return numbers{linux: list{20}, darwin: list{20}, other: list{syscall.ENOTDIR},
 			win32: list{267}} // ERROR_DIRECTORY

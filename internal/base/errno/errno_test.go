@@ -20,12 +20,12 @@ func TestEachSystemsNumbers(t *testing.T) {
 		"windows": {10048: AddrInUse, 10013: AddrInUse, 10061: ConnRefused, 1225: ConnRefused, 1234: ConnRefused,
 			10051: NetUnreachable, 1231: NetUnreachable, 10065: HostUnreachable, 1232: HostUnreachable,
 			10060: TimedOut, 121: TimedOut, 112: DiskFull, 39: DiskFull, 1295: DiskFull, 19: ReadOnly,
-			32: Busy, 170: Busy, 10049: none, 28: none, 111: none},
+			32: InUse, 170: Busy, 10049: none, 28: none, 111: none},
 	} {
 		for number, kind := range want {
 			call := &net.OpError{Op: "listen", Net: "tcp", Err: os.NewSyscallError("bind", number)}
 			err := fmt.Errorf("start: %w", errors.Join(os.ErrClosed, call))
-			for k := AddrInUse; k <= Busy; k++ {
+			for k := AddrInUse; k <= InUse; k++ {
 				if got := is(system, err, k); got != (k == kind) {
 					t.Errorf("%s: error %d is of kind %d: %v", system, uintptr(number), k, got)
 				}

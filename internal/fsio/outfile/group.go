@@ -3,6 +3,7 @@ package outfile
 import (
 	"cmp"
 	"os"
+	"runtime"
 	"time"
 
 	"golang.org/x/sync/errgroup"
@@ -49,7 +50,12 @@ func (g *Group) Flush() error { return cmp.Or(g.start(), g.running.Wait()) }
 func (g *Group) start() error {
 	err, files := g.running.Wait(), g.waiting
 	g.waiting = make(map[*os.File]func(error) error)
-	g.running.Go(func() error { return g.round(files) })
+	g.running.Go(func() error {
+		if runtime.GOOS == "darwin" {
+			return flushOnce(files, fsync, syncAny)
+		}
+		return g.round(files)
+	})
 	return err
 }
 
@@ -76,9 +82,48 @@ func (g *Group) round(files map[*os.File]func(error) error) (err error) {
 	return cmp.Or(err, singles.Wait())
 }
 
+// flushOnce is the round of macOS. Each file is pushed to its drive, and then one flush of the drive's cache, which is
+// the slow part, covers them all.
+func flushOnce(files map[*os.File]func(error) error, push, flush func(*os.File) error) (err error) {
+	var pushes errgroup.Group
+	pushes.SetLimit(fsyncsMax)
+	drives := make(map[uint64]*os.File) // a file of each, since a folder may take no flush
+	for f, explain := range files {
+		device, known := deviceOf(f)
+		folder := isFolder(f)
+		if known && (drives[device] == nil || !folder) {
+			drives[device] = f
+		}
+		pushes.Go(func() error {
+			switch {
+			case !known:
+				return explain(flush(f))
+			case folder:
+				return explain(folderError(push(f)))
+			}
+			return explain(push(f))
+		})
+	}
+	err = pushes.Wait()
+	for _, f := range drives {
+		if failure := flush(f); failure != nil {
+			err = cmp.Or(err, files[f](failure))
+		}
+	}
+	for f := range files {
+		err = cmp.Or(err, f.Close())
+	}
+	return err
+}
+
+func isFolder(f *os.File) bool {
+	info, err := f.Stat()
+	return err == nil && info.IsDir()
+}
+
 func syncAny(f *os.File) error {
-	if info, err := f.Stat(); err == nil && info.IsDir() {
+	if isFolder(f) {
 		return SyncFolder(f)
 	}
-	return f.Sync()
+	return Sync(f)
 }

@@ -9,6 +9,7 @@
 package outfile
 
 import (
+	"cmp"
 	"crypto/rand"
 	"errors"
 	"io"
@@ -73,6 +74,9 @@ func Create(path string, o Options) (*File, error) {
 	f := &File{o: o, root: root, old: info, name: filepath.Base(real), temp: TempPrefix + rand.Text()[:TempSuffixSize]}
 	// The owner may write until Commit, which takes away what is too much.
 	if f.File, err = root.OpenFile(f.temp, os.O_WRONLY|os.O_CREATE|os.O_EXCL, f.mode()|0o600); err == nil {
+		if cmp.Or(o.Mode, o.NewMode, 0o666)&0o077 == 0 {
+			Restrict(f.Name())
+		}
 		return f, nil
 	}
 	if root.Close(); info != nil && Refused(err) {
@@ -110,12 +114,13 @@ func (f *File) Commit() error {
 		err = f.protect(info)
 	}
 	if err == nil && info.Mode().IsRegular() {
-		err = f.Sync()
+		err = Sync(f.File)
 	}
 	if err = errors.Join(err, f.File.Close()); err != nil || f.root == nil {
 		return err
 	}
-	if err = f.root.Rename(f.temp, f.name); f.old != nil && Refused(err) {
+	err = replace(filepath.Join(f.root.Name(), f.name), func() error { return f.root.Rename(f.temp, f.name) })
+	if f.old != nil && Refused(err) {
 		return Overwrite(f.root, f.temp, f.root, f.name)
 	} else if err != nil {
 		return err
@@ -155,7 +160,7 @@ func Overwrite(fromDir *os.Root, fromName string, dir *os.Root, name string) err
 		return err
 	}
 	_, err = io.Copy(to, from)
-	return errors.Join(err, to.Sync(), to.Close())
+	return errors.Join(err, Sync(to), to.Close())
 }
 
 // Close gives up what was not committed. After Commit it only frees what is held.
@@ -165,7 +170,7 @@ func (f *File) Close() error {
 		err = nil
 	}
 	if f.temp != "" {
-		err = errors.Join(err, f.root.Remove(f.temp))
+		err = errors.Join(err, Retry(func() error { return f.root.Remove(f.temp) }))
 		f.temp = ""
 	}
 	if f.root != nil {

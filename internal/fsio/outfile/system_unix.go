@@ -6,7 +6,10 @@ import (
 	"errors"
 	"io/fs"
 	"os"
+	"runtime"
 	"syscall"
+
+	"golang.org/x/sys/unix"
 )
 
 func idsOf(info fs.FileInfo) (uid, gid int) {
@@ -14,9 +17,38 @@ func idsOf(info fs.FileInfo) (uid, gid int) {
 	return int(st.Uid), int(st.Gid)
 }
 
+// Sync makes a file durable. On macOS f.Sync is F_FULLFSYNC, and a volume that refuses it gets a plain fsync.
+func Sync(f *os.File) error {
+	if runtime.GOOS == "darwin" {
+		return fallBack(f, f.Sync())
+	}
+	return f.Sync()
+}
+
+// fallBack never follows a failed write, which a second sync could report as a success.
+func fallBack(f *os.File, err error) error {
+	if errors.Is(err, syscall.ENOTTY) || errors.Is(err, syscall.EINVAL) || errors.Is(err, errors.ErrUnsupported) {
+		return fsync(f)
+	}
+	return err
+}
+
+// fsync hands a file to the drive. On macOS it may then stay in the drive's cache.
+func fsync(f *os.File) error {
+	for {
+		if err := unix.Fsync(int(f.Fd())); err == nil {
+			return nil
+		} else if err != unix.EINTR {
+			return &fs.PathError{Op: "sync", Path: f.Name(), Err: err}
+		}
+	}
+}
+
 // SyncFolder makes a rename in a folder durable, where the file system has a way to.
-func SyncFolder(dir *os.File) error {
-	if err := dir.Sync(); !errors.Is(err, syscall.EINVAL) && !errors.Is(err, errors.ErrUnsupported) {
+func SyncFolder(dir *os.File) error { return folderError(Sync(dir)) }
+
+func folderError(err error) error {
+	if !errors.Is(err, syscall.EINVAL) && !errors.Is(err, errors.ErrUnsupported) {
 		return err
 	}
 	return nil
@@ -34,3 +66,39 @@ func Umask() fs.FileMode {
 func Unsupported(err error) bool {
 	return errors.Is(err, errors.ErrUnsupported) || errors.Is(err, syscall.EPERM)
 }
+
+// groupSize returns how many open files may wait for a Group. More make a round cheaper for each.
+func groupSize() int {
+	const (
+		enough = 2048
+		// share leaves descriptors for the running round and the rest of the process.
+		share = 8
+	)
+	var limit unix.Rlimit
+	if unix.Getrlimit(unix.RLIMIT_NOFILE, &limit) != nil {
+		return fsyncsMax
+	}
+	return int(max(fsyncsMax/2, min(limit.Cur/share, enough)))
+}
+
+// deviceOf returns the device of f.
+func deviceOf(f *os.File) (device uint64, ok bool) {
+	var file unix.Stat_t
+	err := unix.Fstat(int(f.Fd()), &file)
+	return uint64(file.Dev), err == nil
+}
+
+// IsExposed reports whether the mode of a file or folder gives access to other users.
+func IsExposed(path string) bool {
+	info, err := os.Stat(path)
+	return err == nil && info.Mode()&0o077 != 0
+}
+
+// Restrict is for Windows: here a private mode suffices.
+func Restrict(string) {}
+
+// SetSparse is for Windows: here every file may have holes.
+func SetSparse(*os.File, bool) {}
+
+func mayBeHeld(error) bool                        { return false }
+func replace(_ string, rename func() error) error { return rename() }

@@ -7,27 +7,6 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// groupSize returns how many open files may wait for a Group. More make a round cheaper for each.
-func groupSize() int {
-	const (
-		enough = 2048
-		// share leaves descriptors for the running round and the rest of the process.
-		share = 8
-	)
-	var limit unix.Rlimit
-	if unix.Getrlimit(unix.RLIMIT_NOFILE, &limit) != nil {
-		return fsyncsMax
-	}
-	return int(max(fsyncsMax/2, min(limit.Cur/share, enough)))
-}
-
-// deviceOf returns the device of f.
-func deviceOf(f *os.File) (device uint64, ok bool) {
-	var file unix.Stat_t
-	err := unix.Fstat(int(f.Fd()), &file)
-	return uint64(file.Dev), err == nil
-}
-
 // isSyncable reports whether syncfs is known to reach the disk below f. FUSE, for one, ignores it.
 func isSyncable(f *os.File) bool {
 	var volume unix.Statfs_t

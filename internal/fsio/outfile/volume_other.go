@@ -7,12 +7,6 @@ import (
 	"os"
 )
 
-// groupSize returns how many open files may wait for a Group.
-func groupSize() int { return fsyncsMax }
-
-// deviceOf is never ok: this system cannot wait for the sync of one file system.
-func deviceOf(*os.File) (uint64, bool) { return 0, false }
-
 func isSyncable(*os.File) bool { return false }
 
 func syncFileSystem(*os.File) error { return errors.ErrUnsupported }

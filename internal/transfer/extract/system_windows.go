@@ -30,5 +30,5 @@ func isHeld(f *folder) bool {
 	if err == nil {
 		syscall.CloseHandle(h)
 	}
-	return errno.Is(err, errno.Busy)
+	return errno.Is(err, errno.InUse)
 }
