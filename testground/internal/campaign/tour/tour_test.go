@@ -1,0 +1,165 @@
+package tour
+
+import (
+	"crypto/rand"
+	"flag"
+	"strings"
+	"testing"
+
+	"github.com/p2pnode/p2pnode/internal/testbed/process"
+)
+
+var (
+	program = flag.String("tour.program", "", "absolute path of the p2pnode under test")
+	wrapper = flag.String("tour.wrapper", "", "command that runs it, such as qemu-arm; spaces separate its arguments")
+	peer    = flag.String("tour.peer", "", "absolute path of a native p2pnode (default: build one)")
+)
+
+func TestTour(t *testing.T) {
+	if *program == "" {
+		t.Skip("needs -tour.program")
+	}
+	native := *peer
+	if native == "" {
+		var err error
+		if native, err = process.Build(t.Context(), t.TempDir()); err != nil {
+			t.Fatal(err)
+		}
+	}
+	for name, story := range map[string]func(guest, host machine){
+		"send": send, "receive": receive, "serve": serve, "documents": documents, "maintain": maintain, "typed": typed,
+	} {
+		t.Run(name, func(t *testing.T) {
+			story(machine{t, append(strings.Fields(*wrapper), *program), t.TempDir()}, machine{t, []string{native}, t.TempDir()})
+		})
+	}
+}
+
+// makeAlbum writes a folder whose film is new each time.
+func (m machine) makeAlbum() {
+	film := make([]byte, 5<<20+1)
+	rand.Read(film[2<<20:]) // it starts with a hole
+	m.write("album/film.bin", string(film))
+	m.write("album/style.css", "p {}")
+	m.write("album/empty", "")
+	m.write("album/Grüße 日本/note.txt", "hello")
+	m.write("album/"+strings.Repeat("a-path-beyond-260-characters/", 10)+"deep.txt", "deep")
+}
+
+// ticketLine matches the line in which share prints its ticket.
+const ticketLine = `^p2p\w{50,}$`
+
+func send(guest, host machine) {
+	host.run("init")
+	for _, how := range []string{"--in-place", "--preserve-mtime"} {
+		guest.makeAlbum()
+		share := guest.start("serving until", "share", how, "album")
+		host.run("get", guest.await(share, ticketLine), "-o", "copy")
+		host.expectCopy("copy", guest)
+		guest.run("stop")
+		guest.check(share.Wait())
+	}
+}
+
+func receive(guest, host machine) {
+	guest.run("init")
+	host.daemon()
+	for range 2 { // the second round updates the copies
+		host.makeAlbum()
+		ticket := host.run("share", "album")
+		guest.run("get", "--in-place", ticket, "-o", "once")
+		guest.expectCopy("once", host)
+		guest.run("get", ticket, "-o", "copy")
+		guest.expectCopy("copy", host)
+	}
+	guest.expect(host.run("add", "-q", "--only-hash", "album"), "add", "-q", "--only-hash", "copy")
+}
+
+func serve(guest, host machine) {
+	guest.makeAlbum()
+	daemon := guest.daemon()
+	cid := guest.run("add", "-q", "album")
+	daemon.Kill()
+	daemon = guest.daemon()
+	guest.expect(cid, "pin", "ls")
+	guest.expect("film.bin", "ls", cid)
+	guest.expectStyleSheet(guest.await(daemon, `http://[0-9.:]+`) + "/ipfs/" + cid + "/style.css")
+	page, _, _ := strings.Cut(guest.run("ui", "--no-open"), "#")
+	guest.expectStyleSheet(page + "style.css")
+
+	host.daemon()
+	host.run("peers", "connect", guest.await(daemon, `/ip4/\S+/quic-v1/p2p/\w+`))
+	host.run("get", cid, "-o", "copy")
+	host.expectCopy("copy", guest)
+	host.makeAlbum()
+	guest.run("get", host.run("share", "album"), "-o", "copy")
+	guest.expectCopy("copy", host)
+	guest.run("status")
+	guest.run("stop")
+	guest.check(daemon.Wait())
+}
+
+func documents(guest, host machine) {
+	guest.daemon()
+	host.daemon()
+	host.run("doc", "create", "--private", "trip")
+	host.run("doc", "set", "trip", "/metres", "5000000000") // more than 32 bits
+	guest.run("doc", "open", host.run("doc", "share", "trip", "--role", "write"), "--name", "trip", "--wait-role")
+	guest.start("5000000000", "doc", "changes", "trip")
+	guest.write("plan.txt", "by train")
+	guest.run("doc", "attach", "trip", "/plan", "plan.txt")
+	guest.run("doc", "set", "trip", "/title", "Lisboa é linda")
+	host.start("Lisboa é linda", "doc", "changes", "trip")
+	host.expect("by train", "doc", "cat", "trip", "/plan")
+	guest.expect(host.run("doc", "get", "trip"), "doc", "get", "trip")
+}
+
+func maintain(guest, host machine) {
+	guest.makeAlbum()
+	cid := guest.run("add", "-q", "album")
+	guest.run("backup", "saved")
+	guest.run("config", "set", "storage_max", "50GB")
+	guest.run("backup", "saved")
+	guest.run("pin", "rm", cid)
+	guest.run("gc")
+	guest.run("verify", "--rebuild-index")
+	guest.run("restore", "saved")
+	guest.expect("p {}", "cat", cid+"/style.css")
+	if _, err := guest.try("pin", "add", "no-cid"); process.Code(err) != 2 {
+		guest.Fatalf("a usage error: %v, want exit code 2", err)
+	}
+
+	host.dir = guest.dir // the disk moves to the other machine
+	host.run("restore", "--repo", "other", "saved")
+	host.run("get", "--repo", "other", cid, "-o", "copy")
+	host.expectCopy("copy", guest)
+}
+
+// typed passes arguments as the shells of Windows do.
+func typed(guest, _ machine) {
+	if !strings.HasSuffix(*program, ".exe") {
+		guest.Skip("only for Windows")
+	}
+	for _, name := range []string{"1.jpg", "2.JPG", ".3.jpg", "secret/4.jpg"} {
+		guest.write("My Pictures/"+name, name)
+	}
+	guest.daemon()
+	list := guest.run("ls", guest.run("share", "--bundle", `my*\*.jpg`))
+	if strings.Count(list, "\n") != 1 || !strings.Contains(list, "2.JPG") {
+		guest.Errorf("the wildcard shares %q, want 1.jpg and 2.JPG", list)
+	}
+	// Tab completes .\My Pictures\, whose backslash escapes the quote.
+	if added := guest.run("add", `.\My Pictures"`, "--exclude", `.\my pictures\Secret"`); strings.Contains(added, "secret") {
+		guest.Errorf("an excluded folder was added: %s", added)
+	}
+	guest.expect("4.jpg", "cat", guest.run("add", "-q", "My Pictures")+`\secret\4.jpg`)
+	for want, args := range map[string][]string{
+		"wildcards of *.png": {"add", "*.png"},
+		"name one of them":   {"key", "import", "site", `My Pictures\?.jpg`},
+		"closing quote":      {"add", `My Pictures" --exclude secret`},
+	} {
+		if _, err := guest.try(args...); err == nil || !strings.Contains(err.Error(), want) {
+			guest.Errorf("%v: %v, want an error with %q", args, err, want)
+		}
+	}
+}

@@ -1,0 +1,18 @@
+#!/usr/bin/env bash
+# Runs the tour and the quick tests of packages.txt under Wine; with -short, only the tests of two small packages.
+set -euo pipefail
+here=$(cd "$(dirname "$0")" && pwd)
+cd "$(dirname "$(go env GOMOD)")"
+scratch=$(mktemp -d)
+export WINEPREFIX=$scratch/prefix P2PNODE_LONG=0
+trap '"$here/wine.sh" --stop; rm -rf "$scratch"' EXIT
+for_windows() { CGO_ENABLED=0 GOOS=windows GOARCH=amd64 go "$@"; }
+
+mapfile -t packages <"$here/packages.txt"
+[ "${1:-}" != -short ] || packages=(./internal/fsio/outfile ./cmd/p2pnode/internal/scan/ignore)
+
+# A wrong type, as installers leave them. The tour must not be served it.
+"$here/wine.sh" reg add 'HKCR\.css' /v 'Content Type' /d text/plain /f >/dev/null
+for_windows build -o "$scratch/p2pnode.exe" ./cmd/p2pnode
+go test -count=1 "$(dirname "$here")" -tour.program "$scratch/p2pnode.exe" -tour.wrapper "$here/wine.sh"
+for_windows test -exec "$here/wine.sh" "${packages[@]}"
