@@ -18,6 +18,7 @@ import (
 	"github.com/syndtr/goleveldb/leveldb/opt"
 
 	"github.com/p2pnode/p2pnode/internal/base/memsize"
+	"github.com/p2pnode/p2pnode/internal/fsio/outfile"
 )
 
 const (
@@ -156,7 +157,7 @@ func (db *DB) discard() {
 	if db.disk != nil {
 		_ = closeDisk(db.disk) // its files go
 	}
-	if db.o.Dir != "" && os.RemoveAll(db.o.Dir) != nil {
+	if db.o.Dir != "" && outfile.RemoveAll(db.o.Dir) != nil {
 		db.o.Dir = "" // old entries must not come back
 	}
 	db.disk, db.changes = nil, 0

@@ -9,6 +9,8 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+
+	"github.com/p2pnode/p2pnode/internal/fsio/outfile"
 )
 
 // The seal is a file:
@@ -39,7 +41,7 @@ func (db *DB) seal() error {
 
 func (db *DB) unseal() error {
 	data, err := os.ReadFile(db.sealPath())
-	if err != nil || len(data) < sha256.Size || os.Remove(db.sealPath()) != nil {
+	if err != nil || len(data) < sha256.Size || outfile.Remove(db.sealPath()) != nil {
 		return ErrLost
 	}
 	var tables map[string]sealedTable

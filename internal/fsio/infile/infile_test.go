@@ -96,6 +96,9 @@ func TestReadsFromTheOffset(t *testing.T) {
 }
 
 func TestGeneratedFiles(t *testing.T) {
+	if runtime.GOOS != "linux" {
+		t.Skip("only Linux has these files")
+	}
 	for _, name := range []string{"/proc/self/io", "/sys/devices/system/cpu/online"} { // of size 0, and of a page
 		if _, err := os.Stat(name); err != nil {
 			t.Skip(err)

@@ -53,10 +53,19 @@ func Restrict(path string) {
 		inherit = "OICI"
 	}
 	sd, err := windows.SecurityDescriptorFromString(fmt.Sprintf(
-		"D:(A;%[1]s;FA;;;S-1-3-4)(A;%[1]s;FA;;;%[2]s)(A;%[1]s;FA;;;SY)(A;%[1]s;FA;;;BA)", inherit, user.User.Sid))
-	if err == nil {
-		list, _, _ := sd.DACL()
-		const protectedList = windows.DACL_SECURITY_INFORMATION | windows.PROTECTED_DACL_SECURITY_INFORMATION
-		_ = windows.SetNamedSecurityInfo(path, windows.SE_FILE_OBJECT, protectedList, nil, nil, list, nil)
+		"D:P(A;%[1]s;FA;;;S-1-3-4)(A;%[1]s;FA;;;%[2]s)(A;%[1]s;FA;;;SY)(A;%[1]s;FA;;;BA)", inherit, user.User.Sid))
+	if err != nil {
+		return
+	}
+	list, _, _ := sd.DACL()
+	const protectedList = windows.DACL_SECURITY_INFORMATION | windows.PROTECTED_DACL_SECURITY_INFORMATION
+	if windows.SetNamedSecurityInfo(path, windows.SE_FILE_OBJECT, protectedList, nil, nil, list, nil) == nil && !IsExposed(path) {
+		return
+	}
+	// That call reaches a folder's content too, but Wine's adds the parent's entries again.
+	name, _ := windows.UTF16PtrFromString(path)
+	if h, err := windows.CreateFile(name, windows.WRITE_DAC, 0, nil, windows.OPEN_EXISTING, windows.FILE_FLAG_BACKUP_SEMANTICS, 0); err == nil {
+		_ = windows.SetKernelObjectSecurity(h, windows.DACL_SECURITY_INFORMATION, sd)
+		windows.CloseHandle(h)
 	}
 }

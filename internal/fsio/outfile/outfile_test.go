@@ -7,6 +7,8 @@ import (
 	"path/filepath"
 	"slices"
 	"testing"
+
+	"github.com/p2pnode/p2pnode/internal/testbed"
 )
 
 func put(t *testing.T, path, text string, mode fs.FileMode) {
@@ -71,11 +73,12 @@ func TestWholeOrNotAtAll(t *testing.T) {
 }
 
 func TestFollowsLinks(t *testing.T) {
+	testbed.NeedLinks(t)
 	dir := t.TempDir()
 	must := func(err error) {
 		t.Helper()
 		if err != nil {
-			t.Skip(err) // Windows lets not everybody make links
+			t.Fatal(err)
 		}
 	}
 	must(os.MkdirAll(filepath.Join(dir, "real", "deep"), 0o755))
