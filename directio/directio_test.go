@@ -56,6 +56,9 @@ func TestWriteAt(t *testing.T) {
 
 // TestRenamed: the file that was opened is written, not what has its name by now.
 func TestRenamed(t *testing.T) {
+	if runtime.GOOS == "windows" {
+		t.Skip("Windows renames no open file")
+	}
 	dir := t.TempDir()
 	f, err := os.Create(filepath.Join(dir, "file"))
 	if err != nil {

@@ -9,7 +9,7 @@ const copySize = 1 << 20
 
 // gather writes bufs one after the other at off.
 func gather(f *os.File, bufs [][]byte, off int64) error {
-	gathered := make([]byte, 0, copySize)
+	var gathered []byte
 	flush := func(p []byte) error {
 		n, err := f.WriteAt(p, off)
 		off += int64(n)

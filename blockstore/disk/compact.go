@@ -5,11 +5,14 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"runtime"
 	"slices"
 
 	"github.com/p2pnode/p2pnode/block"
 	"github.com/p2pnode/p2pnode/blockstore/disk/index"
 	"github.com/p2pnode/p2pnode/blockstore/disk/segment"
+	"github.com/p2pnode/p2pnode/internal/base/errno"
+	"github.com/p2pnode/p2pnode/internal/fsio/outfile"
 )
 
 // CompactResult is the result of Compact.
@@ -129,6 +132,9 @@ func (s *Store) compact(ctx context.Context, victims []*victim, res *CompactResu
 		}
 		size, _ := s.segs.Size(v.number)
 		s.segs.Remove(v.number)
+		if runtime.GOOS == "windows" && errno.Is(outfile.Remove(s.segs.Path(v.number)), errno.InUse) {
+			continue // its account stays with the file, which a compaction removes after the next Open
+		}
 		res.Segments, res.Freed = res.Segments+1, res.Freed+size
 		gone = append(gone, &request{forget: v.number})
 	}

@@ -41,7 +41,6 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
-	"os"
 	"path/filepath"
 	"sync"
 	"sync/atomic"
@@ -54,6 +53,7 @@ import (
 	"github.com/p2pnode/p2pnode/blockstore/disk/segment"
 	"github.com/p2pnode/p2pnode/blockstore/disk/volume"
 	"github.com/p2pnode/p2pnode/internal/base/memsize"
+	"github.com/p2pnode/p2pnode/internal/fsio/outfile"
 )
 
 // Options configure a store. The zero value works.
@@ -339,7 +339,7 @@ func (s *Store) ballastPath() string   { return filepath.Join(s.dir, "ballast") 
 
 func (s *Store) removeScratch() {
 	if s.scratch != "" {
-		os.RemoveAll(s.scratch)
+		outfile.RemoveAll(s.scratch)
 	}
 }
 

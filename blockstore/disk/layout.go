@@ -10,6 +10,7 @@ import (
 
 	"github.com/p2pnode/p2pnode/blockstore/disk/index"
 	"github.com/p2pnode/p2pnode/blockstore/disk/volume"
+	"github.com/p2pnode/p2pnode/internal/fsio/outfile"
 )
 
 // version is the whole content of the VERSION file.
@@ -53,7 +54,7 @@ func (s *Store) makeLayout() error {
 	}
 	if err == nil {
 		probe.Close()
-		os.Remove(probe.Name())
+		outfile.Remove(probe.Name())
 	}
 	if _, err := os.Stat(s.versionPath()); !errors.Is(err, fs.ErrNotExist) {
 		return err

@@ -5,12 +5,12 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
-	"os"
 	"path/filepath"
 
 	"github.com/p2pnode/p2pnode/blockstore/disk/index"
 	"github.com/p2pnode/p2pnode/blockstore/disk/segment"
 	"github.com/p2pnode/p2pnode/blockstore/disk/volume"
+	"github.com/p2pnode/p2pnode/internal/fsio/outfile"
 )
 
 // RebuildResult is the result of RebuildIndex.
@@ -47,7 +47,7 @@ func (s *Store) rebuild(ctx context.Context) (RebuildResult, error) {
 	if err := s.MakeRoom(index.UpdateSpaceMin); err != nil {
 		return RebuildResult{}, err
 	}
-	if err := os.Remove(s.cleanPath()); err != nil && !errors.Is(err, fs.ErrNotExist) {
+	if err := outfile.Remove(s.cleanPath()); err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return RebuildResult{}, err
 	}
 	return s.replaceIndex(ctx, s.indexDir())
@@ -63,14 +63,14 @@ func (s *Store) replaceIndex(ctx context.Context, dir string) (RebuildResult, er
 	res, err := s.rebuildInto(ctx)
 	if err != nil {
 		if ctx.Err() == nil || s.readOnly { // else the next one goes on with it
-			err = errors.Join(err, os.RemoveAll(fresh))
+			err = errors.Join(err, outfile.RemoveAll(fresh))
 		}
 		return res, err
 	}
-	if err := os.RemoveAll(dir); err != nil {
+	if err := outfile.RemoveAll(dir); err != nil {
 		return res, err
 	}
-	if err := os.Rename(fresh, dir); err != nil {
+	if err := outfile.Rename(fresh, dir); err != nil {
 		return res, err
 	}
 	return res, volume.SyncDir(filepath.Dir(dir))
@@ -101,7 +101,7 @@ func (s *Store) resumeIndex(ctx context.Context, dir string) (err error) {
 	if err := errors.Join(ctx.Err(), s.closeIndex()); err != nil {
 		return err
 	}
-	if err := os.RemoveAll(dir); err != nil {
+	if err := outfile.RemoveAll(dir); err != nil {
 		return err
 	}
 	s.index, err = index.Open(dir, o)
@@ -164,7 +164,7 @@ func (s *Store) openIndex(ctx context.Context) error {
 	}
 	err := s.loadIndex(ctx, dir)
 	if err == nil && !s.readOnly {
-		err = os.RemoveAll(unfinished(dir))
+		err = outfile.RemoveAll(unfinished(dir))
 	}
 	if !errors.Is(err, ErrIndex) {
 		return err

@@ -3,13 +3,13 @@ package disk
 import (
 	"context"
 	"fmt"
-	"os"
 
 	"github.com/multiformats/go-multihash"
 
 	"github.com/p2pnode/p2pnode/blockstore/disk/index"
 	"github.com/p2pnode/p2pnode/blockstore/disk/segment"
 	"github.com/p2pnode/p2pnode/blockstore/disk/volume"
+	"github.com/p2pnode/p2pnode/internal/fsio/outfile"
 )
 
 // appendPoint is where the committer goes on. Without a writer it begins the
@@ -74,7 +74,7 @@ func (s *Store) loadIndex(ctx context.Context, dir string) (err error) {
 	}
 	clean := wasClean(s.cleanPath(), s.index.State())
 	if !s.readOnly {
-		if err := os.Remove(s.cleanPath()); err == nil {
+		if err := outfile.Remove(s.cleanPath()); err == nil {
 			err = volume.SyncDir(s.dir)
 			if err != nil {
 				return err

@@ -55,7 +55,7 @@ func tryCopyTree(dst, src string) error {
 	buf := make([]byte, 64<<10)
 	return filepath.WalkDir(src, func(path string, d fs.DirEntry, err error) error {
 		rel, relErr := filepath.Rel(src, path)
-		if err != nil || relErr != nil || d.Name() == "ballast" {
+		if err != nil || relErr != nil || d.Name() == "ballast" || d.Name() == "LOCK" { // Windows lets no one else read a lock
 			return errors.Join(err, relErr)
 		}
 		if d.IsDir() {

@@ -9,6 +9,7 @@ import (
 	"github.com/p2pnode/p2pnode/blockstore/disk/index"
 	"github.com/p2pnode/p2pnode/blockstore/disk/segment"
 	"github.com/p2pnode/p2pnode/blockstore/disk/volume"
+	"github.com/p2pnode/p2pnode/internal/fsio/outfile"
 )
 
 // ballastSize is a reserve in bytes. Badger's files are sparse and mapped: writing
@@ -86,7 +87,7 @@ func (s *Store) prove(free, need, kept int64) error {
 func (s *Store) MakeRoom(need int64) error {
 	err := s.hasRoom(need)
 	if errors.Is(err, ErrFull) && s.hasBallast() {
-		if err := os.Remove(s.ballastPath()); err == nil {
+		if err := outfile.Remove(s.ballastPath()); err == nil {
 			s.opts.Logger.Warn("disk is full: deleted the ballast file to free space", "dir", s.dir)
 		}
 		err = s.hasRoom(need)

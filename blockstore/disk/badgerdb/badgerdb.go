@@ -16,12 +16,15 @@ import (
 	"fmt"
 	"math"
 	"os"
+	"path/filepath"
+	"slices"
 	"strings"
 
 	"github.com/dgraph-io/badger/v4"
 	"github.com/dgraph-io/badger/v4/options"
 
 	"github.com/p2pnode/p2pnode/blockstore/disk/volume"
+	"github.com/p2pnode/p2pnode/internal/fsio/outfile"
 )
 
 // ErrDamaged means that a badger database cannot be opened: its files are not
@@ -122,20 +125,24 @@ func prepare(o badger.Options) error {
 // gives it its size, then writes; and when all of a log is in tables, on disk
 // and in the manifest, it cuts the log to nothing and then removes it. So an
 // empty one never holds what was acknowledged.
+//
+// Badger would remove empty tables and earlier value logs without entries itself, but fails if a scanner has one open.
 func removeEmptyLogs(dir string) error {
-	logs, err := filesOf(dir, logExt, valueLogExt)
+	logs, err := filesOf(dir, logExt, valueLogExt, tableExt)
 	if err != nil {
 		return err
 	}
-	for _, name := range logs {
+	isValueLog := func(name string) bool { return filepath.Ext(name) == valueLogExt }
+	for i, name := range logs {
 		info, err := os.Lstat(name)
 		if err != nil {
 			return err
 		}
-		if info.Size() > 0 {
+		unused := isValueLog(name) && info.Size() == logHeaderSize && slices.ContainsFunc(logs[i+1:], isValueLog)
+		if info.Size() > 0 && !unused {
 			continue
 		}
-		if err := os.Remove(name); err != nil {
+		if err := outfile.Remove(name); err != nil {
 			return err
 		}
 	}

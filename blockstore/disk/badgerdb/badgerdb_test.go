@@ -14,6 +14,7 @@ import (
 
 	"github.com/p2pnode/p2pnode/blockstore/disk/badgerdb"
 	"github.com/p2pnode/p2pnode/blockstore/disk/volume"
+	"github.com/p2pnode/p2pnode/internal/testbed"
 )
 
 // bigBytes is the size in bytes of a log or a table that was given its size, but
@@ -192,7 +193,7 @@ func image(t *testing.T, dir string) string {
 	for {
 		dst := filepath.Join(t.TempDir(), "image")
 		before := names(t, dir)
-		err := os.CopyFS(dst, os.DirFS(dir))
+		err := os.CopyFS(dst, testbed.Unlocked{FS: os.DirFS(dir)})
 		if names(t, dir) != before {
 			continue // badger wrote a table meanwhile: this is no one moment
 		}

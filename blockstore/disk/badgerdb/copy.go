@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/p2pnode/p2pnode/blockstore/disk/volume"
+	"github.com/p2pnode/p2pnode/internal/fsio/outfile"
 )
 
 // Copy makes a copy of the closed database in dir, if there is one, in a temporary
@@ -31,7 +32,7 @@ func CopyWithSpare(dir string, memTableSize int64, spare ...string) (scratch str
 	}
 	for _, name := range names {
 		if err := copyFile(filepath.Join(scratch, name), filepath.Join(dir, name)); err != nil {
-			return "", fmt.Errorf("copy database %s: %w", dir, errors.Join(err, os.RemoveAll(scratch)))
+			return "", fmt.Errorf("copy database %s: %w", dir, errors.Join(err, outfile.RemoveAll(scratch)))
 		}
 	}
 	return scratch, nil

@@ -18,7 +18,7 @@ import (
 // marked is a folder with a database in db/ and its mark. The name is not a valid glob pattern.
 type marked string
 
-func newMarked(t *testing.T) marked { return marked(filepath.Join(t.TempDir(), "Data [2026] [*")) }
+func newMarked(t *testing.T) marked { return marked(filepath.Join(t.TempDir(), "Data [2026] [")) }
 
 func (m marked) path(name string) string { return filepath.Join(string(m), name) }
 

@@ -4,6 +4,8 @@ import (
 	"errors"
 	"io/fs"
 	"os"
+
+	"github.com/p2pnode/p2pnode/internal/fsio/outfile"
 )
 
 // newSettler returns one, because msync leaves in the drive's cache what it writes.
@@ -20,5 +22,5 @@ func syncFile(name string) error {
 	if err != nil {
 		return err
 	}
-	return errors.Join(f.Sync(), f.Close())
+	return errors.Join(outfile.Sync(f), f.Close())
 }

@@ -9,6 +9,7 @@ import (
 	"github.com/p2pnode/p2pnode/blockstore/disk/volume"
 	"github.com/p2pnode/p2pnode/directio"
 	"github.com/p2pnode/p2pnode/internal/content/car"
+	"github.com/p2pnode/p2pnode/internal/fsio/outfile"
 )
 
 // Writer appends to one segment. It is not for concurrent use, but others may
@@ -43,13 +44,13 @@ func (s *Set) createFile(n uint32) (*os.File, error) {
 		return nil, err
 	}
 	if _, err = f.WriteAt([]byte(car.NoRoots), 0); err == nil {
-		if err = f.Sync(); err == nil {
+		if err = outfile.Sync(f); err == nil {
 			err = s.Sync()
 		}
 	}
 	if err != nil {
 		f.Close()
-		os.Remove(s.Path(n))
+		outfile.Remove(s.Path(n))
 		return nil, err
 	}
 	return f, nil

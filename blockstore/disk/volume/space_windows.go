@@ -4,6 +4,8 @@ import (
 	"errors"
 	"io/fs"
 	"os"
+	"path/filepath"
+	"strings"
 
 	"golang.org/x/sys/windows"
 )
@@ -11,7 +13,7 @@ import (
 // Space returns the bytes that this user may still write to the volume of dir,
 // and its size in bytes.
 func Space(dir string) (free, total int64, err error) {
-	p, err := windows.UTF16PtrFromString(dir)
+	p, err := windows.UTF16PtrFromString(strings.TrimSuffix(filepath.Clean(dir), `\`) + `\`) // a UNC path needs the backslash
 	if err != nil {
 		return 0, 0, err
 	}

@@ -5,6 +5,8 @@ package volume
 import (
 	"cmp"
 	"os"
+
+	"github.com/p2pnode/p2pnode/internal/fsio/outfile"
 )
 
 // SyncDir makes the names in dir durable.
@@ -13,5 +15,5 @@ func SyncDir(dir string) error {
 	if err != nil {
 		return err
 	}
-	return cmp.Or(d.Sync(), d.Close())
+	return cmp.Or(outfile.SyncFolder(d), d.Close())
 }

@@ -2,11 +2,15 @@
 
 package volume
 
-import "os"
+import (
+	"os"
+
+	"github.com/p2pnode/p2pnode/internal/fsio/outfile"
+)
 
 // SyncData makes what was written to f durable, and its size. On macOS, Sync
 // is F_FULLFSYNC, which flushes the drive's cache too.
-func SyncData(f *os.File) error { return f.Sync() }
+func SyncData(f *os.File) error { return outfile.Sync(f) }
 
 // allocate gives f size bytes of the disk.
 func allocate(f *os.File, size int64) error { return writeZeros(f, size) }

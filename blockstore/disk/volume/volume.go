@@ -19,6 +19,8 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+
+	"github.com/p2pnode/p2pnode/internal/fsio/outfile"
 )
 
 // ErrFull means that there is not enough free space left.
@@ -68,16 +70,16 @@ func WriteFile(path string, data []byte) error {
 	}
 	_, err = f.Write(data)
 	if err == nil {
-		err = f.Sync()
+		err = outfile.Sync(f)
 	}
 	if closeErr := f.Close(); err == nil {
 		err = closeErr
 	}
 	if err == nil {
-		err = os.Rename(tmp, path)
+		err = outfile.Rename(tmp, path)
 	}
 	if err != nil {
-		os.Remove(tmp)
+		outfile.Remove(tmp)
 		return err
 	}
 	return SyncDir(filepath.Dir(path))
@@ -95,13 +97,16 @@ func Reserve(path string, size int64) error {
 		err = closeErr
 	}
 	if err != nil {
-		os.Remove(path)
+		outfile.Remove(path)
 	}
 	return err
 }
 
-// writeZeros is allocate where the system offers nothing better.
+// writeZeros is allocate where the system offers nothing better. It does not fill the disk in vain.
 func writeZeros(f *os.File, size int64) error {
+	if err := CheckSpace(filepath.Dir(f.Name()), size); errors.Is(err, ErrFull) {
+		return err
+	}
 	zeros := make([]byte, 1<<20)
 	for off := int64(0); off < size; off += int64(len(zeros)) {
 		if _, err := f.WriteAt(zeros[:min(int64(len(zeros)), size-off)], off); err != nil {
