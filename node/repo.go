@@ -203,6 +203,9 @@ func (n *Node) openFolder(o Options) (crypto.PrivKey, error) {
 	}
 	n.closers = append(n.closers, r.Close)
 	n.folder, n.readOnly = r, r.ReadOnly
+	if r.Exposed {
+		n.log.Warn("other users can read the repo and its private keys; move it to a folder of its own on a disk with permissions", "repo", o.Repo)
+	}
 	if r.KeyWasOpen {
 		n.log.Warn("the private key was group-readable; removed that permission", "repo", o.Repo)
 	}

@@ -7,6 +7,8 @@ import (
 	"net"
 	"os"
 	"strings"
+
+	"github.com/p2pnode/p2pnode/internal/fsio/outfile"
 )
 
 // Listen listens on "host:port", where an empty host is loopback, or on "unix:PATH". The socket is open to the
@@ -33,6 +35,7 @@ func listenUnix(path string) (net.Listener, error) {
 	if err != nil {
 		return nil, err
 	}
+	outfile.Restrict(path)
 	if err := os.Chmod(path, 0o660); err != nil {
 		return nil, errors.Join(err, l.Close())
 	}

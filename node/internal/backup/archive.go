@@ -19,6 +19,7 @@ import (
 	"github.com/p2pnode/p2pnode/blockstore/disk/segment"
 	"github.com/p2pnode/p2pnode/blockstore/disk/volume"
 	"github.com/p2pnode/p2pnode/internal/base/ctxio"
+	"github.com/p2pnode/p2pnode/internal/fsio/outfile"
 	"github.com/p2pnode/p2pnode/node/internal/store/repo"
 )
 
@@ -177,7 +178,7 @@ func (u *unpacking) spoolBlocks(in io.Reader, name string, read func(file string
 	if err != nil && !errors.Is(err, ErrArchive) {
 		return err
 	}
-	if err := errors.Join(read(file), os.Remove(file)); err != nil {
+	if err := errors.Join(read(file), outfile.Remove(file)); err != nil {
 		return err
 	}
 	return err

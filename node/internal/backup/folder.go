@@ -52,6 +52,7 @@ func (f *Folder) open() error {
 	if err := os.MkdirAll(f.dir, 0o700); err != nil {
 		return err
 	}
+	repo.RestrictFolder(f.dir)
 	files, err := os.ReadDir(f.dir)
 	if err != nil {
 		return err

@@ -18,6 +18,7 @@ import (
 	"github.com/p2pnode/p2pnode/blockstore/disk/segment"
 	"github.com/p2pnode/p2pnode/blockstore/disk/volume"
 	"github.com/p2pnode/p2pnode/internal/content/dag"
+	"github.com/p2pnode/p2pnode/internal/fsio/outfile"
 	"github.com/p2pnode/p2pnode/node/internal/store/repo"
 )
 
@@ -56,7 +57,7 @@ func (u *update) retire(name string) error {
 	if last == math.MaxUint32 {
 		return errors.New("no segment number is free")
 	}
-	return os.Rename(u.path(repo.SegmentsFolder, name), u.path(repo.SegmentsFolder, segment.Name(last+1)))
+	return outfile.Rename(u.path(repo.SegmentsFolder, name), u.path(repo.SegmentsFolder, segment.Name(last+1)))
 }
 
 // prune removes the segments that the source does not list, but for those with the only good copy of a block that a
@@ -78,7 +79,7 @@ func (u *update) prune(ctx context.Context, res *Result) error {
 		unneeded = slices.DeleteFunc(unneeded, func(name string) bool { return needed[name] })
 	}
 	for _, name := range unneeded {
-		if err := os.Remove(u.path(repo.SegmentsFolder, name)); err != nil {
+		if err := outfile.Remove(u.path(repo.SegmentsFolder, name)); err != nil {
 			return err
 		}
 	}
@@ -87,14 +88,14 @@ func (u *update) prune(ctx context.Context, res *Result) error {
 		if err := volume.SyncDir(u.path(repo.SegmentsFolder)); err != nil && !errors.Is(err, fs.ErrNotExist) {
 			return err
 		}
-		if err := os.RemoveAll(u.path(mixedName)); err != nil {
+		if err := outfile.RemoveAll(u.path(mixedName)); err != nil {
 			return err
 		}
 	}
 	if res.Damaged > 0 {
 		return nil
 	}
-	return os.RemoveAll(u.path(repo.BackupSuspect))
+	return outfile.RemoveAll(u.path(repo.BackupSuspect))
 }
 
 // survey hashes all segments, follows the roots through them, and returns which of the unlisted ones are needed.

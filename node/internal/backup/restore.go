@@ -16,6 +16,7 @@ import (
 	"github.com/p2pnode/p2pnode/crdt/replica"
 	"github.com/p2pnode/p2pnode/internal/content/car"
 	"github.com/p2pnode/p2pnode/internal/content/dag"
+	"github.com/p2pnode/p2pnode/internal/fsio/outfile"
 	"github.com/p2pnode/p2pnode/node/internal/access/labels"
 	"github.com/p2pnode/p2pnode/node/internal/routing/namesys"
 	"github.com/p2pnode/p2pnode/node/internal/store/pin"
@@ -142,7 +143,7 @@ func (r *restore) close() {
 		old.close()
 	}
 	if r.scratch != "" {
-		_ = os.RemoveAll(r.scratch)
+		_ = outfile.RemoveAll(r.scratch)
 	}
 }
 

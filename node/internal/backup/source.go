@@ -19,6 +19,7 @@ import (
 	"github.com/p2pnode/p2pnode/blockstore/disk/volume"
 	"github.com/p2pnode/p2pnode/internal/base/ctxio"
 	"github.com/p2pnode/p2pnode/internal/content/dag"
+	"github.com/p2pnode/p2pnode/internal/fsio/outfile"
 	"github.com/p2pnode/p2pnode/node/internal/store/repo"
 	"github.com/p2pnode/p2pnode/node/internal/store/retain"
 )
@@ -48,7 +49,7 @@ func (s Source) Write(ctx context.Context, w io.Writer, have []Segment) error {
 		if err != nil {
 			return err
 		}
-		defer os.RemoveAll(scratch)
+		defer outfile.RemoveAll(scratch)
 		r := run{Source: s, out: tar.NewWriter(ctxio.Writer(ctx, w)), state: filepath.Join(scratch, "state")}
 		if err := r.copyState(ctx); err != nil {
 			return err
@@ -81,7 +82,7 @@ func newScratch(dir string, readOnly bool, need int64) (string, error) {
 func removeAll(dir, pattern string) {
 	names, _ := fs.Glob(os.DirFS(dir), pattern)
 	for _, name := range names {
-		_ = os.RemoveAll(filepath.Join(dir, filepath.FromSlash(name)))
+		_ = outfile.RemoveAll(filepath.Join(dir, filepath.FromSlash(name)))
 	}
 }
 

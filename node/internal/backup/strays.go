@@ -4,12 +4,12 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"os"
 	"path/filepath"
 
 	"github.com/ipfs/go-cid"
 
 	"github.com/p2pnode/p2pnode/internal/content/dag"
+	"github.com/p2pnode/p2pnode/internal/fsio/outfile"
 	"github.com/p2pnode/p2pnode/node/internal/access/labels"
 	"github.com/p2pnode/p2pnode/node/internal/store/retain"
 )
@@ -44,7 +44,7 @@ func HideStrays(ctx context.Context, dir string, keeper *retain.Keeper, labels *
 	}
 	if err == nil && save {
 		if err = labels.Save(ctx); err == nil {
-			err = os.Remove(marker)
+			err = outfile.Remove(marker)
 		}
 	}
 	if err != nil {

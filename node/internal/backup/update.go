@@ -266,11 +266,11 @@ func (u *update) replaceState() error {
 			}
 		}
 	}
-	if err := errors.Join(os.RemoveAll(u.path(mark)), volume.SyncDir(u.dir)); err != nil {
+	if err := errors.Join(outfile.RemoveAll(u.path(mark)), volume.SyncDir(u.dir)); err != nil {
 		return err
 	}
 	for _, move := range [][2]string{{"state", repo.OldState}, {repo.NewState, "state"}, {repo.NewState + repo.MarkSuffix, mark}} {
-		if err := os.Rename(u.path(move[0]), u.path(move[1])); err != nil && !errors.Is(err, fs.ErrNotExist) {
+		if err := outfile.Rename(u.path(move[0]), u.path(move[1])); err != nil && !errors.Is(err, fs.ErrNotExist) {
 			return err
 		}
 		if err := volume.SyncDir(u.dir); err != nil {
@@ -282,5 +282,5 @@ func (u *update) replaceState() error {
 			return err
 		}
 	}
-	return errors.Join(repo.SettleBackup(u.dir), os.RemoveAll(u.path(repo.BackupReport)))
+	return errors.Join(repo.SettleBackup(u.dir), outfile.RemoveAll(u.path(repo.BackupReport)))
 }

@@ -50,7 +50,7 @@ func StateDir(dir string) string {
 func SettleBackup(dir string) error {
 	old, fresh := filepath.Join(dir, OldState), filepath.Join(dir, NewState)
 	if StateDir(dir) == old {
-		if err := os.Rename(old, filepath.Join(dir, "state")); err != nil {
+		if err := outfile.Rename(old, filepath.Join(dir, "state")); err != nil {
 			return err
 		}
 		if err := volume.SyncDir(dir); err != nil {
@@ -61,10 +61,10 @@ func SettleBackup(dir string) error {
 	for _, pattern := range []string{temp, "blocks/" + temp, SegmentsFolder + "/" + temp, SegmentsFolder + "/*.car.new"} {
 		names, _ := fs.Glob(os.DirFS(dir), pattern)
 		for _, name := range names {
-			_ = os.Remove(filepath.Join(dir, name)) // it only costs space
+			_ = outfile.Remove(filepath.Join(dir, name)) // it only costs space
 		}
 	}
-	return errors.Join(os.RemoveAll(old), os.RemoveAll(fresh), os.RemoveAll(fresh+MarkSuffix))
+	return errors.Join(outfile.RemoveAll(old), outfile.RemoveAll(fresh), outfile.RemoveAll(fresh+MarkSuffix))
 }
 
 // checkFinished refuses a backup whose first run never ended: it would pass for a repo without pins.
@@ -85,13 +85,13 @@ func leaveBackup(dir string) error {
 	}
 	err := SettleBackup(dir)
 	if err == nil {
-		err = os.Rename(filepath.Join(dir, BackupName), filepath.Join(dir, backupLeft))
+		err = outfile.Rename(filepath.Join(dir, BackupName), filepath.Join(dir, backupLeft))
 	}
 	if err != nil {
 		return fmt.Errorf("open backup %s: %w", dir, err)
 	}
 	for _, name := range []string{BackupOrigin, BackupReport, BackupChecks, BackupSuspect} {
-		_ = os.Remove(filepath.Join(dir, name)) // without the list it means nothing
+		_ = outfile.Remove(filepath.Join(dir, name)) // without the list it means nothing
 	}
 	return nil
 }
@@ -103,7 +103,7 @@ const backupLeft = "backup.left"
 func (r *Repo) WasBackup() bool { return exists(filepath.Join(r.dir, backupLeft)) }
 
 // ForgetBackup ends WasBackup, once the node has durably drawn its conclusions.
-func (r *Repo) ForgetBackup() error { return os.Remove(filepath.Join(r.dir, backupLeft)) }
+func (r *Repo) ForgetBackup() error { return outfile.Remove(filepath.Join(r.dir, backupLeft)) }
 
 // Lock takes the lock of dir as Open does, and does nothing else.
 func Lock(dir string) (*Repo, error) {

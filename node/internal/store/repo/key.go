@@ -21,8 +21,13 @@ func (r *Repo) loadKey() (err error) {
 	if errors.Is(err, fs.ErrNotExist) {
 		r.Key, err = makeKey(path)
 	}
-	if err != nil || !modesKept {
+	if err != nil {
 		return err
+	}
+	defer func() { r.Exposed = outfile.IsExposed(path) || !modesKept && outfile.IsExposed(r.dir) }()
+	if !modesKept {
+		outfile.Restrict(path)
+		return nil
 	}
 	info, err := os.Stat(path)
 	if err != nil || info.Mode().Perm()&0o077 == 0 || IgnoresModes(r.dir) {
@@ -54,17 +59,14 @@ func readKey(path string) (crypto.PrivKey, error) {
 // IgnoresModes reports whether a new private file in dir is readable by others, as on exFAT. There
 // chmod is no remedy.
 func IgnoresModes(dir string) bool {
-	if !modesKept {
-		return false
-	}
 	f, err := os.CreateTemp(dir, outfile.TempPrefix+"*")
 	if err != nil {
 		return false
 	}
-	defer os.Remove(f.Name())
+	defer outfile.Remove(f.Name())
 	defer f.Close()
-	info, err := f.Stat()
-	return err == nil && info.Mode().Perm()&0o077 != 0
+	outfile.Restrict(f.Name())
+	return outfile.IsExposed(f.Name())
 }
 
 func parseKey(path string) (crypto.PrivKey, error) {

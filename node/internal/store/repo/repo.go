@@ -38,6 +38,7 @@ type Repo struct {
 	Key        crypto.PrivKey
 	ReadOnly   bool // the file system takes no writes
 	KeyWasOpen bool // the group of the key's file could read it until now
+	Exposed    bool // other users can still read the key, or on Windows the folder
 
 	dir  string
 	lock *flock.Flock
@@ -106,6 +107,7 @@ func Open(dir string) (_ *Repo, err error) {
 	r := &Repo{dir: dir}
 	err = os.MkdirAll(dir, 0o700)
 	if err == nil {
+		RestrictFolder(dir)
 		err = r.takeLock(os.O_CREATE | os.O_RDWR)
 	}
 	if errno.Is(err, errno.ReadOnly) && Check(dir) == nil {

@@ -46,3 +46,6 @@ func giveBack(dir string) {
 		return nil
 	})
 }
+
+// RestrictFolder is for Windows: here each file has a private mode.
+func RestrictFolder(string) {}

@@ -15,6 +15,7 @@ import (
 	ds "github.com/ipfs/go-datastore"
 
 	"github.com/p2pnode/p2pnode/blockstore/disk/badgerdb"
+	"github.com/p2pnode/p2pnode/internal/fsio/outfile"
 )
 
 // Sizes in bytes.
@@ -93,11 +94,11 @@ func OpenStateCopy(dir string, spare ...string) (*State, error) {
 	}
 	mark := filepath.Join(scratch, filepath.Base(dir)+MarkSuffix)
 	if err := copyMark(mark, dir+MarkSuffix); err != nil {
-		return nil, errors.Join(fmt.Errorf("open state: %w", err), os.RemoveAll(scratch))
+		return nil, errors.Join(fmt.Errorf("open state: %w", err), outfile.RemoveAll(scratch))
 	}
 	s, err := openMarkedState(scratch, mark)
 	if err != nil {
-		return nil, errors.Join(fmt.Errorf("open a copy of %s: %w", dir, err), os.RemoveAll(scratch))
+		return nil, errors.Join(fmt.Errorf("open a copy of %s: %w", dir, err), outfile.RemoveAll(scratch))
 	}
 	s.scratch = scratch
 	if err := s.Verify(); err != nil {
@@ -264,7 +265,7 @@ func (s *State) Close() error {
 	}
 	err := errors.Join(badgerdb.Close(s.db), badgerdb.Damage(s.db)) // a compaction has no other caller to report to
 	if s.scratch != "" {
-		err = errors.Join(err, os.RemoveAll(s.scratch))
+		err = errors.Join(err, outfile.RemoveAll(s.scratch))
 	}
 	return err
 }

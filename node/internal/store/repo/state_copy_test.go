@@ -9,6 +9,7 @@ import (
 
 	ds "github.com/ipfs/go-datastore"
 
+	"github.com/p2pnode/p2pnode/internal/testbed"
 	"github.com/p2pnode/p2pnode/node/internal/store/repo"
 )
 
@@ -22,7 +23,7 @@ func TestSalvageStateReadsPastDamage(t *testing.T) {
 	for _, key := range []string{"/first", "/decays", "/deleted", "/last"} {
 		err = errors.Join(err, s.Put(t.Context(), ds.NewKey(key), []byte("value")))
 	}
-	err = errors.Join(err, s.Delete(t.Context(), ds.NewKey("/deleted")), os.CopyFS(killed, os.DirFS(dir)), s.Close())
+	err = errors.Join(err, s.Delete(t.Context(), ds.NewKey("/deleted")), os.CopyFS(killed, testbed.Unlocked{FS: os.DirFS(dir)}), s.Close())
 	if _, whole := repo.SalvageState(t.Context(), filepath.Join(killed, "state")); err != nil || !whole {
 		t.Fatalf("an intact log is not whole: %v", err)
 	}
