@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"runtime"
 	"syscall"
 	"testing"
 
@@ -18,6 +19,10 @@ import (
 
 // Every typed error that a user may meet has the exit code that is documented.
 func TestExplain(t *testing.T) {
+	noSpace := syscall.ENOSPC
+	if runtime.GOOS == "windows" {
+		noSpace = 112 // ERROR_DISK_FULL
+	}
 	for _, test := range []struct {
 		err  error
 		code control.Code
@@ -34,7 +39,7 @@ func TestExplain(t *testing.T) {
 		{node.ErrCAR, control.CodeCorrupt},
 		{disk.ErrFull, control.CodeFull},
 		{disk.ErrIndex, control.CodeCorrupt},
-		{syscall.ENOSPC, control.CodeFull},
+		{noSpace, control.CodeFull},
 		{&disk.CorruptError{}, control.CodeCorrupt},
 		{&block.MismatchError{}, control.CodeCorrupt},
 		{block.ErrNotFound, control.CodeNotFound},

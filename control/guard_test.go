@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"github.com/p2pnode/p2pnode/control"
+	"github.com/p2pnode/p2pnode/internal/fsio/outfile"
 )
 
 func request(t *testing.T, h http.Handler, change func(*http.Request)) *http.Response {
@@ -92,7 +93,7 @@ func TestSocketIsPrivate(t *testing.T) {
 	go func() { done <- srv.Serve(l) }()
 	defer func() { srv.Close(); <-done }()
 	info, err := os.Stat(filepath.Join(repo, "api.sock"))
-	if err != nil || info.Mode().Perm() != 0o600 {
+	if err != nil || outfile.IsExposed(filepath.Join(repo, info.Name())) {
 		t.Errorf("socket: %v, %v", info.Mode(), err)
 	}
 	c, err := control.Dial(t.Context(), repo)
@@ -108,6 +109,32 @@ func TestSocketIsPrivate(t *testing.T) {
 	}
 }
 
+// A folder in the socket's place stands for a disk that holds no sockets.
+func TestSocketGoesElsewhere(t *testing.T) {
+	repo := t.TempDir()
+	obstacle, pointer := filepath.Join(repo, "api.sock"), filepath.Join(repo, "api.path")
+	if err := os.MkdirAll(filepath.Join(obstacle, "x"), 0o700); err != nil {
+		t.Fatal(err)
+	}
+	l, err := control.Listen(repo)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if text, err := os.ReadFile(pointer); string(text) != l.Addr().String()+"\n" || outfile.IsExposed(l.Addr().String()) {
+		t.Errorf("the repo points to %q, %v; want a private %s", text, err, l.Addr())
+	}
+	if err := errors.Join(l.Close(), os.RemoveAll(obstacle)); err != nil {
+		t.Fatal(err)
+	}
+	if l, err = control.Listen(repo); err != nil {
+		t.Fatal(err)
+	}
+	defer l.Close()
+	if _, err := os.Stat(pointer); err == nil {
+		t.Error("the pointer outlives its use")
+	}
+}
+
 func TestTokenIsPrivate(t *testing.T) {
 	repo := t.TempDir()
 	token, err := control.Token(repo)
@@ -119,7 +146,7 @@ func TestTokenIsPrivate(t *testing.T) {
 		t.Errorf("second time %q, %v", again, err)
 	}
 	info, err := os.Stat(filepath.Join(repo, "api.token"))
-	if err != nil || info.Mode().Perm() != 0o600 {
+	if err != nil || outfile.IsExposed(filepath.Join(repo, info.Name())) {
 		t.Errorf("token file: %v, %v", info.Mode(), err)
 	}
 	if _, err := control.ListenTCP("0.0.0.0:0"); err == nil {

@@ -40,23 +40,7 @@ var ErrNoDaemon = errors.New("no daemon is running")
 // Listen listens on the control socket of repo, which only this user can connect to. The caller must hold the
 // repo's lock, because Listen replaces an existing socket.
 func Listen(repo string) (net.Listener, error) {
-	path, err := socketPath(repo)
-	if err != nil {
-		return nil, fmt.Errorf("listen on the control socket: %w", err)
-	}
-	if err := os.Remove(path); err != nil && !errors.Is(err, fs.ErrNotExist) {
-		return nil, fmt.Errorf("listen on the control socket: %w", err)
-	}
-	pointer := filepath.Join(repo, pointerName)
-	if filepath.Dir(path) != filepath.Clean(repo) {
-		err = outfile.Write(pointer, []byte(path+"\n"), outfile.Options{Mode: 0o600})
-	} else if err = os.Remove(pointer); errors.Is(err, fs.ErrNotExist) {
-		err = nil
-	}
-	if err != nil {
-		return nil, fmt.Errorf("listen on the control socket: %w", err)
-	}
-	l, err := listenPrivate(path)
+	l, err := listen(repo)
 	if err != nil {
 		return nil, fmt.Errorf("listen on the control socket: %w", err)
 	}
@@ -64,16 +48,56 @@ func Listen(repo string) (net.Listener, error) {
 	return buffered{l}, nil
 }
 
-// socketPath is where a daemon listens: in the repo, unless that path is too
-// long for a socket's address.
-func socketPath(repo string) (string, error) {
+// listen puts the socket in the repo if it can. The path may be too long, and exFAT and many network mounts hold no
+// sockets, or no private ones. The repo then points to a socket elsewhere.
+func listen(repo string) (net.Listener, error) {
 	repo, err := filepath.Abs(repo)
 	if err != nil {
-		return "", err
+		return nil, err
 	}
-	if path := filepath.Join(repo, socketName); len(path) <= socketPathMax {
-		return path, nil
+	pointer := filepath.Join(repo, pointerName)
+	if err := outfile.Remove(pointer); err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return nil, err
 	}
+	l, inRepo := listenPrivate(filepath.Join(repo, socketName))
+	if inRepo == nil {
+		return l, nil
+	}
+	path, err := sparePath(repo)
+	if err == nil {
+		err = outfile.Write(pointer, []byte(path+"\n"), outfile.Options{Mode: 0o600})
+	}
+	if err == nil {
+		l, err = listenPrivate(path)
+	}
+	if err != nil {
+		return nil, fmt.Errorf("%w; and outside the repo: %w", inRepo, err)
+	}
+	return l, nil
+}
+
+// listenPrivate makes a socket that no other user can connect to.
+func listenPrivate(path string) (net.Listener, error) {
+	if len(path) > socketPathMax {
+		return nil, fmt.Errorf("socket path %s has %d bytes (limit %d)", path, len(path), socketPathMax)
+	}
+	if err := outfile.Remove(path); err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return nil, err
+	}
+	l, err := net.Listen("unix", path)
+	if err != nil {
+		_ = os.Remove(path) // FUSE leaves a regular file
+		return nil, err
+	}
+	_ = os.Chmod(path, 0o600) // some mounts ignore it, so only the result counts
+	if outfile.Restrict(path); outfile.IsExposed(path) {
+		return nil, errors.Join(fmt.Errorf("other users could connect to %s", path), l.Close())
+	}
+	return l, nil
+}
+
+// sparePath returns a path for the socket of repo in a private temporary folder.
+func sparePath(repo string) (string, error) {
 	dir := os.Getenv("XDG_RUNTIME_DIR")
 	if dir == "" {
 		dir = os.TempDir()
@@ -86,11 +110,7 @@ func socketPath(repo string) (string, error) {
 		return "", err
 	}
 	sum := sha256.Sum256([]byte(repo))
-	path := filepath.Join(dir, hex.EncodeToString(sum[:8])+".sock")
-	if len(path) > socketPathMax {
-		return "", fmt.Errorf("socket path %s has %d bytes (limit %d)", path, len(path), socketPathMax)
-	}
-	return path, nil
+	return filepath.Join(dir, hex.EncodeToString(sum[:8])+".sock"), nil
 }
 
 // Dial returns a client of the daemon that serves repo, or ErrNoDaemon.
@@ -175,7 +195,11 @@ func Token(repo string) (string, error) {
 	path := filepath.Join(repo, tokenName)
 	text, err := os.ReadFile(path)
 	if err == nil && len(strings.TrimSpace(string(text))) == 2*tokenBytes {
-		return strings.TrimSpace(string(text)), os.Chmod(path, 0o600)
+		outfile.Restrict(path)
+		if err = os.Chmod(path, 0o600); outfile.Unsupported(err) { // on exFAT the node warns of the whole repo
+			err = nil
+		}
+		return strings.TrimSpace(string(text)), err
 	}
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return "", fmt.Errorf("read control token: %w", err)

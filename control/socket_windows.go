@@ -1,10 +1,15 @@
 package control
 
-import "net"
+import (
+	"fmt"
 
-// listenPrivate makes a socket in a folder of the user's profile, which others
-// cannot enter.
-func listenPrivate(path string) (net.Listener, error) { return net.Listen("unix", path) }
+	"github.com/p2pnode/p2pnode/internal/fsio/outfile"
+)
 
-// checkPrivate has nothing to look at: the temporary folder is the user's own.
-func checkPrivate(string) error { return nil }
+// checkPrivate refuses a folder that cannot be closed to other users.
+func checkPrivate(dir string) error {
+	if outfile.Restrict(dir); outfile.IsExposed(dir) {
+		return fmt.Errorf("%s is not a private folder of this user", dir)
+	}
+	return nil
+}
