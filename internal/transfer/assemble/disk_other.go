@@ -5,10 +5,15 @@ package assemble
 import (
 	"os"
 	"time"
+
+	"github.com/p2pnode/p2pnode/internal/fsio/outfile"
 )
 
 // allocate gives f its size.
-func allocate(f *os.File, size int64, _ bool) error { return f.Truncate(size) }
+func allocate(f *os.File, size int64, _ bool) error {
+	outfile.SetSparse(f, true)
+	return f.Truncate(size)
+}
 
 func startWriteback(*os.File) {}
 

@@ -6,6 +6,7 @@ import (
 	"os"
 	"path/filepath"
 
+	"github.com/p2pnode/p2pnode/internal/fsio/outfile"
 	"github.com/p2pnode/p2pnode/internal/transfer/inplace"
 )
 
@@ -58,7 +59,8 @@ func (p *part) open() (*os.File, error) {
 	if !isPart(lstat(name)) {
 		return nil, errPartGone
 	}
-	f, err := open(name, os.O_WRONLY|openFlags, 0)
+	var f *os.File
+	err := outfile.Retry(func() (err error) { f, err = open(name, os.O_WRONLY|openFlags, 0); return err })
 	if err == nil && !isPart(f.Stat()) {
 		f.Close()
 		return nil, errPartGone

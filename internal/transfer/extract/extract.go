@@ -14,7 +14,6 @@ import (
 	"errors"
 	"io"
 	"io/fs"
-	"os"
 	"time"
 
 	"github.com/p2pnode/p2pnode/internal/base/errno"
@@ -143,14 +142,16 @@ func (u *update) isRefused(failure error) bool {
 func (u *update) end(failure error) (err error) {
 	complete := failure == nil && len(u.done.Kept) == 0
 	if complete || !u.stage.resumed && u.isRefused(failure) {
-		err = u.stage.remove()
+		if err = u.stage.remove(); errno.Is(err, errno.InUse) { // which takes nothing from the download
+			u.done.Stages, err = append(u.done.Stages, u.stage.Stage), nil
+		}
 	}
 	if u.target.reopened || u.stage.Reopened || complete && u.stage.Made {
 		err = errors.Join(err, finishFolder(u.target.top(), &u.root, true))
 	}
 	if failure != nil && u.target.made {
 		u.target.close()
-		_ = os.Remove(u.target.dir) // only if it is empty
+		_ = outfile.Remove(u.target.dir) // only if it is empty
 	}
 	return err
 }

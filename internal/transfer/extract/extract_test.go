@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/p2pnode/p2pnode/internal/fsio/outfile"
+	"github.com/p2pnode/p2pnode/internal/testbed"
 )
 
 // entry is one entry of an archive that a test makes.
@@ -130,8 +131,9 @@ func (d devices) Next() (*tar.Header, error) {
 }
 
 func TestExtractTree(t *testing.T) {
+	testbed.NeedLinks(t)
 	out := filepath.Join(t.TempDir(), "out")
-	when := time.Date(2001, 2, 3, 4, 5, 6, 789, time.UTC)
+	when := time.Date(2001, 2, 3, 4, 5, 6, 700, time.UTC)
 	done, err := extract(archiveOf(t,
 		entry{name: ".", dir: true, mode: 0o700},
 		entry{name: "a", text: "alpha", mode: 0o6640, mtime: when},
@@ -153,7 +155,7 @@ func TestExtractTree(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if info.Mode() != 0o640 { // without setuid and setgid
+	if info.Mode()&^(fs.ModePerm&^keptModes) != 0o640&keptModes { // without setuid and setgid
 		t.Errorf("mode %v", info.Mode())
 	}
 	if !info.ModTime().Equal(when) {
@@ -249,6 +251,7 @@ func (b *breaking) Read(p []byte) (int, error) {
 
 // What is there already is replaced or merged, never followed.
 func TestExtractOverWhatIsThere(t *testing.T) {
+	testbed.NeedLinks(t)
 	parent := t.TempDir()
 	out, outside := filepath.Join(parent, "out"), filepath.Join(parent, "outside")
 	must := func(err error) {

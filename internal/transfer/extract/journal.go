@@ -110,7 +110,7 @@ func readJournal(stage string) journal {
 	if info, err := os.Lstat(stage); err == nil {
 		j.Began = info.ModTime()
 	}
-	if f, err := os.OpenFile(filepath.Join(stage, journalName), os.O_RDONLY|readFlags, 0); err == nil {
+	if f, err := openClaimed(filepath.Join(stage, journalName)); err == nil {
 		defer f.Close()
 		lines := bufio.NewScanner(f)
 		for lines.Buffer(nil, lineSizeMax); lines.Scan(); {

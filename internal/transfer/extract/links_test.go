@@ -7,10 +7,13 @@ import (
 	"slices"
 	"testing"
 	"time"
+
+	"github.com/p2pnode/p2pnode/internal/testbed"
 )
 
 // A link that leads outside is skipped, and what else there is comes.
 func TestLinksStayInside(t *testing.T) {
+	testbed.NeedLinks(t)
 	for what, entries := range map[string][]entry{
 		"parent":       {dirEntry("."), {name: "a", link: "../escaped"}},
 		"absolute":     {dirEntry("."), {name: "a", link: "/etc/passwd"}},
@@ -55,6 +58,7 @@ func TestStaysInside(t *testing.T) {
 // A link made after its folder was finished would change the folder's time, or be refused
 // if the folder is read-only.
 func TestLinksInFinishedFolders(t *testing.T) {
+	testbed.NeedLinks(t)
 	out := t.TempDir()
 	dir, when := filepath.Join(out, "d"), time.Unix(1e9, 0)
 	t.Cleanup(func() { _ = os.Chmod(dir, 0o755) })

@@ -14,6 +14,7 @@ import (
 	"path"
 	"path/filepath"
 	"regexp"
+	"runtime"
 	"slices"
 	"strings"
 	"testing"
@@ -223,7 +224,12 @@ func (h *history) save(at string, byRename bool) {
 		temp += "~"
 	}
 	if ok(0, os.WriteFile(temp, data, 0o644)); byRename {
-		ok(0, os.Rename(temp, name))
+		err := os.Rename(temp, name)
+		if err != nil && runtime.GOOS == "windows" { // the download has the file open, and the editor reports that
+			ok(0, os.Remove(temp))
+			return
+		}
+		ok(0, err)
 	}
 	h.precious[string(earlier)], h.precious[string(data)] = false, true
 	for ; at != "."; at = path.Dir(at) {
@@ -238,6 +244,9 @@ func (h *history) attempt() (done Result, err error) {
 	defer func() {
 		if cause := recover(); cause == errKilled {
 			err = errKilled
+			if runtime.GOOS == "windows" {
+				runtime.GC() // closes its files, as a real kill does
+			}
 		} else if cause != nil {
 			panic(cause)
 		}

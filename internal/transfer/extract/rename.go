@@ -65,7 +65,7 @@ func (w *writer) copyPart(s *step, part, near place) error {
 	if err != nil {
 		return err
 	}
-	return cmp.Or(w.fill(f, from, s.Size), w.protect(s, f), setTime(near, s.Entry), f.Sync(), f.Close())
+	return cmp.Or(w.fill(f, from, s.Size), w.protect(s, f), setTime(near, s.Entry), outfile.Sync(f), f.Close())
 }
 
 // move renames a complete file to its place, or beside it if a file of the user's is there by now.

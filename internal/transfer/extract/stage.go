@@ -28,6 +28,8 @@ type stage struct {
 	journal
 	resumed  bool // an earlier attempt has made it
 	consents bool // the user has named the target only now, and so agrees to replace files that were kept
+
+	claim *os.File // of the journal; only on Windows
 }
 
 // StagesIn returns the unfinished downloads in a folder. A stage without a journal has no Ref.
@@ -77,6 +79,7 @@ func (u *update) openStage() (err error) {
 	s.Reopened = s.Reopened || t.reopened
 	f, err := openOwn(place{s.top(), journalName}, os.O_CREATE|os.O_APPEND)
 	if err == nil {
+		s.claim = claim(place{s.top(), journalName})
 		err = s.appendTo(f)
 	}
 	if u.o.Staging != nil {
@@ -186,12 +189,13 @@ func (s *stage) prune(files []assemble.Entry) {
 
 func (s *stage) close() {
 	s.file.Close()
+	s.claim.Close()
 	s.cursor.close()
 }
 
 func (s *stage) remove() error {
 	s.close() // first, for Windows
-	return os.RemoveAll(s.Stage)
+	return outfile.RemoveAll(s.Stage)
 }
 
 // RemoveStage abandons a download, unless it runs. An empty target that it has created goes too.
@@ -205,7 +209,7 @@ func RemoveStage(path string) error {
 		err = s.remove()
 	}
 	if err == nil && s.Made {
-		_ = os.Remove(filepath.Dir(path)) // only if it is empty
+		_ = outfile.Remove(filepath.Dir(path)) // only if it is empty
 	}
 	return err
 }

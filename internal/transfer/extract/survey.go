@@ -91,7 +91,7 @@ func (u *update) state(s step) (state, error) {
 	case info.IsDir() != s.isDir():
 		return otherType, nil
 	case s.isDir() || u.isCurrent(s, p, info):
-		if s.isFile() && s.Mode != 0 && s.Mode&^u.umask != info.Mode().Perm() {
+		if s.isFile() && s.Mode != 0 && s.Mode&^u.umask&keptModes != info.Mode()&keptModes {
 			return otherMode, nil
 		}
 		return current, nil

@@ -13,6 +13,9 @@ import (
 // readFlags keep a pipe or terminal that has taken a file's place from having any effect.
 const readFlags = syscall.O_NONBLOCK | syscall.O_NOCTTY
 
+// keptModes are the permissions that a file can have or lack.
+const keptModes = fs.ModePerm
+
 func (f *folder) fd() int { return int(f.file.Fd()) }
 
 func ownerOf(info fs.FileInfo) int     { return int(info.Sys().(*syscall.Stat_t).Uid) }
@@ -45,3 +48,6 @@ func renameError(to place, err error) error {
 	}
 	return nil
 }
+
+func claim(place) *os.File                      { return nil }
+func openClaimed(path string) (*os.File, error) { return os.OpenFile(path, os.O_RDONLY|readFlags, 0) }

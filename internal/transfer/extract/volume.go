@@ -30,7 +30,7 @@ func volumeAt(dir string) *volume {
 	// finds makes a file with sample in its name, and looks for it with another spelling.
 	finds := func(sample, other string) bool {
 		stem, end := filepath.Join(nearest(dir), outfile.TempPrefix), rand.Text()
-		defer os.Remove(stem + sample + end)
+		defer outfile.Remove(stem + sample + end)
 		made := os.WriteFile(stem+sample+end, nil, 0o600)
 		_, err := os.Lstat(stem + other + end)
 		return made == nil && err == nil
@@ -43,8 +43,10 @@ func volumeAt(dir string) *volume {
 		noAccents: sync.OnceValue(func() bool { return finds("\u00e9", "e\u0301") }),
 		noLinks: sync.OnceValue(func() bool {
 			name := filepath.Join(nearest(dir), outfile.TempPrefix+rand.Text())
-			defer os.Remove(name)
-			return outfile.Unsupported(os.Symlink("target", name))
+			defer outfile.Remove(name)
+			made := os.Symlink("target", name)
+			_, err := os.Lstat(name)
+			return outfile.Unsupported(made) || made == nil && err != nil
 		}),
 		tooLong: func(name string) bool {
 			_, err := os.Lstat(filepath.Join(nearest(dir), name))

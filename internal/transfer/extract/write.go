@@ -44,7 +44,7 @@ func (u *update) write(steps []step) error {
 	}
 	err := w.each(steps, w.prepare)
 	if err == nil && len(w.changed) > 0 {
-		err = u.target.failure("", cmp.Or(u.stage.save(), u.stage.file.Sync()))
+		err = u.target.failure("", cmp.Or(u.stage.save(), outfile.Sync(u.stage.file)))
 	}
 	if err = cmp.Or(err, w.group.Flush()); err != nil {
 		return err
@@ -163,6 +163,7 @@ func (w *writer) listPart(s *step, part place) error {
 
 // prepareFile gives an open part its attributes, lists it, and starts its sync, which closes it.
 func (w *writer) prepareFile(s *step, part place, f *os.File) error {
+	outfile.SetSparse(f, false)
 	return cmp.Or(w.protect(s, f), setTime(part, s.Entry), w.listPart(s, part), w.sync(s.at, f))
 }
 
