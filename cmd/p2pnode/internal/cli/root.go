@@ -26,9 +26,12 @@ import (
 
 // Main runs the program and exits.
 func Main() {
+	undo := env.AdaptProcess()
 	env.EscapeLibraryLogs()
 	env.LimitMemory()
-	os.Exit(run(os.Args[1:], os.Stdin, os.Stdout, os.Stderr))
+	code := run(os.Args[1:], os.Stdin, os.Stdout, os.Stderr)
+	undo()
+	os.Exit(code)
 }
 
 // run is the program without the process around it. It returns the exit code.

@@ -11,6 +11,7 @@ import (
 
 	"github.com/p2pnode/p2pnode/cmd/p2pnode/internal/daemon/config"
 	"github.com/p2pnode/p2pnode/control"
+	"github.com/p2pnode/p2pnode/internal/base/errno"
 	"github.com/p2pnode/p2pnode/internal/base/suggest"
 	"github.com/p2pnode/p2pnode/internal/transfer/extract"
 )
@@ -59,6 +60,8 @@ func (a *Env) classify(err error) *control.Error {
 		e.Code, e.Hint = control.CodeConfig, conf.Hint
 	case errors.Is(err, ErrSignal):
 		e.Code, e.Message, e.Hint = control.CodeInterrupted, "interrupted", ""
+	case errno.Is(err, errno.InUse):
+		e.Hint = "the file is in use: close the program that has it open, and repeat the command"
 	case e.Code == control.CodeGeneral && errors.As(err, &path) && errors.Is(err, fs.ErrPermission):
 		e.Hint = "check the owner and permissions of " + Display(path.Path)
 	}

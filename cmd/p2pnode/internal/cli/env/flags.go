@@ -21,6 +21,7 @@ func (a *Env) AddFlags(root *cobra.Command) {
 	f.StringVar(&a.progress, "progress", "auto", "progress display: auto (a bar on a terminal), plain (periodic lines) or none")
 	root.SetFlagErrorFunc(flagError)
 	addWaitFlags(root)
+	expandArguments(root)
 }
 
 // Begin applies those flags, once the command line has been understood.

@@ -3,6 +3,7 @@ package env
 import (
 	"errors"
 	"fmt"
+	"os"
 	"regexp"
 	"runtime"
 	"strings"
@@ -12,6 +13,7 @@ import (
 
 	"github.com/p2pnode/p2pnode/control"
 	"github.com/p2pnode/p2pnode/internal/base/suggest"
+	"github.com/p2pnode/p2pnode/internal/fsio/outfile"
 )
 
 // flagTyposMax is the most edits by which an unknown flag may differ from the one suggested for it.
@@ -93,8 +95,17 @@ func shellQuote(path string) string {
 	switch {
 	case regexp.MustCompile(`^[\pL\pN_./:@+~-]+$`).MatchString(path):
 		return path
+	case runtime.GOOS == "windows" && strings.HasSuffix(path, `\`): // which would escape the quote
+		return `"` + path + `."`
 	case runtime.GOOS == "windows":
 		return `"` + path + `"`
 	}
 	return "'" + strings.ReplaceAll(path, "'", `'\''`) + "'"
+}
+
+// WarnIfExposed warns of a private key in a file whose disk could not restrict it.
+func (a *Env) WarnIfExposed(key string) {
+	if info, err := os.Stat(key); err == nil && info.Mode().IsRegular() && outfile.IsExposed(key) {
+		a.Warn("other users can read the private key %s: keep it on a disk with permissions", Display(key))
+	}
 }

@@ -51,7 +51,7 @@ func (a *Env) StartMeter(label string) *Meter {
 	case a.progress == "plain":
 		m.Shown = true
 		m.plain(a.Stderr)
-	case IsTerminal(a.Stderr):
+	case a.canDraw():
 		m.Shown = true
 		a.waiting.bar.Store(true)
 		m.bar(terminal.Raw(a.Stderr))
@@ -69,6 +69,9 @@ func terminalOf(w io.Writer) *os.File {
 
 // IsTerminal reports whether w is a terminal that can move its cursor.
 func IsTerminal(w io.Writer) bool { return terminalOf(w) != nil && os.Getenv("TERM") != "dumb" }
+
+// canDraw reports whether standard error is a terminal that takes escape sequences.
+func (a *Env) canDraw() bool { return IsTerminal(a.Stderr) && takesEscapes(terminalOf(a.Stderr)) }
 
 // Write counts bytes.
 func (m *Meter) Write(p []byte) (int, error) {

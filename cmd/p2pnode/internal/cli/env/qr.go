@@ -38,7 +38,7 @@ func qrCode(text string, columns int) string {
 
 // PrintQR shows a ticket to a phone, if standard error is a terminal that is wide enough.
 func (a *Env) PrintQR(text string) {
-	if a.Quiet || a.JSON || !IsTerminal(a.Stderr) {
+	if a.Quiet || a.JSON || !a.canDraw() {
 		return
 	}
 	f := terminalOf(a.Stderr)

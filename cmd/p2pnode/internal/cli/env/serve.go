@@ -84,7 +84,7 @@ type received struct {
 func (a *Env) serveShares(ctx context.Context, b *Backend) error {
 	tick := time.NewTicker(receiversInterval)
 	defer tick.Stop()
-	live := !a.Quiet && !a.JSON && a.progress == "auto" && IsTerminal(a.Stderr)
+	live := !a.Quiet && !a.JSON && a.progress == "auto" && a.canDraw()
 	known := make(map[received]control.Receiver) // of each its state that was told last
 	out := make(map[string]bool)                 // CIDs that others could go on with alone
 	line := ""                                   // that is shown

@@ -32,6 +32,9 @@ func readPatterns(file string, report *Report) (patterns []pattern, err error) {
 		} else {
 			err = fmt.Errorf("skipped: %w", err)
 		}
+		if err == nil && isWindowsPath(line) {
+			err = errors.New(`as in git, a backslash escapes the next character; write / between folders`)
+		}
 		if err != nil {
 			report.warn(fmt.Sprintf("%s: line %d: %v", file, i+1, err))
 		}

@@ -1,7 +1,7 @@
 // Package ignore matches paths against gitignore(5) patterns.
 //
 // It reads .gitignore and .git/info/exclude, but not git's index or configuration: a tracked file that matches is
-// excluded too, and matching is always case-sensitive. Unlike git, it follows a .gitignore that is a symbolic link,
+// excluded too, and their matching is always case-sensitive. Unlike git, it follows a .gitignore that is a symbolic link,
 // and accepts UTF-16.
 //
 // The gitignore package of go-git (v5.19) would publish files that git excludes: it matches with filepath.Match,
@@ -44,6 +44,9 @@ func (o Options) Rooted(path string) Options {
 	o.prefixes = []string{".", filepath.Clean(path), "./" + filepath.Clean(path)}
 	if abs, err := filepath.Abs(path); err == nil {
 		o.prefixes = append(o.prefixes, abs)
+		if onWindows {
+			return o.rootedOnWindows(abs)
+		}
 	}
 	return o
 }
@@ -51,13 +54,14 @@ func (o Options) Rooted(path string) Options {
 // compile returns the patterns of Exclude, each followed by its readings without a prefix.
 func (o Options) compile() (patterns []pattern, _ error) {
 	for _, typed := range o.Exclude {
-		readings, body := []string{typed}, strings.TrimPrefix(typed, "!")
+		whole := fold(unquoted(typed))
+		readings, body := []string{whole}, strings.TrimPrefix(whole, "!")
 		for _, prefix := range o.prefixes {
-			if rest, ok := strings.CutPrefix(body, filepath.ToSlash(prefix)+"/"); ok && rest != "" {
-				readings = append(readings, strings.TrimSuffix(typed, body)+"/"+rest)
+			if rest, ok := strings.CutPrefix(body, strings.TrimSuffix(fold(prefix), "/")+"/"); ok && rest != "" {
+				readings = append(readings, strings.TrimSuffix(whole, body)+"/"+rest)
 			}
 		}
-		for _, text := range readings {
+		for _, text := range withPlainBrackets(readings) {
 			p, err := compile(text)
 			if err != nil {
 				return nil, fmt.Errorf("pattern %q: %w", text, err)

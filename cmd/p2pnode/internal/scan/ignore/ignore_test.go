@@ -98,7 +98,7 @@ func TestSourcesOfRules(t *testing.T) {
 
 func TestMalformedPatterns(t *testing.T) {
 	for _, text := range []string{"", "/", "!", "[a", `a\`, "[[:nope:]]"} {
-		if (Options{Exclude: []string{text}}).Check() == nil {
+		if (Options{Exclude: []string{text}}).Check() == nil && !(onWindows && text == `a\`) { // there, a folder
 			t.Errorf("%q was accepted", text)
 		}
 	}

@@ -38,7 +38,7 @@ func (t *token) has(b byte) bool { return t.set[b/8]&(1<<(b%8)) != 0 }
 var (
 	errEmpty   = errors.New("the pattern is empty")
 	errEscape  = errors.New(`trailing backslash; / separates folders, and \ escapes the next character`)
-	errBracket = errors.New(`a [ is not closed; \[ matches a bracket`)
+	errBracket = errors.New(`a [ is not closed; [[] matches a bracket`)
 )
 
 // compile parses a pattern. Git treats one that fails here as matching nothing.
@@ -167,7 +167,12 @@ func (p *pattern) matches(names []string, dir bool) bool {
 	}
 	return wildcard(len(p.parts), len(names),
 		func(i int) bool { return p.parts[i].anyDepth },
-		func(i, j int) bool { return p.parts[i].matches(names[j]) })
+		func(i, j int) bool {
+			if p.typed != "" {
+				return p.parts[i].matches(fold(names[j]))
+			}
+			return p.parts[i].matches(names[j])
+		})
 }
 
 func (p *part) matches(name string) bool {
