@@ -16,6 +16,7 @@ import (
 	"github.com/p2pnode/p2pnode/cmd/p2pnode/internal/daemon/config"
 	"github.com/p2pnode/p2pnode/control"
 	"github.com/p2pnode/p2pnode/internal/base/terminal"
+	"github.com/p2pnode/p2pnode/internal/fsio/outfile"
 	"github.com/p2pnode/p2pnode/internal/transfer/assemble"
 	"github.com/p2pnode/p2pnode/internal/transfer/extract"
 )
@@ -93,7 +94,7 @@ func Receive(ctx context.Context, q Request) (extract.Result, error) {
 	r.o.Staging = func(path string) {
 		link.Record, link.Path = r.o.Record, path
 		link.save()
-		_ = os.Remove(former) // the journal replaces it
+		_ = outfile.Remove(former) // the journal replaces it
 	}
 	r.meter = q.StartMeter()
 	done, err := r.run(ctx, slices.ContainsFunc(earlier, func(s Stage) bool { return s.isAt(out) }))

@@ -39,7 +39,7 @@ func (s Stage) save() {
 	}
 }
 
-func (s Stage) forget() { _ = os.Remove(s.file()) }
+func (s Stage) forget() { _ = outfile.Remove(s.file()) }
 
 // Remove deletes the folder and its link.
 func (s Stage) Remove() error {

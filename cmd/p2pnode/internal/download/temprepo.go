@@ -1,11 +1,14 @@
 package download
 
 import (
+	"io/fs"
 	"os"
 	"path/filepath"
+	"runtime"
 	"strings"
 	"time"
 
+	"github.com/p2pnode/p2pnode/internal/fsio/outfile"
 	"github.com/p2pnode/p2pnode/internal/net/ticket"
 	"github.com/p2pnode/p2pnode/node"
 )
@@ -22,7 +25,13 @@ func cacheFolder() string {
 	if err != nil {
 		cache = os.TempDir()
 	}
-	return filepath.Join(cache, "p2pnode")
+	dir := filepath.Join(cache, "p2pnode")
+	if runtime.GOOS == "windows" { // there dir is the default repo, and serves only to finish the gets of earlier releases
+		if earlier, _ := fs.Glob(os.DirFS(dir), keptPrefix+"*"); len(earlier) == 0 {
+			return dir + "-cache"
+		}
+	}
+	return dir
 }
 
 // RemoveExpired removes the temporary repos that have expired.
@@ -45,7 +54,7 @@ func RemoveExpired() {
 // RemoveIdle removes the repo of a get, unless that runs or has unfinished files that have not expired.
 func RemoveIdle(dir string) {
 	if locked, err := node.Locked(dir); err == nil && !locked && len(StagesOf(dir)) == 0 {
-		_ = os.RemoveAll(dir) // the next get tries again
+		_ = outfile.RemoveAll(dir) // the next get tries again
 	}
 }
 

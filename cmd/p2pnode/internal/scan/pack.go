@@ -163,7 +163,7 @@ func (p *Packer) entry(t *tar.Writer, name, rel string, d os.DirEntry) error {
 	}
 	h := &tar.Header{Name: rel, Format: tar.FormatPAX}
 	if p.o.Mode {
-		h.Mode = int64(info.Mode().Perm())
+		h.Mode = int64(modeOf(info))
 	}
 	if p.o.Mtime {
 		h.ModTime = info.ModTime().Round(time.Nanosecond)
@@ -185,6 +185,7 @@ func (p *Packer) entry(t *tar.Writer, name, rel string, d os.DirEntry) error {
 		if h.Linkname, err = os.Readlink(name); err != nil {
 			return err
 		}
+		h.Linkname = filepath.ToSlash(h.Linkname)
 	default:
 		p.leaveOut(name, "not a file, directory or symbolic link")
 		return nil

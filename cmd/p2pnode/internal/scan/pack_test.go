@@ -7,6 +7,7 @@ import (
 	"io"
 	"os"
 	"path/filepath"
+	"runtime"
 	"slices"
 	"strings"
 	"testing"
@@ -127,6 +128,9 @@ func TestPrivateIsLeftOut(t *testing.T) {
 	}
 	if got := archive.String(); strings.Contains(got, "secret") || !strings.Contains(got, "public") {
 		t.Errorf("packed %q", got)
+	}
+	if runtime.GOOS == "windows" && os.Getenv("WINEPREFIX") != "" {
+		t.Skip("Wine has other file IDs in listings")
 	}
 	if got := p.LeftOut().Names; !slices.Equal(got, []string{copied, inUse}) {
 		t.Errorf("left out %v", got)

@@ -17,7 +17,7 @@ type listed struct {
 
 // walkListed is filepath.WalkDir with entries that are listed.
 func walkListed(root string, visit fs.WalkDirFunc) error {
-	info, err := os.Lstat(root)
+	info, err := statRoot(root)
 	if err != nil {
 		err = visit(root, nil, err)
 	} else {

@@ -18,6 +18,7 @@ import (
 
 	"github.com/p2pnode/p2pnode/cmd/p2pnode/internal/cli/env"
 	"github.com/p2pnode/p2pnode/control"
+	"github.com/p2pnode/p2pnode/internal/fsio/outfile"
 	"github.com/p2pnode/p2pnode/internal/fsio/textfile"
 )
 
@@ -89,13 +90,13 @@ func (a *app) editInEditor(ctx context.Context, at control.DocPath, base version
 	}
 	draft := filepath.Join(dir, "text.txt")
 	if err := os.WriteFile(draft, []byte(shown), 0o600); err != nil {
-		return errors.Join(err, os.RemoveAll(dir))
+		return errors.Join(err, outfile.RemoveAll(dir))
 	}
 	editorErr := a.runEditor(draft)
 	text, err := os.ReadFile(draft)
 	switch {
 	case err != nil || string(text) == shown:
-		return errors.Join(a.applied(control.Applied{Version: string(base)}, cmp.Or(editorErr, err)), os.RemoveAll(dir))
+		return errors.Join(a.applied(control.Applied{Version: string(base)}, cmp.Or(editorErr, err)), outfile.RemoveAll(dir))
 	case editorErr == nil:
 		err = a.editText(ctx, at, base, strings.NewReader(string(text)))
 	}
@@ -103,7 +104,7 @@ func (a *app) editInEditor(ctx context.Context, at control.DocPath, base version
 		a.Warn("the draft is kept; to store it: p2pnode doc edit NAME /PATH --base %s < %s", base, draft)
 		return err
 	}
-	return os.RemoveAll(dir)
+	return outfile.RemoveAll(dir)
 }
 
 // readText returns a text, or "" if the path has no value, and the version that it has read.

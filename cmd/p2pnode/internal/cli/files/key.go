@@ -127,6 +127,7 @@ func keyExportCommand(a *app) *cobra.Command {
 				if err := outfile.Write(config.ExpandHome(args[1]), data, outfile.Options{Mode: 0o600}); err != nil {
 					return err
 				}
+				a.WarnIfExposed(config.ExpandHome(args[1]))
 				return a.End()
 			})
 		},

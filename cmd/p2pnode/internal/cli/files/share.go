@@ -140,7 +140,7 @@ func (a *app) share(ctx context.Context, b *env.Backend, paths []string, o share
 // shareName is what a path is called by default.
 func shareName(path string) string {
 	if at, err := filepath.Abs(path); err == nil && path != "-" {
-		return filepath.Base(at)
+		return scan.BaseName(at)
 	}
 	return ""
 }

@@ -20,6 +20,7 @@ import (
 
 	"github.com/p2pnode/p2pnode/cmd/p2pnode/internal/cli/env"
 	"github.com/p2pnode/p2pnode/cmd/p2pnode/internal/daemon"
+	"github.com/p2pnode/p2pnode/internal/fsio/outfile"
 	"github.com/p2pnode/p2pnode/node"
 	"github.com/p2pnode/p2pnode/unixfs"
 )
@@ -47,7 +48,7 @@ func demoCommand(a *app) *cobra.Command {
 				return err
 			}
 			d := &demo{app: a, dir: dir, network: "demo-" + strings.ToLower(rand.Text()[:8]), start: time.Now()}
-			defer func() { err = errors.Join(err, d.close(), os.RemoveAll(dir)) }()
+			defer func() { err = errors.Join(err, d.close(), outfile.RemoveAll(dir)) }()
 			file := ""
 			if len(args) > 0 {
 				file = args[0]

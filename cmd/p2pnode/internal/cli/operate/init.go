@@ -1,6 +1,8 @@
 package operate
 
 import (
+	"path/filepath"
+
 	"github.com/spf13/cobra"
 
 	"github.com/p2pnode/p2pnode/node"
@@ -20,6 +22,7 @@ func initCommand(a *app) *cobra.Command {
 			if err != nil {
 				return err
 			}
+			a.WarnIfExposed(filepath.Join(dir, "key"))
 			return a.Result(struct {
 				Repo string `json:"repo"`
 				Made bool   `json:"made"`

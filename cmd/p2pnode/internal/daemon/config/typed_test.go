@@ -114,13 +114,16 @@ func TestPSKFileIsFound(t *testing.T) {
 			t.Errorf("%s: key %x, %v", what, o.PSK, err)
 		}
 	}
+	elsewhere := t.TempDir()
 	save := func(from, name string) {
 		t.Helper()
 		t.Chdir(from)
 		if err := Save(repo, "psk_file", name); err != nil {
 			t.Fatal(err)
 		}
-		t.Chdir(t.TempDir())
+		if err := os.Chdir(elsewhere); err != nil { // t.Chdir would keep the folder open
+			t.Fatal(err)
+		}
 	}
 	save(repo, "~/psk.key")
 	wantKey("below ~", 1)
