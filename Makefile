@@ -47,6 +47,11 @@ systems:
 		GOOS=$${system%/*} GOARCH=$${system#*/} $(GO) vet ./...; \
 	done
 
+# The tour of the commands and the quick tests of files and sockets, under Wine. SIZE=-short is the form for CI.
+.PHONY: windows
+windows:
+	testground/internal/campaign/tour/wine/test.sh $(SIZE)
+
 # Timers of a synctest bubble that fire on two processors at once crash the race detector
 # (golang/go#78156), so packages with bubbles get one processor each, which still finds
 # unsynchronised accesses. The schedules of the CRDT start hardly any goroutines, so a few suffice.

@@ -15,4 +15,4 @@ mapfile -t packages <"$here/packages.txt"
 "$here/wine.sh" reg add 'HKCR\.css' /v 'Content Type' /d text/plain /f >/dev/null
 for_windows build -o "$scratch/p2pnode.exe" ./cmd/p2pnode
 go test -count=1 "$(dirname "$here")" -tour.program "$scratch/p2pnode.exe" -tour.wrapper "$here/wine.sh"
-for_windows test -exec "$here/wine.sh" "${packages[@]}"
+for_windows test -timeout 30m -exec "$here/wine.sh" "${packages[@]}"
