@@ -102,5 +102,5 @@ func TestFoldCounterBeyondInt64(t *testing.T) {
 		t.Fatal("nothing was forgotten")
 	}
 	r.edit(func(tx *crdt.Tx) { tx.Counter("n").Add(-10) })
-	want(t, r, fmt.Sprintf(`{"k":1,"n":%d}`, math.MaxInt64-1))
+	want(t, r, fmt.Sprintf(`{"k":1,"n":%d}`, int64(math.MaxInt64-1)))
 }

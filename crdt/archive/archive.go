@@ -60,7 +60,7 @@ func WriteWithCheckpoints(w io.Writer, d *crdt.Doc, blocks crdt.Blocks, checkpoi
 	}
 	n := min(len(checkpoints), commit.HeadsMax-len(heads))
 	for i := range n {
-		heads = append(heads, checkpoints[i*len(checkpoints)/n])
+		heads = append(heads, checkpoints[int64(i)*int64(len(checkpoints))/int64(n)])
 	}
 	slices.SortFunc(heads, func(a, b crdt.Head) int { return a.ID.Compare(b.ID) })
 	heads = slices.CompactFunc(heads, func(a, b crdt.Head) bool { return a.ID == b.ID })

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"iter"
+	"math"
 	"slices"
 	"strconv"
 	"unicode/utf8"
@@ -185,28 +186,31 @@ func parseOps(data []byte) (*Ops, error) {
 }
 
 func (o *Ops) reader() *reader {
-	return &reader{Reader: pack.NewReader(o.body), objects: o.Objects, cursors: make([]int, len(o.Objects))}
+	return &reader{Reader: pack.NewReader(o.body), objects: o.Objects, cursors: make([]int64, len(o.Objects))}
 }
 
 // reader takes operations apart.
 type reader struct {
 	*pack.Reader
 	objects []Object
-	cursors []int // where the last operation in each object has ended
-	blobs   bool  // a value was a Blob
+	cursors []int64 // where the last operation in each object has ended
+	blobs   bool    // a value was a Blob
 }
 
-// numberMax is the largest position or count.
+// numberMax is the largest position or count. It decides whether a commit is valid, so it holds on every word size.
 const numberMax = 1 << 40
 
+// narrow returns the nearest int. No sequence reaches 2³¹-1 elements, so all numbers from there on have the same effect.
+func narrow(n int64) int { return int(min(n, math.MaxInt)) }
+
 // pos reads a position.
-func (r *reader) pos(cursor int) int {
+func (r *reader) pos(cursor int64) int64 {
 	d := r.Signed()
-	if d > numberMax || d < -numberMax || cursor+int(d) < 0 || cursor+int(d) > numberMax {
+	if d > numberMax || d < -numberMax || cursor+d < 0 || cursor+d > numberMax {
 		r.Fail("position %d", d)
 		return 0
 	}
-	return cursor + int(d)
+	return cursor + d
 }
 
 func (r *reader) op() Op {
@@ -245,10 +249,10 @@ func (r *reader) op() Op {
 // splice reads an insertion or a deletion.
 func (r *reader) splice(op *Op, kind Kind) {
 	cursor := &r.cursors[op.Object]
-	op.Pos = r.pos(*cursor)
-	*cursor = op.Pos
+	*cursor = r.pos(*cursor)
+	op.Pos = narrow(*cursor)
 	if op.Code == OpDelete {
-		op.Count = r.UpTo(numberMax)
+		op.Count = narrow(r.UpTo64(numberMax))
 	} else if kind == List {
 		op.Count = r.UpTo(SizeMax)
 		op.Data = r.Sized()
@@ -266,7 +270,7 @@ func (r *reader) splice(op *Op, kind Kind) {
 		r.Fail("empty operation, or invalid UTF-8")
 	}
 	if op.Code == OpInsert {
-		*cursor += op.Count
+		*cursor += int64(op.Count)
 	}
 }
 

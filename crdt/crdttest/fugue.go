@@ -85,7 +85,7 @@ func (f *fugue) clear(n *node, version, void map[*node]bool) {
 func (f *fugue) do(o op, version, void map[*node]bool) {
 	if o.Code == commit.OpDelete {
 		if shown := f.shown(version, void); o.Pos < len(shown) {
-			for _, l := range shown[o.Pos:min(o.Pos+o.Count, len(shown))] {
+			for _, l := range shown[o.Pos:][:min(o.Count, len(shown)-o.Pos)] {
 				l.deleted = append(l.deleted, o.node)
 			}
 		}

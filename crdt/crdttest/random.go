@@ -3,6 +3,7 @@ package crdttest
 import (
 	"crypto/ed25519"
 	"math"
+	"math/bits"
 	"math/rand/v2"
 	"slices"
 
@@ -168,7 +169,7 @@ func (l *liar) ops() []byte {
 		parent = max(-1, min(parent, m))
 		text := w.Object(commit.Object{Parent: parent, Kind: commit.Text, Key: "b"})
 		list := w.Object(commit.Object{Parent: parent, Kind: commit.List, Key: "a"})
-		pos := l.rng.IntN(1 << l.rng.IntN(40))
+		pos := l.rng.IntN(1 << l.rng.IntN(min(40, bits.UintSize-1)))
 		if l.rng.IntN(2) == 0 {
 			pos = l.rng.IntN(5)
 		}
@@ -176,7 +177,7 @@ func (l *liar) ops() []byte {
 		case 0:
 			w.Add(commit.Op{Code: commit.OpInsert, Object: text, Pos: pos, Data: []byte("lie")})
 		case 1:
-			w.Add(commit.Op{Code: commit.OpDelete, Object: text, Pos: pos, Count: 1 + l.rng.IntN(1<<l.rng.IntN(40))})
+			w.Add(commit.Op{Code: commit.OpDelete, Object: text, Pos: pos, Count: 1 + l.rng.IntN(1<<l.rng.IntN(min(40, bits.UintSize-1)))})
 		case 2:
 			w.Add(commit.Op{Code: commit.OpInsert, Object: list, Pos: pos, Count: 2, Data: []byte{1, 2}})
 		case 3:

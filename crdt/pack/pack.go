@@ -47,13 +47,16 @@ func (r *Reader) End() {
 }
 
 // UpTo is a number from 0 to most.
-func (r *Reader) UpTo(most int) int {
+func (r *Reader) UpTo(most int) int { return int(r.UpTo64(int64(most))) }
+
+// UpTo64 is UpTo for limits that need more than 32 bits.
+func (r *Reader) UpTo64(most int64) int64 {
 	n := r.in.MinimalUvarint()
 	if most < 0 || n > uint64(most) {
 		r.Fail("%d exceeds the limit of %d", n, most)
 		return 0
 	}
-	return int(n)
+	return int64(n)
 }
 
 // Fill reads as many unsigned numbers as the list holds, faster than one by one.

@@ -40,7 +40,7 @@ func (w *walker) insert(p piece, void bool, sink Sink) {
 	}
 	w.tree.resize(k, x.n, x.n)
 	if sink != nil {
-		sink.Insert(w.tree.shownBefore(k), p.element, p.n)
+		sink.Insert(w.tree.shownBefore(k), p.element, int(p.n))
 	}
 }
 

@@ -22,7 +22,7 @@ const unknown = -1
 // run is operations that go on where the one before has ended. Each operation inserts or
 // deletes one element.
 type run struct {
-	at      int   // operations before it in the log
+	at      int64 // operations before it in the log
 	pos     int32 // of the first
 	length  int32 // of the sequence before the first, or unknown
 	element int32 // of an insertion, the number of the first
@@ -32,16 +32,17 @@ type run struct {
 // made says which operations belong to which commits: stride to each of count commits that
 // follow one another.
 type made struct {
-	at                    int
+	at                    int64
 	commit, count, stride int32
 }
 
-// log is all operations on a sequence, in the order of the commits' numbers.
+// log is all operations on a sequence, in the order of the commits' numbers. Operations are numbered in 64 bits:
+// each clearing of a text counts one for every element that it has ever had.
 type log struct {
 	runs     []run
 	commits  []made
-	n        int // operations
-	elements int // insertions among them
+	n        int64 // operations
+	elements int   // insertions among them
 }
 
 // add notes that commit c did n times the same.
@@ -55,7 +56,7 @@ func (l *log) add(g *causal.Graph, c int, kind Kind, pos, n int) {
 		l.runs = append(l.runs, run{at: l.n, pos: int32(pos), length: unknown, element: int32(l.elements), kind: kind})
 	}
 	l.sign(c, last, n)
-	l.n += n
+	l.n += int64(n)
 	if kind == Insert {
 		l.elements += n
 	}
@@ -67,14 +68,14 @@ func (l *log) extend(kind Kind, pos, n int) bool {
 	size := l.n - r.at
 	switch {
 	case kind == Insert:
-		return r.kind == Insert && pos == int(r.pos)+size
+		return r.kind == Insert && int64(pos) == int64(r.pos)+size
 	case r.kind == Delete && pos == int(r.pos):
 		return true
 	case n == 1 && r.kind == Delete && size == 1 && pos == int(r.pos)-1:
 		r.kind = backspace
 		return true
 	}
-	return n == 1 && r.kind == backspace && pos == int(r.pos)-size
+	return n == 1 && r.kind == backspace && int64(pos) == int64(r.pos)-size
 }
 
 // sign notes that the next n operations are commit c's.
@@ -90,12 +91,12 @@ func (l *log) sign(c, last, n int) {
 	default:
 		m := &l.commits[k]
 		m.count--
-		l.commits = append(l.commits, made{at: m.at + int(m.count)*int(m.stride), commit: int32(c), count: 1, stride: m.stride + int32(n)})
+		l.commits = append(l.commits, made{at: m.at + int64(m.count)*int64(m.stride), commit: int32(c), count: 1, stride: m.stride + int32(n)})
 	}
 }
 
 // runOf is the index of the run with operation i.
-func (l *log) runOf(i int) int {
+func (l *log) runOf(i int64) int {
 	if k := len(l.runs) - 1; k >= 0 && l.runs[k].at <= i {
 		return k
 	}
@@ -103,17 +104,17 @@ func (l *log) runOf(i int) int {
 }
 
 // commitOf is the commit of operation i.
-func (l *log) commitOf(i int) int {
+func (l *log) commitOf(i int64) int {
 	k := len(l.commits) - 1
 	if l.commits[k].at > i {
 		k = sort.Search(k, func(k int) bool { return l.commits[k].at > i }) - 1
 	}
 	m := l.commits[k]
-	return int(m.commit) + (i-m.at)/int(m.stride)
+	return int(m.commit) + int((i-m.at)/int64(m.stride))
 }
 
 // firstOf is the first operation of the commits from c on.
-func (l *log) firstOf(c int) int {
+func (l *log) firstOf(c int) int64 {
 	k := len(l.commits) - 1
 	if k >= 0 && int(l.commits[k].commit) > c {
 		k = sort.Search(k, func(k int) bool { return int(l.commits[k].commit) > c }) - 1
@@ -122,7 +123,7 @@ func (l *log) firstOf(c int) int {
 		return 0
 	}
 	m := l.commits[k]
-	return m.at + min(c-int(m.commit), int(m.count))*int(m.stride)
+	return m.at + int64(min(c-int(m.commit), int(m.count)))*int64(m.stride)
 }
 
 // commitOfElement is the commit that inserted element e.
@@ -134,11 +135,11 @@ func (l *log) commitOfElement(e int) int {
 		k--
 	}
 	r := l.runs[k]
-	return l.commitOf(r.at + e - int(r.element))
+	return l.commitOf(r.at + int64(e) - int64(r.element))
 }
 
 // elementOf is how many elements the first i operations have inserted.
-func (l *log) elementOf(i int) int {
+func (l *log) elementOf(i int64) int {
 	if i == l.n {
 		return l.elements
 	}
@@ -150,7 +151,7 @@ func (l *log) elementOf(i int) int {
 }
 
 // end is the operation after run i.
-func (l *log) end(i int) int {
+func (l *log) end(i int) int64 {
 	if i+1 < len(l.runs) {
 		return l.runs[i+1].at
 	}
@@ -160,18 +161,18 @@ func (l *log) end(i int) int {
 // piece is a part of a run.
 type piece struct {
 	kind    Kind
-	at      int // operations before it in the log
+	at      int64 // operations before it in the log
 	pos     int
 	element int
-	n       int
+	n       int64
 }
 
 // cut is the part of run i that is in the operations from first to end-1.
-func (l *log) cut(i, first, end int) piece {
+func (l *log) cut(i int, first, end int64) piece {
 	r := l.runs[i]
 	first, end = max(first, r.at), min(end, l.end(i))
 	p := piece{kind: r.kind, at: first, pos: int(r.pos), element: int(r.element), n: end - first}
-	switch skip := first - r.at; r.kind {
+	switch skip := int(first - r.at); r.kind {
 	case Insert:
 		p.pos += skip
 		p.element += skip
@@ -183,6 +184,7 @@ func (l *log) cut(i, first, end int) piece {
 
 // within is what remains of the piece in a sequence of some length: operations on
 // positions that are not there have no effect. For an insertion that is all or nothing.
+// The remaining number fits 32 bits.
 func (p piece) within(length int) piece {
 	switch p.kind {
 	case Insert:
@@ -190,11 +192,11 @@ func (p piece) within(length int) piece {
 			p.n = 0
 		}
 	case Delete:
-		p.n = max(0, min(p.n, length-p.pos))
+		p.n = max(0, min(p.n, int64(length-p.pos)))
 	case backspace:
-		if skip := p.pos - (length - 1); skip > 0 {
+		if skip := int64(p.pos - (length - 1)); skip > 0 {
 			skip = min(skip, p.n)
-			p.at, p.pos, p.n = p.at+skip, p.pos-skip, p.n-skip
+			p.at, p.pos, p.n = p.at+skip, p.pos-int(skip), p.n-skip
 		}
 	}
 	return p
@@ -203,7 +205,7 @@ func (p piece) within(length int) piece {
 // start is the position of the first element in order that the piece is about.
 func (p piece) start() int {
 	if p.kind == backspace {
-		return p.pos - p.n + 1
+		return p.pos - int(p.n) + 1
 	}
 	return p.pos
 }

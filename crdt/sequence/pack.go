@@ -22,7 +22,11 @@ import (
 const kinds = 4
 
 // did is operations of one commit.
-type did struct{ commit, at, n int }
+type did struct {
+	commit int
+	at     int64
+	n      int
+}
 
 // Append writes the sequence, of which everything must have been merged. number is what the
 // graph calls a commit.
@@ -31,7 +35,7 @@ func (s *Sequence) Append(b []byte, g *causal.Graph, number []int32) []byte {
 	var list []did
 	for _, m := range s.log.commits {
 		for k := range int(m.count) {
-			list = append(list, did{int(number[int(m.commit)+k]), m.at + k*int(m.stride), int(m.stride)})
+			list = append(list, did{int(number[int(m.commit)+k]), m.at + int64(k)*int64(m.stride), int(m.stride)})
 		}
 	}
 	slices.SortFunc(list, func(x, y did) int { return cmp.Compare(x.commit, y.commit) })
@@ -41,32 +45,33 @@ func (s *Sequence) Append(b []byte, g *causal.Graph, number []int32) []byte {
 	}
 	b = appendCommits(b, list)
 	b = pack.AppendUint(b, len(sorted.runs))
-	cursor := 0
+	cursor := int64(0)
 	for i, r := range sorted.runs {
 		n := sorted.end(i) - r.at
-		b = pack.AppendUint(b, n*kinds+int(r.kind))
-		b = binary.AppendVarint(b, int64(int(r.pos)-cursor))
+		b = binary.AppendUvarint(b, uint64(n)*kinds+uint64(r.kind))
+		b = binary.AppendVarint(b, int64(r.pos)-cursor)
 		cursor = r.after(n)
 	}
 	return s.appendLengths(b, g)
 }
 
-// copy adds the operations of a commit to another log. It deletes one by one, as it does not
+// copy adds the operations of a commit to another log. It deletes as if one by one, as it does not
 // matter for what is written how they came.
 func (l *log) copy(to *log, g *causal.Graph, d did) {
-	first, end := d.at, d.at+d.n
+	first, end := d.at, d.at+int64(d.n)
 	for i := l.runOf(first); first < end; i++ {
 		p := l.cut(i, first, end)
 		first += p.n
 		switch p.kind {
 		case Insert:
-			to.add(g, d.commit, Insert, p.pos, p.n)
+			to.add(g, d.commit, Insert, p.pos, int(p.n))
 		case Delete:
-			for range p.n {
-				to.add(g, d.commit, Delete, p.pos, 1)
+			to.add(g, d.commit, Delete, p.pos, 1) // only the first can continue a run of backspaces
+			if p.n > 1 {
+				to.add(g, d.commit, Delete, p.pos, int(p.n)-1)
 			}
 		case backspace:
-			for k := range p.n {
+			for k := range int(p.n) {
 				to.add(g, d.commit, Delete, p.pos-k, 1)
 			}
 		}
@@ -74,18 +79,18 @@ func (l *log) copy(to *log, g *causal.Graph, d did) {
 }
 
 // after is the position where a run of n operations ends.
-func (r *run) after(n int) int { return int(r.pos) + n*r.kind.direction() }
+func (r *run) after(n int64) int64 { return int64(r.pos) + n*r.kind.direction() }
 
 // Reading a snapshot spends most of its time on runs, whose kinds no processor predicts. These functions do not branch.
 
 // direction is 1, 0 or -1: how each operation moves the position.
-func (k Kind) direction() int { return 1 - int(k) }
+func (k Kind) direction() int64 { return 1 - int64(k) }
 
 // inserts is 1 for an insertion, else 0.
-func (k Kind) inserts() int { return (2 - int(k)) >> 1 }
+func (k Kind) inserts() int64 { return (2 - int64(k)) >> 1 }
 
 // reach is the number of elements from its position on that a run of n operations needs: 0, n or 1.
-func (k Kind) reach(n int) int { return n*int(k&1) + int(k>>1) }
+func (k Kind) reach(n int64) int64 { return n*int64(k&1) + int64(k>>1) }
 
 func appendCommits(b []byte, list []did) []byte {
 	var groups [][]did
@@ -128,13 +133,13 @@ func (s *Sequence) appendLengths(b []byte, g *causal.Graph) []byte {
 func (s *Sequence) Read(r *pack.Reader, g *causal.Graph) {
 	s.length, s.before = r.UpTo(elementsMax), r.UpTo(elementsMax)
 	s.log.elements = s.before
-	next, ops := 0, 0
+	next, ops := 0, int64(0)
 	for range r.Count(3) {
 		m := made{at: ops, commit: int32(next + r.UpTo(g.Len()-next))}
 		m.count = int32(r.UpTo(g.Len() - int(m.commit)))
 		m.stride = int32(r.UpTo(elementsMax))
 		next = int(m.commit) + int(m.count)
-		ops += int(m.count) * int(m.stride)
+		ops += int64(m.count) * int64(m.stride)
 		if m.count == 0 || m.stride == 0 {
 			r.Fail("commits without operations")
 			return
@@ -159,7 +164,7 @@ func (s *Sequence) readRuns(r *pack.Reader) {
 	l := &s.log
 	n := r.Count(2)
 	runs := make([]run, n)
-	cursor, ops, elements := 0, l.n, l.elements
+	cursor, ops, elements := int64(0), l.n, int64(l.elements)
 	var numbers [256]uint64 // two for each run
 	for i := range runs {
 		at := 2 * uint(i) % uint(len(numbers))
@@ -167,25 +172,25 @@ func (s *Sequence) readRuns(r *pack.Reader) {
 			r.Fill(numbers[:min(len(numbers), 2*(n-i))])
 		}
 		head := numbers[at]
-		kind, size, pos := Kind(head%kinds), int(head/kinds), int64(cursor)+pack.Unzigzag(numbers[at+1])
-		end := pos + int64(size*kind.direction())
+		kind, size, pos := Kind(head%kinds), int64(head/kinds), cursor+pack.Unzigzag(numbers[at+1])
+		end := pos + size*kind.direction()
 		if pos < 0 || pos > elementsMax || size == 0 || head > elementsMax*kinds || kind > backspace || end < -1 || end > elementsMax {
 			r.Fail("run of %d at %d", size, pos)
 			return
 		}
 		runs[i] = run{at: ops, pos: int32(pos), length: unknown, element: int32(elements), kind: kind}
-		if cursor, ops, elements = int(end), ops+size, elements+size*kind.inserts(); elements > elementsMax {
+		if cursor, ops, elements = end, ops+size, elements+size*kind.inserts(); elements > elementsMax {
 			r.Fail("%d elements", elements)
 			return
 		}
 	}
-	l.runs, l.n, l.elements = runs, ops, elements
+	l.runs, l.n, l.elements = runs, ops, int(elements)
 }
 
 // readLengths computes the lengths before all runs of critical chains.
 func (s *Sequence) readLengths(r *pack.Reader, g *causal.Graph) {
 	n := r.Count(1)
-	length := 0
+	length := int64(0)
 	for _, span := range g.CriticalSpans() {
 		at, end := s.log.firstOf(span.First), s.log.firstOf(span.End)
 		if at == end {
@@ -194,7 +199,7 @@ func (s *Sequence) readLengths(r *pack.Reader, g *causal.Graph) {
 		if n--; n < 0 {
 			break
 		}
-		length = r.UpTo(elementsMax)
+		length = r.UpTo64(elementsMax)
 		for i := s.log.runOf(at); at < end; i++ {
 			run := &s.log.runs[i]
 			if run.at < at {
@@ -205,8 +210,8 @@ func (s *Sequence) readLengths(r *pack.Reader, g *causal.Graph) {
 			// It is the whole run, or its beginning.
 			size := min(s.log.end(i), end) - at
 			at += size
-			if int(run.pos)+run.kind.reach(size) > length {
-				size = piece{kind: run.kind, pos: int(run.pos), n: size}.within(length).n
+			if int64(run.pos)+run.kind.reach(size) > length {
+				size = piece{kind: run.kind, pos: int(run.pos), n: size}.within(int(length)).n
 			}
 			length += size * (2*run.kind.inserts() - 1)
 		}
@@ -214,7 +219,7 @@ func (s *Sequence) readLengths(r *pack.Reader, g *causal.Graph) {
 	if n != 0 {
 		r.Fail("%d lengths too many", n)
 	}
-	if _, ok := g.Critical(g.Len() - 1); ok && s.log.firstOf(g.Len()) > s.log.firstOf(g.Len()-1) && length != s.length {
+	if _, ok := g.Critical(g.Len() - 1); ok && s.log.firstOf(g.Len()) > s.log.firstOf(g.Len()-1) && length != int64(s.length) {
 		r.Fail("length %d, not %d", s.length, length)
 	}
 }

@@ -53,7 +53,7 @@ type Sequence struct {
 	before  int // elements that were there before the log
 	log     log
 	walker  *walker // of the last concurrent operations, or nil
-	merged  int     // operations the sink knows about
+	merged  int64   // operations the sink knows about
 	length  int     // of the sequence after them
 	lengths []mark  // ascending
 }
@@ -126,7 +126,7 @@ func (s *Sequence) Replay(g *causal.Graph, judge Judge, first int, sink Sink) {
 
 // merge tells the sink what the operations mean up to end, which is none or that after a critical
 // commit.
-func (s *Sequence) merge(g *causal.Graph, judge Judge, sink Sink, end int) {
+func (s *Sequence) merge(g *causal.Graph, judge Judge, sink Sink, end int64) {
 	for s.merged < end {
 		c := s.log.commitOf(s.merged)
 		if span, ok := g.Critical(c); ok {
@@ -139,7 +139,7 @@ func (s *Sequence) merge(g *causal.Graph, judge Judge, sink Sink, end int) {
 }
 
 // direct does the operations up to end as they stand: their authors knew all the others.
-func (s *Sequence) direct(end int, sink Sink) {
+func (s *Sequence) direct(end int64, sink Sink) {
 	for i := s.log.runOf(s.merged); s.merged < end; i++ {
 		r := &s.log.runs[i]
 		if s.merged == r.at {
@@ -150,11 +150,11 @@ func (s *Sequence) direct(end int, sink Sink) {
 		switch piece = piece.within(s.length); {
 		case piece.n == 0:
 		case piece.kind == Insert:
-			sink.Insert(piece.pos, piece.element, piece.n)
-			s.length += piece.n
+			sink.Insert(piece.pos, piece.element, int(piece.n))
+			s.length += int(piece.n)
 		default:
-			sink.Delete(piece.start(), piece.n)
-			s.length -= piece.n
+			sink.Delete(piece.start(), int(piece.n))
+			s.length -= int(piece.n)
 		}
 	}
 }
@@ -218,9 +218,9 @@ func (s *Sequence) lengthAt(c int) (length int, ok bool) {
 	if r := s.log.runs[i]; r.length != unknown {
 		piece := s.log.cut(i, r.at, end).within(int(r.length))
 		if piece.kind == Insert {
-			return int(r.length) + piece.n, true
+			return int(r.length) + int(piece.n), true
 		}
-		return int(r.length) - piece.n, true
+		return int(r.length) - int(piece.n), true
 	}
 	for i := len(s.lengths) - 1; i >= 0; i-- {
 		if m := s.lengths[i]; int(m.commit) <= c {

@@ -35,7 +35,7 @@ func (it *item) end() int32 { return it.first + it.n }
 
 // strike is what a part of a deletion run has deleted, and the next part of the same run.
 type strike struct {
-	at     int // operations before it in the log
+	at     int64 // operations before it in the log
 	target int32
 	n      int32
 	next   int32
@@ -57,7 +57,7 @@ type walker struct {
 	hidden  []int // commits of that version, after base, that have no effect in it
 	void    []int // commits that have none in the version of all
 	next    int   // the commit after those it has followed
-	done    int   // operations it has followed
+	done    int64 // operations it has followed
 	origin  int   // elements up to base
 	run0    int   // the first run after base
 	items   []item
@@ -186,13 +186,13 @@ func (w *walker) toggle(s causal.Span, inserted, deleted int32) {
 		}
 		for k := w.firstStrike(i); k != none; k = w.strikes[k].next {
 			k := w.strikes[k]
-			from, to := max(p.at, k.at), min(p.at+p.n, k.at+int(k.n))
+			from, to := max(p.at, k.at), min(p.at+p.n, k.at+int64(k.n))
 			if from >= to {
 				continue
 			}
 			target := k.target + int32(from-k.at)
 			if k.kind == backspace {
-				target = k.target + int32(k.at+int(k.n)-to)
+				target = k.target + int32(k.at+int64(k.n)-to)
 			}
 			w.change(target, int32(to-from), deleted)
 		}
@@ -302,8 +302,8 @@ func (w *walker) delete(p piece, i int, void bool, sink Sink) {
 		it.gone = it.gone || !void
 		w.tree.resize(k, -n, -shown)
 		w.strike(i, strike{at: p.at, target: e, n: n, kind: p.kind})
-		p.at += int(n)
-		p.n -= int(n)
+		p.at += int64(n)
+		p.n -= int64(n)
 	}
 }
 
@@ -338,7 +338,7 @@ func (w *walker) strike(run int, s strike) {
 // joins makes s part of k if it goes on with what is next to it.
 func (k *strike) joins(s strike) bool {
 	switch {
-	case k.at+int(k.n) != s.at:
+	case k.at+int64(k.n) != s.at:
 		return false
 	case k.kind == Delete && s.target == k.target+k.n:
 	case k.kind == backspace && s.target+s.n == k.target:

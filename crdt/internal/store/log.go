@@ -2,6 +2,7 @@ package store
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"encoding/binary"
 	"errors"
@@ -135,7 +136,7 @@ func (s *Store) Marks(ctx context.Context, doc commit.ID, t Tip) ([]Tip, error) 
 			marks = append(marks, m)
 		}
 	}
-	slices.SortFunc(marks, func(a, b Tip) int { return int(int64(a.End) - int64(b.End)) })
+	slices.SortFunc(marks, func(a, b Tip) int { return cmp.Compare(a.End, b.End) })
 	return append(marks, t), nil
 }
 

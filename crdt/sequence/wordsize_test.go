@@ -1,0 +1,33 @@
+package sequence_test
+
+import (
+	"testing"
+
+	"github.com/p2pnode/p2pnode/crdt/pack"
+	"github.com/p2pnode/p2pnode/crdt/sequence"
+)
+
+// Clearing a text counts an operation for every element that it has ever had, so 5,000 rewrites of 400 characters exceed 2³².
+func TestOperationsBeyond32Bits(t *testing.T) {
+	const rewrites, size = 5000, 400
+	var d doc
+	var parents []int
+	for i := range rewrites {
+		parents = []int{d.commit(name{"a", i}, parents, patch{deleted: d.seq.Elements(), inserted: string(make([]byte, size))})}
+	}
+	d.merge()
+	numbers := make([]int32, rewrites)
+	for i := range numbers {
+		numbers[i] = int32(i)
+	}
+	r := pack.NewReader(d.seq.Append(nil, &d.graph, numbers))
+	d.seq = sequence.Sequence{}
+	if d.seq.Read(r, &d.graph); r.Err() != nil {
+		t.Fatal(r.Err())
+	}
+	d.commit(name{"b", 0}, parents, patch{deleted: size, inserted: "b"})
+	d.commit(name{"c", 0}, parents, patch{pos: size, inserted: "c"})
+	if d.merge(); string(d.text) != "bc" {
+		t.Errorf("the text is %q", string(d.text))
+	}
+}
