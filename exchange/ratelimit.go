@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"math"
 	"slices"
 	"sync/atomic"
 	"time"
@@ -75,7 +76,7 @@ func newPacer(limit int64, burst time.Duration) *pacer {
 
 // set takes bytes/s. Of those that wait, only who has the turn goes by what held before.
 func (p *pacer) set(limit int64) {
-	burst := max(paceSize, int(float64(limit)*p.burst.Seconds()))
+	burst := max(paceSize, int(min(float64(limit)*p.burst.Seconds(), math.MaxInt32)))
 	switch l := p.limiter.Load(); {
 	case limit == p.get():
 	case limit <= 0:

@@ -37,7 +37,7 @@ func (a *Appetite) Credit(most int) int {
 	if a.limit == 0 {
 		return most
 	}
-	return min(most, int(a.limit*aheadTime.Seconds()))
+	return int(min(float64(most), a.limit*aheadTime.Seconds()))
 }
 
 // Came notes that size bytes have come that were asked for.

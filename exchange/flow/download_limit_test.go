@@ -1,6 +1,7 @@
 package flow_test
 
 import (
+	"math"
 	"testing"
 	"time"
 
@@ -56,7 +57,7 @@ func TestAppetite(t *testing.T) {
 		}
 	}
 	var none flow.Appetite
-	if none.Limited() || none.Sated(time.Unix(1e9, 0), 1<<40) || none.Credit(5) != 5 {
+	if none.Limited() || none.Sated(time.Unix(1e9, 0), math.MaxInt) || none.Credit(5) != 5 {
 		t.Error("there is no limit, and it is kept")
 	}
 }

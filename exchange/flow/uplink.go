@@ -145,7 +145,7 @@ func (u *Uplink) Arrived(now time.Time, r *Reply, rtt time.Duration, waiting boo
 	for _, o := range u.under {
 		u.queue(o)
 	}
-	u.onWay = min(u.out, int(u.Rate()*gone.Seconds()))
+	u.onWay = int(min(float64(u.out), u.Rate()*gone.Seconds()))
 	u.judge(now, r.size, rate, waiting)
 }
 

@@ -58,7 +58,7 @@ func (p *Pace) Reply(most int) int {
 	if p.limit == 0 {
 		return most
 	}
-	return min(most, max(paceMin, int(p.limit*paceTime.Seconds())))
+	return int(min(float64(most), max(paceMin, p.limit*paceTime.Seconds())))
 }
 
 // Turns is for how many replies, as they are of late, there is room in a time: for one at
@@ -67,5 +67,5 @@ func (p *Pace) Turns(d time.Duration) int {
 	if p.turn == 0 {
 		return math.MaxInt
 	}
-	return max(1, int(d/p.turn))
+	return int(min(max(1, d/p.turn), math.MaxInt))
 }

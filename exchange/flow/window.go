@@ -12,6 +12,7 @@ package flow
 
 import (
 	"cmp"
+	"math"
 	"time"
 )
 
@@ -89,7 +90,8 @@ func (w *Window) Measured() int { return w.product(4) }
 
 // product is how many bytes are on their way if the rate is times that which was measured.
 func (w *Window) product(times float64) int {
-	return int(times * w.Rate * max(w.RTT, sampleMin).Seconds())
+	const most = math.MaxInt / 4 // callers double it
+	return int(min(most, times*w.Rate*max(w.RTT, sampleMin).Seconds()))
 }
 
 // RoundTrip takes a sample of the round trip time.

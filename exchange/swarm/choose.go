@@ -102,7 +102,7 @@ func (d *dag) timeLeft() time.Duration {
 	if rate == 0 {
 		return forever
 	}
-	return 2*rtt + source.SavingMin + time.Duration(float64(d.fetch.toCome()*d.fetch.leafSize)/rate*float64(time.Second))
+	return 2*rtt + source.SavingMin + time.Duration(float64(d.fetch.toCome())*float64(d.fetch.leafSize)/rate*float64(time.Second))
 }
 
 // serves reports whether the peer accepts requests, busy or not.

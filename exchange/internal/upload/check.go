@@ -26,13 +26,13 @@ func (s *Scheduler) Check() error {
 }
 
 func (p *Peer) check() error {
-	queued := 0
+	queued := int64(0)
 	for _, q := range p.queues {
 		if len(q.leaves) != len(q.set) {
 			return fmt.Errorf("upload 4: %d leaves are queued, %d are accounted for", len(q.leaves), len(q.set))
 		}
 		for _, leaf := range q.leaves {
-			queued += q.stock.Size(leaf)
+			queued += int64(q.stock.Size(leaf))
 		}
 	}
 	switch {

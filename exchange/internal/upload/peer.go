@@ -1,6 +1,7 @@
 package upload
 
 import (
+	"math"
 	"slices"
 	"time"
 )
@@ -45,7 +46,7 @@ type Peer struct {
 	income   income
 
 	queues    []*Queue
-	queued    int      // bytes in all queues
+	queued    int64    // bytes in all queues
 	replies   []*Reply // oldest first
 	pipeline  pipeline
 	lastTurn  time.Time
@@ -96,7 +97,7 @@ func (p *Peer) IsReceiving() bool {
 }
 
 // Queued returns how many requested bytes wait for a turn.
-func (p *Peer) Queued() int { return p.queued }
+func (p *Peer) Queued() int { return int(min(p.queued, math.MaxInt)) }
 
 func (p *Peer) becomeChoked() { p.state, p.choke.allowance = Choked, 0 }
 

@@ -64,7 +64,7 @@ func (q *Queue) Add(leaf int) { q.AddAs(leaf, Leaf{q.stock, leaf}) }
 func (q *Queue) AddAs(leaf int, as Leaf) {
 	q.leaves = append(q.leaves, leaf)
 	q.set[leaf] = as
-	q.peer.queued += q.stock.Size(leaf)
+	q.peer.queued += int64(q.stock.Size(leaf))
 }
 
 // Remove takes the matching leaves out of the queue and returns them.
@@ -85,7 +85,7 @@ func (q *Queue) RemoveAll() []int { return q.Remove(func(int) bool { return true
 
 func (q *Queue) release(leaf int) {
 	delete(q.set, leaf)
-	q.peer.queued -= q.stock.Size(leaf)
+	q.peer.queued -= int64(q.stock.Size(leaf))
 }
 
 // InFlight returns the matching leaves that have left the queue and are not acknowledged yet.
