@@ -73,7 +73,7 @@ func Create(path string, o Options) (*File, error) {
 	}
 	f := &File{o: o, root: root, old: info, name: filepath.Base(real), temp: TempPrefix + rand.Text()[:TempSuffixSize]}
 	// The owner may write until Commit, which takes away what is too much.
-	if f.File, err = root.OpenFile(f.temp, os.O_WRONLY|os.O_CREATE|os.O_EXCL, f.mode()|0o600); err == nil {
+	if f.File, err = root.OpenFile(f.temp, os.O_WRONLY|os.O_CREATE|os.O_EXCL|LargeFile, f.mode()|0o600); err == nil {
 		if cmp.Or(o.Mode, o.NewMode, 0o666)&0o077 == 0 {
 			Restrict(f.Name())
 		}
@@ -150,12 +150,12 @@ func (f *File) protect(info fs.FileInfo) error {
 
 // Overwrite copies a file into one that cannot be replaced; see Refused.
 func Overwrite(fromDir *os.Root, fromName string, dir *os.Root, name string) error {
-	from, err := fromDir.Open(fromName)
+	from, err := fromDir.OpenFile(fromName, os.O_RDONLY|LargeFile, 0)
 	if err != nil {
 		return err
 	}
 	defer from.Close()
-	to, err := dir.OpenFile(name, os.O_WRONLY|os.O_TRUNC, 0)
+	to, err := dir.OpenFile(name, os.O_WRONLY|os.O_TRUNC|LargeFile, 0)
 	if err != nil {
 		return err
 	}

@@ -171,7 +171,7 @@ func (j *Job) await(ctx context.Context, e *extent) error {
 	case e.file.part != nil:
 		return j.fill(ctx, e)
 	}
-	j.count(e, int(e.estimate()))
+	j.count(e, e.estimate())
 	return nil
 }
 
@@ -234,7 +234,7 @@ func (j *Job) pour(ctx context.Context, e *extent) error {
 	}
 	_, err = from.WriteTo(io.NewOffsetWriter(to, e.offset))
 	if err = errors.Join(err, to.Close()); err == nil {
-		j.wrote(e, int(e.size))
+		j.wrote(e, e.size)
 	}
 	return err
 }

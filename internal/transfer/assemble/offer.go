@@ -60,7 +60,7 @@ func (j *Job) Reuse(ctx context.Context, olds []Offer, toRepo bool) (same []bool
 			for _, c := range found {
 				if c.block.Cid() == c.at.cid {
 					c.disk.matched.Add(1)
-					j.count(c.at, len(c.data))
+					j.count(c.at, int64(len(c.data)))
 				}
 			}
 			if toRepo {
@@ -137,7 +137,7 @@ func (j *Job) Into(ctx context.Context, parts []Offer) error {
 			for _, c := range found {
 				if c.block.Cid() == c.at.cid {
 					right = append(right, c)
-					j.wrote(c.at, len(c.data))
+					j.wrote(c.at, int64(len(c.data)))
 				}
 			}
 			j.refer(ctx, right, func(f *file) *inplace.File { return f.part.tracked })

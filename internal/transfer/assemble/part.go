@@ -60,7 +60,7 @@ func (p *part) open() (*os.File, error) {
 		return nil, errPartGone
 	}
 	var f *os.File
-	err := outfile.Retry(func() (err error) { f, err = open(name, os.O_WRONLY|openFlags, 0); return err })
+	err := outfile.Retry(func() (err error) { f, err = open(name, os.O_WRONLY|openFlags|outfile.LargeFile, 0); return err })
 	if err == nil && !isPart(f.Stat()) {
 		f.Close()
 		return nil, errPartGone

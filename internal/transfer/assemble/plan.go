@@ -63,9 +63,9 @@ type extent struct {
 }
 
 // count adds size bytes of e to the progress, once.
-func (j *Job) count(e *extent, size int) {
+func (j *Job) count(e *extent, size int64) {
 	if !e.counted.Swap(true) {
-		j.done.Add(int64(size))
+		j.done.Add(size)
 	}
 }
 

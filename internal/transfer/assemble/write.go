@@ -91,7 +91,7 @@ func (j *Job) writeFile(writes []write) error {
 	}
 	for _, w := range writes {
 		_ = p.tracked.Add(w.block, w.at.offset) // what is no leaf is served from the repo
-		j.wrote(w.at, len(w.data))
+		j.wrote(w.at, int64(len(w.data)))
 	}
 	return nil
 }
@@ -140,9 +140,9 @@ func endWhole(f *os.File, p *part, w write) error {
 }
 
 // wrote notes that an extent holds its size bytes.
-func (j *Job) wrote(e *extent, size int) {
+func (j *Job) wrote(e *extent, size int64) {
 	if e.size == wholeFile {
-		e.file.length.Store(int64(size))
+		e.file.length.Store(size)
 	}
 	j.count(e, size)
 	e.written.Store(true)

@@ -168,7 +168,7 @@ func (s *stage) openPart(e *assemble.Entry, flag int) (*os.File, place, error) {
 func openOwn(p place, flag int) (*os.File, error) {
 	f, err := p.OpenFile(p.name, os.O_RDWR|readFlags|flag, 0o600)
 	if errors.Is(err, fs.ErrPermission) && p.Chmod(p.name, 0o600) == nil {
-		return p.OpenFile(p.name, os.O_RDWR|flag, 0o600)
+		return p.OpenFile(p.name, os.O_RDWR|readFlags|flag, 0o600)
 	}
 	return f, err
 }

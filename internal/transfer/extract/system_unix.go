@@ -7,11 +7,12 @@ import (
 	"os"
 	"syscall"
 
+	"github.com/p2pnode/p2pnode/internal/fsio/outfile"
 	"golang.org/x/sys/unix"
 )
 
 // readFlags keep a pipe or terminal that has taken a file's place from having any effect.
-const readFlags = syscall.O_NONBLOCK | syscall.O_NOCTTY
+const readFlags = syscall.O_NONBLOCK | syscall.O_NOCTTY | outfile.LargeFile
 
 // keptModes are the permissions that a file can have or lack.
 const keptModes = fs.ModePerm

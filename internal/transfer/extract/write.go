@@ -202,7 +202,7 @@ func setTime(p place, e *assemble.Entry) error {
 	if e.Time == nil {
 		return nil
 	}
-	const secondsMax = math.MaxInt64/int64(time.Second) - 1
+	const secondsMax = min(math.MaxInt64/int64(time.Second)-1, math.MaxInt) // 2038 on 32-bit systems
 	t := time.Unix(min(max(e.Time[0], -secondsMax), secondsMax), e.Time[1])
 	if err := p.Chtimes(p.name, t, t); !outfile.Unsupported(err) {
 		return err
