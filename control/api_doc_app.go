@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"io"
 	"iter"
+	"math"
 	"net/url"
 	"strconv"
 	"time"
@@ -285,7 +286,7 @@ func docCursor(ctx context.Context, r *request, d *mirrorcache.Doc) (any, error)
 	if err != nil {
 		return nil, err
 	}
-	c, err := state.Cursor(path, int(pos), unit)
+	c, err := state.Cursor(path, int(min(pos, math.MaxInt32)), unit)
 	c.Left = left
 	return cursorResult{Cursor(c)}, err
 }

@@ -64,7 +64,7 @@ func ParseBits(text string) (int, error) {
 	if _, notBare := strconv.ParseFloat(text, 64); notBare == nil {
 		r, err = Parse(text + "bit")
 	}
-	return int(r), err
+	return int(min(int64(r), math.MaxInt)), err
 }
 
 // String formats r in kbit, mbit or gbit, with at most three decimals.

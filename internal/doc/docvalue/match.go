@@ -64,7 +64,7 @@ func matchChanged(old, new []Item, matches []int, taken []bool) {
 			found = append(found, i)
 		}
 	}
-	if len(lost)*len(found) <= pairsMax {
+	if int64(len(lost))*int64(len(found)) <= pairsMax {
 		for _, j := range lost {
 			best, score := -1, 0.5
 			for _, i := range found {

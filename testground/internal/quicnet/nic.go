@@ -1,6 +1,7 @@
 package quicnet
 
 import (
+	"math"
 	"math/rand/v2"
 	"net/netip"
 	"time"
@@ -13,7 +14,7 @@ import (
 const (
 	headerSize = 28 // bytes of IP and UDP
 	// unlimited stands for a line without a limit, in bits/s: simnet has none.
-	unlimited = 1_000_000_000_000
+	unlimited = min(1_000_000_000_000, math.MaxInt)
 	// natTime is for how long a NAT lets answers in after a packet has gone out, as
 	// RFC 4787 recommends.
 	natTime = 5 * time.Minute

@@ -7,6 +7,7 @@ import (
 	"flag"
 	"fmt"
 	"io"
+	"math"
 	"math/rand/v2"
 	"os"
 	"regexp"
@@ -184,7 +185,7 @@ func TestHostile(t *testing.T) {
 		r.AddBound(measure.Bound{Series: "<b>_s", Label: "<b>", Value: v})
 		r.AddBound(measure.Bound{Series: "negative", Value: v})
 	}
-	r.AddGraph(measure.Graph{Name: "alone", Group: []int{-1, 1 << 40}, Edges: [][2]int{{0, 0}}})
+	r.AddGraph(measure.Graph{Name: "alone", Group: []int{-1, min(1<<40, math.MaxInt)}, Edges: [][2]int{{0, 0}}})
 	run := report.Run{Run: measure.Run{
 		Scenario: "<script>alert(1)</script>", Result: measure.Panicked, Error: "</div>&\x00", Peer: "<i>", Trace: "goroutine <1>\n\tfile.go:1",
 		Command: `-set a="<b>"`, Params: map[string]string{"<": ">"},
