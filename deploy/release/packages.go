@@ -13,6 +13,9 @@ import (
 
 // packages writes those that nfpm.yaml describes.
 func (s *source) packages(arch, binary, out string) (names []string, err error) {
+	if arch == "arm" {
+		arch = "arm7" // nfpm's name for Debian's armhf and RPM's armv7hl
+	}
 	values := map[string]string{"VERSION": s.version, "ARCH": arch, "PROGRAM": binary, "SOURCE": s.dir, "MADE": s.made()}
 	text, err := os.ReadFile(filepath.Join(s.dir, "deploy", "release", "nfpm.yaml"))
 	if err != nil {

@@ -58,7 +58,7 @@ func (s *source) build(ctx context.Context, p platform) (string, error) {
 		return binary, nil
 	}
 	// The builder's own settings must not change the bytes.
-	env := []string{"CGO_ENABLED=0", "GOOS=" + p.os, "GOARCH=" + p.arch, "GOAMD64=v1", "GOARM64=v8.0", "GOWORK=off", "GOFLAGS=-mod=readonly"}
+	env := []string{"CGO_ENABLED=0", "GOOS=" + p.os, "GOARCH=" + p.arch, "GOAMD64=v1", "GOARM64=v8.0", "GOARM=7", "GOWORK=off", "GOFLAGS=-mod=readonly"}
 	if _, err := run(ctx, s.dir, env, "go", "build", "-trimpath", "-buildvcs=true", "-ldflags=-s -w", "-o", binary, "./cmd/p2pnode"); err != nil {
 		return "", err
 	}
