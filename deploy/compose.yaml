@@ -1,10 +1,11 @@
 # A network of p2pnode peers on one machine: 3 bootstrappers, any number of
 # peers, and one with a gateway. The profile "cluster" adds three peers with ipfs-cluster. See docs/deploy.md.
 #
-#	docker compose -f deploy/compose.yaml up -d
+#	deploy/compose up -d
 #	deploy/addresses compose > deploy/bootstrap.env
-#	docker compose -f deploy/compose.yaml --profile peers up -d --scale peer=20
-name: p2pnode
+#	deploy/compose --profile peers up -d --scale peer=20
+#
+# Compose 1.29 must accept this file, so the project's name is in .env and no env_file is optional.
 
 x-peer: &peer
   image: p2pnode:dev
@@ -21,16 +22,16 @@ x-peer: &peer
   environment: {GOMEMLIMIT: 400MiB} # beyond it, Go frees more instead of being killed
   networks: [lab]
 
-# The file is absent at the first start, which makes the peer IDs that it lists.
+# The file is empty at the first start, which makes the peer IDs that it lists.
 x-bootstrap: &bootstrap
   <<: *peer
-  env_file: [{path: bootstrap.env, required: false}]
+  env_file: [bootstrap.env]
 
 # Peers bootstrap from the addresses that deploy/addresses has printed.
 x-joining: &joining
   <<: *peer
   profiles: [peers]
-  env_file: [{path: bootstrap.env}]
+  env_file: [bootstrap.env]
   healthcheck: {test: [CMD, p2pnode, status, --quiet, --min-peers, "1"]}
 
 # A peer that stores pins for ipfs-cluster. Only the member in its network namespace reaches the RPC.
@@ -49,7 +50,7 @@ x-member: &member
   cap_drop: [ALL]
   security_opt: ["no-new-privileges:true"]
   mem_limit: 1024m
-  env_file: [{path: cluster.env}] # CLUSTER_SECRET
+  env_file: [cluster.env] # CLUSTER_SECRET; without it, each member makes up its own and stays alone
   environment:
     GOMEMLIMIT: 800MiB
     CLUSTER_REPLICATIONFACTORMIN: "2"

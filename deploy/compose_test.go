@@ -8,6 +8,7 @@ import (
 )
 
 type composeFile struct {
+	Name              string
 	Services          map[string]composeService
 	Volumes, Networks map[string]any
 }
@@ -22,13 +23,10 @@ type composeService struct {
 	NetworkMode string `yaml:"network_mode"`
 	Ports       []string
 	Profiles    []string
-	EnvFile     []struct {
-		Path     string
-		Required *bool // true if absent
-	} `yaml:"env_file"`
-	ReadOnly bool     `yaml:"read_only"`
-	CapDrop  []string `yaml:"cap_drop"`
-	MemLimit string   `yaml:"mem_limit"`
+	EnvFile     []string `yaml:"env_file"` // Compose 1.29 has no long form
+	ReadOnly    bool     `yaml:"read_only"`
+	CapDrop     []string `yaml:"cap_drop"`
+	MemLimit    string   `yaml:"mem_limit"`
 
 	Environment map[string]string
 }
@@ -47,8 +45,8 @@ func checkMember(t *testing.T, file composeFile, name string) {
 	if _, declared := file.Volumes[name]; !declared || !slices.Equal(s.Volumes, []string{name + ":/data/ipfs-cluster"}) {
 		t.Errorf("%s: volumes %v", name, s.Volumes)
 	}
-	if len(s.EnvFile) != 1 || s.EnvFile[0].Required != nil || !slices.Contains(strings.Fields(read(t, ".gitignore")), s.EnvFile[0].Path) {
-		t.Errorf("%s: its secret must be required, and ignored by git: %+v", name, s.EnvFile)
+	if len(s.EnvFile) != 1 || !slices.Contains(strings.Fields(read(t, ".gitignore")), s.EnvFile[0]) {
+		t.Errorf("%s: its secret must be ignored by git: %+v", name, s.EnvFile)
 	}
 }
 
@@ -56,6 +54,9 @@ func TestCompose(t *testing.T) {
 	file := decode[composeFile](t, "compose.yaml", read(t, "compose.yaml"))[0]
 	if len(file.Services) != 11 {
 		t.Errorf("%d services, want 3 to join by, peers, a gateway, and 3 pairs for ipfs-cluster", len(file.Services))
+	}
+	if file.Name != "" || !slices.Contains(strings.Fields(read(t, ".env")), "COMPOSE_PROJECT_NAME=p2pnode") {
+		t.Error("the project's name, which its volumes bear, must be p2pnode, and Compose 1.29 takes it only from .env")
 	}
 	used := make(map[string]bool)
 	checked := make(map[string]bool) // a check starts the program several times
@@ -105,7 +106,7 @@ func TestCompose(t *testing.T) {
 		}
 		// Peers wait for addresses; those whose addresses they are do not.
 		joins := !strings.HasPrefix(name, "bootstrap-")
-		if len(s.EnvFile) != 1 || s.EnvFile[0].Path != "bootstrap.env" || joins != (s.EnvFile[0].Required == nil) || joins != (len(s.Profiles) == 1) {
+		if len(s.EnvFile) != 1 || s.EnvFile[0] != "bootstrap.env" || joins != (len(s.Profiles) == 1) {
 			t.Errorf("%s: env_file %v, profiles %v", name, s.EnvFile, s.Profiles)
 		}
 	}

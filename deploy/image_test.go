@@ -90,9 +90,9 @@ func TestContainerfileBuilds(t *testing.T) {
 	}
 	for _, in := range instructions(t) {
 		switch {
-		case in.word == "FROM" && strings.HasSuffix(in.rest, "AS build"):
-			if !strings.HasPrefix(in.rest, "docker.io/library/golang:"+version+" ") {
-				t.Errorf("FROM %s: go.mod wants %s", in.rest, version)
+		case in.word == "ARG":
+			if in.rest != "BUILDER=docker.io/library/golang:"+version {
+				t.Errorf("ARG %s: go.mod wants %s", in.rest, version)
 			}
 		case in.word == "COPY" && !strings.HasPrefix(in.rest, "--from="):
 			sources := strings.Fields(in.rest)

@@ -34,7 +34,7 @@ func shell(t *testing.T, dir, script string, args ...string) string {
 func buildImage(t *testing.T) string {
 	t.Helper()
 	src, stage, root := t.TempDir(), t.TempDir(), t.TempDir()
-	shell(t, "..", `git clone -q . "$1"; cd "$1"; rm -rf $(grep -v '^#' deploy/Containerfile.dockerignore)`, src)
+	shell(t, "..", `git clone -q . "$1"; cd "$1"; rm -rf $(grep -v '^#' .dockerignore)`, src)
 	for _, in := range instructions(t) {
 		switch w := strings.Fields(in.rest); {
 		case in.word == "RUN":

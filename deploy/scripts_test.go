@@ -24,14 +24,13 @@ const standIn = `#!/bin/sh
 set -eu
 echo "$0 $*" >>"$ENGINE/calls"
 case " $* " in
-*" wait "*) exit ;;
+*" wait "* | " compose version ") exit ;;
+*" ps -q peer ") cd "$ENGINE"; exec ls -d peers-* ;;
 *" ipfs-cluster-ctl id "*) echo "ID-OF-$4 | $4 | Sees 0 other peers"; exit ;;
 esac
 name=
-index=0
 while [ "$1" != p2pnode ]; do
 	case "$1" in
-	--index) index=$2; shift ;;
 	-f | -n | -c) shift ;;
 	-*) ;;
 	*) name=$1 ;;
@@ -39,7 +38,6 @@ while [ "$1" != p2pnode ]; do
 	shift
 done
 shift
-[ "$name" = peer ] && name=peers-$((index - 1))
 exec "$P2PNODE" --repo "$ENGINE/$name" "$@"
 `
 
@@ -49,6 +47,11 @@ func newEngine(t *testing.T, bootstrappers int) engine {
 	e := engine{t.TempDir()}
 	for _, name := range []string{"docker", "kubectl"} {
 		if err := os.WriteFile(filepath.Join(e.dir, name), []byte(standIn), 0o755); err != nil {
+			t.Fatal(err)
+		}
+	}
+	for _, name := range []string{"compose", "addresses", "flash-crowd"} { // compose writes to its folder
+		if err := os.WriteFile(filepath.Join(e.dir, name), []byte(read(t, name)), 0o755); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -67,13 +70,29 @@ func (e engine) repo(name string, i int) string {
 // script runs a script of this folder, and returns what it prints.
 func script(t *testing.T, e engine, name string, args ...string) string {
 	t.Helper()
-	out, err := process.Run(t.Context(), process.Command{Path: "./" + name, Args: args, Env: []string{
+	out, err := process.Run(t.Context(), process.Command{Path: filepath.Join(e.dir, name), Args: args, Env: []string{
 		"PATH=" + e.dir + string(os.PathListSeparator) + os.Getenv("PATH"), "ENGINE=" + e.dir, "P2PNODE=" + binary,
 	}})
 	if err != nil {
 		t.Fatal(err)
 	}
 	return out
+}
+
+// Without the plug-in, the script calls docker-compose. It creates a missing env file and keeps an existing one.
+func TestComposeScript(t *testing.T) {
+	e := newEngine(t, 0)
+	for name, text := range map[string]string{"docker": "#!/bin/sh\nexit 1", "docker-compose": "#!/bin/sh\necho \"$@\"", "cluster.env": "secret"} {
+		if err := os.WriteFile(filepath.Join(e.dir, name), []byte(text), 0o755); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if got := strings.TrimSpace(script(t, e, "compose", "up")); got != "-f "+e.dir+"/compose.yaml up" {
+		t.Errorf("docker-compose got %q", got)
+	}
+	if got := read(t, e.dir+"/bootstrap.env") + read(t, e.dir+"/cluster.env"); got != "secret" {
+		t.Errorf("the env files hold %q", got)
+	}
 }
 
 // The addresses that the script prints are those of the first three, and a daemon takes them.
